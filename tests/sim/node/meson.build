@@ -1,11 +1,12 @@
 # Whole nodes in virtual time. env.c, arena.c and disk.c stand before the archives that have functions of the same names.
 sim_env = declare_dependency(link_args: '-Wl,--wrap=lzf_compress,--wrap=rte_eth_dev_info_get', dependencies: [lcore_dep, jemalloc]) # env.c, net.c
+volume_args = '-Wl,--wrap=write,--wrap=fsync,--wrap=fdatasync,--wrap=_exit' # volume.h
 sim_node = executable('sim_node',
   files('arena.c', 'book.c', 'caller.c', 'client.c', 'contention.c', 'contention_clients.c',
     'disk.c', 'env.c', 'host.c', 'interleave.c', 'ledger.c', 'main.c', 'moves.c', 'nemesis.c',
     'net.c', 'operator.c', 'pauses.c', 'restarts.c', 'shards.c', 'stock.c', 'syncs.c', 'scheduler.c',
     'volume.c', 'world.c'),
-  link_args: '-Wl,--wrap=write,--wrap=fsync,--wrap=fdatasync,--wrap=_exit', # volume.h
+  link_args: volume_args,
   include_directories: root,
   dependencies: sim_env,
   c_args: dpdk_args)
@@ -20,10 +21,12 @@ sim_lcores = executable('sim_lcores',
   c_args: dpdk_args)
 # One shard with sync-replication.
 sim_lossless = executable('sim_lossless',
-  files('lossless/faults.c', 'lossless/fences.c', 'lossless/main.c', 'lossless/recovery.c',
-    'lossless/schedules.c', 'lossless/shard.c', 'lossless/workload.c'),
+  files('lossless/census.c', 'lossless/faults.c', 'lossless/fences.c', 'lossless/main.c',
+    'lossless/outages.c', 'lossless/recovery.c', 'lossless/rosters.c', 'lossless/schedules.c',
+    'lossless/shard.c', 'lossless/steps.c', 'lossless/workload.c'),
   objects: sim_node.extract_objects('arena.c', 'book.c', 'caller.c', 'disk.c', 'env.c', 'host.c',
-    'interleave.c', 'net.c', 'scheduler.c'),
+    'interleave.c', 'net.c', 'scheduler.c', 'volume.c'),
+  link_args: volume_args,
   include_directories: root,
   dependencies: [sim_env, history_dep],
   c_args: dpdk_args)
@@ -35,15 +38,16 @@ if get_option('b_sanitize') != 'thread'
   foreach fault : ['aof', 'migration']
     test('sim/node_' + fault, sim_node, args: ['--fault', fault, '--seeds', seeds == '15' ? '8' : '2'], suite: 'sim', timeout: 300)
   endforeach
-  test('sim/lossless', sim_lossless, args: ['--seeds', seeds], suite: ['sim', 'full'], timeout: 300)
-  test('sim/lossless_brief', sim_lossless, args: ['--seeds', '5'], suite: ['sim', 'brief'], timeout: 300)
-  test('sim/lossless_fences', sim_lossless, args: ['--only', 'fences', '--seeds', '3'], suite: 'sim', timeout: 300)
+  test('sim/lossless', sim_lossless, args: ['--seeds', seeds == '15' ? '6' : '2'], suite: ['sim', 'full'], timeout: 300)
+  test('sim/lossless_outages', sim_lossless, args: ['--only', 'outages', '--seeds', seeds == '15' ? '13' : '2'], suite: ['sim', 'full'], timeout: 300)
+  test('sim/lossless_brief', sim_lossless, args: ['--seeds', '3'], suite: ['sim', 'brief'], timeout: 300)
+  test('sim/lossless_fences', sim_lossless, args: ['--only', 'fences', '--seeds', '2'], suite: 'sim', timeout: 300)
   test('sim/lossless_fences_after_force', sim_lossless, args: ['--only', 'force_lingers', '--fences', '--seeds', '1'], suite: 'sim', timeout: 300)
   foreach schedule : ['dead_link_is_last', 'files_are_ahead', 'planned_restart', 'notice_ends_lease', 'handover_ends_lease']
-    test('sim/lossless_' + schedule, sim_lossless, args: ['--only', schedule, '--seeds', '1'], suite: 'sim', timeout: 300)
+    test('sim/lossless_' + schedule, sim_lossless, args: ['--only', schedule, '--files', 'rdb', '--seeds', '1'], suite: 'sim', timeout: 300)
   endforeach
   test('sim/lossless_kill_in_barrier', sim_lossless, args: ['--only', 'kill_in_barrier', '--first', '4', '--seeds', '1'], suite: 'sim', timeout: 300)
-  test('sim/lossless_off', sim_lossless, args: ['--off', '--only', 'unheard_request', '--seeds', '3'], suite: 'sim', timeout: 300)
+  test('sim/lossless_off', sim_lossless, args: ['--off', '--only', 'unheard_request', '--files', 'rdb', '--seeds', '2'], suite: 'sim', timeout: 300)
   test('sim/lcores', sim_lcores, suite: 'sim', timeout: 120)
 endif
 if get_option('b_sanitize') == 'none'

@@ -381,12 +381,18 @@ volume_has_exited(const struct host *host)
 	return volumes[host->id].has_exited;
 }
 
+static void
+drain_and(void (*kill)(struct host *host), struct host *host)
+{
+	disk_drain(true);
+	kill(host);
+	disk_drain(false);
+}
+
 void
 volume_close(struct host *host)
 {
-	disk_drain(true);
-	host_kill(host);
-	disk_drain(false);
+	drain_and(host_kill, host);
 }
 
 static bool
@@ -399,14 +405,13 @@ is_open_as(int fd, const struct stat *file)
 
 /* The node's helpers finish their jobs and free their memory, but must not change a file any more.
  * So its folder has another name meanwhile, and its descriptors lead to a file without a name. */
-void
-volume_crash(struct host *host)
+static void
+crash(struct host *host, void (*kill)(struct host *host))
 {
 	struct volume *v = &volumes[host->id];
 	char away[PATH_SIZE];
 	struct file_call a;
 	struct stat sink;
-	host_halt(host);
 	env_say("---- %s has crashed; its next lines have no effect", host->name);
 	int sink_fd = memfd_create("sink", MFD_CLOEXEC);
 	ASSERT(sink_fd >= 0 && sink_fd < FDS_MAX / 2 && fstat(sink_fd, &sink) == 0);
@@ -419,11 +424,28 @@ volume_crash(struct host *host)
 	v->has_trap = v->is_trapped = v->has_exited = false;
 	v->faults = (struct volume_faults){0};
 	failed = v; /* its calls fail now */
-	volume_close(host);
+	drain_and(kill, host);
 	failed = NULL;
 	v->has_exited = false;
 	ASSERT(rename(away, host->dir) == 0);
 	for (int fd = 0; fd < FDS_MAX; fd++)
 		if (is_open_as(fd, &sink))
 			close(fd);
+}
+
+void
+volume_crash(struct host *host)
+{
+	host_halt(host);
+	crash(host, host_kill);
+}
+
+void
+volume_kill(struct host *host, void (*kill)(struct host *host))
+{
+	interleave_end(host);
+	if (host_has_ended(host))
+		drain_and(kill, host);
+	else
+		crash(host, kill);
 }

@@ -45,6 +45,8 @@ bool volume_has_exited(const struct host *host);
 
 /* Kills the node (V2), and ends the faults and the trap. */
 void volume_crash(struct host *host);
+/* The same, by one of the functions of host.h that kill. It may also follow a SHUTDOWN. */
+void volume_kill(struct host *host, void (*kill)(struct host *host));
 /* Lets a node whose lcores have ended close its files, as after SHUTDOWN. */
 void volume_close(struct host *host);
 /* V3. The node must not run. */

@@ -1,16 +1,20 @@
-/* tests/sim/node/lossless/faults.c - random faults. They never destroy two members' memories at a
- * time, since the shard would then have to stop. */
+/* tests/sim/node/lossless/faults.c - random faults. */
 #include "tests/sim/node/lossless/faults.h"
 
 #include "tests/sim/node/book.h"
 #include "tests/sim/node/env.h"
+#include "tests/sim/node/lossless/recovery.h"
 #include "tests/sim/node/scheduler.h"
+#include "tests/sim/node/volume.h"
 
 #define STORM_STEPS_MIN  4
 #define STORM_STEPS_SPAN 10
 #define LOG_LINES_MAX    6
 #define FIREWALL_ONE     3
 #define AFTER_LINE_US    600
+#define ONE_VICTIM_ONE   3 /* one storm in so many crashes only one member */
+#define STAYS_DOWN_ONE   3
+#define SLOW_DISK_US     100000
 /* A failover may need a second election, and a restarted primary serves after 2 s. */
 #define FAILOVER_US 6000000
 
@@ -18,16 +22,6 @@ static enum restart_data
 any_data(void)
 {
 	return (enum restart_data)scheduler_random(DATA_KIND_COUNT);
-}
-
-static void
-cut(unsigned from, unsigned to)
-{
-	env_say("---- cut from hosts %#x to hosts %#x", from, to);
-	for (unsigned a = 0; a < SHARD_HOSTS; a++)
-		for (unsigned b = 0; b < SHARD_HOSTS; b++)
-			if ((from & BIT(a)) != 0 && (to & BIT(b)) != 0)
-				net_cut(a, b, true);
 }
 
 static void
@@ -70,17 +64,17 @@ strike(struct shard *s, unsigned member)
 		freeze(s, member);
 		break;
 	case 4:
-		cut(BIT(member), EVERYBODY);
-		cut(EVERYBODY, BIT(member));
+		shard_cut(BIT(member), EVERYBODY);
+		shard_cut(EVERYBODY, BIT(member));
 		break;
 	case 5:
-		cut(BIT(member), EVERYBODY);
+		shard_cut(BIT(member), EVERYBODY);
 		break;
 	case 6:
 		shard_reject(BIT(member), EVERYBODY, NET_BOTH);
 		break;
 	default:
-		cut(EVERYBODY, BIT(member));
+		shard_cut(EVERYBODY, BIT(member));
 	}
 }
 
@@ -147,7 +141,7 @@ disturb_network(const struct shard *s, unsigned member)
 	for (unsigned way = 1; way <= 2; way++) {
 		unsigned from = way == 1 ? BIT(member) : other, to = way == 1 ? other : BIT(member);
 		if ((ways & way) != 0 && traffic == NET_NOTHING)
-			cut(from, to);
+			shard_cut(from, to);
 		else if ((ways & way) != 0)
 			shard_hold(from, to, traffic);
 	}
@@ -175,6 +169,7 @@ end_some_faults(struct shard *s, unsigned member)
 	env_say("---- n%u thaws, and its links work", member);
 	if (s->hosts[member].alive)
 		host_freeze(&s->hosts[member], false);
+	volume_faults(&s->hosts[member])->slow_us = 0;
 	for (unsigned other = 0; other < SHARD_HOSTS; other++) {
 		net_cut(member, other, false);
 		net_cut(other, member, false);
@@ -187,10 +182,8 @@ end_some_faults(struct shard *s, unsigned member)
 }
 
 static void
-crash(struct episode *e, unsigned victim)
+crash(struct shard *s, unsigned victim)
 {
-	struct shard *s = e->shard;
-	e->may_stop = true;
 	if (!s->hosts[victim].alive) {
 		shard_restart(s, victim, any_data());
 		return;
@@ -203,27 +196,68 @@ crash(struct episode *e, unsigned victim)
 		shard_restart(s, victim, any_data());
 }
 
+static void
+lose_power(struct shard *s, unsigned spared)
+{
+	shard_lose_power(s, scheduler_random(2) == 0 ? EVERYBODY : EVERYBODY & ~BIT(spared));
+	for (unsigned i = 0; i < s->members; i++)
+		if (scheduler_random(4) != 0)
+			shard_restart(s, i, any_data());
+}
+
+static void
+disturb_disk(struct shard *s, unsigned member)
+{
+	if (s->setup.files != FILES_RDB && scheduler_random(2) == 0) {
+		shard_tell(s, member, "BGREWRITEAOF");
+		return;
+	}
+	env_say("---- the disk of n%u is slow", member);
+	volume_faults(&s->hosts[member])->slow_us = scheduler_random(SLOW_DISK_US);
+}
+
+/* victim: the only member that crashes, or NOBODY. */
+static void
+storm_step(struct shard *s, unsigned victim)
+{
+	unsigned member = (unsigned)scheduler_random(s->members);
+	uint64_t drawn = scheduler_random(24);
+	if (drawn < 6)
+		disturb_network(s, member);
+	else if (drawn < 12)
+		command(s, member);
+	else if (drawn < 15)
+		end_some_faults(s, member);
+	else if (drawn == 15 && victim == NOBODY)
+		lose_power(s, member);
+	else if (drawn < 20)
+		crash(s, victim == NOBODY ? member : victim);
+	else if (drawn == 20)
+		freeze(s, member);
+	else if (drawn == 21)
+		stop_one_lcore(s, member);
+	else
+		disturb_disk(s, member);
+}
+
 void
 faults_storm(struct episode *e)
 {
 	struct shard *s = e->shard;
-	unsigned victim = (unsigned)scheduler_random(s->members);
+	unsigned victim = scheduler_random(ONE_VICTIM_ONE) == 0
+				  ? (unsigned)scheduler_random(s->members)
+				  : NOBODY;
+	e->may_stop = true;
 	for (uint64_t left = STORM_STEPS_MIN + scheduler_random(STORM_STEPS_SPAN);
 	     left > 0 && !violated(); left--) {
-		unsigned member = (unsigned)scheduler_random(s->members);
-		uint64_t drawn = scheduler_random(20);
-		if (drawn < 6)
-			disturb_network(s, member);
-		else if (drawn < 12)
-			command(s, member);
-		else if (drawn < 15)
-			end_some_faults(s, member);
-		else if (drawn < 18)
-			crash(e, victim);
-		else if (drawn < 19)
-			freeze(s, member);
-		else
-			stop_one_lcore(s, member);
+		storm_step(s, victim);
 		await_next_step(s);
+	}
+	if (s->setup.mode && s->members == 3 && !s->setup.needs_both &&
+	    scheduler_random(STAYS_DOWN_ONE) == 0) {
+		unsigned third = victim != NOBODY ? victim : (unsigned)scheduler_random(3);
+		shard_kill(s, third);
+		shard_heal(s);
+		recovery_await_two(e, third);
 	}
 }

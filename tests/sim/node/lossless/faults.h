@@ -4,18 +4,21 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "tests/sim/node/lossless/census.h"
 #include "tests/sim/node/lossless/shard.h"
 #include "tests/sim/node/lossless/workload.h"
 
 struct episode {
 	struct shard *shard;
 	struct workload *workload;
-	unsigned p, r, q;   /* the primary, and the two replicas of its set in random order */
-	unsigned s;         /* the spare, if there are four members */
-	uint64_t outage_us; /* set by faults_single(): until a write was acknowledged again */
-	bool began_calm;    /* shard_is_calm(): no earlier episode can cause a further fault */
-	bool may_stop;      /* set by faults_storm(): a member has lost its memory */
-	unsigned takeovers; /* by the operator, in all episodes so far */
+	struct census_watch *census;
+	unsigned p, r, q;     /* the primary, and the two replicas of its set in random order */
+	unsigned s;           /* a spare, if there is one */
+	uint64_t outage_us;   /* set by faults_single(): until a write was acknowledged again */
+	bool began_calm;      /* shard_is_calm(): no earlier episode can cause a further fault */
+	bool may_stop;        /* members have crashed, so the shard may need a census */
+	unsigned stops;       /* for lack of sync-census, in all episodes so far */
+	uint64_t recovery_us; /* the longest so far */
 };
 
 /* Strikes one member, and checks that writes go on while the fault lasts. */

@@ -98,7 +98,7 @@ static void
 hold_acks(struct trial *t)
 {
 	sleep_fully(QUIET_US);
-	shard_hold(t->shard->needs_both ? BIT((t->primary + 1) % 3) : EVERYBODY & ~VOTERS,
+	shard_hold(t->shard->setup.needs_both ? BIT((t->primary + 1) % 3) : EVERYBODY & ~VOTERS,
 		   BIT(t->primary), NET_DATA);
 	t->bytes = 0;
 }
@@ -168,7 +168,7 @@ check_write_without_commit(struct trial *t)
 {
 	struct answer answer;
 	begin(t, "a write that is never committed", t->primary);
-	hold_acks(t);
+	shard_hold(EVERYBODY & ~VOTERS, BIT(t->primary), NET_DATA);
 	caller_say(&t->writer, "SET k 1");
 	sleep_fully(QUIET_US);
 	caller_ask(&t->observer, &answer, "PING");
@@ -192,7 +192,8 @@ fences_check(struct shard *s, unsigned primary)
 	net_lose(0); /* or a retransmission of an earlier reply would count */
 	net_watch(CLIENT_HOST, count_bytes, &t);
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]) && !violated(); i++) {
-		check_row(&t, &rows[i]);
+		if (!rows[i].at_voter || s->setup.voters > 0)
+			check_row(&t, &rows[i]);
 		caller_hang_up(&t.observer);
 	}
 	if (!violated())

@@ -16,6 +16,7 @@
 #include "tests/sim/node/env.h"
 #include "tests/sim/node/lossless/faults.h"
 #include "tests/sim/node/lossless/fences.h"
+#include "tests/sim/node/lossless/outages.h"
 #include "tests/sim/node/lossless/recovery.h"
 #include "tests/sim/node/lossless/schedules.h"
 #include "tests/sim/node/scheduler.h"
@@ -23,16 +24,19 @@
 #define EPISODES     3
 #define BOTH_ONE     10 /* one in so many has min-sync-replicas 2, and only storms */
 #define DETECTOR_ONE 4  /* one in so many has cluster-shard-timeout */
+#define SMALL_ONE    8  /* one in so many has no voter, and as many have one */
 #define FENCES_ONE   20 /* one in so many seeds ends with the checks of fences.h */
 
 struct options {
 	uint64_t seeds, first;
 	const char *only;
+	enum files files; /* FILES_COUNT: from the seed */
 	bool off, fences, all, verbose;
 };
 
 struct totals {
-	uint64_t seeds, failed, virtual_us, episodes, failovers, takeovers, longest_outage_us;
+	uint64_t seeds, failed, virtual_us, episodes, failovers, longest_outage_us;
+	uint64_t longest_recovery_us, stops, censuses, excused;
 	uint64_t operations, acknowledged, lost, seeds_with_loss, not_linearizable;
 };
 
@@ -41,8 +45,9 @@ static struct {
 	struct totals totals;
 	struct shard shard;
 	struct workload workload;
+	struct census_watch census;
 	uint64_t seed;
-	char replay[160];
+	char replay[200];
 } run;
 
 const char *
@@ -59,7 +64,7 @@ env_speaker(void)
 static void
 save_files(struct shard *s)
 {
-	for (unsigned i = 0; i < s->members; i++) {
+	for (unsigned i = 0; i < s->members && s->setup.files == FILES_RDB; i++) {
 		shard_keep_file(s, i);
 		if (scheduler_random(2) == 0)
 			shard_tell(s, i, "BGSAVE");
@@ -72,24 +77,33 @@ is_only(const char *name)
 	return run.options.only != NULL && strcmp(run.options.only, name) == 0;
 }
 
+/* Returns the schedule that --only names for this seed, or NULL. */
+static const struct schedule *
+chosen_schedule(void)
+{
+	if (is_only("outages"))
+		return outage_of_seed(run.seed);
+	return run.options.only != NULL ? schedule_named(run.options.only) : NULL;
+}
+
 /* Returns the name of the episode. */
 static const char *
 run_episode(struct episode *e)
 {
 	const char *only = run.options.only;
-	uint64_t drawn = e->shard->needs_both ? 1 : scheduler_random(5);
+	const struct setup *setup = &e->shard->setup;
+	const struct schedule *schedule = only != NULL ? chosen_schedule() : schedule_draw(setup);
+	uint64_t drawn = setup->needs_both ? 1 : scheduler_random(5);
 	env_say("---- next episode: P is n%u, R is n%u, Q is n%u", e->p, e->r, e->q);
 	if (only != NULL ? is_only("single") : drawn == 0) {
 		if (recovery_await_calm(e))
 			faults_single(e);
 		return "a single fault";
 	}
-	if (only != NULL ? is_only("storm") : drawn < 4) {
+	if (schedule == NULL || (only == NULL && drawn < 4)) {
 		faults_storm(e);
 		return "a storm";
 	}
-	const struct schedule *schedule =
-		only != NULL ? schedule_named(only) : schedule_draw(e->shard->fourth);
 	env_say("---- schedule %s", schedule->name);
 	e->began_calm = shard_is_calm(e->shard);
 	e->workload->think_us = THINK_BUSY_US;
@@ -103,8 +117,9 @@ static void
 run_episodes(struct episode *e)
 {
 	struct totals *t = &run.totals;
+	unsigned episodes = is_only("fences") ? 0 : is_only("outages") ? 1 : EPISODES;
 	bool is_settled = recovery_await(e, "the start");
-	for (unsigned i = 0; i < EPISODES && is_settled && !is_only("fences"); i++) {
+	for (unsigned i = 0; i < episodes && is_settled; i++) {
 		unsigned before = e->p;
 		save_files(e->shard);
 		e->may_stop = false;
@@ -118,44 +133,58 @@ run_episodes(struct episode *e)
 	}
 }
 
-static enum fourth_member
-draw_fourth_member(void)
+/* Without the mode, a cluster needs both voters to fail over. */
+static struct setup
+draw_setup(void)
 {
-	const struct schedule *schedule =
-		run.options.only != NULL ? schedule_named(run.options.only) : NULL;
-	uint64_t drawn = scheduler_random(10);
-	if (schedule != NULL)
-		return schedule->needs;
-	return drawn < 8 ? FOURTH_NONE : drawn == 8 ? FOURTH_ELIGIBLE : FOURTH_INELIGIBLE;
+	static const enum spares spares[16] = {SPARES_ONE, SPARES_ONE, SPARES_INELIGIBLE,
+					       SPARES_TWO};
+	const struct options *o = &run.options;
+	const struct schedule *schedule = chosen_schedule();
+	struct setup setup = {.mode = !o->off};
+	do {
+		uint64_t voters = o->off ? 2 : scheduler_random(SMALL_ONE);
+		setup.voters = voters < 2 ? (unsigned)voters : 2;
+		setup.spares = spares[scheduler_random(16)];
+		setup.files = o->files != FILES_COUNT ? o->files
+						      : (enum files)scheduler_random(FILES_COUNT);
+		setup.census = scheduler_random(2) == 0;
+	} while (schedule != NULL && !schedule_fits(schedule, &setup));
+	setup.needs_both = setup.mode && setup.spares == SPARES_NONE &&
+			   (o->only == NULL || is_only("storm") || is_only("fences")) &&
+			   run.seed % BOTH_ONE == 3;
+	if (run.seed % DETECTOR_ONE == 2)
+		setup.shard_timeout_ms = 30 + (uint32_t)scheduler_random(120);
+	return setup;
 }
 
 static void
 run_shard(void *owner)
 {
 	struct totals *t = &run.totals;
-	struct episode e = {.shard = &run.shard, .workload = &run.workload};
+	struct episode e = {.shard = &run.shard, .workload = &run.workload, .census = &run.census};
+	struct setup setup = draw_setup();
 	(void)owner;
-	run.shard = (struct shard){.mode = !run.options.off, .fourth = draw_fourth_member()};
-	run.shard.needs_both =
-		run.shard.mode && run.shard.fourth == FOURTH_NONE &&
-		(run.options.only == NULL || is_only("storm") || is_only("fences")) &&
-		run.seed % BOTH_ONE == 3;
-	if (run.seed % DETECTOR_ONE == 2)
-		run.shard.shard_timeout_ms = 30 + (uint32_t)scheduler_random(120);
-	shard_begin(&run.shard);
+	shard_begin(&run.shard, &setup);
 	workload_start(&run.workload, &run.shard);
+	census_watch_start(&run.census, &run.workload);
 	run_episodes(&e);
 	bool checks_fences =
-		run.shard.mode && (run.options.fences || is_only("fences") ||
-				   (run.options.only == NULL && scheduler_random(FENCES_ONE) == 0));
+		setup.mode && (run.options.fences || is_only("fences") ||
+			       (run.options.only == NULL && scheduler_random(FENCES_ONE) == 0));
 	if (checks_fences)
 		recovery_await_calm(&e);
 	bool explains = !run.options.off || run.options.verbose;
 	struct history_result result = workload_finish(&run.workload, explains ? stdout : NULL);
 	if (checks_fences && !violated())
 		fences_check(&run.shard, e.p);
+	census_watch_stop(&run.census);
 	shard_end(&run.shard);
-	t->takeovers += e.takeovers;
+	if (e.recovery_us > t->longest_recovery_us)
+		t->longest_recovery_us = e.recovery_us;
+	t->stops += e.stops;
+	t->censuses += run.census.count;
+	t->excused += run.census.excused;
 	t->operations += result.operations;
 	t->acknowledged += result.acknowledged;
 	t->lost += result.lost;
@@ -174,9 +203,11 @@ run_seed(uint64_t seed)
 	const struct options *o = &run.options;
 	snprintf(run.replay, sizeof(run.replay),
 		 "seed %lu failed: scripts/sim-node --lossless --first %lu --seeds 1 "
-		 "--verbose%s%s%s%s\n",
+		 "--verbose%s%s%s%s%s%s\n",
 		 seed, seed, o->off ? " --off" : "", o->fences ? " --fences" : "",
-		 o->only != NULL ? " --only " : "", o->only != NULL ? o->only : "");
+		 o->only != NULL ? " --only " : "", o->only != NULL ? o->only : "",
+		 o->files != FILES_COUNT ? " --files " : "",
+		 o->files != FILES_COUNT ? shard_files_name(o->files) : "");
 	run.seed = seed;
 	violations_forget();
 	scheduler_begin(seed);
@@ -200,19 +231,40 @@ on_crash(int signal_number)
 }
 
 static bool
+read_files(const char *name, enum files *files)
+{
+	for (*files = 0; *files < FILES_COUNT; (*files)++)
+		if (strcmp(shard_files_name(*files), name) == 0)
+			return true;
+	fprintf(stderr, "there are no files %s\n", name);
+	return false;
+}
+
+/* Returns whether the episode exists, and can run with the other options. */
+static bool
+can_run(const struct options *o)
+{
+	const struct schedule *schedule = schedule_named(o->only);
+	if (is_only("outages"))
+		return !o->off && o->files == FILES_COUNT;
+	if (schedule == NULL)
+		return is_only("single") || is_only("storm") || is_only("fences");
+	return !(o->off && schedule->needs_mode) &&
+	       (o->files == FILES_COUNT || schedule->files == 0 ||
+		(schedule->files & BIT(o->files)) != 0);
+}
+
+static bool
 read_options(int argc, char **argv, struct options *o)
 {
+	/* clang-format off */
 	static const struct option options[] = {
-		{"seeds",   1, NULL, 'n'},
-                {"first",   1, NULL, 'f'},
-                {"only",    1, NULL, 'x'},
-		{"off",     0, NULL, 'o'},
-                {"all",     0, NULL, 'a'},
-                {"verbose", 0, NULL, 'v'},
-		{"fences",  0, NULL, 'c'},
-                {NULL,      0, NULL, 0  },
+		{"seeds", 1, NULL, 'n'}, {"first", 1, NULL, 'f'}, {"only", 1, NULL, 'x'},
+		{"files", 1, NULL, 'd'}, {"off", 0, NULL, 'o'}, {"all", 0, NULL, 'a'},
+		{"verbose", 0, NULL, 'v'}, {"fences", 0, NULL, 'c'}, {NULL, 0, NULL, 0},
 	};
-	*o = (struct options){.seeds = 20, .first = 1};
+	/* clang-format on */
+	*o = (struct options){.seeds = 20, .first = 1, .files = FILES_COUNT};
 	for (int c; (c = getopt_long(argc, argv, "", options, NULL)) != -1;) {
 		if (c == 'n')
 			o->seeds = strtoull(optarg, NULL, 10);
@@ -220,16 +272,15 @@ read_options(int argc, char **argv, struct options *o)
 			o->first = strtoull(optarg, NULL, 10);
 		else if (c == 'x')
 			o->only = optarg;
-		else if (c == '?')
+		else if (c == '?' || (c == 'd' && !read_files(optarg, &o->files)))
 			return false;
 		o->off |= c == 'o';
 		o->fences |= c == 'c';
 		o->all |= c == 'a';
 		o->verbose |= c == 'v';
 	}
-	if (o->only != NULL && schedule_named(o->only) == NULL && !is_only("single") &&
-	    !is_only("storm") && !is_only("fences")) {
-		fprintf(stderr, "there is no episode %s\n", o->only);
+	if (o->only != NULL && !can_run(o)) {
+		fprintf(stderr, "there is no episode %s with these options\n", o->only);
 		return false;
 	}
 	return optind == argc && o->seeds > 0;
@@ -248,14 +299,16 @@ main(int argc, char **argv)
 	for (uint64_t i = 0; i < o->seeds && (t->failed == 0 || o->all); i++)
 		run_seed(o->first + i);
 	printf("%lu seeds with sync-replication %s, %.0f virtual s in %.1f s of CPU\n"
-	       "%lu episodes, %lu of them changed the primary, %lu needed TAKEOVER\n"
-	       "longest outage after a single fault: %lu ms\n"
+	       "%lu episodes, %lu of them changed the primary, %lu stopped without sync-census\n"
+	       "%lu censuses lost %lu writes that no member had any more\n"
+	       "longest outage after a single fault: %lu ms; longest recovery: %lu ms\n"
 	       "%lu operations, %lu writes acknowledged, %lu of them lost in %lu seeds\n"
 	       "%lu seeds are not linearizable, %lu seeds failed\n",
 	       t->seeds, o->off ? "no" : "yes", (double)t->virtual_us / 1e6,
-	       (double)clock() / CLOCKS_PER_SEC, t->episodes, t->failovers, t->takeovers,
-	       t->longest_outage_us / 1000, t->operations, t->acknowledged, t->lost,
-	       t->seeds_with_loss, t->not_linearizable, t->failed);
+	       (double)clock() / CLOCKS_PER_SEC, t->episodes, t->failovers, t->stops, t->censuses,
+	       t->excused, t->longest_outage_us / 1000, t->longest_recovery_us / 1000,
+	       t->operations, t->acknowledged, t->lost, t->seeds_with_loss, t->not_linearizable,
+	       t->failed);
 	if (o->off && t->lost == 0)
 		puts("no write was lost without the mode, so these faults prove nothing");
 	return t->failed != 0 || (o->off && t->lost == 0);

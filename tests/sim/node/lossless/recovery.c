@@ -1,5 +1,4 @@
-/* tests/sim/node/lossless/recovery.c - reads INFO replication, and decides by the rules of the
- * model whether a shard could go on by itself. */
+/* tests/sim/node/lossless/recovery.c - reads INFO replication and CLUSTER INFO. */
 #include "tests/sim/node/lossless/recovery.h"
 
 #include <stdlib.h>
@@ -7,11 +6,13 @@
 
 #include "tests/sim/node/book.h"
 #include "tests/sim/node/caller.h"
+#include "tests/sim/node/env.h"
 #include "tests/sim/node/scheduler.h"
 
-#define SETTLE_US   30000000
-#define OPERATOR_US 8000000
-#define LOOK_US     5000
+#define SETTLE_US     30000000
+#define STOPPED_US    4000000 /* without a write, before the members are asked why */
+#define IDLE_THINK_US (10 * THINK_US)
+#define LOOK_US       5000
 
 struct member {
 	bool answered, primary, whole, changing, refuses;
@@ -51,17 +52,29 @@ inspect(const struct shard *s, unsigned member)
 unsigned
 recovery_committed_set(const struct shard *s, unsigned primary)
 {
-	if (!s->mode)
+	if (!s->setup.mode)
 		return BIT((primary + 1) % s->members) | BIT((primary + 2) % s->members);
 	struct member m = inspect(s, primary);
 	return m.changing || m.refuses ? 0 : m.set;
 }
 
+/* Returns those of these members that say that they are not whole. */
+static unsigned
+broken_among(const struct shard *s, unsigned members)
+{
+	unsigned broken = 0;
+	for (unsigned i = 0; i < s->members; i++) {
+		struct member m = (members & BIT(i)) != 0 ? inspect(s, i) : (struct member){0};
+		broken |= m.answered && !m.whole ? BIT(i) : 0;
+	}
+	return broken;
+}
+
 static bool
 all_are_whole(const struct shard *s)
 {
-	for (unsigned i = 0; i < s->members && s->mode; i++)
-		if (!inspect(s, i).whole)
+	for (unsigned i = 0; i < s->members && s->setup.mode; i++)
+		if ((s->gone & BIT(i)) == 0 && !inspect(s, i).whole)
 			return false;
 	return true;
 }
@@ -77,72 +90,79 @@ print_members(const struct shard *s)
 	}
 }
 
-/* Returns whether the replica of a spare's set has missed the record that made that set, and so
- * still needs the consent of a member that is not whole. */
 static bool
-set_is_unknown(const struct member *members, const struct member *spare, unsigned broken)
+fail(const struct shard *s, const char *after)
 {
-	if (__builtin_popcount(spare->set) != 1)
-		return false;
-	const struct member *only = &members[__builtin_ctz(spare->set)];
-	return !only->primary && only->epoch < spare->epoch && (only->set & ~spare->set) == broken;
+	print_members(s);
+	violate("no progress: the shard has not recovered %d s after %s", SETTLE_US / 1000000,
+		after);
+	return false;
 }
 
-/* Returns whether the whole member with the greatest position needs the consent of a member that is
- * not whole, and cannot let that member catch up. */
+/* ---- a shard without sync-census ---- */
+
+/* Two whole members need no census. A shard that replaces a member has only two for a while. */
 static bool
-is_blocked(const struct shard *s, const struct member *members)
+needs_census(const struct episode *e)
 {
-	const struct member *best = NULL;
-	unsigned broken = 0;
-	uint64_t promise = 0;
-	for (const struct member *m = members; m < members + s->members; m++) {
-		if (!m->answered)
-			return false;
-		if (!m->whole) {
-			broken |= BIT(m - members);
-			promise = m->promise > promise ? m->promise : promise;
-		} else if (best == NULL || m->epoch > best->epoch ||
-			   (m->epoch == best->epoch && (m->primary || m->offset > best->offset))) {
-			best = m;
-		}
+	const struct shard *s = e->shard;
+	int fewest = s->setup.spares == SPARES_NONE ? 2 : 1;
+	return e->may_stop && s->setup.files != FILES_ALWAYS &&
+	       __builtin_popcount(broken_among(s, shard_members(s))) >= fewest;
+}
+
+/* A spare need not know. */
+static bool
+says_why(const struct shard *s)
+{
+	unsigned count = 0;
+	for (unsigned i = 0; i < s->members; i++) {
+		struct answer info;
+		shard_ask(s, i, "CLUSTER INFO", &info);
+		count += strstr(info.text, "cluster_state:fail") != NULL &&
+			 strstr(info.text, "sync_waits_for:census") != NULL;
 	}
-	if (best == NULL || broken == 0 || (best->primary && promise <= best->epoch))
-		return false;
-	unsigned self = (unsigned)(best - members), deciders = best->set & ~BIT(self);
-	bool is_member = (best->set & BIT(self)) != 0;
-	/* INFO does not show who counts during a change, or at a primary that was deposed. */
-	if (best->primary ? best->changing : !is_member)
-		return (deciders & broken) != 0 || deciders == 0 ||
-		       (!best->primary && set_is_unknown(members, best, broken));
-	return deciders != 0 && (deciders & ~broken) == 0;
-}
-
-static unsigned
-greatest_position(const struct shard *s, const struct member *members)
-{
-	const struct member *best = members;
-	for (const struct member *m = members + 1; m < members + s->members; m++)
-		if (m->epoch != best->epoch ? m->epoch > best->epoch : m->offset > best->offset)
-			best = m;
-	return (unsigned)(best - members);
+	return count >= (s->setup.spares == SPARES_NONE ? 3 : 2);
 }
 
 static void
-call_operator(struct episode *e)
+allow_census(struct episode *e)
+{
+	env_say("---- the shard has stopped");
+	e->stops++;
+	e->census->is_allowed = true;
+	shard_configure(e->shard, EVERYBODY, "sync-census", "yes");
+}
+
+static void
+forbid_census(struct episode *e)
+{
+	shard_configure(e->shard, EVERYBODY, "sync-census", "no");
+	e->census->is_allowed = false;
+}
+
+/* ---- waiting ---- */
+
+bool
+recovery_await_write(struct episode *e, unsigned members, const char *after)
+{
+	e->workload->think_us = THINK_US;
+	return !violated() &&
+	       (workload_await_ack(e->workload, members, SETTLE_US) || fail(e->shard, after));
+}
+
+void
+recovery_await_two(struct episode *e, unsigned third)
 {
 	struct shard *s = e->shard;
-	struct member members[MEMBERS_MAX] = {{0}};
-	if (!s->mode || !e->may_stop)
-		return;
-	for (unsigned i = 0; i < s->members; i++)
-		members[i] = inspect(s, i);
-	if (!is_blocked(s, members))
-		return;
-	unsigned member = greatest_position(s, members);
-	/* It may now show writes that no other member has. */
-	s->reached[(member + 1) % s->members] = shard_reached(s, member);
-	e->takeovers += shard_tell(s, member, "CLUSTER FAILOVER TAKEOVER");
+	unsigned two = shard_members(s) & ~BIT(third);
+	uint64_t begun_us = scheduler_now_us();
+	env_say("---- n%u stays down", third);
+	do
+		shard_revive(s, two);
+	while (!workload_await_ack(e->workload, two, 2 * s->timeout_us) && !violated() &&
+	       broken_among(s, two) == 0 &&
+	       (scheduler_now_us() < begun_us + SETTLE_US || fail(s, "the end of a third member")));
 }
 
 static void
@@ -152,36 +172,49 @@ assign_roles(struct episode *e, unsigned set)
 		e->r = (unsigned)scheduler_random(e->shard->members);
 	while ((set & BIT(e->r)) == 0);
 	e->q = (unsigned)__builtin_ctz(set & ~BIT(e->r));
-	e->s = (unsigned)__builtin_ctz(~(set | BIT(e->p)));
+	e->s = (unsigned)__builtin_ctz(~(set | BIT(e->p) | e->shard->gone));
+}
+
+/* since_us: since when e->p has been the settled primary. */
+static bool
+has_recovered(struct episode *e, uint64_t *since_us)
+{
+	const struct shard *s = e->shard;
+	unsigned primary = shard_settled_primary(s);
+	if (primary != e->p || primary == NOBODY)
+		*since_us = scheduler_now_us();
+	e->p = primary;
+	if (!workload_has_acked(e->workload, BIT(primary), *since_us + s->timeout_us))
+		return false;
+	unsigned set = recovery_committed_set(s, primary);
+	if (__builtin_popcount(set & ~s->gone) != 2 || !all_are_whole(s))
+		return false;
+	assign_roles(e, set);
+	return true;
 }
 
 bool
 recovery_await(struct episode *e, const char *after)
 {
 	struct shard *s = e->shard;
-	uint64_t begun_us = scheduler_now_us(), since_us = 0, operator_us = begun_us + OPERATOR_US;
-	for (e->p = NOBODY; !violated(); scheduler_sleep(LOOK_US)) {
-		unsigned primary = shard_settled_primary(s), set = 0;
-		if (primary != e->p || primary == NOBODY)
-			since_us = scheduler_now_us();
-		e->p = primary;
-		if (workload_has_acked(e->workload, BIT(primary), since_us + s->timeout_us))
-			set = recovery_committed_set(s, primary);
-		if (__builtin_popcount(set) == 2 && all_are_whole(s)) {
-			assign_roles(e, set);
-			return true;
-		}
-		if (scheduler_now_us() > operator_us) {
-			call_operator(e);
-			operator_us += OPERATOR_US;
-		}
-		if (scheduler_now_us() > begun_us + SETTLE_US) {
-			print_members(s);
-			violate("no progress: the shard has not recovered %d s after %s",
-				SETTLE_US / 1000000, after);
-		}
+	uint64_t begun_us = scheduler_now_us(), since_us = 0, ask_at_us = begun_us + STOPPED_US;
+	for (e->p = NOBODY; !violated() && !has_recovered(e, &since_us); scheduler_sleep(LOOK_US)) {
+		shard_revive(s, EVERYBODY);
+		uint64_t now_us = scheduler_now_us();
+		if (now_us > begun_us + SETTLE_US)
+			return fail(s, after);
+		if (now_us < ask_at_us || e->census->is_allowed)
+			continue;
+		ask_at_us += s->timeout_us;
+		if (!workload_has_acked(e->workload, EVERYBODY, now_us - STOPPED_US / 2) &&
+		    needs_census(e) && says_why(s))
+			allow_census(e);
 	}
-	return false;
+	if (scheduler_now_us() - begun_us > e->recovery_us)
+		e->recovery_us = scheduler_now_us() - begun_us;
+	if (e->census->is_allowed && !s->setup.census)
+		forbid_census(e);
+	return !violated();
 }
 
 bool
@@ -189,7 +222,7 @@ recovery_await_calm(struct episode *e)
 {
 	uint64_t until_us = scheduler_now_us() + SETTLE_US;
 	while (!violated() && !shard_is_calm(e->shard)) {
-		e->workload->think_us = 10 * THINK_US;
+		e->workload->think_us = IDLE_THINK_US;
 		while (!shard_is_calm(e->shard) && scheduler_now_us() < until_us)
 			scheduler_sleep(LOOK_US);
 		e->workload->think_us = THINK_US;

@@ -3,12 +3,18 @@
 #pragma once
 #include "tests/sim/node/lossless/faults.h"
 
+#define SCHEDULE(function) .name = #function, .run = function
+
 struct schedule {
 	const char *name;
 	void (*run)(struct episode *e);
-	enum fourth_member needs; /* FOURTH_NONE: it runs only with three members */
+	enum spares spares;
+	unsigned files, voters; /* a bit for each value with which it runs; 0: with all */
+	bool needs_mode, needs_census;
 };
 
 /* Returns NULL if there is no schedule of this name. */
 const struct schedule *schedule_named(const char *name);
-const struct schedule *schedule_draw(enum fourth_member fourth);
+bool schedule_fits(const struct schedule *schedule, const struct setup *setup);
+/* Returns NULL if none fits. */
+const struct schedule *schedule_draw(const struct setup *setup);

@@ -5,6 +5,7 @@
 #include <ftw.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "app/control/cluster_node_state.h"
@@ -14,26 +15,33 @@
 #include "tests/sim/node/caller.h"
 #include "tests/sim/node/env.h"
 #include "tests/sim/node/scheduler.h"
+#include "tests/sim/node/volume.h"
 
 #define TIMEOUT_MS_MIN  300
 #define TIMEOUT_MS_SPAN 300
 #define CLOCK_ERROR_MAX 50 /* per mille, so that two rates differ by less than 1/8 */
 #define SWITCH_ONE      16
 #define TELL_US         20000
-#define TELL_ATTEMPTS   10
+#define TELL_ATTEMPTS   100
 #define SHUTDOWN_US     500000
+#define SWITCH_US       30000000
 #define LOOK_US         1000
 #define PATH_LEN        256
-
-#define COMMON_DIRECTIVES "cluster-migration-barrier", "9", "repl-diskless-sync-delay", "0"
 
 static bool
 exists(const struct shard *s, unsigned host)
 {
-	return host < s->members || host >= MEMBERS_MAX;
+	return host < s->members || (host >= MEMBERS_MAX && host < MEMBERS_MAX + s->setup.voters);
 }
 
-/* The voters have slots 0 and 1, which no key of the workload has. */
+const char *
+shard_files_name(enum files files)
+{
+	static const char *const names[FILES_COUNT] = {"rdb", "everysec", "always"};
+	return names[files];
+}
+
+/* The voters have the first slots, which no key of the workload has. */
 static void
 write_nodes_file(const struct shard *s, unsigned self)
 {
@@ -47,7 +55,7 @@ write_nodes_file(const struct shard *s, unsigned self)
 		fprintf(file, "%s 10.0.0.%u:%u@%u %s", s->ids[i], i + 1, HOST_PORT,
 			HOST_PORT + 10000, i == self ? "myself," : "");
 		if (i == 0)
-			fputs("master - 0 0 3 connected 2-16383\n", file);
+			fprintf(file, "master - 0 0 3 connected %u-16383\n", s->setup.voters);
 		else if (i < MEMBERS_MAX)
 			fprintf(file, "slave %s 0 0 3 connected\n", s->ids[0]);
 		else
@@ -58,41 +66,70 @@ write_nodes_file(const struct shard *s, unsigned self)
 	fclose(file);
 }
 
+static const char *
+yes_or_no(bool yes)
+{
+	return yes ? "yes" : "no";
+}
+
+static void
+set_directives(struct shard *s, unsigned host, bool mode)
+{
+	const struct setup *setup = &s->setup;
+	bool is_member = host < MEMBERS_MAX;
+	/* clang-format off */
+	const char *const directives[2 * DIRECTIVES_MAX] = {
+		"cluster-migration-barrier", "9",
+		"repl-diskless-sync-delay", "0",
+		"sync-replication", yes_or_no(is_member && mode),
+		"sync-census", yes_or_no(setup->census),
+		"sync-eligible", yes_or_no(host != 3 || setup->spares != SPARES_INELIGIBLE),
+		"min-sync-replicas", is_member && setup->needs_both ? "2" : "1",
+		"appendonly", yes_or_no(is_member && setup->files != FILES_RDB),
+		"appendfsync", setup->files == FILES_ALWAYS ? "always" : "everysec"};
+	/* clang-format on */
+	memcpy(s->directives[host], directives, sizeof(directives));
+}
+
 static struct host_shape
 shape_of(const struct shard *s, unsigned host)
 {
-	static const char *const plain[] = {COMMON_DIRECTIVES, NULL};
-	static const char *const member[] = {COMMON_DIRECTIVES, "sync-replication", "yes", NULL};
-	static const char *const spare[] = {
-		COMMON_DIRECTIVES, "sync-replication", "yes", "sync-eligible", "no", NULL};
-	static const char *const both[] = {
-		COMMON_DIRECTIVES, "sync-replication", "yes", "min-sync-replicas", "2", NULL};
 	struct host_shape shape = {.data_lcores = 1,
 				   .queues = 1,
 				   .cluster = true,
 				   .node_timeout_ms = (uint32_t)(s->timeout_us / 1000),
-				   .directives = plain};
+				   .directives = s->directives[host]};
 	if (host >= MEMBERS_MAX)
 		return shape;
 	shape.data_lcores = 1 + (unsigned)scheduler_random(3);
 	shape.queues = 1 + (unsigned)scheduler_random(shape.data_lcores);
-	shape.shard_timeout_ms = s->shard_timeout_ms;
+	shape.shard_timeout_ms = s->setup.shard_timeout_ms;
 	shape.switch_one = SWITCH_ONE;
 	shape.clock_error = (int)scheduler_random(2 * CLOCK_ERROR_MAX + 1) - CLOCK_ERROR_MAX;
-	if (s->needs_both)
-		shape.directives = both;
-	else if (s->mode)
-		shape.directives = host == 3 && s->fourth == FOURTH_INELIGIBLE ? spare : member;
 	return shape;
 }
 
-void
-shard_begin(struct shard *s)
+/* A primary that starts with slots and without a mark could not know that it has lost nothing. */
+static void
+begin_mode(struct shard *s)
 {
+	uint64_t until_us = scheduler_now_us() + SWITCH_US;
+	while (shard_settled_primary(s) == NOBODY && scheduler_now_us() < until_us)
+		scheduler_sleep(LOOK_US);
+	shard_configure(s, EVERYBODY, "sync-replication", "yes");
+	shard_await_mode(s, true);
+	for (unsigned i = 0; i < s->members; i++)
+		set_directives(s, i, true);
+}
+
+void
+shard_begin(struct shard *s, const struct setup *setup)
+{
+	*s = (struct shard){.setup = *setup};
 	snprintf(s->root, sizeof(s->root), "%s/pollis-sim-XXXXXX",
 		 access("/dev/shm", W_OK) == 0 ? "/dev/shm" : "/tmp");
 	ASSERT(mkdtemp(s->root) != NULL);
-	s->members = s->fourth == FOURTH_NONE ? 3 : 4;
+	s->members = 3 + (setup->spares != SPARES_NONE) + (setup->spares == SPARES_TWO);
 	s->timeout_us = (TIMEOUT_MS_MIN + scheduler_random(TIMEOUT_MS_SPAN)) * 1000;
 	s->lease_us = s->timeout_us / 2;
 	for (unsigned i = 0; i < SHARD_HOSTS; i++)
@@ -101,17 +138,21 @@ shard_begin(struct shard *s)
 	for (unsigned i = 0; i < SHARD_HOSTS; i++) {
 		if (!exists(s, i))
 			continue;
+		set_directives(s, i, false);
 		struct host_shape shape = shape_of(s, i);
 		host_create(&s->hosts[i], i, &shape, s->root);
 		write_nodes_file(s, i);
+		if (i < s->members)
+			volume_mount(&s->hosts[i]);
 		host_boot(&s->hosts[i]);
 	}
 	callers_begin(CLIENT_HOST);
-	env_say("---- %u members, node timeout %lu ms, shard timeout %u ms", s->members,
-		s->timeout_us / 1000, s->shard_timeout_ms);
-	/* A primary that starts with slots cannot know that it has lost nothing. */
-	for (unsigned i = 0; s->mode && !shard_tell(s, 0, "CLUSTER FAILOVER TAKEOVER"); i++)
-		ASSERT(i < TELL_ATTEMPTS);
+	env_say("---- %u members, %u voters, files: %s, census: %s, node timeout %lu ms, shard "
+		"timeout %u ms",
+		s->members, setup->voters, shard_files_name(setup->files), yes_or_no(setup->census),
+		s->timeout_us / 1000, setup->shard_timeout_ms);
+	if (setup->mode)
+		begin_mode(s);
 }
 
 static int
@@ -125,12 +166,21 @@ void
 shard_end(struct shard *s)
 {
 	callers_end();
-	for (unsigned i = 0; i < SHARD_HOSTS; i++)
+	for (unsigned i = 0; i < SHARD_HOSTS; i++) {
+		if (i < s->members)
+			volume_unmount(&s->hosts[i]);
 		host_switch_off(&s->hosts[i]);
+	}
 	nftw(s->root, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
 }
 
 /* ---- state ---- */
+
+unsigned
+shard_members(const struct shard *s)
+{
+	return (BIT(s->members) - 1) & ~s->gone;
+}
 
 bool
 shard_is_primary(const struct shard *s, unsigned member)
@@ -146,7 +196,7 @@ shard_settled_primary(const struct shard *s)
 		primary++;
 	for (unsigned i = 0; i < s->members; i++) {
 		const struct host *host = &s->hosts[i];
-		if (i != primary &&
+		if (i != primary && (s->gone & BIT(i)) == 0 &&
 		    (!host_in_sync(host) ||
 		     address_to_ipv4(host->node.repl->primary_address) != HOST_ADDRESS(primary)))
 			return NOBODY;
@@ -155,13 +205,23 @@ shard_settled_primary(const struct shard *s)
 }
 
 static bool
-is_calm(const struct host *host)
+is_gone(const struct shard *s, const struct node_id *id)
+{
+	for (unsigned i = 0; i < s->members; i++)
+		if (memcmp(id->bytes, s->ids[i], SHARD_ID_LEN) == 0)
+			return (s->gone & BIT(i)) != 0;
+	return false;
+}
+
+static bool
+is_calm(const struct shard *s, const struct host *host)
 {
 	if (!host->alive)
 		return false;
 	const struct cluster *c = host->node.cluster->cluster;
 	for (uint32_t i = 0; i < c->high; i++)
-		if (c->nodes[i].in_use && node_has(&c->nodes[i], NODE_FAIL))
+		if (c->nodes[i].in_use && node_has(&c->nodes[i], NODE_FAIL) &&
+		    !is_gone(s, &c->nodes[i].id))
 			return false;
 	return c->manual.state == MANUAL_IDLE && c->election.state == ELECTION_IDLE &&
 	       c->consent.wanted_ms == 0 && c->consent.outbid_ms == 0;
@@ -171,7 +231,7 @@ bool
 shard_is_calm(const struct shard *s)
 {
 	for (unsigned i = 0; i < SHARD_HOSTS; i++)
-		if (exists(s, i) && !is_calm(&s->hosts[i]))
+		if (exists(s, i) && (s->gone & BIT(i)) == 0 && !is_calm(s, &s->hosts[i]))
 			return false;
 	return true;
 }
@@ -197,6 +257,25 @@ shard_reached(struct shard *s, unsigned member)
 	return s->reached[member];
 }
 
+void
+shard_await_mode(const struct shard *s, bool on)
+{
+	uint64_t until_us = scheduler_now_us() + SWITCH_US;
+	for (unsigned i = 0; i < s->members; i++)
+		while (s->hosts[i].node.repl->lossless.on != on && !violated()) {
+			if (scheduler_now_us() > until_us)
+				violate("no progress: n%u does not switch the mode", i);
+			scheduler_sleep(LOOK_US);
+		}
+}
+
+uint64_t
+shard_promise(const struct shard *s, unsigned member)
+{
+	const struct host *host = &s->hosts[member];
+	return host->alive ? host->node.cluster->cluster->live.promise : s->promised[member];
+}
+
 /* ---- faults ---- */
 
 bool
@@ -210,24 +289,36 @@ shard_tell(struct shard *s, unsigned member, const char *command)
 	return answer.kind != ANSWER_NONE && answer.kind != ANSWER_ERROR;
 }
 
+void
+shard_insist(const struct shard *s, unsigned host, const char *command)
+{
+	struct caller c = {.conn = NULL};
+	struct answer answer = {.kind = ANSWER_NONE};
+	env_say("---- %s: %s", s->hosts[host].name, command);
+	if (caller_call(&c, host))
+		caller_ask(&c, &answer, "%s", command);
+	caller_hang_up(&c);
+	if (answer.kind != ANSWER_TEXT)
+		violate("n%u answers %s with '%s'", host, command, answer.text);
+}
+
+void
+shard_configure(struct shard *s, unsigned members, const char *name, const char *value)
+{
+	char command[PATH_LEN];
+	snprintf(command, sizeof(command), "CONFIG SET %s %s", name, value);
+	for (unsigned i = 0; i < s->members; i++)
+		for (unsigned n = 0;
+		     (members & BIT(i)) != 0 && s->hosts[i].alive && n < TELL_ATTEMPTS; n++)
+			if (shard_tell(s, i, command))
+				break;
+}
+
 static const char *
 path_of(const struct shard *s, unsigned member, const char *name, char path[PATH_LEN])
 {
 	snprintf(path, PATH_LEN, "%s/%s", s->hosts[member].dir, name);
 	return path;
-}
-
-void
-shard_save(const struct shard *s, unsigned member)
-{
-	struct caller c = {.conn = NULL};
-	struct answer answer = {.kind = ANSWER_NONE};
-	env_say("---- %s: SAVE", s->hosts[member].name);
-	if (caller_call(&c, member))
-		caller_ask(&c, &answer, "SAVE");
-	caller_hang_up(&c);
-	if (answer.kind != ANSWER_TEXT)
-		violate("n%u answers SAVE with '%s'", member, answer.text);
 }
 
 void
@@ -245,13 +336,33 @@ end_member(struct shard *s, unsigned member, void (*kill)(struct host *host))
 	env_say("---- n%u is killed", member);
 	interleave_end(&s->hosts[member]);
 	shard_reached(s, member);
-	kill(&s->hosts[member]);
+	s->promised[member] = shard_promise(s, member);
+	volume_kill(&s->hosts[member], kill);
 }
 
 void
 shard_kill(struct shard *s, unsigned member)
 {
 	end_member(s, member, host_kill_somehow);
+	if (scheduler_random(3) != 0)
+		volume_lose_power(&s->hosts[member]);
+}
+
+/* The lcores are frozen, so that no node learns of another's end. */
+void
+shard_lose_power(struct shard *s, unsigned members)
+{
+	env_say("---- the power of hosts %#x fails", members);
+	for (unsigned i = 0; i < s->members; i++)
+		if ((members & BIT(i)) != 0 && s->hosts[i].alive)
+			host_freeze(&s->hosts[i], true);
+	for (unsigned i = 0; i < s->members; i++) {
+		if ((members & BIT(i)) == 0)
+			continue;
+		end_member(s, i, host_kill);
+		host_switch_off(&s->hosts[i]);
+		volume_lose_power(&s->hosts[i]);
+	}
 }
 
 void
@@ -277,8 +388,9 @@ shard_restart(struct shard *s, unsigned member, enum restart_data data)
 {
 	static const char *const names[] = {"empty", "from its last file", "from an old file"};
 	char last[PATH_LEN], old[PATH_LEN];
-	if (s->hosts[member].alive)
+	if (s->hosts[member].alive || (s->gone & BIT(member)) != 0)
 		return;
+	data = s->setup.files == FILES_RDB ? data : DATA_LAST_FILE;
 	env_say("---- n%u restarts %s", member, names[data]);
 	if (data != DATA_LAST_FILE)
 		unlink(path_of(s, member, "dump.rdb", last));
@@ -319,13 +431,35 @@ shard_reject(unsigned a, unsigned b, enum net_traffic traffic)
 }
 
 void
+shard_cut(unsigned from, unsigned to)
+{
+	env_say("---- cut from hosts %#x to hosts %#x", from, to);
+	for (unsigned a = 0; a < SHARD_HOSTS; a++)
+		for (unsigned b = 0; b < SHARD_HOSTS; b++)
+			if ((from & BIT(a)) != 0 && (to & BIT(b)) != 0)
+				net_cut(a, b, true);
+}
+
+void
+shard_revive(struct shard *s, unsigned members)
+{
+	for (unsigned i = 0; i < s->members; i++) {
+		if ((members & BIT(i)) == 0)
+			continue;
+		if (volume_has_exited(&s->hosts[i]))
+			shard_kill(s, i);
+		shard_restart(s, i, DATA_LAST_FILE);
+	}
+}
+
+void
 shard_heal(struct shard *s)
 {
 	env_say("---- all faults end");
 	net_heal();
-	for (unsigned i = 0; i < s->members; i++)
-		if (s->hosts[i].alive)
+	for (unsigned i = 0; i < s->members; i++) {
+		*volume_faults(&s->hosts[i]) = (struct volume_faults){0};
+		if (s->hosts[i].alive && !volume_has_exited(&s->hosts[i]))
 			host_freeze(&s->hosts[i], false);
-		else
-			shard_restart(s, i, DATA_LAST_FILE);
+	}
 }

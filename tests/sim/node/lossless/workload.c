@@ -12,7 +12,6 @@
 
 #define WRITERS        2 /* of each member, besides one reader */
 #define GROUP_TOKENS   40
-#define TOKENS_MAX     100000
 #define REPLICA_ONE    16 /* one in so many operations is sent although the member is a replica */
 #define HALF_CLOSE_ONE 50
 #define OLD_GROUP_ONE  5
@@ -46,7 +45,7 @@ static void
 check_token_is_replicated(struct shard *s, unsigned member, const void *token)
 {
 	uint8_t recent[RECENT_BYTES];
-	if (!s->mode || !shard_is_primary(s, member))
+	if (!s->setup.mode || s->is_switching || !shard_is_primary(s, member))
 		return;
 	const struct stream *stream = &s->hosts[member].node.repl->stream;
 	uint64_t end = stream_committed(stream), from = stream_oldest(stream);
@@ -127,7 +126,8 @@ static bool
 is_refusal(const struct answer *answer)
 {
 	static const char *const errors[] = {"MOVED ",     "CLUSTERDOWN ", "NOSYNCREPLICAS ",
-					     "EXECABORT ", "LOADING ",     "UNBLOCKED "};
+					     "EXECABORT ", "LOADING ",     "UNBLOCKED ",
+					     "MISCONF "};
 	for (size_t i = 0; i < sizeof(errors) / sizeof(errors[0]); i++)
 		if (strncmp(answer->text, errors[i], strlen(errors[i])) == 0)
 			return answer->count == 1;
@@ -151,6 +151,26 @@ record_reply(FILE *out, enum kind kind, const struct answer *answer)
 		fprintf(out, " queue=%s", tokens + log_len + 1);
 }
 
+unsigned
+workload_token_number(const void *token)
+{
+	unsigned number = 0;
+	for (unsigned i = 1; i < HISTORY_TOKEN_LEN; i++)
+		number = 10 * number + (unsigned)(((const char *)token)[i] - '0');
+	ASSERT(number < TOKENS_MAX);
+	return number;
+}
+
+static void
+note_reply(struct workload *w, const struct request *r, const struct answer *answer)
+{
+	w->groups[r->group].tokens_at_reply = w->tokens;
+	if (r->kind <= PUSH)
+		w->shown_in[workload_token_number(r->token)] = (uint16_t)r->group;
+	for (const char *at = answer->text; (at = strchr(at, '~')) != NULL; at++)
+		w->shown_in[workload_token_number(at)] = (uint16_t)r->group;
+}
+
 static void
 record(struct workload *w, unsigned member, const struct request *r, const struct answer *answer)
 {
@@ -160,6 +180,10 @@ record(struct workload *w, unsigned member, const struct request *r, const struc
 	const char *failure = answer->kind == ANSWER_NONE ? "unanswered" : "refused";
 	if (answer->kind == ANSWER_ERROR && !is_refusal(answer))
 		violate("n%u answers %s with %s", member, names[r->kind], answer->text);
+	if (is_ok)
+		note_reply(w, r, answer);
+	else
+		w->failures += shard_is_primary(w->shard, member);
 	if (!is_ok && r->kind >= READ)
 		return;
 	fprintf(w->history, "%u %lu %lu %s %s node=n%u", r->group, r->begin_us, scheduler_now_us(),
@@ -198,22 +222,28 @@ perform(struct actor *c, struct request *r)
 
 /* ---- clients ---- */
 
+void
+workload_next_group(struct workload *w)
+{
+	w->group++;
+	w->group_tokens = 0;
+	ASSERT(w->group < GROUPS_MAX);
+}
+
 static void
 write_once(struct actor *c)
 {
 	static const enum kind kinds[] = {
 		APPEND, APPEND, APPEND, TRANSFER_BY_EXEC, TRANSFER_BY_SCRIPT, PUSH, PUSH, POP};
 	struct workload *w = c->all;
-	if (w->group_tokens == GROUP_TOKENS) {
-		w->group++;
-		w->group_tokens = 0;
-	}
+	if (w->group_tokens == GROUP_TOKENS)
+		workload_next_group(w);
 	struct request r = {.kind = kinds[scheduler_random(sizeof(kinds) / sizeof(kinds[0]))],
 			    .group = w->group};
 	if (r.kind == TRANSFER_BY_EXEC || r.kind == TRANSFER_BY_SCRIPT)
 		r.amount = 1 + (unsigned)scheduler_random(99);
 	ASSERT(w->tokens < TOKENS_MAX);
-	snprintf(r.token, sizeof(r.token), "~%05u", w->tokens++);
+	snprintf(r.token, sizeof(r.token), TOKEN_FORMAT, w->tokens++);
 	w->group_tokens++;
 	if (perform(c, &r) == ANSWER_ERROR && w->group == r.group)
 		w->group_tokens--;
@@ -314,6 +344,19 @@ read_final(struct actor *c, unsigned group)
 	violate("no progress: the final values of group %u cannot be read", group);
 }
 
+/* Each line begins with its group. */
+static void
+drop_void_groups(struct workload *w)
+{
+	char *to = w->text;
+	for (const char *line = w->text, *next; *line != '\0'; line = next) {
+		next = strchr(line, '\n') + 1;
+		if (!w->groups[strtoul(line, NULL, 10)].is_void)
+			to = (char *)memmove(to, line, (size_t)(next - line)) + (next - line);
+	}
+	*to = '\0';
+}
+
 struct history_result
 workload_finish(struct workload *w, FILE *report)
 {
@@ -327,6 +370,7 @@ workload_finish(struct workload *w, FILE *report)
 	caller_hang_up(&c.caller);
 	net_watch(CLIENT_HOST, NULL, NULL);
 	fclose(w->history);
+	drop_void_groups(w);
 	if (!violated())
 		result = history_check(w->text, report);
 	free(w->text);

@@ -18,6 +18,14 @@
 
 #define THINK_US      30000
 #define THINK_BUSY_US 2000
+#define TOKENS_MAX    100000
+#define GROUPS_MAX    4096
+#define TOKEN_FORMAT  "~%05u"
+
+struct key_group {
+	unsigned tokens_at_reply; /* how many tokens had been sent when it got its last reply */
+	bool is_void;             /* a census has excused it, so its history is not checked */
+};
 
 struct workload {
 	struct shard *shard;
@@ -27,7 +35,11 @@ struct workload {
 
 	/* When the last write that the member acknowledged was sent. */
 	uint64_t acked_us[MEMBERS_MAX];
+	uint64_t failures; /* operations at a primary that were refused or got no reply */
 	unsigned group, group_tokens, tokens, running;
+	struct key_group groups[GROUPS_MAX];
+	uint16_t shown_in
+		[TOKENS_MAX]; /* by token: its group, once a reply has confirmed or shown it */
 	bool stopping;
 	FILE *history;
 	char *text;
@@ -35,6 +47,10 @@ struct workload {
 };
 
 void workload_start(struct workload *w, struct shard *shard);
+/* Returns the number of a token, which has HISTORY_TOKEN_LEN characters. */
+unsigned workload_token_number(const void *token);
+/* Lets the clients write to new keys. */
+void workload_next_group(struct workload *w);
 /* Returns whether one of these members acknowledged a write that was sent at since_us or later. */
 bool workload_has_acked(const struct workload *w, unsigned members, uint64_t since_us);
 /* Waits for such a write, sent from now on. Returns false if there was none in time. */
