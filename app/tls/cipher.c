@@ -242,6 +242,14 @@ cipher_best_library(void)
 
 /* ---- life ---- */
 
+static void
+key_free(struct key *key)
+{
+	EVP_CIPHER_CTX_free(key->evp); /* this wipes it */
+	explicit_bzero(key, sizeof(*key));
+	free(key);
+}
+
 struct record_key *
 cipher_key_create(enum cipher_library library, unsigned suite, struct span secret)
 {
@@ -262,16 +270,13 @@ cipher_key_create(enum cipher_library library, unsigned suite, struct span secre
 #endif
 	if (derive(key))
 		return &key->record;
-	cipher_key_free(&key->record);
+	key_free(key);
 	return NULL;
 }
 
 void
 cipher_key_free(struct record_key *key)
 {
-	if (key == NULL)
-		return;
-	EVP_CIPHER_CTX_free(key_of(key)->evp); /* this wipes it */
-	explicit_bzero(key_of(key), sizeof(struct key));
-	free(key_of(key));
+	if (key != NULL)
+		key_free(key_of(key));
 }
