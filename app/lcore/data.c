@@ -386,6 +386,7 @@ process_events(struct data_lcore *d, bool busy)
 	d->serve.time_is_old = true;
 	stack_input(d->stack, frames, left, now_us);
 	stack_tick(d->stack, now_us);
+	sync_tell_applying(&d->repl);
 	if (busy) {
 		serve_while_busy(&d->serve, now_us);
 		refuse_calls(d);

@@ -11,6 +11,7 @@
 #include "app/client/client.h"
 #include "app/cmd/session_text.h"
 #include "app/server/handler.h"
+#include "app/server/sync_wait.h"
 #include "proto/base/number.h"
 
 #define CLIENT_TEXT_MAX 512
@@ -153,6 +154,11 @@ call_replconf(struct repl_lcore *l, struct call *call, struct resp_writer *w)
 	int64_t offset;
 	if (call->argc % 2 == 0) {
 		resp_error(w, ERROR_SYNTAX);
+		return;
+	}
+	if (call->argc == 5 && (call->session->flags & SESSION_REPLICA) &&
+	    span_is(call->argv[3], "applying")) {
+		sync_wait_note_replica(l->server);
 		return;
 	}
 	if (call->argc >= 3 && span_is(call->argv[1], "ack")) {

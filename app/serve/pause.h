@@ -1,5 +1,5 @@
-/* app/serve/pause.h - commands that wait for the end of a pause (CLIENT PAUSE, a manual
- * failover, SHUTDOWN) or of a MIGRATE of their keys, or for their shard (app/server/sync_wait.h). */
+/* app/serve/pause.h - commands that wait for the end of a pause (CLIENT PAUSE, a manual failover,
+ * SHUTDOWN) or of a MIGRATE of their keys, or for their shard (app/server/sync_wait.h). */
 #pragma once
 #include "app/serve/serve.h"
 

@@ -7,7 +7,7 @@
 #include "app/store/slot_table.h"
 #include "proto/base/compiler.h"
 
-#define LONG_SCRIPT_SHARE 4u /* a script is long after this part of cluster-node-timeout */
+#define BUSY_SHARE 4u /* a script is long after this part of cluster-node-timeout */
 
 /* A replica's reads are not stopped, except in the slots that it is just taking over. */
 bool
@@ -33,21 +33,38 @@ timeout_us(const struct server *server)
 uint64_t
 sync_wait_deadline(const struct server *server, uint64_t since_us)
 {
-	uint64_t script_us = atomic_load(&server->group->sync_waits.script_until_us);
-	return (since_us > script_us ? since_us : script_us) + timeout_us(server);
+	uint64_t busy_us = atomic_load(&server->group->sync_waits.busy_us);
+	return (since_us > busy_us ? since_us : busy_us) + timeout_us(server);
+}
+
+static void
+note_busy(struct server *server, uint64_t now_us)
+{
+	_Atomic uint64_t *busy_us = &server->group->sync_waits.busy_us;
+	uint64_t before = atomic_load(busy_us);
+	while (before < now_us && !atomic_compare_exchange_weak(busy_us, &before, now_us))
+		;
 }
 
 /* server->now_us was read before the script began. */
 void
-sync_wait_note_script(struct server *server, uint64_t ran_us, bool has_written)
+sync_wait_note_script(struct server *server, uint64_t ran_us)
 {
-	_Atomic uint64_t *shared = &server->group->sync_waits.script_until_us;
-	if (ran_us < timeout_us(server) / LONG_SCRIPT_SHARE)
-		return;
-	uint64_t until_us = server->now_us + ran_us + (has_written ? ran_us : 0);
-	uint64_t before = atomic_load(shared);
-	while (before < until_us && !atomic_compare_exchange_weak(shared, &before, until_us))
-		;
+	if (ran_us >= timeout_us(server) / BUSY_SHARE)
+		note_busy(server, server->now_us + ran_us);
+}
+
+void
+sync_wait_note_replica(struct server *server)
+{
+	note_busy(server, server->now_us);
+}
+
+bool
+sync_wait_is_busy(const struct server *server)
+{
+	uint64_t busy_us = atomic_load(&server->group->sync_waits.busy_us);
+	return busy_us != 0 && server->now_us < busy_us + timeout_us(server) / BUSY_SHARE;
 }
 
 enum phase { NOBODY_WAITS, WAITING, TIMED_OUT };

@@ -4,8 +4,8 @@
  * W2  All writes share one deadline, and all reads another: cluster-node-timeout after the first
  *     of them began to wait. Later ones are refused at once, until the shard has served again. So
  *     a pipeline waits for one timeout, however long it is.
- * W3  A long script stops heartbeats and ACKs, and replicas may need as long again to apply its
- *     writes. No timeout begins before then.
+ * W3  A long script stops heartbeats and ACKs, and so does a replica that applies a long
+ *     transaction. The shard is then busy, and no timeout begins before that ends.
  */
 #pragma once
 #include "app/server/server.h"
@@ -20,8 +20,12 @@ bool call_awaits_sync(struct server *server, struct call *call);
 uint64_t sync_wait_state(const struct server *server);
 /* Returns when a wait for the replicas that began at since_us has lasted too long (W3). */
 uint64_t sync_wait_deadline(const struct server *server, uint64_t since_us);
-/* W3. A script calls this repeatedly, with the time that it has run. */
-void sync_wait_note_script(struct server *server, uint64_t ran_us, bool has_written);
+/* W3. A script calls the first repeatedly, with the time that it has run. The second is for a
+ * replica that says that it is still applying a transaction. */
+void sync_wait_note_script(struct server *server, uint64_t ran_us);
+void sync_wait_note_replica(struct server *server);
+/* Returns whether the shard is busy, or was a moment ago (W3). */
+bool sync_wait_is_busy(const struct server *server);
 
 /* W2. Gives the calls that these GROUP_NO_SYNC flags stop a new deadline. */
 static inline void

@@ -167,7 +167,7 @@ script_poll(void *scripting)
 	s->run.time_is_stale = true;
 	if (us >= FROZEN_US)
 		renew_time(s);
-	sync_wait_note_script(server, us, (state_of(server) & SCRIPT_HAS_WRITTEN) != 0);
+	sync_wait_note_script(server, us);
 	bool is_long = (state_of(server) & SCRIPT_IS_LONG) != 0;
 	if (!is_long && limit_ms != 0 && us / 1000 >= limit_ms) {
 		is_long = true;

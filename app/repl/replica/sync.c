@@ -244,6 +244,17 @@ sync_acknowledge(struct repl_lcore *l, uint64_t offset)
 	s->ack_at_us = l->now_us + (again ? REPL_ACK_AGAIN_US : REPL_ACK_US);
 }
 
+/* It has the form of an ACK, which no release answers. */
+void
+sync_tell_applying(const struct repl_lcore *l)
+{
+	struct sync *s = l->sync;
+	if (s != NULL && s->state == SYNC_STREAMING && s->promise.in_mode &&
+	    s->applier.in_transaction)
+		link_send(&s->link, SPAN("*5\r\n$8\r\nREPLCONF\r\n$3\r\nACK\r\n$1\r\n0\r\n"
+					 "$8\r\nAPPLYING\r\n$1\r\n1\r\n"));
+}
+
 /* Sends an empty line, which is no command, while the primary sends its snapshot: it shows that
  * this node is alive (RULES.md C1; Redis: replicationSendNewlineToMaster()). */
 static void

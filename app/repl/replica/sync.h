@@ -33,6 +33,8 @@ void sync_act(struct repl_lcore *l);
 bool sync_catch_up(struct repl_lcore *l);
 /* Call this once a turn: it connects, sends ACKs and checks timeouts. True: there is work. */
 bool sync_turn(struct repl_lcore *l);
+/* Call this in the middle of a command: tells our primary if that is a part of its transaction. */
+void sync_tell_applying(const struct repl_lcore *l);
 /* Returns when sync_turn() is due, in monotonic microseconds. */
 uint64_t sync_next_at(const struct repl_lcore *l);
 /* Returns the word that ROLE and master_link_state show. sync must not be NULL. */

@@ -69,11 +69,29 @@ forgive(void *repl_lcore, const struct call *call, const char *error)
 	return false;
 }
 
+#define EVENTS_US 50000
+
+/* With sync-replication our primary's clients wait for the end of a long transaction, so it has to
+ * hear that we are working on it (sync_tell_applying()). */
+static void
+keep_link_going(const struct repl_lcore *l)
+{
+	const struct server_hooks *hooks = server_hooks(l->server);
+	uint64_t now = server_ticks(l->server);
+	if (now - l->sync->events_ticks <= EVENTS_US * hooks->ticks_per_us ||
+	    hooks->process_events == NULL)
+		return;
+	l->sync->events_ticks = now;
+	hooks->process_events(hooks->owner, false);
+}
+
 static void
 note_part(void *repl_lcore, const struct call *call)
 {
 	const struct repl_lcore *l = repl_lcore;
 	repl_mark_received(l->node, call->command, l->sync->reader.offset);
+	if (l->sync->promise.in_mode)
+		keep_link_going(l);
 }
 
 void
@@ -91,6 +109,8 @@ sync_apply_begin(struct repl_lcore *l)
 enum sync_end
 sync_apply(struct repl_lcore *l)
 {
+	if (l->sync->promise.in_mode)
+		l->sync->events_ticks = server_ticks(l->server);
 	struct reader *r = &l->sync->reader;
 	size_t begin = r->from;
 	r->offset = stream_end(&l->node->stream);

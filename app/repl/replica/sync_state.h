@@ -38,7 +38,8 @@ struct sync {
 	uint64_t catch_up_offset;
 	enum greeting greeting; /* the step whose answer is awaited */
 	uint64_t retry_at_us, ack_at_us, heard_at_us, shrink_at_us;
-	uint64_t log_at_us; /* the next attempt to connect is logged from then on */
+	uint64_t events_ticks; /* when packets were last handled, while the stream is applied */
+	uint64_t log_at_us;    /* the next attempt to connect is logged from then on */
 	struct link_promise promise;
 	uint64_t acknowledged;  /* the offset in our last ACK */
 	unsigned quick_retries; /* since the last stream, with sync-replication */

@@ -15,7 +15,7 @@ local function now() local t = redis.call('TIME') return t[1] + t[2] / 1e6 end
 local ends = now() + ARGV[1]
 while now() < ends do end
 return 1"""
-# Replicas get each of these commands, and need as long for it as the primary does.
+# Replicas get each of these commands, and are silent unless they say that they apply them.
 UNIONS = """local function now() local t = redis.call('TIME') return t[1] + t[2] / 1e6 end
 for i = 1, 20000 do redis.call('SADD', KEYS[1], 'm' .. i) end
 local ends = now() + ARGV[1]

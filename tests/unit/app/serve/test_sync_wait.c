@@ -166,7 +166,7 @@ START_TEST(a_reset_drops_the_command_and_a_fin_does_not)
 }
 END_TEST
 
-START_TEST(no_timeout_begins_before_replicas_can_have_applied_a_long_script)
+START_TEST(no_timeout_begins_before_a_replica_has_applied_a_long_script)
 {
 	const uint64_t script_us = 2 * NODE_TIMEOUT_US;
 	open_closed(0);
@@ -176,11 +176,13 @@ START_TEST(no_timeout_begins_before_replicas_can_have_applied_a_long_script)
 	ck_assert_str_eq(ask(one, "INCR k"), "");
 	set_closed(GROUP_NO_SYNC);
 	ck_assert_str_eq(ask(two, "GET k"), "");
-	sync_wait_note_script(first_server(), script_us, true);
-	pass_us(2 * script_us + NODE_TIMEOUT_US - MS);
+	sync_wait_note_script(first_server(), script_us);
+	pass_us(script_us + NODE_TIMEOUT_US - MS);
+	sync_wait_note_replica(first_server());
+	pass_us(NODE_TIMEOUT_US - 2 * MS);
 	ck_assert(!one->aborted);
 	ck_assert_str_eq(peer_read(two), "");
-	pass_us(3 * MS);
+	pass_us(4 * MS);
 	ck_assert(one->aborted);
 	ck_assert_str_eq(peer_read(two), REFUSED);
 	node.fences->needs = 0;
@@ -199,5 +201,5 @@ main(void)
 			 a_command_that_is_queued_for_the_barrier_waits_too,
 			 a_flag_that_is_set_after_the_check_refuses_nothing,
 			 a_reset_drops_the_command_and_a_fin_does_not,
-			 no_timeout_begins_before_replicas_can_have_applied_a_long_script);
+			 no_timeout_begins_before_a_replica_has_applied_a_long_script);
 }
