@@ -56,6 +56,8 @@ ballot_decide(const struct cluster *c, uint32_t node, const struct bus_head *req
 				      : node_has(primary, NODE_FAIL);
 	if (!failed && !forced)
 		return BALLOT_PRIMARY_ALIVE;
+	if (!forced && outsider_is_barred(c, node))
+		return BALLOT_OUTSIDER;
 	if (voted_just_now(c, primary, request))
 		return BALLOT_TOO_SOON;
 	if (has_stale_slot(c, request, stale_slot))

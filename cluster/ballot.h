@@ -23,6 +23,7 @@ enum ballot {
 	BALLOT_NOT_A_REPLICA,   /* the requester is not a replica */
 	BALLOT_PRIMARY_UNKNOWN, /* we do not know the requester's primary */
 	BALLOT_PRIMARY_ALIVE,   /* its primary is not FAIL here, and FORCE_ACK is not set */
+	BALLOT_OUTSIDER,        /* the requester lacks its shard's sync-replication (outsider.h) */
 	BALLOT_TOO_SOON,        /* we voted for a replica of that primary less than 2T ago */
 	BALLOT_STALE_SLOTS,     /* a claimed slot has an owner of greater epoch */
 	BALLOT_NO_LINK,         /* we have no link to send the vote on, so we keep it */

@@ -125,6 +125,8 @@ struct cluster_facts {    /* what the rest of the node knows, as of this step */
 	enum setslot_stage setslot;
 	struct sync_report sync;   /* with sync_replication */
 	const uint32_t *slot_keys; /* [SLOT_COUNT] keys held per slot; NULL: none anywhere */
+	/* The offsets of the last PSYNCs of outsiders that named another history than ours. */
+	uint64_t foreign_psyncs[FOREIGN_PSYNCS_MAX];
 	/* Fills *out for CLUSTER LINKS, or returns false for an unknown link. It may be NULL. */
 	bool (*link)(void *link_owner, bus_link link, struct link_facts *out);
 	void *link_owner;

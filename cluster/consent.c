@@ -398,28 +398,11 @@ seek_lead(struct cluster *c, struct effects *out)
 	}
 }
 
-/* A node that has not been heard since our start may be in the mode. */
-static void
-watch_outsiders(struct cluster *c, struct effects *out)
-{
-	uint32_t outsider = 0;
-	for (uint32_t i = 1; i < c->high && outsider == 0; i++) {
-		const struct node *n = &c->nodes[i];
-		if (n->in_use && n->primary == 0 && n->offset_ms != 0 && !n->sync_replication &&
-		    !node_has(n, NODE_NOFAILOVER))
-			outsider = i;
-	}
-	if (outsider != 0 && outsider != c->consent.outsider)
-		emit_trace(c, out, TRACE_OUTSIDER, outsider, 0);
-	c->consent.outsider = outsider;
-}
-
 static void
 run_primary(struct cluster *c, struct effects *out)
 {
 	struct consent *s = &c->consent;
 	const struct node *me = &c->nodes[0];
-	watch_outsiders(c, out);
 	if (node_votes(me))
 		raise_promise(c, me->config_epoch);
 	if (!witness_is_ready(c))
@@ -590,7 +573,6 @@ run_replica(struct cluster *c)
 {
 	struct consent *s = &c->consent;
 	uint64_t offered = c->facts->sync.offered_epoch;
-	s->outsider = 0;
 	if (offered > c->live.promise && epoch_is_credible(c, offered)) { /* S6 */
 		raise_promise(c, offered);
 		set_mark_early(c, &c->facts->sync.offered);
@@ -615,6 +597,7 @@ follow_roster(struct cluster *c)
 void
 consent_run(struct cluster *c, struct effects *out)
 {
+	outsider_run(c, out);
 	if (!c->consent.on)
 		return;
 	follow_roster(c);
@@ -656,7 +639,7 @@ consent_update_orders(struct cluster *c)
 	orders->mark = c->durable.mark;
 	orders->primary = c->durable.replica_of;
 	orders->gives_up_lease = c->manual.state == MANUAL_PAUSED_FOR && c->facts->writes_paused;
-	orders->has_outsider = s->outsider != 0;
+	orders->has_outsider = c->outsider.has_data;
 	orders->wait = c->recovery.wait;
 	orders->leads = orders->leads && (s->leads || !primary);
 	orders->follower_count = 0;

@@ -76,7 +76,6 @@ struct consent {
 	uint64_t forgot_ms;          /* since when a forgotten member awaits its replacement */
 	uint64_t requests;           /* how often a command has asked for one of these two */
 	uint64_t outbid_ms;          /* since when a replica's promise is above its epoch */
-	uint32_t outsider;           /* see sync_orders.has_outsider; 0: none */
 	struct slot_bitmap imported; /* slots that become ours with the new epoch */
 };
 

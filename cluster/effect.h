@@ -97,11 +97,11 @@ enum cluster_trace {
 	TRACE_CONSENT_RECEIVED,    /* from node; number: the epoch */
 	TRACE_CONSENT_GIVEN,       /* to node; number: the epoch */
 	TRACE_CONSENT_REFUSED,     /* to node; number: enum consent_refusal */
-	TRACE_CENSUS, /* we lead by a census; number: the epoch */
-	TRACE_SHARD_WAITS, /* recovery.h; number: enum sync_wait */
-	TRACE_BAD_DISK, /* we take over from node, which has a disk error */
-	TRACE_SYNC_SWITCHED, /* sync_switch.h; number: 1 if it is on */
-	TRACE_OUTSIDER,            /* our replica node could win an election without consent */
+	TRACE_CENSUS,              /* we lead by a census; number: the epoch */
+	TRACE_SHARD_WAITS,         /* recovery.h; number: enum sync_wait */
+	TRACE_BAD_DISK,            /* we take over from node, which has a disk error */
+	TRACE_SYNC_SWITCHED,       /* sync_switch.h; number: 1 if it is on */
+	TRACE_OUTSIDER,            /* node is one (outsider.h); number: it may have our data */
 	TRACE_CRASH_NOTICED,       /* quick.h; number: the offset that node had acknowledged */
 	TRACE_SILENCE_CONFIRMED,   /* number: ms since node was heard */
 	TRACE_QUICK_ENDED,         /* number: enum quick_end */

@@ -124,12 +124,9 @@ const char *
 sync_wait_name(enum sync_wait wait)
 {
 	static const char *const names[SYNC_WAIT_COUNT] = {
-		[SYNC_WAIT_NONE] = "none",
-		[SYNC_WAIT_REPLICA] = "replica",
-		[SYNC_WAIT_ELECTION] = "election",
-		[SYNC_WAIT_MEMBER] = "member",
-		[SYNC_WAIT_CENSUS] = "census",
-		[SYNC_WAIT_OPERATOR] = "operator",
+		[SYNC_WAIT_NONE] = "none",         [SYNC_WAIT_REPLICA] = "replica",
+		[SYNC_WAIT_ELECTION] = "election", [SYNC_WAIT_MEMBER] = "member",
+		[SYNC_WAIT_CENSUS] = "census",     [SYNC_WAIT_OPERATOR] = "operator",
 	};
 	return NAME_OF(names, wait);
 }
@@ -186,6 +183,7 @@ ballot_name(enum ballot ballot)
 		[BALLOT_NOT_A_REPLICA] = "not_a_replica",
 		[BALLOT_PRIMARY_UNKNOWN] = "primary_unknown",
 		[BALLOT_PRIMARY_ALIVE] = "primary_alive",
+		[BALLOT_OUTSIDER] = "outsider",
 		[BALLOT_TOO_SOON] = "too_soon",
 		[BALLOT_STALE_SLOTS] = "stale_slots",
 		[BALLOT_NO_LINK] = "no_link",

@@ -12,6 +12,7 @@
 
 #define SYNC_LEASE_MS_MAX  2000
 #define SYNC_FOLLOWERS_MAX 8 /* further replicas join when one of these has gone */
+#define FOREIGN_PSYNCS_MAX 8 /* so many outsiders can be known to lack our data */
 
 /* Why a shard refuses writes (recovery.h). */
 enum sync_wait {
@@ -45,7 +46,7 @@ struct sync_orders {
 	bool leads;          /* a primary that does not has restarted, or has consented */
 	bool asks;           /* we ask for consent, so the roster must not change */
 	bool gives_up_lease; /* for a manual failover */
-	bool has_outsider;   /* a replica of ours could win an election without consent */
+	bool has_outsider;   /* one with our data (outsider.h O2) */
 };
 
 struct sync_report {

@@ -23,6 +23,7 @@
 #include "cluster/election.h"
 #include "cluster/health.h"
 #include "cluster/manual.h"
+#include "cluster/outsider.h"
 #include "cluster/persist.h"
 #include "cluster/quick.h"
 #include "cluster/recovery.h"
@@ -152,6 +153,7 @@ struct cluster {
 	struct health health;
 	struct restart restart;
 	struct consent consent;
+	struct outsider outsider;
 	struct recovery recovery;
 	struct takeover takeover;
 	/* The secret by which Redis 8 nodes know each other, and who has told it (RULES.md A45). */

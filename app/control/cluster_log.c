@@ -95,6 +95,7 @@ log_no_vote(const struct cluster *c, const struct effect *e)
 		[BALLOT_NOT_A_REPLICA] = "it is a master node",
 		[BALLOT_PRIMARY_UNKNOWN] = "I don't know its master",
 		[BALLOT_PRIMARY_ALIVE] = "its master is up",
+		[BALLOT_OUTSIDER] = "it lacks the sync-replication of its shard",
 		[BALLOT_TOO_SOON] = "can't vote about this master before two node timeouts",
 		[BALLOT_NO_LINK] = "no cluster bus link to it",
 	};
@@ -369,9 +370,9 @@ log_consent(const struct cluster *c, const struct effect *e)
 	case TRACE_OUTSIDER:
 		log_warning(
 			"Replica %.*s does not use sync-replication, and could take over "
-			"without acknowledged writes. Writes are refused until it has "
+			"without acknowledged writes. %s refused until it has "
 			"sync-replication yes or cluster-replica-no-failover yes, or is removed.",
-			ID(c, e->node));
+			ID(c, e->node), e->number != 0 ? "Writes are" : "Its syncs are");
 		break;
 	default:
 		break;

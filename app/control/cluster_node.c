@@ -105,6 +105,8 @@ gather(const struct cluster_node *node, struct cluster_facts *facts)
 	};
 	if (node->cluster->consent.on)
 		gather_report(node, &facts->sync);
+	for (unsigned i = 0; i < FOREIGN_PSYNCS_MAX; i++)
+		facts->foreign_psyncs[i] = atomic_load(&node->of.facts->foreign_psyncs[i]);
 	/* Read last: the offset and the lease above must not be of a later history than this. */
 	facts->history = atomic_load(&node->of.facts->history);
 }

@@ -49,6 +49,9 @@ struct repl_facts {
 	_Atomic uint32_t orders_version, report_version;
 	_Atomic uint64_t orders[REPL_FACTS_WORDS(struct sync_orders)];
 	_Atomic uint64_t report[REPL_FACTS_WORDS(struct sync_report)];
+	/* As in struct cluster_facts. Any data lcore writes the next of them, in turn. */
+	_Atomic uint64_t foreign_psyncs[FOREIGN_PSYNCS_MAX];
+	_Atomic uint32_t next_foreign_psync;
 	struct idle *first_idle;
 	struct sync_note note; /* what nodes.conf had; set before the data lcores run */
 	struct handover handover;

@@ -30,7 +30,6 @@ switch_to(struct repl *repl, bool on)
 		return;
 	}
 	atomic_store(&s->hold.from, MARK_NOT_HELD);
-	atomic_store(&s->has_outsider, false);
 	atomic_fetch_and(&repl->group->closed, ~(uint32_t)GROUP_NO_SYNC);
 	sync_wait_restart(repl->group, GROUP_NO_SYNC);
 }
@@ -80,7 +79,6 @@ take_orders(const struct repl_lcore *l)
 	s->commit.looks_at_roster = true;
 	s->orders_version = version;
 	s->report_is_due = true;
-	atomic_store(&s->has_outsider, orders.on && orders.has_outsider);
 }
 
 static bool

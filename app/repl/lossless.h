@@ -35,7 +35,6 @@ struct lossless {
 	struct sync_report report;
 	bool report_is_due; /* something in it may have changed */
 	enum lossless_refusal refusal;
-	_Atomic bool has_outsider; /* that of the orders, for all lcores */
 	_Atomic uint32_t psyncs_refused[LOSSLESS_REFUSAL_COUNT];
 	struct commit commit;
 	/* The rest is a replica's. */

@@ -109,6 +109,8 @@ call_psync(struct repl_lcore *l, struct call *call, struct resp_writer *w)
 	terms.takes_over = takes_over;
 	if (error == NULL)
 		error = lossless_refuse_psync(l->node, terms.in_mode);
+	if (error == NULL && !terms.in_mode)
+		error = sync_refuse_outsider(l->node, call);
 	if (error != NULL) {
 		resp_error(w, error);
 		return;

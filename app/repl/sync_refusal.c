@@ -1,8 +1,14 @@
 /* app/repl/sync_refusal.c - decides which commands a primary with sync-replication refuses. */
 #include "app/repl/sync_refusal.h"
 
+#include <string.h>
+
+#include "app/client/client.h"
+#include "app/control/peers.h"
 #include "app/repl/repl.h"
 #include "app/server/sync_wait.h"
+#include "proto/base/address.h"
+#include "proto/base/number.h"
 
 static const struct {
 	const char *name, *log;
@@ -90,8 +96,68 @@ lossless_refuse_psync(struct repl *repl, bool in_mode)
 		atomic_fetch_add(&s->psyncs_refused[LOSSLESS_NOT_WHOLE], 1);
 		return "NOMASTERLINK This node is not a master with all acknowledged writes";
 	}
-	if (in_mode || !atomic_load(&s->has_outsider))
+	return NULL;
+}
+
+/* ---- outsiders (cluster/outsider.h) ---- */
+
+static bool
+is_at(const struct peer *peer, struct session *session)
+{
+	struct address address;
+	if (peer->port != session->replica_port)
+		return false;
+	if (session->replica_host != NULL && strcmp(session->replica_host, peer->ip) == 0)
+		return true;
+	return address_parse(span_of(peer->ip), &address) &&
+	       address_equal(address, conn_head(client_of_session(session)->conn)->remote_address);
+}
+
+/* A node sends PSYNC before the bus tells that it follows us, so it is found by its address. A
+ * server at an unknown address may be any outsider. Backup tools name no port. */
+static bool
+may_be_outsider(const struct repl *repl, struct session *session)
+{
+	struct peer peer;
+	bool has_outsider = false;
+	for (uint32_t i = 1; session->replica_port != 0 && i < atomic_load(&repl->peers->count);
+	     i++) {
+		if (!peers_get(repl->peers, i, &peer))
+			continue;
+		bool stands = !peer.sync_replication && !peer.no_failover;
+		if (is_at(&peer, session))
+			return stands;
+		has_outsider |= stands && peer.primary == 0 && !peer.has_failed;
+	}
+	return has_outsider;
+}
+
+static bool
+is_our_history(const struct repl *repl, struct span id)
+{
+	return span_equal(id, span_of(repl->id)) || span_equal(id, span_of(repl->id2));
+}
+
+static void
+note_foreign_psync(struct repl_facts *facts, uint64_t offset)
+{
+	for (unsigned i = 0; i < FOREIGN_PSYNCS_MAX; i++)
+		if (atomic_load(&facts->foreign_psyncs[i]) == offset)
+			return;
+	uint32_t next = atomic_fetch_add(&facts->next_foreign_psync, 1);
+	atomic_store(&facts->foreign_psyncs[next % FOREIGN_PSYNCS_MAX], offset);
+}
+
+const char *
+sync_refuse_outsider(struct repl *repl, const struct call *call)
+{
+	int64_t next;
+	if (!repl->lossless.on || repl->role != REPL_PRIMARY ||
+	    !may_be_outsider(repl, call->session))
 		return NULL;
-	atomic_fetch_add(&s->psyncs_refused[LOSSLESS_OUTSIDER], 1);
+	if (call->argc >= 3 && !is_our_history(repl, call->argv[1]) &&
+	    number_parse(call->argv[2].at, call->argv[2].len, &next) && next > 1)
+		note_foreign_psync(repl->facts, (uint64_t)next - 1);
+	atomic_fetch_add(&repl->lossless.psyncs_refused[LOSSLESS_OUTSIDER], 1);
 	return "NOMASTERLINK A replica needs sync-replication or cluster-replica-no-failover";
 }

@@ -245,14 +245,16 @@ def test_writes_need_min_sync_replicas_and_no_outsider():
         check(ask(lab, 1, "INCR", "n") == 1, "two are enough")
 
         attach(lab, 1, "r1")
-        becomes(lab, 1, sync_refusal="outsider")
-        check(is_held(lab, 1, "INCR", "n"), "a stock replica could take over without consent")
+        wait_until(lambda: state(lab, 1)["sync_psync_refused_outsider"] != "0", "no sync", WAIT_S)
+        check(ask(lab, 1, "INCR", "n") == 2, "a stock replica without our data stops nothing")
         lab.ask("r1", "CONFIG", "SET", "cluster-replica-no-failover", "yes")
-        check(ask(lab, 1, "INCR", "n") == 2, "it is welcome if it never stands")
         with Connection(lab.address("r1")) as reader:
             reader.call("READONLY")
-            wait_until(lambda: reader.call("GET", "n") == b"2", "it follows the stream", WAIT_S,
-                       tolerate=(Refusal,))
+            wait_until(lambda: reader.call("GET", "n") == b"2", "it follows if it never stands",
+                       WAIT_S, tolerate=(Refusal,))
+        lab.ask("r1", "CONFIG", "SET", "cluster-replica-no-failover", "no")
+        becomes(lab, 1, sync_refusal="outsider")
+        check(is_held(lab, 1, "INCR", "n"), "now it could take over without consent")
 
 
 @pytest.mark.long

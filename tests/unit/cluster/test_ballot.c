@@ -225,6 +225,22 @@ START_TEST(a_vote_that_cannot_be_sent_is_not_spent)
 }
 END_TEST
 
+START_TEST(an_outsider_gets_no_vote_while_its_shard_has_another_replica)
+{
+	for (unsigned i = 0; i < 5; i++) {
+		struct polling p = polling_new();
+		uint32_t sibling = node_fixture_replica(p.h, 's', p.b);
+		p.h->c->nodes[p.b].sync_replication = i != 1;
+		p.h->c->nodes[sibling].sync_replication = i != 2;
+		polling_request(&p)->message_flags |= i == 3   ? BUS_SYNC_REPLICATION
+						      : i == 4 ? BUS_FORCE_ACK
+							       : 0;
+		ck_assert_int_eq(polling_answer(&p), i == 0 ? BALLOT_OUTSIDER : BALLOT_GRANTED);
+		node_fixture_free(p.h);
+	}
+}
+END_TEST
+
 START_TEST(every_answer_has_a_name)
 {
 	for (unsigned i = 0; i < BALLOT_COUNT; i++)
@@ -244,6 +260,7 @@ main(void)
 			 a_replica_of_nobody_known_gets_no_vote,
 			 a_living_primary_keeps_its_place_unless_forced,
 			 the_replicas_of_one_primary_wait_twice_the_timeout_for_one_another,
+			 an_outsider_gets_no_vote_while_its_shard_has_another_replica,
 			 a_stale_claim_is_refused_and_corrected,
 			 a_vote_that_cannot_be_sent_is_not_spent, every_answer_has_a_name);
 }

@@ -248,8 +248,15 @@ START_TEST(a_replica_outside_the_mode_is_an_outsider_unless_it_never_stands)
 	be_primary();
 	node_fixture_frame(h, BUS_PING, sibling);
 	node_fixture_deliver(h, sibling);
-	ck_assert(orders->has_outsider);
+	ck_assert(!orders->has_outsider); /* it has no data */
+	h->facts.foreign_psyncs[1] = OFFSET;
+	for (uint64_t offset = OFFSET; offset <= OFFSET + 1; offset++) {
+		node_fixture_frame(h, BUS_PING, sibling)->offset = offset;
+		node_fixture_deliver(h, sibling);
+		ck_assert(orders->has_outsider == (offset != OFFSET));
+	}
 	node_fixture_frame(h, BUS_PING, sibling)->flags |= NODE_NOFAILOVER;
+	h->msg.head.offset = OFFSET + 1;
 	node_fixture_deliver(h, sibling);
 	ck_assert(!orders->has_outsider);
 }

@@ -1,0 +1,28 @@
+/* cluster/outsider.h - replicas without sync-replication in a shard that has it (RULES.md S10).
+ *
+ * An outsider asks nobody for consent, so it could take over without acknowledged writes. The usual
+ * one is a stock primary that has given us its last slot.
+ *
+ * O1  Its PSYNC is refused (app/repl/sync_refusal.c). A former primary that has never been synced
+ *     counts its data as too old, and does not stand unless cluster-replica-validity-factor is 0.
+ * O2  Writes are refused while an outsider may have our data, so that it misses none. One that has
+ *     none of it would lose all keys by a takeover, and refusing writes would not prevent that.
+ * O3  A voter denies an outsider its vote while the shard has another replica, except in a manual
+ *     failover.
+ */
+#pragma once
+#include <stdbool.h>
+#include <stdint.h>
+
+struct cluster;
+struct effects;
+
+struct outsider {
+	uint32_t node; /* a replica of ours, and one with our data if there is any; 0: none */
+	bool has_data;
+};
+
+/* Updates c->outsider, and traces a change. */
+void outsider_run(struct cluster *c, struct effects *out);
+/* O3. node is a replica whose primary is known. */
+bool outsider_is_barred(const struct cluster *c, uint32_t node);
