@@ -19,7 +19,7 @@ switch_to(struct repl *repl, bool on)
 {
 	struct lossless *s = &repl->lossless;
 	s->on = repl->group->never_splits = on;
-	s->refusal = LOSSLESS_SERVES;
+	s->refusal = s->logged_refusal = LOSSLESS_SERVES;
 	s->unguarded = false;
 	s->offered_epoch = 0;
 	commit_stop(repl);
@@ -70,8 +70,6 @@ take_orders(const struct repl_lcore *l)
 	    !shared_words_read(&repl->facts->orders_version, repl->facts->orders, &orders,
 			       REPL_FACTS_WORDS(orders), &version))
 		return;
-	if (orders.number != s->orders.number && s->commit.leading && s->refusal == LOSSLESS_SERVES)
-		commit_be_patient(l); /* a replica that consents ends its link */
 	if (s->orders_version == 0 && (orders.mark.exists || orders.promise != 0))
 		s->lease_until_us = /* we may have given one just before we ended */
 			clock_now_us(repl->clock) + SYNC_LEASE_MS_MAX * UINT64_C(1000);
@@ -92,7 +90,7 @@ starves(const struct repl_lcore *l)
 {
 	enum lossless_refusal refusal = l->node->lossless.refusal;
 	return (refusal == LOSSLESS_NO_LEASE || refusal == LOSSLESS_TOO_FEW_REPLICAS) &&
-	       !repl_writes_paused(l);
+	       !repl_writes_paused(l) && !sync_wait_is_busy(l->server);
 }
 
 /* Returns whether the facts of the report that change without an event are stale. */

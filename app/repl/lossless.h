@@ -34,7 +34,8 @@ struct lossless {
 	struct mark_hold hold;
 	struct sync_report report;
 	bool report_is_due; /* something in it may have changed */
-	enum lossless_refusal refusal;
+	enum lossless_refusal refusal, logged_refusal;
+	uint64_t refusing_since_us;
 	_Atomic uint32_t psyncs_refused[LOSSLESS_REFUSAL_COUNT];
 	struct commit commit;
 	/* The rest is a replica's. */

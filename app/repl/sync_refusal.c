@@ -8,6 +8,7 @@
 #include "app/repl/repl.h"
 #include "app/server/sync_wait.h"
 #include "proto/base/address.h"
+#include "proto/base/elapsed.h"
 #include "proto/base/number.h"
 
 static const struct {
@@ -40,18 +41,32 @@ static enum lossless_refusal
 refusal_of(const struct repl_lcore *l)
 {
 	const struct lossless *s = &l->node->lossless;
-	bool patient = l->now_us < s->commit.patient_until_us;
 	if (!s->commit.leading)
 		return LOSSLESS_NOT_WHOLE;
-	if (!patient && l->now_us >= s->commit.serves_until_us)
+	if (l->now_us >= s->commit.serves_until_us)
 		return LOSSLESS_NO_LEASE;
 	if (s->orders.has_outsider)
 		return LOSSLESS_OUTSIDER;
 	if (s->record.roster.set.count == 0)
 		return LOSSLESS_EMPTY_SET;
-	uint32_t available = patient ? s->record.roster.set.count : commit_linked(l->node);
-	return available < server_config(l->server)->min_sync_replicas ? LOSSLESS_TOO_FEW_REPLICAS
-								       : LOSSLESS_SERVES;
+	return commit_linked(l->node) < server_config(l->server)->min_sync_replicas
+		       ? LOSSLESS_TOO_FEW_REPLICAS
+		       : LOSSLESS_SERVES;
+}
+
+/* Every new epoch stops commands for a moment, so only a stop that lasts for a lease is logged. */
+static void
+log_change(const struct repl_lcore *l)
+{
+	struct lossless *s = &l->node->lossless;
+	uint64_t lease_us = sync_lease_ms(server_config(l->server)->cluster_node_timeout_ms) * 1000;
+	bool serves = s->refusal == LOSSLESS_SERVES;
+	if (s->refusal == s->logged_refusal ||
+	    (!serves && elapsed(s->refusing_since_us, l->now_us) < lease_us))
+		return;
+	s->logged_refusal = s->refusal;
+	notes_add(l->notes, serves ? NOTE_NOTICE : NOTE_WARNING, "sync-replication: %s.",
+		  refusals[s->refusal].log);
 }
 
 /* A replica keeps both flags. They protect the slots that it is about to take over. */
@@ -71,14 +86,14 @@ sync_refusal_update(struct repl_lcore *l)
 			  !leads && s->refusal != LOSSLESS_SERVES ? GROUP_NO_SYNC : flags ^ before);
 	if (flags != before)
 		atomic_fetch_xor(&repl->group->closed, flags ^ before);
+	if (s->refusal == LOSSLESS_SERVES)
+		s->refusing_since_us = l->now_us;
 	if (!leads)
-		s->refusal = LOSSLESS_SERVES;
+		s->refusal = s->logged_refusal = LOSSLESS_SERVES;
 	else if (refusal != s->refusal && repl_facts_role_is_settled(repl->facts) &&
-		 (s->commit.leading || !s->orders.leads)) {
+		 (s->commit.leading || !s->orders.leads))
 		s->refusal = refusal;
-		notes_add(l->notes, refusal == LOSSLESS_SERVES ? NOTE_NOTICE : NOTE_WARNING,
-			  "sync-replication: %s.", refusals[refusal].log);
-	}
+	log_change(l);
 }
 
 bool

@@ -275,12 +275,6 @@ heartbeat(struct repl_lcore *l)
 }
 
 void
-commit_be_patient(const struct repl_lcore *first)
-{
-	first->node->lossless.commit.patient_until_us = first->now_us + patience_us(first);
-}
-
-void
 commit_give_up_lease(struct repl_lcore *first)
 {
 	if (first->node->lossless.commit.leading)
@@ -320,8 +314,6 @@ commit_turn(struct repl_lcore *first)
 		append_record(first);
 	else if (first->now_us >= c->record_at_us)
 		heartbeat(first);
-	if (s->record.lease_ms == 0)
-		commit_be_patient(first);
 }
 
 bool
@@ -336,11 +328,8 @@ uint64_t
 commit_next_at(const struct repl_lcore *first)
 {
 	const struct commit *c = &first->node->lossless.commit;
-	uint64_t ends[] = {c->patient_until_us, c->serves_until_us};
-	uint64_t at = c->record_at_us;
-	for (unsigned i = 0; i < sizeof(ends) / sizeof(ends[0]); i++)
-		at = ends[i] > first->now_us && ends[i] < at ? ends[i] : at;
-	return at;
+	return sooner(c->record_at_us,
+		      c->serves_until_us > first->now_us ? c->serves_until_us : UINT64_MAX);
 }
 
 /* ---- epochs ---- */
@@ -379,7 +368,6 @@ commit_begin_epoch(struct repl_lcore *first, const struct roster *roster)
 	c->first = *roster;
 	c->outbid_seen = 0;
 	atomic_store(&c->outbid_by, 0);
-	commit_be_patient(first);
 	repl_feed_everywhere(first, true);
 	append_roster(first, roster);
 	serve_alone(repl);
@@ -483,10 +471,8 @@ commit_act(struct repl_lcore *first)
 	struct roster next;
 	if (!next_roster(first, &next))
 		return;
-	if (old->set.count == 0) {
+	if (old->set.count == 0)
 		set_fences(repl, stream_end(&repl->stream), 0);
-		commit_be_patient(first);
-	}
 	if (next.set.count < old->set.count &&
 	    server_config(first->server)->min_sync_replicas == SYNC_SET_MAX)
 		reply_fences_abandon(&repl->fences); /* one ACK must not release them */

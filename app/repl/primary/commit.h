@@ -53,11 +53,8 @@ struct commit {
 	uint64_t marked_end, previous_end, mark_at_us;
 	uint64_t kept_up_us[SYNC_SET_MAX]; /* by the index among the members */
 	bool looks_at_roster;              /* even a complete roster may have to change */
-	/* Until then commands wait for the replicas instead of being refused, because we have ended
-	 * their links or our lease ourselves. */
-	uint64_t patient_until_us;
 	/* When a lease of L would end. Between the end of a shorter one and this time, commands
-	 * wait for its renewal instead of being refused (Q9). */
+	 * still run, and their replies wait (Q9). A lease may be shorter than a round trip. */
 	uint64_t serves_until_us;
 	struct commit_renewal renewals[COMMIT_RENEWALS_MAX];
 	uint32_t renewal_count;
@@ -82,8 +79,6 @@ bool commit_has_roster(const struct repl *repl);
 /* Returns how many replicas of the set are online. */
 uint32_t commit_linked(const struct repl *repl);
 
-/* Sets patient_until_us to L from now. */
-void commit_be_patient(const struct repl_lcore *first);
 /* Inside a barrier, when a shutdown begins to hand over: appends a record without a lease. */
 void commit_give_up_lease(struct repl_lcore *first);
 /* Appends heartbeats, and renews the lease. */

@@ -19,7 +19,10 @@ return 1"""
 UNIONS = """local function now() local t = redis.call('TIME') return t[1] + t[2] / 1e6 end
 for i = 1, 20000 do redis.call('SADD', KEYS[1], 'm' .. i) end
 local ends = now() + ARGV[1]
-while now() < ends do redis.call('SUNIONSTORE', KEYS[2], KEYS[1], KEYS[2]) end
+while now() < ends do
+    redis.call('SUNIONSTORE', KEYS[2], KEYS[1], KEYS[2])
+    for i = 1, 10000 do end -- as in Redis, only Lua's own instructions let packets pass
+end
 return 1"""
 
 
