@@ -246,7 +246,7 @@ END_TEST
 START_TEST(a_replica_outside_the_mode_is_an_outsider_unless_it_never_stands)
 {
 	be_primary();
-	node_fixture_frame(h, BUS_PING, sibling);
+	node_fixture_frame(h, BUS_PING, sibling)->offset = 0;
 	node_fixture_deliver(h, sibling);
 	ck_assert(!orders->has_outsider); /* it has no data */
 	h->facts.foreign_psyncs[1] = OFFSET;
