@@ -322,6 +322,8 @@ unit_test_of(enum cluster_trace trace, unsigned number)
 	};
 	if (trace == TRACE_DETECTOR_REFUSED && number == DETECTOR_MALFORMED)
 		return "test_detector.c";
+	if (trace == TRACE_BALLOT_REFUSED && number == BALLOT_OUTSIDER)
+		return "test_ballot.c";
 	return trace == TRACE_MESSAGE_REFUSED ? tests[number] : NULL;
 }
 
