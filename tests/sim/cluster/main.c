@@ -17,6 +17,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "cluster/ballot.h"
 #include "cluster/step.h"
 #include "tests/sim/cluster/check.h"
 #include "tests/sim/cluster/nemesis.h"
