@@ -7,7 +7,7 @@ struct call;
 struct repl;
 struct repl_lcore;
 
-/* Why a primary makes writes wait, and then refuses them. Those from LOSSLESS_NO_LEASE on stop reads too. */
+/* Why a primary stops writes. Those from LOSSLESS_NO_LEASE on stop reads too. */
 enum lossless_refusal {
 	LOSSLESS_SERVES,
 	LOSSLESS_EMPTY_SET,
