@@ -18,6 +18,12 @@ uint64_t bits_count(struct span bytes, uint64_t first, uint64_t last); /* last <
 /* Returns the first bit equal to value (0 or 1), or -1. last must be below 8 * bytes.len. */
 int64_t bits_find(struct span bytes, unsigned value, uint64_t first, uint64_t last);
 
+enum bit_gate { BIT_AND, BIT_OR, BIT_XOR, BIT_AND_NOT /* a and not b */, BIT_NOR };
+
+/* Writes len bytes of a combined with b (B1). Neither is longer than len. Each may begin at to, but
+ * must not overlap it otherwise. */
+void bits_combine(uint8_t *to, size_t len, enum bit_gate gate, struct span a, struct span b);
+
 struct bit_field {
 	bool is_signed;
 	uint8_t width; /* 1 to 64; unsigned: to 63 */

@@ -191,6 +191,9 @@ cmd_bitpos(struct server *server, struct call *call, struct resp_writer *w)
 
 /* ---- BITOP ---- */
 
+#define ADOPTED_MIN 65536u /* such a result is stored without a copy */
+#define ONE_PIECE   4096u  /* bytes that BITOP ONE combines at a time */
+
 /* In DIFF, DIFF1 and ANDOR, X is the first source and Y the OR of the others. */
 enum bit_operation {
 	BITOP_AND,
@@ -215,63 +218,65 @@ bit_operation_of(struct span word)
 	return BITOP_UNKNOWN;
 }
 
-/* Combines one more operand into at. Bytes past its end count as zeros. */
-static void
-combine(uint8_t *at, size_t len, enum bit_operation operation, struct span operand)
+static struct span
+source(struct server *server, const struct call *call, uint32_t i)
 {
-	size_t both = operand.len < len ? operand.len : len;
-	for (size_t i = 0; i < both; i++)
-		at[i] = (uint8_t)(operation == BITOP_AND  ? at[i] & operand.at[i]
-				  : operation == BITOP_OR ? at[i] | operand.at[i]
-							  : at[i] ^ operand.at[i]);
-	if (operation == BITOP_AND)
-		memset(at + both, 0, len - both);
+	return value_of(i < call->argc ? find_key(server, call->argv[i]) : NULL);
 }
 
-/* Computes BITOP_DIFF, BITOP_DIFF1 or BITOP_ANDOR. */
-static void
-compute_with_others(struct server *server, struct call *call, enum bit_operation operation,
-		    uint8_t *at, size_t len)
+/* Combines the sources from argv[first] on. Returns the result, which a single source is itself. */
+static struct span
+fold(struct server *server, const struct call *call, uint32_t first, enum bit_gate gate,
+     struct span room)
 {
-	struct span first = value_of(find_key(server, call->argv[3]));
-	memset(at, 0, len);
-	for (uint32_t i = 4; i < call->argc; i++)
-		combine(at, len, BITOP_OR, value_of(find_key(server, call->argv[i])));
-	for (size_t i = 0; i < len; i++) {
-		unsigned x = i < first.len ? first.at[i] : 0, y = at[i];
-		at[i] = (uint8_t)(operation == BITOP_DIFF    ? x & ~y
-				  : operation == BITOP_DIFF1 ? y & ~x
-							     : x & y);
-	}
+	struct span result = source(server, call, first);
+	for (uint32_t i = first + 1; i < call->argc; i++, result = room)
+		bits_combine((uint8_t *)(uintptr_t)room.at, room.len, gate, result,
+			     source(server, call, i));
+	return result;
 }
 
-/* at has 2 * len bytes: its second half collects the bits that are set in any source. */
+/* at has 2 * len bytes: its second half collects the bits that are set in several sources. */
 static void
-compute_one(struct server *server, struct call *call, uint8_t *at, size_t len)
+compute_one(struct server *server, const struct call *call, uint8_t *at, size_t len)
 {
-	uint8_t *seen = at + len;
+	struct span odd = {at, len}, several = {at + len, len};
 	memset(at, 0, 2 * len);
-	for (uint32_t k = 3; k < call->argc; k++) {
-		struct span source = value_of(find_key(server, call->argv[k]));
-		for (size_t i = 0; i < source.len; i++) {
-			at[i] = (uint8_t)((at[i] & ~source.at[i]) | (source.at[i] & ~seen[i]));
-			seen[i] |= source.at[i];
+	for (uint32_t i = 3; i < call->argc; i++) {
+		struct span next = source(server, call, i);
+		for (size_t done = 0; done < next.len; done += ONE_PIECE) {
+			uint8_t twice[ONE_PIECE];
+			size_t n = next.len - done < ONE_PIECE ? next.len - done : ONE_PIECE;
+			struct span piece = {next.at + done, n}, so_far = {odd.at + done, n};
+			bits_combine(twice, n, BIT_AND, so_far, piece);
+			bits_combine(at + done, n, BIT_XOR, so_far, piece);
+			bits_combine(at + len + done, n, BIT_OR,
+				     (struct span){several.at + done, n}, (struct span){twice, n});
 		}
 	}
+	bits_combine(at, len, BIT_AND_NOT, odd, several);
 }
 
 static void
-compute(struct server *server, struct call *call, enum bit_operation operation, uint8_t *at,
+compute(struct server *server, const struct call *call, enum bit_operation operation, uint8_t *at,
 	size_t len)
 {
-	struct span value = value_of(find_key(server, call->argv[3]));
-	memset(at, 0, len);
-	if (value.len > 0)
-		memcpy(at, value.at, value.len);
-	for (size_t i = 0; operation == BITOP_NOT && i < len; i++)
-		at[i] = (uint8_t)~at[i];
-	for (uint32_t i = 4; i < call->argc; i++)
-		combine(at, len, operation, value_of(find_key(server, call->argv[i])));
+	static const enum bit_gate gates[BITOP_UNKNOWN] = {
+		[BITOP_AND] = BIT_AND,  [BITOP_OR] = BIT_OR,        [BITOP_XOR] = BIT_XOR,
+		[BITOP_NOT] = BIT_NOR,  [BITOP_DIFF] = BIT_AND_NOT, [BITOP_DIFF1] = BIT_AND_NOT,
+		[BITOP_ANDOR] = BIT_AND};
+	enum bit_gate gate = gates[operation];
+	if (operation == BITOP_ONE) {
+		compute_one(server, call, at, len);
+		return;
+	}
+	struct span x = source(server, call, 3);
+	struct span y = fold(server, call, 4, operation < BITOP_NOT ? gate : BIT_OR,
+			     (struct span){at, len});
+	if (operation == BITOP_DIFF1)
+		bits_combine(at, len, gate, y, x);
+	else /* a single source is combined with itself or with zeros */
+		bits_combine(at, len, gate, x, call->argc == 4 && gate == BIT_AND ? x : y);
 }
 
 static bool
@@ -295,7 +300,6 @@ check_sources(enum bit_operation operation, uint32_t sources, struct resp_writer
 void
 cmd_bitop(struct server *server, struct call *call, struct resp_writer *w)
 {
-	struct allocator *a = server->allocator;
 	enum bit_operation operation = bit_operation_of(call->argv[1]);
 	struct keyspace *ks = server->keys;
 	bool feeds_result = operation > BITOP_NOT;
@@ -315,16 +319,16 @@ cmd_bitop(struct server *server, struct call *call, struct resp_writer *w)
 		resp_integer(w, 0);
 		return;
 	}
-	size_t size = operation == BITOP_ONE ? 2 * len : len;
-	uint8_t *at = a->alloc(a, size);
-	struct span result = {at, len};
-	if (at != NULL && operation == BITOP_ONE)
-		compute_one(server, call, at, len);
-	else if (at != NULL && operation > BITOP_NOT)
-		compute_with_others(server, call, operation, at, len);
-	else if (at != NULL)
-		compute(server, call, operation, at, len);
-	if (at != NULL && keyspace_put(ks, &call->key, result, 0) == KEY_OK) {
+	struct blob *room = blob_create(server->data, operation == BITOP_ONE ? 2 * len : len);
+	if (room == NULL) {
+		reply_out_of_memory(w);
+		return;
+	}
+	struct span result = {room->bytes, len};
+	compute(server, call, operation, room->bytes, len);
+	bool adopts = len >= ADOPTED_MIN && room->len == len;
+	if ((adopts ? keyspace_put_blob(ks, &call->key, room, 0)
+		    : keyspace_put(ks, &call->key, result, 0)) == KEY_OK) {
 		if (feeds_result)
 			feed_instead(server, (struct span[]){SPAN("SET"), call->argv[2], result},
 				     3);
@@ -332,7 +336,7 @@ cmd_bitop(struct server *server, struct call *call, struct resp_writer *w)
 	} else {
 		reply_out_of_memory(w);
 	}
-	a->release(a, at, size);
+	blob_release(server->data, room);
 }
 
 /* ---- BITFIELD ---- */

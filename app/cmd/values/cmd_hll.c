@@ -173,11 +173,13 @@ cmd_pfmerge(struct server *server, struct call *call, struct resp_writer *w)
 		return;
 	const struct entry *e = find_key(server, call->argv[1]);
 	hll_init(&h);
-	if ((e != NULL && !hll_load(&h, entry_value(e))) || (dense && !hll_make_dense(&h))) {
+	if (e != NULL && !hll_load(&h, entry_value(e))) {
 		resp_error(w, ERROR_CORRUPT);
 		return;
 	}
-	for (uint16_t i = 0; i < HLL_REGISTERS; i++)
+	if (dense)
+		hll_set_dense(&h, registers);
+	for (uint16_t i = 0; !dense && i < HLL_REGISTERS; i++)
 		if (registers[i] > 0)
 			hll_add(&h, (struct hll_mark){i, registers[i]},
 				server->config.hll_sparse_max_bytes);
@@ -232,7 +234,7 @@ cmd_pfdebug(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct span what = call->argv[1];
 	struct hll h;
-	if (span_is(what, "simd")) { /* there is one implementation */
+	if (span_is(what, "simd")) { /* the choice is not the client's */
 		if (span_is(call->argv[2], "on") || span_is(call->argv[2], "off"))
 			resp_simple(w, "disabled");
 		else

@@ -5,6 +5,7 @@
 #include <math.h>
 #include <string.h>
 
+#include "app/cmd/values/vectors.h"
 #include "proto/base/assert.h"
 
 #define INDEX_BITS 14
@@ -15,6 +16,9 @@
 #define VALUE_RUN_MAX    4
 #define ZERO_RUN_MAX     64
 #define MERGE_RUNS       5 /* runs that are checked for merging after a change */
+
+#define BLOCK      64u /* registers that a portable loop takes at a time (vectors.h) */
+#define HISTOGRAMS 8u  /* so that equal registers in a row do not wait for the same counter */
 
 enum { DENSE, SPARSE };
 
@@ -128,6 +132,100 @@ dense_raise(uint8_t *registers, struct hll_mark mark)
 	return raises;
 }
 
+/* ---- all dense registers: three bytes hold four of them ---- */
+
+#ifdef __x86_64__
+/* These leave the last block to the portable loops, because they access 4 bytes behind their own.
+ * They return how many registers they have done. */
+static AVX2 unsigned
+merge_avx2(uint8_t *registers, const uint8_t *dense)
+{
+	const __m256i spread = _mm256_broadcastsi128_si256(
+		_mm_setr_epi8(0, 1, 1, 2, 3, 4, 4, 5, 6, 7, 7, 8, 9, 10, 10, 11));
+	/* Each 16 bits then have two registers, from bit 0 or from bit 4 on. */
+	const __m256i to_top = _mm256_set1_epi32(1 << 16 | 16);
+	const __m256i low = _mm256_set1_epi16(63), high = _mm256_set1_epi16(63 << 8);
+	unsigned i = 0;
+	for (; i < HLL_REGISTERS - BLOCK; i += 32, dense += 24) {
+		__m256i v = _mm256_loadu2_m128i((const void *)(dense + 12), (const void *)dense);
+		v = _mm256_mullo_epi16(_mm256_shuffle_epi8(v, spread), to_top);
+		v = (_mm256_srli_epi16(v, 4) & low) | (_mm256_srli_epi16(v, 2) & high);
+		avx2_store(registers + i, _mm256_max_epu8(v, avx2_load(registers + i)));
+	}
+	return i;
+}
+
+static AVX2 unsigned
+pack_avx2(uint8_t *dense, const uint8_t *registers)
+{
+	const __m256i gather = _mm256_broadcastsi128_si256(
+		_mm_setr_epi8(0, 1, 2, 4, 5, 6, 8, 9, 10, 12, 13, 14, -1, -1, -1, -1));
+	const __m256i pairs = _mm256_set1_epi16(64 << 8 | 1);
+	const __m256i fours = _mm256_set1_epi32(4096 << 16 | 1);
+	unsigned i = 0;
+	for (; i < HLL_REGISTERS - BLOCK; i += 32, dense += 24) {
+		__m256i v = _mm256_maddubs_epi16(avx2_load(registers + i), pairs);
+		v = _mm256_shuffle_epi8(_mm256_madd_epi16(v, fours), gather);
+		_mm_storeu_si128((void *)dense, _mm256_castsi256_si128(v));
+		_mm_storeu_si128((void *)(dense + 12), _mm256_extracti128_si256(v, 1));
+	}
+	return i;
+}
+#endif
+
+static inline uint8_t
+larger(uint8_t a, uint8_t b)
+{
+	return a > b ? a : b;
+}
+
+static void
+merge_block(uint8_t *restrict to, const uint8_t *restrict dense)
+{
+	for (size_t i = 0; i < BLOCK / 4; i++) {
+		uint8_t a = dense[3 * i], b = dense[3 * i + 1], c = dense[3 * i + 2];
+		to[4 * i] = larger(to[4 * i], a & 63);
+		to[4 * i + 1] = larger(to[4 * i + 1], (a >> 6 | b << 2) & 63);
+		to[4 * i + 2] = larger(to[4 * i + 2], (b >> 4 | c << 4) & 63);
+		to[4 * i + 3] = larger(to[4 * i + 3], c >> 2);
+	}
+}
+
+static void
+pack_block(uint8_t *restrict dense, const uint8_t *restrict from)
+{
+	for (size_t i = 0; i < BLOCK / 4; i++) {
+		dense[3 * i] = (uint8_t)(from[4 * i] | from[4 * i + 1] << 6);
+		dense[3 * i + 1] = (uint8_t)(from[4 * i + 1] >> 2 | from[4 * i + 2] << 4);
+		dense[3 * i + 2] = (uint8_t)(from[4 * i + 2] >> 4 | from[4 * i + 3] << 2);
+	}
+}
+
+static void
+merge_dense(uint8_t *registers, const uint8_t *dense)
+{
+	unsigned i = 0;
+#ifdef __x86_64__
+	i = has_avx2() ? merge_avx2(registers, dense) : 0;
+#endif
+	for (; i < HLL_REGISTERS; i += BLOCK)
+		merge_block(registers + i, dense + i / 4 * 3);
+}
+
+void
+hll_set_dense(struct hll *h, const uint8_t registers[HLL_REGISTERS])
+{
+	uint8_t *dense = h->bytes + HLL_HEADER_SIZE;
+	unsigned i = 0;
+	h->len = HLL_DENSE_SIZE;
+	h->bytes[4] = DENSE;
+#ifdef __x86_64__
+	i = has_avx2() ? pack_avx2(dense, registers) : 0;
+#endif
+	for (; i < HLL_REGISTERS; i += BLOCK)
+		pack_block(dense + i / 4 * 3, registers + i);
+}
+
 /* ---- sparse ---- */
 
 struct hll_run
@@ -169,12 +267,10 @@ hll_merge(uint8_t registers[HLL_REGISTERS], struct span value)
 {
 	const uint8_t *at = value.at + HLL_HEADER_SIZE, *end = value.at + value.len;
 	uint32_t index = 0;
-	for (uint16_t i = 0; !hll_is_sparse(value) && i < HLL_REGISTERS; i++) {
-		uint8_t other = hll_dense_get(at, i);
-		registers[i] = other > registers[i] ? other : registers[i];
-	}
-	if (!hll_is_sparse(value))
+	if (!hll_is_sparse(value)) {
+		merge_dense(registers, at);
 		return true;
+	}
 	while (hll_run_fits(at, end)) {
 		struct hll_run run = hll_run_at(at);
 		if (run.count > HLL_REGISTERS - index)
@@ -196,11 +292,7 @@ hll_make_dense(struct hll *h)
 		return true;
 	if (!hll_merge(registers, value))
 		return false;
-	h->len = HLL_DENSE_SIZE;
-	h->bytes[4] = DENSE;
-	memset(h->bytes + HLL_HEADER_SIZE, 0, HLL_DENSE_SIZE - HLL_HEADER_SIZE);
-	for (uint16_t i = 0; i < HLL_REGISTERS; i++)
-		hll_dense_set(h->bytes + HLL_HEADER_SIZE, i, registers[i]);
+	hll_set_dense(h, registers);
 	return true;
 }
 
@@ -329,9 +421,17 @@ uint64_t
 hll_estimate(const uint8_t registers[HLL_REGISTERS])
 {
 	const double alpha = 0.721347520444481703680, m = HLL_REGISTERS; /* 1 / (2 ln 2) */
-	uint32_t counts[64] = {0};
-	for (unsigned i = 0; i < HLL_REGISTERS; i++)
-		counts[registers[i] & 63]++;
+	uint32_t counts[64] = {0}, parts[HISTOGRAMS][64] = {{0}};
+	for (unsigned i = 0; i < HLL_REGISTERS; i += HISTOGRAMS) {
+		uint64_t word;
+		memcpy(&word, registers + i, sizeof(word));
+#pragma GCC unroll 8
+		for (unsigned k = 0; k < HISTOGRAMS; k++)
+			parts[k][word >> 8 * k & 63]++;
+	}
+	for (unsigned k = 0; k < HISTOGRAMS; k++)
+		for (unsigned value = 0; value < 64; value++)
+			counts[value] += parts[k][value];
 	double z = m * tau((m - counts[VALUE_BITS + 1]) / m);
 	for (int value = VALUE_BITS; value >= 1; value--)
 		z = (z + counts[value]) * 0.5;

@@ -7,8 +7,9 @@
 #include "proto/base/prng.h"
 #include "tests/unit/runner.h"
 
-#define BYTES_MAX 40
-#define ROUNDS    20000
+#define BYTES_MAX  40
+#define LONG_BYTES 900 /* bytes: several blocks of each vector loop, and a rest */
+#define ROUNDS     20000
 
 static unsigned
 model_bit(const uint8_t *bytes, uint64_t bit)
@@ -32,9 +33,11 @@ START_TEST(counts_and_positions_are_those_of_the_model)
 	struct prng prng;
 	prng_seed(&prng, 1);
 	for (unsigned round = 0; round < ROUNDS; round++) {
-		uint8_t bytes[BYTES_MAX];
-		size_t len = 1 + prng_below(&prng, BYTES_MAX);
+		uint8_t bytes[LONG_BYTES];
+		size_t len = 1 + prng_below(&prng, round % 4 == 0 ? LONG_BYTES : BYTES_MAX);
 		scribble(&prng, bytes, len);
+		for (size_t i = 0; round % 8 == 0 && i < len; i++)
+			bytes[i] = (uint8_t)prng_next(&prng);
 		uint64_t first = prng_below(&prng, len * 8);
 		uint64_t last = first + prng_below(&prng, len * 8 - first), count = 0;
 		int64_t found[2] = {-1, -1};
@@ -46,6 +49,41 @@ START_TEST(counts_and_positions_are_those_of_the_model)
 		ck_assert_uint_eq(bits_count(value, first, last), count);
 		ck_assert_int_eq(bits_find(value, 0, first, last), found[0]);
 		ck_assert_int_eq(bits_find(value, 1, first, last), found[1]);
+	}
+}
+END_TEST
+
+static uint8_t
+model_gate(enum bit_gate gate, unsigned a, unsigned b)
+{
+	const unsigned results[] = {[BIT_AND] = a & b,
+				    [BIT_OR] = a | b,
+				    [BIT_XOR] = a ^ b,
+				    [BIT_AND_NOT] = a & ~b,
+				    [BIT_NOR] = ~(a | b)};
+	return (uint8_t)results[gate];
+}
+
+/* The operands have any length and alignment, and either may be the destination. */
+START_TEST(combined_strings_are_those_of_the_model)
+{
+	struct prng prng;
+	prng_seed(&prng, 3);
+	for (unsigned round = 0; round < ROUNDS / 8; round++) {
+		uint8_t rooms[3][LONG_BYTES + 32], want[sizeof(rooms[0])];
+		for (size_t i = 0; i < sizeof(rooms); i++)
+			rooms[i % 3][i / 3] = (uint8_t)prng_next(&prng);
+		enum bit_gate gate = (enum bit_gate)prng_below(&prng, BIT_NOR + 1);
+		size_t len = prng_below(&prng, LONG_BYTES), skew = prng_below(&prng, 32);
+		struct span a = {rooms[0] + skew, round & 1 ? len : prng_below(&prng, len + 1)};
+		struct span b = {rooms[1] + skew, round & 2 ? len : prng_below(&prng, len + 1)};
+		uint8_t *room = rooms[round % 3];
+		memcpy(want, room, sizeof(want));
+		for (size_t i = 0; i < len; i++)
+			want[skew + i] =
+				model_gate(gate, i < a.len ? a.at[i] : 0, i < b.len ? b.at[i] : 0);
+		bits_combine(room + skew, len, gate, a, b);
+		ck_assert_int_eq(memcmp(room, want, sizeof(want)), 0);
 	}
 }
 END_TEST
@@ -129,6 +167,7 @@ int
 main(void)
 {
 	return RUN_CASES("bits", counts_and_positions_are_those_of_the_model,
+			 combined_strings_are_those_of_the_model,
 			 a_field_holds_what_was_written_and_its_neighbours_stay,
 			 behind_the_end_there_are_zeros, overflow_wraps_saturates_or_fails);
 }

@@ -164,6 +164,32 @@ START_TEST(sparse_opcodes_end_at_64_zeros_4_values_and_the_value_32)
 }
 END_TEST
 
+START_TEST(all_dense_registers_at_once_equal_one_at_a_time)
+{
+	static uint8_t registers[HLL_REGISTERS], merged[HLL_REGISTERS], want[HLL_REGISTERS];
+	static struct hll at_once, singly;
+	struct prng prng;
+	prng_seed(&prng, 4);
+	for (unsigned round = 0; round < 20; round++) {
+		hll_init(&at_once);
+		for (uint16_t i = 0; i < HLL_REGISTERS; i++) {
+			registers[i] = (uint8_t)prng_below(&prng, 64);
+			merged[i] = (uint8_t)prng_below(&prng, 64);
+			want[i] = registers[i] > merged[i] ? registers[i] : merged[i];
+			hll_dense_set(singly.bytes + HLL_HEADER_SIZE, i, registers[i]);
+		}
+		hll_set_dense(&at_once, registers);
+		ck_assert(hll_is_one(bytes_of(&at_once)) && !hll_is_sparse(bytes_of(&at_once)));
+		ck_assert_int_eq(memcmp(at_once.bytes + HLL_HEADER_SIZE,
+					singly.bytes + HLL_HEADER_SIZE,
+					sizeof(singly.bytes) - HLL_HEADER_SIZE),
+				 0);
+		ck_assert(hll_merge(merged, bytes_of(&at_once)));
+		ck_assert_int_eq(memcmp(merged, want, sizeof(want)), 0);
+	}
+}
+END_TEST
+
 int
 main(void)
 {
@@ -172,5 +198,6 @@ main(void)
 		both_encodings_keep_what_plain_registers_do, a_sparse_one_may_hold_every_register,
 		a_count_is_cached_until_it_is_invalidated, a_value_that_is_cut_is_corrupt_or_none,
 		any_bytes_behind_a_sparse_header_are_survived,
+		all_dense_registers_at_once_equal_one_at_a_time,
 		sparse_opcodes_end_at_64_zeros_4_values_and_the_value_32);
 }
