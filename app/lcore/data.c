@@ -326,6 +326,8 @@ meet(struct data_lcore *d, uint64_t now_us)
 	mark_at(d, PHASE_BARRIER, d->stopped_others_at);
 	if (!entered)
 		return true;
+	if (replicates)
+		sync_settle(&d->repl);
 	server_begin_barrier(d->server);
 	control_requests_act(d);
 	if (replicates) {
@@ -648,7 +650,8 @@ work_is_waiting(void *data_lcore)
 	       replica_can_send(&d->repl) || serve_can_relay(&d->serve) ||
 	       control_requests_acked(d) || persist_has_work(&d->persist) ||
 	       stack_is_rung(d->stack) || server_next_at(d->server) < d->sleeps_until_us ||
-	       (d->repl.node != NULL && lossless_has_work(&d->repl));
+	       (d->repl.node != NULL &&
+		(lossless_has_work(&d->repl) || sync_batch_waits(&d->repl)));
 }
 
 static void

@@ -10,6 +10,7 @@
 
 #include "app/lcore/node.h"
 #include "app/persist/aof.h"
+#include "app/repl/replica/sync.h"
 #include "app/server/refusal.h"
 #include "app/server/text.h"
 #include "proto/inet/icmp.h"
@@ -78,6 +79,9 @@ lcore_lines(struct text *l, const struct data_lcore *asked, const struct node_fi
 		text_add(l, "turns_from_%ums:%lu\r\n", 1u << i, s.long_turns[i]);
 	text_add(l, "turns_interrupted:%lu\r\ninterrupted_cycles:%lu\r\n", s.interrupted,
 		 s.interrupted_cycles);
+	if (asked->repl.node != NULL)
+		text_add(l, "replica_batched_commands:%lu\r\n",
+			 sync_batched_commands(asked->repl.node->link));
 	text_add(l,
 		 "calls:%lu\r\ncalls_away:0\r\ncalls_parked:%lu\r\nbatches:%lu\r\nsnapshot_turns:",
 		 s.calls, s.parked, s.batches);

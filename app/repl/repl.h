@@ -4,7 +4,7 @@
  *     primary   PSYNC --> barrier: partial, or the cut of a snapshot --> snapshot parts of all
  *               lcores --> stream --> ACKs
  *     replica   data lcore 1: link to the primary --> RDB, then stream, applied under slot locks
- *               --> ACK each second
+ *               by all data lcores --> ACK each second
  *
  * P1  A replica appends to its own stream exactly the bytes that it has applied, so that any node
  *     of the shard can go on with another one's replicas (PSYNC2).

@@ -120,6 +120,8 @@ choose_route(const struct server *server, struct call *call)
 		server->commands.scripts.identify(server, call);
 		return;
 	default:
+		if (several && (c->traits & TRAIT_ALL_SLOTS) && server_is_replica(server))
+			call->locks |= LOCKS_ANY_KEY; /* replay/batch.h B5 */
 		return;
 	}
 }

@@ -2,6 +2,7 @@
  * in database 0, so that it costs no further cache line there. Unlocking is a plain store. */
 #include "app/store/keyspace_lock.h"
 
+#include "app/store/keyspace_handover.h"
 #include "app/store/keyspace_internal.h"
 #include "proto/base/compiler.h"
 
@@ -39,7 +40,8 @@ keyspace_holds(const struct keyspace *ks, uint32_t slot)
 unsigned
 keyspace_holder(const struct keyspace *ks, uint32_t slot)
 {
-	return state_of(lock_of(ks, slot)) & STATE_HOLDER;
+	unsigned holder = state_of(lock_of(ks, slot)) & STATE_HOLDER;
+	return holder == STATE_RESERVED ? 0 : holder;
 }
 
 static ALWAYS_INLINE bool
@@ -136,6 +138,30 @@ keyspace_unlock(struct keyspace *ks, uint32_t keep)
 		struct table *t = lock_of(ks, ks->held[--ks->held_count]);
 		atomic_store_explicit(&t->state, state_of(t) & ~STATE_HOLDER, memory_order_release);
 	}
+}
+
+void
+keyspace_hand_over(struct keyspace *ks)
+{
+	while (ks->held_count > 0) {
+		struct table *t = lock_of(ks, ks->held[--ks->held_count]);
+		atomic_store_explicit(&t->state, state_of(t) | STATE_RESERVED,
+				      memory_order_relaxed);
+	}
+}
+
+void
+keyspace_take_over(struct keyspace *ks, uint32_t slot)
+{
+	struct table *t = lock_of(ks, slot);
+	uint32_t state = state_of(t);
+	if ((state & STATE_HOLDER) == ks->index + 1)
+		return;
+	ASSERT((state & STATE_HOLDER) == STATE_RESERVED);
+	atomic_store_explicit(&t->state, (state & ~STATE_HOLDER) | (ks->index + 1),
+			      memory_order_relaxed);
+	ks->held[ks->held_count++] = (uint16_t)slot;
+	keyspace_interleave(ks, AFTER_LOCK);
 }
 
 void

@@ -4,7 +4,8 @@
  *     bench_apply [KEYS]            SETs of random keys of 16 bytes with values of 64
  *
  * Prints the nanoseconds per write of the primary and of the replica, the fastest of SLICES slices
- * each, and their ratio. One lcore applies the stream; if the replica has two, it takes slot locks.
+ * each, and their ratio. One lcore applies the stream; if the replica has two, it takes slot locks
+ * and runs all shares of each batch. scripts/bench-replica shows how two lcores divide the work.
  * With GLIBC_TUNABLES=glibc.malloc.hugetlb=1 memory is as in the node.
  */
 #include <sched.h>
@@ -36,6 +37,7 @@ struct bench {
 	struct server_group group;
 	struct repl repl;
 	struct repl_lcore lcore;
+	struct idle idles[LCORES_MAX];
 	uint64_t ticks_per_us;
 	uint32_t keys;
 	uint8_t *text; /* COMMANDS of them */
@@ -71,6 +73,12 @@ void
 repl_wake_senders(const struct repl_lcore *l)
 {
 	(void)l;
+}
+
+void
+idle_wake(struct idle *idle)
+{
+	(void)idle;
 }
 
 static double
@@ -149,6 +157,8 @@ open_node(struct bench *b, unsigned lcores)
 		&(struct stream_memory){.own = memory, .own_count = SEGMENTS, .segment = SEGMENT},
 		SEGMENT);
 	b->repl.group = &b->group;
+	b->repl.link = sync;
+	b->repl.idles = b->idles;
 	b->repl.lcores = lcores;
 	b->lcore = (struct repl_lcore){.node = &b->repl,
 				       .self = 1,
@@ -210,8 +220,10 @@ apply_as_replica(struct bench *b)
 	struct reader *r = &b->lcore.sync->reader;
 	r->in = (struct buffer){b->text, b->len, b->len};
 	r->from = 0;
-	while (r->from < r->in.len)
+	while (r->from < r->in.len) {
 		sync_apply(&b->lcore);
+		sync_apply_shares(&b->lcore);
+	}
 }
 
 /* Returns nanoseconds per write. */

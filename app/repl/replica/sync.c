@@ -125,6 +125,9 @@ void
 sync_hang_up(struct repl_lcore *l, enum sync_end reason)
 {
 	struct sync *s = l->sync;
+	enum sync_end failure = sync_finish_batch(l);
+	s->refused |= failure != SYNC_END_NONE;
+	reason = failure != SYNC_END_NONE ? failure : reason;
 	link_close(&s->link, l->server, true, l->now_us);
 	if (s->state == SYNC_LOADING) {
 		s->half_loaded |= s->payload == PAYLOAD_DIRECT || s->payload == PAYLOAD_FROM_FILE;
@@ -178,6 +181,16 @@ void
 sync_kill(struct repl_lcore *l)
 {
 	sync_hang_up(l, SYNC_END_KILLED);
+}
+
+void
+sync_settle(struct repl_lcore *l)
+{
+	enum sync_end failure = sync_finish_batch(l);
+	if (failure == SYNC_END_NONE)
+		return;
+	l->node->link->refused = true;
+	sync_hang_up(repl_of(l->node, 0), failure);
 }
 
 const char *
@@ -577,7 +590,7 @@ static bool
 has_commands(const struct sync *s)
 {
 	return applier_waits(&s->applier) || s->applier.end != REPLAY_STARVED ||
-	       conn_unread(s->link.conn) > 0;
+	       conn_unread(s->link.conn) > 0 || batch_is_open(&s->batch);
 }
 
 static enum sync_end
@@ -776,12 +789,10 @@ has_synced_more(const struct repl_lcore *l)
 	return aof_durable(l->node->persist, &synced) && synced != l->sync->synced;
 }
 
-bool
-sync_turn(struct repl_lcore *l)
+static bool
+run_link(struct repl_lcore *l)
 {
 	struct sync *s = l->sync;
-	if (s == NULL)
-		return false;
 	enum sync_end reason = SYNC_END_NONE;
 	if (s->state == SYNC_GREETING && s->greeting == GREET_DONE && !greet(l))
 		reason = SYNC_END_NO_MBUF;
@@ -792,7 +803,8 @@ sync_turn(struct repl_lcore *l)
 	bool killed = (s->applier.session.flags & SESSION_CLOSE_NOW) != 0;
 	uint64_t before = s->reader.offset;
 	bool applies = s->state == SYNC_STREAMING && !l->disk_is_behind;
-	if (applies && !killed && !s->applier.needs_barrier && has_commands(s))
+	bool may_begin = applies && !killed && !s->applier.needs_barrier && has_commands(s);
+	if (may_begin || batch_is_open(&s->batch))
 		reason = apply_stream(l);
 	s->refused = reason != SYNC_END_NONE;
 	if (reason == SYNC_END_NONE && killed)
@@ -828,8 +840,20 @@ sync_turn(struct repl_lcore *l)
 		}
 		sync_acknowledge(l, stream_end(&l->node->stream));
 	}
+	if (batch_is_open(&s->batch))
+		return sync_batch_waits(l);
 	return s->reader.offset != before ||
 	       (applies && s->state == SYNC_STREAMING && has_commands(s));
+}
+
+/* Lcore 1 parses the next commands first, while the others are busy with the batch. */
+bool
+sync_turn(struct repl_lcore *l)
+{
+	if (l->sync != NULL && batch_is_open(&l->sync->batch))
+		read_ahead(l);
+	bool has_applied = sync_apply_shares(l);
+	return (l->sync != NULL && run_link(l)) || has_applied;
 }
 
 uint64_t

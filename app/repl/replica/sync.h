@@ -35,6 +35,14 @@ bool sync_catch_up(struct repl_lcore *l);
 bool sync_turn(struct repl_lcore *l);
 /* Call this in the middle of a command: tells our primary if that is a part of its transaction. */
 void sync_tell_applying(const struct repl_lcore *l);
+/* Returns whether this lcore has work for a batch of the stream. Any data lcore may ask, and calls
+ * sync_turn() for it. */
+bool sync_batch_waits(const struct repl_lcore *l);
+/* Returns how many commands of this primary were applied in batches. */
+uint64_t sync_batched_commands(const struct sync *sync);
+/* Ends an open batch. The actor calls it when all lcores have stopped, before
+ * server_begin_barrier(). */
+void sync_settle(struct repl_lcore *l);
 /* Returns when sync_turn() is due, in monotonic microseconds. */
 uint64_t sync_next_at(const struct repl_lcore *l);
 /* Returns the word that ROLE and master_link_state show. sync must not be NULL. */

@@ -1,14 +1,19 @@
-/* app/repl/replica/sync_apply.c - the rules by which data lcore 1 applies our primary's stream. */
+/* app/repl/replica/sync_apply.c - the rules by which data lcore 1 applies our primary's stream,
+ * and shares batches of it with the other data lcores. */
 #include "app/repl/replica/sync_state.h"
 
 #include <string.h>
 
+#include "app/ipc/relax.h"
 #include "app/repl/replica/stream_refusal.h"
 #include "app/server/blocked_client.h"
 #include "app/server/handler.h"
 #include "proto/base/address.h"
+#include "proto/base/counter.h"
 
-#define APPLY_US 40 /* a turn begins no more commands after this time */
+#define APPLY_US  40    /* a turn begins no more commands after this time */
+#define SHARES_US 100   /* nor shares of a batch after this time */
+#define POLLS     1000u /* for another lcore's share, before it is given the core */
 
 /*
  * A transaction needs no MULTI here, since nobody sees a part of it. Redis up to 6.2 also sends
@@ -94,18 +99,41 @@ note_part(void *repl_lcore, const struct call *call)
 		keep_link_going(l);
 }
 
+/* A wake-up is a system call, so it is spent only on an lcore for which shares are left. */
+static bool
+delegate(void *repl_lcore)
+{
+	const struct repl_lcore *l = repl_lcore;
+	struct batch *b = &l->sync->batch;
+	if (!batch_begin(b, &l->sync->applier, l->server))
+		return false;
+	for (unsigned i = 1; i < l->node->lcores && i < batch_shares_left(b); i++)
+		idle_wake(&l->node->idles[i]);
+	return true;
+}
+
 void
 sync_apply_begin(struct repl_lcore *l)
 {
-	static const struct applier_rules rules = {judge, take, forgive, note_part};
+	static const struct applier_rules alone = {judge, take, forgive, note_part};
+	static const struct applier_rules shared = {judge, take, forgive, note_part, delegate};
 	struct sync *s = l->sync;
 	reader_free(&s->reader);
 	s->reader = (struct reader){.server = l->server, .source = REPLAY_PRIMARY};
-	applier_begin(&s->applier, &rules, l, &l->node->stream_db);
+	applier_begin(&s->applier, l->node->lcores > 1 ? &shared : &alone, l, &l->node->stream_db);
 	address_endpoint_text(l->node->primary_address, l->node->primary_port,
 			      s->applier.session.address);
 }
 
+static enum replay_status
+end_batch(struct sync *s)
+{
+	if (batch_is_done(&s->batch) && !batch_end(&s->batch, &s->applier, &s->reader))
+		return REPLAY_FAILED;
+	return REPLAY_MORE;
+}
+
+/* The turn that ends a batch begins no other, so that parked clients get their slots. */
 enum sync_end
 sync_apply(struct repl_lcore *l)
 {
@@ -114,7 +142,9 @@ sync_apply(struct repl_lcore *l)
 	struct reader *r = &l->sync->reader;
 	size_t begin = r->from;
 	r->offset = stream_end(&l->node->stream);
-	enum replay_status status = applier_run(&l->sync->applier, r, APPLY_US);
+	enum replay_status status = batch_is_open(&l->sync->batch)
+					    ? end_batch(l->sync)
+					    : applier_run(&l->sync->applier, r, APPLY_US);
 	/* P1: our own stream gets the primary's bytes (Redis:
 	 * replicationFeedStreamFromMasterStream()). This holds also if the link ends now: what was
 	 * applied must not come again. */
@@ -128,4 +158,48 @@ sync_apply(struct repl_lcore *l)
 	       : status == REPLAY_TOO_LONG  ? SYNC_END_LONG_COMMAND
 	       : status == REPLAY_NO_MEMORY ? SYNC_END_NO_MEMORY
 					    : SYNC_END_NONE;
+}
+
+bool
+sync_apply_shares(struct repl_lcore *l)
+{
+	struct batch *b = &l->node->link->batch;
+	if (batch_shares_left(b) == 0)
+		return false;
+	uint64_t end = server_ticks(l->server) + SHARES_US * server_hooks(l->server)->ticks_per_us;
+	while (batch_run_share(b, l->server) && server_ticks(l->server) < end)
+		;
+	if (l->self != 1 && batch_is_done(b))
+		idle_wake(&l->node->idles[0]);
+	return true;
+}
+
+bool
+sync_batch_waits(const struct repl_lcore *l)
+{
+	const struct batch *b = &l->node->link->batch;
+	return batch_shares_left(b) > 0 || (l->self == 1 && batch_is_open(b) && batch_is_done(b));
+}
+
+uint64_t
+sync_batched_commands(const struct sync *s)
+{
+	return counter_read(&s->batch.commands);
+}
+
+enum sync_end
+sync_finish_batch(struct repl_lcore *l)
+{
+	struct sync *s = l->node->link;
+	if (!batch_is_open(&s->batch))
+		return SYNC_END_NONE;
+	while (batch_run_share(&s->batch, l->server))
+		;
+	for (unsigned polls = 0; !batch_is_done(&s->batch); polls++) {
+		if (polls < POLLS)
+			relax(polls);
+		else
+			relax_sleep_briefly();
+	}
+	return sync_apply(s->applier.owner);
 }

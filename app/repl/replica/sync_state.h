@@ -1,6 +1,6 @@
 /* app/repl/replica/sync_state.h - the state of the link to our primary, shared by sync.c
  * (connection and handshake), sync_load.c and sync_file.c (full sync), and sync_apply.c (the
- * stream of commands). Only data lcore 1 has one. */
+ * stream of commands). Only data lcore 1 has one; the others use its batch. */
 #pragma once
 #include "app/client/link.h"
 #include "app/persist/rdb_keys.h"
@@ -8,7 +8,7 @@
 #include "app/repl/replica/promise.h"
 #include "app/repl/replica/sync.h"
 #include "app/repl/transitions.h"
-#include "app/server/replay/applier.h"
+#include "app/server/replay/batch.h"
 #include "proto/base/assert.h"
 #include "proto/resp/primary_line.h"
 
@@ -70,6 +70,7 @@ struct sync {
 	uint64_t synced; /* FACK of the last ACK; 0: it had none */
 	unsigned lacks;  /* likewise its LACKS: what our replicas lack (feed.h F3) */
 	struct applier applier;
+	struct batch batch;
 	enum sync_end failure; /* why the link ends after a command has failed */
 	/* The offset at which the stream began on this link, and how fresh our data was then. */
 	uint64_t began_at, fresh_before_us;
@@ -121,3 +122,8 @@ uint64_t sync_file_end(struct repl_lcore *l);
  * second applies commands, and whole transactions, for a limited time. */
 void sync_apply_begin(struct repl_lcore *l);
 enum sync_end sync_apply(struct repl_lcore *l);
+/* sync_apply() may leave a batch open, and does nothing else until it can end that. Any data lcore
+ * runs its shares with the first function, which returns whether there was one. The second ends it
+ * at once, and waits for the shares that others have begun. It is for lcore 1, or the actor. */
+bool sync_apply_shares(struct repl_lcore *l);
+enum sync_end sync_finish_batch(struct repl_lcore *l);

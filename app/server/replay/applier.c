@@ -133,15 +133,15 @@ keep_line(char to[APPLIER_TEXT_MAX], struct span text)
 }
 
 /* If a part of the reply came before the error, only the error's format is known. */
-static enum replay_status
-fail(struct applier *a, const struct call *call, const uint8_t *reply, const char *error)
+bool
+applier_forgives(struct applier *a, const struct call *call, const uint8_t *reply,
+		 const char *error)
 {
-	keep_line(a->error,
-		  reply[0] == '-' ? (struct span){reply + 1, RESP_ROOM_MAX - 1} : span_of(error));
+	keep_line(a->error, reply[0] == '-' ? (struct span){reply + 1, APPLIER_TEXT_MAX - 1}
+					    : span_of(error));
 	keep_line(a->name, call->argv[0]);
 	a->last = call;
-	bool goes_on = a->rules->forgive != NULL && a->rules->forgive(a->owner, call, error);
-	return goes_on ? REPLAY_MORE : REPLAY_FAILED;
+	return a->rules->forgive != NULL && a->rules->forgive(a->owner, call, error);
 }
 
 static enum replay_status
@@ -174,7 +174,8 @@ run_next(struct applier *a, const struct reader *r)
 		select_database(a, r, call->argv[1], &w);
 		break;
 	}
-	return w.errors == 0 ? REPLAY_MORE : fail(a, call, reply, w.error);
+	return w.errors == 0 || applier_forgives(a, call, reply, w.error) ? REPLAY_MORE
+									  : REPLAY_FAILED;
 }
 
 /* ---- locks ---- */
@@ -284,6 +285,13 @@ run_group(struct applier *a, struct reader *r)
 	return status;
 }
 
+static bool
+delegates(const struct applier *a)
+{
+	return a->rules->delegate != NULL && applier_waits(a) && !a->in_transaction &&
+	       a->busy_since_us == 0 && a->rules->delegate(a->owner);
+}
+
 enum replay_status
 applier_run(struct applier *a, struct reader *r, uint64_t budget_us)
 {
@@ -291,12 +299,14 @@ applier_run(struct applier *a, struct reader *r, uint64_t budget_us)
 	uint64_t start = server_ticks(server),
 		 most = budget_us * server_hooks(server)->ticks_per_us;
 	uint64_t unix_ms = server_unix_ms(server);
-	enum replay_status status;
+	enum replay_status status = REPLAY_MORE;
 	a->needs_barrier = false;
 	server_set_expiry_clock(server, 0);
 	do {
 		if (!applier_waits(a))
 			applier_parse(a, r);
+		if (delegates(a))
+			break;
 		status = applier_waits(a) ? run_group(a, r) : a->end;
 		if (status == REPLAY_MORE && !applier_waits(a) && a->end != REPLAY_FULL)
 			status = a->end;

@@ -39,6 +39,9 @@ struct applier_rules {
 	bool (*forgive)(void *owner, const struct call *call, const char *error);
 	/* Is called before a call of a transaction runs. It may be NULL. */
 	void (*note_part)(void *owner, const struct call *call);
+	/* May take the next calls away, to run them elsewhere (batch.h). If it returns true,
+	 * applier_run() ends. It may be NULL. */
+	bool (*delegate)(void *owner);
 };
 
 struct burst_place {
@@ -72,6 +75,10 @@ void applier_parse(struct applier *a, struct reader *r);
 /* Parses and runs groups of calls, and begins no further group or transaction after budget_us. No
  * lock is held afterwards. The reader may change only while no call waits. */
 enum replay_status applier_run(struct applier *a, struct reader *r, uint64_t budget_us);
+/* Records that a call has failed, and returns the answer of applier_rules.forgive(). reply has the
+ * first APPLIER_TEXT_MAX bytes of its reply. */
+bool applier_forgives(struct applier *a, const struct call *call, const uint8_t *reply,
+		      const char *error);
 
 static inline bool
 applier_waits(const struct applier *a)

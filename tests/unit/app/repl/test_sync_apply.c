@@ -42,6 +42,7 @@ struct story {
 	size_t len;
 	unsigned asked; /* how often our offset was asked for, and told */
 	bool open;      /* a transaction is being written */
+	bool in_runs;   /* it has long runs of commands that a batch can take */
 };
 
 static struct story story;
@@ -49,7 +50,9 @@ static struct server_fixture *fixture;
 static struct repl repl;
 static struct repl_lcore lcore;
 static struct allocator allocators[SERVER_GROUP_MAX];
-static unsigned barriers;
+static struct idle idles[SERVER_GROUP_MAX];
+static unsigned barriers, batches, wakes[SERVER_GROUP_MAX];
+static struct prng helpers;
 static _Alignas(64) uint8_t memory[SEGMENTS * SEGMENT];
 
 /* ---- the model ---- */
@@ -126,6 +129,12 @@ repl_wake_senders(const struct repl_lcore *l)
 	(void)l;
 }
 
+void
+idle_wake(struct idle *idle)
+{
+	wakes[idle - idles]++;
+}
+
 /* ---- the stream ---- */
 
 static void
@@ -174,7 +183,8 @@ write_story(struct prng *prng, unsigned asks_one_in)
 		struct step step = {.from = (uint8_t)prng_below(prng, KEYS),
 				    .to = (uint8_t)prng_below(prng, KEYS),
 				    .number = story.count};
-		uint64_t drawn = prng_below(prng, 100);
+		uint64_t drawn = prng_below(
+			prng, story.in_runs && !story.open && story.count % 300 > 30 ? 84 : 100);
 		step.action = drawn < 80   ? PUSH
 			      : drawn < 84 ? DELETE
 			      : drawn < 87 ? RENAME
@@ -222,9 +232,12 @@ begin(unsigned members)
 				    .allocator = &allocators[0]};
 	lcore.sync = calloc(1, sizeof(*lcore.sync));
 	ck_assert_ptr_nonnull(lcore.sync);
+	repl.link = lcore.sync;
+	repl.idles = idles;
 	sync_apply_begin(&lcore);
 	lcore.sync->reader.in.at = story.text;
-	barriers = 0;
+	barriers = batches = 0;
+	memset(wakes, 0, sizeof(wakes));
 }
 
 static void
@@ -238,6 +251,13 @@ end(void)
 	for (unsigned i = 0; i < repl.lcores; i++)
 		used += allocators[i].used;
 	ck_assert_uint_eq(used, 0);
+}
+
+static struct repl_lcore
+other_lcore(unsigned member)
+{
+	return (struct repl_lcore){
+		.node = &repl, .self = member + 1, .server = fixture->group.members[member]};
 }
 
 /* Does one turn, as sync_turn() or sync_act() would. */
@@ -261,6 +281,21 @@ parse(void)
 	ck_assert_int_lt(lcore.sync->applier.end, REPLAY_FAILED);
 }
 
+/* Lets any lcores run the shares of an open batch, while lcore 1 parses on. */
+static void
+complete_batch(void)
+{
+	struct batch *b = &lcore.sync->batch;
+	uint64_t offset = stream_end(&repl.stream);
+	batches += batch_is_open(b);
+	while (batch_is_open(b)) {
+		ck_assert_uint_eq(stream_end(&repl.stream), offset);
+		parse();
+		batch_run_share(b, fixture->group.members[prng_below(&helpers, repl.lcores)]);
+		apply();
+	}
+}
+
 static void
 receive_all(void)
 {
@@ -281,6 +316,7 @@ receive_story(struct prng *prng, size_t piece_max)
 		if (prng_below(prng, 3) == 0)
 			continue;
 		apply();
+		complete_batch();
 		ck_assert_uint_eq(stream_end(&repl.stream), s->reader.from);
 	}
 	uint8_t *copy = malloc(SEGMENT);
@@ -294,6 +330,7 @@ run(unsigned members, size_t piece_max, unsigned asks_one_in)
 {
 	struct prng prng;
 	prng_seed(&prng, members * 1000003 + piece_max);
+	prng_seed(&helpers, piece_max);
 	begin(members);
 	write_story(&prng, asks_one_in);
 	receive_story(&prng, piece_max);
@@ -315,6 +352,150 @@ START_TEST(offsets_are_told_rarely_or_all_the_time)
 {
 	run(3, 3000, 2);
 	run(3, 3000, 100000);
+}
+END_TEST
+
+START_TEST(batches_keep_the_order_of_each_key)
+{
+	for (unsigned members = 1; members <= 4; members++) {
+		struct prng prng;
+		prng_seed(&prng, members);
+		prng_seed(&helpers, members);
+		begin(members);
+		story.in_runs = true;
+		write_story(&prng, 400);
+		receive_story(&prng, 20000);
+		ck_assert_uint_eq(story.reckoned, story.count);
+		ck_assert(members == 1 ? batches == 0 : batches > 10);
+		end();
+	}
+}
+END_TEST
+
+#define WRITES 60u /* fit into the first batch */
+
+/* Writes SET k0 1, SET k1 1 and so on. other replaces the one in the middle, whose offset is
+ * returned. */
+static size_t
+write_sets(const char *other)
+{
+	char words[32];
+	size_t middle = 0;
+	for (unsigned i = 0; i < WRITES; i++) {
+		snprintf(words, sizeof(words), "SET k%u 1", i);
+		middle = i == 2 * WRITES / 3 ? story.len : middle;
+		write_words(i == 2 * WRITES / 3 && other != NULL ? other : words);
+	}
+	receive_all();
+	return middle;
+}
+
+START_TEST(a_key_of_a_batch_is_locked_or_written)
+{
+	char name[16], words[32];
+	begin(3);
+	struct server *reader = fixture->group.members[0];
+	write_sets(NULL);
+	apply();
+	ck_assert_uint_eq(wakes[1] + wakes[2], 2);
+	unsigned readable, shares = 0;
+	do {
+		ck_assert(!server_lock(reader, LOCK_ANY_KEY));
+		ck_assert(batch_run_share(&lcore.sync->batch,
+					  fixture->group.members[1 + shares++ % 2]));
+		ck_assert_uint_eq(stream_end(&repl.stream), 0);
+		readable = 0;
+		for (unsigned i = 0; i < WRITES; i++) {
+			snprintf(name, sizeof(name), "k%u", i);
+			snprintf(words, sizeof(words), "GET %s", name);
+			if (!server_lock(reader, slot_of(name)))
+				continue;
+			server_unlock(reader);
+			ck_assert_str_eq(say(fixture, words), "$1\r\n1\r\n");
+			readable++;
+		}
+	} while (readable < WRITES);
+	ck_assert_uint_gt(shares, 1);
+	ck_assert(server_lock(reader, LOCK_ANY_KEY));
+	server_unlock(reader);
+	ck_assert(sync_batch_waits(&lcore));
+	apply();
+	ck_assert_uint_eq(stream_end(&repl.stream), story.len);
+	ck_assert_uint_eq(lcore.sync->applier.session.commands, WRITES);
+	end();
+}
+END_TEST
+
+START_TEST(any_lcore_completes_a_batch_alone)
+{
+	for (unsigned member = 0; member < 2; member++) {
+		begin(3);
+		struct repl_lcore l = other_lcore(member);
+		write_sets(NULL);
+		apply();
+		while (sync_apply_shares(&l))
+			;
+		ck_assert_uint_eq(wakes[0], member);
+		apply();
+		ck_assert_uint_eq(stream_end(&repl.stream), story.len);
+		ck_assert_str_eq(say(fixture, "DBSIZE"), ":60\r\n");
+		end();
+	}
+}
+END_TEST
+
+START_TEST(the_actor_of_a_barrier_ends_a_batch)
+{
+	begin(3);
+	struct repl_lcore actor = other_lcore(2);
+	write_sets(NULL);
+	apply();
+	ck_assert(batch_run_share(&lcore.sync->batch, fixture->group.members[1]));
+	ck_assert_int_eq(sync_finish_batch(&actor), SYNC_END_NONE);
+	ck_assert_uint_eq(stream_end(&repl.stream), story.len);
+	ck_assert_str_eq(say(fixture, "DBSIZE"), ":60\r\n");
+	end();
+}
+END_TEST
+
+START_TEST(a_batch_ends_before_a_busy_or_watched_slot_and_a_command_of_two_slots)
+{
+	for (unsigned kind = 0; kind < 3; kind++) {
+		begin(2);
+		size_t middle = write_sets(kind == 0 ? "MSET a 1 b 1" : "SET b 1");
+		if (kind == 1)
+			hold_slot(fixture->group.members[1], "b");
+		if (kind == 2)
+			say(fixture, "WATCH b");
+		apply();
+		complete_batch();
+		ck_assert_uint_eq(stream_end(&repl.stream), middle);
+		server_unlock(fixture->group.members[1]);
+		say(fixture, "UNWATCH");
+		apply();
+		ck_assert_uint_eq(stream_end(&repl.stream), story.len);
+		end();
+	}
+}
+END_TEST
+
+START_TEST(a_failure_in_a_batch_is_forgiven_or_ends_the_stream_before_it)
+{
+	for (unsigned fatal = 0; fatal < 2; fatal++) {
+		begin(2);
+		size_t middle = write_sets(fatal ? "SET k0 1 SOMEHOW" : "RPUSH k0 1");
+		apply();
+		ck_assert(batch_is_open(&lcore.sync->batch));
+		ck_assert_int_eq(sync_finish_batch(&lcore),
+				 fatal ? SYNC_END_WRITE_REFUSED : SYNC_END_NONE);
+		ck_assert_uint_eq(stream_end(&repl.stream), fatal ? middle : story.len);
+		ck_assert_uint_eq(server_counters(lcore.server)->unexpected_errors, 1);
+		ck_assert_str_eq(lcore.sync->applier.error,
+				 fatal ? "ERR syntax error"
+				       : "WRONGTYPE Operation against a key holding the wrong kind "
+					 "of value");
+		end();
+	}
 }
 END_TEST
 
@@ -457,8 +638,12 @@ int
 main(void)
 {
 	return RUN_CASES("sync_apply", all_is_applied_in_order,
-			 offsets_are_told_rarely_or_all_the_time, transaction_is_applied_whole,
-			 command_with_many_arguments_is_applied,
+			 offsets_are_told_rarely_or_all_the_time,
+			 batches_keep_the_order_of_each_key, a_key_of_a_batch_is_locked_or_written,
+			 any_lcore_completes_a_batch_alone, the_actor_of_a_barrier_ends_a_batch,
+			 a_batch_ends_before_a_busy_or_watched_slot_and_a_command_of_two_slots,
+			 a_failure_in_a_batch_is_forgiven_or_ends_the_stream_before_it,
+			 transaction_is_applied_whole, command_with_many_arguments_is_applied,
 			 search_for_exec_goes_on_inside_a_command,
 			 stream_waits_at_a_busy_slot_and_then_takes_the_barrier,
 			 transaction_does_not_begin_while_one_of_its_slots_is_busy,
