@@ -163,6 +163,7 @@ create_persistence(struct local_node *node, char error[NODE_ERROR_MAX])
 	node->persist->hooks = &repl_persist_hooks;
 	node->persist->group = &node->group;
 	node->persist->fences = &node->repl->fences;
+	node->persist->barrier = &node->barrier;
 	node->persist->clock = &node->clock;
 	node->repl->persist = node->persist;
 	node->persist->idles = node->data_idles;

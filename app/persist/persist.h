@@ -26,6 +26,7 @@
 #include "app/persist/shutdown.h"
 #include "app/persist/snapshot.h"
 
+struct barrier;
 struct clock;
 
 /* Calls into replication. The first argument is persist_lcore.replication of the caller. */
@@ -62,6 +63,7 @@ struct persist {
 	const struct persist_hooks *hooks;
 	struct server_group *group;
 	struct reply_fences *fences;
+	struct barrier *barrier; /* of the data lcores */
 	const struct clock *clock;
 	struct idle *idles; /* of the data lcores */
 	unsigned lcores;
@@ -91,7 +93,7 @@ struct persist_lcore {
 };
 
 /* Starts the helper threads, which wake idles[0]. The caller has zeroed node and set hooks, group,
- * fences, clock, idles and lcores. Returns false and sets errno on failure. Call persist_close()
+ * fences, barrier, clock, idles and lcores. Returns false and sets errno on failure. Call persist_close()
  * in both cases. */
 bool persist_open(struct persist *node);
 /* Stops the helper threads and removes temporary files. Call it when the lcores have ended. */

@@ -8,9 +8,11 @@
 #include "app/cmd/scripts/functions.h"
 #include "app/cmd/values/rdb_names.h"
 #include "app/server/handler.h"
+#include "app/server/locks.h"
 #include "app/server/server.h"
 #include "app/store/field_times.h"
 #include "proto/base/number.h"
+#include "proto/rdb/skim.h"
 
 /* A step ends at either limit; scripts/bench --only steps shows how long that takes. */
 #define STEP_EVENTS 512
@@ -133,6 +135,16 @@ restore_access(struct rdb_keys *keys, const struct key *key)
 					    : access_with_idle(rule, idle_ms);
 }
 
+static void
+begin_key(struct rdb_keys *keys, struct key *key)
+{
+	keyspace_select(server_keys(keys->server), keys->db);
+	keyspace_key(server_keys(keys->server), keys->reader.item.key, key);
+	keys->count++;
+	if (keys->lock_slot != NULL)
+		keys->lock_slot(keys->server, key->slot);
+}
+
 /* A long string is not copied: the node may have memory for it only once. */
 static enum key_result
 store_string(struct rdb_keys *keys, const struct key *key, uint64_t expire_ms)
@@ -153,9 +165,7 @@ put_string(struct rdb_keys *keys)
 	struct key key;
 	if (expire_ms != 0 && expire_ms <= keys->dead_ms)
 		return drop_expired(keys);
-	keyspace_select(server_keys(keys->server), keys->db);
-	keyspace_key(server_keys(keys->server), item->key, &key);
-	keys->count++;
+	begin_key(keys, &key);
 	if (store_string(keys, &key, expire_ms) != KEY_OK)
 		return false;
 	restore_access(keys, &key);
@@ -174,6 +184,8 @@ begin_collection(struct rdb_keys *keys)
 	if (is_string || keys->only_reads)
 		return RDB_KEYS_TAKEN;
 	const struct server *server = keys->server;
+	if (keys->lock_slot != NULL) /* no lock is held while a value is built */
+		server_unlock(keys->server);
 	keys->building = rdb_value_begin(&keys->value, server_data_allocator(server),
 					 server_rules(server), item->type, keys->in_steps);
 	return keys->building ? RDB_KEYS_TAKEN : RDB_KEYS_NO_MEMORY;
@@ -217,9 +229,7 @@ end_collection(struct rdb_keys *keys)
 		collection_destroy(allocator, c);
 		return drop_expired(keys) ? RDB_KEYS_TAKEN : RDB_KEYS_NO_MEMORY;
 	}
-	keyspace_select(server_keys(keys->server), keys->db);
-	keyspace_key(server_keys(keys->server), item->key, &key);
-	keys->count++;
+	begin_key(keys, &key);
 	if (keyspace_put_collection(server_keys(keys->server), &key, c, expire_ms) != KEY_OK)
 		return RDB_KEYS_NO_MEMORY;
 	restore_access(keys, &key);
@@ -470,6 +480,9 @@ rdb_keys_read(struct rdb_keys *keys, struct span *in)
 	for (unsigned events = 0; refusal == RDB_KEYS_TAKEN && !keys->done; events++) {
 		if (keys->in_steps && in->len > 0 &&
 		    (events >= STEP_EVENTS || offered - in->len >= STEP_BYTES))
+			break;
+		if (keys->pauses_after > 0 && offered - in->len >= keys->pauses_after &&
+		    in->len > 0 && rdb_is_between_keys(&keys->reader))
 			break;
 		enum rdb_event event = rdb_read(&keys->reader, in);
 		if (event == RDB_MORE)

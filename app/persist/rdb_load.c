@@ -10,9 +10,10 @@
 #include <unistd.h>
 
 #include "app/env/log.h"
+#include "app/ipc/barrier.h"
 #include "app/persist/aof_load.h"
 #include "app/persist/persist.h"
-#include "app/persist/rdb_keys.h"
+#include "app/persist/rdb_shares.h"
 #include "app/server/feed.h"
 #include "app/server/text.h"
 #include "proto/base/elapsed.h"
@@ -39,10 +40,15 @@ rdb_load_delay(struct persist_lcore *first, uint64_t keys)
 		      server_now_us(first->server));
 }
 
+/* DEBUG LOADAOF is a command, in the middle of which no client may be served. */
 static enum rdb_keys_refusal
 read_keys(struct persist_lcore *first, struct rdb_keys *keys, struct span *in)
 {
-	enum rdb_keys_refusal refusal = rdb_keys_read(keys, in);
+	struct barrier *barrier = first->node->barrier;
+	bool shares =
+		barrier->count > 1 && server_is_actor(keys->server) && !first->node->load.again;
+	enum rdb_keys_refusal refusal =
+		shares ? rdb_shares_read(barrier, keys, in) : rdb_keys_read(keys, in);
 	if (keys->skipped_aux[0] != '\0')
 		notes_add(first->notes, NOTE_WARNING, "Skipped the aux data of modules:%s",
 			  keys->skipped_aux);
@@ -179,7 +185,9 @@ hand_over(struct persist_lcore *l)
 	load->keys->expired_names = NULL;
 	if (!load->again)
 		node->hooks->loaded(l->replication, load->keys);
-	persist_count_changes(l, keyspace_counters(server_keys(l->server)));
+	for (unsigned i = 0; i < node->group->count; i++)
+		persist_count_changes(node->members[i],
+				      keyspace_counters(server_keys(node->members[i]->server)));
 	node->file.changes_saved = rdb_file_changes(node);
 	atomic_fetch_and(&node->group->closed, ~(uint32_t)GROUP_LOADING);
 }

@@ -4,6 +4,7 @@ proto_rdb_sources = files(
   'listpack.c',
   'lzf.c',
   'reader.c',
+  'skim.c',
   'token.c',
   'writer.c',
   'ziplist.c',

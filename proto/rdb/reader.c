@@ -24,6 +24,7 @@
 #include "proto/base/crc64.h"
 #include "proto/rdb/packed.h"
 #include "proto/rdb/short_strings.h"
+#include "proto/rdb/skim.h"
 
 #define SCRATCH_MIN    32u
 #define NO_EVENT       RDB_EVENT_COUNT /* the step only changed the reader's state */
@@ -81,8 +82,8 @@ static const char *const value_programs[RDB_TYPE_COUNT] = {
 	[RDB_TYPE_STREAM_5] = STREAM_5,
 };
 
-static const char *
-value_program(uint8_t type, enum rdb_dialect dialect)
+const char *
+rdb_value_program(uint8_t type, enum rdb_dialect dialect)
 {
 	if (dialect == RDB_DIALECT_VALKEY && type >= RDB_TYPE_HASH_TTL)
 		return type == RDB_TYPE_HASH_TTL ? "(SSM)." : NULL;
@@ -154,7 +155,7 @@ rdb_reader_init_value(struct rdb_reader *r, const struct rdb_limits *limits, uin
 	r->one_value = true;
 	r->item.type = type;
 	r->item.key = key;
-	r->step = value_program(type, dialect);
+	r->step = rdb_value_program(type, dialect);
 	if (r->step == NULL)
 		r->final = RDB_BAD_TYPE;
 }
@@ -323,7 +324,7 @@ step_key(struct rdb_reader *r, struct span *in)
 	enum rdb_event event = take_name(r, in);
 	if (event != NO_EVENT)
 		return event;
-	r->step = value_program(r->item.type, r->dialect);
+	r->step = rdb_value_program(r->item.type, r->dialect);
 	return r->step == NULL ? RDB_BAD_TYPE : RDB_KEY;
 }
 

@@ -1,0 +1,164 @@
+/* proto/rdb/skim.c - follows the programs of reader.c over bytes that are all there, and only adds
+ * up lengths. */
+#include "proto/rdb/skim.h"
+
+#include <string.h>
+
+#include "proto/base/assert.h"
+#include "proto/base/bytes.h"
+#include "proto/base/crc64.h"
+
+#define STREAM_ID_SIZE 16u
+
+struct skim {
+	const uint8_t *at, *end;
+	uint64_t gained; /* by decompression */
+};
+
+static inline bool
+skip(struct skim *s, uint64_t size)
+{
+	if (size > (size_t)(s->end - s->at))
+		return false;
+	s->at += size;
+	return true;
+}
+
+static inline bool
+take_length(struct skim *s, uint64_t *length)
+{
+	const uint8_t *at = s->at;
+	if (!skip(s, 1))
+		return false;
+	if (at[0] < RDB_LEN_14)
+		*length = at[0];
+	else if (at[0] < RDB_LEN_32 && skip(s, 1))
+		*length = load_be16(at) & 0x3fffu;
+	else if (at[0] == RDB_LEN_32 && skip(s, sizeof(uint32_t)))
+		*length = load_be32(at + 1);
+	else if (at[0] == RDB_LEN_64 && skip(s, sizeof(uint64_t)))
+		*length = load_be64(at + 1);
+	else
+		return false;
+	return true;
+}
+
+static inline bool
+skip_string(struct skim *s)
+{
+	uint64_t size, len;
+	if (s->at == s->end || s->at[0] < RDB_STRING_I8)
+		return take_length(s, &size) && skip(s, size);
+	uint8_t form = *s->at++;
+	if (form <= RDB_STRING_I32)
+		return skip(s, 1u << (form - RDB_STRING_I8));
+	if (form != RDB_STRING_LZF || !take_length(s, &size) || !take_length(s, &len) ||
+	    len > UINT32_MAX)
+		return false;
+	s->gained += len > size ? len - size : 0;
+	return skip(s, size);
+}
+
+static const char *
+end_of_loop(const char *step)
+{
+	for (int open = 1; open > 0; step++)
+		open += (*step == '(') - (*step == ')');
+	return step - 1;
+}
+
+/* Follows a program to its end, or to that of the loop in which step is. Each letter takes at least
+ * one byte, so the input bounds the loops. */
+static bool
+follow(struct skim *s, const char *step)
+{
+	for (bool ok = true; ok; step++) {
+		uint64_t number;
+		switch (*step) {
+		case '.':
+		case ')':
+			return true;
+		case 'S':
+			ok = skip_string(s);
+			break;
+		case 'L':
+			ok = take_length(s, &number);
+			break;
+		case 'D':
+		case 'M':
+			ok = skip(s, sizeof(uint64_t));
+			break;
+		case 'I':
+			ok = skip(s, STREAM_ID_SIZE);
+			break;
+		case '(':
+			for (ok = take_length(s, &number); ok && number > 0; number--)
+				ok = follow(s, step + 1);
+			step = end_of_loop(step + 1);
+			break;
+		default:
+			return false;
+		}
+	}
+	return false;
+}
+
+static bool
+take_opcode(struct skim *s, uint8_t opcode, struct rdb_record *record)
+{
+	const uint8_t *at = s->at;
+	uint64_t idle_s;
+	if (opcode == RDB_OP_IDLE)
+		return take_length(s, &idle_s);
+	if (opcode == RDB_OP_FREQ)
+		return skip(s, 1);
+	if (opcode != RDB_OP_EXPIRE_MS || !skip(s, sizeof(int64_t)))
+		return false;
+	record->expire_ms = (int64_t)load_le64(at);
+	return true;
+}
+
+bool
+rdb_skim(const struct rdb_reader *r, struct span in, struct rdb_record *record)
+{
+	struct skim s = {in.at, in.at + in.len, 0};
+	record->expire_ms = RDB_NO_EXPIRE;
+	do {
+		if (s.at == s.end)
+			return false;
+		record->type = *s.at++;
+	} while (record->type >= RDB_OP_MIN && take_opcode(&s, record->type, record));
+	const char *program = rdb_value_program(record->type, r->dialect);
+	if (program == NULL || !skip_string(&s) || !follow(&s, program))
+		return false;
+	record->size = (size_t)(s.at - in.at);
+	record->expanded = record->size + s.gained;
+	return true;
+}
+
+bool
+rdb_is_between_keys(const struct rdb_reader *r)
+{
+	const struct rdb_item *item = &r->item;
+	return r->final == RDB_MORE && (r->step == NULL || *r->step == '\0') &&
+	       (r->ended || (item->expire_ms == RDB_NO_EXPIRE && item->idle_s == RDB_NO_IDLE &&
+			     item->freq == RDB_NO_FREQ));
+}
+
+void
+rdb_reader_pass(struct rdb_reader *r, struct span records)
+{
+	ASSERT(rdb_is_between_keys(r) && records.len <= r->token.left);
+	r->token.left -= records.len;
+	if (!r->limits.unsummed)
+		r->crc = crc64(r->crc, records.at, records.len);
+}
+
+void
+rdb_reader_init_part(struct rdb_reader *r, const struct rdb_reader *file)
+{
+	r->dialect = file->dialect;
+	r->version = file->version;
+	r->limits.unsummed = true;
+	r->step = NULL;
+}
