@@ -10,11 +10,11 @@
 
 #define WEIGHT_BYTES 256u
 #define WEIGHT_LEAST (2 * BATCH_WEIGHT_MIN) /* of a full batch, however long the last one took */
-#define SHARE_WEIGHT 48u                    /* 16 calls of SET, which are prefetched together */
-#define LCORE_US     100u                   /* B3: the work of a batch for each lcore */
-#define BATCH_US     400u                   /* and for all, since one may have to do it alone */
+#define SHARE_WEIGHT 32u  /* or up to twice that: about as many calls as are prefetched together */
+#define LCORE_US     100u /* B3: the work of a batch for each lcore */
+#define BATCH_US     400u /* and for all, since one may have to do it alone */
 
-_Static_assert(BATCH_WEIGHT_MAX / SHARE_WEIGHT <= BATCH_SHARES_MAX, "each share has a place");
+_Static_assert(BATCH_WEIGHT_MAX / SHARE_WEIGHT <= BATCH_RANGES, "each share has a range");
 
 /* ---- choosing the calls ---- */
 
@@ -87,27 +87,33 @@ lock_calls(struct keyspace *ks, const struct call *calls, uint32_t count)
 	return count;
 }
 
+/* A share has width ranges, which is a power of two. */
 static uint32_t
-share_of(const struct call *call, uint32_t shares)
+share_of(const struct call *call, uint32_t width)
 {
-	return call->key.slot * shares / SLOT_COUNT;
+	return (call->key.slot / (SLOT_COUNT / BATCH_RANGES) & ~(width - 1)) + width / 2;
 }
 
-/* Copies the calls, so that the applier can parse the next ones into its own. */
-static void
-sort_calls(struct batch *b, const struct applier *a, uint32_t shares)
+/* Copies the calls, so that the applier can parse the next ones into its own. Returns a bit for each
+ * share that has any. */
+static uint32_t
+sort_calls(struct batch *b, const struct applier *a)
 {
 	const struct call *calls = a->calls + a->next;
-	uint16_t next[BATCH_SHARES_MAX] = {0};
+	uint16_t next[BATCH_RANGES] = {0};
 	struct span *args = b->args;
+	uint32_t width = BATCH_RANGES, shares = 0;
+	while (2 * SHARE_WEIGHT * BATCH_RANGES <= b->weight * width)
+		width /= 2;
 	for (uint32_t i = 0; i < b->count; i++)
-		next[share_of(&calls[i], shares)]++;
-	for (uint32_t share = 0; share < shares; share++) {
+		next[share_of(&calls[i], width)]++;
+	for (uint32_t share = 0; share < BATCH_RANGES; share++) {
+		shares |= (uint32_t)(next[share] > 0) << share;
 		b->firsts[share + 1] = b->firsts[share] + next[share];
 		next[share] = b->firsts[share];
 	}
 	for (uint32_t i = 0; i < b->count; i++) {
-		uint16_t position = next[share_of(&calls[i], shares)]++;
+		uint16_t position = next[share_of(&calls[i], width)]++;
 		b->positions[i] = position;
 		b->sizes[i] = (uint32_t)a->places[a->next + i].size;
 		b->calls[position] = calls[i];
@@ -115,6 +121,7 @@ sort_calls(struct batch *b, const struct applier *a, uint32_t shares)
 			memcpy(args, calls[i].argv, calls[i].argc * sizeof(*args));
 		args += calls[i].argc;
 	}
+	return shares;
 }
 
 bool
@@ -138,16 +145,16 @@ batch_begin(struct batch *b, struct applier *a, struct server *server)
 		keyspace_unlock(ks, 0);
 		return false;
 	}
-	uint32_t shares = b->weight / SHARE_WEIGHT;
 	b->count = count;
 	b->session = &a->session;
 	b->db = a->session.db = (uint16_t)*a->db;
 	b->last_command = a->calls[a->next + count - 1].command->name;
-	sort_calls(b, a, shares);
+	uint32_t shares = sort_calls(b, a);
 	a->next += count;
 	keyspace_hand_over(ks);
 	atomic_store_explicit(&b->ticks, 0, memory_order_relaxed);
-	atomic_store_explicit(&b->unfinished, shares + 1, memory_order_relaxed);
+	atomic_store_explicit(&b->unfinished, (uint32_t)__builtin_popcount(shares) + 1,
+			      memory_order_relaxed);
 	atomic_store(&b->unclaimed, shares);
 	return true;
 }
@@ -199,16 +206,28 @@ run_calls(struct batch *b, struct server *server, uint32_t first, uint32_t end)
 	server_set_expiry_clock(server, unix_ms);
 }
 
+/* Returns the share that is nearest to the middle of this member's part. shares is not 0. */
+static uint32_t
+choose_share(const struct server *server, uint32_t shares)
+{
+	uint32_t middle = (2 * server->member + 1) * BATCH_RANGES / (2 * server->group->count);
+	uint32_t above = shares >> middle, below = shares & ((1u << middle) - 1);
+	uint32_t up = above != 0 ? (uint32_t)__builtin_ctz(above) : BATCH_RANGES;
+	uint32_t down = below != 0 ? middle - (31 - (uint32_t)__builtin_clz(below)) : BATCH_RANGES;
+	return up < down ? middle + up : middle - down;
+}
+
 bool
 batch_run_share(struct batch *b, struct server *server)
 {
-	uint32_t left = atomic_load_explicit(&b->unclaimed, memory_order_relaxed);
-	while (left > 0 && !atomic_compare_exchange_weak(&b->unclaimed, &left, left - 1))
-		;
-	if (left == 0)
-		return false;
+	uint32_t left = atomic_load_explicit(&b->unclaimed, memory_order_relaxed), share;
+	do {
+		if (left == 0)
+			return false;
+		share = choose_share(server, left);
+	} while (!atomic_compare_exchange_weak(&b->unclaimed, &left, left & ~(1u << share)));
 	uint64_t start = server_ticks(server);
-	run_calls(b, server, b->firsts[left - 1], b->firsts[left]);
+	run_calls(b, server, b->firsts[share], b->firsts[share + 1]);
 	atomic_fetch_add_explicit(&b->ticks, server_ticks(server) - start, memory_order_relaxed);
 	if (atomic_fetch_sub(&b->unfinished, 1) > 2)
 		return true;

@@ -28,7 +28,7 @@
 #define BATCH_CALLS_MAX  256u
 #define BATCH_WEIGHT_MIN 96u /* a call weighs its arguments, and 1 for each 256 bytes */
 #define BATCH_WEIGHT_MAX 1024u
-#define BATCH_SHARES_MAX 32u
+#define BATCH_RANGES     32u /* of slots; a share has several, and the number of its middle one */
 
 struct batch_failure {
 	const char *error; /* resp_writer.error; NULL: the call has not failed */
@@ -37,7 +37,7 @@ struct batch_failure {
 
 struct batch { /* all zero: there is none */
 	/* Idle lcores poll the first counter, so each has a cache line. */
-	_Atomic uint32_t unclaimed; /* shares */
+	_Atomic uint32_t unclaimed; /* a bit for each share */
 	uint8_t unclaimed_padding[CACHE_LINE];
 	_Atomic uint32_t unfinished; /* shares, and 1 for LOCK_ANY_KEY */
 	_Atomic uint32_t failed;     /* calls */
@@ -50,9 +50,9 @@ struct batch { /* all zero: there is none */
 	const struct session *session;
 	const char *last_command;
 	uint16_t db;
-	uint16_t firsts[BATCH_SHARES_MAX + 1]; /* where each share begins in calls */
-	uint16_t positions[BATCH_CALLS_MAX];   /* in calls, in the order of the stream */
-	uint32_t sizes[BATCH_CALLS_MAX];       /* of the commands, in that order */
+	uint16_t firsts[BATCH_RANGES + 1];   /* where each share begins in calls */
+	uint16_t positions[BATCH_CALLS_MAX]; /* in calls, in the order of the stream */
+	uint32_t sizes[BATCH_CALLS_MAX];     /* of the commands, in that order */
 	struct call calls[BATCH_CALLS_MAX];
 	struct span args[BATCH_WEIGHT_MAX];
 	struct batch_failure failures[BATCH_CALLS_MAX];
@@ -61,7 +61,7 @@ struct batch { /* all zero: there is none */
 /* Moves the applier's next calls into a batch, unless too few of them qualify. Their bytes must
  * stay in the reader until batch_end(). The applier may parse meanwhile, but not run. */
 bool batch_begin(struct batch *b, struct applier *a, struct server *server);
-/* Runs one share on the caller's server, which holds no lock. Returns false if none is left. */
+/* Runs one share on the caller's server, which holds no lock. Returns false if none is left. Each lcore prefers its own part of the slots, whose keys are then in its cache. */
 bool batch_run_share(struct batch *b, struct server *server);
 /* Ends a batch that is done. Returns false if a failure was not forgiven: the reader has then used
  * the commands before that one. */
@@ -76,7 +76,7 @@ batch_is_open(const struct batch *b) /* for the applier's lcore, or the actor */
 static inline uint32_t
 batch_shares_left(const struct batch *b) /* that no lcore has begun */
 {
-	return atomic_load(&b->unclaimed);
+	return (uint32_t)__builtin_popcount(atomic_load(&b->unclaimed));
 }
 
 static inline bool
