@@ -93,8 +93,8 @@ struct persist_lcore {
 };
 
 /* Starts the helper threads, which wake idles[0]. The caller has zeroed node and set hooks, group,
- * fences, barrier, clock, idles and lcores. Returns false and sets errno on failure. Call persist_close()
- * in both cases. */
+ * fences, barrier, clock, idles and lcores. Returns false and sets errno on failure. Call
+ * persist_close() in both cases. */
 bool persist_open(struct persist *node);
 /* Stops the helper threads and removes temporary files. Call it when the lcores have ended. */
 void persist_close(struct persist *node);

@@ -94,8 +94,8 @@ share_of(const struct call *call, uint32_t width)
 	return (call->key.slot / (SLOT_COUNT / BATCH_RANGES) & ~(width - 1)) + width / 2;
 }
 
-/* Copies the calls, so that the applier can parse the next ones into its own. Returns a bit for each
- * share that has any. */
+/* Copies the calls, so that the applier can parse the next ones into its own. Returns a bit for
+ * each share that has any. */
 static uint32_t
 sort_calls(struct batch *b, const struct applier *a)
 {

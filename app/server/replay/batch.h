@@ -61,7 +61,8 @@ struct batch { /* all zero: there is none */
 /* Moves the applier's next calls into a batch, unless too few of them qualify. Their bytes must
  * stay in the reader until batch_end(). The applier may parse meanwhile, but not run. */
 bool batch_begin(struct batch *b, struct applier *a, struct server *server);
-/* Runs one share on the caller's server, which holds no lock. Returns false if none is left. Each lcore prefers its own part of the slots, whose keys are then in its cache. */
+/* Runs one share on the caller's server, which holds no lock. Returns false if none is left. Each
+ * lcore prefers its own part of the slots, whose keys are then in its cache. */
 bool batch_run_share(struct batch *b, struct server *server);
 /* Ends a batch that is done. Returns false if a failure was not forgiven: the reader has then used
  * the commands before that one. */
