@@ -21,6 +21,8 @@
 
 #define SCORE_SIZE    8u
 #define ITEMS_AT_ONCE 64u /* whose texts are written in one call */
+#define DUMP_SMALL    ((size_t)16 << 10)
+#define DUMP_SPARE    1024u /* bytes; they also hold the type and the footer */
 #define NO_VALUE      ((struct span){NULL, 0})
 
 /* ---- writing ---- */
@@ -236,23 +238,38 @@ write_dump(struct rdb_writer *w, struct rdb_value_out out)
 	return rdb_dump_begin(w, out.type) && rdb_value_write(w, &out) && rdb_dump_end(w, out.type);
 }
 
-/* The value is written twice; the first pass only measures it (writer.h W2). */
+/* Returns the size of a payload's window. A small collection gets its upper bound, and room that
+ * lets the last items be written together too. Any other value is measured by writing it
+ * (writer.h W2). */
+static size_t
+dump_size(struct rdb_value_out out)
+{
+	struct rdb_writer w;
+	bool has_items = out.entry->type != VALUE_STRING && out.entry->type != VALUE_STREAM;
+	size_t bound = has_items ? rdb_value_size_max(out.entry, DUMP_SMALL) : SIZE_MAX;
+	if (bound <= DUMP_SMALL)
+		return bound + DUMP_SPARE;
+	rdb_writer_init(&w, &(struct rdb_writer_options){.counting = true});
+	bool whole = write_dump(&w, out);
+	ASSERT(whole);
+	return w.total;
+}
+
 struct blob *
 rdb_value_dump(struct allocator *a, const struct entry *e, const struct collection_rules *rules,
 	       enum rdb_version version)
 {
 	struct rdb_value_out out = rdb_value_out(e, rules, version);
 	struct rdb_writer w;
-	rdb_writer_init(&w, &(struct rdb_writer_options){.counting = true});
-	bool whole = write_dump(&w, out);
-	ASSERT(whole);
-	struct blob *blob = blob_create(a, w.total);
+	struct blob *blob = blob_create(a, dump_size(out));
 	if (blob == NULL)
 		return NULL;
 	rdb_writer_init(&w, &(struct rdb_writer_options){0});
-	whole = rdb_writer_window(&w, blob->bytes, blob->len) && write_dump(&w, out);
+	bool whole = rdb_writer_window(&w, blob->bytes, blob->len) && write_dump(&w, out);
+	ASSERT(whole);
 	size_t len = rdb_writer_take(&w);
-	ASSERT(whole && len == blob->len);
+	blob->room = (uint32_t)(blob->len - len);
+	blob->len = len;
 	return blob;
 }
 
