@@ -7,6 +7,7 @@
 #include "app/store/order.h"
 #include "app/store/tree_fill.h"
 #include "proto/base/assert.h"
+#include "proto/base/compiler.h"
 
 /* A batch takes 48 bytes for each item, and its texts. */
 #define BATCH_COUNT      (256u << 10)
@@ -15,6 +16,7 @@
 #define STEP_BYTES       (256u << 10)
 #define MERGED_COUNT     512u /* in later batches */
 #define PREFETCHED_AHEAD 6u   /* items */
+#define TEXTS_AHEAD      16u  /* items */
 #define INDEX_SPARE      8u   /* places for each name, so that few are compared */
 #define NO_VALUE         ((struct span){NULL, 0})
 
@@ -85,6 +87,14 @@ item_for(const struct builder *b, const struct staged *staged, struct shape shap
 	return item;
 }
 
+/* The texts of a sorted batch are read in random order. */
+static ALWAYS_INLINE void
+prefetch_texts(const struct staging *s, uint32_t index)
+{
+	if (s->count > STEP_COUNT && s->texts.at != NULL && index + TEXTS_AHEAD < s->count)
+		__builtin_prefetch(s->texts.at + s->items[index + TEXTS_AHEAD].at);
+}
+
 /* Writes the batch as it is ordered, before or behind all items of the tree. */
 static bool
 fill(const struct builder *b, struct tree *t, uint64_t rank)
@@ -93,6 +103,7 @@ fill(const struct builder *b, struct tree *t, uint64_t rank)
 	const struct shape shape = t->shape;
 	tree_fill_begin(&filler, b->allocator, t, rank);
 	for (uint32_t i = 0; i < b->batch.count; i++) {
+		prefetch_texts(&b->batch, i);
 		struct item item = item_for(b, &b->batch.items[i], shape);
 		if (!tree_fill(&filler, &item))
 			return false;
@@ -100,13 +111,38 @@ fill(const struct builder *b, struct tree *t, uint64_t rank)
 	return tree_fill_end(&filler);
 }
 
+static void
+sort_by_hash(struct staging *s)
+{
+	for (uint32_t i = 0; i < s->count; i++)
+		s->items[i].key = s->items[i].hash;
+	staging_sort(s);
+}
+
+/* The index of a large batch does not fit in the cache. If repeated names are an error, they are
+ * found after the sort instead. */
+static bool
+is_checked_late(const struct builder *b)
+{
+	return b->mode != BUILD_REPLACING && !b->integers && b->batch.count >= STEP_COUNT;
+}
+
+static bool
+has_repeats(struct staging *s)
+{
+	sort_by_hash(s);
+	for (const struct staged *x = s->items + 1; x < s->items + s->count; x++)
+		if (x[-1].hash == x->hash &&
+		    span_equal(staging_item(s, x - 1).name, staging_item(s, x).name))
+			return true;
+	return false;
+}
+
 /* Writes the first batch to the empty tree of items. */
 static bool
 fill_by_hash(struct builder *b, struct shape shape)
 {
-	for (uint32_t i = 0; i < b->batch.count; i++)
-		b->batch.items[i].key = b->batch.items[i].hash;
-	staging_sort(&b->batch);
+	sort_by_hash(&b->batch);
 	b->c->items.shape = shape;
 	return fill(b, &b->c->items, 0);
 }
@@ -171,6 +207,7 @@ write_scores(struct builder *b)
 	struct tree *t = &b->c->scores;
 	struct tree_cursor at;
 	for (uint32_t i = 0; i < s->count; i++) {
+		prefetch_texts(s, i);
 		double score = staged_score(b, &s->items[i]);
 		s->items[i].key = score_key(score);
 		t->shape = shape_with_score(t->shape, score);
@@ -243,6 +280,8 @@ write_batch(struct builder *b)
 		result = fill(b, items, items->count) ? PUT_NEW : PUT_FULL;
 	} else if (b->written) {
 		result = merge(b);
+	} else if (is_checked_late(b) && has_repeats(&b->batch)) {
+		result = PUT_OLD;
 	} else {
 		result = write_first(b) ? PUT_NEW : PUT_FULL;
 		end_first_batch(b);
@@ -308,7 +347,7 @@ stage_as(struct builder *b, struct staged *same, const struct item *item, uint32
 static struct staged *
 find_staged(struct builder *b, uint32_t hash, struct span name)
 {
-	return b->written ? NULL : staging_find(&b->batch, hash, name);
+	return b->written || is_checked_late(b) ? NULL : staging_find(&b->batch, hash, name);
 }
 
 enum put_result

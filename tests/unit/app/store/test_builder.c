@@ -267,20 +267,23 @@ START_TEST(large_collections_are_built_in_several_batches)
 }
 END_TEST
 
-START_TEST(a_name_from_an_earlier_batch_is_refused)
+START_TEST(a_name_that_comes_again_after_thousands_is_refused)
 {
 	struct builder b;
 	struct collection *c;
 	char text[TEXT_MAX];
 	limited_init(&memory);
-	ck_assert(builder_begin(&b, &memory.table, &rules, VALUE_ZSET, BUILD_IN_STEPS));
-	for (unsigned i = 0; i <= 5000; i++) {
-		size_t len = (size_t)snprintf(text, sizeof(text), "n%u", i % 5000);
-		ck_assert(builder_add_score(&b, (struct span){(uint8_t *)text, len}, i) == PUT_NEW);
+	for (enum build_mode mode = BUILD_UNIQUE; mode <= BUILD_IN_STEPS; mode++) {
+		ck_assert(builder_begin(&b, &memory.table, &rules, VALUE_ZSET, mode));
+		for (unsigned i = 0; i <= 5000; i++) {
+			struct span name = {(uint8_t *)text, 0};
+			name.len = (size_t)snprintf(text, sizeof(text), "n%u", i % 5000);
+			ck_assert(builder_add_score(&b, name, i) == PUT_NEW);
+		}
+		ck_assert_int_eq(builder_end(&b, &c), PUT_OLD);
+		ck_assert_ptr_null(c);
+		ck_assert_uint_eq(memory.table.used, 0);
 	}
-	ck_assert_int_eq(builder_end(&b, &c), PUT_OLD);
-	ck_assert_ptr_null(c);
-	ck_assert_uint_eq(memory.table.used, 0);
 }
 END_TEST
 
@@ -316,6 +319,6 @@ main(void)
 {
 	return RUN_CASES("builder", the_result_is_that_of_single_insertions,
 			 large_collections_are_built_in_several_batches,
-			 a_name_from_an_earlier_batch_is_refused,
+			 a_name_that_comes_again_after_thousands_is_refused,
 			 a_refusal_of_memory_is_reported_and_leaks_nothing);
 }
