@@ -1,353 +1,520 @@
-/* shard.pml - one shard with sync-replication. README.md lists the rules S1 to S9 and Q5.
+/* shard.pml - one shard with sync-replication. README.md lists the rules.
  *
  * Network  What was sent stays available: bytes of a stream, an ASK, a CONSENT and a claim may take
  *          effect at any later time, or never. Bytes and a CONSENT outlive their sender. That covers
  *          delay, loss and every partition. A crash is a node that takes no more steps.
  *          Only an ACK arrives at once: `shown` never shrinks, so an early commit is the worst case.
- * Voters   Left out, which is the worst case too: a node may try any epoch at any time.
+ * Voters   Left out, which is the worst case too: any member may try any epoch at any time.
  * Streams  All histories form one tree of entries. An entry stands for a write, a heartbeat and a
- *          record at once. A node's data is the last entry that it has applied.
+ *          record at once. A node's data is the last entry that it has applied. A roster, and so a
+ *          mark, is the first entry that names it.
  * Time     Entries are numbered in the order of their making. Those up to `aged` are older than
  *          the lease. Time passes only when a node has to wait.
  * Notices  The notice of a crash arrives at once. A replica whose notice is lost or late waits, which
  *          only ends more leases. A process that never restarts crashes in the step that uses its
  *          notice: it may have taken no steps for any time before.
- * Sets     A bit for each node: 6 is nodes 1 and 2.
+ * Sets     A bit for each node or entry: 6 is nodes 1 and 2.
  *
  * The bounds, and the rule to leave out, come from the environment: see test_model.py.
  */
-#define HOLD          1
-#define MEMBERS_ACK   2
-#define OLD_SET       3
-#define NEW_SET       4
-#define ONE_CHANGE    5
-#define MEMBERS_STAND 6
-#define CONSENT       7
-#define BUMP          8
-#define POSITION      9
-#define EPOCH_FIRST   10
-#define CUT_LINK      11
-#define GIVE_UP       12
-#define NO_OLDER      13
-#define ON_DISK       14
-#define FIRST_SET     15
-#define WHOLE_REPLICA 16
-#define WHOLE_PRIMARY 17
-#define LEASE         18
-#define NOTICE        19
-#define SAME_PROCESS  20
-#define STOP_READING  21
+#define HOLD            1
+#define MEMBERS_ACK     2
+#define OLD_SET         3
+#define NEW_SET         4
+#define ROSTER_FIRST    5
+#define ONE_CHANGE      6
+#define BUMP            7
+#define MARK_OF_PRIMARY 8
+#define MARK_OF_REPLICA 9
+#define MARK_RISES      10
+#define NO_MARK         11
+#define POSITION        12
+#define EPOCH_FIRST     13
+#define CUT_LINK        14
+#define STOP_LEADING    15
+#define GIVE_UP         16
+#define ON_DISK         17
+#define NO_OLDER        18
+#define GREATEST_MARK   19
+#define HAS_MARK        20
+#define CONSENT         21
+#define PIVOT           22
+#define PROOF           23
+#define CENSUS_OF_ALL   24
+#define CENSUS_SWITCH   25
+#define FIRST_SET       26
+#define KEEP_PENDING    27
+#define WHOLE_REPLICA   28
+#define WHOLE_PRIMARY   29
+#define WHOLE_FILE      30
+#define ACK_SYNCED      31
+#define REPLY_SYNCED    32
+#define NEW_EPOCH       33
+#define RESUME_LED      34
+#define LEASE           35
+#define LEASE_AT_START  36
+#define STOP_READING    37
+#define NOTICE          38
+#define SAME_PROCESS    39
+#define LEGACY_WHOLE    40
+#define LEGACY_MARK     41
+#define ALL_UPGRADED    42
+#define MARK_ALONE      43
+#define BACKLOG         44
+#define LAST_RECORD     45
 /* These leave out nothing. They fail an assertion to show that the model gets that far. */
-#define SEE_TWO_FAILOVERS 31
-#define SEE_REPLACED      32
-#define SEE_RESTARTED     33
-#define SEE_THAWED        34
-#define SEE_NOTICE        35
-#define SEE_HANDOVER      36
+#define SEE_TWO_FAILOVERS 101
+#define SEE_REPLACED      102
+#define SEE_EXCHANGE      103
+#define SEE_BUMP          104
+#define SEE_CENSUS        105
+#define SEE_TWO_ON_DISK   106
+#define SEE_NOTICE        107
+#define SEE_HANDOVER      108
+#define SEE_UPGRADED      109
+#define SEE_WITNESS       110
 
 #define RULE(r)     (off != r)
+#define SEE(r, c)   assert(off != r || !(c))
 #define BIT(i)      (1 << (i))
 #define IN(i, s)    (((s) >> (i)) & 1)
 #define SINGLE(s)   (((s) & ((s) - 1)) == 0)
-#define SET(n)      set[last[n]]
-#define OTHERS(n)   (SET(n) & ~BIT(n))
-#define SERVES(n)   (leads[n] && IN(n, whole))
+#define ALL(s, of)  (((s) & ~(of)) == 0)
+#define ADD(s, i)   s = s | BIT(i)
+#define DEL(s, i)   s = s & ~BIT(i)
+#define WHEN(c, a)  if :: c -> a :: else fi
 #define UP(n)       IN(n, up)
-#define CRASHED     4 /* in source[] */
 #define ROOM        (entries < entries_max)
-#define ONE_OF(who, s) ((s) == 0 || ((who) & (s)) != 0)
-#define AHEAD(a, b) (RULE(EPOCH_FIRST) && epoch[a] != epoch[b] -> epoch[a] > epoch[b] : offset[a] > offset[b])
-/* A primary that asks has all of its own epoch, including what it appends later. */
-#define OUTRUNS(n, m) (RULE(EPOCH_FIRST) && leads[m] -> epoch[last[n]] > leads[m] : AHEAD(last[n], asked_at[m]))
+#define CRASHED     4 /* in source[] */
 
-hidden byte off, nodes, entries_max, epoch_max, start_set;
-hidden byte i, k, x;
-byte restarts, shutdowns;
-byte up; /* nodes that exist, and have not crashed for good */
+hidden byte off, entries_max, epoch_max, lags_max, census, notices;
+hidden byte always;  /* nodes with appendfsync always */
+hidden byte witness; /* a member that stores only its promise and its mark */
+hidden byte i, k, g, s, y, z, w;
+byte restarts, shutdowns, changes, lags, resets; /* how many are left */
+byte up;  /* nodes that exist, and have not crashed for good */
+byte old; /* nodes of the release that has no rosters */
 
-/* Entries. path: a bit for the entry and each one before it. by: whose ACK commits it. */
-byte entries, path[8], offset[8], epoch[8], set[8], by[8];
-byte tip[6];  /* by epoch: the end of that primary's stream */
+/* Entries. path: the entry and each one before it. since: the first entry of its roster.
+ * nodes: the primary and the members. set: whose ACK commits; with pending, that is the pivot. */
+byte entries, path[8], offset[8], epoch[8], since[8], nodes[8], set[8];
+byte pending, legacy;
+byte leaseless;          /* entries with which a primary has given up its lease */
+byte primary[6], tip[6]; /* by epoch: who has claimed it, and the end of its stream */
+byte sent[6], base[6];   /* by epoch: how far replicas can get, and what it has loaded */
 byte top = 1; /* the greatest epoch claimed: in the end every node follows it (cluster/RULES.md A20, A23) */
 byte shown;   /* entries that a client was told of, by OK or by a read */
+byte gone;    /* shown entries that at some moment no member had; only a census may lose them */
 byte aged;
-byte leaseless; /* entries with which a primary has given up its lease */
 
-/* Nodes, on disk. leads: its configEpoch as a primary; 0: it is a replica. */
-byte leads[4], promise[4];
-/* In memory. link: the epoch of the stream that it takes. need: it is whole with this entry. */
-byte whole, last[4], link[4], need[4];
+/* Nodes, in nodes.conf. An old node saves no mark. */
+byte promise[4], mark[4], unmarked;
+/* In memory. leads: the epoch in which it serves. link: the epoch of the stream that it takes.
+ * need: it is whole with this entry. done: its last commit. gave: the lease that it must wait for. */
+byte whole, leads[4], last[4], link[4], need[4], done[4], gave[4];
+byte loaded[4]; /* the data that came from its file */
+byte known[4];  /* the roster of the last record that it has adopted; after a restart, its mark */
 byte source[4]; /* the node whose process has sent it its data, plus CRASHED with the notice */
-byte counts[4], change[4], done[4]; /* primary: S3's replicas; uncommitted change; last commit */
-byte asks[4], asked_at[4], consents[4];
+byte asks[4], consents[4], wholes[4], greatest[4];
 
-inline end_attempt(n) { asks[n] = 0; asked_at[n] = 0; consents[n] = 0 }
-inline stop_leading(n) { counts[n] = 0; change[n] = 0; done[n] = 0; end_attempt(n) }
+#define AHEAD(a, b)  (RULE(EPOCH_FIRST) && epoch[a] != epoch[b] -> epoch[a] > epoch[b] : offset[a] > offset[b])
+#define EPOCH_OF(n)  epoch[(IN(n, old) -> known[n] : last[n])]
+#define PRESENTED(n) (IN(n, whole | old) || AHEAD(known[n], mark[n]) && RULE(LAST_RECORD) -> known[n] : mark[n])
+#define SETTLED(n)   (done[n] >= since[last[n]])
+#define MEMBERS(n)   (nodes[last[n]] & ~BIT(n))
+#define FROZEN(n)    (asks[n] && RULE(BUMP))
 
-inline send_notices(p) { /* Q5 */
-	for (k : 0 .. 3) { source[k] = (source[k] == p && k != p && UP(k) -> p + CRASHED : source[k]) }
+inline end_attempt(n) { asks[n] = 0; consents[n] = 0; wholes[n] = 0; greatest[n] = 0 }
+inline stop_leading(n) { leads[n] = 0; done[n] = 0 }
+inline cut_link(n) { link[n] = 0; need[n] = 0 }
+
+inline forget() { /* After the last entry nobody can claim, so states that differ in these are one. */
+	restarts = 0; shutdowns = 0; changes = 0; lags = 0; resets = 0; whole = 0; gone = 0;
+	for (k : 0 .. 3) { end_attempt(k); source[k] = 0; mark[k] = 0; known[k] = 0; gave[k] = 0; need[k] = 0; loaded[k] = 0 }
 }
 
-#define MUST_WAIT(n) (RULE(LEASE) && last[n] > aged && !IN(last[n], leaseless) && source[n] < CRASHED)
-#define MAY_RESET(n) (MUST_WAIT(n) && source[n] != n)
-inline end_lease(n, reset) { /* S9, Q5; reset: its source resets the links, instead of time passing */
+/* ---- the properties ---- */
+
+#define GAVE_UP(n)  (RULE(STOP_READING) && ((leaseless & path[last[n]]) >> done[n]) != 0)
+#define MAY_READ(n) (leads[n] && (done[n] > aged && !GAVE_UP(n) || set[last[n]] == 0 && SETTLED(n)))
+#define FRESH(n)    (!MAY_READ(n) || ALL(shown, path[last[n]]))
+#define HOLDERS     (nodes[tip[top]] & (sent[top] || top == 1 -> nodes[sent[top]] : 15) & ~witness)
+#define HELD(n)     (IN(n, HOLDERS) -> path[last[n]] : 0)
+inline check() {
+	gone = (census -> gone | (shown & ~(HELD(0) | HELD(1) | HELD(2) | HELD(3))) : 0);
+	/* Nothing that a client was told is missing at the primary that prevails. */
+	assert(ALL(shown, path[tip[top]]));
+	/* No primary that may answer reads lacks anything that a client was told. */
+	assert(FRESH(0) && FRESH(1) && FRESH(2) && FRESH(3));
+	WHEN(!ROOM, forget())
+}
+
+/* ---- leases ---- */
+
+inline send_notices(p) {
+	for (k : 0 .. 3) { source[k] = (notices && source[k] == p && k != p && UP(k) -> p + CRASHED : source[k]) }
+}
+
+#define MUST_WAIT(n) (RULE(LEASE) && gave[n] > aged && source[n] < CRASHED)
+#define MAY_RESET(n) (notices && MUST_WAIT(n) && source[n] != n)
+inline end_lease(n, reset) { /* reset: its source resets the links, instead of time passing */
 	if
 	:: reset && RULE(NOTICE) ->
-		x = source[n];
-		printf("node %d crashes\n", x);
-		send_notices(x);
-		up = up & ~BIT(x); whole = whole & ~BIT(x);
-		leads[x] = 0; promise[x] = 0; last[x] = 0; link[x] = 0; need[x] = 0; source[x] = 0;
-		stop_leading(x)
+		i = source[n];
+		printf("node %d crashes\n", i);
+		send_notices(i);
+		DEL(up, i); DEL(whole, i);
+		promise[i] = 0; mark[i] = 0; known[i] = 0; last[i] = 0; loaded[i] = 0; gave[i] = 0; source[i] = 0;
+		cut_link(i); stop_leading(i); end_attempt(i)
 	:: reset && !RULE(NOTICE) -> printf("node %d gets a reset from a firewall\n", n)
-	:: else -> aged = (MUST_WAIT(n) -> last[n] : aged)
+	:: else ->
+		aged = (MUST_WAIT(n) -> gave[n] : aged);
+		for (k : 0 .. 3) { gave[k] = (gave[k] > aged -> gave[k] : 0) }
 	fi
 }
+
+/* ---- a primary ---- */
 
 inline commit(p, e) {
 	printf("node %d commits entry %d\n", p, e);
 	done[p] = e;
-	shown = shown | path[e];
-	by[e] = 0;
-	if
-	:: change[p] && e >= change[p] -> change[p] = 0; counts[p] = SET(p)
-	:: else
-	fi
+	shown = shown | path[e]
 }
 
-inline append(n) { /* with the set x */
+/* A whole node has all that it has acknowledged, so its mark may go back within an epoch. */
+#define REPLACES(n, e) (AHEAD(e, mark[n]) || IN(n, whole) && epoch[e] == epoch[mark[n]] && e == known[n] || !RULE(MARK_RISES))
+inline save_mark(n, e) { WHEN(!IN(n, old) && REPLACES(n, e) && (!IN(e, legacy) || RULE(LEGACY_MARK)), mark[n] = e) }
+
+#define SAME_ROSTER(e) (epoch[e] == leads[n] && set[e] == s && nodes[e] == y && IN(e, pending) == z && IN(e, legacy) == w)
+/* With the set s, the nodes y, pending z and legacy w. lag: the mark is not saved yet. */
+inline append(n, lag) {
 	entries++;
 	path[entries] = path[last[n]] | BIT(entries);
 	offset[entries] = offset[last[n]] + 1;
-	epoch[entries] = leads[n];
-	set[entries] = x;
-	by[entries] = (RULE(MEMBERS_ACK) -> counts[n] : 15);
-	last[n] = entries;
+	since[entries] = (SAME_ROSTER(last[n]) -> since[last[n]] : entries);
+	epoch[entries] = leads[n]; set[entries] = s; nodes[entries] = y;
+	pending = pending | z << entries; legacy = legacy | w << entries;
+	last[n] = entries; known[n] = since[entries];
 	tip[leads[n]] = entries;
-	printf("node %d appends entry %d: epoch %d, set %d\n", n, entries, leads[n], x);
+	printf("node %d appends entry %d: epoch %d, nodes %d, set %d, pending %d, legacy %d\n", n, entries, leads[n], y, s, z, w);
 	if
-	:: x == 0 || !RULE(HOLD) -> commit(n, entries)
-	:: else
+	:: lag && since[entries] != mark[n] && !IN(n, old) -> lags--; printf("node %d has not saved its mark\n", n)
+	:: else -> WHEN(RULE(MARK_OF_PRIMARY), save_mark(n, since[entries])); sent[leads[n]] = entries
 	fi;
-	if
-	:: !ROOM -> for (k : 0 .. 3) { end_attempt(k); source[k] = k } /* nobody can claim any more */
-	:: else
-	fi
+	WHEN(s == 0 && (sent[leads[n]] == entries || !RULE(MARK_ALONE)) || s == witness && SETTLED(n) || !RULE(HOLD),
+	     commit(n, entries));
+	check()
 }
 
-#define GAVE_UP(n)  (RULE(STOP_READING) && ((leaseless & path[last[n]]) >> done[n]) != 0)
-#define MAY_READ(n) (SERVES(n) && (done[n] > aged && !GAVE_UP(n) || SET(n) == 0))
-#define FRESH(n)    (!MAY_READ(n) || (shown & ~path[last[n]]) == 0)
-inline check() {
-	/* Nothing that a client was told is missing at the primary that prevails. */
-	assert((shown & ~path[tip[top]]) == 0);
-	/* No primary that may answer reads lacks anything that a client was told. */
-	assert(FRESH(0) && FRESH(1) && FRESH(2) && FRESH(3))
-}
-
-inline write(n) { d_step { SERVES(n) && ROOM && SET(n) != 0 -> x = SET(n); append(n); check() } }
-
-inline hand_over(n) { /* S9; if nobody takes over, its next entry asks for a lease again */
+/* Any set of members, at once. A pivot stays until it has committed the roster that adds a member.
+ * A legacy set is all members, until each has said on a link of this epoch that it keeps marks. */
+#define STAYS_PENDING(n) (IN(last[n], pending) && (FROZEN(n) || !SETTLED(n)))
+#define GREETED(n, m)    (!IN(m, MEMBERS(n)) || link[m] == leads[n] && (!IN(m, old) || !RULE(ALL_UPGRADED)))
+#define IS_LEGACY(n)     (IN(last[n], legacy) && (FROZEN(n) || IN(n, old) || \
+			  !(GREETED(n, 0) && GREETED(n, 1) && GREETED(n, 2) && GREETED(n, 3))))
+#define MAY_NAME(n, x)   (FROZEN(n) || STAYS_PENDING(n) -> (x) == set[last[n]] : \
+			  (IS_LEGACY(n) -> (x) == MEMBERS(n) : ALL(x, MEMBERS(n))))
+inline write(n, x, lag) {
 	d_step {
-		SERVES(n) && ROOM && SET(n) != 0 && shutdowns > 0 ->
+		leads[n] && ROOM && lags >= lag && MAY_NAME(n, x) ->
+		s = x; y = nodes[last[n]]; z = STAYS_PENDING(n); w = IS_LEGACY(n);
+		append(n, lag)
+	}
+}
+
+inline hand_over(n) { /* if nobody takes over, its next entry asks for a lease again */
+	d_step {
+		leads[n] && ROOM && set[last[n]] != 0 && shutdowns > 0 ->
 		shutdowns--;
 		printf("node %d gives up its lease\n", n);
-		leaseless = leaseless | BIT(entries + 1);
-		x = SET(n);
-		append(n);
-		check()
+		ADD(leaseless, entries + 1);
+		s = set[last[n]]; y = nodes[last[n]]; z = IN(last[n], pending); w = IN(last[n], legacy);
+		append(n, 0)
 	}
 }
 
-inline change_set(n, m) { /* S3: m joins or leaves */
+inline change(n, m, lag) { /* it drops one of two members, or adds one */
 	d_step {
-		SERVES(n) && ROOM && m < nodes && !asks[n] && (!change[n] || !RULE(ONE_CHANGE)) &&
-		(IN(m, SET(n)) -> !SINGLE(SET(n)) : SINGLE(SET(n))) ->
-		x = SET(n) ^ BIT(m);
-		counts[n] = (SET(n) == 0 || !RULE(OLD_SET) -> x : (RULE(NEW_SET) -> x & SET(n) : SET(n)));
-		change[n] = entries + 1;
-		append(n);
-		check()
+		leads[n] && ROOM && changes > 0 && lags >= lag && !FROZEN(n) &&
+		(SETTLED(n) && !IN(last[n], pending) || !RULE(ONE_CHANGE)) &&
+		(IN(m, MEMBERS(n)) -> !SINGLE(MEMBERS(n)) : SINGLE(MEMBERS(n)) && UP(m)) ->
+		changes--;
+		y = nodes[last[n]] ^ BIT(m);
+		s = (MEMBERS(n) == 0 -> BIT(m) : MEMBERS(n) & ~BIT(m));
+		z = IN(m, y) && MEMBERS(n) != 0;
+		w = (y & old) || IN(last[n], legacy) && MEMBERS(n);
+		append(n, lag)
 	}
 }
 
-inline apply(n) { /* S1, S2: the next entry of its link, and the ACK */
+/* ---- a replica ---- */
+
+#define LACKS_BASE(n, e) (IN(n, old) && last[n] < base[e])
+#define ADOPTS(n, e) (IN(n, old) -> IN(e, legacy) : epoch[e] == link[n] || !RULE(LAST_RECORD))
+#define COUNTS(n, p, e) (epoch[e] == leads[p] && (IN(n, set[e]) || !RULE(MEMBERS_ACK) || \
+	IN(n, nodes[e]) && (IN(e, pending) -> !RULE(OLD_SET) : !RULE(NEW_SET))) || \
+	!RULE(ROSTER_FIRST) && IN(n, set[last[p]]))
+inline apply(n, lag) { /* the next entry of its link; lag: its mark is not saved yet, so it sends no ACK */
 	d_step {
-		link[n] && last[n] < tip[link[n]] ->
+		link[n] && !LACKS_BASE(n, link[n]) && last[n] < sent[link[n]] && lags >= lag ->
 		i = last[n] + 1;
-		do :: IN(i, path[tip[link[n]]]) -> break :: else -> i++ od;
+		do :: IN(i, path[sent[link[n]]]) -> break :: else -> i++ od;
 		last[n] = i;
 		printf("node %d applies entry %d\n", n, i);
 		if
-		:: need[n] == i -> whole = whole | BIT(n); need[n] = 0 /* S8 */
+		:: ADOPTS(n, i) ->
+			gave[n] = (IN(i, leaseless) -> 0 : (i > gave[n] && i > aged -> i : gave[n]));
+			known[n] = since[i];
+			WHEN(need[n] && need[n] <= i, ADD(whole, n); need[n] = 0)
 		:: else
 		fi;
-		for (k : 0 .. 3) {
+		k = primary[link[n]];
+		if
+		:: lag && ADOPTS(n, i) && AHEAD(since[i], mark[n]) && !IN(n, old) -> lags--; printf("node %d has not saved its mark\n", n)
+		:: else ->
+			WHEN(ADOPTS(n, i) && RULE(MARK_OF_REPLICA), save_mark(n, since[i]));
+			WHEN(IN(n, whole), DEL(unmarked, n)); /* its first real record comes after a snapshot */
 			if
-			:: SERVES(k) && leads[k] == link[n] && epoch[i] == link[n] && IN(n, by[i]) &&
-			   i > done[k] ->
-				commit(k, i);
-				assert(off != SEE_TWO_FAILOVERS || !(k == 2 && leads[1] == 2));
-				assert(off != SEE_REPLACED || !(set[i] == 12 && n == 3));
-				assert(off != SEE_RESTARTED || !(k != 0 && leads[0] && !IN(0, whole)));
-				assert(off != SEE_THAWED || !(k == 0 && leads[0] == 3 && leads[1] == 2));
-				x = (k == 1 && aged == 0 && offset[i] == 2 && epoch[1] == 1);
-				assert(off != SEE_NOTICE || !(x && !UP(0)));
-				assert(off != SEE_HANDOVER || !(x && SERVES(0)))
+			:: leads[k] == link[n] && i > done[k] && COUNTS(n, k, i) ->
+				SEE(SEE_TWO_FAILOVERS, k == 2 && primary[2] == 1 && epoch[i] == 3);
+				SEE(SEE_REPLACED, n == 3 && nodes[i] == 11);
+				SEE(SEE_EXCHANGE, set[i] == 2 && set[done[k]] == 4);
+				SEE(SEE_BUMP, k == 0 && epoch[i] == 2 && epoch[done[k]] == 1 && done[k]);
+				SEE(SEE_NOTICE, k == 1 && aged == 0 && offset[i] == 2 && epoch[1] == 1 && !UP(0));
+				SEE(SEE_HANDOVER, k == 1 && aged == 0 && offset[i] == 2 && leaseless == 2 && leads[0]);
+				SEE(SEE_UPGRADED, IN(0, legacy) && !IN(i, legacy) && nodes[i] == 7 && k != 0);
+				SEE(SEE_WITNESS, k == 1 && BIT(n) == witness);
+				commit(k, i)
 			:: else
 			fi
-		}
+		fi;
 		check()
 	}
 }
 
-inline step_down(n) { /* A23: it hears of a greater claim */
+inline load(n) { /* an old node gets a snapshot, which has no records, for what its primary has loaded */
 	d_step {
-		leads[n] && top > leads[n] ->
-		printf("node %d steps down\n", n);
-		leads[n] = 0;
-		stop_leading(n)
+		link[n] && LACKS_BASE(n, link[n]) && sent[link[n]] ->
+		last[n] = base[link[n]];
+		printf("node %d loads entry %d\n", n, last[n])
 	}
 }
 
-inline follow(n, m) { /* S6: PSYNC */
+inline follow(n, m) { /* PSYNC; a primary first steps down */
 	d_step {
-		SERVES(m) && !leads[n] && UP(n) && link[n] != leads[m] &&
-		(leads[m] >= promise[n] || !RULE(NO_OLDER)) ->
+		leads[m] > leads[n] && UP(n) && link[n] != leads[m] && (leads[m] >= promise[n] || !RULE(NO_OLDER)) ->
 		printf("node %d follows node %d in epoch %d\n", n, m, leads[m]);
+		stop_leading(n); end_attempt(n);
 		link[n] = leads[m];
-		source[n] = (!ROOM || !RULE(SAME_PROCESS) && source[n] == m + CRASHED -> source[n] : m);
+		source[n] = (!notices || !RULE(SAME_PROCESS) && source[n] == m + CRASHED -> source[n] : m);
+		i = 0;
+		do :: epoch[i] == leads[m] -> break :: else -> i++ od;
+		WHEN(leads[m] > promise[n] && !IN(n, always | old) && !IN(i, legacy) && i <= sent[leads[m]],
+		     mark[n] = i; DEL(unmarked, n)); /* the early mark */
 		promise[n] = (leads[m] > promise[n] -> leads[m] : promise[n]);
-		end_attempt(n);
+		WHEN(!IN(last[n], path[last[m]]) || LACKS_BASE(n, leads[m]), /* full sync */
+		     last[n] = 0; loaded[n] = 0; known[n] = 0; DEL(whole, n));
 		if
-		:: !IN(last[n], path[last[m]]) -> last[n] = 0; whole = whole & ~BIT(n) /* full sync */
+		:: last[n] == last[m] && ADOPTS(n, last[n]) && !IN(n, witness | unmarked) -> /* a heartbeat follows */
+			ADD(whole, n); known[n] = since[last[n]]
 		:: else
 		fi;
-		whole = whole | (last[n] == last[m] -> BIT(n) : 0);
-		need[n] = (IN(n, whole) -> 0 : last[m])
+		need[n] = (IN(n, whole | witness) -> 0 : (last[m] -> last[m] : 1));
+		check()
 	}
 }
 
-inline ask(n, step) { /* S4: it has the votes for an epoch, or wants one by A24 or A25 */
+/* ---- elections ---- */
+
+inline ask(n, step) { /* a primary goes on leading */
 	d_step {
-		IN(n, whole) && ROOM && promise[n] + step <= epoch_max &&
-		(leads[n] || IN(n, SET(n)) || !RULE(MEMBERS_STAND)) ->
+		IN(n, up & ~unmarked & ~witness & nodes[PRESENTED(n)]) && ROOM && promise[n] + step <= epoch_max ->
 		promise[n] = promise[n] + step;
-		link[n] = 0;
-		asks[n] = promise[n]; asked_at[n] = last[n]; consents[n] = 0;
+		cut_link(n);
+		asks[n] = promise[n]; consents[n] = BIT(n); wholes[n] = whole & BIT(n); greatest[n] = PRESENTED(n);
 		printf("node %d asks for epoch %d\n", n, asks[n])
 	}
 }
 
-#define OWN_PRIMARY(n, m) (leads[m] && epoch[last[n]] == leads[m])
-inline consent(n, m, reset) { /* S5; an ASK goes to the asker's set only */
+/* A primary that asks has all of its own epoch, including what it appends later. */
+#define OUTRUNS(n, m) (RULE(EPOCH_FIRST) && (leads[m] || EPOCH_OF(n) != EPOCH_OF(m)) -> \
+	EPOCH_OF(n) > EPOCH_OF(m) : offset[last[n]] > offset[last[m]])
+#define OWN_PRIMARY(n, m) (leads[m] && EPOCH_OF(n) == leads[m])
+/* Under a legacy roster, a node's CONSENT has the old form: it has no mark, and implies a whole replica. */
+#define OLD_FORM(n)   (IN(n, old) || IN(PRESENTED(n), legacy))
+#define ANSWERS(n, m) (OLD_FORM(n) -> !leads[n] && (IN(n, whole) || !RULE(LEGACY_WHOLE)) : !IN(m, old))
+inline consent(n, m, reset) {
 	d_step {
-		asks[m] > promise[n] && !leads[n] && IN(n, whole) && IN(n, set[asked_at[m]]) &&
-		(!OUTRUNS(n, m) || !RULE(POSITION)) &&
+		asks[m] > promise[n] && IN(n, up & ~unmarked) && ANSWERS(n, m) &&
+		(IN(n, witness) || !OUTRUNS(n, m) || !RULE(POSITION)) &&
 		(!reset || MAY_RESET(n) && source[n] != m && !OWN_PRIMARY(n, m)) ->
 		printf("node %d consents to node %d for epoch %d\n", n, m, asks[m]);
-		if
-		:: !OWN_PRIMARY(n, m) -> end_lease(n, reset)
-		:: else
-		fi;
+		WHEN(!OWN_PRIMARY(n, m), end_lease(n, reset));
 		promise[n] = asks[m];
-		link[n] = (RULE(CUT_LINK) -> 0 : link[n]);
-		if
-		:: RULE(GIVE_UP) -> end_attempt(n)
-		:: else
-		fi;
-		consents[m] = consents[m] | BIT(n)
+		WHEN(RULE(CUT_LINK), cut_link(n));
+		WHEN(RULE(STOP_LEADING), stop_leading(n));
+		WHEN(RULE(GIVE_UP), end_attempt(n));
+		ADD(consents[m], n);
+		WHEN(IN(n, whole) || OLD_FORM(n), ADD(wholes[m], n));
+		g = PRESENTED(n);
+		WHEN(!OLD_FORM(n) && AHEAD(g, greatest[m]) && RULE(GREATEST_MARK), greatest[m] = g);
+		check()
 	}
 }
 
-inline promise_in_vain(n) { /* S5, S6: it cuts its link, and then neither consents nor follows */
+/* The verdict of node n, on the greatest mark G. */
+#define G         greatest[n]
+#define G_PRIMARY BIT(primary[epoch[G]])
+#define AMONG     (consents[n] & nodes[G])
+#define HAS_G     (!AHEAD(G, last[n]) || !RULE(HAS_MARK))
+#define QUORUM    (!SINGLE(AMONG) || nodes[G] == (BIT(n) | G_PRIMARY) || !RULE(CONSENT))
+#define HAS_PIVOT (!IN(G, pending) || ALL(set[G], AMONG) || !RULE(PIVOT))
+#define PROVEN    ((wholes[n] & G_PRIMARY) || set[G] && ALL(set[G], wholes[n]) || !RULE(PROOF))
+/* A legacy record names neither the primary nor a pivot. */
+#define BY_PROOF  (HAS_G && (IN(G, legacy) && BIT(n) != G_PRIMARY -> ALL(nodes[G] & ~G_PRIMARY, wholes[n]) : \
+		   QUORUM && HAS_PIVOT && PROVEN) && (!IN(n, old) || IN(n, whole) && IN(G, legacy)))
+#define BY_CENSUS ((census || !RULE(CENSUS_SWITCH)) && !IN(G, legacy) && (HAS_G || !SINGLE(nodes[G])) && \
+		   (AMONG == nodes[G] || !SINGLE(AMONG) && !RULE(CENSUS_OF_ALL)))
+inline claim(n, reset, lag) { /* the first mark is saved early, unless the node has `always` or leads */
 	d_step {
-		!leads[n] && UP(n) && ROOM && promise[n] < epoch_max ->
-		promise[n]++;
-		link[n] = 0;
-		end_attempt(n);
-		printf("node %d promises epoch %d in vain\n", n, promise[n])
-	}
-}
-
-inline claim(n, any_set, reset) { /* S4, S7 */
-	d_step {
-		asks[n] && (!any_set || !RULE(FIRST_SET) && n != 3) && (!reset || MAY_RESET(n)) &&
-		(leads[n] -> (ONE_OF(consents[n], counts[n]) || !RULE(BUMP))
-			  : (ONE_OF(consents[n], OTHERS(n)) || !RULE(CONSENT))) ->
-		printf("node %d claims epoch %d\n", n, asks[n]);
-		if
-		:: leads[n] -> x = SET(n)
-		:: else -> end_lease(n, reset); x = (any_set -> BIT(3) : OTHERS(n)); counts[n] = x
-		fi;
-		source[n] = n;
+		asks[n] && IN(n, nodes[G]) && (BY_PROOF || BY_CENSUS) && (!reset || MAY_RESET(n)) &&
+		(!lag || lags > 0 && (IN(n, always) || leads[n])) ->
+		printf("node %d claims epoch %d with consents %d, by proof %d\n", n, asks[n], consents[n], BY_PROOF);
+		/* No epoch has two primaries. */
+		assert(tip[asks[n]] == 0);
+		SEE(SEE_CENSUS, whole == 0 && shown > 1 && !gone);
+		SEE(SEE_TWO_ON_DISK, loaded[0] && loaded[1] && wholes[n] == 3 && shown > 1);
+		w = IN(G, legacy);
+		y = (w && BIT(n) != G_PRIMARY -> nodes[G] & ~G_PRIMARY : (AMONG == BIT(n) && RULE(CONSENT) -> BIT(n) : nodes[G]));
+		z = IN(G, pending) && (w -> BIT(n) == G_PRIMARY : !IN(n, set[G]) && RULE(KEEP_PENDING));
+		s = (z -> set[G] : (w -> y : set[G] | AMONG) & ~BIT(n));
+		w = w && (!SINGLE(y) || IN(n, old));
+		WHEN(leads[n] && RULE(BUMP), s = set[last[n]]; y = nodes[last[n]]; z = IN(last[n], pending); w = IN(last[n], legacy));
+		WHEN(!RULE(FIRST_SET) && n != 3, y = BIT(n) | BIT(3); s = BIT(3));
+		WHEN(!BY_PROOF, shown = shown & ~(gone & ~path[last[n]]));
+		WHEN(!leads[n], end_lease(n, reset));
 		leads[n] = asks[n];
+		primary[leads[n]] = n;
+		base[leads[n]] = (RULE(BACKLOG) -> loaded[n] : 0);
 		top = (leads[n] > top -> leads[n] : top);
+		source[n] = (notices -> n : source[n]);
+		gave[n] = 0;
+		ADD(whole, n);
 		end_attempt(n);
-		append(n);
-		check()
+		append(n, lag)
 	}
 }
 
-inline restart(n, file) { /* S8: empty, or from a file that lacks its last entry */
+/* ---- restarts ---- */
+
+#define EMPTY  0
+#define OLDER  1 /* its file lacks the last entry */
+#define UNSURE 2 /* its file has all, but does not vouch for that */
+#define SYNCED 3 /* with `always`, it loses only what it has neither acknowledged nor shown */
+#define RESET  4 /* it has left the shard and come back, without data and without its mark */
+#define UNSYNCED(n) (leads[n] -> !IN(last[n], shown) && last[n] != mark[n] || !RULE(REPLY_SYNCED) : !RULE(ACK_SYNCED))
+inline restart(n, how, loses) {
 	d_step {
-		restarts > 0 && UP(n) && (!file || offset[last[n]] > 1) ->
-		restarts--;
-		x = 0;
-		for (i : 1 .. last[n] - 1) { x = (file && IN(i, path[last[n]]) -> i : x) }
-		last[n] = x;
-		printf("node %d restarts with entry %d\n", n, x);
-		send_notices(n);
-		link[n] = 0; need[n] = 0; source[n] = n;
-		stop_leading(n);
-		promise[n] = (RULE(ON_DISK) || leads[n] -> promise[n] : 1);
+		(how == RESET -> resets > 0 && !leads[n] : restarts > 0) && UP(n) &&
+		(how != OLDER || offset[last[n]] > 1) && (how != UNSURE || last[n]) &&
+		(how != SYNCED || IN(n, always & ~old) && (!loses || last[n] && UNSYNCED(n))) ->
 		if
-		:: leads[n] && !RULE(WHOLE_PRIMARY) -> tip[leads[n]] = x; counts[n] = SET(n)
-		:: !leads[n] && !RULE(WHOLE_REPLICA)
-		:: else -> whole = whole & ~BIT(n)
+		:: how == RESET -> resets--; mark[n] = 0; WHEN(RULE(NO_MARK), ADD(unmarked, n))
+		:: else -> restarts--
 		fi;
+		g = 0;
+		for (i : 1 .. last[n] - 1) { g = (IN(i, path[last[n]]) -> i : g) }
+		last[n] = (how == EMPTY || how == RESET -> 0 : (loses -> g : last[n]));
+		loaded[n] = (lags_max && (old || off == SEE_TWO_ON_DISK) -> last[n] : 0); /* else it does not matter */
+		printf("node %d restarts in way %d with entry %d\n", n, how, last[n]);
+		send_notices(n);
+		source[n] = (notices -> n : source[n]);
+		WHEN(how != SYNCED && (leads[n] -> RULE(WHOLE_PRIMARY) : RULE(WHOLE_REPLICA)), DEL(whole, n));
+		WHEN(how == SYNCED && !RULE(WHOLE_FILE), ADD(whole, n));
+		known[n] = (IN(n, whole) -> mark[n] : 0);
+		WHEN(!RULE(LEASE_AT_START), gave[n] = 0);
+		WHEN(!RULE(ON_DISK) && !leads[n], promise[n] = 1);
+		if
+		:: how == SYNCED && leads[n] && !RULE(NEW_EPOCH) ->
+			tip[leads[n]] = last[n]; sent[leads[n]] = last[n];
+			for (k : 0 .. 3) { WHEN(link[k] == leads[n], cut_link(k)) }
+		:: else -> stop_leading(n)
+		fi;
+		cut_link(n); end_attempt(n);
 		check()
 	}
 }
 
-inline resume(n) { /* S8: a primary crashes after it has saved all, and its next process is whole */
+/* A primary crashes after it has saved all and its note, and its next process goes on in its epoch. */
+#define HAS_LED(n) (IN(n, whole) && primary[epoch[last[n]]] == n && last[n] == tip[epoch[last[n]]])
+inline resume(n) {
 	d_step {
-		shutdowns > 0 && SERVES(n) && ROOM && !change[n] ->
+		shutdowns > 0 && ROOM && (leads[n] || !RULE(RESUME_LED) && HAS_LED(n) && !link[n]) ->
 		shutdowns--;
 		printf("node %d restarts with all entries\n", n);
 		send_notices(n);
-		for (k : 0 .. 3) { link[k] = (link[k] == leads[n] -> 0 : link[k]) }
-		for (i : 1 .. entries) { by[i] = (epoch[i] == leads[n] -> 0 : by[i]) } /* it commits only its own */
+		leads[n] = epoch[last[n]];
+		for (k : 0 .. 3) { WHEN(link[k] == leads[n], cut_link(k)) }
 		done[n] = 0;
 		end_attempt(n)
 	}
 }
 
-#define PAIR(n, m) :: change_set(n, m) :: follow(n, m) :: consent(n, m, 0) :: consent(n, m, 1)
-#define NODE(n, a, b, c) :: write(n) :: apply(n) :: step_down(n) :: ask(n, 1) :: ask(n, 2) \
-	:: promise_in_vain(n) :: claim(n, 0, 0) :: claim(n, 0, 1) :: claim(n, 1, 0) :: hand_over(n) \
-	:: restart(n, 0) :: restart(n, 1) :: resume(n) PAIR(n, a) PAIR(n, b) PAIR(n, c)
-
-active proctype shard()
-{
-	c_code {
-		off = atoi(getenv("OFF"));
-		nodes = atoi(getenv("NODES"));
-		start_set = atoi(getenv("SET"));
-		entries_max = atoi(getenv("ENTRIES"));
-		epoch_max = atoi(getenv("EPOCHS"));
-		now.restarts = atoi(getenv("RESTARTS"));
-		now.shutdowns = atoi(getenv("SHUTDOWNS"));
-	};
-	d_step { /* node 0 leads in epoch 1, and all are in step */
-		path[0] = 1; epoch[0] = 1; set[0] = start_set;
-		for (i : 0 .. nodes - 1) { promise[i] = 1; link[i] = (i != 0); whole = whole | BIT(i) }
-		up = whole; leads[0] = 1; counts[0] = start_set
+inline upgrade(n) { /* its note has the last record that it could parse */
+	d_step {
+		IN(n, old & up) && ROOM ->
+		printf("node %d is upgraded\n", n);
+		DEL(old, n);
+		mark[n] = (IN(n, whole) -> known[n] : 0);
+		WHEN(!IN(n, whole), known[n] = 0; ADD(unmarked, n));
+		cut_link(n); end_attempt(n)
 	}
+}
+
+#define BOTH(step, n, x) :: step(n, x, 0) :: step(n, x, 1)
+#define PAIR(n, m, a, b) :: follow(n, m) BOTH(consent, n, m) BOTH(change, n, m) \
+	BOTH(write, n, BIT(m)) BOTH(write, n, (BIT(a) | BIT(b)))
+#define NEXT(d) ((n + d) % 4)
+
+proctype node(byte n)
+{
 end:	do
-	NODE(0, 1, 2, 3)
-	NODE(1, 0, 2, 3)
-	NODE(2, 0, 1, 3)
-	NODE(3, 0, 1, 2)
+	:: apply(n, 0) :: apply(n, 1) :: load(n) :: ask(n, 1) :: ask(n, 2) BOTH(claim, n, 0) :: claim(n, 1, 0)
+	:: restart(n, EMPTY, 0) :: restart(n, OLDER, 1) :: restart(n, UNSURE, 0) BOTH(restart, n, SYNCED)
+	:: restart(n, RESET, 0) :: hand_over(n) :: resume(n) :: upgrade(n)
+	PAIR(n, NEXT(1), NEXT(2), NEXT(3))
+	PAIR(n, NEXT(2), NEXT(1), NEXT(3))
+	PAIR(n, NEXT(3), NEXT(1), NEXT(2))
 	od
+}
+
+init
+{
+	atomic {
+		c_code {
+			off = atoi(getenv("OFF"));
+			now.up = atoi(getenv("UP"));
+			now.nodes[0] = atoi(getenv("NODES"));
+			now.set[0] = atoi(getenv("SET"));
+			now.whole = atoi(getenv("WHOLE"));
+			entries_max = atoi(getenv("ENTRIES"));
+			epoch_max = atoi(getenv("EPOCHS"));
+			now.restarts = atoi(getenv("RESTARTS"));
+			now.shutdowns = atoi(getenv("SHUTDOWNS"));
+			now.changes = atoi(getenv("CHANGES"));
+			now.lags = lags_max = atoi(getenv("LAGS"));
+			now.resets = atoi(getenv("RESETS"));
+			now.old = atoi(getenv("OLD"));
+			always = atoi(getenv("ALWAYS"));
+			witness = atoi(getenv("WITNESS"));
+			census = atoi(getenv("CENSUS"));
+			notices = atoi(getenv("NOTICES"));
+		};
+		d_step { /* node 0 leads in epoch 1, and all have its data */
+			path[0] = 1; epoch[0] = 1; legacy = (nodes[0] & old) != 0;
+			for (i : 0 .. 3) { promise[i] = UP(i); link[i] = UP(i) && i != 0 }
+			whole = whole & up & ~witness; leads[0] = 1
+		};
+		run node(0); run node(1); run node(2); run node(3)
+	}
 }

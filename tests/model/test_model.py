@@ -13,74 +13,131 @@ from lab import require
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
 
 MODEL = pathlib.Path(__file__).with_name("shard.pml")
-NUMBERS = dict(re.findall(r"^#define (\w+) +(\d+)$", MODEL.read_text(), re.M))
+NUMBERS = dict(re.findall(r"^#define (\w+) +(\d+)$",
+                          MODEL.read_text().split("#define RULE")[0], re.M))
 
 
 class Bounds(NamedTuple):
-    nodes: int = 3
-    set: int = 6  # the first set, with a bit for each node
+    """Node 0 is the first primary. A set of nodes has a bit for each."""
+
+    up: int = 7  # the nodes that exist
+    nodes: int = 7  # those of the first roster
+    set: int = 6  # its set, as far as they are among its nodes
+    whole: int = 15
+    always: int = 0  # nodes with appendfsync always
+    old: int = 0  # nodes of the release that has no rosters
+    witness: int = 0
+    census: int = 0  # sync-census
+    notices: int = 0  # whether a crash sends a notice
     entries: int = 3
     epochs: int = 3
     restarts: int = 0
     shutdowns: int = 0  # a primary gives up its lease, or restarts with all of its data
+    changes: int = 0  # a member is added or dropped
+    lags: int = 0  # a node has a record, and has not saved its mark
+    resets: int = 0  # a member leaves the shard and returns
 
 
-SEARCHES = [Bounds(3, 6, 5, 3, 0), Bounds(3, 6, 4, 4, 0), Bounds(3, 6, 4, 3, 1),
-            Bounds(3, 6, 3, 3, 2), Bounds(3, 2, 4, 3, 1), Bounds(4, 6, 3, 3, 0),
-            Bounds(4, 6, 4, 2, 1), Bounds(4, 6, 4, 3, 0), Bounds(4, 2, 4, 3, 0),
-            Bounds(3, 6, 4, 3, 0, 1), Bounds(3, 6, 3, 3, 1, 1)]
+SEARCHES = {
+    "elections": Bounds(entries=4),
+    "four-epochs": Bounds(epochs=4),
+    "restart": Bounds(restarts=1, entries=4, epochs=2),
+    "two-restarts": Bounds(restarts=2),
+    "census": Bounds(restarts=2, census=1),
+    "census-of-three-restarts": Bounds(restarts=3, census=1, epochs=2, always=1),
+    "always": Bounds(restarts=1, always=7, lags=1, changes=1),
+    "always-twice": Bounds(restarts=2, always=7, lags=1, epochs=2),
+    "always-on-some": Bounds(restarts=1, always=5, lags=1, census=1),
+    "not-whole": Bounds(set=4, whole=5, changes=1, lags=1, entries=4),
+    "drop": Bounds(changes=2, restarts=1, census=1),
+    "add": Bounds(nodes=3, changes=1, restarts=2, always=7, lags=1, census=1),
+    "first-set": Bounds(nodes=1, changes=2, restarts=1, always=7, lags=1, entries=4),
+    "replace": Bounds(up=15, changes=2, entries=4, epochs=2),
+    "replace-and-restart": Bounds(up=15, changes=2, restarts=1, epochs=2),
+    "reset": Bounds(resets=1, changes=1),
+    "notices": Bounds(notices=1, shutdowns=1),
+    "notices-and-restart": Bounds(notices=1, shutdowns=1, restarts=1, always=7, epochs=2),
+    "all-old": Bounds(old=7, restarts=1, changes=1, epochs=2),
+    "old-primary": Bounds(old=1, restarts=1),
+    "old-replica": Bounds(old=4, restarts=1, changes=1),
+    "old-spare": Bounds(old=4, nodes=3, changes=2, restarts=1, always=3, lags=1, epochs=2),
+    "old-first-set": Bounds(old=2, nodes=1, changes=2, restarts=1, always=5, lags=1),
+    "old-replaced": Bounds(old=4, up=15, changes=2, entries=4, epochs=2),
+    "witness": Bounds(witness=4, set=2, restarts=1, entries=4),
+}
 # The others fail within the default bounds.
 BOUNDS_OF = {
-    "MEMBERS_ACK": Bounds(set=2, entries=2, epochs=2),
-    "OLD_SET": Bounds(set=2, epochs=2),
-    "ONE_CHANGE": Bounds(set=2, entries=4, epochs=2),
-    "ON_DISK": Bounds(restarts=1),
-    "FIRST_SET": Bounds(nodes=4, entries=2),
-    "WHOLE_REPLICA": Bounds(restarts=1),
-    "WHOLE_PRIMARY": Bounds(restarts=1),
-    "SAME_PROCESS": Bounds(entries=2, epochs=2, shutdowns=1),
-    "STOP_READING": Bounds(epochs=2, shutdowns=1),
-    "SEE_HANDOVER": Bounds(entries=2, epochs=2, shutdowns=1),
-    "SEE_NOTICE": Bounds(entries=2, epochs=2),
-    "SEE_REPLACED": Bounds(nodes=4, epochs=1),
-    "SEE_RESTARTED": Bounds(restarts=1),
+    **dict.fromkeys(("NEW_SET", "MARK_OF_PRIMARY", "MARK_OF_REPLICA", "ON_DISK", "GREATEST_MARK",
+                     "HAS_MARK", "PROOF", "WHOLE_REPLICA", "WHOLE_PRIMARY"), Bounds(restarts=1)),
+    **dict.fromkeys(("ROSTER_FIRST", "MARK_RISES"), Bounds(restarts=1, entries=4, epochs=2)),
+    **dict.fromkeys(("OLD_SET", "PIVOT", "KEEP_PENDING"), Bounds(nodes=3, changes=1)),
+    **dict.fromkeys(("ACK_SYNCED", "REPLY_SYNCED", "LEASE_AT_START"),
+                    Bounds(always=7, restarts=1, epochs=2)),
+    **dict.fromkeys(("RESUME_LED", "STOP_READING", "SEE_HANDOVER"), Bounds(shutdowns=1, epochs=2)),
+    **dict.fromkeys(("NOTICE", "SEE_NOTICE"), Bounds(notices=1, epochs=2)),
+    "MEMBERS_ACK": Bounds(nodes=3, epochs=2),
+    "ONE_CHANGE": Bounds(nodes=3, changes=2, epochs=2),
+    "BUMP": Bounds(changes=1),
+    "NO_MARK": Bounds(resets=1),
+    "MARK_ALONE": Bounds(nodes=3, restarts=1, always=7, lags=1, entries=2),
+    "BACKLOG": Bounds(nodes=1, old=2, changes=1, restarts=1, always=1, lags=1),
+    "LAST_RECORD": SEARCHES["not-whole"],
+    "CENSUS_OF_ALL": Bounds(census=1, restarts=1),
+    "CENSUS_SWITCH": Bounds(restarts=2, epochs=2),
+    "FIRST_SET": Bounds(up=15, entries=2),
+    "WHOLE_FILE": Bounds(always=7, restarts=2, epochs=2),
+    "NEW_EPOCH": Bounds(always=7, restarts=1, entries=4, epochs=2),
+    "SAME_PROCESS": Bounds(notices=1, shutdowns=1, epochs=2),
+    "LEGACY_WHOLE": Bounds(old=1, restarts=1),
+    "LEGACY_MARK": Bounds(old=4, nodes=3, changes=1, restarts=1, epochs=2, always=3),
+    "ALL_UPGRADED": Bounds(old=4, restarts=1),
+    "SEE_REPLACED": Bounds(up=15, changes=2, epochs=1),
+    "SEE_CENSUS": Bounds(census=1, restarts=3, epochs=2, entries=2),
+    "SEE_TWO_ON_DISK": Bounds(always=7, restarts=2, lags=1, epochs=2, entries=2),
+    "SEE_UPGRADED": Bounds(old=1),
+    "SEE_WITNESS": Bounds(witness=4, set=2),
 }
 
 
-def build(*options):
+def build():
     """Builds the verifier in the test's own directory."""
     require("spin", "gcc")
     shutil.copy(MODEL, ".")
     subprocess.run(["spin", "-o2", "-a", MODEL.name], check=True, stdout=subprocess.DEVNULL)
     subprocess.run(["gcc", "-O1", "-w", "-DSAFETY", "-DNOREDUCE", "-DNOFAIR", "-DNOBOUNDCHECK",
-                    "-DNOCOMP", "-DMEMLIM=4000", *options, "-o", "pan", "pan.c"], check=True)
+                    "-DNOCOMP", "-DMEMLIM=2000", "-o", "pan", "pan.c"], check=True)
 
 
 def verify(off, bounds, *options):
+    bounds = bounds._replace(set=bounds.set & bounds.nodes)
     settings = {name.upper(): str(value) for name, value in bounds._asdict().items()}
     return subprocess.run(["./pan", *options], env={**os.environ, **settings, "OFF": off},
                           check=False, text=True, stdout=subprocess.PIPE).stdout
 
 
+def trace(off, bounds):
+    return "\n    ".join(["", *re.findall(r"node \d.*", verify(off, bounds, "-r", "-S"))])
+
+
 @pytest.mark.alone  # it needs 2 GB
 def test_all_rules_together_lose_nothing():
     build()
-    for bounds in SEARCHES:
-        output = verify("0", bounds, "-E", "-n", "-w25")
-        assert "errors: 0" in output, output
-        assert not re.search("not completed|too small", output), output
+    for name, bounds in SEARCHES.items():
+        output = verify("0", bounds, "-E", "-n", "-w24")
+        assert "errors: 0" in output, f"{name}: {output}{trace('0', bounds)}"
+        assert not re.search("not completed|too small", output), f"{name}: {output}"
         states = int(re.search(r"(\d+) states, stored", output)[1])
-        print(f"{bounds}: no violation in {states} states")
+        print(f"{name}: no violation in {states} states", flush=True)
         assert states > 100_000
 
 
-def test_each_omitted_rule_is_found_and_each_witness_is_reached():
-    build("-DREACH")
-    assert len(NUMBERS) == 21 + 6
+def test_each_omitted_rule_is_found_and_each_goal_is_reached():
+    build()
+    assert len(NUMBERS) == 45 + 10
     for name, off in NUMBERS.items():
         bounds = BOUNDS_OF.get(name, Bounds())
-        output = verify(off, bounds, "-E", "-n", "-i", "-m22", "-w22")
+        output = verify(off, bounds, "-E", "-n", "-w22")
         assert "assertion violated" in output, f"{name}: {output}"
-        is_witness = re.search(r"violated.*off!=3\d", verify(off, bounds, "-r")) is not None
-        assert is_witness == name.startswith("SEE_"), name
-        print(name, *re.findall(r"node .*", verify(off, bounds, "-r", "-S")), sep="\n    ")
+        is_goal = re.search(r"violated \(\(off!=1\d\d\)", output) is not None
+        assert is_goal == name.startswith("SEE_"), name
+        print(name, trace(off, bounds))
