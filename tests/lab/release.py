@@ -5,6 +5,7 @@ scripts/add-release records both from a release's own build, in tests/golden/rel
 from __future__ import annotations
 
 import contextlib
+import fcntl
 import os
 import pathlib
 import re
@@ -12,10 +13,11 @@ import shutil
 import subprocess
 from collections.abc import Iterator, Sequence
 
-from lab.expect import wait_until
+from lab.expect import check, wait_until
+from lab.needs import Missing, require
 from lab.node import KERNEL_IP, NODE_IP, Node
 from lab.resp import Connection, Down, Refusal, fields
-from lab.settings import PORT, ROOT
+from lab.settings import CACHE, PORT, ROOT
 
 RELEASES = pathlib.Path(ROOT, "tests/golden/releases")
 PROGRAMS = ("app/pollis", "app/bench/pollis-bench")
@@ -76,6 +78,35 @@ def client_of(build: str, *options: str) -> Iterator[Connection | None]:
             yield None
             return
         yield stack.enter_context(Connection((NODE_IP, PORT), 20))
+
+
+def build_commit(commit: str, tree: str, programs: Sequence[str]) -> str:
+    """Checks the commit out into tree, and returns the folder of its build."""
+    build = f"{tree}/build/release"
+    for command in (["git", "clone", "-q", "--shared", "--no-checkout", ROOT, tree],
+                    ["git", "-C", tree, "checkout", "-q", commit],
+                    ["meson", "setup", build, tree, "-Dbuildtype=plain", "-Dwhole=false",
+                     "-Dtests=false"],
+                    ["ninja", "-C", build, *programs]):
+        done = subprocess.run(command, capture_output=True, text=True, check=False)
+        check(done.returncode == 0, f"{command[0]} failed:\n{(done.stdout + done.stderr)[-2000:]}")
+    return build
+
+
+def node_build(commit: str) -> str:
+    """Returns a build with the node of a release. It is made once, and kept in the cache."""
+    tree = pathlib.Path(CACHE, "releases", commit)
+    tree.parent.mkdir(parents=True, exist_ok=True)
+    with open(tree.with_suffix(".lock"), "w", encoding="ascii") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not (tree / "build/release/app/pollis").exists():
+            require("git", "meson", "ninja")
+            if subprocess.run(["git", "-C", ROOT, "cat-file", "-e", commit], check=False,
+                              stderr=subprocess.DEVNULL).returncode != 0:
+                raise Missing(f"commit {commit} not found: run the tests in a full clone")
+            shutil.rmtree(tree, ignore_errors=True)
+            build_commit(commit, str(tree), ["app/pollis"])
+    return str(tree / "build/release")
 
 
 def reply_to(client: Connection, line: str) -> object:
