@@ -11,5 +11,9 @@ def test_a_shard_with_sync_replication_is_linearizable():
     run_script("chaos-lossless", "--seconds", "180", "--seed", str(drawn_from()))
 
 
+def test_it_stays_linearizable_when_all_members_crash_with_always():
+    run_script("chaos-lossless", "--seconds", "120", "--seed", str(drawn_from()), "--always")
+
+
 def test_the_same_faults_lose_writes_without_the_mode():
     run_script("chaos-lossless", "--seconds", "180", "--seed", str(drawn_from()), "--off")

@@ -1,9 +1,10 @@
 """A shard of three Pollis nodes with two stock voters, and the faults of scripts/chaos-lossless.
 
 The voters are a quorum only together, so an election without the primary needs the votes of both.
-An episode begins with a settled shard. It kills at most one member, since the shard would have to
-stop if two memories were lost. Two more nodes form the shard of new_shard.py, which has no slots
-between episodes.
+An episode begins with a settled shard, and ends when that has recovered without an operator. Without
+appendfsync always it kills at most one member, since two memories may hold the only copies of a
+write. It may still need a census, if another member has begun a full sync. Two more nodes form the
+shard of new_shard.py, which has no slots between episodes.
 """
 from __future__ import annotations
 
@@ -19,25 +20,22 @@ from collections.abc import Callable, Iterable, Sequence
 from lab import SLOTS, Cluster, Down, Refusal, Routers, Who, check, fields, stock, wait_until
 from lab.chaos.members import heal
 from lab.chaos.workload import VOTER_SLOTS, Workload
+from lab.sync_shard import ALWAYS, MODE
 
 MEMBERS = (1, 2, 3)
 NEW_MEMBERS = (4, 5)
 VOTERS = {"r1": stock.DEBIAN, "r2": "valkey-9.1"}
 PROGRESS_TIMEOUTS = 60
-OPERATOR_TIMEOUTS = 15
 LOOK_S = 0.2
 
 
-def create_cluster(mode: bool, timeout_s: float) -> Cluster:
-    own = ["--idle-mode", "adaptive", *(["--sync-replication", "yes"] if mode else [])]
+def create_cluster(mode: bool, always: bool, timeout_s: float) -> Cluster:
+    durability = ALWAYS if always else ("--sync-census", "yes")
+    own = ["--idle-mode", "adaptive", *((*MODE, *durability) if mode else ())]
     options = ["--cluster-node-timeout", str(int(timeout_s * 1000)),
                "--cluster-require-full-coverage", "yes", "--cluster-allow-replica-migration", "no"]
     return Cluster(len(MEMBERS + NEW_MEMBERS), len(VOTERS), options, network=Routers, version=VOTERS,
                    own_options=lambda who: [] if who in VOTERS else own)
-
-
-def position(info: dict[str, str]) -> tuple[int, int, bool]:
-    return int(info["sync_epoch"]), int(info["master_repl_offset"]), info["role"] == "master"
 
 
 class Shard:
@@ -52,6 +50,7 @@ class Shard:
         self.counts: collections.Counter[str] = collections.Counter()
         self.primary = MEMBERS[0]
         self.longest_outage = 0.0
+        self.always = lab.ask(self.primary, "CONFIG", "GET", "appendonly")[1] == b"yes"
         self.ids = {who: lab.ask(who, "CLUSTER", "MYID").decode()
                     for who in MEMBERS + NEW_MEMBERS}
 
@@ -95,47 +94,13 @@ class Shard:
                 return primary
         return None
 
-    def is_blocked(self, infos: dict[int, dict[str, str]]) -> bool:
-        """Whether the rules leave the whole member with the greatest position no way on: it needs
-        the consent of a member that is not whole, and cannot let that member catch up."""
-        whole = [who for who in MEMBERS if infos[who].get("sync_whole") == "1"]
-        if not all(infos.values()) or len(whole) in (0, len(MEMBERS)):
-            return False
-        best = max(whole, key=lambda who: position(infos[who]))
-        info, broken = infos[best], set(MEMBERS) - set(whole)
-        is_primary = info["role"] == "master"
-        promise = max(int(infos[who]["sync_promise"]) for who in broken)
-        if is_primary and promise <= int(info["sync_epoch"]):
-            return False
-        members = {who for who in MEMBERS if self.ids[who] in info["sync_set"]}
-        deciders = members - {best}
-        # INFO does not show who counts during a change, or at a primary that was deposed.
-        if info["sync_set_changing"] == "1" if is_primary else best not in members:
-            return bool(deciders & broken) or not deciders
-        return bool(deciders) and deciders <= broken
-
-    def call_operator(self) -> None:
-        infos = {who: self.replication(who) for who in MEMBERS}
-        if self.is_blocked(infos):
-            chosen = max(MEMBERS, key=lambda who: position(infos[who]))
-            if self.tell(chosen, "CLUSTER", "FAILOVER", "TAKEOVER"):
-                self.note("stops that needed TAKEOVER", chosen)
-
-    def settle(self, may_stop: bool = False) -> None:
-        """Waits until one primary has been settled for a node timeout, and acknowledges writes.
-
-        With may_stop, a shard that the rules have stopped gets TAKEOVER, as the manual advises.
-        That must lose nothing, because only one memory was lost.
-        """
-        operator_s = OPERATOR_TIMEOUTS * self.timeout_s
-        primary, since, operator_at = None, 0.0, time.monotonic() + operator_s
+    def settle(self) -> None:
+        """Waits until one primary has been settled for a node timeout, and acknowledges writes."""
+        primary, since = None, 0.0
 
         def is_settled() -> bool:
-            nonlocal primary, since, operator_at
+            nonlocal primary, since
             check(not self.workload.errors, lambda: f"a client failed: {self.workload.errors[0]!r}")
-            if may_stop and self.mode and time.monotonic() > operator_at:
-                operator_at += operator_s
-                self.call_operator()
             present = self.settled_primary()
             if present is None or present != primary:
                 primary, since = present, time.monotonic()
@@ -182,6 +147,10 @@ class Shard:
         self.lab.kill(who, signal.SIGKILL)
 
     def restart(self, who: int) -> None:
+        if self.always:
+            self.note("restarts from the append-only file", who)
+            self.lab.start(who)
+            return
         data = self.random.choice(("empty", "from the last file", "from an old file"))
         if data == "from an old file" and self.file(who, "old").exists():
             self.file(who, "old").replace(self.file(who))
@@ -251,12 +220,20 @@ class Shard:
             elif drawn < 6:
                 self.command(who)
             elif drawn < 8:
+                victim = who if self.always else victim
                 (self.kill if self.lab.alive(victim) else self.restart)(victim)
             elif drawn < 9:
                 self.freeze(who)
             else:
                 self.heal()
             time.sleep(self.random.choice((0.02, 0.3, 2)) * self.random.uniform(0, self.timeout_s))
+
+    def power_failure(self) -> None:
+        self.note("crashes of all members", MEMBERS)
+        for who in MEMBERS:
+            self.lab.strike("kill", who)
+        for who in MEMBERS:
+            self.lab.kill(who)
 
     def other_shard_fails(self) -> None:
         """The cluster goes down while the primary runs one long script after another."""
@@ -290,8 +267,7 @@ class Shard:
             self.file(who, "old").write_bytes(self.file(who).read_bytes())
         self.tell(who, "BGSAVE")
         self.round = self.round or self.random.sample(self.strikes, len(self.strikes))
-        strike = self.round.pop()
-        strike()
+        self.round.pop()()
         self.heal()
-        self.settle(may_stop=strike == self.storm)
+        self.settle()
         self.counts["episodes"] += 1
