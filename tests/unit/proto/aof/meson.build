@@ -1,5 +1,6 @@
+golden = '-DGOLDEN="' + meson.project_source_root() / 'tests' / 'golden' + '"'
 foreach name : ['checksum', 'claim', 'encoder', 'manifest', 'rebuild', 'scanner']
   test('unit/aof_' + name,
-    executable('test_aof_' + name, 'test_' + name + '.c', override_options: quick, dependencies: [proto_dep, check], c_args: march),
+    executable('test_aof_' + name, 'test_' + name + '.c', override_options: quick, dependencies: [proto_dep, check], c_args: [march, golden]),
     suite: 'unit', protocol: 'exitcode', timeout: 60)
 endforeach

@@ -1,4 +1,6 @@
 /* tests/unit/proto/aof/test_claim.c - the text of a claim, and which files meet it. */
+#include <stdio.h>
+
 #include "proto/aof/claim.h"
 #include "tests/unit/runner.h"
 
@@ -42,6 +44,22 @@ START_TEST(a_text_with_any_change_is_void)
 }
 END_TEST
 
+START_TEST(the_recorded_claim_is_read)
+{
+	uint8_t text[AOF_CLAIM_SIZE + 1];
+	struct aof_claim claim;
+	FILE *file = fopen(GOLDEN "/claim/nodes.conf.claim", "rb");
+	ck_assert_ptr_nonnull(file);
+	size_t len = fread(text, 1, sizeof(text), file);
+	fclose(file);
+	ck_assert(aof_claim_parse((struct span){text, len}, &claim));
+	ck_assert_uint_eq(claim.exact_from, 312);
+	ck_assert_uint_eq(claim.synced, 1946);
+	ck_assert_uint_eq(claim.lineage.ancestors[0].end, 1465);
+	ck_assert_int_eq(claim.lineage.ancestors[1].id[0], 0);
+}
+END_TEST
+
 START_TEST(shorter_or_foreign_files_do_not_meet_it)
 {
 	struct aof_lineage lineage;
@@ -81,7 +99,7 @@ END_TEST
 int
 main(void)
 {
-	return RUN_CASES("aof_claim", a_text_with_any_change_is_void,
+	return RUN_CASES("aof_claim", a_text_with_any_change_is_void, the_recorded_claim_is_read,
 			 shorter_or_foreign_files_do_not_meet_it, ancestors_end_where_the_files_do,
 			 the_oldest_id_for_the_same_data_is_found);
 }
