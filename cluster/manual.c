@@ -19,7 +19,7 @@ manual_decide(const struct cluster *c, enum manual_form form)
 	const struct node *me = &c->nodes[0];
 	if (!node_is_replica(me))
 		return form == MANUAL_TAKEOVER && c->consent.on ? MANUAL_STARTED
-									     : MANUAL_NOT_A_REPLICA;
+								: MANUAL_NOT_A_REPLICA;
 	if (me->primary == NODE_NONE)
 		return MANUAL_PRIMARY_UNKNOWN;
 	const struct node *primary = &c->nodes[me->primary];

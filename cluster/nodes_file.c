@@ -19,7 +19,7 @@
 #define VAR_CURRENT_EPOCH   "currentEpoch"
 #define VAR_LAST_VOTE_EPOCH "lastVoteEpoch"
 #define VAR_PROMISE         "syncPromise"
-#define VAR_MARK "syncMark"
+#define VAR_MARK            "syncMark"
 #define VAR_NOTE            "syncNote"
 #define VAR_SHARD_ID        "shard-id:"
 #define VAR_NODENAME        "nodename:"

@@ -35,7 +35,7 @@ struct public_state { /* what our frames say of ourselves */
 	struct slot_bitmap slots; /* own, or our primary's */
 	/* These are persisted with the rest, and not sent. */
 	uint64_t last_vote_epoch;
-	uint64_t promise; /* RULES.md S5, S6 */
+	uint64_t promise;   /* RULES.md S5, S6 */
 	struct roster mark; /* S11 */
 };
 

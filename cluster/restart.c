@@ -255,11 +255,9 @@ restart_run(struct cluster *c, struct effects *out)
 		follow_winner(c, out);
 	const struct sync_report *report = &c->facts->sync;
 	bool must_yield = c->consent.lost_data && (!report->whole || report->roster.legacy);
-	if (r->state != RESTART_DECIDED && !must_yield &&
-	    (c->consent.on || !may_have_keys(c)))
+	if (r->state != RESTART_DECIDED && !must_yield && (c->consent.on || !may_have_keys(c)))
 		decide(c);
-	if (c->facts->loading ||
-	    (must_yield ? !report->is_current : r->state == RESTART_DECIDED))
+	if (c->facts->loading || (must_yield ? !report->is_current : r->state == RESTART_DECIDED))
 		return;
 	if (r->loaded_ms == 0) {
 		r->loaded_ms = c->now_ms;

@@ -64,8 +64,8 @@ take_slot(struct cluster *c, uint16_t slot, uint32_t node, uint32_t mine, struct
 	bool dirty = old == 0 && slots_key_count(c, slot) > 0;
 	/* With sync-replication the keys stay unless we were giving them away: they were
 	 * acknowledged, and the claimant may lack them. As after A39, an operator decides. */
-	bool keeps = dirty && c->consent.on && !is_given_away(c, slot) &&
-		     !view_same_shard(c, 0, node);
+	bool keeps =
+		dirty && c->consent.on && !is_given_away(c, slot) && !view_same_shard(c, 0, node);
 	if (dirty && !keeps) {
 		slot_bitmap_set(&taking->dirty, slot, true);
 		taking->has_dirty = true;
