@@ -12,6 +12,7 @@ from lab.tls import Certificates
 
 BASE = f"{ADMIN}enable-protected-configs yes\nmaxclients 100\n"
 AWKWARD = "a \"b\" 'c' \\n #\t\xe9"
+NEED_A_CLUSTER = ("sync-replication",)
 TEXTS = (AWKWARD, AWKWARD.replace("\t", ""), "node-1.example", "10.1.2.3", "1 2 3")
 
 
@@ -54,10 +55,11 @@ def change_all(call, chosen):
     initial, refused = settings(call), manual_table("Refused values")
     assert [name for name, value in chosen.items() if not changes(call, name, [value])] == []
     settable = [name for name in table_names()
-                if name in initial and name not in chosen and name not in refused
+                if name in initial and name not in (*chosen, *refused, *NEED_A_CLUSTER)
                 and "immutable" not in str(call("CONFIG", "SET", name, initial[name]))]
     assert [name for name in settable if not changes(call, name, guesses(call, name, initial[name]))
             ] == [], "no other value was found for these: add one to chosen_values()"
+    assert all("needs cluster-enabled" in call("CONFIG", "SET", name, "yes") for name in NEED_A_CLUSTER)
     return [*chosen, *settable]
 
 
