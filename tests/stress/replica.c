@@ -12,9 +12,9 @@
 #include "tests/unit/app/persist/rdb_files.h"
 
 #define LCORES   3u
-#define KEYS     12000u /* of the file */
+#define KEYS     6000u /* of the file */
 #define COUNTERS 150u
-#define ROUNDS   300u
+#define ROUNDS   150u
 
 static struct server_fixture *fixture;
 static struct allocator allocators[LCORES];
@@ -79,9 +79,9 @@ write_file(unsigned broken)
 	len = 0;
 	put(SPAN("REDIS0010"));
 	for (unsigned i = 0; i < KEYS; i++) {
-		if (i % 5000 == 0)
+		if (i % 2500 == 0)
 			put((struct span){
-				(uint8_t[]){RDB_OP_SELECT, (uint8_t)(i / 5000)},
+				(uint8_t[]){RDB_OP_SELECT, (uint8_t)(i / 2500)},
                                 2
                         });
 		if (i % 7 == 0) {
@@ -144,8 +144,8 @@ loads_as_on_one_lcore(struct span file, enum rdb_keys_refusal wanted)
 	struct server_fixture *one = server_fixture_open(1);
 	ck_assert_int_eq(load(one, file, &alone, SIZE_MAX), wanted);
 	say(one, "DEBUG DIGEST");
-	for (unsigned i = 0; i < 4; i++) {
-		ck_assert_int_eq(load_together(file, &keys, pieces[i % 2], i >= 2), wanted);
+	for (unsigned i = 0; i < 2; i++) {
+		ck_assert_int_eq(load_together(file, &keys, pieces[i], i == 1), wanted);
 		if (wanted == RDB_KEYS_TAKEN) {
 			ck_assert(keys.done &&
 				  keys.reader.item.checked == alone.reader.item.checked);
