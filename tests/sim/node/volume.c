@@ -251,7 +251,9 @@ step(const struct file_call *a, uint64_t us_max)
 	struct volume *v = a->volume;
 	if (!disk_is_helper())
 		return true;
-	bool counts = v->trap_steps == STEPS_ALL || strstr(a->path, ".incr") == NULL;
+	bool counts = v->trap_steps == STEPS_OF_NODES_FILE
+			      ? strstr(a->path, "/nodes.conf") != NULL
+			      : v->trap_steps == STEPS_ALL || strstr(a->path, ".incr") == NULL;
 	uint64_t until_us = scheduler_now_us() + scheduler_random(us_max + faults_of(a).slow_us);
 	if (v->has_trap && counts && v->steps_left-- == 0) {
 		env_say("---- a helper stops at %s", a->path + strlen(v->host->dir));

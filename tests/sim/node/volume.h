@@ -28,6 +28,7 @@ struct volume_faults {
 enum volume_steps {
 	STEPS_ALL,
 	STEPS_OF_FOLDERS, /* those of a folder, a manifest, a base or nodes.conf */
+	STEPS_OF_NODES_FILE,
 };
 
 /* Call this before the host's first boot. The files that it has by then are synced. */

@@ -2,17 +2,19 @@
 #include "tests/sim/node/lossless/rosters.h"
 
 #include <stdio.h>
+#include <string.h>
 
-#include "tests/sim/node/caller.h"
+#include "app/control/cluster_node_state.h"
+#include "cluster/view.h"
 #include "tests/sim/node/env.h"
 #include "tests/sim/node/lossless/recovery.h"
 #include "tests/sim/node/lossless/steps.h"
 #include "tests/sim/node/scheduler.h"
 #include "tests/sim/node/volume.h"
 
-#define LOOK_US        200
-#define REPLAY_BYTES_S 100000
-#define BALLAST_BYTES  100000
+#define LOOK_US         200
+#define RETURN_ATTEMPTS 10
+#define REPLAY_BYTES_S  100000
 
 /* ---- steps ---- */
 
@@ -72,7 +74,7 @@ exchange_unheard(struct episode *e, unsigned stalled)
 {
 	step_shrink_set(e);
 	if (stalled != NOBODY)
-		stall_disk(e, stalled, STEPS_OF_FOLDERS);
+		stall_disk(e, stalled, STEPS_OF_NODES_FILE);
 	shard_hold(BIT(e->p), BIT(e->r), NET_DATA);
 	scheduler_sleep(2 * THINK_BUSY_US);
 	shard_hold(BIT(e->p), BIT(e->q), NET_NOTHING);
@@ -89,18 +91,36 @@ ask_witness(struct episode *e, unsigned witness, bool stalls)
 	take_over_slowly(e, e->r);
 }
 
-/* GREATEST_MARK, HAS_MARK */
+/* GREATEST_MARK, CONSENT */
 static void
 only_mark_knows(struct episode *e)
 {
 	ask_witness(e, scheduler_random(2) == 0 ? e->p : e->q, false);
 }
 
-/* MARK_OF_PRIMARY, ROSTER_FIRST, NEW_SET */
+/* MARK_OF_PRIMARY, ROSTER_FIRST */
 static void
 primary_mark_stalls(struct episode *e)
 {
 	ask_witness(e, e->p, true);
+}
+
+/* NEW_SET: the ACKs of Q arrive all at once, before P takes it into the set again. */
+static void
+leaver_acknowledges(struct episode *e)
+{
+	step_shrink_set(e);
+	shard_hold(BIT(e->q), BIT(e->p), NET_DATA);
+	shard_hold(BIT(e->p), BIT(e->q), NET_NOTHING);
+	scheduler_sleep(MESSAGE_US);
+	stall_disk(e, e->p, STEPS_OF_NODES_FILE);
+	shard_hold(BIT(e->p), BIT(e->r), NET_DATA);
+	scheduler_sleep(MESSAGE_US);
+	shard_hold(BIT(e->q), BIT(e->p), NET_NOTHING);
+	scheduler_sleep(MESSAGE_US);
+	isolate(BIT(e->q));
+	restart(e, e->p, DATA_NONE);
+	take_over_slowly(e, e->r);
 }
 
 /* MARK_OF_REPLICA */
@@ -115,6 +135,8 @@ static void
 old_roster_is_replayed(struct episode *e)
 {
 	shard_tell(e->shard, e->q, "SAVE");
+	step_shrink_set(e);
+	scheduler_sleep(e->shard->timeout_us);
 	exchange_unheard(e, NOBODY);
 	e->workload->think_us = THINK_US;
 	net_slow(e->p, e->q, REPLAY_BYTES_S);
@@ -122,6 +144,80 @@ old_roster_is_replayed(struct episode *e)
 	await_roster(e, e->q, 2, 1);
 	isolate(BIT(e->p));
 	take_over_slowly(e, e->r);
+}
+
+/* HAS_MARK: the set of Q's first roster is R, which lacks writes. Then Q forgets them. */
+static void
+winner_restarts(struct episode *e)
+{
+	step_let_lag(e, e->r);
+	isolate(BIT(e->p));
+	shard_hold(BIT(e->q), BIT(e->r), NET_DATA);
+	step_take_over(e, e->q);
+	restart(e, e->q, DATA_NONE);
+	take_over_slowly(e, e->r);
+}
+
+static void
+replicate(struct episode *e, unsigned member, unsigned primary)
+{
+	char command[64];
+	snprintf(command, sizeof(command), "CLUSTER REPLICATE %s", e->shard->ids[primary]);
+	shard_tell(e->shard, member, command);
+	scheduler_sleep(e->shard->lease_us / 2);
+}
+
+static bool
+follows_voter(const struct episode *e, unsigned member)
+{
+	const struct cluster *c = e->shard->hosts[member].node.cluster->cluster;
+	uint32_t primary = c->nodes[0].primary;
+	return primary != NODE_NONE &&
+	       memcmp(c->nodes[primary].id.bytes, e->shard->ids[MEMBERS_MAX], SHARD_ID_LEN) == 0;
+}
+
+/* NO_MARK: the witness leaves for another shard, and returns. */
+static void
+witness_moves_away(struct episode *e)
+{
+	if (!recovery_await_calm(e))
+		return;
+	exchange_unheard(e, NOBODY);
+	isolate(BIT(e->p));
+	replicate(e, e->q, MEMBERS_MAX);
+	for (unsigned i = 0; i < RETURN_ATTEMPTS && follows_voter(e, e->q); i++)
+		replicate(e, e->q, shard_is_primary(e->shard, e->r) ? e->r : e->p);
+	take_over_slowly(e, e->r);
+}
+
+/* MARK_ALONE: in a shard of two, R has writes that P loses. It takes over, and loses its files
+ * before it has saved its mark. */
+static void
+lone_winner_loses_files(struct episode *e)
+{
+	struct shard *s = e->shard;
+	if (!recovery_await_calm(e))
+		return;
+	e->workload->think_us = THINK_BUSY_US;
+	shard_configure(s, BIT(e->q), "cluster-replica-no-failover", "yes");
+	await_roster(e, e->r, 1, 1);
+	step_await_write(e, e->p, s->timeout_us);
+	isolate(BIT(e->q));
+	stall_disk(e, e->p, STEPS_ALL);
+	scheduler_sleep(MESSAGE_US);
+	shard_lose_power(s, BIT(e->p));
+	step_force(e, e->r);
+	if (step_await_promotion(e, e->r)) {
+		const struct cluster *c = s->hosts[e->r].node.cluster->cluster;
+		stall_disk(e, e->r, STEPS_OF_NODES_FILE);
+		volume_await_trap(&s->hosts[e->r], s->timeout_us);
+		scheduler_sleep(2 * MESSAGE_US);
+		bool is_saved = c->durable.mark.members.count == 0;
+		shard_lose_power(s, BIT(e->r));
+		if (!is_saved)
+			shard_delete_files(s, e->r);
+	}
+	shard_configure(s, BIT(e->q), "cluster-replica-no-failover", "no");
 }
 
 /* ---- a replacement ---- */
@@ -172,7 +268,7 @@ pivot_is_passed_over(struct episode *e)
 	isolate(side);
 	step_await_write(e, e->r, 4 * e->shard->timeout_us);
 	shard_tell(e->shard, e->p, "CLUSTER BUMPEPOCH");
-	scheduler_sleep(e->shard->timeout_us);
+	scheduler_sleep(e->shard->lease_us / 2);
 }
 
 /* ---- a primary that consents ---- */
@@ -274,24 +370,6 @@ broken_replica_restarts(struct episode *e)
 	let_two_go_on(e, e->r);
 }
 
-static void
-write_ballast(const struct episode *e)
-{
-	static const char value[BALLAST_BYTES];
-	char head[64];
-	struct caller c = {.conn = NULL};
-	if (!caller_call(&c, e->p))
-		return;
-	int len = snprintf(head, sizeof(head), "*3\r\n$3\r\nSET\r\n$1\r\nb\r\n$%d\r\n",
-			   BALLAST_BYTES);
-	caller_send(&c, head, (size_t)len);
-	caller_lend(&c, value, sizeof(value));
-	caller_send(&c, "\r\n", 2);
-	caller_sent_all(&c, e->shard->lease_us);
-	caller_hang_up(&c);
-	scheduler_sleep(MESSAGE_US);
-}
-
 /* NEW_EPOCH: R has writes that P loses, and so a greater offset than P and Q reach afterwards. */
 static void
 primary_loses_tail(struct episode *e)
@@ -299,7 +377,7 @@ primary_loses_tail(struct episode *e)
 	struct shard *s = e->shard;
 	shard_hold(BIT(e->p), BIT(e->q), NET_DATA);
 	stall_disk(e, e->p, STEPS_ALL);
-	write_ballast(e);
+	step_write_ballast(e);
 	isolate(BIT(e->r));
 	restart(e, e->p, DATA_LAST_FILE);
 	shard_hold(BIT(e->p), BIT(e->q), NET_NOTHING);
@@ -315,19 +393,22 @@ static void
 lessor_restarts(struct episode *e)
 {
 	struct shard *s = e->shard;
+	step_set_node_timeout(s, 2 * LONG_LEASE_US);
 	e->workload->writing = e->workload->reading = EVERYBODY & ~BIT(e->p);
+	e->workload->think_us = THINK_US;
 	shard_hold(BIT(e->p), BIT(e->r), NET_DATA);
-	scheduler_sleep(s->lease_us + MESSAGE_US);
+	scheduler_sleep(LONG_LEASE_US + s->lease_us);
 	host_freeze(&s->hosts[e->p], true);
 	isolate(BIT(e->p));
 	restart(e, e->q, DATA_LAST_FILE);
 	scheduler_sleep(MESSAGE_US);
 	step_force(e, e->q);
-	step_await_write(e, e->q, 2 * s->timeout_us);
+	step_await_write(e, e->q, LONG_LEASE_US + s->timeout_us);
 	e->workload->reading = EVERYBODY;
-	scheduler_sleep(2 * THINK_BUSY_US);
+	scheduler_sleep(2 * THINK_US);
 	host_freeze(&s->hosts[e->p], false);
 	scheduler_sleep(MESSAGE_US);
+	step_set_node_timeout(s, s->timeout_us);
 }
 
 #define RULE(function) SCHEDULE(function), .needs_mode = true
@@ -336,10 +417,14 @@ const struct schedule rosters[] = {
   /* clang-format off */
 	{RULE(only_mark_knows), .files = BIT(FILES_RDB)},
 	{RULE(primary_mark_stalls), .files = BIT(FILES_RDB)},
+	{RULE(leaver_acknowledges), .files = BIT(FILES_RDB)},
 	{RULE(replica_mark_stalls), .files = BIT(FILES_RDB)},
 	{RULE(old_roster_is_replayed), .files = BIT(FILES_RDB)},
+	{RULE(winner_restarts), .files = BIT(FILES_RDB)},
+	{RULE(witness_moves_away), .voters = BIT(2)},
+	{RULE(lone_winner_loses_files), .files = BIT(FILES_ALWAYS)},
 	{RULE(unheard_addition), .spares = SPARES_ONE},
-	{RULE(new_epoch_while_pending), .spares = SPARES_ONE},
+	{RULE(new_epoch_while_pending), .spares = SPARES_ONE, .voters = BIT(2)},
 	{RULE(pivot_is_passed_over), .spares = SPARES_ONE},
 	{RULE(primary_consents), .voters = BIT(0)},
 	{RULE(consenting_primary_restarts), .voters = BIT(0)},

@@ -6,7 +6,6 @@
  */
 #include "tests/sim/node/lossless/schedules.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "tests/sim/node/book.h"
@@ -99,12 +98,14 @@ deposed_bumps(struct episode *e)
 	scheduler_sleep(e->shard->lease_us);
 }
 
-/* GIVE_UP: R consents to P's new epoch while it waits to take over alone. P gets the consent after
- * R could have acknowledged writes with Q. */
+/* GIVE_UP: R consents to P's new epoch while it waits for the end of the lease. P gets the consent
+ * after R could have acknowledged writes with Q. */
 static void
 crossing_attempts(struct episode *e)
 {
 	step_shrink_set(e);
+	shard_hold(BIT(e->p), BIT(e->r), NET_DATA);
+	scheduler_sleep(2 * THINK_BUSY_US);
 	step_force(e, e->r);
 	scheduler_sleep(MESSAGE_US);
 	shard_hold(EVERYBODY, BIT(e->p), NET_BOTH);
@@ -118,9 +119,11 @@ crossing_attempts(struct episode *e)
 static void
 deposed_stands(struct episode *e)
 {
-	shard_hold(BIT(e->r), BIT(e->p), NET_DATA);
+	shard_hold_both_ways(BIT(e->p), BIT(e->r) | BIT(e->q), NET_DATA);
+	step_write_ballast(e);
 	step_take_over(e, e->r);
 	step_await_write(e, e->r, e->shard->timeout_us);
+	scheduler_sleep(MESSAGE_US);
 	step_take_over(e, e->p);
 }
 
@@ -298,14 +301,6 @@ one_notice(struct episode *e)
 	step_await_write(e, e->r, 2 * e->shard->timeout_us);
 }
 
-static void
-set_node_timeout(struct shard *s, uint64_t us)
-{
-	char ms[32];
-	snprintf(ms, sizeof(ms), "%lu", us / 1000);
-	shard_configure(s, EVERYBODY, "cluster-node-timeout", ms);
-}
-
 /* Gives P a lease that is much longer than slow disks and lost frames can delay an election. A
  * successor must acknowledge a write before it ends. Returns false after a violation. */
 static bool
@@ -315,12 +310,12 @@ replace_within_lease(struct episode *e, void (*end)(struct episode *e))
 	if (!recovery_await_calm(e))
 		return false;
 	e->workload->think_us = THINK_US;
-	set_node_timeout(s, 2 * LONG_LEASE_US);
+	step_set_node_timeout(s, 2 * LONG_LEASE_US);
 	scheduler_sleep(s->lease_us);
 	end(e);
 	if (!workload_await_ack(e->workload, BIT(e->r) | BIT(e->q), LONG_LEASE_US * 5 / 8))
 		violate("no progress: the successor of n%u waits for the lease", e->p);
-	set_node_timeout(s, s->timeout_us);
+	step_set_node_timeout(s, s->timeout_us);
 	return !violated();
 }
 

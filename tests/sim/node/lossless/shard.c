@@ -328,6 +328,14 @@ shard_keep_file(const struct shard *s, unsigned member)
 	(void)!link(path_of(s, member, "dump.rdb", last), path_of(s, member, "old.rdb", old));
 }
 
+void
+shard_delete_files(const struct shard *s, unsigned member)
+{
+	char path[PATH_LEN];
+	env_say("---- n%u loses its append-only files", member);
+	nftw(path_of(s, member, "appendonlydir", path), remove_entry, 8, FTW_DEPTH | FTW_PHYS);
+}
+
 static void
 end_member(struct shard *s, unsigned member, void (*kill)(struct host *host))
 {

@@ -85,6 +85,8 @@ void shard_insist(const struct shard *s, unsigned host, const char *command);
 void shard_configure(struct shard *s, unsigned members, const char *name, const char *value);
 /* Keeps the member's present RDB file, if it has one, for DATA_OLD_FILE. */
 void shard_keep_file(const struct shard *s, unsigned member);
+/* Deletes the append-only files of a member that is down. */
+void shard_delete_files(const struct shard *s, unsigned member);
 /* The member's host is lost, or its process ends with a notice, which may be late or lost. Its
  * volume may lose power. */
 void shard_kill(struct shard *s, unsigned member);

@@ -1,11 +1,15 @@
 /* tests/sim/node/lossless/steps.c - a step goes on after a while, whether or not it succeeds. */
 #include "tests/sim/node/lossless/steps.h"
 
+#include <stdio.h>
+
 #include "tests/sim/node/book.h"
+#include "tests/sim/node/caller.h"
 #include "tests/sim/node/lossless/recovery.h"
 #include "tests/sim/node/scheduler.h"
 
-#define LOOK_US 200
+#define LOOK_US       200
+#define BALLAST_BYTES 100000
 
 void
 step_deafen(unsigned members)
@@ -86,4 +90,30 @@ step_shut_down(const struct episode *e, const unsigned *members, unsigned count)
 		}
 	for (unsigned i = 0; i < count; i++)
 		step_await_end(e, members[i], until_us);
+}
+
+void
+step_set_node_timeout(struct shard *s, uint64_t us)
+{
+	char ms[32];
+	snprintf(ms, sizeof(ms), "%lu", us / 1000);
+	shard_configure(s, EVERYBODY, "cluster-node-timeout", ms);
+}
+
+void
+step_write_ballast(const struct episode *e)
+{
+	static const char value[BALLAST_BYTES];
+	char head[64];
+	struct caller c = {.conn = NULL};
+	if (!caller_call(&c, e->p))
+		return;
+	int len = snprintf(head, sizeof(head), "*3\r\n$3\r\nSET\r\n$1\r\nb\r\n$%d\r\n",
+			   BALLAST_BYTES);
+	caller_send(&c, head, (size_t)len);
+	caller_lend(&c, value, sizeof(value));
+	caller_send(&c, "\r\n", 2);
+	caller_sent_all(&c, e->shard->lease_us);
+	caller_hang_up(&c);
+	scheduler_sleep(MESSAGE_US);
 }

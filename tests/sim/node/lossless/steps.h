@@ -23,3 +23,6 @@ void step_shrink_set(const struct episode *e);
 void step_await_end(const struct episode *e, unsigned member, uint64_t until_us);
 /* Ends members in order, with a save. */
 void step_shut_down(const struct episode *e, const unsigned *members, unsigned count);
+/* Sends P a large write, and does not wait for its reply. */
+void step_write_ballast(const struct episode *e);
+void step_set_node_timeout(struct shard *s, uint64_t us);

@@ -154,6 +154,20 @@ START_TEST(a_replica_keeps_the_longest_lease_that_it_was_asked_for)
 }
 END_TEST
 
+START_TEST(a_record_on_a_link_outside_the_mode_ends_that_link)
+{
+	memset(state, 0, sizeof(*state));
+	to_primary.promise = (struct link_promise){0};
+	state->on = true;
+	ended = SYNC_END_NONE;
+	promise_turn(&lcore);
+	ck_assert_int_eq(ended, SYNC_END_NONE);
+	promise_apply_record(&lcore, SPAN("sync 7 30 " ID_B), 900);
+	promise_turn(&lcore);
+	ck_assert(ended == SYNC_END_ELIGIBILITY && !state->whole);
+}
+END_TEST
+
 static void
 save_mark(void)
 {
@@ -201,5 +215,6 @@ main(void)
 			 a_new_roster_is_acknowledged_when_the_file_and_then_the_mark_have_it,
 			 a_record_of_an_earlier_epoch_moves_only_the_position,
 			 a_record_that_was_written_after_the_greeting_makes_a_replica_whole,
-			 a_replica_keeps_the_longest_lease_that_it_was_asked_for);
+			 a_replica_keeps_the_longest_lease_that_it_was_asked_for,
+			 a_record_on_a_link_outside_the_mode_ends_that_link);
 }
