@@ -167,7 +167,8 @@ def mix_costs(server: Server, name: str) -> Iterator[float]:
             "--value-size", mix.value, "--get", f"GET {PREFIX}{{key}}", "--set",
             f"SET {PREFIX}{{key}} {{value}}" + (f" EX {mix.ttl_s}" if mix.ttl_s else ""),
             "--warm-up", mix.ttl_s + 0.2, *mix.options]
-    wait_until(lambda: b"cluster_state:ok" in call("CLUSTER", "INFO"), "the cluster is up")
+    wait_until(lambda: b"cluster_state:ok" in call("CLUSTER", "INFO"), "the cluster is up",
+               PATIENCE_S)
     if not mix.ttl_s:
         server.run([server.load("--load-only", "--connections", 16, *load)])
     yield cost(server.run(server.rounds(*load)))

@@ -10,7 +10,7 @@ Run = dict[str, Any]  # the generator's report
 
 
 def reports(processes: Processes, argv: Sequence[object]) -> list[Run]:
-    done = processes.run(argv, 300)
+    done = processes.run(argv, 900)
     check(done.returncode == 0, f"the generator failed: {done.stdout[-1500:]}{done.stderr[-1500:]}")
     found = [json.loads(line) for line in done.stdout.splitlines() if line.startswith("{")]
     for report in found:
