@@ -1,4 +1,4 @@
-golden = '-DGOLDEN="' + meson.project_source_root() / 'tests' / 'golden' + '"'
+golden = '-DGOLDEN="' + meson.project_source_root() / 'tests' / 'golden' + '/"'
 foreach name : ['checksum', 'claim', 'encoder', 'manifest', 'rebuild', 'scanner']
   test('unit/aof_' + name,
     executable('test_aof_' + name, 'test_' + name + '.c', override_options: quick, dependencies: [proto_dep, check], c_args: [march, golden]),

@@ -48,7 +48,7 @@ START_TEST(the_recorded_claim_is_read)
 {
 	uint8_t text[AOF_CLAIM_SIZE + 1];
 	struct aof_claim claim;
-	FILE *file = fopen(GOLDEN "/claim/nodes.conf.claim", "rb");
+	FILE *file = fopen(GOLDEN "claim/nodes.conf.claim", "rb");
 	ck_assert_ptr_nonnull(file);
 	size_t len = fread(text, 1, sizeof(text), file);
 	fclose(file);
