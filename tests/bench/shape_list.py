@@ -13,7 +13,7 @@ class Shape(NamedTuple):
     name: str
     request: str
     fill: Fill = ()
-    count: int = 10000  # requests in a round
+    requests: int = 10000  # in a round
     keys: int = 1000
     value: int = 16  # bytes
     refills: bool = False  # the requests change the data for good, so each round starts afresh
@@ -85,18 +85,18 @@ LARGE_ZSET = large("ZADD", "#{r}{i} m:{i}:#", 100)
 LARGE_LIST = large("RPUSH", "{v}", 100)
 
 COMMANDS = (
-    Shape("ping", "PING", count=50000),
+    Shape("ping", "PING", requests=50000),
     Shape("get", "GET key:{k}", STRINGS, 50000),
     Shape("get-missing", "GET none:{k}", STRINGS, 50000),
     Shape("set", "SET key:{k} {v}", STRINGS, 30000),
-    Shape("set-new", "SET key:{i} {v}", count=30000, refills=True),
+    Shape("set-new", "SET key:{i} {v}", requests=30000, refills=True),
     Shape("set-ex", "SET key:{k} {v} EX 100", STRINGS, 20000),
     Shape("set-nx-del", "SET lock:{k} {v} NX PX 10000 ; DEL lock:{k}"),
     Shape("getex", "GETEX key:{k} EX 100", STRINGS, 20000),
     Shape("getrange", "GETRANGE key:{k} 2 9", STRINGS, 20000),
     Shape("setrange", "SETRANGE key:{k} 4 abcd", STRINGS, 20000),
-    Shape("append", "APPEND key:{k} {v}", count=20000, refills=True),
-    Shape("incr", "INCR key:{k}", count=30000),
+    Shape("append", "APPEND key:{k} {v}", requests=20000, refills=True),
+    Shape("incr", "INCR key:{k}", requests=30000),
     Shape("incrbyfloat", "INCRBYFLOAT key:{k} 0.25"),
     Shape("mget-10", "MGET " + each(10, "key:{k}#"), strings(10000), 5000),
     Shape("mset-10", "MSET " + each(10, "key:{k}# {v}"), strings(10000), 5000),
@@ -114,15 +114,15 @@ COMMANDS = (
 
     Shape("hget", "HGET key:{k} field:7", hashes(1000, 10), 20000),
     Shape("hset", "HSET key:{k} field:7 {v}", hashes(1000, 10), 20000),
-    Shape("hset-new-10", "HSET key:{i} " + each(10, "field:# {v}"), count=3000, refills=True),
-    Shape("hset-new-100", "HSET key:{i} " + each(100, "field:# {v}"), count=300, refills=True),
+    Shape("hset-new-10", "HSET key:{i} " + each(10, "field:# {v}"), requests=3000, refills=True),
+    Shape("hset-new-100", "HSET key:{i} " + each(100, "field:# {v}"), requests=300, refills=True),
     Shape("hincrby", "HINCRBY key:{k} count 1", hashes(1000, 10), 20000),
     Shape("hmget-5", "HMGET key:{k} " + each(5, "field:#"), hashes(1000, 10)),
     Shape("hgetall-100", "HGETALL key:{r}", hashes(100, 100), 1000),
     Shape("hset-hdel", "HSET key:{k} other {v} ; HDEL key:{k} other", hashes(1000, 10)),
     Shape("hexpire", "HEXPIRE key:{k} 1000 FIELDS 1 field:7", hashes(1000, 10)),
 
-    Shape("lpush", "LPUSH list {v}", count=30000, refills=True),
+    Shape("lpush", "LPUSH list {v}", requests=30000, refills=True),
     Shape("rpop", "RPOP large", large("RPUSH", "{v}", 31), 30000, refills=True),
     Shape("lpush-ltrim", "LPUSH key:{r} {v} ; LTRIM key:{r} 0 99", lists(100, 100)),
     Shape("lmove", "LMOVE key:{r} key:{r} LEFT RIGHT", lists(100, 100)),
@@ -130,7 +130,7 @@ COMMANDS = (
     Shape("lrange-100", "LRANGE key:{r} 0 99", lists(100, 100), 2000),
 
     Shape("sadd-srem", "SADD key:{r} other ; SREM key:{r} other", sets(100, 100)),
-    Shape("sadd-new-100", "SADD key:{i} " + each(100, "member:#"), count=300, refills=True),
+    Shape("sadd-new-100", "SADD key:{i} " + each(100, "member:#"), requests=300, refills=True),
     Shape("sismember", "SISMEMBER key:{k} member:{r}", sets(100, 100), 20000, 100),
     Shape("sismember-integers", "SISMEMBER key:{k} {r}", sets(100, 500, "#"), 20000, 100),
     Shape("smembers-100", "SMEMBERS key:{r}", sets(100, 100), 2000),
@@ -140,7 +140,7 @@ COMMANDS = (
     Shape("sdiff-1000", "SDIFF a b", SETS, 100),
 
     Shape("zadd", "ZADD key:{k} {i} member:{r}", zsets(100, 100), keys=100, refills=True),
-    Shape("zadd-new-100", "ZADD key:{i} " + each(100, "{r}# member:#"), count=200, refills=True),
+    Shape("zadd-new-100", "ZADD key:{i} " + each(100, "{r}# member:#"), requests=200, refills=True),
     Shape("zincrby", "ZINCRBY key:{k} 13 member:{r}", zsets(100, 100), keys=100),
     Shape("zscore", "ZSCORE key:{k} member:{r}", zsets(100, 100), 20000, 100),
     Shape("zrank", "ZRANK key:{k} member:{r}", zsets(100, 100), 20000, 100),
@@ -150,8 +150,8 @@ COMMANDS = (
     Shape("zunionstore-1000", "ZUNIONSTORE out 2 a b", ZSETS, 30),
     Shape("zinterstore-1000", "ZINTERSTORE out 2 a b", ZSETS, 50),
 
-    Shape("xadd", "XADD stream * field {v}", count=20000, refills=True),
-    Shape("xadd-maxlen", "XADD stream MAXLEN ~ 1000 * field {v}", count=20000),
+    Shape("xadd", "XADD stream * field {v}", requests=20000, refills=True),
+    Shape("xadd-maxlen", "XADD stream MAXLEN ~ 1000 * field {v}", requests=20000),
     Shape("xrange-100", "XRANGE stream 1-{k} + COUNT 100", STREAM, 500),
     Shape("xreadgroup-xack", "XREADGROUP GROUP g c COUNT 1 STREAMS stream > ; XACK stream g 1-{i}",
           (*STREAM, (1, "XGROUP CREATE stream g 0")), 5000, refills=True),
@@ -167,11 +167,11 @@ COMMANDS = (
     Shape("geoadd", "GEOADD places 13.{r} 52.{i} place:{k}", PLACES),
     Shape("geosearch", "GEOSEARCH places FROMLONLAT 13.5 52.5 BYRADIUS 10 km ASC", PLACES, 500),
 
-    Shape("multi-exec", "MULTI ; INCR count:{k} ; EXPIRE count:{k} 100 ; EXEC", count=5000),
-    Shape("eval-limiter", "EVAL @limiter 1 count:{k}", count=5000),
+    Shape("multi-exec", "MULTI ; INCR count:{k} ; EXPIRE count:{k} 100 ; EXEC", requests=5000),
+    Shape("eval-limiter", "EVAL @limiter 1 count:{k}", requests=5000),
     Shape("eval-loop", "EVAL @loop 1 key:{k}", STRINGS, 2000),
     Shape("fcall", "FCALL read 1 key:{k}", (*STRINGS, (1, "FUNCTION LOAD REPLACE @library"))),
-    Shape("publish-50", "PUBLISH news {v}", count=1000, subscribers=50),
+    Shape("publish-50", "PUBLISH news {v}", requests=1000, subscribers=50),
 )
 
 SIZES = (

@@ -65,10 +65,10 @@ def measure_shape(everyone: list[LocalServer], shape: Shape, rounds: int) -> Cos
     for server in everyone:
         refill(server, fill)
     if "@dump" in shape.request:  # each server restores its own format
-        batches = [render(shape, shape.request, shape.count, {b"@dump": server.call("DUMP", "key:0")})
+        batches = [render(shape, shape.request, shape.requests, {b"@dump": server.call("DUMP", "key:0")})
                    for server in everyone]
     else:
-        batches = [render(shape, shape.request, shape.count, named_arguments())] * len(everyone)
+        batches = [render(shape, shape.request, shape.requests, named_arguments())] * len(everyone)
     seconds: list[list[float]] = [[] for _ in everyone]
     for number in range(rounds):
         for server, batch, its_seconds in zip(everyone, batches, seconds):
@@ -76,7 +76,7 @@ def measure_shape(everyone: list[LocalServer], shape: Shape, rounds: int) -> Cos
                 refill(server, fill)
             with subscribers(server, shape):
                 its_seconds.append(server.cost(batch))
-    return [min(its_seconds) * 1e9 / shape.count for its_seconds in seconds]
+    return [min(its_seconds) * 1e9 / shape.requests for its_seconds in seconds]
 
 
 def seconds_of_start(server: LocalServer) -> float:
