@@ -263,10 +263,17 @@ replica_ask(struct repl_lcore *l, struct client *client, struct span id, int64_t
 	return NULL;
 }
 
+static enum psync_answer
+answer_to(const struct repl *repl, const struct replica *r)
+{
+	return r->terms.legacy ? psync_answer_legacy(repl, r->id, r->wanted, r->lacks)
+			       : psync_answer(repl, r->id, r->wanted, r->lacks);
+}
+
 static bool
 can_continue(const struct repl *repl, const struct replica *r)
 {
-	return psync_answer(repl, r->id, r->wanted, r->lacks) == PSYNC_CONTINUES;
+	return answer_to(repl, r) == PSYNC_CONTINUES;
 }
 
 void
@@ -275,7 +282,7 @@ replica_log_full_sync(const struct repl_lcore *l, const struct replica *r)
 	const struct repl *repl = l->node;
 	char name[REPLICA_NAME_MAX];
 	replica_name(r, name);
-	enum psync_answer answer = psync_answer(repl, r->id, r->wanted, r->lacks);
+	enum psync_answer answer = answer_to(repl, r);
 	atomic_fetch_add_explicit(&l->node->psyncs[answer], 1, memory_order_relaxed);
 	switch (answer) {
 	case PSYNC_CONTINUES:

@@ -90,6 +90,7 @@ promise_lose_data(struct repl *repl)
 	struct lossless *s = &repl->lossless;
 	s->whole = s->has_history = s->lacks_tail = false;
 	s->record = (struct record){0};
+	s->loaded_end = 0;
 	s->report_is_due = true;
 	if (s->on)
 		mark_await_record(repl);
