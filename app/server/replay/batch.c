@@ -23,6 +23,7 @@ static bool
 allows_batches(const struct server *server)
 {
 	return keyspace_needs_locks(server->keys) && !(server->observers & OBSERVER_MONITOR) &&
+	       !tracking_is_on(server->group) &&
 	       (server->notices.classes == 0 || !atomic_load(&server->group->pubsub.is_used)) &&
 	       allocator_lack(server->data) == 0 && allocator_overdrawn(server->data) == 0;
 }

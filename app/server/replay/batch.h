@@ -13,7 +13,8 @@
  * B3  A batch has only short writes of one slot, outside transactions. Its size follows the time
  *     that the last one took, so that clients wait for a fraction of a millisecond.
  * B4  Whoever would see the order of the calls gets them from the applier, one by one: MONITOR,
- *     subscribers to keyspace events, and clients that wait for a key of the slot.
+ *     subscribers to keyspace events, clients that track keys, and those that wait for a key of
+ *     the slot. A cache could otherwise keep an old value after its client has read a later write.
  * B5  A batch has LOCK_ANY_KEY, so no script stops the lcores in the middle of it, and DBSIZE and
  *     SCAN wait for it. The actor of a barrier has to end it first.
  * B6  A failure is reported by batch_end(), when the calls behind it have run too. So there are no

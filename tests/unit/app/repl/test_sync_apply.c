@@ -479,6 +479,24 @@ START_TEST(a_batch_ends_before_a_busy_or_watched_slot_and_a_command_of_two_slots
 }
 END_TEST
 
+START_TEST(there_is_no_batch_while_a_client_tracks_keys)
+{
+	begin(2);
+	ck_assert_str_eq(say(fixture, "CLIENT TRACKING ON"), "+OK\r\n");
+	write_sets(NULL);
+	while (stream_end(&repl.stream) < story.len) {
+		apply();
+		ck_assert(!batch_is_open(&lcore.sync->batch));
+	}
+	ck_assert_str_eq(say(fixture, "CLIENT TRACKING OFF"), "+OK\r\n");
+	write_sets(NULL);
+	apply();
+	ck_assert(batch_is_open(&lcore.sync->batch));
+	complete_batch();
+	end();
+}
+END_TEST
+
 START_TEST(a_failure_in_a_batch_is_forgiven_or_ends_the_stream_before_it)
 {
 	for (unsigned fatal = 0; fatal < 2; fatal++) {
@@ -642,6 +660,7 @@ main(void)
 			 batches_keep_the_order_of_each_key, a_key_of_a_batch_is_locked_or_written,
 			 any_lcore_completes_a_batch_alone, the_actor_of_a_barrier_ends_a_batch,
 			 a_batch_ends_before_a_busy_or_watched_slot_and_a_command_of_two_slots,
+			 there_is_no_batch_while_a_client_tracks_keys,
 			 a_failure_in_a_batch_is_forgiven_or_ends_the_stream_before_it,
 			 transaction_is_applied_whole, command_with_many_arguments_is_applied,
 			 search_for_exec_goes_on_inside_a_command,
