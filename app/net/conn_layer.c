@@ -86,9 +86,15 @@ layer_set_deadline(struct layer *layer, uint64_t in_us)
 }
 
 uint64_t
+layer_now(const struct layer *layer)
+{
+	return layer->provider->stack->now_us;
+}
+
+uint64_t
 layer_time_left(const struct layer *layer)
 {
-	uint64_t now_us = layer->provider->stack->now_us;
+	uint64_t now_us = layer_now(layer);
 	if (layer->deadline_us == UINT64_MAX)
 		return UINT64_MAX;
 	return layer->deadline_us > now_us ? layer->deadline_us - now_us : 0;

@@ -96,6 +96,8 @@ bool layer_open(struct layer *layer, struct layer_provider *provider, struct con
 void layer_raise(struct layer *layer, uint8_t events);
 /* Resets the layer after that time; UINT64_MAX: never. It has no effect after a close. */
 void layer_set_deadline(struct layer *layer, uint64_t in_us);
+/* Returns the time of the stack, in microseconds. */
+uint64_t layer_now(const struct layer *layer);
 /* Returns the time until the deadline, or UINT64_MAX if there is none. */
 uint64_t layer_time_left(const struct layer *layer);
 /* Asks for a call of send(). */

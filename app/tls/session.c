@@ -225,6 +225,7 @@ static const struct {
 	[TLS_FAILED_CLOSED] = {"closed",          "the connection was closed during the TLS handshake"},
 	[TLS_FAILED_TIMEOUT] = {"timeout",         "the TLS handshake has timed out"                   },
 	[TLS_FAILED_NO_MEMORY] = {"no_memory",       "out of memory"                                     },
+	[TLS_FAILED_KEY_UPDATES] = {"key_updates",     "the peer updates its key too often"                },
 };
 
 const char *
@@ -246,6 +247,16 @@ tls_session_explain(const struct tls_session *session, char *text, size_t size)
 
 /* ---- the handshake ---- */
 
+static void /* NOLINTNEXTLINE(readability-function-size): OpenSSL decides the parameters */
+watch_message(int writes, int version, int type, const void *bytes, size_t len, SSL *ssl, void *arg)
+{
+	struct tls_session *session = arg;
+	(void)version, (void)ssl;
+	if (!writes && type == SSL3_RT_HANDSHAKE && len > 0 &&
+	    *(const uint8_t *)bytes == SSL3_MT_KEY_UPDATE)
+		session->got_key_update = true;
+}
+
 static void
 end_handshake(struct tls_session *session)
 {
@@ -259,6 +270,8 @@ end_handshake(struct tls_session *session)
 	} else {
 		SSL_free_buffers(session->ssl);
 		SSL_set_read_ahead(session->ssl, 1); /* one read for each record instead of two */
+		SSL_set_msg_callback(session->ssl, watch_message);
+		SSL_set_msg_callback_arg(session->ssl, session);
 	}
 	ERR_clear_error(); /* a certificate's check may have left some */
 }
@@ -333,8 +346,10 @@ tls_session_unseal(struct tls_session *session, uint8_t *record, size_t size, st
 	enum record_status status = record_open(&session->own.records, record, size, data);
 	if (status == RECORD_DATA)
 		return TLS_DONE;
-	if (status == RECORD_NO_DATA)
+	if (status == RECORD_NO_DATA) {
+		session->got_key_update |= session->own.records.read->sequence == 0;
 		return TLS_NEEDS_INPUT;
+	}
 	return status == RECORD_PEER_DONE ? TLS_PEER_DONE : break_off(session, status);
 }
 

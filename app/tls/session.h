@@ -28,6 +28,7 @@ enum tls_failure {
 	TLS_FAILED_CLOSED,          /* the connection has ended during the handshake */
 	TLS_FAILED_TIMEOUT,         /* of the handshake */
 	TLS_FAILED_NO_MEMORY,
+	TLS_FAILED_KEY_UPDATES, /* the peer has sent too many */
 	TLS_FAILURE_COUNT,
 };
 
@@ -48,6 +49,7 @@ struct tls_session {
 	struct x509_st *peer;                    /* its certificate, if that is verified */
 	struct stack_st_GENERAL_NAME *alt_names; /* of a verified client, decoded; NULL: none */
 	bool resumed;
+	bool got_key_update; /* reading or unsealing sets it, and the caller clears it */
 	enum tls_failure failure;
 	unsigned long error; /* OpenSSL's code for the failure; 0: none */
 };

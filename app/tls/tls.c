@@ -46,13 +46,30 @@ report_peer_done(struct tls_conn *c)
 	c->peer_done = true;
 }
 
+/* T6 */
+static void
+count_key_update(struct tls_conn *c)
+{
+	uint64_t now_us = layer_now(&c->layer);
+	c->session.got_key_update = false;
+	if (now_us >= c->key_updates_until_us) {
+		c->key_updates_until_us = now_us + 1000000;
+		c->key_updates = 0;
+	}
+	if (++c->key_updates > TLS_KEY_UPDATES_PER_S)
+		fail(c, TLS_FAILED_KEY_UPDATES);
+}
+
 /* Acts on the result of reading or writing a record. */
 static void
 follow_status(struct tls_conn *c, enum tls_status status)
 {
 	switch (status) {
 	case TLS_DONE:
+		break;
 	case TLS_NEEDS_INPUT: /* the record had a ticket, a key update or nothing */
+		if (c->session.got_key_update)
+			count_key_update(c);
 		break;
 	case TLS_NEEDS_ROOM:
 		fail(c, TLS_FAILED_NO_MEMORY);
@@ -96,7 +113,7 @@ read_record(struct tls_conn *c, struct span record)
 	if (status == TLS_DONE && !layer_deliver(&c->layer, data))
 		status = TLS_NEEDS_ROOM;
 	follow_status(c, status);
-	if (status == TLS_NEEDS_INPUT && conn_queued(c->layer.lower) > queued &&
+	if (status == TLS_NEEDS_INPUT && !c->layer.ended && conn_queued(c->layer.lower) > queued &&
 	    !layer_wants_bytes(&c->layer))
 		fail(c, TLS_FAILED_PROTOCOL); /* T4 */
 }

@@ -14,6 +14,8 @@
  *     peer that causes one while the send queue is full is reset.
  * T5  A byte is encrypted once, when it moves to the lower connection. Corked bytes wait before
  *     that, and TCP retransmits the ciphertext. A record that cannot be queued ends the connection.
+ * T6  A KeyUpdate of 27 bytes costs the lcore as much as 100 short records, and uses libc's heap.
+ *     So a peer that sends more than TLS_KEY_UPDATES_PER_S of them is reset.
  */
 #pragma once
 #include <stdatomic.h>
@@ -22,7 +24,8 @@
 #include "app/tls/context.h"
 #include "app/tls/session.h"
 
-#define TLS_JOBS_MAX 32u
+#define TLS_JOBS_MAX          32u
+#define TLS_KEY_UPDATES_PER_S 32u
 
 struct allocator;
 struct idle;

@@ -41,6 +41,8 @@ struct tls_conn {
 	struct tls_step *step; /* NULL: the worker's job is to close the session */
 	uint64_t left_us;      /* of the handshake's time, while its deadline is suspended (T3) */
 	TAILQ_ENTRY(tls_conn) link;
+	uint64_t key_updates_until_us; /* the end of the second that key_updates counts (T6) */
+	uint32_t key_updates;
 	/* The rest never changes. */
 	struct address peer;
 	uint16_t peer_port;

@@ -189,6 +189,32 @@ START_TEST(keys_are_updated_on_request_and_at_their_limit)
 }
 END_TEST
 
+START_TEST(a_peer_that_updates_its_key_too_often_is_reset)
+{
+	for (unsigned variant = 0; variant < 4; variant++) {
+		const struct peer_options o = {.is_server = variant & 1,
+					       .suite = variant & 2 ? PEER_CHACHA : PEER_AES_128};
+		struct link l;
+		link_open(&l, &o, "auto");
+		for (unsigned second = 0; second < 2; second++) {
+			pair_run(&l.p, 1000000, 10);
+			for (unsigned i = 0; i < TLS_KEY_UPDATES_PER_S; i++)
+				peer_update_key(&l.peer, false);
+			exchange(&l, 10);
+		}
+		peer_update_key(&l.peer, false);
+		if (variant & 1) /* otherwise it is alone in its mbuf */
+			peer_write(&l.peer, stream, 10, 0);
+		peer_pump(&l.peer);
+		pair_run(&l.p, 10000, 4);
+		ck_assert(l.node->events & CONN_END);
+		ck_assert_uint_eq(conn_unread(l.conn), 0);
+		ck_assert_int_eq(l.session->failure, TLS_FAILED_KEY_UPDATES);
+		link_close(&l);
+	}
+}
+END_TEST
+
 START_TEST(close_notify_ends_one_direction)
 {
 	for (unsigned variant = 0; variant < VARIANTS; variant += 3) {
@@ -344,6 +370,7 @@ main(void)
 		stream[i] = (uint8_t)(i % 251); /* zeros occur, also at the end of a record */
 	return RUN_CASES("tls_peers", records_of_all_sizes_and_with_padding_arrive,
 			 keys_are_updated_on_request_and_at_their_limit,
+			 a_peer_that_updates_its_key_too_often_is_reset,
 			 close_notify_ends_one_direction,
 			 a_bad_record_gets_its_alert_and_delivers_nothing,
 			 a_fatal_alert_ends_the_connection_without_an_answer,
