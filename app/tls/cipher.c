@@ -161,9 +161,13 @@ shared_manager(void)
 	return &manager;
 }
 
+/* The soname does not cover struct gcm_key_data, which grew from 1,024 bytes in 1.3 to 1,280 in
+ * 1.4. So the library must have the major and minor version of its header. */
 static void
 create_manager(void)
 {
+	if (imb_get_version() >> 8 != IMB_VERSION_NUM >> 8)
+		return;
 	IMB_MGR *manager = alloc_mb_mgr(0);
 	IMB_ARCH arch = IMB_ARCH_NONE;
 	if (manager == NULL)

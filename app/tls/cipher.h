@@ -16,7 +16,8 @@ enum cipher_library { CIPHER_EVP, CIPHER_IPSEC_MB, CIPHER_LIBRARY_COUNT };
 /* RFC 8446 B.4 */
 enum cipher_suite { CIPHER_AES_128_GCM_SHA256 = 0x1301, CIPHER_AES_256_GCM_SHA384 = 0x1302 };
 
-/* Returns CIPHER_IPSEC_MB if the build has that library and the processor has AES instructions. */
+/* Returns CIPHER_IPSEC_MB if the build has that library, the installed one has the same version,
+ * and the processor has AES instructions. */
 enum cipher_library cipher_best_library(void);
 /* library is CIPHER_EVP or the best one. Returns NULL without memory, for another suite, and for a
  * secret of the wrong size. */
