@@ -4,6 +4,7 @@
 
 #include <malloc.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include <openssl/crypto.h>
 
@@ -58,9 +59,11 @@ static void
 release(void *block, const char *file, int line)
 {
 	struct tls_spares *spares = *chosen();
-	size_t size = spares != NULL && block != NULL ? malloc_usable_size(block) : 0;
 	(void)file, (void)line;
-	for (unsigned i = 0; size > 0 && i < TLS_SPARE_SIZES; i++) {
+	if (block == NULL)
+		return;
+	size_t size = malloc_usable_size(block);
+	for (unsigned i = 0; spares != NULL && i < TLS_SPARE_SIZES; i++) {
 		struct tls_spare_stack *stack = &spares->of[i];
 		if (size >= sizes[i].max && size < 2 * sizes[i].max &&
 		    stack->count < TLS_SPARES_MAX) {
@@ -68,6 +71,7 @@ release(void *block, const char *file, int line)
 			return;
 		}
 	}
+	explicit_bzero(block, size);
 	free(block);
 }
 

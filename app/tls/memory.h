@@ -6,6 +6,9 @@
  *
  * Spares are ordinary blocks of libc's heap, so OpenSSL may also keep one, and any thread may free
  * it. That happens for a KeyUpdate message or a session ticket.
+ *
+ * A block is wiped when it returns to the heap. SSL_free() does not wipe the traffic secrets, from
+ * which all later keys of a connection follow.
  */
 #pragma once
 #include <stdatomic.h>
