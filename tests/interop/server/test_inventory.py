@@ -27,7 +27,7 @@ DIRECTIVES = {  # reason: directives that no stock server has
     "files of a server with modules can be loaded without them": "rdb-skip-module-aux",
     "a restarted primary lets its replica take over": "cluster-restart-handover",
     "membership of the bus is no login": "cluster-secret-rights",
-    "no acknowledged write is lost": "min-sync-replicas sync-eligible sync-replication",
+    "no acknowledged write is lost": "min-sync-replicas sync-census sync-eligible sync-replication",
     "simple scripts can run without Lua": "short-script-interpreter",
     "TLS 1.3 records can be encrypted without libssl": "tls-records",
     "programs rely on EVALSHA after EVAL, as with Redis 7.0": "eval-cache-size",
