@@ -113,7 +113,8 @@ could_stand(const struct cluster *c)
 		voters += n->in_use && node_votes(n) && n->in != 0 && n->acked_ms != 0;
 	}
 	if (node_is_replica(me))
-		return !c->config.replica_no_failover && voters >= election_votes_needed(c);
+		return c->facts->has_data && !c->config.replica_no_failover &&
+		       voters >= election_votes_needed(c);
 	return !c->consent.leads && (c->voter_count == 0 || voters >= view_quorum(c));
 }
 

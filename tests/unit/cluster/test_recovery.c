@@ -85,6 +85,16 @@ START_TEST(a_member_that_is_behind_does_not_stand)
 }
 END_TEST
 
+START_TEST(a_replica_that_has_refused_a_write_does_not_stand)
+{
+	all_have_restarted(OFFSET - 1);
+	h->facts.has_data = false; /* it may have half of a transaction */
+	h->c->config.sync_census = true;
+	pass(1);
+	ck_assert_int_eq(h->c->election.state, ELECTION_IDLE);
+}
+END_TEST
+
 START_TEST(replicas_replace_a_primary_that_neither_of_them_hears)
 {
 	for (int served = 0; served < 2; served++) {
@@ -160,6 +170,7 @@ main(void)
 {
 	return RUN_CASES("recovery", without_a_census_a_shard_stops_and_says_why,
 			 the_best_copy_leads_by_a_census_of_all,
+			 a_replica_that_has_refused_a_write_does_not_stand,
 			 a_member_that_is_behind_does_not_stand,
 			 replicas_replace_a_primary_that_neither_of_them_hears,
 			 the_vote_of_the_own_primary_is_not_needed,
