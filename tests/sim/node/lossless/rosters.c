@@ -330,6 +330,7 @@ write_past_disk(struct episode *e, unsigned stalled)
 {
 	step_let_lag(e, e->q);
 	stall_disk(e, stalled, STEPS_ALL);
+	volume_await_trap(&e->shard->hosts[stalled], MESSAGE_US);
 	step_await_write(e, e->p, e->shard->lease_us);
 	isolate(BIT(stalled == e->p ? e->r : e->p));
 	restart(e, stalled, DATA_LAST_FILE);

@@ -15,6 +15,8 @@
 #include "tests/sim/node/lossless/steps.h"
 #include "tests/sim/node/scheduler.h"
 
+#define TELL_ATTEMPTS 5
+
 /* ---- commits ---- */
 
 /* MEMBERS_ACK: P has only the spare left. */
@@ -332,11 +334,14 @@ notice_ends_lease(struct episode *e)
 	replace_within_lease(e, crash);
 }
 
+/* A frame of the command may be lost. */
 static void
 hand_over(struct episode *e)
 {
+	const struct shutdown *shutdown = &e->shard->hosts[e->p].node.repl->persist->shutdown;
 	step_deafen(BIT(e->p));
-	shard_tell(e->shard, e->p, "SHUTDOWN SAVE FAILOVER");
+	for (unsigned i = 0; i < TELL_ATTEMPTS && shutdown->state == SHUTDOWN_IDLE; i++)
+		shard_tell(e->shard, e->p, "SHUTDOWN SAVE FAILOVER");
 }
 
 /* SEE_HANDOVER, STOP_READING: P gets reads before it hears that its successor has won. */
