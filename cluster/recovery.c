@@ -2,6 +2,7 @@
 #include "cluster/recovery.h"
 
 #include "cluster/emit.h"
+#include "cluster/sync_switch.h"
 #include "cluster/view.h"
 #include "cluster/witness.h"
 #include "proto/base/elapsed.h"
@@ -99,6 +100,17 @@ is_served(const struct cluster *c)
 		       (c->facts->sync.record_ms != 0 && silence_ms(c) < lease_ms(c));
 	return c->consent.leads &&
 	       (r->starving_ms == 0 || c->now_ms < r->starving_ms + c->config.node_timeout_ms);
+}
+
+/* S16. Such a primary acknowledges writes without us, so being whole proves nothing. A later
+ * record shows that it has entered the mode since. */
+static bool
+is_left_behind(const struct cluster *c)
+{
+	if (!sync_switch_primary_is_off(c))
+		return false;
+	const struct node *primary = &c->nodes[c->nodes[0].primary];
+	return primary->offset_ms > c->facts->sync.record_ms && !primary->yields;
 }
 
 /* A voter corrects a claim to slots that have moved. A replica needs the votes for that, and a
@@ -241,6 +253,10 @@ decide(struct cluster *c, const struct hearing *h, const struct status *chosen)
 	r->gives_way = is_informed && forecast(h, h->all[0], false) == ROSTER_DENIED &&
 		       (h->all[0]->flags & STATUS_STANDS) != 0;
 	stands = stands || (r->stands && asking && !r->gives_way && !has_working_leader(h));
+	if (is_left_behind(c)) {
+		r->gives_way = true;
+		stands = false;
+	}
 	if (stands && !r->stands) {
 		c->failover_wanted = true;
 		if (!asking)
@@ -316,6 +332,9 @@ wait_of(const struct cluster *c, const struct hearing *h, const struct status *c
 	    (primary != 0 && h->count == 1 &&
 	     (own->witness.mark.legacy || !own->witness.mark.exists)))
 		return SYNC_WAIT_NONE;
+	if (is_left_behind(c))
+		return node_has(&c->nodes[primary], NODE_FAIL) ? SYNC_WAIT_OPERATOR
+							       : SYNC_WAIT_NONE;
 	if (chosen != NULL)
 		return SYNC_WAIT_ELECTION;
 	if (primary != 0 && (flags & STATUS_SERVED) != 0 && c->consent.granted_ms == 0)

@@ -47,7 +47,7 @@ struct recovery {
 	uint64_t relieve_ms;  /* when we may take over from a primary with a disk error */
 	enum sync_wait wait;  /* what it has waited for, for a lease or longer */
 	bool stands;          /* this node should ask now */
-	bool gives_way;       /* the others' statuses show that it cannot win */
+	bool gives_way;       /* it cannot win by the others' statuses, or must not (S16) */
 };
 
 void recovery_on_role(struct cluster *c);

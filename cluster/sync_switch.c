@@ -34,8 +34,8 @@ primary_may_end(const struct cluster *c)
 	return c->consent.leads && c->consent.wanted_ms == 0;
 }
 
-static bool
-follows_outsider(const struct cluster *c)
+bool
+sync_switch_primary_is_off(const struct cluster *c)
 {
 	uint32_t primary = c->nodes[0].primary;
 	return primary != NODE_NONE && c->nodes[primary].offset_ms != 0 &&
@@ -52,7 +52,7 @@ may_switch(const struct cluster *c)
 		return false;
 	if (node_is_primary(&c->nodes[0]))
 		return on ? primary_may_end(c) : primary_may_begin(c);
-	return !on || follows_outsider(c);
+	return !on || sync_switch_primary_is_off(c);
 }
 
 /* A replica with a promise follows no primary outside the mode (S10), so that is forgotten. */
@@ -63,7 +63,7 @@ sync_switch_run(struct cluster *c, struct effects *out)
 		return;
 	bool primary = node_is_primary(&c->nodes[0]);
 	c->consent.on = !c->consent.on;
-	if (!c->consent.on || follows_outsider(c))
+	if (!c->consent.on || sync_switch_primary_is_off(c))
 		c->live.promise = 0;
 	c->live.mark = (struct roster){0};
 	persist_want(c);

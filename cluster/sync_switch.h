@@ -7,9 +7,12 @@
  *     off:  the primary, when no replica that is up wishes to stay --> each replica
  */
 #pragma once
+#include <stdbool.h>
 
 struct cluster;
 struct effects;
 
+/* Returns whether we are a replica whose primary was outside the mode when it was last heard. */
+bool sync_switch_primary_is_off(const struct cluster *c);
 /* Changes consent.on if that is due. Call it before recovery_run(). */
 void sync_switch_run(struct cluster *c, struct effects *out);

@@ -315,6 +315,21 @@ def test_a_shard_that_was_switched_on_fails_over_without_loss():
 
 
 @long
+def test_replicas_that_missed_the_switch_do_not_replace_their_primary():
+    with sync_shard(*ALWAYS, timeout_ms=2000) as shard:
+        lab = shard.lab
+        primary, *replicas = shard.settle()
+        shard.kill(*replicas)
+        lab.ask(primary, "CONFIG", "SET", "sync-replication", "no")
+        with shard.load():
+            lab.start(*replicas)
+            stays(lambda: all(state(lab, who)["role"] == "slave" for who in replicas),
+                  "the replicas do not take over", 6)
+            switch(shard, "no", replicas, shard.takes_writes)
+            shard.recovers()
+
+
+@long
 @pytest.mark.timeout(900)  # the first run builds the release
 @pytest.mark.parametrize("before_failover", (1, 2))
 def test_a_shard_of_the_last_release_is_upgraded_one_node_at_a_time(before_failover):

@@ -360,6 +360,7 @@ START_TEST(a_notice_ends_the_lease_and_a_silence_does_not)
 			.is_current = true,
 			.roster = {.exists = true, .members = alone, .set = alone},
 			.obeyed = UINT64_MAX,
+			.record_ms = s.h->facts.now_ms,
 			.lease_until_ms = s.h->facts.now_ms + 1000
                 };
 		if (noticed)

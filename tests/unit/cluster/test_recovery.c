@@ -165,6 +165,25 @@ START_TEST(a_replica_leaves_the_mode_after_its_primary)
 }
 END_TEST
 
+START_TEST(a_primary_that_has_left_the_mode_is_replaced_only_if_it_yields)
+{
+	be_replica();
+	node_fixture_frame(h, BUS_PING, primary);
+	node_fixture_deliver(h, primary);
+	pass(HAND_T + sync_lease_ms(HAND_T));
+	says(sibling, MODULE_STATUS, UNSERVED, OFFSET, true);
+	ck_assert_int_eq(h->c->election.state, ELECTION_IDLE);
+	h->c->nodes[primary].flags |= NODE_FAIL;
+	pass(1);
+	pass(sync_lease_ms(HAND_T));
+	ck_assert_int_eq(h->c->election.state, ELECTION_IDLE);
+	ck_assert_int_eq(orders->wait, SYNC_WAIT_OPERATOR);
+	h->c->nodes[primary].yields = true;
+	pass(1);
+	ck_assert_int_ne(h->c->election.state, ELECTION_IDLE);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -176,5 +195,6 @@ main(void)
 			 the_vote_of_the_own_primary_is_not_needed,
 			 a_replica_relieves_a_primary_whose_disk_is_full,
 			 a_primary_switches_when_its_replicas_agree,
-			 a_replica_leaves_the_mode_after_its_primary);
+			 a_replica_leaves_the_mode_after_its_primary,
+			 a_primary_that_has_left_the_mode_is_replaced_only_if_it_yields);
 }
