@@ -4,17 +4,18 @@
 #include "cluster/emit.h"
 #include "cluster/view.h"
 
+/* A replica that is down would be an outsider too, and would stop all writes (outsider.h O2). */
 static bool
 primary_may_begin(const struct cluster *c)
 {
 	bool has_replica = false;
 	for (uint32_t i = 1; i < c->high; i++) {
 		const struct node *n = &c->nodes[i];
-		if (!n->in_use || n->primary != 0 || node_has(n, NODE_FAIL))
+		if (!n->in_use || n->primary != 0)
 			continue;
 		if (!n->sync_replication && !node_has(n, NODE_NOFAILOVER))
 			return false;
-		has_replica |= n->sync_replication;
+		has_replica |= n->sync_replication && !node_has(n, NODE_FAIL);
 	}
 	return (has_replica || !node_votes(&c->nodes[0])) && c->restart.state == RESTART_DECIDED;
 }

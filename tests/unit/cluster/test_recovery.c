@@ -152,6 +152,20 @@ START_TEST(a_primary_switches_when_its_replicas_agree)
 }
 END_TEST
 
+START_TEST(a_replica_that_is_down_delays_the_switch_until_it_is_forgotten)
+{
+	be_primary();
+	h->c->consent.on = false;
+	uint32_t down = node_fixture_replica(h, 's', primary);
+	h->c->nodes[down].flags |= NODE_FAIL;
+	pass(1);
+	ck_assert(!orders->on);
+	node_fixture_command(h, "CLUSTER FORGET ssssssssssssssssssssssssssssssssssssssss");
+	pass(1);
+	ck_assert(orders->on);
+}
+END_TEST
+
 START_TEST(a_replica_leaves_the_mode_after_its_primary)
 {
 	be_replica();
@@ -195,6 +209,7 @@ main(void)
 			 the_vote_of_the_own_primary_is_not_needed,
 			 a_replica_relieves_a_primary_whose_disk_is_full,
 			 a_primary_switches_when_its_replicas_agree,
+			 a_replica_that_is_down_delays_the_switch_until_it_is_forgotten,
 			 a_replica_leaves_the_mode_after_its_primary,
 			 a_primary_that_has_left_the_mode_is_replaced_only_if_it_yields);
 }
