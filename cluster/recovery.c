@@ -303,6 +303,16 @@ all_members_count(const struct cluster *c, const struct roster *mark)
 	return true;
 }
 
+/* The nodes have all been restarted with the directive, and were never in the mode before. */
+static bool
+nobody_has_a_mark(const struct cluster *c, const struct hearing *h, uint32_t primary)
+{
+	for (uint32_t i = 0; i < h->count; i++)
+		if (h->all[i]->witness.mark.exists)
+			return false;
+	return primary == 0 ? h->count > 1 : recovery_status_of(c, &c->nodes[primary].id) != NULL;
+}
+
 /* A node that has just started does not stand before it has reached the voters. */
 static bool
 all_would_stand(const struct hearing *h)
@@ -341,6 +351,8 @@ wait_of(const struct cluster *c, const struct hearing *h, const struct status *c
 		return SYNC_WAIT_NONE; /* only our own link is down */
 	if (choose(h, true) != NULL)
 		return SYNC_WAIT_CENSUS;
+	if (nobody_has_a_mark(c, h, primary))
+		return SYNC_WAIT_OPERATOR;
 	if (!all_members_count(c, &own->witness.mark))
 		return SYNC_WAIT_MEMBER;
 	return all_would_stand(h) ? SYNC_WAIT_OPERATOR : SYNC_WAIT_ELECTION;

@@ -15,7 +15,8 @@ says(uint32_t from, enum module_type type, uint64_t number, uint64_t offset, boo
 	store_be64(payload + 8, report->position.epoch);
 	store_be64(payload + 16, offset);
 	payload[24] = whole;
-	size_t len = 25 + roster_format(&h->c->live.mark, payload + 25);
+	const struct roster *mark = &h->c->live.mark;
+	size_t len = 25 + (mark->exists ? roster_format(mark, payload + 25) : 0);
 	node_fixture_frame(h, BUS_MODULE, from)->message_flags |= BUS_SYNC_REPLICATION;
 	h->msg.module = (struct bus_module){
 		module_id(), (uint8_t)type, {payload, len}
@@ -54,6 +55,20 @@ START_TEST(without_a_census_a_shard_stops_and_says_why)
 	ck_assert(strstr(info, "cluster_state:fail") && strstr(info, "sync_waits_for:census"));
 	pass(RECOVERY_FRESH_MS);
 	ck_assert_int_eq(orders->wait, SYNC_WAIT_MEMBER);
+}
+END_TEST
+
+START_TEST(a_shard_without_marks_asks_for_the_operator)
+{
+	be_replica();
+	*report = (struct sync_report){.is_current = true};
+	h->c->live.mark = h->c->durable.mark = (struct roster){0};
+	for (int i = 0; i < 2; i++) {
+		says(primary, MODULE_STATUS, STATUS_NEEDS_ANSWER | STATUS_KEEPS_MODE, OFFSET,
+		     false);
+		pass(sync_lease_ms(HAND_T));
+	}
+	ck_assert_int_eq(orders->wait, SYNC_WAIT_OPERATOR);
 }
 END_TEST
 
@@ -202,6 +217,7 @@ int
 main(void)
 {
 	return RUN_CASES("recovery", without_a_census_a_shard_stops_and_says_why,
+			 a_shard_without_marks_asks_for_the_operator,
 			 the_best_copy_leads_by_a_census_of_all,
 			 a_replica_that_has_refused_a_write_does_not_stand,
 			 a_member_that_is_behind_does_not_stand,
