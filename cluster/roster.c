@@ -200,7 +200,7 @@ change_set(struct roster *roster, const struct roster_links *links)
 		const struct node_id *id = &roster->members.ids[i];
 		const struct node_id *other = &roster->members.ids[1 - i];
 		if (!sync_set_has(&roster->set, id) && sync_set_has(&links->keep_up, id)) {
-			sync_set_add(&roster->set, id);
+			roster->set = roster->members; /* the other is in it */
 			return true;
 		}
 		if (roster->set.count > 1 && sync_set_has(&links->lag, id) &&

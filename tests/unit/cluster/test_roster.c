@@ -174,6 +174,14 @@ START_TEST(the_set_changes_at_once_and_the_members_one_at_a_time)
 }
 END_TEST
 
+START_TEST(the_set_keeps_the_order_in_which_replicas_read_it)
+{
+	struct roster roster = roster_of("2,7,0,a,-b,+c"), read = roster_of("2,7,0,a,+b,+c");
+	ck_assert(roster_change(&roster, &(struct roster_links){.keep_up = set_of("bc")}));
+	ck_assert_mem_eq(roster.set.ids, read.set.ids, sizeof(read.set.ids));
+}
+END_TEST
+
 START_TEST(a_roster_is_legacy_while_a_member_is)
 {
 	struct node_id spare = id_of('c');
@@ -197,5 +205,6 @@ main(void)
 	return RUN_CASES("roster", a_roster_is_read_back_or_not_at_all,
 			 an_asker_leads_by_proof_or_by_census,
 			 the_set_changes_at_once_and_the_members_one_at_a_time,
+			 the_set_keeps_the_order_in_which_replicas_read_it,
 			 a_roster_is_legacy_while_a_member_is);
 }
