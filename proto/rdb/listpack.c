@@ -133,9 +133,9 @@ listpack_check(struct span blob, uint32_t *count)
 			return PACKED_BAD_ENTRY;
 		size_t back_size = format_back(size, back);
 		at += size;
-		if (back_size > end - at || !bytes_equal(blob.at + at, back, back_size))
-			return PACKED_BAD_BACK;
-		at += back_size;
+		for (size_t i = 0; i < back_size; i++, at++)
+			if (at == end || blob.at[at] != back[i])
+				return PACKED_BAD_BACK;
 		(*count)++;
 	}
 	if (at != end || blob.at[end] != END)
