@@ -21,9 +21,9 @@ sim_lcores = executable('sim_lcores',
   c_args: dpdk_args)
 # One shard with sync-replication.
 sim_lossless = executable('sim_lossless',
-  files('lossless/census.c', 'lossless/faults.c', 'lossless/fences.c', 'lossless/main.c',
-    'lossless/outages.c', 'lossless/recovery.c', 'lossless/rosters.c', 'lossless/schedules.c',
-    'lossless/shard.c', 'lossless/steps.c', 'lossless/workload.c'),
+  files('lossless/census.c', 'lossless/faults.c', 'lossless/fences.c', 'lossless/legacy.c',
+    'lossless/main.c', 'lossless/outages.c', 'lossless/recovery.c', 'lossless/rosters.c',
+    'lossless/schedules.c', 'lossless/shard.c', 'lossless/steps.c', 'lossless/workload.c'),
   objects: sim_node.extract_objects('arena.c', 'book.c', 'caller.c', 'disk.c', 'env.c', 'host.c',
     'interleave.c', 'net.c', 'scheduler.c', 'volume.c'),
   link_args: volume_args,
@@ -51,6 +51,9 @@ if get_option('b_sanitize') != 'thread'
   test('sim/lcores', sim_lcores, suite: 'sim', timeout: 120)
 endif
 if get_option('b_sanitize') == 'none'
+  foreach schedule : ['legacy_member_is_silent', 'legacy_member_is_behind_files']
+    test('sim/lossless_' + schedule, sim_lossless, args: ['--only', schedule, '--seeds', '1'], suite: 'sim', timeout: 300)
+  endforeach
   test('sim/node_twice', sim_node, args: ['--seeds', '2', '--first', '1000001', '--twice'], suite: ['sim', 'full'], timeout: 300)
   foreach fault : ['aof', 'migration']
     test('sim/node_twice_' + fault, sim_node, args: ['--fault', fault, '--seeds', '1', '--first', '1000001', '--twice'], suite: 'sim', timeout: 300)

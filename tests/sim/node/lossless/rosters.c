@@ -6,7 +6,9 @@
 
 #include "app/control/cluster_node_state.h"
 #include "cluster/view.h"
+#include "tests/sim/node/book.h"
 #include "tests/sim/node/env.h"
+#include "tests/sim/node/lossless/legacy.h"
 #include "tests/sim/node/lossless/recovery.h"
 #include "tests/sim/node/lossless/steps.h"
 #include "tests/sim/node/scheduler.h"
@@ -15,6 +17,7 @@
 #define LOOK_US         200
 #define RETURN_ATTEMPTS 10
 #define REPLAY_BYTES_S  100000
+#define REPLAY_US       5000000
 
 /* ---- steps ---- */
 
@@ -50,20 +53,23 @@ take_over_slowly(struct episode *e, unsigned member)
 	step_await_write(e, member, LONG_LEASE_US + 2 * e->shard->timeout_us);
 }
 
-static const struct roster *
-last_roster(const struct episode *e, unsigned member)
-{
-	return &e->shard->hosts[member].node.repl->lossless.record.roster;
-}
-
 static void
 await_roster(const struct episode *e, unsigned member, uint32_t members, uint32_t set)
 {
-	const struct roster *last = last_roster(e, member);
+	const struct roster *last = step_last_roster(e, member);
 	uint64_t until_us = scheduler_now_us() + 6 * e->shard->timeout_us;
 	while ((last->members.count != members || last->set.count != set) &&
 	       scheduler_now_us() < until_us)
 		scheduler_sleep(LOOK_US);
+}
+
+/* P wants a new epoch only if it knows of a greater one. */
+static void
+bump_epoch(struct episode *e)
+{
+	shard_tell(e->shard, MEMBERS_MAX, "CLUSTER BUMPEPOCH");
+	scheduler_sleep(MESSAGE_US);
+	shard_tell(e->shard, e->p, "CLUSTER BUMPEPOCH");
 }
 
 /* ---- marks ---- */
@@ -249,9 +255,7 @@ static void
 new_epoch_while_pending(struct episode *e)
 {
 	replace_unheard(e);
-	shard_tell(e->shard, MEMBERS_MAX, "CLUSTER BUMPEPOCH");
-	scheduler_sleep(MESSAGE_US);
-	shard_tell(e->shard, e->p, "CLUSTER BUMPEPOCH");
+	bump_epoch(e);
 	step_await_write(e, e->p, e->shard->timeout_us);
 	step_deafen(BIT(e->p) | BIT(e->s));
 	step_take_over(e, e->r);
@@ -412,7 +416,114 @@ lessor_restarts(struct episode *e)
 	step_set_node_timeout(s, s->timeout_us);
 }
 
-#define RULE(function) SCHEDULE(function), .needs_mode = true
+/* ---- a new epoch of the same primary ---- */
+
+/* BUMP: Q lags for longer than a node timeout, while nobody hears that P asks. */
+static void
+lag_while_asking(struct episode *e)
+{
+	if (!recovery_await_calm(e))
+		return;
+	const struct cluster *c = e->shard->hosts[e->p].node.cluster->cluster;
+	const struct roster *last = step_last_roster(e, e->p), before = *last;
+	uint64_t until_us = scheduler_now_us() + 3 * e->shard->timeout_us;
+	e->workload->think_us = THINK_US;
+	shard_hold(BIT(e->p), BIT(e->r), NET_BUS);
+	shard_hold(BIT(e->p), BIT(e->q), NET_BOTH);
+	bump_epoch(e);
+	for (; scheduler_now_us() < until_us && !violated(); scheduler_sleep(LOOK_US))
+		if (c->consent.attempt.epoch != 0 && !roster_equal(last, &before))
+			violate("broken rule: n%u changes its roster while it asks", e->p);
+}
+
+/* LAST_RECORD: Q misses a roster, and gets its records slowly on a link of the next epoch. */
+static void
+earlier_epoch_is_replayed(struct episode *e)
+{
+	struct shard *s = e->shard;
+	if (!recovery_await_calm(e))
+		return;
+	step_shrink_set(e);
+	e->workload->think_us = THINK_US;
+	shard_reject(BIT(e->p), BIT(e->q), NET_DATA);
+	shard_hold(BIT(e->p), BIT(e->q), NET_NOTHING);
+	scheduler_sleep(s->timeout_us);
+	bump_epoch(e);
+	scheduler_sleep(s->timeout_us);
+	const struct roster *last = step_last_roster(e, e->q), before = *last;
+	uint64_t epoch = step_last_roster(e, e->p)->since.epoch;
+	uint64_t until_us = scheduler_now_us() + REPLAY_US;
+	net_slow(e->p, e->q, REPLAY_BYTES_S);
+	shard_reject(BIT(e->p), BIT(e->q), NET_NOTHING);
+	while (roster_equal(last, &before) && scheduler_now_us() < until_us)
+		scheduler_sleep(LOOK_US);
+	if (last->exists && !roster_equal(last, &before) && last->since.epoch < epoch)
+		violate("broken rule: n%u adopts a roster of an earlier epoch", e->q);
+}
+
+/* ---- Q is of release a426d8bf ---- */
+
+/* LEGACY_WHOLE: Q lags, and asks R, which has forgotten the writes. */
+static void
+legacy_asks_empty_replica(struct episode *e)
+{
+	if (!legacy_join(e))
+		return;
+	step_let_lag(e, e->q);
+	step_await_write(e, e->p, e->shard->lease_us);
+	isolate(BIT(e->p));
+	restart(e, e->r, DATA_NONE);
+	take_over_slowly(e, e->q);
+	legacy_end(e);
+}
+
+/* LEGACY_MARK: R lags and restarts. In its last roster before the legacy one it was alone. */
+static void
+legacy_roster_is_forgotten(struct episode *e)
+{
+	if (!legacy_join(e))
+		return;
+	step_let_lag(e, e->r);
+	step_await_write(e, e->p, e->shard->lease_us);
+	isolate(BIT(e->p));
+	isolate(BIT(e->q));
+	restart(e, e->r, DATA_LAST_FILE);
+	take_over_slowly(e, e->r);
+	legacy_end(e);
+}
+
+/* ALL_UPGRADED: Q first has a link, and then none in P's next epoch. */
+static void
+legacy_member_is_silent(struct episode *e)
+{
+	if (!legacy_join(e))
+		return;
+	shard_hold(BIT(e->p), BIT(e->q), NET_DATA);
+	bump_epoch(e);
+	legacy_watch_roster(e, 3 * e->shard->timeout_us);
+	legacy_end(e);
+}
+
+/* BACKLOG: Q lacks writes that the next primary has loaded from its files. */
+static void
+legacy_member_is_behind_files(struct episode *e)
+{
+	struct shard *s = e->shard;
+	if (!recovery_await_calm(e))
+		return;
+	shard_cut(BIT(e->p), BIT(e->q));
+	scheduler_sleep(MESSAGE_US);
+	bool is_behind = step_await_write(e, e->p, s->lease_us);
+	shard_lose_power(s, BIT(e->p) | BIT(e->r));
+	legacy_begin(e->q);
+	if (is_behind)
+		legacy_expect_full_sync();
+	e->workload->think_us = THINK_US;
+	legacy_end(e);
+}
+
+#define RULE(function)    SCHEDULE(function), .needs_mode = true
+#define BY_NAME(function) RULE(function), .by_name = true
 
 const struct schedule rosters[] = {
   /* clang-format off */
@@ -435,6 +546,12 @@ const struct schedule rosters[] = {
 	{RULE(broken_replica_restarts), .files = BIT(FILES_ALWAYS)},
 	{RULE(primary_loses_tail), .files = BIT(FILES_ALWAYS)},
 	{RULE(lessor_restarts), .files = BIT(FILES_ALWAYS)},
+	{BY_NAME(lag_while_asking), .voters = BIT(2)},
+	{BY_NAME(earlier_epoch_is_replayed), .voters = BIT(2)},
+	{BY_NAME(legacy_asks_empty_replica), .files = BIT(FILES_RDB), .voters = BIT(2)},
+	{BY_NAME(legacy_roster_is_forgotten), .files = BIT(FILES_ALWAYS), .voters = BIT(2)},
+	{BY_NAME(legacy_member_is_silent), .voters = BIT(2)},
+	{BY_NAME(legacy_member_is_behind_files), .files = BIT(FILES_ALWAYS)},
 	{.name = NULL},
   /* clang-format on */
 };

@@ -88,7 +88,7 @@ restart_after_consent(struct episode *e)
 	step_await_write(e, e->p, e->shard->timeout_us);
 }
 
-/* BUMP: P has seen the epoch of R's election, but not its result. */
+/* P has seen the epoch of R's election, but not its result. */
 static void
 deposed_bumps(struct episode *e)
 {
@@ -415,7 +415,8 @@ schedule_draw(const struct setup *setup)
 	uint64_t count = 0;
 	for (size_t i = 0; i < TABLE_COUNT; i++)
 		for (const struct schedule *s = tables[i]; s->name != NULL; s++)
-			if (schedule_fits(s, setup) && scheduler_random(++count) == 0)
+			if (!s->by_name && schedule_fits(s, setup) &&
+			    scheduler_random(++count) == 0)
 				drawn = s;
 	return drawn;
 }

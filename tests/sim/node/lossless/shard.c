@@ -298,7 +298,7 @@ shard_insist(const struct shard *s, unsigned host, const char *command)
 	if (caller_call(&c, host))
 		caller_ask(&c, &answer, "%s", command);
 	caller_hang_up(&c);
-	if (answer.kind != ANSWER_TEXT)
+	if (answer.kind != ANSWER_TEXT && answer.kind != ANSWER_NUMBER)
 		violate("n%u answers %s with '%s'", host, command, answer.text);
 }
 

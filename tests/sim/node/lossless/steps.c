@@ -32,6 +32,12 @@ step_await_promotion(const struct episode *e, unsigned member)
 	return shard_is_primary(e->shard, member);
 }
 
+const struct roster *
+step_last_roster(const struct episode *e, unsigned member)
+{
+	return &e->shard->hosts[member].node.repl->lossless.record.roster;
+}
+
 void
 step_force(const struct episode *e, unsigned member)
 {

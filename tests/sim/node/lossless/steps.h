@@ -12,6 +12,8 @@
 void step_deafen(unsigned members);
 bool step_await_write(const struct episode *e, unsigned member, uint64_t patience_us);
 bool step_await_promotion(const struct episode *e, unsigned member);
+/* The result follows the member's records until it ends. */
+const struct roster *step_last_roster(const struct episode *e, unsigned member);
 /* CLUSTER FAILOVER FORCE. The second function also waits for the result. */
 void step_force(const struct episode *e, unsigned member);
 void step_take_over(const struct episode *e, unsigned member);
