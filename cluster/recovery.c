@@ -373,6 +373,18 @@ show_wait(struct cluster *c, enum sync_wait wait, struct effects *out)
 	emit_trace(c, out, TRACE_SHARD_WAITS, 0, wait);
 }
 
+bool
+recovery_fails_state(const struct cluster *c)
+{
+	const struct recovery *r = &c->recovery;
+	if (r->wait != SYNC_WAIT_REPLICA || c->live.mark.members.count > 0)
+		return r->wait != SYNC_WAIT_NONE;
+	for (uint32_t i = 1; i < c->high; i++)
+		if (is_of_our_shard(c, i))
+			return true;
+	return false;
+}
+
 void
 recovery_run(struct cluster *c, struct effects *out)
 {

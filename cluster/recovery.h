@@ -55,5 +55,9 @@ void recovery_on_role(struct cluster *c);
 bool recovery_on_status(struct cluster *c, uint32_t sender, struct span payload);
 /* Returns the fresh status of a node, or NULL. */
 const struct status *recovery_status_of(const struct cluster *c, const struct node_id *id);
+/* Returns whether CLUSTER INFO says fail for the shard's sake. That spares a primary that is the
+ * only node of its shard, because scripts that create a cluster wait for ok before they add
+ * replicas. */
+bool recovery_fails_state(const struct cluster *c);
 /* Sends our status if it is due, and decides. Call it before consent_run(). */
 void recovery_run(struct cluster *c, struct effects *out);

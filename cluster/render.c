@@ -137,7 +137,7 @@ void
 render_info_text(struct text_writer *t, const struct cluster *c, const struct cluster_facts *facts)
 {
 	(void)facts;
-	bool ok = c->health.ok && c->recovery.wait == SYNC_WAIT_NONE;
+	bool ok = c->health.ok && !recovery_fails_state(c);
 	text_word(t, ok ? "cluster_state:ok\r\n" : "cluster_state:fail\r\n");
 	put_slot_counts(t, c);
 	put_count(t, "cluster_known_nodes", c->node_count);

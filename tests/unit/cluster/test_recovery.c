@@ -72,6 +72,22 @@ START_TEST(a_shard_without_marks_asks_for_the_operator)
 }
 END_TEST
 
+START_TEST(a_primary_that_awaits_its_first_replica_is_ok)
+{
+	be_primary();
+	have_roster('m', 'm', "");
+	report->refuses = true;
+	h->c->health.minority_ms = 0;
+	pass(1);
+	pass(sync_lease_ms(HAND_T));
+	ck_assert_ptr_nonnull(
+		strstr(node_fixture_command(h, "CLUSTER INFO"), "cluster_state:fail"));
+	node_fixture_command(h, "CLUSTER FORGET $r");
+	const char *info = node_fixture_command(h, "CLUSTER INFO");
+	ck_assert(strstr(info, "cluster_state:ok") && strstr(info, "sync_waits_for:replica"));
+}
+END_TEST
+
 START_TEST(the_best_copy_leads_by_a_census_of_all)
 {
 	all_have_restarted(OFFSET - 1);
@@ -218,6 +234,7 @@ main(void)
 {
 	return RUN_CASES("recovery", without_a_census_a_shard_stops_and_says_why,
 			 a_shard_without_marks_asks_for_the_operator,
+			 a_primary_that_awaits_its_first_replica_is_ok,
 			 the_best_copy_leads_by_a_census_of_all,
 			 a_replica_that_has_refused_a_write_does_not_stand,
 			 a_member_that_is_behind_does_not_stand,
