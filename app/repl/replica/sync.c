@@ -789,6 +789,18 @@ has_synced_more(const struct repl_lcore *l)
 	return aof_durable(l->node->persist, &synced) && synced != l->sync->synced;
 }
 
+/* We send nothing while we wait for an answer in the handshake, so no reset comes if the primary's
+ * host restarts then. With sync-replication its shard may be waiting for us. */
+static uint64_t
+silence_limit_us(const struct repl_lcore *l)
+{
+	const struct config *config = server_config(l->server);
+	uint64_t limit_us = config->repl_timeout_s * UINT64_C(1000000);
+	uint64_t short_us = config->cluster_node_timeout_ms * UINT64_C(1000) + 2 * REPL_ACK_US;
+	bool awaits_answer = l->sync->state == SYNC_GREETING || l->sync->state == SYNC_ASKING;
+	return l->node->lossless.on && awaits_answer && short_us < limit_us ? short_us : limit_us;
+}
+
 static bool
 run_link(struct repl_lcore *l)
 {
@@ -823,8 +835,7 @@ run_link(struct repl_lcore *l)
 	}
 	if (s->state == SYNC_CONNECTING && silence_us > CONNECT_US)
 		time_out(l, SYNC_END_NO_ANSWER);
-	if (s->state != SYNC_IDLE &&
-	    silence_us > (uint64_t)server_config(l->server)->repl_timeout_s * 1000000)
+	if (s->state != SYNC_IDLE && silence_us > silence_limit_us(l))
 		time_out(l, SYNC_END_SILENT);
 	if (s->state == SYNC_LOADING && l->now_us >= s->ack_at_us)
 		show_life(l);
