@@ -31,7 +31,8 @@ read_log(const struct host *host, unsigned group, uint8_t *holders)
 		struct span log = entry != NULL ? entry_value(entry) : (struct span){NULL, 0};
 		for (size_t at = 0; at < log.len; at += HISTORY_TOKEN_LEN)
 			if (log.at[at] == '~') /* an APPEND may be under way */
-				holders[workload_token_number(log.at + at)] |= BIT(host->id);
+				holders[workload_token_number(log.at + at)] |=
+					(uint8_t)BIT(host->id);
 		keyspace_unlock(keys, locks);
 		return;
 	}

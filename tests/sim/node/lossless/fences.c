@@ -14,6 +14,7 @@
 #include "tests/sim/node/scheduler.h"
 
 #define QUIET_US   20000
+#define STEP_US    50000 /* a fast wall clock is set back by up to this once a second */
 #define PUBLISHING "EVAL redis.call('SET',KEYS[1],1)redis.call('PUBLISH','news','hello') 1 k"
 
 enum ending { STAYS, HALF_CLOSES, QUITS, BREAKS_PROTOCOL };
@@ -25,6 +26,7 @@ static const struct row {
 	const char *write;      /* of another client, while the ACKs are held */
 	const char *request;    /* of the observer, after that write */
 	const char *expected;   /* a part of the observer's next output */
+	uint64_t delay_us;      /* of the request */
 	enum ending ending;
 	bool at_voter; /* the observer is connected to another shard */
 } rows[] = {
@@ -41,7 +43,8 @@ static const struct row {
 	{"an error about a key", .write = "SET k 1", .request = "LLEN k", .expected = "WRONGTYPE"},
 	{"EXEC after WATCH", {"WATCH k", "MULTI"}, .write = "SET k 1", .request = "EXEC",
 	 .expected = ""},
-	{"a read of an expired key", {"SET k old PX 25"}, .request = "GET k", .expected = ""},
+	{"a read of an expired key", {"SET k old PX 25"}, .request = "GET k", .expected = "",
+	 .delay_us = STEP_US},
 	{"a blocked client", .blocking = "BLPOP k 0", .write = "RPUSH k job", .expected = "job"},
 	{"a blocked stream reader", .blocking = "XREAD BLOCK 0 STREAMS k 0",
 	 .write = "XADD k 1 f entry", .expected = "entry"},
@@ -124,7 +127,7 @@ check_row(struct trial *t, const struct row *row)
 	hold_acks(t);
 	if (row->write != NULL)
 		caller_say(&t->writer, "%s", row->write);
-	sleep_fully(QUIET_US);
+	sleep_fully(QUIET_US + row->delay_us);
 	if (row->request != NULL)
 		caller_say(&t->observer, "%s", row->request);
 	if (row->ending == HALF_CLOSES)
