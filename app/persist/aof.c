@@ -316,7 +316,9 @@ give_next_order(struct persist_lcore *l)
 	struct aof *aof = l->node->aof;
 	if (aof_whole_must_retract(l->node)) { /* aof_claim.h K3 */
 		aof_whole_step(l);
-	} else if (aof->stop_due) {
+		return;
+	}
+	if (aof->stop_due) {
 		aof->stop_due = false;
 		aof_order(l, AOF_ORDER_STOP);
 	} else if (aof->relabel_due) {

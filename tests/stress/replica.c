@@ -135,6 +135,14 @@ load_together(struct span file, struct rdb_keys *keys, size_t piece, bool in_ste
 	return refusal;
 }
 
+static void
+check_same_keys(const struct rdb_keys *keys, const struct rdb_keys *alone, const char *digest)
+{
+	ck_assert(keys->done && keys->reader.item.checked == alone->reader.item.checked);
+	ck_assert(keys->count == alone->count && keys->expired == alone->expired);
+	ck_assert_str_eq(say(fixture, "DEBUG DIGEST"), digest);
+}
+
 /* test_rdb_keys.c compares the load by one lcore with that of redis-server. */
 static void
 loads_as_on_one_lcore(struct span file, enum rdb_keys_refusal wanted)
@@ -146,12 +154,8 @@ loads_as_on_one_lcore(struct span file, enum rdb_keys_refusal wanted)
 	say(one, "DEBUG DIGEST");
 	for (unsigned i = 0; i < 2; i++) {
 		ck_assert_int_eq(load_together(file, &keys, pieces[i], i == 1), wanted);
-		if (wanted == RDB_KEYS_TAKEN) {
-			ck_assert(keys.done &&
-				  keys.reader.item.checked == alone.reader.item.checked);
-			ck_assert(keys.count == alone.count && keys.expired == alone.expired);
-			ck_assert_str_eq(say(fixture, "DEBUG DIGEST"), one->reply);
-		}
+		if (wanted == RDB_KEYS_TAKEN)
+			check_same_keys(&keys, &alone, one->reply);
 		end();
 	}
 	server_fixture_close(one);

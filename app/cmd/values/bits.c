@@ -125,9 +125,9 @@ bits_find(struct span bytes, unsigned value, uint64_t first, uint64_t last)
 	for (; first <= last && first % 8 != 0; first++)
 		if (bit_at(bytes.at, first) == value)
 			return (int64_t)first;
-	while (first + BLOCK * 8 - 1 <= last &&
+	while (first + BLOCK * UINT64_C(8) - 1 <= last &&
 	       block_is_all(bytes.at + first / 8, (uint8_t)without))
-		first += BLOCK * 8;
+		first += BLOCK * UINT64_C(8);
 	while (first + 63 <= last && word_at(bytes.at + first / 8) == without)
 		first += 64;
 	for (; first <= last; first++)

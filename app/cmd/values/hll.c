@@ -209,7 +209,7 @@ merge_dense(uint8_t *registers, const uint8_t *dense)
 	i = has_avx2() ? merge_avx2(registers, dense) : 0;
 #endif
 	for (; i < HLL_REGISTERS; i += BLOCK)
-		merge_block(registers + i, dense + i / 4 * 3);
+		merge_block(registers + i, dense + (size_t)i / 4 * 3);
 }
 
 void
@@ -223,7 +223,7 @@ hll_set_dense(struct hll *h, const uint8_t registers[HLL_REGISTERS])
 	i = has_avx2() ? pack_avx2(dense, registers) : 0;
 #endif
 	for (; i < HLL_REGISTERS; i += BLOCK)
-		pack_block(dense + i / 4 * 3, registers + i);
+		pack_block(dense + (size_t)i / 4 * 3, registers + i);
 }
 
 /* ---- sparse ---- */

@@ -790,13 +790,14 @@ has_synced_more(const struct repl_lcore *l)
 }
 
 /* We send nothing while we wait for an answer in the handshake, so no reset comes if the primary's
- * host restarts then. With sync-replication its shard may be waiting for us. */
+ * host restarts then. With sync-replication its shard may be waiting for us. A primary
+ * that prepares a snapshot sends a newline each second. */
 static uint64_t
 silence_limit_us(const struct repl_lcore *l)
 {
 	const struct config *config = server_config(l->server);
 	uint64_t limit_us = config->repl_timeout_s * UINT64_C(1000000);
-	uint64_t short_us = config->cluster_node_timeout_ms * UINT64_C(1000) + 2 * REPL_ACK_US;
+	uint64_t short_us = (config->cluster_node_timeout_ms + UINT64_C(2000)) * 1000;
 	bool awaits_answer = l->sync->state == SYNC_GREETING || l->sync->state == SYNC_ASKING;
 	return l->node->lossless.on && awaits_answer && short_us < limit_us ? short_us : limit_us;
 }
