@@ -116,10 +116,10 @@ consent_start_afresh(struct cluster *c)
 bool
 consent_is_member(const struct cluster *c)
 {
-	const struct roster *roster = &c->facts->sync.roster;
 	const struct node *me = &c->nodes[0];
 	if (!c->consent.on || !node_is_replica(me) || !witness_is_whole(c))
 		return false;
+	const struct roster *roster = &c->facts->sync.roster;
 	return sync_set_has(&roster->set, &me->id) ||
 	       (node_id_equal(&roster->primary, &me->id) && roster->set.count > 0);
 }
