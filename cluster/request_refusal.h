@@ -1,7 +1,7 @@
 /* cluster/request_refusal.h - why a CLUSTER command was answered with an error.
  *
  * cluster_command() returns the reason. The control lcore counts it, and INFO cluster shows the
- * counts as cluster_command_refused_NAME (app/doc/info.md).
+ * counts as cluster_command_refused_NAME (app/doc/reference/info.md).
  */
 #pragma once
 

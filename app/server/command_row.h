@@ -72,7 +72,7 @@ enum command_trait {
 	TRAIT_SHORT = 1048576,
 };
 
-/* What a command needs in order to run (app/doc/architecture.md). */
+/* What a command needs in order to run (app/doc/develop/architecture.md). */
 enum command_scope {
 	SCOPE_CONN,     /* only its connection */
 	SCOPE_SLOT,     /* the locks of its keys' slots */

@@ -1,7 +1,7 @@
 /* app/server/refusal.h - why a command did not run.
  *
  * Each reason has a counter on every data lcore. INFO dpdk shows their sums as
- * command_refused_NAME and command_redirected_NAME (app/doc/info.md).
+ * command_refused_NAME and command_redirected_NAME (app/doc/reference/info.md).
  */
 #pragma once
 #include <stdatomic.h>

@@ -65,7 +65,7 @@ def settings(call: Call) -> dict[str, str]:
 
 def manual_table(heading: str) -> dict[str, str]:
     """The reason for each name and alias under a heading of directives.md."""
-    page = Path(ROOT, "app/doc/directives.md").read_text(encoding="utf-8")
+    page = Path(ROOT, "app/doc/reference/directives.md").read_text(encoding="utf-8")
     rows = [row.split(" | ") for row in page.split(f"## {heading}\n")[1].split("\n## ")[0]
             .splitlines() if row.startswith("| `")]
     return {name: row[-1].removesuffix(" |") for row in rows

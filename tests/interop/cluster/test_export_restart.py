@@ -1,4 +1,4 @@
-"""A source that is killed right after it has handed slots over (app/doc/slot-migration.md)."""
+"""A source that is killed right after it has handed slots over (app/doc/operate/slot-migration.md)."""
 import signal
 
 import pytest

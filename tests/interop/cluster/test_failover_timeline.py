@@ -1,4 +1,4 @@
-"""The winner of a failover tells its cause and its steps (app/doc/info.md)."""
+"""The winner of a failover tells its cause and its steps (app/doc/reference/info.md)."""
 import ctypes
 import os
 import re

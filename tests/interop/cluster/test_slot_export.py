@@ -1,4 +1,4 @@
-"""Atomic slot migration, mostly with Pollis as the source (app/doc/slot-migration.md).
+"""Atomic slot migration, mostly with Pollis as the source (app/doc/operate/slot-migration.md).
 
 A stage is held open by rdb-key-save-delay at the source, or by a Valkey target that does not claim
 the slots.

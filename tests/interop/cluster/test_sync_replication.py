@@ -1,4 +1,4 @@
-"""sync-replication as clients and operators see it (app/doc/durability.md).
+"""sync-replication as clients and operators see it (app/doc/operate/durability.md).
 
 The node timeout is so long that no failure is detected: every failover here is asked for.
 """

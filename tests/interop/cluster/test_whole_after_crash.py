@@ -1,5 +1,5 @@
 """sync-replication with appendfsync always: when a member is whole after a crash, and when not
-(app/doc/append-only.md)."""
+(app/doc/operate/append-only.md)."""
 import contextlib
 import pathlib
 import shutil

@@ -66,7 +66,7 @@ def install():
 def test_keys_outlive_an_upgrade_and_a_removal_of_the_package():
     package, manager = install()
     contents = run("dpkg-deb", "--contents", package).stdout
-    for page in os.listdir(f"{ROOT}/app/doc"):
+    for page in glob.glob("**/*.*", root_dir=f"{ROOT}/app/doc", recursive=True):
         check(f"/usr/share/doc/pollis/{page}" in contents, f"the package lacks the manual's {page}")
     unit = Unit(f"{COPY}/lib/systemd/system/pollis.service")
     said = on_copy(*unit.as_user(), "pollis", "--check", "/etc/pollis/pollis.conf")

@@ -4,7 +4,8 @@
  * The sources below app/ are searched for config.FIELD and config->FIELD, without those that only
  * set and show fields.
  *
- *     build/release/tests/unit/app/config/test_config_table --print > app/doc/directives.md
+ *     build/release/tests/unit/app/config/test_config_table --print \
+ *         > app/doc/reference/directives.md
  */
 #include <ftw.h>
 #include <regex.h>
@@ -152,7 +153,7 @@ print_page(FILE *out)
 START_TEST(the_manual_has_the_current_table)
 {
 	static char page[PAGE_MAX], wanted[PAGE_MAX];
-	FILE *file = chdir(APP_SOURCES) == 0 ? fopen("doc/directives.md", "r") : NULL;
+	FILE *file = chdir(APP_SOURCES) == 0 ? fopen("doc/reference/directives.md", "r") : NULL;
 	FILE *out = fmemopen(wanted, sizeof(wanted), "w");
 	ck_assert(file != NULL && out != NULL);
 	ck_assert_uint_lt(fread(page, 1, sizeof(page), file), sizeof(page));
@@ -160,7 +161,7 @@ START_TEST(the_manual_has_the_current_table)
 	fclose(out);
 	fclose(file);
 	ck_assert_msg(strcmp(page, wanted) == 0,
-		      "run this program with --print > app/doc/directives.md");
+		      "run this program with --print > app/doc/reference/directives.md");
 }
 END_TEST
 

@@ -7,7 +7,7 @@
 #include "tests/unit/app/cmd/server_fixture.h"
 #include "tests/unit/runner.h"
 
-#define PAGE     GOLDEN_RDB "/../../../app/doc/compatibility.md"
+#define PAGE     GOLDEN_RDB "/../../../app/doc/reference/compatibility.md"
 #define PAGE_MAX 65536
 
 struct listed {
