@@ -16,7 +16,6 @@ import argparse
 import collections
 import itertools
 import random
-import sys
 import time
 from collections.abc import Iterable
 
@@ -126,7 +125,7 @@ def expiry(everyone: list[LocalServer], keys: int) -> bool:
 
 def main() -> int:
     parts = ("cost", "misses", "expiry")
-    parser = argparse.ArgumentParser(prog="scripts/bench-cache", description=__doc__,
+    parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--only", nargs="+", choices=parts, default=parts)
     parser.add_argument("--keys", type=int, default=1000000, help="number of keys (1000000)")
@@ -143,7 +142,3 @@ def main() -> int:
                      miss_ratio(everyone[:-1], options.keys, tagged) if part == "misses" else
                      expiry(everyone, options.keys))
     return 0 if good else 2
-
-
-if __name__ == "__main__":
-    sys.exit(main())

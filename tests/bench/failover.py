@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Failover time: from the fault of a primary until its successor acknowledges a write to
 one of its slots.
 
@@ -43,10 +42,7 @@ from typing import TYPE_CHECKING, Any, NoReturn
 
 import redis
 
-ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-sys.path.insert(0, os.path.join(ROOT, "tests"))
-
-from lab import Cluster, Missing, Who, Wires, stock, wait_until
+from lab import ROOT, Cluster, Missing, Who, Wires, stock, wait_until
 from lab.measure.failover_trace import Trace
 from lab.shards import Shards
 
@@ -355,7 +351,3 @@ def main() -> None:
     (run_watch if args.watch else run_rounds)(args, result)
     result["load_average"] = os.getloadavg()[0]
     finish(result, args.json)
-
-
-if __name__ == "__main__":
-    main()

@@ -1,5 +1,4 @@
-#!/usr/bin/python3
-"""figures - writes the benchmark results in tests/bench/results into the documentation.
+"""Writes the benchmark results in tests/bench/results into the documentation.
 
 It rewrites the marked blocks of README.md and app/doc/reference/performance.md, and draws the
 charts beside that page. Each table names the commit, the machine and the command of its result file.
@@ -20,7 +19,7 @@ from html import escape
 from pathlib import Path
 from typing import NamedTuple
 
-ROOT = Path(__file__).resolve().parent.parent
+ROOT = Path(__file__).resolve().parents[2]
 RESULTS, README, PAGE = "tests/bench/results", "README.md", "app/doc/reference/performance.md"
 HEADLINES = ("get", "pipeline", "lcores", "failover", "memory")
 MISSED = ("NOT MET:", "aim missed:", "missed:")
@@ -398,7 +397,7 @@ def documents() -> dict[str, str]:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__,
+    parser = argparse.ArgumentParser(prog="scripts/figures", description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     mode = parser.add_mutually_exclusive_group()
     mode.add_argument("--check", action="store_true",

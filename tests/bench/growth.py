@@ -12,7 +12,6 @@ import contextlib
 import os
 import pathlib
 import resource
-import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -316,10 +315,9 @@ def report(row: Row, servers: tuple[Server, Server], rounds: int) -> float:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(
-        prog="scripts/bench-growth", description=__doc__,
-        epilog="rows:\n" + "\n".join(f"  {row.name:15}{row.what}" for row in ROWS),
-        formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = argparse.ArgumentParser(description=__doc__,
+                                     epilog="rows:\n" + "\n".join(f"  {row.name:15}{row.what}" for row in ROWS),
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("rows", nargs="*", metavar="ROW", help="only these rows")
     parser.add_argument("--lcores", type=int, choices=(1, 3), default=1, help="data lcores")
     parser.add_argument("--stock", choices=VERSIONS, default=DEBIAN, help="the other server")
@@ -343,7 +341,3 @@ def main() -> int:
     print(f"target, a ratio of at most {RATIO_MAX:g}:",
           f"missed by {', '.join(missed)}" if missed else "met")
     return 1 if missed else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -1,5 +1,4 @@
-#!/usr/bin/python3
-"""bench-interface - compares pollis --interface with Valkey 9.1 on the same veth pair.
+"""Compares pollis --interface with Valkey 9.1 on the same veth pair.
 
 usage: scripts/bench-interface [--seconds S] [--rounds N] [--stock VERSION]
 
@@ -23,11 +22,8 @@ import os
 import pathlib
 import platform
 import signal
-import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "tests"))
-
-from lab import BUILD, PORT, Missing, check, run, stock
+from lab import BUILD, PORT, check, run, stock
 from lab.shared import HOST_IP, Host
 
 SHAPES = [(command, pipeline) for pipeline in (1, 16) for command in ("GET", "SET")]
@@ -86,11 +82,3 @@ def main() -> None:
         for name in servers:
             rate, p99, cpu, work = max(one[name][i] for one in rounds)
             print(f"{command:8}{pipeline:8}  {name:12}{rate:11,.0f}{p99:8.0f}{cpu:8.2f}{work:9.2f}")
-
-
-if __name__ == "__main__":
-    try:
-        main()
-    except Missing as missing:
-        print(f"bench-interface: {missing}", file=sys.stderr)
-        sys.exit(Missing.EXIT_STATUS)

@@ -1,5 +1,4 @@
-#!/usr/bin/python3
-"""bench-lcores - measures the speedup of two data lcores over one.
+"""Measures the speedup of two data lcores over one.
 
 A node with two data lcores takes turns with two nodes that have one each (tests/bench/lcores.c).
 So both cores are always busy: a virtual machine's may be two threads of one physical core. Each
@@ -29,14 +28,10 @@ import json
 import os
 import statistics
 import subprocess
-import sys
 from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
 
-ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-sys.path.insert(0, f"{ROOT}/tests")
-
-from lab import Hugepages, Missing, Processes
+from lab import ROOT, Hugepages, Processes
 from lab.process import REALTIME
 
 PROGRAM = "tests/bench/bench_lcores"
@@ -270,9 +265,3 @@ def main() -> None:
                     missed += (measure(name, singles, double, options) if name in ROWS
                                else measure_held(double, options.rounds))
     print("missed: " + "; ".join(missed) if missed else "ok: all goals are met")
-
-
-try:
-    main()
-except Missing as missing:
-    sys.exit(f"bench-lcores: {missing}")

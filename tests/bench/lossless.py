@@ -1,5 +1,4 @@
-#!/usr/bin/python3
-"""bench-lossless - compares SET with sync-replication with SET + WAIT on Valkey 9.1, and with our
+"""Compares SET with sync-replication with SET + WAIT on Valkey 9.1, and with our
 own asynchronous replication. With appendfsync always, it compares it with etcd.
 
 Each primary has one replica. The primary runs on core 1. The replica and the load generator share
@@ -30,14 +29,8 @@ from __future__ import annotations
 
 import argparse
 import os
-import pathlib
-import subprocess
-import sys
 
-ROOT = pathlib.Path(__file__).resolve().parent.parent
-sys.path.insert(0, str(ROOT / "tests"))
-
-from lab import BUILD, NODE_IP, Hugepages, Missing, Processes, check, require, stock
+from lab import BUILD, NODE_IP, ROOT, Hugepages, Missing, Processes, check, require, stock
 from lab.measure import etcd
 from lab.measure.generator import Run, reports
 from lab.measure.header import print_header
@@ -66,7 +59,7 @@ def directives(folder: str, ip: str, mode: bool) -> list[object]:
     return [*shard_options(folder, ip, (NODE_IP, REPLICA_IP)), "--idle-mode", "busy",
             "--dbfilename", f"{ip}.rdb", "--appenddirname", f"{ip}.aof",
             "--maxclients", 1000, "--rx-mbufs", 16383,
-            "--profile-dir", ROOT / "drivers-config", "--sync-replication", "yes" if mode else "no"]
+            "--profile-dir", f"{ROOT}/drivers-config", "--sync-replication", "yes" if mode else "no"]
 
 
 def measure_pollis(options: argparse.Namespace, mode: bool, *further: str) -> list[Run]:
@@ -145,8 +138,6 @@ def main() -> int:
     require(*etcd.PROGRAMS)
     if (os.cpu_count() or 1) < 2:
         raise Missing("needs two cores")
-    if "POLLIS_BUILD" not in os.environ:
-        subprocess.run([ROOT / "scripts/build", "release"], check=True, stdout=sys.stderr)
     isolate()
     take_down_on_signals()
     print_header(valkey)
@@ -159,13 +150,3 @@ def main() -> int:
     best = {name: [max(runs, key=lambda report: report["rps"])
                    for runs in zip(*(each[name] for each in rounds))] for name in rounds[0]}
     return 0 if print_table(best) else 2
-
-
-if __name__ == "__main__":
-    try:
-        sys.exit(main())
-    except Missing as missing:
-        print(f"bench-lossless: {missing}", file=sys.stderr)
-        sys.exit(Missing.EXIT_STATUS)
-    except AssertionError as error:
-        sys.exit(f"bench-lossless: {error}")

@@ -1,5 +1,4 @@
-#!/usr/bin/python3
-"""lost-writes - how many acknowledged writes a shard loses when its primary dies in the middle of a
+"""How many acknowledged writes a shard loses when its primary dies in the middle of a
 pipeline, Pollis beside redis-server.
 
 A client writes values of 60 KB without pause, with WAIT 1 after every eighth. At a random moment
@@ -28,9 +27,6 @@ import socket
 import sys
 import threading
 from typing import TYPE_CHECKING
-
-ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-sys.path.insert(0, os.path.join(ROOT, "tests"))
 
 if TYPE_CHECKING:
     from lab import Cluster
@@ -185,7 +181,3 @@ def main() -> None:
     failed += sum(t.lost_confirmed > 0 for kind, t in totals.items() if kind != "redis-server")
     print("lost-writes: " + ("FAILED" if failed else "no confirmed write lost"))
     sys.exit(1 if failed else 0)
-
-
-if __name__ == "__main__":
-    main()

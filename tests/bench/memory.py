@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Bytes per key at several numbers of keys, Pollis beside redis-server: 16 byte keys, 64 byte
 values.
 
@@ -24,7 +23,6 @@ compares Pollis's longest delay with the limit.
 from __future__ import annotations
 
 import argparse
-import os
 import random
 import socket
 import sys
@@ -32,9 +30,6 @@ import tempfile
 import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, TypeVar
-
-ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-sys.path.insert(0, os.path.join(ROOT, "tests"))
 
 if TYPE_CHECKING:
     import redis
@@ -302,7 +297,3 @@ def main() -> int:
         print(f"{count} keys: pollis {ours[i]:.1f} bytes per key{beside}")
     print(f"worst: {max(ours):.1f} of at most {WORST_ALLOWED}")
     return 0 if max(ours) <= WORST_ALLOWED else 1
-
-
-if __name__ == "__main__":
-    sys.exit(main())

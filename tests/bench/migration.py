@@ -1,5 +1,4 @@
-#!/usr/bin/python3
-"""bench-migration - moves slots atomically between two Pollis nodes, and between two Valkey 9.1
+"""Moves slots atomically between two Pollis nodes, and between two Valkey 9.1
 nodes, and compares the times and the longest pauses of writes.
 
 The source has --megabytes of strings of 1000 bytes in 4096 slots, and CLUSTER MIGRATESLOTS moves
@@ -23,16 +22,10 @@ import argparse
 import contextlib
 import itertools
 import os
-import pathlib
-import subprocess
-import sys
 import time
 from typing import NamedTuple
 
 from redis.crc import key_slot
-
-ROOT = pathlib.Path(__file__).resolve().parent.parent
-sys.path.insert(0, str(ROOT / "tests"))
 
 from lab import SHAPES, SLOTS, Cluster, Connection, Refusal, Who, Wires, check, stock
 from lab.background import Background
@@ -125,8 +118,6 @@ def main() -> int:
     parser.add_argument("--megabytes", type=int, default=1000, help="of the values (1000)")
     parser.add_argument("--rounds", type=int, default=3, help="runs of each server (3)")
     options = parser.parse_args()
-    if "POLLIS_BUILD" not in os.environ:
-        subprocess.run([ROOT / "scripts/build", "release"], check=True, stdout=sys.stderr)
     print_header(stock.find(VALKEY).server)
     pairs: dict[str, tuple[Who, Who, bool]] = {
         "pollis": (1, 2, False), "valkey": ("r1", "r2", False), "valkey+tso": ("r1", "r2", True)}
@@ -142,7 +133,3 @@ def main() -> int:
     print(f"\n{'ok' if ratio >= 1 else 'NOT MET'}: Pollis moves the slots {ratio:.2f} times as "
           "fast as Valkey; wanted: at least 1")
     return 0 if ratio >= 1 else 2
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -18,7 +18,6 @@ Exit status 2: a target was missed.
 """
 import argparse
 import itertools
-import sys
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
@@ -221,7 +220,7 @@ def run_table(table: str, options: argparse.Namespace) -> bool:
 
 def main() -> int:
     tables = ("bare", *MIXES)
-    parser = argparse.ArgumentParser(prog="scripts/bench-production", description=__doc__,
+    parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--only", nargs="+", choices=tables, default=tables, help="these tables")
     parser.add_argument("--keys", type=int, default=10000000, help="of the mix (10000000)")
@@ -234,7 +233,3 @@ def main() -> int:
     with Hugepages(2 * node_megabytes(options)):
         met = [run_table(table, options) for table in options.only]
     return 0 if all(met) else 2
-
-
-if __name__ == "__main__":
-    sys.exit(main())

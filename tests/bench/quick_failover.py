@@ -348,7 +348,7 @@ def measure(runners: list[Runner], rounds: int, seconds: int) -> None:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(prog="scripts/bench-quick-failover", description=__doc__,
+    parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--rounds", type=int, default=20, help="the median counts (default 20)")
     parser.add_argument("--only", nargs="+", choices=ROWS, default=ROWS, metavar="ROW",
@@ -373,7 +373,3 @@ def main() -> int:
     misses += print_gaps(*gaps) if any(gaps) else []
     print(f"NOT MET: {'; '.join(misses)}" if misses else "ok: no row has missed a limit")
     return 1 if misses else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

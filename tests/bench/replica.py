@@ -11,7 +11,6 @@ import argparse
 import os
 import random
 import re
-import sys
 import time
 
 from lab import KERNEL_IP, Node, check, wait_until
@@ -95,7 +94,3 @@ def main() -> int:
             missed.append(f"NOT MET: {command}: an lcore has {share:.2f}; wanted: at most {share_max}")
     print("\n".join(missed) or "All targets are met.")
     return 2 if missed else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

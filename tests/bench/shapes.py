@@ -12,11 +12,9 @@ import argparse
 import contextlib
 import os
 import random
-import sys
 from collections.abc import Iterator
 
-from shape_list import ARGUMENTS, COMMANDS, FILES, SIZES, File, Fill, Shape
-
+from bench.shape_list import ARGUMENTS, COMMANDS, FILES, SIZES, File, Fill, Shape
 from lab import check, stock
 from lab.measure.header import print_header, say_verdict
 from lab.measure.local import POLLIS, LocalServer, encode, servers
@@ -118,7 +116,7 @@ def print_verdict(ratios: dict[str, float]) -> bool:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(prog="scripts/bench-shapes", description=__doc__,
+    parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("names", nargs="*", metavar="NAME",
                         help="only this shape, or else those whose names contain NAME")
@@ -149,7 +147,3 @@ def main() -> int:
             print(f"{name:<22}", *(f"{cost:11.1f}" for cost in costs),
                   f"{ratios[name]:6.2f}" if ratios else "", flush=True)
     return 0 if not ratios or print_verdict(ratios) else 2
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -12,7 +12,6 @@ import argparse
 import collections
 import contextlib
 import subprocess
-import sys
 import time
 from collections.abc import Callable, Iterator
 
@@ -108,7 +107,7 @@ def load(lab: Cluster) -> Iterator[Callable[[], bool]]:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(prog="bench-shard-timeout", description=__doc__,
+    parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--seconds", type=float, default=600,
                         help="no round of disturbances begins after this time (600)")
@@ -131,7 +130,3 @@ def main() -> int:
         print(f"{name}: {soak.figures[name]}")
     print(f"{'NOT MET' if elections else 'ok'}: {elections} elections; wanted: none")
     return 2 if elections else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -11,7 +11,6 @@ import multiprocessing
 import os
 import pathlib
 import statistics
-import sys
 import tempfile
 import time
 from collections.abc import Iterator
@@ -89,7 +88,7 @@ def longest_wait_ms(server: Server, scenario: stalls.Scenario, share: float) -> 
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(prog="scripts/bench-stalls", description=__doc__)
+    parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--only", nargs="+", default=[""], help="scenarios whose names contain this")
     parser.add_argument("--rounds", type=int, default=3, help="the median counts (default 3)")
     parser.add_argument("--share", type=float, default=1, help="of the full sizes (default 1)")
@@ -114,7 +113,3 @@ def main() -> int:
               + ("  MISSED" if missed else ""), flush=True)
     print(f"{'NOT MET' if misses else 'ok'}: each wait is below {GOAL_MS:g} ms, or at most Valkey's")
     return 1 if misses else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -1,5 +1,4 @@
-#!/usr/bin/python3
-"""bench-sync - compares the cost of replication in Pollis and redis-server: the rate of a full
+"""Compares the cost of replication in Pollis and redis-server: the rate of a full
 sync, and client latency during a snapshot.
 
 usage: scripts/bench-sync [--keys N] [--seconds S] [--rounds N] [--realtime]
@@ -40,14 +39,9 @@ import os
 import re
 import statistics
 import subprocess
-import sys
 import tempfile
 import time
 from typing import TYPE_CHECKING
-
-ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-sys.path.insert(0, os.path.join(ROOT, "tests"))
-os.environ.setdefault("POLLIS_LCORES", "0@0,1@1")
 
 from lab import BUILD, NODE_IP, PORT, Hugepages, Node, Processes, RedisServer, check, stock, wait_until
 from lab.background import Background
@@ -204,15 +198,17 @@ def keep_up(options: argparse.Namespace) -> None:
         print(measure(lcores, options.seconds).line(), flush=True)
 
 
-parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-parser.add_argument("--keys", type=int, default=1000000)
-parser.add_argument("--seconds", type=float, default=4)
-parser.add_argument("--rounds", type=int, default=2)
-parser.add_argument("--realtime", action="store_true")
-parser.add_argument("--only", choices=("rate", "snapshot", "slow", "reshard", "keep-up"))
-parser.add_argument("--megabytes", type=int, default=1000)
-parser.add_argument("--stock", choices=stock.VERSIONS, default=stock.DEBIAN, metavar="VERSION")
-wanted = parser.parse_args()
-for name, part in (("rate", rate), ("snapshot", snapshot), ("slow", slow), ("reshard", reshard), ("keep-up", keep_up)):
-    if wanted.only in (None, name):
-        part(wanted)
+def main() -> None:
+    os.environ.setdefault("POLLIS_LCORES", "0@0,1@1")
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--keys", type=int, default=1000000)
+    parser.add_argument("--seconds", type=float, default=4)
+    parser.add_argument("--rounds", type=int, default=2)
+    parser.add_argument("--realtime", action="store_true")
+    parser.add_argument("--only", choices=("rate", "snapshot", "slow", "reshard", "keep-up"))
+    parser.add_argument("--megabytes", type=int, default=1000)
+    parser.add_argument("--stock", choices=stock.VERSIONS, default=stock.DEBIAN, metavar="VERSION")
+    wanted = parser.parse_args()
+    for name, part in (("rate", rate), ("snapshot", snapshot), ("slow", slow), ("reshard", reshard), ("keep-up", keep_up)):
+        if wanted.only in (None, name):
+            part(wanted)

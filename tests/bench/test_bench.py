@@ -6,7 +6,6 @@ import contextlib
 import json
 import os
 import subprocess
-import sys
 
 import pytest
 
@@ -61,7 +60,7 @@ def test_a_shape_is_measured_beside_stock(tmp_path, version):
     stock.find(version)
     path = tmp_path / "rows.json"
     with Hugepages(SCRIPT_MB):
-        done = subprocess.run([sys.executable, f"{ROOT}/scripts/bench", "--stock", version, "--quick", "--only", "get-c64-p1-1024B", "--seconds", "0.2",
+        done = subprocess.run([f"{ROOT}/scripts/bench", "--stock", version, "--quick", "--only", "get-c64-p1-1024B", "--seconds", "0.2",
                                "--json", path], env={**os.environ, "POLLIS_BUILD": BUILD}, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
     assert f"peer: {version.replace('-', '-server ')}." in done.stdout
@@ -74,7 +73,7 @@ def test_valkey_is_measured_beside_redis_by_default(tmp_path):
     stock.find("valkey-9.1")
     path = tmp_path / "rows.json"
     with Hugepages(SCRIPT_MB):
-        done = subprocess.run([sys.executable, f"{ROOT}/scripts/bench", "--quick", "--only",
+        done = subprocess.run([f"{ROOT}/scripts/bench", "--quick", "--only",
                                "get-c64-p1-1024B", "--seconds", "0.2", "--json", path],
                               env={**os.environ, "POLLIS_BUILD": BUILD}, capture_output=True,
                               text=True, check=False)
@@ -90,7 +89,7 @@ def test_sync_replication_is_measured_beside_valkey():
     """Exit status 2 is a missed target, which is no failure here."""
     stock.find("valkey-9.1")
     with Hugepages(SCRIPT_MB):
-        done = subprocess.run([sys.executable, f"{ROOT}/scripts/bench-lossless", "--rounds", "1",
+        done = subprocess.run([f"{ROOT}/scripts/bench-lossless", "--rounds", "1",
                                "--seconds", "0.1", "--keys", "10000"],
                               env={**os.environ, "POLLIS_BUILD": BUILD}, capture_output=True,
                               text=True, check=False)
@@ -103,7 +102,7 @@ def test_sync_replication_is_measured_beside_valkey():
 def test_slot_migration_is_measured_beside_valkey():
     """Exit status 2 is a missed target, which is no failure here."""
     stock.find("valkey-9.1")
-    done = subprocess.run([sys.executable, f"{ROOT}/scripts/bench-migration", "--rounds", "1",
+    done = subprocess.run([f"{ROOT}/scripts/bench-migration", "--rounds", "1",
                            "--megabytes", "20"], env={**os.environ, "POLLIS_BUILD": BUILD},
                           capture_output=True, text=True, check=False)
     assert done.returncode in (0, 2), done.stdout + done.stderr
@@ -116,7 +115,7 @@ def test_two_lcores_are_measured_beside_one():
     """A missed goal is no failure here. Only this test builds the program."""
     subprocess.run(["ninja", "-C", BUILD, "tests/bench/bench_lcores"], check=True)
     with Hugepages(SCRIPT_MB):
-        done = subprocess.run([sys.executable, f"{ROOT}/scripts/bench-lcores", "--build", BUILD,
+        done = subprocess.run([f"{ROOT}/scripts/bench-lcores", "--build", BUILD,
                                "--rounds", "1", "--only", "get"],
                               capture_output=True, text=True, check=False)
     rows = [line.split() for line in done.stdout.splitlines() if line.startswith("uniform GET")]

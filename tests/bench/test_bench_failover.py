@@ -2,7 +2,6 @@
 import json
 import os
 import subprocess
-import sys
 import time
 
 import pytest
@@ -41,7 +40,7 @@ def test_logs_are_read():
 
 def one_failover(path, *options):
     """Return what the script measured, after a check of the order of the phases."""
-    done = subprocess.run([sys.executable, os.path.join(ROOT, "scripts", "bench-failover"), "--rounds", "1", "--node-timeout", str(TIMEOUT_MS),
+    done = subprocess.run([os.path.join(ROOT, "scripts", "bench-failover"), "--rounds", "1", "--node-timeout", str(TIMEOUT_MS),
                            "--json", path, *options], capture_output=True, text=True, check=False)
     check(done.returncode == 0, f"bench-failover: {done.stdout[-1500:]}{done.stderr[-1500:]}")
     result = json.loads(path.read_text(encoding="utf-8"))

@@ -4,8 +4,8 @@ import subprocess
 
 import pytest
 
+from bench.quick_failover import LIBRARIES, ROWS
 from lab import BUILD, ROOT, Missing
-from quick_failover import LIBRARIES, ROWS
 
 
 @pytest.mark.long

@@ -1,0 +1,37 @@
+"""The names that scripts/bench takes. To add a benchmark, write a module with main() and a row."""
+from typing import NamedTuple
+
+
+class Benchmark(NamedTuple):
+    module: str  # in this package
+    summary: str
+    build: str | None = None  # the argument of scripts/build, which runs first
+    packages: str | None = None  # the option of scripts/install-deps, which runs before that
+
+
+VHOST = Benchmark("vhost.cli", "the main table, or those that --only names")
+TABLES = ("idle", "flood", "loss", "offload", "commands", "scripts", "aof", "bigkeys", "steps", "tls")
+BENCHMARKS = {
+    "cache": Benchmark("cache", "the cost of eviction and expiry", "release", "--long"),
+    "failover": Benchmark("failover", "the phases of a failover; false suspicions"),
+    "growth": Benchmark("growth", "how the cost of an operation grows with its input", "release", "--test"),
+    "interface": Benchmark("interface", "a node on a shared interface"),
+    "lcores": Benchmark("lcores", "two data lcores against one"),
+    "limits": Benchmark("limits", "latency and CPU use against fixed limits", "release", "--test"),
+    "lossless": Benchmark("lossless", "SET with sync-replication", "release"),
+    "lost-writes": Benchmark("lost_writes", "acknowledged writes that a failover loses"),
+    "memory": Benchmark("memory", "bytes per key and per element"),
+    "migration": Benchmark("migration", "the time to move slots atomically", "release"),
+    "production": Benchmark("production", "the cost of a deployment's settings", "release", "--long"),
+    "quick-failover": Benchmark("quick_failover", "the gap after a crash or a lost host", "release", "--long"),
+    "replica": Benchmark("replica", "how two data lcores divide the work of a replica", "node"),
+    "shapes": Benchmark("shapes", "the CPU time of commands, saves and loads", "release", "--long"),
+    "shard-timeout": Benchmark("shard_soak", "false elections with cluster-shard-timeout", "node"),
+    "stalls": Benchmark("stalls", "the longest wait of a small GET beside large jobs", "release", "--long"),
+    "sync": Benchmark("sync", "full syncs, snapshots and resharding"),
+}
+
+
+def listing() -> str:
+    rows = (f"  {name:16}{benchmark.summary}" for name, benchmark in BENCHMARKS.items())
+    return "\n".join(("NAME is a table of --only, or one of these benchmarks, each with its own --help:", *rows))
