@@ -1,0 +1,44 @@
+"""The manual's links work, in the tree and in the package; it stays short; it knows the version."""
+import pathlib
+import re
+
+from lab import BUILD, ROOT, release, run
+from lab.manual import MANUAL, broken_links, links
+
+WORDS_MAX = 37000
+# Their lengths follow from the code and from measurements.
+GENERATED = ("directives.md", "performance.md")
+
+
+def test_links_work_in_the_source_tree():
+    pages = [page for top in ("app", "cluster", "drivers-config", "proto", "scripts", "tests")
+             for page in pathlib.Path(ROOT, top).rglob("*.md")]
+    assert [link for page in (pathlib.Path(ROOT, "README.md"), *pages) for link in broken_links(page)] == []
+
+
+def test_links_work_in_the_package(tmp_path):
+    run("app/packaging/debian/install-manual", str(tmp_path), cwd=ROOT)
+    pages = list(tmp_path.rglob("*.md"))
+    assert len(pages) > len(list(MANUAL.rglob("*.md")))
+    assert [link for page in pages for link in broken_links(page)] == []
+    assert [target for page in pages for target, _ in links(page) if not target.is_relative_to(tmp_path)] == []
+
+
+def test_the_contents_list_every_page():
+    assert {target for target, _ in links(MANUAL / "README.md")} == set(MANUAL.resolve().glob("*/*.md"))
+
+
+def test_the_manual_stays_short():
+    words = sum(len(page.read_text().split()) for page in MANUAL.rglob("*.md") if page.name not in GENERATED)
+    assert words <= WORDS_MAX, "state each fact once, and cut what is no longer true"
+
+
+def test_the_version_is_newer_than_every_release():
+    """After scripts/add-release, name the commit in its section, and begin a section for the next version."""
+    _, *parts = re.split(r"^## (.*)$", (MANUAL / "reference/release-notes.md").read_text(), flags=re.M)
+    versions, (_, *released) = parts[::2], parts[1::2]
+    numbers = [tuple(map(int, version.split("."))) for version in versions]
+    assert numbers == sorted(set(numbers), reverse=True)
+    assert [folder.name for folder in release.RELEASES.iterdir() if folder.name not in "".join(released)] == []
+    assert f" v={versions[0]} " in run(f"{BUILD}/app/pollis", "--version").stdout
+    assert pathlib.Path(ROOT, "app/packaging/debian/changelog").read_text().startswith(f"pollis ({versions[0]})")
