@@ -129,6 +129,7 @@ HOMES = {
 }
 # Static data of functions that can change, and why it cannot be an owner's.
 STATICS = {
+    "app/cmd/commands.c": "table once",  # filled once, and shared by all servers
     "app/env/eal.c": "at",  # a signal's handler has no owner
     "app/env/keeper.c": "fd",  # likewise
     "app/lcore/telemetry.c": "shared",  # DPDK's telemetry passes no owner to what it calls

@@ -1,23 +1,16 @@
 /* app/cmd/command.h - the header that command handlers include: struct server, the helpers of
- * app/server/handler.h, the tables, and the functions that the folders of handlers share. */
+ * app/server/handler.h, and the functions that the folders of handlers share. */
 #pragma once
-#include "app/cmd/handlers.h"
 #include "app/server/server_internal.h"
 
-extern const struct command command_table[];
-extern const unsigned command_count;
-extern const struct subcommand_facts subcommand_table[];
-extern const unsigned subcommand_count;
-extern const struct gather gather_info, gather_clients;
-
-/* Looks up a call's second word, ignoring case. Returns NULL if there is no such subcommand. */
-const struct subcommand_facts *subcommand_facts_of(const char *container, struct span word);
-bool subcommand_is_of(const struct subcommand_facts *sub, const struct command *container);
+/* GEOADD and DEBUG RELOAD call these handlers. */
+void cmd_zadd(struct server *server, struct call *call, struct resp_writer *w);
+void cmd_restore(struct server *server, struct call *call, struct resp_writer *w);
+/* command_set.fields_due; it is in values/hash_fields.c */
+uint64_t hash_fields_due(void *server, const struct key *key, struct entry *entry, uint64_t now_ms);
 /* command_set.route_cluster and cluster_need */
 void cluster_choose_route(const struct server *server, struct call *call);
 enum cluster_need cluster_need_of(const struct call *call);
-/* Returns whether the patterns of a SORT can name keys outside the slot of its key. */
-bool sort_reads_other_slots(const struct call *call);
 /*
  * Parses a cursor as Redis does: a plain integer must not be negative, and any other text follows
  * the rules of strtoull(). It returns false without a reply.

@@ -1,5 +1,5 @@
-/* app/cmd/scripts.h - the functions of app/cmd/scripts that the command table and struct
- * script_support name.
+/* app/cmd/scripts.h - the functions of app/cmd/scripts that command rows and struct script_support
+ * name.
  */
 #pragma once
 #include "app/server/command_row.h"
@@ -7,11 +7,8 @@
 struct scripting;
 struct server_group;
 
-/* These are the find_script() of command rows. They find the script that argv[1] names, and return
- * false if it is not known. What *out points to is valid until the next barrier. */
-bool script_by_text(const struct server *server, const struct call *call, struct script_start *out);
-bool script_by_digest(const struct server *server, const struct call *call,
-		      struct script_start *out);
+/* This is the find_script() of FCALL. It finds the function that argv[1] names, and returns false
+ * if it is not known. What *out points to is valid until the next barrier. */
 bool script_by_function(const struct server *server, const struct call *call,
 			struct script_start *out);
 

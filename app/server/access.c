@@ -24,7 +24,7 @@ rights_of(const struct command *c, unsigned does)
 
 /* The first key specification describes the first key, and the last one all other keys. */
 static void
-add_keys(struct acl_request *r, const struct command *c, const struct subcommand_facts *sub)
+add_keys(struct acl_request *r, const struct command *c, const struct subcommand *sub)
 {
 	struct call_keys k;
 	if (command_only_names_slot(c) || (sub != NULL && sub->key == 0) ||
@@ -44,7 +44,7 @@ add_keys(struct acl_request *r, const struct command *c, const struct subcommand
 
 /* This is Valkey's rule: the command has keys, or is in @read, @write or @keyspace. */
 static bool
-uses_selected_database(const struct command *c, const struct subcommand_facts *sub, unsigned flags)
+uses_selected_database(const struct command *c, const struct subcommand *sub, unsigned flags)
 {
 	if (flags & (COMMAND_READONLY | COMMAND_WRITE | COMMAND_READS_DATABASE))
 		return true;
@@ -54,8 +54,7 @@ uses_selected_database(const struct command *c, const struct subcommand_facts *s
 }
 
 static struct acl_databases
-databases_of(const struct server *server, const struct call *call,
-	     const struct subcommand_facts *sub)
+databases_of(const struct server *server, const struct call *call, const struct subcommand *sub)
 {
 	const struct command *c = call->command;
 	const struct session *s = call->session;
@@ -78,7 +77,7 @@ request_of(const struct server *server, const struct call *call)
 {
 	const struct command_set *set = &server->commands;
 	const struct command *c = call->command;
-	const struct subcommand_facts *sub = call_subcommand(call);
+	const struct subcommand *sub = call_subcommand(call);
 	struct acl_request r = {.argv = call->argv, .argc = call->argc};
 	if (c->flags & COMMAND_NO_AUTH)
 		r.row = ACL_NO_ROW;

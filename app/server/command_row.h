@@ -1,5 +1,5 @@
-/* app/server/command_row.h - all that is known of a command before it runs: one row of
- * command_table.
+/* app/server/command_row.h - all that is known of a command before it runs: its row.
+ * command_list.h has the notation in which rows are written.
  *
  * The row says how many words it takes, where its keys are and what it does to them, which lcores
  * take part, what replicas get, which keyspace events it makes, and what COMMAND tells of it. Code
@@ -18,7 +18,7 @@ struct gather;
 struct resp_writer;
 struct script_start; /* app/cmd/scripts/scripting.h */
 struct server;
-struct subcommand_facts;
+struct subcommand;
 
 /* These are Redis's command flags, which COMMAND shows. */
 enum command_flag {
@@ -177,9 +177,9 @@ struct command {
 			    struct script_start *out);
 	/* Chooses the scope of a SCOPE_WORDS command from its arguments. */
 	enum command_scope (*scope_of)(const struct server *server, const struct call *call);
-	const struct gather *gather; /* of SCOPE_GATHER */
-	/* Finds a subcommand, for TRAIT_CONTAINER. Returns NULL for an unknown one. */
-	const struct subcommand_facts *(*find_subcommand)(const char *container, struct span word);
+	const struct gather *gather;          /* of SCOPE_GATHER */
+	const struct subcommand *subcommands; /* of TRAIT_CONTAINER */
+	unsigned subcommand_count;
 	/* Returns the index of the argument that names a database, or 0 if there is none. */
 	uint32_t (*database_at)(const struct span *argv, uint32_t argc);
 	/* Returns the end of the bytes that it writes into a string of len bytes (room.h). */
@@ -194,6 +194,13 @@ struct command {
 	const char *categories; /* "@write @string @fast" */
 	const char *tips;       /* "request_policy:all_shards ..."; NULL: none */
 	const char *summary;
+	const char *syntax; /* command_list.h; NULL: it has no arguments of its own */
+	bool of_valkey;     /* Redis lacks it, and since is a version of Valkey */
+};
+
+struct command_list { /* the rows of one file */
+	const struct command *rows;
+	unsigned count;
 };
 
 /* Returns whether it takes only microseconds for any value, so that others can wait for it. */

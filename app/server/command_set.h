@@ -46,7 +46,7 @@ enum cluster_need {
 
 struct command_set {
 	const struct command *rows;
-	const struct subcommand_facts *subcommands;
+	const struct subcommand *subcommands;
 	unsigned row_count, subcommand_count;
 	struct acl_catalog catalog; /* the same rows, numbered as call_row() does */
 	struct script_support scripts;
@@ -73,7 +73,7 @@ bool command_is_offered(const struct server *server, const struct command *comma
 /* Returns whether an identified call is of the command with this original, lower-case name. */
 bool call_is(const struct call *call, const char *name);
 /* Returns the row of a call's subcommand, or NULL if it has none or an unknown one. */
-const struct subcommand_facts *call_subcommand(const struct call *call);
+const struct subcommand *call_subcommand(const struct call *call);
 
 /* Calls are counted by rows: the commands, then one for each subcommand ("config|get"), and a last
  * one for unknown subcommands, which is never shown. */

@@ -17,6 +17,18 @@ span_is(struct span word, const char *text)
 	return strlen(text) == word.len && strncasecmp(text, (const char *)word.at, word.len) == 0;
 }
 
+bool
+span_is_one_of(struct span word, const char *words)
+{
+	for (const char *p = words; *p != '\0';) {
+		size_t len = strcspn(p, " ");
+		if (len == word.len && strncasecmp(p, (const char *)word.at, len) == 0)
+			return true;
+		p += len + (p[len] == ' ');
+	}
+	return false;
+}
+
 uint64_t
 string_limit(const struct server *server, const struct session *session)
 {

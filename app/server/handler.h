@@ -16,9 +16,6 @@ struct resp_writer;
 struct server;
 struct session;
 
-#define HANDLER(name)                                                                              \
-	void cmd_##name(struct server *server, struct call *call, struct resp_writer *w)
-
 #define ERROR_SYNTAX      "ERR syntax error"
 #define ERROR_TYPE        "WRONGTYPE Operation against a key holding the wrong kind of value"
 #define ERROR_NOT_INTEGER "ERR value is not an integer or out of range"
@@ -27,6 +24,8 @@ struct session;
 #define ERROR_TOO_LONG    "ERR string exceeds maximum allowed size (proto-max-bulk-len)"
 
 bool span_is(struct span word, const char *text); /* ignores case; text must be lower case */
+/* Returns whether word, ignoring case, is one of the blank-separated words. */
+bool span_is_one_of(struct span word, const char *words);
 /* Returns the longest string that a session may send or make. proto-max-bulk-len does not apply to
  * the commands of a primary, a migration source or a file: they have been accepted already. */
 uint64_t string_limit(const struct server *server, const struct session *session);
@@ -66,14 +65,3 @@ enum expiry_form { EXPIRY_SECONDS = 1, EXPIRY_ABSOLUTE = 2 };
 /* Converts an argument of that form to Unix ms. On error it replies and returns false. */
 bool take_expiry(struct server *server, const struct call *call, struct span word, unsigned form,
 		 uint64_t *expire_ms, struct resp_writer *w);
-
-/* A subcommand of CLIENT, CONFIG and so on. arity counts both names; -n means at least n. */
-struct subcommand {
-	const char *name; /* lower case */
-	void (*run)(struct server *server, struct call *call, struct resp_writer *w);
-	int16_t arity;
-};
-/* Checks the arity of the subcommand in argv[1] and runs it, unless the call is only being queued
- * by MULTI. It answers HELP from the table. */
-void run_subcommand(const struct subcommand *table, size_t count, struct server *server,
-		    struct call *call, struct resp_writer *w);

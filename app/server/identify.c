@@ -15,7 +15,7 @@
 static NOINLINE int64_t
 arity_by_words(const struct call *call)
 {
-	const struct subcommand_facts *sub = call_subcommand(call);
+	const struct subcommand *sub = call_subcommand(call);
 	return sub != NULL ? sub->arity : call->command->arity;
 }
 

@@ -331,7 +331,7 @@ reply_unknown(struct call *call, struct resp_writer *w)
 static void
 reply_subscribed(const struct call *call, struct resp_writer *w)
 {
-	const struct subcommand_facts *sub = call_subcommand(call);
+	const struct subcommand *sub = call_subcommand(call);
 	resp_errorf(w,
 		    "ERR Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / "
 		    "PING / QUIT / RESET are allowed in this context",

@@ -1,18 +1,35 @@
 /* app/server/subcommand.c - runs the subcommand that a call names, and writes HELP and the errors
  * for bad ones. */
 #include <stdio.h>
+#include <string.h>
 
 #include "app/server/server_internal.h"
 #include "app/server/subcommand.h"
 #include "proto/base/compiler.h"
 
-const struct subcommand_facts *
+/* Returns "get" for "config|get". */
+static const char *
+own_name(const struct subcommand *sub)
+{
+	return strchr(sub->name, '|') + 1;
+}
+
+const struct subcommand *
+subcommand_lookup(const struct command *container, struct span word)
+{
+	for (unsigned i = 0; i < container->subcommand_count; i++)
+		if (span_is(word, own_name(&container->subcommands[i])))
+			return &container->subcommands[i];
+	return NULL;
+}
+
+const struct subcommand *
 call_subcommand(const struct call *call)
 {
 	const struct command *c = call->command;
-	if (call->argc == 1 || c->find_subcommand == NULL)
+	if (call->argc == 1 || c->subcommands == NULL)
 		return NULL;
-	return c->find_subcommand(c->name, call->argv[1]);
+	return subcommand_lookup(c, call->argv[1]);
 }
 
 unsigned
@@ -34,7 +51,7 @@ call_row_name(const struct server *server, unsigned row)
 static NOINLINE unsigned
 subcommand_row(const struct command_set *set, const struct call *call)
 {
-	const struct subcommand_facts *sub = call_subcommand(call);
+	const struct subcommand *sub = call_subcommand(call);
 	return set->row_count +
 	       (sub != NULL ? (unsigned)(sub - set->subcommands) : set->subcommand_count);
 }
@@ -51,9 +68,9 @@ call_row(const struct server *server, const struct call *call)
 const char *
 call_name(const struct call *call)
 {
-	if (call->argc == 1 || call->command->find_subcommand == NULL)
+	if (call->argc == 1 || call->command->subcommands == NULL)
 		return call->command->name;
-	const struct subcommand_facts *sub = call_subcommand(call);
+	const struct subcommand *sub = call_subcommand(call);
 	return sub != NULL ? sub->name : NULL;
 }
 
@@ -91,39 +108,30 @@ reply_subcommand_syntax(struct resp_writer *w, struct call *call)
 	reply_try_help(w, call, "unknown subcommand or wrong number of arguments for");
 }
 
-static void
-reply_help(const struct subcommand *table, size_t count, struct call *call, struct resp_writer *w)
+void
+reply_subcommand_help(struct server *server, struct call *call, struct resp_writer *w)
 {
+	const struct command *c = call->command;
 	char line[96], upper[COMMAND_UPPER_MAX];
+	(void)server;
 	name_in_capitals(call, upper);
-	resp_array(w, count + 1);
+	resp_array(w, c->subcommand_count);
 	snprintf(line, sizeof(line), "%s <subcommand> [<argument> ...]. Subcommands are:", upper);
 	resp_simple(w, line);
-	for (size_t i = 0; i < count; i++)
-		resp_simple(w, table[i].name);
+	for (unsigned i = 0; i < c->subcommand_count; i++)
+		if (strcmp(own_name(&c->subcommands[i]), "help") != 0)
+			resp_simple(w, own_name(&c->subcommands[i]));
 }
 
 void
-run_subcommand(const struct subcommand *table, size_t count, struct server *server,
-	       struct call *call, struct resp_writer *w)
+run_subcommand(struct server *server, struct call *call, struct resp_writer *w)
 {
-	for (size_t i = 0; i < count; i++) {
-		const struct subcommand *sub = &table[i];
-		if (!span_is(call->argv[1], sub->name))
-			continue;
-		if (sub->arity > 0 ? (int64_t)call->argc != sub->arity
-				   : (int64_t)call->argc < -(int64_t)sub->arity)
-			resp_errorf(w, "ERR wrong number of arguments for '%s|%s' command",
-				    call->command->name, sub->name);
-		else if (!call->queues)
-			sub->run(server, call, w);
-		return;
-	}
-	if (span_is(call->argv[1], "help") && call->argc == 2 && !call->queues)
-		reply_help(table, count, call, w);
-	else if (span_is(call->argv[1], "help") && call->argc != 2)
-		resp_errorf(w, "ERR wrong number of arguments for '%s|help' command",
-			    call->command->name);
-	else if (!span_is(call->argv[1], "help"))
+	const struct subcommand *sub = subcommand_lookup(call->command, call->argv[1]);
+	if (sub == NULL)
 		reply_unknown_subcommand(w, call);
+	else if (sub->arity > 0 ? (int64_t)call->argc != sub->arity
+				: (int64_t)call->argc < -(int64_t)sub->arity)
+		resp_errorf(w, "ERR wrong number of arguments for '%s' command", sub->name);
+	else if (!call->queues)
+		sub->run(server, call, w);
 }

@@ -9,6 +9,7 @@
 
 #include "app/script/script_cache.h"
 #include "app/server/access.h"
+#include "app/server/command_list.h"
 #include "app/server/held_messages.h"
 #include "app/server/memory.h"
 #include "app/server/refuse.h"
@@ -120,7 +121,7 @@ call_flags_by_words(const struct call *call)
 		return exec_flags(call);
 	if (c->traits & TRAIT_RUNS_SCRIPT)
 		return script_call_flags(call);
-	const struct subcommand_facts *sub = call_subcommand(call);
+	const struct subcommand *sub = call_subcommand(call);
 	return c->flags | (sub != NULL ? sub->flags : 0);
 }
 
@@ -317,7 +318,7 @@ transaction_aborted(struct server *server, struct call *call, struct span error,
 
 /* ---- handlers ---- */
 
-void
+static void
 cmd_multi(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct session *s = call->session;
@@ -340,7 +341,7 @@ cmd_multi(struct server *server, struct call *call, struct resp_writer *w)
 	resp_simple(w, "OK");
 }
 
-void
+static void
 cmd_discard(struct server *server, struct call *call, struct resp_writer *w)
 {
 	if ((call->session->flags & SESSION_MULTI) == 0) {
@@ -351,7 +352,7 @@ cmd_discard(struct server *server, struct call *call, struct resp_writer *w)
 	resp_simple(w, "OK");
 }
 
-void
+static void
 cmd_watch(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct session *s = call->session;
@@ -372,7 +373,7 @@ cmd_watch(struct server *server, struct call *call, struct resp_writer *w)
 	resp_simple(w, "OK");
 }
 
-void
+static void
 cmd_unwatch(struct server *server, struct call *call, struct resp_writer *w)
 {
 	drop_watches(server, call->session);
@@ -406,7 +407,7 @@ run_queue(struct server *server, struct call *call, struct resp_writer *w)
 	w->errors = errors; /* they were counted where they happened: EXEC has not failed */
 }
 
-void
+static void
 cmd_exec(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct session *s = call->session;
@@ -433,3 +434,30 @@ cmd_exec(struct server *server, struct call *call, struct resp_writer *w)
 	}
 	transaction_end(server, s);
 }
+
+/* ---- the rows ---- */
+
+/* clang-format off */
+static const struct command rows[] = {
+	{"discard", cmd_discard, 1, NOSCRIPT | LOADING | STALE | FAST | ALLOW_BUSY, SCOPE_CONN,
+	 .traits = TRAIT_STANDS_ALONE | TRAIT_AT_ONCE,
+	 ABOUT("2.0.0", "transactions", "@fast @transaction", "Cancels a transaction")},
+	{"exec", cmd_exec, 1, NOSCRIPT | LOADING | STALE | SKIP_SLOWLOG, SCOPE_CONN, FEED(INNER),
+	 .traits = TRAIT_STANDS_ALONE | TRAIT_RUNS_QUEUE | TRAIT_AT_ONCE,
+	 ABOUT("1.2.0", "transactions", "@slow @transaction",
+	       "Runs the queued commands of a transaction")},
+	{"multi", cmd_multi, 1, NOSCRIPT | LOADING | STALE | FAST | ALLOW_BUSY, SCOPE_CONN,
+	 .traits = TRAIT_STANDS_ALONE | TRAIT_AT_ONCE,
+	 ABOUT("1.2.0", "transactions", "@fast @transaction",
+	       "Begins a transaction: commands are queued")},
+	{"unwatch", cmd_unwatch, 1, NOSCRIPT | LOADING | STALE | FAST | ALLOW_BUSY, SCOPE_CONN,
+	 .traits = TRAIT_STANDS_ALONE,
+	 ABOUT("2.2.0", "transactions", "@fast @transaction", "Stops watching all keys")},
+	{"watch", cmd_watch, -2, NOSCRIPT | LOADING | STALE | FAST | ALLOW_BUSY, SCOPE_SLOT,
+	 KEYS(RO), .traits = TRAIT_AT_ONCE, SYNTAX("key..."),
+	 ABOUT("2.2.0", "transactions", "@fast @transaction",
+	       "Makes EXEC fail if the keys change")},
+};
+/* clang-format on */
+
+const struct command_list transaction_commands = COMMAND_LIST(rows);

@@ -16,7 +16,6 @@
  *     queued: a change is saved only after all data lcores have ended their turns.
  */
 #pragma once
-#include "app/server/handler.h"
 #include "app/server/server.h"
 
 struct queued_call {
@@ -72,9 +71,3 @@ void transaction_end(struct server *server, struct session *session);
 void transaction_settle(struct session *session);
 /* Ends the transaction and watches of a closing session. Call it on the session's own lcore. */
 void transaction_close(struct server *server, struct session *session);
-
-HANDLER(multi);
-HANDLER(exec);
-HANDLER(discard);
-HANDLER(watch);
-HANDLER(unwatch);

@@ -23,7 +23,7 @@ static bool
 may_take_long(const struct command *c)
 {
 	return c != NULL && ((c->traits & (TRAIT_RUNS_SCRIPT | TRAIT_HAS_LIBRARIES)) != 0 ||
-			     c->run == cmd_pfselftest);
+			     strcmp(c->name, "pfselftest") == 0);
 }
 
 static void

@@ -9,6 +9,7 @@
 #include "app/cmd/admin/cmd_slot_stats.h"
 #include "app/cmd/admin/reply_cache.h"
 #include "app/cmd/command.h"
+#include "app/server/command_list.h"
 #include "app/server/redirect.h"
 #include "app/server/refuse.h"
 #include "app/store/keyspace_hide.h"
@@ -201,7 +202,7 @@ run_about_keys(struct server *server, struct call *call, enum about about, struc
 		flush_slot(server, call, w);
 }
 
-void
+static void
 cmd_cluster(struct server *server, struct call *call, struct resp_writer *w)
 {
 	/* The flag comes first: a reply that is fresh now may replace the one that was read. */
@@ -224,7 +225,7 @@ cmd_cluster(struct server *server, struct call *call, struct resp_writer *w)
 		run_about_keys(server, call, about_of(call), w);
 }
 
-void
+static void
 cmd_trimslots(struct server *server, struct call *call, struct resp_writer *w)
 {
 	if (server->group->slots == NULL || server->hooks.migrate_slots == NULL)
@@ -236,7 +237,7 @@ cmd_trimslots(struct server *server, struct call *call, struct resp_writer *w)
 
 /* ---- what a session asks for ---- */
 
-void
+static void
 cmd_asking(struct server *server, struct call *call, struct resp_writer *w)
 {
 	if (server->group->slots == NULL) {
@@ -249,7 +250,7 @@ cmd_asking(struct server *server, struct call *call, struct resp_writer *w)
 }
 
 /* Outside cluster mode the flag matters only after CLIENT CAPA redirect. */
-void
+static void
 cmd_readonly(struct server *server, struct call *call, struct resp_writer *w)
 {
 	(void)server;
@@ -257,10 +258,139 @@ cmd_readonly(struct server *server, struct call *call, struct resp_writer *w)
 	resp_simple(w, "OK");
 }
 
-void
+static void
 cmd_readwrite(struct server *server, struct call *call, struct resp_writer *w)
 {
 	(void)server;
 	call->session->flags &= ~(uint32_t)SESSION_READONLY;
 	resp_simple(w, "OK");
 }
+
+/* ---- the rows ---- */
+
+/* clang-format off */
+static const struct subcommand cluster_rows[] = {
+	{"cluster|addslots", NULL, -3, ADMIN | NO_ASYNC_LOADING | STALE, SYNTAX("slot/integer..."),
+	 SUB_ABOUT("3.0.0", "@admin @slow @dangerous", "Assigns slots to this node")},
+	{"cluster|addslotsrange", NULL, -4, ADMIN | NO_ASYNC_LOADING | STALE,
+	 SYNTAX("(start-slot/integer end-slot/integer)..."),
+	 SUB_ABOUT("7.0.0", "@admin @slow @dangerous", "Assigns slot ranges to this node")},
+	{"cluster|bumpepoch", NULL, 2, ADMIN | NO_ASYNC_LOADING | STALE,
+	 .tips = "nondeterministic_output",
+	 SUB_ABOUT("3.0.0", "@admin @slow @dangerous",
+		   "Raises this node's config epoch above all others")},
+	{"cluster|cancelslotmigrations", NULL, 2, ADMIN | NO_ASYNC_LOADING | STALE | ALL_DATABASES,
+	 .of_valkey = true,
+	 SUB_ABOUT("9.0.0", "@admin @slow @dangerous", "Stops all slot migrations from this node")},
+	{"cluster|count-failure-reports", NULL, 3, ADMIN | STALE, .tips = "nondeterministic_output",
+	 SYNTAX("node-id"),
+	 SUB_ABOUT("3.0.0", "@admin @slow @dangerous",
+		   "Counts the primaries that report a node as failing")},
+	{"cluster|countkeysinslot", NULL, 3, STALE | READS_DATABASE, SYNTAX("slot/integer"),
+	 SUB_ABOUT("3.0.0", "@slow", "Counts this node's keys in a slot")},
+	{"cluster|delslots", NULL, -3, ADMIN | NO_ASYNC_LOADING | STALE, SYNTAX("slot/integer..."),
+	 SUB_ABOUT("3.0.0", "@admin @slow @dangerous", "Marks slots as unassigned")},
+	{"cluster|delslotsrange", NULL, -4, ADMIN | NO_ASYNC_LOADING | STALE,
+	 SYNTAX("(start-slot/integer end-slot/integer)..."),
+	 SUB_ABOUT("7.0.0", "@admin @slow @dangerous", "Marks slot ranges as unassigned")},
+	{"cluster|failover", NULL, -2, ADMIN | NO_ASYNC_LOADING | STALE, SYNTAX("[FORCE|TAKEOVER]"),
+	 SUB_ABOUT("3.0.0", "@admin @slow @dangerous",
+		   "Makes this replica the primary of its shard")},
+	{"cluster|flushslot", NULL, -3, WRITE | ADMIN | NO_ASYNC_LOADING | ALL_DATABASES,
+	 .of_valkey = true, SYNTAX("slot/integer [ASYNC|SYNC]"),
+	 SUB_ABOUT("9.0.0", "@keyspace @write @admin @slow @dangerous",
+		   "Deletes this node's keys in a slot")},
+	{"cluster|flushslots", NULL, 2, ADMIN | NO_ASYNC_LOADING | STALE,
+	 SUB_ABOUT("3.0.0", "@admin @slow @dangerous",
+		   "Marks all slots of this node as unassigned")},
+	{"cluster|forget", NULL, 3, ADMIN | NO_ASYNC_LOADING | STALE, SYNTAX("node-id"),
+	 SUB_ABOUT("3.0.0", "@admin @slow @dangerous", "Removes a node from this node's view")},
+	{"cluster|getkeysinslot", NULL, 4, STALE | READS_DATABASE,
+	 .tips = "nondeterministic_output", SYNTAX("slot/integer count/integer"),
+	 SUB_ABOUT("3.0.0", "@slow", "Lists this node's keys in a slot")},
+	{"cluster|getslotmigrations", NULL, 2, ADMIN | NO_ASYNC_LOADING | STALE, .of_valkey = true,
+	 SUB_ABOUT("9.0.0", "@admin @slow @dangerous",
+		   "Lists the running and recent slot migrations")},
+	HELP_OF("cluster", "@slow"),
+	{"cluster|info", NULL, 2, LOADING | STALE, .tips = "nondeterministic_output",
+	 SUB_ABOUT("3.0.0", "@slow", "Reports the state and counters of the cluster")},
+	{"cluster|keyslot", NULL, 3, STALE, SYNTAX("key/string"),
+	 SUB_ABOUT("3.0.0", "@slow", "Returns the slot of a key")},
+	{"cluster|links", NULL, 2, STALE, .tips = "nondeterministic_output",
+	 SUB_ABOUT("7.0.0", "@slow", "Lists the connections to and from other nodes")},
+	{"cluster|meet", NULL, -4, ADMIN | NO_ASYNC_LOADING | STALE,
+	 SYNTAX("ip port/integer [cluster-bus-port/integer]"),
+	 SUB_ABOUT("3.0.0", "@admin @slow @dangerous", "Joins the cluster of another node")},
+	{"cluster|migrateslots", NULL, -4, ADMIN | NO_ASYNC_LOADING | STALE | ALL_DATABASES,
+	 .of_valkey = true,
+	 SYNTAX("(SLOTSRANGE:(start-slot/integer end-slot/integer)... NODE:node-id)..."),
+	 SUB_ABOUT("9.0.0", "@admin @slow @dangerous", "Moves whole slots to other nodes")},
+	{"cluster|migration", NULL, -4, ADMIN | NO_ASYNC_LOADING | STALE | ALL_DATABASES,
+	 SYNTAX("(IMPORT:(start-slot/integer end-slot/integer)...|CANCEL:(ID:task-id|ALL)|"
+		"STATUS:([ID:task-id]|[ALL]))"),
+	 SUB_ABOUT("8.4.0", "@admin @slow @dangerous",
+		   "Starts, stops or reports the import of whole slots")},
+	{"cluster|myid", NULL, 2, LOADING | STALE,
+	 SUB_ABOUT("3.0.0", "@slow", "Returns the ID of this node")},
+	{"cluster|myshardid", NULL, 2, LOADING | STALE, .tips = "nondeterministic_output",
+	 SUB_ABOUT("7.2.0", "@slow", "Returns the ID of this node's shard")},
+	{"cluster|nodes", NULL, 2, LOADING | STALE, .tips = "nondeterministic_output",
+	 SUB_ABOUT("3.0.0", "@slow", "Lists all known nodes")},
+	{"cluster|replicas", NULL, 3, ADMIN | STALE, .tips = "nondeterministic_output",
+	 SYNTAX("node-id"),
+	 SUB_ABOUT("5.0.0", "@admin @slow @dangerous", "Lists the replicas of a primary")},
+	{"cluster|replicate", NULL, -3, ADMIN | NO_ASYNC_LOADING | STALE,
+	 SYNTAX("(node-id|(NO ONE))"),
+	 SUB_ABOUT("3.0.0", "@admin @slow @dangerous",
+		   "Makes this node a replica, or an empty primary")},
+	{"cluster|reset", NULL, -2, ADMIN | NOSCRIPT | STALE, SYNTAX("[HARD|SOFT]"),
+	 SUB_ABOUT("3.0.0", "@admin @slow @dangerous", "Forgets all nodes and slots")},
+	{"cluster|saveconfig", NULL, 2, ADMIN | NO_ASYNC_LOADING | STALE,
+	 SUB_ABOUT("3.0.0", "@admin @slow @dangerous", "Writes nodes.conf now")},
+	{"cluster|set-config-epoch", NULL, 3, ADMIN | NO_ASYNC_LOADING | STALE,
+	 SYNTAX("config-epoch/integer"),
+	 SUB_ABOUT("3.0.0", "@admin @slow @dangerous", "Gives a new node its first config epoch")},
+	{"cluster|setslot", NULL, -4, ADMIN | NO_ASYNC_LOADING | STALE,
+	 SYNTAX("slot/integer (IMPORTING:node-id|MIGRATING:node-id|NODE:node-id|STABLE) "
+		"[TIMEOUT:milliseconds/integer]"),
+	 SUB_ABOUT("3.0.0", "@admin @slow @dangerous",
+		   "Sets the migration state or the owner of a slot")},
+	{"cluster|shards", NULL, 2, LOADING | STALE, .tips = "nondeterministic_output",
+	 SUB_ABOUT("7.0.0", "@slow", "Lists the slots and nodes of every shard")},
+	{"cluster|slaves", NULL, 3, ADMIN | STALE, .tips = "nondeterministic_output",
+	 SYNTAX("node-id"),
+	 SUB_ABOUT("3.0.0", "@admin @slow @dangerous", "The old name of CLUSTER REPLICAS")},
+	{"cluster|slot-stats", NULL, -4, LOADING | STALE,
+	 .tips = "nondeterministic_output request_policy:all_shards",
+	 SYNTAX("(SLOTSRANGE:(start-slot/integer end-slot/integer)|ORDERBY:(metric "
+		"[LIMIT:limit/integer] [ASC|DESC]))"),
+	 SUB_ABOUT("8.2.0", "@slow", "Reports the keys and the load of this node's slots")},
+	{"cluster|slots", NULL, 2, LOADING | STALE, .tips = "nondeterministic_output",
+	 SUB_ABOUT("3.0.0", "@slow", "Lists the slot ranges with their nodes")},
+	{"cluster|syncslots", NULL, -3, ADMIN | NO_ASYNC_LOADING | STALE,
+	 .tips = "nondeterministic_output", SYNTAX("step [arg...]"),
+	 SUB_ABOUT("8.4.0", "@admin @slow @dangerous",
+		   "Carries the messages between two nodes of a slot migration")},
+};
+
+static const struct command rows[] = {
+	{"asking", cmd_asking, 1, FAST, SCOPE_CONN, .traits = TRAIT_KEEPS_ASKING,
+	 ABOUT("3.0.0", "cluster", "@fast @connection",
+	       "Lets the next command use a slot that is being imported")},
+	{"cluster", cmd_cluster, -2, LOADING | STALE, SCOPE_CLUSTER, FEED(HANDLER), EVENTS(SILENT),
+	 CONTAINER(cluster_rows, 0),
+	 ABOUT("3.0.0", "cluster", "@slow", "Inspects and manages the cluster")},
+	{"readonly", cmd_readonly, 1, LOADING | STALE | FAST, SCOPE_CONN,
+	 ABOUT("3.0.0", "cluster", "@fast @connection",
+	       "Lets a replica answer reads on this connection")},
+	{"readwrite", cmd_readwrite, 1, LOADING | STALE | FAST, SCOPE_CONN,
+	 ABOUT("3.0.0", "cluster", "@fast @connection", "Cancels READONLY")},
+	{"trimslots", cmd_trimslots, -5, WRITE | ALL_DATABASES, SCOPE_STILL, FEED(HANDLER),
+	 EVENTS(SILENT),
+	 SYNTAX("RANGES:(numranges/integer (start-slot/integer end-slot/integer)...)"),
+	 ABOUT("8.4.0", "server", "@keyspace @write @slow @dangerous",
+	       "Deletes the keys of slots that this node does not serve")},
+};
+/* clang-format on */
+
+const struct command_list cluster_commands = COMMAND_LIST(rows);

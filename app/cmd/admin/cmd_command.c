@@ -5,6 +5,7 @@
 
 #include "app/cmd/admin/command_docs.h"
 #include "app/cmd/command.h"
+#include "app/server/command_list.h"
 #include "app/server/subcommand.h"
 #include "proto/base/glob.h"
 #include "proto/base/number.h"
@@ -172,7 +173,7 @@ reply_flags(unsigned flags, struct resp_writer *w)
 }
 
 static void
-reply_subcommand_row(const struct subcommand_facts *s, struct resp_writer *w)
+reply_subcommand_row(const struct subcommand *s, struct resp_writer *w)
 {
 	const struct key_spec spec = {.flags = s->does, .first = s->key, .last = 0, .step = 1};
 	resp_array(w, 10);
@@ -191,13 +192,9 @@ reply_subcommand_row(const struct subcommand_facts *s, struct resp_writer *w)
 static void
 reply_subcommands(const struct command *c, struct resp_writer *w)
 {
-	size_t count = 0;
-	for (unsigned i = 0; i < subcommand_count; i++)
-		count += subcommand_is_of(&subcommand_table[i], c);
-	resp_array(w, count);
-	for (unsigned i = 0; i < subcommand_count; i++)
-		if (subcommand_is_of(&subcommand_table[i], c))
-			reply_subcommand_row(&subcommand_table[i], w);
+	resp_array(w, c->subcommand_count);
+	for (unsigned i = 0; i < c->subcommand_count; i++)
+		reply_subcommand_row(&c->subcommands[i], w);
 }
 
 static void
@@ -223,8 +220,8 @@ static unsigned
 offered_count(const struct server *server)
 {
 	unsigned count = 0;
-	for (unsigned i = 0; i < command_count; i++)
-		count += command_is_offered(server, &command_table[i]);
+	for (unsigned i = 0; i < server->commands.row_count; i++)
+		count += command_is_offered(server, &server->commands.rows[i]);
 	return count;
 }
 
@@ -357,7 +354,7 @@ command_getkeysandflags(struct server *server, struct call *call, struct resp_wr
 }
 
 static void
-command_count_rows(struct server *server, struct call *call, struct resp_writer *w)
+command_count(struct server *server, struct call *call, struct resp_writer *w)
 {
 	(void)call;
 	resp_integer(w, offered_count(server));
@@ -392,16 +389,20 @@ is_listed(const struct server *server, const char *name, const char *categories,
 	return span_is(call->argv[3], "aclcat") && has_category(categories, call->argv[4]);
 }
 
+/* Returns the number of names that are listed, and writes them unless w is NULL. */
 static size_t
-listed_count(const struct server *server, struct call *call)
+list_names(const struct server *server, struct call *call, struct resp_writer *w)
 {
+	const struct acl_catalog *catalog = &server->commands.catalog;
 	size_t count = 0;
-	for (unsigned i = 0; i < command_count; i++)
-		count +=
-			is_listed(server, command_table[i].name, command_table[i].categories, call);
-	for (unsigned i = 0; i < subcommand_count; i++)
-		count += is_listed(server, subcommand_table[i].name, subcommand_table[i].categories,
-				   call);
+	for (unsigned row = 0; row < catalog->count; row++) {
+		struct acl_command c = catalog->command(row);
+		if (!is_listed(server, c.name, c.categories, call))
+			continue;
+		count++;
+		if (w != NULL)
+			resp_bulk_text(w, c.name);
+	}
 	return count;
 }
 
@@ -415,32 +416,26 @@ command_list(struct server *server, struct call *call, struct resp_writer *w)
 		resp_error(w, ERROR_SYNTAX);
 		return;
 	}
-	resp_array(w, listed_count(server, call));
-	for (unsigned i = 0; i < command_count; i++)
-		if (is_listed(server, command_table[i].name, command_table[i].categories, call))
-			resp_bulk_text(w, command_table[i].name);
-	for (unsigned i = 0; i < subcommand_count; i++)
-		if (is_listed(server, subcommand_table[i].name, subcommand_table[i].categories,
-			      call))
-			resp_bulk_text(w, subcommand_table[i].name);
+	resp_array(w, list_names(server, call, NULL));
+	list_names(server, call, w);
 }
 
 static void
-command_rows(struct server *server, struct call *call, struct resp_writer *w)
+reply_all_rows(struct server *server, struct call *call, struct resp_writer *w)
 {
 	(void)call;
 	resp_array(w, offered_count(server));
-	for (unsigned i = 0; i < command_count; i++)
-		if (command_is_offered(server, &command_table[i]))
-			reply_command_row(&command_table[i], w);
+	for (unsigned i = 0; i < server->commands.row_count; i++)
+		if (command_is_offered(server, &server->commands.rows[i]))
+			reply_command_row(&server->commands.rows[i], w);
 }
 
-static const struct subcommand_facts *
-subcommand_lookup(struct span name)
+static const struct subcommand *
+find_subcommand(const struct server *server, struct span name)
 {
-	for (unsigned i = 0; i < subcommand_count; i++)
-		if (span_is(name, subcommand_table[i].name))
-			return &subcommand_table[i];
+	for (unsigned i = 0; i < server->commands.subcommand_count; i++)
+		if (span_is(name, server->commands.subcommands[i].name))
+			return &server->commands.subcommands[i];
 	return NULL;
 }
 
@@ -449,7 +444,7 @@ static void
 reply_info(struct server *server, struct span name, struct resp_writer *w)
 {
 	const struct command *c = command_lookup(server, name);
-	const struct subcommand_facts *s = c == NULL ? subcommand_lookup(name) : NULL;
+	const struct subcommand *s = c == NULL ? find_subcommand(server, name) : NULL;
 	if (c != NULL)
 		reply_command_row(c, w);
 	else if (s != NULL)
@@ -462,7 +457,7 @@ static void
 command_info(struct server *server, struct call *call, struct resp_writer *w)
 {
 	if (call->argc == 2) {
-		command_rows(server, call, w);
+		reply_all_rows(server, call, w);
 		return;
 	}
 	resp_array(w, call->argc - 2);
@@ -470,20 +465,46 @@ command_info(struct server *server, struct call *call, struct resp_writer *w)
 		reply_info(server, call->argv[i], w);
 }
 
-void
+static void
 cmd_command(struct server *server, struct call *call, struct resp_writer *w)
 {
-	static const struct subcommand subcommands[] = {
-		{"count",           command_count_rows,      2 },
-                {"docs",            command_docs,            -2},
-		{"getkeys",         command_getkeys,         -3},
-                {"getkeysandflags", command_getkeysandflags, -3},
-		{"info",            command_info,            -2},
-                {"list",            command_list,            -2},
-	};
 	if (call->argc == 1 && !call->queues)
-		command_rows(server, call, w);
+		reply_all_rows(server, call, w);
 	else if (call->argc > 1)
-		run_subcommand(subcommands, sizeof(subcommands) / sizeof(subcommands[0]), server,
-			       call, w);
+		run_subcommand(server, call, w);
 }
+
+/* ---- the rows ---- */
+
+/* clang-format off */
+static const struct subcommand command_rows[] = {
+	{"command|count", command_count, 2, LOADING | STALE,
+	 SUB_ABOUT("2.8.13", "@slow @connection", "Counts the commands")},
+	{"command|docs", command_docs, -2, LOADING | STALE, .tips = "nondeterministic_output_order",
+	 SYNTAX("[command-name...]"),
+	 SUB_ABOUT("7.0.0", "@slow @connection",
+		   "Describes the purpose and arguments of commands")},
+	{"command|getkeys", command_getkeys, -3, LOADING | STALE, SYNTAX("command [arg...]"),
+	 SUB_ABOUT("2.8.13", "@slow @connection", "Finds the keys among a command's arguments")},
+	{"command|getkeysandflags", command_getkeysandflags, -3, LOADING | STALE,
+	 SYNTAX("command [arg...]"),
+	 SUB_ABOUT("7.0.0", "@slow @connection",
+		   "Finds the keys of a command, and how it uses them")},
+	HELP_OF("command", "@slow @connection"),
+	{"command|info", command_info, -2, LOADING | STALE, .tips = "nondeterministic_output_order",
+	 SYNTAX("[command-name...]"),
+	 SUB_ABOUT("2.8.13", "@slow @connection",
+		   "Describes the arity, flags and keys of commands")},
+	{"command|list", command_list, -2, LOADING | STALE, .tips = "nondeterministic_output_order",
+	 SYNTAX("[FILTERBY:(MODULE:module-name|ACLCAT:category|PATTERN:pattern/pattern)]"),
+	 SUB_ABOUT("7.0.0", "@slow @connection", "Lists the names of commands")},
+};
+
+static const struct command rows[] = {
+	{"command", cmd_command, -1, LOADING | STALE, SCOPE_CONN,
+	 CONTAINER(command_rows, TRAIT_CHECKS_WORDS), .tips = "nondeterministic_output_order",
+	 ABOUT("2.8.13", "server", "@slow @connection", "Describes the supported commands")},
+};
+/* clang-format on */
+
+const struct command_list command_commands = COMMAND_LIST(rows);

@@ -15,10 +15,10 @@
 
 #include "app/cmd/admin/debug_restart.h"
 #include "app/cmd/command.h"
-#include "app/cmd/scope.h"
 #include "app/cmd/values/rdb_value.h"
 #include "app/cmd/values/stream_words.h"
 #include "app/script/interpreter.h"
+#include "app/server/command_list.h"
 #include "app/server/refuse.h"
 #include "app/store/slot_table.h"
 #include "proto/base/bytes.h"
@@ -550,7 +550,7 @@ debug_restart(struct server *server, struct call *call, struct resp_writer *w)
 		session_set_wait(call->session, WAIT_SHUTDOWN);
 }
 
-/* In cluster mode the control lcore runs these (scope.c), unless they are in a transaction. */
+/* In cluster mode the control lcore runs these, unless they are in a transaction. */
 static void
 debug_bus(struct server *server, struct call *call, struct resp_writer *w)
 {
@@ -584,7 +584,16 @@ debug_value(struct server *server, struct call *call, struct resp_writer *w)
 	return true;
 }
 
-void
+static bool
+debug_is_about_bus(const struct call *call)
+{
+	return span_is_one_of(call->argv[1],
+			      "drop-cluster-packet-filter close-cluster-link-on-packet-drop "
+			      "clusterlink disable-cluster-reconnection "
+			      "disable-cluster-random-ping");
+}
+
+static void
 cmd_debug(struct server *server, struct call *call, struct resp_writer *w)
 {
 	if (!session_is_enabled(call->session, server->config.enable_debug_command)) {
@@ -623,3 +632,29 @@ cmd_debug(struct server *server, struct call *call, struct resp_writer *w)
 		reply_subcommand_syntax(w, call);
 	}
 }
+
+/* ---- the rows ---- */
+
+/* The subcommands that act on the cluster bus run on the control lcore, as CLUSTER does. */
+static enum command_scope
+debug_scope(const struct server *server, const struct call *call)
+{
+	if (server->group->slots != NULL &&
+	    session_is_enabled(call->session, server->config.enable_debug_command) &&
+	    debug_is_about_bus(call))
+		return SCOPE_CLUSTER;
+	if (span_is(call->argv[1], "loadaof")) /* its scripts must not hold up a group's replies */
+		return SCOPE_STILL;
+	return span_is(call->argv[1], "sleep") ? SCOPE_CONN : SCOPE_BARRIER;
+}
+
+/* clang-format off */
+static const struct command rows[] = {
+	{"debug", cmd_debug, -2, ADMIN | NOSCRIPT | LOADING | STALE, SCOPE_WORDS,
+	 .scope_of = debug_scope, .traits = TRAIT_CHECKS_WORDS,
+	 ABOUT("1.0.0", "server", "@admin @slow @dangerous",
+	       "Provides subcommands for testing the server")},
+};
+/* clang-format on */
+
+const struct command_list debug_commands = COMMAND_LIST(rows);

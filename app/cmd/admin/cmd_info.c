@@ -11,6 +11,7 @@
 #include "app/cmd/command.h"
 #include "app/cmd/version.h"
 #include "app/config/ports.h"
+#include "app/server/command_list.h"
 #include "app/server/text.h"
 #include "app/store/keyspace_hide.h"
 #include "app/store/slot_table.h"
@@ -247,7 +248,7 @@ reply(struct server *server, const struct call *call, struct info_sums *sums, st
 	text_close(&t);
 }
 
-void
+static void
 cmd_info(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct allocator *a = server->allocator;
@@ -274,4 +275,17 @@ share(struct server *member, const struct call *call, struct gathered *g)
 	info_sums_add(member, call, g->sums);
 }
 
-const struct gather gather_info = {.size = info_sums_size, .share = share};
+static const struct gather gather_info = {.size = info_sums_size, .share = share};
+
+/* ---- the rows ---- */
+
+/* clang-format off */
+static const struct command rows[] = {
+	{"info", cmd_info, -1, LOADING | STALE, SCOPE_GATHER, .gather = &gather_info,
+	 .tips = "nondeterministic_output request_policy:all_shards response_policy:special",
+	 SYNTAX("[section...]"),
+	 ABOUT("1.0.0", "server", "@slow @dangerous", "Reports the server's state and counters")},
+};
+/* clang-format on */
+
+const struct command_list info_commands = COMMAND_LIST(rows);

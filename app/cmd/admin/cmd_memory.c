@@ -4,6 +4,7 @@
 
 #include "app/cmd/admin/memory_report.h"
 #include "app/cmd/command.h"
+#include "app/server/command_list.h"
 #include "app/server/memory.h"
 
 #define SMALL_INSTANCE     ((uint64_t)5 << 20) /* below it DOCTOR says nothing, as Redis */
@@ -179,15 +180,41 @@ memory_purge(struct server *server, struct call *call, struct resp_writer *w)
 	resp_simple(w, "OK");
 }
 
-void
-cmd_memory(struct server *server, struct call *call, struct resp_writer *w)
+/* ---- the rows ---- */
+
+/* MEMORY USAGE needs only its key; the reports need all lcores. */
+static enum command_scope
+memory_scope(const struct server *server, const struct call *call)
 {
-	static const struct subcommand subcommands[] = {
-		{"doctor",       memory_doctor,       2 },
-                {"malloc-stats", memory_malloc_stats, 2 },
-		{"purge",        memory_purge,        2 },
-                {"stats",        memory_stats,        2 },
-		{"usage",        memory_usage,        -3},
-	};
-	run_subcommand(subcommands, sizeof(subcommands) / sizeof(subcommands[0]), server, call, w);
+	(void)server;
+	return call->argc == 2 && !span_is(call->argv[1], "help") ? SCOPE_BARRIER : SCOPE_SLOT;
 }
+
+/* clang-format off */
+static const struct subcommand memory_rows[] = {
+	{"memory|doctor", memory_doctor, 2, 0,
+	 .tips = "nondeterministic_output request_policy:all_shards response_policy:special",
+	 SUB_ABOUT("4.0.0", "@slow", "Explains problems with memory")},
+	HELP_OF("memory", "@slow"),
+	{"memory|malloc-stats", memory_malloc_stats, 2, 0,
+	 .tips = "nondeterministic_output request_policy:all_shards response_policy:special",
+	 SUB_ABOUT("4.0.0", "@slow", "Reports the allocator's statistics")},
+	{"memory|purge", memory_purge, 2, 0,
+	 .tips = "request_policy:all_shards response_policy:all_succeeded",
+	 SUB_ABOUT("4.0.0", "@slow", "Lets the allocator release unused pages")},
+	{"memory|stats", memory_stats, 2, 0,
+	 .tips = "nondeterministic_output request_policy:all_shards response_policy:special",
+	 SUB_ABOUT("4.0.0", "@slow", "Reports what the memory is used for")},
+	{"memory|usage", memory_usage, -3, READONLY, .key = 2, .does = RO,
+	 SYNTAX("key [SAMPLES:count/integer]"),
+	 SUB_ABOUT("4.0.0", "@read @slow", "Estimates the memory of a key")},
+};
+
+static const struct command rows[] = {
+	{"memory", run_subcommand, -2, 0, SCOPE_WORDS, KEYS_AT(2, 2, 1), .scope_of = memory_scope,
+	 CONTAINER(memory_rows, TRAIT_CHECKS_WORDS),
+	 ABOUT("4.0.0", "server", "@slow", "Reports memory usage")},
+};
+/* clang-format on */
+
+const struct command_list memory_commands = COMMAND_LIST(rows);

@@ -4,7 +4,9 @@
 
 #include "app/cmd/command.h"
 #include "app/cmd/scripts/busy.h"
+#include "app/server/command_list.h"
 #include "app/server/refuse.h"
+#include "app/server/stats/private_words.h"
 #include "app/server/stats/slot_stats.h"
 #include "app/server/users.h"
 #include "app/store/slot_table.h"
@@ -293,21 +295,9 @@ config_rewrite_file(struct server *server, struct call *call, struct resp_writer
 	config_free(&copy);
 }
 
-void
-cmd_config(struct server *server, struct call *call, struct resp_writer *w)
-{
-	static const struct subcommand subcommands[] = {
-		{"get",       config_get,          -3},
-		{"resetstat", config_resetstat,    2 },
-		{"rewrite",   config_rewrite_file, 2 },
-		{"set",       config_set_all,      -4},
-	};
-	run_subcommand(subcommands, sizeof(subcommands) / sizeof(subcommands[0]), server, call, w);
-}
-
 /* ---- the rest ---- */
 
-void
+static void
 cmd_time(struct server *server, struct call *call, struct resp_writer *w)
 {
 	bool in_script = (call->session->flags & SESSION_SCRIPT) != 0;
@@ -334,7 +324,7 @@ take_shutdown_words(const struct call *call, unsigned *words)
 	       (*words == SHUTDOWN_ABORT || !(*words & SHUTDOWN_ABORT));
 }
 
-void
+static void
 cmd_shutdown(struct server *server, struct call *call, struct resp_writer *w)
 {
 	unsigned words;
@@ -369,7 +359,7 @@ save_file(struct server *server, enum save_how how, bool *later, struct resp_wri
 	return error == NULL;
 }
 
-void
+static void
 cmd_bgsave(struct server *server, struct call *call, struct resp_writer *w)
 {
 	bool schedule = call->argc == 2 && span_is(call->argv[1], "schedule"), later = false;
@@ -384,7 +374,7 @@ cmd_bgsave(struct server *server, struct call *call, struct resp_writer *w)
 }
 
 /* The rewrite begins at the end of the barrier, so after the rest of a transaction. */
-void
+static void
 cmd_bgrewriteaof(struct server *server, struct call *call, struct resp_writer *w)
 {
 	bool later = false;
@@ -399,7 +389,7 @@ cmd_bgrewriteaof(struct server *server, struct call *call, struct resp_writer *w
 		resp_simple(w, "Background append only file rewriting started");
 }
 
-void
+static void
 cmd_save(struct server *server, struct call *call, struct resp_writer *w)
 {
 	bool later;
@@ -407,7 +397,7 @@ cmd_save(struct server *server, struct call *call, struct resp_writer *w)
 		session_set_wait(call->session, WAIT_SAVE);
 }
 
-void
+static void
 cmd_lastsave(struct server *server, struct call *call, struct resp_writer *w)
 {
 	(void)call;
@@ -418,7 +408,7 @@ cmd_lastsave(struct server *server, struct call *call, struct resp_writer *w)
 	resp_integer(w, (int64_t)at_s);
 }
 
-void
+static void
 cmd_lolwut(struct server *server, struct call *call, struct resp_writer *w)
 {
 	char text[64];
@@ -444,14 +434,80 @@ module_refuse(struct server *server, struct call *call, struct resp_writer *w)
 		   "ERR modules are not supported");
 }
 
-void
-cmd_module(struct server *server, struct call *call, struct resp_writer *w)
+/* ---- the rows ---- */
+
+static enum command_scope
+config_scope(const struct server *server, const struct call *call)
 {
-	static const struct subcommand subcommands[] = {
-		{"list",   module_list,   2 },
-		{"load",   module_refuse, -3},
-		{"loadex", module_refuse, -3},
-		{"unload", module_refuse, 3 },
-	};
-	run_subcommand(subcommands, sizeof(subcommands) / sizeof(subcommands[0]), server, call, w);
+	bool rewrites = call->argc == 2 && span_is(call->argv[1], "rewrite");
+	if (span_is(call->argv[1], "get")) /* every lcore has all directives */
+		return SCOPE_CONN;
+	if (span_is(call->argv[1], "set")) /* the node applies it after the barrier */
+		return SCOPE_STILL;
+	return rewrites && server->config.file[0] != '\0' ? SCOPE_FILE : SCOPE_BARRIER;
 }
+
+/* clang-format off */
+static const struct subcommand config_rows[] = {
+	{"config|get", config_get, -3, ADMIN | NOSCRIPT | LOADING | STALE, SYNTAX("parameter..."),
+	 SUB_ABOUT("2.0.0", "@admin @slow @dangerous", "Reads the directives that match")},
+	HELP_OF("config", "@slow"),
+	{"config|resetstat", config_resetstat, 2, ADMIN | NOSCRIPT | LOADING | STALE,
+	 .tips = "request_policy:all_nodes response_policy:all_succeeded",
+	 SUB_ABOUT("2.0.0", "@admin @slow @dangerous", "Resets the counters of INFO")},
+	{"config|rewrite", config_rewrite_file, 2, ADMIN | NOSCRIPT | LOADING | STALE,
+	 .tips = "request_policy:all_nodes response_policy:all_succeeded",
+	 SUB_ABOUT("2.8.0", "@admin @slow @dangerous",
+		   "Writes the current directives to the configuration file")},
+	{"config|set", config_set_all, -4, ADMIN | NOSCRIPT | LOADING | STALE,
+	 .tips = "request_policy:all_nodes response_policy:all_succeeded",
+	 SYNTAX("(parameter value)..."),
+	 SUB_ABOUT("2.0.0", "@admin @slow @dangerous", "Changes directives")},
+};
+
+static const struct subcommand module_rows[] = {
+	HELP_OF("module", "@slow"),
+	{"module|list", module_list, 2, ADMIN | NOSCRIPT, .tips = "nondeterministic_output_order",
+	 SUB_ABOUT("4.0.0", "@admin @slow @dangerous", "Returns an empty list")},
+	{"module|load", module_refuse, -3, ADMIN | NOSCRIPT | NO_ASYNC_LOADING,
+	 SYNTAX("path [arg...]"),
+	 SUB_ABOUT("4.0.0", "@admin @slow @dangerous", "Fails, because modules are not supported")},
+	{"module|loadex", module_refuse, -3, ADMIN | NOSCRIPT | NO_ASYNC_LOADING,
+	 SYNTAX("path [CONFIG:(name value),...] [ARGS:args...]"),
+	 SUB_ABOUT("7.0.0", "@admin @slow @dangerous", "Fails, because modules are not supported")},
+	{"module|unload", module_refuse, 3, ADMIN | NOSCRIPT | NO_ASYNC_LOADING, SYNTAX("name"),
+	 SUB_ABOUT("4.0.0", "@admin @slow @dangerous", "Fails, because modules are not supported")},
+};
+
+static const struct command rows[] = {
+	{"bgrewriteaof", cmd_bgrewriteaof, 1, ADMIN | NOSCRIPT | NO_ASYNC_LOADING, SCOPE_BARRIER,
+	 ABOUT("1.0.0", "server", "@admin @slow @dangerous",
+	       "Rewrites the append-only file in the background")},
+	{"bgsave", cmd_bgsave, -1, ADMIN | NOSCRIPT | NO_ASYNC_LOADING, SCOPE_BARRIER,
+	 SYNTAX("[SCHEDULE|CANCEL]"),
+	 ABOUT("1.0.0", "server", "@admin @slow @dangerous",
+	       "Writes the RDB file in the background")},
+	{"config", run_subcommand, -2, 0, SCOPE_WORDS, .scope_of = config_scope,
+	 CONTAINER(config_rows, TRAIT_CHECKS_WORDS), .is_private = config_word_is_private,
+	 ABOUT("2.0.0", "server", "@slow", "Reads, sets and saves directives")},
+	{"lastsave", cmd_lastsave, 1, LOADING | STALE | FAST, SCOPE_GATHER,
+	 .gather = &gather_nothing, .tips = "nondeterministic_output",
+	 ABOUT("1.0.0", "server", "@admin @fast @dangerous",
+	       "Returns the time of the last RDB save")},
+	{"lolwut", cmd_lolwut, -1, READONLY | FAST, SCOPE_CONN, SYNTAX("[VERSION:version/integer]"),
+	 ABOUT("5.0.0", "server", "@read @fast", "Prints the server version")},
+	{"module", run_subcommand, -2, 0, SCOPE_CONN, CONTAINER(module_rows, TRAIT_CHECKS_WORDS),
+	 ABOUT("4.0.0", "server", "@slow", "Lists modules (always empty)")},
+	{"save", cmd_save, 1, ADMIN | NOSCRIPT | NO_ASYNC_LOADING | NO_MULTI, SCOPE_STILL,
+	 ABOUT("1.0.0", "server", "@admin @slow @dangerous",
+	       "Writes the RDB file and replies when it is complete")},
+	{"shutdown", cmd_shutdown, -1, ADMIN | NOSCRIPT | LOADING | STALE | ALLOW_BUSY | NO_MULTI,
+	 SCOPE_STILL, .traits = TRAIT_ENDS_SCRIPTS,
+	 SYNTAX("[NOSAVE|SAVE] [NOW] [FORCE] [SAFE] [FAILOVER] [ABORT]"),
+	 ABOUT("1.0.0", "server", "@admin @slow @dangerous", "Shuts down the server")},
+	{"time", cmd_time, 1, LOADING | STALE | FAST, SCOPE_CONN, .tips = "nondeterministic_output",
+	 ABOUT("2.6.0", "server", "@fast", "Returns the server's clock time")},
+};
+/* clang-format on */
+
+const struct command_list server_commands = COMMAND_LIST(rows);

@@ -150,55 +150,39 @@ reply_arguments(const char *at, struct key_numbers *keys, struct resp_writer *w)
 	}
 }
 
-const struct command_docs *
-command_docs_of(const char *name)
-{
-	for (unsigned i = 0; i < command_docs_count; i++)
-		if (strcmp(command_docs_table[i].name, name) == 0)
-			return &command_docs_table[i];
-	return NULL;
-}
-
-/* Writes the name and the map of a command or subcommand. The caller adds more pairs. */
+/* Writes the name and the map of a command or of its subcommand. The caller adds more pairs. */
 static void
-reply_head(const struct command *c, const char *name, size_t more, struct resp_writer *w)
+reply_head(const struct command *c, const struct subcommand *sub, size_t more,
+	   struct resp_writer *w)
 {
-	static const struct command_docs none = {.syntax = ""};
-	static const struct command_docs help = {.syntax = "", .summary = "Lists the subcommands"};
-	const struct command_docs *docs = command_docs_of(name);
+	const char *syntax = sub != NULL ? sub->syntax : c->syntax;
 	struct key_numbers keys = {0, 0};
-	if (docs == NULL)
-		docs = strstr(name, "|help") != NULL ? &help : &none;
 	while (keys.last + 1 < KEY_SPECS_MAX && c->specs[keys.last + 1].flags != 0)
 		keys.last++;
-	resp_bulk_text(w, name);
-	resp_map(w, 3 + (docs->syntax[0] != '\0') + more);
-	reply_text("summary", span_of(docs->summary != NULL ? docs->summary : c->summary), w);
-	reply_text("since", span_of(docs->since != NULL ? docs->since : c->since), w);
+	resp_bulk_text(w, sub != NULL ? sub->name : c->name);
+	resp_map(w, 3 + (syntax != NULL) + more);
+	reply_text("summary", span_of(sub != NULL ? sub->summary : c->summary), w);
+	reply_text("since", span_of(sub != NULL && sub->since != NULL ? sub->since : c->since), w);
 	reply_text("group", span_of(c->group), w);
-	if (docs->syntax[0] != '\0')
-		reply_arguments(docs->syntax, &keys, w);
+	if (syntax != NULL)
+		reply_arguments(syntax, &keys, w);
 }
 
 static void
 reply_command(const struct command *c, struct resp_writer *w)
 {
-	size_t count = 0;
-	for (unsigned i = 0; i < subcommand_count; i++)
-		count += subcommand_is_of(&subcommand_table[i], c);
-	reply_head(c, c->name, count > 0, w);
-	if (count == 0)
+	reply_head(c, NULL, c->subcommand_count > 0, w);
+	if (c->subcommand_count == 0)
 		return;
 	resp_bulk_text(w, "subcommands");
-	resp_map(w, count);
-	for (unsigned i = 0; i < subcommand_count; i++)
-		if (subcommand_is_of(&subcommand_table[i], c))
-			reply_head(c, subcommand_table[i].name, 0, w);
+	resp_map(w, c->subcommand_count);
+	for (unsigned i = 0; i < c->subcommand_count; i++)
+		reply_head(c, &c->subcommands[i], 0, w);
 }
 
 /* Looks up "get" or "config|get". Returns the command, or NULL, and sets *sub or clears it. */
 static const struct command *
-find_named(const struct server *server, struct span name, const struct subcommand_facts **sub)
+find_named(const struct server *server, struct span name, const struct subcommand **sub)
 {
 	const uint8_t *bar = memchr(name.at, '|', name.len);
 	size_t len = bar != NULL ? (size_t)(bar - name.at) : name.len;
@@ -206,7 +190,7 @@ find_named(const struct server *server, struct span name, const struct subcomman
 	*sub = NULL;
 	if (c == NULL || bar == NULL)
 		return c;
-	*sub = subcommand_facts_of(c->name, (struct span){bar + 1, name.len - len - 1});
+	*sub = subcommand_lookup(c, (struct span){bar + 1, name.len - len - 1});
 	return *sub != NULL ? c : NULL;
 }
 
@@ -214,21 +198,21 @@ find_named(const struct server *server, struct span name, const struct subcomman
 void
 command_docs(struct server *server, struct call *call, struct resp_writer *w)
 {
-	const struct subcommand_facts *sub;
-	unsigned all = call->argc == 2 ? command_count : 0;
+	const struct subcommand *sub;
+	unsigned all = call->argc == 2 ? server->commands.row_count : 0;
 	size_t count = 0;
 	for (unsigned i = 0; i < all; i++)
-		count += command_is_offered(server, &command_table[i]);
+		count += command_is_offered(server, &server->commands.rows[i]);
 	for (uint32_t i = 2; i < call->argc; i++)
 		count += find_named(server, call->argv[i], &sub) != NULL;
 	resp_map(w, count);
 	for (unsigned i = 0; i < all; i++)
-		if (command_is_offered(server, &command_table[i]))
-			reply_command(&command_table[i], w);
+		if (command_is_offered(server, &server->commands.rows[i]))
+			reply_command(&server->commands.rows[i], w);
 	for (uint32_t i = 2; i < call->argc; i++) {
 		const struct command *c = find_named(server, call->argv[i], &sub);
 		if (sub != NULL)
-			reply_head(c, sub->name, 0, w);
+			reply_head(c, sub, 0, w);
 		else if (c != NULL)
 			reply_command(c, w);
 	}

@@ -5,7 +5,9 @@
 #include "app/acl/describe.h"
 #include "app/cmd/command.h"
 #include "app/server/access.h"
+#include "app/server/command_list.h"
 #include "app/server/refuse.h"
+#include "app/server/stats/private_words.h"
 #include "app/server/users.h"
 
 #define SHOWN_MAX 128 /* bytes of a name or rule in an error */
@@ -347,22 +349,61 @@ acl_genpass(struct server *server, struct call *call, struct resp_writer *w)
 	resp_bulk(w, (struct span){digits, len});
 }
 
-void
-cmd_acl(struct server *server, struct call *call, struct resp_writer *w)
+/* ---- the rows ---- */
+
+static enum command_scope
+acl_scope(const struct server *server, const struct call *call)
 {
-	static const struct subcommand subcommands[] = {
-		{"cat",     acl_cat,     -2},
-                {"deluser", acl_deluser, -3},
-		{"dryrun",  acl_dryrun,  -4},
-                {"genpass", acl_genpass, -2},
-		{"getuser", acl_getuser, 3 },
-                {"list",    acl_list,    2 },
-		{"load",    acl_load,    2 },
-                {"log",     acl_log,     -2},
-		{"save",    acl_save,    2 },
-                {"setuser", acl_setuser, -3},
-		{"users",   acl_users,   2 },
-                {"whoami",  acl_whoami,  2 },
-	};
-	run_subcommand(subcommands, sizeof(subcommands) / sizeof(subcommands[0]), server, call, w);
+	if (call->argc == 2 && span_is(call->argv[1], "save") && server->config.aclfile[0] != '\0')
+		return SCOPE_FILE;
+	if (span_is_one_of(call->argv[1],
+			   "deluser load setuser")) /* no identified call may be pending */
+		return SCOPE_STILL;
+	return span_is(call->argv[1], "log") ? SCOPE_BARRIER : SCOPE_CONN;
 }
+
+/* clang-format off */
+static const struct subcommand acl_rows[] = {
+	{"acl|cat", acl_cat, -2, NOSCRIPT | LOADING | STALE, SYNTAX("[category]"),
+	 SUB_ABOUT("6.0.0", "@slow", "Lists the categories, or the commands in one")},
+	{"acl|deluser", acl_deluser, -3, ADMIN | NOSCRIPT | LOADING | STALE,
+	 .tips = "request_policy:all_nodes response_policy:all_succeeded", SYNTAX("username..."),
+	 SUB_ABOUT("6.0.0", "@admin @slow @dangerous",
+		   "Deletes users and disconnects their clients")},
+	{"acl|dryrun", acl_dryrun, -4, ADMIN | NOSCRIPT | LOADING | STALE,
+	 SYNTAX("username command [arg...]"),
+	 SUB_ABOUT("7.0.0", "@admin @slow @dangerous", "Checks whether a user may run a command")},
+	{"acl|genpass", acl_genpass, -2, NOSCRIPT | LOADING | STALE, SYNTAX("[bits/integer]"),
+	 SUB_ABOUT("6.0.0", "@slow", "Generates a random password")},
+	{"acl|getuser", acl_getuser, 3, ADMIN | NOSCRIPT | LOADING | STALE, SYNTAX("username"),
+	 SUB_ABOUT("6.0.0", "@admin @slow @dangerous", "Describes the rules of a user")},
+	HELP_OF("acl", "@slow"),
+	{"acl|list", acl_list, 2, ADMIN | NOSCRIPT | LOADING | STALE,
+	 SUB_ABOUT("6.0.0", "@admin @slow @dangerous", "Lists all users with their rules")},
+	{"acl|load", acl_load, 2, ADMIN | NOSCRIPT | LOADING | STALE,
+	 SUB_ABOUT("6.0.0", "@admin @slow @dangerous",
+		   "Replaces all users with those of the ACL file")},
+	{"acl|log", acl_log, -2, ADMIN | NOSCRIPT | LOADING | STALE,
+	 SYNTAX("[count/integer|RESET]"),
+	 SUB_ABOUT("6.0.0", "@admin @slow @dangerous", "Lists or clears recent denials")},
+	{"acl|save", acl_save, 2, ADMIN | NOSCRIPT | LOADING | STALE,
+	 .tips = "request_policy:all_nodes response_policy:all_succeeded",
+	 SUB_ABOUT("6.0.0", "@admin @slow @dangerous", "Writes all users to the ACL file")},
+	{"acl|setuser", acl_setuser, -3, ADMIN | NOSCRIPT | LOADING | STALE,
+	 .tips = "request_policy:all_nodes response_policy:all_succeeded",
+	 SYNTAX("username [rule...]"),
+	 SUB_ABOUT("6.0.0", "@admin @slow @dangerous", "Creates a user or changes its rules")},
+	{"acl|users", acl_users, 2, ADMIN | NOSCRIPT | LOADING | STALE,
+	 SUB_ABOUT("6.0.0", "@admin @slow @dangerous", "Lists the names of all users")},
+	{"acl|whoami", acl_whoami, 2, NOSCRIPT | LOADING | STALE,
+	 SUB_ABOUT("6.0.0", "@slow", "Returns the user of this connection")},
+};
+
+static const struct command rows[] = {
+	{"acl", run_subcommand, -2, 0, SCOPE_WORDS, .scope_of = acl_scope,
+	 CONTAINER(acl_rows, TRAIT_CHECKS_WORDS), .is_private = acl_word_is_private,
+	 ABOUT("6.0.0", "server", "@slow", "Inspects users and their permissions")},
+};
+/* clang-format on */
+
+const struct command_list acl_commands = COMMAND_LIST(rows);

@@ -8,6 +8,8 @@
 #include "app/cmd/command.h"
 #include "app/cmd/session_text.h"
 #include "app/cmd/version.h"
+#include "app/server/command_list.h"
+#include "app/server/stats/private_words.h"
 #include "app/server/transaction.h"
 #include "app/server/users.h"
 #include "proto/base/elapsed.h"
@@ -15,7 +17,7 @@
 
 #define CLIENT_LINE_MAX 1024 /* bytes of a line of CLIENT LIST, without the names */
 
-void
+static void
 cmd_ping(struct server *server, struct call *call, struct resp_writer *w)
 {
 	(void)server;
@@ -32,14 +34,14 @@ cmd_ping(struct server *server, struct call *call, struct resp_writer *w)
 	}
 }
 
-void
+static void
 cmd_echo(struct server *server, struct call *call, struct resp_writer *w)
 {
 	(void)server;
 	resp_bulk(w, call->argv[1]);
 }
 
-void
+static void
 cmd_quit(struct server *server, struct call *call, struct resp_writer *w)
 {
 	(void)server;
@@ -67,7 +69,7 @@ authenticate(struct server *server, struct call *call, struct span name, struct 
 	return false;
 }
 
-void
+static void
 cmd_auth(struct server *server, struct call *call, struct resp_writer *w)
 {
 	if (call->argc > 3) {
@@ -84,7 +86,7 @@ cmd_auth(struct server *server, struct call *call, struct resp_writer *w)
 		resp_simple(w, "OK");
 }
 
-void
+static void
 cmd_reset(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct session *s = call->session;
@@ -184,7 +186,7 @@ take_hello_options(const struct call *call, struct hello_options *o, struct resp
 }
 
 /* A HELLO that fails changes nothing. */
-void
+static void
 cmd_hello(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct session *session = call->session;
@@ -370,7 +372,7 @@ share_clients(struct server *member, const struct call *call, struct gathered *g
 		}
 }
 
-const struct gather gather_clients = {.size = NULL, .share = share_clients};
+static const struct gather gather_clients = {.size = NULL, .share = share_clients};
 
 /* Our primary, which no member counts among its clients, comes last. */
 static void
@@ -680,29 +682,119 @@ client_setinfo(struct server *server, struct call *call, struct resp_writer *w)
 		resp_simple(w, "OK");
 }
 
-void
-cmd_client(struct server *server, struct call *call, struct resp_writer *w)
+/* ---- the rows ---- */
+
+static enum command_scope
+client_scope(const struct server *server, const struct call *call)
 {
-	static const struct subcommand subcommands[] = {
-		{"caching",       client_caching,       3 },
-		{"capa",          client_capa,          -3},
-		{"getname",       client_getname,       2 },
-		{"getredir",      client_getredir,      2 },
-		{"id",            client_id,            2 },
-		{"import-source", client_import_source, 3 },
-		{"info",          client_info,          2 },
-		{"kill",          client_kill,          -3},
-		{"list",          client_list,          -2},
-		{"no-evict",      client_no_evict,      3 },
-		{"no-touch",      client_no_touch,      3 },
-		{"pause",         client_pause,         -3},
-		{"reply",         client_reply,         3 },
-		{"setinfo",       client_setinfo,       4 },
-		{"setname",       client_setname,       3 },
-		{"tracking",      client_tracking,      -3},
-		{"trackinginfo",  client_trackinginfo,  2 },
-		{"unblock",       client_unblock,       -3},
-		{"unpause",       client_unpause,       2 },
-	};
-	run_subcommand(subcommands, sizeof(subcommands) / sizeof(subcommands[0]), server, call, w);
+	(void)server;
+	if (span_is(call->argv[1], "list"))
+		return SCOPE_GATHER;
+	return span_is_one_of(call->argv[1], "kill pause unpause unblock tracking") ? SCOPE_BARRIER
+										    : SCOPE_CONN;
 }
+
+/* clang-format off */
+#define CLIENT_TYPE "(NORMAL|PRIMARY|MASTER|REPLICA|SLAVE|PUBSUB)"
+#define NEGATABLE(not) \
+	not "ID:id/integer...|" not "TYPE:" CLIENT_TYPE "|" not "USER:username|" \
+	not "ADDR:address|" not "LADDR:address|" not "IP:ip|" not "NAME:name|" not "FLAGS:flags|" \
+	not "LIB-NAME:name|" not "LIB-VER:version|" not "DB:db/integer|" not "CAPA:capa|"
+#define FILTER \
+	NEGATABLE("") NEGATABLE("NOT-") "MAXAGE:seconds/integer|IDLE:seconds/integer|SKIPME:(YES|NO)"
+
+static const struct subcommand client_rows[] = {
+	{"client|caching", client_caching, 3, NOSCRIPT | LOADING | STALE, SYNTAX("(YES|NO)"),
+	 SUB_ABOUT("6.0.0", "@slow @connection",
+		   "Decides whether the keys of the next command are tracked")},
+	{"client|capa", client_capa, -3, NOSCRIPT | LOADING | STALE | ALLOW_BUSY, .of_valkey = true,
+	 SYNTAX("capability..."),
+	 SUB_ABOUT("8.0.0", "@slow @connection", "Announces what this client supports")},
+	{"client|getname", client_getname, 2, NOSCRIPT | LOADING | STALE,
+	 SUB_ABOUT("2.6.9", "@slow @connection", "Returns the name of this connection")},
+	{"client|getredir", client_getredir, 2, NOSCRIPT | LOADING | STALE,
+	 SUB_ABOUT("6.0.0", "@slow @connection",
+		   "Returns the ID of the client that gets this one's invalidations")},
+	HELP_OF("client", "@slow @connection"),
+	{"client|id", client_id, 2, NOSCRIPT | LOADING | STALE,
+	 SUB_ABOUT("5.0.0", "@slow @connection", "Returns the ID of this connection")},
+	{"client|import-source", client_import_source, 3, NOSCRIPT | LOADING | STALE,
+	 .of_valkey = true, SYNTAX("(ON|OFF)"),
+	 SUB_ABOUT("8.1.0", "@slow @connection",
+		   "Lets this connection see expired keys in import mode")},
+	{"client|info", client_info, 2, NOSCRIPT | LOADING | STALE,
+	 .tips = "nondeterministic_output",
+	 SUB_ABOUT("6.2.0", "@slow @connection", "Describes this connection")},
+	{"client|kill", client_kill, -3, ADMIN | NOSCRIPT | LOADING | STALE,
+	 SYNTAX("(address|(" FILTER ")...)"),
+	 SUB_ABOUT("2.4.0", "@admin @slow @dangerous @connection",
+		   "Closes the connections that match")},
+	{"client|list", client_list, -2, ADMIN | NOSCRIPT | LOADING | STALE,
+	 .tips = "nondeterministic_output", SYNTAX("[" FILTER "]..."),
+	 SUB_ABOUT("2.4.0", "@admin @slow @dangerous @connection",
+		   "Describes the connections that match")},
+	{"client|no-evict", client_no_evict, 3, ADMIN | NOSCRIPT | LOADING | STALE,
+	 SYNTAX("(ON|OFF)"),
+	 SUB_ABOUT("7.0.0", "@admin @slow @dangerous @connection",
+		   "Exempts this connection from client eviction")},
+	{"client|no-touch", client_no_touch, 3, NOSCRIPT | LOADING | STALE, SYNTAX("(ON|OFF)"),
+	 SUB_ABOUT("7.2.0", "@slow @connection",
+		   "Keeps this connection's reads from affecting eviction")},
+	{"client|pause", client_pause, -3, ADMIN | NOSCRIPT | LOADING | STALE,
+	 SYNTAX("timeout/integer [WRITE|ALL]"),
+	 SUB_ABOUT("3.0.0", "@admin @slow @dangerous @connection",
+		   "Delays all commands, or writes, for some time")},
+	{"client|reply", client_reply, 3, NOSCRIPT | LOADING | STALE, SYNTAX("(ON|OFF|SKIP)"),
+	 SUB_ABOUT("3.2.0", "@slow @connection", "Turns replies off or on, or skips one")},
+	{"client|setinfo", client_setinfo, 4, NOSCRIPT | LOADING | STALE,
+	 .tips = "request_policy:all_nodes response_policy:all_succeeded",
+	 SYNTAX("(LIB-NAME:libname|LIB-VER:libver)"),
+	 SUB_ABOUT("7.2.0", "@slow @connection",
+		   "Records the name or version of the client library")},
+	{"client|setname", client_setname, 3, NOSCRIPT | LOADING | STALE, SYNTAX("connection-name"),
+	 SUB_ABOUT("2.6.9", "@slow @connection", "Names this connection")},
+	{"client|tracking", client_tracking, -3, NOSCRIPT | LOADING | STALE,
+	 SYNTAX("(ON|OFF) [REDIRECT:client-id/integer] [PREFIX:prefix,...] [BCAST] [OPTIN] "
+		"[OPTOUT] [NOLOOP]"),
+	 SUB_ABOUT("6.0.0", "@slow @connection", "Turns invalidation messages on or off")},
+	{"client|trackinginfo", client_trackinginfo, 2, NOSCRIPT | LOADING | STALE,
+	 SUB_ABOUT("6.2.0", "@slow @connection",
+		   "Describes the tracking settings of this connection")},
+	{"client|unblock", client_unblock, -3, ADMIN | NOSCRIPT | LOADING | STALE,
+	 SYNTAX("client-id/integer [TIMEOUT|ERROR]"),
+	 SUB_ABOUT("5.0.0", "@admin @slow @dangerous @connection",
+		   "Ends the wait of a blocked client")},
+	{"client|unpause", client_unpause, 2, ADMIN | NOSCRIPT | LOADING | STALE,
+	 SUB_ABOUT("6.2.0", "@admin @slow @dangerous @connection", "Ends CLIENT PAUSE")},
+};
+
+static const struct command rows[] = {
+	{"auth", cmd_auth, -2, NOSCRIPT | LOADING | STALE | FAST | NO_AUTH | ALLOW_BUSY, SCOPE_CONN,
+	 .traits = TRAIT_STANDS_ALONE, .is_private = auth_word_is_private,
+	 SYNTAX("[username] password"),
+	 ABOUT("1.0.0", "connection", "@fast @connection", "Authenticates the client")},
+	{"client", run_subcommand, -2, 0, SCOPE_WORDS, .scope_of = client_scope,
+	 .gather = &gather_clients,
+	 CONTAINER(client_rows, TRAIT_STANDS_ALONE | TRAIT_CHECKS_WORDS | TRAIT_ENDS_SILENCE),
+	 ABOUT("2.4.0", "connection", "@slow", "Inspects and manages client connections")},
+	{"echo", cmd_echo, 2, LOADING | STALE | FAST, SCOPE_CONN, SYNTAX("message"),
+	 ABOUT("1.0.0", "connection", "@fast @connection", "Returns its argument")},
+	{"hello", cmd_hello, -1, NOSCRIPT | LOADING | STALE | FAST | NO_AUTH | ALLOW_BUSY,
+	 SCOPE_CONN, .traits = TRAIT_STANDS_ALONE, .is_private = hello_word_is_private,
+	 SYNTAX("[protover/integer [AUTH:(username password)] [SETNAME:clientname]]"),
+	 ABOUT("6.0.0", "connection", "@fast @connection",
+	       "Selects the protocol version and describes the server")},
+	{"ping", cmd_ping, -1, FAST, SCOPE_CONN, .traits = TRAIT_PROBES | TRAIT_WHILE_SUBSCRIBED,
+	 .tips = "request_policy:all_shards response_policy:all_succeeded", SYNTAX("[message]"),
+	 ABOUT("1.0.0", "connection", "@fast @connection", "Checks that the server responds")},
+	{"quit", cmd_quit, -1, NOSCRIPT | LOADING | STALE | FAST | NO_AUTH | ALLOW_BUSY, SCOPE_CONN,
+	 .traits = TRAIT_STANDS_ALONE | TRAIT_AT_ONCE | TRAIT_WHILE_SUBSCRIBED,
+	 ABOUT("1.0.0", "connection", "@fast @connection", "Closes the connection")},
+	{"reset", cmd_reset, 1, NOSCRIPT | LOADING | STALE | FAST | NO_AUTH | ALLOW_BUSY,
+	 SCOPE_CONN,
+	 .traits = TRAIT_STANDS_ALONE | TRAIT_AT_ONCE | TRAIT_RESETS | TRAIT_WHILE_SUBSCRIBED,
+	 ABOUT("6.2.0", "connection", "@fast @connection", "Resets the state of the connection")},
+};
+/* clang-format on */
+
+const struct command_list connection_commands = COMMAND_LIST(rows);

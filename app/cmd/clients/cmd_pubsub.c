@@ -1,5 +1,6 @@
 /* app/cmd/clients/cmd_pubsub.c - SUBSCRIBE and its like, PUBLISH, PUBSUB. */
 #include "app/cmd/command.h"
+#include "app/server/command_list.h"
 #include "proto/base/glob.h"
 
 static uint32_t
@@ -58,37 +59,37 @@ unsubscribe(struct server *server, struct call *call, enum channel_kind kind, st
 	}
 }
 
-void
+static void
 cmd_subscribe(struct server *server, struct call *call, struct resp_writer *w)
 {
 	subscribe(server, call, CHANNEL_PLAIN, w);
 }
 
-void
+static void
 cmd_psubscribe(struct server *server, struct call *call, struct resp_writer *w)
 {
 	subscribe(server, call, CHANNEL_PATTERN, w);
 }
 
-void
+static void
 cmd_ssubscribe(struct server *server, struct call *call, struct resp_writer *w)
 {
 	subscribe(server, call, CHANNEL_SHARD, w);
 }
 
-void
+static void
 cmd_unsubscribe(struct server *server, struct call *call, struct resp_writer *w)
 {
 	unsubscribe(server, call, CHANNEL_PLAIN, w);
 }
 
-void
+static void
 cmd_punsubscribe(struct server *server, struct call *call, struct resp_writer *w)
 {
 	unsubscribe(server, call, CHANNEL_PATTERN, w);
 }
 
-void
+static void
 cmd_sunsubscribe(struct server *server, struct call *call, struct resp_writer *w)
 {
 	unsubscribe(server, call, CHANNEL_SHARD, w);
@@ -107,13 +108,13 @@ publish(struct server *server, struct call *call, enum channel_kind kind, struct
 		feed_instead(server, call->argv, call->argc);
 }
 
-void
+static void
 cmd_publish(struct server *server, struct call *call, struct resp_writer *w)
 {
 	publish(server, call, CHANNEL_PLAIN, w);
 }
 
-void
+static void
 cmd_spublish(struct server *server, struct call *call, struct resp_writer *w)
 {
 	publish(server, call, CHANNEL_SHARD, w);
@@ -199,15 +200,55 @@ pubsub_numpat(struct server *server, struct call *call, struct resp_writer *w)
 	resp_integer(w, (int64_t)pubsub_total(server->group, CHANNEL_PATTERN));
 }
 
-void
-cmd_pubsub(struct server *server, struct call *call, struct resp_writer *w)
-{
-	static const struct subcommand subcommands[] = {
-		{"channels",      pubsub_channels,      -2},
-		{"numpat",        pubsub_numpat,        2 },
-		{"numsub",        pubsub_numsub,        -2},
-		{"shardchannels", pubsub_shardchannels, -2},
-		{"shardnumsub",   pubsub_shardnumsub,   -2},
-	};
-	run_subcommand(subcommands, sizeof(subcommands) / sizeof(subcommands[0]), server, call, w);
-}
+/* ---- the rows ---- */
+
+/* clang-format off */
+static const struct subcommand pubsub_rows[] = {
+	{"pubsub|channels", pubsub_channels, -2, PUBSUB | LOADING | STALE,
+	 SYNTAX("[pattern/pattern]"),
+	 SUB_ABOUT("2.8.0", "@pubsub @slow", "Lists the channels that have subscribers")},
+	HELP_OF("pubsub", "@slow"),
+	{"pubsub|numpat", pubsub_numpat, 2, PUBSUB | LOADING | STALE,
+	 SUB_ABOUT("2.8.0", "@pubsub @slow", "Counts the subscribed patterns")},
+	{"pubsub|numsub", pubsub_numsub, -2, PUBSUB | LOADING | STALE, SYNTAX("[channel...]"),
+	 SUB_ABOUT("2.8.0", "@pubsub @slow", "Counts the subscribers of channels")},
+	{"pubsub|shardchannels", pubsub_shardchannels, -2, PUBSUB | LOADING | STALE,
+	 SYNTAX("[pattern/pattern]"),
+	 SUB_ABOUT("7.0.0", "@pubsub @slow", "Lists the shard channels that have subscribers")},
+	{"pubsub|shardnumsub", pubsub_shardnumsub, -2, PUBSUB | LOADING | STALE,
+	 SYNTAX("[shardchannel...]"),
+	 SUB_ABOUT("7.0.0", "@pubsub @slow", "Counts the subscribers of shard channels")},
+};
+
+static const struct command rows[] = {
+	{"psubscribe", cmd_psubscribe, -2, PUBSUB | NOSCRIPT | LOADING | STALE, SCOPE_BARRIER,
+	 .channels = CHANNELS_PATTERNS, SYNTAX("pattern/pattern..."),
+	 ABOUT("2.0.0", "pubsub", "@pubsub @slow", "Subscribes to channels that match patterns")},
+	{"publish", cmd_publish, 3, PUBSUB | LOADING | STALE | FAST | MAY_REPLICATE, SCOPE_CHANNELS,
+	 .channels = CHANNELS_FIRST, SYNTAX("channel message"),
+	 ABOUT("2.0.0", "pubsub", "@pubsub @fast", "Sends a message to a channel")},
+	{"pubsub", run_subcommand, -2, 0, SCOPE_CHANNELS,
+	 CONTAINER(pubsub_rows, TRAIT_CHECKS_WORDS),
+	 ABOUT("2.8.0", "pubsub", "@slow", "Inspects channels and their subscribers")},
+	{"punsubscribe", cmd_punsubscribe, -1, PUBSUB | NOSCRIPT | LOADING | STALE, SCOPE_BARRIER,
+	 SYNTAX("[pattern/pattern...]"),
+	 ABOUT("2.0.0", "pubsub", "@pubsub @slow", "Unsubscribes from patterns")},
+	{"spublish", cmd_spublish, 3, PUBSUB | LOADING | STALE | FAST | MAY_REPLICATE, SCOPE_SLOT,
+	 KEY(NOT), .channels = CHANNELS_FIRST, SYNTAX("shardchannel message"),
+	 ABOUT("7.0.0", "pubsub", "@pubsub @fast", "Sends a message to a shard's channel")},
+	{"ssubscribe", cmd_ssubscribe, -2, PUBSUB | NOSCRIPT | LOADING | STALE, SCOPE_CHANNELS,
+	 KEYS(NOT), .channels = CHANNELS_ALL, SYNTAX("shardchannel..."),
+	 ABOUT("7.0.0", "pubsub", "@pubsub @slow", "Subscribes to channels of a shard")},
+	{"subscribe", cmd_subscribe, -2, PUBSUB | NOSCRIPT | LOADING | STALE, SCOPE_CHANNELS,
+	 .channels = CHANNELS_ALL, SYNTAX("channel..."),
+	 ABOUT("2.0.0", "pubsub", "@pubsub @slow", "Subscribes to channels")},
+	{"sunsubscribe", cmd_sunsubscribe, -1, PUBSUB | NOSCRIPT | LOADING | STALE, SCOPE_CHANNELS,
+	 KEYS(NOT), SYNTAX("[shardchannel...]"),
+	 ABOUT("7.0.0", "pubsub", "@pubsub @slow", "Unsubscribes from channels of a shard")},
+	{"unsubscribe", cmd_unsubscribe, -1, PUBSUB | NOSCRIPT | LOADING | STALE, SCOPE_CHANNELS,
+	 SYNTAX("[channel...]"),
+	 ABOUT("2.0.0", "pubsub", "@pubsub @slow", "Unsubscribes from channels")},
+};
+/* clang-format on */
+
+const struct command_list pubsub_commands = COMMAND_LIST(rows);

@@ -1,5 +1,7 @@
 /* app/cmd/scripts/cmd_eval.c - EVAL, EVALSHA, FCALL, their _RO forms, and SCRIPT. */
+#include "app/cmd/scripts.h"
 #include "app/cmd/scripts/busy.h"
+#include "app/server/command_list.h"
 #include "proto/base/number.h"
 
 /* False: the error has been written. */
@@ -38,7 +40,7 @@ start_of_script(struct script *script, struct script_start *out)
 	};
 }
 
-bool
+static bool
 script_by_text(const struct server *server, const struct call *call, struct script_start *out)
 {
 	struct script *script = scripting_find_text(server->scripting, call->argv[1]);
@@ -49,7 +51,7 @@ script_by_text(const struct server *server, const struct call *call, struct scri
 	return script != NULL;
 }
 
-bool
+static bool
 script_by_digest(const struct server *server, const struct call *call, struct script_start *out)
 {
 	struct script *script = scripting_find_name(server->scripting, call->argv[1]);
@@ -136,7 +138,7 @@ find_or_learn(struct scripting *s, struct span text, struct resp_writer *w)
 	return script;
 }
 
-void
+static void
 cmd_eval(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct script_start start;
@@ -157,7 +159,7 @@ cmd_eval(struct server *server, struct call *call, struct resp_writer *w)
 		server->scripts_overfull = true;
 }
 
-void
+static void
 cmd_evalsha(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct script_start start;
@@ -177,7 +179,7 @@ cmd_evalsha(struct server *server, struct call *call, struct resp_writer *w)
 	}
 }
 
-void
+static void
 cmd_fcall(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct script_start start;
@@ -260,16 +262,68 @@ script_debug(struct server *server, struct call *call, struct resp_writer *w)
 	}
 }
 
-void
-cmd_script(struct server *server, struct call *call, struct resp_writer *w)
+/* ---- the rows ---- */
+
+static enum command_scope
+script_scope(const struct server *server, const struct call *call)
 {
-	static const struct subcommand subcommands[] = {
-		{"debug",  script_debug,  3 },
-                {"exists", script_exists, -3},
-		{"flush",  script_flush,  -2},
-                {"kill",   script_kill,   2 },
-		{"load",   script_load,   3 },
-                {"show",   script_show,   3 },
-	};
-	run_subcommand(subcommands, sizeof(subcommands) / sizeof(subcommands[0]), server, call, w);
+	(void)server;
+	return span_is(call->argv[1], "flush") ? SCOPE_BARRIER : SCOPE_CONN;
 }
+
+/* clang-format off */
+#define SCRIPT_FLAGS (NOSCRIPT | STALE | COMMAND_SKIP_MONITOR | COMMAND_NO_MANDATORY_KEYS)
+#define SCRIPT_BY(what) \
+	FEED(INNER), .traits = TRAIT_RUNS_SCRIPT | TRAIT_STANDS_ALONE, .find_script = script_by_##what
+
+static const struct subcommand script_rows[] = {
+	{"script|debug", script_debug, 3, NOSCRIPT, SYNTAX("(YES|SYNC|NO)"),
+	 SUB_ABOUT("3.2.0", "@slow @scripting",
+		   "Makes this connection refuse scripts, because there is no debugger")},
+	{"script|exists", script_exists, -3, NOSCRIPT,
+	 .tips = "request_policy:all_shards response_policy:agg_logical_and", SYNTAX("sha1..."),
+	 SUB_ABOUT("2.6.0", "@slow @scripting", "Checks whether scripts are cached")},
+	{"script|flush", script_flush, -2, NOSCRIPT,
+	 .tips = "request_policy:all_nodes response_policy:all_succeeded", SYNTAX("[ASYNC|SYNC]"),
+	 SUB_ABOUT("2.6.0", "@slow @scripting", "Empties the script cache")},
+	HELP_OF("script", "@slow @scripting"),
+	{"script|kill", script_kill, 2, NOSCRIPT | ALLOW_BUSY,
+	 .tips = "request_policy:all_shards response_policy:one_succeeded",
+	 SUB_ABOUT("2.6.0", "@slow @scripting", "Ends a long script that has not written")},
+	{"script|load", script_load, 3, NOSCRIPT | STALE,
+	 .tips = "request_policy:all_nodes response_policy:all_succeeded", SYNTAX("script"),
+	 SUB_ABOUT("2.6.0", "@slow @scripting", "Adds a script to the cache")},
+	{"script|show", script_show, 3, NOSCRIPT | STALE, .of_valkey = true, SYNTAX("sha1"),
+	 SUB_ABOUT("8.0.0", "@slow @scripting", "Returns the text of a cached script")},
+};
+
+static const struct command rows[] = {
+	{"eval", cmd_eval, -3, SCRIPT_FLAGS | MAY_REPLICATE, SCOPE_SCRIPT,
+	 COUNTED(2, RW | ACCESS | UPDATE), SCRIPT_BY(text),
+	 SYNTAX("script numkeys/integer [key...] [arg...]"),
+	 ABOUT("2.6.0", "scripting", "@slow @scripting", "Runs a script")},
+	{"eval_ro", cmd_eval, -3, READONLY | SCRIPT_FLAGS, SCOPE_SCRIPT, COUNTED(2, RO | ACCESS),
+	 SCRIPT_BY(text), SYNTAX("script numkeys/integer [key...] [arg...]"),
+	 ABOUT("7.0.0", "scripting", "@slow @scripting", "Runs a read-only script")},
+	{"evalsha", cmd_evalsha, -3, SCRIPT_FLAGS | MAY_REPLICATE, SCOPE_SCRIPT,
+	 COUNTED(2, RW | ACCESS | UPDATE), SCRIPT_BY(digest),
+	 SYNTAX("sha1 numkeys/integer [key...] [arg...]"),
+	 ABOUT("2.6.0", "scripting", "@slow @scripting", "Runs a script by its SHA-1")},
+	{"evalsha_ro", cmd_evalsha, -3, READONLY | SCRIPT_FLAGS, SCOPE_SCRIPT,
+	 COUNTED(2, RO | ACCESS), SCRIPT_BY(digest),
+	 SYNTAX("sha1 numkeys/integer [key...] [arg...]"),
+	 ABOUT("7.0.0", "scripting", "@slow @scripting", "Runs a read-only script by its SHA-1")},
+	{"fcall", cmd_fcall, -3, SCRIPT_FLAGS | MAY_REPLICATE, SCOPE_SCRIPT,
+	 COUNTED(2, RW | ACCESS | UPDATE), SCRIPT_BY(function),
+	 SYNTAX("function numkeys/integer [key...] [arg...]"),
+	 ABOUT("7.0.0", "scripting", "@slow @scripting", "Runs a library function")},
+	{"fcall_ro", cmd_fcall, -3, READONLY | SCRIPT_FLAGS, SCOPE_SCRIPT, COUNTED(2, RO | ACCESS),
+	 SCRIPT_BY(function), SYNTAX("function numkeys/integer [key...] [arg...]"),
+	 ABOUT("7.0.0", "scripting", "@slow @scripting", "Runs a read-only library function")},
+	{"script", run_subcommand, -2, 0, SCOPE_WORDS, .scope_of = script_scope,
+	 CONTAINER(script_rows, TRAIT_CHECKS_WORDS),
+	 ABOUT("2.6.0", "scripting", "@slow", "Inspects and manages the script cache")},
+};
+/* clang-format on */
+
+const struct command_list eval_commands = COMMAND_LIST(rows);

@@ -4,6 +4,7 @@
 
 #include "app/cmd/scripts/busy.h"
 #include "app/cmd/scripts/functions.h"
+#include "app/server/command_list.h"
 #include "proto/base/crc64.h"
 #include "proto/base/glob.h"
 #include "proto/rdb/dump.h"
@@ -290,18 +291,53 @@ function_kill(struct server *server, struct call *call, struct resp_writer *w)
 	scripts_kill(server->group, SCRIPT_FUNCTION, w);
 }
 
-void
-cmd_function(struct server *server, struct call *call, struct resp_writer *w)
+/* ---- the rows ---- */
+
+static enum command_scope
+function_scope(const struct server *server, const struct call *call)
 {
-	static const struct subcommand subcommands[] = {
-		{"delete",  function_delete,  3 },
-                {"dump",    function_dump,    2 },
-		{"flush",   function_flush,   -2},
-                {"kill",    function_kill,    2 },
-		{"list",    function_list,    -2},
-                {"load",    function_load,    -3},
-		{"restore", function_restore, -3},
-                {"stats",   function_stats,   2 },
-	};
-	run_subcommand(subcommands, sizeof(subcommands) / sizeof(subcommands[0]), server, call, w);
+	(void)server;
+	return span_is_one_of(call->argv[1], "delete flush load restore") ? SCOPE_BARRIER
+									  : SCOPE_CONN;
 }
+
+/* clang-format off */
+static const struct subcommand function_rows[] = {
+	{"function|delete", function_delete, 3, WRITE | NOSCRIPT,
+	 .tips = "request_policy:all_shards response_policy:all_succeeded", SYNTAX("library-name"),
+	 SUB_ABOUT("7.0.0", "@write @slow @scripting", "Deletes a library")},
+	{"function|dump", function_dump, 2, NOSCRIPT,
+	 SUB_ABOUT("7.0.0", "@slow @scripting", "Serializes all libraries")},
+	{"function|flush", function_flush, -2, WRITE | NOSCRIPT,
+	 .tips = "request_policy:all_shards response_policy:all_succeeded", SYNTAX("[ASYNC|SYNC]"),
+	 SUB_ABOUT("7.0.0", "@write @slow @scripting", "Deletes all libraries")},
+	HELP_OF("function", "@slow @scripting"),
+	{"function|kill", function_kill, 2, NOSCRIPT | ALLOW_BUSY,
+	 .tips = "request_policy:all_shards response_policy:one_succeeded",
+	 SUB_ABOUT("7.0.0", "@slow @scripting", "Ends a long function that has not written")},
+	{"function|list", function_list, -2, NOSCRIPT, .tips = "nondeterministic_output_order",
+	 SYNTAX("[LIBRARYNAME:library-name-pattern] [WITHCODE]"),
+	 SUB_ABOUT("7.0.0", "@slow @scripting", "Describes the libraries and their functions")},
+	{"function|load", function_load, -3, WRITE | DENYOOM | NOSCRIPT,
+	 .tips = "request_policy:all_shards response_policy:all_succeeded",
+	 SYNTAX("[REPLACE] function-code"),
+	 SUB_ABOUT("7.0.0", "@write @slow @scripting", "Adds a library")},
+	{"function|restore", function_restore, -3, WRITE | DENYOOM | NOSCRIPT,
+	 .tips = "request_policy:all_shards response_policy:all_succeeded",
+	 SYNTAX("serialized-value [FLUSH|APPEND|REPLACE]"),
+	 SUB_ABOUT("7.0.0", "@write @slow @scripting", "Adds the libraries of a FUNCTION DUMP")},
+	{"function|stats", function_stats, 2, NOSCRIPT | ALLOW_BUSY,
+	 .tips = "nondeterministic_output request_policy:all_shards response_policy:special",
+	 SUB_ABOUT("7.0.0", "@slow @scripting",
+		   "Describes the running function, and counts libraries")},
+};
+
+static const struct command rows[] = {
+	{"function", run_subcommand, -2, 0, SCOPE_WORDS, FEED(HANDLER), EVENTS(SILENT),
+	 .scope_of = function_scope,
+	 CONTAINER(function_rows, TRAIT_CHECKS_WORDS | TRAIT_HAS_LIBRARIES),
+	 ABOUT("7.0.0", "scripting", "@slow", "Inspects and manages function libraries")},
+};
+/* clang-format on */
+
+const struct command_list function_commands = COMMAND_LIST(rows);

@@ -4,6 +4,8 @@
 
 #include "app/cmd/command.h"
 #include "app/cmd/values/bits.h"
+#include "app/server/command_list.h"
+#include "app/server/room.h"
 #include "proto/base/number.h"
 
 #define ERROR_BIT_OFFSET "ERR bit offset is not an integer or out of range"
@@ -54,7 +56,7 @@ has_bit(struct span value, uint64_t bit)
 	return value.len > bit / 8;
 }
 
-void
+static void
 cmd_getbit(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct bit_field bit = {.width = 1};
@@ -65,7 +67,7 @@ cmd_getbit(struct server *server, struct call *call, struct resp_writer *w)
 		resp_integer(w, bits_read(value_of(e), &bit));
 }
 
-void
+static void
 cmd_setbit(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct bit_field bit = {.width = 1};
@@ -140,7 +142,7 @@ take_range(const struct call *call, uint32_t at, struct bit_range *r, struct res
 	       (count < 2 || take_integer(call->argv[at + 1], &r->end, w));
 }
 
-void
+static void
 cmd_bitcount(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct bit_range r;
@@ -159,7 +161,7 @@ cmd_bitcount(struct server *server, struct call *call, struct resp_writer *w)
 		     r.empty ? 0 : (int64_t)bits_count(value, (uint64_t)r.start, (uint64_t)r.end));
 }
 
-void
+static void
 cmd_bitpos(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct bit_range r;
@@ -297,7 +299,7 @@ check_sources(enum bit_operation operation, uint32_t sources, struct resp_writer
 }
 
 /* For the operations that Redis 7.0 does not have, replicas get the result. */
-void
+static void
 cmd_bitop(struct server *server, struct call *call, struct resp_writer *w)
 {
 	enum bit_operation operation = bit_operation_of(call->argv[1]);
@@ -492,7 +494,7 @@ fields_change(struct server *server, struct call *call, struct span value, struc
 	return false;
 }
 
-void
+static void
 cmd_bitfield(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct field_operation o = {.overflow = BIT_WRAP};
@@ -527,3 +529,44 @@ cmd_bitfield(struct server *server, struct call *call, struct resp_writer *w)
 	if (changes > 0)
 		keyspace_count_changes(server->keys, changes - 1);
 }
+
+/* ---- the rows ---- */
+
+/* clang-format off */
+static const struct command rows[] = {
+	{"bitcount", cmd_bitcount, -2, READONLY, SCOPE_SLOT, KEY(RO | ACCESS),
+	 SYNTAX("key [start/integer [end/integer [BYTE|BIT]]]"),
+	 ABOUT("2.6.0", "bitmap", "@read @bitmap @slow", "Counts the one bits of a string")},
+	{"bitfield", cmd_bitfield, -2, WRITE | DENYOOM, SCOPE_SLOT,
+	 KEY(RW | ACCESS | UPDATE | VARIABLE), .string_end = room_end_of_bitfield,
+	 .key_flags = bitfield_key_flags, FEED(SAME), EVENT(NAMED, STRING, "setbit"),
+	 SYNTAX("key [(GET:(encoding offset/integer)|([OVERFLOW:(WRAP|SAT|FAIL)] (SET:(encoding "
+		"offset/integer value/integer)|INCRBY:(encoding offset/integer "
+		"increment/integer))))...]"),
+	 ABOUT("3.2.0", "bitmap", "@write @bitmap @slow",
+	       "Reads, sets and adds integers of any width inside a string")},
+	{"bitfield_ro", cmd_bitfield, -2, READONLY | FAST, SCOPE_SLOT, KEY(RO | ACCESS),
+	 SYNTAX("key [GET:(encoding offset/integer),...]"),
+	 ABOUT("6.0.0", "bitmap", "@read @bitmap @fast",
+	       "Reads integers of any width inside a string")},
+	{"bitop", cmd_bitop, -4, WRITE | DENYOOM, SCOPE_SLOT, KEYS_AT(2, -1, 1),
+	 SPECS({OW | UPDATE, 2, 0, 1}, {RO | ACCESS, 3, -1, 1}), FEED(HANDLER),
+	 EVENT(STORED, STRING, "set"),
+	 SYNTAX("(AND|OR|XOR|NOT|DIFF|DIFF1|ANDOR|ONE) destkey/key key..."),
+	 ABOUT("2.6.0", "bitmap", "@write @bitmap @slow",
+	       "Combines strings bit by bit into another")},
+	{"bitpos", cmd_bitpos, -3, READONLY, SCOPE_SLOT, KEY(RO | ACCESS),
+	 SYNTAX("key bit/integer [start/integer [end/integer [BYTE|BIT]]]"),
+	 ABOUT("2.8.7", "bitmap", "@read @bitmap @slow",
+	       "Finds the first bit that is set or clear")},
+	{"getbit", cmd_getbit, 3, READONLY | FAST, SCOPE_SLOT, KEY(RO | ACCESS),
+	 SYNTAX("key offset/integer"),
+	 ABOUT("2.2.0", "bitmap", "@read @bitmap @fast", "Reads one bit of a string")},
+	{"setbit", cmd_setbit, 4, WRITE | DENYOOM, SCOPE_SLOT, KEY(RW | ACCESS | UPDATE),
+	 FEED(SAME), .string_end = room_end_of_setbit, EVENT(NAMED, STRING, "setbit"),
+	 SYNTAX("key offset/integer value/integer"),
+	 ABOUT("2.2.0", "bitmap", "@write @bitmap @slow", "Sets one bit of a string")},
+};
+/* clang-format on */
+
+const struct command_list bitmap_commands = COMMAND_LIST(rows);

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "app/cmd/values/key_scan.h"
+#include "app/server/command_list.h"
 #include "app/server/refuse.h"
 #include "app/store/slot_table.h"
 #include "proto/base/crc16.h"
@@ -98,7 +99,7 @@ check_type_name(struct span name, struct resp_writer *w)
 	return false;
 }
 
-void
+static void
 cmd_clusterscan(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct key_scan scan = {.reply_cursor = reply_cursor};
@@ -127,3 +128,19 @@ cmd_clusterscan(struct server *server, struct call *call, struct resp_writer *w)
 		key_scan_reply(server, call, &scan, w);
 	}
 }
+
+/* ---- the rows ---- */
+
+/* clang-format off */
+static const struct command rows[] = {
+	{"clusterscan", cmd_clusterscan, -2, READONLY, SCOPE_SCAN, KEY(NOT),
+	 .traits = TRAIT_ALL_SLOTS,
+	 .tips = "nondeterministic_output request_policy:special response_policy:special",
+	 .of_valkey = true,
+	 SYNTAX("cursor [MATCH:match-pattern/pattern] [COUNT:count/integer] [TYPE:type] "
+		"[SLOT:slot/integer]"),
+	 ABOUT("9.1.0", "cluster", "@keyspace @read @slow", "Iterates over the keys of a cluster")},
+};
+/* clang-format on */
+
+const struct command_list clusterscan_commands = COMMAND_LIST(rows);

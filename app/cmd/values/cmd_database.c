@@ -2,19 +2,20 @@
 #include <limits.h>
 
 #include "app/cmd/command.h"
+#include "app/server/command_list.h"
 #include "app/server/refuse.h"
 #include "proto/base/number.h"
 
 /* ---- numbers of databases ---- */
 
-uint32_t
+static uint32_t
 select_database_at(const struct span *argv, uint32_t argc)
 {
 	(void)argv, (void)argc;
 	return 1;
 }
 
-uint32_t
+static uint32_t
 move_database_at(const struct span *argv, uint32_t argc)
 {
 	(void)argv, (void)argc;
@@ -22,7 +23,7 @@ move_database_at(const struct span *argv, uint32_t argc)
 }
 
 /* The last DB option counts. */
-uint32_t
+static uint32_t
 copy_database_at(const struct span *argv, uint32_t argc)
 {
 	uint32_t at = 0;
@@ -73,7 +74,7 @@ check_mode(struct server *server, const char *what, struct resp_writer *w)
 
 /* ---- SELECT, SWAPDB ---- */
 
-void
+static void
 cmd_select(struct server *server, struct call *call, struct resp_writer *w)
 {
 	int64_t db;
@@ -101,7 +102,7 @@ swap(struct server *server, struct call *call, uint32_t first, uint32_t second,
 	resp_simple(w, "OK");
 }
 
-void
+static void
 cmd_swapdb(struct server *server, struct call *call, struct resp_writer *w)
 {
 	const struct span *argv = call->argv;
@@ -161,7 +162,7 @@ check_target(const struct call *call, const struct target *to, struct resp_write
 	return !same;
 }
 
-void
+static void
 cmd_move(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct target to = {.name = call->argv[1], .moves = true};
@@ -199,7 +200,7 @@ take_copy_options(struct server *server, const struct call *call, struct target 
 	return true;
 }
 
-void
+static void
 cmd_copy(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct target to = {.db = call->session->db, .name = call->argv[2]};
@@ -210,3 +211,27 @@ cmd_copy(struct server *server, struct call *call, struct resp_writer *w)
 		notify_target(server, call, "copy_to", &to);
 	resp_integer(w, 1);
 }
+
+/* ---- the rows ---- */
+
+/* clang-format off */
+static const struct command rows[] = {
+	{"copy", cmd_copy, -3, WRITE | DENYOOM, SCOPE_SLOT, TWO_KEYS(RO | ACCESS, OW | UPDATE),
+	 FEED(SAME), EVENT(NAMED, GENERIC, "copy_to"), .traits = TRAIT_REPLACES,
+	 .database_at = copy_database_at,
+	 SYNTAX("source/key destination/key [DB:destination-db/integer] [REPLACE]"),
+	 ABOUT("6.2.0", "generic", "@keyspace @write @slow", "Copies a value to another key")},
+	{"move", cmd_move, 3, WRITE | FAST, SCOPE_SLOT, KEY(RW | ACCESS | UPDATE), FEED(SAME),
+	 EVENTS(SILENT), .database_at = move_database_at, SYNTAX("key db/integer"),
+	 ABOUT("1.0.0", "generic", "@keyspace @write @fast", "Moves a key to another database")},
+	{"select", cmd_select, 2, LOADING | STALE | FAST, SCOPE_CONN,
+	 .traits = TRAIT_PICKS_DATABASE, .database_at = select_database_at, SYNTAX("index/integer"),
+	 ABOUT("1.0.0", "connection", "@fast @connection",
+	       "Chooses the database of the connection")},
+	{"swapdb", cmd_swapdb, 3, WRITE | FAST, SCOPE_BARRIER, FEED(SAME), EVENTS(SILENT),
+	 .traits = TRAIT_PICKS_DATABASE, SYNTAX("index1/integer index2/integer"),
+	 ABOUT("4.0.0", "server", "@keyspace @write @fast @dangerous", "Swaps two databases")},
+};
+/* clang-format on */
+
+const struct command_list database_commands = COMMAND_LIST(rows);

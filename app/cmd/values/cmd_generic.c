@@ -3,11 +3,12 @@
 
 #include "app/cmd/command.h"
 #include "app/cmd/values/set_options.h"
+#include "app/server/command_list.h"
 #include "app/server/memory.h"
 #include "proto/base/elapsed.h"
 #include "proto/base/number.h"
 
-void
+static void
 cmd_del(struct server *server, struct call *call, struct resp_writer *w)
 {
 	int64_t deleted = 0;
@@ -33,13 +34,13 @@ count_keys(struct server *server, struct call *call, bool touch, struct resp_wri
 	resp_integer(w, found);
 }
 
-void
+static void
 cmd_exists(struct server *server, struct call *call, struct resp_writer *w)
 {
 	count_keys(server, call, false, w);
 }
 
-void
+static void
 cmd_touch(struct server *server, struct call *call, struct resp_writer *w)
 {
 	bool frozen = server->access.frozen;
@@ -80,25 +81,25 @@ expire(struct server *server, struct call *call, unsigned form, struct resp_writ
 	resp_integer(w, 1);
 }
 
-void
+static void
 cmd_expire(struct server *server, struct call *call, struct resp_writer *w)
 {
 	expire(server, call, EXPIRY_SECONDS, w);
 }
 
-void
+static void
 cmd_pexpire(struct server *server, struct call *call, struct resp_writer *w)
 {
 	expire(server, call, 0, w);
 }
 
-void
+static void
 cmd_expireat(struct server *server, struct call *call, struct resp_writer *w)
 {
 	expire(server, call, EXPIRY_SECONDS | EXPIRY_ABSOLUTE, w);
 }
 
-void
+static void
 cmd_pexpireat(struct server *server, struct call *call, struct resp_writer *w)
 {
 	expire(server, call, EXPIRY_ABSOLUTE, w);
@@ -120,31 +121,31 @@ reply_ttl(struct server *server, struct call *call, bool seconds, bool absolute,
 	resp_integer(w, (int64_t)(!seconds ? ms : absolute ? ms / 1000 : (ms + 500) / 1000));
 }
 
-void
+static void
 cmd_ttl(struct server *server, struct call *call, struct resp_writer *w)
 {
 	reply_ttl(server, call, true, false, w);
 }
 
-void
+static void
 cmd_pttl(struct server *server, struct call *call, struct resp_writer *w)
 {
 	reply_ttl(server, call, false, false, w);
 }
 
-void
+static void
 cmd_expiretime(struct server *server, struct call *call, struct resp_writer *w)
 {
 	reply_ttl(server, call, true, true, w);
 }
 
-void
+static void
 cmd_pexpiretime(struct server *server, struct call *call, struct resp_writer *w)
 {
 	reply_ttl(server, call, false, true, w);
 }
 
-void
+static void
 cmd_persist(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct entry *e = use_key(server, &call->key);
@@ -156,7 +157,7 @@ cmd_persist(struct server *server, struct call *call, struct resp_writer *w)
 		resp_integer(w, 1);
 }
 
-void
+static void
 cmd_type(struct server *server, struct call *call, struct resp_writer *w)
 {
 	const struct entry *e = peek_first_key(server, call);
@@ -189,7 +190,7 @@ flush(struct server *server, struct call *call, void (*delete_keys)(struct serve
 }
 
 /* An RDB file from before the flush would bring the keys back at a restart. */
-void
+static void
 cmd_flushdb(struct server *server, struct call *call, struct resp_writer *w)
 {
 	flush(server, call, memory_flush_selected, SAVE_ANEW, w);
@@ -197,8 +198,74 @@ cmd_flushdb(struct server *server, struct call *call, struct resp_writer *w)
 
 /* With save points the empty data set is saved before the client is answered, so that a restart
  * does not bring the keys back. */
-void
+static void
 cmd_flushall(struct server *server, struct call *call, struct resp_writer *w)
 {
 	flush(server, call, memory_flush, SAVE_FLUSHED, w);
 }
+
+/* ---- the rows ---- */
+
+/* clang-format off */
+static const struct command rows[] = {
+	{"del", cmd_del, -2, WRITE, SCOPE_SLOT, KEYS(RM | DELETE), FEED(SAME), EVENTS(LEFT),
+	 .tips = "request_policy:multi_shard response_policy:agg_sum", .traits = TRAIT_SHORT,
+	 SYNTAX("key..."),
+	 ABOUT("1.0.0", "generic", "@keyspace @write @slow", "Removes keys")},
+	{"exists", cmd_exists, -2, READONLY | FAST, SCOPE_SLOT, KEYS(RO),
+	 .tips = "request_policy:multi_shard response_policy:agg_sum", SYNTAX("key..."),
+	 ABOUT("1.0.0", "generic", "@keyspace @read @fast", "Counts how many of the keys exist")},
+	{"expire", cmd_expire, -3, WRITE | FAST, SCOPE_SLOT, KEY(RW | UPDATE), FEED(TIME),
+	 EVENTS(LEFT), SYNTAX("key seconds/integer [NX|XX|GT|LT]"),
+	 ABOUT("1.0.0", "generic", "@keyspace @write @fast", "Sets a key's TTL in seconds")},
+	{"expireat", cmd_expireat, -3, WRITE | FAST, SCOPE_SLOT, KEY(RW | UPDATE), FEED(TIME),
+	 EVENTS(LEFT), SYNTAX("key seconds/unix-time [NX|XX|GT|LT]"),
+	 ABOUT("1.2.0", "generic", "@keyspace @write @fast",
+	       "Sets a key's expiry as a Unix time in seconds")},
+	{"expiretime", cmd_expiretime, 2, READONLY | FAST, SCOPE_SLOT, KEY(RO | ACCESS),
+	 SYNTAX("key"),
+	 ABOUT("7.0.0", "generic", "@keyspace @read @fast",
+	       "Returns a key's expiry as a Unix time in seconds")},
+	{"flushall", cmd_flushall, -1, WRITE | ALL_DATABASES, SCOPE_STILL, FEED(HANDLER),
+	 EVENTS(SILENT), .tips = "request_policy:all_shards response_policy:all_succeeded",
+	 SYNTAX("[ASYNC|SYNC]"),
+	 ABOUT("1.0.0", "server", "@keyspace @write @slow @dangerous",
+	       "Removes the keys of all databases")},
+	{"flushdb", cmd_flushdb, -1, WRITE, SCOPE_STILL, FEED(HANDLER), EVENTS(SILENT),
+	 .tips = "request_policy:all_shards response_policy:all_succeeded", SYNTAX("[ASYNC|SYNC]"),
+	 ABOUT("1.0.0", "server", "@keyspace @write @slow @dangerous",
+	       "Removes all keys of the database")},
+	{"persist", cmd_persist, 2, WRITE | FAST, SCOPE_SLOT, KEY(RW | UPDATE), FEED(TIME),
+	 EVENTS(LEFT), SYNTAX("key"),
+	 ABOUT("2.2.0", "generic", "@keyspace @write @fast", "Removes a key's TTL")},
+	{"pexpire", cmd_pexpire, -3, WRITE | FAST, SCOPE_SLOT, KEY(RW | UPDATE), FEED(TIME),
+	 EVENTS(LEFT), SYNTAX("key milliseconds/integer [NX|XX|GT|LT]"),
+	 ABOUT("2.6.0", "generic", "@keyspace @write @fast", "Sets a key's TTL in milliseconds")},
+	{"pexpireat", cmd_pexpireat, -3, WRITE | FAST, SCOPE_SLOT, KEY(RW | UPDATE), FEED(TIME),
+	 EVENTS(LEFT), SYNTAX("key milliseconds/unix-time [NX|XX|GT|LT]"),
+	 ABOUT("2.6.0", "generic", "@keyspace @write @fast",
+	       "Sets a key's expiry as a Unix time in milliseconds")},
+	{"pexpiretime", cmd_pexpiretime, 2, READONLY | FAST, SCOPE_SLOT, KEY(RO | ACCESS),
+	 SYNTAX("key"),
+	 ABOUT("7.0.0", "generic", "@keyspace @read @fast",
+	       "Returns a key's expiry as a Unix time in milliseconds")},
+	{"pttl", cmd_pttl, 2, READONLY | FAST, SCOPE_SLOT, KEY(RO | ACCESS),
+	 .tips = "nondeterministic_output", SYNTAX("key"),
+	 ABOUT("2.6.0", "generic", "@keyspace @read @fast", "Returns a key's TTL in milliseconds")},
+	{"touch", cmd_touch, -2, READONLY | FAST, SCOPE_SLOT, KEYS(RO),
+	 .tips = "request_policy:multi_shard response_policy:agg_sum", SYNTAX("key..."),
+	 ABOUT("3.2.1", "generic", "@keyspace @read @fast",
+	       "Marks keys as used, and counts those that exist")},
+	{"ttl", cmd_ttl, 2, READONLY | FAST, SCOPE_SLOT, KEY(RO | ACCESS),
+	 .tips = "nondeterministic_output", SYNTAX("key"),
+	 ABOUT("1.0.0", "generic", "@keyspace @read @fast", "Returns a key's TTL in seconds")},
+	{"type", cmd_type, 2, READONLY | FAST, SCOPE_SLOT, KEY(RO), SYNTAX("key"),
+	 ABOUT("1.0.0", "generic", "@keyspace @read @fast", "Returns the type of a value")},
+	{"unlink", cmd_del, -2, WRITE | FAST, SCOPE_SLOT, KEYS(RM | DELETE), FEED(SAME),
+	 EVENTS(LEFT), .tips = "request_policy:multi_shard response_policy:agg_sum",
+	 SYNTAX("key..."),
+	 ABOUT("4.0.0", "generic", "@keyspace @write @fast", "Removes keys")},
+};
+/* clang-format on */
+
+const struct command_list generic_commands = COMMAND_LIST(rows);

@@ -5,6 +5,7 @@
 
 #include "app/cmd/values/geo.h"
 #include "app/cmd/values/members.h"
+#include "app/server/command_list.h"
 #include "app/server/text.h"
 #include "proto/base/number.h"
 #include "proto/base/sort.h"
@@ -95,7 +96,7 @@ reply_distance(double distance, struct resp_writer *w)
 /* ---- members ---- */
 
 /* GEOADD converts the positions to scores and runs as ZADD. */
-void
+static void
 cmd_geoadd(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct allocator *a = server->allocator;
@@ -138,7 +139,7 @@ cmd_geoadd(struct server *server, struct call *call, struct resp_writer *w)
 	a->release(a, argv, words + (size_t)places * NUMBER_SIZE_MAX);
 }
 
-void
+static void
 cmd_geopos(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct collection *c;
@@ -153,7 +154,7 @@ cmd_geopos(struct server *server, struct call *call, struct resp_writer *w)
 			resp_null_array(w);
 }
 
-void
+static void
 cmd_geohash(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct collection *c;
@@ -172,7 +173,7 @@ cmd_geohash(struct server *server, struct call *call, struct resp_writer *w)
 	}
 }
 
-void
+static void
 cmd_geodist(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct collection *c;
@@ -557,7 +558,7 @@ begin(struct search *s, uint32_t from, struct resp_writer *w)
 	return check_type(e, VALUE_ZSET, w);
 }
 
-void
+static void
 cmd_geosearch(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct search s = {.server = server, .call = call, .form = FORM_SEARCH};
@@ -566,7 +567,7 @@ cmd_geosearch(struct server *server, struct call *call, struct resp_writer *w)
 	free_polygon(&s);
 }
 
-void
+static void
 cmd_geosearchstore(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct search s = {
@@ -586,13 +587,13 @@ search_radius(struct server *server, struct call *call, enum search_form form,
 		search(&s, w);
 }
 
-void
+static void
 cmd_georadius(struct server *server, struct call *call, struct resp_writer *w)
 {
 	search_radius(server, call, FORM_RADIUS, w);
 }
 
-void
+static void
 cmd_georadius_ro(struct server *server, struct call *call, struct resp_writer *w)
 {
 	search_radius(server, call, FORM_RADIUS_RO, w);
@@ -610,13 +611,13 @@ search_around(struct server *server, struct call *call, enum search_form form,
 		search(&s, w);
 }
 
-void
+static void
 cmd_georadiusbymember(struct server *server, struct call *call, struct resp_writer *w)
 {
 	search_around(server, call, FORM_RADIUS, w);
 }
 
-void
+static void
 cmd_georadiusbymember_ro(struct server *server, struct call *call, struct resp_writer *w)
 {
 	search_around(server, call, FORM_RADIUS_RO, w);
@@ -639,3 +640,66 @@ georadius_keys(const struct span *argv, uint32_t argc, struct call_keys *out)
 	}
 	return argc > 1;
 }
+
+/* ---- the rows ---- */
+
+/* clang-format off */
+static const struct command rows[] = {
+	{"geoadd", cmd_geoadd, -5, WRITE | DENYOOM, SCOPE_SLOT, KEY(RW | UPDATE), FEED(SAME),
+	 EVENT(NAMED, ZSET, "zadd"),
+	 SYNTAX("key [NX|XX] [CH] (longitude/double latitude/double member)..."),
+	 ABOUT("3.2.0", "geo", "@write @geo @slow", "Adds members with their coordinates")},
+	{"geodist", cmd_geodist, -4, READONLY, SCOPE_SLOT, KEY(RO | ACCESS),
+	 SYNTAX("key member1 member2 [M|KM|FT|MI]"),
+	 ABOUT("3.2.0", "geo", "@read @geo @slow", "Returns the distance between two members")},
+	{"geohash", cmd_geohash, -2, READONLY, SCOPE_SLOT, KEY(RO | ACCESS),
+	 SYNTAX("key [member...]"),
+	 ABOUT("3.2.0", "geo", "@read @geo @slow", "Returns the geohashes of members")},
+	{"geopos", cmd_geopos, -2, READONLY, SCOPE_SLOT, KEY(RO | ACCESS),
+	 SYNTAX("key [member...]"),
+	 ABOUT("3.2.0", "geo", "@read @geo @slow", "Returns the coordinates of members")},
+	{"georadius", cmd_georadius, -6, WRITE | DENYOOM, SCOPE_SLOT, KEYS_AT(1, 1, 1),
+	 .find_keys = georadius_keys,
+	 SPECS({RO | ACCESS, 1, 0, 1}, {OW | UPDATE, 6, 0, 1, .keyword = "STORE"},
+	       {OW | UPDATE, 6, 0, 1, .keyword = "STOREDIST"}), FEED(SAME),
+	 EVENT(STORED, ZSET, "georadiusstore"),
+	 SYNTAX("key longitude/double latitude/double radius/double (M|KM|FT|MI) [WITHCOORD] "
+		"[WITHDIST] [WITHHASH] [COUNT:count/integer [ANY]] [ASC|DESC] "
+		"[STORE:key|STOREDIST:key]"),
+	 ABOUT("3.2.0", "geo", "@write @geo @slow", "Lists or stores members near a position")},
+	{"georadius_ro", cmd_georadius_ro, -6, READONLY, SCOPE_SLOT, KEY(RO | ACCESS),
+	 SYNTAX("key longitude/double latitude/double radius/double (M|KM|FT|MI) [WITHCOORD] "
+		"[WITHDIST] [WITHHASH] [COUNT:count/integer [ANY]] [ASC|DESC]"),
+	 ABOUT("3.2.10", "geo", "@read @geo @slow", "Lists members near a position")},
+	{"georadiusbymember", cmd_georadiusbymember, -5, WRITE | DENYOOM, SCOPE_SLOT,
+	 KEYS_AT(1, 1, 1), .find_keys = georadius_keys,
+	 SPECS({RO | ACCESS, 1, 0, 1}, {OW | UPDATE, 5, 0, 1, .keyword = "STORE"},
+	       {OW | UPDATE, 5, 0, 1, .keyword = "STOREDIST"}), FEED(SAME),
+	 EVENT(STORED, ZSET, "georadiusstore"),
+	 SYNTAX("key member radius/double (M|KM|FT|MI) [WITHCOORD] [WITHDIST] [WITHHASH] "
+		"[COUNT:count/integer [ANY]] [ASC|DESC] [STORE:key|STOREDIST:key]"),
+	 ABOUT("3.2.0", "geo", "@write @geo @slow", "Lists or stores members near another member")},
+	{"georadiusbymember_ro", cmd_georadiusbymember_ro, -5, READONLY, SCOPE_SLOT,
+	 KEY(RO | ACCESS),
+	 SYNTAX("key member radius/double (M|KM|FT|MI) [WITHCOORD] [WITHDIST] [WITHHASH] "
+		"[COUNT:count/integer [ANY]] [ASC|DESC]"),
+	 ABOUT("3.2.10", "geo", "@read @geo @slow", "Lists members near another member")},
+	{"geosearch", cmd_geosearch, -7, READONLY, SCOPE_SLOT, KEY(RO | ACCESS),
+	 SYNTAX("key [FROMMEMBER:member|FROMLONLAT:(longitude/double latitude/double)] "
+		"((BYRADIUS:radius/double (M|KM|FT|MI))|(BYBOX:width/double height/double "
+		"(M|KM|FT|MI))|(BYPOLYGON:count/integer (longitude/double latitude/double)...)) "
+		"[ASC|DESC] [COUNT:count/integer [ANY]] [WITHCOORD] [WITHDIST] [WITHHASH]"),
+	 ABOUT("6.2.0", "geo", "@read @geo @slow",
+	       "Lists members within a circle, box or polygon")},
+	{"geosearchstore", cmd_geosearchstore, -8, WRITE | DENYOOM, SCOPE_SLOT,
+	 TWO_KEYS(OW | UPDATE, RO | ACCESS), FEED(HANDLER), EVENT(STORED, ZSET, "geosearchstore"),
+	 SYNTAX("destination/key source/key [FROMMEMBER:member|FROMLONLAT:(longitude/double "
+		"latitude/double)] ((BYRADIUS:radius/double (M|KM|FT|MI))|(BYBOX:width/double "
+		"height/double (M|KM|FT|MI))|(BYPOLYGON:count/integer (longitude/double "
+		"latitude/double)...)) [ASC|DESC] [COUNT:count/integer [ANY]] [STOREDIST]"),
+	 ABOUT("6.2.0", "geo", "@write @geo @slow",
+	       "Stores members within a circle, box or polygon")},
+};
+/* clang-format on */
+
+const struct command_list geo_commands = COMMAND_LIST(rows);

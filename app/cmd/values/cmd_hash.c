@@ -2,6 +2,7 @@
 #include <math.h>
 
 #include "app/cmd/values/hash_fields.h"
+#include "app/server/command_list.h"
 #include "app/server/text.h"
 #include "proto/base/number.h"
 
@@ -18,7 +19,7 @@ find_field(struct server *server, struct call *call, struct tree_cursor *at, boo
 	       field_find(&server->rules, c, call->argv[2], server->unix_ms, at);
 }
 
-void
+static void
 cmd_hget(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct tree_cursor at;
@@ -31,7 +32,7 @@ cmd_hget(struct server *server, struct call *call, struct resp_writer *w)
 	}
 }
 
-void
+static void
 cmd_hexists(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct tree_cursor at;
@@ -40,7 +41,7 @@ cmd_hexists(struct server *server, struct call *call, struct resp_writer *w)
 		resp_integer(w, found);
 }
 
-void
+static void
 cmd_hstrlen(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct tree_cursor at;
@@ -49,7 +50,7 @@ cmd_hstrlen(struct server *server, struct call *call, struct resp_writer *w)
 		resp_integer(w, found ? (int64_t)tree_item(&at).value.len : 0);
 }
 
-void
+static void
 cmd_hlen(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct collection *c;
@@ -57,7 +58,7 @@ cmd_hlen(struct server *server, struct call *call, struct resp_writer *w)
 		resp_integer(w, c != NULL ? (int64_t)collection_count(c) : 0);
 }
 
-void
+static void
 cmd_hmget(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct collection *c;
@@ -95,31 +96,31 @@ reply_all(struct server *server, struct call *call, bool fields, bool values, st
 	hash_see_end(&v);
 }
 
-void
+static void
 cmd_hgetall(struct server *server, struct call *call, struct resp_writer *w)
 {
 	reply_all(server, call, true, true, w);
 }
 
-void
+static void
 cmd_hkeys(struct server *server, struct call *call, struct resp_writer *w)
 {
 	reply_all(server, call, true, false, w);
 }
 
-void
+static void
 cmd_hvals(struct server *server, struct call *call, struct resp_writer *w)
 {
 	reply_all(server, call, false, true, w);
 }
 
-void
+static void
 cmd_hscan(struct server *server, struct call *call, struct resp_writer *w)
 {
 	reply_members_scan(server, call, VALUE_HASH, w);
 }
 
-void
+static void
 cmd_hrandfield(struct server *server, struct call *call, struct resp_writer *w)
 {
 	reply_random_members(server, call, VALUE_HASH, "withvalues", w);
@@ -184,7 +185,7 @@ set_fields(struct server *server, struct call *call, struct resp_writer *w)
 	return put_fields(call, &m, w);
 }
 
-void
+static void
 cmd_hset(struct server *server, struct call *call, struct resp_writer *w)
 {
 	if (call->argc % 2 != 0) {
@@ -196,7 +197,7 @@ cmd_hset(struct server *server, struct call *call, struct resp_writer *w)
 		resp_integer(w, added);
 }
 
-void
+static void
 cmd_hmset(struct server *server, struct call *call, struct resp_writer *w)
 {
 	if (call->argc % 2 != 0)
@@ -205,7 +206,7 @@ cmd_hmset(struct server *server, struct call *call, struct resp_writer *w)
 		resp_simple(w, "OK");
 }
 
-void
+static void
 cmd_hsetnx(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct members m;
@@ -221,7 +222,7 @@ cmd_hsetnx(struct server *server, struct call *call, struct resp_writer *w)
 		resp_integer(w, added);
 }
 
-void
+static void
 cmd_hdel(struct server *server, struct call *call, struct resp_writer *w)
 {
 	remove_members(server, call, VALUE_HASH, w);
@@ -259,7 +260,7 @@ put_number(struct call *call, struct members *m, struct span now, struct resp_wr
 	return !full;
 }
 
-void
+static void
 cmd_hincrby(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct members m;
@@ -289,7 +290,7 @@ cmd_hincrby(struct server *server, struct call *call, struct resp_writer *w)
 }
 
 /* Replicas get the result as HSET, because their own addition might round differently. */
-void
+static void
 cmd_hincrbyfloat(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct members m;
@@ -324,3 +325,59 @@ cmd_hincrbyfloat(struct server *server, struct call *call, struct resp_writer *w
                                    1, 2
         });
 }
+
+/* ---- the rows ---- */
+
+/* clang-format off */
+static const struct command rows[] = {
+	{"hdel", cmd_hdel, -3, WRITE | FAST, SCOPE_SLOT, KEY(RW | DELETE), FEED(SAME),
+	 EVENT(NAMED, HASH, "hdel"), SYNTAX("key field..."),
+	 ABOUT("2.0.0", "hash", "@write @hash @fast", "Deletes fields of a hash")},
+	{"hexists", cmd_hexists, 3, READONLY | FAST, SCOPE_SLOT, KEY(RO), SYNTAX("key field"),
+	 ABOUT("2.0.0", "hash", "@read @hash @fast", "Checks whether a hash has a field")},
+	{"hget", cmd_hget, 3, READONLY | FAST, SCOPE_SLOT, KEY(RO | ACCESS), SYNTAX("key field"),
+	 ABOUT("2.0.0", "hash", "@read @hash @fast", "Reads a field of a hash")},
+	{"hgetall", cmd_hgetall, 2, READONLY, SCOPE_SLOT, KEY(RO | ACCESS),
+	 .tips = "nondeterministic_output_order", SYNTAX("key"),
+	 ABOUT("2.0.0", "hash", "@read @hash @slow", "Lists the fields and values of a hash")},
+	{"hincrby", cmd_hincrby, 4, WRITE | DENYOOM | FAST, SCOPE_SLOT, KEY(RW | ACCESS | UPDATE),
+	 FEED(HANDLER), EVENT(NAMED, HASH, "hincrby"), SYNTAX("key field increment/integer"),
+	 ABOUT("2.0.0", "hash", "@write @hash @fast", "Adds an integer to a field of a hash")},
+	{"hincrbyfloat", cmd_hincrbyfloat, 4, WRITE | DENYOOM | FAST, SCOPE_SLOT,
+	 KEY(RW | ACCESS | UPDATE), FEED(HANDLER), EVENT(NAMED, HASH, "hincrbyfloat"),
+	 SYNTAX("key field increment/double"),
+	 ABOUT("2.6.0", "hash", "@write @hash @fast",
+	       "Adds a floating-point number to a hash field")},
+	{"hkeys", cmd_hkeys, 2, READONLY, SCOPE_SLOT, KEY(RO | ACCESS),
+	 .tips = "nondeterministic_output_order", SYNTAX("key"),
+	 ABOUT("2.0.0", "hash", "@read @hash @slow", "Lists the fields of a hash")},
+	{"hlen", cmd_hlen, 2, READONLY | FAST, SCOPE_SLOT, KEY(RO), SYNTAX("key"),
+	 ABOUT("2.0.0", "hash", "@read @hash @fast", "Counts the fields of a hash")},
+	{"hmget", cmd_hmget, -3, READONLY | FAST, SCOPE_SLOT, KEY(RO | ACCESS),
+	 SYNTAX("key field..."),
+	 ABOUT("2.0.0", "hash", "@read @hash @fast", "Reads several fields of a hash")},
+	{"hmset", cmd_hmset, -4, WRITE | DENYOOM | FAST, SCOPE_SLOT, KEY(RW | UPDATE), FEED(SAME),
+	 EVENT(NAMED, HASH, "hset"), SYNTAX("key (field value)..."),
+	 ABOUT("2.0.0", "hash", "@write @hash @fast", "Sets fields of a hash")},
+	{"hrandfield", cmd_hrandfield, -2, READONLY, SCOPE_SLOT, KEY(RO | ACCESS),
+	 .tips = "nondeterministic_output", SYNTAX("key [count/integer [WITHVALUES]]"),
+	 ABOUT("6.2.0", "hash", "@read @hash @slow", "Returns random fields of a hash")},
+	{"hscan", cmd_hscan, -3, READONLY, SCOPE_SLOT, KEY(RO | ACCESS),
+	 .tips = "nondeterministic_output",
+	 SYNTAX("key cursor/integer [MATCH:pattern/pattern] [COUNT:count/integer] [NOVALUES]"),
+	 ABOUT("2.8.0", "hash", "@read @hash @slow", "Iterates over the fields of a hash")},
+	{"hset", cmd_hset, -4, WRITE | DENYOOM | FAST, SCOPE_SLOT, KEY(RW | UPDATE), FEED(SAME),
+	 EVENT(NAMED, HASH, "hset"), SYNTAX("key (field value)..."),
+	 ABOUT("2.0.0", "hash", "@write @hash @fast", "Sets fields of a hash")},
+	{"hsetnx", cmd_hsetnx, 4, WRITE | DENYOOM | FAST, SCOPE_SLOT, KEY(RW | INSERT), FEED(SAME),
+	 EVENT(NAMED, HASH, "hset"), SYNTAX("key field value"),
+	 ABOUT("2.0.0", "hash", "@write @hash @fast", "Sets a hash field unless it exists")},
+	{"hstrlen", cmd_hstrlen, 3, READONLY | FAST, SCOPE_SLOT, KEY(RO), SYNTAX("key field"),
+	 ABOUT("3.2.0", "hash", "@read @hash @fast", "Returns the length of a field's value")},
+	{"hvals", cmd_hvals, 2, READONLY, SCOPE_SLOT, KEY(RO | ACCESS),
+	 .tips = "nondeterministic_output_order", SYNTAX("key"),
+	 ABOUT("2.0.0", "hash", "@read @hash @slow", "Lists the values of a hash")},
+};
+/* clang-format on */
+
+const struct command_list hash_commands = COMMAND_LIST(rows);

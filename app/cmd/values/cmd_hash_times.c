@@ -4,6 +4,7 @@
 
 #include "app/cmd/values/hash_fields.h"
 #include "app/cmd/values/set_options.h"
+#include "app/server/command_list.h"
 #include "app/store/blob.h"
 
 enum field_answer {
@@ -145,25 +146,25 @@ expire_fields(struct server *server, struct call *call, unsigned form, struct re
 	members_end(&m, w);
 }
 
-void
+static void
 cmd_hexpire(struct server *server, struct call *call, struct resp_writer *w)
 {
 	expire_fields(server, call, EXPIRY_SECONDS, w);
 }
 
-void
+static void
 cmd_hpexpire(struct server *server, struct call *call, struct resp_writer *w)
 {
 	expire_fields(server, call, 0, w);
 }
 
-void
+static void
 cmd_hexpireat(struct server *server, struct call *call, struct resp_writer *w)
 {
 	expire_fields(server, call, EXPIRY_SECONDS | EXPIRY_ABSOLUTE, w);
 }
 
-void
+static void
 cmd_hpexpireat(struct server *server, struct call *call, struct resp_writer *w)
 {
 	expire_fields(server, call, EXPIRY_ABSOLUTE, w);
@@ -182,7 +183,7 @@ persist_one(struct members *m, struct span name, bool *full)
 	return ANSWER_SET;
 }
 
-void
+static void
 cmd_hpersist(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct field_names names = {.step = 1};
@@ -228,25 +229,25 @@ reply_times(struct server *server, struct call *call, unsigned form, struct resp
 	}
 }
 
-void
+static void
 cmd_httl(struct server *server, struct call *call, struct resp_writer *w)
 {
 	reply_times(server, call, EXPIRY_SECONDS, w);
 }
 
-void
+static void
 cmd_hpttl(struct server *server, struct call *call, struct resp_writer *w)
 {
 	reply_times(server, call, 0, w);
 }
 
-void
+static void
 cmd_hexpiretime(struct server *server, struct call *call, struct resp_writer *w)
 {
 	reply_times(server, call, EXPIRY_SECONDS | EXPIRY_ABSOLUTE, w);
 }
 
-void
+static void
 cmd_hpexpiretime(struct server *server, struct call *call, struct resp_writer *w)
 {
 	reply_times(server, call, EXPIRY_ABSOLUTE, w);
@@ -293,7 +294,7 @@ reply_kept_value(struct members *m, struct kept_value *v, bool full, struct resp
 }
 
 /* Replicas get HDEL, which all versions know. */
-void
+static void
 cmd_hgetdel(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct field_names names = {.step = 1};
@@ -339,7 +340,7 @@ take_options_and_fields(struct call *call, unsigned allowed, struct set_options 
 }
 
 /* HGETEX key [EX s | PX ms | EXAT s | PXAT ms | PERSIST] FIELDS count field ... */
-void
+static void
 cmd_hgetex(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct set_options o = {.flags = 0};
@@ -438,7 +439,7 @@ set_all(struct members *m, const struct set_options *o, struct field_names names
 
 /* "HSETEX key [NX | XX] [FNX | FXX] [EX s | PX ms | EXAT s | PXAT ms | KEEPTTL] FIELDS count field
  * value ...". */
-void
+static void
 cmd_hsetex(struct server *server, struct call *call, struct resp_writer *w)
 {
 	const unsigned allowed = SET_NX | SET_XX | SET_FNX | SET_FXX | SET_KEEPTTL;
@@ -462,3 +463,64 @@ cmd_hsetex(struct server *server, struct call *call, struct resp_writer *w)
 	else
 		set_all(&m, &o, names, at_ms, w);
 }
+
+/* ---- the rows ---- */
+
+/* clang-format off */
+static const struct command rows[] = {
+	{"hexpire", cmd_hexpire, -6, WRITE | FAST, SCOPE_SLOT, KEY(RW | UPDATE), FEED(HANDLER),
+	 EVENTS(HANDLER),
+	 SYNTAX("key seconds/integer [NX|XX|GT|LT] FIELDS:(numfields/integer field...)"),
+	 ABOUT("7.4.0", "hash", "@write @hash @fast", "Sets the TTL of hash fields in seconds")},
+	{"hexpireat", cmd_hexpireat, -6, WRITE | FAST, SCOPE_SLOT, KEY(RW | UPDATE), FEED(HANDLER),
+	 EVENTS(HANDLER),
+	 SYNTAX("key seconds/unix-time [NX|XX|GT|LT] FIELDS:(numfields/integer field...)"),
+	 ABOUT("7.4.0", "hash", "@write @hash @fast",
+	       "Sets the expiry of hash fields as a Unix time in seconds")},
+	{"hexpiretime", cmd_hexpiretime, -5, READONLY | FAST, SCOPE_SLOT, KEY(RO | ACCESS),
+	 SYNTAX("key FIELDS:(numfields/integer field...)"),
+	 ABOUT("7.4.0", "hash", "@read @hash @fast",
+	       "Returns the expiry of hash fields as a Unix time in seconds")},
+	{"hgetdel", cmd_hgetdel, -5, WRITE | FAST, SCOPE_SLOT, KEY(RW | ACCESS | DELETE),
+	 FEED(HANDLER), EVENT(NAMED, HASH, "hdel"),
+	 SYNTAX("key FIELDS:(numfields/integer field...)"),
+	 ABOUT("8.0.0", "hash", "@write @hash @fast", "Reads fields of a hash and deletes them")},
+	{"hgetex", cmd_hgetex, -5, WRITE | FAST, SCOPE_SLOT, KEY(RW | ACCESS), FEED(HANDLER),
+	 EVENT(NAMED, HASH, "hpersist"),
+	 SYNTAX("key [EX:seconds/integer|PX:milliseconds/integer|EXAT:seconds/unix-time|"
+		"PXAT:milliseconds/unix-time|PERSIST] FIELDS:(numfields/integer field...)"),
+	 ABOUT("8.0.0", "hash", "@write @hash @fast", "Reads hash fields and changes their TTL")},
+	{"hpersist", cmd_hpersist, -5, WRITE | FAST, SCOPE_SLOT, KEY(RW | UPDATE), FEED(HANDLER),
+	 EVENT(NAMED, HASH, "hpersist"), SYNTAX("key FIELDS:(numfields/integer field...)"),
+	 ABOUT("7.4.0", "hash", "@write @hash @fast", "Removes the TTL of hash fields")},
+	{"hpexpire", cmd_hpexpire, -6, WRITE | FAST, SCOPE_SLOT, KEY(RW | UPDATE), FEED(HANDLER),
+	 EVENTS(HANDLER),
+	 SYNTAX("key milliseconds/integer [NX|XX|GT|LT] FIELDS:(numfields/integer field...)"),
+	 ABOUT("7.4.0", "hash", "@write @hash @fast",
+	       "Sets the TTL of hash fields in milliseconds")},
+	{"hpexpireat", cmd_hpexpireat, -6, WRITE | FAST, SCOPE_SLOT, KEY(RW | UPDATE),
+	 FEED(HANDLER), EVENTS(HANDLER),
+	 SYNTAX("key milliseconds/unix-time [NX|XX|GT|LT] FIELDS:(numfields/integer field...)"),
+	 ABOUT("7.4.0", "hash", "@write @hash @fast",
+	       "Sets the expiry of hash fields as a Unix time in milliseconds")},
+	{"hpexpiretime", cmd_hpexpiretime, -5, READONLY | FAST, SCOPE_SLOT, KEY(RO | ACCESS),
+	 SYNTAX("key FIELDS:(numfields/integer field...)"),
+	 ABOUT("7.4.0", "hash", "@read @hash @fast",
+	       "Returns the expiry of hash fields as a Unix time in milliseconds")},
+	{"hpttl", cmd_hpttl, -5, READONLY | FAST, SCOPE_SLOT, KEY(RO | ACCESS),
+	 SYNTAX("key FIELDS:(numfields/integer field...)"),
+	 ABOUT("7.4.0", "hash", "@read @hash @fast",
+	       "Returns the TTL of hash fields in milliseconds")},
+	{"hsetex", cmd_hsetex, -6, WRITE | DENYOOM | FAST, SCOPE_SLOT, KEY(RW | INSERT),
+	 FEED(HANDLER), EVENT(NAMED, HASH, "hset"),
+	 SYNTAX("key [NX|XX] [FNX|FXX] [EX:seconds/integer|PX:milliseconds/integer|"
+		"EXAT:seconds/unix-time|PXAT:milliseconds/unix-time|KEEPTTL] "
+		"FIELDS:(numfields/integer (field value)...)"),
+	 ABOUT("8.0.0", "hash", "@write @hash @fast", "Sets hash fields and their TTL")},
+	{"httl", cmd_httl, -5, READONLY | FAST, SCOPE_SLOT, KEY(RO | ACCESS),
+	 SYNTAX("key FIELDS:(numfields/integer field...)"),
+	 ABOUT("7.4.0", "hash", "@read @hash @fast", "Returns the TTL of hash fields in seconds")},
+};
+/* clang-format on */
+
+const struct command_list hash_times_commands = COMMAND_LIST(rows);

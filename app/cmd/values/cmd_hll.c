@@ -5,6 +5,7 @@
 
 #include "app/cmd/command.h"
 #include "app/cmd/values/hll.h"
+#include "app/server/command_list.h"
 #include "app/server/text.h"
 
 #define ERROR_NOT_ONE "WRONGTYPE Key is not a valid HyperLogLog string value."
@@ -55,7 +56,7 @@ dense_has_all(struct span value, const struct call *call)
 	return true;
 }
 
-void
+static void
 cmd_pfadd(struct server *server, struct call *call, struct resp_writer *w)
 {
 	const struct entry *e = use_key(server, &call->key);
@@ -153,7 +154,7 @@ count_union(struct server *server, struct call *call, struct resp_writer *w)
 		resp_integer(w, (int64_t)hll_estimate(registers));
 }
 
-void
+static void
 cmd_pfcount(struct server *server, struct call *call, struct resp_writer *w)
 {
 	if (call->argc == 2)
@@ -163,7 +164,7 @@ cmd_pfcount(struct server *server, struct call *call, struct resp_writer *w)
 }
 
 /* The destination's old value is merged too. The result is dense if any input is. */
-void
+static void
 cmd_pfmerge(struct server *server, struct call *call, struct resp_writer *w)
 {
 	uint8_t registers[HLL_REGISTERS] = {0};
@@ -229,7 +230,7 @@ densify(struct server *server, const struct call *call, const struct entry *e, s
 	return !sparse || store_hll(server, call->argv[2], h, w);
 }
 
-void
+static void
 cmd_pfdebug(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct span what = call->argv[1];
@@ -271,7 +272,7 @@ cmd_pfdebug(struct server *server, struct call *call, struct resp_writer *w)
 }
 
 /* Checks that both encodings give the same registers, and that the estimate is close. */
-void
+static void
 cmd_pfselftest(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct hll sparse, dense;
@@ -297,3 +298,33 @@ cmd_pfselftest(struct server *server, struct call *call, struct resp_writer *w)
 		resp_error(w,
 			   "TESTFAILED sparse and dense registers, or their estimate, are wrong");
 }
+
+/* ---- the rows ---- */
+
+/* clang-format off */
+static const struct command rows[] = {
+	{"pfadd", cmd_pfadd, -2, WRITE | DENYOOM | FAST, SCOPE_SLOT, KEY(RW | INSERT), FEED(SAME),
+	 EVENT(NAMED, STRING, "pfadd"), SYNTAX("key [element...]"),
+	 ABOUT("2.8.9", "hyperloglog", "@write @hyperloglog @fast",
+	       "Adds elements to a HyperLogLog")},
+	{"pfcount", cmd_pfcount, -2, READONLY | MAY_REPLICATE, SCOPE_SLOT, KEYS(RW | ACCESS),
+	 FEED(HANDLER), SYNTAX("key..."),
+	 ABOUT("2.8.9", "hyperloglog", "@read @hyperloglog @slow",
+	       "Estimates the number of distinct elements")},
+	{"pfdebug", cmd_pfdebug, 3, WRITE | DENYOOM | ADMIN, SCOPE_SLOT, KEYS_AT(2, 2, 1),
+	 SPECS({RW | ACCESS, 2, 0, 1}), FEED(SAME), EVENT(NAMED, STRING, "pfdebug"),
+	 SYNTAX("subcommand key"),
+	 ABOUT("2.8.9", "hyperloglog", "@write @hyperloglog @admin @slow @dangerous",
+	       "Inspects the internals of a HyperLogLog")},
+	{"pfmerge", cmd_pfmerge, -2, WRITE | DENYOOM, SCOPE_SLOT,
+	 KEY_AND_SOURCES(RW | ACCESS | INSERT, RO | ACCESS), FEED(SAME),
+	 EVENT(NAMED, STRING, "pfadd"), SYNTAX("destkey/key [sourcekey/key...]"),
+	 ABOUT("2.8.9", "hyperloglog", "@write @hyperloglog @slow",
+	       "Merges HyperLogLogs into one")},
+	{"pfselftest", cmd_pfselftest, 1, ADMIN, SCOPE_CONN,
+	 ABOUT("2.8.9", "hyperloglog", "@hyperloglog @admin @slow @dangerous",
+	       "Checks registers and estimates of HyperLogLogs")},
+};
+/* clang-format on */
+
+const struct command_list hll_commands = COMMAND_LIST(rows);

@@ -11,6 +11,7 @@
 
 #include "app/cmd/command.h"
 #include "app/cmd/values/set_options.h"
+#include "app/server/command_list.h"
 #include "app/server/text.h"
 #include "proto/base/number.h"
 
@@ -161,7 +162,7 @@ store(struct server *server, struct call *call, const struct increment *n, uint6
 	return true;
 }
 
-void
+static void
 cmd_increx(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct increment n;
@@ -192,3 +193,20 @@ cmd_increx(struct server *server, struct call *call, struct resp_writer *w)
 	else
 		reply_out_of_memory(w);
 }
+
+/* ---- the rows ---- */
+
+/* clang-format off */
+static const struct command rows[] = {
+	{"increx", cmd_increx, -2, WRITE | DENYOOM | FAST, SCOPE_SLOT, KEY(RW | ACCESS | UPDATE),
+	 FEED(HANDLER), EVENTS(HANDLER),
+	 SYNTAX("key [BYFLOAT:float/double|BYINT:integer/integer] [SATURATE] "
+		"[LBOUND:lowerbound] [UBOUND:upperbound] [EX:seconds/integer|"
+		"PX:milliseconds/integer|EXAT:seconds/unix-time|PXAT:milliseconds/unix-time|"
+		"PERSIST] [ENX]"),
+	 ABOUT("8.8.0", "string", "@write @string @fast",
+	       "Adds to a number within bounds, and sets its TTL")},
+};
+/* clang-format on */
+
+const struct command_list increx_commands = COMMAND_LIST(rows);

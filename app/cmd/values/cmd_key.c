@@ -5,6 +5,7 @@
 #include "app/cmd/values/hash_fields.h"
 #include "app/cmd/values/rdb_names.h"
 #include "app/cmd/values/rdb_value.h"
+#include "app/server/command_list.h"
 #include "app/store/blob.h"
 #include "proto/base/number.h"
 #include "proto/rdb/dump.h"
@@ -70,7 +71,7 @@ rename_key(struct server *server, struct call *call, const struct entry *from,
 	return true;
 }
 
-void
+static void
 cmd_rename(struct server *server, struct call *call, struct resp_writer *w)
 {
 	const struct entry *from = use_key(server, &call->key);
@@ -80,7 +81,7 @@ cmd_rename(struct server *server, struct call *call, struct resp_writer *w)
 		resp_simple(w, "OK");
 }
 
-void
+static void
 cmd_renamenx(struct server *server, struct call *call, struct resp_writer *w)
 {
 	const struct entry *from = use_key(server, &call->key);
@@ -180,18 +181,6 @@ object_freq(struct server *server, struct call *call, struct resp_writer *w)
 		resp_integer(w, access_frequency(&server->access, e->access));
 }
 
-void
-cmd_object(struct server *server, struct call *call, struct resp_writer *w)
-{
-	static const struct subcommand subcommands[] = {
-		{"encoding", object_encoding, 3},
-		{"freq",     object_freq,     3},
-		{"idletime", object_idletime, 3},
-		{"refcount", object_refcount, 3},
-	};
-	run_subcommand(subcommands, sizeof(subcommands) / sizeof(subcommands[0]), server, call, w);
-}
-
 /* ---- DUMP, RESTORE ---- */
 
 static void
@@ -207,7 +196,7 @@ dump_collection(struct server *server, const struct entry *e, struct resp_writer
 	blob_release(server->data, payload);
 }
 
-void
+static void
 cmd_dump(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct allocator *a = server->allocator;
@@ -512,3 +501,54 @@ cmd_restore(struct server *server, struct call *call, struct resp_writer *w)
 	else
 		refuse_type(&dump, w);
 }
+
+/* ---- the rows ---- */
+
+/* clang-format off */
+static const struct subcommand object_rows[] = {
+	{"object|encoding", object_encoding, 3, READONLY, .key = 2, .does = RO,
+	 .tips = "nondeterministic_output", SYNTAX("key"),
+	 SUB_ABOUT("2.2.3", "@keyspace @read @slow", "Returns the encoding of a value")},
+	{"object|freq", object_freq, 3, READONLY, .key = 2, .does = RO,
+	 .tips = "nondeterministic_output", SYNTAX("key"),
+	 SUB_ABOUT("4.0.0", "@keyspace @read @slow", "Returns the LFU counter of a key")},
+	HELP_OF("object", "@keyspace @slow"),
+	{"object|idletime", object_idletime, 3, READONLY, .key = 2, .does = RO,
+	 .tips = "nondeterministic_output", SYNTAX("key"),
+	 SUB_ABOUT("2.2.3", "@keyspace @read @slow", "Returns the seconds since a key was used")},
+	{"object|refcount", object_refcount, 3, READONLY, .key = 2, .does = RO,
+	 .tips = "nondeterministic_output", SYNTAX("key"),
+	 SUB_ABOUT("2.2.3", "@keyspace @read @slow", "Returns the reference count of a value")},
+};
+
+static const struct command rows[] = {
+	{"dump", cmd_dump, 2, READONLY, SCOPE_SLOT, KEY(RO | ACCESS),
+	 .tips = "nondeterministic_output", SYNTAX("key"),
+	 ABOUT("2.6.0", "generic", "@keyspace @read @slow", "Serializes a value")},
+	{"object", run_subcommand, -2, 0, SCOPE_SLOT, KEYS_AT(2, 2, 1),
+	 CONTAINER(object_rows, TRAIT_CHECKS_WORDS),
+	 ABOUT("2.2.3", "generic", "@slow", "Inspects how a value is stored")},
+	{"rename", cmd_rename, 3, WRITE, SCOPE_SLOT, TWO_KEYS(RW | ACCESS | DELETE, OW | UPDATE),
+	 FEED(SAME), EVENTS(RENAMED), .traits = TRAIT_REPLACES, SYNTAX("key newkey/key"),
+	 ABOUT("1.0.0", "generic", "@keyspace @write @slow", "Renames a key")},
+	{"renamenx", cmd_renamenx, 3, WRITE | FAST, SCOPE_SLOT,
+	 TWO_KEYS(RW | ACCESS | DELETE, OW | INSERT), FEED(SAME), EVENTS(RENAMED),
+	 SYNTAX("key newkey/key"),
+	 ABOUT("1.0.0", "generic", "@keyspace @write @fast",
+	       "Renames a key unless the new name exists")},
+	{"restore", cmd_restore, -4, WRITE | DENYOOM, SCOPE_SLOT, KEY(OW | UPDATE), FEED(STRING),
+	 EVENT(STORED, GENERIC, "restore"), .traits = TRAIT_REPLACES,
+	 SYNTAX("key ttl/integer serialized-value [REPLACE] [ABSTTL] [IDLETIME:seconds/integer] "
+		"[FREQ:frequency/integer]"),
+	 ABOUT("2.6.0", "generic", "@keyspace @write @slow @dangerous",
+	       "Creates a key from a serialized value")},
+	{"restore-asking", cmd_restore, -4, WRITE | DENYOOM | ASKING, SCOPE_SLOT, KEY(OW | UPDATE),
+	 FEED(STRING), EVENT(STORED, GENERIC, "restore"), .traits = TRAIT_REPLACES,
+	 SYNTAX("key ttl/integer serialized-value [REPLACE] [ABSTTL] [IDLETIME:seconds/integer] "
+		"[FREQ:frequency/integer]"),
+	 ABOUT("3.0.0", "server", "@keyspace @write @slow @dangerous",
+	       "Runs RESTORE in a slot that is being imported")},
+};
+/* clang-format on */
+
+const struct command_list key_commands = COMMAND_LIST(rows);

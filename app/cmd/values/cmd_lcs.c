@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "app/cmd/command.h"
+#include "app/server/command_list.h"
 #include "proto/base/number.h"
 
 struct lcs {
@@ -171,7 +172,7 @@ take_table(struct server *server, const struct call *call, struct lcs *l, struct
 	return true;
 }
 
-void
+static void
 cmd_lcs(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct lcs l = {.range_min = 0};
@@ -200,3 +201,17 @@ cmd_lcs(struct server *server, struct call *call, struct resp_writer *w)
 	}
 	server->allocator->release(server->allocator, l.row, l.size);
 }
+
+/* ---- the rows ---- */
+
+/* clang-format off */
+static const struct command rows[] = {
+	{"lcs", cmd_lcs, -3, READONLY, SCOPE_SLOT, KEYS_AT(1, 2, 1), SPECS({RO | ACCESS, 1, 1, 1}),
+	 SYNTAX("key1/key key2/key [LEN] [IDX] [MINMATCHLEN:min-match-len/integer] "
+		"[WITHMATCHLEN]"),
+	 ABOUT("7.0.0", "string", "@read @string @slow",
+	       "Finds the longest common subsequence of two strings")},
+};
+/* clang-format on */
+
+const struct command_list lcs_commands = COMMAND_LIST(rows);

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "app/cmd/values/members.h"
+#include "app/server/command_list.h"
 
 #define ERROR_NO_KEY       "ERR no such key"
 #define ERROR_OUT_OF_RANGE "ERR index out of range"
@@ -42,7 +43,7 @@ settle_range(int64_t start, int64_t end, uint64_t count, uint64_t *first)
 
 /* ---- reading ---- */
 
-void
+static void
 cmd_llen(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct collection *c;
@@ -57,7 +58,7 @@ reply_element(struct server *server, struct tree_cursor *at, struct resp_writer 
 	reply_item_text(server, item.name, item.name_blob, w);
 }
 
-void
+static void
 cmd_lindex(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct collection *c;
@@ -80,7 +81,7 @@ cmd_lindex(struct server *server, struct call *call, struct resp_writer *w)
 	reply_element(server, &at, w);
 }
 
-void
+static void
 cmd_lrange(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct collection *c;
@@ -172,7 +173,7 @@ find_positions(struct collection *c, struct span element, const struct position_
 	return found;
 }
 
-void
+static void
 cmd_lpos(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct position_options o = {.rank = 1};
@@ -253,25 +254,25 @@ push(struct server *server, struct call *call, enum list_end end, bool make, str
 		resp_integer(w, now);
 }
 
-void
+static void
 cmd_lpush(struct server *server, struct call *call, struct resp_writer *w)
 {
 	push(server, call, LIST_HEAD_END, true, w);
 }
 
-void
+static void
 cmd_rpush(struct server *server, struct call *call, struct resp_writer *w)
 {
 	push(server, call, LIST_TAIL_END, true, w);
 }
 
-void
+static void
 cmd_lpushx(struct server *server, struct call *call, struct resp_writer *w)
 {
 	push(server, call, LIST_HEAD_END, false, w);
 }
 
-void
+static void
 cmd_rpushx(struct server *server, struct call *call, struct resp_writer *w)
 {
 	push(server, call, LIST_TAIL_END, false, w);
@@ -324,13 +325,13 @@ pop(struct server *server, struct call *call, enum list_end end, struct resp_wri
 	members_end(&m, w);
 }
 
-void
+static void
 cmd_lpop(struct server *server, struct call *call, struct resp_writer *w)
 {
 	pop(server, call, LIST_HEAD_END, w);
 }
 
-void
+static void
 cmd_rpop(struct server *server, struct call *call, struct resp_writer *w)
 {
 	pop(server, call, LIST_TAIL_END, w);
@@ -348,19 +349,19 @@ static const struct pop_some_form pops = {
          pop_either
 };
 
-void
+static void
 cmd_lmpop(struct server *server, struct call *call, struct resp_writer *w)
 {
 	pop_some(server, call, false, &pops, w);
 }
 
-void
+static void
 cmd_blmpop(struct server *server, struct call *call, struct resp_writer *w)
 {
 	pop_some(server, call, true, &pops, w);
 }
 
-void
+static void
 cmd_lset(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct members m;
@@ -388,7 +389,7 @@ cmd_lset(struct server *server, struct call *call, struct resp_writer *w)
 		reply_out_of_memory(w);
 }
 
-void
+static void
 cmd_linsert(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct members m;
@@ -420,7 +421,7 @@ cmd_linsert(struct server *server, struct call *call, struct resp_writer *w)
 		reply_out_of_memory(w);
 }
 
-void
+static void
 cmd_lrem(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct members m;
@@ -475,7 +476,7 @@ cut_ends(struct members *m, uint64_t first, uint64_t stay)
 	return cut;
 }
 
-void
+static void
 cmd_ltrim(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct members m;
@@ -567,13 +568,13 @@ move(struct server *server, struct call *call, enum list_end from_end, enum list
 		blob_release(members_allocator(&from), blob);
 }
 
-void
+static void
 cmd_rpoplpush(struct server *server, struct call *call, struct resp_writer *w)
 {
 	move(server, call, LIST_TAIL_END, LIST_HEAD_END, w);
 }
 
-void
+static void
 cmd_lmove(struct server *server, struct call *call, struct resp_writer *w)
 {
 	enum list_end from, to;
@@ -595,13 +596,13 @@ pop_last(struct members *m, struct resp_writer *w)
 	pop_elements(m, LIST_TAIL_END, 1, w);
 }
 
-void
+static void
 cmd_blpop(struct server *server, struct call *call, struct resp_writer *w)
 {
 	pop_or_wait(server, call, &(struct pop_form){VALUE_LIST, 1, SPAN("LPOP"), pop_first}, w);
 }
 
-void
+static void
 cmd_brpop(struct server *server, struct call *call, struct resp_writer *w)
 {
 	pop_or_wait(server, call, &(struct pop_form){VALUE_LIST, 1, SPAN("RPOP"), pop_last}, w);
@@ -630,16 +631,107 @@ move_or_wait(struct server *server, struct call *call, enum list_end from, enum 
 		feed_instead(server, fed, call->argc - 1);
 }
 
-void
+static void
 cmd_brpoplpush(struct server *server, struct call *call, struct resp_writer *w)
 {
 	move_or_wait(server, call, LIST_TAIL_END, LIST_HEAD_END, SPAN("RPOPLPUSH"), w);
 }
 
-void
+static void
 cmd_blmove(struct server *server, struct call *call, struct resp_writer *w)
 {
 	enum list_end from, to;
 	if (take_end(call->argv[3], &from, w) && take_end(call->argv[4], &to, w))
 		move_or_wait(server, call, from, to, SPAN("LMOVE"), w);
 }
+
+/* ---- the rows ---- */
+
+/* clang-format off */
+static const struct command rows[] = {
+	{"blmove", cmd_blmove, 6, WRITE | DENYOOM | BLOCKING, SCOPE_SLOT,
+	 TWO_KEYS(RW | ACCESS | DELETE, RW | INSERT), FEED(HANDLER), EVENTS(MOVED),
+	 SYNTAX("source/key destination/key (LEFT|RIGHT) (LEFT|RIGHT) timeout/double"),
+	 ABOUT("6.2.0", "list", "@write @list @slow @blocking",
+	       "Moves an element from one list to another, or waits for one")},
+	{"blmpop", cmd_blmpop, -5, WRITE | BLOCKING, SCOPE_SLOT, COUNTED(2, RW | ACCESS | DELETE),
+	 FEED(HANDLER), EVENT(POPPED, LIST, "blmpop"),
+	 SYNTAX("timeout/double numkeys/integer key... (LEFT|RIGHT) [COUNT:count/integer]"),
+	 ABOUT("7.0.0", "list", "@write @list @slow @blocking",
+	       "Pops elements from the first non-empty list, or waits for one")},
+	{"blpop", cmd_blpop, -3, WRITE | BLOCKING, SCOPE_SLOT, KEYS_THEN_ONE(RW | ACCESS | DELETE),
+	 FEED(HANDLER), EVENT(NAMED, LIST, "lpop"), SYNTAX("key... timeout/double"),
+	 ABOUT("2.0.0", "list", "@write @list @slow @blocking",
+	       "Pops the first element of the first non-empty list, or waits for one")},
+	{"brpop", cmd_brpop, -3, WRITE | BLOCKING, SCOPE_SLOT, KEYS_THEN_ONE(RW | ACCESS | DELETE),
+	 FEED(HANDLER), EVENT(NAMED, LIST, "rpop"), SYNTAX("key... timeout/double"),
+	 ABOUT("2.0.0", "list", "@write @list @slow @blocking",
+	       "Pops the last element of the first non-empty list, or waits for one")},
+	{"brpoplpush", cmd_brpoplpush, 4, WRITE | DENYOOM | BLOCKING, SCOPE_SLOT,
+	 TWO_KEYS(RW | ACCESS | DELETE, RW | INSERT), FEED(HANDLER), EVENTS(MOVED),
+	 SYNTAX("source/key destination/key timeout/double"),
+	 ABOUT("2.2.0", "list", "@write @list @slow @blocking",
+	       "Moves an element from one list's end to another's front, or waits for one")},
+	{"lindex", cmd_lindex, 3, READONLY, SCOPE_SLOT, KEY(RO | ACCESS),
+	 SYNTAX("key index/integer"),
+	 ABOUT("1.0.0", "list", "@read @list @slow", "Reads an element by its index")},
+	{"linsert", cmd_linsert, 5, WRITE | DENYOOM, SCOPE_SLOT, KEY(RW | INSERT), FEED(SAME),
+	 EVENT(NAMED, LIST, "linsert"), SYNTAX("key (BEFORE|AFTER) pivot element"),
+	 ABOUT("2.2.0", "list", "@write @list @slow",
+	       "Inserts an element before or after another")},
+	{"llen", cmd_llen, 2, READONLY | FAST, SCOPE_SLOT, KEY(RO), SYNTAX("key"),
+	 ABOUT("1.0.0", "list", "@read @list @fast", "Counts the elements of a list")},
+	{"lmove", cmd_lmove, 5, WRITE | DENYOOM, SCOPE_SLOT,
+	 TWO_KEYS(RW | ACCESS | DELETE, RW | INSERT), FEED(SAME), EVENTS(MOVED),
+	 SYNTAX("source/key destination/key (LEFT|RIGHT) (LEFT|RIGHT)"),
+	 ABOUT("6.2.0", "list", "@write @list @slow", "Moves an element from one list to another")},
+	{"lmpop", cmd_lmpop, -4, WRITE, SCOPE_SLOT, COUNTED(1, RW | ACCESS | DELETE), FEED(HANDLER),
+	 EVENT(POPPED, LIST, "lmpop"),
+	 SYNTAX("numkeys/integer key... (LEFT|RIGHT) [COUNT:count/integer]"),
+	 ABOUT("7.0.0", "list", "@write @list @slow",
+	       "Pops elements from the first non-empty list")},
+	{"lpop", cmd_lpop, -2, WRITE | FAST, SCOPE_SLOT, KEY(RW | ACCESS | DELETE), FEED(HANDLER),
+	 EVENT(NAMED, LIST, "lpop"), SYNTAX("key [count/integer]"),
+	 ABOUT("1.0.0", "list", "@write @list @fast", "Pops elements from the front of a list")},
+	{"lpos", cmd_lpos, -3, READONLY, SCOPE_SLOT, KEY(RO | ACCESS),
+	 SYNTAX("key element [RANK:rank/integer] [COUNT:num-matches/integer] "
+		"[MAXLEN:len/integer]"),
+	 ABOUT("6.0.6", "list", "@read @list @slow", "Finds the positions of matching elements")},
+	{"lpush", cmd_lpush, -3, WRITE | DENYOOM | FAST, SCOPE_SLOT, KEY(RW | INSERT), FEED(SAME),
+	 EVENT(NAMED, LIST, "lpush"), SYNTAX("key element..."),
+	 ABOUT("1.0.0", "list", "@write @list @fast", "Adds elements to the front of a list")},
+	{"lpushx", cmd_lpushx, -3, WRITE | DENYOOM | FAST, SCOPE_SLOT, KEY(RW | INSERT), FEED(SAME),
+	 EVENT(NAMED, LIST, "lpush"), SYNTAX("key element..."),
+	 ABOUT("2.2.0", "list", "@write @list @fast",
+	       "Adds elements to the front of a list that exists")},
+	{"lrange", cmd_lrange, 4, READONLY, SCOPE_SLOT, KEY(RO | ACCESS),
+	 SYNTAX("key start/integer stop/integer"),
+	 ABOUT("1.0.0", "list", "@read @list @slow", "Reads a range of elements")},
+	{"lrem", cmd_lrem, 4, WRITE, SCOPE_SLOT, KEY(RW | DELETE), FEED(SAME),
+	 EVENT(NAMED, LIST, "lrem"), SYNTAX("key count/integer element"),
+	 ABOUT("1.0.0", "list", "@write @list @slow", "Removes matching elements")},
+	{"lset", cmd_lset, 4, WRITE | DENYOOM, SCOPE_SLOT, KEY(RW | UPDATE), FEED(SAME),
+	 EVENT(NAMED, LIST, "lset"), SYNTAX("key index/integer element"),
+	 ABOUT("1.0.0", "list", "@write @list @slow", "Sets an element by its index")},
+	{"ltrim", cmd_ltrim, 4, WRITE, SCOPE_SLOT, KEY(RW | DELETE), FEED(SAME),
+	 EVENT(NAMED, LIST, "ltrim"), SYNTAX("key start/integer stop/integer"),
+	 ABOUT("1.0.0", "list", "@write @list @slow", "Trims a list to a range")},
+	{"rpop", cmd_rpop, -2, WRITE | FAST, SCOPE_SLOT, KEY(RW | ACCESS | DELETE), FEED(HANDLER),
+	 EVENT(NAMED, LIST, "rpop"), SYNTAX("key [count/integer]"),
+	 ABOUT("1.0.0", "list", "@write @list @fast", "Pops elements from the end of a list")},
+	{"rpoplpush", cmd_rpoplpush, 3, WRITE | DENYOOM, SCOPE_SLOT,
+	 TWO_KEYS(RW | ACCESS | DELETE, RW | INSERT), FEED(SAME), EVENTS(MOVED),
+	 SYNTAX("source/key destination/key"),
+	 ABOUT("1.2.0", "list", "@write @list @slow",
+	       "Moves an element from one list's end to another's front")},
+	{"rpush", cmd_rpush, -3, WRITE | DENYOOM | FAST, SCOPE_SLOT, KEY(RW | INSERT), FEED(SAME),
+	 EVENT(NAMED, LIST, "rpush"), SYNTAX("key element..."),
+	 ABOUT("1.0.0", "list", "@write @list @fast", "Adds elements to the end of a list")},
+	{"rpushx", cmd_rpushx, -3, WRITE | DENYOOM | FAST, SCOPE_SLOT, KEY(RW | INSERT), FEED(SAME),
+	 EVENT(NAMED, LIST, "rpush"), SYNTAX("key element..."),
+	 ABOUT("2.2.0", "list", "@write @list @fast",
+	       "Adds elements to the end of a list that exists")},
+};
+/* clang-format on */
+
+const struct command_list list_commands = COMMAND_LIST(rows);

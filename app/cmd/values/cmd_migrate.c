@@ -2,6 +2,8 @@
  * moves the keys, and app/serve has the connection. */
 #include "app/cmd/command.h"
 #include "app/cmd/values/transfer.h"
+#include "app/server/command_list.h"
+#include "app/server/stats/private_words.h"
 
 #define OPTIONS_FROM       6u
 #define TIMEOUT_DEFAULT_MS 1000
@@ -90,7 +92,7 @@ take_order(const struct call *call, struct transfer_order *o, struct resp_writer
 	return true;
 }
 
-void
+static void
 cmd_migrate(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct transfer_order order;
@@ -113,3 +115,21 @@ cmd_migrate(struct server *server, struct call *call, struct resp_writer *w)
 	}
 	transfer_free(t);
 }
+
+/* ---- the rows ---- */
+
+/* clang-format off */
+static const struct command rows[] = {
+	{"migrate", cmd_migrate, -6, WRITE, SCOPE_MIGRATE, KEYS_AT(3, 3, 1),
+	 .find_keys = migrate_keys,
+	 SPECS({RW | ACCESS | DELETE, 3, 0, 1},
+	       {RW | ACCESS | DELETE | INCOMPLETE, -2, -1, 1, .keyword = "KEYS"}), FEED(LATER),
+	 EVENTS(SILENT), .is_private = migrate_word_is_private, .tips = "nondeterministic_output",
+	 SYNTAX("host port/integer (key|\"\") destination-db/integer timeout/integer [COPY] "
+		"[REPLACE] [AUTH:password|AUTH2:(username password)] [KEYS:key...]"),
+	 ABOUT("2.6.0", "generic", "@keyspace @write @slow @dangerous",
+	       "Moves keys to another node")},
+};
+/* clang-format on */
+
+const struct command_list migrate_commands = COMMAND_LIST(rows);

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "app/cmd/values/members.h"
+#include "app/server/command_list.h"
 #include "app/store/order.h"
 #include "proto/base/number.h"
 
@@ -11,7 +12,7 @@
 
 /* ---- reading ---- */
 
-void
+static void
 cmd_sismember(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct collection *c;
@@ -21,7 +22,7 @@ cmd_sismember(struct server *server, struct call *call, struct resp_writer *w)
 			     c != NULL && collection_find(&server->rules, c, call->argv[2], &at));
 }
 
-void
+static void
 cmd_smismember(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct collection *c;
@@ -34,7 +35,7 @@ cmd_smismember(struct server *server, struct call *call, struct resp_writer *w)
 			     c != NULL && collection_find(&server->rules, c, call->argv[i], &at));
 }
 
-void
+static void
 cmd_scard(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct collection *c;
@@ -42,7 +43,7 @@ cmd_scard(struct server *server, struct call *call, struct resp_writer *w)
 		resp_integer(w, c != NULL ? (int64_t)collection_count(c) : 0);
 }
 
-void
+static void
 cmd_smembers(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct collection *c;
@@ -56,13 +57,13 @@ cmd_smembers(struct server *server, struct call *call, struct resp_writer *w)
 	reply_items(server, &at, collection_count(c), true, false, w);
 }
 
-void
+static void
 cmd_sscan(struct server *server, struct call *call, struct resp_writer *w)
 {
 	reply_members_scan(server, call, VALUE_SET, w);
 }
 
-void
+static void
 cmd_srandmember(struct server *server, struct call *call, struct resp_writer *w)
 {
 	reply_random_members(server, call, VALUE_SET, NULL, w);
@@ -85,7 +86,7 @@ create_set(const struct call *call, struct members *m, struct resp_writer *w)
 		resp_integer(w, (int64_t)m->changed);
 }
 
-void
+static void
 cmd_sadd(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct members m;
@@ -114,14 +115,14 @@ cmd_sadd(struct server *server, struct call *call, struct resp_writer *w)
 		resp_integer(w, added);
 }
 
-void
+static void
 cmd_srem(struct server *server, struct call *call, struct resp_writer *w)
 {
 	remove_members(server, call, VALUE_SET, w);
 }
 
 /* The member is added to the destination first, so that it stays put if memory runs out. */
-void
+static void
 cmd_smove(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct members from, to;
@@ -216,7 +217,7 @@ pop_all(struct server *server, const struct members *m, struct resp_writer *w)
 	keyspace_delete(m->server->keys, &m->key, 0); /* at time 0 it cannot count as expired */
 }
 
-void
+static void
 cmd_spop(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct members m;
@@ -464,43 +465,43 @@ store_combined(struct server *server, struct call *call, enum set_operation oper
 	release_operands(&o);
 }
 
-void
+static void
 cmd_sunion(struct server *server, struct call *call, struct resp_writer *w)
 {
 	reply_union(server, call, w);
 }
 
-void
+static void
 cmd_sinter(struct server *server, struct call *call, struct resp_writer *w)
 {
 	reply_combined(server, call, SET_INTER, w);
 }
 
-void
+static void
 cmd_sdiff(struct server *server, struct call *call, struct resp_writer *w)
 {
 	reply_combined(server, call, SET_DIFF, w);
 }
 
-void
+static void
 cmd_sunionstore(struct server *server, struct call *call, struct resp_writer *w)
 {
 	store_combined(server, call, SET_UNION, w);
 }
 
-void
+static void
 cmd_sinterstore(struct server *server, struct call *call, struct resp_writer *w)
 {
 	store_combined(server, call, SET_INTER, w);
 }
 
-void
+static void
 cmd_sdiffstore(struct server *server, struct call *call, struct resp_writer *w)
 {
 	store_combined(server, call, SET_DIFF, w);
 }
 
-void
+static void
 cmd_sintercard(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct combine o = {.server = server, .operation = SET_INTER};
@@ -529,3 +530,69 @@ cmd_sintercard(struct server *server, struct call *call, struct resp_writer *w)
 	resp_integer(w, (int64_t)o.found);
 	release_operands(&o);
 }
+
+/* ---- the rows ---- */
+
+/* clang-format off */
+static const struct command rows[] = {
+	{"sadd", cmd_sadd, -3, WRITE | DENYOOM | FAST, SCOPE_SLOT, KEY(RW | INSERT), FEED(SAME),
+	 EVENT(NAMED, SET, "sadd"), SYNTAX("key member..."),
+	 ABOUT("1.0.0", "set", "@write @set @fast", "Adds members to a set")},
+	{"scard", cmd_scard, 2, READONLY | FAST, SCOPE_SLOT, KEY(RO), SYNTAX("key"),
+	 ABOUT("1.0.0", "set", "@read @set @fast", "Counts the members of a set")},
+	{"sdiff", cmd_sdiff, -2, READONLY, SCOPE_SLOT, KEYS(RO | ACCESS),
+	 .tips = "nondeterministic_output_order", SYNTAX("key..."),
+	 ABOUT("1.0.0", "set", "@read @set @slow", "Subtracts sets from a set")},
+	{"sdiffstore", cmd_sdiffstore, -3, WRITE | DENYOOM, SCOPE_SLOT,
+	 KEY_AND_SOURCES(OW | UPDATE, RO | ACCESS), FEED(SAME), EVENT(STORED, SET, "sdiffstore"),
+	 SYNTAX("destination/key key..."),
+	 ABOUT("1.0.0", "set", "@write @set @slow",
+	       "Subtracts sets from a set and stores the result")},
+	{"sinter", cmd_sinter, -2, READONLY, SCOPE_SLOT, KEYS(RO | ACCESS),
+	 .tips = "nondeterministic_output_order", SYNTAX("key..."),
+	 ABOUT("1.0.0", "set", "@read @set @slow", "Intersects sets")},
+	{"sintercard", cmd_sintercard, -3, READONLY, SCOPE_SLOT, COUNTED(1, RO | ACCESS),
+	 SYNTAX("numkeys/integer key... [LIMIT:limit/integer]"),
+	 ABOUT("7.0.0", "set", "@read @set @slow", "Counts the intersection of sets")},
+	{"sinterstore", cmd_sinterstore, -3, WRITE | DENYOOM, SCOPE_SLOT,
+	 KEY_AND_SOURCES(OW | UPDATE, RO | ACCESS), FEED(SAME), EVENT(STORED, SET, "sinterstore"),
+	 SYNTAX("destination/key key..."),
+	 ABOUT("1.0.0", "set", "@write @set @slow", "Intersects sets and stores the result")},
+	{"sismember", cmd_sismember, 3, READONLY | FAST, SCOPE_SLOT, KEY(RO), SYNTAX("key member"),
+	 ABOUT("1.0.0", "set", "@read @set @fast", "Checks whether a set has a member")},
+	{"smembers", cmd_smembers, 2, READONLY, SCOPE_SLOT, KEY(RO | ACCESS),
+	 .tips = "nondeterministic_output_order", SYNTAX("key"),
+	 ABOUT("1.0.0", "set", "@read @set @slow", "Lists the members of a set")},
+	{"smismember", cmd_smismember, -3, READONLY | FAST, SCOPE_SLOT, KEY(RO | ACCESS),
+	 SYNTAX("key member..."),
+	 ABOUT("6.2.0", "set", "@read @set @fast",
+	       "Checks several members for membership in a set")},
+	{"smove", cmd_smove, 4, WRITE | FAST, SCOPE_SLOT,
+	 TWO_KEYS(RW | ACCESS | DELETE, RW | INSERT), FEED(SAME), EVENTS(MOVED_MEMBER),
+	 SYNTAX("source/key destination/key member"),
+	 ABOUT("1.0.0", "set", "@write @set @fast", "Moves a member from one set to another")},
+	{"spop", cmd_spop, -2, WRITE | FAST, SCOPE_SLOT, KEY(RW | ACCESS | DELETE), FEED(HANDLER),
+	 EVENT(NAMED, SET, "spop"), .tips = "nondeterministic_output",
+	 SYNTAX("key [count/integer]"),
+	 ABOUT("1.0.0", "set", "@write @set @fast", "Removes and returns random members of a set")},
+	{"srandmember", cmd_srandmember, -2, READONLY, SCOPE_SLOT, KEY(RO | ACCESS),
+	 .tips = "nondeterministic_output", SYNTAX("key [count/integer]"),
+	 ABOUT("1.0.0", "set", "@read @set @slow", "Returns random members of a set")},
+	{"srem", cmd_srem, -3, WRITE | FAST, SCOPE_SLOT, KEY(RW | DELETE), FEED(SAME),
+	 EVENT(NAMED, SET, "srem"), SYNTAX("key member..."),
+	 ABOUT("1.0.0", "set", "@write @set @fast", "Removes members of a set")},
+	{"sscan", cmd_sscan, -3, READONLY, SCOPE_SLOT, KEY(RO | ACCESS),
+	 .tips = "nondeterministic_output",
+	 SYNTAX("key cursor/integer [MATCH:pattern/pattern] [COUNT:count/integer]"),
+	 ABOUT("2.8.0", "set", "@read @set @slow", "Iterates over the members of a set")},
+	{"sunion", cmd_sunion, -2, READONLY, SCOPE_SLOT, KEYS(RO | ACCESS),
+	 .tips = "nondeterministic_output_order", SYNTAX("key..."),
+	 ABOUT("1.0.0", "set", "@read @set @slow", "Unites sets")},
+	{"sunionstore", cmd_sunionstore, -3, WRITE | DENYOOM, SCOPE_SLOT,
+	 KEY_AND_SOURCES(OW | UPDATE, RO | ACCESS), FEED(SAME), EVENT(STORED, SET, "sunionstore"),
+	 SYNTAX("destination/key key..."),
+	 ABOUT("1.0.0", "set", "@write @set @slow", "Computes the union of sets and stores it")},
+};
+/* clang-format on */
+
+const struct command_list set_commands = COMMAND_LIST(rows);

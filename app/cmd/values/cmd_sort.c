@@ -14,6 +14,7 @@
 
 #include "app/cmd/values/hash_fields.h"
 #include "app/server/access.h"
+#include "app/server/command_list.h"
 #include "app/server/text.h"
 #include "proto/base/crc16.h"
 #include "proto/base/sort.h"
@@ -83,7 +84,8 @@ leaves_slot(const struct call *call, struct span pattern)
 	return pattern_slot(pattern) != key_slot(call->argv[1].at, call->argv[1].len);
 }
 
-bool
+/* Returns whether the patterns of a SORT can name keys outside the slot of its key. */
+static bool
 sort_reads_other_slots(const struct call *call)
 {
 	for (uint32_t i = 2; i + 1 < call->argc; i += 1 + operands(call->argv[i]))
@@ -421,14 +423,47 @@ run_sort(struct server *server, struct call *call, bool stores, struct resp_writ
 		a->release(a, s.numbers, s.count * sizeof(*s.numbers));
 }
 
-void
+static void
 cmd_sort(struct server *server, struct call *call, struct resp_writer *w)
 {
 	run_sort(server, call, true, w);
 }
 
-void
+static void
 cmd_sort_ro(struct server *server, struct call *call, struct resp_writer *w)
 {
 	run_sort(server, call, false, w);
 }
+
+/* ---- the rows ---- */
+
+static enum command_scope
+sort_scope(const struct server *server, const struct call *call)
+{
+	(void)server;
+	return sort_reads_other_slots(call) ? SCOPE_BARRIER : SCOPE_SLOT;
+}
+
+/* clang-format off */
+static const struct command rows[] = {
+	{"sort", cmd_sort, -2, WRITE | DENYOOM, SCOPE_WORDS, KEYS_AT(1, 1, 1),
+	 .find_keys = sort_keys,
+	 SPECS({RO | ACCESS, 1, 0, 1}, {RO | ACCESS, .find = KEY_FIND_UNKNOWN},
+	       {OW | UPDATE, .find = KEY_FIND_UNKNOWN}), FEED(HANDLER),
+	 EVENT(STORED, LIST, "sortstore"), .scope_of = sort_scope,
+	 SYNTAX("key [BY:pattern/pattern] [LIMIT:(offset/integer count/integer)] "
+		"[GET:pattern/pattern,...] [ASC|DESC] [ALPHA] [STORE:destination/key]"),
+	 ABOUT("1.0.0", "generic", "@write @set @sortedset @list @slow @dangerous",
+	       "Sorts a list, set or sorted set")},
+	{"sort_ro", cmd_sort_ro, -2, READONLY, SCOPE_WORDS, KEYS_AT(1, 1, 1),
+	 .find_keys = sort_ro_keys,
+	 SPECS({RO | ACCESS, 1, 0, 1}, {RO | ACCESS, .find = KEY_FIND_UNKNOWN}),
+	 .scope_of = sort_scope,
+	 SYNTAX("key [BY:pattern/pattern] [LIMIT:(offset/integer count/integer)] "
+		"[GET:pattern/pattern,...] [ASC|DESC] [ALPHA]"),
+	 ABOUT("7.0.0", "generic", "@read @set @sortedset @list @slow @dangerous",
+	       "Sorts elements without storing the result")},
+};
+/* clang-format on */
+
+const struct command_list sort_commands = COMMAND_LIST(rows);

@@ -1,6 +1,7 @@
 /* app/cmd/values/cmd_stream.c - XADD, XTRIM, XDEL, XLEN, XRANGE, XREVRANGE and XSETID. */
 #include "app/cmd/values/stream_delete.h"
 #include "app/cmd/values/stream_idempotence.h"
+#include "app/server/command_list.h"
 
 #include "proto/base/number.h"
 
@@ -90,7 +91,7 @@ trim_and_feed(struct members *m, struct call *call, const struct stream_options 
 	return trimmed;
 }
 
-void
+static void
 cmd_xadd(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct stream_options o;
@@ -137,7 +138,7 @@ cmd_xadd(struct server *server, struct call *call, struct resp_writer *w)
 
 /* ---- removing ---- */
 
-void
+static void
 cmd_xtrim(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct stream_options o;
@@ -160,7 +161,7 @@ cmd_xtrim(struct server *server, struct call *call, struct resp_writer *w)
 		resp_integer(w, (int64_t)m.changed);
 }
 
-void
+static void
 cmd_xdel(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct members m;
@@ -190,7 +191,7 @@ cmd_xdel(struct server *server, struct call *call, struct resp_writer *w)
 
 /* ---- reading ---- */
 
-void
+static void
 cmd_xlen(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct stream_value *s;
@@ -234,13 +235,13 @@ range(struct server *server, struct call *call, bool backwards, struct resp_writ
 	reply_stream_range(s, from, to, (uint64_t)count, backwards, w);
 }
 
-void
+static void
 cmd_xrange(struct server *server, struct call *call, struct resp_writer *w)
 {
 	range(server, call, false, w);
 }
 
-void
+static void
 cmd_xrevrange(struct server *server, struct call *call, struct resp_writer *w)
 {
 	range(server, call, true, w);
@@ -306,7 +307,7 @@ check_numbers(const struct stream_value *s, const struct numbers *n, struct resp
 	return true;
 }
 
-void
+static void
 cmd_xsetid(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct numbers n;
@@ -339,3 +340,40 @@ cmd_xsetid(struct server *server, struct call *call, struct resp_writer *w)
 	notify_done(m.server, call->argv[1], DONE_XSETID);
 	resp_simple(w, "OK");
 }
+
+/* ---- the rows ---- */
+
+/* clang-format off */
+static const struct command rows[] = {
+	{"xadd", cmd_xadd, -5, WRITE | DENYOOM | FAST, SCOPE_SLOT, KEY(RW | UPDATE), FEED(HANDLER),
+	 EVENTS(HANDLER), .tips = "nondeterministic_output",
+	 SYNTAX("key [NOMKSTREAM] [KEEPREF|DELREF|ACKED] [IDMPAUTO:pid|IDMP:(pid iid)] "
+		"[(MAXLEN|MINID) [=|~] threshold [LIMIT:count/integer]] (*|id) (field value)..."),
+	 ABOUT("5.0.0", "stream", "@write @stream @fast", "Adds an entry to a stream")},
+	{"xdel", cmd_xdel, -3, WRITE | FAST, SCOPE_SLOT, KEY(RW | DELETE), FEED(SAME),
+	 EVENTS(HANDLER), SYNTAX("key id..."),
+	 ABOUT("5.0.0", "stream", "@write @stream @fast", "Deletes entries of a stream")},
+	{"xlen", cmd_xlen, 2, READONLY | FAST, SCOPE_SLOT, KEY(RO), SYNTAX("key"),
+	 ABOUT("5.0.0", "stream", "@read @stream @fast", "Counts the entries of a stream")},
+	{"xrange", cmd_xrange, -4, READONLY, SCOPE_SLOT, KEY(RO | ACCESS),
+	 SYNTAX("key start end [COUNT:count/integer]"),
+	 ABOUT("5.0.0", "stream", "@read @stream @slow",
+	       "Lists the entries of a stream between two IDs")},
+	{"xrevrange", cmd_xrevrange, -4, READONLY, SCOPE_SLOT, KEY(RO | ACCESS),
+	 SYNTAX("key end start [COUNT:count/integer]"),
+	 ABOUT("5.0.0", "stream", "@read @stream @slow",
+	       "Lists the entries of a stream between two IDs, backwards")},
+	{"xsetid", cmd_xsetid, -3, WRITE | DENYOOM | FAST, SCOPE_SLOT, KEY(RW | UPDATE), FEED(SAME),
+	 EVENTS(HANDLER),
+	 SYNTAX("key last-id [ENTRIESADDED:entries-added/integer] [MAXDELETEDID:max-deleted-id]"),
+	 ABOUT("5.0.0", "stream", "@write @stream @fast", "Sets the last ID of a stream")},
+	{"xtrim", cmd_xtrim, -4, WRITE, SCOPE_SLOT, KEY(RW | DELETE), FEED(HANDLER),
+	 EVENTS(HANDLER), .tips = "nondeterministic_output",
+	 SYNTAX("key ((MAXLEN|MINID) [=|~] threshold [LIMIT:count/integer] "
+		"[KEEPREF|DELREF|ACKED])"),
+	 ABOUT("5.0.0", "stream", "@write @stream @slow",
+	       "Removes the oldest entries of a stream")},
+};
+/* clang-format on */
+
+const struct command_list stream_commands = COMMAND_LIST(rows);

@@ -4,6 +4,7 @@
  * nothing. */
 #include "app/cmd/values/stream_effects.h"
 #include "app/cmd/values/stream_words.h"
+#include "app/server/command_list.h"
 
 #include <string.h>
 
@@ -269,7 +270,7 @@ claim_ids(struct call *call, uint32_t end, struct claim *c, struct stream_id las
 	}
 }
 
-void
+static void
 cmd_xclaim(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct claim c = {0};
@@ -384,7 +385,7 @@ reply_autoclaimed(const struct claim *c, struct stream_id next, struct resp_writ
 		reply_stream_id(c->gone.at[i], w);
 }
 
-void
+static void
 cmd_xautoclaim(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct claim c = {0};
@@ -407,3 +408,24 @@ cmd_xautoclaim(struct server *server, struct call *call, struct resp_writer *w)
 	members_end(&c.m, w);
 	end_claim(&c);
 }
+
+/* ---- the rows ---- */
+
+/* clang-format off */
+static const struct command rows[] = {
+	{"xautoclaim", cmd_xautoclaim, -6, WRITE | FAST, SCOPE_SLOT, KEY(RW | DELETE),
+	 FEED(HANDLER), EVENTS(HANDLER), .tips = "nondeterministic_output",
+	 SYNTAX("key group consumer min-idle-time start [COUNT:count/integer] [JUSTID]"),
+	 ABOUT("6.2.0", "stream", "@write @stream @fast",
+	       "Transfers idle pending entries to a consumer")},
+	{"xclaim", cmd_xclaim, -6, WRITE | FAST, SCOPE_SLOT, KEY(RW | UPDATE), FEED(HANDLER),
+	 EVENTS(HANDLER), .tips = "nondeterministic_output",
+	 SYNTAX("key group consumer min-idle-time id... [IDLE:ms/integer] "
+		"[TIME:milliseconds/unix-time] [RETRYCOUNT:count/integer] [FORCE] [JUSTID] "
+		"[LASTID:lastid]"),
+	 ABOUT("5.0.0", "stream", "@write @stream @fast",
+	       "Transfers pending entries to a consumer")},
+};
+/* clang-format on */
+
+const struct command_list stream_claim_commands = COMMAND_LIST(rows);

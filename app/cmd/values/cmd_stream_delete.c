@@ -3,6 +3,7 @@
  * versions have. */
 #include "app/cmd/values/stream_delete.h"
 #include "app/cmd/values/stream_effects.h"
+#include "app/server/command_list.h"
 
 enum deletion {
 	DELETION_NO_MEMORY = -2,
@@ -294,14 +295,32 @@ delete_entries(struct server *server, struct call *call, bool acknowledges, stru
 		resp_integer(w, DELETION_NO_ENTRY);
 }
 
-void
+static void
 cmd_xdelex(struct server *server, struct call *call, struct resp_writer *w)
 {
 	delete_entries(server, call, false, w);
 }
 
-void
+static void
 cmd_xackdel(struct server *server, struct call *call, struct resp_writer *w)
 {
 	delete_entries(server, call, true, w);
 }
+
+/* ---- the rows ---- */
+
+/* clang-format off */
+static const struct command rows[] = {
+	{"xackdel", cmd_xackdel, -6, WRITE | FAST, SCOPE_SLOT, KEY(RW | UPDATE | DELETE),
+	 FEED(HANDLER), EVENTS(HANDLER),
+	 SYNTAX("key group [KEEPREF|DELREF|ACKED] IDS:(numids/integer id...)"),
+	 ABOUT("8.2.0", "stream", "@write @stream @fast",
+	       "Acknowledges entries for a group and deletes them")},
+	{"xdelex", cmd_xdelex, -5, WRITE | FAST, SCOPE_SLOT, KEY(RW | DELETE), FEED(HANDLER),
+	 EVENTS(HANDLER), SYNTAX("key [KEEPREF|DELREF|ACKED] IDS:(numids/integer id...)"),
+	 ABOUT("8.2.0", "stream", "@write @stream @fast",
+	       "Deletes entries of a stream, with regard to its consumer groups")},
+};
+/* clang-format on */
+
+const struct command_list stream_delete_commands = COMMAND_LIST(rows);

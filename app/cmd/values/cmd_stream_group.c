@@ -1,6 +1,7 @@
 /* app/cmd/values/cmd_stream_group.c - XGROUP, XACK and XPENDING. As in Redis, changes of groups do
  * not make EXEC fail for clients that watch the key. */
 #include "app/cmd/values/stream_words.h"
+#include "app/server/command_list.h"
 
 #define ERROR_NO_STREAM                                                                            \
 	"ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want "  \
@@ -209,22 +210,9 @@ delete_consumer(struct server *server, struct call *call, struct resp_writer *w)
 	resp_integer(w, (int64_t)pending);
 }
 
-void
-cmd_xgroup(struct server *server, struct call *call, struct resp_writer *w)
-{
-	static const struct subcommand subcommands[] = {
-		{"create",         create_group,    -5},
-                {"createconsumer", create_consumer, 5 },
-		{"delconsumer",    delete_consumer, 5 },
-                {"destroy",        destroy_group,   4 },
-		{"setid",          set_group_id,    -5},
-	};
-	run_subcommand(subcommands, sizeof(subcommands) / sizeof(subcommands[0]), server, call, w);
-}
-
 /* ---- XACK ---- */
 
-void
+static void
 cmd_xack(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct members m;
@@ -366,7 +354,7 @@ reply_pending(const struct stream_value *s, const struct stream_group *g,
 	}
 }
 
-void
+static void
 cmd_xpending(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct pending_options o = {0};
@@ -384,3 +372,43 @@ cmd_xpending(struct server *server, struct call *call, struct resp_writer *w)
 	else
 		reply_pending(s, &g, &o, (int64_t)server->wall_ms, w);
 }
+
+/* ---- the rows ---- */
+
+/* clang-format off */
+static const struct subcommand xgroup_rows[] = {
+	{"xgroup|create", create_group, -5, WRITE | DENYOOM, .key = 2, .does = RW | INSERT,
+	 SYNTAX("key group (id|$) [MKSTREAM] [ENTRIESREAD:entries-read/integer]"),
+	 SUB_ABOUT("5.0.0", "@write @stream @slow", "Creates a consumer group")},
+	{"xgroup|createconsumer", create_consumer, 5, WRITE | DENYOOM, .key = 2,
+	 .does = RW | INSERT, SYNTAX("key group consumer"),
+	 SUB_ABOUT("6.2.0", "@write @stream @slow", "Adds a consumer to a group")},
+	{"xgroup|delconsumer", delete_consumer, 5, WRITE, .key = 2, .does = RW | DELETE,
+	 SYNTAX("key group consumer"),
+	 SUB_ABOUT("5.0.0", "@write @stream @slow", "Removes a consumer with its pending entries")},
+	{"xgroup|destroy", destroy_group, 4, WRITE, .key = 2, .does = RW | DELETE,
+	 SYNTAX("key group"),
+	 SUB_ABOUT("5.0.0", "@write @stream @slow", "Removes a consumer group")},
+	HELP_OF("xgroup", "@stream @slow"),
+	{"xgroup|setid", set_group_id, -5, WRITE, .key = 2, .does = RW | UPDATE,
+	 SYNTAX("key group (id|$) [ENTRIESREAD:entries-read/integer]"),
+	 SUB_ABOUT("5.0.0", "@write @stream @slow", "Sets the last delivered ID of a group")},
+};
+
+static const struct command rows[] = {
+	{"xack", cmd_xack, -4, WRITE | FAST, SCOPE_SLOT, KEY(RW | UPDATE), FEED(SAME),
+	 EVENTS(HANDLER), SYNTAX("key group id..."),
+	 ABOUT("5.0.0", "stream", "@write @stream @fast",
+	       "Acknowledges pending entries of a group")},
+	{"xgroup", run_subcommand, -2, 0, SCOPE_SLOT, KEYS_AT(2, 2, 1), FEED(SAME), EVENTS(HANDLER),
+	 CONTAINER(xgroup_rows, TRAIT_CHECKS_WORDS),
+	 ABOUT("5.0.0", "stream", "@slow", "Creates, changes and destroys consumer groups")},
+	{"xpending", cmd_xpending, -3, READONLY, SCOPE_SLOT, KEY(RO | ACCESS),
+	 .tips = "nondeterministic_output",
+	 SYNTAX("key group [[IDLE:min-idle-time/integer] start end count/integer [consumer]]"),
+	 ABOUT("5.0.0", "stream", "@read @stream @slow",
+	       "Lists the unacknowledged entries of a group")},
+};
+/* clang-format on */
+
+const struct command_list stream_group_commands = COMMAND_LIST(rows);

@@ -6,6 +6,7 @@
 #define XXH_INLINE_ALL /* for a hash state on the stack */
 #include <xxhash.h>
 
+#include "app/server/command_list.h"
 #include "app/store/stream_idmp.h"
 
 /* ---- XADD ---- */
@@ -138,7 +139,7 @@ record_refusal(const struct members *m, const struct idempotence *i, struct stre
 }
 
 /* XIDMPRECORD key producer iid id */
-void
+static void
 cmd_xidmprecord(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct idempotence i = {.producer = call->argv[2], .iid = call->argv[3]};
@@ -216,7 +217,7 @@ take_settings(struct call *call, struct setting *duration, struct setting *size,
 }
 
 /* XCFGSET key [IDMP-DURATION seconds] [IDMP-MAXSIZE count]. A change clears all records. */
-void
+static void
 cmd_xcfgset(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct setting duration = {"IDMP-DURATION", "seconds", IDMP_DURATION_MAX, 0};
@@ -240,3 +241,21 @@ cmd_xcfgset(struct server *server, struct call *call, struct resp_writer *w)
 		feed_idmp_settings(&m);
 	resp_ok(w);
 }
+
+/* ---- the rows ---- */
+
+/* clang-format off */
+static const struct command rows[] = {
+	{"xcfgset", cmd_xcfgset, -2, WRITE | FAST, SCOPE_SLOT, KEY(RW | UPDATE), FEED(HANDLER),
+	 EVENTS(HANDLER),
+	 SYNTAX("key [IDMP-DURATION:idmp-duration/integer] [IDMP-MAXSIZE:idmp-maxsize/integer]"),
+	 ABOUT("8.6.0", "stream", "@write @stream @fast",
+	       "Sets how many idempotent IDs a stream keeps, and for how long")},
+	{"xidmprecord", cmd_xidmprecord, 5, WRITE | DENYOOM | FAST, SCOPE_SLOT, KEY(RW | UPDATE),
+	 FEED(HANDLER), EVENTS(HANDLER), SYNTAX("key pid iid stream-id"),
+	 ABOUT("8.6.2", "stream", "@write @stream @fast",
+	       "Records the idempotent ID of an existing entry")},
+};
+/* clang-format on */
+
+const struct command_list stream_idmp_commands = COMMAND_LIST(rows);

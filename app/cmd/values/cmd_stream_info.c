@@ -2,6 +2,7 @@
  * streams that have such state. */
 #include "app/cmd/values/stream_words.h"
 
+#include "app/server/command_list.h"
 #include "app/store/stream_idmp.h"
 
 #define ENTRIES_SHOWN 10 /* entries of each list that FULL shows without COUNT */
@@ -261,13 +262,26 @@ info_consumers(struct server *server, struct call *call, struct resp_writer *w)
 	}
 }
 
-void
-cmd_xinfo(struct server *server, struct call *call, struct resp_writer *w)
-{
-	static const struct subcommand subcommands[] = {
-		{"consumers", info_consumers, 4 },
-		{"groups",    info_groups,    3 },
-		{"stream",    info_stream,    -3},
-	};
-	run_subcommand(subcommands, sizeof(subcommands) / sizeof(subcommands[0]), server, call, w);
-}
+/* ---- the rows ---- */
+
+/* clang-format off */
+static const struct subcommand xinfo_rows[] = {
+	{"xinfo|consumers", info_consumers, 4, READONLY, .key = 2, .does = RO | ACCESS,
+	 .tips = "nondeterministic_output", SYNTAX("key group"),
+	 SUB_ABOUT("5.0.0", "@read @stream @slow", "Describes the consumers of a group")},
+	{"xinfo|groups", info_groups, 3, READONLY, .key = 2, .does = RO | ACCESS, SYNTAX("key"),
+	 SUB_ABOUT("5.0.0", "@read @stream @slow", "Describes the groups of a stream")},
+	HELP_OF("xinfo", "@stream @slow"),
+	{"xinfo|stream", info_stream, -3, READONLY, .key = 2, .does = RO | ACCESS,
+	 SYNTAX("key [FULL [COUNT:count/integer]]"),
+	 SUB_ABOUT("5.0.0", "@read @stream @slow", "Describes a stream")},
+};
+
+static const struct command rows[] = {
+	{"xinfo", run_subcommand, -2, 0, SCOPE_SLOT, KEYS_AT(2, 2, 1),
+	 CONTAINER(xinfo_rows, TRAIT_CHECKS_WORDS),
+	 ABOUT("5.0.0", "stream", "@slow", "Describes streams, consumer groups and consumers")},
+};
+/* clang-format on */
+
+const struct command_list stream_info_commands = COMMAND_LIST(rows);

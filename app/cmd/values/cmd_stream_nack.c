@@ -2,6 +2,7 @@
  * so that any consumer can claim them at once. */
 #include "app/cmd/values/stream_effects.h"
 #include "app/cmd/values/stream_words.h"
+#include "app/server/command_list.h"
 
 #include "proto/base/number.h"
 
@@ -133,7 +134,7 @@ release_one(struct release *r, struct stream_id id)
 }
 
 /* XNACK key group SILENT|FAIL|FATAL IDS count id ... [RETRYCOUNT count] [FORCE] */
-void
+static void
 cmd_xnack(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct span key = call->argv[1], name = call->argv[2];
@@ -162,3 +163,18 @@ cmd_xnack(struct server *server, struct call *call, struct resp_writer *w)
 	else
 		resp_integer(w, (int64_t)r.m.changed);
 }
+
+/* ---- the rows ---- */
+
+/* clang-format off */
+static const struct command rows[] = {
+	{"xnack", cmd_xnack, -7, WRITE | FAST, SCOPE_SLOT, KEY(RW | UPDATE), FEED(HANDLER),
+	 EVENTS(HANDLER),
+	 SYNTAX("key group (SILENT|FAIL|FATAL) IDS:(numids/integer id...) "
+		"[RETRYCOUNT:count/integer] [FORCE]"),
+	 ABOUT("8.8.0", "stream", "@write @stream @fast",
+	       "Releases pending entries, so that any consumer can claim them")},
+};
+/* clang-format on */
+
+const struct command_list stream_nack_commands = COMMAND_LIST(rows);

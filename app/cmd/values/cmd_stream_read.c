@@ -4,6 +4,7 @@
  * the last ID of the moment when it began to wait. */
 #include "app/cmd/values/stream_effects.h"
 #include "app/cmd/values/stream_words.h"
+#include "app/server/command_list.h"
 
 #include "proto/base/assert.h"
 
@@ -580,13 +581,13 @@ read_streams(struct server *server, struct call *call, bool in_group, struct res
 		}
 }
 
-void
+static void
 cmd_xread(struct server *server, struct call *call, struct resp_writer *w)
 {
 	read_streams(server, call, false, w);
 }
 
-void
+static void
 cmd_xreadgroup(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct feed_mark mark = feed_begin(server);
@@ -594,3 +595,22 @@ cmd_xreadgroup(struct server *server, struct call *call, struct resp_writer *w)
 	read_streams(server, call, true, w);
 	feed_end(server, mark);
 }
+
+/* ---- the rows ---- */
+
+/* clang-format off */
+static const struct command rows[] = {
+	{"xread", cmd_xread, -4, READONLY | BLOCKING, SCOPE_SLOT, STREAM_KEYS(1),
+	 SYNTAX("[COUNT:count/integer] [BLOCK:milliseconds/integer] STREAMS:(key... id...)"),
+	 ABOUT("5.0.0", "stream", "@read @stream @slow @blocking",
+	       "Lists entries of streams above an ID, or waits for some")},
+	{"xreadgroup", cmd_xreadgroup, -7, WRITE | BLOCKING, SCOPE_SLOT, STREAM_KEYS(4),
+	 FEED(HANDLER), EVENTS(HANDLER),
+	 SYNTAX("GROUP:(group consumer) [COUNT:count/integer] [BLOCK:milliseconds/integer] "
+		"[CLAIM:min-idle-time/integer] [NOACK] STREAMS:(key... id...)"),
+	 ABOUT("5.0.0", "stream", "@write @stream @slow @blocking",
+	       "Reads new stream entries for a consumer, or waits for some")},
+};
+/* clang-format on */
+
+const struct command_list stream_read_commands = COMMAND_LIST(rows);

@@ -9,6 +9,8 @@
 
 #include "app/cmd/command.h"
 #include "app/cmd/values/set_options.h"
+#include "app/server/command_list.h"
+#include "app/server/room.h"
 #include "app/server/text.h"
 #include "app/store/blob.h"
 #include "proto/base/compiler.h"
@@ -38,7 +40,7 @@ put(struct server *server, const struct call *call, const struct key *key, struc
 	return false;
 }
 
-void
+static void
 cmd_get(struct server *server, struct call *call, struct resp_writer *w)
 {
 	const struct entry *e = find_first_key(server, call);
@@ -105,7 +107,7 @@ digest_of(struct span value, char text[DIGEST_LEN + 1])
 		 (unsigned long long)XXH3_64bits(value.at, value.len));
 }
 
-void
+static void
 cmd_digest(struct server *server, struct call *call, struct resp_writer *w)
 {
 	char text[DIGEST_LEN + 1];
@@ -200,7 +202,7 @@ set_with_options(struct server *server, struct call *call, struct resp_writer *w
 		resp_ok(w);
 }
 
-void
+static void
 cmd_set(struct server *server, struct call *call, struct resp_writer *w)
 {
 	if (call->argc > 3)
@@ -209,7 +211,7 @@ cmd_set(struct server *server, struct call *call, struct resp_writer *w)
 		resp_ok(w);
 }
 
-void
+static void
 cmd_setnx(struct server *server, struct call *call, struct resp_writer *w)
 {
 	if (use_key(server, &call->key) != NULL)
@@ -229,19 +231,19 @@ set_with_expiry(struct server *server, struct call *call, const char *unit, stru
 		resp_ok(w);
 }
 
-void
+static void
 cmd_setex(struct server *server, struct call *call, struct resp_writer *w)
 {
 	set_with_expiry(server, call, "ex", w);
 }
 
-void
+static void
 cmd_psetex(struct server *server, struct call *call, struct resp_writer *w)
 {
 	set_with_expiry(server, call, "px", w);
 }
 
-void
+static void
 cmd_getset(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct kept kept;
@@ -255,7 +257,7 @@ cmd_getset(struct server *server, struct call *call, struct resp_writer *w)
 		forget(&kept);
 }
 
-void
+static void
 cmd_getdel(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct entry *e = find_first_key(server, call);
@@ -277,7 +279,7 @@ delete_if(struct server *server, struct call *call, bool condition, struct resp_
 	resp_integer(w, condition);
 }
 
-void
+static void
 cmd_delifeq(struct server *server, struct call *call, struct resp_writer *w)
 {
 	const struct entry *e = use_key(server, &call->key);
@@ -286,7 +288,7 @@ cmd_delifeq(struct server *server, struct call *call, struct resp_writer *w)
 }
 
 /* DELEX key [IFEQ value | IFNE value | IFDEQ digest | IFDNE digest] */
-void
+static void
 cmd_delex(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct value_condition c;
@@ -306,14 +308,15 @@ cmd_delex(struct server *server, struct call *call, struct resp_writer *w)
 		delete_if(server, call, condition_holds(&c, e), w);
 }
 
-unsigned
+/* DELEX reads the value only if it has a condition. */
+static unsigned
 delex_key_flags(const struct span *argv, uint32_t argc)
 {
 	(void)argv;
 	return argc > 2 ? KEY_RW | KEY_DELETE : KEY_RM | KEY_DELETE;
 }
 
-void
+static void
 cmd_getex(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct set_options o = {.flags = 0};
@@ -359,7 +362,7 @@ fetch_keys(struct server *server, const struct call *call, uint32_t first, struc
 	server_prefetch_keys(server, wanted, count);
 }
 
-void
+static void
 cmd_mget(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct key keys[KEY_GROUP_MAX];
@@ -390,7 +393,7 @@ set_pairs(struct server *server, struct call *call, struct resp_writer *w)
 	return true;
 }
 
-void
+static void
 cmd_mset(struct server *server, struct call *call, struct resp_writer *w)
 {
 	if (call->argc % 2 == 0)
@@ -399,7 +402,7 @@ cmd_mset(struct server *server, struct call *call, struct resp_writer *w)
 		resp_ok(w);
 }
 
-void
+static void
 cmd_msetnx(struct server *server, struct call *call, struct resp_writer *w)
 {
 	if (call->argc % 2 == 0) {
@@ -434,7 +437,7 @@ feed_pairs(struct server *server, const struct call *call, uint32_t end)
 }
 
 /* "MSETEX count key value ... [NX | XX] [EX seconds | ... | KEEPTTL]" */
-void
+static void
 cmd_msetex(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct set_options o = {.flags = 0};
@@ -485,7 +488,7 @@ length_allowed(struct server *server, const struct call *call, uint64_t len, str
 	return false;
 }
 
-void
+static void
 cmd_append(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct entry *e = use_key(server, &call->key);
@@ -504,7 +507,7 @@ cmd_append(struct server *server, struct call *call, struct resp_writer *w)
 	resp_integer(w, (int64_t)len);
 }
 
-void
+static void
 cmd_strlen(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct entry *e = find_first_key(server, call);
@@ -512,7 +515,7 @@ cmd_strlen(struct server *server, struct call *call, struct resp_writer *w)
 		resp_integer(w, e != NULL ? (int64_t)entry_value(e).len : 0);
 }
 
-void
+static void
 cmd_getrange(struct server *server, struct call *call, struct resp_writer *w)
 {
 	int64_t start, end;
@@ -538,7 +541,7 @@ cmd_getrange(struct server *server, struct call *call, struct resp_writer *w)
 		resp_bulk(w, (struct span){value.at + start, (size_t)(end - start + 1)});
 }
 
-void
+static void
 cmd_setrange(struct server *server, struct call *call, struct resp_writer *w)
 {
 	int64_t offset;
@@ -594,19 +597,19 @@ add(struct server *server, struct call *call, int64_t by, struct resp_writer *w)
 		resp_integer(w, value);
 }
 
-void
+static void
 cmd_incr(struct server *server, struct call *call, struct resp_writer *w)
 {
 	add(server, call, 1, w);
 }
 
-void
+static void
 cmd_decr(struct server *server, struct call *call, struct resp_writer *w)
 {
 	add(server, call, -1, w);
 }
 
-void
+static void
 cmd_incrby(struct server *server, struct call *call, struct resp_writer *w)
 {
 	int64_t by;
@@ -614,7 +617,7 @@ cmd_incrby(struct server *server, struct call *call, struct resp_writer *w)
 		add(server, call, by, w);
 }
 
-void
+static void
 cmd_decrby(struct server *server, struct call *call, struct resp_writer *w)
 {
 	int64_t by;
@@ -626,7 +629,7 @@ cmd_decrby(struct server *server, struct call *call, struct resp_writer *w)
 		add(server, call, -by, w);
 }
 
-void
+static void
 cmd_incrbyfloat(struct server *server, struct call *call, struct resp_writer *w)
 {
 	char text[FLOAT_TEXT_MAX];
@@ -648,3 +651,111 @@ cmd_incrbyfloat(struct server *server, struct call *call, struct resp_writer *w)
 	if (put(server, call, &call->key, now, e != NULL ? entry_expire_ms(e) : 0, w))
 		resp_bulk(w, now);
 }
+
+/* ---- the rows ---- */
+
+/* clang-format off */
+static const struct command rows[] = {
+	{"append", cmd_append, 3, WRITE | DENYOOM | FAST, SCOPE_SLOT, KEY(RW | INSERT), FEED(SAME),
+	 .string_end = room_end_of_append, EVENT(NAMED, STRING, "append"), SYNTAX("key value"),
+	 ABOUT("2.0.0", "string", "@write @string @fast", "Adds bytes to the end of a string")},
+	{"decr", cmd_decr, 2, WRITE | DENYOOM | FAST, SCOPE_SLOT, KEY(RW | ACCESS | UPDATE),
+	 FEED(SAME), EVENT(NAMED, STRING, "incrby"), SYNTAX("key"),
+	 ABOUT("1.0.0", "string", "@write @string @fast", "Subtracts one from an integer")},
+	{"decrby", cmd_decrby, 3, WRITE | DENYOOM | FAST, SCOPE_SLOT, KEY(RW | ACCESS | UPDATE),
+	 FEED(SAME), EVENT(NAMED, STRING, "incrby"), SYNTAX("key decrement/integer"),
+	 ABOUT("1.0.0", "string", "@write @string @fast", "Subtracts from an integer")},
+	{"delex", cmd_delex, -2, WRITE | FAST, SCOPE_SLOT, KEY(RW | DELETE | VARIABLE),
+	 .key_flags = delex_key_flags, FEED(HANDLER), EVENTS(LEFT),
+	 SYNTAX("key [IFEQ:ifeq-value|IFNE:ifne-value|IFDEQ:ifdeq-digest/integer|"
+		"IFDNE:ifdne-digest/integer]"),
+	 ABOUT("8.4.0", "string", "@write @string @fast",
+	       "Deletes a key, optionally by its value or digest")},
+	{"delifeq", cmd_delifeq, 3, WRITE | FAST, SCOPE_SLOT, KEY(RW | DELETE), FEED(HANDLER),
+	 EVENTS(LEFT), .of_valkey = true, SYNTAX("key value"),
+	 ABOUT("9.0.0", "string", "@write @string @fast",
+	       "Deletes a string if it has a given value")},
+	{"digest", cmd_digest, 2, READONLY | FAST, SCOPE_SLOT, KEY(RO | ACCESS), SYNTAX("key"),
+	 ABOUT("8.4.0", "string", "@read @string @fast", "Returns the XXH3 hash of a string")},
+	{"get", cmd_get, 2, READONLY | FAST, SCOPE_SLOT, KEY(RO | ACCESS), .traits = TRAIT_BRIEF,
+	 SYNTAX("key"),
+	 ABOUT("1.0.0", "string", "@read @string @fast", "Reads a string")},
+	{"getdel", cmd_getdel, 2, WRITE | FAST, SCOPE_SLOT, KEY(RW | ACCESS | DELETE), FEED(STRING),
+	 EVENTS(LEFT), SYNTAX("key"),
+	 ABOUT("6.2.0", "string", "@write @string @fast", "Reads a string and removes its key")},
+	{"getex", cmd_getex, -2, WRITE | FAST, SCOPE_SLOT, KEY(RW | ACCESS | UPDATE), FEED(TIME),
+	 EVENTS(LEFT),
+	 SYNTAX("key [EX:seconds/integer|PX:milliseconds/integer|EXAT:seconds/unix-time|"
+		"PXAT:milliseconds/unix-time|PERSIST]"),
+	 ABOUT("6.2.0", "string", "@write @string @fast", "Reads a string and changes its TTL")},
+	{"getrange", cmd_getrange, 4, READONLY, SCOPE_SLOT, KEY(RO | ACCESS), .traits = TRAIT_SHORT,
+	 SYNTAX("key start/integer end/integer"),
+	 ABOUT("2.4.0", "string", "@read @string @slow", "Reads a part of a string")},
+	{"getset", cmd_getset, 3, WRITE | DENYOOM | FAST, SCOPE_SLOT, KEY(RW | ACCESS | UPDATE),
+	 FEED(STRING), EVENT(NAMED, STRING, "set"), SYNTAX("key value"),
+	 ABOUT("1.0.0", "string", "@write @string @fast",
+	       "Sets a string and returns the old value")},
+	{"incr", cmd_incr, 2, WRITE | DENYOOM | FAST, SCOPE_SLOT, KEY(RW | ACCESS | UPDATE),
+	 FEED(SAME), EVENT(NAMED, STRING, "incrby"), SYNTAX("key"),
+	 ABOUT("1.0.0", "string", "@write @string @fast", "Adds one to an integer")},
+	{"incrby", cmd_incrby, 3, WRITE | DENYOOM | FAST, SCOPE_SLOT, KEY(RW | ACCESS | UPDATE),
+	 FEED(SAME), EVENT(NAMED, STRING, "incrby"), SYNTAX("key increment/integer"),
+	 ABOUT("1.0.0", "string", "@write @string @fast", "Adds to an integer")},
+	{"incrbyfloat", cmd_incrbyfloat, 3, WRITE | DENYOOM | FAST, SCOPE_SLOT,
+	 KEY(RW | ACCESS | UPDATE), FEED(STRING), EVENT(NAMED, STRING, "incrbyfloat"),
+	 SYNTAX("key increment/double"),
+	 ABOUT("2.6.0", "string", "@write @string @fast", "Adds to a floating-point number")},
+	{"mget", cmd_mget, -2, READONLY | FAST, SCOPE_SLOT, KEYS(RO | ACCESS),
+	 .tips = "request_policy:multi_shard", SYNTAX("key..."),
+	 ABOUT("1.0.0", "string", "@read @string @fast", "Reads several strings")},
+	{"mset", cmd_mset, -3, WRITE | DENYOOM, SCOPE_SLOT, PAIRS(OW | UPDATE), FEED(SAME),
+	 EVENT(NAMED, STRING, "set"),
+	 .tips = "request_policy:multi_shard response_policy:all_succeeded", .traits = TRAIT_SHORT,
+	 SYNTAX("(key value)..."),
+	 ABOUT("1.0.1", "string", "@write @string @slow", "Sets several strings")},
+	{"msetex", cmd_msetex, -4, WRITE | DENYOOM, SCOPE_SLOT, .find_keys = counted_pairs,
+	 SPECS({OW | UPDATE, 1, .step = 2, .find = KEY_FIND_COUNTED}), FEED(HANDLER),
+	 EVENT(OPTIONS, STRING, "set"),
+	 .tips = "request_policy:multi_shard response_policy:all_succeeded", .traits = TRAIT_SHORT,
+	 SYNTAX("numkeys/integer (key value)... [NX|XX] [EX:seconds/integer|"
+		"PX:milliseconds/integer|EXAT:seconds/unix-time|PXAT:milliseconds/unix-time|"
+		"KEEPTTL]"),
+	 ABOUT("8.4.0", "string", "@write @string @slow",
+	       "Sets several strings with a shared TTL and condition")},
+	{"msetnx", cmd_msetnx, -3, WRITE | DENYOOM, SCOPE_SLOT, PAIRS(OW | INSERT), FEED(SAME),
+	 EVENT(NAMED, STRING, "set"), .traits = TRAIT_SHORT, SYNTAX("(key value)..."),
+	 ABOUT("1.0.1", "string", "@write @string @slow",
+	       "Sets several strings if none of the keys exists")},
+	{"psetex", cmd_psetex, 4, WRITE | DENYOOM, SCOPE_SLOT, KEY(OW | UPDATE), FEED(STRING),
+	 EVENT(TIMED, STRING, "set"), .traits = TRAIT_SHORT,
+	 SYNTAX("key milliseconds/integer value"),
+	 ABOUT("2.6.0", "string", "@write @string @slow",
+	       "Sets a string with a TTL in milliseconds")},
+	{"set", cmd_set, -3, WRITE | DENYOOM, SCOPE_SLOT, KEY(RW | ACCESS | UPDATE | VARIABLE),
+	 .key_flags = set_key_flags, FEED(SET), EVENT(OPTIONS, STRING, "set"),
+	 .traits = TRAIT_BRIEF,
+	 SYNTAX("key value [NX|XX|IFEQ:ifeq-value|IFNE:ifne-value|IFDEQ:ifdeq-digest/integer|"
+		"IFDNE:ifdne-digest/integer] [GET] [EX:seconds/integer|PX:milliseconds/integer|"
+		"EXAT:seconds/unix-time|PXAT:milliseconds/unix-time|KEEPTTL]"),
+	 ABOUT("1.0.0", "string", "@write @string @slow",
+	       "Sets a string, replacing any existing value")},
+	{"setex", cmd_setex, 4, WRITE | DENYOOM, SCOPE_SLOT, KEY(OW | UPDATE), FEED(STRING),
+	 EVENT(TIMED, STRING, "set"), .traits = TRAIT_SHORT, SYNTAX("key seconds/integer value"),
+	 ABOUT("2.0.0", "string", "@write @string @slow", "Sets a string with a TTL in seconds")},
+	{"setnx", cmd_setnx, 3, WRITE | DENYOOM | FAST, SCOPE_SLOT, KEY(OW | INSERT), FEED(SAME),
+	 EVENT(NAMED, STRING, "set"), SYNTAX("key value"),
+	 ABOUT("1.0.0", "string", "@write @string @fast",
+	       "Sets a string if the key does not exist")},
+	{"setrange", cmd_setrange, 4, WRITE | DENYOOM, SCOPE_SLOT, KEY(RW | UPDATE), FEED(SAME),
+	 .string_end = room_end_of_setrange, EVENT(NAMED, STRING, "setrange"),
+	 SYNTAX("key offset/integer value"),
+	 ABOUT("2.2.0", "string", "@write @string @slow", "Overwrites a part of a string")},
+	{"strlen", cmd_strlen, 2, READONLY | FAST, SCOPE_SLOT, KEY(RO), SYNTAX("key"),
+	 ABOUT("2.2.0", "string", "@read @string @fast", "Returns the length of a string")},
+	{"substr", cmd_getrange, 4, READONLY, SCOPE_SLOT, KEY(RO | ACCESS), .traits = TRAIT_SHORT,
+	 SYNTAX("key start/integer end/integer"),
+	 ABOUT("1.0.0", "string", "@read @string @slow", "The old name of GETRANGE")},
+};
+/* clang-format on */
+
+const struct command_list string_commands = COMMAND_LIST(rows);

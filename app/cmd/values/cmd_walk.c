@@ -1,6 +1,7 @@
 /* app/cmd/values/cmd_walk.c - commands about all keys: KEYS, SCAN, RANDOMKEY and DBSIZE. At an
  * lcore's own port they see only the slots that are announced for that port. */
 #include "app/cmd/values/key_scan.h"
+#include "app/server/command_list.h"
 #include "app/store/keyspace_hide.h"
 #include "proto/base/crc16.h"
 #include "proto/base/glob.h"
@@ -77,7 +78,7 @@ pattern_of(struct span word)
 }
 
 /* The keys are walked twice, because the count precedes the names. */
-void
+static void
 cmd_keys(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct walk walk = {.server = server, .options.pattern = pattern_of(call->argv[1])};
@@ -234,7 +235,7 @@ reply_cursor(const struct server *server, const struct key_scan *scan, struct sc
 	resp_bulk_integer(w, (int64_t)cursor);
 }
 
-void
+static void
 cmd_scan(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct key_scan scan = {.end = SLOT_COUNT, .reply_cursor = reply_cursor};
@@ -286,7 +287,7 @@ random_key(struct server *server, const struct call *call)
 	return e == NULL && keyspace_keeps_expired(server->keys) ? first_live(server, call, 0) : e;
 }
 
-void
+static void
 cmd_randomkey(struct server *server, struct call *call, struct resp_writer *w)
 {
 	const struct entry *e = random_key(server, call);
@@ -296,7 +297,7 @@ cmd_randomkey(struct server *server, struct call *call, struct resp_writer *w)
 		resp_null(w);
 }
 
-void
+static void
 cmd_dbsize(struct server *server, struct call *call, struct resp_writer *w)
 {
 	uint64_t count = 0;
@@ -307,3 +308,35 @@ cmd_dbsize(struct server *server, struct call *call, struct resp_writer *w)
 			count += keyspace_slot_count(server->keys, (uint16_t)slot);
 	resp_integer(w, (int64_t)count);
 }
+
+/* ---- the rows ---- */
+
+/* At an lcore's own port, and during an import, DBSIZE adds up the counts of slots. */
+static enum command_scope
+dbsize_scope(const struct server *server, const struct call *call)
+{
+	bool adds = (call->session->flags & SESSION_ONE_LCORE) || keyspace_hides(server->keys);
+	return adds ? SCOPE_BARRIER : SCOPE_CONN;
+}
+
+/* clang-format off */
+static const struct command rows[] = {
+	{"dbsize", cmd_dbsize, 1, READONLY | FAST, SCOPE_WORDS, .scope_of = dbsize_scope,
+	 .traits = TRAIT_ALL_SLOTS, .tips = "request_policy:all_shards response_policy:agg_sum",
+	 ABOUT("1.0.0", "server", "@keyspace @read @fast", "Counts the keys")},
+	{"keys", cmd_keys, 2, READONLY, SCOPE_BARRIER,
+	 .tips = "request_policy:all_shards nondeterministic_output_order",
+	 SYNTAX("pattern/pattern"),
+	 ABOUT("1.0.0", "generic", "@keyspace @read @slow @dangerous",
+	       "Lists the keys that match a pattern")},
+	{"randomkey", cmd_randomkey, 1, READONLY, SCOPE_BARRIER,
+	 .tips = "request_policy:all_shards response_policy:special nondeterministic_output",
+	 ABOUT("1.0.0", "generic", "@keyspace @read @slow", "Returns a random key")},
+	{"scan", cmd_scan, -2, READONLY, SCOPE_SCAN, .traits = TRAIT_ALL_SLOTS,
+	 .tips = "nondeterministic_output request_policy:special response_policy:special",
+	 SYNTAX("cursor/integer [MATCH:pattern/pattern] [COUNT:count/integer] [TYPE:type]"),
+	 ABOUT("2.8.0", "generic", "@keyspace @read @slow", "Iterates over the keys")},
+};
+/* clang-format on */
+
+const struct command_list walk_commands = COMMAND_LIST(rows);

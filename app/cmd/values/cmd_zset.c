@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "app/cmd/values/members.h"
+#include "app/server/command_list.h"
 #include "app/server/text.h"
 #include "proto/base/number.h"
 #include "proto/resp/double.h"
@@ -30,7 +31,7 @@ size_of(const struct collection *c)
 
 /* ---- one member ---- */
 
-void
+static void
 cmd_zcard(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct collection *c;
@@ -38,7 +39,7 @@ cmd_zcard(struct server *server, struct call *call, struct resp_writer *w)
 		resp_integer(w, (int64_t)size_of(c));
 }
 
-void
+static void
 cmd_zscore(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct collection *c;
@@ -51,7 +52,7 @@ cmd_zscore(struct server *server, struct call *call, struct resp_writer *w)
 		resp_null(w);
 }
 
-void
+static void
 cmd_zmscore(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct collection *c;
@@ -98,19 +99,19 @@ reply_rank_of(struct server *server, struct call *call, bool reverse, struct res
 		resp_double(w, item_score(&item));
 }
 
-void
+static void
 cmd_zrank(struct server *server, struct call *call, struct resp_writer *w)
 {
 	reply_rank_of(server, call, false, w);
 }
 
-void
+static void
 cmd_zrevrank(struct server *server, struct call *call, struct resp_writer *w)
 {
 	reply_rank_of(server, call, true, w);
 }
 
-void
+static void
 cmd_zscan(struct server *server, struct call *call, struct resp_writer *w)
 {
 	reply_members_scan(server, call, VALUE_ZSET, w);
@@ -297,7 +298,7 @@ cmd_zadd(struct server *server, struct call *call, struct resp_writer *w)
 		add_all(server, call, first, &o, w);
 }
 
-void
+static void
 cmd_zincrby(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct add o = {.flags = ADD_INCR};
@@ -307,7 +308,7 @@ cmd_zincrby(struct server *server, struct call *call, struct resp_writer *w)
 		add_all(server, call, 2, &o, w);
 }
 
-void
+static void
 cmd_zrem(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct members m;
@@ -566,13 +567,13 @@ range(struct server *server, struct call *call, bool any, struct range *r, struc
 	reply_range(server, r, c, w);
 }
 
-void
+static void
 cmd_zrange(struct server *server, struct call *call, struct resp_writer *w)
 {
 	range(server, call, true, &(struct range){.by = BY_RANK}, w);
 }
 
-void
+static void
 cmd_zrangestore(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct range r = {.by = BY_RANK, .stored = true};
@@ -598,31 +599,31 @@ cmd_zrangestore(struct server *server, struct call *call, struct resp_writer *w)
 		resp_integer(w, (int64_t)r.length);
 }
 
-void
+static void
 cmd_zrevrange(struct server *server, struct call *call, struct resp_writer *w)
 {
 	range(server, call, false, &(struct range){.by = BY_RANK, .reverse = true}, w);
 }
 
-void
+static void
 cmd_zrangebyscore(struct server *server, struct call *call, struct resp_writer *w)
 {
 	range(server, call, false, &(struct range){.by = BY_SCORE}, w);
 }
 
-void
+static void
 cmd_zrevrangebyscore(struct server *server, struct call *call, struct resp_writer *w)
 {
 	range(server, call, false, &(struct range){.by = BY_SCORE, .reverse = true}, w);
 }
 
-void
+static void
 cmd_zrangebylex(struct server *server, struct call *call, struct resp_writer *w)
 {
 	range(server, call, false, &(struct range){.by = BY_NAME}, w);
 }
 
-void
+static void
 cmd_zrevrangebylex(struct server *server, struct call *call, struct resp_writer *w)
 {
 	range(server, call, false, &(struct range){.by = BY_NAME, .reverse = true}, w);
@@ -640,13 +641,13 @@ count(struct server *server, struct call *call, enum range_by by, struct resp_wr
 	resp_integer(w, (int64_t)r.length);
 }
 
-void
+static void
 cmd_zcount(struct server *server, struct call *call, struct resp_writer *w)
 {
 	count(server, call, BY_SCORE, w);
 }
 
-void
+static void
 cmd_zlexcount(struct server *server, struct call *call, struct resp_writer *w)
 {
 	count(server, call, BY_NAME, w);
@@ -699,19 +700,19 @@ remove_range(struct server *server, struct call *call, enum range_by by, struct 
 	resp_integer(w, (int64_t)removed);
 }
 
-void
+static void
 cmd_zremrangebyrank(struct server *server, struct call *call, struct resp_writer *w)
 {
 	remove_range(server, call, BY_RANK, w);
 }
 
-void
+static void
 cmd_zremrangebyscore(struct server *server, struct call *call, struct resp_writer *w)
 {
 	remove_range(server, call, BY_SCORE, w);
 }
 
-void
+static void
 cmd_zremrangebylex(struct server *server, struct call *call, struct resp_writer *w)
 {
 	remove_range(server, call, BY_NAME, w);
@@ -764,13 +765,13 @@ pop(struct server *server, struct call *call, bool highest, struct resp_writer *
 	members_end(&m, w);
 }
 
-void
+static void
 cmd_zpopmin(struct server *server, struct call *call, struct resp_writer *w)
 {
 	pop(server, call, false, w);
 }
 
-void
+static void
 cmd_zpopmax(struct server *server, struct call *call, struct resp_writer *w)
 {
 	pop(server, call, true, w);
@@ -788,14 +789,14 @@ pop_highest(struct members *m, struct resp_writer *w)
 	pop_members(m, true, 1, false, w);
 }
 
-void
+static void
 cmd_bzpopmin(struct server *server, struct call *call, struct resp_writer *w)
 {
 	pop_or_wait(server, call, &(struct pop_form){VALUE_ZSET, 2, SPAN("ZPOPMIN"), pop_lowest},
 		    w);
 }
 
-void
+static void
 cmd_bzpopmax(struct server *server, struct call *call, struct resp_writer *w)
 {
 	pop_or_wait(server, call, &(struct pop_form){VALUE_ZSET, 2, SPAN("ZPOPMAX"), pop_highest},
@@ -814,20 +815,144 @@ static const struct pop_some_form pops = {
          pop_either
 };
 
-void
+static void
 cmd_zmpop(struct server *server, struct call *call, struct resp_writer *w)
 {
 	pop_some(server, call, false, &pops, w);
 }
 
-void
+static void
 cmd_bzmpop(struct server *server, struct call *call, struct resp_writer *w)
 {
 	pop_some(server, call, true, &pops, w);
 }
 
-void
+static void
 cmd_zrandmember(struct server *server, struct call *call, struct resp_writer *w)
 {
 	reply_random_members(server, call, VALUE_ZSET, "withscores", w);
 }
+
+/* ---- the rows ---- */
+
+/* clang-format off */
+static const struct command rows[] = {
+	{"bzmpop", cmd_bzmpop, -5, WRITE | BLOCKING, SCOPE_SLOT, COUNTED(2, RW | ACCESS | DELETE),
+	 FEED(HANDLER), EVENT(POPPED, ZSET, "bzmpop"),
+	 SYNTAX("timeout/double numkeys/integer key... (MIN|MAX) [COUNT:count/integer]"),
+	 ABOUT("7.0.0", "sorted-set", "@write @sortedset @slow @blocking",
+	       "Pops members from the first non-empty sorted set, or waits for one")},
+	{"bzpopmax", cmd_bzpopmax, -3, WRITE | FAST | BLOCKING, SCOPE_SLOT,
+	 KEYS_THEN_ONE(RW | ACCESS | DELETE), FEED(HANDLER), EVENT(NAMED, ZSET, "zpopmax"),
+	 SYNTAX("key... timeout/double"),
+	 ABOUT("5.0.0", "sorted-set", "@write @sortedset @fast @blocking",
+	       "Pops the member with the highest score of the first non-empty sorted set, or "
+	       "waits for one")},
+	{"bzpopmin", cmd_bzpopmin, -3, WRITE | FAST | BLOCKING, SCOPE_SLOT,
+	 KEYS_THEN_ONE(RW | ACCESS | DELETE), FEED(HANDLER), EVENT(NAMED, ZSET, "zpopmin"),
+	 SYNTAX("key... timeout/double"),
+	 ABOUT("5.0.0", "sorted-set", "@write @sortedset @fast @blocking",
+	       "Pops the member with the lowest score of the first non-empty sorted set, or "
+	       "waits for one")},
+	{"zadd", cmd_zadd, -4, WRITE | DENYOOM | FAST, SCOPE_SLOT, KEY(RW | UPDATE), FEED(SAME),
+	 EVENT(SCORED, ZSET, "zadd"),
+	 SYNTAX("key [NX|XX] [GT|LT] [CH] [INCR] (score/double member)..."),
+	 ABOUT("1.2.0", "sorted-set", "@write @sortedset @fast",
+	       "Adds members to a sorted set, or sets their scores")},
+	{"zcard", cmd_zcard, 2, READONLY | FAST, SCOPE_SLOT, KEY(RO), SYNTAX("key"),
+	 ABOUT("1.2.0", "sorted-set", "@read @sortedset @fast",
+	       "Counts the members of a sorted set")},
+	{"zcount", cmd_zcount, 4, READONLY | FAST, SCOPE_SLOT, KEY(RO | ACCESS),
+	 SYNTAX("key min/double max/double"),
+	 ABOUT("2.0.0", "sorted-set", "@read @sortedset @fast", "Counts members by score")},
+	{"zincrby", cmd_zincrby, 4, WRITE | DENYOOM | FAST, SCOPE_SLOT, KEY(RW | ACCESS | UPDATE),
+	 FEED(SAME), EVENT(NAMED, ZSET, "zincr"), SYNTAX("key increment/integer member"),
+	 ABOUT("1.2.0", "sorted-set", "@write @sortedset @fast", "Adds to the score of a member")},
+	{"zlexcount", cmd_zlexcount, 4, READONLY | FAST, SCOPE_SLOT, KEY(RO | ACCESS),
+	 SYNTAX("key min max"),
+	 ABOUT("2.8.9", "sorted-set", "@read @sortedset @fast",
+	       "Counts members by lexicographic range")},
+	{"zmpop", cmd_zmpop, -4, WRITE, SCOPE_SLOT, COUNTED(1, RW | ACCESS | DELETE), FEED(HANDLER),
+	 EVENT(POPPED, ZSET, "zmpop"),
+	 SYNTAX("numkeys/integer key... (MIN|MAX) [COUNT:count/integer]"),
+	 ABOUT("7.0.0", "sorted-set", "@write @sortedset @slow",
+	       "Pops members from the first non-empty sorted set")},
+	{"zmscore", cmd_zmscore, -3, READONLY | FAST, SCOPE_SLOT, KEY(RO | ACCESS),
+	 SYNTAX("key member..."),
+	 ABOUT("6.2.0", "sorted-set", "@read @sortedset @fast",
+	       "Returns the scores of several members")},
+	{"zpopmax", cmd_zpopmax, -2, WRITE | FAST, SCOPE_SLOT, KEY(RW | ACCESS | DELETE),
+	 FEED(HANDLER), EVENT(NAMED, ZSET, "zpopmax"), SYNTAX("key [count/integer]"),
+	 ABOUT("5.0.0", "sorted-set", "@write @sortedset @fast",
+	       "Pops the members with the highest scores")},
+	{"zpopmin", cmd_zpopmin, -2, WRITE | FAST, SCOPE_SLOT, KEY(RW | ACCESS | DELETE),
+	 FEED(HANDLER), EVENT(NAMED, ZSET, "zpopmin"), SYNTAX("key [count/integer]"),
+	 ABOUT("5.0.0", "sorted-set", "@write @sortedset @fast",
+	       "Pops the members with the lowest scores")},
+	{"zrandmember", cmd_zrandmember, -2, READONLY, SCOPE_SLOT, KEY(RO | ACCESS),
+	 .tips = "nondeterministic_output", SYNTAX("key [count/integer [WITHSCORES]]"),
+	 ABOUT("6.2.0", "sorted-set", "@read @sortedset @slow",
+	       "Returns random members of a sorted set")},
+	{"zrange", cmd_zrange, -4, READONLY, SCOPE_SLOT, KEY(RO | ACCESS),
+	 SYNTAX("key start stop [BYSCORE|BYLEX] [REV] [LIMIT:(offset/integer count/integer)] "
+		"[WITHSCORES]"),
+	 ABOUT("1.2.0", "sorted-set", "@read @sortedset @slow",
+	       "Lists members by rank, score or name")},
+	{"zrangebylex", cmd_zrangebylex, -4, READONLY, SCOPE_SLOT, KEY(RO | ACCESS),
+	 SYNTAX("key min max [LIMIT:(offset/integer count/integer)]"),
+	 ABOUT("2.8.9", "sorted-set", "@read @sortedset @slow",
+	       "Lists members by lexicographic range")},
+	{"zrangebyscore", cmd_zrangebyscore, -4, READONLY, SCOPE_SLOT, KEY(RO | ACCESS),
+	 SYNTAX("key min/double max/double [WITHSCORES] [LIMIT:(offset/integer count/integer)]"),
+	 ABOUT("1.0.5", "sorted-set", "@read @sortedset @slow", "Lists members by score")},
+	{"zrangestore", cmd_zrangestore, -5, WRITE | DENYOOM, SCOPE_SLOT,
+	 TWO_KEYS(OW | UPDATE, RO | ACCESS), FEED(SAME), EVENT(STORED, ZSET, "zrangestore"),
+	 SYNTAX("dst/key src/key min max [BYSCORE|BYLEX] [REV] [LIMIT:(offset/integer "
+		"count/integer)]"),
+	 ABOUT("6.2.0", "sorted-set", "@write @sortedset @slow", "Stores a range of a sorted set")},
+	{"zrank", cmd_zrank, -3, READONLY | FAST, SCOPE_SLOT, KEY(RO | ACCESS),
+	 SYNTAX("key member [WITHSCORE]"),
+	 ABOUT("2.0.0", "sorted-set", "@read @sortedset @fast", "Returns the rank of a member")},
+	{"zrem", cmd_zrem, -3, WRITE | FAST, SCOPE_SLOT, KEY(RW | DELETE), FEED(SAME),
+	 EVENT(NAMED, ZSET, "zrem"), SYNTAX("key member..."),
+	 ABOUT("1.2.0", "sorted-set", "@write @sortedset @fast",
+	       "Removes members of a sorted set")},
+	{"zremrangebylex", cmd_zremrangebylex, 4, WRITE, SCOPE_SLOT, KEY(RW | DELETE),
+	 FEED(HANDLER), EVENT(NAMED, ZSET, "zremrangebylex"), SYNTAX("key min max"),
+	 ABOUT("2.8.9", "sorted-set", "@write @sortedset @slow",
+	       "Removes members by lexicographic range")},
+	{"zremrangebyrank", cmd_zremrangebyrank, 4, WRITE, SCOPE_SLOT, KEY(RW | DELETE),
+	 FEED(HANDLER), EVENT(NAMED, ZSET, "zremrangebyrank"),
+	 SYNTAX("key start/integer stop/integer"),
+	 ABOUT("2.0.0", "sorted-set", "@write @sortedset @slow", "Removes members by rank")},
+	{"zremrangebyscore", cmd_zremrangebyscore, 4, WRITE, SCOPE_SLOT, KEY(RW | DELETE),
+	 FEED(HANDLER), EVENT(NAMED, ZSET, "zremrangebyscore"), SYNTAX("key min/double max/double"),
+	 ABOUT("1.2.0", "sorted-set", "@write @sortedset @slow", "Removes members by score")},
+	{"zrevrange", cmd_zrevrange, -4, READONLY, SCOPE_SLOT, KEY(RO | ACCESS),
+	 SYNTAX("key start/integer stop/integer [WITHSCORES]"),
+	 ABOUT("1.2.0", "sorted-set", "@read @sortedset @slow",
+	       "Lists members by rank, highest first")},
+	{"zrevrangebylex", cmd_zrevrangebylex, -4, READONLY, SCOPE_SLOT, KEY(RO | ACCESS),
+	 SYNTAX("key max min [LIMIT:(offset/integer count/integer)]"),
+	 ABOUT("2.8.9", "sorted-set", "@read @sortedset @slow",
+	       "Lists members in lexicographic order, last first")},
+	{"zrevrangebyscore", cmd_zrevrangebyscore, -4, READONLY, SCOPE_SLOT, KEY(RO | ACCESS),
+	 SYNTAX("key max/double min/double [WITHSCORES] [LIMIT:(offset/integer count/integer)]"),
+	 ABOUT("2.2.0", "sorted-set", "@read @sortedset @slow",
+	       "Lists members by score, highest first")},
+	{"zrevrank", cmd_zrevrank, -3, READONLY | FAST, SCOPE_SLOT, KEY(RO | ACCESS),
+	 SYNTAX("key member [WITHSCORE]"),
+	 ABOUT("2.0.0", "sorted-set", "@read @sortedset @fast",
+	       "Returns the rank of a member, highest first")},
+	{"zscan", cmd_zscan, -3, READONLY, SCOPE_SLOT, KEY(RO | ACCESS),
+	 .tips = "nondeterministic_output",
+	 SYNTAX("key cursor/integer [MATCH:pattern/pattern] [COUNT:count/integer] [NOSCORES]"),
+	 ABOUT("2.8.0", "sorted-set", "@read @sortedset @slow",
+	       "Iterates over the members of a sorted set")},
+	{"zscore", cmd_zscore, 3, READONLY | FAST, SCOPE_SLOT, KEY(RO | ACCESS),
+	 SYNTAX("key member"),
+	 ABOUT("1.2.0", "sorted-set", "@read @sortedset @fast", "Returns the score of a member")},
+};
+/* clang-format on */
+
+const struct command_list zset_commands = COMMAND_LIST(rows);

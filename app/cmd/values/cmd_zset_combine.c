@@ -7,6 +7,7 @@
 #include <math.h>
 
 #include "app/cmd/values/members.h"
+#include "app/server/command_list.h"
 #include "app/server/text.h"
 #include "proto/base/sort.h"
 
@@ -341,45 +342,90 @@ combine(struct merge m, struct call *call, bool stored, struct resp_writer *w)
 	a->release(a, m.sources, sources_size(&m));
 }
 
-void
+static void
 cmd_zunion(struct server *server, struct call *call, struct resp_writer *w)
 {
 	combine((struct merge){.server = server, .operation = OPERATION_UNION}, call, false, w);
 }
 
-void
+static void
 cmd_zinter(struct server *server, struct call *call, struct resp_writer *w)
 {
 	combine((struct merge){.server = server, .operation = OPERATION_INTER}, call, false, w);
 }
 
-void
+static void
 cmd_zdiff(struct server *server, struct call *call, struct resp_writer *w)
 {
 	combine((struct merge){.server = server, .operation = OPERATION_DIFF}, call, false, w);
 }
 
-void
+static void
 cmd_zintercard(struct server *server, struct call *call, struct resp_writer *w)
 {
 	combine((struct merge){.server = server, .operation = OPERATION_INTER, .counts = true},
 		call, false, w);
 }
 
-void
+static void
 cmd_zunionstore(struct server *server, struct call *call, struct resp_writer *w)
 {
 	combine((struct merge){.server = server, .operation = OPERATION_UNION}, call, true, w);
 }
 
-void
+static void
 cmd_zinterstore(struct server *server, struct call *call, struct resp_writer *w)
 {
 	combine((struct merge){.server = server, .operation = OPERATION_INTER}, call, true, w);
 }
 
-void
+static void
 cmd_zdiffstore(struct server *server, struct call *call, struct resp_writer *w)
 {
 	combine((struct merge){.server = server, .operation = OPERATION_DIFF}, call, true, w);
 }
+
+/* ---- the rows ---- */
+
+/* clang-format off */
+static const struct command rows[] = {
+	{"zdiff", cmd_zdiff, -3, READONLY, SCOPE_SLOT, COUNTED(1, RO | ACCESS),
+	 SYNTAX("numkeys/integer key... [WITHSCORES]"),
+	 ABOUT("6.2.0", "sorted-set", "@read @sortedset @slow",
+	       "Lists the difference of sorted sets")},
+	{"zdiffstore", cmd_zdiffstore, -4, WRITE | DENYOOM, SCOPE_SLOT,
+	 KEY_AND_COUNTED(OW | UPDATE, RO | ACCESS), FEED(SAME), EVENT(STORED, ZSET, "zdiffstore"),
+	 SYNTAX("destination/key numkeys/integer key..."),
+	 ABOUT("6.2.0", "sorted-set", "@write @sortedset @slow",
+	       "Stores the difference of sorted sets")},
+	{"zinter", cmd_zinter, -3, READONLY, SCOPE_SLOT, COUNTED(1, RO | ACCESS),
+	 SYNTAX("numkeys/integer key... [WEIGHTS:weight/integer...] "
+		"[AGGREGATE:(SUM|MIN|MAX|COUNT)] [WITHSCORES]"),
+	 ABOUT("6.2.0", "sorted-set", "@read @sortedset @slow",
+	       "Lists the intersection of sorted sets")},
+	{"zintercard", cmd_zintercard, -3, READONLY, SCOPE_SLOT, COUNTED(1, RO | ACCESS),
+	 SYNTAX("numkeys/integer key... [LIMIT:limit/integer]"),
+	 ABOUT("7.0.0", "sorted-set", "@read @sortedset @slow",
+	       "Counts the intersection of sorted sets")},
+	{"zinterstore", cmd_zinterstore, -4, WRITE | DENYOOM, SCOPE_SLOT,
+	 KEY_AND_COUNTED(OW | UPDATE, RO | ACCESS), FEED(HANDLER),
+	 EVENT(STORED, ZSET, "zinterstore"),
+	 SYNTAX("destination/key numkeys/integer key... [WEIGHTS:weight/integer...] "
+		"[AGGREGATE:(SUM|MIN|MAX|COUNT)]"),
+	 ABOUT("2.0.0", "sorted-set", "@write @sortedset @slow",
+	       "Stores the intersection of sorted sets")},
+	{"zunion", cmd_zunion, -3, READONLY, SCOPE_SLOT, COUNTED(1, RO | ACCESS),
+	 SYNTAX("numkeys/integer key... [WEIGHTS:weight/integer...] "
+		"[AGGREGATE:(SUM|MIN|MAX|COUNT)] [WITHSCORES]"),
+	 ABOUT("6.2.0", "sorted-set", "@read @sortedset @slow", "Lists the union of sorted sets")},
+	{"zunionstore", cmd_zunionstore, -4, WRITE | DENYOOM, SCOPE_SLOT,
+	 KEY_AND_COUNTED(OW | UPDATE, RO | ACCESS), FEED(HANDLER),
+	 EVENT(STORED, ZSET, "zunionstore"),
+	 SYNTAX("destination/key numkeys/integer key... [WEIGHTS:weight/integer...] "
+		"[AGGREGATE:(SUM|MIN|MAX|COUNT)]"),
+	 ABOUT("2.0.0", "sorted-set", "@write @sortedset @slow",
+	       "Stores the union of sorted sets")},
+};
+/* clang-format on */
+
+const struct command_list zset_combine_commands = COMMAND_LIST(rows);

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "app/server/command_list.h"
 #include "app/server/server_internal.h"
 #include "app/server/text.h"
 #include "proto/base/elapsed.h"
@@ -170,7 +171,7 @@ add_share(struct server *member, const struct call *call, struct gathered *g)
 		latency_add((struct latency_histogram *)g->sums + row, &member->histograms[row]);
 }
 
-const struct gather gather_latency = {.size = sums_size, .share = add_share};
+static const struct gather gather_latency = {.size = sums_size, .share = add_share};
 
 static const struct merged *
 merged_of(const struct server *server, unsigned event)
@@ -449,21 +450,45 @@ latency_histogram(struct server *server, struct call *call, struct resp_writer *
 }
 
 static void
-reply(struct server *server, struct call *call, struct resp_writer *w)
-{
-	static const struct subcommand subcommands[] = {
-		{"doctor",    latency_doctor,    2 },
-                {"graph",     latency_graph,     3 },
-		{"histogram", latency_histogram, -2},
-                {"history",   latency_history,   3 },
-		{"latest",    latency_latest,    2 },
-                {"reset",     latency_reset,     -2},
-	};
-	run_subcommand(subcommands, sizeof(subcommands) / sizeof(subcommands[0]), server, call, w);
-}
-
-void
 cmd_latency(struct server *server, struct call *call, struct resp_writer *w)
 {
-	gather_run(server, call, w, reply);
+	gather_run(server, call, w, run_subcommand);
 }
+
+/* ---- the rows ---- */
+
+/* clang-format off */
+static const struct subcommand latency_rows[] = {
+	{"latency|doctor", latency_doctor, 2, ADMIN | NOSCRIPT | LOADING | STALE,
+	 .tips = "nondeterministic_output request_policy:all_nodes response_policy:special",
+	 SUB_ABOUT("2.8.13", "@admin @slow @dangerous", "Explains recent latency spikes")},
+	{"latency|graph", latency_graph, 3, ADMIN | NOSCRIPT | LOADING | STALE,
+	 .tips = "nondeterministic_output request_policy:all_nodes response_policy:special",
+	 SYNTAX("event"),
+	 SUB_ABOUT("2.8.13", "@admin @slow @dangerous", "Draws the spikes of an event")},
+	HELP_OF("latency", "@slow"),
+	{"latency|histogram", latency_histogram, -2, ADMIN | NOSCRIPT | LOADING | STALE,
+	 .tips = "nondeterministic_output request_policy:all_nodes response_policy:special",
+	 SYNTAX("[command...]"),
+	 SUB_ABOUT("7.0.0", "@admin @slow @dangerous",
+		   "Returns the distribution of the run times of commands")},
+	{"latency|history", latency_history, 3, ADMIN | NOSCRIPT | LOADING | STALE,
+	 .tips = "nondeterministic_output request_policy:all_nodes response_policy:special",
+	 SYNTAX("event"),
+	 SUB_ABOUT("2.8.13", "@admin @slow @dangerous", "Lists the spikes of an event")},
+	{"latency|latest", latency_latest, 2, ADMIN | NOSCRIPT | LOADING | STALE,
+	 .tips = "nondeterministic_output request_policy:all_nodes response_policy:special",
+	 SUB_ABOUT("2.8.13", "@admin @slow @dangerous", "Lists the last spike of each event")},
+	{"latency|reset", latency_reset, -2, ADMIN | NOSCRIPT | LOADING | STALE,
+	 .tips = "request_policy:all_nodes response_policy:agg_sum", SYNTAX("[event...]"),
+	 SUB_ABOUT("2.8.13", "@admin @slow @dangerous", "Forgets the spikes of events")},
+};
+
+static const struct command rows[] = {
+	{"latency", cmd_latency, -2, 0, SCOPE_WORDS, .scope_of = log_scope,
+	 .gather = &gather_latency, CONTAINER(latency_rows, TRAIT_CHECKS_WORDS),
+	 ABOUT("2.8.13", "server", "@slow", "Reports latency spikes")},
+};
+/* clang-format on */
+
+const struct command_list latency_commands = COMMAND_LIST(rows);

@@ -68,6 +68,3 @@ void latency_count(struct latency_histogram *histogram, uint32_t count, uint64_t
 void latency_add(struct latency_histogram *sum, const struct latency_histogram *more);
 /* Returns the smallest bound in ticks that covers percent of the calls; 0 if there are none. */
 uint64_t latency_percentile(const struct latency_histogram *histogram, double percent);
-
-HANDLER(latency);
-extern const struct gather gather_latency;

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "app/server/command_list.h"
 #include "app/server/server_internal.h"
 #include "app/server/stats/private_words.h"
 #include "app/server/subcommand.h"
@@ -40,7 +41,7 @@ put_word(char *at, struct span word)
 static bool
 is_shown(const struct call *call)
 {
-	const struct subcommand_facts *sub = call_subcommand(call);
+	const struct subcommand *sub = call_subcommand(call);
 	bool again = call->blocked_client != NULL &&
 		     call->blocked_client->ready != 0; /* it was shown before it blocked */
 	return !again &&
@@ -85,7 +86,7 @@ monitor_send(struct server *server, const struct call *call)
 	a->release(a, line, size);
 }
 
-void
+static void
 cmd_monitor(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct session *s = call->session;
@@ -98,3 +99,14 @@ cmd_monitor(struct server *server, struct call *call, struct resp_writer *w)
 	s->flags |= SESSION_MONITOR;
 	resp_simple(w, "OK");
 }
+
+/* ---- the rows ---- */
+
+/* clang-format off */
+static const struct command rows[] = {
+	{"monitor", cmd_monitor, 1, ADMIN | NOSCRIPT | LOADING | STALE, SCOPE_BARRIER,
+	 ABOUT("1.0.0", "server", "@admin @slow @dangerous", "Shows every command as it runs")},
+};
+/* clang-format on */
+
+const struct command_list monitor_commands = COMMAND_LIST(rows);

@@ -7,12 +7,9 @@
  */
 #pragma once
 
-#include "app/server/handler.h"
 struct call;
 struct server;
 
 /* Sends the call to the MONITOR clients. Call it only with OBSERVER_MONITOR. Without memory
  * the line is lost. */
 void monitor_send(struct server *server, const struct call *call);
-
-HANDLER(monitor);

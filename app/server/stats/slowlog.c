@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "app/server/command_list.h"
 #include "app/server/server_internal.h"
 #include "app/server/stats/private_words.h"
 #include "app/store/references.h"
@@ -266,7 +267,7 @@ release_merged(struct server *server, struct gathered *g)
 		release(server, m->newest[i]);
 }
 
-const struct gather gather_log = {merged_size, add_share, release_merged};
+static const struct gather gather_log = {merged_size, add_share, release_merged};
 
 static void
 reply_newest(struct server *server, struct call *call, struct resp_writer *w)
@@ -317,24 +318,54 @@ log_reset(struct server *server, struct call *call, struct resp_writer *w)
 	resp_simple(w, "OK");
 }
 
-void
-cmd_commandlog(struct server *server, struct call *call, struct resp_writer *w)
+/* ---- the rows ---- */
+
+enum command_scope
+log_scope(const struct server *server, const struct call *call)
 {
-	static const struct subcommand subcommands[] = {
-		{"get",   log_get,   4},
-		{"len",   log_len,   3},
-		{"reset", log_reset, 3},
-	};
-	run_subcommand(subcommands, sizeof(subcommands) / sizeof(subcommands[0]), server, call, w);
+	(void)server;
+	return span_is(call->argv[1], "reset") ? SCOPE_BARRIER : SCOPE_GATHER;
 }
 
-void
-cmd_slowlog(struct server *server, struct call *call, struct resp_writer *w)
-{
-	static const struct subcommand subcommands[] = {
-		{"get",   log_get,   -2},
-		{"len",   log_len,   2 },
-		{"reset", log_reset, 2 },
-	};
-	run_subcommand(subcommands, sizeof(subcommands) / sizeof(subcommands[0]), server, call, w);
-}
+/* clang-format off */
+static const struct subcommand commandlog_rows[] = {
+	{"commandlog|get", log_get, 4, ADMIN | LOADING | STALE,
+	 .tips = "request_policy:all_nodes nondeterministic_output", .of_valkey = true,
+	 SYNTAX("count/integer (SLOW|LARGE-REQUEST|LARGE-REPLY)"),
+	 SUB_ABOUT("8.1.0", "@admin @slow @dangerous", "Lists the newest entries of a log")},
+	HELP_OF("commandlog", "@slow"),
+	{"commandlog|len", log_len, 3, ADMIN | LOADING | STALE,
+	 .tips = "request_policy:all_nodes response_policy:agg_sum nondeterministic_output",
+	 .of_valkey = true, SYNTAX("(SLOW|LARGE-REQUEST|LARGE-REPLY)"),
+	 SUB_ABOUT("8.1.0", "@admin @slow @dangerous", "Counts the entries of a log")},
+	{"commandlog|reset", log_reset, 3, ADMIN | LOADING | STALE,
+	 .tips = "request_policy:all_nodes response_policy:all_succeeded", .of_valkey = true,
+	 SYNTAX("(SLOW|LARGE-REQUEST|LARGE-REPLY)"),
+	 SUB_ABOUT("8.1.0", "@admin @slow @dangerous", "Clears a log")},
+};
+
+static const struct subcommand slowlog_rows[] = {
+	{"slowlog|get", log_get, -2, ADMIN | LOADING | STALE,
+	 .tips = "request_policy:all_nodes nondeterministic_output", SYNTAX("[count/integer]"),
+	 SUB_ABOUT("2.2.12", "@admin @slow @dangerous", "Lists the newest slow commands")},
+	HELP_OF("slowlog", "@slow"),
+	{"slowlog|len", log_len, 2, ADMIN | LOADING | STALE,
+	 .tips = "request_policy:all_nodes response_policy:agg_sum nondeterministic_output",
+	 SUB_ABOUT("2.2.12", "@admin @slow @dangerous", "Counts the logged slow commands")},
+	{"slowlog|reset", log_reset, 2, ADMIN | LOADING | STALE,
+	 .tips = "request_policy:all_nodes response_policy:all_succeeded",
+	 SUB_ABOUT("2.2.12", "@admin @slow @dangerous", "Clears the log of slow commands")},
+};
+
+static const struct command rows[] = {
+	{"commandlog", run_subcommand, -2, 0, SCOPE_WORDS, .scope_of = log_scope,
+	 .gather = &gather_log, CONTAINER(commandlog_rows, TRAIT_CHECKS_WORDS), .of_valkey = true,
+	 ABOUT("8.1.0", "server", "@slow",
+	       "Lists slow commands, large requests and large replies")},
+	{"slowlog", run_subcommand, -2, 0, SCOPE_WORDS, .scope_of = log_scope,
+	 .gather = &gather_log, CONTAINER(slowlog_rows, TRAIT_CHECKS_WORDS),
+	 ABOUT("2.2.12", "server", "@slow", "Lists slow commands")},
+};
+/* clang-format on */
+
+const struct command_list slowlog_commands = COMMAND_LIST(rows);

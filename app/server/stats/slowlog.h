@@ -12,7 +12,7 @@
 #include <stdint.h>
 #include <sys/queue.h>
 
-#include "app/server/handler.h"
+#include "app/server/command_row.h"
 #include "app/server/stats/log_kind.h"
 #include "proto/base/span.h"
 
@@ -48,6 +48,5 @@ void slowlog_note_event(struct server *server, enum log_kind kind, const struct 
 			uint32_t argc, uint64_t value);
 void slowlog_free(struct server *server);
 
-HANDLER(slowlog);
-HANDLER(commandlog);
-extern const struct gather gather_log;
+/* The scope_of() of SLOWLOG, COMMANDLOG and LATENCY. */
+enum command_scope log_scope(const struct server *server, const struct call *call);

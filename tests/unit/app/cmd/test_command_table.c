@@ -11,21 +11,13 @@
 
 /* ---- whole rows ---- */
 
-static bool
-is_subcommand_of(const struct subcommand_facts *s, const struct command *c)
-{
-	size_t len = strlen(c->name);
-	return strncmp(s->name, c->name, len) == 0 && s->name[len] == '|';
-}
-
 /* Of the command, or of one of its subcommands. */
 static bool
 has_flag_of_write(const struct command *c)
 {
 	unsigned flags = c->flags;
-	for (unsigned i = 0; i < subcommand_count; i++)
-		if (is_subcommand_of(&subcommand_table[i], c))
-			flags |= subcommand_table[i].flags;
+	for (unsigned i = 0; i < c->subcommand_count; i++)
+		flags |= c->subcommands[i].flags;
 	return (flags & COMMAND_WRITE) != 0;
 }
 
@@ -110,25 +102,24 @@ check_events(const struct command *c)
 static void
 check_subcommands(const struct command *c)
 {
-	unsigned count = 0;
-	for (unsigned i = 0; i < subcommand_count; i++) {
-		const struct subcommand_facts *s = &subcommand_table[i];
-		if (!is_subcommand_of(s, c))
-			continue;
-		count++;
+	size_t len = strlen(c->name);
+	for (unsigned i = 0; i < c->subcommand_count; i++) {
+		const struct subcommand *s = &c->subcommands[i];
+		ck_assert_msg(strncmp(s->name, c->name, len) == 0 && s->name[len] == '|',
+			      "%s: it is among the subcommands of %s", s->name, c->name);
 		ck_assert_msg(s->key == 0 || s->key == c->first_key,
 			      "%s: its container has no key there", s->name);
 	}
-	ck_assert_msg((count > 0) == ((c->traits & TRAIT_CONTAINER) != 0),
-		      "%s: TRAIT_CONTAINER and rows in subcommand_table go together", c->name);
+	ck_assert_msg((c->subcommand_count > 0) == ((c->traits & TRAIT_CONTAINER) != 0),
+		      "%s: TRAIT_CONTAINER and subcommands go together", c->name);
 }
 
 START_TEST(every_row_is_whole)
 {
-	for (unsigned i = 0; i < command_count; i++) {
-		const struct command *c = &command_table[i];
-		ck_assert_msg(i == 0 || strcmp(command_table[i - 1].name, c->name) < 0,
-			      "%s: not in alphabetical order", c->name);
+	for (unsigned i = 0; i < redis_commands().row_count; i++) {
+		const struct command *c = &redis_commands().rows[i];
+		ck_assert_msg(i == 0 || strcmp(redis_commands().rows[i - 1].name, c->name) < 0,
+			      "%s: it has two rows", c->name);
 		check_description(c);
 		check_keys(c);
 		check_effect(c);
@@ -204,15 +195,15 @@ START_TEST(rows_are_those_of_redis_server)
 		different++;
 	}
 	fclose(f);
-	for (unsigned i = 0; i < command_count; i++)
-		if (!find_recorded(GOLDEN_COMMANDS, command_table[i].name, line)) {
-			ck_assert_msg(is_newer_than_redis_7_0(&command_table[i]),
+	for (unsigned i = 0; i < redis_commands().row_count; i++)
+		if (!find_recorded(GOLDEN_COMMANDS, redis_commands().rows[i].name, line)) {
+			ck_assert_msg(is_newer_than_redis_7_0(&redis_commands().rows[i]),
 				      "%s: redis-server 7.0 does not have it",
-				      command_table[i].name);
+				      redis_commands().rows[i].name);
 			newer++;
 		}
 	ck_assert_uint_eq(different, 0);
-	ck_assert_uint_ge(compared, command_count - newer);
+	ck_assert_uint_ge(compared, redis_commands().row_count - newer);
 	session_fixture_close(&t);
 }
 END_TEST

@@ -124,8 +124,8 @@ END_TEST
 START_TEST(every_command_with_several_keys_has_a_form_that_succeeds)
 {
 	setup();
-	for (unsigned row = 0; row < command_count; row++) {
-		const struct command *c = &command_table[row];
+	for (unsigned row = 0; row < redis_commands().row_count; row++) {
+		const struct command *c = &redis_commands().rows[row];
 		bool found = c->find_keys == NULL && c->first_key == c->last_key;
 		for (size_t i = 0; i < COUNT_OF(keyed); i++) {
 			struct words words = words_of(span_of(keyed[i].line));
@@ -211,11 +211,13 @@ START_TEST(every_command_uses_only_locked_slots)
 {
 	setup();
 	run_all_forms();
-	for (unsigned i = 0; i < command_count; i++)
-		if (command_table[i].run != cmd_pfselftest) /* it takes long, and has no argument */
-			run_command(command_table[i].name, command_has_keys(&command_table[i]));
-	for (unsigned i = 0; i < subcommand_count; i++)
-		run_command(subcommand_table[i].name, subcommand_table[i].key != 0);
+	for (unsigned i = 0; i < redis_commands().row_count; i++)
+		if (strcmp(redis_commands().rows[i].name, "pfselftest") != 0) /* it takes long */
+			run_command(redis_commands().rows[i].name,
+				    command_has_keys(&redis_commands().rows[i]));
+	for (unsigned i = 0; i < redis_commands().subcommand_count; i++)
+		run_command(redis_commands().subcommands[i].name,
+			    redis_commands().subcommands[i].key != 0);
 	locked_close(&g);
 }
 END_TEST

@@ -188,10 +188,11 @@ check_guessed_forms(unsigned row)
 static bool
 row_has_keys(unsigned row)
 {
-	if (row >= command_count)
-		return subcommand_table[row - command_count].key != 0;
-	return command_has_keys(&command_table[row]) && command_table[row].scope != SCOPE_SCAN &&
-	       !(command_table[row].traits & TRAIT_CONTAINER);
+	if (row >= redis_commands().row_count)
+		return redis_commands().subcommands[row - redis_commands().row_count].key != 0;
+	return command_has_keys(&redis_commands().rows[row]) &&
+	       redis_commands().rows[row].scope != SCOPE_SCAN &&
+	       !(redis_commands().rows[row].traits & TRAIT_CONTAINER);
 }
 
 START_TEST(no_command_reaches_a_key_that_its_user_may_not)
@@ -220,7 +221,8 @@ START_TEST(no_command_reaches_a_key_that_its_user_may_not)
 		call_identify(g.group.members[USER], &call);
 		has_succeeded[call_row(g.group.members[USER], &call)] = true;
 	}
-	for (unsigned row = 0; row < command_count + subcommand_count; row++) {
+	for (unsigned row = 0; row < redis_commands().row_count + redis_commands().subcommand_count;
+	     row++) {
 		if (!row_has_keys(row))
 			continue;
 		check_guessed_forms(row);
@@ -252,8 +254,8 @@ START_TEST(the_commands_that_use_keys_without_naming_them_are_known)
 	static const char known[] =
 		" dbsize flushall flushdb keys lolwut randomkey scan swapdb trimslots ";
 	char word[FORM_MAX];
-	for (unsigned row = 0; row < command_count; row++) {
-		const struct command *c = &command_table[row];
+	for (unsigned row = 0; row < redis_commands().row_count; row++) {
+		const struct command *c = &redis_commands().rows[row];
 		snprintf(word, sizeof(word), " %s ", c->name);
 		if (!command_has_keys(c) && (c->flags & (COMMAND_READONLY | COMMAND_WRITE)))
 			ck_assert_msg(strstr(known, word) != NULL, "%s", c->name);
@@ -291,10 +293,10 @@ START_TEST(no_command_reaches_a_channel_that_its_user_may_not)
 	setup();
 	admin("SUBSCRIBE secret");
 	admin("SSUBSCRIBE secret");
-	for (unsigned row = 0; row < command_count; row++) {
-		const char *name = command_table[row].name;
-		for (unsigned i = 0; (command_table[row].flags & COMMAND_PUBSUB) && i < 3 * WAYS;
-		     i++) {
+	for (unsigned row = 0; row < redis_commands().row_count; row++) {
+		const char *name = redis_commands().rows[row].name;
+		for (unsigned i = 0;
+		     (redis_commands().rows[row].flags & COMMAND_PUBSUB) && i < 3 * WAYS; i++) {
 			enum way way = i / 3;
 			reached += reaches_channel("AUTH default x", name, arguments[i % 3], way);
 			ck_assert_msg(

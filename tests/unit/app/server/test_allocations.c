@@ -108,7 +108,7 @@ static bool done[ACL_ROWS_MAX];
 static void
 take_step(bool shares)
 {
-	bool *is_done = &done[talker.call.command - command_table];
+	bool *is_done = &done[talker.call.command - redis_commands().rows];
 	*is_done = *is_done || try_each_allocation();
 	run_call(0, shares);
 }
@@ -161,9 +161,9 @@ take_undrawn_steps(void)
 static const char *
 first_missing(void)
 {
-	for (unsigned i = 0; i < command_count; i++)
+	for (unsigned i = 0; i < redis_commands().row_count; i++)
 		if (!done[i])
-			return command_table[i].name;
+			return redis_commands().rows[i].name;
 	return NULL;
 }
 
@@ -181,10 +181,11 @@ setup(void)
 	replica.session.flags |= SESSION_PRIMARY;
 	keyspace_keep_expired(replica.server->keys, true);
 	server_set_time(replica.server, 0, 0);
-	for (unsigned i = 0; i < command_count; i++) {
+	for (unsigned i = 0; i < redis_commands().row_count; i++) {
 		char word[64];
-		snprintf(word, sizeof(word), " %s ", command_table[i].name);
-		done[i] = command_table[i].effect <= EFFECT_INNER || strstr(LEFT_OUT, word) != NULL;
+		snprintf(word, sizeof(word), " %s ", redis_commands().rows[i].name);
+		done[i] = redis_commands().rows[i].effect <= EFFECT_INNER ||
+			  strstr(LEFT_OUT, word) != NULL;
 	}
 }
 

@@ -84,8 +84,8 @@ START_TEST(every_command_that_writes_is_drawn)
 	 * other names. */
 	static const char others[] =
 		" cluster flushdb function migrate move restore restore-asking swapdb trimslots ";
-	for (unsigned i = 0; i < command_count; i++) {
-		const struct command *c = &command_table[i];
+	for (unsigned i = 0; i < redis_commands().row_count; i++) {
+		const struct command *c = &redis_commands().rows[i];
 		char word[64];
 		snprintf(word, sizeof(word), " %s ", c->name);
 		ck_assert_msg(c->effect <= EFFECT_INNER || strstr(others, word) != NULL ||

@@ -17,7 +17,7 @@ setup(void)
 }
 
 static const struct command *
-container_of_row(const struct subcommand_facts *s)
+container_of_row(const struct subcommand *s)
 {
 	size_t len = strcspn(s->name, "|");
 	return command_lookup(session_fixture.server, (struct span){(const uint8_t *)s->name, len});
@@ -27,17 +27,18 @@ container_of_row(const struct subcommand_facts *s)
 START_TEST(every_subcommand_has_a_row_and_is_there)
 {
 	setup();
-	for (unsigned i = 0; i < subcommand_count; i++) {
-		const struct subcommand_facts *s = &subcommand_table[i];
+	for (unsigned i = 0; i < redis_commands().subcommand_count; i++) {
+		const struct subcommand *s = &redis_commands().subcommands[i];
 		const struct command *c = container_of_row(s);
 		char line[128];
 		ck_assert_msg(c != NULL, "%s is nobody's", s->name);
-		ck_assert_msg(i == 0 || strcmp(subcommand_table[i - 1].name, s->name) < 0, "%s",
-			      s->name);
+		ck_assert_msg(i == 0 ||
+				      strcmp(redis_commands().subcommands[i - 1].name, s->name) < 0,
+			      "%s", s->name);
 		snprintf(line, sizeof(line), "%s %s", c->name, strchr(s->name, '|') + 1);
 		struct span word = {(const uint8_t *)strchr(s->name, '|') + 1,
 				    strlen(strchr(s->name, '|') + 1)};
-		ck_assert_ptr_eq(subcommand_facts_of(c->name, word), s);
+		ck_assert_ptr_eq(subcommand_lookup(c, word), s);
 		if (strcmp(c->name, "cluster") == 0 || strcmp(s->name, "config|rewrite") == 0)
 			continue;
 		/* The docs of all commands are too long for the fixture. */
@@ -50,8 +51,8 @@ START_TEST(every_subcommand_has_a_row_and_is_there)
 		else
 			ck_assert_msg(strstr(reply, "wrong number") == NULL, "%s: %s", line, reply);
 	}
-	ck_assert_ptr_null(subcommand_facts_of("get", (struct span){(const uint8_t *)"get", 3}));
-	ck_assert_ptr_null(subcommand_facts_of("conf", (struct span){(const uint8_t *)"get", 3}));
+	ck_assert_ptr_null(subcommand_lookup(command_lookup(session_fixture.server, SPAN("get")),
+					     SPAN("get")));
 	session_fixture_close(&session_fixture);
 }
 END_TEST

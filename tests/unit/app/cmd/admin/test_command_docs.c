@@ -3,7 +3,6 @@
 #include <ctype.h>
 #include <stdio.h>
 
-#include "app/cmd/admin/command_docs.h"
 #include "tests/unit/app/cmd/server_fixture.h"
 #include "tests/unit/runner.h"
 
@@ -16,13 +15,12 @@ struct listed {
 };
 
 static unsigned
-version_of(const char *name, const char *since)
+version_of(const char *since, bool of_valkey)
 {
-	const struct command_docs *docs = command_docs_of(name);
 	char *end;
 	unsigned major = (unsigned)strtoul(since, &end, 10);
 	unsigned version = 100 * major + (unsigned)strtoul(end + 1, NULL, 10);
-	if (docs != NULL && docs->of_valkey)
+	if (of_valkey)
 		return 10000 + version;
 	return version < 602 ? 602 : version;
 }
@@ -40,17 +38,18 @@ static size_t
 list_commands(struct listed *all)
 {
 	size_t count = 0;
-	for (const struct command *c = command_table; c < command_table + command_count; c++) {
-		unsigned own = version_of(c->name, c->since);
+	for (const struct command *c = redis_commands().rows;
+	     c < redis_commands().rows + redis_commands().row_count; c++) {
+		unsigned own = version_of(c->since, c->of_valkey);
 		if (strcmp(c->name, "module") == 0)
 			continue;
 		all[count++] = (struct listed){c->name, own};
-		for (unsigned i = 0; i < subcommand_count; i++) {
-			const struct command_docs *docs = command_docs_of(subcommand_table[i].name);
-			if (docs != NULL && subcommand_is_of(&subcommand_table[i], c) &&
-			    version_of(docs->name, docs->since) != own)
-				all[count++] = (struct listed){docs->name,
-							       version_of(docs->name, docs->since)};
+		for (unsigned i = 0; i < c->subcommand_count; i++) {
+			const struct subcommand *s = &c->subcommands[i];
+			unsigned version =
+				s->since != NULL ? version_of(s->since, s->of_valkey) : own;
+			if (version != own)
+				all[count++] = (struct listed){s->name, version};
 		}
 	}
 	qsort(all, count, sizeof(*all), compare_listed);
@@ -60,7 +59,8 @@ list_commands(struct listed *all)
 static void
 write_table(FILE *out)
 {
-	struct listed *all = calloc(command_count + subcommand_count, sizeof(*all));
+	struct listed *all = calloc(redis_commands().row_count + redis_commands().subcommand_count,
+				    sizeof(*all));
 	size_t count = list_commands(all);
 	fputs("| Since | Commands |\n|---|---", out);
 	for (size_t i = 0; i < count; i++) {
@@ -94,9 +94,9 @@ START_TEST(the_compatibility_page_has_the_current_table)
 END_TEST
 
 static void
-check_syntax(const char *name, int arity, const struct command_docs *docs)
+check_syntax(const char *name, int arity, const char *given)
 {
-	const char *syntax = docs != NULL ? docs->syntax : "";
+	const char *syntax = given != NULL ? given : "";
 	int depth = 0, words = strchr(name, '|') != NULL ? 2 : 1;
 	for (const char *at = syntax; *at != '\0' && depth >= 0; at++)
 		depth += (*at == '(' || *at == '[') - (*at == ')' || *at == ']');
@@ -106,17 +106,16 @@ check_syntax(const char *name, int arity, const struct command_docs *docs)
 
 START_TEST(every_command_has_its_row)
 {
-	for (const struct command *c = command_table; c < command_table + command_count; c++)
+	for (const struct command *c = redis_commands().rows;
+	     c < redis_commands().rows + redis_commands().row_count; c++)
 		if (!(c->traits & TRAIT_CONTAINER) && strcmp(c->name, "debug") != 0)
-			check_syntax(c->name, c->arity, command_docs_of(c->name));
-	for (unsigned i = 0; i < subcommand_count; i++) {
-		const char *name = subcommand_table[i].name;
-		const struct command_docs *docs = command_docs_of(name);
-		ck_assert_msg(
-			strstr(name, "|help") != NULL ||
-				(docs != NULL && docs->since != NULL && docs->summary != NULL),
-			"%s: its row in command_docs_table.c is missing", name);
-		check_syntax(name, subcommand_table[i].arity, docs);
+			check_syntax(c->name, c->arity, c->syntax);
+	for (unsigned i = 0; i < redis_commands().subcommand_count; i++) {
+		const struct subcommand *s = &redis_commands().subcommands[i];
+		ck_assert_msg(s->summary != NULL &&
+				      (s->since != NULL || strstr(s->name, "|help") != NULL),
+			      "%s: SUB_ABOUT() is missing", s->name);
+		check_syntax(s->name, s->arity, s->syntax);
 	}
 }
 END_TEST
