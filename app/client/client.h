@@ -141,9 +141,9 @@ void client_take(struct client *client);
  * limit; in that case it sets beyond_limit. */
 bool client_collect(struct client *client, size_t want, size_t limit);
 /* Returns whether the client has a command under way, or its buffers have changed since the last
- * call. This is server_hooks.moves. */
+ * call. This is serve_hooks.moves. */
 bool client_moves(struct session *session);
-/* Returns the writer of the client's replies. This is server_hooks.writer. */
+/* Returns the writer of the client's replies. This is serve_hooks.writer. */
 struct resp_writer *client_writer(struct session *session);
 /* Updates the accounting of output. Call it when the peer has acknowledged some. */
 void client_drained(struct client *client);

@@ -196,7 +196,7 @@ void
 data_primary_killed(void *data_lcore)
 {
 	const struct data_lcore *d = data_lcore;
-	struct data_lcore *first = server_hooks(d->repl.node->group->members[0])->owner;
+	struct data_lcore *first = server_hooks(d->repl.node->group->members[0])->lcore.owner;
 	struct rte_mbuf *frames[DATA_BURST];
 	uint64_t now_us = clock_now_us(d->clock);
 	sync_kill(&first->repl);
@@ -407,7 +407,7 @@ data_process_events(void *data_lcore, bool busy)
 	const struct server_group *group = server_group(d->server);
 	for (unsigned i = 0; i < group->count; i++)
 		if (i == server_member(d->server) || server_is_actor(d->server))
-			process_events(server_hooks(group->members[i])->owner, busy);
+			process_events(server_hooks(group->members[i])->lcore.owner, busy);
 }
 
 /* Another lcore may be in a long script. Packets flow meanwhile, so that it can be killed. */

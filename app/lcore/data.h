@@ -122,11 +122,11 @@ struct data_lcore {
 	struct data_counters counters;
 };
 
-/* These are server_hooks.stop_others and resume_others: they stop the other data lcores in the
+/* These are lcore_hooks.stop_others and resume_others: they stop the other data lcores in the
  * middle of a command of this one, and let them go on. */
 void data_stop_others(void *data_lcore);
 void data_resume_others(void *data_lcore);
-/* These are server_hooks.await_slot, wake_others and primary_killed. */
+/* These are lcore_hooks.await_slot, wake_others and primary_killed. */
 void data_await_slot(void *data_lcore, unsigned polls);
 void data_wake_others(void *data_lcore);
 void data_primary_killed(void *data_lcore);

@@ -6,6 +6,6 @@ struct call;
 struct resp_writer;
 struct transfer;
 
-/* These are server_hooks.migrate_inside and ask_control. */
+/* These are lcore_hooks.migrate_inside and ask_control. */
 unsigned inner_migrate(void *data_lcore, struct transfer *transfer);
 void inner_ask_control(void *data_lcore, const struct call *call, struct resp_writer *w);

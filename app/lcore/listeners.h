@@ -32,7 +32,7 @@ void listeners_close(struct local_node *node);
 /* Reads the certificates, as a start would. Returns false with one line in error. */
 bool listeners_check(const struct config *config, char *error, size_t size);
 
-/* This is server_hooks.reconfigure. The data lcores wait while it reads the files of TLS, and
+/* This is lcore_hooks.reconfigure. The data lcores wait while it reads the files of TLS, and
  * resolves the names in bind. */
 const char *listeners_reconfigure(void *data_lcore, const struct config *changed);
 /* Applies bind and tls-cluster to the bus. The control lcore calls it after CONFIG SET. */

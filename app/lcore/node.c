@@ -224,6 +224,60 @@ sleep_us(uint64_t us)
 	rte_delay_us_sleep((unsigned)us);
 }
 
+/* The hooks of slot migration follow in cluster mode. */
+static struct server_hooks
+hooks_of(struct data_lcore *d)
+{
+	return (struct server_hooks){
+		.lcore = {.owner = d,
+			  .figures = node_figures,
+			  .info = node_info,
+			  .memory = node_memory,
+			  .count_traffic = node_count_traffic,
+			  .stop_others = data_stop_others,
+			  .resume_others = data_resume_others,
+			  .await_slot = data_await_slot,
+			  .wake_others = data_wake_others,
+			  .process_events = data_process_events,
+			  .log = log_line_of_script,
+			  .primary_killed = data_primary_killed,
+			  .reconfigure = listeners_reconfigure,
+			  .migrate_inside = inner_migrate,
+			  .ask_control = inner_ask_control,
+			  .wall_us = wall_us},
+		.serve = {.owner = &d->serve,
+			  .transport = node_transport,
+			  .migrate = migrate_begin,
+			  .writer = serve_push_writer,
+			  .owes_reply = serve_owes_reply,
+			  .moves = client_moves,
+			  .publish = serve_publish,
+			  .reveal = serve_reveal,
+			  .receive = serve_catch_up,
+			  .open_reply = serve_open_reply},
+		.repl = {.owner = &d->repl,
+			  .replicate = call_replication,
+			  .forget_syncs = forget_syncs,
+			  .replica_killed = replica_killed                               },
+		.persist = {.owner = &d->persist,
+                          .save = save_file,
+                          .rewrite_aof = aof_rewrite,
+                          .load_aof = aof_load_again,
+                          .delay_aof = aof_delay,
+                          .shutdown = ask_shutdown,
+                          .saved_at_s = saved_at_s     },
+		.process = {.rewrite = rewrite_now,
+                          .read_aclfile = config_read_aclfile,
+                          .write_aclfile = rewrite_aclfile_now,
+                          .fill_secret = secret_fill,
+                          .find_folder = config_find_folder,
+                          .ticks = clock_ticks,
+                          .ticks_per_us = clock_ticks_per_us(),
+                          .sleep_us = sleep_us,
+                          .id = (uint32_t)getpid()},
+	};
+}
+
 static int
 create_server(struct local_node *node, struct data_lcore *d, char error[NODE_ERROR_MAX])
 {
@@ -234,53 +288,7 @@ create_server(struct local_node *node, struct data_lcore *d, char error[NODE_ERR
 		.data = d->data_allocator,
 		.watches = &node->allocators[d->index - 1].watches,
 		.shares_cores = node->shares_cores,
-		.hooks = {.figures = node_figures,
-			  .info = node_info,
-			  .memory = node_memory,
-			  .count_traffic = node_count_traffic,
-			  .stop_others = data_stop_others,
-			  .resume_others = data_resume_others,
-			  .await_slot = data_await_slot,
-			  .wake_others = data_wake_others,
-			  .process_events = data_process_events,
-			  .log = log_line_of_script,
-			  .transport = node_transport,
-			  .owner = d,
-			  .replicate = call_replication,
-			  .save = save_file,
-			  .rewrite_aof = aof_rewrite,
-			  .load_aof = aof_load_again,
-			  .delay_aof = aof_delay,
-			  .shutdown = ask_shutdown,
-			  .rewrite = rewrite_now,
-			  .read_aclfile = config_read_aclfile,
-			  .write_aclfile = rewrite_aclfile_now,
-			  .fill_secret = secret_fill,
-			  .saved_at_s = saved_at_s,
-			  .forget_syncs = forget_syncs,
-			  .replica_killed = replica_killed,
-			  .primary_killed = data_primary_killed,
-			  .reconfigure = listeners_reconfigure,
-			  .find_folder = config_find_folder,
-			  .replication = &d->repl,
-			  .persistence = &d->persist,
-			  .migrate = migrate_begin,
-			  .migration = &d->serve,
-			  .migrate_inside = inner_migrate,
-			  .ask_control = inner_ask_control,
-			  .writer = serve_push_writer,
-			  .owes_reply = serve_owes_reply,
-			  .moves = client_moves,
-			  .publish = serve_publish,
-			  .reveal = serve_reveal,
-			  .receive = serve_catch_up,
-			  .open_reply = serve_open_reply,
-			  .publisher = &d->serve,
-			  .ticks = clock_ticks,
-			  .ticks_per_us = clock_ticks_per_us(),
-			  .wall_us = wall_us,
-			  .sleep_us = sleep_us,
-			  .process_id = (uint32_t)getpid()},
+		.hooks = hooks_of(d),
 		.unix_ms = clock_unix_ms(&node->clock, clock_now_us(&node->clock)),
 		.now_us = clock_now_us(&node->clock),
 		.version = POLLIS_VERSION,
@@ -402,11 +410,13 @@ open_migration(struct local_node *node)
 		struct data_lcore *d = node->data[i];
 		d->migration = (struct migration_lcore){.node = node->migration, .repl = &d->repl};
 		node->migration->members[i] = &d->migration;
-		struct server_hooks *hooks = server_hooks(d->server);
-		hooks->migrate_slots = migration_call;
-		hooks->flushed = migration_flushed;
-		hooks->knows_secret = migration_knows_secret;
-		hooks->slot_migration = d->serve.of.slot_migration = &d->migration;
+		d->serve.of.slot_migration = &d->migration;
+		server_hooks(d->server)->migration = (struct migration_hooks){
+			.owner = &d->migration,
+			.migrate_slots = migration_call,
+			.flushed = migration_flushed,
+			.knows_secret = migration_knows_secret,
+		};
 	}
 	return migration_open(node->migration);
 }
@@ -586,7 +596,7 @@ node_run(struct local_node *node)
 		return 1;
 	share_out_memory(node);
 	for (unsigned i = 0; i < node->data_count; i++) {
-		server_hooks(node->data[i]->server)->supervised =
+		server_hooks(node->data[i]->server)->process.supervised =
 			node->service != NULL && node->service->fd >= 0;
 		rte_eal_remote_launch(data_main, node->data[i], node->data_lcore_ids[i]);
 	}

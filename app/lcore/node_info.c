@@ -32,7 +32,7 @@ share(uint64_t busy, uint64_t idle)
 static const struct data_lcore *
 member_of(const struct data_lcore *d, unsigned i)
 {
-	return server_hooks(server_group(d->server)->members[i])->owner;
+	return server_hooks(server_group(d->server)->members[i])->lcore.owner;
 }
 
 static void
@@ -313,7 +313,8 @@ cpu_lines(struct text *l)
 static void
 main_thread_lines(struct text *l, const struct data_lcore *asked)
 {
-	struct data_lcore *first = server_hooks(server_group(asked->server)->members[0])->owner;
+	struct data_lcore *first =
+		server_hooks(server_group(asked->server)->members[0])->lcore.owner;
 	struct rusage own;
 	if (asked == first && getrusage(RUSAGE_THREAD, &own) == 0) {
 		first->sys_us = (uint64_t)(own.ru_stime.tv_sec * 1000000 + own.ru_stime.tv_usec);

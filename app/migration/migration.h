@@ -46,11 +46,11 @@ bool migration_open(struct slot_migration *node);
 void migration_close(struct slot_migration *node);
 
 /* Runs CLUSTER MIGRATESLOTS, GETSLOTMIGRATIONS, CANCELSLOTMIGRATIONS, MIGRATION or SYNCSLOTS inside
- * a barrier, on the client's lcore. This is server_hooks.migrate_slots. */
+ * a barrier, on the client's lcore. This is migration_hooks.migrate_slots. */
 void migration_call(void *migration_lcore, struct call *call, struct resp_writer *w);
-/* Fails all jobs, inside the barrier of a FLUSHALL or FLUSHDB. This is server_hooks.flushed. */
+/* Fails all jobs, inside the barrier of a FLUSHALL or FLUSHDB. This is migration_hooks.flushed. */
 void migration_flushed(void *migration_lcore);
-/* Checks the password of the user "internal connection". This is server_hooks.knows_secret. */
+/* Checks the password of the user "internal connection". This is migration_hooks.knows_secret. */
 bool migration_knows_secret(void *migration_lcore, struct span password);
 /* Writes the error for a CLUSTER SETSLOT that a running job forbids, and returns whether it has.
  * Any lcore may call this. */

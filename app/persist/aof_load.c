@@ -575,8 +575,9 @@ aof_load_again(void *persist_lcore)
 	node->load.again = true;
 	a->resumes = aof_suspend(l);
 	memory_flush(l->server);
-	if (server_hooks(l->server)->flushed != NULL) /* slot migrations end */
-		server_hooks(l->server)->flushed(server_hooks(l->server)->slot_migration);
+	if (server_hooks(l->server)->migration.flushed != NULL) /* slot migrations end */
+		server_hooks(l->server)->migration.flushed(
+			server_hooks(l->server)->migration.owner);
 	functions_clear(node->group);
 	find_files(l, a);
 	run_to_end(l);

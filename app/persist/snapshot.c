@@ -278,7 +278,7 @@ take(void *server_owner, uint32_t db, const struct entry *e)
 {
 	struct server *server = server_owner;
 	struct snapshot_share *s =
-		((struct persist_lcore *)server_hooks(server)->persistence)->share;
+		((struct persist_lcore *)server_hooks(server)->persist.owner)->share;
 	if (s == NULL || s->failed)
 		return;
 	counter_add(&s->lcore->keys_taken, 1);

@@ -60,7 +60,7 @@ repl_init(struct repl *repl, const struct stream_memory *memory, uint64_t backlo
 struct repl_lcore *
 repl_of(const struct repl *repl, unsigned member)
 {
-	return server_hooks(repl->group->members[member])->replication;
+	return server_hooks(repl->group->members[member])->repl.owner;
 }
 
 /* True during a manual failover and a shutdown, because replicas wait for an offset that does not

@@ -20,7 +20,7 @@ repl_break_history(struct repl_lcore *l)
 	for (unsigned i = 0; i < repl->lcores; i++) {
 		struct server *member = repl->group->members[i];
 		server_feed(member)->failed = false;
-		repl_drop_replicas(server_hooks(member)->replication, CUT_HISTORY);
+		repl_drop_replicas(server_hooks(member)->repl.owner, CUT_HISTORY);
 	}
 }
 

@@ -38,7 +38,7 @@ repl_shift_history(struct repl_lcore *l)
 			  "replication ID is %s",
 			  repl->id2, repl->second_offset, repl->id);
 	for (unsigned i = 0; i < repl->lcores; i++)
-		repl_drop_replicas(server_hooks(repl->group->members[i])->replication, CUT_HISTORY);
+		repl_drop_replicas(server_hooks(repl->group->members[i])->repl.owner, CUT_HISTORY);
 }
 
 void

@@ -129,7 +129,7 @@ struct resp_writer *
 serve_push_writer(struct session *session)
 {
 	struct client *client = client_of_session(session);
-	struct serve *serve = server_hooks(client->server)->publisher;
+	struct serve *serve = server_hooks(client->server)->serve.owner;
 	if (client->lingers) { /* pushes would keep it for ever */
 		serve->discarded = (struct resp_writer){.sink = &call_nowhere};
 		return &serve->discarded;

@@ -55,7 +55,7 @@ struct migration {
 void migrate_init(struct migration *m);
 /* Runs a MIGRATE whose locks are held, after all commands that came before it. */
 void migrate_take(struct serve *serve, struct waiter *waiter);
-/* Starts a job for the transfer; migration is the struct serve. This is server_hooks.migrate.
+/* Starts a job for the transfer; migration is the struct serve. This is serve_hooks.migrate.
  * Returns false without memory or outside of migrate_take(); then the caller still owns t. */
 bool migrate_begin(void *migration, const struct call *call, struct transfer *t);
 /* Runs a whole job for the transfer (G7), which the caller still owns. wait() lets packets flow,

@@ -166,16 +166,16 @@ void serve_mail(struct serve *serve, const struct mail *mail);
  * clients to be closed. Returns true if work is left, so that the lcore must not sleep. */
 bool serve_settle(struct serve *serve, uint64_t now_us);
 /* Queues a message for other lcores; publisher is the struct serve. This is
- * server_hooks.publish. */
+ * serve_hooks.publish. */
 void serve_publish(void *publisher, uint32_t targets, unsigned kind, struct span channel,
 		   struct span text);
-/* These are server_hooks.reveal, receive and open_reply, for the same publisher. */
+/* These are serve_hooks.reveal, receive and open_reply, for the same publisher. */
 void serve_reveal(void *publisher);
 void serve_catch_up(void *publisher);
 void serve_open_reply(void *publisher, struct blocked_client *blocked_client);
-/* Returns the writer for a push, which is held like a reply. This is server_hooks.writer. */
+/* Returns the writer for a push, which is held like a reply. This is serve_hooks.writer. */
 struct resp_writer *serve_push_writer(struct session *session);
-bool serve_owes_reply(struct session *session); /* server_hooks.owes_reply */
+bool serve_owes_reply(struct session *session); /* serve_hooks.owes_reply */
 /* serve_wants_barrier() returns whether any call needs the barrier. serve_act() runs those calls
  * inside it, and serve_acted() gives their replies to the clients afterwards. */
 bool serve_wants_barrier(const struct serve *serve);

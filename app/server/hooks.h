@@ -1,6 +1,7 @@
 /* app/server/hooks.h - what a server asks of the node around it: figures, files, replication,
  * clocks.
  *
+ * There is one table for each part of the node that answers. The hooks of a table get its owner.
  * A server without a node, as in a test, leaves out what it does not need.
  */
 #pragma once
@@ -47,9 +48,9 @@ struct node_figures {
 	uint64_t impaired[2][5];
 };
 
-/* Every hook may be NULL. The server's lcore calls them, or the actor inside a barrier. A span that
- * a hook gets is valid only during the call. */
-struct server_hooks {
+/* The data lcore that runs the server (app/lcore). */
+struct lcore_hooks {
+	void *owner; /* struct data_lcore */
 	/* Adds the owner's figures to sum. It is called on that lcore or inside a barrier. */
 	void (*figures)(void *owner, struct node_figures *sum);
 	/* Adds "name:value\r\n" lines to a section of INFO, such as "dpdk". It is called on member
@@ -58,10 +59,8 @@ struct server_hooks {
 		     struct text *text);
 	/* Reports the node's memory outside its servers. */
 	void (*memory)(void *owner, struct node_memory *out);
-	/*
-	 * Adds the traffic and the turns since the last call to the server's counters. It is called
-	 * on the owner's lcore or inside a barrier.
-	 */
+	/* Adds the traffic and the turns since the last call to the server's counters. It is called
+	 * on the owner's lcore or inside a barrier. */
 	void (*count_traffic)(void *owner);
 	/* stop_others stops all other members in the middle of a command, and resume_others
 	 * resumes them. Only the holder of LOCK_ANY_KEY may do so. */
@@ -75,29 +74,25 @@ struct server_hooks {
 	void (*process_events)(void *owner, bool busy);
 	/* Logs a line for redis.log(). level is an enum script_log_level. */
 	void (*log)(void *owner, unsigned level, struct span text);
-	void *owner;
-	/* Writes " name=value" for each figure of a session's connection, for CLIENT LIST. Returns
-	 * the length. */
-	size_t (*transport)(const struct session *session, char *at, size_t size);
-	/* Runs a command of replication, such as PSYNC, REPLCONF, WAIT or ROLE. */
-	void (*replicate)(void *replication, struct call *call, struct resp_writer *w);
-	void *replication; /* struct repl_lcore */
-	/* Takes over the transfer of a MIGRATE, and replies later. Returns false if it cannot do so
-	 * here; then the caller keeps the transfer. */
-	bool (*migrate)(void *migration, const struct call *call, struct transfer *transfer);
-	void *migration;
-	/* The first runs a CLUSTER subcommand of atomic slot migration, and the second follows a
-	 * FLUSHALL or FLUSHDB. Both run inside a barrier. */
-	void (*migrate_slots)(void *slot_migration, struct call *call, struct resp_writer *w);
-	void (*flushed)(void *slot_migration);
-	/* Returns whether this is the password of the user "internal connection". */
-	bool (*knows_secret)(void *slot_migration, struct span password);
-	void *slot_migration; /* struct migration_lcore */
 	/* The next two wait in the middle of a transaction or script, while packets flow. The first
 	 * moves the keys of a transfer, and returns an enum transfer_end. The second has the
 	 * control lcore answer a CLUSTER command that changes nothing. */
 	unsigned (*migrate_inside)(void *owner, struct transfer *transfer);
 	void (*ask_control)(void *owner, const struct call *call, struct resp_writer *w);
+	/* CLIENT KILL of another client has hit the link to our primary. Inside a barrier. */
+	void (*primary_killed)(void *owner);
+	/* Applies the ports and TLS settings of a CONFIG SET, inside a barrier and before the
+	 * servers get the configuration. Returns NULL, or the error after changing nothing. */
+	const char *(*reconfigure)(void *owner, const struct config *changed);
+	uint64_t (*wall_us)(void *owner); /* TIME: Unix time; NULL: that of the turn */
+};
+
+/* The lcore's connections, and the messages and replies that go to them (app/serve). */
+struct serve_hooks {
+	void *owner; /* struct serve */
+	/* Writes " name=value" for each figure of a session's connection, for CLIENT LIST. Returns
+	 * the length. */
+	size_t (*transport)(const struct session *session, char *at, size_t size);
 	/* Returns the writer of a session's output. Without this hook no message is delivered. */
 	struct resp_writer *(*writer)(struct session *session);
 	/* Returns whether a session's command may have run, while its reply is not yet in the
@@ -110,53 +105,84 @@ struct server_hooks {
 	bool (*moves)(struct session *session);
 	/* Sends a copy of a published message. targets has a bit for each member that gets it, and
 	 * PUBSUB_NODES for the other nodes. */
-	void (*publish)(void *publisher, uint32_t targets, unsigned kind, struct span channel,
+	void (*publish)(void *owner, uint32_t targets, unsigned kind, struct span channel,
 			struct span text);
 	/* Appends the feed to the replication stream, and mails the published messages. */
-	void (*reveal)(void *publisher);
+	void (*reveal)(void *owner);
 	/* Delivers the messages that other members have sent. */
-	void (*receive)(void *publisher);
+	void (*receive)(void *owner);
 	/* Prepares the writer of a blocked client for a reply that this member writes. */
-	void (*open_reply)(void *publisher, struct blocked_client *blocked_client);
-	void *publisher;
-	/*
-	 * Starts a save, inside a barrier, or schedules it and sets *later. Returns NULL or the
-	 * error.
-	 */
-	const char *(*save)(void *persistence, enum save_how how, bool *later);
+	void (*open_reply)(void *owner, struct blocked_client *blocked_client);
+	/* Takes over the transfer of a MIGRATE, and replies later. Returns false if it cannot do so
+	 * here; then the caller keeps the transfer. */
+	bool (*migrate)(void *owner, const struct call *call, struct transfer *transfer);
+};
+
+/* Replication (app/repl). */
+struct replication_hooks {
+	void *owner; /* struct repl_lcore */
+	/* Runs a command of replication, such as PSYNC, REPLCONF, WAIT or ROLE. */
+	void (*replicate)(void *owner, struct call *call, struct resp_writer *w);
+	void (*forget_syncs)(void *owner); /* CONFIG RESETSTAT, inside a barrier */
+	/* CLIENT KILL has hit a replica of this server. It no longer counts from here on. */
+	void (*replica_killed)(void *owner, struct session *session);
+};
+
+/* Atomic slot migration (app/migration). */
+struct migration_hooks {
+	void *owner; /* struct migration_lcore */
+	/* The first runs a CLUSTER subcommand of atomic slot migration, and the second follows a
+	 * FLUSHALL or FLUSHDB. Both run inside a barrier. */
+	void (*migrate_slots)(void *owner, struct call *call, struct resp_writer *w);
+	void (*flushed)(void *owner);
+	/* Returns whether this is the password of the user "internal connection". */
+	bool (*knows_secret)(void *owner, struct span password);
+};
+
+/* RDB and append-only files, and shutdown (app/persist). */
+struct persistence_hooks {
+	void *owner; /* struct persist_lcore */
+	/* Starts a save, inside a barrier, or schedules it and sets *later. Returns NULL or the
+	 * error. */
+	const char *(*save)(void *owner, enum save_how how, bool *later);
 	/* Starts or aborts a shutdown, inside a barrier; words has bits of enum shutdown_word.
 	 * Returns NULL or the error. If it has started, the client waits (WAIT_SHUTDOWN). */
-	const char *(*shutdown)(void *persistence, unsigned words);
+	const char *(*shutdown)(void *owner, unsigned words);
 	/* These are BGREWRITEAOF, DEBUG LOADAOF and DEBUG AOF-FLUSH-SLEEP, inside a barrier. They
 	 * return NULL or the error. *later is set if the rewrite has to wait for a snapshot. */
-	const char *(*rewrite_aof)(void *persistence, bool *later);
-	const char *(*load_aof)(void *persistence);
-	void (*delay_aof)(void *persistence, uint64_t us);
-	void *persistence; /* struct persist_lcore */
+	const char *(*rewrite_aof)(void *owner, bool *later);
+	const char *(*load_aof)(void *owner);
+	void (*delay_aof)(void *owner, uint64_t us);
+	uint64_t (*saved_at_s)(const void *owner); /* LASTSAVE: Unix time */
+};
+
+/* The process (app/env): its configuration files, its clock and its random source. */
+struct process_hooks {
 	/* Runs a CONFIG REWRITE inside EXEC, as Sentinel sends it. Returns NULL or the error. */
 	const char *(*rewrite)(const struct config *config);
 	/* These read config->users_text from the aclfile, and write it there inside EXEC. They
 	 * return NULL or the error. Either both are set or neither. */
 	const char *(*read_aclfile)(struct config *config);
 	const char *(*write_aclfile)(const struct config *config);
-	int (*fill_secret)(void *at,
-			   size_t size); /* ACL GENPASS: random bytes; returns 0 if done */
-	uint64_t (*saved_at_s)(const void *persistence); /* LASTSAVE: Unix time */
-	void (*forget_syncs)(void *replication);         /* CONFIG RESETSTAT, inside a barrier */
-	/* CLIENT KILL has hit a replica of this server. It no longer counts from here on. */
-	void (*replica_killed)(void *replication, struct session *session);
-	/* CLIENT KILL of another client has hit the link to our primary. Inside a barrier. */
-	void (*primary_killed)(void *owner);
-	/* Applies the ports and TLS settings of a CONFIG SET, inside a barrier and before the
-	 * servers get the configuration. Returns NULL, or the error after changing nothing. */
-	const char *(*reconfigure)(void *owner, const struct config *changed);
 	/* Makes the path of a directory absolute, in place. Returns NULL or the error. */
 	const char *(*find_folder)(char path[CONFIG_TEXT_MAX]);
+	/* Writes random bytes, for ACL GENPASS. Returns 0 if it has done so. */
+	int (*fill_secret)(void *at, size_t size);
 	/* Reads the clock for INFO commandstats and SLOWLOG. Without it no call is timed. */
 	uint64_t (*ticks)(void);
 	uint64_t ticks_per_us;
-	uint64_t (*wall_us)(void *owner); /* TIME: Unix time; NULL: that of the turn */
-	void (*sleep_us)(uint64_t us);    /* DEBUG SLEEP: blocks the calling lcore */
-	uint32_t process_id;
+	void (*sleep_us)(uint64_t us); /* DEBUG SLEEP: blocks the calling lcore */
+	uint32_t id;
 	bool supervised; /* by systemd */
+};
+
+/* Every hook may be NULL. The server's lcore calls them, or the actor inside a barrier. A span that
+ * a hook gets is valid only during the call. */
+struct server_hooks {
+	struct lcore_hooks lcore;
+	struct serve_hooks serve;
+	struct replication_hooks repl;
+	struct migration_hooks migration;
+	struct persistence_hooks persist;
+	struct process_hooks process;
 };

@@ -102,7 +102,7 @@ choose_route(const struct server *server, struct call *call)
 		call->route = ROUTE_BARRIER;
 		return;
 	case SCOPE_REPLICAS:
-		call->route = server->hooks.replicate != NULL ? ROUTE_WAIT : ROUTE_HERE;
+		call->route = server->hooks.repl.replicate != NULL ? ROUTE_WAIT : ROUTE_HERE;
 		return;
 	case SCOPE_MIGRATE:
 		/* A script that may use any key cannot wait halfway, so no transfer begins during

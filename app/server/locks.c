@@ -186,7 +186,7 @@ await(const struct walk *walk, uint32_t slot)
 		return false;
 	for (unsigned polls = 0; !keyspace_lock(server->keys, slot, LOCK_URGENT); polls++)
 		if (!keyspace_may_lock(server->keys, slot, true))
-			server->hooks.await_slot(server->hooks.owner, polls);
+			server->hooks.lcore.await_slot(server->hooks.lcore.owner, polls);
 	pubsub_catch_up(server);
 	return true;
 }
@@ -206,9 +206,9 @@ server_unlock(struct server *server)
 		blocked_clients_serve(server);
 	if ((server->locks.kept > 0 || server_effects(server) != server->locks.effects ||
 	     server->published != server->locks.mailed) &&
-	    server->hooks.reveal != NULL) {
+	    server->hooks.serve.reveal != NULL) {
 		keyspace_interleave(server->keys, BEFORE_APPEND);
-		server->hooks.reveal(server->hooks.publisher);
+		server->hooks.serve.reveal(server->hooks.serve.owner);
 	}
 	server->locks.effects = server_effects(server);
 	server->locks.mailed = server->published;

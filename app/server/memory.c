@@ -522,7 +522,7 @@ repay_overdraft(struct server *server)
 	r->bytes = bytes;
 	r->rest_us = lower_limit(2 * rest_us, REPAY_REST_MAX_US);
 	r->rests_since_us = server->now_us;
-	server->hooks.wake_others(server->hooks.owner);
+	server->hooks.lcore.wake_others(server->hooks.lcore.owner);
 }
 
 static bool

@@ -4,7 +4,7 @@
  *                      member 1: channel "news" -- listeners: session
  *
  *     PUBLISH --pubsub_send()--> our own listeners: written to their connections (N4)
- *                            '-> hooks.publish: members that have some, and the cluster's nodes
+ *                            '-> serve_hooks.publish: members that have some, and other nodes
  *     a message from another lcore --pubsub_deliver()--> our own listeners
  *
  * N1  Each member has its own channels, by the slots of their names. It changes them under the
@@ -69,7 +69,7 @@ struct pubsub_member {
 	struct subscription *cursor;                    /* that gets the oldest message next */
 };
 
-/* A target of hooks.publish: the other nodes of the cluster, or of our shard. */
+/* A target of serve_hooks.publish: the other nodes of the cluster, or of our shard. */
 #define PUBSUB_NODES UINT32_C(0x80000000)
 
 /*

@@ -41,14 +41,14 @@ pubsub_is_plain(const struct server *server)
 static struct resp_writer *
 writer_of(struct server *server, struct listener *l)
 {
-	if (l->session == NULL || server->hooks.writer == NULL)
+	if (l->session == NULL || server->hooks.serve.writer == NULL)
 		return NULL;
 	struct held_messages *held = server->held_messages;
 	if (held != NULL && held->session == l->session) {
 		held->w.protocol = l->session->protocol;
 		return &held->w;
 	}
-	struct resp_writer *w = server->hooks.writer(l->session);
+	struct resp_writer *w = server->hooks.serve.writer(l->session);
 	w->protocol = l->session->protocol;
 	if (!l->to_flush)
 		TAILQ_INSERT_TAIL(&server->pubsub.to_flush, l, link);
@@ -314,8 +314,8 @@ pubsub_send(struct server *server, enum channel_kind kind, struct span channel, 
 		total += count;
 		others |= (uint32_t)(count > 0 && i != server->member) << i;
 	}
-	if (others != 0 && server->hooks.publish != NULL) {
-		server->hooks.publish(server->hooks.publisher, others, kind, channel, text);
+	if (others != 0 && server->hooks.serve.publish != NULL) {
+		server->hooks.serve.publish(server->hooks.serve.owner, others, kind, channel, text);
 		server->published++;
 	}
 	return total;
@@ -334,6 +334,6 @@ void
 pubsub_catch_up(struct server *server)
 {
 	bool in_exec = server->feed.nested > (server->in_script ? 1 : 0);
-	if (keyspace_needs_locks(server->keys) && !in_exec && server->hooks.receive != NULL)
-		server->hooks.receive(server->hooks.publisher);
+	if (keyspace_needs_locks(server->keys) && !in_exec && server->hooks.serve.receive != NULL)
+		server->hooks.serve.receive(server->hooks.serve.owner);
 }

@@ -345,16 +345,17 @@ close_replica_link(struct server *server, const struct call *call)
 	char text[REPLICA_LOG_MAX];
 	const char *name = call->command != NULL ? call_name(call) : NULL;
 	call->session->flags |= SESSION_CLOSE_AFTER_REPLY;
-	if (server->hooks.log == NULL)
+	if (server->hooks.lcore.log == NULL)
 		return;
 	snprintf(text, sizeof(text),
 		 "Replica generated a reply to command '%s', disconnecting it: addr=%s",
 		 name != NULL ? name : "<unknown>", session_origin(call->session)->address);
-	server->hooks.log(server->hooks.owner, SCRIPT_WARNING, span_of(text));
+	server->hooks.lcore.log(server->hooks.lcore.owner, SCRIPT_WARNING, span_of(text));
 	if (call->command != NULL && (call_flags(call) & (COMMAND_WRITE | COMMAND_READONLY)))
-		server->hooks.log(server->hooks.owner, SCRIPT_WARNING,
-				  SPAN("== CRITICAL == This master is sending an error to its "
-				       "replica: 'Replica can't interact with the keyspace'"));
+		server->hooks.lcore.log(
+			server->hooks.lcore.owner, SCRIPT_WARNING,
+			SPAN("== CRITICAL == This master is sending an error to its "
+			     "replica: 'Replica can't interact with the keyspace'"));
 }
 
 /* The text is valid until the next call. */

@@ -191,13 +191,13 @@ server_take_wants(struct server *server)
 uint64_t
 server_ticks(const struct server *server)
 {
-	return server->hooks.ticks != NULL ? server->hooks.ticks() : 0;
+	return server->hooks.process.ticks != NULL ? server->hooks.process.ticks() : 0;
 }
 
 uint64_t
 server_wall_us(const struct server *server)
 {
-	const struct server_hooks *hooks = &server->hooks;
+	const struct lcore_hooks *hooks = &server->hooks.lcore;
 	return hooks->wall_us != NULL ? hooks->wall_us(hooks->owner) : server->wall_ms * 1000;
 }
 

@@ -70,7 +70,7 @@ struct server {
 	struct feed feed;
 	struct keyspace_watch watch;
 	struct locks locks;
-	uint64_t published;         /* messages that were handed to hooks.publish */
+	uint64_t published;         /* messages that were handed to serve_hooks.publish */
 	uint64_t watch_chains;      /* that were begun here */
 	struct watch *left_watches; /* ended watches whose slots were busy */
 	uint64_t retry_at_us;       /* server_retry_soon(); UINT64_MAX: nothing is left over */

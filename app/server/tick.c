@@ -36,7 +36,7 @@ sweep_idle_sessions(struct server *server)
 		    (session->flags & NEVER_IDLE) != 0 ||
 		    elapsed(session->active_ms, now_ms) <= limit_ms)
 			continue;
-		if (server->hooks.moves != NULL && server->hooks.moves(session)) {
+		if (server->hooks.serve.moves != NULL && server->hooks.serve.moves(session)) {
 			session->active_ms = now_ms;
 			continue;
 		}
@@ -49,8 +49,8 @@ sweep_idle_sessions(struct server *server)
 void
 server_count_traffic(struct server *server)
 {
-	if (server->hooks.count_traffic != NULL)
-		server->hooks.count_traffic(server->hooks.owner);
+	if (server->hooks.lcore.count_traffic != NULL)
+		server->hooks.lcore.count_traffic(server->hooks.lcore.owner);
 }
 
 static void

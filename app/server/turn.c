@@ -23,7 +23,7 @@ turn_begin_share(struct server *server, uint64_t us)
 	struct turn *t = &server->turn;
 	struct turn_share outer = t->share;
 	t->share = (struct turn_share){units_so_far(server) + SHARE_UNITS,
-				       t->ticks + us * server->hooks.ticks_per_us};
+				       t->ticks + us * server->hooks.process.ticks_per_us};
 	return outer;
 }
 
@@ -107,7 +107,7 @@ turn_mark_call(struct server *server, const struct call *call, uint64_t took, ui
 {
 	turn_mark_at(server, PHASE_COMMAND, ticks);
 	if (__builtin_expect(took > server->turn.slowest.ticks &&
-				     took > CALL_NOTED_US * server->hooks.ticks_per_us,
+				     took > CALL_NOTED_US * server->hooks.process.ticks_per_us,
 			     false))
 		server->turn.slowest =
 			(struct turn_call){took, call->session->id, call_row(server, call)};

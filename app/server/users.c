@@ -108,8 +108,8 @@ bool
 users_authenticate_node(const struct server *server, struct session *session, struct span secret)
 {
 	const char *rights = server->config.cluster_secret_rights;
-	if (strcmp(rights, "none") == 0 || server->hooks.knows_secret == NULL ||
-	    !server->hooks.knows_secret(server->hooks.slot_migration, secret))
+	if (strcmp(rights, "none") == 0 || server->hooks.migration.knows_secret == NULL ||
+	    !server->hooks.migration.knows_secret(server->hooks.migration.owner, secret))
 		return false;
 	users_authenticate(session, server->group->importing_node);
 	ASSERT(session->flags & SESSION_RESTRICTED);
@@ -160,8 +160,8 @@ disconnect(struct server *member, struct session *session, const struct session 
 		return;
 	session->flags |= session == caller ? SESSION_CLOSE_AFTER_REPLY : SESSION_CLOSE_NOW;
 	pubsub_leave(member, session);
-	if ((session->flags & SESSION_REPLICA) && member->hooks.replica_killed != NULL)
-		member->hooks.replica_killed(member->hooks.replication, session);
+	if ((session->flags & SESSION_REPLICA) && member->hooks.repl.replica_killed != NULL)
+		member->hooks.repl.replica_killed(member->hooks.repl.owner, session);
 	member->wants |= SERVER_WANT_SWEEP;
 }
 

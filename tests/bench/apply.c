@@ -140,7 +140,7 @@ open_node(struct bench *b, unsigned lcores)
 			.commands = redis_commands(),
 			.config = &b->config,
 			.allocator = &b->allocators[i],
-			.hooks = {.ticks = ticks, .ticks_per_us = b->ticks_per_us},
+			.hooks.process = {.ticks = ticks, .ticks_per_us = b->ticks_per_us},
 			.unix_ms = 1700000000000,
 			.now_us = 1000000,
 			.version = "bench",

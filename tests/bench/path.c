@@ -221,7 +221,7 @@ main(int argc, char **argv)
 		.allocator = &allocator,
 		.unix_ms = 1700000000000,
 		.now_us = 1000000,
-		.hooks = {.ticks = read_ticks, .ticks_per_us = 2000},
+		.hooks.process = {.ticks = read_ticks, .ticks_per_us = 2000},
 		.version = "bench"
         };
 	b.server = server_create(&options);

@@ -365,14 +365,16 @@ open_lcore(struct run *run, unsigned member, struct server_options options)
 	options.member = member;
 	options.seed = options.seed * LCORES + member;
 	options.shares_cores = member % 2 == 0;
-	options.hooks = (struct server_hooks){.owner = lcore,
-					      .publisher = lcore,
-					      .stop_others = stop_others,
-					      .resume_others = resume_others,
-					      .await_slot = await_slot,
-					      .writer = writer_of,
-					      .publish = publish,
-					      .reveal = check_append};
+	options.hooks = (struct server_hooks){
+		.lcore = {.owner = lcore,
+			  .stop_others = stop_others,
+			  .resume_others = resume_others,
+			  .await_slot = await_slot},
+		.serve = {.owner = lcore,
+			  .writer = writer_of,
+			  .publish = publish,
+			  .reveal = check_append  },
+	};
 	prng_seed(&lcore->prng, ~options.seed);
 	lcore->server = server_create(&options);
 	THREADS_CHECK(lcore->server != NULL);

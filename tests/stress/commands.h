@@ -104,7 +104,7 @@ void forms_init(struct run *run);
 bool forms_next(struct lcore *lcore, struct client *client);
 void forms_check_reply(struct lcore *lcore, struct client *client);
 
-/* Appends the feed to the stream. This is hooks.reveal. */
+/* Appends the feed to the stream. This is serve_hooks.reveal. */
 void check_append(void *lcore);
 /* Does a step of the lcore's share of the snapshot, if there is one. */
 void check_snapshot_step(struct lcore *lcore);

@@ -141,7 +141,7 @@ take(void *owner, uint32_t db, const struct entry *e)
 {
 	(void)db;
 	struct server *server = owner;
-	struct lcore *lcore = server->hooks.owner;
+	struct lcore *lcore = server->hooks.lcore.owner;
 	void *ref = keyspace_ref(server->keys, e);
 	THREADS_CHECK(ref != NULL && lcore->in_snapshot);
 	buffer_add(&lcore->taken, &ref, sizeof(ref));

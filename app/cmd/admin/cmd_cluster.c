@@ -213,14 +213,14 @@ cmd_cluster(struct server *server, struct call *call, struct resp_writer *w)
 		resp_error(refuse_in_handler(server, REFUSAL_NO_CLUSTER_MODE, w),
 			   "ERR This instance has cluster support disabled");
 	else if (call_is_inside(call) && cluster_need_of(call) == CLUSTER_READS_VIEW && !is_fresh &&
-		 server->hooks.ask_control != NULL)
-		server->hooks.ask_control(server->hooks.owner, call, w);
+		 server->hooks.lcore.ask_control != NULL)
+		server->hooks.lcore.ask_control(server->hooks.lcore.owner, call, w);
 	else if (reply_cache.len > 0)
 		resp_raw(w, reply_cache);
 	else if (is_slot_stats(call))
 		cmd_slot_stats(server, call, w);
-	else if (moves_slots(call) && server->hooks.migrate_slots != NULL)
-		server->hooks.migrate_slots(server->hooks.slot_migration, call, w);
+	else if (moves_slots(call) && server->hooks.migration.migrate_slots != NULL)
+		server->hooks.migration.migrate_slots(server->hooks.migration.owner, call, w);
 	else
 		run_about_keys(server, call, about_of(call), w);
 }
@@ -228,11 +228,11 @@ cmd_cluster(struct server *server, struct call *call, struct resp_writer *w)
 static void
 cmd_trimslots(struct server *server, struct call *call, struct resp_writer *w)
 {
-	if (server->group->slots == NULL || server->hooks.migrate_slots == NULL)
+	if (server->group->slots == NULL || server->hooks.migration.migrate_slots == NULL)
 		resp_error(refuse_in_handler(server, REFUSAL_NO_CLUSTER_MODE, w),
 			   "ERR This instance has cluster support disabled");
 	else
-		server->hooks.migrate_slots(server->hooks.slot_migration, call, w);
+		server->hooks.migration.migrate_slots(server->hooks.migration.owner, call, w);
 }
 
 /* ---- what a session asks for ---- */

@@ -54,8 +54,8 @@ info_server(struct server *s, const struct info_sums *sums, struct text *t)
 		 crc64(0, s->version, strlen(s->version)));
 	text_add(t, "atomicvar_api:c11-builtin\r\ngcc_version:%i.%i.%i\r\n", __GNUC__,
 		 __GNUC_MINOR__, __GNUC_PATCHLEVEL__);
-	text_add(t, "process_id:%u\r\nprocess_supervised:%s\r\n", s->hooks.process_id,
-		 s->hooks.supervised ? "systemd" : "no");
+	text_add(t, "process_id:%u\r\nprocess_supervised:%s\r\n", s->hooks.process.id,
+		 s->hooks.process.supervised ? "systemd" : "no");
 	text_add(t, "arch_bits:64\r\nmultiplexing_api:dpdk\r\nrun_id:%s\r\ntcp_port:%u\r\n",
 		 s->group->members[0]->run_id, config_main_port(&s->config));
 	text_add(t,
@@ -136,7 +136,7 @@ static void
 info_replication(struct server *s, const struct info_sums *sums, struct text *t)
 {
 	(void)sums;
-	if (s->hooks.info != NULL)
+	if (s->hooks.lcore.info != NULL)
 		return; /* the node tells it */
 	text_add(t, "role:master\r\nconnected_slaves:0\r\nmaster_repl_offset:0\r\n");
 }
@@ -226,8 +226,9 @@ write_all(struct server *server, const struct call *call, const struct info_sums
 			continue;
 		text_add(t, "%s# %s\r\n", t->len > 0 ? "\r\n" : "", sections[i].title);
 		sections[i].write(server, sums, t);
-		if (server->hooks.info != NULL)
-			server->hooks.info(server->hooks.owner, sections[i].name, &sums->node, t);
+		if (server->hooks.lcore.info != NULL)
+			server->hooks.lcore.info(server->hooks.lcore.owner, sections[i].name,
+						 &sums->node, t);
 	}
 }
 

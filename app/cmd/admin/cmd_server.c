@@ -133,7 +133,7 @@ static bool
 apply_or_refuse(struct server *server, const struct config *changed, struct span name,
 		struct resp_writer *w)
 {
-	const struct server_hooks *hooks = &server->hooks;
+	const struct lcore_hooks *hooks = &server->hooks.lcore;
 	if (changed->sync_replication && !changed->cluster_enabled) {
 		reply_config_set_failed(refuse_in_handler(server, REFUSAL_CONFIG_BAD_VALUE, w),
 					name, "sync-replication needs cluster-enabled yes");
@@ -193,8 +193,9 @@ static bool
 folder_is_there(struct server *server, struct config *changed, struct resp_writer *w)
 {
 	const char *why = NULL;
-	if (server->hooks.find_folder != NULL && strcmp(changed->dir, server->config.dir) != 0)
-		why = server->hooks.find_folder(changed->dir);
+	if (server->hooks.process.find_folder != NULL &&
+	    strcmp(changed->dir, server->config.dir) != 0)
+		why = server->hooks.process.find_folder(changed->dir);
 	/* Until a new base is written, neither directory would have all acknowledged writes. */
 	if (why == NULL && server->config.appendonly && changed->appendonly &&
 	    strcmp(changed->dir, server->config.dir) != 0)
@@ -268,8 +269,8 @@ config_resetstat(struct server *server, struct call *call, struct resp_writer *w
 	(void)call;
 	for (unsigned i = 0; i < server->group->count; i++)
 		forget_statistics(server->group->members[i]);
-	if (server->hooks.forget_syncs != NULL)
-		server->hooks.forget_syncs(server->hooks.replication);
+	if (server->hooks.repl.forget_syncs != NULL)
+		server->hooks.repl.forget_syncs(server->hooks.repl.owner);
 	resp_simple(w, "OK");
 }
 
@@ -278,7 +279,7 @@ config_rewrite_file(struct server *server, struct call *call, struct resp_writer
 {
 	struct config copy;
 	(void)call;
-	if (server->config.file[0] == '\0' || server->hooks.rewrite == NULL) {
+	if (server->config.file[0] == '\0' || server->hooks.process.rewrite == NULL) {
 		resp_error(refuse_in_handler(server, REFUSAL_CONFIG_NO_FILE, w),
 			   "ERR The server is running without a config file");
 		return;
@@ -287,7 +288,7 @@ config_rewrite_file(struct server *server, struct call *call, struct resp_writer
 		reply_out_of_memory(w);
 		return;
 	}
-	const char *error = server->hooks.rewrite(&copy);
+	const char *error = server->hooks.process.rewrite(&copy);
 	if (error != NULL)
 		resp_errorf(w, "ERR Rewriting config file: %s", error);
 	else
@@ -331,8 +332,8 @@ cmd_shutdown(struct server *server, struct call *call, struct resp_writer *w)
 	const char *error = NULL;
 	if (!take_shutdown_words(call, &words))
 		error = ERROR_SYNTAX;
-	else if (server->hooks.shutdown != NULL)
-		error = server->hooks.shutdown(server->hooks.persistence, words);
+	else if (server->hooks.persist.shutdown != NULL)
+		error = server->hooks.persist.shutdown(server->hooks.persist.owner, words);
 	else if (words & SHUTDOWN_ABORT)
 		error = "ERR No shutdown in progress.";
 	else
@@ -349,11 +350,11 @@ cmd_shutdown(struct server *server, struct call *call, struct resp_writer *w)
 static bool
 save_file(struct server *server, enum save_how how, bool *later, struct resp_writer *w)
 {
-	if (server->hooks.save == NULL) {
+	if (server->hooks.persist.save == NULL) {
 		resp_error(w, "ERR persistence is not available in this context");
 		return false;
 	}
-	const char *error = server->hooks.save(server->hooks.persistence, how, later);
+	const char *error = server->hooks.persist.save(server->hooks.persist.owner, how, later);
 	if (error != NULL)
 		resp_error(refuse_in_handler(server, REFUSAL_SAVING, w), error);
 	return error == NULL;
@@ -378,9 +379,10 @@ static void
 cmd_bgrewriteaof(struct server *server, struct call *call, struct resp_writer *w)
 {
 	bool later = false;
-	const char *error = server->hooks.rewrite_aof != NULL
-				    ? server->hooks.rewrite_aof(server->hooks.persistence, &later)
-				    : "ERR persistence is not available in this context";
+	const char *error =
+		server->hooks.persist.rewrite_aof != NULL
+			? server->hooks.persist.rewrite_aof(server->hooks.persist.owner, &later)
+			: "ERR persistence is not available in this context";
 	if (error != NULL)
 		resp_error(refuse_in_handler(server, REFUSAL_SAVING, w), error);
 	else if (later || (call->session->flags & SESSION_MULTI))
@@ -402,8 +404,8 @@ cmd_lastsave(struct server *server, struct call *call, struct resp_writer *w)
 {
 	(void)call;
 	uint64_t at_s =
-		server->hooks.saved_at_s != NULL
-			? server->hooks.saved_at_s(server->hooks.persistence)
+		server->hooks.persist.saved_at_s != NULL
+			? server->hooks.persist.saved_at_s(server->hooks.persist.owner)
 			: (server->wall_ms - (server->now_us - server->started_us) / 1000) / 1000;
 	resp_integer(w, (int64_t)at_s);
 }

@@ -45,7 +45,9 @@ value_of(struct server *server, uint16_t slot, enum figure figure)
 		return server_slot_count(server, slot);
 	struct slot_figures sum = slot_stats_sum(server->group, slot);
 	if (figure == FIGURE_CPU)
-		return server->hooks.ticks_per_us != 0 ? sum.ticks / server->hooks.ticks_per_us : 0;
+		return server->hooks.process.ticks_per_us != 0
+			       ? sum.ticks / server->hooks.process.ticks_per_us
+			       : 0;
 	return figure == FIGURE_IN ? sum.bytes_in : sum.bytes_out;
 }
 

@@ -30,7 +30,8 @@ static void
 add_keys(const struct server *s, const struct info_sums *sums, struct text *t)
 {
 	const struct server_counters *c = &sums->counters;
-	uint64_t per_ms = 1000 * (s->hooks.ticks_per_us > 0 ? s->hooks.ticks_per_us : 1);
+	uint64_t per_ms =
+		1000 * (s->hooks.process.ticks_per_us > 0 ? s->hooks.process.ticks_per_us : 1);
 	text_add(t, "expired_keys:%lu\r\nexpired_stale_perc:%.2f\r\n", c->expired_keys,
 		 100 * sums->stale);
 	text_add(t, "expired_time_cap_reached_count:%lu\r\nexpire_cycle_cpu_milliseconds:%lu\r\n",
@@ -55,7 +56,7 @@ add_loop(const struct server *s, const struct info_sums *sums, struct text *t)
 {
 	const struct loop_counts *loop = &sums->counters.loop;
 	const struct info_rates *r = &sums->rates;
-	uint64_t per_us = s->hooks.ticks_per_us > 0 ? s->hooks.ticks_per_us : 1;
+	uint64_t per_us = s->hooks.process.ticks_per_us > 0 ? s->hooks.process.ticks_per_us : 1;
 	text_add(t,
 		 "eventloop_cycles:%lu\r\neventloop_duration_sum:%lu\r\neventloop_duration_cmd_sum:"
 		 "%lu\r\n",
@@ -125,7 +126,7 @@ info_stats(struct server *s, const struct info_sums *sums, struct text *t)
 void
 info_commandstats(struct server *s, const struct info_sums *sums, struct text *t)
 {
-	uint64_t per_us = s->hooks.ticks_per_us > 0 ? s->hooks.ticks_per_us : 1;
+	uint64_t per_us = s->hooks.process.ticks_per_us > 0 ? s->hooks.process.ticks_per_us : 1;
 	for (unsigned i = 0; i + 1 < call_rows(s); i++) {
 		const struct command_stats *sum = &sums->commands[i];
 		if (sum->calls + sum->rejected == 0)
@@ -143,7 +144,8 @@ info_commandstats(struct server *s, const struct info_sums *sums, struct text *t
 static void
 add_percentiles(struct server *s, const struct latency_histogram *h, struct text *t)
 {
-	double per_us = s->hooks.ticks_per_us > 0 ? (double)s->hooks.ticks_per_us : 1;
+	double per_us =
+		s->hooks.process.ticks_per_us > 0 ? (double)s->hooks.process.ticks_per_us : 1;
 	const char *at = s->config.latency_percentiles, *separator = "";
 	for (char *end;; at = end) {
 		double percent = strtod(at, &end);

@@ -179,6 +179,6 @@ info_sums_add(struct server *m, const struct call *call, struct info_sums *sums)
 	add_errors(sums, m);
 	add_rows(sums, m);
 	sums->node.clients[m->member] = m->session_count;
-	if (m->hooks.figures != NULL)
-		m->hooks.figures(m->hooks.owner, &sums->node);
+	if (m->hooks.lcore.figures != NULL)
+		m->hooks.lcore.figures(m->hooks.lcore.owner, &sums->node);
 }

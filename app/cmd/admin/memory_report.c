@@ -49,7 +49,7 @@ memory_report_add(struct memory_report *r, const struct server *m)
 void
 memory_report_end(struct memory_report *r, struct server_group *group)
 {
-	const struct server_hooks *hooks = &group->members[0]->hooks;
+	const struct lcore_hooks *hooks = &group->members[0]->hooks.lcore;
 	const struct keyspace *keys = group->members[0]->keys;
 	r->keys = keyspace_count(keys);
 	r->data = keyspace_used(keys);

@@ -189,7 +189,7 @@ acl_deluser(struct server *server, struct call *call, struct resp_writer *w)
 static bool
 begin_with_file(struct server *server, struct config *copy, struct resp_writer *w)
 {
-	if (server->config.aclfile[0] == '\0' || server->hooks.read_aclfile == NULL) {
+	if (server->config.aclfile[0] == '\0' || server->hooks.process.read_aclfile == NULL) {
 		resp_error(refuse_in_handler(server, REFUSAL_CONFIG_NO_FILE, w),
 			   "ERR This Redis instance is not configured to use an ACL file. You may "
 			   "want "
@@ -219,7 +219,7 @@ acl_load(struct server *server, struct call *call, struct resp_writer *w)
 	struct config copy;
 	if (!begin_with_file(server, &copy, w))
 		return;
-	const char *error = server->hooks.read_aclfile(&copy);
+	const char *error = server->hooks.process.read_aclfile(&copy);
 	if (error != NULL)
 		resp_errorf(w, "ERR Error loading ACLs, opening file '%s': %s", copy.aclfile,
 			    error);
@@ -243,7 +243,7 @@ acl_save(struct server *server, struct call *call, struct resp_writer *w)
 	(void)call;
 	if (!begin_with_file(server, &copy, w))
 		return;
-	if (server->hooks.write_aclfile(&copy) == NULL)
+	if (server->hooks.process.write_aclfile(&copy) == NULL)
 		resp_ok(w);
 	else
 		resp_error(w, ERROR_ACL_SAVE);
@@ -340,7 +340,8 @@ acl_genpass(struct server *server, struct call *call, struct resp_writer *w)
 		return;
 	}
 	size_t len = (size_t)(bits + 3) / 4;
-	if (server->hooks.fill_secret == NULL || server->hooks.fill_secret(digits, len) != 0) {
+	if (server->hooks.process.fill_secret == NULL ||
+	    server->hooks.process.fill_secret(digits, len) != 0) {
 		resp_error(w, "ERR The kernel has not provided random bytes for the password");
 		return;
 	}

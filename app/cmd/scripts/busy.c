@@ -14,7 +14,7 @@
 static uint64_t
 runs_us(const struct scripting *s)
 {
-	uint64_t per_us = s->server->hooks.ticks_per_us;
+	uint64_t per_us = s->server->hooks.process.ticks_per_us;
 	return per_us != 0 ? (server_ticks(s->server) - s->run.began) / per_us : 0;
 }
 
@@ -102,7 +102,7 @@ script_reach(struct scripting *s, const struct call *call)
 	uint64_t now = server_ticks(s->server);
 	if ((state_of(s->server) & SCRIPT_IS_LONG) == 0) /* else other lcores read when it began */
 		s->run.began += now - before;
-	if (now - before > EVENTS_US * s->server->hooks.ticks_per_us)
+	if (now - before > EVENTS_US * s->server->hooks.process.ticks_per_us)
 		renew_time(s);
 	return reached;
 }
@@ -144,7 +144,7 @@ static void
 log_long_script(const struct scripting *s, uint64_t ms)
 {
 	char line[256];
-	const struct server_hooks *hooks = &s->server->hooks;
+	const struct lcore_hooks *hooks = &s->server->hooks.lcore;
 	snprintf(line, sizeof(line),
 		 "Slow script detected: still in execution after %lu milliseconds. You can try "
 		 "killing the script using the %s command. Script name is: %s.",
@@ -176,8 +176,8 @@ script_poll(void *scripting)
 		atomic_fetch_add(&server->group->closed, GROUP_BUSY);
 		log_long_script(s, us / 1000);
 	}
-	if (server->hooks.process_events != NULL)
-		server->hooks.process_events(server->hooks.owner, is_long);
+	if (server->hooks.lcore.process_events != NULL)
+		server->hooks.lcore.process_events(server->hooks.lcore.owner, is_long);
 	s->run.events_at_us = runs_us(s) + EVENTS_US;
 	return state_of(server) & SCRIPT_HAS_TO_END ? SCRIPT_KILLED : SCRIPT_GOES_ON;
 }

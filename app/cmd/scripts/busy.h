@@ -1,7 +1,7 @@
 /* app/cmd/scripts/busy.h - scripts that run for long: what other clients get meanwhile, and how
  * such a script is ended.
  *
- *     poll() --1 ms--> hooks->process_events(): packets of the lcore's connections go on
+ *     poll() --1 ms--> lcore_hooks.process_events: packets of the lcore's connections go on
  *            --busy-reply-threshold--> all clients of the node are refused with BUSY
  *            --SCRIPT KILL, from any lcore--> the script ends with an error
  *

@@ -54,7 +54,7 @@ functions_load(struct server *server, struct library *library, bool limited, str
 	struct interpreter *in = scripting_interpreter(s, SCRIPT_FUNCTION, w);
 	if (limited)
 		s->load_until = server_ticks(server) +
-				UINT64_C(1000) * LOAD_MAX_MS * server->hooks.ticks_per_us;
+				UINT64_C(1000) * LOAD_MAX_MS * server->hooks.process.ticks_per_us;
 	bool loaded = in != NULL && interpreter_load(in, library, w);
 	s->load_until = 0;
 	if (!loaded)

@@ -24,7 +24,7 @@ static void
 log_line(void *owner, enum script_log_level level, struct span text)
 {
 	const struct scripting *s = owner;
-	const struct server_hooks *hooks = &s->server->hooks;
+	const struct lcore_hooks *hooks = &s->server->hooks.lcore;
 	if (hooks->log != NULL)
 		hooks->log(hooks->owner, level, text);
 }
@@ -40,7 +40,7 @@ static uint64_t
 clock_us(void *owner)
 {
 	const struct server *server = ((const struct scripting *)owner)->server;
-	uint64_t per_us = server->hooks.ticks_per_us;
+	uint64_t per_us = server->hooks.process.ticks_per_us;
 	return per_us != 0 ? server_ticks(server) / per_us : server->now_us;
 }
 

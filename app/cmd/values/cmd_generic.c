@@ -177,11 +177,11 @@ flush(struct server *server, struct call *call, void (*delete_keys)(struct serve
 		return;
 	}
 	delete_keys(server);
-	if (server->hooks.flushed != NULL)
-		server->hooks.flushed(server->hooks.slot_migration);
+	if (server->hooks.migration.flushed != NULL)
+		server->hooks.migration.flushed(server->hooks.migration.owner);
 	feed_instead(server, call->argv, call->argc); /* as in Redis, even if there was no key */
-	bool saves = server->hooks.save != NULL &&
-		     server->hooks.save(server->hooks.persistence, how, &later) == NULL;
+	bool saves = server->hooks.persist.save != NULL &&
+		     server->hooks.persist.save(server->hooks.persist.owner, how, &later) == NULL;
 	if (saves && (call->session->flags & nobody_waits) == 0)
 		/* The lcore of the connection replies when the file is saved. */
 		session_set_wait(call->session, WAIT_SAVE);

@@ -423,7 +423,8 @@ static enum result
 await_word(struct migration_lcore *l, struct import *im)
 {
 	struct server *server = l->repl->server;
-	uint64_t start = server_ticks(server), most = APPLY_US * server_hooks(server)->ticks_per_us;
+	uint64_t start = server_ticks(server),
+		 most = APPLY_US * server_hooks(server)->process.ticks_per_us;
 	enum replay_status status;
 	enum result result;
 	do

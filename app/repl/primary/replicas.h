@@ -103,7 +103,7 @@ bool replica_option(struct repl_lcore *l, struct client *client, struct span nam
 void replica_ack(struct repl_lcore *l, struct client *client, uint64_t offset, uint64_t synced);
 /* Takes the LACKS of an ACK, or 0: the kinds of commands that the replica's own replicas lack. */
 void replica_set_lacks(struct repl_lcore *l, const struct client *client, unsigned kinds);
-/* Stops sending to a replica that CLIENT KILL has hit. This is server_hooks.replica_killed. */
+/* Stops sending to a replica that CLIENT KILL has hit. This is replication_hooks.replica_killed. */
 void replica_killed(void *repl_lcore, struct session *session);
 /* Returns the cluster's id of a replica that has acknowledged offset and may take over. Returns
  * NULL if there is none, or if any replica would not understand CLUSTER FAILOVER in the stream.

@@ -480,7 +480,7 @@ continue_history(struct repl_lcore *l, struct span id)
 		repl_retire_id(repl);
 		memcpy(repl->id, id.at, REPL_ID_LEN);
 		for (unsigned i = 0; i < repl->lcores; i++)
-			repl_drop_replicas(server_hooks(repl->group->members[i])->replication,
+			repl_drop_replicas(server_hooks(repl->group->members[i])->repl.owner,
 					   CUT_HISTORY);
 	}
 	promise_accepted(l);

@@ -45,8 +45,8 @@ take(void *repl_lcore, struct call *call, struct resp_writer *w)
 		sync_acknowledge(l, l->sync->reader.offset);
 	else if (call_is(call, "ping")) /* record.h */
 		promise_apply_record(l, call->argv[1], l->sync->reader.offset);
-	else if (server_hooks(l->server)->replicate != NULL)
-		server_hooks(l->server)->replicate(l, call, w);
+	else if (server_hooks(l->server)->repl.replicate != NULL)
+		server_hooks(l->server)->repl.replicate(l, call, w);
 }
 
 /* Records a failed command for INFO. If our keys could differ from the primary's from then on, the
@@ -83,11 +83,11 @@ keep_link_going(const struct repl_lcore *l)
 {
 	const struct server_hooks *hooks = server_hooks(l->server);
 	uint64_t now = server_ticks(l->server);
-	if (now - l->sync->events_ticks <= EVENTS_US * hooks->ticks_per_us ||
-	    hooks->process_events == NULL)
+	if (now - l->sync->events_ticks <= EVENTS_US * hooks->process.ticks_per_us ||
+	    hooks->lcore.process_events == NULL)
 		return;
 	l->sync->events_ticks = now;
-	hooks->process_events(hooks->owner, false);
+	hooks->lcore.process_events(hooks->lcore.owner, false);
 }
 
 static void
@@ -166,7 +166,8 @@ sync_apply_shares(struct repl_lcore *l)
 	struct batch *b = &l->node->link->batch;
 	if (batch_shares_left(b) == 0)
 		return false;
-	uint64_t end = server_ticks(l->server) + SHARES_US * server_hooks(l->server)->ticks_per_us;
+	uint64_t end =
+		server_ticks(l->server) + SHARES_US * server_hooks(l->server)->process.ticks_per_us;
 	while (batch_run_share(b, l->server) && server_ticks(l->server) < end)
 		;
 	if (l->self != 1 && batch_is_done(b))

@@ -245,7 +245,7 @@ static void
 choose_next_weight(struct batch *b, const struct server *server)
 {
 	uint64_t us = (uint64_t)LCORE_US * server->group->count;
-	uint64_t allowed = (us < BATCH_US ? us : BATCH_US) * server->hooks.ticks_per_us;
+	uint64_t allowed = (us < BATCH_US ? us : BATCH_US) * server->hooks.process.ticks_per_us;
 	uint64_t ticks = atomic_load_explicit(&b->ticks, memory_order_relaxed);
 	uint64_t weight = ticks > 0 ? b->weight * allowed / ticks : BATCH_WEIGHT_MAX;
 	b->weight_max = weight < BATCH_WEIGHT_MAX ? (uint32_t)weight : BATCH_WEIGHT_MAX;

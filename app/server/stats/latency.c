@@ -56,8 +56,9 @@ void
 latency_note_ticks(struct server *server, enum latency_event event, uint64_t ticks)
 {
 	uint64_t ms = (uint64_t)server->config.latency_monitor_threshold;
-	uint64_t per_us = server->hooks.ticks_per_us;
-	if (server->hooks.ticks != NULL && ms > 0 && (unsigned __int128)ms * 1000 * per_us <= ticks)
+	uint64_t per_us = server->hooks.process.ticks_per_us;
+	if (server->hooks.process.ticks != NULL && ms > 0 &&
+	    (unsigned __int128)ms * 1000 * per_us <= ticks)
 		latency_note(server, event, ticks / per_us);
 }
 
@@ -388,7 +389,8 @@ static void
 reply_histogram(const struct server *server, const struct latency_histogram *h,
 		struct resp_writer *w)
 {
-	uint64_t per_us = server->hooks.ticks_per_us > 0 ? server->hooks.ticks_per_us : 1;
+	uint64_t per_us =
+		server->hooks.process.ticks_per_us > 0 ? server->hooks.process.ticks_per_us : 1;
 	uint64_t us[POWERS], below[POWERS], sum = 0;
 	unsigned n = 0;
 	for (unsigned p = 0; p < POWERS; p++) {

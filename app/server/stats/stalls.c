@@ -66,7 +66,7 @@ const char *
 stall_note(struct server *server, uint64_t ticks, bool preempted)
 {
 	const struct turn *t = &server->turn;
-	uint64_t per_us = server->hooks.ticks_per_us;
+	uint64_t per_us = server->hooks.process.ticks_per_us;
 	int64_t slow_us = server->config.slowlog_log_slower_than;
 	turn_mark_at(server, PHASE_OTHER, ticks);
 	enum turn_phase phase = longest_phase(t);

@@ -26,15 +26,15 @@ timing_note(struct server *server, const struct call *call, uint32_t count, uint
 	server->counters.commands += count;
 	server->stats[row].calls += count;
 	server->stats[row].ticks += ticks;
-	if (server->hooks.ticks == NULL)
+	if (server->hooks.process.ticks == NULL)
 		return;
 	if (server->config.latency_tracking)
 		latency_count(&server->histograms[row], count, ticks / count);
 	latency_note_ticks(server, flags & COMMAND_FAST ? LATENCY_FAST_COMMAND : LATENCY_COMMAND,
 			   ticks);
 	if (limit_us >= 0 && (flags & COMMAND_SKIP_SLOWLOG) == 0 &&
-	    (unsigned __int128)(uint64_t)limit_us * server->hooks.ticks_per_us <= ticks)
-		slowlog_note(server, LOG_SLOW, call, ticks / server->hooks.ticks_per_us);
+	    (unsigned __int128)(uint64_t)limit_us * server->hooks.process.ticks_per_us <= ticks)
+		slowlog_note(server, LOG_SLOW, call, ticks / server->hooks.process.ticks_per_us);
 }
 
 /*

@@ -58,9 +58,9 @@ text_records_clear(struct buffer *r, struct allocator *a, size_t keep)
 static void
 enqueue(struct server *server, struct tracker *t, enum tracking_message kind, struct span text)
 {
-	if (server->hooks.writer == NULL)
+	if (server->hooks.serve.writer == NULL)
 		return;
-	server->hooks.writer(t->session);
+	server->hooks.serve.writer(t->session);
 	if (t->lost || t->messages.len > QUEUED_MAX ||
 	    !text_records_add(&t->messages, server->allocator, kind, text))
 		t->lost = true;
@@ -80,10 +80,10 @@ tracker_tell(struct server *server, struct tracker *t, enum tracking_message kin
 		to = tracker_find(server->group->tracking, (uint64_t)redirect);
 	unsigned member = to != NULL ? to->member : t->member;
 	if (member != server->member) {
-		if (server->hooks.publish != NULL)
-			server->hooks.publish(server->hooks.publisher, UINT32_C(1) << member, kind,
-					      (struct span){(const uint8_t *)&id, sizeof(id)},
-					      text);
+		if (server->hooks.serve.publish != NULL)
+			server->hooks.serve.publish(
+				server->hooks.serve.owner, UINT32_C(1) << member, kind,
+				(struct span){(const uint8_t *)&id, sizeof(id)}, text);
 		server->published++;
 	} else if (to != NULL) {
 		enqueue(server, to, kind, text);
@@ -181,7 +181,7 @@ tracker_write(struct server *server, struct tracker *t)
 	struct span text;
 	if (t->messages.len == 0 && !t->lost)
 		return;
-	struct resp_writer *w = server->hooks.writer(t->session);
+	struct resp_writer *w = server->hooks.serve.writer(t->session);
 	w->protocol = t->session->protocol;
 	for (size_t at = 0; text_records_next(&t->messages, &at, &kind, &text);)
 		write_message(t, (enum tracking_message)kind, text, w);
@@ -194,7 +194,8 @@ tracker_write(struct server *server, struct tracker *t)
 bool
 tracker_try_write(struct server *server, struct tracker *t)
 {
-	if (t->queued && server->hooks.owes_reply != NULL && server->hooks.owes_reply(t->session))
+	if (t->queued && server->hooks.serve.owes_reply != NULL &&
+	    server->hooks.serve.owes_reply(t->session))
 		return false;
 	tracker_write(server, t);
 	return true;

@@ -2,7 +2,7 @@
  * cached change.
  *
  *     a read --> the table: key -> session ids (table.h)       BCAST: prefixes (broadcast.c)
- *     a change --> invalidation --hooks.publish--> the recipient's member, which queues it
+ *     a change --> invalidation --serve_hooks.publish--> the recipient's member, which queues it
  *     the queue --between two replies, and at the end of a turn--> the connection
  *
  * C1  Trackers and their options change only inside a barrier, so any member reads them without a
@@ -37,7 +37,7 @@ enum tracking_option {
 	TRACKING_NOLOOP = 16,
 };
 
-/* These are the kinds of hooks.publish that follow those of enum channel_kind. */
+/* These are the kinds of serve_hooks.publish that follow those of enum channel_kind. */
 enum tracking_message {
 	INVALIDATE_KEY = CHANNEL_KIND_COUNT, /* the text is a key */
 	INVALIDATE_KEYS,                     /* the text is a RESP array of keys */
@@ -106,7 +106,7 @@ bool tracking_is_on(const struct server_group *group);
 void tracking_note_change(struct server *server, const struct key *key, bool expired);
 /* Invalidates all keys for all clients. Call it inside a barrier. */
 void tracking_note_flush(struct server *server);
-/* Takes a message that another member has passed to hooks.publish. */
+/* Takes a message that another member has passed to serve_hooks.publish. */
 void tracking_receive(struct server *server, enum tracking_message kind, struct span channel,
 		      struct span text);
 /* Call it when mail for this member was dropped (C4). */

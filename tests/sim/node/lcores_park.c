@@ -454,7 +454,7 @@ parked_clients_are_refused_as_busy(struct host *host)
 	dial(&runs, host, HOLDER);
 	caller_ask(&admin, &answer, "CONFIG SET busy-reply-threshold 200");
 	scripted = host;
-	host->node.data[HOLDER - 1]->server->hooks.ticks = ticks_of_a_slow_script;
+	host->node.data[HOLDER - 1]->server->hooks.process.ticks = ticks_of_a_slow_script;
 	caller_say(&runs, "EVAL while(true)do\tend 1 " BUSY);
 	pass(QUICK_US);
 	for (enum form form = 0; form < FORMS; form++) {

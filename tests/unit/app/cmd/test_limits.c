@@ -45,8 +45,8 @@ START_TEST(slow_log_keeps_32_words_and_counts_the_rest)
 	struct span argv[33] = {SPAN("DEL")};
 	for (unsigned i = 1; i < 33; i++)
 		argv[i] = i == 31 ? SPAN("last") : SPAN("x");
-	d->group.members[0]->hooks.ticks = next_tick;
-	d->group.members[0]->hooks.ticks_per_us = 1;
+	d->group.members[0]->hooks.process.ticks = next_tick;
+	d->group.members[0]->hooks.process.ticks_per_us = 1;
 	say(d, "CONFIG SET slowlog-log-slower-than 0");
 	say_words(d, argv, 32);
 	ck_assert_ptr_nonnull(strstr(say(d, "SLOWLOG GET 1"), "\r\n*32\r\n$3\r\nDEL\r\n"));

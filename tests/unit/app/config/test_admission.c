@@ -84,7 +84,7 @@ knows_secret(void *unused, struct span password)
 static bool
 log_in_as_node(struct server_fixture *d, const char *secret)
 {
-	d->group.members[0]->hooks.knows_secret = knows_secret;
+	d->group.members[0]->hooks.migration.knows_secret = knows_secret;
 	come_again(d);
 	return users_authenticate_node(d->group.members[0], &d->session, span_of(secret));
 }

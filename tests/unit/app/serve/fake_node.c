@@ -127,7 +127,7 @@ repl_settle_everywhere(const struct repl_lcore *l)
 	(void)l;
 }
 
-/* This is server_hooks.replicate, for WAIT alone. */
+/* This is replication_hooks.replicate, for WAIT alone. */
 static void
 reply_to_wait(void *replication, struct call *call, struct resp_writer *w)
 {
@@ -214,17 +214,16 @@ open_lcore(unsigned self)
 	fake_stack_init(&l->stack);
 	l->repl = (struct repl_lcore){.node = &shared.repl, .self = self};
 	const struct server_hooks hooks = {
-		.replicate = reply_to_wait,
-		.replication = &l->repl,
-		.persistence = &shared.persist,
-		.writer = serve_push_writer,
-		.owes_reply = serve_owes_reply,
-		.moves = client_moves,
-		.publish = serve_publish,
-		.reveal = serve_reveal,
-		.receive = serve_catch_up,
-		.open_reply = serve_open_reply,
-		.publisher = &l->serve,
+		.serve = {.owner = &l->serve,
+			  .writer = serve_push_writer,
+			  .owes_reply = serve_owes_reply,
+			  .moves = client_moves,
+			  .publish = serve_publish,
+			  .reveal = serve_reveal,
+			  .receive = serve_catch_up,
+			  .open_reply = serve_open_reply},
+		.repl = {.owner = &l->repl, .replicate = reply_to_wait},
+		.persist = {.owner = &shared.persist      },
 	};
 	const struct server_options server = {
 		.commands = redis_commands(),

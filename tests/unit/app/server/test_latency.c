@@ -59,8 +59,8 @@ START_TEST(a_stall_outside_commands_shows_under_its_phase)
 	setup();
 	struct server *server = members[1].server;
 	say("CONFIG SET latency-monitor-threshold 1");
-	server->hooks.ticks = stopped_clock;
-	server->hooks.ticks_per_us = 1;
+	server->hooks.process.ticks = stopped_clock;
+	server->hooks.process.ticks_per_us = 1;
 	for (unsigned preempted = 0; preempted < 2; preempted++) {
 		turn_begin(server, 0);
 		turn_mark_at(server, PHASE_COMMAND, 3000);

@@ -51,8 +51,8 @@ setup(void)
 	self = members[0].server;
 	other = members[1].server;
 	self->feed.on = true;
-	self->hooks.reveal = reveal;
-	self->hooks.publish = publish;
+	self->hooks.serve.reveal = reveal;
+	self->hooks.serve.publish = publish;
 	events[0] = '\0';
 }
 
@@ -258,7 +258,7 @@ await_slot(void *owner, unsigned polls)
 START_TEST(a_script_waits_for_an_undeclared_key_and_keeps_its_locks)
 {
 	setup();
-	self->hooks.await_slot = await_slot;
+	self->hooks.lcore.await_slot = await_slot;
 	hold_slot(other, "b");
 	RUNS_AND_HOLDS("EVAL redis.call('set','c',1)return(redis.call('get','b')) 1 a", "abc");
 	ck_assert_str_eq(session_fixture_reply(t), "$6\r\ntheirs\r\n");

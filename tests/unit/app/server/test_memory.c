@@ -418,8 +418,8 @@ START_TEST(a_call_or_a_tick_stops_evicting_when_its_time_is_up)
 	const uint64_t *evicted = &t->server->counters.evicted_keys;
 	fill(t, 0, 10 * KEYS, "");
 	limit(t, memory_used(t->server) + SLACK);
-	t->server->hooks.ticks = tick_at_every_look;
-	t->server->hooks.ticks_per_us = 1;
+	t->server->hooks.process.ticks = tick_at_every_look;
+	t->server->hooks.process.ticks_per_us = 1;
 	ck_assert_int_eq(session_fixture_line(t, "SETRANGE long 200000 x")[0], ':');
 	turn_begin(t->server, tick_at_every_look());
 	ck_assert_str_eq(session_fixture_line(t, "SET k v"), "+OK\r\n");

@@ -36,7 +36,7 @@ setup(const char *classes, struct session *listener)
 	d = server_fixture_open(3);
 	events[0] = '\0';
 	for (unsigned i = 0; i < 3; i++)
-		d->group.members[i]->hooks.publish = note;
+		d->group.members[i]->hooks.serve.publish = note;
 	session_open(d->group.members[1], listener, "l", "l", 1000);
 	ck_assert(pubsub_subscribe(d->group.members[1], listener, CHANNEL_PATTERN, SPAN("*")));
 	snprintf(words, sizeof(words), "CONFIG SET notify-keyspace-events %s", classes);
@@ -136,7 +136,7 @@ START_TEST(a_command_with_very_many_keys_is_told_of_each)
 	struct session listener;
 	setup("Eg", &listener);
 	for (unsigned i = 0; i < 3; i++)
-		d->group.members[i]->hooks.publish = count;
+		d->group.members[i]->hooks.serve.publish = count;
 	argv[0] = SPAN("MSET");
 	for (unsigned i = 0; i < MANY; i++) {
 		int len = snprintf(names[i], sizeof(names[i]), "{t}%u", i);

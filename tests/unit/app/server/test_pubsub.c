@@ -57,9 +57,9 @@ setup(unsigned members)
 	d = server_fixture_open(members);
 	published[0] = '\0';
 	for (unsigned i = 0; i < members; i++) {
-		d->group.members[i]->hooks.writer = writer_of;
-		d->group.members[i]->hooks.publish = note_published;
-		d->group.members[i]->hooks.publisher = published;
+		d->group.members[i]->hooks.serve.writer = writer_of;
+		d->group.members[i]->hooks.serve.publish = note_published;
+		d->group.members[i]->hooks.serve.owner = published;
 	}
 	for (unsigned i = 0; i < EARS; i++) {
 		memset(&ears[i], 0, sizeof(ears[i]));

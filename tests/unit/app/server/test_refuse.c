@@ -229,7 +229,7 @@ START_TEST(operators_are_refused_what_the_node_cannot_do)
 	expect_of_handler("MODULE LOAD x", REFUSAL_NO_FEATURE, "no_feature", "-ERR");
 	expect_of_handler("DEBUG JMAP", REFUSAL_DEBUG_DISABLED, "debug_disabled",
 			  "-ERR DEBUG command not allowed");
-	t.server->hooks.save = save_is_under_way;
+	t.server->hooks.persist.save = save_is_under_way;
 	expect_of_handler("SAVE", REFUSAL_SAVING, "saving", "-ERR Background save already");
 	expect_of_handler("BGSAVE", REFUSAL_SAVING, "saving", "-ERR Background save already");
 	expect_of_handler("BGSAVE NOW", REFUSAL_NONE, "none", "-ERR syntax error");

@@ -42,8 +42,8 @@ static void
 set_clock(struct server_fixture *d)
 {
 	for (unsigned i = 0; i < d->group.count; i++) {
-		d->group.members[i]->hooks.ticks = look;
-		d->group.members[i]->hooks.ticks_per_us = 1000;
+		d->group.members[i]->hooks.process.ticks = look;
+		d->group.members[i]->hooks.process.ticks_per_us = 1000;
 	}
 }
 
@@ -125,7 +125,7 @@ START_TEST(time_stands_still_while_a_script_runs)
 {
 	struct server_fixture *d = server_fixture_open(1);
 	ck_assert_str_eq(say(d, "TIME"), "*2\r\n$10\r\n1700000000\r\n$1\r\n0\r\n");
-	d->group.members[0]->hooks.wall_us = look_at_the_wall;
+	d->group.members[0]->hooks.lcore.wall_us = look_at_the_wall;
 	wall_us = 1700000000000000 - 300000 + 17;
 	ck_assert_str_eq(say(d, "TIME"), "*2\r\n$10\r\n1700000000\r\n$2\r\n17\r\n");
 	const struct span argv[] = {
@@ -156,7 +156,7 @@ is_closed_when_idle(uint32_t flags, enum session_wait wait)
 {
 	struct server_fixture *d = server_fixture_open(1);
 	struct server *server = d->group.members[0];
-	server->hooks.moves = does_move;
+	server->hooks.serve.moves = does_move;
 	say(d, "CONFIG SET timeout 5");
 	d->session.flags |= flags;
 	session_set_wait(&d->session, wait);

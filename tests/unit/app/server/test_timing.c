@@ -45,8 +45,8 @@ open_with_clock(const char *slower_than)
 {
 	struct server_fixture *d = server_fixture_open(1);
 	char text[64];
-	d->group.members[0]->hooks.ticks = look;
-	d->group.members[0]->hooks.ticks_per_us = 1000;
+	d->group.members[0]->hooks.process.ticks = look;
+	d->group.members[0]->hooks.process.ticks_per_us = 1000;
 	say(d, "SET key value");
 	snprintf(text, sizeof(text), "CONFIG SET slowlog-log-slower-than %s", slower_than);
 	say(d, text);

@@ -85,8 +85,8 @@ START_TEST(a_library_has_less_than_500_ms_to_load)
 	for (load_takes_us = 499999; load_takes_us <= 500000; load_takes_us++) {
 		struct server_fixture *d = server_fixture_open(1);
 		loader = d->group.members[0];
-		loader->hooks.ticks = ticks_of_a_load;
-		loader->hooks.ticks_per_us = 1;
+		loader->hooks.process.ticks = ticks_of_a_load;
+		loader->hooks.process.ticks_per_us = 1;
 		const char *reply = say_words(d, argv, 3);
 		ck_assert_ptr_nonnull(strstr(
 			reply, load_takes_us < 500000 ? "$3\r\nlib" : "FUNCTION LOAD timeout"));

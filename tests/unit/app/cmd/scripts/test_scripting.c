@@ -107,8 +107,8 @@ START_TEST(what_came_before_a_script_is_fed_before_it_stops_others)
 			     "redis.call('keys', 'x') redis.call('set', '" KEY_1 "', 'y') end";
 	struct server *server = d->group.members[0];
 	server->feed.on = true;
-	server->hooks.stop_others = note_fed;
-	server->hooks.owner = d;
+	server->hooks.lcore.stop_others = note_fed;
+	server->hooks.lcore.owner = d;
 	say(d, "SET " KEY_0 "before x");
 	eval(d, script, keys);
 	ck_assert_str_eq(fed_before, "*3 $3 SET $9 " KEY_0 "before $1 x ");
@@ -399,9 +399,9 @@ static void
 make_scripts_long(struct server_fixture *d, const char *words)
 {
 	struct server_hooks *hooks = &d->group.members[0]->hooks;
-	hooks->ticks = fake_ticks;
-	hooks->ticks_per_us = 1;
-	hooks->process_events = talk_meanwhile;
+	hooks->process.ticks = fake_ticks;
+	hooks->process.ticks_per_us = 1;
+	hooks->lcore.process_events = talk_meanwhile;
 	d->group.members[0]->config.busy_reply_threshold_ms = 5;
 	talking = d;
 	said = words;
@@ -444,7 +444,7 @@ START_TEST(times_that_a_long_script_sets_count_from_its_start)
 {
 	struct server_fixture *d = server_fixture_open(1);
 	make_scripts_long(d, "PING");
-	d->group.members[0]->hooks.wall_us = fake_wall_us;
+	d->group.members[0]->hooks.lcore.wall_us = fake_wall_us;
 	ck_assert_str_eq(eval(d,
 			      "redis.call('set', 'a', 1, 'px', 5000)"
 			      "redis.call('set', 'b', 1, 'px', 5000)"
@@ -487,9 +487,9 @@ START_TEST(wait_for_other_members_is_not_the_scripts_own_time)
 	struct server_hooks *hooks = &d->group.members[0]->hooks;
 	session_open(d->group.members[0], &other, "127.0.0.1:3", "127.0.0.1:2", 1000);
 	make_scripts_long(d, "PING");
-	hooks->ticks = read_still_ticks;
-	hooks->wall_us = fake_wall_us;
-	hooks->stop_others = wait_seven_ms;
+	hooks->process.ticks = read_still_ticks;
+	hooks->lcore.wall_us = fake_wall_us;
+	hooks->lcore.stop_others = wait_seven_ms;
 	heard[0] = '\0';
 	char wanted[32];
 	snprintf(wanted, sizeof(wanted), ":%lu\r\n", d->unix_ms + 7 + 5000);
@@ -582,7 +582,7 @@ save_begins(void *replication, enum save_how how, bool *later)
 START_TEST(flush_in_a_script_does_not_wait_for_the_file)
 {
 	struct server_fixture *d = server_fixture_open(1);
-	d->group.members[0]->hooks.save = save_begins;
+	d->group.members[0]->hooks.persist.save = save_begins;
 	ck_assert_str_eq(eval(d, "return redis.call('flushall')", NULL), "+OK\r\n");
 	ck_assert_uint_eq(d->session.wait, WAIT_NONE);
 	server_fixture_close(d);
@@ -605,8 +605,8 @@ START_TEST(script_that_was_killed_unawares_does_not_write)
 	struct server *server = d->group.members[0];
 	session_open(server, &other, "127.0.0.1:3", "127.0.0.1:2", 1000);
 	make_scripts_long(d, "SCRIPT kill");
-	server->hooks.process_events = NULL;
-	server->hooks.log = kill_when_told;
+	server->hooks.lcore.process_events = NULL;
+	server->hooks.lcore.log = kill_when_told;
 	expect_refusal(d,
 		       "for i = 1, 1e6 do end redis.log(redis.LOG_WARNING, 'now') "
 		       "redis.call('set', 'a', 1)",

@@ -26,7 +26,7 @@ setup(unsigned count)
 {
 	session_fixture_open_group(members, &group, count);
 	for (unsigned i = 0; i < count; i++)
-		members[i].server->hooks.migrate = take;
+		members[i].server->hooks.serve.migrate = take;
 	takes = true;
 	taken = NULL;
 }
@@ -101,7 +101,7 @@ START_TEST(a_node_that_cannot_and_a_lack_of_memory_are_told)
 		ck_assert_str_eq(session_fixture_line(&members[0], "MIGRATE h 1 k 0 1"),
 				 "-OOM command not allowed when used memory > 'maxmemory'.\r\n");
 	}
-	members[0].server->hooks.migrate = NULL;
+	members[0].server->hooks.serve.migrate = NULL;
 	ck_assert_str_eq(session_fixture_line(&members[0], "MIGRATE h 1 k 0 1"),
 			 "-ERR MIGRATE is not available in this context\r\n");
 	teardown();
