@@ -39,7 +39,7 @@ server_count_error(struct server *server, const char *text)
 	size_t len = strcspn(text, " ");
 	server->counters.error_replies++;
 	for (unsigned i = 0; i < ERROR_CODES_MAX && len < ERROR_CODE_MAX; i++) {
-		struct error_stats *e = &server->errors[i];
+		struct error_stats *e = &server->stats.errors[i];
 		if (e->count == 0)
 			memcpy(e->code, text, len); /* the rest is zero */
 		if (strncmp(e->code, text, len) == 0 && e->code[len] == '\0') {
@@ -53,7 +53,8 @@ void
 server_note_failure(struct server *server, const char *command, const char *text)
 {
 	struct span name = {(const uint8_t *)command, strlen(command)};
-	server->stats[command_lookup_original(server, name) - server->commands.rows].failed++;
+	server->stats.commands[command_lookup_original(server, name) - server->commands.rows]
+		.failed++;
 	server_count_error(server, text);
 }
 
@@ -87,7 +88,7 @@ server_end_barrier(struct server *server)
 bool
 server_wants_barrier(const struct server *server)
 {
-	return server->scripts_overfull || server->has_unused_database ||
+	return server->scripts_overfull || server->memory.has_unused_database ||
 	       pubsub_wants_barrier(server);
 }
 
@@ -99,11 +100,11 @@ server_act(struct server *server)
 	if (server->scripts_overfull)
 		server->commands.scripts.evict(server);
 	server->scripts_overfull = false;
-	if (server->has_unused_database) {
+	if (server->memory.has_unused_database) {
 		keyspace_close_unused(server->keys);
 		server_retry_soon(server);
 	}
-	server->has_unused_database = false;
+	server->memory.has_unused_database = false;
 }
 
 void
@@ -241,7 +242,7 @@ run(struct server *server, struct call *call, struct resp_writer *w)
 	/* INFO and RESETSTAT do not count themselves, as in Redis. */
 	timing_end(server, call, w, start);
 	if (w->errors != errors)
-		server->stats[row].failed++;
+		server->stats.commands[row].failed++;
 }
 
 void
@@ -259,7 +260,7 @@ void
 server_note_call(struct server *server, const struct call *call, const char *error, uint64_t ticks)
 {
 	timing_note(server, call, 1, ticks);
-	server->stats[call_row(server, call)].failed += error != NULL;
+	server->stats.commands[call_row(server, call)].failed += error != NULL;
 	if (error != NULL)
 		server_count_error(server, error);
 }
@@ -346,7 +347,7 @@ execute(struct server *server, struct call *call, struct resp_writer *w, bool us
 	uint32_t errors = to->errors;
 	if (is_refused(server, call, to)) {
 		if (call->command != NULL)
-			server->stats[call_row(server, call)].rejected++;
+			server->stats.commands[call_row(server, call)].rejected++;
 	} else if (__builtin_expect(call->queues, false)) {
 		transaction_queue(server, call, to);
 	} else if (usual) {

@@ -47,7 +47,7 @@ memory_used(const struct server *server)
 uint64_t
 memory_not_counted(const struct server *server)
 {
-	uint64_t kept = server->snapshot_bytes + server->commands.scripts.memory(server);
+	uint64_t kept = server->memory.snapshot_bytes + server->commands.scripts.memory(server);
 	uint64_t overdrawn = allocator_overdrawn(server->allocator);
 	return (kept > overdrawn ? kept : overdrawn) + keyspace_flushed_bytes_guarded(server->keys);
 }
@@ -69,14 +69,14 @@ static uint64_t
 used_by_all_about(struct server *server)
 {
 	int64_t used = used_and_counted(server);
-	uint64_t taken = budget_settle(&server->group->budget, &server->credit, used);
+	uint64_t taken = budget_settle(&server->group->budget, &server->memory.credit, used);
 	return server->group->count == 1 && used > 0 ? (uint64_t)used : taken;
 }
 
 void
 memory_settle(struct server *server)
 {
-	if (server->config.maxmemory > 0 || server->was_short)
+	if (server->config.maxmemory > 0 || server->memory.was_short)
 		used_by_all_about(server);
 }
 
@@ -95,7 +95,7 @@ limit_of_pages(struct server *server)
 	_Atomic uint64_t *full_at = &server->group->budget.full_at;
 	uint64_t lack = allocator_lack(server->data);
 	uint64_t at = atomic_load_explicit(full_at, memory_order_relaxed);
-	server->was_short |= lack > 0;
+	server->memory.was_short |= lack > 0;
 	if (lack > 0) { /* V6 */
 		uint64_t lent = atomic_load(&server->group->budget.snapshots);
 		lack -= lent < lack ? lent : lack;
@@ -134,7 +134,7 @@ memory_limit(struct server *server)
 	uint64_t limit = lower_limit(limit_of_pages(server), server->config.maxmemory);
 	if (!is_overdrawn(server))
 		return limit;
-	server->was_short = true;
+	server->memory.was_short = true;
 	return lower_limit(limit, atomic_load(&server->data->overdraft->capacity)); /* V9 */
 }
 
@@ -180,7 +180,7 @@ evict(struct server *server, const struct entry *e)
 	keyspace_delete(server->keys, &key, 0);   /* at time 0 it cannot count as expired */
 	keyspace_count_changes(server->keys, -1); /* as in Redis, it is no reason to save */
 	server->counters.evicted_keys++;
-	server->has_unused_database |=
+	server->memory.has_unused_database |=
 		keyspace_database_is_unused(server->keys, keyspace_selected(server->keys));
 }
 
@@ -188,14 +188,14 @@ evict(struct server *server, const struct entry *e)
 static bool
 has_better_remedy(const struct server *server)
 {
-	return server->has_unused_database || client_memory_will_shrink(server);
+	return server->memory.has_unused_database || client_memory_will_shrink(server);
 }
 
 static void
 look_for_unused_database(struct server *server)
 {
 	DATABASE_FOREACH (db, server->keys)
-		server->has_unused_database |= keyspace_database_is_unused(server->keys, db);
+		server->memory.has_unused_database |= keyspace_database_is_unused(server->keys, db);
 }
 
 static bool
@@ -236,11 +236,11 @@ can_evict_later(struct server *server)
 static void
 note_excess(struct server *server, bool over)
 {
-	if (over && server->over_since_us == 0) {
-		server->over_since_us = server->now_us;
-	} else if (!over && server->over_since_us != 0) {
-		server->counters.over_us += elapsed(server->over_since_us, server->now_us);
-		server->over_since_us = 0;
+	if (over && server->stats.over_since_us == 0) {
+		server->stats.over_since_us = server->now_us;
+	} else if (!over && server->stats.over_since_us != 0) {
+		server->counters.over_us += elapsed(server->stats.over_since_us, server->now_us);
+		server->stats.over_since_us = 0;
 	}
 }
 
@@ -257,7 +257,7 @@ argument_bytes(const struct call *call)
 static int64_t
 debt_of(const struct server *server)
 {
-	return server->over ? used_and_counted(server) - server->used_when_even : 0;
+	return server->memory.over ? used_and_counted(server) - server->memory.used_when_even : 0;
 }
 
 static bool
@@ -271,9 +271,9 @@ static void
 set_over(struct server *server, bool over)
 {
 	int64_t used = used_and_counted(server);
-	server->over = over;
-	if (!over || used < server->used_when_even)
-		server->used_when_even = used;
+	server->memory.over = over;
+	if (!over || used < server->memory.used_when_even)
+		server->memory.used_when_even = used;
 }
 
 /* V10 */
@@ -337,8 +337,8 @@ move_some(struct server *server, bool memory_is_short, unsigned steps)
 	struct defrag_counters keys = defrag_step(server->keys, memory_is_short, steps);
 	server->counters.moved_keys += keys.moved;
 	server->counters.kept_keys += keys.kept;
-	bool owes = server->moves_owed > steps && defrag_is_running(server->keys);
-	server->moves_owed = owes ? server->moves_owed - steps : 0;
+	bool owes = server->memory.moves_owed > steps && defrag_is_running(server->keys);
+	server->memory.moves_owed = owes ? server->memory.moves_owed - steps : 0;
 	turn_mark(server, PHASE_DEFRAG);
 }
 
@@ -350,9 +350,9 @@ move_for_call(struct server *server, const struct call *call)
 	uint64_t pass_bytes = mapped_by_keys(server) / PASS_SHARE + 1;
 	uint64_t steps =
 		argument_bytes(call) * (keyspace_count(server->keys) + SLOT_COUNT) / pass_bytes;
-	server->moves_owed += steps < CALL_MOVES_MAX ? steps : CALL_MOVES_MAX;
-	for (unsigned i = 0; i < CALL_MOVES_MAX / TURN_MOVES && server->moves_owed >= TURN_MOVES &&
-			     !turn_is_spent(server);
+	server->memory.moves_owed += steps < CALL_MOVES_MAX ? steps : CALL_MOVES_MAX;
+	for (unsigned i = 0; i < CALL_MOVES_MAX / TURN_MOVES &&
+			     server->memory.moves_owed >= TURN_MOVES && !turn_is_spent(server);
 	     i++)
 		move_some(server, true, TURN_MOVES);
 }
@@ -426,22 +426,22 @@ ALWAYS_INLINE bool
 memory_make_room(struct server *server, const struct call *call)
 {
 	bool limited = server->config.maxmemory > 0 || allocator_lack(server->data) > 0 ||
-		       is_overdrawn(server) || server->was_short;
+		       is_overdrawn(server) || server->memory.was_short;
 	return (!limited && !may_be_large(call)) || make_room(server, call);
 }
 
 ALWAYS_INLINE bool
 memory_is_behind(const struct server *server)
 {
-	return server->over || server->moves_owed >= SHARE_UNITS;
+	return server->memory.over || server->memory.moves_owed >= SHARE_UNITS;
 }
 
 bool
 memory_delays(struct server *server, const struct call *call)
 {
-	if (is_deep_in_debt(server) || server->moves_owed > MOVES_OWED_MAX)
+	if (is_deep_in_debt(server) || server->memory.moves_owed > MOVES_OWED_MAX)
 		return true;
-	bool owes = debt_of(server) > SMALL_DEBT || server->moves_owed >= SHARE_UNITS;
+	bool owes = debt_of(server) > SMALL_DEBT || server->memory.moves_owed >= SHARE_UNITS;
 	return owes && argument_bytes(call) >= SMALL_WRITE;
 }
 
@@ -464,10 +464,10 @@ flush(struct server *server, void (*flush_keys)(struct keyspace *ks, size_t othe
 {
 	uint64_t snapshot_bytes = 0;
 	for (unsigned i = 0; i < server->group->count; i++)
-		snapshot_bytes += server->group->members[i]->snapshot_bytes;
+		snapshot_bytes += server->group->members[i]->memory.snapshot_bytes;
 	tracking_note_flush(server);
 	flush_keys(server->keys, snapshot_bytes);
-	server->lazyfree_pending = true;
+	server->memory.lazyfree_pending = true;
 }
 
 void
@@ -498,8 +498,8 @@ memory_config_changed(struct server *server)
 	server->access.frequency = evict_by_frequency(config->maxmemory_policy);
 	server->access.log_factor = config->lfu_log_factor;
 	server->access.decay_min = config->lfu_decay_time;
-	server->over = true; /* looked at in the next turn */
-	server->used_when_even = used_and_counted(server);
+	server->memory.over = true; /* looked at in the next turn */
+	server->memory.used_when_even = used_and_counted(server);
 	used_by_all_about(server); /* publishes our use in the budget */
 }
 
@@ -507,7 +507,7 @@ memory_config_changed(struct server *server)
 static void
 repay_overdraft(struct server *server)
 {
-	struct repayment *r = &server->repayment;
+	struct repayment *r = &server->memory.repayment;
 	size_t bytes = allocator_overdrawn(server->data);
 	if (bytes == 0) {
 		*r = (struct repayment){0};
@@ -537,8 +537,8 @@ static bool
 waste_has_lasted(struct server *server)
 {
 	if (!defrag_is_due(server->keys))
-		server->waste_since_us = server->now_us;
-	return elapsed(server->waste_since_us, server->now_us) >= WASTE_LASTS_US;
+		server->memory.waste_since_us = server->now_us;
+	return elapsed(server->memory.waste_since_us, server->now_us) >= WASTE_LASTS_US;
 }
 
 /* V11 */
@@ -548,11 +548,11 @@ move_at_leisure(struct server *server)
 	uint64_t started = server->turn.ticks;
 	if (!defrag_is_running(server->keys) && (server->member != 0 || !waste_has_lasted(server)))
 		return;
-	server->waste_since_us = server->now_us;
-	if (started < server->defrag_at_ticks && turn_has_worked(server))
+	server->memory.waste_since_us = server->now_us;
+	if (started < server->memory.defrag_at_ticks && turn_has_worked(server))
 		return;
 	move_some(server, false, TURN_MOVES);
-	server->defrag_at_ticks = started + (server->turn.ticks - started) * LEISURE_SHARE;
+	server->memory.defrag_at_ticks = started + (server->turn.ticks - started) * LEISURE_SHARE;
 }
 
 void
@@ -571,6 +571,6 @@ memory_tick(struct server *server)
 	if (over)
 		look_for_unused_database(server);
 	set_over(server, over && eviction_helps(server));
-	if (server->over)
+	if (server->memory.over)
 		evict_some(server, false);
 }

@@ -37,12 +37,33 @@
  */
 #pragma once
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 struct server;
 struct call;
 
 #define EVICT_UNITS 8u /* of work for one key (turn.h) */
+
+/* When the next pass moves data back from the overdraft (V9). */
+struct repayment {
+	size_t bytes; /* overdrawn when the last one began */
+	uint64_t rests_since_us, rest_us;
+};
+
+/* This is one server's part of the accounting. */
+struct memory_member {
+	int64_t credit;          /* the bytes taken from the group's budget */
+	uint64_t snapshot_bytes; /* bytes kept for a snapshot (V6) */
+	uint64_t moves_owed;     /* steps of defragmentation that writes have made necessary */
+	int64_t used_when_even;  /* bytes; what was added since is the debt of V3 */
+	uint64_t waste_since_us, defrag_at_ticks; /* V11 */
+	struct repayment repayment;               /* only member 0 uses it */
+	bool has_unused_database;                 /* the next barrier frees its tables (V10) */
+	bool was_short;                           /* memory has run out at some time */
+	bool over;             /* memory is above maxmemory, and memory_tick() has to evict */
+	bool lazyfree_pending; /* deleted data is still being freed in steps */
+};
 
 /* Returns the bytes of keys, values and buffers that this lcore has allocated, less those that it
  * has freed. Only the sum over all lcores has a meaning, and the figure may wrap. */

@@ -18,7 +18,7 @@ server_counters(struct server *server)
 struct buffer_sizes *
 server_largest(struct server *server)
 {
-	return &server->largest;
+	return &server->stats.largest;
 }
 
 struct session_list *
@@ -170,14 +170,14 @@ server_new_session_id(struct server *server)
 void
 server_add_snapshot_bytes(struct server *server, uint64_t bytes)
 {
-	server->snapshot_bytes += bytes;
+	server->memory.snapshot_bytes += bytes;
 	atomic_fetch_add(&server->group->budget.snapshots, bytes);
 }
 
 void
 server_drop_snapshot_bytes(struct server *server, uint64_t bytes)
 {
-	server->snapshot_bytes -= bytes;
+	server->memory.snapshot_bytes -= bytes;
 	atomic_fetch_sub(&server->group->budget.snapshots, bytes);
 }
 
@@ -190,5 +190,5 @@ server_keyspace_watch(struct server *server)
 void
 server_release_soon(struct server *server)
 {
-	server->lazyfree_pending = true;
+	server->memory.lazyfree_pending = true;
 }

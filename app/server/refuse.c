@@ -421,7 +421,7 @@ refuse_after_waiting(struct server *server, const struct call *call, struct resp
 	if (access_allows(server, call))
 		return false;
 	access_deny(server, call, refuse_in_handler(server, REFUSAL_NO_PERMISSION, w));
-	server->stats[call_row(server, call)].rejected++;
+	server->stats.commands[call_row(server, call)].rejected++;
 	return true;
 }
 

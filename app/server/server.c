@@ -95,20 +95,22 @@ server_create(const struct server_options *options)
 	server->watch_allocator = options->watches != NULL ? options->watches : server->data;
 	server->member = options->member;
 	server->commands = options->commands;
-	server->stats = a->alloc(a, call_rows(server) * sizeof(server->stats[0]));
-	server->histograms = a->alloc(a, call_rows(server) * sizeof(server->histograms[0]));
+	server->stats.commands = a->alloc(a, call_rows(server) * sizeof(server->stats.commands[0]));
+	server->stats.histograms =
+		a->alloc(a, call_rows(server) * sizeof(server->stats.histograms[0]));
 	server->scripting = server->commands.scripts.create(server);
 	TAILQ_INIT(&server->sessions);
 	slowlog_init(server);
-	acl_log_init(&server->acl_log);
-	if (server->stats == NULL || server->histograms == NULL || server->scripting == NULL ||
-	    !config_copy(&server->config, options->config) || !command_index_create(server) ||
-	    !open_keys(server, options)) {
+	acl_log_init(&server->stats.acl_log);
+	if (server->stats.commands == NULL || server->stats.histograms == NULL ||
+	    server->scripting == NULL || !config_copy(&server->config, options->config) ||
+	    !command_index_create(server) || !open_keys(server, options)) {
 		server_destroy(server);
 		return NULL;
 	}
-	memset(server->stats, 0, call_rows(server) * sizeof(server->stats[0]));
-	memset(server->histograms, 0, call_rows(server) * sizeof(server->histograms[0]));
+	memset(server->stats.commands, 0, call_rows(server) * sizeof(server->stats.commands[0]));
+	memset(server->stats.histograms, 0,
+	       call_rows(server) * sizeof(server->stats.histograms[0]));
 	server->group = options->group != NULL ? options->group : &server->alone;
 	server->alone = (struct server_group){.count = 1, .members = {server}};
 	if (options->group != NULL)
@@ -118,7 +120,7 @@ server_create(const struct server_options *options)
 	server->active_expire = true;
 	server->turn.share = (struct turn_share){UINT64_MAX, UINT64_MAX};
 	server->started_us = options->now_us;
-	server->samples[0].at_us = server->samples[1].at_us = options->now_us;
+	server->stats.samples[0].at_us = server->stats.samples[1].at_us = options->now_us;
 	server->next_session_id = options->member + 1;
 	prng_seed(&server->prng, options->seed);
 	make_run_id(server);
@@ -131,7 +133,7 @@ server_create(const struct server_options *options)
 		server_destroy(server);
 		return NULL;
 	}
-	server->startup_bytes = memory_used(server);
+	server->stats.startup_bytes = memory_used(server);
 	return server;
 }
 
@@ -157,8 +159,10 @@ server_destroy(struct server *server)
 	slot_stats_free(server);
 	slowlog_free(server);
 	acl_log_clear(server);
-	a->release(a, server->stats, call_rows(server) * sizeof(server->stats[0]));
-	a->release(a, server->histograms, call_rows(server) * sizeof(server->histograms[0]));
+	a->release(a, server->stats.commands,
+		   call_rows(server) * sizeof(server->stats.commands[0]));
+	a->release(a, server->stats.histograms,
+		   call_rows(server) * sizeof(server->stats.histograms[0]));
 	command_index_free(server);
 	a->release(a, server, sizeof(*server));
 }

@@ -15,14 +15,12 @@
 #include "app/server/gather.h"
 #include "app/server/handler.h"
 #include "app/server/locks.h"
+#include "app/server/memory.h"
 #include "app/server/notify.h"
 #include "app/server/pubsub.h"
 #include "app/server/refusal.h"
 #include "app/server/server.h"
-#include "app/server/stats/acl_log.h"
-#include "app/server/stats/counts.h"
-#include "app/server/stats/latency.h"
-#include "app/server/stats/slowlog.h"
+#include "app/server/stats/member.h"
 #include "app/server/stats/timing.h"
 #include "app/server/tracking/tracking.h"
 #include "app/server/watch.h"
@@ -32,12 +30,6 @@
 
 /* These want to see each call. */
 enum observer { OBSERVER_MONITOR = 1, OBSERVER_SLOTS = 2 };
-
-/* When the next pass moves data back from the overdraft (memory.h V9). */
-struct repayment {
-	size_t bytes; /* overdrawn when the last one began */
-	uint64_t rests_since_us, rest_us;
-};
 
 /* This is the state of one member (server.h). */
 struct server {
@@ -52,18 +44,9 @@ struct server {
 	unsigned member;           /* our index in group->members */
 	struct access access;
 	struct collection_rules rules; /* when collections change their encoding */
-	int64_t credit;                /* the bytes taken from the group's budget */
-	uint64_t snapshot_bytes;       /* bytes kept for a snapshot (memory.h V6) */
-	uint64_t moves_owed;    /* steps of defragmentation that writes have made necessary */
-	int64_t used_when_even; /* bytes; what was added since is the debt of V3 */
-	uint64_t ended_hashes;  /* hashes deleted because their last field expired */
-	uint64_t waste_since_us, defrag_at_ticks; /* memory.h V11 */
-	struct repayment repayment;               /* only member 0 uses it */
-	bool has_unused_database;                 /* the next barrier frees its tables (V10) */
-	bool has_garbage;                         /* Lua's collector has work */
-	bool was_short;                           /* memory has run out at some time */
-	bool over;             /* memory is above maxmemory, and memory_tick() has to evict */
-	bool lazyfree_pending; /* deleted data is still being freed in steps */
+	struct memory_member memory;
+	uint64_t ended_hashes; /* hashes deleted because their last field expired */
+	bool has_garbage;      /* Lua's collector has work */
 	bool writes_paused;    /* writes are paused: nothing expires, and nothing is evicted */
 	struct server_counters counters;
 	struct client_gauges gauges;
@@ -97,19 +80,8 @@ struct server {
 	bool in_script;                    /* a script runs, and its changes must not be seen yet */
 	const char *version;
 	char run_id[41];
-	struct command_stats *stats; /* call_rows() of them */
-	struct error_stats errors[ERROR_CODES_MAX];
-	struct rate_sample samples[2]; /* older, newer */
-	struct buffer_sizes largest;   /* the peaks since the newer sample */
-	uint64_t startup_bytes;        /* the memory in use before any client came */
-	uint64_t over_since_us;        /* when maxmemory was exceeded; 0: it is not */
-	double stale_share;            /* share of the sampled keys that had expired */
-	struct slot_stats *slot_stats; /* stats/slot_stats.h; NULL: none */
-	struct slot_copy *slot_copy;   /* redirect_copy_slots(); NULL: none yet */
-	struct slowlog logs[LOG_KINDS];
-	struct acl_log acl_log;
-	struct latency latency;
-	struct latency_histogram *histograms; /* call_rows() of them */
+	struct slot_copy *slot_copy; /* redirect_copy_slots(); NULL: none yet */
+	struct stats_member stats;
 	uint64_t pause_until_us;
 	enum pause_level pause; /* the level of CLIENT PAUSE, until pause_until_us */
 	uint64_t blocked;       /* clients that wait, other than for keys */

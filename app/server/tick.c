@@ -57,16 +57,16 @@ static void
 take_sample(struct server *server)
 {
 	const struct server_counters *c = &server->counters;
-	if (server->now_us - server->samples[1].at_us < SAMPLE_US)
+	if (server->now_us - server->stats.samples[1].at_us < SAMPLE_US)
 		return;
 	server_count_traffic(server);
-	server->samples[0] = server->samples[1];
-	server->samples[1] = (struct rate_sample){.at_us = server->now_us,
-						  .commands = c->commands,
-						  .traffic = c->traffic,
-						  .loop = c->loop,
-						  .largest = server->largest};
-	server->largest = (struct buffer_sizes){0};
+	server->stats.samples[0] = server->stats.samples[1];
+	server->stats.samples[1] = (struct rate_sample){.at_us = server->now_us,
+							.commands = c->commands,
+							.traffic = c->traffic,
+							.loop = c->loop,
+							.largest = server->stats.largest};
+	server->stats.largest = (struct buffer_sizes){0};
 }
 
 /*
@@ -99,16 +99,16 @@ expire_some(struct server *server)
 	server->counters.expire_capped += more;
 	uint64_t over = now->expired - before.expired, seen = over + now->not_yet - before.not_yet;
 	if (seen > 0) /* a running average, as Redis's */
-		server->stale_share =
-			0.05 * (double)over / (double)seen + 0.95 * server->stale_share;
+		server->stats.stale_share =
+			0.05 * (double)over / (double)seen + 0.95 * server->stats.stale_share;
 }
 
 static void
 release_some(struct server *server)
 {
 	feed_shrink(server);
-	server->lazyfree_pending = !keyspace_release_some(server->keys, RELEASED_PER_TICK);
-	if (!server->lazyfree_pending)
+	server->memory.lazyfree_pending = !keyspace_release_some(server->keys, RELEASED_PER_TICK);
+	if (!server->memory.lazyfree_pending)
 		memory_trim(server);
 	turn_mark(server, PHASE_LAZYFREE);
 	server->has_garbage = server->commands.scripts.collect(server);
@@ -176,8 +176,9 @@ expire_next_at(const struct server *server)
 uint64_t
 server_next_at(const struct server *server)
 {
-	if (server->over || server->lazyfree_pending || defrag_is_running(server->keys) ||
-	    tracking_wants_tick(server) || server->has_garbage || pubsub_wants_tick(server))
+	if (server->memory.over || server->memory.lazyfree_pending ||
+	    defrag_is_running(server->keys) || tracking_wants_tick(server) || server->has_garbage ||
+	    pubsub_wants_tick(server))
 		return server->now_us;
 	uint64_t at = blocked_clients_next_at(server), expire_at = expire_next_at(server);
 	bool rounds = server->config.timeout_s > 0 ||

@@ -223,8 +223,8 @@ run_single(struct bench *b, unsigned phase)
 		uint64_t begun = rte_rdtsc();
 		server_tick(b->server, 0);
 		note(b, phase, step++, begun);
-	} while (b->server->lazyfree_pending && step < TICKS_MAX);
-	return !b->server->lazyfree_pending;
+	} while (b->server->memory.lazyfree_pending && step < TICKS_MAX);
+	return !b->server->memory.lazyfree_pending;
 }
 
 /* A tick without a time budget takes one step of active expiry. */

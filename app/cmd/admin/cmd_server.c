@@ -248,17 +248,18 @@ forget_statistics(struct server *member)
 {
 	server_count_traffic(member); /* so that earlier traffic is not counted later */
 	memset(&member->counters, 0, sizeof(member->counters));
-	memset(member->stats, 0, call_rows(member) * sizeof(member->stats[0]));
-	memset(member->histograms, 0, call_rows(member) * sizeof(member->histograms[0]));
-	memset(member->errors, 0, sizeof(member->errors));
+	memset(member->stats.commands, 0, call_rows(member) * sizeof(member->stats.commands[0]));
+	memset(member->stats.histograms, 0,
+	       call_rows(member) * sizeof(member->stats.histograms[0]));
+	memset(member->stats.errors, 0, sizeof(member->stats.errors));
 	slot_stats_reset(member);
-	member->over_since_us = 0;
-	member->stale_share = 0;
+	member->stats.over_since_us = 0;
+	member->stats.stale_share = 0;
 	member->turn.most_units = 0;
 	/* Pretend an idle second, so that the first calls do not show as a huge rate. */
 	uint64_t since_us = member->now_us > SECOND_US ? member->now_us - SECOND_US : 0;
 	for (unsigned i = 0; i < 2; i++) {
-		struct rate_sample *sample = &member->samples[i];
+		struct rate_sample *sample = &member->stats.samples[i];
 		*sample = (struct rate_sample){.at_us = since_us, .largest = sample->largest};
 	}
 }

@@ -75,10 +75,10 @@ add_clients(struct info_sums *sums, const struct server *m)
 	sums->gauges.blocking_keys += m->gauges.blocking_keys;
 	sums->gauges.needed_keys += m->gauges.needed_keys;
 	sums->blocked += m->blocked + counter_read(&m->blocked_clients.count);
-	take_larger(&sums->largest, &m->largest);
+	take_larger(&sums->largest, &m->stats.largest);
 	for (unsigned i = 0; i < 2; i++)
-		if (m->now_us - m->samples[i].at_us < RECENTLY_US)
-			take_larger(&sums->largest, &m->samples[i].largest);
+		if (m->now_us - m->stats.samples[i].at_us < RECENTLY_US)
+			take_larger(&sums->largest, &m->stats.samples[i].largest);
 }
 
 /* All fields are counts: they are added up word by word. */
@@ -90,16 +90,16 @@ add_counters(struct info_sums *sums, const struct server *m)
 	for (size_t i = 0; i < sizeof(sums->counters) / sizeof(*to); i++)
 		to[i] += from[i];
 	for (unsigned i = 0; i < call_rows(m); i++)
-		sums->command_ticks += m->stats[i].ticks;
+		sums->command_ticks += m->stats.commands[i].ticks;
 	if (m->turn.most_units > sums->turn_units)
 		sums->turn_units = m->turn.most_units;
-	sums->no_subcommand += m->stats[call_rows(m) - 1].calls;
+	sums->no_subcommand += m->stats.commands[call_rows(m) - 1].calls;
 }
 
 static void
 add_rates(struct info_rates *sum, const struct server *m)
 {
-	const struct rate_sample *from = &m->samples[0];
+	const struct rate_sample *from = &m->stats.samples[0];
 	const struct traffic *now = &m->counters.traffic, *then = &from->traffic;
 	double seconds = (double)(m->now_us - from->at_us) / 1e6, kilobytes = seconds * 1024;
 	if (m->now_us <= from->at_us)
@@ -116,7 +116,7 @@ add_rates(struct info_rates *sum, const struct server *m)
 static void
 add_excess(struct info_sums *sums, const struct server *m)
 {
-	uint64_t us = m->over_since_us != 0 ? elapsed(m->over_since_us, m->now_us) : 0;
+	uint64_t us = m->stats.over_since_us != 0 ? elapsed(m->stats.over_since_us, m->now_us) : 0;
 	uint64_t all_us = m->counters.over_us + us;
 	sums->excess_us = us > sums->excess_us ? us : sums->excess_us;
 	sums->all_excess_us = all_us > sums->all_excess_us ? all_us : sums->all_excess_us;
@@ -143,15 +143,15 @@ static void
 add_errors(struct info_sums *sums, const struct server *m)
 {
 	for (unsigned i = 0; i < ERROR_CODES_MAX; i++)
-		if (m->errors[i].count > 0)
-			place_of(sums, &m->errors[i])->count += m->errors[i].count;
+		if (m->stats.errors[i].count > 0)
+			place_of(sums, &m->stats.errors[i])->count += m->stats.errors[i].count;
 }
 
 static void
 add_rows(struct info_sums *sums, const struct server *m)
 {
 	for (unsigned i = 0; sums->commands != NULL && i < call_rows(m); i++) {
-		const struct command_stats *of = &m->stats[i];
+		const struct command_stats *of = &m->stats.commands[i];
 		struct command_stats *sum = &sums->commands[i];
 		sum->calls += of->calls;
 		sum->ticks += of->ticks;
@@ -159,7 +159,7 @@ add_rows(struct info_sums *sums, const struct server *m)
 		sum->rejected += of->rejected;
 	}
 	for (unsigned i = 0; sums->latencies != NULL && i < call_rows(m); i++)
-		latency_add(&sums->latencies[i], &m->histograms[i]);
+		latency_add(&sums->latencies[i], &m->stats.histograms[i]);
 }
 
 void
@@ -175,7 +175,7 @@ info_sums_add(struct server *m, const struct call *call, struct info_sums *sums)
 	add_counters(sums, m);
 	add_rates(&sums->rates, m);
 	add_excess(sums, m);
-	sums->stale += m->stale_share / m->group->count;
+	sums->stale += m->stats.stale_share / m->group->count;
 	add_errors(sums, m);
 	add_rows(sums, m);
 	sums->node.clients[m->member] = m->session_count;

@@ -40,7 +40,7 @@ memory_report_add(struct memory_report *r, const struct server *m)
 	r->used += memory_used(m) - m->data->used;
 	keyspace_publish(m->keys);
 	r->not_evicted += memory_not_counted(m);
-	r->startup += m->startup_bytes;
+	r->startup += m->stats.startup_bytes;
 	r->sessions += m->session_count;
 	r->vm_eval += interpreter_bytes(m, SCRIPT_TEXT);
 	r->vm_functions += interpreter_bytes(m, SCRIPT_FUNCTION);

@@ -198,7 +198,7 @@ script_command(void *scripting, const struct span *argv, uint32_t argc, unsigned
 	else
 		run_command(s, &call, &to.w);
 	if (why != NULL && call.command != NULL)
-		server->stats[call_row(server, &call)].rejected++;
+		server->stats.commands[call_row(server, &call)].rejected++;
 	if (to.w.errors > 0)
 		server_count_error(server, to.w.error);
 	if (to.w.failed)

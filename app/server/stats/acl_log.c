@@ -21,16 +21,16 @@ acl_log_init(struct acl_log *log)
 static void
 drop(struct server *server, struct acl_entry *e)
 {
-	TAILQ_REMOVE(&server->acl_log.entries, e, link);
-	server->acl_log.count--;
+	TAILQ_REMOVE(&server->stats.acl_log.entries, e, link);
+	server->stats.acl_log.count--;
 	server->allocator->release(server->allocator, e, e->size);
 }
 
 void
 acl_log_clear(struct server *server)
 {
-	while (server->acl_log.count > 0)
-		drop(server, TAILQ_FIRST(&server->acl_log.entries));
+	while (server->stats.acl_log.count > 0)
+		drop(server, TAILQ_FIRST(&server->stats.acl_log.entries));
 }
 
 /* Returns whether the newer entry repeats the older one within a minute. */
@@ -56,7 +56,7 @@ absorb(struct acl_entry *newer, const struct acl_entry *older)
 static bool
 take_count(struct server *server, struct acl_entry *newer)
 {
-	struct acl_entry *e = TAILQ_FIRST(&server->acl_log.entries);
+	struct acl_entry *e = TAILQ_FIRST(&server->stats.acl_log.entries);
 	for (unsigned i = 0; e != NULL && i < SEARCHED_MAX; i++, e = TAILQ_NEXT(e, link)) {
 		if (is_repeat(newer, e)) {
 			absorb(newer, e);
@@ -90,7 +90,7 @@ acl_log_note(struct server *server, const struct session *client, const struct a
 	struct span object = shortened(event->object), user = shortened(event->user);
 	struct span line = {(const uint8_t *)text,
 			    server->commands.describe_client(server, client, text, sizeof(text))};
-	struct acl_log *log = &server->acl_log;
+	struct acl_log *log = &server->stats.acl_log;
 	struct allocator *a = server->allocator;
 	size_t size = sizeof(struct acl_entry) + object.len + user.len + line.len;
 	struct acl_entry *e = a->alloc(a, size);
@@ -170,15 +170,15 @@ static void
 start_newest(const struct server_group *group, struct acl_entry **next)
 {
 	for (unsigned i = 0; i < group->count; i++)
-		next[i] = TAILQ_FIRST(&group->members[i]->acl_log.entries);
+		next[i] = TAILQ_FIRST(&group->members[i]->stats.acl_log.entries);
 }
 
 static uint64_t
 limit_at_last_event(const struct server_group *group)
 {
-	const struct acl_log *last = &group->members[0]->acl_log;
+	const struct acl_log *last = &group->members[0]->stats.acl_log;
 	for (unsigned i = 1; i < group->count; i++) {
-		const struct acl_log *log = &group->members[i]->acl_log;
+		const struct acl_log *log = &group->members[i]->stats.acl_log;
 		if (log->noted_us > last->noted_us ||
 		    (log->noted_us == last->noted_us && log->limit > last->limit))
 			last = log;

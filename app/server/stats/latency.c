@@ -38,7 +38,7 @@ newest_of(struct latency_series *s)
 void
 latency_note(struct server *server, enum latency_event event, uint64_t duration_us)
 {
-	struct latency_series *s = &server->latency.events[event];
+	struct latency_series *s = &server->stats.latency.events[event];
 	uint32_t now_s = (uint32_t)(server->wall_ms / 1000);
 	uint32_t ms = (uint32_t)(duration_us / 1000);
 	struct latency_sample *last = newest_of(s);
@@ -165,11 +165,12 @@ add_share(struct server *member, const struct call *call, struct gathered *g)
 {
 	if (!span_is(call->argv[1], "histogram")) {
 		for (unsigned e = 0; e < LATENCY_EVENT_COUNT; e++)
-			merge((struct merged *)g->sums + e, &member->latency.events[e]);
+			merge((struct merged *)g->sums + e, &member->stats.latency.events[e]);
 		return;
 	}
 	for (unsigned row = 0; row < call_rows(member); row++)
-		latency_add((struct latency_histogram *)g->sums + row, &member->histograms[row]);
+		latency_add((struct latency_histogram *)g->sums + row,
+			    &member->stats.histograms[row]);
 }
 
 static const struct gather gather_latency = {.size = sums_size, .share = add_share};
@@ -235,7 +236,7 @@ forget(struct server *server, unsigned event)
 {
 	bool known = false;
 	for (unsigned i = 0; i < server->group->count; i++) {
-		struct latency_series *s = &server->group->members[i]->latency.events[event];
+		struct latency_series *s = &server->group->members[i]->stats.latency.events[event];
 		known |= s->count > 0;
 		memset(s, 0, sizeof(*s));
 	}

@@ -103,7 +103,7 @@ count_request(struct slot_stats *s, const struct call *call)
 void
 slot_stats_begin(struct server *server, const struct call *call, struct resp_writer *w)
 {
-	struct slot_stats *s = server->slot_stats;
+	struct slot_stats *s = server->stats.slots;
 	if (s->call != NULL || call->key.at == NULL)
 		return;
 	s->call = call;
@@ -122,7 +122,7 @@ slot_stats_begin(struct server *server, const struct call *call, struct resp_wri
 void
 slot_stats_end(struct server *server, const struct call *call, struct resp_writer *w)
 {
-	struct slot_stats *s = server->slot_stats;
+	struct slot_stats *s = server->stats.slots;
 	const struct blocked_client *blocked = call->blocked_client;
 	if (s->call != call)
 		return;
@@ -142,9 +142,9 @@ slot_stats_end(struct server *server, const struct call *call, struct resp_write
 void
 slot_stats_free(struct server *server)
 {
-	server->allocator->release(server->allocator, server->slot_stats,
-				   sizeof(*server->slot_stats));
-	server->slot_stats = NULL;
+	server->allocator->release(server->allocator, server->stats.slots,
+				   sizeof(*server->stats.slots));
+	server->stats.slots = NULL;
 	server->observers &= (uint8_t)~OBSERVER_SLOTS;
 }
 
@@ -152,7 +152,7 @@ slot_stats_free(struct server *server)
 void
 slot_stats_config_changed(struct server *server)
 {
-	if (server->slot_stats != NULL || !server->config.cluster_enabled ||
+	if (server->stats.slots != NULL || !server->config.cluster_enabled ||
 	    slot_metrics_of(server->config.cluster_slot_stats) == 0)
 		return;
 	struct slot_stats *s = server->allocator->alloc(server->allocator, sizeof(*s));
@@ -160,14 +160,14 @@ slot_stats_config_changed(struct server *server)
 		return;
 	memset(s, 0, sizeof(*s));
 	s->counter.room = count_room;
-	server->slot_stats = s;
+	server->stats.slots = s;
 	server->observers |= OBSERVER_SLOTS;
 }
 
 void
 slot_stats_tick(struct server *server)
 {
-	struct slot_stats *s = server->slot_stats;
+	struct slot_stats *s = server->stats.slots;
 	if (s == NULL || server->group->slots == NULL)
 		return;
 	if (slot_metrics_of(server->config.cluster_slot_stats) == 0) {
@@ -184,8 +184,8 @@ slot_stats_tick(struct server *server)
 void
 slot_stats_reset(struct server *server)
 {
-	if (server->slot_stats != NULL)
-		memset(server->slot_stats->slots, 0, sizeof(server->slot_stats->slots));
+	if (server->stats.slots != NULL)
+		memset(server->stats.slots->slots, 0, sizeof(server->stats.slots->slots));
 }
 
 struct slot_figures
@@ -193,7 +193,7 @@ slot_stats_sum(const struct server_group *group, unsigned slot)
 {
 	struct slot_figures sum = {0};
 	for (unsigned i = 0; i < group->count; i++) {
-		const struct slot_stats *s = group->members[i]->slot_stats;
+		const struct slot_stats *s = group->members[i]->stats.slots;
 		if (s == NULL)
 			continue;
 		sum.ticks += s->slots[slot].ticks;

@@ -2,7 +2,7 @@
  * SLOT-STATS.
  *
  * Each member counts its own calls. A call counts for the slot of its first key, together with all
- * that it runs. While cluster-slot-stats-enabled is no, server->slot_stats is NULL, and calls pay
+ * that it runs. While cluster-slot-stats-enabled is no, server->stats.slots is NULL, and calls pay
  * nothing: they test for it together with MONITOR (server->observers).
  */
 #pragma once

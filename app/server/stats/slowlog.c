@@ -18,7 +18,7 @@ void
 slowlog_init(struct server *server)
 {
 	for (unsigned kind = 0; kind < LOG_KINDS; kind++)
-		TAILQ_INIT(&server->logs[kind].entries);
+		TAILQ_INIT(&server->stats.logs[kind].entries);
 }
 
 static uint64_t
@@ -40,7 +40,7 @@ release(struct server *server, struct slow_entry *e)
 static void
 trim(struct server *server, enum log_kind kind, uint64_t count)
 {
-	struct slowlog *log = &server->logs[kind];
+	struct slowlog *log = &server->stats.logs[kind];
 	for (; log->count > count; log->count--) {
 		struct slow_entry *oldest = TAILQ_LAST(&log->entries, slow_entries);
 		TAILQ_REMOVE(&log->entries, oldest, link);
@@ -102,7 +102,7 @@ static void
 add_entry(struct server *server, enum log_kind kind, const struct words *words, struct span address,
 	  struct span name, uint64_t value)
 {
-	struct slowlog *log = &server->logs[kind];
+	struct slowlog *log = &server->stats.logs[kind];
 	struct allocator *a = server->watch_allocator;
 	size_t used = 0, size = sizeof(struct slow_entry) + words->size + address.len + name.len;
 	struct slow_entry *e = max_len(&server->config, kind) > 0 ? a->alloc(a, size) : NULL;
@@ -254,9 +254,9 @@ add_share(struct server *member, const struct call *call, struct gathered *g)
 	enum log_kind kind = kind_of(call);
 	if (kind == LOG_KINDS)
 		return;
-	m->total += member->logs[kind].count;
+	m->total += member->stats.logs[kind].count;
 	merge(member, m, (g->sums_size - sizeof(*m)) / sizeof(struct slow_entry *),
-	      TAILQ_FIRST(&member->logs[kind].entries));
+	      TAILQ_FIRST(&member->stats.logs[kind].entries));
 }
 
 static void

@@ -24,12 +24,12 @@ timing_note(struct server *server, const struct call *call, uint32_t count, uint
 	unsigned row = call_row(server, call), flags = call->command->flags;
 	int64_t limit_us = server->config.slowlog_log_slower_than;
 	server->counters.commands += count;
-	server->stats[row].calls += count;
-	server->stats[row].ticks += ticks;
+	server->stats.commands[row].calls += count;
+	server->stats.commands[row].ticks += ticks;
 	if (server->hooks.process.ticks == NULL)
 		return;
 	if (server->config.latency_tracking)
-		latency_count(&server->histograms[row], count, ticks / count);
+		latency_count(&server->stats.histograms[row], count, ticks / count);
 	latency_note_ticks(server, flags & COMMAND_FAST ? LATENCY_FAST_COMMAND : LATENCY_COMMAND,
 			   ticks);
 	if (limit_us >= 0 && (flags & COMMAND_SKIP_SLOWLOG) == 0 &&

@@ -27,7 +27,7 @@ static void
 end(void)
 {
 	filter_free(&filter);
-	ck_assert_uint_eq(primary->snapshot_bytes, 0);
+	ck_assert_uint_eq(primary->memory.snapshot_bytes, 0);
 	session_fixture_close(&source);
 }
 

@@ -150,8 +150,8 @@ START_TEST(a_histogram_is_cumulative_and_leaves_out_what_is_empty)
 	setup();
 	ck_assert_str_eq(say("LATENCY HISTOGRAM get nosuch"), "*0\r\n");
 	const struct command *get = command_lookup(members[0].server, SPAN("get"));
-	latency_count(&members[0].server->histograms[get - redis_commands().rows], 1, 40);
-	latency_count(&members[1].server->histograms[get - redis_commands().rows], 1, 100);
+	latency_count(&members[0].server->stats.histograms[get - redis_commands().rows], 1, 40);
+	latency_count(&members[1].server->stats.histograms[get - redis_commands().rows], 1, 100);
 	ck_assert_str_eq(say("LATENCY HISTOGRAM get"),
 			 "*2\r\n$3\r\nget\r\n*4\r\n$5\r\ncalls\r\n:2\r\n$14\r\nhistogram_usec\r\n"
 			 "*4\r\n:64\r\n:1\r\n:128\r\n:2\r\n");

@@ -152,11 +152,11 @@ START_TEST(what_a_snapshot_keeps_is_not_counted)
 	struct session_fixture *t = open_alone("noeviction");
 	fill(t, 0, 10, "");
 	limit(t, memory_used(t->server) - 1);
-	t->server->snapshot_bytes = 1000;
+	t->server->memory.snapshot_bytes = 1000;
 	ck_assert_str_eq(session_fixture_line(t, "SET a b"), "+OK\r\n");
 	ck_assert_ptr_nonnull(strstr(session_fixture_line(t, "INFO memory"),
 				     "\r\nmem_not_counted_for_evict:1000\r\n"));
-	t->server->snapshot_bytes = 0;
+	t->server->memory.snapshot_bytes = 0;
 	ck_assert_str_eq(session_fixture_line(t, "SET a b"), OOM);
 	session_fixture_close(t);
 }
@@ -193,7 +193,8 @@ START_TEST(what_is_flushed_under_a_snapshot_makes_room_and_eviction_goes_on)
 	}
 	ck_assert_uint_gt(server_counters(t->server)->evicted_keys, KEYS);
 	keyspace_unguard(t->server->keys);
-	while (server_next_at(t->server) <= t->server->now_us || t->server->lazyfree_pending) {
+	while (server_next_at(t->server) <= t->server->now_us ||
+	       t->server->memory.lazyfree_pending) {
 		next_turn(t);
 		server_tick(t->server, 1000);
 	}
