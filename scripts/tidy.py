@@ -56,7 +56,7 @@ INCLUDES = {
     "app/cmd/scripts/": PROTO + PURE + ("app/server/", "app/cmd/*",),
     "app/cmd/admin/": PROTO + PURE + ("app/server/", "app/cmd/*", "app/cmd/values/", "app/cmd/scripts/"),
     "app/env/": PROTO + ("app/store/", "app/config/", "app/acl/"),
-    "app/port/": PROTO + ("app/env/",),
+    "app/port/": PROTO + ("app/config/choices.h", "app/env/"),
     "app/net/": PROTO + ("app/store/",),
     "app/unix/": PROTO + ("app/store/allocator.h", "app/env/", "app/net/"),
     "app/tls/": PROTO + ("app/store/allocator.h", "app/config/tls_values.h", "app/env/", "app/net/"),

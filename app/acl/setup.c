@@ -47,7 +47,7 @@ acl_context_of(const struct config *config, const struct acl_catalog *catalog,
 {
 	ASSERT(catalog->count <= ACL_ROWS_MAX);
 	return (struct acl_context){allocator, catalog,
-				    strcmp(config->acl_pubsub_default, "allchannels") == 0};
+				    config->acl_pubsub_default == PUBSUB_ALL_CHANNELS};
 }
 
 /* ---- users ---- */

@@ -7,7 +7,7 @@ bool
 bench_certificates_load(struct tls_context *context, const struct bench_options *options,
 			char error[BENCH_ERROR_MAX])
 {
-	struct tls_values values = {.auth_clients = "yes"};
+	struct tls_values values = {.auth_clients = TLS_AUTH_YES};
 	char why[TLS_ERROR_MAX];
 	tls_context_init(context);
 	if (!options->tls)

@@ -168,7 +168,7 @@ config_find(const struct config *config, struct span name, const char **own)
 	if (row->flags & FIXED)
 		return CONFIG_IMMUTABLE;
 	/* With "local" it depends on the client, which only the caller knows. */
-	if ((row->flags & PROTECTED) && strcmp(config->enable_protected_configs, "yes") != 0)
+	if ((row->flags & PROTECTED) && config->enable_protected_configs != ENABLED_FOR_ALL)
 		return CONFIG_PROTECTED;
 	return CONFIG_OK;
 }

@@ -3,6 +3,7 @@
 #include "app/config/config_table.h"
 
 #include <limits.h>
+#include <syslog.h>
 
 #include "proto/base/shard_timeout.h"
 
@@ -30,6 +31,10 @@
 #define READ(field_)                                                                               \
 	.field = #field_, .offset = offsetof(struct config, field_),                               \
 	.size = sizeof(((struct config *)0)->field_)
+/* The field of a WORD is an enum. Its values follow here in the order of the words. */
+#define READ_AS(field_, ...)                                                                       \
+	READ(field_), .values = (const int[]){__VA_ARGS__},                                        \
+		      .value_count = sizeof((const int[]){__VA_ARGS__}) / sizeof(int)
 #define ANY(why)                .note = (why)
 #define ONLY(harmless_, remedy) .harmless = (harmless_), .note = (remedy)
 
@@ -79,7 +84,8 @@ const struct directive config_table[] = {
 	DIRECTIVE("max-new-connections-per-cycle", NUMBER(1, 1000, "10"), ANY(IN_BURSTS)),
 	DIRECTIVE("max-new-tls-connections-per-cycle", NUMBER(1, 1000, "1"), ANY(IN_BURSTS)),
 	DIRECTIVE("interface", FLAGS(FIXED), TEXT(""), READ(interface)),
-	DIRECTIVE("xdp-mode", FLAGS(FIXED), WORD("auto, native, generic", "auto"), READ(xdp_mode)),
+	DIRECTIVE("xdp-mode", FLAGS(FIXED), WORD("auto, native, generic", "auto"),
+		  READ_AS(xdp_mode, XDP_MODE_AUTO, XDP_MODE_NATIVE, XDP_MODE_GENERIC)),
 	DIRECTIVE("device", FLAGS(FIXED), TEXT(""), READ(device)),
 	DIRECTIVE("vlan", FLAGS(FIXED), NUMBER(0, 4094, "0"), READ(vlan)),
 	DIRECTIVE("mtu", FLAGS(FIXED), NUMBER(0, 9600, "0"), READ(mtu)),
@@ -126,20 +132,22 @@ const struct directive config_table[] = {
 	DIRECTIVE("requirepass", SPECIAL(KIND_SECRET, ""), READ(requirepass)),
 	DIRECTIVE("protected-mode", FLAGS(DERIVED), YES_NO("no"), READ(protected_mode)),
 	DIRECTIVE("enable-protected-configs", FLAGS(FIXED), WORD(YES_NO_LOCAL, "no"),
-		  READ(enable_protected_configs)),
+		  READ_AS(enable_protected_configs, ENABLED_FOR_NONE, ENABLED_FOR_ALL,
+			  ENABLED_FOR_LOCAL)),
 	DIRECTIVE("enable-debug-command", FLAGS(FIXED), WORD(YES_NO_LOCAL, "no"),
-		  READ(enable_debug_command)),
+		  READ_AS(enable_debug_command, ENABLED_FOR_NONE, ENABLED_FOR_ALL,
+			  ENABLED_FOR_LOCAL)),
 	DIRECTIVE("enable-module-command", FLAGS(FIXED), WORD(YES_NO_LOCAL, "no"),
 		  ANY("modules are not supported")),
 	DIRECTIVE("aclfile", FLAGS(FIXED), TEXT(""), READ(aclfile)),
 	DIRECTIVE("acl-pubsub-default", WORD("allchannels, resetchannels", "resetchannels"),
-		  READ(acl_pubsub_default)),
+		  READ_AS(acl_pubsub_default, PUBSUB_ALL_CHANNELS, PUBSUB_RESET_CHANNELS)),
 	DIRECTIVE("acllog-max-len", NUMBER(0, LONG_MAX, "128"), READ(acllog_max_len)),
 	DIRECTIVE("tls-port", FLAGS(RELOADS_TLS), NUMBER(0, 65535, "0"), READ(tls_port)),
 	DIRECTIVE("tls-replication", FLAGS(RELOADS_TLS), YES_NO("no"), READ(tls_replication)),
 	DIRECTIVE("tls-cluster", FLAGS(RELOADS_TLS), YES_NO("no"), READ(tls_cluster)),
 	DIRECTIVE("tls-auth-clients", FLAGS(RELOADS_TLS), WORD("no, yes, optional", "yes"),
-		  READ(tls.auth_clients)),
+		  READ_AS(tls.auth_clients, TLS_AUTH_NO, TLS_AUTH_YES, TLS_AUTH_OPTIONAL)),
 	DIRECTIVE("tls-ca-cert-dir", FLAGS(RELOADS_TLS), TEXT(""), READ(tls.ca_cert_dir)),
 	DIRECTIVE("tls-ca-cert-file", FLAGS(RELOADS_TLS), TEXT(""), READ(tls.ca_cert_file)),
 	DIRECTIVE("tls-cert-file", FLAGS(RELOADS_TLS), TEXT(""), READ(tls.server.cert_file)),
@@ -163,9 +171,9 @@ const struct directive config_table[] = {
 	DIRECTIVE("tls-session-cache-timeout", FLAGS(RELOADS_TLS), NUMBER(0, INT_MAX, "300"),
 		  READ(tls.session_cache_timeout_s)),
 	DIRECTIVE("tls-records", FLAGS(RELOADS_TLS), WORD("auto, evp, openssl", "auto"),
-		  READ(tls.records)),
+		  READ_AS(tls.records, TLS_RECORDS_AUTO, TLS_RECORDS_EVP, TLS_RECORDS_OPENSSL)),
 	DIRECTIVE("tls-auth-clients-user", WORD("CN, URI, off", "off"),
-		  READ(tls.auth_clients_user)),
+		  READ_AS(tls.auth_clients_user, TLS_USER_CN, TLS_USER_URI, TLS_USER_OFF)),
 	DIRECTIVE("tls-auto-reload-interval", FLAGS(RELOADS_TLS), NUMBER(0, INT_MAX, "0"),
 		  READ(tls.auto_reload_interval_s)),
 	/* the process */
@@ -173,7 +181,8 @@ const struct directive config_table[] = {
 	DIRECTIVE("daemonize", FLAGS(FIXED), YES_NO("no"), READ(daemonize)),
 	DIRECTIVE(
 		"supervised", FLAGS(FIXED), WORD("upstart, systemd, auto, no", "no"),
-		READ(supervised),
+		READ_AS(supervised, SUPERVISED_UPSTART, SUPERVISED_SYSTEMD, SUPERVISED_AUTO,
+			SUPERVISED_NO),
 		ONLY("no|systemd|auto", "upstart is not supported: use supervised systemd, or no")),
 	DIRECTIVE("pidfile", FLAGS(FIXED), TEXT(""), READ(pidfile)),
 	DIRECTIVE("set-proc-title", FLAGS(FIXED), YES_NO("yes"), READ(set_proc_title)),
@@ -206,17 +215,21 @@ const struct directive config_table[] = {
 		  ANY("background work does not depend on the number of clients")),
 	/* log and monitoring */
 	DIRECTIVE("loglevel", WORD("debug, verbose, notice, warning, nothing", "notice"),
-		  READ(loglevel)),
-	DIRECTIVE("log-format", WORD("legacy, logfmt, json", "legacy"), READ(log_format)),
+		  READ_AS(loglevel, LEVEL_DEBUG, LEVEL_VERBOSE, LEVEL_NOTICE, LEVEL_WARNING,
+			  LEVEL_NOTHING)),
+	DIRECTIVE("log-format", WORD("legacy, logfmt, json", "legacy"),
+		  READ_AS(log_format, LOG_LEGACY, LOG_LOGFMT, LOG_JSON)),
 	DIRECTIVE("log-timestamp-format", WORD("legacy, iso8601, milliseconds", "legacy"),
-		  READ(log_timestamp_format)),
+		  READ_AS(log_timestamp_format, LOG_TIME_LEGACY, LOG_TIME_ISO8601,
+			  LOG_TIME_MILLISECONDS)),
 	DIRECTIVE("logfile", FLAGS(FIXED), TEXT(""), READ(logfile)),
 	DIRECTIVE("syslog-enabled", FLAGS(FIXED), YES_NO("no"), READ(syslog_enabled)),
 	DIRECTIVE("syslog-ident", FLAGS(FIXED), TEXT("redis"), READ(syslog_ident)),
 	DIRECTIVE("syslog-facility", FLAGS(FIXED),
 		  WORD("user, local0, local1, local2, local3, local4, local5, local6, local7",
 		       "local0"),
-		  READ(syslog_facility)),
+		  READ_AS(syslog_facility, LOG_USER, LOG_LOCAL0, LOG_LOCAL1, LOG_LOCAL2, LOG_LOCAL3,
+			  LOG_LOCAL4, LOG_LOCAL5, LOG_LOCAL6, LOG_LOCAL7)),
 	DIRECTIVE("crash-log-enabled", FLAGS(WARN_ONLY), YES_NO("no"),
 		  ONLY("no", "crash reports are not supported: collect core dumps instead")),
 	DIRECTIVE("watchdog-period", FLAGS(HIDDEN), NUMBER(0, INT_MAX, "0"),
@@ -277,7 +290,7 @@ const struct directive config_table[] = {
 		  ONLY("strict",
 		       "RDB files of unknown versions are refused: use rdb-version-check strict")),
 	DIRECTIVE("rdb-field-ttl-format", WORD("auto, valkey, redis", "auto"),
-		  READ(rdb_field_ttl_format)),
+		  READ_AS(rdb_field_ttl_format, FIELD_TTL_AUTO, FIELD_TTL_VALKEY, FIELD_TTL_REDIS)),
 	DIRECTIVE("rdb-set-listpacks", YES_NO("no"), READ(rdb_set_listpacks)),
 	DIRECTIVE("rdb-skip-module-aux", YES_NO("no"), READ(rdb_skip_module_aux)),
 	DIRECTIVE("rdb-key-save-delay", FLAGS(HIDDEN), NUMBER(INT_MIN, INT_MAX, "0"),
@@ -293,7 +306,8 @@ const struct directive config_table[] = {
 		  READ(appendfilename)),
 	DIRECTIVE("appenddirname", FLAGS(FIXED), SPECIAL(KIND_FILE_NAME, "appendonlydir"),
 		  READ(appenddirname)),
-	DIRECTIVE("appendfsync", WORD("everysec, always, no", "everysec"), READ(appendfsync)),
+	DIRECTIVE("appendfsync", WORD("everysec, always, no", "everysec"),
+		  READ_AS(appendfsync, AOF_SYNC_EVERYSEC, AOF_SYNC_ALWAYS, AOF_SYNC_NO)),
 	DIRECTIVE("aof-write-before-reply", YES_NO("yes"), READ(aof_write_before_reply)),
 	DIRECTIVE("no-appendfsync-on-rewrite", YES_NO("no"),
 		  ANY("a rewrite never suspends appendfsync")),
@@ -396,7 +410,8 @@ const struct directive config_table[] = {
 		  READ(repl_diskless_sync_max_replicas)),
 	DIRECTIVE("repl-diskless-load", FLAGS(NOT_LOADING),
 		  WORD("disabled, on-empty-db, swapdb, flush-before-load, flushdb", "disabled"),
-		  READ(repl_diskless_load)),
+		  READ_AS(repl_diskless_load, DISKLESS_DISABLED, DISKLESS_ON_EMPTY_DB,
+			  DISKLESS_SWAPDB, DISKLESS_FLUSH_BEFORE_LOAD, DISKLESS_FLUSHDB)),
 	DIRECTIVE("dual-channel-replication-enabled", YES_NO("no"), ANY(ONE_CHANNEL)),
 	DIRECTIVE("repl-rdb-channel", FLAGS(HIDDEN), YES_NO("yes"), ANY(ONE_CHANNEL)),
 	DIRECTIVE("replica-full-sync-buffer-limit", MEMORY(0, "0"), ANY(ONE_CHANNEL)),
@@ -414,7 +429,8 @@ const struct directive config_table[] = {
 	DIRECTIVE("replica-ignore-disk-write-errors", YES_NO("no"),
 		  READ(replica_ignore_disk_write_errors)),
 	DIRECTIVE("propagation-error-behavior", WORD("ignore, panic, panic-on-replicas", "ignore"),
-		  READ(propagation_error_behavior)),
+		  READ_AS(propagation_error_behavior, PROPAGATION_IGNORE, PROPAGATION_PANIC,
+			  PROPAGATION_PANIC_ON_REPLICAS)),
 	DIRECTIVE("min-replicas-to-write", ALIAS("min-slaves-to-write"), NUMBER(0, INT_MAX, "0"),
 		  READ(min_replicas_to_write)),
 	DIRECTIVE("min-replicas-max-lag", ALIAS("min-slaves-max-lag"), NUMBER(0, INT_MAX, "10"),
@@ -449,7 +465,8 @@ const struct directive config_table[] = {
 		  ONLY("0", "clients and nodes are given the same endpoint: use "
 			    "cluster-announce-tls-port")),
 	DIRECTIVE("cluster-preferred-endpoint-type", WORD("ip, hostname, unknown-endpoint", "ip"),
-		  READ(cluster_preferred_endpoint_type)),
+		  READ_AS(cluster_preferred_endpoint_type, PREFER_IP, PREFER_HOSTNAME,
+			  PREFER_UNKNOWN_ENDPOINT)),
 	DIRECTIVE("cluster-replica-validity-factor", ALIAS("cluster-slave-validity-factor"),
 		  NUMBER(0, INT_MAX, "10"), READ(cluster_replica_validity_factor)),
 	DIRECTIVE("cluster-migration-barrier", NUMBER(0, INT_MAX, "1"),
@@ -492,11 +509,12 @@ const struct directive config_table[] = {
 	DIRECTIVE("slot-migration-max-failover-repl-bytes", MEMORY(-1, "0"),
 		  READ(slot_migration_failover_bytes)),
 	DIRECTIVE("cluster-config-save-behavior", WORD("sync, best-effort", "best-effort"),
-		  READ(cluster_config_save_behavior)),
+		  READ_AS(cluster_config_save_behavior, CONFIG_SAVE_SYNC, CONFIG_SAVE_BEST_EFFORT)),
 	DIRECTIVE("cluster-message-gossip-perc", NUMBER(1, 100, "10"),
 		  READ(cluster_message_gossip_perc)),
 	DIRECTIVE("cluster-secret-rights", WORD("none, migration, all", "migration"),
-		  READ(cluster_secret_rights)),
+		  READ_AS(cluster_secret_rights, SECRET_RIGHTS_NONE, SECRET_RIGHTS_MIGRATION,
+			  SECRET_RIGHTS_ALL)),
 	DIRECTIVE("cluster-restart-handover", YES_NO("yes"), READ(cluster_restart_handover)),
 	DIRECTIVE("cluster-fast-suspicion", YES_NO("yes"), READ(cluster_fast_suspicion)),
 	DIRECTIVE("cluster-fast-election", YES_NO("yes"), READ(cluster_fast_election)),

@@ -68,6 +68,8 @@ struct directive {
 	int64_t min, max;
 	const char *initial;
 	const char *words; /* of KIND_WORD: separated by ", " */
+	const int *values; /* what its field holds for each of the words */
+	unsigned value_count;
 	/* The accepted values, separated by '|'; CONFIG GET shows the first. NULL accepts any. */
 	const char *harmless;
 	const char *note;

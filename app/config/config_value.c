@@ -10,6 +10,7 @@
 #include "app/config/config_table.h"
 #include "app/config/proc_title.h"
 #include "app/config/slot_metrics.h"
+#include "proto/base/assert.h"
 #include "proto/base/number.h"
 
 enum { HZ_MIN = 1, HZ_MAX = 500 };
@@ -63,21 +64,16 @@ config_next_word(const char *at, char *word, size_t size)
 	return at + len;
 }
 
-/* Finds value among the row's words, ignoring case, and copies the row's spelling. */
-static enum config_result
-take_word(const struct directive *row, const char *value, char word[CONFIG_WORD_MAX], char *error)
+/* Copies the row's word with this index. Returns false if it has fewer. */
+static bool
+word_at(const struct directive *row, unsigned index, char word[CONFIG_WORD_MAX])
 {
-	for (const char *at = row->words; at != NULL; at = strchr(at, ',')) {
-		at += strspn(at, ", ");
-		size_t len = strcspn(at, ",");
-		if (strlen(value) != len || strncasecmp(at, value, len) != 0)
-			continue;
-		snprintf(word, CONFIG_WORD_MAX, "%.*s", (int)len, at);
-		return CONFIG_OK;
-	}
-	snprintf(error, CONFIG_ERROR_MAX, "argument(s) must be one of the following: %s",
-		 row->words);
-	return CONFIG_BAD_VALUE;
+	const char *at = row->words;
+	for (unsigned i = 0; i <= index && at != NULL; i++)
+		at = config_next_word(at, word, CONFIG_WORD_MAX);
+	if (at != NULL)
+		word[strcspn(word, ",")] = '\0';
+	return at != NULL;
 }
 
 static enum config_result
@@ -323,6 +319,26 @@ text_is_valid(const struct directive *row, const char *value, char *error)
 	return row->kind != KIND_OOM_SCORES || oom_scores_are_valid(value, error);
 }
 
+/* Finds value among the row's words, ignoring case. Stores the word's value in the row's field, or
+ * else the row's spelling as text. */
+static enum config_result
+take_word(const struct directive *row, const char *value, void *at, size_t size, char *error)
+{
+	char word[CONFIG_WORD_MAX];
+	for (unsigned i = 0; word_at(row, i, word); i++) {
+		if (strcasecmp(word, value) != 0)
+			continue;
+		if (row->size == 0)
+			return store_text(at, size, word, error);
+		ASSERT(i < row->value_count && size == sizeof(int)); /* READ_AS() */
+		store_number(at, size, row->values[i]);
+		return CONFIG_OK;
+	}
+	snprintf(error, CONFIG_ERROR_MAX, "argument(s) must be one of the following: %s",
+		 row->words);
+	return CONFIG_BAD_VALUE;
+}
+
 enum config_result
 config_take(struct config *config, const struct directive *row, const char *value,
 	    char error[CONFIG_ERROR_MAX])
@@ -330,7 +346,6 @@ config_take(struct config *config, const struct directive *row, const char *valu
 	struct config_entry *entry = &config->entries[row - config_table];
 	void *at = row->size > 0 ? (char *)config + row->offset : entry->text;
 	size_t size = row->size > 0 ? row->size : sizeof(entry->text);
-	char word[CONFIG_WORD_MAX];
 	int64_t n;
 	if (row->kind >= KIND_NETWORK)
 		return config_take_special(config, row, value, error);
@@ -353,10 +368,8 @@ config_take(struct config *config, const struct directive *row, const char *valu
 			snprintf(at, size, "%" PRId64, n);
 		return result;
 	}
-	if (row->kind == KIND_WORD) {
-		enum config_result result = take_word(row, value, word, error);
-		return result == CONFIG_OK ? store_text(at, size, word, error) : result;
-	}
+	if (row->kind == KIND_WORD)
+		return take_word(row, value, at, size, error);
 	if (!text_is_valid(row, value, error))
 		return CONFIG_BAD_VALUE;
 	if (row->kind == KIND_PERCENTILES)
@@ -376,6 +389,15 @@ show_secret(struct span secret, char value[CONFIG_VALUE_MAX])
 	value[len] = '\0';
 }
 
+static void
+show_word(const struct directive *row, int64_t n, char value[CONFIG_VALUE_MAX])
+{
+	unsigned i = 0;
+	while (i + 1 < row->value_count && row->values[i] != n)
+		i++;
+	word_at(row, i, value);
+}
+
 void
 config_show(const struct config *config, const struct directive *row, char value[CONFIG_VALUE_MAX])
 {
@@ -386,6 +408,8 @@ config_show(const struct config *config, const struct directive *row, char value
 		config_show_special(config, row, value);
 	else if (row->kind == KIND_SECRET)
 		show_secret(config_secret_bytes(at), value);
+	else if (row->kind == KIND_WORD)
+		show_word(row, load_number(at, row->size), value);
 	else if (row->kind == KIND_BOOL)
 		snprintf(value, CONFIG_VALUE_MAX, "%s", *(const bool *)at ? "yes" : "no");
 	else if ((row->flags & PERCENT) && load_number(at, row->size) < 0)

@@ -4,6 +4,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "app/config/choices.h"
 #include "app/config/save_points.h"
 #include "app/config/tls_values.h"
 #include "app/store/evict.h"
@@ -13,7 +14,7 @@
 /* These are buffer sizes, including the terminating zero. */
 #define CONFIG_FILE_PATH_MAX 512  /* of the file itself */
 #define CONFIG_TEXT_MAX      256  /* value of a text directive */
-#define CONFIG_WORD_MAX      24   /* value that is one of a few words */
+#define CONFIG_WORD_MAX      24   /* one word of a value */
 #define CONFIG_VALUE_MAX     1024 /* any value */
 #define CONFIG_ERROR_MAX     160
 #define CONFIG_WARNING_MAX   320
@@ -66,7 +67,7 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	uint32_t maxclients_at_start; /* the node has memory for so many; 0 until CONFIG SET */
 	uint32_t timeout_s, tcp_keepalive_s;
 	char interface[CONFIG_TEXT_MAX]; /* the kernel's, which the node shares; empty: none */
-	char xdp_mode[CONFIG_WORD_MAX];
+	enum xdp_mode xdp_mode;
 	char device[CONFIG_TEXT_MAX]; /* EAL's name of the port; empty: the first one */
 	uint16_t vlan;                /* 0: frames have no tag */
 	uint32_t mtu;
@@ -111,17 +112,19 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	/* security */
 	struct config_secret requirepass;
 	enum default_user default_user;
-	char aclfile[CONFIG_TEXT_MAX], acl_pubsub_default[CONFIG_WORD_MAX];
+	char aclfile[CONFIG_TEXT_MAX];
+	enum pubsub_default acl_pubsub_default;
 	struct config_secret user_lines, renames; /* config_lines.h */
 	/* The users in the format of an ACL file, on their way from or to a file. */
 	struct config_secret users_text;
 	bool protected_mode; /* unlike in Redis, on by default only with interface */
-	char enable_debug_command[CONFIG_WORD_MAX], enable_protected_configs[CONFIG_WORD_MAX];
+	enum enabled_for enable_debug_command, enable_protected_configs;
 	/* cluster; see cluster/RULES.md I, and struct cluster_config for our own directives */
 	bool cluster_enabled;
 	uint16_t cluster_port; /* 0: port + 10000 */
 	char cluster_config_file[CONFIG_TEXT_MAX];
-	char cluster_config_save_behavior[CONFIG_WORD_MAX], cluster_secret_rights[CONFIG_WORD_MAX];
+	enum config_save cluster_config_save_behavior;
+	enum secret_rights cluster_secret_rights;
 	uint32_t cluster_message_gossip_perc;
 	char cluster_slot_stats[CONFIG_TEXT_MAX]; /* slot_metrics.h */
 	/* atomic slot migration: Valkey's directives, then those of Redis */
@@ -134,7 +137,7 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	char cluster_announce_ip[CONFIG_TEXT_MAX], cluster_announce_hostname[CONFIG_TEXT_MAX];
 	/* 0: the real one */
 	uint16_t cluster_announce_port, cluster_announce_tls_port, cluster_announce_bus_port;
-	char cluster_preferred_endpoint_type[CONFIG_WORD_MAX];
+	enum preferred_endpoint cluster_preferred_endpoint_type;
 	uint32_t cluster_replica_validity_factor, cluster_migration_barrier;
 	bool cluster_allow_replica_migration, cluster_require_full_coverage;
 	bool cluster_replica_no_failover, cluster_allow_reads_when_down;
@@ -163,7 +166,8 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	uint32_t min_replicas_to_write, min_replicas_max_lag_s;
 	uint32_t replica_priority;
 	bool replica_announced;
-	char repl_diskless_load[CONFIG_WORD_MAX], propagation_error_behavior[CONFIG_WORD_MAX];
+	enum diskless_load repl_diskless_load;
+	enum propagation_error propagation_error_behavior;
 	/* TLS */
 	bool tls_replication, tls_cluster;
 	struct tls_values tls;
@@ -172,22 +176,23 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	/* EAL's arguments, separated by blanks, so that a file is enough to start a node. */
 	char eal_args[CONFIG_VALUE_MAX];
 	bool daemonize, set_proc_title;
-	char supervised[CONFIG_WORD_MAX]; /* no, systemd, auto */
+	enum supervised supervised;
 	char pidfile[CONFIG_TEXT_MAX], logfile[CONFIG_TEXT_MAX],
 		proc_title_template[CONFIG_TEXT_MAX];
 	bool syslog_enabled;
-	char syslog_ident[CONFIG_TEXT_MAX], syslog_facility[CONFIG_WORD_MAX];
+	char syslog_ident[CONFIG_TEXT_MAX];
+	int syslog_facility; /* LOG_USER, or LOG_LOCAL0 to LOG_LOCAL7 */
 	/* files and logs */
 	char dir[CONFIG_TEXT_MAX], dbfilename[CONFIG_TEXT_MAX];
 	/* At start: where the earlier dir lines lead. A relative dir continues from there. */
 	char dir_before[CONFIG_FILE_PATH_MAX];
 	struct save_points save_points;
 	bool stop_writes_on_bgsave_error, rdb_del_sync_files, rdb_compression, rdb_skip_module_aux;
-	char rdb_field_ttl_format[CONFIG_WORD_MAX]; /* "auto", "valkey" or "redis" */
+	enum field_ttl_format rdb_field_ttl_format;
 	bool appendonly, aof_load_truncated, aof_use_rdb_preamble, aof_timestamp_enabled;
 	bool aof_disable_auto_gc, aof_write_before_reply, replica_ignore_disk_write_errors;
 	char appendfilename[CONFIG_TEXT_MAX], appenddirname[CONFIG_TEXT_MAX];
-	char appendfsync[CONFIG_WORD_MAX];
+	enum aof_policy appendfsync;
 	uint32_t auto_aof_rewrite_percentage; /* 0: no automatic rewrite */
 	uint64_t auto_aof_rewrite_min_size, aof_load_corrupt_tail_max_size;
 	/* For tests: microseconds per key. A negative value -n means 1 microsecond per n keys. */
@@ -195,8 +200,9 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	uint32_t watchdog_period_ms; /* 0: stalled data lcores are not logged */
 	uint32_t shutdown_timeout_s;
 	unsigned shutdown_on_sigint, shutdown_on_sigterm; /* enum shutdown_word; 0: default */
-	char loglevel[CONFIG_WORD_MAX], log_format[CONFIG_WORD_MAX];
-	char log_timestamp_format[CONFIG_WORD_MAX];
+	enum log_level loglevel;
+	enum log_format log_format;
+	enum log_time log_timestamp_format;
 	char availability_zone[CONFIG_TEXT_MAX];
 	bool import_mode;
 	/* With these, such deletions are fed as UNLINK, which stock replicas free in a thread. */

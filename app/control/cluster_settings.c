@@ -1,6 +1,5 @@
 /* app/control/cluster_settings.c - translates directives (RULES.md I) to struct cluster_config. */
 #include <stdio.h>
-#include <string.h>
 
 #include "app/control/cluster_node_state.h"
 #include "proto/base/address.h"
@@ -9,11 +8,11 @@
 #define BLACKLIST_TTL_S            60
 
 static enum endpoint_type
-endpoint_type(const char *word)
+endpoint_type(enum preferred_endpoint preferred)
 {
-	if (strcmp(word, "hostname") == 0)
+	if (preferred == PREFER_HOSTNAME)
 		return ENDPOINT_HOSTNAME;
-	return strcmp(word, "unknown-endpoint") == 0 ? ENDPOINT_UNKNOWN : ENDPOINT_IP;
+	return preferred == PREFER_UNKNOWN_ENDPOINT ? ENDPOINT_UNKNOWN : ENDPOINT_IP;
 }
 
 static uint16_t

@@ -3,7 +3,6 @@
 #include "app/control/publish.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include "app/config/config.h"
 #include "app/store/slot_table.h"
@@ -67,11 +66,11 @@ keeps_all(uint32_t old, uint32_t new)
 static void
 endpoint_text(const struct node *n, const struct config *config, char text[SLOT_ENDPOINT_MAX])
 {
-	const char *type = config->cluster_preferred_endpoint_type;
+	enum preferred_endpoint type = config->cluster_preferred_endpoint_type;
 	const char *host = n->ip;
-	if (strcmp(type, "hostname") == 0)
+	if (type == PREFER_HOSTNAME)
 		host = n->hostname[0] != '\0' ? n->hostname : "?";
-	else if (strcmp(type, "unknown-endpoint") == 0)
+	else if (type == PREFER_UNKNOWN_ENDPOINT)
 		host = "";
 	snprintf(text, SLOT_ENDPOINT_MAX, "%.*s:%u", BUS_NAME_MAX, host,
 		 node_client_port(n, config->tls_cluster));

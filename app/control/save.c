@@ -13,7 +13,6 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #include <rte_errno.h>
@@ -249,7 +248,7 @@ landed(struct cluster_node *node)
 	}
 	s->dirty = true;
 	counter_add(&node->counters.saves_failed, 1);
-	if (strcmp(node->of.config->cluster_config_save_behavior, "sync") == 0) {
+	if (node->of.config->cluster_config_save_behavior == CONFIG_SAVE_SYNC) {
 		log_warning(
 			"Fatal: can't update cluster config file. %s cannot be written (%s), and "
 			"cluster-config-save-behavior is sync",

@@ -12,7 +12,6 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
-#include <strings.h>
 #include <syslog.h>
 #include <time.h>
 #include <unistd.h>
@@ -27,15 +26,14 @@
 #define LOG_FLUSH_MS   5000
 
 static const struct {
-	const char *word;
 	uint32_t rte_level;
 	int priority; /* syslog's */
 } levels[] = {
-	{"debug",   RTE_LOG_DEBUG,   LOG_DEBUG  },
-        {"verbose", RTE_LOG_INFO,    LOG_INFO   },
-	{"notice",  RTE_LOG_NOTICE,  LOG_NOTICE },
-        {"warning", RTE_LOG_WARNING, LOG_WARNING},
-	{"nothing", RTE_LOG_EMERG,   LOG_EMERG  },
+	[LEVEL_DEBUG] = {RTE_LOG_DEBUG,   LOG_DEBUG  },
+	[LEVEL_VERBOSE] = {RTE_LOG_INFO,    LOG_INFO   },
+	[LEVEL_NOTICE] = {RTE_LOG_NOTICE,  LOG_NOTICE },
+	[LEVEL_WARNING] = {RTE_LOG_WARNING, LOG_WARNING},
+	[LEVEL_NOTHING] = {RTE_LOG_EMERG,   LOG_EMERG  },
 };
 
 struct log_record {
@@ -66,18 +64,12 @@ log_state(void)
 }
 
 void
-log_configure(const char *level, const char *format, const char *time)
+log_configure(enum log_level level, enum log_format format, enum log_time time)
 {
 	struct log_state *state = log_state();
-	state->format = strcmp(format, "json") == 0     ? LOG_JSON
-			: strcmp(format, "logfmt") == 0 ? LOG_LOGFMT
-							: LOG_LEGACY;
-	state->time = strcmp(time, "iso8601") == 0        ? LOG_TIME_ISO8601
-		      : strcmp(time, "milliseconds") == 0 ? LOG_TIME_MILLISECONDS
-							  : LOG_TIME_LEGACY;
-	for (unsigned i = 0; i < sizeof(levels) / sizeof(levels[0]); i++)
-		if (strcasecmp(level, levels[i].word) == 0)
-			rte_log_set_level(RTE_LOGTYPE_USER1, levels[i].rte_level);
+	state->format = format;
+	state->time = time;
+	rte_log_set_level(RTE_LOGTYPE_USER1, levels[level].rte_level);
 }
 
 void
@@ -112,14 +104,11 @@ log_to_file(const char *path)
 }
 
 void
-log_to_syslog(const char *ident, const char *facility)
+log_to_syslog(const char *ident, int facility)
 {
 	struct log_state *state = log_state();
-	int code = LOG_USER;
-	if (strncasecmp(facility, "local", 5) == 0 && facility[5] >= '0' && facility[5] <= '7')
-		code = (16 + facility[5] - '0') << 3; /* LOG_LOCAL0 to LOG_LOCAL7 */
 	snprintf(state->ident, sizeof(state->ident), "%s", ident);
-	openlog(state->ident, LOG_PID | LOG_NDELAY | LOG_NOWAIT, code);
+	openlog(state->ident, LOG_PID | LOG_NDELAY | LOG_NOWAIT, facility);
 	atomic_store(&state->syslog, true);
 }
 

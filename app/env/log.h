@@ -8,15 +8,17 @@
 #pragma once
 #include <stdbool.h>
 
+#include "app/config/choices.h"
+
 /* Takes the values of loglevel, log-format and log-timestamp-format. */
-void log_configure(const char *level, const char *format, const char *time);
+void log_configure(enum log_level level, enum log_format format, enum log_time time);
 /* Sets the letter after the process id: S for a replica, else M. */
 void log_set_role(bool replica);
 /* Appends to this file instead of standard output. The file is opened for each line, as
  * redis-server does, so it may be renamed at any time. Returns 0 or negative errno. */
 int log_to_file(const char *path);
-/* Writes our lines to syslog as well. facility: "user", "local0" to "local7". */
-void log_to_syslog(const char *ident, const char *facility);
+/* Writes our lines to syslog as well. facility is one of syslog(3), such as LOG_USER. */
+void log_to_syslog(const char *ident, int facility);
 /* From now on a helper thread writes the lines, in their order, and no caller waits for the disk.
  * Lines that find its queue full are dropped, and their number is logged. Further calls do nothing.
  * Returns 0 or negative errno. */

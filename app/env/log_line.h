@@ -4,13 +4,11 @@
 #include <stddef.h>
 #include <time.h>
 
+#include "app/config/choices.h"
+
 #define LOG_TEXT_MAX 768
 /* JSON writes a control character as 6 bytes. */
 #define LOG_LINE_MAX (6 * LOG_TEXT_MAX + 160)
-
-enum log_level { LEVEL_DEBUG, LEVEL_VERBOSE, LEVEL_NOTICE, LEVEL_WARNING };
-enum log_format { LOG_LEGACY, LOG_LOGFMT, LOG_JSON };
-enum log_time { LOG_TIME_LEGACY, LOG_TIME_ISO8601, LOG_TIME_MILLISECONDS };
 
 struct log_event {
 	int pid;

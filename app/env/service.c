@@ -35,13 +35,13 @@ notify(const struct service *service, const char *state)
 }
 
 enum supervision
-service_supervise(struct service *service, const char *mode)
+service_supervise(struct service *service, enum supervised mode)
 {
 	struct timeval wait = {.tv_usec = NOTIFY_WAIT_US};
 	const char *name = secure_getenv("NOTIFY_SOCKET");
-	bool asked = strcmp(mode, "systemd") == 0;
+	bool asked = mode == SUPERVISED_SYSTEMD;
 	*service = (struct service){.fd = -1};
-	if (!asked && (strcmp(mode, "auto") != 0 || name == NULL))
+	if (!asked && (mode != SUPERVISED_AUTO || name == NULL))
 		return SUPERVISION_NONE;
 	if (name == NULL)
 		return SUPERVISION_NO_SOCKET;

@@ -11,6 +11,8 @@
 #include <sys/socket.h>
 #include <sys/un.h>
 
+#include "app/config/choices.h"
+
 #define SERVICE_PATH_MAX  512
 #define SERVICE_TITLE_MAX 128
 
@@ -30,9 +32,8 @@ struct service {
 	int starter;                     /* pipe to the process that waits until we have started */
 };
 
-/* Initializes service, so it comes before the other functions. mode is the directive "supervised":
- * no, systemd or auto. */
-enum supervision service_supervise(struct service *service, const char *mode);
+/* Initializes service, so it comes before the other functions. */
+enum supervision service_supervise(struct service *service, enum supervised mode);
 /* state: lines of sd_notify(3), "READY=1\nSTATUS=...". service may be NULL. */
 void service_notify(const struct service *service, const char *state);
 /* Continues in a new background process. The old process waits: its exit status is 0 when the new

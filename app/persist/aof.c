@@ -94,14 +94,6 @@ is_dormant(const struct aof *aof)
 	       !snapshot_file_is_busy(&aof->rewrite.file);
 }
 
-static enum aof_policy
-policy_of(const struct config *config)
-{
-	if (strcmp(config->appendfsync, "always") == 0)
-		return AOF_SYNC_ALWAYS;
-	return strcmp(config->appendfsync, "no") == 0 ? AOF_SYNC_NO : AOF_SYNC_EVERYSEC;
-}
-
 static int
 current_error(const struct aof *aof)
 {
@@ -115,7 +107,7 @@ apply_settings(const struct persist_lcore *l)
 	const struct config *config = server_config(l->server);
 	struct aof *aof = l->node->aof;
 	bool is_bound = aof->whole.state != AOF_CLAIM_NONE; /* aof_claim.h K2 */
-	enum aof_policy policy = is_bound ? AOF_SYNC_ALWAYS : policy_of(config);
+	enum aof_policy policy = is_bound ? AOF_SYNC_ALWAYS : config->appendfsync;
 	bool on = aof->state == AOF_ON, holds = is_bound || (on && policy == AOF_SYNC_ALWAYS);
 	bool is_replica = (group_mode(l->node->group) & SLOT_MODE_REPLICA) != 0;
 	atomic_store(&aof->writer.stamps, config->aof_timestamp_enabled);
@@ -410,7 +402,7 @@ follow_config(struct persist_lcore *l)
 	aof->clean_due |= aof->keeps_history && !config->aof_disable_auto_gc;
 	aof->settling |= can_clean(aof);
 	aof->keeps_history = config->aof_disable_auto_gc;
-	aof->wants_always = policy_of(config) == AOF_SYNC_ALWAYS;
+	aof->wants_always = config->appendfsync == AOF_SYNC_ALWAYS;
 	aof->config_version = config->version;
 }
 

@@ -25,6 +25,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "app/config/choices.h"
 #include "app/env/disk.h"
 #include "app/env/idle.h"
 #include "app/persist/aof_claim.h"
@@ -37,8 +38,6 @@
 #define AOF_BEHIND_MAX ((uint64_t)64 << 20)
 
 struct persist;
-
-enum aof_policy { AOF_SYNC_EVERYSEC, AOF_SYNC_ALWAYS, AOF_SYNC_NO };
 
 enum aof_order_kind {
 	AOF_ORDER_OPEN,    /* aof_folder_open(), after a load */

@@ -70,7 +70,7 @@ version_for(const struct persist_lcore *l, enum snapshot_reader reader)
 	struct keyspace_sums keys = keyspace_sums(server_keys(l->server));
 	enum rdb_version for_ttls = rdb_field_ttl_version(l->server);
 	if (reader == SNAPSHOT_FOR_UNKNOWN &&
-	    strcmp(server_config(l->server)->rdb_field_ttl_format, "redis") != 0)
+	    server_config(l->server)->rdb_field_ttl_format != FIELD_TTL_REDIS)
 		return RDB_VERSION_WRITTEN;
 	if (keys.extended_streams > 0 && reader != SNAPSHOT_FOR_VALKEY_9)
 		return RDB_VERSION_NEWEST;

@@ -2,8 +2,6 @@
  * handshake, so the lcore only compares names. */
 #include "app/serve/certificate_user.h"
 
-#include <string.h>
-
 #include "app/net/conn_layer.h"
 #include "app/server/stats/acl_log.h"
 #include "app/server/users.h"
@@ -13,10 +11,10 @@ certificate_user_authenticate(struct server *server, struct session *session,
 			      const struct conn *conn)
 {
 	const struct tls_values *tls = &server_config(server)->tls;
-	const char *field = tls->auth_clients_user;
-	if (!session_uses_tls(session) || strcmp(field, "off") == 0)
+	enum tls_user field = tls->auth_clients_user;
+	if (!session_uses_tls(session) || field == TLS_USER_OFF)
 		return;
-	enum peer_name kind = strcmp(field, "URI") == 0 ? PEER_URI : PEER_COMMON_NAME;
+	enum peer_name kind = field == TLS_USER_URI ? PEER_URI : PEER_COMMON_NAME;
 	struct acl_event event = {.reason = ACL_DENIED_CERTIFICATE, .object = SPAN("")};
 	struct span name;
 	for (unsigned cursor = 0; conn_next_peer_name(conn, kind, &cursor, &name);) {

@@ -50,10 +50,10 @@ session_shown_address(const struct server *server, const struct session *session
 }
 
 bool
-session_is_enabled(const struct session *session, const char *no_yes_or_local)
+session_is_enabled(const struct session *session, enum enabled_for enabled)
 {
-	return strcmp(no_yes_or_local, "yes") == 0 ||
-	       (strcmp(no_yes_or_local, "local") == 0 && session_is_local(session));
+	return enabled == ENABLED_FOR_ALL ||
+	       (enabled == ENABLED_FOR_LOCAL && session_is_local(session));
 }
 
 bool

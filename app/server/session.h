@@ -9,6 +9,7 @@
 #include <stdint.h>
 #include <sys/queue.h>
 
+#include "app/config/choices.h"
 #include "proto/base/address.h"
 #include "proto/base/span.h"
 #include "proto/base/transport.h"
@@ -188,7 +189,7 @@ void session_open_local(struct server *server, struct session *session, uint64_t
 const char *session_shown_address(const struct server *server, const struct session *session,
 				  const char *address, char text[SESSION_PATH_MAX]);
 /* Returns whether an enable-* directive with this value allows something to the session. */
-bool session_is_enabled(const struct session *session, const char *no_yes_or_local);
+bool session_is_enabled(const struct session *session, enum enabled_for enabled);
 /* Sets one of a session's names to a copy of to, or to NULL if that is empty. Without memory
  * it returns false and keeps the old name. */
 bool session_rename(struct server *server, char **name, struct span to);

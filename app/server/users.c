@@ -2,8 +2,6 @@
  * one pass over the clients, and saves reference counts on the path of every command. */
 #include "app/server/users.h"
 
-#include <string.h>
-
 #include "app/acl/check.h"
 #include "app/server/server_internal.h"
 #include "proto/base/assert.h"
@@ -107,13 +105,13 @@ users_authenticate(struct session *session, const struct acl_user *user)
 bool
 users_authenticate_node(const struct server *server, struct session *session, struct span secret)
 {
-	const char *rights = server->config.cluster_secret_rights;
-	if (strcmp(rights, "none") == 0 || server->hooks.migration.knows_secret == NULL ||
+	enum secret_rights rights = server->config.cluster_secret_rights;
+	if (rights == SECRET_RIGHTS_NONE || server->hooks.migration.knows_secret == NULL ||
 	    !server->hooks.migration.knows_secret(server->hooks.migration.owner, secret))
 		return false;
 	users_authenticate(session, server->group->importing_node);
 	ASSERT(session->flags & SESSION_RESTRICTED);
-	if (strcmp(rights, "all") == 0) {
+	if (rights == SECRET_RIGHTS_ALL) {
 		session->user = NULL;
 		session->flags &= ~(uint32_t)SESSION_RESTRICTED;
 	}

@@ -124,7 +124,7 @@ trust_authorities(const struct loader *l, SSL_CTX *ctx)
 	const char *file = tls_path(l->source, tls->ca_cert_file, file_path);
 	const char *dir = tls_path(l->source, tls->ca_cert_dir, dir_path);
 	if (file == NULL && dir == NULL)
-		return (strcmp(tls->auth_clients, "no") == 0 && !l->source->verifies_nodes) ||
+		return (tls->auth_clients == TLS_AUTH_NO && !l->source->verifies_nodes) ||
 		       refuse(l,
 			      "Either tls-ca-cert-file or tls-ca-cert-dir must be specified when "
 			      "tls-cluster, tls-replication or tls-auth-clients are enabled!");
@@ -203,11 +203,11 @@ configure_client(const struct loader *l, SSL_CTX *ctx)
 }
 
 static int
-verify_flags(const char *auth_clients)
+verify_flags(enum tls_auth auth_clients)
 {
-	if (strcmp(auth_clients, "no") == 0)
+	if (auth_clients == TLS_AUTH_NO)
 		return SSL_VERIFY_NONE;
-	if (strcmp(auth_clients, "optional") == 0)
+	if (auth_clients == TLS_AUTH_OPTIONAL)
 		return SSL_VERIFY_PEER;
 	return SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
 }
@@ -395,7 +395,8 @@ tls_context_begin(struct tls_context *context, enum tls_role role)
 {
 	pthread_mutex_lock(&context->lock);
 	SSL *ssl = SSL_new(role == TLS_CONNECTS ? context->client : context->server);
-	int verify = role == TLS_ACCEPTS_CLIENT ? context->verify_clients : verify_flags("yes");
+	int verify =
+		role == TLS_ACCEPTS_CLIENT ? context->verify_clients : verify_flags(TLS_AUTH_YES);
 	pthread_mutex_unlock(&context->lock);
 	if (ssl == NULL) {
 		ERR_clear_error();

@@ -51,12 +51,12 @@ take_secret_for_best(const SSL *ssl, const char *line)
 }
 
 void
-own_records_configure(SSL_CTX *ctx, const char *mode)
+own_records_configure(SSL_CTX *ctx, enum tls_records mode)
 {
-	if (strcmp(mode, "openssl") == 0 || EVP_default_properties_is_fips_enabled(NULL))
+	if (mode == TLS_RECORDS_OPENSSL || EVP_default_properties_is_fips_enabled(NULL))
 		return;
-	SSL_CTX_set_keylog_callback(ctx, strcmp(mode, "evp") == 0 ? take_secret_for_evp
-								  : take_secret_for_best);
+	SSL_CTX_set_keylog_callback(ctx, mode == TLS_RECORDS_EVP ? take_secret_for_evp
+								 : take_secret_for_best);
 }
 
 static void /* NOLINTNEXTLINE(readability-function-size): OpenSSL decides the parameters */

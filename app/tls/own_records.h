@@ -5,6 +5,7 @@
  * negotiated max_fragment_length, and all of them if OpenSSL is in FIPS mode.
  */
 #pragma once
+#include "app/config/tls_values.h"
 #include "app/tls/cipher.h"
 
 struct ssl_ctx_st;
@@ -17,7 +18,7 @@ struct own_records {
 };
 
 /* Applies a value of the directive tls-records to a context. */
-void own_records_configure(struct ssl_ctx_st *ctx, const char *mode);
+void own_records_configure(struct ssl_ctx_st *ctx, enum tls_records mode);
 /* Watches the handshake of ssl. *own must be zeroed, and must not move. */
 void own_records_begin(struct own_records *own, struct ssl_st *ssl);
 /* Call this when the handshake is complete. If it returns true, the records are ready, and the

@@ -62,7 +62,7 @@ open_desk(void)
 		return desk;
 	desk = calloc(1, sizeof(*desk));
 	ASSERT(desk != NULL && config_init(&config));
-	snprintf(config.enable_debug_command, CONFIG_WORD_MAX, "yes");
+	config.enable_debug_command = ENABLED_FOR_ALL;
 	allocator_init_libc(&desk->allocator);
 	struct server_options options = {.commands = redis_commands(),
 					 .config = &config,

@@ -30,9 +30,9 @@
 enum rdb_version
 rdb_field_ttl_version(struct server *server)
 {
-	const char *format = server_config(server)->rdb_field_ttl_format;
-	bool redis = strcmp(format, "auto") == 0 ? server_group(server)->from_redis
-						 : strcmp(format, "redis") == 0;
+	enum field_ttl_format format = server_config(server)->rdb_field_ttl_format;
+	bool redis = format == FIELD_TTL_AUTO ? server_group(server)->from_redis
+					      : format == FIELD_TTL_REDIS;
 	return redis ? RDB_VERSION_FIELD_TTLS : RDB_VERSION_VALKEY;
 }
 

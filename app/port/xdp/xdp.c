@@ -95,11 +95,11 @@ suits_native(const struct interface *interface)
 }
 
 static bool
-attach(struct xdp *xdp, const char *mode, char error[XDP_ERROR_MAX])
+attach(struct xdp *xdp, enum xdp_mode mode, char error[XDP_ERROR_MAX])
 {
 	const struct interface *interface = &xdp->interface;
-	bool automatic = strcmp(mode, "auto") == 0;
-	xdp->is_native = automatic ? suits_native(interface) : strcmp(mode, "native") == 0;
+	bool automatic = mode == XDP_MODE_AUTO;
+	xdp->is_native = automatic ? suits_native(interface) : mode == XDP_MODE_NATIVE;
 	int rc = xdp_program_attach(&xdp->program, interface->index, xdp->is_native);
 	if (rc < 0 && xdp->is_native && rc != -EBUSY && rc != -EEXIST && rc != -EPERM) {
 		snprintf(error, XDP_ERROR_MAX,

@@ -11,6 +11,7 @@
  * wake a sleeping lcore, and needs an lcore's queue for each queue of the NIC.
  */
 #pragma once
+#include "app/config/choices.h"
 #include "app/env/interface.h"
 #include "app/port/xdp/claims.h"
 #include "app/port/xdp/neighbours.h"
@@ -24,7 +25,7 @@
 struct xdp_settings { /* from the configuration */
 	struct interface interface;
 	struct networks networks;
-	const char *mode;      /* "auto", "native" or "generic" */
+	enum xdp_mode mode;
 	const uint16_t *ports; /* on which the node listens; 0 ends the list */
 };
 

@@ -63,7 +63,7 @@ forgive(void *repl_lcore, const struct call *call, const char *error)
 	stream_failure_note(&l->node->stream_failure, call->argv[0],
 			    span_of(l->sync->applier.error));
 	/* As in Redis, a writable replica may differ from its primary on purpose. */
-	if (config->replica_read_only && strcmp(config->propagation_error_behavior, "ignore") != 0)
+	if (config->replica_read_only && config->propagation_error_behavior != PROPAGATION_IGNORE)
 		atomic_store(&l->node->panics, true);
 	l->wakes_control = true;
 	if (refusal == STREAM_PASSED)

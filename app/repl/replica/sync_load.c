@@ -114,10 +114,10 @@ begin_payload(struct repl_lcore *l, const struct primary_values *announced)
 	if (s->by_mark)
 		memcpy(s->mark, announced->id.at, REPL_ID_LEN);
 	s->payload_size = announced->number;
-	const char *way = server_config(l->server)->repl_diskless_load;
+	enum diskless_load way = server_config(l->server)->repl_diskless_load;
 	bool has_keys = keyspace_count(server_keys(l->server)) > 0;
-	bool swaps = strcmp(way, "swapdb") == 0;
-	s->on_disk = strcmp(way, "disabled") == 0 || (has_keys && strcmp(way, "on-empty-db") == 0);
+	bool swaps = way == DISKLESS_SWAPDB;
+	s->on_disk = way == DISKLESS_DISABLED || (has_keys && way == DISKLESS_ON_EMPTY_DB);
 	bool keeps_old = (s->on_disk || swaps) && (has_keys || dataset_is_whole(&l->node->dataset));
 	log_payload(l, keeps_old && s->on_disk ? "to disk" : "to parser");
 	if (!keeps_old) {

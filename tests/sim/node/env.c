@@ -334,7 +334,7 @@ LOG_FUNCTION(log_warning)
 LOG_FUNCTION(env_say)
 
 void
-log_configure(const char *level, const char *format, const char *time)
+log_configure(enum log_level level, enum log_format format, enum log_time time)
 {
 	(void)level, (void)format, (void)time;
 }

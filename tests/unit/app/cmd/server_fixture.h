@@ -61,7 +61,7 @@ server_fixture_open_with(unsigned members, struct allocator *allocators)
 	ck_assert_ptr_nonnull(d);
 	allocator_init_libc(&d->allocator);
 	ck_assert(config_init(&d->config));
-	snprintf(d->config.enable_debug_command, CONFIG_WORD_MAX, "yes");
+	d->config.enable_debug_command = ENABLED_FOR_ALL;
 	d->group.count = members;
 	d->unix_ms = 1700000000000;
 	d->now_us = 1000000;

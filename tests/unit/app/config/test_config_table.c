@@ -100,6 +100,29 @@ START_TEST(every_field_has_room_for_its_range)
 }
 END_TEST
 
+START_TEST(every_word_is_shown_as_it_was_set)
+{
+	struct config config;
+	char word[CONFIG_WORD_MAX], shown[CONFIG_VALUE_MAX], error[CONFIG_ERROR_MAX];
+	ck_assert(config_init(&config));
+	for (const struct directive *row = config_table; row < config_table + config_table_count;
+	     row++) {
+		unsigned count = 0;
+		for (const char *at = row->words;
+		     at != NULL && (at = config_next_word(at, word, sizeof(word))) != NULL;
+		     count++) {
+			word[strcspn(word, ",")] = '\0';
+			ck_assert_int_eq(config_take(&config, row, word, error), CONFIG_OK);
+			config_show(&config, row, shown);
+			ck_assert_str_eq(shown, word);
+		}
+		ck_assert_msg(row->field == NULL || row->value_count == count,
+			      "%s: READ_AS() needs one value for each word", row->name);
+	}
+	config_free(&config);
+}
+END_TEST
+
 /* ---- the manual's page ---- */
 
 static void
@@ -174,5 +197,5 @@ main(int argc, char **argv)
 	}
 	return RUN_CASES("config_table", every_field_of_a_directive_is_read,
 			 what_no_code_reads_says_why, every_field_has_room_for_its_range,
-			 the_manual_has_the_current_table);
+			 every_word_is_shown_as_it_was_set, the_manual_has_the_current_table);
 }

@@ -66,7 +66,7 @@ read_file(const char *path, char *text, size_t size)
 
 START_TEST(systemd_is_told_at_the_socket_that_it_names)
 {
-	static const char *const modes[] = {"systemd", "auto"};
+	static const enum supervised modes[] = {SUPERVISED_SYSTEMD, SUPERVISED_AUTO};
 	struct folder folder;
 	struct service service;
 	make_folder(&folder, "notify");
@@ -94,7 +94,7 @@ START_TEST(an_abstract_socket_has_an_at_sign_in_front)
 	setenv("NOTIFY_SOCKET", name, 1);
 	name[0] = '\0';
 	int fd = listen_at(name, (size_t)len);
-	ck_assert_int_eq(service_supervise(&service, "systemd"), SUPERVISION_SYSTEMD);
+	ck_assert_int_eq(service_supervise(&service, SUPERVISED_SYSTEMD), SUPERVISION_SYSTEMD);
 	expect(fd, "STATUS=Pollis is loading...\n");
 	service_close(&service);
 	close(fd);
@@ -104,16 +104,17 @@ END_TEST
 START_TEST(without_a_supervisor_nothing_is_sent)
 {
 	static const struct {
-		const char *socket, *mode;
+		const char *socket;
+		enum supervised mode;
 		enum supervision expected;
 	} cases[] = {
-		{NULL,                  "no",      SUPERVISION_NONE     },
-		{"/tmp",                "no",      SUPERVISION_NONE     },
-		{NULL,                  "auto",    SUPERVISION_NONE     },
-		{NULL,                  "systemd", SUPERVISION_NO_SOCKET},
-		{"/nonexistent/notify", "systemd", SUPERVISION_NO_ANSWER},
-		{"relative",            "systemd", SUPERVISION_NO_ANSWER},
-		{"vsock:2:1234",        "auto",    SUPERVISION_NO_ANSWER},
+		{NULL,                  SUPERVISED_NO,      SUPERVISION_NONE     },
+		{"/tmp",                SUPERVISED_NO,      SUPERVISION_NONE     },
+		{NULL,                  SUPERVISED_AUTO,    SUPERVISION_NONE     },
+		{NULL,                  SUPERVISED_SYSTEMD, SUPERVISION_NO_SOCKET},
+		{"/nonexistent/notify", SUPERVISED_SYSTEMD, SUPERVISION_NO_ANSWER},
+		{"relative",            SUPERVISED_SYSTEMD, SUPERVISION_NO_ANSWER},
+		{"vsock:2:1234",        SUPERVISED_AUTO,    SUPERVISION_NO_ANSWER},
 	};
 	struct service service;
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
@@ -135,7 +136,7 @@ START_TEST(the_pid_file_is_there_until_the_end)
 	struct folder folder;
 	struct service service;
 	make_folder(&folder, "pid");
-	service_supervise(&service, "no");
+	service_supervise(&service, SUPERVISED_NO);
 	ck_assert_int_eq(service_write_pid(&service, "/nonexistent/pid"), -ENOENT);
 	ck_assert_int_eq(service_write_pid(&service, folder.file), 0);
 	read_file(folder.file, text, sizeof(text));

@@ -33,7 +33,7 @@ open_members(unsigned count)
 {
 	session_fixture_open_group(members, &group, count);
 	for (unsigned i = 0; i < count; i++)
-		strcpy(members[i].server->config.enable_debug_command, "yes");
+		members[i].server->config.enable_debug_command = ENABLED_FOR_ALL;
 }
 
 static void
@@ -289,7 +289,7 @@ replay(unsigned count)
 	open_members(count);
 	primary = members[0].server;
 	session_fixture_open(&replica, NULL, 0);
-	strcpy(replica.server->config.enable_debug_command, "yes");
+	replica.server->config.enable_debug_command = ENABLED_FOR_ALL;
 	replica.session.flags |= SESSION_PRIMARY;
 	server_set_time(replica.server, SESSION_FIXTURE_UNIX_MS, 0);
 	server_set_expiry_clock(replica.server, 0);

@@ -63,7 +63,7 @@ static void
 load_identity(struct tls_context *context, const char *protocol, unsigned name_parts)
 {
 	struct tls_values tls = {.server.cert_file = "/tmp/pollis-tls-XXXXXX",
-				 .auth_clients = "yes",
+				 .auth_clients = TLS_AUTH_YES,
 				 .session_caching = true};
 	char error[TLS_ERROR_MAX];
 	FILE *file = fdopen(mkstemp(tls.server.cert_file), "w");

@@ -23,9 +23,9 @@ struct link {
 
 static uint8_t stream[STREAM_MAX];
 
-/* mode is a value of tls-records. If the node is the server, it sends the tickets. */
+/* If the node is the server, it sends the tickets. */
 static void
-link_open(struct link *l, const struct peer_options *o, const char *mode)
+link_open(struct link *l, const struct peer_options *o, enum tls_records mode)
 {
 	struct pair *p = &l->p;
 	struct conn *plain;
@@ -59,7 +59,7 @@ link_open_variant(struct link *l, unsigned variant)
 				       .is_server = variant & 2,
 				       .suite = variant & 4 ? PEER_AES_256 : PEER_AES_128,
 				       .tickets = variant & 2 ? 2 : variant % 5};
-	link_open(l, &o, variant & 8 ? "evp" : "auto");
+	link_open(l, &o, variant & 8 ? TLS_RECORDS_EVP : TLS_RECORDS_AUTO);
 	enum cipher_library library = variant & 8 ? CIPHER_EVP : cipher_best_library();
 	ck_assert_uint_eq(figures_of(l->node).taken_over[library], 1);
 	ck_assert_ptr_null(l->session->ssl);
@@ -195,7 +195,7 @@ START_TEST(a_peer_that_updates_its_key_too_often_is_reset)
 		const struct peer_options o = {.is_server = variant & 1,
 					       .suite = variant & 2 ? PEER_CHACHA : PEER_AES_128};
 		struct link l;
-		link_open(&l, &o, "auto");
+		link_open(&l, &o, TLS_RECORDS_AUTO);
 		for (unsigned second = 0; second < 2; second++) {
 			pair_run(&l.p, 1000000, 10);
 			for (unsigned i = 0; i < TLS_KEY_UPDATES_PER_S; i++)
@@ -348,7 +348,7 @@ START_TEST(other_ciphers_and_short_fragments_stay_with_openssl)
 					       .suite = variant & 2 ? PEER_CHACHA : PEER_AES_128,
 					       .short_fragments = !(variant & 2)};
 		struct link l;
-		link_open(&l, &o, "auto");
+		link_open(&l, &o, TLS_RECORDS_AUTO);
 		ck_assert_ptr_nonnull(l.session->ssl);
 		ck_assert_ptr_null(l.session->own.records.write);
 		exchange(&l, 100);

@@ -298,7 +298,7 @@ START_TEST(files_are_reloaded_when_they_have_changed_and_settled)
 {
 	const uint64_t interval_us = 60000000;
 	struct tls_values tls = {.server.cert_file = "/tmp/pollis-tls-XXXXXX",
-				 .auth_clients = "no",
+				 .auth_clients = TLS_AUTH_NO,
 				 .auto_reload_interval_s = 60};
 	const char *path = tls.server.cert_file;
 	struct tls_context c;
