@@ -83,21 +83,53 @@ unwritten_bytes(const struct persist_lcore *l)
 				   : 0;
 }
 
-/* Returns whether the file is off and nothing is left to do, so that a turn can skip it. Only data
- * lcore 1 may ask. */
-static ALWAYS_INLINE bool
-is_dormant(const struct aof *aof)
-{
-	return aof->state == AOF_OFF && aof->error == 0 && aof->hole == 0 && !aof->broken &&
-	       !aof->ordering && !aof->stop_due && !aof->relabel_due && !aof->clean_due &&
-	       aof->whole.state == AOF_CLAIM_NONE && !aof->rewrite.scheduled &&
-	       !snapshot_file_is_busy(&aof->rewrite.file);
-}
-
 static int
 current_error(const struct aof *aof)
 {
 	return aof->hole == 0 && follows_stream(aof) ? atomic_load(&aof->writer.error) : aof->hole;
+}
+
+static bool
+is_lost(const struct aof *aof)
+{
+	return follows_stream(aof) && atomic_load(&aof->writer.lost);
+}
+
+/* Data lcore 1 or the actor of a barrier calls this. */
+static ALWAYS_INLINE struct aof_facts
+facts_of(const struct persist_lcore *l)
+{
+	const struct persist *node = l->node;
+	const struct aof *aof = node->aof;
+	int error = current_error(aof);
+	struct aof_facts f = {
+		.state = aof->state,
+		.claim = aof->whole.state,
+		.broken = aof->broken || is_lost(aof),
+		.has_error = error != 0,
+		.error_changed = error != aof->error,
+		.ordering = aof->ordering,
+		.stop_due = aof->stop_due,
+		.relabel_due = aof->relabel_due,
+		.clean_due = aof->clean_due,
+		.adopts = aof_adopts(aof),
+		.received_is_synced = aof_adopts(aof) && !file_pieces_keeps(&node->pieces),
+		.claim_is_wanted = aof_whole_is_wanted(node),
+		.claim_may_retry = l->now_us >= aof->whole.retry_at_us,
+		.rewriting = snapshot_file_is_busy(&aof->rewrite.file),
+		.rewrite_scheduled = aof->rewrite.scheduled,
+		.rewrite_may_retry = l->now_us >= aof->rewrite.retry_at_us,
+	};
+	f.can_snapshot = aof_wants_rewrite(&f) && !snapshot_is_under_way(&node->snapshot) &&
+			 !rdb_file_is_loading(l) && !atomic_load(&node->group->shutting_down);
+	return f;
+}
+
+bool
+aof_rewrite_is_due(const struct persist_lcore *l)
+{
+	const struct aof_facts facts = facts_of(l);
+	return aof_can_rewrite(&facts);
 }
 
 /* Passes the configuration on to the writer and the reply fences. */
@@ -284,12 +316,6 @@ aof_collect(struct persist_lcore *l)
 	return true;
 }
 
-static bool
-can_clean(const struct aof *aof)
-{
-	return aof->clean_due && !snapshot_file_is_busy(&aof->rewrite.file); /* aof_folder.h D2 */
-}
-
 /* Returns whether the writer marks the stream with an id that it no longer has. */
 static bool
 has_old_id(struct persist_lcore *l)
@@ -303,29 +329,36 @@ has_old_id(struct persist_lcore *l)
 }
 
 static void
-give_next_order(struct persist_lcore *l)
+take_next_step(struct persist_lcore *l)
 {
 	struct aof *aof = l->node->aof;
-	if (aof_whole_must_retract(l->node)) { /* aof_claim.h K3 */
+	const struct aof_facts facts = facts_of(l);
+	switch (aof_decide(&facts)) {
+	case AOF_STEP_NONE:
+		break;
+	case AOF_STEP_RETRACT:
+	case AOF_STEP_CLAIM:
 		aof_whole_step(l);
-		return;
-	}
-	if (aof->stop_due) {
+		break;
+	case AOF_STEP_STOP:
 		aof->stop_due = false;
 		aof_order(l, AOF_ORDER_STOP);
-	} else if (aof->relabel_due) {
+		break;
+	case AOF_STEP_RELABEL:
 		aof->relabel_due = false;
 		aof_order(l, AOF_ORDER_RELABEL);
-	} else if (aof_received_is_due(l->node)) {
+		break;
+	case AOF_STEP_RECEIVED:
 		aof_received_step(l);
 		aof->relabel_due = has_old_id(l);
-	} else if (aof_whole_may_claim(l)) {
-		aof_whole_step(l);
-	} else if (can_clean(aof)) {
+		break;
+	case AOF_STEP_CLEAN:
 		aof->clean_due = false;
 		aof_order(l, AOF_ORDER_CLEAN);
-	} else if (aof_rewrite_is_due(l)) {
+		break;
+	case AOF_STEP_REWRITE:
 		aof_rewrite_begin(l);
+		break;
 	}
 }
 
@@ -338,6 +371,7 @@ aof_break(struct persist *node, int error)
 	if (aof->state == AOF_LOADING)
 		return;
 	aof->broken = true;
+	aof->dormant = false;
 	aof->feeds = false;
 	if (error != 0 && aof->state == AOF_ON)
 		aof->hole = error;
@@ -400,22 +434,17 @@ follow_config(struct persist_lcore *l)
 		aof->rewrite.retry_at_us = 0;
 	}
 	aof->clean_due |= aof->keeps_history && !config->aof_disable_auto_gc;
-	aof->settling |= can_clean(aof);
+	aof->settling |= aof->clean_due && !snapshot_file_is_busy(&aof->rewrite.file);
 	aof->keeps_history = config->aof_disable_auto_gc;
 	aof->wants_always = config->appendfsync == AOF_SYNC_ALWAYS;
 	aof->config_version = config->version;
-}
-
-static bool
-is_lost(const struct aof *aof)
-{
-	return follows_stream(aof) && atomic_load(&aof->writer.lost);
 }
 
 void
 aof_act(struct persist_lcore *l)
 {
 	struct aof *aof = l->node->aof;
+	aof->dormant = false;
 	if (aof->state == AOF_LOADING)
 		return;
 	aof_collect(l);
@@ -428,8 +457,7 @@ aof_act(struct persist_lcore *l)
 	if (aof->config_version != server_config(l->server)->version)
 		follow_config(l);
 	aof->relabel_due = has_old_id(l);
-	if (!aof->ordering)
-		give_next_order(l);
+	take_next_step(l);
 	aof->feeds = follows_stream(aof) && !aof->relabel_due;
 	show_error(l->node);
 	if (aof->state != AOF_OFF) /* the role may have changed too */
@@ -439,18 +467,21 @@ aof_act(struct persist_lcore *l)
 static NOINLINE bool
 has_step_due(const struct persist_lcore *l)
 {
-	const struct aof *aof = l->node->aof;
-	return aof->broken || is_lost(aof) || current_error(aof) != aof->error ||
-	       (!aof->ordering &&
-		(aof->stop_due || aof->relabel_due || aof_received_is_due(l->node) ||
-		 can_clean(aof) || aof_rewrite_is_due(l) || aof_whole_must_retract(l->node) ||
-		 aof_whole_may_claim(l)));
+	const struct aof_facts facts = facts_of(l);
+	return aof_needs_barrier(&facts);
+}
+
+static NOINLINE bool
+is_idle(const struct persist_lcore *l)
+{
+	const struct aof_facts facts = facts_of(l);
+	return aof_is_idle(&facts);
 }
 
 ALWAYS_INLINE bool
 aof_wants_barrier(const struct persist_lcore *l)
 {
-	return l->self == 1 && !is_dormant(l->node->aof) && has_step_due(l);
+	return l->self == 1 && !l->node->aof->dormant && has_step_due(l);
 }
 
 static void
@@ -498,10 +529,13 @@ aof_turn(struct persist_lcore *l)
 	if (atomic_load_explicit(&aof->feeds, memory_order_relaxed) &&
 	    !server_feed(l->server)->failed)
 		aof_wake(l->node);
-	if (l->self != 1 || is_dormant(aof))
+	DASSERT(l->self != 1 || !aof->dormant || is_idle(l));
+	if (l->self != 1 || aof->dormant)
 		return false;
 	bool busy = aof_collect(l);
 	busy |= snapshot_file_turn(l, &aof->rewrite.file, !aof->ordering);
+	if (aof->state == AOF_OFF)
+		aof->dormant = is_idle(l);
 	return busy || has_step_due(l);
 }
 

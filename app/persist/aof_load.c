@@ -176,6 +176,7 @@ aof_load_open(struct persist_lcore *first)
 							 .emit = first->node->hooks->aof->rebuilt,
 							 .owner = first->replication};
 	aof->state = AOF_LOADING;
+	aof->dormant = false;
 	aof->folder = a->folder;
 	int rc = aof_folder_upgrade(&a->folder, config->dir);
 	if (rc < 0)

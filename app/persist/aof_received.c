@@ -26,15 +26,6 @@ aof_adopt(struct persist_lcore *l, uint64_t size)
 	aof->is_interrupted = true;
 }
 
-/* A cancelled rewrite may still use the manifest and the temporary incr file. */
-bool
-aof_received_is_due(const struct persist *node)
-{
-	const struct aof *aof = node->aof;
-	return aof_adopts(aof) && !snapshot_file_is_busy(&aof->rewrite.file) &&
-	       (aof->state == AOF_WAITING || !file_pieces_keeps(&node->pieces));
-}
-
 /* Nothing has held the stream's bytes since the snapshot, but the backlog normally has them. */
 static void
 start(struct persist_lcore *l)

@@ -149,17 +149,6 @@ on_end(struct persist_lcore *first, int result)
 const struct snapshot_file_use aof_base_file = {
 	.begin = begin_base, .convert = convert_base, .end = end_base, .ended = on_end};
 
-bool
-aof_rewrite_is_due(const struct persist_lcore *l)
-{
-	const struct persist *node = l->node;
-	const struct aof_rewrite *r = &node->aof->rewrite;
-	return (r->scheduled || (node->aof->state == AOF_WAITING && l->now_us >= r->retry_at_us)) &&
-	       !snapshot_is_under_way(&node->snapshot) && !snapshot_file_is_busy(&r->file) &&
-	       !aof_adopts(node->aof) && !rdb_file_is_loading(l) &&
-	       !atomic_load(&node->group->shutting_down);
-}
-
 void
 aof_rewrite_begin(struct persist_lcore *l)
 {

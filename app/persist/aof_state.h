@@ -5,11 +5,10 @@
  */
 #pragma once
 #include "app/persist/aof.h"
+#include "app/persist/aof_steps.h"
 #include "app/persist/aof_writer.h"
 #include "app/persist/persist.h"
 #include "app/persist/snapshot_file.h"
-
-enum aof_state { AOF_OFF, AOF_LOADING, AOF_WAITING, AOF_STARTING, AOF_ON };
 
 struct aof_rewrite {
 	struct snapshot_file file;
@@ -39,8 +38,6 @@ struct aof_received {
 	struct snapshot_history history;
 };
 
-enum aof_claim_state { AOF_CLAIM_NONE, AOF_CLAIM_MAKING, AOF_CLAIM_HELD, AOF_CLAIM_RETRACTING };
-
 struct aof_whole {
 	enum aof_claim_state state;
 	uint64_t retry_at_us; /* 0: the last attempt to make the claim did not fail */
@@ -58,12 +55,14 @@ struct aof {
 	struct aof_whole whole;
 	_Atomic enum aof_state state;
 	_Atomic bool awaits_base; /* writes wait for it (aof.h A4) */
-	bool is_interrupted;      /* files that were in use have ended, and no base follows yet */
-	bool wants_always;        /* appendfsync, as last seen */
-	bool was_edited;          /* aof_was_edited() */
-	_Atomic bool feeds;       /* lcores raise the writer's limit */
-	_Atomic bool broken;      /* aof_break() was called, and aof_act() has not seen it yet */
-	_Atomic bool settling;    /* aof_is_settling() */
+	/* Turns skip the file, because aof_is_idle(). Loads, faults and barriers end this. */
+	bool dormant;
+	bool is_interrupted;   /* files that were in use have ended, and no base follows yet */
+	bool wants_always;     /* appendfsync, as last seen */
+	bool was_edited;       /* aof_was_edited() */
+	_Atomic bool feeds;    /* lcores raise the writer's limit */
+	_Atomic bool broken;   /* aof_break() was called, and aof_act() has not seen it yet */
+	_Atomic bool settling; /* aof_is_settling() */
 	struct aof_folder folder;
 	char id[RDB_KEYS_ID_LEN]; /* that the writer has been given */
 	bool ordering;            /* the result of writer.order has not been taken yet */
@@ -95,15 +94,15 @@ bool aof_collect(struct persist_lcore *l);
 /* Waits until the files are complete and closed. It blocks inside a barrier, for DEBUG LOADAOF.
  * Returns whether the state was ON; it is then LOADING. */
 bool aof_suspend(struct persist_lcore *l);
+/* Returns whether a rewrite is wanted, and waits for nothing but the writer and a barrier. */
+bool aof_rewrite_is_due(const struct persist_lcore *l);
 uint64_t aof_size(const struct aof *aof);
 
 /* ---- aof_rewrite.c ---- */
 
 extern const struct snapshot_file_use aof_base_file;
 
-/* Returns whether a rewrite is wanted, and waits for nothing but the writer and a barrier. */
-bool aof_rewrite_is_due(const struct persist_lcore *l);
-/* Begins it, inside a barrier, while aof->ordering is false. */
+/* Begins a rewrite, inside a barrier, while aof->ordering is false. */
 void aof_rewrite_begin(struct persist_lcore *l);
 /* Takes the result of the order that created its incr file. */
 void aof_rewrite_note_sequel(struct persist *node, const struct aof_order *order);
@@ -118,19 +117,16 @@ aof_adopts(const struct aof *aof)
 	return aof->received.size > 0;
 }
 
-/* Returns whether its next step waits for nothing but the writer and a barrier. */
-bool aof_received_is_due(const struct persist *node);
-/* Takes that step, inside a barrier, while aof->ordering is false. */
+/* Takes AOF_STEP_RECEIVED, inside a barrier, while aof->ordering is false. */
 void aof_received_step(struct persist_lcore *l);
 /* Takes the result of an order, while aof_adopts(). */
 void aof_received_note_order(struct persist_lcore *l, const struct aof_order *order);
 
 /* ---- aof_whole.c ---- */
 
-/* These return whether a step for the claim waits for nothing but the writer and a barrier. */
-bool aof_whole_must_retract(const struct persist *node);
-bool aof_whole_may_claim(const struct persist_lcore *l);
-/* Takes that step, inside a barrier, while aof->ordering is false. */
+/* Returns whether the node is whole, and syncs all writes. */
+bool aof_whole_is_wanted(const struct persist *node);
+/* Makes or retracts the claim, inside a barrier, while aof->ordering is false. */
 void aof_whole_step(struct persist_lcore *l);
 /* Takes the result of its order. */
 void aof_whole_note_order(struct persist_lcore *l, const struct aof_order *order);

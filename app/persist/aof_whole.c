@@ -12,8 +12,8 @@ syncs_all(const struct aof *aof)
 	return aof->state == AOF_ON && aof->wants_always && !aof->broken;
 }
 
-static bool
-is_wanted(const struct persist *node)
+bool
+aof_whole_is_wanted(const struct persist *node)
 {
 	return syncs_all(node->aof) && node->hooks->aof->is_whole(node->members[0]->replication);
 }
@@ -25,25 +25,11 @@ aof_kept_offset(const struct persist *node)
 	const struct aof *aof = node->aof;
 	uint64_t durable = atomic_load(&node->fences->durable);
 	if (aof->whole.state != AOF_CLAIM_NONE)
-		return aof->whole.state == AOF_CLAIM_HELD && is_wanted(node) ? durable : 0;
+		return aof->whole.state == AOF_CLAIM_HELD && aof_whole_is_wanted(node) ? durable
+										       : 0;
 	if (!syncs_all(aof))
 		return UINT64_MAX;
-	return aof->whole.retry_at_us == 0 && is_wanted(node) ? 0 : durable;
-}
-
-bool
-aof_whole_must_retract(const struct persist *node)
-{
-	const struct aof *aof = node->aof;
-	return aof->whole.state == AOF_CLAIM_HELD && aof->state != AOF_LOADING && !is_wanted(node);
-}
-
-bool
-aof_whole_may_claim(const struct persist_lcore *l)
-{
-	const struct aof_whole *whole = &l->node->aof->whole;
-	return whole->state == AOF_CLAIM_NONE && l->now_us >= whole->retry_at_us &&
-	       is_wanted(l->node);
+	return aof->whole.retry_at_us == 0 && aof_whole_is_wanted(node) ? 0 : durable;
 }
 
 void
@@ -80,6 +66,7 @@ aof_open_claim(struct persist_lcore *first)
 		snprintf(node->load.error, sizeof(node->load.error),
 			 "%.150s cannot be opened or emptied: %s", file->path,
 			 strerrordesc_np(-rc));
+	node->aof->dormant = false;
 	if (aof_claim_exists(file))
 		node->aof->whole.state = AOF_CLAIM_HELD;
 	return rc == 0;

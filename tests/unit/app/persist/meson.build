@@ -16,3 +16,8 @@ test('unit/persist_file_pieces',
   executable('test_persist_file_pieces', 'test_file_pieces.c', '../../../../app/persist/file_pieces.c', include_directories: root,
     override_options: quick, dependencies: [dpdk, proto_dep, env_dep, store_dep, jemalloc, check], c_args: dpdk_args),
   suite: 'unit', protocol: 'exitcode', timeout: 60)
+
+test('unit/persist_aof_steps',
+  executable('test_persist_aof_steps', 'test_aof_steps.c', '../../../../app/persist/aof_steps.c',
+    include_directories: root, override_options: quick, dependencies: [proto_dep, check], c_args: march),
+  suite: 'unit', protocol: 'exitcode', timeout: 60)
