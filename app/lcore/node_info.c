@@ -11,6 +11,7 @@
 #include "app/lcore/node.h"
 #include "app/persist/aof.h"
 #include "app/repl/replica/sync.h"
+#include "app/server/info_fields.h"
 #include "app/server/refusal.h"
 #include "app/server/text.h"
 #include "proto/inet/icmp.h"
@@ -21,6 +22,8 @@ struct lcore_sums {
 	uint64_t standstill, longest_standstill;
 	uint64_t snapshot_turns[DATA_STEPS];
 	uint64_t long_turns[DATA_LONGS], interrupted, interrupted_cycles;
+	uint64_t lcores, tsc_hz;
+	double busy_share;
 };
 
 static double
@@ -61,30 +64,50 @@ add_lcore(struct lcore_sums *sum, const struct data_lcore *d)
 	sum->interrupted_cycles += counter_read(&c->interrupted_cycles);
 }
 
+#define INFO_VALUES struct lcore_sums
+
+static const struct info_field turn_fields[] = {
+	INFO_NUMBER("data_lcores", lcores),
+	INFO_NUMBER("tsc_hz", tsc_hz),
+	INFO_NUMBER("lcore_turns", turns),
+	INFO_NUMBER("busy_cycles", busy),
+	INFO_NUMBER("idle_cycles", idle),
+	INFO_REAL("busy_share", busy_share, 4),
+	INFO_NUMBER("rx_cycles", rx),
+	INFO_NUMBER("tx_cycles", tx),
+	INFO_NUMBER("longest_turn_cycles", longest),
+	INFO_NUMBER("standstill_cycles", standstill),
+	INFO_NUMBER("longest_standstill_cycles", longest_standstill),
+};
+
+static const struct info_field interruption_fields[] = {
+	INFO_NUMBER("turns_interrupted", interrupted),
+	INFO_NUMBER("interrupted_cycles", interrupted_cycles),
+};
+
+static const struct info_field call_fields[] = {
+	INFO_NUMBER("calls", calls),
+	INFO_CONSTANT("calls_away", "0"),
+	INFO_NUMBER("calls_parked", parked),
+	INFO_NUMBER("batches", batches),
+};
+
 static void
 lcore_lines(struct text *l, const struct data_lcore *asked, const struct node_figures *figures)
 {
-	struct lcore_sums s = {0};
+	struct lcore_sums s = {.lcores = asked->lcores, .tsc_hz = rte_get_tsc_hz()};
 	for (unsigned i = 0; i < asked->lcores; i++)
 		add_lcore(&s, member_of(asked, i));
-	text_add(l, "data_lcores:%u\r\ntsc_hz:%lu\r\nlcore_turns:%lu\r\n", asked->lcores,
-		 rte_get_tsc_hz(), s.turns);
-	text_add(l, "busy_cycles:%lu\r\nidle_cycles:%lu\r\nbusy_share:%.4f\r\n", s.busy, s.idle,
-		 share(s.busy, s.idle));
-	text_add(l, "rx_cycles:%lu\r\ntx_cycles:%lu\r\nlongest_turn_cycles:%lu\r\n", s.rx, s.tx,
-		 s.longest);
-	text_add(l, "standstill_cycles:%lu\r\nlongest_standstill_cycles:%lu\r\n", s.standstill,
-		 s.longest_standstill);
+	s.busy_share = share(s.busy, s.idle);
+	INFO_ADD(l, turn_fields, &s);
 	for (unsigned i = 0; i < DATA_LONGS; i++)
 		text_add(l, "turns_from_%ums:%lu\r\n", 1u << i, s.long_turns[i]);
-	text_add(l, "turns_interrupted:%lu\r\ninterrupted_cycles:%lu\r\n", s.interrupted,
-		 s.interrupted_cycles);
+	INFO_ADD(l, interruption_fields, &s);
 	if (asked->repl.node != NULL)
 		text_add(l, "replica_batched_commands:%lu\r\n",
 			 sync_batched_commands(asked->repl.node->link));
-	text_add(l,
-		 "calls:%lu\r\ncalls_away:0\r\ncalls_parked:%lu\r\nbatches:%lu\r\nsnapshot_turns:",
-		 s.calls, s.parked, s.batches);
+	INFO_ADD(l, call_fields, &s);
+	text_add(l, "snapshot_turns:");
 	for (unsigned i = 0; i + 1 < DATA_STEPS; i++)
 		text_add(l, "below_%uus=%lu,", 16u << i, s.snapshot_turns[i]);
 	text_add(l, "longer=%lu\r\n", s.snapshot_turns[DATA_STEPS - 1]);
@@ -126,102 +149,185 @@ drop_line(void *text, const char *name, uint64_t count)
 	text_add(text, "drop_%s:%lu\r\n", name, count);
 }
 
+struct stack_values {
+	struct stack_counters sum;
+	uint64_t connections, pinned, half_open, conn_bytes, trouble_bytes;
+	bool segments, coalesces, has_ipv6;
+};
+
+#undef INFO_VALUES
+#define INFO_VALUES struct stack_values
+
+static const struct info_field stack_fields[] = {
+	INFO_NUMBER("rx_packets", sum.rx_packets),
+	INFO_NUMBER("rx_bytes", sum.rx_bytes),
+	INFO_NUMBER("tx_packets", sum.tx_packets),
+	INFO_NUMBER("tx_bytes", sum.tx_bytes),
+	INFO_NUMBER("tcp_segmentation", segments),
+	INFO_NUMBER("tx_segmented", sum.tx_segmented),
+	INFO_NUMBER("tx_zero_copy", sum.tx_zero_copy),
+	INFO_NUMBER("pinned_bytes", pinned),
+	INFO_NUMBER("tcp_coalescing", coalesces),
+	INFO_NUMBER("rx_coalesced", sum.rx_coalesced),
+	INFO_NUMBER("connections", connections),
+	INFO_NUMBER("accepted", sum.accepted),
+	INFO_NUMBER("connected", sum.connected),
+	INFO_NUMBER("timeouts", sum.timeouts),
+	INFO_NUMBER("half_open", half_open),
+	INFO_NUMBER("connection_bytes", conn_bytes),
+	INFO_NUMBER("connection_trouble_bytes", trouble_bytes),
+	INFO_NUMBER("retransmits", sum.retransmits),
+	INFO_NUMBER("resets_sent", sum.resets_sent),
+	INFO_NUMBER("no_listener", sum.no_listener),
+	INFO_NUMBER("conn_full", sum.conn_full),
+	INFO_NUMBER("no_mbuf", sum.no_mbuf),
+	INFO_NUMBER("arp_failed", sum.arp_failed),
+	INFO_NUMBER("arp_conflicts", sum.arp_conflicts),
+	INFO_NUMBER("ipv6_assigned", has_ipv6),
+	INFO_NUMBER("ipv6_conflicts", sum.ipv6_conflicts),
+	INFO_NUMBER("reassembled", sum.reassembled),
+	INFO_NUMBER("path_mtu", sum.path_mtu),
+	INFO_NUMBER("resets_limited", sum.resets_limited),
+	INFO_NUMBER("cookies_sent", sum.cookies_sent),
+	INFO_NUMBER("cookies_good", sum.cookies_good),
+	INFO_NUMBER("cookies_bad", sum.cookies_bad),
+	INFO_NUMBER("syns_shed", sum.syns_shed),
+	INFO_NUMBER("evicted_half_open", sum.evicted_strangers),
+	INFO_NUMBER("evicted_strangers", sum.evicted_strangers),
+	INFO_NUMBER("evicted_orphans", sum.evicted_orphans),
+	INFO_NUMBER("evicted_stalled", sum.evicted_stalled),
+	INFO_NUMBER("dropped_ahead", sum.dropped_ahead),
+	INFO_NUMBER("source_full", sum.source_full),
+};
+
+static const struct info_field bus_stack_fields[] = {
+	INFO_NUMBER("bus_retransmits", sum.retransmits),
+	INFO_NUMBER("bus_timeouts", sum.timeouts),
+	INFO_NUMBER("bus_no_mbuf", sum.no_mbuf),
+	INFO_NUMBER("bus_arp_failed", sum.arp_failed),
+};
+
 static void
-bus_stack_lines(struct text *l, const struct stack_counters *s)
+bus_stack_lines(struct text *l, const struct stack_counters *counters)
 {
-	text_add(l, "bus_retransmits:%lu\r\nbus_timeouts:%lu\r\n", s->retransmits, s->timeouts);
-	text_add(l, "bus_no_mbuf:%lu\r\nbus_arp_failed:%lu\r\n", s->no_mbuf, s->arp_failed);
+	struct stack_values v = {0};
+	stack_counters_add(&v.sum, counters);
+	INFO_ADD(l, bus_stack_fields, &v);
 }
 
 static void
 stack_lines(struct text *l, const struct data_lcore *asked, const struct node_figures *figures)
 {
-	struct stack_counters sum = {0}, *s = &sum;
-	unsigned connections = 0;
-	size_t pinned = 0;
+	struct stack_values v = {
+		.half_open = figures->half_open,
+		.conn_bytes = stack_conn_bytes(asked->stack),
+		.trouble_bytes = stack_trouble_bytes(asked->stack),
+		.segments = stack_segments(asked->stack),
+		.coalesces =
+			(asked->wire->port->plan.rx_offloads & RTE_ETH_RX_OFFLOAD_TCP_LRO) != 0,
+		.has_ipv6 = stack_ipv6_state(asked->stack) == ND_ASSIGNED,
+	};
 	for (unsigned i = 0; i < asked->lcores; i++) {
-		stack_counters_add(&sum, stack_counters(member_of(asked, i)->stack));
-		connections += stack_conn_count(member_of(asked, i)->stack);
-		pinned += stack_pinned_bytes(member_of(asked, i)->stack);
+		stack_counters_add(&v.sum, stack_counters(member_of(asked, i)->stack));
+		v.connections += stack_conn_count(member_of(asked, i)->stack);
+		v.pinned += stack_pinned_bytes(member_of(asked, i)->stack);
 	}
-	text_add(l, "rx_packets:%lu\r\nrx_bytes:%lu\r\ntx_packets:%lu\r\ntx_bytes:%lu\r\n",
-		 s->rx_packets, s->rx_bytes, s->tx_packets, s->tx_bytes);
-	text_add(l, "tcp_segmentation:%d\r\ntx_segmented:%lu\r\n", stack_segments(asked->stack),
-		 s->tx_segmented);
-	text_add(l, "tx_zero_copy:%lu\r\npinned_bytes:%zu\r\n", s->tx_zero_copy, pinned);
-	text_add(l, "tcp_coalescing:%d\r\nrx_coalesced:%lu\r\n",
-		 (asked->wire->port->plan.rx_offloads & RTE_ETH_RX_OFFLOAD_TCP_LRO) != 0,
-		 s->rx_coalesced);
-	text_add(l, "connections:%u\r\naccepted:%lu\r\nconnected:%lu\r\ntimeouts:%lu\r\n",
-		 connections, s->accepted, s->connected, s->timeouts);
-	text_add(l, "half_open:%lu\r\nconnection_bytes:%u\r\nconnection_trouble_bytes:%u\r\n",
-		 figures->half_open, stack_conn_bytes(asked->stack),
-		 stack_trouble_bytes(asked->stack));
-	text_add(l, "retransmits:%lu\r\nresets_sent:%lu\r\nno_listener:%lu\r\nconn_full:%lu\r\n",
-		 s->retransmits, s->resets_sent, s->no_listener, s->conn_full);
-	text_add(l, "no_mbuf:%lu\r\narp_failed:%lu\r\narp_conflicts:%lu\r\n", s->no_mbuf,
-		 s->arp_failed, s->arp_conflicts);
-	text_add(l, "ipv6_assigned:%d\r\nipv6_conflicts:%lu\r\nreassembled:%lu\r\n",
-		 stack_ipv6_state(asked->stack) == ND_ASSIGNED, s->ipv6_conflicts, s->reassembled);
-	text_add(l, "path_mtu:%lu\r\nresets_limited:%lu\r\n", s->path_mtu, s->resets_limited);
-	text_add(l, "cookies_sent:%lu\r\ncookies_good:%lu\r\ncookies_bad:%lu\r\nsyns_shed:%lu\r\n",
-		 s->cookies_sent, s->cookies_good, s->cookies_bad, s->syns_shed);
-	text_add(l, "evicted_half_open:%lu\r\n", s->evicted_strangers);
-	text_add(l,
-		 "evicted_strangers:%lu\r\nevicted_orphans:%lu\r\nevicted_stalled:%lu\r\n"
-		 "dropped_ahead:%lu\r\nsource_full:%lu\r\n",
-		 s->evicted_strangers, s->evicted_orphans, s->evicted_stalled, s->dropped_ahead,
-		 s->source_full);
-	stack_drops_each(s, drop_line, l);
+	INFO_ADD(l, stack_fields, &v);
+	stack_drops_each(&v.sum, drop_line, l);
 	for (unsigned k = 0; k < ICMP_KIND_COUNT; k++)
-		text_add(l, "icmp_%s:%lu\r\n", icmp_kind_name((enum icmp_kind)k), s->icmp[k]);
+		text_add(l, "icmp_%s:%lu\r\n", icmp_kind_name((enum icmp_kind)k), v.sum.icmp[k]);
 }
+
+struct port_values {
+	uint64_t data_mbufs, data_used, control_mbufs, control_used;
+	uint64_t mbps, restarts, ring_full, no_mbuf, damaged;
+	bool up;
+};
+
+#undef INFO_VALUES
+#define INFO_VALUES struct port_values
+
+static const struct info_field port_fields[] = {
+	INFO_NUMBER("data_mbufs", data_mbufs),
+	INFO_NUMBER("data_mbufs_in_use", data_used),
+	INFO_NUMBER("control_mbufs", control_mbufs),
+	INFO_NUMBER("control_mbufs_in_use", control_used),
+	INFO_NUMBER("link_up", up),
+	INFO_NUMBER("link_mbps", mbps),
+	INFO_NUMBER("port_restarts", restarts),
+	INFO_NUMBER("drop_port_full", ring_full),
+	INFO_NUMBER("drop_port_no_mbuf", no_mbuf),
+	INFO_NUMBER("drop_port_damaged", damaged),
+};
 
 static void
 pool_lines(struct text *l, const struct port *port)
 {
-	text_add(l, "data_mbufs:%u\r\ndata_mbufs_in_use:%u\r\n", port->data_pool->size,
-		 rte_mempool_in_use_count(port->data_pool));
-	text_add(l, "control_mbufs:%u\r\ncontrol_mbufs_in_use:%u\r\n", port->control_pool->size,
-		 rte_mempool_in_use_count(port->control_pool));
-	text_add(l, "link_up:%d\r\nlink_mbps:%u\r\n", port->watch.up, port->watch.mbps);
-	text_add(l, "port_restarts:%lu\r\n", port->restarts);
-	text_add(l, "drop_port_full:%lu\r\ndrop_port_no_mbuf:%lu\r\ndrop_port_damaged:%lu\r\n",
-		 port->watch.ring_full, port->watch.no_mbuf, port->watch.damaged);
+	const struct port_values v = {
+		.data_mbufs = port->data_pool->size,
+		.data_used = rte_mempool_in_use_count(port->data_pool),
+		.control_mbufs = port->control_pool->size,
+		.control_used = rte_mempool_in_use_count(port->control_pool),
+		.mbps = port->watch.mbps,
+		.restarts = port->restarts,
+		.ring_full = port->watch.ring_full,
+		.no_mbuf = port->watch.no_mbuf,
+		.damaged = port->watch.damaged,
+		.up = port->watch.up,
+	};
+	INFO_ADD(l, port_fields, &v);
 }
+
+struct ring_values {
+	uint64_t received, handed_on, ring_full, outbox_full, congested_turns, tx_lost, alien;
+	uint64_t remote_calls, mail_full, barriers;
+	double handed_on_share;
+	bool has_rss;
+};
+
+#undef INFO_VALUES
+#define INFO_VALUES struct ring_values
+
+static const struct info_field ring_fields[] = {
+	INFO_NUMBER("rss_programmed", has_rss),
+	INFO_NUMBER("handed_on", handed_on),
+	INFO_REAL("handed_on_share", handed_on_share, 4),
+	INFO_NUMBER("drop_ring_full", ring_full),
+	INFO_NUMBER("drop_outbox_full", outbox_full),
+	INFO_NUMBER("drop_tx_full", tx_lost),
+	INFO_NUMBER("tx_held_turns", congested_turns),
+	INFO_NUMBER("drop_vlan", alien),
+	INFO_NUMBER("remote_calls_sent", remote_calls),
+	INFO_NUMBER("parcels_sent", remote_calls),
+	INFO_NUMBER("mail_full", mail_full),
+	INFO_NUMBER("barriers", barriers),
+	/* These are kept for programs that read them. */
+	INFO_CONSTANT("scatters", "0"),
+	INFO_CONSTANT("remote_batches", "0"),
+};
 
 static void
 ring_lines(struct text *l, const struct data_lcore *asked)
 {
-	struct wire_counters sum = {0};
-	uint64_t remote_calls = 0, mail_full = 0, barriers = 0;
-	uint64_t tx_lost = 0;
+	const struct port *port = asked->wire->port;
+	struct ring_values v = {.alien = atomic_load_explicit(&port->alien, memory_order_relaxed),
+				.has_rss = port->rss.table != 0};
 	for (unsigned i = 0; i < asked->lcores; i++) {
 		const struct data_lcore *d = member_of(asked, i);
 		const struct wire_counters *c = &d->wire->at[d->index].counters;
-		sum.received += c->received;
-		sum.handed_on += c->handed_on;
-		sum.ring_full += c->ring_full;
-		sum.outbox_full += c->outbox_full;
-		sum.congested_turns += c->congested_turns;
-		remote_calls += d->serve.counters.remote_calls_sent;
-		mail_full += d->serve.counters.mail_full;
-		barriers += d->serve.counters.barriers;
+		v.received += c->received;
+		v.handed_on += c->handed_on;
+		v.ring_full += c->ring_full;
+		v.outbox_full += c->outbox_full;
+		v.congested_turns += c->congested_turns;
+		v.remote_calls += d->serve.counters.remote_calls_sent;
+		v.mail_full += d->serve.counters.mail_full;
+		v.barriers += d->serve.counters.barriers;
 	}
-	text_add(l, "rss_programmed:%d\r\nhanded_on:%lu\r\nhanded_on_share:%.4f\r\n",
-		 asked->wire->port->rss.table != 0, sum.handed_on,
-		 share(sum.handed_on, sum.received - sum.handed_on));
-	text_add(l, "drop_ring_full:%lu\r\ndrop_outbox_full:%lu\r\n", sum.ring_full,
-		 sum.outbox_full);
-	for (unsigned q = 0; q < asked->wire->port->plan.queues; q++)
-		tx_lost += asked->wire->port->queues[q].tx_lost;
-	text_add(l, "drop_tx_full:%lu\r\ntx_held_turns:%lu\r\ndrop_vlan:%lu\r\n", tx_lost,
-		 sum.congested_turns,
-		 atomic_load_explicit(&asked->wire->port->alien, memory_order_relaxed));
-	text_add(l, "remote_calls_sent:%lu\r\n", remote_calls);
-	text_add(l, "parcels_sent:%lu\r\nmail_full:%lu\r\nbarriers:%lu\r\n", remote_calls,
-		 mail_full, barriers);
-	text_add(l, "scatters:0\r\nremote_batches:0\r\n"); /* kept for programs that read them */
+	for (unsigned q = 0; q < port->plan.queues; q++)
+		v.tx_lost += port->queues[q].tx_lost;
+	v.handed_on_share = share(v.handed_on, v.received - v.handed_on);
+	INFO_ADD(l, ring_fields, &v);
 }
 
 static void

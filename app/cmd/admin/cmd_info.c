@@ -12,6 +12,7 @@
 #include "app/cmd/version.h"
 #include "app/config/ports.h"
 #include "app/server/command_list.h"
+#include "app/server/info_fields.h"
 #include "app/server/text.h"
 #include "app/store/keyspace_hide.h"
 #include "app/store/slot_table.h"
@@ -69,10 +70,35 @@ info_server(struct server *s, const struct info_sums *sums, struct text *t)
 
 /* The members add their shares at different moments, so a sum may be slightly negative. */
 static void
-add_gauge(struct text *t, const char *name, int64_t sum)
+write_gauge(struct text *t, const struct info_field *field, const void *value)
 {
-	text_add(t, "%s:%ld\r\n", name, sum > 0 ? sum : 0);
+	const int64_t *sum = value;
+	text_add(t, "%s:%ld\r\n", field->name, *sum > 0 ? *sum : 0);
 }
+
+struct client_values {
+	uint64_t connected, most, blocked, tracking;
+	struct buffer_sizes largest;
+	struct client_gauges gauges;
+};
+
+#define INFO_VALUES         struct client_values
+#define GAUGE(name, member) INFO_ROW(name, write_gauge, member, 0)
+
+static const struct info_field client_fields[] = {
+	INFO_NUMBER("connected_clients", connected),
+	INFO_NUMBER("maxclients", most),
+	INFO_NUMBER("client_recent_max_input_buffer", largest.input),
+	INFO_NUMBER("client_recent_max_output_buffer", largest.output),
+	INFO_NUMBER("blocked_clients", blocked),
+	INFO_NUMBER("tracking_clients", tracking),
+	INFO_CONSTANT("clients_in_timeout_table", "0"),
+	GAUGE("pubsub_clients", gauges.subscribers),
+	GAUGE("watching_clients", gauges.watchers),
+	GAUGE("total_watched_keys", gauges.watched_keys),
+	GAUGE("total_blocking_keys", gauges.blocking_keys),
+	GAUGE("total_blocking_keys_on_nokey", gauges.needed_keys),
+};
 
 /* Only CLIENT PAUSE has a timeout that is known here. */
 static void
@@ -96,19 +122,15 @@ add_pause(const struct server *s, struct text *t)
 static void
 info_clients(struct server *s, const struct info_sums *sums, struct text *t)
 {
-	uint64_t clients = sums->memory.sessions + (s->group->primary != NULL);
-	text_add(t, "connected_clients:%lu\r\nmaxclients:%u\r\n", clients - sums->replicas,
-		 s->config.maxclients);
-	text_add(t, "client_recent_max_input_buffer:%lu\r\nclient_recent_max_output_buffer:%lu\r\n",
-		 sums->largest.input, sums->largest.output);
-	text_add(t, "blocked_clients:%lu\r\ntracking_clients:%lu\r\n", sums->blocked,
-		 tracking_totals(s->group).clients);
-	text_add(t, "clients_in_timeout_table:0\r\n");
-	add_gauge(t, "pubsub_clients", sums->gauges.subscribers);
-	add_gauge(t, "watching_clients", sums->gauges.watchers);
-	add_gauge(t, "total_watched_keys", sums->gauges.watched_keys);
-	add_gauge(t, "total_blocking_keys", sums->gauges.blocking_keys);
-	add_gauge(t, "total_blocking_keys_on_nokey", sums->gauges.needed_keys);
+	const struct client_values values = {
+		.connected = sums->memory.sessions + (s->group->primary != NULL) - sums->replicas,
+		.most = s->config.maxclients,
+		.blocked = sums->blocked,
+		.tracking = tracking_totals(s->group).clients,
+		.largest = sums->largest,
+		.gauges = sums->gauges,
+	};
+	INFO_ADD(t, client_fields, &values);
 	add_pause(s, t);
 }
 

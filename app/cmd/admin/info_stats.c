@@ -6,127 +6,133 @@
 
 #include "app/cmd/admin/info_sums.h"
 #include "app/cmd/command.h"
+#include "app/server/info_fields.h"
 #include "app/server/text.h"
 
-static void
-add_traffic(const struct info_sums *sums, struct text *t)
-{
-	const struct info_rates *r = &sums->rates;
-	const struct traffic *sum = &sums->counters.traffic;
-	text_add(t, "instantaneous_ops_per_sec:%.0f\r\n", r->commands);
-	text_add(t, "total_net_input_bytes:%lu\r\ntotal_net_output_bytes:%lu\r\n", sum->in,
-		 sum->out);
-	text_add(t, "total_net_repl_input_bytes:%lu\r\ntotal_net_repl_output_bytes:%lu\r\n",
-		 sum->replica_in, sum->replica_out);
-	text_add(t, "instantaneous_input_kbps:%.2f\r\ninstantaneous_output_kbps:%.2f\r\n", r->in,
-		 r->out);
-	text_add(t, "instantaneous_input_repl_kbps:%.2f\r\ninstantaneous_output_repl_kbps:%.2f\r\n",
-		 r->replica_in, r->replica_out);
-	text_add(t, "total_reads_processed:%lu\r\ntotal_writes_processed:%lu\r\n", sum->reads,
-		 sum->writes);
-}
+struct stats_values {
+	struct server_counters c;
+	struct info_rates rates;
+	struct tracking_totals tracking;
+	uint64_t commands, channels, patterns, shard_channels, turn_units, turn_budget;
+	uint64_t expire_ms, excess_ms, all_excess_ms, busy_us, command_us;
+	double stale_percent, turn_us;
+};
 
-static void
-add_keys(const struct server *s, const struct info_sums *sums, struct text *t)
-{
-	const struct server_counters *c = &sums->counters;
-	uint64_t per_ms =
-		1000 * (s->hooks.process.ticks_per_us > 0 ? s->hooks.process.ticks_per_us : 1);
-	text_add(t, "expired_keys:%lu\r\nexpired_stale_perc:%.2f\r\n", c->expired_keys,
-		 100 * sums->stale);
-	text_add(t, "expired_time_cap_reached_count:%lu\r\nexpire_cycle_cpu_milliseconds:%lu\r\n",
-		 c->expire_capped, c->expire_ticks / per_ms);
-	text_add(t, "expired_subkeys:%lu\r\n", c->expired_fields);
-	text_add(t, "expired_fields:%lu\r\nevicted_keys:%lu\r\nevicted_clients:%lu\r\n",
-		 c->expired_fields, c->evicted_keys, c->evicted_clients);
-	text_add(t, "active_defrag_hits:%lu\r\nactive_defrag_misses:%lu\r\n", c->moved_keys,
-		 c->kept_keys);
-	text_add(t, "active_defrag_key_hits:%lu\r\nactive_defrag_key_misses:%lu\r\n", c->moved_keys,
-		 c->kept_keys);
-	text_add(t, "total_eviction_exceeded_time:%lu\r\ncurrent_eviction_exceeded_time:%lu\r\n",
-		 sums->all_excess_us / 1000, sums->excess_us / 1000);
-	text_add(t, "keyspace_hits:%lu\r\nkeyspace_misses:%lu\r\n", c->keyspace_hits,
-		 c->keyspace_misses);
-}
+#define INFO_VALUES struct stats_values
 
-/* A cycle of the event loop is a turn of a data lcore. Idle turns count, but their time does
- * not. */
-static void
-add_loop(const struct server *s, const struct info_sums *sums, struct text *t)
-{
-	const struct loop_counts *loop = &sums->counters.loop;
-	const struct info_rates *r = &sums->rates;
-	uint64_t per_us = s->hooks.process.ticks_per_us > 0 ? s->hooks.process.ticks_per_us : 1;
-	text_add(t,
-		 "eventloop_cycles:%lu\r\neventloop_duration_sum:%lu\r\neventloop_duration_cmd_sum:"
-		 "%lu\r\n",
-		 loop->turns, loop->busy_ticks / per_us, sums->command_ticks / per_us);
-	text_add(t,
-		 "instantaneous_eventloop_cycles_per_sec:%.0f\r\ninstantaneous_eventloop_duration_"
-		 "usec:%.0f\r\n",
-		 r->turns, r->turns > 0 ? r->busy_ticks / r->turns / (double)per_us : 0);
-	text_add(t,
-		 "io_threaded_total_prefetch_batches:%lu\r\nio_threaded_total_prefetch_entries:%"
-		 "lu\r\n",
-		 loop->groups, loop->grouped_calls);
-	text_add(t, "stalls:%lu\r\nturn_units_peak:%lu\r\nturn_units_budget:%u\r\n",
-		 sums->counters.stalls, sums->turn_units, TURN_UNITS);
-}
+static const struct info_field stats_fields[] = {
+	INFO_NUMBER("total_connections_received", c.connections),
+	INFO_NUMBER("total_commands_processed", commands),
+	INFO_REAL("instantaneous_ops_per_sec", rates.commands, 0),
+	INFO_NUMBER("total_net_input_bytes", c.traffic.in),
+	INFO_NUMBER("total_net_output_bytes", c.traffic.out),
+	INFO_NUMBER("total_net_repl_input_bytes", c.traffic.replica_in),
+	INFO_NUMBER("total_net_repl_output_bytes", c.traffic.replica_out),
+	INFO_REAL("instantaneous_input_kbps", rates.in, 2),
+	INFO_REAL("instantaneous_output_kbps", rates.out, 2),
+	INFO_REAL("instantaneous_input_repl_kbps", rates.replica_in, 2),
+	INFO_REAL("instantaneous_output_repl_kbps", rates.replica_out, 2),
+	INFO_NUMBER("total_reads_processed", c.traffic.reads),
+	INFO_NUMBER("total_writes_processed", c.traffic.writes),
+	INFO_NUMBER("rejected_connections", c.rejected_connections),
+	INFO_NUMBER("client_query_buffer_limit_disconnections", c.cut_input),
+	INFO_NUMBER("client_output_buffer_limit_disconnections", c.cut_output),
+	INFO_NUMBER("keyspace_events_dropped", c.events_dropped),
+	INFO_NUMBER("slave_expires_dropped", c.own_times_dropped),
+	INFO_NUMBER("short_script_runs", c.short_script_runs),
+	INFO_NUMBER("short_script_fallbacks", c.short_script_fallbacks),
+	INFO_NUMBER("evicted_scripts", c.evicted_scripts),
+	INFO_NUMBER("expired_keys", c.expired_keys),
+	INFO_REAL("expired_stale_perc", stale_percent, 2),
+	INFO_NUMBER("expired_time_cap_reached_count", c.expire_capped),
+	INFO_NUMBER("expire_cycle_cpu_milliseconds", expire_ms),
+	INFO_NUMBER("expired_subkeys", c.expired_fields),
+	INFO_NUMBER("expired_fields", c.expired_fields),
+	INFO_NUMBER("evicted_keys", c.evicted_keys),
+	INFO_NUMBER("evicted_clients", c.evicted_clients),
+	INFO_NUMBER("active_defrag_hits", c.moved_keys),
+	INFO_NUMBER("active_defrag_misses", c.kept_keys),
+	INFO_NUMBER("active_defrag_key_hits", c.moved_keys),
+	INFO_NUMBER("active_defrag_key_misses", c.kept_keys),
+	INFO_NUMBER("total_eviction_exceeded_time", all_excess_ms),
+	INFO_NUMBER("current_eviction_exceeded_time", excess_ms),
+	INFO_NUMBER("keyspace_hits", c.keyspace_hits),
+	INFO_NUMBER("keyspace_misses", c.keyspace_misses),
+	INFO_NUMBER("total_error_replies", c.error_replies),
+	INFO_NUMBER("unexpected_error_replies", c.unexpected_errors),
+	INFO_NUMBER("pubsub_channels", channels),
+	INFO_NUMBER("pubsub_patterns", patterns),
+	INFO_NUMBER("pubsubshard_channels", shard_channels),
+	INFO_NUMBER("acl_access_denied_auth", c.acl_denials[ACL_DENIED_AUTH]),
+	INFO_NUMBER("acl_access_denied_cmd", c.acl_denials[ACL_DENIED_COMMAND]),
+	INFO_NUMBER("acl_access_denied_key", c.acl_denials[ACL_DENIED_KEY]),
+	INFO_NUMBER("acl_access_denied_channel", c.acl_denials[ACL_DENIED_CHANNEL]),
+	INFO_NUMBER("acl_access_denied_tls_cert", c.acl_denials[ACL_DENIED_CERTIFICATE]),
+	INFO_NUMBER("acl_access_denied_db", c.acl_denials[ACL_DENIED_DATABASE]),
+	INFO_NUMBER("tracking_total_keys", tracking.keys),
+	INFO_NUMBER("tracking_total_items", tracking.items),
+	INFO_NUMBER("tracking_total_prefixes", tracking.prefixes),
+	/* A cycle is a turn of a data lcore. Idle turns count, but their time does not. */
+	INFO_NUMBER("eventloop_cycles", c.loop.turns),
+	INFO_NUMBER("eventloop_duration_sum", busy_us),
+	INFO_NUMBER("eventloop_duration_cmd_sum", command_us),
+	INFO_REAL("instantaneous_eventloop_cycles_per_sec", rates.turns, 0),
+	INFO_REAL("instantaneous_eventloop_duration_usec", turn_us, 0),
+	INFO_NUMBER("io_threaded_total_prefetch_batches", c.loop.groups),
+	INFO_NUMBER("io_threaded_total_prefetch_entries", c.loop.grouped_calls),
+	INFO_NUMBER("stalls", c.stalls),
+	INFO_NUMBER("turn_units_peak", turn_units),
+	INFO_NUMBER("turn_units_budget", turn_budget),
+	/* Nothing forks, times defragmentation or has threads for input and output. */
+	INFO_CONSTANT("latest_fork_usec", "0"),
+	INFO_CONSTANT("total_forks", "0"),
+	INFO_CONSTANT("slave_expires_tracked_keys", "0"),
+	INFO_CONSTANT("total_active_defrag_time", "0"),
+	INFO_CONSTANT("current_active_defrag_time", "0"),
+	INFO_CONSTANT("dump_payload_sanitizations", "0"),
+	INFO_CONSTANT("io_threaded_reads_processed", "0"),
+	INFO_CONSTANT("io_threaded_writes_processed", "0"),
+	INFO_CONSTANT("reply_buffer_shrinks", "0"),
+	INFO_CONSTANT("reply_buffer_expands", "0"),
+};
 
-/* Nothing forks, times defragmentation or has threads for input and output. */
-static void
-add_what_never_happens(struct text *t)
+static uint64_t
+ticks_per_us(const struct server *s)
 {
-	text_add(t, "latest_fork_usec:0\r\ntotal_forks:0\r\nslave_expires_tracked_keys:0\r\n"
-		    "total_active_defrag_time:0\r\ncurrent_active_defrag_time:0\r\n"
-		    "dump_payload_sanitizations:0\r\n"
-		    "io_threaded_reads_processed:0\r\nio_threaded_writes_processed:0\r\n"
-		    "reply_buffer_shrinks:0\r\nreply_buffer_expands:0\r\n");
+	return s->hooks.process.ticks_per_us > 0 ? s->hooks.process.ticks_per_us : 1;
 }
 
 void
 info_stats(struct server *s, const struct info_sums *sums, struct text *t)
 {
 	const struct server_counters *c = &sums->counters;
-	/* Redis does not count unknown subcommands. */
-	text_add(t, "total_connections_received:%lu\r\ntotal_commands_processed:%lu\r\n",
-		 c->connections, c->commands - sums->no_subcommand);
-	add_traffic(sums, t);
-	text_add(t, "rejected_connections:%lu\r\n", c->rejected_connections);
-	text_add(t,
-		 "client_query_buffer_limit_disconnections:%lu\r\n"
-		 "client_output_buffer_limit_disconnections:%lu\r\n",
-		 c->cut_input, c->cut_output);
-	text_add(t, "keyspace_events_dropped:%lu\r\nslave_expires_dropped:%lu\r\n",
-		 c->events_dropped, c->own_times_dropped);
-	text_add(t, "short_script_runs:%lu\r\nshort_script_fallbacks:%lu\r\n", c->short_script_runs,
-		 c->short_script_fallbacks);
-	text_add(t, "evicted_scripts:%lu\r\n", c->evicted_scripts);
-	add_keys(s, sums, t);
-	text_add(t, "total_error_replies:%lu\r\nunexpected_error_replies:%lu\r\n", c->error_replies,
-		 c->unexpected_errors);
-	text_add(t, "pubsub_channels:%lu\r\npubsub_patterns:%lu\r\npubsubshard_channels:%lu\r\n",
-		 pubsub_total(s->group, CHANNEL_PLAIN), pubsub_total(s->group, CHANNEL_PATTERN),
-		 pubsub_total(s->group, CHANNEL_SHARD));
-	text_add(t,
-		 "acl_access_denied_auth:%lu\r\nacl_access_denied_cmd:%lu\r\n"
-		 "acl_access_denied_key:%lu\r\nacl_access_denied_channel:%lu\r\n",
-		 c->acl_denials[ACL_DENIED_AUTH], c->acl_denials[ACL_DENIED_COMMAND],
-		 c->acl_denials[ACL_DENIED_KEY], c->acl_denials[ACL_DENIED_CHANNEL]);
-	text_add(t, "acl_access_denied_tls_cert:%lu\r\nacl_access_denied_db:%lu\r\n",
-		 c->acl_denials[ACL_DENIED_CERTIFICATE], c->acl_denials[ACL_DENIED_DATABASE]);
-	const struct tracking_totals tracking = tracking_totals(s->group);
-	text_add(t, "tracking_total_keys:%lu\r\ntracking_total_items:%lu\r\n", tracking.keys,
-		 tracking.items);
-	text_add(t, "tracking_total_prefixes:%lu\r\n", tracking.prefixes);
-	add_loop(s, sums, t);
-	add_what_never_happens(t);
+	const struct info_rates *r = &sums->rates;
+	uint64_t per_us = ticks_per_us(s);
+	const struct stats_values values = {
+		.c = *c,
+		.rates = *r,
+		.tracking = tracking_totals(s->group),
+		.commands = c->commands - sums->no_subcommand, /* as Redis counts them */
+		.channels = pubsub_total(s->group, CHANNEL_PLAIN),
+		.patterns = pubsub_total(s->group, CHANNEL_PATTERN),
+		.shard_channels = pubsub_total(s->group, CHANNEL_SHARD),
+		.turn_units = sums->turn_units,
+		.turn_budget = TURN_UNITS,
+		.expire_ms = c->expire_ticks / (1000 * per_us),
+		.excess_ms = sums->excess_us / 1000,
+		.all_excess_ms = sums->all_excess_us / 1000,
+		.busy_us = c->loop.busy_ticks / per_us,
+		.command_us = sums->command_ticks / per_us,
+		.stale_percent = 100 * sums->stale,
+		.turn_us = r->turns > 0 ? r->busy_ticks / r->turns / (double)per_us : 0,
+	};
+	INFO_ADD(t, stats_fields, &values);
 }
 
 void
 info_commandstats(struct server *s, const struct info_sums *sums, struct text *t)
 {
-	uint64_t per_us = s->hooks.process.ticks_per_us > 0 ? s->hooks.process.ticks_per_us : 1;
+	uint64_t per_us = ticks_per_us(s);
 	for (unsigned i = 0; i + 1 < call_rows(s); i++) {
 		const struct command_stats *sum = &sums->commands[i];
 		if (sum->calls + sum->rejected == 0)
@@ -144,8 +150,7 @@ info_commandstats(struct server *s, const struct info_sums *sums, struct text *t
 static void
 add_percentiles(struct server *s, const struct latency_histogram *h, struct text *t)
 {
-	double per_us =
-		s->hooks.process.ticks_per_us > 0 ? (double)s->hooks.process.ticks_per_us : 1;
+	double per_us = (double)ticks_per_us(s);
 	const char *at = s->config.latency_percentiles, *separator = "";
 	for (char *end;; at = end) {
 		double percent = strtod(at, &end);

@@ -6,6 +6,7 @@
 
 #include "app/cmd/command.h"
 #include "app/cmd/scripts/scripting.h"
+#include "app/server/info_fields.h"
 #include "app/server/memory.h"
 #include "app/server/text.h"
 
@@ -89,82 +90,130 @@ memory_human(uint64_t bytes, char text[MEMORY_HUMAN_MAX])
 	return text;
 }
 
+/* ---- INFO memory ---- */
+
+struct memory_values {
+	struct memory_report r;
+	uint64_t overhead, maxmemory, fragmentation, replication;
+	uint64_t scripts, script_bytes, functions, libraries, library_bytes, code_bytes, vm_bytes;
+	uint64_t capacity, overdraft_size, overdraft_used;
+	double peak_percent, data_percent, fragmentation_ratio;
+	enum evict_policy policy;
+};
+
 static void
-add_both(struct text *t, const char *name, uint64_t bytes)
+write_bytes(struct text *t, const struct info_field *field, const void *value)
 {
+	const uint64_t *bytes = value;
 	char human[MEMORY_HUMAN_MAX];
-	text_add(t, "%s:%lu\r\n%s_human:%s\r\n", name, bytes, name, memory_human(bytes, human));
+	text_add(t, "%s:%lu\r\n%s_human:%s\r\n", field->name, *bytes, field->name,
+		 memory_human(*bytes, human));
 }
 
 static void
-add_scripts(struct text *t, const struct memory_report *r, const struct server_group *group)
+write_percent(struct text *t, const struct info_field *field, const void *value)
+{
+	text_add(t, "%s:%.2f%%\r\n", field->name, *(const double *)value);
+}
+
+static void
+write_policy(struct text *t, const struct info_field *field, const void *value)
+{
+	text_add(t, "%s:%s\r\n", field->name, evict_policy_name(*(const enum evict_policy *)value));
+}
+
+#define INFO_VALUES              struct memory_values
+#define BYTES(name, member)      INFO_ROW(name, write_bytes, member, 0) /* adds NAME_human */
+#define PERCENTAGE(name, member) INFO_ROW(name, write_percent, member, 0)
+
+static const struct info_field memory_fields[] = {
+	BYTES("used_memory", r.used),
+	BYTES("used_memory_rss", r.active),
+	BYTES("used_memory_peak", r.peak),
+	PERCENTAGE("used_memory_peak_perc", peak_percent),
+	INFO_NUMBER("used_memory_overhead", overhead),
+	INFO_NUMBER("used_memory_startup", r.startup),
+	INFO_NUMBER("used_memory_dataset", r.data),
+	PERCENTAGE("used_memory_dataset_perc", data_percent),
+	INFO_NUMBER("allocator_allocated", r.used),
+	INFO_NUMBER("allocator_active", r.active),
+	INFO_NUMBER("allocator_resident", r.active),
+	BYTES("total_system_memory", r.node.system),
+	BYTES("used_memory_lua", r.vm_eval),
+	INFO_NUMBER("used_memory_vm_eval", r.vm_eval),
+	INFO_NUMBER("used_memory_scripts_eval", script_bytes),
+	INFO_NUMBER("number_of_cached_scripts", scripts),
+	INFO_NUMBER("number_of_functions", functions),
+	INFO_NUMBER("number_of_libraries", libraries),
+	INFO_NUMBER("used_memory_vm_functions", r.vm_functions),
+	BYTES("used_memory_vm_total", vm_bytes),
+	INFO_NUMBER("used_memory_functions", library_bytes),
+	BYTES("used_memory_scripts", code_bytes),
+	BYTES("maxmemory", maxmemory),
+	INFO_ROW("maxmemory_policy", write_policy, policy, 0),
+	INFO_NUMBER("mem_capacity", capacity),
+	INFO_NUMBER("mem_overdraft_size", overdraft_size),
+	INFO_NUMBER("mem_overdraft_used", overdraft_used),
+	INFO_REAL("allocator_frag_ratio", fragmentation_ratio, 2),
+	INFO_NUMBER("allocator_frag_bytes", fragmentation),
+	INFO_CONSTANT("allocator_rss_ratio", "1.00"),
+	INFO_CONSTANT("allocator_rss_bytes", "0"),
+	INFO_CONSTANT("rss_overhead_ratio", "1.00"),
+	INFO_CONSTANT("rss_overhead_bytes", "0"),
+	INFO_REAL("mem_fragmentation_ratio", fragmentation_ratio, 2),
+	INFO_NUMBER("mem_fragmentation_bytes", fragmentation),
+	INFO_CONSTANT("allocator_muzzy", "0"),
+	/* Tables grow by one bucket, and so never have a second array. */
+	INFO_CONSTANT("mem_overhead_db_hashtable_rehashing", "0"),
+	INFO_NUMBER("mem_not_counted_for_evict", r.not_evicted),
+	INFO_NUMBER("mem_replication_backlog", r.node.backlog),
+	INFO_NUMBER("mem_total_replication_buffers", replication),
+	INFO_NUMBER("mem_clients_slaves", r.node.replicas),
+	INFO_NUMBER("mem_clients_normal", r.clients),
+	INFO_NUMBER("mem_cluster_links", r.node.links),
+	INFO_NUMBER("mem_aof_buffer", r.node.aof),
+	INFO_CONSTANT("mem_allocator", "jemalloc"),
+	INFO_NUMBER("active_defrag_running", r.moving),
+	INFO_CONSTANT("lazyfree_pending_objects", "0"),
+	INFO_CONSTANT("lazyfreed_objects", "0"),
+};
+
+static void
+add_scripts(struct memory_values *v, const struct server_group *group)
 {
 	const struct script_cache *cache = scripting_cache(group);
 	const struct registry *functions = group->functions;
-	uint64_t scripts = cache != NULL ? atomic_load(&cache->bytes) : 0;
-	uint64_t libraries = functions != NULL ? functions->bytes : 0;
-	add_both(t, "used_memory_lua", r->vm_eval);
-	text_add(t,
-		 "used_memory_vm_eval:%lu\r\nused_memory_scripts_eval:%lu\r\n"
-		 "number_of_cached_scripts:%lu\r\nnumber_of_functions:%u\r\n"
-		 "number_of_libraries:%u\r\nused_memory_vm_functions:%lu\r\n",
-		 r->vm_eval, scripts, cache != NULL ? atomic_load(&cache->count) : 0,
-		 functions != NULL ? functions->functions : 0,
-		 functions != NULL ? functions->libraries : 0, r->vm_functions);
-	add_both(t, "used_memory_vm_total", r->vm_eval + r->vm_functions);
-	text_add(t, "used_memory_functions:%lu\r\n", libraries);
-	add_both(t, "used_memory_scripts", scripts + libraries);
-}
-
-static void
-add_overdraft(struct text *t, const struct overdraft *o)
-{
-	static const struct overdraft none;
-	o = o != NULL ? o : &none;
-	text_add(t, "mem_capacity:%zu\r\nmem_overdraft_size:%zu\r\nmem_overdraft_used:%zu\r\n",
-		 atomic_load(&o->capacity), o->size, atomic_load(&o->used));
-}
-
-static void
-add_fragmentation(struct text *t, const struct memory_report *r)
-{
-	double ratio = memory_ratio(r->active, r->used);
-	uint64_t bytes = r->active - r->used;
-	text_add(t, "allocator_frag_ratio:%.2f\r\nallocator_frag_bytes:%lu\r\n", ratio, bytes);
-	text_add(t, "allocator_rss_ratio:1.00\r\nallocator_rss_bytes:0\r\n"
-		    "rss_overhead_ratio:1.00\r\nrss_overhead_bytes:0\r\n");
-	text_add(t, "mem_fragmentation_ratio:%.2f\r\nmem_fragmentation_bytes:%lu\r\n", ratio,
-		 bytes);
+	if (cache != NULL) {
+		v->scripts = atomic_load(&cache->count);
+		v->script_bytes = atomic_load(&cache->bytes);
+	}
+	if (functions != NULL) {
+		v->functions = functions->functions;
+		v->libraries = functions->libraries;
+		v->library_bytes = functions->bytes;
+	}
+	v->code_bytes = v->script_bytes + v->library_bytes;
 }
 
 void
 memory_report_info(const struct server *server, const struct memory_report *r, struct text *t)
 {
-	add_both(t, "used_memory", r->used);
-	add_both(t, "used_memory_rss", r->active);
-	add_both(t, "used_memory_peak", r->peak);
-	text_add(t, "used_memory_peak_perc:%.2f%%\r\nused_memory_overhead:%lu\r\n",
-		 100 * memory_ratio(r->used, r->peak), r->used - r->data);
-	text_add(t, "used_memory_startup:%lu\r\nused_memory_dataset:%lu\r\n", r->startup, r->data);
-	text_add(t, "used_memory_dataset_perc:%.2f%%\r\n", 100 * memory_ratio(r->data, r->used));
-	text_add(t, "allocator_allocated:%lu\r\nallocator_active:%lu\r\nallocator_resident:%lu\r\n",
-		 r->used, r->active, r->active);
-	add_both(t, "total_system_memory", r->node.system);
-	add_scripts(t, r, server->group);
-	add_both(t, "maxmemory", server->config.maxmemory);
-	text_add(t, "maxmemory_policy:%s\r\n", evict_policy_name(server->config.maxmemory_policy));
-	add_overdraft(t, server->data->overdraft);
-	add_fragmentation(t, r);
-	/* Tables grow by one bucket, and so never have a second array. */
-	text_add(t, "allocator_muzzy:0\r\nmem_overhead_db_hashtable_rehashing:0\r\n");
-	text_add(t, "mem_not_counted_for_evict:%lu\r\nmem_replication_backlog:%lu\r\n",
-		 r->not_evicted, r->node.backlog);
-	text_add(t, "mem_total_replication_buffers:%lu\r\nmem_clients_slaves:%lu\r\n",
-		 r->node.backlog + r->node.replicas, r->node.replicas);
-	text_add(t, "mem_clients_normal:%lu\r\nmem_cluster_links:%lu\r\nmem_aof_buffer:%lu\r\n",
-		 r->clients, r->node.links, r->node.aof);
-	text_add(t,
-		 "mem_allocator:jemalloc\r\nactive_defrag_running:%lu\r\n"
-		 "lazyfree_pending_objects:0\r\nlazyfreed_objects:0\r\n",
-		 r->moving);
+	const struct overdraft *o = server->data->overdraft;
+	struct memory_values values = {
+		.r = *r,
+		.overhead = r->used - r->data,
+		.maxmemory = server->config.maxmemory,
+		.fragmentation = r->active - r->used,
+		.replication = r->node.backlog + r->node.replicas,
+		.vm_bytes = r->vm_eval + r->vm_functions,
+		.capacity = o != NULL ? atomic_load(&o->capacity) : 0,
+		.overdraft_size = o != NULL ? o->size : 0,
+		.overdraft_used = o != NULL ? atomic_load(&o->used) : 0,
+		.peak_percent = 100 * memory_ratio(r->used, r->peak),
+		.data_percent = 100 * memory_ratio(r->data, r->used),
+		.fragmentation_ratio = memory_ratio(r->active, r->used),
+		.policy = server->config.maxmemory_policy,
+	};
+	add_scripts(&values, server->group);
+	INFO_ADD(t, memory_fields, &values);
 }
