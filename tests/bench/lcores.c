@@ -18,6 +18,7 @@
  *     stream|on, stream|off     whether writes are appended to the replication stream
  *     line                      measures the cycles that a cache line takes from lcore 1 to lcore 2
  */
+#include <err.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -73,7 +74,7 @@ static void
 need(bool good, const char *error)
 {
 	if (!good)
-		rte_exit(EXIT_FAILURE, "bench_lcores: %s\n", error);
+		errx(EXIT_FAILURE, "%s", error);
 }
 
 /* ---- the wire ---- */

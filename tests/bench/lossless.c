@@ -11,6 +11,7 @@
  * address. Each run prints two lines of JSON: the generator's report, and the bytes that the
  * replica has applied meanwhile.
  */
+#include <err.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -62,7 +63,7 @@ static void
 need(bool good, const char *error)
 {
 	if (!good)
-		rte_exit(EXIT_FAILURE, "bench_lossless: %s\n", error);
+		errx(EXIT_FAILURE, "%s", error);
 }
 
 /* ---- the shared port ---- */

@@ -100,7 +100,8 @@ class Server:
 
 
 def node_megabytes(options: argparse.Namespace) -> int:
-    return BASE_MB + (options.keys * BYTES_PER_KEY >> 20)
+    """A whole number of hugepages, because EAL rounds up."""
+    return BASE_MB + 2 * (options.keys * BYTES_PER_KEY >> 21)
 
 
 class Pollis(Server):
