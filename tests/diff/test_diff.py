@@ -15,16 +15,15 @@ from lab import NODE_IP, PORT, ROOT, SHAPES, Node, RedisServer, drawn_from, shap
 from wire import Wire, parse
 
 
-def run(program, *options):
+def run(*argv):
     """Return the exit status and the output, which pytest also shows after a failure."""
-    done = subprocess.run([sys.executable, f"{ROOT}/{program}", *map(str, options)], text=True,
-                          stdout=subprocess.PIPE, check=False)
+    done = subprocess.run(list(map(str, argv)), text=True, stdout=subprocess.PIPE, check=False)
     print(done.stdout)
     return done.returncode, done.stdout
 
 
 def diff(*options):
-    return run("scripts/diff", "--no-progress", *options)[0]
+    return run(f"{ROOT}/scripts/diff", "--no-progress", *options)[0]
 
 
 def seed():
@@ -86,11 +85,11 @@ def test_only_the_order_of_unsubscribed_channels_is_masked():
 
 
 def test_cluster_commands_against_debian():
-    assert run("tests/diff/cluster_commands.py")[0] == 0
+    assert run(sys.executable, f"{ROOT}/tests/diff/cluster_commands.py")[0] == 0
 
 
 def test_cluster_commands_against_all_versions(current_servers):
-    assert run("tests/diff/cluster_commands.py", "--stock", "all")[0] == 0
+    assert run(sys.executable, f"{ROOT}/tests/diff/cluster_commands.py", "--stock", "all")[0] == 0
 
 
 @pytest.mark.parametrize("protocol", [b"2", b"3"])
@@ -120,8 +119,8 @@ def test_known_differences_exist_and_fixed_ones_do_not(current_servers):
 
 def test_a_difference_that_is_not_left_out_fails(current_servers):
     """LSET with a huge index is a bug of both current servers, so this difference will stay."""
-    status, output = run("scripts/diff", "--stock", "all", "--send-known", "--only", "lset|rpush",
-                         "--calls", 5000, "--differences", 1)
+    status, output = run(f"{ROOT}/scripts/diff", "--stock", "all", "--send-known",
+                         "--only", "lset|rpush", "--calls", 5000, "--differences", 1)
     assert status == 1 and "stopped at so many differences" in output
 
 

@@ -1,5 +1,4 @@
-#!/usr/bin/python3
-"""add-release - records what a release promises, so that tests hold later versions to it.
+"""Records what a release promises, so that tests hold later versions to it.
 
 Builds the commit in a temporary folder, and writes tests/golden/releases/COMMIT: its commands,
 directives, INFO fields, scripts and options, and one file of each kind that it stores. Needs root.
@@ -13,14 +12,12 @@ import shutil
 import sys
 import tempfile
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "tests"))
-
 from lab import release
 from lab.network import isolate
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__,
+    parser = argparse.ArgumentParser(prog="scripts/add-release", description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("commit", help="as it is to be named in tests/golden/releases")
     commit = parser.parse_args().commit

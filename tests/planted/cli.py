@@ -1,5 +1,4 @@
-#!/usr/bin/python3
-"""planted - show that the tests find bugs that were put in on purpose.
+"""Show that the tests find bugs that were put in on purpose.
 
 Each tests/planted/NAME.bug plants one bug. Its header says which tests must fail:
 
@@ -41,10 +40,9 @@ import tempfile
 from collections.abc import Iterable
 from concurrent.futures import ThreadPoolExecutor
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent / "lib"))
-from planted_bug import Bug, Planted, read_bugs, write_files  # noqa: E402
+from planted.bug import Bug, Planted, read_bugs, write_files
 
-ROOT = pathlib.Path(__file__).resolve().parent.parent
+ROOT = pathlib.Path(__file__).resolve().parents[2]
 LEFT_OUT = shutil.ignore_patterns(".git", "build", "build-*", "__pycache__")
 BUILD_SECONDS = 900
 TEST_SECONDS = 600
@@ -256,7 +254,7 @@ def all_apply() -> bool:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__,
+    parser = argparse.ArgumentParser(prog="scripts/planted", description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("names", nargs="*", help="bugs to try, without .bug (default: all)")
     parser.add_argument("--setup", action="append", default=[], metavar="OPTION",

@@ -4,7 +4,7 @@ import pathlib
 import pytest
 
 from lab import run_script
-from planted_bug import read_bugs
+from planted.bug import read_bugs
 
 
 def test_planted_bugs_apply():

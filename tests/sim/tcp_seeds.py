@@ -1,4 +1,3 @@
-#!/usr/bin/env -S PYTHONDONTWRITEBYTECODE=1 /usr/bin/python3
 """Run the TCP simulators over many seeds: at least 60 virtual seconds each, over a link that loses
 10 %, reorders 10 %, duplicates 5 % and corrupts 1 % of its frames, and takes 0.1 to 51 ms each
 way.
@@ -25,7 +24,7 @@ import subprocess
 import sys
 import time
 
-ROOT = pathlib.Path(__file__).resolve().parent.parent
+ROOT = pathlib.Path(__file__).resolve().parents[2]
 CHUNKS = {"sim_tcp_pair": 50, "sim_stack_pair": 10}  # seeds of one run: some seconds
 
 
@@ -67,7 +66,8 @@ def simulate(name: str, options: argparse.Namespace) -> bool:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = argparse.ArgumentParser(prog="scripts/sim-tcp", description=__doc__,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--seeds", type=int, default=1000, help="default 1000")
     parser.add_argument("--first", type=int, default=1)
     parser.add_argument("--seconds", type=int, default=60, help="virtual seconds of each (60)")

@@ -1,7 +1,6 @@
 """A little of scripts/chaos: faults on six nodes of ours, then manual failovers to and fro in a cluster with stock members."""
 import os
 import subprocess
-import sys
 
 import pytest
 
@@ -9,7 +8,7 @@ from lab import ROOT, check, stock
 
 
 def chaos(*options):
-    done = subprocess.run([sys.executable, os.path.join(ROOT, "scripts", "chaos"), *options], check=False, timeout=140, text=True,
+    done = subprocess.run([os.path.join(ROOT, "scripts", "chaos"), *options], check=False, timeout=140, text=True,
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
     print(done.stdout, flush=True)
     check(done.returncode == 0, f"scripts/chaos {' '.join(options)}: exit status {done.returncode}")

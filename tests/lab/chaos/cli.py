@@ -1,5 +1,4 @@
-#!/usr/bin/python3
-"""chaos - injects random faults into three live shards of two nodes, and checks the clients'
+"""Injects random faults into three live shards of two nodes, and checks the clients'
 history for consistency.
 
 Nodes are killed and restarted, stopped and continued, cut off in one or both directions and failed
@@ -27,17 +26,17 @@ import sys
 import time
 from typing import TYPE_CHECKING
 
-ROOT = pathlib.Path(__file__).resolve().parent.parent
-sys.path.insert(0, str(ROOT / "tests"))
-
 if TYPE_CHECKING:
     from lab import Cluster
     from lab.chaos.history import Violation
+
+ROOT = pathlib.Path(__file__).resolve().parents[3]
 SHOWN = 3
 
 
 def arguments() -> argparse.Namespace:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = argparse.ArgumentParser(prog="scripts/chaos", description=__doc__,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--seconds", type=float, default=60)
     parser.add_argument("--seed", type=int, default=None, help="default: from the clock; it is printed")
     parser.add_argument("--stock", choices=("none", "half", "replicas"), default="none",

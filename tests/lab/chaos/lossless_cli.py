@@ -1,5 +1,4 @@
-#!/usr/bin/python3
-"""chaos-lossless - injects random faults into a live shard with sync-replication, and checks that
+"""Injects random faults into a live shard with sync-replication, and checks that
 the clients' history is strictly serializable for each slot.
 
 The shard has a primary and two replicas. Redis 7.0 and Valkey 9.1 are the other two voters. Members
@@ -34,19 +33,17 @@ import shutil
 import sys
 import time
 
-ROOT = pathlib.Path(__file__).resolve().parent.parent
-sys.path.insert(0, str(ROOT / "tests"))
-
 from lab import Missing, check
 from lab.chaos.lossless import MEMBERS, NEW_MEMBERS, Shard, create_cluster
 from lab.chaos.new_shard import NewShard
 from lab.chaos.workload import Workload
 
+ROOT = pathlib.Path(__file__).resolve().parents[3]
 CHECK_EVERY_S = 60
 
 
 def arguments() -> argparse.Namespace:
-    parser = argparse.ArgumentParser(description=__doc__,
+    parser = argparse.ArgumentParser(prog="scripts/chaos-lossless", description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--seconds", type=float, default=60, help="duration of the faults (60)")
     parser.add_argument("--seed", type=int, default=int(time.time()) & 0xffffff,

@@ -1,5 +1,4 @@
-#!/usr/bin/python3
-"""stress - runs a mixed concurrent workload against one node with several data lcores. It is meant
+"""Runs a mixed concurrent workload against one node with several data lcores. It is meant
 for sanitizer builds.
 
 Clients come, go, wait, subscribe, run transactions, disconnect in the middle of a command and are
@@ -22,14 +21,14 @@ import shutil
 import sys
 import time
 
-ROOT = pathlib.Path(__file__).resolve().parent.parent
-sys.path.insert(0, str(ROOT / "tests"))
+ROOT = pathlib.Path(__file__).resolve().parents[3]
 ROUND_S = 90  # of load
 PATIENCE = "3"  # a node with a sanitizer on a busy machine is slow, also to start
 
 
 def arguments() -> argparse.Namespace:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = argparse.ArgumentParser(prog="scripts/stress", description=__doc__,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--minutes", type=float, default=5)
     parser.add_argument("--lcores", type=int, default=4, help="data lcores")
     parser.add_argument("--build", default=os.environ.get("POLLIS_BUILD", "build/release"), metavar="DIR",

@@ -1,0 +1,1 @@
+"""scripts/test-cards: the node on emulated PCI NICs."""

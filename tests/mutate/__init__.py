@@ -1,0 +1,1 @@
+"""scripts/mutate: mutation testing of proto/inet."""

@@ -1,0 +1,1 @@
+"""Deliberate bugs, and scripts/planted, which checks that the tests find them."""
