@@ -1,7 +1,8 @@
 """Writes the benchmark results in tests/bench/results into the documentation.
 
-It rewrites the marked blocks of README.md and app/doc/reference/performance.md, and draws the
-charts beside that page. Each table names the commit, the machine and the command of its result file.
+It rewrites the marked blocks of README.md, app/doc/reference/performance.md and
+tests/bench/results/tables.md, and draws the charts beside those pages. Each page names the commits,
+the machine and the commands of its result files.
 
 --measure first runs the named benchmarks and replaces their result files. It needs root, two idle
 cores and about 25 minutes for all of them. An incomplete run leaves the old file in place.
@@ -21,7 +22,9 @@ from typing import NamedTuple
 
 ROOT = Path(__file__).resolve().parents[2]
 RESULTS, README, PAGE = "tests/bench/results", "README.md", "app/doc/reference/performance.md"
-HEADLINES = ("get", "pipeline", "lcores", "failover", "memory")
+TABLES = f"{RESULTS}/tables.md"
+IN_MANUAL = ("throughput", "production", "lcores", "aof", "lossless", "failover", "memory")
+HEADLINES = ("get", "pipeline", "production", "lcores", "failover", "memory")
 MISSED = ("NOT MET:", "aim missed:", "missed:")
 COLOURS = ("#0072b2", "#e69f00", "#999999")
 
@@ -126,7 +129,7 @@ def shape_header(text: str) -> Row:
 def throughput(text: str) -> Section:
     shapes, names = shapes_of(text), peers(text)
     rows_of(r"^set-c16-p1-100000B-jumbo", text)
-    shown = re.compile(r"-(c1-p1-64B|c64-p1-64B|c64-p16-64B|c64-p1-1024B|c16-p1-100000B)")
+    shown = re.compile(r"(get-c1-p1-64B|-c64-p1-64B|-c64-p16-64B|get-c64-p1-1024B|-100000B)$")
     table = [[*shape_header(text), f"p99 in µs: Pollis, {names[0]}"]]
     table += [[*shape.cells(), "; ".join(map(rounded, shape.p99_us))]
               for name, shape in shapes.items() if shown.search(name)]
@@ -148,7 +151,7 @@ def offload(text: str) -> Section:
     return Section([shape_header(text), *(shape.cells() for shape in shapes_of(text).values())])
 
 
-def lcores(text: str) -> Section:
+def all_lcores(text: str) -> Section:
     rows_of(r"^(ok|missed): ", text)
     table = [["Load", "Pipeline", "Speedup by cycles", "Speedup by rate", "Target", "Cores"]]
     speedups: dict[str, list[float]] = {}
@@ -165,6 +168,41 @@ def lcores(text: str) -> Section:
     title = "Speedup of two data lcores over one, computed from cycles per request"
     return Section(table, {"lcores": headline},
                    bar_chart(title, ["no pipelining", "pipeline 16"], bars))
+
+
+def lcores(text: str) -> Section:
+    every = all_lcores(text)
+    speedups = {(row[0], row[1]): row[2] for row in every.table}
+    loads = ("uniform GET", "uniform SET", "Zipf, 10 % SET", "EXEC of two slots", "one key, SET",
+             "SET of new keys, eviction")
+    return Section([["Load", "No pipelining", "Pipeline 16"],
+                    *([load, speedups[load, "1"], speedups[load, "16"]] for load in loads)],
+                   every.headlines)
+
+
+def production(text: str) -> Section:
+    def rows(name: str) -> list[re.Match[str]]:
+        table = rows_of(rf"^{name} +Pollis ns.*\n((?:.*\d\n)+)(ok|NOT MET): ", text)[0][1]
+        return rows_of(r"^(.*?) +(\d+) +(\d+) +([\d.]+)$", table)
+
+    def cells(row: re.Match[str]) -> Row:
+        return [rounded(int(row[2])), f"{rounded(int(row[3]))} ({row[4]}×)"]
+
+    peer, reads = peers(text)[0], rows("reads")
+    table: list[Row] = [["Setting", "Reads: Pollis", peer, "Writes: Pollis", peer]]
+    table += [[f"bare {row[1]}", *cells(row), "", ""] for row in rows("bare")[:2]]
+    table += [[read[1], *cells(read), *cells(write)] for read, write in zip(reads, rows("writes"))]
+    ours, theirs = cells(reads[-1])
+    return Section(table, {"production": [
+        "CPU time per request with cluster mode, ACL, eviction, a replica, an append-only file and "
+        "TLS", f"{ours} ns", f"{peer}: {theirs.replace(' ', ' ns ')}"]})
+
+
+def shapes(text: str) -> Section:
+    rows_of(r"^(ok|NOT MET): \d+ of \d+ shapes", text)
+    rows = rows_of(r"^(\S+) +([\d.]+) +([\d.]+) +([\d.]+) +([\d.]+)$", text)
+    return Section([["Shape", "Pollis", *peers(text), "Lead over the better one"],
+                    *([f"`{r[1]}`", *(rounded(float(r[i])) for i in (2, 3, 4)), r[5]] for r in rows)])
 
 
 def scripts(text: str) -> Section:
@@ -213,7 +251,7 @@ def migration(text: str) -> Section:
 
 def memory(text: str) -> Section:
     rows_of(r"^worst: ", text)
-    rows = rows_of(r"^(\d+) keys: pollis ([\d.]+) bytes per key +redis-server ([\d.]+)", text)
+    rows = rows_of(r"^(\d+) keys: pollis ([\d.]+) bytes per key +\w+-server ([\d.]+)", text)
     table = [[f"{int(r[1]):,}", f"{float(r[2]):.0f}", f"{float(r[3]):.0f}"] for r in rows]
     peer, (_, ours, theirs) = peers(text)[0], table[-1]
     return Section([["Keys", "Pollis", peer], *table], {
@@ -290,14 +328,16 @@ class Benchmark(NamedTuple):
     file: str
     read: Callable[[str], Section]
     command: str
-    peer: str = ""  # the stock server, if the command does not print its version
 
 
 BENCHMARKS = {
     "throughput": Benchmark("main.txt", throughput, "scripts/bench --seconds 1 --only "
                             "c1-p1-64B,c64-p1-64B,c64-p16-64B,c64-p1-1024B,100000B"),
+    "production": Benchmark("production.txt", production, "scripts/bench-production"),
+    "shapes": Benchmark("shapes.txt", shapes, "scripts/bench-shapes"),
     "lcores": Benchmark("lcores.txt", lcores, "scripts/bench-lcores"),
-    "memory": Benchmark("memory.txt", memory, "scripts/bench-memory", "redis-server"),
+    "all-lcores": Benchmark("lcores.txt", all_lcores, "scripts/bench-lcores"),
+    "memory": Benchmark("memory.txt", memory, "scripts/bench-memory --stock valkey-9.1"),
     "apply": Benchmark("apply.txt", apply, "GLIBC_TUNABLES=glibc.malloc.hugetlb=1 "
                        "build/release/tests/bench/bench_apply"),
     "lossless": Benchmark("lossless.txt", lossless, "scripts/bench-lossless"),
@@ -317,14 +357,11 @@ def output_of(*argv: str) -> str:
     return subprocess.check_output(argv, cwd=ROOT, text=True).strip()
 
 
-def header(peer: str) -> str:
+def header() -> str:
     """The lines with which scripts/bench begins, for the benchmarks that do not print them."""
     model = re.findall(r"model name\s*:\s*(.*)", Path("/proc/cpuinfo").read_text()) or ["unknown"]
     lines = [f"machine: {model[0]}, {os.cpu_count()} cores, Linux {os.uname().release}",
              f"commit: {output_of('git', 'log', '-1', '--format=%h %s')}"]
-    if peer:
-        version = rows_of(r"v=(\S+)", output_of(peer, "--version"))[0][1]
-        lines.append(f"peer: {peer} {version}")
     return "\n".join([*lines, time.strftime("date: %Y-%m-%d %H:%M UTC\n\n", time.gmtime())])
 
 
@@ -336,7 +373,7 @@ def measure(benchmark: Benchmark) -> bool:
                           env={**os.environ, "POLLIS_BUILD": "build/release"}).stdout
     print(text, flush=True)
     if not re.search(r"^commit: ", text, re.M):
-        text = header(benchmark.peer) + text
+        text = header() + text
     try:
         benchmark.read(text)
     except (Incomplete, KeyError) as error:
@@ -351,15 +388,29 @@ def markdown(table: Sequence[Row]) -> str:
     return "\n".join([lines[0], "|---" * len(table[0]) + "|", *lines[1:]])
 
 
-def origin(benchmark: Benchmark, text: str) -> tuple[str, str]:
-    """Returns the commit of a result, and the paragraph that says how it was measured."""
-    names = ("commit", "date", "machine")
-    commit, date, machine = (field(name, text) for name in names)
+def commit_of(text: str) -> str:
+    return field("commit", text).split()[0]
+
+
+def origin(text: str) -> str:
+    date, machine = field("date", text).split()[0], field("machine", text)
+    return f"at commit {commit_of(text)} on {date} ({machine})"
+
+
+def method(benchmark: Benchmark, text: str) -> list[str]:
+    """The paragraphs that say how a result was measured, and which targets it missed."""
     command = rows_of(r"^(.*(?:scripts|build)/.*?)(, .*)?$", text)[-1][1]
-    commit = commit.split()[0]
-    sentence = (f"Measured at commit {commit} on {date.split()[0]} ({machine}; "
-                f"[output](../../../{RESULTS}/{benchmark.file})):")
-    return commit, f"{textwrap.fill(sentence, 100, break_on_hyphens=False)}\n\n    {command}"
+    parts = [textwrap.fill(f"[Measured]({benchmark.file}) {origin(text)}:", 100), f"    {command}"]
+    if missed := [f"    {line}" for line in text.splitlines() if line.startswith(MISSED)]:
+        parts += ["**This run missed targets:**", "\n".join(missed)]
+    return parts
+
+
+def runs(origins: dict[str, list[str]]) -> str:
+    """Says which tables of the manual come from which run."""
+    sentences = (f"Measured {run}: {', '.join(f'`{name}`' for name in names)}."
+                 for run, names in origins.items())
+    return textwrap.fill(" ".join(sentences), 100, break_on_hyphens=False)
 
 
 def replace_block(page: str, name: str, body: str) -> str:
@@ -371,29 +422,33 @@ def replace_block(page: str, name: str, body: str) -> str:
 
 def documents() -> dict[str, str]:
     """Returns the contents of each generated file, by its path."""
-    files, headlines, page = {}, {}, (ROOT / PAGE).read_text()
+    files = {path: (ROOT / path).read_text() for path in (README, PAGE, TABLES)}
+    headlines: dict[str, Row] = {}
+    origins: dict[str, list[str]] = {}
     for name, benchmark in BENCHMARKS.items():
-        path = ROOT / RESULTS / benchmark.file
+        page, path = PAGE if name in IN_MANUAL else TABLES, ROOT / RESULTS / benchmark.file
         if not path.exists():
-            page = replace_block(page, name, f"No result yet. Run:\n\n    {benchmark.command}")
+            files[page] = replace_block(files[page], name,
+                                        f"No result yet. Run:\n\n    {benchmark.command}")
             continue
         text = path.read_text()
         try:
-            section, (commit, method) = benchmark.read(text), origin(benchmark, text)
+            section = benchmark.read(text)
+            parts = [markdown(section.table), *(method(benchmark, text) if page == TABLES else ())]
         except (Incomplete, KeyError) as error:
             sys.exit(f"figures: cannot read {RESULTS}/{benchmark.file}: {error}")
-        parts = [markdown(section.table), method]
         if section.chart:
-            files[f"app/doc/reference/{name}.svg"] = section.chart
+            files[f"{Path(page).parent}/{name}.svg"] = section.chart
             parts.insert(0, f"![Bar chart of the table below]({name}.svg)")
-        if missed := [f"    {line}" for line in text.splitlines() if line.startswith(MISSED)]:
-            parts += ["**This run missed targets:**", "\n".join(missed)]
-        page = replace_block(page, name, "\n\n".join(parts))
-        headlines.update({key: [*row, commit] for key, row in section.headlines.items()})
+        files[page] = replace_block(files[page], name, "\n\n".join(parts))
+        if page == PAGE:
+            origins.setdefault(origin(text), []).append(name)
+            headlines |= {key: [*row, commit_of(text)] for key, row in section.headlines.items()}
     table = [["Measurement", "Pollis", "Other servers", "Commit"],
              *(headlines[key] for key in HEADLINES if key in headlines)]
-    readme = replace_block((ROOT / README).read_text(), "headlines", markdown(table))
-    return {**files, PAGE: page, README: readme}
+    files[README] = replace_block(files[README], "headlines", markdown(table))
+    files[PAGE] = replace_block(files[PAGE], "run", runs(origins))
+    return files
 
 
 def main() -> int:

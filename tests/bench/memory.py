@@ -23,6 +23,7 @@ compares Pollis's longest delay with the limit.
 from __future__ import annotations
 
 import argparse
+import os
 import random
 import socket
 import sys
@@ -263,6 +264,7 @@ def pollis(measured: Callable[[Address], Figures], memory: int = 1024) -> Figure
 
 def main() -> int:
     from lab import stock
+    from lab.measure.header import print_header
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--keys", type=int, nargs="+", default=[700000, 1000000, 1500000, 2000000], help="key counts, in ascending order")
     parser.add_argument("--ours-only", action="store_true")
@@ -290,10 +292,12 @@ def main() -> int:
     def measured(address: Address) -> list[float]:
         return measure(address, options.keys)
 
+    peer = stock.find(options.stock).server if not options.ours_only else None
+    print_header(*[peer] if peer else [])
     ours = pollis(measured)
     theirs = [] if options.ours_only else redis_server(measured, options.stock)
     for i, count in enumerate(options.keys):
-        beside = f"   redis-server {theirs[i]:.1f}" if theirs else ""
+        beside = f"   {os.path.basename(peer)} {theirs[i]:.1f}" if peer else ""
         print(f"{count} keys: pollis {ours[i]:.1f} bytes per key{beside}")
     print(f"worst: {max(ours):.1f} of at most {WORST_ALLOWED}")
     return 0 if max(ours) <= WORST_ALLOWED else 1
