@@ -21,7 +21,8 @@
 static bool
 nowhere_room(struct resp_writer *w, size_t need)
 {
-	static _Thread_local uint8_t bin[RESP_ROOM_MAX];
+	/* With only unaligned thread-local data, mold 1.10 may link a broken program. */
+	static _Thread_local _Alignas(64) uint8_t bin[RESP_ROOM_MAX];
 	(void)need;
 	w->at = bin;
 	w->end = bin + sizeof(bin);
