@@ -9,7 +9,7 @@ configure_file(input: 'systemd/vfio.conf.in', output: 'vfio.conf', configuration
 install_data('systemd/af_xdp.conf', 'systemd/net_af_xdp.conf', 'systemd/uio.conf', install_dir: data / 'pollis/systemd')
 install_data('systemd/grant-vfio', install_dir: data / 'pollis/systemd', install_mode: 'rwxr-xr-x')
 install_data('container/entrypoint', 'container/probe', install_dir: data / 'pollis/container', install_mode: 'rwxr-xr-x')
-install_data('container/statefulset.yaml', install_dir: data / 'pollis/container')
+install_data('container/statefulset.yaml', 'container/statefulset-shared.yaml', install_dir: data / 'pollis/container')
 install_data('pollis.conf', install_dir: data / 'pollis')
 install_data('monitoring/alerts.yml', 'monitoring/info.lua', install_dir: data / 'pollis/monitoring')
 install_man('pollis.1', 'pollis-bench.1', 'pollis-hugepages.8', 'pollis-capture.8', 'pollis-report.8', 'pollis-slots.8')

@@ -5,8 +5,15 @@
 FROM debian:13-slim AS build
 ARG DEBIAN_FRONTEND=noninteractive
 WORKDIR /usr/src/pollis
+# The build dependencies have a layer of their own, which later commits reuse.
+COPY scripts/package scripts/
+COPY app/packaging/debian/control app/packaging/debian/
+RUN scripts/package --only-deps
 COPY . .
-RUN scripts/package --deps
+# As for dpkg-buildpackage. DEB_BUILD_OPTIONS=optimize=-lto gives a quicker build and a slower node.
+ARG DEB_BUILD_OPTIONS
+ARG DEB_CFLAGS_APPEND
+RUN scripts/package
 
 FROM debian:13-slim
 ARG DEBIAN_FRONTEND=noninteractive

@@ -35,6 +35,17 @@ spec:
   selector:
     app: pollis
 ---
+# Any two pods may be of one shard, so a drain evicts one at a time.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: pollis
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app: pollis
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -73,7 +84,7 @@ spec:
           # Whole CPUs, and limits without separate requests, give the pod exclusive cores.
           resources:
             limits:
-              cpu: "2"
+              cpu: "3"
               memory: 512Mi
               hugepages-2Mi: 2Gi
               intel.com/sriov_vfio: "1" # yours
@@ -84,6 +95,8 @@ spec:
               valueFrom:
                 resourceFieldRef:
                   resource: limits.cpu
+            - name: POLLIS_HELPER_CPUS # for disk writes, TLS handshakes and the probes
+              value: "1"
             - name: POLLIS_HUGEPAGES_MB
               valueFrom:
                 resourceFieldRef:

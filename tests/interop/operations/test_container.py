@@ -28,8 +28,11 @@ def attached(device, *ips, **more):
 
 def printed(networks, cores="0, 1", **variables):
     pathlib.Path("status").write_text(networks if isinstance(networks, str) else json.dumps(networks))
-    environment = {**PLUGIN, "POLLIS_NETWORK_STATUS": "status", "POLLIS_WAIT_SECONDS": "0",
-                   "POLLIS_PREFIX_LENGTH": "24", **variables}
+    return printed_with({**PLUGIN, "POLLIS_NETWORK_STATUS": "status", "POLLIS_WAIT_SECONDS": "0",
+                         "POLLIS_PREFIX_LENGTH": "24", **variables}, cores)
+
+
+def printed_with(environment, cores="0, 1"):
     program = (f"import os, runpy; os.sched_getaffinity = lambda _: {{{cores}}}; "
                f"runpy.run_path({SOURCE + '/entrypoint'!r}, run_name='__main__')")
     done = subprocess.run([sys.executable, "-c", program, "--print"], env=environment, text=True,
@@ -56,6 +59,21 @@ def test_lcores_are_pinned_only_to_exclusive_cores():
     check("--lcores (0-1)@(0,2-383) " in text and "idle-mode adaptive" in text, text)
 
 
+def test_cores_can_be_left_for_helper_threads():
+    _, text = printed_with({"POLLIS_CPUS": "4", "POLLIS_HELPER_CPUS": "1"}, cores="4, 5, 6, 9")
+    check("--lcores 0@4,1@5,2@6\n" in text and "idle-mode" not in text, text)
+
+
+def test_without_a_nic_the_node_shares_an_interface():
+    for variables, expected in (({}, "1@1\ninterface eth0\n"),
+                                ({"POLLIS_MEMORY_MB": "700"}, " --no-huge -m 700\ninterface eth0\n"),
+                                ({**PLUGIN, "POLLIS_INTERFACE": "net1"}, "1@1\ninterface net1\n")):
+        status, text = printed_with(variables)
+        check(status == 0 and expected in text and "\nip " not in text, f"{expected}: {text}")
+    status, text = printed_with({"POLLIS_PREFIX_LENGTH": "24"})
+    check(status == 1 and "has no NIC" in text, f"a pod that was meant to have one: {text}")
+
+
 def test_what_is_missing_is_named_in_one_line():
     ours = [attached(DEVICE, "192.0.2.7")]
     for networks, variables, expected in (
@@ -66,6 +84,7 @@ def test_what_is_missing_is_named_in_one_line():
             ([attached(DEVICE, "nonsense")], {}, "nonsense"),
             (ours, {"POLLIS_PREFIX_LENGTH": ""}, "set POLLIS_PREFIX_LENGTH"),
             (ours, {"POLLIS_CPUS": "1.5"}, "whole number"),
+            (ours, {"POLLIS_HELPER_CPUS": "1"}, "set POLLIS_CPUS to 3 or more"),
             (ours, {"PCIDEVICE_OTHER": "0000:99:02.2"}, "several devices")):
         status, text = printed(networks, **variables)
         check(status == 1 and expected in text and text.count("\n") == 1, f"{expected}: {text}")

@@ -1,0 +1,142 @@
+# Six Pollis nodes for any Kubernetes cluster. Each shares its pod's eth0 with the kernel, so it needs
+# no SR-IOV and no hugepages. See containers.md in the manual. Change the lines marked "yours".
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: pollis
+data:
+  pollis.conf: |
+    dir /var/lib/pollis
+    save 3600 1 300 100 60 10000
+    maxmemory 1gb
+    cluster-enabled yes
+    shutdown-on-sigterm failover
+---
+# The name pollis resolves to the pods that are ready. Cluster clients learn the rest from them.
+apiVersion: v1
+kind: Service
+metadata:
+  name: pollis
+spec:
+  clusterIP: None
+  selector:
+    app: pollis
+  ports:
+    - {name: redis, port: 6379}
+---
+# The cluster bus has no password, so only the nodes may reach its port.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: pollis
+spec:
+  podSelector:
+    matchLabels:
+      app: pollis
+  ingress:
+    - ports:
+        - port: 6379
+    - from:
+        - podSelector:
+            matchLabels:
+              app: pollis
+---
+# Any two pods may be of one shard, so a drain evicts one at a time.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: pollis
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app: pollis
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: pollis
+spec:
+  serviceName: pollis
+  replicas: 6
+  podManagementPolicy: Parallel
+  minReadySeconds: 10
+  selector:
+    matchLabels:
+      app: pollis
+  template:
+    metadata:
+      labels:
+        app: pollis
+    spec:
+      terminationGracePeriodSeconds: 300 # the node saves its keys before it exits
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app: pollis
+      containers:
+        - name: pollis
+          image: registry.example/pollis:0.1.0 # yours
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities:
+              drop: [ALL]
+              add: [NET_ADMIN, NET_RAW, BPF, PERFMON, IPC_LOCK]
+            seccompProfile:
+              type: RuntimeDefault # yours, if that profile refuses bpf()
+          ports:
+            - {name: redis, containerPort: 6379}
+            - {name: bus, containerPort: 16379}
+          # The node takes up to 512 MB plus 1.5 times maxmemory. A CPU limit would pause its lcores.
+          resources:
+            requests:
+              cpu: "2"
+            limits:
+              memory: 2560Mi
+          env:
+            - name: POLLIS_CPUS
+              valueFrom:
+                resourceFieldRef:
+                  resource: requests.cpu
+            - name: POLLIS_PASSWORD
+              valueFrom:
+                secretKeyRef:
+                  name: pollis
+                  key: password
+          startupProbe:
+            exec:
+              command: [/usr/share/pollis/container/probe, live]
+            periodSeconds: 2
+            timeoutSeconds: 5
+            failureThreshold: 90
+          livenessProbe:
+            exec:
+              command: [/usr/share/pollis/container/probe, live]
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            exec:
+              command: [/usr/share/pollis/container/probe, ready]
+            periodSeconds: 5
+            timeoutSeconds: 10
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/pollis}
+            - {name: config, mountPath: /etc/pollis}
+      # Otherwise a Service with the name pollis-... would add POLLIS_* variables.
+      enableServiceLinks: false
+      volumes:
+        - name: config
+          configMap:
+            name: pollis
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests:
+            storage: 8Gi
