@@ -11,6 +11,7 @@ from redis.cluster import RedisCluster
 
 from lab import SLOTS, Cluster, Connection, Down, Refusal, check, fields, stays, wait_until
 from lab.background import Background, Repeating, running
+from lab.counter import Counter, go_on, is_moved
 
 OPTIONS = ["--cluster-node-timeout", "60000", "--cluster-allow-replica-migration", "no",
            "--repl-diskless-sync-delay", "0", "--shutdown-on-sigterm", "failover"]
@@ -67,36 +68,6 @@ def form(lab, replicas):
     leads(lab, 1, replicas)
 
 
-def is_moved(reply):
-    return isinstance(reply, Refusal) and reply.kind == "MOVED"
-
-
-class Counter(Background):
-    """Repeats commands that add step to a key. It follows MOVED, and fails at any other error."""
-
-    def __init__(self, address, step, *commands):
-        super().__init__(" ".join(commands[-1]), pause_s=0.001)
-        self.node, self.step, self.commands = Connection(address, WAIT_S), step, commands
-        self.value = self.turns = 0
-
-    def turn(self):
-        self.node.send(*self.commands)
-        replies = [self.node.receive() for _ in self.commands]
-        moved = next(filter(is_moved, replies), None)
-        if moved:
-            host, _, port = str(moved).split()[2].rpartition(":")
-            self.hang_up()
-            self.node = Connection((host, int(port)), WAIT_S)
-            return
-        self.value += self.step
-        last = replies[-1][-1] if isinstance(replies[-1], list) else replies[-1]
-        check(last == self.value, f"{self.value} was expected: {replies}")
-        self.turns += 1
-
-    def hang_up(self):
-        self.node.close()
-
-
 class LibraryCounter(Background):
     """The same with redis-py, which would hide a closed connection but not a repeated write."""
 
@@ -108,13 +79,6 @@ class LibraryCounter(Background):
         value = self.client.incr("library")
         check(value == self.turns + 1, f"{value} follows {self.turns}")
         self.turns += 1
-
-
-def go_on(clients):
-    before = [client.turns for client in clients]
-    wait_until(lambda: all(client.turns > turns + 10 or client.error
-                           for client, turns in zip(clients, before)), "all clients go on", WAIT_S)
-    check(not any(client.error for client in clients), [client.error for client in clients])
 
 
 def restart_under_load(mode, restarts, voters):
