@@ -251,7 +251,7 @@ run_node(struct process *process, struct config *config, struct service *service
 	struct local_node *node = &process->node;
 	char error[ERROR_MAX];
 	int status = EXIT_FAILURE;
-	if (resolver_start(&config->networks) < 0)
+	if (resolver_start(config->interface[0] != '\0' ? NULL : &config->networks) < 0)
 		return fail_in_log(
 			config,
 			"cannot start the host name resolver thread: raise the process limit");

@@ -447,18 +447,19 @@ client_end_name(enum client_end end)
 }
 
 static void
-open_session(struct client *client, const struct conn_head *head, uint64_t now_ms)
+open_session(struct client *client, uint64_t now_ms)
 {
+	const struct conn_head *head = conn_head(client->conn);
 	char remote[SESSION_ADDRESS_MAX], local[SESSION_ADDRESS_MAX];
 	if (head->transport == TRANSPORT_UNIX) {
 		session_open_local(client->server, &client->session, now_ms);
 		return;
 	}
 	address_endpoint_text(head->remote_address, head->remote_port, remote);
-	address_endpoint_text(networks_own(&client->config->networks, head->remote_address),
-			      head->local_port, local);
+	address_endpoint_text(conn_local_address(client->conn), head->local_port, local);
 	session_open(client->server, &client->session, remote, local, now_ms);
 	client->session.transport = head->transport;
+	client->session.is_loopback = address_is_loopback(head->remote_address);
 }
 
 struct client *
@@ -474,7 +475,7 @@ client_open(struct server *server, struct allocator *allocator, struct conn *con
 	client->config = server_config(server);
 	client->server = server;
 	client->largest = server_largest(server);
-	open_session(client, conn_head(conn), now_ms);
+	open_session(client, now_ms);
 	client->session.blob_allocator = server_data_allocator(server);
 	return client;
 }

@@ -10,6 +10,18 @@
 
 /* ---- life ---- */
 
+/* On a shared interface the kernel reaches the other programs of this machine. */
+static enum link_status
+check_peer(const struct config *config, const struct link_peer *peer)
+{
+	bool is_shared = config->interface[0] != '\0';
+	if (!address_is_unicast(peer->address))
+		return is_shared && address_is_loopback(peer->address) ? LINK_OK : LINK_NOT_UNICAST;
+	bool is_own = address_equal(peer->address, networks_own(&config->networks, peer->address));
+	bool has_port = !is_shared || peer->port == config->port || peer->port == config->tls_port;
+	return is_own && has_port ? LINK_OWN_ADDRESS : LINK_OK;
+}
+
 enum link_status
 link_resolve(struct server *server, struct link_peer *peer)
 {
@@ -19,10 +31,7 @@ link_resolve(struct server *server, struct link_peer *peer)
 					   : RESOLVE_FAILED;
 	if (found != RESOLVE_DONE)
 		return found == RESOLVE_PENDING ? LINK_RESOLVING : LINK_NO_ADDRESS;
-	if (!address_is_unicast(peer->address))
-		return LINK_NOT_UNICAST;
-	struct address own = networks_own(&server_config(server)->networks, peer->address);
-	return address_equal(peer->address, own) ? LINK_OWN_ADDRESS : LINK_OK;
+	return check_peer(server_config(server), peer);
 }
 
 enum link_status

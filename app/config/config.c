@@ -387,7 +387,8 @@ warn_of_clients(const struct config *config, size_t which, char *text, size_t si
 {
 	if (which == WARN_PROTECTED) {
 		snprintf(text, size,
-			 "protected-mode is on and no password is set, so all clients are refused. "
+			 "protected-mode is on and no password is set, so all clients are refused "
+			 "but local ones. "
 			 "Set requirepass or 'protected-mode no'");
 		return config_is_protected(config);
 	}

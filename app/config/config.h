@@ -58,8 +58,8 @@ enum config_result config_set_bytes(struct config *config, const char *name, str
 bool config_has_password(const struct config *config);
 /* Turns protected-mode on, unless the directive is given. */
 void config_protect_by_default(struct config *config);
-/* Returns whether protected mode refuses clients. The node has no loopback interface, so it refuses
- * all but those of the Unix socket. The cluster bus is not affected, as in Redis. */
+/* Returns whether protected mode refuses clients. It refuses all but those of the Unix
+ * socket and of the loopback interface. The cluster bus is not affected, as in Redis. */
 bool config_is_protected(const struct config *config);
 /* Returns where a known directive was written last. */
 struct config_place config_place_of(const struct config *config, const char *name);

@@ -64,8 +64,7 @@ const struct directive config_table[] = {
 	DIRECTIVE("maxclients", NUMBER(1, 1000000, "10000"), READ(maxclients)),
 	DIRECTIVE("timeout", NUMBER(0, INT_MAX, "0"), READ(timeout_s)),
 	DIRECTIVE("tcp-keepalive", NUMBER(0, INT_MAX, "300"), READ(tcp_keepalive_s)),
-	DIRECTIVE("tcp-backlog", FLAGS(FIXED), NUMBER(0, INT_MAX, "511"),
-		  ANY("TCP connections are accepted immediately, without a backlog")),
+	DIRECTIVE("tcp-backlog", FLAGS(FIXED), NUMBER(0, INT_MAX, "511"), READ(tcp_backlog)),
 	DIRECTIVE(
 		"socket-mark-id", FLAGS(FIXED), NUMBER(0, UINT_MAX, "0"),
 		ONLY("0", "the node's TCP does not pass through the kernel: use socket-mark-id 0")),

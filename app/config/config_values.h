@@ -65,7 +65,7 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	uint16_t unixsocketperm;
 	uint32_t maxclients;
 	uint32_t maxclients_at_start; /* the node has memory for so many; 0 until CONFIG SET */
-	uint32_t timeout_s, tcp_keepalive_s;
+	uint32_t timeout_s, tcp_keepalive_s, tcp_backlog;
 	char interface[CONFIG_TEXT_MAX]; /* the kernel's, which the node shares; empty: none */
 	enum xdp_mode xdp_mode;
 	char device[CONFIG_TEXT_MAX]; /* EAL's name of the port; empty: the first one */

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "app/config/config.h"
 #include "app/env/resolver.h"
 
 static struct address
@@ -39,6 +40,7 @@ bind_resolve(const char *words, struct bind_list *list, char *error, size_t size
 		size_t len = strcspn(at, " ");
 		snprintf(word, sizeof(word), "%.*s", (int)(len - optional), at + optional);
 		at += len;
+		list->words[list->count] = (struct bind_word){.optional = optional};
 		int rc = resolve_word(word, &list->words[list->count].address);
 		if (rc != 0) {
 			snprintf(error, size,
@@ -47,7 +49,7 @@ bind_resolve(const char *words, struct bind_list *list, char *error, size_t size
 				 word, gai_strerror(rc));
 			return false;
 		}
-		list->words[list->count++].optional = optional;
+		list->count++;
 	}
 	return true;
 }
@@ -78,9 +80,18 @@ bind_families(const struct bind_list *list, const struct networks *networks)
 }
 
 bool
-bind_warning(const struct bind_list *list, const struct networks *networks, char *text, size_t size)
+bind_warning(const struct bind_list *list, const struct config *config, char *text, size_t size)
 {
+	const struct networks *networks = &config->networks;
 	char shown[ADDRESS_TEXT_MAX];
+	if (config->interface[0] != '\0') {
+		snprintf(text, size,
+			 "bind omits %s, so XDP carries no client. To serve other machines at that "
+			 "address, add it to bind",
+			 address_text(networks_main(networks), shown));
+		return bind_families(list, networks) == 0 &&
+		       !address_is_none(networks_main(networks));
+	}
 	if (bind_families(list, networks) == 0) {
 		snprintf(text, size,
 			 "bind lists no address of this node, so all its TCP ports are closed. To "

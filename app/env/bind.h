@@ -1,8 +1,8 @@
 /* app/env/bind.h - the addresses that the words of the directive bind stand for.
  *
  * A word is a wildcard ("*" or "::*"), an address or a host name. A leading '-' marks it as
- * optional. The node has at most one address of each IP version, so what bind decides is a set of
- * versions in which the ports listen.
+ * optional. The node's own stack has at most one address of each IP version, so bind decides in
+ * which versions it listens. On a shared interface, the kernel also listens at every word.
  */
 #pragma once
 #include <stdbool.h>
@@ -12,11 +12,16 @@
 
 #define BIND_WORDS_MAX 16 /* as in Redis */
 
+struct config;
+
+struct bind_word {
+	struct address address; /* a wildcard is 0.0.0.0 or :: */
+	bool optional;
+	bool may_be_missing; /* the node listens there even if the machine lacks the address */
+};
+
 struct bind_list {
-	struct {
-		struct address address; /* a wildcard is 0.0.0.0 or :: */
-		bool optional;
-	} words[BIND_WORDS_MAX];
+	struct bind_word words[BIND_WORDS_MAX];
 	unsigned count;
 };
 
@@ -29,6 +34,6 @@ bool bind_covers(const struct bind_list *list, struct address address);
 /* Returns the bit 1 << family of each of the node's addresses that the list covers. */
 unsigned bind_families(const struct bind_list *list, const struct networks *networks);
 /* Writes a warning if the node would listen nowhere, or not at an address that the list names.
- * Otherwise it returns false. */
-bool bind_warning(const struct bind_list *list, const struct networks *networks, char *text,
+ * On a shared interface it warns only if XDP would carry no client. Otherwise it returns false. */
+bool bind_warning(const struct bind_list *list, const struct config *config, char *text,
 		  size_t size);

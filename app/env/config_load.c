@@ -312,7 +312,7 @@ config_log_warnings(const struct config *config, const struct config_files *file
 	for (size_t i = 0; (i = config_warning(config, i, &place, text)) != 0;)
 		warn(files, &place, text);
 	place = config_place_of(config, "bind");
-	if (bind_warning(&files->bind, &config->networks, text, sizeof(text)))
+	if (bind_warning(&files->bind, config, text, sizeof(text)))
 		warn(files, &place, text);
 	if (files->requirepass_is_unused)
 		warn(files, &(struct config_place){0, 0},

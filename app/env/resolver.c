@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "app/env/monotonic.h"
+#include "app/env/socket_address.h"
 #include "app/env/thread.h"
 
 #define THREADS 4 /* a name whose server does not answer occupies one for many seconds */
@@ -39,21 +40,6 @@ resolver(void)
 	return &state;
 }
 
-static struct address
-address_of_socket(const struct sockaddr *socket)
-{
-	struct sockaddr_in in;
-	struct sockaddr_in6 in6;
-	struct address address;
-	if (socket->sa_family == AF_INET) {
-		memcpy(&in, socket, sizeof(in));
-		return address_from_ipv4(ntohl(in.sin_addr.s_addr));
-	}
-	memcpy(&in6, socket, sizeof(in6));
-	memcpy(address.bytes, &in6.sin6_addr, sizeof(address.bytes));
-	return address;
-}
-
 int
 resolver_ask(const char *name, enum address_family family, struct address *address)
 {
@@ -63,7 +49,9 @@ resolver_ask(const char *name, enum address_family family, struct address *addre
 	int rc = getaddrinfo(name, NULL, &hints, &found);
 	if (rc != 0)
 		return rc;
-	*address = address_of_socket(found->ai_addr);
+	union socket_address first = {0};
+	memcpy(&first, found->ai_addr, found->ai_addrlen);
+	*address = socket_address_ip(&first);
 	freeaddrinfo(found);
 	return 0;
 }
@@ -116,7 +104,7 @@ int
 resolver_start(const struct networks *networks)
 {
 	for (unsigned family = 0; family < ADDRESS_FAMILIES; family++)
-		resolver()->lacks[family] = !networks_have(networks, family);
+		resolver()->lacks[family] = networks != NULL && !networks_have(networks, family);
 	resolver()->running = true;
 	for (unsigned i = 0; i < THREADS; i++) {
 		pthread_t thread;

@@ -23,7 +23,7 @@ enum resolve_result {
 };
 
 /* Starts the threads, which run until the process ends. Only addresses of the families in networks
- * are found; of both, IPv4 is preferred. Main thread. 0 or negative errno. */
+ * are found, or of both if it is NULL; IPv4 is preferred. Main thread. 0 or negative errno. */
 int resolver_start(const struct networks *networks);
 /* host: a name or an address; the latter is never RESOLVE_PENDING. For any thread. It never
  * waits, but wakes a helper by a system call: call it when connecting, not for each request. */

@@ -588,7 +588,7 @@ tick(struct data_lcore *d, uint64_t now_us)
 static void
 drain(struct data_lcore *d, uint64_t now_us)
 {
-	uint32_t left = stack_conn_count(d->stack);
+	uint32_t left = stack_conn_count(d->stack) + stack_kernel_count(d->stack);
 	if (!d->drained) {
 		if (left > 0 && now_us < d->drain_until_us)
 			return;

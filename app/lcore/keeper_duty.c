@@ -12,7 +12,6 @@
 #include "app/env/monotonic.h"
 #include "app/lcore/aftermath.h"
 #include "app/lcore/node.h"
-#include "app/unix/unix_socket.h"
 
 /* Clients are reset after the election, so that their first question about slots finds its
  * winner. */
@@ -36,13 +35,32 @@ refuse(const struct keeper_duty *duty)
 	}
 }
 
+/* Closes the kernel's listeners, and its connections to other nodes. Returns whether there was
+ * such a connection. */
+static bool
+close_kernel_peers(const struct keeper_duty *duty)
+{
+	bool had_peers = false;
+	for (unsigned i = 0; i < MAIL_LCORES_MAX; i++) {
+		if (duty->relays[i] == NULL)
+			continue;
+		relay_close_listeners(duty->relays[i]);
+		had_peers |= relay_close_sockets(duty->relays[i], i > 0);
+	}
+	return had_peers;
+}
+
 static void
 run(void *keeper_duty)
 {
 	struct keeper_duty *duty = keeper_duty;
-	if (aftermath_reset_peers(duty->aftermath))
+	bool had_peers = aftermath_reset_peers(duty->aftermath);
+	if (close_kernel_peers(duty) || had_peers)
 		usleep(ELECTION_US);
 	aftermath_reset_clients(duty->aftermath);
+	for (unsigned i = 0; i < MAIL_LCORES_MAX; i++)
+		if (duty->relays[i] != NULL)
+			relay_close_sockets(duty->relays[i], false);
 	keeper_close_files(&duty->keeper);
 	refuse(duty);
 	if (!duty->closes_port)
@@ -61,13 +79,16 @@ keeper_duty_begin(struct keeper_duty *duty, struct local_node *node)
 	duty->port = node->port;
 	duty->timeout_ms = config->keeper_timeout_ms;
 	duty->aftermath = aftermath_prepare(node);
+	for (unsigned i = 0; i < MAIL_LCORES_MAX && node->port->xdp != NULL; i++)
+		if (node->listeners.kernel.conns[i] != NULL)
+			duty->relays[i] = kernel_conns_relay(node->listeners.kernel.conns[i]);
 	keeper->run = run;
 	keeper->owner = duty;
 	keeper->seconds = duty->timeout_ms / 1000 + SPARE_S;
 	if (realpath(config->dir, keeper->folder) == NULL)
 		keeper->folder[0] = '\0';
 	snprintf(keeper->socket_path, sizeof(keeper->socket_path), "%s",
-		 unix_socket_path(node->listeners.unix_socket));
+		 node->listeners.kernel.file.address.sun_path);
 	int rc = duty->aftermath != NULL ? keeper_start(keeper) : -ENOMEM;
 	if (rc < 0) {
 		log_warning("cannot start the keeper: %s. After a crash, clients and replicas will "

@@ -12,13 +12,16 @@
 #include <stdint.h>
 
 #include "app/env/keeper.h"
+#include "app/ipc/mail.h"
 
 struct local_node;
+struct relay;
 
 struct keeper_duty { /* all zero at first; it must not move */
 	struct keeper keeper;
 	struct aftermath *aftermath; /* NULL: there is no keeper */
 	struct port *port;
+	struct relay *relays[MAIL_LCORES_MAX]; /* by lcore, on a shared interface */
 	uint32_t timeout_ms;
 	bool closes_port;
 };

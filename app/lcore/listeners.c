@@ -10,11 +10,12 @@
 
 #include "app/config/ports.h"
 #include "app/env/bind.h"
-#include "app/env/log.h"
 #include "app/lcore/node.h"
 #include "app/server/text.h"
-#include "app/unix/unix_socket.h"
 #include "proto/base/assert.h"
+
+#define ERROR_BIND "Failed to bind to specified addresses."
+#define ERROR_PORT "Unable to listen on this port. Check server logs."
 
 /* ---- TLS ---- */
 
@@ -124,28 +125,46 @@ refuse_ports(const struct owner_map *owners, const struct config *config)
 	return why;
 }
 
-/* ---- the Unix socket ---- */
-
-/* The first data lcore serves its clients. */
-static bool
-open_unix_socket(struct local_node *node, char *error, size_t size)
+/* Moves the kernel's listeners from one configuration to another, whose addresses are in bind.
+ * Returns NULL, or the reply to CONFIG SET. */
+static const char *
+move_listeners(struct data_lcore *d, const struct config *from, const struct config *to,
+	       const struct bind_list *bind)
 {
-	const struct config *config = node->config;
-	const struct data_lcore *d = node->data[0];
-	const struct unix_socket_options options = {
-		.file.path = config->unixsocket,
-		.file.dir = config->dir,
-		.file.group = config->unixsocketgroup,
-		.file.mode = config->unixsocketperm,
-		.stack = d->stack,
-		.allocator = d->allocator,
-		.idle = d->idle,
-	};
-	node->listeners.unix_socket = unix_socket_open(&options, error, size);
-	if (node->listeners.unix_socket == NULL)
-		return false;
-	log_notice("The server is now ready to accept connections at %s", config->unixsocket);
-	return true;
+	char error[NODE_ERROR_MAX];
+	bool binds = strcmp(from->bind, to->bind) != 0;
+	if ((!binds && from->port == to->port && from->tls_port == to->tls_port) ||
+	    kernel_ports_listen(d->node, to, bind, error, sizeof(error)))
+		return NULL;
+	notes_add(&d->notes, NOTE_WARNING, "%s", error);
+	return binds ? ERROR_BIND : ERROR_PORT;
+}
+
+/* Does the steps of CONFIG SET that can fail. Returns NULL, or the reply. */
+static const char *
+try_change(struct data_lcore *d, const struct config *changed, const struct bind_list *bind)
+{
+	struct local_node *node = d->node;
+	const struct config *config = server_config(d->server);
+	char error[TLS_ERROR_MAX], port_error[PORT_ERROR_MAX];
+	uint16_t ports[CONFIG_PORTS_MAX];
+	const char *why = refuse_ports(&node->wire.owners, changed);
+	config_listening_ports(changed, node->wire.owners.bus_port, node->data_count, ports);
+	if (why == NULL && !port_claim(node->port, ports, port_error))
+		why = port_error;
+	if (why != NULL) {
+		notes_add(&d->notes, NOTE_WARNING, "Unable to listen on this port: %s", why);
+		return ERROR_PORT;
+	}
+	why = move_listeners(d, config, changed, bind);
+	if (why == NULL && changed->tls_version != config->tls_version &&
+	    !configure_tls(&node->listeners, changed, error)) {
+		notes_add(&d->notes, NOTE_WARNING, "%s", error);
+		why = "Unable to update TLS configuration. Check server logs.";
+	}
+	if (why != NULL)
+		move_listeners(d, changed, config, &node->listeners.kernel.bind);
+	return why;
 }
 
 /* ---- the interface ---- */
@@ -172,21 +191,17 @@ listeners_open(struct local_node *node, char *error, size_t size)
 	if (node->control_stack != NULL)
 		listen_on(node->control_stack, node->wire.owners.bus_port, config->tls_cluster);
 	listeners_follow_bus(node);
-	if (config->unixsocket[0] != '\0' && !open_unix_socket(node, error, size))
-		return -EINVAL;
-	return 0;
+	return kernel_ports_open(node, &bind, error, size) ? 0 : -EINVAL;
 }
 
 void
 listeners_close(struct local_node *node)
 {
 	struct listeners *l = &node->listeners;
-	if (l->unix_socket != NULL)
-		log_notice("Removing the unix socket file.");
-	unix_socket_close(l->unix_socket);
 	for (unsigned i = 0; i < MAIL_LCORES_MAX; i++)
 		tls_destroy(l->tls[i]);
 	tls_context_free(&l->tls_context);
+	kernel_ports_close(&l->kernel);
 }
 
 bool
@@ -208,29 +223,19 @@ listeners_reconfigure(void *data_lcore, const struct config *changed)
 	struct data_lcore *d = data_lcore;
 	struct local_node *node = d->node;
 	const struct config *config = server_config(d->server);
-	char error[TLS_ERROR_MAX], port_error[PORT_ERROR_MAX];
-	uint16_t ports[CONFIG_PORTS_MAX];
 	char bind_text[CONFIG_WARNING_MAX];
-	struct bind_list bind;
+	struct bind_list bind = node->listeners.kernel.bind;
 	bool binds = strcmp(changed->bind, config->bind) != 0;
 	if (binds && !bind_resolve(changed->bind, &bind, bind_text, sizeof(bind_text))) {
 		notes_add(&d->notes, NOTE_WARNING, "%s", bind_text);
-		return "Failed to bind to specified addresses.";
+		return ERROR_BIND;
 	}
-	const char *why = refuse_ports(&node->wire.owners, changed);
-	config_listening_ports(changed, node->wire.owners.bus_port, node->data_count, ports);
-	if (why == NULL && !port_claim(node->port, ports, port_error))
-		why = port_error;
-	if (why != NULL) {
-		notes_add(&d->notes, NOTE_WARNING, "Unable to listen on this port: %s", why);
-		return "Unable to listen on this port. Check server logs.";
-	}
-	if (changed->tls_version != config->tls_version &&
-	    !configure_tls(&node->listeners, changed, error)) {
-		notes_add(&d->notes, NOTE_WARNING, "%s", error);
-		return "Unable to update TLS configuration. Check server logs.";
-	}
-	if (binds && bind_warning(&bind, &config->networks, bind_text, sizeof(bind_text)))
+	const char *why = try_change(d, changed, &bind);
+	if (why != NULL)
+		return why;
+	kernel_ports_keep_bind(&node->listeners.kernel, &bind);
+	kernel_ports_set_keepalive(&node->listeners.kernel, changed->tcp_keepalive_s);
+	if (binds && bind_warning(&bind, config, bind_text, sizeof(bind_text)))
 		notes_add(&d->notes, NOTE_WARNING, "%s", bind_text);
 	if (binds)
 		bind_client_ports(node, changed, &bind);
@@ -264,4 +269,5 @@ listeners_info(const struct listeners *listeners, struct text *t)
 	for (unsigned i = TLS_NO_FAILURE + 1; i < TLS_FAILURE_COUNT; i++)
 		text_add(t, "tls_failed_%s:%lu\r\n", tls_failure_name((enum tls_failure)i),
 			 sum.failed[i]);
+	kernel_ports_info(&listeners->kernel, t);
 }

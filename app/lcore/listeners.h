@@ -1,4 +1,4 @@
-/* app/lcore/listeners.h - where a node listens: its ports, their TLS, and its Unix socket.
+/* app/lcore/listeners.h - where a node listens: its ports, their TLS, and the kernel's sockets.
  *
  * CONFIG SET can change bind, the ports for clients, and all TLS settings. Connections that exist
  * are not affected. The cluster bus keeps the port that it started with.
@@ -9,20 +9,20 @@
 
 #include "app/config/config.h"
 #include "app/ipc/mail.h"
+#include "app/lcore/kernel_ports.h"
 #include "app/store/allocator.h"
 #include "app/tls/tls.h"
 
 struct local_node;
 struct text;
-struct unix_socket;
 
 struct listeners {
 	struct tls_context tls_context;
 	struct tls *tls[MAIL_LCORES_MAX]; /* by lcore; NULL: it has no stack */
 	struct allocator bus_allocator;
-	struct unix_socket *unix_socket; /* NULL: none */
-	_Atomic unsigned families;       /* bind_families() */
-	_Atomic uint16_t main_port;      /* config_main_port(), for telemetry */
+	struct kernel_ports kernel;
+	_Atomic unsigned families;  /* bind_families() */
+	_Atomic uint16_t main_port; /* config_main_port(), for telemetry */
 };
 
 /* Reads the certificates, and opens the ports. The node's stacks must exist. Returns 0, or negative

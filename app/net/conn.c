@@ -478,11 +478,11 @@ conn_figures(const struct conn *conn, struct conn_figures *out)
 	const struct conn *lower = conn->flags & CONN_UPPER ? upper_lower(conn) : NULL;
 	const struct tcp *t = lower != NULL ? &lower->tcp : &conn->tcp;
 	*out = (struct conn_figures){
-		.state = tcp_state_name((enum tcp_state)t->state),
+		.state = conn_is_kernel(conn) ? "kernel" : tcp_state_name((enum tcp_state)t->state),
 		.rtt = t->rtt.srtt_8 / 8,
 		.rtt_deviation = t->rtt.rttvar_4 / 4,
 		.rto = t->rtt.rto_us,
-		.mss = t->snd_mss,
+		.mss = conn_is_kernel(conn) ? 0 : t->snd_mss,
 		.congestion_window = t->cc.cwnd,
 		.send_window = t->snd_wnd,
 		.receive_window = t->rcv_edge - t->rcv_nxt,

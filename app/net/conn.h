@@ -32,6 +32,7 @@ enum conn_flag {
 	CONN_URGENT = 256,      /* conn_set_urgent() */
 	CONN_CORKED = 512,      /* conn_cork() */
 	CONN_REPLICATES = 1024, /* conn_set_replicates() */
+	CONN_KERNEL = 0x2000,   /* conn_is_kernel() */
 	/* The two connections of a layer (conn_layer.h). They use the lists of stack->layers. */
 	CONN_UPPER = 0x4000,
 	CONN_LOWER = 0x8000,

@@ -20,7 +20,8 @@
 struct upper {
 	struct conn conn; /* first: layer_of() */
 	struct layer *layer;
-	void *memory; /* the allocator does not align to cache lines */
+	struct address local; /* with CONN_KERNEL */
+	void *memory;         /* the allocator does not align to cache lines */
 };
 
 #define UPPER_SIZE (sizeof(struct upper) + _Alignof(struct upper))
@@ -30,6 +31,20 @@ layer_of(const struct conn *upper)
 {
 	DASSERT(upper->flags & CONN_UPPER);
 	return ((const struct upper *)upper)->layer;
+}
+
+bool
+conn_is_kernel(const struct conn *conn)
+{
+	return (conn->flags & CONN_KERNEL) != 0;
+}
+
+struct address
+conn_local_address(const struct conn *conn)
+{
+	if (conn_is_kernel(conn))
+		return ((const struct upper *)conn)->local;
+	return host_address_for(&conn->stack->config.host, conn->head.remote_address);
 }
 
 /* ---- life ---- */
@@ -48,6 +63,7 @@ layer_open(struct layer *layer, struct layer_provider *provider, struct conn *lo
 				.lower = lower,
 				.deadline_us = UINT64_MAX};
 	LIST_INSERT_HEAD(&provider->layers, layer, link);
+	provider->open_count++;
 
 	struct conn *conn = &upper->conn;
 	conn->stack = stack;
@@ -56,13 +72,30 @@ layer_open(struct layer *layer, struct layer_provider *provider, struct conn *lo
 	/* Its chunks are not segments, so they may fill their mbufs. */
 	conn->tcp.snd_mss =
 		(uint16_t)(rte_pktmbuf_data_room_size(stack->config.pool) - CHUNK_PAYLOAD_OFFSET);
+	if (lower == NULL || conn_is_kernel(lower))
+		conn->flags |= CONN_KERNEL;
 	if (lower != NULL) {
 		conn->head = lower->head;
+		conn->head.transport = TRANSPORT_TLS;
+		upper->local = conn_local_address(lower);
 		lower->head.user = layer;
 		lower->flags |= CONN_LOWER;
 	}
-	conn->head.transport = (uint8_t)provider->transport;
 	return true;
+}
+
+/* An outgoing connection gets its address only after TLS has been put on it. */
+void
+layer_set_local(struct layer *layer, struct address address, uint16_t port)
+{
+	struct conn *conn = layer->upper;
+	((struct upper *)conn)->local = address;
+	conn->head.local_port = port;
+	if (conn->flags & CONN_LOWER) {
+		conn = ((struct layer *)conn->head.user)->upper;
+		((struct upper *)conn)->local = address;
+		conn->head.local_port = port;
+	}
 }
 
 static void
@@ -123,7 +156,11 @@ layer_end(struct layer *layer, uint8_t reason)
 	if (layer->ended)
 		return;
 	layer->ended = true;
+	layer->provider->open_count--;
 	set_timer(layer, UINT64_MAX);
+	stack_source_gone(layer->upper);
+	if (layer->provider->end != NULL)
+		layer->provider->end(layer);
 	if (layer->lower != NULL)
 		release_lower(layer->lower);
 	layer->lower = NULL;
@@ -136,6 +173,7 @@ layer_end(struct layer *layer, uint8_t reason)
 void
 layer_abort(struct layer *layer)
 {
+	layer->aborted |= !layer->ended;
 	if (layer->lower != NULL)
 		conn_abort(layer->lower);
 	layer_end(layer, TCP_EVENT_CLOSED);
@@ -168,14 +206,28 @@ layer_remind(struct layer *layer)
 	stack_conn_dirty(layer->upper);
 }
 
+uint32_t
+layer_unread(const struct layer *layer)
+{
+	return layer->upper->rx_bytes + layer->upper->buffered;
+}
+
+bool
+layer_replicates(const struct layer *layer)
+{
+	return (layer->upper->flags & CONN_REPLICATES) != 0;
+}
+
 bool
 layer_deliver(struct layer *layer, struct span bytes)
 {
 	if (!layer->has_user)
 		return true;
 	if (layer->lower == NULL) {
-		layer->upper->stack->payload.in += bytes.len;
-		layer->upper->stack->payload.reads++;
+		struct stack_payload *payload = &layer->upper->stack->payload;
+		payload->in += bytes.len;
+		payload->replica_in += layer_replicates(layer) ? bytes.len : 0;
+		payload->reads++;
 	}
 	layer_raise(layer, CONN_READABLE);
 	layer_remind(layer); /* Y3 */
@@ -212,8 +264,10 @@ layer_take(struct layer *layer, uint8_t *to, uint32_t room)
 	conn_copy_queued(layer->upper, layer->taken, len, to);
 	layer->taken += len;
 	if (layer->lower == NULL) {
-		layer->upper->stack->payload.acked += len;
-		layer->upper->stack->payload.writes++;
+		struct stack_payload *payload = &layer->upper->stack->payload;
+		payload->acked += len;
+		payload->replica_acked += layer_replicates(layer) ? len : 0;
+		payload->writes++;
 	}
 	return len;
 }
@@ -281,13 +335,21 @@ taken_behind(const struct layer *layer, uint32_t lower_bytes)
 	return lower_bytes == 0 ? 0 : RTE_MIN(layer->taken, lower_bytes + LAYER_RECORD_MAX);
 }
 
+/* The layer of a kernel socket keeps only unsent bytes. */
+static uint32_t
+lower_unsent(const struct layer *layer)
+{
+	return conn_is_kernel(layer->lower) ? layer->lower->tx_bytes
+					    : conn_tcp_unsent(layer->lower);
+}
+
 uint32_t
 upper_unsent(const struct conn *upper)
 {
 	const struct layer *layer = layer_of(upper);
 	if (layer->lower == NULL)
 		return upper->tx_bytes;
-	return upper->tx_bytes - layer->taken + taken_behind(layer, conn_tcp_unsent(layer->lower));
+	return upper->tx_bytes - layer->taken + taken_behind(layer, lower_unsent(layer));
 }
 
 const struct conn *
@@ -299,7 +361,7 @@ upper_lower(const struct conn *upper)
 bool
 layer_wants_bytes(const struct layer *layer)
 {
-	return conn_tcp_unsent(layer->lower) < AHEAD_MAX;
+	return lower_unsent(layer) < AHEAD_MAX;
 }
 
 uint8_t *
@@ -360,7 +422,7 @@ layer_write(struct layer *layer, struct span bytes)
 static struct layer *
 secure(struct conn *conn, const struct span *host)
 {
-	struct layer_provider *tls = conn->stack->layers.providers[TRANSPORT_TLS];
+	struct layer_provider *tls = conn->stack->layers.providers[LAYER_TLS];
 	struct layer *layer = tls != NULL ? tls->secure(tls, conn, host) : NULL;
 	if (layer == NULL) {
 		conn_abort(conn);
@@ -391,14 +453,68 @@ bool
 layers_accept(struct conn *conn)
 {
 	struct stack *stack = conn->stack;
-	const struct listener *l =
-		stack_listener(stack, conn->head.remote_address, conn->head.local_port);
+	uint16_t port = conn->head.local_port;
+	const struct listener *l = conn_is_kernel(conn)
+					   ? stack_listener_at(stack, port)
+					   : stack_listener(stack, conn->head.remote_address, port);
+	if (l != NULL && conn_is_kernel(conn))
+		conn->head.user = l->user;
 	if (l != NULL)
 		return !l->secure || secure(conn, NULL) != NULL;
 	/* The port was closed after the SYN. It may have been one that demanded a certificate. */
 	conn_abort(conn);
 	conn_release(conn, stack->now_us);
 	return false;
+}
+
+/* ---- kernel sockets ---- */
+
+void
+layer_accept(struct layer *layer)
+{
+	struct conn *conn = layer->upper;
+	layer->has_user = true;
+	if (conn->head.transport == TRANSPORT_UNIX ||
+	    (stack_source_allows(conn) && layers_accept(conn)))
+		layer_raise(layer, CONN_ACCEPTED);
+}
+
+bool
+stack_has_kernel(const struct stack *stack)
+{
+	const struct layer_provider *kernel = stack->layers.providers[LAYER_KERNEL];
+	return kernel != NULL && kernel->connect != NULL;
+}
+
+struct conn *
+layers_connect(struct stack *stack, struct address peer, uint16_t port, void *user)
+{
+	struct layer_provider *kernel = stack->layers.providers[LAYER_KERNEL];
+	struct layer *layer = kernel->connect(kernel, peer, port);
+	if (layer == NULL) {
+		counter_add(&stack->counters.conn_full, 1);
+		return NULL;
+	}
+	layer->has_user = true;
+	layer->upper->head.user = user;
+	return layer->upper;
+}
+
+uint32_t
+stack_kernel_count(const struct stack *stack)
+{
+	const struct layer_provider *kernel = stack->layers.providers[LAYER_KERNEL];
+	return kernel != NULL ? kernel->open_count : 0;
+}
+
+void
+layers_abort_kernel(struct stack *stack)
+{
+	struct layer *layer;
+	if (stack_kernel_count(stack) == 0)
+		return;
+	LIST_FOREACH (layer, &stack->layers.providers[LAYER_KERNEL]->layers, link)
+		layer_abort(layer);
 }
 
 /* ---- the stack's turn ---- */
@@ -469,7 +585,7 @@ send_or_finish(struct layer *layer)
 	}
 	if (layer->lower != NULL) {
 		layer->lower->flags |= upper->flags & (CONN_URGENT | CONN_REPLICATES);
-		conn_set_buffered(layer->lower, upper->rx_bytes + upper->buffered);
+		conn_set_buffered(layer->lower, layer_unread(layer));
 	}
 	layer->provider->send(layer);
 }
@@ -489,7 +605,7 @@ layers_send(struct stack *stack, uint16_t flags)
 void
 layers_tick(struct stack *stack)
 {
-	for (unsigned i = TRANSPORT_TCP + 1; i < TRANSPORT_COUNT; i++) {
+	for (unsigned i = 0; i < LAYER_KINDS; i++) {
 		struct layer_provider *provider = stack->layers.providers[i];
 		if (provider != NULL &&
 		    atomic_load_explicit(&provider->rung, memory_order_relaxed) &&
@@ -503,7 +619,7 @@ layers_tick(struct stack *stack)
 bool
 stack_is_rung(const struct stack *stack)
 {
-	for (unsigned i = TRANSPORT_TCP + 1; i < TRANSPORT_COUNT; i++)
+	for (unsigned i = 0; i < LAYER_KINDS; i++)
 		if (stack->layers.providers[i] != NULL &&
 		    atomic_load(&stack->layers.providers[i]->rung))
 			return true;
@@ -513,13 +629,13 @@ stack_is_rung(const struct stack *stack)
 /* ---- providers ---- */
 
 void
-layer_provider_add(struct layer_provider *provider, struct stack *stack, enum transport transport)
+layer_provider_add(struct layer_provider *provider, struct stack *stack, enum layer_kind kind)
 {
-	ASSERT(transport != TRANSPORT_TCP && stack->layers.providers[transport] == NULL);
+	ASSERT(stack->layers.providers[kind] == NULL);
 	provider->stack = stack;
-	provider->transport = transport;
+	provider->kind = kind;
 	LIST_INIT(&provider->layers);
-	stack->layers.providers[transport] = provider;
+	stack->layers.providers[kind] = provider;
 }
 
 void
@@ -533,5 +649,5 @@ layer_provider_remove(struct layer_provider *provider)
 	}
 	layers_send(stack, 0);
 	ASSERT(LIST_EMPTY(&provider->layers));
-	stack->layers.providers[provider->transport] = NULL;
+	stack->layers.providers[provider->kind] = NULL;
 }

@@ -1,4 +1,4 @@
-/* app/net/conn_layer.h - connections whose bytes pass through a layer: TLS, or a Unix socket.
+/* app/net/conn_layer.h - connections whose bytes pass through a layer: TLS, or a kernel socket.
  *
  *     user     conn_peek(), conn_consume()          conn_room(), conn_cork(), ...
  *     upper          receive queue                        send queue
@@ -6,8 +6,9 @@
  *     lower    conn_peek(), conn_consume()               layer_write()
  *
  * The user has the upper connection. It is a struct conn with the usual queues and events, but
- * without TCP, so the user needs no code of its own for it. The lower connection is the TCP
- * connection that carries the layer's bytes. A layer for a Unix socket has none.
+ * without TCP, so the user needs no code of its own for it. The lower connection carries the
+ * layer's bytes. A layer for a kernel socket has none, and its upper connection can be the lower
+ * one of TLS.
  *
  * Y1  A layer takes bytes only inside stack_output(), and only those that TCP could send. Corks
  *     and the order of a turn therefore hold as they do for TCP.
@@ -33,6 +34,8 @@
 
 struct layer;
 
+enum layer_kind { LAYER_KERNEL, LAYER_TLS, LAYER_KINDS }; /* from the bottom up */
+
 /* These are the names that a peer's certificate can have. */
 enum peer_name { PEER_COMMON_NAME, PEER_URI };
 
@@ -42,12 +45,18 @@ struct layer_provider {
 	 * name that we connect to, and is NULL for an accepted connection. Only TLS has this. */
 	struct layer *(*secure)(struct layer_provider *provider, struct conn *lower,
 				const struct span *host);
+	/* Opens a TCP connection through the kernel; NULL without memory or a place. Only the layer
+	 * for kernel sockets has this, and only on a shared interface. */
+	struct layer *(*connect)(struct layer_provider *provider, struct address peer,
+				 uint16_t port);
 	/* Prefetches what the next receive() and send() need. Only TLS has this. */
 	void (*prefetch)(const struct layer *layer);
 	/* Handles events of the lower connection. It must consume what it has used. */
 	void (*receive)(struct layer *layer, uint8_t events);
 	/* The user has queued or consumed bytes or has closed, or the lower connection has room. */
 	void (*send)(struct layer *layer);
+	/* The layer has just ended; its user may still read. It may be NULL. */
+	void (*end)(struct layer *layer);
 	/* The layer has ended, and no user has its connection. The provider may now free it. */
 	void (*finish)(struct layer *layer);
 	/* Collects the work of a helper thread, in stack_tick() after layer_provider_ring(). */
@@ -58,8 +67,9 @@ struct layer_provider {
 	struct allocator *allocator;
 
 	struct stack *stack;
-	enum transport transport;
+	enum layer_kind kind;
 	LIST_HEAD(, layer) layers;
+	uint32_t open_count; /* layers that have not ended */
 	_Atomic bool rung;
 };
 
@@ -71,13 +81,13 @@ struct layer {
 	bool has_user;  /* somebody has to call conn_release() for upper */
 	bool closing;   /* the user queues nothing more */
 	bool ended;     /* only finish() follows */
+	bool aborted;   /* layer_abort() has ended it */
 	bool timed_out; /* its deadline has ended it */
 	uint64_t deadline_us;
 	LIST_ENTRY(layer) link;
 };
 
-void layer_provider_add(struct layer_provider *provider, struct stack *stack,
-			enum transport transport);
+void layer_provider_add(struct layer_provider *provider, struct stack *stack, enum layer_kind kind);
 /* Resets and finishes all layers of the provider, whether or not they have users. Call it before
  * stack_destroy(), when no user is left to touch a connection. */
 void layer_provider_remove(struct layer_provider *provider);
@@ -89,9 +99,13 @@ layer_provider_ring(struct layer_provider *provider)
 	atomic_store(&provider->rung, true);
 }
 
-/* Creates the upper connection, with the addresses of lower, which may be NULL. Returns false
- * without memory. */
+/* Creates the upper connection, with the addresses of lower. If that is NULL, the provider sets the
+ * transport and the peer in conn_head(). Returns false without memory. */
 bool layer_open(struct layer *layer, struct layer_provider *provider, struct conn *lower);
+/* These two are for a layer without a lower connection. layer_accept() hands it to the user, or to
+ * TLS if its port demands that. It resets a TCP connection that the stack would have refused. */
+void layer_set_local(struct layer *layer, struct address address, uint16_t port);
+void layer_accept(struct layer *layer);
 /* Reports events to the user. The user of an accepted layer first hears of it by CONN_ACCEPTED. */
 void layer_raise(struct layer *layer, uint8_t events);
 /* Resets the layer after that time; UINT64_MAX: never. It has no effect after a close. */
@@ -103,6 +117,10 @@ uint64_t layer_time_left(const struct layer *layer);
 /* Asks for a call of send(). */
 void layer_remind(struct layer *layer);
 
+/* Returns how many delivered bytes the user has not consumed, or keeps in buffers of its own. */
+uint32_t layer_unread(const struct layer *layer);
+/* Returns whether the user has called conn_set_replicates(). */
+bool layer_replicates(const struct layer *layer);
 /* Copies bytes to the user. Returns false without memory; some of them may have been delivered. */
 bool layer_deliver(struct layer *layer, struct span bytes);
 /* Delivers bytes that lie inside conn_peek() of the lower connection, and consumes all of that. The

@@ -125,6 +125,18 @@ next_hop(const struct stack *stack, struct address destination)
 	return address_is_none(config->ipv6_gateway) ? destination : config->ipv6_gateway;
 }
 
+bool
+neighbour_reaches(struct stack *stack, struct address peer, uint16_t port)
+{
+	struct address own = host_address_for(&stack->config.host, peer);
+	(void)port;
+	if (stack->config.feed == NULL)
+		return true;
+	neighbour_read_feed(stack);
+	return !address_is_none(own) && !address_equal(peer, own) &&
+	       !address_is_none(next_hop(stack, peer));
+}
+
 /* Returns false, as resolve() does for a frame that it has dropped. */
 static bool
 drop(struct rte_mbuf *m, _Atomic uint64_t *counter)

@@ -91,7 +91,7 @@ stack_source_allows(struct conn *conn)
 		return true;
 	}
 	counter_add(&stack->counters.source_full, 1);
-	tcp_abort(&conn->tcp);
+	conn_abort(conn);
 	conn_release(conn, stack->now_us);
 	return false;
 }

@@ -123,15 +123,16 @@ stack_create(const char *name, const struct stack_config *config)
 	stack->config.tcp.recovery_pool = &stack->recovery_pool;
 	stack->ipv6_tcp = tcp_config_for_ipv6(&stack->config.tcp);
 	if (config->source_max > 0) {
-		void *counts = rte_zmalloc_socket("sources", sources_size(config->conn_max), 0,
-						  config->socket_id);
+		/* On a shared interface the kernel may bring as many connections again. */
+		uint32_t most = config->conn_max * (config->feed != NULL ? 2 : 1);
+		void *counts =
+			rte_zmalloc_socket("sources", sources_size(most), 0, config->socket_id);
 		if (counts == NULL) {
 			stack_destroy(stack);
 			rte_errno = ENOMEM;
 			return NULL;
 		}
-		sources_init(&stack->sources, counts, config->conn_max, config->source_max,
-			     config->secret[0]);
+		sources_init(&stack->sources, counts, most, config->source_max, config->secret[0]);
 	}
 	stack->share = CONN_DIRECT_MAX;
 	TAILQ_INIT(&stack->ready);
@@ -210,14 +211,20 @@ stack_bind(struct stack *stack, unsigned families)
 }
 
 const struct listener *
-stack_listener(const struct stack *stack, struct address remote, uint16_t port)
+stack_listener_at(const struct stack *stack, uint16_t port)
 {
-	if (port == 0 || (stack->unbound_families & 1u << address_family(remote)))
-		return NULL;
 	for (unsigned i = 0; i < STACK_LISTENERS_MAX; i++)
 		if (stack->listeners[i].port == port)
 			return &stack->listeners[i];
 	return NULL;
+}
+
+const struct listener *
+stack_listener(const struct stack *stack, struct address remote, uint16_t port)
+{
+	if (port == 0 || (stack->unbound_families & 1u << address_family(remote)))
+		return NULL;
+	return stack_listener_at(stack, port);
 }
 
 /* ---- lists ---- */
@@ -433,10 +440,26 @@ port_choose(struct stack *stack, struct flow *key)
 	return 0;
 }
 
+void
+stack_prefer_kernel(struct stack *stack)
+{
+	stack->prefers_kernel = true;
+}
+
+static bool
+needs_kernel(struct stack *stack, struct address peer, uint16_t port)
+{
+	if (!address_is_unicast(peer))
+		return address_is_loopback(peer);
+	return stack->prefers_kernel || !neighbour_reaches(stack, peer, port);
+}
+
 struct conn *
 stack_connect(struct stack *stack, struct address peer, uint16_t port, void *user, uint64_t now_us)
 {
 	struct flow key = {.remote = peer, .remote_port = port};
+	if (stack_has_kernel(stack) && needs_kernel(stack, peer, port))
+		return layers_connect(stack, peer, port, user);
 	if (!address_is_unicast(peer) ||
 	    address_is_none(host_address_for(&stack->config.host, peer)) ||
 	    port_choose(stack, &key) == 0)
@@ -546,6 +569,7 @@ stack_abort_all(struct stack *stack)
 	for (uint32_t i = 0; i < stack->config.conn_max; i++)
 		if ((stack->conns[i].flags & (CONN_IN_USE | CONN_ENDED)) == CONN_IN_USE)
 			conn_abort(&stack->conns[i]);
+	layers_abort_kernel(stack);
 }
 
 /* ---- TIME-WAIT ---- */
@@ -665,6 +689,12 @@ uint32_t
 stack_conn_count(const struct stack *stack)
 {
 	return atomic_load_explicit(&stack->conn_count, memory_order_relaxed);
+}
+
+uint32_t
+stack_conn_max(const struct stack *stack)
+{
+	return stack->config.conn_max;
 }
 
 bool

@@ -100,6 +100,11 @@ void stack_secure(struct stack *stack, uint16_t port, bool secure);
  * failure shows as an event. */
 struct conn *stack_connect(struct stack *stack, struct address address, uint16_t port, void *user,
 			   uint64_t now_us);
+/* Returns whether stack_connect() uses the kernel for peers that the stack cannot reach, such as
+ * those on this machine. It does on a shared interface. */
+bool stack_has_kernel(const struct stack *stack);
+/* From now on it uses the kernel for all peers, if stack_has_kernel(). */
+void stack_prefer_kernel(struct stack *stack);
 /* Adds TLS to what stack_connect() has just returned, and returns the connection to use instead.
  * CONN_CONNECTED follows the handshake. host is for SNI. NULL: conn was NULL, or is released. */
 struct conn *conn_secure(struct conn *conn, struct span host);
@@ -146,6 +151,9 @@ const struct stack_counters *stack_counters(const struct stack *stack);
 /* For its own lcore, or inside a barrier. */
 const struct stack_payload *stack_payload(const struct stack *stack);
 uint32_t stack_conn_count(const struct stack *stack);
+uint32_t stack_conn_max(const struct stack *stack);
+/* Returns the number of open kernel sockets, which stack_conn_count() leaves out. */
+uint32_t stack_kernel_count(const struct stack *stack);
 uint32_t stack_half_open(const struct stack *stack);
 /* Bytes of EAL's heap for each connection, idle or not; and beside that, for connections that lose
  * segments. */
@@ -180,6 +188,11 @@ conn_head(struct conn *conn)
 {
 	return (struct conn_head *)conn;
 }
+
+/* Returns whether a socket of the kernel carries it, with or without TLS. */
+bool conn_is_kernel(const struct conn *conn);
+/* An outgoing connection of the kernel has this address and local_port from CONN_CONNECTED on. */
+struct address conn_local_address(const struct conn *conn);
 
 /* The first contiguous unread bytes, writable (the parser unescapes in place); empty: nothing
  * unread. Valid until conn_consume(), or the connection's release. */

@@ -94,6 +94,7 @@ struct stack {
 	uint16_t long_mbufs_max; /* as configured; a refusal by the device clears that of config */
 	struct listener listeners[STACK_LISTENERS_MAX];
 	uint8_t unbound_families; /* stack_bind() */
+	bool prefers_kernel;      /* stack_prefer_kernel() */
 	struct conn_dirty_list free;
 	struct conn *conns;           /* config.conn_max */
 	_Atomic uint32_t conn_count;  /* read by anybody */
@@ -188,6 +189,8 @@ void stack_control_send(struct stack *stack, const uint8_t *frame, uint16_t len)
 bool neighbour_resolve(struct stack *stack, struct rte_mbuf *m, struct address destination);
 /* As neighbour_resolve(), for a connection: remembers the answer for a while. */
 bool neighbour_resolve_conn(struct conn *conn, struct rte_mbuf *m);
+/* Returns whether the stack itself can open a connection to this peer. If not, the kernel must. */
+bool neighbour_reaches(struct stack *stack, struct address peer, uint16_t port);
 /* The peer does not answer: the neighbour cache has to check the MAC of the next hop. */
 void neighbour_doubt(struct conn *conn);
 /* The cache entry at index has got its MAC: sends the frames that wait for it. */
@@ -240,6 +243,8 @@ __rte_cold void stack_keep_notice(struct stack *stack, const struct rte_mbuf *m,
 void stack_reply_segment(struct stack *stack, const struct packet *packet,
 			 const struct tcp_segment *segment);
 
+/* Returns the listener of this port, whatever stack_bind() says, or NULL. */
+const struct listener *stack_listener_at(const struct stack *stack, uint16_t port);
 /* Returns the listener that accepts this peer on this port, or NULL. */
 const struct listener *stack_listener(const struct stack *stack, struct address remote,
 				      uint16_t port);

@@ -22,8 +22,10 @@
 /* Clients recognize Redis's first words. */
 #define ERROR_DENIED                                                                               \
 	"-DENIED Redis is running in protected mode because protected mode is enabled and no "     \
-	"password is set for the default user. This node has no loopback interface, so every "     \
-	"client is external. Set 'requirepass' or 'protected-mode no' in the configuration and "   \
+	"password is set for the default user. Only local clients are accepted: those of the "     \
+	"Unix "                                                                                    \
+	"socket, and with 'interface' those of the loopback interface. Set 'requirepass' or "      \
+	"'protected-mode no' in the configuration and "                                            \
 	"restart the node.\r\n"
 
 bool
@@ -131,6 +133,7 @@ serve_accept(struct serve *serve, struct conn *conn, uint64_t now_us)
 		conn_abort(conn);
 		conn_release(conn, now_us);
 	} else if (conn_head(conn)->transport != TRANSPORT_UNIX &&
+		   !address_is_loopback(conn_head(conn)->remote_address) &&
 		   config_is_protected(server_config(server))) {
 		refuse_connection(server);
 		reject(server, conn, SPAN(ERROR_DENIED), now_us);

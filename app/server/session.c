@@ -53,7 +53,8 @@ bool
 session_is_enabled(const struct session *session, enum enabled_for enabled)
 {
 	return enabled == ENABLED_FOR_ALL ||
-	       (enabled == ENABLED_FOR_LOCAL && session_is_local(session));
+	       (enabled == ENABLED_FOR_LOCAL &&
+		(session_is_local(session) || session_origin(session)->is_loopback));
 }
 
 bool

@@ -117,6 +117,7 @@ struct session {
 	uint8_t replica_version; /* REPLCONF version: its major number; 0: not sent */
 	uint8_t replica_capa;    /* enum replica_capa */
 	uint8_t transport;       /* enum transport */
+	bool is_loopback;        /* its peer has an address such as 127.0.0.1 */
 	/* These come from the server's allocator, or are NULL. They may have any length. */
 	char *name, *lib_name, *lib_version;
 	/* REPLCONF ip-address and set-cluster-node-id, also from the allocator or NULL. */
@@ -163,7 +164,7 @@ session_stand_in(struct session *copy, const struct session *session)
 	copy->flags |= SESSION_RESTRICTED;
 }
 
-/* The node has no loopback interface, so only clients of the Unix socket are local. */
+/* Returns whether it is a client of the Unix socket. */
 static inline bool
 session_is_local(const struct session *session)
 {

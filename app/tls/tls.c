@@ -524,7 +524,7 @@ tls_create(const struct tls_options *options)
 				      .owner = tls,
 				      .jobs_max = TLS_JOBS_MAX};
 	TAILQ_INIT(&tls->queue);
-	layer_provider_add(&tls->provider, options->stack, TRANSPORT_TLS);
+	layer_provider_add(&tls->provider, options->stack, LAYER_TLS);
 	return tls;
 }
 

@@ -71,6 +71,15 @@ address_is_link_local(struct address address)
 	return address.bytes[0] == 0xfe && (address.bytes[1] & 0xc0) == 0x80;
 }
 
+/* Returns whether the address is ::1, or in 127.0.0.0/8. */
+static inline bool
+address_is_loopback(struct address address)
+{
+	if (address_is_ipv4(address))
+		return address_to_ipv4(address) >> 24 == 127;
+	return address_equal(address, (struct address){.bytes[15] = 1});
+}
+
 /* Returns whether one host on a network can have the address. That excludes unspecified, loopback,
  * multicast and reserved addresses (RFC 1122 3.2.1.3, RFC 4291 2.5). */
 bool address_is_unicast(struct address address);

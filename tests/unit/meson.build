@@ -9,7 +9,7 @@ checked_keyspace = static_library('checked_keyspace',
 checked_cmd_dep = declare_dependency(link_whole: checked_keyspace, dependencies: cmd_dep)
 folders = ['proto/aof', 'proto/base', 'proto/bus', 'proto/inet', 'proto/rdb', 'proto/resp', 'cluster', 'app/store', 'app/script', 'app/cmd', 'app/server', 'app/config', 'app/import', 'interop']
 if dpdk.found()
-  folders += ['app/env', 'app/port', 'app/ipc', 'app/net', 'app/tls', 'app/unix', 'app/control', 'app/client', 'app/persist', 'app/repl', 'app/migration', 'app/serve', 'app/lcore', 'app/bench']
+  folders += ['app/env', 'app/port', 'app/ipc', 'app/net', 'app/tls', 'app/kernel', 'app/control', 'app/client', 'app/persist', 'app/repl', 'app/migration', 'app/serve', 'app/lcore', 'app/bench']
 endif
 foreach folder : folders
   subdir(folder)

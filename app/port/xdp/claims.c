@@ -1,36 +1,19 @@
 /* app/port/xdp/claims.c - one socket for each port and address. */
 #include "app/port/xdp/claims.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
 #include <string.h>
-#include <sys/resource.h>
-#include <sys/socket.h>
 #include <unistd.h>
+
+#include "app/env/open_files.h"
+#include "app/env/socket_address.h"
 
 void
 claims_init(struct claims *claims, const struct networks *networks)
 {
-	const rlim_t needed = (rlim_t)CLAIMS_MAX * ADDRESS_FAMILIES;
-	struct rlimit files;
 	memset(claims, 0, sizeof(*claims));
 	claims->networks = *networks;
-	if (getrlimit(RLIMIT_NOFILE, &files) < 0)
-		return;
-	files.rlim_cur =
-		files.rlim_max - files.rlim_cur > needed ? files.rlim_cur + needed : files.rlim_max;
-	setrlimit(RLIMIT_NOFILE, &files);
-}
-
-static int
-bind_to(int fd, struct address own, uint16_t port)
-{
-	struct sockaddr_in ipv4 = {.sin_family = AF_INET, .sin_port = htons(port)};
-	struct sockaddr_in6 ipv6 = {.sin6_family = AF_INET6, .sin6_port = htons(port)};
-	ipv4.sin_addr.s_addr = htonl(address_to_ipv4(own));
-	memcpy(&ipv6.sin6_addr, own.bytes, sizeof(own.bytes));
-	return address_is_ipv4(own) ? bind(fd, (struct sockaddr *)&ipv4, sizeof(ipv4))
-				    : bind(fd, (struct sockaddr *)&ipv6, sizeof(ipv6));
+	open_files_add((rlim_t)CLAIMS_MAX * ADDRESS_FAMILIES);
 }
 
 /* reuse: as for a server, the connections that a former listener has left are no obstacle. */
@@ -38,13 +21,14 @@ static int
 open_bound(struct address own, uint16_t port, int reuse)
 {
 	const int on = 1, off = 0;
-	int fd = socket(address_is_ipv4(own) ? AF_INET : AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	const union socket_address at = socket_address_of(own, port, 0);
+	int fd = socket(at.any.sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
 	if (fd < 0)
 		return -errno;
 	setsockopt(fd, IPPROTO_IP, IP_FREEBIND, &on, sizeof(on)); /* it may still be tentative */
 	setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &reuse, sizeof(reuse));
 	/* While SO_REUSEADDR is set, another program could listen on the port. */
-	if (bind_to(fd, own, port) == 0 &&
+	if (bind(fd, &at.any, sizeof(at)) == 0 &&
 	    setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &off, sizeof(off)) == 0)
 		return fd;
 	int rc = -errno;
@@ -107,6 +91,17 @@ claims_add_sources(struct claims *claims)
 		claims->is_source[port - CLAIMS_SOURCE_MIN] = true;
 	}
 	return missing == 0 ? 0 : -EADDRINUSE;
+}
+
+void
+claims_share(const struct claims *claims, bool shares)
+{
+	const int reuse = shares;
+	for (const struct claim *c = claims->at; c < claims->at + claims->count; c++)
+		for (unsigned family = 0; family < ADDRESS_FAMILIES; family++)
+			if (c->fds[family] >= 0 && !claims_has_source(claims, c->port))
+				setsockopt(c->fds[family], SOL_SOCKET, SO_REUSEADDR, &reuse,
+					   sizeof(reuse));
 }
 
 bool

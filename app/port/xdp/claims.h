@@ -36,5 +36,7 @@ int claims_add(struct claims *claims, uint16_t port);
 /* Claims the CLAIMS_SOURCE_PORTS highest free ports. They need not be consecutive, because the
  * kernel may have connections all over that range. Returns 0 or negative errno. */
 int claims_add_sources(struct claims *claims);
+/* While shares is set, the node can open listeners at the ports of claims_add(). */
+void claims_share(const struct claims *claims, bool shares);
 bool claims_has_source(const struct claims *claims, uint16_t port);
 void claims_close(struct claims *claims);

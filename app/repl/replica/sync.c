@@ -462,8 +462,8 @@ sync_introduce(struct repl_lcore *l)
 	session->id = server_new_session_id(server);
 	l->sync->streams_since_us = l->now_us;
 	session->created_ms = session->active_ms = l->now_us / 1000;
-	address_endpoint_text(networks_own(&server_config(server)->networks, head->remote_address),
-			      head->local_port, session->local_address);
+	address_endpoint_text(conn_local_address(l->sync->link.conn), head->local_port,
+			      session->local_address);
 	l->node->group->primary = session;
 }
 

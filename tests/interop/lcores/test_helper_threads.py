@@ -14,7 +14,7 @@ def helper_cores(node):
         name = (task / "comm").read_text().strip()
         if name.startswith("pollis-"):
             found.setdefault(name, set()).update(os.sched_getaffinity(int(task.name)))
-    assert {"pollis-disk", "pollis-resolve", "pollis-port", "pollis-unix"} <= set(found)
+    assert {"pollis-disk", "pollis-resolve", "pollis-port", "pollis-relay"} <= set(found)
     return found
 
 

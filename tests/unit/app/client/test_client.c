@@ -51,6 +51,13 @@ conn_consume(struct conn *c, uint32_t count)
 	conn.unread.len -= count;
 }
 
+struct address
+conn_local_address(const struct conn *c)
+{
+	(void)c;
+	return ADDRESS_NONE;
+}
+
 uint32_t
 conn_unread(const struct conn *c)
 {

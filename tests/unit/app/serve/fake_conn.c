@@ -7,7 +7,7 @@
 
 #include "app/net/conn_layer.h"
 
-#define PEER_ADDRESS 0x7f000001u
+#define PEER_ADDRESS 0x0a000001u
 
 struct segment {
 	STAILQ_ENTRY(segment) link;
@@ -189,6 +189,13 @@ conn_secure(struct conn *conn, struct span host)
 {
 	(void)host;
 	return conn;
+}
+
+struct address
+conn_local_address(const struct conn *conn)
+{
+	(void)conn;
+	return ADDRESS_NONE;
 }
 
 /* No connection has a certificate. */

@@ -1,4 +1,4 @@
-/* app/unix/socket_file.h - a listening Unix socket and its name in the file system. */
+/* app/kernel/socket_file.h - a listening Unix socket and its name in the file system. */
 #pragma once
 #include <stdbool.h>
 #include <stddef.h>
@@ -20,5 +20,5 @@ struct socket_file {
  * line in error. */
 bool socket_file_open(struct socket_file *file, const struct socket_file_options *options,
 		      char *error, size_t size);
-/* Closes the socket and removes its name. */
-void socket_file_close(struct socket_file *file);
+/* Removes the name. The socket stays open. */
+void socket_file_remove(const struct socket_file *file);

@@ -1,4 +1,8 @@
-/* app/unix/byte_ring.h - a queue of bytes from one thread to another. It starts zeroed. */
+/* app/kernel/byte_ring.h - a queue of bytes from one thread to another.
+ *
+ * An empty ring begins again at its first byte. So short requests and replies only ever touch one
+ * page of it, and the rest takes no memory.
+ */
 #pragma once
 #include <stdatomic.h>
 #include <stdint.h>
@@ -8,6 +12,7 @@
 
 struct byte_ring {
 	_Atomic uint32_t added, removed; /* bytes so far */
+	_Atomic uint32_t origin;         /* added, when the ring last began again */
 	uint8_t bytes[BYTE_RING_SIZE];
 };
 
@@ -17,10 +22,18 @@ struct byte_ring_part {
 	uint32_t len;
 };
 
+static inline void
+byte_ring_init(struct byte_ring *ring)
+{
+	atomic_init(&ring->added, 0);
+	atomic_init(&ring->removed, 0);
+	atomic_init(&ring->origin, 0);
+}
+
 static inline struct byte_ring_part
 byte_ring_part(struct byte_ring *ring, uint32_t from, uint32_t len)
 {
-	uint32_t at = from % BYTE_RING_SIZE;
+	uint32_t at = (from - atomic_load(&ring->origin)) % BYTE_RING_SIZE;
 	uint32_t first = len < BYTE_RING_SIZE - at ? len : BYTE_RING_SIZE - at;
 	return (struct byte_ring_part){
 		.pieces = {{ring->bytes + at, first}, {ring->bytes, len - first}},
@@ -39,8 +52,10 @@ byte_ring_count(const struct byte_ring *ring)
 static inline struct byte_ring_part
 byte_ring_room(struct byte_ring *ring)
 {
-	return byte_ring_part(ring, atomic_load(&ring->added),
-			      BYTE_RING_SIZE - byte_ring_count(ring));
+	uint32_t added = atomic_load(&ring->added), count = byte_ring_count(ring);
+	if (count == 0)
+		atomic_store_explicit(&ring->origin, added, memory_order_relaxed);
+	return byte_ring_part(ring, added, BYTE_RING_SIZE - count);
 }
 
 static inline void
@@ -49,11 +64,13 @@ byte_ring_add(struct byte_ring *ring, uint32_t len)
 	atomic_fetch_add(&ring->added, len);
 }
 
-/* The consumer uses the start of the contents, and then removes so many bytes. */
+/* The consumer uses the start of the contents, and then removes so many bytes. The first skip
+ * bytes are left out of the result. */
 static inline struct byte_ring_part
-byte_ring_contents(struct byte_ring *ring)
+byte_ring_contents(struct byte_ring *ring, uint32_t skip)
 {
-	return byte_ring_part(ring, atomic_load(&ring->removed), byte_ring_count(ring));
+	return byte_ring_part(ring, atomic_load(&ring->removed) + skip,
+			      byte_ring_count(ring) - skip);
 }
 
 static inline void

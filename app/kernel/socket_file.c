@@ -1,6 +1,6 @@
-/* app/unix/socket_file.c - the socket gets its group and mode before it listens, so that nobody
+/* app/kernel/socket_file.c - the socket gets its group and mode before it listens, so that nobody
  * connects under the default ones. */
-#include "app/unix/socket_file.h"
+#include "app/kernel/socket_file.h"
 
 #include <errno.h>
 #include <grp.h>
@@ -70,15 +70,15 @@ socket_file_open(struct socket_file *file, const struct socket_file_options *opt
 		why = let_clients_in(file, options);
 		if (why == NULL)
 			return true;
-		socket_file_close(file);
+		socket_file_remove(file);
+		close(file->fd);
 	}
 	snprintf(error, size, "Failed opening Unix socket %s: %s", options->path, why);
 	return false;
 }
 
 void
-socket_file_close(struct socket_file *file)
+socket_file_remove(const struct socket_file *file)
 {
 	unlink(file->address.sun_path);
-	close(file->fd);
 }
