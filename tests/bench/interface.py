@@ -1,6 +1,6 @@
 """Compares pollis --interface with Valkey 9.1 on the same veth pair.
 
-usage: scripts/bench-interface [--seconds S] [--rounds N] [--stock VERSION]
+usage: scripts/bench-interface [--seconds S] [--rounds N] [--stock VERSION] [--loopback]
 
 Both servers run on core 1 in one network namespace, and use the same address. The client,
 pollis-bench-sockets, runs on core 0 at the other end of the veth, with 64 connections, 100,000 keys
@@ -10,6 +10,9 @@ alone, so Valkey's packets do not pass the XDP program.
 A veth has no device, so the sender's core would also run the receiver's TCP. RPS therefore steers
 the server's packets to core 0, and the client's TCP input is no part of the server's figures. The
 server's own driver input also runs on core 0, and so does Valkey's TCP input.
+
+With --loopback the client runs on the servers' host and connects to 127.0.0.1, so that the kernel
+carries the connections of both. All threads of Pollis then share core 1.
 
 "CPU" is the processor time of the server's process for each request. "work" is that of the thread
 that runs commands, for Pollis without the time in which it polls and finds nothing. Needs root.
@@ -35,21 +38,21 @@ def processor_seconds(pid: int) -> float:
     return sum(int((thread / "schedstat").read_text().split()[0]) for thread in threads) / 1e9
 
 
-def client(*options: object) -> str:
+def client(address: str, *options: object) -> str:
     return run("taskset", "-c", "0", f"{BUILD}/app/bench/pollis-bench-sockets", "--server",
-               f"{HOST_IP}:{PORT}", "--keys", "100000", "--quiet", *map(str, options)).stdout
+               f"{address}:{PORT}", "--keys", "100000", "--quiet", *map(str, options)).stdout
 
 
-def measure(host: Host, argv: list[str], seconds: float) -> list[tuple[float, ...]]:
+def measure(host: Host, address: str, argv: list[str], seconds: float) -> list[tuple[float, ...]]:
     """For each shape: requests per second, then p99, CPU time and work in microseconds."""
     host.start(argv=[*argv, "--save", "", "--protected-mode", "no"])
     assert host.process
-    client("--load-only")
+    client(address, "--load-only")
     results: list[tuple[float, ...]] = []
     for command, pipeline in SHAPES:
         before = processor_seconds(host.process.pid)
-        out = json.loads(client("--json", "--seconds", seconds, "--warm-up", 0, "--pipeline", pipeline,
-                                "--mix", "100:0" if command == "GET" else "0:100"))
+        out = json.loads(client(address, "--json", "--seconds", seconds, "--warm-up", 0,
+                                "--pipeline", pipeline, "--mix", "100:0" if command == "GET" else "0:100"))
         used = processor_seconds(host.process.pid) - before
         check(out["requests"] > 0 and out["errors"] + out["wrong"] + out["missing"] == 0, str(out))
         results.append((out["rps"], out["p99_us"], used * 1e6 / out["requests"],
@@ -64,16 +67,21 @@ def main() -> None:
     parser.add_argument("--seconds", type=float, default=2)
     parser.add_argument("--rounds", type=int, default=2)
     parser.add_argument("--stock", default="valkey-9.1", choices=stock.VERSIONS)
+    parser.add_argument("--loopback", action="store_true")
     args = parser.parse_args()
+    address, control_core = ("127.0.0.1", SERVER_CORE) if args.loopback else (HOST_IP, 0)
     servers = {
-        "pollis": [f"{BUILD}/app/pollis", "--lcores", f"0@0,1@{SERVER_CORE}", "--",
+        "pollis": ["taskset", "-c", f"{control_core},{SERVER_CORE}", f"{BUILD}/app/pollis",
+                   "--lcores", f"0@{control_core},1@{SERVER_CORE}", "--",
                    "--interface", "eth0", "--maxmemory", "128mb"],
         args.stock: ["taskset", "-c", str(SERVER_CORE), stock.find(args.stock).server,
-                     "--bind", HOST_IP]}
+                     "--bind", address]}
     with Host() as host:
         run("ip", "netns", "exec", host.peer.name, "sh", "-c",
             "echo 1 > /sys/class/net/wire/queues/rx-0/rps_cpus")
-        rounds = [{name: measure(host, argv, args.seconds) for name, argv in servers.items()}
+        if args.loopback:
+            host.space.join()
+        rounds = [{name: measure(host, address, argv, args.seconds) for name, argv in servers.items()}
                   for _ in range(args.rounds)]
     print(f"machine: {os.cpu_count()} cores, Linux {platform.release()}")
     print(f"{'command':8}{'pipeline':>8}  {'server':12}{'requests/s':>11}{'p99 us':>8}{'CPU us':>8}"

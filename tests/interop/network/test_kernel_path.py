@@ -227,6 +227,46 @@ def test_tls_and_links_to_local_servers_use_the_kernel():
             node.call("MIGRATE", LOCAL, STOCK_PORT + 2, "from-stock", 0, 30000)
 
 
+@pytest.mark.long
+@pytest.mark.shapes("two")
+def test_a_slot_moves_to_a_local_server_and_each_lcore_has_its_port():
+    with Host() as host, stock_beside(host, "--cluster-enabled", "yes", "--cluster-config-file", "stock.conf"):
+        host.start("--cluster-enabled", "yes", "--lcore-ports", "7100")
+        node, other = local(host), local(host, port=STOCK_PORT)
+        lcores = int(info(node, "dpdk", "data_lcores"))
+        for i in range(lcores):
+            with local(host, port=7100 + i) as client:
+                check("clients=0" not in info(client, "dpdk", f"lcore{i}"), "its lcore has the client")
+        node.call("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+        other.call("CLUSTER", "MEET", LOCAL, PORT)
+        target = other.call("CLUSTER", "MYID")
+        wait_until(lambda: target + f" {LOCAL}:".encode() in node.call("CLUSTER", "NODES") and all(
+            b"cluster_state:ok" in one.call("CLUSTER", "INFO") for one in (node, other)), "they are one cluster")
+        value = os.urandom(500_000)
+        node.call("SET", "key", value)
+        slot = node.call("CLUSTER", "KEYSLOT", "key")
+        node.call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot, slot, "NODE", target)
+        wait_until(lambda: other.call("GET", "key") == value, "Valkey serves the slot", tolerate=(Refusal,))
+
+
+@either
+@pytest.mark.long
+@pytest.mark.shapes("two")
+def test_a_server_that_names_itself_keeps_its_keys(server):
+    with Host() as host:
+        start(host, server)
+        client = local(host)
+        client.call("SET", "key", "kept")
+        for _ in range(3):  # its connection reaches each lcore
+            with pytest.raises(Refusal, match="IOERR"):
+                client.call("MIGRATE", LOCAL, PORT, "key", 0, 200, "REPLACE")
+            check(client.call("GET", "key") == b"kept", "MIGRATE has left the key")
+        client.call("REPLICAOF", LOCAL, PORT)
+        wait_until(lambda: host.log().count("Partial resynchronization not possible") >= 3, "it asks again and again")
+        check(info(client, "replication", "master_link_status") == "down", "it refuses its own request")
+        check(client.call("GET", "key") == b"kept", "REPLICAOF has left the key")
+
+
 def test_a_primary_behind_another_interface_is_reached():
     with Host() as host:
         far = host.namespace("-far")

@@ -182,8 +182,7 @@ def test_the_nodes_ports_are_reserved_and_follow_config_set():
         check(len(ports) == 1024 and ports[-1] == 65534, f"the highest free ports: {ports}")
         for port in (PORT, ports[0], ports[-1]):
             check(not can_listen(host, "", port), f"port {port} is reserved")
-        with pytest.raises(Down):  # ip has selected one of the two addresses
-            ask("PING", address=HOST_IP6)
+        check(b"tcp=kernel" in ask("CLIENT", "INFO", address=HOST_IP6), "ip has selected XDP's address")
         for i in range(24):
             with socket.create_server((PEER_IP, PRIMARY_PORT + i)) as primary:
                 link, port = connect_out(primary)
@@ -295,7 +294,8 @@ def test_what_cannot_be_shared_is_refused_in_one_line():
                                (["--device", "net_tap0"], "remove one"),
                                (["--mtu", "1501"], "remove --mtu"),
                                (["--port", str(SERVICE_PORT)], "TCP port 22: Address already in use"),
-                               ([], "another node or program uses XDP")):
+                               ([], "TCP port 6379: Address already in use"),
+                               (["--port", "7005"], "another node or program uses XDP")):
             argv = host.pollis(*options)
             out = subprocess.run(host.command(argv[0], "--no-shconf", *argv[1:]), capture_output=True, text=True,
                                  timeout=60, check=False)
@@ -382,9 +382,7 @@ def test_a_node_may_take_only_the_ipv6_address_of_a_bridge():
         host.start("--interface", "br0", "--ip", f"{HOST_IP6}/64")
         check("driver bridge, generic XDP" in host.log(), host.log())
         check_large_value(HOST_IP6)
-        check(can_listen(host, HOST_IP, PORT), "the port of the other address is free")
-        with pytest.raises(Down):
-            ask("PING")
+        check(b"tcp=kernel" in ask("CLIENT", "INFO"), "the kernel serves the other address")
 
 
 @pytest.mark.long

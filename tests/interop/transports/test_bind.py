@@ -35,8 +35,7 @@ def test_the_same_ports_are_open_as_with_valkey(words, tmp_path):
     Hosts(str(tmp_path)).set("cache1", SECOND_IP)
     options = ["--bind", *words.split(), "--cluster-enabled", "yes", "--tls-port", str(TLS_PORT),
                *Certificates(tmp_path).directives(), "--protected-mode", "no", "--save", ""]
-    # A wildcard covers all addresses in Valkey, but the node has only one of each version.
-    addresses = [HOST_IP, HOST_IP6, *([] if words in ("0.0.0.0", "::*") else [SECOND_IP, SECOND_IP6])]
+    addresses = [HOST_IP, HOST_IP6, SECOND_IP, SECOND_IP6]
     ports = (PORT, TLS_PORT, BUS_PORT)
     with Host() as host:
         host.space.ip("addr", "add", f"{SECOND_IP}/24", "dev", "eth0")
@@ -47,7 +46,7 @@ def test_the_same_ports_are_open_as_with_valkey(words, tmp_path):
         host.start(*options)
         assert open_ports(addresses, ports) == expected
         assert bool(expected) != (words == "127.0.0.1 -::1")
-        assert ("all its TCP ports are closed" in host.log()) == (not expected)
+        assert ("XDP carries no client" in host.log()) == (not expected)
         assert "the cluster bus bypasses this machine's firewall" in host.log()
 
 
