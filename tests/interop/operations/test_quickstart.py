@@ -1,0 +1,107 @@
+"""The commands of the README's first screen, on a host that has a neighbour."""
+import ctypes
+import os
+import pathlib
+import re
+import shlex
+import socket
+import subprocess
+
+import pytest
+
+from lab import BUILD, PORT, ROOT, Connection, Down, Refusal, check, keeper, run, wait_until
+from lab.network import CLONE_NEWNS
+from lab.shared import HOST_IP, HOST_IP6, Host, inside
+
+
+def commands_of_the_readme():
+    screen = pathlib.Path(ROOT, "README.md").read_text().partition("\n## ")[0]
+    return [shlex.split(line, comments=True) for line in re.findall(r"^    (\S.*)", screen, re.M)]
+
+
+def command_with(word):
+    return next(argv for argv in commands_of_the_readme() if word in argv)
+
+
+def on(host, *argv):
+    """Not through "ip netns exec", whose mounts would hide the namespaces that a command makes."""
+    return subprocess.run(["nsenter", f"--net=/run/netns/{host.name}", *argv], cwd=ROOT, text=True,
+                          env={**os.environ, "POLLIS_BUILD": BUILD}, stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT, timeout=240, check=False)
+
+
+def output(host, *argv):
+    done = on(host, *argv)
+    check(done.returncode == 0, f"{argv}: {done.stdout}")
+    return done.stdout
+
+
+def network_of(host):
+    return [output(host, "ip", *what.split()) for what in ("-br link", "-4 -br address", "-4 route")]
+
+
+@pytest.fixture
+def host():
+    """The script has fixed names in /run, so the test has a /run of its own."""
+    check(ctypes.CDLL(None).unshare(CLONE_NEWNS) == 0, "unshare failed: root is needed")
+    run("mount", "--make-rprivate", "/")
+    run("mount", "-t", "tmpfs", "tmpfs", "/run")
+    with Host() as machine:
+        try:
+            yield machine
+        finally:
+            on(machine, "scripts/quickstart", "--stop")
+
+
+def test_a_plain_redis_cli_reaches_the_first_node_and_a_neighbour_does_not(host):
+    wait_until(lambda: "DOWN" not in network_of(host)[0], "the link is up")
+    before = network_of(host)
+    start, client = commands_of_the_readme()[:2]
+    check(client[0] == "redis-cli" and not any(word.startswith("-") for word in client), client)
+    output(host, *start)
+    check(output(host, *client) == "OK\n", "the README's second command")
+    check(not host.has_program(), "the NIC is untouched")
+    spare = re.search(r"pollis-local\S* +\S+ +([0-9.]+)/", network_of(host)[1])[1]
+    host.peer.ip("route", "add", spare, "via", HOST_IP)
+    for address in (HOST_IP, HOST_IP6, spare):
+        with pytest.raises(Down, match="refused"):
+            Connection((address, PORT), 20)
+    check("already running" in on(host, *start).stdout, "a second start is refused")
+    output(host, *command_with("--stop"))
+    check(network_of(host) == before, f"nothing is left: {network_of(host)}")
+    check(on(host, *client).returncode != 0, "the node has ended")
+
+
+@pytest.mark.long
+def test_a_server_that_has_the_port_is_left_alone(host):
+    with inside(host.space), socket.create_server(("127.0.0.1", PORT)):
+        done = on(host, "scripts/quickstart", "--local")
+        check(done.returncode == 1 and "--local 7000" in done.stdout, done.stdout)
+        check("pollis-local" not in network_of(host)[0], "the veth pair was removed")
+        check("hello" in output(host, "scripts/quickstart", "--local", "7000"), "another port")
+
+
+@pytest.mark.long
+def test_the_readme_from_the_first_node_to_the_failover(host):
+    commands = commands_of_the_readme()
+    for argv in commands[:commands.index(command_with("--stop"))]:
+        if argv != ["scripts/test"]:
+            output(host, *argv)
+    check("hello" in output(host, "scripts/quickstart", "--single"), "--single runs beside them")
+    output(host, *command_with("--stop"))
+    check(set(os.listdir("/run/netns")) == {host.name, host.peer.name}, "the namespaces are gone")
+    wait_until(lambda: not keeper.keepers_in(f"/run/netns/{host.name}"), "the keeper has left")
+
+
+@pytest.mark.long
+def test_the_readme_serves_other_machines_with_a_password(host):
+    _, *options = command_with("--interface")
+    password = options[options.index("--requirepass") + 1]
+    host.start(argv=[f"{BUILD}/app/pollis", *options])
+    check(output(host, "redis-cli", "--no-auth-warning", "-a", password, "SET", "a", "b") == "OK\n",
+          "a local client")
+    with Connection((HOST_IP, PORT), 20) as client:
+        with pytest.raises(Refusal, match="NOAUTH"):
+            client.call("GET", "a")
+        client.call("AUTH", password)
+        check(client.call("GET", "a") == b"b", "a client on another machine")
