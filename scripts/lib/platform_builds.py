@@ -103,16 +103,21 @@ def installed_here() -> pathlib.Path:
     return folder
 
 
-def debian_13() -> pathlib.Path:
-    """Builds and installs the package in a chroot, with the commands of the manual."""
+def bootstrap_debian_13(root: pathlib.Path) -> None:
+    """Installs a minimal system, unless root has one. Its apt uses this machine's mirror."""
     require("debootstrap")
-    root, commit = CACHE / "debian-13", head_commit()
     if not (root / "etc" / "debian_version").exists() or (root / "debootstrap").exists():
         shutil.rmtree(root, ignore_errors=True)
         step("debootstrap", "--variant=minbase", "trixie", root, mirror())
     settings = step("apt-config", "dump", "--no-empty", "Acquire::http", "Acquire::https",
                     "Acquire::Check-Valid-Until", "Acquire::Check-Date")
     (root / "etc/apt/apt.conf.d/90host").write_text(settings)
+
+
+def debian_13() -> pathlib.Path:
+    """Builds and installs the package in a chroot, with the commands of the manual."""
+    root, commit = CACHE / "debian-13", head_commit()
+    bootstrap_debian_13(root)
     source = root / "usr" / "src" / "pollis"
     inside = [*in_chroot(root), "env", "-C", "/usr/src/pollis", "DEBIAN_FRONTEND=noninteractive"]
     pattern = f"build/package/pollis_*.g{commit[:8]}_*.deb"
