@@ -26,8 +26,9 @@ refuse(const struct xdp *xdp, const char *step, int rc, char error[XDP_ERROR_MAX
 {
 	const char *remedy = "this needs Linux 5.9 or newer, with XDP sockets";
 	if (rc == -EPERM || rc == -EACCES)
-		remedy = "run as root, or with CAP_NET_ADMIN, CAP_NET_RAW, CAP_BPF and CAP_PERFMON; "
-			 "a container's seccomp profile must allow bpf()";
+		remedy =
+			"run as root, or with CAP_NET_ADMIN, CAP_NET_RAW, CAP_BPF and CAP_PERFMON; "
+			"a container's seccomp profile must allow bpf()";
 	else if (rc == -ENOBUFS || rc == -ENOMEM)
 		remedy = "raise the limit of locked memory (ulimit -l), or grant CAP_IPC_LOCK";
 	else if (rc == -EMFILE)
