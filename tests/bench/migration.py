@@ -30,7 +30,7 @@ from redis.crc import key_slot
 from lab import SHAPES, SLOTS, Cluster, Connection, Refusal, Who, Wires, check, stock
 from lab.background import Background
 from lab.measure.header import print_header
-from lab.migration import OPTIONS, VALKEY, WAIT_S, await_state, form, node_id, tag_in
+from lab.migration import OPTIONS, VALKEY, WAIT_S, await_state, node_id, tag_in
 from lab.network import ETHTOOL_SGSO, ETHTOOL_STSO, ETHTOOL_STXCSUM, offload_off
 
 MOVING = 4096
@@ -95,7 +95,7 @@ def measure(source: Who, target: Who, offloads: bool, megabytes: int) -> Result:
                  lcores=SHAPES["one"].lcores, memory=256 + megabytes * 3 // 2) as lab:
         if not offloads:
             end_offloads(lab)
-        form(lab, {source: (0, SLOTS - 2), target: (SLOTS - 1, SLOTS - 1)})
+        lab.form({source: (0, SLOTS - 2), target: (SLOTS - 1, SLOTS - 1)})
         fill(lab.address(source), keys_per_slot)
         name = node_id(lab, target)
         counters = [Counter(lab, (source, target), tag_in(*slots))

@@ -9,6 +9,7 @@ block ends, also after a failure or a signal.
 """
 from __future__ import annotations
 
+import itertools
 import os
 import shutil
 import signal
@@ -26,8 +27,10 @@ from lab.settings import BUILD, shape
 from lab.stock import DEBIAN, find
 
 Seen = tuple[str, frozenset[str], str, tuple[str, ...]]  # id, flags, epoch and slots of a node
+Ranges = Mapping[Who, Sequence[int]]  # the arguments of ADDSLOTSRANGE, for each primary
 
 LAST_LINES = 8
+FORM_S = 60  # for each step of forming a cluster
 
 
 class Cluster:
@@ -213,6 +216,45 @@ class Cluster:
         check("[OK] All 16384 slots covered." in out, f"--cluster create: {out}")
         wait_until(lambda: all(self.info(who)["cluster_state"] == "ok" for who in nodes),
                    "every node is ok", 15)
+
+    def form(self, ranges: Ranges, replicas: Mapping[Who, Who] | None = None) -> None:
+        """Forms a cluster of all nodes. replicas names the primary of each replica.
+
+        Returns when the replicas are in sync, and all nodes are ok and know every role.
+        """
+        self.assign_slots(ranges)
+        self.meet()
+        primary_of = replicas or {}
+        for who, primary in primary_of.items():
+            self.replicate(primary, who)
+        for who in primary_of:
+            wait_until(lambda: "master_link_status:up" in self.text(who, "INFO", "replication"),
+                       f"{who} is in sync", FORM_S)
+        for who in self.everybody():
+            wait_until(lambda: self.info(who).get("cluster_state") == "ok"
+                       and all("slave" in self.flags(who, replica) for replica in primary_of),
+                       f"{who} is ok, and knows the replicas", FORM_S)
+
+    def assign_slots(self, ranges: Ranges) -> None:
+        """Gives nodes that have not met yet their slots, and the epochs 1, 2, ... in this order."""
+        for epoch, (who, slots) in enumerate(ranges.items(), 1):
+            self.ask(who, "CLUSTER", "ADDSLOTSRANGE", *slots)
+            self.ask(who, "CLUSTER", "SET-CONFIG-EPOCH", epoch)
+
+    def meet(self, *members: Who) -> None:
+        """Waits until the nodes, by default all, know each other. Each pair gets a MEET, because
+        gossip can take seconds."""
+        nodes = members or self.everybody()
+        for earlier, later in itertools.combinations(nodes, 2):
+            self.ask(later, "CLUSTER", "MEET", *self.address(earlier))
+        for who in nodes:
+            wait_until(lambda: all(self.flags(who, other) & {"master", "slave"} for other in nodes),
+                       f"{who} knows all nodes", FORM_S)
+
+    def replicate(self, primary: Who, *replicas: Who) -> None:
+        """CLUSTER REPLICATE, at nodes that know the primary. It does not wait for the sync."""
+        for who in replicas:
+            self.ask(who, "CLUSTER", "REPLICATE", self.ask(primary, "CLUSTER", "MYID"))
 
     def give_slot(self, slot: int, source: Who, target: Who) -> None:
         """Moves an empty slot. The target must import it, or it would not take a new epoch."""

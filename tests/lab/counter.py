@@ -1,9 +1,10 @@
-"""A client that notices any error, and any write that is lost or applied twice."""
+"""Clients that increment a key in the background, while its node is replaced or fails."""
+import time
 from collections.abc import Sequence
 from typing import Protocol
 
 from lab.background import Background
-from lab.expect import check, wait_until
+from lab.expect import Tolerated, check, wait_until
 from lab.resp import Connection, Refusal
 
 WAIT_S = 40
@@ -57,3 +58,35 @@ def go_on(clients: Sequence[Counting]) -> None:
     wait_until(lambda: all(client.turns > turns + 10 or client.error
                            for client, turns in zip(clients, before)), "all clients go on", WAIT_S)
     check(not any(client.error for client in clients), str([client.error for client in clients]))
+
+
+class PinnedCounter(Background):
+    """Increments a key at one node, to show until when that node acknowledged writes.
+
+    An exception of a type in ends_at ends it without an error. It closes its connection.
+    """
+
+    def __init__(self, connection: Connection, key: str, pause_s: float = 0,
+                 ends_at: Tolerated = ()) -> None:
+        super().__init__("counter", pause_s)
+        self.connection, self.key, self.ends_at = connection, key, ends_at
+        self.writes = 0  # that were acknowledged
+        self.value = 0  # the reply to the last of them
+        self.sent_at = 0.0  # the monotonic time of its request: the node worked after that
+
+    def turn(self) -> None:
+        sent_at = time.monotonic()
+        try:
+            self.value, self.sent_at = self.connection.call("INCR", self.key), sent_at
+            self.writes += 1
+        except self.ends_at:
+            self.stopping = True
+
+    def hang_up(self) -> None:
+        self.connection.close()
+
+    def await_more(self) -> None:
+        """Waits for the reply to a write that was sent after this call."""
+        before = self.writes
+        wait_until(lambda: self.writes > before + 1 or self.error, "writes are acknowledged")
+        check(not self.error, f"the counter met {self.error!r}")

@@ -9,10 +9,11 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
 from lab import Cluster, Routers, Who, fields, wait_until
+from lab.cluster import Ranges
 
 PRIMARY, VOTERS, REPLICA = 1, (2, 3), 4
 TAG = "{b}"  # of keys in the first shard
-SLOTS = {1: (0, 5460), 2: (5461, 10922), 3: (10923, 16383)}
+SLOTS: Ranges = {1: (0, 5460), 2: (5461, 10922), 3: (10923, 16383)}
 VOTER_START_S = 4  # DETECTOR_MEMORY_MS: a voter gives no answers for so long after its start
 
 
@@ -44,14 +45,7 @@ def watched_shard(timeout_ms: int, options: Sequence[str] = (), **more: Any) -> 
                   "--enable-debug-command", "yes", "--repl-diskless-sync-delay", "0", *options]
     with Cluster(4, options=directives, network=Routers, **more) as lab:
         started = time.monotonic()
-        for owner, (first, last) in SLOTS.items():
-            lab.ask(owner, "CLUSTER", "ADDSLOTSRANGE", first, last)
-            lab.ask(owner, "CLUSTER", "SET-CONFIG-EPOCH", owner)
-        for who in lab.everybody():
-            for other in lab.everybody()[:lab.everybody().index(who)]:
-                lab.ask(who, "CLUSTER", "MEET", *lab.address(other))
-        wait_until(lab.agree, "the cluster is formed", 60)
-        lab.ask(REPLICA, "CLUSTER", "REPLICATE", lab.ask(PRIMARY, "CLUSTER", "MYID"))
+        lab.form(SLOTS, {REPLICA: PRIMARY})
         await_watched(lab, PRIMARY, REPLICA)
         wait_until(lambda: lab.counters(REPLICA)["cluster_longest_beat_gap_ms"] > 0,
                    "the replica gets beats")

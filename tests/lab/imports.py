@@ -72,13 +72,9 @@ class Site:
                 (i + 1) * SLOTS // count - 1)
         for epoch, who in enumerate(nodes, 1):
             ask(who, "CLUSTER", "SET-CONFIG-EPOCH", epoch)
-        for who, other in itertools.combinations(nodes, 2):
-            ask(who, "CLUSTER", "MEET", *self.lab.address(other))
-        self.wait(lambda: all(self.view(who).keys() == set(self.ids.values()) for who in nodes),
-                  "all nodes know each other")
+        self.lab.meet(*nodes)
         for shard in self.shards:
-            for who in shard[1:]:
-                ask(who, "CLUSTER", "REPLICATE", self.ids[shard[0]])
+            self.lab.replicate(*shard)
         self.settle()
 
     @staticmethod

@@ -3,7 +3,7 @@ from __future__ import annotations
 
 import logging
 import random
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from typing import Any
 
 from redis.cluster import RedisCluster
@@ -13,7 +13,7 @@ from lab.background import Background
 from lab.cluster import Cluster
 from lab.expect import check, wait_until
 from lab.network import Who
-from lab.resp import Connection, Refusal, fields
+from lab.resp import Connection, Refusal
 
 VALKEY, REDIS = "valkey-9.1", "redis-8.8"  # the versions, and the names of their protocols
 OPTIONS = ("--cluster-node-timeout", "60000", "--cluster-allow-replica-migration", "no",
@@ -25,32 +25,6 @@ WAIT_S = 40
 
 def node_id(lab: Cluster, who: Who) -> str:
     return lab.cli(who, "CLUSTER", "MYID")
-
-
-def form(lab: Cluster, ranges: Mapping[Who, Sequence[int]],
-         replicas: Mapping[Who, Who] | None = None) -> None:
-    """Gives the primaries their slots, and waits until all nodes know the whole cluster."""
-    nodes = lab.everybody()
-    for epoch, (who, slots) in enumerate(ranges.items(), 1):
-        check(lab.cli(who, "CLUSTER", "ADDSLOTSRANGE", *map(str, slots)) == "OK", "ADDSLOTSRANGE")
-        lab.cli(who, "CLUSTER", "SET-CONFIG-EPOCH", str(epoch))
-    for i, who in enumerate(nodes):
-        for other in nodes[:i]:
-            lab.cli(who, "CLUSTER", "MEET", *map(str, lab.address(other)))
-
-    def knows(who: Who, roles: Mapping[Who, Who]) -> bool:
-        seen = lab.nodes(who)
-        return lab.info(who)["cluster_state"] == "ok" and all(
-            lab.endpoint(other) in seen and
-            ("slave" if other in roles else "master") in seen[lab.endpoint(other)][1]
-            for other in nodes)
-
-    wait_until(lambda: all(knows(who, {}) for who in nodes), "all know each other", WAIT_S)
-    for who, primary in (replicas or {}).items():
-        lab.cli(who, "CLUSTER", "REPLICATE", node_id(lab, primary))
-    wait_until(lambda: all(knows(who, replicas or {}) for who in nodes) and all(
-        fields(lab.cli(who, "INFO", "replication")).get("master_link_status") == "up"
-        for who in replicas or {}), "the replicas are known and in sync", WAIT_S)
 
 
 def jobs(node: Connection, protocol: str = VALKEY) -> list[dict[str, Any]]:

@@ -14,7 +14,7 @@ import contextlib
 import functools
 import itertools
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from typing import Any
 
 from lab.background import Background, running
@@ -34,24 +34,6 @@ TELLING = re.compile(r"role|master_(host|link_status|repl_offset)|sync_(whole|se
 
 def state(lab: Cluster, who: Who) -> dict[str, str]:
     return fields(lab.ask(who, "INFO", "replication"))
-
-
-def form(lab: Cluster, ranges: Mapping[Who, tuple[int, int]]) -> None:
-    for epoch, (who, slots) in enumerate(ranges.items(), 1):
-        lab.ask(who, "CLUSTER", "ADDSLOTSRANGE", *slots)
-        lab.ask(who, "CLUSTER", "SET-CONFIG-EPOCH", epoch)
-    nodes = lab.everybody()
-    for i, who in enumerate(nodes):
-        for other in nodes[:i]:
-            lab.ask(who, "CLUSTER", "MEET", *lab.address(other))
-    wait_until(lambda: all(lab.flags(who, other) == {"master"} for who in nodes for other in nodes)
-               and all(lab.info(who)["cluster_slots_ok"] == str(SLOTS) for who in nodes),
-               "all nodes know each other", WAIT_S)
-
-
-def attach(lab: Cluster, primary: Who, *replicas: Who) -> None:
-    for who in replicas:
-        lab.ask(who, "CLUSTER", "REPLICATE", lab.ask(primary, "CLUSTER", "MYID"))
 
 
 class Ledger(Background):
@@ -173,8 +155,11 @@ def sync_shard(*options: str, nodes: int = 3, voters: int = 2, timeout_ms: int =
                  own_options=lambda who: [*mode, *options, *further(who)] if isinstance(who, int)
                  else []) as lab:
         ranges: dict[Who, tuple[int, int]] = {f"r{n + 1}": (n, n) for n in range(voters)}
-        form(lab, {**ranges, 1: (voters, SLOTS - 1)})
-        attach(lab, 1, 2, 3)
+        lab.assign_slots({**ranges, 1: (voters, SLOTS - 1)})
+        lab.meet()
+        wait_until(lambda: all(lab.info(who)["cluster_slots_ok"] == str(SLOTS) for who in lab.everybody()),
+                   "all nodes know the slots", WAIT_S)
+        lab.replicate(1, 2, 3)
         shard = SyncShard(lab, (1, 2, 3))
         shard.settle()
         wait_until(lambda: all(lab.info(who)["cluster_state"] == "ok" for who in lab.everybody()),

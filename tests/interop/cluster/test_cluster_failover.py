@@ -55,11 +55,7 @@ def hand_back(lab, primary, replica, observer):
 def test_pollis_and_stock_replicas_take_over_from_each_other():
     with Cluster(3, stock=3) as lab:
         lab.create(1, 2, "r1")
-        for joining in (3, "r2", "r3"):
-            ip, port = lab.address(joining)
-            lab.cli(1, "CLUSTER", "MEET", ip, str(port))
-        everybody = lab.everybody()
-        wait_until(lambda: all(len(lab.nodes(i)) == 6 for i in everybody), "everybody knows everybody", 20)
+        lab.meet()
         replicate(lab, "r2", 1)  # stock follows ours
         replicate(lab, 3, "r1")  # ours follows stock
         replicate(lab, "r3", 2)

@@ -5,7 +5,7 @@ import pytest
 from redis.crc import key_slot
 
 from lab import SLOTS, Cluster, Connection, check, wait_until
-from lab.migration import OPTIONS, REDIS, VALKEY, WAIT_S, form, move, tag_in
+from lab.migration import OPTIONS, REDIS, VALKEY, WAIT_S, move, tag_in
 
 MOVING = (100, 8000)
 KEY = tag_in(*MOVING)
@@ -15,7 +15,7 @@ KEY = tag_in(*MOVING)
 def test_a_source_with_a_slow_disk_keeps_no_moved_key(protocol):
     options = [*OPTIONS, "--appendonly", "yes"]
     with Cluster(2, 0, options) as lab:
-        form(lab, {1: (0, SLOTS - 2), 2: (SLOTS - 1, SLOTS - 1)}, None)
+        lab.form({1: (0, SLOTS - 2), 2: (SLOTS - 1, SLOTS - 1)})
         with Connection(lab.address(1), WAIT_S) as source:
             source.call("SET", KEY, 1)
             source.call("WAITAOF", 1, 0, 0)

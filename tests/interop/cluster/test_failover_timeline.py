@@ -30,9 +30,8 @@ def test_the_winner_explains_each_failover():
     with Cluster(4, options=["--cluster-node-timeout", "1000"]) as lab:
         lab.create(1, 2, 3)
         shard = Shards(lab, [(1, 4)])
-        lab.ask(4, "CLUSTER", "MEET", *lab.address(1))
-        wait_until(lambda: lab.cli(4, "CLUSTER", "REPLICATE", lab.cli(1, "CLUSTER", "MYID")) == "OK",
-                   "4 knows its primary")
+        lab.meet()
+        lab.replicate(1, 4)
         wait_until(lambda: shard.follows(4, 1) and lab.agree(), "4 follows 1")
         assert last_failover(lab.address(4))["cause"] == "none"
 

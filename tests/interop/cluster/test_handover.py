@@ -55,16 +55,8 @@ def leads(lab, primary, replicas):
 def form(lab, replicas):
     """Node 1 is the primary of the replicas. Each other node has one slot, and votes."""
     voters = [who for who in lab.everybody()[1:] if who not in replicas]
-    for slot, who in enumerate([*voters, 1]):
-        lab.ask(who, "CLUSTER", "ADDSLOTSRANGE", slot, SLOTS - 1 if who == 1 else slot)
-        lab.ask(who, "CLUSTER", "SET-CONFIG-EPOCH", slot + 1)
-    nodes = lab.everybody()
-    for i, who in enumerate(nodes):
-        for other in nodes[:i]:
-            lab.ask(who, "CLUSTER", "MEET", *lab.address(other))
-    for who in replicas:
-        wait_until(lambda who=who: lab.ask(who, "CLUSTER", "REPLICATE", lab.ask(1, "CLUSTER", "MYID")),
-                   f"{who} knows node 1", WAIT_S, tolerate=(Refusal,))
+    lab.form({who: (slot, SLOTS - 1 if who == 1 else slot) for slot, who in enumerate([*voters, 1])},
+             dict.fromkeys(replicas, 1))
     leads(lab, 1, replicas)
 
 

@@ -22,7 +22,7 @@ def becomes(lab, who, **expected):
 
 
 def attach(lab, primary, replica):
-    lab.ask(replica, "CLUSTER", "REPLICATE", lab.ask(primary, "CLUSTER", "MYID"))
+    lab.replicate(primary, replica)
     becomes(lab, replica, master_link_status="up")
     for who in lab.everybody():
         wait_until(lambda who=who: "slave" in lab.flags(who, replica), f"{who} knows the replica")
@@ -36,13 +36,7 @@ def fill(lab, primary, replica):
 
 def meet(lab, *primaries):
     lab.create(*primaries)
-    nodes = lab.everybody()
-    for who in set(nodes) - set(primaries):
-        for other in nodes:
-            lab.ask(who, "CLUSTER", "MEET", *lab.address(other))
-    for who in nodes:
-        wait_until(lambda who=who: all(lab.flags(who, other) == {"master"} for other in nodes),
-                   f"{who} knows all nodes", WAIT_S)
+    lab.meet()
 
 
 @pytest.mark.parametrize("user", [[], COPIER], ids=["by CLUSTER MYID", "by the bus"])

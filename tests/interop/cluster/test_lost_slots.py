@@ -12,16 +12,7 @@ KEYS, OTHERS = 500, 50
 @pytest.mark.asan
 def test_keys_of_a_lost_slot_are_deleted_at_the_replicas_too():
     with Cluster(2, stock=2) as lab:  # 1 leads 2 (ours) and r2; r1 takes a slot away
-        lab.cli(1, "CLUSTER", "ADDSLOTSRANGE", "0", "8191")
-        lab.cli("r1", "CLUSTER", "ADDSLOTSRANGE", "8192", "16383")
-        for who in (2, "r1", "r2"):
-            lab.cli(1, "CLUSTER", "MEET", *map(str, lab.address(who)))
-        wait_until(lambda: all(lab.info(who)["cluster_state"] == "ok" and lab.info(who)["cluster_known_nodes"] == "4"
-                               for who in lab.everybody()), "a cluster", 20)
-        for replica in (2, "r2"):
-            check(lab.cli(replica, "CLUSTER", "REPLICATE", lab.cli(1, "CLUSTER", "MYID")) == "OK", "REPLICATE")
-        wait_until(lambda: all("master_link_status:up" in lab.cli(who, "INFO", "replication") for who in (2, "r2")), "replicas", 20)
-        wait_until(lambda: lab.info(1)["cluster_my_epoch"] != lab.info("r1")["cluster_my_epoch"], "epochs that do not collide", 10)
+        lab.form({1: (0, 8191), "r1": (8192, 16383)}, {2: 1, "r2": 1})
         node = redis.Redis(*lab.address(1), socket_timeout=10)
         slot = int(lab.cli(1, "CLUSTER", "KEYSLOT", "{bar}"))
         for i in range(KEYS):

@@ -9,7 +9,8 @@ import time
 import pytest
 
 from lab import NODE_IP, PORT, Connection, Down, Node, Refusal, check, fields, wait_until
-from lab.background import Background, running
+from lab.background import running
+from lab.counter import PinnedCounter
 from lab.detector import PRIMARY, REPLICA, TAG, VOTERS, await_watched, between, total, watched_shard
 
 TIMEOUT_MS = 750  # no pause of a loaded machine is that long
@@ -17,31 +18,8 @@ TIMEOUT_S = TIMEOUT_MS / 1000
 PTRACE_DETACH, PTRACE_SEIZE, PTRACE_INTERRUPT = 17, 0x4206, 0x4207
 
 
-class Counter(Background):
-    """Sends INCR to one node. If may_end is set, it ends quietly at the first failure."""
-
-    def __init__(self, lab, who, may_end=False):
-        super().__init__(pause_s=0.005)
-        self.node, self.may_end = Connection(lab.address(who), 60), may_end
-        self.value = 0
-        self.sent_at = 0.0  # of the last write that was acknowledged
-
-    def turn(self):
-        sent_at = time.monotonic()
-        try:
-            self.value, self.sent_at = self.node.call("INCR", f"{TAG}n"), sent_at
-        except (Down, Refusal):
-            if not self.may_end:
-                raise
-            self.stopping = True
-
-    def hang_up(self):
-        self.node.close()
-
-    def await_more(self):
-        before = self.value
-        wait_until(lambda: self.value > before + 1 or self.error, "writes are acknowledged")
-        check(not self.error, f"the writer met {self.error!r}")
+def counter(lab, who, may_end=False):
+    return PinnedCounter(Connection(lab.address(who), 60), f"{TAG}n", 0.005, (Down, Refusal) if may_end else ())
 
 
 @contextlib.contextmanager
@@ -91,7 +69,7 @@ def serves(lab, who):
 def lose_host(lab, fault, old, new):
     """Returns the last value that the old primary acknowledged."""
     confirmed = lab.counters(new)["cluster_silence_confirmed"]
-    writer = Counter(lab, old, may_end=True)
+    writer = counter(lab, old, may_end=True)
     with running(writer), Connection(lab.address(old), 60) as late:
         writer.await_more()
         with fault(lab, old):
@@ -155,7 +133,7 @@ def test_other_faults_cause_no_election_and_writes_go_on():
         writer.await_more()
 
     with watched_shard(TIMEOUT_MS) as lab:
-        writer = Counter(lab, PRIMARY)
+        writer = counter(lab, PRIMARY)
         with running(writer):
             lab.ask(PRIMARY, "DEBUG", "SLEEP", 3 * TIMEOUT_S)
             writer.await_more()
@@ -168,7 +146,7 @@ def test_other_faults_cause_no_election_and_writes_go_on():
 
         wait_until(lambda: offset(REPLICA) == offset(PRIMARY), "the replica catches up")
         await_beats(lab, PRIMARY)
-        writer = Counter(lab, PRIMARY, may_end=True)
+        writer = counter(lab, PRIMARY, may_end=True)
         with running(writer):
             writer.await_more()
             lab.ask(REPLICA, "CLUSTER", "FAILOVER")
@@ -176,7 +154,7 @@ def test_other_faults_cause_no_election_and_writes_go_on():
         check(resets(lab, PRIMARY) == 0, "a manual failover resets no client")
 
         await_beats(lab, REPLICA)
-        writer = Counter(lab, REPLICA)
+        writer = counter(lab, REPLICA)
         with running(writer):
             before = lab.counters(REPLICA)["cluster_disregarded"]
             lab.kill(PRIMARY)

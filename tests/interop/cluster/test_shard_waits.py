@@ -38,10 +38,8 @@ def form(lab, *replicas, first_slot=0):
 
 def attach(lab, *replicas):
     linked = str(int(state(lab, 1)["sync_set_linked"]) + len(replicas))
-    for who in replicas:
-        lab.ask(who, "CLUSTER", "MEET", *lab.address(1))
-        wait_until(lambda who=who: lab.ask(who, "CLUSTER", "REPLICATE", lab.ask(1, "CLUSTER", "MYID")),
-                   f"{who} follows", WAIT_S, tolerate=(Refusal,))
+    lab.meet(1, *replicas)
+    lab.replicate(1, *replicas)
     wait_until(lambda: state(lab, 1)["sync_set_linked"] == linked, "the set is complete", WAIT_S)
     wait_until(lambda: isinstance(lab.ask(1, "EXISTS", "k"), int), "the slots are served", WAIT_S,
                tolerate=(Refusal,))

@@ -12,7 +12,7 @@ from redis.crc import key_slot
 from lab import (PORT, SLOTS, Cluster, Connection, RedisServer, Refusal, check, fields, shape,
                  stays, wait_until)
 from lab.migration import (LATER_MS, OPTIONS, REDIS, VALKEY, WAIT_S, Writer, await_state, begin,
-                           contents, form, jobs, move, node_id, tag_in)
+                           contents, jobs, move, node_id, tag_in)
 from lab.network import STOCK_PORT
 from lab.tls import Certificates
 
@@ -28,7 +28,7 @@ def pair(source, target, version=VALKEY, options=(), replicas=None, **more):
     nodes = [source, target, *(replicas or {})]
     ours = sum(isinstance(who, int) for who in nodes)
     with Cluster(ours, len(nodes) - ours, [*OPTIONS, *options], version=version, **more) as lab:
-        form(lab, {source: (0, LAST - 1), target: (LAST, LAST)}, replicas)
+        lab.form({source: (0, LAST - 1), target: (LAST, LAST)}, replicas)
         yield lab
 
 
@@ -150,7 +150,7 @@ def test_all_databases_move_with_their_changes(target):
 
 def test_migrateslots_is_refused_as_valkey_refuses_it():
     with Cluster(1, 1, OPTIONS, version=VALKEY) as lab:
-        form(lab, {1: (0, 8191), "r1": (8192, LAST)})
+        lab.form({1: (0, 8191), "r1": (8192, LAST)})
         answers = {}
         for who, other, mine, theirs in ((1, "r1", 0, 8192), ("r1", 1, 8192, 0)):
             names = {"ME": node_id(lab, who), "OTHER": node_id(lab, other), "NOBODY": "f" * 40,
@@ -364,8 +364,8 @@ def test_with_sync_replication_the_slots_wait_for_the_outcome(victim):
     """Node 1 with replica 3 grants the slots to node 2 with replica 4, while 2 stands still."""
     with Cluster(4, 3, OPTIONS, own_options=lambda who: ["--sync-replication", "yes"]
                  if isinstance(who, int) else []) as lab:
-        form(lab, {1: (0, LAST - 4), 2: (LAST, LAST),
-                   **{f"r{i}": (LAST - i, LAST - i) for i in (1, 2, 3)}}, {3: 1, 4: 2})
+        lab.form({1: (0, LAST - 4), 2: (LAST, LAST),
+                  **{f"r{i}": (LAST - i, LAST - i) for i in (1, 2, 3)}}, {3: 1, 4: 2})
         wait_until(lambda: is_in_sync(lab, 1) and is_in_sync(lab, 2) and all(
             lab.flags(voter, who) == {"slave"} for voter in ("r1", "r2", "r3") for who in (3, 4)),
             "both shards have their sets", WAIT_S)

@@ -15,7 +15,7 @@ import pytest
 from lab import BUILD, Down, Routers, aof, check, drawn_from, release, run, stays, wait_until
 from lab.background import running
 from lab.shards import Writer
-from lab.sync_shard import ALWAYS, EVERYSEC, WAIT_S, attach, state, sync_shard
+from lab.sync_shard import ALWAYS, EVERYSEC, WAIT_S, state, sync_shard
 
 CENSUS = ("--sync-census", "yes")
 OLD_RELEASE = "a426d8bf"
@@ -182,7 +182,7 @@ def test_both_replicas_are_replaced_with_redis_cli():
     with sync_shard(nodes=5) as shard, shard.load():
         lab = shard.lab
         primary, *old = shard.settle()
-        attach(lab, primary, 4, 5)
+        lab.replicate(primary, 4, 5)
         wait_until(lambda: all(state(lab, who).get("sync_whole") == "1" and
                                state(lab, who).get("master_link_status") == "up" for who in (4, 5)),
                    "the new replicas have caught up", WAIT_S)

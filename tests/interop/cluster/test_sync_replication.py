@@ -50,24 +50,6 @@ def is_held(lab, who, *words):
     return held
 
 
-def form(lab, ranges):
-    for epoch, (who, slots) in enumerate(ranges.items(), 1):
-        lab.ask(who, "CLUSTER", "ADDSLOTSRANGE", *slots)
-        lab.ask(who, "CLUSTER", "SET-CONFIG-EPOCH", epoch)
-    nodes = lab.everybody()
-    for i, who in enumerate(nodes):
-        for other in nodes[:i]:
-            lab.ask(who, "CLUSTER", "MEET", *lab.address(other))
-    for who in nodes:
-        wait_until(lambda who=who: all(lab.flags(who, other) == {"master"} for other in nodes)
-                   and lab.info(who)["cluster_state"] == "ok", f"{who} knows all nodes", WAIT_S)
-
-
-def attach(lab, primary, *replicas):
-    for who in replicas:
-        lab.ask(who, "CLUSTER", "REPLICATE", lab.ask(primary, "CLUSTER", "MYID"))
-
-
 def leads(lab, primary, *replicas):
     """Waits until the replicas are the primary's set, and the voters know the shard so."""
     becomes(lab, primary, role="master", sync_set_linked=str(len(replicas)), sync_set_changing="0",
@@ -91,7 +73,7 @@ def shard(members, own_options=lambda who: MODE):
     """Node 1 has all slots but those of the stock voters, and no replica yet."""
     with Cluster(members, len(VOTERS), OPTIONS,
                  own_options=lambda who: own_options(who) if isinstance(who, int) else []) as lab:
-        form(lab, {"r1": (0, 0), "r2": (1, 1), 1: (2, SLOTS - 1)})
+        lab.form({"r1": (0, 0), "r2": (1, 1), 1: (2, SLOTS - 1)})
         yield lab
 
 
@@ -102,7 +84,7 @@ def test_acknowledged_writes_survive_each_kind_of_failover():
         becomes(lab, 1, sync_refusal="empty_set")
         with Connection(lab.address(1), WAIT_S) as client:
             client.send(("INCR", "n"))
-            attach(lab, 1, 2, 3)
+            lab.replicate(1, 2, 3)
             check(client.receive() == 1, "the write runs when it can, and the withdrawn one never")
         leads(lab, 1, 2, 3)
 
@@ -134,8 +116,8 @@ def test_acknowledged_writes_survive_each_kind_of_failover():
 
 def test_a_shard_restarts_by_itself_only_after_an_orderly_shutdown():
     with Cluster(2, 0, [*OPTIONS, *MODE]) as lab:
-        form(lab, {1: (0, SLOTS - 1)})
-        attach(lab, 1, 2)
+        lab.form({1: (0, SLOTS - 1)})
+        lab.replicate(1, 2)
         leads(lab, 1, 2)
         ask(lab, 1, "INCR", "n")
         for who in (1, 2):
@@ -162,8 +144,8 @@ def test_a_short_lease_delays_reads_instead_of_refusing_them():
     """RULES.md Q9. The lease of 12 ms has long ended when the replica runs again."""
     with Cluster(2, 0, [*OPTIONS, *MODE, "--cluster-shard-timeout", "12",
                         "--cluster-quick-election", "no"]) as lab:
-        form(lab, {1: (0, SLOTS - 1)})
-        attach(lab, 1, 2)
+        lab.form({1: (0, SLOTS - 1)})
+        lab.replicate(1, 2)
         leads(lab, 1, 2)
         ask(lab, 1, "INCR", "n")
         check(all(int(state(lab, who)["sync_lease_ms"]) < 1000 for who in (1, 2)), "the lease is short")
@@ -194,8 +176,8 @@ def test_a_crashed_node_shows_the_position_of_its_files():
     """Node 1 has an RDB file, and node 2 an append-only file that began in an earlier epoch."""
     with Cluster(2, 0, [*OPTIONS, *MODE],
                  own_options=lambda who: ["--appendonly", "yes" if who == 2 else "no"]) as lab:
-        form(lab, {1: (0, SLOTS - 1)})
-        attach(lab, 1, 2)
+        lab.form({1: (0, SLOTS - 1)})
+        lab.replicate(1, 2)
         leads(lab, 1, 2)
         ask(lab, 1, "INCR", "n")
         first = position(lab, 1)
@@ -236,15 +218,15 @@ def test_the_position_in_files_of_an_earlier_release_is_shown(appendonly):
 def test_writes_need_min_sync_replicas_and_no_outsider():
     with Cluster(3, 1, OPTIONS, own_options=lambda who: [] if who == "r1" else
                  [*MODE, "--min-sync-replicas", "2"]) as lab:
-        form(lab, {1: (0, SLOTS - 1)})
-        attach(lab, 1, 2)
+        lab.form({1: (0, SLOTS - 1)})
+        lab.replicate(1, 2)
         becomes(lab, 1, sync_set_size="1", sync_refusal="too_few_replicas")
         check(is_held(lab, 1, "INCR", "n"), "one replica is too few")
-        attach(lab, 1, 3)
+        lab.replicate(1, 3)
         becomes(lab, 1, sync_set_size="2", sync_refusal="none")
         check(ask(lab, 1, "INCR", "n") == 1, "two are enough")
 
-        attach(lab, 1, "r1")
+        lab.replicate(1, "r1")
         wait_until(lambda: state(lab, 1)["sync_psync_refused_outsider"] != "0", "no sync", WAIT_S)
         check(ask(lab, 1, "INCR", "n") == 2, "a stock replica without our data stops nothing")
         lab.ask("r1", "CONFIG", "SET", "cluster-replica-no-failover", "yes")
@@ -261,7 +243,7 @@ def test_writes_need_min_sync_replicas_and_no_outsider():
 def test_a_running_shard_is_switched_to_the_mode():
     switched = set()
     with shard(3, lambda who: MODE if who in switched else []) as lab:
-        attach(lab, 1, 2, 3)
+        lab.replicate(1, 2, 3)
         lab.ask(1, "INCR", "n")
         for who in (2, 3):
             becomes(lab, who, master_link_status="up")
@@ -282,9 +264,9 @@ def test_a_running_shard_is_switched_to_the_mode():
 @pytest.mark.long
 def test_slots_move_between_two_shards_in_the_mode():
     with Cluster(4, 0, [*OPTIONS, *MODE]) as lab:
-        form(lab, {3: (SLOTS - 1, SLOTS - 1), 1: (0, SLOTS - 2)})
+        lab.form({3: (SLOTS - 1, SLOTS - 1), 1: (0, SLOTS - 2)})
         for primary in (1, 3):
-            attach(lab, primary, primary + 1)
+            lab.replicate(primary, primary + 1)
             leads(lab, primary, primary + 1)
         keys = [f"{{06S}}{n}" for n in range(50)]  # slot 0
         for key in keys:

@@ -37,12 +37,9 @@ def write(lab, *words):
 @contextlib.contextmanager
 def shard(count, own_options=lambda who: ()):
     with Cluster(count, 0, OPTIONS, own_options=own_options) as lab:
-        lab.ask(1, "CLUSTER", "ADDSLOTSRANGE", 0, SLOTS - 1)
-        lab.ask(1, "CLUSTER", "SET-CONFIG-EPOCH", 1)
-        for who in range(2, count + 1):
-            lab.ask(who, "CLUSTER", "MEET", *lab.address(1))
-            wait_until(lambda who=who: lab.ask(who, "CLUSTER", "REPLICATE", lab.ask(1, "CLUSTER", "MYID")),
-                       f"{who} follows", WAIT_S, tolerate=(Refusal,))
+        lab.assign_slots({1: (0, SLOTS - 1)})
+        lab.meet()
+        lab.replicate(1, *range(2, count + 1))
         becomes(lab, 1, sync_set_linked=str(count - 1), sync_set_changing="0", sync_refusal="none")
         yield lab
 

@@ -65,9 +65,7 @@ def test_counts_stay_in_order_while_slots_move(monkeypatch):
     counts = [{b"{%d}%d:%d" % (tag, client, n): 1 for tag in range(TAGS) for n in range(KEYS)} for client in range(CLIENTS)]
     with Cluster(1, stock=1, options=("--cluster-node-timeout", "30000")) as lab:
         check(lab.cli(1, "CONFIG", "SET", "pipeline-order", "slot") == "OK", "pipeline-order")
-        lab.cli(1, "CLUSTER", "ADDSLOTSRANGE", "0", "16383")
-        lab.cli(1, "CLUSTER", "MEET", *map(str, lab.address("r1")))
-        wait_until(lambda: all(lab.info(who)["cluster_state"] == "ok" and len(lab.nodes(who)) == 2 for who in (1, "r1")), "both are ok", 20)
+        lab.form({1: (0, 16383)})
         node, stop = connect(lab, 1), threading.Event()
         for own in counts:
             check(count(node, list(own)) == list(own.values()), "the keys are not new")
@@ -92,10 +90,7 @@ def test_every_pipeline_order_keeps_the_order_of_a_pipeline(monkeypatch, order):
     with Cluster(1, stock=1) as lab:
         check(lab.cli(1, "CONFIG", "SET", "pipeline-order", order) == "OK", "CONFIG SET")
         check(lab.cli(1, "CONFIG", "GET", "pipeline-order").split()[-1] == order, "CONFIG GET")
-        lab.cli(1, "CLUSTER", "ADDSLOTSRANGE", "0", "16383")
-        lab.cli(1, "CLUSTER", "MEET", *map(str, lab.address("r1")))
-        primary = lab.cli(1, "CLUSTER", "MYID")
-        wait_until(lambda: lab.cli("r1", "CLUSTER", "REPLICATE", primary) == "OK", "r1 replicates")
+        lab.form({1: (0, 16383)}, {"r1": 1})
         wait_until(lambda: "state=online" in lab.cli(1, "INFO") and lab.info(1)["cluster_state"] == "ok", "the shard is up")
         with Connection(lab.address("r1"), 20) as monitor, Connection(lab.address(1), 20) as client:
             monitor.call("MONITOR")

@@ -134,16 +134,7 @@ def test_a_transaction_with_a_message_can_be_piped_into_a_server(tmp_path):
 
 def shard(lab):
     """Makes node 1 a primary with 100 keys, node 2 its replica, and r1 a voter."""
-    lab.ask(1, "CLUSTER", "ADDSLOTSRANGE", 0, 16382)
-    lab.ask("r1", "CLUSTER", "ADDSLOTS", 16383)
-    for who, other in ((2, 1), ("r1", 1), (2, "r1")):
-        lab.ask(who, "CLUSTER", "MEET", *lab.address(other))
-    everybody = lab.everybody()
-    wait_until(lambda: all(lab.flags(who, other) == {"master"} for who in everybody for other in everybody),
-               "the nodes know each other")
-    lab.ask(2, "CLUSTER", "REPLICATE", lab.ask(1, "CLUSTER", "MYID"))
-    wait_until(lambda: all("slave" in lab.flags(who, 2) and lab.info(who)["cluster_state"] == "ok"
-                           for who in everybody), "the cluster is up")
+    lab.form({1: (0, 16382), "r1": (16383, 16383)}, {2: 1})
     primary, replica = (redis.Redis(*lab.address(n)) for n in (1, 2))
     await_link(primary, replica)
     wait_until(lambda: primary.mset({f"{{b}}{i}": i for i in range(100)}), "a write", tolerate=(redis.ResponseError,))

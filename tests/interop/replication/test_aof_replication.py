@@ -100,13 +100,8 @@ def test_a_cluster_comes_back_from_its_files():
     """A restarted primary has no backlog, so both files must end at the same offset."""
     with Cluster(2, options=(*aof.OPTIONS, "--appendfsync", "always",
                              "--repl-ping-replica-period", "3600")) as lab:
-        lab.ask(1, "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
-        lab.ask(2, "CLUSTER", "MEET", *lab.address(1))
-        wait_until(lambda: all(len(lab.nodes(n)) == 2 and "handshake" not in lab.flags(n, 3 - n)
-                               for n in (1, 2)), "the nodes know each other")
-        lab.ask(2, "CLUSTER", "REPLICATE", lab.ask(1, "CLUSTER", "MYID"))
+        lab.form({1: (0, 16383)}, {2: 1})
         wait_until(lambda: lab.cli(1, "INCR", "counter").strip() == "1", "a write")
-        wait_until(lambda: b"master_link_status:up" in lab.ask(2, "INFO"), "the replica follows")
         lab.ask(1, "INCR", "counter")
         wait_until(lambda: lab.ask(2, "DEBUG", "DIGEST") == lab.ask(1, "DEBUG", "DIGEST") and
                    b"aof_rewrite_in_progress:0" in lab.ask(2, "INFO"), "its file has a base")

@@ -94,16 +94,7 @@ def replica_restarts(lab, primary, replica, others):
 def meet(lab):
     """Node 1 leads, all others are its replicas."""
     others = lab.everybody()[1:]
-    lab.cli(1, "CLUSTER", "ADDSLOTSRANGE", "0", "16383")
-    for who in others:
-        ip, port = lab.address(who)
-        lab.cli(1, "CLUSTER", "MEET", ip, str(port))
-    known = str(len(others) + 1)
-    wait_until(lambda: all(lab.info(who)["cluster_known_nodes"] == known and lab.info(who)["cluster_state"] == "ok" for who in lab.everybody()),
-               "they know one another", 40)
-    home = lab.cli(1, "CLUSTER", "MYID")
-    for who in others:
-        check(lab.cli(who, "CLUSTER", "REPLICATE", home) == "OK", f"{who} becomes a replica")
+    lab.form({1: (0, 16383)}, dict.fromkeys(others, 1))
     follow(lab, 1, others)
 
 

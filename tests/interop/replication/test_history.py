@@ -55,15 +55,7 @@ def restart(lab, who):
 
 def story(lab):
     everybody = [1, 2, "r1"]
-    lab.cli(1, "CLUSTER", "ADDSLOTSRANGE", "0", "16383")
-    for who in (2, "r1"):
-        ip, port = lab.address(who)
-        lab.cli(1, "CLUSTER", "MEET", ip, str(port))
-    wait_until(lambda: all(lab.info(who)["cluster_known_nodes"] == "3" and lab.info(who)["cluster_state"] == "ok" for who in everybody),
-               "they know one another", 15)
-    home = lab.cli(1, "CLUSTER", "MYID")
-    for who in (2, "r1"):
-        check(lab.cli(who, "CLUSTER", "REPLICATE", home) == "OK", f"{who} becomes a replica")
+    lab.form({1: (0, 16383)}, {2: 1, "r1": 1})
     follow(lab, 1, [2, "r1"])
     write(lab, 1, "a")
     follow(lab, 1, [2, "r1"])

@@ -125,12 +125,7 @@ def test_blocked_clients_are_told_of_a_failover_and_of_a_moved_slot():
     slot, key = 12182, "foo"
     with Cluster(3) as lab:
         first, second = (redis.Redis(*lab.address(who), socket_timeout=10) for who in (1, 2))
-        first.execute_command("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
-        for who in (2, 3):
-            first.execute_command("CLUSTER", "MEET", *lab.address(who))
-        wait_until(lambda: all(lab.info(who)["cluster_state"] == "ok" and lab.info(who)["cluster_known_nodes"] == "3" for who in (1, 2, 3)), "a cluster", 15)
-        second.execute_command("CLUSTER", "REPLICATE", lab.cli(1, "CLUSTER", "MYID"))
-        wait_until(lambda: "master_link_status:up" in lab.cli(2, "INFO", "replication"), "a replica", 15)
+        lab.form({1: (0, 16383)}, {2: 1})
         waiter = Waiter(first, "BLPOP", key, 0)
         waiting(first, 1)
         lab.ask_to_take_over(2, 1)

@@ -123,10 +123,7 @@ def test_what_cannot_wait_inside_is_refused_and_changes_nothing(lab):
 
 def test_a_replica_follows_flushslot_and_can_leave_its_shard():
     with Cluster(2) as lab:
-        lab.ask(1, "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
-        lab.ask(2, "CLUSTER", "MEET", *lab.address(1))
-        wait_until(lambda: all(lab.info(who)["cluster_state"] == "ok" for who in (1, 2)), "met")
-        lab.ask(2, "CLUSTER", "REPLICATE", lab.ask(1, "CLUSTER", "MYID"))
+        lab.form({1: (0, 16383)}, {2: 1})
         for key in ("a", "b"):
             lab.ask(1, "SET", key, 1)
         wait_until(lambda: lab.cli(2, "DBSIZE") == "2", "the replica has both keys")

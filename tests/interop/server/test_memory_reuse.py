@@ -227,12 +227,7 @@ def test_long_values_in_a_full_cache_cost_its_replica_no_sync():
     with Cluster(2, options=["--maxmemory-policy", "allkeys-lru", "--cluster-node-timeout", "15000"],
                  memory=300) as lab:
         primary, replica = (redis.Redis(*lab.address(i)) for i in (1, 2))
-        lab.ask(1, "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
-        lab.ask(2, "CLUSTER", "MEET", *lab.address(1))
-        wait_until(lambda: lab.ask(2, "CLUSTER", "REPLICATE", lab.ask(1, "CLUSTER", "MYID")),
-                   "the primary is known", tolerate=(Exception,))
-        wait_until(lambda: replica.info("replication")["master_link_status"] == "up", "the link is up")
-        wait_until(lambda: "cluster_state:ok" in str(lab.ask(1, "CLUSTER", "INFO")), "the cluster is up")
+        lab.form({1: (0, 16383)}, {2: 1})
         fill_cache(primary)
         for size in (1, 2, 4, 8, 4):
             assert primary.set(f"long:{size}", b"v" * size * MB)

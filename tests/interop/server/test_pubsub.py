@@ -101,15 +101,7 @@ def test_messages_cross_the_bus_to_and_from_redis_server():
     """Nodes 1 and 2 are ours, r1 and r2 are redis-servers: 1 and r1 are primaries, 2 follows r1 and r2 follows 1."""
     with Cluster(2, stock=2) as lab:
         clients = {who: redis.Redis(*lab.address(who), socket_timeout=10) for who in lab.everybody()}
-        clients[1].execute_command("CLUSTER", "ADDSLOTSRANGE", 0, 8191)
-        clients["r1"].execute_command("CLUSTER", "ADDSLOTSRANGE", 8192, 16383)
-        for who in (2, "r1", "r2"):
-            clients[1].execute_command("CLUSTER", "MEET", *lab.address(who))
-        wait_until(lambda: all(lab.info(who)["cluster_state"] == "ok" and lab.info(who)["cluster_known_nodes"] == "4" for who in clients), "a cluster", 20)
-        for replica, primary in ((2, "r1"), ("r2", 1)):
-            clients[replica].execute_command("CLUSTER", "REPLICATE", lab.cli(primary, "CLUSTER", "MYID"))
-        wait_until(lambda: all("master_link_status:up" in lab.cli(who, "INFO", "replication") for who in (2, "r2")), "replicas", 20)
-        wait_until(lambda: all(lab.cli(who, "CLUSTER", "NODES").count("slave ") == 2 for who in clients), "everybody knows the replicas", 20)
+        lab.form({1: (0, 8191), "r1": (8192, 16383)}, {2: "r1", "r2": 1})
         listeners = {who: Listener(client, "SUBSCRIBE", "all") for who, client in clients.items()}
         for listener in listeners.values():
             listener.hear()

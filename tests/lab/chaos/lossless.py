@@ -56,11 +56,7 @@ class Shard:
 
     def form(self) -> None:
         lab = self.lab
-        ranges: dict[Who, tuple[int, int]] = {
-            "r1": (0, 0), "r2": (1, 1), self.primary: (VOTER_SLOTS, SLOTS - 1)}
-        for epoch, (who, slots) in enumerate(ranges.items(), 1):
-            lab.ask(who, "CLUSTER", "ADDSLOTSRANGE", *slots)
-            lab.ask(who, "CLUSTER", "SET-CONFIG-EPOCH", epoch)
+        lab.assign_slots({"r1": (0, 0), "r2": (1, 1), self.primary: (VOTER_SLOTS, SLOTS - 1)})
         for who in lab.everybody()[1:]:
             lab.ask(who, "CLUSTER", "MEET", *lab.address(self.primary))
         wait_until(lambda: all(self.knows_all(who) for who in lab.everybody()),

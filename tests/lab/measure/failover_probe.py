@@ -19,6 +19,7 @@ from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from lab.background import Background, running
+from lab.counter import PinnedCounter
 from lab.expect import check, wait_until
 from lab.resp import Connection, Down, Refusal, fields
 
@@ -106,27 +107,12 @@ def last_failover(address: Address) -> dict[str, str]:
             if name.startswith("failover_last_")}
 
 
-class Writer(Background):
+class Writer(PinnedCounter):
     """Increments the key until its connection ends."""
-
-    def __init__(self, link: Connection, key: str) -> None:
-        super().__init__("at the primary")
-        self.link, self.key = link, key
-        self.count, self.value = 0, 0
-        self.sent_s = 0.0  # of the last acknowledged write: the primary worked after that time
-
-    def turn(self) -> None:
-        sent_s = time.monotonic()
-        try:
-            self.value = self.link.call("INCR", self.key)
-            self.sent_s = sent_s
-            self.count += 1
-        except Down:
-            self.stopping = True
 
     def stop(self) -> None:
         with contextlib.suppress(OSError):  # after a cut it would wait for its reply
-            socket.socket.shutdown(self.link.socket, socket.SHUT_RDWR)
+            socket.socket.shutdown(self.connection.socket, socket.SHUT_RDWR)
         super().stop()
 
 
@@ -197,10 +183,10 @@ def probe(shard: Shard, strike: Callable[[], object],
     with contextlib.ExitStack() as stack:
         links = [stack.enter_context(connect(address))
                  for address in (shard.primary, shard.voters[0], *shard.replicas)]
-        writer, reader = Writer(links[0], key), Reader(links[1], other_key)
+        writer, reader = Writer(links[0], key, ends_at=(Down,)), Reader(links[1], other_key)
         retriers = [Retrier(link, key, struck, accepted) for link in links[2:]]
         with running(writer, reader, *retriers):
-            wait_until(lambda: writer.count > 0 or not writer.is_alive(), "the first write")
+            wait_until(lambda: writer.writes > 0 or not writer.is_alive(), "the first write")
             time.sleep(random.uniform(*LOAD_S))
             check(writer.is_alive(), "the primary accepts writes until the fault")
             struck.set()
@@ -212,9 +198,9 @@ def probe(shard: Shard, strike: Callable[[], object],
     if before[winner]:
         wait_until(lambda: last_failover(winner) != before[winner], "the winner's timeline")
     ask(winner, "DEL", key)
-    return Outcome(winner, writer.count, max(0, writer.value + 1 - first.value),
+    return Outcome(winner, writer.writes, max(0, writer.value + 1 - first.value),
                    (first.acknowledged_s - struck_s) * 1000,
-                   (first.acknowledged_s - writer.sent_s) * 1000,
+                   (first.acknowledged_s - writer.sent_at) * 1000,
                    first.paused_s * 1000, reader.refused, last_failover(winner))
 
 

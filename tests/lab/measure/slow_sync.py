@@ -76,11 +76,7 @@ def measure(primary, replicas, megabytes: int, mbit: int, write_mb_s: float, ver
         def used_mb() -> float:
             return nodes[primary].info("memory")["used_memory"] / 1e6
 
-        check(lab.cli(primary, "CLUSTER", "ADDSLOTSRANGE", "0", "16383") == "OK", "all slots")
-        for who in replicas:
-            lab.cli(who, "CLUSTER", "MEET", *map(str, lab.address(primary)))
-        wait_until(lambda: all(len(lab.nodes(who)) == len(everybody) for who in everybody), "everybody knows everybody", 30)
-        wait_until(lambda: lab.info(primary)["cluster_state"] == "ok", "the cluster is ok", 30)
+        lab.form({primary: (0, 16383)})
         nodes[primary].config_set("client-output-buffer-limit", OUTPUT_LIMIT)
         fill(lab.address(primary), megabytes)
         for who in replicas:
@@ -89,9 +85,7 @@ def measure(primary, replicas, megabytes: int, mbit: int, write_mb_s: float, ver
         before, most, begun = used_mb(), 0.0, time.monotonic()
         writer = SteadyWriter(lab.address(primary), write_mb_s)
         writer.start()
-        mine = lab.cli(primary, "CLUSTER", "MYID")
-        for who in replicas:
-            check(lab.cli(who, "CLUSTER", "REPLICATE", mine) == "OK", f"REPLICATE at {who}")
+        lab.replicate(primary, *replicas)
 
         def in_sync() -> bool:
             nonlocal most
