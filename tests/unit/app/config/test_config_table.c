@@ -125,12 +125,54 @@ END_TEST
 
 /* ---- the manual's page ---- */
 
-static void
-print_name(FILE *out, const struct directive *row)
+static bool
+is_refused(const struct directive *row)
 {
-	fprintf(out, "| `%s`", row->name);
-	for (unsigned i = 0; i < ALIASES_MAX && row->aliases[i] != NULL; i++)
-		fprintf(out, ", `%s`", row->aliases[i]);
+	return row->harmless != NULL;
+}
+
+static bool
+has_no_effect(const struct directive *row)
+{
+	return row->harmless == NULL && row->field == NULL;
+}
+
+static bool
+share_a_line(const struct directive *a, const struct directive *b)
+{
+	if (is_refused(a) && is_refused(b))
+		return strcmp(a->note, b->note) == 0 && strcmp(a->harmless, b->harmless) == 0 &&
+		       (a->flags & WARN_ONLY) == (b->flags & WARN_ONLY);
+	return has_no_effect(a) && has_no_effect(b) && strcmp(a->note, b->note) == 0;
+}
+
+/* Begins the line of all rows that have this one's reason. Returns false if that is done. */
+static bool
+print_names(FILE *out, const struct directive *first)
+{
+	for (const struct directive *row = config_table; row < first; row++)
+		if (share_a_line(row, first))
+			return false;
+	for (const struct directive *row = first; row < config_table + config_table_count; row++) {
+		if (!share_a_line(row, first))
+			continue;
+		fprintf(out, "%s `%s`", row == first ? "|" : ",", row->name);
+		for (unsigned i = 0; i < ALIASES_MAX && row->aliases[i] != NULL; i++)
+			fprintf(out, ", `%s`", row->aliases[i]);
+	}
+	return true;
+}
+
+static void
+print_accepted(FILE *out, const char *values)
+{
+	fputs(" | `\"", out);
+	for (const char *at = values; *at != '\0'; at++)
+		if (*at == '|')
+			fputs("\"`, `\"", out);
+		else
+			fputc(*at, out);
+	fputs("\"`", out);
 }
 
 static void
@@ -142,17 +184,16 @@ print_page(FILE *out)
 	      "on this page\n"
 	      "work. [Configuration](configuration.md) describes where they differ from Redis.\n\n"
 	      "## Refused values\n\n"
-	      "With any value other than the accepted one, the node does not start and `CONFIG "
+	      "With a value other than the accepted ones, the node does not start and `CONFIG "
 	      "SET` fails.\n\n"
 	      "| Directive | Accepted | Reason and remedy |\n|---|---|---|\n",
 	      out);
 	for (const struct directive *row = config_table; row < config_table + config_table_count;
 	     row++) {
-		if (row->harmless == NULL)
+		if (!is_refused(row) || !print_names(out, row))
 			continue;
-		print_name(out, row);
-		fprintf(out, " | `\"%.*s\"` | %s%s |\n", (int)strcspn(row->harmless, "|"),
-			row->harmless, row->note,
+		print_accepted(out, row->harmless);
+		fprintf(out, " | %s%s |\n", row->note,
 			row->flags & WARN_ONLY ? " (at startup this is only a warning)" : "");
 	}
 	for (size_t i = 0; i < config_absent_count; i++)
@@ -166,10 +207,8 @@ print_page(FILE *out)
 	      out);
 	for (const struct directive *row = config_table; row < config_table + config_table_count;
 	     row++) {
-		if (row->harmless != NULL || row->field != NULL)
-			continue;
-		print_name(out, row);
-		fprintf(out, " | %s |\n", row->note);
+		if (has_no_effect(row) && print_names(out, row))
+			fprintf(out, " | %s |\n", row->note);
 	}
 }
 
