@@ -4,7 +4,9 @@ groups:
   - name: pollis
     rules:
       - alert: PollisDown
-        expr: redis_up{job="pollis"} == 0 or up{job="pollis"} == 0
+        expr: >
+          (redis_up{job="pollis"} == 0 or up{job="pollis"} == 0) unless ignoring(err)
+          redis_exporter_last_scrape_error{job="pollis", err=~".*NOSYNCREPLICAS.*"}
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -17,8 +19,11 @@ groups:
         annotations:
           summary: The node reports cluster_state:fail. Its log has the reason.
 
+      # A primary that refuses reads also refuses the exporter's script.
       - alert: PollisShardStopped
-        expr: redis_script_values{job="pollis", key="sync_stopped"} == 1
+        expr: >
+          redis_script_values{job="pollis", key="sync_stopped"} == 1 or
+          redis_exporter_last_scrape_error{job="pollis", err=~".*NOSYNCREPLICAS.*"}
         for: 1m
         labels: {severity: critical}
         annotations:

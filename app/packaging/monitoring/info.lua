@@ -1,3 +1,4 @@
+#!lua flags=no-writes,allow-stale
 -- For the option -script of Redis's Prometheus exporter, which ignores the INFO fields that Redis
 -- lacks. Each pair in the reply becomes redis_script_values{key="FIELD"}. Add any numeric field to
 -- the list; one that the node does not show is left out.
