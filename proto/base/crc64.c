@@ -49,22 +49,52 @@ by_tables(uint64_t crc, const uint8_t *at, size_t len)
 
 #ifdef __x86_64__
 #define BLOCK      sizeof(__m128i)
+#define LANES      4u /* independent sums, which hide the latency of a multiplication */
 #define FOLDED_MIN (3 * BLOCK)
-/* These powers of x modulo the polynomial, reflected, move the halves of a block 128 bits on. */
+#define CLMUL      __attribute__((target("pclmul")))
+/* These powers of x modulo the polynomial, reflected, move the halves of a block on: by one block,
+ * and by LANES blocks. */
 #define X_191 0xd9d7be7d505da32c
 #define X_127 0x381d0015c96f4444
+#define X_575 0xaf86efb16d9ab4fb
+#define X_511 0xf49784a634f014e4
 
-static __attribute__((target("pclmul"))) uint64_t
+static inline __m128i
+block_at(const uint8_t *at)
+{
+	return _mm_loadu_si128((const void *)at);
+}
+
+static inline CLMUL __m128i
+fold(__m128i sum, __m128i powers, __m128i next)
+{
+	return _mm_clmulepi64_si128(sum, powers, 0x00) ^ _mm_clmulepi64_si128(sum, powers, 0x11) ^
+	       next;
+}
+
+static CLMUL uint64_t
 by_folding(uint64_t crc, const uint8_t *at, size_t len)
 {
-	const __m128i powers = _mm_set_epi64x(X_127, (long long)X_191);
-	__m128i sum = _mm_loadu_si128((const void *)at) ^ _mm_set_epi64x(0, (long long)crc);
+	const __m128i by_one = _mm_set_epi64x(X_127, (long long)X_191);
+	const __m128i by_lanes = _mm_set_epi64x((long long)X_511, (long long)X_575);
+	__m128i sum = block_at(at) ^ _mm_set_epi64x(0, (long long)crc);
+	size_t done = BLOCK;
 	uint8_t rest[BLOCK];
-	for (at += BLOCK, len -= BLOCK; len >= BLOCK; at += BLOCK, len -= BLOCK)
-		sum = _mm_clmulepi64_si128(sum, powers, 0x00) ^
-		      _mm_clmulepi64_si128(sum, powers, 0x11) ^ _mm_loadu_si128((const void *)at);
+	if (len >= 2 * BLOCK * LANES) {
+		__m128i b = block_at(at + BLOCK), c = block_at(at + 2 * BLOCK),
+			d = block_at(at + 3 * BLOCK);
+		for (done = LANES * BLOCK; len - done >= LANES * BLOCK; done += LANES * BLOCK) {
+			sum = fold(sum, by_lanes, block_at(at + done));
+			b = fold(b, by_lanes, block_at(at + done + BLOCK));
+			c = fold(c, by_lanes, block_at(at + done + 2 * BLOCK));
+			d = fold(d, by_lanes, block_at(at + done + 3 * BLOCK));
+		}
+		sum = fold(fold(fold(sum, by_one, b), by_one, c), by_one, d);
+	}
+	for (; len - done >= BLOCK; done += BLOCK)
+		sum = fold(sum, by_one, block_at(at + done));
 	_mm_storeu_si128((void *)rest, sum);
-	return by_tables(by_tables(0, rest, BLOCK), at, len);
+	return by_tables(by_tables(0, rest, BLOCK), at + done, len - done);
 }
 #endif
 

@@ -31,14 +31,14 @@ END_TEST
 
 START_TEST(tables_agree_with_the_division_at_every_length_and_alignment)
 {
-	uint8_t bytes[160];
+	uint8_t bytes[336];
 	struct prng prng;
 	prng_seed(&prng, 1);
-	for (int round = 0; round < 100; round++) {
+	for (int round = 0; round < 27; round++) {
 		for (size_t i = 0; i < sizeof(bytes); i++)
 			bytes[i] = (uint8_t)prng_next(&prng);
 		uint64_t start = prng_next(&prng);
-		for (size_t len = 0; len <= 144; len++) {
+		for (size_t len = 0; len <= 320; len++) {
 			const uint8_t *at = bytes + round % 9;
 			ck_assert_uint_eq(crc64(start, at, len), naive(start, at, len));
 		}
