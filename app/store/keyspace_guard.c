@@ -135,7 +135,7 @@ keyspace_guard_slots(struct keyspace *ks, const struct slot_bitmap *slots)
 		shared->views[i]->guard = guard;
 		shared->views[i]->guard_of = guard->databases;
 		shared->views[i]->guard_slot = i;
-		shared->views[i]->guard_piece = 0;
+		shared->views[i]->guard_piece = shared->views[i]->guard_prefetched = 0;
 	}
 	return guard != NULL;
 }
@@ -237,6 +237,33 @@ guard_follow_swap(struct keyspace *ks, uint32_t db)
 	d->guard->tables = d->tables;
 }
 
+static void
+prefetch_next(struct keyspace *ks, const struct database_guard *g)
+{
+	struct piece next[PIECES_AHEAD];
+	size_t count = 0;
+	for (uint32_t slot = ks->guard_slot, number = ks->guard_piece;
+	     slot < SLOT_COUNT && count < PIECES_AHEAD;
+	     slot += ks->shared->view_count, number = 0) {
+		uint32_t pieces = g->first[slot + 1] - g->first[slot];
+		for (; number < pieces && count < PIECES_AHEAD; number++)
+			next[count++] = (struct piece){(uint16_t)slot, number, pieces};
+		ks->guard_prefetched = g->first[slot] + number;
+	}
+	pieces_prefetch(ks, next, count);
+}
+
+/* Returns false if writers have taken all of the piece already. */
+static bool
+take_piece(struct keyspace *ks, struct database_guard *g)
+{
+	uint32_t piece = g->first[ks->guard_slot] + ks->guard_piece;
+	if (piece >= ks->guard_prefetched && g->guarded[piece] != 0)
+		prefetch_next(ks, g);
+	ks->guard_piece++;
+	return take_classes(ks, g, ks->guard_slot, piece, ALL_CLASSES);
+}
+
 static enum step_result
 take_next_of(struct keyspace *ks, struct database_guard *g)
 {
@@ -247,9 +274,7 @@ take_next_of(struct keyspace *ks, struct database_guard *g)
 		if (ks->guard_piece < pieces && !keyspace_lock(ks, slot, LOCK_SPINS))
 			return STEP_BUSY;
 		while (ks->guard_piece < pieces)
-			if (take_classes(ks, g, slot, g->first[slot] + ks->guard_piece++,
-					 ALL_CLASSES) ||
-			    ks->guard_piece % SKIPS_MAX == 0)
+			if (take_piece(ks, g) || ks->guard_piece % SKIPS_MAX == 0)
 				return STEP_MORE;
 		keyspace_unlock(ks, held);
 		ks->guard_piece = 0;
@@ -266,6 +291,7 @@ keyspace_take_next(struct keyspace *ks)
 			return result;
 		ks->guard_of = ks->guard_of->next;
 		ks->guard_slot = ks->index;
+		ks->guard_prefetched = 0;
 		if (ks->guard_of == NULL)
 			atomic_fetch_sub(&ks->guard->walkers, 1);
 	}

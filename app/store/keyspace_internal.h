@@ -163,6 +163,7 @@ struct keyspace {
 	struct dropped_table *dropped;
 	struct database_guard *guard_of; /* keyspace_take_next() goes on here; NULL: it is done */
 	uint32_t guard_slot, guard_piece;
+	uint32_t guard_prefetched; /* the pieces of guard_of before this one have been prefetched */
 	uint32_t visit_slot, visit_db, visit_bucket; /* keyspace_expire_some() goes on here */
 	bool visiting;                               /* visit_slot has been begun */
 	uint16_t held[LOCK_COUNT];                   /* the locks, in the order they were taken */
@@ -405,6 +406,17 @@ void dropped_follow(struct keyspace *ks, uint32_t db, uint32_t other);
 void string_copy_begin(struct keyspace *ks, const struct entry *e, struct string_copy copy);
 void string_copy_step(struct keyspace *ks, unsigned kb);
 void string_copy_cancel(struct keyspace *ks);
+
+/* The buckets first, first + step, and so on, of a slot's table. */
+struct piece {
+	uint16_t slot;
+	uint32_t first, step;
+};
+
+#define PIECES_AHEAD 8u /* that are prefetched together */
+
+/* Prefetches the entries in so many pieces of the selected database. It needs no locks. */
+void pieces_prefetch(const struct keyspace *ks, const struct piece *pieces, size_t count);
 
 /* Takes the key with this hash for the snapshot (K5). While something is guarded, call it before an
  * entry changes or is added. */

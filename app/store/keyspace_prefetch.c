@@ -168,16 +168,17 @@ collection_in(const struct entry *e, bool shared)
 }
 
 static ALWAYS_INLINE void
-prefetch_root(const struct tree_node *root)
+prefetch_root(const struct tree_node *root, size_t bytes)
 {
-	for (size_t line = 0; root != NULL && line < ROOT_PREFETCH; line += CACHE_LINE)
+	for (size_t line = 0; root != NULL && line < bytes; line += CACHE_LINE)
 		__builtin_prefetch((const uint8_t *)root + line);
 }
 
 /* Prefetches the headers of collections, and then their roots. No version tells whether another
  * lcore has freed a header, so with several lcores it is not read. Returns false for none. */
 static ALWAYS_INLINE UNLOCKED bool
-prefetch_collections(const struct entry *const *entries, size_t count, bool shared)
+prefetch_collections(const struct entry *const *entries, size_t count, size_t root_bytes,
+		     bool shared)
 {
 	const struct collection *collections[KEY_GROUP_MAX];
 	size_t found = 0;
@@ -187,9 +188,9 @@ prefetch_collections(const struct entry *const *entries, size_t count, bool shar
 			__builtin_prefetch(collections[found++]);
 	}
 	for (size_t i = 0; i < found && !shared; i++) {
-		prefetch_root(collections[i]->items.root);
+		prefetch_root(collections[i]->items.root, root_bytes);
 		if (collections[i]->type == VALUE_ZSET)
-			prefetch_root(collections[i]->scores.root);
+			prefetch_root(collections[i]->scores.root, root_bytes);
 	}
 	return found > 0;
 }
@@ -219,7 +220,7 @@ prefetch_group(struct keyspace *ks, const struct key *const *keys, size_t count,
 	if (ks->collection_groups == 0)
 		return;
 	ks->collection_groups--;
-	if (prefetch_collections(entries, found, shared))
+	if (prefetch_collections(entries, found, ROOT_PREFETCH, shared))
 		ks->collection_groups = COLLECTION_GROUPS;
 }
 
@@ -236,4 +237,48 @@ keyspace_prefetch(struct keyspace *ks, const struct key *const *keys, size_t cou
 		prefetch_group(ks, keys, count, writes, true);
 	else
 		prefetch_group(ks, keys, count, 0, false);
+}
+
+/* ---- for a snapshot ---- */
+
+#define WHOLE_ROOT_PREFETCH 384u /* bytes; a snapshot reads all of the node */
+#define PIECE_BUCKETS       4u   /* at most, unless the table has grown since the cut */
+
+/* Prefetches the piece's buckets, and returns their number. */
+static ALWAYS_INLINE UNLOCKED size_t
+find_buckets(const struct keyspace *ks, const struct piece *piece, struct wanted *wanted)
+{
+	const struct table *t = &ks->database->tables[piece->slot];
+	struct key key = {.slot = piece->slot, .hash = piece->first};
+	size_t count = 0;
+	for (; count < PIECE_BUCKETS && key.hash < (1u << t->level) + t->split &&
+	       find_bucket(ks, &key, &wanted[count], true);
+	     key.hash += piece->step)
+		__builtin_prefetch(wanted[count++].bucket);
+	return count;
+}
+
+UNLOCKED void
+pieces_prefetch(const struct keyspace *ks, const struct piece *pieces, size_t count)
+{
+	struct wanted wanted[PIECES_AHEAD * PIECE_BUCKETS];
+	const struct entry *entries[PIECES_AHEAD * PIECE_BUCKETS * BUCKET_ENTRIES];
+	size_t buckets = 0, found = 0;
+	for (size_t i = 0; i < count; i++)
+		buckets += find_buckets(ks, &pieces[i], wanted + buckets);
+	for (size_t i = 0; i < buckets; i++) {
+		struct bucket b;
+		__builtin_memcpy(&b, wanted[i].bucket, sizeof(b));
+		if (!is_current(&wanted[i], true))
+			continue;
+		for (unsigned k = 0; k < b.count && k < BUCKET_ENTRIES; k++) {
+			prefetch_entry(b.at[k], false);
+			entries[found] = b.at[k];
+			found += b.count != BUCKET_CHAINED || k < BUCKET_ENTRIES - 1;
+		}
+	}
+	for (size_t i = 0; i < found; i += KEY_GROUP_MAX)
+		prefetch_collections(entries + i,
+				     found - i < KEY_GROUP_MAX ? found - i : KEY_GROUP_MAX,
+				     WHOLE_ROOT_PREFETCH, ks->needs_locks);
 }
