@@ -1,9 +1,33 @@
-/* proto/base/copy.h - copies a long value to memory that is in no cache. */
+/* proto/base/copy.h - copies that memcpy() does slowly: very short ones, and long ones to memory
+ * that is in no cache. */
 #pragma once
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 #include "proto/base/prefetch.h"
+
+/* As memcpy(), for texts that are mostly so short that its call would take longer than the copy. */
+static inline void
+copy_short(uint8_t *to, const uint8_t *from, size_t len)
+{
+	if (len > 32) {
+		memcpy(to, from, len);
+	} else if (len >= 16) {
+		memcpy(to, from, 16);
+		memcpy(to + len - 16, from + len - 16, 16);
+	} else if (len >= 8) {
+		memcpy(to, from, 8);
+		memcpy(to + len - 8, from + len - 8, 8);
+	} else if (len >= 4) {
+		memcpy(to, from, 4);
+		memcpy(to + len - 4, from + len - 4, 4);
+	} else if (len > 0) {
+		to[0] = from[0];
+		to[len / 2] = from[len / 2];
+		to[len - 1] = from[len - 1];
+	}
+}
 
 /* Shorter copies leave the cache as it is, and their bytes are likely to be read again soon. */
 #define COPY_STREAMING_MIN ((size_t)64 * 1024)

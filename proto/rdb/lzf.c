@@ -5,11 +5,9 @@
 #include <string.h>
 
 #include "proto/base/assert.h"
+#include "proto/base/copy.h"
 
-#define CONTROL_LITERALS 32u /* a smaller control byte n announces n + 1 literals */
-#define LENGTH_FOLLOWS   7u
-#define REFERENCE_MIN    2u
-#define WORD             8u /* bytes that are copied at once */
+#define PIECE 32u /* bytes that are copied at once */
 
 static inline void
 set_phase(struct lzf *z, enum lzf_phase phase)
@@ -34,19 +32,26 @@ lzf_begin(struct lzf *z, uint8_t *at, size_t size)
 
 /* Source and target may overlap: then bytes that were just written are read again, which is how LZF
  * encodes runs. */
+static inline void
+copy_back(uint8_t *to, size_t distance, size_t run)
+{
+	const uint8_t *from = to - distance;
+	if (distance == 1) {
+		memset(to, *from, run);
+		return;
+	}
+	for (; run > distance; run -= distance, to += distance, distance *= 2)
+		copy_short(to, from, distance);
+	copy_short(to, from, run);
+}
+
 static bool
 repeat(struct lzf *z)
 {
 	DASSERT(z->distance > 0);
 	if (z->distance > z->filled || z->run > z->size - z->filled)
 		return false;
-	uint8_t *to = z->at + z->filled;
-	const uint8_t *from = to - z->distance;
-	if (z->distance >= z->run)
-		memcpy(to, from, z->run);
-	else
-		for (uint32_t i = 0; i < z->run; i++)
-			to[i] = from[i];
+	copy_back(z->at + z->filled, z->distance, z->run);
 	z->filled += z->run;
 	set_phase(z, LZF_CONTROL);
 	return true;
@@ -55,15 +60,15 @@ repeat(struct lzf *z)
 static void
 control(struct lzf *z, uint8_t byte)
 {
-	if (byte < CONTROL_LITERALS) {
+	if (byte < LZF_LITERALS_MAX) {
 		z->run = byte + 1u;
 		set_phase(z, LZF_LITERALS);
 		return;
 	}
 	z->run = byte >> 5;
 	z->distance = (byte & 0x1fu) << 8;
-	set_phase(z, z->run == LENGTH_FOLLOWS ? LZF_LENGTH : LZF_OFFSET);
-	z->run += REFERENCE_MIN;
+	set_phase(z, z->run == LZF_LENGTH_FOLLOWS ? LZF_LENGTH : LZF_OFFSET);
+	z->run += LZF_LENGTH_BIAS;
 }
 
 static bool
@@ -83,30 +88,44 @@ literals(struct lzf *z, const uint8_t **at, const uint8_t *end)
 	return true;
 }
 
-/* Takes whole literal runs and references while both buffers have room to spare, so that it can
- * copy more than is needed, in pieces of a fixed size. Returns where it stopped. */
+static inline void
+move_piece(uint8_t *to, const uint8_t *from)
+{
+	uint8_t piece[PIECE];
+	memcpy(piece, from, PIECE);
+	memcpy(to, piece, PIECE);
+}
+
+/* Takes instructions as far as they are complete and valid, and returns where it stopped. Where the
+ * buffers have room to spare it copies more than is needed, in pieces of a fixed size. */
 static const uint8_t *
 take_whole(struct lzf *z, const uint8_t *at, const uint8_t *end)
 {
 	uint8_t *const first = z->at, *const last = first + z->size, *to = first + z->filled;
-	while ((size_t)(end - at) > CONTROL_LITERALS && (size_t)(last - to) >= CONTROL_LITERALS) {
-		if (at[0] < CONTROL_LITERALS) {
-			size_t count = at[0] + 1u;
-			memcpy(to, at + 1, CONTROL_LITERALS);
-			to += count;
-			at += 1 + count;
+	while (at < end) {
+		size_t left = (size_t)(end - at), room = (size_t)(last - to), run = at[0] + 1u;
+		if (at[0] < LZF_LITERALS_MAX) {
+			if (left > LZF_LITERALS_MAX && room >= LZF_LITERALS_MAX)
+				memcpy(to, at + 1, LZF_LITERALS_MAX);
+			else if (run < left && run <= room)
+				copy_short(to, at + 1, run);
+			else
+				break;
+			to += run;
+			at += 1 + run;
 			continue;
 		}
-		bool is_long = at[0] >> 5 == LENGTH_FOLLOWS;
-		size_t run = (at[0] >> 5) + (is_long ? at[1] : 0u) + REFERENCE_MIN;
-		size_t distance = ((at[0] & 0x1fu) << 8) + at[1 + is_long] + 1u;
-		if (distance > (size_t)(to - first) || run + WORD > (size_t)(last - to))
+		bool is_long = at[0] >> 5 == LZF_LENGTH_FOLLOWS;
+		if (left < 2u + is_long)
 			break;
-		const uint8_t *from = to - distance;
-		for (size_t i = 0; distance >= WORD && i < run; i += WORD)
-			memcpy(to + i, from + i, WORD);
-		for (size_t i = 0; distance < WORD && i < run; i++)
-			to[i] = from[i];
+		size_t distance = ((at[0] & 0x1fu) << 8) + at[1 + is_long] + 1u;
+		run = (at[0] >> 5) + (is_long ? at[1] : 0u) + LZF_LENGTH_BIAS;
+		if (distance > (size_t)(to - first) || run > room)
+			break;
+		if (run <= distance && run <= PIECE && room >= PIECE)
+			move_piece(to, to - distance);
+		else
+			copy_back(to, distance, run);
 		to += run;
 		at += 2 + is_long;
 	}

@@ -4,7 +4,7 @@
  *     lllooooo          oooooooo     l + 2 bytes once more, from o + 1 bytes back; l 1 to 6
  *     111ooooo llllllll oooooooo     l + 9 bytes once more
  *
- * liblzf (which the writer packs with) needs all its input in one piece, so a compressed value
+ * liblzf needs all its input in one piece, so a compressed value
  * would be in memory twice.
  */
 #pragma once
@@ -14,6 +14,10 @@
 
 /* One byte of input yields at most this many of output: three bytes can make 264. */
 #define LZF_RATIO_MAX 88u
+
+#define LZF_LITERALS_MAX   32u /* a smaller control byte n announces n + 1 literals */
+#define LZF_LENGTH_FOLLOWS 7u
+#define LZF_LENGTH_BIAS    2u /* a reference is so much longer than its l says */
 
 enum lzf_phase { LZF_CONTROL, LZF_LITERALS, LZF_LENGTH, LZF_OFFSET };
 

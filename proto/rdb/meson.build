@@ -3,6 +3,7 @@ proto_rdb_sources = files(
   'intset.c',
   'listpack.c',
   'lzf.c',
+  'lzf_pack.c',
   'reader.c',
   'skim.c',
   'token.c',

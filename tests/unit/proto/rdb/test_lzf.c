@@ -8,6 +8,7 @@
 #include "proto/base/prng.h"
 #include "proto/base/span.h"
 #include "proto/rdb/lzf.h"
+#include "proto/rdb/lzf_pack.h"
 
 #define SIZE_MAX_TRIED 3000u
 
@@ -61,6 +62,63 @@ START_TEST(what_liblzf_packs_comes_out_again_in_every_cut)
 }
 END_TEST
 
+/* Pieces of noise, of short periods, and of copies from near the greatest distance. */
+static void
+fill_mixed(struct prng *prng, uint8_t *at, size_t len)
+{
+	for (size_t i = 0; i < len;) {
+		size_t end = i + 1 + prng_below(prng, 600);
+		const size_t distances[] = {SIZE_MAX, 1 + prng_below(prng, 40),
+					    8190 + prng_below(prng, 5)};
+		size_t distance = distances[prng_below(prng, 3)];
+		for (; i < end && i < len; i++)
+			at[i] = distance <= i ? at[i - distance] : (uint8_t)prng_next(prng);
+	}
+}
+
+/* Each buffer is a heap block of exactly its size. Returns the length of the result. */
+static unsigned
+check_packing(const uint8_t *plain, unsigned len, unsigned room)
+{
+	uint8_t *packed = malloc(room), *back = malloc(len);
+	unsigned size = lzf_pack(plain, len, packed, room);
+	ck_assert_uint_le(size, room);
+	if (size > 0) {
+		ck_assert(lzf_decompress(packed, size, back, len) == len &&
+			  memcmp(back, plain, len) == 0);
+		memset(back, 0, len);
+		ck_assert(unpack(packed, size, size, back, len) && memcmp(back, plain, len) == 0);
+	}
+	free(back);
+	free(packed);
+	return size;
+}
+
+START_TEST(liblzf_unpacks_our_result_and_its_own_is_about_as_long)
+{
+	struct prng prng;
+	uint64_t ours = 0, theirs = 0;
+	prng_seed(&prng, 5);
+	for (unsigned round = 0; round < 600; round++) {
+		unsigned len =
+			round < 300 ? 1 + round
+				    : 1 + (unsigned)prng_below(&prng, round % 21 ? 9000 : 140000);
+		unsigned room = len + len / 16 + 8;
+		uint8_t *plain = malloc(len), *packed = malloc(room);
+		(round % 2 == 0 ? fill : fill_mixed)(&prng, plain, len);
+		unsigned size = check_packing(plain, len, room);
+		ck_assert_uint_gt(size, 0);
+		ck_assert_uint_eq(check_packing(plain, len, size + 2), size);
+		ck_assert_uint_eq(check_packing(plain, len, size - 1), 0);
+		ours += size;
+		theirs += lzf_compress(plain, len, packed, room);
+		free(packed);
+		free(plain);
+	}
+	ck_assert_uint_le(ours, theirs + theirs / 16);
+}
+END_TEST
+
 START_TEST(a_result_of_another_length_is_refused)
 {
 	static const uint8_t packed[] = {0, 'x', 0xa0, 0}; /* x, then 7 more */
@@ -104,7 +162,7 @@ START_TEST(noise_never_leaves_the_result)
 			noise[i] = (uint8_t)(prng_below(&prng, 3) == 0 ? prng_below(&prng, 4)
 								       : prng_next(&prng));
 		uint8_t *to = malloc(size + (size == 0));
-		(void)unpack(noise, len, 3, to, size);
+		ck_assert(unpack(noise, len, 1, to, size) == unpack(noise, len, len, to, size));
 		free(to);
 	}
 }
@@ -114,6 +172,7 @@ int
 main(void)
 {
 	return RUN_CASES("lzf", what_liblzf_packs_comes_out_again_in_every_cut,
+			 liblzf_unpacks_our_result_and_its_own_is_about_as_long,
 			 a_result_of_another_length_is_refused,
 			 data_that_stops_early_or_refers_too_far_is_refused,
 			 noise_never_leaves_the_result);
