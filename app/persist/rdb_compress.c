@@ -7,7 +7,6 @@
 #include "app/persist/rdb_compress.h"
 
 #include <errno.h>
-#include <liblzf/lzf.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -16,8 +15,10 @@
 #include "proto/base/bytes.h"
 #include "proto/base/number.h"
 #include "proto/rdb/listpack.h"
+#include "proto/rdb/lzf_pack.h"
 #include "proto/rdb/reader.h"
 #include "proto/rdb/short_strings.h"
+#include "proto/rdb/skim.h"
 #include "proto/rdb/writer.h"
 #include "proto/resp/double.h"
 
@@ -130,18 +131,23 @@ put_string(struct rdb_compress *c, struct span bytes)
 	end_item(c, rdb_write_string(begin_item(c), bytes));
 }
 
-/* Writes the current key in place of all that has been written of its record. */
-static void
-put_key(struct rdb_compress *c, uint8_t type)
+static bool
+write_key(struct rdb_writer *w, const struct rdb_item *item, uint8_t type)
 {
-	const struct rdb_item *item = &c->reader.item;
 	const struct rdb_write_key key = {.key = item->key,
 					  .type = type,
 					  .expire_ms = item->expire_ms,
 					  .idle_s = item->idle_s,
 					  .freq = item->freq};
+	return rdb_write_key(w, &key);
+}
+
+/* Writes the current key in place of all that has been written of its record. */
+static void
+put_key(struct rdb_compress *c, uint8_t type)
+{
 	c->len = c->key_at;
-	end_item(c, rdb_write_key(begin_item(c), &key));
+	end_item(c, write_key(begin_item(c), &c->reader.item, type));
 }
 
 /* Writes a length that is not known yet, and returns its offset for fill_in(). */
@@ -185,7 +191,7 @@ pack_has_room(const struct rdb_compress *c, struct span text, size_t size)
 static void
 pack_add(struct rdb_compress *c, struct span text)
 {
-	c->pack_len += listpack_put(c->pack + c->pack_len, text);
+	c->pack_len += listpack_put_inline(c->pack + c->pack_len, text);
 	c->pack_count++;
 }
 
@@ -414,7 +420,7 @@ put_block(struct rdb_compress *c)
 	size_t len = c->string.block_len, packed = 0;
 	bool is_first = c->string.left + len == c->string.len;
 	if (is_first || c->string.blank != NO_BLANK)
-		packed = lzf_compress(c->block, (unsigned)len, c->packed, BLOCK_ROOM);
+		packed = lzf_pack(c->block, (unsigned)len, c->packed, BLOCK_ROOM);
 	if (is_first && packed < len - len / 16 && c->string.len <= LONG_STRING_MAX) {
 		put_bytes(c, &(uint8_t){RDB_STRING_LZF}, 1);
 		c->string.blank = put_blank(c);
@@ -521,8 +527,8 @@ take_strings(struct rdb_compress *c, struct span *bytes)
 	struct span slice = {bytes->at, bytes->len < SLICE / 2 ? bytes->len : SLICE / 2};
 	if (c->form == FORM_NODES)
 		len_max = SLICE;
-	else if (c->form == FORM_LISTPACK && type == RDB_TYPE_HASH)
-		len_max = c->of.hash.string_len;
+	else if (c->form == FORM_LISTPACK && type != RDB_TYPE_SET)
+		len_max = limits_of(c).string_len;
 	rdb_read_strings(&c->reader, &slice, len_max, &c->strings);
 	if (s->count == 0)
 		return;
@@ -533,7 +539,10 @@ take_strings(struct rdb_compress *c, struct span *bytes)
 	for (uint32_t i = 0; i < s->count && c->form == FORM_NODES; i++)
 		add_to_node(c, s->at[i]);
 	for (uint32_t i = 0; i < s->count && c->form == FORM_LISTPACK; i++) {
-		add_to_listpack(c, s->at[i]);
+		if (type == RDB_TYPE_ZSET && i % 2 == 1)
+			add_score(c, rdb_score_of(s->at[i]));
+		else
+			add_to_listpack(c, s->at[i]);
 		if (c->form == FORM_LISTPACK && type == RDB_TYPE_SET)
 			note_member(c, s->at[i]);
 	}
@@ -580,6 +589,35 @@ take(struct rdb_compress *c, enum rdb_event event)
 		rdb_reader_room(&c->reader, NULL);
 }
 
+/* Takes the next records without events, as far as the value of each is one string. Returns false
+ * if there is none. */
+static bool
+take_records(struct rdb_compress *c, struct span *bytes)
+{
+	const struct rdb_item *item = &c->reader.item;
+	struct span rest = rdb_records_in(&c->reader, *bytes);
+	bool whole = true;
+	rest.len = rest.len < SLICE ? rest.len : SLICE;
+	if (rest.len == 0)
+		return false;
+	struct rdb_writer *w = begin_item(c);
+	while (whole && rdb_take_record(&c->reader, &rest))
+		whole = write_key(w, item, item->type) && rdb_write_string(w, item->bytes);
+	end_item(c, whole);
+	struct span used = {bytes->at, (size_t)(rest.at - bytes->at)};
+	rdb_reader_pass(&c->reader, used);
+	*bytes = (struct span){rest.at, bytes->len - used.len};
+	return used.len > 0;
+}
+
+static void
+end_event(struct rdb_compress *c)
+{
+	if (c->len >= SLICE && c->form != FORM_LISTPACK)
+		rdb_compress_flush(c);
+	c->event_at = c->len;
+}
+
 /* ---- the interface ---- */
 
 struct rdb_compress *
@@ -598,7 +636,8 @@ rdb_compress_create(struct allocator *allocator, const struct rdb_compress_optio
 	rdb_reader_init(&c->reader, &limits, c->scratch, sizeof(c->scratch));
 	rdb_writer_init(&c->writer, &(struct rdb_writer_options){.unsummed = true,
 								 .scratch = c->packed,
-								 .scratch_size = BLOCK_ROOM});
+								 .scratch_size = BLOCK_ROOM,
+								 .packs_fast = true});
 	return c;
 }
 
@@ -607,6 +646,8 @@ rdb_compress_add(struct rdb_compress *c, struct span bytes)
 {
 	enum rdb_event event = RDB_VERSION;
 	while (c->error == 0 && (event != RDB_MORE || bytes.len > 0)) {
+		while (take_records(c, &bytes))
+			end_event(c);
 		struct span slice = {bytes.at, bytes.len < SLICE ? bytes.len : SLICE};
 		event = rdb_read(&c->reader, &slice);
 		struct span used = {bytes.at, (size_t)(slice.at - bytes.at)};
@@ -619,11 +660,9 @@ rdb_compress_add(struct rdb_compress *c, struct span bytes)
 			take(c, event);
 		else if (!c->skips)
 			continue; /* the event may still take its bytes back */
-		if (event == RDB_COUNT || event == RDB_STRING)
+		if (event == RDB_COUNT || event == RDB_STRING || event == RDB_SCORE)
 			take_strings(c, &bytes);
-		if (c->len >= SLICE && c->form != FORM_LISTPACK)
-			rdb_compress_flush(c);
-		c->event_at = c->len;
+		end_event(c);
 	}
 	return c->error;
 }

@@ -2,8 +2,8 @@
  * thread that writes its file.
  *
  * The result has only encodings that its RDB version allows. Strings are compressed with LZF. Lists
- * and other small collections become listpacks or intsets first, so that their items are compressed
- * together. The memory that it needs does not depend on the data.
+ * and other small collections become listpacks or intsets first, unless they are already, so that
+ * their items are compressed together. The memory that it needs does not depend on the data.
  */
 #pragma once
 #include <stdbool.h>

@@ -15,8 +15,9 @@
 #include "proto/rdb/skim.h"
 
 /* A step ends at either limit; scripts/bench --only steps shows how long that takes. */
-#define STEP_EVENTS 512
-#define STEP_BYTES  32768
+#define STEP_EVENTS   512
+#define STEP_BYTES    32768
+#define RECORD_EVENTS 3 /* key, string and end */
 /* Nearly every key takes more bytes of a file, together with its value. */
 #define RECORD_LEN_MIN 8u
 #define ADOPTED_MIN    65536u /* such a string keeps the blob into which it was read */
@@ -472,27 +473,71 @@ rdb_keys_expected(const struct rdb_keys *keys, size_t len)
 	return (unsigned)(keys->in_steps && records > STEP_EVENTS ? STEP_EVENTS : records);
 }
 
+/* Takes what rdb_take_record() has read. */
+static enum rdb_keys_refusal
+take_record(struct rdb_keys *keys)
+{
+	if (keys->reader.item.type == RDB_TYPE_STRING)
+		return put_string(keys) ? RDB_KEYS_TAKEN : RDB_KEYS_NO_MEMORY;
+	enum rdb_keys_refusal refusal = begin_collection(keys);
+	if (refusal == RDB_KEYS_TAKEN)
+		refusal = take_part(keys, RDB_STRING);
+	return refusal == RDB_KEYS_TAKEN ? end_collection(keys) : refusal;
+}
+
+/* Loads whole records without events, as far as that is possible. It stops after bytes_max, or at
+ * the end of a step. */
+static enum rdb_keys_refusal
+read_records(struct rdb_keys *keys, struct span *in, size_t bytes_max, unsigned *events)
+{
+	enum rdb_keys_refusal refusal = RDB_KEYS_TAKEN;
+	struct span rest = rdb_records_in(&keys->reader, *in);
+	size_t used = 0;
+	while (refusal == RDB_KEYS_TAKEN && rest.len > 0 && used < bytes_max &&
+	       (!keys->in_steps || *events < STEP_EVENTS) &&
+	       rdb_take_record(&keys->reader, &rest)) {
+		used = (size_t)(rest.at - in->at);
+		*events += RECORD_EVENTS;
+		refusal = take_record(keys);
+	}
+	if (used > 0)
+		rdb_reader_pass(&keys->reader, (struct span){in->at, used});
+	*in = (struct span){in->at + used, in->len - used};
+	return refusal;
+}
+
+static enum rdb_keys_refusal
+read_event(struct rdb_keys *keys, enum rdb_event event, struct span *in, unsigned *events)
+{
+	++*events;
+	if (keys->only_reads)
+		estimate_memory(keys, event);
+	enum rdb_keys_refusal refusal = take(keys, event);
+	if (refusal != RDB_KEYS_TAKEN || !keys->building)
+		return refusal;
+	return refusal_of(rdb_value_items(&keys->value, &keys->reader, in, events));
+}
+
 enum rdb_keys_refusal
 rdb_keys_read(struct rdb_keys *keys, struct span *in)
 {
 	enum rdb_keys_refusal refusal = RDB_KEYS_TAKEN;
-	size_t offered = in->len;
-	for (unsigned events = 0; refusal == RDB_KEYS_TAKEN && !keys->done; events++) {
-		if (keys->in_steps && in->len > 0 &&
-		    (events >= STEP_EVENTS || offered - in->len >= STEP_BYTES))
+	const size_t offered = in->len, step = keys->in_steps ? STEP_BYTES : SIZE_MAX;
+	const size_t pause = keys->pauses_after > 0 ? keys->pauses_after : SIZE_MAX;
+	for (unsigned events = 0; refusal == RDB_KEYS_TAKEN && !keys->done;) {
+		size_t left = in->len, used = offered - left;
+		if (left > 0 && (used >= step || (keys->in_steps && events >= STEP_EVENTS) ||
+				 (used >= pause && rdb_is_between_keys(&keys->reader))))
 			break;
-		if (keys->pauses_after > 0 && offered - in->len >= keys->pauses_after &&
-		    in->len > 0 && rdb_is_between_keys(&keys->reader))
-			break;
+		if (!keys->only_reads && left > 0 && rdb_is_between_keys(&keys->reader))
+			refusal = read_records(keys, in, (step < pause ? step : pause) - used,
+					       &events);
+		if (in->len < left)
+			continue;
 		enum rdb_event event = rdb_read(&keys->reader, in);
 		if (event == RDB_MORE)
 			break;
-		if (keys->only_reads)
-			estimate_memory(keys, event);
-		refusal = take(keys, event);
-		if (refusal == RDB_KEYS_TAKEN && keys->building)
-			refusal = refusal_of(
-				rdb_value_items(&keys->value, &keys->reader, in, &events));
+		refusal = read_event(keys, event, in, &events);
 	}
 	return refusal;
 }

@@ -44,7 +44,6 @@ static void
 plan(struct run *run, struct span in, unsigned lcores)
 {
 	const struct rdb_keys *keys = run->keys;
-	uint64_t left = keys->reader.limits.size - rdb_reader_used(&keys->reader);
 	uint64_t budget =
 		keys->in_steps ? (uint64_t)lcores * STEP_SHARES * SHARE_BYTES : UINT64_MAX;
 	uint64_t total = 0, filled = SHARE_BYTES;
@@ -52,7 +51,7 @@ plan(struct run *run, struct span in, unsigned lcores)
 	struct rdb_record record;
 	run->records = (struct span){in.at, 0};
 	run->count = 0;
-	in.len = !rdb_is_between_keys(&keys->reader) ? 0 : in.len < left ? in.len : left;
+	in = rdb_records_in(&keys->reader, in);
 	for (; expected > 0 && total < budget && in.len > 0; expected--) {
 		if ((filled >= SHARE_BYTES && run->count == SHARES_MAX) ||
 		    !rdb_skim(&keys->reader, in, &record) || !may_share(keys, &record))

@@ -29,13 +29,15 @@
 #include "app/store/keyspace_hide.h"
 #include "proto/base/assert.h"
 #include "proto/base/counter.h"
+#include "proto/base/prefetch.h"
 #include "proto/rdb/writer.h"
 
 /* With its header a part fills one size class of the allocator. */
-#define SNAPSHOT_PART   ((size_t)64 * 1024 - sizeof(struct remote_part))
-#define SNAPSHOT_SMALL  ((size_t)4 * 1024) /* larger records are kept by reference first */
-#define SNAPSHOT_PIECES 16u                /* pieces of the keyspace that are taken in one turn */
-#define SNAPSHOT_AROUND 64u                /* bytes of a record besides key and value */
+#define SNAPSHOT_PART     ((size_t)64 * 1024 - sizeof(struct remote_part))
+#define SNAPSHOT_SMALL    ((size_t)4 * 1024) /* larger records are kept by reference first */
+#define SNAPSHOT_PIECES   16u                /* pieces of the keyspace that are taken in one turn */
+#define SNAPSHOT_AROUND   64u                /* bytes of a record besides key and value */
+#define SNAPSHOT_PREFETCH 512u               /* bytes ahead of the writer */
 
 struct deferred {
 	struct deferred *next;
@@ -49,7 +51,7 @@ struct snapshot_share {
 	unsigned sender;
 	uint32_t number;           /* of the snapshots that this lcore had a share in */
 	uint32_t under_way, ahead; /* parts that are not back yet; how many may be */
-	bool failed, walked;
+	bool failed, walked, prefers_listpacks;
 	bool selects;      /* databases other than 0 had keys at the cut */
 	uint32_t db;       /* of the part's last record; DATABASE_NONE: it has to be selected */
 	int64_t key_delay; /* rdb-key-save-delay at the cut */
@@ -217,6 +219,12 @@ write_small(struct snapshot_share *s, uint32_t db, const struct entry *e, size_t
 	struct rdb_value_out out = value_out(s, e);
 	if (!begin_record(s, db, need))
 		return;
+	/* A part's memory was last read by the thread that wrote or sent it. */
+	uintptr_t ahead =
+		(uintptr_t)(s->part + 1) + (s->writer.total - s->taken) + SNAPSHOT_PREFETCH;
+	prefetch_to_write((void *)ahead, (void *)(ahead + need - SNAPSHOT_AROUND));
+	if (s->prefers_listpacks)
+		rdb_value_prefer_listpack(&out);
 	bool whole = write_key(s, &out) && rdb_value_write(&s->writer, &out);
 	ASSERT(whole);
 }
@@ -405,6 +413,7 @@ begin_shares(struct persist_lcore *l, uint32_t ahead, enum snapshot_reader reade
 		s->key_delay = server_config(server)->rdb_key_save_delay;
 		at->snapshot_delay = (struct key_delay){0};
 		s->version = version;
+		s->prefers_listpacks = r->snapshot.sink->prefers_listpacks;
 		s->selects = keyspace_count(server_keys(server)) >
 			     keyspace_count_of(server_keys(server), 0);
 		s->ttl_bytes_left = ttl_budget(l);

@@ -47,6 +47,7 @@ struct snapshot_sink {
 	void (*fail)(void *owner);
 	/* Called last, also after fail(). The next snapshot may begin. */
 	void (*end)(void *owner);
+	bool prefers_listpacks; /* rdb_value_prefer_listpack() */
 };
 
 /* The snapshot under way. A node makes one at a time. */

@@ -173,6 +173,8 @@ note_end(void *snapshot_file)
 
 static const struct snapshot_sink to_file = {
 	.part = take_part, .fail = note_failure, .end = note_end};
+static const struct snapshot_sink to_compressor = {
+	.part = take_part, .fail = note_failure, .end = note_end, .prefers_listpacks = true};
 
 void
 snapshot_file_begin(struct persist_lcore *first, struct snapshot_file *file,
@@ -196,7 +198,8 @@ snapshot_file_begin(struct persist_lcore *first, struct snapshot_file *file,
 	file->taking = true;
 	file->given_up = NULL;
 	file->failed = !put_header(first, file, history);
-	snapshot_begin(first, &to_file, file, SNAPSHOT_AHEAD, file->reader);
+	snapshot_begin(first, file->compresses ? &to_compressor : &to_file, file, SNAPSHOT_AHEAD,
+		       file->reader);
 }
 
 void

@@ -17,7 +17,6 @@
 #define MERGED_COUNT     512u /* in later batches */
 #define PREFETCHED_AHEAD 6u   /* items */
 #define TEXTS_AHEAD      16u  /* items */
-#define INDEX_SPARE      8u   /* places for each name, so that few are compared */
 #define NO_VALUE         ((struct span){NULL, 0})
 
 bool
@@ -372,23 +371,14 @@ builder_add(struct builder *b, struct span name, struct span value)
 	return same != NULL && b->c->type == VALUE_SET ? PUT_OLD : stage_as(b, same, &item, hash);
 }
 
-/* Returns whether the names differ. They are every stride-th text, and at most SMALL_MAX. */
+/* Returns true only if the names differ. They are every stride-th text, and at most SMALL_MAX. */
 static bool
-are_unique(const struct builder *b, const struct span *texts, uint32_t count, uint32_t stride)
+are_unique(const struct builder *b, const struct span *texts, uint32_t items, uint32_t stride)
 {
-	uint16_t index[INDEX_SPARE * SMALL_MAX]; /* a used place holds a text's number plus 1 */
-	uint32_t size = INDEX_SPARE;
-	while (size < INDEX_SPARE * (count / stride))
-		size *= 2;
-	memset(index, 0, size * sizeof(*index));
-	for (uint32_t k = 0; k < count; k += stride) {
-		uint32_t i = name_key(b->rules, texts[k]) & (size - 1);
-		for (; index[i] != 0; i = (i + 1) & (size - 1))
-			if (span_equal(texts[index[i] - 1], texts[k]))
-				return false;
-		index[i] = (uint16_t)(k + 1);
-	}
-	return true;
+	uint32_t hashes[SMALL_MAX];
+	for (uint32_t i = 0; i < items; i++)
+		hashes[i] = short_name_hash(b->rules, texts[(size_t)i * stride]);
+	return hashes_differ(hashes, items);
 }
 
 /* Returns whether these texts can go straight into leaves, without a batch: they are all the
@@ -413,7 +403,7 @@ is_ready_made(const struct builder *b, const struct span *texts, uint32_t count)
 					  longest <= r->hash_value_max
 				: !shape_is_by_hash(set_shape(items, longest)) &&
 					  !number_parse(texts[0].at, texts[0].len, &number);
-	return is_small && are_unique(b, texts, count, stride);
+	return is_small && are_unique(b, texts, items, stride);
 }
 
 static bool

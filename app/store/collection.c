@@ -11,6 +11,7 @@
 #include "app/store/stream.h"
 #include "app/store/tree_fill.h"
 #include "proto/base/assert.h"
+#include "proto/base/compiler.h"
 #include "proto/base/number.h"
 
 #define FREE_AT_ONCE 8u                        /* nodes that are freed at once */
@@ -43,40 +44,47 @@ size_of(const struct collection *c)
 }
 
 /* Creates a collection without items. A timed hash gets its zset from the caller. */
-static struct collection *
+static ALWAYS_INLINE struct collection *
 create_as(struct allocator *a, const struct collection *form)
 {
 	struct collection *c = a->alloc(a, size_of(form));
 	if (c == NULL)
 		return NULL;
+	memset(c, 0, offsetof(struct collection, scores)); /* so no bit field waits for a load */
 	c->type = form->type;
 	c->timed = form->timed;
 	c->encoding = form->encoding;
-	c->items = tree_empty(form->items.shape);
-	if (c->type == VALUE_ZSET)
+	c->items.shape = form->items.shape;
+	if (form->type == VALUE_ZSET)
 		c->scores = tree_empty(form->scores.shape);
-	else if (c->timed)
+	else if (form->timed)
 		c->times = NULL;
 	return c;
+}
+
+static ALWAYS_INLINE struct collection *
+create_small(struct allocator *a, enum value_type type, enum encoding encoding, struct shape shape)
+{
+	return create_as(a, &(struct collection){.type = type & 7u,
+						 .encoding = encoding & 15u,
+						 .items.shape = shape,
+						 .scores.shape = integer_scores});
 }
 
 struct collection *
 collection_create(struct allocator *a, enum value_type type)
 {
-	struct collection form = {.type = type & 7u};
 	if (type == VALUE_STREAM) {
 		struct stream_value *s = stream_create(a);
 		return s == NULL ? NULL : &s->base;
 	}
-	form.encoding = type == VALUE_LIST  ? ENCODING_QUICKLIST
-			: type == VALUE_SET ? ENCODING_INTSET
-					    : ENCODING_LISTPACK;
-	form.items = tree_empty(type == VALUE_SET    ? numbers
-				: type == VALUE_HASH ? pairs
-				: type == VALUE_ZSET ? pairs_by_hash
-						     : by_position);
-	form.scores = tree_empty(integer_scores);
-	return create_as(a, &form);
+	if (type == VALUE_HASH)
+		return create_small(a, VALUE_HASH, ENCODING_LISTPACK, pairs);
+	if (type == VALUE_ZSET)
+		return create_small(a, VALUE_ZSET, ENCODING_LISTPACK, pairs_by_hash);
+	if (type == VALUE_SET)
+		return create_small(a, VALUE_SET, ENCODING_INTSET, numbers);
+	return create_small(a, VALUE_LIST, ENCODING_QUICKLIST, by_position);
 }
 
 bool

@@ -1,8 +1,9 @@
 /* app/store/collection_forms.h - the forms in which the items of a collection are stored, for
- * collection.c and builder.c. The top of collection.h lists them. */
+ * the files that make collections. The top of collection.h lists them. */
 #pragma once
 #include "app/store/collection.h"
 #include "app/store/name_hash.h"
+#include "proto/base/bytes.h"
 
 #define SHARED_MIN 64u /* a zset's names from this length on are one blob for both trees */
 /* A set of strings is searched linearly within these limits, which are Valkey's defaults. */
@@ -21,6 +22,25 @@ static inline uint32_t
 name_key(const struct collection_rules *rules, struct span name)
 {
 	return (uint32_t)name_hash(&rules->secret, name.at, name.len);
+}
+
+/* A hash for hashes_differ(), where a collision only leads to a slower path. It takes two
+ * multiplications for a name of 4 to 16 bytes. */
+static inline uint32_t
+short_name_hash(const struct collection_rules *rules, struct span name)
+{
+	if (name.len < sizeof(uint32_t) || name.len > 2 * sizeof(uint64_t))
+		return name_key(rules, name);
+	const uint8_t *end = name.at + name.len;
+	bool is_long = name.len >= sizeof(uint64_t);
+	uint64_t head = is_long ? load_le64(name.at) : load_le32(name.at);
+	uint64_t tail =
+		is_long ? load_le64(end - sizeof(uint64_t)) : load_le32(end - sizeof(uint32_t));
+	__uint128_t product =
+		(__uint128_t)(head ^ rules->secret.words[0]) * (tail ^ rules->secret.words[1]);
+	return (uint32_t)(((uint64_t)product ^ (uint64_t)(product >> 64)) *
+				  rules->secret.words[2] >>
+			  32);
 }
 
 /* Returns the form of a set of strings with so many members, the longest of which has len bytes. */

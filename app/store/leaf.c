@@ -163,8 +163,10 @@ leaf_texts_size(const struct tree_node *leaf, unsigned from, unsigned to)
 size_t
 leaf_skip(const struct tree_node *leaf, unsigned index)
 {
-	if (leaf->shape.scattered || leaf->live == 0)
+	if (index == 0 || leaf->shape.scattered || leaf->live == 0)
 		return 0;
+	if (index == leaf->count)
+		return leaf->live;
 	if (index <= leaf->count / 2u)
 		return leaf_texts_size(leaf, 0, index);
 	return leaf->live - leaf_texts_size(leaf, index, leaf->count);

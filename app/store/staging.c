@@ -3,10 +3,14 @@
  * or two passes. */
 #include "app/store/staging.h"
 
+#include "app/store/collection.h"
+#include "proto/base/assert.h"
+#include "proto/base/copy.h"
 #include "proto/base/sort.h"
 
 #define ROOM_MIN       16u
 #define TEXTS_PER_ITEM 32u /* bytes that are reserved at first */
+#define FILTER_WORDS   2u  /* for each hash */
 #define RADIX_BITS     9u
 #define INSERTION_MAX  24u /* so many items are sorted by insertion */
 
@@ -45,8 +49,7 @@ write_text(struct allocator *a, uint8_t *at, uint8_t *length, struct span text, 
 {
 	if (!is_blob) {
 		*length = (uint8_t)text.len;
-		if (text.len > 0)
-			memcpy(at, text.at, text.len);
+		copy_short(at, text.at, text.len);
 		return at + text.len;
 	}
 	void *blob = blob_create(a, text.len);
@@ -142,6 +145,27 @@ staging_find(struct staging *s, uint32_t hash, struct span name)
 			return other;
 	}
 	return NULL;
+}
+
+/* A filter of bits shows that most hashes are new. Only the others are searched for. */
+bool
+hashes_differ(const uint32_t *hashes, uint32_t count)
+{
+	uint64_t filter[FILTER_WORDS * SMALL_MAX];
+	uint32_t words = FILTER_WORDS;
+	ASSERT(count <= SMALL_MAX);
+	while (words < FILTER_WORDS * count)
+		words *= 2;
+	memset(filter, 0, words * sizeof(*filter));
+	for (uint32_t i = 0; i < count; i++) {
+		uint64_t *word = &filter[hashes[i] / 64 & (words - 1)];
+		uint64_t bit = UINT64_C(1) << hashes[i] % 64;
+		for (uint32_t k = 0; (*word & bit) != 0 && k < i; k++)
+			if (hashes[k] == hashes[i])
+				return false;
+		*word |= bit;
+	}
+	return true;
 }
 
 /* ---- sorting ---- */

@@ -30,6 +30,8 @@ bool staging_texts(struct staging *s, struct allocator *a, const struct item *it
 		   uint32_t *at);
 /* Returns the item of this name, or NULL. */
 struct staged *staging_find(struct staging *s, uint32_t hash, struct span name);
+/* Returns whether these hashes of names, at most SMALL_MAX, are all different. */
+bool hashes_differ(const uint32_t *hashes, uint32_t count);
 /* Sorts by key, then by name. After that only staging_item() may be used, until staging_clear(). */
 void staging_sort(struct staging *s);
 /* Removes all items, and keeps the memory. */

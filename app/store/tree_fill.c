@@ -2,10 +2,10 @@
  * the right size when it is full. */
 #include "app/store/tree_fill.h"
 
-#include <string.h>
-
 #include "app/store/tree_inner.h"
 #include "proto/base/assert.h"
+#include "proto/base/compiler.h"
+#include "proto/base/copy.h"
 
 static struct tree_node *
 leaf_of(struct tree_filler *f)
@@ -80,32 +80,10 @@ tree_fill(struct tree_filler *f, const struct item *item)
 	return leaf_push(leaf_of(f), item) || push_in_next_leaf(f, item);
 }
 
-/* Most texts are so short that a call of memcpy() would take longer than the copy. */
-static inline void
-copy_text(uint8_t *to, const uint8_t *from, size_t len)
-{
-	if (len > 32) {
-		memcpy(to, from, len);
-	} else if (len >= 16) {
-		memcpy(to, from, 16);
-		memcpy(to + len - 16, from + len - 16, 16);
-	} else if (len >= 8) {
-		memcpy(to, from, 8);
-		memcpy(to + len - 8, from + len - 8, 8);
-	} else if (len >= 4) {
-		memcpy(to, from, 4);
-		memcpy(to + len - 4, from + len - 4, 4);
-	} else {
-		for (size_t i = 0; i < len; i++)
-			to[i] = from[i];
-	}
-}
-
 /* Does the work of leaf_push() for as many items as fit, and returns their number. */
-static uint32_t
-push_texts(struct tree_node *leaf, const struct span *texts, uint32_t count)
+static ALWAYS_INLINE uint32_t
+push_texts(struct tree_node *leaf, const struct span *texts, uint32_t count, bool has_value)
 {
-	const bool has_value = leaf->shape.has_value;
 	uint8_t *place = leaf->bytes + (size_t)leaf->count * leaf->place_size;
 	uint8_t *low = (uint8_t *)leaf + leaf->low;
 	uint32_t done = 0;
@@ -115,10 +93,10 @@ push_texts(struct tree_node *leaf, const struct span *texts, uint32_t count)
 			break;
 		low -= name + value;
 		*place++ = (uint8_t)name;
-		copy_text(low, texts[0].at, name);
+		copy_short(low, texts[0].at, name);
 		if (has_value) {
 			*place++ = (uint8_t)value;
-			copy_text(low + name, texts[1].at, value);
+			copy_short(low + name, texts[1].at, value);
 		}
 	}
 	leaf->count = (uint16_t)(leaf->count + done);
@@ -133,7 +111,8 @@ tree_fill_texts(struct tree_filler *f, const struct span *texts, uint32_t count)
 	const struct shape shape = f->tree->shape;
 	ASSERT(shape.key_size == 0 && !shape.scattered);
 	for (;;) {
-		uint32_t done = push_texts(leaf_of(f), texts, count);
+		uint32_t done = shape.has_value ? push_texts(leaf_of(f), texts, count, true)
+						: push_texts(leaf_of(f), texts, count, false);
 		if (done == count)
 			return true;
 		if (!tree_fill_end(f))

@@ -6,10 +6,10 @@
 #include "proto/base/assert.h"
 #include "proto/base/bytes.h"
 #include "proto/base/compiler.h"
+#include "proto/rdb/short_strings.h"
 
 #define COUNT_AT       4u
 #define COUNT_UNKNOWN  UINT16_MAX
-#define LEN_6_MAX      0x3fu
 #define LEN_12_MAX     0xfffu
 #define END            0xffu
 #define BACK_SIZE_MAX  5u
@@ -62,7 +62,7 @@ entry(const uint8_t *at, size_t left, struct packed_entry *out)
 {
 	if (left > 0 && (at[0] & 0xc0) == 0x80) { /* the most frequent form: a short string */
 		*out = (struct packed_entry){
-			.bytes = {at + 1, at[0] & LEN_6_MAX}
+			.bytes = {at + 1, at[0] & LISTPACK_SHORT_MAX}
                 };
 		return out->bytes.len < left ? 1 + out->bytes.len : 0;
 	}
@@ -117,30 +117,70 @@ format_back(size_t size, uint8_t at[BACK_SIZE_MAX])
 	return len;
 }
 
+/* Checks the entry at *at with its back length, and moves *at behind them. */
+static ALWAYS_INLINE enum packed_status
+check_entry(const uint8_t **at, const uint8_t *end, struct packed_entry *out)
+{
+	uint8_t back[BACK_SIZE_MAX];
+	size_t left = (size_t)(end - *at), size = entry(*at, left, out), back_size = 1;
+	if (size == 0)
+		return PACKED_BAD_ENTRY;
+	if (size < BACK_MORE) {
+		if (size == left || (*at)[size] != size)
+			return PACKED_BAD_BACK;
+	} else {
+		back_size = format_back(size, back);
+		if (back_size > left - size || memcmp(*at + size, back, back_size) != 0)
+			return PACKED_BAD_BACK;
+	}
+	*at += size + back_size;
+	return PACKED_OK;
+}
+
 enum packed_status
 listpack_check(struct span blob, uint32_t *count)
 {
 	if (blob.len < LISTPACK_HEAD_SIZE + 1 || load_le32(blob.at) != blob.len)
 		return PACKED_BAD_SIZE;
-	uint16_t announced = load_le16(blob.at + COUNT_AT);
-	size_t at = LISTPACK_HEAD_SIZE, end = blob.len - 1;
-	*count = 0;
-	while (at < end && blob.at[at] != END) {
-		struct packed_entry ignored;
-		uint8_t back[BACK_SIZE_MAX];
-		size_t size = entry(blob.at + at, end - at, &ignored);
-		if (size == 0)
-			return PACKED_BAD_ENTRY;
-		size_t back_size = format_back(size, back);
-		at += size;
-		for (size_t i = 0; i < back_size; i++, at++)
-			if (at == end || blob.at[at] != back[i])
-				return PACKED_BAD_BACK;
-		(*count)++;
+	const uint8_t *at = blob.at + LISTPACK_HEAD_SIZE, *end = blob.at + blob.len - 1;
+	uint32_t seen = 0;
+	for (; at < end && *at != END; seen++) {
+		struct packed_entry e;
+		enum packed_status status = check_entry(&at, end, &e);
+		if (status != PACKED_OK)
+			return status;
 	}
-	if (at != end || blob.at[end] != END)
+	*count = seen;
+	if (at != end || *end != END)
 		return PACKED_BAD_END;
-	return announced == COUNT_UNKNOWN || announced == *count ? PACKED_OK : PACKED_BAD_COUNT;
+	uint16_t announced = listpack_announced(blob);
+	return announced == COUNT_UNKNOWN || announced == seen ? PACKED_OK : PACKED_BAD_COUNT;
+}
+
+bool
+listpack_is_framed(struct span blob)
+{
+	return blob.len > LISTPACK_HEAD_SIZE && load_le32(blob.at) == blob.len &&
+	       blob.at[blob.len - 1] == END;
+}
+
+const uint8_t *
+listpack_check_entry(const uint8_t *at, const uint8_t *end, struct packed_entry *out)
+{
+	return check_entry(&at, end, out) == PACKED_OK ? at : NULL;
+}
+
+bool
+listpack_read_all(struct span blob, struct rdb_strings *out)
+{
+	if (!listpack_is_framed(blob) || listpack_announced(blob) > RDB_STRINGS_MAX)
+		return false;
+	const uint8_t *at = blob.at + LISTPACK_HEAD_SIZE, *end = blob.at + blob.len - 1;
+	const uint32_t count = out->count = listpack_announced(blob);
+	for (uint32_t i = 0; i < count; i++)
+		if (!listpack_take(&at, end, out->numbers[i], &out->at[i]))
+			return false;
+	return at == end;
 }
 
 bool
@@ -155,7 +195,7 @@ listpack_next(struct span blob, size_t *at, struct packed_entry *out)
 		*at += 2;
 	} else if (form < 0xc0) {
 		*out = (struct packed_entry){
-			.bytes = {blob.at + *at + 1, form & LEN_6_MAX}
+			.bytes = {blob.at + *at + 1, form & LISTPACK_SHORT_MAX}
                 };
 		*at += out->bytes.len + 2;
 	} else if (form == END) {
@@ -236,18 +276,12 @@ listpack_put(uint8_t *at, struct span text)
 	uint8_t head[5];
 	size_t size;
 	int64_t number;
-	if (text.len > 0 && text.at[0] <= '9' && number_parse(text.at, text.len, &number))
+	if (may_be_integer(text) && number_parse(text.at, text.len, &number))
 		return listpack_put_integer(at, number);
-	if (text.len <= LEN_6_MAX) {
-		if (at != NULL) {
-			at[0] = (uint8_t)(0x80 | text.len);
-			at[1 + text.len] = (uint8_t)(1 + text.len);
-		}
-		if (at != NULL && text.len > 0)
-			memcpy(at + 1, text.at, text.len);
-		return 2 + text.len;
-	}
-	if (text.len <= LEN_12_MAX) {
+	if (text.len <= LISTPACK_SHORT_MAX) {
+		head[0] = (uint8_t)(LISTPACK_SHORT | text.len);
+		size = 1;
+	} else if (text.len <= LEN_12_MAX) {
 		store_be16(head, (uint16_t)(0xe000 | text.len));
 		size = 2;
 	} else {
@@ -257,7 +291,7 @@ listpack_put(uint8_t *at, struct span text)
 	}
 	if (at != NULL) {
 		memcpy(at, head, size);
-		memcpy(at + size, text.at, text.len);
+		copy_short(at + size, text.at, text.len);
 	}
 	return put_back(at, size + text.len);
 }

@@ -53,3 +53,10 @@ packed_integer(const uint8_t *at, size_t size)
 	unsigned unused = (unsigned)(64 - 8 * size) & 63;
 	return (int64_t)(value << unused) >> unused;
 }
+
+/* Rules out most texts by their first byte, which is much faster than number_parse(). */
+static inline bool
+may_be_integer(struct span text)
+{
+	return text.len > 0 && text.at[0] <= '9';
+}

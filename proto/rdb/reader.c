@@ -21,6 +21,7 @@
 
 #include "proto/base/assert.h"
 #include "proto/base/bytes.h"
+#include "proto/base/compiler.h"
 #include "proto/base/crc64.h"
 #include "proto/rdb/packed.h"
 #include "proto/rdb/short_strings.h"
@@ -588,7 +589,7 @@ short_string(const uint8_t *at, const uint8_t *end, size_t len_max, struct span 
 	size_t left = (size_t)(end - at), head = 1, len;
 	if (left < 2)
 		return NULL;
-	if (at[0] < RDB_LEN_14) {
+	if (__builtin_expect(at[0] < RDB_LEN_14, true)) {
 		len = at[0];
 	} else if (at[0] < RDB_LEN_32) {
 		head = 2;
@@ -607,27 +608,56 @@ short_string(const uint8_t *at, const uint8_t *end, size_t len_max, struct span 
 	return len <= len_max && len <= left - head ? at + head + len : NULL;
 }
 
+static inline const uint8_t *
+score_bytes(const uint8_t *at, const uint8_t *end, struct span *out)
+{
+	*out = (struct span){at, sizeof(double)};
+	return out->len <= (size_t)(end - at) ? at + out->len : NULL;
+}
+
+/* Takes whole items of this type, until out has max strings. Returns the end of the last. */
+static ALWAYS_INLINE const uint8_t *
+short_items(const uint8_t *at, const uint8_t *end, enum rdb_type type, uint32_t max, size_t len_max,
+	    struct rdb_strings *out)
+{
+	uint32_t n = 0;
+	for (const uint8_t *next; n < max; n += type == RDB_TYPE_LIST ? 1 : 2, at = next) {
+		next = short_string(at, end, len_max, &out->at[n], out->numbers[n]);
+		if (next != NULL && type == RDB_TYPE_HASH)
+			next = short_string(next, end, len_max, &out->at[n + 1],
+					    out->numbers[n + 1]);
+		if (next != NULL && type == RDB_TYPE_ZSET)
+			next = score_bytes(next, end, &out->at[n + 1]);
+		if (next == NULL)
+			break;
+	}
+	out->count = n;
+	return at;
+}
+
 void
 rdb_read_strings(struct rdb_reader *r, struct span *in, size_t len_max, struct rdb_strings *out)
 {
 	uint8_t type = r->item.type;
+	bool paired = type == RDB_TYPE_HASH || type == RDB_TYPE_ZSET;
 	struct rdb_loop *loop = &r->loops[0];
 	out->count = 0;
-	if ((type != RDB_TYPE_LIST && type != RDB_TYPE_SET && type != RDB_TYPE_HASH) ||
-	    r->depth != 1 || r->final != RDB_MORE || r->token.phase != STRING_HEADER ||
-	    r->token.gathered > 0 || (r->step != loop->first && *r->step != ')') || in->len == 0)
+	if ((type != RDB_TYPE_LIST && type != RDB_TYPE_SET && !paired) || r->depth != 1 ||
+	    r->final != RDB_MORE || r->token.phase != STRING_HEADER || r->token.gathered > 0 ||
+	    (r->step != loop->first && *r->step != ')') || in->len == 0)
 		return;
-	uint32_t per_item = type == RDB_TYPE_HASH ? 2 : 1, count = 0;
+	uint32_t per_item = 1u + paired;
 	uint64_t left = loop->left - (r->step != loop->first); /* items */
-	uint64_t max = left < RDB_STRINGS_MAX / per_item ? left * per_item : RDB_STRINGS_MAX;
-	const uint8_t *at = in->at, *taken = at;
-	const uint8_t *end = at + (in->len < r->token.left ? in->len : r->token.left);
+	uint32_t max =
+		left < RDB_STRINGS_MAX / per_item ? (uint32_t)left * per_item : RDB_STRINGS_MAX;
+	const uint8_t *taken, *end = in->at + (in->len < r->token.left ? in->len : r->token.left);
 	len_max = len_max < r->limits.string_max ? len_max : r->limits.string_max;
-	while (count < max &&
-	       (at = short_string(at, end, len_max, &out->at[count], out->numbers[count])) != NULL)
-		if ((++count & (per_item - 1)) == 0)
-			taken = at;
-	out->count = count - count % per_item;
+	if (type == RDB_TYPE_HASH)
+		taken = short_items(in->at, end, RDB_TYPE_HASH, max, len_max, out);
+	else if (type == RDB_TYPE_ZSET)
+		taken = short_items(in->at, end, RDB_TYPE_ZSET, max, len_max, out);
+	else
+		taken = short_items(in->at, end, RDB_TYPE_LIST, max, len_max, out);
 	if (out->count == 0)
 		return;
 	size_t len = (size_t)(taken - in->at);

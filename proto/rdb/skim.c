@@ -1,5 +1,5 @@
-/* proto/rdb/skim.c - follows the programs of reader.c over bytes that are all there, and only adds
- * up lengths. */
+/* proto/rdb/skim.c - follows the programs of reader.c over bytes that are all there, so it needs no
+ * state between two elements. */
 #include "proto/rdb/skim.h"
 
 #include <string.h>
@@ -7,6 +7,7 @@
 #include "proto/base/assert.h"
 #include "proto/base/bytes.h"
 #include "proto/base/crc64.h"
+#include "proto/rdb/packed.h"
 
 #define STREAM_ID_SIZE 16u
 
@@ -103,37 +104,106 @@ follow(struct skim *s, const char *step)
 	return false;
 }
 
-static bool
-take_opcode(struct skim *s, uint8_t opcode, struct rdb_record *record)
+static inline bool
+take_opcode(struct skim *s, struct rdb_item *item)
 {
 	const uint8_t *at = s->at;
-	uint64_t idle_s;
-	if (opcode == RDB_OP_IDLE)
-		return take_length(s, &idle_s);
-	if (opcode == RDB_OP_FREQ)
-		return skip(s, 1);
-	if (opcode != RDB_OP_EXPIRE_MS || !skip(s, sizeof(int64_t)))
+	if (item->type == RDB_OP_IDLE)
+		return take_length(s, &item->idle_s);
+	if (item->type == RDB_OP_FREQ && skip(s, 1))
+		item->freq = at[0];
+	else if (item->type == RDB_OP_EXPIRE_MS && skip(s, sizeof(int64_t)))
+		item->expire_ms = (int64_t)load_le64(at);
+	else
 		return false;
-	record->expire_ms = (int64_t)load_le64(at);
 	return true;
+}
+
+/* Reads what comes before a key, and returns the program of its value, or NULL. */
+static inline const char *
+take_head(struct skim *s, enum rdb_dialect dialect, struct rdb_item *item)
+{
+	item->expire_ms = RDB_NO_EXPIRE;
+	item->idle_s = RDB_NO_IDLE;
+	item->freq = RDB_NO_FREQ;
+	do {
+		if (s->at == s->end)
+			return NULL;
+		item->type = *s->at++;
+	} while (item->type >= RDB_OP_MIN && take_opcode(s, item));
+	return rdb_value_program(item->type, dialect);
 }
 
 bool
 rdb_skim(const struct rdb_reader *r, struct span in, struct rdb_record *record)
 {
 	struct skim s = {in.at, in.at + in.len, 0};
-	record->expire_ms = RDB_NO_EXPIRE;
-	do {
-		if (s.at == s.end)
-			return false;
-		record->type = *s.at++;
-	} while (record->type >= RDB_OP_MIN && take_opcode(&s, record->type, record));
-	const char *program = rdb_value_program(record->type, r->dialect);
+	struct rdb_item item;
+	const char *program = take_head(&s, r->dialect, &item);
 	if (program == NULL || !skip_string(&s) || !follow(&s, program))
 		return false;
+	record->type = item.type;
+	record->expire_ms = item.expire_ms;
 	record->size = (size_t)(s.at - in.at);
 	record->expanded = record->size + s.gained;
 	return true;
+}
+
+/* An integer's digits go to text. */
+static inline bool
+take_uncompressed(struct skim *s, char text[NUMBER_SIZE_MAX], struct span *out)
+{
+	const uint8_t *at = s->at;
+	uint64_t len;
+	if (take_length(s, &len)) {
+		*out = (struct span){s->at, len};
+		return skip(s, len);
+	}
+	if (at == s->end || at[0] < RDB_STRING_I8 || at[0] > RDB_STRING_I32)
+		return false;
+	size_t size = (size_t)1 << (at[0] - RDB_STRING_I8);
+	if (!skip(s, size))
+		return false;
+	*out = (struct span){(uint8_t *)text, number_format(packed_integer(at + 1, size), text)};
+	return true;
+}
+
+/* The start of the scratch memory is left to the digits of a key. */
+static inline bool
+take_value(struct skim *s, struct rdb_reader *r)
+{
+	uint64_t size, len;
+	struct lzf z;
+	if (s->at == s->end || s->at[0] != RDB_STRING_LZF)
+		return take_uncompressed(s, r->token.text, &r->item.bytes);
+	s->at++;
+	if (!take_length(s, &size) || !take_length(s, &len) || len == 0 ||
+	    len > r->scratch_size - NUMBER_SIZE_MAX || !skip(s, size))
+		return false;
+	r->item.bytes = (struct span){r->scratch + NUMBER_SIZE_MAX, len};
+	lzf_begin(&z, r->scratch + NUMBER_SIZE_MAX, len);
+	return lzf_feed(&z, s->at - size, size) && lzf_ended(&z);
+}
+
+bool
+rdb_take_record(struct rdb_reader *r, struct span *in)
+{
+	struct skim s = {in->at, in->at + in->len, 0};
+	r->ended = true; /* so rdb_read() forgets the item */
+	const char *program = take_head(&s, r->dialect, &r->item);
+	if (program == NULL || program[0] != 'S' || program[1] != '.' ||
+	    !take_uncompressed(&s, (char *)r->scratch, &r->item.key) || !take_value(&s, r) ||
+	    r->item.key.len > r->limits.string_max || r->item.bytes.len > r->limits.string_max)
+		return false;
+	*in = (struct span){s.at, (size_t)(s.end - s.at)};
+	return true;
+}
+
+struct span
+rdb_records_in(const struct rdb_reader *r, struct span in)
+{
+	size_t len = in.len < r->token.left ? in.len : r->token.left;
+	return (struct span){in.at, rdb_is_between_keys(r) ? len : 0};
 }
 
 bool

@@ -11,12 +11,14 @@
 
 #include "proto/base/assert.h"
 #include "proto/base/bytes.h"
+#include "proto/base/copy.h"
 #include "proto/base/crc64.h"
 #include "proto/base/number.h"
+#include "proto/rdb/lzf_pack.h"
+#include "proto/rdb/packed.h"
 
 #define PACK_SAVES_MIN  4u
 #define INTEGER_LEN_MAX 11u /* "-2147483648" */
-#define STRING_HEAD_MAX (1 + 2 * RDB_LEN_SIZE_MAX)
 #define LEN_14_MAX      0x3fffu
 #define LEN_6_MAX       0x3fu
 
@@ -41,7 +43,7 @@ copy(struct rdb_writer *w, struct span bytes)
 
 /* Pending bytes are not copied: they are the caller's, or lie in w->small. */
 static void
-put(struct rdb_writer *w, struct span bytes)
+put_or_keep(struct rdb_writer *w, struct span bytes)
 {
 	w->total += bytes.len;
 	if (w->options.counting || bytes.len == 0)
@@ -62,15 +64,48 @@ put(struct rdb_writer *w, struct span bytes)
 	w->pending[w->pending_count++] = bytes;
 }
 
+/* A window has no room while bytes are pending. */
+static inline bool
+has_room(const struct rdb_writer *w, size_t len)
+{
+	return len < (size_t)(w->end - w->at);
+}
+
+static inline void
+advance_to(struct rdb_writer *w, uint8_t *at)
+{
+	w->total += (size_t)(at - w->at);
+	w->at = at;
+}
+
+static inline void
+put(struct rdb_writer *w, struct span bytes)
+{
+	if (!has_room(w, bytes.len)) {
+		put_or_keep(w, bytes);
+		return;
+	}
+	copy_short(w->at, bytes.at, bytes.len);
+	advance_to(w, w->at + bytes.len);
+}
+
 /* Writes a few bytes that the caller does not keep. */
-static void
+static inline void
 put_small(struct rdb_writer *w, const uint8_t *bytes, size_t len)
 {
+	if (has_room(w, len)) {
+		advance_to(w, mempcpy(w->at, bytes, len));
+		return;
+	}
+	if (w->options.counting) {
+		w->total += len;
+		return;
+	}
 	ASSERT(w->small_len + len <= RDB_SMALL_SIZE);
 	uint8_t *at = w->small + w->small_len;
 	memcpy(at, bytes, len);
 	w->small_len += (uint8_t)len;
-	put(w, (struct span){at, len});
+	put_or_keep(w, (struct span){at, len});
 }
 
 bool
@@ -138,11 +173,14 @@ format_length(uint64_t len, uint8_t at[RDB_LEN_SIZE_MAX])
 	return RDB_LEN_SIZE_MAX;
 }
 
-static void
+static inline void
 put_length(struct rdb_writer *w, uint64_t len)
 {
 	uint8_t at[RDB_LEN_SIZE_MAX];
-	put_small(w, at, format_length(len, at));
+	if (has_room(w, sizeof(at)))
+		advance_to(w, w->at + format_length(len, w->at));
+	else
+		put_small(w, at, format_length(len, at));
 }
 
 static void
@@ -157,7 +195,7 @@ static inline size_t
 format_integer(struct span bytes, uint8_t at[RDB_LEN_SIZE_MAX])
 {
 	int64_t value;
-	if (bytes.len == 0 || bytes.len > INTEGER_LEN_MAX || bytes.at[0] > '9' ||
+	if (bytes.len > INTEGER_LEN_MAX || !may_be_integer(bytes) ||
 	    !number_parse(bytes.at, bytes.len, &value) || value < INT32_MIN || value > INT32_MAX)
 		return 0;
 	store_le32(at + 1, (uint32_t)value);
@@ -184,18 +222,13 @@ static bool
 put_packed(struct rdb_writer *w, struct span bytes)
 {
 	uint8_t *scratch = w->options.scratch;
-	uint8_t at[STRING_HEAD_MAX];
-	if (bytes.len < RDB_PACK_MIN || bytes.len > w->options.scratch_size)
-		return false;
-	size_t packed = lzf_compress(bytes.at, (unsigned)bytes.len, scratch,
-				     (unsigned)(bytes.len - PACK_SAVES_MIN));
+	size_t packed = (w->options.packs_fast ? lzf_pack : lzf_compress)(
+		bytes.at, (unsigned)bytes.len, scratch, (unsigned)(bytes.len - PACK_SAVES_MIN));
 	if (packed == 0)
 		return false;
-	at[0] = RDB_STRING_LZF;
-	size_t head = 1;
-	head += format_length(packed, at + head);
-	head += format_length(bytes.len, at + head);
-	put_small(w, at, head);
+	put_small(w, &(uint8_t){RDB_STRING_LZF}, 1);
+	put_length(w, packed);
+	put_length(w, bytes.len);
 	put(w, (struct span){scratch, packed});
 	return true;
 }
@@ -203,10 +236,61 @@ put_packed(struct rdb_writer *w, struct span bytes)
 static void
 put_string(struct rdb_writer *w, struct span bytes)
 {
-	if (put_integer(w, bytes) || put_packed(w, bytes))
+	bool may_pack = bytes.len >= RDB_PACK_MIN && bytes.len <= w->options.scratch_size;
+	if (may_pack ? put_packed(w, bytes) : put_integer(w, bytes))
 		return;
 	put_length(w, bytes.len);
 	put(w, bytes);
+}
+
+static inline size_t
+plain_len_max(const struct rdb_writer *w)
+{
+	return w->options.scratch_size > 0 ? RDB_PACK_MIN - 1 : LEN_6_MAX;
+}
+
+/* Returns true only if the string is written as a byte for its length, and its text. */
+static inline bool
+is_plain(struct span s, size_t len_max)
+{
+	return s.len <= len_max && !may_be_integer(s);
+}
+
+/* Writes a plain string if it and so many more bytes fit. Returns its end, or NULL. */
+static inline uint8_t *
+format_plain(uint8_t *at, const uint8_t *last, struct span s, size_t len_max, size_t more)
+{
+	if (!is_plain(s, len_max) || s.len + more >= (size_t)(last - at))
+		return NULL;
+	*at = (uint8_t)(RDB_LEN_6 | s.len);
+	copy_short(at + 1, s.at, s.len);
+	return at + 1 + s.len;
+}
+
+/* Writes strings as far as format_plain() takes them, and returns their number. */
+static inline size_t
+put_plain_strings(struct rdb_writer *w, const struct span *strings, size_t count)
+{
+	const size_t len_max = plain_len_max(w);
+	uint8_t *at = w->at, *const last = w->end, *next;
+	size_t i = 0;
+	if (w->options.counting) {
+		for (; i < count && is_plain(strings[i], len_max); i++)
+			w->total += 1 + strings[i].len;
+		return i;
+	}
+	for (; i < count && (next = format_plain(at, last, strings[i], len_max, 0)) != NULL; i++)
+		at = next;
+	advance_to(w, at);
+	return i;
+}
+
+static inline uint64_t
+score_bits(double score)
+{
+	uint64_t bits;
+	memcpy(&bits, &score, sizeof(bits));
+	return bits;
 }
 
 /* ---- items ---- */
@@ -299,50 +383,32 @@ rdb_write_key(struct rdb_writer *w, const struct rdb_write_key *key)
 		put_small(w, &freq, 1);
 	}
 	put_small(w, &key->type, 1);
-	put_string(w, key->key);
+	if (put_plain_strings(w, &key->key, 1) == 0)
+		put_string(w, key->key);
 	return end(w);
 }
 
 size_t
-rdb_writer_room_for(const struct rdb_writer *w, size_t len)
+rdb_writer_room(const struct rdb_writer *w)
 {
-	return w->options.counting ? SIZE_MAX : (size_t)(w->end - w->at) / (RDB_LEN_SIZE_MAX + len);
+	return w->options.counting ? SIZE_MAX : (size_t)(w->end - w->at);
 }
 
 void
 rdb_write_strings(struct rdb_writer *w, const struct span *strings, size_t count)
 {
-	uint8_t unused[RDB_LEN_SIZE_MAX];
-	const bool counting = w->options.counting;
-	ASSERT(w->pending_count == 0);
-	for (const struct span *s = strings; s < strings + count; s++) {
-		w->small_len = 0;
-		if (s->len <= w->options.scratch_size && put_packed(w, *s))
-			continue;
-		ASSERT(counting || RDB_LEN_SIZE_MAX + s->len <= (size_t)(w->end - w->at));
-		uint8_t *at = counting ? unused : w->at;
-		size_t size = format_integer(*s, at);
-		if (size == 0) {
-			size = format_length(s->len, at);
-			if (!counting && s->len > 0)
-				memcpy(at + size, s->at, s->len);
-			size += s->len;
-		}
-		w->total += size;
-		if (!counting)
-			w->at = at + size;
+	for (size_t i = 0; (i += put_plain_strings(w, strings + i, count - i)) < count; i++) {
+		bool fits = rdb_write_string(w, strings[i]);
+		ASSERT(fits);
 	}
 }
 
 bool
 rdb_write_string(struct rdb_writer *w, struct span bytes)
 {
-	if (RDB_LEN_SIZE_MAX + bytes.len <= (size_t)(w->end - w->at)) {
-		rdb_write_strings(w, &bytes, 1);
-		return true;
-	}
 	begin(w);
-	put_string(w, bytes);
+	if (put_plain_strings(w, &bytes, 1) == 0)
+		put_string(w, bytes);
 	return end(w);
 }
 
@@ -357,19 +423,29 @@ rdb_write_number(struct rdb_writer *w, uint64_t number)
 bool
 rdb_write_score(struct rdb_writer *w, double score)
 {
-	uint64_t bits;
-	uint8_t at[sizeof(bits)];
-	memcpy(&bits, &score, sizeof(bits));
+	uint8_t at[sizeof(score)];
+	store_le64(at, score_bits(score));
 	begin(w);
-	if ((size_t)(w->end - w->at) >= sizeof(bits)) {
-		store_le64(w->at, bits);
-		w->at += sizeof(bits);
-		w->total += sizeof(bits);
-		return true;
-	}
-	store_le64(at, bits);
 	put_small(w, at, sizeof(at));
 	return end(w);
+}
+
+void
+rdb_write_members(struct rdb_writer *w, const struct span *names, const double *scores,
+		  size_t count)
+{
+	while (count-- > 0) {
+		uint8_t *at =
+			format_plain(w->at, w->end, names[count], plain_len_max(w), sizeof(double));
+		if (at != NULL) {
+			store_le64(at, score_bits(scores[count]));
+			advance_to(w, at + sizeof(double));
+		} else {
+			bool fits = rdb_write_string(w, names[count]) &&
+				    rdb_write_score(w, scores[count]);
+			ASSERT(fits);
+		}
+	}
 }
 
 bool

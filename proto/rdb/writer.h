@@ -39,6 +39,7 @@ struct rdb_writer_options {
 	 * compression off. 64 KB is enough for most. */
 	uint8_t *scratch;
 	size_t scratch_size;
+	bool packs_fast; /* with lzf_pack.h, instead of liblzf */
 };
 
 struct rdb_writer {
@@ -82,10 +83,13 @@ bool rdb_write_resize(struct rdb_writer *w, uint64_t keys, uint64_t expires) RDB
 bool rdb_write_key(struct rdb_writer *w, const struct rdb_write_key *key) RDB_UNUSED_RESULT;
 /* These write the parts of a value. */
 bool rdb_write_string(struct rdb_writer *w, struct span bytes) RDB_UNUSED_RESULT;
-/* Returns how many strings of up to len bytes are sure to fit in the window. */
-size_t rdb_writer_room_for(const struct rdb_writer *w, size_t len);
+/* Returns the bytes that are left in the window; SIZE_MAX for a counting writer. */
+size_t rdb_writer_room(const struct rdb_writer *w);
 /* Writes strings for which there is room, as rdb_write_string() would. */
 void rdb_write_strings(struct rdb_writer *w, const struct span *strings, size_t count);
+/* Does the same for members of a sorted set with their scores, from the last to the first. */
+void rdb_write_members(struct rdb_writer *w, const struct span *names, const double *scores,
+		       size_t count);
 bool rdb_write_number(struct rdb_writer *w, uint64_t number) RDB_UNUSED_RESULT; /* also a count */
 bool rdb_write_score(struct rdb_writer *w, double score) RDB_UNUSED_RESULT;
 bool rdb_write_time(struct rdb_writer *w, int64_t ms) RDB_UNUSED_RESULT;

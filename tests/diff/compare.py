@@ -125,7 +125,7 @@ class StreamParts:
 
 
 def dump(reply: Reply) -> object:
-    """Strings and streams by their contents. Other collections are written in plain form here; that redis-server restores it is another test's
+    """Strings and streams by their contents. Most other collections are in plain form here; that redis-server restores it is another test's
     matter."""
     kind, payload = reply
     if payload and payload[0] in (STREAM, VALKEY_STREAM):

@@ -18,6 +18,7 @@
 #include "proto/rdb/intset.h"
 #include "proto/rdb/listpack.h"
 #include "proto/rdb/reader.h"
+#include "proto/rdb/skim.h"
 #include "proto/rdb/ziplist.h"
 #include "tests/fuzz/target.h"
 
@@ -112,11 +113,27 @@ give_room(struct run *run, struct rdb_reader *r)
 	rdb_reader_room(r, block);
 }
 
+/* The pieces are too short for most records, so that they get the same as events. */
+static void
+take_records(struct run *run, struct rdb_reader *r, struct span *in)
+{
+	struct span rest = rdb_records_in(r, *in);
+	while (rest.len > 0 && rdb_take_record(r, &rest)) {
+		struct span bytes = {in->at, (size_t)(rest.at - in->at)};
+		record(run, r, RDB_KEY);
+		record(run, r, RDB_STRING);
+		record(run, r, RDB_VALUE_END);
+		rdb_reader_pass(r, bytes);
+		*in = (struct span){rest.at, in->len - bytes.len};
+	}
+}
+
 /* False: the reader has finished. */
 static bool
 read_piece(struct run *run, struct rdb_reader *r, struct span in)
 {
 	for (;;) {
+		take_records(run, r, &in);
 		enum rdb_event event = rdb_read(r, &in);
 		if (event == RDB_MORE) {
 			ASSERT(in.len == 0);

@@ -11,7 +11,11 @@
 #include "app/server/text.h"
 #include "app/store/blob.h"
 #include "app/store/field_times.h"
+#include "app/store/hash_listpack.h"
+#include "app/store/order.h"
 #include "proto/base/assert.h"
+#include "proto/base/compiler.h"
+#include "proto/base/prefetch.h"
 #include "proto/rdb/dump.h"
 #include "proto/rdb/intset.h"
 #include "proto/rdb/listpack.h"
@@ -20,9 +24,9 @@
 #include "proto/rdb/zipmap.h"
 
 #define SCORE_SIZE    8u
-#define ITEMS_AT_ONCE 64u /* whose texts are written in one call */
-#define DUMP_SMALL    ((size_t)16 << 10)
-#define DUMP_SPARE    1024u /* bytes; they also hold the type and the footer */
+#define TEXT_AROUND   4u   /* bytes beside a text of a leaf, at most, also in a listpack */
+#define ITEMS_AT_ONCE 128u /* whose texts are written in one call */
+#define DUMP_SMALL    ((size_t)256 << 10)
 #define NO_VALUE      ((struct span){NULL, 0})
 
 /* ---- writing ---- */
@@ -58,16 +62,17 @@ rdb_value_type(const struct entry *e, enum rdb_version version)
 	return types[e->type];
 }
 
-/* Returns an upper bound of the bytes of a leaf's names and values. */
+/* Returns an upper bound of the bytes that a leaf's names and values are written as. */
 static size_t
 texts_size_max(const struct tree_node *leaf)
 {
-	struct leaf_walk w = {0};
-	size_t size = 0;
+	size_t texts = (size_t)leaf->count * (1u + leaf->shape.has_value);
+	if (leaf->shape.key_form == KEY_NUMBER)
+		return texts * (1 + NUMBER_SIZE_MAX);
 	if (!leaf->had_blobs)
-		return leaf->shape.key_form == KEY_NUMBER ? leaf->count * (size_t)NUMBER_SIZE_MAX
-							  : leaf->live;
-	while (leaf_walk(leaf, &w))
+		return leaf->live + texts * TEXT_AROUND;
+	size_t size = texts * RDB_LEN_SIZE_MAX;
+	for (struct leaf_walk w = {0}; leaf_walk(leaf, &w);)
 		size += w.item.name.len + w.item.value.len;
 	return size;
 }
@@ -84,14 +89,29 @@ rdb_value_size_max(const struct entry *e, size_t limit)
 		return rdb_stream_size_max(stream_of(c), limit);
 	const struct tree *t = collection_order(c);
 	size += hash_has_times(c) ? (t->count + 1) * RDB_LEN_SIZE_MAX : 0;
-	size += t->count * (RDB_LEN_SIZE_MAX + (c->type == VALUE_HASH   ? RDB_LEN_SIZE_MAX
-						: c->type == VALUE_ZSET ? SCORE_SIZE
-									: 0));
+	size += c->type == VALUE_ZSET ? t->count * SCORE_SIZE : LISTPACK_HEAD_SIZE + 1;
+	if (t->root != NULL && t->root->level == 0)
+		return size + texts_size_max(t->root);
 	for (uint64_t rank = 0; rank < t->count && size <= limit; rank += at.at[0].node->count) {
 		tree_seek(t, rank, &at);
 		size += texts_size_max(at.at[0].node);
 	}
 	return size;
+}
+
+void
+rdb_value_prefer_listpack(struct rdb_value_out *out)
+{
+	if (out->type == RDB_TYPE_HASH && hash_fits_listpack(entry_collection(out->entry)))
+		out->type = RDB_TYPE_HASH_LISTPACK;
+}
+
+static NOINLINE void
+write_listpack(struct rdb_writer *w, const struct collection *c)
+{
+	uint8_t pack[HASH_LISTPACK_MAX];
+	bool fits = rdb_write_string(w, (struct span){pack, hash_to_listpack(c, pack)});
+	ASSERT(fits);
 }
 
 /* The highest score comes first, so that a loader always inserts at its skip list's head. */
@@ -165,40 +185,50 @@ write_texts(struct rdb_writer *w, struct rdb_value_out *out)
 {
 	struct span texts[2 * ITEMS_AT_ONCE];
 	bool values = out->type == RDB_TYPE_HASH;
-	size_t max = rdb_writer_room_for(w, ITEM_INLINE_MAX) / (1u + values);
+	const struct tree_node *leaf = out->at.at[0].node;
+	size_t room = rdb_writer_room(w),
+	       max = room / (TEXT_AROUND + ITEM_INLINE_MAX) / (1u + values);
+	if (max > ITEMS_AT_ONCE || (!leaf->had_blobs && room >= texts_size_max(leaf)))
+		max = ITEMS_AT_ONCE;
 	if (max == 0)
 		return false;
-	unsigned count = tree_texts(&out->at, max < ITEMS_AT_ONCE ? max : ITEMS_AT_ONCE, true,
-				    values, texts);
+	unsigned count = tree_texts(&out->at, max, true, values, texts);
 	rdb_write_strings(w, texts, (size_t)count * (1u + values));
 	out->left -= count;
 	return count > 0;
 }
 
-/* Writes a zset's next member with its score, for which there must be room. */
+/* Does the same for the members of a zset, which go backwards from the cursor. */
 static bool
-write_member(struct rdb_writer *w, struct rdb_value_out *out)
+write_members(struct rdb_writer *w, struct rdb_value_out *out, const struct tree *scores)
 {
-	struct item item = tree_item(&out->at);
-	if (item.name.len > ITEM_INLINE_MAX)
+	struct span names[ITEMS_AT_ONCE];
+	double numbers[ITEMS_AT_ONCE];
+	const struct tree_node *leaf = out->at.at[0].node;
+	size_t max = rdb_writer_room(w) / (TEXT_AROUND + ITEM_INLINE_MAX + SCORE_SIZE);
+	max = leaf->had_blobs ? 0 : max < ITEMS_AT_ONCE ? max : ITEMS_AT_ONCE;
+	unsigned end = out->at.at[0].index + 1, count = end < max ? end : (unsigned)max;
+	if (count == 0)
 		return false;
-	rdb_write_strings(w, &item.name, 1);
-	bool fits = rdb_write_score(w, item_score(&item));
-	ASSERT(fits);
-	out->left--;
+	prefetch_to_read(leaf, (const uint8_t *)leaf + leaf->size);
+	leaf_texts(leaf, end - count, leaf_skip(leaf, end - count), count, LEAF_NAMES, names);
+	for (unsigned i = 0; i < count; i++)
+		numbers[i] = key_score(leaf_key(leaf, end - count + i));
+	rdb_write_members(w, names, numbers, count);
+	out->left -= count;
+	tree_seek(scores, out->left, &out->at);
 	tree_prev(&out->at);
 	return true;
 }
 
 /* Returns false if the next item has to be written part by part. */
 static bool
-write_whole_items(struct rdb_writer *w, struct rdb_value_out *out)
+write_whole_items(struct rdb_writer *w, struct rdb_value_out *out, const struct collection *c)
 {
 	if (out->part > 0)
 		return false;
 	if (out->type == RDB_TYPE_ZSET)
-		return rdb_writer_room_for(w, ITEM_INLINE_MAX + SCORE_SIZE) > 0 &&
-		       write_member(w, out);
+		return write_members(w, out, &c->scores);
 	return (out->type == RDB_TYPE_LIST || out->type == RDB_TYPE_SET ||
 		out->type == RDB_TYPE_HASH) &&
 	       write_texts(w, out);
@@ -216,6 +246,10 @@ rdb_value_write(struct rdb_writer *w, struct rdb_value_out *out)
 		out->begun = true;
 		if (c == NULL)
 			return rdb_write_string(w, entry_value(out->entry));
+		if (out->type == RDB_TYPE_HASH_LISTPACK) {
+			write_listpack(w, c);
+			return true;
+		}
 		if (out->type == RDB_TYPE_HASH_TTL_REDIS) {
 			out->least_ms = redis_expiry(field_times_first(c));
 			fits = rdb_write_time(w, (int64_t)out->least_ms);
@@ -228,7 +262,7 @@ rdb_value_write(struct rdb_writer *w, struct rdb_value_out *out)
 		fits = rdb_write_number(w, out->left);
 	}
 	while (fits && out->left > 0)
-		fits = write_whole_items(w, out) || write_part(w, out, c);
+		fits = write_whole_items(w, out, c) || write_part(w, out, c);
 	return fits;
 }
 
@@ -238,9 +272,8 @@ write_dump(struct rdb_writer *w, struct rdb_value_out out)
 	return rdb_dump_begin(w, out.type) && rdb_value_write(w, &out) && rdb_dump_end(w, out.type);
 }
 
-/* Returns the size of a payload's window. A small collection gets its upper bound, and room that
- * lets the last items be written together too. Any other value is measured by writing it
- * (writer.h W2). */
+/* Returns the size of a payload's window. A small collection gets its upper bound. Any other value
+ * is measured by writing it (writer.h W2). */
 static size_t
 dump_size(struct rdb_value_out out)
 {
@@ -248,7 +281,7 @@ dump_size(struct rdb_value_out out)
 	bool has_items = out.entry->type != VALUE_STRING && out.entry->type != VALUE_STREAM;
 	size_t bound = has_items ? rdb_value_size_max(out.entry, DUMP_SMALL) : SIZE_MAX;
 	if (bound <= DUMP_SMALL)
-		return bound + DUMP_SPARE;
+		return 1 + bound + RDB_DUMP_FOOTER_SIZE;
 	rdb_writer_init(&w, &(struct rdb_writer_options){.counting = true});
 	bool whole = write_dump(&w, out);
 	ASSERT(whole);
@@ -261,6 +294,7 @@ rdb_value_dump(struct allocator *a, const struct entry *e, const struct collecti
 {
 	struct rdb_value_out out = rdb_value_out(e, rules, version);
 	struct rdb_writer w;
+	rdb_value_prefer_listpack(&out);
 	struct blob *blob = blob_create(a, dump_size(out));
 	if (blob == NULL)
 		return NULL;
@@ -499,19 +533,18 @@ put_entries(struct rdb_value *v, const struct packed_entry *entries)
 /* Stores entries that are all names, or names and values. */
 static enum rdb_value_status
 put_packed_texts(struct rdb_value *v, const struct packed_form *form, struct span blob,
-		 uint32_t count)
+		 uint32_t count, struct rdb_strings *s)
 {
-	struct rdb_strings s;
 	struct packed_entry entry;
 	enum put_result result = PUT_NEW;
-	for (size_t at = 0; count > 0 && result == PUT_NEW; count -= s.count) {
-		s.count = count < RDB_STRINGS_MAX ? count : RDB_STRINGS_MAX;
-		for (uint32_t i = 0; i < s.count; i++) {
+	for (size_t at = 0; count > 0 && result == PUT_NEW; count -= s->count) {
+		s->count = count < RDB_STRINGS_MAX ? count : RDB_STRINGS_MAX;
+		for (uint32_t i = 0; i < s->count; i++) {
 			bool there = form->next(blob, &at, &entry);
 			ASSERT(there);
-			s.at[i] = packed_text(&entry, s.numbers[i]);
+			s->at[i] = packed_text(&entry, s->numbers[i]);
 		}
-		result = builder_add_all(&v->items, s.at, s.count);
+		result = builder_add_all(&v->items, s->at, s->count);
 	}
 	return status_of(result);
 }
@@ -519,6 +552,7 @@ put_packed_texts(struct rdb_value *v, const struct packed_form *form, struct spa
 static enum rdb_value_status
 put_packed(struct rdb_value *v, const struct packed_form *form, struct span blob)
 {
+	struct rdb_strings s;
 	struct packed_entry entries[3] = {0};
 	enum rdb_value_status status = RDB_VALUE_OK;
 	uint32_t count;
@@ -527,11 +561,19 @@ put_packed(struct rdb_value *v, const struct packed_form *form, struct span blob
 		v->type == RDB_TYPE_HASH_TTL_LISTPACK || v->type == RDB_TYPE_HASH_TTL_LISTPACK_RC;
 	bool paired = v->value_type == VALUE_HASH || v->value_type == VALUE_ZSET;
 	unsigned per_item = 1u + paired + timed;
-	if (form->check(blob, &count) != PACKED_OK || count % per_item != 0)
+	bool only_texts = !timed && v->value_type != VALUE_ZSET && v->type != RDB_TYPE_SET_INTSET;
+	bool is_read = only_texts && form->check == listpack_check && listpack_read_all(blob, &s);
+	if (is_read)
+		count = s.count;
+	else if (form->check(blob, &count) != PACKED_OK)
+		return RDB_VALUE_BAD;
+	if (count % per_item != 0)
 		return RDB_VALUE_BAD;
 	builder_expect(&v->items, count / per_item);
-	if (!timed && v->value_type != VALUE_ZSET && v->type != RDB_TYPE_SET_INTSET)
-		return put_packed_texts(v, form, blob, count);
+	if (is_read)
+		return status_of(builder_add_all(&v->items, s.at, count));
+	if (only_texts)
+		return put_packed_texts(v, form, blob, count, &s);
 	for (; count > 0 && status == RDB_VALUE_OK; count -= per_item) {
 		for (unsigned i = 0; i < per_item; i++) {
 			bool there = form->next(blob, &at, &entries[i]);
@@ -572,6 +614,9 @@ rdb_value_part(struct rdb_value *v, enum rdb_event event, const struct rdb_item 
 	case RDB_NUMBER:
 		return put_number(v, item->number);
 	case RDB_STRING:
+		if (v->type == RDB_TYPE_HASH_LISTPACK &&
+		    hash_from_listpack(v->allocator, v->rules, v->items.c, item->bytes))
+			return RDB_VALUE_OK;
 		form = form_of(v);
 		return form.check != NULL ? put_packed(v, &form, item->bytes)
 					  : put_text(v, item->bytes);
@@ -592,7 +637,12 @@ rdb_value_items(struct rdb_value *v, struct rdb_reader *r, struct span *in, unsi
 	struct rdb_strings s;
 	rdb_read_strings(r, in, ITEM_INLINE_MAX, &s);
 	*strings += s.count;
-	return s.count > 0 ? status_of(builder_add_all(&v->items, s.at, s.count)) : RDB_VALUE_OK;
+	if (s.count > 0 && v->value_type != VALUE_ZSET)
+		return status_of(builder_add_all(&v->items, s.at, s.count));
+	enum rdb_value_status status = RDB_VALUE_OK;
+	for (uint32_t i = 0; i < s.count && status == RDB_VALUE_OK; i += 2)
+		status = put_score(v, s.at[i], rdb_score_of(s.at[i + 1]));
+	return status;
 }
 
 /* Sets v->c. */

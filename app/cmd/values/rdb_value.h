@@ -4,8 +4,8 @@
  *     entry --> rdb_value_write() --> writer          reader --> rdb_value_part(), event by event
  *                                                     --> rdb_value_take() --> collection
  *
- * B1  Collections are written in the plain forms that every version reads (count, then items), and
- *     read in all forms there have been.
+ * B1  Collections are written in the plain forms that every version reads (count, then items),
+ *     unless the caller prefers a listpack. They are read in all forms there have been.
  * B2  The caller chooses the version. What that cannot hold is left out: TTLs of hash fields, and
  *     the extended state of streams (rdb_stream.h).
  * B3  What a payload may hold but a collection may not (a name twice, no item at all, a packed blob
@@ -55,6 +55,9 @@ rdb_value_out(const struct entry *e, const struct collection_rules *rules, enum 
 	return (struct rdb_value_out){
 		.entry = e, .rules = rules, .type = rdb_value_type(e, version)};
 }
+/* Changes the type to a listpack if the value is a small hash, which saves the file's compressor
+ * or a stock server the conversion. The window must then have room for rdb_value_size_max(). */
+void rdb_value_prefer_listpack(struct rdb_value_out *out);
 /*
  * Writes as much of the value as fits, and returns true when it is complete. Otherwise call it
  * again after rdb_writer_window() has returned true.

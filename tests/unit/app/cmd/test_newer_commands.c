@@ -92,9 +92,9 @@ START_TEST(payloads_of_valkey_9_are_restored_and_told_to_replicas_as_older_ones)
 	feed_take(server);
 	ck_assert_str_eq(say_words(d, restore, 4), "+OK\r\n");
 	struct span fed = feed_take(server); /* RESTORE h 0 payload REPLACE ABSTTL */
-	const uint8_t *at = memmem(fed.at, fed.len, "$16\r\n", 5);
+	const uint8_t *at = memmem(fed.at, fed.len, "$25\r\n", 5);
 	ck_assert_ptr_nonnull(at);
-	ck_assert_int_eq(rdb_dump_open((struct span){at + 5, 16}, &told), DUMP_OK);
+	ck_assert_int_eq(rdb_dump_open((struct span){at + 5, 25}, &told), DUMP_OK);
 	ck_assert_uint_eq(told.version, 10);
 	ck_assert_str_eq(say(d, "HGET h f"), "$1\r\nv\r\n");
 	restore[1] = SPAN("t");

@@ -8,6 +8,7 @@
 
 #include "proto/rdb/intset.h"
 #include "proto/rdb/listpack.h"
+#include "proto/rdb/short_strings.h"
 #include "proto/rdb/ziplist.h"
 #include "proto/rdb/zipmap.h"
 
@@ -38,9 +39,15 @@ describe(const struct kind *kind, struct span blob, char text[TEXT_SIZE])
 		memcpy(copy, blob.at, blob.len);
 	blob.at = copy;
 	enum packed_status status = kind->check(blob, &count);
+	struct rdb_strings all;
+	bool is_read = kind == &listpack && listpack_read_all(blob, &all);
+	ck_assert(is_read == (kind == &listpack && status == PACKED_OK &&
+			      listpack_announced(blob) <= RDB_STRINGS_MAX));
+	ck_assert(!is_read || all.count == count);
 	while (status == PACKED_OK && kind->next(blob, &at, &entry)) {
 		char digits[NUMBER_SIZE_MAX];
 		struct span s = packed_text(&entry, digits);
+		ck_assert(!is_read || span_equal(s, all.at[seen]));
 		const char *quote = entry.is_integer ? "" : "'";
 		if (len + 64 < TEXT_SIZE && s.len > 40)
 			len += (size_t)snprintf(text + len, TEXT_SIZE - len, "(%zu) ", s.len);
@@ -267,10 +274,26 @@ START_TEST(a_flipped_bit_is_refused_or_makes_another_blob_as_good)
 }
 END_TEST
 
+START_TEST(a_listpack_with_more_elements_than_it_announces_is_not_read)
+{
+	uint8_t blob[LISTPACK_HEAD_SIZE + 2 * (RDB_STRINGS_MAX + 2) + 1];
+	struct rdb_strings *all = malloc(sizeof(*all));
+	size_t len = LISTPACK_HEAD_SIZE;
+	for (unsigned count = 1; count <= RDB_STRINGS_MAX + 2; count++) {
+		len += listpack_put_integer(blob + len, 7);
+		listpack_seal(blob, len + 1, count < RDB_STRINGS_MAX ? count : RDB_STRINGS_MAX);
+		ck_assert(listpack_read_all((struct span){blob, len + 1}, all) ==
+			  (count <= RDB_STRINGS_MAX));
+	}
+	free(all);
+}
+END_TEST
+
 int
 main(void)
 {
 	return RUN_CASES("packed", entries_of_every_form, what_is_wrong_has_a_name,
 			 every_truncation_is_refused,
+			 a_listpack_with_more_elements_than_it_announces_is_not_read,
 			 a_flipped_bit_is_refused_or_makes_another_blob_as_good);
 }

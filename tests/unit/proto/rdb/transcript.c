@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "proto/rdb/short_strings.h"
+#include "proto/rdb/skim.h"
 
 #define ROOMS_MAX 1024
 
@@ -143,7 +144,18 @@ transcript_run(struct transcript *t, struct rdb_reader *r, struct span *in)
 	rdb_read_strings(r, in, SIZE_MAX, &run);
 	for (uint32_t i = 0; i < run.count; i++) {
 		struct rdb_reader as_event = {.item.bytes = run.at[i]};
-		transcript_event(t, &as_event, RDB_STRING);
+		bool is_score = r->item.type == RDB_TYPE_ZSET && i % 2 == 1;
+		as_event.item.score = is_score ? rdb_score_of(run.at[i]) : 0;
+		transcript_event(t, &as_event, is_score ? RDB_SCORE : RDB_STRING);
+	}
+	struct span rest = rdb_records_in(r, *in);
+	while (rest.len > 0 && rdb_take_record(r, &rest)) {
+		struct span record = {in->at, (size_t)(rest.at - in->at)};
+		transcript_event(t, r, RDB_KEY);
+		transcript_event(t, r, RDB_STRING);
+		transcript_event(t, r, RDB_VALUE_END);
+		rdb_reader_pass(r, record);
+		*in = (struct span){rest.at, in->len - record.len};
 	}
 }
 

@@ -101,6 +101,28 @@ START_TEST(pieces_of_any_size_are_the_whole)
 }
 END_TEST
 
+/* Valkey 9.1's DUMP of the hash, with rdbcompression no. */
+START_TEST(a_small_hash_becomes_the_listpack_of_a_stock_server)
+{
+	static const struct span want =
+		SPAN("\020\052\052\000\000\000\006\000\205field\006\205value\006\001\001\361x\354"
+		     "\003\203\060\060\067\004\364\377\377\377\377\377\377\377\177\011\377");
+	struct server_fixture *d = server_fixture_open(1);
+	uint8_t *got = malloc(WHOLE_MAX);
+	struct rdb_writer w;
+	say(d, "HSET hash field value 1 -5000 007 9223372036854775807");
+	const struct entry *e = entry_of(d, "hash");
+	struct rdb_value_out out = rdb_value_out(e, NULL, RDB_VERSION_WRITTEN);
+	rdb_value_prefer_listpack(&out);
+	rdb_writer_init(&w, &(struct rdb_writer_options){0});
+	ck_assert(rdb_writer_window(&w, got, rdb_value_size_max(e, SIZE_MAX)) &&
+		  rdb_write_type(&w, out.type) && rdb_value_write(&w, &out));
+	ck_assert(span_equal((struct span){got, rdb_writer_take(&w)}, want));
+	free(got);
+	server_fixture_close(d);
+}
+END_TEST
+
 /* ---- files of stock nodes ---- */
 
 static uint64_t
@@ -226,6 +248,7 @@ int
 main(void)
 {
 	return RUN_CASES("rdb_value", pieces_of_any_size_are_the_whole,
+			 a_small_hash_becomes_the_listpack_of_a_stock_server,
 			 values_of_stock_files_have_their_digests,
 			 a_bad_value_is_told_from_a_lack_of_memory);
 }
