@@ -28,6 +28,7 @@ def test_a_folder_goes_to_a_stock_server_and_back(tmp_path, version, preamble):
         with client.client() as replica:  # from now on the files have position marks
             replica.connection.send_command("SYNC")
             wait_until(lambda: client.info("stats")["sync_full"], "a full sync")
+            replica.connection.disconnect()  # or the pool would give it to the next command
         wait_until(lambda: not aof.persistence(client)["rdb_bgsave_in_progress"], "it has ended")
         ours = fill(client, 1)
         node.kill(signal.SIGTERM)
