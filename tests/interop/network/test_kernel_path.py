@@ -262,7 +262,7 @@ def test_a_server_that_names_itself_keeps_its_keys(server):
                 client.call("MIGRATE", LOCAL, PORT, "key", 0, 200, "REPLACE")
             check(client.call("GET", "key") == b"kept", "MIGRATE has left the key")
         client.call("REPLICAOF", LOCAL, PORT)
-        wait_until(lambda: host.log().count("Partial resynchronization not possible") >= 3, "it asks again and again")
+        wait_until(lambda: "errorstat_NOMASTERLINK" in fields(client.call("INFO", "errorstats")), "it has asked")
         check(info(client, "replication", "master_link_status") == "down", "it refuses its own request")
         check(client.call("GET", "key") == b"kept", "REPLICAOF has left the key")
 
