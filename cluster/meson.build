@@ -24,6 +24,7 @@ cluster_sources = files(
   'names.c',
   'node_line.c',
   'nodes_file.c',
+  'notice.c',
   'outsider.c',
   'persist.c',
   'quick.c',

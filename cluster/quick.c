@@ -89,8 +89,7 @@ void
 quick_on_notice(struct cluster *c, const struct notice *notice, struct effects *out)
 {
 	struct node *primary = primary_of(c);
-	if (primary == NULL || !primary->has_token ||
-	    memcmp(primary->token.bytes, notice->token.bytes, NOTICE_TOKEN_LEN) != 0)
+	if (primary == NULL || !primary->has_token || !notice_is_signed_by(notice, &primary->token))
 		return;
 	primary->has_token = false; /* the notice comes many times */
 	c->quick.ended_history = notice->history;

@@ -64,7 +64,7 @@ void quick_on_message(struct cluster *c, uint32_t sender, const struct bus_modul
 		      struct effects *out);
 /* The node has connected anew, and may be another process. It repeats its token. */
 void quick_on_new_link(struct cluster *c, uint32_t node);
-/* Handles CLUSTER_NOTICE. One that lacks the token of our primary is ignored. */
+/* Handles CLUSTER_NOTICE. One that is not signed with our primary's token is ignored. */
 void quick_on_notice(struct cluster *c, const struct notice *notice, struct effects *out);
 /* A quorum has confirmed that our primary is silent since heard_ms. We must have reached offset. */
 void quick_on_silence(struct cluster *c, uint64_t heard_ms, uint64_t offset, struct effects *out);

@@ -169,7 +169,8 @@ aftermath_reset_peers(struct aftermath *a)
 	if (a->stack != NULL)
 		remains_follow(&a->remains, a->stack);
 	if (a->repl != NULL && a->repl->role == REPL_PRIMARY) {
-		struct notice notice = {a->token, repl_id_digest(a->repl), acknowledged_offset(a)};
+		struct notice notice =
+			notice_sign(&a->token, repl_id_digest(a->repl), acknowledged_offset(a));
 		notice_encode(&notice, a->remains.notice);
 		a->remains.notice_port = a->bus_port;
 	}

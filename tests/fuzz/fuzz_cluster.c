@@ -30,6 +30,7 @@
 #include "cluster/nodes_file.h"
 #include "cluster/view.h"
 #include "proto/base/assert.h"
+#include "proto/base/bytes.h"
 #include "proto/bus/codec.h"
 #include "proto/resp/writer.h"
 #include "tests/fuzz/target.h"
@@ -260,10 +261,10 @@ step_module(struct run *run)
 static void
 step_notice(struct run *run)
 {
-	struct notice notice;
-	memset(notice.token.bytes, (int)(take(run) % SENDERS), NOTICE_TOKEN_LEN);
-	notice.history = take(run) % 4;
-	notice.offset = take(run) * 5ull;
+	struct notice_token token;
+	memset(token.bytes, (int)(take(run) % SENDERS), NOTICE_TOKEN_LEN);
+	uint64_t history = take(run) % 4;
+	struct notice notice = notice_sign(&token, history, take(run) * 5ull);
 	step(run, &(struct cluster_event){.kind = CLUSTER_NOTICE, .notice = &notice});
 }
 

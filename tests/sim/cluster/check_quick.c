@@ -1,5 +1,6 @@
 /* tests/sim/cluster/check_quick.c - K14 to K17: the evidence for a quick election, what it leaves
  * behind, and the primary that it replaces (RULES.md Q2 to Q4, Q8). */
+#include "proto/base/bytes.h"
 #include "tests/sim/cluster/check.h"
 
 struct life { /* of one host's process; times are the world's, 0: never */

@@ -1,6 +1,7 @@
 /* tests/sim/cluster/keeper.c - see keeper.h. */
 #include "tests/sim/cluster/keeper.h"
 
+#include "proto/base/bytes.h"
 #include "tests/sim/cluster/check.h"
 #include "tests/sim/cluster/say.h"
 
@@ -47,7 +48,8 @@ keeper_on_crash(struct world *w, struct host *h)
 		repl_update(w, h);
 	if (!fails(w))
 		repl_flush(w, h);
-	struct notice notice = {h->config.token, h->repl.copy.history, h->repl.copy.end};
+	struct notice notice =
+		notice_sign(&h->config.token, h->repl.copy.history, h->repl.copy.end);
 	for (uint32_t i = 0; i < w->host_count; i++)
 		if (i != h->index && !net_blocked(w, h->index, i) && !fails(w))
 			post(w, h->index, &w->hosts[i], &notice);
@@ -59,8 +61,9 @@ keeper_forge(struct world *w, struct host *h)
 	if (!host_running(h) || h->repl.primary == HOST_NONE)
 		return;
 	say(w, h, "gets resets from a firewall");
-	struct notice notice = {w->hosts[h->repl.primary].config.token, h->repl.copy.history, 0};
-	notice.token.bytes[prng_below(&w->fault_prng, NOTICE_TOKEN_LEN)] ^= 0x80;
+	struct notice notice =
+		notice_sign(&w->hosts[h->repl.primary].config.token, h->repl.copy.history, 0);
+	notice.signature[prng_below(&w->fault_prng, NOTICE_SIGNATURE_LEN)] ^= 0x80;
 	post(w, HOST_NONE, h, &notice);
 	for (unsigned i = 0; i < FORGED_RESETS && host_running(h); i++)
 		(void)net_break_one(w, h, false);

@@ -7,7 +7,7 @@
 struct notice_token keeper_token(const struct host *h);
 /* Sends the notices of a process that is being killed, whatever its role. */
 void keeper_on_crash(struct world *w, struct host *h);
-/* Fault: a firewall resets links of the host, with a payload that is right except for the token. */
+/* Fault: a firewall resets links of the host, with a notice whose signature is wrong. */
 void keeper_forge(struct world *w, struct host *h);
 /* Handles EVENT_NOTICE: frame is the notice, and number the host that has sent it. */
 void keeper_deliver(struct world *w, struct host *h, const struct event *event);

@@ -1,6 +1,7 @@
 /* tests/unit/cluster/node_fixture_quick.h - the node of node_fixture.h among peers that have
  * cluster-quick-election, and our own MODULE messages. */
 #pragma once
+#include "proto/base/bytes.h"
 #include "tests/unit/cluster/node_fixture_ask.h"
 
 /* Switches the directive on here and at all peers, whose links have carried a PONG. The node

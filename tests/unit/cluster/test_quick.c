@@ -8,7 +8,12 @@
 #define HISTORY 7
 #define OFFSET  100 /* of every node in the fixture */
 
-static const struct notice crash = {{"the first token"}, HISTORY, OFFSET};
+struct crash { /* what a keeper knows */
+	struct notice_token token;
+	uint64_t history, offset;
+};
+
+static const struct crash crash = {{"the first token"}, HISTORY, OFFSET};
 
 struct shard { /* we replicate b, and have its token; c and d vote */
 	struct node_fixture *h;
@@ -42,9 +47,15 @@ shard_new(char sibling)
 }
 
 static void
-notify(struct shard *s, struct notice notice)
+deliver_notice(struct shard *s, struct notice notice)
 {
 	node_fixture_step(s->h, &(struct cluster_event){.kind = CLUSTER_NOTICE, .notice = &notice});
+}
+
+static void
+notify(struct shard *s, struct crash of)
+{
+	deliver_notice(s, notice_sign(&of.token, of.history, of.offset));
 }
 
 static bool
@@ -132,7 +143,7 @@ END_TEST
 
 START_TEST(a_notice_needs_the_token_of_the_current_process)
 {
-	struct notice other = {{"a further token"}, HISTORY, OFFSET};
+	struct crash other = {{"a further token"}, HISTORY, OFFSET};
 	struct shard s = shard_new(0);
 	notify(&s, other);
 	give_token(&s, &other.token);
@@ -145,6 +156,26 @@ START_TEST(a_notice_needs_the_token_of_the_current_process)
 	notify(&s, other);
 	notify(&s, other);
 	ck_assert_uint_eq(s.h->c->counters.traced[TRACE_CRASH_NOTICED], 1);
+	node_fixture_free(s.h);
+}
+END_TEST
+
+START_TEST(a_notice_hides_the_token_and_cannot_be_altered)
+{
+	struct shard s = shard_new(0);
+	struct notice notice = notice_sign(&crash.token, HISTORY, OFFSET + 1);
+	uint8_t bytes[NOTICE_LEN];
+	ck_assert_mem_ne(notice.signature, crash.token.bytes, NOTICE_TOKEN_LEN);
+	for (unsigned bit = 0; bit < 8 * NOTICE_LEN; bit++) {
+		notice_encode(&notice, bytes);
+		bytes[bit / 8] ^= (uint8_t)(1u << bit % 8);
+		deliver_notice(&s, notice_decode(bytes));
+	}
+	ck_assert_uint_eq(s.h->c->counters.traced[TRACE_CRASH_NOTICED], 0);
+	notice_encode(&notice, bytes);
+	deliver_notice(&s, notice_decode(bytes));
+	ck_assert_uint_eq(s.h->c->counters.traced[TRACE_CRASH_NOTICED], 1);
+	ck_assert(!asks(&s));
 	node_fixture_free(s.h);
 }
 END_TEST
@@ -310,7 +341,7 @@ START_TEST(a_notice_may_show_that_a_standing_replica_is_behind)
 {
 	struct shard s = shard_new(0);
 	suspect_and_confirm(&s);
-	notify(&s, (struct notice){crash.token, HISTORY, OFFSET + 1});
+	notify(&s, (struct crash){crash.token, HISTORY, OFFSET + 1});
 	ck_assert_int_eq(ended(&s), QUICK_BEHIND);
 	ck_assert_int_eq(s.h->c->election.state, ELECTION_IDLE);
 	node_fixture_free(s.h);
@@ -383,6 +414,7 @@ main(void)
 {
 	return RUN_CASES("cluster_quick", only_replicas_get_the_token_and_again_in_time,
 			 a_notice_wins_at_once_and_fail_follows_the_saved_claim,
+			 a_notice_hides_the_token_and_cannot_be_altered,
 			 a_notice_needs_the_token_of_the_current_process,
 			 the_directive_must_be_on_at_both_nodes,
 			 a_notice_of_another_history_starts_nothing,
