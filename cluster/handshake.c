@@ -53,6 +53,7 @@ begin(struct cluster *c, const char *ip, const struct bus_head *address, uint16_
 	n->port = address->port;
 	n->pport = address->pport;
 	n->cport = address->cport;
+	c->version++; /* CLUSTER NODES shows it at once */
 	return MEET_STARTED;
 }
 
