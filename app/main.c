@@ -126,7 +126,7 @@ start_device(const struct config *config, const struct port_device *device,
 {
 	uint16_t ports[CONFIG_PORTS_MAX];
 	const struct xdp_settings shared = {device->interface, config->networks, config->xdp_mode,
-					    ports};
+					    ports, config_bus_port(config)};
 	if (config->interface[0] == '\0')
 		return port_start(port, device->id, plan, CHUNK_PRIVATE_SIZE, error);
 	config_listening_ports(config, config_bus_port(config), plan->data_lcores, ports);

@@ -154,6 +154,7 @@ enum cluster_event_kind {
 struct cluster_event {
 	enum cluster_event_kind kind;
 	bus_link link;
+	bool by_fin; /* CLUSTER_LINK_DOWN: the peer has closed it, and has not reset it */
 	uint64_t number;
 	const struct bus_msg *msg;
 	const char *ip, *own_ip; /* text, NUL-terminated; NULL: unknown */

@@ -221,6 +221,16 @@ detector_disarm(struct cluster *c)
 	c->detector.suspicion.term = c->detector.suspicion.asked_ms = 0;
 }
 
+/* A node that stops as asked resets its links. A FIN may come from the kernel of one that has died
+ * with its keeper. That is a silence, even if connections are then refused. */
+void
+detector_on_link_down(struct cluster *c, bool by_fin)
+{
+	c->detector.suspicion.has_seen_fin |= by_fin;
+	if (!c->detector.suspicion.has_seen_fin)
+		detector_disarm(c);
+}
+
 /* The stream up to a beat's offset may still be in the primary, so the one before counts. */
 static void
 arm(struct cluster *c, const struct beat *beat, uint64_t offset)
@@ -235,6 +245,7 @@ arm(struct cluster *c, const struct beat *beat, uint64_t offset)
 	s->timeout_ms = beat->timeout_ms;
 	s->heard_ms = c->now_ms;
 	s->asked_ms = 0;
+	s->has_seen_fin = false;
 }
 
 /* An ECHO of a term tells the primary that we have not replaced it, and no longer try to. */

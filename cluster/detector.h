@@ -72,6 +72,7 @@ struct suspicion {     /* a replica's, of its primary */
 	uint64_t offsets[2]; /* the primary's, at the last beat and the one before */
 	uint64_t asked_ms;   /* when we asked the voters; 0: we do not suspect */
 	struct voter_set confirmed;
+	bool has_seen_fin; /* since the last beat */
 };
 
 struct testimony {            /* a voter's, about one replica; part of struct node */
@@ -100,8 +101,10 @@ bool detector_takes(const struct bus_msg *msg);
 /* Handles such a message of a known node. */
 void detector_on_message(struct cluster *c, uint32_t sender, const struct bus_msg *msg,
 			 struct effects *out);
-/* This replica suspects nothing until the next beat: its primary has ended or closed a link. */
+/* This replica suspects nothing until the next beat: its primary has ended or reset a link. */
 void detector_disarm(struct cluster *c);
+/* A link to our primary has ended, or could not be opened. */
+void detector_on_link_down(struct cluster *c, bool by_fin);
 /* Drops what is known of a node that leaves the view. */
 void detector_forget(struct cluster *c, uint32_t node);
 /* Does what is due, and sets next_at_ms and acknowledges_until_ms. */

@@ -383,7 +383,7 @@ on_light(struct cluster *c, const struct cluster_event *event, struct effects *o
 	uint32_t node = view_by_link(c, event->link);
 	if (node == NODE_NONE || node_has(&c->nodes[node], NODE_HANDSHAKE)) {
 		emit_close(out, event->link);
-		link_on_down(c, event->link);
+		link_on_down(c, event->link, false);
 		refuse(c, out, NODE_NONE, MESSAGE_LIGHT_UNBOUND);
 		return;
 	}
@@ -407,7 +407,7 @@ is_filtered(struct cluster *c, const struct cluster_event *event, struct effects
 		return false;
 	if (c->debug.close_on_drop) {
 		emit_close(out, event->link);
-		link_on_down(c, event->link);
+		link_on_down(c, event->link, false);
 	}
 	return true;
 }
@@ -488,7 +488,7 @@ cluster_step(struct cluster *c, const struct cluster_event *event,
 		link_on_up(c, event->link, event->ip, out);
 		break;
 	case CLUSTER_LINK_DOWN:
-		link_on_down(c, event->link);
+		link_on_down(c, event->link, event->by_fin);
 		break;
 	case CLUSTER_LINK_ACCEPTED: /* the first frame will tell its node (RULES.md A5) */
 		break;

@@ -60,7 +60,7 @@ INCLUDES = {
     "app/net/": PROTO + ("app/store/",),
     "app/kernel/": PROTO + ("app/store/allocator.h", "app/env/", "app/net/"),
     "app/tls/": PROTO + ("app/store/allocator.h", "app/config/tls_values.h", "app/env/", "app/net/"),
-    "app/control/": PROTO + ("cluster/", "app/store/", "app/config/", "app/server/", "app/cmd/", "app/net/", "app/env/"),
+    "app/control/": PROTO + ("cluster/", "app/store/", "app/config/", "app/server/", "app/cmd/", "app/net/", "app/env/", "app/kernel/tcp_socket.h"),
     "app/ipc/": PROTO + ("app/store/allocator.h", "app/env/"),
     "app/client/": PROTO + ("app/store/", "app/config/", "app/server/", "app/cmd/", "app/net/", "app/env/resolver.h", "app/ipc/"),
     "app/persist/": PROTO + ("app/store/", "app/config/", "app/server/", "app/cmd/", "app/env/", "app/ipc/"),

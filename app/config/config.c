@@ -358,18 +358,17 @@ config_is_protected(const struct config *config)
 	return config->protected_mode && !config_has_password(config);
 }
 
-static bool
-protected_mode_is_given(const struct config *config)
+bool
+config_is_given(const struct config *config, const char *name)
 {
 	unsigned alias;
-	return config->entries[config_row_of(SPAN("protected-mode"), &alias) - config_table]
-		.written;
+	return config->entries[config_row_of(span_of(name), &alias) - config_table].written;
 }
 
 void
 config_protect_by_default(struct config *config)
 {
-	config->protected_mode |= !protected_mode_is_given(config);
+	config->protected_mode |= !config_is_given(config, "protected-mode");
 }
 
 struct config_place
@@ -380,7 +379,7 @@ config_place_of(const struct config *config, const char *name)
 }
 
 /* These warnings say whom the configuration as a whole admits. */
-enum { WARN_PROTECTED, WARN_OPEN, WARN_OPEN_BUS, WARNINGS };
+enum { WARN_PROTECTED, WARN_OPEN, WARNINGS };
 
 static bool
 warn_of_clients(const struct config *config, size_t which, char *text, size_t size)
@@ -392,20 +391,11 @@ warn_of_clients(const struct config *config, size_t which, char *text, size_t si
 			 "Set requirepass or 'protected-mode no'");
 		return config_is_protected(config);
 	}
-	if (which == WARN_OPEN_BUS) {
-		snprintf(text, size,
-			 "the cluster bus bypasses this machine's firewall and has no password, so "
-			 "any machine that reaches port %u can join the cluster and take it over. "
-			 "Set 'tls-cluster yes', or filter that port in the network",
-			 config_bus_port(config));
-		return config->interface[0] != '\0' && config->cluster_enabled &&
-		       !config->tls_cluster;
-	}
 	snprintf(text, size,
 		 "no password is set, so any client that can reach this node is accepted. Set "
 		 "requirepass, or set 'protected-mode no' if this is intended");
 	return !config->protected_mode && !config_has_password(config) &&
-	       !protected_mode_is_given(config);
+	       !config_is_given(config, "protected-mode");
 }
 
 size_t

@@ -63,6 +63,8 @@ void config_protect_by_default(struct config *config);
 bool config_is_protected(const struct config *config);
 /* Returns where a known directive was written last. */
 struct config_place config_place_of(const struct config *config, const char *name);
+/* Returns whether a file or the command line has the directive. */
+bool config_is_given(const struct config *config, const char *name);
 /* Returns whether text can be a host name or an address. */
 bool config_is_host(struct span text);
 /* Returns how many databases the node has in its mode. */

@@ -29,9 +29,9 @@ struct link {
 	struct conn *conn;     /* NULL: the host is being resolved, or the attempt failed */
 	char host[BUS_IP_LEN]; /* outbound: an address or a name, as the peer announces it */
 	uint16_t port;
-	bool resolves; /* it is in bus->resolving */
-	char ip[ADDRESS_TEXT_MAX];
-	enum address_family family;
+	bool has_fin;                                        /* the peer has closed it */
+	bool resolves;                                       /* it is in bus->resolving */
+	char ip[ADDRESS_TEXT_MAX], own_ip[ADDRESS_TEXT_MAX]; /* empty until the link is open */
 	uint64_t created_us;
 	uint8_t *partial; /* the incomplete frame */
 	uint32_t partial_len, partial_size;
@@ -59,7 +59,6 @@ struct bus {
 	struct link_list free, failed, closed, publishing; /* publishing: messages wait */
 	struct link_list resolving;
 	uint64_t resolve_at_us, unresolved_log_at_us;
-	char own_ip[ADDRESS_FAMILIES][ADDRESS_TEXT_MAX];
 	struct frames frames;
 	const struct bus_msg *encoded; /* the message whose encoding is in frame */
 	struct frame *frame;
@@ -102,8 +101,7 @@ bus_create(const struct bus_options *options)
 	bus->of = *options;
 	bus->places = places;
 	bus->next_accepted = 1;
-	for (unsigned family = 0; family < ADDRESS_FAMILIES; family++)
-		address_text(options->networks.of[family].own, bus->own_ip[family]);
+	stack_prefer_kernel(options->stack);
 	STAILQ_INIT(&bus->free);
 	STAILQ_INIT(&bus->failed);
 	STAILQ_INIT(&bus->closed);
@@ -159,14 +157,15 @@ set_state(struct link *link, enum link_state state)
 }
 
 static void
-set_peer(struct link *link, struct address address)
+set_open(struct link *link)
 {
-	address_text(address, link->ip);
-	link->family = address_family(address);
+	set_state(link, LINK_OPEN);
+	address_text(conn_head(link->conn)->remote_address, link->ip);
+	address_text(conn_local_address(link->conn), link->own_ip);
 }
 
 static struct link *
-link_new(struct bus *bus, bus_link id, struct address address)
+link_new(struct bus *bus, bus_link id)
 {
 	struct link *link = STAILQ_FIRST(&bus->free);
 	if (link == NULL)
@@ -175,7 +174,6 @@ link_new(struct bus *bus, bus_link id, struct address address)
 		return NULL;
 	STAILQ_REMOVE_HEAD(&bus->free, next);
 	*link = (struct link){.id = id, .created_us = bus->now_us};
-	set_peer(link, address);
 	outbox_init(&link->messages);
 	counter_add(&bus->counters.links, 1);
 	return link;
@@ -236,8 +234,9 @@ report(struct bus *bus, const struct link *link, enum cluster_event_kind kind)
 {
 	struct cluster_event event = {.kind = kind,
 				      .link = link->id,
+				      .by_fin = link->has_fin,
 				      .ip = link->ip,
-				      .own_ip = bus->own_ip[link->family]};
+				      .own_ip = link->own_ip};
 	if (kind == CLUSTER_LINK_UP)
 		event.ip = event.own_ip;
 	if (kind == CLUSTER_MESSAGE)
@@ -435,7 +434,7 @@ accept_link(struct bus *bus, struct conn *conn)
 	struct link *link = NULL;
 	conn_head(conn)->user = NULL;
 	if (bus->accepted_now < bus->places / 2)
-		link = link_new(bus, bus->next_accepted, conn_head(conn)->remote_address);
+		link = link_new(bus, bus->next_accepted);
 	if (link == NULL) {
 		counter_add(&bus->counters.refused_full, 1);
 		evict_unknown_link(bus);
@@ -446,7 +445,7 @@ accept_link(struct bus *bus, struct conn *conn)
 	bus->next_accepted += 2;
 	bus->accepted_now++;
 	link->conn = conn;
-	set_state(link, LINK_OPEN);
+	set_open(link);
 	conn_head(conn)->user = link;
 	counter_add(&bus->counters.accepted, 1);
 	report(bus, link, CLUSTER_LINK_ACCEPTED);
@@ -470,12 +469,13 @@ ready_conn(struct bus *bus, struct conn *conn)
 		return;
 	}
 	if ((events & CONN_CONNECTED) && link->state == LINK_CONNECTING) {
-		set_state(link, LINK_OPEN);
+		set_open(link);
 		counter_add(&bus->counters.connected, 1);
 		report(bus, link, CLUSTER_LINK_UP);
 	}
 	if (events & CONN_READABLE)
 		read_link(bus, link);
+	link->has_fin |= (events & CONN_PEER_DONE) != 0;
 	if (events & (CONN_PEER_DONE | CONN_END))
 		link_fail(bus, link, BUS_END_PEER);
 }
@@ -518,7 +518,6 @@ dial(struct bus *bus, struct link *link)
 		STAILQ_INSERT_TAIL(&bus->resolving, link, next_resolving);
 		return;
 	}
-	set_peer(link, address);
 	if (result == RESOLVE_DONE)
 		link->conn = stack_connect(bus->of.stack, address, link->port, link, bus->now_us);
 	else
@@ -580,7 +579,7 @@ void
 bus_connect(struct bus *bus, bus_link id, const char *ip, uint16_t port, uint64_t now_us)
 {
 	bus->now_us = now_us;
-	struct link *link = link_new(bus, id, ADDRESS_NONE);
+	struct link *link = link_new(bus, id);
 	ASSERT((id & 1) == 0);
 	if (link == NULL) {
 		counter_add(&bus->counters.ended[BUS_END_NO_ROUTE], 1);
@@ -620,6 +619,14 @@ bus_link_facts(void *bus_owner, bus_link id, struct link_facts *out)
 				   .buffer_allocated =
 					   conn_queue_memory(link->conn) + link->messages.bytes};
 	return true;
+}
+
+struct address
+bus_peer(struct bus *bus, bus_link id)
+{
+	const struct link *link = link_find(bus, id);
+	return link != NULL && link->state == LINK_OPEN ? conn_head(link->conn)->remote_address
+							: ADDRESS_NONE;
 }
 
 static bool

@@ -1,5 +1,6 @@
 /* app/control/bus.h - the links of the cluster bus: TCP connections of the control lcore's stack,
- * used to send and receive whole frames.
+ * used to send and receive whole frames. On a shared interface they are all the kernel's, so that
+ * the machine's firewall applies.
  *
  *     stack --> bus_ready() --> on_event(LINK_ACCEPTED, LINK_UP, MESSAGE, LINK_DOWN)
  *     bus_connect(), bus_send(), bus_close() --> stack
@@ -24,7 +25,6 @@
 
 #include "app/net/stack.h"
 #include "cluster/cluster.h"
-#include "proto/base/networks.h"
 #include "proto/bus/codec.h"
 
 struct allocator;
@@ -73,7 +73,6 @@ struct bus_options {
 	unsigned number; /* number of the node in this process */
 	struct stack *stack;
 	struct allocator *allocator;
-	struct networks networks;
 	uint32_t nodes_max;   /* there is room for twice as many links in each direction */
 	const bool *uses_tls; /* read for each link that we open; NULL: never */
 	void (*on_event)(void *owner, const struct cluster_event *event);
@@ -99,6 +98,8 @@ void bus_close(struct bus *bus, bus_link link);
 /* Fills out what CLUSTER LINKS shows of a link; called through struct cluster_facts, so bus_owner
  * is a struct bus. False: there is no such connection. */
 bool bus_link_facts(void *bus_owner, bus_link link, struct link_facts *out);
+/* Returns the address at the other end of an open link, or else ADDRESS_NONE. */
+struct address bus_peer(struct bus *bus, bus_link link);
 /* Sends a heartbeat, a vote and so on. The frame is copied. If the link is not open, it is dropped
  * and counted. */
 void bus_send(struct bus *bus, bus_link link, struct span frame);

@@ -12,15 +12,18 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <unistd.h>
 
 #include <rte_errno.h>
 #include <rte_malloc.h>
 #include <rte_memzone.h>
 
 #include "app/control/cluster_node_state.h"
+#include "app/control/notice_socket.h"
 #include "app/control/publish.h"
 #include "app/env/clock.h"
 #include "app/env/log.h"
+#include "app/kernel/tcp_socket.h"
 #include "app/server/text.h"
 #include "cluster/persist.h"
 #include "proto/base/assert.h"
@@ -29,6 +32,7 @@
 
 #define MORE_MAX         64 /* steps for one event, if its effects need more room */
 #define REPORT_TRIES_MAX 1000
+#define NOTICES_MAX      64 /* in one turn */
 /* A data lcore counts as stalled after a tenth of cluster-node-timeout, within these bounds. */
 #define DATA_STALL_MS_MIN UINT64_C(50)
 #define DATA_STALL_MS_MAX UINT64_C(500)
@@ -368,10 +372,53 @@ set_time(struct cluster_node *node, uint64_t now_us)
 }
 
 static void
+close_notice_socket(struct cluster_node *node)
+{
+	if (node->notice_fd >= 0)
+		close(node->notice_fd);
+	node->notice_fd = -1;
+	node->notice_link = 0;
+}
+
+/* On a bus that the kernel carries, a replica listens for notices from the address of its last link
+ * to its primary. It goes on when that link has ended. */
+static void
+watch_primary(struct cluster_node *node)
+{
+	const struct cluster *c = node->cluster;
+	if (c->nodes[0].primary == NODE_NONE) {
+		close_notice_socket(node);
+		return;
+	}
+	bus_link link = c->nodes[c->nodes[0].primary].out;
+	struct address peer = link != node->notice_link ? bus_peer(node->bus, link) : ADDRESS_NONE;
+	if (address_is_none(peer))
+		return;
+	close_notice_socket(node);
+	node->notice_link = link;
+	node->notice_fd = notice_socket_open(peer);
+	int rc =
+		node->notice_fd < 0 ? node->notice_fd : idle_add_fd(node->of.idle, node->notice_fd);
+	if (rc < 0)
+		log_warning(
+			"Cannot open a raw socket for the notice of a crash: %s. A failover will "
+			"wait for cluster-node-timeout. Grant CAP_NET_RAW, or raise the open "
+			"file limit",
+			rte_strerror(-rc));
+}
+
+static bool
+next_notice(const struct cluster_node *node, uint8_t bytes[NOTICE_LEN])
+{
+	return node->notice_fd >= 0 ? notice_socket_take(node->notice_fd, bytes)
+				    : stack_take_notice(node->of.stack, bytes);
+}
+
+static void
 take_notices(struct cluster_node *node)
 {
 	uint8_t bytes[NOTICE_LEN];
-	while (stack_take_notice(node->of.stack, bytes)) {
+	for (unsigned i = 0; i < NOTICES_MAX && next_notice(node, bytes); i++) {
 		struct notice notice = notice_decode(bytes);
 		step(node, &(struct cluster_event){.kind = CLUSTER_NOTICE, .notice = &notice});
 	}
@@ -398,6 +445,8 @@ cluster_node_turn(struct cluster_node *node, uint64_t now_us)
 	node->link_was_up = link_up;
 	bus_ready(node->bus, now_us);
 	take_notices(node);
+	if (stack_has_kernel(node->of.stack))
+		watch_primary(node);
 	uint64_t number = save_turn(node);
 	if (number != 0)
 		persisted(node, number);
@@ -641,7 +690,6 @@ create_parts(struct cluster_node *node, char error[CLUSTER_NODE_ERROR_MAX])
 		.number = of->number,
 		.stack = of->stack,
 		.allocator = &node->allocator,
-		.networks = of->config->networks,
 		.nodes_max = nodes_max,
 		.uses_tls = &of->config->tls_cluster,
 		.on_event = on_link_event,
@@ -664,6 +712,20 @@ create_parts(struct cluster_node *node, char error[CLUSTER_NODE_ERROR_MAX])
 	return node->bus != NULL && create_slots(node, error) && save_open(node, error);
 }
 
+/* A container may get another address at each start. Redis would keep the one in nodes.conf until
+ * the next MEET, and send clients there. */
+static void
+forget_lost_address(struct cluster_node *node)
+{
+	struct node *me = view_myself(node->cluster);
+	struct address saved;
+	if (!node->of.learns_address || !address_parse(span_of(me->ip), &saved))
+		return;
+	union socket_address at = socket_address_of(saved, 0, 0);
+	if (!tcp_socket_can_bind(&at))
+		memset(me->ip, 0, sizeof(me->ip));
+}
+
 struct cluster_node *
 cluster_node_create(const struct cluster_node_options *options, char error[CLUSTER_NODE_ERROR_MAX])
 {
@@ -674,7 +736,7 @@ cluster_node_create(const struct cluster_node_options *options, char error[CLUST
 	}
 	node->of = *options;
 	set_time(node, options->now_us);
-	node->save.job.lock_fd = -1;
+	node->save.job.lock_fd = node->notice_fd = -1;
 	allocator_init_libc(&node->allocator);
 	deferred_effects_init(&node->deferred, &node->allocator);
 	replies_init(&node->replies, &node->allocator);
@@ -682,6 +744,7 @@ cluster_node_create(const struct cluster_node_options *options, char error[CLUST
 		cluster_node_destroy(node);
 		return NULL;
 	}
+	forget_lost_address(node);
 	atomic_store(&options->facts->undecided, node->cluster->restart.state != RESTART_DECIDED);
 	return node;
 }
@@ -692,6 +755,7 @@ cluster_node_destroy(struct cluster_node *node)
 	if (node == NULL)
 		return;
 	save_close(node);
+	close_notice_socket(node);
 	deferred_effects_close(&node->deferred);
 	replies_close(&node->replies);
 	bus_destroy(node->bus);

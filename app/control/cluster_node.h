@@ -85,6 +85,8 @@ struct cluster_node_options {
 	unsigned number; /* of the node in this process: 0, if it is the only one */
 	uint8_t data_lcores;
 	uint16_t bus_port;
+	/* The kernel chooses among the machine's addresses, so the bus shows ours (RULES.md A4). */
+	bool learns_address;
 	const struct config *config; /* read at every step */
 	const struct clock *clock;
 	struct stack *stack; /* listens on the bus port */

@@ -60,6 +60,8 @@ struct cluster_node {
 	const struct rte_memzone *slots_zone;
 	struct slot_table *slots;
 	struct bus *bus;
+	int notice_fd;        /* notice_socket.h; negative: none */
+	bus_link notice_link; /* whose peer it listens to */
 	struct disk *disk;
 	struct deferred deferred;
 	struct save save;

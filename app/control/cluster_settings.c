@@ -22,18 +22,19 @@ announced(uint16_t port, uint16_t otherwise)
 }
 
 static void
-announce(const struct config *config, uint16_t bus_port, struct cluster_config *out)
+announce(const struct cluster_node_options *of, struct cluster_config *out)
 {
+	const struct config *config = of->config;
 	uint16_t plain = announced(config->cluster_announce_port, config->port);
 	uint16_t tls = announced(config->cluster_announce_tls_port, config->tls_port);
 	out->tls_bus = config->tls_cluster;
 	out->port = config->tls_cluster ? tls : plain;
 	out->pport = config->tls_cluster ? plain : tls;
-	out->cport = announced(config->cluster_announce_bus_port, bus_port);
+	out->cport = announced(config->cluster_announce_bus_port, of->bus_port);
 	if (config->cluster_announce_ip[0] != '\0')
 		snprintf(out->ip, sizeof(out->ip), "%.*s", BUS_IP_LEN - 1,
 			 config->cluster_announce_ip);
-	else if (!networks_have_both(&config->networks)) /* with two, the bus shows which is used */
+	else if (!of->learns_address && !networks_have_both(&config->networks))
 		address_text(networks_main(&config->networks), out->ip);
 	snprintf(out->hostname, sizeof(out->hostname), "%s", config->cluster_announce_hostname);
 	snprintf(out->nodename, sizeof(out->nodename), "%s",
@@ -72,5 +73,5 @@ cluster_settings(const struct cluster_node_options *of, struct cluster_config *o
 	};
 	if (config->lcore_port != 0)
 		out->lcore_ports = (struct lcore_ports){config->lcore_port, of->data_lcores};
-	announce(config, of->bus_port, out);
+	announce(of, out);
 }

@@ -179,6 +179,12 @@ aftermath_reset_peers(struct aftermath *a)
 	return a->remains.notice_port != 0;
 }
 
+const uint8_t *
+aftermath_notice(const struct aftermath *a)
+{
+	return a->remains.notice_port != 0 ? a->remains.notice : NULL;
+}
+
 void
 aftermath_reset_clients(struct aftermath *a)
 {

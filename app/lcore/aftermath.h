@@ -6,6 +6,7 @@
  */
 #pragma once
 #include <stdbool.h>
+#include <stdint.h>
 
 struct aftermath;
 struct local_node;
@@ -19,8 +20,10 @@ void aftermath_forget_node(struct aftermath *a);
 void aftermath_free(struct aftermath *a);
 
 /* Call this first. It takes the port over, and resets the links to other nodes. Returns whether
- * they were sent the notice of a primary's crash (cluster/notice.h). */
+ * the node was a primary, so that there is a notice of its crash (cluster/notice.h). */
 bool aftermath_reset_peers(struct aftermath *a);
+/* Returns its NOTICE_LEN bytes after that call, or NULL if there is none. */
+const uint8_t *aftermath_notice(const struct aftermath *a);
 void aftermath_reset_clients(struct aftermath *a);
 /* Repeats both. A peer that sends nothing would never learn that its reset was lost. */
 void aftermath_reset_again(struct aftermath *a);

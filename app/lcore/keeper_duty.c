@@ -3,11 +3,13 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include <rte_eal.h>
 #include <rte_errno.h>
 
+#include "app/control/notice_socket.h"
 #include "app/env/log.h"
 #include "app/env/monotonic.h"
 #include "app/lcore/aftermath.h"
@@ -20,6 +22,20 @@
 #define REST_US     500
 #define SPARE_S     10 /* for the resets, and to close the port */
 
+/* Ends the links of a bus that the kernel carries. A socket that has sent the notice stays open,
+ * so that it can repeat it if the peer has not reacted. */
+static void
+reset_kernel_bus(const struct keeper_duty *duty)
+{
+	struct relay *bus = duty->relays[0];
+	const uint8_t *notice = aftermath_notice(duty->aftermath);
+	for (uint32_t i = 0; bus != NULL && i < bus->place_count; i++) {
+		int fd = bus->places[i].fd;
+		if (fd > 0 && (notice == NULL || !notice_socket_send(fd, notice)))
+			shutdown(fd, SHUT_RDWR);
+	}
+}
+
 /* The resets are repeated after intervals that double, as a kernel repeats its FIN. */
 static void
 refuse(const struct keeper_duty *duty)
@@ -27,6 +43,7 @@ refuse(const struct keeper_duty *duty)
 	uint64_t begun_ms = monotonic_ms(), again_ms = AGAIN_MS;
 	for (uint64_t ms = 0; ms < duty->timeout_ms; ms = monotonic_ms() - begun_ms) {
 		if (ms >= again_ms) {
+			reset_kernel_bus(duty);
 			aftermath_reset_again(duty->aftermath);
 			again_ms = 2 * ms + AGAIN_MS;
 		}
@@ -35,8 +52,8 @@ refuse(const struct keeper_duty *duty)
 	}
 }
 
-/* Closes the kernel's listeners, and its connections to other nodes. Returns whether there was
- * such a connection. */
+/* Closes the kernel's listeners, and ends its connections to other nodes. Returns whether one of
+ * them was for replication. */
 static bool
 close_kernel_peers(const struct keeper_duty *duty)
 {
@@ -45,8 +62,9 @@ close_kernel_peers(const struct keeper_duty *duty)
 		if (duty->relays[i] == NULL)
 			continue;
 		relay_close_listeners(duty->relays[i]);
-		had_peers |= relay_close_sockets(duty->relays[i], i > 0);
+		had_peers |= relay_close_sockets(duty->relays[i], true);
 	}
+	reset_kernel_bus(duty);
 	return had_peers;
 }
 
@@ -58,7 +76,7 @@ run(void *keeper_duty)
 	if (close_kernel_peers(duty) || had_peers)
 		usleep(ELECTION_US);
 	aftermath_reset_clients(duty->aftermath);
-	for (unsigned i = 0; i < MAIL_LCORES_MAX; i++)
+	for (unsigned i = 1; i < MAIL_LCORES_MAX; i++)
 		if (duty->relays[i] != NULL)
 			relay_close_sockets(duty->relays[i], false);
 	keeper_close_files(&duty->keeper);

@@ -432,6 +432,7 @@ create_cluster(struct local_node *node, char error[NODE_ERROR_MAX])
 		.number = node->port->id,
 		.data_lcores = (uint8_t)node->data_count,
 		.bus_port = node->wire.owners.bus_port,
+		.learns_address = node->port->xdp != NULL && !config_is_given(node->config, "ip"),
 		.config = node->config,
 		.clock = &node->clock,
 		.stack = node->control_stack,

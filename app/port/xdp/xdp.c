@@ -58,7 +58,8 @@ xdp_claim(struct xdp *xdp, const uint16_t *ports, char error[XDP_ERROR_MAX])
 	for (; *ports != 0; ports++) {
 		int rc = claims_add(&xdp->claims, *ports);
 		if (rc == 0) {
-			xdp_program_listen(&xdp->program, *ports);
+			if (*ports != xdp->bus_port)
+				xdp_program_listen(&xdp->program, *ports);
 			continue;
 		}
 		snprintf(error, XDP_ERROR_MAX, "interface %s: cannot use TCP port %u: %s: %s",
@@ -219,6 +220,7 @@ xdp_open(const struct xdp_settings *settings, const struct xdp_layout *layout,
 	}
 	xdp->interface = settings->interface;
 	xdp->layout = *layout;
+	xdp->bus_port = settings->bus_port;
 	xdp->rx_queues = settings->interface.rx_queues;
 	for (unsigned q = 0; q < XDP_PORT_QUEUES_MAX; q++)
 		xdp->queues[q] = (struct xdp_queue){.next = q, .epoll_fd = -1};

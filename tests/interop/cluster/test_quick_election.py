@@ -4,68 +4,9 @@ import signal
 
 import pytest
 
-from lab import Cluster, Connection, Down, Refusal, Wires, stays, wait_until
-from lab.background import Background
+from lab import Cluster, Connection, Refusal, Wires, stays, wait_until
+from lab.quick_election import KEY, NEVER, await_shard, crash_under_writes, form, role
 from lab.shared import Interfaces
-
-NEVER = ("--cluster-node-timeout", "600000", "--cluster-ping-interval", "200")
-KEY = "{b}n"  # of the first of three primaries
-
-
-class Counter(Background):
-    """Increments KEY at one node, until that has gone."""
-
-    def __init__(self, address):
-        super().__init__("counter")
-        self.connection = Connection(address, 20)
-        self.acknowledged = 0
-
-    def turn(self):
-        self.acknowledged = self.connection.call("INCR", KEY)
-
-    def hang_up(self):
-        self.connection.close()
-
-
-def role(lab, who):
-    return lab.ask(who, "ROLE")[0]
-
-
-def form(lab, primaries, replicas):
-    lab.create(*primaries)
-    primary = lab.cli(primaries[0], "CLUSTER", "MYID")
-    for replica in replicas:
-        for who in (*primaries, *replicas):
-            lab.cli(replica, "CLUSTER", "MEET", *map(str, lab.address(who)))
-    for replica in replicas:
-        wait_until(lambda: lab.cli(replica, "CLUSTER", "REPLICATE", primary) == "OK", "REPLICATE")
-    await_shard(lab, primaries[0], replicas, primaries[1:])
-
-
-def await_shard(lab, primary, replicas, voters):
-    primary_id = lab.cli(primary, "CLUSTER", "MYID")
-    for who in (primary, *replicas, *voters):
-        wait_until(lambda: len(lab.ask(who, "CLUSTER", "REPLICAS", primary_id)) == len(replicas),
-                   f"{who} knows the shard", tolerate=(Refusal,))
-    for replica in replicas:
-        wait_until(lambda: b"connected" in lab.ask(replica, "ROLE") and
-                   lab.counters(replica)["cluster_token_received"] > 0,
-                   f"{replica} follows {primary}, and has its token")
-
-
-def crash_under_writes(lab, primary, replicas):
-    """Returns the successor, which has every acknowledged write."""
-    counter = Counter(lab.address(primary))
-    counter.start()
-    wait_until(lambda: counter.acknowledged > 0, "writes are acknowledged")
-    lab.kill(primary)
-    counter.join(20)
-    assert isinstance(counter.error, Down) and "reset" in str(counter.error)
-    winner = wait_until(lambda: next((r for r in replicas if role(lab, r) == b"master"), None),
-                        "a replica is elected")
-    count = wait_until(lambda: lab.ask(winner, "INCR", KEY), "it serves", tolerate=(Refusal,))
-    assert count - counter.acknowledged in (1, 2)
-    return winner
 
 
 @pytest.mark.core

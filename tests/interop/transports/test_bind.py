@@ -47,7 +47,6 @@ def test_the_same_ports_are_open_as_with_valkey(words, tmp_path):
         assert open_ports(addresses, ports) == expected
         assert bool(expected) != (words == "127.0.0.1 -::1")
         assert ("XDP carries no client" in host.log()) == (not expected)
-        assert "the cluster bus bypasses this machine's firewall" in host.log()
 
 
 def meet(valkey, address):

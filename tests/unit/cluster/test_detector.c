@@ -232,6 +232,26 @@ START_TEST(no_suspicion_without_a_term_and_a_stream_or_after_a_closed_link)
 }
 END_TEST
 
+START_TEST(a_fin_is_a_silence_until_the_next_beat)
+{
+	for (int beats_again = 0; beats_again < 2; beats_again++) {
+		struct scene s = scene_new(REPLICA);
+		const struct node *primary = &s.h->c->nodes[s.p];
+		struct cluster_event down = {
+			.kind = CLUSTER_LINK_DOWN, .link = primary->out, .by_fin = true};
+		say(&s, s.p, MODULE_BEAT, of_term(TERM));
+		node_fixture_step(s.h, &down);
+		if (beats_again)
+			say(&s, s.p, MODULE_BEAT, of_term(TERM));
+		down = (struct cluster_event){.kind = CLUSTER_LINK_DOWN, .link = primary->in};
+		node_fixture_step(s.h, &down);
+		ck_assert_uint_eq(wait_for(&s, s.c, MODULE_SUSPECT),
+				  beats_again ? UINT64_MAX : SILENCE);
+		node_fixture_free(s.h);
+	}
+}
+END_TEST
+
 START_TEST(our_own_stall_is_no_silence)
 {
 	struct scene s = scene_new(REPLICA);
@@ -353,7 +373,8 @@ main(void)
 			 a_quorum_of_confirmations_starts_the_election,
 			 a_beat_or_the_window_closes_the_question,
 			 no_suspicion_without_a_term_and_a_stream_or_after_a_closed_link,
-			 our_own_stall_is_no_silence, only_our_primary_gets_the_echo_of_a_term,
+			 a_fin_is_a_silence_until_the_next_beat, our_own_stall_is_no_silence,
+			 only_our_primary_gets_the_echo_of_a_term,
 			 a_voter_confirms_after_an_unanswered_probe_and_stands_by_it,
 			 an_echo_or_an_agreement_during_the_probe_prevents_the_confirmation,
 			 an_agreement_covers_its_term_and_earlier_ones,

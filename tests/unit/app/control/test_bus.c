@@ -150,7 +150,6 @@ connected(void)
 	ck_assert(stack_listen(t.ours, PORT, NULL) && stack_listen(t.peers, PORT, NULL));
 	struct bus_options options = {.stack = t.ours,
 				      .allocator = &allocator,
-				      .networks.of[ADDRESS_IPV4].own = address_from_ipv4(OURS),
 				      .nodes_max = NODES,
 				      .on_event = on_event,
 				      .is_known = is_known};
