@@ -213,7 +213,7 @@ def test_tls_and_links_to_local_servers_use_the_kernel():
                 other.call("SET", "from-stock", value)
                 node.call("REPLICAOF", address, STOCK_PORT + shift)
                 wait_until(lambda: is_in_sync(node), f"the node follows {address}")
-                check(node.call("GET", "from-stock") == value, "it has the key")
+                wait_until(lambda: node.call("GET", "from-stock") == value, "it has the key")
                 check(f"laddr={endpoint((address, ''))}".encode() in node.call("CLIENT", "LIST", "TYPE", "master"), "laddr")
                 node.call("REPLICAOF", "NO", "ONE")
                 other.call("REPLICAOF", address, PORT + shift)
