@@ -718,8 +718,9 @@ static void
 forget_lost_address(struct cluster_node *node)
 {
 	struct node *me = view_myself(node->cluster);
+	struct span text = {(const uint8_t *)me->ip, strlen(me->ip)};
 	struct address saved;
-	if (!node->of.learns_address || !address_parse(span_of(me->ip), &saved))
+	if (!node->of.learns_address || !address_parse(text, &saved))
 		return;
 	union socket_address at = socket_address_of(saved, 0, 0);
 	if (!tcp_socket_can_bind(&at))
