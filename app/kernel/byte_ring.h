@@ -8,7 +8,8 @@
 #include <stdint.h>
 #include <sys/uio.h>
 
-#define BYTE_RING_SIZE (32u * 1024) /* a power of two */
+/* A power of two. Each time that a ring fills, one side has to wake the other. */
+#define BYTE_RING_SIZE (128u * 1024)
 
 struct byte_ring {
 	_Atomic uint32_t added, removed; /* bytes so far */
