@@ -125,10 +125,19 @@ start_device(const struct config *config, const struct port_device *device,
 	     const struct port_plan *plan, struct port *port, char error[ERROR_MAX])
 {
 	uint16_t ports[CONFIG_PORTS_MAX];
-	const struct xdp_settings shared = {device->interface, config->networks, config->xdp_mode,
-					    ports, config_bus_port(config)};
+	struct xdp_settings shared = {
+		.interface = device->interface,
+		.addresses.interface = device->interface.index,
+		.addresses.networks = config->networks,
+		.addresses.takes_late_addresses = !config_is_given(config, "ip"),
+		.mode = config->xdp_mode,
+		.ports = ports,
+		.bus_port = config_bus_port(config),
+	};
 	if (config->interface[0] == '\0')
 		return port_start(port, device->id, plan, CHUNK_PRIVATE_SIZE, error);
+	if (!bind_resolve(config->bind, &shared.addresses.bind, error, ERROR_MAX))
+		return -EINVAL;
 	config_listening_ports(config, config_bus_port(config), plan->data_lcores, ports);
 	return port_start_shared(port, &shared, plan, CHUNK_PRIVATE_SIZE, error);
 }

@@ -252,7 +252,7 @@ take_interface(struct config *config, struct config_files *files, char *error)
 	char reason[CONFIG_ERROR_MAX];
 	if (config->interface[0] == '\0')
 		return true;
-	config_protect_by_default(config); /* the machine's firewall does not protect us */
+	config_protect_by_default(config); /* the interface may face any network */
 	return interface_choose_addresses(config->interface, &files->bind, &config->networks,
 					  reason, sizeof(reason)) ||
 	       report(files, &(struct config_place){0, 0}, NULL, reason, error);

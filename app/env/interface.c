@@ -7,12 +7,15 @@
 #include <net/if.h>
 #include <net/if_arp.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include <rte_errno.h>
+
+#include "app/env/netlink.h"
 
 static bool
 ask_driver(int fd, struct ifreq request, void *command)
@@ -84,24 +87,28 @@ interface_find(const char *name, struct interface *interface)
 	return index != 0 ? interface_read(index, interface) : -ENODEV;
 }
 
-/* ---- addresses ---- */
-
-struct address
-interface_address_in(const struct netlink_message *message, unsigned index)
+uint16_t
+interface_ipv6_mtu(const struct interface *interface)
 {
-	struct ifaddrmsg header;
-	struct span attributes;
-	if (!netlink_split(message->body, &header, sizeof(header), &attributes) ||
-	    header.ifa_index != index)
-		return ADDRESS_NONE;
-	struct span local = netlink_attribute(attributes, IFA_LOCAL);
-	return netlink_address(local.len > 0 ? local : netlink_attribute(attributes, IFA_ADDRESS));
+	char text[64];
+	unsigned long mtu = 0;
+	snprintf(text, sizeof(text), "/proc/sys/net/ipv6/conf/%.15s/mtu", interface->name);
+	FILE *file = fopen(text, "re");
+	if (file == NULL)
+		return interface->mtu;
+	if (fgets(text, sizeof(text), file) != NULL)
+		mtu = strtoul(text, NULL, 10);
+	fclose(file);
+	return mtu != 0 && mtu < interface->mtu ? (uint16_t)mtu : interface->mtu;
 }
+
+/* ---- addresses ---- */
 
 struct choice {
 	unsigned index;
-	const struct networks *wanted;
-	const struct bind_list *bind;
+	const struct bind_list *bind; /* NULL: nothing is chosen */
+	const struct networks *own;
+	unsigned present; /* the families of own that the interface has */
 	struct networks found;
 	struct networks named; /* the first addresses that bind names */
 };
@@ -110,25 +117,29 @@ static void
 consider_address(void *owner, const struct netlink_message *message)
 {
 	/* IFA_F_TEMPORARY is also IFA_F_SECONDARY of IPv4. An address that is still tentative is
-	 * taken, because a service may start within a second of its interface. */
+	 * taken: no SYN reaches the node until the kernel uses it. */
 	const unsigned unfit = IFA_F_TEMPORARY | IFA_F_DEPRECATED | IFA_F_DADFAILED;
 	struct choice *choice = owner;
 	struct ifaddrmsg header;
-	struct address address = interface_address_in(message, choice->index);
-	struct network *found = &choice->found.of[address_family(address)];
-	struct network *named = &choice->named.of[address_family(address)];
+	struct span attributes;
+	if (!netlink_split(message->body, &header, sizeof(header), &attributes) ||
+	    header.ifa_index != choice->index)
+		return;
+	struct span local = netlink_attribute(attributes, IFA_LOCAL);
+	struct address address =
+		netlink_address(local.len > 0 ? local : netlink_attribute(attributes, IFA_ADDRESS));
+	enum address_family family = address_family(address);
+	const struct network network = {.own = address, .prefix = header.ifa_prefixlen};
 	if (!address_is_unicast(address))
 		return;
-	memcpy(&header, message->body.at, sizeof(header));
-	const struct network network = {.own = address, .prefix = header.ifa_prefixlen};
-	if (address_is_none(named->own) && bind_names(choice->bind, address) &&
-	    header.ifa_scope < RT_SCOPE_LINK)
-		*named = network;
-	bool fits = (header.ifa_flags & unfit) == 0 && header.ifa_scope < RT_SCOPE_LINK;
-	if (!address_is_none(networks_main(choice->wanted)))
-		fits = address_equal(address, networks_own(choice->wanted, address));
-	if (fits && address_is_none(found->own))
-		*found = network;
+	if (address_equal(address, choice->own->of[family].own))
+		choice->present |= 1u << family;
+	if (choice->bind == NULL || header.ifa_scope >= RT_SCOPE_LINK)
+		return;
+	if (!networks_have(&choice->named, family) && bind_names(choice->bind, address))
+		choice->named.of[family] = network;
+	if (!networks_have(&choice->found, family) && (header.ifa_flags & unfit) == 0)
+		choice->found.of[family] = network;
 }
 
 /* An IP version that bind omits keeps its address, for the connections that the node opens. */
@@ -141,55 +152,56 @@ prefer_bound(struct choice *choice)
 			choice->found.of[family] = choice->named.of[family];
 }
 
-static int
-read_addresses(struct choice *choice)
+int
+interface_follow_addresses(unsigned index, const struct bind_list *bind, struct networks *networks)
 {
 	const struct ifaddrmsg all = {.ifa_family = AF_UNSPEC};
-	const struct netlink_request request = {RTM_GETADDR, NLM_F_DUMP, &all, sizeof(all)};
-	int fd = netlink_open(0);
+	const struct netlink_request request = {.type = RTM_GETADDR,
+						.flags = NLM_F_DUMP,
+						.header = &all,
+						.header_size = sizeof(all)};
+	struct choice choice = {.index = index, .bind = bind, .own = networks};
+	int fd = netlink_open(NETLINK_ROUTE, 0);
 	if (fd < 0)
 		return fd;
-	int rc = netlink_ask(fd, &request, consider_address, choice);
+	int rc = netlink_ask(fd, &request, consider_address, &choice);
 	close(fd);
-	return rc;
+	if (rc < 0)
+		return rc;
+	if (bind != NULL)
+		prefer_bound(&choice);
+	for (unsigned family = 0; family < ADDRESS_FAMILIES; family++) {
+		if (networks_have(networks, family) || !networks_have(&choice.found, family))
+			continue;
+		networks->of[family] = choice.found.of[family];
+		choice.present |= 1u << family;
+	}
+	return (int)choice.present;
 }
 
 /* Returns why the interface cannot be shared, or NULL. */
 static const char *
-refuse(const char *name, struct choice *choice)
+refuse(const char *name, const struct bind_list *bind, struct networks *networks)
 {
 	struct interface interface = {0};
 	int rc = interface_find(name, &interface);
 	if (rc == -ENODEV)
 		return "there is no such interface: 'ip address' lists them";
-	choice->index = interface.index;
-	if (rc == 0)
-		rc = read_addresses(choice);
+	if (rc == 0 && address_is_none(networks_main(networks)))
+		rc = interface_follow_addresses(interface.index, bind, networks);
 	if (rc < 0)
 		return rte_strerror(-rc);
 	if (!interface.is_ethernet)
 		return "it is not an Ethernet interface: choose another one";
-	if (!interface.is_up)
-		return "it is down: bring it up with 'ip link set'";
-	for (unsigned family = 0; family < ADDRESS_FAMILIES; family++)
-		if (networks_have(choice->wanted, family) && !networks_have(&choice->found, family))
-			return "it does not have the address in ip: remove ip, or add the address "
-			       "to the interface";
-	prefer_bound(choice);
-	if (address_is_none(networks_main(&choice->found)))
-		return "it has no IP address: add one, or choose the bond or bridge that has it";
-	return NULL;
+	return interface.is_up ? NULL : "it is down: bring it up with 'ip link set'";
 }
 
 bool
 interface_choose_addresses(const char *name, const struct bind_list *bind,
 			   struct networks *networks, char *error, size_t size)
 {
-	struct choice choice = {.wanted = networks, .bind = bind};
-	const char *why = refuse(name, &choice);
+	const char *why = refuse(name, bind, networks);
 	if (why != NULL)
 		snprintf(error, size, "interface %.40s: %s", name, why);
-	else if (address_is_none(networks_main(networks)))
-		*networks = choice.found;
 	return why == NULL;
 }

@@ -6,7 +6,6 @@
 #include <stdint.h>
 
 #include "app/env/bind.h"
-#include "app/env/netlink.h"
 #include "proto/base/networks.h"
 
 #define INTERFACE_NAME_MAX   16
@@ -31,11 +30,16 @@ int interface_find(const char *name, struct interface *interface);
 /* The same for one that may have been renamed. */
 int interface_read(unsigned index, struct interface *interface);
 
-/* Checks that the node can share the interface. If networks has addresses, the interface must have
- * them. If not, this chooses its first IPv4 address and its first lasting IPv6 address, unless bind
- * names others in their place. Returns false with one line in error. */
+/* Returns the MTU for IPv6, which a router's advertisement may have lowered. */
+uint16_t interface_ipv6_mtu(const struct interface *interface);
+
+/* Checks that the node can share the interface. If networks is empty, this chooses the interface's
+ * first IPv4 address and its first lasting IPv6 address, unless bind names others in their place.
+ * It may find none. Returns false with one line in error. */
 bool interface_choose_addresses(const char *name, const struct bind_list *bind,
 				struct networks *networks, char *error, size_t size);
-/* Returns the address in a message RTM_NEWADDR or RTM_DELADDR, or ADDRESS_NONE if the message is
- * about another interface. */
-struct address interface_address_in(const struct netlink_message *message, unsigned index);
+/* Returns the bit 1 << family of each address in networks that the interface has, or negative
+ * errno. With bind, which may be NULL, it first chooses an address for each family that has
+ * none. */
+int interface_follow_addresses(unsigned index, const struct bind_list *bind,
+			       struct networks *networks);

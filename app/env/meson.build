@@ -1,7 +1,7 @@
 env_lib = static_library('env',
   files(get_option('b_sanitize') == 'none' ? ['arena.c', 'pages.c'] : 'arena_malloc.c', 'extents.c', 'card.c', 'clock.c', 'config_load.c', 'config_path.c', 'config_users.c', 'disk.c', 'disk_file.c', 'eal.c', 'eal_defaults.c', 'eal_output.c', 'interface.c', 'netlink.c', 'idle.c', 'launch.c', 'log.c', 'log_line.c', 'machine.c', 'obstacles.c', 'preempt.c', 'relaunch.c', 'resolver.c', 'inspect.c', 'secret.c', 'service.c') +
     (get_option('b_sanitize') == 'thread' ? files('tsan.c') : []),
-  files('bind.c', 'host_check.c', 'keeper.c', 'overdraft.c', 'thread.c', 'worker.c'),
+  files('bind.c', 'host_check.c', 'keeper.c', 'overdraft.c', 'routing.c', 'thread.c', 'worker.c'),
   include_directories: root,
   dependencies: [dpdk, jemalloc, proto_dep, dependency('libbsd')],
   c_args: dpdk_args + whole)

@@ -13,10 +13,10 @@
 #define GOES_ON      1
 
 int
-netlink_open(uint32_t groups)
+netlink_open(int protocol, uint32_t groups)
 {
 	struct sockaddr_nl local = {.nl_family = AF_NETLINK, .nl_groups = groups};
-	int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE);
+	int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, protocol);
 	if (fd < 0)
 		return -errno;
 	if (bind(fd, (struct sockaddr *)&local, sizeof(local)) == 0)
@@ -72,13 +72,15 @@ read_datagram(int fd, int flags, netlink_reader *reader, void *owner)
 }
 
 static size_t
-put_address(uint8_t *at, uint16_t type, struct address address)
+put_attribute(uint8_t *at, size_t room, uint16_t type, struct span value)
 {
-	size_t size = address_is_ipv4(address) ? IPV4_SIZE : sizeof(address.bytes);
-	struct rtattr attribute = {.rta_len = (uint16_t)RTA_LENGTH(size), .rta_type = type};
+	struct rtattr attribute = {.rta_len = (uint16_t)RTA_LENGTH(value.len), .rta_type = type};
+	if (value.len == 0)
+		return 0;
+	ASSERT(RTA_SPACE(value.len) <= room);
 	memcpy(at, &attribute, sizeof(attribute));
-	memcpy(at + sizeof(attribute), address.bytes + sizeof(address.bytes) - size, size);
-	return attribute.rta_len;
+	memcpy(at + sizeof(attribute), value.at, value.len);
+	return RTA_SPACE(value.len);
 }
 
 int
@@ -88,12 +90,13 @@ netlink_ask(int fd, const struct netlink_request *request, netlink_reader *reade
 	struct nlmsghdr header = {.nlmsg_type = request->type,
 				  .nlmsg_flags = NLM_F_REQUEST | request->flags};
 	size_t len = NLMSG_SPACE(request->header_size);
-	ASSERT(len + RTA_SPACE(sizeof(struct address)) <= sizeof(bytes));
+	ASSERT(len <= sizeof(bytes));
 	if ((request->flags & NLM_F_DUMP) != NLM_F_DUMP) /* a dump ends with NLMSG_DONE */
 		header.nlmsg_flags |= NLM_F_ACK;
 	memcpy(bytes + NLMSG_HDRLEN, request->header, request->header_size);
-	if (request->attribute != 0)
-		len += put_address(bytes + len, request->attribute, request->address);
+	for (unsigned i = 0; i < NETLINK_FIELDS_MAX; i++)
+		len += put_attribute(bytes + len, sizeof(bytes) - len, request->attributes[i].type,
+				     request->attributes[i].value);
 	header.nlmsg_len = (uint32_t)len;
 	memcpy(bytes, &header, sizeof(header));
 	int rc = send(fd, bytes, len, 0) < 0 ? -errno : GOES_ON;
@@ -141,4 +144,14 @@ netlink_address(struct span value)
 	if (value.len == sizeof(address.bytes))
 		memcpy(address.bytes, value.at, value.len);
 	return address;
+}
+
+struct span
+netlink_value_of(const struct address *address)
+{
+	if (address_is_ipv4(*address))
+		return (struct span){address->bytes + sizeof(address->bytes) - IPV4_SIZE,
+				     IPV4_SIZE};
+	return (struct span){address->bytes,
+			     address_is_none(*address) ? 0 : sizeof(address->bytes)};
 }

@@ -58,6 +58,13 @@ tcp_socket_listen(const union socket_address *at, int backlog, bool may_be_missi
 }
 
 int
+tcp_socket_filter(int fd, int program)
+{
+	int rc = setsockopt(fd, SOL_SOCKET, SO_ATTACH_BPF, &program, sizeof(program));
+	return rc == 0 ? fd : give_up(fd);
+}
+
+int
 tcp_socket_connect(const union socket_address *to)
 {
 	int fd = open_for(to);
@@ -70,6 +77,7 @@ void
 tcp_socket_prepare(int fd, uint32_t keepalive_s)
 {
 	int idle_s = (int)(keepalive_s < KEEPALIVE_MAX_S ? keepalive_s : KEEPALIVE_MAX_S);
+	set_option(fd, SOL_SOCKET, SO_DETACH_BPF, 0);
 	set_option(fd, IPPROTO_TCP, TCP_NODELAY, true);
 	if (idle_s == 0)
 		return;

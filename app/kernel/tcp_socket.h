@@ -10,10 +10,13 @@ bool tcp_socket_can_bind(const union socket_address *at);
 /* These two return a descriptor, or negative errno. As in Redis, an IPv6 socket does not listen for
  * IPv4. may_be_missing allows an address that the machine does not have yet. */
 int tcp_socket_listen(const union socket_address *at, int backlog, bool may_be_missing);
+/* Attaches a BPF program to a listener. Returns fd, or closes it and returns negative errno. */
+int tcp_socket_filter(int fd, int program);
 /* The socket becomes writable when the attempt has ended. tcp_socket_error() has its result. */
 int tcp_socket_connect(const union socket_address *to);
 
-/* Turns off Nagle's algorithm, and sets the keepalive as stack_set_keepalive() does. */
+/* Removes the listener's filter, turns off Nagle's algorithm, and sets the keepalive as
+ * stack_set_keepalive() does. */
 void tcp_socket_prepare(int fd, uint32_t keepalive_s);
 /* Returns and clears the errno that has ended the connection, or 0. */
 int tcp_socket_error(int fd);

@@ -96,6 +96,7 @@ struct wanted {
 	struct relay *relay;
 	const struct bind_list *bind;
 	uint16_t ports[LCORE_PORTS]; /* 0: none. The first belongs to this lcore alone */
+	int filter; /* takes the SYNs for XDP; -1: the connections stay in the kernel */
 };
 
 static struct wanted
@@ -103,6 +104,7 @@ wanted_of(struct local_node *node, unsigned lcore, const struct config *config,
 	  const struct bind_list *bind)
 {
 	struct wanted wanted = {kernel_conns_relay(node->listeners.kernel.conns[lcore]), bind, {0}};
+	wanted.filter = lcore != 0 ? node->port->xdp->program.filter : -1;
 	if (lcore == 0)
 		wanted.ports[0] = node->wire.owners.bus_port;
 	else if (config->lcore_port != 0)
@@ -141,15 +143,18 @@ has_listener(const struct relay *relay, const struct relay_listener *like)
 /* Returns 0 or negative errno. As in Redis, an optional address that is missing is left out, and so
  * is one of an IP version that the kernel lacks. The node's own address may still be tentative. */
 static int
-open_listener(const struct config *config, struct relay *relay, struct relay_listener *l,
+open_listener(const struct config *config, const struct wanted *wanted, struct relay_listener *l,
 	      const struct bind_word *word)
 {
+	struct relay *relay = wanted->relay;
 	bool may_come = word->may_be_missing ||
 			address_equal(l->address, networks_own(&config->networks, l->address));
 	union socket_address at = socket_address_of(l->address, l->port, relay->interface);
 	l->fd = tcp_socket_listen(&at, (int)config->tcp_backlog, may_come);
 	if (l->fd == -EAFNOSUPPORT || (l->fd == -EADDRNOTAVAIL && word->optional))
 		return 0;
+	if (l->fd >= 0 && wanted->filter >= 0)
+		l->fd = tcp_socket_filter(l->fd, wanted->filter);
 	return l->fd < 0 ? l->fd : relay_listen(relay, l);
 }
 
@@ -164,7 +169,7 @@ open_port(const struct config *config, const struct wanted *wanted, unsigned ind
 					   .spreads = index > 0};
 		if (l.port == 0 || has_listener(wanted->relay, &l))
 			continue;
-		int rc = open_listener(config, wanted->relay, &l, &wanted->bind->words[i]);
+		int rc = open_listener(config, wanted, &l, &wanted->bind->words[i]);
 		if (rc == 0)
 			continue;
 		snprintf(error, size,

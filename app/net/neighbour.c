@@ -17,7 +17,6 @@
 /* The feed is polled by a timer, so that other nodes pay nothing for it. The pause is shortest
  * after a question, and doubles from there. */
 #define FEED_PAUSE_MIN_US 50u
-#define FEED_PAUSE_MAX_US 100000u
 
 /* A packet is broadcast unless it has a target MAC (RFC 1122 2.3.2.1). */
 void
@@ -32,10 +31,10 @@ neighbour_send_arp(struct stack *stack, const struct arp_packet *arp)
 }
 
 static void
-ask_feed(struct stack *stack, struct address target)
+ask_feed(struct stack *stack, const struct feed_item *question)
 {
 	struct neighbour_feed *feed = stack->config.feed;
-	if (feed_put(&feed->questions, &(struct feed_item){.address = target}))
+	if (feed_put(&feed->questions, question))
 		feed->wake(feed->helper);
 	stack->feed_pause_us = FEED_PAUSE_MIN_US;
 	stack->feed_at_us = RTE_MIN(stack->feed_at_us, stack->now_us + FEED_PAUSE_MIN_US);
@@ -46,7 +45,7 @@ send_request(struct stack *stack, const struct neighbour_request *request)
 {
 	const struct packet_host *host = &stack->config.host;
 	if (stack->config.feed != NULL) {
-		ask_feed(stack, request->target);
+		ask_feed(stack, &(struct feed_item){.address = request->target});
 	} else if (address_is_ipv4(request->target)) {
 		struct arp_packet arp = arp_request(host, request);
 		neighbour_send_arp(stack, &arp);
@@ -111,13 +110,76 @@ wait_for(struct stack *stack, uint32_t index, struct rte_mbuf *m)
 	queue_push(stack, q, m);
 }
 
-/* Returns ADDRESS_NONE if there is no route. */
+/* ---- routes ---- */
+
+static void
+ask_for_route(struct stack *stack, const struct flow *key)
+{
+	ask_feed(stack, &(struct feed_item){.address = key->remote,
+					    .is_route = true,
+					    .remote_port = key->remote_port,
+					    .local_port = key->local_port});
+}
+
+/* Returns false, and asks for the route, if the feed's cache lacks it. */
+static bool
+find_route(struct stack *stack, struct flow flow, bool accepted, struct route *route)
+{
+	struct flow key = routes_key(flow, accepted);
+	if (routes_find(stack->config.feed->routes, &key, route))
+		return true;
+	ask_for_route(stack, &key);
+	return false;
+}
+
+static bool
+find_route_of(const struct conn *conn, struct route *route)
+{
+	struct flow flow;
+	stack_flow_key(conn, &flow);
+	return find_route(conn->stack, flow, (conn->flags & CONN_PASSIVE) != 0, route);
+}
+
+bool
+stack_knows_route(struct stack *stack, struct address peer, uint16_t port)
+{
+	struct route route;
+	return stack->config.feed == NULL ||
+	       find_route(stack, (struct flow){.remote = peer, .remote_port = port}, false, &route);
+}
+
+/* The kernel reports no changes of NAT, so each attempt renews the answer for the next one. */
+bool
+neighbour_reaches(struct stack *stack, struct address peer, uint16_t port)
+{
+	const struct flow key = {.remote = peer, .remote_port = port};
+	struct route route;
+	if (stack->config.feed == NULL)
+		return true;
+	bool found = routes_find(stack->config.feed->routes, &key, &route);
+	ask_for_route(stack, &key);
+	return found && !address_is_none(route.hop);
+}
+
+void
+neighbour_limit_mss(struct stack *stack, struct flow flow, bool accepted, uint16_t *mss)
+{
+	const struct tcp_config *tcp = stack_tcp_config(stack, &flow);
+	struct route route;
+	uint32_t most = tcp_default_mss(tcp);
+	if (stack->config.feed == NULL)
+		return;
+	if (find_route(stack, flow, accepted, &route))
+		most = RTE_MAX(route.mtu, (uint32_t)TCP_MTU_FLOOR) -
+		       (tcp->ipv6 ? IPV6_TCP_HEADERS : IP_TCP_HEADERS);
+	*mss = (uint16_t)RTE_MIN(*mss, most);
+}
+
+/* For a stack without a feed. */
 static struct address
 next_hop(const struct stack *stack, struct address destination)
 {
 	const struct stack_config *config = &stack->config;
-	if (config->feed != NULL)
-		return routes_next_hop(&config->feed->routes, destination);
 	if (host_is_on_link(&config->host, destination))
 		return destination;
 	if (address_is_ipv4(destination))
@@ -125,17 +187,7 @@ next_hop(const struct stack *stack, struct address destination)
 	return address_is_none(config->ipv6_gateway) ? destination : config->ipv6_gateway;
 }
 
-bool
-neighbour_reaches(struct stack *stack, struct address peer, uint16_t port)
-{
-	struct address own = host_address_for(&stack->config.host, peer);
-	(void)port;
-	if (stack->config.feed == NULL)
-		return true;
-	neighbour_read_feed(stack);
-	return !address_is_none(own) && !address_equal(peer, own) &&
-	       !address_is_none(next_hop(stack, peer));
-}
+/* ---- frames ---- */
 
 /* Returns false, as resolve() does for a frame that it has dropped. */
 static bool
@@ -148,13 +200,8 @@ drop(struct rte_mbuf *m, _Atomic uint64_t *counter)
 
 /* last: the MAC that was used before; NULL: none. */
 static bool
-resolve(struct stack *stack, struct rte_mbuf *m, struct address destination, const uint8_t *last)
+resolve(struct stack *stack, struct rte_mbuf *m, struct address hop, const uint8_t *last)
 {
-	if (!address_is_ipv4(destination) && !stack->config.host.ipv6_assigned)
-		return drop(m, &stack->counters.packet[PACKET_DROP_IPV6_TENTATIVE]);
-	struct address hop = next_hop(stack, destination);
-	if (address_is_none(hop))
-		return drop(m, &stack->counters.arp_failed);
 	struct neighbour_lookup found = neighbour_look_up(&stack->neighbours, hop, stack->now_us);
 	if (found.answer == NEIGHBOUR_ASK || found.refresh) {
 		send_request(stack, &found.request);
@@ -171,10 +218,41 @@ resolve(struct stack *stack, struct rte_mbuf *m, struct address destination, con
 	return true;
 }
 
+static bool
+resolve_by_gateway(struct stack *stack, struct rte_mbuf *m, struct address destination,
+		   const uint8_t *last)
+{
+	if (!address_is_ipv4(destination) && !stack->config.host.ipv6_assigned)
+		return drop(m, &stack->counters.packet[PACKET_DROP_IPV6_TENTATIVE]);
+	return resolve(stack, m, next_hop(stack, destination), last);
+}
+
+/* m is addressed to the last MAC. That stays in use while the route is asked for, and if the route
+ * has moved to another interface, because a connection cannot move to the kernel. */
+static bool
+resolve_by_feed(struct conn *conn, struct rte_mbuf *m, const uint8_t *last)
+{
+	struct stack *stack = conn->stack;
+	struct route route;
+	if (!find_route_of(conn, &route))
+		return last != NULL || drop(m, &stack->counters.arp_failed);
+	if (route.mtu == 0 || (address_is_none(route.hop) && last == NULL))
+		return drop(m, &stack->counters.arp_failed);
+	if (tcp_route_mtu(&conn->tcp, (uint16_t)route.mtu, stack->now_us))
+		return drop(m, &stack->counters.path_mtu); /* TCP sends shorter segments */
+	return address_is_none(route.hop) || resolve(stack, m, route.hop, last);
+}
+
 bool
 neighbour_resolve(struct stack *stack, struct rte_mbuf *m, struct address destination)
 {
-	return resolve(stack, m, destination, NULL);
+	struct route route;
+	if (stack->config.feed == NULL)
+		return resolve_by_gateway(stack, m, destination, NULL);
+	if (!find_route(stack, (struct flow){.remote = destination}, false, &route) ||
+	    address_is_none(route.hop))
+		return drop(m, &stack->counters.arp_failed);
+	return resolve(stack, m, route.hop, NULL);
 }
 
 static NOINLINE bool
@@ -183,8 +261,10 @@ resolve_and_remember(struct conn *conn, struct rte_mbuf *m)
 	static const uint8_t unknown[6];
 	struct stack *stack = conn->stack;
 	uint8_t *mac = conn->next_hop.bytes;
-	bool known = memcmp(mac, unknown, 6) != 0;
-	if (!resolve(stack, m, conn->head.remote_address, known ? mac : NULL))
+	const uint8_t *last = memcmp(mac, unknown, 6) != 0 ? mac : NULL;
+	if (stack->config.feed != NULL
+		    ? !resolve_by_feed(conn, m, last)
+		    : !resolve_by_gateway(stack, m, conn->head.remote_address, last))
 		return false;
 	memcpy(mac, rte_pktmbuf_mtod(m, struct rte_ether_hdr *)->dst_addr.addr_bytes, 6);
 	conn->neighbour_generation = stack->neighbours.generation;
@@ -202,40 +282,13 @@ neighbour_resolve_conn(struct conn *conn, struct rte_mbuf *m)
 	return resolve_and_remember(conn, m);
 }
 
-/* Returns whether the connection has sent segments that the link no longer takes. */
-static bool
-fit_to_link(struct conn *conn)
-{
-	const struct stack *stack = conn->stack;
-	return tcp_path_mtu(&conn->tcp, (uint16_t)(stack->config.tcp.mss + IP_TCP_HEADERS),
-			    conn->tcp.snd_una, stack->now_us);
-}
-
-/* The MTU of a shared interface may change. A connection that is idle now finds out when its next
- * long segment is not acknowledged. */
-static void
-follow_mtu(struct stack *stack, uint16_t mtu)
-{
-	uint16_t mss = (uint16_t)(RTE_MIN(mtu, stack->config.mtu) - IP_TCP_HEADERS);
-	const void *key;
-	void *conn;
-	if (mtu < TCP_MTU_FLOOR || mss == stack->config.tcp.mss)
-		return;
-	stack->config.tcp.mss = mss;
-	stack->ipv6_tcp = tcp_config_for_ipv6(&stack->config.tcp);
-	for (uint32_t next = 0; rte_hash_iterate(stack->flows, &key, &conn, &next) >= 0;)
-		if (!flow_is_time_wait(conn) && fit_to_link(conn))
-			stack_conn_dirty(conn);
-}
-
 void
 neighbour_doubt(struct conn *conn)
 {
 	struct stack *stack = conn->stack;
-	if (stack->config.feed != NULL)
-		fit_to_link(conn);
-	neighbour_distrust(&stack->neighbours, next_hop(stack, conn->head.remote_address),
-			   stack->now_us);
+	struct route route = {.hop = next_hop(stack, conn->head.remote_address)};
+	if (stack->config.feed == NULL || find_route_of(conn, &route))
+		neighbour_distrust(&stack->neighbours, route.hop, stack->now_us);
 	conn->mac_until_us = 0;
 }
 
@@ -248,6 +301,23 @@ neighbour_release(struct stack *stack, uint32_t index)
 		struct rte_mbuf *m = queue_pop(stack, q);
 		memcpy(rte_pktmbuf_mtod(m, struct rte_ether_hdr *)->dst_addr.addr_bytes, mac, 6);
 		stack_control_push(stack, m);
+	}
+}
+
+/* ---- the feed ---- */
+
+static void
+take_late_addresses(struct packet_host *host, const struct routes *routes)
+{
+	const struct address *ipv4 = atomic_load(&routes->late_address[ADDRESS_IPV4]);
+	const struct address *ipv6 = atomic_load(&routes->late_address[ADDRESS_IPV6]);
+	if (ipv4 != NULL && host->address == 0) {
+		host->address = address_to_ipv4(*ipv4);
+		host->netmask = UINT32_MAX;
+	}
+	if (ipv6 != NULL && address_is_none(host->ipv6)) {
+		host->ipv6 = *ipv6;
+		host->ipv6_assigned = true;
 	}
 }
 
@@ -270,10 +340,11 @@ neighbour_read_feed(struct stack *stack)
 	struct feed_item answer;
 	if (feed == NULL)
 		return;
-	if (feed_take_routes(feed)) {
-		stack->neighbours.generation++; /* connections look up their next hop again */
-		follow_mtu(stack, feed->routes.mtu);
-	}
+	uint32_t generation = atomic_load(&feed->routes->generation);
+	if (generation != stack->routes_generation)
+		stack->neighbours.generation++; /* connections look up their route again */
+	stack->routes_generation = generation;
+	take_late_addresses(&stack->config.host, feed->routes);
 	for (unsigned i = 0; i < FEED_QUEUE_MAX && feed_take(&feed->answers, &answer); i++)
 		take_answer(stack, &answer);
 	uint32_t pause_us = RTE_MAX(stack->feed_pause_us * 2, FEED_PAUSE_MIN_US);

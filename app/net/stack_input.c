@@ -64,6 +64,7 @@ answer_with_cookie(struct stack *stack, const struct packet *packet, const struc
 	struct cookie_secret secret = secret_for(stack, key, packet->segment.options.has_timestamp);
 	cookie_answer(&secret, key, stack_tcp_config(stack, key), &packet->segment, stack->now_us,
 		      &answer);
+	neighbour_limit_mss(stack, *key, true, &answer.options.mss);
 	counter_add(&stack->counters.cookies_sent, 1);
 	stack->cookies_until_us = stack->now_us + 2 * COOKIE_TICK_US;
 	stack_reply_segment(stack, packet, &answer);
@@ -318,6 +319,18 @@ input_segment(struct stack *stack, struct rte_mbuf *m, struct packet *packet,
 		m = input_conn(found, m, packet);
 }
 
+/* For a segment with RST or SYN. */
+static __rte_cold void
+prepare_control(struct stack *stack, const struct rte_mbuf *m, struct packet *packet)
+{
+	struct tcp_segment *s = &packet->segment;
+	const struct flow flow = {packet->source, packet->source_port, packet->destination_port};
+	if (s->flags & TCP_RST)
+		stack_keep_notice(stack, m, packet);
+	else
+		neighbour_limit_mss(stack, flow, (s->flags & TCP_ACK) == 0, &s->options.mss);
+}
+
 /* Handles everything but TCP at once; TCP segments are collected. */
 static void
 burst_add(struct stack *stack, struct burst *b, struct rte_mbuf *m)
@@ -333,8 +346,8 @@ burst_add(struct stack *stack, struct burst *b, struct rte_mbuf *m)
 		counter_add(&stack->counters.packet[PACKET_TCP], 1);
 	else if ((m = stack_input_other(stack, m, packet, kind)) == NULL)
 		return;
-	if (unlikely(packet->segment.flags & TCP_RST))
-		stack_keep_notice(stack, m, packet);
+	if (unlikely(packet->segment.flags & (TCP_RST | TCP_SYN)))
+		prepare_control(stack, m, packet);
 	b->mbufs[b->count++] = m;
 }
 

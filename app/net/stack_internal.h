@@ -130,6 +130,7 @@ struct stack {
 	/* neighbour.c: when config.feed is read next, and the pause after that */
 	uint64_t feed_at_us;
 	uint32_t feed_pause_us;
+	uint32_t routes_generation; /* of the feed's routes, when it was last read */
 	/* stack_other.c */
 	uint32_t notice_count;
 	uint8_t notices[STACK_BURST_MAX][STACK_NOTICE_LEN];
@@ -196,6 +197,10 @@ void neighbour_doubt(struct conn *conn);
 /* The cache entry at index has got its MAC: sends the frames that wait for it. */
 void neighbour_release(struct stack *stack, uint32_t index);
 void neighbour_send_arp(struct stack *stack, const struct arp_packet *arp);
+/* Lowers the MSS option of a SYN, ours or the peer's, to what the kernel's route allows. accepted:
+ * the peer is the client. It does nothing without a feed. */
+__rte_cold void neighbour_limit_mss(struct stack *stack, struct flow flow, bool accepted,
+				    uint16_t *mss);
 /* Takes what config.feed has brought, if there is one. */
 void neighbour_read_feed(struct stack *stack);
 void neighbour_tick(struct stack *stack);

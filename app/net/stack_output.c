@@ -310,6 +310,15 @@ build_copy(struct conn *conn, struct tcp_emit *emit, struct rte_mbuf **out)
 	return build_segment(conn, emit, out);
 }
 
+static __rte_cold void
+limit_syn(struct conn *conn, struct tcp_segment *syn)
+{
+	struct flow flow;
+	stack_flow_key(conn, &flow);
+	neighbour_limit_mss(conn->stack, flow, (conn->flags & CONN_PASSIVE) != 0,
+			    &syn->options.mss);
+}
+
 /* Adds to emit what leaves in the same frame. */
 static inline enum built
 build(struct conn *conn, struct tcp_emit *emit, struct rte_mbuf **out)
@@ -320,6 +329,8 @@ build(struct conn *conn, struct tcp_emit *emit, struct rte_mbuf **out)
 		m = rte_pktmbuf_alloc(conn->stack->config.control);
 		if (unlikely(m == NULL))
 			return refuse(conn, emit);
+		if (unlikely(emit->head.flags & TCP_SYN))
+			limit_syn(conn, &emit->head);
 	} else {
 		m = conn_chunk_exactly(conn, emit->from, len);
 		if (m == NULL || rte_mbuf_refcnt_read(m) != 1)

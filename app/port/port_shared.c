@@ -36,6 +36,7 @@ probe(void *device, struct rte_eth_link *link, struct rte_eth_stats *stats)
 		stats->imissed += xsk_dropped(&xdp->sockets[i]);
 		stats->rx_nombuf += xdp->sockets[i].no_mbuf;
 	}
+	stats->imissed += xdp_program_lost_syns(&xdp->program) + xdp->syns.lost;
 	if (rc == -ENODEV)
 		port_watch_lose(&port->watch, PORT_REMOVED);
 	if (rc < 0)

@@ -1,9 +1,9 @@
 /* proto/inet/neighbour_feed.h - how a stack gets neighbours and routes while it shares its address
  * with the kernel, which alone does ARP and neighbour discovery then.
  *
- *     stack  --questions: an address------------------------->  helper thread
+ *     stack  --questions: a neighbour, or the key of a route-->  helper thread
  *            <--answers: a MAC address, or that it is unknown--
- *            <--offered: a new routing table-------------------
+ *            <--the cache of routes, which all stacks share----
  *
  * Each queue has one writer and one reader, and nobody waits. What finds a queue full is lost, as
  * an ARP packet may be, and the stack's neighbour cache asks again.
@@ -14,12 +14,15 @@
 #include "proto/inet/headers.h"
 #include "proto/inet/routes.h"
 
-#define FEED_QUEUE_MAX 1024 /* a power of two */
+#define FEED_QUEUE_MAX    1024    /* a power of two */
+#define FEED_PAUSE_MAX_US 100000u /* a stack reads its feed at least this often */
 
 struct feed_item {
 	struct address address;
 	uint8_t mac[MAC_SIZE];
 	bool has_mac;
+	bool is_route; /* a question about the route with this address and these ports */
+	uint16_t remote_port, local_port;
 };
 
 struct feed_queue {
@@ -34,9 +37,7 @@ struct neighbour_feed { /* zeroed at first */
 	/* The stack calls it before it connects. False: that local port is the kernel's. */
 	bool (*take_source_port)(void *device, uint16_t local, uint16_t remote);
 	void *device;
-	_Atomic bool has_offer; /* while it is set, offered belongs to the stack */
-	struct routes offered;
-	struct routes routes; /* the stack's copy */
+	const struct routes *routes;
 };
 
 static inline bool
@@ -58,27 +59,5 @@ feed_take(struct feed_queue *queue, struct feed_item *item)
 		return false;
 	*item = queue->items[read % FEED_QUEUE_MAX];
 	atomic_store_explicit(&queue->read, read + 1, memory_order_release);
-	return true;
-}
-
-/* For the helper thread. Returns false while the stack has not taken the previous table. */
-static inline bool
-feed_offer_routes(struct neighbour_feed *feed, const struct routes *routes)
-{
-	if (atomic_load_explicit(&feed->has_offer, memory_order_acquire))
-		return false;
-	feed->offered = *routes;
-	atomic_store_explicit(&feed->has_offer, true, memory_order_release);
-	return true;
-}
-
-/* For the stack. Returns whether feed->routes was replaced. */
-static inline bool
-feed_take_routes(struct neighbour_feed *feed)
-{
-	if (!atomic_load_explicit(&feed->has_offer, memory_order_acquire))
-		return false;
-	feed->routes = feed->offered;
-	atomic_store_explicit(&feed->has_offer, false, memory_order_release);
 	return true;
 }

@@ -165,6 +165,8 @@ enum tcp_drop tcp_input_no_room(struct tcp *t, const struct tcp_segment *s, uint
  * our segments become shorter; what is in flight is sent again, and that is no sign of
  * congestion. Never below TCP_MTU_FLOOR. */
 bool tcp_path_mtu(struct tcp *t, uint16_t mtu, tcp_seq seq, uint64_t now_us);
+/* The same for the MTU of our own route, which also applies while nothing is in flight. */
+bool tcp_route_mtu(struct tcp *t, uint16_t mtu, uint64_t now_us);
 
 /* queued: bytes in the send queue, from SND.UNA on. Repeat until false; each true is one segment
  * that the caller now sends. events: enum tcp_event that timers brought about (TIMEOUT, CLOSED) are

@@ -369,3 +369,13 @@ tcp_path_mtu(struct tcp *t, uint16_t mtu, tcp_seq seq, uint64_t now_us)
 	tcp_recover_arm(t, now_us, true);
 	return true;
 }
+
+bool
+tcp_route_mtu(struct tcp *t, uint16_t mtu, uint64_t now_us)
+{
+	if (t->snd_una != t->snd_nxt)
+		return tcp_path_mtu(t, mtu, t->snd_una, now_us);
+	uint32_t size = most(mtu, TCP_MTU_FLOOR) - tcp_headers_size(t);
+	t->snd_mss = t->cc.mss = (uint16_t)least(size, t->snd_mss);
+	return false;
+}

@@ -1,6 +1,7 @@
 /* app/port/xdp/neighbours.c - one netlink socket for requests, and one for notifications. */
 #include "app/port/xdp/neighbours.h"
 
+#include <endian.h>
 #include <errno.h>
 #include <poll.h>
 #include <stdlib.h>
@@ -9,104 +10,18 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "app/env/interface.h"
-#include "app/env/log.h"
-#include "app/env/monotonic.h"
 #include "app/env/netlink.h"
 #include "app/env/thread.h"
 
-#define ROUTES_PAUSE_MS 100 /* from a change until all routes are read again */
-#define EVENTS_MAX      256 /* datagrams that are read before questions get their turn */
+#define EVENTS_MAX    256 /* datagrams that are read before questions get their turn */
+#define SYNS_MAX      64  /* the same for SYNs */
+#define GROUP(number) (1u << ((number)-1))
 #define GROUPS                                                                                     \
-	(RTMGRP_LINK | RTMGRP_NEIGH | RTMGRP_IPV4_IFADDR | RTMGRP_IPV4_ROUTE |                     \
-	 RTMGRP_IPV6_IFADDR | RTMGRP_IPV6_ROUTE)
+	(RTMGRP_LINK | RTMGRP_NEIGH | RTMGRP_IPV4_IFADDR | RTMGRP_IPV4_ROUTE | RTMGRP_IPV4_RULE |  \
+	 RTMGRP_IPV6_IFADDR | RTMGRP_IPV6_ROUTE | RTMGRP_IPV6_IFINFO | GROUP(RTNLGRP_IPV6_RULE) |  \
+	 GROUP(RTNLGRP_NEXTHOP))
 #define NUD_SETTLED (NUD_PERMANENT | NUD_NOARP | NUD_REACHABLE)
 #define NUD_HAS_MAC (NUD_SETTLED | NUD_STALE | NUD_DELAY | NUD_PROBE)
-
-/* ---- routes ---- */
-
-/* RTA_VIA is a gateway of the other family, behind 2 bytes that name the family. */
-static struct address
-gateway_in(struct span attributes)
-{
-	struct span via = netlink_attribute(attributes, RTA_VIA);
-	if (via.len > 2)
-		return netlink_address((struct span){via.at + 2, via.len - 2});
-	return netlink_address(netlink_attribute(attributes, RTA_GATEWAY));
-}
-
-/* Finds the first next hop on the interface. Returns false if the route has none. */
-static bool
-find_hop(struct span attributes, unsigned interface, struct address *gateway)
-{
-	struct span hops = netlink_attribute(attributes, RTA_MULTIPATH), own;
-	struct rtnexthop hop;
-	while (netlink_split(hops, &hop, sizeof(hop), &own) && hop.rtnh_len >= sizeof(hop) &&
-	       hop.rtnh_len <= hops.len) {
-		if ((unsigned)hop.rtnh_ifindex == interface &&
-		    (hop.rtnh_flags & RTNH_F_DEAD) == 0) {
-			*gateway = gateway_in((struct span){own.at, hop.rtnh_len - sizeof(hop)});
-			return true;
-		}
-		hops = (struct span){hops.at + hop.rtnh_len, hops.len - hop.rtnh_len};
-	}
-	*gateway = gateway_in(attributes);
-	return netlink_number(attributes, RTA_OIF, 0) == interface;
-}
-
-static void
-add_route(void *neighbours, const struct netlink_message *message)
-{
-	struct neighbours *n = neighbours;
-	struct rtmsg header;
-	struct span attributes;
-	struct route route;
-	if (!netlink_split(message->body, &header, sizeof(header), &attributes) ||
-	    (header.rtm_family != AF_INET && header.rtm_family != AF_INET6) ||
-	    header.rtm_type != RTN_UNICAST || (header.rtm_flags & RTM_F_CLONED) != 0 ||
-	    header.rtm_tos != 0 || netlink_attribute(attributes, RTA_ENCAP).len > 0 ||
-	    !find_hop(attributes, n->interface, &route.gateway))
-		return;
-	route.network = netlink_address(netlink_attribute(attributes, RTA_DST));
-	if (header.rtm_dst_len == 0 && header.rtm_family == AF_INET)
-		route.network = address_from_ipv4(0);
-	if (address_is_ipv4(route.network) != (header.rtm_family == AF_INET))
-		return; /* an IPv6 route for mapped addresses */
-	route.prefix = header.rtm_dst_len;
-	route.metric = netlink_number(attributes, RTA_PRIORITY, 0);
-	route.is_main = header.rtm_table == RT_TABLE_MAIN;
-	n->routes_lost |= !routes_add(&n->routes, &route);
-}
-
-static int
-read_routes(struct neighbours *n)
-{
-	const struct rtmsg all = {.rtm_family = AF_UNSPEC};
-	const struct netlink_request request = {RTM_GETROUTE, NLM_F_DUMP, &all, sizeof(all)};
-	struct interface interface;
-	if (interface_read(n->interface, &interface) == 0)
-		n->routes.mtu = interface.mtu;
-	n->routes.count = 0;
-	n->routes_lost = false;
-	int rc = netlink_ask(n->requests, &request, add_route, n);
-	n->routes_changed = rc < 0;
-	n->offers_due = rc < 0 ? 0 : (uint32_t)((UINT64_C(1) << n->feed_count) - 1);
-	if (n->routes_lost && !n->loss_logged)
-		log_warning(
-			"The interface has more than %d routes: the node ignores those with the "
-			"longest prefixes",
-			ROUTES_MAX);
-	n->loss_logged = n->routes_lost;
-	return rc;
-}
-
-static void
-offer_routes(struct neighbours *n)
-{
-	for (unsigned i = 0; i < n->feed_count; i++)
-		if ((n->offers_due >> i & 1) != 0 && feed_offer_routes(&n->feeds[i], &n->routes))
-			n->offers_due &= ~(UINT32_C(1) << i);
-}
 
 /* ---- neighbours ---- */
 
@@ -137,7 +52,10 @@ answer(const struct neighbours *n, struct neighbour_feed *feed, struct address a
 {
 	struct ndmsg key = {.ndm_family = address_is_ipv4(address) ? AF_INET : AF_INET6,
 			    .ndm_ifindex = (int)n->interface};
-	struct netlink_request request = {RTM_GETNEIGH, 0, &key, sizeof(key), NDA_DST, address};
+	struct netlink_request request = {.type = RTM_GETNEIGH,
+					  .header = &key,
+					  .header_size = sizeof(key),
+					  .attributes = {{NDA_DST, netlink_value_of(&address)}}};
 	struct entry entry = {.header = {.ndm_state = NUD_NONE}};
 	int rc = netlink_ask(n->requests, &request, read_entry, &entry);
 	if (entry.item.has_mac)
@@ -149,18 +67,6 @@ answer(const struct neighbours *n, struct neighbour_feed *feed, struct address a
 	request.type = RTM_NEWNEIGH;
 	request.flags = NLM_F_CREATE;
 	netlink_ask(n->requests, &request, NULL, NULL);
-}
-
-static void
-answer_questions(const struct neighbours *n)
-{
-	struct feed_item question;
-	eventfd_t rings;
-	eventfd_read(n->bell, &rings);
-	for (struct neighbour_feed *feed = n->feeds; feed < n->feeds + n->feed_count; feed++)
-		for (unsigned i = 0; i < FEED_QUEUE_MAX && feed_take(&feed->questions, &question);
-		     i++)
-			answer(n, feed, question.address);
 }
 
 static void
@@ -178,18 +84,32 @@ pass_on_change(const struct neighbours *n, const struct netlink_message *message
 /* ---- the thread ---- */
 
 static void
-warn_of_lost_address(const struct neighbours *n, const struct netlink_message *message)
+answer_questions(struct neighbours *n, struct neighbour_feed *feed)
 {
-	char text[ADDRESS_TEXT_MAX];
-	struct address lost = interface_address_in(message, n->interface);
-	if (!address_is_none(lost) && address_equal(lost, networks_own(&n->networks, lost)))
-		log_warning(
-			"The interface has lost the node's address %s: add it again, or restart "
-			"the node to use another one",
-			address_text(lost, text));
+	struct feed_item q;
+	for (unsigned i = 0; i < FEED_QUEUE_MAX && feed_take(&feed->questions, &q); i++) {
+		if (q.is_route)
+			router_ask(&n->router,
+				   &(struct flow){q.address, q.remote_port, q.local_port});
+		else
+			answer(n, feed, q.address);
+	}
 }
 
-/* The kernel removes IPv4 routes silently when an address or a link goes. */
+static void
+pass_on_syns(struct neighbours *n)
+{
+	struct xdp_syn syn;
+	for (unsigned i = 0; i < SYNS_MAX && xdp_program_take_syn(n->program, &syn); i++) {
+		const struct flow key = {.remote = syn.flow.remote,
+					 .local_port = be16toh(syn.flow.local_port)};
+		if (router_ask(&n->router, &key))
+			syns_give_to_node(n->syns, &syn);
+		else
+			syns_give_to_kernel(n->syns, &syn);
+	}
+}
+
 static void
 on_event(void *neighbours, const struct netlink_message *message)
 {
@@ -197,9 +117,7 @@ on_event(void *neighbours, const struct netlink_message *message)
 	if (message->type == RTM_NEWNEIGH || message->type == RTM_DELNEIGH)
 		pass_on_change(n, message);
 	else if (message->type != RTM_GETNEIGH)
-		n->routes_changed = true;
-	if (message->type == RTM_DELADDR)
-		warn_of_lost_address(n, message);
+		router_note_change(&n->router);
 }
 
 static void
@@ -208,7 +126,8 @@ read_events(struct neighbours *n)
 	int rc = 0;
 	for (unsigned i = 0; i < EVENTS_MAX && rc == 0; i++)
 		rc = netlink_receive(n->events, on_event, n);
-	n->routes_changed |= rc < 0 && rc != -EAGAIN;
+	if (rc < 0 && rc != -EAGAIN)
+		router_note_change(&n->router);
 }
 
 static void *
@@ -216,19 +135,20 @@ serve_stacks(void *neighbours)
 {
 	struct neighbours *n = neighbours;
 	struct pollfd fds[] = {
-		{.fd = n->bell,   .events = POLLIN},
-                {.fd = n->events, .events = POLLIN}
-        };
-	uint64_t read_at_ms = 0;
+		{.fd = n->bell,          .events = POLLIN},
+		{.fd = n->events,        .events = POLLIN},
+		{.fd = n->program->syns, .events = POLLIN},
+	};
+	eventfd_t rings;
 	while (!atomic_load(&n->stopping)) {
-		poll(fds, 2, n->routes_changed || n->offers_due != 0 ? ROUTES_PAUSE_MS : -1);
-		if (!n->routes_changed)
-			read_at_ms = monotonic_ms() + ROUTES_PAUSE_MS;
-		read_events(n);
-		answer_questions(n);
-		if (n->routes_changed && monotonic_ms() >= read_at_ms)
-			read_routes(n);
-		offer_routes(n);
+		poll(fds, sizeof(fds) / sizeof(fds[0]), router_refresh(&n->router));
+		if (fds[0].revents != 0)
+			eventfd_read(n->bell, &rings);
+		if (fds[1].revents != 0)
+			read_events(n);
+		for (unsigned i = 0; i < n->feed_count; i++)
+			answer_questions(n, &n->feeds[i]);
+		pass_on_syns(n);
 	}
 	return NULL;
 }
@@ -240,30 +160,31 @@ wake(void *neighbours)
 }
 
 int
-neighbours_start(struct neighbours *n, unsigned interface, const struct networks *networks,
-		 unsigned feed_count)
+neighbours_start(struct neighbours *n, const struct router_settings *settings,
+		 const struct xdp_program *program, struct syns *syns, unsigned feed_count)
 {
 	memset(n, 0, sizeof(*n));
-	n->interface = interface;
-	n->networks = *networks;
+	n->interface = settings->interface;
+	n->program = program;
+	n->syns = syns;
 	n->feed_count = feed_count;
 	n->feeds = calloc(feed_count, sizeof(n->feeds[0]));
 	if (n->feeds == NULL)
 		return -ENOMEM;
-	n->requests = netlink_open(0);
-	n->events = netlink_open(GROUPS);
+	n->requests = netlink_open(NETLINK_ROUTE, 0);
+	n->events = netlink_open(NETLINK_ROUTE, GROUPS);
 	n->bell = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
 	if (n->bell < 0)
 		return -errno;
-	int rc = n->events < 0 ? n->events : n->requests < 0 ? n->requests : read_routes(n);
-	if (rc < 0)
-		return rc;
+	if (n->events < 0 || n->requests < 0)
+		return n->events < 0 ? n->events : n->requests;
+	router_init(&n->router, settings, program, n->requests);
 	for (unsigned i = 0; i < feed_count; i++) {
 		n->feeds[i].wake = wake;
 		n->feeds[i].helper = n;
+		n->feeds[i].routes = &n->router.routes;
 	}
-	offer_routes(n);
-	rc = thread_start(&n->thread, "pollis-routes", serve_stacks, n);
+	int rc = thread_start(&n->thread, "pollis-routes", serve_stacks, n);
 	n->started = rc == 0;
 	return rc;
 }

@@ -118,6 +118,15 @@ attach(struct xdp *xdp, enum xdp_mode mode, char error[XDP_ERROR_MAX])
 	return rc == 0 || refuse(xdp, "attach the XDP program", rc, error);
 }
 
+/* Makes the descriptor wake the lcore of a queue. */
+static int
+watch(const struct xdp *xdp, unsigned queue, int fd)
+{
+	struct epoll_event event = {.events = EPOLLIN};
+	int epoll_fd = xdp->queues[queue].epoll_fd;
+	return epoll_fd >= 0 && epoll_ctl(epoll_fd, EPOLL_CTL_ADD, fd, &event) < 0 ? -errno : 0;
+}
+
 static int
 add_socket(struct xdp *xdp)
 {
@@ -142,11 +151,8 @@ add_socket(struct xdp *xdp)
 	if (rc < 0)
 		return rc;
 	xdp->socket_count++;
-	struct epoll_event event = {.events = EPOLLIN};
-	int epoll_fd = xdp->queues[index % layout->queues].epoll_fd;
-	if (epoll_fd >= 0 && epoll_ctl(epoll_fd, EPOLL_CTL_ADD, xsk->fd, &event) < 0)
-		return -errno;
-	return xdp_program_add_socket(&xdp->program, index, xsk->fd);
+	rc = watch(xdp, index % layout->queues, xsk->fd);
+	return rc < 0 ? rc : xdp_program_add_socket(&xdp->program, index, xsk->fd);
 }
 
 /* Not every driver tells how many queues it has, so sockets are opened until the kernel refuses. */
@@ -170,6 +176,8 @@ open_sockets(struct xdp *xdp, char error[XDP_ERROR_MAX])
 		rc = xdp->queues[q].epoll_fd < 0 ? -errno : 0;
 	}
 	if (rc == 0)
+		rc = watch(xdp, 0, xdp->syns.pipe[0]);
+	if (rc == 0)
 		rc = add_sockets(xdp);
 	return rc == 0 || refuse(xdp, "open an AF_XDP socket", rc, error);
 }
@@ -192,13 +200,16 @@ xdp_follow_queues(struct xdp *xdp, const struct interface *now)
 static bool
 open_parts(struct xdp *xdp, const struct xdp_settings *settings, char error[XDP_ERROR_MAX])
 {
-	int rc = xdp_program_load(&xdp->program, &settings->networks);
+	int rc = xdp_program_load(&xdp->program);
+	int opened = syns_open(&xdp->syns, xdp->layout.unfinished_checksums);
 	if (rc < 0)
 		return refuse(xdp, "load the XDP program", rc, error);
+	if (opened < 0)
+		return refuse(xdp, "open a raw socket", opened, error);
 	if (!xdp_claim(xdp, settings->ports, error) || !claim_sources(xdp, error) ||
 	    !attach(xdp, settings->mode, error) || !open_sockets(xdp, error))
 		return false;
-	rc = neighbours_start(&xdp->neighbours, xdp->interface.index, &settings->networks,
+	rc = neighbours_start(&xdp->neighbours, &settings->addresses, &xdp->program, &xdp->syns,
 			      xdp->layout.stacks);
 	if (rc < 0)
 		return refuse(xdp, "read the kernel's routes", rc, error);
@@ -224,13 +235,12 @@ xdp_open(const struct xdp_settings *settings, const struct xdp_layout *layout,
 	xdp->rx_queues = settings->interface.rx_queues;
 	for (unsigned q = 0; q < XDP_PORT_QUEUES_MAX; q++)
 		xdp->queues[q] = (struct xdp_queue){.next = q, .epoll_fd = -1};
-	claims_init(&xdp->claims, &settings->networks);
+	claims_init(&xdp->claims, &settings->addresses.networks);
 	if (!open_parts(xdp, settings, error)) {
 		xdp_close(xdp);
 		return NULL;
 	}
-	log_notice("interface %s: driver %s, %s XDP, %u socket%s, source ports %u-%u. The node's "
-		   "ports bypass this machine's firewall, and local clients need unixsocket",
+	log_notice("interface %s: driver %s, %s XDP, %u socket%s, source ports %u-%u",
 		   xdp->interface.name, xdp->interface.driver,
 		   xdp->is_native ? "native" : "generic", xdp->socket_count,
 		   xdp->socket_count > 1 ? "s" : "", xdp->claims.first_source,
@@ -247,8 +257,9 @@ xdp_open(const struct xdp_settings *settings, const struct xdp_layout *layout,
 void
 xdp_close(struct xdp *xdp)
 {
-	xdp_program_close(&xdp->program);
 	neighbours_stop(&xdp->neighbours);
+	xdp_program_close(&xdp->program);
+	syns_close(&xdp->syns);
 	for (unsigned i = 0; i < xdp->socket_count; i++)
 		xsk_close(&xdp->sockets[i]);
 	for (unsigned q = 0; q < xdp->layout.queues; q++)
@@ -265,6 +276,8 @@ xdp_receive(struct xdp *xdp, uint16_t queue, struct rte_mbuf **frames, uint16_t 
 	unsigned first = q->next;
 	unsigned sockets = atomic_load_explicit(&xdp->socket_count, memory_order_acquire);
 	uint16_t count = 0;
+	if (queue == 0 && unlikely(atomic_load(&xdp->syns.waiting) != 0))
+		count = syns_receive(&xdp->syns, xdp->layout.pool, frames, max);
 	do {
 		struct xsk *xsk = &xdp->sockets[q->next];
 		count = (uint16_t)(count +

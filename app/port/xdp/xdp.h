@@ -1,7 +1,7 @@
 /* app/port/xdp/xdp.h - a port on an interface and an address that the kernel goes on using.
  *
  *     NIC queue 0..K-1 --XDP program--> socket 0..K-1 --> queue (socket % Q) of the port
- *                              '------> the kernel
+ *                              '------> the kernel --SYN--> helper thread --> queue 0
  *
  * X1  Nothing outlives the process: program, sockets and claimed ports are all descriptors.
  * X2  The interface's queues, MTU and addresses are never changed.
@@ -24,7 +24,7 @@
 
 struct xdp_settings { /* from the configuration */
 	struct interface interface;
-	struct networks networks;
+	struct router_settings addresses;
 	enum xdp_mode mode;
 	const uint16_t *ports; /* on which the node listens; 0 ends the list */
 	uint16_t bus_port;     /* the one of them that stays with the kernel; 0: none */
@@ -54,6 +54,7 @@ struct xdp {
 	struct xdp_queue queues[XDP_PORT_QUEUES_MAX];
 	struct xsk sockets[XDP_QUEUES_MAX];
 	struct claims claims;
+	struct syns syns;
 	struct neighbours neighbours;
 };
 

@@ -200,9 +200,10 @@ xsk_close(struct xsk *xsk)
 /* ---- receiving ---- */
 
 /* AF_XDP does not tell that a checksum is unfinished, but the field then holds the sum of the
- * pseudo-header. The XDP program has seen the IP header of every frame. */
-static bool
-has_unfinished_checksum(const uint8_t *frame, uint16_t len)
+ * pseudo-header. The XDP program has seen the IP header of every frame. Returns the offset of the
+ * segment that has such a checksum, or 0. */
+static uint32_t
+find_unfinished_checksum(const uint8_t *frame, uint16_t len)
 {
 	uint32_t link = ETHER_SIZE + packet_priority_tags(frame, len);
 	const uint8_t *ip = frame + link;
@@ -211,13 +212,22 @@ has_unfinished_checksum(const uint8_t *frame, uint16_t len)
 	uint8_t expected[2];
 	if (len < link + header + TCP_CHECKSUM_AT + 2 ||
 	    ip[ipv4 ? 9 : IPV6_NEXT_AT] != PROTOCOL_TCP)
-		return false;
+		return 0;
 	checksum_store_raw(
 		expected,
 		ipv4 ? checksum_pseudo(load_be32(ip + 12), load_be32(ip + 16), PROTOCOL_TCP,
 				       (uint16_t)(load_be16(ip + 2) - header))
 		     : ipv6_pseudo_sum(ip, PROTOCOL_TCP, load_be16(ip + IPV6_LENGTH_AT)));
-	return memcmp(expected, ip + header + TCP_CHECKSUM_AT, sizeof(expected)) == 0;
+	bool found = memcmp(expected, ip + header + TCP_CHECKSUM_AT, sizeof(expected)) == 0;
+	return found ? link + header : 0;
+}
+
+void
+xsk_finish_checksum(uint8_t *frame, uint16_t len)
+{
+	uint32_t at = find_unfinished_checksum(frame, len);
+	if (at != 0)
+		checksum_store(frame + at + TCP_CHECKSUM_AT, checksum_add(0, frame + at, len - at));
 }
 
 /* Appends bytes to a chain. Returns its last mbuf, or NULL if the pool is empty. */
@@ -258,7 +268,7 @@ copy_in(struct xsk *xsk, uint32_t *at, uint32_t end)
 		return NULL;
 	}
 	if (xsk->options.unfinished_checksums &&
-	    has_unfinished_checksum(rte_pktmbuf_mtod(m, const uint8_t *), m->data_len))
+	    find_unfinished_checksum(rte_pktmbuf_mtod(m, const uint8_t *), m->data_len) != 0)
 		m->ol_flags |= RTE_MBUF_F_RX_L4_CKSUM_NONE;
 	return m;
 }

@@ -62,3 +62,5 @@ uint16_t xsk_send(struct xsk *xsk, struct rte_mbuf **frames, uint16_t count);
 bool xsk_drain(struct xsk *xsk);
 /* Returns how many frames the kernel could not deliver. For any thread; a system call. */
 uint64_t xsk_dropped(const struct xsk *xsk);
+/* Completes a TCP checksum that was left unfinished. The frame has no padding. */
+void xsk_finish_checksum(uint8_t *frame, uint16_t len);

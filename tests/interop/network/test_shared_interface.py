@@ -218,7 +218,7 @@ def test_routes_and_neighbours_come_from_the_kernel_and_path_mtu_works():
         host.space.ip("route", "add", "default", "via", "10.76.0.99")  # nobody has that address
         host.space.ip("route", "add", "default", "via", PEER_IP6)
         host.start()
-        host.space.ip("route", "add", "10.75.0.0/24", "nexthop", "via", PEER_IP, "nexthop", "via", "10.76.0.99")
+        host.space.ip("route", "add", "10.75.0.0/24", "via", PEER_IP)
         for address in BOTH:
             ask("SET", "value", b"v" * 20000)
             with inside(far):
@@ -281,14 +281,11 @@ def test_generic_mode_works_without_root():
 def test_what_cannot_be_shared_is_refused_in_one_line():
     with Host() as host:
         host.space.ip("link", "add", "bare", "type", "veth", "peer", "name", "down")
-        host.space.ip("link", "set", "bare", "up")
         service = Service(host.space, HOST_IP)
         host.start()
         for options, words in ((["--interface", "nosuch"], "no such interface"),
                                (["--interface", "lo"], "not an Ethernet interface"),
                                (["--interface", "down"], "it is down"),
-                               (["--interface", "bare"], "no IP address"),
-                               (["--ip", "10.76.0.3/24"], "does not have the address"),
                                (["--gateway", PEER_IP], "remove gateway"),
                                (["--vlan", "5"], "remove vlan"),
                                (["--device", "net_tap0"], "remove one"),

@@ -1,70 +1,79 @@
-/* tests/unit/proto/inet/test_routes.c - route selection (RFC 1812 5.2.4.3), and the feed that
- * brings routes and neighbours to a stack. */
+/* tests/unit/proto/inet/test_routes.c - the cache of the kernel's routes, and the feed that brings
+ * neighbours to a stack. */
 #include "proto/inet/routes.h"
 
 #include "proto/inet/neighbour_feed.h"
 #include "tests/unit/runner.h"
 
-static struct address
-parsed(const char *text)
+#define SECRET 0x9e3779b97f4a7c15u
+
+static struct flow
+client(uint32_t number, uint16_t port)
 {
-	struct address address = ADDRESS_NONE;
-	ck_assert(address_parse((struct span){(const uint8_t *)text, strlen(text)}, &address));
-	return address;
+	return routes_key((struct flow){address_from_ipv4(0x0b000000 + number), port, 6379}, true);
 }
 
-static bool
-leads_to(const struct routes *routes, const char *destination, const char *hop)
+START_TEST(the_connections_of_a_client_share_an_entry)
 {
-	return address_equal(routes_next_hop(routes, parsed(destination)), parsed(hop));
+	static struct routes routes = {.secret = SECRET};
+	const struct flow first = client(1, 40000), second = client(1, 40001);
+	const struct flow outgoing = routes_key((struct flow){first.remote, 6379, 65000}, false);
+	struct route route = {address_from_ipv4(0x0a000001), 1500}, found;
+	ck_assert(!routes_find(&routes, &first, &found));
+	routes_put(&routes, &first, &route);
+	ck_assert(routes_find(&routes, &second, &found));
+	ck_assert(address_equal(found.hop, route.hop) && found.mtu == 1500);
+	ck_assert(!routes_find(&routes, &outgoing, &found));
 }
+END_TEST
 
-START_TEST(the_main_table_then_the_longest_prefix_then_the_lowest_metric_wins)
+START_TEST(only_a_changed_route_raises_the_generation)
 {
-	const struct route all[] = {
-		{parsed("0.0.0.0"),    parsed("10.0.0.1"), 100, 0,  true },
-		{parsed("0.0.0.0"),    parsed("10.0.0.2"), 50,  0,  true },
-		{parsed("10.0.0.0"),   ADDRESS_NONE,       900, 24, true },
-		{parsed("10.0.0.128"), parsed("fe80::1"),  0,   25, true },
-		{parsed("10.9.9.9"),   parsed("10.0.0.3"), 0,   32, false},
-		{parsed("fd00::"),     parsed("fe80::2"),  0,   8,  false},
-	};
-	const size_t count = sizeof(all) / sizeof(all[0]);
-	static struct routes routes;
-	for (size_t first = 0; first < count; first++) {
-		routes.count = 0;
-		for (size_t i = 0; i < count; i++)
-			ck_assert(routes_add(&routes, &all[(first + i) % count]));
-		ck_assert(leads_to(&routes, "192.0.2.1", "10.0.0.2"));
-		ck_assert(leads_to(&routes, "10.0.0.127", "10.0.0.127"));
-		ck_assert(leads_to(&routes, "10.0.0.128", "fe80::1"));
-		ck_assert(leads_to(&routes, "10.9.9.9", "10.0.0.2"));
-		ck_assert(leads_to(&routes, "fd12::1", "fe80::2"));
-		ck_assert(leads_to(&routes, "2001:db8::1", "::"));
+	static struct routes routes = {.secret = SECRET};
+	const struct flow key = client(1, 0);
+	struct route route = {address_from_ipv4(0x0a000001), 1500}, found;
+	routes_put(&routes, &key, &route);
+	routes_put(&routes, &key, &route);
+	ck_assert_uint_eq(routes.generation, 0);
+	route.mtu = 1400;
+	routes_put(&routes, &key, &route);
+	ck_assert_uint_eq(routes.generation, 1);
+	ck_assert(routes_find(&routes, &key, &found) && found.mtu == 1400);
+}
+END_TEST
+
+START_TEST(a_flood_pushes_out_entries_but_never_mixes_them)
+{
+	static struct routes routes = {.secret = SECRET};
+	struct route found;
+	struct flow key;
+	for (uint32_t i = 0; i < 20 * ROUTES_MAX; i++) {
+		key = client(i, 0);
+		routes_put(&routes, &key, &(struct route){key.remote, 1500});
+		ck_assert(routes_find(&routes, &key, &found));
+	}
+	for (uint32_t i = 0; i < ROUTES_MAX; i++) {
+		ck_assert(routes_key_at(&routes, i, &key) && routes_find(&routes, &key, &found));
+		ck_assert(address_equal(found.hop, key.remote));
 	}
 }
 END_TEST
 
-START_TEST(a_full_table_keeps_the_default_route)
+START_TEST(a_reader_does_not_wait_for_the_writer)
 {
-	static struct routes routes;
-	struct route host = {.gateway = parsed("10.0.0.3"), .prefix = 32, .is_main = true};
-	for (uint32_t i = 0; i <= ROUTES_MAX; i++) {
-		host.network = address_from_ipv4(0x0b000000 + i);
-		ck_assert_int_eq(routes_add(&routes, &host), i < ROUTES_MAX);
-	}
-	const struct route last = {parsed("0.0.0.0"), parsed("10.0.0.1"), 0, 0, true};
-	ck_assert(!routes_add(&routes, &last));
-	ck_assert_uint_eq(routes.count, ROUTES_MAX);
-	ck_assert(leads_to(&routes, "192.0.2.1", "10.0.0.1"));
-	ck_assert(leads_to(&routes, "11.0.0.9", "10.0.0.3"));
+	static struct routes routes = {.secret = SECRET};
+	const struct flow key = client(1, 0);
+	struct route route = {key.remote, 1500};
+	routes_put(&routes, &key, &route);
+	for (uint32_t i = 0; i < ROUTES_MAX; i++)
+		routes.at[i].version++;
+	ck_assert(!routes_find(&routes, &key, &route));
 }
 END_TEST
 
 START_TEST(a_feed_overwrites_nothing_that_was_not_taken)
 {
 	static struct neighbour_feed feed;
-	static struct routes routes = {.count = 1};
 	struct feed_item item;
 	feed.answers.written = feed.answers.read = UINT32_MAX - 3;
 	for (uint32_t i = 0; i <= FEED_QUEUE_MAX; i++) {
@@ -73,20 +82,16 @@ START_TEST(a_feed_overwrites_nothing_that_was_not_taken)
 	}
 	for (uint32_t i = 0; i < FEED_QUEUE_MAX; i++)
 		ck_assert(feed_take(&feed.answers, &item) && address_to_ipv4(item.address) == i);
-	ck_assert(!feed_take(&feed.answers, &item) && !feed_take_routes(&feed));
-	ck_assert(feed_offer_routes(&feed, &routes));
-	routes.count = 2;
-	ck_assert(!feed_offer_routes(&feed, &routes));
-	ck_assert(feed_take_routes(&feed) && feed.routes.count == 1);
-	ck_assert(feed_offer_routes(&feed, &routes));
-	ck_assert(feed_take_routes(&feed) && feed.routes.count == 2);
+	ck_assert(!feed_take(&feed.answers, &item));
 }
 END_TEST
 
 int
 main(void)
 {
-	return RUN_CASES(
-		"routes", the_main_table_then_the_longest_prefix_then_the_lowest_metric_wins,
-		a_full_table_keeps_the_default_route, a_feed_overwrites_nothing_that_was_not_taken);
+	return RUN_CASES("routes", the_connections_of_a_client_share_an_entry,
+			 only_a_changed_route_raises_the_generation,
+			 a_flood_pushes_out_entries_but_never_mixes_them,
+			 a_reader_does_not_wait_for_the_writer,
+			 a_feed_overwrites_nothing_that_was_not_taken);
 }
