@@ -11,6 +11,8 @@
 #include "proto/rdb/listpack.h"
 
 #define WIDE_COPY 32u /* bytes */
+/* Bytes that are prefetched. The processor would drop most prefetches of a whole leaf. */
+#define TEXTS_AHEAD 768u
 
 static inline const struct tree_node *
 leaf_at(const struct tree *t, uint64_t rank)
@@ -44,10 +46,11 @@ put_items(uint8_t *to, const struct tree_node *leaf)
 {
 	const uint8_t *texts = (const uint8_t *)leaf + leaf->size;
 	const uint8_t *lengths = leaf->bytes, *end = lengths + 2 * (size_t)leaf->count;
-	prefetch_to_read(texts - leaf->live, texts);
+	prefetch_to_read(texts - (leaf->live < TEXTS_AHEAD ? leaf->live : TEXTS_AHEAD), texts);
 	for (; lengths < end; lengths += 2) {
 		size_t name = lengths[0], value = lengths[1];
 		texts -= name + value;
+		__builtin_prefetch((const void *)((uintptr_t)texts - TEXTS_AHEAD));
 		to += listpack_put_inline(to, (struct span){texts, name});
 		to += listpack_put_inline(to, (struct span){texts + name, value});
 	}

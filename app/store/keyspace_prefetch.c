@@ -168,17 +168,16 @@ collection_in(const struct entry *e, bool shared)
 }
 
 static ALWAYS_INLINE void
-prefetch_root(const struct tree_node *root, size_t bytes)
+prefetch_root(const struct tree_node *root)
 {
-	for (size_t line = 0; root != NULL && line < bytes; line += CACHE_LINE)
+	for (size_t line = 0; root != NULL && line < ROOT_PREFETCH; line += CACHE_LINE)
 		__builtin_prefetch((const uint8_t *)root + line);
 }
 
 /* Prefetches the headers of collections, and then their roots. No version tells whether another
  * lcore has freed a header, so with several lcores it is not read. Returns false for none. */
 static ALWAYS_INLINE UNLOCKED bool
-prefetch_collections(const struct entry *const *entries, size_t count, size_t root_bytes,
-		     bool shared)
+prefetch_collections(const struct entry *const *entries, size_t count, bool shared)
 {
 	const struct collection *collections[KEY_GROUP_MAX];
 	size_t found = 0;
@@ -188,9 +187,9 @@ prefetch_collections(const struct entry *const *entries, size_t count, size_t ro
 			__builtin_prefetch(collections[found++]);
 	}
 	for (size_t i = 0; i < found && !shared; i++) {
-		prefetch_root(collections[i]->items.root, root_bytes);
+		prefetch_root(collections[i]->items.root);
 		if (collections[i]->type == VALUE_ZSET)
-			prefetch_root(collections[i]->scores.root, root_bytes);
+			prefetch_root(collections[i]->scores.root);
 	}
 	return found > 0;
 }
@@ -220,7 +219,7 @@ prefetch_group(struct keyspace *ks, const struct key *const *keys, size_t count,
 	if (ks->collection_groups == 0)
 		return;
 	ks->collection_groups--;
-	if (prefetch_collections(entries, found, ROOT_PREFETCH, shared))
+	if (prefetch_collections(entries, found, shared))
 		ks->collection_groups = COLLECTION_GROUPS;
 }
 
@@ -241,8 +240,8 @@ keyspace_prefetch(struct keyspace *ks, const struct key *const *keys, size_t cou
 
 /* ---- for a snapshot ---- */
 
-#define WHOLE_ROOT_PREFETCH 384u /* bytes; a snapshot reads all of the node */
-#define PIECE_BUCKETS       4u   /* at most, unless the table has grown since the cut */
+#define ROOT_READ     512u /* bytes of a collection's first node */
+#define PIECE_BUCKETS 4u   /* at most, unless the table has grown since the cut */
 
 /* Prefetches the piece's buckets, and returns their number. */
 static ALWAYS_INLINE UNLOCKED size_t
@@ -258,12 +257,23 @@ find_buckets(const struct keyspace *ks, const struct piece *piece, struct wanted
 	return count;
 }
 
+/* Of so many prefetches in a row the processor would drop most, but it overlaps these loads. */
+static void
+read_root(const struct collection *c)
+{
+	const struct tree_node *root = c->type == VALUE_ZSET ? c->scores.root : c->items.root;
+	for (size_t at = 0; root != NULL && at < root->size && at < ROOT_READ; at += CACHE_LINE)
+		(void)atomic_load_explicit((const _Atomic uint8_t *)root + at,
+					   memory_order_relaxed);
+}
+
 UNLOCKED void
 pieces_prefetch(const struct keyspace *ks, const struct piece *pieces, size_t count)
 {
 	struct wanted wanted[PIECES_AHEAD * PIECE_BUCKETS];
 	const struct entry *entries[PIECES_AHEAD * PIECE_BUCKETS * BUCKET_ENTRIES];
-	size_t buckets = 0, found = 0;
+	const struct collection *collections[PIECES_AHEAD * PIECE_BUCKETS * BUCKET_ENTRIES];
+	size_t buckets = 0, found = 0, headers = 0;
 	for (size_t i = 0; i < count; i++)
 		buckets += find_buckets(ks, &pieces[i], wanted + buckets);
 	for (size_t i = 0; i < buckets; i++) {
@@ -277,8 +287,9 @@ pieces_prefetch(const struct keyspace *ks, const struct piece *pieces, size_t co
 			found += b.count != BUCKET_CHAINED || k < BUCKET_ENTRIES - 1;
 		}
 	}
-	for (size_t i = 0; i < found; i += KEY_GROUP_MAX)
-		prefetch_collections(entries + i,
-				     found - i < KEY_GROUP_MAX ? found - i : KEY_GROUP_MAX,
-				     WHOLE_ROOT_PREFETCH, ks->needs_locks);
+	for (size_t i = 0; i < found; i++)
+		if ((collections[headers] = collection_in(entries[i], ks->needs_locks)) != NULL)
+			__builtin_prefetch(collections[headers++]);
+	for (size_t i = 0; i < headers && !ks->needs_locks; i++)
+		read_root(collections[i]);
 }

@@ -15,6 +15,7 @@
 #define TABLE_BITS_MAX 14u
 #define HASH_FACTOR    2654435761u /* 2^32 divided by the golden ratio */
 #define STEP_LITERALS  64u         /* so many literals in a row lengthen the step by a byte */
+#define PREFETCHED     768u        /* bytes ahead: another core has written the input */
 #define SKIPPED_MAX    15u
 
 /* Returns the next MATCH_MIN bytes as a number. It reads one more. */
@@ -118,6 +119,7 @@ lzf_pack(const void *plain, unsigned len, void *packed, unsigned room)
 			return 0;
 		to = put_reference(put_literals(to, from + done, at - done), distance, match);
 		done = at += match;
+		__builtin_prefetch((const void *)((uintptr_t)from + at + PREFETCHED));
 		if (at + 1 + sizeof(uint32_t) > len)
 			break;
 		/* Records that follow one another often differ in a single byte. */
