@@ -225,23 +225,6 @@ lossless_change_role(struct repl_lcore *first, bool other_shard)
 
 /* ---- restarts (S8) ---- */
 
-/* A note would let a node resume the epoch of which it lacks the tail. Its file still vouches. */
-struct sync_note
-lossless_note(const struct repl *repl)
-{
-	const struct lossless *s = &repl->lossless;
-	bool starts_afresh = s->orders.leads && s->terms != s->orders.terms &&
-			     s->orders.first.members.count == 0;
-	struct sync_note note = {
-		.exists = s->whole && !s->lacks_tail && !starts_afresh,
-		.offset = stream_end(&repl->stream),
-		.epoch = s->record.epoch,
-		.roster = s->record.roster,
-	};
-	memcpy(note.history.bytes, repl->id, NODE_ID_LEN);
-	return note;
-}
-
 /* A mark that is ahead of a file shows that the file is not the one that vouched. */
 void
 lossless_restore(struct repl_lcore *first, int64_t epoch, bool vouched)

@@ -185,13 +185,22 @@ def test_a_frozen_replica_is_not_named_and_one_that_abstains_is_the_last_choice(
 
 
 @pytest.mark.long
-def test_nobody_is_named_while_a_synchronous_replica_is_down():
+def test_a_replica_takes_over_with_all_writes_while_the_other_is_down():
+    """The primary's consent is the proof (RULES.md S4). Node 3 lacks the second write."""
     with Cluster(3, 0, [*OPTIONS, *MODES["sync"]]) as lab:
         form(lab, [2, 3])
+        lab.ask(1, "INCR", "n")
         lab.kill(3)
         becomes(lab, 1, sync_set_linked="1")
+        lab.ask(1, "INCR", "n")
         lab.kill(1, signal.SIGTERM)
-        check("Unable to find a replica" in lab.log(1), "node 2 could not have won")
+        becomes(lab, 2, role="master", sync_set_linked="0")
+        lab.start(3)
+        becomes(lab, 2, sync_set_linked="1", sync_refusal="none")
+        wait_until(lambda: lab.ask(2, "GET", "n"), "node 2 serves", WAIT_S, tolerate=(Refusal,))
+        check(lab.ask(2, "INCR", "n") == 3, "no write is lost, without node 1")
+        lab.start(1)
+        leads(lab, 2, [1, 3])
 
 
 @pytest.mark.long
@@ -214,10 +223,13 @@ def test_a_primary_that_is_not_replaced_stops_all_the_same():
 
 @pytest.mark.long
 def test_a_shard_restarts_by_itself_if_the_successor_was_stopped_as_it_won():
-    """The signal usually arrives while the successor saves its new role."""
+    """The signal usually arrives while the successor saves its new role. It has then not begun
+    its epoch, so the next election may choose either node (RULES.md S13)."""
     with Cluster(2, 0, [*OPTIONS, "--sync-replication", "yes", "--save", "3600 1"]) as lab:
         form(lab, [2])
-        for old, new in ((1, 2), (2, 1), (1, 2)):
+        old, new = 1, 2
+        for writes in (1, 2, 3):
+            lab.ask(old, "INCR", "n")
             wins = lab.log(new).count("election won")
             lab.processes[old].send_signal(signal.SIGTERM)
             wait_until(lambda new=new, wins=wins: lab.log(new).count("election won") > wins,
@@ -225,7 +237,13 @@ def test_a_shard_restarts_by_itself_if_the_successor_was_stopped_as_it_won():
             lab.kill(new, signal.SIGTERM)
             ends(lab, old)
             lab.start(old, new)
-            leads(lab, new, [old])
+            old, new = wait_until(lambda: next((pair for pair in ((1, 2), (2, 1))
+                                                if state(lab, pair[0]).get("sync_set_linked") == "1"), None),
+                                  "one node leads the other", WAIT_S)
+            leads(lab, old, [new])
+            wait_until(lambda old=old: "cluster_state:ok" in str(lab.ask(old, "CLUSTER", "INFO")),
+                       "the shard serves", WAIT_S)
+            check(int(lab.ask(old, "GET", "n")) == writes, "no write is lost")
 
 
 @pytest.mark.long

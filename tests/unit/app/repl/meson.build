@@ -32,6 +32,6 @@ test('unit/repl_transitions',
 
 test('unit/repl_promise',
   executable('test_repl_promise', 'test_promise.c', '../../../../app/repl/replica/promise.c', '../../../../app/repl/record.c',
-    '../../../../app/repl/mark.c',
+    '../../../../app/repl/mark.c', '../../../../app/repl/lossless_note.c',
     include_directories: root, override_options: quick, dependencies: [dpdk, cluster_dep, check], c_args: dpdk_args),
   suite: 'unit', protocol: 'exitcode', timeout: 60)

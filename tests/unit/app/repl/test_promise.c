@@ -1,4 +1,4 @@
-/* tests/unit/app/repl/test_promise.c - records, and whom a replica in the mode follows. */
+/* tests/unit/app/repl/test_promise.c - records, whom a replica follows, and its note. */
 #include "tests/unit/runner.h"
 
 #include <string.h>
@@ -26,6 +26,13 @@ repl_aof_kept_offset(const struct repl *node)
 {
 	(void)node;
 	return synced;
+}
+
+uint64_t
+stream_end(const struct stream *stream)
+{
+	(void)stream;
+	return 1000;
 }
 
 void
@@ -206,6 +213,38 @@ START_TEST(a_record_of_an_earlier_epoch_moves_only_the_position)
 }
 END_TEST
 
+/* Returns the note of a whole node that ends after these orders to lead, and before it has obeyed
+ * them. Without first it starts afresh. */
+static struct sync_note
+note_before_term(const char *last, const char *first)
+{
+	*state = (struct lossless){.whole = true};
+	state->orders = (struct sync_orders){.leads = true, .terms = 1, .first.exists = true};
+	memcpy(state->orders.first.primary.bytes, ID_B, NODE_ID_LEN);
+	ck_assert(roster_parse(span_of(last), &state->record.roster));
+	ck_assert(first == NULL || roster_parse(span_of(first), &state->orders.first));
+	return lossless_note(&repl);
+}
+
+START_TEST(a_node_that_ends_before_its_term_stays_whole_unless_it_starts_afresh)
+{
+	struct sync_note note = note_before_term("2,7,90," ID_A ",+" ID_B, "2,8,0," ID_B);
+	ck_assert_msg(note.exists, "the winner in a shard of two");
+	ck_assert(roster_equal(&note.roster, &state->record.roster));
+	note = note_before_term("2,7,90," ID_A ",+" ID_B ",+" ID_C, "2,8,0," ID_B ",+" ID_C);
+	ck_assert_msg(note.exists, "the winner in a shard of three");
+	note = note_before_term("2,7,0," ID_B, "2,7,0," ID_B);
+	ck_assert_msg(note.exists, "a primary that resumes without members");
+	note = note_before_term("2,0,90," ID_B ",+" ID_A, "2,0,90," ID_B ",+" ID_A);
+	ck_assert_msg(note.exists, "a primary that resumes epoch 0");
+	ck_assert(!note_before_term("2,7,90," ID_A ",+" ID_B, NULL).exists);
+	state->terms = state->orders.terms;
+	ck_assert(lossless_note(&repl).exists);
+	state->lacks_tail = true;
+	ck_assert(!lossless_note(&repl).exists);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -216,5 +255,6 @@ main(void)
 			 a_record_of_an_earlier_epoch_moves_only_the_position,
 			 a_record_that_was_written_after_the_greeting_makes_a_replica_whole,
 			 a_replica_keeps_the_longest_lease_that_it_was_asked_for,
-			 a_record_on_a_link_outside_the_mode_ends_that_link);
+			 a_record_on_a_link_outside_the_mode_ends_that_link,
+			 a_node_that_ends_before_its_term_stays_whole_unless_it_starts_afresh);
 }
