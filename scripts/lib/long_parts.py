@@ -42,6 +42,7 @@ GROUPS = (  # a test belongs to the first one that matches
     Group("benchmarks", r"bench/"),
     Group("package", r"interop/operations/test_(package|container|report|service_rights)"),
     Group("containers", r"interop/operations/test_(image|systemd)"),
+    Group("manual", r"interop/operations/test_manual"),
     *(Group(f"platform-{name}", rf"test_platforms.*-{name}\]")
       for name in ("installed", "debian-13", "newest-dpdk", "arm64", "clang")),
     Group("platform-headers", r"test_platforms"),

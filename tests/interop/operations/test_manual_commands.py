@@ -1,0 +1,431 @@
+"""Runs the code blocks of the manual's parts start and operate, as they are written.
+
+A test takes all blocks of a heading and names each, so a block that is added makes it fail. The
+machines are those of lab.machines, on which small scripts stand in for systemd and apt.
+"""
+import json
+import pathlib
+import re
+import shutil
+import time
+import urllib.request
+
+import pytest
+import redis
+
+from lab import BUILD, release, require, wait_until
+from lab.machines import Machines
+from lab.manual import MANUAL, code_blocks
+from lab.tls import Certificates
+
+pytestmark = pytest.mark.long
+
+CONFIG = "/etc/pollis/pollis.conf"
+PASSWORD = "a-long-random-password"
+LOGIN = f"export REDISCLI_AUTH={PASSWORD}"
+PREVIOUS_RELEASE = "a426d8bf"
+KEYS = 50
+STARTING = (redis.RedisError,)
+
+# The headings whose blocks do not run here, and why.
+NOT_RUN = {
+    "start/installing.md": {"The Debian package": "test_package.py builds and installs it",
+                            "Other systems": "scripts/platforms does it"},
+    "start/hardware-report.md": {"Reporting on your hardware": "test_report.py runs the tool"},
+    "operate/dedicated-nic.md": {"Setting it up": "scripts/test-cards has PCI cards and hugepages"},
+    "operate/failover.md": {"The timeline of a failover": "a line of the log"},
+    "operate/latency.md": {"Finding the cause of a stall": "a reply"},
+    "operate/security.md": {"Handshakes and failures": "a line of the log"},
+}
+
+
+def blocks(page, heading):
+    return code_blocks(page)[heading]
+
+
+def client(machine):
+    return redis.Redis(machine.address, password=PASSWORD, decode_responses=True, socket_timeout=30)
+
+
+def role(machine):
+    return client(machine).info("replication")["role"]
+
+
+def fill(machine):
+    """The keys belong to the first primary of a cluster."""
+    primary = client(machine)
+    wait_until(lambda: primary.mset({f"{{b}}{n}": n for n in range(KEYS)}), "it takes writes", tolerate=STARTING)
+
+
+def await_keys(machines, count=KEYS):
+    wait_until(lambda: all(client(machine).dbsize() == count for machine in machines), f"all have {count} keys",
+               tolerate=STARTING)
+
+
+def start_node(machine, *more):
+    (directives,), (start,) = (blocks("start/first-node.md", "Configuring"), blocks("start/first-node.md", "Starting"))
+    machine.append(CONFIG, "".join((directives, *more)))
+    machine.run(start)
+    machine.run(LOGIN)
+
+
+def start_cluster_node(machine, *more):
+    require("nft")
+    directives, firewall = blocks("start/first-cluster.md", "Preparing each machine")
+    machine.run(firewall)
+    start_node(machine, directives, *more)
+
+
+def add_replica(primary, replica, desk=None):
+    (add,) = blocks("start/first-cluster.md", "Adding replicas")
+    addresses = {"192.0.2.11": primary.address, "192.0.2.14": replica.address}
+    (desk or replica).run(re.sub(r"192\.0\.2\.\d+", lambda match: addresses[match[0]], add))
+
+
+def await_known_replica(replica, primaries):
+    def knows(primary):
+        return client(primary).cluster("NODES").get(f"{replica.address}:6379", {}).get("flags") == "slave"
+
+    wait_until(lambda: all(map(knows, primaries)), "every primary lists the replica", 40)
+
+
+def first_cluster(machines, desk=None):
+    """Three primaries. Further machines become their replicas. desk is where the operator types."""
+    for machine in machines:
+        start_cluster_node(machine)
+    (create,) = blocks("start/first-cluster.md", "Creating the cluster")
+    (desk or machines[0]).run(create)
+    for primary, replica in zip(machines, machines[3:]):
+        add_replica(primary, replica, desk)
+        await_known_replica(replica, machines[:3])
+
+
+def sync_shard(machines):
+    directives, add_slots = blocks("operate/durability.md", "Setting it up")
+    for machine in machines:
+        start_cluster_node(machine, directives)
+    machines[0].run(add_slots)
+    for replica in machines[1:]:
+        add_replica(machines[0], replica)
+    wait_until(lambda: all(client(machine).info()["sync_ready"] for machine in machines), "the shard is ready")
+
+
+def standalone_shard(machines):
+    follow, _ = blocks("operate/sentinel.md", "Setting it up")
+    for machine in machines:
+        start_node(machine)
+    for replica in machines[1:]:
+        replica.run(follow)
+
+
+# ---- start ----
+
+def test_a_first_node():
+    (connect,) = blocks("start/first-node.md", "Connecting")
+    (restart,) = blocks("operate/upgrading.md", "Restarting a node")
+    with Machines(1) as (machine,):
+        start_node(machine)
+        assert machine.run(connect).split() == ["OK", "hello"]
+        machine.run(restart)
+        assert client(machine).get("greeting") == "hello"
+
+
+def test_a_first_cluster():
+    (kill,) = blocks("start/first-cluster.md", "Trying a failover")
+    with Machines(4) as machines:
+        first_cluster(machines)
+        primary, replica = machines[0], machines[3]
+        with pytest.raises(redis.TimeoutError):  # the firewall keeps the test from the bus
+            redis.Redis(primary.address, 16379, socket_connect_timeout=1).connection_pool.get_connection("")
+        fill(primary)
+        await_keys([replica])
+        primary.run(kill)
+        wait_until(lambda: role(replica) == "master" and role(primary) == "slave", "they have changed roles", 40,
+                   tolerate=STARTING)
+        await_keys([primary, replica])
+
+
+def start_redis(machine, *directives):
+    require("redis-server")
+    machine.append("/etc/redis/redis.conf", "\n".join((
+        "", "bind *", f"requirepass {PASSWORD}", f"masterauth {PASSWORD}", "repl-diskless-sync-delay 0", *directives, "")))
+    machine.run(f"rm -f /var/lib/redis/*; systemctl start redis-server; {LOGIN}")
+
+
+def test_migrating_with_downtime():
+    copy, directives = blocks("start/migrating.md", "With downtime, on the same machine")
+    (start,) = blocks("start/first-node.md", "Starting")
+    with Machines(1) as (machine,):
+        start_redis(machine)
+        fill(machine)
+        machine.run(copy)
+        machine.append(CONFIG, directives)
+        machine.run(start)
+        assert "pollis_version" in client(machine).info()
+        await_keys([machine])
+
+
+def test_migrating_a_cluster():
+    promote, remove = blocks("start/migrating.md", "Without downtime, in a cluster")
+    (create,) = blocks("start/first-cluster.md", "Creating the cluster")
+    with Machines(4) as (*old, new):
+        for machine in old:
+            start_redis(machine, "cluster-enabled yes")
+        old[0].run(create)
+        fill(old[0])
+        start_cluster_node(new)
+        add_replica(old[0], new)
+        await_known_replica(new, old)
+        new.run(promote)
+        await_known_replica(old[0], [new, *old[1:]])
+        new.run(remove)
+        assert old[0].address not in new.run("redis-cli CLUSTER NODES")
+        await_keys([new])
+
+
+def test_migrating_a_standalone_node():
+    (swap,) = blocks("start/migrating.md", "Without downtime, standalone")
+    with Machines(2) as (old, new):
+        start_redis(old)
+        fill(old)
+        start_node(new)
+        new.run(swap)
+        assert (role(old), role(new)) == ("slave", "master")
+        await_keys([new])
+
+
+# ---- operate ----
+
+def shard_of(kind, machines):
+    """Returns a primary and its replicas."""
+    if kind == "cluster":
+        first_cluster(machines)
+        return [machines[0], machines[3]]
+    {"standalone": standalone_shard, "sync": sync_shard}[kind](machines)
+    return machines
+
+
+def stop_shard(shard):
+    (stop,) = blocks("operate/backup.md", "Stopping the shard")
+    for machine in reversed(shard):
+        machine.run(stop)
+
+
+def start_shard(kind, shard):
+    start_primary, take_over, wait, start_replica = blocks("operate/backup.md", "Starting the shard")
+    shard[0].run(start_primary)
+    shard[0].run({"standalone": "", "sync": take_over, "cluster": wait}[kind])
+    for replica in shard[1:]:
+        replica.run(start_replica)
+    assert role(shard[0]) == "master"
+
+
+SHARDS = pytest.mark.parametrize("kind, count", [("standalone", 2), ("cluster", 4), ("sync", 3)])
+
+
+@SHARDS
+def test_restoring_a_backup(kind, count):
+    (fetch,) = blocks("operate/backup.md", "Taking a backup")
+    (replace,) = blocks("operate/backup.md", "Replacing the files")
+    with Machines(count) as machines:
+        shard = shard_of(kind, machines)
+        fill(shard[0])
+        shard[0].run(fetch)
+        client(shard[0]).set("{b}later", 1)
+        await_keys(shard, KEYS + 1)
+        stop_shard(shard)
+        shard[0].run(replace)
+        start_shard(kind, shard)
+        await_keys(shard)
+        fill(shard[0])
+
+
+@SHARDS
+def test_undoing_a_mistake(kind, count):
+    save, remove, truncate = blocks("operate/backup.md", "Undoing a mistake")
+    with Machines(count) as machines:
+        shard = shard_of(kind, machines)
+        primary = shard[0]
+        client(primary).config_set("aof-timestamp-enabled", "yes")
+        fill(primary)
+        before = int(time.time()) + 1
+        wait_until(lambda: time.time() > before + 1, "a later second begins")
+        primary.run("redis-cli FLUSHALL; redis-cli SET {b}later 1")
+        await_keys(shard, 1)
+        primary.run(save)
+        for repair, keys in ((remove, KEYS + 1), (f"TIME={before}\n{truncate}", KEYS)):
+            stop_shard(shard)
+            primary.run(repair)
+            start_shard(kind, shard)
+            await_keys(shard, keys)
+        assert primary.journal().count("The append-only files were changed") == 2
+
+
+@pytest.mark.timeout(1500)  # the first run builds the release
+def test_a_rolling_upgrade():
+    (upgrade,) = blocks("operate/upgrading.md", "A rolling upgrade")
+    (hand_over,) = blocks("operate/upgrading.md", "Handing over a primary")
+    old_build = release.node_build(PREVIOUS_RELEASE)
+    with Machines(7) as (*machines, desk):
+        for machine in machines:
+            shutil.copy(f"{old_build}/app/pollis", machine.path("/usr/bin/pollis"))
+            shutil.copy(f"{BUILD}/app/pollis", machine.path("/tmp/pollis_new.deb"))
+        desk.run(LOGIN)
+        first_cluster(machines, desk)  # the release cannot be reached from its own machine
+        primaries, replicas = machines[:3], machines[3:]
+        fill(primaries[0])
+        old_version = client(primaries[0]).info()["pollis_version"]
+        for replica in replicas:
+            replica.run(upgrade)
+            await_known_replica(replica, primaries)
+        for index, replica in enumerate(replicas):
+            replica.run(hand_over)
+            machines[index].run(upgrade)
+            primaries[index] = replica
+            await_known_replica(machines[index], primaries)
+        assert old_version not in {client(machine).info()["pollis_version"] for machine in machines}
+        await_keys([machines[0], machines[3]])
+        assert "All 16384 slots covered" in machines[0].run(f"redis-cli --cluster check {machines[0].address}:6379")
+
+
+def test_sentinel():
+    require("redis-sentinel")
+    _, start_sentinel = blocks("operate/sentinel.md", "Setting it up")
+    ask, fail_over = blocks("operate/sentinel.md", "Using it")
+    with Machines(3) as machines:
+        standalone_shard(machines)
+        fill(machines[0])
+        await_keys(machines)
+        for machine in machines:
+            machine.run(start_sentinel)
+        sentinels = [redis.Redis(machine.address, 26379, password=PASSWORD) for machine in machines]
+
+        def primary():
+            return next(machine for machine in machines if machine.address == machines[2].run(ask).split()[0])
+
+        def is_settled():
+            return all(sentinel.sentinel_master("shop")["num-other-sentinels"] == 2 and
+                       [replica["master-link-status"] for replica in sentinel.sentinel_slaves("shop")] == ["ok"] * 2
+                       for sentinel in sentinels)
+
+        wait_until(is_settled, "the sentinels know each other and the replicas", 60)
+        machines[0].run("systemctl stop pollis")
+        wait_until(lambda: primary() is not machines[0], "a replica takes over", 60)
+        second = primary()
+        machines[0].run("systemctl start pollis")
+        wait_until(is_settled, "the old primary is a replica", 60)
+        machines[2].run(fail_over)
+        wait_until(lambda: primary() is not second and role(primary()) == "master", "the primary has moved", 60,
+                   tolerate=STARTING)
+        await_keys(machines)
+
+
+def scrape(machine):
+    """Returns each series of the machine's exporter with its value."""
+    def metrics():
+        with urllib.request.urlopen(f"http://{machine.address}:9121/metrics", timeout=30) as reply:
+            return dict(re.findall(r"^(redis_.*) (\S+)$", reply.read().decode(), re.M))
+
+    return wait_until(metrics, "the exporter answers", tolerate=(OSError,))
+
+
+def check_alerts(machine, series, expected):
+    """Has promtool evaluate the rules after an hour in which the series have not changed."""
+    def labelled(name):
+        return name.replace("{", '{job="pollis",', 1) if "{" in name else name + '{job="pollis"}'
+
+    machine.path("/tmp/test.yml").write_text(json.dumps({"rule_files": ["/etc/prometheus/alerts.yml"], "tests": [{
+        "interval": "1m",
+        "input_series": [{"series": labelled(name), "values": f"{float(value):f}+0x60"} for name, value in series.items()
+                         if value != "NaN"],
+        "promql_expr_test": [{"expr": 'group by (alertname) (ALERTS{alertstate="firing"})', "eval_time": "1h", "exp_samples": [
+            {"labels": f'{{alertname="{alert}"}}', "value": 1} for alert in expected]}]}]}))
+    machine.run("promtool test rules /tmp/test.yml")
+
+
+def await_alerts(machine, expected):
+    wait_until(lambda: check_alerts(machine, scrape(machine), expected) is None, f"{expected} fire", 60, every=2,
+               tolerate=(AssertionError,))
+
+
+def test_monitoring():
+    require("promtool", "prometheus-redis-exporter")
+    (start_exporter,) = blocks("operate/monitoring.md", "The exporter")
+    configuration, check_files = blocks("operate/monitoring.md", "Alerts")
+    with Machines(3) as machines:
+        sync_shard(machines)
+        primary, replica, other = machines
+        for machine in (primary, replica):
+            machine.run(start_exporter)
+        primary.run("cp /usr/share/pollis/monitoring/alerts.yml /etc/prometheus")
+        primary.path("/etc/prometheus/prometheus.yml").write_text(configuration)
+        assert "rules found" in primary.run(check_files)
+        await_alerts(primary, [])
+
+        certificates = Certificates(str(replica.path("/etc/pollis")))
+        replica.run("chown pollis /etc/pollis/*; redis-cli CONFIG SET tls-port 6380 " + " ".join(
+            word.removeprefix("--").replace(str(replica.path("/")), "") for word in certificates.directives()))
+        series = scrape(replica)
+        check_alerts(primary, series, ["PollisCertificateExpires"])
+        rules = primary.path("/etc/prometheus/alerts.yml").read_text()
+        used = {*re.findall(r"redis_\w+", rules), *(key for keys in re.findall(r'key=~?"(.*?)"', rules) for key in keys.split("|"))}
+        assert used - set(re.findall(r"\w+", " ".join(series))) == set()
+
+        replica.run("systemctl stop pollis")
+        check_alerts(primary, scrape(replica), ["PollisDown"])
+        await_alerts(primary, ["PollisShardLacksMember"])
+        other.run("systemctl stop pollis")
+        await_alerts(primary, ["PollisClusterDown", "PollisShardStopped"])
+
+
+def test_turning_the_append_only_file_on():
+    (turn_on,) = blocks("operate/append-only.md", "Turning it on")
+    with Machines(1) as (machine,):
+        start_node(machine, "appendonly no\n")
+        fill(machine)
+        machine.run(turn_on)
+        machine.run("systemctl restart pollis")
+        assert client(machine).info()["aof_enabled"] == 1
+        await_keys([machine])
+
+
+def test_moving_slots():
+    (statistics,) = blocks("operate/slot-migration.md", "Finding the slots to move")
+    (migrate,) = blocks("operate/slot-migration.md", "Running a migration")
+    with Machines(3) as machines:
+        first_cluster(machines)
+        assert "cpu-usec" in machines[0].run(re.sub("^(?=.)", "redis-cli ", statistics, flags=re.M))
+        machines[0].run(migrate)
+        wait_until(lambda: re.search("myself.* 0-99 ", machines[1].run("redis-cli CLUSTER NODES")), "the slots have moved")
+
+
+def test_the_directives_of_the_examples_are_valid():
+    examples = [
+        *blocks("operate/dedicated-nic.md", "IPv6"), *blocks("operate/failover.md", "A lost host"),
+        *blocks("operate/security.md", "One password"), *blocks("operate/security.md", "Users"),
+        *blocks("operate/security.md", "Databases"), *blocks("operate/security.md", "Renaming and disabling commands"),
+        *blocks("operate/security.md", "Users from certificates")]
+    with Machines(1) as (machine,):
+        for example in examples:
+            machine.path("/tmp/example.conf").write_text(
+                "eal-args -l 0,1 --no-huge -m 512 --no-pci --vdev net_tap0\nip 192.0.2.10/24\n" + example)
+            assert machine.run("pollis --check /tmp/example.conf").endswith("The node would start.")
+
+
+def test_tls():
+    (directives,) = blocks("operate/security.md", "TLS")
+    (renew,) = blocks("operate/security.md", "Renewing certificates")
+    certificates = Certificates()
+    with Machines(1) as (machine,):
+        for source, name in ((certificates.cert, "node.crt"), (certificates.key, "node.key"), (certificates.ca, "ca.crt")):
+            shutil.copyfile(source, machine.path(f"/etc/pollis/{name}"))
+        start_node(machine, directives)
+        assert machine.run(f"cd /etc/pollis; redis-cli --tls --cert node.crt --key node.key --cacert ca.crt {renew}") == "OK"
+
+
+def test_every_block_is_run_or_has_a_reason():
+    source = pathlib.Path(__file__).read_text()
+    taken = {*re.findall(r'blocks\("(.*?)", "(.*?)"\)', source),
+             *((page, heading) for page, headings in NOT_RUN.items() for heading in headings)}
+    pages = [str(path.relative_to(MANUAL)) for part in ("start", "operate") for path in (MANUAL / part).glob("*.md")]
+    assert taken == {(page, heading) for page in pages for heading in code_blocks(page)}
