@@ -33,9 +33,11 @@ NOT_RUN = {
                             "Other systems": "scripts/platforms does it"},
     "start/hardware-report.md": {"Reporting on your hardware": "test_report.py runs the tool"},
     "operate/dedicated-nic.md": {"Setting it up": "scripts/test-cards has PCI cards and hugepages"},
-    "operate/failover.md": {"The timeline of a failover": "a line of the log"},
+    "start/containers.md": {"Building the image": "test_image.py builds it with podman",
+                            "Running one container": "test_image.py runs it with podman",
+                            "Kubernetes": "needs a kubelet", "With SR-IOV": "needs a kubelet and virtual functions"},
+    "operate/shared-interface.md": {"Cores and memory": "needs five cores and 8 GB of hugepages"},
     "operate/latency.md": {"Finding the cause of a stall": "a reply"},
-    "operate/security.md": {"Handshakes and failures": "a line of the log"},
 }
 
 
@@ -376,6 +378,13 @@ def test_monitoring():
         await_alerts(primary, ["PollisShardLacksMember"])
         other.run("systemctl stop pollis")
         await_alerts(primary, ["PollisClusterDown", "PollisShardStopped"])
+
+
+def test_sharing_an_interface():
+    start, ping = blocks("operate/shared-interface.md", "Sharing an interface with the kernel")
+    with Machines(1) as (machine,):
+        machine.run(f"{start.strip()} >>/run/journal 2>&1 &")
+        wait_until(lambda: machine.run(ping) == "PONG", "the node answers", tolerate=(AssertionError,))
 
 
 def test_turning_the_append_only_file_on():
