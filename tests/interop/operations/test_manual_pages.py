@@ -5,7 +5,7 @@ import re
 from lab import BUILD, ROOT, release, run
 from lab.manual import MANUAL, broken_links, links
 
-WORDS_MAX = 37000
+WORDS_MAX = 34000
 # Their lengths follow from the code and from measurements.
 GENERATED = ("directives.md", "performance.md")
 
