@@ -12,7 +12,7 @@ import argparse
 import contextlib
 import os
 import random
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 from bench.shape_list import ARGUMENTS, COMMANDS, FILES, SIZES, File, Fill, Shape
 from lab import check, stock
@@ -82,26 +82,33 @@ def seconds_of_start(server: LocalServer) -> float:
     return server.seconds(with_helpers=True)
 
 
-def measure_save(server: LocalServer, rounds: int) -> float:
-    return min(server.cost(encode([[b"SAVE"]]), with_helpers=True) for _ in range(rounds))
+def lowest(everyone: list[LocalServer], rounds: int, measure: Callable[[LocalServer], float]) -> Costs:
+    """The servers take turns, because the speed of the machine changes."""
+    return [min(its) for its in zip(*([measure(server) for server in everyone] for _ in range(rounds)))]
 
 
-def measure_load(server: LocalServer, rounds: int) -> float:
+def measure_saves(everyone: list[LocalServer], rounds: int) -> Costs:
+    return lowest(everyone, rounds, lambda server: server.cost(encode([[b"SAVE"]]), with_helpers=True))
+
+
+def measure_loads(everyone: list[LocalServer], rounds: int) -> Costs:
     """A start with the file, less a start without it."""
-    keys = server.call("DBSIZE")
-    server.call("SAVE")
-    with_file = min(seconds_of_start(server) for _ in range(rounds))
-    check(server.call("DBSIZE") == keys, f"{server.name} has loaded {keys} keys")
-    os.unlink(f"{server.folder}/dump.rdb")
-    return with_file - seconds_of_start(server)
+    keys = everyone[0].call("DBSIZE")
+    for server in everyone:
+        server.call("SAVE")
+    with_file = lowest(everyone, rounds, seconds_of_start)
+    for server in everyone:
+        check(server.call("DBSIZE") == keys, f"{server.name} has loaded {keys} keys")
+        os.unlink(f"{server.folder}/dump.rdb")
+    return [full - empty for full, empty in zip(with_file, lowest(everyone, rounds, seconds_of_start))]
 
 
 def measure_file(everyone: list[LocalServer], name: str, file: File, rounds: int) -> Costs:
     fill = render_fill(Shape(name, ""), file.fill)
-    measure = measure_save if name.startswith("save") else measure_load
+    measure = measure_saves if name.startswith("save") else measure_loads
     for server in everyone:
         refill(server, fill)
-    return [measure(server, rounds) * 1e9 / file.elements for server in everyone]
+    return [seconds * 1e9 / file.elements for seconds in measure(everyone, rounds)]
 
 
 def print_verdict(ratios: dict[str, float]) -> bool:
@@ -121,7 +128,7 @@ def main() -> int:
     parser.add_argument("names", nargs="*", metavar="NAME",
                         help="only this shape, or else those whose names contain NAME")
     parser.add_argument("--list", action="store_true", help="print the names of the shapes")
-    parser.add_argument("--rounds", type=int, default=3, help="of each shape and server (3)")
+    parser.add_argument("--rounds", type=int, default=5, help="of each shape and server (5)")
     parser.add_argument("--ours-only", action="store_true", help="no peers, as for a profile")
     options = parser.parse_args()
     known: dict[str, Shape | File] = {shape.name: shape for shape in COMMANDS + SIZES}
