@@ -153,14 +153,15 @@ static const struct {
 	 */
 	bool unsynced;
 } commands[] = {
-	{"addslots",              -3, command_addslots,              true },
-	{"addslotsrange",         -4, command_addslotsrange,         true },
+	/* clang-format off */
+	{"addslots",              -3, command_addslots,              true},
+	{"addslotsrange",         -4, command_addslotsrange,         true},
 	{"bumpepoch",             2,  command_bumpepoch,             false},
 	{"count-failure-reports", 3,  command_count_failure_reports, false},
-	{"delslots",              -3, command_delslots,              true },
-	{"delslotsrange",         -4, command_delslotsrange,         true },
+	{"delslots",              -3, command_delslots,              true},
+	{"delslotsrange",         -4, command_delslotsrange,         true},
 	{"failover",              -2, command_failover,              false},
-	{"flushslots",            2,  command_flushslots,            true },
+	{"flushslots",            2,  command_flushslots,            true},
 	{"forget",                3,  command_forget,                false},
 	{"help",		  2,  command_help,                  false},
 	{"info",		  2,  command_info,                  false},
@@ -174,10 +175,11 @@ static const struct {
 	{"reset",                 -2, command_reset,                 false},
 	{"saveconfig",            2,  command_saveconfig,            false},
 	{"set-config-epoch",      3,  command_set_config_epoch,      false},
-	{"setslot",               -4, command_setslot,               true },
+	{"setslot",               -4, command_setslot,               true},
 	{"shards",                2,  command_shards,                false},
 	{"slaves",                3,  command_replicas,              false},
 	{"slots",                 2,  command_slots,                 false},
+	/* clang-format on */
 };
 
 static void

@@ -47,14 +47,10 @@ put_flags(struct text_writer *t, unsigned flags)
 		uint16_t flag;
 		const char *name;
 	} names[] = {
-		{NODE_MYSELF,     "myself"    },
-                {NODE_PRIMARY,    "master"    },
-		{NODE_REPLICA,    "slave"     },
-                {NODE_PFAIL,      "fail?"     },
-		{NODE_FAIL,       "fail"      },
-                {NODE_HANDSHAKE,  "handshake" },
-		{NODE_NOADDR,     "noaddr"    },
-                {NODE_NOFAILOVER, "nofailover"},
+		{NODE_MYSELF, "myself"}, {NODE_PRIMARY, "master"},
+		{NODE_REPLICA, "slave"}, {NODE_PFAIL, "fail?"},
+		{NODE_FAIL, "fail"},     {NODE_HANDSHAKE, "handshake"},
+		{NODE_NOADDR, "noaddr"}, {NODE_NOFAILOVER, "nofailover"},
 	};
 	bool any = false;
 	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {

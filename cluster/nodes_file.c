@@ -334,15 +334,11 @@ read_flags(struct span word, uint16_t *flags)
 		const char *name;
 		uint16_t flag;
 	} known[] = {
-		{"myself",     NODE_MYSELF    },
-                {"master",     NODE_PRIMARY   },
-		{"slave",      NODE_REPLICA   },
-                {"fail?",      NODE_PFAIL     },
-		{"fail",       NODE_FAIL      },
-                {"handshake",  NODE_HANDSHAKE },
-		{"noaddr",     NODE_NOADDR    },
-                {"nofailover", NODE_NOFAILOVER},
-		{"noflags",    0              },
+		{"myself", NODE_MYSELF}, {"master", NODE_PRIMARY},
+		{"slave", NODE_REPLICA}, {"fail?", NODE_PFAIL},
+		{"fail", NODE_FAIL},     {"handshake", NODE_HANDSHAKE},
+		{"noaddr", NODE_NOADDR}, {"nofailover", NODE_NOFAILOVER},
+		{"noflags", 0},
 	};
 	const size_t count = sizeof(known) / sizeof(known[0]);
 	struct span piece;

@@ -177,10 +177,8 @@ roster_judge(const struct witness *const *witnesses, uint32_t count, struct rost
 	struct group group = {witnesses, count};
 	enum roster_verdict verdict = judge(group, greatest_mark(group));
 	for (uint32_t i = 1; i < count && verdict != ROSTER_PROOF; i++) {
-		struct group pair = {
-			(const struct witness *const[]){witnesses[0], witnesses[i]},
-                           2
-                };
+		struct group pair = {(const struct witness *const[]){witnesses[0], witnesses[i]},
+				     2};
 		if (judge(pair, greatest_mark(pair)) == ROSTER_PROOF) {
 			*first = first_roster(pair, greatest_mark(pair));
 			return ROSTER_PROOF;

@@ -8,8 +8,7 @@
 #include "proto/base/sha256.h"
 
 const struct acl_user acl_nobody = {
-	.name = {(const uint8_t *)"(deleted)", sizeof("(deleted)") - 1}
-};
+	.name = {(const uint8_t *)"(deleted)", sizeof("(deleted)") - 1}};
 
 bool
 acl_name_is_valid(struct span name)
@@ -23,9 +22,7 @@ acl_user_create(struct allocator *a, struct span name)
 	struct acl_user *user = a->alloc(a, sizeof(*user) + name.len);
 	if (user == NULL)
 		return NULL;
-	*user = (struct acl_user){
-		.name = {memcpy(user + 1, name.at, name.len), name.len}
-        };
+	*user = (struct acl_user){.name = {memcpy(user + 1, name.at, name.len), name.len}};
 	return user;
 }
 

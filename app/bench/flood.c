@@ -24,11 +24,9 @@ flood_init(struct flood *flood, const struct port *port, const struct bench_opti
 {
 	struct packet_flow flow = {
 		.destination = options->server, .destination_port = options->port, .ttl = 64};
-	struct tcp_segment syn = {
-		.window = 65535,
-		.flags = TCP_SYN,
-		.options = {.mss = 1460, .wscale = 7, .sack_permitted = true}
-        };
+	struct tcp_segment syn = {.window = 65535,
+				  .flags = TCP_SYN,
+				  .options = {.mss = 1460, .wscale = 7, .sack_permitted = true}};
 	*flood = (struct flood){.rate = options->flood,
 				.frames_max = options->flood_frames != 0 ? options->flood_frames
 									 : UINT64_MAX,

@@ -50,16 +50,16 @@ bench_lcore_open(struct bench_lcore *b, char error[BENCH_ERROR_MAX])
 	const struct bench_options *o = b->load->options;
 	const struct port *port = b->port;
 	struct stack_config config = {
-		.host = {.address = o->ip,             .netmask = o->netmask},
+		.host = {.address = o->ip, .netmask = o->netmask},
 		.gateway = o->gateway,
 		.mtu = port->plan.mtu,
 		.pool = port->data_pool,
 		.control = port->control_pool,
 		.tx_tcp_checksum = port->plan.tx_tcp_checksum,
-		.segmentation = { .mbufs_max = port->plan.tx_mbufs_max,
-                         .zero_copy = port->plan.tx_zero_copy,
-                         .prepare = port_prepare_long,
-                         .device = b->port},
+		.segmentation = {.mbufs_max = port->plan.tx_mbufs_max,
+				 .zero_copy = port->plan.tx_zero_copy,
+				 .prepare = port_prepare_long,
+				 .device = b->port},
 		.conn_max = o->connections / o->addresses + CONN_SPARE,
 		.time_wait_max = TIME_WAIT_MAX,
 		.socket_id = port->socket_id,

@@ -14,10 +14,10 @@ static const struct {
 	const char *name;
 	double share;
 } quantiles[] = {
-	{"p50",  0.5  },
-	{"p99",  0.99 },
+	{"p50", 0.5},
+	{"p99", 0.99},
 	{"p999", 0.999},
-	{"max",  1    },
+	{"max", 1},
 };
 #define QUANTILE_COUNT (sizeof(quantiles) / sizeof(quantiles[0]))
 

@@ -14,9 +14,9 @@ static const struct {
 	const char *name;
 	enum template_part kind;
 } placeholders[] = {
-	{"{key}",    TEMPLATE_KEY   },
+	{"{key}", TEMPLATE_KEY},
 	{"{number}", TEMPLATE_NUMBER},
-	{"{value}",  TEMPLATE_VALUE },
+	{"{value}", TEMPLATE_VALUE},
 };
 #define PLACEHOLDER_COUNT (sizeof(placeholders) / sizeof(placeholders[0]))
 

@@ -156,12 +156,12 @@ static const struct {
 	const char *word;
 	unsigned flag;
 } shutdown_words[] = {
-	{"default",  0                },
-	{"save",     SHUTDOWN_SAVE    },
-	{"nosave",   SHUTDOWN_NOSAVE  },
-	{"now",      SHUTDOWN_NOW     },
-	{"force",    SHUTDOWN_FORCE   },
-	{"safe",     SHUTDOWN_SAFE    },
+	{"default", 0},
+	{"save", SHUTDOWN_SAVE},
+	{"nosave", SHUTDOWN_NOSAVE},
+	{"now", SHUTDOWN_NOW},
+	{"force", SHUTDOWN_FORCE},
+	{"safe", SHUTDOWN_SAFE},
 	{"failover", SHUTDOWN_FAILOVER},
 };
 

@@ -534,13 +534,13 @@ const struct directive config_table[] = {
 const size_t config_table_count = sizeof(config_table) / sizeof(config_table[0]);
 
 const struct config_absent config_absent[] = {
-	{"list-max-ziplist-entries", NULL						      },
-	{"list-max-ziplist-value",   NULL						      },
-	{"lua-replicate-commands",   NULL						      },
-	{"events-per-io-thread",     NULL						      },
-	{"include",                  "include takes one file name, or one pattern"             },
-	{"loadmodule",               "modules are not supported: remove loadmodule"            },
-	{"sentinel",                 "Sentinel mode is not supported: remove the sentinel line"},
+	{"list-max-ziplist-entries", NULL},
+	{"list-max-ziplist-value", NULL},
+	{"lua-replicate-commands", NULL},
+	{"events-per-io-thread", NULL},
+	{"include", "include takes one file name, or one pattern"},
+	{"loadmodule", "modules are not supported: remove loadmodule"},
+	{"sentinel", "Sentinel mode is not supported: remove the sentinel line"},
 };
 
 const size_t config_absent_count = sizeof(config_absent) / sizeof(config_absent[0]);

@@ -31,16 +31,8 @@ config_parse_memory(const char *text, int64_t *value)
 	static const struct {
 		const char *unit;
 		int64_t factor;
-	} units[] = {
-		{"",   1         },
-                {"b",  1         },
-                {"k",  1000      },
-                {"kb", 1 << 10   },
-		{"m",  1000000   },
-                {"mb", 1 << 20   },
-                {"g",  1000000000},
-                {"gb", 1ll << 30 }
-        };
+	} units[] = {{"", 1},        {"b", 1},        {"k", 1000},       {"kb", 1 << 10},
+		     {"m", 1000000}, {"mb", 1 << 20}, {"g", 1000000000}, {"gb", 1ll << 30}};
 	char *end;
 	errno = 0;
 	int64_t n = strtoll(text, &end, 10);

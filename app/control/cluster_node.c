@@ -644,13 +644,11 @@ cluster_node_take_open_slots(struct cluster_node *node, struct span list, struct
 	for (size_t begin = 0, at = 0; at + NODE_ID_LEN + 1 < list.len; at++) {
 		if (list.at[at] != '<' && list.at[at] != '>')
 			continue;
-		struct span argv[] = {
-			SPAN("CLUSTER"),
-			SPAN("SETSLOT"),
-			{list.at + begin,  at - begin },
-			list.at[at] == '>' ? SPAN("MIGRATING") : SPAN("IMPORTING"),
-			{list.at + at + 1, NODE_ID_LEN}
-                };
+		struct span argv[] = {SPAN("CLUSTER"),
+				      SPAN("SETSLOT"),
+				      {list.at + begin, at - begin},
+				      list.at[at] == '>' ? SPAN("MIGRATING") : SPAN("IMPORTING"),
+				      {list.at + at + 1, NODE_ID_LEN}};
 		cluster_node_replicated(node, argv, RTE_DIM(argv), w);
 		at += NODE_ID_LEN + 1;
 		begin = at + 1;

@@ -41,10 +41,7 @@ make(struct replies *r, enum reply_cache_kind kind, const struct cluster *c,
      const struct cluster_facts *facts)
 {
 	static const struct resp_sink sink = {.room = making_room};
-	struct making m = {
-		.writer = {.sink = &sink, .protocol = 2},
-                  .replies = r
-        };
+	struct making m = {.writer = {.sink = &sink, .protocol = 2}, .replies = r};
 	render(kind, c, facts, &m.writer);
 	size_t first = m.writer.failed ? 0 : (size_t)(m.writer.at - r->scratch.at);
 	m.writer.protocol = 3;

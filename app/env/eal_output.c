@@ -39,52 +39,52 @@ static const struct {
 } causes[] = {
 	{.said = "Cannot get hugepage information",
 	 .means = "no hugepages: run pollis-hugepages reserve 1024 (scripts/hugepages), or start "
-		  "with --no-huge -m 512"									 },
+		  "with --no-huge -m 512"},
 	{.said = "No free hugepages",
 	 .means = "no free hugepages: run pollis-hugepages reserve 1024 (scripts/hugepages), or "
-		  "start with --no-huge -m 512"								   },
+		  "start with --no-huge -m 512"},
 	{.said = "fd on hugepage file",
 	 .means = "no write permission on the hugetlbfs mount: add --in-memory, which needs no "
-		  "mount, or chown the mount point"							       },
+		  "mount, or chown the mount point"},
 	{.said = "Cannot init memory",
 	 .means = "cannot allocate memory: run pollis-hugepages reserve 1024 (scripts/hugepages), "
-		  "or start with --no-huge -m 512"								},
+		  "or start with --no-huge -m 512"},
 	{.said = "Cannot create lock on",
 	 .means = "another process uses this --file-prefix: stop it, or choose another "
-		  "--file-prefix"										 },
+		  "--file-prefix"},
 	{.said = "Cannot open /dev/net/tun",
 	 .means = "/dev/net/tun is missing or not accessible: modprobe tun, and run as root or "
-		  "with CAP_NET_ADMIN"									    },
+		  "with CAP_NET_ADMIN"},
 	{.said = "Unable to create TAP interface",
 	 .means = "cannot create the tap interface: check that its iface= name is unused, and run "
-		  "as root or with CAP_NET_ADMIN"								 },
+		  "as root or with CAP_NET_ADMIN"},
 	{.said = "Could not open AF_PACKET",
-	 .means = "packet sockets are not permitted: run as root or with CAP_NET_RAW"                             },
-	{.said = "SIOCGIFINDEX",                    .means = "the interface in --vdev does not exist: see ip link"},
+	 .means = "packet sockets are not permitted: run as root or with CAP_NET_RAW"},
+	{.said = "SIOCGIFINDEX", .means = "the interface in --vdev does not exist: see ip link"},
 	{.said = "backend set up fails",
 	 .means = "no process listens on the vhost-user socket in --vdev: start the vhost backend "
-		  "first"											 },
+		  "first"},
 	{.said = "Unable to parse device",
-	 .means = "unknown driver in --vdev: see drivers-config/ for the driver names"                            },
+	 .means = "unknown driver in --vdev: see drivers-config/ for the driver names"},
 	{.said = "failed to initialize",
-	 .means = "a --vdev cannot be used: see its arguments in drivers-config/"                                 },
+	 .means = "a --vdev cannot be used: see its arguments in drivers-config/"},
 	{.said = "failed to create",
-	 .means = "a --vdev cannot be created: see its arguments in drivers-config/"                              },
+	 .means = "a --vdev cannot be created: see its arguments in drivers-config/"},
 	{.said = "is not viable",
 	 .means = "all devices in the IOMMU group must be bound to vfio-pci: ls "
-		  "/sys/bus/pci/devices/ADDRESS/iommu_group/devices"                                              },
+		  "/sys/bus/pci/devices/ADDRESS/iommu_group/devices"},
 	{.said = "Device or resource busy",
-	 .means = "another process uses the NIC: stop it, or select another NIC with -a"                          },
+	 .means = "another process uses the NIC: stop it, or select another NIC with -a"},
 	{.said = "Failed to load the DDP package",
 	 .means = "net_ice needs its DDP package in /lib/firmware/intel/ice/ddp: see "
-		  "drivers-config/"									       },
+		  "drivers-config/"},
 	{.said = "invalid core",
-	 .means = "-l or --lcores names a core that does not exist on this machine"                               },
-	{.said = "unrecognized option",             .means = "unknown EAL option in eal-args or before \"--\""    },
+	 .means = "-l or --lcores names a core that does not exist on this machine"},
+	{.said = "unrecognized option", .means = "unknown EAL option in eal-args or before \"--\""},
 	{.said = "ARGPARSE: unknown argument",
-	 .means = "unknown EAL option in eal-args or before \"--\""                                               },
+	 .means = "unknown EAL option in eal-args or before \"--\""},
 	{.said = "Permission denied",
-	 .means = "permission denied: run as root, or see drivers-config/README.md"                               },
+	 .means = "permission denied: run as root, or see drivers-config/README.md"},
 };
 
 /* Returns the remedy for a known cause in EAL's output; NULL if there is none. */

@@ -34,13 +34,13 @@ static const struct {
 	uint64_t capabilities;
 	const char *drop_in; /* NULL: the unit grants enough */
 } bindings[] = {
-	{"net_tap",                BIT(CAP_NET_ADMIN),                         NULL             },
-	{"net_af_packet",          BIT(CAP_NET_RAW),                           NULL             },
-	{"net_af_xdp",             NETWORK | BIT(CAP_SYS_ADMIN),               "net_af_xdp.conf"},
-	{"interface",              NETWORK | BIT(CAP_BPF) | BIT(CAP_PERFMON),  "af_xdp.conf"    },
-	{"an NVIDIA NIC",          NETWORK,				    NULL             },
-	{"vfio-pci",               0,					  "vfio.conf"      },
-	{"a NIC without an IOMMU", BIT(CAP_SYS_ADMIN) | BIT(CAP_DAC_OVERRIDE), "uio.conf"       },
+	{"net_tap", BIT(CAP_NET_ADMIN), NULL},
+	{"net_af_packet", BIT(CAP_NET_RAW), NULL},
+	{"net_af_xdp", NETWORK | BIT(CAP_SYS_ADMIN), "net_af_xdp.conf"},
+	{"interface", NETWORK | BIT(CAP_BPF) | BIT(CAP_PERFMON), "af_xdp.conf"},
+	{"an NVIDIA NIC", NETWORK, NULL},
+	{"vfio-pci", 0, "vfio.conf"},
+	{"a NIC without an IOMMU", BIT(CAP_SYS_ADMIN) | BIT(CAP_DAC_OVERRIDE), "uio.conf"},
 };
 
 static const char *const capability_names[] = {

@@ -96,10 +96,8 @@ dumps_core(pid_t pid)
 static void
 await_end(const struct keeper *k)
 {
-	struct pollfd events[] = {
-		{.fd = k->node_fd,  .events = POLLIN},
-                {.fd = k->crash_fd, .events = POLLIN}
-        };
+	struct pollfd events[] = {{.fd = k->node_fd, .events = POLLIN},
+				  {.fd = k->crash_fd, .events = POLLIN}};
 	while (poll(events, 2, -1) <= 0)
 		continue;
 	for (bool dumps = false; !has_ended(k->node_fd, DUMP_POLL_MS) && !dumps;)

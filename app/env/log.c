@@ -29,11 +29,11 @@ static const struct {
 	uint32_t rte_level;
 	int priority; /* syslog's */
 } levels[] = {
-	[LEVEL_DEBUG] = {RTE_LOG_DEBUG,   LOG_DEBUG  },
-	[LEVEL_VERBOSE] = {RTE_LOG_INFO,    LOG_INFO   },
-	[LEVEL_NOTICE] = {RTE_LOG_NOTICE,  LOG_NOTICE },
+	[LEVEL_DEBUG] = {RTE_LOG_DEBUG, LOG_DEBUG},
+	[LEVEL_VERBOSE] = {RTE_LOG_INFO, LOG_INFO},
+	[LEVEL_NOTICE] = {RTE_LOG_NOTICE, LOG_NOTICE},
 	[LEVEL_WARNING] = {RTE_LOG_WARNING, LOG_WARNING},
-	[LEVEL_NOTHING] = {RTE_LOG_EMERG,   LOG_EMERG  },
+	[LEVEL_NOTHING] = {RTE_LOG_EMERG, LOG_EMERG},
 };
 
 struct log_record {
@@ -116,8 +116,7 @@ static void
 begin_record(struct log_record *record, enum log_level level)
 {
 	*record = (struct log_record){
-		.event = {.pid = getpid(), .replica = log_state()->replica, .level = level}
-        };
+		.event = {.pid = getpid(), .replica = log_state()->replica, .level = level}};
 	clock_gettime(CLOCK_REALTIME, &record->event.time);
 }
 

@@ -15,11 +15,9 @@ union socket_address {
 static inline union socket_address
 socket_address_of(struct address address, uint16_t port, unsigned interface)
 {
-	union socket_address s = {
-		.ipv6 = {.sin6_family = AF_INET6,
-			 .sin6_port = htons(port),
-			 .sin6_scope_id = interface}
-        };
+	union socket_address s = {.ipv6 = {.sin6_family = AF_INET6,
+					   .sin6_port = htons(port),
+					   .sin6_scope_id = interface}};
 	if (address_is_ipv4(address))
 		s.ipv4 = (struct sockaddr_in){.sin_family = AF_INET,
 					      .sin_port = htons(port),

@@ -10,12 +10,10 @@ remote_part_create(struct allocator *allocator, unsigned lcore, size_t room)
 	struct remote_part *part = allocator->alloc(allocator, size);
 	if (part == NULL)
 		return NULL;
-	*part = (struct remote_part){
-		.lcore = lcore,
-		.allocator = allocator,
-		.size = size,
-		.bytes = {(const uint8_t *)(part + 1), 0}
-        };
+	*part = (struct remote_part){.lcore = lcore,
+				     .allocator = allocator,
+				     .size = size,
+				     .bytes = {(const uint8_t *)(part + 1), 0}};
 	return part;
 }
 

@@ -253,16 +253,16 @@ static const struct {
 	telemetry_cb report;
 	const char *help;
 } commands[] = {
-	{"/pollis/info",        report_info,
-	 "Returns the node's version, mode, clients and pools. No parameters"       },
-	{"/pollis/lcores",      report_lcores,
-	 "Returns load and call counters for each data lcore. No parameters"        },
+	{"/pollis/info", report_info,
+	 "Returns the node's version, mode, clients and pools. No parameters"},
+	{"/pollis/lcores", report_lcores,
+	 "Returns load and call counters for each data lcore. No parameters"},
 	{"/pollis/connections", report_connections,
 	 "Returns connection and packet counters for each data lcore. No parameters"},
-	{"/pollis/drops",       report_drops,
-	 "Returns dropped packets by reason, summed over all lcores. No parameters" },
-	{"/pollis/slots",       report_slots,
-	 "Slot ownership: first last state endpoint. Parameters: int first"         },
+	{"/pollis/drops", report_drops,
+	 "Returns dropped packets by reason, summed over all lcores. No parameters"},
+	{"/pollis/slots", report_slots,
+	 "Slot ownership: first last state endpoint. Parameters: int first"},
 };
 
 int

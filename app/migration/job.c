@@ -134,8 +134,8 @@ void
 job_end(struct jobs *jobs, struct job *job, enum job_outcome outcome, uint64_t unix_ms)
 {
 	static const char *const names[JOB_PROTOCOL_COUNT][JOB_CANCELLED + 1] = {
-		[JOB_VALKEY] = {NULL, "success",   "failed", "cancelled"},
-		[JOB_REDIS] = {NULL, "completed", "failed", "canceled" },
+		[JOB_VALKEY] = {NULL, "success", "failed", "cancelled"},
+		[JOB_REDIS] = {NULL, "completed", "failed", "canceled"},
 	};
 	ASSERT(job->outcome == JOB_RUNNING && outcome != JOB_RUNNING);
 	count_running(jobs, job, -1);

@@ -84,13 +84,11 @@ pin_of(struct stack *stack, struct chunk *chunk)
 	if (m == NULL)
 		return NULL;
 	struct pin *pin = m->buf_addr;
-	*pin = (struct pin){
-		.shared = {.free_cb = free_memory, .fcb_opaque = m, .refcnt = 1},
-		.len = chunk->len,
-		.release = chunk->release,
-		.owner = chunk->owner,
-		.object = chunk->object
-        };
+	*pin = (struct pin){.shared = {.free_cb = free_memory, .fcb_opaque = m, .refcnt = 1},
+			    .len = chunk->len,
+			    .release = chunk->release,
+			    .owner = chunk->owner,
+			    .object = chunk->object};
 	stack->pins.bytes += chunk->len;
 	chunk->release = chunk_gone;
 	chunk->owner = &stack->pins;

@@ -49,10 +49,8 @@ static struct cookie_secret
 secret_for(const struct stack *stack, const struct flow *key, bool timed)
 {
 	const uint64_t *s = stack->config.secret;
-	return (struct cookie_secret){
-		.key = {s[0], s[1]},
-                  .ts_offset = timed ? isn_ts_offset(s, key) : 0
-        };
+	return (struct cookie_secret){.key = {s[0], s[1]},
+				      .ts_offset = timed ? isn_ts_offset(s, key) : 0};
 }
 
 /* Too many connections are half open: the SYN gets a cookie, and no state is kept (ATTACKS.md

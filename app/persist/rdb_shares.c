@@ -57,9 +57,7 @@ plan(struct run *run, struct span in, unsigned lcores)
 		    !rdb_skim(&keys->reader, in, &record) || !may_share(keys, &record))
 			return;
 		if (filled >= SHARE_BYTES) {
-			run->shares[run->count++] = (struct share){
-				.records = {in.at, 0}
-                        };
+			run->shares[run->count++] = (struct share){.records = {in.at, 0}};
 			filled = 0;
 		}
 		run->shares[run->count - 1].records.len += record.size;

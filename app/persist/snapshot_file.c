@@ -185,13 +185,12 @@ snapshot_file_begin(struct persist_lcore *first, struct snapshot_file *file,
 	file->compression = (struct rdb_compress_options){
 		.hash = {config->hash_max_listpack_entries, config->hash_max_listpack_value},
 		.zset = {config->zset_max_listpack_entries, config->zset_max_listpack_value},
-		.set = {config->set_max_listpack_entries,  config->set_max_listpack_value },
+		.set = {config->set_max_listpack_entries, config->set_max_listpack_value},
 		.intset_items = config->set_max_intset_entries,
 		.raises_version = config->rdb_set_listpacks && file->reader == SNAPSHOT_FOR_FILE,
 		.write = write_summed,
 		.fill_in = fill_in,
-		.owner = file
-        };
+		.owner = file};
 	file->error = 0;
 	file->crc = file->size = file->written_out = 0;
 	file->step = urgent ? URGENT_STEP : GENTLE_STEP;

@@ -179,7 +179,7 @@ configure(struct port *port, uint16_t card_mtu, struct rss *rss)
 	const struct port_plan *plan = &port->plan;
 	struct rte_eth_conf conf = {
 		.rxmode = {.offloads = plan->rx_offloads, .mtu = plan->mtu},
-		.txmode = {.offloads = plan->tx_offloads                            },
+		.txmode = {.offloads = plan->tx_offloads},
 	};
 	conf.rxmode.max_lro_pkt_size = plan->rx_coalesced_max;
 	conf.intr_conf = (struct rte_eth_intr_conf){

@@ -160,9 +160,9 @@ static bool
 take_rx_offloads(struct profile *profile, size_t offset, struct span words)
 {
 	static const struct offload known[OFFLOADS_MAX] = {
-		{"ipv4-checksum",  RTE_ETH_RX_OFFLOAD_IPV4_CKSUM},
-		{"tcp-checksum",   RTE_ETH_RX_OFFLOAD_TCP_CKSUM },
-		{"tcp-coalescing", RTE_ETH_RX_OFFLOAD_TCP_LRO   },
+		{"ipv4-checksum", RTE_ETH_RX_OFFLOAD_IPV4_CKSUM},
+		{"tcp-checksum", RTE_ETH_RX_OFFLOAD_TCP_CKSUM},
+		{"tcp-coalescing", RTE_ETH_RX_OFFLOAD_TCP_LRO},
 	};
 	(void)offset;
 	return take_offloads(&profile->rx_offloads, words, known);
@@ -172,10 +172,10 @@ static bool
 take_tx_offloads(struct profile *profile, size_t offset, struct span words)
 {
 	static const struct offload known[OFFLOADS_MAX] = {
-		{"ipv4-checksum",    RTE_ETH_TX_OFFLOAD_IPV4_CKSUM},
-		{"tcp-checksum",     RTE_ETH_TX_OFFLOAD_TCP_CKSUM },
-		{"tcp-segmentation", RTE_ETH_TX_OFFLOAD_TCP_TSO   },
-		{"zero-copy",        PROFILE_TX_ZERO_COPY         },
+		{"ipv4-checksum", RTE_ETH_TX_OFFLOAD_IPV4_CKSUM},
+		{"tcp-checksum", RTE_ETH_TX_OFFLOAD_TCP_CKSUM},
+		{"tcp-segmentation", RTE_ETH_TX_OFFLOAD_TCP_TSO},
+		{"zero-copy", PROFILE_TX_ZERO_COPY},
 	};
 	(void)offset;
 	return take_offloads(&profile->tx_offloads, words, known);
@@ -186,18 +186,18 @@ take_tx_offloads(struct profile *profile, size_t offset, struct span words)
 #define TX_OFFLOADS "none, or ipv4-checksum, tcp-checksum, tcp-segmentation and zero-copy"
 
 static const struct row rows[] = {
-	{"driver",        "one word, as the device reports it", take_driver,      AT(driver)       },
-	{"tested-on",     "a few words, or: nothing yet",       take_note,        AT(tested_on)    },
-	{"idle-mode",     "busy or adaptive",                   take_idle,        AT(adaptive)     },
-	{"rx-interrupts", "yes or no",                          take_yes,         AT(rx_interrupts)},
-	{"mac-apart",     "yes, no or isolated",                take_mac_apart,   AT(mac_apart)    },
-	{"rss",           "yes or no",                          take_yes,         AT(rss)          },
-	{"rx-ring",       "32 to 32768",                        take_ring,        AT(rx_ring)      },
-	{"tx-ring",       "32 to 32768",                        take_ring,        AT(tx_ring)      },
-	{"queues-max",    "0 (device default) or more",         take_queues,      AT(queues_max)   },
-	{"mtu-max",       "0 (device default) to 9600",         take_mtu,         AT(mtu_max)      },
-	{"rx-offloads",   RX_OFFLOADS,                          take_rx_offloads, AT(rx_offloads)  },
-	{"tx-offloads",   TX_OFFLOADS,                          take_tx_offloads, AT(tx_offloads)  },
+	{"driver", "one word, as the device reports it", take_driver, AT(driver)},
+	{"tested-on", "a few words, or: nothing yet", take_note, AT(tested_on)},
+	{"idle-mode", "busy or adaptive", take_idle, AT(adaptive)},
+	{"rx-interrupts", "yes or no", take_yes, AT(rx_interrupts)},
+	{"mac-apart", "yes, no or isolated", take_mac_apart, AT(mac_apart)},
+	{"rss", "yes or no", take_yes, AT(rss)},
+	{"rx-ring", "32 to 32768", take_ring, AT(rx_ring)},
+	{"tx-ring", "32 to 32768", take_ring, AT(tx_ring)},
+	{"queues-max", "0 (device default) or more", take_queues, AT(queues_max)},
+	{"mtu-max", "0 (device default) to 9600", take_mtu, AT(mtu_max)},
+	{"rx-offloads", RX_OFFLOADS, take_rx_offloads, AT(rx_offloads)},
+	{"tx-offloads", TX_OFFLOADS, take_tx_offloads, AT(tx_offloads)},
 };
 
 #define ROW_COUNT (sizeof(rows) / sizeof(rows[0]))

@@ -125,8 +125,8 @@ struct span
 moving_text(struct moving_slots *m, const struct moving_task *task, const char *state)
 {
 	static const char *const running[2][2] = {
-		{"send-stream", "handoff" },
-		{"connecting",  "takeover"},
+		{"send-stream", "handoff"},
+		{"connecting", "takeover"},
 	};
 	int len = snprintf(m->text, sizeof(m->text), "%.*s:%.*s:%.*s:%s:%s:", (int)MOVING_NAME_LEN,
 			   task->name, NODE_ID_LEN, task->source.bytes, NODE_ID_LEN,

@@ -180,16 +180,14 @@ feed_slot(struct server *server, struct feed_words *words, unsigned slot)
 void
 stream_cluster_feed_import(struct repl_lcore *l, const struct moving_task *task)
 {
-	struct span argv[] = {
-		SPAN("CLUSTER"),
-		SPAN("SYNCSLOTS"),
-		SPAN("ESTABLISH"),
-		SPAN("SOURCE"),
-		{task->source.bytes,          NODE_ID_LEN    },
-		SPAN("NAME"),
-		{(const uint8_t *)task->name, MOVING_NAME_LEN},
-		SPAN("SLOTSRANGE")
-        };
+	struct span argv[] = {SPAN("CLUSTER"),
+			      SPAN("SYNCSLOTS"),
+			      SPAN("ESTABLISH"),
+			      SPAN("SOURCE"),
+			      {task->source.bytes, NODE_ID_LEN},
+			      SPAN("NAME"),
+			      {(const uint8_t *)task->name, MOVING_NAME_LEN},
+			      SPAN("SLOTSRANGE")};
 	struct feed_words words = feed_words_begin(l->server, argv, sizeof(argv) / sizeof(argv[0]));
 	for (unsigned first = 0, last; moving_next_range(&l->node->moving, task, &first, &last);
 	     first = last + 1) {
@@ -211,17 +209,15 @@ void
 stream_cluster_feed_end(struct repl_lcore *l, const struct moving_task *task, bool succeeded,
 			const char *message)
 {
-	struct span argv[] = {
-		SPAN("CLUSTER"),
-		SPAN("SYNCSLOTS"),
-		SPAN("FINISH"),
-		SPAN("STATE"),
-		succeeded ? SPAN("SUCCESS") : SPAN("FAILED"),
-		SPAN("NAME"),
-		{(const uint8_t *)task->name, MOVING_NAME_LEN},
-		SPAN("MESSAGE"),
-		span_of(message)
-        };
+	struct span argv[] = {SPAN("CLUSTER"),
+			      SPAN("SYNCSLOTS"),
+			      SPAN("FINISH"),
+			      SPAN("STATE"),
+			      succeeded ? SPAN("SUCCESS") : SPAN("FAILED"),
+			      SPAN("NAME"),
+			      {(const uint8_t *)task->name, MOVING_NAME_LEN},
+			      SPAN("MESSAGE"),
+			      span_of(message)};
 	feed_command(l->server, argv, sizeof(argv) / sizeof(argv[0]));
 	stream_cluster_feed_task(l, task, succeeded ? "completed" : "failed");
 }

@@ -14,7 +14,7 @@
 static const struct {
 	const char *name, *log;
 } refusals[LOSSLESS_REFUSAL_COUNT] = {
-  /* clang-format off */
+	/* clang-format off */
 	[LOSSLESS_SERVES] = {"none", "accepting reads and writes"},
 	[LOSSLESS_EMPTY_SET] = {"empty_set",
 		"refusing writes, because no replica has joined the synchronous set"},
@@ -28,7 +28,7 @@ static const struct {
 	[LOSSLESS_NOT_WHOLE] = {"not_whole",
 		"refusing reads and writes, because this node has restarted or has consented to a "
 		"failover, and the shard has not elected a primary yet"},
-  /* clang-format on */
+	/* clang-format on */
 };
 
 const char *

@@ -117,11 +117,8 @@ global_value(struct proof *p, struct span name)
 		const char *name;
 		enum value value;
 	} known[] = {
-		{"redis",  VALUE_REDIS },
-                {"KEYS",   VALUE_KEYS  },
-                {"ipairs", VALUE_PAIRS },
-		{"pairs",  VALUE_PAIRS },
-                {"unpack", VALUE_UNPACK},
+		{"redis", VALUE_REDIS}, {"KEYS", VALUE_KEYS},     {"ipairs", VALUE_PAIRS},
+		{"pairs", VALUE_PAIRS}, {"unpack", VALUE_UNPACK},
 	};
 	static const char *const harmless[] = {
 		"ARGV",  "assert", "bit",    "cjson",  "cmsgpack", "error",    "math",     "next",

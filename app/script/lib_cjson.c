@@ -613,16 +613,16 @@ int
 script_open_cjson(lua_State *L)
 {
 	static const luaL_Reg functions[] = {
-		{"encode",                  cjson_encode           },
-		{"decode",                  cjson_decode           },
-		{"encode_sparse_array",     encode_sparse_array    },
-		{"encode_max_depth",        encode_max_depth       },
-		{"decode_max_depth",        decode_max_depth       },
+		{"encode", cjson_encode},
+		{"decode", cjson_decode},
+		{"encode_sparse_array", encode_sparse_array},
+		{"encode_max_depth", encode_max_depth},
+		{"decode_max_depth", decode_max_depth},
 		{"encode_number_precision", encode_number_precision},
-		{"encode_keep_buffer",      encode_keep_buffer     },
-		{"encode_invalid_numbers",  encode_invalid_numbers },
-		{"decode_invalid_numbers",  decode_invalid_numbers },
-		{"new",                     script_open_cjson      },
+		{"encode_keep_buffer", encode_keep_buffer},
+		{"encode_invalid_numbers", encode_invalid_numbers},
+		{"decode_invalid_numbers", decode_invalid_numbers},
+		{"new", script_open_cjson},
 	};
 	lua_newtable(L);
 	struct settings *settings = lua_newuserdata(L, sizeof(*settings));

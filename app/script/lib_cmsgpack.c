@@ -393,11 +393,11 @@ int
 script_open_cmsgpack(lua_State *L)
 {
 	static const luaL_Reg functions[] = {
-		{"pack",         cmsgpack_pack        },
-		{"unpack",       cmsgpack_unpack      },
-		{"unpack_one",   cmsgpack_unpack_one  },
+		{"pack", cmsgpack_pack},
+		{"unpack", cmsgpack_unpack},
+		{"unpack_one", cmsgpack_unpack_one},
 		{"unpack_limit", cmsgpack_unpack_limit},
-		{NULL,           NULL                 },
+		{NULL, NULL},
 	};
 	lua_newtable(L);
 	luaL_register(L, NULL, functions);

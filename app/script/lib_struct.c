@@ -316,12 +316,10 @@ struct_size(lua_State *L)
 int
 script_open_struct(lua_State *L)
 {
-	static const luaL_Reg functions[] = {
-		{"pack",   struct_pack  },
-		{"unpack", struct_unpack},
-		{"size",   struct_size  },
-		{NULL,     NULL         }
-        };
+	static const luaL_Reg functions[] = {{"pack", struct_pack},
+					     {"unpack", struct_unpack},
+					     {"size", struct_size},
+					     {NULL, NULL}};
 	lua_newtable(L);
 	luaL_register(L, NULL, functions);
 	return 1;

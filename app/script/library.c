@@ -92,9 +92,8 @@ library_create(struct allocator *allocator, struct span text, uint32_t number,
 	uint8_t *copy = (uint8_t *)library->name + name_size;
 	memcpy(copy, text.at, text.len);
 	library->text = (struct span){copy, text.len};
-	library->source = (struct script_source){
-		.number = number, .code = {copy + line.len, text.len - line.len}
-        };
+	library->source = (struct script_source){.number = number,
+						 .code = {copy + line.len, text.len - line.len}};
 	return library;
 }
 

@@ -301,33 +301,35 @@ redis_api_open(lua_State *L, const char *version, enum api_user user)
 		lua_CFunction run;
 		unsigned users;
 	} functions[] = {
-		{"call",               redis_call,               RUNNING    },
-		{"pcall",              redis_pcall,              RUNNING    },
-		{"acl_check_cmd",      redis_acl_check_cmd,      RUNNING    },
-		{"error_reply",        redis_error_reply,        RUNNING    },
-		{"status_reply",       redis_status_reply,       RUNNING    },
-		{"sha1hex",            redis_sha1hex,            RUNNING    },
-		{"setresp",            redis_setresp,            RUNNING    },
-		{"set_repl",           redis_set_repl,           RUNNING    },
-		{"log",                redis_log,                ANY        },
+		/* clang-format off */
+		{"call",               redis_call,               RUNNING},
+		{"pcall",              redis_pcall,              RUNNING},
+		{"acl_check_cmd",      redis_acl_check_cmd,      RUNNING},
+		{"error_reply",        redis_error_reply,        RUNNING},
+		{"status_reply",       redis_status_reply,       RUNNING},
+		{"sha1hex",            redis_sha1hex,            RUNNING},
+		{"setresp",            redis_setresp,            RUNNING},
+		{"set_repl",           redis_set_repl,           RUNNING},
+		{"log",                redis_log,                ANY},
 		{"replicate_commands", redis_replicate_commands, API_SCRIPTS},
 		{"breakpoint",         redis_breakpoint,         API_SCRIPTS},
 		{"debug",              redis_debug,              API_SCRIPTS},
-		{"register_function",  redis_register_function,  API_LOADER },
+		{"register_function",  redis_register_function,  API_LOADER},
+		/* clang-format on */
 	};
 	static const struct {
 		const char *name;
 		int value;
 	} numbers[] = {
-		{"LOG_DEBUG",    SCRIPT_DEBUG                       },
-		{"LOG_VERBOSE",  SCRIPT_VERBOSE                     },
-		{"LOG_NOTICE",   SCRIPT_NOTICE                      },
-		{"LOG_WARNING",  SCRIPT_WARNING                     },
-		{"REPL_NONE",    0				  },
-		{"REPL_AOF",     SCRIPT_TO_FILE                     },
-		{"REPL_SLAVE",   SCRIPT_TO_REPLICAS                 },
-		{"REPL_REPLICA", SCRIPT_TO_REPLICAS                 },
-		{"REPL_ALL",     SCRIPT_TO_FILE | SCRIPT_TO_REPLICAS},
+		{"LOG_DEBUG", SCRIPT_DEBUG},
+		{"LOG_VERBOSE", SCRIPT_VERBOSE},
+		{"LOG_NOTICE", SCRIPT_NOTICE},
+		{"LOG_WARNING", SCRIPT_WARNING},
+		{"REPL_NONE", 0},
+		{"REPL_AOF", SCRIPT_TO_FILE},
+		{"REPL_SLAVE", SCRIPT_TO_REPLICAS},
+		{"REPL_REPLICA", SCRIPT_TO_REPLICAS},
+		{"REPL_ALL", SCRIPT_TO_FILE | SCRIPT_TO_REPLICAS},
 	};
 	lua_newtable(L);
 	for (size_t i = 0; i < sizeof(functions) / sizeof(functions[0]); i++) {

@@ -375,17 +375,17 @@ static void
 replace_base(lua_State *L)
 {
 	static const luaL_Reg replaced[] = {
-		{"rawget",         base_rawget        },
-		{"rawset",         base_rawset        },
-		{"next",           base_next          },
-		{"getmetatable",   base_getmetatable  },
-		{"setmetatable",   base_setmetatable  },
-		{"unpack",         base_unpack        },
-		{"loadstring",     base_loadstring    },
-		{"load",           base_load          },
-		{"pcall",          base_pcall         },
+		{"rawget", base_rawget},
+		{"rawset", base_rawset},
+		{"next", base_next},
+		{"getmetatable", base_getmetatable},
+		{"setmetatable", base_setmetatable},
+		{"unpack", base_unpack},
+		{"loadstring", base_loadstring},
+		{"load", base_load},
+		{"pcall", base_pcall},
 		{"collectgarbage", base_collectgarbage},
-		{NULL,             NULL               },
+		{NULL, NULL},
 	};
 	static const char *const taken[] = {"dofile",  "loadfile", "print",
 					    "getfenv", "setfenv",  "newproxy"};

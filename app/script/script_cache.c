@@ -151,10 +151,9 @@ script_create(struct script_cache *cache, struct allocator *allocator, struct sp
 	sha1_text(digest, script->name);
 	if (text.len > 0)
 		memcpy(script->text, text.at, text.len);
-	script->source = (struct script_source){
-		.number = atomic_fetch_add(&cache->numbers, 1) + 1,
-		.code = {script->text + first_line, text.len - first_line}
-        };
+	script->source =
+		(struct script_source){.number = atomic_fetch_add(&cache->numbers, 1) + 1,
+				       .code = {script->text + first_line, text.len - first_line}};
 	atomic_init(&script->used, 2 * (uint64_t)script->source.number);
 	return script;
 }

@@ -8,9 +8,7 @@
 void
 chain_table_init(struct chain_table *t)
 {
-	*t = (struct chain_table){
-		.now = {t->first, CHAIN_BUCKETS_MIN}
-        };
+	*t = (struct chain_table){.now = {t->first, CHAIN_BUCKETS_MIN}};
 }
 
 static size_t

@@ -409,23 +409,23 @@ publish_done(struct server *server, unsigned what, struct span key, const struct
 		enum notify_class class;
 		const char *name;
 	} events[] = {
-  /* by bit */
-		{NOTIFY_HASH,    "hset"                 },
-		{NOTIFY_HASH,    "hexpire"              },
-		{NOTIFY_HASH,    "hexpired"             },
-		{NOTIFY_STREAM,  "xadd"                 },
-		{NOTIFY_STREAM,  "xtrim"                },
-		{NOTIFY_STREAM,  "xdel"                 },
-		{NOTIFY_STREAM,  "xsetid"               },
-		{NOTIFY_STREAM,  "xgroup-create"        },
-		{NOTIFY_STREAM,  "xgroup-setid"         },
-		{NOTIFY_STREAM,  "xgroup-destroy"       },
-		{NOTIFY_STREAM,  "xgroup-createconsumer"},
-		{NOTIFY_STREAM,  "xgroup-delconsumer"   },
-		{NOTIFY_STRING,  "incrby"               },
-		{NOTIFY_STRING,  "incrbyfloat"          },
-		{NOTIFY_GENERIC, "expire"               },
-		{NOTIFY_GENERIC, "persist"              },
+		/* by bit */
+		{NOTIFY_HASH, "hset"},
+		{NOTIFY_HASH, "hexpire"},
+		{NOTIFY_HASH, "hexpired"},
+		{NOTIFY_STREAM, "xadd"},
+		{NOTIFY_STREAM, "xtrim"},
+		{NOTIFY_STREAM, "xdel"},
+		{NOTIFY_STREAM, "xsetid"},
+		{NOTIFY_STREAM, "xgroup-create"},
+		{NOTIFY_STREAM, "xgroup-setid"},
+		{NOTIFY_STREAM, "xgroup-destroy"},
+		{NOTIFY_STREAM, "xgroup-createconsumer"},
+		{NOTIFY_STREAM, "xgroup-delconsumer"},
+		{NOTIFY_STRING, "incrby"},
+		{NOTIFY_STRING, "incrbyfloat"},
+		{NOTIFY_GENERIC, "expire"},
+		{NOTIFY_GENERIC, "persist"},
 	};
 	for (unsigned i = 0; i < sizeof(events) / sizeof(events[0]); i++)
 		if (what & 1u << i)

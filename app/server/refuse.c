@@ -26,7 +26,7 @@ static const struct {
 	const char *name;
 	const char *error; /* NULL: it depends on the call, see reply_refusal() */
 } refusals[REFUSAL_COUNT] = {
-  /* clang-format off */
+	/* clang-format off */
 	[REFUSAL_NONE] = {"none", NULL},
 	[REFUSAL_HTTP] = {"http", NULL},
 	[REFUSAL_UNKNOWN_COMMAND] = {"unknown_command", NULL},
@@ -78,7 +78,7 @@ static const struct {
 	[REFUSAL_SCRIPT_NO_LOCK] = {"script_no_lock", NULL},
 	[REFUSAL_SCRIPT_CROSS_SLOT] = {"script_cross_slot", NULL},
 	[REFUSAL_SCRIPT_KEY_MOVING] = {"script_key_moving", NULL},
-  /* clang-format on */
+	/* clang-format on */
 };
 
 const char *

@@ -195,9 +195,7 @@ copy_call(struct allocator *a, const struct call *call)
 		at += len;
 	}
 	*q = (struct queued_call){
-		.call = {.session = call->session, .argv = argv, .argc = call->argc},
-                  .size = size
-        };
+		.call = {.session = call->session, .argv = argv, .argc = call->argc}, .size = size};
 	return q;
 }
 

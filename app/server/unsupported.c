@@ -8,12 +8,12 @@ static const struct {
 	const char *name;
 	const char *commands; /* one that ends in a dot is a prefix */
 } features[] = {
-	{"arrays",		   "arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems "
+	{"arrays", "arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems "
 		   "arlen armget armset arnext arop arring arscan arseek arset"},
-	{"vector sets",              "vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange "
-			"vrem vsetattr vsim"                              },
-	{"modules",                  "bf. cf. cms. ft. json. tdigest. topk. ts."                 },
-	{"the tracking of hot keys", "hotkeys"						   },
+	{"vector sets", "vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange "
+			"vrem vsetattr vsim"},
+	{"modules", "bf. cf. cms. ft. json. tdigest. topk. ts."},
+	{"the tracking of hot keys", "hotkeys"},
 };
 
 const char *

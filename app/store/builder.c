@@ -469,9 +469,7 @@ builder_add_score(struct builder *b, struct span name, double score)
 	if (same != NULL && b->combine != NULL)
 		score = b->combine(b->owner, staged_score(b, same), score);
 	score = score == 0 ? 0 : score; /* as in zset_put() */
-	struct item item = {
-		.name = name, .value = {(const uint8_t *)&score, sizeof(score)}
-        };
+	struct item item = {.name = name, .value = {(const uint8_t *)&score, sizeof(score)}};
 	if (same == NULL)
 		return stage_as(b, NULL, &item, hash);
 	memcpy((uint8_t *)(uintptr_t)staging_item(&b->batch, same).value.at, &score, sizeof(score));

@@ -156,8 +156,8 @@ append_node(struct allocator *a, struct stream_value *s, struct stream_id id, st
 	struct tree_cursor at;
 	struct item item = {
 		.key = id.ms,
-		.name = {seq,              sizeof(seq)},
-		.value = {blob_bytes(blob), blob->len  },
+		.name = {seq, sizeof(seq)},
+		.value = {blob_bytes(blob), blob->len},
 		.value_blob = blob,
 	};
 	store_be64(seq, id.seq);

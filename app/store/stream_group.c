@@ -189,10 +189,7 @@ group_of(const struct item *item)
 {
 	struct group_record record;
 	memcpy(&record, item->value.at, sizeof(record));
-	return (struct stream_group){
-		record.number, {record.ms, record.seq},
-                 record.read
-        };
+	return (struct stream_group){record.number, {record.ms, record.seq}, record.read};
 }
 
 struct stream_consumer
@@ -295,10 +292,7 @@ time_item(uint32_t group, const struct stream_pending *p, uint8_t name[TIME_NAME
 	uint64_t ms = p->delivered_ms > 0 ? (uint64_t)p->delivered_ms : 0;
 	store_be64(name, ms);
 	size_t len = sizeof(ms) + id_name(p->id, name + sizeof(ms)).len;
-	return (struct item){
-		.key = id_key(group, (struct stream_id){ms,   0  }
-                    ), .name = {name, len}
-        };
+	return (struct item){.key = id_key(group, (struct stream_id){ms, 0}), .name = {name, len}};
 }
 
 /* Adds an entry to the index or removes it. Without memory the whole index is dropped. */

@@ -132,9 +132,7 @@ idmp_open_producer(struct allocator *a, struct stream_idmp *d, struct span name,
 {
 	struct tree_cursor at;
 	uint8_t value[sizeof(*number)];
-	struct item item = {
-		.name = name, .value = {value, sizeof(value)}
-        };
+	struct item item = {.name = name, .value = {value, sizeof(value)}};
 	if (tree_find(&d->producers, 0, name, &at)) {
 		item = tree_item(&at);
 		*number = idmp_producer_of(&item);
@@ -167,12 +165,9 @@ idmp_put(struct allocator *a, struct stream_idmp *d, uint64_t producer, struct s
 	struct stored_id stored = {.id = id};
 	struct tree_cursor by_id, in_order;
 	struct item record = {
-		.key = producer, .name = iid, .value = {(const uint8_t *)&stored, sizeof(stored)}
-        };
+		.key = producer, .name = iid, .value = {(const uint8_t *)&stored, sizeof(stored)}};
 	struct item place = {
-		.key = producer, .name = {stored.serial, sizeof(stored.serial)},
-                     .value = iid
-        };
+		.key = producer, .name = {stored.serial, sizeof(stored.serial)}, .value = iid};
 	uint64_t before = d->ids.count;
 	if (!idmp_remove(a, d, producer, iid))
 		return PUT_FULL;

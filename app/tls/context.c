@@ -48,7 +48,7 @@ allow_protocols(const struct loader *l, SSL_CTX *ctx)
 		const char *name;
 		uint64_t option;
 	} known[] = {
-		{"TLSv1",   SSL_OP_NO_TLSv1  },
+		{"TLSv1", SSL_OP_NO_TLSv1},
 		{"TLSv1.1", SSL_OP_NO_TLSv1_1},
 		{"TLSv1.2", SSL_OP_NO_TLSv1_2},
 		{"TLSv1.3", SSL_OP_NO_TLSv1_3},

@@ -14,7 +14,7 @@
 static const struct {
 	size_t min, max;
 } sizes[TLS_SPARE_SIZES] = {
-	[TLS_SPARE_SMALL] = {1,     64   },
+	[TLS_SPARE_SMALL] = {1, 64},
 	[TLS_SPARE_BUFFER] = {16384, 18432},
 };
 

@@ -215,17 +215,17 @@ status_of(struct tls_session *session, int result, bool in_handshake)
 static const struct {
 	const char *name, *text;
 } failures[TLS_FAILURE_COUNT] = {
-	[TLS_NO_FAILURE] = {"none",            "no error"                                          },
-	[TLS_FAILED_PLAIN_TEXT] = {"plain_text",      "the peer does not use TLS"                         },
-	[TLS_FAILED_NO_CERTIFICATE] = {"no_certificate",  "the peer has sent no certificate"                  },
+	[TLS_NO_FAILURE] = {"none", "no error"},
+	[TLS_FAILED_PLAIN_TEXT] = {"plain_text", "the peer does not use TLS"},
+	[TLS_FAILED_NO_CERTIFICATE] = {"no_certificate", "the peer has sent no certificate"},
 	[TLS_FAILED_BAD_CERTIFICATE] = {"bad_certificate",
-                            "the peer's certificate is not accepted"                               },
-	[TLS_FAILED_ALERT] = {"alert",           "the peer has refused the connection"               },
-	[TLS_FAILED_PROTOCOL] = {"protocol",        "TLS protocol error"                                },
-	[TLS_FAILED_CLOSED] = {"closed",          "the connection was closed during the TLS handshake"},
-	[TLS_FAILED_TIMEOUT] = {"timeout",         "the TLS handshake has timed out"                   },
-	[TLS_FAILED_NO_MEMORY] = {"no_memory",       "out of memory"                                     },
-	[TLS_FAILED_KEY_UPDATES] = {"key_updates",     "the peer updates its key too often"                },
+					"the peer's certificate is not accepted"},
+	[TLS_FAILED_ALERT] = {"alert", "the peer has refused the connection"},
+	[TLS_FAILED_PROTOCOL] = {"protocol", "TLS protocol error"},
+	[TLS_FAILED_CLOSED] = {"closed", "the connection was closed during the TLS handshake"},
+	[TLS_FAILED_TIMEOUT] = {"timeout", "the TLS handshake has timed out"},
+	[TLS_FAILED_NO_MEMORY] = {"no_memory", "out of memory"},
+	[TLS_FAILED_KEY_UPDATES] = {"key_updates", "the peer updates its key too often"},
 };
 
 const char *

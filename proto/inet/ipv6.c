@@ -32,9 +32,7 @@ struct walk {
 struct address
 ipv6_solicited_node(struct address address)
 {
-	struct address group = {
-		{0xff, 2, [11] = 1, [12] = 0xff}
-        };
+	struct address group = {{0xff, 2, [11] = 1, [12] = 0xff}};
 	memcpy(group.bytes + 13, address.bytes + 13, 3);
 	return group;
 }
@@ -42,9 +40,7 @@ ipv6_solicited_node(struct address address)
 struct address
 ipv6_link_local(const uint8_t mac[MAC_SIZE])
 {
-	struct address address = {
-		{0xfe, 0x80, [11] = 0xff, [12] = 0xfe}
-        };
+	struct address address = {{0xfe, 0x80, [11] = 0xff, [12] = 0xfe}};
 	memcpy(address.bytes + 8, mac, 3);
 	memcpy(address.bytes + 13, mac + 3, 3);
 	address.bytes[8] ^= 2; /* the universal/local bit */
@@ -54,9 +50,7 @@ ipv6_link_local(const uint8_t mac[MAC_SIZE])
 struct ether_address
 ipv6_group_mac(struct address group)
 {
-	struct ether_address mac = {
-		{0x33, 0x33}
-        };
+	struct ether_address mac = {{0x33, 0x33}};
 	memcpy(mac.bytes + 2, group.bytes + 12, 4);
 	return mac;
 }

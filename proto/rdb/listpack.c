@@ -61,9 +61,7 @@ static ALWAYS_INLINE size_t
 entry(const uint8_t *at, size_t left, struct packed_entry *out)
 {
 	if (left > 0 && (at[0] & 0xc0) == 0x80) { /* the most frequent form: a short string */
-		*out = (struct packed_entry){
-			.bytes = {at + 1, at[0] & LISTPACK_SHORT_MAX}
-                };
+		*out = (struct packed_entry){.bytes = {at + 1, at[0] & LISTPACK_SHORT_MAX}};
 		return out->bytes.len < left ? 1 + out->bytes.len : 0;
 	}
 	size_t head = left > 0 ? head_size(at[0]) : 0;
@@ -90,9 +88,7 @@ entry(const uint8_t *at, size_t left, struct packed_entry *out)
 	len = form == FORM_STRING_32 ? load_le32(at + 1) : (form & 0xfu) << 8 | at[1];
 	if (len > left - head)
 		return 0;
-	*out = (struct packed_entry){
-		.bytes = {at + head, len}
-        };
+	*out = (struct packed_entry){.bytes = {at + head, len}};
 	return head + len;
 }
 
@@ -195,8 +191,7 @@ listpack_next(struct span blob, size_t *at, struct packed_entry *out)
 		*at += 2;
 	} else if (form < 0xc0) {
 		*out = (struct packed_entry){
-			.bytes = {blob.at + *at + 1, form & LISTPACK_SHORT_MAX}
-                };
+			.bytes = {blob.at + *at + 1, form & LISTPACK_SHORT_MAX}};
 		*at += out->bytes.len + 2;
 	} else if (form == END) {
 		return false;

@@ -57,9 +57,7 @@ string(const uint8_t *at, size_t left, struct packed_entry *out)
 		len = load_be32(at + 1);
 	if (len > left - head)
 		return 0;
-	*out = (struct packed_entry){
-		.bytes = {at + head, len}
-        };
+	*out = (struct packed_entry){.bytes = {at + head, len}};
 	return head + len;
 }
 

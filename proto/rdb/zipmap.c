@@ -23,9 +23,7 @@ entry(const uint8_t *at, size_t left, bool value, struct packed_entry *out)
 	head += value;
 	if (len > left - head || spare > left - head - len)
 		return 0;
-	*out = (struct packed_entry){
-		.bytes = {at + head, len}
-        };
+	*out = (struct packed_entry){.bytes = {at + head, len}};
 	return head + len + spare;
 }
 

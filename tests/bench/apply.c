@@ -145,8 +145,7 @@ open_node(struct bench *b, unsigned lcores)
 			.now_us = 1000000,
 			.version = "bench",
 			.group = &b->group,
-			.member = i
-                };
+			.member = i};
 		if (server_create(&options) == NULL)
 			return false;
 	}

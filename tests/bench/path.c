@@ -37,9 +37,9 @@ static const struct {
 	const char *name;
 	size_t reply_min, reply_max; /* bytes; a limiter's has a counter of one to three digits */
 } ops[OPS] = {
-	{"get",   VALUE_LEN + 7, VALUE_LEN + 7},
-	{"set",   5,             5            },
-	{"limit", 18,            20           },
+	{"get", VALUE_LEN + 7, VALUE_LEN + 7},
+	{"set", 5, 5},
+	{"limit", 18, 20},
 };
 
 /* As rate-limiter-flexible has it. */
@@ -222,8 +222,7 @@ main(int argc, char **argv)
 		.unix_ms = 1700000000000,
 		.now_us = 1000000,
 		.hooks.process = {.ticks = read_ticks, .ticks_per_us = 2000},
-		.version = "bench"
-        };
+		.version = "bench"};
 	b.server = server_create(&options);
 	if (b.server == NULL)
 		return EXIT_FAILURE;

@@ -252,9 +252,7 @@ step_module(struct run *run)
 	if (type == MODULE_TOKEN)
 		memset(payload, (int)sender, len = NOTICE_TOKEN_LEN);
 	make_message(run, BUS_MODULE, sender);
-	message.module = (struct bus_module){
-		module_id(), (uint8_t)type, {payload, len}
-        };
+	message.module = (struct bus_module){module_id(), (uint8_t)type, {payload, len}};
 	receive(run);
 }
 
@@ -281,25 +279,15 @@ step_command(struct run *run)
 {
 	static const struct resp_sink sink = {.room = reply_room};
 	static const char *const words[][2] = {
-		{"FAILOVER",  NULL      },
-                {"FAILOVER",  "FORCE"   },
-                {"FAILOVER",  "TAKEOVER"},
-		{"RESET",     "SOFT"    },
-                {"RESET",     "HARD"    },
-                {"BUMPEPOCH", NULL      },
-		{"FORGET",    ""        },
-                {"REPLICATE", ""        },
-                {"NODES",     NULL      },
-		{"SLOTS",     NULL      },
-                {"SHARDS",    NULL      }
-        };
+		{"FAILOVER", NULL}, {"FAILOVER", "FORCE"}, {"FAILOVER", "TAKEOVER"},
+		{"RESET", "SOFT"},  {"RESET", "HARD"},     {"BUMPEPOCH", NULL},
+		{"FORGET", ""},     {"REPLICATE", ""},     {"NODES", NULL},
+		{"SLOTS", NULL},    {"SHARDS", NULL}};
 	const char *const *chosen = words[take(run) % (sizeof(words) / sizeof(words[0]))];
 	struct node_id about = id_of(take(run) % PEERS);
-	struct span argv[3] = {
-		{(const uint8_t *)"CLUSTER", 7                },
-		{(const uint8_t *)chosen[0], strlen(chosen[0])},
-		{about.bytes,                NODE_ID_LEN      }
-        };
+	struct span argv[3] = {{(const uint8_t *)"CLUSTER", 7},
+			       {(const uint8_t *)chosen[0], strlen(chosen[0])},
+			       {about.bytes, NODE_ID_LEN}};
 	uint32_t argc = chosen[1] == NULL ? 2 : 3;
 	if (argc == 3 && chosen[1][0] != 0)
 		argv[2] = (struct span){(const uint8_t *)chosen[1], strlen(chosen[1])};

@@ -38,9 +38,7 @@ static struct stack *
 open_stack(void)
 {
 	static const uint8_t mac[MAC_SIZE] = {2, 0, 0, 0, 0, 2};
-	struct networks networks = {
-		.of = {{.prefix = 24}, {.prefix = 64}}
-        };
+	struct networks networks = {.of = {{.prefix = 24}, {.prefix = 64}}};
 	struct stack_config config = {.mtu = MTU,
 				      .pool = pool,
 				      .control = pool,

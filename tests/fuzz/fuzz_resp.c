@@ -79,9 +79,7 @@ static void
 check_written_again(const struct span *argv, uint32_t argc)
 {
 	static const struct resp_limits no_limits = {.bulk_max = INT64_MAX};
-	struct again again = {
-		.writer = {.sink = &again_sink, .protocol = 3}
-        };
+	struct again again = {.writer = {.sink = &again_sink, .protocol = 3}};
 	struct resp_parser parser = {0};
 	struct resp_command command;
 	struct span *back = malloc(sizeof(*back) * argc);

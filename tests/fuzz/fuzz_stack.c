@@ -71,7 +71,7 @@ open_stack(void)
 		.control = pool,
 		.conn_max = 8,
 		.time_wait_max = 4,
-		.secret = {1,                           2                   },
+		.secret = {1, 2},
 		.socket_id = SOCKET_ID_ANY,
 	};
 	tcp_config_defaults(&config.tcp, config.mtu);

@@ -50,9 +50,7 @@ static void
 side_init(struct side *s, bool is_client)
 {
 	static const struct record_cipher cipher = {seal, check, update};
-	s->read = s->write = (struct key){
-		.record = {&cipher, .iv = {1}}
-        };
+	s->read = s->write = (struct key){.record = {&cipher, .iv = {1}}};
 	s->layer = (struct record_layer){&s->read.record, &s->write.record, RECORDS_MAX, is_client};
 }
 

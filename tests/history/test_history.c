@@ -273,10 +273,8 @@ print_operation(FILE *out, const struct op *op)
 
 START_TEST(verdicts_equal_those_of_an_exhaustive_search)
 {
-	static const enum kind mixes[2][KINDS] = {
-		{PUSH, PUSH, POP, POP, APPEND, READ},
-                {SWAP, CAS,  CAS, GET, GET,    READ}
-        };
+	static const enum kind mixes[2][KINDS] = {{PUSH, PUSH, POP, POP, APPEND, READ},
+						  {SWAP, CAS, CAS, GET, GET, READ}};
 	unsigned verdicts[HISTORY_VERDICT_COUNT] = {0};
 	struct prng prng;
 	prng_seed(&prng, 1);

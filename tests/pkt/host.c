@@ -438,9 +438,7 @@ static struct stack *
 open_stack(struct rte_mempool *pool)
 {
 	static const uint8_t mac[MAC_SIZE] = {2, 0, 0, 0, 0, 2};
-	struct networks networks = {
-		.of = {{.prefix = 24}, {.prefix = 64}}
-        };
+	struct networks networks = {.of = {{.prefix = 24}, {.prefix = 64}}};
 	struct stack_config config = {.mtu = 1500,
 				      .pool = pool,
 				      .control = pool,

@@ -61,7 +61,7 @@ struct player {
 };
 
 static const tcp_seq origins[][2] = {
-	{0,           0          },
+	{0, 0},
 	{0xfffffff0u, 0xffffff00u},
 	{0x7ffffff0u, 0x7fffff9cu},
 	{0xfffffa00u, 0xfffffffeu},
@@ -87,17 +87,8 @@ fail(struct player *p, const char *format, ...)
 static const struct {
 	char letter;
 	uint8_t flag;
-} letters[] = {
-	{'S', TCP_SYN},
-        {'F', TCP_FIN},
-        {'R', TCP_RST},
-        {'P', TCP_PSH},
-        {'.', TCP_ACK},
-	{'U', TCP_URG},
-        {'E', TCP_ECE},
-        {'W', TCP_CWR},
-        {'-', 0      }
-};
+} letters[] = {{'S', TCP_SYN}, {'F', TCP_FIN}, {'R', TCP_RST}, {'P', TCP_PSH}, {'.', TCP_ACK},
+	       {'U', TCP_URG}, {'E', TCP_ECE}, {'W', TCP_CWR}, {'-', 0}};
 
 static bool
 flags_parse(const char *text, uint8_t *flags)
@@ -458,16 +449,14 @@ play_out(struct player *p, const char *text, uint64_t due_us)
 static const struct {
 	const char *name;
 	uint8_t event;
-} event_names[] = {
-	{"established", TCP_EVENT_ESTABLISHED},
-	{"fin",         TCP_EVENT_FIN        },
-	{"acked",       TCP_EVENT_ACKED      },
-	{"reset",       TCP_EVENT_RESET      },
-	{"refused",     TCP_EVENT_REFUSED    },
-	{"timeout",     TCP_EVENT_TIMEOUT    },
-	{"closed",      TCP_EVENT_CLOSED     },
-	{"trouble",     TCP_EVENT_TROUBLE    }
-};
+} event_names[] = {{"established", TCP_EVENT_ESTABLISHED},
+		   {"fin", TCP_EVENT_FIN},
+		   {"acked", TCP_EVENT_ACKED},
+		   {"reset", TCP_EVENT_RESET},
+		   {"refused", TCP_EVENT_REFUSED},
+		   {"timeout", TCP_EVENT_TIMEOUT},
+		   {"closed", TCP_EVENT_CLOSED},
+		   {"trouble", TCP_EVENT_TROUBLE}};
 
 /* "event a b": exactly these events since the last such line; "event none": none. ACKED and TROUBLE
  * are compared only if the line names them. */

@@ -60,11 +60,11 @@ struct scene {
 };
 
 static const struct scene scenes[] = {
-	{.name = "opening",     .buffer = 1000},
-	{		     .name = "simultaneous",  .buffer = 1000,               .simultaneous = true},
-	{ .name = "established", .buffer = 1000,                       .established = true, .sack = true},
-	{			.name = "duplicates",       .buffer = 1000,                 .established = true, .duplicates = true},
-	{		      .name = "narrow",           .buffer = 1,                .established = true, .slow_reader = true},
+	{.name = "opening", .buffer = 1000},
+	{.name = "simultaneous", .buffer = 1000, .simultaneous = true},
+	{.name = "established", .buffer = 1000, .established = true, .sack = true},
+	{.name = "duplicates", .buffer = 1000, .established = true, .duplicates = true},
+	{.name = "narrow", .buffer = 1, .established = true, .slow_reader = true},
 };
 
 enum act { ACT_DELIVER, ACT_LOSE, ACT_COPY, ACT_TIMER, ACT_WRITE, ACT_CLOSE, ACT_READ, ACT_COUNT };
@@ -509,10 +509,7 @@ int
 main(int argc, char **argv)
 {
 	static const struct option options[] = {
-		{"depth", 1, NULL, 'd'},
-                {"scene", 1, NULL, 's'},
-                {NULL,    0, NULL, 0  }
-        };
+		{"depth", 1, NULL, 'd'}, {"scene", 1, NULL, 's'}, {NULL, 0, NULL, 0}};
 	long depth = 7;
 	const char *only = NULL;
 	for (int c; (c = getopt_long(argc, argv, "", options, NULL)) != -1;) {

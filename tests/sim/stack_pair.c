@@ -359,7 +359,7 @@ host_open(struct sim *sim, unsigned who, struct rte_mempool *pool)
 		.control = pool,
 		.conn_max = 64,
 		.time_wait_max = 4096,
-		.secret = {sim->seed * 77 + who,                                            sim->seed ^ 0x5bd1e995                               },
+		.secret = {sim->seed * 77 + who, sim->seed ^ 0x5bd1e995},
 		.seed = sim->seed + who,
 		.socket_id = SOCKET_ID_ANY,
 	};
@@ -507,18 +507,12 @@ static bool
 take_options(int argc, char **argv, struct options *o)
 {
 	static const struct option options[] = {
-		{"seeds",        1, NULL, 'n'},
-                {"first",        1, NULL, 'f'},
-		{"seconds",      1, NULL, 's'},
-                {"loss",         1, NULL, 'l'},
-		{"reorder",      1, NULL, 'r'},
-                {"duplicate",    1, NULL, 'd'},
-		{"corrupt",      1, NULL, 'c'},
-                {"segmentation", 0, NULL, 'g'},
-		{"verbose",      0, NULL, 'v'},
-                {"help",         0, NULL, 'h'},
-		{NULL,           0, NULL, 0  }
-        };
+		{"seeds", 1, NULL, 'n'},   {"first", 1, NULL, 'f'},
+		{"seconds", 1, NULL, 's'}, {"loss", 1, NULL, 'l'},
+		{"reorder", 1, NULL, 'r'}, {"duplicate", 1, NULL, 'd'},
+		{"corrupt", 1, NULL, 'c'}, {"segmentation", 0, NULL, 'g'},
+		{"verbose", 0, NULL, 'v'}, {"help", 0, NULL, 'h'},
+		{NULL, 0, NULL, 0}};
 	for (int c; (c = getopt_long(argc, argv, "", options, NULL)) != -1;) {
 		uint32_t chance = optarg != NULL ? (uint32_t)(strtod(optarg, NULL) * 100) : 0;
 		uint64_t number = optarg != NULL ? strtoull(optarg, NULL, 10) : 0;

@@ -628,17 +628,15 @@ add_up(struct sim *sums, const struct sim *sim)
 int
 main(int argc, char **argv)
 {
-	static const struct option options[] = {
-		{"seeds",        1, NULL, 'n'},
-		{"first",        1, NULL, 'f'},
-		{"loss",         1, NULL, 'l'},
-		{"reorder",      1, NULL, 'r'},
-		{"duplicate",    1, NULL, 'd'},
-		{"seconds",      1, NULL, 's'},
-		{"segmentation", 0, NULL, 'g'},
-		{"trace",        0, NULL, 't'},
-		{NULL,           0, NULL, 0  }
-        };
+	static const struct option options[] = {{"seeds", 1, NULL, 'n'},
+						{"first", 1, NULL, 'f'},
+						{"loss", 1, NULL, 'l'},
+						{"reorder", 1, NULL, 'r'},
+						{"duplicate", 1, NULL, 'd'},
+						{"seconds", 1, NULL, 's'},
+						{"segmentation", 0, NULL, 'g'},
+						{"trace", 0, NULL, 't'},
+						{NULL, 0, NULL, 0}};
 	struct faults faults = {.loss = 1000, .reorder = 1000, .duplicate = 500};
 	unsigned long long seeds = 20, first = 1, seconds = 60;
 	bool tracing = false;

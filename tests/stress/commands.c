@@ -31,10 +31,10 @@ static const struct setting {
 	const char *policy; /* NULL: no maxmemory */
 	const char *events, *listpack_entries;
 } settings[] = {
-	{NULL,           "",      "128"},
-	{NULL,           "KEAmn", "4"  },
-	{"volatile-lru", "KEA",   "128"},
-	{"allkeys-lfu",  "",      "4"  },
+	{NULL, "", "128"},
+	{NULL, "KEAmn", "4"},
+	{"volatile-lru", "KEA", "128"},
+	{"allkeys-lfu", "", "4"},
 };
 
 #define SETTINGS (sizeof(settings) / sizeof(settings[0]))
@@ -373,7 +373,7 @@ open_lcore(struct run *run, unsigned member, struct server_options options)
 		.serve = {.owner = lcore,
 			  .writer = writer_of,
 			  .publish = publish,
-			  .reveal = check_append  },
+			  .reveal = check_append},
 	};
 	prng_seed(&lcore->prng, ~options.seed);
 	lcore->server = server_create(&options);

@@ -28,18 +28,18 @@
 static const struct {
 	const char *name, *text;
 } scripts[] = {
-	{"$declared",   "redis.call('decrby', KEYS[1], ARGV[1]) "
-		      "return redis.call('incrby', KEYS[2], ARGV[1])"               },
+	{"$declared", "redis.call('decrby', KEYS[1], ARGV[1]) "
+		      "return redis.call('incrby', KEYS[2], ARGV[1])"},
 	{"$undeclared", "redis.call('decrby', ARGV[1], ARGV[3]) "
-			"return redis.call('incrby', ARGV[2], ARGV[3])"           },
-	{"$sum",        "local sum = 0 for i = 0, 7 do "
+			"return redis.call('incrby', ARGV[2], ARGV[3])"},
+	{"$sum", "local sum = 0 for i = 0, 7 do "
 		 "sum = sum + (redis.call('get', '{' .. i .. '}a0') or 0) end return sum"},
-	{"$push",       "return redis.call('rpush', ARGV[1], ARGV[2])"                                   },
-	{"$copy",       "redis.call('copy', KEYS[1], ARGV[1], 'replace') "
-		  "return redis.call('get', ARGV[1])"                                   },
-	{"$keys",       "redis.call('decr', ARGV[1]) redis.call('keys', '*s0') "
-		  "return redis.call('incr', ARGV[2])"                                  },
-	{"$flush",      "redis.call('incr', ARGV[1]) return redis.call('flushall')"                      },
+	{"$push", "return redis.call('rpush', ARGV[1], ARGV[2])"},
+	{"$copy", "redis.call('copy', KEYS[1], ARGV[1], 'replace') "
+		  "return redis.call('get', ARGV[1])"},
+	{"$keys", "redis.call('decr', ARGV[1]) redis.call('keys', '*s0') "
+		  "return redis.call('incr', ARGV[2])"},
+	{"$flush", "redis.call('incr', ARGV[1]) return redis.call('flushall')"},
 };
 
 static const char *const usual[] = {

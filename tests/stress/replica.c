@@ -80,10 +80,7 @@ write_file(unsigned broken)
 	put(SPAN("REDIS0010"));
 	for (unsigned i = 0; i < KEYS; i++) {
 		if (i % 2500 == 0)
-			put((struct span){
-				(uint8_t[]){RDB_OP_SELECT, (uint8_t)(i / 2500)},
-                                2
-                        });
+			put((struct span){(uint8_t[]){RDB_OP_SELECT, (uint8_t)(i / 2500)}, 2});
 		if (i % 7 == 0) {
 			text[len++] = RDB_OP_EXPIRE_MS;
 			store_le64(text + len, i % 1001 == 0 ? LOADED_MS : LOADED_MS + i);
@@ -230,9 +227,7 @@ START_TEST(no_reader_sees_a_later_write_without_an_earlier_one)
 				       i % COUNTERS);
 	begin(read_and_apply);
 	struct server *server = fixture->group.members[0];
-	struct reader reader = {
-		.server = server, .in = {text, len, len}
-        };
+	struct reader reader = {.server = server, .in = {text, len, len}};
 	applier_begin(&applier, &rules, &applier, &db);
 	while (reader.from < len) {
 		if (!batch_is_open(&batch)) {

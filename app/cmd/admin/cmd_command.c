@@ -141,28 +141,26 @@ reply_flags(unsigned flags, struct resp_writer *w)
 	static const struct {
 		unsigned flag;
 		const char *name;
-	} names[] = {
-  /* in Redis's order */
-		{COMMAND_WRITE,             "write"            },
-		{COMMAND_READONLY,          "readonly"         },
-		{COMMAND_DENYOOM,           "denyoom"          },
-		{COMMAND_ADMIN,             "admin"            },
-		{COMMAND_PUBSUB,            "pubsub"           },
-		{COMMAND_NOSCRIPT,          "noscript"         },
-		{COMMAND_BLOCKING,          "blocking"         },
-		{COMMAND_LOADING,           "loading"          },
-		{COMMAND_STALE,             "stale"            },
-		{COMMAND_SKIP_MONITOR,      "skip_monitor"     },
-		{COMMAND_SKIP_SLOWLOG,      "skip_slowlog"     },
-		{COMMAND_ASKING,            "asking"           },
-		{COMMAND_FAST,              "fast"             },
-		{COMMAND_NO_AUTH,           "no_auth"          },
-		{COMMAND_NO_MANDATORY_KEYS, "no_mandatory_keys"},
-		{COMMAND_NO_ASYNC_LOADING,  "no_async_loading" },
-		{COMMAND_NO_MULTI,          "no_multi"         },
-		{MOVABLE_KEYS,              "movablekeys"      },
-		{COMMAND_ALLOW_BUSY,        "allow_busy"       }
-        };
+	} names[] = {/* in Redis's order */
+		     {COMMAND_WRITE, "write"},
+		     {COMMAND_READONLY, "readonly"},
+		     {COMMAND_DENYOOM, "denyoom"},
+		     {COMMAND_ADMIN, "admin"},
+		     {COMMAND_PUBSUB, "pubsub"},
+		     {COMMAND_NOSCRIPT, "noscript"},
+		     {COMMAND_BLOCKING, "blocking"},
+		     {COMMAND_LOADING, "loading"},
+		     {COMMAND_STALE, "stale"},
+		     {COMMAND_SKIP_MONITOR, "skip_monitor"},
+		     {COMMAND_SKIP_SLOWLOG, "skip_slowlog"},
+		     {COMMAND_ASKING, "asking"},
+		     {COMMAND_FAST, "fast"},
+		     {COMMAND_NO_AUTH, "no_auth"},
+		     {COMMAND_NO_MANDATORY_KEYS, "no_mandatory_keys"},
+		     {COMMAND_NO_ASYNC_LOADING, "no_async_loading"},
+		     {COMMAND_NO_MULTI, "no_multi"},
+		     {MOVABLE_KEYS, "movablekeys"},
+		     {COMMAND_ALLOW_BUSY, "allow_busy"}};
 	size_t count = 0;
 	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
 		count += (flags & names[i].flag) != 0;

@@ -348,14 +348,12 @@ reload_key(struct server *server, struct call *call, struct span name)
 	struct blob *payload = rdb_value_dump(server->data, e, &server->rules, RDB_VERSION_NEWEST);
 	if (payload == NULL)
 		return false;
-	struct span argv[] = {
-		SPAN("RESTORE"),
-		name,
-		{(uint8_t *)text, number_format_unsigned(entry_expire_ms(e), text)},
-		{payload->bytes,               payload->len                                          },
-		SPAN("REPLACE"),
-		SPAN("ABSTTL")
-        };
+	struct span argv[] = {SPAN("RESTORE"),
+			      name,
+			      {(uint8_t *)text, number_format_unsigned(entry_expire_ms(e), text)},
+			      {payload->bytes, payload->len},
+			      SPAN("REPLACE"),
+			      SPAN("ABSTTL")};
 	uint32_t access = e->access;
 	struct call restore = *call;
 	restore.argv = argv;

@@ -208,6 +208,7 @@ static const struct {
 	void (*write)(struct server *s, const struct info_sums *sums, struct text *t);
 	bool on_request; /* not part of plain INFO */
 } sections[] = {
+	/* clang-format off */
 	{"server",       "Server",       info_server,       false},
 	{"clients",      "Clients",      info_clients,      false},
 	{"memory",       "Memory",       info_memory,       false},
@@ -216,13 +217,14 @@ static const struct {
 	{"replication",  "Replication",  info_replication,  false},
 	{"cpu",          "CPU",          info_nothing,      false},
 	{"modules",      "Modules",      info_nothing,      false},
-	{"commandstats", "Commandstats", info_commandstats, true },
+	{"commandstats", "Commandstats", info_commandstats, true},
 	{"errorstats",   "Errorstats",   info_errorstats,   false},
-	{"latencystats", "Latencystats", info_latencystats, true },
+	{"latencystats", "Latencystats", info_latencystats, true},
 	{"cluster",      "Cluster",      info_cluster,      false},
 	{"keyspace",     "Keyspace",     info_keyspace,     false},
-	{"tls",          "TLS",          info_nothing,      true },
+	{"tls",          "TLS",          info_nothing,      true},
 	{"dpdk",         "Dpdk",         info_nothing,      false},
+	/* clang-format on */
 };
 
 bool

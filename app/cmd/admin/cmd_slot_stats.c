@@ -14,9 +14,9 @@ static const struct {
 	const char *name;
 	unsigned needs; /* enum slot_metric */
 } figures[FIGURE_COUNT] = {
-	[FIGURE_KEYS] = {"key-count",         0              },
-	[FIGURE_CPU] = {"cpu-usec",          SLOT_METRIC_CPU},
-	[FIGURE_IN] = {"network-bytes-in",  SLOT_METRIC_NET},
+	[FIGURE_KEYS] = {"key-count", 0},
+	[FIGURE_CPU] = {"cpu-usec", SLOT_METRIC_CPU},
+	[FIGURE_IN] = {"network-bytes-in", SLOT_METRIC_NET},
 	[FIGURE_OUT] = {"network-bytes-out", SLOT_METRIC_NET},
 };
 

@@ -39,12 +39,8 @@ take_type(struct client_condition *c, struct resp_writer *w)
 		const char *name;
 		enum client_type type;
 	} types[] = {
-		{"normal",  TYPE_NORMAL },
-                {"replica", TYPE_REPLICA},
-                {"slave",   TYPE_REPLICA},
-		{"primary", TYPE_PRIMARY},
-                {"master",  TYPE_PRIMARY},
-                {"pubsub",  TYPE_PUBSUB },
+		{"normal", TYPE_NORMAL},   {"replica", TYPE_REPLICA}, {"slave", TYPE_REPLICA},
+		{"primary", TYPE_PRIMARY}, {"master", TYPE_PRIMARY},  {"pubsub", TYPE_PUBSUB},
 	};
 	for (size_t i = 0; i < sizeof(types) / sizeof(types[0]); i++)
 		if (span_is(*c->values, types[i].name)) {

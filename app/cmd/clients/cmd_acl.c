@@ -282,10 +282,10 @@ reply_verdict(struct server *server, const struct acl_user *user, const struct c
 	static const struct {
 		const char *before, *after;
 	} words[ACL_DENIAL_COUNT] = {
-		[ACL_DENIED_DATABASE] = {"access database ", ""         },
-		[ACL_DENIED_COMMAND] = {"run the '",        "' command"},
-		[ACL_DENIED_KEY] = {"access the '",     "' key"    },
-		[ACL_DENIED_CHANNEL] = {"access the '",     "' channel"},
+		[ACL_DENIED_DATABASE] = {"access database ", ""},
+		[ACL_DENIED_COMMAND] = {"run the '", "' command"},
+		[ACL_DENIED_KEY] = {"access the '", "' key"},
+		[ACL_DENIED_CHANNEL] = {"access the '", "' channel"},
 	};
 	struct acl_verdict verdict = access_check(server, user, tried);
 	struct acl_text text = {.allocator = server->allocator};

@@ -227,18 +227,18 @@ session_flag_letters(const struct session *s, char text[SESSION_FLAGS_MAX])
 		uint32_t flag; /* 0: it is blocked */
 		char letter;
 	} letters[] = {
-		{SESSION_REPLICA,           'S'},
-		{SESSION_PRIMARY,           'M'},
-		{0,			 'b'},
-		{SESSION_SUBSCRIBED,        'P'},
-		{SESSION_MONITOR,           'O'},
-		{SESSION_MULTI,             'x'},
+		{SESSION_REPLICA, 'S'},
+		{SESSION_PRIMARY, 'M'},
+		{0, 'b'},
+		{SESSION_SUBSCRIBED, 'P'},
+		{SESSION_MONITOR, 'O'},
+		{SESSION_MULTI, 'x'},
 		{SESSION_CLOSE_AFTER_REPLY, 'c'},
-		{SESSION_CLOSE_NOW,         'A'},
-		{SESSION_READONLY,          'r'},
-		{SESSION_NO_EVICT,          'e'},
-		{SESSION_NO_TOUCH,          'T'},
-		{SESSION_IMPORT_SOURCE,     'I'},
+		{SESSION_CLOSE_NOW, 'A'},
+		{SESSION_READONLY, 'r'},
+		{SESSION_NO_EVICT, 'e'},
+		{SESSION_NO_TOUCH, 'T'},
+		{SESSION_IMPORT_SOURCE, 'I'},
 	};
 	size_t n = 0;
 	for (size_t i = 0; i < sizeof(letters) / sizeof(letters[0]); i++)
@@ -472,9 +472,8 @@ kill_sessions(struct server *server, struct call *call, const struct client_filt
 static void
 client_kill(struct server *server, struct call *call, struct resp_writer *w)
 {
-	struct client_filter f = {
-		.server = server, .is[BY_ADDR] = {.values = &call->argv[2], .count = 1}
-        };
+	struct client_filter f = {.server = server,
+				  .is[BY_ADDR] = {.values = &call->argv[2], .count = 1}};
 	if (call->argc > 3) {
 		if (client_filter_parse(server, call, true, &f, w))
 			resp_integer(w, kill_sessions(server, call, &f));

@@ -15,10 +15,10 @@ static const struct {
 	unsigned option;
 	const char *if_caching;
 } modes[] = {
-	{"bcast",  TRACKING_BCAST,  NULL         },
-	{"optin",  TRACKING_OPTIN,  "caching-yes"},
-	{"optout", TRACKING_OPTOUT, "caching-no" },
-	{"noloop", TRACKING_NOLOOP, NULL         },
+	{"bcast", TRACKING_BCAST, NULL},
+	{"optin", TRACKING_OPTIN, "caching-yes"},
+	{"optout", TRACKING_OPTOUT, "caching-no"},
+	{"noloop", TRACKING_NOLOOP, NULL},
 };
 
 #define MODE_COUNT (sizeof(modes) / sizeof(modes[0]))

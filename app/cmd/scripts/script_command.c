@@ -181,13 +181,11 @@ script_command(void *scripting, const struct span *argv, uint32_t argc, unsigned
 	struct scripting *s = scripting;
 	struct server *server = s->server;
 	struct call call = {.session = &s->session, .argv = argv, .argc = argc};
-	struct reply_writer to = {
-		.w = {.at = s->reply.at,
-		      .end = s->reply.at + s->reply.size,
-		      .sink = &reply_sink,
-		      .protocol = (uint8_t)protocol},
-		.s = s
-        };
+	struct reply_writer to = {.w = {.at = s->reply.at,
+					.end = s->reply.at + s->reply.size,
+					.sink = &reply_sink,
+					.protocol = (uint8_t)protocol},
+				  .s = s};
 	s->session.protocol = (uint8_t)protocol;
 	keyspace_interleave(server->keys, BEFORE_INNER_CALL);
 	call_identify_inside(server, &call, s->run.call);

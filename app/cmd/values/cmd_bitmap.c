@@ -358,12 +358,7 @@ field_kind_of(struct span word, uint32_t arguments)
 	static const struct {
 		const char *name;
 		uint32_t arguments;
-	} kinds[] = {
-		{"get",      2},
-                {"set",      3},
-                {"incrby",   3},
-                {"overflow", 1}
-        };
+	} kinds[] = {{"get", 2}, {"set", 3}, {"incrby", 3}, {"overflow", 1}};
 	for (unsigned i = 0; i < FIELD_UNKNOWN; i++)
 		if (span_is(word, kinds[i].name) && arguments >= kinds[i].arguments)
 			return (enum field_kind)i;

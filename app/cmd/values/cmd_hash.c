@@ -283,10 +283,7 @@ cmd_hincrby(struct server *server, struct call *call, struct resp_writer *w)
 	resp_integer(w, value);
 	/* Valkey 9.0.0 drops a field's expiry on HINCRBY, so replicas get HSET and the expiry. */
 	if (hash_has_times(m.c))
-		hash_feed_set(&m, (struct field_names){
-					  (struct span[]){call->argv[2], now},
-                                           1, 2
-                });
+		hash_feed_set(&m, (struct field_names){(struct span[]){call->argv[2], now}, 1, 2});
 }
 
 /* Replicas get the result as HSET, because their own addition might round differently. */
@@ -320,10 +317,7 @@ cmd_hincrbyfloat(struct server *server, struct call *call, struct resp_writer *w
 	if (!put_number(call, &m, now, w))
 		return;
 	resp_bulk(w, now);
-	hash_feed_set(&m, (struct field_names){
-				  (struct span[]){call->argv[2], now},
-                                   1, 2
-        });
+	hash_feed_set(&m, (struct field_names){(struct span[]){call->argv[2], now}, 1, 2});
 }
 
 /* ---- the rows ---- */

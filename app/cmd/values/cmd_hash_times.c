@@ -57,11 +57,8 @@ static void
 feed_removed(struct members *m, struct field_names names)
 {
 	struct tree_cursor at;
-	struct feed_words words = feed_words_begin(m->server,
-						   (struct span[]){
-							   SPAN("HDEL"), {m->key.at, m->key.len}
-        },
-						   2);
+	struct feed_words words = feed_words_begin(
+		m->server, (struct span[]){SPAN("HDEL"), {m->key.at, m->key.len}}, 2);
 	for (uint32_t i = 0; i < names.count; i++) {
 		struct span name = name_at(names, i);
 		if (!collection_find(members_rules(m), m->c, name, &at))

@@ -344,10 +344,7 @@ pop_either(struct members *m, bool last, uint64_t want, struct resp_writer *w)
 }
 
 static const struct pop_some_form pops = {
-	VALUE_LIST, {"left",       "right"     },
-         {SPAN("LPOP"), SPAN("RPOP")},
-         pop_either
-};
+	VALUE_LIST, {"left", "right"}, {SPAN("LPOP"), SPAN("RPOP")}, pop_either};
 
 static void
 cmd_lmpop(struct server *server, struct call *call, struct resp_writer *w)

@@ -185,9 +185,7 @@ pop_one(struct server *server, struct members *m, struct feed_words *fed, struct
 static bool
 pop_some_drawn(struct server *server, struct members *m, uint64_t count, struct resp_writer *w)
 {
-	struct span srem[2] = {
-		SPAN("SREM"), {m->key.at, m->key.len}
-        };
+	struct span srem[2] = {SPAN("SREM"), {m->key.at, m->key.len}};
 	bool popped = true, several = count > SREM_MAX;
 	struct feed_mark mark = several ? feed_begin(server) : (struct feed_mark){0};
 	for (uint64_t left = count; left > 0 && popped;) {

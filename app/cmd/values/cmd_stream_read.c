@@ -283,9 +283,7 @@ static bool
 open_group(struct server *server, const struct call *call, const struct reading *r, uint32_t i,
 	   struct group_reader *g, struct resp_writer *w)
 {
-	*g = (struct group_reader){
-		.at = {.key = call->argv[r->first + i], .name = r->group}
-        };
+	*g = (struct group_reader){.at = {.key = call->argv[r->first + i], .name = r->group}};
 	bool there = members_begin(server, g->at.key, VALUE_STREAM, &g->m, w) && g->m.c != NULL;
 	g->s = stream_of(g->m.c);
 	g->m.quiet = true;

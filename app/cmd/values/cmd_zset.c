@@ -141,14 +141,8 @@ add_flag_of(struct span word)
 	static const struct {
 		const char *word;
 		unsigned flag;
-	} words[] = {
-		{"nx",   ADD_NX  },
-                {"xx",   ADD_XX  },
-                {"gt",   ADD_GT  },
-		{"lt",   ADD_LT  },
-                {"ch",   ADD_CH  },
-                {"incr", ADD_INCR}
-        };
+	} words[] = {{"nx", ADD_NX}, {"xx", ADD_XX}, {"gt", ADD_GT},
+		     {"lt", ADD_LT}, {"ch", ADD_CH}, {"incr", ADD_INCR}};
 	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
 		if (span_is(word, words[i].word))
 			return words[i].flag;
@@ -810,10 +804,7 @@ pop_either(struct members *m, bool last, uint64_t want, struct resp_writer *w)
 }
 
 static const struct pop_some_form pops = {
-	VALUE_ZSET, {"min",           "max"          },
-         {SPAN("ZPOPMIN"), SPAN("ZPOPMAX")},
-         pop_either
-};
+	VALUE_ZSET, {"min", "max"}, {SPAN("ZPOPMIN"), SPAN("ZPOPMAX")}, pop_either};
 
 static void
 cmd_zmpop(struct server *server, struct call *call, struct resp_writer *w)

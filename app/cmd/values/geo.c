@@ -291,17 +291,8 @@ geo_cover(const struct geo_shape *s, struct geo_range ranges[GEO_CELLS_MAX])
 {
 	static const struct {
 		int8_t east, north;
-	} around[GEO_CELLS_MAX] = {
-		{0,  0 },
-                {0,  1 },
-                {0,  -1},
-                {1,  0 },
-                {-1, 0 },
-                {1,  1 },
-                {-1, 1 },
-                {1,  -1},
-                {-1, -1}
-        };
+	} around[GEO_CELLS_MAX] = {{0, 0}, {0, 1},  {0, -1}, {1, 0},  {-1, 0},
+				   {1, 1}, {-1, 1}, {1, -1}, {-1, -1}};
 	struct bounds b = s->vertices != NULL ? polygon_bounds(s) : bounds_of(s);
 	unsigned level = level_for(outer_radius(s, &b), s->centre.latitude), count = 0;
 	struct cell centre = cell_of(s->centre, GEO_LATITUDE_MAX, level);

@@ -69,12 +69,7 @@ expire_field(struct members *m, struct span name)
 		return true;
 	if (!collection_remove(members_allocator(m), members_rules(m), m->c, &at))
 		return false;
-	feed_command(m->server,
-		     (struct span[]){
-			     SPAN("HDEL"), {m->key.at, m->key.len},
-                              name
-        },
-		     3);
+	feed_command(m->server, (struct span[]){SPAN("HDEL"), {m->key.at, m->key.len}, name}, 3);
 	count_expired(m->server, 1);
 	return true;
 }
@@ -179,13 +174,11 @@ static struct feed_words
 begin_times(struct server *server, struct span key, uint64_t at_ms, uint64_t fields)
 {
 	char time[NUMBER_SIZE_MAX], count[NUMBER_SIZE_MAX];
-	struct span argv[] = {
-		SPAN("HPEXPIREAT"),
-		key,
-		{(uint8_t *)time,  number_format_unsigned(at_ms,  time) },
-		SPAN("FIELDS"),
-		{(uint8_t *)count, number_format_unsigned(fields, count)}
-        };
+	struct span argv[] = {SPAN("HPEXPIREAT"),
+			      key,
+			      {(uint8_t *)time, number_format_unsigned(at_ms, time)},
+			      SPAN("FIELDS"),
+			      {(uint8_t *)count, number_format_unsigned(fields, count)}};
 	feed_before_newer(server, NEWER_FIELD_TIMES);
 	return feed_words_begin(server, argv, sizeof(argv) / sizeof(argv[0]));
 }
@@ -265,11 +258,8 @@ hash_feed_set(struct members *m, struct field_names pairs)
 	bool has_times = m->server->feed.on && hash_has_times(m->c);
 	struct feed_mark mark =
 		has_times ? feed_begin_newer(m->server, NEWER_FIELD_TIMES) : FEED_NO_MARK;
-	feed_joined(m->server,
-		    (struct span[]){
-			    SPAN("HSET"), {m->key.at, m->key.len}
-        },
-		    2, pairs.at, pairs.count * pairs.step);
+	feed_joined(m->server, (struct span[]){SPAN("HSET"), {m->key.at, m->key.len}}, 2, pairs.at,
+		    pairs.count * pairs.step);
 	if (has_times)
 		feed_times(m, pairs);
 	feed_end(m->server, mark);
@@ -281,12 +271,10 @@ hash_feed_persist(struct members *m, struct field_names names)
 	char text[NUMBER_SIZE_MAX];
 	struct span count = {(uint8_t *)text, number_format_unsigned(names.count, text)};
 	feed_before_newer(m->server, NEWER_FIELD_TIMES);
-	feed_joined(m->server,
-		    (struct span[]){
-			    SPAN("HPERSIST"), {m->key.at, m->key.len},
-                             SPAN("FIELDS"), count
-        },
-		    4, names.at, names.count);
+	feed_joined(
+		m->server,
+		(struct span[]){SPAN("HPERSIST"), {m->key.at, m->key.len}, SPAN("FIELDS"), count},
+		4, names.at, names.count);
 	feed_after_newer(m->server, NEWER_FIELD_TIMES);
 }
 

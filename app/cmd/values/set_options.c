@@ -48,15 +48,13 @@ take_flag(struct span word, unsigned allowed, struct set_options *o)
 	static const struct {
 		const char *word;
 		unsigned flag, excludes;
-	} words[] = {
-		{"nx",      SET_NX,      SET_XX                  },
-		{"xx",      SET_XX,      SET_NX                  },
-		{"fnx",     SET_FNX,     SET_FXX                 },
-		{"fxx",     SET_FXX,     SET_FNX                 },
-		{"get",     SET_GET,     0                       },
-		{"keepttl", SET_KEEPTTL, SET_EXPIRE | SET_PERSIST},
-		{"persist", SET_PERSIST, SET_EXPIRE | SET_KEEPTTL}
-        };
+	} words[] = {{"nx", SET_NX, SET_XX},
+		     {"xx", SET_XX, SET_NX},
+		     {"fnx", SET_FNX, SET_FXX},
+		     {"fxx", SET_FXX, SET_FNX},
+		     {"get", SET_GET, 0},
+		     {"keepttl", SET_KEEPTTL, SET_EXPIRE | SET_PERSIST},
+		     {"persist", SET_PERSIST, SET_EXPIRE | SET_KEEPTTL}};
 	for (size_t k = 0; k < sizeof(words) / sizeof(words[0]); k++)
 		if ((allowed & words[k].flag) && span_is(word, words[k].word) &&
 		    (o->flags & words[k].excludes) == 0) {
@@ -129,12 +127,7 @@ take_conditions(struct call *call, uint32_t from, uint32_t end, unsigned *condit
 	static const struct {
 		const char *word;
 		unsigned flag;
-	} words[] = {
-		{"nx", EXPIRE_NX},
-                {"xx", EXPIRE_XX},
-                {"gt", EXPIRE_GT},
-                {"lt", EXPIRE_LT}
-        };
+	} words[] = {{"nx", EXPIRE_NX}, {"xx", EXPIRE_XX}, {"gt", EXPIRE_GT}, {"lt", EXPIRE_LT}};
 	for (uint32_t i = from; i < end; i++) {
 		unsigned before = *conditions;
 		bool known = false;

@@ -113,11 +113,9 @@ parse_establish(const struct migration_lcore *l, const struct call *call, struct
 static void
 establish(struct migration_lcore *l, struct call *call, struct resp_writer *w)
 {
-	struct establish e = {
-		.source = PEER_NONE,
-		.owner = PEER_NONE,
-		.model = {.protocol = JOB_VALKEY, .ranges.at = l->node->parsed}
-        };
+	struct establish e = {.source = PEER_NONE,
+			      .owner = PEER_NONE,
+			      .model = {.protocol = JOB_VALKEY, .ranges.at = l->node->parsed}};
 	if (!check_node_valkey(l->node->slots, w) || !parse_establish(l, call, &e, w))
 		return;
 	const struct job *namesake = jobs_find(&l->node->jobs, e.name);
@@ -144,11 +142,11 @@ void
 import_syncslots(struct migration_lcore *l, struct call *call, struct resp_writer *w)
 {
 	static const char *const words[][2] = {
-		{"ack",              "ACK"             },
-		{"snapshot-eof",     "SNAPSHOT-EOF"    },
-		{"paused",           "PAUSED"          },
+		{"ack", "ACK"},
+		{"snapshot-eof", "SNAPSHOT-EOF"},
+		{"paused", "PAUSED"},
 		{"failover-granted", "FAILOVER-GRANTED"},
-		{"request-pause",    "REQUEST-PAUSE"   },
+		{"request-pause", "REQUEST-PAUSE"},
 		{"request-failover", "REQUEST-FAILOVER"},
 	};
 	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {

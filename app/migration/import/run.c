@@ -223,9 +223,7 @@ static enum result
 act(struct migration_lcore *l, struct import *im)
 {
 	uint8_t secret[PEER_SECRET_LEN];
-	struct span argv[3] = {
-		SPAN("CONF"), SPAN("NODE-ID"), {im->job->target.bytes, NODE_ID_LEN}
-        };
+	struct span argv[3] = {SPAN("CONF"), SPAN("NODE-ID"), {im->job->target.bytes, NODE_ID_LEN}};
 	uint32_t argc;
 	bool sent = true;
 	switch (im->progress.step->action) {

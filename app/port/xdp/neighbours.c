@@ -135,8 +135,8 @@ serve_stacks(void *neighbours)
 {
 	struct neighbours *n = neighbours;
 	struct pollfd fds[] = {
-		{.fd = n->bell,          .events = POLLIN},
-		{.fd = n->events,        .events = POLLIN},
+		{.fd = n->bell, .events = POLLIN},
+		{.fd = n->events, .events = POLLIN},
 		{.fd = n->program->syns, .events = POLLIN},
 	};
 	eventfd_t rings;

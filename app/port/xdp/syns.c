@@ -19,10 +19,7 @@ syns_open(struct syns *syns, bool unfinished_checksums)
 {
 	const int type = SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC;
 	*syns = (struct syns){
-		.pipe = {-1, -1},
-                  .raw = {-1, -1},
-                  .unfinished_checksums = unfinished_checksums
-        };
+		.pipe = {-1, -1}, .raw = {-1, -1}, .unfinished_checksums = unfinished_checksums};
 	syns->raw[ADDRESS_IPV6] = socket(AF_INET6, type, IPPROTO_RAW);
 	syns->raw[ADDRESS_IPV4] = socket(AF_INET, type, IPPROTO_RAW);
 	if (syns->raw[ADDRESS_IPV4] < 0 || pipe2(syns->pipe, O_NONBLOCK | O_CLOEXEC) < 0)

@@ -313,13 +313,11 @@ ask_sync(struct repl_lcore *l)
 	text[n] = '\0';
 	const struct link_promise *promise = &l->sync->promise;
 	char epoch[NUMBER_SIZE_MAX];
-	struct span words[] = {
-		SPAN("PSYNC"),
-		id_to_continue(l),
-		span_of(text),
-		SPAN("FAILOVER"),
-		{(uint8_t *)epoch, number_format_unsigned(promise->epoch, epoch)}
-        };
+	struct span words[] = {SPAN("PSYNC"),
+			       id_to_continue(l),
+			       span_of(text),
+			       SPAN("FAILOVER"),
+			       {(uint8_t *)epoch, number_format_unsigned(promise->epoch, epoch)}};
 	sync_set_state(l->sync, SYNC_ASKING);
 	if (!may_continue(repl)) {
 		notes_add(l->notes, NOTE_NOTICE,
@@ -346,9 +344,7 @@ say_node_id(struct repl_lcore *l)
 	uint8_t id[REPL_FACTS_ID_LEN];
 	for (unsigned i = 0; i < sizeof(id); i++)
 		id[i] = atomic_load(&l->node->facts->node_id[i]);
-	struct span words[] = {
-		SPAN("REPLCONF"), SPAN("SET-CLUSTER-NODE-ID"), {id, sizeof(id)}
-        };
+	struct span words[] = {SPAN("REPLCONF"), SPAN("SET-CLUSTER-NODE-ID"), {id, sizeof(id)}};
 	return say(l, words, 3);
 }
 
@@ -358,9 +354,7 @@ say_promise(struct repl_lcore *l)
 	char text[NUMBER_SIZE_MAX];
 	size_t len = number_format_unsigned(l->node->lossless.orders.promise, text);
 	return say(l,
-		   (struct span[]){
-			   SPAN("REPLCONF"), SPAN("sync-promise"), {(uint8_t *)text, len}
-        },
+		   (struct span[]){SPAN("REPLCONF"), SPAN("sync-promise"), {(uint8_t *)text, len}},
 		   3);
 }
 
@@ -387,8 +381,7 @@ greet(struct repl_lcore *l)
 						     port);
 		return say(l,
 			   (struct span[]){
-				   SPAN("REPLCONF"), SPAN("listening-port"), {(uint8_t *)port, n}
-                },
+				   SPAN("REPLCONF"), SPAN("listening-port"), {(uint8_t *)port, n}},
 			   3);
 	case GREET_IP:
 		if (config->replica_announce_ip[0] == '\0')

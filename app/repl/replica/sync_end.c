@@ -6,7 +6,7 @@
 static const struct {
 	const char *name, *text;
 } ends[SYNC_END_COUNT] = {
-  /* clang-format off */
+	/* clang-format off */
 	[SYNC_END_NONE] = {"none", NULL},
 	[SYNC_END_NO_ADDRESS] = {"no_address", "the primary's host has no address of this node's IP version"},
 	[SYNC_END_UNREACHABLE] = {"unreachable", "the primary cannot be reached"},
@@ -56,7 +56,7 @@ static const struct {
 	[SYNC_END_SELECT] = {"select", 
 		"the primary writes to a database that this node lacks: increase databases"},
 	[SYNC_END_NO_MEMORY] = {"no_memory", "out of memory while receiving, loading or applying"},
-  /* clang-format on */
+	/* clang-format on */
 };
 
 const char *

@@ -10,21 +10,21 @@ static const struct {
 	const char *name;
 	enum latency_event event;
 } phases[PHASE_COUNT] = {
-	[PHASE_OTHER] = {"other",       LATENCY_OTHER      },
-	[PHASE_RECEIVE] = {"receive",     LATENCY_RECEIVE    },
-	[PHASE_COMMAND] = {"command",     NO_EVENT           },
-	[PHASE_MESSAGES] = {"messages",    LATENCY_MESSAGES   },
-	[PHASE_EVICTION] = {"eviction",    LATENCY_EVICTION   },
-	[PHASE_DEFRAG] = {"defrag",      LATENCY_DEFRAG     },
-	[PHASE_LAZYFREE] = {"lazyfree",    LATENCY_LAZYFREE   },
-	[PHASE_EXPIRY] = {"expiry",      LATENCY_EXPIRE     },
-	[PHASE_SCRIPT_GC] = {"script-gc",   LATENCY_SCRIPT_GC  },
-	[PHASE_CLIENTS] = {"clients",     LATENCY_CLIENTS    },
-	[PHASE_BARRIER] = {"barrier",     NO_EVENT           },
+	[PHASE_OTHER] = {"other", LATENCY_OTHER},
+	[PHASE_RECEIVE] = {"receive", LATENCY_RECEIVE},
+	[PHASE_COMMAND] = {"command", NO_EVENT},
+	[PHASE_MESSAGES] = {"messages", LATENCY_MESSAGES},
+	[PHASE_EVICTION] = {"eviction", LATENCY_EVICTION},
+	[PHASE_DEFRAG] = {"defrag", LATENCY_DEFRAG},
+	[PHASE_LAZYFREE] = {"lazyfree", LATENCY_LAZYFREE},
+	[PHASE_EXPIRY] = {"expiry", LATENCY_EXPIRE},
+	[PHASE_SCRIPT_GC] = {"script-gc", LATENCY_SCRIPT_GC},
+	[PHASE_CLIENTS] = {"clients", LATENCY_CLIENTS},
+	[PHASE_BARRIER] = {"barrier", NO_EVENT},
 	[PHASE_PERSISTENCE] = {"persistence", LATENCY_PERSISTENCE},
 	[PHASE_REPLICATION] = {"replication", LATENCY_REPLICATION},
-	[PHASE_MIGRATION] = {"migration",   LATENCY_MIGRATION  },
-	[PHASE_TRANSMIT] = {"transmit",    LATENCY_TRANSMIT   },
+	[PHASE_MIGRATION] = {"migration", LATENCY_MIGRATION},
+	[PHASE_TRANSMIT] = {"transmit", LATENCY_TRANSMIT},
 };
 
 static enum turn_phase

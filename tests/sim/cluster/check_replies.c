@@ -44,10 +44,7 @@ hash_of(const struct cluster *c)
 {
 	static const struct resp_sink sink = {.room = hash_room};
 	static const struct cluster_facts facts = {.now_ms = 1, .unix_ms = 1, .offset = 1};
-	struct hashing h = {
-		.writer = {.sink = &sink, .protocol = 3},
-                  .hash = FNV_OFFSET
-        };
+	struct hashing h = {.writer = {.sink = &sink, .protocol = 3}, .hash = FNV_OFFSET};
 	render_slots(c, &facts, &h.writer);
 	hash_room(&h.writer, 1);
 	return h.hash;

@@ -400,20 +400,20 @@ static bool
 parse(int argc, char **argv, struct arguments *arguments)
 {
 	static const struct option options[] = {
-		{"seeds",                required_argument, NULL, 'n'},
-		{"first",                required_argument, NULL, 'f'},
-		{"nodes",                required_argument, NULL, 'm'},
-		{"seconds",              required_argument, NULL, 's'},
-		{"timeout",              required_argument, NULL, 't'},
-		{"loss",                 required_argument, NULL, 'l'},
-		{"calm",                 no_argument,       NULL, 'c'},
-		{"kill-third",           no_argument,       NULL, 'k'},
-		{"quick",                no_argument,       NULL, 'q'},
-		{"all",                  no_argument,       NULL, 'a'},
-		{"twice",                no_argument,       NULL, '2'},
-		{"require-all-refusals", no_argument,       NULL, 'r'},
-		{"verbose",              no_argument,       NULL, 'v'},
-		{NULL,                   0,                 NULL, 0  },
+		{"seeds", required_argument, NULL, 'n'},
+		{"first", required_argument, NULL, 'f'},
+		{"nodes", required_argument, NULL, 'm'},
+		{"seconds", required_argument, NULL, 's'},
+		{"timeout", required_argument, NULL, 't'},
+		{"loss", required_argument, NULL, 'l'},
+		{"calm", no_argument, NULL, 'c'},
+		{"kill-third", no_argument, NULL, 'k'},
+		{"quick", no_argument, NULL, 'q'},
+		{"all", no_argument, NULL, 'a'},
+		{"twice", no_argument, NULL, '2'},
+		{"require-all-refusals", no_argument, NULL, 'r'},
+		{"verbose", no_argument, NULL, 'v'},
+		{NULL, 0, NULL, 0},
 	};
 	for (int option; (option = getopt_long(argc, argv, "", options, NULL)) != -1;) {
 		if (option == '?')

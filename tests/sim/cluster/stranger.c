@@ -122,13 +122,13 @@ static const struct nonsense {
 	void (*make)(struct world *w, const struct host *to, struct bus_msg *msg);
 	bool many; /* sent more often than the node has places */
 } nonsense[] = {
-	{"a light frame",                 light_publish,    false},
-	{"a name that no node can have",  bad_name,         false},
-	{"a replica of itself",           own_replica,      false},
-	{"an epoch near the end",         epoch_of_the_end, false},
-	{"the name of whom it calls",     copied_name,      false},
-	{"a vote of nobody",              unknown_vote,     false},
-	{"MEET from nowhere, many times", meet,             true },
+	{"a light frame", light_publish, false},
+	{"a name that no node can have", bad_name, false},
+	{"a replica of itself", own_replica, false},
+	{"an epoch near the end", epoch_of_the_end, false},
+	{"the name of whom it calls", copied_name, false},
+	{"a vote of nobody", unknown_vote, false},
+	{"MEET from nowhere, many times", meet, true},
 };
 #define NONSENSE_COUNT (sizeof(nonsense) / sizeof(nonsense[0]))
 

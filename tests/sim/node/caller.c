@@ -104,7 +104,7 @@ void
 callers_begin(unsigned id)
 {
 	struct stack_config config = {
-		.host = {.address = HOST_ADDRESS(id),  .netmask = 0xffffff00u      },
+		.host = {.address = HOST_ADDRESS(id), .netmask = 0xffffff00u},
 		.conn_max = CONN_MAX,
 		.time_wait_max = 4096,
 		.secret = {scheduler_random(UINT64_MAX), scheduler_random(UINT64_MAX)},

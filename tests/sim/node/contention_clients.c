@@ -246,14 +246,8 @@ increment(struct actor *a)
 /* ---- a round ---- */
 
 static const struct role roles[] = {
-	{append,         4, false},
-        {transfer,       3, false},
-        {write_in_order, 1, false},
-        {read_all,       3, false},
-	{push,           2, false},
-        {pop,            3, false},
-        {increment,      2, false},
-        {read_all,       2, true },
+	{append, 4, false}, {transfer, 3, false}, {write_in_order, 1, false}, {read_all, 3, false},
+	{push, 2, false},   {pop, 3, false},      {increment, 2, false},      {read_all, 2, true},
 };
 
 /* Connects, if possible so that clients with consecutive numbers have different lcores. */

@@ -153,17 +153,17 @@ configure(struct host *host)
 	snprintf(nodes, sizeof(nodes), "%u",
 		 host->shape.nodes_max != 0 ? host->shape.nodes_max : 16);
 	const char *const options[][2] = {
-		{"ip",		       ip				},
-		{"dir",                      host->dir                         },
-		{"save",                     ""				},
-		{"maxclients",               "100"                             },
-		{"repl-ping-replica-period", "1"                               },
-		{"idle-mode",                "adaptive"                        },
-		{"enable-debug-command",     "yes"                             },
-		{"cluster-enabled",          host->shape.cluster ? "yes" : "no"},
-		{"cluster-nodes-max",        nodes                             },
-		{"cluster-node-timeout",     timeout                           },
-		{"cluster-shard-timeout",    shard_timeout                     },
+		{"ip", ip},
+		{"dir", host->dir},
+		{"save", ""},
+		{"maxclients", "100"},
+		{"repl-ping-replica-period", "1"},
+		{"idle-mode", "adaptive"},
+		{"enable-debug-command", "yes"},
+		{"cluster-enabled", host->shape.cluster ? "yes" : "no"},
+		{"cluster-nodes-max", nodes},
+		{"cluster-node-timeout", timeout},
+		{"cluster-shard-timeout", shard_timeout},
 	};
 	ASSERT(config_init(&host->config));
 	for (unsigned i = 0; i < sizeof(options) / sizeof(options[0]); i++)

@@ -413,11 +413,7 @@ messages_keep_their_order(struct host *host)
 {
 	struct caller listens, publishes[LCORES];
 	struct answer answer;
-	static const unsigned orders[][LCORES] = {
-		{2, 1, 3},
-                {1, 2, 3},
-                {2, 3, 1}
-        };
+	static const unsigned orders[][LCORES] = {{2, 1, 3}, {1, 2, 3}, {2, 3, 1}};
 	dial(&listens, host, 3);
 	for (unsigned i = 0; i < LCORES; i++)
 		dial(&publishes[i], host, i + 1);

@@ -22,12 +22,12 @@ static const struct unit {
 	const char *text;
 	unsigned replies, inner_calls;
 } units[] = {
-	{"EVAL \"" INCR_THREE "\" 3 {t}a {t}b {t}c",                             1, 3},
-	{"EVAL \"#!lua\\n" INCR_THREE "\" 3 {t}a {t}b {t}c",                     1, 3},
-	{"EVAL \"" INCR_OTHER_SLOTS "\" 1 k1",                                   1, 3},
-	{"EVAL \"" INCR_OTHER_SLOTS "\" 0",                                      1, 3},
-	{"MULTI\r\nINCR {t}a\r\n" SCRIPT("{t}b") SCRIPT("{t}c") "EXEC",          5, 5},
-	{"MULTI\r\n" SCRIPT("{t}a") SCRIPT("{t}b") SCRIPT("{t}c") "EXEC",        5, 6},
+	{"EVAL \"" INCR_THREE "\" 3 {t}a {t}b {t}c", 1, 3},
+	{"EVAL \"#!lua\\n" INCR_THREE "\" 3 {t}a {t}b {t}c", 1, 3},
+	{"EVAL \"" INCR_OTHER_SLOTS "\" 1 k1", 1, 3},
+	{"EVAL \"" INCR_OTHER_SLOTS "\" 0", 1, 3},
+	{"MULTI\r\nINCR {t}a\r\n" SCRIPT("{t}b") SCRIPT("{t}c") "EXEC", 5, 5},
+	{"MULTI\r\n" SCRIPT("{t}a") SCRIPT("{t}b") SCRIPT("{t}c") "EXEC", 5, 6},
 	{"MULTI\r\nINCR k1\r\nEVAL \"" INCR("'k2'") INCR("'k3'") "\" 0\r\nEXEC", 4, 4},
 };
 
@@ -38,7 +38,7 @@ static const struct change {
 	uint32_t mode, closed; /* mode replaces SLOT_MODE_OK */
 	bool save_fails, replica_leaves, memory_fills;
 } changes[] = {
-  /* clang-format off */
+	/* clang-format off */
 	{"the cluster fails", SLOT_LOCAL, 0},
 	{"the cluster only allows reads", SLOT_LOCAL, SLOT_MODE_READS_WHEN_DOWN},
 	{"the slots are opened", SLOT_MIGRATING, SLOT_MODE_OK},
@@ -54,7 +54,7 @@ static const struct change {
 	{"a save fails", SLOT_LOCAL, SLOT_MODE_OK, .save_fails = true},
 	{"the last good replica leaves", SLOT_LOCAL, SLOT_MODE_OK, .replica_leaves = true},
 	{"memory fills up", SLOT_LOCAL, SLOT_MODE_OK, .memory_fills = true},
-  /* clang-format on */
+	/* clang-format on */
 };
 
 static const struct change healthy = {"nothing changes", SLOT_LOCAL, SLOT_MODE_OK};

@@ -146,7 +146,7 @@ void
 protocol_error_waits_behind_a_parked_command(struct host *host)
 {
 	static const char *const errors[][2] = {
-		{"*1\r\n$x\r\n", "ERR Protocol error: invalid bulk length"         },
+		{"*1\r\n$x\r\n", "ERR Protocol error: invalid bulk length"},
 		{"ECHO \"a\r\n", "ERR Protocol error: unbalanced quotes in request"},
 	};
 	struct caller c, holder;

@@ -34,16 +34,10 @@ the_world(void)
 static bool
 take_options(int argc, char **argv, struct options *o)
 {
-	static const struct option options[] = {
-		{"seeds",   1, NULL, 'n'},
-                {"first",   1, NULL, 'f'},
-                {"twice",   0, NULL, 't'},
-		{"all",     0, NULL, 'a'},
-                {"verbose", 0, NULL, 'v'},
-                {"lcores",  1, NULL, 'l'},
-		{"fault",   1, NULL, 'x'},
-                {NULL,      0, NULL, 0  }
-        };
+	static const struct option options[] = {{"seeds", 1, NULL, 'n'},   {"first", 1, NULL, 'f'},
+						{"twice", 0, NULL, 't'},   {"all", 0, NULL, 'a'},
+						{"verbose", 0, NULL, 'v'}, {"lcores", 1, NULL, 'l'},
+						{"fault", 1, NULL, 'x'},   {NULL, 0, NULL, 0}};
 	for (int c; (c = getopt_long(argc, argv, "", options, NULL)) != -1;)
 		switch (c) {
 		case 'n':

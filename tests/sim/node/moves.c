@@ -265,17 +265,17 @@ static const struct fault {
 	const char *name;
 	void (*strike)(struct run *r, const struct pair *shard);
 } faults[] = {
-	{"no fault",               NULL           },
-	{"a crash",                restart_primary},
-	{"a crash",                restart_primary},
-	{"a crash",                restart_primary},
+	{"no fault", NULL},
+	{"a crash", restart_primary},
+	{"a crash", restart_primary},
+	{"a crash", restart_primary},
 	{"a crash of the replica", restart_replica},
-	{"a full disk",            fill_disk      },
-	{"a rewrite and a crash",  rewrite        },
-	{"a freeze",               freeze         },
-	{"a cut",		  cut            },
-	{"CLUSTER FAILOVER",       fail_over      },
-	{"a cancel",               cancel         },
+	{"a full disk", fill_disk},
+	{"a rewrite and a crash", rewrite},
+	{"a freeze", freeze},
+	{"a cut", cut},
+	{"CLUSTER FAILOVER", fail_over},
+	{"a cancel", cancel},
 };
 
 /* ---- a run ---- */

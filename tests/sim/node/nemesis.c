@@ -171,6 +171,7 @@ static const struct fault {
 	void (*strike)(struct world *w, const struct pair *pair);
 	unsigned weight;
 } faults[] = {
+	/* clang-format off */
 	{"a primary was killed",                     kill_primary,       7},
 	{"a replica was killed",                     kill_replica,       3},
 	{"a primary was frozen",                     freeze_primary,     4},
@@ -190,6 +191,7 @@ static const struct fault {
 	{"a sync under writes",                      syncs_under_writes, 1},
 	{"keys ended in a pause",                    pauses_end_keys,    3},
 	{"lcores stalled with locks",                contention_strike,  6},
+	/* clang-format on */
 };
 
 static const struct fault by_hand = {"CLUSTER FAILOVER", manual_failover, 1};

@@ -163,15 +163,11 @@ static const struct trouble {
 	void (*strike)(struct run *r);
 	bool may_shut_down; /* it leaves the disk in order */
 } troubles[] = {
-	{"writes",                write_on,         false},
-        {"seconds of writes",     let_seconds_pass, true },
-	{"a rewrite",             rewrite,          false},
-        {"a rewrite",             rewrite,          false},
-	{"a slow disk",           slow_down,        false},
-        {"a full disk",           fill,             false},
-	{"failing syncs",         fail_syncs,       false},
-        {"appendonly no and yes", turn_off_and_on,  false},
-	{"a full sync",           sync_anew,        false},
+	{"writes", write_on, false},          {"seconds of writes", let_seconds_pass, true},
+	{"a rewrite", rewrite, false},        {"a rewrite", rewrite, false},
+	{"a slow disk", slow_down, false},    {"a full disk", fill, false},
+	{"failing syncs", fail_syncs, false}, {"appendonly no and yes", turn_off_and_on, false},
+	{"a full sync", sync_anew, false},
 };
 
 /* ---- ends ---- */

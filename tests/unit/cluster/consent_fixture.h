@@ -37,9 +37,7 @@ static inline void
 have_roster(uint64_t epoch, char leader, const char *members)
 {
 	struct roster roster = {
-		.exists = true, .since = {epoch, 0},
-                     .primary = node_fixture_id(leader)
-        };
+		.exists = true, .since = {epoch, 0}, .primary = node_fixture_id(leader)};
 	for (; *members != '\0'; members++)
 		roster.members.ids[roster.members.count++] = node_fixture_id(*members);
 	roster.set = roster.members;
@@ -82,9 +80,7 @@ static inline void
 deliver(uint32_t from, enum module_type type, const uint8_t *payload, size_t len)
 {
 	node_fixture_frame(h, BUS_MODULE, from);
-	h->msg.module = (struct bus_module){
-		module_id(), (uint8_t)type, {payload, len}
-        };
+	h->msg.module = (struct bus_module){module_id(), (uint8_t)type, {payload, len}};
 	node_fixture_deliver(h, from);
 }
 

@@ -164,18 +164,16 @@ node_fixture_frame(struct node_fixture *h, enum bus_type type, uint32_t from)
 {
 	const struct node *n = &h->c->nodes[from];
 	const struct node *shown = n->primary == NODE_NONE ? n : &h->c->nodes[n->primary];
-	h->msg = (struct bus_msg){
-		.head = {.type = (uint16_t)type,
-			 .port = n->port,
-			 .cport = n->cport,
-			 .current_epoch = h->c->live.current_epoch,
-			 .config_epoch = shown->config_epoch,
-			 .offset = n->offset,
-			 .sender = n->id,
-			 .slots = shown->slots,
-			 .state_ok = true,
-			 .flags = n->flags}
-        };
+	h->msg = (struct bus_msg){.head = {.type = (uint16_t)type,
+					   .port = n->port,
+					   .cport = n->cport,
+					   .current_epoch = h->c->live.current_epoch,
+					   .config_epoch = shown->config_epoch,
+					   .offset = n->offset,
+					   .sender = n->id,
+					   .slots = shown->slots,
+					   .state_ok = true,
+					   .flags = n->flags}};
 	memcpy(h->msg.head.my_ip, n->ip, BUS_IP_LEN);
 	if (n->primary != NODE_NONE)
 		h->msg.head.replica_of = shown->id;

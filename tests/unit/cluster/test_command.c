@@ -230,17 +230,17 @@ START_TEST(reading_changes_nothing)
 	static const struct {
 		const char *line, *begin;
 	} cases[] = {
-		{"CLUSTER NODES",                      "$"          },
-		{"CLUSTER SLOTS",                      "*2\r\n"     },
-		{"CLUSTER SHARDS",                     "*2\r\n"     },
-		{"CLUSTER INFO",                       "$"          },
-		{"CLUSTER LINKS",                      "*0\r\n"     },
-		{"CLUSTER MYID",                       "$40\r\n" A40},
-		{"CLUSTER MYSHARDID",                  "$40\r\n"    },
-		{"CLUSTER REPLICAS " B40,              "*1\r\n$"    },
-		{"CLUSTER SLAVES " A40,                "*0\r\n"     },
-		{"CLUSTER COUNT-FAILURE-REPORTS " B40, ":0\r\n"     },
-		{"CLUSTER HELP",                       "*"          },
+		{"CLUSTER NODES", "$"},
+		{"CLUSTER SLOTS", "*2\r\n"},
+		{"CLUSTER SHARDS", "*2\r\n"},
+		{"CLUSTER INFO", "$"},
+		{"CLUSTER LINKS", "*0\r\n"},
+		{"CLUSTER MYID", "$40\r\n" A40},
+		{"CLUSTER MYSHARDID", "$40\r\n"},
+		{"CLUSTER REPLICAS " B40, "*1\r\n$"},
+		{"CLUSTER SLAVES " A40, "*0\r\n"},
+		{"CLUSTER COUNT-FAILURE-REPORTS " B40, ":0\r\n"},
+		{"CLUSTER HELP", "*"},
 	};
 	struct cluster *c = three_nodes();
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {

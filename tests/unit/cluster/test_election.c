@@ -196,12 +196,12 @@ START_TEST(rank_is_by_offset_then_by_id)
 		uint16_t flags;
 		uint32_t rank;
 	} cases[] = {
-		{'r', 99,  0,               0},
-		{'r', 100, 0,               0},
-		{'a', 100, 0,               1},
-		{'r', 101, 0,               1},
+		{'r', 99, 0, 0},
+		{'r', 100, 0, 0},
+		{'a', 100, 0, 1},
+		{'r', 101, 0, 1},
 		{'r', 101, NODE_NOFAILOVER, 0},
-		{'a', 99,  0,               0},
+		{'a', 99, 0, 0},
 	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		struct bid b = bid_new();
@@ -318,14 +318,14 @@ START_TEST(data_older_than_the_factor_allows_is_not_offered)
 		uint32_t factor;
 		enum election_refusal refusal;
 	} cases[] = {
-		{0,      10, ELECTION_ALLOWED     },
-		{21000,  10, ELECTION_ALLOWED     },
-		{21001,  10, ELECTION_DATA_TOO_OLD},
-		{12000,  1,  ELECTION_ALLOWED     },
-		{12001,  1,  ELECTION_DATA_TOO_OLD},
-		{900000, 0,  ELECTION_ALLOWED     },
- /* A data lcore heard it after control looked at its clock. */
-		{-1ull,  10, ELECTION_ALLOWED     },
+		{0, 10, ELECTION_ALLOWED},
+		{21000, 10, ELECTION_ALLOWED},
+		{21001, 10, ELECTION_DATA_TOO_OLD},
+		{12000, 1, ELECTION_ALLOWED},
+		{12001, 1, ELECTION_DATA_TOO_OLD},
+		{900000, 0, ELECTION_ALLOWED},
+		/* A data lcore heard it after control looked at its clock. */
+		{-1ull, 10, ELECTION_ALLOWED},
 	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		struct bid b = bid_new();

@@ -47,11 +47,9 @@ START_TEST(silence_longer_than_the_timeout_is_suspicious)
 		uint64_t ping_ms, data_ms;
 		bool suspected;
 	} cases[] = {
-		{HAND_T,     HAND_T,     false},
-                {HAND_T + 1, HAND_T + 1, true },
-		{HAND_T + 1, HAND_T,     false}, /* any frame is a sign of life */
-		{5 * HAND_T, 10,         false},
-                {HAND_T,     5 * HAND_T, false},
+		{HAND_T, HAND_T, false},     {HAND_T + 1, HAND_T + 1, true},
+		{HAND_T + 1, HAND_T, false}, /* any frame is a sign of life */
+		{5 * HAND_T, 10, false},     {HAND_T, 5 * HAND_T, false},
 	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		struct ward w = ward_new();
@@ -70,11 +68,11 @@ START_TEST(while_we_sleep_nobody_is_silent)
 	static const struct {
 		uint64_t from_ms, until_ms, excused_ms;
 	} cases[] = {
-		{0,           0,           0         },
-		{10,          60,          50        },
-		{HAND_T - 10, HAND_T + 50, 60        }, /* past when it would have been due */
-		{1,           HAND_T,      HAND_T - 1},
-		{10,          3 * HAND_T,  HAND_T    }, /* at most one timeout */
+		{0, 0, 0},
+		{10, 60, 50},
+		{HAND_T - 10, HAND_T + 50, 60}, /* past when it would have been due */
+		{1, HAND_T, HAND_T - 1},
+		{10, 3 * HAND_T, HAND_T}, /* at most one timeout */
 	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		struct ward w = ward_new();
@@ -280,9 +278,9 @@ START_TEST(a_fail_message_is_believed_of_anybody_known)
 		enum fail_refusal refusal;
 	} cases[] = {
 		{'z', FAIL_UNKNOWN_NODE},
-		{'m', FAIL_MYSELF      },
-		{'b', FAIL_TAKEN       },
-		{'b', FAIL_ALREADY     },
+		{'m', FAIL_MYSELF},
+		{'b', FAIL_TAKEN},
+		{'b', FAIL_ALREADY},
 	};
 	static const enum message_refusal traced[] = {
 		[FAIL_TAKEN] = MESSAGE_TAKEN,
@@ -332,9 +330,9 @@ START_TEST(a_failed_primary_with_slots_returns_only_after_twice_the_timeout)
 		uint64_t age_ms;
 		bool cleared;
 	} cases[] = {
-		{true,  2 * HAND_T,     false},
-		{true,  2 * HAND_T + 1, true },
-		{false, 0,              true },
+		{true, 2 * HAND_T, false},
+		{true, 2 * HAND_T + 1, true},
+		{false, 0, true},
 	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		struct ward w = ward_new();

@@ -35,14 +35,8 @@ START_TEST(a_section_is_a_tenth_but_three_and_never_all)
 		unsigned peers, most;
 		bool brief;
 	} cases[] = {
-		{1,  0, false},
-                {2,  1, false},
-                {3,  2, false},
-                {4,  3, false},
-		{29, 3, false},
-                {39, 4, false},
-                {59, 6, false},
-                {59, 3, true },
+		{1, 0, false},  {2, 1, false},  {3, 2, false},  {4, 3, false},
+		{29, 3, false}, {39, 4, false}, {59, 6, false}, {59, 3, true},
 	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		struct node_fixture *h = crowd_new(cases[i].peers);
@@ -248,14 +242,14 @@ START_TEST(a_pong_heard_by_another_saves_a_ping)
 		int64_t told_ms; /* relative to unix now */
 		bool waiting, reported, own_cadence, failing, adopted;
 	} cases[] = {
-		{"later than ours",    -1000,           .adopted = true  },
-		{"older than ours",    -8000          },
-		{"as far ahead as may be",                 500, .adopted = true                 },
-		{"too far ahead",                1500               },
-		{"a ping waits",     -1000,                    .waiting = true},
-		{"reported failing",    -1000,                   .reported = true    },
-		{"told as failing",     -1000,                    .failing = true},
-		{"we look for ourselves", -1000,                .own_cadence = true},
+		{"later than ours", -1000, .adopted = true},
+		{"older than ours", -8000},
+		{"as far ahead as may be", 500, .adopted = true},
+		{"too far ahead", 1500},
+		{"a ping waits", -1000, .waiting = true},
+		{"reported failing", -1000, .reported = true},
+		{"told as failing", -1000, .failing = true},
+		{"we look for ourselves", -1000, .own_cadence = true},
 	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		struct node_fixture *h = crowd_new(1);
@@ -292,11 +286,11 @@ START_TEST(a_failing_node_may_have_moved)
 		uint16_t ours, told;
 		bool moved;
 	} cases[] = {
-		{NODE_PFAIL, 0,           true },
-		{NODE_FAIL,  0,           true },
-		{0,          0,           false},
-		{NODE_FAIL,  NODE_PFAIL,  false},
-		{NODE_FAIL,  NODE_NOADDR, false},
+		{NODE_PFAIL, 0, true},
+		{NODE_FAIL, 0, true},
+		{0, 0, false},
+		{NODE_FAIL, NODE_PFAIL, false},
+		{NODE_FAIL, NODE_NOADDR, false},
 	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		struct node_fixture *h = crowd_new(1);

@@ -10,12 +10,10 @@
 static struct bus_head *
 stranger(struct node_fixture *h, enum bus_type type, char letter)
 {
-	h->msg = (struct bus_msg){
-		.head = {.type = (uint16_t)type,
-			 .port = 7000,
-			 .cport = 17000,
-			 .sender = node_fixture_id(letter)}
-        };
+	h->msg = (struct bus_msg){.head = {.type = (uint16_t)type,
+					   .port = 7000,
+					   .cport = 17000,
+					   .sender = node_fixture_id(letter)}};
 	memcpy(h->msg.head.my_ip, "10.0.2.2", 9);
 	h->msg.ping.gossip = h->gossip;
 	return &h->msg.head;
@@ -72,7 +70,7 @@ START_TEST(a_handshake_ends_in_time)
 	static const struct {
 		uint64_t timeout_ms, limit_ms;
 	} cases[] = {
-		{500,  1000},
+		{500, 1000},
 		{1000, 1000},
 		{3000, 3000},
 	};
@@ -189,12 +187,9 @@ START_TEST(an_address_follows_what_its_node_says_on_its_own_link)
 		uint16_t port, pport, cport;
 		bool changed;
 	} cases[] = {
-		{"10.0.1.x", 7000, 0, 17000, false},
-                {"10.0.1.9", 7000, 0, 17000, true },
-		{"10.0.1.9", 7001, 0, 17000, true },
-                {"10.0.1.9", 7001, 1, 17000, true },
-		{"10.0.1.9", 7001, 1, 17001, true },
-                {"10.0.1.9", 7001, 1, 17001, false},
+		{"10.0.1.x", 7000, 0, 17000, false}, {"10.0.1.9", 7000, 0, 17000, true},
+		{"10.0.1.9", 7001, 0, 17000, true},  {"10.0.1.9", 7001, 1, 17000, true},
+		{"10.0.1.9", 7001, 1, 17001, true},  {"10.0.1.9", 7001, 1, 17001, false},
 	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		struct bus_head *head = node_fixture_frame(h, BUS_PING, x);
@@ -284,11 +279,8 @@ START_TEST(forget_is_refused_for_a_reason)
 		char id;
 		enum forget_refusal refusal;
 	} cases[] = {
-		{'z', FORGET_UNKNOWN   },
-                {'m', FORGET_MYSELF    },
-                {'b', FORGET_MY_PRIMARY},
-		{'r', FORGET_DONE      },
-                {'r', FORGET_ALREADY   },
+		{'z', FORGET_UNKNOWN}, {'m', FORGET_MYSELF},  {'b', FORGET_MY_PRIMARY},
+		{'r', FORGET_DONE},    {'r', FORGET_ALREADY},
 	};
 	step_begin(h->c, &h->facts, h->out);
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {

@@ -70,11 +70,7 @@ START_TEST(a_primary_that_was_in_a_minority_waits_before_it_serves_again)
 	static const struct {
 		uint64_t timeout_ms, delay_ms;
 	} cases[] = {
-		{100,   500 },
-                {500,   500 },
-                {1000,  1000},
-                {5000,  5000},
-                {15000, 5000},
+		{100, 500}, {500, 500}, {1000, 1000}, {5000, 5000}, {15000, 5000},
 	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		struct node_fixture *h = whole_new();

@@ -157,10 +157,10 @@ START_TEST(a_ping_is_due_after_half_the_timeout)
 		uint64_t age_ms;
 		bool due;
 	} cases[] = {
-		{0,   HAND_T / 2,     false},
-		{0,   HAND_T / 2 + 1, true },
-		{100, 100,            false},
-		{100, 101,            true },
+		{0, HAND_T / 2, false},
+		{0, HAND_T / 2 + 1, true},
+		{100, 100, false},
+		{100, 101, true},
 	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		struct pair p = pair_new();
@@ -218,10 +218,10 @@ START_TEST(a_stuck_link_is_closed_and_the_wait_goes_on)
 		uint64_t link_ms, ping_ms, data_ms, stalled_ms;
 		bool closed;
 	} cases[] = {
-		{HAND_T + 1, HAND_T / 2 + 1, HAND_T / 2 + 1, 0, true },
-		{HAND_T,     HAND_T / 2 + 1, HAND_T / 2 + 1, 0, false},
-		{HAND_T + 1, HAND_T / 2,     HAND_T / 2 + 1, 0, false},
-		{HAND_T + 1, HAND_T / 2 + 1, HAND_T / 2,     0, false},
+		{HAND_T + 1, HAND_T / 2 + 1, HAND_T / 2 + 1, 0, true},
+		{HAND_T, HAND_T / 2 + 1, HAND_T / 2 + 1, 0, false},
+		{HAND_T + 1, HAND_T / 2, HAND_T / 2 + 1, 0, false},
+		{HAND_T + 1, HAND_T / 2 + 1, HAND_T / 2, 0, false},
 		{HAND_T + 1, HAND_T / 2 + 1, HAND_T / 2 + 1, 1, false},
 	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {

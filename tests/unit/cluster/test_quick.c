@@ -268,11 +268,11 @@ START_TEST(siblings_stand_in_the_order_of_their_final_offsets)
 		char sibling;
 		uint64_t offset, wait_ms; /* offset 0: it does not answer */
 	} rows[] = {
-		{'r', OFFSET,     0              },
-		{'f', OFFSET,     QUICK_RANK_MS  },
-		{'r', OFFSET + 1, QUICK_RANK_MS  },
-		{'f', OFFSET - 1, 0              },
-		{'r', 0,          QUICK_SETTLE_MS},
+		{'r', OFFSET, 0},
+		{'f', OFFSET, QUICK_RANK_MS},
+		{'r', OFFSET + 1, QUICK_RANK_MS},
+		{'f', OFFSET - 1, 0},
+		{'r', 0, QUICK_SETTLE_MS},
 	};
 	for (unsigned i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
 		struct shard s = shard_new(rows[i].sibling);
@@ -392,8 +392,7 @@ START_TEST(a_notice_ends_the_lease_and_a_silence_does_not)
 			.roster = {.exists = true, .members = alone, .set = alone},
 			.obeyed = UINT64_MAX,
 			.record_ms = s.h->facts.now_ms,
-			.lease_until_ms = s.h->facts.now_ms + 1000
-                };
+			.lease_until_ms = s.h->facts.now_ms + 1000};
 		if (noticed)
 			notify(&s, crash);
 		else

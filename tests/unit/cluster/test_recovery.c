@@ -18,9 +18,7 @@ says(uint32_t from, enum module_type type, uint64_t number, uint64_t offset, boo
 	const struct roster *mark = &h->c->live.mark;
 	size_t len = 25 + (mark->exists ? roster_format(mark, payload + 25) : 0);
 	node_fixture_frame(h, BUS_MODULE, from)->message_flags |= BUS_SYNC_REPLICATION;
-	h->msg.module = (struct bus_module){
-		module_id(), (uint8_t)type, {payload, len}
-        };
+	h->msg.module = (struct bus_module){module_id(), (uint8_t)type, {payload, len}};
 	node_fixture_deliver(h, from);
 }
 

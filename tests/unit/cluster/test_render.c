@@ -116,11 +116,11 @@ START_TEST(flags_have_names_and_none_has_one_too)
 		uint16_t flags;
 		const char *text;
 	} cases[] = {
-		{0,						"noflags"                },
-		{NODE_PRIMARY | NODE_PFAIL,                        "master,fail?"           },
-		{NODE_REPLICA | NODE_NOADDR | NODE_NOFAILOVER,     "slave,noaddr,nofailover"},
-		{NODE_PRIMARY | NODE_MIGRATE_TO | NODE_EXTENSIONS, "master"                 },
-		{NODE_HANDSHAKE | NODE_MEET,                       "handshake"              },
+		{0, "noflags"},
+		{NODE_PRIMARY | NODE_PFAIL, "master,fail?"},
+		{NODE_REPLICA | NODE_NOADDR | NODE_NOFAILOVER, "slave,noaddr,nofailover"},
+		{NODE_PRIMARY | NODE_MIGRATE_TO | NODE_EXTENSIONS, "master"},
+		{NODE_HANDSHAKE | NODE_MEET, "handshake"},
 	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		struct node n = c->nodes[1];

@@ -90,11 +90,11 @@ START_TEST(a_restarted_replica_is_ahead_only_in_the_same_history)
 		bool lacks_offset, was_replica, unheard;
 		enum restart_state state;
 	} cases[] = {
-		{100, false, true,  false, RESTART_YIELDING},
-		{100, false, true,  true,  RESTART_DECIDED },
-		{100, false, false, false, RESTART_DECIDED },
-		{0,   false, false, true,  RESTART_YIELDING},
-		{0,   true,  true,  false, RESTART_DECIDED },
+		{100, false, true, false, RESTART_YIELDING},
+		{100, false, true, true, RESTART_DECIDED},
+		{100, false, false, false, RESTART_DECIDED},
+		{0, false, false, true, RESTART_YIELDING},
+		{0, true, true, false, RESTART_DECIDED},
 	};
 	for (unsigned i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		struct shard s = restarted();

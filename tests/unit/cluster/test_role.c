@@ -146,11 +146,7 @@ START_TEST(who_took_our_place_is_no_replica_of_ours_by_a_late_header)
 	static const struct {
 		uint64_t epoch;
 		bool taken;
-	} cases[] = {
-		{'b' - 1, false},
-                {'b',     true },
-                {'b' + 1, true }
-        };
+	} cases[] = {{'b' - 1, false}, {'b', true}, {'b' + 1, true}};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		struct node_fixture *h = node_fixture_new();
 		uint32_t b = node_fixture_primary(h, 'b', 0, 99);
@@ -354,7 +350,7 @@ START_TEST(of_two_with_one_epoch_the_smaller_id_moves)
 		char id;
 		bool moves;
 	} cases[] = {
-		{'n', true },
+		{'n', true},
 		{'l', false},
 	};
 	for (size_t i = 0; i < 2; i++) {

@@ -71,7 +71,7 @@ static const struct {
 	enum roster_verdict verdict;
 	const char *first;
 } elections[] = {
-  /* clang-format off */
+	/* clang-format off */
 	{"BC", {"2,7,0,a,+b,+c"}, ROSTER_PROOF, "2,0,0,b,+c,-a"},
 	{"BA", {"2,7,0,a,+b,+c"}, ROSTER_PROOF, "2,0,0,b,+c,+a"},
 	{"Ab", {"2,7,0,a,+b,-c"}, ROSTER_PROOF, "2,0,0,a,+b,-c"},
@@ -98,7 +98,7 @@ static const struct {
 	{"BC", {"1,7,0,*,+b,+c"}, ROSTER_PROOF, NULL},
 	{"BA", {"1,7,0,*,+b,+c"}, ROSTER_DENIED},
 	{"abc", {"1,7,0,a,+b,+c"}, ROSTER_DENIED},
-  /* clang-format on */
+	/* clang-format on */
 };
 
 START_TEST(an_asker_leads_by_proof_or_by_census)
@@ -111,12 +111,10 @@ START_TEST(an_asker_leads_by_proof_or_by_census)
 			int letter = (unsigned char)elections[i].nodes[k];
 			const char *mark =
 				elections[i].marks[elections[i].marks[k] != NULL ? k : 0];
-			witnesses[k] = (struct witness){
-				id_of((char)tolower(letter)),
-				{7, 100},
-				roster_of(mark),
-				isupper(letter) != 0
-                        };
+			witnesses[k] = (struct witness){id_of((char)tolower(letter)),
+							{7, 100},
+							roster_of(mark),
+							isupper(letter) != 0};
 		}
 		struct roster first = {0};
 		ck_assert_msg(roster_judge(group, count, &first) == elections[i].verdict, "row %zu",
@@ -135,7 +133,7 @@ static const struct {
 	bool committed;
 	const char *next;
 } changes[] = {
-  /* clang-format off */
+	/* clang-format off */
 	{"2,7,0,a,+b,+c", "bc", "", "", 'd', true, NULL},
 	{"2,7,0,a,+b,+c", "b", "c", "", 0, true, "2,7,0,a,+b,-c"},
 	{"2,7,0,a,+b,+c", "", "bc", "", 'd', true, NULL},
@@ -153,7 +151,7 @@ static const struct {
 	{"2,7,0,a", "", "", "", 'd', true, "2,7,0,a,+d"},
 	{"1,7,0,a,+b,+c", "b", "c", "", 0, true, "1,7,0,a,+b"},
 	{"1,7,0,a,+b,+c", "b", "c", "", 0, false, NULL},
-  /* clang-format on */
+	/* clang-format on */
 };
 
 START_TEST(the_set_changes_at_once_and_the_members_one_at_a_time)

@@ -51,9 +51,9 @@ START_TEST(the_greater_epoch_wins_an_equal_one_does_not)
 		uint64_t epoch;
 		bool won;
 	} cases[] = {
-		{'b',     false},
-		{'c',     false},
-		{'c' + 1, true },
+		{'b', false},
+		{'c', false},
+		{'c' + 1, true},
 	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		struct land l = land_new();
@@ -252,9 +252,9 @@ START_TEST(update_is_taken_if_it_is_news)
 		enum update_refusal refusal;
 	} cases[] = {
 		{'y', 'z', UPDATE_UNKNOWN_NODE},
-		{'m', 'z', UPDATE_MYSELF      },
-		{'c', 'c', UPDATE_NOTHING_NEW },
-		{'r', 'z', UPDATE_TAKEN       },
+		{'m', 'z', UPDATE_MYSELF},
+		{'c', 'c', UPDATE_NOTHING_NEW},
+		{'r', 'z', UPDATE_TAKEN},
 	};
 	static const enum message_refusal traced[] = {
 		[UPDATE_TAKEN] = MESSAGE_TAKEN,

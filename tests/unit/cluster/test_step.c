@@ -71,10 +71,8 @@ END_TEST
 static void
 publish(struct cluster_fixture *t, unsigned node, bool shard)
 {
-	static const struct bus_publish message = {
-		{(const uint8_t *)"channel", 7},
-                {(const uint8_t *)"text",    4}
-        };
+	static const struct bus_publish message = {{(const uint8_t *)"channel", 7},
+						   {(const uint8_t *)"text", 4}};
 	struct effects *out = cluster_fixture_begin(t, node);
 	emit_publish(t->nodes[node].c, out, shard, &message);
 	cluster_fixture_end(t, node);
@@ -138,19 +136,14 @@ START_TEST(other_modules_messages_say_nothing_of_ports)
 		uint8_t type, at, len;
 		bool own, taken;
 	} rows[] = {
-		{1, 0, 3, false, false},
-                {2, 0, 3, true,  false},
-                {1, 0, 4, true,  false},
-		{1, 0, 0, true,  false},
-                {1, 1, 3, true,  false}, /* none of them */
-		{1, 0, 3, true,  true },
+		{1, 0, 3, false, false}, {2, 0, 3, true, false}, {1, 0, 4, true, false},
+		{1, 0, 0, true, false},  {1, 1, 3, true, false}, /* none of them */
+		{1, 0, 3, true, true},
 	};
 	for (unsigned i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-		struct bus_module module = {
-			.module_id = rows[i].own ? id : 1,
-			.type = rows[i].type,
-			.payload = {bytes + rows[i].at, rows[i].len}
-                };
+		struct bus_module module = {.module_id = rows[i].own ? id : 1,
+					    .type = rows[i].type,
+					    .payload = {bytes + rows[i].at, rows[i].len}};
 		uint32_t sender = cluster_fixture_index(t, 0, 1);
 		lcore_ports_on_message(t->nodes[0].c, sender, &module);
 		ck_assert_uint_eq(ports_seen(t, 0, 1).first, rows[i].taken ? 7001 : 0);

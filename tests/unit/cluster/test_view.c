@@ -175,17 +175,17 @@ START_TEST(every_frame_that_is_refused_has_its_reason)
 		enum message_refusal refusal;
 		enum bus_type type;
 	} cases[] = {
-		{MESSAGE_BAD_ID,          BUS_PING        },
-		{MESSAGE_BAD_ID,          BUS_PONG        },
-		{MESSAGE_OWN_REPLICA,     BUS_PING        },
-		{MESSAGE_EPOCH_TOO_GREAT, BUS_PING        },
-		{MESSAGE_EPOCH_TOO_GREAT, BUS_PONG        },
-		{MESSAGE_EPOCH_TOO_GREAT, BUS_UPDATE      },
-		{MESSAGE_FROM_MYSELF,     BUS_FAIL        },
-		{MESSAGE_UNKNOWN_SENDER,  BUS_AUTH_REQUEST},
-		{MESSAGE_UNKNOWN_TYPE,    BUS_TYPE_COUNT  },
-		{MESSAGE_TAKEN,           BUS_PUBLISH     },
-		{MESSAGE_TAKEN,           BUS_MODULE      },
+		{MESSAGE_BAD_ID, BUS_PING},
+		{MESSAGE_BAD_ID, BUS_PONG},
+		{MESSAGE_OWN_REPLICA, BUS_PING},
+		{MESSAGE_EPOCH_TOO_GREAT, BUS_PING},
+		{MESSAGE_EPOCH_TOO_GREAT, BUS_PONG},
+		{MESSAGE_EPOCH_TOO_GREAT, BUS_UPDATE},
+		{MESSAGE_FROM_MYSELF, BUS_FAIL},
+		{MESSAGE_UNKNOWN_SENDER, BUS_AUTH_REQUEST},
+		{MESSAGE_UNKNOWN_TYPE, BUS_TYPE_COUNT},
+		{MESSAGE_TAKEN, BUS_PUBLISH},
+		{MESSAGE_TAKEN, BUS_MODULE},
 	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		struct node_fixture *h = node_fixture_new();
@@ -263,10 +263,8 @@ END_TEST
 /* Valkey closes a link that has not shown whose it is when a light frame comes. */
 START_TEST(a_message_is_light_for_a_peer_that_reads_such_and_has_answered)
 {
-	static const struct bus_publish publish = {
-		{(const uint8_t *)"news", 4},
-                {(const uint8_t *)"text", 4}
-        };
+	static const struct bus_publish publish = {{(const uint8_t *)"news", 4},
+						   {(const uint8_t *)"text", 4}};
 	struct node_fixture *h = node_fixture_new();
 	uint32_t b = node_fixture_primary(h, 'b', 0, 9), d = node_fixture_primary(h, 'd', 10, 19);
 	node_fixture_settle(h);

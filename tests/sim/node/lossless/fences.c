@@ -30,7 +30,7 @@ static const struct row {
 	enum ending ending;
 	bool at_voter; /* the observer is connected to another shard */
 } rows[] = {
-  /* clang-format off */
+	/* clang-format off */
 	{"a write", .request = "SET k 1", .expected = "OK"},
 	{"EXEC", {"MULTI", "SET k 1"}, .request = "EXEC", .expected = "OK"},
 	{"a script", .request = "EVAL return{redis.call('SET',KEYS[1],1)} 1 k", .expected = "OK"},
@@ -58,7 +58,7 @@ static const struct row {
 	{"a write before QUIT", .request = "SET k 1", .expected = "OK", .ending = QUITS},
 	{"a write before a protocol error", .request = "SET k 1", .expected = "OK",
 	 .ending = BREAKS_PROTOCOL},
-  /* clang-format on */
+	/* clang-format on */
 };
 
 struct trial {

@@ -254,7 +254,7 @@ laggard_wishes_off(struct episode *e)
 #define OUTAGE(function) SCHEDULE(function), .needs_mode = true
 
 const struct schedule outages[] = {
-  /* clang-format off */
+	/* clang-format off */
 	{OUTAGE(all_lose_power)},
 	{OUTAGE(two_lose_power)},
 	{OUTAGE(two_of_three_return), .files = BIT(FILES_ALWAYS)},
@@ -269,7 +269,7 @@ const struct schedule outages[] = {
 	{OUTAGE(switch_off_and_on)},
 	{OUTAGE(laggard_wishes_off)},
 	{.name = NULL},
-  /* clang-format on */
+	/* clang-format on */
 };
 
 const struct schedule *

@@ -526,7 +526,7 @@ legacy_member_is_behind_files(struct episode *e)
 #define BY_NAME(function) RULE(function), .by_name = true
 
 const struct schedule rosters[] = {
-  /* clang-format off */
+	/* clang-format off */
 	{RULE(only_mark_knows), .files = BIT(FILES_RDB)},
 	{RULE(primary_mark_stalls), .files = BIT(FILES_RDB)},
 	{RULE(leaver_acknowledges), .files = BIT(FILES_RDB)},
@@ -553,5 +553,5 @@ const struct schedule rosters[] = {
 	{BY_NAME(legacy_member_is_silent), .voters = BIT(2)},
 	{BY_NAME(legacy_member_is_behind_files), .files = BIT(FILES_ALWAYS)},
 	{.name = NULL},
-  /* clang-format on */
+	/* clang-format on */
 };

@@ -358,7 +358,7 @@ handover_ends_lease(struct episode *e)
 }
 
 static const struct schedule schedules[] = {
-  /* clang-format off */
+	/* clang-format off */
 	{SCHEDULE(spare_acknowledges), .spares = SPARES_INELIGIBLE},
 	{SCHEDULE(unheard_request)},
 	{SCHEDULE(spare_stands), .spares = SPARES_ONE},
@@ -383,7 +383,7 @@ static const struct schedule schedules[] = {
 	{SCHEDULE(notice_ends_lease)},
 	{SCHEDULE(handover_ends_lease)},
 	{.name = NULL},
-  /* clang-format on */
+	/* clang-format on */
 };
 
 static const struct schedule *const tables[] = {schedules, rosters, outages};

@@ -34,7 +34,7 @@ stack_new(void)
 		.conn_max = CONNS,
 		.half_open_max = HALF_OPEN,
 		.time_wait_max = 4,
-		.secret = {1,                           2					   },
+		.secret = {1, 2},
 		.socket_id = SOCKET_ID_ANY,
 	};
 	tcp_config_defaults(&config.tcp, config.mtu);

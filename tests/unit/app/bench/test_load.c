@@ -345,12 +345,12 @@ START_TEST(large_values_are_loaded_with_fewer_under_way)
 	static const struct {
 		uint32_t value_max, depth;
 	} cases[] = {
-		{64,      LOAD_FILL_PIPELINE},
-		{900,     LOAD_FILL_PIPELINE},
-		{8000,    8                 },
-		{32000,   2                 },
-		{100000,  1                 },
-		{1 << 20, 1                 },
+		{64, LOAD_FILL_PIPELINE},
+		{900, LOAD_FILL_PIPELINE},
+		{8000, 8},
+		{32000, 2},
+		{100000, 1},
+		{1 << 20, 1},
 	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		struct bench_options o = {.load = true,
@@ -397,17 +397,17 @@ START_TEST(replies_to_a_command_are_of_the_kind_and_size_that_was_said)
 		struct bench_reply wanted;
 		unsigned misses, errors;
 	} rows[] = {
-		{"$3\r\nabc\r\n",           NULL,        {true, REPLY_BULK, 3},     0, 0},
-		{"$3\r\nabc\r\n",           NULL,        {true, REPLY_BULK, -1},    0, 0},
-		{"$3\r\nabc\r\n",           NULL,        {0},                       0, 0},
-		{"$3\r\nabc\r\n",           "not match", {true, REPLY_BULK, 4},     0, 0},
-		{"$3\r\nabc\r\n",           "not match", {true, REPLY_SIMPLE, -1},  0, 0},
-		{"*2\r\n$1\r\na\r\n:1\r\n", NULL,        {true, REPLY_ARRAY, 2},    0, 0},
-		{"*2\r\n$1\r\na\r\n:1\r\n", "not match", {true, REPLY_ARRAY, 1},    0, 0},
-		{"*0\r\n",                  "not match", {true, REPLY_ARRAY, 1},    0, 0},
-		{"$-1\r\n",                 NULL,        {true, REPLY_BULK, 3},     1, 0},
-		{"*1\r\n-ERR x\r\n",        NULL,        {true, REPLY_ARRAY, 1},    0, 1},
-		{"-ERR x\r\n",              NULL,        {true, REPLY_INTEGER, -1}, 0, 1},
+		{"$3\r\nabc\r\n", NULL, {true, REPLY_BULK, 3}, 0, 0},
+		{"$3\r\nabc\r\n", NULL, {true, REPLY_BULK, -1}, 0, 0},
+		{"$3\r\nabc\r\n", NULL, {0}, 0, 0},
+		{"$3\r\nabc\r\n", "not match", {true, REPLY_BULK, 4}, 0, 0},
+		{"$3\r\nabc\r\n", "not match", {true, REPLY_SIMPLE, -1}, 0, 0},
+		{"*2\r\n$1\r\na\r\n:1\r\n", NULL, {true, REPLY_ARRAY, 2}, 0, 0},
+		{"*2\r\n$1\r\na\r\n:1\r\n", "not match", {true, REPLY_ARRAY, 1}, 0, 0},
+		{"*0\r\n", "not match", {true, REPLY_ARRAY, 1}, 0, 0},
+		{"$-1\r\n", NULL, {true, REPLY_BULK, 3}, 1, 0},
+		{"*1\r\n-ERR x\r\n", NULL, {true, REPLY_ARRAY, 1}, 0, 1},
+		{"-ERR x\r\n", NULL, {true, REPLY_INTEGER, -1}, 0, 1},
 	};
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
 		start((struct bench_options){
@@ -432,16 +432,14 @@ START_TEST(a_transaction_is_one_request_and_its_last_reply_is_checked)
 		enum load_phase phase;
 	} rows[] = {
 		{"+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:1\r\n:1\r\n", LOAD_MEASURE},
-		{"+OK\r\n+QUEUED\r\n+QUEUED\r\n*1\r\n:1\r\n",       LOAD_FAILED },
-		{"+OK\r\n+QUEUED\r\n*2\r\n:1\r\n:1\r\n",            LOAD_FAILED },
+		{"+OK\r\n+QUEUED\r\n+QUEUED\r\n*1\r\n:1\r\n", LOAD_FAILED},
+		{"+OK\r\n+QUEUED\r\n*2\r\n:1\r\n:1\r\n", LOAD_FAILED},
 	};
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-		start((struct bench_options){
-			.requests = 1,
-			.command = "DEL a",
-			.transaction = 2,
-			.reply = {true, REPLY_ARRAY, 2}
-                });
+		start((struct bench_options){.requests = 1,
+					     .command = "DEL a",
+					     .transaction = 2,
+					     .reply = {true, REPLY_ARRAY, 2}});
 		while (fake.load->phase != LOAD_MEASURE)
 			turn();
 		uint32_t c = 0;

@@ -53,15 +53,8 @@ END_TEST
 
 START_TEST(a_set_carries_the_value_of_its_key)
 {
-	static const uint32_t sizes[][2] = {
-		{1,   1   },
-                {7,   7   },
-                {8,   8   },
-                {9,   9   },
-                {64,  64  },
-                {1,   2000},
-                {600, 600 }
-        };
+	static const uint32_t sizes[][2] = {{1, 1},   {7, 7},    {8, 8},    {9, 9},
+					    {64, 64}, {1, 2000}, {600, 600}};
 	for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
 		struct workload w = workload_of(20, sizes[i][0], sizes[i][1]);
 		for (uint32_t key = 0; key < 50; key++) {

@@ -342,10 +342,10 @@ START_TEST(only_a_value_that_will_not_be_read_goes_to_a_blob)
 		const char *head;
 		bool feeds, blob;
 	} rows[] = {
-		{"*3\r\n$4\r\nmSeT\r\n$1\r\nk\r\n",    false, true },
-		{"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n",     true,  false},
+		{"*3\r\n$4\r\nmSeT\r\n$1\r\nk\r\n", false, true},
+		{"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n", true, false},
 		{"*3\r\n$5\r\nLPUSH\r\n$3\r\nSET\r\n", false, false},
-		{"*1\r\n",			     false, false},
+		{"*1\r\n", false, false},
 	};
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
 		struct resp_command command;

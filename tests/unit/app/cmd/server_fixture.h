@@ -106,10 +106,8 @@ static inline const char *
 say_words(struct server_fixture *d, const struct span *argv, uint32_t argc)
 {
 	static const struct resp_sink sink = {server_fixture_room, NULL};
-	struct server_fixture_writer out = {
-		.w = {.sink = &sink, .protocol = d->session.protocol},
-                  .server_fixture = d
-        };
+	struct server_fixture_writer out = {.w = {.sink = &sink, .protocol = d->session.protocol},
+					    .server_fixture = d};
 	struct call call = {.session = &d->session, .argv = argv, .argc = argc};
 	d->reply_len = 0;
 	d->now_us++;

@@ -54,12 +54,9 @@ START_TEST(every_lcore_is_protected_while_the_default_user_has_no_password)
 		const char *command;
 		bool is_protected;
 	} steps[] = {
-		{"CONFIG SET protected-mode yes", true },
-                {"ACL SETUSER other on >secret",  true },
-		{"ACL SETUSER default >secret",   false},
-                {"ACL SETUSER default nopass",    true },
-		{"CONFIG SET requirepass secret", false},
-                {"ACL SETUSER default nopass",    true },
+		{"CONFIG SET protected-mode yes", true},  {"ACL SETUSER other on >secret", true},
+		{"ACL SETUSER default >secret", false},   {"ACL SETUSER default nopass", true},
+		{"CONFIG SET requirepass secret", false}, {"ACL SETUSER default nopass", true},
 	};
 	struct server_fixture *d = server_fixture_open(2);
 	for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {

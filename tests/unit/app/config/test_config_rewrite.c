@@ -47,29 +47,29 @@ START_TEST(comments_and_order_stay_and_values_change_in_place)
 	static const struct {
 		const char *old, *name, *value, *expected;
 	} cases[] = {
-  /* The default needs no line. */
-		{"",					  "port",              "6379",          ""                             },
-		{"",					  "port",              "7000",          SIGNED "port 7000\n"           },
- /* Signed once. */
-		{SIGNED "hz 10\n",                            "port",              "7000",          SIGNED "hz 10\nport 7000\n"    },
-		{"# mine\n\nport 1\n# end\n",                 "port",              "7000",          "# mine\n\nport 7000\n# end\n" },
-		{"  PORT 1\n",				"port",              "2",             "port 2\n"                     },
- /* Once is enough. */
-		{"port 1\nport 2\n",                          "port",              "3",             "port 3\n"                     },
- /* Back at its default, the line stays. */
-		{"hz 7",				      "port",              "6379",          "hz 10\n"                      },
-		{"# no newline",                              "port",              "6379",          "# no newline\n"               },
-		{"port 6379\n",                               "masterauth",        "a \"b\"\\\x01",
-		 "port 6379\n" SIGNED "masterauth \"a \\\"b\\\"\\\\\\x01\"\n"                                                      },
-		{"save 9 9\nsave 8 8\n",                      "save",              "",              "save \"\"\n"                  },
-		{"save \"\"\n",                               "save",              "60 1 300 10",
+		/* The default needs no line. */
+		{"", "port", "6379", ""},
+		{"", "port", "7000", SIGNED "port 7000\n"},
+		/* Signed once. */
+		{SIGNED "hz 10\n", "port", "7000", SIGNED "hz 10\nport 7000\n"},
+		{"# mine\n\nport 1\n# end\n", "port", "7000", "# mine\n\nport 7000\n# end\n"},
+		{"  PORT 1\n", "port", "2", "port 2\n"},
+		/* Once is enough. */
+		{"port 1\nport 2\n", "port", "3", "port 3\n"},
+		/* Back at its default, the line stays. */
+		{"hz 7", "port", "6379", "hz 10\n"},
+		{"# no newline", "port", "6379", "# no newline\n"},
+		{"port 6379\n", "masterauth", "a \"b\"\\\x01",
+		 "port 6379\n" SIGNED "masterauth \"a \\\"b\\\"\\\\\\x01\"\n"},
+		{"save 9 9\nsave 8 8\n", "save", "", "save \"\"\n"},
+		{"save \"\"\n", "save", "60 1 300 10",
 		 /* A pair a line, as Redis 6 reads them. */
-		 "save 60 1\nsave 300 10\n"											},
-		{"\xef\xbb\xbfport 1\r\n# a\r\n",             "port",              "2",             "\xef\xbb\xbfport 2\r\n# a\r\n"},
-		{"user default on nopass ~* +@all\nport 1\n", "port",              "2",             "port 2\n"                     },
-		{"port 1\r# a\r",                             "port",              "2",             "port 2\r# a\r"                },
-		{"slave-read-only yes\ninclude x\n",          "replica-read-only", "no",
-		 "replica-read-only no\ninclude x\n"									       },
+		 "save 60 1\nsave 300 10\n"},
+		{"\xef\xbb\xbfport 1\r\n# a\r\n", "port", "2", "\xef\xbb\xbfport 2\r\n# a\r\n"},
+		{"user default on nopass ~* +@all\nport 1\n", "port", "2", "port 2\n"},
+		{"port 1\r# a\r", "port", "2", "port 2\r# a\r"},
+		{"slave-read-only yes\ninclude x\n", "replica-read-only", "no",
+		 "replica-read-only no\ninclude x\n"},
 	};
 	for (size_t i = 0; i < COUNT(cases); i++) {
 		struct config config = parsed("");

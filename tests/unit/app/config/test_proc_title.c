@@ -13,14 +13,14 @@ START_TEST(a_template_becomes_the_title_that_redis_server_shows)
 		const char *template, *title;
 	} cases[] = {
 		{"{title} {listen-addr} {server-mode}", "/usr/bin/pollis 10.77.0.2:6379"},
-		{"a{{b}c {port}",                       "a{b}c 6379"                    },
-		{"{config-file}",                       "-"                             },
-		{"{tls-port}{unixsocket}}",             "0}"                            },
-		{"{nosuch}",                            NULL                            },
-		{"x{port",			      NULL                            },
-		{"   ",				 NULL			    },
-		{"}{port}{",                            NULL                            },
-		{"",				    NULL			    },
+		{"a{{b}c {port}", "a{b}c 6379"},
+		{"{config-file}", "-"},
+		{"{tls-port}{unixsocket}}", "0}"},
+		{"{nosuch}", NULL},
+		{"x{port", NULL},
+		{"   ", NULL},
+		{"}{port}{", NULL},
+		{"", NULL},
 	};
 	struct config config;
 	char title[64], error[CONFIG_ERROR_MAX];

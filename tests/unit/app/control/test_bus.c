@@ -75,7 +75,7 @@ stack_of(const char *name, uint32_t address)
 		.control = pool,
 		.conn_max = 64,
 		.time_wait_max = 64,
-		.secret = {1,					2               },
+		.secret = {1, 2},
 		.seed = address,
 		.socket_id = SOCKET_ID_ANY,
 	};
@@ -178,13 +178,8 @@ publish(uint32_t number, size_t len, bool light)
 	static struct bus_msg msg;
 	uint8_t *text = calloc(1, len);
 	memcpy(text, &number, 4);
-	msg = (struct bus_msg){
-		.head = {.type = BUS_PUBLISH, .light = light}
-        };
-	msg.publish = (struct bus_publish){
-		{(const uint8_t *)"news", 4  },
-                {text,                    len}
-        };
+	msg = (struct bus_msg){.head = {.type = BUS_PUBLISH, .light = light}};
+	msg.publish = (struct bus_publish){{(const uint8_t *)"news", 4}, {text, len}};
 	bus_forget_frame(t.bus);
 	bool taken = bus_publish(t.bus, 2, &msg);
 	free(text);
@@ -231,12 +226,8 @@ START_TEST(messages_of_one_turn_all_arrive_in_order)
 		size_t len;
 		bool light;
 	} cases[] = {
-		{1000,  4,       true },
-                {1000,  4,       false},
-                {20000, 100,     true },
-		{300,   5000,    true },
-                {40,    1000000, false},
-                {2,     9000000, true },
+		{1000, 4, true},   {1000, 4, false},     {20000, 100, true},
+		{300, 5000, true}, {40, 1000000, false}, {2, 9000000, true},
 	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		unsigned none = 0;
@@ -287,9 +278,7 @@ END_TEST
 static void
 peer_sends(uint32_t number, size_t len)
 {
-	struct bus_msg msg = {
-		.head = {.type = BUS_PUBLISH, .light = true}
-        };
+	struct bus_msg msg = {.head = {.type = BUS_PUBLISH, .light = true}};
 	uint8_t *text = calloc(1, len), *at, *end;
 	memcpy(text, &number, 4);
 	msg.publish.text = (struct span){text, len};
@@ -477,13 +466,13 @@ END_TEST
 START_TEST(info_counts_each_reason_of_a_refusal_and_keeps_their_sums)
 {
 	static const struct effect traces[] = {
-		{.trace = TRACE_MESSAGE_REFUSED,  .number = MESSAGE_FAIL_MYSELF          },
-		{.trace = TRACE_MESSAGE_REFUSED,  .number = MESSAGE_FAIL_ALREADY         },
-		{.trace = TRACE_MESSAGE_REFUSED,  .number = MESSAGE_MFSTART_NOT_A_PRIMARY},
-		{.trace = TRACE_ELECTION_REFUSED, .number = ELECTION_DATA_TOO_OLD        },
-		{.trace = TRACE_VOTE_IGNORED,     .number = VOTE_REPEATED                },
-		{.trace = TRACE_QUICK_ENDED,      .number = QUICK_BEHIND                 },
-		{.trace = TRACE_DETECTOR_REFUSED, .number = DETECTOR_STALE               },
+		{.trace = TRACE_MESSAGE_REFUSED, .number = MESSAGE_FAIL_MYSELF},
+		{.trace = TRACE_MESSAGE_REFUSED, .number = MESSAGE_FAIL_ALREADY},
+		{.trace = TRACE_MESSAGE_REFUSED, .number = MESSAGE_MFSTART_NOT_A_PRIMARY},
+		{.trace = TRACE_ELECTION_REFUSED, .number = ELECTION_DATA_TOO_OLD},
+		{.trace = TRACE_VOTE_IGNORED, .number = VOTE_REPEATED},
+		{.trace = TRACE_QUICK_ENDED, .number = QUICK_BEHIND},
+		{.trace = TRACE_DETECTOR_REFUSED, .number = DETECTOR_STALE},
 	};
 	static const char *const lines[] = {
 		"cluster_refused_fail_myself:1\r",

@@ -175,10 +175,10 @@ START_TEST(endpoints_follow_the_preferred_type)
 	static const struct {
 		const char *type, *hostname, *expected;
 	} cases[] = {
-		{"ip",               "",    "10.0.0.2:7000"},
-		{"hostname",         "n.x", "n.x:7000"     },
-		{"hostname",         "",    "?:7000"       },
-		{"unknown-endpoint", "n.x", ":7000"        },
+		{"ip", "", "10.0.0.2:7000"},
+		{"hostname", "n.x", "n.x:7000"},
+		{"hostname", "", "?:7000"},
+		{"unknown-endpoint", "n.x", ":7000"},
 	};
 	char text[SLOT_ENDPOINT_MAX], error[160];
 	fresh();

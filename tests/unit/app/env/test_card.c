@@ -109,24 +109,24 @@ START_TEST(a_card_that_gives_no_port_is_told_with_its_remedy)
 		enum card_state state;
 		const char *words;
 	} cases[] = {
-		{"-a 0000:00:1f.6",           CARD_ABSENT,  "no PCI device has the address 0000:00:1f.6"},
-		{"-a 0000:00:01.0",           CARD_UNBOUND,
+		{"-a 0000:00:1f.6", CARD_ABSENT, "no PCI device has the address 0000:00:1f.6"},
+		{"-a 0000:00:01.0", CARD_UNBOUND,
 		 "has no driver: modprobe uio_pci_generic; dpdk-devbind.py -b uio_pci_generic "
-		 "0000:00:01.0"									 },
-		{"-a 00:02.0",                CARD_UNBOUND, "dpdk-devbind.py -b vfio-pci 0000:00:02.0"  },
-		{"-a00:03.0,x=1",             CARD_KERNEL,
-		 "0000:00:03.0 is bound to the kernel driver e1000e. Unless your ssh"                   },
-		{"--allow=pci:0000:00:04.0",  CARD_KERNEL,
-		 "-b uio_pci_generic 0000:00:04.0 (there is no IOMMU"                                   },
-		{"-a 0000:00:09.0",           CARD_KERNEL,
-		 "modprobe igb_uio wc_activate=1; dpdk-devbind.py -b igb_uio 0000:00:09.0"              },
-		{"-a 0000:00:0a.0",           CARD_UNBOUND, "no driver: apt install dpdk-kmods-dkms"    },
-		{"-a 0000:00:0b.0",           CARD_KERNEL,  "-b igb_uio 0000:00:0b.0"                   },
-		{"-a 0000:00:0c.0",           CARD_KERNEL,  "-b vfio-pci 0000:00:0c.0"                  },
-		{"--allow 0000:00:05.0",      CARD_BOUND,   NULL                                        },
-		{"-a 0000:00:06.0",           CARD_BOUND,   NULL                                        },
-		{"-a 0000:00:06.0 --no-huge", CARD_BOUND,   "uio_pci_generic, which needs hugepages"    },
-		{"-a 0000:00:07.0",           CARD_SHARED,  "modprobe -a ib_uverbs mlx5_ib"             },
+		 "0000:00:01.0"},
+		{"-a 00:02.0", CARD_UNBOUND, "dpdk-devbind.py -b vfio-pci 0000:00:02.0"},
+		{"-a00:03.0,x=1", CARD_KERNEL,
+		 "0000:00:03.0 is bound to the kernel driver e1000e. Unless your ssh"},
+		{"--allow=pci:0000:00:04.0", CARD_KERNEL,
+		 "-b uio_pci_generic 0000:00:04.0 (there is no IOMMU"},
+		{"-a 0000:00:09.0", CARD_KERNEL,
+		 "modprobe igb_uio wc_activate=1; dpdk-devbind.py -b igb_uio 0000:00:09.0"},
+		{"-a 0000:00:0a.0", CARD_UNBOUND, "no driver: apt install dpdk-kmods-dkms"},
+		{"-a 0000:00:0b.0", CARD_KERNEL, "-b igb_uio 0000:00:0b.0"},
+		{"-a 0000:00:0c.0", CARD_KERNEL, "-b vfio-pci 0000:00:0c.0"},
+		{"--allow 0000:00:05.0", CARD_BOUND, NULL},
+		{"-a 0000:00:06.0", CARD_BOUND, NULL},
+		{"-a 0000:00:06.0 --no-huge", CARD_BOUND, "uio_pci_generic, which needs hugepages"},
+		{"-a 0000:00:07.0", CARD_SHARED, "modprobe -a ib_uverbs mlx5_ib"},
 	};
 	struct machine machine = make_machine();
 	bool seen[CARD_STATE_COUNT] = {false};
@@ -156,11 +156,11 @@ START_TEST(without_a_name_eal_takes_every_bound_network_card)
 		const char *arguments;
 		unsigned count;
 	} cases[] = {
-		{"-l 0,1",                     2},
-		{"-l 0,1 --no-pci",            0},
-		{"-b 0000:00:05.0",            1},
+		{"-l 0,1", 2},
+		{"-l 0,1 --no-pci", 0},
+		{"-b 0000:00:05.0", 1},
 		{"-b 00:05.0 --block 00:06.0", 0},
-		{"-l 0,1 -- -a 0000:00:05.0",  2},
+		{"-l 0,1 -- -a 0000:00:05.0", 2},
 	};
 	struct machine machine = make_machine();
 	for (size_t i = 0; i < COUNT(cases); i++) {

@@ -61,12 +61,10 @@ wait_done(struct disk *disk)
 static struct disk_replace
 replacement(const char *name, const char *text, int lock_fd)
 {
-	struct disk_replace r = {
-		.job = {.run = disk_run_replace, .result = -1},
-		.text = text,
-		.len = strlen(text),
-		.lock_fd = lock_fd
-        };
+	struct disk_replace r = {.job = {.run = disk_run_replace, .result = -1},
+				 .text = text,
+				 .len = strlen(text),
+				 .lock_fd = lock_fd};
 	snprintf(r.path, sizeof(r.path), "%s/%s", folder, name);
 	return r;
 }

@@ -24,14 +24,14 @@ START_TEST(a_bound_card_without_a_port_is_explained)
 	} cases[] = {
 		{PROBE "ice_dev_init(): Failed to load the DDP package,Use safe-mode-support=1 to "
 		       "enter Safe Mode\n" REFUSED,
-		 "net_ice needs its DDP package"                        },
+		 "net_ice needs its DDP package"},
 		{"EAL: 0000:18:00.0 VFIO group is not viable!\n" REFUSED,
-		 "all devices in the IOMMU group"                       },
+		 "all devices in the IOMMU group"},
 		{PROBE "eth_ixgbe_dev_init(): Unsupported SFP+ Module\n" REFUSED,
 		 "(eth_ixgbe_dev_init(): Unsupported SFP+ Module; EAL: Requested device "
-		 "0000:18:00.0 cannot be used)"                         },
+		 "0000:18:00.0 cannot be used)"},
 		{PROBE "x_init(): failed to initialize the device\n" REFUSED,
-		 "driver failed (x_init(): failed to initialize"        },
+		 "driver failed (x_init(): failed to initialize"},
 		{"EAL: Detected CPU lcores: 2\n",
 		 "0000:18:00.0 is bound to vfio-pci, but no DPDK driver"},
 	};

@@ -35,19 +35,19 @@ START_TEST(a_file_may_stand_first_as_with_redis_server)
 	static const struct {
 		const char *line, *from_file, *eal, *options;
 	} cases[] = {
-		{"pollis -l 0,1 -m 64 -- --ip 10.0.0.1/24 --port 1", "",                "pollis -l 0,1 -m 64",
-		 "--ip 10.0.0.1/24 --port 1"											 },
-		{"pollis -l 0,1 -- --config f",                      "-m 99",           "pollis -l 0,1",       "--config f"          },
-		{"pollis -- --config f",                             "-m 99",           "pollis -m 99",        "--config f"          },
-		{"pollis f",					 " -l  0,1\t-m 9 ", "pollis -l 0,1 -m 9",  "f"                   },
-		{"pollis f --port 1 --save",                         "-m 9",            "pollis -m 9",         "f --port 1 --save"   },
-		{"pollis f -m 1 -- --port 1",                        "-m 9",            "pollis -m 1",         "f --port 1"          },
-		{"pollis -l 0,1",				    "",                "pollis -l 0,1",       ""                    },
-		{"pollis --port 1 --include f",                      "-m 9",            "pollis -m 9",         "--port 1 --include f"},
-		{"pollis --config f",                                "-m 9",            "pollis -m 9",         "--config f"          },
-		{"pollis --ip x",				    "-m 9",            "pollis -m 9",         "--ip x"              },
-		{"pollis --",					"",                "pollis",              ""                    },
-		{"pollis f",					 "x",               "pollis x",            "f"                   },
+		{"pollis -l 0,1 -m 64 -- --ip 10.0.0.1/24 --port 1", "", "pollis -l 0,1 -m 64",
+		 "--ip 10.0.0.1/24 --port 1"},
+		{"pollis -l 0,1 -- --config f", "-m 99", "pollis -l 0,1", "--config f"},
+		{"pollis -- --config f", "-m 99", "pollis -m 99", "--config f"},
+		{"pollis f", " -l  0,1\t-m 9 ", "pollis -l 0,1 -m 9", "f"},
+		{"pollis f --port 1 --save", "-m 9", "pollis -m 9", "f --port 1 --save"},
+		{"pollis f -m 1 -- --port 1", "-m 9", "pollis -m 1", "f --port 1"},
+		{"pollis -l 0,1", "", "pollis -l 0,1", ""},
+		{"pollis --port 1 --include f", "-m 9", "pollis -m 9", "--port 1 --include f"},
+		{"pollis --config f", "-m 9", "pollis -m 9", "--config f"},
+		{"pollis --ip x", "-m 9", "pollis -m 9", "--ip x"},
+		{"pollis --", "", "pollis", ""},
+		{"pollis f", "x", "pollis x", "f"},
 	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		char line[128], *argv[WORDS_MAX] = {NULL};

@@ -108,13 +108,13 @@ START_TEST(without_a_supervisor_nothing_is_sent)
 		enum supervised mode;
 		enum supervision expected;
 	} cases[] = {
-		{NULL,                  SUPERVISED_NO,      SUPERVISION_NONE     },
-		{"/tmp",                SUPERVISED_NO,      SUPERVISION_NONE     },
-		{NULL,                  SUPERVISED_AUTO,    SUPERVISION_NONE     },
-		{NULL,                  SUPERVISED_SYSTEMD, SUPERVISION_NO_SOCKET},
+		{NULL, SUPERVISED_NO, SUPERVISION_NONE},
+		{"/tmp", SUPERVISED_NO, SUPERVISION_NONE},
+		{NULL, SUPERVISED_AUTO, SUPERVISION_NONE},
+		{NULL, SUPERVISED_SYSTEMD, SUPERVISION_NO_SOCKET},
 		{"/nonexistent/notify", SUPERVISED_SYSTEMD, SUPERVISION_NO_ANSWER},
-		{"relative",            SUPERVISED_SYSTEMD, SUPERVISION_NO_ANSWER},
-		{"vsock:2:1234",        SUPERVISED_AUTO,    SUPERVISION_NO_ANSWER},
+		{"relative", SUPERVISED_SYSTEMD, SUPERVISION_NO_ANSWER},
+		{"vsock:2:1234", SUPERVISED_AUTO, SUPERVISION_NO_ANSWER},
 	};
 	struct service service;
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {

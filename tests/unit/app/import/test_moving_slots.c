@@ -116,8 +116,8 @@ END_TEST
 START_TEST(keys_that_outlive_their_task_are_leftovers)
 {
 	const struct span texts[][2] = {
-		{TASK("import:connecting"), TASK("import:failed")    },
-		{SPAN(""),                  TASK("migrate:completed")},
+		{TASK("import:connecting"), TASK("import:failed")},
+		{SPAN(""), TASK("migrate:completed")},
 	};
 	for (unsigned i = 0; i < 2; i++) {
 		begin();

@@ -127,9 +127,7 @@ END_TEST
 START_TEST(a_command_may_be_longer_than_the_buffer)
 {
 	static uint8_t value[500000];
-	const struct span argv[] = {
-		SPAN("SET"), SPAN("{t}"), {value, sizeof(value)}
-        };
+	const struct span argv[] = {SPAN("SET"), SPAN("{t}"), {value, sizeof(value)}};
 	begin();
 	feed_command(primary, argv, 3);
 	struct span fed = feed_take(primary);
@@ -141,9 +139,7 @@ END_TEST
 
 START_TEST(a_command_may_have_very_many_arguments)
 {
-	static struct span argv[100000] = {
-		{(const uint8_t *)"RPUSH", 5}
-        };
+	static struct span argv[100000] = {{(const uint8_t *)"RPUSH", 5}};
 	for (size_t i = 1; i < sizeof(argv) / sizeof(argv[0]); i++)
 		argv[i] = SPAN("{t}");
 	begin();

@@ -86,23 +86,23 @@ START_TEST(each_fault_has_its_reason)
 		struct export_facts facts;
 		enum export_end end;
 	} rows[] = {
-		{EXPORT_CONNECTING,        {.disconnected = true},                     END_NOT_CONNECTED     },
-		{EXPORT_AUTHENTICATING,    {.reply = REPLY_ERROR},                     END_AUTH_REFUSED      },
+		{EXPORT_CONNECTING, {.disconnected = true}, END_NOT_CONNECTED},
+		{EXPORT_AUTHENTICATING, {.reply = REPLY_ERROR}, END_AUTH_REFUSED},
 		{EXPORT_ESTABLISHING,
 		 {.reply = REPLY_ERROR, .disconnected = true},
-		 END_HANDSHAKE_REFUSED								       },
-		{EXPORT_AWAITING_SNAPSHOT, {.pause_asked = true},                      END_UNEXPECTED_MESSAGE},
-		{EXPORT_SNAPSHOT,          {.connected = true, .disconnected = true},  END_CONNECTION_LOST   },
-		{EXPORT_SNAPSHOT,          {.fault = END_SNAPSHOT_FAILED},             END_SNAPSHOT_FAILED   },
-		{EXPORT_STREAMING,         {.fault = END_UNKNOWN_MESSAGE},             END_UNKNOWN_MESSAGE   },
-		{EXPORT_STREAMING,         {.grant_asked = true},                      END_UNEXPECTED_MESSAGE},
-		{EXPORT_STREAMING,         {.silent = true},                           END_SILENCE           },
-		{EXPORT_STREAMING,         {.owner = OWNER_TARGET},                    END_NOT_OWNER         },
-		{EXPORT_AWAITING_PAUSE,    {.drain_is_overdue = true},                 END_DRAIN_TIMEOUT     },
-		{EXPORT_PAUSED,            {.pause_is_over = true},                    END_PAUSE_TIMEOUT     },
-		{EXPORT_GRANTED,           {.pause_is_over = true},                    END_CLAIM_TIMEOUT     },
-		{EXPORT_GRANTED,           {.owner = OWNER_OTHER},                     END_NOT_OWNER         },
-		{EXPORT_GRANTED,           {.awaits_outcome = true, .declined = true}, END_DECLINED          },
+		 END_HANDSHAKE_REFUSED},
+		{EXPORT_AWAITING_SNAPSHOT, {.pause_asked = true}, END_UNEXPECTED_MESSAGE},
+		{EXPORT_SNAPSHOT, {.connected = true, .disconnected = true}, END_CONNECTION_LOST},
+		{EXPORT_SNAPSHOT, {.fault = END_SNAPSHOT_FAILED}, END_SNAPSHOT_FAILED},
+		{EXPORT_STREAMING, {.fault = END_UNKNOWN_MESSAGE}, END_UNKNOWN_MESSAGE},
+		{EXPORT_STREAMING, {.grant_asked = true}, END_UNEXPECTED_MESSAGE},
+		{EXPORT_STREAMING, {.silent = true}, END_SILENCE},
+		{EXPORT_STREAMING, {.owner = OWNER_TARGET}, END_NOT_OWNER},
+		{EXPORT_AWAITING_PAUSE, {.drain_is_overdue = true}, END_DRAIN_TIMEOUT},
+		{EXPORT_PAUSED, {.pause_is_over = true}, END_PAUSE_TIMEOUT},
+		{EXPORT_GRANTED, {.pause_is_over = true}, END_CLAIM_TIMEOUT},
+		{EXPORT_GRANTED, {.owner = OWNER_OTHER}, END_NOT_OWNER},
+		{EXPORT_GRANTED, {.awaits_outcome = true, .declined = true}, END_DECLINED},
 	};
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
 		struct export_facts f = rows[i].facts;

@@ -11,11 +11,11 @@ static struct slot_range parsed[SLOT_COUNT];
 START_TEST(redis_ranges_are_sorted_joined_and_checked)
 {
 	static const char *const rows[][2] = {
-		{"7 9 0 0 10 16383", "$11\r\n0-0 7-16383\r\n"                                        },
-		{"1 16384",          "-ERR Invalid or out of range slot\r\n"                         },
-		{"5 4 x 1",          "-ERR Invalid or out of range slot\r\n"                         },
-		{"5 4",              "-ERR start slot number 5 is greater than end slot number 4\r\n"},
-		{"1 5 3 9",          "-ERR Slot 3 specified multiple times\r\n"                      },
+		{"7 9 0 0 10 16383", "$11\r\n0-0 7-16383\r\n"},
+		{"1 16384", "-ERR Invalid or out of range slot\r\n"},
+		{"5 4 x 1", "-ERR Invalid or out of range slot\r\n"},
+		{"5 4", "-ERR start slot number 5 is greater than end slot number 4\r\n"},
+		{"1 5 3 9", "-ERR Slot 3 specified multiple times\r\n"},
 	};
 	session_fixture_open(&t, NULL, 0);
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
@@ -34,9 +34,7 @@ static struct job *
 add(struct jobs *jobs, enum job_protocol protocol, uint16_t slot)
 {
 	struct slot_range range = {slot, slot};
-	struct job model = {
-		.protocol = protocol, .state = "connecting", .ranges = {&range, 1}
-        };
+	struct job model = {.protocol = protocol, .state = "connecting", .ranges = {&range, 1}};
 	memset(model.name, 'a' + slot, JOB_NAME_LEN);
 	return jobs_add(jobs, &model, 1000);
 }

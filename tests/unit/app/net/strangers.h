@@ -26,7 +26,7 @@ ordinary_config(void)
 		.conn_max = 16,
 		.half_open_max = HALF_OPEN,
 		.time_wait_max = 4,
-		.secret = {1,                           2					 },
+		.secret = {1, 2},
 		.socket_id = SOCKET_ID_ANY,
 	};
 	tcp_config_defaults(&config.tcp, config.mtu);
@@ -136,12 +136,10 @@ static inline struct conn *
 connect_from(struct stack *stack, unsigned index, uint64_t now_us)
 {
 	struct tcp_segment answer = {0}, reply = {0};
-	struct arp_packet hello = {
-		.operation = ARP_REQUEST,
-		.sender_mac = {2, 0, 0, 0, 1, 1},
-		.sender = address_of(index),
-		.target = OURS
-        };
+	struct arp_packet hello = {.operation = ARP_REQUEST,
+				   .sender_mac = {2, 0, 0, 0, 1, 1},
+				   .sender = address_of(index),
+				   .target = OURS};
 	struct arp_outcome outcome;
 	arp_input(&stack->config.host, &stack->neighbours, &hello, now_us, &outcome);
 	send_segment(stack, index, syn(index), "", now_us);

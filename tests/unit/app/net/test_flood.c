@@ -40,7 +40,7 @@ START_TEST(a_full_burst_of_syns_is_answered_in_part)
 		unsigned answered;
 	} bursts[] = {
 		{STACK_BURST_FULL - 1, STACK_BURST_FULL - 1},
-		{STACK_BURST_FULL,     STACK_SYNS_FULL     },
+		{STACK_BURST_FULL, STACK_SYNS_FULL},
 	};
 	for (unsigned b = 0; b < RTE_DIM(bursts); b++) {
 		struct stack *stack = stack_new();

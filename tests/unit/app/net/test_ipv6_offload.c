@@ -7,14 +7,12 @@
 
 #define MSS 1440
 
-static const struct packet_flow6 from_peer = {
-	.source_mac.bytes = {2,  0, 0, 0, 1, 1},
-	.destination_mac.bytes = {2, 0, 0, 0, 0, 2},
-	.source.bytes = {0xfd,  [15] = 1  },
-	.destination.bytes = {0xfd, [15] = 2},
-	.source_port = 40000,
-	.destination_port = PORT
-};
+static const struct packet_flow6 from_peer = {.source_mac.bytes = {2, 0, 0, 0, 1, 1},
+					      .destination_mac.bytes = {2, 0, 0, 0, 0, 2},
+					      .source.bytes = {0xfd, [15] = 1},
+					      .destination.bytes = {0xfd, [15] = 2},
+					      .source_port = 40000,
+					      .destination_port = PORT};
 
 static bool
 prepare(void *device, struct rte_mbuf *frame)

@@ -36,7 +36,7 @@ stack_new(unsigned end)
 		.tx_tcp_checksum = true,
 		.conn_max = 4,
 		.time_wait_max = 4,
-		.secret = {1,				      2                    },
+		.secret = {1, 2},
 		.socket_id = SOCKET_ID_ANY,
 	};
 	tcp_config_defaults(&config.tcp, config.mtu);
@@ -65,10 +65,8 @@ carry(struct pair *p, unsigned from)
 static void
 pair_open(struct pair *p)
 {
-	*p = (struct pair){
-		.ends = {stack_new(0), stack_new(1)},
-                  .told = RTE_MBUF_F_RX_L4_CKSUM_NONE
-        };
+	*p = (struct pair){.ends = {stack_new(0), stack_new(1)},
+			   .told = RTE_MBUF_F_RX_L4_CKSUM_NONE};
 	ck_assert(stack_listen(p->ends[1], PORT, NULL));
 	p->client = stack_connect(p->ends[0], address_from_ipv4(ADDRESS(1)), PORT, NULL, NOW);
 	ck_assert_ptr_nonnull(p->client);

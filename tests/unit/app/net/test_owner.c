@@ -120,14 +120,12 @@ START_TEST(the_bus_port_and_controls_source_ports_are_controls)
 	static const struct {
 		uint16_t local_port;
 		bool control;
-	} rows[] = {
-		{16379,                  true },
-		{16378,                  false},
-		{6379,                   false},
-		{OWNER_CONTROL_PORT - 1, false},
-		{OWNER_CONTROL_PORT,     true },
-		{65535,                  true }
-        };
+	} rows[] = {{16379, true},
+		    {16378, false},
+		    {6379, false},
+		    {OWNER_CONTROL_PORT - 1, false},
+		    {OWNER_CONTROL_PORT, true},
+		    {65535, true}};
 	struct owner_map high = three;
 	for (unsigned i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
 		struct flow flow = {address_from_ipv4(1), 3, rows[i].local_port};

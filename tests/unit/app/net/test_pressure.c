@@ -303,10 +303,10 @@ START_TEST(the_scarcer_mbufs_are_the_less_of_them_a_reply_may_hold)
 		unsigned mbufs_share;
 		uint32_t allowed;
 	} rows[] = {
-		{1,  CONN_DIRECT_MAX},
-		{4,  16 << 10       },
-		{8,  0              },
-		{16, 0              },
+		{1, CONN_DIRECT_MAX},
+		{4, 16 << 10},
+		{8, 0},
+		{16, 0},
 	};
 	struct stack_config config = ordinary_config();
 	struct stack *stack = stack_with(&config);

@@ -135,9 +135,7 @@ START_TEST(the_walk_survives_random_memory)
 	unsigned frames = 0;
 	stack_destroy(begin());
 	prng_seed(&prng, 1);
-	remains.host.ipv6 = (struct address){
-		{0xfd, [15] = 2}
-        };
+	remains.host.ipv6 = (struct address){{0xfd, [15] = 2}};
 	remains.notice_port = PORT;
 	for (unsigned round = 0; round < 40; round++) {
 		scramble(&prng, conns, sizeof(conns));

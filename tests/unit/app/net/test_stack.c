@@ -71,13 +71,11 @@ END_TEST
 START_TEST(the_newest_packets_wait_for_an_address)
 {
 	struct stack *stack = open_stack();
-	struct arp_packet answer = {
-		.operation = ARP_REPLY,
-		.sender_mac = {2, 0, 0, 0, 1, 1},
-		.sender = PEERS,
-		.target_mac = {2, 0, 0, 0, 0, 2},
-		.target = OURS
-        };
+	struct arp_packet answer = {.operation = ARP_REPLY,
+				    .sender_mac = {2, 0, 0, 0, 1, 1},
+				    .sender = PEERS,
+				    .target_mac = {2, 0, 0, 0, 0, 2},
+				    .target = OURS};
 	struct rte_mbuf *m;
 	const unsigned most = NEIGHBOUR_QUEUE_OWN + NEIGHBOUR_QUEUE_SHARED;
 	unsigned next = 1, baseline = rte_mempool_avail_count(pool);

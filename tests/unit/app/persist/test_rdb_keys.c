@@ -37,11 +37,11 @@ START_TEST(unsupported_contents_are_refused)
 		struct span file;
 		enum rdb_keys_refusal refusal;
 	} cases[] = {
-		{SPAN("REDIS0003\xfe\x10\0\x01k\x01v\xff"),             RDB_KEYS_OTHER_DATABASE},
-		{SPAN("REDIS0008\xfe\0\x07\x01k\x05\x02\x01\0\xff"),    RDB_KEYS_OTHER_TYPE    },
-		{SPAN("REDIS0010\xf5\x03lua\xff"),                      RDB_KEYS_FUNCTIONS     },
- /* A zipmap whose only field has no value. */
-		{SPAN("REDIS0003\xfe\0\x09\x01k\x04\x01\x01g\xff\xff"), RDB_KEYS_BAD_VALUE     },
+		{SPAN("REDIS0003\xfe\x10\0\x01k\x01v\xff"), RDB_KEYS_OTHER_DATABASE},
+		{SPAN("REDIS0008\xfe\0\x07\x01k\x05\x02\x01\0\xff"), RDB_KEYS_OTHER_TYPE},
+		{SPAN("REDIS0010\xf5\x03lua\xff"), RDB_KEYS_FUNCTIONS},
+		/* A zipmap whose only field has no value. */
+		{SPAN("REDIS0003\xfe\0\x09\x01k\x04\x01\x01g\xff\xff"), RDB_KEYS_BAD_VALUE},
 	};
 	static struct rdb_keys keys;
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {

@@ -45,11 +45,9 @@ END_TEST
 /* Pollis saved each of them after it had loaded the stock server's file. */
 START_TEST(files_of_pollis_load_with_all_their_state)
 {
-	static const char *const files[][2] = {
-		{"pollis-rdb-12", "redis-7.4.7" },
-		{"pollis-rdb-14", "redis-8.8.0" },
-		{"pollis-rdb-80", "valkey-9.1.0"}
-        };
+	static const char *const files[][2] = {{"pollis-rdb-12", "redis-7.4.7"},
+					       {"pollis-rdb-14", "redis-8.8.0"},
+					       {"pollis-rdb-80", "valkey-9.1.0"}};
 	for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
 		struct server_fixture *d = open_with(files[i][0], FILE_MAX);
 		check_queries(d, files[i][1]);
@@ -81,13 +79,11 @@ END_TEST
 static const char *
 restore(struct server_fixture *d, const char *key, struct span payload)
 {
-	struct span argv[] = {
-		SPAN("RESTORE"),
-		{(const uint8_t *)key, strlen(key)},
-		SPAN("0"),
-		payload,
-		SPAN("REPLACE")
-        };
+	struct span argv[] = {SPAN("RESTORE"),
+			      {(const uint8_t *)key, strlen(key)},
+			      SPAN("0"),
+			      payload,
+			      SPAN("REPLACE")};
 	return say_words(d, argv, 5);
 }
 
@@ -147,19 +143,19 @@ START_TEST(extended_streams_are_counted)
 		const char *command;
 		unsigned count;
 	} steps[] = {
-		{"PING",			  2},
-		{"COPY jobs copy",                3},
-		{"EXPIRE copy 100",               3},
-		{"RENAME copy other",             3},
-		{"XACK other g 1 3",              3},
-		{"XGROUP DESTROY other h",        2},
-		{"SET once v",                    1},
+		{"PING", 2},
+		{"COPY jobs copy", 3},
+		{"EXPIRE copy 100", 3},
+		{"RENAME copy other", 3},
+		{"XACK other g 1 3", 3},
+		{"XGROUP DESTROY other h", 2},
+		{"SET once v", 1},
 		{"XNACK stream g FAIL IDS 1 1-1", 2},
-		{"XCLAIM stream g bob 0 1-1",     1},
+		{"XCLAIM stream g bob 0 1-1", 1},
 		{"XCFGSET stream IDMP-MAXSIZE 5", 2},
-		{"DEL jobs",                      1},
-		{"XADD new IDMP p i * f v",       2},
-		{"FLUSHALL",                      0},
+		{"DEL jobs", 1},
+		{"XADD new IDMP p i * f v", 2},
+		{"FLUSHALL", 0},
 	};
 	struct server_fixture *d = open_with("redis-8.8.0", FILE_MAX);
 	for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
@@ -218,21 +214,21 @@ START_TEST(payloads_are_validated_as_in_redis)
 		struct span payload;
 		const char *reply; /* of RESTORE if it is an error, else of HPEXPIRETIME */
 	} cases[] = {
-		{SPAN("\x16\x01\x81\0\0\x03\xbb\x2c\xc3\xd8\0\x01g\x01v" UNSUMMED("\x0c")),                     ttl   },
+		{SPAN("\x16\x01\x81\0\0\x03\xbb\x2c\xc3\xd8\0\x01g\x01v" UNSUMMED("\x0c")), ttl},
 		{SPAN("\x17\x17\x17\0\0\0\x03\0\x81g\x02\x81v\x02\xf4" LATER
 		      "\x09\xff" UNSUMMED("\x0c")),
-		 ttl												  },
-		{SPAN("\x18" LATER "\x01\x01\x01g\x01v" UNSUMMED("\x0e")),                                      ttl   },
- /* An expiry that is too late, a field without an expiry, and one with a string for it. */
-		{SPAN("\x18" LATER "\x01\x81\0\x01\0\0\0\0\0\0\x01g\x01v" UNSUMMED("\x0e")),                    bad   },
+		 ttl},
+		{SPAN("\x18" LATER "\x01\x01\x01g\x01v" UNSUMMED("\x0e")), ttl},
+		/* An expiry that is too late, one that is missing, and one that is a string. */
+		{SPAN("\x18" LATER "\x01\x81\0\x01\0\0\0\0\0\0\x01g\x01v" UNSUMMED("\x0e")), bad},
 		{SPAN("\x19" LATER "\x0d\x0d\0\0\0\x02\0\x81g\x02\x81v\x02\xff" UNSUMMED("\x0e")),
-		 bad												  },
+		 bad},
 		{SPAN("\x19" LATER
 		      "\x10\x10\0\0\0\x03\0\x81g\x02\x81v\x02\x81x\x02\xff" UNSUMMED("\x0e")),
-		 bad												  },
-		{SPAN("\x04\x01\x01g\x01v" UNSUMMED("\x0a")),                                                   footer},
-		{SPAN("\x04\x01\x01g\x01v" UNSUMMED("\x0f")),                                                   footer},
-		{SPAN("\x04\x01\x01g\x01v" UNSUMMED("\x50")),                                                   footer},
+		 bad},
+		{SPAN("\x04\x01\x01g\x01v" UNSUMMED("\x0a")), footer},
+		{SPAN("\x04\x01\x01g\x01v" UNSUMMED("\x0f")), footer},
+		{SPAN("\x04\x01\x01g\x01v" UNSUMMED("\x50")), footer},
 	};
 	struct server_fixture *d = server_fixture_open(1);
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {

@@ -96,7 +96,8 @@ START_TEST(every_profile_gives_the_plan_that_its_devices_can_take)
 		uint16_t queues, rx, tx, mtu;
 		bool rss, rx_sums, tx_sums, interrupts, mac_apart;
 	} cases[] = {
-		{"net_tap",         4, 256,  256,  1500, false, false, false, true,  true },
+		/* clang-format off */
+		{"net_tap",         4, 256,  256,  1500, false, false, false, true,  true},
 		{"net_virtio_user", 1, 256,  256,  1500, false, false, true,  false, false},
 		{"net_vhost",       1, 256,  256,  1500, false, false, true,  false, false},
 		{"net_af_packet",   1, 256,  256,  1500, false, false, false, false, false},
@@ -116,6 +117,7 @@ START_TEST(every_profile_gives_the_plan_that_its_devices_can_take)
 		{"net_e1000_em",    1, 1024, 256,  1500, false, true,  true,  false, false},
 		{"net_vmxnet3",     4, 1024, 1024, 1500, true,  false, true,  false, false},
 		{"net_netvsc",      4, 2048, 1024, 1500, true,  true,  true,  false, false},
+		/* clang-format on */
 	};
 	ck_assert_uint_eq(COUNT(cases), DEVICE_COUNT);
 	for (size_t i = 0; i < COUNT(cases); i++) {
@@ -150,14 +152,14 @@ START_TEST(tcp_segmentation_is_asked_for_where_device_and_profile_have_it)
 		uint16_t ring, pieces_max, planned;
 		uint64_t capa, offloads; /* more than TSO */
 	} cases[] = {
-		{"net_virtio",   1024, 0,  17, 0,                             0},
-		{"net_virtio",   1024, 12, 12, 0,                             0},
-		{"net_virtio",   1024, 1,  0,  0,                             0},
-		{"net_virtio",   32,   0,  8,  0,                             0},
-		{"net_ixgbe",    1024, 0,  17, RTE_ETH_TX_OFFLOAD_IPV4_CKSUM,
-		 RTE_ETH_TX_OFFLOAD_IPV4_CKSUM                                 },
-		{"net_e1000_em", 1024, 0,  0,  RTE_ETH_TX_OFFLOAD_IPV4_CKSUM, 0},
-		{"net_vhost",    1024, 0,  0,  0,                             0},
+		{"net_virtio", 1024, 0, 17, 0, 0},
+		{"net_virtio", 1024, 12, 12, 0, 0},
+		{"net_virtio", 1024, 1, 0, 0, 0},
+		{"net_virtio", 32, 0, 8, 0, 0},
+		{"net_ixgbe", 1024, 0, 17, RTE_ETH_TX_OFFLOAD_IPV4_CKSUM,
+		 RTE_ETH_TX_OFFLOAD_IPV4_CKSUM},
+		{"net_e1000_em", 1024, 0, 0, RTE_ETH_TX_OFFLOAD_IPV4_CKSUM, 0},
+		{"net_vhost", 1024, 0, 0, 0, 0},
 	};
 	for (size_t i = 0; i < COUNT(cases); i++) {
 		struct rte_eth_dev_info info = *device_info(cases[i].driver);
@@ -236,12 +238,7 @@ END_TEST
 /* mlx5_rxq_new() gives each frame a power of two of descriptors that suffices for the longest. */
 START_TEST(a_ring_of_mlx5_holds_512_frames_with_coalescing)
 {
-	static const uint32_t longest[][2] = {
-		{512,   0    },
-                {2048,  8192 },
-                {3072,  8192 },
-                {16384, 65280}
-        };
+	static const uint32_t longest[][2] = {{512, 0}, {2048, 8192}, {3072, 8192}, {16384, 65280}};
 	struct rte_eth_dev_info info = *device_info("mlx5_pci");
 	struct profile profile = profile_of("mlx5_pci");
 	struct port_plan plan;
@@ -313,17 +310,10 @@ START_TEST(a_wanted_mtu_is_taken_up_to_the_limit_and_refused_past_it)
 		const char *driver;
 		uint16_t limit;
 	} cases[] = {
-		{"net_tap",       1504 },
-                {"net_af_packet", 1500 },
-                {"net_memif",     1500 },
-		{"net_af_xdp",    2022 },
-                {"net_ice",       9702 },
-                {"net_ena",       9216 },
-		{"net_gve",       1460 },
-                {"net_ixgbe",     15854},
-                {"net_virtio",    9698 },
-		{"mlx5_pci",      9978 },
-                {"net_netvsc",    1500 },
+		{"net_tap", 1504},    {"net_af_packet", 1500}, {"net_memif", 1500},
+		{"net_af_xdp", 2022}, {"net_ice", 9702},       {"net_ena", 9216},
+		{"net_gve", 1460},    {"net_ixgbe", 15854},    {"net_virtio", 9698},
+		{"mlx5_pci", 9978},   {"net_netvsc", 1500},
 	};
 	for (size_t i = 0; i < COUNT(cases); i++) {
 		const struct rte_eth_dev_info *info = device_info(cases[i].driver);
@@ -351,10 +341,9 @@ START_TEST(without_an_mtu_the_port_keeps_its_own)
 		const char *driver;
 		uint16_t before, planned;
 	} cases[] = {
-		{"mlx5_pci",      9000, 9000}, /* as the kernel's interface has it */
-		{"mlx5_pci",      0,    1500},
-                {"net_virtio",    1400, 1400}, /* as the host says */
-		{"net_gve",       1500, 1460}, /* the device knows better */
+		{"mlx5_pci", 9000, 9000}, /* as the kernel's interface has it */
+		{"mlx5_pci", 0, 1500},         {"net_virtio", 1400, 1400}, /* as the host says */
+		{"net_gve", 1500, 1460}, /* the device knows better */
 		{"net_af_packet", 1500, 1500},
 	};
 	for (size_t i = 0; i < COUNT(cases); i++) {
@@ -535,18 +524,18 @@ START_TEST(what_cannot_be_planned_is_refused_by_name)
 		enum port_refusal refusal;
 		const char *words;
 	} cases[] = {
-		{no_rx_queue,          PORT_REFUSED_NO_QUEUE,    "no receive or no transmit queue"},
-		{no_tx_queue,          PORT_REFUSED_NO_QUEUE,    "bind another"                   },
-		{long_least_mtu,       PORT_REFUSED_MTU,         "mtu"                            },
-		{short_frames,         PORT_REFUSED_MTU,         "mtu"                            },
-		{short_mtu_for_ipv6,   PORT_REFUSED_MTU_IPV6,    "1280"                           },
-		{rings_of_nothing,     PORT_REFUSED_DESCRIPTORS, "ring size"                      },
-		{rings_between_steps,  PORT_REFUSED_DESCRIPTORS, "ring size"                      },
-		{huge_rings,           PORT_REFUSED_DESCRIPTORS, "ring size"                      },
-		{huge_buffers,         PORT_REFUSED_MBUF_SIZE,   "one mbuf"                       },
-		{few_mbufs,            PORT_REFUSED_MBUF_COUNT,  "rx-mbufs"                       },
-		{just_enough_mbufs,    PORT_PLANNED,             "planned"                        },
-		{interrupts_of_a_card, PORT_REFUSED_INTERRUPTS,  "set rx-interrupts no"           },
+		{no_rx_queue, PORT_REFUSED_NO_QUEUE, "no receive or no transmit queue"},
+		{no_tx_queue, PORT_REFUSED_NO_QUEUE, "bind another"},
+		{long_least_mtu, PORT_REFUSED_MTU, "mtu"},
+		{short_frames, PORT_REFUSED_MTU, "mtu"},
+		{short_mtu_for_ipv6, PORT_REFUSED_MTU_IPV6, "1280"},
+		{rings_of_nothing, PORT_REFUSED_DESCRIPTORS, "ring size"},
+		{rings_between_steps, PORT_REFUSED_DESCRIPTORS, "ring size"},
+		{huge_rings, PORT_REFUSED_DESCRIPTORS, "ring size"},
+		{huge_buffers, PORT_REFUSED_MBUF_SIZE, "one mbuf"},
+		{few_mbufs, PORT_REFUSED_MBUF_COUNT, "rx-mbufs"},
+		{just_enough_mbufs, PORT_PLANNED, "planned"},
+		{interrupts_of_a_card, PORT_REFUSED_INTERRUPTS, "set rx-interrupts no"},
 	};
 	bool seen[PORT_REFUSAL_COUNT] = {false};
 	for (size_t i = 0; i < COUNT(cases); i++) {

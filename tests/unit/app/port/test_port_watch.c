@@ -39,12 +39,12 @@ check_seconds(const struct second *seconds, size_t count)
 START_TEST(each_change_of_the_link_is_told_once)
 {
 	static const struct second seconds[] = {
-		{true,  0, 0, 0,              0},
-		{true,  0, 0, 0,              0},
+		{true, 0, 0, 0, 0},
+		{true, 0, 0, 0, 0},
 		{false, 0, 0, PORT_LINK_DOWN, 0},
-		{false, 0, 0, 0,              0},
-		{true,  0, 0, PORT_LINK_UP,   1},
-		{true,  0, 0, 0,              1},
+		{false, 0, 0, 0, 0},
+		{true, 0, 0, PORT_LINK_UP, 1},
+		{true, 0, 0, 0, 1},
 	};
 	check_seconds(seconds, COUNT(seconds));
 }
@@ -54,7 +54,7 @@ START_TEST(a_start_without_link_is_told)
 {
 	static const struct second seconds[] = {
 		{false, 0, 0, PORT_LINK_DOWN, 0},
-		{true,  0, 0, PORT_LINK_UP,   1},
+		{true, 0, 0, PORT_LINK_UP, 1},
 	};
 	check_seconds(seconds, COUNT(seconds));
 }

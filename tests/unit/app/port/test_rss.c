@@ -168,13 +168,13 @@ START_TEST(what_a_device_refuses_is_noticed)
 		enum rss_result result;
 		uint16_t table;
 	} rows[] = {
-		{{.key = true},                        RSS_OTHER_KEY,   0    },
-		{{.table = true},                      RSS_OTHER_TABLE, 0    },
-		{{.table = true, .table_query = true}, RSS_OTHER_TABLE, 0    },
-		{{.key_query = true},                  RSS_UNREAD,      TABLE},
-		{{.key = true, .key_query = true},     RSS_OTHER_KEY,   0    },
-		{{.table_query = true},                RSS_UNREAD,      TABLE},
-		{{.no_table = true},                   RSS_NO_TABLE,    0    },
+		{{.key = true}, RSS_OTHER_KEY, 0},
+		{{.table = true}, RSS_OTHER_TABLE, 0},
+		{{.table = true, .table_query = true}, RSS_OTHER_TABLE, 0},
+		{{.key_query = true}, RSS_UNREAD, TABLE},
+		{{.key = true, .key_query = true}, RSS_OTHER_KEY, 0},
+		{{.table_query = true}, RSS_UNREAD, TABLE},
+		{{.no_table = true}, RSS_NO_TABLE, 0},
 	};
 	for (unsigned i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
 		struct rss rss = program(&three, rows[i].refusals);

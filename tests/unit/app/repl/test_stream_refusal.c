@@ -20,17 +20,17 @@ START_TEST(errors_that_lie_in_the_keys_are_passed_and_others_are_not)
 		const char *line;
 		enum stream_refusal expected;
 	} cases[] = {
-		{"SET text word",                               STREAM_APPLIED },
-		{"INCR text",				   STREAM_PASSED  },
-		{"LPUSH text a",                                STREAM_PASSED  },
-		{"RENAME nosuch other",                         STREAM_PASSED  },
-		{"FLUSHALL nonsense",                           STREAM_PASSED  },
-		{"PUBLISH one two three",                       STREAM_PASSED  },
-		{"JSON.SET s . 1",                              STREAM_UNKNOWN },
-		{"SET text word NEWOPTION other",               STREAM_OPTIONS },
-		{"GEOSEARCHSTORE a b BYNEWSHAPE 3 1 1 2 2 3 1", STREAM_OPTIONS },
-		{"FUNCTION LOAD code",                          STREAM_OPTIONS },
-		{"SELECT 16",				   STREAM_DATABASE},
+		{"SET text word", STREAM_APPLIED},
+		{"INCR text", STREAM_PASSED},
+		{"LPUSH text a", STREAM_PASSED},
+		{"RENAME nosuch other", STREAM_PASSED},
+		{"FLUSHALL nonsense", STREAM_PASSED},
+		{"PUBLISH one two three", STREAM_PASSED},
+		{"JSON.SET s . 1", STREAM_UNKNOWN},
+		{"SET text word NEWOPTION other", STREAM_OPTIONS},
+		{"GEOSEARCHSTORE a b BYNEWSHAPE 3 1 1 2 2 3 1", STREAM_OPTIONS},
+		{"FUNCTION LOAD code", STREAM_OPTIONS},
+		{"SELECT 16", STREAM_DATABASE},
 	};
 	static struct session_fixture t;
 	session_fixture_open(&t, NULL, 0);

@@ -55,10 +55,7 @@ is_proven(struct fixture *f, const char *text)
 {
 	static uint32_t number;
 	struct span words[] = {SPAN("k1"), SPAN("k2"), SPAN("yes")};
-	struct script_call call = {
-		{++number, span_of(text)},
-                "name", words, words + 2, 2, 1
-        };
+	struct script_call call = {{++number, span_of(text)}, "name", words, words + 2, 2, 1};
 	struct resp_writer w = fixture_writer(f, 2);
 	enum script_reach reach;
 	if (!interpreter_compile(f->in, &call.source, &reach, &w))

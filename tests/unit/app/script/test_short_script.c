@@ -78,14 +78,12 @@ static void
 eval(struct fixture *f, uint32_t number, const char *text, unsigned protocol)
 {
 	struct resp_writer w = fixture_writer(f, protocol);
-	struct script_call call = {
-		.source = {number, span_of(text)},
-		.name = "name",
-		.keys = words,
-		.args = words + KEY_COUNT,
-		.key_count = KEY_COUNT,
-		.arg_count = ARG_COUNT
-        };
+	struct script_call call = {.source = {number, span_of(text)},
+				   .name = "name",
+				   .keys = words,
+				   .args = words + KEY_COUNT,
+				   .key_count = KEY_COUNT,
+				   .arg_count = ARG_COUNT};
 	enum script_reach reach;
 	f->calls = 0;
 	f->words = 0;

@@ -223,7 +223,7 @@ open_lcore(unsigned self)
 			  .receive = serve_catch_up,
 			  .open_reply = serve_open_reply},
 		.repl = {.owner = &l->repl, .replicate = reply_to_wait},
-		.persist = {.owner = &shared.persist      },
+		.persist = {.owner = &shared.persist},
 	};
 	const struct server_options server = {
 		.commands = redis_commands(),

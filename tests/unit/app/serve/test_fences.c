@@ -36,11 +36,11 @@ close_when_safe(void)
 START_TEST(replies_that_depend_on_keys_wait_for_each_need)
 {
 	static const char *const cases[][2] = {
-		{"SET k v",             "+OK\r\n"                           },
-		{"GET k",               "$-1\r\n"                           },
-		{"DBSIZE",              ":0\r\n"                            },
-		{"FLUSHALL",            "+OK\r\n"                           },
-		{"EVAL return(1) 0",    ":1\r\n"                            },
+		{"SET k v", "+OK\r\n"},
+		{"GET k", "$-1\r\n"},
+		{"DBSIZE", ":0\r\n"},
+		{"FLUSHALL", "+OK\r\n"},
+		{"EVAL return(1) 0", ":1\r\n"},
 		{"RPUSH l a;BLPOP l 0", ":1\r\n*2\r\n$1\r\nl\r\n$1\r\na\r\n"},
 	};
 	for (unsigned i = 0; i < 2 * sizeof(cases) / sizeof(cases[0]); i++) {

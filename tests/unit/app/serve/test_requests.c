@@ -145,10 +145,10 @@ END_TEST
 START_TEST(a_protocol_error_follows_the_earlier_replies_and_closes)
 {
 	const char *const rows[][2] = {
-		{"*x\r\n",          "invalid multibulk length"    },
-		{"*1\r\n$-2\r\n",   "invalid bulk length"         },
-		{"*1\r\n+PING\r\n", "expected '$', got '+'"       },
-		{"ECHO \"a\r\n",    "unbalanced quotes in request"},
+		{"*x\r\n", "invalid multibulk length"},
+		{"*1\r\n$-2\r\n", "invalid bulk length"},
+		{"*1\r\n+PING\r\n", "expected '$', got '+'"},
+		{"ECHO \"a\r\n", "unbalanced quotes in request"},
 	};
 	for (unsigned i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
 		struct conn *conn = open_client(1);

@@ -51,13 +51,13 @@ close_with_nobody_blocked(void)
 START_TEST(each_kind_of_write_waits_and_its_pipeline_goes_on_in_order)
 {
 	static const char *const cases[][3] = {
-  /* clang-format off */
+		/* clang-format off */
 		{"GET k;INCR k;GET k", "$-1\r\n", ":1\r\n$1\r\n1\r\n"},
 		{"PING;FLUSHALL;PING", "+PONG\r\n", "+OK\r\n+PONG\r\n"},
 		{"MULTI;INCR k;EXEC", "+OK\r\n", "+QUEUED\r\n*1\r\n:1\r\n"},
 		{"EVAL return(redis.call('INCR','k')) 0", "", ":1\r\n"},
 		{"EVAL_RO return(1) 0;BLPOP k 0.0001", ":1\r\n", "*-1\r\n"},
-  /* clang-format on */
+		/* clang-format on */
 	};
 	for (unsigned i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		open_closed(GROUP_NO_SYNC_WRITES);

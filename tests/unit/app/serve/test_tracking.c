@@ -40,18 +40,18 @@ told_of(const char *commands)
 START_TEST(a_key_that_was_read_is_invalidated_once)
 {
 	static const char *const cases[][3] = {
-		{"GET k",				  "SET k 1;SET k 2",           INVALID("k")},
-		{"GET k",				  "SET other 1;DEL k",         ""          },
-		{"MGET a b",			       "SET b 1",                   INVALID("b")},
-		{"SET k 1",				"SET k 2",                   ""          },
-		{"SET k 1;OBJECT ENCODING k",              "EXPIRE k 100",              INVALID("k")},
-		{"WATCH k;UNWATCH",                        "SET k 1",                   ""          },
-		{"MULTI;GET k;EXEC",                       "SET k 1",                   INVALID("k")},
-		{"EVAL return(redis.call('get','k')) 1 a", "SET a 1;SET k 1",           INVALID("k")},
-		{"GET k",				  "SELECT 1;SET k 1;SELECT 0", INVALID("k")},
-		{"GET k",				  "SWAPDB 0 1;SET k 1",        ALL_INVALID },
-		{"GET k",				  "FLUSHDB;SET k 1",           ALL_INVALID },
-		{"GET k;CLIENT REPLY OFF",                 "SET k 1",                   INVALID("k")},
+		{"GET k", "SET k 1;SET k 2", INVALID("k")},
+		{"GET k", "SET other 1;DEL k", ""},
+		{"MGET a b", "SET b 1", INVALID("b")},
+		{"SET k 1", "SET k 2", ""},
+		{"SET k 1;OBJECT ENCODING k", "EXPIRE k 100", INVALID("k")},
+		{"WATCH k;UNWATCH", "SET k 1", ""},
+		{"MULTI;GET k;EXEC", "SET k 1", INVALID("k")},
+		{"EVAL return(redis.call('get','k')) 1 a", "SET a 1;SET k 1", INVALID("k")},
+		{"GET k", "SELECT 1;SET k 1;SELECT 0", INVALID("k")},
+		{"GET k", "SWAPDB 0 1;SET k 1", ALL_INVALID},
+		{"GET k", "FLUSHDB;SET k 1", ALL_INVALID},
+		{"GET k;CLIENT REPLY OFF", "SET k 1", INVALID("k")},
 	};
 	for (unsigned lcores = 1; lcores <= 3; lcores += 2) {
 		open_tracking(lcores, "");

@@ -145,17 +145,17 @@ struct refused_row {
 START_TEST(what_is_wrong_is_refused_as_redis_does)
 {
 	static const struct refused_row rows[] = {
-		{"BLPOP a x",                   NO_FLOAT                          },
-		{"BLPOP a nan",                 NO_FLOAT                          },
-		{"BLPOP a -1",                  "-ERR timeout is negative\r\n"    },
-		{"BLPOP a 1e18",                "-ERR timeout is out of range\r\n"},
-		{"BLPOP a inf",                 "-ERR timeout is out of range\r\n"},
-		{"BLPOP a string 0",            WRONG_TYPE                        },
-		{"BZPOPMIN a string 0",         WRONG_TYPE                        },
-		{"BLMOVE string a LEFT UP 0",   "-ERR syntax error\r\n"           },
-		{"BLMOVE a b LEFT LEFT x",      NO_FLOAT                          },
-		{"BLMOVE string b LEFT LEFT 0", WRONG_TYPE                        },
-		{"BRPOPLPUSH a b -1",           "-ERR timeout is negative\r\n"    },
+		{"BLPOP a x", NO_FLOAT},
+		{"BLPOP a nan", NO_FLOAT},
+		{"BLPOP a -1", "-ERR timeout is negative\r\n"},
+		{"BLPOP a 1e18", "-ERR timeout is out of range\r\n"},
+		{"BLPOP a inf", "-ERR timeout is out of range\r\n"},
+		{"BLPOP a string 0", WRONG_TYPE},
+		{"BZPOPMIN a string 0", WRONG_TYPE},
+		{"BLMOVE string a LEFT UP 0", "-ERR syntax error\r\n"},
+		{"BLMOVE a b LEFT LEFT x", NO_FLOAT},
+		{"BLMOVE string b LEFT LEFT 0", WRONG_TYPE},
+		{"BRPOPLPUSH a b -1", "-ERR timeout is negative\r\n"},
 	};
 	setup(1);
 	SAY("SET string 1", "+OK\r\n");

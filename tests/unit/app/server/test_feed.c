@@ -161,7 +161,7 @@ START_TEST(a_write_that_ends_halfway_never_leaves_a_replica_different_unnoticed)
 			  zset[] = "ZADD {t}big %u %060u", hash[] = "HSET {t}big %u %080u",
 			  stream[] = "XADD {t}big %u-1 f %080u";
 	static const char *const writes[][2] = {
-  /* clang-format off */
+		/* clang-format off */
 		{list, "LREM {t}big 0 x"},
 		{list, "LTRIM {t}big 20 -20"},
 		{list, "LPOP {t}big 150"},
@@ -176,7 +176,7 @@ START_TEST(a_write_that_ends_halfway_never_leaves_a_replica_different_unnoticed)
 		{stream, "XDEL {t}big 1-1 60-1 119-1"},
 		{stream, "XTRIM {t}big MAXLEN 10"},
 		{stream, "COPY {t}big {t}copy"},
-  /* clang-format on */
+		/* clang-format on */
 	};
 	for (size_t i = 0; i < sizeof(writes) / sizeof(writes[0]); i++) {
 		unsigned nth = 1;
@@ -303,9 +303,7 @@ START_TEST(the_feed_gives_back_what_a_large_write_took)
 	session_fixture_line(&talker, "SET k v");
 	feed_take(primary);
 	size_t used = talker.memory.table.used;
-	struct span argv[3] = {
-		SPAN("SET"), SPAN("k"), {value, sizeof(value)}
-        };
+	struct span argv[3] = {SPAN("SET"), SPAN("k"), {value, sizeof(value)}};
 	feed_command(primary, argv, 3);
 	ck_assert_uint_gt(feed_take(primary).len, sizeof(value));
 	server_tick(primary, 1000);

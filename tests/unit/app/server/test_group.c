@@ -111,47 +111,41 @@ check_routes(const struct row *rows, size_t count)
 START_TEST(each_scope_has_its_route)
 {
 	static const struct row rows[] = {
-		{"GET foo",                  ROUTE_HERE    },
-		{"MGET foo bar",             ROUTE_HERE    },
-		{"LMPOP 2 foo bar LEFT",     ROUTE_HERE    },
-		{"LMPOP x foo bar LEFT",     ROUTE_HERE    },
-		{"BLPOP foo bar 0",          ROUTE_BLOCKING},
-		{"SORT foo STORE bar",       ROUTE_HERE    },
-		{"SORT foo BY w* LIMIT 0 1", ROUTE_BARRIER }, /* reads keys that it does not name */
-		{"KEYS *",                   ROUTE_BARRIER },
-		{"SCAN 0",                   ROUTE_HERE    },
-		{"DBSIZE",                   ROUTE_HERE    },
-		{"RANDOMKEY",                ROUTE_BARRIER },
-		{"FLUSHALL",                 ROUTE_BARRIER },
-		{"CONFIG GET save",          ROUTE_HERE    },
-		{"CONFIG SET timeout 1",     ROUTE_BARRIER },
-		{"INFO",                     ROUTE_GATHER  },
-		{"CLIENT LIST",              ROUTE_GATHER  },
-		{"CLIENT KILL ID 1",         ROUTE_BARRIER },
-		{"CLIENT ID",                ROUTE_HERE    },
-		{"CLIENT",                   ROUTE_HERE    },
-		{"DEBUG SLEEP 0",            ROUTE_HERE    },
-		{"PING",                     ROUTE_HERE    },
-		{"ECHO foo",                 ROUTE_HERE    },
-		{"GET",                      ROUTE_HERE    }, /* refused wherever it runs */
-		{"GET foo bar",              ROUTE_HERE    },
-		{"NOSUCH foo",               ROUTE_HERE    },
+		{"GET foo", ROUTE_HERE},
+		{"MGET foo bar", ROUTE_HERE},
+		{"LMPOP 2 foo bar LEFT", ROUTE_HERE},
+		{"LMPOP x foo bar LEFT", ROUTE_HERE},
+		{"BLPOP foo bar 0", ROUTE_BLOCKING},
+		{"SORT foo STORE bar", ROUTE_HERE},
+		{"SORT foo BY w* LIMIT 0 1", ROUTE_BARRIER}, /* reads keys that it does not name */
+		{"KEYS *", ROUTE_BARRIER},
+		{"SCAN 0", ROUTE_HERE},
+		{"DBSIZE", ROUTE_HERE},
+		{"RANDOMKEY", ROUTE_BARRIER},
+		{"FLUSHALL", ROUTE_BARRIER},
+		{"CONFIG GET save", ROUTE_HERE},
+		{"CONFIG SET timeout 1", ROUTE_BARRIER},
+		{"INFO", ROUTE_GATHER},
+		{"CLIENT LIST", ROUTE_GATHER},
+		{"CLIENT KILL ID 1", ROUTE_BARRIER},
+		{"CLIENT ID", ROUTE_HERE},
+		{"CLIENT", ROUTE_HERE},
+		{"DEBUG SLEEP 0", ROUTE_HERE},
+		{"PING", ROUTE_HERE},
+		{"ECHO foo", ROUTE_HERE},
+		{"GET", ROUTE_HERE}, /* refused wherever it runs */
+		{"GET foo bar", ROUTE_HERE},
+		{"NOSUCH foo", ROUTE_HERE},
 	};
 	setup(MEMBERS);
 	ROUTES(rows);
 	members[0].session.flags = 0;
-	static const struct row strangers[] = {
-		{"GET foo",  ROUTE_HERE},
-                {"FLUSHALL", ROUTE_HERE}
-        };
+	static const struct row strangers[] = {{"GET foo", ROUTE_HERE}, {"FLUSHALL", ROUTE_HERE}};
 	ROUTES(strangers);
 	teardown();
 	setup(1);
 	static const struct row alone[] = {
-		{"GET foo",      ROUTE_HERE},
-                {"MGET foo bar", ROUTE_HERE},
-                {"KEYS *",       ROUTE_HERE}
-        };
+		{"GET foo", ROUTE_HERE}, {"MGET foo bar", ROUTE_HERE}, {"KEYS *", ROUTE_HERE}};
 	ROUTES(alone);
 	teardown();
 }
@@ -160,11 +154,9 @@ END_TEST
 START_TEST(in_a_cluster_keys_of_several_slots_are_refused)
 {
 	static const struct row rows[] = {
-		{"GET foo",      ROUTE_HERE   },
-                {"MGET foo bar", ROUTE_HERE   },
-		{"CLUSTER MYID", ROUTE_CONTROL},
-                {"DBSIZE",       ROUTE_HERE   },
-		{"KEYS *",       ROUTE_BARRIER},
+		{"GET foo", ROUTE_HERE},         {"MGET foo bar", ROUTE_HERE},
+		{"CLUSTER MYID", ROUTE_CONTROL}, {"DBSIZE", ROUTE_HERE},
+		{"KEYS *", ROUTE_BARRIER},
 	};
 	size_t size = (slot_table_size() + 63) / 64 * 64;
 	struct slot_table *table = slot_table_format(aligned_alloc(64, size), size);

@@ -53,13 +53,10 @@ teardown(struct session *listener)
 START_TEST(letters_are_read_and_shown_as_redis_does)
 {
 	static const char *const rows[][2] = {
-		{"",             ""            },
-                {"KEA",          "AKE"         },
-		{"KAmn",         "AKm"         },
-                {"K$lshzxetdnm", "$lshzxetdnKm"},
-		{"EK$g",         "g$KE"        },
-                {"g$lshzxetdK",  "AK"          },
-		{"nK",           "nK"          },
+		{"", ""},         {"KEA", "AKE"},
+		{"KAmn", "AKm"},  {"K$lshzxetdnm", "$lshzxetdnKm"},
+		{"EK$g", "g$KE"}, {"g$lshzxetdK", "AK"},
+		{"nK", "nK"},
 	};
 	uint32_t classes;
 	char text[NOTIFY_TEXT_MAX];
@@ -157,26 +154,26 @@ END_TEST
 START_TEST(what_happens_to_fields_with_times_is_told)
 {
 	static const char *const rows[][2] = {
-		{"HSETEX h EX 100 FIELDS 2 a 1 b 2",   "h hset;h hexpire;"           },
-		{"HSETEX h FIELDS 1 c 3",              "h hset;"                     },
-		{"HSETEX h KEEPTTL FIELDS 1 a 3",      "h hset;"                     },
-		{"HEXPIRE h 50 FIELDS 1 a",            "h hexpire;"                  },
-		{"HEXPIRE h 50 FIELDS 1 nosuch",       ""                            },
-		{"HEXPIRE h 50 NX FIELDS 1 a",         ""                            },
-		{"HPERSIST h FIELDS 1 a",              "h hpersist;"                 },
-		{"HPERSIST h FIELDS 1 a",              ""                            },
-		{"HGETEX h EX 50 FIELDS 1 a",          "h hexpire;"                  },
-		{"HGETEX h PERSIST FIELDS 1 a",        "h hpersist;"                 },
-		{"HGETEX h FIELDS 1 a",                ""                            },
-		{"HGETEX h EX 0 FIELDS 1 a",           "h hexpired;"                 },
-		{"HEXPIRE h 0 FIELDS 1 b",             "h hexpired;"                 },
-		{"HGETDEL h FIELDS 1 c",               "h hdel;h del;"               },
-		{"HSETEX h PX 1 FIELDS 3 a 1 b 2 c 3", "h hset;h hexpire;"           },
-		{"HSET h d 4",                         "h hset;"                     },
-		{"HSET h a 5",                         "h hexpired;h hset;"          },
-		{"HINCRBY h b 5",                      "h hexpired;h hincrby;"       },
-		{"HSETEX h EX 0 FIELDS 1 a 1",         "h hset;h hexpire;h hexpired;"},
-		{"HEXPIRE h 0 FIELDS 3 b c d",         "h hexpired;h hexpired;h del;"},
+		{"HSETEX h EX 100 FIELDS 2 a 1 b 2", "h hset;h hexpire;"},
+		{"HSETEX h FIELDS 1 c 3", "h hset;"},
+		{"HSETEX h KEEPTTL FIELDS 1 a 3", "h hset;"},
+		{"HEXPIRE h 50 FIELDS 1 a", "h hexpire;"},
+		{"HEXPIRE h 50 FIELDS 1 nosuch", ""},
+		{"HEXPIRE h 50 NX FIELDS 1 a", ""},
+		{"HPERSIST h FIELDS 1 a", "h hpersist;"},
+		{"HPERSIST h FIELDS 1 a", ""},
+		{"HGETEX h EX 50 FIELDS 1 a", "h hexpire;"},
+		{"HGETEX h PERSIST FIELDS 1 a", "h hpersist;"},
+		{"HGETEX h FIELDS 1 a", ""},
+		{"HGETEX h EX 0 FIELDS 1 a", "h hexpired;"},
+		{"HEXPIRE h 0 FIELDS 1 b", "h hexpired;"},
+		{"HGETDEL h FIELDS 1 c", "h hdel;h del;"},
+		{"HSETEX h PX 1 FIELDS 3 a 1 b 2 c 3", "h hset;h hexpire;"},
+		{"HSET h d 4", "h hset;"},
+		{"HSET h a 5", "h hexpired;h hset;"},
+		{"HINCRBY h b 5", "h hexpired;h hincrby;"},
+		{"HSETEX h EX 0 FIELDS 1 a 1", "h hset;h hexpire;h hexpired;"},
+		{"HEXPIRE h 0 FIELDS 3 b c d", "h hexpired;h hexpired;h del;"},
 	};
 	const char *const head = "__keyspace@0__:";
 	struct session listener;

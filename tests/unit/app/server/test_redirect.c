@@ -110,13 +110,13 @@ check_rows(const struct row *rows, size_t count)
 START_TEST(a_slot_that_is_ours_is_served)
 {
 	static const struct row rows[] = {
-		{SLOT_LOCAL, OK, 0,              "GET {h}",               REDIRECT_NONE},
-		{SLOT_LOCAL, OK, 0,              "SET {h}gone v",         REDIRECT_NONE},
-		{SLOT_LOCAL, OK, 0,              "MGET {h} {h}gone",      REDIRECT_NONE},
-		{SLOT_LOCAL, OK, SESSION_ASKING, "GET {h}",               REDIRECT_NONE},
-		{SLOT_LOCAL, OK, 0,              "MSET {h} {x} {h}1 {x}",
+		{SLOT_LOCAL, OK, 0, "GET {h}", REDIRECT_NONE},
+		{SLOT_LOCAL, OK, 0, "SET {h}gone v", REDIRECT_NONE},
+		{SLOT_LOCAL, OK, 0, "MGET {h} {h}gone", REDIRECT_NONE},
+		{SLOT_LOCAL, OK, SESSION_ASKING, "GET {h}", REDIRECT_NONE},
+		{SLOT_LOCAL, OK, 0, "MSET {h} {x} {h}1 {x}",
 		 /* Values are no keys. */
-		 REDIRECT_NONE							 },
+		 REDIRECT_NONE},
 	};
 	ROWS(rows);
 }
@@ -125,19 +125,19 @@ END_TEST
 START_TEST(questions_come_in_redis_order)
 {
 	static const struct row rows[] = {
-  /* unowned before cross slot before down */
-		{SLOT_UNOWNED,   OK, 0,              "GET {h}",          REDIRECT_UNOWNED   },
-		{SLOT_UNOWNED,   0,  0,              "GET {h}",          REDIRECT_UNOWNED   },
-		{SLOT_UNOWNED,   OK, 0,              "MGET {h} {x}",     REDIRECT_UNOWNED   },
-		{SLOT_LOCAL,     0,  0,              "MGET {h} {x}",     REDIRECT_CROSS_SLOT},
-		{SLOT_LOCAL,     OK, 0,              "MSET {h} 1 {x} 2", REDIRECT_CROSS_SLOT},
-		{SLOT_REMOTE,    OK, 0,              "DEL {h} {h}1 {x}", REDIRECT_CROSS_SLOT},
-		{SLOT_REMOTE,    0,  0,              "DEL {h} {x}",      REDIRECT_CROSS_SLOT},
- /* down before open slots before owner */
-		{SLOT_LOCAL,     0,  0,              "GET {h}",          REDIRECT_DOWN      },
-		{SLOT_MIGRATING, 0,  0,              "GET {h}gone",      REDIRECT_DOWN      },
-		{SLOT_IMPORTING, 0,  SESSION_ASKING, "MGET {h} {h}gone", REDIRECT_DOWN      },
-		{SLOT_REMOTE,    0,  0,              "GET {h}",          REDIRECT_DOWN      },
+		/* unowned before cross slot before down */
+		{SLOT_UNOWNED, OK, 0, "GET {h}", REDIRECT_UNOWNED},
+		{SLOT_UNOWNED, 0, 0, "GET {h}", REDIRECT_UNOWNED},
+		{SLOT_UNOWNED, OK, 0, "MGET {h} {x}", REDIRECT_UNOWNED},
+		{SLOT_LOCAL, 0, 0, "MGET {h} {x}", REDIRECT_CROSS_SLOT},
+		{SLOT_LOCAL, OK, 0, "MSET {h} 1 {x} 2", REDIRECT_CROSS_SLOT},
+		{SLOT_REMOTE, OK, 0, "DEL {h} {h}1 {x}", REDIRECT_CROSS_SLOT},
+		{SLOT_REMOTE, 0, 0, "DEL {h} {x}", REDIRECT_CROSS_SLOT},
+		/* down before open slots before owner */
+		{SLOT_LOCAL, 0, 0, "GET {h}", REDIRECT_DOWN},
+		{SLOT_MIGRATING, 0, 0, "GET {h}gone", REDIRECT_DOWN},
+		{SLOT_IMPORTING, 0, SESSION_ASKING, "MGET {h} {h}gone", REDIRECT_DOWN},
+		{SLOT_REMOTE, 0, 0, "GET {h}", REDIRECT_DOWN},
 	};
 	ROWS(rows);
 }
@@ -146,11 +146,11 @@ END_TEST
 START_TEST(reads_when_down_are_allowed_by_configuration)
 {
 	static const struct row rows[] = {
-		{SLOT_LOCAL,  SLOT_MODE_READS_WHEN_DOWN,      0, "GET {h}",   REDIRECT_NONE           },
-		{SLOT_LOCAL,  SLOT_MODE_READS_WHEN_DOWN,      0, "SET {h} v", REDIRECT_DOWN_READS_ONLY},
-		{SLOT_REMOTE, SLOT_MODE_READS_WHEN_DOWN,      0, "GET {h}",   REDIRECT_MOVED          },
-		{SLOT_REMOTE, SLOT_MODE_READS_WHEN_DOWN,      0, "DEL {h}",   REDIRECT_DOWN_READS_ONLY},
-		{SLOT_LOCAL,  OK | SLOT_MODE_READS_WHEN_DOWN, 0, "SET {h} v", REDIRECT_NONE           },
+		{SLOT_LOCAL, SLOT_MODE_READS_WHEN_DOWN, 0, "GET {h}", REDIRECT_NONE},
+		{SLOT_LOCAL, SLOT_MODE_READS_WHEN_DOWN, 0, "SET {h} v", REDIRECT_DOWN_READS_ONLY},
+		{SLOT_REMOTE, SLOT_MODE_READS_WHEN_DOWN, 0, "GET {h}", REDIRECT_MOVED},
+		{SLOT_REMOTE, SLOT_MODE_READS_WHEN_DOWN, 0, "DEL {h}", REDIRECT_DOWN_READS_ONLY},
+		{SLOT_LOCAL, OK | SLOT_MODE_READS_WHEN_DOWN, 0, "SET {h} v", REDIRECT_NONE},
 	};
 	ROWS(rows);
 }
@@ -161,9 +161,9 @@ END_TEST
 START_TEST(shard_channels_when_down_are_allowed_by_a_directive_of_their_own)
 {
 	static const struct row rows[] = {
-		{SLOT_LOCAL,   0, 0, "SPUBLISH {h} m", REDIRECT_NONE   },
-		{SLOT_LOCAL,   0, 0, "SSUBSCRIBE {h}", REDIRECT_NONE   },
-		{SLOT_REMOTE,  0, 0, "SPUBLISH {h} m", REDIRECT_MOVED  },
+		{SLOT_LOCAL, 0, 0, "SPUBLISH {h} m", REDIRECT_NONE},
+		{SLOT_LOCAL, 0, 0, "SSUBSCRIBE {h}", REDIRECT_NONE},
+		{SLOT_REMOTE, 0, 0, "SPUBLISH {h} m", REDIRECT_MOVED},
 		{SLOT_UNOWNED, 0, 0, "SPUBLISH {h} m", REDIRECT_UNOWNED},
 	};
 	ROWS(rows);
@@ -182,13 +182,13 @@ END_TEST
 START_TEST(a_migrating_slot_serves_the_keys_that_are_here)
 {
 	static const struct row rows[] = {
-		{SLOT_MIGRATING, OK, 0, "GET {h}",              REDIRECT_NONE     },
-		{SLOT_MIGRATING, OK, 0, "GET {h}gone",          REDIRECT_ASK      },
-		{SLOT_MIGRATING, OK, 0, "SET {h}gone v",        REDIRECT_ASK      },
-		{SLOT_MIGRATING, OK, 0, "MGET {h} {h}1",        REDIRECT_NONE     },
-		{SLOT_MIGRATING, OK, 0, "MGET {h} {h}gone",     REDIRECT_TRY_AGAIN},
+		{SLOT_MIGRATING, OK, 0, "GET {h}", REDIRECT_NONE},
+		{SLOT_MIGRATING, OK, 0, "GET {h}gone", REDIRECT_ASK},
+		{SLOT_MIGRATING, OK, 0, "SET {h}gone v", REDIRECT_ASK},
+		{SLOT_MIGRATING, OK, 0, "MGET {h} {h}1", REDIRECT_NONE},
+		{SLOT_MIGRATING, OK, 0, "MGET {h} {h}gone", REDIRECT_TRY_AGAIN},
 		{SLOT_MIGRATING, OK, 0, "MSET {h}gone 1 {h} 2", REDIRECT_TRY_AGAIN},
-		{SLOT_MIGRATING, OK, 0, "DEL {h}gone {h}away",  REDIRECT_ASK      },
+		{SLOT_MIGRATING, OK, 0, "DEL {h}gone {h}away", REDIRECT_ASK},
 	};
 	ROWS(rows);
 }
@@ -197,13 +197,13 @@ END_TEST
 START_TEST(an_importing_slot_serves_who_was_asked_to_ask)
 {
 	static const struct row rows[] = {
-		{SLOT_IMPORTING, OK, 0,              "GET {h}",          REDIRECT_MOVED     },
-		{SLOT_IMPORTING, OK, SESSION_ASKING, "GET {h}",          REDIRECT_NONE      },
-		{SLOT_IMPORTING, OK, SESSION_ASKING, "GET {h}gone",      REDIRECT_NONE      },
-		{SLOT_IMPORTING, OK, SESSION_ASKING, "SET {h}gone v",    REDIRECT_NONE      },
-		{SLOT_IMPORTING, OK, SESSION_ASKING, "MGET {h} {h}1",    REDIRECT_NONE      },
-		{SLOT_IMPORTING, OK, SESSION_ASKING, "MGET {h} {h}gone", REDIRECT_TRY_AGAIN },
-		{SLOT_IMPORTING, OK, SESSION_ASKING, "MGET {h} {x}",     REDIRECT_CROSS_SLOT},
+		{SLOT_IMPORTING, OK, 0, "GET {h}", REDIRECT_MOVED},
+		{SLOT_IMPORTING, OK, SESSION_ASKING, "GET {h}", REDIRECT_NONE},
+		{SLOT_IMPORTING, OK, SESSION_ASKING, "GET {h}gone", REDIRECT_NONE},
+		{SLOT_IMPORTING, OK, SESSION_ASKING, "SET {h}gone v", REDIRECT_NONE},
+		{SLOT_IMPORTING, OK, SESSION_ASKING, "MGET {h} {h}1", REDIRECT_NONE},
+		{SLOT_IMPORTING, OK, SESSION_ASKING, "MGET {h} {h}gone", REDIRECT_TRY_AGAIN},
+		{SLOT_IMPORTING, OK, SESSION_ASKING, "MGET {h} {x}", REDIRECT_CROSS_SLOT},
 	};
 	ROWS(rows);
 }
@@ -213,13 +213,13 @@ START_TEST(a_readonly_client_reads_from_a_replica_of_the_owner)
 {
 	const uint32_t replica = OK | SLOT_MODE_REPLICA;
 	const struct row rows[] = {
-		{SLOT_REMOTE, OK,      0,                "GET {h}",          REDIRECT_MOVED},
-		{SLOT_REMOTE, OK,      SESSION_READONLY, "GET {h}",          REDIRECT_MOVED},
-		{SLOT_REMOTE, replica, 0,                "GET {h}",          REDIRECT_MOVED},
-		{SLOT_REMOTE, replica, SESSION_READONLY, "GET {h}",          REDIRECT_NONE },
-		{SLOT_REMOTE, replica, SESSION_READONLY, "MGET {h} {h}gone", REDIRECT_NONE },
-		{SLOT_REMOTE, replica, SESSION_READONLY, "SET {h} v",        REDIRECT_MOVED},
-		{SLOT_REMOTE, replica, SESSION_ASKING,   "GET {h}",          REDIRECT_MOVED},
+		{SLOT_REMOTE, OK, 0, "GET {h}", REDIRECT_MOVED},
+		{SLOT_REMOTE, OK, SESSION_READONLY, "GET {h}", REDIRECT_MOVED},
+		{SLOT_REMOTE, replica, 0, "GET {h}", REDIRECT_MOVED},
+		{SLOT_REMOTE, replica, SESSION_READONLY, "GET {h}", REDIRECT_NONE},
+		{SLOT_REMOTE, replica, SESSION_READONLY, "MGET {h} {h}gone", REDIRECT_NONE},
+		{SLOT_REMOTE, replica, SESSION_READONLY, "SET {h} v", REDIRECT_MOVED},
+		{SLOT_REMOTE, replica, SESSION_ASKING, "GET {h}", REDIRECT_MOVED},
 	};
 	ROWS(rows);
 	setup();
@@ -301,26 +301,26 @@ START_TEST(a_replica_gives_the_first_reason_of_several)
 		uint32_t mode, flags;
 		const char *words, *reply;
 	} rows[] = {
-		{replica | loading, 0,                "SET {h} v",         MOVED                                                 },
-		{replica | loading, 0,                "GET {h}",           MOVED                                                 },
-		{replica | loading, SESSION_READONLY, "SET {h} v",         MOVED                                                 },
-		{replica | loading, SESSION_READONLY, "GET {h}",           LOADING                                               },
-		{replica | loading, 0,                "FLUSHALL",          READONLY                                              },
-		{replica | loading, 0,                "DBSIZE",            LOADING                                               },
-		{replica | loading, 0,                "ECHO up",           "$2\r\nup\r\n"                                        },
-		{stale | loading,   0,                "SET {h} v",         MOVED                                                 },
-		{stale | loading,   SESSION_READONLY, "GET {h}",           MASTERDOWN                                            },
-		{stale | loading,   0,                "FLUSHALL",          READONLY                                              },
-		{stale | loading,   0,                "DBSIZE",            MASTERDOWN                                            },
-		{stale,             SESSION_READONLY, "GET {h}",           MASTERDOWN                                            },
-		{stale | up,        SESSION_READONLY, "GET {h}",           "$4\r\nhere\r\n"                                      },
-		{stale & ~OK,       SESSION_READONLY, "GET {h}",           "-CLUSTERDOWN The cluster is down\r\n"                },
-		{stale & ~OK,       0,                "DBSIZE",            MASTERDOWN                                            },
-		{replica | loading, 0,                "CONFIG GET nosuch", "*0\r\n"                                              },
-		{stale,             0,                "SLOWLOG LEN",       ":0\r\n"                                              },
-		{stale | loading,   0,                "CLIENT GETNAME",    "$-1\r\n"                                             },
-		{replica | loading, 0,                "MEMORY STATS",      LOADING                                               },
-		{stale | loading,   0,                "GET",               "-ERR wrong number of arguments for 'get' command\r\n"},
+		{replica | loading, 0, "SET {h} v", MOVED},
+		{replica | loading, 0, "GET {h}", MOVED},
+		{replica | loading, SESSION_READONLY, "SET {h} v", MOVED},
+		{replica | loading, SESSION_READONLY, "GET {h}", LOADING},
+		{replica | loading, 0, "FLUSHALL", READONLY},
+		{replica | loading, 0, "DBSIZE", LOADING},
+		{replica | loading, 0, "ECHO up", "$2\r\nup\r\n"},
+		{stale | loading, 0, "SET {h} v", MOVED},
+		{stale | loading, SESSION_READONLY, "GET {h}", MASTERDOWN},
+		{stale | loading, 0, "FLUSHALL", READONLY},
+		{stale | loading, 0, "DBSIZE", MASTERDOWN},
+		{stale, SESSION_READONLY, "GET {h}", MASTERDOWN},
+		{stale | up, SESSION_READONLY, "GET {h}", "$4\r\nhere\r\n"},
+		{stale & ~OK, SESSION_READONLY, "GET {h}", "-CLUSTERDOWN The cluster is down\r\n"},
+		{stale & ~OK, 0, "DBSIZE", MASTERDOWN},
+		{replica | loading, 0, "CONFIG GET nosuch", "*0\r\n"},
+		{stale, 0, "SLOWLOG LEN", ":0\r\n"},
+		{stale | loading, 0, "CLIENT GETNAME", "$-1\r\n"},
+		{replica | loading, 0, "MEMORY STATS", LOADING},
+		{stale | loading, 0, "GET", "-ERR wrong number of arguments for 'get' command\r\n"},
 	};
 	setup();
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {

@@ -82,9 +82,7 @@ START_TEST(a_slow_command_is_kept_in_part_and_a_password_not_at_all)
 	set_clock(d);
 	say(d, "CONFIG SET slowlog-log-slower-than 0 slowlog-max-len 2");
 	uint8_t word[SLOWLOG_WORD_MAX + 5];
-	struct span argv[40] = {
-		SPAN("DEL"), {word, sizeof(word)}
-        };
+	struct span argv[40] = {SPAN("DEL"), {word, sizeof(word)}};
 	memset(word, 'w', sizeof(word));
 	for (unsigned i = 2; i < 40; i++)
 		argv[i] = SPAN("x");
@@ -457,9 +455,7 @@ START_TEST(an_empty_set_of_functions_travels_and_no_other)
 	say(d, "FUNCTION DUMP");
 	uint8_t payload[11];
 	memcpy(payload, d->reply + 5, 10);
-	struct span argv[3] = {
-		SPAN("FUNCTION"), SPAN("RESTORE"), {payload, 10}
-        };
+	struct span argv[3] = {SPAN("FUNCTION"), SPAN("RESTORE"), {payload, 10}};
 	ck_assert_str_eq(say_words(d, argv, 3), "+OK\r\n");
 	for (argv[2].len = 0; argv[2].len < 10; argv[2].len++)
 		ck_assert_str_eq(say_words(d, argv, 3),

@@ -9,16 +9,11 @@ static const struct {
 	const char *next; /* a letter for each value, in its order; any may be followed by NONE */
 	bool blocked;     /* CLIENT LIST of redis-server 7.0.15 has b */
 } waits[] = {
-	{WAIT_NONE,            "NCBKPR..SD", false},
-        {WAIT_CALL,            "NCBKPR....", false},
-	{WAIT_BARRIER,         "N...P...SD", false},
-        {WAIT_KEY,             "N.........", true },
-	{WAIT_PAUSE,           "NCBKPR....", true },
-        {WAIT_REPLICAS,        "N.....UE..", true },
-	{WAIT_UNBLOCKED,       "N.........", true },
-        {WAIT_UNBLOCKED_ERROR, "N.........", true },
-	{WAIT_SAVE,            "N.........", false},
-        {WAIT_SHUTDOWN,        "N.........", false},
+	{WAIT_NONE, "NCBKPR..SD", false},     {WAIT_CALL, "NCBKPR....", false},
+	{WAIT_BARRIER, "N...P...SD", false},  {WAIT_KEY, "N.........", true},
+	{WAIT_PAUSE, "NCBKPR....", true},     {WAIT_REPLICAS, "N.....UE..", true},
+	{WAIT_UNBLOCKED, "N.........", true}, {WAIT_UNBLOCKED_ERROR, "N.........", true},
+	{WAIT_SAVE, "N.........", false},     {WAIT_SHUTDOWN, "N.........", false},
 };
 
 START_TEST(only_the_drawn_waits_follow_each_other)

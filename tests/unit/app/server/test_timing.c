@@ -73,10 +73,8 @@ run_group(struct server_fixture *d, const struct costly *requests, unsigned coun
 		calls[i].grouped = true;
 	}
 	for (unsigned i = 0; i < count; i++) {
-		struct costly_writer out = {
-			.w = {.sink = &sink, .protocol = 2},
-                          .us = requests[i].us
-                };
+		struct costly_writer out = {.w = {.sink = &sink, .protocol = 2},
+					    .us = requests[i].us};
 		call_execute(d->group.members[0], &calls[i], &out.w);
 	}
 	call_end_group(d->group.members[0]);
@@ -85,11 +83,8 @@ run_group(struct server_fixture *d, const struct costly *requests, unsigned coun
 START_TEST(equal_calls_read_the_clock_twice_and_each_counts_with_its_share)
 {
 	static const struct costly requests[] = {
-		{"GET key",   1},
-                {"GET nokey", 2},
-                {"GET key",   6},
-		{"SET key v", 4},
-                {"SET key w", 8},
+		{"GET key", 1},   {"GET nokey", 2}, {"GET key", 6},
+		{"SET key v", 4}, {"SET key w", 8},
 	};
 	struct server_fixture *d = open_with_clock("10000");
 	looks = 0;
@@ -108,11 +103,8 @@ END_TEST
 START_TEST(a_slow_command_among_quick_ones_is_found_with_its_own_time)
 {
 	static const struct costly requests[] = {
-		{"GET key",    3    },
-                {"GET key",    3    },
-                {"STRLEN key", 20000},
-		{"GET key",    3    },
-                {"ECHO hello", 9999 },
+		{"GET key", 3}, {"GET key", 3},       {"STRLEN key", 20000},
+		{"GET key", 3}, {"ECHO hello", 9999},
 	};
 	struct server_fixture *d = open_with_clock("10000");
 	run_group(d, requests, 5);
@@ -145,7 +137,7 @@ END_TEST
 START_TEST(a_pause_of_the_machine_is_told_of_a_call_that_it_met)
 {
 	static const struct costly requests[] = {
-		{"GET key", 3    },
+		{"GET key", 3},
 		{"GET key", 30000},
 	};
 	struct server_fixture *d = open_with_clock("10000");

@@ -89,11 +89,11 @@ struct bad_row {
 START_TEST(a_command_that_is_refused_when_it_is_queued_aborts_the_transaction)
 {
 	static const struct bad_row rows[] = {
-		{"NOSUCH a",    "-ERR unknown command 'NOSUCH', with args beginning with: 'a' \r\n"},
-		{"GET",         "-ERR wrong number of arguments for 'get' command\r\n"             },
-		{"SAVE",        "-ERR Command not allowed inside a transaction\r\n"                },
-		{"CLIENT NONE", "-ERR unknown subcommand 'NONE'. Try CLIENT HELP.\r\n"             },
-		{"CONFIG GET",  "-ERR wrong number of arguments for 'config|get' command\r\n"      },
+		{"NOSUCH a", "-ERR unknown command 'NOSUCH', with args beginning with: 'a' \r\n"},
+		{"GET", "-ERR wrong number of arguments for 'get' command\r\n"},
+		{"SAVE", "-ERR Command not allowed inside a transaction\r\n"},
+		{"CLIENT NONE", "-ERR unknown subcommand 'NONE'. Try CLIENT HELP.\r\n"},
+		{"CONFIG GET", "-ERR wrong number of arguments for 'config|get' command\r\n"},
 	};
 	setup(2);
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
@@ -136,12 +136,9 @@ START_TEST(a_transaction_needs_the_barrier_if_one_of_its_commands_does)
 		const char *first, *second;
 		enum call_route route;
 	} rows[] = {
-		{"SET foo 1", "SET bar 1", ROUTE_HERE   },
-                {"PING",      "DBSIZE",    ROUTE_BARRIER},
-		{"KEYS x",    "PING",      ROUTE_BARRIER},
-                {"PING",      "SCAN 0",    ROUTE_BARRIER},
-		{"INFO",      "PING",      ROUTE_BARRIER},
-                {"SET foo 1", "FLUSHALL",  ROUTE_BARRIER},
+		{"SET foo 1", "SET bar 1", ROUTE_HERE}, {"PING", "DBSIZE", ROUTE_BARRIER},
+		{"KEYS x", "PING", ROUTE_BARRIER},      {"PING", "SCAN 0", ROUTE_BARRIER},
+		{"INFO", "PING", ROUTE_BARRIER},        {"SET foo 1", "FLUSHALL", ROUTE_BARRIER},
 	};
 	setup(2);
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
@@ -161,29 +158,29 @@ static const struct watch_row {
 	const char *before, *meanwhile;
 	bool changes;
 } watch_rows[] = {
-	{"SET bar 1",      "SET bar 1",				      true },
-	{"SET bar 1",      "GET bar",					false},
-	{"SET bar 1",      "SET foo 1",				      false},
-	{"SET bar 1",      "DEL bar",					true },
-	{"DEL bar",        "DEL bar",					false},
-	{"DEL bar",        "APPEND bar x",                                   true },
-	{"SET bar 1",      "EXPIRE bar 100",                                 true },
-	{"SET bar 1",      "PERSIST bar",                                    false},
-	{"SET bar 1",      "FLUSHALL",				       true },
-	{"DEL bar",        "FLUSHALL",				       false},
-	{"RPUSH bar a",    "RPUSH bar b",                                    true },
-	{"RPUSH bar a",    "LREM bar 1 none",                                false},
-	{"SADD bar a",     "SADD bar a",				     false},
-	{"SADD bar a",     "SADD bar b",				     true },
-	{"HSET bar a 1",   "HSET bar a 2",                                   true },
-	{"SET foo 1",      "RENAME foo bar",                                 true },
-	{"SET x{bar} 1",   "SET x{bar} 2",                                   false},
-	{"SETBIT bar 9 0", "SETBIT bar 9 0",                                 false},
-	{"SETBIT bar 9 0", "SETBIT bar 9 1",                                 true },
-	{"SETBIT bar 9 0", "SETBIT bar 17 0",                                true },
-	{"SET bar a",      "BITFIELD bar GET u8 0 SET u4 0 6 INCRBY u4 4 0", false},
-	{"SET bar a",      "BITFIELD bar SET u4 0 6 INCRBY u4 4 1",          true },
-	{"SET bar a",      "BITFIELD bar SET u4 8 0",                        true },
+	{"SET bar 1", "SET bar 1", true},
+	{"SET bar 1", "GET bar", false},
+	{"SET bar 1", "SET foo 1", false},
+	{"SET bar 1", "DEL bar", true},
+	{"DEL bar", "DEL bar", false},
+	{"DEL bar", "APPEND bar x", true},
+	{"SET bar 1", "EXPIRE bar 100", true},
+	{"SET bar 1", "PERSIST bar", false},
+	{"SET bar 1", "FLUSHALL", true},
+	{"DEL bar", "FLUSHALL", false},
+	{"RPUSH bar a", "RPUSH bar b", true},
+	{"RPUSH bar a", "LREM bar 1 none", false},
+	{"SADD bar a", "SADD bar a", false},
+	{"SADD bar a", "SADD bar b", true},
+	{"HSET bar a 1", "HSET bar a 2", true},
+	{"SET foo 1", "RENAME foo bar", true},
+	{"SET x{bar} 1", "SET x{bar} 2", false},
+	{"SETBIT bar 9 0", "SETBIT bar 9 0", false},
+	{"SETBIT bar 9 0", "SETBIT bar 9 1", true},
+	{"SETBIT bar 9 0", "SETBIT bar 17 0", true},
+	{"SET bar a", "BITFIELD bar GET u8 0 SET u4 0 6 INCRBY u4 4 0", false},
+	{"SET bar a", "BITFIELD bar SET u4 0 6 INCRBY u4 4 1", true},
+	{"SET bar a", "BITFIELD bar SET u4 8 0", true},
 };
 
 static void

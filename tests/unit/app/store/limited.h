@@ -64,11 +64,9 @@ limited_active(const struct allocator *a, bool refresh)
 static inline void
 limited_init(struct limited *l)
 {
-	*l = (struct limited){
-		.table = {.alloc = limited_alloc,
-			  .resize = limited_resize,
-			  .release = limited_release,
-			  .usable = limited_usable,
-			  .active = limited_active}
-        };
+	*l = (struct limited){.table = {.alloc = limited_alloc,
+					.resize = limited_resize,
+					.release = limited_release,
+					.usable = limited_usable,
+					.active = limited_active}};
 }

@@ -105,9 +105,7 @@ START_TEST(detached_nodes_of_a_stream_are_copied_moved_and_edited)
 	a->usable = usable_in_classes;
 	a->move = move_always;
 	for (size_t len = 55; len < sizeof(value); len++) {
-		struct span words[] = {
-			SPAN("field"), {value, len}
-                };
+		struct span words[] = {SPAN("field"), {value, len}};
 		struct collection *c = collection_create(a, VALUE_STREAM);
 		for (uint64_t n = 1; n <= ENTRIES; n++)
 			ck_assert(stream_add(a, &rules, stream_of(c), (struct stream_id){n, 0},

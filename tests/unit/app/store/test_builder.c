@@ -253,15 +253,13 @@ START_TEST(large_collections_are_built_in_several_batches)
 	rules = (struct collection_rules){128, 64, 128, 64, 512};
 	for (unsigned i = 0; i < 2 * SCORES_KINDS + 3; i++) {
 		struct plan p = {
-			.type = i < 3 ? (enum value_type[]){VALUE_LIST, VALUE_SET, VALUE_HASH}
-                               [i]
+			.type = i < 3 ? (enum value_type[]){VALUE_LIST, VALUE_SET, VALUE_HASH}[i]
 				      : VALUE_ZSET,
 			.mode = i % 2 == 0 ? BUILD_IN_STEPS : BUILD_UNIQUE,
 			.names = i % 3 == 0 ? NAMES_LONG : NAMES_SHORT,
 			.scores = (enum scores)(i % SCORES_KINDS),
 			.count = 25000,
-			.seed = i
-                };
+			.seed = i};
 		check_plan(&p);
 	}
 }

@@ -244,14 +244,8 @@ START_TEST(scores_come_in_their_order_and_names_within)
 		double score;
 		const char *name;
 	} rows[] = {
-		{-INFINITY, "z"},
-                {-1.5,      "b"},
-                {-1.25,     "a"},
-                {0,         "a"},
-		{0.5,       "c"},
-                {2,         "b"},
-                {2,         "c"},
-                {INFINITY,  "0"},
+		{-INFINITY, "z"}, {-1.5, "b"}, {-1.25, "a"}, {0, "a"},
+		{0.5, "c"},       {2, "b"},    {2, "c"},     {INFINITY, "0"},
 	};
 	unsigned count = sizeof(rows) / sizeof(rows[0]);
 	limited_init(&f.memory);
@@ -288,15 +282,8 @@ START_TEST(integers_take_the_bytes_that_the_longest_needs)
 		int64_t number;
 		unsigned size;
 	} rows[] = {
-		{0,           1},
-                {-128,        1},
-                {127,         1},
-                {128,         2},
-                {-32769,      3},
-		{INT32_MAX,   4},
-                {-2147483649, 5},
-                {INT64_MIN,   8},
-                {INT64_MAX,   8},
+		{0, 1},         {-128, 1},        {127, 1},       {128, 2},       {-32769, 3},
+		{INT32_MAX, 4}, {-2147483649, 5}, {INT64_MIN, 8}, {INT64_MAX, 8},
 	};
 	unsigned count = sizeof(rows) / sizeof(rows[0]);
 	struct tree_cursor at;

@@ -136,15 +136,9 @@ START_TEST(the_counter_is_a_logarithm)
 {
 	static const struct {
 		uint32_t factor, hits, least, most;
-	} rows[] = {
-		{0,   100,    100, 106},
-                {0,   1000,   255, 255},
-                {10,  100,    6,   16 },
-		{10,  1000,   14,  24 },
-                {10,  100000, 120, 170},
-                {100, 1000,   6,   14 },
-		{100, 100000, 39,  65 }
-        };
+	} rows[] = {{0, 100, 100, 106},   {0, 1000, 255, 255},    {10, 100, 6, 16},
+		    {10, 1000, 14, 24},   {10, 100000, 120, 170}, {100, 1000, 6, 14},
+		    {100, 100000, 39, 65}};
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
 		struct prng prng;
 		prng_seed(&prng, 3);
@@ -164,14 +158,7 @@ START_TEST(the_counter_decays_by_one_in_lfu_decay_time_minutes)
 {
 	static const struct {
 		uint32_t decay_min, minutes, count;
-	} rows[] = {
-		{0, 1000, 100},
-                {1, 0,    100},
-                {1, 7,    93 },
-                {2, 7,    97 },
-                {1, 99,   1  },
-                {1, 5000, 0  }
-        };
+	} rows[] = {{0, 1000, 100}, {1, 0, 100}, {1, 7, 93}, {2, 7, 97}, {1, 99, 1}, {1, 5000, 0}};
 	struct access rule = {.frequency = true, .now_ms = UINT64_C(1700000000000)};
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
 		struct access later = rule;

@@ -257,14 +257,12 @@ END_TEST
 
 START_TEST(times_are_kept_to_the_millisecond_however_late)
 {
-	static const uint64_t rows[][2] = {
-		{0,		       1		      },
-		{1,		       1		      },
-		{1766395200123,           1766395200123          },
-		{(UINT64_C(1) << 53) + 1, (UINT64_C(1) << 53) + 1},
-		{FIELD_TIME_MAX,          FIELD_TIME_MAX         },
-		{(UINT64_C(1) << 63) + 5, FIELD_TIME_MAX         }
-        };
+	static const uint64_t rows[][2] = {{0, 1},
+					   {1, 1},
+					   {1766395200123, 1766395200123},
+					   {(UINT64_C(1) << 53) + 1, (UINT64_C(1) << 53) + 1},
+					   {FIELD_TIME_MAX, FIELD_TIME_MAX},
+					   {(UINT64_C(1) << 63) + 5, FIELD_TIME_MAX}};
 	begin();
 	field_put(&f.memory.table, &rules, &f.c, SPAN("a"), SPAN("b"), FIELD_FOREVER);
 	for (unsigned i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {

@@ -110,12 +110,8 @@ START_TEST(an_endpoint_has_the_port_of_the_slots_lcore)
 		uint16_t slot;
 		const char *text;
 	} rows[] = {
-		{0,     "a.b:7001"},
-                {63,    "a.b:7001"},
-                {64,    "a.b:7002"},
-		{191,   "a.b:7003"},
-                {192,   "a.b:7001"},
-                {16383, "a.b:7001"}, /* 255 % 3 is 0 */
+		{0, "a.b:7001"},   {63, "a.b:7001"},  {64, "a.b:7002"},
+		{191, "a.b:7003"}, {192, "a.b:7001"}, {16383, "a.b:7001"}, /* 255 % 3 is 0 */
 	};
 	struct slot_table *t = fresh();
 	char found[SLOT_ENDPOINT_MAX];

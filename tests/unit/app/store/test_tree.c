@@ -386,9 +386,7 @@ START_TEST(a_list_that_grows_at_an_end_fills_its_leaves)
 		struct tree_cursor c;
 		limited_init(&f.memory);
 		for (uint32_t i = 0; i < 20000; i++) {
-			struct item item = {
-				.name = {(const uint8_t *)"ten bytes.", 10}
-                        };
+			struct item item = {.name = {(const uint8_t *)"ten bytes.", 10}};
 			tree_seek(&t, front ? 0 : t.count, &c);
 			ck_assert(tree_insert(&f.memory.table, &t, &c, &item));
 		}
@@ -412,10 +410,8 @@ START_TEST(numbers_are_in_order_though_their_texts_are_not)
 	prng_seed(&f.prng, 4);
 	for (uint32_t i = 0; i < 3000; i++) {
 		int64_t number = (int64_t)prng_next(&f.prng) >> prng_below(&f.prng, 64);
-		struct item item = {
-			.key = number_key(number),
-			.name = {(const uint8_t *)text, number_format(number, text)}
-                };
+		struct item item = {.key = number_key(number),
+				    .name = {(const uint8_t *)text, number_format(number, text)}};
 		if (!tree_find(&t, number_key(number), item.name, &c))
 			ck_assert(tree_insert(&f.memory.table, &t, &c, &item));
 		ck_assert(tree_find(&t, number_key(number), item.name, &c));
@@ -443,10 +439,7 @@ START_TEST(a_blob_that_an_item_brings_is_shared)
 	limited_init(&f.memory);
 	struct blob *blob = blob_create(&f.memory.table, 5);
 	memcpy(blob->bytes, "hello", 5);
-	struct item item = {
-		.key = 1, .name = {blob->bytes, 5},
-                     .name_blob = blob
-        };
+	struct item item = {.key = 1, .name = {blob->bytes, 5}, .name_blob = blob};
 	ck_assert(!tree_find(&t, 1, item.name, &c));
 	ck_assert(tree_insert(&f.memory.table, &t, &c, &item));
 	ck_assert_uint_eq(blob->references, 2);

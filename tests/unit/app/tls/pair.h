@@ -82,16 +82,14 @@ static void
 host_open(struct host *host, struct tls_context *context, uint8_t number)
 {
 	struct networks networks = {0};
-	struct stack_config config = {
-		.mtu = 1500,
-		.pool = pool,
-		.control = pool,
-		.allocator = &host->allocator,
-		.conn_max = CONNS_MAX,
-		.time_wait_max = CONNS_MAX,
-		.secret = {1, number},
-		.socket_id = SOCKET_ID_ANY
-        };
+	struct stack_config config = {.mtu = 1500,
+				      .pool = pool,
+				      .control = pool,
+				      .allocator = &host->allocator,
+				      .conn_max = CONNS_MAX,
+				      .time_wait_max = CONNS_MAX,
+				      .secret = {1, number},
+				      .socket_id = SOCKET_ID_ANY};
 	host->address = address_from_ipv4(0x0a4d0000u + number);
 	networks.of[ADDRESS_IPV4] = (struct network){.own = host->address, .prefix = 24};
 	stack_config_addresses(&config, (uint8_t[]){2, 0, 0, 0, 0, number}, &networks);

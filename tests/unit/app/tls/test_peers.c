@@ -241,9 +241,9 @@ START_TEST(a_bad_record_gets_its_alert_and_delivers_nothing)
 		uint8_t at, flips;
 		int alert;
 	} damages[] = {
-		{7, 0x01, SSL_AD_BAD_RECORD_MAC    },
+		{7, 0x01, SSL_AD_BAD_RECORD_MAC},
 		{0, 0x01, SSL_AD_UNEXPECTED_MESSAGE},
-		{3, 0x80, SSL_AD_RECORD_OVERFLOW   },
+		{3, 0x80, SSL_AD_RECORD_OVERFLOW},
 	};
 	for (unsigned variant = 0; variant < VARIANTS; variant++) {
 		uint8_t records[2 * (10 + RECORD_OVERHEAD)];

@@ -170,12 +170,7 @@ check_alert(struct record_layer *layer, enum record_status status, uint8_t alert
 {
 	uint8_t record[RECORD_ALERT_SIZE];
 	ck_assert_int_eq(record_seal_alert(layer, status, record), alert != 0);
-	struct bytes expected = encrypted(
-		&(struct bytes){
-			{2, alert, 21},
-                        3
-        },
-		0);
+	struct bytes expected = encrypted(&(struct bytes){{2, alert, 21}, 3}, 0);
 	if (alert != 0)
 		ck_assert_mem_eq(record, expected.at, sizeof(record));
 }
@@ -189,7 +184,7 @@ static const struct {
 	enum record_status status;
 	uint8_t alert;
 } cases[] = {
-  /* clang-format off */
+	/* clang-format off */
 	{{"17", "17 00 00", "00 17 00"}, false, RECORD_DATA},
 	{{""}, false, RECORD_BAD_TYPE, 10},
 	{{"00 00 00"}, false, RECORD_BAD_TYPE, 10},
@@ -219,7 +214,7 @@ static const struct {
 	/* After a KeyUpdate the old key is refused. */
 	{{"18 00 16", "00 01 01 16 00", "61 17"}, false, RECORD_BAD_MAC, 20},
 	{{TICKET "18 00 00 01 00 16", "61 17"}, true, RECORD_BAD_MAC, 20},
-  /* clang-format on */
+	/* clang-format on */
 };
 
 START_TEST(each_kind_of_content_gets_its_status_and_alert)
@@ -253,12 +248,12 @@ START_TEST(headers_and_lengths_are_checked)
 		enum record_status status;
 		uint8_t alert;
 	} headers[] = {
-		{"14 03 03 00 01 01",    RECORD_BAD_TYPE, 10},
+		{"14 03 03 00 01 01", RECORD_BAD_TYPE, 10},
 		{"15 03 03 00 02 01 00", RECORD_BAD_TYPE, 10}, /* a forged close_notify */
-		{"17 03 03 00 00",       RECORD_BAD_MAC,  20},
-		{"17 03 03 00 01 17",    RECORD_BAD_MAC,  20},
-		{"17 03 03 41 01",       RECORD_OVERFLOW, 22},
-		{"17 03 03 ff ff",       RECORD_OVERFLOW, 22},
+		{"17 03 03 00 00", RECORD_BAD_MAC, 20},
+		{"17 03 03 00 01 17", RECORD_BAD_MAC, 20},
+		{"17 03 03 41 01", RECORD_OVERFLOW, 22},
+		{"17 03 03 ff ff", RECORD_OVERFLOW, 22},
 	};
 	for (size_t i = 0; i < COUNT(headers); i++) {
 		struct record_layer layer =
@@ -326,9 +321,7 @@ static const struct record_cipher spy_cipher = {spy_seal, spy_seal, spy_update};
 
 START_TEST(no_nonce_is_used_twice_and_a_key_is_replaced_at_its_limit)
 {
-	struct spy spy = {
-		.key = {&spy_cipher, .iv = {1}}
-        };
+	struct spy spy = {.key = {&spy_cipher, .iv = {1}}};
 	struct record_layer layer = {.write = &spy.key, .records_max = RECORD_KEY_RECORDS_MAX};
 	uint8_t record[RECORD_UPDATE_SIZE];
 	while (!record_update_is_due(&layer) && record_seal(&layer, record, 1))
@@ -354,10 +347,7 @@ accept_all(struct record_key *key, const uint8_t *nonce, uint8_t *record, size_t
 START_TEST(nothing_is_sealed_after_the_cipher_has_failed)
 {
 	static const struct record_cipher only_update_fails = {accept_all, accept_all, spy_update};
-	struct spy spy = {
-		.key = {&spy_cipher, .iv = {1}},
-                  .fails = true
-        };
+	struct spy spy = {.key = {&spy_cipher, .iv = {1}}, .fails = true};
 	const struct record_layer fresh = {&spy.key, &spy.key, RECORD_KEY_RECORDS_MAX};
 	struct record_layer layer = fresh;
 	uint8_t record[RECORD_UPDATE_SIZE];

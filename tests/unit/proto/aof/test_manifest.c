@@ -43,19 +43,19 @@ START_TEST(a_bad_manifest_is_refused_with_its_line)
 		enum manifest_status status;
 		size_t line;
 	} rows[] = {
-		{"",					   MANIFEST_BAD_EMPTY,       1},
-		{BASE "file b seq 1 type i",                   MANIFEST_BAD_LONG_LINE,   2},
-		{BASE "\n",				    MANIFEST_BAD_FORMAT,      2},
-		{"filx a seq 1 type b\n",                      MANIFEST_BAD_FORMAT,      1},
-		{"file a type i\n",                            MANIFEST_BAD_FORMAT,      1},
-		{"file a seq 0 type i\n",                      MANIFEST_BAD_FORMAT,      1},
-		{"file a seq 1 type i odd\n",                  MANIFEST_BAD_FORMAT,      1},
-		{"file \"a seq 1 type i\n",                    MANIFEST_BAD_FORMAT,      1},
-		{"*6\r\n",				     MANIFEST_BAD_FORMAT,      1},
-		{"file ../a seq 1 type i\n",                   MANIFEST_BAD_PATH,        1},
-		{"file a seq 1 type x\n",                      MANIFEST_BAD_TYPE,        1},
-		{BASE BASE,				    MANIFEST_BAD_SECOND_BASE, 2},
-		{"file a seq 2 type i\nfile b seq 2 type i\n", MANIFEST_BAD_ORDER,       2},
+		{"", MANIFEST_BAD_EMPTY, 1},
+		{BASE "file b seq 1 type i", MANIFEST_BAD_LONG_LINE, 2},
+		{BASE "\n", MANIFEST_BAD_FORMAT, 2},
+		{"filx a seq 1 type b\n", MANIFEST_BAD_FORMAT, 1},
+		{"file a type i\n", MANIFEST_BAD_FORMAT, 1},
+		{"file a seq 0 type i\n", MANIFEST_BAD_FORMAT, 1},
+		{"file a seq 1 type i odd\n", MANIFEST_BAD_FORMAT, 1},
+		{"file \"a seq 1 type i\n", MANIFEST_BAD_FORMAT, 1},
+		{"*6\r\n", MANIFEST_BAD_FORMAT, 1},
+		{"file ../a seq 1 type i\n", MANIFEST_BAD_PATH, 1},
+		{"file a seq 1 type x\n", MANIFEST_BAD_TYPE, 1},
+		{BASE BASE, MANIFEST_BAD_SECOND_BASE, 2},
+		{"file a seq 2 type i\nfile b seq 2 type i\n", MANIFEST_BAD_ORDER, 2},
 	};
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
 		size_t count, line;
@@ -81,7 +81,7 @@ END_TEST
 START_TEST(names_are_quoted_as_by_redis)
 {
 	static const char *const rows[][2] = {
-		{"a.2.incr.aof",  "file a.2.incr.aof seq 2 type i\n"         },
+		{"a.2.incr.aof", "file a.2.incr.aof seq 2 type i\n"},
 		{" file\n\"\xe9", "file \" file\\n\\\"\\xe9\" seq 2 type i\n"},
 	};
 	struct manifest_entry entry = {.seq = 2, .type = MANIFEST_INCR};

@@ -64,19 +64,19 @@ START_TEST(only_a_tag_with_something_in_it_counts)
 		const char *key;
 		const char *hashed; /* what the slot is computed from */
 	} cases[] = {
-		{"foo",                  "foo"       },
-		{"{user1000}.following", "user1000"  },
-		{"{user1000}.followers", "user1000"  },
-		{"foo{}{bar}",           "foo{}{bar}"}, /* empty tag: the whole key */
-		{"foo{{bar}}zap",        "{bar"      }, /* up to the first closing bracket */
-		{"foo{bar}{zap}",        "bar"       }, /* the first tag */
-		{"foo{bar",              "foo{bar"   }, /* never closed */
-		{"foo}bar{",             "foo}bar{"  },
-		{"}{a}",                 "a"         },
-		{"{",                    "{"         },
-		{"{}",                   "{}"        },
-		{"{x}",                  "x"         },
-		{"",		     ""          },
+		{"foo", "foo"},
+		{"{user1000}.following", "user1000"},
+		{"{user1000}.followers", "user1000"},
+		{"foo{}{bar}", "foo{}{bar}"}, /* empty tag: the whole key */
+		{"foo{{bar}}zap", "{bar"},    /* up to the first closing bracket */
+		{"foo{bar}{zap}", "bar"},     /* the first tag */
+		{"foo{bar", "foo{bar"},       /* never closed */
+		{"foo}bar{", "foo}bar{"},
+		{"}{a}", "a"},
+		{"{", "{"},
+		{"{}", "{}"},
+		{"{x}", "x"},
+		{"", ""},
 	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		const char *key = cases[i].key, *hashed = cases[i].hashed;
@@ -94,14 +94,8 @@ START_TEST(slots_are_those_of_a_stock_node)
 		const char *key;
 		uint16_t slot;
 	} cases[] = {
-		{"foo",       12182},
-                {"bar",       5061 },
-                {"hello",     866  },
-                {"somekey",   11058},
-		{"",          0    },
-                {"{}x",       10595},
-                {"key:{42}",  8000 },
-                {"123456789", 12739},
+		{"foo", 12182}, {"bar", 5061},  {"hello", 866},     {"somekey", 11058},
+		{"", 0},        {"{}x", 10595}, {"key:{42}", 8000}, {"123456789", 12739},
 	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
 		ck_assert_msg(key_slot((const uint8_t *)cases[i].key, strlen(cases[i].key)) ==

@@ -9,9 +9,7 @@
  * follow by hand from its definition. */
 START_TEST(first_values_follow_the_definition)
 {
-	struct prng prng = {
-		.s = {1, 2, 3, 4}
-        };
+	struct prng prng = {.s = {1, 2, 3, 4}};
 	ck_assert_uint_eq(prng_next(&prng), 11520);
 	ck_assert_uint_eq(prng_next(&prng), 0);
 	ck_assert_uint_eq(prng_next(&prng), 1509978240);

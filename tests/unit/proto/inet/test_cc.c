@@ -40,12 +40,7 @@ START_TEST(slow_start_grows_by_what_is_acknowledged_two_segments_at_most)
 	static const struct {
 		uint32_t acked, growth;
 	} cases[] = {
-		{1,    1   },
-                {500,  500 },
-                {1000, 1000},
-                {2000, 2000},
-                {2001, 2000},
-                {9000, 2000},
+		{1, 1}, {500, 500}, {1000, 1000}, {2000, 2000}, {2001, 2000}, {9000, 2000},
 	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		struct cc cc = fresh(0);

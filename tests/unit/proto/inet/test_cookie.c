@@ -6,15 +6,10 @@
 
 #define NOW (1001 * COOKIE_TICK_US + 5) /* a tick whose low bits are not 0 */
 
-static const struct cookie_secret secret = {
-	{11, 22},
-        0xfffffff0u
-};
-static const struct flow flow = {
-	.remote.bytes = {[10] = 0xff, 0xff, 10, 77, 0, 1},
-	.remote_port = 40000,
-	.local_port = 6379
-};
+static const struct cookie_secret secret = {{11, 22}, 0xfffffff0u};
+static const struct flow flow = {.remote.bytes = {[10] = 0xff, 0xff, 10, 77, 0, 1},
+				 .remote_port = 40000,
+				 .local_port = 6379};
 
 static struct tcp_segment
 syn_with(uint16_t mss, uint8_t wscale, bool sack, bool timed)
@@ -53,16 +48,8 @@ START_TEST(what_a_syn_said_comes_back)
 {
 	static const struct {
 		uint16_t mss, kept;
-	} sizes[] = {
-		{0,     536 },
-                {1,     88  },
-                {100,   88  },
-                {536,   536 },
-		{1300,  1200},
-                {1460,  1460},
-                {9000,  8960},
-                {65535, 8960}
-        };
+	} sizes[] = {{0, 536},     {1, 88},      {100, 88},    {536, 536},
+		     {1300, 1200}, {1460, 1460}, {9000, 8960}, {65535, 8960}};
 	struct tcp_config config = config_default();
 	for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++)
 		for (unsigned wscale = 0; wscale <= 15; wscale++)

@@ -45,25 +45,17 @@ START_TEST(each_type_and_code_has_one_answer)
 		uint8_t type, code;
 		enum icmp_kind expected;
 	} cases[] = {
-		{8,   0,  ICMP_ECHO_REQUEST   },
-                {8,   1,  ICMP_DROP_TYPE      },
-		{0,   0,  ICMP_DROP_TYPE      }, /* a reply: we never asked */
-		{3,   0,  ICMP_TCP_SOFT       },
-                {3,   1,  ICMP_TCP_SOFT       },
-		{3,   2,  ICMP_TCP_UNREACHABLE},
-                {3,   3,  ICMP_TCP_UNREACHABLE},
-		{3,   4,  ICMP_TCP_TOO_BIG    },
-                {3,   5,  ICMP_TCP_SOFT       },
-		{3,   13, ICMP_TCP_SOFT       },
-                {3,   15, ICMP_TCP_SOFT       },
-		{3,   16, ICMP_DROP_TYPE      },
-                {4,   0,  ICMP_DROP_TYPE      }, /* source quench, MUST-55 */
-		{5,   1,  ICMP_DROP_TYPE      }, /* redirect */
-		{11,  0,  ICMP_TCP_SOFT       },
-                {11,  1,  ICMP_TCP_SOFT       },
-		{12,  0,  ICMP_TCP_SOFT       },
-                {13,  0,  ICMP_DROP_TYPE      },
-		{255, 0,  ICMP_DROP_TYPE      },
+		{8, 0, ICMP_ECHO_REQUEST},    {8, 1, ICMP_DROP_TYPE},
+		{0, 0, ICMP_DROP_TYPE}, /* a reply: we never asked */
+		{3, 0, ICMP_TCP_SOFT},        {3, 1, ICMP_TCP_SOFT},
+		{3, 2, ICMP_TCP_UNREACHABLE}, {3, 3, ICMP_TCP_UNREACHABLE},
+		{3, 4, ICMP_TCP_TOO_BIG},     {3, 5, ICMP_TCP_SOFT},
+		{3, 13, ICMP_TCP_SOFT},       {3, 15, ICMP_TCP_SOFT},
+		{3, 16, ICMP_DROP_TYPE},      {4, 0, ICMP_DROP_TYPE}, /* source quench, MUST-55 */
+		{5, 1, ICMP_DROP_TYPE},                               /* redirect */
+		{11, 0, ICMP_TCP_SOFT},       {11, 1, ICMP_TCP_SOFT},
+		{12, 0, ICMP_TCP_SOFT},       {13, 0, ICMP_DROP_TYPE},
+		{255, 0, ICMP_DROP_TYPE},
 	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		uint8_t message[sizeof(too_big)];
@@ -87,14 +79,14 @@ START_TEST(an_error_about_something_else_is_dropped)
 		uint8_t at, value;
 		enum icmp_kind expected;
 	} cases[] = {
-		{"embedded version 6",              8,  0x65, ICMP_DROP_EMBEDDED},
-		{"embedded ihl 4",                  8,  0x44, ICMP_DROP_EMBEDDED},
-		{"embedded ihl beyond the message", 8,  0x46, ICMP_DROP_SHORT   },
-		{"about UDP",                       17, 17,   ICMP_DROP_EMBEDDED},
-		{"about ICMP",                      17, 1,    ICMP_DROP_EMBEDDED},
-		{"about a later fragment",          15, 1,    ICMP_DROP_EMBEDDED},
-		{"about a packet of somebody else", 23, 3,    ICMP_DROP_EMBEDDED},
-		{"about a first fragment",          14, 0x20, ICMP_TCP_TOO_BIG  },
+		{"embedded version 6", 8, 0x65, ICMP_DROP_EMBEDDED},
+		{"embedded ihl 4", 8, 0x44, ICMP_DROP_EMBEDDED},
+		{"embedded ihl beyond the message", 8, 0x46, ICMP_DROP_SHORT},
+		{"about UDP", 17, 17, ICMP_DROP_EMBEDDED},
+		{"about ICMP", 17, 1, ICMP_DROP_EMBEDDED},
+		{"about a later fragment", 15, 1, ICMP_DROP_EMBEDDED},
+		{"about a packet of somebody else", 23, 3, ICMP_DROP_EMBEDDED},
+		{"about a first fragment", 14, 0x20, ICMP_TCP_TOO_BIG},
 	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		uint8_t message[sizeof(too_big)];

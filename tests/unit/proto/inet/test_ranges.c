@@ -39,6 +39,7 @@ check_add(struct ranges *r, tcp_seq origin, struct step step)
 START_TEST(one_segment_gives_its_first_missing_piece)
 {
 	static const struct step cases[] = {
+		/* clang-format off */
 		{1,  5,  ADDED,   1,  5,  3}, /* apart, in front */
 		{1,  10, ADDED,   1,  10, 2}, /* touches from the front */
 		{5,  15, ADDED,   5,  10, 2}, /* overlaps from the front */
@@ -57,6 +58,7 @@ START_TEST(one_segment_gives_its_first_missing_piece)
 		{35, 45, ADDED,   40, 45, 2}, /* overlaps the second from the back */
 		{40, 41, ADDED,   40, 41, 2}, /* touches it */
 		{50, 60, ADDED,   50, 60, 3}, /* apart, behind */
+		/* clang-format on */
 	};
 	for (size_t o = 0; o < sizeof(origins) / sizeof(origins[0]); o++)
 		for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {

@@ -14,18 +14,20 @@ START_TEST(every_drop_has_a_segment_that_earns_it)
 		enum tcp_state state;
 		uint32_t flags, seq, len, ack;
 	} cases[] = {
-		{TCP_KEPT,             TCP_ESTABLISHED,  TCP_ACK, 1,      10, 1         },
-		{TCP_DROP_CLOSED,      TCP_CLOSED,       TCP_ACK, 1,      10, 1         },
-		{TCP_DROP_SEQ,         TCP_ESTABLISHED,  TCP_ACK, 0,      0,  1         },
-		{TCP_DROP_SEQ,         TCP_ESTABLISHED,  TCP_ACK, 600000, 10, 1         },
+		/* clang-format off */
+		{TCP_KEPT,             TCP_ESTABLISHED,  TCP_ACK, 1,      10, 1},
+		{TCP_DROP_CLOSED,      TCP_CLOSED,       TCP_ACK, 1,      10, 1},
+		{TCP_DROP_SEQ,         TCP_ESTABLISHED,  TCP_ACK, 0,      0,  1},
+		{TCP_DROP_SEQ,         TCP_ESTABLISHED,  TCP_ACK, 600000, 10, 1},
 		{TCP_DROP_ACK_OLD,     TCP_ESTABLISHED,  TCP_ACK, 1,      10, 0u - 60000},
-		{TCP_DROP_ACK_FUTURE,  TCP_ESTABLISHED,  TCP_ACK, 1,      10, 2         },
-		{TCP_DROP_NO_ACK,      TCP_ESTABLISHED,  TCP_PSH, 1,      10, 1         },
-		{TCP_DROP_RST_SEQ,     TCP_ESTABLISHED,  TCP_RST, 2,      0,  1         },
-		{TCP_DROP_SYN_IN_SYNC, TCP_ESTABLISHED,  TCP_SYN, 1,      0,  1         },
-		{TCP_DROP_HANDSHAKE,   TCP_SYN_SENT,     TCP_ACK, 1,      0,  1         },
-		{TCP_DROP_DUPLICATE,   TCP_SYN_RECEIVED, TCP_SYN, 0,      0,  0         },
-		{TCP_DROP_AFTER_FIN,   TCP_CLOSE_WAIT,   TCP_ACK, 2,      10, 1         },
+		{TCP_DROP_ACK_FUTURE,  TCP_ESTABLISHED,  TCP_ACK, 1,      10, 2},
+		{TCP_DROP_NO_ACK,      TCP_ESTABLISHED,  TCP_PSH, 1,      10, 1},
+		{TCP_DROP_RST_SEQ,     TCP_ESTABLISHED,  TCP_RST, 2,      0,  1},
+		{TCP_DROP_SYN_IN_SYNC, TCP_ESTABLISHED,  TCP_SYN, 1,      0,  1},
+		{TCP_DROP_HANDSHAKE,   TCP_SYN_SENT,     TCP_ACK, 1,      0,  1},
+		{TCP_DROP_DUPLICATE,   TCP_SYN_RECEIVED, TCP_SYN, 0,      0,  0},
+		{TCP_DROP_AFTER_FIN,   TCP_CLOSE_WAIT,   TCP_ACK, 2,      10, 1},
+		/* clang-format on */
 	};
 	bool named[TCP_DROP_COUNT] = {false};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {

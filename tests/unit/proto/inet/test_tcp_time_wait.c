@@ -18,6 +18,7 @@ START_TEST(each_segment_has_its_answer)
 		enum tcp_time_wait_answer answer;
 		int restarts; /* the 2 MSL */
 	} cases[] = {
+		/* clang-format off */
 		{TCP_FIN | TCP_ACK, 0,         0,  ACK,    1},
 		{TCP_FIN | TCP_ACK, -10,       10, ACK,    1},
 		{TCP_FIN | TCP_ACK, -11,       10, ACK,    0}, /* another FIN */
@@ -37,6 +38,7 @@ START_TEST(each_segment_has_its_answer)
 		{TCP_SYN,           -100000,   0,  ACK,    0},
 		{TCP_SYN | TCP_ACK, 1,         0,  ACK,    0},
 		{TCP_SYN | TCP_FIN, 1,         0,  REOPEN, 0},
+		/* clang-format on */
 	};
 	static const tcp_seq fins[] = {1000, 0xffffffffu, 0xfffffffeu, 0x7fffffffu, 0};
 	struct tcp_config config;

@@ -13,11 +13,11 @@ START_TEST(the_verification_suite_gives_its_hashes)
 		uint16_t destination_port, source_port;
 		uint32_t hash;
 	} rows[] = {
-		{IP(161, 142, 100, 80),  IP(66,  9,  149, 187), 1766,  2794,  0x51ccc178},
-		{IP(65,  69,  140, 83),  IP(199, 92, 111, 2),   4739,  14230, 0xc626b0ea},
-		{IP(12,  22,  207, 184), IP(24,  19, 198, 95),  38024, 12898, 0x5c2b394a},
-		{IP(209, 142, 163, 6),   IP(38,  27, 205, 30),  2217,  48228, 0xafc7327f},
-		{IP(202, 188, 127, 2),   IP(153, 39, 163, 191), 1303,  44251, 0x10e828a2},
+		{IP(161, 142, 100, 80), IP(66, 9, 149, 187), 1766, 2794, 0x51ccc178},
+		{IP(65, 69, 140, 83), IP(199, 92, 111, 2), 4739, 14230, 0xc626b0ea},
+		{IP(12, 22, 207, 184), IP(24, 19, 198, 95), 38024, 12898, 0x5c2b394a},
+		{IP(209, 142, 163, 6), IP(38, 27, 205, 30), 2217, 48228, 0xafc7327f},
+		{IP(202, 188, 127, 2), IP(153, 39, 163, 191), 1303, 44251, 0x10e828a2},
 	};
 	for (unsigned i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
 		ck_assert_uint_eq(toeplitz_tcp4(rows[i].source, rows[i].destination,
@@ -33,10 +33,10 @@ START_TEST(the_verification_suite_gives_its_ipv6_hashes)
 		uint16_t destination_port, source_port;
 		uint32_t hash;
 	} rows[] = {
-		{"3ffe:2501:200:3::1",       "3ffe:2501:200:1fff::7",               1766,  2794,  0x40207d3d},
-		{"ff02::1",                  "3ffe:501:8::260:97ff:fe40:efab",      4739,  14230, 0xdde51bbf},
+		{"3ffe:2501:200:3::1", "3ffe:2501:200:1fff::7", 1766, 2794, 0x40207d3d},
+		{"ff02::1", "3ffe:501:8::260:97ff:fe40:efab", 4739, 14230, 0xdde51bbf},
 		{"fe80::200:f8ff:fe21:67cf", "3ffe:1900:4545:3:200:f8ff:fe21:67cf", 38024, 44251,
-		 0x02d1feef										 },
+		 0x02d1feef},
 	};
 	for (unsigned i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
 		struct address source, destination;

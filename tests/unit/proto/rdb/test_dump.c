@@ -113,7 +113,7 @@ START_TEST(our_payload_of_a_string_is_the_stock_one)
 	static const struct {
 		struct span value, payload;
 	} cases[] = {
-		{SPAN(""),       SPAN("\x00\x00\x0a\x00\x5d\x9b\x5c\x40\x0f\x7f\xa2\xda")},
+		{SPAN(""), SPAN("\x00\x00\x0a\x00\x5d\x9b\x5c\x40\x0f\x7f\xa2\xda")},
 		{SPAN("123456"),
 		 SPAN("\x00\xc2\x40\xe2\x01\x00\x0a\x00\x43\x26\x47\xf4\x43\x19\x72\x83")},
 	};
@@ -192,15 +192,9 @@ START_TEST(versions_that_are_not_known_are_refused)
 		uint16_t version;
 		enum rdb_dump_status expected;
 	} cases[] = {
-		{0,  DUMP_BAD_VERSION},
-                {1,  DUMP_OK         },
-                {10, DUMP_OK         },
-		{11, DUMP_OK         },
-                {12, DUMP_OK         },
-                {14, DUMP_OK         },
-		{15, DUMP_BAD_VERSION},
-                {79, DUMP_BAD_VERSION},
-                {80, DUMP_OK         },
+		{0, DUMP_BAD_VERSION},  {1, DUMP_OK},           {10, DUMP_OK},
+		{11, DUMP_OK},          {12, DUMP_OK},          {14, DUMP_OK},
+		{15, DUMP_BAD_VERSION}, {79, DUMP_BAD_VERSION}, {80, DUMP_OK},
 		{81, DUMP_BAD_VERSION},
 	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {

@@ -66,12 +66,9 @@ START_TEST(strings_of_stock_nodes_have_the_values_they_were_given)
 	static const struct {
 		const char *key, *value;
 	} cases[] = {
-		{"str:emb",   "short"        },
-                {"str:empty", ""             },
-		{"str:int",   "123456"       },
-                {"str:neg",   "-7"           },
-		{"str:big",   "1099511627776"},
-                {"ttl:far",   "x"            },
+		{"str:emb", "short"},         {"str:empty", ""},
+		{"str:int", "123456"},        {"str:neg", "-7"},
+		{"str:big", "1099511627776"}, {"ttl:far", "x"},
 	};
 	struct transcript t = {0};
 	struct span bytes = read_golden(golden[_i], "rdb");
@@ -221,20 +218,20 @@ START_TEST(strings_in_all_their_forms)
 		struct span value;
 		const char *expected;
 	} cases[] = {
-		{SPAN("\x00"),				  "0:"            },
-		{SPAN("\x01x"),				 "1:x"           },
- /* Longer than needed. */
-		{SPAN("\x40\x01x"),                             "1:x"           },
-		{SPAN("\x80\x00\x00\x00\x01x"),                 "1:x"           },
-		{SPAN("\x81\x00\x00\x00\x00\x00\x00\x00\x01x"), "1:x"           },
-		{SPAN("\xc0\x80"),                              "4:-128"        },
-		{SPAN("\xc0\x7f"),                              "3:127"         },
-		{SPAN("\xc1\x00\x80"),                          "6:-32768"      },
-		{SPAN("\xc1\xff\x7f"),                          "5:32767"       },
-		{SPAN("\xc2\x00\x00\x00\x80"),                  "11:-2147483648"},
-		{SPAN("\xc2\xff\xff\xff\x7f"),                  "10:2147483647" },
-		{SPAN("\xc3\x02\x01\x00x"),                     "1:x"           },
-		{SPAN("\xc3\x04\x08\x00x\xa0\x00"),             "8:xxxxxxxx"    },
+		{SPAN("\x00"), "0:"},
+		{SPAN("\x01x"), "1:x"},
+		/* Longer than needed. */
+		{SPAN("\x40\x01x"), "1:x"},
+		{SPAN("\x80\x00\x00\x00\x01x"), "1:x"},
+		{SPAN("\x81\x00\x00\x00\x00\x00\x00\x00\x01x"), "1:x"},
+		{SPAN("\xc0\x80"), "4:-128"},
+		{SPAN("\xc0\x7f"), "3:127"},
+		{SPAN("\xc1\x00\x80"), "6:-32768"},
+		{SPAN("\xc1\xff\x7f"), "5:32767"},
+		{SPAN("\xc2\x00\x00\x00\x80"), "11:-2147483648"},
+		{SPAN("\xc2\xff\xff\xff\x7f"), "10:2147483647"},
+		{SPAN("\xc3\x02\x01\x00x"), "1:x"},
+		{SPAN("\xc3\x04\x08\x00x\xa0\x00"), "8:xxxxxxxx"},
 	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		uint8_t items[64] = "\x00\x01k";
@@ -254,59 +251,59 @@ START_TEST(items_of_every_kind)
 		struct span items;
 		const char *expected;
 	} cases[] = {
-		{"REDIS0001", SPAN("\xff"),						       "file_end checked=0\n"              },
-		{"REDIS0004", SPAN("\xff"),						       "file_end checked=0\n"              },
-		{"REDIS0005", SPAN("\xff\0\0\0\0\0\0\0\0"),                                       "file_end checked=0\n"              },
-		{"REDIS0009", SPAN("\xfa\x01n\xc0\x40"),                                          "aux key=1:n bytes=2:64\n"          },
+		{"REDIS0001", SPAN("\xff"), "file_end checked=0\n"},
+		{"REDIS0004", SPAN("\xff"), "file_end checked=0\n"},
+		{"REDIS0005", SPAN("\xff\0\0\0\0\0\0\0\0"), "file_end checked=0\n"},
+		{"REDIS0009", SPAN("\xfa\x01n\xc0\x40"), "aux key=1:n bytes=2:64\n"},
 		{"REDIS0009", SPAN("\xfe\x0f\xfb\x02\x40\x01"),
-		 "select number=15\nresize number=2 second=1\n"								       },
-		{"REDIS0012", SPAN("\xf4\x01\x02\x03"),                                           "slot_info number=1 second=2\n"     },
-		{"REDIS0012", SPAN("\xf3"),						       "bad_opcode\n"                      },
-		{"VALKEY080", SPAN("\xf4"),						       "bad_opcode\n"                      },
+		 "select number=15\nresize number=2 second=1\n"},
+		{"REDIS0012", SPAN("\xf4\x01\x02\x03"), "slot_info number=1 second=2\n"},
+		{"REDIS0012", SPAN("\xf3"), "bad_opcode\n"},
+		{"VALKEY080", SPAN("\xf4"), "bad_opcode\n"},
 		{"REDIS0010", SPAN("\xf6"),
 		 /* Functions before they were released. */
-		 "bad_opcode\n"												       },
-		{"REDIS0010", SPAN("\xf5\x03lib"),                                                "function bytes=3:lib\n"            },
+		 "bad_opcode\n"},
+		{"REDIS0010", SPAN("\xf5\x03lib"), "function bytes=3:lib\n"},
 		{"VALKEY080", SPAN("\xf3\x01j\x02\x00\x05\x07\x07"),
 		 "slot_import\nstring bytes=1:j\ncount number=2\nnumber number=0\nnumber number=5\n"
-		 "number number=7\nnumber number=7\nvalue_end\n"								      },
+		 "number number=7\nnumber number=7\nvalue_end\n"},
 		{"REDIS0010",
 		 SPAN("\xf7\x21\x02\x01\x05\x01s\x01\x02\x03\0\0\x80\x3f\x04\0\0\0\0\0\0\xf0\x3f"
 		      "\x00"),
 		 "module_aux number=33\nnumber number=1\nstring bytes=1:s\nnumber number=2\n"
-		 "score score=4607182418800017408\nscore score=4607182418800017408\nvalue_end\n"                                      },
-		{"REDIS0010", SPAN("\xf7\x21\x06"),                                               "module_aux number=33\nbad_module\n"},
+		 "score score=4607182418800017408\nscore score=4607182418800017408\nvalue_end\n"},
+		{"REDIS0010", SPAN("\xf7\x21\x06"), "module_aux number=33\nbad_module\n"},
 		{"REDIS0010", SPAN("\xfc\x01\0\0\0\0\0\0\0\xf8\x09\x00\x01k\x01v\x00\x01k\x01v"),
 		 "key key=1:k type=0 expire=1 idle=9 freq=18446744073709551615\nstring "
-		 "bytes=1:v\nvalue_end\n" KEY_K "0" PLAIN "string bytes=1:v\nvalue_end\n"                                             },
+		 "bytes=1:v\nvalue_end\n" KEY_K "0" PLAIN "string bytes=1:v\nvalue_end\n"},
 		{"REDIS0002", SPAN("\xfd\x02\0\0\0\xf9\xff\x00\xc0\x07\x01v"),
 		 "key key=1:7 type=0 expire=2000 idle=18446744073709551615 freq=255\nstring "
-		 "bytes=1:v\nvalue_end\n"											     },
+		 "bytes=1:v\nvalue_end\n"},
 		{"REDIS0010", SPAN("\x06\x01k"),
 		 /* Modules of the first kind. */
-		 "bad_type key=1:k\n"												 },
+		 "bad_type key=1:k\n"},
 		{"REDIS0012", SPAN("\x1c\x01k"),
 		 /* Arrays. */
-		 "bad_type key=1:k\n"												 },
+		 "bad_type key=1:k\n"},
 		{"VALKEY080", SPAN("\x18\x01k"),
 		 /* Redis's types are not Valkey's. */
-		 "bad_type key=1:k\n"												 },
-		{"REDIS0010", SPAN("\xc8\x01k"),						  "bad_type key=1:k\n"                },
-		{"REDIS0010", SPAN("\x00\xc4"),						   "bad_encoding\n"                    },
-		{"REDIS0010", SPAN("\x00\x82"),						   "bad_encoding\n"                    },
-		{"REDIS0010", SPAN("\xfe\xc0"),						   "bad_encoding\n"                    },
-		{"REDIS0010", SPAN("\x00\xc3\x04\x09\x00x\xa0\x00"),                              "bad_compressed\n"                  },
+		 "bad_type key=1:k\n"},
+		{"REDIS0010", SPAN("\xc8\x01k"), "bad_type key=1:k\n"},
+		{"REDIS0010", SPAN("\x00\xc4"), "bad_encoding\n"},
+		{"REDIS0010", SPAN("\x00\x82"), "bad_encoding\n"},
+		{"REDIS0010", SPAN("\xfe\xc0"), "bad_encoding\n"},
+		{"REDIS0010", SPAN("\x00\xc3\x04\x09\x00x\xa0\x00"), "bad_compressed\n"},
 		{"REDIS0010", SPAN("\x00\xc3\x03\x08\x00x\xa0"),
 		 /* Stops in a reference. */
-		 "bad_compressed\n"												   },
+		 "bad_compressed\n"},
 		{"REDIS0010", SPAN("\x00\xc3\x04\x08\x00x\xa0\x01"),
 		 /* Before its start. */
-		 "bad_compressed\n"												   },
+		 "bad_compressed\n"},
 		{"REDIS0010", SPAN("\x00\xc3\x01\x41\x00"),
 		 /* 256 bytes out of one. */
-		 "bad_compressed\n"												   },
-		{"REDIS0010", SPAN("\x00\xc3\x00\x01"),                                           "bad_compressed\n"                  },
-		{"REDIS0010", SPAN("\x00\xc3\x01\x00"),                                           "bad_compressed\n"                  },
+		 "bad_compressed\n"},
+		{"REDIS0010", SPAN("\x00\xc3\x00\x01"), "bad_compressed\n"},
+		{"REDIS0010", SPAN("\x00\xc3\x01\x00"), "bad_compressed\n"},
 	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
 		assert_items(cases[i].magic, cases[i].items, cases[i].expected);
@@ -320,13 +317,13 @@ START_TEST(what_is_wrong_in_an_item_has_a_name)
 		enum rdb_event expected;
 		const char *transcript;
 	} cases[] = {
-		{SPAN("\xf3"),             RDB_BAD_OPCODE,
+		{SPAN("\xf3"), RDB_BAD_OPCODE,
 		 /* RDB_SLOT_IMPORT is Valkey's alone. */
-		 "bad_opcode\n"								    },
-		{SPAN("\xfe\xc0"),         RDB_BAD_ENCODING,   "bad_encoding\n"                    },
-		{SPAN("\x00\xc3\x00\x01"), RDB_BAD_COMPRESSED, "bad_compressed\n"                  },
-		{SPAN("\xf7\x21\x06"),     RDB_BAD_MODULE,     "module_aux number=33\nbad_module\n"},
-		{SPAN("\x06\x01k"),        RDB_BAD_TYPE,       "bad_type key=1:k\n"                },
+		 "bad_opcode\n"},
+		{SPAN("\xfe\xc0"), RDB_BAD_ENCODING, "bad_encoding\n"},
+		{SPAN("\x00\xc3\x00\x01"), RDB_BAD_COMPRESSED, "bad_compressed\n"},
+		{SPAN("\xf7\x21\x06"), RDB_BAD_MODULE, "module_aux number=33\nbad_module\n"},
+		{SPAN("\x06\x01k"), RDB_BAD_TYPE, "bad_type key=1:k\n"},
 	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
 		ck_assert_int_eq(assert_items("REDIS0010", cases[i].items, cases[i].transcript),
@@ -343,8 +340,8 @@ static const struct {
 	 SPAN("\x02\x01"
 	      "a\x01"
 	      "b"),
-	 "count number=2\nstring bytes=1:a\nstring bytes=1:b\n"                                                  },
-	{RDB_TYPE_SET,              SPAN("\x00"),                          "count number=0\n"                    },
+	 "count number=2\nstring bytes=1:a\nstring bytes=1:b\n"},
+	{RDB_TYPE_SET, SPAN("\x00"), "count number=0\n"},
 	{RDB_TYPE_ZSET_TEXT,
 	 SPAN("\x04\x01"
 	      "a\x03"
@@ -355,32 +352,32 @@ static const struct {
 	 "count number=4\nstring bytes=1:a\nscore_text bytes=3:1.5\nstring "
 	 "bytes=1:b\nscore_text bytes=3:nan\n"
 	 "string bytes=1:c\nscore_text bytes=3:inf\nstring bytes=1:d\nscore_text "
-	 "bytes=4:-inf\n"											},
+	 "bytes=4:-inf\n"},
 	{RDB_TYPE_HASH,
 	 SPAN("\x01\x01"
 	      "f\x01v"),
-	 "count number=1\nstring bytes=1:f\nstring bytes=1:v\n"                                                  },
-	{RDB_TYPE_ZSET,             SPAN("\x01\x01m\0\0\0\0\0\0\xf0\x3f"),
-	 "count number=1\nstring bytes=1:m\nscore score=4607182418800017408\n"                                   },
-	{RDB_TYPE_MODULE,           SPAN("\x21\x05\x01s\x00"),             "number number=33\nstring bytes=1:s\n"},
-	{RDB_TYPE_HASH_ZIPMAP,      SPAN("\x01z"),                         "string bytes=1:z\n"                  },
-	{RDB_TYPE_LIST_ZIPLIST,     SPAN("\x01z"),                         "string bytes=1:z\n"                  },
-	{RDB_TYPE_SET_INTSET,       SPAN("\x01z"),                         "string bytes=1:z\n"                  },
-	{RDB_TYPE_ZSET_ZIPLIST,     SPAN("\x01z"),                         "string bytes=1:z\n"                  },
-	{RDB_TYPE_HASH_ZIPLIST,     SPAN("\x01z"),                         "string bytes=1:z\n"                  },
-	{RDB_TYPE_LIST_QUICKLIST,   SPAN("\x01\x01z"),                     "count number=1\nstring bytes=1:z\n"  },
-	{RDB_TYPE_HASH_LISTPACK,    SPAN("\x01z"),                         "string bytes=1:z\n"                  },
-	{RDB_TYPE_ZSET_LISTPACK,    SPAN("\x01z"),                         "string bytes=1:z\n"                  },
+	 "count number=1\nstring bytes=1:f\nstring bytes=1:v\n"},
+	{RDB_TYPE_ZSET, SPAN("\x01\x01m\0\0\0\0\0\0\xf0\x3f"),
+	 "count number=1\nstring bytes=1:m\nscore score=4607182418800017408\n"},
+	{RDB_TYPE_MODULE, SPAN("\x21\x05\x01s\x00"), "number number=33\nstring bytes=1:s\n"},
+	{RDB_TYPE_HASH_ZIPMAP, SPAN("\x01z"), "string bytes=1:z\n"},
+	{RDB_TYPE_LIST_ZIPLIST, SPAN("\x01z"), "string bytes=1:z\n"},
+	{RDB_TYPE_SET_INTSET, SPAN("\x01z"), "string bytes=1:z\n"},
+	{RDB_TYPE_ZSET_ZIPLIST, SPAN("\x01z"), "string bytes=1:z\n"},
+	{RDB_TYPE_HASH_ZIPLIST, SPAN("\x01z"), "string bytes=1:z\n"},
+	{RDB_TYPE_LIST_QUICKLIST, SPAN("\x01\x01z"), "count number=1\nstring bytes=1:z\n"},
+	{RDB_TYPE_HASH_LISTPACK, SPAN("\x01z"), "string bytes=1:z\n"},
+	{RDB_TYPE_ZSET_LISTPACK, SPAN("\x01z"), "string bytes=1:z\n"},
 	{RDB_TYPE_LIST_QUICKLIST_2, SPAN("\x01\x02\x01z"),
-	 "count number=1\nnumber number=2\nstring bytes=1:z\n"                                                   },
-	{RDB_TYPE_SET_LISTPACK,     SPAN("\x01z"),                         "string bytes=1:z\n"                  },
+	 "count number=1\nnumber number=2\nstring bytes=1:z\n"},
+	{RDB_TYPE_SET_LISTPACK, SPAN("\x01z"), "string bytes=1:z\n"},
 	{RDB_TYPE_HASH_TTL,
 	 SPAN("\x01\x01"
 	      "f\x01v\x07\0\0\0\0\0\0\0"),
-	 "count number=1\nstring bytes=1:f\nstring bytes=1:v\ntime time=7\n"                                     },
-	{RDB_TYPE_STREAM_1,         SPAN("\x00\x00\x01\x02\x00"),
+	 "count number=1\nstring bytes=1:f\nstring bytes=1:v\ntime time=7\n"},
+	{RDB_TYPE_STREAM_1, SPAN("\x00\x00\x01\x02\x00"),
 	 "count number=0\nnumber number=0\nnumber number=1\nnumber number=2\ncount "
-	 "number=0\n"											    },
+	 "number=0\n"},
 	{RDB_TYPE_STREAM_2,
 	 SPAN("\x00\x00\x01\x02\x03\x04\x05\x06\x07\x01\x01g\x08\x09\x0a"
 	      "\x01"
@@ -395,7 +392,7 @@ static const struct {
 	 "number number=9\nnumber number=10\ncount number=1\nid "
 	 "bytes=16:0123456789abcdef\ntime time=1\n"
 	 "number number=2\ncount number=1\nstring bytes=1:c\ntime time=3\ncount number=1\n"
-	 "id bytes=16:0123456789abcdef\n"									},
+	 "id bytes=16:0123456789abcdef\n"},
 	{RDB_TYPE_STREAM_3,
 	 SPAN("\x00\x00\x01\x02\x03\x04\x05\x06\x07\x01\x01g\x08\x09\x0a"
 	      "\x00"
@@ -407,7 +404,7 @@ static const struct {
 	 "bytes=1:g\nnumber number=8\n"
 	 "number number=9\nnumber number=10\ncount number=0\ncount number=1\nstring "
 	 "bytes=1:c\ntime time=3\n"
-	 "time time=4\ncount number=0\n"									 },
+	 "time time=4\ncount number=0\n"},
 };
 
 START_TEST(values_of_every_type)
@@ -432,18 +429,12 @@ START_TEST(what_is_no_rdb_file_or_of_an_unknown_version_is_refused)
 		const char *magic;
 		enum rdb_event expected;
 	} cases[] = {
-		{"REDIS0000", RDB_BAD_VERSION},
-                {"REDIS0001", RDB_MORE       },
-		{"REDIS0014", RDB_MORE       },
-                {"REDIS0015", RDB_BAD_VERSION},
-		{"REDIS0080", RDB_BAD_VERSION},
-                {"VALKEY080", RDB_MORE       },
-		{"VALKEY011", RDB_BAD_VERSION},
-                {"VALKEY081", RDB_BAD_VERSION},
-		{"REDIS00x1", RDB_BAD_MAGIC  },
-                {"redis0010", RDB_BAD_MAGIC  },
-		{"REDIS-010", RDB_BAD_MAGIC  },
-                {"SQLite 3 ", RDB_BAD_MAGIC  },
+		{"REDIS0000", RDB_BAD_VERSION}, {"REDIS0001", RDB_MORE},
+		{"REDIS0014", RDB_MORE},        {"REDIS0015", RDB_BAD_VERSION},
+		{"REDIS0080", RDB_BAD_VERSION}, {"VALKEY080", RDB_MORE},
+		{"VALKEY011", RDB_BAD_VERSION}, {"VALKEY081", RDB_BAD_VERSION},
+		{"REDIS00x1", RDB_BAD_MAGIC},   {"redis0010", RDB_BAD_MAGIC},
+		{"REDIS-010", RDB_BAD_MAGIC},   {"SQLite 3 ", RDB_BAD_MAGIC},
 	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
 		ck_assert_msg(last_event((struct span){(const uint8_t *)cases[i].magic,
@@ -477,18 +468,18 @@ START_TEST(hostile_lengths_are_refused_before_room_is_asked_for)
 		enum rdb_event expected;
 		uint64_t rooms;
 	} cases[] = {
-  /* 2^60 bytes. */
-		{SPAN("\x00\x01k\x81\x10\0\0\0\0\0\0\0x"),          RDB_BAD_LENGTH, 0},
+		/* 2^60 bytes. */
+		{SPAN("\x00\x01k\x81\x10\0\0\0\0\0\0\0x"), RDB_BAD_LENGTH, 0},
 		{SPAN("\x00\x81\xff\xff\xff\xff\xff\xff\xff\xffx"), RDB_BAD_LENGTH, 0},
-		{SPAN("\x00\x01k\x40\x65"),                         RDB_BAD_LENGTH, 0},
-		{SPAN("\x00\x01k\x40\x64"),                         RDB_MORE,
+		{SPAN("\x00\x01k\x40\x65"), RDB_BAD_LENGTH, 0},
+		{SPAN("\x00\x01k\x40\x64"), RDB_MORE,
 		 /* The limit itself fits the scratch memory. */
-		 0								   },
-		{SPAN("\x00\x01k\xc3\x20\x40\x65"),                 RDB_BAD_LENGTH, 0},
-		{SPAN("\x00\x01k\xc3\x20\x81\x10\0\0\0\0\0\0\0"),   RDB_BAD_LENGTH, 0},
-		{SPAN("\x02\x01k\x06"),                             RDB_BAD_COUNT,  0},
-		{SPAN("\x02\x01k\x05"),                             RDB_MORE,       0},
-		{SPAN("\x02\x01k\x81\x10\0\0\0\0\0\0\0"),           RDB_BAD_COUNT,  0},
+		 0},
+		{SPAN("\x00\x01k\xc3\x20\x40\x65"), RDB_BAD_LENGTH, 0},
+		{SPAN("\x00\x01k\xc3\x20\x81\x10\0\0\0\0\0\0\0"), RDB_BAD_LENGTH, 0},
+		{SPAN("\x02\x01k\x06"), RDB_BAD_COUNT, 0},
+		{SPAN("\x02\x01k\x05"), RDB_MORE, 0},
+		{SPAN("\x02\x01k\x81\x10\0\0\0\0\0\0\0"), RDB_BAD_COUNT, 0},
 	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		uint64_t rooms;

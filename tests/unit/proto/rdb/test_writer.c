@@ -248,26 +248,26 @@ START_TEST(strings_take_the_form_stock_nodes_choose)
 	static const struct {
 		struct span value, expected;
 	} cases[] = {
-		{SPAN(""),                      SPAN("\x00")							     },
-		{SPAN("0"),                     SPAN("\xc0\x00")							 },
-		{SPAN("-128"),                  SPAN("\xc0\x80")							 },
-		{SPAN("128"),                   SPAN("\xc1\x80\x00")						     },
-		{SPAN("-129"),                  SPAN("\xc1\x7f\xff")						     },
-		{SPAN("32767"),                 SPAN("\xc1\xff\x7f")						     },
-		{SPAN("32768"),                 SPAN("\xc2\x00\x80\x00\x00")                                             },
-		{SPAN("-2147483648"),           SPAN("\xc2\x00\x00\x00\x80")                                             },
-		{SPAN("2147483647"),            SPAN("\xc2\xff\xff\xff\x7f")                                             },
-		{SPAN("2147483648"),            SPAN("\x0a"
-					  "2147483648")                              },
-		{SPAN("007"),                   SPAN("\x03"
-				   "007")						   },
-		{SPAN("-0"),                    SPAN("\x02-0")							   },
-		{SPAN("+1"),                    SPAN("\x02+1")							   },
- /* 20 bytes are not packed, 21 are, as DUMP of redis-server 7.0.15 shows. */
-		{SPAN("aaaaaaaaaaaaaaaaaaaa"),  SPAN("\x14"
+		{SPAN(""), SPAN("\x00")},
+		{SPAN("0"), SPAN("\xc0\x00")},
+		{SPAN("-128"), SPAN("\xc0\x80")},
+		{SPAN("128"), SPAN("\xc1\x80\x00")},
+		{SPAN("-129"), SPAN("\xc1\x7f\xff")},
+		{SPAN("32767"), SPAN("\xc1\xff\x7f")},
+		{SPAN("32768"), SPAN("\xc2\x00\x80\x00\x00")},
+		{SPAN("-2147483648"), SPAN("\xc2\x00\x00\x00\x80")},
+		{SPAN("2147483647"), SPAN("\xc2\xff\xff\xff\x7f")},
+		{SPAN("2147483648"), SPAN("\x0a"
+					  "2147483648")},
+		{SPAN("007"), SPAN("\x03"
+				   "007")},
+		{SPAN("-0"), SPAN("\x02-0")},
+		{SPAN("+1"), SPAN("\x02+1")},
+		/* 20 bytes are not packed, 21 are, as DUMP of redis-server 7.0.15 shows. */
+		{SPAN("aaaaaaaaaaaaaaaaaaaa"), SPAN("\x14"
 						    "aaaaaaaaaaaaaaaaaaaa")},
 		{SPAN("aaaaaaaaaaaaaaaaaaaaa"), SPAN("\xc3\x06\x15\x01"
-						     "aa\xe0\x0a\x00")    },
+						     "aa\xe0\x0a\x00")},
 	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
 		assert_string_bytes(cases[i].value, cases[i].expected);
@@ -280,13 +280,13 @@ START_TEST(lengths_take_the_shortest_form)
 		uint64_t number;
 		struct span expected;
 	} cases[] = {
-		{0,          SPAN("\x00")				},
-		{63,         SPAN("\x3f")                                },
-		{64,         SPAN("\x40\x40")                            },
-		{16383,      SPAN("\x7f\xff")                            },
-		{16384,      SPAN("\x80\x00\x00\x40\x00")                },
-		{UINT32_MAX, SPAN("\x80\xff\xff\xff\xff")                },
-		{1ull << 32, SPAN("\x81\0\0\0\x01\0\0\0\0")              },
+		{0, SPAN("\x00")},
+		{63, SPAN("\x3f")},
+		{64, SPAN("\x40\x40")},
+		{16383, SPAN("\x7f\xff")},
+		{16384, SPAN("\x80\x00\x00\x40\x00")},
+		{UINT32_MAX, SPAN("\x80\xff\xff\xff\xff")},
+		{1ull << 32, SPAN("\x81\0\0\0\x01\0\0\0\0")},
 		{UINT64_MAX, SPAN("\x81\xff\xff\xff\xff\xff\xff\xff\xff")},
 	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {

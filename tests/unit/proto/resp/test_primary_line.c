@@ -60,12 +60,12 @@ expect_row(const struct row *row)
 START_TEST(a_stock_primary_answers_the_handshake)
 {
 	static const struct row rows[] = {
-		{"+PONG\r\n",							  PRIMARY_OK,    0, NULL},
-		{"+OK\r\n",							    PRIMARY_OK,    0, NULL},
-		{"-NOAUTH Authentication required.\r\n",                               PRIMARY_ERROR, 0, NULL},
+		{"+PONG\r\n", PRIMARY_OK, 0, NULL},
+		{"+OK\r\n", PRIMARY_OK, 0, NULL},
+		{"-NOAUTH Authentication required.\r\n", PRIMARY_ERROR, 0, NULL},
 		{"-WRONGPASS invalid username-password pair or user is disabled.\r\n",
-		 PRIMARY_ERROR,								       0, NULL},
-		{"-ERR Unrecognized REPLCONF option: version\r\n",                     PRIMARY_ERROR, 0, NULL},
+		 PRIMARY_ERROR, 0, NULL},
+		{"-ERR Unrecognized REPLCONF option: version\r\n", PRIMARY_ERROR, 0, NULL},
 	};
 	EXPECT_ROWS(rows);
 }
@@ -88,16 +88,16 @@ END_TEST
 START_TEST(a_stock_primary_answers_psync)
 {
 	static const struct row rows[] = {
-		{"\n",							      PRIMARY_ALIVE,      0,         NULL},
-		{"+FULLRESYNC " ID " 0\r\n",                                        PRIMARY_FULLRESYNC, 0,         ID  },
-		{"+FULLRESYNC " ID " 9223372036854775807\r\n",                      PRIMARY_FULLRESYNC, INT64_MAX, ID  },
-		{"+CONTINUE " ID "\r\n",					    PRIMARY_CONTINUE,   0,         ID  },
-		{"+CONTINUE\r\n",						   PRIMARY_CONTINUE,   0,         NULL}, /* to replicas without psync2 */
+		{"\n", PRIMARY_ALIVE, 0, NULL},
+		{"+FULLRESYNC " ID " 0\r\n", PRIMARY_FULLRESYNC, 0, ID},
+		{"+FULLRESYNC " ID " 9223372036854775807\r\n", PRIMARY_FULLRESYNC, INT64_MAX, ID},
+		{"+CONTINUE " ID "\r\n", PRIMARY_CONTINUE, 0, ID},
+		{"+CONTINUE\r\n", PRIMARY_CONTINUE, 0, NULL}, /* to replicas without psync2 */
 		{"-NOMASTERLINK Can't SYNC while not connected with my master\r\n", PRIMARY_ERROR,
-		 0,												NULL},
-		{"-LOADING Redis is loading the dataset in memory\r\n",             PRIMARY_ERROR,      0,         NULL},
- /* Valkey 8, only to replicas that can have two connections */
-		{"+DUALCHANNELSYNC\r\n",					    PRIMARY_OK,         0,         NULL},
+		 0, NULL},
+		{"-LOADING Redis is loading the dataset in memory\r\n", PRIMARY_ERROR, 0, NULL},
+		/* Valkey 8, only to replicas that can have two connections */
+		{"+DUALCHANNELSYNC\r\n", PRIMARY_OK, 0, NULL},
 	};
 	EXPECT_ROWS(rows);
 }
@@ -107,11 +107,11 @@ END_TEST
 START_TEST(a_stock_primary_announces_its_snapshot)
 {
 	static const struct row rows[] = {
-		{"\n",						 PRIMARY_ALIVE,  0,           NULL},
-		{"$EOF:" MARK "\r\n",                                  PRIMARY_MARK,   0,           MARK},
-		{"$175\r\n",					   PRIMARY_LENGTH, 175,         NULL},
-		{"$34359738368\r\n",                                   PRIMARY_LENGTH, 34359738368, NULL},
-		{"-ERR BGSAVE failed, replication can't continue\r\n", PRIMARY_ERROR,  0,           NULL},
+		{"\n", PRIMARY_ALIVE, 0, NULL},
+		{"$EOF:" MARK "\r\n", PRIMARY_MARK, 0, MARK},
+		{"$175\r\n", PRIMARY_LENGTH, 175, NULL},
+		{"$34359738368\r\n", PRIMARY_LENGTH, 34359738368, NULL},
+		{"-ERR BGSAVE failed, replication can't continue\r\n", PRIMARY_ERROR, 0, NULL},
 	};
 	EXPECT_ROWS(rows);
 }
@@ -121,10 +121,10 @@ END_TEST
 START_TEST(an_id_of_another_length_does_not_change_the_history)
 {
 	static const struct row rows[] = {
-		{"+CONTINUE " ID "0\r\n",  PRIMARY_CONTINUE, 0, NULL},
-		{"+CONTINUE 154f\r\n",     PRIMARY_CONTINUE, 0, NULL},
-		{"+CONTINUE " ID "\n",     PRIMARY_CONTINUE, 0, ID  },
-		{"$EOF:" MARK " more\r\n", PRIMARY_MARK,     0, MARK},
+		{"+CONTINUE " ID "0\r\n", PRIMARY_CONTINUE, 0, NULL},
+		{"+CONTINUE 154f\r\n", PRIMARY_CONTINUE, 0, NULL},
+		{"+CONTINUE " ID "\n", PRIMARY_CONTINUE, 0, ID},
+		{"$EOF:" MARK " more\r\n", PRIMARY_MARK, 0, MARK},
 	};
 	EXPECT_ROWS(rows);
 }
@@ -133,23 +133,23 @@ END_TEST
 START_TEST(what_no_primary_sends_is_refused)
 {
 	static const struct row rows[] = {
-		{"HTTP/1.1 400 Bad Request\r\n",                                PRIMARY_BAD_LINE,    0, NULL},
-		{":1\r\n",						      PRIMARY_BAD_LINE,    0, NULL},
-		{"+FULLRESYNC \r\n",					    PRIMARY_BAD_HISTORY, 0, NULL},
-		{"+FULLRESYNC " ID "\r\n",                                      PRIMARY_BAD_HISTORY, 0, NULL},
-		{"+FULLRESYNC " ID " \r\n",                                     PRIMARY_BAD_HISTORY, 0, NULL},
-		{"+FULLRESYNC " ID "01\r\n",                                    PRIMARY_BAD_HISTORY, 0, NULL},
-		{"+FULLRESYNC " ID " -1\r\n",                                   PRIMARY_BAD_HISTORY, 0, NULL},
-		{"+FULLRESYNC " ID " 9223372036854775808\r\n",                  PRIMARY_BAD_HISTORY, 0, NULL},
+		{"HTTP/1.1 400 Bad Request\r\n", PRIMARY_BAD_LINE, 0, NULL},
+		{":1\r\n", PRIMARY_BAD_LINE, 0, NULL},
+		{"+FULLRESYNC \r\n", PRIMARY_BAD_HISTORY, 0, NULL},
+		{"+FULLRESYNC " ID "\r\n", PRIMARY_BAD_HISTORY, 0, NULL},
+		{"+FULLRESYNC " ID " \r\n", PRIMARY_BAD_HISTORY, 0, NULL},
+		{"+FULLRESYNC " ID "01\r\n", PRIMARY_BAD_HISTORY, 0, NULL},
+		{"+FULLRESYNC " ID " -1\r\n", PRIMARY_BAD_HISTORY, 0, NULL},
+		{"+FULLRESYNC " ID " 9223372036854775808\r\n", PRIMARY_BAD_HISTORY, 0, NULL},
 		{"+FULLRESYNC 154f18f2c8fbc7356d78 d04f820162fc073045f2 0\r\n", PRIMARY_BAD_HISTORY,
-		 0,										     NULL},
+		 0, NULL},
 		{"+FULLRESYNC 154f18f2c8fbc7356d78\rd04f820162fc073045f 0\r\n", PRIMARY_BAD_HISTORY,
-		 0,										     NULL},
-		{"$\r\n",						       PRIMARY_BAD_LENGTH,  0, NULL},
-		{"$-1\r\n",						     PRIMARY_BAD_LENGTH,  0, NULL},
-		{"$12x\r\n",						    PRIMARY_BAD_LENGTH,  0, NULL},
-		{"$EOF:\r\n",						   PRIMARY_BAD_LENGTH,  0, NULL},
-		{"$EOF:9a915f411460f54043850c1ec02b4fceb6e5263\r\n",            PRIMARY_BAD_LENGTH,  0, NULL},
+		 0, NULL},
+		{"$\r\n", PRIMARY_BAD_LENGTH, 0, NULL},
+		{"$-1\r\n", PRIMARY_BAD_LENGTH, 0, NULL},
+		{"$12x\r\n", PRIMARY_BAD_LENGTH, 0, NULL},
+		{"$EOF:\r\n", PRIMARY_BAD_LENGTH, 0, NULL},
+		{"$EOF:9a915f411460f54043850c1ec02b4fceb6e5263\r\n", PRIMARY_BAD_LENGTH, 0, NULL},
 	};
 	EXPECT_ROWS(rows);
 }

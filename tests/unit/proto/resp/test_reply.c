@@ -146,20 +146,20 @@ expect_rows(const struct reply_limits *limits, const struct row *rows, size_t co
 START_TEST(values_of_resp2_are_read)
 {
 	static const struct row rows[] = {
-		{"+OK\r\n",                   "simple0:OK."               },
-		{"+\r\n",                     "simple0:."                 },
-		{"-ERR no\r\n",               "error0:ERR no."            },
-		{":0\r\n",                    "int0:0."                   },
+		{"+OK\r\n", "simple0:OK."},
+		{"+\r\n", "simple0:."},
+		{"-ERR no\r\n", "error0:ERR no."},
+		{":0\r\n", "int0:0."},
 		{":-9223372036854775808\r\n", "int0:-9223372036854775808."},
-		{":9223372036854775807\r\n",  "int0:9223372036854775807." },
-		{"$5\r\nhello\r\n",           "bulk0:hello."              },
-		{"$4\r\na\r\nb\r\n",          "bulk0:a\r\nb."             },
-		{"$0\r\n\r\n",                "bulk0:."                   },
-		{"$-1\r\n",                   "null0:0."                  },
-		{"*-1\r\n",                   "null0:0."                  },
-		{"*0\r\n",                    "array0:0."                 },
-		{"*2\r\n$1\r\na\r\n:7\r\n",   "array0:2 bulk1:a int1:7."  },
-		{"+a\r\n+b\r\n",              "simple0:a. simple0:b."     },
+		{":9223372036854775807\r\n", "int0:9223372036854775807."},
+		{"$5\r\nhello\r\n", "bulk0:hello."},
+		{"$4\r\na\r\nb\r\n", "bulk0:a\r\nb."},
+		{"$0\r\n\r\n", "bulk0:."},
+		{"$-1\r\n", "null0:0."},
+		{"*-1\r\n", "null0:0."},
+		{"*0\r\n", "array0:0."},
+		{"*2\r\n$1\r\na\r\n:7\r\n", "array0:2 bulk1:a int1:7."},
+		{"+a\r\n+b\r\n", "simple0:a. simple0:b."},
 	};
 	EXPECT_ROWS(&usual, rows);
 }
@@ -168,23 +168,23 @@ END_TEST
 START_TEST(values_of_resp3_are_read)
 {
 	static const struct row rows[] = {
-		{"_\r\n",					     "null0:0."                         },
-		{"#t\r\n",					    "bool0:1."                         },
-		{"#f\r\n",					    "bool0:0."                         },
-		{",3.14\r\n",					 "double0:3.14."                    },
-		{",10\r\n",					   "double0:10."                      },
-		{",-1.7976931348623157e+308\r\n",                     "double0:-1.7976931348623157e+308."},
-		{",inf\r\n",					  "double0:inf."                     },
-		{",-inf\r\n",					 "double0:-inf."                    },
-		{",nan\r\n",					  "double0:nan."                     },
+		{"_\r\n", "null0:0."},
+		{"#t\r\n", "bool0:1."},
+		{"#f\r\n", "bool0:0."},
+		{",3.14\r\n", "double0:3.14."},
+		{",10\r\n", "double0:10."},
+		{",-1.7976931348623157e+308\r\n", "double0:-1.7976931348623157e+308."},
+		{",inf\r\n", "double0:inf."},
+		{",-inf\r\n", "double0:-inf."},
+		{",nan\r\n", "double0:nan."},
 		{"(-3492890328409238509324850943850943825024385\r\n",
-		 "bignum0:-3492890328409238509324850943850943825024385."                                 },
-		{"!8\r\nERR a\r\nb\r\n",                              "bulkerr0:ERR a\r\nb."             },
-		{"=8\r\ntxt:a\r\nb\r\n",                              "verbatim0:txt:a\r\nb."            },
-		{"~1\r\n+a\r\n",				      "set0:1 simple1:a."                },
-		{">1\r\n+a\r\n",				      "push0:1 simple1:a."               },
-		{"%1\r\n+a\r\n:1\r\n",                                "map0:1 simple1:a int1:1."         },
-		{"%0\r\n",					    "map0:0."                          },
+		 "bignum0:-3492890328409238509324850943850943825024385."},
+		{"!8\r\nERR a\r\nb\r\n", "bulkerr0:ERR a\r\nb."},
+		{"=8\r\ntxt:a\r\nb\r\n", "verbatim0:txt:a\r\nb."},
+		{"~1\r\n+a\r\n", "set0:1 simple1:a."},
+		{">1\r\n+a\r\n", "push0:1 simple1:a."},
+		{"%1\r\n+a\r\n:1\r\n", "map0:1 simple1:a int1:1."},
+		{"%0\r\n", "map0:0."},
 	};
 	EXPECT_ROWS(&usual, rows);
 }
@@ -193,10 +193,10 @@ END_TEST
 START_TEST(an_aggregate_ends_with_its_last_element)
 {
 	static const struct row rows[] = {
-		{"*2\r\n*1\r\n+a\r\n*0\r\n:1\r\n",                    "array0:2 array1:1 simple2:a array1:0. int0:1."},
-		{"*1\r\n*1\r\n*1\r\n_\r\n_\r\n",                      "array0:1 array1:1 array2:1 null3:0. null0:0." },
+		{"*2\r\n*1\r\n+a\r\n*0\r\n:1\r\n", "array0:2 array1:1 simple2:a array1:0. int0:1."},
+		{"*1\r\n*1\r\n*1\r\n_\r\n_\r\n", "array0:1 array1:1 array2:1 null3:0. null0:0."},
 		{"%2\r\n+a\r\n%1\r\n:1\r\n:2\r\n+b\r\n*1\r\n$-1\r\n",
-		 "map0:2 simple1:a map1:1 int2:1 int2:2 simple1:b array1:1 null2:0."                                 },
+		 "map0:2 simple1:a map1:1 int2:1 int2:2 simple1:b array1:1 null2:0."},
 	};
 	EXPECT_ROWS(&usual, rows);
 }
@@ -205,11 +205,11 @@ END_TEST
 START_TEST(an_attribute_is_no_element)
 {
 	static const struct row rows[] = {
-		{"|1\r\n+ttl\r\n:9\r\n+a\r\n",                             "attribute0:1 simple1:ttl int1:9 simple0:a."},
-		{"|0\r\n+a\r\n",					   "attribute0:0 simple0:a."                   },
+		{"|1\r\n+ttl\r\n:9\r\n+a\r\n", "attribute0:1 simple1:ttl int1:9 simple0:a."},
+		{"|0\r\n+a\r\n", "attribute0:0 simple0:a."},
 		{"*2\r\n|1\r\n+k\r\n*1\r\n:1\r\n:5\r\n|0\r\n:6\r\n:7\r\n",
 		 "array0:2 attribute1:1 simple2:k array2:1 int3:1 int1:5 attribute1:0 int1:6. "
-		 "int0:7."											     },
+		 "int0:7."},
 	};
 	EXPECT_ROWS(&usual, rows);
 }
@@ -218,41 +218,41 @@ END_TEST
 START_TEST(what_is_no_reply_is_refused_by_name)
 {
 	static const struct row rows[] = {
-		{"x",			"",                    REPLY_BAD_TYPE      },
-		{"\r\n",                     "",                    REPLY_BAD_TYPE      },
-		{":\r\n",                    "",                    REPLY_BAD_NUMBER    },
-		{":+1\r\n",                  "",                    REPLY_BAD_NUMBER    },
-		{":9223372036854775808\r\n", "",                    REPLY_BAD_NUMBER    },
-		{"$-2\r\n",                  "",                    REPLY_BAD_NUMBER    },
-		{"$01\r\n",                  "",                    REPLY_BAD_NUMBER    },
-		{"!-1\r\n",                  "",                    REPLY_BAD_NUMBER    },
-		{"*-2\r\n",                  "",                    REPLY_BAD_NUMBER    },
-		{"~-1\r\n",                  "",                    REPLY_BAD_NUMBER    },
-		{"*a\r\n",                   "",                    REPLY_BAD_NUMBER    },
-		{",\r\n",                    "",                    REPLY_BAD_DOUBLE    },
-		{",1.\r\n",                  "",                    REPLY_BAD_DOUBLE    },
-		{",.5\r\n",                  "",                    REPLY_BAD_DOUBLE    },
-		{",1e\r\n",                  "",                    REPLY_BAD_DOUBLE    },
-		{",1e+\r\n",                 "",                    REPLY_BAD_DOUBLE    },
-		{",infinity\r\n",            "",                    REPLY_BAD_DOUBLE    },
-		{"#\r\n",                    "",                    REPLY_BAD_BOOLEAN   },
-		{"#x\r\n",                   "",                    REPLY_BAD_BOOLEAN   },
-		{"#tt\r\n",                  "",                    REPLY_BAD_BOOLEAN   },
-		{"_a\r\n",                   "",                    REPLY_BAD_NULL      },
-		{"(1-\r\n",                  "",                    REPLY_BAD_BIG_NUMBER},
-		{"(a\r\n",                   "",                    REPLY_BAD_BIG_NUMBER},
-		{"+a\n",                     "",                    REPLY_BAD_LINE_END  },
-		{"+a\rb",                    "",                    REPLY_BAD_LINE_END  },
-		{":1\n",                     "",                    REPLY_BAD_LINE_END  },
-		{":1\rx",                    "",                    REPLY_BAD_LINE_END  },
-		{"$1\r\naXY",                "",                    REPLY_BAD_TEXT_END  },
-		{"$1\r\na\rY",               "",                    REPLY_BAD_TEXT_END  },
-		{"$0\r\nX\n",                "",                    REPLY_BAD_TEXT_END  },
-		{"$?\r\n",                   "",                    REPLY_BAD_STREAMED  },
-		{"*?\r\n",                   "",                    REPLY_BAD_STREAMED  },
-		{"%?\r\n",                   "",                    REPLY_BAD_STREAMED  },
-		{"*1\r\n+a\r\nx",            "array0:1 simple1:a.", REPLY_BAD_TYPE      },
-		{"*4294967296\r\n",          "",                    REPLY_BAD_TOO_MANY  },
+		{"x", "", REPLY_BAD_TYPE},
+		{"\r\n", "", REPLY_BAD_TYPE},
+		{":\r\n", "", REPLY_BAD_NUMBER},
+		{":+1\r\n", "", REPLY_BAD_NUMBER},
+		{":9223372036854775808\r\n", "", REPLY_BAD_NUMBER},
+		{"$-2\r\n", "", REPLY_BAD_NUMBER},
+		{"$01\r\n", "", REPLY_BAD_NUMBER},
+		{"!-1\r\n", "", REPLY_BAD_NUMBER},
+		{"*-2\r\n", "", REPLY_BAD_NUMBER},
+		{"~-1\r\n", "", REPLY_BAD_NUMBER},
+		{"*a\r\n", "", REPLY_BAD_NUMBER},
+		{",\r\n", "", REPLY_BAD_DOUBLE},
+		{",1.\r\n", "", REPLY_BAD_DOUBLE},
+		{",.5\r\n", "", REPLY_BAD_DOUBLE},
+		{",1e\r\n", "", REPLY_BAD_DOUBLE},
+		{",1e+\r\n", "", REPLY_BAD_DOUBLE},
+		{",infinity\r\n", "", REPLY_BAD_DOUBLE},
+		{"#\r\n", "", REPLY_BAD_BOOLEAN},
+		{"#x\r\n", "", REPLY_BAD_BOOLEAN},
+		{"#tt\r\n", "", REPLY_BAD_BOOLEAN},
+		{"_a\r\n", "", REPLY_BAD_NULL},
+		{"(1-\r\n", "", REPLY_BAD_BIG_NUMBER},
+		{"(a\r\n", "", REPLY_BAD_BIG_NUMBER},
+		{"+a\n", "", REPLY_BAD_LINE_END},
+		{"+a\rb", "", REPLY_BAD_LINE_END},
+		{":1\n", "", REPLY_BAD_LINE_END},
+		{":1\rx", "", REPLY_BAD_LINE_END},
+		{"$1\r\naXY", "", REPLY_BAD_TEXT_END},
+		{"$1\r\na\rY", "", REPLY_BAD_TEXT_END},
+		{"$0\r\nX\n", "", REPLY_BAD_TEXT_END},
+		{"$?\r\n", "", REPLY_BAD_STREAMED},
+		{"*?\r\n", "", REPLY_BAD_STREAMED},
+		{"%?\r\n", "", REPLY_BAD_STREAMED},
+		{"*1\r\n+a\r\nx", "array0:1 simple1:a.", REPLY_BAD_TYPE},
+		{"*4294967296\r\n", "", REPLY_BAD_TOO_MANY},
 	};
 	EXPECT_ROWS(&usual, rows);
 }
@@ -261,16 +261,16 @@ END_TEST
 START_TEST(limits_hold_at_and_one_past_them)
 {
 	static const struct row rows[] = {
-		{"+12345\r\n",				    "simple0:12345.",          REPLY_TOKEN            },
-		{"+123456\r\n",				   "",                        REPLY_BAD_LINE_TOO_LONG},
-		{"+12345\n",				      "",                        REPLY_BAD_LINE_TOO_LONG},
-		{"$5\r\n12345\r\n",                               "bulk0:12345.",            REPLY_TOKEN            },
-		{"$6\r\n",					"",                        REPLY_BAD_TOO_BIG      },
-		{"*2\r\n:1\r\n:2\r\n",                            "array0:2 int1:1 int1:2.", REPLY_TOKEN            },
-		{"*3\r\n",					"",                        REPLY_BAD_TOO_MANY     },
-		{"%3\r\n",					"",                        REPLY_BAD_TOO_MANY     },
-		{":000000000000000000000000000000000000000\r\n",  "",                        REPLY_BAD_NUMBER       },
-		{":0000000000000000000000000000000000000000\r\n", "",                        REPLY_BAD_LINE_TOO_LONG},
+		{"+12345\r\n", "simple0:12345.", REPLY_TOKEN},
+		{"+123456\r\n", "", REPLY_BAD_LINE_TOO_LONG},
+		{"+12345\n", "", REPLY_BAD_LINE_TOO_LONG},
+		{"$5\r\n12345\r\n", "bulk0:12345.", REPLY_TOKEN},
+		{"$6\r\n", "", REPLY_BAD_TOO_BIG},
+		{"*2\r\n:1\r\n:2\r\n", "array0:2 int1:1 int1:2.", REPLY_TOKEN},
+		{"*3\r\n", "", REPLY_BAD_TOO_MANY},
+		{"%3\r\n", "", REPLY_BAD_TOO_MANY},
+		{":000000000000000000000000000000000000000\r\n", "", REPLY_BAD_NUMBER},
+		{":0000000000000000000000000000000000000000\r\n", "", REPLY_BAD_LINE_TOO_LONG},
 	};
 	EXPECT_ROWS(&tight, rows);
 }
@@ -353,9 +353,7 @@ START_TEST(what_the_writer_writes_is_read_back)
 {
 	static const struct resp_sink sink = {.room = no_more_room};
 	for (uint8_t protocol = 2; protocol <= 3; protocol++) {
-		struct window w = {
-			.writer = {.sink = &sink, .protocol = protocol}
-                };
+		struct window w = {.writer = {.sink = &sink, .protocol = protocol}};
 		w.writer.at = w.bytes;
 		w.writer.end = w.bytes + sizeof(w.bytes);
 		resp_map(&w.writer, 2);

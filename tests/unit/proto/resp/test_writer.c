@@ -228,31 +228,32 @@ static const struct {
 	const char *resp2, *resp3; /* NULL: as in RESP2 */
 	size_t len2;               /* 0: up to the zero */
 } lines[] = {
-	{simple_ok,					    "+OK\r\n"			     },
-	{short_ok,					     "+OK\r\n"			     },
-	{simple_lines,					 "+a  b\r\n"                           },
-	{error_plain,					  "-ERR syntax error\r\n"               },
-	{error_lines,					  "-ERR a  b c\r\n"                     },
-	{error_empty,					  "-\r\n"			       },
-	{errorf_all,					   "-ERR 'ab' -7% of 1099511627776 x\r\n"},
-	{integer_zero,					 ":0\r\n"                              },
-	{integer_99,					   ":99\r\n"                             },
-	{integer_100,					  ":100\r\n"                            },
-	{integer_negative,				     ":-1\r\n"                             },
-	{integer_min,					  ":-9223372036854775808\r\n"           },
-	{integer_max,					  ":9223372036854775807\r\n"            },
-	{bulk_empty,					   "$0\r\n\r\n"                          },
-	{bulk_binary,					  "$5\r\na\0\r\nb\r\n",                   NULL, 11},
-	{bulk_text,						  "$10\r\n0123456789\r\n"										       },
-	{bulk_integer,"$20\r\n-9223372036854775808\r\n"},
-	{verbatim,					"$3\r\na\nb\r\n",																		    "=7\r\ntxt:a\nb\r\n"},
-	{aggregates,"*0\r\n*1234\r\n*14\r\n*3\r\n*2\r\n","*0\r\n*1234\r\n%7\r\n~3\r\n>2\r\n"},
+	{simple_ok, "+OK\r\n"},
+	{short_ok, "+OK\r\n"},
+	{simple_lines, "+a  b\r\n"},
+	{error_plain, "-ERR syntax error\r\n"},
+	{error_lines, "-ERR a  b c\r\n"},
+	{error_empty, "-\r\n"},
+	{errorf_all, "-ERR 'ab' -7% of 1099511627776 x\r\n"},
+	{integer_zero, ":0\r\n"},
+	{integer_99, ":99\r\n"},
+	{integer_100, ":100\r\n"},
+	{integer_negative, ":-1\r\n"},
+	{integer_min, ":-9223372036854775808\r\n"},
+	{integer_max, ":9223372036854775807\r\n"},
+	{bulk_empty, "$0\r\n\r\n"},
+	{bulk_binary, "$5\r\na\0\r\nb\r\n", NULL, 11},
+	{bulk_text, "$10\r\n0123456789\r\n"},
+	{bulk_integer, "$20\r\n-9223372036854775808\r\n"},
+	{verbatim, "$3\r\na\nb\r\n", "=7\r\ntxt:a\nb\r\n"},
+	{aggregates, "*0\r\n*1234\r\n*14\r\n*3\r\n*2\r\n", "*0\r\n*1234\r\n%7\r\n~3\r\n>2\r\n"},
 	{numbers,
 	 "$4\r\n3.14\r\n$4\r\n-inf\r\n$6\r\n5e-324\r\n"
-	 "$24\r\n-1.7976931348623157e+308\r\n:1\r\n:0\r\n",						 ",3.14\r\n,-inf\r\n,5e-324\r\n"
+	 "$24\r\n-1.7976931348623157e+308\r\n:1\r\n:0\r\n",
+	 ",3.14\r\n,-inf\r\n,5e-324\r\n"
 	 ",-1.7976931348623157e+308\r\n#t\r\n#f\r\n"},
-	{nulls,						    "$-1\r\n*-1\r\n",										    "_\r\n_\r\n"},
-	{raw, "+PONG\r\n"				      },
+	{nulls, "$-1\r\n*-1\r\n", "_\r\n_\r\n"},
+	{raw, "+PONG\r\n"},
 };
 
 #define LINE_COUNT (sizeof(lines) / sizeof(lines[0]))
@@ -413,11 +414,9 @@ START_TEST(large_bulk_strings_go_by_reference_and_are_released_once)
 		size_t len;
 		bool by_reference;
 	} cases[] = {
-		{&referring, RESP_REF_MIN,     true },
-                {&referring, RESP_REF_MIN - 1, false},
-		{&referring, 0,                false},
-                {&copying,   RESP_REF_MIN,     false},
-		{&referring, 100000,           true },
+		{&referring, RESP_REF_MIN, true}, {&referring, RESP_REF_MIN - 1, false},
+		{&referring, 0, false},           {&copying, RESP_REF_MIN, false},
+		{&referring, 100000, true},
 	};
 	uint8_t *bytes = filler(100000);
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {

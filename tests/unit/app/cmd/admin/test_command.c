@@ -64,47 +64,47 @@ struct line {
 START_TEST(keys_are_told_with_what_happens_to_them)
 {
 	static const struct line lines[] = {
-		{"COMMAND GETKEYSANDFLAGS eval_ro s 1.5 k",                "*1\r\n*2\r\n$1\r\nk\r\n*0\r\n"                   },
+		{"COMMAND GETKEYSANDFLAGS eval_ro s 1.5 k", "*1\r\n*2\r\n$1\r\nk\r\n*0\r\n"},
 		{"COMMAND GETKEYSANDFLAGS set k v",
-		 "*1\r\n*2\r\n$1\r\nk\r\n*2\r\n+OW\r\n+update\r\n"                                                           },
+		 "*1\r\n*2\r\n$1\r\nk\r\n*2\r\n+OW\r\n+update\r\n"},
 		{"COMMAND GETKEYSANDFLAGS set k v get",
-		 "*1\r\n*2\r\n$1\r\nk\r\n*3\r\n+RW\r\n+access\r\n+update\r\n"                                                },
+		 "*1\r\n*2\r\n$1\r\nk\r\n*3\r\n+RW\r\n+access\r\n+update\r\n"},
 		{"COMMAND GETKEYSANDFLAGS bitfield k get u8 0",
-		 "*1\r\n*2\r\n$1\r\nk\r\n*2\r\n+RO\r\n+access\r\n"                                                           },
+		 "*1\r\n*2\r\n$1\r\nk\r\n*2\r\n+RO\r\n+access\r\n"},
 		{"COMMAND GETKEYSANDFLAGS bitfield k get u8 0 set u8 0 1",
-		 "*1\r\n*2\r\n$1\r\nk\r\n*3\r\n+RW\r\n+access\r\n+update\r\n"                                                },
+		 "*1\r\n*2\r\n$1\r\nk\r\n*3\r\n+RW\r\n+access\r\n+update\r\n"},
 		{"COMMAND GETKEYSANDFLAGS mset a 1 b 2",
 		 "*2\r\n*2\r\n$1\r\na\r\n*2\r\n+OW\r\n+update\r\n*2\r\n$1\r\nb\r\n*2\r\n+OW\r\n+"
-		 "update\r\n"												},
+		 "update\r\n"},
 		{"COMMAND GETKEYSANDFLAGS rename a b",
 		 "*2\r\n*2\r\n$1\r\na\r\n*3\r\n+RW\r\n+access\r\n+delete\r\n*2\r\n$1\r\nb\r\n*"
-		 "2\r\n+OW\r\n+update\r\n"										   },
-		{"COMMAND GETKEYSANDFLAGS ping x",                         "-ERR The command has no key arguments\r\n"       },
-		{"COMMAND GETKEYSANDFLAGS nosuch x",                       "-ERR Invalid command specified\r\n"              },
+		 "2\r\n+OW\r\n+update\r\n"},
+		{"COMMAND GETKEYSANDFLAGS ping x", "-ERR The command has no key arguments\r\n"},
+		{"COMMAND GETKEYSANDFLAGS nosuch x", "-ERR Invalid command specified\r\n"},
 		{"COMMAND GETKEYSANDFLAGS get a b",
-		 "-ERR Invalid number of arguments specified for command\r\n"                                                },
-		{"COMMAND GETKEYS zintercard 1.5 a b",                     "*1\r\n$1\r\na\r\n"                               },
-		{"COMMAND GETKEYS pfmerge a",                              "-ERR Invalid arguments specified for command\r\n"},
+		 "-ERR Invalid number of arguments specified for command\r\n"},
+		{"COMMAND GETKEYS zintercard 1.5 a b", "*1\r\n$1\r\na\r\n"},
+		{"COMMAND GETKEYS pfmerge a", "-ERR Invalid arguments specified for command\r\n"},
 		{"COMMAND GETKEYSANDFLAGS pfmerge a",
-		 "-ERR Invalid arguments specified for command\r\n"                                                          },
-		{"COMMAND GETKEYS mget a b",                               "*2\r\n$1\r\na\r\n$1\r\nb\r\n"                    },
-		{"COMMAND GETKEYS spublish a b c",                         "-ERR The command has no key arguments\r\n"       },
-		{"COMMAND LIST FILTERBY PATTERN getr*",                    "*1\r\n$8\r\ngetrange\r\n"                        },
-		{"COMMAND LIST FILTERBY ACLCAT nosuch",                    "*0\r\n"                                          },
+		 "-ERR Invalid arguments specified for command\r\n"},
+		{"COMMAND GETKEYS mget a b", "*2\r\n$1\r\na\r\n$1\r\nb\r\n"},
+		{"COMMAND GETKEYS spublish a b c", "-ERR The command has no key arguments\r\n"},
+		{"COMMAND LIST FILTERBY PATTERN getr*", "*1\r\n$8\r\ngetrange\r\n"},
+		{"COMMAND LIST FILTERBY ACLCAT nosuch", "*0\r\n"},
 		{"COMMAND LIST FILTERBY PATTERN config|r*",
-		 "*2\r\n$16\r\nconfig|resetstat\r\n$14\r\nconfig|rewrite\r\n"                                                },
-		{"COMMAND LIST FILTERBY PATTERN memory|u*",                "*1\r\n$12\r\nmemory|usage\r\n"                   },
+		 "*2\r\n$16\r\nconfig|resetstat\r\n$14\r\nconfig|rewrite\r\n"},
+		{"COMMAND LIST FILTERBY PATTERN memory|u*", "*1\r\n$12\r\nmemory|usage\r\n"},
 		{"COMMAND INFO object|freq config|no",
 		 "*2\r\n*10\r\n$11\r\nobject|freq\r\n:3\r\n*1\r\n+readonly\r\n:2\r\n:2\r\n:1\r\n*"
 		 "3\r\n+@keyspace\r\n+@read\r\n+@slow\r\n*1\r\n$23\r\nnondeterministic_output\r\n*"
 		 "1\r\n*6\r\n$5\r\nflags\r\n*1\r\n+RO\r\n$12\r\nbegin_search\r\n*4\r\n$"
 		 "4\r\ntype\r\n$5\r\nindex\r\n$4\r\nspec\r\n*2\r\n$5\r\nindex\r\n:2\r\n$9\r\nfind_"
 		 "keys\r\n*4\r\n$4\r\ntype\r\n$5\r\nrange\r\n$4\r\nspec\r\n*6\r\n$7\r\nlastkey\r\n:"
-		 "0\r\n$7\r\nkeystep\r\n:1\r\n$5\r\nlimit\r\n:0\r\n*0\r\n$-1\r\n"                                            },
-		{"COMMAND LIST FILTERBY MODULE x",                         "*0\r\n"                                          },
-		{"COMMAND LIST FILTERBY x y",                              "-ERR syntax error\r\n"                           },
-		{"COMMAND LIST FILTERBY",                                  "-ERR syntax error\r\n"                           },
-		{"COMMAND DOCS nosuch",                                    "*0\r\n"                                          },
+		 "0\r\n$7\r\nkeystep\r\n:1\r\n$5\r\nlimit\r\n:0\r\n*0\r\n$-1\r\n"},
+		{"COMMAND LIST FILTERBY MODULE x", "*0\r\n"},
+		{"COMMAND LIST FILTERBY x y", "-ERR syntax error\r\n"},
+		{"COMMAND LIST FILTERBY", "-ERR syntax error\r\n"},
+		{"COMMAND DOCS nosuch", "*0\r\n"},
 	};
 	setup();
 	for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++)

@@ -73,10 +73,10 @@ START_TEST(bytes_are_written_for_people_as_redis_does)
 		uint64_t bytes;
 		const char *text;
 	} cases[] = {
-		{0,                 "0B"   },
-		{1023,              "1023B"},
-		{1024,              "1.00K"},
-		{1100000,           "1.05M"},
+		{0, "0B"},
+		{1023, "1023B"},
+		{1024, "1.00K"},
+		{1100000, "1.05M"},
 		{(uint64_t)3 << 30, "3.00G"},
 		{(uint64_t)1 << 40, "1.00T"},
 	};

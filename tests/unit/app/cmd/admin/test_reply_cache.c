@@ -118,17 +118,17 @@ START_TEST(what_is_wrong_with_a_question_about_keys_is_told_here_as_redis_words_
 		const char *words, *reply;
 	} cases[] = {
 		{"CLUSTER KEYSLOT",
-		 "-ERR wrong number of arguments for 'cluster|keyslot' command\r\n"                 },
+		 "-ERR wrong number of arguments for 'cluster|keyslot' command\r\n"},
 		{"CLUSTER CountKeysInSlot 1 2",
-		 "-ERR wrong number of arguments for 'cluster|countkeysinslot' command\r\n"         },
+		 "-ERR wrong number of arguments for 'cluster|countkeysinslot' command\r\n"},
 		{"CLUSTER GETKEYSINSLOT 1",
-		 "-ERR wrong number of arguments for 'cluster|getkeysinslot' command\r\n"           },
-		{"CLUSTER COUNTKEYSINSLOT x",     "-ERR value is not an integer or out of range\r\n"},
-		{"CLUSTER COUNTKEYSINSLOT 16384", "-ERR Invalid slot\r\n"                           },
-		{"CLUSTER GETKEYSINSLOT x y",     "-ERR value is not an integer or out of range\r\n"},
-		{"CLUSTER GETKEYSINSLOT -1 1",    "-ERR Invalid slot or number of keys\r\n"         },
-		{"CLUSTER GETKEYSINSLOT 16384 1", "-ERR Invalid slot or number of keys\r\n"         },
-		{"CLUSTER KEYSLOT a",             ":15495\r\n"                                      },
+		 "-ERR wrong number of arguments for 'cluster|getkeysinslot' command\r\n"},
+		{"CLUSTER COUNTKEYSINSLOT x", "-ERR value is not an integer or out of range\r\n"},
+		{"CLUSTER COUNTKEYSINSLOT 16384", "-ERR Invalid slot\r\n"},
+		{"CLUSTER GETKEYSINSLOT x y", "-ERR value is not an integer or out of range\r\n"},
+		{"CLUSTER GETKEYSINSLOT -1 1", "-ERR Invalid slot or number of keys\r\n"},
+		{"CLUSTER GETKEYSINSLOT 16384 1", "-ERR Invalid slot or number of keys\r\n"},
+		{"CLUSTER KEYSLOT a", ":15495\r\n"},
 	};
 	setup();
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {

@@ -131,24 +131,24 @@ START_TEST(overflow_wraps_saturates_or_fails)
 		int64_t start, by, wrapped, saturated;
 		bool fits;
 	} cases[] = {
-		{true,  8,  127,       1,         -128,      127,       false},
-		{true,  8,  -128,      -1,        127,       -128,      false},
-		{true,  8,  100,       27,        127,       127,       true },
-		{true,  8,  300,       0,         44,        127,       false},
-		{true,  1,  0,         1,         -1,        0,         false},
-		{true,  64, INT64_MAX, 1,         INT64_MIN, INT64_MAX, false},
-		{true,  64, INT64_MIN, -1,        INT64_MAX, INT64_MIN, false},
-		{true,  64, INT64_MIN, INT64_MAX, -1,        -1,        true },
- /* As redis-server. */
-		{true,  5,  INT64_MIN, 0,         0,         15,        false},
-		{true,  5,  -17,       0,         15,        -16,       false},
-		{false, 8,  255,       1,         0,         255,       false},
-		{false, 8,  0,         -1,        255,       0,         false},
- /* Taken modulo 2^64: very large. */
-		{false, 8,  -1,        0,         255,       255,       false},
-		{false, 63, INT64_MAX, 1,         0,         INT64_MAX, false},
-		{false, 63, 0,         INT64_MIN, 0,         0,         false},
-		{false, 1,  1,         0,         1,         1,         true },
+		{true, 8, 127, 1, -128, 127, false},
+		{true, 8, -128, -1, 127, -128, false},
+		{true, 8, 100, 27, 127, 127, true},
+		{true, 8, 300, 0, 44, 127, false},
+		{true, 1, 0, 1, -1, 0, false},
+		{true, 64, INT64_MAX, 1, INT64_MIN, INT64_MAX, false},
+		{true, 64, INT64_MIN, -1, INT64_MAX, INT64_MIN, false},
+		{true, 64, INT64_MIN, INT64_MAX, -1, -1, true},
+		/* As redis-server. */
+		{true, 5, INT64_MIN, 0, 0, 15, false},
+		{true, 5, -17, 0, 15, -16, false},
+		{false, 8, 255, 1, 0, 255, false},
+		{false, 8, 0, -1, 255, 0, false},
+		/* Taken modulo 2^64: very large. */
+		{false, 8, -1, 0, 255, 255, false},
+		{false, 63, INT64_MAX, 1, 0, INT64_MAX, false},
+		{false, 63, 0, INT64_MIN, 0, 0, false},
+		{false, 1, 1, 0, 1, 1, true},
 	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		struct bit_field f = {.is_signed = cases[i].is_signed, .width = cases[i].width};

@@ -44,10 +44,7 @@ END_TEST
 
 START_TEST(the_ends_of_the_map_are_valid_places_and_beyond_is_none)
 {
-	static const struct geo_point ends[] = {
-		{180,  GEO_LATITUDE_MAX },
-                {-180, -GEO_LATITUDE_MAX}
-        };
+	static const struct geo_point ends[] = {{180, GEO_LATITUDE_MAX}, {-180, -GEO_LATITUDE_MAX}};
 	for (int i = 0; i < 2; i++) {
 		ck_assert(geo_is_valid(ends[i]));
 		struct geo_point back = geo_point_of((double)geo_score(ends[i]));
@@ -85,8 +82,7 @@ START_TEST(ranges_hold_every_place_inside)
 			.box = i % 2 == 0,
 			.radius = size,
 			.width = 2 * size * uniform(&prng, 0.1, 1),
-			.height = 2 * size * uniform(&prng, 0.1, 1)
-                };
+			.height = 2 * size * uniform(&prng, 0.1, 1)};
 		struct geo_range ranges[GEO_CELLS_MAX];
 		unsigned count = geo_cover(&s, ranges);
 		double reach = size / 111000;

@@ -49,8 +49,7 @@ START_TEST(what_was_dumped_is_restored_and_nothing_cut_or_bent_is)
 	for (size_t i = 0; i < sizeof(values) / sizeof(values[0]); i++) {
 		struct server_fixture *d = server_fixture_open(1);
 		struct span set[3] = {
-			SPAN("SET"), SPAN("a"), {(const uint8_t *)values[i], strlen(values[i])}
-                };
+			SPAN("SET"), SPAN("a"), {(const uint8_t *)values[i], strlen(values[i])}};
 		say_words(d, set, 3);
 		say(d, "DUMP a");
 		struct span restore[4] = {SPAN("RESTORE"), SPAN("b"), SPAN("0"),

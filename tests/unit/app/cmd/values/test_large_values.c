@@ -89,12 +89,7 @@ END_TEST
 START_TEST(ltrim_keeps_its_range)
 {
 	static const unsigned ranges[][2] = {
-		{0,    9   },
-                {2990, 2999},
-                {1500, 1500},
-                {1,    2000},
-                {700,  2300}
-        };
+		{0, 9}, {2990, 2999}, {1500, 1500}, {1, 2000}, {700, 2300}};
 	session_fixture_open_group(&t, &group, 1);
 	for (size_t i = 0; i < sizeof(ranges) / sizeof(ranges[0]); i++)
 		for (unsigned refused = 0; refused < 7; refused++) {

@@ -46,19 +46,19 @@ struct line {
 START_TEST(arguments_are_judged_as_by_redis)
 {
 	static const struct line lines[] = {
-		{"MIGRATE h 1 k 0",              "-ERR wrong number of arguments for 'migrate' command\r\n"},
-		{"MIGRATE h 1 k 0 x",            "-ERR value is not an integer or out of range\r\n"        },
-		{"MIGRATE h 1 k x 1",            "-ERR value is not an integer or out of range\r\n"        },
-		{"MIGRATE h 1 k 0 1 foo",        "-ERR syntax error\r\n"                                   },
-		{"MIGRATE h 1 k 0 1 auth",       "-ERR syntax error\r\n"                                   },
-		{"MIGRATE h 1 k 0 1 auth2 u",    "-ERR syntax error\r\n"                                   },
-		{"MIGRATE h 1 k x 1 copy auth",  "-ERR syntax error\r\n"                                   },
+		{"MIGRATE h 1 k 0", "-ERR wrong number of arguments for 'migrate' command\r\n"},
+		{"MIGRATE h 1 k 0 x", "-ERR value is not an integer or out of range\r\n"},
+		{"MIGRATE h 1 k x 1", "-ERR value is not an integer or out of range\r\n"},
+		{"MIGRATE h 1 k 0 1 foo", "-ERR syntax error\r\n"},
+		{"MIGRATE h 1 k 0 1 auth", "-ERR syntax error\r\n"},
+		{"MIGRATE h 1 k 0 1 auth2 u", "-ERR syntax error\r\n"},
+		{"MIGRATE h 1 k x 1 copy auth", "-ERR syntax error\r\n"},
 		{"MIGRATE h 1 k 0 x keys k",
 		 "-ERR When using MIGRATE KEYS option, the key argument "
-		 "must be set to the empty string\r\n"                                                     },
-		{"MIGRATE h 1 absent 0 1",       "+NOKEY\r\n"                                              },
-		{"MIGRATE h 1  0 1 keys",        "+NOKEY\r\n"                                              },
-		{"MIGRATE h 1  0 1 copy keys a", "+NOKEY\r\n"                                              },
+		 "must be set to the empty string\r\n"},
+		{"MIGRATE h 1 absent 0 1", "+NOKEY\r\n"},
+		{"MIGRATE h 1  0 1 keys", "+NOKEY\r\n"},
+		{"MIGRATE h 1  0 1 copy keys a", "+NOKEY\r\n"},
 	};
 	setup(1);
 	for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++)
@@ -112,18 +112,18 @@ END_TEST
 START_TEST(its_keys_are_found_behind_keys)
 {
 	static const struct line lines[] = {
-		{"COMMAND GETKEYS MIGRATE h 1 k 0 1",                    "*1\r\n$1\r\nk\r\n"           },
-		{"COMMAND GETKEYS MIGRATE h 1  0 1",                     "*1\r\n$0\r\n\r\n"            },
-		{"COMMAND GETKEYS MIGRATE h 1  0 1 keys a b",            "*2\r\n$1\r\na\r\n$1\r\nb\r\n"},
-		{"COMMAND GETKEYS MIGRATE h 1  0 1 auth keys keys a",    "*1\r\n$1\r\na\r\n"           },
-		{"COMMAND GETKEYS MIGRATE h 1  0 1 auth2 keys x keys a", "*1\r\n$1\r\na\r\n"           },
-		{"COMMAND GETKEYS MIGRATE h 1  0 1 keys",                "*1\r\n$0\r\n\r\n"            },
+		{"COMMAND GETKEYS MIGRATE h 1 k 0 1", "*1\r\n$1\r\nk\r\n"},
+		{"COMMAND GETKEYS MIGRATE h 1  0 1", "*1\r\n$0\r\n\r\n"},
+		{"COMMAND GETKEYS MIGRATE h 1  0 1 keys a b", "*2\r\n$1\r\na\r\n$1\r\nb\r\n"},
+		{"COMMAND GETKEYS MIGRATE h 1  0 1 auth keys keys a", "*1\r\n$1\r\na\r\n"},
+		{"COMMAND GETKEYS MIGRATE h 1  0 1 auth2 keys x keys a", "*1\r\n$1\r\na\r\n"},
+		{"COMMAND GETKEYS MIGRATE h 1  0 1 keys", "*1\r\n$0\r\n\r\n"},
 		{"COMMAND GETKEYS MIGRATE h 1 k 0 1 keys a",
-		 "-ERR Invalid arguments specified for command\r\n"                                    },
+		 "-ERR Invalid arguments specified for command\r\n"},
 		{"COMMAND GETKEYSANDFLAGS MIGRATE h 1  0 1 keys a",
-		 "*1\r\n*2\r\n$1\r\na\r\n*3\r\n+RW\r\n+access\r\n+delete\r\n"                          },
+		 "*1\r\n*2\r\n$1\r\na\r\n*3\r\n+RW\r\n+access\r\n+delete\r\n"},
 		{"COMMAND GETKEYSANDFLAGS MIGRATE h 1 k 0 1 keys a",
-		 "-ERR Invalid arguments specified for command\r\n"                                    },
+		 "-ERR Invalid arguments specified for command\r\n"},
 	};
 	setup(1);
 	for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++)

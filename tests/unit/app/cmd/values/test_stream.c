@@ -51,9 +51,7 @@ static const char *
 restore(struct server_fixture *d, const struct payload *p)
 {
 	const struct span argv[] = {
-		SPAN("RESTORE"), SPAN("s"), SPAN("0"), {p->at, p->len},
-                   SPAN("REPLACE")
-        };
+		SPAN("RESTORE"), SPAN("s"), SPAN("0"), {p->at, p->len}, SPAN("REPLACE")};
 	return say_words(d, argv, 5);
 }
 
@@ -174,8 +172,8 @@ END_TEST
 START_TEST(node_with_counts_in_a_long_form_takes_more_entries)
 {
 	static const struct row rows[] = {
-		{"XADD s 2-0 f 2", "$3 2-0"                                          },
-		{"XRANGE s - +",   "*2 *2 $3 1-0 *2 $1 f $1 1 *2 $3 2-0 *2 $1 f $1 2"},
+		{"XADD s 2-0 f 2", "$3 2-0"},
+		{"XRANGE s - +", "*2 *2 $3 1-0 *2 $1 f $1 1 *2 $3 2-0 *2 $1 f $1 2"},
 	};
 	static struct payload p;
 	struct server_fixture *d = server_fixture_open(1);

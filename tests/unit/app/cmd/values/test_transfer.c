@@ -32,9 +32,7 @@ setup(void)
 	say(source, "SET b value PX 5000");
 	for (size_t i = 0; i < LONG; i++)
 		value[i] = (char)(i * 7919 >> 3);
-	struct span set[3] = {
-		SPAN("SET"), SPAN("long"), {(const uint8_t *)value, LONG}
-        };
+	struct span set[3] = {SPAN("SET"), SPAN("long"), {(const uint8_t *)value, LONG}};
 	say_words(source, set, 3);
 	source->group.members[0]->feed.on = true;
 	sent = answered = 0;
@@ -114,10 +112,8 @@ static const char *
 finish(struct transfer *t, enum transfer_end end)
 {
 	static const struct resp_sink sink = {server_fixture_room, NULL};
-	struct server_fixture_writer out = {
-		.w = {.sink = &sink, .protocol = 2},
-                  .server_fixture = source
-        };
+	struct server_fixture_writer out = {.w = {.sink = &sink, .protocol = 2},
+					    .server_fixture = source};
 	source->reply_len = 0;
 	transfer_finish(t, end, &out.w);
 	server_fixture_room(&out.w, 0);
