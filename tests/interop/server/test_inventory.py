@@ -46,6 +46,13 @@ def test_renamed_fields_keep_their_earlier_names():
     check(fields["remote_calls_sent"] == fields["parcels_sent"], fields)
 
 
+def test_every_reason_to_cut_off_a_replica_has_a_field():
+    with Node(), Connection((NODE_IP, PORT)) as node:
+        fields = {name for name in inventory(node)["field of INFO"] if name.startswith("replica_cut_")}
+    assert fields == {"replica_cut_backlog", "replica_cut_history", "replica_cut_newer_commands", "replica_cut_no_room",
+                      "replica_cut_output_limit", "replica_cut_replaced", "replica_cut_silent", "replica_cut_snapshot"}
+
+
 def stock_inventory(folder, version):
     with RedisServer(str(folder), version=version) as stock, Connection(("127.0.0.1", int(stock.config_get("port")["port"]))) as client:
         return inventory(client)
