@@ -36,6 +36,9 @@
 #define LISTPACK_INTEGER_MAX 10u /* bytes of the longest */
 #define LISTPACK_AROUND_MAX  10u /* bytes of an entry besides its text */
 #define NO_BLANK             0u
+/* The only length within a block for which stock servers have two incompatible listpack forms
+ * (listpack.c, format_back()). Such a string is kept out of listpacks. */
+#define UNPORTABLE_LEN 16378u
 
 enum form {
 	FORM_NONE,     /* between two keys */
@@ -246,7 +249,8 @@ limits_of(const struct rdb_compress *c)
 static void
 add_to_listpack(struct rdb_compress *c, struct span text)
 {
-	if (pack_has_room(c, text, BLOCK) && c->len - c->key_at < BLOCK)
+	if (text.len != UNPORTABLE_LEN && pack_has_room(c, text, BLOCK) &&
+	    c->len - c->key_at < BLOCK)
 		pack_add(c, text);
 	else
 		c->form = FORM_STRINGS;
@@ -387,9 +391,23 @@ put_node(struct rdb_compress *c)
 	pack_clear(c);
 }
 
+/* The item's string must follow. */
+static void
+begin_plain_node(struct rdb_compress *c)
+{
+	put_node(c);
+	c->list.items_left--;
+	begin_node(c, RDB_NODE_PLAIN);
+}
+
 static void
 add_to_node(struct rdb_compress *c, struct span bytes)
 {
+	if (bytes.len == UNPORTABLE_LEN) {
+		begin_plain_node(c);
+		put_string(c, bytes);
+		return;
+	}
 	if (!pack_has_room(c, bytes, LIST_NODE_SIZE))
 		put_node(c);
 	pack_add(c, bytes);
@@ -404,11 +422,8 @@ begin_long_string(struct rdb_compress *c, uint64_t len)
 	c->len = c->event_at;
 	if (c->form == FORM_LISTPACK)
 		c->form = FORM_STRINGS;
-	if (c->form == FORM_NODES) {
-		put_node(c);
-		c->list.items_left--;
-		begin_node(c, RDB_NODE_PLAIN);
-	}
+	if (c->form == FORM_NODES)
+		begin_plain_node(c);
 	memset(&c->string, 0, sizeof(c->string));
 	c->string.len = c->string.left = len;
 }

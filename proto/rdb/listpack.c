@@ -93,18 +93,19 @@ entry(const uint8_t *at, size_t left, struct packed_entry *out)
 }
 
 /* Writes the size of an entry as it stands behind that entry, for readers that walk backwards: 7
- * bits a byte, most significant first, all but the first byte marked. */
+ * bits a byte, most significant first, all but the first byte marked.
+ *
+ * If padded, the greatest number of each length from two bytes on gets a leading zero. Redis 7 has
+ * that form, and Redis 8.8 and Valkey 9.1 the other (lpEncodeBacklen()). Neither reads both. */
 static inline size_t
-format_back(size_t size, uint8_t at[BACK_SIZE_MAX])
+format_back(size_t size, bool padded, uint8_t at[BACK_SIZE_MAX])
 {
 	size_t len = 1;
 	if (size < BACK_MORE) {
 		at[0] = (uint8_t)size;
 		return len;
 	}
-	/* From two bytes on, stock nodes give the greatest number of each length one byte more
-	 * (Redis: lpEncodeBacklen()). */
-	while (len < BACK_SIZE_MAX && (size + (len > 1)) >> (BACK_BITS * len) > 0)
+	while (len < BACK_SIZE_MAX && (size + (padded && len > 1)) >> (BACK_BITS * len) > 0)
 		len++;
 	for (size_t i = 0; i < len; i++) {
 		uint8_t bits = size >> (BACK_BITS * (len - 1 - i)) & (BACK_MORE - 1);
@@ -125,7 +126,7 @@ check_entry(const uint8_t **at, const uint8_t *end, struct packed_entry *out)
 		if (size == left || (*at)[size] != size)
 			return PACKED_BAD_BACK;
 	} else {
-		back_size = format_back(size, back);
+		back_size = format_back(size, (*at)[size] == 0, back);
 		if (back_size > left - size || memcmp(*at + size, back, back_size) != 0)
 			return PACKED_BAD_BACK;
 	}
@@ -198,7 +199,7 @@ listpack_next(struct span blob, size_t *at, struct packed_entry *out)
 	} else {
 		size_t size = entry(blob.at + *at, blob.len - *at, out);
 		ASSERT(size > 0);
-		*at += size + format_back(size, back);
+		*at += size + format_back(size, blob.at[*at + size] == 0, back);
 	}
 	ASSERT(*at < blob.len);
 	return true;
@@ -231,7 +232,7 @@ static size_t
 put_back(uint8_t *at, size_t size)
 {
 	uint8_t back[BACK_SIZE_MAX];
-	size_t len = format_back(size, back);
+	size_t len = format_back(size, true, back);
 	if (at != NULL)
 		memcpy(at + size, back, len);
 	return size + len;

@@ -137,6 +137,34 @@ def test_every_server_loads_a_compressed_dump(tmp_path):
         assert contents(node.redis()) == expected
 
 
+def test_lengths_with_two_listpack_forms(tmp_path):
+    """Redis 7.0 and the current servers cannot read each other's listpacks with such strings."""
+    options = [word for kind in ("hash", "zset") for word in (f"--{kind}-max-listpack-value", "20000")]
+    item = "x" * 16378
+    portable = [["RPUSH", "only", item], ["RPUSH", "list", item, "a", item, item, "b", item],
+                ["HSET", "hash", "a", item, "b", 1], ["ZADD", "zset", 1, item, 2, "b"],
+                ["FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', function() return 1 end)"]]
+    stream = [["XADD", "stream", "1-1", item, item], ["XADD", "stream", "2-1", "f", "x" * 2097146],
+              ["XGROUP", "CREATE", "stream", "group", 0]]
+    with Node(*options) as node:
+        write(node.redis(), portable)
+        expected = contents(node.redis())
+        node.redis().save()
+        ours = pathlib.Path(node.folder, "dump.rdb").read_bytes()
+        for version in (stock.DEBIAN, *stock.CURRENT):
+            (tmp_path / "dump.rdb").write_bytes(ours)
+            with RedisServer(str(tmp_path), *options, "--sanitize-dump-payload", "yes", version=version) as theirs:
+                assert contents(theirs) == expected, version
+                write(theirs, [["DEL", *expected[0]], *portable[:-1], *stream])
+                theirs.save()
+                shutil.copy(tmp_path / "dump.rdb", node.folder)
+                restart(node)
+                assert contents(node.redis()) == contents(theirs), version
+                assert node.redis().xrevrange("stream") == theirs.xrevrange("stream"), version
+                theirs.restore("copy", 0, node.redis().dump("stream"))
+                assert theirs.xrange("copy") == theirs.xrange("stream"), version
+
+
 def test_the_base_of_an_append_only_file_is_compressed():
     with Node("--appendonly", "yes") as node:
         client, value = node.redis(), b"compressible " * 100000
