@@ -358,8 +358,8 @@ place_socket(struct relay *relay, const struct relay_listener *listener, int fd,
 	submit(to, place);
 }
 
-/* Returns whether more sockets may be waiting. */
-static bool
+/* Returns 0 if more sockets may be waiting, or else errno. */
+static int
 accept_one(struct relay *relay, const struct relay_listener *listener)
 {
 	union socket_address peer = {0};
@@ -367,11 +367,7 @@ accept_one(struct relay *relay, const struct relay_listener *listener)
 			 SOCK_NONBLOCK | SOCK_CLOEXEC);
 	if (fd >= 0)
 		place_socket(relay, listener, fd, &peer);
-	if (fd >= 0 || errno == ECONNABORTED)
-		return true;
-	if (errno != EAGAIN)
-		log_warning("Accepting client connection: %s", strerrordesc_np(errno));
-	return false;
+	return fd >= 0 || errno == ECONNABORTED ? 0 : errno;
 }
 
 static void
@@ -379,12 +375,27 @@ accept_some(struct relay *relay, uint32_t index)
 {
 	const struct relay_listener *listener = &relay->listeners[index];
 	pthread_mutex_lock(&relay->listeners_lock);
-	bool has_more = listener->fd > 0;
-	for (unsigned i = 0; i < ACCEPTS_MAX && has_more; i++)
-		has_more = accept_one(relay, listener);
-	if (has_more) /* this causes a new edge */
+	int error = listener->fd > 0 ? 0 : EAGAIN;
+	for (unsigned i = 0; i < ACCEPTS_MAX && error == 0; i++)
+		error = accept_one(relay, listener);
+	if (error == 0) /* this causes a new edge */
 		watch(relay, EPOLL_CTL_MOD, listener->fd, index);
 	pthread_mutex_unlock(&relay->listeners_lock);
+	uint64_t bit = UINT64_C(1) << index;
+	bool fails = error != 0 && error != EAGAIN;
+	if (fails && (relay->failing & bit) == 0)
+		log_warning("Accepting client connection: %s", strerrordesc_np(error));
+	relay->failing = fails ? relay->failing | bit : relay->failing & ~bit;
+}
+
+/* No new edge reports the sockets that wait after an error such as EMFILE. */
+static void
+retry_listeners(struct relay *relay)
+{
+	_Static_assert(RELAY_LISTENERS_MAX < 64, "each has a bit");
+	for (uint32_t index = 0; relay->failing >> index != 0; index++)
+		if (relay->failing >> index & 1)
+			accept_some(relay, index);
 }
 
 int
@@ -428,6 +439,7 @@ work(void *owner)
 	struct epoll_event events[EVENTS_MAX];
 	while (!atomic_load(&relay->stopping)) {
 		idle_wait(&relay->idle, IDLE_SLEEP_MAX_US, has_work, relay);
+		retry_listeners(relay);
 		int count = epoll_wait(relay->epoll_fd, events, EVENTS_MAX, 0);
 		for (int i = 0; i < count; i++) {
 			uint32_t number = events[i].data.u32;

@@ -82,6 +82,7 @@ struct relay {
 	pthread_mutex_t listeners_lock;
 	struct relay_listener listeners[RELAY_LISTENERS_MAX];
 	struct relay *turn; /* it got the last socket that was spread */
+	uint64_t failing;   /* a bit for each listener whose last accept() has failed */
 	int epoll_fd;
 	_Atomic bool stopping;
 	pthread_t thread;
