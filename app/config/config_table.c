@@ -56,7 +56,7 @@ const struct directive config_table[] = {
 	/* network */
 	DIRECTIVE("ip", FLAGS(FIXED | WORDS | DERIVED), SPECIAL(KIND_NETWORK, ""), READ(networks)),
 	DIRECTIVE("gateway", FLAGS(FIXED | WORDS), SPECIAL(KIND_ADDRESS, ""), READ(networks)),
-	DIRECTIVE("bind", FLAGS(WORDS), TEXT("* -::*"), READ(bind)),
+	DIRECTIVE("bind", FLAGS(WORDS | DERIVED), TEXT("* -::*"), READ(bind)),
 	DIRECTIVE("bind-source-addr", TEXT(""),
 		  ONLY("", "the node connects from its own address: remove bind-source-addr")),
 	DIRECTIVE("port", NUMBER(0, 65535, "6379"), READ(port)),

@@ -2,12 +2,14 @@
  * to an IPv4 address, and only the first answer counts. */
 #include "app/env/bind.h"
 
+#include <ifaddrs.h>
 #include <netdb.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "app/config/config.h"
 #include "app/env/resolver.h"
+#include "app/env/socket_address.h"
 
 static struct address
 wildcard(enum address_family family)
@@ -77,6 +79,39 @@ bind_families(const struct bind_list *list, const struct networks *networks)
 		if (networks_have(networks, family) && bind_covers(list, networks->of[family].own))
 			families |= 1u << family;
 	return families;
+}
+
+void
+bind_own_words(const struct networks *networks, const char *more, char *words, size_t size)
+{
+	char first[ADDRESS_TEXT_MAX], second[ADDRESS_TEXT_MAX] = "";
+	address_text(networks_main(networks), first);
+	if (networks_have_both(networks))
+		address_text(networks->of[ADDRESS_IPV6].own, second);
+	snprintf(words, size, "%s%s%s%s%s", first, second[0] != '\0' ? " " : "", second,
+		 more[0] != '\0' ? " " : "", more);
+}
+
+struct address
+bind_find_unnamed(const struct bind_list *list, const struct networks *networks)
+{
+	struct address found = ADDRESS_NONE;
+	struct ifaddrs *all;
+	if (getifaddrs(&all) < 0)
+		return found;
+	for (const struct ifaddrs *at = all; at != NULL && address_is_none(found);
+	     at = at->ifa_next) {
+		const union socket_address *s = (const void *)at->ifa_addr;
+		if (s == NULL || (s->any.sa_family != AF_INET && s->any.sa_family != AF_INET6))
+			continue;
+		struct address address = socket_address_ip(s);
+		if (address_is_unicast(address) && !address_is_link_local(address) &&
+		    !address_equal(address, networks_own(networks, address)) &&
+		    bind_covers(list, address) && !bind_names(list, address))
+			found = address;
+	}
+	freeifaddrs(all);
+	return found;
 }
 
 bool

@@ -33,6 +33,11 @@ bool bind_names(const struct bind_list *list, struct address address);
 bool bind_covers(const struct bind_list *list, struct address address);
 /* Returns the bit 1 << family of each of the node's addresses that the list covers. */
 unsigned bind_families(const struct bind_list *list, const struct networks *networks);
+/* Writes the node's own addresses as words of bind, followed by those in more. */
+void bind_own_words(const struct networks *networks, const char *more, char *words, size_t size);
+/* Returns an address of this machine that only a wildcard covers, or ADDRESS_NONE. The node's own,
+ * loopback and link-local addresses do not count. */
+struct address bind_find_unnamed(const struct bind_list *list, const struct networks *networks);
 /* Writes a warning if the node would listen nowhere, or not at an address that the list names.
  * On a shared interface it warns only if XDP would carry no client. Otherwise it returns false. */
 bool bind_warning(const struct bind_list *list, const struct config *config, char *text,

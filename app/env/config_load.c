@@ -237,11 +237,16 @@ take_folder(struct config *config, struct config_files *files, char *error)
 			keep_warning(files, &(struct config_place){0, 0}, text, error));
 }
 
+/* On a shared interface, ip keeps the machine's other addresses closed unless bind opens them. */
 static bool
-take_bind(const struct config *config, struct config_files *files, char *error)
+take_bind(struct config *config, struct config_files *files, char *error)
 {
 	char reason[CONFIG_ERROR_MAX];
 	const struct config_place place = config_place_of(config, "bind");
+	bool has_ip = !address_is_none(networks_main(&config->networks));
+	if (config->interface[0] != '\0' && has_ip && !config_is_given(config, "bind"))
+		bind_own_words(&config->networks, "-127.0.0.1 -::1", config->bind,
+			       sizeof(config->bind));
 	return bind_resolve(config->bind, &files->bind, reason, sizeof(reason)) ||
 	       report(files, &place, NULL, reason, error);
 }

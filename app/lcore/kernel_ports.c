@@ -223,6 +223,46 @@ warn_of_missing(const struct bind_list *bind, unsigned interface)
 	}
 }
 
+static void
+warn_of_unnamed(const struct config *config, const struct bind_list *bind)
+{
+	char text[ADDRESS_TEXT_MAX];
+	if (config_is_given(config, "bind") && !config_is_given(config, "ip"))
+		return;
+	struct address other = bind_find_unnamed(bind, &config->networks);
+	if (!address_is_none(other))
+		log_warning("The node listens at all addresses of this machine, also at %s. To "
+			    "choose the addresses, list them in bind",
+			    address_text(other, text));
+}
+
+/* Another server may have one of the ports at another address, such as 127.0.0.1. That stops the
+ * start only if the user has set bind. */
+static bool
+listen_at_start(struct local_node *node, char *error, size_t size)
+{
+	struct kernel_ports *ports = &node->listeners.kernel;
+	const struct config *config = node->config;
+	char words[CONFIG_TEXT_MAX], obstacle[NODE_ERROR_MAX];
+	struct bind_list own;
+	warn_of_missing(&ports->bind, node->port->xdp->interface.index);
+	if (kernel_ports_listen(node, config, &ports->bind, error, size)) {
+		warn_of_unnamed(config, &ports->bind);
+		return true;
+	}
+	if (config_is_given(config, "bind") || address_is_none(networks_main(&config->networks)))
+		return false;
+	snprintf(obstacle, sizeof(obstacle), "%s", error);
+	bind_own_words(&config->networks, "", words, sizeof(words));
+	if (!bind_resolve(words, &own, error, size))
+		return false;
+	kernel_ports_keep_bind(ports, &own);
+	if (!kernel_ports_listen(node, config, &ports->bind, error, size))
+		return false;
+	log_warning("%s. The node listens only at %s, and not at localhost", obstacle, words);
+	return true;
+}
+
 /* ---- the Unix socket ---- */
 
 static bool
@@ -259,9 +299,7 @@ kernel_ports_open(struct local_node *node, const struct bind_list *bind, char *e
 			 strerrordesc_np(errno));
 		return false;
 	}
-	if (node->port->xdp != NULL)
-		warn_of_missing(bind, node->port->xdp->interface.index);
-	return kernel_ports_listen(node, config, &ports->bind, error, size) &&
+	return (node->port->xdp == NULL || listen_at_start(node, error, size)) &&
 	       (!has_file || open_socket_file(ports, config, error, size));
 }
 

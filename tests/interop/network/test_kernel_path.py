@@ -3,6 +3,7 @@
 Tests with the parameter `server` also run with Valkey in the node's place."""
 import contextlib
 import os
+import pathlib
 import re
 import resource
 import signal
@@ -182,12 +183,82 @@ def test_the_kernel_listens_where_bind_and_port_say(server):
 def test_a_port_in_use_stops_the_start_and_a_missing_address_does_not():
     with Host() as host:
         with inside(host.space), socket.create_server((LOCAL, PORT)):
-            out = subprocess.run(host.command(*host.pollis()), capture_output=True, text=True, timeout=60, check=False)
+            out = subprocess.run(host.command(*host.pollis("--bind", "*")), capture_output=True, text=True,
+                                 timeout=60, check=False)
             check(out.returncode == 1 and f"0.0.0.0:{PORT}: Address already in use" in out.stderr, out)
             host.start("--bind", HOST_IP, FLOATING)
         check(f"bind lists {FLOATING}, which this machine does not have" in host.log(), host.log())
         host.space.ip("addr", "add", f"{FLOATING}/24", "dev", "eth0")
         check(serves(remote, FLOATING) and serves(local, host, HOST_IP), "both addresses are served")
+
+
+def test_without_bind_the_node_starts_beside_a_server_at_localhost():
+    with Host() as host:
+        with inside(host.space):
+            other = socket.create_server((LOCAL, PORT))
+        with other:
+            host.start("--cluster-enabled", "yes")
+            check(f"listens only at {HOST_IP} {HOST_IP6}, and not at localhost" in host.log(), host.log())
+            check(serves(remote) and serves(remote, HOST_IP6) and serves(local, host, HOST_IP), "they are served")
+            socket.create_connection((HOST_IP, PORT + 10000), 30).close()
+            with remote() as client:
+                check(kernel_count(client, "kernel_connections_total") == 1, "XDP carries the other machine")
+
+
+def test_ip_keeps_other_addresses_closed_and_a_wildcard_is_logged():
+    def reached(port):
+        found = set()
+        for address in (HOST_IP, HOST_IP6, FLOATING):
+            with contextlib.suppress(ConnectionRefusedError), socket.create_connection((address, port), 30):
+                found.add(address)
+        return found
+
+    warning = f"listens at all addresses of this machine, also at {FLOATING}"
+    with Host() as host:
+        host.space.ip("addr", "add", f"{FLOATING}/24", "dev", "eth0")
+        path = pathlib.Path(host.folder, "pollis.conf")
+        path.write_text(f"ip {HOST_IP}/24\ncluster-enabled yes\n")
+        host.start("--config", str(path))
+        check(reached(PORT) == reached(PORT + 10000) == {HOST_IP} and warning not in host.log(), host.log())
+        admin = local(host)
+        check(admin.call("CONFIG", "GET", "bind")[1].decode() == f"{HOST_IP} -{LOCAL} -{LOCAL6}", "CONFIG GET")
+        admin.call("CONFIG", "REWRITE")
+        check("bind" not in path.read_text(), "bind still follows ip")
+        admin.call("CONFIG", "SET", "bind", "* -::*")
+        admin.call("CONFIG", "REWRITE")
+        check(len(reached(PORT)) == 3 and "bind * -::*" in path.read_text(), path.read_text())
+        host.kill()
+        host.start()
+        check(len(reached(PORT)) == 3 and warning in host.log(), host.log())
+
+
+@either
+def test_a_client_that_came_while_no_descriptor_was_free_is_served(server):
+    with Host() as host:
+        start(host, server)
+        limits = resource.prlimit(host.process.pid, resource.RLIMIT_NOFILE)
+        resource.prlimit(host.process.pid, resource.RLIMIT_NOFILE, (3, limits[1]))
+        client = local(host)
+        wait_until(lambda: "Accepting client connection" in host.log(), "accept() fails")
+        resource.prlimit(host.process.pid, resource.RLIMIT_NOFILE, limits)
+        check(client.call("PING") == b"PONG", "it is served")
+
+
+def test_net_source_max_counts_the_kernels_clients_with_and_without_tls():
+    with Host() as host:
+        certificates = Certificates(host.folder)
+        host.start("--net-source-max", "2", "--tls-port", str(TLS_PORT), *certificates.directives())
+        fast = remote()
+        most = 2 * int(info(fast, "dpdk", "data_lcores"))
+        for port, tls in ((TLS_PORT, certificates.context(certificates)), (PORT, None)):
+            clients = [local(host, port=port, tls=tls) for _ in range(most)]
+            check(all(client.call("PING") for client in clients), "all are served")
+            with pytest.raises((Down, ConnectionError)):
+                local(host).call("PING")
+            check(serves(local, host, LOCAL6), "another address is served")
+            for client in clients:
+                client.close()
+            wait_until(lambda: kernel_count(fast) == 0, "they have left")
 
 
 @pytest.mark.shapes("two")

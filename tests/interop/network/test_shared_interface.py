@@ -177,7 +177,7 @@ def test_the_nodes_ports_are_reserved_and_follow_config_set():
     with Host() as host:
         with inside(host.space):
             taken = [socket.create_server((HOST_IP, port)) for port in (7001, *busy)]
-        host.start("--ip", f"{HOST_IP}/24")
+        host.start("--ip", f"{HOST_IP}/24", "--bind", "*", "::*")
         ports = [port for port in source_ports(host) if port not in busy]
         check(len(ports) == 1024 and ports[-1] == 65534, f"the highest free ports: {ports}")
         for port in (PORT, ports[0], ports[-1]):
