@@ -209,12 +209,23 @@ reassemble(struct stack *stack, struct rte_mbuf *m, const struct packet *packet)
 	return NULL;
 }
 
+/* On a shared interface, XDP reads the first fragment's flags to lead a SYN through the firewall.
+ * If they come in a later one, it has read padding (RFC 1858 3). */
+static bool
+hides_flags(const struct stack *stack, const struct packet *fragment)
+{
+	return stack->config.feed != NULL && fragment->fragment.offset == 0 &&
+	       fragment->payload_len < TCP_SIZE;
+}
+
 NOINLINE struct rte_mbuf *
 stack_input_other(struct stack *stack, struct rte_mbuf *m, struct packet *packet,
 		  enum packet_kind kind)
 {
 	if (kind == PACKET_DROP_ETHERTYPE)
 		kind = parse_untagged(stack, m, packet);
+	if (kind == PACKET_FRAGMENT && hides_flags(stack, packet))
+		kind = PACKET_DROP_IP_FRAGMENT;
 	if (kind == PACKET_FRAGMENT && m->nb_segs == 1) {
 		counter_add(&stack->counters.packet[kind], 1);
 		m = reassemble(stack, m, packet);

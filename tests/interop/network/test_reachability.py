@@ -5,6 +5,7 @@ Each setup runs twice, first with Valkey. Its steps are shell lines for one of t
     far ---- peer (wire, 10.76.0.1) ---- (eth0, 10.76.0.2) host ---- far, if it is a container
 """
 import contextlib
+import itertools
 import os
 import pathlib
 import signal
@@ -359,6 +360,52 @@ def test_a_forged_syn_moves_no_connection_to_the_other_path():
             for segment in (syn, syn + bytes(200), syn[:12] + b"\0" + syn[13:]):  # the kernel drops the last one
                 raw.sendto(frames.ipv4(source, HOST_IP, frames.TCP, segment), (HOST_IP, 0))
                 check(connection.call("PING") == b"PONG", f"{path} keeps its connection")
+
+
+def counter_of(site, name):
+    return int(fields(site.ask("INFO", "dpdk"))[name])
+
+
+def test_a_syn_in_fragments_does_not_pass_the_firewall():
+    """The first fragment ends before the flags, and the frame's padding has an ACK in their place."""
+    require("nft")
+    with Host() as host, socket.socket(socket.AF_PACKET, socket.SOCK_RAW) as wire:
+        site = Site(host, ["host: ip link set eth0 address 02:00:00:00:00:02",
+                           nft("host", "filter", "input", f"tcp dport {PORT} drop")])
+        site.start_pollis()
+        wire.bind(("wire", 0))
+        syn = frames.tcp(PEER_IP, HOST_IP, (9, PORT), frames.SYN)
+        for packet in (frames.ipv4(PEER_IP, HOST_IP, frames.TCP, syn[:8], fragment=0x2000) + bytes([frames.ACK]) * 18,
+                       frames.ipv4(PEER_IP, HOST_IP, frames.TCP, syn[8:], fragment=1)):
+            wire.send(frames.ether(frames.mac("02:00:00:00:00:02"), wire.getsockname()[4], frames.IPV4_TYPE, packet))
+        wait_until(lambda: counter_of(site, "drop_ip_fragment") > 0, "the SYN is dropped")
+        check(counter_of(site, "half_open") == 0, "and opens nothing")
+
+
+def test_a_host_behind_the_firewall_gets_few_guesses_at_a_syn_cookie():
+    require("nft")
+    with Host() as host, socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_RAW) as raw:
+        site = Site(host, [f"host: ip route add default via {PEER_IP}", nft("host", "filter", "input", f"ip saddr {FAR} drop")])
+        site.start_pollis()
+        ports = itertools.count(1)
+
+        def send(source, flags, count):
+            for port in itertools.islice(ports, count):
+                segment = frames.tcp(source, HOST_IP, (port, PORT), flags)
+                raw.sendto(frames.ipv4(source, HOST_IP, frames.TCP, segment), (HOST_IP, 0))
+
+        def guess(source):
+            """Returns how many of 200 cookies the node has checked."""
+            def refused():
+                return counter_of(site, "resets_sent") + counter_of(site, "resets_limited")
+            checked, before = counter_of(site, "cookies_bad"), refused()
+            send(source, frames.ACK, 200)
+            wait_until(lambda: refused() >= before + 200, "all are refused", every=0.001)
+            return counter_of(site, "cookies_bad") - checked
+
+        wait_until(lambda: send("10.99.0.1", frames.SYN, 500) or counter_of(site, "cookies_sent") > 0, "cookies are in use")
+        wait_until(lambda: guess(FAR) < 200, "the stranger's guesses are limited", every=0.001)
+        check(guess("10.99.0.1") == 200, "those of a host that has passed the firewall are not")
 
 
 def test_syns_that_arrive_together_open_one_connection():
