@@ -28,7 +28,8 @@ refuse(const struct xdp *xdp, const char *step, int rc, char error[XDP_ERROR_MAX
 	if (rc == -EPERM || rc == -EACCES)
 		remedy =
 			"run as root, or with CAP_NET_ADMIN, CAP_NET_RAW, CAP_BPF and CAP_PERFMON; "
-			"a container's seccomp profile must allow bpf()";
+			"a container's seccomp profile must allow bpf(); before Linux 5.11, also "
+			"raise ulimit -l";
 	else if (rc == -ENOBUFS || rc == -ENOMEM)
 		remedy = "raise the limit of locked memory (ulimit -l), or grant CAP_IPC_LOCK";
 	else if (rc == -EMFILE)
