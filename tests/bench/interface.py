@@ -23,10 +23,10 @@ import argparse
 import json
 import os
 import pathlib
-import platform
 import signal
 
 from lab import BUILD, PORT, check, run, stock
+from lab.measure.header import print_header
 from lab.shared import HOST_IP, Host
 
 SHAPES = [(command, pipeline) for pipeline in (1, 16) for command in ("GET", "SET")]
@@ -68,14 +68,16 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=2)
     parser.add_argument("--stock", default="valkey-9.1", choices=stock.VERSIONS)
     parser.add_argument("--loopback", action="store_true")
+    parser.add_argument("--against", metavar="BINARY", help="also measure this build of the node")
     args = parser.parse_args()
     address, control_core = ("127.0.0.1", SERVER_CORE) if args.loopback else (HOST_IP, 0)
-    servers = {
-        "pollis": ["taskset", "-c", f"{control_core},{SERVER_CORE}", f"{BUILD}/app/pollis",
-                   "--lcores", f"0@{control_core},1@{SERVER_CORE}", "--",
-                   "--interface", "eth0", "--maxmemory", "128mb"],
-        args.stock: ["taskset", "-c", str(SERVER_CORE), stock.find(args.stock).server,
-                     "--bind", address]}
+    builds = {"pollis": f"{BUILD}/app/pollis", **({"other": args.against} if args.against else {})}
+    servers = {name: ["taskset", "-c", f"{control_core},{SERVER_CORE}", program,
+                      "--lcores", f"0@{control_core},1@{SERVER_CORE}", "--",
+                      "--interface", "eth0", "--maxmemory", "128mb"] for name, program in builds.items()}
+    peer = stock.find(args.stock).server
+    servers[args.stock] = ["taskset", "-c", str(SERVER_CORE), peer, "--bind", address]
+    print_header(peer)
     with Host() as host:
         run("ip", "netns", "exec", host.peer.name, "sh", "-c",
             "echo 1 > /sys/class/net/wire/queues/rx-0/rps_cpus")
@@ -83,7 +85,6 @@ def main() -> None:
             host.space.join()
         rounds = [{name: measure(host, address, argv, args.seconds) for name, argv in servers.items()}
                   for _ in range(args.rounds)]
-    print(f"machine: {os.cpu_count()} cores, Linux {platform.release()}")
     print(f"{'command':8}{'pipeline':>8}  {'server':12}{'requests/s':>11}{'p99 us':>8}{'CPU us':>8}"
           f"{'work us':>9}")
     for i, (command, pipeline) in enumerate(SHAPES):
