@@ -1,6 +1,7 @@
 """Compares pollis --interface with Valkey 9.1 on the same veth pair.
 
 usage: scripts/bench-interface [--seconds S] [--rounds N] [--stock VERSION] [--loopback]
+                               [--against BINARY]
 
 Both servers run on core 1 in one network namespace, and use the same address. The client,
 pollis-bench-sockets, runs on core 0 at the other end of the veth, with 64 connections, 100,000 keys
