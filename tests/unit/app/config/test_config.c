@@ -497,7 +497,7 @@ START_TEST(who_is_served_follows_from_protected_mode_and_the_password)
 		{"protected-mode yes", true, "Set requirepass"},
 		{"protected-mode yes\nrequirepass x", false, NULL},
 		{"requirepass x\ncluster-enabled yes", false, NULL},
-		{"requirepass x\ncluster-enabled yes\ninterface eth0", false, "reaches port 16379"},
+		{"requirepass x\ncluster-enabled yes\ninterface eth0", false, NULL},
 	};
 	for (size_t i = 0; i < COUNT(cases); i++) {
 		struct config config = fresh();

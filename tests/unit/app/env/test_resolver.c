@@ -31,6 +31,7 @@ getaddrinfo(const char *name, const char *service, const struct addrinfo *hints,
 	*found = calloc(1, sizeof(**found) + sizeof(in6));
 	(*found)->ai_addr =
 		ipv4 ? memcpy(*found + 1, &in, sizeof(in)) : memcpy(*found + 1, &in6, sizeof(in6));
+	(*found)->ai_addrlen = ipv4 ? sizeof(in) : sizeof(in6);
 	return 0;
 }
 
