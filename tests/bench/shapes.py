@@ -4,7 +4,8 @@ A cost is the CPU time of the thread that runs commands, for one request of a de
 Unix socket. It includes a peer's system calls for that socket, which Pollis leaves to a helper
 thread. If the busy cycles of Pollis's data lcore are less, they count, so that polling is left out.
 For saves and loads a cost is the CPU time for one element, with that of helper threads.
-The lowest cost of the rounds counts. A ratio is the better peer's cost divided by Pollis's.
+The machine's speed changes for seconds at a time, so the whole list is measured in several passes.
+Each server's lowest cost counts. A ratio is the better peer's cost divided by Pollis's.
 
 Needs root, /dev/net/tun and hugepages, which it reserves. Exit status 2: a target was missed.
 """
@@ -82,9 +83,9 @@ def seconds_of_start(server: LocalServer) -> float:
     return server.seconds(with_helpers=True)
 
 
-def lowest(everyone: list[LocalServer], rounds: int, measure: Callable[[LocalServer], float]) -> Costs:
+def lowest(everyone: list[LocalServer], rounds: int, cost: Callable[[LocalServer], float]) -> Costs:
     """The servers take turns, because the speed of the machine changes."""
-    return [min(its) for its in zip(*([measure(server) for server in everyone] for _ in range(rounds)))]
+    return [min(its) for its in zip(*([cost(server) for server in everyone] for _ in range(rounds)))]
 
 
 def measure_saves(everyone: list[LocalServer], rounds: int) -> Costs:
@@ -105,10 +106,16 @@ def measure_loads(everyone: list[LocalServer], rounds: int) -> Costs:
 
 def measure_file(everyone: list[LocalServer], name: str, file: File, rounds: int) -> Costs:
     fill = render_fill(Shape(name, ""), file.fill)
-    measure = measure_saves if name.startswith("save") else measure_loads
+    timed = measure_saves if name.startswith("save") else measure_loads
     for server in everyone:
         refill(server, fill)
-    return [seconds * 1e9 / file.elements for seconds in measure(everyone, rounds)]
+    return [seconds * 1e9 / file.elements for seconds in timed(everyone, rounds)]
+
+
+def measure(everyone: list[LocalServer], name: str, shape: Shape | File, rounds: int) -> Costs:
+    if isinstance(shape, Shape):
+        return measure_shape(everyone, shape, rounds)
+    return measure_file(everyone, name, shape, rounds)
 
 
 def print_verdict(ratios: dict[str, float]) -> bool:
@@ -128,7 +135,8 @@ def main() -> int:
     parser.add_argument("names", nargs="*", metavar="NAME",
                         help="only this shape, or else those whose names contain NAME")
     parser.add_argument("--list", action="store_true", help="print the names of the shapes")
-    parser.add_argument("--rounds", type=int, default=5, help="of each shape and server (5)")
+    parser.add_argument("--rounds", type=int, default=2, help="of each shape in a pass (2)")
+    parser.add_argument("--passes", type=int, default=4, help="through the list (4)")
     parser.add_argument("--ours-only", action="store_true", help="no peers, as for a profile")
     options = parser.parse_args()
     known: dict[str, Shape | File] = {shape.name: shape for shape in COMMANDS + SIZES}
@@ -143,14 +151,14 @@ def main() -> int:
     names = [POLLIS, *(() if options.ours_only else stock.CURRENT)]
     print_header(*(stock.find(name).server for name in names[1:]))
     print(f"\n{'shape, ns':<22}", *(f"{name:>11}" for name in names), f"{'ratio':>6}")
-    ratios = {}
     with servers(names) as everyone:
-        for name in wanted:
-            shape = known[name]
-            costs = (measure_shape(everyone, shape, options.rounds) if isinstance(shape, Shape)
-                     else measure_file(everyone, name, shape, options.rounds))
-            if costs[1:]:
-                ratios[name] = min(costs[1:]) / costs[0]
-            print(f"{name:<22}", *(f"{cost:11.1f}" for cost in costs),
-                  f"{ratios[name]:6.2f}" if ratios else "", flush=True)
+        passes = [[measure(everyone, name, known[name], options.rounds) for name in wanted]
+                  for _ in range(options.passes)]
+    ratios = {}
+    for name, results in zip(wanted, zip(*passes)):
+        costs = [min(its) for its in zip(*results)]
+        if costs[1:]:
+            ratios[name] = min(costs[1:]) / costs[0]
+        print(f"{name:<22}", *(f"{cost:11.1f}" for cost in costs),
+              f"{ratios[name]:6.2f}" if ratios else "")
     return 0 if not ratios or print_verdict(ratios) else 2
