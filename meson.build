@@ -88,12 +88,7 @@ check = dependency('check', required: get_option('tests'))
 
 subdir('proto')
 subdir('cluster')
-subdir('app/store')
-subdir('app/config')
-subdir('app/acl')
-subdir('app/script')
-subdir('app/server')
-subdir('app/cmd')
+subdir('app/db')
 
 dpdk = dependency('libdpdk', include_type: 'system', required: get_option('dpdk'))
 if dpdk.found()

@@ -1,7 +1,7 @@
 /* cluster/command.c - CLUSTER: the table of subcommands, and those that only read.
  *
  * Those about keys (KEYSLOT, COUNTKEYSINSLOT, GETKEYSINSLOT) are not here: data lcores, which hold
- * the keys, reply to them (app/cmd/admin/cmd_cluster.c). Here they are unknown subcommands.
+ * the keys, reply to them (app/db/cmd/admin/cmd_cluster.c). Here they are unknown subcommands.
  */
 #include "cluster/command.h"
 

@@ -1,6 +1,6 @@
 /* cluster/names.c - the words of the counters, the scenario texts and the log: an enum value
  * without its prefix, in small letters. Where redis-server has a line of its own for a decision,
- * the log has that instead (app/control/cluster_log.c). */
+ * the log has that instead (app/node/cluster/cluster_log.c). */
 #include "cluster/ballot.h"
 #include "cluster/consent.h"
 #include "cluster/detector.h"

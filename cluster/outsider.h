@@ -3,8 +3,9 @@
  * An outsider asks nobody for consent, so it could take over without acknowledged writes. The usual
  * one is a stock primary that has given us its last slot.
  *
- * O1  Its PSYNC is refused (app/repl/sync_refusal.c). A former primary that has never been synced
- *     counts its data as too old, and does not stand unless cluster-replica-validity-factor is 0.
+ * O1  Its PSYNC is refused (app/data/repl/sync_refusal.c). A former primary that has never been
+ *     synced counts its data as too old, and does not stand unless cluster-replica-validity-factor
+ *     is 0.
  * O2  Writes are refused while an outsider may have our data, so that it misses none. One that has
  *     none of it would lose all keys by a takeover, and refusing writes would not prevent that.
  * O3  A voter denies an outsider its vote while the shard has another replica, except in a manual

@@ -31,11 +31,17 @@ FUNCTION_LINES_MAX = 70  # of Python and of test cases; .clang-tidy has the othe
 SUBJECT_MAX = 60
 COMMITS_LOOKED_AT = 20
 
-# Who may include whom, longest prefix first. A folder may always include itself, but not what has a row of its own below it.
+# A file includes only from its own group and from those before it.
+GROUPS = ("proto/", "cluster/", "app/db/", "app/sys/", "app/net/", "app/data/", "app/node/")
+# The finer rules of who may include whom. A folder may always include itself, but not what has a row of its own below it.
 # A star stands for the files of a folder without those below it.
 BASE = ("proto/base/",)
 PROTO = ("proto/",)
-PURE = ("cluster/", "app/store/", "app/config/", "app/acl/", "app/script/")
+PURE = ("cluster/", "app/db/store/", "app/db/config/", "app/db/acl/", "app/db/script/")
+DB = ("app/db/store/", "app/db/config/", "app/db/exec/", "app/db/cmd/")
+SYS = ("app/sys/memory/", "app/sys/threads/*", "app/sys/process/")  # without mail and the barrier
+IPC = ("app/sys/threads/ipc/",)
+CLIENTS = ("app/net/tcp/", "app/net/resp/")
 INCLUDES = {
     "proto/base/": (),
     "proto/inet/": BASE,
@@ -45,43 +51,47 @@ INCLUDES = {
     "proto/tls/": BASE,
     "proto/aof/": BASE + ("proto/resp/",),
     "cluster/": PROTO,
-    "app/store/": PROTO + ("cluster/",),
-    "app/config/": PROTO + ("app/store/",),
-    "app/acl/": PROTO + ("app/store/", "app/config/"),
-    "app/script/": PROTO + ("app/store/",),
-    "app/server/": PROTO + PURE,
-    "app/cmd/": PROTO + PURE + ("app/server/",),
-    "app/cmd/values/": PROTO + PURE + ("app/server/", "app/cmd/*",),
-    "app/cmd/clients/": PROTO + PURE + ("app/server/", "app/cmd/*",),
-    "app/cmd/scripts/": PROTO + PURE + ("app/server/", "app/cmd/*",),
-    "app/cmd/admin/": PROTO + PURE + ("app/server/", "app/cmd/*", "app/cmd/values/", "app/cmd/scripts/"),
-    "app/env/": PROTO + ("app/store/", "app/config/", "app/acl/"),
-    "app/port/": PROTO + ("app/config/choices.h", "app/env/"),
-    "app/net/": PROTO + ("app/store/",),
-    "app/kernel/": PROTO + ("app/store/allocator.h", "app/env/", "app/net/"),
-    "app/tls/": PROTO + ("app/store/allocator.h", "app/config/tls_values.h", "app/env/", "app/net/"),
-    "app/control/": PROTO + ("cluster/", "app/store/", "app/config/", "app/server/", "app/cmd/", "app/net/", "app/env/", "app/kernel/tcp_socket.h"),
-    "app/ipc/": PROTO + ("app/store/allocator.h", "app/env/"),
-    "app/client/": PROTO + ("app/store/", "app/config/", "app/server/", "app/cmd/", "app/net/", "app/env/resolver.h", "app/ipc/"),
-    "app/persist/": PROTO + ("app/store/", "app/config/", "app/server/", "app/cmd/", "app/env/", "app/ipc/"),
-    "app/repl/": PROTO + ("cluster/", "app/store/", "app/config/", "app/server/", "app/cmd/", "app/net/", "app/env/", "app/control/", "app/ipc/", "app/client/",
-                          "app/persist/"),
-    "app/migration/": PROTO + ("cluster/", "app/store/", "app/config/", "app/server/", "app/cmd/", "app/net/", "app/env/", "app/control/", "app/ipc/",
-                               "app/client/", "app/persist/", "app/repl/"),
-    "app/serve/": PROTO + ("app/store/", "app/config/", "app/server/", "app/cmd/", "app/net/", "app/env/resolver.h", "app/ipc/", "app/client/",
-                           "app/persist/", "app/repl/", "app/migration/"),
-    "app/lcore/": PROTO + ("cluster/", "app/store/", "app/config/", "app/server/", "app/cmd/", "app/net/", "app/env/", "app/control/", "app/ipc/",
-                           "app/client/", "app/persist/", "app/repl/", "app/migration/", "app/serve/", "app/port/", "app/tls/",
-                           "app/kernel/"),
-    "app/bench/": PROTO + ("app/env/", "app/port/", "app/net/", "app/store/", "app/tls/"),
+
+    "app/db/store/": PROTO + ("cluster/",),
+    "app/db/config/": PROTO + ("app/db/store/",),
+    "app/db/acl/": PROTO + ("app/db/store/", "app/db/config/"),
+    "app/db/script/": PROTO + ("app/db/store/",),
+    "app/db/exec/": PROTO + PURE,
+    "app/db/cmd/": PROTO + PURE + ("app/db/exec/",),
+    "app/db/cmd/values/": PROTO + PURE + ("app/db/exec/", "app/db/cmd/*"),
+    "app/db/cmd/clients/": PROTO + PURE + ("app/db/exec/", "app/db/cmd/*"),
+    "app/db/cmd/scripts/": PROTO + PURE + ("app/db/exec/", "app/db/cmd/*"),
+    "app/db/cmd/admin/": PROTO + PURE + ("app/db/exec/", "app/db/cmd/*", "app/db/cmd/values/", "app/db/cmd/scripts/"),
+
+    "app/sys/memory/": PROTO + ("app/db/store/",),
+    "app/sys/threads/": PROTO + ("app/db/store/", "app/db/config/"),
+    "app/sys/threads/ipc/": PROTO + ("app/db/store/allocator.h", "app/sys/threads/*"),
+    "app/sys/process/": PROTO + ("app/db/store/", "app/db/config/", "app/db/acl/", "app/sys/memory/", "app/sys/threads/*"),
+
+    "app/net/port/": PROTO + ("app/db/config/choices.h",) + SYS,
+    "app/net/tcp/": PROTO + ("app/db/store/",),
+    "app/net/tls/": PROTO + ("app/db/store/allocator.h", "app/db/config/tls_values.h") + SYS + ("app/net/tcp/",),
+    "app/net/kernel/": PROTO + ("app/db/store/allocator.h",) + SYS + ("app/net/tcp/",),
+    "app/net/resp/": PROTO + DB + IPC + ("app/sys/threads/resolver.h", "app/net/tcp/"),
+
+    "app/data/stream/": PROTO + ("cluster/", "app/db/store/", "app/sys/threads/"),
+    "app/data/persist/": PROTO + DB + ("app/sys/", "app/data/stream/reply_fences.h"),
+    "app/data/repl/": PROTO + ("cluster/",) + DB + ("app/sys/",) + CLIENTS + ("app/data/stream/", "app/data/persist/"),
+    "app/data/migration/": PROTO + ("cluster/",) + DB + ("app/sys/",) + CLIENTS + ("app/data/stream/", "app/data/persist/", "app/data/repl/"),
+
+    "app/node/requests/": PROTO + DB + IPC + ("app/sys/threads/resolver.h",) + CLIENTS + ("app/data/",),
+    "app/node/cluster/": PROTO + ("cluster/",) + DB + SYS + ("app/net/tcp/", "app/net/kernel/tcp_socket.h", "app/data/stream/"),
+    "app/node/loop/": PROTO + ("cluster/",) + DB + ("app/sys/", "app/net/", "app/data/", "app/node/requests/", "app/node/cluster/"),
+
+    "app/bench/": PROTO + ("app/db/store/",) + SYS + ("app/net/port/", "app/net/tcp/", "app/net/tls/"),
     "app/main.c": PROTO + ("cluster/", "app/"),
     "tests/": PROTO + ("cluster/", "app/", "tests/"),
 }
-WITHOUT_DPDK = PROTO + PURE + ("app/server/", "app/cmd/")
+WITHOUT_DPDK = PROTO + ("cluster/", "app/db/")
 # Headers that only these folders may include, directly or through another header.
 PRIVATE = {
-    "app/server/server_internal.h": ("app/server/", "app/cmd/", "tests/"),
-    "app/cmd/command.h": ("app/server/", "app/cmd/", "tests/"),
+    "app/db/exec/server_internal.h": ("app/db/exec/", "app/db/cmd/", "tests/"),
+    "app/db/cmd/command.h": ("app/db/exec/", "app/db/cmd/", "tests/"),
 }
 
 CLOCK = "the clock is an argument: take now_us or now_ms"
@@ -95,17 +105,17 @@ BANNED_CALLS = [
     (WITHOUT_DPDK, "clock_gettime gettimeofday time localtime gmtime", CLOCK),
     (WITHOUT_DPDK, "rand random srand drand48 getrandom", CHANCE),
     (WITHOUT_DPDK, "malloc calloc realloc free strdup asprintf alloca", HEAP),
-    (("app/net/", "app/lcore/", "app/ipc/", "app/client/", "app/persist/", "app/repl/", "app/migration/", "app/serve/", "app/tls/tls.c", "app/tls/records.c",
-      "app/kernel/conns.c"),
+    (("app/net/tcp/", "app/node/loop/", "app/sys/threads/ipc/", "app/net/resp/", "app/data/",
+      "app/node/requests/", "app/net/tls/tls.c", "app/net/tls/records.c", "app/net/kernel/conns.c"),
      "malloc calloc realloc free strdup asprintf alloca",
      "the packet path does not touch the libc heap: rte_malloc at start, pools later"),
     (WITHOUT_DPDK,
      "printf fprintf puts fputs putchar perror fopen fread fwrite open read write close socket send recv", OUTPUT),
     (("proto/", "cluster/"), "snprintf sprintf vsnprintf vsprintf sscanf", FORMAT),
-    (("app/net/", "app/lcore/data.c", "app/serve/", "app/client/client.c"),
+    (("app/net/tcp/", "app/node/loop/data.c", "app/node/requests/", "app/net/resp/client.c"),
      "printf fprintf puts perror pthread_mutex_lock pthread_mutex_unlock usleep nanosleep rte_panic rte_exit",
      "the packet path neither logs, locks, sleeps nor exits: count it"),
-    (("app/net/conn.c", "app/net/stack_", "app/net/neighbour.c", "app/net/pressure.c", "app/client/", "app/serve/"),
+    (("app/net/tcp/conn.c", "app/net/tcp/stack_", "app/net/tcp/neighbour.c", "app/net/tcp/pressure.c", "app/net/resp/", "app/node/requests/"),
      "rte_malloc rte_zmalloc rte_malloc_socket rte_zmalloc_socket rte_realloc rte_free", "all lcores share the lock of EAL's heap: use the lcore's allocator"),
     (("",), "strcpy strcat sprintf vsprintf gets atoi atol atof strtok alloca", UNSAFE),
 ]
@@ -116,32 +126,32 @@ BANNED_PATTERNS = [
      "memcpy of a whole struct to or from the wire: encode field by field"),
     (("proto/", "cluster/", "app/", "tests/"), r"\btypedef\s+(?:struct|enum|union)\b", "typedef of a struct or enum: write its name out"),
     (("proto/", "cluster/", "app/", "tests/"), r"\b(?:volatile)\b(?!\s*\()", "volatile orders nothing: use <stdatomic.h>"),
-    (("app/",), r"[!=]=\s*&?cmd_\w+|\bcmd_\w+\s*[!=]=", "a handler is compared: ask the command's row (app/server/command_row.h), or give it a trait"),
+    (("app/",), r"[!=]=\s*&?cmd_\w+|\bcmd_\w+\s*[!=]=", "a handler is compared: ask the command's row (app/db/exec/command_row.h), or give it a trait"),
 ]
 # Calls that are what the file is for.
 HOMES = {
     "proto/base/assert.c": {"write"},
-    "app/store/allocator.c": {"malloc", "realloc", "free"},
-    "app/config/config.c": {"calloc", "realloc", "free"},  # it is read before there is any other memory
+    "app/db/store/allocator.c": {"malloc", "realloc", "free"},
+    "app/db/config/config.c": {"calloc", "realloc", "free"},  # it is read before there is any other memory
     # The append-only file: at start, at the end, and on its helper threads.
-    **{f"app/persist/{name}.c": {"malloc", "calloc", "realloc", "free"}
+    **{f"app/data/persist/{name}.c": {"malloc", "calloc", "realloc", "free"}
        for name in ("aof", "aof_folder", "aof_load", "aof_writer")},
 }
 # Static data of functions that can change, and why it cannot be an owner's.
 STATICS = {
-    "app/cmd/commands.c": "table once",  # filled once, and shared by all servers
-    "app/env/eal.c": "at",  # a signal's handler has no owner
-    "app/env/keeper.c": "fd",  # likewise
-    "app/lcore/telemetry.c": "shared",  # DPDK's telemetry passes no owner to what it calls
-    "app/lcore/data.c": "lcore",  # one for each thread: an allocator's check is not told which lcore calls
-    "app/env/log.c": "state",  # a process has one log
-    "app/env/resolver.c": "state",  # its threads cannot be interrupted, so they outlive any owner
-    "app/env/thread.c": "cores",  # the affinity that the process had before EAL changed it
-    "app/env/tsan.c": "ops lock",  # stands for DPDK's own globals, under ThreadSanitizer only
-    "app/tls/cipher.c": "manager once",  # intel-ipsec-mb's table of functions for this processor
-    "app/tls/memory.c": "spares",  # one for each thread: OpenSSL passes no owner to its allocator
-    "app/tls/session.c": "method once",  # OpenSSL's table of our BIO functions outlives all sessions
-    "app/server/execute.c": "bin",  # written by each thread, read by nobody
+    "app/db/cmd/commands.c": "table once",  # filled once, and shared by all servers
+    "app/sys/process/eal.c": "at",  # a signal's handler has no owner
+    "app/sys/process/keeper.c": "fd",  # likewise
+    "app/node/loop/telemetry.c": "shared",  # DPDK's telemetry passes no owner to what it calls
+    "app/node/loop/data.c": "lcore",  # one for each thread: an allocator's check is not told which lcore calls
+    "app/sys/threads/log.c": "state",  # a process has one log
+    "app/sys/threads/resolver.c": "state",  # its threads cannot be interrupted, so they outlive any owner
+    "app/sys/threads/thread.c": "cores",  # the affinity that the process had before EAL changed it
+    "app/sys/threads/tsan.c": "ops lock",  # stands for DPDK's own globals, under ThreadSanitizer only
+    "app/net/tls/cipher.c": "manager once",  # intel-ipsec-mb's table of functions for this processor
+    "app/net/tls/memory.c": "spares",  # one for each thread: OpenSSL passes no owner to its allocator
+    "app/net/tls/session.c": "method once",  # OpenSSL's table of our BIO functions outlives all sessions
+    "app/db/exec/execute.c": "bin",  # written by each thread, read by nobody
 }
 NAMED_IN_TESTS = {  # enum: (header, words that tests may write instead, with {} for the lowercase rest)
     "packet_kind": ("proto/inet/packet.h", "PACKET_DROP_", "drop_{}"),
@@ -173,29 +183,29 @@ NAMED_IN_TESTS = {  # enum: (header, words that tests may write instead, with {}
     "rdb_event": ("proto/rdb/reader.h", "RDB_", None),
     "packed_status": ("proto/rdb/packed.h", "PACKED_", None),
     "rdb_dump_status": ("proto/rdb/dump.h", "DUMP_", None),
-    "port_refusal": ("app/port/port_plan.h", "PORT_", None),
-    "bus_end": ("app/control/bus.h", "BUS_END_", "bus_end_{}"),
-    "refusal": ("app/server/refusal.h", "REFUSAL_", None),
-    "redirect": ("app/server/refusal.h", "REDIRECT_", None),
-    "client_end": ("app/client/client.h", "CLIENT_END_", "client_end_{}"),
+    "port_refusal": ("app/net/port/port_plan.h", "PORT_", None),
+    "bus_end": ("app/node/cluster/bus.h", "BUS_END_", "bus_end_{}"),
+    "refusal": ("app/db/exec/refusal.h", "REFUSAL_", None),
+    "redirect": ("app/db/exec/refusal.h", "REDIRECT_", None),
+    "client_end": ("app/net/resp/client.h", "CLIENT_END_", "client_end_{}"),
     "record_status": ("proto/tls/record.h", "RECORD_", None),
-    "tls_failure": ("app/tls/session.h", "TLS_FAILED_", "tls_failed_{}"),
-    "replica_cut": ("app/repl/primary/replicas.h", "CUT_", "replica_cut_{}"),
-    "rdb_keys_refusal": ("app/persist/rdb_keys.h", "RDB_KEYS_", None),
-    "stream_refusal": ("app/repl/replica/stream_refusal.h", "STREAM_", None),
-    "psync_answer": ("app/repl/primary/psync.h", "PSYNC_", None),
-    "sync_end": ("app/repl/replica/sync_end.h", "SYNC_END_", "master_link_end_{}"),
-    "transfer_end": ("app/cmd/values/transfer.h", "TRANSFER_", None),
-    "config_result": ("app/config/config.h", "CONFIG_", None),
+    "tls_failure": ("app/net/tls/session.h", "TLS_FAILED_", "tls_failed_{}"),
+    "replica_cut": ("app/data/repl/primary/replicas.h", "CUT_", "replica_cut_{}"),
+    "rdb_keys_refusal": ("app/data/persist/rdb_keys.h", "RDB_KEYS_", None),
+    "stream_refusal": ("app/data/repl/replica/stream_refusal.h", "STREAM_", None),
+    "psync_answer": ("app/data/repl/primary/psync.h", "PSYNC_", None),
+    "sync_end": ("app/data/repl/replica/sync_end.h", "SYNC_END_", "master_link_end_{}"),
+    "transfer_end": ("app/db/cmd/values/transfer.h", "TRANSFER_", None),
+    "config_result": ("app/db/config/config.h", "CONFIG_", None),
     "nodes_file_status": ("cluster/nodes_file.h", "NODES_FILE_", None),
-    "rdb_value_status": ("app/cmd/values/rdb_value.h", "RDB_VALUE_", None),
-    "first_line_result": ("app/script/first_line.h", "FIRST_LINE_", None),
-    "hll_result": ("app/cmd/values/hll.h", "HLL_", None),
-    "rss_result": ("app/port/rss.h", "RSS_", None),
-    "put_result": ("app/store/collection.h", "PUT_", None),
-    "key_result": ("app/store/keyspace.h", "KEY_", None),
+    "rdb_value_status": ("app/db/cmd/values/rdb_value.h", "RDB_VALUE_", None),
+    "first_line_result": ("app/db/script/first_line.h", "FIRST_LINE_", None),
+    "hll_result": ("app/db/cmd/values/hll.h", "HLL_", None),
+    "rss_result": ("app/net/port/rss.h", "RSS_", None),
+    "put_result": ("app/db/store/collection.h", "PUT_", None),
+    "key_result": ("app/db/store/keyspace.h", "KEY_", None),
     "cookie_verdict": ("proto/inet/cookie.h", "COOKIE_", None),
-    "profile_result": ("app/port/profile.h", "PROFILE_", None),
+    "profile_result": ("app/net/port/profile.h", "PROFILE_", None),
 }
 ABSOLUTE_PATH = re.compile(r"""(?:^|[\s=(]|(?<![\w}])["'`])/([A-Za-z][\w.-]+)/[\w.-]""")
 # Every Linux machine has these, or none has. /pollis is the root of the telemetry commands.
@@ -301,6 +311,11 @@ def check_headers(tree: Tree) -> Iterator[Finding]:
             yield Finding("headers", s.path, 1, "a header without #pragma once: add it below the opening comment")
 
 
+def group_of(path: str) -> int:
+    """The place in GROUPS. Programs and tests come after all groups."""
+    return next((place for place, group in enumerate(GROUPS) if path.startswith(group)), len(GROUPS))
+
+
 def owner_of(path: str) -> str | None:
     owners = [p for p in INCLUDES if path.startswith(p)]
     return max(owners, key=len) if owners else None
@@ -346,6 +361,9 @@ def check_includes(tree: Tree) -> Iterator[Finding]:
                 yield Finding("includes", s.path, number, f"<{name}>: this folder knows no DPDK: pass a value in", name)
             elif quoted and name not in known:
                 yield Finding("includes", s.path, number, f'"{name}" is not a path from the root: write the whole path', name)
+            elif quoted and group_of(name) > group_of(s.path):
+                yield Finding("includes", s.path, number,
+                              f'"{name}": {GROUPS[group_of(s.path)]} must not know a later group: move what is shared down, or pass a value', name)
             elif quoted and owner is not None and not may_include(owner, name):
                 yield Finding("includes", s.path, number,
                               f'"{name}": {owner} must not know that: move what is shared down, or pass a value', name)

@@ -38,31 +38,33 @@ PLANTED = [
     ("includes", "clash", "proto/base/x.c:2", {"proto/base/x.c": PARAGRAPH + "#include <netinet/tcp.h>\n"}),
     ("includes", "not a path from the root", "proto/base/x.c:2", {"proto/base/x.c": PARAGRAPH + '#include "x.h"\n'}),
     ("includes", "must not know", "proto/base/x.c:2",
-     {"proto/base/x.c": PARAGRAPH + '#include "app/store/s.h"\n', "app/store/s.h": "/* app/store/s.h - s */\n#pragma once\n"}),
-    ("includes", "must not know", "app/store/s.h:3",
-     {"app/store/s.h": '/* app/store/s.h - s */\n#pragma once\n#include "app/cmd/c.h"\n',
-      "app/cmd/c.h": "/* app/cmd/c.h - c */\n#pragma once\n"}),
-    ("includes", "must not know", "app/net/n.h:3",
-     {"app/net/n.h": '/* app/net/n.h - n */\n#pragma once\n#include "app/env/e.h"\n',
-      "app/env/e.h": "/* app/env/e.h - e */\n#pragma once\n"}),
-    ("includes", "must not know", "app/cmd/c.h:3",
-     {"app/cmd/c.h": '/* app/cmd/c.h - c */\n#pragma once\n#include "app/cmd/values/v.h"\n',
-      "app/cmd/values/v.h": '/* app/cmd/values/v.h - v */\n#pragma once\n#include "app/cmd/c.h"\n'}),
-    ("includes", "must not know", "app/cmd/values/v.h:3",
-     {"app/cmd/values/v.h": '/* app/cmd/values/v.h - v */\n#pragma once\n#include "app/cmd/admin/a.h"\n',
-      "app/cmd/admin/a.h": "/* app/cmd/admin/a.h - a */\n#pragma once\n"}),
-    ("private", "server_internal.h", "app/serve/s.c:1",
-     {"app/serve/s.c": '#include "app/server/server_internal.h"\n'}),
-    ("private", "command.h", "app/repl/r.c:2",
-     {"app/repl/r.c": '\n#include "app/cmd/c.h"\n', "app/cmd/c.h": '#include "app/cmd/command.h"\n'}),
+     {"proto/base/x.c": PARAGRAPH + '#include "app/db/store/s.h"\n', "app/db/store/s.h": "/* app/db/store/s.h - s */\n#pragma once\n"}),
+    ("includes", "must not know", "app/db/store/s.h:3",
+     {"app/db/store/s.h": '/* app/db/store/s.h - s */\n#pragma once\n#include "app/db/cmd/c.h"\n',
+      "app/db/cmd/c.h": "/* app/db/cmd/c.h - c */\n#pragma once\n"}),
+    ("includes", "must not know", "app/net/tcp/n.h:3",
+     {"app/net/tcp/n.h": '/* app/net/tcp/n.h - n */\n#pragma once\n#include "app/sys/process/e.h"\n',
+      "app/sys/process/e.h": "/* app/sys/process/e.h - e */\n#pragma once\n"}),
+    ("includes", "must not know", "app/db/cmd/c.h:3",
+     {"app/db/cmd/c.h": '/* app/db/cmd/c.h - c */\n#pragma once\n#include "app/db/cmd/values/v.h"\n',
+      "app/db/cmd/values/v.h": '/* app/db/cmd/values/v.h - v */\n#pragma once\n#include "app/db/cmd/c.h"\n'}),
+    ("includes", "must not know", "app/db/cmd/values/v.h:3",
+     {"app/db/cmd/values/v.h": '/* app/db/cmd/values/v.h - v */\n#pragma once\n#include "app/db/cmd/admin/a.h"\n',
+      "app/db/cmd/admin/a.h": "/* app/db/cmd/admin/a.h - a */\n#pragma once\n"}),
+    ("includes", "a later group", "app/data/repl/r.c:1",
+     {"app/data/repl/r.c": '#include "app/node/cluster/c.h"\n', "app/node/cluster/c.h": "#pragma once\n"}),
+    ("private", "server_internal.h", "app/node/requests/s.c:1",
+     {"app/node/requests/s.c": '#include "app/db/exec/server_internal.h"\n'}),
+    ("private", "command.h", "app/data/repl/r.c:2",
+     {"app/data/repl/r.c": '\n#include "app/db/cmd/c.h"\n', "app/db/cmd/c.h": '#include "app/db/cmd/command.h"\n'}),
     ("calls", "malloc()", "proto/base/x.c:3", {"proto/base/x.c": PARAGRAPH + "void f(void)\n{ g = malloc(3); }\n"}),
-    ("calls", "time()", "app/store/s.c:2", {"app/store/s.c": "/* app/store/s.c - s */\nlong f(void) { return time (0); }\n"}),
-    ("calls", "rand()", "app/cmd/c.c:2", {"app/cmd/c.c": "/* app/cmd/c.c - c */\nint f(void) { return rand(); }\n"}),
+    ("calls", "time()", "app/db/store/s.c:2", {"app/db/store/s.c": "/* app/db/store/s.c - s */\nlong f(void) { return time (0); }\n"}),
+    ("calls", "rand()", "app/db/cmd/c.c:2", {"app/db/cmd/c.c": "/* app/db/cmd/c.c - c */\nint f(void) { return rand(); }\n"}),
     ("calls", "snprintf()", "proto/base/x.c:2", {"proto/base/x.c": PARAGRAPH + "void f(char *a) { snprintf(a, 1, \"x\"); }\n"}),
-    ("calls", "free()", "app/net/n.c:2", {"app/net/n.c": "/* app/net/n.c - n */\nvoid f(void *a) { free(a); }\n"}),
-    ("calls", "strcpy()", "app/env/e.c:2", {"app/env/e.c": "/* app/env/e.c - e */\nvoid f(char *a) { strcpy(a, \"x\"); }\n"}),
+    ("calls", "free()", "app/net/tcp/n.c:2", {"app/net/tcp/n.c": "/* app/net/tcp/n.c - n */\nvoid f(void *a) { free(a); }\n"}),
+    ("calls", "strcpy()", "app/sys/process/e.c:2", {"app/sys/process/e.c": "/* app/sys/process/e.c - e */\nvoid f(char *a) { strcpy(a, \"x\"); }\n"}),
     ("calls", "cast to a struct", "proto/base/x.c:2", {"proto/base/x.c": PARAGRAPH + "int f(char *a) { return ((struct h *)a)->b; }\n"}),
-    ("calls", "a handler is compared", "app/cmd/c.c:2", {"app/cmd/c.c": "/* app/cmd/c.c - c */\nint f(struct c *c) { return c->run == cmd_get; }\n"}),
+    ("calls", "a handler is compared", "app/db/cmd/c.c:2", {"app/db/cmd/c.c": "/* app/db/cmd/c.c - c */\nint f(struct c *c) { return c->run == cmd_get; }\n"}),
     ("calls", "memcpy of a whole struct", "proto/base/x.c:2",
      {"proto/base/x.c": PARAGRAPH + "void f(char *a, void *b) { memcpy(a, b, sizeof(struct h)); }\n"}),
     ("calls", "typedef", "proto/base/x.c:2", {"proto/base/x.c": PARAGRAPH + "typedef struct h h;\n"}),
@@ -118,10 +120,10 @@ def exceptions_faults(tidy: ModuleType) -> list[str]:
 def cycle_faults(tidy: ModuleType) -> list[str]:
     """A row that allows a higher folder, one of its files, or its parent folder makes a cycle."""
     faults = []
-    for allowed in ("app/lcore/", "app/lcore/node.h", "app/lcore/*", "app/"):
-        with mock.patch.dict(tidy.INCLUDES, {"app/net/": (allowed,)}):
+    for allowed in ("app/node/loop/", "app/node/loop/node.h", "app/node/loop/*", "app/"):
+        with mock.patch.dict(tidy.INCLUDES, {"app/net/tcp/": (allowed,)}):
             if not any("allows the cycle" in f.what for f in findings_in(tidy, {})):
-                faults.append(f"NOT FOUND: the cycle if app/net may include {allowed}")
+                faults.append(f"NOT FOUND: the cycle if app/net/tcp may include {allowed}")
     return faults
 
 

@@ -3,7 +3,7 @@
 #include <stdbool.h>
 
 #include "app/bench/options.h"
-#include "app/tls/context.h"
+#include "app/net/tls/context.h"
 
 /* Initializes the context, and with --tls reads the files. On failure it returns false, with one
  * line in error. Call tls_context_free() in either case. */

@@ -14,7 +14,7 @@
 #include <stdint.h>
 
 #include "app/bench/options.h"
-#include "app/port/port.h"
+#include "app/net/port/port.h"
 #include "proto/base/prng.h"
 #include "proto/inet/packet.h"
 

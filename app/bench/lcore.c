@@ -14,7 +14,7 @@
 #include <rte_prefetch.h>
 
 #include "app/bench/certificates.h"
-#include "app/env/secret.h"
+#include "app/sys/process/secret.h"
 #include "proto/base/bytes.h"
 
 #define BURST 32

@@ -9,11 +9,11 @@
 #pragma once
 #include "app/bench/flood.h"
 #include "app/bench/load.h"
-#include "app/env/clock.h"
-#include "app/net/stack.h"
-#include "app/port/port.h"
-#include "app/store/allocator.h"
-#include "app/tls/tls.h"
+#include "app/db/store/allocator.h"
+#include "app/net/port/port.h"
+#include "app/net/tcp/stack.h"
+#include "app/net/tls/tls.h"
+#include "app/sys/threads/clock.h"
 
 struct bench_lcore {
 	struct load *load;

@@ -17,11 +17,11 @@
 #include "app/bench/lcore.h"
 #include "app/bench/progress.h"
 #include "app/bench/report.h"
-#include "app/env/eal.h"
-#include "app/net/chunk.h"
-#include "app/port/port.h"
-#include "app/port/profile.h"
-#include "app/tls/memory.h"
+#include "app/net/port/port.h"
+#include "app/net/port/profile.h"
+#include "app/net/tcp/chunk.h"
+#include "app/net/tls/memory.h"
+#include "app/sys/process/eal.h"
 
 #define MBUFS_BASE    8192
 #define MBUFS_MAX     ((1u << 18) - 1)

@@ -9,7 +9,7 @@ bench_dep = declare_dependency(link_with: bench_lib, dependencies: [proto_dep, c
 bench_lcore_sources = files('certificates.c', 'flood.c', 'lcore.c')
 executable('pollis-bench', 'main.c', bench_lcore_sources,
   include_directories: root,
-  dependencies: [bench_dep, env_dep, port_dep, net_dep, tls_dep],
+  dependencies: [bench_dep, sys_dep, port_dep, tcp_dep, tls_dep],
   c_args: dpdk_args,
   install: true)
 executable('pollis-bench-sockets', files('certificates.c', 'sockets.c'),

@@ -1,6 +1,5 @@
-net_lib = static_library('net',
-  files('conn.c', 'conn_layer.c', 'impair.c', 'link.c', 'neighbour.c', 'owner.c', 'pin.c', 'pressure.c', 'reassembly.c', 'remains.c', 'sources.c', 'stack.c', 'stack_input.c', 'stack_other.c', 'stack_output.c'),
-  include_directories: root,
-  dependencies: [dpdk, proto_dep],
-  c_args: dpdk_args + whole)
-net_dep = declare_dependency(link_with: net_lib, dependencies: [dpdk, proto_dep])
+subdir('port')
+subdir('tcp')
+subdir('tls')
+subdir('kernel')
+subdir('resp')

@@ -9,7 +9,7 @@
  *
  *     #REPL:<replication id>:<offset>[:<epoch>]
  *
- * The epoch is that of the stream's last record of sync-replication (app/repl/record.h).
+ * The epoch is that of the stream's last record of sync-replication (app/data/repl/record.h).
  *
  * E1  A mark gives the stream's position at its place. Each command after it adds its length.
  * E2  A SELECT makes the position unknown until the next mark. Redis and Valkey write SELECT before

@@ -16,10 +16,10 @@
 
 #include <rte_cycles.h>
 
-#include "app/cmd/command.h"
-#include "app/cmd/commands.h"
-#include "app/repl/replica/promise.h"
-#include "app/repl/replica/sync_state.h"
+#include "app/data/repl/replica/promise.h"
+#include "app/data/repl/replica/sync_state.h"
+#include "app/db/cmd/command.h"
+#include "app/db/cmd/commands.h"
 #include "proto/base/prng.h"
 #include "proto/resp/parser.h"
 

@@ -30,10 +30,10 @@
 #include <rte_ring.h>
 
 #include "app/bench/lcore.h"
-#include "app/env/config_load.h"
-#include "app/lcore/node.h"
-#include "app/net/chunk.h"
-#include "app/port/profile.h"
+#include "app/net/port/profile.h"
+#include "app/net/tcp/chunk.h"
+#include "app/node/loop/node.h"
+#include "app/sys/process/config_load.h"
 
 #define FIRST_PORT  7001
 #define RING_FRAMES 4096

@@ -24,11 +24,11 @@
 
 #include "app/bench/lcore.h"
 #include "app/bench/report.h"
-#include "app/env/config_load.h"
-#include "app/lcore/control.h"
-#include "app/lcore/node.h"
-#include "app/net/chunk.h"
-#include "app/port/profile.h"
+#include "app/net/port/profile.h"
+#include "app/net/tcp/chunk.h"
+#include "app/node/loop/control.h"
+#include "app/node/loop/node.h"
+#include "app/sys/process/config_load.h"
 #include "proto/base/bytes.h"
 
 #define MBUFS       16383

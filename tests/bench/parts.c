@@ -23,10 +23,10 @@
 #include <rte_lcore.h>
 #include <rte_prefetch.h>
 
-#include "app/env/arena.h"
-#include "app/ipc/mail.h"
-#include "app/store/entry.h"
-#include "app/store/keyspace.h"
+#include "app/db/store/entry.h"
+#include "app/db/store/keyspace.h"
+#include "app/sys/memory/arena.h"
+#include "app/sys/threads/ipc/mail.h"
 #include "proto/base/prng.h"
 
 #define ROUNDS    5

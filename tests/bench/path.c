@@ -16,8 +16,8 @@
 #include <string.h>
 #include <time.h>
 
-#include "app/cmd/command.h"
-#include "app/cmd/commands.h"
+#include "app/db/cmd/command.h"
+#include "app/db/cmd/commands.h"
 #include "proto/base/prng.h"
 #include "proto/resp/parser.h"
 #include "proto/resp/writer.h"

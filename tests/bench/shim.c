@@ -1,5 +1,5 @@
 /* tests/bench/shim.c - a wire between two taps that loses and delays frames in both directions, by
- * app/net/impair.h. So two kernels can be compared with two of our stacks under net-impair.
+ * app/net/tcp/impair.h. So two kernels can be compared with two of our stacks under net-impair.
  *
  *     kernel -- tap 0 --> impair --> tap 1 -- kernel
  *               tap 0 <-- impair <-- tap 1
@@ -16,7 +16,7 @@
 #include <rte_ethdev.h>
 #include <rte_mbuf.h>
 
-#include "app/net/impair.h"
+#include "app/net/tcp/impair.h"
 
 #define ENDS        2
 #define BURST       32

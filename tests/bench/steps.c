@@ -19,11 +19,11 @@
 #include <rte_cycles.h>
 #include <rte_eal.h>
 
-#include "app/cmd/command.h"
-#include "app/cmd/commands.h"
-#include "app/env/arena.h"
-#include "app/persist/file_pieces.h"
-#include "app/persist/rdb_keys.h"
+#include "app/data/persist/file_pieces.h"
+#include "app/data/persist/rdb_keys.h"
+#include "app/db/cmd/command.h"
+#include "app/db/cmd/commands.h"
+#include "app/sys/memory/arena.h"
 #include "proto/resp/parser.h"
 #include "proto/resp/writer.h"
 

@@ -4,7 +4,7 @@
     statements      commands of all kinds through redis.call and redis.pcall, with their replies in locals a to d
     return          one of those, or what a library makes of them
 
-Half of the scripts have no prelude, loop or library: a node runs those without Lua (app/script/short_script.h).
+Half of the scripts have no prelude, loop or library: a node runs those without Lua (app/db/script/short_script.h).
 
 A command's words come from the generator of plain calls, so scripts use what clients use. What redis-server 7.0.15 dies of is left out: an
 error that is a table without "err".

@@ -6,9 +6,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "app/acl/setup.h"
-#include "app/cmd/commands.h"
-#include "app/store/allocator.h"
+#include "app/db/acl/setup.h"
+#include "app/db/cmd/commands.h"
+#include "app/db/store/allocator.h"
 #include "proto/base/assert.h"
 #include "tests/fuzz/target.h"
 

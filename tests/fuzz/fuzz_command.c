@@ -5,7 +5,7 @@
  *                 "+" in front: on the other member; then "!" in front: from a script
  */
 #include "tests/fuzz/target.h"
-#include "tests/unit/app/cmd/locked_group.h"
+#include "tests/unit/app/db/cmd/locked_group.h"
 
 #define LINES_MAX 64u
 

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "app/config/config.h"
+#include "app/db/config/config.h"
 #include "proto/base/assert.h"
 #include "tests/fuzz/target.h"
 

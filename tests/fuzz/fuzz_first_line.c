@@ -2,7 +2,7 @@
  * line, in order and without overlap. */
 #include <string.h>
 
-#include "app/script/first_line.h"
+#include "app/db/script/first_line.h"
 #include "proto/base/assert.h"
 #include "tests/fuzz/target.h"
 

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "app/cmd/values/hll.h"
+#include "app/db/cmd/values/hll.h"
 #include "proto/base/assert.h"
 #include "proto/base/bytes.h"
 #include "tests/fuzz/target.h"

@@ -7,12 +7,12 @@
  */
 #include <stdlib.h>
 
-#include "app/net/stack_internal.h"
+#include "app/net/tcp/stack_internal.h"
 #include "proto/base/assert.h"
 #include "proto/inet/checksum.h"
 #include "proto/inet/icmpv6.h"
 #include "tests/fuzz/target.h"
-#include "tests/unit/app/net/eal.h"
+#include "tests/unit/app/net/tcp/eal.h"
 
 #define MBUFS       1023
 #define MTU         1500

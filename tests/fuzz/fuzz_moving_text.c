@@ -3,7 +3,7 @@
  * fit. */
 #include <string.h>
 
-#include "app/repl/moving_slots.h"
+#include "app/data/repl/moving_slots.h"
 #include "proto/base/assert.h"
 #include "tests/fuzz/target.h"
 

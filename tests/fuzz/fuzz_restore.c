@@ -9,8 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "app/cmd/command.h"
-#include "app/cmd/commands.h"
+#include "app/db/cmd/command.h"
+#include "app/db/cmd/commands.h"
 #include "proto/base/assert.h"
 #include "proto/base/bytes.h"
 #include "proto/base/crc64.h"

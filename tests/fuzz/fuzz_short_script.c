@@ -8,8 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "app/script/interpreter_internal.h"
-#include "app/script/short_script.h"
+#include "app/db/script/interpreter_internal.h"
+#include "app/db/script/short_script.h"
 #include "proto/base/assert.h"
 #include "tests/fuzz/target.h"
 

@@ -11,9 +11,9 @@
 #include <rte_eal.h>
 #include <rte_mbuf.h>
 
-#include "app/net/chunk.h"
-#include "app/net/stack.h"
-#include "app/net/stack_internal.h"
+#include "app/net/tcp/chunk.h"
+#include "app/net/tcp/stack.h"
+#include "app/net/tcp/stack_internal.h"
 #include "proto/base/assert.h"
 #include "tests/fuzz/target.h"
 

@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "app/store/allocator.h"
-#include "app/tls/records.h"
+#include "app/db/store/allocator.h"
+#include "app/net/tls/records.h"
 #include "proto/base/assert.h"
 #include "tests/fuzz/target.h"
 

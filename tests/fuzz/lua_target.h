@@ -1,4 +1,4 @@
-/* tests/fuzz/lua_target.h - runs a Lua script that checks one library of app/script on an input.
+/* tests/fuzz/lua_target.h - runs a Lua script that checks one library of app/db/script on an input.
  *
  * The script gets the library's table and the input as its arguments. An error that it does not
  * catch is a finding. Each input has its own Lua state, so no setting outlives it.
@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "app/script/libraries.h"
+#include "app/db/script/libraries.h"
 #include "proto/base/assert.h"
 #include "tests/fuzz/target.h"
 

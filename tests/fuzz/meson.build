@@ -1,7 +1,7 @@
 # Each target is fuzz_<name>.c with its seeds in corpus/<name>. Without -Dfuzz=true a driver replays the seeds and changes of them
 # (suite fuzz-smoke); with it (scripts/fuzz, clang) the targets are libFuzzer's.
 
-moving_slots_dep = declare_dependency(sources: files('../../app/repl/moving_slots.c'),
+moving_slots_dep = declare_dependency(sources: files('../../app/data/repl/moving_slots.c'),
   dependencies: cmd_dep)
 
 fuzz_targets = [ # name, dependency by name of variable, changes of each seed in fuzz-smoke
@@ -27,21 +27,21 @@ fuzz_targets = [ # name, dependency by name of variable, changes of each seed in
   ['cmsgpack', 'script_dep', '500'],
   ['struct', 'script_dep', '500'],
   ['short_script', 'script_dep', '200'],
-  ['stack', 'net_dep', '50'],
-  ['ipv6', 'net_dep', '100'],
+  ['stack', 'tcp_dep', '50'],
+  ['ipv6', 'tcp_dep', '100'],
   ['tls_content', 'proto_dep', '500'],
   ['tls_records', 'tls_session_dep', '500'],
 ]
 
 foreach target : fuzz_targets
   name = target[0]
-  if target[1] in ['net_dep', 'tls_session_dep'] and not dpdk.found()
+  if target[1] in ['tcp_dep', 'tls_session_dep'] and not dpdk.found()
     continue
   endif
   sources = files('fuzz_' + name + '.c')
   deps = [get_variable(target[1])]
   args = march
-  if target[1] == 'net_dep'
+  if target[1] == 'tcp_dep'
     deps += dpdk
     args = dpdk_args
   endif

@@ -1,5 +1,5 @@
 #!/usr/bin/env -S PYTHONDONTWRITEBYTECODE=1 /usr/bin/python3
-"""Record what redis-server makes of streams: streams/redis-<version>.txt, read by tests/unit/app/cmd/values/test_stream.c.
+"""Record what redis-server makes of streams: streams/redis-<version>.txt, read by tests/unit/app/db/cmd/values/test_stream.c.
 
     tests/golden/record_streams.py > tests/golden/streams/redis-7.0.15.txt
 

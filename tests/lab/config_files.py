@@ -54,7 +54,7 @@ def admin(folder: Path) -> Call:
 
 def table_names() -> list[str]:
     """The directives of the node's table. CONFIG GET * omits the hidden ones."""
-    table = Path(ROOT, "app/config/config_table.c").read_text(encoding="utf-8")
+    table = Path(ROOT, "app/db/config/config_table.c").read_text(encoding="utf-8")
     return re.findall(r'DIRECTIVE\(\s*"([^"]+)"', table)
 
 

@@ -33,7 +33,7 @@ ALIAS_LIST = re.compile(r'\bALIAS\(([^)]*)\)')
 IGNORED_ROW = re.compile(r'\{"([\w-]+)",\s*NULL\s*\}')  # a text instead of NULL refuses the name
 FILE_KEYWORD = re.compile(r'strcasecmp\((?:name|line(?:\.|->)words), "([\w-]+)"\) == 0')
 PARSERS = {  # the sources that read a program's options, if the program is not its own source
-    "app/pollis": ("app/main.c", "app/env/launch.c", "app/env/config_load.c"),
+    "app/pollis": ("app/main.c", "app/**/launch.c", "app/**/config_load.c"),
     "app/bench/pollis-bench": ("app/bench/options.c",),
     "scripts/bench-growth": ("tests/bench/growth.py",),
     "scripts/sim": ("tests/sim/cluster/main.c",),
@@ -171,9 +171,9 @@ def names_of_programs(tree: str, build: str) -> set[str]:
 def directives_in_sources(root: pathlib.Path) -> set[str]:
     """Includes the hidden ones, the ignored ones, and those that only a file can have.
 
-    A tree without app/config has only directives that CONFIG GET shows.
+    A tree without a folder config has only directives that CONFIG GET shows.
     """
-    table, parsers = ("".join(path.read_text() for name in names for path in root.glob(f"app/config/{name}"))
+    table, parsers = ("".join(path.read_text() for name in names for path in root.glob(f"app/**/config/{name}"))
                       for names in (("config_table.c",), ("config.c", "config_text.c")))
     aliases = re.findall(r'"([\w-]+)"', "".join(ALIAS_LIST.findall(table)))
     return {*DIRECTIVE_ROW.findall(table), *aliases, *IGNORED_ROW.findall(table),

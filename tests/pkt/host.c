@@ -12,9 +12,9 @@
 
 #include <rte_ip.h>
 
-#include "app/net/stack_internal.h"
+#include "app/net/tcp/stack_internal.h"
 #include "tests/pkt/script.h"
-#include "tests/unit/app/net/eal.h"
+#include "tests/unit/app/net/tcp/eal.h"
 
 #define MBUFS     511
 #define FRAME_MAX 8192

@@ -15,7 +15,7 @@ test('sim/explore', sim_explore, args: ['--depth', '7'], suite: 'sim', timeout: 
 if dpdk.found()
   sim_stack_pair = executable('sim_stack_pair', files('stack_pair.c'),
     include_directories: root,
-    dependencies: [dpdk, proto_dep, net_dep],
+    dependencies: [dpdk, proto_dep, tcp_dep],
     c_args: dpdk_args)
   seeds = get_option('b_sanitize') == 'none' ? 40 : 8
   test('sim/stack_pair', sim_stack_pair, args: ['--seeds', seeds.to_string()] + other_seeds, suite: ['sim', 'full'], timeout: 300)

@@ -27,14 +27,14 @@
 #include <rte_malloc.h>
 #include <rte_mbuf.h>
 
-#include "app/net/chunk.h"
-#include "app/net/impair.h"
-#include "app/net/stack.h"
+#include "app/net/tcp/chunk.h"
+#include "app/net/tcp/impair.h"
+#include "app/net/tcp/stack.h"
 #include "proto/base/assert.h"
 #include "proto/base/prng.h"
 #include "tests/sim/eal.h"
-#include "tests/unit/app/net/coalescer.h"
-#include "tests/unit/app/net/segmenter.h"
+#include "tests/unit/app/net/tcp/coalescer.h"
+#include "tests/unit/app/net/tcp/segmenter.h"
 
 #define FRAME_MBUFS      16
 #define STREAMS_MAX      6 /* connections at the same time */

@@ -1,5 +1,5 @@
 /* tests/stress/barrier.c - lcores that compete for acting, meet, are late and
- * go on (app/ipc/barrier.h A1-A4).
+ * go on (app/sys/threads/ipc/barrier.h A1-A4).
  *
  * What an actor changes are plain integers, others' too: ThreadSanitizer sees any that are touched
  * without the barrier's order, and the sums at the end show it in any build. Now and then a lcore
@@ -7,12 +7,12 @@
  * again and again while it waits. Some turns turn out to need everybody in the middle, on one lcore
  * at a time: no actor may find another lcore there.
  */
-#include "app/ipc/barrier.h"
+#include "app/sys/threads/ipc/barrier.h"
 
 #include <sched.h>
 #include <string.h>
 
-#include "app/ipc/relax.h"
+#include "app/sys/threads/ipc/relax.h"
 #include "proto/base/prng.h"
 #include "tests/stress/threads.h"
 

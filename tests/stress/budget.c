@@ -1,10 +1,10 @@
 /* tests/stress/budget.c - lcores that fill and empty their stores under one memory budget
- * (app/store/budget.h).
+ * (app/db/store/budget.h).
  *
  * The total must equal the credit of all lcores, to the byte. The peak must never be below a total
  * that was reached. An lcore's use is negative when it has freed what others allocated.
  */
-#include "app/store/budget.h"
+#include "app/db/store/budget.h"
 
 #include "proto/base/prng.h"
 #include "tests/stress/threads.h"

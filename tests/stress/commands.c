@@ -1,5 +1,5 @@
-/* tests/stress/commands.c - four threads run random commands on app/cmd, over eight slots of one
- * keyspace (app/server/locks.h).
+/* tests/stress/commands.c - four threads run random commands on app/db/cmd, over eight slots of one
+ * keyspace (app/db/exec/locks.h).
  *
  *     stress_commands [SECONDS [SEED]]
  *
@@ -14,8 +14,8 @@
 #include <time.h>
 #include <xxhash.h>
 
-#include "app/cmd/commands.h"
-#include "app/server/memory.h"
+#include "app/db/cmd/commands.h"
+#include "app/db/exec/memory.h"
 #include "tests/stress/threads.h"
 
 #define FORMS        800 /* of each lcore in a round */

@@ -8,9 +8,9 @@
  * ThreadSanitizer. Its own shared counters are relaxed atomics.
  */
 #pragma once
-#include "app/cmd/command.h"
-#include "app/ipc/barrier.h"
-#include "app/store/buffer.h"
+#include "app/db/cmd/command.h"
+#include "app/db/store/buffer.h"
+#include "app/sys/threads/ipc/barrier.h"
 
 #define LCORES       4
 #define CLIENTS      8 /* of each lcore */

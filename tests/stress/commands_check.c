@@ -6,8 +6,8 @@
 #include <string.h>
 #include <xxhash.h>
 
-#include "app/cmd/values/rdb_value.h"
-#include "app/store/blob.h"
+#include "app/db/cmd/values/rdb_value.h"
+#include "app/db/store/blob.h"
 #include "proto/resp/parser.h"
 #include "tests/stress/commands.h"
 #include "tests/stress/threads.h"

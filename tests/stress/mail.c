@@ -1,11 +1,11 @@
 /* tests/stress/mail.c - mail between lcores that poll and sleep
- * (app/ipc/mail.h M1-M3, app/env/idle.h L1).
+ * (app/sys/threads/ipc/mail.h M1-M3, app/sys/threads/idle.h L1).
  *
  * Order: every sender numbers its mails, and mail that one lcore sends because of another's is read
  * after that. Full rings: a sender keeps mail for which there is no room. Wake-ups: lcores send
  * little and sleep long, so that a lost wake-up shows as a mail that waits for the whole sleep.
  */
-#include "app/ipc/mail.h"
+#include "app/sys/threads/ipc/mail.h"
 
 #include <sched.h>
 #include <string.h>

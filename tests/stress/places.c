@@ -1,6 +1,6 @@
-/* tests/stress/places.c - lcores that accept clients at the same time (app/serve/places.h): there
- * are never more than maxclients, and every place that is given back can be used again. */
-#include "app/serve/places.h"
+/* tests/stress/places.c - lcores that accept clients at the same time (app/node/requests/places.h):
+ * there are never more than maxclients, and every place that is given back can be used again. */
+#include "app/node/requests/places.h"
 
 #include "proto/base/prng.h"
 #include "tests/stress/threads.h"

@@ -3,13 +3,13 @@
 #include <pthread.h>
 #include <sched.h>
 
-#include "app/ipc/barrier.h"
-#include "app/persist/rdb_shares.h"
-#include "app/server/replay/batch.h"
+#include "app/data/persist/rdb_shares.h"
+#include "app/db/exec/replay/batch.h"
+#include "app/sys/threads/ipc/barrier.h"
 #include "proto/base/bytes.h"
 #include "proto/base/crc64.h"
 #include "proto/base/number.h"
-#include "tests/unit/app/persist/rdb_files.h"
+#include "tests/unit/app/data/persist/rdb_files.h"
 
 #define LCORES   3u
 #define KEYS     6000u /* of the file */

@@ -7,8 +7,8 @@
 #include <sched.h>
 #include <string.h>
 
-#include "app/cmd/command.h"
-#include "app/cmd/commands.h"
+#include "app/db/cmd/command.h"
+#include "app/db/cmd/commands.h"
 #include "tests/stress/threads.h"
 
 #define LCORES    4 /* the last one reads */

@@ -1,10 +1,10 @@
 /* tests/stress/slot_table.c - one writer and several readers of endpoints, words and mode
- * bits (app/store/slot_table.h).
+ * bits (app/db/store/slot_table.h).
  *
  * An endpoint has a length of one word up to the maximum, and repeats one letter, so a torn read
  * shows two letters. Two lcores write different bits of the mode; neither may lose the other's.
  */
-#include "app/store/slot_table.h"
+#include "app/db/store/slot_table.h"
 
 #include <sched.h>
 #include <string.h>

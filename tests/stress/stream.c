@@ -1,11 +1,12 @@
-/* tests/stress/stream.c - several appenders and readers of one stream (app/repl/stream.h M1-M5).
+/* tests/stress/stream.c - several appenders and readers of one stream (app/data/stream/stream.h
+ * M1-M5).
  *
  * A record contains the number of its lcore, its own number and length, and is filled with a byte
  * derived from these, so a reader notices torn or incomplete records. Some are longer than several
  * segments. One slow reader announces what it needs and must get everything. The others announce
  * nothing: they may fall behind, and then continue at the start of a record.
  */
-#include "app/repl/stream.h"
+#include "app/data/stream/stream.h"
 
 #include <sched.h>
 #include <signal.h>

@@ -4,8 +4,9 @@
 usage: test_call_cycles.py BUILD
 
 scripts/tidy.py checks the includes, but a header of a lower folder can declare a function that a
-higher folder defines. This test therefore reads the symbols of the node's object files. Subfolders
-count as part of their folder. Calls through function pointers, such as hooks, are allowed.
+higher folder defines. This test therefore reads the symbols of the node's object files. A folder
+is one of a group, such as app/net/tcp, with its subfolders. Calls through function pointers, such
+as hooks, are allowed.
 """
 import graphlib
 import json
@@ -13,13 +14,17 @@ import pathlib
 import subprocess
 import sys
 
+APP = pathlib.Path(__file__).resolve().parents[2] / "app"
+
 
 def objects(build):
     """Yields the folder and the path of each object file that is linked into the node."""
     for entry in json.loads((build / "compile_commands.json").read_text()):
         parts = pathlib.Path(entry["output"]).parts
         if parts[0] == "app" and parts[1] != "bench":
-            yield parts[1], build / entry["output"]
+            source = (build / entry["file"]).resolve()
+            app = build / "app" if source.is_relative_to(build / "app") else APP  # generated or not
+            yield "/".join(source.relative_to(app).parts[:2]), build / entry["output"]
 
 
 def symbols(paths, kind):
@@ -50,13 +55,13 @@ def cycle(graph):
 
 
 def main():
-    graph = calls(pathlib.Path(sys.argv[1]))
+    graph = calls(pathlib.Path(sys.argv[1]).resolve())
     found = cycle(graph)
     assert not found, "\n".join(["a cycle of calls:", *found])
     # The symbols were really read, and one call upwards would be reported.
-    assert "stack_input" in graph["lcore"]["net"]
-    graph["net"]["lcore"] = {"planted"}
-    assert "app/net calls app/lcore: planted" in cycle(graph)
+    assert "stack_input" in graph["node/loop"]["net/tcp"]
+    graph["net/tcp"]["node/loop"] = {"planted"}
+    assert "app/net/tcp calls app/node/loop: planted" in cycle(graph)
     print(f"no cycle of calls between {len(graph)} folders")
 
 

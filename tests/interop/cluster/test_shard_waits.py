@@ -1,5 +1,5 @@
 """With sync-replication, commands wait for their shard instead of being refused
-(app/server/sync_wait.h), and neither scripts nor outsiders stop it (cluster/outsider.h)."""
+(app/db/exec/sync_wait.h), and neither scripts nor outsiders stop it (cluster/outsider.h)."""
 import contextlib
 
 import pytest

@@ -5,7 +5,7 @@
     trace.breaches(victim, fault_s, timeout_ms)  # texts; an empty list is what one wants
     trace.marks()                                # {"pfail": n, "fail": n, "told": n, "cleared": n}
 
-The lines are redis-server's, and ours (app/control/cluster_log.c); its PFAIL takes loglevel debug, ours verbose. Two things are looked at, of which the
+The lines are redis-server's, and ours (app/node/cluster/cluster_log.c); its PFAIL takes loglevel debug, ours verbose. Two things are looked at, of which the
 second trusts no node's own clock or claim: ours say how long the first unanswered ping had waited; and until the fault every ping
 had its answer, so that the first unanswered one was sent at the fault at the earliest, but for what was on the wire.
 """

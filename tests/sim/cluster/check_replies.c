@@ -1,8 +1,8 @@
 /* tests/sim/cluster/check_replies.c - K11: CLUSTER SLOTS changes only if the version of the view
  * does.
  *
- * Cached replies (app/control/replies.h) rely on this. The facts that the reply also depends on are
- * constant here.
+ * Cached replies (app/node/cluster/replies.h) rely on this. The facts that the reply also depends
+ * on are constant here.
  */
 #include "cluster/render.h"
 #include "proto/base/assert.h"

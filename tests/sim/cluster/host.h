@@ -11,7 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "app/control/dataset.h"
+#include "app/data/stream/dataset.h"
 #include "cluster/cluster.h"
 #include "tests/sim/cluster/disk.h"
 #include "tests/sim/cluster/history.h"

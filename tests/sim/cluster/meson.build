@@ -3,7 +3,7 @@ sim_cluster_lib = static_library('sim_cluster',
   files('book.c', 'check.c', 'check_agreement.c', 'check_bids.c', 'check_chains.c', 'check_disk.c', 'check_epochs.c',
     'check_failure.c', 'check_links.c', 'check_quick.c', 'check_replies.c', 'check_restarts.c', 'check_slots.c', 'check_votes.c', 'check_wins.c', 'disk.c', 'history.c', 'host.c', 'keeper.c', 'nemesis.c', 'net.c',
     'operator.c', 'repl.c', 'say.c', 'setup.c', 'stranger.c', 'world.c',
-    '../../../app/control/dataset.c'),
+    '../../../app/data/stream/dataset.c'),
   include_directories: root, dependencies: cluster_dep, c_args: march)
 sim_cluster_dep = declare_dependency(link_with: sim_cluster_lib, include_directories: root, dependencies: cluster_dep)
 

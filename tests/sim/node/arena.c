@@ -1,6 +1,6 @@
-/* tests/sim/node/arena.c - app/env/arena.h over malloc(). Blocks are chained, so that all memory of
- * an arena can be freed with it. */
-#include "app/env/arena.h"
+/* tests/sim/node/arena.c - app/sys/memory/arena.h over malloc(). Blocks are chained, so that all
+ * memory of an arena can be freed with it. */
+#include "app/sys/memory/arena.h"
 
 #include <stdint.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* tests/sim/node/arena.h - functions of arena.c for the simulation itself; the others replace
- * app/env/arena.h for the nodes. */
+ * app/sys/memory/arena.h for the nodes. */
 #pragma once
 
 #define ARENA_POISON 0xdd /* fills a block that has been freed */

@@ -9,9 +9,9 @@
 
 #include <rte_mbuf.h>
 
-#include "app/env/idle.h"
-#include "app/net/stack.h"
-#include "app/port/port.h"
+#include "app/net/port/port.h"
+#include "app/net/tcp/stack.h"
+#include "app/sys/threads/idle.h"
 #include "proto/base/assert.h"
 #include "tests/sim/node/host.h"
 #include "tests/sim/node/net.h"

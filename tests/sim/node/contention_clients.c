@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "app/net/stack.h"
+#include "app/net/tcp/stack.h"
 #include "proto/base/assert.h"
 #include "tests/sim/node/book.h"
 #include "tests/sim/node/caller.h"

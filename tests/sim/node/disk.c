@@ -1,13 +1,13 @@
-/* tests/sim/node/disk.c - replaces the helper thread of app/env/disk.h by a task. Jobs take
+/* tests/sim/node/disk.c - replaces the helper thread of app/sys/threads/disk.h by a task. Jobs take
  * time, and a crash loses those not done. */
 #include "tests/sim/node/disk.h"
 
 #include <stdlib.h>
 #include <sys/resource.h>
 
-#include "app/env/disk.h"
+#include "app/sys/threads/disk.h"
 
-#include "app/env/idle.h"
+#include "app/sys/threads/idle.h"
 #include "proto/base/assert.h"
 #include "tests/sim/node/scheduler.h"
 

@@ -1,9 +1,10 @@
-/* tests/sim/node/env.c - the simulation's version of what a node uses of app/env: clocks, sleep,
+/* tests/sim/node/env.c - the simulation's version of what a node uses of app/sys: clocks, sleep,
  * random numbers, the log.
  *
- * It defines the functions of app/env/clock.h, idle.h, preempt.h, secret.h, log.h and of
- * app/ipc/relax.h under their own names. The linker takes them instead of those of the archive, so
- * the node has no code for simulation, and a function that is missing here does not link.
+ * It defines the functions of app/sys/threads/clock.h, idle.h, preempt.h, secret.h, log.h and of
+ * app/sys/threads/ipc/relax.h under their own names. The linker takes them instead of those of the
+ * archive, so the node has no code for simulation, and a function that is missing here does not
+ * link.
  */
 #include "tests/sim/node/env.h"
 
@@ -12,12 +13,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "app/env/clock.h"
-#include "app/env/idle.h"
-#include "app/env/log.h"
-#include "app/env/preempt.h"
-#include "app/env/secret.h"
-#include "app/ipc/relax.h"
+#include "app/sys/process/secret.h"
+#include "app/sys/threads/clock.h"
+#include "app/sys/threads/idle.h"
+#include "app/sys/threads/ipc/relax.h"
+#include "app/sys/threads/log.h"
+#include "app/sys/threads/preempt.h"
 #include "proto/base/assert.h"
 #include "proto/base/compiler.h"
 #include "tests/sim/node/disk.h"

@@ -1,4 +1,4 @@
-/* tests/sim/node/env.h - functions of env.c for the simulation itself; the others replace app/env
+/* tests/sim/node/env.h - functions of env.c for the simulation itself; the others replace app/sys
  * for the nodes. */
 #pragma once
 #include <stdbool.h>
@@ -22,7 +22,8 @@ void env_let_sleep(void);
 /* From now on this task stops for a millisecond whenever it has sent mail, so the receiver acts on
  * it before the sender's next instruction. */
 void env_preempt_after_mail(int task);
-/* Returns whether the task waits for another lcore in the middle of its turn (app/ipc/relax.h). */
+/* Returns whether the task waits for another lcore in the middle of its turn
+ * (app/sys/threads/ipc/relax.h). */
 bool env_waits_for_lcore(int task);
 /* Returns at the next line that any node logs, or at that time. */
 void env_await_log(uint64_t until_us);

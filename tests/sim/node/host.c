@@ -10,12 +10,12 @@
 #include <rte_errno.h>
 #include <rte_mbuf.h>
 
-#include "app/cmd/command.h"
-#include "app/lcore/aftermath.h"
-#include "app/lcore/control.h"
-#include "app/net/chunk.h"
-#include "app/repl/replica/sync.h"
-#include "app/store/slot_table.h"
+#include "app/data/repl/replica/sync.h"
+#include "app/db/cmd/command.h"
+#include "app/db/store/slot_table.h"
+#include "app/net/tcp/chunk.h"
+#include "app/node/loop/aftermath.h"
+#include "app/node/loop/control.h"
 #include "proto/base/assert.h"
 #include "proto/base/crc16.h"
 #include "tests/sim/node/env.h"
@@ -29,7 +29,7 @@
 #define SLOW_TURN_US  3000 /* but one in SLOW_ONE this: another process had the core */
 #define SLOW_ONE      3000
 #define MTU           1500
-#define ELECTION_US   10000 /* these two as in app/lcore/keeper_duty.c */
+#define ELECTION_US   10000 /* these two as in app/node/loop/keeper_duty.c */
 #define REST_US       500
 #define HOST_LOSS_ONE 3
 #define LATE_TIMEOUTS 6 /* a late notice may outlast a failover and a restart */

@@ -4,17 +4,17 @@
  *     host_create() --> host_boot() --> lcores as tasks -->
  *         host_kill() or host_kill_process(): its memory is gone, its disk is not --> host_boot()
  *
- * The node is all of app/lcore/node.h: node_create() as main.c calls it, the turns of the control
- * and data lcores, node_destroy(). The functions that look into a node are for checkers and
+ * The node is all of app/node/loop/node.h: node_create() as main.c calls it, the turns of the
+ * control and data lcores, node_destroy(). The functions that look into a node are for checkers and
  * nemesis.c; simulated clients do not use them.
  */
 #pragma once
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "app/config/config.h"
-#include "app/lcore/node.h"
-#include "app/port/port.h"
+#include "app/db/config/config.h"
+#include "app/net/port/port.h"
+#include "app/node/loop/node.h"
 #include "tests/sim/node/interleave.h"
 #include "tests/sim/node/net.h"
 
@@ -61,8 +61,9 @@ void host_boot(struct host *host);
 void host_halt(struct host *host);
 /* The loss of the machine: nothing more is sent. Asserts that every mbuf is back in its pool. */
 void host_kill(struct host *host);
-/* kill -9, or the exit of a node that has ended. The keeper does its duty (app/lcore/keeper_duty.h)
- * until its time is over, or host_boot() or host_switch_off() is called. */
+/* kill -9, or the exit of a node that has ended. The keeper does its duty
+ * (app/node/loop/keeper_duty.h) until its time is over, or host_boot() or host_switch_off() is
+ * called. */
 void host_kill_process(struct host *host);
 /* Chooses one of these two. The network may lose or delay the notice. */
 void host_kill_somehow(struct host *host);

@@ -1,7 +1,7 @@
 /* tests/sim/node/interleave.c - keyspace_watch.interleave of every data lcore. */
 #include "tests/sim/node/interleave.h"
 
-#include "app/cmd/command.h"
+#include "app/db/cmd/command.h"
 #include "tests/sim/node/arena.h"
 #include "tests/sim/node/env.h"
 #include "tests/sim/node/host.h"

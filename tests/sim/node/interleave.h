@@ -12,7 +12,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "app/store/keyspace_lock.h"
+#include "app/db/store/keyspace_lock.h"
 
 #define ANY_SLOT UINT32_MAX
 

@@ -16,7 +16,7 @@
 #include <rte_mbuf.h>
 #include <rte_ring.h>
 
-#include "app/net/stack.h"
+#include "app/net/tcp/stack.h"
 #include "proto/base/assert.h"
 #include "proto/base/crc16.h"
 #include "tests/sim/eal.h"

@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "app/cmd/command.h"
-#include "app/store/slot_table.h"
+#include "app/db/cmd/command.h"
+#include "app/db/store/slot_table.h"
 #include "proto/base/assert.h"
 #include "proto/base/crc16.h"
 #include "tests/sim/node/lcores.h"

@@ -1,5 +1,5 @@
 /* tests/sim/node/lcores_gather.c - cases of commands that go from lcore to lcore, as
- * app/server/gather.h has them. */
+ * app/db/exec/gather.h has them. */
 #include <string.h>
 
 #include "tests/sim/node/env.h"

@@ -3,12 +3,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "app/cmd/command.h"
-#include "app/control/cluster_node_state.h"
-#include "app/net/stack_internal.h"
-#include "app/persist/rdb_file.h"
-#include "app/serve/migrate.h"
-#include "app/server/blocked_client.h"
+#include "app/data/persist/rdb_file.h"
+#include "app/db/cmd/command.h"
+#include "app/db/exec/blocked_client.h"
+#include "app/net/tcp/stack_internal.h"
+#include "app/node/cluster/cluster_node_state.h"
+#include "app/node/requests/migrate.h"
 #include "cluster/view.h"
 #include "proto/base/assert.h"
 #include "tests/sim/node/lcores.h"

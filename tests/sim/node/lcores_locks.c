@@ -1,10 +1,10 @@
-/* tests/sim/node/lcores_locks.c - cases of what the locks of slots protect (app/server/locks.h):
+/* tests/sim/node/lcores_locks.c - cases of what the locks of slots protect (app/db/exec/locks.h):
  * all keys of a command, the order of the stream, blocked clients, MIGRATE and the prefetcher. */
 #include <stdio.h>
 #include <string.h>
 
-#include "app/cmd/command.h"
-#include "app/store/keyspace_internal.h"
+#include "app/db/cmd/command.h"
+#include "app/db/store/keyspace_internal.h"
 #include "proto/base/assert.h"
 #include "tests/sim/node/arena.h"
 #include "tests/sim/node/lcores.h"

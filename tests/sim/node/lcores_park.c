@@ -1,13 +1,14 @@
 /* tests/sim/node/lcores_park.c - cases of clients whose next command finds its slot busy
- * (app/serve/park.c). They must get the replies that redis-server would give a little later.
+ * (app/node/requests/park.c). They must get the replies that redis-server would give a little
+ * later.
  *
  * A client is parked in two ways: an array stays in its input, and an inline command becomes a
  * waiter. Many cases run with both. */
 #include <stdio.h>
 #include <string.h>
 
-#include "app/cmd/command.h"
-#include "app/store/keyspace_internal.h"
+#include "app/db/cmd/command.h"
+#include "app/db/store/keyspace_internal.h"
 #include "proto/base/assert.h"
 #include "tests/sim/node/env.h"
 #include "tests/sim/node/lcores.h"

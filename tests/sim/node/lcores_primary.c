@@ -8,9 +8,9 @@
 
 #include <rte_mbuf.h>
 
-#include "app/net/stack_internal.h"
-#include "app/repl/replica/sync_end.h"
-#include "app/repl/replica/sync_state.h"
+#include "app/data/repl/replica/sync_end.h"
+#include "app/data/repl/replica/sync_state.h"
+#include "app/net/tcp/stack_internal.h"
 #include "proto/base/assert.h"
 #include "tests/sim/node/lcores.h"
 #include "tests/sim/node/scheduler.h"

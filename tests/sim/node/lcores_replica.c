@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "app/net/stack.h"
+#include "app/net/tcp/stack.h"
 #include "tests/sim/node/lcores.h"
 #include "tests/sim/node/scheduler.h"
 

@@ -1,5 +1,5 @@
 # Whole nodes in virtual time. env.c, arena.c and disk.c stand before the archives that have functions of the same names.
-sim_env = declare_dependency(link_args: '-Wl,--wrap=lzf_compress,--wrap=rte_eth_dev_info_get', dependencies: [lcore_dep, jemalloc]) # env.c, net.c
+sim_env = declare_dependency(link_args: '-Wl,--wrap=lzf_compress,--wrap=rte_eth_dev_info_get', dependencies: [loop_dep, jemalloc]) # env.c, net.c
 volume_args = '-Wl,--wrap=write,--wrap=fsync,--wrap=fdatasync,--wrap=_exit' # volume.h
 sim_node = executable('sim_node',
   files('arena.c', 'book.c', 'caller.c', 'client.c', 'contention.c', 'contention_clients.c',

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "app/migration/migration.h"
-#include "app/store/slot_table.h"
+#include "app/data/migration/migration.h"
+#include "app/db/store/slot_table.h"
 #include "proto/base/assert.h"
 #include "proto/base/crc16.h"
 #include "tests/sim/node/env.h"

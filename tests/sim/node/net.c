@@ -8,8 +8,8 @@
 #include <rte_ethdev.h>
 #include <rte_mbuf.h>
 
-#include "app/env/idle.h"
-#include "app/port/port.h"
+#include "app/net/port/port.h"
+#include "app/sys/threads/idle.h"
 #include "cluster/notice.h"
 #include "proto/base/assert.h"
 #include "proto/base/bytes.h"

@@ -6,8 +6,8 @@
  *                  ^-- at until, or earlier: scheduler_wake(task, at) --'
  *
  * A task is a function with a stack of its own (ucontext). So the loops of lcores run unchanged,
- * even where they wait for one another within a turn (app/ipc/barrier.h), and clients and faults
- * are written as sequential code.
+ * even where they wait for one another within a turn (app/sys/threads/ipc/barrier.h), and clients
+ * and faults are written as sequential code.
  *
  * T1  A task runs until it waits. Meanwhile nothing else happens and no time passes.
  * T2  Everything depends on the seed alone.

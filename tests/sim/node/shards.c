@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "app/store/slot_table.h"
+#include "app/db/store/slot_table.h"
 #include "proto/base/assert.h"
 #include "tests/sim/node/book.h"
 #include "tests/sim/node/caller.h"

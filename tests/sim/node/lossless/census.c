@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "app/cmd/command.h"
-#include "app/control/cluster_node_state.h"
+#include "app/db/cmd/command.h"
+#include "app/node/cluster/cluster_node_state.h"
 #include "cluster/view.h"
 #include "tests/sim/node/book.h"
 #include "tests/sim/node/env.h"

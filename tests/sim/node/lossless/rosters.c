@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "app/control/cluster_node_state.h"
+#include "app/node/cluster/cluster_node_state.h"
 #include "cluster/view.h"
 #include "tests/sim/node/book.h"
 #include "tests/sim/node/env.h"

@@ -8,7 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "app/control/cluster_node_state.h"
+#include "app/node/cluster/cluster_node_state.h"
 #include "cluster/view.h"
 #include "proto/base/assert.h"
 #include "tests/sim/node/book.h"

@@ -5,5 +5,5 @@ foreach name : ['histogram', 'load', 'options', 'workload']
 endforeach
 test('unit/bench_flood',
   executable('test_bench_flood', 'test_flood.c', '../../../../app/bench/flood.c', include_directories: root,
-    override_options: quick, dependencies: [dpdk, proto_dep, net_dep, check], c_args: dpdk_args),
+    override_options: quick, dependencies: [dpdk, proto_dep, tcp_dep, check], c_args: dpdk_args),
   suite: 'unit', protocol: 'exitcode', timeout: 60)

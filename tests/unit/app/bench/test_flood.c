@@ -1,12 +1,12 @@
 /* tests/unit/app/bench/test_flood.c - the strangers of pollis-bench against a stack: what they are,
  * and that nothing of them stays. */
-#include "tests/unit/app/net/eal.h"
+#include "tests/unit/app/net/tcp/eal.h"
 #include "tests/unit/runner.h"
 
 #include <string.h>
 
 #include "app/bench/flood.h"
-#include "app/net/stack.h"
+#include "app/net/tcp/stack.h"
 
 #define MBUFS       1023u
 #define HOSTILE     200000u

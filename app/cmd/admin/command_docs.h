@@ -1,8 +1,0 @@
-/* app/cmd/admin/command_docs.h - COMMAND DOCS. app/server/command_list.h describes the syntax. */
-#pragma once
-
-struct call;
-struct resp_writer;
-struct server;
-
-void command_docs(struct server *server, struct call *call, struct resp_writer *w);

@@ -1,6 +1,0 @@
-/* app/cmd/commands.h - the commands of Pollis, as a server's owner passes them to it. */
-#pragma once
-#include "app/server/command_set.h"
-
-/* Returns the value for server_options.commands. */
-struct command_set redis_commands(void);

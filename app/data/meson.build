@@ -1,0 +1,4 @@
+subdir('stream')
+subdir('persist')
+subdir('repl')
+subdir('migration')

@@ -1,0 +1,108 @@
+/* app/data/migration/checks.c - the same conditions, in the words of each protocol. */
+#include "app/data/migration/checks.h"
+
+#include "proto/resp/writer.h"
+
+uint32_t
+slot_owner(const struct slot_table *slots, unsigned slot)
+{
+	uint32_t word = slot_table_get(slots, (uint16_t)slot);
+	enum slot_state state = slot_word_state(word);
+	if (state == SLOT_UNOWNED)
+		return PEER_NONE;
+	return state == SLOT_LOCAL || state == SLOT_MIGRATING ? 0 : slot_word_node(word);
+}
+
+/* Returns the first slot that has no owner or another one than the first, or SLOT_COUNT. *owner is
+ * that of the first slot. */
+static unsigned
+first_exception(const struct slot_table *slots, struct slot_ranges ranges, uint32_t *owner)
+{
+	*owner = slot_owner(slots, ranges.at[0].first);
+	RANGES_FOREACH (slot, ranges)
+		if (*owner == PEER_NONE || slot_owner(slots, slot) != *owner)
+			return slot;
+	return SLOT_COUNT;
+}
+
+uint32_t
+ranges_owner(const struct slot_table *slots, struct slot_ranges ranges)
+{
+	uint32_t owner;
+	return first_exception(slots, ranges, &owner) == SLOT_COUNT ? owner : PEER_NONE;
+}
+
+static bool
+has_slot_in(const struct slot_table *slots, enum slot_state state)
+{
+	for (uint16_t slot = 0; slot < SLOT_COUNT; slot++)
+		if (slot_word_state(slot_table_get(slots, slot)) == state)
+			return true;
+	return false;
+}
+
+bool
+has_open_slot(const struct slot_table *slots)
+{
+	return has_slot_in(slots, SLOT_IMPORTING) || has_slot_in(slots, SLOT_MIGRATING);
+}
+
+static bool
+is_replica(const struct slot_table *slots)
+{
+	return (slot_table_mode(slots) & (SLOT_MODE_REPLICA | SLOT_MODE_FOLLOWS)) != 0;
+}
+
+bool
+check_node_valkey(const struct slot_table *slots, struct resp_writer *w)
+{
+	if (is_replica(slots))
+		resp_error(w, "ERR Slot migration can only be used on primary nodes.");
+	else if (has_slot_in(slots, SLOT_IMPORTING))
+		resp_error(w, "ERR Slots are being manually imported");
+	else if (has_slot_in(slots, SLOT_MIGRATING))
+		resp_error(w, "ERR Slots are being manually migrated");
+	else
+		return true;
+	return false;
+}
+
+bool
+check_node_redis(const struct slot_table *slots, struct resp_writer *w)
+{
+	if (is_replica(slots))
+		resp_error(w, "ERR slot migration not allowed on replica.");
+	else if (has_open_slot(slots))
+		resp_error(w, "ERR all slot states must be STABLE to start a slot migration task.");
+	else
+		return true;
+	return false;
+}
+
+uint32_t
+check_owner_valkey(const struct slot_table *slots, struct slot_ranges ranges, struct resp_writer *w)
+{
+	uint32_t owner;
+	unsigned slot = first_exception(slots, ranges, &owner);
+	if (slot == SLOT_COUNT)
+		return owner;
+	if (slot_owner(slots, slot) == PEER_NONE)
+		resp_errorf(w, "ERR Slot %u has no node served.", slot);
+	else
+		resp_error(w, "ERR Requested slots span multiple shards");
+	return PEER_NONE;
+}
+
+uint32_t
+check_owner_redis(const struct slot_table *slots, struct slot_ranges ranges, struct resp_writer *w)
+{
+	uint32_t owner;
+	unsigned slot = first_exception(slots, ranges, &owner);
+	if (slot == SLOT_COUNT)
+		return owner;
+	if (slot_owner(slots, slot) == PEER_NONE)
+		resp_errorf(w, "ERR slot has no owner: %u", slot);
+	else
+		resp_error(w, "ERR slots belong to different source nodes");
+	return PEER_NONE;
+}

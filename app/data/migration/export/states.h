@@ -1,0 +1,110 @@
+/* app/data/migration/export/states.h - the state machine of a source, for both protocols. It is
+ * pure:
+ * it takes facts, and returns the next state.
+ *
+ *     Valkey  CONNECTING --> [AUTHENTICATING] --> ESTABLISHING --.
+ *     Redis   AWAITING_CHANNEL ----------------------------------+--> AWAITING_SNAPSHOT
+ *
+ *     --> SNAPSHOT --> STREAMING --> [AWAITING_PAUSE] --> PAUSED --> GRANTED --> CLEANING --> OVER
+ *
+ * E1  Before GRANTED, any fault ends the job, and the slots stay here.
+ * E2  The target may take the slots only after the grant. That is given while writes are paused,
+ *     when all changes have been sent, and our replicas and our append-only file know of it as far
+ *     as they have to.
+ * E3  After the grant, a broken connection says nothing. Writes stay paused until the slots have a
+ *     new owner, or until the pause times out. With awaits_outcome it never times out; instead the
+ *     target's shard is asked.
+ * E4  Every job ends through CLEANING, which deletes the keys of slots that have a new owner.
+ * E5  If this node took a new epoch for an import while it has granted slots, it could win them
+ *     back. So the grant waits for such a claim, and a claim waits for the target's.
+ */
+#pragma once
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "app/data/migration/job.h"
+
+enum export_state {
+	EXPORT_CONNECTING,
+	EXPORT_AUTHENTICATING,
+	EXPORT_ESTABLISHING,
+	EXPORT_AWAITING_CHANNEL,
+	EXPORT_AWAITING_SNAPSHOT,
+	EXPORT_SNAPSHOT,
+	EXPORT_STREAMING,
+	EXPORT_AWAITING_PAUSE,
+	EXPORT_PAUSED,
+	EXPORT_GRANTED,
+	EXPORT_CLEANING,
+	EXPORT_OVER,
+	EXPORT_STATE_COUNT,
+};
+
+/* Why a job ends. */
+enum export_end {
+	END_NONE,
+	END_MOVED,
+	END_CANCELLED,
+	END_NOT_CONNECTED,
+	END_AUTH_REFUSED,
+	END_HANDSHAKE_REFUSED,
+	END_CONNECTION_LOST,
+	END_SILENCE,
+	END_UNEXPECTED_MESSAGE,
+	END_UNKNOWN_MESSAGE,
+	END_SNAPSHOT_FAILED,
+	END_NO_MEMORY,
+	END_OUTPUT_LIMIT,
+	END_STREAM_BROKEN,
+	END_FLUSHED,
+	END_NOT_OWNER,
+	END_DRAIN_TIMEOUT,
+	END_PAUSE_TIMEOUT,
+	END_CLAIM_TIMEOUT,
+	END_DECLINED,
+	END_COUNT,
+};
+
+enum export_reply { REPLY_NONE, REPLY_OK, REPLY_ERROR };
+
+enum export_owner {
+	OWNER_HERE,    /* all slots are ours */
+	OWNER_UNCLEAR, /* only some are, or some have no owner */
+	OWNER_TARGET,  /* all are in the target's shard */
+	OWNER_OTHER,   /* none is ours, and some are in a third shard */
+};
+
+struct export_facts {
+	enum job_protocol protocol;
+	enum export_end fault; /* of the snapshot, the changes or a message */
+	enum export_owner owner;
+	enum export_reply reply; /* to the last command of the handshake */
+	bool is_primary;
+	bool may_append; /* the replication offset may move */
+	bool has_password;
+	bool connected, disconnected;
+	bool silent; /* nothing has come from the target for too long */
+	bool has_channel;
+	bool snapshot_is_free, snapshot_is_sent;
+	bool pause_asked, grant_asked; /* Redis asks for the first by an ACK, and for both */
+	bool lag_is_small, drain_is_overdue;
+	bool pause_is_over; /* its time has run out */
+	bool all_is_sent, all_is_safe;
+	bool transfers; /* a MIGRATE is under way, and may yet delete a key */
+	bool claims;    /* an import of this node is taking a new epoch, or has just done so */
+	bool awaits_outcome, declined; /* E3 */
+	bool cleaned;
+};
+
+struct export_step {
+	enum export_state state; /* the same as before if there is nothing to do */
+	enum export_end end;     /* it is set when the state becomes EXPORT_CLEANING */
+};
+
+struct export_step export_decide(enum export_state state, const struct export_facts *facts);
+/* Returns whether the work of entering a state needs a barrier. */
+bool export_state_needs_barrier(enum export_state state);
+/* These return what the operator is shown. */
+const char *export_state_name(enum export_state state, enum job_protocol protocol);
+const char *export_end_message(enum export_end end, enum job_protocol protocol);
+enum job_outcome export_end_outcome(enum export_end end);

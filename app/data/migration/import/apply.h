@@ -1,0 +1,21 @@
+/* app/data/migration/import/apply.h - the rules by which a source's commands are applied to slots
+ * that this node does not own. The code is pure.
+ *
+ * A1  The commands run as those of a primary do on its replica (app/db/exec/replay/applier.h). But
+ *     they are fed to our replicas, and maxmemory applies.
+ * A2  Only writes to the slots of the import run. Redis's snapshot may also have FUNCTION RESTORE.
+ * A3  Any error ends the import, because our keys could differ from the source's from then on.
+ * A4  CLUSTER SYNCSLOTS with at least one more argument stops the applier.
+ */
+#pragma once
+#include "app/db/exec/replay/applier.h"
+#include "proto/bus/msg.h"
+
+struct import_scope {
+	struct slot_bitmap slots;
+	bool takes_functions; /* A2 */
+	int64_t db;           /* what the source has selected */
+};
+
+/* Prepares for the commands of a source. The caller sets the scope's slots. */
+void import_apply_begin(struct applier *a, struct import_scope *scope);

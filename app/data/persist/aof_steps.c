@@ -1,0 +1,47 @@
+/* app/data/persist/aof_steps.c - the decisions of the append-only file. */
+#include "app/data/persist/aof_steps.h"
+
+bool
+aof_wants_rewrite(const struct aof_facts *f)
+{
+	return f->rewrite_scheduled || (f->state == AOF_WAITING && f->rewrite_may_retry);
+}
+
+bool
+aof_can_rewrite(const struct aof_facts *f)
+{
+	return aof_wants_rewrite(f) && f->can_snapshot && !f->rewriting && !f->adopts;
+}
+
+enum aof_step
+aof_decide(const struct aof_facts *f)
+{
+	if (f->ordering)
+		return AOF_STEP_NONE;
+	if (f->claim == AOF_CLAIM_HELD && f->state != AOF_LOADING && !f->claim_is_wanted)
+		return AOF_STEP_RETRACT;
+	if (f->stop_due)
+		return AOF_STEP_STOP;
+	if (f->relabel_due)
+		return AOF_STEP_RELABEL;
+	if (f->adopts && !f->rewriting && (f->state == AOF_WAITING || f->received_is_synced))
+		return AOF_STEP_RECEIVED;
+	if (f->claim == AOF_CLAIM_NONE && f->claim_is_wanted && f->claim_may_retry)
+		return AOF_STEP_CLAIM;
+	if (f->clean_due && !f->rewriting) /* aof_folder.h D2 */
+		return AOF_STEP_CLEAN;
+	return aof_can_rewrite(f) ? AOF_STEP_REWRITE : AOF_STEP_NONE;
+}
+
+bool
+aof_needs_barrier(const struct aof_facts *f)
+{
+	return f->broken || f->error_changed || aof_decide(f) != AOF_STEP_NONE;
+}
+
+bool
+aof_is_idle(const struct aof_facts *f)
+{
+	bool is_busy = f->ordering || f->rewriting || f->has_error || f->claim != AOF_CLAIM_NONE;
+	return f->state == AOF_OFF && !is_busy && !f->rewrite_scheduled && !aof_needs_barrier(f);
+}

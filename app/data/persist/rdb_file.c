@@ -1,0 +1,357 @@
+/* app/data/persist/rdb_file.c - when a save begins, and what becomes of its file. */
+#include "app/data/persist/rdb_file.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "app/data/persist/aof.h"
+#include "app/data/persist/persist.h"
+#include "app/data/persist/snapshot.h"
+#include "app/db/exec/text.h"
+#include "app/db/store/slot_table.h"
+#include "app/sys/threads/log.h"
+#include "proto/base/elapsed.h"
+
+#define FLUSHED "all keys have been flushed"
+#define OTHER_CHILD(kind)                                                                          \
+	"ERR Another child process is active (" kind "?): can't BGSAVE right now. Use BGSAVE "     \
+	"SCHEDULE in order to schedule a BGSAVE whenever possible."
+
+void
+rdb_file_path(char path[DISK_PATH_MAX], const char *dir, const char *name)
+{
+	size_t len = strlen(dir);
+	bool here = name[0] == '/' || len == 0 || (len == 1 && dir[0] == '.');
+	const char *slash = len > 0 && dir[len - 1] == '/' ? "" : "/";
+	snprintf(path, DISK_PATH_MAX, "%s%s%s", here ? "" : dir, here ? "" : slash, name);
+}
+
+/* ---- on the helper ---- */
+
+static int
+log_begin(void *rdb_file)
+{
+	const struct rdb_file *file = rdb_file;
+	log_notice("%s", file->began);
+	return 0;
+}
+
+static int
+give_name(void *rdb_file, int rc, const char *given_up)
+{
+	const struct rdb_file *file = rdb_file;
+	if (rc == 0)
+		rc = rename(file->out.temporary, file->path) < 0 ? -errno
+								 : disk_sync_directory(file->path);
+	if (rc == -ECANCELED) {
+		log_notice("Background saving was cancelled: %s", given_up);
+	} else if (rc < 0) {
+		log_warning("Background saving error: %s: %s", file->path, strerrordesc_np(-rc));
+	} else {
+		log_notice("DB saved on disk: %s, %lu bytes", file->path, file->out.size);
+		log_notice("Background saving terminated with success");
+	}
+	return rc;
+}
+
+/* ---- data lcore 1 ---- */
+
+uint64_t
+rdb_file_changes(const struct persist *node)
+{
+	uint64_t sum = 0;
+	for (unsigned i = 0; i < node->lcores; i++)
+		sum += atomic_load_explicit(&node->members[i]->changes, memory_order_relaxed);
+	return sum;
+}
+
+static bool
+under_way(const struct rdb_file *file)
+{
+	return snapshot_file_is_busy(&file->out);
+}
+
+bool
+rdb_file_is_saving(const struct rdb_file *file)
+{
+	return under_way(file);
+}
+
+static void
+begin(struct persist_lcore *first)
+{
+	struct persist *node = first->node;
+	struct rdb_file *file = &node->file;
+	const struct config *config = server_config(first->server);
+	rdb_file_path(file->path, config->dir, config->dbfilename);
+	char name[64];
+	snprintf(name, sizeof(name), "temp-%d.rdb", (int)getpid());
+	rdb_file_path(file->out.temporary, config->dir, name);
+	bool urgent = file->began_urgent = file->urgent;
+	memcpy(file->began, file->why, sizeof(file->began));
+	file->scheduled = file->urgent = false;
+	file->number++;
+	file->cut_at_us = first->now_us;
+	/* Writes that this barrier has made before are below the offset, too, and counted. */
+	struct snapshot_history history;
+	bool has_history = node->hooks->save_begins(first->replication, &history);
+	file->changes_at_cut = rdb_file_changes(node);
+	file->position_at_cut = node->hooks->aof->end(first->replication);
+	snapshot_file_begin(first, &file->out, has_history ? &history : NULL, urgent);
+}
+
+uint64_t
+rdb_file_schedule(struct rdb_file *file, const char *why, bool urgent)
+{
+	snprintf(file->why, sizeof(file->why), "%s", why);
+	file->scheduled = true;
+	file->urgent |= urgent;
+	return file->number + 1;
+}
+
+uint64_t
+rdb_file_awaited(const struct rdb_file *file)
+{
+	return file->number + file->scheduled;
+}
+
+void
+rdb_file_give_up(struct persist *node, const char *why)
+{
+	snapshot_file_give_up(node, &node->file.out, why);
+}
+
+/* Handles FLUSHALL like Redis's flushAllDataAndResetRDB(), which kills the child: a replica that is
+ * being sent the keys has to sync anew, too. */
+static const char *
+save_flushed(struct persist_lcore *first)
+{
+	struct persist *node = first->node;
+	struct rdb_file *file = &node->file;
+	aof_restart_rewrite(node, FLUSHED);
+	if (snapshot_is_under_way(&node->snapshot))
+		snapshot_cancel(&node->snapshot);
+	rdb_file_give_up(node, FLUSHED);
+	if (server_config(first->server)->save_points.count == 0)
+		return "no save points are configured";
+	/*
+	 * Save later: our primary's stream may be half applied in this barrier, and the file names
+	 * an offset.
+	 */
+	rdb_file_schedule(file, "All keys have been flushed. Saving...", true);
+	return NULL;
+}
+
+/* Handles FLUSHDB. A save begins anew, because it would keep the memory of the old keys;
+ * redis-server's child goes on, and leaves a file with them. As with redis-server, a replica that
+ * is being sent the keys gets all of them, and then the flush. */
+static const char *
+save_anew(struct persist_lcore *first)
+{
+	struct persist *node = first->node;
+	struct rdb_file *file = &node->file;
+	if (!under_way(file))
+		return "no save is in progress";
+	rdb_file_give_up(node, FLUSHED);
+	rdb_file_schedule(file, "All keys have been flushed. Saving...", true);
+	return NULL;
+}
+
+/* A save for which a client or a shutdown waits is not a background save, and goes on. */
+static const char *
+save_cancel(struct persist *node, bool *later)
+{
+	struct rdb_file *file = &node->file;
+	*later = !under_way(file) || file->began_urgent || snapshot_file_is_finishing(&file->out);
+	if (!*later)
+		rdb_file_give_up(node, "BGSAVE CANCEL");
+	else if (file->scheduled && !file->urgent)
+		file->scheduled = false;
+	else
+		return "ERR Background saving is currently not in progress or scheduled";
+	return NULL;
+}
+
+const char *
+rdb_file_save(struct persist_lcore *first, enum save_how how, bool *later)
+{
+	struct rdb_file *file = &first->node->file;
+	if (how == SAVE_FLUSHED)
+		return save_flushed(first);
+	if (how == SAVE_CANCEL)
+		return save_cancel(first->node, later);
+	if (how == SAVE_ANEW)
+		return save_anew(first);
+	*later = snapshot_is_under_way(&first->node->snapshot);
+	if (under_way(file))
+		return "ERR Background save already in progress";
+	if (*later && how == SAVE_NOW)
+		return aof_takes_snapshot(first->node) ? OTHER_CHILD("AOF") : OTHER_CHILD("RDB");
+	if (how == SAVE_AWAIT)
+		rdb_file_schedule(file, "Saving...", true);
+	else
+		rdb_file_schedule(file, "Background saving started", false);
+	if (!*later)
+		begin(first);
+	return NULL;
+}
+
+/* A part of a data set is not saved while it loads. After a load that broke off, the old file stays
+ * unless a client asks for a new one. */
+bool
+rdb_file_wants_barrier(const struct persist_lcore *l)
+{
+	const struct persist *node = l->node;
+	const struct rdb_file *file = &node->file;
+	return l->self == 1 && file->scheduled && !snapshot_is_under_way(&node->snapshot) &&
+	       !under_way(file) && !(group_mode(node->group) & SLOT_MODE_LOADING) &&
+	       (file->urgent || !node->hooks->dataset_is_partial(l->replication));
+}
+
+/* True: a MIGRATE is under way. Its keys are deleted when their target has them, and the last file
+ * must not bring them back. */
+static bool
+moves_keys(const struct persist *node)
+{
+	return (atomic_load(&node->group->transfers) & ~GROUP_HOLDS_SLOTS) > 0;
+}
+
+bool
+rdb_file_hurry_if_current(struct persist_lcore *first)
+{
+	struct persist *node = first->node;
+	struct rdb_file *file = &node->file;
+	const struct config *config = server_config(first->server);
+	char path[DISK_PATH_MAX];
+	rdb_file_path(path, config->dir, config->dbfilename);
+	if (!under_way(file) || file->out.failed || file->scheduled || moves_keys(node) ||
+	    file->changes_at_cut != rdb_file_changes(node) || strcmp(path, file->path) != 0 ||
+	    file->position_at_cut != node->hooks->aof->end(first->replication))
+		return false;
+	file->began_urgent = true;
+	atomic_store(&node->snapshot.is_reused, true);
+	snapshot_file_hurry(&file->out);
+	return true;
+}
+
+void
+rdb_file_act(struct persist_lcore *l)
+{
+	bool last = l->node->shutdown.state == SHUTDOWN_SAVING;
+	if (rdb_file_wants_barrier(l) && !(last && moves_keys(l->node)))
+		begin(l);
+}
+
+bool
+rdb_file_is_loading(const struct persist_lcore *l)
+{
+	return l->node->load.under_way || l->node->hooks->dataset_is_partial(l->replication) ||
+	       (group_mode(l->node->group) & SLOT_MODE_LOADING) != 0;
+}
+
+void
+rdb_file_watch(struct persist_lcore *first)
+{
+	struct rdb_file *file = &first->node->file;
+	char why[RDB_FILE_WHY_MAX];
+	uint64_t now_s = server_unix_ms(first->server) / 1000;
+	bool failed = atomic_load_explicit(&first->node->group->save_failed, memory_order_relaxed);
+	if (under_way(file) || file->scheduled || rdb_file_is_loading(first) ||
+	    (failed && first->now_us < file->cut_at_us + RDB_FILE_RETRY_US))
+		return;
+	const struct save_point *point =
+		save_points_due(&server_config(first->server)->save_points,
+				now_s > file->saved_at_s ? now_s - file->saved_at_s : 0,
+				rdb_file_changes(first->node) - file->changes_saved);
+	if (point == NULL)
+		return;
+	snprintf(why, sizeof(why), "%u changes in %u seconds. Saving...", point->changes,
+		 point->seconds);
+	rdb_file_schedule(file, why, false);
+}
+
+static void
+on_saved(struct persist_lcore *l, int result)
+{
+	struct rdb_file *file = &l->node->file;
+	file->last_took_s = elapsed(file->cut_at_us, l->now_us) / 1000000;
+	if (result == 0) {
+		file->saves++;
+		file->saved_at_s = server_unix_ms(l->server) / 1000;
+		file->changes_saved = file->changes_at_cut;
+	}
+	if (result != -ECANCELED)
+		atomic_store(&l->node->group->save_failed, result < 0);
+	/* If a save was given up, its clients wait for the one that takes its place. */
+	if (result != -ECANCELED || !file->scheduled)
+		atomic_store(&file->ended, file->number);
+}
+
+bool
+rdb_file_open(struct rdb_file *file, struct idle *waker)
+{
+	static const struct snapshot_file_use use = {
+		.begin = log_begin, .end = give_name, .ended = on_saved};
+	file->out = (struct snapshot_file){
+		.disk = disk_create(waker, true), .use = &use, .owner = file, .fd = -1};
+	return file->out.disk != NULL;
+}
+
+bool
+rdb_file_turn(struct persist_lcore *first)
+{
+	/* A full sync's snapshot is older than this one, so it must get the file's name first. */
+	return snapshot_file_turn(first, &first->node->file.out,
+				  !file_pieces_keeps(&first->node->pieces));
+}
+
+bool
+rdb_file_waiting(const struct rdb_file *file)
+{
+	return disk_waiting(file->out.disk);
+}
+
+uint64_t
+rdb_file_saved_at_s(const struct persist_lcore *l)
+{
+	return l->node->file.saved_at_s;
+}
+
+static void
+add_progress(const struct persist *node, struct text *out)
+{
+	unsigned lcores = snapshot_is_under_way(&node->snapshot) ? node->lcores : 0;
+	uint64_t taken = 0;
+	for (unsigned i = 0; i < lcores; i++)
+		taken += node->members[i]->keys_taken;
+	text_add(out, "current_save_keys_processed:%lu\r\ncurrent_save_keys_total:%lu\r\n", taken,
+		 lcores > 0 ? node->snapshot.keys : 0);
+}
+
+void
+rdb_file_info(const struct persist_lcore *l, struct text *out)
+{
+	const struct rdb_file *file = &l->node->file;
+	bool failed = atomic_load(&l->node->group->save_failed), busy = under_way(file);
+	text_add(out, "rdb_changes_since_last_save:%lu\r\nrdb_bgsave_in_progress:%d\r\n",
+		 rdb_file_changes(l->node) - file->changes_saved,
+		 busy || (snapshot_is_under_way(&l->node->snapshot) &&
+			  !aof_takes_snapshot(l->node)));
+	text_add(out, "rdb_last_save_time:%lu\r\nrdb_last_bgsave_status:%s\r\n", file->saved_at_s,
+		 failed ? "err" : "ok");
+	text_add(out,
+		 "rdb_last_bgsave_time_sec:%ld\r\nrdb_current_bgsave_time_sec:%ld\r\n"
+		 "rdb_saves:%lu\r\n",
+		 atomic_load(&file->ended) > 0 ? (long)file->last_took_s : -1L,
+		 busy ? (long)(elapsed(file->cut_at_us, l->now_us) / 1000000) : -1L, file->saves);
+	add_progress(l->node, out);
+	rdb_load_info(&l->node->load, l->now_us, out);
+}
+
+void
+rdb_file_close(struct rdb_file *file)
+{
+	snapshot_file_close(&file->out);
+}

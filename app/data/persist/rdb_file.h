@@ -1,0 +1,86 @@
+/* app/data/persist/rdb_file.h - saves the keys of a node to an RDB file, while it serves. Reading
+ * the file at start: rdb_load.h.
+ *
+ *     BGSAVE --barrier--> cut (snapshot.h) --parts of all lcores--> data lcore 1 --jobs-->
+ *         helper: write ... fsync, rename, fsync directory
+ *
+ * F1  The file at the path is the old one or the new one, whole, whenever the
+ *     process or the machine stops.
+ * F2  No lcore waits for the disk. The helper is not the one that writes votes: an election must
+ *     not wait for a snapshot's fsync.
+ * Data lcore 1 writes all this, or the actor of a barrier. Fields marked as the helper's belong to
+ * it while jobs are under way.
+ */
+#pragma once
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "app/data/persist/snapshot_file.h"
+#include "app/db/exec/server.h"
+#include "app/sys/threads/disk.h"
+
+#define RDB_FILE_WHY_MAX 64
+/* After a failed save, save points wait until this long after its start. */
+#define RDB_FILE_RETRY_US 5000000 /* Redis: CONFIG_BGSAVE_RETRY_DELAY */
+
+struct persist;
+struct persist_lcore;
+
+struct rdb_file {
+	struct snapshot_file out;
+	bool scheduled;         /* a save begins as soon as no snapshot is under way */
+	bool urgent;            /* a client or a shutdown waits for it */
+	bool began_urgent;      /* the same for the save that began last */
+	uint64_t number;        /* of the save that began last */
+	_Atomic uint64_t ended; /* number of the last that ended; see group->save_failed */
+	uint64_t changes_saved, changes_at_cut;
+	uint64_t position_at_cut; /* the end of the replication stream */
+	uint64_t saved_at_s, cut_at_us, last_took_s, saves;
+	char why[RDB_FILE_WHY_MAX]; /* why the next save begins, for the log */
+	/* The helper thread owns these fields. */
+	char path[DISK_PATH_MAX], began[RDB_FILE_WHY_MAX];
+};
+
+/* Starts the helper thread, which wakes waker. Returns false and sets errno on failure. */
+bool rdb_file_open(struct rdb_file *file, struct idle *waker);
+/* Begins a save; call it inside a barrier. Returns the error for the client, or NULL. *later is set
+ * if it begins only when another snapshot has ended. first is data lcore 1. */
+const char *rdb_file_save(struct persist_lcore *first, enum save_how how, bool *later);
+/* Schedules a save that begins as soon as it can; call it on data lcore 1, or inside a barrier. why
+ * is for the log. An urgent save does not yield the disk to others. Returns its number: it has
+ * ended when file->ended is no less. */
+uint64_t rdb_file_schedule(struct rdb_file *file, const char *why, bool urgent);
+bool rdb_file_is_saving(const struct rdb_file *file);
+/* Stops the save in progress, if there is one. Call it on data lcore 1, or inside a barrier. */
+void rdb_file_give_up(struct persist *node, const char *why);
+/* Makes the save in progress urgent and returns true, if a new one would write the same to the same
+ * path. Call it on data lcore 1, while writes are paused. */
+bool rdb_file_hurry_if_current(struct persist_lcore *first);
+/* Returns the number of the save that has the keys as they are in this barrier, for SAVE. */
+uint64_t rdb_file_awaited(const struct rdb_file *file);
+/* Ten times a second, on data lcore 1: schedules a save if a save point is due. */
+void rdb_file_watch(struct persist_lcore *first);
+/* Call this each turn of data lcore 1. Returns true if there was work. */
+bool rdb_file_turn(struct persist_lcore *first);
+/* True: a scheduled save can begin; rdb_file_act() begins it, inside the barrier. */
+bool rdb_file_wants_barrier(const struct persist_lcore *l);
+void rdb_file_act(struct persist_lcore *l);
+/* True: the keyspaces hold only a part of a data set, which must not be saved. */
+bool rdb_file_is_loading(const struct persist_lcore *l);
+/* True: the helper has finished a job. */
+bool rdb_file_waiting(const struct rdb_file *file);
+/* These give the Unix time for LASTSAVE, and the rdb_ fields of INFO. Call them inside a
+ * barrier. */
+uint64_t rdb_file_saved_at_s(const struct persist_lcore *l);
+void rdb_file_info(const struct persist_lcore *l, struct text *out);
+
+/* Waits for the helper, ends it, and removes a file that is half written. Call it when
+ * the lcores have ended. */
+void rdb_file_close(struct rdb_file *file);
+/* Returns how many changes there were to all keys since the start; exact inside a barrier. */
+uint64_t rdb_file_changes(const struct persist *node);
+
+/* Joins dir and the name of a file, unless that is absolute. A longer path is cut off. */
+void rdb_file_path(char path[DISK_PATH_MAX], const char *dir, const char *name);

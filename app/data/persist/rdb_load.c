@@ -1,0 +1,349 @@
+/* app/data/persist/rdb_load.c - loads the pieces of the file in order, and tells an operator what a
+ * refusal means. */
+#include "app/data/persist/rdb_load.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "app/data/persist/aof_load.h"
+#include "app/data/persist/persist.h"
+#include "app/data/persist/rdb_shares.h"
+#include "app/db/exec/feed.h"
+#include "app/db/exec/text.h"
+#include "app/sys/threads/ipc/barrier.h"
+#include "app/sys/threads/log.h"
+#include "proto/base/elapsed.h"
+
+#define DELAYED_SLICE 64u /* bytes that are read at a time under key-load-delay */
+
+bool
+rdb_load_pauses(const struct persist_lcore *first)
+{
+	return server_config(first->server)->key_load_delay != 0 && !first->node->load.again &&
+	       key_delay_waits(&first->node->load.delay, server_now_us(first->server));
+}
+
+uint64_t
+rdb_load_next_at(const struct persist_lcore *first)
+{
+	return rdb_load_pauses(first) ? first->node->load.delay.until_us : UINT64_MAX;
+}
+
+void
+rdb_load_delay(struct persist_lcore *first, uint64_t keys)
+{
+	key_delay_add(&first->node->load.delay, server_config(first->server)->key_load_delay, keys,
+		      server_now_us(first->server));
+}
+
+/* DEBUG LOADAOF is a command, in the middle of which no client may be served. */
+static enum rdb_keys_refusal
+read_keys(struct persist_lcore *first, struct rdb_keys *keys, struct span *in)
+{
+	struct barrier *barrier = first->node->barrier;
+	bool shares =
+		barrier->count > 1 && server_is_actor(keys->server) && !first->node->load.again;
+	enum rdb_keys_refusal refusal =
+		shares ? rdb_shares_read(barrier, keys, in) : rdb_keys_read(keys, in);
+	if (keys->skipped_aux[0] != '\0')
+		notes_add(first->notes, NOTE_WARNING, "Skipped the aux data of modules:%s",
+			  keys->skipped_aux);
+	keys->skipped_aux[0] = '\0';
+	return refusal;
+}
+
+enum rdb_keys_refusal
+rdb_load_read(struct persist_lcore *first, struct rdb_keys *keys, struct span *in)
+{
+	enum rdb_keys_refusal refusal = RDB_KEYS_TAKEN;
+	if (server_config(first->server)->key_load_delay == 0)
+		return read_keys(first, keys, in);
+	while (refusal == RDB_KEYS_TAKEN && in->len > 0 && !keys->done && !rdb_load_pauses(first)) {
+		struct span slice = {in->at, in->len < DELAYED_SLICE ? in->len : DELAYED_SLICE};
+		size_t offered = slice.len;
+		uint64_t count = keys->count;
+		refusal = read_keys(first, keys, &slice);
+		*in = (struct span){in->at + offered - slice.len, in->len - offered + slice.len};
+		rdb_load_delay(first, keys->count - count);
+	}
+	return refusal;
+}
+
+static const char no_memory[] = "out of memory: increase EAL memory (-m)";
+
+/* A file that does not fit is sound, and must not be removed. */
+static void
+refuse(struct rdb_load *load, const char *reason)
+{
+	snprintf(load->error, sizeof(load->error), "%.110s is not loaded: %.103s%s", load->path,
+		 reason, reason == no_memory ? "" : ": repair or remove it");
+}
+
+bool
+rdb_load_begin(struct persist_lcore *l, uint64_t size)
+{
+	struct rdb_load *load = &l->node->load;
+	load->keys = l->allocator->alloc(l->allocator, sizeof(*load->keys));
+	if (load->keys == NULL)
+		return false;
+	load->size = size;
+	load->taken_in = 0;
+	load->started_us = l->now_us;
+	load->started_s = server_unix_ms(l->server) / 1000;
+	rdb_keys_init(load->keys, l->server, l->allocator, size);
+	load->under_way = true;
+	atomic_fetch_or(&l->node->group->closed, GROUP_LOADING);
+	return true;
+}
+
+bool
+rdb_load_open(struct persist_lcore *first)
+{
+	struct rdb_load *load = &first->node->load;
+	const struct config *config = server_config(first->server);
+	struct stat stat = {.st_size = 0};
+	load->from_aof = config->appendonly;
+	rdb_file_path(load->path, config->dir,
+		      load->from_aof ? config->appenddirname : config->dbfilename);
+	if (!aof_open_claim(first))
+		return false;
+	if (load->from_aof) {
+		load->found = aof_load_open(first);
+	} else {
+		int fd = open(load->path, O_RDONLY | O_CLOEXEC);
+		if (fd < 0 && errno == ENOENT)
+			return true;
+		if (fd < 0 || fstat(fd, &stat) < 0) {
+			refuse(load, strerrordesc_np(errno));
+			return false;
+		}
+		load->found =
+			file_pieces_begin(&first->node->pieces, first->allocator, fd, load->path) &&
+			rdb_load_begin(first, (uint64_t)stat.st_size);
+	}
+	if (!load->found)
+		refuse(load, no_memory);
+	return load->found;
+}
+
+/* Returns NULL, or why the file is refused. A reason with details is written to text. */
+static const char *
+reason_of(const struct rdb_keys *keys, enum rdb_keys_refusal refusal,
+	  char text[RDB_LOAD_REASON_MAX])
+{
+	char detail[RDB_KEYS_DETAIL_SIZE];
+	switch (refusal) {
+	case RDB_KEYS_TAKEN:
+		return NULL;
+	case RDB_KEYS_NO_ROOM:
+	case RDB_KEYS_NO_MEMORY:
+		return no_memory;
+	case RDB_KEYS_OTHER_TYPE:
+		snprintf(text, RDB_LOAD_REASON_MAX, "unsupported value type%s%s%s",
+			 rdb_keys_refusal_detail(keys, detail) ? ": " : "", detail,
+			 keys->bad == RDB_MODULE_AUX ? " (see rdb-skip-module-aux)" : "");
+		return text;
+	case RDB_KEYS_BAD_VALUE:
+		return "malformed collection, the file may be damaged";
+	case RDB_KEYS_OTHER_DATABASE:
+		snprintf(text, RDB_LOAD_REASON_MAX,
+			 "it has keys in database %lu: increase databases (cluster-databases in a "
+			 "cluster)",
+			 keys->reader.item.number);
+		return text;
+	case RDB_KEYS_FUNCTIONS:
+		return "a function library failed to load";
+	case RDB_KEYS_BAD:
+		break;
+	}
+	switch ((unsigned)keys->bad) {
+	case RDB_BAD_MAGIC:
+		return "not an RDB file";
+	case RDB_BAD_VERSION:
+		snprintf(text, RDB_LOAD_REASON_MAX, "unsupported RDB version %u",
+			 keys->reader.version);
+		return text;
+	case RDB_BAD_SHORT:
+		return "the file is truncated";
+	case RDB_BAD_CHECKSUM:
+		return "wrong checksum, the file is damaged";
+	default:
+		return rdb_event_name(keys->bad);
+	}
+}
+
+static void
+hand_over(struct persist_lcore *l)
+{
+	struct persist *node = l->node;
+	struct rdb_load *load = &node->load;
+	load->expired_names = load->keys->expired_names;
+	load->keys->expired_names = NULL;
+	if (!load->again)
+		node->hooks->loaded(l->replication, load->keys);
+	for (unsigned i = 0; i < node->group->count; i++)
+		persist_count_changes(node->members[i],
+				      keyspace_counters(server_keys(node->members[i]->server)));
+	node->file.changes_saved = rdb_file_changes(node);
+	atomic_fetch_and(&node->group->closed, ~(uint32_t)GROUP_LOADING);
+}
+
+void
+rdb_load_end(struct persist_lcore *l)
+{
+	struct rdb_load *load = &l->node->load;
+	struct rdb_keys *keys = load->keys;
+	load->under_way = false;
+	load->took_us = l->now_us - load->started_us;
+	load->loaded = keys->count;
+	load->expired = keys->expired;
+	load->empty += keys->empty;
+	if (load->error[0] == '\0') /* otherwise the node ends */
+		hand_over(l);
+	rdb_keys_free(keys);
+	l->allocator->release(l->allocator, keys, sizeof(*keys));
+	load->keys = NULL;
+}
+
+bool
+rdb_load_feed_expired(struct persist_lcore *l)
+{
+	struct collection *names = l->node->load.expired_names;
+	struct tree_cursor at;
+	if (names == NULL)
+		return false;
+	for (tree_seek(&names->items, 0, &at); !tree_at_end(&at); tree_next(&at)) {
+		uint32_t db;
+		memcpy(&db, tree_item(&at).name.at, sizeof(db));
+		keyspace_select(server_keys(l->server), db);
+		tree_next(&at);
+		feed_delete(l->server, tree_item(&at).name);
+	}
+	collection_destroy(l->node->members[0]->allocator, names);
+	l->node->load.expired_names = NULL;
+	return true;
+}
+
+/* Logs which server made the file, once its first lines are read. */
+static void
+log_maker(struct persist_lcore *first)
+{
+	struct rdb_load *load = &first->node->load;
+	const struct rdb_keys *keys = load->keys;
+	if (load->maker_logged || keys->maker[0] == '\0')
+		return;
+	load->maker_logged = true;
+	notes_add(first->notes, NOTE_NOTICE, "Loading RDB produced by version %s", keys->maker);
+	if (keys->made_s > 0)
+		notes_add(first->notes, NOTE_NOTICE, "RDB age %lu seconds",
+			  elapsed((uint64_t)keys->made_s, load->started_s));
+}
+
+const char *
+rdb_load_take(struct persist_lcore *l, struct span *in, char text[RDB_LOAD_REASON_MAX])
+{
+	const struct file_piece *piece = file_pieces_next(&l->node->pieces);
+	struct rdb_keys *keys = l->node->load.keys;
+	if (piece->job.result < 0)
+		return strerrordesc_np(-piece->job.result);
+	if (piece->len == 0)
+		return "the file is truncated";
+	const char *reason = reason_of(keys, rdb_load_read(l, keys, in), text);
+	log_maker(l);
+	return reason;
+}
+
+bool
+rdb_load_wants_barrier(const struct persist_lcore *l)
+{
+	const struct persist *node = l->node;
+	if (l->self != 1 || !node->load.under_way || rdb_load_pauses(l))
+		return false;
+	return node->load.aof != NULL ? aof_load_has_step(l)
+				      : file_pieces_next(&node->pieces) != NULL;
+}
+
+static void
+take_piece(struct persist_lcore *first)
+{
+	struct rdb_load *load = &first->node->load;
+	char text[RDB_LOAD_REASON_MAX];
+	struct span rest = file_pieces_rest(&first->node->pieces), in = rest;
+	const char *reason = rdb_load_take(first, &in, text);
+	atomic_fetch_add_explicit(&load->taken_in, rest.len - in.len, memory_order_relaxed);
+	file_pieces_used(&first->node->pieces, in.len);
+	if (reason != NULL)
+		refuse(load, reason);
+	if (reason != NULL || load->keys->done)
+		rdb_load_end(first);
+}
+
+void
+rdb_load_act(struct persist_lcore *first)
+{
+	if (!rdb_load_wants_barrier(first))
+		return;
+	if (first->node->load.aof != NULL)
+		aof_load_step(first);
+	else
+		take_piece(first);
+}
+
+bool
+rdb_load_turn(struct persist_lcore *first)
+{
+	struct rdb_load *load = &first->node->load;
+	struct file_pieces *pieces = &first->node->pieces;
+	if (load->mailed || !load->found)
+		return false;
+	if (load->under_way) {
+		if (load->aof != NULL)
+			aof_load_open_next(first);
+		file_pieces_read_ahead(pieces);
+		return rdb_load_wants_barrier(first);
+	}
+	file_pieces_end(pieces);
+	if (!pieces->open)
+		load->mailed = mail_send(first->mailboxes, first->self, 0, MAIL_LOADED, 0, 0);
+	return load->mailed;
+}
+
+void
+rdb_load_log(const struct rdb_load *load)
+{
+	double seconds = (double)load->took_us / 1e6;
+	if (load->from_aof) {
+		log_notice("DB loaded from append only file: %.3f seconds, %lu keys", seconds,
+			   load->loaded);
+	} else {
+		log_notice("Done loading RDB, keys loaded: %lu, keys expired: %lu.", load->loaded,
+			   load->expired);
+		log_notice("DB loaded from disk: %s, %lu keys, %.3f seconds", load->path,
+			   load->loaded, seconds);
+	}
+	if (load->empty > 0)
+		log_warning("%lu empty keys were skipped", load->empty);
+}
+
+void
+rdb_load_info(const struct rdb_load *load, uint64_t now_us, struct text *out)
+{
+	uint64_t done = atomic_load_explicit(&load->taken_in, memory_order_relaxed);
+	uint64_t seconds = elapsed(load->started_us, now_us) / 1000000;
+	text_add(out, "rdb_last_load_keys_expired:%lu\r\nrdb_last_load_keys_loaded:%lu\r\n",
+		 load->expired, load->loaded);
+	text_add(out, "rdb_empty_keys_skipped:%lu\r\n", load->empty);
+	if (!load->under_way)
+		return;
+	text_add(
+		out,
+		"loading_start_time:%lu\r\nloading_total_bytes:%lu\r\nloading_loaded_bytes:%lu\r\n",
+		load->started_s, load->size, done);
+	text_add(out, "loading_loaded_perc:%.2f\r\nloading_eta_seconds:%lu\r\n",
+		 100.0 * (double)done / (double)(load->size > 0 ? load->size : 1),
+		 done > 0 && done < load->size ? seconds * (load->size - done) / done : 0);
+}

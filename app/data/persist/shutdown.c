@@ -1,0 +1,276 @@
+/* app/data/persist/shutdown.c - the steps of a shutdown, each checked once a turn. */
+#include "app/data/persist/shutdown.h"
+
+#include "app/data/persist/persist.h"
+#include "app/db/exec/parts.h"
+#include "app/db/exec/refusal.h"
+#include "app/db/exec/text.h"
+#include "app/db/store/slot_table.h"
+#include "proto/base/assert.h"
+#include "proto/base/counter.h"
+#include "proto/base/elapsed.h"
+
+#define SHUTDOWN_POLL_US                                                                           \
+	5000 /* how often to check on other lcores and the disk, which send no mail */
+#define HANDOVER_US 2000000 /* how long a successor has to take over */
+#define ATTEMPT_US  5500000 /* after which it has given up (cluster/RULES.md J) */
+#define QUIET_US    1000000 /* after so long without a MOVED, the clients have left */
+
+static void
+set_state(struct shutdown *shutdown, enum shutdown_state state)
+{
+	ASSERT(shutdown_may_become(shutdown->state, state));
+	shutdown->state = state;
+}
+
+static void
+publish_event(struct persist *node, enum shutdown_event event)
+{
+	atomic_store(&node->shutdown.event, node->shutdown.asked * SHUTDOWN_EVENT_COUNT + event);
+}
+
+static void
+stay(struct persist_lcore *l, enum shutdown_event why)
+{
+	struct persist *node = l->node;
+	publish_event(node, why);
+	l->wakes_control = true;
+	set_state(&node->shutdown, SHUTDOWN_IDLE);
+	node->shutdown.words = 0;
+	atomic_store(&node->group->shutting_down, false);
+	atomic_store(&node->group->hands_over, false);
+	atomic_store(&node->shutdown.given_up, node->shutdown.asked);
+}
+
+static bool
+serves_slots(const struct slot_table *slots)
+{
+	for (unsigned slot = 0; slots != NULL && slot < SLOT_COUNT; slot++) {
+		enum slot_state state = slot_word_state(slot_table_get(slots, (uint16_t)slot));
+		if (state == SLOT_LOCAL || state == SLOT_MIGRATING)
+			return true;
+	}
+	return false;
+}
+
+const char *
+shutdown_ask(struct persist_lcore *first, unsigned words)
+{
+	struct persist *node = first->node;
+	struct shutdown *shutdown = &node->shutdown;
+	if (words & SHUTDOWN_ABORT) {
+		if (shutdown->state == SHUTDOWN_IDLE || shutdown->state == SHUTDOWN_DONE)
+			return "ERR No shutdown in progress.";
+		if (shutdown->state == SHUTDOWN_HANDING_OVER) /* L5 */
+			shutdown->words |= SHUTDOWN_ABORT;
+		else
+			stay(first, SHUTDOWN_EVENT_ABORTED);
+		return NULL;
+	}
+	if ((words & SHUTDOWN_SAFE) && serves_slots(node->group->slots)) {
+		notes_add(first->notes, NOTE_WARNING,
+			  "This is a voting primary. Shutting down may cause the cluster to go "
+			  "down. %s",
+			  words & SHUTDOWN_FORCE ? "Exit anyway." : "Can't exit.");
+		if (!(words & SHUTDOWN_FORCE))
+			return "ERR Errors trying to SHUTDOWN. Check logs.";
+	}
+	shutdown->words = (shutdown->words & ~(unsigned)SHUTDOWN_ABORT) | words;
+	if ((words & SHUTDOWN_FAILOVER) && shutdown->state <= SHUTDOWN_WAITING &&
+	    serves_slots(node->group->slots) && !node->load.under_way)
+		atomic_store(&node->group->hands_over, true);
+	if (shutdown->state != SHUTDOWN_IDLE)
+		return NULL;
+	uint64_t timeout_us = (uint64_t)server_config(first->server)->shutdown_timeout_s * 1000000;
+	shutdown->asked++;
+	set_state(shutdown, SHUTDOWN_WAITING);
+	shutdown->until_us = words & SHUTDOWN_NOW ? 0 : server_now_us(first->server) + timeout_us;
+	node->hooks->shutdown_begins(first->replication);
+	atomic_store(&node->group->shutting_down, true);
+	node->hooks->shutdown_paused_writes(first->replication);
+	return NULL;
+}
+
+void
+shutdown_obey_signal(struct persist_lcore *l)
+{
+	if (l->shutdown_asked)
+		shutdown_ask(l, l->shutdown_words);
+	l->shutdown_asked = false;
+}
+
+/* ---- the handover ---- */
+
+void
+shutdown_hand_over(struct persist_lcore *first)
+{
+	struct shutdown *shutdown = &first->node->shutdown;
+	set_state(shutdown, SHUTDOWN_HANDING_OVER);
+	shutdown->step_until_us = server_now_us(first->server) + HANDOVER_US;
+}
+
+static void
+await_successor(struct persist_lcore *first)
+{
+	struct shutdown *shutdown = &first->node->shutdown;
+	bool replaced = group_has_handed_over(first->node->group);
+	uint64_t more_us = shutdown->words & SHUTDOWN_ABORT ? ATTEMPT_US - HANDOVER_US : 0;
+	if (!replaced && first->now_us < shutdown->step_until_us + more_us)
+		return;
+	if (!replaced)
+		notes_add(first->notes, NOTE_WARNING,
+			  "No replica has taken over within %d ms. See the log of the replica.",
+			  HANDOVER_US / 1000);
+	if (shutdown->words & SHUTDOWN_ABORT)
+		stay(first, SHUTDOWN_EVENT_ABORTED);
+	else
+		set_state(shutdown, SHUTDOWN_WAITING);
+}
+
+static void
+begin_redirecting(struct persist_lcore *first)
+{
+	struct shutdown *shutdown = &first->node->shutdown;
+	set_state(shutdown, SHUTDOWN_REDIRECTING);
+	shutdown->step_until_us = first->now_us + QUIET_US;
+	publish_event(first->node, SHUTDOWN_EVENT_REDIRECTING);
+	notes_add(first->notes, NOTE_NOTICE,
+		  "A replica has taken over. Redirecting clients before shutting down.");
+}
+
+static bool
+still_redirects(struct persist_lcore *first)
+{
+	const struct server_group *group = first->node->group;
+	struct shutdown *shutdown = &first->node->shutdown;
+	uint64_t moved = 0;
+	for (unsigned i = 0; i < group->count; i++)
+		moved += counter_read(
+			&server_refusals(group->members[i])->redirected[REDIRECT_MOVED]);
+	if (moved != shutdown->moved)
+		shutdown->step_until_us = first->now_us + QUIET_US;
+	shutdown->moved = moved;
+	return !(shutdown->words & SHUTDOWN_NOW) && first->now_us < shutdown->until_us &&
+	       first->now_us < shutdown->step_until_us;
+}
+
+/* ---- the last steps ---- */
+
+/* SHUTDOWN's SAVE and NOSAVE override the save points. A half-loaded data set is never saved.
+ * Redis: finishShutdown(). */
+static bool
+saves(const struct persist_lcore *l)
+{
+	unsigned words = l->node->shutdown.words;
+	if ((words & SHUTDOWN_NOSAVE) || rdb_file_is_loading(l))
+		return false;
+	return (words & SHUTDOWN_SAVE) || server_config(l->server)->save_points.count > 0;
+}
+
+static void
+go(struct persist_lcore *l)
+{
+	set_state(&l->node->shutdown, SHUTDOWN_DONE);
+	server_add_wants(l->server, SERVER_WANT_SHUTDOWN);
+}
+
+/* There is one snapshot at a time, and one for replicas goes at their speed. They have had their
+ * shutdown-timeout, so it makes way for the last save (Redis: finishShutdown() kills its child). */
+static void
+end_full_sync(struct persist *node)
+{
+	aof_restart_rewrite(node, "the node is shutting down");
+	if (snapshot_is_under_way(&node->snapshot) && !node->file.out.taking)
+		snapshot_cancel(&node->snapshot);
+}
+
+/* Returns the number of the save to wait for. */
+static uint64_t
+begin_last_save(struct persist_lcore *first)
+{
+	struct rdb_file *file = &first->node->file;
+	if (rdb_file_hurry_if_current(first)) {
+		notes_add(first->notes, NOTE_NOTICE,
+			  "Nothing has changed since the background save began. It is the final "
+			  "RDB snapshot.");
+		return file->number;
+	}
+	rdb_file_give_up(first->node, "the node is shutting down");
+	return rdb_file_schedule(file, "Saving the final RDB snapshot before exiting.", true);
+}
+
+static void
+save_or_go(struct persist_lcore *first)
+{
+	struct shutdown *shutdown = &first->node->shutdown;
+	if (aof_refuses_shutdown(first, (shutdown->words & SHUTDOWN_FORCE) != 0)) {
+		stay(first, SHUTDOWN_EVENT_AOF_INCOMPLETE);
+	} else if (saves(first)) {
+		shutdown->save = begin_last_save(first);
+		set_state(shutdown, SHUTDOWN_SAVING);
+		publish_event(first->node, SHUTDOWN_EVENT_SAVING);
+	} else {
+		go(first);
+	}
+}
+
+void
+shutdown_turn(struct persist_lcore *first)
+{
+	struct persist *node = first->node;
+	struct shutdown *shutdown = &node->shutdown;
+	switch (shutdown->state) {
+	case SHUTDOWN_IDLE:
+		break;
+	case SHUTDOWN_DONE:
+		node->file.scheduled = false;
+		if (node->file.out.taking)
+			rdb_file_give_up(node, "the node is shutting down");
+		end_full_sync(node);
+		break;
+	case SHUTDOWN_WAITING:
+		if (group_has_handed_over(node->group))
+			begin_redirecting(first);
+		else if (!aof_delays_shutdown(node) &&
+			 node->hooks->replicas_are_done(first->replication))
+			save_or_go(first);
+		break;
+	case SHUTDOWN_HANDING_OVER:
+		await_successor(first);
+		break;
+	case SHUTDOWN_REDIRECTING:
+		if (!still_redirects(first) && !aof_delays_shutdown(node))
+			save_or_go(first);
+		break;
+	case SHUTDOWN_SAVING:
+		end_full_sync(node);
+		if (node->file.scheduled && rdb_file_is_loading(first)) {
+			go(first); /* a full sync has deleted the keys before the save began */
+			break;
+		}
+		if (atomic_load(&node->file.ended) < shutdown->save)
+			break;
+		if (atomic_load(&node->group->save_failed) && !(shutdown->words & SHUTDOWN_FORCE))
+			stay(first, SHUTDOWN_EVENT_SAVE_FAILED);
+		else
+			go(first);
+		break;
+	}
+}
+
+uint64_t
+shutdown_next_at(const struct persist_lcore *first)
+{
+	enum shutdown_state state = first->node->shutdown.state;
+	return state != SHUTDOWN_IDLE && state != SHUTDOWN_DONE ? first->now_us + SHUTDOWN_POLL_US
+								: UINT64_MAX;
+}
+
+void
+shutdown_info(const struct persist_lcore *l, struct text *out)
+{
+	const struct shutdown *shutdown = &l->node->shutdown;
+	if (shutdown->state != SHUTDOWN_IDLE)
+		text_add(out, "shutdown_in_milliseconds:%lu\r\n",
+			 elapsed(server_now_us(l->server), shutdown->until_us) / 1000);
+}

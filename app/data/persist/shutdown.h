@@ -1,0 +1,97 @@
+/* app/data/persist/shutdown.h - a shutdown that may still fail or be aborted: SHUTDOWN, SIGTERM,
+ * SIGINT.
+ *
+ *     IDLE --asked, in a barrier: writes wait--> WAITING --replicas have caught up, or
+ *     shutdown-timeout--> SAVING --on disk--> DONE: control ends the node
+ *
+ * With FAILOVER, a cluster primary takes these steps before it saves:
+ *
+ *     WAITING --it names a successor--> HANDING_OVER --it is a replica, or 2 s--> WAITING
+ *     WAITING --it is a replica--> REDIRECTING --1 s without a MOVED, shutdown-timeout, or NOW-->
+ *     SAVING
+ *
+ * Each step goes back to IDLE at SHUTDOWN ABORT, or if a file could not be written. SAVING is
+ * skipped if there is nothing to save.
+ *
+ * L1  The file has every write that was acknowledged: from the first step on writes wait, while
+ *     reads and the bus go on.
+ * L2  Nothing is appended to the stream after the file's offset, so that replicas which have all of
+ *     it go on with +CONTINUE after the restart.
+ * L3  A save under way becomes the last one if nothing has changed since its cut. Otherwise it is
+ *     given up, and what it has not written yet is dropped.
+ * L4  A node that has handed over pauses nothing, and replies MOVED until it ends. It does not
+ *     connect to the new primary: a full sync would delete the keys that it is about to save, and
+ *     with sync-replication it would join a set that it leaves at once.
+ * L5  SHUTDOWN ABORT prolongs HANDING_OVER until the successor has won or given up, because it
+ * would lack the writes that were resumed. Written inside a barrier, or by data lcore 1.
+ */
+#pragma once
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+struct persist_lcore;
+struct text;
+
+enum shutdown_state {
+	SHUTDOWN_IDLE,
+	SHUTDOWN_WAITING,
+	SHUTDOWN_HANDING_OVER,
+	SHUTDOWN_REDIRECTING,
+	SHUTDOWN_SAVING,
+	SHUTDOWN_DONE,
+};
+
+static inline bool
+shutdown_may_become(enum shutdown_state from, enum shutdown_state to)
+{
+	static const uint8_t next[] = {
+		[SHUTDOWN_IDLE] = 1u << SHUTDOWN_WAITING,
+		[SHUTDOWN_WAITING] = (1u << SHUTDOWN_IDLE) | (1u << SHUTDOWN_HANDING_OVER) |
+				     (1u << SHUTDOWN_REDIRECTING) | (1u << SHUTDOWN_SAVING) |
+				     (1u << SHUTDOWN_DONE),
+		[SHUTDOWN_HANDING_OVER] = (1u << SHUTDOWN_IDLE) | (1u << SHUTDOWN_WAITING),
+		[SHUTDOWN_REDIRECTING] =
+			(1u << SHUTDOWN_IDLE) | (1u << SHUTDOWN_SAVING) | (1u << SHUTDOWN_DONE),
+		[SHUTDOWN_SAVING] = (1u << SHUTDOWN_IDLE) | (1u << SHUTDOWN_DONE),
+		[SHUTDOWN_DONE] = 0,
+	};
+	return (next[from] & (1u << to)) != 0;
+}
+
+/* Progress of a shutdown, which control reports to the log and to systemd. */
+enum shutdown_event {
+	SHUTDOWN_EVENT_NONE,
+	SHUTDOWN_EVENT_REDIRECTING,
+	SHUTDOWN_EVENT_SAVING,
+	SHUTDOWN_EVENT_SAVE_FAILED,
+	SHUTDOWN_EVENT_AOF_INCOMPLETE,
+	SHUTDOWN_EVENT_ABORTED,
+	SHUTDOWN_EVENT_COUNT
+};
+
+struct shutdown {
+	enum shutdown_state state; /* written by set_state() of shutdown.c only */
+	_Atomic uint64_t event;    /* asked * SHUTDOWN_EVENT_COUNT + enum shutdown_event */
+	unsigned words;            /* enum shutdown_word, of all requests together */
+	uint64_t asked;            /* shutdowns so far */
+	_Atomic uint64_t given_up; /* number of the last one that failed or was aborted */
+	uint64_t until_us;         /* end of the wait for replicas, and of REDIRECTING */
+	uint64_t step_until_us;    /* end of HANDING_OVER; of REDIRECTING unless a MOVED is sent */
+	uint64_t moved;            /* MOVED replies of the node when that was set */
+	uint64_t save;             /* number of the save to wait for */
+};
+
+/* Inside a barrier: begins a shutdown, or aborts it. words: flags of enum shutdown_word. Returns
+ * the error, or NULL. first: data lcore 1. */
+const char *shutdown_ask(struct persist_lcore *first, unsigned words);
+/* Inside a barrier, in WAITING: a replica is being asked to take over. */
+void shutdown_hand_over(struct persist_lcore *first);
+/* Each turn of data lcore 1: takes the next step when it is due. */
+void shutdown_turn(struct persist_lcore *first);
+/* Inside a barrier: begins the shutdown that a signal has asked for, if there is one. */
+void shutdown_obey_signal(struct persist_lcore *l);
+/* Returns when shutdown_turn() is due, in monotonic microseconds; UINT64_MAX if never. */
+uint64_t shutdown_next_at(const struct persist_lcore *first);
+/* Appends the line of INFO server about a shutdown in progress. */
+void shutdown_info(const struct persist_lcore *l, struct text *out);

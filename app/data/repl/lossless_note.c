@@ -1,0 +1,32 @@
+/* app/data/repl/lossless_note.c - what a node notes in nodes.conf when it ends in order (S8). */
+#include "app/data/repl/lossless.h"
+
+#include <string.h>
+
+#include "app/data/repl/repl.h"
+
+/* Returns whether we are about to lead with a roster that does not follow from our last one, as
+ * after TAKEOVER or RESET. An election gives its first roster an epoch, even without members. */
+static bool
+starts_afresh(const struct lossless *s)
+{
+	const struct roster *first = &s->orders.first;
+	return s->orders.leads && s->terms != s->orders.terms && first->since.epoch == 0 &&
+	       !roster_equal(first, &s->record.roster);
+}
+
+/* A note would let a node resume the epoch of which it lacks the tail. Its file still vouches.
+ * A winner that has not begun its epoch notes the old roster, and wins by it again. */
+struct sync_note
+lossless_note(const struct repl *repl)
+{
+	const struct lossless *s = &repl->lossless;
+	struct sync_note note = {
+		.exists = s->whole && !s->lacks_tail && !starts_afresh(s),
+		.offset = stream_end(&repl->stream),
+		.epoch = s->record.epoch,
+		.roster = s->record.roster,
+	};
+	memcpy(note.history.bytes, repl->id, NODE_ID_LEN);
+	return note;
+}

@@ -1,0 +1,128 @@
+/* app/data/repl/primary/send_stream.c - sends the stream to a replica as fast as its connection
+ * takes it. */
+#include "app/data/repl/primary/replicas_internal.h"
+
+#define SEND_AHEAD (1u << 20) /* unacknowledged TCP bytes of one replica's stream */
+#define SEND_PIECE RESP_ROOM_MAX
+
+static bool
+send_buffered(struct repl_lcore *l, struct replica *r)
+{
+	bool sent = false;
+	while (r->buffered.first != NULL && state_of(r) == REPLICA_ONLINE &&
+	       conn_queued(r->client->conn) < SEND_AHEAD) {
+		struct remote_part *part = r->buffered.first;
+		r->buffered.first = part->next;
+		replica_send_part(l, r, part);
+		sent = true;
+	}
+	return sent;
+}
+
+/*
+ * Our primary sends transactions whole until it has heard what our replicas lack. A replica that
+ * would discard one of them needs a full sync instead, and the primary must go on splitting while
+ * it is away. Behind a primary that never splits, those syncs would not end.
+ */
+static bool
+cut_off_if_lacking(struct repl_lcore *l, struct replica *r)
+{
+	struct repl *repl = l->node;
+	if (repl->role == REPL_PRIMARY || (r->client->session.replica_capa & CAPA_ANY_RDB) ||
+	    !repl_splits(l) || !psync_would_discard(repl, r->sent, r->lacks))
+		return false;
+	uint64_t timeout_us = server_config(l->server)->repl_timeout_s * UINT64_C(1000000);
+	for (unsigned kind = 0; kind < NEWER_KINDS; kind++)
+		if (r->lacks & 1u << kind)
+			atomic_store(&repl->lacked_until_us[kind], l->now_us + timeout_us);
+	replica_cut_off(l, r, CUT_NEWER_COMMANDS);
+	return true;
+}
+
+bool
+replica_send_stream(struct repl_lcore *l, struct replica *r, uint64_t committed)
+{
+	bool sent = send_buffered(l, r);
+	if (r->buffered.first != NULL || r->without_stream || state_of(r) != REPLICA_ONLINE)
+		return sent;
+	if (r->sent < committed && cut_off_if_lacking(l, r))
+		return true;
+	while (r->sent < committed && conn_queued(r->client->conn) < SEND_AHEAD) {
+		uint8_t *at, *end;
+		uint64_t left = committed - r->sent;
+		uint32_t need = left < SEND_PIECE ? (uint32_t)left : SEND_PIECE;
+		if (!conn_room(r->client->conn, need, &at, &end))
+			return sent; /* there is no mbuf: the next turn tries again */
+		size_t n = (size_t)(end - at) < left ? (size_t)(end - at) : left;
+		if (!stream_read(&l->node->stream, r->sent, at, n)) {
+			conn_commit(r->client->conn, at);
+			replica_cut_off(l, r, CUT_BACKLOG);
+			return true;
+		}
+		conn_commit(r->client->conn, at + n);
+		r->sent += n;
+		sent = true;
+	}
+	return sent;
+}
+
+/* A replica has no output buffer of its own. The limits are for what the stream still keeps for it,
+ * and for the queued part of its snapshot. Once it is online, its connection takes only SEND_AHEAD
+ * bytes, which count as little as Redis's socket buffer. The hard limit is at least the backlog, as
+ * in Redis's checkClientOutputBufferLimits(). */
+void
+replica_limit_output(struct repl_lcore *l, struct replica *r, uint64_t committed)
+{
+	const struct config *config = server_config(l->server);
+	uint64_t hard = config->replica_output_limit, soft = config->replica_output_soft;
+	uint64_t unsent = state_of(r) == REPLICA_ONLINE ? 0 : conn_queued(r->client->conn);
+	unsent += committed > r->sent ? committed - r->sent : 0;
+	if (hard != 0 && hard < config->repl_backlog_size)
+		hard = config->repl_backlog_size;
+	if (soft == 0 || unsent < soft)
+		r->soft_at_us = 0;
+	else if (r->soft_at_us == 0)
+		r->soft_at_us = l->now_us;
+	uint64_t soft_us = (uint64_t)config->replica_output_soft_s * 1000000;
+	if (r->sent < stream_oldest(&l->node->stream))
+		replica_cut_off(l, r, CUT_BACKLOG);
+	else if ((hard != 0 && unsent >= hard) ||
+		 (r->soft_at_us != 0 && l->now_us - r->soft_at_us > soft_us))
+		replica_cut_off(l, r, CUT_OUTPUT_LIMIT);
+}
+
+/* Called when the stream has been sent. A replica that has not caught up since its sync does not
+ * count: it could not take over without loss. */
+bool
+replica_update_sent(struct repl_lcore *l)
+{
+	uint64_t most = 0, committed = stream_committed(&l->node->stream);
+	for (struct replica *r = l->replicas; r != NULL; r = r->next) {
+		if (state_of(r) != REPLICA_ONLINE || r->without_stream)
+			continue;
+		uint64_t sent = r->sent - conn_unsent(r->client->conn);
+		if (!r->caught_up && sent >= committed) {
+			r->caught_up = true;
+			conn_set_urgent(r->client->conn);
+		}
+		if (r->caught_up && sent + 1 > most)
+			most = sent + 1;
+	}
+	if (most == atomic_load_explicit(&l->sent, memory_order_relaxed))
+		return false;
+	atomic_store(&l->sent, most);
+	return true;
+}
+
+bool
+replica_can_send(const struct repl_lcore *l)
+{
+	const struct mark_hold *hold = &l->node->lossless.hold;
+	for (const struct replica *r = l->replicas; r != NULL; r = r->next)
+		if (state_of(r) == REPLICA_ONLINE && conn_queued(r->client->conn) < SEND_AHEAD &&
+		    (r->buffered.first != NULL ||
+		     (!r->without_stream &&
+		      r->sent < mark_limit(hold, stream_committed(&l->node->stream)))))
+			return true;
+	return send_file_has_work(l);
+}

@@ -1,0 +1,35 @@
+/* app/data/repl/record.h - the records that a primary with sync-replication writes into its stream.
+ *
+ *     PING "shard <lease in ms> <roster>"
+ *     PING "sync <epoch> <lease in ms> [<node id> [<node id>]]"    with a legacy roster
+ *
+ * A record repeats the roster (cluster/roster.h), and is a heartbeat. Any other reader of the
+ * stream runs it as an ordinary PING.
+ */
+#pragma once
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "cluster/sync_facts.h"
+#include "proto/base/span.h"
+
+#define RECORD_SIZE_MAX 320 /* of the whole command */
+
+struct record {
+	uint64_t epoch;
+	uint64_t lease_ms;    /* 0: the primary has given up its lease */
+	struct roster roster; /* a legacy record does not say since when, nor name the primary */
+};
+
+/* Writes the command in RESP, and returns its size. */
+size_t record_format(const struct record *record, char command[RECORD_SIZE_MAX]);
+/* Returns the size of the command that has this argument. */
+size_t record_size(struct span text);
+/* Parses the argument of a PING. Returns false, and leaves *record alone, if it is no record. */
+bool record_parse(struct span text, struct record *record);
+/* These take a word off the front of a text, and the space behind it. The handshake of the mode has
+ * the same kinds of words. */
+struct span record_next_word(struct span *text);
+bool record_next_number(struct span *text, uint64_t *number);
+bool record_next_id(struct span *text, struct node_id *id);

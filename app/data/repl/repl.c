@@ -1,0 +1,378 @@
+/* app/data/repl/repl.c - a node's replication state, besides single replicas (replicas.c) and the
+ * link to its primary (sync.c). */
+#include "app/data/repl/repl.h"
+#include "app/data/repl/repl_role.h"
+#include "app/data/repl/replica/sync.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <rte_malloc.h>
+
+#include "app/db/exec/feed.h"
+#include "app/db/store/slot_table.h"
+#include "app/sys/threads/clock.h"
+#include "app/sys/threads/ipc/cluster_words.h"
+#include "proto/base/bytes.h"
+#include "proto/base/elapsed.h"
+
+#define BACKLOG_POLL_US 900000      /* a sleeping node checks repl-backlog-ttl once a second */
+#define DISK_POLL_US    1000        /* while writes wait for the append-only file */
+#define BACKLOG_DEFAULT (1u << 20)  /* of repl-backlog-size */
+#define BACKLOG_LEAST   (16u << 10) /* as in Redis */
+
+void
+repl_new_id(struct repl *repl, struct prng *prng)
+{
+	for (unsigned i = 0; i < REPL_ID_LEN; i++)
+		repl->id[i] = "0123456789abcdef"[prng_below(prng, 16)];
+	repl->id[REPL_ID_LEN] = '\0';
+}
+
+uint64_t
+repl_id_digest(const struct repl *repl)
+{
+	uint64_t digest = 0;
+	for (unsigned i = 0; i < REPL_ID_LEN; i += sizeof(digest))
+		digest = digest * 31 + load_be64((const uint8_t *)repl->id + i);
+	return digest;
+}
+
+uint64_t
+repl_backlog(const struct config *config)
+{
+	uint64_t size = config->repl_backlog_size;
+	uint64_t least = size < BACKLOG_DEFAULT ? BACKLOG_LEAST : REPL_BACKLOG_MIN;
+	return size > least ? size : least;
+}
+
+void
+repl_init(struct repl *repl, const struct stream_memory *memory, uint64_t backlog,
+	  struct prng *prng)
+{
+	stream_init(&repl->stream, memory, backlog);
+	atomic_init(&repl->lossless.hold.from, MARK_NOT_HELD);
+	repl_new_id(repl, prng);
+	memset(repl->id2, '0', REPL_ID_LEN);
+}
+
+struct repl_lcore *
+repl_of(const struct repl *repl, unsigned member)
+{
+	return server_hooks(repl->group->members[member])->repl.owner;
+}
+
+/* True during a manual failover and a shutdown, because replicas wait for an offset that does not
+ * move. True while the file is loaded, when there is no offset yet; and until our role is certain,
+ * so that replicas can go on where the file ends. True from the moment a primary is told to become
+ * a replica, because its new primary would not know what it appended. */
+bool
+repl_writes_paused(const struct repl_lcore *l)
+{
+	return repl_facts_paused(l->node->facts, l->now_us) || l->node->restored ||
+	       repl_facts_undecided(l->node->facts) || lossless_is_silent(l->node) ||
+	       (l->node->role == REPL_PRIMARY &&
+		(group_mode(l->node->group) & SLOT_MODE_REPLICA)) ||
+	       atomic_load_explicit(&l->node->group->shutting_down, memory_order_relaxed) ||
+	       (atomic_load_explicit(&l->node->group->closed, memory_order_relaxed) &
+		GROUP_LOADING) != 0;
+}
+
+/* A replica's keys expire when its primary says so. While the offset must not move, or writes are
+ * paused by CLIENT PAUSE, no key expires (Redis: expireIfNeeded()). */
+static void
+settle_keys(const struct repl_lcore *l, struct server *server, bool writes_paused)
+{
+	server_set_writes_paused(server, writes_paused);
+	keyspace_keep_expired(server_keys(server), l->node->role == REPL_REPLICA || writes_paused ||
+							   server_config(server)->import_mode);
+}
+
+static bool
+writes_are_paused(const struct repl_lcore *l)
+{
+	return repl_writes_paused(l) || server_pause_level(l->server) != PAUSE_NONE;
+}
+
+void
+repl_settle(const struct repl_lcore *l)
+{
+	settle_keys(l, l->server, writes_are_paused(l));
+}
+
+void
+repl_settle_everywhere(const struct repl_lcore *l)
+{
+	bool paused = writes_are_paused(l);
+	for (unsigned i = 0; i < l->node->lcores; i++)
+		settle_keys(l, l->node->group->members[i], paused);
+}
+
+void
+repl_feed_everywhere(const struct repl_lcore *l, bool on)
+{
+	struct repl *repl = l->node;
+	if (on)
+		repl->backlog = true;
+	for (unsigned i = 0; i < repl->lcores; i++)
+		server_feed(repl->group->members[i])->on = on;
+	repl_settle_everywhere(l);
+}
+
+/* With sync-replication a node is whole after a restart only if its file and its note name the same
+ * history (RULES.md S8). So a successor that is being stopped too keeps the one that it saves. */
+static bool
+promotion_waits(const struct repl_lcore *l)
+{
+	return l->new_history && l->node->lossless.on &&
+	       l->node->persist->shutdown.state >= SHUTDOWN_SAVING;
+}
+
+bool
+repl_wants_barrier(const struct repl_lcore *l)
+{
+	if (l->node->persist->load.under_way) /* rdb_load.h D2 */
+		return rdb_load_wants_barrier(l->persist) || l->persist->shutdown_asked;
+	bool changes_role = (l->role_changed || l->new_history) && !promotion_waits(l);
+	return changes_role || l->emptied || l->resume_us != 0 || server_feed(l->server)->failed ||
+	       replica_waits(l) || sync_waits(l) || rdb_file_wants_barrier(l->persist) ||
+	       aof_wants_barrier(l->persist) || l->persist->shutdown_asked || l->backlog_expired ||
+	       failover_wants_barrier(l) || shutdown_wait_wants_barrier(l) ||
+	       lossless_wants_barrier(l);
+}
+
+/* Returns whether the append-only file or a slot migration reads the stream. */
+static bool
+has_other_readers(const struct repl *repl)
+{
+	return aof_needs_stream(repl->persist) ||
+	       stream_needed(&repl->stream) != STREAM_NEEDS_NOTHING;
+}
+
+/* repl-backlog-ttl: a primary that has had no replica for so long stops collecting its writes. Its
+ * keys then differ from what the offset says, so it takes a new id (Redis: replicationCron()). */
+static void
+drop_backlog(struct repl_lcore *l)
+{
+	struct repl *repl = l->node;
+	l->backlog_expired = false;
+	if (atomic_load(&repl->senders) != 0 || repl->role != REPL_PRIMARY ||
+	    repl_writes_paused(l) || has_other_readers(repl))
+		return;
+	repl_break_history(l);
+	repl->backlog = false;
+	repl_feed_everywhere(l, false);
+	notes_add(l->notes, NOTE_NOTICE,
+		  "Replication backlog freed after %lu seconds without connected replicas.",
+		  server_config(l->server)->repl_backlog_ttl_s);
+}
+
+/* The order of the steps matters:
+ *
+ * 1. Collected effects are appended first. They belong to the old history and role, and lie below
+ *    every offset that a later step names.
+ * 2. A signal is obeyed even while the file is loaded. All else waits for the end of the file,
+ *    which tells the history of our keys (rdb_load.h D2).
+ * 3. A history with a hole, or of keys that CLUSTER RESET deletes, is given up before a promotion
+ *    could keep it as the second one, from which replicas go on.
+ * 4. What the old primary has sent is applied before the history shifts and the link ends, or
+ *    those writes would be lost. That may take several barriers, so the requests stay set.
+ * 5. History and role change in one barrier, so that no write of ours enters the old history.
+ * 6. A manual failover's pause ends only after the role has changed: a write before that would be
+ *    unknown to the new primary. The exchange leaves a newer pause alone.
+ * 7. Syncs and saves begin last, so that they name the new history, which would otherwise cut
+ *    them off. There is one snapshot at a time, and a waiting replica gets it before a file.
+ */
+void
+repl_act(struct repl_lcore *l)
+{
+	repl_flush_all(l->node);
+	shutdown_obey_signal(l->persist);
+	rdb_load_act(l->persist);
+	if (l->node->persist->load.under_way)
+		return;
+	if (server_feed(l->server)->failed) {
+		atomic_fetch_add(&l->node->broken_histories, 1);
+		if (atomic_load(&l->node->fences.needs) & FENCE_ANY_OFFSET)
+			reply_fences_abandon(&l->node->fences);
+		aof_break(l->node->persist, ENOMEM);
+		repl_break_history(l);
+	}
+	if (l->backlog_expired)
+		drop_backlog(l);
+	shutdown_wait_act(l);
+	failover_act(l);
+	if (l->emptied)
+		repl_drop_all(l);
+	if (promotion_waits(l)) {
+		rdb_file_act(l->persist);
+		return;
+	}
+	if ((l->new_history || l->role_changed) && sync_catch_up(l))
+		return;
+	if (l->role_changed && lossless_delays_role(l))
+		return;
+	if (l->new_history)
+		repl_shift_history(l);
+	if (l->role_changed)
+		repl_change_role(l);
+	atomic_compare_exchange_strong(&l->node->facts->paused_until_us, &l->resume_us, 0);
+	l->resume_us = 0;
+	l->new_history = l->role_changed = false;
+	lossless_act(l);
+	replica_act(l);
+	rdb_file_act(l->persist);
+	sync_act(l);
+}
+
+/* ---- turns ---- */
+
+static uint64_t
+ping_at_us(const struct repl_lcore *l)
+{
+	return l->pinged_us +
+	       (uint64_t)server_config(l->server)->repl_ping_replica_period_s * 1000000;
+}
+
+/* Appends a PING to a quiet stream, so that replicas do not time out. It sends none while the
+ * offset must not move. Redis: replicationCron(). */
+static void
+keep_alive(struct repl_lcore *l)
+{
+	static const char ping[] = "*1\r\n$4\r\nPING\r\n";
+	struct repl *repl = l->node;
+	if (l->self != 1 || l->now_us < ping_at_us(l))
+		return;
+	l->pinged_us = l->now_us;
+	if (atomic_load(&repl->senders) == 0 || repl->role != REPL_PRIMARY || repl_writes_paused(l))
+		return;
+	stream_append(&repl->stream, l->self, SPAN(ping));
+	repl_wake_senders(l);
+}
+
+uint64_t
+repl_read_clock(const struct repl *repl)
+{
+	return clock_now_us(repl->clock);
+}
+
+uint64_t
+repl_lag_s(const struct repl_lcore *l, const struct replica_entry *e)
+{
+	return elapsed(atomic_load(&e->acked_at_us), l->now_us) / 1000000;
+}
+
+void
+repl_config_changed(struct repl_lcore *l)
+{
+	struct repl *repl = l->node;
+	atomic_store_explicit(&repl->stream.backlog, repl_backlog(server_config(l->server)),
+			      memory_order_relaxed);
+	for (unsigned i = 0; i < repl->lcores; i++)
+		replica_count_good(repl_of(repl, i));
+}
+
+static void
+watch_backlog(struct repl_lcore *l)
+{
+	const struct repl *repl = l->node;
+	uint64_t ttl_s = server_config(l->server)->repl_backlog_ttl_s;
+	if (atomic_load(&repl->senders) != 0 || repl->role != REPL_PRIMARY || !repl->backlog ||
+	    repl_writes_paused(l) || has_other_readers(repl) || l->followed_us == 0)
+		l->followed_us = l->now_us;
+	l->backlog_expired =
+		ttl_s != 0 && !repl->lossless.on && (l->now_us - l->followed_us) / 1000000 >= ttl_s;
+}
+
+static void
+watch(struct repl_lcore *l)
+{
+	if (l->now_us < l->watch_at_us)
+		return;
+	l->watch_at_us = l->now_us + REPL_WATCH_US;
+	replica_watch(l);
+	if (l->self == 1)
+		watch_backlog(l);
+}
+
+void
+repl_begin_turn(struct repl_lcore *l, uint64_t now_us)
+{
+	l->now_us = now_us;
+	l->disk_is_behind = aof_is_behind(l->persist);
+	repl_settle(l);
+	lossless_turn(l);
+	keep_alive(l);
+	watch(l);
+}
+
+bool
+repl_turn(struct repl_lcore *l)
+{
+	bool busy = replica_turn(l);
+	return sync_turn(l) || busy;
+}
+
+uint64_t
+repl_next_at(const struct repl_lcore *l)
+{
+	uint64_t at = sync_next_at(l);
+	if (l->disk_is_behind && l->now_us + DISK_POLL_US < at)
+		at = l->now_us + DISK_POLL_US;
+	if (l->self == 1 && ping_at_us(l) < at)
+		at = ping_at_us(l);
+	if (l->self == 1 && l->node->backlog && l->watch_at_us + BACKLOG_POLL_US < at)
+		at = l->watch_at_us + BACKLOG_POLL_US;
+	if (lossless_next_at(l) < at)
+		at = lossless_next_at(l);
+	if (failover_next_at(l) < at)
+		at = failover_next_at(l);
+	if (l->replicas != NULL && l->watch_at_us < at)
+		at = l->watch_at_us;
+	return at;
+}
+
+static void
+take_primary(struct repl *repl, const struct mail *mail)
+{
+	repl->primary_host[0] = '\0';
+	repl->primary_address = ADDRESS_NONE;
+	if (mail->b & MAIL_ROLE_NAMED) {
+		struct cluster_words *name = (struct cluster_words *)(uintptr_t)mail->a;
+		snprintf(repl->primary_host, sizeof(repl->primary_host), "%.*s",
+			 (int)name->argv[0].len, (const char *)name->argv[0].at);
+		rte_free(name);
+	} else if (mail->a != 0) {
+		repl->primary_address = address_from_ipv4((uint32_t)mail->a);
+		address_text(repl->primary_address, repl->primary_host);
+	}
+}
+
+void
+repl_mail(struct repl_lcore *l, const struct mail *mail)
+{
+	switch (mail->kind) {
+	case MAIL_ROLE:
+		take_primary(l->node, mail);
+		l->node->primary_port = (uint16_t)mail->b;
+		l->role_changed = true;
+		l->other_shard |= (mail->b & MAIL_ROLE_OTHER_SHARD) != 0;
+		l->roles++;
+		break;
+	case MAIL_NEW_HISTORY:
+		l->new_history = true;
+		break;
+	case MAIL_RESUME:
+		l->resume_us = mail->a;
+		break;
+	default:
+		break;
+	}
+}
+
+void
+repl_stop(struct repl_lcore *l)
+{
+	sync_stop(l);
+}

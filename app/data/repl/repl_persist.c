@@ -1,0 +1,132 @@
+/* app/data/repl/repl_persist.c - the replication history in RDB files, and the hooks of
+ * persist.h. */
+#include "app/data/repl/repl.h"
+#include "app/data/repl/repl_aof.h"
+#include "app/data/repl/repl_role.h"
+
+#include <string.h>
+
+#include "app/sys/threads/ipc/barrier.h"
+
+_Static_assert(RDB_KEYS_ID_LEN == REPL_ID_LEN, "ids are copied to and from RDB files");
+
+struct snapshot_history
+repl_history(const struct repl *repl, uint64_t offset)
+{
+	struct snapshot_history history = {.offset = offset,
+					   .stream_db = repl->stream_db,
+					   .sync_epoch = repl->lossless.record.epoch};
+	memcpy(history.id, repl->id, sizeof(history.id));
+	return history;
+}
+
+/* Returns the offset that the file names, or UINT64_MAX for none. After a restart it decides which
+ * node of a shard has the newer data, so keys of another shard get none. A cluster primary without
+ * a backlog keeps its last one: with none, any replica from before that would seem to be ahead. */
+static uint64_t
+file_offset(const struct repl *repl)
+{
+	uint64_t end = stream_end(&repl->stream);
+	if (repl->role == REPL_REPLICA)
+		return repl->backlog && dataset_is_whole(&repl->dataset) ? end : UINT64_MAX;
+	return repl->backlog || (repl->slots != NULL && end > 0) ? end : UINT64_MAX;
+}
+
+static bool
+save_begins(void *repl_lcore, struct snapshot_history *history)
+{
+	struct repl_lcore *first = repl_lcore;
+	struct repl *repl = first->node;
+	repl_flush_all(repl);
+	uint64_t offset = file_offset(repl);
+	if (offset == UINT64_MAX)
+		return false;
+	*history = repl_history(repl, offset);
+	/* Without a backlog, later keys have the same offset, so they need another history. */
+	if (!repl->backlog)
+		repl_new_id(repl, server_prng(first->server));
+	return true;
+}
+
+void
+repl_prepare_load(struct repl_lcore *first)
+{
+	struct repl *repl = first->node;
+	struct rdb_keys *keys = repl->persist->load.keys;
+	keys->slot_import = moving_take_range;
+	keys->slot_task = moving_take_text;
+	keys->owner = &repl->moving;
+	keys->in_steps = !repl->barrier->shares_cores;
+	/* A replica waits for its primary's DEL, so expired keys are loaded unless this node is
+	 * known to be a primary. Redis: rdbLoadRioWithLoadingCtx(). */
+	keys->feeds_expired = true;
+	if (repl->slots == NULL && server_config(first->server)->replicaof_port == 0)
+		keys->dead_ms = server_unix_ms(first->server);
+	repl_settle_everywhere(first); /* rdb_load.h D2 */
+}
+
+static void
+loaded(void *repl_lcore, const struct rdb_keys *keys)
+{
+	struct repl_lcore *first = repl_lcore;
+	struct repl *repl = first->node;
+	bool edited = aof_was_edited(repl->persist);
+	atomic_store(&repl->facts->files_edited, edited);
+	const struct aof_lineage *lineage = aof_vouched_lineage(repl->persist);
+	if (lineage != NULL)
+		repl->lineage = *lineage;
+	else /* the load may have rebuilt a backlog before it knew that */
+		stream_restart(&repl->stream, 0);
+	if (rdb_keys_have_history(keys)) {
+		if (edited) /* no other node has these keys, so they keep this process's new id */
+			stream_restart(&repl->stream, (uint64_t)keys->history.offset);
+		else
+			repl_restore(repl, keys->history.id, (uint64_t)keys->history.offset);
+		repl->stream_db = keys->history.db;
+		lossless_restore(first, edited ? 0 : keys->history.sync_epoch, lineage != NULL);
+	}
+	if (keys->count > 0)
+		replaced_files_note_load(first->persist);
+	if (keys->count > 0 || rdb_keys_have_history(keys))
+		dataset_restore(&repl->dataset);
+	repl_show_dataset(repl);
+	repl_flush_all(repl);
+}
+
+static size_t
+write_migrations(void *repl_lcore, bool for_valkey, uint8_t *at, size_t size)
+{
+	const struct repl_lcore *l = repl_lcore;
+	return moving_write_records(&l->node->moving, for_valkey, at, size);
+}
+
+static bool
+dataset_is_partial(const void *repl_lcore)
+{
+	const struct repl_lcore *l = repl_lcore;
+	return l->node->dataset.state == DATASET_PARTIAL;
+}
+
+static bool
+writes_paused(const void *repl_lcore)
+{
+	return repl_writes_paused(repl_lcore);
+}
+
+static void
+settle(void *repl_lcore)
+{
+	repl_settle_everywhere(repl_lcore);
+}
+
+const struct persist_hooks repl_persist_hooks = {
+	.aof = &repl_aof_hooks,
+	.save_begins = save_begins,
+	.loaded = loaded,
+	.write_migrations = write_migrations,
+	.dataset_is_partial = dataset_is_partial,
+	.writes_paused = writes_paused,
+	.shutdown_begins = shutdown_wait_begin,
+	.shutdown_paused_writes = settle,
+	.replicas_are_done = shutdown_wait_is_over,
+};

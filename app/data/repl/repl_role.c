@@ -1,0 +1,185 @@
+/* app/data/repl/repl_role.c - the node becomes a primary or a replica, and what that does to its
+ * replication history. Control asks, a barrier does it. */
+#include "app/data/repl/repl_role.h"
+#include "app/data/repl/replica/sync.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "app/db/cmd/scripts/functions.h"
+#include "app/db/exec/blocked_client.h"
+#include "app/db/exec/memory.h"
+#include "app/db/store/slot_table.h"
+#include "app/sys/threads/clock.h"
+
+void
+repl_retire_id(struct repl *repl)
+{
+	memcpy(repl->id2, repl->id, sizeof(repl->id2));
+	repl->second_offset = stream_end(&repl->stream) + 1;
+	aof_lineage_add(&repl->lineage, repl->id, stream_end(&repl->stream));
+}
+
+/* PSYNC2: replicas that have the old history up to here can go on with the new one (Redis:
+ * shiftReplicationId()). */
+void
+repl_shift_history(struct repl_lcore *l)
+{
+	struct repl *repl = l->node;
+	if (!repl->backlog) { /* without a stream nobody can go on from here */
+		repl_break_history(l);
+		return;
+	}
+	repl_retire_id(repl);
+	repl_new_id(repl, server_prng(l->server));
+	if (!repl->restored) /* at start this happens every time */
+		notes_add(l->notes, NOTE_WARNING,
+			  "Setting secondary replication ID to %s, valid up to offset: %lu. New "
+			  "replication ID is %s",
+			  repl->id2, repl->second_offset, repl->id);
+	for (unsigned i = 0; i < repl->lcores; i++)
+		repl_drop_replicas(server_hooks(repl->group->members[i])->repl.owner, CUT_HISTORY);
+}
+
+void
+repl_restore(struct repl *repl, const char id[REPL_ID_LEN], uint64_t offset)
+{
+	memcpy(repl->id, id, REPL_ID_LEN);
+	if (stream_end(&repl->stream) != offset) /* otherwise the load has rebuilt a backlog */
+		stream_restart(&repl->stream, offset);
+	repl->backlog = repl->restored = true;
+}
+
+void
+repl_show_dataset(struct repl *repl)
+{
+	dataset_check(&repl->dataset);
+	atomic_store(&repl->facts->history, repl_id_digest(repl));
+	atomic_store_explicit(&repl->facts->dataset, dataset_pack(&repl->dataset),
+			      memory_order_release);
+}
+
+void
+repl_delete_data(struct repl *repl)
+{
+	aof_break(repl->persist, 0);
+	memory_flush(repl->group->members[0]);
+	functions_clear(repl->group);
+	moving_clear(&repl->moving);
+}
+
+/* The old primary's history is given up, too, so that no replica goes on with it from an empty
+ * node. */
+void
+repl_drop_all(struct repl_lcore *l)
+{
+	struct repl *repl = l->node;
+	l->emptied = false;
+	sync_destroy(l);
+	repl_delete_data(repl);
+	repl->backlog = false;
+	dataset_clear(&repl->dataset);
+	repl_show_dataset(repl);
+}
+
+void
+repl_change_mode(struct repl *repl, uint32_t set, uint32_t clear)
+{
+	if (repl->slots != NULL)
+		slot_table_change_mode(repl->slots, set, clear);
+	else
+		slot_mode_change(&repl->group->mode, set, clear);
+}
+
+void
+repl_follow(struct repl *repl)
+{
+	struct repl_lcore *first = repl_of(repl, 0);
+	const struct config *config = server_config(first->server);
+	uint16_t port = config->replicaof_port;
+	memcpy(repl->primary_host, config->replicaof_host, sizeof(repl->primary_host));
+	repl->primary_address = ADDRESS_NONE;
+	repl->primary_port = port;
+	first->new_history |= repl->role == REPL_REPLICA && port == 0;
+	first->role_changed = true;
+	first->roles++;
+	atomic_store_explicit(&repl->facts->roles_asked, first->roles, memory_order_relaxed);
+	repl_change_mode(repl, port != 0 ? SLOT_MODE_REPLICA : 0,
+			 port != 0 ? 0 : SLOT_MODE_REPLICA);
+}
+
+void
+repl_set_primary(struct repl_lcore *l, struct span host, uint16_t port)
+{
+	struct repl *repl = l->node;
+	for (unsigned i = 0; i < repl->lcores; i++) {
+		struct config *config = server_config(repl->group->members[i]);
+		snprintf(config->replicaof_host, sizeof(config->replicaof_host), "%.*s",
+			 (int)host.len, (const char *)host.at);
+		config->replicaof_port = port;
+	}
+	server_add_wants(l->server, SERVER_WANT_CONFIG_CHANGED);
+	repl_follow(repl);
+	repl_settle_everywhere(l);
+}
+
+bool
+repl_role_is_pending(const struct repl *repl)
+{
+	return repl->slots == NULL && !repl_facts_role_is_settled(repl->facts);
+}
+
+enum repl_role
+repl_role_shown(const struct repl *repl)
+{
+	if (!repl_role_is_pending(repl))
+		return repl->role;
+	return repl->primary_port != 0 ? REPL_REPLICA : REPL_PRIMARY;
+}
+
+/* Replicas go on from the old primary's stream, in the database that it selected last. We may not
+ * know which: an RDB file names database 0 if its writer was about to send a SELECT. */
+static void
+take_over_stream(struct repl *repl)
+{
+	repl_flush_all(repl);
+	repl_owe_select(repl);
+}
+
+void
+repl_change_role(struct repl_lcore *l)
+{
+	struct repl *repl = l->node;
+	sync_destroy(l);
+	/* A primary whose address is not known yet has a port all the same (mail.h). */
+	repl->role = repl->primary_port != 0 ? REPL_REPLICA : REPL_PRIMARY;
+	/* What a primary wrote after the file was saved is lost, so it must not go on with the same
+	 * history. */
+	if (repl->restored && repl->role == REPL_PRIMARY)
+		repl_shift_history(l);
+	if (atomic_load(&repl->facts->roles_taken) == 0)
+		repl->facts->lacks_offset = dataset_is_whole(&repl->dataset) && !repl->restored;
+	repl->restored = false;
+	bool follows = repl->role == REPL_REPLICA;
+	repl_change_mode(repl, follows ? SLOT_MODE_FOLLOWS : 0, follows ? 0 : SLOT_MODE_FOLLOWS);
+	repl_feed_everywhere(l, !follows && (repl->backlog || aof_needs_stream(repl->persist)));
+	lossless_change_role(l, l->other_shard);
+	if (repl->role == REPL_PRIMARY)
+		take_over_stream(repl);
+	if (rdb_load_feed_expired(l->persist))
+		repl_flush_all(repl);
+	moving_tell(&repl->moving, MOVING_ROLE, NULL, SPAN(""));
+	if (repl->role == REPL_REPLICA)
+		blocked_clients_end_all(l->server, UNBLOCK_ROLE);
+	if (repl->role == REPL_REPLICA && repl->primary_host[0] != '\0')
+		sync_create(l);
+	if (follows)
+		dataset_follow(&repl->dataset, !l->other_shard);
+	else
+		dataset_lead(&repl->dataset);
+	l->other_shard = false;
+	repl_show_dataset(repl);
+	if (repl->clock != NULL)
+		atomic_store(&repl->facts->role_taken_us, clock_now_us(repl->clock));
+	atomic_store_explicit(&repl->facts->roles_taken, l->roles, memory_order_release);
+}

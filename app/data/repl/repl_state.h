@@ -1,0 +1,125 @@
+/* app/data/repl/repl_state.h - the state behind repl.h.
+ *
+ * All lcores share struct repl: its fields are atomic, or written inside a barrier by its actor.
+ * Each lcore has a struct repl_lcore of its own.
+ */
+#pragma once
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/queue.h>
+
+#include "app/data/persist/persist.h"
+#include "app/data/repl/failover.h"
+#include "app/data/repl/lossless.h"
+#include "app/data/repl/primary/psync.h"
+#include "app/data/repl/primary/replicas.h"
+#include "app/data/repl/primary/shutdown_wait.h"
+#include "app/data/repl/replica/stream_refusal.h"
+#include "app/data/repl/stream_cluster.h"
+#include "app/data/stream/repl_facts.h"
+#include "app/data/stream/reply_fences.h"
+#include "app/data/stream/stream.h"
+#include "app/db/exec/server.h"
+#include "app/net/tcp/stack.h"
+#include "app/sys/threads/idle.h"
+#include "app/sys/threads/ipc/mail.h"
+#include "app/sys/threads/ipc/notes.h"
+#include "proto/aof/claim.h"
+#include "proto/base/address.h"
+
+#define REPL_ID_LEN       40
+#define REPL_REPLICAS_MAX (STREAM_READERS_MAX - 2) /* of the node */
+#define REPL_BACKLOG_MIN  (16u << 20)              /* bytes: see repl_backlog() */
+#define REPL_ACK_US       1000000
+#define REPL_ACK_AGAIN_US 100000 /* right after a full sync */
+#define REPL_WATCH_US     100000
+#define REPL_RETRY_US     200000 /* between two attempts to reach our primary */
+struct client;
+struct clock;
+struct peers;
+struct sync;
+
+enum repl_role { REPL_PRIMARY, REPL_REPLICA };
+
+struct repl {
+	struct stream stream;
+	struct reply_fences fences;
+	struct repl_facts *facts;
+	struct dataset dataset; /* data lcore 1's; others read the copy in facts */
+	enum repl_role role;
+	char id[REPL_ID_LEN + 1], id2[REPL_ID_LEN + 1];
+	uint64_t second_offset;     /* PSYNC offsets of id2 are valid up to here; 0: none */
+	struct aof_lineage lineage; /* id2 and the ids before it, for sync-replication */
+	_Atomic bool backlog;       /* the stream has a backlog for partial syncs */
+	bool restored;              /* the history is the file's; no role is known yet */
+	/* The database that the stream has selected at its end. */
+	int64_t stream_db;
+	_Atomic bool select_due;            /* SELECT 0 is to come before the next write */
+	char primary_host[CONFIG_TEXT_MAX]; /* a name or an address; empty: not known yet */
+	struct address primary_address;     /* what it was resolved to last, or ADDRESS_NONE */
+	uint16_t primary_port;
+	struct sync *link;                    /* memory for the link to our primary: sync_size() */
+	struct stream_failure stream_failure; /* the last command of our primary that failed here */
+	struct stream_failure link_detail;    /* link_error with more details, if link_has_detail */
+	_Atomic bool link_has_detail;
+	struct moving_slots moving;
+	struct failover failover;
+	struct lossless lossless;
+	const struct clock *clock; /* in cluster mode */
+	const struct peers *peers; /* likewise */
+	struct shutdown_wait shutdown_wait;
+	struct replica_entry replicas[REPL_REPLICAS_MAX];
+	_Atomic uint32_t replicas_taken;   /* replicas so far */
+	_Atomic uint32_t replicas_refused; /* because there were REPL_REPLICAS_MAX */
+	_Atomic uint32_t senders;          /* lcores that send to replicas: a bit for each */
+	_Atomic bool sync_file_failed;     /* so the next full sync is diskless (send_file.h) */
+	_Atomic bool primary_splits;       /* it has answered with REPL_SPLITS */
+	/* Until then our ACKs name each kind, for a replica that was cut off and will return. */
+	_Atomic uint64_t lacked_until_us[NEWER_KINDS];
+	_Atomic uint32_t full_syncs, partial_syncs, partial_refused;
+	_Atomic uint32_t loads;            /* full syncs from a primary that were loaded */
+	_Atomic uint32_t broken_histories; /* no memory to collect an effect: replicas began anew */
+	_Atomic uint32_t cuts[CUT_COUNT], link_ends[SYNC_END_COUNT], psyncs[PSYNC_ANSWER_COUNT];
+	const char *_Atomic link_error; /* text of the last enum sync_end; NULL: none */
+	struct persist *persist;
+	struct server_group *group;
+	struct barrier *barrier; /* of its data lcores */
+	struct slot_table *slots;
+	struct idle *idles;
+	struct idle *control_idle;       /* wakes the control lcore for log lines; may be NULL */
+	_Atomic uint64_t config_applied; /* the config.version that the control lcore has applied */
+	_Atomic bool panics; /* propagation-error-behavior: the control lcore ends the process */
+	unsigned lcores;
+	uint64_t capacity; /* for keys, with the hugepages that were free at startup; 0: no limit */
+};
+
+struct repl_lcore {
+	struct repl *node;
+	unsigned self;
+	struct server *server;
+	struct allocator *allocator;
+	struct stack *stack;
+	struct mailboxes *mailboxes;
+	struct notes *notes;
+	struct persist_lcore *persist;
+	struct replica *replicas; /* those that this lcore sends to */
+	struct sync *sync;        /* link to our primary; data lcore 1 only */
+	uint64_t pinged_us; /* when the last keepalive was due; the period may change at any time */
+	uint64_t followed_us; /* when the node last had a replica, for repl-backlog-ttl */
+	bool backlog_expired;
+	bool disk_is_behind;            /* aof_is_behind() in this turn: writes wait */
+	bool wakes_control;             /* the control lcore has something to log or to act on */
+	uint64_t watch_at_us;           /* next replica_watch() */
+	bool new_history, role_changed; /* asked by control, done in the next barrier */
+	bool other_shard;               /* with role_changed: our keys are not from its history */
+	bool emptied;                   /* CLUSTER RESET of a replica */
+	uint32_t roles;                 /* changes of role that were asked so far */
+	uint64_t resume_us;             /* end time of a pause to lift; 0: none */
+	/* One more than the stream offset up to which the most advanced of its replicas has been
+	 * sent. 0: none has caught up yet. */
+	_Atomic uint64_t sent;
+	uint64_t now_us;      /* of the last repl_begin_turn(): the lcore may have slept since */
+	uint64_t wait_offset; /* the stream offset of the WAIT that is being answered */
+	struct file_sender *file_sender; /* send_file.c; NULL: not needed so far */
+};

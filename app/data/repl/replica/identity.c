@@ -1,0 +1,36 @@
+/* app/data/repl/replica/identity.c - checks that the node at our primary's address is our
+ * primary. */
+#include "app/data/repl/replica/identity.h"
+
+#include "app/data/repl/repl.h"
+
+static bool
+is_primary_id(const struct repl_facts *facts, const struct node_id *id)
+{
+	for (unsigned i = 0; i < NODE_ID_LEN; i++)
+		if (id->bytes[i] != atomic_load(&facts->primary_id[i]))
+			return false;
+	return true;
+}
+
+enum sync_end
+identity_on_answer(struct repl_lcore *l, struct span answer)
+{
+	struct repl_facts *facts = l->node->facts;
+	struct node_id id;
+	if (span_begins(answer, SPAN("-NOAUTH")))
+		return SYNC_END_AUTH_NEEDED;
+	bool has_id = record_next_id(&answer, &id);
+	atomic_store(&facts->primary_doubted_ms, has_id ? 0 : l->now_us / 1000);
+	return !has_id || is_primary_id(facts, &id) ? SYNC_END_NONE : SYNC_END_OTHER_NODE;
+}
+
+/* While a change of role is on its way, the PONG may be that of our next primary. */
+bool
+identity_allows_psync(const struct repl_lcore *l)
+{
+	const struct repl_facts *facts = l->node->facts;
+	uint64_t doubted_ms = atomic_load(&facts->primary_doubted_ms);
+	return doubted_ms == 0 || (atomic_load(&facts->primary_confirmed_ms) == doubted_ms &&
+				   repl_facts_role_is_settled(facts));
+}

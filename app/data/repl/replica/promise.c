@@ -1,0 +1,173 @@
+/* app/data/repl/replica/promise.c - the checks of a replica's link. */
+#include "app/data/repl/replica/promise.h"
+
+#include "app/data/repl/repl_aof.h"
+#include "app/data/repl/replica/sync_state.h"
+#include "app/sys/threads/clock.h"
+
+static bool
+is_eligible(const struct repl_lcore *l)
+{
+	const struct config *config = server_config(l->server);
+	return config->sync_eligible && !config->cluster_replica_no_failover;
+}
+
+/* A primary outside the mode ignores the option, or does not know it. It is followed only while the
+ * shard is being switched over, that is, by a node that has never been part of a set. */
+static enum sync_end
+judge_outsider(const struct lossless *s, struct span answer)
+{
+	if (span_begins(answer, SPAN("-NOAUTH")))
+		return SYNC_END_AUTH_NEEDED;
+	if (node_id_is_nobody(&s->orders.primary) ||
+	    (!span_begins(answer, SPAN("+")) && !span_begins(answer, SPAN("-ERR"))))
+		return SYNC_END_PSYNC_REFUSED;
+	return s->orders.floor > 0 || s->whole ? SYNC_END_NOT_IN_MODE : SYNC_END_NONE;
+}
+
+enum sync_end
+promise_on_answer(struct repl_lcore *l, struct span answer)
+{
+	struct lossless *s = &l->node->lossless;
+	struct link_promise link = {.in_mode = true, .eligible = is_eligible(l)};
+	struct span rest = answer;
+	struct node_id id;
+	if (!span_equal(record_next_word(&rest), SPAN("+EPOCH")))
+		return judge_outsider(s, answer);
+	if (!record_next_id(&rest, &id) || !record_next_number(&rest, &link.epoch) ||
+	    !record_next_number(&rest, &link.whole_at) || !node_id_equal(&id, &s->orders.primary))
+		return SYNC_END_OTHER_NODE;
+	if (link.epoch < s->orders.floor)
+		return SYNC_END_OLD_EPOCH;
+	link.legacy = !span_equal(record_next_word(&rest), SPAN("MARKS"));
+	if (!roster_parse(rest, &s->offered) || s->offered.since.epoch != link.epoch)
+		s->offered.exists = false;
+	l->sync->promise = link;
+	s->offered_epoch = link.epoch;
+	s->report_is_due = true;
+	return SYNC_END_NONE;
+}
+
+bool
+promise_allows_psync(const struct repl_lcore *l)
+{
+	const struct link_promise *link = &l->sync->promise;
+	const struct sync_orders *orders = &l->node->lossless.orders;
+	return !link->in_mode || (link->epoch >= orders->floor && link->epoch <= orders->promise);
+}
+
+void
+promise_accepted(struct repl_lcore *l)
+{
+	struct lossless *s = &l->node->lossless;
+	s->unguarded = s->on && !l->sync->promise.in_mode;
+	s->report_is_due = true;
+}
+
+uint64_t
+promise_limit_ack(const struct repl_lcore *l, uint64_t offset)
+{
+	if (!l->sync->promise.in_mode)
+		return offset;
+	uint64_t kept = repl_aof_kept_offset(l->node);
+	return mark_limit(&l->node->lossless.hold, offset < kept ? offset : kept);
+}
+
+/* A new handshake tells whether the primary is in the mode. */
+void
+promise_on_switch(struct repl_lcore *l)
+{
+	if (l->sync == NULL)
+		return;
+	l->sync->promise.in_mode = false;
+	if (l->node->lossless.on && l->sync->state != SYNC_IDLE)
+		sync_hang_up(l, SYNC_END_ELIGIBILITY);
+}
+
+void
+promise_lose_data(struct repl *repl)
+{
+	struct lossless *s = &repl->lossless;
+	s->whole = s->has_history = s->lacks_tail = false;
+	s->record = (struct record){0};
+	s->loaded_end = 0;
+	s->report_is_due = true;
+	if (s->on)
+		mark_await_record(repl);
+}
+
+void
+promise_load_data(struct repl_lcore *l)
+{
+	struct lossless *s = &l->node->lossless;
+	s->record.epoch = l->sync->promise.epoch;
+	s->has_history = l->sync->promise.in_mode;
+}
+
+/* A legacy record does not say since when it has held, so the first one that we see stands in. */
+static void
+date_legacy(struct roster *roster, const struct roster *before, uint64_t offset)
+{
+	bool same = before->legacy && before->since.epoch == roster->since.epoch &&
+		    sync_set_equal(&before->members, &roster->members);
+	roster->since.offset = same ? before->since.offset : offset + 1;
+}
+
+void
+promise_apply_record(struct repl_lcore *l, struct span text, uint64_t offset)
+{
+	struct lossless *s = &l->node->lossless;
+	struct link_promise *link = &l->sync->promise;
+	struct record record;
+	if (!record_parse(text, &record))
+		return;
+	link->is_outdated = s->on && !link->in_mode;
+	if (!link->in_mode)
+		return;
+	/* The election of our primary has replaced the roster of an earlier epoch. */
+	if (record.epoch != link->epoch) {
+		s->record.epoch = record.epoch;
+		s->report_is_due = true;
+		return;
+	}
+	if (record.roster.legacy)
+		date_legacy(&record.roster, &s->record.roster, offset);
+	bool is_new =
+		!s->whole || s->hold.end == 0 || !roster_equal(&record.roster, &s->record.roster);
+	s->lacks_tail = false;
+	s->record = record;
+	s->record_us = l->now_us;
+	s->has_history = true;
+	s->whole |= offset >= link->whole_at;
+	if (is_new)
+		mark_on_record(l->node, offset, offset + record_size(text));
+	s->report_is_due = true;
+	/* A shorter lease does not replace a longer one, because its ACK may be lost. */
+	if (s->record.lease_ms == 0)
+		s->lease_until_us = s->lease_asked_ms = 0;
+	else if (s->record.lease_ms > s->lease_asked_ms)
+		s->lease_asked_ms = s->record.lease_ms;
+}
+
+/* The lease counts from a time after the record has arrived, and the turn's time may be older. */
+void
+promise_obey(struct repl_lcore *l)
+{
+	struct lossless *s = &l->node->lossless;
+	const struct link_promise *link = l->sync != NULL ? &l->sync->promise : NULL;
+	uint64_t until_us = clock_now_us(l->node->clock) + s->lease_asked_ms * 1000;
+	if (s->lease_asked_ms > 0 && until_us > s->lease_until_us)
+		s->lease_until_us = until_us;
+	s->lease_asked_ms = 0;
+	if (link != NULL && link->in_mode && link->epoch < s->orders.floor)
+		sync_hang_up(l, SYNC_END_OLD_EPOCH);
+}
+
+void
+promise_turn(struct repl_lcore *l)
+{
+	const struct sync *s = l->sync;
+	if (s != NULL && (s->promise.is_outdated ||
+			  (s->promise.in_mode && s->promise.eligible != is_eligible(l))))
+		sync_hang_up(l, SYNC_END_ELIGIBILITY);
+}

@@ -1,0 +1,883 @@
+/* app/data/repl/replica/sync.c - the link to our primary: handshake, full or partial sync, stream,
+ * ACKs (cluster/RULES.md C1).
+ *
+ *     IDLE --> CONNECTING --> GREETING --> ASKING --> LOADING --> STREAMING
+ *      ^                  any failure: retry        \-- +CONTINUE --^
+ *      '---------------------------------------------------------'
+ *
+ * This lcore loads a snapshot inside barriers, and applies the stream under slot locks
+ * (sync_apply.c).
+ */
+#include "app/data/repl/repl_role.h"
+#include "app/data/repl/replica/identity.h"
+#include "app/data/repl/replica/sync_state.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "app/db/config/ports.h"
+#include "app/db/exec/memory.h"
+#include "app/db/store/slot_table.h"
+#include "app/sys/threads/resolver.h"
+#include "proto/base/address.h"
+#include "proto/base/elapsed.h"
+#include "proto/base/number.h"
+#include "proto/inet/tcp.h"
+
+#define LOG_INTERVAL_US  1000000  /* attempts to connect are logged so often, at most */
+#define CONNECT_US       3000000  /* a connection attempt without an answer ends then */
+#define SYNC_RETRY_US    1000000  /* after a full sync that broke off; as Redis */
+#define RETRY_MAX_US     60000000 /* longest wait between full syncs that are refused */
+#define REFUSED_RETRY_US 2000000  /* first wait after a snapshot whose content was refused */
+#define QUICK_RETRY_US   2000     /* sync-replication: the first wait; it doubles */
+#define DISK_RETRY_US    5000000  /* a full disk needs longer */
+
+/* ---- life ---- */
+
+size_t
+sync_size(void)
+{
+	return sizeof(struct sync);
+}
+
+void
+sync_create(struct repl_lcore *l)
+{
+	l->sync = l->node->link;
+	memset(l->sync, 0, sizeof(*l->sync));
+	sync_apply_begin(l);
+}
+
+/* Returns whether the link ends because the primary holds or sent something that this node does not
+ * support. This node then knows that it lacks writes. */
+static bool
+refuses_content(const struct sync *s, enum sync_end reason)
+{
+	if (reason == SYNC_END_NO_MEMORY)
+		return s->state == SYNC_STREAMING;
+	return (reason >= SYNC_END_BAD_SNAPSHOT && reason <= SYNC_END_BAD_LIBRARY) ||
+	       (reason >= SYNC_END_LONG_COMMAND && reason <= SYNC_END_SELECT);
+}
+
+/* Returns how long to wait before the next attempt. A full sync costs the primary a snapshot, and
+ * one that has something which this node refuses will most likely fail again. So the wait doubles
+ * each time, until a link ends for another reason or has worked for a while. */
+static uint64_t
+retry_after_us(struct repl_lcore *l, enum sync_end reason)
+{
+	struct sync *s = l->sync;
+	bool whole = s->state == SYNC_LOADING || (s->state == SYNC_STREAMING && !l->node->backlog);
+	if (s->disk_failed)
+		return DISK_RETRY_US;
+	/* Every new epoch ends the links of a set, and replies wait until one is back. */
+	s->quick_retries = s->state == SYNC_STREAMING ? 0 : s->quick_retries;
+	uint64_t quick_us = (uint64_t)QUICK_RETRY_US << s->quick_retries;
+	if (l->node->lossless.on && !whole && quick_us < REPL_RETRY_US) {
+		s->quick_retries++;
+		return quick_us;
+	}
+	if (!whole || !s->refused) {
+		s->failed_syncs = 0;
+		return whole ? SYNC_RETRY_US : REPL_RETRY_US;
+	}
+	if (s->state == SYNC_STREAMING && elapsed(s->streams_since_us, l->now_us) > RETRY_MAX_US)
+		s->failed_syncs = 0;
+	bool lasts = s->state == SYNC_LOADING &&
+		     (refuses_content(s, reason) || reason == SYNC_END_NO_MEMORY);
+	uint64_t wait_us = (uint64_t)(lasts ? REFUSED_RETRY_US : REPL_RETRY_US) << s->failed_syncs;
+	if (wait_us >= RETRY_MAX_US)
+		return RETRY_MAX_US;
+	s->failed_syncs++;
+	return wait_us;
+}
+
+/* The log and INFO say of a damaged snapshot what is wrong with it. They also name a version or
+ * type that is not supported, and a host that cannot be resolved or reached. */
+static void
+note_end(struct repl_lcore *l, enum sync_end reason, enum link_status status)
+{
+	static const char *const obstacles[] = {
+		[LINK_NOT_UNICAST] =
+			("is a loopback, multicast or reserved address. The node has its "
+			 "own TCP/IP stack: use an address on the network of its port"),
+		[LINK_OWN_ADDRESS] = "is this node's own address",
+		[LINK_NONE_FREE] = "needs a connection, but none is free",
+	};
+	struct repl *repl = l->node;
+	char detail[CONFIG_TEXT_MAX] = "", address[ADDRESS_TEXT_MAX];
+	if (reason == SYNC_END_BAD_SNAPSHOT || reason == SYNC_END_OTHER_TYPE)
+		rdb_keys_refusal_detail(&l->sync->keys, detail);
+	else if (reason == SYNC_END_NO_ADDRESS)
+		snprintf(detail, sizeof(detail), "%s", repl->primary_host);
+	else if (reason == SYNC_END_UNREACHABLE)
+		snprintf(detail, sizeof(detail), "%s %s",
+			 address_text(repl->primary_address, address), obstacles[status]);
+	const char *error = reason == SYNC_END_BAD_SNAPSHOT ? rdb_event_name(l->sync->keys.bad)
+							    : sync_end_text(reason);
+	atomic_fetch_add_explicit(&repl->link_ends[reason], 1, memory_order_relaxed);
+	if (detail[0] != '\0')
+		stream_failure_note(&repl->link_detail, span_of(error), span_of(detail));
+	repl->link_has_detail = detail[0] != '\0';
+	repl->link_error = error;
+}
+
+void
+sync_hang_up(struct repl_lcore *l, enum sync_end reason)
+{
+	struct sync *s = l->sync;
+	enum sync_end failure = sync_finish_batch(l);
+	s->refused |= failure != SYNC_END_NONE;
+	reason = failure != SYNC_END_NONE ? failure : reason;
+	link_close(&s->link, l->server, true, l->now_us);
+	if (s->state == SYNC_LOADING) {
+		s->half_loaded |= s->payload == PAYLOAD_DIRECT || s->payload == PAYLOAD_FROM_FILE;
+		if (s->file_begun)
+			file_pieces_end(&l->node->persist->pieces);
+		if (!s->half_loaded)
+			repl_change_mode(l->node, 0, SLOT_MODE_LOADING);
+		atomic_store(&l->node->group->loads_async, false);
+	}
+	l->node->group->primary = NULL;
+	sync_apply_begin(l);
+	s->promise = (struct link_promise){0};
+	s->catch_up_offset = 0;
+	s->retry_at_us = l->now_us + retry_after_us(l, reason);
+	s->lacked_memory |= reason == SYNC_END_NO_MEMORY;
+	if (refuses_content(s, reason))
+		dataset_refuse(&l->node->dataset);
+	sync_set_state(s, SYNC_IDLE);
+	s->ends = SYNC_END_NONE;
+	s->has_rest = s->file_begun = s->file_complete = s->disk_failed = s->refused = false;
+	note_end(l, reason, LINK_OK);
+	/* Data begins to age when the link ends, though the primary may have been silent before
+	 * (Redis: repl_down_since). */
+	dataset_hear(&l->node->dataset, l->now_us);
+	dataset_lose_link(&l->node->dataset);
+	repl_show_dataset(l->node);
+	repl_change_mode(l->node, 0, SLOT_MODE_LINK_UP);
+	l->wakes_control = true; /* a quick election waits for the end of the stream */
+}
+
+void
+sync_destroy(struct repl_lcore *l)
+{
+	if (l->sync == NULL)
+		return;
+	sync_hang_up(l, SYNC_END_NONE);
+	sync_drop_half(l);
+	l->sync = NULL;
+}
+
+void
+sync_stop(struct repl_lcore *l)
+{
+	if (l->sync == NULL)
+		return;
+	sync_hang_up(l, SYNC_END_NONE);
+	l->sync->retry_at_us = UINT64_MAX;
+}
+
+void
+sync_kill(struct repl_lcore *l)
+{
+	sync_hang_up(l, SYNC_END_KILLED);
+}
+
+void
+sync_settle(struct repl_lcore *l)
+{
+	enum sync_end failure = sync_finish_batch(l);
+	if (failure == SYNC_END_NONE)
+		return;
+	l->node->link->refused = true;
+	sync_hang_up(repl_of(l->node, 0), failure);
+}
+
+const char *
+sync_state_name(const struct sync *s)
+{
+	static const char *const names[] = {"connect",   "connecting", "handshake",
+					    "handshake", "sync",       "connected"};
+	return names[s->state];
+}
+
+bool
+sync_receives_all(const struct sync *s)
+{
+	return s != NULL && s->state == SYNC_LOADING;
+}
+
+struct sync_payload
+sync_payload(const struct sync *s)
+{
+	return (struct sync_payload){
+		.total = s->payload_size, .read = s->payload_read, .heard_at_us = s->heard_at_us};
+}
+
+/* ---- sending ---- */
+
+/* Sends a command of the handshake. Returns false without an mbuf; the link must then end. After a
+ * reset nothing is sent, and the link ends for that reason. */
+static bool
+say(struct repl_lcore *l, const struct span *words, uint32_t count)
+{
+	return l->sync->link.ended || link_send_command(&l->sync->link, words, count, count);
+}
+
+/* With sync-replication there is one for each turn, so it is built without snprintf(). */
+void
+sync_acknowledge(struct repl_lcore *l, uint64_t offset)
+{
+	static const char head[] = "$8\r\nREPLCONF\r\n$3\r\nACK\r\n";
+	struct sync *s = l->sync;
+	uint64_t synced;
+	bool has_file = aof_durable(l->node->persist, &synced);
+	offset = promise_limit_ack(l, offset);
+	uint8_t command[RESP_ROOM_MAX];
+	struct resp_writer w = {
+		.at = command, .end = command + sizeof(command), .sink = &call_nowhere};
+	unsigned lacks = repl_kinds_lacked(l);
+	resp_array(&w, (has_file ? 5u : 3u) + (lacks != 0 ? 2u : 0u));
+	resp_raw(&w, SPAN(head));
+	resp_bulk_integer(&w, (int64_t)offset);
+	if (has_file) {
+		resp_raw(&w, SPAN("$4\r\nFACK\r\n"));
+		resp_bulk_integer(&w, (int64_t)synced);
+	}
+	if (lacks != 0) {
+		resp_raw(&w, SPAN("$5\r\nLACKS\r\n"));
+		resp_bulk_integer(&w, lacks);
+	}
+	bool again = l->now_us < s->ack_again_until_us && offset == s->offset;
+	if (link_send(&s->link, (struct span){command, (size_t)(w.at - command)}) == 0)
+		return;
+	s->acknowledged = offset;
+	s->lacks = lacks;
+	s->synced = has_file ? synced : 0;
+	s->ack_at_us = l->now_us + (again ? REPL_ACK_AGAIN_US : REPL_ACK_US);
+}
+
+/* It has the form of an ACK, which no release answers. */
+void
+sync_tell_applying(const struct repl_lcore *l)
+{
+	struct sync *s = l->sync;
+	if (s != NULL && s->state == SYNC_STREAMING && s->promise.in_mode &&
+	    s->applier.in_transaction)
+		link_send(&s->link, SPAN("*5\r\n$8\r\nREPLCONF\r\n$3\r\nACK\r\n$1\r\n0\r\n"
+					 "$8\r\nAPPLYING\r\n$1\r\n1\r\n"));
+}
+
+/* Sends an empty line, which is no command, while the primary sends its snapshot: it shows that
+ * this node is alive (RULES.md C1; Redis: replicationSendNewlineToMaster()). */
+static void
+show_life(struct repl_lcore *l)
+{
+	if (link_send(&l->sync->link, SPAN("\n")) > 0)
+		l->sync->ack_at_us = l->now_us + REPL_ACK_US;
+}
+
+/* The steps follow in their order, from the first for each connection. */
+static void
+set_greeting(struct sync *s, enum greeting greeting)
+{
+	ASSERT(greeting == GREET_PING || greeting == s->greeting + 1);
+	s->greeting = greeting;
+}
+
+/* True: our keys are those of history id at the end of our stream. */
+static bool
+may_continue(const struct repl *repl)
+{
+	return repl->backlog && dataset_is_whole(&repl->dataset);
+}
+
+/* An id under which nothing has been written, such as that of a restarted primary, may be unknown
+ * to the member that has taken over. The id before it names the same data. */
+static struct span
+id_to_continue(const struct repl_lcore *l)
+{
+	const struct repl *repl = l->node;
+	const struct aof_ancestor *same =
+		aof_lineage_oldest(&repl->lineage, stream_end(&repl->stream));
+	const char *id = l->sync->promise.in_mode && same != NULL ? same->id : repl->id;
+	return (struct span){(const uint8_t *)id, REPL_ID_LEN};
+}
+
+static bool
+ask_sync(struct repl_lcore *l)
+{
+	const struct repl *repl = l->node;
+	char text[NUMBER_SIZE_MAX + 1];
+	size_t n = number_format_unsigned(stream_end(&repl->stream) + 1, text);
+	text[n] = '\0';
+	const struct link_promise *promise = &l->sync->promise;
+	char epoch[NUMBER_SIZE_MAX];
+	struct span words[] = {SPAN("PSYNC"),
+			       id_to_continue(l),
+			       span_of(text),
+			       SPAN("FAILOVER"),
+			       {(uint8_t *)epoch, number_format_unsigned(promise->epoch, epoch)}};
+	sync_set_state(l->sync, SYNC_ASKING);
+	if (!may_continue(repl)) {
+		notes_add(l->notes, NOTE_NOTICE,
+			  "Partial resynchronization not possible (no cached master)");
+		words[1] = SPAN("?");
+		words[2] = SPAN("-1");
+	} else {
+		notes_add(l->notes, NOTE_NOTICE,
+			  "Trying a partial resynchronization (request %.*s:%s).", REPL_ID_LEN,
+			  (const char *)words[1].at, text);
+	}
+	if (!promise->in_mode)
+		return say(l, words, repl->failover.state == FAILOVER_IN_PROGRESS ? 4 : 3);
+	words[3] = !promise->eligible ? SPAN("SPARE")
+		   : promise->legacy  ? SPAN("MEMBER")
+				      : SPAN("MARKS");
+	return say(l, words, 5);
+}
+
+/* Valkey names a replica by this id when it asks one to take over at its shutdown. */
+static bool
+say_node_id(struct repl_lcore *l)
+{
+	uint8_t id[REPL_FACTS_ID_LEN];
+	for (unsigned i = 0; i < sizeof(id); i++)
+		id[i] = atomic_load(&l->node->facts->node_id[i]);
+	struct span words[] = {SPAN("REPLCONF"), SPAN("SET-CLUSTER-NODE-ID"), {id, sizeof(id)}};
+	return say(l, words, 3);
+}
+
+static bool
+say_promise(struct repl_lcore *l)
+{
+	char text[NUMBER_SIZE_MAX];
+	size_t len = number_format_unsigned(l->node->lossless.orders.promise, text);
+	return say(l,
+		   (struct span[]){SPAN("REPLCONF"), SPAN("sync-promise"), {(uint8_t *)text, len}},
+		   3);
+}
+
+/* Sends the next command of the handshake. The primary may refuse those that it does not know. */
+static bool
+greet(struct repl_lcore *l)
+{
+	struct sync *s = l->sync;
+	const struct config *config = server_config(l->server);
+	char port[NUMBER_SIZE_MAX];
+	struct span auth[3];
+	uint32_t n;
+	switch (s->greeting) {
+	case GREET_PING:
+		return say(l, (struct span[]){SPAN("PING")}, 1);
+	case GREET_AUTH:
+		if (config->masterauth.len == 0)
+			break;
+		return say(l, auth, link_auth_words(config, auth));
+	case GREET_PORT:
+		n = (uint32_t)number_format_unsigned(config->replica_announce_port != 0
+							     ? config->replica_announce_port
+							     : config_replica_port(config),
+						     port);
+		return say(l,
+			   (struct span[]){
+				   SPAN("REPLCONF"), SPAN("listening-port"), {(uint8_t *)port, n}},
+			   3);
+	case GREET_IP:
+		if (config->replica_announce_ip[0] == '\0')
+			break;
+		return say(l,
+			   (struct span[]){SPAN("REPLCONF"), SPAN("ip-address"),
+					   span_of(config->replica_announce_ip)},
+			   3);
+	case GREET_CAPA:
+		return say(l,
+			   (struct span[]){SPAN("REPLCONF"), SPAN("capa"), SPAN("eof"),
+					   SPAN("capa"), SPAN("psync2"), SPAN("capa"),
+					   SPAN("any-rdb")},
+			   7);
+	case GREET_IDENTITY:
+		if (l->node->slots == NULL)
+			break;
+		return say(l, (struct span[]){SPAN("CLUSTER"), SPAN("MYID")}, 2);
+	case GREET_VERSION:
+		/* Valkey 9.1 puts fields with a time only into files for 9.0.0 and later. */
+		return say(l, (struct span[]){SPAN("REPLCONF"), SPAN("version"), SPAN("9.0.0")}, 3);
+	case GREET_NODE_ID:
+		if (l->node->slots == NULL)
+			break;
+		return say_node_id(l);
+	case GREET_PROMISE:
+		if (!l->node->lossless.on)
+			break;
+		return say_promise(l);
+	case GREET_DONE: /* sync_turn() tries again */
+		return !identity_allows_psync(l) || !promise_allows_psync(l) || ask_sync(l);
+	}
+	set_greeting(s, s->greeting + 1);
+	return greet(l);
+}
+
+/* ---- receiving ---- */
+
+/* Copies received bytes into the buffer, as far as they fit. Returns false without memory. */
+static bool
+collect(struct repl_lcore *l)
+{
+	struct sync *s = l->sync;
+	return link_read(&s->link, &s->reader, SYNC_READ_MAX) >= 0;
+}
+
+/* Parses commands that have arrived, as many as there is room for. */
+static void
+read_ahead(struct repl_lcore *l)
+{
+	struct sync *s = l->sync;
+	if (s->applier.end == REPLAY_STARVED && !collect(l))
+		s->applier.end = REPLAY_NO_MEMORY;
+	applier_parse(&s->applier, &s->reader);
+}
+
+enum primary_line
+sync_take_line(struct sync *s, struct primary_values *values)
+{
+	enum primary_line line = primary_line_read(reader_bytes(&s->reader), values);
+	s->reader.from += values->size;
+	return line;
+}
+
+void
+sync_introduce(struct repl_lcore *l)
+{
+	struct server *server = l->server;
+	struct session *session = &l->sync->applier.session;
+	const struct conn_head *head = conn_head(l->sync->link.conn);
+	session->id = server_new_session_id(server);
+	l->sync->streams_since_us = l->now_us;
+	session->created_ms = session->active_ms = l->now_us / 1000;
+	address_endpoint_text(conn_local_address(l->sync->link.conn), head->local_port,
+			      session->local_address);
+	l->node->group->primary = session;
+}
+
+/* ---- answers ---- */
+
+/* Handles +CONTINUE. id is the primary's replication id, or empty if it has not changed. Our own
+ * replicas are cut off so that they learn a new one (Redis: slaveTryPartialResynchronization()). */
+static enum sync_end
+continue_history(struct repl_lcore *l, struct span id)
+{
+	struct repl *repl = l->node;
+	struct sync *s = l->sync;
+	if (id.len == REPL_ID_LEN && memcmp(id.at, repl->id, REPL_ID_LEN) != 0) {
+		repl_retire_id(repl);
+		memcpy(repl->id, id.at, REPL_ID_LEN);
+		for (unsigned i = 0; i < repl->lcores; i++)
+			repl_drop_replicas(server_hooks(repl->group->members[i])->repl.owner,
+					   CUT_HISTORY);
+	}
+	promise_accepted(l);
+	sync_set_state(s, SYNC_STREAMING);
+	sync_introduce(l);
+	s->ack_at_us = l->now_us;
+	s->began_at = stream_end(&repl->stream);
+	s->fresh_before_us = repl->dataset.fresh_us;
+	repl_change_mode(repl, SLOT_MODE_LINK_UP, SLOT_MODE_LOADING);
+	dataset_stream(&repl->dataset, l->now_us);
+	repl_show_dataset(repl);
+	repl->link_error = NULL;
+	return SYNC_END_NONE;
+}
+
+/* As in Redis's syncWithMaster(), a primary that wants a password or rights first may refuse
+ * PING. */
+static bool
+refuses_ping(struct span answer)
+{
+	return answer.len == 0 || (answer.at[0] != '+' && !span_begins(answer, SPAN("-NOAUTH")) &&
+				   !span_begins(answer, SPAN("-NOPERM")));
+}
+
+static enum sync_end
+on_greeting_answer(struct repl_lcore *l, enum primary_line line, struct span answer)
+{
+	struct sync *s = l->sync;
+	if (s->greeting == GREET_PING && refuses_ping(answer))
+		return SYNC_END_PING_REFUSED;
+	if (s->greeting == GREET_AUTH && line == PRIMARY_ERROR)
+		return SYNC_END_AUTH_REFUSED;
+	if (s->greeting == GREET_DONE) /* nothing has been asked */
+		return SYNC_END_PSYNC_REFUSED;
+	if (s->greeting == GREET_IDENTITY && line == PRIMARY_LENGTH) /* the id follows */
+		return SYNC_END_NONE;
+	if (s->greeting == GREET_CAPA)
+		atomic_store(&l->node->primary_splits, span_equal(answer, SPAN("+" REPL_SPLITS)));
+	enum sync_end reason = s->greeting == GREET_IDENTITY  ? identity_on_answer(l, answer)
+			       : s->greeting == GREET_PROMISE ? promise_on_answer(l, answer)
+							      : SYNC_END_NONE;
+	if (reason != SYNC_END_NONE)
+		return reason;
+	set_greeting(s, s->greeting + 1);
+	return greet(l) ? SYNC_END_NONE : SYNC_END_NO_MBUF;
+}
+
+static enum sync_end
+on_sync_answer(struct repl_lcore *l, enum primary_line line, const struct primary_values *values)
+{
+	if (line != PRIMARY_MORE && line != PRIMARY_ALIVE)
+		failover_answered(l, line == PRIMARY_FULLRESYNC || line == PRIMARY_CONTINUE);
+	switch (line) {
+	case PRIMARY_MORE:
+	case PRIMARY_ALIVE:
+		return SYNC_END_NONE;
+	case PRIMARY_FULLRESYNC:
+		sync_begin_loading(l, values);
+		return SYNC_END_NONE;
+	case PRIMARY_CONTINUE:
+		if (!may_continue(l->node))
+			return SYNC_END_OTHER_HISTORY;
+		return continue_history(l, values->id);
+	case PRIMARY_BAD_HISTORY:
+		return SYNC_END_NO_HISTORY;
+	case PRIMARY_OK:
+	case PRIMARY_ERROR:
+	case PRIMARY_LENGTH:
+	case PRIMARY_MARK:
+	case PRIMARY_BAD_LINE:
+	case PRIMARY_BAD_LENGTH:
+	case PRIMARY_BAD_SIZE:
+		break;
+	}
+	return span_begins(values->text, SPAN("-NOAUTH")) ? SYNC_END_AUTH_NEEDED
+							  : SYNC_END_PSYNC_REFUSED;
+}
+
+/* Handles the answers that have arrived. */
+static enum sync_end
+read_answers(struct repl_lcore *l)
+{
+	struct sync *s = l->sync;
+	struct primary_values values;
+	enum sync_end reason = SYNC_END_NONE;
+	while (reason == SYNC_END_NONE && (s->state == SYNC_GREETING || s->state == SYNC_ASKING)) {
+		enum primary_line line = sync_take_line(s, &values);
+		if (line == PRIMARY_MORE)
+			return SYNC_END_NONE;
+		if (line == PRIMARY_BAD_SIZE)
+			return SYNC_END_LONG_LINE;
+		reason = s->state == SYNC_GREETING ? on_greeting_answer(l, line, values.text)
+						   : on_sync_answer(l, line, &values);
+	}
+	return reason;
+}
+
+/* True: the payload goes through a file, and needs no barrier for bytes that arrive. */
+static bool
+uses_file(const struct sync *s)
+{
+	return s->state == SYNC_LOADING && s->payload >= PAYLOAD_TO_FILE;
+}
+
+/* True: commands wait to be applied, or more of them may have arrived. */
+static bool
+has_commands(const struct sync *s)
+{
+	return applier_waits(&s->applier) || s->applier.end != REPLAY_STARVED ||
+	       conn_unread(s->link.conn) > 0 || batch_is_open(&s->batch);
+}
+
+static enum sync_end
+apply_stream(struct repl_lcore *l)
+{
+	const struct sync *s = l->sync;
+	read_ahead(l);
+	enum sync_end reason = sync_apply(l);
+	/* If each new stream is refused at its first command, the data gets old all the same. */
+	if (reason != SYNC_END_NONE && repl_facts_link_up(l->node->facts) &&
+	    stream_end(&l->node->stream) == s->began_at)
+		dataset_refuse_stream(&l->node->dataset, s->fresh_before_us);
+	return reason;
+}
+
+/* Returns whether all that has arrived is handled, except an incomplete command or payload. */
+static bool
+is_used_up(const struct sync *s)
+{
+	if (s->state == SYNC_STREAMING)
+		return !has_commands(s);
+	if (conn_unread(s->link.conn) > 0 || s->has_rest)
+		return false;
+	return !uses_file(s) || (!s->file_complete && reader_bytes(&s->reader).len == 0);
+}
+
+static void
+end_if_used_up(struct repl_lcore *l)
+{
+	const struct sync *s = l->sync;
+	if (s->link.conn != NULL && s->ends != SYNC_END_NONE && is_used_up(s))
+		sync_hang_up(l, s->ends);
+}
+
+/* Inside a barrier: handles what has arrived, or a part of it. */
+void
+sync_act(struct repl_lcore *l)
+{
+	struct sync *s = l->sync;
+	enum sync_end reason = SYNC_END_NONE;
+	if (s == NULL)
+		return;
+	sync_drop_half(l);
+	if (s->link.conn == NULL)
+		return;
+	if (!uses_file(s) && s->state != SYNC_STREAMING && !s->has_rest && !collect(l))
+		reason = SYNC_END_NO_MEMORY;
+	if (reason == SYNC_END_NONE)
+		reason = read_answers(l);
+	if (reason == SYNC_END_NONE && s->state == SYNC_LOADING)
+		reason = sync_load(l);
+	if (reason == SYNC_END_NONE && s->state == SYNC_STREAMING)
+		reason = apply_stream(l);
+	s->refused = reason != SYNC_END_NONE;
+	if (reason != SYNC_END_NONE)
+		sync_hang_up(l, reason);
+	else
+		end_if_used_up(l);
+}
+
+bool
+sync_waits(const struct repl_lcore *l)
+{
+	const struct sync *s = l->sync;
+	if (s == NULL)
+		return false;
+	if (s->half_loaded)
+		return true;
+	if (s->link.conn == NULL)
+		return false;
+	if (s->state == SYNC_LOADING && rdb_load_pauses(l->persist))
+		return false;
+	if (s->has_rest && sync_file_is_behind(l))
+		return false;
+	if (uses_file(s))
+		return s->payload == PAYLOAD_IN_FILE ||
+		       (s->payload == PAYLOAD_FROM_FILE &&
+			file_pieces_next(&l->node->persist->pieces) != NULL);
+	if (s->state == SYNC_STREAMING)
+		return s->applier.needs_barrier;
+	return conn_unread(s->link.conn) > 0 || s->has_rest;
+}
+
+bool
+sync_catch_up(struct repl_lcore *l)
+{
+	struct sync *s = l->sync;
+	/* Our old keys are gone, and all new ones are in the file. A node that stopped now would
+	 * have none, and could become a primary with that. */
+	if (s != NULL && s->state == SYNC_LOADING && s->payload == PAYLOAD_FROM_FILE &&
+	    !l->other_shard) {
+		sync_act(l);
+		return s->link.conn != NULL;
+	}
+	if (s == NULL || s->link.conn == NULL || s->state != SYNC_STREAMING)
+		return false;
+	const struct stream *stream = &l->node->stream;
+	if (s->catch_up_offset == 0)
+		s->catch_up_offset = stream_end(stream) + reader_bytes(&s->reader).len +
+				     conn_unread(s->link.conn);
+	sync_act(l);
+	if (s->link.conn != NULL && stream_end(stream) < s->catch_up_offset && has_commands(s))
+		return true;
+	s->catch_up_offset = 0;
+	return false;
+}
+
+/* ---- time and connection ---- */
+
+static void
+on_event(struct link *link, uint8_t events, uint64_t now_us)
+{
+	struct repl_lcore *l = link->owner;
+	struct sync *s = l->sync;
+	(void)now_us;
+	if (link->peer_done)
+		s->ends = SYNC_END_CLOSED;
+	bool closed = (events & CONN_PEER_DONE) ||
+		      ((events & CONN_END) && (conn_head(s->link.conn)->end & TCP_EVENT_RESET));
+	if ((events & CONN_READABLE) || closed) {
+		s->heard_at_us = l->now_us;
+		dataset_hear(&l->node->dataset, l->now_us);
+		repl_show_dataset(l->node);
+	}
+	if ((events & CONN_CONNECTED) && s->state == SYNC_CONNECTING) {
+		sync_set_state(s, SYNC_GREETING);
+		set_greeting(s, GREET_PING);
+		if (!greet(l))
+			sync_hang_up(l, SYNC_END_NO_MBUF);
+	}
+	if (s->link.conn != NULL && s->state == SYNC_STREAMING)
+		read_ahead(l);
+	end_if_used_up(l);
+}
+
+/* Our primary's name is resolved anew for each attempt. */
+static void
+connect_again(struct repl_lcore *l)
+{
+	struct sync *s = l->sync;
+	struct repl *repl = l->node;
+	if (group_has_handed_over(repl->group)) { /* shutdown.h L4 */
+		s->retry_at_us = l->now_us + REPL_RETRY_US;
+		return;
+	}
+	struct link_peer primary = {.host = span_of(repl->primary_host),
+				    .port = repl->primary_port,
+				    .tls = server_config(l->server)->tls_replication};
+	s->link = (struct link){.on_event = on_event, .owner = l};
+	enum link_status status = link_connect(&s->link, l->server, l->stack, &primary, l->now_us);
+	if (status == LINK_RESOLVING) {
+		s->retry_at_us = l->now_us + RESOLVER_POLL_US;
+		return;
+	}
+	if (status == LINK_NO_ADDRESS) {
+		s->retry_at_us = l->now_us + SYNC_RETRY_US;
+		note_end(l, SYNC_END_NO_ADDRESS, status);
+		return;
+	}
+	repl->primary_address = primary.address;
+	s->retry_at_us = l->now_us + REPL_RETRY_US;
+	if (status != LINK_OK) {
+		note_end(l, SYNC_END_UNREACHABLE, status);
+		return;
+	}
+	sync_apply_begin(l);
+	conn_set_replicates(s->link.conn);
+	conn_set_urgent(s->link.conn);
+	if (l->now_us >= s->log_at_us) {
+		s->log_at_us = l->now_us + LOG_INTERVAL_US;
+		notes_add(l->notes, NOTE_NOTICE, "Connecting to MASTER %s:%u", repl->primary_host,
+			  repl->primary_port);
+		notes_add(l->notes, NOTE_NOTICE, "MASTER <-> REPLICA sync started");
+	}
+	sync_set_state(s, SYNC_CONNECTING);
+	s->heard_at_us = l->now_us;
+}
+
+/* The log lines are redis-server's. */
+static void
+time_out(struct repl_lcore *l, enum sync_end reason)
+{
+	enum sync_state state = l->sync->state;
+	notes_add(l->notes, NOTE_WARNING, "%s",
+		  state == SYNC_STREAMING ? "MASTER timeout: no data nor PING received..."
+		  : state == SYNC_LOADING ? "Timeout receiving bulk data from MASTER..."
+					  : "Timeout connecting to the MASTER...");
+	sync_hang_up(l, reason);
+}
+
+/* Returns whether the append-only file has been synced further since the last ACK. */
+static bool
+has_synced_more(const struct repl_lcore *l)
+{
+	uint64_t synced;
+	return aof_durable(l->node->persist, &synced) && synced != l->sync->synced;
+}
+
+/* We send nothing while we wait for an answer in the handshake, so no reset comes if the primary's
+ * host restarts then. With sync-replication its shard may be waiting for us. A primary
+ * that prepares a snapshot sends a newline each second. */
+static uint64_t
+silence_limit_us(const struct repl_lcore *l)
+{
+	const struct config *config = server_config(l->server);
+	uint64_t limit_us = config->repl_timeout_s * UINT64_C(1000000);
+	uint64_t short_us = (config->cluster_node_timeout_ms + UINT64_C(2000)) * 1000;
+	bool awaits_answer = l->sync->state == SYNC_GREETING || l->sync->state == SYNC_ASKING;
+	return l->node->lossless.on && awaits_answer && short_us < limit_us ? short_us : limit_us;
+}
+
+static bool
+run_link(struct repl_lcore *l)
+{
+	struct sync *s = l->sync;
+	enum sync_end reason = SYNC_END_NONE;
+	if (s->state == SYNC_GREETING && s->greeting == GREET_DONE && !greet(l))
+		reason = SYNC_END_NO_MBUF;
+	if (s->state == SYNC_LOADING && s->payload == PAYLOAD_TO_FILE)
+		reason = sync_file_turn(l);
+	if (s->state == SYNC_LOADING && s->payload == PAYLOAD_FROM_FILE)
+		file_pieces_read_ahead(&l->node->persist->pieces);
+	bool killed = (s->applier.session.flags & SESSION_CLOSE_NOW) != 0;
+	uint64_t before = s->reader.offset;
+	bool applies = s->state == SYNC_STREAMING && !l->disk_is_behind;
+	bool may_begin = applies && !killed && !s->applier.needs_barrier && has_commands(s);
+	if (may_begin || batch_is_open(&s->batch))
+		reason = apply_stream(l);
+	s->refused = reason != SYNC_END_NONE;
+	if (reason == SYNC_END_NONE && killed)
+		reason = SYNC_END_KILLED;
+	if (reason != SYNC_END_NONE)
+		sync_hang_up(l, reason);
+	else
+		end_if_used_up(l);
+	if (s->has_rest ||
+	    (uses_file(s) && (s->payload > PAYLOAD_TO_FILE || conn_unread(s->link.conn) > 0)))
+		s->heard_at_us = l->now_us; /* the primary waits for us */
+	uint64_t silence_us = l->now_us - s->heard_at_us;
+	if (s->state == SYNC_IDLE && l->now_us >= s->retry_at_us) {
+		connect_again(l);
+		return true;
+	}
+	if (s->state == SYNC_CONNECTING && silence_us > CONNECT_US)
+		time_out(l, SYNC_END_NO_ANSWER);
+	if (s->state != SYNC_IDLE && silence_us > silence_limit_us(l))
+		time_out(l, SYNC_END_SILENT);
+	if (s->state == SYNC_LOADING && l->now_us >= s->ack_at_us)
+		show_life(l);
+	bool awaited =
+		s->promise.in_mode &&
+		s->acknowledged != promise_limit_ack(l, stream_end(&l->node->stream)); /* S2 */
+	if (s->state == SYNC_STREAMING &&
+	    (awaited || l->now_us >= s->ack_at_us || has_synced_more(l) ||
+	     s->lacks != repl_kinds_lacked(l))) {
+		if (l->now_us >= s->shrink_at_us) {
+			s->shrink_at_us = l->now_us + REPL_ACK_US;
+			reader_shrink(&s->reader);
+		}
+		sync_acknowledge(l, stream_end(&l->node->stream));
+	}
+	if (batch_is_open(&s->batch))
+		return sync_batch_waits(l);
+	return s->reader.offset != before ||
+	       (applies && s->state == SYNC_STREAMING && has_commands(s));
+}
+
+/* Lcore 1 parses the next commands first, while the others are busy with the batch. */
+bool
+sync_turn(struct repl_lcore *l)
+{
+	if (l->sync != NULL && batch_is_open(&l->sync->batch))
+		read_ahead(l);
+	bool has_applied = sync_apply_shares(l);
+	return (l->sync != NULL && run_link(l)) || has_applied;
+}
+
+uint64_t
+sync_next_at(const struct repl_lcore *l)
+{
+	const struct sync *s = l->sync;
+	if (s == NULL)
+		return UINT64_MAX;
+	switch (s->state) {
+	case SYNC_IDLE:
+		return s->retry_at_us;
+	case SYNC_STREAMING:
+		return s->ack_at_us;
+	case SYNC_LOADING:
+		return sync_waits(l) ? l->now_us : s->ack_at_us;
+	case SYNC_CONNECTING:
+	case SYNC_GREETING:
+	case SYNC_ASKING:
+		break;
+	}
+	return s->heard_at_us + 1000000;
+}

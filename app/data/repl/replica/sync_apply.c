@@ -1,0 +1,206 @@
+/* app/data/repl/replica/sync_apply.c - the rules by which data lcore 1 applies our primary's
+ * stream, and shares batches of it with the other data lcores. */
+#include "app/data/repl/replica/sync_state.h"
+
+#include <string.h>
+
+#include "app/data/repl/replica/stream_refusal.h"
+#include "app/db/exec/blocked_client.h"
+#include "app/db/exec/handler.h"
+#include "app/sys/threads/ipc/relax.h"
+#include "proto/base/address.h"
+#include "proto/base/counter.h"
+
+#define APPLY_US  40    /* a turn begins no more commands after this time */
+#define SHARES_US 100   /* nor shares of a batch after this time */
+#define POLLS     1000u /* for another lcore's share, before it is given the core */
+
+/*
+ * A transaction needs no MULTI here, since nobody sees a part of it. Redis up to 6.2 also sends
+ * SCRIPT LOAD; what a script writes comes as commands.
+ */
+static enum verdict
+judge(void *repl_lcore, const struct call *call)
+{
+	(void)repl_lcore;
+	if (call->key.at != NULL)
+		return VERDICT_RUN;
+	if (call_is(call, "exec") || (call->argc == 2 && call_is(call, "ping")))
+		return VERDICT_TAKE;
+	if (call_is(call, "replconf"))
+		return call->argc >= 2 && span_is(call->argv[1], "getack") ? VERDICT_TAKE
+									   : VERDICT_SKIP;
+	if (call_is(call, "multi") || call_is(call, "script"))
+		return VERDICT_SKIP;
+	return stream_is_about_slots(call) ? VERDICT_TAKE_ALONE : VERDICT_RUN;
+}
+
+static void
+take(void *repl_lcore, struct call *call, struct resp_writer *w)
+{
+	struct repl_lcore *l = repl_lcore;
+	if (call_is(call, "exec")) /* readers get all that the transaction has added to a stream */
+		blocked_clients_serve(l->server);
+	else if (call_is(call, "replconf"))
+		sync_acknowledge(l, l->sync->reader.offset);
+	else if (call_is(call, "ping")) /* record.h */
+		promise_apply_record(l, call->argv[1], l->sync->reader.offset);
+	else if (server_hooks(l->server)->repl.replicate != NULL)
+		server_hooks(l->server)->repl.replicate(l, call, w);
+}
+
+/* Records a failed command for INFO. If our keys could differ from the primary's from then on, the
+ * next sync is a full one. Until then this node has the data as of the command before. */
+static bool
+forgive(void *repl_lcore, const struct call *call, const char *error)
+{
+	struct repl_lcore *l = repl_lcore;
+	const struct config *config = server_config(l->server);
+	enum stream_refusal refusal = stream_refusal_of(call->command, error);
+	if (stream_is_about_slots(call) && refusal != STREAM_MEMORY)
+		refusal = STREAM_UNKNOWN;
+	server_counters(l->server)->unexpected_errors++;
+	stream_failure_note(&l->node->stream_failure, call->argv[0],
+			    span_of(l->sync->applier.error));
+	/* As in Redis, a writable replica may differ from its primary on purpose. */
+	if (config->replica_read_only && config->propagation_error_behavior != PROPAGATION_IGNORE)
+		atomic_store(&l->node->panics, true);
+	l->wakes_control = true;
+	if (refusal == STREAM_PASSED)
+		return true;
+	l->node->backlog = false;
+	aof_break(l->node->persist, 0); /* the stream may end inside a transaction */
+	l->sync->failure = stream_refusal_reason(refusal);
+	return false;
+}
+
+#define EVENTS_US 50000
+
+/* With sync-replication our primary's clients wait for the end of a long transaction, so it has to
+ * hear that we are working on it (sync_tell_applying()). */
+static void
+keep_link_going(const struct repl_lcore *l)
+{
+	const struct server_hooks *hooks = server_hooks(l->server);
+	uint64_t now = server_ticks(l->server);
+	if (now - l->sync->events_ticks <= EVENTS_US * hooks->process.ticks_per_us ||
+	    hooks->lcore.process_events == NULL)
+		return;
+	l->sync->events_ticks = now;
+	hooks->lcore.process_events(hooks->lcore.owner, false);
+}
+
+static void
+note_part(void *repl_lcore, const struct call *call)
+{
+	const struct repl_lcore *l = repl_lcore;
+	repl_mark_received(l->node, call->command, l->sync->reader.offset);
+	if (l->sync->promise.in_mode)
+		keep_link_going(l);
+}
+
+/* A wake-up is a system call, so it is spent only on an lcore for which shares are left. */
+static bool
+delegate(void *repl_lcore)
+{
+	const struct repl_lcore *l = repl_lcore;
+	struct batch *b = &l->sync->batch;
+	if (!batch_begin(b, &l->sync->applier, l->server))
+		return false;
+	for (unsigned i = 1; i < l->node->lcores && i < batch_shares_left(b); i++)
+		idle_wake(&l->node->idles[i]);
+	return true;
+}
+
+void
+sync_apply_begin(struct repl_lcore *l)
+{
+	static const struct applier_rules alone = {judge, take, forgive, note_part};
+	static const struct applier_rules shared = {judge, take, forgive, note_part, delegate};
+	struct sync *s = l->sync;
+	reader_free(&s->reader);
+	s->reader = (struct reader){.server = l->server, .source = REPLAY_PRIMARY};
+	applier_begin(&s->applier, l->node->lcores > 1 ? &shared : &alone, l, &l->node->stream_db);
+	address_endpoint_text(l->node->primary_address, l->node->primary_port,
+			      s->applier.session.address);
+}
+
+static enum replay_status
+end_batch(struct sync *s)
+{
+	if (batch_is_done(&s->batch) && !batch_end(&s->batch, &s->applier, &s->reader))
+		return REPLAY_FAILED;
+	return REPLAY_MORE;
+}
+
+/* The turn that ends a batch begins no other, so that parked clients get their slots. */
+enum sync_end
+sync_apply(struct repl_lcore *l)
+{
+	if (l->sync->promise.in_mode)
+		l->sync->events_ticks = server_ticks(l->server);
+	struct reader *r = &l->sync->reader;
+	size_t begin = r->from;
+	r->offset = stream_end(&l->node->stream);
+	enum replay_status status = batch_is_open(&l->sync->batch)
+					    ? end_batch(l->sync)
+					    : applier_run(&l->sync->applier, r, APPLY_US);
+	/* P1: our own stream gets the primary's bytes (Redis:
+	 * replicationFeedStreamFromMasterStream()). This holds also if the link ends now: what was
+	 * applied must not come again. */
+	if (begin < r->from) {
+		stream_append(&l->node->stream, l->self,
+			      (struct span){r->in.at + begin, r->from - begin});
+		repl_wake_senders(l);
+	}
+	return status == REPLAY_FAILED      ? l->sync->failure
+	       : status == REPLAY_MALFORMED ? SYNC_END_BAD_STREAM
+	       : status == REPLAY_TOO_LONG  ? SYNC_END_LONG_COMMAND
+	       : status == REPLAY_NO_MEMORY ? SYNC_END_NO_MEMORY
+					    : SYNC_END_NONE;
+}
+
+bool
+sync_apply_shares(struct repl_lcore *l)
+{
+	struct batch *b = &l->node->link->batch;
+	if (batch_shares_left(b) == 0)
+		return false;
+	uint64_t end =
+		server_ticks(l->server) + SHARES_US * server_hooks(l->server)->process.ticks_per_us;
+	while (batch_run_share(b, l->server) && server_ticks(l->server) < end)
+		;
+	if (l->self != 1 && batch_is_done(b))
+		idle_wake(&l->node->idles[0]);
+	return true;
+}
+
+bool
+sync_batch_waits(const struct repl_lcore *l)
+{
+	const struct batch *b = &l->node->link->batch;
+	return batch_shares_left(b) > 0 || (l->self == 1 && batch_is_open(b) && batch_is_done(b));
+}
+
+uint64_t
+sync_batched_commands(const struct sync *s)
+{
+	return counter_read(&s->batch.commands);
+}
+
+enum sync_end
+sync_finish_batch(struct repl_lcore *l)
+{
+	struct sync *s = l->node->link;
+	if (!batch_is_open(&s->batch))
+		return SYNC_END_NONE;
+	while (batch_run_share(&s->batch, l->server))
+		;
+	for (unsigned polls = 0; !batch_is_done(&s->batch); polls++) {
+		if (polls < POLLS)
+			relax(polls);
+		else
+			relax_sleep_briefly();
+	}
+	return sync_apply(s->applier.owner);
+}

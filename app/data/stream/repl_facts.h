@@ -1,0 +1,92 @@
+/* app/data/stream/repl_facts.h - what the control lcore and replication tell each other: a few
+ * atomic words.
+ *
+ * Data lcore 1 writes dataset and roles_taken. The control lcore writes paused_until_us, which data
+ * lcore 1 sets to 0 when the pause ends early. roles_asked is written by the control lcore in
+ * cluster mode, else by the lcore that runs REPLICAOF. Any lcore may call the functions. While
+ * roles_asked and roles_taken differ, a change of role is on its way to the data lcores, and
+ * dataset still belongs to the old role.
+ */
+#pragma once
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "app/data/stream/dataset.h"
+#include "app/data/stream/handover.h"
+#include "cluster/sync_facts.h"
+#include "proto/base/shared_words.h"
+
+#define REPL_FACTS_ID_LEN 40
+
+#define REPL_FACTS_WORDS(type) (sizeof(type) / sizeof(uint64_t))
+
+struct idle;
+
+struct repl_facts {
+	_Atomic uint64_t dataset; /* dataset_pack() */
+	_Atomic uint64_t history; /* as in struct cluster_facts; it is written before dataset */
+	_Atomic uint32_t roles_asked, roles_taken;
+	_Atomic uint64_t role_taken_us; /* in cluster mode; it is written before roles_taken */
+	/* Writes wait until this monotonic time (manual failover); 0: no pause. */
+	_Atomic uint64_t paused_until_us;
+	/* A restarted primary does not know yet whether it keeps its slots (cluster/restart.h). The
+	 * control lcore sets this before the data lcores run, and clears it once. */
+	_Atomic bool undecided;
+	/* An operator has edited the files that were loaded, so a primary does not hand over. Data
+	 * lcore 1 sets this before it reports the end of the load. */
+	_Atomic bool files_edited;
+	_Atomic bool lacks_offset; /* as in struct cluster_facts; set with the first role */
+	/* Our id in the cluster, and our primary's. They are written before each change of role is
+	 * asked for. */
+	_Atomic uint8_t node_id[REPL_FACTS_ID_LEN], primary_id[REPL_FACTS_ID_LEN];
+	/* Data lcore 1 notes when the node at our primary's address has not told its id; 0: it has.
+	 * When our primary has answered a later PING, the control lcore copies that time to the
+	 * second word, and wakes data lcore 1 (app/data/repl/replica/identity.h). */
+	_Atomic uint64_t primary_doubted_ms, primary_confirmed_ms;
+	/* With sync-replication the control lcore writes the orders, and then wakes data lcore 1,
+	 * which writes the report (proto/base/shared_words.h). */
+	_Atomic uint32_t orders_version, report_version;
+	_Atomic uint64_t orders[REPL_FACTS_WORDS(struct sync_orders)];
+	_Atomic uint64_t report[REPL_FACTS_WORDS(struct sync_report)];
+	/* As in struct cluster_facts. Any data lcore writes the next of them, in turn. */
+	_Atomic uint64_t foreign_psyncs[FOREIGN_PSYNCS_MAX];
+	_Atomic uint32_t next_foreign_psync;
+	struct idle *first_idle;
+	struct sync_note note; /* what nodes.conf had; set before the data lcores run */
+	struct handover handover;
+};
+
+static inline struct dataset
+repl_facts_dataset(const struct repl_facts *facts)
+{
+	return dataset_unpack(atomic_load_explicit(&facts->dataset, memory_order_acquire));
+}
+
+/* Replica: in sync with its primary, whose stream arrives. */
+static inline bool
+repl_facts_link_up(const struct repl_facts *facts)
+{
+	return repl_facts_dataset(facts).state == DATASET_STREAMING;
+}
+
+/* True: the data lcores have the role that the control lcore asked for last. */
+static inline bool
+repl_facts_role_is_settled(const struct repl_facts *facts)
+{
+	uint32_t taken = atomic_load_explicit(&facts->roles_taken, memory_order_acquire);
+	return taken == atomic_load_explicit(&facts->roles_asked, memory_order_relaxed);
+}
+
+/* True: PSYNC must be refused, and the offset must not move. */
+static inline bool
+repl_facts_undecided(const struct repl_facts *facts)
+{
+	return atomic_load_explicit(&facts->undecided, memory_order_acquire);
+}
+
+static inline bool
+repl_facts_paused(const struct repl_facts *facts, uint64_t now_us)
+{
+	return atomic_load_explicit(&facts->paused_until_us, memory_order_acquire) > now_us;
+}

@@ -1,0 +1,110 @@
+/* app/data/stream/stream.h - the replication stream: one sequence of bytes that all data lcores
+ * append to and every sender reads.
+ *
+ *     offset:   oldest ........... a slow replica's next byte ........... committed .... end
+ *               |<- overwritten, unless a replica needs it |<-- stream->backlog bytes -->|
+ *
+ * The bytes lie in segments. An append reserves its bytes with one atomic add, whatever their
+ * number, and copies them into its segments, taking memory for a segment that is not begun yet.
+ * Before the add the lcore says from where on it may be writing, afterwards how far it is; what
+ * lies below the lowest of these is committed. Memory for a new segment is that of the oldest one,
+ * if that is neither backlog nor needed by a replica; else the stream grows.
+ *
+ * M1  Bytes are in the order of their offsets for every reader; a slot's writes are in their
+ *     order, since it stays locked until they are appended. The bytes of one append stay together.
+ * M2  Nothing at or above stream_committed() is read.
+ * M3  A reader that needs overwritten bytes gets an error, and never other bytes in their place.
+ * M4  A segment is not reused while a slow writer still copies into it. Others wait for it only
+ *     when all memory is in use.
+ * M5  What a replica needs (stream_need()) is kept while there is memory: the first segments
+ *     have memory of their own, the others have address space that costs memory from its first
+ *     byte until stream_give_back().
+ * Offsets count from the start of the history (replid) and never fall but by stream_restart(),
+ * which runs while all data lcores stand still. Atomics on variables only; stressed under
+ * ThreadSanitizer by tests/stress.
+ */
+#pragma once
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "proto/base/span.h"
+
+#define STREAM_LCORES_MAX   16
+#define STREAM_READERS_MAX  66 /* the replicas, the append-only file and a slot migration */
+#define STREAM_MARKS        2
+#define STREAM_SEGMENT      (1u << 20)
+#define STREAM_SEGMENTS_MAX 4096u
+
+struct stream_memory {   /* all of it the caller's, aligned to a cache line */
+	void *own;       /* the first segments */
+	void *on_demand; /* the others: zeroed pages that cost nothing until written; may be NULL */
+	uint32_t own_count, on_demand_count;
+	uint32_t segment; /* bytes: a power of two */
+};
+
+struct stream {
+	struct stream_memory memory;
+	uint32_t segment_bits;
+	uint32_t most;            /* segments that may hold data at a time */
+	_Atomic uint64_t backlog; /* bytes kept though no replica needs them */
+	/* Positions count from the start of the process and never fall. An
+	 * offset is a position and shift. */
+	_Alignas(64) _Atomic uint64_t end;
+	_Alignas(64) _Atomic uint64_t first; /* where the current history begins */
+	_Atomic uint64_t shift;
+	_Atomic uint64_t oldest; /* the oldest segment that still has its memory */
+	_Alignas(64) _Atomic uint64_t marks[STREAM_MARKS]; /* offsets: stream_mark() */
+	struct {
+		_Alignas(64) _Atomic uint64_t from; /* UINT64_MAX: not writing */
+	} writing[STREAM_LCORES_MAX];
+	struct {
+		_Alignas(64) _Atomic uint64_t from; /* UINT64_MAX: needs nothing */
+	} needs[STREAM_READERS_MAX];
+	_Alignas(64) _Atomic uint64_t places[STREAM_SEGMENTS_MAX]; /* by segment: stream.c */
+	_Atomic uint64_t free[STREAM_SEGMENTS_MAX / 64], written[STREAM_SEGMENTS_MAX / 64];
+};
+
+/* Sets up an empty stream that keeps backlog bytes. The memory must outlive it, and have more than
+ * STREAM_LCORES_MAX + 1 segments. */
+void stream_init(struct stream *stream, const struct stream_memory *memory, uint64_t backlog);
+/* Starts a new history whose next byte has this offset. Call it inside a barrier. */
+void stream_restart(struct stream *stream, uint64_t offset);
+/* Raises a mark to this offset, on any lcore. Marks are 0 in a new history. */
+void stream_mark(struct stream *stream, unsigned mark, uint64_t offset);
+/* Appends any number of bytes on lcore self, and returns the offset after them. It cannot fail:
+ * when all memory is in use it overwrites the oldest bytes, even those that a reader needs. */
+uint64_t stream_append(struct stream *stream, unsigned self, struct span bytes);
+/* Returns the offset after the last byte that any lcore has reserved. Any thread may call this and
+ * the next three functions. */
+uint64_t stream_end(const struct stream *stream);
+/*
+ * Returns the offset below which all bytes are written. It may fall for a moment, because a writer
+ * announces a lower bound before it knows its place.
+ */
+uint64_t stream_committed(const struct stream *stream);
+/* Returns the lowest offset that may still be read. */
+uint64_t stream_oldest(const struct stream *stream);
+/* Copies [from, from + len), which must be committed. False: overwritten, at least in part. */
+bool stream_read(const struct stream *stream, uint64_t from, uint8_t *at, size_t len);
+
+/* M5. A reader needs all from this offset on, which must not be below its last one; or, with
+ *     STREAM_NEEDS_NOTHING, it needs nothing more. reader is below STREAM_READERS_MAX, and belongs
+ *     to one lcore at a time. */
+#define STREAM_NEEDS_NOTHING UINT64_MAX
+void stream_need(struct stream *stream, unsigned reader, uint64_t from);
+/* Returns the lowest offset that a reader needs, or STREAM_NEEDS_NOTHING. */
+uint64_t stream_needed(const struct stream *stream);
+/* These work as the functions above, but with positions, for a reader that does not stand still
+ * during stream_restart(). It can also read what an earlier history has left. */
+uint64_t stream_end_position(const struct stream *stream);
+uint64_t stream_committed_position(const struct stream *stream);
+bool stream_read_position(const struct stream *stream, uint64_t position, uint8_t *at, size_t len);
+void stream_need_position(struct stream *stream, unsigned reader, uint64_t position);
+/* Drops bytes that no reader needs any more, and passes up to most unused on-demand segments to
+ * release(). Returns their number. Any thread may call it. */
+unsigned stream_give_back(struct stream *stream, unsigned most,
+			  void (*release)(void *at, size_t size));
+/* Returns the bytes of memory that the stream takes. */
+uint64_t stream_memory_used(const struct stream *stream);

@@ -1,0 +1,66 @@
+/* app/data/stream/stream_memory.c - address space for STREAM_SEGMENTS_MAX segments, of
+ * which the first ones are hugepages. */
+#include "app/data/stream/stream_memory.h"
+
+#include <sys/mman.h>
+
+#include <rte_malloc.h>
+
+/* A backlog takes this share of the segments at most, so that replicas may lag
+ * several times as far. */
+#define BACKLOG_SHARE 8u
+#define IDLE_SEGMENTS (2u * STREAM_LCORES_MAX)
+/* Few enough that returning them to the kernel does not delay a control turn. */
+#define SEGMENTS_A_TURN 4u
+
+/* Without overcommit the kernel refuses more address space than there is memory. */
+static void *
+reserve(uint32_t *segments, uint32_t segment)
+{
+	for (; *segments >= IDLE_SEGMENTS; *segments /= 2) {
+		void *at = mmap(NULL, (size_t)*segments * segment, PROT_READ | PROT_WRITE,
+				MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+		if (at != MAP_FAILED)
+			return at;
+	}
+	return NULL;
+}
+
+bool
+stream_memory_create(struct stream_memory *m, uint64_t backlog, bool own, int socket_id)
+{
+	*m = (struct stream_memory){.segment = STREAM_SEGMENT};
+	while (m->segment < 1u << 31 &&
+	       backlog > (uint64_t)m->segment * (STREAM_SEGMENTS_MAX / BACKLOG_SHARE))
+		m->segment *= 2;
+	if (backlog > (uint64_t)m->segment * (STREAM_SEGMENTS_MAX / BACKLOG_SHARE))
+		return false;
+	m->own_count = own ? (uint32_t)((backlog + m->segment - 1) / m->segment) : 0;
+	m->on_demand_count = STREAM_SEGMENTS_MAX - m->own_count;
+	if (m->own_count > 0)
+		m->own = rte_malloc_socket("stream", (size_t)m->own_count * m->segment,
+					   RTE_CACHE_LINE_SIZE, socket_id);
+	m->on_demand = reserve(&m->on_demand_count, m->segment);
+	return (m->own != NULL || m->own_count == 0) && m->on_demand != NULL;
+}
+
+void
+stream_memory_free(struct stream_memory *m)
+{
+	rte_free(m->own);
+	if (m->on_demand != NULL)
+		munmap(m->on_demand, (size_t)m->on_demand_count * m->segment);
+	*m = (struct stream_memory){0};
+}
+
+static void
+release(void *at, size_t size)
+{
+	madvise(at, size, MADV_DONTNEED);
+}
+
+bool
+stream_memory_turn(struct stream *stream)
+{
+	return stream_give_back(stream, SEGMENTS_A_TURN, release) == SEGMENTS_A_TURN;
+}

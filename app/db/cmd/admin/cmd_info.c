@@ -1,0 +1,316 @@
+/* app/db/cmd/admin/cmd_info.c - INFO: what exporters, redis-cli and operators read: sums of what
+ * all members have told (info_sums.h).
+ *
+ * Every field of Redis 7.0 is there. What the node does not do is a constant that says so: nothing
+ * forks, nothing is appended to a file, nothing is moved in memory.
+ */
+#include <string.h>
+
+#include "app/db/cmd/admin/info_stats.h"
+#include "app/db/cmd/admin/info_sums.h"
+#include "app/db/cmd/command.h"
+#include "app/db/cmd/version.h"
+#include "app/db/config/ports.h"
+#include "app/db/exec/command_list.h"
+#include "app/db/exec/info_fields.h"
+#include "app/db/exec/text.h"
+#include "app/db/store/keyspace_hide.h"
+#include "app/db/store/slot_table.h"
+#include "proto/base/crc64.h"
+
+#define INFO_SIZE ((size_t)32 * 1024) /* at first: it grows */
+
+static void
+add_port_listener(struct text *t, const char *start, const char *bind, uint16_t port)
+{
+	if (port == 0)
+		return;
+	text_add(t, "%s", start);
+	for (const char *at = bind + strspn(bind, " "); *at != '\0'; at += strspn(at, " ")) {
+		size_t len = strcspn(at, " ");
+		text_add(t, ",bind=%.*s", (int)len, at);
+		at += len;
+	}
+	text_add(t, ",port=%u\r\n", port);
+}
+
+/* The numbers are those that Redis and Valkey give to the three kinds. */
+static void
+add_listeners(const struct config *config, struct text *t)
+{
+	add_port_listener(t, "listener0:name=tcp", config->bind, config->port);
+	if (config->unixsocket[0] != '\0')
+		text_add(t, "listener1:name=unix,bind=%s\r\n", config->unixsocket);
+	add_port_listener(t, "listener2:name=tls", config->bind, config->tls_port);
+}
+
+static void
+info_server(struct server *s, const struct info_sums *sums, struct text *t)
+{
+	(void)sums;
+	uint64_t uptime = (s->now_us - s->started_us) / 1000000;
+	text_add(t, "redis_version:%s\r\npollis_version:%s\r\nredis_mode:%s\r\n", REPORTED_VERSION,
+		 s->version, s->group->slots != NULL ? "cluster" : "standalone");
+	text_add(t, "redis_git_sha1:00000000\r\nredis_git_dirty:0\r\nredis_build_id:%lx\r\n",
+		 crc64(0, s->version, strlen(s->version)));
+	text_add(t, "atomicvar_api:c11-builtin\r\ngcc_version:%i.%i.%i\r\n", __GNUC__,
+		 __GNUC_MINOR__, __GNUC_PATCHLEVEL__);
+	text_add(t, "process_id:%u\r\nprocess_supervised:%s\r\n", s->hooks.process.id,
+		 s->hooks.process.supervised ? "systemd" : "no");
+	text_add(t, "arch_bits:64\r\nmultiplexing_api:dpdk\r\nrun_id:%s\r\ntcp_port:%u\r\n",
+		 s->group->members[0]->run_id, config_main_port(&s->config));
+	text_add(t,
+		 "server_time_usec:%lu\r\nuptime_in_seconds:%lu\r\nuptime_in_days:%lu\r\nhz:%u\r\n",
+		 s->wall_ms * 1000, uptime, uptime / 86400, s->config.hz);
+	text_add(t, "configured_hz:%u\r\nlru_clock:%lu\r\nconfig_file:%s\r\n", s->config.hz,
+		 s->wall_ms / 1000 & 0xffffff, s->config.file);
+	text_add(t, "io_threads_active:0\r\navailability_zone:%s\r\n", s->config.availability_zone);
+	add_listeners(&s->config, t);
+}
+
+/* The members add their shares at different moments, so a sum may be slightly negative. */
+static void
+write_gauge(struct text *t, const struct info_field *field, const void *value)
+{
+	const int64_t *sum = value;
+	text_add(t, "%s:%ld\r\n", field->name, *sum > 0 ? *sum : 0);
+}
+
+struct client_values {
+	uint64_t connected, most, blocked, tracking;
+	struct buffer_sizes largest;
+	struct client_gauges gauges;
+};
+
+#define INFO_VALUES         struct client_values
+#define GAUGE(name, member) INFO_ROW(name, write_gauge, member, 0)
+
+static const struct info_field client_fields[] = {
+	INFO_NUMBER("connected_clients", connected),
+	INFO_NUMBER("maxclients", most),
+	INFO_NUMBER("client_recent_max_input_buffer", largest.input),
+	INFO_NUMBER("client_recent_max_output_buffer", largest.output),
+	INFO_NUMBER("blocked_clients", blocked),
+	INFO_NUMBER("tracking_clients", tracking),
+	INFO_CONSTANT("clients_in_timeout_table", "0"),
+	GAUGE("pubsub_clients", gauges.subscribers),
+	GAUGE("watching_clients", gauges.watchers),
+	GAUGE("total_watched_keys", gauges.watched_keys),
+	GAUGE("total_blocking_keys", gauges.blocking_keys),
+	GAUGE("total_blocking_keys_on_nokey", gauges.needed_keys),
+};
+
+/* Only CLIENT PAUSE has a timeout that is known here. */
+static void
+add_pause(const struct server *s, struct text *t)
+{
+	static const char *const actions[] = {"none", "write", "all"};
+	enum pause_level level = server_pause_level(s);
+	bool by_client = s->now_us < s->pause_until_us;
+	const char *reason = by_client             ? "client_pause"
+			     : level != PAUSE_NONE ? "shutdown_in_progress"
+						   : "none";
+	if (level == PAUSE_NONE && s->writes_paused) {
+		level = PAUSE_WRITES;
+		reason = "failover_in_progress";
+	}
+	text_add(t, "paused_reason:%s\r\npaused_actions:%s\r\npaused_timeout_milliseconds:%lu\r\n",
+		 reason, actions[level], by_client ? (s->pause_until_us - s->now_us) / 1000 : 0);
+}
+
+/* The node adds cluster_connections. */
+static void
+info_clients(struct server *s, const struct info_sums *sums, struct text *t)
+{
+	const struct client_values values = {
+		.connected = sums->memory.sessions + (s->group->primary != NULL) - sums->replicas,
+		.most = s->config.maxclients,
+		.blocked = sums->blocked,
+		.tracking = tracking_totals(s->group).clients,
+		.largest = sums->largest,
+		.gauges = sums->gauges,
+	};
+	INFO_ADD(t, client_fields, &values);
+	add_pause(s, t);
+}
+
+static void
+info_memory(struct server *s, const struct info_sums *sums, struct text *t)
+{
+	memory_report_info(s, &sums->memory, t);
+}
+
+static void
+info_persistence(struct server *s, const struct info_sums *sums, struct text *t)
+{
+	(void)sums;
+	bool loading = (atomic_load(&s->group->closed) & GROUP_LOADING) != 0 ||
+		       (group_mode(s->group) & SLOT_MODE_LOADING) != 0;
+	/* The node adds the rdb_ and aof_ fields. */
+	text_add(t,
+		 "loading:%d\r\nasync_loading:%d\r\ncurrent_cow_peak:0\r\ncurrent_cow_size:0\r\n"
+		 "current_cow_size_age:0\r\ncurrent_fork_perc:0.00\r\nrdb_last_cow_size:0\r\n",
+		 loading, atomic_load(&s->group->loads_async));
+	text_add(t, "module_fork_in_progress:0\r\nmodule_fork_last_cow_size:0\r\n");
+}
+
+static void
+info_replication(struct server *s, const struct info_sums *sums, struct text *t)
+{
+	(void)sums;
+	if (s->hooks.lcore.info != NULL)
+		return; /* the node tells it */
+	text_add(t, "role:master\r\nconnected_slaves:0\r\nmaster_repl_offset:0\r\n");
+}
+
+static void
+info_cluster(struct server *s, const struct info_sums *sums, struct text *t)
+{
+	(void)sums;
+	text_add(t, "cluster_enabled:%d\r\n", s->config.cluster_enabled);
+}
+
+/* The members add their figures at different moments, so a sum may be slightly out of range. */
+static uint64_t
+at_most(uint64_t sum, uint64_t most)
+{
+	return (int64_t)sum < 0 ? 0 : sum < most ? sum : most;
+}
+
+static void
+info_keyspace(struct server *s, const struct info_sums *sums, struct text *t)
+{
+	DATABASE_FOREACH (db, s->keys) {
+		const struct keyspace_sums *of = &sums->databases[db];
+		uint64_t keys = keyspace_less_hidden(s->keys, db, false,
+						     keyspace_count_exactly(s->keys, db));
+		uint64_t expires = keyspace_less_hidden(s->keys, db, true, of->expires);
+		if (keys == 0)
+			continue;
+		text_add(t, "db%u:keys=%lu,expires=%lu,avg_ttl=%lu", db, keys,
+			 at_most(expires, keys), expiry_average_ttl(of, s->wall_ms));
+		/* Valkey's name and Redis's. Older exporters ignore a line that has them. */
+		if ((int64_t)of->timed_hashes > 0)
+			text_add(t, ",keys_with_volatile_items=%lu,subexpiry=%lu", of->timed_hashes,
+				 of->timed_hashes);
+		text_add(t, "\r\n");
+	}
+}
+
+static void
+info_nothing(struct server *s, const struct info_sums *sums, struct text *t)
+{
+	(void)s, (void)sums, (void)t;
+}
+
+static const struct {
+	const char *name, *title;
+	void (*write)(struct server *s, const struct info_sums *sums, struct text *t);
+	bool on_request; /* not part of plain INFO */
+} sections[] = {
+	/* clang-format off */
+	{"server",       "Server",       info_server,       false},
+	{"clients",      "Clients",      info_clients,      false},
+	{"memory",       "Memory",       info_memory,       false},
+	{"persistence",  "Persistence",  info_persistence,  false},
+	{"stats",        "Stats",        info_stats,        false},
+	{"replication",  "Replication",  info_replication,  false},
+	{"cpu",          "CPU",          info_nothing,      false},
+	{"modules",      "Modules",      info_nothing,      false},
+	{"commandstats", "Commandstats", info_commandstats, true},
+	{"errorstats",   "Errorstats",   info_errorstats,   false},
+	{"latencystats", "Latencystats", info_latencystats, true},
+	{"cluster",      "Cluster",      info_cluster,      false},
+	{"keyspace",     "Keyspace",     info_keyspace,     false},
+	{"tls",          "TLS",          info_nothing,      true},
+	{"dpdk",         "Dpdk",         info_nothing,      false},
+	/* clang-format on */
+};
+
+bool
+info_wants(const struct call *call, const char *name, bool on_request)
+{
+	if (call->argc == 1)
+		return !on_request;
+	for (uint32_t i = 1; i < call->argc; i++) {
+		struct span word = call->argv[i];
+		if (span_is(word, name) || span_is(word, "all") || span_is(word, "everything") ||
+		    (span_is(word, "default") && !on_request))
+			return true;
+	}
+	return false;
+}
+
+static void
+write_all(struct server *server, const struct call *call, const struct info_sums *sums,
+	  struct text *t)
+{
+	for (size_t i = 0; i < sizeof(sections) / sizeof(sections[0]); i++) {
+		if (!info_wants(call, sections[i].name, sections[i].on_request))
+			continue;
+		text_add(t, "%s# %s\r\n", t->len > 0 ? "\r\n" : "", sections[i].title);
+		sections[i].write(server, sums, t);
+		if (server->hooks.lcore.info != NULL)
+			server->hooks.lcore.info(server->hooks.lcore.owner, sections[i].name,
+						 &sums->node, t);
+	}
+}
+
+static void
+reply(struct server *server, const struct call *call, struct info_sums *sums, struct resp_writer *w)
+{
+	struct text t;
+	memory_report_end(&sums->memory, server->group);
+	if (!text_open(&t, server->allocator, INFO_SIZE)) {
+		reply_out_of_memory(w);
+		return;
+	}
+	write_all(server, call, sums, &t);
+	if (t.failed)
+		reply_out_of_memory(w);
+	else
+		resp_verbatim(w, "txt", (struct span){(const uint8_t *)t.at, t.len});
+	text_close(&t);
+}
+
+static void
+cmd_info(struct server *server, struct call *call, struct resp_writer *w)
+{
+	struct allocator *a = server->allocator;
+	size_t size = info_sums_size(server, call);
+	if (server->gathered != NULL) {
+		reply(server, call, server->gathered->sums, w);
+		return;
+	}
+	struct info_sums *sums = a->alloc(a, size);
+	if (sums == NULL) {
+		reply_out_of_memory(w);
+		return;
+	}
+	memset(sums, 0, size);
+	for (unsigned i = 0; i < server->group->count; i++)
+		info_sums_add(server->group->members[i], call, sums);
+	reply(server, call, sums, w);
+	a->release(a, sums, size);
+}
+
+static void
+share(struct server *member, const struct call *call, struct gathered *g)
+{
+	info_sums_add(member, call, g->sums);
+}
+
+static const struct gather gather_info = {.size = info_sums_size, .share = share};
+
+/* ---- the rows ---- */
+
+/* clang-format off */
+static const struct command rows[] = {
+	{"info", cmd_info, -1, LOADING | STALE, SCOPE_GATHER, .gather = &gather_info,
+	 .tips = "nondeterministic_output request_policy:all_shards response_policy:special",
+	 SYNTAX("[section...]"),
+	 ABOUT("1.0.0", "server", "@slow @dangerous", "Reports the server's state and counters")},
+};
+/* clang-format on */
+
+const struct command_list info_commands = COMMAND_LIST(rows);

@@ -1,0 +1,220 @@
+/* app/db/cmd/admin/cmd_memory.c - MEMORY: how much a key takes, and how much the node takes. */
+#include <stdio.h>
+#include <string.h>
+
+#include "app/db/cmd/admin/memory_report.h"
+#include "app/db/cmd/command.h"
+#include "app/db/exec/command_list.h"
+#include "app/db/exec/memory.h"
+
+#define SMALL_INSTANCE     ((uint64_t)5 << 20) /* below it DOCTOR says nothing, as Redis */
+#define HIGH_FRAGMENTATION 1.4
+#define PEAK_FACTOR        1.5
+#define SAMPLES_DEFAULT    5
+
+static bool
+take_samples(struct call *call, int64_t *samples, struct resp_writer *w)
+{
+	for (uint32_t i = 3; i < call->argc; i += 2) {
+		if (!span_is(call->argv[i], "samples") || i + 1 == call->argc) {
+			resp_error(w, ERROR_SYNTAX);
+			return false;
+		}
+		if (!take_integer(call->argv[i + 1], samples, w))
+			return false;
+		if (*samples < 0) {
+			resp_error(w, ERROR_SYNTAX);
+			return false;
+		}
+	}
+	return true;
+}
+
+/* Counts what the entry and its value take from the allocator, and its place in a bucket. */
+static void
+memory_usage(struct server *server, struct call *call, struct resp_writer *w)
+{
+	const struct allocator *a = server->data;
+	int64_t samples = SAMPLES_DEFAULT;
+	if (!take_samples(call, &samples, w))
+		return;
+	const struct entry *e = find_key(server, call->argv[2]);
+	if (e == NULL) {
+		resp_null(w);
+		return;
+	}
+	const struct blob *blob = entry_blob(e);
+	const struct collection *c = entry_collection(e);
+	size_t used = a->usable(a, entry_size_of(e)) + sizeof(e);
+	if (blob != NULL)
+		used += a->usable(a, blob_size(blob));
+	if (c != NULL)
+		used += collection_memory(a, c, (uint64_t)samples);
+	resp_integer(w, (int64_t)used);
+}
+
+static void
+add_count(struct resp_writer *w, const char *name, uint64_t value)
+{
+	resp_bulk_text(w, name);
+	resp_integer(w, (int64_t)value);
+}
+
+static void
+add_share(struct resp_writer *w, const char *name, double value)
+{
+	resp_bulk_text(w, name);
+	resp_double(w, value);
+}
+
+/* What a database's tables take is counted as part of its keys. */
+static void
+add_database(struct resp_writer *w, uint32_t db)
+{
+	char name[sizeof("db.4294967295")];
+	snprintf(name, sizeof(name), "db.%u", db);
+	resp_bulk_text(w, name);
+	resp_map(w, 3);
+	add_count(w, "overhead.hashtable.main", 0);
+	add_count(w, "overhead.hashtable.expires", 0);
+	add_count(w, "overhead.hashtable.slot-to-keys", 0);
+}
+
+/* Names and order of Redis 7.0. */
+static void
+memory_stats(struct server *server, struct call *call, struct resp_writer *w)
+{
+	struct memory_report r;
+	(void)call;
+	memory_report(server->group, &r);
+	double fragmentation = memory_ratio(r.active, r.used);
+	size_t fields = 27;
+	DATABASE_FOREACH (db, server->keys)
+		fields += keyspace_count_of(server->keys, db) > 0;
+	resp_map(w, fields);
+	add_count(w, "peak.allocated", r.peak);
+	add_count(w, "total.allocated", r.used);
+	add_count(w, "startup.allocated", r.startup);
+	add_count(w, "replication.backlog", r.node.backlog);
+	add_count(w, "clients.slaves", r.node.replicas);
+	add_count(w, "clients.normal", r.clients);
+	add_count(w, "cluster.links", r.node.links);
+	add_count(w, "aof.buffer", r.node.aof);
+	add_count(w, "lua.caches", 0);
+	add_count(w, "functions.caches", 0);
+	DATABASE_FOREACH (db, server->keys)
+		if (keyspace_count_of(server->keys, db) > 0)
+			add_database(w, db);
+	add_count(w, "overhead.total", r.used - r.data);
+	add_count(w, "keys.count", r.keys);
+	add_count(w, "keys.bytes-per-key", r.keys > 0 ? r.data / r.keys : 0);
+	add_count(w, "dataset.bytes", r.data);
+	add_share(w, "dataset.percentage", 100 * memory_ratio(r.data, r.used));
+	add_share(w, "peak.percentage", 100 * memory_ratio(r.used, r.peak));
+	add_count(w, "allocator.allocated", r.used);
+	add_count(w, "allocator.active", r.active);
+	add_count(w, "allocator.resident", r.active);
+	add_share(w, "allocator-fragmentation.ratio", fragmentation);
+	add_count(w, "allocator-fragmentation.bytes", r.active - r.used);
+	add_share(w, "allocator-rss.ratio", 1);
+	add_count(w, "allocator-rss.bytes", 0);
+	add_share(w, "rss-overhead.ratio", 1);
+	add_count(w, "rss-overhead.bytes", 0);
+	add_share(w, "fragmentation", fragmentation);
+	add_count(w, "fragmentation.bytes", r.active - r.used);
+}
+
+static void
+memory_doctor(struct server *server, struct call *call, struct resp_writer *w)
+{
+	char text[512] = "";
+	size_t len = 0;
+	struct memory_report r;
+	uint64_t max = server->config.maxmemory;
+	(void)call;
+	memory_report(server->group, &r);
+	if (r.used < SMALL_INSTANCE)
+		len = (size_t)snprintf(text, sizeof(text),
+				       "The dataset is too small for a memory analysis.\n");
+	else if (memory_ratio(r.peak, r.used) > PEAK_FACTOR)
+		len = (size_t)snprintf(text, sizeof(text),
+				       "Peak memory was %.2f times the current usage. The node "
+				       "keeps its hugepages and reuses them.\n",
+				       memory_ratio(r.peak, r.used));
+	if (r.used >= SMALL_INSTANCE && memory_ratio(r.active, r.used) > HIGH_FRAGMENTATION)
+		len += (size_t)snprintf(
+			text + len, sizeof(text) - len,
+			"Fragmentation: %.2f bytes are allocated for each byte in use.\n",
+			memory_ratio(r.active, r.used));
+	if (max > 0 && r.used - r.not_evicted > max)
+		len += (size_t)snprintf(text + len, sizeof(text) - len,
+					"Memory usage exceeds maxmemory.\n");
+	if (len == 0)
+		snprintf(text, sizeof(text), "No memory problems were found.\n");
+	resp_verbatim(w, "txt", (struct span){(const uint8_t *)text, strlen(text)});
+}
+
+static void
+memory_malloc_stats(struct server *server, struct call *call, struct resp_writer *w)
+{
+	char text[SERVER_GROUP_MAX * 128];
+	size_t len = (size_t)snprintf(text, sizeof(text), "data %zu of %zu bytes\n",
+				      keyspace_used(server->keys), allocator_mapped(server->data));
+	const struct server_group *group = server->group;
+	(void)call;
+	for (unsigned i = 0; i < group->count && len < sizeof(text); i++) {
+		const struct server *m = group->members[i];
+		len += (size_t)snprintf(text + len, sizeof(text) - len,
+					"lcore %u: buffers %zu of %zu bytes\n", i + 1,
+					m->allocator->used, allocator_mapped(m->allocator));
+	}
+	resp_verbatim(w, "txt", (struct span){(const uint8_t *)text, strlen(text)});
+}
+
+/* Freed pages are coalesced at once, and hugepages are the node's: there is nothing to give
+ * back. */
+static void
+memory_purge(struct server *server, struct call *call, struct resp_writer *w)
+{
+	(void)server, (void)call;
+	resp_simple(w, "OK");
+}
+
+/* ---- the rows ---- */
+
+/* MEMORY USAGE needs only its key; the reports need all lcores. */
+static enum command_scope
+memory_scope(const struct server *server, const struct call *call)
+{
+	(void)server;
+	return call->argc == 2 && !span_is(call->argv[1], "help") ? SCOPE_BARRIER : SCOPE_SLOT;
+}
+
+/* clang-format off */
+static const struct subcommand memory_rows[] = {
+	{"memory|doctor", memory_doctor, 2, 0,
+	 .tips = "nondeterministic_output request_policy:all_shards response_policy:special",
+	 SUB_ABOUT("4.0.0", "@slow", "Explains problems with memory")},
+	HELP_OF("memory", "@slow"),
+	{"memory|malloc-stats", memory_malloc_stats, 2, 0,
+	 .tips = "nondeterministic_output request_policy:all_shards response_policy:special",
+	 SUB_ABOUT("4.0.0", "@slow", "Reports the allocator's statistics")},
+	{"memory|purge", memory_purge, 2, 0,
+	 .tips = "request_policy:all_shards response_policy:all_succeeded",
+	 SUB_ABOUT("4.0.0", "@slow", "Lets the allocator release unused pages")},
+	{"memory|stats", memory_stats, 2, 0,
+	 .tips = "nondeterministic_output request_policy:all_shards response_policy:special",
+	 SUB_ABOUT("4.0.0", "@slow", "Reports what the memory is used for")},
+	{"memory|usage", memory_usage, -3, READONLY, .key = 2, .does = RO,
+	 SYNTAX("key [SAMPLES:count/integer]"),
+	 SUB_ABOUT("4.0.0", "@read @slow", "Estimates the memory of a key")},
+};
+
+static const struct command rows[] = {
+	{"memory", run_subcommand, -2, 0, SCOPE_WORDS, KEYS_AT(2, 2, 1), .scope_of = memory_scope,
+	 CONTAINER(memory_rows, TRAIT_CHECKS_WORDS),
+	 ABOUT("4.0.0", "server", "@slow", "Reports memory usage")},
+};
+/* clang-format on */
+
+const struct command_list memory_commands = COMMAND_LIST(rows);

@@ -1,0 +1,440 @@
+/* app/db/cmd/values/hll.c - registers, runs, and the estimate of O. Ertl, "New cardinality
+ * estimation algorithms for HyperLogLog sketches", 2017. */
+#include "app/db/cmd/values/hll.h"
+
+#include <math.h>
+#include <string.h>
+
+#include "app/db/cmd/values/vectors.h"
+#include "proto/base/assert.h"
+
+#define INDEX_BITS 14
+#define VALUE_BITS 50 /* of the hash, behind those of the index */
+#define HASH_SEED  0xadc83b19ull
+
+#define SPARSE_VALUE_MAX 32
+#define VALUE_RUN_MAX    4
+#define ZERO_RUN_MAX     64
+#define MERGE_RUNS       5 /* runs that are checked for merging after a change */
+
+#define BLOCK      64u /* registers that a portable loop takes at a time (vectors.h) */
+#define HISTOGRAMS 8u  /* so that equal registers in a row do not wait for the same counter */
+
+enum { DENSE, SPARSE };
+
+/* ---- header ---- */
+
+bool
+hll_is_one(struct span value)
+{
+	return value.len >= HLL_HEADER_SIZE && memcmp(value.at, "HYLL", 4) == 0 &&
+	       (value.at[4] == SPARSE || (value.at[4] == DENSE && value.len == HLL_DENSE_SIZE));
+}
+
+bool
+hll_is_sparse(struct span value)
+{
+	return value.at[4] == SPARSE;
+}
+
+bool
+hll_load(struct hll *h, struct span value)
+{
+	if (value.len > HLL_SIZE_MAX - HLL_SPLIT_MAX)
+		return false;
+	h->len = value.len;
+	memcpy(h->bytes, value.at, value.len);
+	return true;
+}
+
+bool
+hll_cached_count(const uint8_t *bytes, uint64_t *count)
+{
+	*count = 0;
+	for (int i = 7; i >= 0; i--)
+		*count = *count << 8 | bytes[8 + i];
+	return (bytes[15] & 0x80) == 0;
+}
+
+void
+hll_cache_count(uint8_t *bytes, uint64_t count)
+{
+	for (int i = 0; i < 8; i++)
+		bytes[8 + i] = (uint8_t)(count >> 8 * i);
+}
+
+void
+hll_invalidate_count(uint8_t *bytes)
+{
+	bytes[15] |= 0x80;
+}
+
+/* ---- elements ---- */
+
+/* MurmurHash64A of A. Appleby, which is in the public domain. */
+static uint64_t
+hash_of(struct span bytes)
+{
+	const uint64_t factor = 0xc6a4a7935bd1e995ull;
+	const uint8_t *at = bytes.at, *end = at + (bytes.len & ~(size_t)7);
+	uint64_t hash = HASH_SEED ^ bytes.len * factor, word;
+	for (; at != end; at += 8) {
+		memcpy(&word, at, sizeof(word));
+		word *= factor;
+		word ^= word >> 47;
+		hash = (hash ^ word * factor) * factor;
+	}
+	word = 0;
+	for (size_t i = bytes.len & 7; i > 0; i--)
+		word = word << 8 | at[i - 1];
+	if (bytes.len & 7)
+		hash = (hash ^ word) * factor;
+	hash = (hash ^ hash >> 47) * factor;
+	return hash ^ hash >> 47;
+}
+
+struct hll_mark
+hll_mark(struct span element)
+{
+	uint64_t hash = hash_of(element);
+	uint64_t rest = hash >> INDEX_BITS | 1ull << VALUE_BITS; /* bounds the run of zeros */
+	return (struct hll_mark){hash & (HLL_REGISTERS - 1), (uint8_t)(__builtin_ctzll(rest) + 1)};
+}
+
+/* ---- dense ---- */
+
+uint8_t
+hll_dense_get(const uint8_t *registers, uint16_t index)
+{
+	unsigned bit = index * 6u, byte = bit / 8, shift = bit % 8;
+	unsigned pair = registers[byte];
+	if (shift > 2)
+		pair |= (unsigned)registers[byte + 1] << 8;
+	return pair >> shift & 63;
+}
+
+void
+hll_dense_set(uint8_t *registers, uint16_t index, uint8_t value)
+{
+	unsigned bit = index * 6u, byte = bit / 8, shift = bit % 8;
+	registers[byte] = (uint8_t)((registers[byte] & ~(63u << shift)) | (unsigned)value << shift);
+	if (shift > 2)
+		registers[byte + 1] = (uint8_t)((registers[byte + 1] & ~(63u >> (8 - shift))) |
+						(unsigned)value >> (8 - shift));
+}
+
+static bool
+dense_raise(uint8_t *registers, struct hll_mark mark)
+{
+	bool raises = hll_dense_get(registers, mark.index) < mark.value;
+	if (raises)
+		hll_dense_set(registers, mark.index, mark.value);
+	return raises;
+}
+
+/* ---- all dense registers: three bytes hold four of them ---- */
+
+#ifdef __x86_64__
+/* These leave the last block to the portable loops, because they access 4 bytes behind their own.
+ * They return how many registers they have done. */
+static AVX2 unsigned
+merge_avx2(uint8_t *registers, const uint8_t *dense)
+{
+	const __m256i spread = _mm256_broadcastsi128_si256(
+		_mm_setr_epi8(0, 1, 1, 2, 3, 4, 4, 5, 6, 7, 7, 8, 9, 10, 10, 11));
+	/* Each 16 bits then have two registers, from bit 0 or from bit 4 on. */
+	const __m256i to_top = _mm256_set1_epi32(1 << 16 | 16);
+	const __m256i low = _mm256_set1_epi16(63), high = _mm256_set1_epi16(63 << 8);
+	unsigned i = 0;
+	for (; i < HLL_REGISTERS - BLOCK; i += 32, dense += 24) {
+		__m256i v = _mm256_loadu2_m128i((const void *)(dense + 12), (const void *)dense);
+		v = _mm256_mullo_epi16(_mm256_shuffle_epi8(v, spread), to_top);
+		v = (_mm256_srli_epi16(v, 4) & low) | (_mm256_srli_epi16(v, 2) & high);
+		avx2_store(registers + i, _mm256_max_epu8(v, avx2_load(registers + i)));
+	}
+	return i;
+}
+
+static AVX2 unsigned
+pack_avx2(uint8_t *dense, const uint8_t *registers)
+{
+	const __m256i gather = _mm256_broadcastsi128_si256(
+		_mm_setr_epi8(0, 1, 2, 4, 5, 6, 8, 9, 10, 12, 13, 14, -1, -1, -1, -1));
+	const __m256i pairs = _mm256_set1_epi16(64 << 8 | 1);
+	const __m256i fours = _mm256_set1_epi32(4096 << 16 | 1);
+	unsigned i = 0;
+	for (; i < HLL_REGISTERS - BLOCK; i += 32, dense += 24) {
+		__m256i v = _mm256_maddubs_epi16(avx2_load(registers + i), pairs);
+		v = _mm256_shuffle_epi8(_mm256_madd_epi16(v, fours), gather);
+		_mm_storeu_si128((void *)dense, _mm256_castsi256_si128(v));
+		_mm_storeu_si128((void *)(dense + 12), _mm256_extracti128_si256(v, 1));
+	}
+	return i;
+}
+#endif
+
+static inline uint8_t
+larger(uint8_t a, uint8_t b)
+{
+	return a > b ? a : b;
+}
+
+static void
+merge_block(uint8_t *restrict to, const uint8_t *restrict dense)
+{
+	for (size_t i = 0; i < BLOCK / 4; i++) {
+		uint8_t a = dense[3 * i], b = dense[3 * i + 1], c = dense[3 * i + 2];
+		to[4 * i] = larger(to[4 * i], a & 63);
+		to[4 * i + 1] = larger(to[4 * i + 1], (a >> 6 | b << 2) & 63);
+		to[4 * i + 2] = larger(to[4 * i + 2], (b >> 4 | c << 4) & 63);
+		to[4 * i + 3] = larger(to[4 * i + 3], c >> 2);
+	}
+}
+
+static void
+pack_block(uint8_t *restrict dense, const uint8_t *restrict from)
+{
+	for (size_t i = 0; i < BLOCK / 4; i++) {
+		dense[3 * i] = (uint8_t)(from[4 * i] | from[4 * i + 1] << 6);
+		dense[3 * i + 1] = (uint8_t)(from[4 * i + 1] >> 2 | from[4 * i + 2] << 4);
+		dense[3 * i + 2] = (uint8_t)(from[4 * i + 2] >> 4 | from[4 * i + 3] << 2);
+	}
+}
+
+static void
+merge_dense(uint8_t *registers, const uint8_t *dense)
+{
+	unsigned i = 0;
+#ifdef __x86_64__
+	i = has_avx2() ? merge_avx2(registers, dense) : 0;
+#endif
+	for (; i < HLL_REGISTERS; i += BLOCK)
+		merge_block(registers + i, dense + (size_t)i / 4 * 3);
+}
+
+void
+hll_set_dense(struct hll *h, const uint8_t registers[HLL_REGISTERS])
+{
+	uint8_t *dense = h->bytes + HLL_HEADER_SIZE;
+	unsigned i = 0;
+	h->len = HLL_DENSE_SIZE;
+	h->bytes[4] = DENSE;
+#ifdef __x86_64__
+	i = has_avx2() ? pack_avx2(dense, registers) : 0;
+#endif
+	for (; i < HLL_REGISTERS; i += BLOCK)
+		pack_block(dense + (size_t)i / 4 * 3, registers + i);
+}
+
+/* ---- sparse ---- */
+
+struct hll_run
+hll_run_at(const uint8_t *at)
+{
+	if (at[0] & 0x80)
+		return (struct hll_run){(at[0] & 3u) + 1, (uint8_t)((at[0] >> 2 & 31) + 1), false};
+	if (at[0] & 0x40)
+		return (struct hll_run){((at[0] & 63u) << 8 | at[1]) + 1, 0, true};
+	return (struct hll_run){(at[0] & 63u) + 1, 0, false};
+}
+
+/* Writes a run, unless count is 0, and returns its end. */
+static uint8_t *
+put_run(uint8_t *at, uint32_t count, uint8_t value)
+{
+	if (count == 0)
+		return at;
+	if (value > 0) {
+		ASSERT(count <= VALUE_RUN_MAX && value <= SPARSE_VALUE_MAX);
+		*at++ = (uint8_t)(0x80u | (value - 1u) << 2 | (count - 1));
+	} else if (count > ZERO_RUN_MAX) {
+		*at++ = (uint8_t)(0x40u | (count - 1) >> 8);
+		*at++ = (uint8_t)(count - 1);
+	} else {
+		*at++ = (uint8_t)(count - 1);
+	}
+	return at;
+}
+
+bool
+hll_run_fits(const uint8_t *at, const uint8_t *end)
+{
+	return at < end && ((at[0] & 0xc0) != 0x40 || end - at > 1);
+}
+
+bool
+hll_merge(uint8_t registers[HLL_REGISTERS], struct span value)
+{
+	const uint8_t *at = value.at + HLL_HEADER_SIZE, *end = value.at + value.len;
+	uint32_t index = 0;
+	if (!hll_is_sparse(value)) {
+		merge_dense(registers, at);
+		return true;
+	}
+	while (hll_run_fits(at, end)) {
+		struct hll_run run = hll_run_at(at);
+		if (run.count > HLL_REGISTERS - index)
+			return false;
+		for (uint32_t i = index; run.value > 0 && i < index + run.count; i++)
+			registers[i] = run.value > registers[i] ? run.value : registers[i];
+		index += run.count;
+		at += 1 + run.wide;
+	}
+	return index == HLL_REGISTERS && at == end;
+}
+
+bool
+hll_make_dense(struct hll *h)
+{
+	struct span value = {h->bytes, h->len};
+	uint8_t registers[HLL_REGISTERS] = {0};
+	if (!hll_is_sparse(value))
+		return true;
+	if (!hll_merge(registers, value))
+		return false;
+	hll_set_dense(h, registers);
+	return true;
+}
+
+void
+hll_init(struct hll *h)
+{
+	memset(h->bytes, 0, HLL_HEADER_SIZE);
+	memcpy(h->bytes, "HYLL", 4);
+	h->bytes[4] = SPARSE;
+	h->len = (size_t)(put_run(h->bytes + HLL_HEADER_SIZE, HLL_REGISTERS, 0) - h->bytes);
+}
+
+/* Joins neighbouring runs of the same value where they fit into one, for a few runs from at on. */
+static void
+join_runs(struct hll *h, uint8_t *at)
+{
+	for (int left = MERGE_RUNS; left > 0 && hll_run_fits(at, h->bytes + h->len); left--) {
+		const uint8_t *end = h->bytes + h->len;
+		struct hll_run run = hll_run_at(at);
+		struct hll_run next =
+			at + 1 < end && run.value > 0 ? hll_run_at(at + 1) : (struct hll_run){0};
+		if (next.value != run.value || run.count + next.count > VALUE_RUN_MAX ||
+		    run.value == 0) {
+			at += 1 + run.wide;
+			continue;
+		}
+		put_run(at + 1, run.count + next.count, run.value);
+		memmove(at, at + 1, (size_t)(end - at - 1));
+		h->len--;
+	}
+}
+
+static enum hll_result
+become_dense(struct hll *h, struct hll_mark mark)
+{
+	if (!hll_make_dense(h))
+		return HLL_CORRUPT;
+	dense_raise(h->bytes + HLL_HEADER_SIZE, mark);
+	hll_invalidate_count(h->bytes);
+	return HLL_CHANGED;
+}
+
+static enum hll_result
+sparse_raise(struct hll *h, struct hll_mark mark, size_t sparse_max)
+{
+	uint8_t *end = h->bytes + h->len, *at = h->bytes + HLL_HEADER_SIZE, *before = at;
+	uint32_t first = 0;
+	struct hll_run run = {0};
+	if (mark.value > SPARSE_VALUE_MAX)
+		return become_dense(h, mark);
+	while (hll_run_fits(at, end)) {
+		run = hll_run_at(at);
+		if (mark.index < first + run.count)
+			break;
+		first += run.count;
+		before = at;
+		at += 1 + run.wide;
+	}
+	if (!hll_run_fits(at, end))
+		return HLL_CORRUPT;
+	if (run.value >= mark.value)
+		return HLL_SAME;
+	/* The run becomes up to three: what is before the register, the
+	 * register, what is behind it. */
+	uint8_t parts[5], *part = put_run(parts, mark.index - first, run.value);
+	part = put_run(part, 1, mark.value);
+	part = put_run(part, first + run.count - 1 - mark.index, run.value);
+	size_t now = (size_t)(part - parts), was = 1u + run.wide;
+	if (now > was && h->len + now - was > sparse_max)
+		return become_dense(h, mark);
+	memmove(at + now, at + was, (size_t)(end - at) - was);
+	memcpy(at, parts, now);
+	h->len += now - was;
+	join_runs(h, before);
+	hll_invalidate_count(h->bytes);
+	return HLL_CHANGED;
+}
+
+enum hll_result
+hll_add(struct hll *h, struct hll_mark mark, size_t sparse_max)
+{
+	if (hll_is_sparse((struct span){h->bytes, h->len}))
+		return h->len > HLL_SIZE_MAX - HLL_SPLIT_MAX ? HLL_CORRUPT
+							     : sparse_raise(h, mark, sparse_max);
+	if (!dense_raise(h->bytes + HLL_HEADER_SIZE, mark))
+		return HLL_SAME;
+	hll_invalidate_count(h->bytes);
+	return HLL_CHANGED;
+}
+
+/* ---- estimate ---- */
+
+/* The paper's sigma: what registers that are 0 add. */
+static double
+sigma(double x)
+{
+	double factor = 1, sum = x, before;
+	if (x == 1)
+		return INFINITY;
+	do {
+		x *= x;
+		before = sum;
+		sum += x * factor;
+		factor += factor;
+	} while (sum != before);
+	return sum;
+}
+
+/* The paper's tau: what registers that are full take away. */
+static double
+tau(double x)
+{
+	double factor = 1, sum = 1 - x, before;
+	if (x == 0 || x == 1)
+		return 0;
+	do {
+		x = sqrt(x);
+		before = sum;
+		factor *= 0.5;
+		sum -= (1 - x) * (1 - x) * factor;
+	} while (sum != before);
+	return sum / 3;
+}
+
+uint64_t
+hll_estimate(const uint8_t registers[HLL_REGISTERS])
+{
+	const double alpha = 0.721347520444481703680, m = HLL_REGISTERS; /* 1 / (2 ln 2) */
+	uint32_t counts[64] = {0}, parts[HISTOGRAMS][64] = {{0}};
+	for (unsigned i = 0; i < HLL_REGISTERS; i += HISTOGRAMS) {
+		uint64_t word;
+		memcpy(&word, registers + i, sizeof(word));
+#pragma GCC unroll 8
+		for (unsigned k = 0; k < HISTOGRAMS; k++)
+			parts[k][word >> 8 * k & 63]++;
+	}
+	for (unsigned k = 0; k < HISTOGRAMS; k++)
+		for (unsigned value = 0; value < 64; value++)
+			counts[value] += parts[k][value];
+	double z = m * tau((m - counts[VALUE_BITS + 1]) / m);
+	for (int value = VALUE_BITS; value >= 1; value--)
+		z = (z + counts[value]) * 0.5;
+	z += m * sigma(counts[0] / m);
+	return (uint64_t)llround(alpha * m * m / z);
+}

@@ -1,0 +1,38 @@
+/* app/db/cmd/values/rdb_names.c - a module's ID has 9 characters of 6 bits, and then 10 bits for
+ * the version of its encoding. Redis: moduleTypeNameByID(). */
+#include "app/db/cmd/values/rdb_names.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define CHARACTER_BITS 6u
+
+void
+rdb_module_name(uint64_t module_id, char name[RDB_MODULE_NAME_SIZE])
+{
+	static const char base64url[] =
+		"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+	for (unsigned i = 0; i < RDB_MODULE_NAME_SIZE - 1; i++, module_id <<= CHARACTER_BITS)
+		name[i] = base64url[module_id >> (64 - CHARACTER_BITS)];
+	name[RDB_MODULE_NAME_SIZE - 1] = '\0';
+}
+
+void
+rdb_type_name(uint8_t type, enum rdb_dialect dialect, uint64_t module_id,
+	      char name[RDB_TYPE_NAME_SIZE])
+{
+	char module[RDB_MODULE_NAME_SIZE] = "";
+	const char *kind = "unknown";
+	if (type == RDB_TYPE_ARRAY && dialect == RDB_DIALECT_REDIS) {
+		kind = "array";
+	} else if (type == RDB_TYPE_MODULE_1) {
+		kind = "module";
+	} else if (type == RDB_TYPE_MODULE) {
+		kind = "module ";
+		rdb_module_name(module_id, module);
+	}
+	if (strcmp(module, "vectorset") == 0)
+		snprintf(name, RDB_TYPE_NAME_SIZE, "type %u (vector set)", type);
+	else
+		snprintf(name, RDB_TYPE_NAME_SIZE, "type %u (%s%s)", type, kind, module);
+}

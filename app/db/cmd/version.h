@@ -1,0 +1,8 @@
+/* app/db/cmd/version.h - the version of Redis that INFO, HELLO and scripts report. */
+#pragma once
+
+/*
+ * This is the newest Redis of which all core commands work. Clients choose features by it. Replicas
+ * and primaries do not read it, and RDB files name the oldest server that loads them instead.
+ */
+#define REPORTED_VERSION "8.0.0"

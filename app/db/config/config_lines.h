@@ -1,0 +1,23 @@
+/* app/db/config/config_lines.h - directives that may occur many times: user and rename-command.
+ *
+ * Their lines are only collected here. app/db/acl/setup.h interprets them, because that needs the
+ * command table.
+ */
+#pragma once
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "app/db/config/config_values.h"
+
+struct config_line {
+	size_t next; /* begin with 0 */
+	struct config_place place;
+	struct span words; /* those after the directive's name; a zero byte ends each */
+};
+
+/* Appends a line, whose words are separated by zero bytes. Returns false without memory. */
+bool config_lines_add(struct config_secret *lines, struct config_place place, struct span words);
+/* Advances to the next line. Returns false if there is none. */
+bool config_lines_next(const struct config_secret *lines, struct config_line *line);
+/* Removes the next word from a line's words. It is empty at the end, and a C string otherwise. */
+struct span config_line_word(struct span *words);

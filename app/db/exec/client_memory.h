@@ -1,0 +1,42 @@
+/* app/db/exec/client_memory.h - the memory that clients hold, and which of them to disconnect.
+ *
+ * Y1  A client's input, its output and its queued transaction each count from CLIENT_COUNTED_MIN
+ *     bytes on. Replicas, migrations and clients with CLIENT NO-EVICT do not count.
+ * Y2  While the sum over all members exceeds maxmemory-clients, the largest clients are evicted,
+ *     and no key is until their memory has been freed. Sizes are compared by their powers of two.
+ * Y3  While the node is short of pages and clients hold more than 1/16 of its capacity, those that
+ *     have neither sent nor read for 0.5 to 1 s are evicted too, the largest first.
+ */
+#pragma once
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/queue.h>
+
+#define CLIENT_COUNTED_MIN  16384u
+#define CLIENT_SIZE_CLASSES 64u
+
+struct server;
+struct session;
+
+struct client_memory { /* of one member; the others read the atomic fields */
+	_Atomic uint64_t bytes;
+	_Atomic uint64_t buffers; /* at most so many of them are not references to values */
+	_Atomic uint64_t classes; /* a bit for each list that is not empty */
+	_Atomic bool frees;       /* the node's account still includes a client that was evicted */
+	TAILQ_HEAD(, session) by_size[CLIENT_SIZE_CLASSES]; /* the longest unchanged first */
+};
+
+/* Counts a session again. Call it when a part that is or was large enough has changed. */
+void client_memory_count(struct server *server, struct session *session);
+void client_memory_forget(struct server *server, struct session *session);
+/* Returns whether the memory of clients is about to be freed (Y2). */
+bool client_memory_will_shrink(const struct server *server);
+/* Call it in the turn after client_memory_evict(), once this member has settled its account. */
+void client_memory_settled(struct server *server);
+/* Returns the bytes of all members' client buffers, which no eviction of keys can free. */
+uint64_t client_memory_buffers(const struct server *server);
+/* Returns one of our sessions that the caller has to disconnect, or NULL. Call it each turn. */
+struct session *client_memory_evict(struct server *server);
+/* Returns when that may find one although none of ours changes, or UINT64_MAX. */
+uint64_t client_memory_next_at(const struct server *server);

@@ -1,0 +1,576 @@
+/* app/db/exec/memory.c - counts memory, and evicts until it is below the limit. */
+#include "app/db/exec/memory.h"
+
+#include "app/db/exec/import_mode.h"
+#include "app/db/exec/room.h"
+#include "app/db/exec/server_internal.h"
+#include "proto/base/compiler.h"
+#include "proto/base/elapsed.h"
+
+#define EXCESS_SHARE       16u   /* V2 */
+#define SHORT_EXCESS_SHARE 256u  /* the same while memory is short (V7) */
+#define URGENT_SHARE       256u  /* an excess above this share is worth a long search for a key */
+#define SMALL_WRITE        4096u /* V3: bytes of arguments */
+#define SMALL_DEBT         (INT64_C(256) << 10) /* no write waits for less */
+#define VICTIMS_MIN        2u /* a call or a tick may evict so many although the share is spent */
+#define VICTIMS_PER_CLOCK  8u
+#define TURN_MOVES         128u /* steps of defrag_step() */
+#define CALL_MOVES_MAX     16384u
+#define MOVES_OWED_MAX     (UINT64_C(1) << 18) /* beyond it small writes wait too */
+#define PASS_SHARE         128u /* a pass ends before writes have brought 1/128 of the memory */
+
+#define RELEASED_PER_VICTIM 16u /* nodes of deleted data that are freed in place of one key */
+
+/* V8 */
+#define LARGE_CALL      (UINT64_C(1) << 20) /* the size of smaller ones is not checked */
+#define EVICTED_SHARE   4u                  /* of the capacity: no more is evicted for one call */
+#define OVERDRAFT_SHARE 4u /* of the overdraft: with less left, a full node admits nothing */
+#define DEEP_SHARE      8u /* of the overdraft */
+/* V9: the time between two passes doubles while the overdrawn bytes hardly change. Some values
+ * cannot move (defrag.h). */
+#define REPAY_CHANGE      ((size_t)1 << 20)
+#define REPAY_REST_US     UINT64_C(100000)
+#define REPAY_REST_MAX_US UINT64_C(3600000000)
+/* V11 */
+#define WASTE_LASTS_US UINT64_C(3000000)
+#define LEISURE_SHARE  20u
+
+uint64_t
+memory_used(const struct server *server)
+{
+	const struct allocator *data = server->data, *watches = server->watch_allocator;
+	return data->used + (server->allocator != data ? server->allocator->used : 0) +
+	       (watches != data ? watches->used : 0);
+}
+
+/* Snapshots and Lua may be what has overdrawn, so only the greater figure is left out. */
+uint64_t
+memory_not_counted(const struct server *server)
+{
+	uint64_t kept = server->memory.snapshot_bytes + server->commands.scripts.memory(server);
+	uint64_t overdrawn = allocator_overdrawn(server->allocator);
+	return (kept > overdrawn ? kept : overdrawn) + keyspace_flushed_bytes_guarded(server->keys);
+}
+
+static enum evict_policy
+policy_of(const struct server *server)
+{
+	return server_imports(server) ? EVICT_NOTHING : server->config.maxmemory_policy;
+}
+
+static int64_t
+used_and_counted(const struct server *server)
+{
+	return (int64_t)(memory_used(server) - memory_not_counted(server));
+}
+
+/* Estimates the node's memory from the budget. With one member the figure is exact. */
+static uint64_t
+used_by_all_about(struct server *server)
+{
+	int64_t used = used_and_counted(server);
+	uint64_t taken = budget_settle(&server->group->budget, &server->memory.credit, used);
+	return server->group->count == 1 && used > 0 ? (uint64_t)used : taken;
+}
+
+void
+memory_settle(struct server *server)
+{
+	if (server->config.maxmemory > 0 || server->memory.was_short)
+		used_by_all_about(server);
+}
+
+static size_t
+mapped_by_keys(const struct server *server)
+{
+	return server->data->mapped != NULL ? allocator_mapped(server->data)
+					    : keyspace_used(server->keys);
+}
+
+/* V7. Evicted keys leave holes, not free pages, so the limit cannot be "until nothing is lacking".
+ * It is what was used when memory became short, less what is lacking now. */
+static uint64_t
+limit_of_pages(struct server *server)
+{
+	_Atomic uint64_t *full_at = &server->group->budget.full_at;
+	uint64_t lack = allocator_lack(server->data);
+	uint64_t at = atomic_load_explicit(full_at, memory_order_relaxed);
+	server->memory.was_short |= lack > 0;
+	if (lack > 0) { /* V6 */
+		uint64_t lent = atomic_load(&server->group->budget.snapshots);
+		lack -= lent < lack ? lent : lack;
+	}
+	if ((lack > 0) != (at > 0)) {
+		at = lack > 0 ? used_by_all_about(server) : 0;
+		atomic_store_explicit(full_at, at, memory_order_relaxed);
+	}
+	return lack == 0 ? UINT64_MAX : at - (lack < at ? lack : at);
+}
+
+static ALWAYS_INLINE bool
+is_overdrawn(const struct server *server)
+{
+	const struct overdraft *o = server->data->overdraft;
+	return o != NULL && atomic_load_explicit(&o->used, memory_order_relaxed) > 0;
+}
+
+/* V9: returns whether writes fill the overdraft faster than the steps between them empty it. */
+static bool
+is_deeply_overdrawn(const struct server *server)
+{
+	const struct overdraft *o = server->data->overdraft;
+	return o != NULL && allocator_overdrawn(server->data) > o->size / DEEP_SHARE;
+}
+
+static uint64_t
+lower_limit(uint64_t limit, uint64_t other) /* other may be 0, for none */
+{
+	return other > 0 && other < limit ? other : limit;
+}
+
+uint64_t
+memory_limit(struct server *server)
+{
+	uint64_t limit = lower_limit(limit_of_pages(server), server->config.maxmemory);
+	if (!is_overdrawn(server))
+		return limit;
+	server->memory.was_short = true;
+	return lower_limit(limit, atomic_load(&server->data->overdraft->capacity)); /* V9 */
+}
+
+static bool
+is_over(struct server *server)
+{
+	uint64_t limit = memory_limit(server);
+	return limit != UINT64_MAX && used_by_all_about(server) > limit;
+}
+
+static bool
+is_exempt(const struct server *server) /* V4 */
+{
+	return server->config.replica_ignore_maxmemory && server_is_replica(server);
+}
+
+/* Returns whether to spare live keys, because another lcore is freeing deleted ones (V2). */
+static bool
+waits_for_others(struct server *server)
+{
+	if (!keyspace_others_release(server->keys))
+		return false;
+	uint64_t limit = memory_limit(server), used = used_by_all_about(server);
+	uint64_t excess =
+		limit / (allocator_lack(server->data) > 0 ? SHORT_EXCESS_SHARE : EXCESS_SHARE);
+	return used > limit && used - limit < excess;
+}
+
+static bool
+may_evict(const struct server *server)
+{
+	return policy_of(server) != EVICT_NOTHING && !is_exempt(server) && !server->writes_paused;
+}
+
+static void
+evict(struct server *server, const struct entry *e)
+{
+	struct key key;
+	pubsub_catch_up(server);
+	feed_unlink(server, entry_key(e), server->config.lazy_eviction);
+	notify_key(server, NOTIFY_EVICTED, "evicted", entry_key(e));
+	keyspace_key(server->keys, entry_key(e), &key);
+	keyspace_delete(server->keys, &key, 0);   /* at time 0 it cannot count as expired */
+	keyspace_count_changes(server->keys, -1); /* as in Redis, it is no reason to save */
+	server->counters.evicted_keys++;
+	server->memory.has_unused_database |=
+		keyspace_database_is_unused(server->keys, keyspace_selected(server->keys));
+}
+
+/* V10 */
+static bool
+has_better_remedy(const struct server *server)
+{
+	return server->memory.has_unused_database || client_memory_will_shrink(server);
+}
+
+static void
+look_for_unused_database(struct server *server)
+{
+	DATABASE_FOREACH (db, server->keys)
+		server->memory.has_unused_database |= keyspace_database_is_unused(server->keys, db);
+}
+
+static bool
+evict_one(struct server *server, bool urgent)
+{
+	turn_spend(server, EVICT_UNITS);
+	/* Free the memory of deleted keys before evicting live ones. */
+	if (!keyspace_release_some(server->keys, RELEASED_PER_VICTIM))
+		return true;
+	const struct config *config = &server->config;
+	struct evict_rule rule = {policy_of(server), config->maxmemory_samples, &server->access,
+				  urgent};
+	uint32_t held = keyspace_locks_held(server->keys);
+	uint64_t effects = server_effects(server);
+	const struct entry *e = waits_for_others(server) || has_better_remedy(server)
+					? NULL
+					: evict_choose(&server->victims, server->keys, &rule);
+	if (e == NULL)
+		return false;
+	evict(server, e);
+	if (server_effects(server) == effects && TAILQ_EMPTY(&server->blocked_clients.ready))
+		keyspace_unlock(server->keys, held); /* locks.h L6 does not apply */
+	return true;
+}
+
+/* Returns whether memory can still be freed, although evict_one() has just failed (V2). */
+static bool
+can_evict_later(struct server *server)
+{
+	bool can = evict_is_possible(server->keys, policy_of(server)) ||
+		   keyspace_others_release(server->keys) || has_better_remedy(server);
+	if (can)
+		server_retry_soon(server);
+	return can;
+}
+
+/* Tracks the time spent above maxmemory, as far as writes and ticks observe it. */
+static void
+note_excess(struct server *server, bool over)
+{
+	if (over && server->stats.over_since_us == 0) {
+		server->stats.over_since_us = server->now_us;
+	} else if (!over && server->stats.over_since_us != 0) {
+		server->counters.over_us += elapsed(server->stats.over_since_us, server->now_us);
+		server->stats.over_since_us = 0;
+	}
+}
+
+static uint64_t
+argument_bytes(const struct call *call)
+{
+	uint64_t bytes = 0;
+	for (uint32_t i = 1; i < call->argc; i++)
+		bytes += call->argv[i].len;
+	return bytes;
+}
+
+/* V3 */
+static int64_t
+debt_of(const struct server *server)
+{
+	return server->memory.over ? used_and_counted(server) - server->memory.used_when_even : 0;
+}
+
+static bool
+is_deep_in_debt(struct server *server)
+{
+	int64_t debt = debt_of(server);
+	return debt > SMALL_DEBT && (uint64_t)debt > memory_limit(server) / EXCESS_SHARE;
+}
+
+static void
+set_over(struct server *server, bool over)
+{
+	int64_t used = used_and_counted(server);
+	server->memory.over = over;
+	if (!over || used < server->memory.used_when_even)
+		server->memory.used_when_even = used;
+}
+
+/* V10 */
+static bool
+eviction_helps(struct server *server)
+{
+	return may_evict(server) && client_memory_buffers(server) <= memory_limit(server);
+}
+
+static bool
+is_urgent(struct server *server)
+{
+	uint64_t limit = memory_limit(server);
+	return limit != UINT64_MAX && used_by_all_about(server) > limit + limit / URGENT_SHARE;
+}
+
+/* Evicts within the bounds of V3, while the node is over its limit. Returns false if it stays there
+ * and nothing more can be freed. */
+static bool
+evict_some(struct server *server, bool for_call)
+{
+	uint64_t started = server_ticks(server);
+	bool evicted = true, over = true;
+	bool has_not_waited = for_call && is_deep_in_debt(server);
+	turn_mark_at(server, for_call ? PHASE_COMMAND : PHASE_OTHER, started);
+	for (unsigned n = 1; evicted && over; n++) {
+		if (n % VICTIMS_PER_CLOCK == 0)
+			turn_mark(server, PHASE_EVICTION);
+		if (n > VICTIMS_MIN && turn_is_spent(server) &&
+		    !(has_not_waited && is_deep_in_debt(server)))
+			break;
+		evicted = evict_one(server, for_call && is_urgent(server));
+		if (!for_call)
+			server_unlock(server);
+		over = is_over(server);
+	}
+	uint64_t ended = server_ticks(server);
+	turn_mark_at(server, PHASE_EVICTION, ended);
+	latency_note_ticks(server, LATENCY_EVICTION, ended - started);
+	set_over(server, evicted && over);
+	return evicted || !over || can_evict_later(server);
+}
+
+/*
+ * Deleted data counts as free, whichever member still holds it: this releases more of it than most
+ * calls allocate.
+ */
+static bool
+release_for_call(struct server *server)
+{
+	return !keyspace_release_some(server->keys, RELEASED_PER_VICTIM) ||
+	       keyspace_others_release(server->keys) || has_better_remedy(server) ||
+	       !is_over(server);
+}
+
+static void
+move_some(struct server *server, bool memory_is_short, unsigned steps)
+{
+	if (server->in_script)
+		return;
+	struct defrag_counters keys = defrag_step(server->keys, memory_is_short, steps);
+	server->counters.moved_keys += keys.moved;
+	server->counters.kept_keys += keys.kept;
+	bool owes = server->memory.moves_owed > steps && defrag_is_running(server->keys);
+	server->memory.moves_owed = owes ? server->memory.moves_owed - steps : 0;
+	turn_mark(server, PHASE_DEFRAG);
+}
+
+/* While memory is short, writes do a part of the moving, so that a pass ends before they have used
+ * up what is left. */
+static void
+move_for_call(struct server *server, const struct call *call)
+{
+	uint64_t pass_bytes = mapped_by_keys(server) / PASS_SHARE + 1;
+	uint64_t steps =
+		argument_bytes(call) * (keyspace_count(server->keys) + SLOT_COUNT) / pass_bytes;
+	server->memory.moves_owed += steps < CALL_MOVES_MAX ? steps : CALL_MOVES_MAX;
+	for (unsigned i = 0; i < CALL_MOVES_MAX / TURN_MOVES &&
+			     server->memory.moves_owed >= TURN_MOVES && !turn_is_spent(server);
+	     i++)
+		move_some(server, true, TURN_MOVES);
+}
+
+/* Returns false for most small calls, and costs less than room_needed(). */
+static ALWAYS_INLINE bool
+may_be_large(const struct call *call)
+{
+	const struct command *c = call->command;
+	if (c->string_end != NULL && !call->queues)
+		return c->string_end(call, 0) >= LARGE_CALL;
+	return (c->traits & TRAIT_RUNS_QUEUE) || argument_bytes(call) >= LARGE_CALL;
+}
+
+static bool
+has_range(struct allocator *a, size_t size)
+{
+	enum overdraw before = allocator_allow(a, OVERDRAW_NONE);
+	void *at = a->alloc(a, size);
+	allocator_allow(a, before);
+	a->release(a, at, size);
+	return at != NULL;
+}
+
+/* V8 */
+static bool
+fits(struct server *server, const struct call *call)
+{
+	const struct overdraft *o = server->data->overdraft;
+	uint64_t bytes = may_be_large(call) ? room_needed(server, call) : 0;
+	if (bytes < LARGE_CALL)
+		return o == NULL || !allocator_is_exhausted(server->data) ||
+		       atomic_load(&o->used) <= o->size - o->size / OVERDRAFT_SHARE;
+	bytes = server->data->usable(server->data, bytes);
+	uint64_t with_feed = server->feed.on ? 2 * bytes : bytes;
+	if (has_range(server->data, with_feed))
+		return true;
+	if (o == NULL || atomic_load(&o->used) + with_feed > o->size)
+		return false;
+	uint64_t capacity = atomic_load(&o->capacity);
+	return used_by_all_about(server) + bytes <= capacity ||
+	       (may_evict(server) && bytes <= capacity / EVICTED_SHARE);
+}
+
+static NOINLINE bool
+make_room(struct server *server, const struct call *call)
+{
+	bool repays = is_deeply_overdrawn(server) && argument_bytes(call) >= LARGE_CALL;
+	if (repays)
+		defrag_begin(server->keys);
+	if (repays || allocator_lack(server->data) > 0) {
+		timing_begin_early(server, call);
+		memory_trim(server);
+		move_for_call(server, call);
+	}
+	bool made = !is_over(server);
+	if (made && fits(server, call))
+		return true;
+	if (is_exempt(server) || server->writes_paused) /* V4, V5 */
+		return true;
+	if (!made) {
+		timing_begin_early(server, call);
+		made = eviction_helps(server) ? evict_some(server, true) : release_for_call(server);
+	}
+	return (made && fits(server, call)) || (call->session->flags & SESSION_PRIMARY) != 0;
+}
+
+/* Every write calls this. Usually there is no limit and memory has not run out, so that case is
+ * tested first and costs no further call. */
+ALWAYS_INLINE bool
+memory_make_room(struct server *server, const struct call *call)
+{
+	bool limited = server->config.maxmemory > 0 || allocator_lack(server->data) > 0 ||
+		       is_overdrawn(server) || server->memory.was_short;
+	return (!limited && !may_be_large(call)) || make_room(server, call);
+}
+
+ALWAYS_INLINE bool
+memory_is_behind(const struct server *server)
+{
+	return server->memory.over || server->memory.moves_owed >= SHARE_UNITS;
+}
+
+bool
+memory_delays(struct server *server, const struct call *call)
+{
+	if (is_deep_in_debt(server) || server->memory.moves_owed > MOVES_OWED_MAX)
+		return true;
+	bool owes = debt_of(server) > SMALL_DEBT || server->memory.moves_owed >= SHARE_UNITS;
+	return owes && argument_bytes(call) >= SMALL_WRITE;
+}
+
+/* Nothing is copied for a call that only reads, or is about to be refused. */
+bool
+memory_awaits_copy(struct server *server, const struct call *call)
+{
+	keyspace_select(server->keys, call->session->db);
+	if (call->queues || !keyspace_has_long_string(server->keys, &call->key) ||
+	    call->command->string_end(call, 0) == 0 || server_is_replica(server))
+		return false;
+	if (is_over(server) &&
+	    !(may_evict(server) && evict_is_possible(server->keys, policy_of(server))))
+		return false;
+	return !keyspace_unshare(server->keys, &call->key);
+}
+
+static void
+flush(struct server *server, void (*flush_keys)(struct keyspace *ks, size_t other_bytes))
+{
+	uint64_t snapshot_bytes = 0;
+	for (unsigned i = 0; i < server->group->count; i++)
+		snapshot_bytes += server->group->members[i]->memory.snapshot_bytes;
+	tracking_note_flush(server);
+	flush_keys(server->keys, snapshot_bytes);
+	server->memory.lazyfree_pending = true;
+}
+
+void
+memory_flush(struct server *server)
+{
+	flush(server, keyspace_flush);
+}
+
+void
+memory_flush_selected(struct server *server)
+{
+	flush(server, keyspace_flush_selected);
+}
+
+void
+memory_trim(struct server *server)
+{
+	if (server->data->trim != NULL)
+		server->data->trim(server->data);
+	if (server->allocator->trim != NULL)
+		server->allocator->trim(server->allocator);
+}
+
+void
+memory_config_changed(struct server *server)
+{
+	const struct config *config = &server->config;
+	server->access.frequency = evict_by_frequency(config->maxmemory_policy);
+	server->access.log_factor = config->lfu_log_factor;
+	server->access.decay_min = config->lfu_decay_time;
+	server->memory.over = true; /* looked at in the next turn */
+	server->memory.used_when_even = used_and_counted(server);
+	used_by_all_about(server); /* publishes our use in the budget */
+}
+
+/* V9. The other lcores are woken, since their caches have to let go of a closed area. */
+static void
+repay_overdraft(struct server *server)
+{
+	struct repayment *r = &server->memory.repayment;
+	size_t bytes = allocator_overdrawn(server->data);
+	if (bytes == 0) {
+		*r = (struct repayment){0};
+		return;
+	}
+	if (defrag_is_running(server->keys) || allocator_lack(server->data) > 0)
+		r->rests_since_us = server->now_us;
+	bool is_stuck = (bytes > r->bytes ? bytes - r->bytes : r->bytes - bytes) < REPAY_CHANGE;
+	uint64_t rest_us = is_stuck && r->bytes > 0 ? r->rest_us : REPAY_REST_US;
+	if (elapsed(r->rests_since_us, server->now_us) < rest_us || !defrag_begin(server->keys))
+		return;
+	r->bytes = bytes;
+	r->rest_us = lower_limit(2 * rest_us, REPAY_REST_MAX_US);
+	r->rests_since_us = server->now_us;
+	server->hooks.lcore.wake_others(server->hooks.lcore.owner);
+}
+
+static bool
+is_plentiful(const struct server *server)
+{
+	const struct overdraft *o = server->data->overdraft;
+	return o != NULL && !is_overdrawn(server) && allocator_lack(server->data) == 0 &&
+	       mapped_by_keys(server) < atomic_load(&o->capacity) / 2;
+}
+
+static bool
+waste_has_lasted(struct server *server)
+{
+	if (!defrag_is_due(server->keys))
+		server->memory.waste_since_us = server->now_us;
+	return elapsed(server->memory.waste_since_us, server->now_us) >= WASTE_LASTS_US;
+}
+
+/* V11 */
+static void
+move_at_leisure(struct server *server)
+{
+	uint64_t started = server->turn.ticks;
+	if (!defrag_is_running(server->keys) && (server->member != 0 || !waste_has_lasted(server)))
+		return;
+	server->memory.waste_since_us = server->now_us;
+	if (started < server->memory.defrag_at_ticks && turn_has_worked(server))
+		return;
+	move_some(server, false, TURN_MOVES);
+	server->memory.defrag_at_ticks = started + (server->turn.ticks - started) * LEISURE_SHARE;
+}
+
+void
+memory_tick(struct server *server)
+{
+	if (server->member == 0)
+		repay_overdraft(server);
+	if (is_plentiful(server) && !defrag_is_copying(server->keys))
+		move_at_leisure(server);
+	else
+		move_some(server, allocator_lack(server->data) > 0, TURN_MOVES);
+	used_by_all_about(server); /* for the peak, and for the lcore that finds memory short */
+	client_memory_settled(server);
+	bool over = is_over(server);
+	note_excess(server, over && !is_exempt(server) && !server->writes_paused);
+	if (over)
+		look_for_unused_database(server);
+	set_over(server, over && eviction_helps(server));
+	if (server->memory.over)
+		evict_some(server, false);
+}

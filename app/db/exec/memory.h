@@ -1,0 +1,94 @@
+/* app/db/exec/memory.h - memory accounting and eviction: maxmemory and its policies.
+ *
+ *     call_execute(DENYOOM) --> memory_make_room()  evicts keys, and feeds a DEL for each
+ *     once per turn         --> memory_tick()       evicts what is still too much, as after
+ *                                                   CONFIG SET
+ *
+ * V1  Keys are evicted before the command that needs the room runs, and replicas get both in that
+ *     order.
+ * V2  An lcore evicts from any slot that it can lock at once. If all are busy, it accepts the write
+ *     and evicts later. Deleted data that another lcore has yet to free counts as free: with
+ *     noeviction always, otherwise while maxmemory is exceeded by less than 1/16.
+ * V3  Eviction stops when the turn's share is spent (turn.h), but each write first pays for a small
+ *     key. What an lcore has added beyond the limit and not evicted is its *debt*. While there is
+ *     one, large writes wait between turns, without locks. While it is above 1/16 of the limit, all
+ *     writes do, and one that cannot wait evicts it at once.
+ * V4  A replica does not evict, unless replica-ignore-maxmemory is no. Its primary's commands are
+ *     never refused.
+ * V5  While writes are paused, nothing is evicted and nothing is refused for lack of memory: a
+ *     manual failover needs our offset to stand still.
+ * V6  Memory kept for a snapshot is not counted, as Redis does not count its child process.
+ *     Evicting to make room for it would only keep more. Nor do its pages count as lacking (V7):
+ *     keys use the overdraft in their place. Lua's heap and overdrawn buffers are not counted
+ *     either.
+ * V7  While the node is short of free pages (allocator.lack), a lower limit takes the place of
+ *     maxmemory, with the same policy. It ends when pages are free again.
+ * V8  A write, an EXEC or a script is refused whole if its arguments show that it is too large
+ *     (room.h), or if the overdraft is nearly used up. Once admitted, it takes from the overdraft
+ *     what the free pages cannot give, and waits for nothing. If even that fails after a change,
+ *     replicas get a full sync, unless the handler feeds its outcome itself (feed.h).
+ * V9  While the overdraft is in use, the node's capacity is a further limit, so the data always has
+ *     room to return. Passes of defrag.h move it back between commands. With more than 1/8 of it
+ *     in use, large writes wait for a part of that work.
+ * V10 Before keys are evicted, empty databases lose their tables, and clients are evicted
+ *     (client_memory.h). No key is evicted while client buffers alone exceed the limit.
+ * V11 While more than half of the capacity is free, a pass of defrag.h begins only when it has been
+ *     due for 3 s, since new keys may fill the holes. It then takes 5 % of a busy lcore's time.
+ */
+#pragma once
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+struct server;
+struct call;
+
+#define EVICT_UNITS 8u /* of work for one key (turn.h) */
+
+/* When the next pass moves data back from the overdraft (V9). */
+struct repayment {
+	size_t bytes; /* overdrawn when the last one began */
+	uint64_t rests_since_us, rest_us;
+};
+
+/* This is one server's part of the accounting. */
+struct memory_member {
+	int64_t credit;          /* the bytes taken from the group's budget */
+	uint64_t snapshot_bytes; /* bytes kept for a snapshot (V6) */
+	uint64_t moves_owed;     /* steps of defragmentation that writes have made necessary */
+	int64_t used_when_even;  /* bytes; what was added since is the debt of V3 */
+	uint64_t waste_since_us, defrag_at_ticks; /* V11 */
+	struct repayment repayment;               /* only member 0 uses it */
+	bool has_unused_database;                 /* the next barrier frees its tables (V10) */
+	bool was_short;                           /* memory has run out at some time */
+	bool over;             /* memory is above maxmemory, and memory_tick() has to evict */
+	bool lazyfree_pending; /* deleted data is still being freed in steps */
+};
+
+/* Returns the bytes of keys, values and buffers that this lcore has allocated, less those that it
+ * has freed. Only the sum over all lcores has a meaning, and the figure may wrap. */
+uint64_t memory_used(const struct server *server);
+/* Tells the other lcores of that figure, if there is a limit. */
+void memory_settle(struct server *server);
+/* Returns how many of this lcore's bytes maxmemory does not count (V6). */
+uint64_t memory_not_counted(const struct server *server);
+/* Returns the node's present limit (V7), or UINT64_MAX if there is none. */
+uint64_t memory_limit(struct server *server);
+/* Evicts keys for a call that needs memory. Returns false if the call must be refused. */
+bool memory_make_room(struct server *server, const struct call *call);
+/* The first returns whether any write may have to wait (V3), and the second whether this one
+ * has. */
+bool memory_is_behind(const struct server *server);
+bool memory_delays(struct server *server, const struct call *call);
+/* Returns whether a write into a string has to wait for a copy of it (keyspace_unshare()). */
+bool memory_awaits_copy(struct server *server, const struct call *call);
+/* These delete the keys of all databases, or of the selected one, at once; their memory is freed in
+ * steps. Call them inside a barrier. */
+void memory_flush(struct server *server);
+void memory_flush_selected(struct server *server);
+/* Lets the allocators give back what they cache. Call it when deleted data has been freed. */
+void memory_trim(struct server *server);
+/* Call this when maxmemory, its policy or the policy's settings may have changed. */
+void memory_config_changed(struct server *server);
+/* Continues the eviction that calls have left over, and moves values. Call it once per turn. */
+void memory_tick(struct server *server);

@@ -1,0 +1,318 @@
+/* app/db/exec/replay/applier.c - parses a burst of commands ahead, and runs it in groups whose keys
+ * are prefetched together. */
+#include "app/db/exec/replay/applier.h"
+
+#include <string.h>
+
+#include "app/db/exec/blocked_client.h"
+#include "app/db/exec/handler.h"
+#include "app/db/exec/locks.h"
+#include "app/db/exec/memory.h"
+#include "app/db/exec/transaction.h"
+#include "proto/base/elapsed.h"
+#include "proto/base/number.h"
+
+#define BUSY_US 100000u /* a command that has not got its slots by then runs inside a barrier */
+
+void
+applier_begin(struct applier *a, const struct applier_rules *rules, void *owner, int64_t *db)
+{
+	memset(a, 0, offsetof(struct applier, calls));
+	a->rules = rules;
+	a->owner = owner;
+	a->db = db;
+	a->session.flags = SESSION_PRIMARY | SESSION_AUTHENTICATED;
+	a->session.protocol = 2;
+}
+
+/* ---- parsing ---- */
+
+static enum verdict
+identify(struct applier *a, const struct reader *r, const struct reader_command *command,
+	 struct call *call)
+{
+	/* A file's blocked clients are served only when all files have been loaded. */
+	*call = (struct call){.session = &a->session,
+			      .argv = command->argv,
+			      .argc = command->argc,
+			      .grouped = true,
+			      .mid_transaction = r->whole > 0 || r->source == REPLAY_FILE};
+	if (call->argc == 0)
+		return VERDICT_SKIP;
+	call_identify(r->server, call);
+	bool selects = call->key.at == NULL && call->argc == 2 && call_is(call, "select");
+	return selects ? VERDICT_SELECT : a->rules->judge(a->owner, call);
+}
+
+/* Returns false if the next command must not be parsed before this one has run. */
+static bool
+add(struct applier *a, const struct reader *r, const struct reader_command *command)
+{
+	struct call *call = &a->calls[a->count];
+	enum verdict verdict = identify(a, r, command, call);
+	a->places[a->count++] = (struct burst_place){command->size, (uint8_t)verdict, r->whole > 0};
+	a->args_used += call->argv == a->args + a->args_used ? call->argc : 0;
+	return verdict == VERDICT_RUN ? !call_stands_alone(call) : verdict != VERDICT_STOP;
+}
+
+void
+applier_parse(struct applier *a, struct reader *r)
+{
+	struct reader_command command;
+	if (a->end >= REPLAY_FAILED || (a->end == REPLAY_FULL && applier_waits(a)))
+		return;
+	if (!applier_waits(a))
+		a->next = a->count = a->args_used = 0;
+	do {
+		a->end = reader_next(r, a->args + a->args_used, BURST_ARGS_MAX - a->args_used,
+				     &command);
+		if (a->end == REPLAY_MORE && (!add(a, r, &command) || a->count == BURST_CALLS_MAX))
+			a->end = REPLAY_FULL;
+	} while (a->end == REPLAY_MORE);
+}
+
+/* ---- one call ---- */
+
+static bool
+lacks_database(const struct applier *a, struct server *server)
+{
+	return (uint64_t)*a->db >= keyspace_databases(server_keys(server));
+}
+
+/* The session of a primary is never refused for lack of memory, so another one asks. */
+static bool
+has_room(struct server *server, const struct call *call)
+{
+	static const struct session ordinary;
+	struct call probe = *call;
+	probe.session = (struct session *)(uintptr_t)&ordinary;
+	keyspace_select(server_keys(server), call->session->db);
+	return !(call_flags(call) & COMMAND_DENYOOM) || memory_make_room(server, &probe);
+}
+
+static void
+execute(struct applier *a, const struct reader *r, struct call *call, struct resp_writer *w)
+{
+	const struct command *c = call->command;
+	bool is_script = c != NULL && (c->traits & TRAIT_RUNS_SCRIPT);
+	if (!lacks_database(a, r->server)) {
+		a->session.db = (uint16_t)*a->db;
+	} else if (call_is(call, "flushdb")) {
+		return;
+	} else if (is_script ||
+		   (c != NULL && call->key.at != NULL && !(c->flags & COMMAND_PUBSUB))) {
+		resp_errorf(w, APPLIER_ERROR_DATABASE, (long long)*a->db);
+		return;
+	}
+	if (r->source == REPLAY_MIGRATION && !has_room(r->server, call))
+		resp_error(w, ERROR_OOM);
+	else
+		call_execute(r->server, call, w);
+	if (is_script) /* it has set the clock */
+		server_set_expiry_clock(r->server, 0);
+}
+
+static void
+select_database(struct applier *a, const struct reader *r, struct span number,
+		struct resp_writer *w)
+{
+	if (!number_parse(number.at, number.len, a->db))
+		resp_error(w, ERROR_NOT_INTEGER);
+	else if (r->source == REPLAY_MIGRATION && lacks_database(a, r->server))
+		resp_errorf(w, APPLIER_ERROR_DATABASE, (long long)*a->db);
+}
+
+/* Copies the first line of a text for the log, cut to fit. */
+static void
+keep_line(char to[APPLIER_TEXT_MAX], struct span text)
+{
+	size_t len = 0;
+	for (; len < text.len && len + 1 < APPLIER_TEXT_MAX && text.at[len] != '\r'; len++)
+		to[len] = (char)(text.at[len] >= ' ' && text.at[len] <= '~' ? text.at[len] : '?');
+	to[len] = '\0';
+}
+
+/* If a part of the reply came before the error, only the error's format is known. */
+bool
+applier_forgives(struct applier *a, const struct call *call, const uint8_t *reply,
+		 const char *error)
+{
+	keep_line(a->error, reply[0] == '-' ? (struct span){reply + 1, APPLIER_TEXT_MAX - 1}
+					    : span_of(error));
+	keep_line(a->name, call->argv[0]);
+	a->last = call;
+	return a->rules->forgive != NULL && a->rules->forgive(a->owner, call, error);
+}
+
+static enum replay_status
+run_next(struct applier *a, const struct reader *r)
+{
+	struct call *call = &a->calls[a->next];
+	uint8_t reply[RESP_ROOM_MAX];
+	struct resp_writer w = {
+		.at = reply, .end = reply + sizeof(reply), .sink = &call_nowhere, .protocol = 2};
+	reply[0] = '\0';
+	switch ((enum verdict)a->places[a->next].verdict) {
+	case VERDICT_RUN:
+		if (call->mid_transaction && a->rules->note_part != NULL)
+			a->rules->note_part(a->owner, call);
+		execute(a, r, call, &w);
+		break;
+	case VERDICT_SKIP:
+		break;
+	case VERDICT_REFUSE:
+		resp_error(&w, "ERR the command or its keys are not allowed here");
+		break;
+	case VERDICT_TAKE:
+	case VERDICT_TAKE_ALONE:
+		a->rules->take(a->owner, call, &w);
+		break;
+	case VERDICT_STOP:
+		a->last = call;
+		return REPLAY_STOPPED;
+	case VERDICT_SELECT:
+		select_database(a, r, call->argv[1], &w);
+		break;
+	}
+	return w.errors == 0 || applier_forgives(a, call, reply, w.error) ? REPLAY_MORE
+									  : REPLAY_FAILED;
+}
+
+/* ---- locks ---- */
+
+static bool
+needs_barrier(const struct call *call, enum verdict verdict)
+{
+	if (verdict != VERDICT_RUN)
+		return verdict == VERDICT_TAKE_ALONE;
+	return (call->route != ROUTE_HERE && call->route != ROUTE_BLOCKING) ||
+	       call_stands_alone(call);
+}
+
+static bool
+lock_part(struct applier *a, struct server *server, const struct call *call, enum verdict verdict)
+{
+	a->needs_barrier = needs_barrier(call, verdict);
+	return !a->needs_barrier && (verdict != VERDICT_RUN || call_lock_also(server, call));
+}
+
+/* Locks the part of a transaction that lies behind the burst. */
+static bool
+lock_unparsed(struct applier *a, const struct reader *r)
+{
+	struct buffer args = {0};
+	struct reader_command command;
+	struct call call;
+	bool locked = true;
+	for (size_t at = 0; locked && at < r->whole; at += command.size) {
+		a->needs_barrier = !reader_peek(r, at, &args, &command);
+		locked = !a->needs_barrier &&
+			 lock_part(a, r->server, &call, identify(a, r, &command, &call));
+	}
+	buffer_free(&args, server_buffer_allocator(r->server));
+	return locked;
+}
+
+/* Locks the slots of the transaction that begins with the next call. */
+static bool
+lock_transaction(struct applier *a, const struct reader *r)
+{
+	server_unlock(r->server);
+	for (uint32_t i = a->next; i < a->count; i++) {
+		if (!lock_part(a, r->server, &a->calls[i], a->places[i].verdict))
+			return false;
+		if (!a->places[i].open)
+			return true;
+	}
+	return lock_unparsed(a, r);
+}
+
+/* Marks the busy slot as wanted, so that readers leave it to us. */
+static void
+await_slot(struct applier *a, struct server *server)
+{
+	if (a->busy_since_us == 0)
+		a->busy_since_us = server_now_us(server);
+	a->needs_barrier = elapsed(a->busy_since_us, server_now_us(server)) >= BUSY_US;
+	if (a->needs_barrier)
+		keyspace_unwant(server_keys(server), server_busy_slot(server));
+	else
+		keyspace_may_lock(server_keys(server), server_busy_slot(server), true);
+}
+
+/* Locks the slots of the next call or transaction. Returns false if it has to wait. */
+static bool
+lock_next(struct applier *a, const struct reader *r)
+{
+	const struct call *call = &a->calls[a->next];
+	enum verdict verdict = a->places[a->next].verdict;
+	bool locked;
+	if (a->places[a->next].open) {
+		locked = lock_transaction(a, r);
+	} else {
+		a->needs_barrier = needs_barrier(call, verdict);
+		locked = !a->needs_barrier &&
+			 (verdict != VERDICT_RUN || !keyspace_needs_locks(server_keys(r->server)) ||
+			  call_lock(r->server, call, true));
+	}
+	if (!locked && !a->needs_barrier)
+		await_slot(a, r->server);
+	return locked;
+}
+
+/* ---- a turn ---- */
+
+static enum replay_status
+run_group(struct applier *a, struct reader *r)
+{
+	uint32_t left = a->count - a->next;
+	uint32_t end = a->next + (left < CALL_GROUP_MAX ? left : CALL_GROUP_MAX);
+	bool locks = r->source != REPLAY_FILE && !server_is_actor(r->server);
+	enum replay_status status = REPLAY_MORE;
+	call_prefetch(r->server, a->calls + a->next, end - a->next);
+	while (a->next < end && status == REPLAY_MORE) {
+		if (locks && !a->in_transaction && !lock_next(a, r))
+			status = a->needs_barrier ? REPLAY_BARRIER : REPLAY_BUSY;
+		else
+			status = run_next(a, r);
+		if (status != REPLAY_MORE && status != REPLAY_STOPPED)
+			break;
+		a->busy_since_us = 0;
+		a->in_transaction = a->places[a->next].open;
+		reader_use(r, a->places[a->next++].size);
+	}
+	call_end_group(r->server);
+	return status;
+}
+
+static bool
+delegates(const struct applier *a)
+{
+	return a->rules->delegate != NULL && applier_waits(a) && !a->in_transaction &&
+	       a->busy_since_us == 0 && a->rules->delegate(a->owner);
+}
+
+enum replay_status
+applier_run(struct applier *a, struct reader *r, uint64_t budget_us)
+{
+	struct server *server = r->server;
+	uint64_t start = server_ticks(server),
+		 most = budget_us * server_hooks(server)->process.ticks_per_us;
+	uint64_t unix_ms = server_unix_ms(server);
+	enum replay_status status = REPLAY_MORE;
+	a->needs_barrier = false;
+	server_set_expiry_clock(server, 0);
+	do {
+		if (!applier_waits(a))
+			applier_parse(a, r);
+		if (delegates(a))
+			break;
+		status = applier_waits(a) ? run_group(a, r) : a->end;
+		if (status == REPLAY_MORE && !applier_waits(a) && a->end != REPLAY_FULL)
+			status = a->end;
+	} while (status == REPLAY_MORE &&
+		 (a->in_transaction || server_ticks(server) - start <= most));
+	server_unlock(server);
+	server_set_expiry_clock(server, unix_ms);
+	return status;
+}

@@ -1,0 +1,87 @@
+/* app/db/exec/replay/applier.h - runs commands that have already run elsewhere: those of our
+ * primary, of an append-only file, and of the source of a slot migration.
+ *
+ *     reader --applier_parse()--> a burst of calls --applier_run()--> keys
+ *
+ * A1  No key expires meanwhile, no call is redirected, and no limit for clients applies.
+ * A2  Calls run under the locks of their slots, while other lcores serve clients. The slots of a
+ *     transaction are locked together. A file is applied inside a barrier.
+ * A3  A database that this node lacks may be selected, but must stay empty.
+ * A4  A migration obeys maxmemory, and must not select a database that this node lacks.
+ */
+#pragma once
+#include "app/db/exec/replay/reader.h"
+#include "app/db/exec/server.h"
+
+/* These bound the parsed commands that wait, and so the size of struct applier. */
+#define BURST_CALLS_MAX 512u
+#define BURST_ARGS_MAX  4096u
+
+#define APPLIER_TEXT_MAX       160u
+#define APPLIER_ERROR_DATABASE "ERR database %lld does not exist here: DB index is out of range"
+
+enum verdict {
+	VERDICT_RUN,
+	VERDICT_SKIP,
+	VERDICT_REFUSE,
+	VERDICT_TAKE,       /* applier_rules.take() gets it, without locks */
+	VERDICT_TAKE_ALONE, /* the same, inside a barrier */
+	VERDICT_STOP,       /* it counts as used, and applier_run() returns it to the owner */
+	VERDICT_SELECT,     /* the applier does not ask about SELECT */
+};
+
+struct applier_rules {
+	/* Is called when a call is parsed, which may be before earlier ones have run. */
+	enum verdict (*judge)(void *owner, const struct call *call);
+	void (*take)(void *owner, struct call *call, struct resp_writer *w);
+	/* Returns whether to go on after a call has failed. error is the format of its message.
+	 * NULL: never. */
+	bool (*forgive)(void *owner, const struct call *call, const char *error);
+	/* Is called before a call of a transaction runs. It may be NULL. */
+	void (*note_part)(void *owner, const struct call *call);
+	/* May take the next calls away, to run them elsewhere (batch.h). If it returns true,
+	 * applier_run() ends. It may be NULL. */
+	bool (*delegate)(void *owner);
+};
+
+struct burst_place {
+	size_t size;     /* of the command, in bytes */
+	uint8_t verdict; /* enum verdict */
+	bool open;       /* it belongs to a transaction that goes on behind it */
+};
+
+struct applier {
+	const struct applier_rules *rules;
+	void *owner;
+	int64_t *db; /* what the commands have selected */
+	struct session session;
+	uint32_t next, count; /* calls[next ... count - 1] are to be run */
+	uint32_t args_used;
+	enum replay_status end;  /* of the reader, behind the calls */
+	bool in_transaction;     /* a part of one has run */
+	bool needs_barrier;      /* the next call does, or its slot was busy for too long */
+	uint64_t busy_since_us;  /* 0: its slot has not been busy */
+	const struct call *last; /* that has stopped or failed; valid until the next parse */
+	char name[APPLIER_TEXT_MAX], error[APPLIER_TEXT_MAX]; /* of the last one that has failed */
+	struct call calls[BURST_CALLS_MAX];
+	struct burst_place places[BURST_CALLS_MAX];
+	struct span args[BURST_ARGS_MAX];
+};
+
+/* Forgets all calls, and begins a new session. */
+void applier_begin(struct applier *a, const struct applier_rules *rules, void *owner, int64_t *db);
+/* Adds the reader's commands to the calls that wait, as far as there is room. */
+void applier_parse(struct applier *a, struct reader *r);
+/* Parses and runs groups of calls, and begins no further group or transaction after budget_us. No
+ * lock is held afterwards. The reader may change only while no call waits. */
+enum replay_status applier_run(struct applier *a, struct reader *r, uint64_t budget_us);
+/* Records that a call has failed, and returns the answer of applier_rules.forgive(). reply has the
+ * first APPLIER_TEXT_MAX bytes of its reply. */
+bool applier_forgives(struct applier *a, const struct call *call, const uint8_t *reply,
+		      const char *error);
+
+static inline bool
+applier_waits(const struct applier *a)
+{
+	return a->next < a->count;
+}

@@ -1,0 +1,143 @@
+/* app/db/exec/server_internal.h - struct server, for this folder and for the command handlers.
+ * Other folders use the functions of server.h. Unless a comment says otherwise, only a server's own
+ * lcore uses it, or the actor of a barrier. */
+#pragma once
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "app/db/exec/blocked_client.h"
+#include "app/db/exec/client_memory.h"
+#include "app/db/exec/command_keys.h"
+#include "app/db/exec/command_row.h"
+#include "app/db/exec/command_set.h"
+#include "app/db/exec/databases.h"
+#include "app/db/exec/feed.h"
+#include "app/db/exec/gather.h"
+#include "app/db/exec/handler.h"
+#include "app/db/exec/locks.h"
+#include "app/db/exec/memory.h"
+#include "app/db/exec/notify.h"
+#include "app/db/exec/pubsub.h"
+#include "app/db/exec/refusal.h"
+#include "app/db/exec/server.h"
+#include "app/db/exec/stats/member.h"
+#include "app/db/exec/stats/timing.h"
+#include "app/db/exec/tracking/tracking.h"
+#include "app/db/exec/watch.h"
+#include "app/db/store/defrag.h"
+#include "app/db/store/evict.h"
+#include "app/db/store/keyspace.h"
+
+/* These want to see each call. */
+enum observer { OBSERVER_MONITOR = 1, OBSERVER_SLOTS = 2 };
+
+/* This is the state of one member (server.h). */
+struct server {
+	struct config config;
+	struct allocator *allocator, *data; /* for buffers; for keys and values */
+	struct allocator *watch_allocator;  /* server_options.watches */
+	struct keyspace *keys;              /* our view of the node's keys */
+	struct server_group *group, alone;  /* alone: the group of a server that was given none */
+	struct session_list sessions;
+	uint64_t session_count, next_session_id;
+	uint64_t replica_sessions; /* how many sessions have SESSION_REPLICA */
+	unsigned member;           /* our index in group->members */
+	struct access access;
+	struct collection_rules rules; /* when collections change their encoding */
+	struct memory_member memory;
+	uint64_t ended_hashes; /* hashes deleted because their last field expired */
+	bool has_garbage;      /* Lua's collector has work */
+	bool writes_paused;    /* writes are paused: nothing expires, and nothing is evicted */
+	struct server_counters counters;
+	struct client_gauges gauges;
+	struct feed feed;
+	struct keyspace_watch watch;
+	struct locks locks;
+	uint64_t published;         /* messages that were handed to serve_hooks.publish */
+	uint64_t watch_chains;      /* that were begun here */
+	struct watch *left_watches; /* ended watches whose slots were busy */
+	uint64_t retry_at_us;       /* server_retry_soon(); UINT64_MAX: nothing is left over */
+	struct blocked_clients blocked_clients; /* our sessions that wait for keys */
+	struct held_messages *held_messages;    /* of the running command, or NULL */
+	struct notices notices;
+	struct tracking_member tracking;
+	uint8_t observers;            /* enum observer */
+	struct collection *own_times; /* own_times.h; NULL: none */
+	struct server_hooks hooks;
+	struct timing timing;
+	struct turn turn;
+	struct prng prng;
+	uint64_t unix_ms, now_us, started_us, active_expire_at_us;
+	/* This equals unix_ms, but stays valid while our primary's commands run. For those unix_ms
+	 * is 0, so that no key expires. */
+	uint64_t wall_ms;
+	uint32_t wants;            /* enum server_want */
+	struct gathered *gathered; /* the shares for the running handler (gather.h), or NULL */
+	bool active_expire, rounds_paused; /* DEBUG SET-ACTIVE-EXPIRE and PAUSE-CRON */
+	bool expiring;                     /* active expiry is running */
+	bool acting;                       /* the other members stand still for this one */
+	bool stopped_others;               /* the running call has used server_stop_others() */
+	bool in_script;                    /* a script runs, and its changes must not be seen yet */
+	const char *version;
+	char run_id[41];
+	struct slot_copy *slot_copy; /* redirect_copy_slots(); NULL: none yet */
+	struct stats_member stats;
+	uint64_t pause_until_us;
+	enum pause_level pause; /* the level of CLIENT PAUSE, until pause_until_us */
+	uint64_t blocked;       /* clients that wait, other than for keys */
+	struct command_set commands;
+	struct command_name *index;
+	struct scripting *scripting; /* app/db/cmd/scripts */
+	_Atomic uint32_t script;     /* enum script_state (scripts/busy.h); 0: no script runs */
+	bool scripts_overfull;       /* we have filled the script cache beyond its limit */
+	struct session *sweeps[SWEEP_KINDS]; /* the next session of each; NULL: none is under way */
+	struct client_memory client_memory;
+	struct refusal_counters refusals;
+	struct evict_pool victims;
+	const char *names[ACL_ROWS_MAX]; /* by which clients call the commands: acl_setup_names() */
+	char aof_error[128];             /* the text of REFUSAL_AOF_FAILED */
+	struct pubsub_member pubsub;
+};
+
+/* Builds the hash table for command_lookup(). Returns false without memory. */
+bool command_index_create(struct server *server);
+/* Sets server->names, which point into server->config. Returns false if that has a problem. */
+bool command_index_name(struct server *server);
+void command_index_free(struct server *server);
+
+/* Works as call_identify_alone(), for a command of a running script. If its key is the script's
+ * first key, the slot and hash are not computed again. */
+void call_identify_inside(struct server *server, struct call *call, const struct call *script);
+
+/* Prefetches up to KEY_GROUP_MAX keys that a command is about to read. */
+void server_prefetch_keys(struct server *server, const struct key *const *keys, size_t count);
+
+/*
+ * Returns whether the command confirms subscriptions by pushes. Those are not replies, so CLIENT
+ * REPLY does not silence them.
+ */
+static inline bool
+command_replies_by_push(const struct command *c)
+{
+	const unsigned both = COMMAND_PUBSUB | COMMAND_NOSCRIPT;
+	return (c->flags & both) == both;
+}
+
+/*
+ * Stops the other members in the middle of a command that turns out to need a barrier. The rest of
+ * the call runs as if inside a barrier.
+ */
+void server_stop_others(struct server *server);
+/* Makes server_tick() due shortly, because a slot that it needs was busy. */
+void server_retry_soon(struct server *server);
+/* Recomputes the settings that are derived from directives. */
+void server_config_changed(struct server *server);
+/* Brings counters.traffic up to date. Call it on the server's lcore or inside a barrier. */
+void server_count_traffic(struct server *server);
+/* Returns the current time, not that of the turn's start, because a script may poll it. */
+uint64_t server_wall_us(const struct server *server);
+/* Counts an error reply under its code, the first word of text. */
+void server_count_error(struct server *server, const char *text);
+/* Counts the failure of a command that ran earlier, as if it had failed at once. text begins with
+ * the error's code. */
+void server_note_failure(struct server *server, const char *command, const char *text);

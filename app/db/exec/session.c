@@ -1,0 +1,140 @@
+/* app/db/exec/session.c - opens, names and closes the sessions of a server. */
+#include "app/db/exec/session.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "app/db/exec/server_internal.h"
+#include "app/db/exec/transaction.h"
+#include "app/db/exec/users.h"
+
+static void
+begin(struct server *server, struct session *session, const char *address,
+      const char *local_address, uint64_t now_ms)
+{
+	session->id = server_new_session_id(server);
+	session->created_ms = session->active_ms = now_ms;
+	session->protocol = 2;
+	users_begin_session(server, session);
+	snprintf(session->address, sizeof(session->address), "%s", address);
+	snprintf(session->local_address, sizeof(session->local_address), "%s", local_address);
+	TAILQ_INSERT_TAIL(&server->sessions, session, link);
+	server->session_count++;
+	server->counters.connections++;
+}
+
+void
+session_open(struct server *server, struct session *session, const char *address,
+	     const char *local_address, uint64_t now_ms)
+{
+	memset(session, 0, sizeof(*session));
+	begin(server, session, address, local_address, now_ms);
+}
+
+void
+session_open_local(struct server *server, struct session *session, uint64_t now_ms)
+{
+	memset(session, 0, sizeof(*session));
+	session->transport = TRANSPORT_UNIX;
+	begin(server, session, "/unixsocket:0", "/unixsocket:0", now_ms);
+}
+
+const char *
+session_shown_address(const struct server *server, const struct session *session,
+		      const char *address, char text[SESSION_PATH_MAX])
+{
+	if (!session_is_local(session))
+		return address;
+	snprintf(text, SESSION_PATH_MAX, "%.*s:0", SESSION_PATH_MAX - 3, server->config.unixsocket);
+	return text;
+}
+
+bool
+session_is_enabled(const struct session *session, enum enabled_for enabled)
+{
+	return enabled == ENABLED_FOR_ALL ||
+	       (enabled == ENABLED_FOR_LOCAL &&
+		(session_is_local(session) || session_origin(session)->is_loopback));
+}
+
+bool
+session_rename(struct server *server, char **name, struct span to)
+{
+	struct allocator *a = server->allocator;
+	char *copy = NULL;
+	if (to.len > 0) {
+		copy = a->alloc(a, to.len + 1);
+		if (copy == NULL)
+			return false;
+		memcpy(copy, to.at, to.len);
+		copy[to.len] = '\0';
+	}
+	if (*name != NULL)
+		a->release(a, *name, strlen(*name) + 1);
+	*name = copy;
+	return true;
+}
+
+void
+session_replicates(struct server *server, struct session *session)
+{
+	server->replica_sessions += (session->flags & SESSION_REPLICA) == 0;
+	session->flags |= SESSION_REPLICA;
+}
+
+void
+session_close(struct server *server, struct session *session)
+{
+	session_rename(server, &session->name, SPAN(""));
+	session_rename(server, &session->lib_name, SPAN(""));
+	session_rename(server, &session->lib_version, SPAN(""));
+	session_rename(server, &session->replica_host, SPAN(""));
+	session_rename(server, &session->replica_node_id, SPAN(""));
+	transaction_close(server, session);
+	pubsub_close(server, session);
+	tracking_close(server, session);
+	session->user = &acl_nobody;
+	client_memory_forget(server, session);
+	for (enum sweep kind = 0; kind < SWEEP_KINDS; kind++)
+		if (server->sweeps[kind] == session)
+			sweep_next(server, kind);
+	TAILQ_REMOVE(&server->sessions, session, link);
+	server->session_count--;
+	server->replica_sessions -= (session->flags & SESSION_REPLICA) != 0;
+}
+
+struct session *
+session_find(const struct server_group *group, uint64_t id, unsigned *member)
+{
+	struct session *session;
+	for (*member = 0; *member < group->count; ++*member)
+		TAILQ_FOREACH (session, &group->members[*member]->sessions, link)
+			if (session->id == id)
+				return session;
+	return NULL;
+}
+
+bool
+sweep_is_under_way(const struct server *server, enum sweep kind)
+{
+	return server->sweeps[kind] != NULL;
+}
+
+bool
+sweep_begin(struct server *server, enum sweep kind)
+{
+	if (sweep_is_under_way(server, kind))
+		return false;
+	server->sweeps[kind] = TAILQ_FIRST(&server->sessions);
+	return true;
+}
+
+struct session *
+sweep_next(struct server *server, enum sweep kind)
+{
+	struct session *session = server->sweeps[kind];
+	if (session != NULL)
+		server->sweeps[kind] = TAILQ_NEXT(session, link);
+	turn_spend(server, 1);
+	return session;
+}

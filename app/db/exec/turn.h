@@ -1,0 +1,86 @@
+/* app/db/exec/turn.h - the budget of work for one turn of a data lcore, and where its time went.
+ *
+ * U1  A turn has three *shares*: for commands, for housekeeping and for transmission. So none of
+ *     them can starve another. A share ends after SHARE_UNITS of work or SHARE_US, whichever comes
+ *     first. A unit is a command, a key or bucket visited, a frame, or a KB copied.
+ * U2  Work that can be large is done in steps, and asks turn_is_spent() between them. Its first
+ *     step is always taken, and the rest resumes in later turns. A turn stays below TURN_UNITS.
+ * U3  A command is never interrupted. Once the share is spent, only short commands begin, unless no
+ *     other kind has run in this turn (turn_is_full()).
+ * U4  A turn of LONG_TURN_US or more is a *stall*, and is recorded (stats/stalls.h).
+ */
+#pragma once
+#include <stdbool.h>
+#include <stdint.h>
+
+#define SHARE_US     150u
+#define SHARE_UNITS  2048u
+#define TURN_UNITS   8192u
+#define LONG_TURN_US 1000u
+
+struct call;
+struct server;
+
+enum turn_phase {
+	PHASE_OTHER,
+	PHASE_RECEIVE,
+	PHASE_COMMAND,
+	PHASE_MESSAGES,
+	PHASE_EVICTION,
+	PHASE_DEFRAG,
+	PHASE_LAZYFREE,
+	PHASE_EXPIRY,
+	PHASE_SCRIPT_GC,
+	PHASE_CLIENTS,
+	PHASE_BARRIER,
+	PHASE_PERSISTENCE,
+	PHASE_REPLICATION,
+	PHASE_MIGRATION,
+	PHASE_TRANSMIT,
+	PHASE_COUNT
+};
+
+struct turn_share { /* where it ends */
+	uint64_t units, ticks;
+};
+
+struct turn_call {
+	uint64_t ticks, client_id;
+	unsigned row;
+};
+
+struct turn {
+	struct turn_share share;
+	uint64_t units; /* so far in all turns, without those that the keyspace counts */
+	uint64_t began_units, began_ticks;
+	uint64_t ticks;           /* when the last phase ended */
+	uint64_t most_units;      /* of one turn, since CONFIG RESETSTAT */
+	bool wire_is_behind;      /* frames wait to be received or sent */
+	bool ran_long_call;       /* one that is not short */
+	struct turn_call slowest; /* ticks 0: none */
+	uint64_t phase_ticks[PHASE_COUNT];
+};
+
+/* Begins a turn with the share of the commands. Before the first turn nothing is limited. */
+void turn_begin(struct server *server, uint64_t ticks);
+void turn_end(struct server *server);
+/* Begins another share, and returns the current one for turn_end_share(). */
+struct turn_share turn_begin_share(struct server *server, uint64_t us);
+void turn_end_share(struct server *server, struct turn_share outer);
+void turn_spend(struct server *server, uint64_t units);
+/* Returns whether any unit has been spent in this turn. */
+bool turn_has_worked(const struct server *server);
+/* It reads no clock, and goes by the end of the last phase. */
+bool turn_is_spent(const struct server *server);
+/* Returns to how many clients a step of housekeeping may send something. They are fewer while the
+ * wire is behind, because requests and replies would queue behind their frames. */
+unsigned turn_frames(const struct server *server);
+void turn_note_wire(struct server *server, bool is_behind);
+/* These book the time since the end of the last phase. The first reads the clock. */
+void turn_mark(struct server *server, enum turn_phase phase);
+void turn_mark_at(struct server *server, enum turn_phase phase, uint64_t ticks);
+/* Books a call, or several like it, that took so long and ended at ticks. */
+void turn_mark_call(struct server *server, const struct call *call, uint64_t took, uint64_t ticks);
+/* Returns whether commands that are not short have to wait for a later turn (U3). */
+bool turn_is_full(const struct server *server);
+void turn_note_long_call(struct server *server);

@@ -1,0 +1,259 @@
+/* app/db/exec/users.c - after any change, every session looks its user up again by name. That costs
+ * one pass over the clients, and saves reference counts on the path of every command. */
+#include "app/db/exec/users.h"
+
+#include "app/db/acl/check.h"
+#include "app/db/exec/server_internal.h"
+#include "proto/base/assert.h"
+
+const struct acl_user *
+users_find(const struct server *server, struct span name)
+{
+	return acl_users_find(&server->group->users, name);
+}
+
+struct acl_context
+users_context(const struct server *server)
+{
+	return acl_context_of(&server->config, &server->commands.catalog,
+			      server->group->users.allocator);
+}
+
+/* Tells config_has_password() whether the default user has a password. */
+static void
+note_default_user(struct server *server)
+{
+	server->config.default_user =
+		users_find(server, ACL_DEFAULT_USER)->nopass ? DEFAULT_NOPASS : DEFAULT_PASSWORD;
+}
+
+static bool
+create_importing_node(struct server *server)
+{
+	const struct acl_context context = users_context(server);
+	struct acl_rules rules;
+	struct acl_user *user = acl_user_create(context.allocator, SPAN(USER_INTERNAL));
+	server->group->importing_node = user;
+	if (user == NULL)
+		return false;
+	acl_rules_begin(&rules, &context, user);
+	acl_rules_add(&rules, SPAN("+cluster|syncslots"));
+	bool created = acl_rules_end(&rules) != ACL_NO_MEMORY;
+	acl_rules_free(&rules);
+	return created;
+}
+
+bool
+users_open(struct server *server)
+{
+	struct acl_users *users = &server->group->users;
+	if (server->member == 0) {
+		*users = (struct acl_users){.allocator = server->allocator};
+		if (!acl_setup_users(users, &server->config, &server->commands.catalog,
+				     (struct acl_reporter){0}) ||
+		    !create_importing_node(server))
+			return false;
+	}
+	config_secret_set(&server->config.users_text, SPAN(""));
+	note_default_user(server);
+	return true;
+}
+
+void
+users_close(struct server *server)
+{
+	acl_user_free(server->group->users.allocator, server->group->importing_node);
+	server->group->importing_node = NULL;
+	acl_users_free(&server->group->users);
+}
+
+/* ---- sessions ---- */
+
+static void
+set_user(struct session *session, const struct acl_user *user)
+{
+	session->user = user;
+	session->flags &= ~(uint32_t)SESSION_RESTRICTED;
+	if (!acl_user_is_unrestricted(user))
+		session->flags |= SESSION_RESTRICTED;
+}
+
+static bool
+needs_no_password(const struct acl_user *user)
+{
+	return user->enabled && user->nopass;
+}
+
+void
+users_begin_session(const struct server *server, struct session *session)
+{
+	set_user(session, users_find(server, ACL_DEFAULT_USER));
+	session->flags &= ~(uint32_t)(SESSION_AUTHENTICATED | SESSION_NO_PASSWORD);
+	if (needs_no_password(session->user))
+		session->flags |= SESSION_AUTHENTICATED;
+}
+
+void
+users_authenticate(struct session *session, const struct acl_user *user)
+{
+	ASSERT(user != &acl_nobody);
+	set_user(session, user);
+	session->flags |= SESSION_AUTHENTICATED;
+	session->flags &= ~(uint32_t)SESSION_NO_PASSWORD;
+}
+
+bool
+users_authenticate_node(const struct server *server, struct session *session, struct span secret)
+{
+	enum secret_rights rights = server->config.cluster_secret_rights;
+	if (rights == SECRET_RIGHTS_NONE || server->hooks.migration.knows_secret == NULL ||
+	    !server->hooks.migration.knows_secret(server->hooks.migration.owner, secret))
+		return false;
+	users_authenticate(session, server->group->importing_node);
+	ASSERT(session->flags & SESSION_RESTRICTED);
+	if (rights == SECRET_RIGHTS_ALL) {
+		session->user = NULL;
+		session->flags &= ~(uint32_t)SESSION_RESTRICTED;
+	}
+	return true;
+}
+
+bool
+users_is_importing_node(const struct server *server, const struct session *session)
+{
+	return session_user(session) == server->group->importing_node;
+}
+
+/* As in Redis, removing the default user's password admits clients that are already connected, and
+ * a new password applies to those again. */
+static void
+follow_password(struct session *session)
+{
+	const uint32_t let_in = SESSION_AUTHENTICATED | SESSION_NO_PASSWORD;
+	bool open = needs_no_password(session->user);
+	ASSERT((session->flags & let_in) != SESSION_NO_PASSWORD);
+	if (open && (session->flags & SESSION_AUTHENTICATED) == 0)
+		session->flags |= let_in;
+	else if (!open && (session->flags & SESSION_NO_PASSWORD) != 0)
+		session->flags &= ~let_in;
+}
+
+static bool
+may_listen(const void *user, enum channel_kind kind, struct span name)
+{
+	return kind == CHANNEL_MONITOR || acl_allows_channel(user, name, kind == CHANNEL_PATTERN);
+}
+
+static bool
+is_closing(const struct session *session, const void *unused)
+{
+	(void)unused;
+	return (session_origin(session)->flags & SESSION_CLOSE_NOW) != 0;
+}
+
+static void
+disconnect(struct server *member, struct session *session, const struct session *caller)
+{
+	if (session->flags & SESSION_CLOSE_NOW)
+		return;
+	session->flags |= session == caller ? SESSION_CLOSE_AFTER_REPLY : SESSION_CLOSE_NOW;
+	pubsub_leave(member, session);
+	if ((session->flags & SESSION_REPLICA) && member->hooks.repl.replica_killed != NULL)
+		member->hooks.repl.replica_killed(member->hooks.repl.owner, session);
+	member->wants |= SERVER_WANT_SWEEP;
+}
+
+static void
+update_session(struct server *member, struct session *session, const struct session *caller)
+{
+	if (session->user == NULL || session->user == &acl_nobody ||
+	    users_is_importing_node(member, session))
+		return;
+	const struct acl_user *user = users_find(member, session->user->name);
+	if (user == session->user)
+		return;
+	set_user(session, user != NULL ? user : &acl_nobody);
+	follow_password(session);
+	if (user == NULL || !pubsub_all(session, may_listen, user))
+		disconnect(member, session, caller);
+}
+
+/* Call it after the table has changed, while the old users still exist (U2). */
+static void
+update_sessions(struct server *server, const struct session *caller)
+{
+	struct session *session;
+	for (unsigned i = 0; i < server->group->count; i++) {
+		struct server *member = server->group->members[i];
+		note_default_user(member);
+		TAILQ_FOREACH (session, &member->sessions, link)
+			update_session(member, session, caller);
+	}
+	blocked_clients_drop(server, is_closing, NULL);
+}
+
+/* ---- changes ---- */
+
+bool
+users_put(struct server *server, struct acl_user *user, const struct session *caller)
+{
+	struct acl_users *users = &server->group->users;
+	struct acl_user *replaced;
+	if (!acl_users_put(users, user, &replaced)) {
+		acl_user_free(users->allocator, user);
+		return false;
+	}
+	ASSERT(replaced != user); /* U2 */
+	if (replaced != NULL)
+		update_sessions(server, caller);
+	acl_user_free(users->allocator, replaced);
+	return true;
+}
+
+bool
+users_delete(struct server *server, struct span name, const struct session *caller)
+{
+	struct acl_users *users = &server->group->users;
+	ASSERT(!span_equal(name, ACL_DEFAULT_USER));
+	struct acl_user *user = acl_users_take(users, name);
+	if (user == NULL)
+		return false;
+	update_sessions(server, caller);
+	acl_user_free(users->allocator, user);
+	return true;
+}
+
+bool
+users_load(struct server *server, const struct config *config, struct acl_reporter reporter,
+	   const struct session *caller)
+{
+	struct acl_users old = server->group->users, loaded = {.allocator = old.allocator};
+	if (!acl_setup_users(&loaded, config, &server->commands.catalog, reporter))
+		return false;
+	server->group->users = loaded;
+	update_sessions(server, caller);
+	acl_users_free(&old);
+	return true;
+}
+
+struct acl_user *
+users_default_with(const struct server *server, struct span password)
+{
+	struct allocator *a = server->group->users.allocator;
+	struct acl_user *user = acl_user_copy(a, users_find(server, ACL_DEFAULT_USER));
+	if (user != NULL && acl_user_require(a, user, password))
+		return user;
+	acl_user_free(a, user);
+	return NULL;
+}
+
+bool
+users_copy_config(struct server *server, struct config *copy)
+{
+	if (!config_copy(copy, &server->config))
+		return false;
+	if (acl_store_users(&server->group->users, copy, server->allocator))
+		return true;
+	config_free(copy);
+	return false;
+}

@@ -1,0 +1,6 @@
+subdir('store')
+subdir('config')
+subdir('acl')
+subdir('script')
+subdir('exec')
+subdir('cmd')

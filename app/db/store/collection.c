@@ -1,0 +1,739 @@
+/* app/db/store/collection.c - all four types use one tree (tree.h). A zset that is not small has a
+ * second one, to find members by name. */
+#include "app/db/store/collection.h"
+
+#include <math.h>
+#include <stddef.h>
+#include <string.h>
+
+#include "app/db/store/collection_forms.h"
+#include "app/db/store/order.h"
+#include "app/db/store/stream.h"
+#include "app/db/store/tree_fill.h"
+#include "proto/base/assert.h"
+#include "proto/base/compiler.h"
+#include "proto/base/number.h"
+
+#define FREE_AT_ONCE 8u                        /* nodes that are freed at once */
+#define ADDRESS_MAX  ((UINT64_C(1) << 48) - 1) /* the highest user-space address */
+
+const char *
+value_type_name(enum value_type type)
+{
+	static const char *const names[] = {"string", "list", "set", "zset", "hash", "stream"};
+	return names[type];
+}
+
+const char *
+encoding_name(enum encoding encoding)
+{
+	static const char *const names[] = {"quicklist", "listpack", "intset",
+					    "hashtable", "skiplist", "stream"};
+	return names[encoding];
+}
+
+/* ---- life ---- */
+
+static size_t
+size_of(const struct collection *c)
+{
+	return c->type == VALUE_ZSET     ? sizeof(struct collection)
+	       : c->type == VALUE_STREAM ? sizeof(struct stream_value)
+	       : c->timed                ? offsetof(struct collection, times) + sizeof(c->times)
+					 : offsetof(struct collection, scores);
+}
+
+/* Creates a collection without items. A timed hash gets its zset from the caller. */
+static ALWAYS_INLINE struct collection *
+create_as(struct allocator *a, const struct collection *form)
+{
+	struct collection *c = a->alloc(a, size_of(form));
+	if (c == NULL)
+		return NULL;
+	memset(c, 0, offsetof(struct collection, scores)); /* so no bit field waits for a load */
+	c->type = form->type;
+	c->timed = form->timed;
+	c->encoding = form->encoding;
+	c->items.shape = form->items.shape;
+	if (form->type == VALUE_ZSET)
+		c->scores = tree_empty(form->scores.shape);
+	else if (form->timed)
+		c->times = NULL;
+	return c;
+}
+
+static ALWAYS_INLINE struct collection *
+create_small(struct allocator *a, enum value_type type, enum encoding encoding, struct shape shape)
+{
+	return create_as(a, &(struct collection){.type = type & 7u,
+						 .encoding = encoding & 15u,
+						 .items.shape = shape,
+						 .scores.shape = integer_scores});
+}
+
+struct collection *
+collection_create(struct allocator *a, enum value_type type)
+{
+	if (type == VALUE_STREAM) {
+		struct stream_value *s = stream_create(a);
+		return s == NULL ? NULL : &s->base;
+	}
+	if (type == VALUE_HASH)
+		return create_small(a, VALUE_HASH, ENCODING_LISTPACK, pairs);
+	if (type == VALUE_ZSET)
+		return create_small(a, VALUE_ZSET, ENCODING_LISTPACK, pairs_by_hash);
+	if (type == VALUE_SET)
+		return create_small(a, VALUE_SET, ENCODING_INTSET, numbers);
+	return create_small(a, VALUE_LIST, ENCODING_QUICKLIST, by_position);
+}
+
+bool
+collection_move_some(struct allocator *a, struct collection **moved, uint64_t *rank,
+		     unsigned *steps)
+{
+	if ((*moved)->type != VALUE_STREAM)
+		*moved = a->move(a, *moved, size_of(*moved));
+	struct collection *c = *moved;
+	uint64_t items = c->items.count, scores = c->type == VALUE_ZSET ? c->scores.count : 0;
+	while (*steps > 0 && *rank < items + scores)
+		*rank = *rank < items ? tree_move_leaf(a, &c->items, *rank, steps)
+				      : items + tree_move_leaf(a, &c->scores, *rank - items, steps);
+	return *rank >= items + scores;
+}
+
+static bool release_some(struct allocator *a, struct collection *c, unsigned *steps);
+
+static bool
+release_times(struct allocator *a, struct collection *c, unsigned *steps)
+{
+	if (!c->timed || c->times == NULL)
+		return true;
+	if (!release_some(a, c->times, steps))
+		return false;
+	c->times = NULL;
+	return true;
+}
+
+static bool
+release_some(struct allocator *a, struct collection *c, unsigned *steps)
+{
+	/* Times go first: put_before() tells from the items whether there is more to free. */
+	if (c->type == VALUE_STREAM && !stream_release_groups(a, stream_of(c), steps))
+		return false;
+	if (!release_times(a, c, steps) || !tree_release_some(a, &c->items, steps))
+		return false;
+	if (c->type == VALUE_ZSET && !tree_release_some(a, &c->scores, steps))
+		return false;
+	a->release(a, c, size_of(c));
+	return true;
+}
+
+void
+collection_destroy(struct allocator *a, struct collection *c)
+{
+	unsigned steps;
+	do
+		steps = UINT32_MAX;
+	while (!release_some(a, c, &steps));
+}
+
+uint64_t
+collection_count(const struct collection *c)
+{
+	return c->type == VALUE_ZSET ? c->scores.count : c->items.count;
+}
+
+bool
+collection_is_void(const struct collection *c)
+{
+	return c->type != VALUE_STREAM && collection_count(c) == 0;
+}
+
+static const struct stream_value *
+as_stream(const struct collection *c)
+{
+	return (const struct stream_value *)c;
+}
+
+size_t
+collection_memory(const struct allocator *a, const struct collection *c, uint64_t samples)
+{
+	if (c->type == VALUE_STREAM)
+		return stream_memory(a, as_stream(c), samples);
+	bool zset = c->type == VALUE_ZSET; /* its two trees share their blobs */
+	size_t bytes = a->usable(a, size_of(c)) + tree_memory(a, &c->items, !zset, samples);
+	if (c->timed)
+		bytes += collection_memory(a, c->times, samples);
+	return zset ? bytes + tree_memory(a, &c->scores, true, samples) : bytes;
+}
+
+size_t
+collection_memory_about(const struct allocator *a, const struct collection *c)
+{
+	if (c->type == VALUE_STREAM)
+		return stream_memory_about(as_stream(c));
+	size_t bytes = a->usable(a, size_of(c)) + tree_memory_about(&c->items);
+	if (c->timed)
+		bytes += collection_memory_about(a, c->times);
+	return bytes + (c->type == VALUE_ZSET ? tree_memory_about(&c->scores) : 0);
+}
+
+struct collection *
+collection_ref(struct allocator *a, const struct collection *c)
+{
+	if (c->type == VALUE_STREAM)
+		return (struct collection *)stream_ref(a, as_stream(c));
+	struct collection *ref = create_as(a, c);
+	if (ref == NULL)
+		return NULL;
+	if (c->timed)
+		ref->times = collection_ref(a, c->times);
+	if (c->timed && ref->times == NULL) {
+		collection_destroy(a, ref);
+		return NULL;
+	}
+	ref->items = tree_ref(&c->items);
+	if (c->type == VALUE_ZSET)
+		ref->scores = tree_ref(&c->scores);
+	return ref;
+}
+
+/* ---- keys ---- */
+
+double
+item_score(const struct item *item)
+{
+	return key_score(item->key);
+}
+
+/* Copies the items to an empty tree that has the same order. */
+static bool
+copy_in_order(struct allocator *a, const struct tree *t, struct tree *to)
+{
+	struct tree_filler filler;
+	struct tree_cursor from;
+	tree_fill_begin(&filler, a, to, 0);
+	for (tree_seek(t, 0, &from); !tree_at_end(&from); tree_next(&from)) {
+		struct item item = tree_item(&from);
+		if (!tree_fill(&filler, &item))
+			return false;
+	}
+	return tree_fill_end(&filler);
+}
+
+static bool
+copy_by_hash(struct allocator *a, const struct collection_rules *rules, const struct tree *t,
+	     struct tree *to)
+{
+	struct tree_cursor from, at;
+	for (tree_seek(t, 0, &from); !tree_at_end(&from); tree_next(&from)) {
+		struct item item = tree_item(&from);
+		item.key = name_key(rules, item.name);
+		bool there = tree_find(to, item.key, item.name, &at);
+		ASSERT(!there);
+		if (!tree_insert(a, to, &at, &item))
+			return false;
+	}
+	return true;
+}
+
+static bool
+is_same_shape(struct shape a, struct shape b)
+{
+	return memcmp(&a, &b, sizeof(a)) == 0;
+}
+
+/* Stores the same items in another form. Used for small collections only, and for intsets up to the
+ * size that their directive allows. */
+static bool
+reshape(struct allocator *a, const struct collection_rules *rules, struct tree *t,
+	struct shape shape)
+{
+	struct tree to = tree_empty(shape);
+	if (is_same_shape(shape, t->shape))
+		return true;
+	bool copied =
+		shape_is_by_hash(shape) ? copy_by_hash(a, rules, t, &to) : copy_in_order(a, t, &to);
+	tree_release(a, copied ? t : &to);
+	if (copied)
+		*t = to;
+	return copied;
+}
+
+/* ---- hash and set ---- */
+
+/* Sets the cursor to the item of this name, or to the place where it would be inserted. */
+bool
+collection_find(const struct collection_rules *rules, struct collection *c, struct span name,
+		struct tree_cursor *at)
+{
+	int64_t number = 0;
+	if (c->items.shape.key_form == KEY_NUMBER)
+		return number_parse(name.at, name.len, &number) &&
+		       tree_find(&c->items, number_key(number), name, at);
+	if (shape_is_by_hash(c->items.shape))
+		return tree_find(&c->items, name_key(rules, name), name, at);
+	return tree_find_linear(&c->items, name, at);
+}
+
+/* L3: returns the encoding that Redis would use for count items, one of which is item. */
+static enum encoding
+encoding_with(const struct collection_rules *rules, const struct collection *c, uint64_t count,
+	      const struct item *item)
+{
+	int64_t number;
+	bool stays;
+	if (c->type == VALUE_SET)
+		stays = count <= rules->intset_entries_max &&
+			number_parse(item->name.at, item->name.len, &number);
+	else
+		stays = count <= rules->hash_entries_max &&
+			item->name.len <= rules->hash_value_max &&
+			item->value.len <= rules->hash_value_max;
+	return stays ? (enum encoding)c->encoding : ENCODING_HASHTABLE;
+}
+
+/* Chooses the form for the items and one more, which gets its key, and converts them if
+ * necessary. */
+static bool
+keep_as(struct allocator *a, const struct collection_rules *rules, struct collection *c,
+	enum encoding encoding, struct item *item)
+{
+	int64_t number = 0;
+	struct shape shape = c->items.shape;
+	if (c->type == VALUE_HASH &&
+	    (encoding == ENCODING_HASHTABLE || c->items.count >= SMALL_MAX))
+		shape = pairs_by_hash;
+	else if (encoding == ENCODING_HASHTABLE && !shape_is_by_hash(shape))
+		shape = set_shape(c->items.count + 1, item->name.len);
+	if (shape_is_by_hash(shape)) {
+		item->key = name_key(rules, item->name);
+	} else if (shape.key_form == KEY_NUMBER) {
+		number_parse(item->name.at, item->name.len, &number);
+		item->key = number_key(number);
+		shape = shape_with_number(shape, number);
+	}
+	if (!reshape(a, rules, &c->items, shape))
+		return false;
+	c->encoding = encoding & 15u;
+	return true;
+}
+
+enum put_result
+collection_put(struct allocator *a, const struct collection_rules *rules, struct collection *c,
+	       struct span name, struct span value)
+{
+	struct item item = {.name = name, .value = value};
+	struct tree_cursor at;
+	bool there = collection_find(rules, c, name, &at);
+	if (there && c->type == VALUE_SET)
+		return PUT_OLD;
+	enum encoding encoding = encoding_with(rules, c, c->items.count + !there, &item);
+	struct shape before = c->items.shape;
+	if (!keep_as(a, rules, c, encoding, &item))
+		return PUT_FULL;
+	if (!is_same_shape(before, c->items.shape))
+		collection_find(rules, c, name, &at);
+	if (there)
+		return tree_set_value(a, &c->items, &at, value) ? PUT_OLD : PUT_FULL;
+	return tree_insert(a, &c->items, &at, &item) ? PUT_NEW : PUT_FULL;
+}
+
+/* The steps that can fail come first. */
+bool
+collection_remove(struct allocator *a, const struct collection_rules *rules, struct collection *c,
+		  struct tree_cursor *at)
+{
+	if (c->timed && (!tree_own(a, &c->items, at) ||
+			 zset_remove(a, rules, c->times, tree_item(at).name) == PUT_FULL))
+		return false;
+	return tree_remove(a, &c->items, at);
+}
+
+struct collection *
+collection_timed(struct allocator *a, const struct collection_rules *rules,
+		 const struct collection *c)
+{
+	struct collection form = {.type = VALUE_HASH, .timed = 1, .encoding = ENCODING_HASHTABLE};
+	ASSERT(c->type == VALUE_HASH && !c->timed);
+	struct collection *timed = create_as(a, &form);
+	if (timed == NULL)
+		return NULL;
+	timed->items = tree_ref(&c->items);
+	timed->times = collection_create(a, VALUE_ZSET);
+	if (timed->times != NULL && reshape(a, rules, &timed->items, pairs_by_hash))
+		return timed;
+	collection_destroy(a, timed);
+	return NULL;
+}
+
+/* ---- zset ---- */
+
+static bool
+is_small_zset(const struct collection *c)
+{
+	return c->items.count == 0;
+}
+
+static bool
+find_in_items(const struct collection_rules *rules, const struct collection *c, struct span name,
+	      struct tree_cursor *at)
+{
+	return tree_find(&c->items, name_key(rules, name), name, at);
+}
+
+/* Finds a member's score. *at is its item: in scores for a small zset, else in items. */
+static bool
+find_score(const struct collection_rules *rules, const struct collection *c, struct span name,
+	   struct tree_cursor *at, double *score)
+{
+	struct item item;
+	if (is_small_zset(c)) {
+		if (!tree_find_linear(&c->scores, name, at))
+			return false;
+		item = tree_item(at);
+		*score = item_score(&item);
+		return true;
+	}
+	if (!find_in_items(rules, c, name, at))
+		return false;
+	item = tree_item(at);
+	memcpy(score, item.value.at, sizeof(*score));
+	return true;
+}
+
+bool
+zset_score(const struct collection_rules *rules, struct collection *c, struct span name,
+	   double *score)
+{
+	struct tree_cursor at;
+	return find_score(rules, c, name, &at, score);
+}
+
+bool
+zset_seek(const struct collection_rules *rules, struct collection *c, struct span name,
+	  struct tree_cursor *at)
+{
+	double score;
+	if (is_small_zset(c))
+		return tree_find_linear(&c->scores, name, at);
+	return zset_score(rules, c, name, &score) &&
+	       tree_find(&c->scores, score_key(score), name, at);
+}
+
+void
+zset_seek_score(const struct collection *c, double score, bool above, struct tree_cursor *at)
+{
+	uint64_t key = score_key(score);
+	/* The greatest key is that of infinity, so key + 1 does not overflow. */
+	tree_find(&c->scores, above ? key + 1 : key, (struct span){NULL, 0}, at);
+}
+
+static struct item
+name_item(const struct collection_rules *rules, struct span name, struct blob *blob, double *score)
+{
+	return (struct item){
+		.key = name_key(rules, name),
+		.name = name,
+		.name_blob = blob,
+		.value = {(const uint8_t *)score, sizeof(*score)},
+	};
+}
+
+/* Creates the second tree of a zset that is not small any more. */
+static bool
+find_by_name(struct allocator *a, const struct collection_rules *rules, struct collection *c)
+{
+	struct tree to = tree_empty(pairs_by_hash);
+	struct tree_cursor from, at;
+	for (tree_seek(&c->scores, 0, &from); !tree_at_end(&from); tree_next(&from)) {
+		struct item item = tree_item(&from);
+		double score = item_score(&item);
+		struct item by_name = name_item(rules, item.name, item.name_blob, &score);
+		tree_find(&to, by_name.key, by_name.name, &at);
+		if (!tree_insert(a, &to, &at, &by_name)) {
+			tree_release(a, &to);
+			return false;
+		}
+	}
+	c->items = to;
+	return true;
+}
+
+static bool
+zset_set_encoding(struct allocator *a, const struct collection_rules *rules, struct collection *c,
+		  struct span name, double score)
+{
+	bool stays = c->scores.count < rules->zset_entries_max && name.len <= rules->zset_value_max;
+	bool small = stays && c->scores.count < SMALL_MAX && c->encoding == ENCODING_LISTPACK;
+	if (!reshape(a, rules, &c->scores,
+		     small ? shape_with_score(c->scores.shape, score) : large_scores))
+		return false;
+	if (!small && is_small_zset(c) && !find_by_name(a, rules, c))
+		return false;
+	if (!stays)
+		c->encoding = ENCODING_SKIPLIST;
+	return true;
+}
+
+/* Adds an item to scores. Returns false if there is no memory. */
+static bool
+add_score(struct allocator *a, struct collection *c, struct span name, struct blob *blob,
+	  double score)
+{
+	struct item item = {.key = score_key(score), .name = name, .name_blob = blob};
+	struct tree_cursor at;
+	bool there = tree_find(&c->scores, item.key, name, &at);
+	ASSERT(!there);
+	return tree_insert(a, &c->scores, &at, &item);
+}
+
+/* Finds an item in scores by name and score, and prepares its removal, which cannot fail then.
+ * Returns false if there is no memory. */
+static bool
+own_score(struct allocator *a, struct collection *c, struct span name, double score,
+	  struct tree_cursor *at)
+{
+	bool there = tree_find(&c->scores, score_key(score), name, at);
+	ASSERT(there);
+	return tree_own(a, &c->scores, at);
+}
+
+static void
+drop_owned_score(struct allocator *a, struct collection *c, struct span name, double score)
+{
+	struct tree_cursor at;
+	bool dropped = own_score(a, c, name, score, &at) && tree_remove(a, &c->scores, &at);
+	ASSERT(dropped);
+}
+
+/* Changes a score. The steps that can fail come first. */
+static enum put_result
+move_score(struct allocator *a, const struct collection_rules *rules, struct collection *c,
+	   struct span name, double from, double to)
+{
+	struct tree_cursor at, by_name;
+	struct span value = {(uint8_t *)&to, sizeof(to)};
+	if (score_key(from) == score_key(to))
+		return PUT_OLD;
+	if (!reshape(a, rules, &c->scores, shape_with_score(c->scores.shape, to)))
+		return PUT_FULL;
+	if (!own_score(a, c, name, from, &at))
+		return PUT_FULL;
+	struct blob *blob = tree_item(&at).name_blob;
+	bool large = !is_small_zset(c);
+	if (large &&
+	    (!find_in_items(rules, c, name, &by_name) || !tree_own(a, &c->items, &by_name)))
+		return PUT_FULL;
+	if (!add_score(a, c, name, blob, to))
+		return PUT_FULL;
+	drop_owned_score(a, c, name, from);
+	bool set = !large || tree_set_value(a, &c->items, &by_name, value);
+	ASSERT(set);
+	return PUT_OLD;
+}
+
+enum put_result
+zset_put(struct allocator *a, const struct collection_rules *rules, struct collection *c,
+	 struct span name, double score)
+{
+	struct tree_cursor at;
+	struct blob *blob = NULL;
+	double old;
+	ASSERT(!isnan(score));
+	if (score == 0)
+		/* -0 is stored as 0, as Redis does in a listpack (but not in a skip list). */
+		score = 0;
+	if (zset_score(rules, c, name, &old))
+		return move_score(a, rules, c, name, old, score);
+	if (!zset_set_encoding(a, rules, c, name, score))
+		return PUT_FULL;
+	if (name.len >= SHARED_MIN) {
+		blob = blob_create(a, name.len);
+		if (blob == NULL)
+			return PUT_FULL;
+		memcpy(blob->bytes, name.at, name.len);
+		name.at = blob->bytes;
+	}
+	bool added = add_score(a, c, name, blob, score);
+	bool by_name = c->encoding == ENCODING_SKIPLIST || !is_small_zset(c);
+	if (added && by_name) {
+		struct item item = name_item(rules, name, blob, &score);
+		find_in_items(rules, c, name, &at);
+		if (!tree_insert(a, &c->items, &at, &item)) {
+			added = false;
+			drop_owned_score(a, c, name, score);
+		}
+	}
+	if (blob != NULL)
+		blob_release(a, blob);
+	return added ? PUT_NEW : PUT_FULL;
+}
+
+/* Removes an item from both trees. Its removal from scores was prepared, so only the first step can
+ * fail. */
+static bool
+remove_both(struct allocator *a, struct collection *c, struct tree_cursor *at,
+	    struct tree_cursor *by_name)
+{
+	if (!is_small_zset(c) && !tree_remove(a, &c->items, by_name))
+		return false;
+	bool removed = tree_remove(a, &c->scores, at);
+	ASSERT(removed);
+	return true;
+}
+
+bool
+zset_own(struct allocator *a, const struct collection_rules *rules, struct collection *c,
+	 struct span name)
+{
+	struct tree_cursor at, by_name;
+	double score;
+	return !find_score(rules, c, name, &by_name, &score) ||
+	       (own_score(a, c, name, score, &at) &&
+		(is_small_zset(c) || tree_own(a, &c->items, &by_name)));
+}
+
+enum put_result
+zset_remove(struct allocator *a, const struct collection_rules *rules, struct collection *c,
+	    struct span name)
+{
+	struct tree_cursor at, by_name;
+	double score;
+	if (!find_score(rules, c, name, &by_name, &score))
+		return PUT_NEW;
+	return own_score(a, c, name, score, &at) && remove_both(a, c, &at, &by_name) ? PUT_OLD
+										     : PUT_FULL;
+}
+
+bool
+zset_remove_at(struct allocator *a, const struct collection_rules *rules, struct collection *c,
+	       struct tree_cursor *at)
+{
+	struct tree_cursor by_name;
+	if (!tree_own(a, &c->scores, at))
+		return false;
+	if (!is_small_zset(c)) {
+		bool there = find_in_items(rules, c, tree_item(at).name, &by_name);
+		ASSERT(there);
+	}
+	return remove_both(a, c, at, &by_name);
+}
+
+/* ---- any ---- */
+
+/* A small collection, or one that is not ordered by hashes, is visited completely, as in Redis.
+ * Else the cursor is the key of the next item. */
+uint64_t
+collection_scan(struct collection *c, uint64_t cursor, uint64_t want,
+		void (*visit)(void *owner, const struct item *item), void *owner)
+{
+	bool hashed = c->items.count > 0 && shape_is_by_hash(c->items.shape);
+	const struct tree *t = hashed ? &c->items : collection_order(c);
+	struct tree_cursor at;
+	uint64_t done = 0, last = 0;
+	if (hashed)
+		tree_find(t, cursor, (struct span){NULL, 0}, &at);
+	else
+		tree_seek(t, 0, &at);
+	for (; !tree_at_end(&at); tree_next(&at), done++) {
+		struct item item = tree_item(&at);
+		if (hashed && done >= want && item.key != last)
+			return item.key;
+		visit(owner, &item);
+		last = item.key;
+	}
+	return 0;
+}
+
+void
+collection_check(const struct collection *c)
+{
+	if (c->type == VALUE_STREAM) {
+		stream_check(as_stream(c));
+		return;
+	}
+	tree_check(&c->items);
+	if (c->timed) {
+		ASSERT(c->type == VALUE_HASH && c->times->type == VALUE_ZSET);
+		ASSERT(collection_count(c->times) <= c->items.count);
+		collection_check(c->times);
+	}
+	if (c->type != VALUE_ZSET)
+		return;
+	tree_check(&c->scores);
+	ASSERT(c->items.count == 0 || c->items.count == c->scores.count);
+}
+
+/* ---- copying ---- */
+
+/* A zset's second tree is built anew, so that both trees have the same blobs again. */
+static bool
+unshare(struct allocator *a, const struct collection_rules *rules, struct collection *c)
+{
+	if (c->type == VALUE_ZSET) {
+		bool small = is_small_zset(c);
+		tree_release(a, &c->items);
+		return tree_unshare(a, &c->scores) && (small || find_by_name(a, rules, c));
+	}
+	if (c->type == VALUE_STREAM && !stream_unshare_groups(a, stream_of(c)))
+		return false;
+	return tree_unshare(a, &c->items) && (!c->timed || unshare(a, rules, c->times));
+}
+
+struct collection *
+collection_copy(struct allocator *a, const struct collection_rules *rules,
+		const struct collection *c)
+{
+	struct collection *copy = collection_ref(a, c);
+	if (copy == NULL || unshare(a, rules, copy))
+		return copy;
+	collection_destroy(a, copy);
+	return NULL;
+}
+
+/* ---- lazy freeing ---- */
+
+/* The pointer to the next collection is stored in place of this one's count. */
+static struct collection *
+next_to_free(const struct collection *c)
+{
+	return (struct collection *)(uintptr_t)c->items.count;
+}
+
+static void
+put_before(struct collection *c, const struct collection *next)
+{
+	if (c->items.root == NULL && c->type == VALUE_ZSET) { /* the second tree is next */
+		c->items = c->scores;
+		c->scores.root = NULL;
+	}
+	c->items.count = (uintptr_t)next & ADDRESS_MAX;
+	ASSERT(next_to_free(c) == next);
+}
+
+void
+lazyfree_add(struct lazyfree *g, struct allocator *a, struct collection *c)
+{
+	unsigned steps = FREE_AT_ONCE;
+	if (release_some(a, c, &steps))
+		return;
+	put_before(c, g->first);
+	g->first = c;
+	g->count++;
+}
+
+bool
+lazyfree_step(struct lazyfree *g, struct allocator *a, unsigned steps)
+{
+	while (g->first != NULL && steps > 0) {
+		struct collection *c = g->first, *next = next_to_free(c);
+		if (!release_some(a, c, &steps)) {
+			put_before(c, next);
+			break;
+		}
+		g->first = next;
+		g->count--;
+	}
+	return g->first == NULL;
+}

@@ -1,0 +1,170 @@
+/* app/db/store/collection.h - the values that have members: lists, sets, sorted sets, hashes,
+ * streams.
+ *
+ *     list               items: elements by position
+ *     hash, set  small   items: by position, linear search          (listpack in Valkey)
+ *                else    items: by hash of the name, then name
+ *     intset             items: by number, as integers of the bytes that the longest one needs
+ *     zset       small   scores: by score, then name; names by linear search. Scores have four
+ *                        bytes as long as all are integers
+ *                else    scores, and items: by hash of the name, with the score as value
+ *     hash with times    items: by hash of the name, and a zset beside it (field_times.h)
+ *     stream             items: nodes of entries; more trees for its groups (stream.h)
+ *
+ * L1  A key never has an empty collection: the caller that removes the last item deletes the key.
+ *     Only a stream may be empty.
+ * L2  If there is no memory nothing has changed.
+ * L3  OBJECT ENCODING follows Redis's limits and never goes back to a smaller one. It determines
+ *     the form in memory, except that linear search ends at SMALL_MAX, whatever the limits are. A
+ *     set of strings is always a "hashtable", as in Redis 7.0, but a small one has the small form.
+ * L4  A complete scan with collection_scan() visits every item that exists all the time exactly
+ *     once.
+ */
+#pragma once
+#include "app/db/store/name_secret.h"
+#include "app/db/store/tree.h"
+#include "proto/base/prng.h"
+
+enum value_type {
+	VALUE_STRING,
+	VALUE_LIST,
+	VALUE_SET,
+	VALUE_ZSET,
+	VALUE_HASH,
+	VALUE_STREAM,
+};
+
+/* Returns the name that TYPE shows, such as "string" or "zset". */
+const char *value_type_name(enum value_type type);
+
+enum encoding {
+	ENCODING_QUICKLIST, /* every list */
+	ENCODING_LISTPACK,  /* a small hash or zset */
+	ENCODING_INTSET,    /* a small set of integers */
+	ENCODING_HASHTABLE,
+	ENCODING_SKIPLIST,
+	ENCODING_STREAM,
+};
+
+/* Returns the name that OBJECT ENCODING shows, such as "listpack". */
+const char *encoding_name(enum encoding encoding);
+
+#define SMALL_MAX 512u /* items for linear search: Redis's largest default */
+
+/* Settings that all collections of an lcore share. */
+struct collection_rules {
+	uint32_t hash_entries_max, hash_value_max;
+	uint32_t zset_entries_max, zset_value_max;
+	uint32_t intset_entries_max;
+	uint64_t stream_node_bytes, stream_node_entries; /* 0: no limit */
+	uint32_t idmp_duration_s, idmp_max_ids;          /* of new streams */
+	struct name_secret secret;
+};
+
+struct collection {
+	struct tree items;
+	uint8_t type : 3;     /* enum value_type */
+	uint8_t timed : 1;    /* a hash that has the field times */
+	uint8_t encoding : 4; /* enum encoding */
+	/* The struct is allocated without this union where neither is needed. */
+	union {
+		struct tree scores;       /* of a zset */
+		struct collection *times; /* of a timed hash: a zset, maybe empty (field_times.h) */
+	};
+};
+_Static_assert(offsetof(struct collection, scores) == 16, "small collections are counted in bytes");
+
+enum put_result { PUT_NEW, PUT_OLD, PUT_FULL };
+
+/* Returns an empty collection; NULL if there is no memory. */
+struct collection *collection_create(struct allocator *a, enum value_type type);
+/* Frees all of it at once, whatever its size. c must not be NULL. */
+void collection_destroy(struct allocator *a, struct collection *c);
+/* Offers the collection's nodes to allocator.move, from *rank on, which is 0 at first. *moved gets
+ * its new address, and *steps is reduced by the leaves visited. Returns true when all are done. */
+bool collection_move_some(struct allocator *a, struct collection **moved, uint64_t *rank,
+			  unsigned *steps);
+uint64_t collection_count(const struct collection *c); /* of a stream: its nodes */
+/* Returns whether it is empty and not a stream, so that its key must be deleted (L1). */
+bool collection_is_void(const struct collection *c);
+/* Returns its memory, as the allocator counts it. samples is as for tree_memory(). */
+size_t collection_memory(const struct allocator *a, const struct collection *c, uint64_t samples);
+/* Estimates the same from the first items. */
+size_t collection_memory_about(const struct allocator *a, const struct collection *c);
+/* Returns another reference to the same items, or NULL if there is no memory. They are shared until
+ * one of the two changes, so a must be c's allocator. Release it with collection_destroy(). */
+struct collection *collection_ref(struct allocator *a, const struct collection *c);
+/* The same for a copy that shares nothing, and so takes as much memory as it will after a load. */
+struct collection *collection_copy(struct allocator *a, const struct collection_rules *rules,
+				   const struct collection *c);
+void collection_check(const struct collection *c);
+
+/* Returns the tree with all items in their order: scores of a zset, items of others. */
+static inline struct tree *
+collection_order(struct collection *c)
+{
+	return c->type == VALUE_ZSET ? &c->scores : &c->items;
+}
+
+/* ---- hash and set: name is a field or a member ---- */
+
+/* Returns whether name exists, and sets *at to it. If it does not exist, *at may be unset. */
+bool collection_find(const struct collection_rules *rules, struct collection *c, struct span name,
+		     struct tree_cursor *at);
+/* Adds a copy of name, in a hash with value. Returns PUT_NEW, PUT_OLD if name existed (a hash's
+ * value is replaced), or PUT_FULL if there is no memory. */
+enum put_result collection_put(struct allocator *a, const struct collection_rules *rules,
+			       struct collection *c, struct span name, struct span value);
+/* Removes the item that collection_find() found, and a field's expire time. Returns false if there
+ * is no memory. */
+bool collection_remove(struct allocator *a, const struct collection_rules *rules,
+		       struct collection *c, struct tree_cursor *at);
+/* Returns a hash with the same fields and with memory for their expire times, encoded as a hash
+ * table, or NULL if there is no memory. Only field_times.c needs this. */
+struct collection *collection_timed(struct allocator *a, const struct collection_rules *rules,
+				    const struct collection *c);
+
+/* ---- zset ---- */
+
+/* Returns whether the member exists, and sets *score if so. */
+bool zset_score(const struct collection_rules *rules, struct collection *c, struct span name,
+		double *score);
+/* Adds the member (PUT_NEW) or changes its score (PUT_OLD). score must not be NaN. */
+enum put_result zset_put(struct allocator *a, const struct collection_rules *rules,
+			 struct collection *c, struct span name, double score);
+/* Unshares the member's nodes, so that zset_remove() of it cannot fail. Returns false if there is
+ * no memory. */
+bool zset_own(struct allocator *a, const struct collection_rules *rules, struct collection *c,
+	      struct span name);
+/* Returns PUT_OLD if it removed the member, PUT_NEW if there was none, PUT_FULL without memory. */
+enum put_result zset_remove(struct allocator *a, const struct collection_rules *rules,
+			    struct collection *c, struct span name);
+/* Removes the item at this cursor of scores. Returns false if there is no memory. */
+bool zset_remove_at(struct allocator *a, const struct collection_rules *rules, struct collection *c,
+		    struct tree_cursor *at);
+/* Sets *at to the member in scores. Returns false if there is none. */
+bool zset_seek(const struct collection_rules *rules, struct collection *c, struct span name,
+	       struct tree_cursor *at);
+/* Finds the first item in scores with at least this score, or, with above, a greater one. */
+void zset_seek_score(const struct collection *c, double score, bool above, struct tree_cursor *at);
+double item_score(const struct item *item); /* of an item in scores */
+
+/* ---- any ---- */
+
+/* Visits at least want items, if there are so many. Begin with cursor 0. Returns the next cursor,
+ * or 0 at the end. visit must not change the collection, and its item is valid only during the
+ * call. */
+uint64_t collection_scan(struct collection *c, uint64_t cursor, uint64_t want,
+			 void (*visit)(void *owner, const struct item *item), void *owner);
+
+/* This lists deleted collections that are too large to be freed at once (lazy free). */
+struct lazyfree {
+	struct collection *first;
+	uint64_t count;
+};
+
+/* Frees the collection now if it is small, else in later calls of lazyfree_step(). The caller must
+ * not use c any more. All collections of one list must be of one allocator. */
+void lazyfree_add(struct lazyfree *g, struct allocator *a, struct collection *c);
+/* Frees up to steps nodes. Returns true if nothing is left. */
+bool lazyfree_step(struct lazyfree *g, struct allocator *a, unsigned steps);

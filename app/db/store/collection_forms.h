@@ -1,0 +1,69 @@
+/* app/db/store/collection_forms.h - the forms in which the items of a collection are stored, for
+ * the files that make collections. The top of collection.h lists them. */
+#pragma once
+#include "app/db/store/collection.h"
+#include "app/db/store/name_hash.h"
+#include "proto/base/bytes.h"
+
+#define SHARED_MIN 64u /* a zset's names from this length on are one blob for both trees */
+/* A set of strings is searched linearly within these limits, which are Valkey's defaults. */
+#define SMALL_SET_MAX      128u
+#define SMALL_SET_NAME_MAX 64u
+
+static const struct shape by_position = {0}, pairs = {.has_value = 1},
+			  numbers = {.key_size = 1, .key_form = KEY_NUMBER},
+			  by_hash = {.key_size = 4, .scattered = 1},
+			  pairs_by_hash = {.key_size = 4, .has_value = 1, .scattered = 1},
+			  integer_scores = {.key_size = 4, .key_form = KEY_SCORE},
+			  small_scores = {.key_size = 8},
+			  large_scores = {.key_size = 8, .scattered = 1};
+
+static inline uint32_t
+name_key(const struct collection_rules *rules, struct span name)
+{
+	return (uint32_t)name_hash(&rules->secret, name.at, name.len);
+}
+
+/* A hash for hashes_differ(), where a collision only leads to a slower path. It takes two
+ * multiplications for a name of 4 to 16 bytes. */
+static inline uint32_t
+short_name_hash(const struct collection_rules *rules, struct span name)
+{
+	if (name.len < sizeof(uint32_t) || name.len > 2 * sizeof(uint64_t))
+		return name_key(rules, name);
+	const uint8_t *end = name.at + name.len;
+	bool is_long = name.len >= sizeof(uint64_t);
+	uint64_t head = is_long ? load_le64(name.at) : load_le32(name.at);
+	uint64_t tail =
+		is_long ? load_le64(end - sizeof(uint64_t)) : load_le32(end - sizeof(uint32_t));
+	__uint128_t product =
+		(__uint128_t)(head ^ rules->secret.words[0]) * (tail ^ rules->secret.words[1]);
+	return (uint32_t)(((uint64_t)product ^ (uint64_t)(product >> 64)) *
+				  rules->secret.words[2] >>
+			  32);
+}
+
+/* Returns the form of a set of strings with so many members, the longest of which has len bytes. */
+static inline struct shape
+set_shape(uint64_t count, size_t len)
+{
+	return count <= SMALL_SET_MAX && len <= SMALL_SET_NAME_MAX ? by_position : by_hash;
+}
+
+/* Returns the form of an intset that has room for this number too. */
+static inline struct shape
+shape_with_number(struct shape shape, int64_t number)
+{
+	uint64_t magnitude = (uint64_t)(number < 0 ? ~number : number);
+	while (shape.key_size < sizeof(number) && magnitude >> (8 * shape.key_size - 1) != 0)
+		shape.key_size++;
+	return shape;
+}
+
+/* A score that is no 32-bit integer converts all scores to the eight-byte form. */
+static inline struct shape
+shape_with_score(struct shape shape, double score)
+{
+	bool fits = score >= INT32_MIN && score <= INT32_MAX && score == (int32_t)score;
+	return shape.key_form == KEY_SCORE && !fits ? small_scores : shape;
+}

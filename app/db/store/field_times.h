@@ -1,0 +1,72 @@
+/* app/db/store/field_times.h - hash fields with an expire time of their own.
+ *
+ *     hash --HEXPIRE--> timed hash:  items   every field and its value, by hash of the name
+ *                                    times   a zset of the fields that have a time, by that time
+ *
+ * F1  A hash whose fields never had a time has no memory for times. Once it has some, it keeps it.
+ * F2  An expired field stays until it is removed. The functions below let readers skip it.
+ * F3  If there is no memory nothing has changed. One exception: if a field's old time cannot be
+ *     restored either, the new one stays.
+ * Times are unix ms. With now_ms = 0 no field counts as expired: a replica applies its primary's
+ * commands like that.
+ */
+#pragma once
+#include "app/db/store/collection.h"
+
+#define FIELD_FOREVER  UINT64_MAX            /* the field does not expire */
+#define FIELD_TIME_MAX ((uint64_t)INT64_MAX) /* later times are set to this one */
+
+/* Returns whether some field has an expire time. c may be NULL. */
+static inline bool
+hash_has_times(const struct collection *c)
+{
+	return c != NULL && c->timed && collection_count(c->times) > 0;
+}
+
+/* Returns when the field expires; FIELD_FOREVER: never, or there is no such field. */
+uint64_t field_time(const struct collection_rules *rules, struct collection *c, struct span name);
+/* Returns the earliest time of all fields; FIELD_FOREVER: none has one. */
+uint64_t field_times_first(const struct collection *c);
+/* Returns how many fields have expired. */
+uint64_t field_times_over(const struct collection *c, uint64_t now_ms);
+/* Finds the field that expired first, or returns false if none has. *name is valid until the hash
+ * changes. */
+bool field_times_next_over(const struct collection *c, uint64_t now_ms, struct tree_cursor *at,
+			   struct span *name);
+/* Goes through all fields with a time, earliest first: tree_item() returns the name,
+ * field_times_at() the time, and tree_next() goes on. The hash must be a timed one. */
+void field_times_begin(const struct collection *c, struct tree_cursor *at);
+uint64_t field_times_at(struct tree_cursor *at);
+/* As collection_find(), but expired fields are not found. */
+bool field_find(const struct collection_rules *rules, struct collection *c, struct span name,
+		uint64_t now_ms, struct tree_cursor *at);
+/* Returns whether it costs less to find so many live fields by field_live_rank() than to remove the
+ * over expired ones from a copy. */
+bool field_times_are_skipped(const struct collection *c, uint64_t over, uint64_t fields);
+/* Returns the rank in items of the nth field that is not among the over expired ones. */
+uint64_t field_live_rank(const struct collection_rules *rules, struct collection *c, uint64_t over,
+			 uint64_t nth);
+/* Removes all expired fields. Returns false if memory ran out and some are left. */
+bool field_times_remove_over(struct allocator *a, const struct collection_rules *rules,
+			     struct collection *c, uint64_t now_ms);
+/* Returns the hash without its expired fields, or NULL if there is no memory. Both share memory;
+ * the caller destroys the result. */
+struct collection *field_times_live(struct allocator *a, const struct collection_rules *rules,
+				    const struct collection *c, uint64_t now_ms);
+
+/* Sets the time of an existing field, or removes it with FIELD_FOREVER. *c may change: the old hash
+ * is then freed, and the caller updates its entry (entry_set_collection()). Returns false if there
+ * is no memory. */
+bool field_set_time(struct allocator *a, const struct collection_rules *rules,
+		    struct collection **c, struct span name, uint64_t at_ms);
+/* Returns the score that stands for a time in a hash's zset of times. */
+double field_time_score(uint64_t at_ms);
+/* Gives a hash without times those of a zset, whose members must be fields. It takes over the zset,
+ * also if it returns false because there is no memory. *c changes as in field_set_time(). */
+bool field_times_attach(struct allocator *a, const struct collection_rules *rules,
+			struct collection **c, struct collection *times);
+/* Sets a field's value and time, which may be FIELD_FOREVER. *c may change. The result is as of
+ * collection_put(). */
+enum put_result field_put(struct allocator *a, const struct collection_rules *rules,
+			  struct collection **c, struct span name, struct span value,
+			  uint64_t at_ms);

@@ -1,0 +1,195 @@
+/* app/db/store/keyspace_expire.c - deletes expired keys and fields: visits the slots that are due
+ * (slot_expiry.h), some buckets a step. */
+#include "app/db/store/keyspace_internal.h"
+
+/* An entry costs a cache miss, so those of the next buckets are prefetched while one bucket is
+ * visited. */
+#define BUCKETS_AHEAD 3u
+/* Approximate number of keys and fields that one step deletes, since deleting takes longer than
+ * visiting. */
+#define DELETIONS_PER_STEP 64u
+
+/* Returns entry number n of a bucket and its chain; NULL behind the last one. */
+static struct entry *
+nth_entry(struct bucket *first, unsigned n, struct place *place)
+{
+	struct bucket *parent = NULL;
+	for (struct bucket *b = first; b != NULL; parent = b, b = next_in_chain(b)) {
+		if (n < entries_in(b)) {
+			*place = (struct place){b, parent, n};
+			return b->at[n];
+		}
+		n -= entries_in(b);
+	}
+	return NULL;
+}
+
+void
+keyspace_note_fields(struct keyspace *ks, const struct key *key, struct entry *entry,
+		     uint64_t due_ms)
+{
+	bool timed = due_ms != EXPIRY_NEVER;
+	ks->figures->sums.timed_hashes += timed;
+	ks->figures->sums.timed_hashes -= (entry->flags & ENTRY_HAS_TIMED_FIELDS) != 0;
+	entry->flags &= (uint8_t)~ENTRY_HAS_TIMED_FIELDS;
+	entry->flags |= timed ? ENTRY_HAS_TIMED_FIELDS : 0;
+	note_key_due(ks, key, due_ms);
+}
+
+/* Expires fields of a hash. Returns true if it lost its last field and was deleted. */
+static bool
+expire_fields(struct keyspace *ks, uint16_t slot, struct entry *e, const struct place *place,
+	      uint64_t now_ms)
+{
+	struct key key = key_of(ks, slot, e);
+	uint64_t next_ms = ks->watch->fields_due(ks->watch->owner, &key, e, now_ms);
+	if (next_ms == FIELDS_GONE) {
+		about_to_change(ks, &key);
+		delete_at(ks, slot, e, place);
+		return true;
+	}
+	keyspace_note_fields(ks, &key, e, next_ms);
+	return false;
+}
+
+static void
+visit_bucket(struct keyspace *ks, uint16_t slot, uint32_t index, uint64_t now_ms)
+{
+	const struct table *t = table_of(ks, slot);
+	struct bucket *first = bucket_at(t, index);
+	struct place place;
+	struct entry *e;
+	/* The last entry of the chain takes the place of a deleted one, so that place is looked at
+	 * again. A table that loses its last entry has no buckets any more. */
+	for (unsigned n = 0; t->count > 0 && (e = nth_entry(first, n, &place)) != NULL;) {
+		ks->counters.work++;
+		if (entry_has_expired(e, now_ms)) {
+			delete_expired(ks, slot, e, &place);
+			continue;
+		}
+		if (e->flags & ENTRY_HAS_EXPIRE) {
+			note_due(ks, slot, entry_expire_ms(e));
+			note_due_in_bucket(t, index, entry_expire_ms(e));
+			ks->counters.not_yet++;
+		}
+		if ((e->flags & ENTRY_HAS_TIMED_FIELDS) == 0 ||
+		    !expire_fields(ks, slot, e, &place, now_ms))
+			n++;
+	}
+}
+
+static void
+prefetch_entries(const struct table *t, uint32_t bucket)
+{
+	if (bucket >= used_buckets(t))
+		return;
+	const struct bucket *b = bucket_at(t, bucket);
+	for (unsigned i = 0; i < entries_in(b); i++)
+		__builtin_prefetch(b->at[i]);
+}
+
+/* Visits the table's next bucket, or skips the segment that begins there. A segment's time rises
+ * only at its last bucket, so a visit may be given up anywhere. */
+static void
+visit_next(struct keyspace *ks, const struct table *t, uint64_t now_ms)
+{
+	uint32_t index = ks->visit_bucket, count = t->count;
+	struct segment *s = segment_of(t, index);
+	if (s != NULL && index % ARRAY_MAX == 0) {
+		if (s->due_ms > now_ms) {
+			note_due(ks, ks->visit_slot, s->due_ms);
+			ks->visit_bucket += ARRAY_MAX;
+			return;
+		}
+		s->next_due_ms = EXPIRY_NEVER;
+	}
+	prefetch_entries(t, index + BUCKETS_AHEAD);
+	visit_bucket(ks, (uint16_t)ks->visit_slot, index, now_ms);
+	uint32_t next = ++ks->visit_bucket;
+	if (s != NULL && t->count > 0 && (next % ARRAY_MAX == 0 || next == used_buckets(t)))
+		s->due_ms = s->next_due_ms;
+	table_shrink(ks, (uint16_t)ks->visit_slot, count - t->count);
+}
+
+/* Moves the visit on to the next database, or ends it after the last one. */
+static void
+leave_table(struct keyspace *ks)
+{
+	ks->visit_db = keyspace_next_database(ks, ks->visit_db);
+	ks->visit_bucket = 0;
+	ks->visiting = ks->visit_db != DATABASE_NONE;
+}
+
+/* Visits up to *buckets buckets of the slot, which is locked, in one database after another. */
+static void
+visit_slot(struct keyspace *ks, unsigned *buckets, uint64_t changes_max, uint64_t now_ms)
+{
+	if (!ks->visiting) {
+		slot_expiry_begin(&ks->shared->expiry, ks->visit_slot);
+		ks->visiting = true;
+		ks->visit_db = ks->visit_bucket = 0;
+	}
+	if (ks->shared->spared[ks->visit_slot]) {
+		ks->shared->visit_skipped[ks->visit_slot] = true;
+		ks->visiting = false;
+		--*buckets;
+	}
+	while (ks->visiting && *buckets > 0 && ks->counters.changes < changes_max) {
+		--*buckets;
+		ks->counters.work++;
+		keyspace_select(ks, ks->visit_db);
+		const struct table *t = table_of(ks, ks->visit_slot);
+		if (t->count == 0 || ks->visit_bucket >= used_buckets(t)) {
+			leave_table(ks);
+			continue;
+		}
+		visit_next(ks, t, now_ms);
+	}
+}
+
+enum step_result
+keyspace_expire_some(struct keyspace *ks, unsigned buckets, uint64_t now_ms)
+{
+	uint64_t changes_max = ks->counters.changes + DELETIONS_PER_STEP;
+	if (ks->keep_expired)
+		return STEP_DONE;
+	while (buckets > 0 && ks->counters.changes < changes_max) {
+		uint32_t held = ks->held_count;
+		uint64_t changes = ks->counters.changes;
+		if (!ks->visiting)
+			ks->visit_slot = slot_expiry_find(&ks->shared->expiry, ks->index,
+							  ks->visit_slot + 1, now_ms);
+		if (ks->visit_slot == SLOT_COUNT)
+			return STEP_DONE;
+		if (!keyspace_lock(ks, ks->visit_slot, LOCK_SPINS))
+			return STEP_BUSY;
+		visit_slot(ks, &buckets, changes_max, now_ms);
+		if (ks->counters.changes == changes)
+			keyspace_unlock(ks, held);
+	}
+	return keyspace_next_due(ks) <= now_ms ? STEP_MORE : STEP_DONE;
+}
+
+uint64_t
+keyspace_next_due(const struct keyspace *ks)
+{
+	if (ks->keep_expired)
+		return EXPIRY_NEVER;
+	return ks->visiting ? 0 : slot_expiry_of_share(&ks->shared->expiry, ks->index);
+}
+
+bool
+keyspace_advanced_expiry(struct keyspace *ks)
+{
+	bool advanced = ks->advanced_expiry;
+	ks->advanced_expiry = false;
+	return advanced;
+}
+
+uint64_t
+expiry_average_ttl(const struct keyspace_sums *sums, uint64_t now_ms)
+{
+	bool any = (int64_t)sums->expires > 0 && (__int128)sums->expire_ms > 0;
+	uint64_t average_ms = any ? (uint64_t)(sums->expire_ms / sums->expires) : 0;
+	return average_ms > now_ms ? average_ms - now_ms : 0;
+}

@@ -1,0 +1,300 @@
+/* app/db/store/keyspace_flush.c - all keys of a slot, or of a database, at once.
+ *
+ *     FLUSHALL:  tables --moved--> struct flushed_tables --some buckets a turn--> allocator
+ *                                     '-- a snapshot that guards them takes what it needs first
+ *
+ * So the command's time does not grow with the number of keys (K2).
+ */
+#include "app/db/store/keyspace_internal.h"
+
+/* So few keys are freed at once: that is cheaper than moving tables. */
+#define SMALL_MAX         512u
+#define SLOTS_PER_RELEASE 64u /* empty slots that cost as much to pass as one entry to release */
+
+/* Returns how many entries it held. */
+static unsigned
+bucket_clear(struct keyspace *ks, struct bucket *first)
+{
+	struct bucket *next;
+	unsigned count = 0;
+	for (struct bucket *b = first; b != NULL; b = next) {
+		next = next_in_chain(b);
+		count += entries_in(b);
+		for (unsigned k = 0; k < entries_in(b); k++)
+			entry_free(ks, b->at[k]);
+		if (b != first)
+			ks->allocator->release(ks->allocator, b, sizeof(*b));
+	}
+	ks->counters.work += count;
+	return count;
+}
+
+/* Reports that all keys of a slot are about to be deleted. */
+static void
+report_changes(struct keyspace *ks, uint32_t slot)
+{
+	const struct table *t = table_of(ks, slot);
+	if (!is_listened(ks, slot))
+		return;
+	if (!ks->listening && ks->watch->clears != NULL) {
+		ks->watch->clears(ks->watch->owner, (uint16_t)slot);
+		return;
+	}
+	ks->counters.work += t->count;
+	for (uint32_t i = 0; i < used_buckets(t); i++)
+		for (const struct bucket *b = bucket_at(t, i); b != NULL; b = next_in_chain(b))
+			for (unsigned k = 0; k < entries_in(b); k++) {
+				struct key key = key_of(ks, slot, b->at[k]);
+				report_change(ks, &key, false);
+			}
+}
+
+/* Takes a slot's table, which has buckets, out of the selected database. */
+static void
+detach(struct keyspace *ks, uint16_t slot, struct dropped_table *to)
+{
+	struct table *t = table_of(ks, slot);
+	ks->counters.changes += t->count;
+	if (ks->guard != NULL)
+		guard_end_slot(ks, slot);
+	report_changes(ks, slot);
+	count_keys(ks, -(int64_t)t->count);
+	ks->database->expires_in[slot] = 0;
+	note_fewer(ks, &ks->database->all, slot, 0);
+	note_fewer(ks, &ks->database->expiring, slot, 0);
+	*to = (struct dropped_table){.db = ks->selected};
+	memcpy(&to->table, t, offsetof(struct table, state));
+	begin_change(t);
+	table_forget(t);
+	end_change(t);
+}
+
+static void
+uncount_chain(struct keyspace_sums *sums, const struct bucket *b)
+{
+	for (; b != NULL; b = next_in_chain(b))
+		for (unsigned k = 0; k < entries_in(b); k++) {
+			const struct entry *e = b->at[k];
+			sums->expires -= (e->flags & ENTRY_HAS_EXPIRE) != 0;
+			sums->expire_ms -= entry_expire_ms(e);
+			sums->timed_hashes -= (e->flags & ENTRY_HAS_TIMED_FIELDS) != 0;
+			sums->extended_streams -= (e->flags & ENTRY_IS_EXTENDED_STREAM) != 0;
+		}
+}
+
+/* Frees about so many entries. Returns true if the table is gone. */
+static bool
+clear_dropped(struct keyspace *ks, struct dropped_table *d, uint64_t entries)
+{
+	for (uint64_t done = 0; d->bucket < used_buckets(&d->table); d->bucket++) {
+		struct bucket *b = bucket_at(&d->table, d->bucket);
+		if (done >= entries)
+			return false;
+		if (d->db != DATABASE_NONE)
+			uncount_chain(&database_of(ks, d->db)->figures[ks->index].sums, b);
+		done += 1 + bucket_clear(ks, b);
+	}
+	table_release(ks, &d->table);
+	return true;
+}
+
+void
+dropped_follow(struct keyspace *ks, uint32_t db, uint32_t other)
+{
+	for (unsigned i = 0; i < ks->shared->view_count; i++)
+		for (struct dropped_table *d = ks->shared->views[i]->dropped; d != NULL;
+		     d = d->next)
+			if (d->db == db)
+				d->db = other;
+			else if (d->db == other && other != DATABASE_NONE)
+				d->db = db;
+}
+
+uint32_t
+keyspace_slot_clear(struct keyspace *ks, uint16_t slot)
+{
+	struct dropped_table d;
+	uint32_t count = table_of(ks, slot)->count;
+	if (table_of(ks, slot)->first == NULL)
+		return 0;
+	detach(ks, slot, &d);
+	clear_dropped(ks, &d, UINT64_MAX);
+	return count;
+}
+
+uint32_t
+keyspace_slot_drop(struct keyspace *ks, uint16_t slot)
+{
+	struct dropped_table *d = NULL;
+	if (table_of(ks, slot)->count > SMALL_MAX)
+		d = ks->allocator->alloc(ks->allocator, sizeof(*d));
+	if (d == NULL)
+		return keyspace_slot_clear(ks, slot);
+	detach(ks, slot, d);
+	d->next = ks->dropped;
+	ks->dropped = d;
+	return d->table.count;
+}
+
+static void
+clear_selected(struct keyspace *ks)
+{
+	for (unsigned slot = 0; slot < SLOT_COUNT; slot++)
+		keyspace_slot_clear(ks, (uint16_t)slot);
+}
+
+void
+keyspace_clear(struct keyspace *ks)
+{
+	DATABASE_FOREACH (db, ks) {
+		keyspace_select(ks, db);
+		clear_selected(ks);
+	}
+}
+
+/* Returns the bytes in use, less those that earlier flushes have yet to free. */
+static size_t
+bytes_in_use(const struct keyspace *ks)
+{
+	size_t bytes = keyspace_used(ks);
+	for (unsigned i = 0; i < ks->shared->view_count; i++)
+		for (const struct flushed_tables *r = ks->shared->views[i]->flushed; r != NULL;
+		     r = r->next)
+			bytes -= r->bytes < bytes ? r->bytes : bytes;
+	return bytes;
+}
+
+static void
+forget_keys(struct keyspace *ks)
+{
+	struct database *d = ks->database;
+	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
+		table_forget(&d->tables[slot]);
+	memset(&d->all, 0, sizeof(d->all));
+	memset(&d->expiring, 0, sizeof(d->expiring));
+	memset(d->expires_in, 0, sizeof(d->expires_in));
+	database_hide_slots(ks->shared, d);
+	for (unsigned i = 0; i < ks->shared->view_count; i++)
+		keyspace_publish(ks->shared->views[i]);
+	memset(d->figures, 0, sizeof(d->figures));
+	dropped_follow(ks, ks->selected, DATABASE_NONE);
+}
+
+/* Moves the selected database's tables to r, from where they are freed in steps. */
+static void
+set_aside(struct keyspace *ks, struct flushed_tables *r, size_t other_bytes)
+{
+	size_t bytes = bytes_in_use(ks);
+	uint64_t count = keyspace_count_of(ks, ks->selected);
+	double share = (double)count / (double)keyspace_count(ks);
+	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
+		report_changes(ks, slot);
+	memcpy(r->tables, ks->database->tables, sizeof(r->tables));
+	atomic_init(&r->guarded, false);
+	guard_move(ks, r);
+	r->slot = r->bucket = 0;
+	bytes -= sizeof(*r) < bytes ? sizeof(*r) : bytes;
+	r->bytes = bytes > other_bytes ? (size_t)(share * (double)(bytes - other_bytes)) : 0;
+	r->next = ks->flushed;
+	ks->flushed = r;
+	ks->counters.changes += count;
+	forget_keys(ks);
+}
+
+void
+keyspace_flush_selected(struct keyspace *ks, size_t other_bytes)
+{
+	struct flushed_tables *r = NULL;
+	bool listening = ks->listening;
+	DASSERT(!ks->needs_locks);
+	if (keyspace_count_of(ks, ks->selected) > SMALL_MAX)
+		r = ks->allocator->alloc(ks->allocator, sizeof(*r));
+	ks->listening = false;
+	if (r != NULL)
+		set_aside(ks, r, other_bytes);
+	else
+		clear_selected(ks);
+	ks->listening = listening;
+	database_close(ks);
+}
+
+void
+keyspace_flush(struct keyspace *ks, size_t other_bytes)
+{
+	uint32_t selected = ks->selected;
+	slot_expiry_clear(&ks->shared->expiry);
+	DATABASE_FOREACH (db, ks) {
+		keyspace_select(ks, db);
+		keyspace_flush_selected(ks, other_bytes);
+	}
+	keyspace_select(ks, selected);
+}
+
+/* Frees some buckets. Returns true if none is left. */
+static bool
+clear_some(struct keyspace *ks, struct flushed_tables *r, unsigned entries)
+{
+	for (uint64_t left = (uint64_t)entries * SLOTS_PER_RELEASE; r->slot < SLOT_COUNT;) {
+		struct table *t = &r->tables[r->slot];
+		unsigned cost = 1;
+		if (r->bucket < used_buckets(t)) {
+			cost += SLOTS_PER_RELEASE * bucket_clear(ks, bucket_at(t, r->bucket++));
+		} else {
+			table_release(ks, t);
+			r->slot++;
+			r->bucket = 0;
+		}
+		if (left <= cost)
+			return false;
+		left -= cost;
+	}
+	return true;
+}
+
+static bool
+release_flushed(struct keyspace *ks, unsigned nodes)
+{
+	struct flushed_tables **at = first_unguarded(ks), *r = *at;
+	if (r == NULL)
+		return true;
+	size_t before = ks->allocator->used;
+	bool gone = clear_some(ks, r, nodes);
+	size_t released = before - ks->allocator->used;
+	r->bytes -= released < r->bytes ? released : r->bytes;
+	if (!gone)
+		return false;
+	*at = r->next;
+	ks->allocator->release(ks->allocator, r, sizeof(*r));
+	return false; /* the next call sees whether more is left */
+}
+
+static bool
+release_dropped(struct keyspace *ks, unsigned entries)
+{
+	struct dropped_table *d = ks->dropped;
+	if (d != NULL && clear_dropped(ks, d, entries)) {
+		ks->dropped = d->next;
+		ks->allocator->release(ks->allocator, d, sizeof(*d));
+	}
+	return d == NULL;
+}
+
+bool
+keyspace_release_some(struct keyspace *ks, unsigned nodes)
+{
+	ks->counters.work += ks->lazyfree.first != NULL ? nodes : 0;
+	bool done = lazyfree_step(&ks->lazyfree, ks->allocator, nodes) &&
+		    release_dropped(ks, nodes) && release_flushed(ks, nodes);
+	keyspace_publish(ks);
+	return done;
+}
+
+size_t
+keyspace_flushed_bytes_guarded(const struct keyspace *ks)
+{
+	size_t bytes = 0;
+	for (const struct flushed_tables *r = ks->flushed; r != NULL; r = r->next)
+		if (atomic_load_explicit(&r->guarded, memory_order_relaxed))
+			bytes += r->bytes;
+	return bytes;
+}

@@ -1,0 +1,597 @@
+/* app/db/store/leaf.c - places grow from the front and texts from the back, like a slotted page of
+ * a database. An item is found by binary search if there are keys, else by its index. Rejected:
+ * lengths between the texts, as in Redis's listpack, where every step of a search has to wait for
+ * the one before. */
+#include "app/db/store/leaf.h"
+
+#include <string.h>
+
+#include "app/db/store/order.h"
+#include "proto/base/assert.h"
+#include "proto/base/bytes.h"
+#include "proto/base/compiler.h"
+
+_Static_assert(ITEM_INLINE_MAX < LEAF_BLOB, "a length is one byte");
+_Static_assert(sizeof(struct tree_node) +
+			       LEAF_ITEMS_MIN * (size_t)(8 + 2 + 2 * (1 + ITEM_INLINE_MAX)) <=
+		       LEAF_MAX,
+	       "C1");
+
+int
+name_compare(struct span a, struct span b)
+{
+	size_t len = a.len < b.len ? a.len : b.len;
+	int order = len == 0 ? 0 : memcmp(a.at, b.at, len);
+	if (order != 0)
+		return order;
+	return (a.len > b.len) - (a.len < b.len);
+}
+
+/* ---- sizes ---- */
+
+static size_t
+text_size(struct span text, const struct blob *blob)
+{
+	return blob != NULL ? sizeof(blob) : text.len;
+}
+
+static inline size_t
+item_texts_size(struct shape shape, const struct item *item)
+{
+	if (shape.key_form == KEY_NUMBER)
+		return 0;
+	return text_size(item->name, item->name_blob) +
+	       (shape.has_value ? text_size(item->value, item->value_blob) : 0);
+}
+
+size_t
+leaf_item_size(struct shape shape, const struct item *item)
+{
+	return leaf_place_size(shape) + item_texts_size(shape, item);
+}
+
+size_t
+leaf_packed_size(const struct tree_node *leaf)
+{
+	return sizeof(*leaf) + (size_t)leaf->count * leaf->place_size + leaf->live;
+}
+
+struct tree_node *
+leaf_create(struct allocator *a, struct shape shape, size_t size)
+{
+	ASSERT(size <= LEAF_MAX);
+	size_t real = a->usable(a, size);
+	if (real > LEAF_MAX)
+		real = LEAF_MAX;
+	struct tree_node *leaf = a->alloc(a, real);
+	if (leaf == NULL)
+		return NULL;
+	*leaf = (struct tree_node){.references = 1,
+				   .size = (uint16_t)real,
+				   .shape = shape,
+				   .low = (uint16_t)real,
+				   .place_size = (uint8_t)leaf_place_size(shape)};
+	return leaf;
+}
+
+/* ---- places ---- */
+
+static uint8_t *
+place_at(const struct tree_node *leaf, unsigned index)
+{
+	return (uint8_t *)(uintptr_t)leaf->bytes + (size_t)index * leaf->place_size;
+}
+
+/* Writes the lowest bytes of the key, or of the integer that it was made from. */
+static inline void
+key_write(uint8_t *place, struct shape shape, uint64_t key)
+{
+	uint8_t bytes[sizeof(key)];
+	if (shape.key_form == KEY_NUMBER)
+		key = (uint64_t)key_number(key);
+	else if (shape.key_form == KEY_SCORE)
+		key = (uint64_t)(int64_t)key_score(key);
+	store_le64(bytes, key);
+	/* A copy of a constant size needs no call. */
+	if (shape.key_size == sizeof(uint32_t))
+		memcpy(place, bytes, sizeof(uint32_t));
+	else if (shape.key_size == sizeof(uint64_t))
+		memcpy(place, bytes, sizeof(uint64_t));
+	else if (shape.key_size == sizeof(uint16_t))
+		memcpy(place, bytes, sizeof(uint16_t));
+	else if (shape.key_size > 0)
+		memcpy(place, bytes, shape.key_size);
+}
+
+/* Reads eight bytes that end with the key; the header guarantees that there are so many. Bytes
+ * before the key are shifted out. */
+static inline uint64_t
+key_read(const uint8_t *place, struct shape shape)
+{
+	if (shape.key_size == 0)
+		return 0;
+	unsigned others = 64u - 8u * shape.key_size;
+	uint64_t word = load_le64(place + shape.key_size - sizeof(word));
+	if (shape.key_form == KEY_PLAIN)
+		return word >> others;
+	int64_t number = (int64_t)word >> others;
+	return shape.key_form == KEY_NUMBER ? number_key(number) : score_key((double)number);
+}
+
+uint64_t
+leaf_key(const struct tree_node *leaf, unsigned index)
+{
+	return key_read(place_at(leaf, index), leaf->shape);
+}
+
+/* Adds up text lengths, eight at a time, with one sum for even places and one for odd ones. There
+ * must be no blobs. The total is less than LEAF_MAX. */
+static size_t
+lengths_sum(const uint8_t *at, size_t count)
+{
+	const uint64_t even = UINT64_C(0x00ff00ff00ff00ff), one_each = UINT64_C(0x0001000100010001);
+	uint64_t sums = 0;
+	size_t size = 0;
+	for (; count >= sizeof(sums); count -= sizeof(sums), at += sizeof(sums)) {
+		uint64_t word = load_le64(at);
+		sums += (word & even) + (word >> 8 & even);
+	}
+	while (count-- > 0)
+		size += at[count];
+	return size + (sums * one_each >> 48);
+}
+
+size_t
+leaf_texts_size(const struct tree_node *leaf, unsigned from, unsigned to)
+{
+	const unsigned lengths = leaf_lengths(leaf->shape);
+	const uint8_t *at = leaf_lengths_at(leaf, from);
+	size_t size = 0;
+	if (lengths == leaf->place_size && !leaf->had_blobs)
+		return lengths_sum(at, (size_t)(to - from) * lengths);
+	if (lengths == 1 && !leaf->had_blobs) {
+		for (; from < to; from++, at += leaf->place_size)
+			size += *at;
+		return size;
+	}
+	for (; from < to; from++, at += leaf->place_size)
+		size += leaf_lengths_size(leaf->shape, at);
+	return size;
+}
+
+/* Adds up lengths from the nearer end. */
+size_t
+leaf_skip(const struct tree_node *leaf, unsigned index)
+{
+	if (index == 0 || leaf->shape.scattered || leaf->live == 0)
+		return 0;
+	if (index == leaf->count)
+		return leaf->live;
+	if (index <= leaf->count / 2u)
+		return leaf_texts_size(leaf, 0, index);
+	return leaf->live - leaf_texts_size(leaf, index, leaf->count);
+}
+
+/* ---- texts ---- */
+
+/* Returns where the item's texts begin. lengths: those of the item. */
+static inline uint8_t *
+texts_at(const struct tree_node *leaf, const uint8_t *lengths, size_t skip)
+{
+	uint8_t *begin = (uint8_t *)(uintptr_t)leaf;
+	uint16_t offset;
+	if (!leaf->shape.scattered)
+		return begin + leaf->size - skip - leaf_lengths_size(leaf->shape, lengths);
+	memcpy(&offset, lengths - sizeof(offset), sizeof(offset));
+	return begin + offset;
+}
+
+static inline const uint8_t *
+text_read(const uint8_t *at, uint8_t length, struct span *text, struct blob **blob)
+{
+	if (length != LEAF_BLOB) {
+		*text = (struct span){at, length};
+		*blob = NULL;
+		return at + length;
+	}
+	memcpy(blob, at, sizeof(*blob));
+	*text = (struct span){blob_bytes(*blob), (*blob)->len};
+	return at + sizeof(*blob);
+}
+
+/* Returns the end of the text. */
+static inline uint8_t *
+text_write(uint8_t *at, uint8_t *length, struct span text, struct blob *blob)
+{
+	if (blob != NULL) {
+		*length = LEAF_BLOB;
+		memcpy(at, &blob, sizeof(blob));
+		return at + sizeof(blob);
+	}
+	DASSERT(text.len <= ITEM_INLINE_MAX);
+	*length = (uint8_t)text.len;
+	if (text.len > 0)
+		memcpy(at, text.at, text.len);
+	return at + text.len;
+}
+
+void
+leaf_prefetch_texts(const struct tree_node *leaf, unsigned index, size_t skip)
+{
+	if (leaf->shape.key_form != KEY_NUMBER)
+		__builtin_prefetch(texts_at(leaf, leaf_lengths_at(leaf, index), skip));
+}
+
+struct item
+leaf_item(const struct tree_node *leaf, unsigned index, size_t skip)
+{
+	struct item item = {.key = leaf_key(leaf, index)};
+	if (leaf->shape.key_form == KEY_NUMBER)
+		return item;
+	const uint8_t *lengths = leaf_lengths_at(leaf, index);
+	const uint8_t *at = texts_at(leaf, lengths, skip);
+	at = text_read(at, lengths[0], &item.name, &item.name_blob);
+	if (leaf->shape.has_value)
+		text_read(at, lengths[1], &item.value, &item.value_blob);
+	return item;
+}
+
+unsigned
+leaf_texts(const struct tree_node *leaf, unsigned from, size_t skip, unsigned count,
+	   unsigned wanted, struct span *out)
+{
+	const struct shape shape = leaf->shape;
+	const uint8_t *lengths = leaf_lengths_at(leaf, from);
+	const uint8_t *at = (const uint8_t *)leaf + leaf->size - skip;
+	if (shape.key_form == KEY_NUMBER)
+		return 0;
+	for (unsigned i = 0; i < count; i++, lengths += leaf->place_size) {
+		size_t name = lengths[0], value = shape.has_value ? lengths[1] : 0;
+		if (name == LEAF_BLOB || value == LEAF_BLOB)
+			return i;
+		at = shape.scattered ? texts_at(leaf, lengths, 0) : at - name - value;
+		if (wanted & LEAF_NAMES)
+			*out++ = (struct span){at, name};
+		if (wanted & LEAF_VALUES)
+			*out++ = (struct span){at + name, value};
+	}
+	return count;
+}
+
+/* ---- searching ---- */
+
+/* Compares an item with a key and a name. */
+static ALWAYS_INLINE int
+compare_at(const struct tree_node *leaf, unsigned index, uint64_t key, struct span name)
+{
+	uint64_t here = key_read(place_at(leaf, index), leaf->shape);
+	if (here != key || leaf->shape.key_form == KEY_NUMBER)
+		return (here > key) - (here < key);
+	return name_compare(leaf_item(leaf, index, leaf_skip(leaf, index)).name, name);
+}
+
+unsigned
+leaf_search(const struct tree_node *leaf, uint64_t key, struct span name, bool *found)
+{
+	unsigned from = 0, to = leaf->count;
+	*found = false;
+	while (from < to) {
+		unsigned middle = (from + to) / 2;
+		int order = compare_at(leaf, middle, key, name);
+		if (order == 0) {
+			*found = true;
+			return middle;
+		}
+		from = order < 0 ? middle + 1 : from;
+		to = order < 0 ? to : middle;
+	}
+	return from;
+}
+
+unsigned
+leaf_search_near(const struct tree_node *leaf, unsigned index, uint64_t key, struct span name,
+		 bool *found)
+{
+	const struct shape shape = leaf->shape;
+	int order = -1;
+	while (index > 0 && key_read(place_at(leaf, index - 1), shape) >= key)
+		index--;
+	while (index < leaf->count && (order = compare_at(leaf, index, key, name)) < 0)
+		index++;
+	*found = order == 0;
+	return index;
+}
+
+/* Searches texts that are in order and not blobs. Names often begin alike, so their last eight
+ * bytes are compared first. The header guarantees that so many can be read. */
+static ALWAYS_INLINE bool
+find_inline(const struct tree_node *leaf, struct span name, bool has_value, unsigned *index,
+	    size_t *skip)
+{
+	const uint8_t *lengths = leaf_lengths_at(leaf, 0);
+	const uint8_t *end = (const uint8_t *)leaf + leaf->size, *at = end;
+	uint64_t tail = 0, mask = 0;
+	if (name.len >= sizeof(tail)) {
+		tail = load_le64(name.at + name.len - sizeof(tail));
+		mask = UINT64_MAX;
+	}
+	for (size_t i = 0; name.len < sizeof(tail) && i < name.len; i++) {
+		tail = tail >> 8 | (uint64_t)name.at[i] << 56;
+		mask = mask >> 8 | (uint64_t)UINT8_MAX << 56;
+	}
+	for (unsigned i = 0; i < leaf->count; i++, lengths += leaf->place_size) {
+		size_t size = lengths[0] + (has_value ? lengths[1] : 0u);
+		at -= size;
+		if ((load_le64(at + lengths[0] - sizeof(tail)) & mask) == tail &&
+		    lengths[0] == name.len && bytes_equal(at, name.at, name.len)) {
+			*index = i;
+			*skip = (size_t)(end - at) - size;
+			return true;
+		}
+	}
+	return false;
+}
+
+bool
+leaf_find_linear(const struct tree_node *leaf, struct span name, unsigned *index, size_t *skip)
+{
+	if (!leaf->had_blobs && !leaf->shape.scattered)
+		return leaf->shape.has_value ? find_inline(leaf, name, true, index, skip)
+					     : find_inline(leaf, name, false, index, skip);
+	const uint8_t *lengths = leaf_lengths_at(leaf, 0);
+	*skip = 0;
+	for (*index = 0; *index < leaf->count; ++*index, lengths += leaf->place_size) {
+		if ((*lengths == name.len || *lengths == LEAF_BLOB) &&
+		    span_equal(leaf_item(leaf, *index, *skip).name, name))
+			return true;
+		*skip += leaf_lengths_size(leaf->shape, lengths);
+	}
+	return false;
+}
+
+/* ---- editing ---- */
+
+/* Writes an item into the gaps that were made for its place, and for so many bytes of texts. */
+static ALWAYS_INLINE void
+write_item(struct tree_node *leaf, unsigned index, uint8_t *at, size_t texts,
+	   const struct item *item)
+{
+	const struct shape shape = leaf->shape;
+	const uint16_t low = (uint16_t)(leaf->low - texts);
+	uint8_t *place = place_at(leaf, index);
+	uint8_t *lengths = place + leaf->place_size - leaf_lengths(shape);
+	leaf->low = low;
+	leaf->live = (uint16_t)(leaf->live + texts);
+	leaf->count++;
+	key_write(place, shape, item->key);
+	if (shape.key_form == KEY_NUMBER)
+		return;
+	leaf->had_blobs |= item->name_blob != NULL || item->value_blob != NULL;
+	if (shape.scattered)
+		memcpy(lengths - sizeof(low), &low, sizeof(low));
+	at = text_write(at, &lengths[0], item->name, item->name_blob);
+	if (shape.has_value)
+		text_write(at, &lengths[1], item->value, item->value_blob);
+}
+
+void
+leaf_insert(struct tree_node *leaf, unsigned index, size_t skip, const struct item *item)
+{
+	const struct shape shape = leaf->shape;
+	size_t place = leaf->place_size, texts = item_texts_size(shape, item);
+	DASSERT(index <= leaf->count && leaf->level == 0);
+	DASSERT(shape.scattered || skip == leaf_skip(leaf, index));
+	ASSERT(leaf_free(leaf) >= place + texts);
+	memmove(place_at(leaf, index + 1), place_at(leaf, index), (leaf->count - index) * place);
+	uint8_t *at = (uint8_t *)leaf + leaf->low - texts;
+	if (!shape.scattered) {
+		size_t behind = leaf->live - skip;
+		memmove(at, at + texts, behind);
+		at += behind;
+	}
+	write_item(leaf, index, at, texts, item);
+}
+
+bool
+leaf_push(struct tree_node *leaf, const struct item *item)
+{
+	size_t texts = item_texts_size(leaf->shape, item);
+	if (leaf_free(leaf) < leaf->place_size + texts)
+		return false;
+	write_item(leaf, leaf->count, (uint8_t *)leaf + leaf->low - texts, texts, item);
+	return true;
+}
+
+void
+leaf_remove(struct tree_node *leaf, unsigned index, size_t skip)
+{
+	size_t texts = leaf_own_size(leaf, index);
+	uint8_t *low = (uint8_t *)leaf + leaf->low;
+	if (!leaf->shape.scattered)
+		memmove(low + texts, low, leaf->live - skip - texts);
+	if (!leaf->shape.scattered || texts_at(leaf, leaf_lengths_at(leaf, index), skip) == low)
+		leaf->low = (uint16_t)(leaf->low + texts);
+	leaf->live = (uint16_t)(leaf->live - texts);
+	memmove(place_at(leaf, index), place_at(leaf, index + 1),
+		(leaf->count - index - 1u) * (size_t)leaf->place_size);
+	leaf->count--;
+	if (leaf->count == 0)
+		leaf->low = leaf->size;
+}
+
+/* Copies the texts of places that have just been appended to a leaf with scattered texts. Those of
+ * a whole leaf without holes are copied together. */
+static void
+append_scattered(struct tree_node *to, const struct tree_node *from, unsigned count)
+{
+	const struct shape shape = to->shape;
+	const size_t place = to->place_size;
+	const bool whole = count == from->count && from->low + from->live == from->size;
+	const size_t places_end = sizeof(*to) + (to->count + count) * place;
+	uint8_t *at = place_at(to, to->count) + shape.key_size;
+	size_t low = to->low, shift = low - from->size;
+	if (whole) {
+		ASSERT(low >= places_end + from->live);
+		low -= from->live;
+		memcpy((uint8_t *)to + low, (const uint8_t *)from + from->low, from->live);
+	}
+	for (unsigned i = 0; i < count; i++, at += place) {
+		uint16_t offset;
+		memcpy(&offset, at, sizeof(offset));
+		if (!whole) {
+			size_t size = leaf_lengths_size(shape, at + sizeof(offset));
+			ASSERT(low >= places_end + size);
+			low -= size;
+			memcpy((uint8_t *)to + low, (const uint8_t *)from + offset, size);
+		}
+		offset = (uint16_t)(whole ? offset + shift : low);
+		memcpy(at, &offset, sizeof(offset));
+	}
+	to->live = (uint16_t)(to->live + to->low - low);
+	to->low = (uint16_t)low;
+}
+
+void
+leaf_append(struct tree_node *to, const struct tree_node *from, unsigned first, unsigned count)
+{
+	size_t skip = leaf_skip(from, first), texts = leaf_skip(from, first + count) - skip;
+	size_t places = (size_t)count * to->place_size;
+	ASSERT(leaf_free(to) >= places + texts);
+	memcpy(place_at(to, to->count), place_at(from, first), places);
+	if (to->shape.scattered) {
+		append_scattered(to, from, count);
+	} else {
+		to->low = (uint16_t)(to->low - texts);
+		to->live = (uint16_t)(to->live + texts);
+		memcpy((uint8_t *)to + to->low, (const uint8_t *)from + from->size - skip - texts,
+		       texts);
+	}
+	to->count = (uint16_t)(to->count + count);
+	to->had_blobs |= from->had_blobs;
+}
+
+bool
+leaf_overwrite(struct tree_node *leaf, unsigned index, size_t skip, struct span value)
+{
+	struct item item = leaf_item(leaf, index, skip);
+	if (item.value_blob != NULL || item.value.len != value.len)
+		return false;
+	if (value.len > 0)
+		memmove((uint8_t *)(uintptr_t)item.value.at, value.at, value.len);
+	return true;
+}
+
+void
+leaf_replace_value_blob(struct tree_node *leaf, unsigned index, size_t skip, struct blob *blob)
+{
+	const uint8_t *lengths = leaf_lengths_at(leaf, index);
+	ASSERT(leaf->shape.has_value && lengths[1] == LEAF_BLOB);
+	size_t name = lengths[0] == LEAF_BLOB ? sizeof(blob) : lengths[0];
+	memcpy(texts_at(leaf, lengths, skip) + name, &blob, sizeof(blob));
+}
+
+/* ---- all items ---- */
+
+bool
+leaf_walk(const struct tree_node *leaf, struct leaf_walk *w)
+{
+	if (w->next == leaf->count)
+		return false;
+	w->item = leaf_item(leaf, w->next, w->skip);
+	w->skip += leaf_own_size(leaf, w->next++);
+	return true;
+}
+
+void
+leaf_ref_blobs(const struct tree_node *leaf)
+{
+	struct leaf_walk w = {0};
+	while (leaf->had_blobs && leaf_walk(leaf, &w)) {
+		if (w.item.name_blob != NULL)
+			blob_ref(w.item.name_blob);
+		if (w.item.value_blob != NULL)
+			blob_ref(w.item.value_blob);
+	}
+}
+
+unsigned
+leaf_release_blobs(struct allocator *a, const struct tree_node *leaf)
+{
+	unsigned count = 0;
+	struct leaf_walk w = {0};
+	while (leaf->had_blobs && leaf_walk(leaf, &w)) {
+		if (w.item.name_blob != NULL)
+			blob_release(a, w.item.name_blob);
+		if (w.item.value_blob != NULL)
+			blob_release(a, w.item.value_blob);
+		count += (unsigned)(w.item.name_blob != NULL) + (w.item.value_blob != NULL);
+	}
+	return count;
+}
+
+/* at is where the leaf has the address of the blob, which may be NULL. */
+static bool
+move_blob(struct allocator *a, struct blob *blob, uint8_t *at)
+{
+	if (blob == NULL || references_are_shared(&blob->references))
+		return false;
+	void *moved = blob_move(a, blob);
+	memcpy(at, &moved, sizeof(moved));
+	return true;
+}
+
+static bool
+fails_to_own_blob(struct allocator *a, struct blob *blob, uint8_t *at)
+{
+	if (blob == NULL || !references_are_shared(&blob->references))
+		return false;
+	void *copy = blob_copy(a, blob);
+	if (copy == NULL)
+		return true;
+	memcpy(at, &copy, sizeof(copy));
+	blob_release(a, blob);
+	return false;
+}
+
+/* Returns how often replace has returned true. */
+static unsigned
+replace_blobs(struct allocator *a, struct tree_node *leaf,
+	      bool (*replace)(struct allocator *a, struct blob *blob, uint8_t *at))
+{
+	unsigned count = 0;
+	struct leaf_walk w = {0};
+	for (size_t skip = 0; leaf->had_blobs && leaf_walk(leaf, &w); skip = w.skip) {
+		uint8_t *at = texts_at(leaf, leaf_lengths_at(leaf, w.next - 1), skip);
+		size_t name = w.item.name_blob != NULL ? sizeof(void *) : w.item.name.len;
+		count += replace(a, w.item.name_blob, at);
+		count += replace(a, w.item.value_blob, at + name);
+	}
+	return count;
+}
+
+unsigned
+leaf_move_blobs(struct allocator *a, struct tree_node *leaf)
+{
+	return replace_blobs(a, leaf, move_blob);
+}
+
+bool
+leaf_own_blobs(struct allocator *a, struct tree_node *leaf)
+{
+	return replace_blobs(a, leaf, fails_to_own_blob) == 0;
+}
+
+void
+leaf_value_blobs(const struct tree_node *leaf, unsigned from, size_t skip, unsigned count,
+		 const struct blob **out)
+{
+	const uint8_t *lengths = leaf_lengths_at(leaf, from);
+	for (unsigned i = 0; i < count; i++, lengths += leaf->place_size) {
+		size_t size = leaf_lengths_size(leaf->shape, lengths);
+		DASSERT(leaf->shape.has_value && lengths[1] == LEAF_BLOB);
+		memcpy(&out[i], texts_at(leaf, lengths, skip) + size - sizeof(void *),
+		       sizeof(void *));
+		__builtin_prefetch(out[i]);
+		skip += size;
+	}
+}

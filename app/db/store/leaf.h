@@ -1,0 +1,204 @@
+/* app/db/store/leaf.h - a number of items of a collection, stored in order in one piece of memory.
+ *
+ *
+ *     +--------+---------------------+- - - - - -+------------------------------+
+ *     | header | place 0, place 1 .. |   free    | .. texts 2, texts 1, texts 0 |
+ *     +--------+---------------------+- - - - - -+------------------------------+
+ *                                                ^ low
+ *     place:   key, [offset of the texts 2 B], length of the name 1 B, [length of the value 1 B]
+ *     texts:   name, [value]                          a length of LEAF_BLOB: the address of a
+ *                                                     struct blob instead
+ *
+ * Texts are stored in the order of the items, as drawn, and found by adding up lengths. This takes
+ * the least memory, but inserting or removing an item moves the texts behind it. For large
+ * collections, whose leaves are seldom in a cache, they are scattered instead: in the order in
+ * which they were added, with an offset in each place.
+ *
+ * C1  A leaf is never larger than LEAF_MAX. Any LEAF_ITEMS_MIN items fit in one, however long their
+ *     texts are.
+ * C2  Removing an item leaves a hole in scattered texts. leaf_append() does not copy holes.
+ * A leaf is also a node of a tree (tree.h), which counts its references.
+ */
+#pragma once
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "app/db/store/allocator.h"
+#include "app/db/store/blob.h"
+#include "proto/base/span.h"
+
+#define LEAF_MAX        4096u
+#define LEAF_ITEMS_MIN  7u
+#define ITEM_INLINE_MAX 250u /* longer names and values are stored in blobs */
+#define LEAF_BLOB       255u /* in place of a length: the text is a blob */
+
+enum key_form {
+	KEY_PLAIN,
+	/* Made by number_key() and stored as an integer. Items have no texts: the name is the
+	 * integer. */
+	KEY_NUMBER,
+	KEY_SCORE, /* made by score_key() from integers, and stored as those */
+};
+
+/* What all items of a tree have in common. */
+struct shape {
+	uint8_t key_size : 4; /* bytes; 0: ordered by position alone */
+	uint8_t key_form : 2; /* enum key_form */
+	uint8_t has_value : 1;
+	uint8_t scattered : 1;
+};
+
+/* Returns whether the keys are hashes of the names, and so evenly spread below 2^32. */
+static inline bool
+shape_is_by_hash(struct shape shape)
+{
+	return shape.scattered && shape.key_size == sizeof(uint32_t);
+}
+
+struct item {
+	uint64_t key;
+	struct span name, value;
+	/* These blobs hold the texts, or are NULL for texts in the leaf. An item to be inserted may
+	 * have a blob for a text of any length. */
+	struct blob *name_blob, *value_blob;
+};
+
+struct tree_node {
+	_Atomic uint32_t references;
+	uint16_t size;  /* of the node's memory */
+	uint16_t count; /* items, or children */
+	uint8_t level;  /* 0: a leaf */
+	struct shape shape;
+	uint16_t low;  /* of a leaf: where texts begin; offsets count from the node's first byte */
+	uint16_t live; /* of a leaf: bytes of texts, without holes */
+	uint8_t had_blobs; /* of a leaf; 0: no text was ever a blob */
+	uint8_t place_size;
+	uint8_t bytes[];
+};
+_Static_assert(sizeof(struct tree_node) == 16, "small collections are counted in bytes");
+_Static_assert(offsetof(struct tree_node, bytes) == 16, "children are aligned");
+
+/* Returns how many length bytes a place has: one for each text of an item. */
+static inline unsigned
+leaf_lengths(struct shape shape)
+{
+	return shape.key_form == KEY_NUMBER ? 0 : 1u + shape.has_value;
+}
+
+/* Returns the bytes of one place: its key, its offset if texts are scattered, and its lengths. */
+static inline size_t
+leaf_place_size(struct shape shape)
+{
+	return shape.key_size + (shape.scattered ? sizeof(uint16_t) : 0) + leaf_lengths(shape);
+}
+
+/* Returns the unused bytes between the places and the texts. Holes (C2) do not count. */
+static inline size_t
+leaf_free(const struct tree_node *leaf)
+{
+	return leaf->low - sizeof(*leaf) - (size_t)leaf->count * leaf->place_size;
+}
+
+/* Returns how many bytes an item takes, with its place. */
+size_t leaf_item_size(struct shape shape, const struct item *item);
+/* Returns how large a new leaf with the same items would be. */
+size_t leaf_packed_size(const struct tree_node *leaf);
+/* Returns an empty leaf with one reference and at least size bytes, header included; size <=
+ * LEAF_MAX. Returns NULL if there is no memory. */
+struct tree_node *leaf_create(struct allocator *a, struct shape shape, size_t size);
+
+/* ---- one item ---- */
+
+/* Returns the address of an item's length bytes, which are the end of its place. */
+static inline const uint8_t *
+leaf_lengths_at(const struct tree_node *leaf, unsigned index)
+{
+	return leaf->bytes + (index + (size_t)1) * leaf->place_size - leaf_lengths(leaf->shape);
+}
+
+/* Returns the bytes that texts with these lengths take in a leaf. A blob takes a pointer's. */
+static inline size_t
+leaf_lengths_size(struct shape shape, const uint8_t *lengths)
+{
+	size_t size = 0;
+	for (unsigned i = 0; i < leaf_lengths(shape); i++)
+		size += lengths[i] == LEAF_BLOB ? sizeof(struct blob *) : lengths[i];
+	return size;
+}
+
+/* Returns the bytes that one item's texts take in the leaf. */
+static inline size_t
+leaf_own_size(const struct tree_node *leaf, unsigned index)
+{
+	return leaf_lengths_size(leaf->shape, leaf_lengths_at(leaf, index));
+}
+
+/* Returns the bytes that the texts of the items [from, to) take in the leaf. */
+size_t leaf_texts_size(const struct tree_node *leaf, unsigned from, unsigned to);
+/* Returns the bytes of the texts before an item's own. The functions below take this as skip, and
+ * ignore it if texts are scattered. */
+size_t leaf_skip(const struct tree_node *leaf, unsigned index);
+uint64_t leaf_key(const struct tree_node *leaf, unsigned index);
+/* Returns the item, whose texts point into the leaf or its blobs. With KEY_NUMBER it has no
+ * name. */
+struct item leaf_item(const struct tree_node *leaf, unsigned index, size_t skip);
+void leaf_prefetch_texts(const struct tree_node *leaf, unsigned index, size_t skip);
+/* Inserts before the item at index. There must be room: leaf_free() >= leaf_item_size(). Takes
+ * ownership of the blobs. */
+void leaf_insert(struct tree_node *leaf, unsigned index, size_t skip, const struct item *item);
+/* Does the same behind the last item, or returns false if there is no room. */
+bool leaf_push(struct tree_node *leaf, const struct item *item);
+/* Removes the item. The caller releases its blobs. */
+void leaf_remove(struct tree_node *leaf, unsigned index, size_t skip);
+/* Replaces a value by one of the same length. Returns false if the lengths differ, or if one of
+ * them is a blob. */
+bool leaf_overwrite(struct tree_node *leaf, unsigned index, size_t skip, struct span value);
+
+/* Writes another blob's address over the old one. The caller releases the old blob. */
+void leaf_replace_value_blob(struct tree_node *leaf, unsigned index, size_t skip,
+			     struct blob *blob);
+
+/* ---- several items ---- */
+
+enum leaf_wanted { LEAF_NAMES = 1, LEAF_VALUES = 2 };
+
+/* Writes the texts of up to count items to out, from item `from` on. wanted: flags of enum
+ * leaf_wanted; with both, each name is followed by its value. Returns the number of items: it stops
+ * before one with a blob or without texts. */
+unsigned leaf_texts(const struct tree_node *leaf, unsigned from, size_t skip, unsigned count,
+		    unsigned wanted, struct span *out);
+/* Returns the first index whose item is not below key and name. *found says whether it is equal. */
+unsigned leaf_search(const struct tree_node *leaf, uint64_t key, struct span name, bool *found);
+/* Does the same by a walk from this index, which is faster if the result is near it. */
+unsigned leaf_search_near(const struct tree_node *leaf, unsigned index, uint64_t key,
+			  struct span name, bool *found);
+/* Finds an item by name with a linear search. Returns false if there is none. */
+bool leaf_find_linear(const struct tree_node *leaf, struct span name, unsigned *index,
+		      size_t *skip);
+/* Appends items [first, first + count) of another leaf, for which there must be room. Their blobs
+ * get no new references. */
+void leaf_append(struct tree_node *to, const struct tree_node *from, unsigned first,
+		 unsigned count);
+
+/* leaf_walk() sets item to each item in turn, and returns false at the end. Zero this first. */
+struct leaf_walk {
+	struct item item;
+	unsigned next;
+	size_t skip;
+};
+bool leaf_walk(const struct tree_node *leaf, struct leaf_walk *w);
+/* Adds a reference to each blob of the leaf's items. */
+void leaf_ref_blobs(const struct tree_node *leaf);
+/* Drops a reference to each of them, and returns how many there were. */
+unsigned leaf_release_blobs(struct allocator *a, const struct tree_node *leaf);
+/* Offers the blobs that have no other reference to allocator.move, and returns their number. */
+unsigned leaf_move_blobs(struct allocator *a, struct tree_node *leaf);
+/* Replaces the other blobs with copies. Returns false if there was no memory for one. */
+bool leaf_own_blobs(struct allocator *a, struct tree_node *leaf);
+/* Writes the value blobs of count items to out, and prefetches them. All must be blobs. */
+void leaf_value_blobs(const struct tree_node *leaf, unsigned from, size_t skip, unsigned count,
+		      const struct blob **out);
+
+/* Compares as memcmp(); if one name begins with the other, the shorter one comes first. */
+int name_compare(struct span a, struct span b);

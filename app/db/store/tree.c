@@ -1,0 +1,792 @@
+/* app/db/store/tree.c - an edit is a number of steps that change only the shape of the tree, and a
+ * last step in place, which cannot fail.
+ *
+ *     insert:  own the path  ->  make room above  ->  split or grow the leaf  ->  write the item
+ *     remove:  own the path  ->  take the item out  ->  join small neighbours (not where memory is
+ *                                                       refused)
+ *
+ * Every step that changes the shape allocates its memory before it begins. It leaves a valid tree
+ * of the same items and invalidates the cursor, so the place is found again by its rank. So nothing
+ * has to be undone for T3. Rejected: reserving nodes for the whole path first, which takes as much
+ * code as the edits themselves.
+ *
+ * An item that is inserted before or after all others gets a new leaf if the outermost one is full.
+ * So lists that grow at an end consist of full leaves.
+ */
+#include "app/db/store/tree.h"
+
+#include <string.h>
+
+#include "app/db/store/tree_inner.h"
+#include "proto/base/assert.h"
+
+#define BLOBS_PER_STEP  8u /* freeing so many takes about as long as freeing a node */
+#define CHILDREN_FIRST  4u
+#define SPARE_PER_CHUNK (LEAF_MAX / 16)
+/* A node smaller than SMALL_* is joined with a neighbour if the result is at most JOINED_*, which
+ * leaves a quarter of it free. */
+#define SMALL_CHUNK     (LEAF_MAX / 4)
+#define SMALL_CHILDREN  (TREE_CHILDREN_MAX / 4)
+#define JOINED_CHUNK    ((size_t)LEAF_MAX / 4 * 3)
+#define JOINED_CHILDREN (TREE_CHILDREN_MAX / 4 * 3)
+
+static struct tree_node *
+inner_create(struct allocator *a, struct shape shape, unsigned level, unsigned room)
+{
+	struct tree_node *n = a->alloc(a, inner_size(room));
+	ASSERT(level < TREE_LEVELS_MAX);
+	if (n != NULL)
+		*n = (struct tree_node){.references = 1,
+					.size = (uint16_t)inner_size(room),
+					.level = (uint8_t)level,
+					.shape = shape};
+	return n;
+}
+
+static uint64_t
+items_of(const struct tree_node *n)
+{
+	if (n->level == 0)
+		return n->count;
+	uint64_t items = 0;
+	for (unsigned i = 0; i < n->count; i++)
+		items += children(n)[i].items;
+	return items;
+}
+
+static struct child
+child_of(struct tree_node *n)
+{
+	return (struct child){.node = n, .key = first_key(n), .items = items_of(n)};
+}
+
+/* ---- owning ---- */
+
+/* Adds a reference to everything that this node refers to, because another node has a copy of its
+ * content. */
+static void
+ref_content(const struct tree_node *n)
+{
+	if (n->level == 0)
+		leaf_ref_blobs(n);
+	for (unsigned i = 0; n->level > 0 && i < n->count; i++) {
+		struct tree_node *child = children(n)[i].node;
+		ASSERT(child != NULL);
+		references_add(&child->references);
+	}
+}
+
+/* Reverses ref_content(). The copy has a reference to each, so nothing is freed. */
+static void
+unref_content(struct allocator *a, const struct tree_node *n)
+{
+	if (n->level == 0)
+		leaf_release_blobs(a, n);
+	for (unsigned i = 0; n->level > 0 && i < n->count; i++)
+		references_drop(&children(n)[i].node->references);
+}
+
+/* Releases a node whose content was copied. If others still refer to the node, it and the copy
+ * share the content. */
+static void
+leave(struct allocator *a, struct tree_node *n)
+{
+	if (references_are_shared(&n->references)) {
+		ref_content(n);
+		if (references_drop(&n->references))
+			return;
+		unref_content(a, n); /* the others have released the node meanwhile */
+	}
+	a->release(a, n, n->size);
+}
+
+/* Puts another node in the place of the one at this level, which loses a reference. */
+static void
+replace(struct allocator *a, struct tree *t, struct tree_cursor *c, unsigned level,
+	struct tree_node *by)
+{
+	struct tree_node *old = c->at[level].node;
+	if (level + 1 == c->levels)
+		t->root = by;
+	else
+		children(c->at[level + 1].node)[c->at[level + 1].index].node = by;
+	c->at[level].node = by;
+	leave(a, old);
+}
+
+/* Gives the node at this level a different size. If it has other references it is copied. */
+static bool
+resize_inner(struct allocator *a, struct tree *t, struct tree_cursor *c, unsigned level,
+	     unsigned room)
+{
+	const struct tree_node *old = c->at[level].node;
+	struct tree_node *n = inner_create(a, old->shape, level, room);
+	if (n == NULL)
+		return false;
+	n->count = old->count;
+	memcpy(children(n), children(old), old->count * sizeof(struct child));
+	replace(a, t, c, level, n);
+	return true;
+}
+
+static bool
+resize_leaf(struct allocator *a, struct tree *t, struct tree_cursor *c, size_t size)
+{
+	const struct tree_node *old = c->at[0].node;
+	struct tree_node *n = leaf_create(a, old->shape, size);
+	if (n == NULL)
+		return false;
+	leaf_append(n, old, 0, old->count);
+	replace(a, t, c, 0, n);
+	return true;
+}
+
+bool
+tree_own(struct allocator *a, struct tree *t, struct tree_cursor *c)
+{
+	for (unsigned level = c->levels; level-- > 0;) {
+		struct tree_node *n = c->at[level].node;
+		if (!references_are_shared(&n->references))
+			continue;
+		if (level > 0 ? !resize_inner(a, t, c, level, children_room(n))
+			      : !resize_leaf(a, t, c, n->size))
+			return false;
+	}
+	return true;
+}
+
+/* Updates the nodes above a leaf that has gained (1) or lost (-1) an item. */
+static void
+count_above(const struct tree_cursor *c, int change)
+{
+	for (unsigned level = 1; level < c->levels; level++) {
+		struct child *child = &children(c->at[level].node)[c->at[level].index];
+		child->items += (uint64_t)change;
+		child->key = first_key(c->at[level - 1].node);
+	}
+}
+
+/* ---- making room ---- */
+
+static bool
+raise_root(struct allocator *a, struct tree *t)
+{
+	if (t->root->level + 1u == TREE_LEVELS_MAX)
+		return false;
+	struct tree_node *root = inner_create(a, t->shape, t->root->level + 1u, CHILDREN_FIRST);
+	if (root == NULL)
+		return false;
+	root->count = 1;
+	children(root)[0] = child_of(t->root);
+	t->root = root;
+	return true;
+}
+
+static void
+insert_child(struct tree_node *parent, unsigned index, struct tree_node *n)
+{
+	struct child *all = children(parent);
+	ASSERT(parent->count < children_room(parent));
+	memmove(&all[index + 1], &all[index], (parent->count - index) * sizeof(*all));
+	all[index] = child_of(n);
+	parent->count++;
+}
+
+static bool
+split_inner(struct allocator *a, struct tree_cursor *c, unsigned level)
+{
+	struct tree_node *left = c->at[level].node, *parent = c->at[level + 1].node;
+	struct tree_node *right = inner_create(a, left->shape, level, TREE_CHILDREN_MAX);
+	bool at_end = c->at[level].index + 1u == left->count;
+	unsigned keep = at_end ? left->count - 1u : left->count / 2u;
+	unsigned index = c->at[level + 1].index;
+	if (right == NULL)
+		return false;
+	right->count = (uint16_t)(left->count - keep);
+	memcpy(children(right), &children(left)[keep], right->count * sizeof(struct child));
+	left->count = (uint16_t)keep;
+	children(parent)[index] = child_of(left);
+	insert_child(parent, index + 1, right);
+	return true;
+}
+
+/* Makes room for one more child in every node above the leaf that contains this rank. The path must
+ * have no other references, and stays so. */
+static bool
+make_room_above(struct allocator *a, struct tree *t, uint64_t rank, struct tree_cursor *c)
+{
+	const struct tree_node *root = t->root;
+	if ((root->level == 0 || root->count == TREE_CHILDREN_MAX) && !raise_root(a, t))
+		return false;
+	tree_seek(t, rank, c);
+	for (unsigned level = c->levels - 1; level > 0; level--) {
+		const struct tree_node *n = c->at[level].node;
+		unsigned room = children_room(n);
+		if (n->count < room)
+			continue;
+		if (room < TREE_CHILDREN_MAX) {
+			room = room * 2 < TREE_CHILDREN_MAX ? room * 2 : TREE_CHILDREN_MAX;
+			if (!resize_inner(a, t, c, level, room))
+				return false;
+			continue;
+		}
+		if (!split_inner(a, c, level))
+			return false;
+		tree_seek(t, rank, c);
+	}
+	return true;
+}
+
+/* Begins a new leaf for an item of size bytes before or after all others. Its size grows with the
+ * number of its siblings, so that it is seldom reallocated. */
+static bool
+begin_leaf(struct allocator *a, struct tree_cursor *c, size_t size)
+{
+	struct tree_node *full = c->at[0].node, *parent = c->at[1].node;
+	size_t wanted = sizeof(*full) + size + (size_t)parent->count * SPARE_PER_CHUNK;
+	struct tree_node *n = leaf_create(a, full->shape, wanted < LEAF_MAX ? wanted : LEAF_MAX);
+	if (n == NULL)
+		return false;
+	if (c->at[0].index > 0)
+		c->at[1].index++;
+	insert_child(parent, c->at[1].index, n);
+	stand_at(c, n, 0);
+	return true;
+}
+
+/* Returns a leaf with some items of another, which has just enough room for them and another size
+ * bytes, as it may never grow. */
+static struct tree_node *
+part_of_leaf(struct allocator *a, const struct tree_node *leaf, unsigned from, unsigned to,
+	     size_t size)
+{
+	size += sizeof(*leaf) + (size_t)(to - from) * leaf->place_size +
+		leaf_texts_size(leaf, from, to);
+	struct tree_node *n = leaf_create(a, leaf->shape, size < LEAF_MAX ? size : LEAF_MAX);
+	if (n != NULL)
+		leaf_append(n, leaf, from, to - from);
+	return n;
+}
+
+/* Replaces the leaf with two that have half of its items each. */
+static bool
+split_leaf(struct allocator *a, struct tree_cursor *c, size_t size)
+{
+	struct tree_node *old = c->at[0].node, *parent = c->at[1].node;
+	unsigned half = old->count / 2u, index = c->at[1].index;
+	struct tree_node *left = part_of_leaf(a, old, 0, half, size);
+	if (left == NULL)
+		return false;
+	struct tree_node *right = part_of_leaf(a, old, half, old->count, size);
+	if (right == NULL) {
+		a->release(a, left, left->size);
+		return false;
+	}
+	a->release(a, old, old->size);
+	children(parent)[index] = child_of(left);
+	insert_child(parent, index + 1, right);
+	return true;
+}
+
+/* Makes at least size bytes free in the cursor's leaf. The cursor stays at the same rank. */
+static bool
+make_room(struct allocator *a, struct tree *t, struct tree_cursor *c, size_t size)
+{
+	while (leaf_free(c->at[0].node) < size) {
+		const struct tree_node *leaf = c->at[0].node;
+		size_t packed = leaf_packed_size(leaf) + size;
+		if (packed <= LEAF_MAX) {
+			/* A leaf that only grows needs no spare room, because the allocator's sizes
+			 * grow by an eighth or more. If items are also removed it gets some; else
+			 * each new item would copy the leaf. */
+			bool has_holes = leaf_packed_size(leaf) + leaf_free(leaf) < leaf->size;
+			size_t wanted = packed + (has_holes ? packed / 8 : 0);
+			return resize_leaf(a, t, c, wanted < LEAF_MAX ? wanted : LEAF_MAX);
+		}
+		uint64_t rank = tree_rank(c);
+		if (!make_room_above(a, t, rank, c))
+			return false;
+		if (rank == 0 || rank == t->count)
+			return begin_leaf(a, c, size);
+		if (!split_leaf(a, c, size))
+			return false;
+		tree_seek(t, rank, c);
+	}
+	return true;
+}
+
+/* ---- inserting ---- */
+
+/* Prepares a text for insertion. A long one gets a blob, with one reference for the tree. */
+static bool
+place_text(struct allocator *a, struct span text, struct blob **blob)
+{
+	if (*blob != NULL) {
+		blob_ref(*blob);
+		return true;
+	}
+	if (text.len <= ITEM_INLINE_MAX)
+		return true;
+	*blob = blob_create(a, text.len);
+	if (*blob == NULL)
+		return false;
+	memcpy((*blob)->bytes, text.at, text.len);
+	return true;
+}
+
+void
+tree_drop_texts(struct allocator *a, const struct item *item)
+{
+	if (item->name_blob != NULL)
+		blob_release(a, item->name_blob);
+	if (item->value_blob != NULL)
+		blob_release(a, item->value_blob);
+}
+
+static bool
+insert_placed(struct allocator *a, struct tree *t, struct tree_cursor *c, const struct item *item)
+{
+	size_t size = leaf_item_size(t->shape, item);
+	if (t->root == NULL) {
+		t->root = leaf_create(a, t->shape, sizeof(struct tree_node) + size);
+		if (t->root == NULL)
+			return false;
+		tree_seek(t, 0, c);
+	}
+	if (t->count == TREE_COUNT_MAX || !tree_own(a, t, c) || !make_room(a, t, c, size))
+		return false;
+	leaf_insert(c->at[0].node, c->at[0].index, c->skip, item);
+	count_above(c, 1);
+	t->count++;
+	return true;
+}
+
+bool
+tree_ref_texts(struct allocator *a, struct shape shape, struct item *item)
+{
+	if (!place_text(a, item->name, &item->name_blob))
+		return false;
+	if (!shape.has_value || place_text(a, item->value, &item->value_blob))
+		return true;
+	tree_drop_texts(a, item);
+	return false;
+}
+
+bool
+tree_insert(struct allocator *a, struct tree *t, struct tree_cursor *c, const struct item *item)
+{
+	struct item placed = *item;
+	if (!tree_ref_texts(a, t->shape, &placed))
+		return false;
+	if (insert_placed(a, t, c, &placed))
+		return true;
+	tree_drop_texts(a, &placed);
+	return false;
+}
+
+bool
+tree_insert_leaf(struct allocator *a, struct tree *t, uint64_t rank, struct tree_node *leaf)
+{
+	struct tree_cursor c;
+	if (t->root == NULL) {
+		t->root = leaf;
+		t->count = leaf->count;
+		return true;
+	}
+	tree_seek(t, rank, &c);
+	if (t->count > TREE_COUNT_MAX - leaf->count || !tree_own(a, t, &c) ||
+	    !make_room_above(a, t, rank, &c))
+		return false;
+	DASSERT(c.at[0].index == 0 || rank == t->count);
+	insert_child(c.at[1].node, c.at[1].index + (c.at[0].index > 0), leaf);
+	for (unsigned level = 2; level < c.levels; level++)
+		children(c.at[level].node)[c.at[level].index] = child_of(c.at[level - 1].node);
+	t->count = (t->count + leaf->count) & TREE_COUNT_MAX;
+	return true;
+}
+
+/* ---- removing ---- */
+
+static bool
+is_small(const struct tree_node *n)
+{
+	return n->level == 0 ? leaf_packed_size(n) < SMALL_CHUNK : n->count < SMALL_CHILDREN;
+}
+
+/* Returns a new node with the content of two neighbours, or NULL if that would be too large or
+ * there is no memory. */
+static struct tree_node *
+joined(struct allocator *a, const struct tree_node *left, const struct tree_node *right)
+{
+	struct tree_node *n;
+	if (left->level > 0) {
+		unsigned count = left->count + right->count;
+		if (count > JOINED_CHILDREN)
+			return NULL;
+		n = inner_create(a, left->shape, left->level, TREE_CHILDREN_MAX);
+		if (n == NULL)
+			return NULL;
+		n->count = (uint16_t)count;
+		memcpy(children(n), children(left), left->count * sizeof(struct child));
+		memcpy(children(n) + left->count, children(right),
+		       right->count * sizeof(struct child));
+		return n;
+	}
+	size_t size = leaf_packed_size(left) + leaf_packed_size(right);
+	if (size > JOINED_CHUNK)
+		return NULL;
+	n = leaf_create(a, left->shape, size);
+	if (n == NULL)
+		return NULL;
+	leaf_append(n, left, 0, left->count);
+	leaf_append(n, right, 0, right->count);
+	return n;
+}
+
+static void
+remove_child(struct tree_node *parent, unsigned index)
+{
+	struct child *all = children(parent);
+	memmove(&all[index], &all[index + 1], (parent->count - index - 1) * sizeof(*all));
+	parent->count--;
+}
+
+/* Joins the small node at this level with a neighbour, if both fit. */
+static void
+join(struct allocator *a, const struct tree_cursor *c, unsigned level)
+{
+	struct tree_node *parent = c->at[level + 1].node;
+	unsigned index = c->at[level + 1].index;
+	if (parent->count < 2)
+		return;
+	index -= index + 1 == parent->count;
+	struct tree_node *left = children(parent)[index].node,
+			 *right = children(parent)[index + 1].node;
+	struct tree_node *n = joined(a, left, right);
+	if (n == NULL)
+		return;
+	leave(a, left);
+	leave(a, right);
+	children(parent)[index] = child_of(n);
+	remove_child(parent, index + 1);
+}
+
+/* Removes roots with a single child, or without any. */
+static void
+lower_root(struct allocator *a, struct tree *t)
+{
+	while (t->root->level > 0 && t->root->count == 1) {
+		struct tree_node *root = t->root;
+		t->root = children(root)[0].node;
+		leave(a, root);
+	}
+	if (t->root->count == 0) {
+		a->release(a, t->root, t->root->size);
+		t->root = NULL;
+	}
+}
+
+/* Returns whether a node below the root has become empty or small. */
+static bool
+has_small(const struct tree_cursor *c)
+{
+	for (unsigned level = 0; level + 1 < c->levels; level++)
+		if (is_small(c->at[level].node))
+			return true;
+	return c->at[c->levels - 1].node->count == 0;
+}
+
+/* Removes empty nodes and joins small ones, from the leaf up. Invalidates the cursor. */
+static void
+shrink_path(struct allocator *a, struct tree *t, const struct tree_cursor *c)
+{
+	for (unsigned level = 0; level + 1 < c->levels; level++) {
+		struct tree_node *n = c->at[level].node, *parent = c->at[level + 1].node;
+		if (n->count == 0) {
+			a->release(a, n, n->size);
+			remove_child(parent, c->at[level + 1].index);
+			continue;
+		}
+		children(parent)[c->at[level + 1].index] = child_of(n);
+		if (is_small(n))
+			join(a, c, level);
+	}
+	lower_root(a, t);
+}
+
+bool
+tree_remove(struct allocator *a, struct tree *t, struct tree_cursor *c)
+{
+	if (!tree_own(a, t, c))
+		return false;
+	struct item item = tree_item(c);
+	leaf_remove(c->at[0].node, c->at[0].index, c->skip);
+	tree_drop_texts(a, &item);
+	t->count--;
+	count_above(c, -1);
+	if (has_small(c)) {
+		uint64_t rank = tree_rank(c);
+		shrink_path(a, t, c);
+		tree_seek(t, rank, c);
+	} else {
+		leave_end(c);
+	}
+	return true;
+}
+
+static void
+cut_leaf(struct allocator *a, struct tree_node *leaf, unsigned index, uint64_t count)
+{
+	struct tree_cursor c = {.levels = 1};
+	while (count-- > 0) {
+		stand_at(&c, leaf, index);
+		struct item item = tree_item(&c);
+		leaf_remove(leaf, index, c.skip);
+		tree_drop_texts(a, &item);
+	}
+}
+
+/* A child that is cut as a whole loses its reference. Only the two children of each level that
+ * contain the ends of the range are exclusive, and are emptied item by item. */
+static void
+cut_node(struct allocator *a, struct tree_node *n, uint64_t first, uint64_t count)
+{
+	if (n->level == 0) {
+		cut_leaf(a, n, (unsigned)first, count);
+		return;
+	}
+	for (unsigned i = 0; count > 0;) {
+		struct child *child = &children(n)[i];
+		if (first >= child->items) {
+			first -= child->items;
+			i++;
+			continue;
+		}
+		uint64_t here = child->items - first < count ? child->items - first : count;
+		count -= here;
+		bool whole = here == child->items;
+		if (whole && references_drop(&child->node->references)) {
+			remove_child(n, i);
+			continue;
+		}
+		cut_node(a, child->node, first, here);
+		if (whole) {
+			a->release(a, child->node, child->node->size);
+			remove_child(n, i);
+			continue;
+		}
+		*child = child_of(child->node);
+		first = 0;
+		i++;
+	}
+}
+
+bool
+tree_cut(struct allocator *a, struct tree *t, uint64_t rank, uint64_t count)
+{
+	struct tree_cursor c;
+	if (count == 0)
+		return true;
+	tree_seek(t, rank, &c);
+	if (!tree_own(a, t, &c))
+		return false;
+	tree_seek(t, rank + count - 1, &c);
+	if (!tree_own(a, t, &c))
+		return false;
+	cut_node(a, t->root, rank, count);
+	t->count = (t->count - count) & TREE_COUNT_MAX;
+	lower_root(a, t);
+	return true;
+}
+
+/* ---- altering ---- */
+
+/* Inserts the new item before the old one, which is then removed. That cannot fail, because its
+ * path has no other references. */
+static bool
+exchange(struct allocator *a, struct tree *t, struct tree_cursor *c, const struct item *item)
+{
+	uint64_t rank = tree_rank(c);
+	if (!tree_insert(a, t, c, item))
+		return false;
+	tree_seek(t, rank + 1, c);
+	bool removed = tree_remove(a, t, c);
+	ASSERT(removed);
+	tree_seek(t, rank, c);
+	return true;
+}
+
+bool
+tree_set_value(struct allocator *a, struct tree *t, struct tree_cursor *c, struct span value)
+{
+	if (!tree_own(a, t, c))
+		return false;
+	if (leaf_overwrite(c->at[0].node, c->at[0].index, c->skip, value))
+		return true;
+	struct item item = tree_item(c);
+	uint8_t name[ITEM_INLINE_MAX];
+	if (item.name_blob == NULL && item.name.len > 0)
+		item.name.at = memcpy(name, item.name.at, item.name.len);
+	item.value = value;
+	item.value_blob = NULL;
+	return exchange(a, t, c, &item);
+}
+
+bool
+tree_set_name(struct allocator *a, struct tree *t, struct tree_cursor *c, struct span name)
+{
+	ASSERT(t->shape.key_size == 0 && !t->shape.has_value);
+	struct item item = {.name = name};
+	return exchange(a, t, c, &item);
+}
+
+void
+tree_replace_value_blob(const struct tree_cursor *c, struct blob *blob)
+{
+	DASSERT(c->at[0].node->references == 1);
+	leaf_replace_value_blob(c->at[0].node, c->at[0].index, c->skip, blob);
+}
+
+/* ---- holding and releasing ---- */
+
+struct tree
+tree_ref(const struct tree *t)
+{
+	if (t->root != NULL)
+		references_add(&t->root->references);
+	return *t;
+}
+
+bool
+tree_unshare(struct allocator *a, struct tree *t)
+{
+	struct tree_cursor c;
+	for (uint64_t rank = 0; t->root != NULL && rank < t->count; rank += c.at[0].node->count) {
+		tree_seek(t, rank, &c);
+		if (!tree_own(a, t, &c) || !leaf_own_blobs(a, c.at[0].node))
+			return false;
+	}
+	return true;
+}
+
+bool
+tree_release_some(struct allocator *a, struct tree *t, unsigned *steps)
+{
+	while (t->root != NULL && *steps > 0) {
+		struct tree_node *n = t->root, *parent = NULL;
+		--*steps;
+		bool shared;
+		while (!(shared = references_drop(&n->references)) && n->level > 0 &&
+		       n->count > 0) {
+			parent = n;
+			n = children(n)[n->count - 1].node;
+		}
+		if (!shared) {
+			unsigned more =
+				n->level == 0 ? leaf_release_blobs(a, n) / BLOBS_PER_STEP : 0;
+			*steps -= more < *steps ? more : *steps;
+			a->release(a, n, n->size);
+		}
+		if (parent == NULL)
+			t->root = NULL;
+		else
+			parent->count--;
+	}
+	if (t->root == NULL)
+		t->count = 0;
+	return t->root == NULL;
+}
+
+void
+tree_release(struct allocator *a, struct tree *t)
+{
+	unsigned steps;
+	do
+		steps = UINT32_MAX;
+	while (!tree_release_some(a, t, &steps));
+}
+
+uint64_t
+tree_move_leaf(struct allocator *a, struct tree *t, uint64_t rank, unsigned *steps)
+{
+	struct child root = {.node = t->root, .items = t->count}, *at = &root;
+	uint64_t first = 0; /* the rank of the first item below at */
+	unsigned cost = 1;
+	while (at->node->references == 1) {
+		at->node = a->move(a, at->node, at->node->size);
+		if (at->node->level == 0) {
+			cost += leaf_move_blobs(a, at->node);
+			break;
+		}
+		for (at = children(at->node); first + at->items <= rank; at++)
+			first += at->items;
+	}
+	t->root = root.node;
+	*steps -= cost < *steps ? cost : *steps;
+	return first + at->items;
+}
+
+static size_t
+blobs_memory(const struct allocator *a, const struct tree_node *leaf)
+{
+	size_t bytes = 0;
+	struct leaf_walk w = {0};
+	while (leaf->had_blobs && leaf_walk(leaf, &w)) {
+		if (w.item.name_blob != NULL)
+			bytes += blob_memory(a, w.item.name_blob);
+		if (w.item.value_blob != NULL)
+			bytes += blob_memory(a, w.item.value_blob);
+	}
+	return bytes;
+}
+
+/* Visits the first item of each leaf. Nodes above it are counted with their first child. */
+#define SAMPLES_MIN      16u
+#define ITEMS_PER_SAMPLE 128u /* with fewer, a walk costs little more than the samples */
+
+static size_t
+sampled_memory(const struct allocator *a, const struct tree *t, bool blobs, uint64_t samples)
+{
+	uint64_t items = t->count / samples;
+	size_t bytes = 0;
+	for (uint64_t i = 0; i < samples; i++) {
+		struct tree_cursor c;
+		tree_seek(t, i * items + items / 2, &c);
+		ASSERT(c.levels > 0);
+		const struct tree_node *leaf = c.at[0].node;
+		size_t size = a->usable(a, leaf->size) + (blobs ? blobs_memory(a, leaf) : 0);
+		bytes += size * items / leaf->count;
+	}
+	return bytes;
+}
+
+size_t
+tree_memory(const struct allocator *a, const struct tree *t, bool blobs, uint64_t samples)
+{
+	struct tree_cursor c;
+	size_t bytes = 0;
+	uint64_t leaves = samples > SAMPLES_MIN ? samples : SAMPLES_MIN;
+	if (samples > 0 && t->count / ITEMS_PER_SAMPLE > leaves)
+		return sampled_memory(a, t, blobs, leaves);
+	tree_seek(t, 0, &c);
+	while (!tree_at_end(&c)) {
+		for (unsigned level = 0; level < c.levels; level++) {
+			bytes += a->usable(a, c.at[level].node->size);
+			if (level + 1 < c.levels && c.at[level + 1].index > 0)
+				break;
+		}
+		bytes += blobs ? blobs_memory(a, c.at[0].node) : 0;
+		stand_at(&c, c.at[0].node, c.at[0].node->count - 1u);
+		tree_next(&c);
+	}
+	return bytes;
+}
+
+size_t
+tree_memory_about(const struct tree *t)
+{
+	struct tree_cursor first;
+	tree_seek(t, 0, &first);
+	return tree_at_end(&first) ? 0
+				   : first.at[0].node->size * t->count / first.at[0].node->count;
+}

@@ -1,0 +1,127 @@
+/* app/db/store/tree.h - an ordered sequence of items of any length: what lists, sets, hashes and
+ * sorted sets are made of.
+ *
+ *              node (level 1)             per child: its address, how many items it holds, the
+ *                                         least key
+ *             /      |       \
+ *         leaf    leaf    leaf         leaf.h
+ *
+ * It is a B+ tree, ordered by position alone (a list), or by key and then name. The key is a hash
+ * of the name, or a score.
+ *
+ * T1  No node is larger than LEAF_MAX; small collections are one leaf.
+ * T2  An edit touches one path and its neighbours. Nodes with other references are copied first: so
+ *     what tree_ref() returns never changes, and costs memory only for later changes. Snapshots of
+ *     large collections rely on this.
+ * T3  If there is no memory the sequence has not changed.
+ *     A tree at TREE_LEVELS_MAX or TREE_COUNT_MAX refuses to grow in the same way.
+ * T4  The work of a call is limited, except where its comment says otherwise; memory is freed in
+ *     steps.
+ * An edit invalidates every cursor except its own, whose new place each function describes.
+ */
+#pragma once
+#include "app/db/store/leaf.h"
+#include "proto/base/number.h"
+
+#define TREE_LEVELS_MAX   12u
+#define TREE_CHILDREN_MAX 64u
+#define TREE_COUNT_MAX    ((UINT64_C(1) << 48) - 1)
+
+struct tree {
+	struct tree_node *root; /* NULL: no items */
+	uint64_t count : 48;
+	struct shape shape;
+} __attribute__((packed));
+_Static_assert(sizeof(struct tree) == 15, "leaves its owner a byte");
+
+struct tree_cursor {
+	unsigned levels;
+	unsigned skip; /* leaf_skip() of the item */
+	struct {
+		struct tree_node *node;
+		unsigned index;       /* of the child, or of the item in the leaf */
+	} at[TREE_LEVELS_MAX];        /* at[0]: the leaf */
+	char number[NUMBER_SIZE_MAX]; /* buffer for a name that tree_item() makes from a number */
+};
+
+static inline struct tree
+tree_empty(struct shape shape)
+{
+	return (struct tree){.shape = shape};
+}
+
+/* Sets the cursor to the item with this rank, counted from 0. Rank t->count is the end. */
+void tree_seek(const struct tree *t, uint64_t rank, struct tree_cursor *c);
+/* Does the same for several ranks below t->count, and prefetches their items. The leaves of a large
+ * tree are seldom in a cache; this waits for all of them at once. */
+void tree_seek_all(const struct tree *t, const uint64_t *ranks, unsigned count,
+		   struct tree_cursor *out);
+/* Sets the cursor to the first item that is not below key and name. Returns whether it is equal. */
+bool tree_find(const struct tree *t, uint64_t key, struct span name, struct tree_cursor *c);
+/* Does the same for a cursor that tree_seek() or an earlier search has set. It is faster if the
+ * result is a few items further on. */
+bool tree_find_near(const struct tree *t, uint64_t key, struct span name, struct tree_cursor *c);
+/* Prefetches what an insertion with this key reads. The tree must be ordered by hash. */
+void tree_prefetch_insert(const struct tree *t, uint64_t key);
+uint64_t tree_rank(const struct tree_cursor *c);
+/* Returns whether the cursor is past the last item, or the tree is empty. */
+bool tree_at_end(const struct tree_cursor *c);
+/* Finds the first item of this name by linear search. Returns false if there is none. */
+bool tree_find_linear(const struct tree *t, struct span name, struct tree_cursor *c);
+/* Returns the item, which must exist. Its texts are valid until the next edit, the name of a
+ * KEY_NUMBER until the next call with this cursor. */
+struct item tree_item(struct tree_cursor *c);
+/* As leaf_texts(), for at most max items; the cursor, which must not be at the end, moves behind
+ * them. out has room for max spans, or twice as many with names and values. Returns 0 if the next
+ * item has a blob or is a number: use tree_item(). */
+unsigned tree_texts(struct tree_cursor *c, uint64_t max, bool names, bool values, struct span *out);
+/* As leaf_value_blobs(), for at most max items from the cursor on. Returns how many; the cursor
+ * stays. */
+unsigned tree_value_blobs(struct tree_cursor *c, unsigned max, const struct blob **out);
+/* Moves to the next item, or to the end. Returns false if the cursor was at the end already. */
+bool tree_next(struct tree_cursor *c);
+/* Moves to the previous item. If there is none, returns false and the cursor stays. */
+bool tree_prev(struct tree_cursor *c);
+
+/* Inserts before the cursor, which is then at the new item. Texts longer than ITEM_INLINE_MAX
+ * become blobs. If the item has a blob already, that gets a reference. Other texts are copied, and
+ * must not lie in this tree's leaves. Returns false if there is no memory. */
+bool tree_insert(struct allocator *a, struct tree *t, struct tree_cursor *c,
+		 const struct item *item);
+/* T2: copies the nodes with other references that an edit at the cursor would change. After that
+ * tree_remove() there cannot fail. Returns false if there is no memory. */
+bool tree_own(struct allocator *a, struct tree *t, struct tree_cursor *c);
+/* Removes the item; the cursor is then at the next one. Returns false if there is no memory, which
+ * can only happen if the tree has other references. */
+bool tree_remove(struct allocator *a, struct tree *t, struct tree_cursor *c);
+/* Removes count items from this rank on, in a time that does not depend on their number. The caller
+ * must first take a tree_ref(); releasing that frees the removed items. Returns false if there is
+ * no memory. */
+bool tree_cut(struct allocator *a, struct tree *t, uint64_t rank, uint64_t count);
+/* These replace the item's value, or its name in a list. They return false without memory. */
+bool tree_set_value(struct allocator *a, struct tree *t, struct tree_cursor *c, struct span value);
+bool tree_set_name(struct allocator *a, struct tree *t, struct tree_cursor *c, struct span name);
+
+/* Replaces the item's value blob, and takes over the caller's reference to the new one. The path
+ * must be unshared (tree_own()). The old blob is not released. */
+void tree_replace_value_blob(const struct tree_cursor *c, struct blob *blob);
+
+/* Returns another reference to the sequence as it is now (T2), to be released like any tree. */
+struct tree tree_ref(const struct tree *t);
+/* Copies all nodes and blobs that have other references. Returns false if there is no memory. */
+bool tree_unshare(struct allocator *a, struct tree *t);
+/* Frees up to *steps nodes and subtracts their number from *steps. A leaf with many blobs counts as
+ * several nodes. Returns true if the tree is empty. */
+bool tree_release_some(struct allocator *a, struct tree *t, unsigned *steps);
+void tree_release(struct allocator *a, struct tree *t);
+/* Offers the leaf with this rank, its blobs and the nodes above it to allocator.move, unless they
+ * have other references. The leaf and each blob take one of *steps. Returns the rank behind that
+ * leaf. The rank must be below t->count. */
+uint64_t tree_move_leaf(struct allocator *a, struct tree *t, uint64_t rank, unsigned *steps);
+/* Returns the memory of all nodes, and of their blobs if wanted, as the allocator counts it. For a
+ * large tree it is estimated from at least so many leaves. With 0 it visits the whole tree. */
+size_t tree_memory(const struct allocator *a, const struct tree *t, bool blobs, uint64_t samples);
+/* Estimates the same, without blobs, from the first leaf. */
+size_t tree_memory_about(const struct tree *t);
+/* Asserts every invariant. */
+void tree_check(const struct tree *t);

@@ -1,0 +1,65 @@
+/* app/db/store/tree_inner.h - the layout of a tree's inner nodes, for tree*.c and their test. The
+ * bytes of such a node are an array of struct child. */
+#pragma once
+#include "app/db/store/tree.h"
+
+struct child {
+	struct tree_node *node;
+	uint64_t key; /* of its first item */
+	uint64_t items;
+};
+
+static inline struct child *
+children(const struct tree_node *n)
+{
+	return (struct child *)(uintptr_t)n->bytes;
+}
+
+static inline unsigned
+children_room(const struct tree_node *n)
+{
+	return (unsigned)((n->size - sizeof(*n)) / sizeof(struct child));
+}
+
+static inline uint64_t
+first_key(const struct tree_node *n)
+{
+	if (n->level > 0)
+		return children(n)[0].key;
+	return n->count > 0 ? leaf_key(n, 0) : 0; /* an empty leaf will get an item */
+}
+
+static inline size_t
+inner_size(unsigned room)
+{
+	return sizeof(struct tree_node) + room * sizeof(struct child);
+}
+_Static_assert(sizeof(struct tree_node) + TREE_CHILDREN_MAX * sizeof(struct child) <= LEAF_MAX,
+	       "T1");
+
+static inline void
+stand_at(struct tree_cursor *c, struct tree_node *leaf, unsigned index)
+{
+	c->at[0].node = leaf;
+	c->at[0].index = index;
+	c->skip = (unsigned)leaf_skip(leaf, index);
+}
+
+/* A place behind the last item of a leaf is also that of the next leaf's first item. Cursors use
+ * only the latter. */
+static inline void
+leave_end(struct tree_cursor *c)
+{
+	if (!tree_at_end(c))
+		return;
+	stand_at(c, c->at[0].node, c->at[0].index - 1u);
+	tree_next(c);
+}
+
+/* Gives long texts a blob, and adds a reference to each blob of the item. Returns false if there is
+ * no memory; the item then holds no reference. */
+bool tree_ref_texts(struct allocator *a, struct shape shape, struct item *item);
+void tree_drop_texts(struct allocator *a, const struct item *item);
+/* Inserts a leaf that has items. rank must be the first of a leaf, or the end. Returns false if
+ * there is no memory; the caller then still owns the leaf. */
+bool tree_insert_leaf(struct allocator *a, struct tree *t, uint64_t rank, struct tree_node *leaf);

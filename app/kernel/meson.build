@@ -1,6 +1,0 @@
-kernel_lib = static_library('kernel',
-  files('conns.c', 'relay.c', 'socket_file.c', 'tcp_socket.c'),
-  include_directories: root,
-  dependencies: [dpdk, env_dep, net_dep],
-  c_args: dpdk_args + whole)
-kernel_dep = declare_dependency(link_with: kernel_lib, dependencies: [env_dep, net_dep])

@@ -1,9 +1,0 @@
-subdir('export')
-subdir('import')
-
-migration_lib = static_library('migration',
-  files('checks.c', 'commands.c', 'job.c', 'migration.c', 'ranges.c', 'trim.c') + export_files + import_files,
-  include_directories: root,
-  dependencies: [dpdk, proto_dep, store_dep, cmd_dep, env_dep, net_dep, repl_dep],
-  c_args: dpdk_args + whole)
-migration_dep = declare_dependency(link_with: migration_lib, dependencies: [repl_dep])

@@ -1,0 +1,128 @@
+/* app/net/kernel/tcp_socket.c - the options are those that Redis sets on its sockets. */
+#include "app/net/kernel/tcp_socket.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <linux/sockios.h>
+#include <linux/tcp.h>
+#include <poll.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
+
+#define KEEPALIVE_MAX_S  32767u /* the kernel refuses more */
+#define KEEPALIVE_PROBES 3
+
+static void
+set_option(int fd, int level, int name, int value)
+{
+	setsockopt(fd, level, name, &value, sizeof(value));
+}
+
+static int
+open_for(const union socket_address *address)
+{
+	return socket(address->any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+}
+
+/* Returns the negative errno of the call that has failed. */
+static int
+give_up(int fd)
+{
+	int rc = -errno;
+	close(fd);
+	return rc;
+}
+
+bool
+tcp_socket_can_bind(const union socket_address *at)
+{
+	int fd = open_for(at);
+	if (fd < 0)
+		return false;
+	bool is_bound = bind(fd, &at->any, sizeof(*at)) == 0;
+	close(fd);
+	return is_bound;
+}
+
+int
+tcp_socket_listen(const union socket_address *at, int backlog, bool may_be_missing)
+{
+	int fd = open_for(at);
+	if (fd < 0)
+		return -errno;
+	set_option(fd, SOL_SOCKET, SO_REUSEADDR, true);
+	set_option(fd, IPPROTO_IP, IP_FREEBIND, may_be_missing);
+	if (at->any.sa_family == AF_INET6)
+		set_option(fd, IPPROTO_IPV6, IPV6_V6ONLY, true);
+	return bind(fd, &at->any, sizeof(*at)) == 0 && listen(fd, backlog) == 0 ? fd : give_up(fd);
+}
+
+int
+tcp_socket_filter(int fd, int program)
+{
+	int rc = setsockopt(fd, SOL_SOCKET, SO_ATTACH_BPF, &program, sizeof(program));
+	return rc == 0 ? fd : give_up(fd);
+}
+
+int
+tcp_socket_connect(const union socket_address *to)
+{
+	int fd = open_for(to);
+	if (fd < 0)
+		return -errno;
+	return connect(fd, &to->any, sizeof(*to)) == 0 || errno == EINPROGRESS ? fd : give_up(fd);
+}
+
+void
+tcp_socket_prepare(int fd, uint32_t keepalive_s)
+{
+	int idle_s = (int)(keepalive_s < KEEPALIVE_MAX_S ? keepalive_s : KEEPALIVE_MAX_S);
+	set_option(fd, SOL_SOCKET, SO_DETACH_BPF, 0);
+	set_option(fd, IPPROTO_TCP, TCP_NODELAY, true);
+	if (idle_s == 0)
+		return;
+	set_option(fd, IPPROTO_TCP, TCP_KEEPIDLE, idle_s);
+	set_option(fd, IPPROTO_TCP, TCP_KEEPINTVL,
+		   idle_s > KEEPALIVE_PROBES ? idle_s / KEEPALIVE_PROBES : 1);
+	set_option(fd, IPPROTO_TCP, TCP_KEEPCNT, KEEPALIVE_PROBES);
+	set_option(fd, SOL_SOCKET, SO_KEEPALIVE, true);
+}
+
+int
+tcp_socket_error(int fd)
+{
+	int error = 0;
+	socklen_t len = sizeof(error);
+	return getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &len) == 0 ? error : errno;
+}
+
+static uint32_t
+count_unsent(int fd)
+{
+	int bytes = 0;
+	ioctl(fd, SIOCOUTQNSD, &bytes);
+	return (uint32_t)bytes;
+}
+
+/* With a low-water mark of 1, a socket is writable only when all has been transmitted. The kernel
+ * reports that moment only if somebody has found the socket unwritable before, as poll() does. */
+uint32_t
+tcp_socket_unsent(int fd)
+{
+	if (count_unsent(fd) == 0)
+		return 0;
+	set_option(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, 1);
+	poll(&(struct pollfd){.fd = fd, .events = POLLOUT}, 1, 0);
+	return count_unsent(fd);
+}
+
+/* Unread input would turn the FIN into a RST, which discards the last replies. */
+void
+tcp_socket_prepare_close(int fd, bool resets)
+{
+	const struct linger at_once = {.l_onoff = true};
+	if (resets)
+		setsockopt(fd, SOL_SOCKET, SO_LINGER, &at_once, sizeof(at_once));
+	else
+		recv(fd, NULL, INT_MAX, MSG_TRUNC);
+}

@@ -1,0 +1,27 @@
+/* app/net/kernel/tcp_socket.h - the system calls for the kernel's TCP sockets. No socket blocks. */
+#pragma once
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "app/sys/threads/socket_address.h"
+
+/* Returns false if the machine does not have this address. Its port must be 0. */
+bool tcp_socket_can_bind(const union socket_address *at);
+/* These two return a descriptor, or negative errno. As in Redis, an IPv6 socket does not listen for
+ * IPv4. may_be_missing allows an address that the machine does not have yet. */
+int tcp_socket_listen(const union socket_address *at, int backlog, bool may_be_missing);
+/* Attaches a BPF program to a listener. Returns fd, or closes it and returns negative errno. */
+int tcp_socket_filter(int fd, int program);
+/* The socket becomes writable when the attempt has ended. tcp_socket_error() has its result. */
+int tcp_socket_connect(const union socket_address *to);
+
+/* Removes the listener's filter, turns off Nagle's algorithm, and sets the keepalive as
+ * stack_set_keepalive() does. */
+void tcp_socket_prepare(int fd, uint32_t keepalive_s);
+/* Returns and clears the errno that has ended the connection, or 0. */
+int tcp_socket_error(int fd);
+/* Returns how many written bytes the kernel has never transmitted. If there are any, epoll reports
+ * EPOLLOUT when they have left. */
+uint32_t tcp_socket_unsent(int fd);
+/* Chooses what close() sends: a RST, or the written bytes and a FIN. */
+void tcp_socket_prepare_close(int fd, bool resets);

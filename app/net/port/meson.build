@@ -1,0 +1,18 @@
+profiles = custom_target('profiles',
+  output: 'profiles_built_in.c',
+  depfile: 'profiles_built_in.d',
+  command: [find_program('embed_profiles.py'), meson.project_source_root() / 'drivers-config', '@OUTPUT@', '@DEPFILE@'])
+port_lib = static_library('port', profiles,
+  files('bond.c', 'device.c', 'inherit.c', 'isolate.c', 'port.c', 'port_plan.c', 'port_shared.c', 'port_watch.c', 'profile.c', 'rss.c', 'vlan.c',
+    'xdp/claims.c', 'xdp/code.c', 'xdp/neighbours.c', 'xdp/program.c', 'xdp/router.c', 'xdp/syns.c', 'xdp/xdp.c', 'xdp/xsk.c'),
+  include_directories: root,
+  dependencies: [dpdk, proto_dep, sys_dep],
+  c_args: dpdk_args + whole + ['-DPROFILE_DIR="' + get_option('prefix') / get_option('datadir') / 'pollis/drivers-config"'])
+port_dep = declare_dependency(link_with: port_lib, dependencies: [sys_dep])
+install_subdir(meson.project_source_root() / 'drivers-config', install_dir: get_option('datadir') / 'pollis')
+
+# A program finds its profiles in ../share/pollis of its own folder: those of the build folder find the source's.
+foreach prefix : [meson.project_build_root(), meson.project_build_root() / 'app']
+  run_command('sh', '-c', 'mkdir -p "$1" && ln -sfn "$2" "$1/drivers-config"', 'sh',
+    prefix / 'share/pollis', meson.project_source_root() / 'drivers-config', check: true)
+endforeach

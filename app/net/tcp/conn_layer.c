@@ -1,0 +1,653 @@
+/* app/net/tcp/conn_layer.c - the two connections of a layer, and their events.
+ *
+ * An upper connection is not in the stack's array or flow table. It comes from the provider's
+ * allocator, so a node without layers has no memory for them. The lower one has the layer as its
+ * user. Rejected: encrypting within one connection's queues. Positions in them would then mean
+ * different things to TCP and to the user, and every reader and writer would need a test for it.
+ */
+#include "app/net/tcp/conn_layer.h"
+
+#include <string.h>
+
+#include "app/db/store/allocator.h"
+#include "app/net/tcp/stack_internal.h"
+#include "proto/base/assert.h"
+#include "proto/base/prefetch.h"
+
+/* Bytes that a layer keeps ready for TCP. It limits the work for one connection in a turn. */
+#define AHEAD_MAX (64u * 1024)
+
+struct upper {
+	struct conn conn; /* first: layer_of() */
+	struct layer *layer;
+	struct address local; /* with CONN_KERNEL */
+	void *memory;         /* the allocator does not align to cache lines */
+};
+
+#define UPPER_SIZE (sizeof(struct upper) + _Alignof(struct upper))
+
+static struct layer *
+layer_of(const struct conn *upper)
+{
+	DASSERT(upper->flags & CONN_UPPER);
+	return ((const struct upper *)upper)->layer;
+}
+
+bool
+conn_is_kernel(const struct conn *conn)
+{
+	return (conn->flags & CONN_KERNEL) != 0;
+}
+
+struct address
+conn_local_address(const struct conn *conn)
+{
+	if (conn_is_kernel(conn))
+		return ((const struct upper *)conn)->local;
+	return host_address_for(&conn->stack->config.host, conn->head.remote_address);
+}
+
+/* ---- life ---- */
+
+bool
+layer_open(struct layer *layer, struct layer_provider *provider, struct conn *lower)
+{
+	struct stack *stack = provider->stack;
+	void *memory = provider->allocator->alloc(provider->allocator, UPPER_SIZE);
+	if (memory == NULL)
+		return false;
+	struct upper *upper = RTE_PTR_ALIGN_CEIL(memory, _Alignof(struct upper));
+	*upper = (struct upper){.layer = layer, .memory = memory};
+	*layer = (struct layer){.provider = provider,
+				.upper = &upper->conn,
+				.lower = lower,
+				.deadline_us = UINT64_MAX};
+	LIST_INSERT_HEAD(&provider->layers, layer, link);
+	provider->open_count++;
+
+	struct conn *conn = &upper->conn;
+	conn->stack = stack;
+	conn->flags = CONN_IN_USE | CONN_UPPER;
+	conn->timer_at_us = TCP_NEVER;
+	/* Its chunks are not segments, so they may fill their mbufs. */
+	conn->tcp.snd_mss =
+		(uint16_t)(rte_pktmbuf_data_room_size(stack->config.pool) - CHUNK_PAYLOAD_OFFSET);
+	if (lower == NULL || conn_is_kernel(lower))
+		conn->flags |= CONN_KERNEL;
+	if (lower != NULL) {
+		conn->head = lower->head;
+		conn->head.transport = TRANSPORT_TLS;
+		upper->local = conn_local_address(lower);
+		lower->head.user = layer;
+		lower->flags |= CONN_LOWER;
+	}
+	return true;
+}
+
+/* An outgoing connection gets its address only after TLS has been put on it. */
+void
+layer_set_local(struct layer *layer, struct address address, uint16_t port)
+{
+	struct conn *conn = layer->upper;
+	((struct upper *)conn)->local = address;
+	conn->head.local_port = port;
+	if (conn->flags & CONN_LOWER) {
+		conn = ((struct layer *)conn->head.user)->upper;
+		((struct upper *)conn)->local = address;
+		conn->head.local_port = port;
+	}
+}
+
+static void
+set_timer(struct layer *layer, uint64_t in_us)
+{
+	struct conn *upper = layer->upper;
+	struct stack *stack = upper->stack;
+	if (upper->timer_at_us != TCP_NEVER)
+		wheel_cancel(&stack->wheel, &upper->timer);
+	layer->deadline_us = in_us == UINT64_MAX ? UINT64_MAX : stack->now_us + in_us;
+	upper->timer_at_us = layer->deadline_us;
+	if (upper->timer_at_us != TCP_NEVER)
+		wheel_add(&stack->wheel, &upper->timer, upper->timer_at_us);
+}
+
+void
+layer_set_deadline(struct layer *layer, uint64_t in_us)
+{
+	if (!layer->closing)
+		set_timer(layer, in_us);
+}
+
+uint64_t
+layer_now(const struct layer *layer)
+{
+	return layer->provider->stack->now_us;
+}
+
+uint64_t
+layer_time_left(const struct layer *layer)
+{
+	uint64_t now_us = layer_now(layer);
+	if (layer->deadline_us == UINT64_MAX)
+		return UINT64_MAX;
+	return layer->deadline_us > now_us ? layer->deadline_us - now_us : 0;
+}
+
+static void
+leave_list(struct conn_ready_list *list, struct conn *conn)
+{
+	if (conn->flags & CONN_ON_READY)
+		TAILQ_REMOVE(list, conn, ready_link);
+	conn->flags &= (uint16_t)~CONN_ON_READY;
+}
+
+static void
+release_lower(struct conn *lower)
+{
+	leave_list(&lower->stack->layers.ready, lower);
+	lower->flags &= (uint16_t)~CONN_LOWER;
+	conn_consume(lower, conn_unread(lower)); /* or a RST would overtake the last record */
+	conn_release(lower, lower->stack->now_us);
+}
+
+void
+layer_end(struct layer *layer, uint8_t reason)
+{
+	if (layer->ended)
+		return;
+	layer->ended = true;
+	layer->provider->open_count--;
+	set_timer(layer, UINT64_MAX);
+	stack_source_gone(layer->upper);
+	if (layer->provider->end != NULL)
+		layer->provider->end(layer);
+	if (layer->lower != NULL)
+		release_lower(layer->lower);
+	layer->lower = NULL;
+	layer->upper->head.end = reason;
+	if (layer->has_user)
+		layer_raise(layer, CONN_END);
+	layer_remind(layer);
+}
+
+void
+layer_abort(struct layer *layer)
+{
+	layer->aborted |= !layer->ended;
+	if (layer->lower != NULL)
+		conn_abort(layer->lower);
+	layer_end(layer, TCP_EVENT_CLOSED);
+}
+
+/* The upper connection must be in no list. */
+static void
+finish(struct layer *layer)
+{
+	struct allocator *a = layer->provider->allocator;
+	conn_drop_queues(layer->upper);
+	a->release(a, ((struct upper *)layer->upper)->memory, UPPER_SIZE);
+	layer->upper = NULL;
+	LIST_REMOVE(layer, link);
+	layer->provider->finish(layer);
+}
+
+/* ---- towards the user ---- */
+
+void
+layer_raise(struct layer *layer, uint8_t events)
+{
+	layer->has_user |= (events & CONN_ACCEPTED) != 0;
+	stack_conn_ready(layer->upper, events);
+}
+
+void
+layer_remind(struct layer *layer)
+{
+	stack_conn_dirty(layer->upper);
+}
+
+uint32_t
+layer_unread(const struct layer *layer)
+{
+	return layer->upper->rx_bytes + layer->upper->buffered;
+}
+
+bool
+layer_replicates(const struct layer *layer)
+{
+	return (layer->upper->flags & CONN_REPLICATES) != 0;
+}
+
+bool
+layer_deliver(struct layer *layer, struct span bytes)
+{
+	if (!layer->has_user)
+		return true;
+	if (layer->lower == NULL) {
+		struct stack_payload *payload = &layer->upper->stack->payload;
+		payload->in += bytes.len;
+		payload->replica_in += layer_replicates(layer) ? bytes.len : 0;
+		payload->reads++;
+	}
+	layer_raise(layer, CONN_READABLE);
+	layer_remind(layer); /* Y3 */
+	return conn_receive(layer->upper, bytes);
+}
+
+bool
+layer_pass(struct layer *layer, struct span bytes)
+{
+	struct conn *lower = layer->lower;
+	if (layer->has_user && conn_move_first(lower, layer->upper, bytes)) {
+		layer_raise(layer, CONN_READABLE);
+		layer_remind(layer); /* Y3 */
+		return true;
+	}
+	bool delivered = layer_deliver(layer, bytes);
+	conn_consume(lower, (uint32_t)conn_peek(lower).len);
+	return delivered;
+}
+
+uint32_t
+layer_sendable(const struct layer *layer)
+{
+	uint32_t sendable = conn_sendable(layer->upper);
+	return sendable > layer->taken ? sendable - layer->taken : 0;
+}
+
+uint32_t
+layer_take(struct layer *layer, uint8_t *to, uint32_t room)
+{
+	uint32_t len = RTE_MIN(room, layer_sendable(layer));
+	if (len == 0)
+		return 0;
+	conn_copy_queued(layer->upper, layer->taken, len, to);
+	layer->taken += len;
+	if (layer->lower == NULL) {
+		struct stack_payload *payload = &layer->upper->stack->payload;
+		payload->acked += len;
+		payload->replica_acked += layer_replicates(layer) ? len : 0;
+		payload->writes++;
+	}
+	return len;
+}
+
+bool
+layer_is_drained(const struct layer *layer)
+{
+	return layer->closing && layer->taken == conn_queued(layer->upper);
+}
+
+void
+layer_set_in_flight(struct layer *layer, uint32_t bytes)
+{
+	if (bytes >= layer->taken)
+		return;
+	conn_release_acked(layer->upper, layer->taken - bytes);
+	layer->taken = bytes;
+	layer_raise(layer, CONN_WRITABLE);
+	if (layer->closing)
+		set_timer(layer, LAYER_LINGER_US);
+}
+
+void
+upper_close(struct conn *upper)
+{
+	struct layer *layer = layer_of(upper);
+	if (!layer->ended)
+		layer_set_deadline(layer, LAYER_LINGER_US);
+	layer->closing = true;
+	layer_remind(layer);
+}
+
+void
+upper_abort(struct conn *upper)
+{
+	layer_abort(layer_of(upper));
+}
+
+void
+upper_release(struct conn *upper)
+{
+	leave_list(&upper->stack->ready, upper);
+	layer_of(upper)->has_user = false;
+	if (conn_unread(upper) > 0) /* as for TCP: the peer must learn that bytes were lost */
+		upper_abort(upper);
+	upper_close(upper);
+}
+
+bool
+conn_next_peer_name(const struct conn *conn, enum peer_name kind, unsigned *cursor,
+		    struct span *name)
+{
+	struct layer *layer = conn->flags & CONN_UPPER ? layer_of(conn) : NULL;
+	return layer != NULL && layer->provider->peer_name != NULL &&
+	       layer->provider->peer_name(layer, kind, cursor, name);
+}
+
+/* ---- towards the peer ---- */
+
+/* Returns at most how many taken bytes the peer cannot use without the last bytes of the lower send
+ * queue. A record is longer than its contents, and the first one may have left in part. */
+static uint32_t
+taken_behind(const struct layer *layer, uint32_t lower_bytes)
+{
+	return lower_bytes == 0 ? 0 : RTE_MIN(layer->taken, lower_bytes + LAYER_RECORD_MAX);
+}
+
+/* The layer of a kernel socket keeps only unsent bytes. */
+static uint32_t
+lower_unsent(const struct layer *layer)
+{
+	return conn_is_kernel(layer->lower) ? layer->lower->tx_bytes
+					    : conn_tcp_unsent(layer->lower);
+}
+
+uint32_t
+upper_unsent(const struct conn *upper)
+{
+	const struct layer *layer = layer_of(upper);
+	if (layer->lower == NULL)
+		return upper->tx_bytes;
+	return upper->tx_bytes - layer->taken + taken_behind(layer, lower_unsent(layer));
+}
+
+const struct conn *
+upper_lower(const struct conn *upper)
+{
+	return layer_of(upper)->lower;
+}
+
+bool
+layer_wants_bytes(const struct layer *layer)
+{
+	return lower_unsent(layer) < AHEAD_MAX;
+}
+
+uint8_t *
+layer_room(struct layer *layer, uint32_t size)
+{
+	struct conn *lower = layer->lower;
+	uint8_t *at, *end;
+	if (conn_has_its_share(lower) || !conn_room(lower, 1, &at, &end))
+		return NULL;
+	if ((size_t)(end - at) >= size)
+		return at;
+	conn_commit(lower, at);
+	return NULL;
+}
+
+/* Bytes of the lower send queue that have no place in mbufs. */
+struct block {
+	struct conn_label label;
+	size_t len;
+	uint8_t bytes[];
+};
+
+static void
+block_release(void *owner, void *object)
+{
+	struct allocator *a = owner;
+	struct block *block = object;
+	a->release(a, block, sizeof(*block) + block->len);
+}
+
+bool
+layer_write(struct layer *layer, struct span bytes)
+{
+	struct conn *lower = layer->lower;
+	struct allocator *a = layer->provider->allocator;
+	uint8_t *at, *end;
+	while (bytes.len > 0 && !conn_has_its_share(lower) && conn_room(lower, 1, &at, &end)) {
+		size_t len = RTE_MIN((size_t)(end - at), bytes.len);
+		memcpy(at, bytes.at, len);
+		conn_commit(lower, at + len);
+		bytes = (struct span){bytes.at + len, bytes.len - len};
+	}
+	if (bytes.len == 0)
+		return true;
+	struct block *block = a->alloc(a, sizeof(*block) + bytes.len);
+	if (block == NULL)
+		return false;
+	block->len = bytes.len;
+	memcpy(block->bytes, bytes.at, bytes.len);
+	conn_reference_labelled(lower, &block->label, (struct span){block->bytes, block->len},
+				block_release, a, block);
+	return true;
+}
+
+/* ---- TLS on a TCP connection ---- */
+
+/* Returns NULL after it has reset and released the connection. */
+static struct layer *
+secure(struct conn *conn, const struct span *host)
+{
+	struct layer_provider *tls = conn->stack->layers.providers[LAYER_TLS];
+	struct layer *layer = tls != NULL ? tls->secure(tls, conn, host) : NULL;
+	if (layer == NULL) {
+		conn_abort(conn);
+		conn_release(conn, conn->stack->now_us);
+	}
+	return layer;
+}
+
+struct conn *
+conn_secure(struct conn *conn, struct span host)
+{
+	struct layer *layer = conn != NULL ? secure(conn, &host) : NULL;
+	if (layer == NULL)
+		return NULL;
+	layer->has_user = true;
+	return layer->upper;
+}
+
+void
+stack_secure(struct stack *stack, uint16_t port, bool secure_port)
+{
+	for (unsigned i = 0; i < STACK_LISTENERS_MAX; i++)
+		if (stack->listeners[i].port == port)
+			stack->listeners[i].secure = secure_port;
+}
+
+bool
+layers_accept(struct conn *conn)
+{
+	struct stack *stack = conn->stack;
+	uint16_t port = conn->head.local_port;
+	const struct listener *l = conn_is_kernel(conn)
+					   ? stack_listener_at(stack, port)
+					   : stack_listener(stack, conn->head.remote_address, port);
+	if (l != NULL && conn_is_kernel(conn))
+		conn->head.user = l->user;
+	if (l != NULL)
+		return !l->secure || secure(conn, NULL) != NULL;
+	/* The port was closed after the SYN. It may have been one that demanded a certificate. */
+	conn_abort(conn);
+	conn_release(conn, stack->now_us);
+	return false;
+}
+
+/* ---- kernel sockets ---- */
+
+void
+layer_accept(struct layer *layer)
+{
+	struct conn *conn = layer->upper;
+	layer->has_user = true;
+	if (conn->head.transport == TRANSPORT_UNIX ||
+	    (stack_source_allows(conn) && layers_accept(conn)))
+		layer_raise(layer, CONN_ACCEPTED);
+}
+
+bool
+stack_has_kernel(const struct stack *stack)
+{
+	const struct layer_provider *kernel = stack->layers.providers[LAYER_KERNEL];
+	return kernel != NULL && kernel->connect != NULL;
+}
+
+struct conn *
+layers_connect(struct stack *stack, struct address peer, uint16_t port, void *user)
+{
+	struct layer_provider *kernel = stack->layers.providers[LAYER_KERNEL];
+	struct layer *layer = kernel->connect(kernel, peer, port);
+	if (layer == NULL) {
+		counter_add(&stack->counters.conn_full, 1);
+		return NULL;
+	}
+	layer->has_user = true;
+	layer->upper->head.user = user;
+	return layer->upper;
+}
+
+uint32_t
+stack_kernel_count(const struct stack *stack)
+{
+	const struct layer_provider *kernel = stack->layers.providers[LAYER_KERNEL];
+	return kernel != NULL ? kernel->open_count : 0;
+}
+
+void
+layers_abort_kernel(struct stack *stack)
+{
+	struct layer *layer;
+	if (stack_kernel_count(stack) == 0)
+		return;
+	LIST_FOREACH (layer, &stack->layers.providers[LAYER_KERNEL]->layers, link)
+		layer_abort(layer);
+}
+
+/* ---- the stack's turn ---- */
+
+void
+layers_init(struct layers *layers)
+{
+	TAILQ_INIT(&layers->ready);
+	STAILQ_INIT(&layers->dirty);
+}
+
+/* With many connections, nothing that a layer points at is in the cache when its segment arrives.
+ * stack_input() has fetched the layer itself. */
+static void
+prefetch_ready(const struct stack *stack)
+{
+	const struct conn *lower;
+	TAILQ_FOREACH (lower, &stack->layers.ready, ready_link) {
+		const struct layer *layer = lower->head.user;
+		const struct upper *upper = (const struct upper *)layer->upper;
+		prefetch_to_read(upper, &upper->conn.tcp);
+		prefetch_to_read(&upper->conn.tcp.snd_mss, &upper->conn.tcp.snd_mss + 1);
+		prefetch_to_read(&upper->layer, &upper->layer + 1);
+		layer->provider->prefetch(layer);
+	}
+	TAILQ_FOREACH (lower, &stack->layers.ready, ready_link) {
+		const struct conn *upper = ((const struct layer *)lower->head.user)->upper;
+		const char *user = upper->head.user;
+		if (upper->tx_first != NULL)
+			prefetch_to_read(upper->tx_first, chunk_of(upper->tx_first) + 1);
+		if (user != NULL)
+			prefetch_to_read(user,
+					 (const void *)((uintptr_t)user + stack->config.user_size));
+	}
+}
+
+void
+layers_receive(struct stack *stack)
+{
+	struct conn *lower;
+	prefetch_ready(stack);
+	while ((lower = TAILQ_FIRST(&stack->layers.ready)) != NULL) {
+		struct layer *layer = lower->head.user;
+		uint8_t events = lower->head.events;
+		lower->head.events = 0;
+		leave_list(&stack->layers.ready, lower);
+		if (events & CONN_WRITABLE) {
+			layer_set_in_flight(layer, taken_behind(layer, conn_queued(lower)));
+			layer_remind(layer);
+		}
+		layer->provider->receive(layer, events);
+	}
+}
+
+static void
+send_or_finish(struct layer *layer)
+{
+	const struct conn *upper = layer->upper;
+	if (layer->ended) {
+		if (!layer->has_user)
+			finish(layer);
+		return;
+	}
+	if (upper->stack->now_us >= layer->deadline_us) {
+		layer->timed_out = true;
+		layer_abort(layer);
+		return;
+	}
+	if (layer->lower != NULL) {
+		layer->lower->flags |= upper->flags & (CONN_URGENT | CONN_REPLICATES);
+		conn_set_buffered(layer->lower, layer_unread(layer));
+	}
+	layer->provider->send(layer);
+}
+
+void
+layers_send(struct stack *stack, uint16_t flags)
+{
+	struct conn *upper;
+	while ((upper = STAILQ_FIRST(&stack->layers.dirty)) != NULL &&
+	       (upper->flags & flags) == flags) {
+		STAILQ_REMOVE_HEAD(&stack->layers.dirty, dirty_link);
+		upper->flags &= (uint16_t)~CONN_ON_DIRTY;
+		send_or_finish(layer_of(upper));
+	}
+}
+
+void
+layers_tick(struct stack *stack)
+{
+	for (unsigned i = 0; i < LAYER_KINDS; i++) {
+		struct layer_provider *provider = stack->layers.providers[i];
+		if (provider != NULL &&
+		    atomic_load_explicit(&provider->rung, memory_order_relaxed) &&
+		    atomic_exchange(&provider->rung, false))
+			provider->poll(provider);
+	}
+	if (!TAILQ_EMPTY(&stack->layers.ready))
+		layers_receive(stack);
+}
+
+bool
+stack_is_rung(const struct stack *stack)
+{
+	for (unsigned i = 0; i < LAYER_KINDS; i++)
+		if (stack->layers.providers[i] != NULL &&
+		    atomic_load(&stack->layers.providers[i]->rung))
+			return true;
+	return false;
+}
+
+/* ---- providers ---- */
+
+void
+layer_provider_add(struct layer_provider *provider, struct stack *stack, enum layer_kind kind)
+{
+	ASSERT(stack->layers.providers[kind] == NULL);
+	provider->stack = stack;
+	provider->kind = kind;
+	LIST_INIT(&provider->layers);
+	stack->layers.providers[kind] = provider;
+}
+
+void
+layer_provider_remove(struct layer_provider *provider)
+{
+	struct stack *stack = provider->stack;
+	struct layer *layer;
+	LIST_FOREACH (layer, &provider->layers, link) {
+		layer_abort(layer);
+		conn_release(layer->upper, stack->now_us);
+	}
+	layers_send(stack, 0);
+	ASSERT(LIST_EMPTY(&provider->layers));
+	stack->layers.providers[provider->kind] = NULL;
+}

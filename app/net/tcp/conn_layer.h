@@ -1,0 +1,155 @@
+/* app/net/tcp/conn_layer.h - connections whose bytes pass through a layer: TLS, or a kernel socket.
+ *
+ *     user     conn_peek(), conn_consume()          conn_room(), conn_cork(), ...
+ *     upper          receive queue                        send queue
+ *     layer         layer_deliver()                      layer_take()
+ *     lower    conn_peek(), conn_consume()               layer_write()
+ *
+ * The user has the upper connection. It is a struct conn with the usual queues and events, but
+ * without TCP, so the user needs no code of its own for it. The lower connection carries the
+ * layer's bytes. A layer for a kernel socket has none, and its upper connection can be the lower
+ * one of TLS.
+ *
+ * Y1  A layer takes bytes only inside stack_output(), and only those that TCP could send. Corks
+ *     and the order of a turn therefore hold as they do for TCP.
+ * Y2  Bytes stay in the upper send queue until the peer has them, so conn_queued() and the output
+ *     limits count them.
+ * Y3  Unread bytes of the upper connection shrink the receive window of the lower one.
+ * Y4  After conn_close() or conn_release(), a layer ends when it has passed on what is queued, or
+ *     after LAYER_LINGER_US without progress.
+ * Only the lcore of the stack calls these functions, or the actor of a barrier.
+ */
+#pragma once
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/queue.h>
+
+#include "app/net/tcp/stack.h"
+#include "proto/base/span.h"
+
+/* The peer can use bytes only in whole records, each of which holds at most so many of them. */
+#define LAYER_RECORD_MAX 16384u
+#define LAYER_LINGER_US  60000000
+
+struct layer;
+
+enum layer_kind { LAYER_KERNEL, LAYER_TLS, LAYER_KINDS }; /* from the bottom up */
+
+/* These are the names that a peer's certificate can have. */
+enum peer_name { PEER_COMMON_NAME, PEER_URI };
+
+/* One kind of layer on one stack. Its owner embeds it, and sets the functions and allocator. */
+struct layer_provider {
+	/* Puts a layer on a TCP connection, and returns the layer; NULL without memory. host is the
+	 * name that we connect to, and is NULL for an accepted connection. Only TLS has this. */
+	struct layer *(*secure)(struct layer_provider *provider, struct conn *lower,
+				const struct span *host);
+	/* Opens a TCP connection through the kernel; NULL without memory or a place. Only the layer
+	 * for kernel sockets has this, and only on a shared interface. */
+	struct layer *(*connect)(struct layer_provider *provider, struct address peer,
+				 uint16_t port);
+	/* Prefetches what the next receive() and send() need. Only TLS has this. */
+	void (*prefetch)(const struct layer *layer);
+	/* Handles events of the lower connection. It must consume what it has used. */
+	void (*receive)(struct layer *layer, uint8_t events);
+	/* The user has queued or consumed bytes or has closed, or the lower connection has room. */
+	void (*send)(struct layer *layer);
+	/* The layer has just ended; its user may still read. It may be NULL. */
+	void (*end)(struct layer *layer);
+	/* The layer has ended, and no user has its connection. The provider may now free it. */
+	void (*finish)(struct layer *layer);
+	/* Collects the work of a helper thread, in stack_tick() after layer_provider_ring(). */
+	void (*poll)(struct layer_provider *provider);
+	/* Does the work of conn_next_peer_name(). Only TLS has this. */
+	bool (*peer_name)(struct layer *layer, enum peer_name kind, unsigned *cursor,
+			  struct span *name);
+	struct allocator *allocator;
+
+	struct stack *stack;
+	enum layer_kind kind;
+	LIST_HEAD(, layer) layers;
+	uint32_t open_count; /* layers that have not ended */
+	_Atomic bool rung;
+};
+
+/* The provider embeds this in its state of a connection. It only reads the fields. */
+struct layer {
+	struct layer_provider *provider;
+	struct conn *upper, *lower; /* lower is NULL once the layer has ended */
+	uint32_t taken; /* bytes at the front of the send queue that the layer has had */
+	bool has_user;  /* somebody has to call conn_release() for upper */
+	bool closing;   /* the user queues nothing more */
+	bool ended;     /* only finish() follows */
+	bool aborted;   /* layer_abort() has ended it */
+	bool timed_out; /* its deadline has ended it */
+	uint64_t deadline_us;
+	LIST_ENTRY(layer) link;
+};
+
+void layer_provider_add(struct layer_provider *provider, struct stack *stack, enum layer_kind kind);
+/* Resets and finishes all layers of the provider, whether or not they have users. Call it before
+ * stack_destroy(), when no user is left to touch a connection. */
+void layer_provider_remove(struct layer_provider *provider);
+
+/* Any thread may call this after it has left work for poll(). It then wakes the lcore. */
+static inline void
+layer_provider_ring(struct layer_provider *provider)
+{
+	atomic_store(&provider->rung, true);
+}
+
+/* Creates the upper connection, with the addresses of lower. If that is NULL, the provider sets the
+ * transport and the peer in conn_head(). Returns false without memory. */
+bool layer_open(struct layer *layer, struct layer_provider *provider, struct conn *lower);
+/* These two are for a layer without a lower connection. layer_accept() hands it to the user, or to
+ * TLS if its port demands that. It resets a TCP connection that the stack would have refused. */
+void layer_set_local(struct layer *layer, struct address address, uint16_t port);
+void layer_accept(struct layer *layer);
+/* Reports events to the user. The user of an accepted layer first hears of it by CONN_ACCEPTED. */
+void layer_raise(struct layer *layer, uint8_t events);
+/* Resets the layer after that time; UINT64_MAX: never. It has no effect after a close. */
+void layer_set_deadline(struct layer *layer, uint64_t in_us);
+/* Returns the time of the stack, in microseconds. */
+uint64_t layer_now(const struct layer *layer);
+/* Returns the time until the deadline, or UINT64_MAX if there is none. */
+uint64_t layer_time_left(const struct layer *layer);
+/* Asks for a call of send(). */
+void layer_remind(struct layer *layer);
+
+/* Returns how many delivered bytes the user has not consumed, or keeps in buffers of its own. */
+uint32_t layer_unread(const struct layer *layer);
+/* Returns whether the user has called conn_set_replicates(). */
+bool layer_replicates(const struct layer *layer);
+/* Copies bytes to the user. Returns false without memory; some of them may have been delivered. */
+bool layer_deliver(struct layer *layer, struct span bytes);
+/* Delivers bytes that lie inside conn_peek() of the lower connection, and consumes all of that. The
+ * mbuf moves to the user if it can. Returns false without memory. */
+bool layer_pass(struct layer *layer, struct span bytes);
+/* Returns how many bytes layer_take() has to give. */
+uint32_t layer_sendable(const struct layer *layer);
+/* Copies the next bytes that may leave, and returns their number. Only send() may call it. */
+uint32_t layer_take(struct layer *layer, uint8_t *to, uint32_t room);
+/* Returns whether the user has closed, and everything has been taken. */
+bool layer_is_drained(const struct layer *layer);
+/* Reports that the peer has all taken bytes but the last ones. A layer that has a lower connection
+ * need not call this. */
+void layer_set_in_flight(struct layer *layer, uint32_t bytes);
+
+/* Returns whether the lower connection needs more bytes to keep sending. */
+bool layer_wants_bytes(const struct layer *layer);
+/* Returns room for size bytes in an mbuf of the lower connection; conn_commit() must follow. NULL:
+ * they do not fit one, and need layer_write(). */
+uint8_t *layer_room(struct layer *layer, uint32_t size);
+/* Copies bytes to the lower connection. Returns false without memory; the layer must then end. */
+bool layer_write(struct layer *layer, struct span bytes);
+
+/* These end the layer, and the user gets CONN_END. With layer_end() the lower connection sends its
+ * queue and a FIN; reason is an enum tcp_event. With layer_abort() it sends a RST. */
+void layer_end(struct layer *layer, uint8_t reason);
+void layer_abort(struct layer *layer);
+
+/* Finds the next name in the verified certificate of any connection's peer. Begin with *cursor 0.
+ * The name may contain any bytes, and is valid until conn_release(). Returns false at the end. */
+bool conn_next_peer_name(const struct conn *conn, enum peer_name kind, unsigned *cursor,
+			 struct span *name);

@@ -1,0 +1,161 @@
+/* app/net/tcp/remains.c - resets from the connection tables, and a host without any listener.
+ *
+ * A peer believes only a reset at its RCV.NXT (RFC 5961 3.2). That is our SND.NXT if all that we
+ * sent has arrived, and SND.UNA if none has. In between, the peer answers with an ACK, and the
+ * refusal of that ACK has the right number.
+ */
+#include "app/net/tcp/remains.h"
+
+#include <string.h>
+
+#include "app/net/tcp/stack_internal.h"
+#include "proto/inet/icmpv6.h"
+
+_Static_assert(ETHER_SIZE + IPV6_SIZE + TCP_SIZE + STACK_NOTICE_LEN <= REMAINS_FRAME_MAX &&
+		       ND_FRAME_MAX <= REMAINS_FRAME_MAX,
+	       "room for every frame");
+
+void
+remains_init(struct remains *remains, const struct stack *stack)
+{
+	remains->host = stack->config.host;
+	remains->notice_port = 0;
+	nd_init(&remains->nd);
+	neighbour_cache_init(&remains->neighbours);
+}
+
+struct remains_table
+remains_table_of(const struct stack *stack)
+{
+	return (struct remains_table){stack->conns, stack->config.conn_max,
+				      stack->config.self == 0};
+}
+
+void
+remains_follow(struct remains *remains, const struct stack *stack)
+{
+	remains->host.mac = stack->config.host.mac;
+	remains->host.ipv6_assigned = stack_ipv6_state(stack) == ND_ASSIGNED;
+	remains->nd.state = remains->host.ipv6_assigned ? ND_ASSIGNED : ND_OFF;
+}
+
+static void
+write_reset(const struct remains *remains, const struct flow *flow, struct ether_address mac,
+	    struct tcp_segment reset, struct remains_frame *out)
+{
+	const struct packet_host *host = &remains->host;
+	bool ipv4 = address_is_ipv4(flow->remote);
+	uint16_t headers = ipv4 ? packet_tcp_headers_size(&reset.options)
+				: packet_tcp6_headers_size(&reset.options);
+	memcpy(out->bytes + headers, remains->notice, reset.payload_len);
+	out->len = (uint16_t)(headers + reset.payload_len);
+	if (!ipv4) {
+		struct packet_flow6 to = {host->mac,        mac,
+					  host->ipv6,       flow->remote,
+					  flow->local_port, flow->remote_port};
+		packet_tcp6_headers(out->bytes, &to, &reset, PACKET_SUM_COMPLETE);
+		return;
+	}
+	struct packet_flow to = {.source_mac = host->mac,
+				 .destination_mac = mac,
+				 .source = host->address,
+				 .destination = address_to_ipv4(flow->remote),
+				 .source_port = flow->local_port,
+				 .destination_port = flow->remote_port,
+				 .ttl = IP_HOP_LIMIT};
+	packet_tcp_headers(out->bytes, &to, &reset, false);
+	packet_tcp_checksum(out->bytes + ETHER_SIZE + IP_SIZE,
+			    (uint16_t)(out->len - ETHER_SIZE - IP_SIZE), to.source, to.destination);
+}
+
+bool
+remains_is_peer(const struct remains_table *table, uint32_t index)
+{
+	return table->is_bus || (table->conns[index].flags & CONN_REPLICATES) != 0;
+}
+
+unsigned
+remains_reset(const struct remains *remains, const struct remains_table *table, uint32_t index,
+	      struct remains_frame out[REMAINS_RESETS_MAX])
+{
+	static const struct ether_address unknown;
+	const struct conn *conn = &table->conns[index];
+	const struct tcp *tcp = &conn->tcp;
+	if ((conn->flags & (CONN_IN_USE | CONN_ENDED)) != CONN_IN_USE ||
+	    memcmp(&conn->next_hop, &unknown, sizeof(unknown)) == 0 ||
+	    address_is_none(host_address_for(&remains->host, conn->head.remote_address)))
+		return 0;
+	struct flow flow = {conn->head.remote_address, conn->head.remote_port,
+			    conn->head.local_port};
+	/* A peer whose SYN we have not answered yet wants the ACK. */
+	struct tcp_segment reset = {
+		.seq = tcp->snd_nxt, .ack = tcp->rcv_nxt, .flags = TCP_RST | TCP_ACK};
+	if (table->is_bus && remains->notice_port != 0)
+		reset.payload_len = STACK_NOTICE_LEN;
+	write_reset(remains, &flow, conn->next_hop, reset, &out[0]);
+	if (tcp->snd_una == tcp->snd_nxt)
+		return 1;
+	reset.seq = tcp->snd_una;
+	write_reset(remains, &flow, conn->next_hop, reset, &out[1]);
+	return 2;
+}
+
+static bool
+refuse(const struct remains *remains, const struct packet *packet, struct remains_frame *out)
+{
+	struct flow flow = {packet->source, packet->source_port, packet->destination_port};
+	struct tcp_segment reset;
+	if (!tcp_reset_for(&packet->segment, &reset))
+		return false;
+	if (flow.local_port == remains->notice_port) /* the first notice may have been lost */
+		reset.payload_len = STACK_NOTICE_LEN;
+	write_reset(remains, &flow, packet->source_mac, reset, out);
+	return true;
+}
+
+static bool
+answer_arp(struct remains *remains, const struct packet *packet, struct remains_frame *out)
+{
+	struct arp_outcome outcome;
+	arp_input(&remains->host, &remains->neighbours, &packet->arp, 0, &outcome);
+	if (outcome.reply)
+		arp_encode_frame(out->bytes, outcome.packet.target_mac, &outcome.packet);
+	out->len = ARP_FRAME_SIZE;
+	return outcome.reply;
+}
+
+/* The address is not defended: a node that tests whether it is free may be our successor. */
+static bool
+answer_nd(struct remains *remains, const uint8_t *frame, const struct packet *packet,
+	  struct remains_frame *out)
+{
+	struct icmp_error error;
+	struct nd_message message;
+	struct nd_outcome outcome;
+	if (icmpv6_parse(&remains->host, frame, packet, &error) != ICMP_NEIGHBOUR ||
+	    !nd_decode(frame, packet, &message) || message.is_advertisement ||
+	    address_is_none(message.source))
+		return false;
+	nd_input(&remains->nd, &remains->host, &remains->neighbours, &message, 0, &outcome);
+	memcpy(out->bytes, outcome.reply, outcome.reply_len);
+	out->len = outcome.reply_len;
+	return out->len > 0;
+}
+
+/* Only headers are used, so the checksum of a long segment need not be verified. */
+bool
+remains_answer(struct remains *remains, const struct rte_mbuf *frame, struct remains_frame *out)
+{
+	const uint8_t *bytes = rte_pktmbuf_mtod(frame, const uint8_t *);
+	struct packet_vouched vouched = stack_vouched(frame);
+	struct packet packet;
+	vouched.l4_checksum |= frame->nb_segs > 1;
+	enum packet_kind kind = packet_parse(&remains->host, bytes, frame->data_len, frame->pkt_len,
+					     vouched, &packet);
+	if (kind == PACKET_TCP)
+		return refuse(remains, &packet, out);
+	if (kind == PACKET_ARP)
+		return answer_arp(remains, &packet, out);
+	return kind == PACKET_ICMPV6 && frame->nb_segs == 1 &&
+	       answer_nd(remains, bytes, &packet, out);
+}

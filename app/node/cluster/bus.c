@@ -1,0 +1,725 @@
+/* app/node/cluster/bus.c - an array of links, a hash table from bus_link numbers to them, and two
+ * lists of links that ended, which are handled at the end of each turn. */
+#include "app/node/cluster/bus.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <sys/queue.h>
+
+#include <rte_hash.h>
+#include <rte_jhash.h>
+#include <rte_malloc.h>
+
+#include "app/db/store/allocator.h"
+#include "app/node/cluster/link_state.h"
+#include "app/node/cluster/outbox.h"
+#include "app/sys/threads/log.h"
+#include "app/sys/threads/resolver.h"
+#include "proto/base/address.h"
+#include "proto/base/assert.h"
+#include "proto/base/counter.h"
+#include "proto/resp/writer.h"
+
+#define EVICT_SAMPLES     64
+#define UNRESOLVED_LOG_US 10000000
+
+struct link {
+	bus_link id;
+	enum link_state state; /* written by set_state() only */
+	struct conn *conn;     /* NULL: the host is being resolved, or the attempt failed */
+	char host[BUS_IP_LEN]; /* outbound: an address or a name, as the peer announces it */
+	uint16_t port;
+	bool has_fin;                                        /* the peer has closed it */
+	bool resolves;                                       /* it is in bus->resolving */
+	char ip[ADDRESS_TEXT_MAX], own_ip[ADDRESS_TEXT_MAX]; /* empty until the link is open */
+	uint64_t created_us;
+	uint8_t *partial; /* the incomplete frame */
+	uint32_t partial_len, partial_size;
+	uint32_t need; /* its length; 0: not known yet */
+	uint32_t pass; /* how many bytes of a skipped frame are still to come */
+	struct outbox messages;
+	uint32_t longest; /* longest message published to this link, in bytes */
+	bool publishes;   /* it is in bus->publishing */
+	STAILQ_ENTRY(link) next;
+	STAILQ_ENTRY(link) next_publishing;
+	STAILQ_ENTRY(link) next_resolving;
+};
+
+STAILQ_HEAD(link_list, link);
+
+struct bus {
+	struct bus_options of;
+	struct rte_hash *by_id;
+	uint32_t places;
+	uint64_t now_us;
+	bus_link next_accepted;
+	uint32_t accepted_now, evict_at;
+	uint64_t collected;
+	bool holds_messages;
+	struct link_list free, failed, closed, publishing; /* publishing: messages wait */
+	struct link_list resolving;
+	uint64_t resolve_at_us, unresolved_log_at_us;
+	struct frames frames;
+	const struct bus_msg *encoded; /* the message whose encoding is in frame */
+	struct frame *frame;
+	struct bus_counters counters;
+	struct bus_msg msg;
+	struct bus_gossip gossip[BUS_GOSSIP_MAX];
+	struct link links[];
+};
+
+const char *
+bus_end_name(enum bus_end end)
+{
+	static const char *const names[BUS_END_COUNT] = {
+		[BUS_END_PEER] = "peer",       [BUS_END_FRAMING] = "framing",
+		[BUS_END_COLLECT] = "collect", [BUS_END_QUEUE] = "queue",
+		[BUS_END_NO_MBUF] = "no_mbuf", [BUS_END_NO_ROUTE] = "no_route",
+		[BUS_END_EVICTED] = "evicted",
+	};
+	ASSERT(end < BUS_END_COUNT);
+	return names[end];
+}
+
+struct bus *
+bus_create(const struct bus_options *options)
+{
+	uint32_t places = 4 * options->nodes_max;
+	char name[RTE_HASH_NAMESIZE];
+	snprintf(name, sizeof(name), "bus_links_%u", options->number);
+	struct rte_hash_parameters hash = {
+		.name = name,
+		.entries = 2 * places,
+		.key_len = sizeof(bus_link),
+		.hash_func = rte_jhash,
+		.socket_id = SOCKET_ID_ANY,
+	};
+	struct bus *bus = rte_zmalloc("bus", sizeof(*bus) + places * sizeof(struct link),
+				      RTE_CACHE_LINE_SIZE);
+	if (bus == NULL)
+		return NULL;
+	bus->of = *options;
+	bus->places = places;
+	bus->next_accepted = 1;
+	stack_prefer_kernel(options->stack);
+	STAILQ_INIT(&bus->free);
+	STAILQ_INIT(&bus->failed);
+	STAILQ_INIT(&bus->closed);
+	STAILQ_INIT(&bus->publishing);
+	STAILQ_INIT(&bus->resolving);
+	bus->frames.allocator = options->allocator;
+	for (uint32_t i = 0; i < places; i++)
+		STAILQ_INSERT_TAIL(&bus->free, &bus->links[i], next);
+	bus->by_id = rte_hash_create(&hash);
+	if (bus->by_id == NULL) {
+		rte_free(bus);
+		return NULL;
+	}
+	return bus;
+}
+
+void
+bus_destroy(struct bus *bus)
+{
+	if (bus == NULL)
+		return;
+	struct allocator *a = bus->of.allocator;
+	for (uint32_t i = 0; i < bus->places; i++) {
+		a->release(a, bus->links[i].partial, bus->links[i].partial_size);
+		if (bus->links[i].state != LINK_FREE)
+			outbox_clear(&bus->links[i].messages);
+	}
+	frame_release(bus->frame);
+	rte_hash_free(bus->by_id);
+	rte_free(bus);
+}
+
+const struct bus_counters *
+bus_counters(const struct bus *bus)
+{
+	return &bus->counters;
+}
+
+/* ---- places ---- */
+
+static struct link *
+link_find(struct bus *bus, bus_link id)
+{
+	void *place;
+	return rte_hash_lookup_data(bus->by_id, &id, &place) >= 0 ? place : NULL;
+}
+
+static void
+set_state(struct link *link, enum link_state state)
+{
+	ASSERT(link_may_become(link->state, state));
+	link->state = state;
+}
+
+static void
+set_open(struct link *link)
+{
+	set_state(link, LINK_OPEN);
+	address_text(conn_head(link->conn)->remote_address, link->ip);
+	address_text(conn_local_address(link->conn), link->own_ip);
+}
+
+static struct link *
+link_new(struct bus *bus, bus_link id)
+{
+	struct link *link = STAILQ_FIRST(&bus->free);
+	if (link == NULL)
+		return NULL;
+	if (rte_hash_add_key_data(bus->by_id, &id, link) != 0)
+		return NULL;
+	STAILQ_REMOVE_HEAD(&bus->free, next);
+	*link = (struct link){.id = id, .created_us = bus->now_us};
+	outbox_init(&link->messages);
+	counter_add(&bus->counters.links, 1);
+	return link;
+}
+
+static bool
+is_live(const struct link *link)
+{
+	return link->state == LINK_CONNECTING || link->state == LINK_OPEN;
+}
+
+static void
+link_fail(struct bus *bus, struct link *link, enum bus_end end)
+{
+	if (!is_live(link))
+		return;
+	set_state(link, LINK_FAILED);
+	counter_add(&bus->counters.ended[end], 1);
+	STAILQ_INSERT_TAIL(&bus->failed, link, next);
+}
+
+static void
+link_forget(struct bus *bus, struct link *link)
+{
+	rte_hash_del_key(bus->by_id, &link->id);
+	set_state(link, LINK_CLOSED);
+	STAILQ_INSERT_TAIL(&bus->closed, link, next);
+}
+
+static void
+link_free(struct bus *bus, struct link *link)
+{
+	struct allocator *a = bus->of.allocator;
+	a->release(a, link->partial, link->partial_size);
+	bus->collected -= link->partial_size;
+	outbox_clear(&link->messages);
+	if (link->publishes)
+		STAILQ_REMOVE(&bus->publishing, link, link, next_publishing);
+	if (link->resolves)
+		STAILQ_REMOVE(&bus->resolving, link, link, next_resolving);
+	if (link->conn != NULL) {
+		conn_consume(link->conn, conn_unread(link->conn));
+		conn_release(link->conn, bus->now_us);
+	}
+	bus->accepted_now -= link->id & 1;
+	set_state(link, LINK_FREE);
+	*link = (struct link){.state = link->state};
+	STAILQ_INSERT_HEAD(&bus->free, link, next);
+	atomic_store_explicit(&bus->counters.links,
+			      atomic_load_explicit(&bus->counters.links, memory_order_relaxed) - 1,
+			      memory_order_relaxed);
+}
+
+/* ---- receiving ---- */
+
+static void
+report(struct bus *bus, const struct link *link, enum cluster_event_kind kind)
+{
+	struct cluster_event event = {.kind = kind,
+				      .link = link->id,
+				      .by_fin = link->has_fin,
+				      .ip = link->ip,
+				      .own_ip = link->own_ip};
+	if (kind == CLUSTER_LINK_UP)
+		event.ip = event.own_ip;
+	if (kind == CLUSTER_MESSAGE)
+		event.msg = &bus->msg;
+	bus->of.on_event(bus->of.owner, &event);
+}
+
+static void
+deliver(struct bus *bus, const struct link *link, struct span frame)
+{
+	bus->msg.head.type = BUS_TYPE_COUNT; /* if the frame is refused before its type is read */
+	enum bus_status status = bus_decode(frame, bus->gossip, &bus->msg);
+	counter_add(&bus->counters.frames[status], 1);
+	if (status == BUS_OK)
+		report(bus, link, CLUSTER_MESSAGE);
+	else if (bus->of.on_malformed != NULL)
+		bus->of.on_malformed(bus->of.owner, bus->msg.head.type);
+}
+
+static void
+break_off(struct bus *bus, struct link *link, enum bus_status status)
+{
+	counter_add(&bus->counters.frames[status], 1);
+	link_fail(bus, link, BUS_END_FRAMING);
+}
+
+/* Decodes a frame that lies whole in this mbuf. Returns its length; 0: it is incomplete. */
+static uint32_t
+take_in_place(struct bus *bus, struct link *link, struct span at)
+{
+	uint32_t len;
+	enum bus_status status = bus_frame_len(at, &len);
+	if (status == BUS_MORE || (status == BUS_OK && len > at.len))
+		return 0;
+	if (status != BUS_OK) {
+		break_off(bus, link, status);
+		return 0;
+	}
+	deliver(bus, link, (struct span){at.at, len});
+	return len;
+}
+
+bool
+bus_may_collect(uint32_t size, uint64_t all, bool known)
+{
+	return size <= BUS_COLLECT_FIRST ||
+	       all <= (known ? BUS_COLLECT_MAX : BUS_COLLECT_UNKNOWN_MAX);
+}
+
+static bool
+may_collect(const struct bus *bus, const struct link *link, uint32_t size)
+{
+	uint64_t all = bus->collected + size - link->partial_size;
+	return bus_may_collect(size, all, false) ||
+	       (bus->of.is_known(bus->of.owner, link->id) && bus_may_collect(size, all, true));
+}
+
+static bool
+make_room(struct bus *bus, struct link *link, uint32_t need)
+{
+	struct allocator *a = bus->of.allocator;
+	uint32_t size = BUS_COLLECT_FIRST;
+	while (size < need)
+		size *= 2;
+	if (size <= link->partial_size)
+		return true;
+	if (!may_collect(bus, link, size))
+		return false;
+	uint8_t *partial = a->resize(a, link->partial, link->partial_size, size);
+	if (partial == NULL)
+		return false;
+	bus->collected += size - link->partial_size;
+	link->partial = partial;
+	link->partial_size = size;
+	return true;
+}
+
+static void
+end_collecting(struct bus *bus, struct link *link)
+{
+	struct allocator *a = bus->of.allocator;
+	link->partial_len = link->need = 0;
+	if (link->partial_size <= BUS_COLLECT_FIRST)
+		return;
+	a->release(a, link->partial, link->partial_size); /* long frames are rare */
+	bus->collected -= link->partial_size;
+	link->partial = NULL;
+	link->partial_size = 0;
+}
+
+/* If a known node's message is too long for us, only that message is skipped; the link goes on. */
+static void
+refuse_to_collect(struct bus *bus, struct link *link)
+{
+	if (link->need == 0 || !bus->of.is_known(bus->of.owner, link->id)) {
+		link_fail(bus, link, BUS_END_COLLECT);
+		return;
+	}
+	counter_add(&bus->counters.messages_not_taken, 1);
+	link->pass = link->need - link->partial_len;
+	end_collecting(bus, link);
+}
+
+/* Reads the frame's length once enough of its header has arrived. The buffer for a long message
+ * grows as its bytes arrive. */
+static void
+learn_length(struct bus *bus, struct link *link)
+{
+	uint32_t len;
+	enum bus_status status =
+		bus_frame_len((struct span){link->partial, link->partial_len}, &len);
+	if (status == BUS_MORE)
+		return;
+	if (status != BUS_OK) {
+		break_off(bus, link, status);
+		return;
+	}
+	link->need = len;
+	if (!make_room(bus, link, len < BUS_FRAME_MAX ? len : BUS_FRAME_MAX))
+		refuse_to_collect(bus, link);
+}
+
+/* Copies bytes of an incomplete frame. No frame is shorter than BUS_LIGHT_HEAD_SIZE, so collecting
+ * that many bytes never reaches into the next frame. */
+static uint32_t
+collect(struct bus *bus, struct link *link, struct span at)
+{
+	uint32_t goal = link->need != 0 ? link->need : BUS_LIGHT_HEAD_SIZE;
+	uint32_t n = goal - link->partial_len;
+	if (n > at.len)
+		n = (uint32_t)at.len;
+	if (!make_room(bus, link, link->partial_len + n)) {
+		refuse_to_collect(bus, link);
+		return 0;
+	}
+	memcpy(link->partial + link->partial_len, at.at, n);
+	link->partial_len += n;
+	if (link->need == 0)
+		learn_length(bus, link);
+	if (link->need != 0 && link->partial_len == link->need) {
+		deliver(bus, link, (struct span){link->partial, link->need});
+		end_collecting(bus, link);
+	}
+	return n;
+}
+
+/* Returns how many of these bytes belong to the frame that is skipped. */
+static uint32_t
+pass_over(struct link *link, struct span at)
+{
+	uint32_t n = at.len < link->pass ? (uint32_t)at.len : link->pass;
+	link->pass -= n;
+	return n;
+}
+
+static void
+read_link(struct bus *bus, struct link *link)
+{
+	while (is_live(link)) {
+		struct span at = conn_peek(link->conn);
+		if (at.len == 0)
+			return;
+		if (link->pass > 0) {
+			conn_consume(link->conn, pass_over(link, at));
+			continue;
+		}
+		uint32_t used = link->partial_len == 0 ? take_in_place(bus, link, at) : 0;
+		if (used == 0 && is_live(link))
+			used = collect(bus, link, at);
+		conn_consume(link->conn, used);
+	}
+}
+
+/* All places are taken: ends one link of an unknown node, so that a known one can connect. Looks at
+ * EVICT_SAMPLES places per call. */
+static void
+evict_unknown_link(struct bus *bus)
+{
+	for (unsigned i = 0; i < EVICT_SAMPLES; i++) {
+		struct link *link = &bus->links[bus->evict_at++ % bus->places];
+		if ((link->id & 1) == 0 || link->state != LINK_OPEN ||
+		    bus->of.is_known(bus->of.owner, link->id))
+			continue;
+		conn_abort(link->conn);
+		link_fail(bus, link, BUS_END_EVICTED);
+		return;
+	}
+}
+
+/* At most half of the places are for accepted links, so that there is always room to connect to
+ * each node. */
+static void
+accept_link(struct bus *bus, struct conn *conn)
+{
+	struct link *link = NULL;
+	conn_head(conn)->user = NULL;
+	if (bus->accepted_now < bus->places / 2)
+		link = link_new(bus, bus->next_accepted);
+	if (link == NULL) {
+		counter_add(&bus->counters.refused_full, 1);
+		evict_unknown_link(bus);
+		conn_abort(conn);
+		conn_release(conn, bus->now_us);
+		return;
+	}
+	bus->next_accepted += 2;
+	bus->accepted_now++;
+	link->conn = conn;
+	set_open(link);
+	conn_head(conn)->user = link;
+	counter_add(&bus->counters.accepted, 1);
+	report(bus, link, CLUSTER_LINK_ACCEPTED);
+}
+
+static void
+ready_conn(struct bus *bus, struct conn *conn)
+{
+	struct conn_head *head = conn_head(conn);
+	uint8_t events = head->events;
+	head->events = 0;
+	if ((events & CONN_ACCEPTED) && !(events & CONN_END)) {
+		accept_link(bus, conn);
+		if (head->user == NULL)
+			return;
+	}
+	struct link *link = head->user;
+	if (link == NULL) {
+		if (events & CONN_END)
+			conn_release(conn, bus->now_us);
+		return;
+	}
+	if ((events & CONN_CONNECTED) && link->state == LINK_CONNECTING) {
+		set_open(link);
+		counter_add(&bus->counters.connected, 1);
+		report(bus, link, CLUSTER_LINK_UP);
+	}
+	if (events & CONN_READABLE)
+		read_link(bus, link);
+	link->has_fin |= (events & CONN_PEER_DONE) != 0;
+	if (events & (CONN_PEER_DONE | CONN_END))
+		link_fail(bus, link, BUS_END_PEER);
+}
+
+/* Passes waiting published messages to their connections, as far as OUTBOX_WINDOW allows. */
+static void
+send_messages(struct bus *bus)
+{
+	struct link_list all = STAILQ_HEAD_INITIALIZER(all);
+	struct link *link;
+	STAILQ_CONCAT(&all, &bus->publishing);
+	while ((link = STAILQ_FIRST(&all)) != NULL) {
+		STAILQ_REMOVE_HEAD(&all, next_publishing);
+		link->publishes =
+			link->state == LINK_OPEN && !outbox_move(&link->messages, link->conn);
+		if (link->publishes)
+			STAILQ_INSERT_TAIL(&bus->publishing, link, next_publishing);
+	}
+}
+
+static void
+log_unresolved(struct bus *bus, const struct link *link)
+{
+	if (bus->now_us < bus->unresolved_log_at_us)
+		return;
+	bus->unresolved_log_at_us = bus->now_us + UNRESOLVED_LOG_US;
+	log_warning("Unable to connect to Cluster Node [%s]:%u: the host has no address of this "
+		    "node's IP version",
+		    link->host, link->port);
+}
+
+/* Opens the connection, or leaves the link in bus->resolving until its host name is resolved. */
+static void
+dial(struct bus *bus, struct link *link)
+{
+	struct address address = ADDRESS_NONE;
+	enum resolve_result result = resolver_lookup(span_of(link->host), &address);
+	link->resolves = result == RESOLVE_PENDING;
+	if (link->resolves) {
+		STAILQ_INSERT_TAIL(&bus->resolving, link, next_resolving);
+		return;
+	}
+	if (result == RESOLVE_DONE)
+		link->conn = stack_connect(bus->of.stack, address, link->port, link, bus->now_us);
+	else
+		log_unresolved(bus, link);
+	if (bus->of.uses_tls != NULL && *bus->of.uses_tls)
+		link->conn = conn_secure(link->conn, span_of(link->host));
+	if (link->conn == NULL)
+		link_fail(bus, link, BUS_END_NO_ROUTE);
+}
+
+static void
+resolve_hosts(struct bus *bus)
+{
+	struct link_list all = STAILQ_HEAD_INITIALIZER(all);
+	struct link *link;
+	if (bus->now_us < bus->resolve_at_us)
+		return;
+	bus->resolve_at_us = bus->now_us + RESOLVER_POLL_US;
+	STAILQ_CONCAT(&all, &bus->resolving);
+	while ((link = STAILQ_FIRST(&all)) != NULL) {
+		STAILQ_REMOVE_HEAD(&all, next_resolving);
+		link->resolves = false;
+		if (link->state == LINK_CONNECTING)
+			dial(bus, link);
+	}
+}
+
+static void
+settle(struct bus *bus)
+{
+	struct link *link;
+	while ((link = STAILQ_FIRST(&bus->failed)) != NULL) {
+		STAILQ_REMOVE_HEAD(&bus->failed, next);
+		link_forget(bus, link);
+		report(bus, link, CLUSTER_LINK_DOWN);
+	}
+	while ((link = STAILQ_FIRST(&bus->closed)) != NULL) {
+		STAILQ_REMOVE_HEAD(&bus->closed, next);
+		link_free(bus, link);
+	}
+}
+
+void
+bus_ready(struct bus *bus, uint64_t now_us)
+{
+	struct conn *conn;
+	bus->now_us = now_us;
+	while ((conn = stack_next_ready(bus->of.stack)) != NULL)
+		ready_conn(bus, conn);
+	if (!bus->holds_messages)
+		send_messages(bus);
+	resolve_hosts(bus);
+	settle(bus);
+}
+
+/* ---- what the cluster asks for ---- */
+
+void
+bus_connect(struct bus *bus, bus_link id, const char *ip, uint16_t port, uint64_t now_us)
+{
+	bus->now_us = now_us;
+	struct link *link = link_new(bus, id);
+	ASSERT((id & 1) == 0);
+	if (link == NULL) {
+		counter_add(&bus->counters.ended[BUS_END_NO_ROUTE], 1);
+		/* There are twice as many places as nodes, so this is rare; the cluster notices by
+		 * its timeout. */
+		return;
+	}
+	set_state(link, LINK_CONNECTING);
+	snprintf(link->host, sizeof(link->host), "%s", ip);
+	link->port = port;
+	if (ip[0] != '\0' && port != 0)
+		dial(bus, link);
+	else
+		link_fail(bus, link, BUS_END_NO_ROUTE);
+}
+
+void
+bus_close(struct bus *bus, bus_link id)
+{
+	struct link *link = link_find(bus, id);
+	if (link == NULL)
+		return;
+	if (link->state == LINK_FAILED)
+		STAILQ_REMOVE(&bus->failed, link, link, next);
+	link_forget(bus, link);
+}
+
+bool
+bus_link_facts(void *bus_owner, bus_link id, struct link_facts *out)
+{
+	const struct link *link = link_find(bus_owner, id);
+	if (link == NULL || link->conn == NULL)
+		return false;
+	*out = (struct link_facts){.created_ms = link->created_us / 1000,
+				   .waits_to_send = conn_unsent(link->conn) > 0,
+				   .buffer_used = conn_queued(link->conn) + link->messages.bytes,
+				   .buffer_allocated =
+					   conn_queue_memory(link->conn) + link->messages.bytes};
+	return true;
+}
+
+struct address
+bus_peer(struct bus *bus, bus_link id)
+{
+	const struct link *link = link_find(bus, id);
+	return link != NULL && link->state == LINK_OPEN ? conn_head(link->conn)->remote_address
+							: ADDRESS_NONE;
+}
+
+static bool
+queue_frame(struct conn *conn, struct span frame)
+{
+	while (frame.len > 0) {
+		uint8_t *at, *end;
+		uint32_t need = frame.len < RESP_ROOM_MAX ? (uint32_t)frame.len : RESP_ROOM_MAX;
+		if (!conn_room(conn, need, &at, &end))
+			return false;
+		size_t n = (size_t)(end - at) < frame.len ? (size_t)(end - at) : frame.len;
+		memcpy(at, frame.at, n);
+		conn_commit(conn, at + n);
+		frame.at += n;
+		frame.len -= n;
+	}
+	return true;
+}
+
+void
+bus_send(struct bus *bus, bus_link id, struct span frame)
+{
+	struct link *link = link_find(bus, id);
+	if (link == NULL || link->state != LINK_OPEN) {
+		counter_add(&bus->counters.send_forgotten, 1);
+		return;
+	}
+	if (conn_queued(link->conn) > BUS_QUEUE_MAX + link->longest) {
+		link_fail(bus, link, BUS_END_QUEUE);
+		return;
+	}
+	if (!queue_frame(link->conn, frame)) {
+		conn_abort(link->conn); /* no frame may follow a partial one */
+		link_fail(bus, link, BUS_END_NO_MBUF);
+		return;
+	}
+	counter_add(&bus->counters.frames_sent, 1);
+	counter_add(&bus->counters.bytes_sent, frame.len);
+}
+
+struct span
+bus_frame_of(struct bus *bus, const struct bus_msg *msg)
+{
+	struct span none = {NULL, 0};
+	struct frame *frame = bus->frame;
+	if (bus->encoded == msg)
+		return (struct span){frame->bytes, frame->len};
+	size_t len = bus_encoded_len(msg);
+	bus->encoded = NULL;
+	if (len > BUS_MESSAGE_MAX)
+		return none;
+	if (frame == NULL || frame->refs > 1 || len > frame->size) {
+		frame_release(frame);
+		frame = bus->frame = frame_create(&bus->frames, (uint32_t)len);
+		if (frame == NULL)
+			return none;
+	}
+	bus_encode(msg, frame->bytes);
+	bus->encoded = msg;
+	frame->len = (uint32_t)len;
+	return (struct span){frame->bytes, len};
+}
+
+void
+bus_hold_messages(struct bus *bus, bool hold)
+{
+	bus->holds_messages = hold;
+}
+
+void
+bus_forget_frame(struct bus *bus)
+{
+	bus->encoded = NULL;
+}
+
+bool
+bus_publish(struct bus *bus, bus_link id, const struct bus_msg *msg)
+{
+	struct link *link = link_find(bus, id);
+	if (link == NULL || link->state != LINK_OPEN) {
+		counter_add(&bus->counters.send_forgotten, 1);
+		return true;
+	}
+	if (bus_frame_of(bus, msg).len == 0 || !outbox_add(&link->messages, bus->frame)) {
+		counter_add(&bus->counters.messages_dropped, 1);
+		return false;
+	}
+	counter_add(&bus->counters.frames_sent, 1);
+	counter_add(&bus->counters.bytes_sent, bus->frame->len);
+	if (bus->frame->len > link->longest)
+		link->longest = bus->frame->len;
+	if (!link->publishes)
+		STAILQ_INSERT_TAIL(&bus->publishing, link, next_publishing);
+	link->publishes = true;
+	return true;
+}

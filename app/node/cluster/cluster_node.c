@@ -1,0 +1,886 @@
+/* app/node/cluster/cluster_node.c - steps: facts are gathered, an event goes in, effects.c carries
+ * out what comes.
+ *
+ * A step that a frame causes does not know how many keys each slot holds: asking the data lcores
+ * takes a turn, and an answer must not wait for it. It is told that every slot may hold some, so
+ * that every slot that is lost is emptied; emptying an empty one is cheap. Commands that refuse to
+ * act on slots with keys get true counts.
+ */
+#include "app/node/cluster/cluster_node.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+#include <unistd.h>
+
+#include <rte_errno.h>
+#include <rte_malloc.h>
+#include <rte_memzone.h>
+
+#include "app/db/exec/text.h"
+#include "app/net/kernel/tcp_socket.h"
+#include "app/node/cluster/cluster_node_state.h"
+#include "app/node/cluster/notice_socket.h"
+#include "app/node/cluster/publish.h"
+#include "app/sys/threads/clock.h"
+#include "app/sys/threads/log.h"
+#include "cluster/persist.h"
+#include "proto/base/assert.h"
+#include "proto/base/number.h"
+#include "proto/resp/writer.h"
+
+#define MORE_MAX         64 /* steps for one event, if its effects need more room */
+#define REPORT_TRIES_MAX 1000
+#define NOTICES_MAX      64 /* in one turn */
+/* A data lcore counts as stalled after a tenth of cluster-node-timeout, within these bounds. */
+#define DATA_STALL_MS_MIN UINT64_C(50)
+#define DATA_STALL_MS_MAX UINT64_C(500)
+
+static const uint32_t *
+maybe_keys(void)
+{
+	static const uint32_t some[SLOT_COUNT] = {[0 ... SLOT_COUNT - 1] = 1};
+	return some;
+}
+
+/* ---- steps ---- */
+
+struct dataset
+cluster_node_dataset(const struct cluster_node *node)
+{
+	const struct repl_facts *r = node->of.facts;
+	return repl_facts_role_is_settled(r) ? repl_facts_dataset(r) : node->dataset_asked;
+}
+
+uint64_t
+cluster_node_offset(const struct cluster_node *node)
+{
+	struct dataset dataset = cluster_node_dataset(node);
+	return dataset_offset(&dataset, node->of.hooks.stream_end(node->of.hooks.owner));
+}
+
+/* A replica that loads its file has nothing to be replaced in, and stays on the bus. */
+static bool
+can_serve(const struct cluster_node *node)
+{
+	unsigned ignored = node_is_replica(view_myself(node->cluster)) ? OUTAGE_LOADING : 0;
+	return (node->outages & ~ignored) == 0;
+}
+
+/* A report that is being written, or that is of the old role, counts as none: the node is not whole
+ * in this step. Its writer wakes this lcore. */
+static void
+gather_report(const struct cluster_node *node, struct sync_report *report)
+{
+	const struct repl_facts *r = node->of.facts;
+	uint32_t version;
+	bool valid = repl_facts_role_is_settled(r);
+	for (unsigned tries = 0; valid && !shared_words_read(&r->report_version, r->report, report,
+							     REPL_FACTS_WORDS(*report), &version);)
+		valid = ++tries < REPORT_TRIES_MAX;
+	if (!valid)
+		*report = (struct sync_report){.holds_lease = true};
+}
+
+static void
+gather(const struct cluster_node *node, struct cluster_facts *facts)
+{
+	struct dataset dataset = cluster_node_dataset(node);
+	*facts = (struct cluster_facts){
+		.now_ms = node->now_ms,
+		.unix_ms = node->unix_ms,
+		.offset = cluster_node_offset(node),
+		.has_data = dataset_is_eligible(&dataset),
+		.loading = (slot_table_mode(node->slots) & SLOT_MODE_LOADING) != 0 ||
+			   (node->outages & OUTAGE_LOADING) != 0,
+		.lacks_offset = atomic_load(&node->of.facts->lacks_offset),
+		.primary_link_up = dataset.state == DATASET_STREAMING,
+		.data_fresh_ms = (dataset.fresh_us + 999) / 1000,
+		.primary_doubted_ms = atomic_load(&node->of.facts->primary_doubted_ms),
+		.writes_paused =
+			node->pause_until_ms != 0 && node->fence_answered >= node->pause_fence,
+		.data_alive = can_serve(node),
+		.slot_keys = node->loaded_keys != NULL ? node->loaded_keys : maybe_keys(),
+		.link = bus_link_facts,
+		.link_owner = node->bus,
+		.is_given = handover_is_given,
+		.given_owner = &node->of.facts->handover,
+	};
+	if (node->cluster->consent.on)
+		gather_report(node, &facts->sync);
+	for (unsigned i = 0; i < FOREIGN_PSYNCS_MAX; i++)
+		facts->foreign_psyncs[i] = atomic_load(&node->of.facts->foreign_psyncs[i]);
+	/* Read last: the offset and the lease above must not be of a later history than this. */
+	facts->history = atomic_load(&node->of.facts->history);
+}
+
+/* CONFIG SET takes effect at the next step, also for replies that data lcores give directly. */
+static void
+follow_config(struct cluster_node *node)
+{
+	struct cluster_config *settings = cluster_config(node->cluster);
+	enum endpoint_type endpoint = settings->preferred_endpoint;
+	cluster_settings(&node->of, settings);
+	if (settings->preferred_endpoint != endpoint ||
+	    !publish_follows_config(node->slots, node->of.config))
+		effects_publish(node);
+	effects_follow_tls(node);
+}
+
+static void
+step(struct cluster_node *node, const struct cluster_event *event)
+{
+	static const struct cluster_event tick = {.kind = CLUSTER_TICK};
+	struct cluster_facts facts;
+	uint64_t started = clock_now_us(node->of.clock);
+	follow_config(node);
+	for (int i = 0; i < MORE_MAX; i++) {
+		gather(node, &facts);
+		cluster_step(node->cluster, event, &facts, node->effects);
+		effects_run(node);
+		replies_follow(&node->replies, node->cluster, &facts);
+		counter_add(&node->counters.steps, 1);
+		if (!node->effects->more)
+			break;
+		event = &tick;
+	}
+	counter_raise(&node->counters.longest_beat_gap_ms, node->cluster->detector.longest_gap_ms);
+	counter_raise(&node->counters.longest_step_us, clock_now_us(node->of.clock) - started);
+}
+
+static void
+on_link_event(void *owner, const struct cluster_event *event)
+{
+	step(owner, event);
+}
+
+static void
+on_malformed(void *owner, uint16_t type)
+{
+	const struct cluster_node *node = owner;
+	cluster_count_malformed(node->cluster, type);
+}
+
+static bool
+is_known(void *owner, bus_link link)
+{
+	const struct cluster_node *node = owner;
+	return view_by_link(node->cluster, link) != NODE_NONE;
+}
+
+static void
+persisted(struct cluster_node *node, uint64_t number)
+{
+	struct cluster_event event = {.kind = CLUSTER_PERSISTED, .number = number};
+	effects_release(node, number);
+	step(node, &event);
+}
+
+void
+cluster_node_resynced(struct cluster_node *node)
+{
+	static const struct cluster_event event = {.kind = CLUSTER_RESYNCED};
+	step(node, &event);
+}
+
+/* other: the node that the action names, or NODE_NONE. */
+static void
+replicate_setslot(const struct cluster_node *node, unsigned slot, struct span action,
+		  uint32_t other)
+{
+	char text[NUMBER_SIZE_MAX];
+	struct span number = {(const uint8_t *)text, number_format_unsigned(slot, text)};
+	struct span argv[5] = {SPAN("CLUSTER"), SPAN("SETSLOT"), number, action};
+	uint32_t argc = 4;
+	if (other != NODE_NONE)
+		argv[argc++] = (struct span){node->cluster->nodes[other].id.bytes, NODE_ID_LEN};
+	node->of.hooks.replicate(node->of.hooks.owner, argv, argc);
+}
+
+static void
+replicate_mark(const struct cluster_node *node, unsigned slot)
+{
+	const struct cluster *c = node->cluster;
+	if (c->migrating_to[slot] != NODE_NONE)
+		replicate_setslot(node, slot, SPAN("MIGRATING"), c->migrating_to[slot]);
+	else if (c->importing_from[slot] != NODE_NONE)
+		replicate_setslot(node, slot, SPAN("IMPORTING"), c->importing_from[slot]);
+}
+
+bool
+cluster_node_is_primary(const struct cluster_node *node)
+{
+	return node_is_primary(view_myself(node->cluster));
+}
+
+void
+cluster_node_replicate_open_slots(struct cluster_node *node)
+{
+	for (unsigned slot = 0; slot < SLOT_COUNT && cluster_node_is_primary(node); slot++)
+		replicate_mark(node, slot);
+}
+
+void
+cluster_node_replicate_slot(struct cluster_node *node, uint16_t slot)
+{
+	if (!cluster_node_is_primary(node))
+		return;
+	replicate_setslot(node, slot, SPAN("STABLE"), NODE_NONE);
+	if (node->cluster->owner[slot] != NODE_NONE)
+		replicate_setslot(node, slot, SPAN("NODE"), node->cluster->owner[slot]);
+	replicate_mark(node, slot);
+}
+
+void
+cluster_node_loaded(struct cluster_node *node, const uint32_t *slot_keys)
+{
+	static const struct cluster_event event = {.kind = CLUSTER_LOADED};
+	node->loaded_keys = slot_keys;
+	step(node, &event);
+	node->loaded_keys = NULL;
+}
+
+/* Short stalls are common on a busy machine. Only one that may get this node replaced is logged. */
+static void
+log_stall(struct cluster_node *node)
+{
+	if ((node->outages & OUTAGE_STALLED) == 0) {
+		if (node->stall_logged)
+			log_warning("The data lcores are responsive again. Resuming heartbeats");
+		node->stalled_ms = 0;
+		node->stall_logged = false;
+		return;
+	}
+	if (node->stalled_ms == 0)
+		node->stalled_ms = node->now_ms;
+	if (node->stall_logged ||
+	    node->now_ms - node->stalled_ms <= node->of.config->cluster_node_timeout_ms)
+		return;
+	node->stall_logged = true;
+	counter_add(&node->counters.stopped_data, 1);
+	log_warning("A data lcore has been unresponsive for %lu ms, longer than "
+		    "cluster-node-timeout. Suspending heartbeats so that a replica can take over",
+		    node->now_ms - node->stalled_ms);
+}
+
+/* Returns true if an outage has begun or ended. */
+static bool
+watch_outages(struct cluster_node *node)
+{
+	uint64_t stall_ms =
+		RTE_MAX(node->of.config->cluster_node_timeout_ms / 10, DATA_STALL_MS_MIN);
+	unsigned before = node->outages;
+	node->outages = node->of.hooks.outages(node->of.hooks.owner, node->now_ms,
+					       RTE_MIN(stall_ms, DATA_STALL_MS_MAX));
+	/* The facts describe what was loaded only when the data lcores have taken their role. */
+	if (!repl_facts_role_is_settled(node->of.facts))
+		node->outages |= before & OUTAGE_LOADING;
+	bus_hold_messages(node->bus, !can_serve(node));
+	log_stall(node);
+	return node->outages != before;
+}
+
+/* A primary that was replaced must give no snapshot until its data lcores know that, too. */
+static void
+watch_restart(const struct cluster_node *node)
+{
+	struct repl_facts *facts = node->of.facts;
+	if (repl_facts_undecided(facts) && node->cluster->restart.state == RESTART_DECIDED &&
+	    persist_role_is_durable(node->cluster) && repl_facts_role_is_settled(facts))
+		atomic_store_explicit(&facts->undecided, false, memory_order_release);
+}
+
+/* Logs the timeline of a promotion when the data lcores serve. */
+static void
+watch_promotion(struct cluster_node *node)
+{
+	const struct repl_facts *facts = node->of.facts;
+	if (!repl_facts_role_is_settled(facts) ||
+	    !timeline_on_role_taken(&node->timeline, atomic_load(&facts->role_taken_us)))
+		return;
+	char bytes[TIMELINE_LINE_MAX];
+	struct text text = {.at = bytes, .size = sizeof(bytes)};
+	timeline_describe(&node->timeline, &text);
+	log_warning("%.*s", (int)text.len, bytes);
+}
+
+/* Replaced replies are freed when no data lcore can be copying them any more (reply_cache.h B1). */
+static void
+turn_replies(struct cluster_node *node)
+{
+	struct replies *r = &node->replies;
+	replies_age(r, node->now_ms);
+	replies_release(r, node->fence_answered);
+	if (replies_unfenced(r))
+		replies_fenced(r, effects_ask_fence(node));
+}
+
+/* Begins the takeover that a data lcore has asked for, and tells it the outcome. */
+static void
+turn_handover(struct cluster_node *node)
+{
+	struct handover *h = &node->of.facts->handover;
+	if (atomic_load(&h->stage) == HANDOVER_ASKED) {
+		atomic_store(&h->stage, HANDOVER_UNDER_WAY);
+		step(node,
+		     &(struct cluster_event){.kind = CLUSTER_TAKEOVER, .takeover = &h->request});
+	}
+	if (atomic_load(&h->stage) != HANDOVER_UNDER_WAY ||
+	    !takeover_is_over(node->cluster->takeover.state))
+		return;
+	struct idle *asker = h->asker;
+	h->answer = node->cluster->takeover.state;
+	atomic_store(&h->stage, HANDOVER_ANSWERED);
+	idle_wake(asker);
+}
+
+/* Returns the longest time between two turns. While a data lcore is in a long command, beats are
+ * received only by these turns. */
+static uint64_t
+rest_us(const struct cluster_node *node)
+{
+	uint64_t beat_us =
+		node->of.config->cluster_shard_timeout_ms * UINT64_C(1000) / DETECTOR_BEATS;
+	return beat_us != 0 && beat_us < CLUSTER_NODE_REST_US ? beat_us : CLUSTER_NODE_REST_US;
+}
+
+/* Reports a late turn as a stall: the machine was paused, or another thread had our core. A delay
+ * of less than one rest is normal scheduling. */
+static void
+watch_ourselves(struct cluster_node *node, uint64_t now_us)
+{
+	uint64_t due_us = node->now_us + rest_us(node);
+	if (!node->begun || now_us < due_us + rest_us(node))
+		return;
+	counter_add(&node->counters.stalls, 1);
+	counter_raise(&node->counters.longest_stall_us, now_us - due_us);
+	cluster_stalled(node->cluster, due_us / 1000, now_us / 1000);
+}
+
+/* Replies convert monotonic times to Unix times. The two clocks round differently, so their
+ * distance is kept unless the wall clock has really moved: one moment is always shown the same. */
+static void
+set_time(struct cluster_node *node, uint64_t now_us)
+{
+	uint64_t unix_ms = clock_unix_ms(node->of.clock, now_us);
+	node->unix_ms += now_us / 1000 - node->now_ms;
+	if (node->unix_ms + 1 < unix_ms || unix_ms + 1 < node->unix_ms)
+		node->unix_ms = unix_ms;
+	node->now_us = now_us;
+	node->now_ms = now_us / 1000;
+}
+
+static void
+close_notice_socket(struct cluster_node *node)
+{
+	if (node->notice_fd >= 0)
+		close(node->notice_fd);
+	node->notice_fd = -1;
+	node->notice_link = 0;
+}
+
+/* On a bus that the kernel carries, a replica listens for notices from the address of its last link
+ * to its primary. It goes on when that link has ended. */
+static void
+watch_primary(struct cluster_node *node)
+{
+	const struct cluster *c = node->cluster;
+	if (c->nodes[0].primary == NODE_NONE) {
+		close_notice_socket(node);
+		return;
+	}
+	bus_link link = c->nodes[c->nodes[0].primary].out;
+	struct address peer = link != node->notice_link ? bus_peer(node->bus, link) : ADDRESS_NONE;
+	if (address_is_none(peer))
+		return;
+	close_notice_socket(node);
+	node->notice_link = link;
+	node->notice_fd = notice_socket_open(peer);
+	int rc =
+		node->notice_fd < 0 ? node->notice_fd : idle_add_fd(node->of.idle, node->notice_fd);
+	if (rc < 0)
+		log_warning(
+			"Cannot open a raw socket for the notice of a crash: %s. A failover will "
+			"wait for cluster-node-timeout. Grant CAP_NET_RAW, or raise the open "
+			"file limit",
+			rte_strerror(-rc));
+}
+
+static bool
+next_notice(const struct cluster_node *node, uint8_t bytes[NOTICE_LEN])
+{
+	return node->notice_fd >= 0 ? notice_socket_take(node->notice_fd, bytes)
+				    : stack_take_notice(node->of.stack, bytes);
+}
+
+static void
+take_notices(struct cluster_node *node)
+{
+	uint8_t bytes[NOTICE_LEN];
+	for (unsigned i = 0; i < NOTICES_MAX && next_notice(node, bytes); i++) {
+		struct notice notice = notice_decode(bytes);
+		step(node, &(struct cluster_event){.kind = CLUSTER_NOTICE, .notice = &notice});
+	}
+}
+
+void
+cluster_node_turn(struct cluster_node *node, uint64_t now_us)
+{
+	static const struct cluster_event tick = {.kind = CLUSTER_TICK};
+	watch_ourselves(node, now_us);
+	set_time(node, now_us);
+	if (!node->begun)
+		effects_begin(node);
+	node->begun = true;
+	bool changed = watch_outages(node);
+	/* The reply to CONFIG SET leaves after this turn. */
+	changed |= node->config_version != node->of.config->version;
+	node->config_version = node->of.config->version;
+	uint32_t report_version = atomic_load(&node->of.facts->report_version);
+	changed |= node->report_version != report_version;
+	node->report_version = report_version;
+	bool link_up = repl_facts_link_up(node->of.facts);
+	changed |= node->link_was_up != link_up;
+	node->link_was_up = link_up;
+	bus_ready(node->bus, now_us);
+	take_notices(node);
+	if (stack_has_kernel(node->of.stack))
+		watch_primary(node);
+	uint64_t number = save_turn(node);
+	if (number != 0)
+		persisted(node, number);
+	bool paused = node->pause_until_ms != 0 && !node->paused_seen &&
+		      node->fence_answered >= node->pause_fence;
+	node->paused_seen = node->paused_seen || paused;
+	if (paused || changed || node->now_ms >= cluster_next_at(node->cluster))
+		step(node, &tick);
+	turn_handover(node);
+	watch_restart(node);
+	watch_promotion(node);
+	turn_replies(node);
+	bus_ready(node->bus, now_us); /* reports links that failed during the steps */
+	hold_turn(node);
+}
+
+void
+cluster_node_turned(struct cluster_node *node, uint64_t took_us)
+{
+	counter_raise(&node->counters.longest_turn_us, took_us);
+}
+
+uint64_t
+cluster_node_next_at(const struct cluster_node *node)
+{
+	uint64_t at_ms = cluster_next_at(node->cluster);
+	if (node->save.retry_at_ms != 0 && node->save.retry_at_ms < at_ms)
+		at_ms = node->save.retry_at_ms;
+	return RTE_MIN(at_ms * 1000, node->now_us + rest_us(node));
+}
+
+bool
+cluster_node_waiting(const struct cluster_node *node)
+{
+	return disk_waiting(node->disk) || save_is_over(node) ||
+	       atomic_load(&node->of.facts->handover.stage) == HANDOVER_ASKED ||
+	       node->link_was_up != repl_facts_link_up(node->of.facts) ||
+	       node->report_version != atomic_load(&node->of.facts->report_version);
+}
+
+void
+cluster_node_publish(struct cluster_node *node, bool shard, struct span channel, struct span text)
+{
+	struct cluster_facts facts;
+	gather(node, &facts);
+	cluster_publish(node->cluster, shard, &(struct bus_publish){channel, text}, &facts,
+			node->effects);
+	effects_run(node);
+}
+
+void
+cluster_node_fenced(struct cluster_node *node, uint64_t number)
+{
+	ASSERT(number <= node->fence_asked);
+	if (number > node->fence_answered)
+		node->fence_answered = number;
+}
+
+/* ---- commands ---- */
+
+static bool
+word_in(struct span word, const char *const *list, size_t count)
+{
+	for (size_t i = 0; i < count; i++)
+		if (word.len == strlen(list[i]) &&
+		    strncasecmp((const char *)word.at, list[i], word.len) == 0)
+			return true;
+	return false;
+}
+
+uint32_t
+cluster_node_wants_keys(const struct cluster_node *node, const struct span *argv, uint32_t argc)
+{
+	static const char *const words[] = {"replicate", "reset", "flushslots"};
+	uint16_t slot;
+	if (argc > 1 && word_in(argv[1], words, sizeof(words) / sizeof(words[0])))
+		return SLOT_COUNT;
+	return cluster_setslot_counts(node->cluster, argv, argc, &slot) ? slot
+									: CLUSTER_NODE_NO_KEYS;
+}
+
+bool
+cluster_node_closes_slot(struct cluster_node *node, const struct span *argv, uint32_t argc,
+			 const uint32_t *slot_keys)
+{
+	uint16_t slot;
+	if (!cluster_setslot_counts(node->cluster, argv, argc, &slot) ||
+	    !cluster_setslot_closes(node->cluster, argv, argc, slot_keys[slot]))
+		return false;
+	effects_publish(node);
+	return true;
+}
+
+static bool
+only_reads(const struct span *argv, uint32_t argc)
+{
+	static const char *const words[] = {
+		"info",     "nodes",  "slots", "shards",    "links",    "myid",
+		"replicas", "slaves", "help",  "myshardid", "failover", "count-failure-reports"};
+	return argc < 2 || word_in(argv[1], words, sizeof(words) / sizeof(words[0]));
+}
+
+bool
+cluster_node_is_promoted(const struct cluster_node *node)
+{
+	return node_is_primary(view_myself(node->cluster)) &&
+	       !persist_role_is_durable(node->cluster);
+}
+
+uint64_t
+cluster_node_epoch_requests(const struct cluster_node *node)
+{
+	return node->cluster->consent.requests;
+}
+
+bool
+cluster_node_awaits_epoch(const struct cluster_node *node)
+{
+	return consent_awaits_epoch(node->cluster);
+}
+
+static bool
+is_setslot(const struct span *argv, uint32_t argc)
+{
+	static const char *const setslot[] = {"setslot"};
+	return argc > 1 && word_in(argv[1], setslot, 1);
+}
+
+/* A slot that SETSLOT marks or gives away is usually in the file by now (persist.h P3), and the
+ * reply need not wait for the data lcores' fence. A slot that becomes ours is served only when its
+ * save is over, so that reply waits. */
+static bool
+waits_for_save(const struct cluster_node *node, const struct span *argv, uint32_t argc)
+{
+	if (only_reads(argv, argc))
+		return false;
+	return !is_setslot(argv, argc) || !save_is_current(node) ||
+	       persist_is_pending(node->cluster);
+}
+
+uint64_t
+cluster_node_command(struct cluster_node *node, const struct cluster_call *call,
+		     struct resp_writer *w)
+{
+	const struct span *argv = call->argv;
+	uint32_t argc = call->argc;
+	struct cluster_facts facts;
+	const struct cluster *c = node->cluster;
+	enum reply_cache_kind kind = reply_cache_kind_of(argv, argc, call->tls);
+	cluster_settings(&node->of, cluster_config(node->cluster));
+	gather(node, &facts);
+	facts.other_transport = call->tls != c->config.tls_bus;
+	if (!node->put_off && kind < REPLY_CACHE_KIND_COUNT &&
+	    replies_answer(&node->replies, kind, c, &facts, w)) {
+		counter_raise(&node->counters.replies_made, node->replies.made);
+		return 0;
+	}
+	if (call->slot_keys != NULL)
+		facts.slot_keys = call->slot_keys;
+	facts.more = node->put_off = call->more;
+	facts.setslot = call->setslot;
+	bool promoted = cluster_node_is_promoted(node);
+	enum request_refusal refusal =
+		cluster_command(node->cluster, argv, argc, &facts, w, node->effects);
+	if (refusal != REQUEST_DONE || call->setslot != SETSLOT_CHECK)
+		counter_add(&node->counters.requests[refusal], 1);
+	if (refusal == REQUEST_DONE && call->setslot == SETSLOT_AT_ONCE && is_setslot(argv, argc))
+		node->of.hooks.replicate(node->of.hooks.owner, argv, argc);
+	effects_run(node);
+	replies_follow(&node->replies, c, &facts);
+	if (!waits_for_save(node, argv, argc) && promoted == cluster_node_is_promoted(node))
+		return 0;
+	/* The save that holds all that is decided by now (persist.h). */
+	return c->save_wanted ? c->live_number + 1 : c->live_number;
+}
+
+void
+cluster_node_replicated(struct cluster_node *node, const struct span *argv, uint32_t argc,
+			struct resp_writer *w)
+{
+	struct cluster_facts facts;
+	gather(node, &facts);
+	facts.from_primary = true;
+	facts.slot_keys = NULL; /* the primary has checked its keys, which are ours too */
+	enum request_refusal refusal =
+		cluster_command(node->cluster, argv, argc, &facts, w, node->effects);
+	counter_add(&node->counters.requests[refusal], 1);
+	effects_run(node);
+	replies_follow(&node->replies, node->cluster, &facts);
+}
+
+void
+cluster_node_take_open_slots(struct cluster_node *node, struct span list, struct resp_writer *w)
+{
+	for (size_t begin = 0, at = 0; at + NODE_ID_LEN + 1 < list.len; at++) {
+		if (list.at[at] != '<' && list.at[at] != '>')
+			continue;
+		struct span argv[] = {SPAN("CLUSTER"),
+				      SPAN("SETSLOT"),
+				      {list.at + begin, at - begin},
+				      list.at[at] == '>' ? SPAN("MIGRATING") : SPAN("IMPORTING"),
+				      {list.at + at + 1, NODE_ID_LEN}};
+		cluster_node_replicated(node, argv, RTE_DIM(argv), w);
+		at += NODE_ID_LEN + 1;
+		begin = at + 1;
+	}
+}
+
+uint64_t
+cluster_node_durable(const struct cluster_node *node)
+{
+	return node->cluster->durable_number;
+}
+
+/* ---- life ---- */
+
+static bool
+create_slots(struct cluster_node *node, char error[CLUSTER_NODE_ERROR_MAX])
+{
+	char name[RTE_MEMZONE_NAMESIZE];
+	snprintf(name, sizeof(name), SLOT_TABLE_ZONE, node->of.number);
+	node->slots_zone = rte_memzone_reserve_aligned(name, slot_table_size(), SOCKET_ID_ANY, 0,
+						       RTE_CACHE_LINE_SIZE);
+	if (node->slots_zone != NULL)
+		node->slots = slot_table_format(node->slots_zone->addr, slot_table_size());
+	if (node->slots == NULL)
+		snprintf(error, CLUSTER_NODE_ERROR_MAX, "out of memory for the slot table: %s",
+			 rte_strerror(rte_errno));
+	return node->slots != NULL;
+}
+
+static bool
+create_parts(struct cluster_node *node, char error[CLUSTER_NODE_ERROR_MAX])
+{
+	const struct cluster_node_options *of = &node->of;
+	uint32_t nodes_max = of->config->cluster_nodes_max;
+	struct cluster_config settings;
+	struct bus_options bus = {
+		.number = of->number,
+		.stack = of->stack,
+		.allocator = &node->allocator,
+		.nodes_max = nodes_max,
+		.uses_tls = &of->config->tls_cluster,
+		.on_event = on_link_event,
+		.on_malformed = on_malformed,
+		.is_known = is_known,
+		.owner = node,
+	};
+	snprintf(error, CLUSTER_NODE_ERROR_MAX,
+		 "out of memory for %u nodes: lower cluster-nodes-max or increase EAL memory (-m)",
+		 nodes_max);
+	void *mem = rte_zmalloc("cluster", cluster_size(nodes_max), RTE_CACHE_LINE_SIZE);
+	node->effects = rte_zmalloc("effects", sizeof(*node->effects), RTE_CACHE_LINE_SIZE);
+	if (mem == NULL || node->effects == NULL) {
+		rte_free(mem);
+		return false;
+	}
+	cluster_settings(of, &settings);
+	node->cluster = cluster_format(mem, nodes_max, &settings, of->seed, of->now_us / 1000);
+	node->bus = bus_create(&bus);
+	return node->bus != NULL && create_slots(node, error) && save_open(node, error);
+}
+
+/* A container may get another address at each start. Redis would keep the one in nodes.conf until
+ * the next MEET, and send clients there. */
+static void
+forget_lost_address(struct cluster_node *node)
+{
+	struct node *me = view_myself(node->cluster);
+	struct span text = {(const uint8_t *)me->ip, strlen(me->ip)};
+	struct address saved;
+	if (!node->of.learns_address || !address_parse(text, &saved))
+		return;
+	union socket_address at = socket_address_of(saved, 0, 0);
+	if (!tcp_socket_can_bind(&at))
+		memset(me->ip, 0, sizeof(me->ip));
+}
+
+struct cluster_node *
+cluster_node_create(const struct cluster_node_options *options, char error[CLUSTER_NODE_ERROR_MAX])
+{
+	struct cluster_node *node = rte_zmalloc("cluster node", sizeof(*node), RTE_CACHE_LINE_SIZE);
+	if (node == NULL) {
+		snprintf(error, CLUSTER_NODE_ERROR_MAX, "out of memory: increase EAL memory (-m)");
+		return NULL;
+	}
+	node->of = *options;
+	set_time(node, options->now_us);
+	node->save.job.lock_fd = node->notice_fd = -1;
+	allocator_init_libc(&node->allocator);
+	deferred_effects_init(&node->deferred, &node->allocator);
+	replies_init(&node->replies, &node->allocator);
+	if (!create_parts(node, error)) {
+		cluster_node_destroy(node);
+		return NULL;
+	}
+	forget_lost_address(node);
+	atomic_store(&options->facts->undecided, node->cluster->restart.state != RESTART_DECIDED);
+	return node;
+}
+
+void
+cluster_node_destroy(struct cluster_node *node)
+{
+	if (node == NULL)
+		return;
+	save_close(node);
+	close_notice_socket(node);
+	deferred_effects_close(&node->deferred);
+	replies_close(&node->replies);
+	bus_destroy(node->bus);
+	rte_free(node->cluster);
+	rte_free(node->effects);
+	rte_memzone_free(node->slots_zone);
+	rte_free(node);
+}
+
+const struct slot_table *
+cluster_node_slots(const struct cluster_node *node)
+{
+	return node->slots;
+}
+
+const struct reply_cache *
+cluster_node_reply_cache(const struct cluster_node *node)
+{
+	return &node->replies.reply_cache;
+}
+
+struct slot_table *
+cluster_node_slots_writable(struct cluster_node *node)
+{
+	return node->slots;
+}
+
+/* ---- INFO ---- */
+
+static void
+line(struct text *t, const char *prefix, const char *name, const _Atomic uint64_t *counter)
+{
+	text_add(t, "%s%s:%lu\r\n", prefix, name,
+		 atomic_load_explicit(counter, memory_order_relaxed));
+}
+
+/* Appends the sum of the reasons from first to last, which are those of one type of message. */
+static void
+sum_line(struct text *t, const char *name, const struct cluster_node_counters *c,
+	 enum message_refusal first, enum message_refusal last)
+{
+	uint64_t sum = 0;
+	for (unsigned i = first; i <= last; i++)
+		sum += counter_read(&c->refused[i]);
+	text_add(t, "cluster_refused_%s:%lu\r\n", name, sum);
+}
+
+static void
+refusal_lines(struct text *t, const struct cluster_node_counters *c)
+{
+	for (unsigned i = 1; i < MESSAGE_REFUSAL_COUNT; i++)
+		line(t, "cluster_refused_", message_refusal_name((enum message_refusal)i),
+		     &c->refused[i]);
+	sum_line(t, "fail_refused", c, MESSAGE_FAIL_UNKNOWN_NODE, MESSAGE_FAIL_ALREADY);
+	sum_line(t, "update_refused", c, MESSAGE_UPDATE_UNKNOWN_NODE, MESSAGE_UPDATE_SHARD_UNKNOWN);
+	sum_line(t, "mfstart_refused", c, MESSAGE_MFSTART_NOT_A_PRIMARY,
+		 MESSAGE_MFSTART_NOT_OUR_REPLICA);
+	for (unsigned i = 1; i < BALLOT_COUNT; i++)
+		line(t, "cluster_ballot_", ballot_name((enum ballot)i), &c->ballots[i]);
+	for (unsigned i = 1; i < ELECTION_REFUSAL_COUNT; i++)
+		line(t, "cluster_election_refused_",
+		     election_refusal_name((enum election_refusal)i), &c->elections[i]);
+	for (unsigned i = 1; i < VOTE_IGNORED_COUNT; i++)
+		line(t, "cluster_vote_ignored_", vote_ignored_name((enum vote_ignored)i),
+		     &c->votes[i]);
+	for (unsigned i = 1; i < CONSENT_REFUSAL_COUNT; i++)
+		line(t, "cluster_consent_refused_", consent_refusal_name((enum consent_refusal)i),
+		     &c->consents[i]);
+	for (unsigned i = 1; i < QUICK_END_COUNT; i++)
+		line(t, "cluster_quick_ended_", quick_end_name((enum quick_end)i),
+		     &c->quick_ends[i]);
+	for (unsigned i = 1; i < DETECTOR_REFUSAL_COUNT; i++)
+		line(t, "cluster_detector_refused_",
+		     detector_refusal_name((enum detector_refusal)i), &c->detector_refusals[i]);
+	for (unsigned i = 1; i < REQUEST_REFUSAL_COUNT; i++)
+		line(t, "cluster_command_refused_", request_refusal_name((enum request_refusal)i),
+		     &c->requests[i]);
+}
+
+uint64_t
+cluster_node_links(const struct cluster_node *node)
+{
+	return atomic_load_explicit(&bus_counters(node->bus)->links, memory_order_relaxed);
+}
+
+uint64_t
+cluster_node_links_memory(const struct cluster_node *node)
+{
+	return cluster_node_links(node) * stack_conn_bytes(node->of.stack);
+}
+
+void
+cluster_node_info(const struct cluster_node *node, struct text *t)
+{
+	const struct cluster_node_counters *c = &node->counters;
+	const struct bus_counters *b = bus_counters(node->bus);
+	timeline_info(&node->timeline, t);
+	line(t, "", "cluster_steps", &c->steps);
+	line(t, "", "cluster_longest_step_us", &c->longest_step_us);
+	line(t, "", "control_longest_turn_us", &c->longest_turn_us);
+	line(t, "", "control_stalls", &c->stalls);
+	line(t, "", "control_longest_stall_us", &c->longest_stall_us);
+	/* Earlier names of the two fields above. */
+	line(t, "", "control_naps", &c->stalls);
+	line(t, "", "control_longest_nap_us", &c->longest_stall_us);
+	line(t, "", "cluster_saves", &c->saves);
+	line(t, "", "cluster_saves_failed", &c->saves_failed);
+	line(t, "", "cluster_fences", &c->fences);
+	line(t, "", "cluster_frames_not_held", &c->deferred_effects_refused);
+	line(t, "", "cluster_data_stopped", &c->stopped_data);
+	line(t, "", "cluster_replies_made", &c->replies_made);
+	line(t, "", "cluster_longest_beat_gap_ms", &c->longest_beat_gap_ms);
+	for (unsigned i = 0; i < TRACE_COUNT; i++)
+		line(t, "cluster_", cluster_trace_name((enum cluster_trace)i), &c->traced[i]);
+	refusal_lines(t, c);
+	line(t, "", "bus_links", &b->links);
+	line(t, "", "bus_accepted", &b->accepted);
+	line(t, "", "bus_connected", &b->connected);
+	line(t, "", "bus_refused_full", &b->refused_full);
+	line(t, "", "bus_frames_sent", &b->frames_sent);
+	line(t, "", "bus_bytes_sent", &b->bytes_sent);
+	line(t, "", "bus_send_forgotten", &b->send_forgotten);
+	line(t, "", "bus_messages_dropped", &b->messages_dropped);
+	line(t, "", "bus_messages_not_taken", &b->messages_not_taken);
+	for (unsigned i = 0; i < BUS_STATUS_COUNT; i++)
+		line(t, "bus_frames_", bus_status_name((enum bus_status)i), &b->frames[i]);
+	for (unsigned i = 0; i < BUS_END_COUNT; i++)
+		line(t, "bus_end_", bus_end_name((enum bus_end)i), &b->ended[i]);
+}

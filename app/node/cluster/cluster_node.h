@@ -1,0 +1,191 @@
+/* app/node/cluster/cluster_node.h - a node's part in a cluster, run: events from links, clock and
+ * disk into cluster_step(), its effects out.
+ *
+ *     bus (links) ---------\                              /--> bus: CONNECT, CLOSE, SEND
+ *     clock: TICK ----------+--> cluster_step() --effects-+---> disk: PERSIST n, nodes.conf
+ *     disk: PERSISTED n ----/    cluster_command()        +--> slot table: SLOTS
+ *     CLUSTER commands ----/                              \--> data lcores: fence, role, drop
+ *
+ *     A SEND that would reveal state n waits in deferred_effects.h until n is on disk.
+ *
+ * O1  Effects are carried out in their order; one that waits for a state number is kept until that
+ *     is on disk (cluster.h C2).
+ * O2  Giving slots away is revealed late: when words of the slot table took slots from data lcores,
+ *     the save that says so counts as on disk only after all of them have answered the fence. What
+ *     reveals it waits for that save.
+ * O3  A save that fails is tried again every DISK_RETRY_MS; until then nothing that depends on it
+ *     is revealed. With cluster-config-save-behavior sync the node exits instead.
+ * O4  Nothing here waits: not for the disk, not for a data lcore.
+ * O5  A turn comes CLUSTER_NODE_REST_US after the one before, or sooner; any further delay counts
+ *     as a stall (cluster_stalled()).
+ * It knows no mail and no client: the hooks are the control lcore's
+ * (app/node/loop/control_calls.h). Only the control lcore may call, except where a function says
+ * otherwise.
+ */
+#pragma once
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "app/data/stream/repl_facts.h"
+#include "app/db/config/config.h"
+#include "app/db/store/slot_table.h"
+#include "app/node/cluster/bus.h"
+#include "cluster/cluster.h"
+
+struct allocator;
+struct reply_cache;
+struct clock;
+struct cluster_node;
+struct idle;
+struct peers;
+struct text;
+
+#define CLUSTER_NODE_ERROR_MAX 256
+#define DISK_RETRY_MS          1000
+#define CLUSTER_NODE_REST_US   10000
+
+struct cluster_role { /* this node's role */
+	bool replica;
+	bool primary_known;
+	char ip[BUS_IP_LEN]; /* of our primary */
+	uint16_t port;
+	bool same_shard; /* our keys are of that primary's history */
+};
+
+enum outage { /* reasons why the node cannot serve clients, as bits */
+	      OUTAGE_STALLED = 1,
+	      OUTAGE_LOADING = 2, /* the RDB file, at start */
+	      OUTAGE_LAST_SAVE = 4,
+	      OUTAGE_NO_PORT = 8,
+};
+
+struct cluster_hooks { /* towards the data lcores; they may queue, but neither wait nor refuse */
+	void *owner;
+	/* Asks for a fence. Call cluster_node_fenced(number) once all have ended a turn since. */
+	void (*fence)(void *owner, uint64_t number);
+	void (*role)(void *owner, const struct cluster_role *role);
+	void (*new_history)(void *owner);
+	void (*pause)(void *owner, uint64_t until_ms); /* monotonic; 0 ends it */
+	void (*drop_slots)(void *owner, const struct slot_bitmap *slots);
+	void (*drop_all)(void *owner);
+	/* Replies to writes may leave only before this monotonic time; 0: there is no limit. */
+	void (*limit_replies)(void *owner, uint64_t until_us);
+	void (*abandon_replies)(void *owner); /* resets the clients whose replies are held */
+	/* Passes a SETSLOT to our replicas. argv is valid only during the call. */
+	void (*replicate)(void *owner, const struct span *argv, uint32_t argc);
+	/* Returns the set of enum outage. A data lcore is stalled after stall_ms without a turn. */
+	unsigned (*outages)(void *owner, uint64_t now_ms, uint64_t stall_ms);
+	/* Delivers a message to our subscribers. The texts are valid only during the call. */
+	void (*published)(void *owner, bool shard, struct span channel, struct span text);
+	uint64_t (*stream_end)(void *owner); /* offset after the last write */
+};
+
+struct cluster_node_options {
+	unsigned number; /* of the node in this process: 0, if it is the only one */
+	uint8_t data_lcores;
+	uint16_t bus_port;
+	/* The kernel chooses among the machine's addresses, so the bus shows ours (RULES.md A4). */
+	bool learns_address;
+	const struct config *config; /* read at every step */
+	const struct clock *clock;
+	struct stack *stack; /* listens on the bus port */
+	struct idle *idle;   /* the control lcore's */
+	struct repl_facts *facts;
+	struct peers *peers; /* is kept up to date; may be NULL */
+	struct cluster_hooks hooks;
+	uint64_t seed;
+	struct notice_token token;
+	uint64_t now_us;
+};
+
+/* Reads and locks nodes.conf. Returns NULL with a line for the operator in error if that fails.
+ * Call it on the main lcore, before any other runs. What options points to must outlive the
+ * node. */
+struct cluster_node *cluster_node_create(const struct cluster_node_options *options,
+					 char error[CLUSTER_NODE_ERROR_MAX]);
+/* Writes what nodes.conf still lacks, waits for the disk, and frees the node. It may be NULL. */
+void cluster_node_destroy(struct cluster_node *node);
+/* Call this after the last turn. cluster_node_destroy() then writes the note into nodes.conf. */
+void cluster_node_leave_note(struct cluster_node *node, struct sync_note note);
+/* These return the slot table, which any lcore may read until the node is destroyed. The writable
+ * one is for replication, which changes bits of its mode. */
+const struct slot_table *cluster_node_slots(const struct cluster_node *node);
+struct slot_table *cluster_node_slots_writable(struct cluster_node *node);
+/* Returns the cached CLUSTER replies, which data lcores answer with. */
+const struct reply_cache *cluster_node_reply_cache(const struct cluster_node *node);
+
+/* Call this once per control turn, between the stack's input and its output. */
+void cluster_node_turn(struct cluster_node *node, uint64_t now_us);
+/* Records how long a control turn took, without sleep. INFO shows the longest. */
+void cluster_node_turned(struct cluster_node *node, uint64_t took_us);
+/* These tell when the next turn is due (monotonic microseconds), and, before a sleep, whether work
+ * is waiting. */
+uint64_t cluster_node_next_at(const struct cluster_node *node);
+bool cluster_node_waiting(const struct cluster_node *node);
+/*
+ * Sends a message to every node, or to our shard. On a link with too long a queue it is dropped,
+ * counted and logged. The texts are copied.
+ */
+void cluster_node_publish(struct cluster_node *node, bool shard, struct span channel,
+			  struct span text);
+/* Reports that all data lcores have answered the fence with this number. */
+void cluster_node_fenced(struct cluster_node *node, uint64_t number);
+
+/* Returns the slot whose keys must be counted before the subcommand may run: SLOT_COUNT for all
+ * slots, CLUSTER_NODE_NO_KEYS for none. */
+#define CLUSTER_NODE_NO_KEYS UINT32_MAX
+uint32_t cluster_node_wants_keys(const struct cluster_node *node, const struct span *argv,
+				 uint32_t argc);
+/*
+ * Call this after counting the keys. True: keys may have been added since; the slot is now closed
+ * to new ones, and the caller must count again.
+ */
+bool cluster_node_closes_slot(struct cluster_node *node, const struct span *argv, uint32_t argc,
+			      const uint32_t *slot_keys);
+
+struct cluster_call { /* a client's CLUSTER command; see also struct cluster_facts */
+	const struct span *argv;
+	uint32_t argc;
+	bool more; /* another command of the same client follows */
+	bool tls;  /* the client uses TLS */
+	enum setslot_stage setslot;
+	const uint32_t *slot_keys; /* [SLOT_COUNT], if it wants them */
+};
+
+/* Runs the command. The reply may be sent once cluster_node_durable() has reached the returned
+ * number. */
+uint64_t cluster_node_command(struct cluster_node *node, const struct cluster_call *call,
+			      struct resp_writer *w);
+/* Runs a CLUSTER command of our primary's replication stream. Nobody reads the reply in w. */
+void cluster_node_replicated(struct cluster_node *node, const struct span *argv, uint32_t argc,
+			     struct resp_writer *w);
+/* Reports that a full sync from our primary has ended. */
+void cluster_node_resynced(struct cluster_node *node);
+/* Opens the slots that a Valkey primary's snapshot lists, as "slot>id," or "slot<id,". Replies go
+ * to w. */
+void cluster_node_take_open_slots(struct cluster_node *node, struct span list,
+				  struct resp_writer *w);
+/* Passes a SETSLOT for each open slot of this primary to hooks.replicate. */
+void cluster_node_replicate_open_slots(struct cluster_node *node);
+/* Passes the owner and the mark of one slot of this primary to hooks.replicate. */
+void cluster_node_replicate_slot(struct cluster_node *node, uint16_t slot);
+bool cluster_node_is_primary(const struct cluster_node *node);
+/* Returns whether the node must exit: a save has failed under cluster-config-save-behavior sync. */
+bool cluster_node_must_exit(const struct cluster_node *node);
+/* Reports that the RDB file was loaded at start, with the number of keys in each slot. */
+void cluster_node_loaded(struct cluster_node *node, const uint32_t *slot_keys);
+/* Returns whether we have decided to become a primary, and that is not on disk yet. */
+bool cluster_node_is_promoted(const struct cluster_node *node);
+/* With sync-replication a new config epoch needs consent. These return how often one has been
+ * requested, and whether the reply to such a request should still wait for it. */
+uint64_t cluster_node_epoch_requests(const struct cluster_node *node);
+bool cluster_node_awaits_epoch(const struct cluster_node *node);
+/* Returns the number of the last state that is on disk. */
+uint64_t cluster_node_durable(const struct cluster_node *node);
+
+/* These return the number of bus links and their memory. Any lcore may call them. */
+uint64_t cluster_node_links(const struct cluster_node *node);
+uint64_t cluster_node_links_memory(const struct cluster_node *node);
+/* Appends the lines of INFO cluster. Any lcore may call it. */
+void cluster_node_info(const struct cluster_node *node, struct text *t);

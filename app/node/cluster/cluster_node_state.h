@@ -1,0 +1,136 @@
+/* app/node/cluster/cluster_node_state.h - what the files of a cluster node share.
+ * Private to app/node/cluster. */
+#pragma once
+#include "app/db/store/allocator.h"
+#include "app/node/cluster/bus.h"
+#include "app/node/cluster/cluster_node.h"
+#include "app/node/cluster/deferred_effects.h"
+#include "app/node/cluster/replies.h"
+#include "app/node/cluster/timeline.h"
+#include "app/sys/threads/disk.h"
+#include "cluster/ballot.h"
+#include "cluster/election.h"
+#include "cluster/step.h"
+#include "cluster/view.h"
+#include "proto/base/counter.h"
+
+struct rte_memzone;
+
+struct save {                 /* one at a time (cluster.h C4) */
+	uint64_t number;      /* 0: none under way */
+	uint64_t fence;       /* must be answered before the save counts (O2) */
+	uint64_t retry_at_ms; /* when to repeat a failed save; 0: none failed */
+	uint64_t begun_ms;    /* when the helper got the last text */
+	uint64_t fold_at_ms;  /* when a new text replaces appended lines; 0: none */
+	bool dirty;           /* something that has changed is not in the file yet */
+	bool waits;           /* the text is to be made when the helper is free */
+	bool extensible;      /* the file ends with a whole line of ours */
+	bool with_helper;
+	bool fatal;   /* a save has failed, and the node must exit (O3) */
+	bool in_file; /* the last save is in the file, or may be written later */
+	uint8_t *text;
+	size_t size; /* of text */
+	struct disk_replace job;
+};
+
+struct cluster_node_counters {
+	_Atomic uint64_t steps, saves, saves_failed, fences, deferred_effects_refused, stopped_data;
+	_Atomic uint64_t traced[TRACE_COUNT], refused[MESSAGE_REFUSAL_COUNT], ballots[BALLOT_COUNT];
+	_Atomic uint64_t elections[ELECTION_REFUSAL_COUNT], votes[VOTE_IGNORED_COUNT];
+	_Atomic uint64_t requests[REQUEST_REFUSAL_COUNT], consents[CONSENT_REFUSAL_COUNT];
+	_Atomic uint64_t quick_ends[QUICK_END_COUNT], detector_refusals[DETECTOR_REFUSAL_COUNT];
+	_Atomic uint64_t longest_step_us, longest_turn_us, longest_beat_gap_ms;
+	_Atomic uint64_t stalls, longest_stall_us;
+	_Atomic uint64_t replies_made;
+};
+
+enum hold_state { HOLD_OPEN, HOLD_DEPOSED, HOLD_ABANDONED };
+
+struct hold { /* hold.c */
+	enum hold_state state;
+	uint64_t fence;    /* that ends the state */
+	uint64_t until_us; /* what the data lcores were told last */
+};
+
+struct cluster_node {
+	struct cluster_node_options of;
+	struct allocator allocator;
+	struct cluster *cluster;
+	struct effects *effects;
+	const struct rte_memzone *slots_zone;
+	struct slot_table *slots;
+	struct bus *bus;
+	int notice_fd;        /* notice_socket.h; negative: none */
+	bus_link notice_link; /* whose peer it listens to */
+	struct disk *disk;
+	struct deferred deferred;
+	struct save save;
+	struct hold hold;
+	struct replies replies;
+	uint64_t now_us, now_ms;
+	uint64_t unix_ms; /* the wall clock at now_ms; see set_time() */
+	uint64_t fence_asked, fence_answered;
+	uint64_t pause_until_ms, pause_fence; /* writes are paused once pause_fence is answered */
+	bool paused_seen;                     /* a step knows that writes are paused */
+	bool begun;
+	bool tls_cluster, tls_replication; /* as effects_follow_tls() saw them last */
+	uint32_t followed; /* the primary that the data lcores were last told of, or NODE_NONE */
+	struct cluster_role role; /* what they were told */
+	uint64_t config_version;  /* of the configuration that the last turn has seen */
+	unsigned outages;         /* set of enum outage, as of this turn */
+	uint64_t stalled_ms;      /* since when a data lcore is stalled; 0: none is */
+	bool stall_logged;
+	bool put_off; /* the last command left something to the next step */
+	/* The state that our data will have after the pending change of role. */
+	struct dataset dataset_asked;
+	const uint32_t *loaded_keys; /* key counts during CLUSTER_LOADED; else NULL */
+	uint64_t dropped_logged_ms;  /* when dropped messages were last logged */
+	bool slots_dropped;
+	struct slot_bitmap dropped;
+	struct sync_orders orders; /* as they were last published */
+	uint32_t report_version;   /* of the report that the last turn has seen */
+	struct timeline timeline;
+	bool link_was_up; /* to our primary, in the last turn */
+	struct cluster_node_counters counters;
+};
+
+/* cluster_settings.c. Fills all of *out from the directives. */
+void cluster_settings(const struct cluster_node_options *of, struct cluster_config *out);
+/* save.c. Locks and reads nodes.conf. Returns false with the reason in error. */
+bool save_open(struct cluster_node *node, char error[CLUSTER_NODE_ERROR_MAX]);
+/* Writes what is pending; waits for the disk. */
+void save_close(struct cluster_node *node);
+/* Starts the save for an EFFECT_PERSIST. If its text is made later, it holds newer state too. */
+void save_begin(struct cluster_node *node, const struct effect *persist);
+/* Returns whether all decisions so far are in the file, except those that may be written later. */
+bool save_is_current(const struct cluster_node *node);
+/* Returns whether a save is complete that save_turn() has not reported yet. */
+bool save_is_over(const struct cluster_node *node);
+/* Takes finished saves from the helper thread, and repeats failed ones. Returns the number of the
+ * state that is on disk and fenced, or 0. */
+uint64_t save_turn(struct cluster_node *node);
+/* hold.c. Call it after a turn's steps, before their beats leave. */
+void hold_turn(struct cluster_node *node);
+/* effects.c. Carries out the effects of the last step. */
+void effects_run(struct cluster_node *node);
+/* Counts an EFFECT_TRACE, and its reason if it is a refusal. */
+void effects_count_trace(struct cluster_node_counters *c, const struct effect *e);
+/* Publishes the slot table, with a fence if a data lcore has lost slots by it. */
+void effects_publish(struct cluster_node *node);
+/* Passes the slots and the role of nodes.conf to the data lcores, in the first turn. */
+void effects_begin(struct cluster_node *node);
+/* Gives the data lcores other nodes' ports anew, if tls-cluster or tls-replication has changed. */
+void effects_follow_tls(struct cluster_node *node);
+/* Carries out the deferred effects that waited for the save with this number. */
+void effects_release(struct cluster_node *node, uint64_t number);
+/*
+ * Asks all data lcores to pass a loop boundary, and returns the fence's number, which
+ * cluster_node_fenced() reports when they have.
+ */
+uint64_t effects_ask_fence(struct cluster_node *node);
+/*
+ * These return the state and the offset of our data, as an election counts them: for the role that
+ * the data lcores were last asked to take.
+ */
+struct dataset cluster_node_dataset(const struct cluster_node *node);
+uint64_t cluster_node_offset(const struct cluster_node *node);

@@ -1,0 +1,78 @@
+/* app/node/cluster/cluster_settings.c - translates directives (RULES.md I) to struct
+ * cluster_config. */
+#include <stdio.h>
+
+#include "app/node/cluster/cluster_node_state.h"
+#include "proto/base/address.h"
+
+#define MANUAL_FAILOVER_TIMEOUT_MS 5000 /* RULES.md J */
+#define BLACKLIST_TTL_S            60
+
+static enum endpoint_type
+endpoint_type(enum preferred_endpoint preferred)
+{
+	if (preferred == PREFER_HOSTNAME)
+		return ENDPOINT_HOSTNAME;
+	return preferred == PREFER_UNKNOWN_ENDPOINT ? ENDPOINT_UNKNOWN : ENDPOINT_IP;
+}
+
+static uint16_t
+announced(uint16_t port, uint16_t otherwise)
+{
+	return port != 0 ? port : otherwise;
+}
+
+static void
+announce(const struct cluster_node_options *of, struct cluster_config *out)
+{
+	const struct config *config = of->config;
+	uint16_t plain = announced(config->cluster_announce_port, config->port);
+	uint16_t tls = announced(config->cluster_announce_tls_port, config->tls_port);
+	out->tls_bus = config->tls_cluster;
+	out->port = config->tls_cluster ? tls : plain;
+	out->pport = config->tls_cluster ? plain : tls;
+	out->cport = announced(config->cluster_announce_bus_port, of->bus_port);
+	if (config->cluster_announce_ip[0] != '\0')
+		snprintf(out->ip, sizeof(out->ip), "%.*s", BUS_IP_LEN - 1,
+			 config->cluster_announce_ip);
+	else if (!of->learns_address && !networks_have_both(&config->networks))
+		address_text(networks_main(&config->networks), out->ip);
+	snprintf(out->hostname, sizeof(out->hostname), "%s", config->cluster_announce_hostname);
+	snprintf(out->nodename, sizeof(out->nodename), "%s",
+		 config->cluster_announce_human_nodename);
+}
+
+void
+cluster_settings(const struct cluster_node_options *of, struct cluster_config *out)
+{
+	const struct config *config = of->config;
+	*out = (struct cluster_config){
+		.node_timeout_ms = config->cluster_node_timeout_ms,
+		.replica_validity_factor = config->cluster_replica_validity_factor,
+		.repl_ping_period_s = config->repl_ping_replica_period_s,
+		.migration_barrier = config->cluster_migration_barrier,
+		.manual_failover_timeout_ms = MANUAL_FAILOVER_TIMEOUT_MS,
+		.blacklist_ttl_s = BLACKLIST_TTL_S,
+		.link_sendbuf_limit = config->cluster_link_sendbuf_limit,
+		.gossip_percent = config->cluster_message_gossip_perc,
+		.allow_replica_migration = config->cluster_allow_replica_migration,
+		.require_full_coverage = config->cluster_require_full_coverage,
+		.replica_no_failover = config->cluster_replica_no_failover,
+		.allow_reads_when_down = config->cluster_allow_reads_when_down,
+		.preferred_endpoint = endpoint_type(config->cluster_preferred_endpoint_type),
+		.sync_replication = config->sync_replication,
+		.sync_census = config->sync_census,
+		.restart_handover =
+			config->cluster_restart_handover && !atomic_load(&of->facts->files_edited),
+		.fast_suspicion = config->cluster_fast_suspicion,
+		.fast_election = config->cluster_fast_election,
+		.self_fencing = config->cluster_self_fencing,
+		.ping_interval_ms = config->cluster_ping_interval_ms,
+		.quick_election = config->cluster_quick_election,
+		.token = of->token,
+		.shard_timeout_ms = config->cluster_shard_timeout_ms,
+	};
+	if (config->lcore_port != 0)
+		out->lcore_ports = (struct lcore_ports){config->lcore_port, of->data_lcores};
+	announce(of, out);
+}

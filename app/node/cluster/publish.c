@@ -1,0 +1,128 @@
+/* app/node/cluster/publish.c - every change computes all 16384 words again, so that no change can
+ * be missed. */
+#include "app/node/cluster/publish.h"
+
+#include <stdio.h>
+
+#include "app/db/config/config.h"
+#include "app/db/store/slot_table.h"
+#include "cluster/node_line.h"
+
+/* The word for a slot that is ours but not yet saved (slots.h O2): clients get the same redirect as
+ * before, unless it leads to a failed node. */
+static uint32_t
+word_until_saved(const struct cluster *c, uint32_t old)
+{
+	enum slot_state state = slot_word_state(old);
+	uint32_t node = slot_word_node(old);
+	if ((state == SLOT_REMOTE || state == SLOT_IMPORTING) && view_has(c, node) &&
+	    (c->nodes[node].flags & NODE_FAIL) == 0)
+		return old;
+	return slot_word(SLOT_UNOWNED, SLOT_NODE_NONE);
+}
+
+static uint32_t
+word_of(const struct cluster *c, uint16_t slot, uint32_t old)
+{
+	uint32_t owner = c->owner[slot], target = c->migrating_to[slot];
+	if (target == NODE_NONE && slot == c->closing_slot)
+		target = c->closing_to;
+	if (slots_served_here(c, slot))
+		return target != NODE_NONE ? slot_word(SLOT_MIGRATING, target)
+					   : slot_word(SLOT_LOCAL, 0);
+	if (owner == NODE_NONE)
+		return slot_word(SLOT_UNOWNED, SLOT_NODE_NONE);
+	if (owner == 0)
+		return word_until_saved(c, old);
+	if (c->importing_from[slot] != NODE_NONE && node_is_primary(&c->nodes[0]))
+		return slot_word(SLOT_IMPORTING, owner);
+	uint32_t primary = c->nodes[0].primary;
+	if (primary != NODE_NONE && owner == primary && target != NODE_NONE && target != primary)
+		return slot_word_open(owner, target);
+	if (primary != NODE_NONE && owner != primary && c->importing_from[slot] != NODE_NONE)
+		return slot_word_open(owner, primary);
+	return slot_word(SLOT_REMOTE, owner);
+}
+
+/* True: the change needs no fence. Either the new word allows every write that the old one did, or,
+ * from LOCAL to MIGRATING, a command decides under the slot's lock whether its key is missing,
+ * and then answers ASK. */
+static bool
+keeps_all(uint32_t old, uint32_t new)
+{
+	switch (slot_word_state(old)) {
+	case SLOT_LOCAL:
+		return slot_word_state(new) == SLOT_MIGRATING;
+	case SLOT_MIGRATING:
+	case SLOT_IMPORTING:
+		return slot_word_state(new) == SLOT_LOCAL;
+	case SLOT_UNOWNED:
+	case SLOT_REMOTE:
+		return true;
+	}
+	return true;
+}
+
+static void
+endpoint_text(const struct node *n, const struct config *config, char text[SLOT_ENDPOINT_MAX])
+{
+	enum preferred_endpoint type = config->cluster_preferred_endpoint_type;
+	const char *host = n->ip;
+	if (type == PREFER_HOSTNAME)
+		host = n->hostname[0] != '\0' ? n->hostname : "?";
+	else if (type == PREFER_UNKNOWN_ENDPOINT)
+		host = "";
+	snprintf(text, SLOT_ENDPOINT_MAX, "%.*s:%u", BUS_NAME_MAX, host,
+		 node_client_port(n, config->tls_cluster));
+}
+
+static void
+publish_endpoints(struct slot_table *t, const struct cluster *c, const struct config *config)
+{
+	char text[SLOT_ENDPOINT_MAX];
+	for (uint32_t i = 0; i < c->high && i < SLOT_TABLE_NODES; i++) {
+		if (!c->nodes[i].in_use)
+			continue;
+		endpoint_text(&c->nodes[i], config, text);
+		slot_table_set_endpoint(t, i, text);
+		slot_table_set_tls_port(t, i, node_client_port(&c->nodes[i], !config->tls_cluster));
+		slot_table_set_lcore_ports(t, i, c->nodes[i].lcore_ports);
+	}
+}
+
+static uint32_t
+mode_of_config(const struct config *config)
+{
+	return (config->cluster_allow_reads_when_down ? SLOT_MODE_READS_WHEN_DOWN : 0) |
+	       (config->replica_serve_stale_data ? 0 : SLOT_MODE_STALE_REFUSED);
+}
+
+bool
+publish_follows_config(const struct slot_table *t, const struct config *config)
+{
+	const uint32_t all = SLOT_MODE_READS_WHEN_DOWN | SLOT_MODE_STALE_REFUSED;
+	return (slot_table_mode(t) & all) == mode_of_config(config);
+}
+
+bool
+publish_slots(struct slot_table *t, const struct cluster *c, const struct config *config)
+{
+	const struct node *me = &c->nodes[0];
+	bool replica = node_is_replica(me), taken = false;
+	uint32_t before = slot_table_mode(t), mode = 0;
+	publish_endpoints(t, c, config);
+	for (unsigned slot = 0; slot < SLOT_COUNT; slot++) {
+		uint32_t old = slot_table_get(t, (uint16_t)slot);
+		uint32_t new = word_of(c, (uint16_t)slot, old);
+		if (new == old)
+			continue;
+		taken = taken || !keeps_all(old, new);
+		slot_table_set(t, (uint16_t)slot, new);
+	}
+	mode |= c->health.ok ? SLOT_MODE_OK : 0;
+	mode |= replica ? SLOT_MODE_REPLICA : 0;
+	mode |= mode_of_config(config);
+	slot_table_set_mode(t, mode, replica ? me->primary : SLOT_NODE_NONE);
+	slot_table_publish(t);
+	return taken || ((before & SLOT_MODE_OK) && !c->health.ok);
+}

@@ -1,0 +1,147 @@
+/* app/node/loop/control_requests.c - control requests of the cluster on a data lcore. */
+#include "app/node/loop/control_requests.h"
+
+#include <rte_malloc.h>
+
+#include "app/data/migration/checks.h"
+#include "app/data/repl/stream_cluster.h"
+#include "app/db/exec/databases.h"
+#include "app/db/exec/locks.h"
+#include "app/db/exec/memory.h"
+#include "app/node/cluster/cluster_node.h"
+#include "app/node/loop/data.h"
+#include "app/sys/threads/ipc/cluster_words.h"
+
+/* Goes on counting, and stops at a busy slot. Keys that a migration would delete do not count. */
+static void
+count_keys(struct data_lcore *d)
+{
+	struct control_requests *r = &d->control_requests;
+	for (; r->count_slot < r->count_end && server_lock(d->server, r->count_slot);
+	     r->count_slot++) {
+		bool moves = migration_has_slot(&d->migration, r->count_slot) &&
+			     slot_owner(d->migration.node->slots, r->count_slot) != 0;
+		r->slot_keys[r->count_slot] =
+			moves ? 0 : (uint32_t)server_slot_count(d->server, (uint16_t)r->count_slot);
+		server_unlock(d->server);
+	}
+}
+
+/* Deletes the keys of a slot that this node has lost. Replicas get a DEL for each, as from Redis
+ * 7.2. It is done at once, because the slot may come back, and late deletions would hit its new
+ * keys. */
+static void
+drop_slot(struct data_lcore *d, uint16_t slot)
+{
+	if (!migration_has_slot(&d->migration, slot) && server_slot_drop(d->server, slot) > 0)
+		notes_add(&d->notes, NOTE_NOTICE,
+			  "Deleting keys in dirty slot %u, which is now owned by another node",
+			  slot);
+}
+
+/* Drops a slot if it is not busy. */
+static void
+try_drop(struct data_lcore *d, uint16_t slot)
+{
+	struct control_requests *r = &d->control_requests;
+	bool locked = server_lock(d->server, slot);
+	slot_bitmap_set(&r->to_drop, slot, !locked);
+	r->drops |= !locked;
+	if (locked)
+		drop_slot(d, slot);
+	server_unlock(d->server);
+}
+
+bool
+control_requests_want_barrier(const struct data_lcore *d)
+{
+	const struct control_requests *r = &d->control_requests;
+	return r->drops || r->drops_all || r->count_slot < r->count_end;
+}
+
+void
+control_requests_act(struct data_lcore *d)
+{
+	struct control_requests *r = &d->control_requests;
+	for (uint16_t slot = 0; r->drops && slot < SLOT_COUNT; slot++)
+		if (slot_bitmap_has(&r->to_drop, slot))
+			try_drop(d, slot);
+	if (r->drops_all) {
+		memory_flush(d->server);
+		d->repl.emptied = true;
+	}
+	r->drops = r->drops_all = false;
+	count_keys(d);
+}
+
+static void
+begin_count(struct data_lcore *d, const struct mail *mail)
+{
+	struct control_requests *r = &d->control_requests;
+	r->slot_keys = (uint32_t *)(uintptr_t)mail->a;
+	r->count_slot = mail->b == SLOT_COUNT ? 0 : (uint32_t)mail->b;
+	r->count_end = mail->b == SLOT_COUNT ? SLOT_COUNT : r->count_slot + 1;
+	r->counts_pending++;
+	if (!r->drops && !r->drops_all)
+		count_keys(d);
+}
+
+static void
+feed_setslot(struct data_lcore *d, struct cluster_words *words, uint64_t number)
+{
+	bool fed = repl_feed_setslot(&d->repl, words->argv, words->argc);
+	rte_free(words);
+	if (number == 0)
+		return;
+	d->control_requests.setslot_number = number;
+	if (!fed)
+		return;
+	d->control_requests.setslot_offset = stream_end(&d->repl.node->stream);
+	repl_ask_acks(&d->repl);
+}
+
+bool
+control_requests_acked(const struct data_lcore *d)
+{
+	const struct control_requests *r = &d->control_requests;
+	return r->setslot_number != 0 && !repl_setslot_is_awaited(d->repl.node, r->setslot_offset);
+}
+
+bool
+control_requests_mail(struct data_lcore *d, const struct mail *mail, uint64_t now_us)
+{
+	(void)now_us;
+	if (mail->kind == MAIL_FENCE) {
+		d->control_requests.fence_asked = mail->a;
+		d->control_requests.fence_turns = 0;
+	} else if (mail->kind == MAIL_COUNT_KEYS) {
+		begin_count(d, mail);
+	} else if (mail->kind == MAIL_DROP_SLOT) {
+		try_drop(d, (uint16_t)mail->a);
+	} else if (mail->kind == MAIL_CLUSTER_WORDS) {
+		feed_setslot(d, (struct cluster_words *)(uintptr_t)mail->a, mail->b);
+	} else if (mail->kind == MAIL_DROP_ALL) {
+		d->control_requests.drops_all = true;
+	} else {
+		return false;
+	}
+	return true;
+}
+
+bool
+control_requests_answer(struct data_lcore *d, bool mail_left)
+{
+	struct control_requests *r = &d->control_requests;
+	if (control_requests_want_barrier(d))
+		return true;
+	if (r->counts_pending > 0 && mail_send(d->mailboxes, d->index, 0, MAIL_COUNTED, 0, 0))
+		r->counts_pending--;
+	if (control_requests_acked(d) &&
+	    mail_send(d->mailboxes, d->index, 0, MAIL_CLUSTER_ACKED, r->setslot_number, 0))
+		r->setslot_number = r->setslot_offset = 0;
+	bool passed = !mail_left || r->fence_turns++ >= CONTROL_REQUESTS_FENCE_TURNS;
+	if (passed && r->fence_answered != r->fence_asked &&
+	    mail_send(d->mailboxes, d->index, 0, MAIL_FENCED, r->fence_asked, 0))
+		r->fence_answered = r->fence_asked;
+	return r->counts_pending > 0 || r->fence_answered != r->fence_asked;
+}

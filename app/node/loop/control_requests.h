@@ -1,0 +1,49 @@
+/* app/node/loop/control_requests.h - what a data lcore does when the control lcore asks:
+ * answer fences, count keys, delete those of lost slots.
+ *
+ *     control --MAIL_FENCE n--> control_requests_mail()
+ *                               ... end of turn, no mail left: control_requests_answer()
+ *     control <--MAIL_FENCED n--
+ *
+ * Q1  A fence is answered when every command that had begun before it has run, and every mail that
+ *     had arrived has been read. Where mail never ends, it is answered after
+ *     CONTROL_REQUESTS_FENCE_TURNS turns.
+ * Q2  An answer that finds the ring full is sent on a later turn.
+ * Q3  Data lcore 1 counts and deletes the keys of a slot under its lock. If that is busy, it does
+ *     so inside a barrier, and answers nothing until then.
+ * One per data lcore, which alone calls it.
+ */
+#pragma once
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "proto/bus/msg.h"
+
+#define CONTROL_REQUESTS_FENCE_TURNS 256
+
+struct data_lcore;
+struct mail;
+
+struct control_requests {
+	uint64_t fence_asked, fence_answered;
+	unsigned fence_turns;           /* turns that the fence has waited for the end of mail */
+	unsigned counts_pending;        /* answers to MAIL_COUNT_KEYS that have not left */
+	uint32_t *slot_keys;            /* the counts go here */
+	uint32_t count_slot, count_end; /* the slots that are still to be counted */
+	bool drops, drops_all;          /* some slots, or all keys, wait to be deleted */
+	struct slot_bitmap to_drop;
+	/* The last SETSLOT that waits for the replicas: its number (0: none), and its end in the
+	 * replication stream. */
+	uint64_t setslot_number, setslot_offset;
+};
+
+/* Handles a mail. Returns false if it is not a request of control. */
+bool control_requests_mail(struct data_lcore *d, const struct mail *mail, uint64_t now_us);
+/* The first returns whether work is left for a barrier (Q3). The second does it there. */
+bool control_requests_want_barrier(const struct data_lcore *d);
+void control_requests_act(struct data_lcore *d);
+/* At the end of a turn: answers what can be answered. mail_left: more mail has come than was read.
+ * True: an answer is still pending. */
+bool control_requests_answer(struct data_lcore *d, bool mail_left);
+/* Returns whether the replicas have acknowledged a SETSLOT, and control has not been told yet. */
+bool control_requests_acked(const struct data_lcore *d);

@@ -1,0 +1,337 @@
+/* app/node/loop/kernel_ports.c - the listeners that exist are compared with those that are wanted,
+ * so a change of one port leaves the others alone. */
+#include "app/node/loop/kernel_ports.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "app/db/exec/text.h"
+#include "app/net/kernel/tcp_socket.h"
+#include "app/net/port/xdp/xdp.h"
+#include "app/node/loop/node.h"
+#include "app/sys/process/open_files.h"
+#include "app/sys/threads/log.h"
+
+/* Descriptors that accepted sockets leave to files and outgoing connections, so that the node can
+ * still save its data. Clients leave twice as many, so that the cluster bus has some. */
+#define FILES_RESERVED 128
+#define LCORE_PORTS    3 /* at most: port, tls-port and one of lcore-ports */
+
+_Static_assert(LCORE_PORTS *BIND_WORDS_MAX < RELAY_LISTENERS_MAX, "and the Unix socket");
+
+/* ---- relays ---- */
+
+static struct stack *
+stack_of(const struct local_node *node, unsigned lcore)
+{
+	return lcore == 0 ? node->control_stack : node->data[lcore - 1]->stack;
+}
+
+/* Returns the number below which sockets are accepted. */
+static int
+fd_limit(int reserved)
+{
+	int limit = open_files_limit();
+	return limit - RTE_MIN(reserved, limit / 2);
+}
+
+static void
+raise_file_limit(const struct local_node *node)
+{
+	uint32_t bus = node->control_stack != NULL ? stack_conn_max(node->control_stack) : 0;
+	uint32_t needed = stack_conn_max(node->data[0]->stack) + 2 * FILES_RESERVED;
+	open_files_add((rlim_t)needed + bus);
+	needed += CLAIMS_MAX * ADDRESS_FAMILIES;
+	if (node->port->xdp != NULL && (uint32_t)open_files_limit() < needed)
+		log_warning("The limit of open files is %d, which is too low for maxclients %u "
+			    "through the kernel: raise it to %u with ulimit -n or LimitNOFILE",
+			    open_files_limit(), node->config->maxclients, needed);
+}
+
+static struct kernel_options
+options_of(struct local_node *node, unsigned lcore)
+{
+	const struct xdp *xdp = node->port->xdp;
+	struct kernel_options options = {.stack = stack_of(node, lcore),
+					 .allocator = &node->listeners.bus_allocator,
+					 .idle = &node->control_idle,
+					 .interface = xdp != NULL ? xdp->interface.index : 0,
+					 .fd_limit = fd_limit(FILES_RESERVED)};
+	if (lcore == 0)
+		return options;
+	options.allocator = node->data[lcore - 1]->allocator;
+	options.idle = node->data[lcore - 1]->idle;
+	options.fd_limit = fd_limit(2 * FILES_RESERVED);
+	options.refusal = "-ERR max number of clients reached\r\n";
+	options.is_announced = &node->listeners.kernel.is_announced;
+	return options;
+}
+
+/* Returns false and sets errno on failure. */
+static bool
+start_relays(struct local_node *node)
+{
+	struct kernel_conns **conns = node->listeners.kernel.conns;
+	bool is_shared = node->port->xdp != NULL;
+	unsigned first = is_shared && node->control_stack != NULL ? 0 : 1;
+	unsigned last = is_shared ? node->data_count : 1;
+	raise_file_limit(node);
+	for (unsigned i = first; i <= last; i++) {
+		const struct kernel_options options = options_of(node, i);
+		conns[i] = kernel_conns_open(&options);
+		if (conns[i] == NULL)
+			return false;
+	}
+	for (unsigned i = 1; i <= last; i++)
+		kernel_conns_relay(conns[i])->next = kernel_conns_relay(conns[i % last + 1]);
+	kernel_ports_set_keepalive(&node->listeners.kernel, node->config->tcp_keepalive_s);
+	return true;
+}
+
+/* ---- TCP ports ---- */
+
+/* Where one relay has to listen. */
+struct wanted {
+	struct relay *relay;
+	const struct bind_list *bind;
+	uint16_t ports[LCORE_PORTS]; /* 0: none. The first belongs to this lcore alone */
+	int filter; /* takes the SYNs for XDP; -1: the connections stay in the kernel */
+};
+
+static struct wanted
+wanted_of(struct local_node *node, unsigned lcore, const struct config *config,
+	  const struct bind_list *bind)
+{
+	struct wanted wanted = {kernel_conns_relay(node->listeners.kernel.conns[lcore]), bind, {0}};
+	wanted.filter = lcore != 0 ? node->port->xdp->program.filter : -1;
+	if (lcore == 0)
+		wanted.ports[0] = node->wire.owners.bus_port;
+	else if (config->lcore_port != 0)
+		wanted.ports[0] = (uint16_t)(config->lcore_port + lcore - 1);
+	if (lcore == 1) {
+		wanted.ports[1] = config->port;
+		wanted.ports[2] = config->tls_port;
+	}
+	return wanted;
+}
+
+static void
+close_unwanted(const struct wanted *wanted)
+{
+	for (unsigned i = 0; i < RELAY_LISTENERS_MAX; i++) {
+		struct relay_listener *l = &wanted->relay->listeners[i];
+		bool has_port = false;
+		for (unsigned p = 0; p < LCORE_PORTS; p++)
+			has_port |= l->port == wanted->ports[p];
+		if (l->fd > 0 && l->port != 0 &&
+		    !(has_port && bind_names(wanted->bind, l->address)))
+			relay_unlisten(wanted->relay, l);
+	}
+}
+
+static bool
+has_listener(const struct relay *relay, const struct relay_listener *like)
+{
+	for (const struct relay_listener *l = relay->listeners;
+	     l < relay->listeners + RELAY_LISTENERS_MAX; l++)
+		if (l->fd > 0 && l->port == like->port && address_equal(l->address, like->address))
+			return true;
+	return false;
+}
+
+/* Returns 0 or negative errno. As in Redis, an optional address that is missing is left out, and so
+ * is one of an IP version that the kernel lacks. The node's own address may still be tentative. */
+static int
+open_listener(const struct config *config, const struct wanted *wanted, struct relay_listener *l,
+	      const struct bind_word *word)
+{
+	struct relay *relay = wanted->relay;
+	bool may_come = word->may_be_missing ||
+			address_equal(l->address, networks_own(&config->networks, l->address));
+	union socket_address at = socket_address_of(l->address, l->port, relay->interface);
+	l->fd = tcp_socket_listen(&at, (int)config->tcp_backlog, may_come);
+	if (l->fd == -EAFNOSUPPORT || (l->fd == -EADDRNOTAVAIL && word->optional))
+		return 0;
+	if (l->fd >= 0 && wanted->filter >= 0)
+		l->fd = tcp_socket_filter(l->fd, wanted->filter);
+	return l->fd < 0 ? l->fd : relay_listen(relay, l);
+}
+
+static bool
+open_port(const struct config *config, const struct wanted *wanted, unsigned index, char *error,
+	  size_t size)
+{
+	char text[ADDRESS_ENDPOINT_MAX];
+	for (unsigned i = 0; i < wanted->bind->count; i++) {
+		struct relay_listener l = {.address = wanted->bind->words[i].address,
+					   .port = wanted->ports[index],
+					   .spreads = index > 0};
+		if (l.port == 0 || has_listener(wanted->relay, &l))
+			continue;
+		int rc = open_listener(config, wanted, &l, &wanted->bind->words[i]);
+		if (rc == 0)
+			continue;
+		snprintf(error, size,
+			 "Could not create server TCP listening socket %s: %s: choose another "
+			 "port, or other addresses in bind",
+			 address_endpoint_text(l.address, l.port, text), strerrordesc_np(-rc));
+		return false;
+	}
+	return true;
+}
+
+void
+kernel_ports_keep_bind(struct kernel_ports *ports, const struct bind_list *bind)
+{
+	ports->bind = *bind;
+	for (unsigned i = 0; i < bind->count; i++)
+		ports->bind.words[i].may_be_missing = !bind->words[i].optional;
+}
+
+/* A wildcard and an address exclude each other, so the old listeners have to go first. */
+bool
+kernel_ports_listen(struct local_node *node, const struct config *config,
+		    const struct bind_list *bind, char *error, size_t size)
+{
+	struct xdp *xdp = node->port->xdp;
+	bool listens = true;
+	if (xdp == NULL)
+		return true;
+	claims_share(&xdp->claims, true);
+	for (unsigned i = node->control_stack != NULL ? 0 : 1; i <= node->data_count; i++) {
+		const struct wanted wanted = wanted_of(node, i, config, bind);
+		close_unwanted(&wanted);
+		for (unsigned p = 0; p < LCORE_PORTS && listens; p++)
+			listens = open_port(config, &wanted, p, error, size);
+	}
+	claims_share(&xdp->claims, false);
+	return listens;
+}
+
+static void
+warn_of_missing(const struct bind_list *bind, unsigned interface)
+{
+	char text[ADDRESS_TEXT_MAX];
+	for (unsigned i = 0; i < bind->count; i++) {
+		union socket_address at = socket_address_of(bind->words[i].address, 0, interface);
+		if (!bind->words[i].optional && !tcp_socket_can_bind(&at))
+			log_warning(
+				"bind lists %s, which this machine does not have. The node will "
+				"listen there when the address is added",
+				address_text(bind->words[i].address, text));
+	}
+}
+
+static void
+warn_of_unnamed(const struct config *config, const struct bind_list *bind)
+{
+	char text[ADDRESS_TEXT_MAX];
+	if (config_is_given(config, "bind") && !config_is_given(config, "ip"))
+		return;
+	struct address other = bind_find_unnamed(bind, &config->networks);
+	if (!address_is_none(other))
+		log_warning("The node listens at all addresses of this machine, also at %s. To "
+			    "choose the addresses, list them in bind",
+			    address_text(other, text));
+}
+
+/* Another server may have one of the ports at another address, such as 127.0.0.1. That stops the
+ * start only if the user has set bind. */
+static bool
+listen_at_start(struct local_node *node, char *error, size_t size)
+{
+	struct kernel_ports *ports = &node->listeners.kernel;
+	const struct config *config = node->config;
+	char words[CONFIG_TEXT_MAX], obstacle[NODE_ERROR_MAX];
+	struct bind_list own;
+	warn_of_missing(&ports->bind, node->port->xdp->interface.index);
+	if (kernel_ports_listen(node, config, &ports->bind, error, size)) {
+		warn_of_unnamed(config, &ports->bind);
+		return true;
+	}
+	if (config_is_given(config, "bind") || address_is_none(networks_main(&config->networks)))
+		return false;
+	snprintf(obstacle, sizeof(obstacle), "%s", error);
+	bind_own_words(&config->networks, "", words, sizeof(words));
+	if (!bind_resolve(words, &own, error, size))
+		return false;
+	kernel_ports_keep_bind(ports, &own);
+	if (!kernel_ports_listen(node, config, &ports->bind, error, size))
+		return false;
+	log_warning("%s. The node listens only at %s, and not at localhost", obstacle, words);
+	return true;
+}
+
+/* ---- the Unix socket ---- */
+
+static bool
+open_socket_file(struct kernel_ports *ports, const struct config *config, char *error, size_t size)
+{
+	const struct socket_file_options options = {.path = config->unixsocket,
+						    .dir = config->dir,
+						    .group = config->unixsocketgroup,
+						    .mode = config->unixsocketperm};
+	struct socket_file file;
+	if (!socket_file_open(&file, &options, error, size))
+		return false;
+	ports->file = file;
+	int rc = relay_listen(kernel_conns_relay(ports->conns[1]),
+			      &(struct relay_listener){.fd = file.fd});
+	if (rc < 0)
+		snprintf(error, size, "Failed opening Unix socket: %s", strerrordesc_np(-rc));
+	else
+		log_notice("The server is now ready to accept connections at %s", options.path);
+	return rc == 0;
+}
+
+/* ---- the interface ---- */
+
+bool
+kernel_ports_open(struct local_node *node, const struct bind_list *bind, char *error, size_t size)
+{
+	struct kernel_ports *ports = &node->listeners.kernel;
+	const struct config *config = node->config;
+	bool has_file = config->unixsocket[0] != '\0';
+	kernel_ports_keep_bind(ports, bind);
+	if ((has_file || node->port->xdp != NULL) && !start_relays(node)) {
+		snprintf(error, size, "cannot start the threads for the kernel's sockets: %s",
+			 strerrordesc_np(errno));
+		return false;
+	}
+	return (node->port->xdp == NULL || listen_at_start(node, error, size)) &&
+	       (!has_file || open_socket_file(ports, config, error, size));
+}
+
+/* The relay of data lcore 1 ends before those to which it spreads. */
+void
+kernel_ports_close(struct kernel_ports *ports)
+{
+	for (unsigned i = 0; i < MAIL_LCORES_MAX; i++)
+		kernel_conns_close(ports->conns[i]);
+	if (ports->file.address.sun_path[0] == '\0')
+		return;
+	log_notice("Removing the unix socket file.");
+	socket_file_remove(&ports->file);
+}
+
+void
+kernel_ports_set_keepalive(struct kernel_ports *ports, uint32_t seconds)
+{
+	for (unsigned i = 0; i < MAIL_LCORES_MAX; i++)
+		if (ports->conns[i] != NULL)
+			atomic_store(&kernel_conns_relay(ports->conns[i])->keepalive_s, seconds);
+}
+
+/* The links of the cluster bus are not counted. */
+void
+kernel_ports_info(const struct kernel_ports *ports, struct text *t)
+{
+	struct kernel_figures sum = {0};
+	for (unsigned i = 1; i < MAIL_LCORES_MAX; i++)
+		if (ports->conns[i] != NULL)
+			kernel_conns_add_figures(ports->conns[i], &sum);
+	text_add(t, "kernel_connections:%lu\r\nkernel_connections_total:%lu\r\n", sum.connections,
+		 sum.total);
+	text_add(t, "kernel_connections_refused:%lu\r\n", sum.refused);
+}

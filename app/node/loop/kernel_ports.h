@@ -1,0 +1,39 @@
+/* app/node/loop/kernel_ports.h - the node's use of the kernel's sockets (app/net/kernel).
+ *
+ * The first data lcore serves the Unix socket. On a shared interface every stack has a relay, and
+ * the kernel listens on each of the node's ports at each address of bind. It gets what the XDP
+ * program does not take. The clients of port and tls-port go to the data lcores in turn.
+ */
+#pragma once
+#include "app/db/config/config.h"
+#include "app/net/kernel/conns.h"
+#include "app/net/kernel/socket_file.h"
+#include "app/sys/process/bind.h"
+#include "app/sys/threads/ipc/mail.h"
+
+struct local_node;
+struct text;
+
+struct kernel_ports {
+	struct kernel_conns *conns[MAIL_LCORES_MAX]; /* by lcore; NULL: it has no relay */
+	struct socket_file file;                     /* its path is empty if there is none */
+	struct bind_list bind;                       /* where the kernel listens */
+	_Atomic bool is_announced;
+};
+
+/* Starts the relays, and listens. Returns false with one line in error. Call kernel_ports_close()
+ * in either case. */
+bool kernel_ports_open(struct local_node *node, const struct bind_list *bind, char *error,
+		       size_t size);
+void kernel_ports_close(struct kernel_ports *ports);
+/* Listens as config and bind say, and nowhere else. Connections are not affected. Returns false
+ * with one line in error; the previous arguments must then be applied again. One thread at a time
+ * may call it. */
+bool kernel_ports_listen(struct local_node *node, const struct config *config,
+			 const struct bind_list *bind, char *error, size_t size);
+/* Stores an accepted list in ports->bind. Its addresses may come and go from now on. */
+void kernel_ports_keep_bind(struct kernel_ports *ports, const struct bind_list *bind);
+/* Applies tcp-keepalive to new connections. */
+void kernel_ports_set_keepalive(struct kernel_ports *ports, uint32_t seconds);
+/* Appends the lines of INFO dpdk. Any lcore may call it. */
+void kernel_ports_info(const struct kernel_ports *ports, struct text *t);

@@ -1,0 +1,275 @@
+/* app/node/loop/listeners.c - every stack has its TLS layer from the start, but OpenSSL and the
+ * worker threads start only when a directive asks for TLS. */
+#include "app/node/loop/listeners.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <rte_errno.h>
+
+#include "app/db/config/ports.h"
+#include "app/db/exec/text.h"
+#include "app/node/loop/node.h"
+#include "app/sys/process/bind.h"
+#include "proto/base/assert.h"
+
+#define ERROR_BIND "Failed to bind to specified addresses."
+#define ERROR_PORT "Unable to listen on this port. Check server logs."
+
+/* ---- TLS ---- */
+
+static bool
+load_files(struct tls_context *context, const struct config *config, char error[TLS_ERROR_MAX])
+{
+	const struct tls_source source = {
+		.tls = &config->tls,
+		.dir = config->dir,
+		.verifies_nodes = config->tls_cluster || config->tls_replication,
+	};
+	if (config_uses_tls(config))
+		return tls_context_load(context, &source, error);
+	tls_context_retire(context);
+	return true;
+}
+
+static bool
+configure_tls(struct listeners *l, const struct config *config, char error[TLS_ERROR_MAX])
+{
+	for (unsigned i = 0; i < MAIL_LCORES_MAX && config_uses_tls(config); i++) {
+		int rc = l->tls[i] != NULL ? tls_start(l->tls[i]) : 0;
+		if (rc < 0) {
+			snprintf(error, TLS_ERROR_MAX, "cannot start the threads for TLS: %s",
+				 rte_strerror(-rc));
+			return false;
+		}
+	}
+	return load_files(&l->tls_context, config, error);
+}
+
+static bool
+create_tls(struct local_node *node)
+{
+	struct listeners *l = &node->listeners;
+	struct tls_options options = {.context = &l->tls_context, .accepts = TLS_ACCEPTS_CLIENT};
+	for (unsigned i = 0; i < node->data_count; i++) {
+		const struct data_lcore *d = node->data[i];
+		options.stack = d->stack;
+		options.allocator = d->allocator;
+		options.idle = d->idle;
+		l->tls[d->index] = tls_create(&options);
+		if (l->tls[d->index] == NULL)
+			return false;
+	}
+	if (node->control_stack == NULL)
+		return true;
+	allocator_init_libc(&l->bus_allocator);
+	options.stack = node->control_stack;
+	options.allocator = &l->bus_allocator;
+	options.idle = &node->control_idle;
+	options.accepts = TLS_ACCEPTS_NODE;
+	l->tls[0] = tls_create(&options);
+	return l->tls[0] != NULL;
+}
+
+/* ---- ports ---- */
+
+/* config_refuse_ports() has made sure that the port is free. */
+static void
+listen_on(struct stack *stack, uint16_t port, bool secure)
+{
+	if (port == 0)
+		return;
+	bool listens = stack_listen(stack, port, NULL);
+	ASSERT(listens);
+	stack_secure(stack, port, secure);
+}
+
+static void
+open_client_ports(struct local_node *node, const struct config *config)
+{
+	for (unsigned i = 0; i < node->data_count; i++) {
+		listen_on(node->data[i]->stack, config->port, false);
+		listen_on(node->data[i]->stack, config->tls_port, true);
+	}
+	node->listeners.main_port = config_main_port(config);
+}
+
+static void
+close_client_ports(struct local_node *node, const struct config *config)
+{
+	for (unsigned i = 0; i < node->data_count; i++) {
+		stack_unlisten(node->data[i]->stack, config->port);
+		stack_unlisten(node->data[i]->stack, config->tls_port);
+	}
+}
+
+/* The control lcore applies the result to its own stack, in listeners_follow_bus(). */
+static void
+bind_client_ports(struct local_node *node, const struct config *config,
+		  const struct bind_list *bind)
+{
+	/* On a shared interface the kernel's listeners apply bind, also to late addresses. */
+	node->listeners.families = node->port->xdp != NULL ? (1u << ADDRESS_FAMILIES) - 1
+							   : bind_families(bind, &config->networks);
+	for (unsigned i = 0; i < node->data_count; i++)
+		stack_bind(node->data[i]->stack, node->listeners.families);
+}
+
+/* The map of owners is shared by all lcores, and never changes. */
+static const char *
+refuse_ports(const struct owner_map *owners, const struct config *config)
+{
+	const char *why = config_refuse_ports(config, owners->bus_port);
+	if (why == NULL &&
+	    (owner_is_control(owners, config->port) || owner_is_control(owners, config->tls_port)))
+		why = "the cluster bus uses the ports above 57343: choose a lower one, or restart";
+	return why;
+}
+
+/* Moves the kernel's listeners from one configuration to another, whose addresses are in bind.
+ * Returns NULL, or the reply to CONFIG SET. */
+static const char *
+move_listeners(struct data_lcore *d, const struct config *from, const struct config *to,
+	       const struct bind_list *bind)
+{
+	char error[NODE_ERROR_MAX];
+	bool binds = strcmp(from->bind, to->bind) != 0;
+	if ((!binds && from->port == to->port && from->tls_port == to->tls_port) ||
+	    kernel_ports_listen(d->node, to, bind, error, sizeof(error)))
+		return NULL;
+	notes_add(&d->notes, NOTE_WARNING, "%s", error);
+	return binds ? ERROR_BIND : ERROR_PORT;
+}
+
+/* Does the steps of CONFIG SET that can fail. Returns NULL, or the reply. */
+static const char *
+try_change(struct data_lcore *d, const struct config *changed, const struct bind_list *bind)
+{
+	struct local_node *node = d->node;
+	const struct config *config = server_config(d->server);
+	char error[TLS_ERROR_MAX], port_error[PORT_ERROR_MAX];
+	uint16_t ports[CONFIG_PORTS_MAX];
+	const char *why = refuse_ports(&node->wire.owners, changed);
+	config_listening_ports(changed, node->wire.owners.bus_port, node->data_count, ports);
+	if (why == NULL && !port_claim(node->port, ports, port_error))
+		why = port_error;
+	if (why != NULL) {
+		notes_add(&d->notes, NOTE_WARNING, "Unable to listen on this port: %s", why);
+		return ERROR_PORT;
+	}
+	why = move_listeners(d, config, changed, bind);
+	if (why == NULL && changed->tls_version != config->tls_version &&
+	    !configure_tls(&node->listeners, changed, error)) {
+		notes_add(&d->notes, NOTE_WARNING, "%s", error);
+		why = "Unable to update TLS configuration. Check server logs.";
+	}
+	if (why != NULL)
+		move_listeners(d, changed, config, &node->listeners.kernel.bind);
+	return why;
+}
+
+/* ---- the interface ---- */
+
+int
+listeners_open(struct local_node *node, char *error, size_t size)
+{
+	const struct config *config = node->config;
+	char why[TLS_ERROR_MAX];
+	struct bind_list bind;
+	tls_context_init(&node->listeners.tls_context);
+	if (!create_tls(node))
+		return -ENOMEM;
+	if (!configure_tls(&node->listeners, config, why)) {
+		snprintf(error, size, "Failed to configure TLS. %s", why);
+		return -EINVAL;
+	}
+	if (!bind_resolve(config->bind, &bind, error, size))
+		return -EINVAL;
+	bind_client_ports(node, config, &bind);
+	open_client_ports(node, config);
+	for (unsigned i = 0; i < node->data_count && config->lcore_port != 0; i++)
+		listen_on(node->data[i]->stack, (uint16_t)(config->lcore_port + i), false);
+	if (node->control_stack != NULL)
+		listen_on(node->control_stack, node->wire.owners.bus_port, config->tls_cluster);
+	listeners_follow_bus(node);
+	return kernel_ports_open(node, &bind, error, size) ? 0 : -EINVAL;
+}
+
+void
+listeners_close(struct local_node *node)
+{
+	struct listeners *l = &node->listeners;
+	for (unsigned i = 0; i < MAIL_LCORES_MAX; i++)
+		tls_destroy(l->tls[i]);
+	tls_context_free(&l->tls_context);
+	kernel_ports_close(&l->kernel);
+}
+
+bool
+listeners_check(const struct config *config, char *error, size_t size)
+{
+	struct tls_context context;
+	char why[TLS_ERROR_MAX];
+	tls_context_init(&context);
+	bool loaded = load_files(&context, config, why);
+	tls_context_free(&context);
+	if (!loaded)
+		snprintf(error, size, "Failed to configure TLS. %s", why);
+	return loaded;
+}
+
+const char *
+listeners_reconfigure(void *data_lcore, const struct config *changed)
+{
+	struct data_lcore *d = data_lcore;
+	struct local_node *node = d->node;
+	const struct config *config = server_config(d->server);
+	char bind_text[CONFIG_WARNING_MAX];
+	struct bind_list bind = node->listeners.kernel.bind;
+	bool binds = strcmp(changed->bind, config->bind) != 0;
+	if (binds && !bind_resolve(changed->bind, &bind, bind_text, sizeof(bind_text))) {
+		notes_add(&d->notes, NOTE_WARNING, "%s", bind_text);
+		return ERROR_BIND;
+	}
+	const char *why = try_change(d, changed, &bind);
+	if (why != NULL)
+		return why;
+	kernel_ports_keep_bind(&node->listeners.kernel, &bind);
+	kernel_ports_set_keepalive(&node->listeners.kernel, changed->tcp_keepalive_s);
+	if (binds && bind_warning(&bind, config, bind_text, sizeof(bind_text)))
+		notes_add(&d->notes, NOTE_WARNING, "%s", bind_text);
+	if (binds)
+		bind_client_ports(node, changed, &bind);
+	close_client_ports(node, config);
+	open_client_ports(node, changed);
+	return NULL;
+}
+
+void
+listeners_follow_bus(struct local_node *node)
+{
+	if (node->control_stack == NULL)
+		return;
+	stack_bind(node->control_stack, node->listeners.families);
+	stack_secure(node->control_stack, node->wire.owners.bus_port, node->config->tls_cluster);
+}
+
+void
+listeners_info(const struct listeners *listeners, struct text *t)
+{
+	struct tls_figures sum = {0};
+	for (unsigned i = 0; i < MAIL_LCORES_MAX; i++)
+		if (listeners->tls[i] != NULL)
+			tls_add_figures(listeners->tls[i], &sum);
+	text_add(t, "tls_connections:%lu\r\ntls_handshakes:%lu\r\ntls_handshakes_resumed:%lu\r\n",
+		 sum.connections, sum.handshakes, sum.resumed);
+	text_add(t, "tls_handshakes_ipsec_mb:%lu\r\ntls_handshakes_evp:%lu\r\n",
+		 sum.taken_over[CIPHER_IPSEC_MB], sum.taken_over[CIPHER_EVP]);
+	text_add(t, "tls_waiting:%lu\r\ntls_heap_allocations:%lu\r\n", sum.waiting,
+		 sum.heap_allocations);
+	for (unsigned i = TLS_NO_FAILURE + 1; i < TLS_FAILURE_COUNT; i++)
+		text_add(t, "tls_failed_%s:%lu\r\n", tls_failure_name((enum tls_failure)i),
+			 sum.failed[i]);
+	kernel_ports_info(&listeners->kernel, t);
+}

@@ -1,0 +1,41 @@
+/* app/node/loop/listeners.h - where a node listens: its ports, their TLS, and the kernel's sockets.
+ *
+ * CONFIG SET can change bind, the ports for clients, and all TLS settings. Connections that exist
+ * are not affected. The cluster bus keeps the port that it started with.
+ */
+#pragma once
+#include <stdatomic.h>
+#include <stdbool.h>
+
+#include "app/db/config/config.h"
+#include "app/db/store/allocator.h"
+#include "app/net/tls/tls.h"
+#include "app/node/loop/kernel_ports.h"
+#include "app/sys/threads/ipc/mail.h"
+
+struct local_node;
+struct text;
+
+struct listeners {
+	struct tls_context tls_context;
+	struct tls *tls[MAIL_LCORES_MAX]; /* by lcore; NULL: it has no stack */
+	struct allocator bus_allocator;
+	struct kernel_ports kernel;
+	_Atomic unsigned families;  /* bind_families() */
+	_Atomic uint16_t main_port; /* config_main_port(), for telemetry */
+};
+
+/* Reads the certificates, and opens the ports. The node's stacks must exist. Returns 0, or negative
+ * errno with one line in error. Call listeners_close() in either case, before the stacks end. */
+int listeners_open(struct local_node *node, char *error, size_t size);
+void listeners_close(struct local_node *node);
+/* Reads the certificates, as a start would. Returns false with one line in error. */
+bool listeners_check(const struct config *config, char *error, size_t size);
+
+/* This is lcore_hooks.reconfigure. The data lcores wait while it reads the files of TLS, and
+ * resolves the names in bind. */
+const char *listeners_reconfigure(void *data_lcore, const struct config *changed);
+/* Applies bind and tls-cluster to the bus. The control lcore calls it after CONFIG SET. */
+void listeners_follow_bus(struct local_node *node);
+/* Appends the lines of INFO dpdk. Any lcore may call it. */
+void listeners_info(const struct listeners *listeners, struct text *t);

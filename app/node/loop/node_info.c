@@ -1,0 +1,533 @@
+/* app/node/loop/node_info.c - the sections of INFO that the node adds to, first of all "# Dpdk",
+ * for which Redis has no fields. */
+#include <stdio.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <time.h>
+
+#include <rte_cycles.h>
+#include <rte_mempool.h>
+
+#include "app/data/persist/aof.h"
+#include "app/data/repl/replica/sync.h"
+#include "app/db/exec/info_fields.h"
+#include "app/db/exec/refusal.h"
+#include "app/db/exec/text.h"
+#include "app/node/loop/node.h"
+#include "proto/inet/icmp.h"
+
+/* What the lcores did, added up; the longest turn is the longest of any. */
+struct lcore_sums {
+	uint64_t turns, busy, idle, rx, tx, longest, calls, parked, batches;
+	uint64_t standstill, longest_standstill;
+	uint64_t snapshot_turns[DATA_STEPS];
+	uint64_t long_turns[DATA_LONGS], interrupted, interrupted_cycles;
+	uint64_t lcores, tsc_hz;
+	double busy_share;
+};
+
+static double
+share(uint64_t busy, uint64_t idle)
+{
+	return busy + idle > 0 ? (double)busy / (double)(busy + idle) : 0.0;
+}
+
+static const struct data_lcore *
+member_of(const struct data_lcore *d, unsigned i)
+{
+	return server_hooks(server_group(d->server)->members[i])->lcore.owner;
+}
+
+static void
+add_lcore(struct lcore_sums *sum, const struct data_lcore *d)
+{
+	const struct data_counters *c = &d->counters;
+	uint64_t longest = counter_read(&c->longest_turn_cycles);
+	uint64_t longest_standstill = counter_read(&c->longest_standstill_cycles);
+	sum->turns += counter_read(&c->turns);
+	sum->busy += counter_read(&c->busy_cycles);
+	sum->idle += counter_read(&c->idle_cycles);
+	sum->rx += counter_read(&c->rx_cycles);
+	sum->tx += counter_read(&c->tx_cycles);
+	sum->longest = longest > sum->longest ? longest : sum->longest;
+	sum->standstill += counter_read(&c->standstill_cycles);
+	if (longest_standstill > sum->longest_standstill)
+		sum->longest_standstill = longest_standstill;
+	sum->calls += d->serve.counters.calls;
+	sum->parked += d->serve.counters.calls_parked;
+	sum->batches += d->serve.counters.batches;
+	for (unsigned i = 0; i < DATA_STEPS; i++)
+		sum->snapshot_turns[i] += counter_read(&c->snapshot_turns[i]);
+	for (unsigned i = 0; i < DATA_LONGS; i++)
+		sum->long_turns[i] += counter_read(&c->long_turns[i]);
+	sum->interrupted += counter_read(&c->interrupted_turns);
+	sum->interrupted_cycles += counter_read(&c->interrupted_cycles);
+}
+
+#define INFO_VALUES struct lcore_sums
+
+static const struct info_field turn_fields[] = {
+	INFO_NUMBER("data_lcores", lcores),
+	INFO_NUMBER("tsc_hz", tsc_hz),
+	INFO_NUMBER("lcore_turns", turns),
+	INFO_NUMBER("busy_cycles", busy),
+	INFO_NUMBER("idle_cycles", idle),
+	INFO_REAL("busy_share", busy_share, 4),
+	INFO_NUMBER("rx_cycles", rx),
+	INFO_NUMBER("tx_cycles", tx),
+	INFO_NUMBER("longest_turn_cycles", longest),
+	INFO_NUMBER("standstill_cycles", standstill),
+	INFO_NUMBER("longest_standstill_cycles", longest_standstill),
+};
+
+static const struct info_field interruption_fields[] = {
+	INFO_NUMBER("turns_interrupted", interrupted),
+	INFO_NUMBER("interrupted_cycles", interrupted_cycles),
+};
+
+static const struct info_field call_fields[] = {
+	INFO_NUMBER("calls", calls),
+	INFO_CONSTANT("calls_away", "0"),
+	INFO_NUMBER("calls_parked", parked),
+	INFO_NUMBER("batches", batches),
+};
+
+static void
+lcore_lines(struct text *l, const struct data_lcore *asked, const struct node_figures *figures)
+{
+	struct lcore_sums s = {.lcores = asked->lcores, .tsc_hz = rte_get_tsc_hz()};
+	for (unsigned i = 0; i < asked->lcores; i++)
+		add_lcore(&s, member_of(asked, i));
+	s.busy_share = share(s.busy, s.idle);
+	INFO_ADD(l, turn_fields, &s);
+	for (unsigned i = 0; i < DATA_LONGS; i++)
+		text_add(l, "turns_from_%ums:%lu\r\n", 1u << i, s.long_turns[i]);
+	INFO_ADD(l, interruption_fields, &s);
+	if (asked->repl.node != NULL)
+		text_add(l, "replica_batched_commands:%lu\r\n",
+			 sync_batched_commands(asked->repl.node->link));
+	INFO_ADD(l, call_fields, &s);
+	text_add(l, "snapshot_turns:");
+	for (unsigned i = 0; i + 1 < DATA_STEPS; i++)
+		text_add(l, "below_%uus=%lu,", 16u << i, s.snapshot_turns[i]);
+	text_add(l, "longer=%lu\r\n", s.snapshot_turns[DATA_STEPS - 1]);
+	for (unsigned i = 0; i < asked->lcores; i++) {
+		const struct data_lcore *d = member_of(asked, i);
+		text_add(l, "lcore%u:busy_share=%.4f,calls=%lu,connections=%u,clients=%lu\r\n", i,
+			 share(counter_read(&d->counters.busy_cycles),
+			       counter_read(&d->counters.idle_cycles)),
+			 d->serve.counters.calls, stack_conn_count(d->stack), figures->clients[i]);
+	}
+}
+
+void
+stack_counters_add(struct stack_counters *sum, const struct stack_counters *more)
+{
+	/* All fields are _Atomic uint64_t. */
+	_Atomic uint64_t *to = (_Atomic uint64_t *)sum;
+	const _Atomic uint64_t *from = (const _Atomic uint64_t *)more;
+	for (size_t i = 0; i < sizeof(*sum) / sizeof(*to); i++)
+		counter_add(&to[i], counter_read(&from[i]));
+}
+
+void
+stack_drops_each(const struct stack_counters *s, stack_drop_visitor *visit, void *to)
+{
+	char name[64];
+	for (unsigned k = PACKET_DROP_SHORT; k < PACKET_KIND_COUNT; k++)
+		visit(to, packet_kind_name((enum packet_kind)k), s->packet[k]);
+	for (unsigned k = TCP_KEPT + 1; k < TCP_DROP_COUNT; k++) {
+		snprintf(name, sizeof(name), "tcp_%s", tcp_drop_name((enum tcp_drop)k));
+		visit(to, name, s->tcp[k]);
+	}
+	visit(to, "tcp_no_timestamp", 0); /* an older release had this field */
+}
+
+static void
+drop_line(void *text, const char *name, uint64_t count)
+{
+	text_add(text, "drop_%s:%lu\r\n", name, count);
+}
+
+struct stack_values {
+	struct stack_counters sum;
+	uint64_t connections, pinned, half_open, conn_bytes, trouble_bytes;
+	bool segments, coalesces, has_ipv6;
+};
+
+#undef INFO_VALUES
+#define INFO_VALUES struct stack_values
+
+static const struct info_field stack_fields[] = {
+	INFO_NUMBER("rx_packets", sum.rx_packets),
+	INFO_NUMBER("rx_bytes", sum.rx_bytes),
+	INFO_NUMBER("tx_packets", sum.tx_packets),
+	INFO_NUMBER("tx_bytes", sum.tx_bytes),
+	INFO_NUMBER("tcp_segmentation", segments),
+	INFO_NUMBER("tx_segmented", sum.tx_segmented),
+	INFO_NUMBER("tx_zero_copy", sum.tx_zero_copy),
+	INFO_NUMBER("pinned_bytes", pinned),
+	INFO_NUMBER("tcp_coalescing", coalesces),
+	INFO_NUMBER("rx_coalesced", sum.rx_coalesced),
+	INFO_NUMBER("connections", connections),
+	INFO_NUMBER("accepted", sum.accepted),
+	INFO_NUMBER("connected", sum.connected),
+	INFO_NUMBER("timeouts", sum.timeouts),
+	INFO_NUMBER("half_open", half_open),
+	INFO_NUMBER("connection_bytes", conn_bytes),
+	INFO_NUMBER("connection_trouble_bytes", trouble_bytes),
+	INFO_NUMBER("retransmits", sum.retransmits),
+	INFO_NUMBER("resets_sent", sum.resets_sent),
+	INFO_NUMBER("no_listener", sum.no_listener),
+	INFO_NUMBER("conn_full", sum.conn_full),
+	INFO_NUMBER("no_mbuf", sum.no_mbuf),
+	INFO_NUMBER("arp_failed", sum.arp_failed),
+	INFO_NUMBER("arp_conflicts", sum.arp_conflicts),
+	INFO_NUMBER("ipv6_assigned", has_ipv6),
+	INFO_NUMBER("ipv6_conflicts", sum.ipv6_conflicts),
+	INFO_NUMBER("reassembled", sum.reassembled),
+	INFO_NUMBER("path_mtu", sum.path_mtu),
+	INFO_NUMBER("resets_limited", sum.resets_limited),
+	INFO_NUMBER("cookies_sent", sum.cookies_sent),
+	INFO_NUMBER("cookies_good", sum.cookies_good),
+	INFO_NUMBER("cookies_bad", sum.cookies_bad),
+	INFO_NUMBER("syns_shed", sum.syns_shed),
+	INFO_NUMBER("evicted_half_open", sum.evicted_strangers),
+	INFO_NUMBER("evicted_strangers", sum.evicted_strangers),
+	INFO_NUMBER("evicted_orphans", sum.evicted_orphans),
+	INFO_NUMBER("evicted_stalled", sum.evicted_stalled),
+	INFO_NUMBER("dropped_ahead", sum.dropped_ahead),
+	INFO_NUMBER("source_full", sum.source_full),
+};
+
+static const struct info_field bus_stack_fields[] = {
+	INFO_NUMBER("bus_retransmits", sum.retransmits),
+	INFO_NUMBER("bus_timeouts", sum.timeouts),
+	INFO_NUMBER("bus_no_mbuf", sum.no_mbuf),
+	INFO_NUMBER("bus_arp_failed", sum.arp_failed),
+};
+
+static void
+bus_stack_lines(struct text *l, const struct stack_counters *counters)
+{
+	struct stack_values v = {0};
+	stack_counters_add(&v.sum, counters);
+	INFO_ADD(l, bus_stack_fields, &v);
+}
+
+static void
+stack_lines(struct text *l, const struct data_lcore *asked, const struct node_figures *figures)
+{
+	struct stack_values v = {
+		.half_open = figures->half_open,
+		.conn_bytes = stack_conn_bytes(asked->stack),
+		.trouble_bytes = stack_trouble_bytes(asked->stack),
+		.segments = stack_segments(asked->stack),
+		.coalesces =
+			(asked->wire->port->plan.rx_offloads & RTE_ETH_RX_OFFLOAD_TCP_LRO) != 0,
+		.has_ipv6 = stack_ipv6_state(asked->stack) == ND_ASSIGNED,
+	};
+	for (unsigned i = 0; i < asked->lcores; i++) {
+		stack_counters_add(&v.sum, stack_counters(member_of(asked, i)->stack));
+		v.connections += stack_conn_count(member_of(asked, i)->stack);
+		v.pinned += stack_pinned_bytes(member_of(asked, i)->stack);
+	}
+	INFO_ADD(l, stack_fields, &v);
+	stack_drops_each(&v.sum, drop_line, l);
+	for (unsigned k = 0; k < ICMP_KIND_COUNT; k++)
+		text_add(l, "icmp_%s:%lu\r\n", icmp_kind_name((enum icmp_kind)k), v.sum.icmp[k]);
+}
+
+struct port_values {
+	uint64_t data_mbufs, data_used, control_mbufs, control_used;
+	uint64_t mbps, restarts, ring_full, no_mbuf, damaged;
+	bool up;
+};
+
+#undef INFO_VALUES
+#define INFO_VALUES struct port_values
+
+static const struct info_field port_fields[] = {
+	INFO_NUMBER("data_mbufs", data_mbufs),
+	INFO_NUMBER("data_mbufs_in_use", data_used),
+	INFO_NUMBER("control_mbufs", control_mbufs),
+	INFO_NUMBER("control_mbufs_in_use", control_used),
+	INFO_NUMBER("link_up", up),
+	INFO_NUMBER("link_mbps", mbps),
+	INFO_NUMBER("port_restarts", restarts),
+	INFO_NUMBER("drop_port_full", ring_full),
+	INFO_NUMBER("drop_port_no_mbuf", no_mbuf),
+	INFO_NUMBER("drop_port_damaged", damaged),
+};
+
+static void
+pool_lines(struct text *l, const struct port *port)
+{
+	const struct port_values v = {
+		.data_mbufs = port->data_pool->size,
+		.data_used = rte_mempool_in_use_count(port->data_pool),
+		.control_mbufs = port->control_pool->size,
+		.control_used = rte_mempool_in_use_count(port->control_pool),
+		.mbps = port->watch.mbps,
+		.restarts = port->restarts,
+		.ring_full = port->watch.ring_full,
+		.no_mbuf = port->watch.no_mbuf,
+		.damaged = port->watch.damaged,
+		.up = port->watch.up,
+	};
+	INFO_ADD(l, port_fields, &v);
+}
+
+struct ring_values {
+	uint64_t received, handed_on, ring_full, outbox_full, congested_turns, tx_lost, alien;
+	uint64_t remote_calls, mail_full, barriers;
+	double handed_on_share;
+	bool has_rss;
+};
+
+#undef INFO_VALUES
+#define INFO_VALUES struct ring_values
+
+static const struct info_field ring_fields[] = {
+	INFO_NUMBER("rss_programmed", has_rss),
+	INFO_NUMBER("handed_on", handed_on),
+	INFO_REAL("handed_on_share", handed_on_share, 4),
+	INFO_NUMBER("drop_ring_full", ring_full),
+	INFO_NUMBER("drop_outbox_full", outbox_full),
+	INFO_NUMBER("drop_tx_full", tx_lost),
+	INFO_NUMBER("tx_held_turns", congested_turns),
+	INFO_NUMBER("drop_vlan", alien),
+	INFO_NUMBER("remote_calls_sent", remote_calls),
+	INFO_NUMBER("parcels_sent", remote_calls),
+	INFO_NUMBER("mail_full", mail_full),
+	INFO_NUMBER("barriers", barriers),
+	/* These are kept for programs that read them. */
+	INFO_CONSTANT("scatters", "0"),
+	INFO_CONSTANT("remote_batches", "0"),
+};
+
+static void
+ring_lines(struct text *l, const struct data_lcore *asked)
+{
+	const struct port *port = asked->wire->port;
+	struct ring_values v = {.alien = atomic_load_explicit(&port->alien, memory_order_relaxed),
+				.has_rss = port->rss.table != 0};
+	for (unsigned i = 0; i < asked->lcores; i++) {
+		const struct data_lcore *d = member_of(asked, i);
+		const struct wire_counters *c = &d->wire->at[d->index].counters;
+		v.received += c->received;
+		v.handed_on += c->handed_on;
+		v.ring_full += c->ring_full;
+		v.outbox_full += c->outbox_full;
+		v.congested_turns += c->congested_turns;
+		v.remote_calls += d->serve.counters.remote_calls_sent;
+		v.mail_full += d->serve.counters.mail_full;
+		v.barriers += d->serve.counters.barriers;
+	}
+	for (unsigned q = 0; q < port->plan.queues; q++)
+		v.tx_lost += port->queues[q].tx_lost;
+	v.handed_on_share = share(v.handed_on, v.received - v.handed_on);
+	INFO_ADD(l, ring_fields, &v);
+}
+
+static void
+client_lines(struct text *l, const struct data_lcore *asked)
+{
+	for (unsigned end = CLIENT_OPEN + 1; end < CLIENT_END_COUNT; end++) {
+		uint64_t sum = 0;
+		for (unsigned i = 0; i < asked->lcores; i++)
+			sum += counter_read(&member_of(asked, i)->serve.counters.ended[end]);
+		text_add(l, "client_end_%s:%lu\r\n", client_end_name((enum client_end)end), sum);
+	}
+}
+
+static void
+refusal_lines(struct text *l, const struct server_group *group)
+{
+	for (unsigned k = REFUSAL_NONE + 1; k < REFUSAL_COUNT; k++) {
+		uint64_t sum = 0;
+		for (unsigned i = 0; i < group->count; i++)
+			sum += counter_read(&server_refusals(group->members[i])->refused[k]);
+		text_add(l, "command_refused_%s:%lu\r\n", refusal_name((enum refusal)k), sum);
+	}
+	for (unsigned k = REDIRECT_NONE + 1; k < REDIRECT_COUNT; k++) {
+		uint64_t sum = 0;
+		for (unsigned i = 0; i < group->count; i++)
+			sum += counter_read(&server_refusals(group->members[i])->redirected[k]);
+		text_add(l, "command_redirected_%s:%lu\r\n", redirect_name((enum redirect)k), sum);
+	}
+}
+
+static void
+impair_lines(struct text *l, const char *direction, const uint64_t counts[5])
+{
+	static const char *const names[] = {"frames", "lost", "duplicated", "reordered",
+					    "corrupted"};
+	for (unsigned i = 0; i < 5; i++)
+		text_add(l, "impair_%s_%s:%lu\r\n", direction, names[i], counts[i]);
+}
+
+static void
+add_impaired(const struct impair *impair, uint64_t sum[5])
+{
+	const struct impair_counters *c = impair_counters(impair);
+	const uint64_t counts[] = {c->frames, c->lost, c->duplicated, c->reordered, c->corrupted};
+	for (unsigned i = 0; i < 5; i++)
+		sum[i] += counts[i];
+}
+
+void
+node_figures(void *data_lcore, struct node_figures *sum)
+{
+	const struct data_lcore *d = data_lcore;
+	sum->half_open += stack_half_open(d->stack);
+	sum->migrate_links += d->serve.migration.link_count;
+	if (d->rx_impair == NULL)
+		return;
+	add_impaired(d->rx_impair, sum->impaired[0]);
+	add_impaired(d->tx_impair, sum->impaired[1]);
+}
+
+size_t /* NOLINTNEXTLINE(readability-non-const-parameter): written to through a struct */
+node_transport(const struct session *session, char *at, size_t size)
+{
+	const struct client *client = client_of_session(session);
+	struct text l = {.at = at, .size = size};
+	struct conn_figures f;
+	conn_figures(client->conn, &f);
+	text_add(&l, " tcp=%s rtt=%u rttvar=%u rto=%u mss=%u retrans=%u", f.state, f.rtt,
+		 f.rtt_deviation, f.rto, f.mss, f.retransmits);
+	text_add(&l, " cwnd=%u snd-wnd=%u rcv-wnd=%u unacked=%u unsent=%u", f.congestion_window,
+		 f.send_window, f.receive_window, f.unacknowledged, f.unsent);
+	return l.len;
+}
+
+/* One system call, and only when INFO is asked. Data lcores poll, so their CPU time says nothing
+ * about load; busy_share does. */
+static void
+cpu_lines(struct text *l)
+{
+	struct rusage self;
+	if (getrusage(RUSAGE_SELF, &self) != 0)
+		return;
+	text_add(l, "used_cpu_sys:%ld.%06ld\r\nused_cpu_user:%ld.%06ld\r\n", self.ru_stime.tv_sec,
+		 self.ru_stime.tv_usec, self.ru_utime.tv_sec, self.ru_utime.tv_usec);
+	text_add(l, "used_cpu_sys_children:0.000000\r\nused_cpu_user_children:0.000000\r\n");
+}
+
+/* Data lcore 1 stands for the main thread. Inside another lcore's barrier its figures are older. */
+static void
+main_thread_lines(struct text *l, const struct data_lcore *asked)
+{
+	struct data_lcore *first =
+		server_hooks(server_group(asked->server)->members[0])->lcore.owner;
+	struct rusage own;
+	if (asked == first && getrusage(RUSAGE_THREAD, &own) == 0) {
+		first->sys_us = (uint64_t)(own.ru_stime.tv_sec * 1000000 + own.ru_stime.tv_usec);
+		first->user_us = (uint64_t)(own.ru_utime.tv_sec * 1000000 + own.ru_utime.tv_usec);
+	}
+	text_add(l, "used_cpu_sys_main_thread:%.6f\r\nused_cpu_user_main_thread:%.6f\r\n",
+		 (double)first->sys_us / 1e6, (double)first->user_us / 1e6);
+}
+
+static void
+machine_lines(struct text *l, const struct data_lcore *d)
+{
+	text_add(l, "os:%s\r\nmonotonic_clock:TSC @ %lu ticks/us\r\nexecutable:%s\r\n",
+		 d->machine->os, d->machine->ticks_per_us, d->machine->executable);
+}
+
+static void
+count_turns(struct data_lcore *d)
+{
+	const struct loop_counts now = {d->counters.turns, d->counters.busy_cycles,
+					d->serve.counters.batches, d->serve.counters.calls};
+	struct loop_counts *sum = &server_counters(d->server)->loop;
+	sum->turns += now.turns - d->loop.turns;
+	sum->busy_ticks += now.busy_ticks - d->loop.busy_ticks;
+	sum->groups += now.groups - d->loop.groups;
+	sum->grouped_calls += now.grouped_calls - d->loop.grouped_calls;
+	d->loop = now;
+}
+
+void
+node_count_traffic(void *data_lcore)
+{
+	struct data_lcore *d = data_lcore;
+	const struct stack_payload *now = stack_payload(d->stack), *last = &d->payload;
+	struct traffic *t = &server_counters(d->server)->traffic;
+	t->in += now->in - last->in;
+	t->out += now->acked - last->acked;
+	t->replica_in += now->replica_in - last->replica_in;
+	t->replica_out += now->replica_acked - last->replica_acked;
+	t->reads += now->reads - last->reads;
+	t->writes += now->writes - last->writes;
+	d->payload = *now;
+	count_turns(d);
+}
+
+void
+node_memory(void *data_lcore, struct node_memory *out)
+{
+	const struct data_lcore *d = data_lcore;
+	repl_memory(d->repl.node, out);
+	out->aof = aof_unwritten(&d->persist);
+	out->system = machine_memory();
+	out->links = d->cluster != NULL ? cluster_node_links_memory(d->cluster) : 0;
+}
+
+static void
+certificate_lines(struct text *t, struct tls_context *context)
+{
+	static const char *const names[TLS_USE_COUNT] = {
+		[TLS_USE_SERVER] = "server", [TLS_USE_CLIENT] = "client", [TLS_USE_CA] = "ca"};
+	const int64_t now_s = time(NULL);
+	for (unsigned use = 0; use < TLS_USE_COUNT; use++) {
+		const struct tls_expiry e = tls_context_expiry(context, (enum tls_use)use);
+		text_add(t, "tls_%s_cert_serial:%s\r\ntls_%s_cert_expires_in_seconds:%ld\r\n",
+			 names[use], e.serial[0] != '\0' ? e.serial : "none", names[use],
+			 e.unix_s > now_s ? e.unix_s - now_s : 0);
+	}
+}
+
+void
+node_info(void *data_lcore, const char *section, const struct node_figures *figures, struct text *t)
+{
+	const struct data_lcore *d = data_lcore;
+	if (strcmp(section, "server") == 0) {
+		machine_lines(t, d);
+		shutdown_info(&d->persist, t);
+	} else if (strcmp(section, "clients") == 0) {
+		text_add(t, "cluster_connections:%lu\r\n",
+			 d->cluster != NULL ? cluster_node_links(d->cluster) : 0);
+	} else if (strcmp(section, "cluster") == 0 && d->cluster != NULL) {
+		cluster_node_info(d->cluster, t);
+	} else if (strcmp(section, "replication") == 0) {
+		repl_info(&d->repl, t);
+	} else if (strcmp(section, "persistence") == 0) {
+		rdb_file_info(&d->persist, t);
+		aof_info(&d->persist, t);
+	} else if (strcmp(section, "cpu") == 0) {
+		cpu_lines(t);
+		main_thread_lines(t, d);
+	} else if (strcmp(section, "stats") == 0) {
+		repl_syncs_info(d->repl.node, t);
+		text_add(t, "migrate_cached_sockets:%lu\r\n", figures->migrate_links);
+	} else if (strcmp(section, "tls") == 0) {
+		certificate_lines(t, &d->node->listeners.tls_context);
+	} else if (strcmp(section, "dpdk") == 0) {
+		lcore_lines(t, d, figures);
+		stack_lines(t, d, figures);
+		if (d->bus_counters != NULL)
+			bus_stack_lines(t, d->bus_counters);
+		listeners_info(&d->node->listeners, t);
+		client_lines(t, d);
+		refusal_lines(t, server_group(d->server));
+		ring_lines(t, d);
+		pool_lines(t, d->wire->port);
+		if (d->rx_impair != NULL) {
+			impair_lines(t, "rx", figures->impaired[0]);
+			impair_lines(t, "tx", figures->impaired[1]);
+		}
+	}
+}

@@ -1,0 +1,112 @@
+/* app/node/loop/wire.h - the port as all lcores of a node share it: the lcore that polls a queue
+ * hands each frame to its owner.
+ *
+ *     queue 0..Q-1 --try-lock--> rx_burst --owner_of_frame()--> its own: to the caller
+ *                                                               another's: to that lcore's ring
+ *                                                               (SPSC, one per ordered pair)
+ *                                                               ARP, ND: a copy to each lcore
+ *
+ * W1  An lcore polls the queue it is assigned; it also polls any queue that has not been
+ *     polled for WIRE_STALE_US while its lcore is awake, or for WIRE_ASLEEP_US: an lcore
+ *     that is busy elsewhere, or gets no core when its device wakes it, delays its own
+ *     frames, not its neighbours'.
+ * W2  No lcore waits for a queue: if its lock is taken, the next turn tries again. Frames to
+ *     send wait in the lcore's outbox.
+ * W3  A frame that finds a ring or outbox full is dropped and counted.
+ * W4  While the driver is congested (congestion.h) an lcore builds no more frames for it.
+ * W5  An lcore that may sleep treats its own queue as congested, too, while another one has it. The
+ *     frames that it cannot take would end each sleep at once: on a core that both share it would
+ *     poll for a whole time slice, while the other one cannot run and give the queue back.
+ *
+ * With as many queues as lcores and hardware that spreads flows as owner.h does, only frames of
+ * the cluster bus and ARP are handed on.
+ */
+#pragma once
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "app/net/port/port.h"
+#include "app/net/tcp/owner.h"
+#include "app/node/loop/congestion.h"
+#include "app/sys/threads/idle.h"
+#include "app/sys/threads/ipc/mail.h"
+#include "proto/base/counter.h"
+
+#define WIRE_RING_SIZE 1024 /* a power of two: one frame fewer may be under way to an lcore */
+/* Coalesced frames that wait for a busy lcore must not take the whole pool. */
+#define WIRE_LONG_MBUFS_MAX 1024
+#define WIRE_OUTBOX_MAX     512
+#define WIRE_STALE_US       100
+#define WIRE_ASLEEP_US      5000
+
+struct wire_counters { /* written by its lcore */
+	/* received: from the port, for any lcore; ARP is not handed on, but copied. */
+	_Atomic uint64_t received, handed_on, ring_full, outbox_full;
+	_Atomic uint64_t stale_polls;     /* of others' queues, whose lcores are busy */
+	_Atomic uint64_t locked;          /* another lcore had the queue */
+	_Atomic uint64_t congested_turns; /* turns that sent nothing new: congestion.h */
+};
+
+struct wire_lcore {
+	_Alignas(64) uint16_t queue;
+	bool has_queue;  /* it is this queue's regular poller */
+	bool locked_out; /* and another lcore had the queue when it polled last (W5) */
+	/* The ring to read first, one further each time, so that busy lcores do not starve
+	 * others. */
+	uint8_t next_from;
+	uint32_t outbox_count;
+	struct congestion congestion;
+	struct wire_counters counters;
+	uint64_t seen_polled_us[PORT_QUEUES_MAX]; /* polled_us of each queue, as last read */
+	struct rte_mbuf *outbox[WIRE_OUTBOX_MAX];
+	/* Of coalesced frames in the rings to this lcore. Senders add them, and it subtracts. */
+	_Alignas(64) _Atomic uint32_t long_mbufs;
+};
+
+struct wire_queue {
+	_Alignas(64) atomic_flag locked;
+	_Atomic uint64_t polled_us;
+	unsigned poller; /* the lcore that polls it regularly */
+};
+
+struct wire {
+	struct port *port;
+	struct owner_map owners;
+	unsigned lcores; /* control (0) and data */
+	uint32_t seized; /* a bit for each queue whose lock control holds for a restart */
+	unsigned first;  /* lowest lcore that takes part: 0, or 1 where control has no stack */
+	struct rte_ring *rings[MAIL_LCORES_MAX][MAIL_LCORES_MAX]; /* [to][from] */
+	struct idle *idles[MAIL_LCORES_MAX];
+	struct wire_queue queues[PORT_QUEUES_MAX];
+	struct wire_lcore at[MAIL_LCORES_MAX];
+};
+
+/* idles as in mail.h. 0 or negative errno. Main lcore. */
+int wire_init(struct wire *wire, struct port *port, const struct owner_map *owners, unsigned lcores,
+	      struct idle *const *idles);
+/* Frees the rings and the frames in them. The main lcore calls it when the others have stopped. */
+void wire_close(struct wire *wire);
+/* Returns the frames for lcore self, at most max, which is at least twice the port's burst. The
+ * caller owns them. Only lcore self, or an actor while it stands still, calls this and the rest. */
+uint16_t wire_receive(struct wire *wire, unsigned self, struct rte_mbuf **frames, uint16_t max,
+		      uint64_t now_us);
+/* Gives a frame to another lcore, for stack_config.hand_on. wire: struct wire *. */
+void wire_hand_on(void *wire, unsigned self, unsigned to, struct rte_mbuf *frame);
+/* Takes ownership of all frames. count 0: only tries to empty the outbox. */
+void wire_send(struct wire *wire, unsigned self, struct rte_mbuf **frames, uint16_t count);
+/* W4, W5. Asked before each round of output; if true, the caller skips the round, and does not
+ * sleep on its descriptors: where cores are shared it sleeps briefly. */
+bool wire_congested(struct wire *wire, unsigned self, uint64_t now_us);
+/* Returns whether an extra round may come before that one. It changes nothing. */
+bool wire_is_clear(const struct wire *wire, unsigned self);
+/* True: frames wait for the driver, so the caller ends its round of output. */
+bool wire_has_pending(const struct wire *wire, unsigned self);
+/* Asked before self sleeps: is a frame waiting in its rings or in its outbox? */
+bool wire_waiting(const struct wire *wire, unsigned self);
+/* Control lcore: takes the locks of all queues, and keeps them. Returns false while some are still
+ * held by other lcores: call it again. Lcores go on as in W2 until wire_release(). */
+bool wire_seize(struct wire *wire);
+void wire_release(struct wire *wire);
+/* At shutdown: tries to send what is still queued. */
+void wire_flush(struct wire *wire, unsigned self);

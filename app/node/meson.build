@@ -1,0 +1,3 @@
+subdir('requests')
+subdir('cluster')
+subdir('loop')

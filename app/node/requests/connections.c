@@ -1,0 +1,281 @@
+/* app/node/requests/connections.c - accepts and closes client connections. */
+#include "app/node/requests/connections.h"
+
+#include <string.h>
+
+#include "app/db/cmd/session_text.h"
+#include "app/db/exec/client_memory.h"
+#include "app/db/exec/refuse.h"
+#include "app/node/requests/certificate_user.h"
+#include "app/node/requests/cork.h"
+#include "app/node/requests/park.h"
+#include "app/node/requests/places.h"
+#include "app/node/requests/queues.h"
+#include "proto/base/assert.h"
+#include "proto/base/compiler.h"
+
+#define CLIENT_TEXT_MAX 512
+#define ATTACK_LOG_US   60000000 /* as in Redis: one line a minute does not fill the log */
+#define SERVE_LIMITS_US 250000   /* how often clients are checked against the soft output limit */
+#define END_UNITS       8u       /* of work for a client that ends (turn.h) */
+
+/* Clients recognize Redis's first words. */
+#define ERROR_DENIED                                                                               \
+	"-DENIED Redis is running in protected mode because protected mode is enabled and no "     \
+	"password is set for the default user. Only local clients are accepted: those of the "     \
+	"Unix "                                                                                    \
+	"socket, and with 'interface' those of the loopback interface. Set 'requirepass' or "      \
+	"'protected-mode no' in the configuration and "                                            \
+	"restart the node.\r\n"
+
+bool
+serve_client_stopped(const struct client *client)
+{
+	return client->writer.failed ||
+	       (client->session.flags & (SESSION_CLOSE_NOW | SESSION_CLOSE_AFTER_REPLY)) != 0;
+}
+
+/* Refines the caller's reason for closing a client by the client's own flags. */
+static enum client_end
+true_reason(const struct client *client, enum client_end end)
+{
+	if (end == CLIENT_END_QUIT && (client->session.flags & SESSION_CLOSE_NOW))
+		return CLIENT_END_KILLED;
+	if ((end == CLIENT_END_OUTPUT || end == CLIENT_END_INPUT) && !client->beyond_limit)
+		return CLIENT_END_NO_MEMORY;
+	return end;
+}
+
+void
+serve_mark_end(struct serve *serve, struct client *client, enum client_end end)
+{
+	if (client->end != CLIENT_OPEN)
+		return;
+	client->end = (uint8_t)true_reason(client, end);
+	if (client->waiter != NULL) { /* it ends when that is back */
+		serve_leave(serve, client->waiter);
+		return;
+	}
+	STAILQ_INSERT_TAIL(&serve->closing, client, closing_link);
+}
+
+void
+serve_end_broken(struct serve *serve, struct client *client)
+{
+	char text[64];
+	resp_status_text(&client->parser, (enum resp_status)client->protocol_error, text);
+	resp_errorf(&client->writer, "ERR %s", text);
+	client->session.flags |= SESSION_CLOSE_AFTER_REPLY;
+	client_flush(client);
+	serve_mark_end(serve, client, CLIENT_END_PROTOCOL);
+}
+
+void
+serve_abandon(struct serve *serve, struct client *client)
+{
+	conn_abort(client->conn);
+	cork_forget(serve, client);
+	client->session.flags |= SESSION_CLOSE_AFTER_REPLY;
+	if (client->lingers)
+		STAILQ_INSERT_TAIL(&serve->closing, client, closing_link);
+	serve_mark_end(serve, client, CLIENT_END_UNCONFIRMED);
+	client->end = CLIENT_END_UNCONFIRMED;
+}
+
+void
+serve_put_off(struct client *client)
+{
+	conn_head(client->conn)->events |= CONN_READABLE;
+	conn_remind(client->conn);
+}
+
+/* Sends an error line in place of a session, and closes. What the peer sends is never parsed. */
+static void
+reject(struct server *server, struct conn *conn, struct span error, uint64_t now_us)
+{
+	uint8_t *at, *end;
+	server_counters(server)->rejected_connections++;
+	if (conn_room(conn, (uint32_t)error.len, &at, &end)) {
+		memcpy(at, error.at, error.len);
+		conn_commit(conn, at + error.len);
+	}
+	conn_consume(conn, conn_unread(conn)); /* as in end_client() */
+	conn_release(conn, now_us);
+}
+
+/* Returns false if there is no place or no memory for another client. */
+static bool
+open_client(struct serve *serve, struct conn *conn, uint64_t now_us)
+{
+	struct server *server = serve->of.server;
+	const struct config *config = server_config(server);
+	if (!places_take(serve->of.clients, config->maxclients))
+		return false;
+	struct client *client = client_open(server, serve->of.allocator, conn, now_us / 1000);
+	if (client == NULL) {
+		places_give(serve->of.clients);
+		return false;
+	}
+	conn_head(conn)->user = client;
+	certificate_user_authenticate(server, &client->session, conn);
+	if (config->lcore_port != 0 && !session_is_local(&client->session) &&
+	    conn_head(conn)->local_port != config->port)
+		client->session.flags |= SESSION_ONE_LCORE;
+	return true;
+}
+
+bool
+serve_accept(struct serve *serve, struct conn *conn, uint64_t now_us)
+{
+	struct server *server = serve->of.server;
+	conn_head(conn)->user = NULL;
+	if (serve->draining) { /* RST, as if the port were closed */
+		conn_abort(conn);
+		conn_release(conn, now_us);
+	} else if (conn_head(conn)->transport != TRANSPORT_UNIX &&
+		   !address_is_loopback(conn_head(conn)->remote_address) &&
+		   config_is_protected(server_config(server))) {
+		refuse_connection(server);
+		reject(server, conn, SPAN(ERROR_DENIED), now_us);
+	} else if (!open_client(serve, conn, now_us)) {
+		reject(server, conn, SPAN("-ERR max number of clients reached\r\n"), now_us);
+	} else {
+		return true;
+	}
+	return false;
+}
+
+/* Returns whether the client is closed before it has all its replies. */
+static bool
+is_cut_off(const struct client *client)
+{
+	return client->end == CLIENT_END_OUTPUT || client->end == CLIENT_END_INPUT ||
+	       client->end == CLIENT_END_NO_MEMORY || client->end == CLIENT_END_EVICTED;
+}
+
+/* Logs why a client was closed, in redis-server's words, since monitoring looks for them. */
+static void
+log_end(struct serve *serve, const struct client *client, uint64_t now_us)
+{
+	char text[CLIENT_TEXT_MAX];
+	struct server_counters *counters = server_counters(serve->of.server);
+	if ((client->session.flags & SESSION_ATTACK) &&
+	    (serve->attack_logged_us == 0 || now_us > serve->attack_logged_us + ATTACK_LOG_US)) {
+		serve->attack_logged_us = now_us;
+		notes_add(serve->of.notes, NOTE_WARNING,
+			  "Possible SECURITY ATTACK detected. It looks like somebody is sending "
+			  "POST or Host: commands to Redis: a browser may have been made to. "
+			  "Connection aborted: %s",
+			  client->session.address);
+	}
+	if (!is_cut_off(client))
+		return;
+	session_text(serve->of.server, &client->session, text, sizeof(text));
+	if (client->end == CLIENT_END_NO_MEMORY) {
+		notes_add(serve->of.notes, NOTE_WARNING, "Closing client for lack of memory: %s",
+			  text);
+	} else if (client->end == CLIENT_END_EVICTED) {
+		notes_add(serve->of.notes, NOTE_NOTICE, "Evicting client: %s", text);
+	} else if (client->end == CLIENT_END_INPUT) {
+		counters->cut_input++;
+		notes_add(serve->of.notes, NOTE_WARNING,
+			  "Closing client that reached max query buffer length: %s", text);
+	} else {
+		counters->cut_output++;
+		notes_add(serve->of.notes, NOTE_WARNING,
+			  "Client %s scheduled to be closed ASAP for overcoming of output buffer "
+			  "limits.",
+			  text);
+	}
+}
+
+static void
+end_client(struct serve *serve, struct client *client, uint64_t now_us)
+{
+	struct conn *conn = client->conn;
+	ASSERT(client->waiter == NULL);
+	if (client->parking == PARK_WAITS)
+		serve_unpark(serve, client);
+	client->session.flags |= SESSION_CLOSE_AFTER_REPLY; /* if it lingers, it runs nothing */
+	if (!is_cut_off(client) && client->end != CLIENT_END_UNCONFIRMED &&
+	    cork_lingers(serve, client))
+		return;
+	log_end(serve, client, now_us);
+	counter_add(&serve->counters.ended[client->end], 1);
+	places_give(serve->of.clients);
+	/* Bytes after the last command are dropped. If they were left, closing would send a RST,
+	 * which could overtake the reply. */
+	conn_consume(conn, conn_unread(conn));
+	if (is_cut_off(client))
+		conn_abort(conn);
+	if (client->session.flags & SESSION_REPLICA)
+		repl_client_gone(serve->of.repl, client);
+	if (client->session.flags & SESSION_MIGRATION)
+		migration_client_gone(serve->of.slot_migration, client);
+	cork_forget(serve, client);
+	client_free(serve->of.server, client);
+	conn_release(conn, now_us);
+}
+
+void
+serve_end_now(struct serve *serve, struct client *client, enum client_end end, uint64_t now_us)
+{
+	client->end = (uint8_t)true_reason(client, end);
+	end_client(serve, client, now_us);
+}
+
+void
+serve_end_marked(struct serve *serve, uint64_t now_us)
+{
+	struct client *client;
+	while ((client = STAILQ_FIRST(&serve->closing)) != NULL) {
+		STAILQ_REMOVE_HEAD(&serve->closing, closing_link);
+		end_client(serve, client, now_us);
+		turn_spend(serve->of.server, END_UNITS);
+		turn_mark(serve->of.server, PHASE_CLIENTS);
+	}
+}
+
+/* Returns whether the client ends. */
+static bool
+check_client(struct serve *serve, struct session *session, uint64_t now_us)
+{
+	struct client *client = client_of_session(session);
+	if (session->flags & SESSION_CLOSE_NOW)
+		serve_mark_end(serve, client, CLIENT_END_KILLED);
+	else if (client->config->client_output_soft != 0 && !(session->flags & SESSION_REPLICA) &&
+		 session->output_buffered > 0 && client_exceeds_limits(client, now_us))
+		serve_mark_end(serve, client, CLIENT_END_OUTPUT);
+	return client->end != CLIENT_OPEN;
+}
+
+static NOINLINE void
+sweep_some(struct serve *serve, uint64_t now_us)
+{
+	struct server *server = serve->of.server;
+	struct session *session;
+	serve->sweep_is_due = serve->sweep_is_due && !sweep_begin(server, SWEEP_CLOSING);
+	for (unsigned seen = 0, ended = 0; seen < SWEEP_STEP && ended < turn_frames(server) &&
+					   (session = sweep_next(server, SWEEP_CLOSING)) != NULL;
+	     seen++)
+		ended += check_client(serve, session, now_us);
+}
+
+bool
+serve_check_limits(struct serve *serve, uint64_t now_us)
+{
+	struct server *server = serve->of.server;
+	struct session *session;
+	unsigned evicted = 0;
+	for (; evicted < turn_frames(server) && (session = client_memory_evict(server)) != NULL;
+	     evicted++)
+		serve_mark_end(serve, client_of_session(session), CLIENT_END_EVICTED);
+	if (now_us >= serve->limits_at_us) {
+		serve->limits_at_us = now_us + SERVE_LIMITS_US;
+		serve->sweep_is_due |= server_config(server)->client_output_soft != 0;
+	}
+	bool sweeps = serve->sweep_is_due || sweep_is_under_way(server, SWEEP_CLOSING);
+	if (sweeps)
+		sweep_some(serve, now_us);
+	return sweeps || evicted > 0;
+}

@@ -1,0 +1,358 @@
+/* app/node/requests/cork.c - output leaves after the replication stream that it depends on is safe.
+ *
+ * What connections have queued is lost when the process dies. So a client must not read OK before
+ * the write has left for a replica, or the write is lost in the failover. Usually both leave in the
+ * same turn, stream first. With an append-only file the write must also be in that file. With
+ * appendfsync always or sync-replication more is needed (fence.h): the stream must be durable or
+ * committed, and reads and pushes wait as well. With cluster-shard-timeout, replies to writes also
+ * wait while a replica may be replacing this node.
+ *
+ *     CORK_NONE --a call runs--> CORK_TURN --safe at the end of the turn--> CORK_NONE
+ *                                          --not yet: it gets a fence--> CORK_WAITS --safe-->
+ *                                          CORK_OVER --next turn--> CORK_NONE
+ *
+ * K1  No reply waits longer than SEND_WAIT_US for the stream to be sent. After such a timeout
+ *     replies do not wait for that for UNCORKED_US, nor until the stream has been sent up to where
+ *     it ended then.
+ * K2  While a client's replies wait, so do its next commands: else they would run ahead of the
+ *     replica without a bound. For the same reason a client's turn ends when TURN_BYTES were
+ *     written in it: the effects of a whole pipeline would take the replica longer than K1 allows.
+ * K3  The replica that has been sent most of the stream counts: it wins the election.
+ * K4  A client has one fence at a time. Output that comes while it waits gets the next one, so a
+ *     steady flow of pushes cannot hold earlier output back.
+ * K5  Output that is not written, durable or committed as needed never leaves. A client that ends
+ *     stays until it is. It is reset after cluster-node-timeout without a commit, or without the
+ *     confirmation of reply_fences.h F4. A long script extends that time (sync_wait.h W3).
+ */
+#include "app/node/requests/cork.h"
+
+#include "app/db/exec/feed.h"
+#include "app/db/exec/sync_wait.h"
+#include "app/node/requests/fence.h"
+
+#define SEND_WAIT_US 100000
+#define UNCORKED_US  1000000
+#define TURN_BYTES   65536
+
+static void
+move(struct serve *serve, struct client *client, enum client_cork to)
+{
+	if (client->cork != CORK_NONE)
+		TAILQ_REMOVE(&serve->corked[client->cork], client, cork_link);
+	client->cork = (uint8_t)to;
+	if (to != CORK_NONE)
+		TAILQ_INSERT_TAIL(&serve->corked[to], client, cork_link);
+}
+
+static bool
+is_held(const struct client *client)
+{
+	return client->cork == CORK_OVER ? client->cork_again : client->cork != CORK_NONE;
+}
+
+/* Holds the output that the client gets from now on. */
+static void
+hold(struct serve *serve, struct client *client)
+{
+	if (!is_held(client))
+		conn_cork(client->conn);
+	if (client->cork == CORK_NONE)
+		move(serve, client, CORK_TURN);
+	client->cork_again = client->cork != CORK_TURN;
+}
+
+/* ---- what is held ---- */
+
+static bool
+writes_wait(const struct serve *serve)
+{
+	if (fence_holds_new_writes(serve))
+		return true;
+	return serve->of.repl != NULL && !serve->draining &&
+	       repl_sent(serve->of.repl->node) != REPL_NOBODY_FOLLOWS;
+}
+
+void
+cork_choose(struct serve *serve)
+{
+	if (fence_is_needed(serve))
+		serve->corks = CORKS_ALL;
+	else if (writes_wait(serve))
+		serve->corks = CORKS_WRITES;
+	else
+		serve->corks = CORKS_NOTHING;
+	if (serve->corks == CORKS_NOTHING)
+		serve->released = RELEASED_ALL;
+	else if (serve->released == RELEASED_ALL && server_feed(serve->of.server)->len == 0)
+		serve->released = stream_end(&serve->of.repl->node->stream);
+}
+
+static bool
+reply_waits(const struct serve *serve, const struct call *call)
+{
+	if (serve->corks == CORKS_ALL)
+		return fence_applies_to(call);
+	return serve->corks == CORKS_WRITES && call->command != NULL &&
+	       call->command->effect != EFFECT_NONE;
+}
+
+/* The cork comes first, because a long script transmits in the middle of its call. */
+void
+cork_execute(struct serve *serve, struct client *client, struct call *call)
+{
+	bool waits = reply_waits(serve, call), first = client->cork == CORK_NONE;
+	uint32_t pushes = serve->pushes_held;
+	if (waits)
+		hold(serve, client);
+	pubsub_set_plain(serve->of.server, !waits);
+	call_execute(serve->of.server, call, &client->writer);
+	pubsub_set_plain(serve->of.server, false);
+	if (first && waits && fence_is_waived(call, &client->writer) &&
+	    pushes == serve->pushes_held) {
+		conn_uncork(client->conn);
+		move(serve, client, CORK_NONE);
+	}
+}
+
+bool
+cork_waiter(struct serve *serve, const struct waiter *waiter)
+{
+	const struct call *call = &waiter->calls[0]; /* several are the control lcore's */
+	if (waiter->unanswered || !reply_waits(serve, call) ||
+	    fence_is_waived(call, &waiter->writer))
+		return true;
+	hold(serve, waiter->client);
+	return waiter->generation == fence_generation(serve);
+}
+
+struct resp_writer *
+serve_push_writer(struct session *session)
+{
+	struct client *client = client_of_session(session);
+	struct serve *serve = server_hooks(client->server)->serve.owner;
+	if (client->lingers) { /* pushes would keep it for ever */
+		serve->discarded = (struct resp_writer){.sink = &call_nowhere};
+		return &serve->discarded;
+	}
+	if (serve->corks == CORKS_ALL && !pubsub_is_plain(serve->of.server)) {
+		hold(serve, client);
+		serve->pushes_held++;
+	}
+	return client_writer(session);
+}
+
+bool
+cork_ends_turn(struct serve *serve, const struct client *client)
+{
+	const struct feed *feed = server_feed(serve->of.server);
+	bool ends = client->cork == CORK_TURN &&
+		    feed->appended + feed->len - serve->fed_before_turn >= TURN_BYTES;
+	serve->cut_short |= ends;
+	return ends || client->cork >= CORK_WAITS;
+}
+
+/* ---- clients that end ---- */
+
+bool
+cork_lingers(struct serve *serve, struct client *client)
+{
+	client->lingers = is_held(client) && fence_holds_writes(serve);
+	return client->lingers;
+}
+
+/* Closing a connection sends what it has held back. */
+void
+cork_forget(struct serve *serve, struct client *client)
+{
+	if (is_held(client))
+		serve->released = RELEASED_ALL;
+	move(serve, client, CORK_NONE);
+}
+
+struct client *
+cork_any_held(const struct serve *serve)
+{
+	struct client *client;
+	for (unsigned cork = CORK_TURN; cork <= CORK_OVER; cork++)
+		TAILQ_FOREACH (client, &serve->corked[cork], cork_link)
+			if (is_held(client))
+				return client;
+	return NULL;
+}
+
+/* Returns when a waiting client is given up (K5), or UINT64_MAX. */
+static uint64_t
+overdue_at(const struct serve *serve, const struct client *client)
+{
+	if (serve->draining)
+		return serve->abandon_at_us;
+	if (fence_is_committed(serve, client->cork_offset))
+		return UINT64_MAX;
+	return sync_wait_deadline(serve->of.server, client->corked_at_us);
+}
+
+struct client *
+cork_overdue(const struct serve *serve, uint64_t now_us)
+{
+	struct client *first = TAILQ_FIRST(&serve->corked[CORK_WAITS]);
+	return first != NULL && now_us >= overdue_at(serve, first) ? first : NULL;
+}
+
+/* ---- turns ---- */
+
+unsigned
+cork_begin_turn(struct serve *serve, void (*resume)(struct serve *, struct client *))
+{
+	struct client *client;
+	unsigned count = 0;
+	serve->fed_before_turn = server_feed(serve->of.server)->appended;
+	cork_choose(serve);
+	while ((client = TAILQ_FIRST(&serve->corked[CORK_OVER])) != NULL) {
+		move(serve, client, client->cork_again ? CORK_TURN : CORK_NONE);
+		client->cork_again = false;
+		if (!client->lingers)
+			resume(serve, client);
+		else if (client->cork == CORK_NONE)
+			STAILQ_INSERT_TAIL(&serve->closing, client, closing_link);
+		count++;
+	}
+	return count;
+}
+
+/* Returns the offset up to which the stream counts as sent: all of it while replies do not wait for
+ * that (K1), or wait for a commit anyway. */
+static uint64_t
+counts_as_sent(const struct serve *serve)
+{
+	const struct repl *repl = serve->of.repl->node;
+	if (serve->uncorked || (atomic_load(&repl->fences.needs) & FENCE_COMMITTED))
+		return UINT64_MAX;
+	return repl_sent(repl);
+}
+
+/* K1. A new history may have put the stream's end below uncorked_offset. */
+static void
+watch_sending(struct serve *serve, uint64_t now_us)
+{
+	const struct repl *repl = serve->of.repl->node;
+	const struct client *first = TAILQ_FIRST(&serve->corked[CORK_WAITS]);
+	uint64_t end = stream_end(&repl->stream);
+	if (first != NULL && now_us >= first->corked_at_us + SEND_WAIT_US &&
+	    counts_as_sent(serve) < first->cork_offset) {
+		serve->uncorked_until_us = now_us + UNCORKED_US;
+		serve->uncorked_offset = end;
+	}
+	serve->uncorked =
+		now_us < serve->uncorked_until_us ||
+		(repl_sent(repl) < serve->uncorked_offset && end >= serve->uncorked_offset);
+}
+
+static bool
+may_leave(const struct serve *serve, uint64_t fence)
+{
+	return fence <= counts_as_sent(serve) && fence_is_safe(serve, fence);
+}
+
+static void
+note_release(struct serve *serve, uint64_t fence)
+{
+	if (fence > serve->released)
+		serve->released = fence;
+}
+
+static unsigned
+release_waiting(struct serve *serve)
+{
+	struct client *client;
+	uint64_t safe = 0; /* the clients of one turn have the same fence */
+	unsigned count = 0;
+	while ((client = TAILQ_FIRST(&serve->corked[CORK_WAITS])) != NULL &&
+	       ((count > 0 && client->cork_offset == safe) ||
+		may_leave(serve, client->cork_offset))) {
+		safe = client->cork_offset;
+		note_release(serve, safe);
+		if (client->cork_again)
+			conn_uncork_to(client->conn, client->cork_position);
+		else
+			conn_uncork(client->conn);
+		move(serve, client, CORK_OVER);
+		count++;
+	}
+	return count;
+}
+
+/* Gives this turn's output its fence, or releases it if that is safe already. */
+static void
+fence_turn(struct serve *serve, uint64_t now_us)
+{
+	struct client *client;
+	uint64_t fence = fence_take(serve, now_us);
+	bool leaves = may_leave(serve, fence);
+	if (leaves)
+		note_release(serve, fence);
+	while ((client = TAILQ_FIRST(&serve->corked[CORK_TURN])) != NULL) {
+		if (leaves) {
+			bool goes_on = client->half_closed || client->lingers || serve->cut_short;
+			conn_uncork(client->conn);
+			move(serve, client, goes_on ? CORK_OVER : CORK_NONE);
+			continue;
+		}
+		client->cork_offset = fence;
+		client->cork_position = conn_position(client->conn);
+		client->corked_at_us = now_us;
+		move(serve, client, CORK_WAITS);
+	}
+	serve->cut_short = false;
+}
+
+/* Tells those who make the stream safe whether to wake this lcore. */
+static void
+announce(const struct serve *serve)
+{
+	_Atomic uint32_t *waiting = &serve->of.repl->node->fences.waiting;
+	uint32_t self = 1u << serve->of.self;
+	bool waits = !TAILQ_EMPTY(&serve->corked[CORK_WAITS]);
+	if (waits == ((atomic_load_explicit(waiting, memory_order_relaxed) & self) != 0))
+		return;
+	if (waits)
+		atomic_fetch_or(waiting, self);
+	else
+		atomic_fetch_and(waiting, ~self);
+}
+
+unsigned
+cork_end_turn(struct serve *serve, uint64_t now_us)
+{
+	bool has_new = !TAILQ_EMPTY(&serve->corked[CORK_TURN]);
+	if (!has_new && TAILQ_EMPTY(&serve->corked[CORK_WAITS]))
+		return 0;
+	if (serve->generation != fence_generation(serve))
+		return 1; /* the next turn abandons what is held */
+	watch_sending(serve, now_us);
+	unsigned count = release_waiting(serve);
+	if (has_new)
+		fence_turn(serve, now_us);
+	announce(serve);
+	return count;
+}
+
+bool
+serve_cork_is_over(const struct serve *serve)
+{
+	const struct client *first = TAILQ_FIRST(&serve->corked[CORK_WAITS]);
+	return first != NULL && (may_leave(serve, first->cork_offset) ||
+				 serve->generation != fence_generation(serve));
+}
+
+uint64_t
+cork_next_at(const struct serve *serve)
+{
+	const struct client *first = TAILQ_FIRST(&serve->corked[CORK_WAITS]);
+	if (!TAILQ_EMPTY(&serve->corked[CORK_OVER]))
+		return 0;
+	if (first == NULL)
+		return UINT64_MAX;
+	if (counts_as_sent(serve) < first->cork_offset)
+		return first->corked_at_us + SEND_WAIT_US;
+	return overdue_at(serve, first);
+}

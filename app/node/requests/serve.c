@@ -1,0 +1,249 @@
+/* app/node/requests/serve.c - the steps of a data lcore's turn. */
+#include "app/node/requests/serve.h"
+
+#include <string.h>
+
+#include "app/db/exec/blocked_client.h"
+#include "app/db/exec/client_memory.h"
+#include "app/node/requests/bus_messages.h"
+#include "app/node/requests/busy_waiters.h"
+#include "app/node/requests/connections.h"
+#include "app/node/requests/cork.h"
+#include "app/node/requests/deliver.h"
+#include "app/node/requests/gather.h"
+#include "app/node/requests/group.h"
+#include "app/node/requests/input.h"
+#include "app/node/requests/park.h"
+#include "app/node/requests/pause.h"
+#include "app/node/requests/post.h"
+#include "app/node/requests/queues.h"
+#include "app/node/requests/route.h"
+#include "app/node/requests/wait.h"
+#include "proto/base/elapsed.h"
+
+#define SERVE_POLL_US    5000   /* how often to poll what no mail announces */
+#define SERVE_ABANDON_US 500000 /* how long held output may take to become safe at shutdown */
+
+void
+serve_init(struct serve *serve, const struct serve_options *options)
+{
+	memset(serve, 0, sizeof(*serve));
+	serve->of = *options;
+	STAILQ_INIT(&serve->closing);
+	for (unsigned i = 0; i < QUEUE_COUNT; i++)
+		STAILQ_INIT(&serve->queues[i]);
+	TAILQ_INIT(&serve->parked);
+	serve->retry_at_us = UINT64_MAX;
+	for (unsigned i = 0; i <= CORK_OVER; i++)
+		TAILQ_INIT(&serve->corked[i]);
+	migrate_init(&serve->migration);
+	messages_init(&serve->messages, options->allocator, options->mailboxes, options->self);
+}
+
+static void
+serve_conn(struct serve *serve, struct conn *conn, uint64_t now_us)
+{
+	struct conn_head *head = conn_head(conn);
+	uint8_t events = head->events;
+	head->events = 0;
+	if (head->is_link) {
+		link_event(conn, events, now_us);
+		return;
+	}
+	if ((events & CONN_ACCEPTED) && !serve_accept(serve, conn, now_us))
+		return;
+	struct client *client = head->user;
+	if (client == NULL) { /* a migration's, or ended before it could be accepted */
+		if (events & CONN_END)
+			conn_release(conn, now_us);
+		return;
+	}
+	client->half_closed |= (events & CONN_PEER_DONE) != 0;
+	if ((events & CONN_WRITABLE) && client->session.output_buffered > 0)
+		client_drained(client);
+	if (events & CONN_READABLE)
+		serve_pump(serve, client);
+	if ((events & CONN_END) && client->in_group)
+		serve_run_group(serve);
+	client->half_closed |= (events & CONN_END) != 0; /* a parked client's commands still run */
+	if ((events & CONN_END) && client->parking != PARK_WAITS)
+		serve_mark_end(serve, client, CLIENT_END_PEER);
+	else
+		serve_end_half_closed(serve, client);
+}
+
+void
+serve_ready(struct serve *serve, uint64_t now_us)
+{
+	struct conn *conn;
+	while (!serve->time_is_old && (conn = stack_next_ready(serve->of.stack)) != NULL)
+		serve_conn(serve, conn, now_us);
+	serve_prefetch(serve);
+}
+
+void
+serve_finish(struct serve *serve, uint64_t now_us)
+{
+	serve_run_group(serve);
+	serve_end_marked(serve, now_us);
+}
+
+static void
+go_on(struct serve *serve, struct client *client)
+{
+	serve_pump(serve, client);
+	serve_end_half_closed(serve, client);
+}
+
+static void
+try_again(struct serve *serve, struct client *client)
+{
+	bool was_put_off = client->parked_slot == LOCK_COUNT;
+	if (client->waiter != NULL)
+		serve_start_again(serve, client->waiter);
+	else
+		go_on(serve, client);
+	if (was_put_off) /* the next client keeps its place if this one spends the share */
+		serve_run_group(serve);
+}
+
+void
+serve_backlog(struct serve *serve, uint64_t now_us)
+{
+	cork_choose(serve);
+	serve_retry_parked(serve, now_us, try_again);
+	serve_finish(serve, now_us);
+}
+
+unsigned
+serve_begin_corks(struct serve *serve)
+{
+	return cork_begin_turn(serve, go_on);
+}
+
+unsigned
+serve_uncork(struct serve *serve, uint64_t now_us)
+{
+	struct client *client;
+	unsigned count = serve->corks == CORKS_ALL && serve_follow_fences(serve);
+	count += cork_end_turn(serve, now_us);
+	if (bus_messages_wait(serve))
+		bus_messages_release(serve, now_us);
+	for (; (client = cork_overdue(serve, now_us)) != NULL; count++)
+		serve_abandon(serve, client);
+	return count;
+}
+
+void
+serve_resume(struct serve *serve, uint64_t now_us)
+{
+	serve_follow_fences(serve);
+	if (queue_is_empty(serve, QUEUE_PAUSE))
+		return;
+	cork_choose(serve);
+	if (serve_end_pause(serve, now_us, serve_start_again))
+		serve_acted(serve, now_us);
+}
+
+bool
+serve_takes_mail(const struct mail *mail)
+{
+	return mail->kind == MAIL_CALLS || mail->kind == MAIL_REPLIES ||
+	       (mail->kind == MAIL_PART_DONE && mail->b == 0);
+}
+
+void
+serve_mail(struct serve *serve, const struct mail *mail)
+{
+	void *carried = (void *)(uintptr_t)mail->a;
+	struct waiter *waiter = carried;
+	if (mail->kind == MAIL_PART_DONE)
+		remote_part_free(carried);
+	else if (waiter->gathers)
+		serve_gather(serve, waiter);
+	else if (mail->kind == MAIL_CALLS)
+		serve_run_lent(serve, waiter);
+	else if (waiter->bounced)
+		serve_park(serve, waiter->client);
+	else
+		serve_deliver(serve, waiter);
+}
+
+bool
+serve_settle(struct serve *serve, uint64_t now_us)
+{
+	bool more = serve_check_limits(serve, now_us);
+	more |= migrate_turn(serve, now_us);
+	if (serve->parked_count > 0 && !turn_is_spent(serve->of.server)) {
+		serve_retry_parked(serve, now_us, try_again);
+		serve_run_group(serve);
+	}
+	serve_collect_unblocked(serve);
+	STAILQ_CONCAT(&serve->queues[QUEUE_ANSWERED], &serve->queues[QUEUE_SLOT]);
+	if (!queue_is_empty(serve, QUEUE_REPLICAS)) {
+		serve_answer_waits(serve);
+		serve_acted(serve, now_us);
+	}
+	if (!queue_is_empty(serve, QUEUE_OUTCOME))
+		serve_answer_saves(serve);
+	serve_drop_left(serve);
+	serve_resume(serve, now_us);
+	if (!queue_is_empty(serve, QUEUE_BARRIER))
+		serve_refuse_acting(serve);
+	serve_acted(serve, now_us);
+	serve_post_waiting(serve);
+	messages_reclaim(&serve->messages);
+	serve->has_backlog = serve->parked_count > 0 && turn_is_spent(serve->of.server);
+	return more || serve->has_backlog || !queue_is_empty(serve, QUEUE_MAIL) ||
+	       serve->used_parts != NULL || serve->messages.waiting != 0;
+}
+
+/* Returns when the clients that depend on slots need a turn: those that are parked, and blocked
+ * ones that have their replies. */
+static uint64_t
+slots_next_at(const struct serve *serve)
+{
+	const struct server *server = serve->of.server;
+	if (blocked_clients_have_answers(server) || !queue_is_empty(serve, QUEUE_ANSWERED))
+		return 0;
+	if (!queue_is_empty(serve, QUEUE_SLOT))
+		return server_now_us(server) + SERVE_RETRY_US;
+	return serve->parked_count > 0 ? serve->parked_due_us : UINT64_MAX;
+}
+
+uint64_t
+serve_next_at(const struct serve *serve)
+{
+	struct server *server = serve->of.server;
+	uint64_t at = sooner(serve->retry_at_us, queue_next_deadline(serve, QUEUE_REPLICAS));
+	/* No mail tells how a save or a shutdown ends. */
+	if (!queue_is_empty(serve, QUEUE_OUTCOME) ||
+	    atomic_load_explicit(&server_group(server)->shutting_down, memory_order_relaxed))
+		at = sooner(at, server_now_us(server) + SERVE_POLL_US);
+	if (!queue_is_empty(serve, QUEUE_PAUSE))
+		at = sooner(at, serve_pause_next_at(serve));
+	if (server_config(server)->client_output_soft != 0)
+		at = sooner(at, serve->limits_at_us);
+	if (serve->messages.holding != 0)
+		at = sooner(at, server_now_us(server) + SERVE_POLL_US);
+	if (bus_messages_wait(serve) || serve->relay_waits)
+		at = sooner(at, server_now_us(server) + SERVE_FENCE_POLL_US);
+	at = sooner(at, sooner(cork_next_at(serve), client_memory_next_at(server)));
+	return sooner(at, sooner(slots_next_at(serve), migrate_next_at(serve)));
+}
+
+void
+serve_drain(struct serve *serve, uint64_t now_us)
+{
+	struct session *session;
+	serve_run_group(serve);
+	pubsub_complete_all(serve->of.server);
+	serve_flush_listeners(serve, now_us);
+	serve->draining = true;
+	serve->abandon_at_us = now_us + SERVE_ABANDON_US;
+	bus_messages_abandon(serve);
+	migrate_stop(serve, now_us);
+	TAILQ_FOREACH (session, server_sessions(serve->of.server), link)
+		serve_mark_end(serve, client_of_session(session), CLIENT_END_QUIT);
+	serve_end_marked(serve, now_us);
+}

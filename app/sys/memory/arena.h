@@ -1,0 +1,28 @@
+/* app/sys/memory/arena.h - the allocator of release builds: jemalloc arenas, whose pages come from
+ * EAL's heap by way of one pool (pages.h).
+ *
+ * So keys, values and reply blocks lie in hugepages that a device can read, and lcores share a lock
+ * only when they refill their caches. A request that the pool cannot serve goes to the overdraft
+ * (overdraft.h). Nothing is ever unmapped: app/db/store/keyspace_prefetch.c relies on freed memory
+ * staying readable. Decay times are 0, so that freed pages reach the pool at once.
+ * Sanitizer builds use malloc() instead (arena_malloc.c).
+ */
+#pragma once
+#include "app/db/store/allocator.h"
+
+/* socket_id: NUMA node that memory is taken from first. reserve: bytes that are set aside for this
+ * arena; 0: none. Returns 0 or negative errno (-ENOMEM; -ENOTSUP: jemalloc without arenas). Call
+ * before the lcore starts; one lcore at a time may use the allocator, which must not move. */
+int arena_allocator_init(struct allocator *a, int socket_id, size_t reserve);
+/* Makes a an allocator for another lcore that shares the memory of first, which must be closed
+ * last. Returns 0 or negative errno. */
+int arena_allocator_share(struct allocator *a, const struct allocator *first);
+/* Gives the arenas most of what EAL has left. Call it when all fixed structures are allocated.
+ * Returns their capacity in bytes, or SIZE_MAX if they have no limit. */
+size_t arena_take_rest(void);
+/* Lets all allocators overdraw by size bytes together. Call it once, before the lcores start.
+ * Returns 0 or negative errno. */
+int arena_open_overdraft(size_t size);
+/* Discards everything that was allocated. EAL's heap gets the memory back only when the process
+ * ends. */
+void arena_allocator_close(struct allocator *a);

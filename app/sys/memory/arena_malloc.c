@@ -1,0 +1,40 @@
+/* app/sys/memory/arena_malloc.c - arena.h for sanitizer builds: uses malloc(), so that sanitizers
+ * find accesses beyond a value. Hugepages are no limit then. */
+#include "app/sys/memory/arena.h"
+
+#include <stdint.h>
+
+int
+arena_allocator_init(struct allocator *a, int socket_id, size_t reserve)
+{
+	(void)socket_id, (void)reserve;
+	allocator_init_libc(a);
+	return 0;
+}
+
+int
+arena_allocator_share(struct allocator *a, const struct allocator *first)
+{
+	(void)first;
+	allocator_init_libc(a);
+	return 0;
+}
+
+size_t
+arena_take_rest(void)
+{
+	return SIZE_MAX;
+}
+
+int
+arena_open_overdraft(size_t size)
+{
+	(void)size;
+	return 0;
+}
+
+void
+arena_allocator_close(struct allocator *a)
+{
+	(void)a;
+}

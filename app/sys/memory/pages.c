@@ -1,0 +1,410 @@
+/* app/sys/memory/pages.c - keeps the free pages of each NUMA node, and gets more from EAL. */
+#include "app/sys/memory/pages.h"
+
+#include <pthread.h>
+#include <stdint.h>
+
+#include <rte_common.h>
+#include <rte_cycles.h>
+#include <rte_lcore.h>
+#include <rte_malloc.h>
+#include <rte_memory.h>
+
+#include "app/sys/memory/obstacles.h"
+#include "proto/base/compiler.h"
+#include "proto/base/prng.h"
+
+#define BLOCK_MIN   ((size_t)1 << 20)
+#define BLOCK_SHARE 8u /* a new block is 1/8 of the pool */
+/* 1/32 of the pool and at least 4 MB should be free in long ranges. That serves the commands
+ * that maxmemory does not refuse, and the writes that come while keys are evicted or moved. */
+#define HEADROOM_SHARE 32u
+#define HEADROOM_MIN   ((size_t)4 << 20)
+/* With less than half of it, nothing moves back from the overdraft. */
+#define EXHAUSTED_SHARE 2u
+/* Deleted keys leave scattered holes, so several times the missing bytes have to be freed. */
+#define LACK_FACTOR 4u
+/* pages_take_rest() leaves so much to the control lcore and the drivers, until the pool is full. */
+#define LEFT_SHARE 8u
+#define LEFT_MIN   ((size_t)16 << 20)
+/* Emptying an area takes a pass over all keys, so it has 1/64 of the pool more than was asked for.
+ * The next is due when no range has half of that. */
+#define AREA_SHARE   64u
+#define AREA_CHOICES 8u   /* the best of so many places is closed */
+#define BLOCKS_MAX   256u /* later blocks get no areas */
+
+struct range {
+	uint8_t *at;
+	size_t size;
+};
+
+/* A process has one pool, as it has one heap of EAL.
+ * NOLINTBEGIN(cppcoreguidelines-avoid-non-const-global-variables) */
+static struct {
+	pthread_mutex_t lock;
+	struct extents sockets[RTE_MAX_NUMA_NODES];
+	size_t total;
+	size_t promised; /* total, with what pages_take_rest() has left to EAL */
+	struct range blocks[BLOCKS_MAX];
+	unsigned block_count;
+	struct extents area_free; /* the free ranges of the closed area */
+	size_t area_for;          /* the size that it was closed for, or 0 */
+	size_t refused_from;      /* EAL has lately refused blocks of this size and more, */
+	uint64_t retry_at;        /* and is not asked for them before this time (TSC) */
+	struct obstacles obstacles;
+	bool ignores_obstacles; /* see best_place() */
+} pool = {.lock = PTHREAD_MUTEX_INITIALIZER};
+
+static struct {
+	_Atomic size_t bytes;
+	_Atomic bool exhausted;
+} __rte_cache_aligned lack; /* every write reads it */
+
+static struct {
+	_Atomic(uint8_t *) at;
+	_Atomic size_t size;
+} __rte_cache_aligned area; /* every allocation reads it */
+/* NOLINTEND(cppcoreguidelines-avoid-non-const-global-variables) */
+
+static struct extents *
+extents_of(const void *at)
+{
+	if (rte_socket_count() == 1)
+		return &pool.sockets[0];
+	return &pool.sockets[rte_mem_virt2memseg_list(at)->socket_id];
+}
+
+/* Memory of the other sockets is slower, and better than none. */
+static void *
+take_near(size_t size, int socket_id)
+{
+	void *at = rte_malloc_socket("pages", size, EXTENT_PAGE, socket_id);
+	if (at == NULL && rte_socket_count() > 1)
+		at = rte_malloc_socket("pages", size, EXTENT_PAGE, SOCKET_ID_ANY);
+	return at;
+}
+
+static bool
+add_block(size_t size, int socket_id)
+{
+	size = RTE_ALIGN_CEIL(size, EXTENT_PAGE);
+	void *at = take_near(size, socket_id);
+	if (at == NULL)
+		return false;
+	extents_give(extents_of(at), at, size);
+	pool.total += size;
+	if (pool.block_count < BLOCKS_MAX)
+		pool.blocks[pool.block_count++] = (struct range){at, size};
+	return true;
+}
+
+/* Adds a block of at least this size. Once the hugepages are used up, each further request would
+ * cost system calls, so there is only one for each size and second. */
+static bool
+grow(size_t least, int socket_id)
+{
+	least = RTE_MAX(least, BLOCK_MIN);
+	if (rte_rdtsc() >= pool.retry_at)
+		pool.refused_from = SIZE_MAX;
+	size_t size = RTE_MAX(least, pool.total / BLOCK_SHARE);
+	for (; least < pool.refused_from; size = RTE_MAX(least, size / 2)) {
+		if (size >= pool.refused_from)
+			continue;
+		if (add_block(size, socket_id))
+			return true;
+		pool.refused_from = size;
+		pool.retry_at = rte_rdtsc() + rte_get_tsc_hz();
+	}
+	return false;
+}
+
+/* Returns by how much the long free ranges fall short of wanted bytes. */
+static size_t
+missing(size_t wanted)
+{
+	for (unsigned i = 0; i < RTE_MAX_NUMA_NODES; i++)
+		wanted -= RTE_MIN(wanted, pool.sockets[i].long_bytes);
+	return wanted;
+}
+
+static size_t
+headroom_of(size_t total)
+{
+	return RTE_MAX(HEADROOM_MIN, total / HEADROOM_SHARE);
+}
+
+static size_t
+headroom(void)
+{
+	return headroom_of(pool.total);
+}
+
+/* The closed area's ranges count, because they will be available before the headroom is used up. */
+static size_t
+missing_headroom(void)
+{
+	size_t bytes = missing(headroom());
+	return bytes - RTE_MIN(bytes, pool.area_free.long_bytes);
+}
+
+static void
+publish_lack(void)
+{
+	size_t bytes = LACK_FACTOR * missing_headroom();
+	bool exhausted = missing(headroom() / EXHAUSTED_SHARE) > 0;
+	if (atomic_load_explicit(&lack.bytes, memory_order_relaxed) != bytes)
+		atomic_store_explicit(&lack.bytes, bytes, memory_order_relaxed);
+	if (atomic_load_explicit(&lack.exhausted, memory_order_relaxed) != exhausted)
+		atomic_store_explicit(&lack.exhausted, exhausted, memory_order_relaxed);
+}
+
+static void *
+take_from(struct extents *set, void *at, size_t size, size_t alignment)
+{
+	return at != NULL ? extents_take_at(set, at, size) : extents_take(set, size, alignment);
+}
+
+static void *
+take_free(int socket_id, void *at, size_t size, size_t alignment)
+{
+	unsigned near = rte_socket_count() > 1 && socket_id > 0 ? (unsigned)socket_id : 0;
+	void *taken = NULL;
+	for (unsigned i = 0; i < RTE_MAX_NUMA_NODES && taken == NULL; i++)
+		taken = take_from(&pool.sockets[(near + i) % RTE_MAX_NUMA_NODES], at, size,
+				  alignment);
+	return taken;
+}
+
+static void *
+take_shared(int socket_id, void *at, size_t size, size_t alignment)
+{
+	pthread_mutex_lock(&pool.lock);
+	void *taken = take_free(socket_id, at, size, alignment);
+	if (taken == NULL && at == NULL && grow(size + alignment - EXTENT_PAGE, socket_id))
+		taken = take_free(socket_id, NULL, size, alignment);
+	if (taken != NULL)
+		obstacles_add(&pool.obstacles, (uintptr_t)taken, size);
+	while (missing_headroom() > 0 && grow(BLOCK_MIN, socket_id))
+		;
+	publish_lack();
+	pthread_mutex_unlock(&pool.lock);
+	return taken;
+}
+
+bool
+pages_open(struct page_user *user, int socket_id, size_t reserve)
+{
+	*user = (struct page_user){.socket_id = socket_id, .reserve_size = reserve};
+	pthread_mutex_init(&user->reserve_lock, NULL);
+	if (reserve == 0)
+		return true;
+	user->reserve = take_near(reserve, socket_id);
+	if (user->reserve != NULL)
+		extents_give(&user->reserve_free, user->reserve, reserve);
+	return user->reserve != NULL;
+}
+
+void *
+pages_take(struct page_user *user, void *at, size_t size, size_t alignment)
+{
+	void *taken = NULL;
+	if (user->reserve != NULL) {
+		pthread_mutex_lock(&user->reserve_lock);
+		taken = take_from(&user->reserve_free, at, size, alignment);
+		pthread_mutex_unlock(&user->reserve_lock);
+	}
+	if (taken == NULL)
+		taken = take_shared(user->socket_id, at, size, alignment);
+	user->taken += taken != NULL ? size : 0;
+	return taken;
+}
+
+void
+pages_give(struct page_user *user, void *at, size_t size)
+{
+	user->taken -= size;
+	if ((uintptr_t)at - (uintptr_t)user->reserve < user->reserve_size) {
+		pthread_mutex_lock(&user->reserve_lock);
+		extents_give(&user->reserve_free, at, size);
+		pthread_mutex_unlock(&user->reserve_lock);
+		return;
+	}
+	pthread_mutex_lock(&pool.lock);
+	obstacles_remove(&pool.obstacles, (uintptr_t)at, size);
+	extents_give(pages_are_in_area(at, size) ? &pool.area_free : extents_of(at), at, size);
+	publish_lack();
+	pthread_mutex_unlock(&pool.lock);
+}
+
+/* ---- the closed area ---- */
+
+/* Returns a random place for size bytes within one block, or NULL. */
+static uint8_t *
+random_place(struct prng *prng, size_t size)
+{
+	size_t places = 0;
+	uint8_t *place = NULL;
+	for (unsigned i = 0; i < pool.block_count; i++) {
+		const struct range *block = &pool.blocks[i];
+		if (block->size < size)
+			continue;
+		size_t more = block->size - size + 1;
+		places += more;
+		size_t drawn = prng_below(prng, places);
+		place = drawn < more ? block->at + RTE_ALIGN_FLOOR(drawn, EXTENT_PAGE) : place;
+	}
+	return place;
+}
+
+/* Returns the best of some random places, or NULL. There are two rules, and an area that could not
+ * be emptied switches to the other:
+ *
+ * - The fewest obstacles, then the most free bytes. This misses short allocations that cannot move.
+ * - The most free bytes. This favours the surroundings of an obstacle once a pass has emptied them.
+ */
+static uint8_t *
+best_place(size_t size)
+{
+	uint8_t *best = NULL, *at;
+	size_t least_blocked = SIZE_MAX, most_free = 0;
+	struct prng prng;
+	prng_seed(&prng, rte_rdtsc());
+	for (unsigned i = 0; i < AREA_CHOICES && (at = random_place(&prng, size)) != NULL; i++) {
+		size_t blocked = pool.ignores_obstacles
+					 ? 0
+					 : obstacles_bytes_at(&pool.obstacles, (uintptr_t)at, size);
+		if (blocked > least_blocked)
+			continue;
+		size_t bytes = extents_bytes_at(extents_of(at), at, size);
+		if (blocked < least_blocked || bytes > most_free) {
+			best = at;
+			least_blocked = blocked;
+			most_free = bytes;
+		}
+	}
+	return best;
+}
+
+static bool
+has_range(size_t size)
+{
+	bool found = false;
+	for (unsigned i = 0; i < RTE_MAX_NUMA_NODES && !found; i++)
+		found = extents_have(&pool.sockets[i], size);
+	return found;
+}
+
+/* Opens the closed area, and closes the one at an address unless that is NULL. */
+static void
+set_area(uint8_t *at, size_t size)
+{
+	if (area.at != NULL)
+		extents_move_all(&pool.area_free, extents_of(area.at));
+	area.at = at;
+	area.size = size;
+	if (at != NULL)
+		extents_move_at(extents_of(at), at, size, &pool.area_free);
+	publish_lack();
+}
+
+static size_t
+free_bytes(void)
+{
+	size_t bytes = pool.area_free.bytes;
+	for (unsigned i = 0; i < RTE_MAX_NUMA_NODES; i++)
+		bytes += pool.sockets[i].bytes;
+	return bytes;
+}
+
+bool
+pages_close_area(size_t size, size_t holes)
+{
+	pthread_mutex_lock(&pool.lock);
+	size_t more = pool.total / AREA_SHARE, whole = RTE_ALIGN_CEIL(size + more, EXTENT_PAGE);
+	bool wanted = !has_range(RTE_MAX(size + EXTENT_PAGE, more / 2));
+	bool fits = whole + headroom() <= free_bytes() + holes;
+	uint8_t *at = wanted && fits ? best_place(whole) : NULL;
+	if (at != NULL) {
+		set_area(at, whole);
+		pool.area_for = size;
+	}
+	pthread_mutex_unlock(&pool.lock);
+	return at != NULL;
+}
+
+bool
+pages_area_has(size_t size)
+{
+	pthread_mutex_lock(&pool.lock);
+	bool found = extents_have(&pool.area_free, size);
+	pthread_mutex_unlock(&pool.lock);
+	return found;
+}
+
+void
+pages_open_area(void)
+{
+	pthread_mutex_lock(&pool.lock);
+	set_area(NULL, 0);
+	/* jemalloc pads a long allocation with a page. */
+	if (pool.area_for > 0 && !has_range(pool.area_for + EXTENT_PAGE))
+		pool.ignores_obstacles = !pool.ignores_obstacles;
+	pool.area_for = 0;
+	pthread_mutex_unlock(&pool.lock);
+}
+
+ALWAYS_INLINE size_t
+pages_area_size(void)
+{
+	return atomic_load_explicit(&area.size, memory_order_relaxed);
+}
+
+ALWAYS_INLINE bool
+pages_are_in_area(const void *at, size_t size)
+{
+	uintptr_t first = (uintptr_t)atomic_load_explicit(&area.at, memory_order_relaxed);
+	return (uintptr_t)at < first + pages_area_size() && first < (uintptr_t)at + size;
+}
+
+/* ---- the whole pool ---- */
+
+void
+pages_take_rest(void)
+{
+	struct rte_malloc_socket_stats stats;
+	pthread_mutex_lock(&pool.lock);
+	pool.promised = pool.total;
+	for (unsigned i = 0; i < rte_socket_count(); i++) {
+		int socket_id = rte_socket_id_by_idx(i);
+		size_t size = rte_malloc_get_socket_stats(socket_id, &stats) == 0
+				      ? stats.greatest_free_size
+				      : 0;
+		size_t left = RTE_MAX(LEFT_MIN, size / LEFT_SHARE);
+		pool.promised += size;
+		if (size > left)
+			add_block(size - left, socket_id);
+	}
+	publish_lack();
+	pthread_mutex_unlock(&pool.lock);
+}
+
+size_t
+pages_capacity(void)
+{
+	pthread_mutex_lock(&pool.lock);
+	size_t bytes = RTE_MAX(pool.total, pool.promised);
+	pthread_mutex_unlock(&pool.lock);
+	return bytes - RTE_MIN(bytes, headroom_of(bytes));
+}
+
+const _Atomic size_t *
+pages_lack(void)
+{
+	return &lack.bytes;
+}
+
+const _Atomic bool *
+pages_exhausted(void)
+{
+	return &lack.exhausted;
+}

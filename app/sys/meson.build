@@ -1,0 +1,24 @@
+sys_lib = static_library('sys',
+  files(get_option('b_sanitize') == 'none' ? ['memory/arena.c', 'memory/pages.c'] : 'memory/arena_malloc.c'),
+  files('memory/extents.c', 'memory/obstacles.c', 'memory/overdraft.c'),
+  files('threads/clock.c', 'threads/disk.c', 'threads/disk_file.c', 'threads/idle.c',
+    'threads/log.c', 'threads/log_line.c', 'threads/preempt.c', 'threads/resolver.c',
+    'threads/thread.c', 'threads/worker.c'),
+  get_option('b_sanitize') == 'thread' ? files('threads/tsan.c') : [],
+  files('process/bind.c', 'process/card.c', 'process/config_load.c', 'process/config_path.c',
+    'process/config_users.c', 'process/eal.c', 'process/eal_defaults.c', 'process/eal_output.c',
+    'process/host_check.c', 'process/inspect.c', 'process/interface.c', 'process/keeper.c',
+    'process/launch.c', 'process/machine.c', 'process/netlink.c', 'process/relaunch.c',
+    'process/routing.c', 'process/secret.c', 'process/service.c'),
+  include_directories: root,
+  dependencies: [dpdk, jemalloc, proto_dep, dependency('libbsd')],
+  c_args: dpdk_args + whole)
+heap_calls = []
+if get_option('b_sanitize') == 'thread' # tsan.c
+  foreach name : ['rte_malloc', 'rte_zmalloc', 'rte_malloc_socket', 'rte_zmalloc_socket', 'rte_free']
+    heap_calls += '-Wl,--wrap=' + name
+  endforeach
+endif
+sys_dep = declare_dependency(link_with: sys_lib, link_args: heap_calls, dependencies: [dpdk, jemalloc, acl_dep])
+
+subdir('threads/ipc')

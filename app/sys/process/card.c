@@ -1,0 +1,301 @@
+/* app/sys/process/card.c - reads links and numbers in /sys/bus/pci/devices, and locks files. */
+#include "app/sys/process/card.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include <rte_pci.h>
+
+#define PATH_SIZE     512
+#define LOCK_SIZE     128
+#define BINDING_SIZE  128
+#define CLASS_NETWORK 0x02
+#define VENDOR_AMAZON 0x1d0f
+#define VENDOR_GOOGLE 0x1ae0
+
+static bool
+one_of(const char *word, const char *const *words)
+{
+	while (*words != NULL && strcmp(word, *words) != 0)
+		words++;
+	return *words != NULL;
+}
+
+/* The last part of what a link in the card's folder points to; "": there is no such link. */
+static void
+read_link(const char *sysfs, const char *address, const char *name, char *out, size_t size)
+{
+	char path[PATH_SIZE], target[PATH_SIZE];
+	snprintf(path, sizeof(path), "%s/%s/%s", sysfs, address, name);
+	ssize_t len = readlink(path, target, sizeof(target) - 1);
+	target[len > 0 ? len : 0] = '\0';
+	const char *slash = strrchr(target, '/'), *last = slash != NULL ? slash + 1 : target;
+	size_t last_len = strnlen(last, size - 1);
+	memcpy(out, last, last_len);
+	out[last_len] = '\0';
+}
+
+/* The hexadecimal number in a file of the card's folder; 0: there is no such file. */
+static unsigned long
+read_number(const char *sysfs, const char *address, const char *name)
+{
+	char path[PATH_SIZE], text[16] = "";
+	snprintf(path, sizeof(path), "%s/%.32s/%s", sysfs, address, name);
+	FILE *file = fopen(path, "r");
+	if (file == NULL)
+		return 0;
+	bool read = fgets(text, sizeof(text), file) != NULL;
+	fclose(file);
+	return read ? strtoul(text, NULL, 16) : 0;
+}
+
+/* DPDK's drivers of gve and of Intel's virtual functions do not name uio_pci_generic among their
+ * kernel modules (RTE_PMD_REGISTER_KMOD_DEP). ena needs the write combining that igb_uio has. */
+static bool
+needs_igb_uio(const struct card *card, const char *sysfs)
+{
+	static const char *const functions[] = {"iavf", "ixgbevf", "igbvf", NULL};
+	unsigned long vendor = read_number(sysfs, card->address, "vendor");
+	return vendor == VENDOR_AMAZON || vendor == VENDOR_GOOGLE ||
+	       one_of(card->driver, functions);
+}
+
+bool
+card_present(const char *address, const char *sysfs)
+{
+	char path[PATH_SIZE];
+	snprintf(path, sizeof(path), "%s/%s", sysfs, address);
+	return access(path, F_OK) == 0;
+}
+
+static void
+read_sysfs(struct card *card, const char *sysfs)
+{
+	static const char *const bound[] = {"vfio-pci", "uio_pci_generic", "igb_uio", NULL};
+	static const char *const shared[] = {"mlx5_core", "mlx4_core", NULL};
+	read_link(sysfs, card->address, "driver", card->driver, sizeof(card->driver));
+	read_link(sysfs, card->address, "iommu_group", card->group, sizeof(card->group));
+	card->iommu = card->group[0] != '\0';
+	card->needs_igb_uio = needs_igb_uio(card, sysfs);
+	if (!card_present(card->address, sysfs))
+		card->state = CARD_ABSENT;
+	else if (card->driver[0] == '\0')
+		card->state = CARD_UNBOUND;
+	else if (one_of(card->driver, bound))
+		card->state = CARD_BOUND;
+	else
+		card->state = one_of(card->driver, shared) ? CARD_SHARED : CARD_KERNEL;
+}
+
+static void
+add(struct cards *cards, const char *address, const char *sysfs)
+{
+	if (cards->count == CARDS_MAX)
+		return;
+	struct card *card = &cards->at[cards->count++];
+	*card = (struct card){.state = CARD_ABSENT};
+	snprintf(card->address, sizeof(card->address), "%.*s", CARD_ADDRESS_MAX - 1, address);
+	read_sysfs(card, sysfs);
+}
+
+/* The word of option -x or --name that begins at argv[*at], if it is there: "-a X", "-aX",
+ * "--allow X", "--allow=X". */
+static const char *
+option(int argc, char *const *argv, int *at, const char *letter, const char *name)
+{
+	const char *word = argv[*at];
+	size_t len = strlen(name);
+	if (strcmp(word, letter) == 0 || strcmp(word, name) == 0)
+		return *at + 1 < argc ? argv[++*at] : NULL;
+	if (strncmp(word, name, len) == 0 && word[len] == '=')
+		return word + len + 1;
+	return strncmp(word, letter, 2) == 0 ? word + 2 : NULL;
+}
+
+/* "18:00.0,argument=1" and "pci:0000:18:00.0" become "0000:18:00.0". False: not a PCI address. */
+static bool
+read_address(const char *word, char out[CARD_ADDRESS_MAX])
+{
+	char text[PATH_SIZE];
+	struct rte_pci_addr address;
+	snprintf(text, sizeof(text), "%s", strncmp(word, "pci:", 4) == 0 ? word + 4 : word);
+	text[strcspn(text, ",")] = '\0';
+	if (rte_pci_addr_parse(text, &address) != 0)
+		return false;
+	rte_pci_device_name(&address, out, CARD_ADDRESS_MAX);
+	return true;
+}
+
+static bool
+is_network(const char *sysfs, const char *address)
+{
+	return read_number(sysfs, address, "class") >> 16 == CLASS_NETWORK;
+}
+
+/* Without -a, EAL probes every card that is bound for it, except those that -b names. */
+static void
+find_bound(struct cards *cards, int argc, char *const *argv, const char *sysfs)
+{
+	struct dirent **found;
+	int count = scandir(sysfs, &found, NULL, alphasort);
+	for (int n = 0; n < count; n++) {
+		const char *name = found[n]->d_name;
+		char blocked[CARD_ADDRESS_MAX];
+		bool skip = !is_network(sysfs, name);
+		for (int i = 1; i < argc && !skip; i++) {
+			const char *word = option(argc, argv, &i, "-b", "--block");
+			skip = word != NULL && read_address(word, blocked) &&
+			       strcmp(blocked, name) == 0;
+		}
+		if (!skip) {
+			add(cards, name, sysfs);
+			cards->count -= cards->at[cards->count - 1].state != CARD_BOUND;
+		}
+		free(found[n]);
+	}
+	if (count >= 0)
+		free(found);
+}
+
+void
+cards_find(struct cards *cards, int argc, char *const *argv, const char *sysfs)
+{
+	bool pci = true;
+	*cards = (struct cards){.huge = true};
+	for (int i = 1; i < argc; i++)
+		if (strcmp(argv[i], "--") == 0)
+			argc = i;
+	for (int i = 1; i < argc; i++) {
+		char address[CARD_ADDRESS_MAX];
+		pci &= strcmp(argv[i], "--no-pci") != 0;
+		cards->huge &= strcmp(argv[i], "--no-huge") != 0;
+		const char *word = option(argc, argv, &i, "-a", "--allow");
+		if (word == NULL || !read_address(word, address))
+			continue;
+		cards->named = true;
+		add(cards, address, sysfs);
+	}
+	if (pci && !cards->named)
+		find_bound(cards, argc, argv, sysfs);
+}
+
+/* Returns a descriptor, or -1 if the file cannot be made. A folder for locks is often one where any
+ * user may write, and there the kernel refuses to open another user's file with O_CREAT. */
+static int
+open_lock(const char *path)
+{
+	int fd = open(path, O_RDONLY | O_CLOEXEC);
+	if (fd < 0)
+		fd = open(path, O_RDONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
+	return fd < 0 ? open(path, O_RDONLY | O_CLOEXEC) : fd;
+}
+
+bool
+cards_lock(struct cards *cards, const char *folder, char error[CARD_TEXT_MAX])
+{
+	for (unsigned i = 0; i < cards->count; i++) {
+		struct card *card = &cards->at[i];
+		char path[LOCK_SIZE];
+		/* Two nodes on one function of mlx5 would have the same MAC address. A function of
+		 * mlx4 may have two ports, and a node on each. */
+		if (card->state != CARD_BOUND && strcmp(card->driver, "mlx5_core") != 0)
+			continue;
+		snprintf(path, sizeof(path), "%s/pollis-%s", folder, card->address);
+		int fd = open_lock(path); /* stays open: the kernel unlocks it when we end */
+		card->taken = fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) != 0;
+		if (!card->taken)
+			continue;
+		close(fd);
+		if (!cards->named)
+			continue;
+		snprintf(error, CARD_TEXT_MAX,
+			 "another node uses %s: stop it, or select another NIC with -a (fuser %s "
+			 "shows the process)",
+			 card->address, path);
+		return false;
+	}
+	return true;
+}
+
+static bool
+describe_bound(const struct cards *cards, const struct card *card, char text[CARD_TEXT_MAX])
+{
+	if (card->taken)
+		snprintf(text, CARD_TEXT_MAX, "another node uses %s: stop it, or bind another NIC",
+			 card->address);
+	else if (!cards->huge && strcmp(card->driver, "vfio-pci") != 0)
+		snprintf(text, CARD_TEXT_MAX,
+			 "%s is bound to %s, which needs hugepages: remove --no-huge, or bind it "
+			 "to vfio-pci",
+			 card->address, card->driver);
+	else
+		return false;
+	return true;
+}
+
+/* Writes the commands that bind the card for EAL. */
+static void
+describe_binding(const struct card *card, char out[BINDING_SIZE])
+{
+	if (card->iommu)
+		snprintf(out, BINDING_SIZE, "modprobe vfio-pci; dpdk-devbind.py -b vfio-pci %s",
+			 card->address);
+	else if (card->needs_igb_uio)
+		snprintf(out, BINDING_SIZE,
+			 "apt install dpdk-kmods-dkms; modprobe igb_uio wc_activate=1; "
+			 "dpdk-devbind.py -b igb_uio %s",
+			 card->address);
+	else
+		snprintf(out, BINDING_SIZE,
+			 "modprobe uio_pci_generic; dpdk-devbind.py -b uio_pci_generic %s (there "
+			 "is no IOMMU for vfio-pci)",
+			 card->address);
+}
+
+bool
+card_trouble(const struct cards *cards, const struct card *card, char text[CARD_TEXT_MAX])
+{
+	char binding[BINDING_SIZE];
+	describe_binding(card, binding);
+	switch (card->state) {
+	case CARD_ABSENT:
+		snprintf(text, CARD_TEXT_MAX,
+			 "no PCI device has the address %s: dpdk-devbind.py -s lists them",
+			 card->address);
+		return true;
+	case CARD_UNBOUND:
+		snprintf(text, CARD_TEXT_MAX, "%s has no driver: %s", card->address, binding);
+		return true;
+	case CARD_KERNEL:
+		snprintf(text, CARD_TEXT_MAX,
+			 "%s is bound to the kernel driver %s. Unless your ssh session "
+			 "uses it, run: %s",
+			 card->address, card->driver, binding);
+		return true;
+	case CARD_SHARED:
+		snprintf(text, CARD_TEXT_MAX,
+			 "%s can stay bound to %s, but needs rdma-core and kernel modules: "
+			 "modprobe -a ib_uverbs mlx5_ib",
+			 card->address, card->driver);
+		return true;
+	case CARD_BOUND:
+		return describe_bound(cards, card, text);
+	case CARD_STATE_COUNT:
+		break;
+	}
+	return false;
+}
+
+bool
+cards_trouble(const struct cards *cards, char text[CARD_TEXT_MAX])
+{
+	for (unsigned i = 0; i < cards->count; i++)
+		if (card_trouble(cards, &cards->at[i], text))
+			return true;
+	return false;
+}

@@ -1,0 +1,407 @@
+/* app/sys/process/config_load.c - runs before EAL starts, so it may block and use malloc(). */
+#include "app/sys/process/config_load.h"
+
+#include <errno.h>
+#include <glob.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <rte_errno.h>
+
+#include "app/db/config/config_lines.h"
+#include "app/db/config/config_text.h"
+#include "app/sys/process/config_path.h"
+#include "app/sys/process/config_users.h"
+#include "app/sys/process/host_check.h"
+#include "app/sys/process/interface.h"
+#include "app/sys/threads/log.h"
+
+#define FILE_SIZE_MAX (1u << 20)
+#define PLACE_MAX     128
+#define DEPTH_MAX     16 /* stops a file that includes itself */
+
+static bool read_file(struct config *config, struct config_files *files, const char *path,
+		      char *error);
+
+/* Writes "FILE:LINE: " to at, or nothing for an option of the command line. */
+static void
+place_text(const struct config_files *files, const struct config_place *place, char *at,
+	   size_t size)
+{
+	at[0] = '\0';
+	if (place->file > 0)
+		snprintf(at, size, "%.100s:%u: ", files->names[place->file - 1], place->line);
+}
+
+/* Reports an error. True: it was printed (--check), and reading continues. */
+static bool
+report(struct config_files *files, const struct config_place *place, const char *directive,
+       const char *reason, char *error)
+{
+	char where[PLACE_MAX];
+	bool named = directive == NULL || strncmp(reason, directive, strlen(directive)) == 0;
+	place_text(files, place, where, sizeof(where));
+	snprintf(error, CONFIG_LOAD_ERROR_MAX, "%s%.60s%s%.*s", where, named ? "" : directive,
+		 named ? "" : ": ", CONFIG_WARNING_MAX, reason);
+	if (!files->check)
+		return false;
+	printf("%s\n", error);
+	files->errors++;
+	return true;
+}
+
+/* Keeps a warning until the log is open. */
+static bool
+keep_warning(struct config_files *files, const struct config_place *place, const char *text,
+	     char *error)
+{
+	return config_lines_add(&files->warnings, *place, span_of(text)) ||
+	       report(files, place, NULL, "out of memory", error);
+}
+
+static bool
+include(struct config *config, struct config_files *files, const struct config_place *place,
+	const char *pattern, char *error)
+{
+	char folder[CONFIG_FILE_PATH_MAX], text[CONFIG_WARNING_MAX];
+	if (!config_path_join(folder, config->dir_before, config->dir))
+		return report(files, place, "dir", "the path is too long", error);
+	const struct config_name name = {"include", pattern, folder,
+					 .is_pattern = strpbrk(pattern, "*?[") != NULL};
+	glob_t found;
+	enum config_path_result result = config_path_find(&name, &found, text);
+	bool done = true;
+	if (result == CONFIG_PATH_ERROR)
+		done = report(files, place, NULL, text, error);
+	else if (result == CONFIG_PATH_WARNING)
+		done = keep_warning(files, place, text, error);
+	for (size_t i = 0; i < found.gl_pathc && done; i++)
+		done = read_file(config, files, found.gl_pathv[i], error);
+	globfree(&found);
+	return done;
+}
+
+static bool
+read_text(struct config *config, struct config_files *files, const char *bytes, size_t len,
+	  char *error)
+{
+	struct config_text text;
+	char reason[CONFIG_ERROR_MAX];
+	enum config_result result;
+	config_text_open(&text, bytes, len, (uint16_t)files->count);
+	while ((result = config_read(config, &text, reason)) != CONFIG_OK)
+		if (result == CONFIG_INCLUDE
+			    ? !include(config, files, &text.place, text.include, error)
+			    : !report(files, &text.place, text.directive, reason, error))
+			return false;
+	return true;
+}
+
+/* Returns NULL on errors (errno). Reads one byte more than the limit to notice longer files. */
+static char *
+read_bytes(const char *path, size_t *len)
+{
+	FILE *file = fopen(path, "r");
+	char *bytes = file != NULL ? malloc(FILE_SIZE_MAX + 1) : NULL;
+	int code = errno;
+	if (bytes != NULL) {
+		errno = 0;
+		*len = fread(bytes, 1, FILE_SIZE_MAX + 1, file);
+		code = ferror(file) ? errno : *len > FILE_SIZE_MAX ? EFBIG : 0;
+	}
+	if (file != NULL)
+		fclose(file);
+	if (bytes != NULL && code != 0) {
+		free(bytes);
+		bytes = NULL;
+	}
+	errno = code;
+	return bytes;
+}
+
+static bool
+read_file(struct config *config, struct config_files *files, const char *path, char *error)
+{
+	size_t len;
+	if (files->depth == DEPTH_MAX || files->count == CONFIG_FILES_MAX) {
+		snprintf(error, CONFIG_LOAD_ERROR_MAX,
+			 "%.100s: more than %d files, or a file includes itself", path,
+			 files->depth == DEPTH_MAX ? DEPTH_MAX : CONFIG_FILES_MAX);
+		return false;
+	}
+	char *bytes = read_bytes(path, &len);
+	char *name = bytes != NULL ? strdup(path) : NULL;
+	if (name == NULL) {
+		snprintf(error, CONFIG_LOAD_ERROR_MAX, "configuration file %.150s: %s", path,
+			 rte_strerror(errno));
+		free(bytes);
+		return false;
+	}
+	files->names[files->count++] = name;
+	files->depth++;
+	bool done = read_text(config, files, bytes, len, error);
+	files->depth--;
+	free(bytes);
+	return done;
+}
+
+/* Remembers the absolute path for CONFIG REWRITE, since the process may change its folder. */
+static void
+keep_path(struct config *config, const char *path)
+{
+	char *absolute = realpath(path, NULL);
+	if (absolute != NULL && strlen(absolute) < sizeof(config->file))
+		memcpy(config->file, absolute, strlen(absolute) + 1);
+	free(absolute);
+}
+
+static bool
+read_main_file(struct config *config, struct config_files *files, const char *path, char *error)
+{
+	config->main_file = (uint16_t)(files->count + 1);
+	bool done = read_file(config, files, path, error);
+	if (done)
+		keep_path(config, path);
+	return done;
+}
+
+/* Applies one option, which has count words. */
+static bool
+read_option(struct config *config, struct config_files *files, int count, char **words, char *error)
+{
+	char reason[CONFIG_ERROR_MAX] = "--config needs a file";
+	if (count == 2 && strcasecmp(words[0], "--include") == 0)
+		return include(config, files, &(struct config_place){0, 0}, words[1], error);
+	if (strcmp(words[0], "--config") != 0) {
+		if (config_parse_args(config, count, words, reason) == CONFIG_OK)
+			return true;
+	} else if (count == 2) {
+		return read_main_file(config, files, words[1], error);
+	}
+	return report(files, &(struct config_place){0, 0}, NULL, reason, error);
+}
+
+/* Reads FILE, and then the options in their order. */
+static bool
+read_options(struct config *config, struct config_files *files, int argc, char **argv, char *error)
+{
+	int i = argc > 0 && argv[0][0] != '-';
+	if (i == 1 && !read_main_file(config, files, argv[0], error))
+		return false;
+	for (int count; i < argc; i += count) {
+		count = config_option_length(argc - i, argv + i);
+		if (!read_option(config, files, count, argv + i, error))
+			return false;
+	}
+	return true;
+}
+
+const char *
+config_find_folder(char path[CONFIG_TEXT_MAX])
+{
+	char *absolute = realpath(path, NULL);
+	if (absolute == NULL)
+		return rte_strerror(errno);
+	bool fits = strlen(absolute) < CONFIG_TEXT_MAX;
+	if (fits)
+		memcpy(path, absolute, strlen(absolute) + 1);
+	free(absolute);
+	return fits ? NULL : "the path is too long";
+}
+
+static bool
+set_folder(struct config *config, const char *path, char *error)
+{
+	bool fits = snprintf(config->dir, sizeof(config->dir), "%s", path) < CONFIG_TEXT_MAX;
+	const char *why = fits ? config_find_folder(config->dir) : "the path is too long";
+	if (why != NULL)
+		snprintf(error, CONFIG_LOAD_ERROR_MAX, "dir %.150s: %s", path, why);
+	return why == NULL;
+}
+
+/* Makes dir absolute. An error also ends --check, because all later checks depend on dir. */
+static bool
+take_folder(struct config *config, struct config_files *files, char *error)
+{
+	const struct config_name name = {"dir", config->dir, config->dir_before, false};
+	char text[CONFIG_WARNING_MAX];
+	glob_t found;
+	enum config_path_result result = config_path_find(&name, &found, text);
+	if (result == CONFIG_PATH_ERROR)
+		snprintf(error, CONFIG_LOAD_ERROR_MAX, "%s", text);
+	bool done = result != CONFIG_PATH_ERROR && set_folder(config, found.gl_pathv[0], error);
+	globfree(&found);
+	return done && (result == CONFIG_PATH_CLEAR ||
+			keep_warning(files, &(struct config_place){0, 0}, text, error));
+}
+
+/* On a shared interface, ip keeps the machine's other addresses closed unless bind opens them. */
+static bool
+take_bind(struct config *config, struct config_files *files, char *error)
+{
+	char reason[CONFIG_ERROR_MAX];
+	const struct config_place place = config_place_of(config, "bind");
+	bool has_ip = !address_is_none(networks_main(&config->networks));
+	if (config->interface[0] != '\0' && has_ip && !config_is_given(config, "bind"))
+		bind_own_words(&config->networks, "-127.0.0.1 -::1", config->bind,
+			       sizeof(config->bind));
+	return bind_resolve(config->bind, &files->bind, reason, sizeof(reason)) ||
+	       report(files, &place, NULL, reason, error);
+}
+
+static bool
+take_interface(struct config *config, struct config_files *files, char *error)
+{
+	char reason[CONFIG_ERROR_MAX];
+	if (config->interface[0] == '\0')
+		return true;
+	config_protect_by_default(config); /* the interface may face any network */
+	return interface_choose_addresses(config->interface, &files->bind, &config->networks,
+					  reason, sizeof(reason)) ||
+	       report(files, &(struct config_place){0, 0}, NULL, reason, error);
+}
+
+struct load {
+	struct config_files *files;
+	char *error;
+	bool stopped; /* error has the first problem */
+};
+
+static void
+report_user_problem(void *owner, struct config_place place, const char *text)
+{
+	struct load *load = owner;
+	if (!load->stopped)
+		load->stopped = !report(load->files, &place, NULL, text, load->error);
+}
+
+bool
+config_load(struct config *config, struct config_files *files, int argc, char **argv,
+	    char error[CONFIG_LOAD_ERROR_MAX])
+{
+	struct config_problem problem = {0};
+	if (!read_options(config, files, argc, argv, error))
+		return false;
+	while (config_next_problem(config, &problem))
+		if (!report(files, &problem.place, problem.directive, problem.reason, error))
+			return false;
+	if (!take_bind(config, files, error) || !take_interface(config, files, error) ||
+	    !take_folder(config, files, error))
+		return false;
+	struct load load = {files, error, false};
+	files->requirepass_is_unused = !config_check_users(
+		config, &files->commands, (struct acl_reporter){report_user_problem, &load});
+	return !load.stopped;
+}
+
+static void
+warn(const struct config_files *files, const struct config_place *place, const char *text)
+{
+	char where[PLACE_MAX];
+	place_text(files, place, where, sizeof(where));
+	if (files->check)
+		printf("%swarning: %s\n", where, text);
+	else
+		log_warning("%s%s", where, text);
+}
+
+void
+config_log_warnings(const struct config *config, const struct config_files *files)
+{
+	char text[CONFIG_WARNING_MAX];
+	struct config_place place;
+	for (struct config_line line = {0}; config_lines_next(&files->warnings, &line);)
+		warn(files, &line.place, (const char *)line.words.at);
+	for (size_t i = 0; (i = config_warning(config, i, &place, text)) != 0;)
+		warn(files, &place, text);
+	place = config_place_of(config, "bind");
+	if (bind_warning(&files->bind, config, text, sizeof(text)))
+		warn(files, &place, text);
+	if (files->requirepass_is_unused)
+		warn(files, &(struct config_place){0, 0},
+		     "requirepass has no effect, because aclfile or the line 'user default' "
+		     "overrides "
+		     "it. Set the password of the default user there");
+}
+
+void
+config_files_free(struct config_files *files)
+{
+	while (files->count > 0)
+		free(files->names[--files->count]);
+	config_secret_set(&files->warnings, SPAN(""));
+}
+
+/* ---- --check ---- */
+
+/* Whether a file can be written, or made. errno says why not. */
+static bool
+may_write(const char *path)
+{
+	char folder[2 * CONFIG_TEXT_MAX];
+	if (access(path, W_OK) == 0)
+		return true;
+	if (errno != ENOENT)
+		return false;
+	snprintf(folder, sizeof(folder), "%s", path);
+	char *slash = strrchr(folder, '/');
+	if (slash != NULL)
+		slash[1] = '\0';
+	return access(folder, W_OK | X_OK) == 0;
+}
+
+/*
+ * Checks access to files that another user may own, as after a move from redis-server. The result
+ * holds for the user who runs --check: the service's user may have fewer rights than root.
+ */
+static void
+check_access(const struct config *config, struct config_files *files)
+{
+	char path[2 * CONFIG_TEXT_MAX];
+	bool absolute = config->logfile[0] == '/';
+	snprintf(path, sizeof(path), "%s%s%s", absolute ? "" : config->dir, absolute ? "" : "/",
+		 config->logfile);
+	if (config->logfile[0] != '\0' && !may_write(path)) {
+		printf("Can't open the log file %s: %s\n", path, rte_strerror(errno));
+		files->errors++;
+	}
+	snprintf(path, sizeof(path), "%s/%s", config->dir, config->dbfilename);
+	if (access(path, R_OK) != 0 && errno != ENOENT) {
+		printf("%s is not loaded: %s\n", path, rte_strerror(errno));
+		files->errors++;
+	}
+	if (access(config->dir, W_OK | X_OK) != 0)
+		printf("warning: cannot save files in dir %s: %s\n", config->dir,
+		       rte_strerror(errno));
+}
+
+int
+config_check_print(struct acl_catalog commands, int argc, char **argv, config_checker *check_more)
+{
+	struct config config;
+	struct config_files files = {.check = true, .commands = commands};
+	char error[CONFIG_LOAD_ERROR_MAX] = "out of memory";
+	if (!config_init(&config))
+		return EXIT_FAILURE;
+	bool loaded = config_load(&config, &files, argc, argv, error);
+	if (!loaded)
+		printf("%s\n", error);
+	if (loaded) {
+		config_log_warnings(&config, &files);
+		check_access(&config, &files);
+		struct host host;
+		host_probe(&host);
+		files.errors +=
+			host_check(&host, config.eal_args, config.interface[0] != '\0', stdout);
+		loaded = check_more(&config, error, sizeof(error));
+		if (!loaded)
+			printf("%s\n", error);
+	}
+	loaded = loaded && files.errors == 0;
+	printf(loaded ? "The node would start.\n" : "The node would not start.\n");
+	config_files_free(&files);
+	config_free(&config);
+	return loaded ? EXIT_SUCCESS : EXIT_FAILURE;
+}

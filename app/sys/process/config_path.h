@@ -1,0 +1,31 @@
+/* app/sys/process/config_path.h - finds the files that include and dir name, at start.
+ *
+ * Redis changes its working folder at each dir line, so a relative name is in the dir that has been
+ * read so far. Earlier releases of Pollis looked in the folder in which the node was started. An
+ * included file may hold the password, and dir holds the data, so neither meaning is dropped
+ * silently:
+ *
+ *     in dir   in the start folder
+ *     found    nothing, or the same   dir
+ *     nothing  found                  the start folder, with a warning
+ *     found    something else         an error
+ *     nothing  nothing                an error; for a pattern, a warning
+ */
+#pragma once
+#include <glob.h>
+#include <stdbool.h>
+
+#include "app/db/config/config_values.h"
+
+struct config_name {
+	const char *directive, *text;
+	const char *folder; /* where the dir lines before it lead */
+	bool is_pattern;
+};
+
+enum config_path_result { CONFIG_PATH_CLEAR, CONFIG_PATH_WARNING, CONFIG_PATH_ERROR };
+
+/* Puts the paths in *found, which needs globfree() in any case and is empty after an error. message
+ * gets the text of a warning or an error. Call it only before threads are started. */
+enum config_path_result config_path_find(const struct config_name *name, glob_t *found,
+					 char message[CONFIG_WARNING_MAX]);

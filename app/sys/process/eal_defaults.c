@@ -1,0 +1,108 @@
+/* app/sys/process/eal_defaults.c - hugepages are not taken unasked, because they may be another
+ * program's.
+ */
+#include "app/sys/process/eal_defaults.h"
+
+#include <inttypes.h>
+#include <sched.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define ADDED_MAX      8
+#define BASE_MB        512u  /* for mbufs, connections and buffers */
+#define MACHINE_SHARE  4u    /* without maxmemory: this fraction of the machine's memory, */
+#define DEFAULT_MB_MAX 4096u /* but no more, since EAL keeps a record for each page */
+
+/* An option may be followed by its value in the same word. */
+static bool
+has_option(const struct launch *launch, const char *const *options)
+{
+	for (; *options != NULL; options++)
+		for (int i = 1; i < launch->eal_count; i++)
+			if (strncmp(launch->eal[i], *options, strlen(*options)) == 0)
+				return true;
+	return false;
+}
+
+#define HAS(launch, ...) has_option(launch, (const char *const[]){__VA_ARGS__, NULL})
+
+/* Uses the first two cores on which the process may run. */
+static void
+choose_lcores(char *text, size_t size)
+{
+	cpu_set_t allowed;
+	int cores[2] = {0, 0}, found = 0;
+	if (sched_getaffinity(0, sizeof(allowed), &allowed) == 0)
+		for (int core = 0; core < CPU_SETSIZE && found < 2; core++)
+			if (CPU_ISSET(core, &allowed))
+				cores[found++] = core;
+	snprintf(text, size, "--lcores=0@%d,1@%d", cores[0], cores[found == 2]);
+}
+
+static uint64_t
+choose_megabytes(uint64_t maxmemory)
+{
+	if (maxmemory != 0) /* half as much again, for fragmentation and snapshots */
+		return BASE_MB + (maxmemory >> 20) * 3 / 2;
+	uint64_t machine = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
+	uint64_t share = (machine >> 20) / MACHINE_SHARE;
+	return share < BASE_MB ? BASE_MB : share > DEFAULT_MB_MAX ? DEFAULT_MB_MAX : share;
+}
+
+static const char *
+word_at(const struct launch *launch, const char *const *added, int index)
+{
+	return index < launch->eal_count ? launch->eal[index] : added[index - launch->eal_count];
+}
+
+/* Replaces launch->eal by one block with the array and all its words. */
+static bool
+append(struct launch *launch, const char *const *added, int added_count)
+{
+	int count = launch->eal_count + added_count;
+	size_t array = ((size_t)count + 1) * sizeof(char *), size = array;
+	for (int i = 0; i < count; i++)
+		size += strlen(word_at(launch, added, i)) + 1;
+	char **eal = malloc(size);
+	if (eal == NULL)
+		return false;
+	char *text = (char *)eal + array;
+	for (int i = 0; i < count; i++) {
+		eal[i] = text;
+		text = stpcpy(text, word_at(launch, added, i)) + 1;
+	}
+	eal[count] = NULL;
+	free(launch->eal);
+	launch->eal = eal;
+	launch->eal_count = count;
+	return true;
+}
+
+bool
+eal_defaults_add(struct launch *launch, const char *interface, uint64_t maxmemory)
+{
+	char lcores[48], memory[32], prefix[48];
+	const char *added[ADDED_MAX] = {NULL};
+	int count = 0;
+	choose_lcores(lcores, sizeof(lcores));
+	snprintf(memory, sizeof(memory), "-m%" PRIu64, choose_megabytes(maxmemory));
+	snprintf(prefix, sizeof(prefix), "--file-prefix=pollis-%.15s", interface);
+	if (!HAS(launch, "--no-pci"))
+		added[count++] = "--no-pci";
+	if (!HAS(launch, "-l", "-c", "--lcores"))
+		added[count++] = lcores;
+	bool sized = HAS(launch, "-m", "--socket-mem", "--numa-mem");
+	bool chosen = sized || HAS(launch, "--in-memory", "--huge-", "--no-huge");
+	if (!chosen)
+		added[count++] = "--no-huge";
+	if (!sized && (!chosen || HAS(launch, "--no-huge")))
+		added[count++] = memory;
+	/* Without EAL's lock file, nodes in several network namespaces can share a prefix. */
+	if (!chosen && !HAS(launch, "--no-shconf"))
+		added[count++] = "--no-shconf";
+	if (!HAS(launch, "--file-prefix"))
+		added[count++] = prefix;
+	return append(launch, added, count);
+}

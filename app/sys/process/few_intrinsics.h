@@ -1,0 +1,19 @@
+/* app/sys/process/few_intrinsics.h - declares only the x86 intrinsics that DPDK's headers use. The
+ * build includes it before each file that may use DPDK.
+ *
+ * DPDK includes <x86intrin.h>. Its 74,000 lines take gcc longer than most of our files do, so this
+ * header defines its include guard. A missing intrinsic is a compile error: add its header here.
+ */
+#pragma once
+
+#if defined(__x86_64__) && __GNUC__ >= 11 && !defined(__AVX512F__) &&                              \
+	!defined(_X86INTRIN_H_INCLUDED)
+#include <nmmintrin.h>
+#include <x86gprintrin.h>
+
+#define _X86INTRIN_H_INCLUDED
+#define _IMMINTRIN_H_INCLUDED
+#include <avxintrin.h>
+
+#include <avx2intrin.h>
+#endif

@@ -1,0 +1,325 @@
+/* app/sys/process/keeper.c - clone(CLONE_VM | CLONE_FILES), and a pidfd to learn of the node's end.
+ *
+ * The C library knows nothing of such a process. It borrows the stack and the thread-local storage
+ * of a thread that does nothing but wait for it.
+ *
+ * Rejected: a supervisor with memory of its own. It would have to start the NIC again, and learns
+ * of a crash only when the kernel has freed the node's memory, which takes 80 ms per GB.
+ */
+#include "app/sys/process/keeper.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <sched.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/un.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "app/sys/threads/thread.h"
+
+#define NAME_PREFIX  "keeper/"
+#define STACK_BYTES  (512u << 10)
+#define LEAVE_SIGNAL SIGURG /* harmless to any other process */
+#define LEAVE_MS     10000  /* for a keeper to leave, and again after SIGKILL */
+#define DUMP_POLL_MS 1
+
+/* The sanitizers replace clone() with a version that refuses CLONE_VM without CLONE_THREAD. */
+int libc_clone(int (*run)(void *), void *stack, int flags, void *argument, ...) __asm__("__clone");
+
+static int
+open_pidfd(pid_t pid)
+{
+	return (int)syscall(SYS_pidfd_open, pid, 0);
+}
+
+static void
+send_signal(int pidfd, int number)
+{
+	syscall(SYS_pidfd_send_signal, pidfd, number, NULL, 0);
+}
+
+static bool
+has_ended(int pidfd, int wait_ms)
+{
+	return poll(&(struct pollfd){.fd = pidfd, .events = POLLIN}, 1, wait_ms) == 1;
+}
+
+/* Reads /proc/PID/NAME as text, which is empty if that fails. */
+static void
+read_proc(pid_t pid, const char *name, char *text, size_t size)
+{
+	char path[64];
+	snprintf(path, sizeof(path), "/proc/%d/%s", (int)pid, name);
+	int fd = open(path, O_RDONLY | O_CLOEXEC);
+	ssize_t len = fd < 0 ? 0 : read(fd, text, size - 1);
+	text[len > 0 ? len : 0] = '\0';
+	if (fd >= 0)
+		close(fd);
+}
+
+/* ---- in the keeper ---- */
+
+static void
+stand_apart(const struct keeper *k)
+{
+	char name[32];
+	cpu_set_t all;
+	memset(&all, 0xff, sizeof(all));
+	snprintf(name, sizeof(name), NAME_PREFIX "%d", (int)k->node_pid);
+	prctl(PR_SET_NAME, name);
+	setsid();
+	sched_setaffinity(0, sizeof(all), &all);
+	setrlimit(RLIMIT_CORE, &(struct rlimit){0});
+}
+
+static bool
+dumps_core(pid_t pid)
+{
+	char status[4096];
+	read_proc(pid, "status", status, sizeof(status));
+	return strstr(status, "CoreDumping:\t1") != NULL;
+}
+
+/* A core dump can take minutes. The kernel stops all threads when it begins. */
+static void
+await_end(const struct keeper *k)
+{
+	struct pollfd events[] = {{.fd = k->node_fd, .events = POLLIN},
+				  {.fd = k->crash_fd, .events = POLLIN}};
+	while (poll(events, 2, -1) <= 0)
+		continue;
+	for (bool dumps = false; !has_ended(k->node_fd, DUMP_POLL_MS) && !dumps;)
+		dumps = dumps_core(k->node_pid);
+}
+
+static bool
+is_for_others(const struct keeper *k, int fds, const char *name, int fd)
+{
+	struct sockaddr_un address = {0};
+	socklen_t address_len = sizeof(address) - 1;
+	struct stat status;
+	char path[PATH_MAX];
+	size_t len = strlen(k->folder);
+	if (getsockname(fd, (struct sockaddr *)&address, &address_len) == 0)
+		return address.sun_family == AF_UNIX && k->socket_path[0] != '\0' &&
+		       strcmp(address.sun_path, k->socket_path) == 0;
+	return len > 0 && readlinkat(fds, name, path, sizeof(path)) >= (ssize_t)len &&
+	       memcmp(path, k->folder, len) == 0 && fstat(fd, &status) == 0 &&
+	       (S_ISREG(status.st_mode) || S_ISDIR(status.st_mode));
+}
+
+void
+keeper_close_files(const struct keeper *keeper)
+{
+	_Alignas(struct dirent64) char entries[4096];
+	int nothing = open("/dev/null", O_RDWR | O_CLOEXEC);
+	for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++)
+		dup2(nothing, fd);
+	int fds = open("/proc/self/fd", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	for (ssize_t len; (len = getdents64(fds, entries, sizeof(entries))) > 0;) {
+		const struct dirent64 *entry;
+		for (ssize_t at = 0; at < len; at += entry->d_reclen) {
+			entry = (const void *)(entries + at);
+			int fd = (int)strtol(entry->d_name, NULL, 10);
+			if (fd > STDERR_FILENO && fd != fds &&
+			    is_for_others(keeper, fds, entry->d_name, fd))
+				close(fd);
+		}
+	}
+}
+
+static int
+keep(void *keeper)
+{
+	const struct keeper *k = keeper;
+	sigset_t alarm_only;
+	sigemptyset(&alarm_only);
+	sigaddset(&alarm_only, SIGALRM);
+	stand_apart(k);
+	await_end(k);
+	signal(SIGALRM, SIG_DFL);
+	alarm(k->seconds);
+	pthread_sigmask(SIG_UNBLOCK, &alarm_only, NULL);
+	k->run(k->owner);
+	close_range(0, UINT_MAX, 0); /* the node may still dump its core */
+	return 0;
+}
+
+bool
+keeper_rest(uint32_t us)
+{
+	sigset_t leave;
+	sigemptyset(&leave);
+	sigaddset(&leave, LEAVE_SIGNAL);
+	return sigtimedwait(&leave, NULL, &(struct timespec){us / 1000000, us % 1000000 * 1000l}) <
+	       0;
+}
+
+/* ---- in the node ---- */
+
+static int *
+crash_fd(void)
+{
+	static int fd = -1;
+	return &fd;
+}
+
+/* A fault happens again after the return, so that the core shows its place. */
+static void
+on_fatal_signal(int number, siginfo_t *info, void *context)
+{
+	(void)context;
+	eventfd_write(*crash_fd(), 1);
+	bool is_fault =
+		number == SIGSEGV || number == SIGBUS || number == SIGILL || number == SIGFPE;
+	if (!is_fault || info->si_code <= 0)
+		raise(number);
+}
+
+static void
+report_fatal_signals(int fd)
+{
+	static const int fatal[] = {SIGSEGV, SIGBUS, SIGILL,  SIGFPE,  SIGABRT,
+				    SIGQUIT, SIGSYS, SIGTRAP, SIGXCPU, SIGXFSZ};
+	const struct sigaction report = {.sa_sigaction = on_fatal_signal,
+					 .sa_flags = (int)(SA_SIGINFO | SA_RESETHAND)};
+	struct sigaction before;
+	*crash_fd() = fd;
+	for (size_t i = 0; i < sizeof(fatal) / sizeof(fatal[0]); i++)
+		if (sigaction(fatal[i], NULL, &before) == 0 && before.sa_handler == SIG_DFL)
+			sigaction(fatal[i], &report, NULL);
+}
+
+static void *
+host(void *keeper)
+{
+	struct keeper *k = keeper;
+	_Alignas(64) char stack[STACK_BYTES];
+	sigset_t all;
+	sigfillset(&all);
+	pthread_sigmask(SIG_SETMASK, &all, NULL);
+	pid_t pid = libc_clone(keep, stack + sizeof(stack), CLONE_VM | CLONE_FILES | CLONE_PIDFD, k,
+			       &k->fd);
+	k->error = pid < 0 ? -errno : 0;
+	k->pid = pid;
+	sem_post(&k->started);
+	while (pid > 0 && waitpid(pid, NULL, __WALL) < 0 && errno == EINTR)
+		continue;
+	return NULL;
+}
+
+int
+keeper_start(struct keeper *keeper)
+{
+#ifdef __SANITIZE_THREAD__
+	return -ENOTSUP; /* it takes the keeper for its host thread */
+#endif
+	keeper->node_pid = getpid();
+	keeper->node_fd = open_pidfd(keeper->node_pid);
+	keeper->crash_fd = keeper->node_fd < 0 ? -1 : eventfd(0, EFD_CLOEXEC);
+	sem_init(&keeper->started, 0, 0);
+	int rc = keeper->crash_fd < 0 ? -errno
+				      : thread_start(&keeper->host, "pollis-keeper", host, keeper);
+	if (rc < 0)
+		return rc;
+	while (sem_wait(&keeper->started) < 0)
+		continue;
+	if (keeper->error < 0)
+		pthread_join(keeper->host, NULL);
+	else
+		report_fatal_signals(keeper->crash_fd);
+	return keeper->error;
+}
+
+bool
+keeper_will_survive(const struct keeper *keeper)
+{
+	return keeper->node_pid != 1 && !has_ended(keeper->fd, 0);
+}
+
+void
+keeper_dismiss(struct keeper *keeper)
+{
+	send_signal(keeper->fd, SIGKILL);
+	pthread_join(keeper->host, NULL);
+}
+
+/* ---- in the next node ---- */
+
+static bool
+shares_namespace(pid_t pid, const char *kind)
+{
+	char path[64];
+	struct stat ours, theirs;
+	snprintf(path, sizeof(path), "/proc/self/ns/%s", kind);
+	if (stat(path, &ours) < 0)
+		return false;
+	snprintf(path, sizeof(path), "/proc/%d/ns/%s", (int)pid, kind);
+	return stat(path, &theirs) == 0 && theirs.st_ino == ours.st_ino;
+}
+
+/* The parent of a keeper changes when its node has ended. The number in its name means nothing in
+ * another PID namespace. */
+static bool
+is_left_behind(pid_t pid)
+{
+	static const char name[] = "(" NAME_PREFIX;
+	char text[128], *at;
+	read_proc(pid, "stat", text, sizeof(text)); /* PID (keeper/NODE) S PARENT ... */
+	at = strchr(text, '(');
+	if (at == NULL || strncmp(at, name, strlen(name)) != 0)
+		return false;
+	long node = strtol(at + strlen(name), &at, 10);
+	return strlen(at) >= strlen(") S 1") && strtol(at + strlen(") S"), NULL, 10) != node &&
+	       shares_namespace(pid, "net") && shares_namespace(pid, "pid");
+}
+
+static void
+relieve(pid_t pid)
+{
+	int fd = is_left_behind(pid) ? open_pidfd(pid) : -1;
+	if (fd < 0)
+		return;
+	send_signal(fd, LEAVE_SIGNAL);
+	if (!has_ended(fd, LEAVE_MS) && is_left_behind(pid)) {
+		send_signal(fd, SIGKILL);
+		has_ended(fd, LEAVE_MS);
+	}
+	close(fd);
+}
+
+/* It does not after "unshare --pid" without a new mount. */
+static bool
+proc_has_our_numbers(void)
+{
+	char self[16] = "";
+	return readlink("/proc/self", self, sizeof(self) - 1) > 0 &&
+	       strtol(self, NULL, 10) == getpid();
+}
+
+void
+keeper_relieve_others(void)
+{
+	DIR *processes = proc_has_our_numbers() ? opendir("/proc") : NULL;
+	if (processes == NULL)
+		return;
+	/* NOLINTNEXTLINE(concurrency-mt-unsafe): there is no other thread yet */
+	for (const struct dirent *entry; (entry = readdir(processes)) != NULL;) {
+		pid_t pid = (pid_t)strtol(entry->d_name, NULL, 10);
+		if (pid > 0)
+			relieve(pid);
+	}
+	closedir(processes);
+}

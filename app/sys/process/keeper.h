@@ -1,0 +1,45 @@
+/* app/sys/process/keeper.h - a second process that outlives the node. It shares the node's memory
+ * and descriptors, so the port and the connection tables still exist when the node has ended. It
+ * then does what a kernel does for a dead process (app/node/loop/keeper_duty.h).
+ *
+ * The keeper is named keeper/PID, after the node. It has its own session, and ignores every signal
+ * but SIGKILL. What kills both processes looks like a lost host to others.
+ */
+#pragma once
+#include <limits.h>
+#include <pthread.h>
+#include <semaphore.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+struct keeper {
+	/* The caller sets these. run() is called in the keeper when the node has ended. It must
+	 * neither log nor take a lock, and may free this struct. */
+	void (*run)(void *owner);
+	void *owner;
+	unsigned seconds;           /* after which run() is killed */
+	char folder[PATH_MAX];      /* of the node's files; see keeper_close_files() */
+	char socket_path[PATH_MAX]; /* of its Unix socket, or empty */
+
+	pid_t pid, node_pid;
+	int fd, node_fd, crash_fd, error;
+	pthread_t host;
+	sem_t started;
+};
+
+/* Starts the keeper. The struct must not move. Returns 0 or negative errno. Main lcore. */
+int keeper_start(struct keeper *keeper);
+/* Returns false if the keeper has been killed, or will be with this process 1. */
+bool keeper_will_survive(const struct keeper *keeper);
+/* Ends a keeper that was started, without run(). */
+void keeper_dismiss(struct keeper *keeper);
+/* For run(): closes what others would wait for. These are the node's output, its Unix socket with
+ * the connections, and its files with their locks. */
+void keeper_close_files(const struct keeper *keeper);
+/* For run(): sleeps, and returns false as soon as a new node wants the port. */
+bool keeper_rest(uint32_t us);
+
+/* Tells the keepers of ended nodes in our network and PID namespaces to leave, and waits until
+ * they have. Call it before EAL starts. */
+void keeper_relieve_others(void);

@@ -1,0 +1,25 @@
+/* app/sys/process/launch.h - splits the command line into EAL's arguments and ours. The words are
+ * copied, because the title in ps overwrites the original ones.
+ *
+ *     pollis FILE [EAL-ARGS --] [--name value ...]
+ *     pollis EAL-ARGS -- [--name value ...]
+ *     pollis --name value ...               if one is --ip, --interface, --include or --config
+ */
+#pragma once
+#include <stdbool.h>
+
+struct launch {
+	char **eal; /* for rte_eal_init(): the program's name, EAL's arguments, NULL */
+	int eal_count;
+	char **options; /* FILE, if there is one, and directives: for config_load() */
+	int option_count;
+	char **words; /* the copies that both arrays point to */
+};
+
+/* Fills *launch from main()'s arguments. Returns false if there is no memory. Call launch_free()
+ * in either case. */
+bool launch_read(struct launch *launch, int argc, char *const *argv);
+/* Uses the words of directive eal-args for EAL, unless the command line has arguments for EAL.
+ * False: no memory. */
+bool launch_take_eal(struct launch *launch, const char *arguments);
+void launch_free(struct launch *launch);

@@ -1,0 +1,24 @@
+/* app/sys/process/machine.h - what INFO shows of the machine and the program. It is read once at
+ * start. */
+#pragma once
+#include <stdbool.h>
+#include <stdint.h>
+
+#define MACHINE_OS_MAX   256
+#define MACHINE_PATH_MAX 512
+
+struct machine {
+	char os[MACHINE_OS_MAX]; /* "Linux 6.1.0-13-amd64 x86_64" */
+	char executable[MACHINE_PATH_MAX];
+	uint64_t ticks_per_us; /* of the processor's time stamp counter */
+};
+
+/* For start-up: makes system calls. */
+void machine_probe(struct machine *machine);
+/* Returns the size of EAL's heaps, used or free: the memory that the node can use. Any lcore may
+ * call it: it takes a lock, but makes no system call. */
+uint64_t machine_memory(void);
+/* These make system calls, and return bytes. The first is the memory outside hugepages that is
+ * available to the process or its container. The second is what EAL may still add to its heaps. */
+uint64_t machine_ordinary_memory(void);
+uint64_t machine_free_hugepages(void);

@@ -1,0 +1,241 @@
+/* app/sys/threads/disk_file.c - files that are there whole or not at all, and locked.
+ *
+ * The lock is the one that redis-server takes on its nodes.conf (flock; Redis: clusterLockConfig();
+ * RULES.md A38), so that neither starts on the other's file. As a file that is replaced takes its
+ * lock with it, the new one is locked before it gets the name.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "app/sys/threads/disk.h"
+
+/* Tests set this variable to make every fsync take so many ms longer. */
+#define DELAY_VARIABLE       "POLLIS_TEST_FSYNC_DELAY_MS"
+#define LOCK_ATTEMPTS        10
+#define NODES_FILE_MAX       (64ul << 20)
+#define SPARE_GROWTH_DIVISOR 4 /* the spare is a quarter longer than the text */
+
+/* ---- replacing a file ---- */
+
+static void
+delay_for_tests(void)
+{
+	/* NOLINTNEXTLINE(concurrency-mt-unsafe): nobody changes the environment */
+	const char *delay = getenv(DELAY_VARIABLE);
+	if (delay != NULL) {
+		long ms = strtol(delay, NULL, 10);
+		struct timespec pause = {ms / 1000, ms % 1000 * 1000000};
+		nanosleep(&pause, NULL);
+	}
+}
+
+int
+disk_sync(int fd)
+{
+	delay_for_tests();
+	return fsync(fd) == 0 ? 0 : -errno;
+}
+
+int
+disk_sync_data(int fd)
+{
+	delay_for_tests();
+	return fdatasync(fd) == 0 ? 0 : -errno;
+}
+
+int
+disk_write_all(int fd, const uint8_t *at, size_t len)
+{
+	while (len > 0) {
+		ssize_t n = write(fd, at, len);
+		if (n < 0 && errno == EINTR)
+			continue;
+		if (n < 0)
+			return -errno;
+		at += n;
+		len -= (size_t)n;
+	}
+	return 0;
+}
+
+void
+disk_write_behind(int fd, uint64_t from, uint64_t to)
+{
+	(void)posix_fadvise(fd, (off_t)from, (off_t)(to - from), POSIX_FADV_DONTNEED);
+}
+
+/* It is a single write(), so that readers see whole lines. */
+int
+disk_append(int fd, const void *text, size_t len)
+{
+	ssize_t n = write(fd, text, len);
+	return n == (ssize_t)len ? 0 : n < 0 ? -errno : -ENOSPC;
+}
+
+int
+disk_sync_directory(const char *path)
+{
+	char folder[DISK_PATH_MAX] = ".";
+	const char *slash = strrchr(path, '/');
+	size_t len = slash == NULL ? 0 : slash == path ? 1 : (size_t)(slash - path);
+	if (len >= sizeof(folder))
+		return -ENAMETOOLONG;
+	memcpy(folder, path, len); /* without a folder the "." stays */
+	if (len > 0)
+		folder[len] = '\0';
+	int fd = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (fd < 0)
+		return -errno;
+	int rc = fsync(fd) == 0 ? 0 : -errno;
+	close(fd);
+	return rc;
+}
+
+/* Returns the descriptor of the new file at r->path, or negative errno. */
+static int
+replace_by_new(const struct disk_replace *r)
+{
+	char temporary[DISK_PATH_MAX + 32];
+	snprintf(temporary, sizeof(temporary), "%s.tmp-%d", r->path, (int)gettid());
+	int fd = open(temporary, O_RDWR | O_CREAT | O_TRUNC | O_APPEND | O_CLOEXEC, 0644);
+	if (fd < 0)
+		return -errno;
+	int rc = disk_write_all(fd, r->text, r->len);
+	if (rc == 0)
+		rc = disk_sync(fd);
+	if (rc == 0 && r->lock_fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) < 0)
+		rc = -errno;
+	if (rc == 0 && rename(temporary, r->path) < 0)
+		rc = -errno;
+	if (rc == 0)
+		return fd;
+	unlink(temporary);
+	close(fd);
+	return rc;
+}
+
+/* The same by way of the spare, whose blocks are overwritten and so need not be allocated (K5). */
+static int
+replace_by_spare(const struct disk_replace *r, const char *spare)
+{
+	int fd = open(spare, O_RDWR | O_CLOEXEC);
+	if (fd < 0)
+		return -ENOSPC;
+	int rc = disk_write_all(fd, r->text, r->len);
+	if (rc == 0 && (ftruncate(fd, (off_t)r->len) < 0 || fcntl(fd, F_SETFL, O_APPEND) < 0))
+		rc = -errno;
+	if (rc == 0)
+		rc = disk_sync(fd);
+	if (rc == 0 && (flock(fd, LOCK_EX | LOCK_NB) < 0 ||
+			renameat2(AT_FDCWD, spare, AT_FDCWD, r->path, RENAME_EXCHANGE) < 0))
+		rc = -errno;
+	if (rc == 0)
+		return fd;
+	close(fd);
+	return rc;
+}
+
+/* Gives the spare room for a text of len bytes that grows a little. A failure is ignored: the next
+ * replacement tries again. */
+static void
+reserve_spare(const char *spare, size_t len)
+{
+	struct stat stat;
+	off_t size = (off_t)(len + len / SPARE_GROWTH_DIVISOR + 1);
+	int fd = open(spare, O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
+	if (fd < 0)
+		return;
+	if (fstat(fd, &stat) == 0 && stat.st_size < size)
+		(void)posix_fallocate(fd, 0, size);
+	close(fd);
+}
+
+void
+disk_run_replace(struct disk_job *job)
+{
+	struct disk_replace *r = (struct disk_replace *)job;
+	char spare[DISK_PATH_MAX + 32];
+	snprintf(spare, sizeof(spare), "%s.spare", r->path);
+	int fd = replace_by_new(r);
+	if ((fd == -ENOSPC || fd == -EDQUOT) && r->lock_fd >= 0)
+		fd = replace_by_spare(r, spare);
+	if (fd < 0) {
+		job->result = fd;
+		return;
+	}
+	job->result = disk_sync_directory(r->path);
+	if (r->lock_fd < 0) {
+		close(fd);
+		return;
+	}
+	close(r->lock_fd);
+	r->lock_fd = fd;
+	reserve_spare(spare, r->len);
+}
+
+/* ---- at start ---- */
+
+/* Another process may replace the file between our open() and flock(). We would then hold the lock
+ * of a file that no longer has a name. */
+static bool
+is_still_at(int fd, const char *path)
+{
+	struct stat ours, named;
+	return fstat(fd, &ours) == 0 && stat(path, &named) == 0 && ours.st_ino == named.st_ino &&
+	       ours.st_dev == named.st_dev;
+}
+
+enum disk_lock
+disk_lock_file(const char *path, int *fd)
+{
+	for (int i = 0; i < LOCK_ATTEMPTS; i++) {
+		*fd = open(path, O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
+		if (*fd < 0)
+			return DISK_LOCK_FAILED;
+		if (flock(*fd, LOCK_EX | LOCK_NB) < 0) {
+			bool held = errno == EWOULDBLOCK;
+			int saved = errno;
+			close(*fd);
+			errno = saved;
+			return held ? DISK_LOCK_HELD : DISK_LOCK_FAILED;
+		}
+		if (is_still_at(*fd, path))
+			return DISK_LOCKED;
+		close(*fd);
+	}
+	return DISK_LOCK_HELD;
+}
+
+void *
+disk_read_file(int fd, size_t *len)
+{
+	struct stat stat;
+	if (fstat(fd, &stat) < 0)
+		return NULL;
+	if (stat.st_size < 0 || (size_t)stat.st_size > NODES_FILE_MAX) {
+		errno = EFBIG;
+		return NULL;
+	}
+	uint8_t *text = malloc((size_t)stat.st_size + 1);
+	*len = 0;
+	while (text != NULL && *len < (size_t)stat.st_size) {
+		ssize_t n = pread(fd, text + *len, (size_t)stat.st_size - *len, (off_t)*len);
+		if (n < 0 && errno == EINTR)
+			continue;
+		if (n < 0) {
+			free(text);
+			return NULL;
+		}
+		if (n == 0)
+			break;
+		*len += (size_t)n;
+	}
+	return text;
+}

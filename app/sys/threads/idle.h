@@ -1,0 +1,62 @@
+/* app/sys/threads/idle.h - how an lcore sleeps in adaptive mode, and how others wake it.
+ *
+ *     lcore:  polls a little -> asleep = true -> looks for work again -> epoll -> asleep = false
+ *     waker:  sends mail -> full fence -> if asleep: writes the eventfd
+ *
+ * L1  No wake-up is lost: the lcore sets the flag before it looks for work a last time, and the
+ *     waker reads the flag after its mail is visible (both sequentially consistent).
+ * L2  Waking an lcore that is awake costs a fence and a load; one that never sleeps, only a load.
+ *     The fence waits for the cache lines of the mail, which another core has.
+ * L3  The number of empty turns before a sleep depends on how long the last sleeps were: if work
+ *     arrives milliseconds apart, polling would only take the core from other processes.
+ * The main thread sets it up and closes it. In between only its lcore calls, but where noted.
+ */
+#pragma once
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#define IDLE_SPINS 64 /* maximum of empty turns before a sleep */
+/* A shorter sleep was not worth it: polling would have found the work. */
+#define IDLE_SHORT_US     100
+#define IDLE_POLL_US      1000 /* longest sleep if a port has no descriptor to wait for */
+#define IDLE_SLEEP_MAX_US 1000000
+
+struct idle {
+	int epoll_fd, event_fd;
+	bool sleep_limited;        /* a port has no descriptor: at most IDLE_POLL_US */
+	unsigned spins, spins_max; /* empty turns since the last work, and their limit */
+	unsigned spins_now;        /* empty turns before the next sleep, up to spins_max (L3) */
+	/* Wakers read these, apart from what the lcore writes in every turn. */
+	_Alignas(64) _Atomic bool asleep;
+	bool never_sleeps; /* set before lcores start */
+};
+
+/* Returns 0 or negative errno. */
+int idle_init(struct idle *idle);
+void idle_close(struct idle *idle);
+/* Wakes the lcore when fd becomes readable. Returns 0 or negative errno. */
+int idle_add_fd(struct idle *idle, int fd);
+/* The lcore polls something without a descriptor, so it must never sleep longer than
+ * IDLE_POLL_US. */
+void idle_limit_sleep(struct idle *idle);
+/* Lets the lcore sleep without polling first. For an lcore whose work comes in single pieces
+ * milliseconds apart, like heartbeats: polling would be most of what it does. */
+void idle_sleep_at_once(struct idle *idle);
+/* Called by the lcore after a turn without work. sleep_us: time until its next deadline.
+ * work_waiting: looks for work a last time before the sleep. */
+void idle_wait(struct idle *idle, uint64_t sleep_us, bool (*work_waiting)(void *), void *owner);
+/* To be called after a turn with work: the lcore polls again before it sleeps. */
+static inline void
+idle_busy(struct idle *idle)
+{
+	idle->spins = 0;
+}
+/* Any thread. True: the lcore sleeps, and its descriptors will wake it. */
+static inline bool
+idle_asleep(const struct idle *idle)
+{
+	return atomic_load_explicit(&idle->asleep, memory_order_relaxed);
+}
+/* Any thread, after it has left work for the lcore (L1). A system call only if that sleeps. */
+void idle_wake(struct idle *idle);

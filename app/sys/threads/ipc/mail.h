@@ -1,0 +1,100 @@
+/* app/sys/threads/ipc/mail.h - messages between lcores: a bounded single-producer single-consumer
+ * ring per ordered pair.
+ *
+ *            to 0    to 1    to 2
+ *     from 0   -      ring    ring       lcore 0 is control, the others serve data
+ *     from 1  ring     -      ring
+ *
+ * M1  Mail is read in the order in which it was sent, whichever lcore sent it: it does not wait
+ *     behind later mail of a busy lcore, and an effect is never read before its cause.
+ * M2  If a ring is full, the sender keeps the mail and tries again on a later turn. No lcore waits
+ *     for room.
+ * M3  A sleeping receiver is woken (idle.h).
+ * M4  Published messages need no ring: each lcore has an inbox for them (messages.h).
+ */
+#pragma once
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "app/sys/threads/idle.h"
+#include "app/sys/threads/ipc/message_inbox.h"
+
+#define MAIL_LCORES_MAX       16         /* control and fifteen data lcores */
+#define MAIL_RING_SIZE        1024       /* a power of two; a ring has room for one less */
+#define MAIL_ROLE_OTHER_SHARD (1u << 16) /* our keys are from another replication history */
+#define MAIL_ROLE_NAMED       (1u << 17) /* our primary announces a host name as its address */
+
+/* Each comment names sender and receiver, and says what the arguments a and b are. */
+enum mail_kind {
+	MAIL_STOP,     /* control -> data: drain and leave the loop */
+	MAIL_STOPPED,  /* data -> control: the loop has ended; a: connections that were reset */
+	MAIL_SHUTDOWN, /* data -> control: SHUTDOWN has done its work, the node may end */
+	/* Data 1 -> control: the RDB file has been loaded at start, or refused: struct rdb_load. */
+	MAIL_LOADED,
+	MAIL_SIGNAL, /* control -> data 1: SIGTERM or SIGINT; a: flags as for SHUTDOWN */
+	/* Data -> control: CONFIG SET has run. a is a copy of struct config from rte_malloc(),
+	 * which the receiver frees. */
+	MAIL_CONFIG_CHANGED,
+	/* Data -> any: a is a struct waiter, to be served and sent back. If b is not 0, control
+	 * sets the atomic_bool at b instead of sending it back (app/node/loop/inner_waits.h). */
+	MAIL_CALLS,
+	MAIL_REPLIES, /* data -> data: a: struct waiter *, served */
+	/* Any -> data: a is a struct remote_part that the receiver made and has to free. b is 1 if
+	 * it belongs to a snapshot. */
+	MAIL_PART_DONE,
+	/* Data -> data: a is a struct remote_part of a snapshot, or NULL when the sender's share
+	 * has ended; then b is 1 if it failed. */
+	MAIL_SNAPSHOT,
+	/* Control -> data 1: a is our primary's address, or 0 if that is not known yet. b is its
+	 * client port, with MAIL_ROLE_OTHER_SHARD if that applies. If both are 0, we are a
+	 * primary. With MAIL_ROLE_NAMED in b, a is a struct cluster_words that has the host name,
+	 * and that the receiver frees. */
+	MAIL_ROLE,
+	MAIL_NEW_HISTORY, /* control -> data 1: we were promoted: shift the replication id */
+	/* Control -> data 1: a manual failover is over. The pause that would end at a (us) ends in
+	 * the next barrier. */
+	MAIL_RESUME,
+	MAIL_DROP_SLOT, /* control -> data 1: a: slot that was lost: delete its keys */
+	MAIL_DROP_ALL,  /* control -> data 1: empty the keyspace */
+	MAIL_FENCE,     /* control -> data: answer from a loop boundary; a: number */
+	MAIL_FENCED,    /* data -> control: a: number */
+	/* Control -> data 1: write the key count of slot b into a, which is uint32_t[SLOT_COUNT].
+	 * If b is SLOT_COUNT, write those of all slots. */
+	MAIL_COUNT_KEYS,
+	MAIL_COUNTED, /* data -> control: the counts are written */
+	/* Data 1 -> control: a CLUSTER command of our primary. Control -> data 1: one for our
+	 * replicas. a is a struct cluster_words, which the receiver frees. If b is not 0, it
+	 * numbers a command that waits for the replicas. */
+	MAIL_CLUSTER_WORDS,
+	MAIL_CLUSTER_ACKED, /* data 1 -> control: the replicas have all commands up to number a */
+	MAIL_KIND_COUNT,
+};
+
+/* The ring copies these 32 bytes. */
+struct mail {
+	uint32_t kind; /* enum mail_kind */
+	uint32_t from;
+	uint64_t a, b;
+	uint64_t sent; /* the TSC at sending, which is the same on all cores */
+};
+
+struct mailboxes;
+
+/* Creates the rings between lcores, a number that includes control. node is the node's number in
+ * this process, and idles[i] wakes lcore i and must outlive the rings. Returns NULL and sets
+ * rte_errno on failure. */
+struct mailboxes *mailboxes_create(unsigned node, unsigned lcores, struct idle *const *idles);
+/* Call this when all lcores have stopped. What unread mail points to is not freed. */
+void mailboxes_destroy(struct mailboxes *mailboxes);
+/* Sends a mail and wakes its receiver. Only lcore from may call it. Returns false if the ring is
+ * full (M2). */
+bool mail_send(struct mailboxes *mailboxes, unsigned from, unsigned to, enum mail_kind kind,
+	       uint64_t a, uint64_t b);
+/* These return an inbox for messages, and wake its receiver. Any lcore may call them. */
+struct message_inbox *mail_inbox(struct mailboxes *mailboxes, unsigned inbox);
+void mail_wake_inbox(struct mailboxes *mailboxes, unsigned inbox);
+/* Takes up to max mails, the oldest first, and returns their number. Only
+ * lcore to may call this function and those below. */
+unsigned mail_receive(struct mailboxes *mailboxes, unsigned to, struct mail *out, unsigned max);
+/* Returns whether any mail waits. An lcore asks this last before it sleeps. */
+bool mail_waiting(const struct mailboxes *mailboxes, unsigned to);

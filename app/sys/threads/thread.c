@@ -1,0 +1,48 @@
+/* app/sys/threads/thread.c - a new thread inherits the core of the lcore that starts it, so it is
+ * moved. */
+#include "app/sys/threads/thread.h"
+
+#include <sched.h>
+
+#include <rte_lcore.h>
+
+static cpu_set_t *
+allowed_cores(void)
+{
+	static cpu_set_t cores;
+	return &cores;
+}
+
+/* This runs before EAL binds the main thread to the control lcore's core. */
+__attribute__((constructor)) static void
+note_allowed_cores(void)
+{
+	sched_getaffinity(0, sizeof(cpu_set_t), allowed_cores());
+}
+
+static cpu_set_t
+helper_cores(void)
+{
+	cpu_set_t spare = *allowed_cores();
+	unsigned id;
+	RTE_LCORE_FOREACH(id)
+	{
+		cpu_set_t taken = rte_lcore_cpuset(id);
+		CPU_AND(&taken, &taken, &spare);
+		CPU_XOR(&spare, &spare, &taken);
+	}
+	return CPU_COUNT(&spare) > 0 ? spare : rte_lcore_cpuset(rte_get_main_lcore());
+}
+
+int
+thread_start(pthread_t *thread, const char *name, void *(*run)(void *), void *argument)
+{
+	cpu_set_t cores = helper_cores();
+	int rc = pthread_create(thread, NULL, run, argument);
+	if (rc != 0)
+		return -rc;
+	/* This fails if the process has lost those cores since. The thread then stays. */
+	pthread_setaffinity_np(*thread, sizeof(cores), &cores);
+	pthread_setname_np(*thread, name);
+	return 0;
+}

@@ -1,6 +1,0 @@
-foreach name : ['bus', 'dataset', 'deferred_effects', 'link_state', 'publish', 'replies', 'settings', 'timeline']
-  test('unit/control_' + name,
-    executable('test_control_' + name, 'test_' + name + '.c', include_directories: root,
-      override_options: quick, dependencies: [dpdk, proto_dep, control_dep, store_dep, jemalloc, check], c_args: dpdk_args),
-    suite: 'unit', protocol: 'exitcode', timeout: 60)
-endforeach

@@ -1,0 +1,80 @@
+/* tests/unit/app/db/exec/test_own_times.c - clients may write at a replica: keys to which they give
+ * a time go when it is over. Those of its primary stay until that says so. */
+#include "app/db/store/slot_table.h"
+#include "tests/unit/app/db/cmd/server_fixture.h"
+#include "tests/unit/runner.h"
+
+#define MEMBERS 3
+#define TICK_US 100000
+
+static struct server_fixture *
+open_replica(void)
+{
+	struct server_fixture *d = server_fixture_open(MEMBERS);
+	atomic_store(&d->group.mode, SLOT_MODE_REPLICA | SLOT_MODE_LINK_UP);
+	for (unsigned i = 0; i < MEMBERS; i++) {
+		d->group.members[i]->config.replica_read_only = false;
+		keyspace_keep_expired(d->group.members[i]->keys, true);
+	}
+	return d;
+}
+
+/* Returns how many keys there are so many milliseconds later. */
+static uint64_t
+pass(struct server_fixture *d, uint64_t ms)
+{
+	for (uint64_t end_ms = d->unix_ms + ms; d->unix_ms < end_ms;) {
+		d->unix_ms += TICK_US / 1000;
+		d->now_us += TICK_US;
+		for (unsigned i = 0; i < MEMBERS; i++) {
+			server_set_time(d->group.members[i], d->unix_ms, d->now_us);
+			server_tick(d->group.members[i], 1000);
+		}
+	}
+	return keyspace_count(d->group.members[0]->keys);
+}
+
+START_TEST(a_replica_deletes_what_its_own_clients_gave_a_time)
+{
+	struct server_fixture *d = open_replica();
+	char words[64];
+	for (unsigned i = 0; i < 200; i++) {
+		snprintf(words, sizeof(words), "SET own:%u v PX %u", i, 1000 + i);
+		ck_assert_str_eq(say(d, words), "+OK\r\n");
+	}
+	d->session.flags |= SESSION_PRIMARY;
+	ck_assert_str_eq(say(d, "SET primary v PX 1000"), "+OK\r\n");
+	d->session.flags &= ~(uint32_t)SESSION_PRIMARY;
+	ck_assert_uint_eq(pass(d, 900), 201);
+	ck_assert_uint_eq(pass(d, 1000), 1);
+	ck_assert_str_eq(say(d, "GET primary"), "$-1\r\n");
+	for (unsigned i = 0; i < MEMBERS; i++)
+		ck_assert_ptr_null(d->group.members[i]->own_times);
+	server_fixture_close(d);
+}
+END_TEST
+
+START_TEST(the_last_time_that_a_key_got_counts)
+{
+	struct server_fixture *d = open_replica();
+	say(d, "SET longer v PX 1000");
+	say(d, "PEXPIRE longer 3000");
+	say(d, "SET lasts v PX 1000");
+	say(d, "PERSIST lasts");
+	say(d, "RPUSH shorter v");
+	say(d, "PEXPIRE shorter 3000");
+	say(d, "PEXPIRE shorter 1000");
+	ck_assert_uint_eq(pass(d, 2000), 2);
+	ck_assert_str_eq(say(d, "EXISTS longer"), ":1\r\n");
+	ck_assert_uint_eq(pass(d, 2000), 1);
+	ck_assert_str_eq(say(d, "EXISTS lasts"), ":1\r\n");
+	server_fixture_close(d);
+}
+END_TEST
+
+int
+main(void)
+{
+	return RUN_CASES("own_times", a_replica_deletes_what_its_own_clients_gave_a_time,
+			 the_last_time_that_a_key_got_counts);
+}

@@ -1,6 +1,0 @@
-foreach name : ['coalescing', 'conn', 'cork', 'fair', 'flood', 'impair', 'ipv6_offload', 'offload', 'owner', 'pressure', 'reassembly', 'recent', 'remains', 'resend', 'segmentation', 'sources', 'stack']
-  test('unit/net_' + name,
-    executable('test_net_' + name, 'test_' + name + '.c', include_directories: root,
-      override_options: quick, dependencies: [dpdk, proto_dep, net_dep, check], c_args: dpdk_args),
-    suite: 'unit', protocol: 'exitcode', timeout: 60)
-endforeach

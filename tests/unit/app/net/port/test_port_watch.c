@@ -1,0 +1,146 @@
+/* tests/unit/app/net/port/test_port_watch.c - what a driver says of link and drops, second by
+ * second, and what the log gets of it. */
+#include "app/net/port/port_watch.h"
+
+#include <rte_ethdev.h>
+
+#include "tests/unit/runner.h"
+
+#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
+#define SECOND       1000000u
+
+struct second {
+	bool up;
+	uint64_t ring_full, no_mbuf;
+	unsigned news;
+	uint32_t came_up;
+};
+
+static void
+check_seconds(const struct second *seconds, size_t count)
+{
+	struct port_watch watch = {0};
+	for (size_t i = 0; i < count; i++) {
+		struct rte_eth_link link = {.link_status = seconds[i].up, .link_speed = 10000};
+		struct rte_eth_stats stats = {.imissed = seconds[i].ring_full,
+					      .rx_nombuf = seconds[i].no_mbuf};
+		unsigned news = port_watch_take(&watch, &link, &stats, i * SECOND);
+		ck_assert_msg(news == seconds[i].news, "second %zu: news %u", i, news);
+		if (news & PORT_DROPS)
+			watch.logged = seconds[i].ring_full + seconds[i].no_mbuf;
+		ck_assert_uint_eq(port_watch_came_up(&watch), seconds[i].came_up);
+		ck_assert_int_eq(watch.up, seconds[i].up);
+		ck_assert_uint_eq(watch.mbps, seconds[i].up ? 10000 : 0);
+		ck_assert_uint_eq(watch.ring_full, seconds[i].ring_full);
+		ck_assert_uint_eq(watch.no_mbuf, seconds[i].no_mbuf);
+	}
+}
+
+START_TEST(each_change_of_the_link_is_told_once)
+{
+	static const struct second seconds[] = {
+		{true, 0, 0, 0, 0},
+		{true, 0, 0, 0, 0},
+		{false, 0, 0, PORT_LINK_DOWN, 0},
+		{false, 0, 0, 0, 0},
+		{true, 0, 0, PORT_LINK_UP, 1},
+		{true, 0, 0, 0, 1},
+	};
+	check_seconds(seconds, COUNT(seconds));
+}
+END_TEST
+
+START_TEST(a_start_without_link_is_told)
+{
+	static const struct second seconds[] = {
+		{false, 0, 0, PORT_LINK_DOWN, 0},
+		{true, 0, 0, PORT_LINK_UP, 1},
+	};
+	check_seconds(seconds, COUNT(seconds));
+}
+END_TEST
+
+START_TEST(drops_are_told_once_a_minute)
+{
+	struct second seconds[122];
+	for (size_t i = 0; i < COUNT(seconds); i++)
+		seconds[i] = (struct second){true, i, i / 2, 0, 0};
+	seconds[1].news = seconds[61].news = seconds[121].news = PORT_DROPS;
+	check_seconds(seconds, COUNT(seconds));
+}
+END_TEST
+
+/* These two functions replace DPDK's. */
+static const struct rte_eth_xstat_name xstat_names[] = {
+	{"rx_errors"}, {"rx_q0_packets"}, {"rx_q0_errors"}, {"rx_q15_errors"}};
+
+int
+rte_eth_xstats_get_names(uint16_t id, struct rte_eth_xstat_name *names, unsigned size)
+{
+	ck_assert_uint_eq(id, 0);
+	if (size >= COUNT(xstat_names))
+		memcpy(names, xstat_names, sizeof(xstat_names));
+	return COUNT(xstat_names);
+}
+
+int
+rte_eth_xstats_get(uint16_t id, struct rte_eth_xstat *xstats, unsigned size)
+{
+	static const uint64_t values[COUNT(xstat_names)] = {4000, 50000, 20, 300};
+	ck_assert_uint_eq(id, 0);
+	for (unsigned i = 0; i < size && i < COUNT(values); i++)
+		xstats[i] = (struct rte_eth_xstat){i, values[i]};
+	return COUNT(values);
+}
+
+/* With rx_drop_en ixgbe counts in QPRDC, which is its q_errors. mlx5 repeats rx_nombuf there. */
+START_TEST(drops_of_single_queues_count_where_the_driver_has_them_nowhere_else)
+{
+	const struct rte_eth_link link = {.link_status = RTE_ETH_LINK_UP};
+	const struct rte_eth_stats stats = {.imissed = 1};
+	for (int ixgbe = 0; ixgbe < 2; ixgbe++) {
+		const struct rte_eth_dev_info info = {.driver_name =
+							      ixgbe ? "net_ixgbe" : "mlx5_pci"};
+		struct port_watch watch;
+		ck_assert_int_eq(port_watch_start(&watch, 0, &info), 0);
+		port_watch_stop(&watch); /* its thread must not outlive the variable */
+		ck_assert_uint_eq(port_watch_take(&watch, &link, &stats, 0), PORT_DROPS);
+		ck_assert_uint_eq(watch.ring_full, ixgbe ? 321 : 1);
+	}
+}
+END_TEST
+
+START_TEST(a_removal_overrides_a_reset)
+{
+	struct port_watch watch = {0};
+	port_watch_lose(&watch, PORT_RESET);
+	port_watch_lose(&watch, PORT_HUNG);
+	ck_assert_int_eq(watch.loss, PORT_RESET);
+	port_watch_lose(&watch, PORT_REMOVED);
+	port_watch_lose(&watch, PORT_RESET);
+	ck_assert_int_eq(watch.loss, PORT_REMOVED);
+}
+END_TEST
+
+START_TEST(a_queue_hangs_if_it_takes_nothing_that_it_is_offered)
+{
+	struct queue_progress idle = {0}, slow = {0}, hung = {0};
+	for (unsigned second = 1; second <= 2 * PORT_HUNG_CHECKS; second++) {
+		/* An lcore in a long command offers nothing, although frames may wait. */
+		ck_assert(!port_watch_queue_hangs(&idle, 1, 0));
+		ck_assert(!port_watch_queue_hangs(&slow, 1000ul * second, second / 2));
+		ck_assert_int_eq(port_watch_queue_hangs(&hung, 1000ul * second, 0),
+				 second >= PORT_HUNG_CHECKS);
+	}
+}
+END_TEST
+
+int
+main(void)
+{
+	return RUN_CASES("port_watch", each_change_of_the_link_is_told_once,
+			 a_start_without_link_is_told, drops_are_told_once_a_minute,
+			 drops_of_single_queues_count_where_the_driver_has_them_nowhere_else,
+			 a_removal_overrides_a_reset,
+			 a_queue_hangs_if_it_takes_nothing_that_it_is_offered);
+}

@@ -1,0 +1,243 @@
+/* tests/unit/app/node/cluster/test_publish.c - the view as words of the slot table, and
+ * when data lcores must be fenced. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "app/db/config/config.h"
+#include "app/db/store/slot_table.h"
+#include "app/node/cluster/publish.h"
+#include "cluster/view.h"
+#include "proto/base/assert.h"
+#include "tests/unit/runner.h"
+
+#define NODES 16
+#define SLOT  100
+
+static struct slot_table *table;
+static struct cluster *view;
+static struct config config;
+static uint32_t other;
+
+static void
+fresh(void)
+{
+	struct cluster_config settings = {.node_timeout_ms = 1000, .port = 6379, .ip = "10.0.0.1"};
+	size_t size = (cluster_size(NODES) + 63) / 64 * 64;
+	size_t table_size = (slot_table_size() + 63) / 64 * 64;
+	view = cluster_format(aligned_alloc(64, size), NODES, &settings, 1, 1000);
+	table = slot_table_format(aligned_alloc(64, table_size), table_size);
+	ck_assert_ptr_nonnull(table);
+	struct node_id id;
+	memset(id.bytes, 'a', sizeof(id.bytes));
+	other = view_add(view, &id, NODE_PRIMARY);
+	snprintf(view->nodes[other].ip, BUS_IP_LEN, "10.0.0.2");
+	view->nodes[other].port = 7000;
+	ck_assert(config_init(&config));
+}
+
+static void
+done(void)
+{
+	config_free(&config);
+	free(view);
+	free(table);
+}
+
+static enum slot_state
+state(void)
+{
+	return slot_word_state(slot_table_get(table, SLOT));
+}
+
+/* Ours, decided and on disk. */
+static void
+own(void)
+{
+	view_set_owner(view, SLOT, 0);
+	slot_bitmap_set(&view->durable.slots, SLOT, true);
+}
+
+START_TEST(a_slot_is_local_only_when_that_is_on_disk)
+{
+	fresh();
+	ck_assert(!publish_slots(table, view, &config));
+	ck_assert_int_eq(state(), SLOT_UNOWNED);
+	view_set_owner(view, SLOT, 0);
+	ck_assert(!publish_slots(table, view, &config));
+	ck_assert_int_eq(state(), SLOT_UNOWNED);
+	own();
+	ck_assert(!publish_slots(table, view, &config));
+	ck_assert_int_eq(state(), SLOT_LOCAL);
+	done();
+}
+END_TEST
+
+START_TEST(a_slot_that_is_taken_away_asks_for_a_fence)
+{
+	fresh();
+	own();
+	publish_slots(table, view, &config);
+	view_set_owner(view, SLOT, other);
+	ck_assert(publish_slots(table, view, &config));
+	ck_assert_uint_eq(slot_table_get(table, SLOT), slot_word(SLOT_REMOTE, other));
+	ck_assert(!publish_slots(table, view, &config));
+	done();
+}
+END_TEST
+
+START_TEST(only_the_end_of_a_migration_asks_for_a_fence)
+{
+	fresh();
+	own();
+	publish_slots(table, view, &config);
+	view->migrating_to[SLOT] = other;
+	ck_assert(!publish_slots(table, view, &config));
+	ck_assert_uint_eq(slot_table_get(table, SLOT), slot_word(SLOT_MIGRATING, other));
+	view->migrating_to[SLOT] = NODE_NONE;
+	ck_assert(!publish_slots(table, view, &config));
+	ck_assert_int_eq(state(), SLOT_LOCAL);
+	view->migrating_to[SLOT] = other;
+	publish_slots(table, view, &config);
+	view_set_owner(view, SLOT, other);
+	ck_assert(publish_slots(table, view, &config));
+	done();
+}
+END_TEST
+
+START_TEST(no_key_comes_into_a_slot_that_is_closed)
+{
+	fresh();
+	own();
+	publish_slots(table, view, &config);
+	view->closing_slot = SLOT;
+	view->closing_to = other;
+	publish_slots(table, view, &config);
+	ck_assert_uint_eq(slot_table_get(table, SLOT), slot_word(SLOT_MIGRATING, other));
+	view->closing_to = NODE_NONE;
+	publish_slots(table, view, &config);
+	ck_assert_int_eq(state(), SLOT_LOCAL);
+	done();
+}
+END_TEST
+
+START_TEST(an_importing_slot_names_its_owner)
+{
+	fresh();
+	view_set_owner(view, SLOT, other);
+	view->importing_from[SLOT] = other;
+	ck_assert(!publish_slots(table, view, &config));
+	ck_assert_uint_eq(slot_table_get(table, SLOT), slot_word(SLOT_IMPORTING, other));
+	done();
+}
+END_TEST
+
+START_TEST(a_slot_that_is_won_keeps_its_word_until_that_is_on_disk)
+{
+	for (int importing = 0; importing < 2; importing++) {
+		fresh();
+		view_set_owner(view, SLOT, other);
+		view->importing_from[SLOT] = importing ? other : NODE_NONE;
+		publish_slots(table, view, &config);
+		uint32_t before = slot_table_get(table, SLOT);
+		ck_assert_int_eq(slot_word_state(before), importing ? SLOT_IMPORTING : SLOT_REMOTE);
+		view_set_owner(view, SLOT, 0);
+		view->importing_from[SLOT] = NODE_NONE;
+		for (int again = 0; again < 2; again++) {
+			ck_assert(!publish_slots(table, view, &config));
+			ck_assert_uint_eq(slot_table_get(table, SLOT), before);
+		}
+		own();
+		ck_assert(!publish_slots(table, view, &config));
+		ck_assert_int_eq(state(), SLOT_LOCAL);
+		done();
+	}
+}
+END_TEST
+
+START_TEST(nobody_is_sent_to_the_dead_primary_whose_slot_is_won)
+{
+	fresh();
+	view_set_owner(view, SLOT, other);
+	publish_slots(table, view, &config);
+	view->nodes[other].flags |= NODE_FAIL;
+	ck_assert(!publish_slots(table, view, &config));
+	ck_assert_int_eq(state(), SLOT_REMOTE);
+	view_set_owner(view, SLOT, 0);
+	ck_assert(!publish_slots(table, view, &config));
+	ck_assert_int_eq(state(), SLOT_UNOWNED);
+	done();
+}
+END_TEST
+
+START_TEST(endpoints_follow_the_preferred_type)
+{
+	static const struct {
+		const char *type, *hostname, *expected;
+	} cases[] = {
+		{"ip", "", "10.0.0.2:7000"},
+		{"hostname", "n.x", "n.x:7000"},
+		{"hostname", "", "?:7000"},
+		{"unknown-endpoint", "n.x", ":7000"},
+	};
+	char text[SLOT_ENDPOINT_MAX], error[160];
+	fresh();
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		ck_assert_int_eq(config_set(&config, "cluster-preferred-endpoint-type",
+					    cases[i].type, true, error),
+				 CONFIG_OK);
+		snprintf(view->nodes[other].hostname, BUS_NAME_MAX, "%s", cases[i].hostname);
+		publish_slots(table, view, &config);
+		ck_assert(slot_table_endpoint(table, other, text));
+		ck_assert_str_eq(text, cases[i].expected);
+	}
+	done();
+}
+END_TEST
+
+START_TEST(a_directive_of_readers_is_seen_to_have_changed)
+{
+	static const char *const names[] = {"cluster-allow-reads-when-down",
+					    "replica-serve-stale-data"};
+	char error[160];
+	fresh();
+	publish_slots(table, view, &config);
+	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+		ck_assert(publish_follows_config(table, &config));
+		ck_assert_int_eq(config_set(&config, names[i], i == 0 ? "yes" : "no", true, error),
+				 CONFIG_OK);
+		ck_assert(!publish_follows_config(table, &config));
+		publish_slots(table, view, &config);
+	}
+	ck_assert(slot_table_mode(table) & SLOT_MODE_READS_WHEN_DOWN);
+	ck_assert(slot_table_mode(table) & SLOT_MODE_STALE_REFUSED);
+	done();
+}
+END_TEST
+
+START_TEST(a_cluster_that_stops_being_ok_asks_for_a_fence)
+{
+	fresh();
+	view->health.ok = true;
+	ck_assert(!publish_slots(table, view, &config));
+	ck_assert(slot_table_mode(table) & SLOT_MODE_OK);
+	view->health.ok = false;
+	ck_assert(publish_slots(table, view, &config));
+	ck_assert(!(slot_table_mode(table) & SLOT_MODE_OK));
+	done();
+}
+END_TEST
+
+int
+main(void)
+{
+	return RUN_CASES("publish", a_slot_is_local_only_when_that_is_on_disk,
+			 a_slot_that_is_taken_away_asks_for_a_fence,
+			 only_the_end_of_a_migration_asks_for_a_fence,
+			 no_key_comes_into_a_slot_that_is_closed, an_importing_slot_names_its_owner,
+			 a_slot_that_is_won_keeps_its_word_until_that_is_on_disk,
+			 nobody_is_sent_to_the_dead_primary_whose_slot_is_won,
+			 endpoints_follow_the_preferred_type,
+			 a_directive_of_readers_is_seen_to_have_changed,
+			 a_cluster_that_stops_being_ok_asks_for_a_fence);
+}

@@ -1,0 +1,14 @@
+foreach path : ['memory/extents', 'memory/obstacles', 'process/card', 'process/eal_output',
+  'process/host_check', 'process/launch', 'process/service', 'threads/clock', 'threads/disk',
+  'threads/preempt', 'threads/resolver']
+  name = fs.name(path)
+  test('unit/' + name,
+    executable('test_' + name, fs.parent(path) / 'test_' + name + '.c', include_directories: root, override_options: quick, dependencies: [sys_dep, check],
+      c_args: dpdk_args),
+    suite: 'unit', protocol: 'exitcode', timeout: 60)
+endforeach
+
+test('unit/config_load',
+  executable('test_config_load', 'process/test_config_load.c', include_directories: root, override_options: quick,
+    dependencies: [sys_dep, config_dep, check], c_args: dpdk_args),
+  suite: 'unit', protocol: 'exitcode', timeout: 60)
