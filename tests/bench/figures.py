@@ -194,8 +194,8 @@ def production(text: str) -> Section:
     table += [[read[1], *cells(read), *cells(write)] for read, write in zip(reads, rows("writes"))]
     ours, theirs = cells(reads[-1])
     return Section(table, {"production": [
-        "CPU time per request with cluster mode, ACL, eviction, a replica, an append-only file and "
-        "TLS", f"{ours} ns", f"{peer}: {theirs.replace(' ', ' ns ')}"]})
+        "CPU time per request, 75 % reads, with cluster mode, ACL, eviction, a replica, an "
+        "append-only file and TLS", f"{ours} ns", f"{peer}: {theirs.replace(' ', ' ns ')}"]})
 
 
 def shapes(text: str) -> Section:
