@@ -1,7 +1,8 @@
 """Records what a release promises, so that tests hold later versions to it.
 
 Builds the commit in a temporary folder, and writes tests/golden/releases/COMMIT: its commands,
-directives, INFO fields, scripts and options, and one file of each kind that it stores. Needs root.
+directives, INFO fields, scripts with their options and interpreters, and one file of each kind that
+it stores. Needs root.
 """
 import argparse
 import json
@@ -39,6 +40,7 @@ def main() -> None:
         files = pathlib.Path(tree) / "stored-files"
         answers = release.store_files(build, files)
         shutil.copytree(files, folder / "files")
+        (folder / "interpreters.txt").write_text(release.interpreters(tree))
     for leftover in (*folder.glob("files/*.lock"), *folder.glob("files/*.spare")):
         leftover.unlink()
     (folder / "names.txt").write_text("".join(f"{name}\n" for name in sorted(names)))

@@ -159,11 +159,20 @@ def options_of(program: pathlib.Path) -> set[str]:
     return found
 
 
+def scripts_of(tree: str) -> dict[str, pathlib.Path]:
+    return {f"scripts/{path.name}": path for path in sorted(pathlib.Path(tree, "scripts").iterdir())
+            if path.is_file() and os.access(path, os.X_OK)}
+
+
+def interpreters(tree: str) -> str:
+    """A line for each script: its name, and the command in its first line."""
+    return "".join(f"{name} {path.read_text().splitlines()[0].removeprefix('#!')}\n"
+                   for name, path in scripts_of(tree).items())
+
+
 def names_of_programs(tree: str, build: str) -> set[str]:
     """The scripts and programs, each with its options."""
-    programs = {f"scripts/{path.name}": path for path in pathlib.Path(tree, "scripts").iterdir()
-                if path.is_file() and os.access(path, os.X_OK)}
-    programs |= {name: pathlib.Path(build, name) for name in PROGRAMS}
+    programs = scripts_of(tree) | {name: pathlib.Path(build, name) for name in PROGRAMS}
     return {f"program {name} {option}".strip() for name, path in programs.items()
             for option in ("", *options_of(path))}
 

@@ -1,6 +1,9 @@
 """What each release offered is still there, and what it stored still opens."""
 import json
+import os
+import re
 import shutil
+import subprocess
 
 import pytest
 
@@ -24,6 +27,22 @@ def test_released_fields_directives_and_commands_still_exist():
 
 def test_released_scripts_and_options_still_exist():
     check_kept(release.names_of_programs(ROOT, BUILD), "program")
+
+
+def test_released_scripts_run_under_their_interpreters_through_a_link_elsewhere(tmp_path):
+    released = {line for folder in RELEASES for line in (folder / "interpreters.txt").read_text().splitlines()}
+    assert len(released) > 30
+    for script, *interpreter in map(str.split, sorted(released)):
+        link = tmp_path / os.path.basename(script)
+        link.unlink(missing_ok=True)
+        link.symlink_to(f"{ROOT}/{script}")
+        # A shell script may print its help before it needs the tree. Its trace shows where it looks.
+        trace = ["-x"] if interpreter[-1].endswith("sh") else []
+        done = subprocess.run([*interpreter, *trace, link, "--help"], cwd=tmp_path, capture_output=True,
+                              text=True, check=False, timeout=60, stdin=subprocess.DEVNULL)
+        assert done.returncode == 0 and "usage:" in done.stdout, f"{script}: {done.stderr}"
+        for folder in re.findall(r"^\++ cd '?(.*?)'?$", done.stderr, re.MULTILINE):
+            assert os.path.samefile(folder, ROOT), f"{script} looks for the tree in {folder}"
 
 
 def test_released_names_that_only_the_sources_show_still_exist():
