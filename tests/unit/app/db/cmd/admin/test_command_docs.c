@@ -8,6 +8,7 @@
 
 #define PAGE     GOLDEN_RDB "/../../../app/doc/reference/compatibility.md"
 #define PAGE_MAX 65536
+#define UNLISTED 602 /* the page does not list the commands of Redis 6.2 and earlier */
 
 struct listed {
 	const char *name;
@@ -22,7 +23,7 @@ version_of(const char *since, bool of_valkey)
 	unsigned version = 100 * major + (unsigned)strtoul(end + 1, NULL, 10);
 	if (of_valkey)
 		return 10000 + version;
-	return version < 602 ? 602 : version;
+	return version < UNLISTED ? UNLISTED : version;
 }
 
 static int
@@ -43,7 +44,8 @@ list_commands(struct listed *all)
 		unsigned own = version_of(c->since, c->of_valkey);
 		if (strcmp(c->name, "module") == 0)
 			continue;
-		all[count++] = (struct listed){c->name, own};
+		if (own != UNLISTED)
+			all[count++] = (struct listed){c->name, own};
 		for (unsigned i = 0; i < c->subcommand_count; i++) {
 			const struct subcommand *s = &c->subcommands[i];
 			unsigned version =
@@ -66,9 +68,8 @@ write_table(FILE *out)
 	for (size_t i = 0; i < count; i++) {
 		unsigned v = all[i].version;
 		if (i == 0 || v != all[i - 1].version)
-			fprintf(out, "%s|\n| %s %u.%u%s | `", i > 0 ? " " : "",
-				v > 10000 ? "Valkey" : "Redis", v / 100 % 100, v % 100,
-				v == 602 ? " or earlier" : "");
+			fprintf(out, "%s|\n| %s %u.%u | `", i > 0 ? " " : "",
+				v > 10000 ? "Valkey" : "Redis", v / 100 % 100, v % 100);
 		else
 			fputs(", `", out);
 		for (const char *at = all[i].name; *at != '\0'; at++)
