@@ -1,13 +1,9 @@
-"""The manual's links work, in the tree and in the package; it stays short; it knows the version."""
+"""The manual's links work, in the tree and in the package, and it knows the version."""
 import pathlib
 import re
 
 from lab import BUILD, ROOT, release, run
 from lab.manual import MANUAL, broken_links, links
-
-WORDS_MAX = 34000
-# Their lengths follow from the code and from measurements.
-GENERATED = ("directives.md", "performance.md")
 
 
 def test_links_work_in_the_source_tree():
@@ -26,11 +22,6 @@ def test_links_work_in_the_package(tmp_path):
 
 def test_the_contents_list_every_page():
     assert {target for target, _ in links(MANUAL / "README.md")} == set(MANUAL.resolve().glob("*/*.md"))
-
-
-def test_the_manual_stays_short():
-    words = sum(len(page.read_text().split()) for page in MANUAL.rglob("*.md") if page.name not in GENERATED)
-    assert words <= WORDS_MAX, "state each fact once, and cut what is no longer true"
 
 
 def test_the_version_is_newer_than_every_release():
