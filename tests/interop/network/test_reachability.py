@@ -71,6 +71,8 @@ def both(path, machine="peer", port=PORT):
 # Neighbour discovery would wait up to 2 s for the link-local address of a new link.
 NO_DAD = [f"{machine}: echo 0 > /proc/sys/net/ipv6/conf/default/accept_dad{more}" for machine, more in (
     ("host", "; ip addr add fe80::2/64 dev eth0 nodad"), ("peer", "; ip addr add fe80::1/64 dev wire nodad"), ("far", ""))]
+# With the usual MTU of 65536, the size of a segment depends on how far the receive window has grown.
+SHORT_LOOPBACK = "host: ip link set lo mtu 1500"
 ETH1 = cable("peer", "wire1", 74, "host", "eth1")
 ROUTED = [*far_behind("peer"), f"host: ip route add default via {PEER_IP}; ip route add default via {PEER_IP6}"]
 ADD_SECOND = f"host: ip addr add {SECOND}/24 dev eth0; ip addr add {SECOND6}/64 dev eth0 nodad preferred_lft 0"
@@ -181,7 +183,7 @@ class Site:
         self.host = host
         self.machines = {"host": host.space, "peer": host.peer, "far": host.namespace("-far")}
         self.socket_path = f"{host.folder}/socket"
-        for step in (*NO_DAD, *steps):
+        for step in (*NO_DAD, SHORT_LOOPBACK, *steps):
             self.run(step)
 
     def run(self, step):
