@@ -27,10 +27,7 @@ uint32_t
 request_node(const struct request *r, uint32_t at)
 {
 	struct node_id id;
-	if (r->argv[at].len != NODE_ID_LEN)
-		return NODE_NONE;
-	memcpy(id.bytes, r->argv[at].at, NODE_ID_LEN);
-	return node_id_is_valid(&id) ? view_find(r->c, &id) : NODE_NONE;
+	return node_id_parse(r->argv[at], &id) ? view_find(r->c, &id) : NODE_NONE;
 }
 
 struct resp_writer *

@@ -107,12 +107,9 @@ command_forget(struct request *r)
 {
 	struct node_id id;
 	enum forget_refusal refusal = FORGET_UNKNOWN;
-	if (r->argv[2].len == NODE_ID_LEN) {
-		memcpy(id.bytes, r->argv[2].at, NODE_ID_LEN);
-		uint64_t ttl_ms = (uint64_t)r->c->config.blacklist_ttl_s * 1000;
-		if (node_id_is_valid(&id))
-			refusal = forget_node(r->c, &id, ttl_ms, r->out);
-	}
+	uint64_t ttl_ms = (uint64_t)r->c->config.blacklist_ttl_s * 1000;
+	if (node_id_parse(r->argv[2], &id))
+		refusal = forget_node(r->c, &id, ttl_ms, r->out);
 	switch (refusal) {
 	case FORGET_UNKNOWN:
 		reply_unknown_node(r, 2);

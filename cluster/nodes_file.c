@@ -12,7 +12,7 @@
 #include "cluster/node_line.h"
 #include "cluster/persist.h"
 #include "proto/base/assert.h"
-#include "proto/base/number.h"
+#include "proto/base/fields.h"
 
 #define FIELDS_MIN          8
 #define BUS_PORT_OFFSET     10000u /* where a line has no "@cport" */
@@ -180,19 +180,13 @@ word_is(struct span word, const char *text)
 	return span_equal(word, (struct span){(const uint8_t *)text, strlen(text)});
 }
 
-/* Moves the bytes before the first of stops from *rest to *piece, and drops that separator. Returns
- * false if *rest was empty. */
+/* Works as field_next(), but returns false if *rest is empty. */
 static bool
 cut(struct span *rest, const char *stops, struct span *piece)
 {
 	if (rest->len == 0)
 		return false;
-	size_t len = 0;
-	while (len < rest->len && strchr(stops, rest->at[len]) == NULL)
-		len++;
-	*piece = (struct span){rest->at, len};
-	size_t used = len < rest->len ? len + 1 : len;
-	*rest = (struct span){rest->at + used, rest->len - used};
+	*piece = field_next(rest, stops);
 	return true;
 }
 
@@ -205,16 +199,6 @@ word_next(struct span *rest, struct span *word)
 	return false;
 }
 
-static bool
-number_at_most(struct span word, uint64_t max, uint64_t *out)
-{
-	int64_t value;
-	if (!number_parse(word.at, word.len, &value) || value < 0 || (uint64_t)value > max)
-		return false;
-	*out = (uint64_t)value;
-	return true;
-}
-
 /* Returns the index of the byte's last occurrence, or word.len if there is none. */
 static size_t
 find_last(struct span word, uint8_t byte)
@@ -223,15 +207,6 @@ find_last(struct span word, uint8_t byte)
 		if (word.at[i - 1] == byte)
 			return i - 1;
 	return word.len;
-}
-
-static bool
-take_id(struct span word, struct node_id *id)
-{
-	if (word.len != NODE_ID_LEN)
-		return false;
-	memcpy(id->bytes, word.at, NODE_ID_LEN);
-	return node_id_is_valid(id);
 }
 
 /* Copies word into a zero-padded field of size bytes. Returns false if it does not fit. */
@@ -274,11 +249,11 @@ read_address(struct span word, struct node *n)
 	if (colon == word.len)
 		return NODES_FILE_BAD_ADDRESS;
 	struct span ports = {word.at + colon + 1, word.len - colon - 1}, first;
-	if (!cut(&ports, "@", &first) || !number_at_most(first, UINT16_MAX, &port))
+	if (!cut(&ports, "@", &first) || !field_number(first, UINT16_MAX, &port))
 		return NODES_FILE_BAD_ADDRESS;
 	if (first.at + first.len == word.at + word.len)
 		cport = port + BUS_PORT_OFFSET; /* Redis before 4.0 */
-	else if (!number_at_most(ports, UINT16_MAX, &cport))
+	else if (!field_number(ports, UINT16_MAX, &cport))
 		return NODES_FILE_BAD_ADDRESS;
 	if (cport > UINT16_MAX || !take_text((struct span){word.at, colon}, n->ip, sizeof(n->ip)))
 		return NODES_FILE_BAD_ADDRESS;
@@ -293,7 +268,7 @@ static bool
 take_other_port(struct span value, bool is_of_bus, struct node *n)
 {
 	uint64_t port;
-	if (!number_at_most(value, UINT16_MAX, &port))
+	if (!field_number(value, UINT16_MAX, &port))
 		return false;
 	n->pport = (uint16_t)port;
 	if (is_of_bus && port != 0) {
@@ -307,7 +282,7 @@ take_other_port(struct span value, bool is_of_bus, struct node *n)
 static enum nodes_file_status
 read_extras(struct span extras, bool tls_bus, struct node *n)
 {
-	struct span piece, name;
+	struct span piece, name = {0};
 	for (bool first = true; cut(&extras, ",", &piece); first = false) {
 		struct span value = piece;
 		bool fits = true;
@@ -316,7 +291,7 @@ read_extras(struct span extras, bool tls_bus, struct node *n)
 		if (first && !is_pair)
 			fits = take_text(piece, n->hostname, sizeof(n->hostname));
 		else if (word_is(name, "shard-id"))
-			fits = take_id(value, &n->shard_id);
+			fits = node_id_parse(value, &n->shard_id);
 		else if (word_is(name, "nodename"))
 			fits = take_text(value, n->nodename, sizeof(n->nodename));
 		else if (word_is(name, "tls-port") || word_is(name, "tcp-port"))
@@ -368,7 +343,7 @@ find_primary(const struct cluster *c, struct span word, const struct node *n, ui
 	*primary = NODE_NONE;
 	if (word_is(word, "-"))
 		return NODES_FILE_OK;
-	if (!take_id(word, &id) || node_id_equal(&id, &n->id) || (flags & NODE_REPLICA) == 0)
+	if (!node_id_parse(word, &id) || node_id_equal(&id, &n->id) || (flags & NODE_REPLICA) == 0)
 		return NODES_FILE_BAD_PRIMARY;
 	*primary = view_find(c, &id);
 	return *primary != NODE_NONE ? NODES_FILE_OK : NODES_FILE_UNKNOWN_PRIMARY;
@@ -382,9 +357,10 @@ read_open_slot(struct reader *r, struct span word, const struct node *n)
 	uint64_t slot;
 	struct node_id id;
 	if ((n->flags & NODE_MYSELF) == 0 || !cut(&rest, "-", &number) ||
-	    !number_at_most(number, SLOT_COUNT - 1, &slot) || rest.len != NODE_ID_LEN + 3 ||
+	    !field_number(number, SLOT_COUNT - 1, &slot) || rest.len != NODE_ID_LEN + 3 ||
 	    (rest.at[0] != '>' && rest.at[0] != '<') || rest.at[1] != '-' ||
-	    rest.at[rest.len - 1] != ']' || !take_id((struct span){rest.at + 2, NODE_ID_LEN}, &id))
+	    rest.at[rest.len - 1] != ']' ||
+	    !node_id_parse((struct span){rest.at + 2, NODE_ID_LEN}, &id))
 		return NODES_FILE_BAD_OPEN_SLOT;
 	uint32_t peer = view_find(r->c, &id);
 	if (peer == NODE_NONE)
@@ -401,11 +377,11 @@ read_slots(struct reader *r, struct span word, uint32_t node)
 {
 	struct span number;
 	uint64_t first, last;
-	if (!cut(&word, "-", &number) || !number_at_most(number, SLOT_COUNT - 1, &first))
+	if (!cut(&word, "-", &number) || !field_number(number, SLOT_COUNT - 1, &first))
 		return NODES_FILE_BAD_SLOT;
 	last = first;
 	if (number.at + number.len != word.at + word.len &&
-	    (!number_at_most(word, SLOT_COUNT - 1, &last) || last < first))
+	    (!field_number(word, SLOT_COUNT - 1, &last) || last < first))
 		return NODES_FILE_BAD_SLOT;
 	if (!node_is_primary(&r->c->nodes[node]))
 		return NODES_FILE_SLOT_OF_REPLICA;
@@ -423,9 +399,8 @@ static enum nodes_file_status
 read_numbers(const struct reader *r, const struct span *words, struct node *n)
 {
 	uint64_t ping, pong, epoch;
-	if (!number_at_most(words[0], INT64_MAX, &ping) ||
-	    !number_at_most(words[1], INT64_MAX, &pong) ||
-	    !number_at_most(words[2], EPOCH_MAX, &epoch))
+	if (!field_number(words[0], INT64_MAX, &ping) ||
+	    !field_number(words[1], INT64_MAX, &pong) || !field_number(words[2], EPOCH_MAX, &epoch))
 		return NODES_FILE_BAD_NUMBER;
 	if ((n->flags & NODE_MYSELF) == 0) {
 		n->ping_sent_ms = ping != 0 ? r->c->now_ms : 0;
@@ -470,9 +445,8 @@ static enum nodes_file_status
 read_fields(struct reader *r, const struct span *words, uint32_t node)
 {
 	struct node *n = &r->c->nodes[node];
-	struct span extras = words[1], address = {0};
+	struct span extras = words[1], address = field_next(&extras, ",");
 	uint16_t flags;
-	cut(&extras, ",", &address);
 	enum nodes_file_status status = read_flags(words[2], &flags);
 	if (status == NODES_FILE_OK)
 		status = read_address(address, n);
@@ -507,7 +481,7 @@ fill_node(struct reader *r, struct span line)
 	for (unsigned i = 0; i < FIELDS_MIN; i++)
 		if (!word_next(&line, &words[i]))
 			return NODES_FILE_BAD_LINE;
-	if (!take_id(words[0], &id))
+	if (!node_id_parse(words[0], &id))
 		return NODES_FILE_BAD_ID;
 	uint32_t node = view_find(r->c, &id);
 	ASSERT(node != NODE_NONE);
@@ -532,7 +506,7 @@ place_node(struct reader *r, struct span line)
 	struct span name, address, words;
 	struct node_id id;
 	uint16_t flags = 0;
-	if (!word_next(&line, &name) || !take_id(name, &id))
+	if (!word_next(&line, &name) || !node_id_parse(name, &id))
 		return NODES_FILE_BAD_ID;
 	if (!word_next(&line, &address) || !word_next(&line, &words))
 		return NODES_FILE_BAD_LINE;
@@ -567,7 +541,7 @@ static uint32_t
 named_node(const struct cluster *c, struct span word)
 {
 	struct node_id id;
-	return take_id(word, &id) ? view_find(c, &id) : NODE_NONE;
+	return node_id_parse(word, &id) ? view_find(c, &id) : NODE_NONE;
 }
 
 /* Reads a known node's id, or "-" as NODE_NONE. */
@@ -582,13 +556,12 @@ static enum nodes_file_status
 fill_changed_slot(struct reader *r, struct span number, struct span value)
 {
 	struct cluster *c = r->c;
-	struct span owner, to, from;
 	uint64_t slot;
 	uint32_t nodes[3];
-	if (!number_at_most(number, SLOT_COUNT - 1, &slot) || !cut(&value, ",", &owner) ||
-	    !cut(&value, ",", &to) || !cut(&value, ",", &from) || value.len != 0 ||
-	    !read_node(c, owner, &nodes[0]) || !read_node(c, to, &nodes[1]) ||
-	    !read_node(c, from, &nodes[2]) ||
+	if (!field_number(number, SLOT_COUNT - 1, &slot) ||
+	    !read_node(c, field_next(&value, ","), &nodes[0]) ||
+	    !read_node(c, field_next(&value, ","), &nodes[1]) ||
+	    !read_node(c, field_next(&value, ","), &nodes[2]) || value.len != 0 ||
 	    (nodes[0] != NODE_NONE && !node_is_primary(&c->nodes[nodes[0]])))
 		return NODES_FILE_BAD_CHANGED_SLOT;
 	view_set_owner(c, (uint16_t)slot, nodes[0]);
@@ -600,15 +573,15 @@ fill_changed_slot(struct reader *r, struct span number, struct span value)
 static enum nodes_file_status
 fill_note(struct sync_note *note, struct span value)
 {
-	struct span history, offset, epoch, id;
+	struct span id;
 	*note = (struct sync_note){.exists = true};
-	if (!cut(&value, ",", &history) || !take_id(history, &note->history) ||
-	    !cut(&value, ",", &offset) || !number_at_most(offset, INT64_MAX, &note->offset) ||
-	    !cut(&value, ",", &epoch) || !number_at_most(epoch, EPOCH_MAX, &note->epoch))
+	if (!node_id_parse(field_next(&value, ","), &note->history) ||
+	    !field_number(field_next(&value, ","), INT64_MAX, &note->offset) ||
+	    !field_number(field_next(&value, ","), EPOCH_MAX, &note->epoch))
 		return NODES_FILE_BAD_VARS;
 	while (cut(&value, ",", &id))
 		if (note->roster.members.count == SYNC_SET_MAX ||
-		    !take_id(id, &note->roster.members.ids[note->roster.members.count++]))
+		    !node_id_parse(id, &note->roster.members.ids[note->roster.members.count++]))
 			return NODES_FILE_BAD_VARS;
 	note->roster.exists = note->roster.legacy = true;
 	note->roster.since.epoch = note->epoch;
@@ -621,18 +594,16 @@ fill_var(struct reader *r, struct span name, struct span value)
 {
 	struct span of;
 	if (word_is(name, VAR_CURRENT_EPOCH))
-		return number_at_most(value, EPOCH_MAX, &r->current_epoch) ? NODES_FILE_OK
-									   : NODES_FILE_BAD_NUMBER;
+		return field_number(value, EPOCH_MAX, &r->current_epoch) ? NODES_FILE_OK
+									 : NODES_FILE_BAD_NUMBER;
 	if (word_is(name, VAR_LAST_VOTE_EPOCH)) {
 		r->epochs_seen = true;
-		return number_at_most(value, EPOCH_MAX, &r->last_vote_epoch)
-			       ? NODES_FILE_OK
-			       : NODES_FILE_BAD_NUMBER;
+		return field_number(value, EPOCH_MAX, &r->last_vote_epoch) ? NODES_FILE_OK
+									   : NODES_FILE_BAD_NUMBER;
 	}
 	if (word_is(name, VAR_PROMISE))
-		return number_at_most(value, EPOCH_MAX, &r->c->live.promise)
-			       ? NODES_FILE_OK
-			       : NODES_FILE_BAD_NUMBER;
+		return field_number(value, EPOCH_MAX, &r->c->live.promise) ? NODES_FILE_OK
+									   : NODES_FILE_BAD_NUMBER;
 	if (word_is(name, VAR_MARK))
 		return roster_parse(value, &r->c->live.mark) ? NODES_FILE_OK : NODES_FILE_BAD_VARS;
 	if (word_is(name, VAR_NOTE))
@@ -648,11 +619,10 @@ fill_var(struct reader *r, struct span name, struct span value)
 		return NODES_FILE_BAD_VARS;
 	struct node *n = &r->c->nodes[node];
 	if (offset)
-		return number_at_most(value, UINT64_MAX, &n->foreign_offset)
-			       ? NODES_FILE_OK
-			       : NODES_FILE_BAD_NUMBER;
+		return field_number(value, UINT64_MAX, &n->foreign_offset) ? NODES_FILE_OK
+									   : NODES_FILE_BAD_NUMBER;
 	if (shard)
-		return take_id(value, &n->shard_id) ? NODES_FILE_OK : NODES_FILE_BAD_FIELD;
+		return node_id_parse(value, &n->shard_id) ? NODES_FILE_OK : NODES_FILE_BAD_FIELD;
 	if ((n->flags & NODE_MYSELF) != 0)
 		return NODES_FILE_OK; /* our own name comes from the configuration */
 	return take_text(value, n->nodename, sizeof(n->nodename)) ? NODES_FILE_OK
@@ -730,7 +700,7 @@ static bool
 next_epoch(struct span *line, const char *name, struct span *digits, uint64_t *epoch)
 {
 	return next_word_is(line, name) && word_next(line, digits) &&
-	       number_at_most(*digits, EPOCH_MAX, epoch);
+	       field_number(*digits, EPOCH_MAX, epoch);
 }
 
 /* Judges a text whose last line lacks its newline (F3). No vote is beyond the current epoch, which

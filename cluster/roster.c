@@ -1,11 +1,9 @@
 /* cluster/roster.c - the rules on rosters, and their text. */
 #include "cluster/roster.h"
 
-#include <string.h>
-
 #include "cluster/text.h"
 #include "proto/base/assert.h"
-#include "proto/base/number.h"
+#include "proto/base/fields.h"
 
 bool
 sync_set_has(const struct sync_set *set, const struct node_id *id)
@@ -290,40 +288,11 @@ roster_format(const struct roster *roster, uint8_t text[ROSTER_TEXT_MAX])
 	return t.len;
 }
 
-static struct span
-next_field(struct span *text)
-{
-	const uint8_t *comma = text->len > 0 ? memchr(text->at, ',', text->len) : NULL;
-	struct span field = {text->at, comma != NULL ? (size_t)(comma - text->at) : text->len};
-	size_t used = field.len + (comma != NULL);
-	*text = (struct span){used > 0 ? text->at + used : text->at, text->len - used};
-	return field;
-}
-
-static bool
-take_number(struct span field, uint64_t *number)
-{
-	int64_t value;
-	if (!number_parse(field.at, field.len, &value) || value < 0)
-		return false;
-	*number = (uint64_t)value;
-	return true;
-}
-
-static bool
-take_id(struct span field, struct node_id *id)
-{
-	if (field.len != NODE_ID_LEN)
-		return false;
-	memcpy(id->bytes, field.at, NODE_ID_LEN);
-	return node_id_is_valid(id);
-}
-
 static bool
 take_member(struct span field, struct roster *roster)
 {
 	struct node_id id;
-	if (field.len == 0 || !take_id((struct span){field.at + 1, field.len - 1}, &id) ||
+	if (field.len == 0 || !node_id_parse((struct span){field.at + 1, field.len - 1}, &id) ||
 	    roster->members.count == SYNC_SET_MAX || roster_names(roster, &id))
 		return false;
 	sync_set_add(&roster->members, &id);
@@ -336,17 +305,18 @@ take_member(struct span field, struct roster *roster)
 bool
 roster_parse(struct span text, struct roster *roster)
 {
-	struct span version = next_field(&text);
+	struct span version = field_next(&text, ",");
 	struct roster read = {.exists = true, .legacy = span_equal(version, SPAN("1"))};
 	if ((!read.legacy && !span_equal(version, SPAN("2"))) ||
-	    !take_number(next_field(&text), &read.since.epoch) ||
-	    !take_number(next_field(&text), &read.since.offset))
+	    !field_number(field_next(&text, ","), INT64_MAX, &read.since.epoch) ||
+	    !field_number(field_next(&text, ","), INT64_MAX, &read.since.offset))
 		return false;
-	struct span primary = next_field(&text);
-	if (!(read.legacy && span_equal(primary, SPAN("*"))) && !take_id(primary, &read.primary))
+	struct span primary = field_next(&text, ",");
+	if (!(read.legacy && span_equal(primary, SPAN("*"))) &&
+	    !node_id_parse(primary, &read.primary))
 		return false;
 	while (text.len > 0)
-		if (!take_member(next_field(&text), &read))
+		if (!take_member(field_next(&text, ","), &read))
 			return false;
 	if (read.members.count > 0 && read.set.count == 0)
 		return false;

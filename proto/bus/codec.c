@@ -199,6 +199,15 @@ node_id_is_valid(const struct node_id *id)
 	return bad == 0;
 }
 
+bool
+node_id_parse(struct span text, struct node_id *id)
+{
+	if (text.len != NODE_ID_LEN)
+		return false;
+	memcpy(id->bytes, text.at, NODE_ID_LEN);
+	return node_id_is_valid(id);
+}
+
 /* ---- pieces that both directions share ---- */
 
 static bool

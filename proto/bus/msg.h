@@ -51,6 +51,8 @@ node_id_is_nobody(const struct node_id *id)
 
 /* Forty characters of [0-9a-z]: what a peer may call itself (RULES.md A1). */
 bool node_id_is_valid(const struct node_id *id);
+/* Returns false if the text is not such an ID; *id may have changed then. */
+bool node_id_parse(struct span text, struct node_id *id);
 
 struct slot_bitmap { /* slot s is bit s & 7 of byte s >> 3 */
 	uint8_t bytes[SLOT_BITMAP_SIZE];

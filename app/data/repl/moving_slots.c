@@ -10,7 +10,7 @@
 #include "app/db/exec/server.h"
 #include "app/db/store/keyspace_hide.h"
 #include "proto/base/assert.h"
-#include "proto/base/number.h"
+#include "proto/base/fields.h"
 #include "proto/rdb/writer.h"
 
 #define LEFTOVERS     SPAN("0")
@@ -203,26 +203,13 @@ moving_take_end(struct moving_slots *m, struct span name, bool succeeded, struct
 	end_task(m, moving_find(m, name), succeeded, message);
 }
 
-/* Takes what comes before the next separator off the text, and the separator too. */
-static struct span
-next_field(struct span *text, char separator)
-{
-	const uint8_t *end = text->len > 0 ? memchr(text->at, separator, text->len) : NULL;
-	struct span field = {text->at, end != NULL ? (size_t)(end - text->at) : text->len};
-	size_t used = field.len + (end != NULL);
-	if (used > 0)
-		*text = (struct span){text->at + used, text->len - used};
-	return field;
-}
-
 static void
 take_ranges(struct moving_slots *m, struct moving_task *task, struct span ranges)
 {
-	int64_t first, last;
+	uint64_t first, last;
 	while (ranges.len > 0) {
-		struct span to = next_field(&ranges, ' '), from = next_field(&to, '-');
-		if (number_parse(from.at, from.len, &first) && number_parse(to.at, to.len, &last) &&
-		    first >= 0 && first <= last && last < SLOT_COUNT)
+		struct span to = field_next(&ranges, " "), from = field_next(&to, "-");
+		if (field_number(to, SLOT_COUNT - 1, &last) && field_number(from, last, &first))
 			take_slots(m, task, (unsigned)first, (unsigned)last);
 	}
 }
@@ -232,10 +219,10 @@ void
 moving_take_text(void *moving_slots, struct span text)
 {
 	struct moving_slots *m = moving_slots;
-	struct span name = next_field(&text, ':'), source = next_field(&text, ':');
-	struct span target = next_field(&text, ':');
-	bool imports = span_is(next_field(&text, ':'), "import");
-	struct span state = next_field(&text, ':'), ranges = next_field(&text, ':');
+	struct span name = field_next(&text, ":"), source = field_next(&text, ":");
+	struct span target = field_next(&text, ":");
+	bool imports = span_is(field_next(&text, ":"), "import");
+	struct span state = field_next(&text, ":"), ranges = field_next(&text, ":");
 	bool completed = span_is(state, "completed");
 	bool over = completed || span_is(state, "failed") || span_is(state, "canceled");
 	struct moving_task *task = moving_find(m, name);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "proto/base/fields.h"
 #include "proto/base/number.h"
 
 #define TEXT_MAX (ROSTER_TEXT_MAX + 32)
@@ -41,47 +42,17 @@ record_size(struct span text)
 	       text.len;
 }
 
-struct span
-record_next_word(struct span *text)
-{
-	const uint8_t *space = text->len > 0 ? memchr(text->at, ' ', text->len) : NULL;
-	struct span word = {text->at, space != NULL ? (size_t)(space - text->at) : text->len};
-	size_t used = word.len + (space != NULL);
-	*text = (struct span){text->at + used, text->len - used};
-	return word;
-}
-
-bool
-record_next_number(struct span *text, uint64_t *number)
-{
-	struct span word = record_next_word(text);
-	int64_t value;
-	if (!number_parse(word.at, word.len, &value) || value < 0)
-		return false;
-	*number = (uint64_t)value;
-	return true;
-}
-
-bool
-record_next_id(struct span *text, struct node_id *id)
-{
-	struct span word = record_next_word(text);
-	if (word.len != NODE_ID_LEN)
-		return false;
-	memcpy(id->bytes, word.at, NODE_ID_LEN);
-	return node_id_is_valid(id);
-}
-
 static bool
 parse_legacy(struct span text, struct record *record)
 {
 	struct roster *roster = &record->roster;
-	if (!record_next_number(&text, &roster->since.epoch) ||
-	    !record_next_number(&text, &record->lease_ms))
+	if (!field_number(field_next(&text, " "), INT64_MAX, &roster->since.epoch) ||
+	    !field_number(field_next(&text, " "), INT64_MAX, &record->lease_ms))
 		return false;
 	while (text.len > 0) {
 		struct node_id id;
-		if (roster->members.count == SYNC_SET_MAX || !record_next_id(&text, &id) ||
+		if (roster->members.count == SYNC_SET_MAX ||
+		    !node_id_parse(field_next(&text, " "), &id) ||
 		    sync_set_has(&roster->members, &id))
 			return false;
 		sync_set_add(&roster->members, &id);
@@ -95,9 +66,9 @@ bool
 record_parse(struct span text, struct record *record)
 {
 	struct record read = {0};
-	struct span kind = record_next_word(&text);
+	struct span kind = field_next(&text, " ");
 	bool valid = span_equal(kind, SPAN("shard"))
-			     ? record_next_number(&text, &read.lease_ms) &&
+			     ? field_number(field_next(&text, " "), INT64_MAX, &read.lease_ms) &&
 				       roster_parse(text, &read.roster) && !read.roster.legacy
 			     : span_equal(kind, SPAN("sync")) && parse_legacy(text, &read);
 	if (!valid || read.lease_ms > SYNC_LEASE_MS_MAX)

@@ -28,8 +28,3 @@ size_t record_format(const struct record *record, char command[RECORD_SIZE_MAX])
 size_t record_size(struct span text);
 /* Parses the argument of a PING. Returns false, and leaves *record alone, if it is no record. */
 bool record_parse(struct span text, struct record *record);
-/* These take a word off the front of a text, and the space behind it. The handshake of the mode has
- * the same kinds of words. */
-struct span record_next_word(struct span *text);
-bool record_next_number(struct span *text, uint64_t *number);
-bool record_next_id(struct span *text, struct node_id *id);

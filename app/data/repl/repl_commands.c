@@ -12,6 +12,7 @@
 #include "app/db/exec/handler.h"
 #include "app/db/exec/sync_wait.h"
 #include "app/net/resp/client.h"
+#include "proto/base/fields.h"
 #include "proto/base/number.h"
 
 #define CLIENT_TEXT_MAX 512
@@ -89,7 +90,8 @@ terms_of(const struct repl *repl, const struct call *call)
 	struct span epoch = call->argv[4], id = span_of(call->session->replica_node_id);
 	terms.legacy = span_is(call->argv[3], "member");
 	terms.eligible = terms.legacy || span_is(call->argv[3], "marks");
-	terms.in_mode = record_next_number(&epoch, &terms.epoch) && record_next_id(&id, &terms.id);
+	terms.in_mode = field_number(field_next(&epoch, " "), INT64_MAX, &terms.epoch) &&
+			node_id_parse(field_next(&id, " "), &terms.id);
 	return terms;
 }
 

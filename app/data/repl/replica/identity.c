@@ -3,6 +3,7 @@
 #include "app/data/repl/replica/identity.h"
 
 #include "app/data/repl/repl.h"
+#include "proto/base/fields.h"
 
 static bool
 is_primary_id(const struct repl_facts *facts, const struct node_id *id)
@@ -20,7 +21,7 @@ identity_on_answer(struct repl_lcore *l, struct span answer)
 	struct node_id id;
 	if (span_begins(answer, SPAN("-NOAUTH")))
 		return SYNC_END_AUTH_NEEDED;
-	bool has_id = record_next_id(&answer, &id);
+	bool has_id = node_id_parse(field_next(&answer, " "), &id);
 	atomic_store(&facts->primary_doubted_ms, has_id ? 0 : l->now_us / 1000);
 	return !has_id || is_primary_id(facts, &id) ? SYNC_END_NONE : SYNC_END_OTHER_NODE;
 }

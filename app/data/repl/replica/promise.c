@@ -4,6 +4,7 @@
 #include "app/data/repl/repl_aof.h"
 #include "app/data/repl/replica/sync_state.h"
 #include "app/sys/threads/clock.h"
+#include "proto/base/fields.h"
 
 static bool
 is_eligible(const struct repl_lcore *l)
@@ -32,14 +33,16 @@ promise_on_answer(struct repl_lcore *l, struct span answer)
 	struct link_promise link = {.in_mode = true, .eligible = is_eligible(l)};
 	struct span rest = answer;
 	struct node_id id;
-	if (!span_equal(record_next_word(&rest), SPAN("+EPOCH")))
+	if (!span_equal(field_next(&rest, " "), SPAN("+EPOCH")))
 		return judge_outsider(s, answer);
-	if (!record_next_id(&rest, &id) || !record_next_number(&rest, &link.epoch) ||
-	    !record_next_number(&rest, &link.whole_at) || !node_id_equal(&id, &s->orders.primary))
+	if (!node_id_parse(field_next(&rest, " "), &id) ||
+	    !field_number(field_next(&rest, " "), INT64_MAX, &link.epoch) ||
+	    !field_number(field_next(&rest, " "), INT64_MAX, &link.whole_at) ||
+	    !node_id_equal(&id, &s->orders.primary))
 		return SYNC_END_OTHER_NODE;
 	if (link.epoch < s->orders.floor)
 		return SYNC_END_OLD_EPOCH;
-	link.legacy = !span_equal(record_next_word(&rest), SPAN("MARKS"));
+	link.legacy = !span_equal(field_next(&rest, " "), SPAN("MARKS"));
 	if (!roster_parse(rest, &s->offered) || s->offered.since.epoch != link.epoch)
 		s->offered.exists = false;
 	l->sync->promise = link;
