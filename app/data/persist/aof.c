@@ -10,7 +10,7 @@
 #include "app/data/persist/aof_commands.h"
 #include "app/data/persist/aof_state.h"
 #include "app/db/exec/feed.h"
-#include "app/db/exec/text.h"
+#include "app/db/exec/info_fields.h"
 #include "app/db/store/slot_table.h"
 #include "app/sys/threads/ipc/relax.h"
 #include "app/sys/threads/log.h"
@@ -570,27 +570,37 @@ aof_info(const struct persist_lcore *l, struct text *out)
 	bool enabled = server_config(l->server)->appendonly, busy = snapshot_file_is_busy(&r->file);
 	bool runs = busy || aof_adopts(aof) || aof_rewrite_is_due(l);
 	bool waits = !runs && (r->scheduled || aof->state == AOF_WAITING);
-	text_add(out,
-		 "aof_enabled:%d\r\naof_rewrite_in_progress:%d\r\naof_rewrite_scheduled:%d\r\n",
-		 enabled, runs, waits);
-	text_add(out, "aof_last_rewrite_time_sec:%ld\r\naof_current_rewrite_time_sec:%ld\r\n",
-		 r->last_took_s, busy ? (long)(elapsed(r->began_us, l->now_us) / 1000000) : -1L);
-	text_add(out, "aof_last_bgrewrite_status:%s\r\naof_rewrites:%lu\r\n",
-		 r->last_failed ? "err" : "ok", r->count);
-	text_add(out, "aof_rewrites_consecutive_failures:%u\r\naof_last_write_status:%s\r\n",
-		 r->failures, aof->error != 0 ? "err" : "ok");
-	text_add(out, "aof_last_cow_size:0\r\n");
+	long runs_s = busy ? (long)(elapsed(r->began_us, l->now_us) / 1000000) : -1;
+	const struct info_field fields[] = {
+		INFO_NUMBER("aof_enabled", enabled),
+		INFO_NUMBER("aof_rewrite_in_progress", runs),
+		INFO_NUMBER("aof_rewrite_scheduled", waits),
+		INFO_SIGNED("aof_last_rewrite_time_sec", r->last_took_s),
+		INFO_SIGNED("aof_current_rewrite_time_sec", runs_s),
+		INFO_TEXT("aof_last_bgrewrite_status", r->last_failed ? "err" : "ok"),
+		INFO_NUMBER("aof_rewrites", r->count),
+		INFO_NUMBER("aof_rewrites_consecutive_failures", r->failures),
+		INFO_TEXT("aof_last_write_status", aof->error != 0 ? "err" : "ok"),
+		INFO_NUMBER("aof_last_cow_size", 0),
+	};
+	INFO_ADD(out, fields);
 	if (!enabled)
 		return;
-	text_add(out, "aof_current_size:%lu\r\naof_base_size:%lu\r\naof_pending_rewrite:%d\r\n",
-		 aof_size(aof), aof->base_size, waits);
-	text_add(out, "aof_buffer_length:%lu\r\naof_pending_bio_fsync:%d\r\n", unwritten_bytes(l),
-		 atomic_load(&aof->writer.syncing));
-	text_add(out, "aof_delayed_fsync:%lu\r\n",
-		 counter_read(&aof->writer.slow_syncs) - aof->slow_syncs_reset);
-	if (server_config(l->server)->sync_replication)
-		text_add(out, "aof_claims_whole:%d\r\naof_damaged_tail_bytes:%lu\r\n",
-			 aof->whole.state == AOF_CLAIM_HELD, aof->whole.damaged_bytes);
+	bool lossless = server_config(l->server)->sync_replication;
+	const struct info_field file[] = {
+		INFO_NUMBER("aof_current_size", aof_size(aof)),
+		INFO_NUMBER("aof_base_size", aof->base_size),
+		INFO_NUMBER("aof_pending_rewrite", waits),
+		INFO_NUMBER("aof_buffer_length", unwritten_bytes(l)),
+		INFO_NUMBER("aof_pending_bio_fsync", atomic_load(&aof->writer.syncing)),
+		INFO_NUMBER("aof_delayed_fsync",
+			    counter_read(&aof->writer.slow_syncs) - aof->slow_syncs_reset),
+		INFO_NUMBER("aof_claims_whole", aof->whole.state == AOF_CLAIM_HELD,
+			    .absent = !lossless),
+		INFO_NUMBER("aof_damaged_tail_bytes", aof->whole.damaged_bytes,
+			    .absent = !lossless),
+	};
+	INFO_ADD(out, file);
 }
 
 void

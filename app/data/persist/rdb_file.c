@@ -9,7 +9,7 @@
 #include "app/data/persist/aof.h"
 #include "app/data/persist/persist.h"
 #include "app/data/persist/snapshot.h"
-#include "app/db/exec/text.h"
+#include "app/db/exec/info_fields.h"
 #include "app/db/store/slot_table.h"
 #include "app/sys/threads/log.h"
 #include "proto/base/elapsed.h"
@@ -319,35 +319,32 @@ rdb_file_saved_at_s(const struct persist_lcore *l)
 	return l->node->file.saved_at_s;
 }
 
-static void
-add_progress(const struct persist *node, struct text *out)
-{
-	unsigned lcores = snapshot_is_under_way(&node->snapshot) ? node->lcores : 0;
-	uint64_t taken = 0;
-	for (unsigned i = 0; i < lcores; i++)
-		taken += node->members[i]->keys_taken;
-	text_add(out, "current_save_keys_processed:%lu\r\ncurrent_save_keys_total:%lu\r\n", taken,
-		 lcores > 0 ? node->snapshot.keys : 0);
-}
-
 void
 rdb_file_info(const struct persist_lcore *l, struct text *out)
 {
-	const struct rdb_file *file = &l->node->file;
-	bool failed = atomic_load(&l->node->group->save_failed), busy = under_way(file);
-	text_add(out, "rdb_changes_since_last_save:%lu\r\nrdb_bgsave_in_progress:%d\r\n",
-		 rdb_file_changes(l->node) - file->changes_saved,
-		 busy || (snapshot_is_under_way(&l->node->snapshot) &&
-			  !aof_takes_snapshot(l->node)));
-	text_add(out, "rdb_last_save_time:%lu\r\nrdb_last_bgsave_status:%s\r\n", file->saved_at_s,
-		 failed ? "err" : "ok");
-	text_add(out,
-		 "rdb_last_bgsave_time_sec:%ld\r\nrdb_current_bgsave_time_sec:%ld\r\n"
-		 "rdb_saves:%lu\r\n",
-		 atomic_load(&file->ended) > 0 ? (long)file->last_took_s : -1L,
-		 busy ? (long)(elapsed(file->cut_at_us, l->now_us) / 1000000) : -1L, file->saves);
-	add_progress(l->node, out);
-	rdb_load_info(&l->node->load, l->now_us, out);
+	const struct persist *node = l->node;
+	const struct rdb_file *file = &node->file;
+	bool failed = atomic_load(&node->group->save_failed), busy = under_way(file);
+	bool walks = snapshot_is_under_way(&node->snapshot);
+	uint64_t taken = 0;
+	for (unsigned i = 0; walks && i < node->lcores; i++)
+		taken += node->members[i]->keys_taken;
+	long took_s = atomic_load(&file->ended) > 0 ? (long)file->last_took_s : -1;
+	long runs_s = busy ? (long)(elapsed(file->cut_at_us, l->now_us) / 1000000) : -1;
+	const struct info_field fields[] = {
+		INFO_NUMBER("rdb_changes_since_last_save",
+			    rdb_file_changes(node) - file->changes_saved),
+		INFO_NUMBER("rdb_bgsave_in_progress", busy || (walks && !aof_takes_snapshot(node))),
+		INFO_NUMBER("rdb_last_save_time", file->saved_at_s),
+		INFO_TEXT("rdb_last_bgsave_status", failed ? "err" : "ok"),
+		INFO_SIGNED("rdb_last_bgsave_time_sec", took_s),
+		INFO_SIGNED("rdb_current_bgsave_time_sec", runs_s),
+		INFO_NUMBER("rdb_saves", file->saves),
+		INFO_NUMBER("current_save_keys_processed", taken),
+		INFO_NUMBER("current_save_keys_total", walks ? node->snapshot.keys : 0),
+	};
+	INFO_ADD(out, fields);
+	rdb_load_info(&node->load, l->now_us, out);
 }
 
 void

@@ -13,7 +13,7 @@
 #include "app/data/persist/persist.h"
 #include "app/data/persist/rdb_shares.h"
 #include "app/db/exec/feed.h"
-#include "app/db/exec/text.h"
+#include "app/db/exec/info_fields.h"
 #include "app/sys/threads/ipc/barrier.h"
 #include "app/sys/threads/log.h"
 #include "proto/base/elapsed.h"
@@ -334,16 +334,22 @@ rdb_load_info(const struct rdb_load *load, uint64_t now_us, struct text *out)
 {
 	uint64_t done = atomic_load_explicit(&load->taken_in, memory_order_relaxed);
 	uint64_t seconds = elapsed(load->started_us, now_us) / 1000000;
-	text_add(out, "rdb_last_load_keys_expired:%lu\r\nrdb_last_load_keys_loaded:%lu\r\n",
-		 load->expired, load->loaded);
-	text_add(out, "rdb_empty_keys_skipped:%lu\r\n", load->empty);
+	const struct info_field fields[] = {
+		INFO_NUMBER("rdb_last_load_keys_expired", load->expired),
+		INFO_NUMBER("rdb_last_load_keys_loaded", load->loaded),
+		INFO_NUMBER("rdb_empty_keys_skipped", load->empty),
+	};
+	INFO_ADD(out, fields);
 	if (!load->under_way)
 		return;
-	text_add(
-		out,
-		"loading_start_time:%lu\r\nloading_total_bytes:%lu\r\nloading_loaded_bytes:%lu\r\n",
-		load->started_s, load->size, done);
-	text_add(out, "loading_loaded_perc:%.2f\r\nloading_eta_seconds:%lu\r\n",
-		 100.0 * (double)done / (double)(load->size > 0 ? load->size : 1),
-		 done > 0 && done < load->size ? seconds * (load->size - done) / done : 0);
+	double percent = 100.0 * (double)done / (double)(load->size > 0 ? load->size : 1);
+	uint64_t left_s = done > 0 && done < load->size ? seconds * (load->size - done) / done : 0;
+	const struct info_field progress[] = {
+		INFO_NUMBER("loading_start_time", load->started_s),
+		INFO_NUMBER("loading_total_bytes", load->size),
+		INFO_NUMBER("loading_loaded_bytes", done),
+		INFO_REAL("loading_loaded_perc", percent, 2),
+		INFO_NUMBER("loading_eta_seconds", left_s),
+	};
+	INFO_ADD(out, progress);
 }

@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#include "app/db/exec/text.h"
+#include "app/db/exec/info_fields.h"
 #include "proto/base/elapsed.h"
 
 /* The stream's memory is reported in Redis's steps, so that a keepalive does not change it. */
@@ -16,12 +16,16 @@ static void
 info_payload(const struct repl_lcore *l, const struct sync *sync, struct text *out)
 {
 	struct sync_payload p = sync_payload(sync);
-	text_add(out, "master_sync_total_bytes:%ld\r\nmaster_sync_read_bytes:%ld\r\n", p.total,
-		 p.read);
-	text_add(out, "master_sync_left_bytes:%ld\r\nmaster_sync_perc:%.2f\r\n", p.total - p.read,
-		 p.total > 0 ? 100.0 * (double)p.read / (double)p.total : 0.0);
-	text_add(out, "master_sync_last_io_seconds_ago:%lu\r\n",
-		 elapsed(p.heard_at_us, l->now_us) / 1000000);
+	double percent = p.total > 0 ? 100.0 * (double)p.read / (double)p.total : 0.0;
+	const struct info_field fields[] = {
+		INFO_SIGNED("master_sync_total_bytes", p.total),
+		INFO_SIGNED("master_sync_read_bytes", p.read),
+		INFO_SIGNED("master_sync_left_bytes", p.total - p.read),
+		INFO_REAL("master_sync_perc", percent, 2),
+		INFO_NUMBER("master_sync_last_io_seconds_ago",
+			    elapsed(p.heard_at_us, l->now_us) / 1000000),
+	};
+	INFO_ADD(out, fields);
 }
 
 /* Fields, order and values as Redis 7.0, besides master_link_state and master_link_error. */
@@ -35,27 +39,35 @@ info_replica(const struct repl_lcore *l, struct text *out)
 	bool up = !pending && d->state == DATASET_STREAMING;
 	long seconds = d->fresh_us != 0 ? (long)(elapsed(d->fresh_us, l->now_us) / 1000000) : -1;
 	uint64_t offset = dataset_is_whole(d) ? stream_end(&repl->stream) : 1;
-	text_add(out, "role:slave\r\nmaster_host:%s\r\nmaster_port:%u\r\n", repl_primary_host(repl),
-		 repl->primary_port);
-	text_add(out, "master_link_status:%s\r\nmaster_last_io_seconds_ago:%ld\r\n",
-		 up ? "up" : "down", up ? seconds : -1L);
-	text_add(out, "master_sync_in_progress:%d\r\nmaster_link_state:%s\r\n",
-		 sync_receives_all(sync), sync != NULL ? sync_state_name(sync) : "none");
-	char failure[STREAM_FAILURE_TEXT];
-	const char *error = repl_link_error(repl, failure);
+	char reason[STREAM_FAILURE_TEXT], command[STREAM_FAILURE_TEXT];
+	const char *error = repl_link_error(repl, reason);
 	uint32_t failures;
-	if (error != NULL)
-		text_add(out, "master_link_error:%s\r\n", error);
-	if (stream_failure_read(&repl->stream_failure, &failures, failure) && failures > 0)
-		text_add(out, "master_last_failed_command:%s\r\n", failure);
-	text_add(out, "slave_read_repl_offset:%lu\r\nslave_repl_offset:%lu\r\n", offset, offset);
+	bool failed =
+		stream_failure_read(&repl->stream_failure, &failures, command) && failures > 0;
+	const struct info_field link[] = {
+		INFO_TEXT("role", "slave"),
+		INFO_TEXT("master_host", repl_primary_host(repl)),
+		INFO_NUMBER("master_port", repl->primary_port),
+		INFO_TEXT("master_link_status", up ? "up" : "down"),
+		INFO_SIGNED("master_last_io_seconds_ago", up ? seconds : -1),
+		INFO_NUMBER("master_sync_in_progress", sync_receives_all(sync)),
+		INFO_TEXT("master_link_state", sync != NULL ? sync_state_name(sync) : "none"),
+		INFO_TEXT("master_link_error", error, .absent = error == NULL),
+		INFO_TEXT("master_last_failed_command", command, .absent = !failed),
+		INFO_NUMBER("slave_read_repl_offset", offset),
+		INFO_NUMBER("slave_repl_offset", offset),
+	};
+	INFO_ADD(out, link);
 	if (sync_receives_all(sync))
 		info_payload(l, sync, out);
-	if (!up)
-		text_add(out, "master_link_down_since_seconds:%ld\r\n", seconds);
 	const struct config *config = server_config(l->server);
-	text_add(out, "slave_priority:%u\r\nslave_read_only:%d\r\nreplica_announced:%d\r\n",
-		 config->replica_priority, config->replica_read_only, config->replica_announced);
+	const struct info_field rest[] = {
+		INFO_SIGNED("master_link_down_since_seconds", seconds, .absent = up),
+		INFO_NUMBER("slave_priority", config->replica_priority),
+		INFO_NUMBER("slave_read_only", config->replica_read_only),
+		INFO_NUMBER("replica_announced", config->replica_announced),
+	};
+	INFO_ADD(out, rest);
 }
 
 const char *
@@ -68,8 +80,9 @@ replica_cut_name(enum replica_cut why)
 }
 
 static void
-info_reasons(const struct repl *repl, struct text *out)
+info_reasons(const struct repl_lcore *l, struct text *out)
 {
+	const struct repl *repl = l->node;
 	static const char *const psyncs[PSYNC_ANSWER_COUNT] = {
 		[PSYNC_ANEW] = "anew",
 		[PSYNC_OTHER_HISTORY] = "other_history",
@@ -77,6 +90,12 @@ info_reasons(const struct repl *repl, struct text *out)
 		[PSYNC_NO_BACKLOG] = "no_backlog",
 		[PSYNC_NEWER_COMMANDS] = "newer_commands",
 	};
+	const struct info_field fields[] = {
+		INFO_NUMBER("replicas_refused", atomic_load(&repl->replicas_refused)),
+		INFO_NUMBER("histories_broken", atomic_load(&repl->broken_histories)),
+	};
+	INFO_ADD(out, fields);
+	lossless_info(l, out);
 	for (unsigned i = PSYNC_ANEW; i < PSYNC_ANSWER_COUNT; i++)
 		text_add(out, "sync_full_%s:%u\r\n", psyncs[i], atomic_load(&repl->psyncs[i]));
 	for (unsigned i = SYNC_END_NONE + 1; i < SYNC_END_COUNT; i++)
@@ -90,9 +109,12 @@ info_reasons(const struct repl *repl, struct text *out)
 void
 repl_syncs_info(const struct repl *repl, struct text *out)
 {
-	text_add(out, "sync_full:%u\r\nsync_partial_ok:%u\r\nsync_partial_err:%u\r\n",
-		 atomic_load(&repl->full_syncs), atomic_load(&repl->partial_syncs),
-		 atomic_load(&repl->partial_refused));
+	const struct info_field fields[] = {
+		INFO_NUMBER("sync_full", atomic_load(&repl->full_syncs)),
+		INFO_NUMBER("sync_partial_ok", atomic_load(&repl->partial_syncs)),
+		INFO_NUMBER("sync_partial_err", atomic_load(&repl->partial_refused)),
+	};
+	INFO_ADD(out, fields);
 }
 
 void
@@ -127,10 +149,13 @@ repl_info(const struct repl_lcore *l, struct text *out)
 		text_add(out, "role:master\r\n");
 	for (unsigned i = 0; i < REPL_REPLICAS_MAX; i++)
 		count += atomic_load(&repl->replicas[i].state) != REPLICA_FREE;
-	text_add(out, "connected_slaves:%u\r\n", count);
-	if (config->min_replicas_to_write > 0 && config->min_replicas_max_lag_s > 0)
-		text_add(out, "min_slaves_good_slaves:%u\r\n",
-			 (unsigned)__builtin_popcountll(atomic_load(&repl->group->good_replicas)));
+	bool counts_good = config->min_replicas_to_write > 0 && config->min_replicas_max_lag_s > 0;
+	int good = __builtin_popcountll(atomic_load(&repl->group->good_replicas));
+	const struct info_field replicas[] = {
+		INFO_NUMBER("connected_slaves", count),
+		INFO_NUMBER("min_slaves_good_slaves", good, .absent = !counts_good),
+	};
+	INFO_ADD(out, replicas);
 	count = 0;
 	for (unsigned i = 0; i < REPL_REPLICAS_MAX; i++) {
 		const struct replica_entry *e = &repl->replicas[i];
@@ -143,17 +168,19 @@ repl_info(const struct repl_lcore *l, struct text *out)
 			 replica_state_name(state), atomic_load(&e->acked),
 			 state == REPLICA_ONLINE ? repl_lag_s(l, e) : 0);
 	}
-	text_add(out, "master_failover_state:%s\r\nmaster_replid:%s\r\n",
-		 failover_state_name(repl->failover.state), repl->id);
-	text_add(out, "master_replid2:%s\r\nmaster_repl_offset:%lu\r\n", repl->id2, end);
-	text_add(out, "second_repl_offset:%ld\r\nrepl_backlog_active:%d\r\n",
-		 repl->second_offset != 0 ? (long)repl->second_offset : -1L, repl->backlog);
-	text_add(out, "repl_backlog_size:%lu\r\nrepl_backlog_first_byte_offset:%lu\r\n",
-		 repl_backlog(config), repl->backlog ? oldest + 1 : 0);
-	text_add(out, "repl_backlog_histlen:%lu\r\n", repl->backlog ? end - oldest : 0);
+	const struct info_field history[] = {
+		INFO_TEXT("master_failover_state", failover_state_name(repl->failover.state)),
+		INFO_TEXT("master_replid", repl->id),
+		INFO_TEXT("master_replid2", repl->id2),
+		INFO_NUMBER("master_repl_offset", end),
+		INFO_SIGNED("second_repl_offset",
+			    repl->second_offset != 0 ? (long)repl->second_offset : -1),
+		INFO_NUMBER("repl_backlog_active", repl->backlog),
+		INFO_NUMBER("repl_backlog_size", repl_backlog(config)),
+		INFO_NUMBER("repl_backlog_first_byte_offset", repl->backlog ? oldest + 1 : 0),
+		INFO_NUMBER("repl_backlog_histlen", repl->backlog ? end - oldest : 0),
+	};
+	INFO_ADD(out, history);
 	repl_syncs_info(repl, out);
-	text_add(out, "replicas_refused:%u\r\nhistories_broken:%u\r\n",
-		 atomic_load(&repl->replicas_refused), atomic_load(&repl->broken_histories));
-	lossless_info(l, out);
-	info_reasons(repl, out);
+	info_reasons(l, out);
 }

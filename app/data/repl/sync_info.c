@@ -1,7 +1,7 @@
 /* app/data/repl/sync_info.c - the fields of sync-replication in INFO replication. */
 #include "app/data/repl/repl.h"
 #include "app/data/stream/peers.h"
-#include "app/db/exec/text.h"
+#include "app/db/exec/info_fields.h"
 #include "proto/base/elapsed.h"
 
 static bool
@@ -43,14 +43,17 @@ is_ready(const struct repl_lcore *l)
 	       commit_linked(repl) == roster->members.count;
 }
 
-static void
-add_ids(struct text *out, const char *name, const struct sync_set *set)
+#define IDS_TEXT_MAX ((size_t)SYNC_SET_MAX * (NODE_ID_LEN + 1))
+
+static const char *
+join_ids(const struct sync_set *set, char text[IDS_TEXT_MAX])
 {
-	text_add(out, "%s:", name);
+	struct text t = {.at = text, .size = IDS_TEXT_MAX};
 	for (uint32_t i = 0; i < set->count; i++)
-		text_add(out, "%s%.*s", i > 0 ? "," : "", NODE_ID_LEN,
+		text_add(&t, "%s%.*s", i > 0 ? "," : "", NODE_ID_LEN,
 			 (const char *)set->ids[i].bytes);
-	text_add(out, "\r\n");
+	text[t.len] = '\0';
+	return text;
 }
 
 void
@@ -63,21 +66,29 @@ lossless_info(const struct repl_lcore *l, struct text *out)
 	bool leading = s->commit.leading;
 	uint64_t end = stream_end(&repl->stream), committed = atomic_load(&repl->fences.committed);
 	uint64_t until_us = leading ? atomic_load(&repl->fences.lease_until_us) : s->lease_until_us;
-	text_add(out, "sync_replication:1\r\nsync_whole:%d\r\nsync_ready:%d\r\n", s->whole,
-		 is_ready(l));
-	add_ids(out, "sync_members", &s->record.roster.members);
-	add_ids(out, "sync_set", &s->record.roster.set);
-	text_add(out, "sync_set_size:%u\r\nsync_set_changing:%d\r\nsync_set_linked:%u\r\n",
-		 s->record.roster.set.count,
-		 leading && (s->record.roster.pending || !commit_has_roster(repl)),
-		 leading ? commit_linked(repl) : 0);
-	text_add(out, "sync_epoch:%lu\r\nsync_promise:%lu\r\n", s->record.epoch, s->orders.promise);
-	text_add(out, "sync_committed_offset:%lu\r\nsync_lease_ms:%ld\r\n",
-		 leading ? (committed < end ? committed : end) : 0,
-		 until_us == UINT64_MAX ? -1L : (long)(elapsed(l->now_us, until_us) / 1000));
-	text_add(out, "sync_refusal:%s\r\n", sync_refusal_name(s->refusal));
-	text_add(out, "sync_waits_for:%s\r\n", sync_wait_name(s->orders.wait));
-	text_add(out, "sync_psync_refused_not_whole:%u\r\nsync_psync_refused_outsider:%u\r\n",
-		 atomic_load(&s->psyncs_refused[LOSSLESS_NOT_WHOLE]),
-		 atomic_load(&s->psyncs_refused[LOSSLESS_OUTSIDER]));
+	long lease_ms = until_us == UINT64_MAX ? -1 : (long)(elapsed(l->now_us, until_us) / 1000);
+	const struct roster *roster = &s->record.roster;
+	const _Atomic uint32_t *refused = s->psyncs_refused;
+	char members[IDS_TEXT_MAX], set[IDS_TEXT_MAX];
+	const struct info_field fields[] = {
+		INFO_NUMBER("sync_replication", 1),
+		INFO_NUMBER("sync_whole", s->whole),
+		INFO_NUMBER("sync_ready", is_ready(l)),
+		INFO_TEXT("sync_members", join_ids(&roster->members, members)),
+		INFO_TEXT("sync_set", join_ids(&roster->set, set)),
+		INFO_NUMBER("sync_set_size", roster->set.count),
+		INFO_NUMBER("sync_set_changing",
+			    leading && (roster->pending || !commit_has_roster(repl))),
+		INFO_NUMBER("sync_set_linked", leading ? commit_linked(repl) : 0),
+		INFO_NUMBER("sync_epoch", s->record.epoch),
+		INFO_NUMBER("sync_promise", s->orders.promise),
+		INFO_NUMBER("sync_committed_offset",
+			    leading ? (committed < end ? committed : end) : 0),
+		INFO_SIGNED("sync_lease_ms", lease_ms),
+		INFO_TEXT("sync_refusal", sync_refusal_name(s->refusal)),
+		INFO_TEXT("sync_waits_for", sync_wait_name(s->orders.wait)),
+		INFO_NUMBER("sync_psync_refused_not_whole", refused[LOSSLESS_NOT_WHOLE]),
+		INFO_NUMBER("sync_psync_refused_outsider", refused[LOSSLESS_OUTSIDER]),
+	};
+	INFO_ADD(out, fields);
 }

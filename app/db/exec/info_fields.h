@@ -1,37 +1,43 @@
-/* app/db/exec/info_fields.h - lines of INFO from a table that gives each field's name, and the
- * offset of its value in a struct.
+/* app/db/exec/info_fields.h - lines of INFO from a table that gives each field's name and value.
  *
- * A file defines INFO_VALUES as the type of that struct before it writes its rows. The struct is a
- * copy that only the caller uses, so the values are not read atomically.
+ *     const struct info_field fields[] = {
+ *             INFO_NUMBER("rdb_saves", file->saves),
+ *             INFO_SIGNED("master_link_down_since_seconds", seconds, .absent = up),
+ *     };
+ *     INFO_ADD(t, fields);
  */
 #pragma once
+#include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 #include "app/db/exec/text.h"
 
 struct info_field {
 	const char *name;
-	/* Appends the whole line. value points to the field's size bytes. */
-	void (*write)(struct text *t, const struct info_field *field, const void *value);
-	size_t offset, size;
+	void (*write)(struct text *t, const struct info_field *field); /* appends the whole line */
+	union {
+		uint64_t number;
+		int64_t signed_number;
+		double real;
+		const char *text;
+	};
 	int decimals;
-	const char *constant;
+	bool absent; /* there is no line; the row's value is computed all the same */
 };
 
 /* clang-format off */
-#define INFO_ROW(name_, write_, member, decimals_) \
-	{name_, write_, offsetof(INFO_VALUES, member), sizeof(((INFO_VALUES *)0)->member), decimals_}
-/* The member of a number is a bool or an unsigned integer, and that of a real is a double. */
-#define INFO_NUMBER(name, member)         INFO_ROW(name, info_write_number, member, 0)
-#define INFO_REAL(name, member, decimals) INFO_ROW(name, info_write_real, member, decimals)
-#define INFO_CONSTANT(name, value)        {name, info_write_constant, .constant = (value)}
+#define INFO_NUMBER(name, ...)         {name, info_write_number, .number = __VA_ARGS__}
+#define INFO_SIGNED(name, ...)         {name, info_write_signed, .signed_number = __VA_ARGS__}
+#define INFO_TEXT(name, ...)           {name, info_write_text, .text = __VA_ARGS__}
+#define INFO_REAL(name, value, digits) {name, info_write_real, .real = (value), .decimals = digits}
 /* clang-format on */
 
 /* Appends a line for each row of an array. */
-#define INFO_ADD(t, fields, values)                                                                \
-	info_add(t, fields, sizeof(fields) / sizeof((fields)[0]), values)
-void info_add(struct text *t, const struct info_field *fields, size_t count, const void *values);
+#define INFO_ADD(t, fields) info_add(t, fields, sizeof(fields) / sizeof((fields)[0]))
+void info_add(struct text *t, const struct info_field *fields, size_t count);
 
-void info_write_number(struct text *t, const struct info_field *field, const void *value);
-void info_write_real(struct text *t, const struct info_field *field, const void *value);
-void info_write_constant(struct text *t, const struct info_field *field, const void *value);
+void info_write_number(struct text *t, const struct info_field *field);
+void info_write_signed(struct text *t, const struct info_field *field);
+void info_write_text(struct text *t, const struct info_field *field);
+void info_write_real(struct text *t, const struct info_field *field);

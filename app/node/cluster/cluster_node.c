@@ -18,7 +18,7 @@
 #include <rte_malloc.h>
 #include <rte_memzone.h>
 
-#include "app/db/exec/text.h"
+#include "app/db/exec/info_fields.h"
 #include "app/net/kernel/tcp_socket.h"
 #include "app/node/cluster/cluster_node_state.h"
 #include "app/node/cluster/notice_socket.h"
@@ -27,6 +27,7 @@
 #include "app/sys/threads/log.h"
 #include "cluster/persist.h"
 #include "proto/base/assert.h"
+#include "proto/base/counter.h"
 #include "proto/base/number.h"
 #include "proto/resp/writer.h"
 
@@ -787,8 +788,7 @@ cluster_node_slots_writable(struct cluster_node *node)
 static void
 line(struct text *t, const char *prefix, const char *name, const _Atomic uint64_t *counter)
 {
-	text_add(t, "%s%s:%lu\r\n", prefix, name,
-		 atomic_load_explicit(counter, memory_order_relaxed));
+	text_add(t, "%s%s:%lu\r\n", prefix, name, counter_read(counter));
 }
 
 /* Appends the sum of the reasons from first to last, which are those of one type of message. */
@@ -852,33 +852,39 @@ cluster_node_info(const struct cluster_node *node, struct text *t)
 	const struct cluster_node_counters *c = &node->counters;
 	const struct bus_counters *b = bus_counters(node->bus);
 	timeline_info(&node->timeline, t);
-	line(t, "", "cluster_steps", &c->steps);
-	line(t, "", "cluster_longest_step_us", &c->longest_step_us);
-	line(t, "", "control_longest_turn_us", &c->longest_turn_us);
-	line(t, "", "control_stalls", &c->stalls);
-	line(t, "", "control_longest_stall_us", &c->longest_stall_us);
-	/* Earlier names of the two fields above. */
-	line(t, "", "control_naps", &c->stalls);
-	line(t, "", "control_longest_nap_us", &c->longest_stall_us);
-	line(t, "", "cluster_saves", &c->saves);
-	line(t, "", "cluster_saves_failed", &c->saves_failed);
-	line(t, "", "cluster_fences", &c->fences);
-	line(t, "", "cluster_frames_not_held", &c->deferred_effects_refused);
-	line(t, "", "cluster_data_stopped", &c->stopped_data);
-	line(t, "", "cluster_replies_made", &c->replies_made);
-	line(t, "", "cluster_longest_beat_gap_ms", &c->longest_beat_gap_ms);
+	const struct info_field control[] = {
+		INFO_NUMBER("cluster_steps", counter_read(&c->steps)),
+		INFO_NUMBER("cluster_longest_step_us", counter_read(&c->longest_step_us)),
+		INFO_NUMBER("control_longest_turn_us", counter_read(&c->longest_turn_us)),
+		INFO_NUMBER("control_stalls", counter_read(&c->stalls)),
+		INFO_NUMBER("control_longest_stall_us", counter_read(&c->longest_stall_us)),
+		/* Earlier names of the two fields above. */
+		INFO_NUMBER("control_naps", counter_read(&c->stalls)),
+		INFO_NUMBER("control_longest_nap_us", counter_read(&c->longest_stall_us)),
+		INFO_NUMBER("cluster_saves", counter_read(&c->saves)),
+		INFO_NUMBER("cluster_saves_failed", counter_read(&c->saves_failed)),
+		INFO_NUMBER("cluster_fences", counter_read(&c->fences)),
+		INFO_NUMBER("cluster_frames_not_held", counter_read(&c->deferred_effects_refused)),
+		INFO_NUMBER("cluster_data_stopped", counter_read(&c->stopped_data)),
+		INFO_NUMBER("cluster_replies_made", counter_read(&c->replies_made)),
+		INFO_NUMBER("cluster_longest_beat_gap_ms", counter_read(&c->longest_beat_gap_ms)),
+	};
+	INFO_ADD(t, control);
 	for (unsigned i = 0; i < TRACE_COUNT; i++)
 		line(t, "cluster_", cluster_trace_name((enum cluster_trace)i), &c->traced[i]);
 	refusal_lines(t, c);
-	line(t, "", "bus_links", &b->links);
-	line(t, "", "bus_accepted", &b->accepted);
-	line(t, "", "bus_connected", &b->connected);
-	line(t, "", "bus_refused_full", &b->refused_full);
-	line(t, "", "bus_frames_sent", &b->frames_sent);
-	line(t, "", "bus_bytes_sent", &b->bytes_sent);
-	line(t, "", "bus_send_forgotten", &b->send_forgotten);
-	line(t, "", "bus_messages_dropped", &b->messages_dropped);
-	line(t, "", "bus_messages_not_taken", &b->messages_not_taken);
+	const struct info_field bus[] = {
+		INFO_NUMBER("bus_links", counter_read(&b->links)),
+		INFO_NUMBER("bus_accepted", counter_read(&b->accepted)),
+		INFO_NUMBER("bus_connected", counter_read(&b->connected)),
+		INFO_NUMBER("bus_refused_full", counter_read(&b->refused_full)),
+		INFO_NUMBER("bus_frames_sent", counter_read(&b->frames_sent)),
+		INFO_NUMBER("bus_bytes_sent", counter_read(&b->bytes_sent)),
+		INFO_NUMBER("bus_send_forgotten", counter_read(&b->send_forgotten)),
+		INFO_NUMBER("bus_messages_dropped", counter_read(&b->messages_dropped)),
+		INFO_NUMBER("bus_messages_not_taken", counter_read(&b->messages_not_taken)),
+	};
+	INFO_ADD(t, bus);
 	for (unsigned i = 0; i < BUS_STATUS_COUNT; i++)
 		line(t, "bus_frames_", bus_status_name((enum bus_status)i), &b->frames[i]);
 	for (unsigned i = 0; i < BUS_END_COUNT; i++)

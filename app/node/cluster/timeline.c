@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "app/db/exec/text.h"
+#include "app/db/exec/info_fields.h"
 #include "cluster/effect.h"
 #include "cluster/view.h"
 #include "proto/base/counter.h"
@@ -179,8 +179,11 @@ void
 timeline_info(const struct timeline *t, struct text *out)
 {
 	uint64_t total_us = 0, epoch = atomic_load(&t->last.epoch);
-	text_add(out, "failover_last_cause:%s\r\nfailover_last_epoch:%lu\r\n",
-		 cause_names[counter_read(&t->last.cause)], epoch);
+	const struct info_field fields[] = {
+		INFO_TEXT("failover_last_cause", cause_names[counter_read(&t->last.cause)]),
+		INFO_NUMBER("failover_last_epoch", epoch),
+	};
+	INFO_ADD(out, fields);
 	for (unsigned i = 0; i < FAILOVER_STEP_COUNT; i++) {
 		uint64_t us = counter_read(&t->last.step_us[i]);
 		text_add(out, "failover_last_%s_ms:%lu.%03lu\r\n", step_names[i], MS(us));

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "app/db/exec/text.h"
+#include "app/db/exec/info_fields.h"
 #include "app/net/kernel/tcp_socket.h"
 #include "app/net/port/xdp/xdp.h"
 #include "app/node/loop/node.h"
@@ -331,7 +331,10 @@ kernel_ports_info(const struct kernel_ports *ports, struct text *t)
 	for (unsigned i = 1; i < MAIL_LCORES_MAX; i++)
 		if (ports->conns[i] != NULL)
 			kernel_conns_add_figures(ports->conns[i], &sum);
-	text_add(t, "kernel_connections:%lu\r\nkernel_connections_total:%lu\r\n", sum.connections,
-		 sum.total);
-	text_add(t, "kernel_connections_refused:%lu\r\n", sum.refused);
+	const struct info_field fields[] = {
+		INFO_NUMBER("kernel_connections", sum.connections),
+		INFO_NUMBER("kernel_connections_total", sum.total),
+		INFO_NUMBER("kernel_connections_refused", sum.refused),
+	};
+	INFO_ADD(t, fields);
 }

@@ -9,7 +9,7 @@
 #include <rte_errno.h>
 
 #include "app/db/config/ports.h"
-#include "app/db/exec/text.h"
+#include "app/db/exec/info_fields.h"
 #include "app/node/loop/node.h"
 #include "app/sys/process/bind.h"
 #include "proto/base/assert.h"
@@ -262,12 +262,16 @@ listeners_info(const struct listeners *listeners, struct text *t)
 	for (unsigned i = 0; i < MAIL_LCORES_MAX; i++)
 		if (listeners->tls[i] != NULL)
 			tls_add_figures(listeners->tls[i], &sum);
-	text_add(t, "tls_connections:%lu\r\ntls_handshakes:%lu\r\ntls_handshakes_resumed:%lu\r\n",
-		 sum.connections, sum.handshakes, sum.resumed);
-	text_add(t, "tls_handshakes_ipsec_mb:%lu\r\ntls_handshakes_evp:%lu\r\n",
-		 sum.taken_over[CIPHER_IPSEC_MB], sum.taken_over[CIPHER_EVP]);
-	text_add(t, "tls_waiting:%lu\r\ntls_heap_allocations:%lu\r\n", sum.waiting,
-		 sum.heap_allocations);
+	const struct info_field fields[] = {
+		INFO_NUMBER("tls_connections", sum.connections),
+		INFO_NUMBER("tls_handshakes", sum.handshakes),
+		INFO_NUMBER("tls_handshakes_resumed", sum.resumed),
+		INFO_NUMBER("tls_handshakes_ipsec_mb", sum.taken_over[CIPHER_IPSEC_MB]),
+		INFO_NUMBER("tls_handshakes_evp", sum.taken_over[CIPHER_EVP]),
+		INFO_NUMBER("tls_waiting", sum.waiting),
+		INFO_NUMBER("tls_heap_allocations", sum.heap_allocations),
+	};
+	INFO_ADD(t, fields);
 	for (unsigned i = TLS_NO_FAILURE + 1; i < TLS_FAILURE_COUNT; i++)
 		text_add(t, "tls_failed_%s:%lu\r\n", tls_failure_name((enum tls_failure)i),
 			 sum.failed[i]);

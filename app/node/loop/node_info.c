@@ -12,7 +12,6 @@
 #include "app/data/repl/replica/sync.h"
 #include "app/db/exec/info_fields.h"
 #include "app/db/exec/refusal.h"
-#include "app/db/exec/text.h"
 #include "app/node/loop/node.h"
 #include "proto/inet/icmp.h"
 
@@ -22,8 +21,6 @@ struct lcore_sums {
 	uint64_t standstill, longest_standstill;
 	uint64_t snapshot_turns[DATA_STEPS];
 	uint64_t long_turns[DATA_LONGS], interrupted, interrupted_cycles;
-	uint64_t lcores, tsc_hz;
-	double busy_share;
 };
 
 static double
@@ -64,49 +61,41 @@ add_lcore(struct lcore_sums *sum, const struct data_lcore *d)
 	sum->interrupted_cycles += counter_read(&c->interrupted_cycles);
 }
 
-#define INFO_VALUES struct lcore_sums
-
-static const struct info_field turn_fields[] = {
-	INFO_NUMBER("data_lcores", lcores),
-	INFO_NUMBER("tsc_hz", tsc_hz),
-	INFO_NUMBER("lcore_turns", turns),
-	INFO_NUMBER("busy_cycles", busy),
-	INFO_NUMBER("idle_cycles", idle),
-	INFO_REAL("busy_share", busy_share, 4),
-	INFO_NUMBER("rx_cycles", rx),
-	INFO_NUMBER("tx_cycles", tx),
-	INFO_NUMBER("longest_turn_cycles", longest),
-	INFO_NUMBER("standstill_cycles", standstill),
-	INFO_NUMBER("longest_standstill_cycles", longest_standstill),
-};
-
-static const struct info_field interruption_fields[] = {
-	INFO_NUMBER("turns_interrupted", interrupted),
-	INFO_NUMBER("interrupted_cycles", interrupted_cycles),
-};
-
-static const struct info_field call_fields[] = {
-	INFO_NUMBER("calls", calls),
-	INFO_CONSTANT("calls_away", "0"),
-	INFO_NUMBER("calls_parked", parked),
-	INFO_NUMBER("batches", batches),
-};
-
 static void
 lcore_lines(struct text *l, const struct data_lcore *asked, const struct node_figures *figures)
 {
-	struct lcore_sums s = {.lcores = asked->lcores, .tsc_hz = rte_get_tsc_hz()};
+	struct lcore_sums s = {0};
 	for (unsigned i = 0; i < asked->lcores; i++)
 		add_lcore(&s, member_of(asked, i));
-	s.busy_share = share(s.busy, s.idle);
-	INFO_ADD(l, turn_fields, &s);
+	const struct info_field turns[] = {
+		INFO_NUMBER("data_lcores", asked->lcores),
+		INFO_NUMBER("tsc_hz", rte_get_tsc_hz()),
+		INFO_NUMBER("lcore_turns", s.turns),
+		INFO_NUMBER("busy_cycles", s.busy),
+		INFO_NUMBER("idle_cycles", s.idle),
+		INFO_REAL("busy_share", share(s.busy, s.idle), 4),
+		INFO_NUMBER("rx_cycles", s.rx),
+		INFO_NUMBER("tx_cycles", s.tx),
+		INFO_NUMBER("longest_turn_cycles", s.longest),
+		INFO_NUMBER("standstill_cycles", s.standstill),
+		INFO_NUMBER("longest_standstill_cycles", s.longest_standstill),
+	};
+	INFO_ADD(l, turns);
 	for (unsigned i = 0; i < DATA_LONGS; i++)
 		text_add(l, "turns_from_%ums:%lu\r\n", 1u << i, s.long_turns[i]);
-	INFO_ADD(l, interruption_fields, &s);
-	if (asked->repl.node != NULL)
-		text_add(l, "replica_batched_commands:%lu\r\n",
-			 sync_batched_commands(asked->repl.node->link));
-	INFO_ADD(l, call_fields, &s);
+	const struct repl *repl = asked->repl.node;
+	const struct info_field calls[] = {
+		INFO_NUMBER("turns_interrupted", s.interrupted),
+		INFO_NUMBER("interrupted_cycles", s.interrupted_cycles),
+		INFO_NUMBER("replica_batched_commands",
+			    repl != NULL ? sync_batched_commands(repl->link) : 0,
+			    .absent = repl == NULL),
+		INFO_NUMBER("calls", s.calls),
+		INFO_NUMBER("calls_away", 0),
+		INFO_NUMBER("calls_parked", s.parked),
+		INFO_NUMBER("batches", s.batches),
+	};
+	INFO_ADD(l, calls);
 	text_add(l, "snapshot_turns:");
 	for (unsigned i = 0; i + 1 < DATA_STEPS; i++)
 		text_add(l, "below_%uus=%lu,", 16u << i, s.snapshot_turns[i]);
@@ -149,169 +138,101 @@ drop_line(void *text, const char *name, uint64_t count)
 	text_add(text, "drop_%s:%lu\r\n", name, count);
 }
 
-struct stack_values {
-	struct stack_counters sum;
-	uint64_t connections, pinned, half_open, conn_bytes, trouble_bytes;
-	bool segments, coalesces, has_ipv6;
-};
-
-#undef INFO_VALUES
-#define INFO_VALUES struct stack_values
-
-static const struct info_field stack_fields[] = {
-	INFO_NUMBER("rx_packets", sum.rx_packets),
-	INFO_NUMBER("rx_bytes", sum.rx_bytes),
-	INFO_NUMBER("tx_packets", sum.tx_packets),
-	INFO_NUMBER("tx_bytes", sum.tx_bytes),
-	INFO_NUMBER("tcp_segmentation", segments),
-	INFO_NUMBER("tx_segmented", sum.tx_segmented),
-	INFO_NUMBER("tx_zero_copy", sum.tx_zero_copy),
-	INFO_NUMBER("pinned_bytes", pinned),
-	INFO_NUMBER("tcp_coalescing", coalesces),
-	INFO_NUMBER("rx_coalesced", sum.rx_coalesced),
-	INFO_NUMBER("connections", connections),
-	INFO_NUMBER("accepted", sum.accepted),
-	INFO_NUMBER("connected", sum.connected),
-	INFO_NUMBER("timeouts", sum.timeouts),
-	INFO_NUMBER("half_open", half_open),
-	INFO_NUMBER("connection_bytes", conn_bytes),
-	INFO_NUMBER("connection_trouble_bytes", trouble_bytes),
-	INFO_NUMBER("retransmits", sum.retransmits),
-	INFO_NUMBER("resets_sent", sum.resets_sent),
-	INFO_NUMBER("no_listener", sum.no_listener),
-	INFO_NUMBER("conn_full", sum.conn_full),
-	INFO_NUMBER("no_mbuf", sum.no_mbuf),
-	INFO_NUMBER("arp_failed", sum.arp_failed),
-	INFO_NUMBER("arp_conflicts", sum.arp_conflicts),
-	INFO_NUMBER("ipv6_assigned", has_ipv6),
-	INFO_NUMBER("ipv6_conflicts", sum.ipv6_conflicts),
-	INFO_NUMBER("reassembled", sum.reassembled),
-	INFO_NUMBER("path_mtu", sum.path_mtu),
-	INFO_NUMBER("resets_limited", sum.resets_limited),
-	INFO_NUMBER("cookies_sent", sum.cookies_sent),
-	INFO_NUMBER("cookies_good", sum.cookies_good),
-	INFO_NUMBER("cookies_bad", sum.cookies_bad),
-	INFO_NUMBER("syns_shed", sum.syns_shed),
-	INFO_NUMBER("evicted_half_open", sum.evicted_strangers),
-	INFO_NUMBER("evicted_strangers", sum.evicted_strangers),
-	INFO_NUMBER("evicted_orphans", sum.evicted_orphans),
-	INFO_NUMBER("evicted_stalled", sum.evicted_stalled),
-	INFO_NUMBER("dropped_ahead", sum.dropped_ahead),
-	INFO_NUMBER("source_full", sum.source_full),
-};
-
-static const struct info_field bus_stack_fields[] = {
-	INFO_NUMBER("bus_retransmits", sum.retransmits),
-	INFO_NUMBER("bus_timeouts", sum.timeouts),
-	INFO_NUMBER("bus_no_mbuf", sum.no_mbuf),
-	INFO_NUMBER("bus_arp_failed", sum.arp_failed),
-};
-
 static void
-bus_stack_lines(struct text *l, const struct stack_counters *counters)
+bus_stack_lines(struct text *l, const struct stack_counters *c)
 {
-	struct stack_values v = {0};
-	stack_counters_add(&v.sum, counters);
-	INFO_ADD(l, bus_stack_fields, &v);
+	const struct info_field fields[] = {
+		INFO_NUMBER("bus_retransmits", counter_read(&c->retransmits)),
+		INFO_NUMBER("bus_timeouts", counter_read(&c->timeouts)),
+		INFO_NUMBER("bus_no_mbuf", counter_read(&c->no_mbuf)),
+		INFO_NUMBER("bus_arp_failed", counter_read(&c->arp_failed)),
+	};
+	INFO_ADD(l, fields);
 }
 
 static void
 stack_lines(struct text *l, const struct data_lcore *asked, const struct node_figures *figures)
 {
-	struct stack_values v = {
-		.half_open = figures->half_open,
-		.conn_bytes = stack_conn_bytes(asked->stack),
-		.trouble_bytes = stack_trouble_bytes(asked->stack),
-		.segments = stack_segments(asked->stack),
-		.coalesces =
-			(asked->wire->port->plan.rx_offloads & RTE_ETH_RX_OFFLOAD_TCP_LRO) != 0,
-		.has_ipv6 = stack_ipv6_state(asked->stack) == ND_ASSIGNED,
-	};
+	struct stack_counters sum = {0};
+	uint64_t connections = 0, pinned = 0, offloads = asked->wire->port->plan.rx_offloads;
 	for (unsigned i = 0; i < asked->lcores; i++) {
-		stack_counters_add(&v.sum, stack_counters(member_of(asked, i)->stack));
-		v.connections += stack_conn_count(member_of(asked, i)->stack);
-		v.pinned += stack_pinned_bytes(member_of(asked, i)->stack);
+		stack_counters_add(&sum, stack_counters(member_of(asked, i)->stack));
+		connections += stack_conn_count(member_of(asked, i)->stack);
+		pinned += stack_pinned_bytes(member_of(asked, i)->stack);
 	}
-	INFO_ADD(l, stack_fields, &v);
-	stack_drops_each(&v.sum, drop_line, l);
+	const struct info_field fields[] = {
+		INFO_NUMBER("rx_packets", sum.rx_packets),
+		INFO_NUMBER("rx_bytes", sum.rx_bytes),
+		INFO_NUMBER("tx_packets", sum.tx_packets),
+		INFO_NUMBER("tx_bytes", sum.tx_bytes),
+		INFO_NUMBER("tcp_segmentation", stack_segments(asked->stack)),
+		INFO_NUMBER("tx_segmented", sum.tx_segmented),
+		INFO_NUMBER("tx_zero_copy", sum.tx_zero_copy),
+		INFO_NUMBER("pinned_bytes", pinned),
+		INFO_NUMBER("tcp_coalescing", (offloads & RTE_ETH_RX_OFFLOAD_TCP_LRO) != 0),
+		INFO_NUMBER("rx_coalesced", sum.rx_coalesced),
+		INFO_NUMBER("connections", connections),
+		INFO_NUMBER("accepted", sum.accepted),
+		INFO_NUMBER("connected", sum.connected),
+		INFO_NUMBER("timeouts", sum.timeouts),
+		INFO_NUMBER("half_open", figures->half_open),
+		INFO_NUMBER("connection_bytes", stack_conn_bytes(asked->stack)),
+		INFO_NUMBER("connection_trouble_bytes", stack_trouble_bytes(asked->stack)),
+		INFO_NUMBER("retransmits", sum.retransmits),
+		INFO_NUMBER("resets_sent", sum.resets_sent),
+		INFO_NUMBER("no_listener", sum.no_listener),
+		INFO_NUMBER("conn_full", sum.conn_full),
+		INFO_NUMBER("no_mbuf", sum.no_mbuf),
+		INFO_NUMBER("arp_failed", sum.arp_failed),
+		INFO_NUMBER("arp_conflicts", sum.arp_conflicts),
+		INFO_NUMBER("ipv6_assigned", stack_ipv6_state(asked->stack) == ND_ASSIGNED),
+		INFO_NUMBER("ipv6_conflicts", sum.ipv6_conflicts),
+		INFO_NUMBER("reassembled", sum.reassembled),
+		INFO_NUMBER("path_mtu", sum.path_mtu),
+		INFO_NUMBER("resets_limited", sum.resets_limited),
+		INFO_NUMBER("cookies_sent", sum.cookies_sent),
+		INFO_NUMBER("cookies_good", sum.cookies_good),
+		INFO_NUMBER("cookies_bad", sum.cookies_bad),
+		INFO_NUMBER("syns_shed", sum.syns_shed),
+		INFO_NUMBER("evicted_half_open", sum.evicted_strangers),
+		INFO_NUMBER("evicted_strangers", sum.evicted_strangers),
+		INFO_NUMBER("evicted_orphans", sum.evicted_orphans),
+		INFO_NUMBER("evicted_stalled", sum.evicted_stalled),
+		INFO_NUMBER("dropped_ahead", sum.dropped_ahead),
+		INFO_NUMBER("source_full", sum.source_full),
+	};
+	INFO_ADD(l, fields);
+	stack_drops_each(&sum, drop_line, l);
 	for (unsigned k = 0; k < ICMP_KIND_COUNT; k++)
-		text_add(l, "icmp_%s:%lu\r\n", icmp_kind_name((enum icmp_kind)k), v.sum.icmp[k]);
+		text_add(l, "icmp_%s:%lu\r\n", icmp_kind_name((enum icmp_kind)k), sum.icmp[k]);
 }
-
-struct port_values {
-	uint64_t data_mbufs, data_used, control_mbufs, control_used;
-	uint64_t mbps, restarts, ring_full, no_mbuf, damaged;
-	bool up;
-};
-
-#undef INFO_VALUES
-#define INFO_VALUES struct port_values
-
-static const struct info_field port_fields[] = {
-	INFO_NUMBER("data_mbufs", data_mbufs),
-	INFO_NUMBER("data_mbufs_in_use", data_used),
-	INFO_NUMBER("control_mbufs", control_mbufs),
-	INFO_NUMBER("control_mbufs_in_use", control_used),
-	INFO_NUMBER("link_up", up),
-	INFO_NUMBER("link_mbps", mbps),
-	INFO_NUMBER("port_restarts", restarts),
-	INFO_NUMBER("drop_port_full", ring_full),
-	INFO_NUMBER("drop_port_no_mbuf", no_mbuf),
-	INFO_NUMBER("drop_port_damaged", damaged),
-};
 
 static void
 pool_lines(struct text *l, const struct port *port)
 {
-	const struct port_values v = {
-		.data_mbufs = port->data_pool->size,
-		.data_used = rte_mempool_in_use_count(port->data_pool),
-		.control_mbufs = port->control_pool->size,
-		.control_used = rte_mempool_in_use_count(port->control_pool),
-		.mbps = port->watch.mbps,
-		.restarts = port->restarts,
-		.ring_full = port->watch.ring_full,
-		.no_mbuf = port->watch.no_mbuf,
-		.damaged = port->watch.damaged,
-		.up = port->watch.up,
+	const struct info_field fields[] = {
+		INFO_NUMBER("data_mbufs", port->data_pool->size),
+		INFO_NUMBER("data_mbufs_in_use", rte_mempool_in_use_count(port->data_pool)),
+		INFO_NUMBER("control_mbufs", port->control_pool->size),
+		INFO_NUMBER("control_mbufs_in_use", rte_mempool_in_use_count(port->control_pool)),
+		INFO_NUMBER("link_up", port->watch.up),
+		INFO_NUMBER("link_mbps", port->watch.mbps),
+		INFO_NUMBER("port_restarts", port->restarts),
+		INFO_NUMBER("drop_port_full", port->watch.ring_full),
+		INFO_NUMBER("drop_port_no_mbuf", port->watch.no_mbuf),
+		INFO_NUMBER("drop_port_damaged", port->watch.damaged),
 	};
-	INFO_ADD(l, port_fields, &v);
+	INFO_ADD(l, fields);
 }
-
-struct ring_values {
-	uint64_t received, handed_on, ring_full, outbox_full, congested_turns, tx_lost, alien;
-	uint64_t remote_calls, mail_full, barriers;
-	double handed_on_share;
-	bool has_rss;
-};
-
-#undef INFO_VALUES
-#define INFO_VALUES struct ring_values
-
-static const struct info_field ring_fields[] = {
-	INFO_NUMBER("rss_programmed", has_rss),
-	INFO_NUMBER("handed_on", handed_on),
-	INFO_REAL("handed_on_share", handed_on_share, 4),
-	INFO_NUMBER("drop_ring_full", ring_full),
-	INFO_NUMBER("drop_outbox_full", outbox_full),
-	INFO_NUMBER("drop_tx_full", tx_lost),
-	INFO_NUMBER("tx_held_turns", congested_turns),
-	INFO_NUMBER("drop_vlan", alien),
-	INFO_NUMBER("remote_calls_sent", remote_calls),
-	INFO_NUMBER("parcels_sent", remote_calls),
-	INFO_NUMBER("mail_full", mail_full),
-	INFO_NUMBER("barriers", barriers),
-	/* These are kept for programs that read them. */
-	INFO_CONSTANT("scatters", "0"),
-	INFO_CONSTANT("remote_batches", "0"),
-};
 
 static void
 ring_lines(struct text *l, const struct data_lcore *asked)
 {
 	const struct port *port = asked->wire->port;
-	struct ring_values v = {.alien = atomic_load_explicit(&port->alien, memory_order_relaxed),
-				.has_rss = port->rss.table != 0};
+	struct {
+		uint64_t received, handed_on, ring_full, outbox_full, congested_turns, tx_lost;
+		uint64_t remote_calls, mail_full, barriers;
+	} v = {0};
 	for (unsigned i = 0; i < asked->lcores; i++) {
 		const struct data_lcore *d = member_of(asked, i);
 		const struct wire_counters *c = &d->wire->at[d->index].counters;
@@ -326,8 +247,24 @@ ring_lines(struct text *l, const struct data_lcore *asked)
 	}
 	for (unsigned q = 0; q < port->plan.queues; q++)
 		v.tx_lost += port->queues[q].tx_lost;
-	v.handed_on_share = share(v.handed_on, v.received - v.handed_on);
-	INFO_ADD(l, ring_fields, &v);
+	const struct info_field fields[] = {
+		INFO_NUMBER("rss_programmed", port->rss.table != 0),
+		INFO_NUMBER("handed_on", v.handed_on),
+		INFO_REAL("handed_on_share", share(v.handed_on, v.received - v.handed_on), 4),
+		INFO_NUMBER("drop_ring_full", v.ring_full),
+		INFO_NUMBER("drop_outbox_full", v.outbox_full),
+		INFO_NUMBER("drop_tx_full", v.tx_lost),
+		INFO_NUMBER("tx_held_turns", v.congested_turns),
+		INFO_NUMBER("drop_vlan", atomic_load_explicit(&port->alien, memory_order_relaxed)),
+		INFO_NUMBER("remote_calls_sent", v.remote_calls),
+		INFO_NUMBER("parcels_sent", v.remote_calls),
+		INFO_NUMBER("mail_full", v.mail_full),
+		INFO_NUMBER("barriers", v.barriers),
+		/* These are kept for programs that read them. */
+		INFO_NUMBER("scatters", 0),
+		INFO_NUMBER("remote_batches", 0),
+	};
+	INFO_ADD(l, fields);
 }
 
 static void
@@ -402,39 +339,47 @@ node_transport(const struct session *session, char *at, size_t size)
 	return l.len;
 }
 
-/* One system call, and only when INFO is asked. Data lcores poll, so their CPU time says nothing
- * about load; busy_share does. */
-static void
-cpu_lines(struct text *l)
+static uint64_t
+in_us(struct timeval time)
 {
-	struct rusage self;
-	if (getrusage(RUSAGE_SELF, &self) != 0)
-		return;
-	text_add(l, "used_cpu_sys:%ld.%06ld\r\nused_cpu_user:%ld.%06ld\r\n", self.ru_stime.tv_sec,
-		 self.ru_stime.tv_usec, self.ru_utime.tv_sec, self.ru_utime.tv_usec);
-	text_add(l, "used_cpu_sys_children:0.000000\r\nused_cpu_user_children:0.000000\r\n");
+	return (uint64_t)(time.tv_sec * 1000000 + time.tv_usec);
 }
 
-/* Data lcore 1 stands for the main thread. Inside another lcore's barrier its figures are older. */
+/* These system calls are made only when INFO is asked. Data lcores poll, so their CPU time says
+ * nothing about load; busy_share does. Data lcore 1 stands for the main thread. Inside another
+ * lcore's barrier its figures are older. */
 static void
-main_thread_lines(struct text *l, const struct data_lcore *asked)
+cpu_lines(struct text *l, const struct data_lcore *asked)
 {
-	struct data_lcore *first =
-		server_hooks(server_group(asked->server)->members[0])->lcore.owner;
-	struct rusage own;
+	struct data_lcore *first = asked->node->data[0];
+	struct rusage all = {0}, own;
+	getrusage(RUSAGE_SELF, &all);
 	if (asked == first && getrusage(RUSAGE_THREAD, &own) == 0) {
-		first->sys_us = (uint64_t)(own.ru_stime.tv_sec * 1000000 + own.ru_stime.tv_usec);
-		first->user_us = (uint64_t)(own.ru_utime.tv_sec * 1000000 + own.ru_utime.tv_usec);
+		first->sys_us = in_us(own.ru_stime);
+		first->user_us = in_us(own.ru_utime);
 	}
-	text_add(l, "used_cpu_sys_main_thread:%.6f\r\nused_cpu_user_main_thread:%.6f\r\n",
-		 (double)first->sys_us / 1e6, (double)first->user_us / 1e6);
+	const struct info_field fields[] = {
+		INFO_REAL("used_cpu_sys", (double)in_us(all.ru_stime) / 1e6, 6),
+		INFO_REAL("used_cpu_user", (double)in_us(all.ru_utime) / 1e6, 6),
+		INFO_REAL("used_cpu_sys_children", 0, 6),
+		INFO_REAL("used_cpu_user_children", 0, 6),
+		INFO_REAL("used_cpu_sys_main_thread", (double)first->sys_us / 1e6, 6),
+		INFO_REAL("used_cpu_user_main_thread", (double)first->user_us / 1e6, 6),
+	};
+	INFO_ADD(l, fields);
 }
 
 static void
 machine_lines(struct text *l, const struct data_lcore *d)
 {
-	text_add(l, "os:%s\r\nmonotonic_clock:TSC @ %lu ticks/us\r\nexecutable:%s\r\n",
-		 d->machine->os, d->machine->ticks_per_us, d->machine->executable);
+	char clock[48];
+	snprintf(clock, sizeof(clock), "TSC @ %lu ticks/us", d->machine->ticks_per_us);
+	const struct info_field fields[] = {
+		INFO_TEXT("os", d->machine->os),
+		INFO_TEXT("monotonic_clock", clock),
+		INFO_TEXT("executable", d->machine->executable),
+	};
+	INFO_ADD(l, fields);
 }
 
 static void
@@ -476,18 +421,30 @@ node_memory(void *data_lcore, struct node_memory *out)
 	out->links = d->cluster != NULL ? cluster_node_links_memory(d->cluster) : 0;
 }
 
+static uint64_t
+seconds_left(const struct tls_expiry *e)
+{
+	const int64_t now_s = time(NULL);
+	return e->unix_s > now_s ? (uint64_t)(e->unix_s - now_s) : 0;
+}
+
 static void
 certificate_lines(struct text *t, struct tls_context *context)
 {
-	static const char *const names[TLS_USE_COUNT] = {
-		[TLS_USE_SERVER] = "server", [TLS_USE_CLIENT] = "client", [TLS_USE_CA] = "ca"};
-	const int64_t now_s = time(NULL);
-	for (unsigned use = 0; use < TLS_USE_COUNT; use++) {
-		const struct tls_expiry e = tls_context_expiry(context, (enum tls_use)use);
-		text_add(t, "tls_%s_cert_serial:%s\r\ntls_%s_cert_expires_in_seconds:%ld\r\n",
-			 names[use], e.serial[0] != '\0' ? e.serial : "none", names[use],
-			 e.unix_s > now_s ? e.unix_s - now_s : 0);
-	}
+	const struct tls_expiry server = tls_context_expiry(context, TLS_USE_SERVER);
+	const struct tls_expiry client = tls_context_expiry(context, TLS_USE_CLIENT);
+	const struct tls_expiry ca = tls_context_expiry(context, TLS_USE_CA);
+	const struct info_field fields[] = {
+		INFO_TEXT("tls_server_cert_serial",
+			  server.serial[0] != '\0' ? server.serial : "none"),
+		INFO_NUMBER("tls_server_cert_expires_in_seconds", seconds_left(&server)),
+		INFO_TEXT("tls_client_cert_serial",
+			  client.serial[0] != '\0' ? client.serial : "none"),
+		INFO_NUMBER("tls_client_cert_expires_in_seconds", seconds_left(&client)),
+		INFO_TEXT("tls_ca_cert_serial", ca.serial[0] != '\0' ? ca.serial : "none"),
+		INFO_NUMBER("tls_ca_cert_expires_in_seconds", seconds_left(&ca)),
+	};
+	INFO_ADD(t, fields);
 }
 
 void
@@ -508,8 +465,7 @@ node_info(void *data_lcore, const char *section, const struct node_figures *figu
 		rdb_file_info(&d->persist, t);
 		aof_info(&d->persist, t);
 	} else if (strcmp(section, "cpu") == 0) {
-		cpu_lines(t);
-		main_thread_lines(t, d);
+		cpu_lines(t, d);
 	} else if (strcmp(section, "stats") == 0) {
 		repl_syncs_info(d->repl.node, t);
 		text_add(t, "migrate_cached_sockets:%lu\r\n", figures->migrate_links);

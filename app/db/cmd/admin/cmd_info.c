@@ -1,9 +1,10 @@
 /* app/db/cmd/admin/cmd_info.c - INFO: what exporters, redis-cli and operators read: sums of what
  * all members have told (info_sums.h).
  *
- * Every field of Redis 7.0 is there. What the node does not do is a constant that says so: nothing
- * forks, nothing is appended to a file, nothing is moved in memory.
+ * Every field of Redis 7.0 is there. What the node does not do is a constant that says so: for
+ * example, nothing forks.
  */
+#include <stdio.h>
 #include <string.h>
 
 #include "app/db/cmd/admin/info_stats.h"
@@ -13,7 +14,6 @@
 #include "app/db/config/ports.h"
 #include "app/db/exec/command_list.h"
 #include "app/db/exec/info_fields.h"
-#include "app/db/exec/text.h"
 #include "app/db/store/keyspace_hide.h"
 #include "app/db/store/slot_table.h"
 #include "proto/base/crc64.h"
@@ -49,56 +49,45 @@ info_server(struct server *s, const struct info_sums *sums, struct text *t)
 {
 	(void)sums;
 	uint64_t uptime = (s->now_us - s->started_us) / 1000000;
-	text_add(t, "redis_version:%s\r\npollis_version:%s\r\nredis_mode:%s\r\n", REPORTED_VERSION,
-		 s->version, s->group->slots != NULL ? "cluster" : "standalone");
-	text_add(t, "redis_git_sha1:00000000\r\nredis_git_dirty:0\r\nredis_build_id:%lx\r\n",
-		 crc64(0, s->version, strlen(s->version)));
-	text_add(t, "atomicvar_api:c11-builtin\r\ngcc_version:%i.%i.%i\r\n", __GNUC__,
-		 __GNUC_MINOR__, __GNUC_PATCHLEVEL__);
-	text_add(t, "process_id:%u\r\nprocess_supervised:%s\r\n", s->hooks.process.id,
-		 s->hooks.process.supervised ? "systemd" : "no");
-	text_add(t, "arch_bits:64\r\nmultiplexing_api:dpdk\r\nrun_id:%s\r\ntcp_port:%u\r\n",
-		 s->group->members[0]->run_id, config_main_port(&s->config));
-	text_add(t,
-		 "server_time_usec:%lu\r\nuptime_in_seconds:%lu\r\nuptime_in_days:%lu\r\nhz:%u\r\n",
-		 s->wall_ms * 1000, uptime, uptime / 86400, s->config.hz);
-	text_add(t, "configured_hz:%u\r\nlru_clock:%lu\r\nconfig_file:%s\r\n", s->config.hz,
-		 s->wall_ms / 1000 & 0xffffff, s->config.file);
-	text_add(t, "io_threads_active:0\r\navailability_zone:%s\r\n", s->config.availability_zone);
+	char build[17], compiler[32];
+	snprintf(build, sizeof(build), "%lx", crc64(0, s->version, strlen(s->version)));
+	snprintf(compiler, sizeof(compiler), "%i.%i.%i", __GNUC__, __GNUC_MINOR__,
+		 __GNUC_PATCHLEVEL__);
+	const struct info_field fields[] = {
+		INFO_TEXT("redis_version", REPORTED_VERSION),
+		INFO_TEXT("pollis_version", s->version),
+		INFO_TEXT("redis_mode", s->group->slots != NULL ? "cluster" : "standalone"),
+		INFO_TEXT("redis_git_sha1", "00000000"),
+		INFO_NUMBER("redis_git_dirty", 0),
+		INFO_TEXT("redis_build_id", build),
+		INFO_TEXT("atomicvar_api", "c11-builtin"),
+		INFO_TEXT("gcc_version", compiler),
+		INFO_NUMBER("process_id", s->hooks.process.id),
+		INFO_TEXT("process_supervised", s->hooks.process.supervised ? "systemd" : "no"),
+		INFO_NUMBER("arch_bits", 64),
+		INFO_TEXT("multiplexing_api", "dpdk"),
+		INFO_TEXT("run_id", s->group->members[0]->run_id),
+		INFO_NUMBER("tcp_port", config_main_port(&s->config)),
+		INFO_NUMBER("server_time_usec", s->wall_ms * 1000),
+		INFO_NUMBER("uptime_in_seconds", uptime),
+		INFO_NUMBER("uptime_in_days", uptime / 86400),
+		INFO_NUMBER("hz", s->config.hz),
+		INFO_NUMBER("configured_hz", s->config.hz),
+		INFO_NUMBER("lru_clock", s->wall_ms / 1000 & 0xffffff),
+		INFO_TEXT("config_file", s->config.file),
+		INFO_NUMBER("io_threads_active", 0),
+		INFO_TEXT("availability_zone", s->config.availability_zone),
+	};
+	INFO_ADD(t, fields);
 	add_listeners(&s->config, t);
 }
 
 /* The members add their shares at different moments, so a sum may be slightly negative. */
-static void
-write_gauge(struct text *t, const struct info_field *field, const void *value)
+static uint64_t
+gauge(int64_t sum)
 {
-	const int64_t *sum = value;
-	text_add(t, "%s:%ld\r\n", field->name, *sum > 0 ? *sum : 0);
+	return sum > 0 ? (uint64_t)sum : 0;
 }
-
-struct client_values {
-	uint64_t connected, most, blocked, tracking;
-	struct buffer_sizes largest;
-	struct client_gauges gauges;
-};
-
-#define INFO_VALUES         struct client_values
-#define GAUGE(name, member) INFO_ROW(name, write_gauge, member, 0)
-
-static const struct info_field client_fields[] = {
-	INFO_NUMBER("connected_clients", connected),
-	INFO_NUMBER("maxclients", most),
-	INFO_NUMBER("client_recent_max_input_buffer", largest.input),
-	INFO_NUMBER("client_recent_max_output_buffer", largest.output),
-	INFO_NUMBER("blocked_clients", blocked),
-	INFO_NUMBER("tracking_clients", tracking),
-	INFO_CONSTANT("clients_in_timeout_table", "0"),
-	GAUGE("pubsub_clients", gauges.subscribers),
-	GAUGE("watching_clients", gauges.watchers),
-	GAUGE("total_watched_keys", gauges.watched_keys),
-	GAUGE("total_blocking_keys", gauges.blocking_keys),
-	GAUGE("total_blocking_keys_on_nokey", gauges.needed_keys),
-};
 
 /* Only CLIENT PAUSE has a timeout that is known here. */
 static void
@@ -114,23 +103,35 @@ add_pause(const struct server *s, struct text *t)
 		level = PAUSE_WRITES;
 		reason = "failover_in_progress";
 	}
-	text_add(t, "paused_reason:%s\r\npaused_actions:%s\r\npaused_timeout_milliseconds:%lu\r\n",
-		 reason, actions[level], by_client ? (s->pause_until_us - s->now_us) / 1000 : 0);
+	uint64_t left_us = by_client ? s->pause_until_us - s->now_us : 0;
+	const struct info_field fields[] = {
+		INFO_TEXT("paused_reason", reason),
+		INFO_TEXT("paused_actions", actions[level]),
+		INFO_NUMBER("paused_timeout_milliseconds", left_us / 1000),
+	};
+	INFO_ADD(t, fields);
 }
 
 /* The node adds cluster_connections. */
 static void
 info_clients(struct server *s, const struct info_sums *sums, struct text *t)
 {
-	const struct client_values values = {
-		.connected = sums->memory.sessions + (s->group->primary != NULL) - sums->replicas,
-		.most = s->config.maxclients,
-		.blocked = sums->blocked,
-		.tracking = tracking_totals(s->group).clients,
-		.largest = sums->largest,
-		.gauges = sums->gauges,
+	uint64_t connected = sums->memory.sessions + (s->group->primary != NULL) - sums->replicas;
+	const struct info_field fields[] = {
+		INFO_NUMBER("connected_clients", connected),
+		INFO_NUMBER("maxclients", s->config.maxclients),
+		INFO_NUMBER("client_recent_max_input_buffer", sums->largest.input),
+		INFO_NUMBER("client_recent_max_output_buffer", sums->largest.output),
+		INFO_NUMBER("blocked_clients", sums->blocked),
+		INFO_NUMBER("tracking_clients", tracking_totals(s->group).clients),
+		INFO_NUMBER("clients_in_timeout_table", 0),
+		INFO_NUMBER("pubsub_clients", gauge(sums->gauges.subscribers)),
+		INFO_NUMBER("watching_clients", gauge(sums->gauges.watchers)),
+		INFO_NUMBER("total_watched_keys", gauge(sums->gauges.watched_keys)),
+		INFO_NUMBER("total_blocking_keys", gauge(sums->gauges.blocking_keys)),
+		INFO_NUMBER("total_blocking_keys_on_nokey", gauge(sums->gauges.needed_keys)),
 	};
-	INFO_ADD(t, client_fields, &values);
+	INFO_ADD(t, fields);
 	add_pause(s, t);
 }
 
@@ -147,11 +148,18 @@ info_persistence(struct server *s, const struct info_sums *sums, struct text *t)
 	bool loading = (atomic_load(&s->group->closed) & GROUP_LOADING) != 0 ||
 		       (group_mode(s->group) & SLOT_MODE_LOADING) != 0;
 	/* The node adds the rdb_ and aof_ fields. */
-	text_add(t,
-		 "loading:%d\r\nasync_loading:%d\r\ncurrent_cow_peak:0\r\ncurrent_cow_size:0\r\n"
-		 "current_cow_size_age:0\r\ncurrent_fork_perc:0.00\r\nrdb_last_cow_size:0\r\n",
-		 loading, atomic_load(&s->group->loads_async));
-	text_add(t, "module_fork_in_progress:0\r\nmodule_fork_last_cow_size:0\r\n");
+	const struct info_field fields[] = {
+		INFO_NUMBER("loading", loading),
+		INFO_NUMBER("async_loading", atomic_load(&s->group->loads_async)),
+		INFO_NUMBER("current_cow_peak", 0),
+		INFO_NUMBER("current_cow_size", 0),
+		INFO_NUMBER("current_cow_size_age", 0),
+		INFO_REAL("current_fork_perc", 0, 2),
+		INFO_NUMBER("rdb_last_cow_size", 0),
+		INFO_NUMBER("module_fork_in_progress", 0),
+		INFO_NUMBER("module_fork_last_cow_size", 0),
+	};
+	INFO_ADD(t, fields);
 }
 
 static void
@@ -160,7 +168,12 @@ info_replication(struct server *s, const struct info_sums *sums, struct text *t)
 	(void)sums;
 	if (s->hooks.lcore.info != NULL)
 		return; /* the node tells it */
-	text_add(t, "role:master\r\nconnected_slaves:0\r\nmaster_repl_offset:0\r\n");
+	const struct info_field fields[] = {
+		INFO_TEXT("role", "master"),
+		INFO_NUMBER("connected_slaves", 0),
+		INFO_NUMBER("master_repl_offset", 0),
+	};
+	INFO_ADD(t, fields);
 }
 
 static void
