@@ -30,7 +30,22 @@ enum shutdown_word {
 	SHUTDOWN_FAILOVER = 64, /* ask a replica that is in sync to take over */
 	SHUTDOWN_RESTART = 128, /* DEBUG RESTART: start the program again afterwards */
 };
+
+/* The choices of directives. Their rows in config_table.c say which word stands for which. */
 enum idle_mode { IDLE_BUSY, IDLE_ADAPTIVE };
+enum pubsub_default { PUBSUB_RESET_CHANNELS, PUBSUB_ALL_CHANNELS };
+enum field_ttl_format { FIELD_TTL_AUTO, FIELD_TTL_VALKEY, FIELD_TTL_REDIS };
+enum diskless_load {
+	DISKLESS_DISABLED,
+	DISKLESS_ON_EMPTY_DB,
+	DISKLESS_SWAPDB,
+	DISKLESS_FLUSH_BEFORE_LOAD,
+	DISKLESS_FLUSHDB
+};
+enum propagation_error { PROPAGATION_IGNORE, PROPAGATION_PANIC, PROPAGATION_PANIC_ON_REPLICAS };
+enum preferred_endpoint { PREFER_IP, PREFER_HOSTNAME, PREFER_UNKNOWN_ENDPOINT };
+enum config_save { CONFIG_SAVE_BEST_EFFORT, CONFIG_SAVE_SYNC };
+enum secret_rights { SECRET_RIGHTS_NONE, SECRET_RIGHTS_MIGRATION, SECRET_RIGHTS_ALL };
 
 /* Where a directive was written. */
 struct config_place {
