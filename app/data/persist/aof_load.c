@@ -576,9 +576,7 @@ aof_load_again(void *persist_lcore)
 	node->load.again = true;
 	a->resumes = aof_suspend(l);
 	memory_flush(l->server);
-	if (server_hooks(l->server)->migration.flushed != NULL) /* slot migrations end */
-		server_hooks(l->server)->migration.flushed(
-			server_hooks(l->server)->migration.owner);
+	server_note_flush(l->server); /* slot migrations end */
 	functions_clear(node->group);
 	find_files(l, a);
 	run_to_end(l);

@@ -133,7 +133,7 @@ void repl_new_id(struct repl *repl, struct prng *prng);
 uint64_t repl_id_digest(const struct repl *repl);
 /* Switches the collecting of effects on or off for all lcores. Call it inside a barrier. */
 void repl_feed_everywhere(const struct repl_lcore *l, bool on);
-/* Disconnects the replicas to which this lcore has begun to send. */
-void repl_drop_replicas(struct repl_lcore *l, enum replica_cut why);
+/* Disconnects the replicas to which any lcore has begun to send, for a new history. */
+void repl_drop_replicas(struct repl *repl);
 /* Returns the monotonic time now, not that of the turn. For cluster mode only. */
 uint64_t repl_read_clock(const struct repl *repl);

@@ -17,11 +17,9 @@ repl_break_history(struct repl_lcore *l)
 	repl->second_offset = 0;
 	repl->lineage = (struct aof_lineage){0};
 	stream_restart(&repl->stream, stream_end(&repl->stream));
-	for (unsigned i = 0; i < repl->lcores; i++) {
-		struct server *member = repl->group->members[i];
-		server_feed(member)->failed = false;
-		repl_drop_replicas(server_hooks(member)->repl.owner, CUT_HISTORY);
-	}
+	for (unsigned i = 0; i < repl->lcores; i++)
+		server_feed(repl->group->members[i])->failed = false;
+	repl_drop_replicas(repl);
 }
 
 void

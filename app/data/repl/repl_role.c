@@ -37,8 +37,7 @@ repl_shift_history(struct repl_lcore *l)
 			  "Setting secondary replication ID to %s, valid up to offset: %lu. New "
 			  "replication ID is %s",
 			  repl->id2, repl->second_offset, repl->id);
-	for (unsigned i = 0; i < repl->lcores; i++)
-		repl_drop_replicas(server_hooks(repl->group->members[i])->repl.owner, CUT_HISTORY);
+	repl_drop_replicas(repl);
 }
 
 void

@@ -85,8 +85,8 @@ take_places(struct blocked_client *t, const struct blocked_client_keys *keys)
 		if (!TAILQ_EMPTY(&k->places) &&
 		    TAILQ_LAST(&k->places, place_list)->blocked_client == t)
 			continue;
-		server->gauges.blocking_keys += TAILQ_EMPTY(&k->places);
-		server->gauges.needed_keys += keys->needs_keys && k->needed == 0;
+		server->stats.gauges.blocking_keys += TAILQ_EMPTY(&k->places);
+		server->stats.gauges.needed_keys += keys->needs_keys && k->needed == 0;
 		k->needed += keys->needs_keys;
 		*place = (struct blocked_client_place){
 			.blocked_client = t, .key = k, .argument = keys->first + i};
@@ -101,9 +101,9 @@ leave_place(struct server *server, struct blocked_client_place *place)
 {
 	struct watched_key *k = place->key;
 	TAILQ_REMOVE(&k->places, place, link);
-	server->gauges.blocking_keys -= TAILQ_EMPTY(&k->places);
+	server->stats.gauges.blocking_keys -= TAILQ_EMPTY(&k->places);
 	if (place->blocked_client->needs_keys && --k->needed == 0)
-		server->gauges.needed_keys--;
+		server->stats.gauges.needed_keys--;
 	watched_key_close(server, k);
 	place->key = NULL;
 }

@@ -79,6 +79,7 @@ struct blocked_clients {
 	LIST_HEAD(, blocked_client) waiting;
 	struct blocked_client *swept; /* the next of those that a round visits, or NULL */
 	_Atomic uint64_t count;       /* those that are not claimed */
+	uint64_t others;              /* clients that wait, other than for keys */
 	struct wheel alarms;
 	/* These are about any member's. */
 	STAILQ_HEAD(, blocked_client) answered;

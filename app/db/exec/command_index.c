@@ -16,6 +16,11 @@ struct command_name {
 	uint16_t row;
 };
 
+struct command_index {
+	struct command_name entries[INDEX_SIZE];
+	const char *names[ACL_ROWS_MAX]; /* by which clients call the commands: acl_setup_names() */
+};
+
 /* Converts A to Z to lower case in eight bytes at once. */
 static inline uint64_t
 lower_case(uint64_t bytes)
@@ -56,11 +61,11 @@ static NOINLINE const struct command *
 lookup_long(const struct server *server, struct span name)
 {
 	uint64_t head = name_head(name.at, name.len);
-	for (uint32_t i = name_hash(head, name.len); server->index[i].len != 0;
+	for (uint32_t i = name_hash(head, name.len); server->index->entries[i].len != 0;
 	     i = (i + 1) % INDEX_SIZE) {
-		const struct command_name *known = &server->index[i];
+		const struct command_name *known = &server->index->entries[i];
 		if (known->head == head && known->len == name.len &&
-		    strncasecmp(server->names[known->row] + 8, (const char *)name.at + 8,
+		    strncasecmp(server->index->names[known->row] + 8, (const char *)name.at + 8,
 				name.len - 8) == 0)
 			return &server->commands.rows[known->row];
 	}
@@ -73,10 +78,10 @@ command_lookup(const struct server *server, struct span name)
 	if (name.len > 8)
 		return lookup_long(server, name);
 	uint64_t head = name_head(name.at, name.len);
-	for (uint32_t i = name_hash(head, name.len); server->index[i].len != 0;
-	     i = (i + 1) % INDEX_SIZE)
-		if (server->index[i].head == head && server->index[i].len == name.len)
-			return &server->commands.rows[server->index[i].row];
+	const struct command_name *entries = server->index->entries;
+	for (uint32_t i = name_hash(head, name.len); entries[i].len != 0; i = (i + 1) % INDEX_SIZE)
+		if (entries[i].head == head && entries[i].len == name.len)
+			return &server->commands.rows[entries[i].row];
 	return NULL;
 }
 
@@ -92,13 +97,13 @@ command_lookup_original(const struct server *server, struct span name)
 struct span
 command_offered_name(const struct server *server, const struct command *command)
 {
-	return span_of(server->names[command - server->commands.rows]);
+	return span_of(server->index->names[command - server->commands.rows]);
 }
 
 bool
 command_is_offered(const struct server *server, const struct command *command)
 {
-	return server->names[command - server->commands.rows][0] != '\0';
+	return server->index->names[command - server->commands.rows][0] != '\0';
 }
 
 bool
@@ -111,7 +116,7 @@ call_is(const struct call *call, const char *name)
 bool
 command_index_name(struct server *server)
 {
-	return acl_setup_names(server->names, &server->config, &server->commands.catalog,
+	return acl_setup_names(server->index->names, &server->config, &server->commands.catalog,
 			       (struct acl_reporter){0});
 }
 
@@ -119,20 +124,20 @@ bool
 command_index_create(struct server *server)
 {
 	struct allocator *a = server->allocator;
-	server->index = a->alloc(a, INDEX_SIZE * sizeof(server->index[0]));
+	server->index = a->alloc(a, sizeof(*server->index));
 	if (server->index == NULL || !command_index_name(server))
 		return false;
-	memset(server->index, 0, INDEX_SIZE * sizeof(server->index[0]));
+	memset(server->index->entries, 0, sizeof(server->index->entries));
 	for (unsigned row = 0; row < server->commands.row_count; row++) {
-		const uint8_t *name = (const uint8_t *)server->names[row];
-		uint32_t len = (uint32_t)strlen(server->names[row]);
+		const uint8_t *name = (const uint8_t *)server->index->names[row];
+		uint32_t len = (uint32_t)strlen(server->index->names[row]);
 		if (len == 0)
 			continue;
 		uint64_t head = name_head(name, len);
 		uint32_t i = name_hash(head, len);
-		while (server->index[i].len != 0)
+		while (server->index->entries[i].len != 0)
 			i = (i + 1) % INDEX_SIZE;
-		server->index[i] = (struct command_name){head, len, (uint16_t)row};
+		server->index->entries[i] = (struct command_name){head, len, (uint16_t)row};
 	}
 	return true;
 }
@@ -141,5 +146,5 @@ void
 command_index_free(struct server *server)
 {
 	struct allocator *a = server->allocator;
-	a->release(a, server->index, INDEX_SIZE * sizeof(server->index[0]));
+	a->release(a, server->index, sizeof(*server->index));
 }

@@ -19,17 +19,17 @@ held_messages_begin(struct server *server, const struct session *session,
 	*held = (struct held_messages){.w.sink = &sink,
 				       .session = session_origin(session),
 				       .allocator = server->allocator};
-	if (server->held_messages == NULL)
-		server->held_messages = held;
+	if (server->pubsub.held == NULL)
+		server->pubsub.held = held;
 }
 
 /* If a message found no memory, the client is disconnected, as for any other output. */
 void
 held_messages_end(struct server *server, struct held_messages *held)
 {
-	if (server->held_messages != held)
+	if (server->pubsub.held != held)
 		return;
-	server->held_messages = NULL;
+	server->pubsub.held = NULL;
 	if (held->bytes.size == 0 && !held->w.failed)
 		return;
 	struct resp_writer *w = pubsub_writer(server, held->session);

@@ -136,8 +136,8 @@ call_may_wait(const struct call *call)
 enum pause_level
 server_pause_level(const struct server *server)
 {
-	if (server->now_us < server->pause_until_us)
-		return server->pause;
+	if (server->now_us < server->pause.until_us)
+		return server->pause.level;
 	if (!atomic_load_explicit(&server->group->shutting_down, memory_order_relaxed))
 		return PAUSE_NONE;
 	return group_has_handed_over(server->group) ? PAUSE_NONE : PAUSE_WRITES;

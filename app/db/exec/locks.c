@@ -117,7 +117,7 @@ lock_again(struct server *server, const struct call *call, unsigned flags)
 ALWAYS_INLINE uint64_t
 server_effects(const struct server *server)
 {
-	return server->feed.commands + server->published;
+	return server->feed.commands + server->locks.published;
 }
 
 /* L6, L7 */
@@ -125,7 +125,7 @@ static ALWAYS_INLINE void
 release_before(struct server *server, bool is_short)
 {
 	struct locks *locks = &server->locks;
-	if (server_effects(server) != locks->effects || server->published != locks->mailed) {
+	if (server_effects(server) != locks->effects || locks->published != locks->mailed) {
 		locks->effects = server_effects(server);
 		locks->kept = keyspace_locks_held(server->keys);
 	}
@@ -205,13 +205,13 @@ server_unlock(struct server *server)
 	if (!TAILQ_EMPTY(&server->blocked_clients.ready))
 		blocked_clients_serve(server);
 	if ((server->locks.kept > 0 || server_effects(server) != server->locks.effects ||
-	     server->published != server->locks.mailed) &&
+	     server->locks.published != server->locks.mailed) &&
 	    server->hooks.serve.reveal != NULL) {
 		keyspace_interleave(server->keys, BEFORE_APPEND);
 		server->hooks.serve.reveal(server->hooks.serve.owner);
 	}
 	server->locks.effects = server_effects(server);
-	server->locks.mailed = server->published;
+	server->locks.mailed = server->locks.published;
 	server->locks.kept = 0;
 	if (keyspace_locks_held(server->keys) > 0)
 		memory_settle(server);

@@ -26,7 +26,8 @@ struct server;
 struct locks {
 	uint32_t kept;      /* so many of the held locks have to stay for L6 */
 	uint64_t effects;   /* server_effects() when kept was last raised */
-	uint64_t mailed;    /* server->published at the last server_unlock() */
+	uint64_t published; /* messages that were handed to serve_hooks.publish */
+	uint64_t mailed;    /* published at the last server_unlock() */
 	uint32_t busy_slot; /* the lock that was last found busy in this turn; LOCK_COUNT: none */
 	bool spins;
 };

@@ -24,7 +24,7 @@ server_largest(struct server *server)
 struct session_list *
 server_sessions(struct server *server)
 {
-	return &server->sessions;
+	return &server->sessions.list;
 }
 
 struct keyspace *
@@ -49,6 +49,26 @@ struct server_hooks *
 server_hooks(struct server *server)
 {
 	return &server->hooks;
+}
+
+const struct process_hooks *
+server_process(const struct server *server)
+{
+	return &server->hooks.process;
+}
+
+void
+server_process_events(struct server *server, bool busy)
+{
+	if (server->hooks.lcore.process_events != NULL)
+		server->hooks.lcore.process_events(server->hooks.lcore.owner, busy);
+}
+
+void
+server_note_flush(struct server *server)
+{
+	if (server->hooks.migration.flushed != NULL)
+		server->hooks.migration.flushed(server->hooks.migration.owner);
 }
 
 struct feed *
@@ -114,7 +134,7 @@ server_set_expiry_clock(struct server *server, uint64_t unix_ms)
 uint64_t
 server_paused_until_us(const struct server *server)
 {
-	return server->pause_until_us;
+	return server->pause.until_us;
 }
 
 bool
@@ -150,7 +170,7 @@ server_add_wants(struct server *server, uint32_t wants)
 void
 server_count_blocked(struct server *server, int change)
 {
-	server->blocked += (uint64_t)change;
+	server->blocked_clients.others += (uint64_t)change;
 }
 
 void
@@ -162,8 +182,8 @@ server_set_gathered(struct server *server, struct gathered *gathered)
 uint64_t
 server_new_session_id(struct server *server)
 {
-	uint64_t id = server->next_session_id;
-	server->next_session_id += server->group->count;
+	uint64_t id = server->sessions.next_id;
+	server->sessions.next_id += server->group->count;
 	return id;
 }
 

@@ -91,7 +91,7 @@ pubsub_subscribe(struct server *server, struct session *session, enum channel_ki
 	LIST_INSERT_HEAD(&c->subscriptions, s, of_channel);
 	LIST_INSERT_HEAD(&l->subscriptions[kind], s, of_listener);
 	c->count++;
-	server->gauges.subscribers += kind != CHANNEL_MONITOR && count_all(l) == 0;
+	server->stats.gauges.subscribers += kind != CHANNEL_MONITOR && count_all(l) == 0;
 	l->counts[kind]++;
 	if (kind != CHANNEL_MONITOR)
 		session->flags |= SESSION_SUBSCRIBED;
@@ -110,7 +110,8 @@ unsubscribe(struct server *server, struct subscription *s)
 	LIST_REMOVE(s, of_listener);
 	s->channel->count--;
 	l->counts[s->channel->kind]--;
-	server->gauges.subscribers -= s->channel->kind != CHANNEL_MONITOR && count_all(l) == 0;
+	server->stats.gauges.subscribers -=
+		s->channel->kind != CHANNEL_MONITOR && count_all(l) == 0;
 	if (l->session != NULL && count_all(l) == 0)
 		l->session->flags &= ~(uint32_t)SESSION_SUBSCRIBED;
 	channel_forget_if_silent(server, s->channel);

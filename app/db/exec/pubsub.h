@@ -29,6 +29,7 @@
 #include "proto/base/span.h"
 
 struct call;
+struct held_messages;
 struct resp_writer;
 struct server;
 struct server_group;
@@ -67,6 +68,7 @@ struct pubsub_member {
 	uint64_t queued;                                /* in units of work for one listener */
 	uint64_t last_queued;                           /* the number of the newest message */
 	struct subscription *cursor;                    /* that gets the oldest message next */
+	struct held_messages *held;                     /* of the running command, or NULL */
 };
 
 /* A target of serve_hooks.publish: the other nodes of the cluster, or of our shard. */

@@ -43,7 +43,7 @@ writer_of(struct server *server, struct listener *l)
 {
 	if (l->session == NULL || server->hooks.serve.writer == NULL)
 		return NULL;
-	struct held_messages *held = server->held_messages;
+	struct held_messages *held = server->pubsub.held;
 	if (held != NULL && held->session == l->session) {
 		held->w.protocol = l->session->protocol;
 		return &held->w;
@@ -316,7 +316,7 @@ pubsub_send(struct server *server, enum channel_kind kind, struct span channel, 
 	}
 	if (others != 0 && server->hooks.serve.publish != NULL) {
 		server->hooks.serve.publish(server->hooks.serve.owner, others, kind, channel, text);
-		server->published++;
+		server->locks.published++;
 	}
 	return total;
 }

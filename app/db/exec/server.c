@@ -27,8 +27,8 @@ static void
 make_run_id(struct server *server)
 {
 	for (unsigned i = 0; i < 40; i++)
-		server->run_id[i] = "0123456789abcdef"[prng_below(&server->prng, 16)];
-	server->run_id[40] = '\0';
+		server->identity.run_id[i] = "0123456789abcdef"[prng_below(&server->prng, 16)];
+	server->identity.run_id[40] = '\0';
 }
 
 static uint32_t
@@ -99,7 +99,7 @@ server_create(const struct server_options *options)
 	server->stats.histograms =
 		a->alloc(a, call_rows(server) * sizeof(server->stats.histograms[0]));
 	server->scripting = server->commands.scripts.create(server);
-	TAILQ_INIT(&server->sessions);
+	TAILQ_INIT(&server->sessions.list);
 	slowlog_init(server);
 	acl_log_init(&server->stats.acl_log);
 	if (server->stats.commands == NULL || server->stats.histograms == NULL ||
@@ -116,12 +116,12 @@ server_create(const struct server_options *options)
 	if (options->group != NULL)
 		options->group->members[options->member] = server;
 	server->hooks = options->hooks;
-	server->version = options->version;
+	server->identity.version = options->version;
 	server->active_expire = true;
 	server->turn.share = (struct turn_share){UINT64_MAX, UINT64_MAX};
-	server->started_us = options->now_us;
+	server->identity.started_us = options->now_us;
 	server->stats.samples[0].at_us = server->stats.samples[1].at_us = options->now_us;
-	server->next_session_id = options->member + 1;
+	server->sessions.next_id = options->member + 1;
 	prng_seed(&server->prng, options->seed);
 	make_run_id(server);
 	name_secret_init(&server->rules.secret, options->hash_secret);

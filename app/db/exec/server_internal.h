@@ -31,77 +31,85 @@
 /* These want to see each call. */
 enum observer { OBSERVER_MONITOR = 1, OBSERVER_SLOTS = 2 };
 
+struct server_identity {
+	const char *version;
+	char run_id[41];
+	uint64_t started_us;
+};
+
+struct client_pause { /* CLIENT PAUSE */
+	uint64_t until_us;
+	enum pause_level level;
+};
+
 /* This is the state of one member (server.h). */
 struct server {
+	/* What every part and handler uses. */
 	struct config config;
 	struct allocator *allocator, *data; /* for buffers; for keys and values */
 	struct allocator *watch_allocator;  /* server_options.watches */
 	struct keyspace *keys;              /* our view of the node's keys */
-	struct server_group *group, alone;  /* alone: the group of a server that was given none */
-	struct session_list sessions;
-	uint64_t session_count, next_session_id;
-	uint64_t replica_sessions; /* how many sessions have SESSION_REPLICA */
-	unsigned member;           /* our index in group->members */
-	struct access access;
-	struct collection_rules rules; /* when collections change their encoding */
-	struct memory_member memory;
-	uint64_t ended_hashes; /* hashes deleted because their last field expired */
-	bool has_garbage;      /* Lua's collector has work */
-	bool writes_paused;    /* writes are paused: nothing expires, and nothing is evicted */
-	struct server_counters counters;
-	struct client_gauges gauges;
-	struct feed feed;
-	struct keyspace_watch watch;
-	struct locks locks;
-	uint64_t published;         /* messages that were handed to serve_hooks.publish */
-	uint64_t watch_chains;      /* that were begun here */
-	struct watch *left_watches; /* ended watches whose slots were busy */
-	uint64_t retry_at_us;       /* server_retry_soon(); UINT64_MAX: nothing is left over */
-	struct blocked_clients blocked_clients; /* our sessions that wait for keys */
-	struct held_messages *held_messages;    /* of the running command, or NULL */
-	struct notices notices;
-	struct tracking_member tracking;
-	uint8_t observers;            /* enum observer */
-	struct collection *own_times; /* own_times.h; NULL: none */
-	struct server_hooks hooks;
-	struct timing timing;
-	struct turn turn;
-	struct prng prng;
-	uint64_t unix_ms, now_us, started_us, active_expire_at_us;
+	struct server_group *group;
+	unsigned member; /* our index in group->members */
+	uint64_t unix_ms, now_us;
 	/* This equals unix_ms, but stays valid while our primary's commands run. For those unix_ms
 	 * is 0, so that no key expires. */
 	uint64_t wall_ms;
-	uint32_t wants;            /* enum server_want */
+	struct access access;
+	struct collection_rules rules; /* when collections change their encoding */
+	struct prng prng;
+	struct server_counters counters;
+	struct server_hooks hooks;
+	uint32_t wants;     /* enum server_want */
+	bool writes_paused; /* writes are paused: nothing expires, and nothing is evicted */
+	struct client_pause pause;
+
+	/* The call that runs (execute.c). */
+	uint8_t observers;         /* enum observer */
+	bool acting;               /* the other members stand still for this one */
+	bool stopped_others;       /* the running call has used server_stop_others() */
+	bool in_script;            /* a script runs, and its changes must not be seen yet */
+	bool scripts_overfull;     /* we have filled the script cache beyond its limit */
+	uint64_t ended_hashes;     /* hashes deleted because their last field expired */
 	struct gathered *gathered; /* the shares for the running handler (gather.h), or NULL */
+
+	/* Housekeeping (tick.c). */
+	uint64_t active_expire_at_us;
+	uint64_t retry_at_us; /* server_retry_soon(); UINT64_MAX: nothing is left over */
 	bool active_expire, rounds_paused; /* DEBUG SET-ACTIVE-EXPIRE and PAUSE-CRON */
 	bool expiring;                     /* active expiry is running */
-	bool acting;                       /* the other members stand still for this one */
-	bool stopped_others;               /* the running call has used server_stop_others() */
-	bool in_script;                    /* a script runs, and its changes must not be seen yet */
-	const char *version;
-	char run_id[41];
-	struct slot_copy *slot_copy; /* redirect_copy_slots(); NULL: none yet */
-	struct stats_member stats;
-	uint64_t pause_until_us;
-	enum pause_level pause; /* the level of CLIENT PAUSE, until pause_until_us */
-	uint64_t blocked;       /* clients that wait, other than for keys */
+	bool has_garbage;                  /* Lua's collector has work */
+
+	/* The state of each part, as its own header or source file defines it. */
 	struct command_set commands;
-	struct command_name *index;
-	struct scripting *scripting; /* app/db/cmd/scripts */
-	_Atomic uint32_t script;     /* enum script_state (scripts/busy.h); 0: no script runs */
-	bool scripts_overfull;       /* we have filled the script cache beyond its limit */
-	struct session *sweeps[SWEEP_KINDS]; /* the next session of each; NULL: none is under way */
+	struct command_index *index;
+	struct locks locks;
+	struct memory_member memory;
+	struct feed feed;
+	struct notices notices;
+	struct timing timing;
+	struct turn turn;
+	struct keyspace_watch watch;
+	struct watches watches;
+	struct sessions sessions;
+	struct blocked_clients blocked_clients;
+	struct tracking_member tracking;
+	struct collection *own_times; /* own_times.h; NULL: none */
+	struct slot_copy *slot_copy;  /* redirect_copy_slots(); NULL: none yet */
+	struct scripting *scripting;  /* app/db/cmd/scripts */
+	struct stats_member stats;
 	struct client_memory client_memory;
-	struct refusal_counters refusals;
 	struct evict_pool victims;
-	const char *names[ACL_ROWS_MAX]; /* by which clients call the commands: acl_setup_names() */
-	char aof_error[128];             /* the text of REFUSAL_AOF_FAILED */
+	struct refusal_counters refusals;
+	char aof_error[128]; /* the text of REFUSAL_AOF_FAILED */
+	struct server_identity identity;
+	struct server_group alone; /* the group of a server that was given none */
 	struct pubsub_member pubsub;
 };
 
 /* Builds the hash table for command_lookup(). Returns false without memory. */
 bool command_index_create(struct server *server);
-/* Sets server->names, which point into server->config. Returns false if that has a problem. */
+/* Sets the commands' names, which point into server->config. Returns false if that is invalid. */
 bool command_index_name(struct server *server);
 void command_index_free(struct server *server);
 

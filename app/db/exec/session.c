@@ -18,8 +18,8 @@ begin(struct server *server, struct session *session, const char *address,
 	users_begin_session(server, session);
 	snprintf(session->address, sizeof(session->address), "%s", address);
 	snprintf(session->local_address, sizeof(session->local_address), "%s", local_address);
-	TAILQ_INSERT_TAIL(&server->sessions, session, link);
-	server->session_count++;
+	TAILQ_INSERT_TAIL(&server->sessions.list, session, link);
+	server->sessions.count++;
 	server->counters.connections++;
 }
 
@@ -78,7 +78,7 @@ session_rename(struct server *server, char **name, struct span to)
 void
 session_replicates(struct server *server, struct session *session)
 {
-	server->replica_sessions += (session->flags & SESSION_REPLICA) == 0;
+	server->sessions.replicas += (session->flags & SESSION_REPLICA) == 0;
 	session->flags |= SESSION_REPLICA;
 }
 
@@ -96,11 +96,11 @@ session_close(struct server *server, struct session *session)
 	session->user = &acl_nobody;
 	client_memory_forget(server, session);
 	for (enum sweep kind = 0; kind < SWEEP_KINDS; kind++)
-		if (server->sweeps[kind] == session)
+		if (server->sessions.sweeps[kind] == session)
 			sweep_next(server, kind);
-	TAILQ_REMOVE(&server->sessions, session, link);
-	server->session_count--;
-	server->replica_sessions -= (session->flags & SESSION_REPLICA) != 0;
+	TAILQ_REMOVE(&server->sessions.list, session, link);
+	server->sessions.count--;
+	server->sessions.replicas -= (session->flags & SESSION_REPLICA) != 0;
 }
 
 struct session *
@@ -108,7 +108,7 @@ session_find(const struct server_group *group, uint64_t id, unsigned *member)
 {
 	struct session *session;
 	for (*member = 0; *member < group->count; ++*member)
-		TAILQ_FOREACH (session, &group->members[*member]->sessions, link)
+		TAILQ_FOREACH (session, &group->members[*member]->sessions.list, link)
 			if (session->id == id)
 				return session;
 	return NULL;
@@ -117,7 +117,7 @@ session_find(const struct server_group *group, uint64_t id, unsigned *member)
 bool
 sweep_is_under_way(const struct server *server, enum sweep kind)
 {
-	return server->sweeps[kind] != NULL;
+	return server->sessions.sweeps[kind] != NULL;
 }
 
 bool
@@ -125,16 +125,16 @@ sweep_begin(struct server *server, enum sweep kind)
 {
 	if (sweep_is_under_way(server, kind))
 		return false;
-	server->sweeps[kind] = TAILQ_FIRST(&server->sessions);
+	server->sessions.sweeps[kind] = TAILQ_FIRST(&server->sessions.list);
 	return true;
 }
 
 struct session *
 sweep_next(struct server *server, enum sweep kind)
 {
-	struct session *session = server->sweeps[kind];
+	struct session *session = server->sessions.sweeps[kind];
 	if (session != NULL)
-		server->sweeps[kind] = TAILQ_NEXT(session, link);
+		server->sessions.sweeps[kind] = TAILQ_NEXT(session, link);
 	turn_spend(server, 1);
 	return session;
 }

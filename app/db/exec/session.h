@@ -134,6 +134,13 @@ enum sweep { SWEEP_IDLE, SWEEP_CLOSING, SWEEP_KINDS };
 
 #define SWEEP_STEP 256u /* sessions in one turn */
 
+struct sessions { /* of one server */
+	struct session_list list;
+	uint64_t count, replicas; /* all; those with SESSION_REPLICA */
+	uint64_t next_id;
+	struct session *sweeps[SWEEP_KINDS]; /* the next session of each; NULL: none is under way */
+};
+
 /* Returns false if a sweep of that kind is still under way. */
 bool sweep_begin(struct server *server, enum sweep kind);
 bool sweep_is_under_way(const struct server *server, enum sweep kind);

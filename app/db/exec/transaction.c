@@ -149,7 +149,7 @@ transaction_settle(struct session *session)
 static void
 drop_watches(struct server *server, struct session *session)
 {
-	server->gauges.watchers -= session->watches != NULL;
+	server->stats.gauges.watchers -= session->watches != NULL;
 	watches_release(server, session->watches);
 	session->watches = NULL;
 }
@@ -366,7 +366,7 @@ cmd_watch(struct server *server, struct call *call, struct resp_writer *w)
 			reply_out_of_memory(w);
 			return;
 		}
-		server->gauges.watchers += is_first;
+		server->stats.gauges.watchers += is_first;
 	}
 	resp_simple(w, "OK");
 }

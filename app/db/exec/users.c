@@ -186,7 +186,7 @@ update_sessions(struct server *server, const struct session *caller)
 	for (unsigned i = 0; i < server->group->count; i++) {
 		struct server *member = server->group->members[i];
 		note_default_user(member);
-		TAILQ_FOREACH (session, &member->sessions, link)
+		TAILQ_FOREACH (session, &member->sessions.list, link)
 			update_session(member, session, caller);
 	}
 	blocked_clients_drop(server, is_closing, NULL);

@@ -153,12 +153,12 @@ watch_add(struct server *server, struct watch **chain, const struct key *key)
 		.key = k,
 		.chain_id = *chain != NULL
 				    ? (*chain)->chain_id
-				    : ++server->watch_chains * SERVER_GROUP_MAX + server->member,
+				    : ++server->watches.chains * SERVER_GROUP_MAX + server->member,
 		.seen = counter_read(&k->changes),
 		.next = *chain,
 		.expired = !there && keyspace_find(server->keys, key, 0) != NULL,
 	};
-	server->gauges.watched_keys += LIST_EMPTY(&k->watches);
+	server->stats.gauges.watched_keys += LIST_EMPTY(&k->watches);
 	LIST_INSERT_HEAD(&k->watches, w, link);
 	*chain = w;
 	return true;
@@ -206,13 +206,13 @@ watches_release(struct server *server, struct watch *chain)
 		struct watched_key *k = w->key;
 		chain = w->next;
 		if (!keyspace_lock(server->keys, k->slot, 0)) {
-			w->next = server->left_watches;
-			server->left_watches = w;
+			w->next = server->watches.left;
+			server->watches.left = w;
 			server_retry_soon(server);
 			continue;
 		}
 		LIST_REMOVE(w, link);
-		server->gauges.watched_keys -= LIST_EMPTY(&k->watches);
+		server->stats.gauges.watched_keys -= LIST_EMPTY(&k->watches);
 		server->watch_allocator->release(server->watch_allocator, w, sizeof(*w));
 		watched_key_close(server, k);
 		keyspace_unlock(server->keys, held);
@@ -222,8 +222,8 @@ watches_release(struct server *server, struct watch *chain)
 void
 watches_release_left(struct server *server)
 {
-	struct watch *left = server->left_watches;
-	server->left_watches = NULL;
+	struct watch *left = server->watches.left;
+	server->watches.left = NULL;
 	watches_release(server, left);
 }
 

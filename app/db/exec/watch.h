@@ -57,6 +57,11 @@ struct watched_key {
 	uint8_t name[];
 };
 
+struct watches {            /* of one server */
+	uint64_t chains;    /* that were begun here */
+	struct watch *left; /* ended watches whose slots were busy (O4) */
+};
+
 /* Returns the watched_key of a key, which is created if need be and counts changes from then on.
  * Returns NULL if there is no memory. The caller adds a watch or a place to it, or calls
  * watched_key_close(). */

@@ -72,7 +72,7 @@ enum data_phase { DATA_RUNNING, DATA_DRAINING, DATA_STOPPED };
 struct data_lcore {
 	unsigned index; /* in the mailboxes; control is 0 */
 	enum data_phase phase;
-	struct local_node *node; /* for its listeners */
+	struct local_node *node; /* for its listeners, and the other data lcores */
 	struct wire *wire;
 	const struct clock *clock;
 	struct idle *idle;

@@ -29,12 +29,6 @@ share(uint64_t busy, uint64_t idle)
 	return busy + idle > 0 ? (double)busy / (double)(busy + idle) : 0.0;
 }
 
-static const struct data_lcore *
-member_of(const struct data_lcore *d, unsigned i)
-{
-	return server_hooks(server_group(d->server)->members[i])->lcore.owner;
-}
-
 static void
 add_lcore(struct lcore_sums *sum, const struct data_lcore *d)
 {
@@ -66,7 +60,7 @@ lcore_lines(struct text *l, const struct data_lcore *asked, const struct node_fi
 {
 	struct lcore_sums s = {0};
 	for (unsigned i = 0; i < asked->lcores; i++)
-		add_lcore(&s, member_of(asked, i));
+		add_lcore(&s, asked->node->data[i]);
 	const struct info_field turns[] = {
 		INFO_NUMBER("data_lcores", asked->lcores),
 		INFO_NUMBER("tsc_hz", rte_get_tsc_hz()),
@@ -101,7 +95,7 @@ lcore_lines(struct text *l, const struct data_lcore *asked, const struct node_fi
 		text_add(l, "below_%uus=%lu,", 16u << i, s.snapshot_turns[i]);
 	text_add(l, "longer=%lu\r\n", s.snapshot_turns[DATA_STEPS - 1]);
 	for (unsigned i = 0; i < asked->lcores; i++) {
-		const struct data_lcore *d = member_of(asked, i);
+		const struct data_lcore *d = asked->node->data[i];
 		text_add(l, "lcore%u:busy_share=%.4f,calls=%lu,connections=%u,clients=%lu\r\n", i,
 			 share(counter_read(&d->counters.busy_cycles),
 			       counter_read(&d->counters.idle_cycles)),
@@ -156,9 +150,9 @@ stack_lines(struct text *l, const struct data_lcore *asked, const struct node_fi
 	struct stack_counters sum = {0};
 	uint64_t connections = 0, pinned = 0, offloads = asked->wire->port->plan.rx_offloads;
 	for (unsigned i = 0; i < asked->lcores; i++) {
-		stack_counters_add(&sum, stack_counters(member_of(asked, i)->stack));
-		connections += stack_conn_count(member_of(asked, i)->stack);
-		pinned += stack_pinned_bytes(member_of(asked, i)->stack);
+		stack_counters_add(&sum, stack_counters(asked->node->data[i]->stack));
+		connections += stack_conn_count(asked->node->data[i]->stack);
+		pinned += stack_pinned_bytes(asked->node->data[i]->stack);
 	}
 	const struct info_field fields[] = {
 		INFO_NUMBER("rx_packets", sum.rx_packets),
@@ -234,7 +228,7 @@ ring_lines(struct text *l, const struct data_lcore *asked)
 		uint64_t remote_calls, mail_full, barriers;
 	} v = {0};
 	for (unsigned i = 0; i < asked->lcores; i++) {
-		const struct data_lcore *d = member_of(asked, i);
+		const struct data_lcore *d = asked->node->data[i];
 		const struct wire_counters *c = &d->wire->at[d->index].counters;
 		v.received += c->received;
 		v.handed_on += c->handed_on;
@@ -273,7 +267,7 @@ client_lines(struct text *l, const struct data_lcore *asked)
 	for (unsigned end = CLIENT_OPEN + 1; end < CLIENT_END_COUNT; end++) {
 		uint64_t sum = 0;
 		for (unsigned i = 0; i < asked->lcores; i++)
-			sum += counter_read(&member_of(asked, i)->serve.counters.ended[end]);
+			sum += counter_read(&asked->node->data[i]->serve.counters.ended[end]);
 		text_add(l, "client_end_%s:%lu\r\n", client_end_name((enum client_end)end), sum);
 	}
 }

@@ -68,7 +68,7 @@ write_replies(struct serve *serve, struct waiter *waiter)
 static void
 note_calls_of_control(const struct serve *serve, const struct waiter *waiter)
 {
-	uint64_t ticks = server_hooks(serve->of.server)->process.ticks() - waiter->sent_ticks;
+	uint64_t ticks = server_ticks(serve->of.server) - waiter->sent_ticks;
 	for (uint32_t i = 0; i < waiter->count; i++)
 		server_note_call(serve->of.server, &waiter->calls[i],
 				 waiter->failed >> i & 1 ? waiter->writer.error : NULL, ticks);

@@ -142,7 +142,7 @@ send_to_control(struct serve *serve, struct waiter *waiter)
 		waiter->config = copy_config(serve);
 	session_set_wait(&waiter->client->session, WAIT_CALL);
 	waiter->to = 0;
-	waiter->sent_ticks = server_hooks(serve->of.server)->process.ticks();
+	waiter->sent_ticks = server_ticks(serve->of.server);
 	serve_post(serve, waiter);
 }
 

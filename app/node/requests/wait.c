@@ -143,7 +143,7 @@ serve_answer_waits(struct serve *serve)
 bool
 serve_await_save(struct serve *serve, struct waiter *waiter)
 {
-	const struct persist_lcore *l = server_hooks(serve->of.server)->persist.owner;
+	const struct persist_lcore *l = serve->of.repl->persist;
 	enum session_wait wait = waiter->client->session.wait;
 	if (wait != WAIT_SAVE && wait != WAIT_SHUTDOWN)
 		return false;
@@ -180,7 +180,7 @@ reply_outcome(const struct persist *persist, bool saves, struct resp_writer *w)
 static bool
 answer_save(const struct serve *serve, struct waiter *waiter)
 {
-	const struct persist_lcore *l = server_hooks(serve->of.server)->persist.owner;
+	const struct persist_lcore *l = serve->of.repl->persist;
 	const struct persist *persist = l->node;
 	if (waiter->client->session.wait == WAIT_BARRIER) /* CONFIG SET has its reply already */
 		return config_is_applied(serve, waiter) || serve->draining;

@@ -422,7 +422,7 @@ await_word(struct migration_lcore *l, struct import *im)
 {
 	struct server *server = l->repl->server;
 	uint64_t start = server_ticks(server),
-		 most = APPLY_US * server_hooks(server)->process.ticks_per_us;
+		 most = APPLY_US * server_process(server)->ticks_per_us;
 	enum replay_status status;
 	enum result result;
 	do

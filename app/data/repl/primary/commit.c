@@ -362,8 +362,7 @@ commit_begin_epoch(struct repl_lcore *first, const struct roster *roster)
 		set_fences(repl, 0, 0);
 	else if (roster->set.count == 0)
 		set_fences(repl, UINT64_MAX, UINT64_MAX);
-	for (unsigned i = 0; i < repl->lcores; i++)
-		repl_drop_replicas(repl_of(repl, i), CUT_HISTORY);
+	repl_drop_replicas(repl);
 	c->linked = 0;
 	c->first = *roster;
 	c->outbid_seen = 0;

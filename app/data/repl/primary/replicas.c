@@ -600,9 +600,12 @@ repl_client_gone(struct repl_lcore *l, const struct client *client)
 }
 
 void
-repl_drop_replicas(struct repl_lcore *l, enum replica_cut why)
+repl_drop_replicas(struct repl *repl)
 {
-	for (struct replica *r = l->replicas; r != NULL; r = r->next)
-		if (state_of(r) != REPLICA_ASKED) /* that one has been sent nothing yet */
-			replica_cut_off(l, r, why);
+	for (unsigned i = 0; i < repl->lcores; i++) {
+		struct repl_lcore *l = repl_of(repl, i);
+		for (struct replica *r = l->replicas; r != NULL; r = r->next)
+			if (state_of(r) != REPLICA_ASKED) /* that one has been sent nothing yet */
+				replica_cut_off(l, r, CUT_HISTORY);
+	}
 }

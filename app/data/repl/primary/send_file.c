@@ -144,7 +144,7 @@ send_file_begin(struct repl_lcore *l, const struct snapshot_history *history)
 {
 	struct snapshot_file *out = &l->file_sender->out;
 	char name[64];
-	snprintf(name, sizeof(name), "temp-%u-lcore-%u.rdb", server_hooks(l->server)->process.id,
+	snprintf(name, sizeof(name), "temp-%u-lcore-%u.rdb", server_process(l->server)->id,
 		 l->self);
 	rdb_file_path(out->temporary, server_config(l->server)->dir, name);
 	notes_add(l->notes, NOTE_NOTICE, "Starting BGSAVE for SYNC with target: disk");

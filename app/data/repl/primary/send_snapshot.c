@@ -220,7 +220,7 @@ replica_begin_full(struct repl_lcore *l, struct replica *first)
 		return;
 	}
 	notes_add(l->notes, NOTE_NOTICE, "Background RDB transfer started by pid %u",
-		  server_hooks(l->server)->process.id);
+		  server_process(l->server)->id);
 	snapshot_begin(l->persist, &to_replicas, l, first->capa_eof ? SNAPSHOT_AHEAD : UINT32_MAX,
 		       first->reader);
 }

@@ -472,9 +472,7 @@ continue_history(struct repl_lcore *l, struct span id)
 	if (id.len == REPL_ID_LEN && memcmp(id.at, repl->id, REPL_ID_LEN) != 0) {
 		repl_retire_id(repl);
 		memcpy(repl->id, id.at, REPL_ID_LEN);
-		for (unsigned i = 0; i < repl->lcores; i++)
-			repl_drop_replicas(server_hooks(repl->group->members[i])->repl.owner,
-					   CUT_HISTORY);
+		repl_drop_replicas(repl);
 	}
 	promise_accepted(l);
 	sync_set_state(s, SYNC_STREAMING);

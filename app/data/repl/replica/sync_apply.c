@@ -81,13 +81,11 @@ forgive(void *repl_lcore, const struct call *call, const char *error)
 static void
 keep_link_going(const struct repl_lcore *l)
 {
-	const struct server_hooks *hooks = server_hooks(l->server);
 	uint64_t now = server_ticks(l->server);
-	if (now - l->sync->events_ticks <= EVENTS_US * hooks->process.ticks_per_us ||
-	    hooks->lcore.process_events == NULL)
+	if (now - l->sync->events_ticks <= EVENTS_US * server_process(l->server)->ticks_per_us)
 		return;
 	l->sync->events_ticks = now;
-	hooks->lcore.process_events(hooks->lcore.owner, false);
+	server_process_events(l->server, false);
 }
 
 static void
@@ -167,7 +165,7 @@ sync_apply_shares(struct repl_lcore *l)
 	if (batch_shares_left(b) == 0)
 		return false;
 	uint64_t end =
-		server_ticks(l->server) + SHARES_US * server_hooks(l->server)->process.ticks_per_us;
+		server_ticks(l->server) + SHARES_US * server_process(l->server)->ticks_per_us;
 	while (batch_run_share(b, l->server) && server_ticks(l->server) < end)
 		;
 	if (l->self != 1 && batch_is_done(b))

@@ -214,8 +214,7 @@ finish_loading(struct repl_lcore *l)
 	dataset_stream(&repl->dataset, l->now_us);
 	repl_show_dataset(repl);
 	repl->link_error = NULL;
-	for (unsigned i = 0; i < repl->lcores; i++)
-		repl_drop_replicas(server_hooks(repl->group->members[i])->repl.owner, CUT_HISTORY);
+	repl_drop_replicas(repl);
 	s->ack_again_until_us = l->now_us + REPL_ACK_US;
 	sync_acknowledge(l, s->offset); /* a diskless primary waits for it (RULES.md C1) */
 }

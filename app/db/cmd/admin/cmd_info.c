@@ -48,14 +48,15 @@ static void
 info_server(struct server *s, const struct info_sums *sums, struct text *t)
 {
 	(void)sums;
-	uint64_t uptime = (s->now_us - s->started_us) / 1000000;
+	uint64_t uptime = (s->now_us - s->identity.started_us) / 1000000;
 	char build[17], compiler[32];
-	snprintf(build, sizeof(build), "%lx", crc64(0, s->version, strlen(s->version)));
+	snprintf(build, sizeof(build), "%lx",
+		 crc64(0, s->identity.version, strlen(s->identity.version)));
 	snprintf(compiler, sizeof(compiler), "%i.%i.%i", __GNUC__, __GNUC_MINOR__,
 		 __GNUC_PATCHLEVEL__);
 	const struct info_field fields[] = {
 		INFO_TEXT("redis_version", REPORTED_VERSION),
-		INFO_TEXT("pollis_version", s->version),
+		INFO_TEXT("pollis_version", s->identity.version),
 		INFO_TEXT("redis_mode", s->group->slots != NULL ? "cluster" : "standalone"),
 		INFO_TEXT("redis_git_sha1", "00000000"),
 		INFO_NUMBER("redis_git_dirty", 0),
@@ -66,7 +67,7 @@ info_server(struct server *s, const struct info_sums *sums, struct text *t)
 		INFO_TEXT("process_supervised", s->hooks.process.supervised ? "systemd" : "no"),
 		INFO_NUMBER("arch_bits", 64),
 		INFO_TEXT("multiplexing_api", "dpdk"),
-		INFO_TEXT("run_id", s->group->members[0]->run_id),
+		INFO_TEXT("run_id", s->group->members[0]->identity.run_id),
 		INFO_NUMBER("tcp_port", config_main_port(&s->config)),
 		INFO_NUMBER("server_time_usec", s->wall_ms * 1000),
 		INFO_NUMBER("uptime_in_seconds", uptime),
@@ -95,7 +96,7 @@ add_pause(const struct server *s, struct text *t)
 {
 	static const char *const actions[] = {"none", "write", "all"};
 	enum pause_level level = server_pause_level(s);
-	bool by_client = s->now_us < s->pause_until_us;
+	bool by_client = s->now_us < s->pause.until_us;
 	const char *reason = by_client             ? "client_pause"
 			     : level != PAUSE_NONE ? "shutdown_in_progress"
 						   : "none";
@@ -103,7 +104,7 @@ add_pause(const struct server *s, struct text *t)
 		level = PAUSE_WRITES;
 		reason = "failover_in_progress";
 	}
-	uint64_t left_us = by_client ? s->pause_until_us - s->now_us : 0;
+	uint64_t left_us = by_client ? s->pause.until_us - s->now_us : 0;
 	const struct info_field fields[] = {
 		INFO_TEXT("paused_reason", reason),
 		INFO_TEXT("paused_actions", actions[level]),

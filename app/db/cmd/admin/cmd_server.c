@@ -404,10 +404,11 @@ static void
 cmd_lastsave(struct server *server, struct call *call, struct resp_writer *w)
 {
 	(void)call;
-	uint64_t at_s =
-		server->hooks.persist.saved_at_s != NULL
-			? server->hooks.persist.saved_at_s(server->hooks.persist.owner)
-			: (server->wall_ms - (server->now_us - server->started_us) / 1000) / 1000;
+	uint64_t at_s = server->hooks.persist.saved_at_s != NULL
+				? server->hooks.persist.saved_at_s(server->hooks.persist.owner)
+				: (server->wall_ms -
+				   (server->now_us - server->identity.started_us) / 1000) /
+					  1000;
 	resp_integer(w, (int64_t)at_s);
 }
 
@@ -416,7 +417,7 @@ cmd_lolwut(struct server *server, struct call *call, struct resp_writer *w)
 {
 	char text[64];
 	(void)call;
-	int len = snprintf(text, sizeof(text), "Pollis ver. %s\n", server->version);
+	int len = snprintf(text, sizeof(text), "Pollis ver. %s\n", server->identity.version);
 	resp_verbatim(w, "txt", (struct span){(const uint8_t *)text, (size_t)len});
 }
 

@@ -68,13 +68,13 @@ take_larger(struct buffer_sizes *sizes, const struct buffer_sizes *more)
 static void
 add_clients(struct info_sums *sums, const struct server *m)
 {
-	sums->replicas += m->replica_sessions;
-	sums->gauges.subscribers += m->gauges.subscribers;
-	sums->gauges.watchers += m->gauges.watchers;
-	sums->gauges.watched_keys += m->gauges.watched_keys;
-	sums->gauges.blocking_keys += m->gauges.blocking_keys;
-	sums->gauges.needed_keys += m->gauges.needed_keys;
-	sums->blocked += m->blocked + counter_read(&m->blocked_clients.count);
+	sums->replicas += m->sessions.replicas;
+	sums->gauges.subscribers += m->stats.gauges.subscribers;
+	sums->gauges.watchers += m->stats.gauges.watchers;
+	sums->gauges.watched_keys += m->stats.gauges.watched_keys;
+	sums->gauges.blocking_keys += m->stats.gauges.blocking_keys;
+	sums->gauges.needed_keys += m->stats.gauges.needed_keys;
+	sums->blocked += m->blocked_clients.others + counter_read(&m->blocked_clients.count);
 	take_larger(&sums->largest, &m->stats.largest);
 	for (unsigned i = 0; i < 2; i++)
 		if (m->now_us - m->stats.samples[i].at_us < RECENTLY_US)
@@ -178,7 +178,7 @@ info_sums_add(struct server *m, const struct call *call, struct info_sums *sums)
 	sums->stale += m->stats.stale_share / m->group->count;
 	add_errors(sums, m);
 	add_rows(sums, m);
-	sums->node.clients[m->member] = m->session_count;
+	sums->node.clients[m->member] = m->sessions.count;
 	if (m->hooks.lcore.figures != NULL)
 		m->hooks.lcore.figures(m->hooks.lcore.owner, &sums->node);
 }

@@ -41,7 +41,7 @@ memory_report_add(struct memory_report *r, const struct server *m)
 	keyspace_publish(m->keys);
 	r->not_evicted += memory_not_counted(m);
 	r->startup += m->stats.startup_bytes;
-	r->sessions += m->session_count;
+	r->sessions += m->sessions.count;
 	r->vm_eval += interpreter_bytes(m, SCRIPT_TEXT);
 	r->vm_functions += interpreter_bytes(m, SCRIPT_FUNCTION);
 }

@@ -365,7 +365,7 @@ share_clients(struct server *member, const struct call *call, struct gathered *g
 	struct whole_line line;
 	if (!client_filter_parse(member, call, false, &f, &nowhere))
 		return;
-	TAILQ_FOREACH (s, &member->sessions, link)
+	TAILQ_FOREACH (s, &member->sessions.list, link)
 		if (is_wanted(&f, s)) {
 			resp_raw(g->w, whole_line_open(&line, member, s));
 			whole_line_close(&line, member);
@@ -404,7 +404,7 @@ client_list(struct server *server, struct call *call, struct resp_writer *w)
 	const struct session *s;
 	size_t size = 1 + CLIENT_LINE_MAX, len = 0;
 	for (unsigned i = 0; i < group->count; i++)
-		TAILQ_FOREACH (s, &group->members[i]->sessions, link)
+		TAILQ_FOREACH (s, &group->members[i]->sessions.list, link)
 			size += client_line_size(s);
 	char *text = server->allocator->alloc(server->allocator, size);
 	if (text == NULL) {
@@ -412,7 +412,7 @@ client_list(struct server *server, struct call *call, struct resp_writer *w)
 		return;
 	}
 	for (unsigned i = 0; i < group->count; i++)
-		TAILQ_FOREACH (s, &group->members[i]->sessions, link)
+		TAILQ_FOREACH (s, &group->members[i]->sessions.list, link)
 			if (is_wanted(&f, s))
 				len += client_line(server, s, text + len, client_line_size(s));
 	if (group->primary != NULL && is_wanted(&f, group->primary))
@@ -434,7 +434,7 @@ kill_sessions_of(struct server *server, struct call *call, const struct client_f
 {
 	int64_t killed = 0;
 	struct session *s;
-	TAILQ_FOREACH (s, &server->sessions, link) {
+	TAILQ_FOREACH (s, &server->sessions.list, link) {
 		if (!client_filter_matches(f, s) ||
 		    (s->flags & SESSION_CLOSE_NOW) != 0) /* already killed */
 			continue;
@@ -590,10 +590,10 @@ pause_all_members(struct server *server, enum pause_level level, uint64_t ms, st
 	uint64_t until_us = ms > PAUSE_MS_MAX ? UINT64_MAX - 1 : server->now_us + ms * 1000;
 	for (unsigned i = 0; i < server->group->count; i++) {
 		struct server *m = server->group->members[i];
-		bool paused = server->now_us < m->pause_until_us;
-		m->pause = paused && m->pause > level ? m->pause : level;
-		m->pause_until_us =
-			paused && m->pause_until_us > until_us ? m->pause_until_us : until_us;
+		bool paused = server->now_us < m->pause.until_us;
+		m->pause.level = paused && m->pause.level > level ? m->pause.level : level;
+		m->pause.until_us =
+			paused && m->pause.until_us > until_us ? m->pause.until_us : until_us;
 	}
 	resp_simple(w, "OK");
 }
@@ -628,7 +628,7 @@ client_unpause(struct server *server, struct call *call, struct resp_writer *w)
 {
 	(void)call;
 	for (unsigned i = 0; i < server->group->count; i++)
-		server->group->members[i]->pause_until_us = 0;
+		server->group->members[i]->pause.until_us = 0;
 	resp_simple(w, "OK");
 }
 

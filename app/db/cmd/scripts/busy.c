@@ -21,7 +21,7 @@ runs_us(const struct scripting *s)
 static uint32_t
 state_of(const struct server *server)
 {
-	return atomic_load_explicit(&server->script, memory_order_acquire);
+	return atomic_load_explicit(&server->scripting->state, memory_order_acquire);
 }
 
 void
@@ -30,10 +30,9 @@ script_begins(struct scripting *s, enum script_kind kind)
 	uint64_t call_began = s->server->timing.ticks;
 	s->run.began = call_began != 0 ? call_began : server_ticks(s->server);
 	s->run.events_at_us = EVENTS_US;
-	atomic_store_explicit(&s->server->script,
-			      kind == SCRIPT_FUNCTION ? SCRIPT_RUNS | SCRIPT_IS_FUNCTION
-						      : SCRIPT_RUNS,
-			      memory_order_relaxed);
+	atomic_store_explicit(
+		&s->state, kind == SCRIPT_FUNCTION ? SCRIPT_RUNS | SCRIPT_IS_FUNCTION : SCRIPT_RUNS,
+		memory_order_relaxed);
 }
 
 static void
@@ -47,7 +46,7 @@ script_ends(struct scripting *s)
 {
 	if (s->run.time_is_stale)
 		renew_time(s);
-	uint32_t state = atomic_exchange(&s->server->script, 0);
+	uint32_t state = atomic_exchange(&s->state, 0);
 	if (state & SCRIPT_IS_LONG)
 		atomic_fetch_sub(&s->server->group->closed, GROUP_BUSY);
 }
@@ -55,7 +54,8 @@ script_ends(struct scripting *s)
 bool
 script_may_write(struct server *server)
 {
-	return (atomic_fetch_or(&server->script, SCRIPT_HAS_WRITTEN) & SCRIPT_HAS_TO_END) == 0;
+	return (atomic_fetch_or(&server->scripting->state, SCRIPT_HAS_WRITTEN) &
+		SCRIPT_HAS_TO_END) == 0;
 }
 
 bool
@@ -172,12 +172,11 @@ script_poll(void *scripting)
 	if (!is_long && limit_ms != 0 && us / 1000 >= limit_ms) {
 		is_long = true;
 		show_call(s);
-		atomic_fetch_or(&server->script, SCRIPT_IS_LONG);
+		atomic_fetch_or(&server->scripting->state, SCRIPT_IS_LONG);
 		atomic_fetch_add(&server->group->closed, GROUP_BUSY);
 		log_long_script(s, us / 1000);
 	}
-	if (server->hooks.lcore.process_events != NULL)
-		server->hooks.lcore.process_events(server->hooks.lcore.owner, is_long);
+	server_process_events(server, is_long);
 	s->run.events_at_us = runs_us(s) + EVENTS_US;
 	return state_of(server) & SCRIPT_HAS_TO_END ? SCRIPT_KILLED : SCRIPT_GOES_ON;
 }
@@ -222,7 +221,7 @@ scripts_kill(struct server_group *group, enum script_kind kind, struct resp_writ
 	bool ended = false;
 	uint32_t state;
 	for (unsigned i = 0; (state = next_long(group, &i)) != 0; i++) {
-		_Atomic uint32_t *at = &group->members[i]->script;
+		_Atomic uint32_t *at = &group->members[i]->scripting->state;
 		if (((state & SCRIPT_IS_FUNCTION) != 0) != (kind == SCRIPT_FUNCTION) &&
 		    !(state & SCRIPT_HAS_WRITTEN)) {
 			why = scripts_busy_error(group);
@@ -248,7 +247,7 @@ void
 scripts_end_all(const struct server_group *group)
 {
 	for (unsigned i = 0; next_long(group, &i) != 0; i++)
-		atomic_fetch_or(&group->members[i]->script, SCRIPT_HAS_TO_END);
+		atomic_fetch_or(&group->members[i]->scripting->state, SCRIPT_HAS_TO_END);
 }
 
 void

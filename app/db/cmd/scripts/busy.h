@@ -7,7 +7,7 @@
  *
  * Y1  A script that has called a command which writes is ended by SHUTDOWN NOSAVE only: then
  *     replicas get nothing of what it did.
- * Y2  Each member's state is one atomic word, server->script, so SCRIPT KILL and the script's
+ * Y2  Each member's state is one atomic word, scripting.state, so SCRIPT KILL and the script's
  *     first write cannot miss each other.
  */
 #pragma once

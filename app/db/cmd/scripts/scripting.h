@@ -64,6 +64,7 @@ struct script_note { /* the call that runs for long, for other lcores: busy.c */
 
 struct scripting {
 	struct server *server;
+	_Atomic uint32_t state; /* enum script_state (busy.h); 0: no script runs */
 	struct interpreter *interpreters[SCRIPT_KINDS]; /* made when they are needed first */
 	struct script *recent[SCRIPTS_RECENT];          /* found by their texts, without a digest */
 	struct script *recent_names[SCRIPTS_RECENT];    /* found by their digests' texts */

@@ -36,8 +36,8 @@ reply_place(const struct server *server, struct scan_place at, struct resp_write
 	}
 	slot_tag((uint16_t)at.slot, tag);
 	snprintf(text, sizeof(text), "%.*s-{%.*s}-%u", NODE_LEN,
-		 at.cursor != 0 ? server->group->members[0]->run_id : "0", SLOT_TAG_LEN, tag,
-		 at.cursor);
+		 at.cursor != 0 ? server->group->members[0]->identity.run_id : "0", SLOT_TAG_LEN,
+		 tag, at.cursor);
 	resp_bulk_text(w, text);
 }
 
@@ -71,7 +71,7 @@ take_place(const struct server *server, const struct call *call, struct scan_pla
 	    !take_cursor((struct span){second + 1, (size_t)(end - second - 1)}, &cursor))
 		return false;
 	bool is_ours = first - text.at == NODE_LEN &&
-		       memcmp(text.at, server->group->members[0]->run_id, NODE_LEN) == 0;
+		       memcmp(text.at, server->group->members[0]->identity.run_id, NODE_LEN) == 0;
 	*at = (struct scan_place){call->key.slot, is_ours ? (uint32_t)cursor : 0};
 	return true;
 }

@@ -178,8 +178,7 @@ flush(struct server *server, struct call *call, void (*delete_keys)(struct serve
 		return;
 	}
 	delete_keys(server);
-	if (server->hooks.migration.flushed != NULL)
-		server->hooks.migration.flushed(server->hooks.migration.owner);
+	server_note_flush(server);
 	feed_instead(server, call->argv, call->argc); /* as in Redis, even if there was no key */
 	bool saves = server->hooks.persist.save != NULL &&
 		     server->hooks.persist.save(server->hooks.persist.owner, how, &later) == NULL;

@@ -297,7 +297,7 @@ applier_run(struct applier *a, struct reader *r, uint64_t budget_us)
 {
 	struct server *server = r->server;
 	uint64_t start = server_ticks(server),
-		 most = budget_us * server_hooks(server)->process.ticks_per_us;
+		 most = budget_us * server_process(server)->ticks_per_us;
 	uint64_t unix_ms = server_unix_ms(server);
 	enum replay_status status = REPLAY_MORE;
 	a->needs_barrier = false;

@@ -11,6 +11,7 @@
 struct stats_member {
 	struct command_stats *commands; /* call_rows() of them */
 	struct error_stats errors[ERROR_CODES_MAX];
+	struct client_gauges gauges;
 	struct rate_sample samples[2]; /* older, newer */
 	struct buffer_sizes largest;   /* the peaks since the newer sample */
 	uint64_t startup_bytes;        /* the memory in use before any client came */

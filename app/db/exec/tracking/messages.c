@@ -84,7 +84,7 @@ tracker_tell(struct server *server, struct tracker *t, enum tracking_message kin
 			server->hooks.serve.publish(
 				server->hooks.serve.owner, UINT32_C(1) << member, kind,
 				(struct span){(const uint8_t *)&id, sizeof(id)}, text);
-		server->published++;
+		server->locks.published++;
 	} else if (to != NULL) {
 		enqueue(server, to, kind, text);
 	} else {
@@ -122,7 +122,7 @@ void
 tracking_note_lost_mail(struct server *server)
 {
 	const struct session *session;
-	TAILQ_FOREACH (session, &server->sessions, link) {
+	TAILQ_FOREACH (session, &server->sessions.list, link) {
 		struct tracker *t = session->tracker;
 		if (t != NULL && (t->settings.options != 0 || t->is_target))
 			enqueue(server, t, INVALIDATE_ALL, SPAN(""));

@@ -212,7 +212,8 @@ open_lcore(unsigned self)
 	limited_init(&l->memory);
 	l->memory.table.release = release_and_spoil;
 	fake_stack_init(&l->stack);
-	l->repl = (struct repl_lcore){.node = &shared.repl, .self = self};
+	l->repl =
+		(struct repl_lcore){.node = &shared.repl, .persist = &shared.persist, .self = self};
 	const struct server_hooks hooks = {
 		.serve = {.owner = &l->serve,
 			  .writer = serve_push_writer,
@@ -223,7 +224,6 @@ open_lcore(unsigned self)
 			  .receive = serve_catch_up,
 			  .open_reply = serve_open_reply},
 		.repl = {.owner = &l->repl, .replicate = reply_to_wait},
-		.persist = {.owner = &shared.persist},
 	};
 	const struct server_options server = {
 		.commands = redis_commands(),
