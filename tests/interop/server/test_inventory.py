@@ -34,6 +34,12 @@ def described(*pages):
     return names | {family.removesuffix("NAME") + name for family in names if family.endswith("_NAME") for name in names}
 
 
+def described_commands():
+    """Those in the text of the compatibility page. Its table by version is generated, and does not count."""
+    text = re.sub(r"(?m)^\| (Redis|Valkey) .*", "", pathlib.Path(ROOT, "app/doc/reference/compatibility.md").read_text())
+    return {name.lower().replace(" ", "|") for name in re.findall(r"`([A-Z][A-Z_ -]*)`", text)}
+
+
 def test_renamed_fields_keep_their_earlier_names():
     aliases = {"remote_calls_sent": "parcels_sent", "evicted_half_open": "evicted_strangers",
                "control_stalls": "control_naps",
@@ -62,7 +68,8 @@ def test_every_name_is_that_of_a_stock_server_or_is_in_the_manual(tmp_path):
     with Node(), Connection((NODE_IP, PORT)) as node:
         ours = inventory(node)
     oldest, *newer = (stock_inventory(tmp_path, version) for version in (DEBIAN, "redis-8.8", "valkey-9.1"))
-    manual = {"command": set(), "directive": described("reference/configuration.md", "reference/directives.md", "operate/security.md"),
+    manual = {"command": described_commands(),
+              "directive": described("reference/configuration.md", "reference/directives.md", "operate/security.md"),
               "field of INFO": described("reference/info.md")}
     faults = []
     for kind, names in ours.items():

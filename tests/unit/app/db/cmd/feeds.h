@@ -21,6 +21,7 @@
 
 static struct server *primary; /* its keys are {t}... */
 static struct session_fixture replica;
+static bool refuses_memory; /* some of the primary's allocations are refused */
 
 static inline size_t
 put_word(char *at, size_t room, char form, struct prng *prng)
@@ -162,6 +163,12 @@ check_collection(const struct entry *e, const struct entry *other, const char *l
 	if (e->type == VALUE_STREAM) {
 		forget_local_state(primary->data, e);
 		forget_local_state(&replica.memory.table, other);
+	}
+	/* A collection changes its encoding for an item that may then find no memory. */
+	const struct collection *ours = entry_collection(e), *theirs = entry_collection(other);
+	if (refuses_memory && ours->encoding != theirs->encoding) {
+		ck_assert_msg(collection_count(ours) == collection_count(theirs), "'%s'", line);
+		return;
 	}
 	struct blob *a = rdb_value_dump(primary->data, e, &primary->rules, RDB_VERSION_NEWEST);
 	struct blob *b = rdb_value_dump(&replica.memory.table, other, &replica.server->rules,

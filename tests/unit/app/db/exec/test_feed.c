@@ -38,6 +38,7 @@ run(uint64_t seed, bool little_memory)
 	char line[SESSION_FIXTURE_LINE_MAX];
 	uint64_t now_ms = SESSION_FIXTURE_UNIX_MS;
 	prng_seed(&prng, seed);
+	refuses_memory = little_memory;
 	setup();
 	for (unsigned step = 0; step < STEPS; step++) {
 		now_ms += prng_below(&prng, 3) == 0 ? prng_below(&prng, 500) : 0;
@@ -63,6 +64,7 @@ run(uint64_t seed, bool little_memory)
 		apply_feed(primary);
 		check_same(line);
 	}
+	refuses_memory = false;
 	session_fixture_close(&talker);
 	session_fixture_close(&replica);
 }

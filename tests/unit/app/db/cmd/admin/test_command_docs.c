@@ -9,6 +9,7 @@
 #define PAGE     GOLDEN_RDB "/../../../app/doc/reference/compatibility.md"
 #define PAGE_MAX 65536
 #define UNLISTED 602 /* the page does not list the commands of Redis 6.2 and earlier */
+#define OUR_OWN  901 /* nor those that only Pollis has: its text describes them */
 
 struct listed {
 	const char *name;
@@ -44,13 +45,13 @@ list_commands(struct listed *all)
 		unsigned own = version_of(c->since, c->of_valkey);
 		if (strcmp(c->name, "module") == 0)
 			continue;
-		if (own != UNLISTED)
+		if (own != UNLISTED && own != OUR_OWN)
 			all[count++] = (struct listed){c->name, own};
 		for (unsigned i = 0; i < c->subcommand_count; i++) {
 			const struct subcommand *s = &c->subcommands[i];
 			unsigned version =
 				s->since != NULL ? version_of(s->since, s->of_valkey) : own;
-			if (version != own)
+			if (version != own && version != OUR_OWN)
 				all[count++] = (struct listed){s->name, version};
 		}
 	}
