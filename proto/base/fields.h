@@ -9,8 +9,8 @@ static inline struct span
 field_next(struct span *text, const char *separators)
 {
 	struct span field = {text->at, 0};
-	size_t kinds = strlen(separators);
-	while (field.len < text->len && memchr(separators, text->at[field.len], kinds) == NULL)
+	const struct span stops = span_of(separators);
+	while (field.len < text->len && memchr(stops.at, text->at[field.len], stops.len) == NULL)
 		field.len++;
 	size_t used = field.len + (field.len < text->len);
 	if (used > 0)

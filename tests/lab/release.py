@@ -25,6 +25,7 @@ MODES = ((), ("--cluster-enabled", "yes"), ("--replicaof", KERNEL_IP, "1"), ("--
          ("--cluster-enabled", "yes", "--sync-replication", "yes"))
 FIELDS_OF_TRAFFIC = re.compile(r"(cmdstat|errorstat|latency_percentiles_usec)_")
 OPTION = re.compile(r"(?<![\w-])--[a-z][a-z0-9-]*")
+FIELD_ROW = re.compile(r'INFO_[A-Z]+\(\s*"(\w+)"')
 FIELD_FORMAT = re.compile(r'(?:"|\\n)([a-z][a-z0-9]*_\w+):%|[":,]([a-z][a-z0-9_]*)=%')
 PARSED_OPTION = re.compile(r'(?:add_argument\(|\t\{|(?:cmp|find_word)\([^"]*)"--([a-z][\w-]*)"'
                            r'|\{"([a-z][\w-]*)", +\w+, +NULL')  # the latter is a row for getopt_long()
@@ -197,6 +198,7 @@ def names_in_sources(tree: str) -> set[str]:
     for path in root.glob("app/**/*.c"):
         if "\\r\\n" in (text := path.read_text()):
             names |= {f"source field {field or part}" for field, part in FIELD_FORMAT.findall(text)}
+        names |= {f"source field {field}" for field in FIELD_ROW.findall(text)}
     for program, sources in PARSERS.items():
         text = "".join(path.read_text() for source in sources for path in root.glob(source))
         names |= {f"source {program} --{literal or row}"

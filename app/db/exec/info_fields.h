@@ -27,10 +27,10 @@ struct info_field {
 };
 
 /* clang-format off */
-#define INFO_NUMBER(name, ...)         {name, info_write_number, .number = __VA_ARGS__}
-#define INFO_SIGNED(name, ...)         {name, info_write_signed, .signed_number = __VA_ARGS__}
-#define INFO_TEXT(name, ...)           {name, info_write_text, .text = __VA_ARGS__}
-#define INFO_REAL(name, value, digits) {name, info_write_real, .real = (value), .decimals = digits}
+#define INFO_NUMBER(name, ...)    {name, info_write_number, .number = __VA_ARGS__}
+#define INFO_SIGNED(name, ...)    {name, info_write_signed, .signed_number = __VA_ARGS__}
+#define INFO_TEXT(name, ...)      {name, info_write_text, .text = __VA_ARGS__}
+#define INFO_REAL(name, value, n) {name, info_write_real, .real = (value), .decimals = (n)}
 /* clang-format on */
 
 /* Appends a line for each row of an array. */
