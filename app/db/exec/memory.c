@@ -530,7 +530,7 @@ is_plentiful(const struct server *server)
 {
 	const struct overdraft *o = server->data->overdraft;
 	return o != NULL && !is_overdrawn(server) && allocator_lack(server->data) == 0 &&
-	       mapped_by_keys(server) < atomic_load(&o->capacity) / 2;
+	       mapped_by_keys(server) + defrag_waste(server->keys) < atomic_load(&o->capacity);
 }
 
 static bool
@@ -549,10 +549,12 @@ move_at_leisure(struct server *server)
 	if (!defrag_is_running(server->keys) && (server->member != 0 || !waste_has_lasted(server)))
 		return;
 	server->memory.waste_since_us = server->now_us;
-	if (started < server->memory.defrag_at_ticks && turn_has_worked(server))
+	if (server->now_us < server->memory.defrag_at_us)
 		return;
 	move_some(server, false, TURN_MOVES);
-	server->memory.defrag_at_ticks = started + (server->turn.ticks - started) * LEISURE_SHARE;
+	uint64_t ticks = (server->turn.ticks - started) * LEISURE_SHARE;
+	uint64_t per_us = server->hooks.process.ticks_per_us;
+	server->memory.defrag_at_us = server->now_us + (per_us > 0 ? ticks / per_us : 0);
 }
 
 void
@@ -560,10 +562,12 @@ memory_tick(struct server *server)
 {
 	if (server->member == 0)
 		repay_overdraft(server);
-	if (is_plentiful(server) && !defrag_is_copying(server->keys))
+	if (is_plentiful(server) && !defrag_is_copying(server->keys)) {
 		move_at_leisure(server);
-	else
+	} else {
+		server->memory.defrag_at_us = 0;
 		move_some(server, allocator_lack(server->data) > 0, TURN_MOVES);
+	}
 	used_by_all_about(server); /* for the peak, and for the lcore that finds memory short */
 	client_memory_settled(server);
 	bool over = is_over(server);

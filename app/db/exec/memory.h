@@ -32,8 +32,8 @@
  *     in use, large writes wait for a part of that work.
  * V10 Before keys are evicted, empty databases lose their tables, and clients are evicted
  *     (client_memory.h). No key is evicted while client buffers alone exceed the limit.
- * V11 While more than half of the capacity is free, a pass of defrag.h begins only when it has been
- *     due for 3 s, since new keys may fill the holes. It then takes 5 % of a busy lcore's time.
+ * V11 While more memory is free than a pass of defrag.h could win, the pass begins only when it has
+ *     been due for 3 s, since new keys may fill the holes. It then takes 5 % of an lcore's time.
  */
 #pragma once
 #include <stdbool.h>
@@ -57,10 +57,10 @@ struct memory_member {
 	uint64_t snapshot_bytes; /* bytes kept for a snapshot (V6) */
 	uint64_t moves_owed;     /* steps of defragmentation that writes have made necessary */
 	int64_t used_when_even;  /* bytes; what was added since is the debt of V3 */
-	uint64_t waste_since_us, defrag_at_ticks; /* V11 */
-	struct repayment repayment;               /* only member 0 uses it */
-	bool has_unused_database;                 /* the next barrier frees its tables (V10) */
-	bool was_short;                           /* memory has run out at some time */
+	uint64_t waste_since_us, defrag_at_us; /* V11 */
+	struct repayment repayment;            /* only member 0 uses it */
+	bool has_unused_database;              /* the next barrier frees its tables (V10) */
+	bool was_short;                        /* memory has run out at some time */
 	bool over;             /* memory is above maxmemory, and memory_tick() has to evict */
 	bool lazyfree_pending; /* deleted data is still being freed in steps */
 };

@@ -177,7 +177,7 @@ uint64_t
 server_next_at(const struct server *server)
 {
 	if (server->memory.over || server->memory.lazyfree_pending ||
-	    defrag_is_running(server->keys) || tracking_wants_tick(server) || server->has_garbage ||
+	    defrag_is_copying(server->keys) || tracking_wants_tick(server) || server->has_garbage ||
 	    pubsub_wants_tick(server))
 		return server->now_us;
 	uint64_t at = blocked_clients_next_at(server), expire_at = expire_next_at(server);
@@ -188,6 +188,8 @@ server_next_at(const struct server *server)
 		at = server->active_expire_at_us;
 	if (sweep_is_under_way(server, SWEEP_IDLE))
 		at = sooner(at, server->now_us + IDLE_SWEEP_US);
+	if (defrag_is_running(server->keys))
+		at = sooner(at, server->memory.defrag_at_us);
 	at = server->retry_at_us < at ? server->retry_at_us : at;
 	return expire_at < at ? expire_at : at;
 }

@@ -15,8 +15,8 @@
  * short until the pass ends, so from then on it skips busy slots. */
 #define REFUSALS_MAX 4096u
 
-static size_t
-waste_of(const struct keyspace *ks)
+size_t
+defrag_waste(const struct keyspace *ks)
 {
 	size_t mapped = allocator_mapped(ks->allocator) + allocator_overdrawn(ks->allocator);
 	size_t used = keyspace_used(ks);
@@ -26,7 +26,7 @@ waste_of(const struct keyspace *ks)
 static bool
 is_due(struct defrag *d, const struct keyspace *ks, bool memory_is_short)
 {
-	size_t waste = waste_of(ks), mapped = allocator_mapped(ks->allocator);
+	size_t waste = defrag_waste(ks), mapped = allocator_mapped(ks->allocator);
 	d->waste = waste < d->waste ? waste : d->waste;
 	size_t grown = waste - d->waste;
 	return memory_is_short ? grown > SHORT_DUE_MIN && grown > mapped / SHORT_DUE_SHARE
@@ -154,7 +154,7 @@ static bool
 close_area(struct keyspace *ks)
 {
 	struct allocator *a = ks->allocator;
-	return a->close_area != NULL && a->close_area(a, waste_of(ks));
+	return a->close_area != NULL && a->close_area(a, defrag_waste(ks));
 }
 
 static void
@@ -162,7 +162,7 @@ begin_pass(struct defrag *d, struct keyspace *ks, bool has_area)
 {
 	*d = (struct defrag){.running = true,
 			     .has_area = has_area,
-			     .waste = waste_of(ks),
+			     .waste = defrag_waste(ks),
 			     .used = keyspace_used(ks)};
 	atomic_store_explicit(&ks->shared->defrag_runs, true, memory_order_relaxed);
 }
@@ -172,7 +172,7 @@ static void
 end_pass(struct defrag *d, struct keyspace *ks, bool memory_is_short)
 {
 	open_area(d, ks);
-	size_t waste = waste_of(ks), used = keyspace_used(ks), much = d->waste / REPEAT_SHARE;
+	size_t waste = defrag_waste(ks), used = keyspace_used(ks), much = d->waste / REPEAT_SHARE;
 	if (waste + much < d->waste || (used + much < d->used && waste > SHORT_DUE_MIN)) {
 		begin_pass(d, ks, memory_is_short && close_area(ks));
 		return;

@@ -37,6 +37,7 @@ struct defrag { /* a keyspace has one; all zero: no pass so far */
  * many allocations, unless another lcore is doing so or holds the next slot. Pointers to entries
  * become invalid. While a long string is being copied, it copies so many KB of that instead. */
 struct defrag_counters defrag_step(struct keyspace *ks, bool memory_is_short, unsigned steps);
+size_t defrag_waste(const struct keyspace *ks); /* bytes */
 bool defrag_is_running(const struct keyspace *ks);
 /* Returns whether its steps are copying a long string, for which a write may be waiting. */
 bool defrag_is_copying(const struct keyspace *ks);

@@ -115,6 +115,37 @@ START_TEST(only_lasting_holes_are_removed_while_memory_is_plentiful)
 }
 END_TEST
 
+static uint64_t
+slow_ticks(void)
+{
+	static uint64_t ticks;
+	return ticks += 100;
+}
+
+START_TEST(a_pass_rests_between_its_steps_unless_holes_exceed_the_free_memory)
+{
+	struct overdraft overdraft = {.size = 64 << 20, .capacity = 1000 << 20};
+	struct session_fixture *t = open_alone("noeviction");
+	struct server *server = t->server;
+	fill(t, 0, KEYS, "");
+	server->data->move = move_nowhere;
+	server->data->overdraft = &overdraft;
+	server->hooks.process.ticks = slow_ticks;
+	server->hooks.process.ticks_per_us = 1;
+	turn_mark(server, PHASE_OTHER);
+	ck_assert(!defragments_after(t, 1, 0) && defragments_after(t, 3000, 400));
+	uint64_t work = keyspace_counters(server->keys)->work;
+	server->memory.over = server->memory.lazyfree_pending = false;
+	ck_assert_uint_eq(server_next_at(server), server->now_us + 2000);
+	ck_assert(defragments_after(t, 1, 400));
+	ck_assert_uint_eq(keyspace_counters(server->keys)->work, work);
+	ck_assert(defragments_after(t, 0, 600));
+	ck_assert_uint_gt(keyspace_counters(server->keys)->work, work);
+	ck_assert_uint_le(server_next_at(server), server->now_us);
+	session_fixture_close(t);
+}
+END_TEST
+
 /* As rdb_changes_since_last_save of redis-server 7.0.15. */
 START_TEST(an_evicted_key_is_no_change_to_save)
 {
@@ -619,6 +650,7 @@ main(void)
 	return RUN_CASES(
 		"memory", noeviction_refuses_what_needs_room_and_nothing_else,
 		only_lasting_holes_are_removed_while_memory_is_plentiful,
+		a_pass_rests_between_its_steps_unless_holes_exceed_the_free_memory,
 		an_evicted_key_is_no_change_to_save, only_a_transaction_that_adds_data_needs_room,
 		what_a_snapshot_keeps_is_not_counted,
 		what_is_flushed_under_a_snapshot_makes_room_and_eviction_goes_on,
