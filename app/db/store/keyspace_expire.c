@@ -120,12 +120,31 @@ leave_table(struct keyspace *ks)
 	ks->visiting = ks->visit_db != DATABASE_NONE;
 }
 
+/* Most tables have too few buckets for prefetch_entries(). So the first buckets of database 0 are
+ * prefetched for the due slots among several neighbours at once. */
+static void
+prefetch_slots(struct keyspace *ks, uint64_t now_ms)
+{
+	struct piece pieces[PIECES_AHEAD];
+	uint32_t end = (ks->visit_slot / PIECES_AHEAD + 1) * PIECES_AHEAD;
+	size_t count = 0;
+	if (end == ks->visit_prefetched)
+		return;
+	for (uint32_t slot = ks->visit_slot; slot < end; slot++)
+		if (slot_expiry_of_slot(&ks->shared->expiry, slot) <= now_ms)
+			pieces[count++] = (struct piece){.slot = (uint16_t)slot, .step = 1};
+	ks->visit_prefetched = end;
+	keyspace_select(ks, 0);
+	pieces_prefetch(ks, pieces, count);
+}
+
 /* Visits up to *buckets buckets of the slot, which is locked, in one database after another. */
 static void
 visit_slot(struct keyspace *ks, unsigned *buckets, uint64_t changes_max, uint64_t now_ms)
 {
 	if (!ks->visiting) {
-		slot_expiry_begin(&ks->shared->expiry, ks->visit_slot);
+		prefetch_slots(ks, now_ms);
+		slot_expiry_begin(&ks->shared->expiry, ks->visit_slot, now_ms);
 		ks->visiting = true;
 		ks->visit_db = ks->visit_bucket = 0;
 	}

@@ -165,8 +165,9 @@ struct keyspace {
 	uint32_t guard_slot, guard_piece;
 	uint32_t guard_prefetched; /* the pieces of guard_of before this one have been prefetched */
 	uint32_t visit_slot, visit_db, visit_bucket; /* keyspace_expire_some() goes on here */
-	bool visiting;                               /* visit_slot has been begun */
-	uint16_t held[LOCK_COUNT];                   /* the locks, in the order they were taken */
+	uint32_t visit_prefetched; /* the end of the slots that it has last prefetched */
+	bool visiting;             /* visit_slot has been begun */
+	uint16_t held[LOCK_COUNT]; /* the locks, in the order they were taken */
 	/* Other views read these: keyspace_publish(). */
 	_Atomic size_t shown_used;
 	_Atomic bool shown_releasing;

@@ -76,11 +76,13 @@ slot_expiry_find(const struct slot_expiry *x, unsigned share, uint32_t slot, uin
 }
 
 void
-slot_expiry_begin(struct slot_expiry *x, uint32_t slot)
+slot_expiry_begin(struct slot_expiry *x, uint32_t slot, uint64_t now_ms)
 {
 	size_t group = slot / SLOTS_PER_GROUP;
 	unsigned share = share_of(x, slot);
 	atomic_store(&x->due_ms[slot], EXPIRY_NEVER);
+	if ((slot + 1) % SLOTS_PER_GROUP != 0 && slot_expiry_of_slot(x, slot + 1) <= now_ms)
+		return; /* the group stays due, and the neighbour's visit renews the minima */
 	renew(&x->group_ms[group], &x->due_ms[group * SLOTS_PER_GROUP], SLOTS_PER_GROUP, 1);
 	renew(&x->shares[share], &x->group_ms[share], SLOT_GROUPS - share, x->count);
 }

@@ -53,4 +53,4 @@ slot_expiry_of_share(const struct slot_expiry *x, unsigned share)
 uint32_t slot_expiry_find(const struct slot_expiry *x, unsigned share, uint32_t slot,
 			  uint64_t now_ms);
 /* Begins the visit of a slot of the caller's share (X2). The caller holds the slot's lock. */
-void slot_expiry_begin(struct slot_expiry *x, uint32_t slot);
+void slot_expiry_begin(struct slot_expiry *x, uint32_t slot, uint64_t now_ms);
