@@ -8,6 +8,7 @@
 #include "app/db/exec/server_internal.h"
 #include "app/db/exec/subcommand.h"
 #include "app/db/exec/transaction.h"
+#include "app/db/store/slot_table.h"
 #include "proto/base/compiler.h"
 #include "proto/base/crc16.h"
 
@@ -261,6 +262,8 @@ identify(struct server *server, struct call *call, const struct key *known)
 	} else if (has_keys) {
 		keyspace_key(server->keys, call->argv[k.first], &call->key);
 		keyspace_prefetch_table(server->keys, call->key.slot);
+		if (server->group->slots != NULL)
+			__builtin_prefetch(&server->group->slots->words[call->key.slot]);
 	}
 	if (!call->admitted)
 		return;
