@@ -102,7 +102,7 @@ facts_of(const struct persist_lcore *l)
 	const struct persist *node = l->node;
 	const struct aof *aof = node->aof;
 	int error = current_error(aof);
-	struct aof_facts f = {
+	return (struct aof_facts){
 		.state = aof->state,
 		.claim = aof->whole.state,
 		.broken = aof->broken || is_lost(aof),
@@ -119,10 +119,10 @@ facts_of(const struct persist_lcore *l)
 		.rewriting = snapshot_file_is_busy(&aof->rewrite.file),
 		.rewrite_scheduled = aof->rewrite.scheduled,
 		.rewrite_may_retry = l->now_us >= aof->rewrite.retry_at_us,
+		.can_snapshot = !snapshot_is_under_way(&node->snapshot) &&
+				!rdb_file_is_loading(l) &&
+				!atomic_load(&node->group->shutting_down),
 	};
-	f.can_snapshot = aof_wants_rewrite(&f) && !snapshot_is_under_way(&node->snapshot) &&
-			 !rdb_file_is_loading(l) && !atomic_load(&node->group->shutting_down);
-	return f;
 }
 
 bool

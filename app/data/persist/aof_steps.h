@@ -26,7 +26,7 @@ struct aof_facts {
 	bool adopts, received_is_synced; /* the snapshot of a full sync */
 	bool claim_is_wanted, claim_may_retry;
 	bool rewriting, rewrite_scheduled, rewrite_may_retry;
-	bool can_snapshot; /* this matters only if aof_wants_rewrite() */
+	bool can_snapshot;
 };
 
 enum aof_step {

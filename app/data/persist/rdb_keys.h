@@ -1,7 +1,7 @@
-/* app/data/persist/rdb_keys.h - loads an RDB file into the keyspaces: for a full sync, and for the
+/* app/data/persist/rdb_keys.h - loads an RDB file into the keyspace: for a full sync, and for the
  * file at start.
  *
- *     bytes, in any pieces --> rdb_keys_read() --> keyspace of the lcore that owns the slot
+ *     bytes, in any pieces --> rdb_keys_read() --> keyspace
  *
  * A1  What this node does not support is never skipped: it is refused, and the caller reports it.
  *     The exception is a module's aux data with rdb-skip-module-aux.
