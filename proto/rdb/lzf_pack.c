@@ -15,7 +15,7 @@
 #define TABLE_BITS_MAX 14u
 #define HASH_FACTOR    2654435761u /* 2^32 divided by the golden ratio */
 #define STEP_LITERALS  64u         /* so many literals in a row lengthen the step by a byte */
-#define PREFETCHED     768u        /* bytes ahead: another core has written the input */
+#define PREFETCHED     1536u       /* bytes ahead: another core has written the input */
 #define SKIPPED_MAX    15u
 
 /* Returns the next MATCH_MIN bytes as a number. It reads one more. */

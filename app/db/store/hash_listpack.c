@@ -12,7 +12,7 @@
 
 #define WIDE_COPY 32u /* bytes */
 /* Bytes that are prefetched. The processor would drop most prefetches of a whole leaf. */
-#define TEXTS_AHEAD 768u
+#define TEXTS_AHEAD 1280u
 
 static inline const struct tree_node *
 leaf_at(const struct tree *t, uint64_t rank)

@@ -238,9 +238,9 @@ keyspace_prefetch(struct keyspace *ks, const struct key *const *keys, size_t cou
 		prefetch_group(ks, keys, count, 0, false);
 }
 
-/* ---- for a snapshot ---- */
+/* ---- for a snapshot, and for active expiry ---- */
 
-#define ROOT_READ     512u /* bytes of a collection's first node */
+#define ROOT_READ     384u /* bytes at each end of a collection's first node */
 #define PIECE_BUCKETS 4u   /* at most, unless the table has grown since the cut */
 
 /* Prefetches the piece's buckets, and returns their number. */
@@ -257,14 +257,17 @@ find_buckets(const struct keyspace *ks, const struct piece *piece, struct wanted
 	return count;
 }
 
-/* Of so many prefetches in a row the processor would drop most, but it overlaps these loads. */
+/* Of so many prefetches in a row the processor would drop most, but it overlaps these loads. The
+ * first texts of a leaf are at its end. */
 static void
 read_root(const struct collection *c)
 {
 	const struct tree_node *root = c->type == VALUE_ZSET ? c->scores.root : c->items.root;
-	for (size_t at = 0; root != NULL && at < root->size && at < ROOT_READ; at += CACHE_LINE)
-		(void)atomic_load_explicit((const _Atomic uint8_t *)root + at,
-					   memory_order_relaxed);
+	for (size_t at = 0; root != NULL && at < root->size && at < ROOT_READ; at += CACHE_LINE) {
+		const _Atomic uint8_t *bytes = (const _Atomic uint8_t *)root;
+		(void)atomic_load_explicit(bytes + at, memory_order_relaxed);
+		(void)atomic_load_explicit(bytes + root->size - 1 - at, memory_order_relaxed);
+	}
 }
 
 UNLOCKED void
