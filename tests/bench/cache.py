@@ -44,10 +44,6 @@ def populate(server: LocalServer, keys: int, tagged: bool) -> None:
         server.call("DEBUG", "POPULATE", keys // TAGS, f"{{tag{tag}}}" if tagged else tag, len(VALUE))
 
 
-def allow_no_more(server: LocalServer) -> None:
-    server.call("CONFIG", "SET", "maxmemory", server.field("memory", "used_memory"))
-
-
 def eviction_cost(everyone: list[LocalServer], keys: int, tagged: bool) -> bool:
     count = keys // 20
     batches = [sets(range(i * count, (i + 1) * count), tagged) for i in range(2 * ROUNDS)]
@@ -55,7 +51,7 @@ def eviction_cost(everyone: list[LocalServer], keys: int, tagged: bool) -> bool:
     for server in everyone:
         populate(server, keys, tagged)
         with_room = min(map(server.cost, batches[:ROUNDS])) * 1e9 / count
-        allow_no_more(server)
+        server.call("CONFIG", "SET", "maxmemory", server.field("memory", "used_memory"))
         evicting = min(map(server.cost, batches[ROUNDS:])) * 1e9 / count
         times.append(evicting / with_room)
         print(f"{server.name}: {with_room:.0f} ns with room, {evicting:.0f} ns when it evicts")
@@ -85,17 +81,19 @@ def miss_ratio(nodes: list[LocalServer], keys: int, tagged: bool) -> bool:
     numbers = random.Random(1).choices(range(keys), cum_weights=weights, k=2 * keys)
     warm_up, measured = (sets(half, tagged, b"NX", b"GET")
                          for half in (numbers[:keys], numbers[keys:]))
-    excess = []
+    excess, maxmemory = [], 0
     for node in nodes:
         populate(node, keys // 5, tagged)
-        allow_no_more(node)
+        maxmemory = maxmemory or node.field("memory", "used_memory")  # the same for all builds
+        node.call("CONFIG", "SET", "maxmemory", maxmemory)
         node.pipeline(warm_up)
         before = keys_written(node)
         node.pipeline(measured)
         ratio = (keys_written(node) - before) / keys
-        exact = exact_miss_ratio(numbers, node.call("DBSIZE"))
+        held = node.call("DBSIZE")
+        exact = exact_miss_ratio(numbers, held)
         excess.append(ratio - exact)
-        print(f"{node.name}: miss ratio {ratio:.4f}, exact LRU {exact:.4f}")
+        print(f"{node.name}: miss ratio {ratio:.4f}, exact LRU {exact:.4f}, {held} keys")
     return say_verdict(excess[0] <= MORE_MISSES_MAX, f"the miss ratio is {excess[0]:+.4f} from that "
                        f"of exact LRU; wanted: at most +{MORE_MISSES_MAX}")
 

@@ -3,7 +3,7 @@
 A cost is the CPU time of the thread that runs commands, for one request of a deep pipeline on a
 Unix socket. It includes a peer's system calls for that socket, which Pollis leaves to a helper
 thread. If the busy cycles of Pollis's data lcore are less, they count, so that polling is left out.
-For saves and loads a cost is the CPU time for one element, with that of helper threads.
+For saves and loads a cost is that of one element, with the CPU time of helper threads.
 The machine's speed changes for seconds at a time, so the whole list is measured in several passes.
 Each server's lowest cost counts. A ratio is the better peer's cost divided by Pollis's.
 

@@ -124,12 +124,13 @@ class LocalServer:
     def cost(self, requests: bytes, with_helpers: bool = False) -> float:
         """A data lcore's CPU time includes polling for the client, and its busy cycles include the
         time in which it was preempted. Both are upper bounds, and the lower one counts."""
-        has_cycles = not with_helpers and self.name == POLLIS
+        has_cycles = self.name == POLLIS
         busy_before = self.busy_seconds() if has_cycles else 0
-        before = self.seconds(with_helpers)
+        before, own_before = self.seconds(with_helpers), self.seconds()
         self.pipeline(requests)
-        used = self.seconds(with_helpers) - before
-        return min(used, self.busy_seconds() - busy_before) if has_cycles else used
+        used, own = self.seconds(with_helpers) - before, self.seconds() - own_before
+        polling = max(own - (self.busy_seconds() - busy_before), 0) if has_cycles else 0
+        return used - polling
 
     def busy_seconds(self) -> float:
         info = fields(self.call("INFO", "dpdk"))
