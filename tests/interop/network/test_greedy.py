@@ -43,11 +43,11 @@ def ask_all(links):
     return longest
 
 
-def park(count):
+def park(node, count):
     links = [connect() for _ in range(count)]
     for link in links:
         link.sendall(b"BLPOP nokey 0\r\n")
-    time.sleep(0.2)
+    wait_until(lambda: node.redis().info("clients")["blocked_clients"] == count, "all are blocked")
     for _ in range(OCTETS):
         for link in links:
             link.sendall(b"x")
@@ -72,7 +72,7 @@ def serve_beside_greedy_clients():
         alone = ask_all(ordinary)
         before = in_use(node)
 
-        parked = park(PARKED)
+        parked = park(node, PARKED)
         with_parked, held = ask_all(ordinary), in_use(node) - before
         check(held < 10 * PARKED, f"{PARKED} clients that sent {OCTETS} octets each hold {held} mbufs")
 

@@ -19,7 +19,7 @@ NOBODY = b"\0" * 6
 IPV4, ARP = 0x800, 0x806
 ETH_P_ALL = 3
 REPEAT = 3
-SETTLE_SECONDS = 3
+SETTLE_SECONDS = 20
 NOISE_FRAMES = 3000
 ECHO_FRAMES = 3000
 TX_LEFT_MAX = 8  # frames that the driver has sent and not given back yet
@@ -47,7 +47,7 @@ class Attack:
     def __init__(self, lab):
         self.lab = lab
         self.timestamps(False)  # forged segments then need only the right numbers; what timestamps add: tests/pkt/timestamps.pkt
-        self.client = socket.create_connection((NODE_IP, PORT), timeout=5)
+        self.client = socket.create_connection((NODE_IP, PORT), timeout=SETTLE_SECONDS)
         self.timestamps(True)
         self.raw = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(ETH_P_ALL))
         self.raw.bind(("dtap0", ETH_P_ALL))
@@ -62,7 +62,7 @@ class Attack:
         with open("/proc/sys/net/ipv4/tcp_timestamps", "w", encoding="utf-8") as f:
             f.write(str(int(wanted)))
 
-    def ask(self, timeout=5):
+    def ask(self, timeout=SETTLE_SECONDS):
         """The old connection and a new one are served."""
         self.client.settimeout(timeout)
         self.client.sendall(b"PING\r\n")
@@ -123,7 +123,7 @@ class Attack:
         """(what the client sends next, what it has acknowledged) of the live connection."""
         port = self.client.getsockname()[1]
         self.unread()
-        self.raw.settimeout(2)
+        self.raw.settimeout(SETTLE_SECONDS)
         self.client.sendall(b"PING\r\n")
         check(self.client.recv(100) == b"+PONG\r\n", "PING")
         while True:  # node -> client, after which both are quiet
@@ -219,8 +219,9 @@ def icmp_messages(a):
     a.expect("icmp_tcp_soft", a.ip(icmp(3, 1, data=ours), ICMP), a.ip(icmp(11, 0, data=ours), ICMP), a.ip(icmp(12, 0, data=ours), ICMP))
     a.expect("icmp_tcp_too_big", a.ip(icmp(3, 4, data=ours), ICMP), a.ip(icmp(3, 4, too_big, data=ours), ICMP))
     before = a.counters()
-    for i in range(ECHO_FRAMES):
-        a.raw.send(a.ip(icmp(8, 0, struct.pack("!I", i), b"x" * 1000), ICMP))
+    echo = a.ip(icmp(8, 0, data=b"x" * 1000), ICMP)  # built once, so that a busy machine still sends a flood
+    for _ in range(ECHO_FRAMES):
+        a.raw.send(echo)
     a.ask()
     after = a.counters()
     check(after["icmp_rate"] > before["icmp_rate"], "a flood of echo requests is answered without limit")

@@ -126,7 +126,8 @@ def test_a_router_with_a_smaller_mtu():
                 space.ip("link", "set", link, "up")
                 space.ip("addr", "add", f"10.79.0.{last}/24", "dev", link)
                 space.ip("addr", "add", f"fd00:79::{last}/64", "dev", link, "nodad")
-            node.space.ip("addr", "add", "fe80::1/64", "dev", "dtap0", "nodad")
+            for link in ("dtap0", "near"):  # the router cannot solicit while its link-local address is tentative
+                node.space.ip("addr", "add", "fe80::1/64", "dev", link, "nodad")
             node.space.ip("route", "add", NODE_IP, "dev", "dtap0", "mtu", "lock", "600")
             node.space.ip("route", "add", FAR, "dev", "near", "mtu", "lock", "1280")
             far.ip("route", "add", "default", "via", "10.79.0.1")

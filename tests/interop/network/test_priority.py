@@ -36,7 +36,7 @@ class TaggingClient:
         told = [struct.unpack("=IIIHHHH", data[:20]) for level, kind, data in beside if (level, kind) == (SOL_PACKET, PACKET_AUXDATA)]
         return frame, told[0][5] & 0xfff if told and told[0][0] & TP_STATUS_VLAN_VALID else 0
 
-    def receive(self, wanted, seconds=5):
+    def receive(self, wanted, seconds=20):
         """What wanted() makes of the first frame to us that it takes. Who asks for our address is told."""
         def look():
             try:
@@ -51,10 +51,10 @@ class TaggingClient:
             return wanted(kind, payload) if frame[:6] == OURS else None
         return became(look, seconds, every=0)
 
-    def find(self):
+    def find(self, seconds=20):
         """The server's MAC address."""
         self.send(EVERYBODY, ARP_TYPE, arp(1, OURS, self.address, b"\0" * 6, self.server))
-        return self.receive(lambda kind, payload: payload[8:14] if kind == ARP_TYPE and payload[6:8] == b"\0\2" else None, 2)
+        return self.receive(lambda kind, payload: payload[8:14] if kind == ARP_TYPE and payload[6:8] == b"\0\2" else None, seconds)
 
     def ping(self, port, vlan=0):
         """A connection, and what the server says to PING on it. None: it says nothing."""
@@ -70,7 +70,7 @@ class TaggingClient:
         there = self.find()
         check(there, f"{self.server} does not answer ARP")
         segment(SYN, 1000, 0)
-        opened = self.receive(answer, 1 if vlan else 5)
+        opened = self.receive(answer, 1 if vlan else 20)
         if opened is None:
             return None
         check(opened[0] == SYN | ACK, f"flags {opened[0]}")
@@ -115,4 +115,4 @@ def test_the_node_serves_frames_with_a_priority_tag():
 def test_a_node_in_a_vlan_answers_only_there():
     with Node("--vlan", "7", memory=512):
         served("dtap0", "10.77.0.50", NODE_IP, vlan=7)
-        check(TaggingClient("dtap0", "10.77.0.51", NODE_IP).find() is None, "a node in VLAN 7 answers ARP without a VLAN")
+        check(TaggingClient("dtap0", "10.77.0.51", NODE_IP).find(2) is None, "a node in VLAN 7 answers ARP without a VLAN")

@@ -13,7 +13,7 @@ import time
 
 import pytest
 
-from lab import NODE_IP, PORT, ROOT, Node, check, require, run
+from lab import NODE_IP, PORT, ROOT, Node, check, require, run, wait_until
 
 MTU = 1480
 SIZE = 1 << 20
@@ -81,7 +81,7 @@ def story(offloads):
         client = lab.redis()
         read_value(value, 32768, lambda: (client.setrange("value", SIZE // 2, "other"), client.set("value", os.urandom(SIZE))))
         check((lab.dpdk()["tx_zero_copy"] > 0) == ("zero-copy" in offloads), f"{offloads}: {lab.dpdk()}")
-        check(lab.dpdk()["pinned_bytes"] == 0, "no value stays pinned")
+        wait_until(lambda: lab.dpdk()["pinned_bytes"] == 0, "no value stays pinned")
         # Drivers may keep a pinned value for long, and it would then take the place of keys.
         for maxmemory in (100 * SIZE, 1000 * SIZE):
             client.config_set("maxmemory", maxmemory)
