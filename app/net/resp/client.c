@@ -247,6 +247,8 @@ count_input(struct client *client)
 {
 	const struct blob *blob = client->session.long_argument;
 	size_t size = client->input_size + (blob != NULL ? blob->len : 0);
+	if (client->reads_on)
+		size += conn_unread(client->conn);
 	set_buffered(client, &client->session.input_buffered, size);
 	if (size > client->largest->input)
 		client->largest->input = size;
@@ -423,6 +425,27 @@ client_collect(struct client *client, size_t want, size_t limit)
 		client->blob_filled += conn_read(client->conn, blob->bytes + client->blob_filled,
 						 blob->len - client->blob_filled, true);
 	return input_append(client, want);
+}
+
+void
+client_read_on(struct client *client, bool reads_on)
+{
+	if (client->reads_on == reads_on)
+		return;
+	client->reads_on = reads_on;
+	conn_read_on(client->conn, reads_on);
+	if (!reads_on)
+		count_input(client);
+}
+
+bool
+client_check_unread(struct client *client)
+{
+	uint32_t unread = conn_unread(client->conn);
+	count_input(client);
+	client->beyond_limit |=
+		unread > client->config->client_query_buffer_limit || unread > CONN_READ_ON_MAX;
+	return !client->beyond_limit;
 }
 
 /* ---- opening and closing ---- */

@@ -76,6 +76,7 @@ struct client {
 	/* The peer has sent a FIN: the client ends when its commands are answered, or when one of
 	 * them would have to wait. */
 	bool half_closed;
+	bool reads_on; /* client_read_on() */
 	/* Its command that waits or runs elsewhere, or NULL. Nothing is parsed meanwhile. */
 	struct waiter *waiter;
 	uint64_t moved;         /* what client_moves() saw last */
@@ -140,6 +141,11 @@ void client_take(struct client *client);
  * as the parser has just returned it, or 0. Returns false without memory, or if the input exceeds
  * limit; in that case it sets beyond_limit. */
 bool client_collect(struct client *client, size_t want, size_t limit);
+/* While a client waits for a key, all its input is received, as in Redis. Otherwise its FIN could
+ * stay behind a closed window, and it would pop an element that nobody gets. */
+void client_read_on(struct client *client, bool reads_on);
+/* Counts that input. Beyond client-query-buffer-limit it sets beyond_limit, and returns false. */
+bool client_check_unread(struct client *client);
 /* Returns whether the client has a command under way, or its buffers have changed since the last
  * call. This is serve_hooks.moves. */
 bool client_moves(struct session *session);

@@ -105,13 +105,22 @@ heap_mbuf(struct allocator *a, uint16_t room)
  * last mbufs, the node would not even hear the command that ends the wait. Returns a copy of m,
  * which is freed; or m, if there is no memory. */
 static NOINLINE struct rte_mbuf *
-move_to_heap(struct allocator *a, struct rte_mbuf *m)
+move_to_heap(struct conn *conn, struct rte_mbuf *m)
 {
+	struct allocator *a = conn->stack->config.allocator;
 	struct rte_mbuf *copy = heap_mbuf(a, m->data_len > HEAP_ROOM ? m->data_len : HEAP_ROOM);
-	if (copy == NULL)
+	if (copy == NULL) {
+		conn->flags &= (uint16_t)~CONN_READS_ON;
 		return m;
+	}
 	mbuf_join(copy, m);
 	return copy;
+}
+
+static inline bool
+receives_to_heap(const struct conn *conn)
+{
+	return conn->stack->short_of_mbufs || (conn->flags & CONN_READS_ON);
 }
 
 static ALWAYS_INLINE void
@@ -134,18 +143,19 @@ rx_append(struct conn *conn, struct rte_mbuf *m)
 	/* Bytes that the reader has seen do not move. */
 	if (conn->rx_first != NULL && mbuf_join(conn->rx_last, m))
 		return;
-	if (unlikely(conn->stack->short_of_mbufs))
-		m = move_to_heap(conn->stack->config.allocator, m);
+	if (unlikely(receives_to_heap(conn)))
+		m = move_to_heap(conn, m);
 	rx_link(conn, m);
 }
 
 /* Returns an empty mbuf for the receive queue, or NULL. */
 static struct rte_mbuf *
-rx_mbuf(struct stack *stack)
+rx_mbuf(const struct conn *conn)
 {
+	const struct stack *stack = conn->stack;
 	struct allocator *a = stack->config.allocator;
 	struct rte_mbuf *m =
-		stack->short_of_mbufs && a != NULL ? NULL : rte_pktmbuf_alloc(stack->config.pool);
+		receives_to_heap(conn) && a != NULL ? NULL : rte_pktmbuf_alloc(stack->config.pool);
 	if (m == NULL)
 		return heap_mbuf(a, HEAP_ROOM);
 	chunk_of(m)->kind = CHUNK_BYTES;
@@ -158,7 +168,7 @@ conn_receive(struct conn *conn, struct span bytes)
 	while (bytes.len > 0) {
 		struct rte_mbuf *m = conn->rx_last;
 		if (m == NULL || rte_pktmbuf_tailroom(m) == 0) {
-			m = rx_mbuf(conn->stack);
+			m = rx_mbuf(conn);
 			if (m == NULL)
 				return false;
 			rx_link(conn, m);
@@ -350,6 +360,13 @@ conn_set_buffered(struct conn *conn, uint32_t buffered)
 	if (conn->buffered == buffered)
 		return;
 	conn->buffered = buffered;
+	stack_conn_dirty(conn);
+}
+
+void
+conn_read_on(struct conn *conn, bool reads_on)
+{
+	conn->flags = (uint16_t)((conn->flags & ~CONN_READS_ON) | (reads_on ? CONN_READS_ON : 0));
 	stack_conn_dirty(conn);
 }
 

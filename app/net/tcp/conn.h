@@ -32,6 +32,7 @@ enum conn_flag {
 	CONN_URGENT = 256,      /* conn_set_urgent() */
 	CONN_CORKED = 512,      /* conn_cork() */
 	CONN_REPLICATES = 1024, /* conn_set_replicates() */
+	CONN_READS_ON = 2048,   /* conn_read_on() */
 	CONN_KERNEL = 0x2000,   /* conn_is_kernel() */
 	/* The two connections of a layer (conn_layer.h). They use the lists of stack->layers. */
 	CONN_UPPER = 0x4000,
@@ -69,6 +70,14 @@ _Static_assert(sizeof(struct chunk) <= sizeof(struct conn_label), "a label is a 
 
 TAILQ_HEAD(conn_ready_list, conn);
 STAILQ_HEAD(conn_dirty_list, conn);
+
+/* Received bytes by which the window shrinks. */
+static inline uint32_t
+conn_backlog(const struct conn *conn)
+{
+	bool reads_on = (conn->flags & CONN_READS_ON) && conn->rx_bytes <= CONN_READ_ON_MAX;
+	return reads_on ? 0 : conn->rx_bytes + conn->buffered;
+}
 
 /* Bytes from SND.UNA on that may leave. */
 static inline uint32_t

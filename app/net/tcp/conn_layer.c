@@ -209,7 +209,7 @@ layer_remind(struct layer *layer)
 uint32_t
 layer_unread(const struct layer *layer)
 {
-	return layer->upper->rx_bytes + layer->upper->buffered;
+	return conn_backlog(layer->upper);
 }
 
 bool

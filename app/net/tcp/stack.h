@@ -208,6 +208,10 @@ uint32_t conn_read(struct conn *conn, uint8_t *to, size_t room, bool streaming);
 /* How many received bytes the user keeps for this connection in buffers of its own: the window
  * shrinks by them. */
 void conn_set_buffered(struct conn *conn, uint32_t buffered);
+/* While it is set, up to so many unread bytes do not shrink the window, so that a FIN behind them
+ * arrives. They are kept on the heap. It ends if the heap is full. */
+#define CONN_READ_ON_MAX (1u << 30)
+void conn_read_on(struct conn *conn, bool reads_on);
 
 /* A window of at least need bytes (need <= RESP_ROOM_MAX) at the end of the send queue; false: no
  * mbuf. It stays valid until conn_commit(), whatever arrives or is acknowledged meanwhile. */

@@ -408,7 +408,7 @@ output_conns(struct stack *stack, struct rte_mbuf **out, uint16_t count, uint16_
 		struct tcp_emit emit;
 		uint8_t events = 0;
 		bool more = true;
-		tcp_set_unread(&conn->tcp, conn->rx_bytes + conn->buffered);
+		tcp_set_unread(&conn->tcp, conn_backlog(conn));
 		for (unsigned left = FRAMES_IN_A_ROW; more && count < max && left > 0; left--) {
 			more = tcp_output(&conn->tcp, conn_sendable(conn), now_us, &emit, &events);
 			if (!more)

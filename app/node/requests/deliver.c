@@ -80,6 +80,7 @@ resume_client(struct serve *serve, struct client *client, bool answered)
 {
 	client->waiter = NULL;
 	session_set_wait(&client->session, WAIT_NONE);
+	client_read_on(client, false);
 	client_take(client);
 	bool flushed = client_flush(client);
 	if (client->end != CLIENT_OPEN)

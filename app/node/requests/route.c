@@ -32,6 +32,8 @@ run_locked(struct serve *serve, struct waiter *waiter)
 		migrate_take(serve, waiter);
 	else if (serve_run_waiter(serve, waiter))
 		serve_answer(serve, waiter);
+	else
+		client_read_on(waiter->client, true);
 }
 
 static void

@@ -63,6 +63,8 @@ serve_conn(struct serve *serve, struct conn *conn, uint64_t now_us)
 		client_drained(client);
 	if (events & CONN_READABLE)
 		serve_pump(serve, client);
+	if (client->reads_on && !client_check_unread(client))
+		serve_mark_end(serve, client, CLIENT_END_INPUT);
 	if ((events & CONN_END) && client->in_group)
 		serve_run_group(serve);
 	client->half_closed |= (events & CONN_END) != 0; /* a parked client's commands still run */

@@ -15,6 +15,7 @@ import time
 import pytest
 
 from lab import PORT, Connection, Down, Refusal, check, fields, process, require, run, shape, stock, wait_until
+from lab.resp import LocalConnection
 from lab.shared import HOST_IP, HOST_IP6, PEER_IP, Host, inside
 from lab.tls import TLS_PORT, Certificates
 
@@ -121,6 +122,9 @@ def test_local_and_later_addresses_are_served_as_tcp_clients(server):
 
 @pytest.mark.shapes("two")
 def test_kernel_connections_are_counted_spread_and_closed_at_the_end():
+    def sockets():
+        return run(*host.command("ss", "-Htano", f"sport = {PORT}")).stdout
+
     require("ss")
     with Host() as host:
         for how in (signal.SIGKILL, signal.SIGTERM):
@@ -136,8 +140,8 @@ def test_kernel_connections_are_counted_spread_and_closed_at_the_end():
             first = endpoint(clients[0].socket.getsockname())
             wait_until(lambda: host.log()[logged:].count("passes through the kernel") == 1, "one line")
             check(len(lcores) > 1 or f"from {first} to {LOCAL}:{PORT}" in host.log(), host.log())
-            sockets = run(*host.command("ss", "-Htano", f"sport = {PORT}")).stdout
-            check(len(re.findall(r"LISTEN +0 +77 ", sockets)) == 2 and sockets.count("keepalive,19min") == 8, sockets)
+            wait_until(lambda: sockets().count("keepalive,19min") == 8, sockets)  # another timer runs until the ACK
+            check(len(re.findall(r"LISTEN +0 +77 ", sockets())) == 2, sockets)
             clients.pop().close()
             wait_until(lambda: kernel_count(fast) == 7, "one has left")
             check(kernel_count(fast, "kernel_connections_total") == 8, "the total stays")
@@ -150,6 +154,43 @@ def test_kernel_connections_are_counted_spread_and_closed_at_the_end():
             with inside(host.space), pytest.raises(ConnectionRefusedError):
                 socket.create_connection((LOCAL, PORT), 5)
         check(host.process.returncode == 0, host.log())
+
+
+@either
+@pytest.mark.asan
+@pytest.mark.shapes("two")
+def test_a_blocked_client_that_leaves_behind_a_long_pipeline_pops_nothing(server):
+    def await_blocked(count):
+        wait_until(lambda: info(admin, "clients", "blocked_clients") == str(count), f"{count} clients are blocked")
+
+    def block(client, count):
+        client.send(("BLPOP", "jobs", 0))
+        await_blocked(1)
+        client.send(*[("APPEND", "behind", bytes(1000))] * count)
+        return client
+
+    with Host() as host:
+        certificates, path = Certificates(host.folder), f"{host.folder}/socket"
+        start(host, server, "--unixsocket", path, "--tls-port", str(TLS_PORT), *certificates.directives())
+        admin, tls = local(host), certificates.context(certificates)
+        for connect in (lambda: local(host), lambda: LocalConnection(path), remote,
+                        lambda: local(host, port=TLS_PORT, tls=tls), lambda: Connection((HOST_IP, TLS_PORT), 30, tls)):
+            with block(connect(), 1000) as client:
+                client.socket.shutdown(socket.SHUT_WR)
+                await_blocked(0)
+            check(admin.call("RPUSH", "jobs", "job") == 1 and admin.call("LPOP", "jobs") == b"job", "the job has stayed")
+            check(admin.call("EXISTS", "behind") == 0, "the pipeline has not run")
+            with block(connect(), 6000) as client:  # more than the sockets hold
+                admin.call("RPUSH", "jobs", "job")
+                check([client.receive() for _ in range(6001)] == [[b"jobs", b"job"], *range(1000, 6_000_001, 1000)],
+                      "a client that stays gets all replies")
+            admin.call("DEL", "behind")
+        admin.call("CONFIG", "SET", "client-query-buffer-limit", "1mb")
+        for client in (local(host), remote()):
+            with pytest.raises(Down) as end:
+                block(client, 2000).receive()
+            check("timed out" not in str(end.value), "the limit ends the client")
+            await_blocked(0)
 
 
 @either

@@ -65,6 +65,13 @@ conn_unread(const struct conn *c)
 	return (uint32_t)conn.unread.len;
 }
 
+void
+conn_read_on(struct conn *c, bool reads_on)
+{
+	(void)c;
+	(void)reads_on;
+}
+
 uint32_t
 conn_read(struct conn *c, uint8_t *to, size_t room, bool streaming)
 {

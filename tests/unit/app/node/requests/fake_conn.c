@@ -238,6 +238,14 @@ conn_unread(const struct conn *conn)
 	return conn->unread;
 }
 
+/* These connections have no window. */
+void
+conn_read_on(struct conn *conn, bool reads_on)
+{
+	(void)reads_on;
+	check_open(conn);
+}
+
 /* Consumes count bytes, and copies them unless to is NULL. */
 static void
 take_bytes(struct conn *conn, uint8_t *to, size_t count)
