@@ -132,7 +132,7 @@ start_device(const struct config *config, const struct port_device *device,
 		.addresses.takes_late_addresses = !config_is_given(config, "ip"),
 		.mode = config->xdp_mode,
 		.ports = ports,
-		.bus_port = config_bus_port(config),
+		.clients_max = config->maxclients,
 	};
 	if (config->interface[0] == '\0')
 		return port_start(port, device->id, plan, CHUNK_PRIVATE_SIZE, error);

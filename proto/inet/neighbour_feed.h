@@ -34,8 +34,10 @@ struct neighbour_feed { /* zeroed at first */
 	struct feed_queue questions, answers;
 	void (*wake)(void *helper); /* the stack calls it after a question */
 	void *helper;
-	/* The stack calls it before it connects. False: that local port is the kernel's. */
-	bool (*take_source_port)(void *device, uint16_t local, uint16_t remote);
+	bool (*has_source_port)(void *device, uint16_t port); /* false: it is the kernel's */
+	/* The device passes on only the segments of these connections. False: it has no room. */
+	bool (*add_flow)(void *device, const struct flow *flow);
+	void (*remove_flow)(void *device, const struct flow *flow);
 	void *device;
 	const struct routes *routes;
 };

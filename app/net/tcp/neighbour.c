@@ -162,14 +162,6 @@ neighbour_reaches(struct stack *stack, struct address peer, uint16_t port)
 	return found && !address_is_none(route.hop);
 }
 
-bool
-neighbour_was_admitted(const struct stack *stack, struct flow flow)
-{
-	const struct flow key = routes_key(flow, true);
-	struct route route;
-	return stack->config.feed == NULL || routes_find(stack->config.feed->routes, &key, &route);
-}
-
 void
 neighbour_limit_mss(struct stack *stack, struct flow flow, bool accepted, uint16_t *mss)
 {

@@ -325,12 +325,33 @@ stack_flow_key(const struct conn *conn, struct flow *key)
 			     .local_port = conn->head.local_port};
 }
 
+static void
+remove_flow(struct stack *stack, const struct flow *key, uint32_t hash)
+{
+	const struct neighbour_feed *feed = stack->config.feed;
+	rte_hash_del_key_with_hash(stack->flows, key, hash);
+	if (feed != NULL)
+		feed->remove_flow(feed->device, key);
+}
+
+static bool
+add_flow(struct stack *stack, const struct flow *key, struct conn *conn)
+{
+	const struct neighbour_feed *feed = stack->config.feed;
+	uint32_t hash = flow_hash(stack, key);
+	if (rte_hash_add_key_with_hash_data(stack->flows, key, hash, conn) < 0)
+		return false;
+	if (feed == NULL || feed->add_flow(feed->device, key))
+		return true;
+	rte_hash_del_key_with_hash(stack->flows, key, hash);
+	return false;
+}
+
 struct conn *
 stack_conn_new(struct stack *stack, const struct flow *key, void *user)
 {
 	struct conn *conn = STAILQ_FIRST(&stack->free);
-	if (conn == NULL ||
-	    rte_hash_add_key_with_hash_data(stack->flows, key, flow_hash(stack, key), conn) < 0) {
+	if (conn == NULL || !add_flow(stack, key, conn)) {
 		counter_add(&stack->counters.conn_full, 1);
 		return NULL;
 	}
@@ -385,7 +406,7 @@ stack_conn_end(struct conn *conn, uint8_t reason)
 	if (conn->tcp.state == TCP_TIME_WAIT)
 		stack_time_wait_add(stack, conn);
 	else
-		rte_hash_del_key_with_hash(stack->flows, &key, hash);
+		remove_flow(stack, &key, hash);
 	if (conn->flags & CONN_RELEASED) {
 		TAILQ_REMOVE(&stack->orphans, conn, ready_link);
 		conn_free(conn);
@@ -433,8 +454,7 @@ port_choose(struct stack *stack, struct flow *key)
 		key->local_port = (uint16_t)(first + prng_below(&stack->prng, count));
 		if (listener_find(stack, key->local_port) == NULL && port_is_ours(stack, key) &&
 		    rte_hash_lookup_with_hash(stack->flows, key, flow_hash(stack, key)) < 0 &&
-		    (feed == NULL ||
-		     feed->take_source_port(feed->device, key->local_port, key->remote_port)))
+		    (feed == NULL || feed->has_source_port(feed->device, key->local_port)))
 			return key->local_port;
 	}
 	return 0;
@@ -577,7 +597,7 @@ stack_abort_all(struct stack *stack)
 void
 stack_time_wait_remove(struct stack *stack, struct time_wait *w)
 {
-	rte_hash_del_key_with_hash(stack->flows, &w->key, flow_hash(stack, &w->key));
+	remove_flow(stack, &w->key, flow_hash(stack, &w->key));
 	w->used = false;
 	stack->time_wait_count--;
 }

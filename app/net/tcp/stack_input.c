@@ -79,11 +79,6 @@ open_from_cookie(struct stack *stack, const struct packet *packet, const struct 
 	if (stack->now_us >= stack->cookies_until_us ||
 	    (s->flags & (TCP_ACK | TCP_SYN | TCP_RST)) != TCP_ACK)
 		return NULL;
-	/* A guessed cookie would bypass a shared interface's firewall. Unknown hosts get a few
-	 * tries, because a flood may have pushed a real client out of the cache. */
-	if (!neighbour_was_admitted(stack, *key) &&
-	    !icmp_allow(&stack->cookie_bucket, &stack->prng, stack->now_us))
-		return NULL;
 	struct cookie_secret secret = secret_for(stack, key, s->options.has_timestamp);
 	if (cookie_check(&secret, key, s, stack->now_us, &syn) != COOKIE_GOOD) {
 		counter_add(&stack->counters.cookies_bad, 1);

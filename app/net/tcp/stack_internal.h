@@ -109,7 +109,7 @@ struct stack {
 	struct neighbour_cache neighbours;
 	struct neighbour_queue neighbour_queues[NEIGHBOURS_MAX];
 	uint32_t queued_shared; /* packets in them beyond NEIGHBOUR_QUEUE_OWN of each */
-	struct icmp_bucket icmp_bucket, reset_bucket, cookie_bucket;
+	struct icmp_bucket icmp_bucket, reset_bucket;
 	struct prng prng;
 	struct pins pins;
 	/* pressure.c */
@@ -197,9 +197,6 @@ void neighbour_doubt(struct conn *conn);
 /* The cache entry at index has got its MAC: sends the frames that wait for it. */
 void neighbour_release(struct stack *stack, uint32_t index);
 void neighbour_send_arp(struct stack *stack, const struct arp_packet *arp);
-/* Returns whether a SYN of this address to this port has passed the kernel's firewall, as far as
- * the feed's cache remembers. Always true without a feed. */
-bool neighbour_was_admitted(const struct stack *stack, struct flow flow);
 /* Lowers the MSS option of a SYN, ours or the peer's, to what the kernel's route allows. accepted:
  * the peer is the client. It does nothing without a feed. */
 __rte_cold void neighbour_limit_mss(struct stack *stack, struct flow flow, bool accepted,

@@ -11,13 +11,14 @@ import pathlib
 import signal
 import socket
 import struct
+import time
 from typing import NamedTuple
 
 import pytest
 
 from lab import PORT, Connection, Down, check, fields, frames, process, require, run, stock, wait_until
 from lab.resp import LocalConnection
-from lab.shared import HOST_IP, HOST_IP6, PEER_IP, PEER_IP6, Host
+from lab.shared import HOST_IP, HOST_IP6, PEER_IP, PEER_IP6, Host, Service
 
 VALUE = os.urandom(300_000)
 SECOND, SECOND6, FAR, FAR6 = "10.76.0.50", "fd00:76::50", "10.75.0.2", "fd00:75::2"
@@ -346,22 +347,85 @@ def test_open_connections_follow_routes_and_addresses():
         check(fast.receive() == b"OK", "the connection goes on when the address is back")
 
 
-def test_a_forged_syn_moves_no_connection_to_the_other_path():
+def send_segment(raw, source, port, flags, **more):
+    segment = frames.tcp(source, HOST_IP, (port, PORT), flags, **more)
+    raw.sendto(frames.ipv4(source, HOST_IP, frames.TCP, segment), (HOST_IP, 0))
+
+
+def start_either(site, server):
+    os.sched_setaffinity(0, {min(os.sched_getaffinity(0))})  # the test's packets keep their order
+    (site.start_pollis if server == "pollis" else site.start_valkey)()
+
+
+either = pytest.mark.parametrize("server", ["pollis", pytest.param("valkey", marks=pytest.mark.long)])
+
+
+@either
+def test_forged_segments_end_no_connection(server):
+    """Their sender knows the client's address and port, but no sequence number (RFC 5961)."""
+    require("nft")
     with Host() as host, socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_RAW) as raw:
         site = Site(host, [*ROUTED, *ETH1])
-        site.start_pollis()
+        start_either(site, server)
         with site.on("far"):
             fast = Connection((HOST_IP, PORT), 30)
         site.run(f"host: ip route add {PEER_IP} via 10.74.0.1")
         slow = Connection((HOST_IP, PORT), 30)
         site.run(f"host: ip route del {PEER_IP}")
-        for connection, path in ((fast, XDP), (slow, KERNEL)):
-            check(connection.call("PING") == b"PONG" and site.path_of(connection.socket) == path, path)
-            source, port = connection.socket.getsockname()
-            syn = frames.tcp(source, HOST_IP, (port, PORT), frames.SYN)
-            for segment in (syn, syn + bytes(200), syn[:12] + b"\0" + syn[13:]):  # the kernel drops the last one
-                raw.sendto(frames.ipv4(source, HOST_IP, frames.TCP, segment), (HOST_IP, 0))
-                check(connection.call("PING") == b"PONG", f"{path} keeps its connection")
+        paths = {fast: XDP if server == "pollis" else KERNEL, slow: KERNEL}
+        check(all(one.call("PING") and site.path_of(one.socket) == path for one, path in paths.items()), "both paths")
+        for rules in ("host: true", nft("host", "filter", "input", "tcp flags syn drop")):
+            site.run(rules)
+            for connection, path in paths.items():
+                own = connection.socket.getsockname()
+                # The node takes the first SYN. The second is too long for it, and the kernel drops the third.
+                for seq, more in enumerate(({}, {"data": bytes(200)}, {"offset": 0}), 1):
+                    send_segment(raw, *own, frames.SYN, seq=seq << 20, **more)
+                    for flags in (frames.ACK, frames.RST):
+                        send_segment(raw, *own, flags, seq=(seq << 20) + 1)
+                        check(connection.call("PING") == b"PONG", f"{path} keeps its connection")
+
+
+def test_a_forged_syn_does_not_take_a_connection_that_waits_for_accept():
+    with Host() as host, socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_RAW) as raw:
+        site = Site(host, [*ETH1, f"peer: ip route add {HOST_IP} via 10.74.0.2 src {PEER_IP}"])
+        start_either(site, "pollis")
+        host.process.send_signal(signal.SIGSTOP)
+        with Connection((HOST_IP, PORT), 30) as client:
+            site.run(f"peer: ip route del {HOST_IP}")
+            send_segment(raw, *client.socket.getsockname(), frames.SYN)
+            client.socket.sendall(b"PING\r\n")
+            wait_until(lambda: any(row[4].endswith(":00000006") for row in site.kernel_file("host", "tcp")),
+                       "the kernel has the request")
+            host.process.send_signal(signal.SIGCONT)
+            check(client.receive() == b"PONG" and counter_of(site, "half_open") == 0, "the node has opened nothing")
+
+
+@either
+def test_a_host_behind_the_firewall_disturbs_no_connection_and_gets_no_answer(server):
+    """It begins 70,000 handshakes, while the kernel has a connection to the server and one to a container."""
+    require("nft")
+    stranger = "10.99.0.{}".format
+    with Host() as host, socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_RAW) as raw:
+        site = Site(host, [*far_behind("host"), *ETH1, f"host: ip route add default via {PEER_IP}",
+                           "host: nft 'table ip raw { chain c { type filter hook prerouting priority raw; "
+                           "ip saddr 10.99.0.0/24 drop; }; }'"])
+        start_either(site, server)
+        site.run(f"host: ip route add {PEER_IP} via 10.74.0.1")
+        direct = Connection((HOST_IP, PORT), 30)
+        check(direct.call("PING") == b"PONG" and site.path_of(direct.socket) == KERNEL, "the kernel carries it")
+        site.run(nft("host", "nat", "prerouting", f"ip saddr {PEER_IP} tcp dport {PORT} tcp sport 9 dnat ip to {FAR}"))
+        with site.listen("far", PORT) as container, socket.create_connection((HOST_IP, PORT), 30, (PEER_IP, 9)) as near:
+            ends = near, container.accept()[0]
+            ends[1].settimeout(30)
+            for source, port, flags in itertools.product((1, 2), range(1, 35_001), (frames.SYN, frames.ACK)):
+                send_segment(raw, stranger(source), port, flags)
+            check(direct.call("PING") == b"PONG", "the connection to the server goes on")
+            Service.echo(ends)
+        if server == "pollis":
+            send_segment(raw, stranger(3), 9, frames.ACK)
+            check(site.attempt(Client(HOST_IP6, XDP)).path == XDP, "the node has seen what came before")
+            check(counter_of(site, "resets_sent") == 0, "a stray ACK is for the firewall, as is a guess at a SYN cookie")
 
 
 def counter_of(site, name):
@@ -372,9 +436,12 @@ def test_a_syn_in_fragments_does_not_pass_the_firewall():
     """The first fragment ends before the flags, and the frame's padding has an ACK in their place."""
     require("nft")
     with Host() as host, socket.socket(socket.AF_PACKET, socket.SOCK_RAW) as wire:
-        site = Site(host, ["host: ip link set eth0 address 02:00:00:00:00:02",
-                           nft("host", "filter", "input", f"tcp dport {PORT} drop")])
+        site = Site(host, ["host: ip link set eth0 address 02:00:00:00:00:02"])
         site.start_pollis()
+        with socket.create_connection((HOST_IP, PORT), 30, (PEER_IP, 9)) as client:
+            client.sendall(b"QUIT\r\n")
+            check(client.makefile("rb").read() == b"+OK\r\n", "the node closes first, and has TIME-WAIT")
+        site.run(nft("host", "filter", "input", f"tcp dport {PORT} drop"))
         wire.bind(("wire", 0))
         syn = frames.tcp(PEER_IP, HOST_IP, (9, PORT), frames.SYN)
         for packet in (frames.ipv4(PEER_IP, HOST_IP, frames.TCP, syn[:8], fragment=0x2000) + bytes([frames.ACK]) * 18,
@@ -384,30 +451,36 @@ def test_a_syn_in_fragments_does_not_pass_the_firewall():
         check(counter_of(site, "half_open") == 0, "and opens nothing")
 
 
-def test_a_host_behind_the_firewall_gets_few_guesses_at_a_syn_cookie():
-    require("nft")
+def test_a_client_connects_with_a_syn_cookie():
     with Host() as host, socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_RAW) as raw:
-        site = Site(host, [f"host: ip route add default via {PEER_IP}", nft("host", "filter", "input", f"ip saddr {FAR} drop")])
+        site = Site(host, [f"host: ip route add default via {PEER_IP}"])
         site.start_pollis()
         ports = itertools.count(1)
 
-        def send(source, flags, count):
-            for port in itertools.islice(ports, count):
-                segment = frames.tcp(source, HOST_IP, (port, PORT), flags)
-                raw.sendto(frames.ipv4(source, HOST_IP, frames.TCP, segment), (HOST_IP, 0))
+        def connects_with_cookie(address):
+            for port in itertools.islice(ports, 100):
+                send_segment(raw, "10.99.0.1", port, frames.SYN)
+            before = counter_of(site, "cookies_good")
+            with Connection((address, PORT), 30) as client:
+                check(client.call("ECHO", VALUE) == VALUE and site.path_of(client.socket) == XDP, address)
+            return counter_of(site, "cookies_good") > before
 
-        def guess(source):
-            """Returns how many of 200 cookies the node has checked."""
-            def refused():
-                return counter_of(site, "resets_sent") + counter_of(site, "resets_limited")
-            checked, before = counter_of(site, "cookies_bad"), refused()
-            send(source, frames.ACK, 200)
-            wait_until(lambda: refused() >= before + 200, "all are refused", every=0.001)
-            return counter_of(site, "cookies_bad") - checked
+        for address in (HOST_IP, HOST_IP6):
+            wait_until(lambda: connects_with_cookie(address), "cookies are in use")
 
-        wait_until(lambda: send("10.99.0.1", frames.SYN, 500) or counter_of(site, "cookies_sent") > 0, "cookies are in use")
-        wait_until(lambda: guess(FAR) < 200, "the stranger's guesses are limited", every=0.001)
-        check(guess("10.99.0.1") == 200, "those of a host that has passed the firewall are not")
+
+def test_an_ended_connection_leaves_its_ports_to_the_kernel():
+    with Host() as host:
+        site = Site(host, ETH1)
+        site.start_pollis()
+        for path in (XDP, KERNEL):
+            with socket.create_connection((HOST_IP, PORT), 30, (PEER_IP, 9)) as client:
+                client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+                client.sendall(b"PING\r\n")
+                check(client.recv(100) == b"+PONG\r\n" and site.path_of(client) == path, path)
+            wait_until(lambda: fields(site.ask("INFO", "clients"))["connected_clients"] == "1", "the client has left")
+            site.run(f"host: ip route replace {PEER_IP} via 10.74.0.1")
+            time.sleep(0.01)  # for 4 ms, Linux's next initial sequence number lies in the last one's first window
 
 
 def test_syns_that_arrive_together_open_one_connection():

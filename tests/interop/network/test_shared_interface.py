@@ -16,7 +16,7 @@ from lab.shared import HOST_IP, HOST_IP6, PEER_IP, PEER_IP6, SERVICE_PORT, Host,
 BOTH = (HOST_IP, HOST_IP6)
 ETH_P_ALL = 3
 IP_MTU_DISCOVER, IP_PMTUDISC_DONT = 10, 0
-PRIMARY_PORT = 7000
+PRIMARY_PORT, CLIENT_PORT = 7000, 20000
 
 
 def ask(*words, address=HOST_IP, port=PORT):
@@ -39,8 +39,8 @@ def source_ports(host):
 def connect_out(listener):
     """Makes the node connect to a listener at the peer. Returns the connection and its source port."""
     listener.settimeout(30)
-    ask("REPLICAOF", *listener.getsockname())
-    connection, (_, port) = listener.accept()
+    ask("REPLICAOF", *listener.getsockname()[:2])
+    connection, (_, port, *_) = listener.accept()
     return connection, port
 
 
@@ -101,31 +101,36 @@ def ipv6(source, destination, protocol, payload):
         socket.inet_pton(socket.AF_INET6, address) for address in (source, destination)) + payload
 
 
-def sample_packets(source_port, unused_port):
-    """Yields a name, whether the kernel should get it, the Ethernet type and the packet. The node has
-    connected from source_port to PRIMARY_PORT, and has only reserved unused_port."""
+def sample_packets(connect):
+    """Yields a name, whether the kernel should get it, the Ethernet type and the packet. After connect(), the
+    node has a client at CLIENT_PORT, has connected from source_port to PRIMARY_PORT, and has only reserved unused_port."""
     def segment(source, destination):
-        return frames.tcp(PEER_IP, HOST_IP, (source, destination), frames.RST)
+        return frames.tcp(PEER_IP, HOST_IP, (source, destination), 0)
 
     for kind, build, host, peer, other, icmp, error, echo in (
             (0x800, frames.ipv4, HOST_IP, PEER_IP, "10.76.0.9", 1, 3, 8),
             (0x86dd, ipv6, HOST_IP6, PEER_IP6, "fd00:76::9", 58, 2, 128)):
-        def quote(type_, source, protocol, port, remote=40000):
+        source_port, unused_port = connect(host, peer)
+
+        def quote(type_, source, protocol, port, remote=CLIENT_PORT):
             return build(peer, host, icmp, frames.icmp(
                 type_, 4, data=build(source, peer, protocol, segment(port, remote))))
 
         for name, to_kernel, packet in (
-                ("client port", False, build(peer, host, frames.TCP, segment(40000, PORT))),
+                ("client port", False, build(peer, host, frames.TCP, segment(CLIENT_PORT, PORT))),
+                ("no connection", True, build(peer, host, frames.TCP, segment(CLIENT_PORT + 1, PORT))),
+                ("another client", True, build(other, host, frames.TCP, segment(CLIENT_PORT, PORT))),
                 ("source port", False, build(peer, host, frames.TCP, segment(PRIMARY_PORT, source_port))),
                 ("another peer's port", True, build(peer, host, frames.TCP, segment(443, source_port))),
                 ("unused source port", True, build(peer, host, frames.TCP, segment(PRIMARY_PORT, unused_port))),
                 ("the peer's port", True, build(peer, host, frames.TCP, segment(source_port, PRIMARY_PORT))),
                 ("service", True, build(peer, host, frames.TCP, segment(PORT, SERVICE_PORT))),
-                ("UDP", True, build(peer, host, frames.UDP, segment(40000, PORT))),
-                ("other address", True, build(peer, other, frames.TCP, segment(40000, PORT))),
+                ("UDP", True, build(peer, host, frames.UDP, segment(CLIENT_PORT, PORT))),
+                ("other address", True, build(peer, other, frames.TCP, segment(CLIENT_PORT, PORT))),
                 ("error", False, quote(error, host, frames.TCP, PORT)),
                 ("error for a source port", False, quote(error, host, frames.TCP, source_port, PRIMARY_PORT)),
                 ("error for another peer's port", True, quote(error, host, frames.TCP, source_port, 443)),
+                ("error for no connection", True, quote(error, host, frames.TCP, PORT, CLIENT_PORT + 1)),
                 ("error for the service", True, quote(error, host, frames.TCP, SERVICE_PORT)),
                 ("error for UDP", True, quote(error, host, frames.UDP, PORT)),
                 ("error for another address", True, quote(error, other, frames.TCP, PORT)),
@@ -139,22 +144,28 @@ def sample_packets(source_port, unused_port):
                                         ("first fragment, service", True, SERVICE_PORT, {"fragment": 0x2000}),
                                         ("later fragment, service", True, PORT, {"fragment": 1}),
                                         ("first fragment again", False, PORT, {"fragment": 0x2000})):
-        yield name, to_kernel, 0x800, frames.ipv4(PEER_IP, HOST_IP, frames.TCP, segment(40000, port), **more)
+        yield name, to_kernel, 0x800, frames.ipv4(PEER_IP, HOST_IP, frames.TCP, segment(CLIENT_PORT, port), **more)
     for name, source, protocol in (("another sender's fragment", "10.76.0.9", frames.TCP),
                                    ("fragment of UDP", PEER_IP, frames.UDP)):
-        yield name, True, 0x800, frames.ipv4(source, HOST_IP, protocol, segment(40000, PORT), fragment=1)
+        yield name, True, 0x800, frames.ipv4(source, HOST_IP, protocol, segment(CLIENT_PORT, PORT), fragment=1)
     for name, to_kernel, tag, port in (("priority", False, 0xa000, PORT), ("VLAN", True, 0xa005, PORT),
                                        ("priority, service", True, 0xa000, SERVICE_PORT)):
         yield name, to_kernel, 0x8100, struct.pack("!HH", tag, 0x800) + frames.ipv4(
-            PEER_IP, HOST_IP, frames.TCP, segment(40000, port))
+            PEER_IP, HOST_IP, frames.TCP, segment(CLIENT_PORT, port))
     yield "cut short", True, 0x800, frames.ipv4(PEER_IP, HOST_IP, frames.TCP, b"")
 
 
 def test_only_the_nodes_packets_are_taken_from_the_kernel():
+    def connect(own, peer):
+        kept.append(socket.create_connection((own, PORT), 30, (peer, CLIENT_PORT)))
+        with socket.create_server((peer, PRIMARY_PORT), family=kept[-1].family) as primary:
+            link, port = connect_out(primary)
+        kept.append(link)
+        return port, next(other for other in source_ports(host) if other != port)
+
+    kept = []
     with Host() as host, socket.socket(socket.AF_PACKET, socket.SOCK_RAW) as wire:
         host.start()
-        primary = socket.create_server((PEER_IP, PRIMARY_PORT))
-        link, source_port = connect_out(primary)
         with inside(host.space):
             kernel = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(ETH_P_ALL))
             kernel.bind(("eth0", 0))
@@ -163,12 +174,11 @@ def test_only_the_nodes_packets_are_taken_from_the_kernel():
         os.sched_setaffinity(0, {min(os.sched_getaffinity(0))})  # frames keep their order
         macs = kernel.getsockname()[4], wire.getsockname()[4]
         end = frames.ether(*macs, 0x88b5, b"end")
-        for name, to_kernel, kind, packet in sample_packets(source_port, source_ports(host)[-1]):
+        for name, to_kernel, kind, packet in sample_packets(connect):
             wire.send(frames.ether(*macs, kind, packet))
             wire.send(end)
             untagged = packet[4:] if kind == 0x8100 else packet
             check((untagged in [frame[14:] for frame in iter(lambda: kernel.recv(2000), end)]) == to_kernel, name)
-        link.close()
 
 
 def test_the_nodes_ports_are_reserved_and_follow_config_set():
@@ -205,6 +215,9 @@ def routed_client(host):
         space.ip("addr", "add", f"10.75.0.{number}/24", "dev", name)
         space.ip("addr", "add", f"fd00:75::{number}/64", "dev", name, "nodad")
         space.ip("link", "set", name, "up")
+    # A router solicits from its link-local address. The automatic one may be tentative for 3 s, which fails a connection.
+    for name in ("wire", "out"):
+        host.peer.ip("addr", "add", "fe80::1/64", "dev", name, "nodad")
     far.ip("route", "add", "default", "via", "10.75.0.1")
     far.ip("route", "add", "default", "via", "fd00:75::1")
     for name in ("ipv4/ip_forward", "ipv6/conf/all/forwarding"):
@@ -315,7 +328,7 @@ def test_a_flood_of_large_replies_and_a_stopped_node_leave_the_kernel_alone():
         host.process.send_signal(signal.SIGSTOP)
         with socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_TCP) as raw:
             for _ in range(5000):  # more than the sockets' rings hold
-                raw.sendto(frames.tcp(PEER_IP, HOST_IP, (9, PORT), frames.RST), (HOST_IP, 0))
+                raw.sendto(frames.tcp(PEER_IP, HOST_IP, (clients[0].socket.getsockname()[1], PORT), 0), (HOST_IP, 0))
         service.check()
         host.process.send_signal(signal.SIGCONT)
         check(all(client.receive() == value for client in clients for _ in range(4)), "all replies are whole")
@@ -376,7 +389,7 @@ def test_a_node_may_take_only_the_ipv6_address_of_a_bridge():
             host.space.ip(*words.split())
         if not takes_merged_segments():
             host.peer.ip("link", "set", "wire", "gso_max_segs", "1")
-        host.start("--interface", "br0", "--ip", f"{HOST_IP6}/64")
+        host.start("--interface", "br0", "--ip", f"{HOST_IP6}/64", "--bind", "*", "::*")
         check("driver bridge, generic XDP" in host.log(), host.log())
         check_large_value(HOST_IP6)
         check(b"tcp=kernel" in ask("CLIENT", "INFO"), "the kernel serves the other address")

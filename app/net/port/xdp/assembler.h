@@ -72,6 +72,13 @@ store_number(struct code *c, uint8_t size, uint8_t to, int offset, uint32_t valu
 }
 
 static inline void
+load_wide(struct code *c, uint8_t to, uint64_t value)
+{
+	emit(c, BPF_LD | BPF_DW, to, 0, 0, (uint32_t)value);
+	emit(c, 0, 0, 0, 0, (uint32_t)(value >> 32));
+}
+
+static inline void
 load_map(struct code *c, uint8_t to, int map)
 {
 	emit(c, BPF_LD | BPF_DW, to, BPF_PSEUDO_MAP_FD, 0, (uint32_t)map);

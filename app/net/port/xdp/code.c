@@ -1,5 +1,5 @@
 /* app/net/port/xdp/code.c - both programs collect a packet's connection in a struct xdp_syn on
- * their stack, which begins with the key of the maps flows and openings. */
+ * their stack, and keep its hash below that. */
 #include "app/net/port/xdp/code.h"
 
 #include <endian.h>
@@ -10,7 +10,7 @@
 
 #define IPV4_SIZE    4
 #define PORTS_SIZE   4
-#define FIRST_WINDOW 16384 /* what a client may send before it is acknowledged (RFC 6928) */
+#define FIRST_WINDOW 65536 /* a client sends no more before it is acknowledged */
 #define LOOPBACK     1     /* the index of that interface */
 #define IPV4_AT      (ADDRESS_MAPPED_BITS / 8)
 
@@ -25,78 +25,94 @@ enum { V4_UNREACHABLE = 3, V4_TIME_EXCEEDED = 11, V4_PARAMETER_PROBLEM = 12, V6_
 enum {
 	SYN = -(int)sizeof(struct xdp_syn),
 	REMOTE = SYN + (int)offsetof(struct xdp_syn, flow.remote),
-	LOCAL = SYN + (int)offsetof(struct xdp_syn, flow.local),
+	LOCAL = SYN + (int)offsetof(struct xdp_syn, local),
 	REMOTE_PORT = SYN + (int)offsetof(struct xdp_syn, flow.remote_port),
 	LOCAL_PORT = SYN + (int)offsetof(struct xdp_syn, flow.local_port),
+	SEQ = SYN + (int)offsetof(struct xdp_syn, seq),
 	LENGTH = SYN + (int)offsetof(struct xdp_syn, len),
 	BYTES = SYN + (int)offsetof(struct xdp_syn, frame),
-	OPENING = SYN - (int)sizeof(struct xdp_opening),
+	HASH = SYN - (int)sizeof(uint64_t),
+	BUCKET = HASH - (int)sizeof(uint32_t),
 };
-enum { SEQ = offsetof(struct xdp_opening, seq), STATE = offsetof(struct xdp_opening, state) };
-_Static_assert(SYN % 8 == 0 && REMOTE == SYN && LOCAL % 8 == 0, "the verifier wants alignment");
+_Static_assert(SYN % 8 == 0 && LOCAL % 8 == 0 && REMOTE % 8 == 0, "the verifier wants alignment");
 
 /* Registers. AT points at the current header, END behind the frame, and ENTRY into a map. */
 enum { VALUE = ARG4, PROTOCOL = ARG5, CONTEXT = FIRST_KEPT, AT, END, ENTRY };
 
 /* Further labels come from new_label(). */
-enum { TO_KERNEL, TO_NODE, RECORD, IPV6, BY_DESTINATION, BY_SOURCE, NAMED_LABELS };
+enum { TO_KERNEL, TO_NODE, OFFER, IPV6, BY_DESTINATION, BY_SOURCE, NAMED_LABELS };
 
-/* ---- the kernel's connections ---- */
+/* ---- connections ---- */
 
+/* Sets HASH as flows_hash() does. */
 static void
-call_for_flow(struct code *c, int map, enum bpf_func_id function)
+hash_flow(struct code *c, const struct flows *flows)
 {
-	load_map(c, ARG1, map);
-	point_into_stack(c, ARG2, SYN);
-	call(c, function);
-}
-
-/* The value is the opening on the stack, or its first bytes. */
-static void
-put_flow(struct code *c, int map)
-{
-	point_into_stack(c, ARG3, OPENING);
-	compute(c, BPF_MOV, ARG4, BPF_ANY);
-	call_for_flow(c, map, BPF_FUNC_map_update_elem);
-}
-
-static void
-record_syn(struct code *c, const struct xdp_program *program, uint32_t state)
-{
-	store_number(c, BPF_W, FRAME, OPENING + STATE, state);
-	put_flow(c, program->openings);
-}
-
-/* Goes to otherwise unless the segment's number is at most distance behind the connection's last
- * SYN. Else RESULT points at the opening, and VALUE has its state. */
-static void
-find_opening(struct code *c, const struct xdp_program *program, uint32_t distance,
-	     int16_t otherwise)
-{
-	call_for_flow(c, program->openings, BPF_FUNC_map_lookup_elem);
-	jump_if_result(c, BPF_JEQ, otherwise);
-	load(c, BPF_W, VALUE, FRAME, OPENING + SEQ);
-	load(c, BPF_W, ARG1, RESULT, SEQ);
-	combine(c, BPF_SUB, VALUE, ARG1);
-	jump_if(c, VALUE, BPF_JGT, distance, otherwise);
-	load(c, BPF_W, VALUE, RESULT, STATE);
+	compute(c, BPF_MOV, RESULT, 0);
+	for (size_t i = 0; i < FLOWS_KEY_WORDS; i++) {
+		load(c, BPF_W, VALUE, FRAME, REMOTE + (int)(i * sizeof(uint32_t)));
+		load_wide(c, ARG1, flows->secret[i]);
+		combine(c, BPF_MUL, VALUE, ARG1);
+		combine(c, BPF_ADD, RESULT, VALUE);
+	}
+	combine(c, BPF_MOV, VALUE, RESULT);
+	compute(c, BPF_RSH, VALUE, 32);
+	combine(c, BPF_XOR, RESULT, VALUE);
+	load_wide(c, ARG1, FLOWS_MIXER);
+	combine(c, BPF_MUL, RESULT, ARG1);
+	compute(c, BPF_OR, RESULT, 1);
+	store(c, BPF_DW, FRAME, HASH, RESULT);
 }
 
 static void
-pass_known_flow(struct code *c, const struct xdp_program *program)
+jump_if_node_has_flow(struct code *c, const struct xdp_program *program, int16_t label)
 {
-	call_for_flow(c, program->flows, BPF_FUNC_map_lookup_elem);
-	jump_if_result(c, BPF_JNE, TO_KERNEL);
+	int16_t next = new_label(c);
+	load(c, BPF_DW, VALUE, FRAME, HASH);
+	compute(c, BPF_RSH, VALUE, 32);
+	compute(c, BPF_AND, VALUE, (int32_t)program->flows.bucket_count - 1);
+	store(c, BPF_W, FRAME, BUCKET, VALUE);
+	load_map(c, ARG1, program->buckets);
+	point_into_stack(c, ARG2, BUCKET);
+	call(c, BPF_FUNC_map_lookup_elem);
+	jump_if_result(c, BPF_JEQ, TO_KERNEL); /* only the verifier expects that */
+	load(c, BPF_DW, ARG1, FRAME, HASH);
+	compute(c, BPF_MOV, ARG2, FLOWS_BUCKET_SIZE);
+	place(c, next);
+	load(c, BPF_DW, VALUE, RESULT, 0);
+	jump(c, BPF_JMP | BPF_JEQ | BPF_X, VALUE, ARG1, 0, label);
+	compute(c, BPF_ADD, RESULT, sizeof(uint64_t));
+	compute(c, BPF_SUB, ARG2, 1);
+	jump_if(c, ARG2, BPF_JNE, 0, next);
 }
 
-/* Goes to TO_KERNEL if the segment completes a handshake of the kernel. */
+/* Points RESULT at the connection's place in the openings at that offset of the table. Loads HASH
+ * into ARG1, and SEQ into ARG2. */
 static void
-pass_new_flow(struct code *c, const struct xdp_program *program, int16_t otherwise)
+find_opening(struct code *c, const struct xdp_program *program, size_t openings)
 {
-	find_opening(c, program, FIRST_WINDOW, otherwise);
-	jump_if(c, VALUE, BPF_JEQ, SYN_TAKEN, otherwise);
-	put_flow(c, program->flows);
-	go_to(c, TO_KERNEL);
+	load(c, BPF_DW, ARG1, FRAME, HASH);
+	load(c, BPF_W, ARG2, FRAME, SEQ);
+	combine(c, BPF_MOV, VALUE, ARG1);
+	compute(c, BPF_RSH, VALUE, OPENING_SHIFT);
+	compute(c, BPF_MUL, VALUE, sizeof(struct xdp_opening));
+	point_into_map(c, RESULT, program->table, openings);
+	combine(c, BPF_ADD, RESULT, VALUE);
+}
+
+/* ---- each "require" passes the packet to the kernel if it does not hold ---- */
+
+/* Requires that the segment's number is at most distance behind that of a SYN in those openings. */
+static void
+require_opening(struct code *c, const struct xdp_program *program, size_t openings,
+		uint32_t distance)
+{
+	find_opening(c, program, openings);
+	load(c, BPF_W, VALUE, RESULT, offsetof(struct xdp_opening, hash));
+	jump(c, BPF_JMP32 | BPF_JNE | BPF_X, VALUE, ARG1, 0, TO_KERNEL);
+	load(c, BPF_W, VALUE, RESULT, offsetof(struct xdp_opening, seq));
+	combine(c, BPF_SUB, ARG2, VALUE);
+	jump_if(c, ARG2, BPF_JGT, distance, TO_KERNEL);
 }
 
 static void
@@ -106,14 +122,16 @@ map_ipv4(struct code *c, int address)
 	store_number(c, BPF_W, FRAME, address + 8, htobe32(UINT16_MAX));
 }
 
-/* Compares LOCAL with the address at that offset from the register. */
+/* Requires that LOCAL is the node's address. */
 static void
-jump_unless_local(struct code *c, uint8_t other, int offset, int16_t label)
+require_own(struct code *c, const struct xdp_program *program, enum address_family family)
 {
+	point_into_map(c, RESULT, program->table,
+		       offsetof(struct xdp_table, addresses) + family * sizeof(struct address));
 	for (int i = 0; i < (int)sizeof(struct address); i += (int)sizeof(uint64_t)) {
 		load(c, BPF_DW, ARG1, FRAME, LOCAL + i);
-		load(c, BPF_DW, ARG2, other, offset + i);
-		jump(c, BPF_JMP | BPF_JNE | BPF_X, ARG1, ARG2, 0, label);
+		load(c, BPF_DW, ARG2, RESULT, i);
+		jump(c, BPF_JMP | BPF_JNE | BPF_X, ARG1, ARG2, 0, TO_KERNEL);
 	}
 }
 
@@ -124,7 +142,7 @@ jump_if_syn(struct code *c, uint8_t flags, int16_t label)
 	jump_if(c, flags, BPF_JEQ, TCP_SYN, label);
 }
 
-/* ---- the XDP program; each "require" passes the frame to the kernel if it does not hold ---- */
+/* ---- the XDP program ---- */
 
 static void
 require_bytes(struct code *c, int32_t count)
@@ -152,9 +170,7 @@ require_address(struct code *c, const struct xdp_program *program, enum address_
 		int local, int remote)
 {
 	copy_address(c, family, LOCAL, local);
-	point_into_map(c, RESULT, program->table,
-		       offsetof(struct xdp_table, addresses) + family * sizeof(struct address));
-	jump_unless_local(c, RESULT, 0, TO_KERNEL);
+	require_own(c, program, family);
 	copy_address(c, family, REMOTE, remote);
 }
 
@@ -198,47 +214,32 @@ require_icmp(struct code *c, uint8_t protocol)
 	compute(c, BPF_ADD, AT, ICMP_SIZE);
 }
 
-/* Also notes the port at to. */
-static void
-load_port_flags(struct code *c, const struct xdp_program *program, int offset, int to)
-{
-	load(c, BPF_H, VALUE, AT, offset);
-	store(c, BPF_H, FRAME, to, VALUE);
-	point_into_map(c, RESULT, program->table, offsetof(struct xdp_table, ports));
-	combine(c, BPF_ADD, RESULT, VALUE);
-	load(c, BPF_B, VALUE, RESULT, 0);
-}
-
 /* Requires a TCP header of one of the node's connections, with its port at the offset local and the
- * peer's at remote. A SYN that arrives is left to RECORD. */
+ * peer's at remote. A SYN that arrives is left to OFFER. */
 static void
 require_connection(struct code *c, const struct xdp_program *program, int local, int remote)
 {
-	int16_t listens = new_label(c), holds = new_label(c);
+	int16_t holds = new_label(c);
+	bool is_quoted = local == TCP_SOURCE;
 	jump_if(c, PROTOCOL, BPF_JNE, PROTOCOL_TCP, TO_KERNEL);
-	require_bytes(c, PORTS_SIZE);
-	load_port_flags(c, program, local, LOCAL_PORT);
-	jump_if(c, VALUE, BPF_JSET, PORT_LISTENS, listens);
-	compute(c, BPF_AND, VALUE, PORT_IS_SOURCE);
-	jump_if(c, VALUE, BPF_JEQ, 0, TO_KERNEL);
-	load_port_flags(c, program, remote, REMOTE_PORT);
-	jump_if(c, VALUE, BPF_JSET, PORT_OF_PEER, holds);
-	go_to(c, TO_KERNEL);
-
-	place(c, listens);
+	require_bytes(c, is_quoted ? PORTS_SIZE : TCP_FLAGS + 1);
+	load(c, BPF_H, VALUE, AT, local);
+	store(c, BPF_H, FRAME, LOCAL_PORT, VALUE);
 	load(c, BPF_H, VALUE, AT, remote);
 	store(c, BPF_H, FRAME, REMOTE_PORT, VALUE);
-	if (local == TCP_DESTINATION) {
-		require_bytes(c, TCP_FLAGS + 1);
+	hash_flow(c, &program->flows);
+	if (!is_quoted) {
 		load(c, BPF_W, VALUE, AT, TCP_SEQ);
 		swap_big_endian(c, VALUE, 32);
-		store(c, BPF_W, FRAME, OPENING + SEQ, VALUE);
+		store(c, BPF_W, FRAME, SEQ, VALUE);
 		load(c, BPF_B, VALUE, AT, TCP_FLAGS);
-		jump_if_syn(c, VALUE, RECORD);
+		jump_if_syn(c, VALUE, OFFER);
 	}
-	pass_known_flow(c, program);
-	if (local == TCP_DESTINATION)
-		pass_new_flow(c, program, holds);
+	jump_if_node_has_flow(c, program, holds);
+	if (is_quoted)
+		go_to(c, TO_KERNEL);
+	else
+		require_opening(c, program, offsetof(struct xdp_table, admitted), FIRST_WINDOW);
 	place(c, holds);
 }
 
@@ -335,15 +336,12 @@ require_ethernet(struct code *c)
 	place(c, untagged);
 }
 
-/* A repeated SYN keeps the state of the first. */
 static void
 offer_syn(struct code *c, const struct xdp_program *program)
 {
-	int16_t first = new_label(c);
-	find_opening(c, program, 0, first);
-	go_to(c, TO_KERNEL);
-	place(c, first);
-	record_syn(c, program, SYN_OFFERED);
+	find_opening(c, program, offsetof(struct xdp_table, offered));
+	store(c, BPF_W, RESULT, offsetof(struct xdp_opening, hash), ARG1);
+	store(c, BPF_W, RESULT, offsetof(struct xdp_opening, seq), ARG2);
 }
 
 void
@@ -360,7 +358,7 @@ code_of_xdp(struct code *c, const struct xdp_program *program)
 	jump_if(c, VALUE, BPF_JNE, htobe16(ETHERTYPE_IPV6), TO_KERNEL);
 	sort_ipv6(c, program);
 	sort_by_ports(c, program);
-	place(c, RECORD);
+	place(c, OFFER);
 	offer_syn(c, program);
 	place(c, TO_KERNEL);
 	end_with(c, XDP_PASS);
@@ -396,6 +394,13 @@ note_ipv4(struct code *c, int to, int32_t offset)
 }
 
 static void
+note_ipv6(struct code *c, int to, int32_t offset)
+{
+	compute(c, BPF_MOV, ARG4, sizeof(struct address));
+	copy_bytes(c, to, BPF_HDR_START_NET, offset);
+}
+
+static void
 note_port(struct code *c, int to, int32_t offset)
 {
 	load_field(c, BPF_H, offset);
@@ -403,9 +408,9 @@ note_port(struct code *c, int to, int32_t offset)
 	store(c, BPF_H, FRAME, to, RESULT);
 }
 
-/* Also sets END to the length of the frame. */
+/* Requires the node's address. Also sets END to the length of the frame. */
 static void
-note_connection(struct code *c)
+note_connection(struct code *c, const struct xdp_program *program)
 {
 	int16_t ports = new_label(c);
 	for (int at = SYN; at < 0; at += (int)sizeof(uint64_t))
@@ -414,12 +419,14 @@ note_connection(struct code *c)
 	jump_if(c, VALUE, BPF_JEQ, htobe16(ETHERTYPE_IPV6), IPV6);
 	note_ipv4(c, REMOTE, V4_SOURCE);
 	note_ipv4(c, LOCAL, V4_DESTINATION);
+	require_own(c, program, ADDRESS_IPV4);
 	load_field(c, BPF_H, SKF_NET_OFF + V4_LENGTH);
 	go_to(c, ports);
 
 	place(c, IPV6);
-	compute(c, BPF_MOV, ARG4, 2 * sizeof(struct address));
-	copy_bytes(c, REMOTE, BPF_HDR_START_NET, IPV6_SOURCE_AT);
+	note_ipv6(c, REMOTE, IPV6_SOURCE_AT);
+	note_ipv6(c, LOCAL, IPV6_DESTINATION_AT);
+	require_own(c, program, ADDRESS_IPV6);
 	load_field(c, BPF_H, SKF_NET_OFF + IPV6_LENGTH_AT);
 	compute(c, BPF_ADD, RESULT, IPV6_SIZE);
 
@@ -430,25 +437,36 @@ note_connection(struct code *c)
 	note_port(c, REMOTE_PORT, TCP_SOURCE);
 	note_port(c, LOCAL_PORT, TCP_DESTINATION);
 	load_field(c, BPF_W, TCP_SEQ);
-	store(c, BPF_W, FRAME, OPENING + SEQ, RESULT);
+	store(c, BPF_W, FRAME, SEQ, RESULT);
+	hash_flow(c, &program->flows);
 }
 
-/* Goes to RECORD if XDP has not seen this SYN, or if the node has given it back. */
+/* A socket that waits for accept() has the filter too, and keeps its connection. A SYN on the
+ * loopback interface may be one that the node has given back. */
 static void
-take_offered_syn(struct code *c, const struct xdp_program *program)
+require_new_connection(struct code *c)
 {
+	int16_t syn = new_label(c);
+	load_field(c, BPF_B, TCP_FLAGS);
+	jump_if_syn(c, RESULT, syn);
+	go_to(c, TO_KERNEL);
+	place(c, syn);
+	load(c, BPF_DW, RESULT, CONTEXT, offsetof(struct __sk_buff, sk));
+	jump_if_result(c, BPF_JEQ, TO_KERNEL);
+	load(c, BPF_W, VALUE, RESULT, offsetof(struct bpf_sock, state));
+	jump_if(c, VALUE, BPF_JNE, BPF_TCP_LISTEN, TO_KERNEL);
 	load(c, BPF_W, VALUE, CONTEXT, offsetof(struct __sk_buff, ingress_ifindex));
-	jump_if(c, VALUE, BPF_JEQ, LOOPBACK, RECORD);
-	find_opening(c, program, 0, RECORD);
-	jump_if(c, VALUE, BPF_JEQ, SYN_LEFT, TO_KERNEL);
-	combine(c, BPF_MOV, ENTRY, RESULT);
-	jump(c, BPF_JMP | BPF_JGT | BPF_K, END, 0, XDP_SYN_MAX, RECORD);
-	store(c, BPF_W, FRAME, LENGTH, END);
+	jump_if(c, VALUE, BPF_JEQ, LOOPBACK, TO_KERNEL);
+}
+
+static void
+take_syn(struct code *c, const struct xdp_program *program)
+{
+	jump(c, BPF_JMP | BPF_JGT | BPF_K, END, 0, XDP_SYN_MAX, TO_KERNEL);
+	store(c, BPF_H, FRAME, LENGTH, END);
 	combine(c, BPF_MOV, ARG4, END);
 	copy_bytes(c, BYTES, BPF_HDR_START_MAC, 0);
-	jump_if_result(c, BPF_JNE, RECORD);
-	store_number(c, BPF_W, ENTRY, STATE, SYN_TAKEN);
-	call_for_flow(c, program->flows, BPF_FUNC_map_delete_elem); /* one that has ended */
+	jump_if_result(c, BPF_JNE, TO_KERNEL);
 	load_map(c, ARG1, program->syns);
 	point_into_stack(c, ARG2, SYN);
 	compute(c, BPF_MOV, ARG3, sizeof(struct xdp_syn));
@@ -467,22 +485,11 @@ void
 code_of_filter(struct code *c, const struct xdp_program *program)
 {
 	*c = (struct code){.label_count = NAMED_LABELS};
-	int16_t remote = new_label(c), syn = new_label(c);
 	combine(c, BPF_MOV, CONTEXT, ARG1);
-	note_connection(c);
-	jump_unless_local(c, FRAME, REMOTE, remote);
-	go_to(c, TO_KERNEL); /* local clients would only push others out of the map */
-
-	place(c, remote);
-	load_field(c, BPF_B, TCP_FLAGS);
-	jump_if_syn(c, RESULT, syn);
-	pass_known_flow(c, program);
-	pass_new_flow(c, program, TO_KERNEL);
-
-	place(c, syn);
-	take_offered_syn(c, program);
-	place(c, RECORD);
-	record_syn(c, program, SYN_LEFT);
+	require_new_connection(c);
+	note_connection(c, program);
+	require_opening(c, program, offsetof(struct xdp_table, offered), 0);
+	take_syn(c, program);
 	place(c, TO_KERNEL);
 	end_with(c, INT32_MAX);
 	resolve_labels(c);

@@ -1,7 +1,6 @@
 /* app/net/port/xdp/neighbours.c - one netlink socket for requests, and one for notifications. */
 #include "app/net/port/xdp/neighbours.h"
 
-#include <endian.h>
 #include <errno.h>
 #include <poll.h>
 #include <stdlib.h>
@@ -101,12 +100,13 @@ pass_on_syns(struct neighbours *n)
 {
 	struct xdp_syn syn;
 	for (unsigned i = 0; i < SYNS_MAX && xdp_program_take_syn(n->program, &syn); i++) {
-		const struct flow key = {.remote = syn.flow.remote,
-					 .local_port = be16toh(syn.flow.local_port)};
-		if (router_ask(&n->router, &key))
+		const struct flow key = routes_key(syn.flow, true);
+		if (router_ask(&n->router, &key)) {
+			xdp_program_admit(n->program, &syn.flow, syn.seq);
 			syns_give_to_node(n->syns, &syn);
-		else
+		} else {
 			syns_give_to_kernel(n->syns, &syn);
+		}
 	}
 }
 

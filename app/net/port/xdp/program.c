@@ -10,12 +10,13 @@
 #include <unistd.h>
 
 #include "app/net/port/xdp/code.h"
+#include "app/sys/process/secret.h"
 
-#define HAS_FRAGS    (1u << 5)             /* BPF_F_XDP_HAS_FRAGS of Linux 5.18 */
-#define OPENINGS_MAX 16384                 /* SYNs within a client's round trip */
-#define RING_SIZE    ((size_t)1024 * 1024) /* about 5,700 SYNs; Linux's backlog is at most 4,096 */
+#define HAS_FRAGS (1u << 5)             /* BPF_F_XDP_HAS_FRAGS of Linux 5.18 */
+#define RING_SIZE ((size_t)1024 * 1024) /* about 5,700 SYNs; Linux's backlog is at most 4,096 */
 
-static const struct xdp_program closed = {-1, -1, -1, -1, -1, -1, -1, -1, NULL, NULL, NULL};
+static const struct xdp_program closed = {
+	-1, -1, -1, -1, -1, -1, -1, NULL, NULL, NULL, {{0}, 0, NULL}};
 
 /* The kernel wants all unused bytes to be zero, which an initializer of a union does not ensure. */
 static void
@@ -59,12 +60,8 @@ create_maps(struct xdp_program *p)
 	if (rc == 0)
 		rc = keep(&p->sockets, create_map(BPF_MAP_TYPE_XSKMAP, XDP_QUEUES_MAX, word, word));
 	if (rc == 0)
-		rc = keep(&p->flows, create_map(BPF_MAP_TYPE_LRU_HASH, XDP_FLOWS_MAX,
-						sizeof(struct xdp_flow), word));
-	if (rc == 0)
-		rc = keep(&p->openings,
-			  create_map(BPF_MAP_TYPE_LRU_HASH, OPENINGS_MAX, sizeof(struct xdp_flow),
-				     sizeof(struct xdp_opening)));
+		rc = keep(&p->buckets, create_map(BPF_MAP_TYPE_ARRAY, p->flows.bucket_count, word,
+						  sizeof(struct flows_bucket)));
 	return rc < 0 ? rc : keep(&p->syns, create_map(BPF_MAP_TYPE_RINGBUF, RING_SIZE, 0, 0));
 }
 
@@ -72,6 +69,12 @@ static size_t
 page_size(void)
 {
 	return (size_t)sysconf(_SC_PAGESIZE);
+}
+
+static size_t
+buckets_size(const struct xdp_program *p)
+{
+	return p->flows.bucket_count * sizeof(struct flows_bucket);
 }
 
 static void *
@@ -88,7 +91,9 @@ map_maps(struct xdp_program *p)
 	p->mapped = map_memory(p->table, sizeof(*p->mapped), PROT_READ | PROT_WRITE, 0);
 	p->consumer = map_memory(p->syns, page_size(), PROT_READ | PROT_WRITE, 0);
 	p->producer = map_memory(p->syns, page_size() + 2 * RING_SIZE, PROT_READ, page_size());
-	return p->mapped != NULL && p->consumer != NULL && p->producer != NULL ? 0 : -errno;
+	p->flows.buckets = map_memory(p->buckets, buckets_size(p), PROT_READ | PROT_WRITE, 0);
+	bool has_ring = p->consumer != NULL && p->producer != NULL;
+	return has_ring && p->mapped != NULL && p->flows.buckets != NULL ? 0 : -errno;
 }
 
 static int
@@ -106,11 +111,14 @@ load_code(const struct code *c, enum bpf_prog_type type, uint32_t flags)
 }
 
 int
-xdp_program_load(struct xdp_program *program)
+xdp_program_load(struct xdp_program *program, uint32_t flows_max)
 {
 	struct code code;
 	*program = closed;
-	int rc = create_maps(program);
+	program->flows.bucket_count = flows_buckets_for(flows_max);
+	int rc = secret_fill(program->flows.secret, sizeof(program->flows.secret));
+	if (rc == 0)
+		rc = create_maps(program);
 	if (rc == 0)
 		rc = map_maps(program);
 	if (rc < 0)
@@ -145,6 +153,8 @@ xdp_program_take_syn(const struct xdp_program *program, struct xdp_syn *syn)
 		return false;
 	memcpy(syn, record + BPF_RINGBUF_HDR_SZ, sizeof(*syn));
 	atomic_store(program->consumer, at + BPF_RINGBUF_HDR_SZ + sizeof(*syn));
+	syn->flow.remote_port = be16toh(syn->flow.remote_port);
+	syn->flow.local_port = be16toh(syn->flow.local_port);
 	return true;
 }
 
@@ -155,16 +165,12 @@ xdp_program_lost_syns(const struct xdp_program *program)
 }
 
 void
-xdp_program_listen(const struct xdp_program *program, uint16_t port)
+xdp_program_admit(const struct xdp_program *program, const struct flow *flow, uint32_t seq)
 {
-	atomic_fetch_or(&program->mapped->ports[htobe16(port)], PORT_LISTENS);
-}
-
-void
-xdp_program_connect(const struct xdp_program *program, uint16_t local, uint16_t remote)
-{
-	atomic_fetch_or(&program->mapped->ports[htobe16(local)], PORT_IS_SOURCE);
-	atomic_fetch_or(&program->mapped->ports[htobe16(remote)], PORT_OF_PEER);
+	uint64_t hash = flows_hash(&program->flows, flow);
+	struct xdp_opening *opening = &program->mapped->admitted[hash >> OPENING_SHIFT];
+	atomic_store(&opening->seq, seq);
+	atomic_store(&opening->hash, (uint32_t)hash);
 }
 
 int
@@ -193,13 +199,14 @@ xdp_program_attach(struct xdp_program *program, unsigned interface, bool native)
 void
 xdp_program_close(struct xdp_program *p)
 {
-	const int fds[] = {p->link,     p->code,  p->filter,  p->syns,
-			   p->openings, p->flows, p->sockets, p->table};
+	const int fds[] = {p->link, p->code, p->filter, p->syns, p->buckets, p->sockets, p->table};
 	for (size_t i = 0; i < sizeof(fds) / sizeof(fds[0]); i++)
 		if (fds[i] >= 0)
 			close(fds[i]);
 	if (p->mapped != NULL)
 		munmap(p->mapped, sizeof(*p->mapped));
+	if (p->flows.buckets != NULL)
+		munmap(p->flows.buckets, buckets_size(p));
 	if (p->consumer != NULL)
 		munmap(p->consumer, page_size());
 	if (p->producer != NULL)

@@ -4,13 +4,11 @@
  *     SYN --XDP--> the kernel's NAT, routing and firewall --filter--> xdp_program_take_syn()
  *
  * So the kernel decides on each new connection. The filter takes a SYN only if XDP has seen it with
- * the same addresses and ports. Every other connection is recorded as the kernel's. Accepted
- * sockets must detach the filter. XDP sorts the frames that are no SYN:
+ * the same addresses and ports. XDP sorts the frames that are no SYN:
  *
- *     TCP to a port on which the node listens, unless      the AF_XDP socket of the frame's queue
- *       the connection is the kernel's
- *     TCP to a source port that the node has used, from    the same
- *       a port to which it has connected
+ *     TCP of a connection that a stack has (flows.h)       the AF_XDP socket of the frame's queue
+ *     TCP that follows a SYN which the node has got, so    the same
+ *       that it may return a SYN cookie
  *     the other IPv4 fragments of such a segment           the same, if the first one came first
  *     an ICMP error that quotes such a connection          the same
  *     everything else                                      the kernel
@@ -19,48 +17,42 @@
  * discovery, frames of a VLAN and IPv6 packets with extension headers. If the queue has no socket,
  * the node's frame is dropped: the kernel would answer it with a reset.
  *
- * A source port alone does not show that a segment is the node's. The kernel's NAT gives any port
- * to the connections of containers, whether or not a socket is bound to it.
+ * Nothing is recorded about the kernel's connections, so a flood has nothing of theirs to push out.
  */
 #pragma once
 #include <stdatomic.h>
 #include <stddef.h>
 #include <stdint.h>
 
-#include "proto/base/address.h"
+#include "app/net/port/xdp/flows.h"
 
 #define XDP_QUEUES_MAX 512
-/* Connections of the kernel. Ends are not noticed: the longest idle ones make room. */
-#define XDP_FLOWS_MAX 65536
-#define XDP_SYN_MAX   136 /* bytes of a frame with all options; a longer SYN is the kernel's */
-
-struct xdp_flow {
-	struct address remote, local;
-	uint16_t remote_port, local_port; /* in network byte order */
-};
+#define XDP_SYN_MAX    134 /* bytes of a frame with all options; a longer SYN is the kernel's */
 
 struct xdp_syn {
-	struct xdp_flow flow;
-	uint32_t len;
+	struct address local;
+	struct flow flow; /* on the programs' stack, its ports are in network byte order */
+	uint32_t seq;
+	uint16_t len;
 	uint8_t frame[XDP_SYN_MAX];
 };
 
 struct xdp_table;
 
-struct xdp_program {         /* descriptors; -1: none */
-	int table, sockets;  /* maps */
-	int flows, openings; /* maps of the kernel's connections, and of recent SYNs */
-	int syns;            /* a ring; readable while it has a SYN */
+struct xdp_program {                 /* descriptors; -1: none */
+	int table, sockets, buckets; /* maps */
+	int syns;                    /* a ring; readable while it has a SYN */
 	int code;
 	int filter; /* for SO_ATTACH_BPF */
 	int link;   /* the kernel detaches the program when this is closed, so also after SIGKILL */
 	struct xdp_table *mapped;                   /* the table's memory, or NULL */
 	_Atomic unsigned long *consumer, *producer; /* the ring's */
+	struct flows flows;
 };
 
-/* These make no system call, and are for any thread. The effect of the first two lasts. */
-void xdp_program_listen(const struct xdp_program *program, uint16_t port);
-void xdp_program_connect(const struct xdp_program *program, uint16_t local, uint16_t remote);
+/* These make no system call, and are for any thread. This one lets the segments that follow a SYN
+ * reach the node, until another SYN takes its place in a table. */
+void xdp_program_admit(const struct xdp_program *program, const struct flow *flow, uint32_t seq);
 /* ADDRESS_NONE: all frames of that family go to the kernel. */
 void xdp_program_set_address(const struct xdp_program *program, enum address_family family,
 			     struct address own);
@@ -70,7 +62,7 @@ uint64_t xdp_program_lost_syns(const struct xdp_program *program);
 bool xdp_program_take_syn(const struct xdp_program *program, struct xdp_syn *syn);
 
 /* These return 0 or negative errno. Call xdp_program_close() even if loading fails. */
-int xdp_program_load(struct xdp_program *program);
+int xdp_program_load(struct xdp_program *program, uint32_t flows_max);
 int xdp_program_add_socket(const struct xdp_program *program, uint32_t queue, int fd);
 /* native: in the driver; else in the kernel's generic receive path, which any interface has.
  * -EBUSY or -EEXIST: the interface has another program. */

@@ -41,7 +41,7 @@ static void
 finish_checksum(const struct syns *syns, struct xdp_syn *syn)
 {
 	if (syns->unfinished_checksums)
-		xsk_finish_checksum(syn->frame, (uint16_t)syn->len);
+		xsk_finish_checksum(syn->frame, syn->len);
 }
 
 /* It counts first, because an lcore that the pipe has woken must find a reason to read it. */
@@ -59,10 +59,10 @@ syns_give_to_node(struct syns *syns, struct xdp_syn *syn)
 void
 syns_give_to_kernel(const struct syns *syns, struct xdp_syn *syn)
 {
-	const union socket_address own = socket_address_of(syn->flow.local, 0, 0);
+	const union socket_address own = socket_address_of(syn->local, 0, 0);
 	finish_checksum(syns, syn);
-	sendto(syns->raw[address_family(syn->flow.local)], syn->frame + ETHER_SIZE,
-	       syn->len - ETHER_SIZE, 0, &own.any, sizeof(own));
+	sendto(syns->raw[address_family(syn->local)], syn->frame + ETHER_SIZE,
+	       (size_t)syn->len - ETHER_SIZE, 0, &own.any, sizeof(own));
 }
 
 uint16_t
@@ -78,7 +78,6 @@ syns_receive(struct syns *syns, struct rte_mempool *pool, struct rte_mbuf **fram
 		return 0;
 	}
 	for (uint16_t i = 0; i < count; i++)
-		memcpy(rte_pktmbuf_append(frames[i], (uint16_t)burst[i].len), burst[i].frame,
-		       burst[i].len);
+		memcpy(rte_pktmbuf_append(frames[i], burst[i].len), burst[i].frame, burst[i].len);
 	return count;
 }

@@ -20,6 +20,7 @@
 /* The kernel frees the sockets of a process that has ended in the background. */
 #define BUSY_TRIES    500
 #define BUSY_PAUSE_US 10000
+#define FLOWS_SPARE   65536 /* connections in TIME-WAIT */
 
 static bool
 refuse(const struct xdp *xdp, const char *step, int rc, char error[XDP_ERROR_MAX])
@@ -58,11 +59,8 @@ xdp_claim(struct xdp *xdp, const uint16_t *ports, char error[XDP_ERROR_MAX])
 {
 	for (; *ports != 0; ports++) {
 		int rc = claims_add(&xdp->claims, *ports);
-		if (rc == 0) {
-			if (*ports != xdp->bus_port)
-				xdp_program_listen(&xdp->program, *ports);
+		if (rc == 0)
 			continue;
-		}
 		snprintf(error, XDP_ERROR_MAX, "interface %s: cannot use TCP port %u: %s: %s",
 			 xdp->interface.name, *ports, rte_strerror(-rc),
 			 rc == -ENOSPC ? "the node has used too many ports, so restart it"
@@ -80,13 +78,21 @@ claim_sources(struct xdp *xdp, char error[XDP_ERROR_MAX])
 }
 
 static bool
-take_source_port(void *device, uint16_t local, uint16_t remote)
+has_source_port(void *device, uint16_t port)
 {
-	const struct xdp *xdp = device;
-	if (!claims_has_source(&xdp->claims, local))
-		return false;
-	xdp_program_connect(&xdp->program, local, remote);
-	return true;
+	return claims_has_source(&((const struct xdp *)device)->claims, port);
+}
+
+static bool
+add_flow(void *device, const struct flow *flow)
+{
+	return flows_add(&((const struct xdp *)device)->program.flows, flow);
+}
+
+static void
+remove_flow(void *device, const struct flow *flow)
+{
+	flows_remove(&((const struct xdp *)device)->program.flows, flow);
 }
 
 /* A bond, and netvsc with a virtual function, hand a native program to the devices below them. The
@@ -201,7 +207,8 @@ xdp_follow_queues(struct xdp *xdp, const struct interface *now)
 static bool
 open_parts(struct xdp *xdp, const struct xdp_settings *settings, char error[XDP_ERROR_MAX])
 {
-	int rc = xdp_program_load(&xdp->program);
+	uint32_t half_open = settings->clients_max / 4 * xdp->layout.stacks;
+	int rc = xdp_program_load(&xdp->program, settings->clients_max + half_open + FLOWS_SPARE);
 	int opened = syns_open(&xdp->syns, xdp->layout.unfinished_checksums);
 	if (rc < 0)
 		return refuse(xdp, "load the XDP program", rc, error);
@@ -215,7 +222,9 @@ open_parts(struct xdp *xdp, const struct xdp_settings *settings, char error[XDP_
 	if (rc < 0)
 		return refuse(xdp, "read the kernel's routes", rc, error);
 	for (unsigned i = 0; i < xdp->layout.stacks; i++) {
-		xdp->neighbours.feeds[i].take_source_port = take_source_port;
+		xdp->neighbours.feeds[i].has_source_port = has_source_port;
+		xdp->neighbours.feeds[i].add_flow = add_flow;
+		xdp->neighbours.feeds[i].remove_flow = remove_flow;
 		xdp->neighbours.feeds[i].device = xdp;
 	}
 	return true;
@@ -232,7 +241,6 @@ xdp_open(const struct xdp_settings *settings, const struct xdp_layout *layout,
 	}
 	xdp->interface = settings->interface;
 	xdp->layout = *layout;
-	xdp->bus_port = settings->bus_port;
 	xdp->rx_queues = settings->interface.rx_queues;
 	for (unsigned q = 0; q < XDP_PORT_QUEUES_MAX; q++)
 		xdp->queues[q] = (struct xdp_queue){.next = q, .epoll_fd = -1};

@@ -27,7 +27,7 @@ struct xdp_settings { /* from the configuration */
 	struct router_settings addresses;
 	enum xdp_mode mode;
 	const uint16_t *ports; /* on which the node listens; 0 ends the list */
-	uint16_t bus_port;     /* the one of them that stays with the kernel; 0: none */
+	uint32_t clients_max;
 };
 
 struct xdp_layout { /* from the port's plan */
@@ -48,7 +48,6 @@ struct xdp {
 	struct xdp_program program;
 	struct xdp_layout layout;
 	bool is_native;
-	uint16_t bus_port;
 	_Atomic unsigned socket_count; /* it only grows, and publishes the new sockets */
 	uint16_t rx_queues;            /* of the interface, as xdp_follow_queues() saw them last */
 	struct xdp_queue queues[XDP_PORT_QUEUES_MAX];
