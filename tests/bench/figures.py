@@ -14,11 +14,12 @@ import statistics
 import subprocess
 import sys
 import textwrap
-import time
 from collections.abc import Callable, Sequence
 from html import escape
 from pathlib import Path
 from typing import NamedTuple
+
+from lab.measure.header import header
 
 ROOT = Path(__file__).resolve().parents[2]
 RESULTS, README, PAGE = "tests/bench/results", "README.md", "app/doc/reference/performance.md"
@@ -130,8 +131,9 @@ def throughput(text: str) -> Section:
     shapes, names = shapes_of(text), peers(text)
     rows_of(r"^set-c16-p1-100000B-jumbo", text)
     shown = re.compile(r"(get-c1-p1-64B|-c64-p1-64B|-c64-p16-64B|get-c64-p1-1024B|-100000B)$")
-    table = [[*shape_header(text), f"p99 in µs: Pollis, {names[0]}"]]
-    table += [[*shape.cells(), "; ".join(map(rounded, shape.p99_us))]
+    table = [["Command, connections, pipeline", *shape_header(text)[3:],
+              f"p99 in µs: Pollis, {names[0]}"]]
+    table += [[", ".join(shape.cells()[:3]), *shape.cells()[3:], "; ".join(map(rounded, shape.p99_us))]
               for name, shape in shapes.items() if shown.search(name)]
 
     def headline(what: str, shape: Shape) -> Row:
@@ -190,7 +192,8 @@ def production(text: str) -> Section:
 
     peer, reads = peers(text)[0], rows("reads")
     table: list[Row] = [["Setting", "Reads: Pollis", peer, "Writes: Pollis", peer]]
-    table += [[f"bare {row[1]}", *cells(row), "", ""] for row in rows("bare")[:2]]
+    table += [[f"bare {row[1].replace(', 64 connections', '')}", *cells(row), "", ""]
+              for row in rows("bare")[:2]]
     table += [[read[1], *cells(read), *cells(write)] for read, write in zip(reads, rows("writes"))]
     ours, theirs = cells(reads[-1])
     return Section(table, {"production": [
@@ -224,14 +227,13 @@ def lossless(text: str) -> Section:
     rows_of(r"^(ok|NOT MET): one connection", text)
     on_disk = ["With `appendfsync always`", "etcd"] if " etcd/s " in text else []
     table = [["Connections", "Pipeline", "`sync-replication`", "Asynchronous",
-              f"{peers(text)[0]} with `WAIT`", *on_disk, "Median latencies in µs"]]
+              f"{peers(text)[0]} with `WAIT`", *on_disk]]
     for row in rows_of(r"^set-c(\d+)-p(\d+)-64B +(.*)", text):
         numbers = [float(column) for column in row[3].split()]
         rate, *others = numbers[::3]
         table.append([row[1], row[2], rounded(rate),
                       *(f"{rounded(other)} ({rate / other:.2f}×)" for other in others[:2]),
-                      *map(rounded, others[2:]),
-                      "; ".join(map(rounded, numbers[1::3])) if row[2] == "1" else ""])
+                      *map(rounded, others[2:])])
     return Section(table)
 
 
@@ -254,7 +256,7 @@ def memory(text: str) -> Section:
     rows = rows_of(r"^(\d+) keys: pollis ([\d.]+) bytes per key +\w+-server ([\d.]+)", text)
     table = [[f"{int(r[1]):,}", f"{float(r[2]):.0f}", f"{float(r[3]):.0f}"] for r in rows]
     peer, (_, ours, theirs) = peers(text)[0], table[-1]
-    return Section([["Keys", "Pollis", peer], *table], {
+    return Section(list(zip(["Keys", "Pollis", peer], *table)), {
         "memory": ["Bytes per key (16-byte key, 64-byte value)", ours, f"{peer}: {theirs}"]})
 
 
@@ -265,11 +267,11 @@ def failover(text: str) -> Section:
               "shared": "on a shared interface", "sync": "with `sync-replication`",
               "cut": "host loss, `cluster-shard-timeout 30`", "cut-sync": "with `sync-replication` too"}
     rows = {name: rows_of(rf"^{name} +\d+ +(\S+) +(\S+) +(\S+)", text)[0] for name in faults}
-    table = [["Failover", "Median in ms", "Worst in ms", "Ratio to Valkey"],
-             *([faults[name], *row.groups()] for name, row in rows.items())]
+    table = [["Failover", "Median in ms", "Worst in ms"],
+             *([faults[name], row[1], row[2]] for name, row in rows.items())]
     for name in ("ioredis", "valkey-glide", "redis-py"):
         row = rows_of(rf"^{name} +(\S+) +(\S+)(?: +\S+){{4}} +(\S+)", text)[0]
-        table.append([f"gap of {name} after `kill -9`", *row.groups()])
+        table.append([f"gap of {name}", row[1], row[2]])
     ours, theirs = (f"{float(rows[name][1]):.0f} ms" for name in ("kill", "valkey"))
     return Section(table, {"failover": ["Median failover time after `kill -9`", ours,
                                         f"{peer} with a node timeout of 500 ms: {theirs}"]})
@@ -277,10 +279,12 @@ def failover(text: str) -> Section:
 
 def aof(text: str) -> Section:
     rows_of(r"^(ok|NOT MET): always", text)
-    rows = rows_of(r"^(off|reply-first|everysec|always) +set-c(\d+)-p(\d+)-\S+ +(\d+) +(\d+) ", text)
-    return Section([["`appendfsync`", "Connections", "Pipeline", "Pollis", peers(text)[-1]],
-                    *([r[1].replace("off", "no file"), r[2], r[3], rounded(int(r[4])),
-                       f"{rounded(int(r[5]))} ({int(r[4]) / int(r[5]):.1f}×)"] for r in rows)])
+    table = [["`appendfsync`", "1 connection", "64 connections", "With pipelines of 16"]]
+    for policy in ("off", "reply-first", "everysec", "always"):
+        rows = rows_of(rf"^{policy} +set-c\d+-p\d+-\S+ +(\d+) +(\d+) ", text)
+        table.append([policy.replace("off", "no file"),
+                      *(f"{rounded(int(r[1]))} ({int(r[1]) / int(r[2]):.1f}×)" for r in rows)])
+    return Section(table)
 
 
 def stalls(text: str) -> Section:
@@ -353,18 +357,6 @@ BENCHMARKS = {
 }
 
 
-def output_of(*argv: str) -> str:
-    return subprocess.check_output(argv, cwd=ROOT, text=True).strip()
-
-
-def header() -> str:
-    """The lines with which scripts/bench begins, for the benchmarks that do not print them."""
-    model = re.findall(r"model name\s*:\s*(.*)", Path("/proc/cpuinfo").read_text()) or ["unknown"]
-    lines = [f"machine: {model[0]}, {os.cpu_count()} cores, Linux {os.uname().release}",
-             f"commit: {output_of('git', 'log', '-1', '--format=%h %s')}"]
-    return "\n".join([*lines, time.strftime("date: %Y-%m-%d %H:%M UTC\n\n", time.gmtime())])
-
-
 def measure(benchmark: Benchmark) -> bool:
     """A missed target is a result too, so the output decides and the exit status does not."""
     print(f"$ {benchmark.command}", flush=True)
@@ -373,7 +365,7 @@ def measure(benchmark: Benchmark) -> bool:
                           env={**os.environ, "POLLIS_BUILD": "build/release"}).stdout
     print(text, flush=True)
     if not re.search(r"^commit: ", text, re.M):
-        text = header() + text
+        text = f"{header()}\n\n{text}"
     try:
         benchmark.read(text)
     except (Incomplete, KeyError) as error:
@@ -408,6 +400,8 @@ def method(benchmark: Benchmark, text: str) -> list[str]:
 
 def runs(origins: dict[str, list[str]]) -> str:
     """Says which tables of the manual come from which run."""
+    if len(origins) == 1:
+        return textwrap.fill(f"All tables were measured {next(iter(origins))}.", 100)
     sentences = (f"Measured {run}: {', '.join(f'`{name}`' for name in names)}."
                  for run, names in origins.items())
     return textwrap.fill(" ".join(sentences), 100, break_on_hyphens=False)

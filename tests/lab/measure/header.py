@@ -14,14 +14,17 @@ def say_verdict(good: bool, text: str) -> bool:
     return good
 
 
-def print_header(*peers: str) -> None:
+def header(*peers: str) -> str:
     model = re.findall(r"model name\s*:\s*(.*)", pathlib.Path("/proc/cpuinfo").read_text())
     commit = subprocess.run(["git", "-C", ROOT, "log", "-1", "--format=%h %s"], capture_output=True,
                             text=True, check=False).stdout.strip()
-    print(f"machine: {(model or ['unknown'])[0]}, {os.cpu_count()} cores,",
-          f"Linux {os.uname().release}")
-    print(f"commit: {commit or 'unknown'}")
+    lines = [f"machine: {(model or ['unknown'])[0]}, {os.cpu_count()} cores, Linux {os.uname().release}",
+             f"commit: {commit or 'unknown'}"]
     for peer in peers:
         version = re.findall(r"v=(\S+)", run(peer, "--version").stdout)[0]
-        print("peer:", os.path.basename(peer), version)
-    print(time.strftime("date: %Y-%m-%d %H:%M UTC", time.gmtime()), flush=True)
+        lines.append(f"peer: {os.path.basename(peer)} {version}")
+    return "\n".join([*lines, time.strftime("date: %Y-%m-%d %H:%M UTC", time.gmtime())])
+
+
+def print_header(*peers: str) -> None:
+    print(header(*peers), flush=True)
