@@ -546,6 +546,7 @@ static void
 move_at_leisure(struct server *server)
 {
 	uint64_t started = server->turn.ticks;
+	server->memory.moves_owed = 0; /* the shortage is over, so writes wait no longer */
 	if (!defrag_is_running(server->keys) && (server->member != 0 || !waste_has_lasted(server)))
 		return;
 	server->memory.waste_since_us = server->now_us;

@@ -146,6 +146,23 @@ START_TEST(a_pass_rests_between_its_steps_unless_holes_exceed_the_free_memory)
 }
 END_TEST
 
+/* Another lcore may have ended the pass for which this one's writes were waiting. */
+START_TEST(writes_wait_for_no_pass_once_memory_is_plentiful)
+{
+	struct overdraft overdraft = {.size = 64 << 20, .capacity = 1000 << 20};
+	struct session_fixture *t = open_alone("noeviction");
+	fill(t, 0, KEYS, "");
+	t->server->data->move = move_nowhere;
+	t->server->data->overdraft = &overdraft;
+	t->server->memory.moves_owed = 2 * SHARE_UNITS;
+	ck_assert(!defragments_after(t, 1, 0) && !memory_is_behind(t->server));
+	t->server->memory.moves_owed = 2 * SHARE_UNITS;
+	ck_assert(defragments_after(t, 1, 600) && memory_is_behind(t->server));
+	ck_assert(defragments_after(t, 1, 100) && !memory_is_behind(t->server));
+	session_fixture_close(t);
+}
+END_TEST
+
 /* As rdb_changes_since_last_save of redis-server 7.0.15. */
 START_TEST(an_evicted_key_is_no_change_to_save)
 {
@@ -651,6 +668,7 @@ main(void)
 		"memory", noeviction_refuses_what_needs_room_and_nothing_else,
 		only_lasting_holes_are_removed_while_memory_is_plentiful,
 		a_pass_rests_between_its_steps_unless_holes_exceed_the_free_memory,
+		writes_wait_for_no_pass_once_memory_is_plentiful,
 		an_evicted_key_is_no_change_to_save, only_a_transaction_that_adds_data_needs_room,
 		what_a_snapshot_keeps_is_not_counted,
 		what_is_flushed_under_a_snapshot_makes_room_and_eviction_goes_on,
