@@ -96,7 +96,8 @@ entry(const uint8_t *at, size_t left, struct packed_entry *out)
  * bits a byte, most significant first, all but the first byte marked.
  *
  * If padded, the greatest number of each length from two bytes on gets a leading zero. Redis 7 has
- * that form, and Redis 8.8 and Valkey 9.1 the other (lpEncodeBacklen()). Neither reads both. */
+ * that form, and Redis 8.8 and Valkey 9.1 the other (lpEncodeBacklen()). Neither reads both.
+ * We write the newer form. Such a string cannot be given another size: its head is the widest. */
 static inline size_t
 format_back(size_t size, bool padded, uint8_t at[BACK_SIZE_MAX])
 {
@@ -232,7 +233,7 @@ static size_t
 put_back(uint8_t *at, size_t size)
 {
 	uint8_t back[BACK_SIZE_MAX];
-	size_t len = format_back(size, true, back);
+	size_t len = format_back(size, false, back);
 	if (at != NULL)
 		memcpy(at + size, back, len);
 	return size + len;

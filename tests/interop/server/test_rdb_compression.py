@@ -165,6 +165,23 @@ def test_lengths_with_two_listpack_forms(tmp_path):
                 assert theirs.xrange("copy") == theirs.xrange("stream"), version
 
 
+@pytest.mark.parametrize("version", stock.CURRENT)
+def test_streams_are_written_in_the_newer_listpack_form(version, tmp_path):
+    """Without sanitize-dump-payload, stock loads the other form, and crashes when it reads the entry."""
+    with Node() as node:
+        ours = node.redis()
+        for length in (16377, 16378, 16379, 2097145, 2097146, 2097147):
+            ours.xadd("stream", {"f": "v" * length, "n" * length: "v"})
+        entries = ours.xrange("stream")
+        assert len(entries) == 6 and ours.xrevrange("stream") == entries[::-1]
+        ours.save()
+        shutil.copy(pathlib.Path(node.folder, "dump.rdb"), tmp_path)
+        with RedisServer(str(tmp_path), "--sanitize-dump-payload", "yes", version=version) as theirs:
+            theirs.restore("copy", 0, ours.dump("stream"))
+            for key in ("stream", "copy"):
+                assert theirs.xrange(key) == entries and theirs.xrevrange(key) == entries[::-1]
+
+
 def test_the_base_of_an_append_only_file_is_compressed():
     with Node("--appendonly", "yes") as node:
         client, value = node.redis(), b"compressible " * 100000
