@@ -41,6 +41,7 @@ struct story {
 	const char *name;
 	void (*tell)(struct host *host);
 	bool cluster;
+	const char *const *directives; /* as in struct host_shape */
 };
 
 static const struct story *told;
@@ -815,8 +816,9 @@ older_frames_come_first(struct host *host)
 }
 
 /* clang-format off */
-#define ALONE(tell)      {#tell, tell, false}
-#define IN_CLUSTER(tell) {#tell, tell, true}
+#define ALONE(tell)      {#tell, tell, false, NULL}
+#define IN_CLUSTER(tell) {#tell, tell, true, NULL}
+#define IN_SYNC(tell)    {#tell, tell, true, (const char *const[]){"sync-replication", "yes", NULL}}
 /* clang-format on */
 
 static const struct story stories[] = {
@@ -824,7 +826,7 @@ static const struct story stories[] = {
 	ALONE(paused_client_leaves_in_peace),
 	ALONE(client_list_meets_exec),
 	IN_CLUSTER(left_clients_are_freed),
-	{"left_clients_are_freed_alone", left_clients_are_freed, false},
+	{"left_clients_are_freed_alone", left_clients_are_freed, false, NULL},
 	ALONE(writes_of_the_gone_are_dropped),
 	ALONE(half_closed_clients_are_answered),
 	ALONE(many_messages_keep_their_order),
@@ -839,6 +841,10 @@ static const struct story stories[] = {
 	IN_CLUSTER(ok_follows_the_stream),
 	IN_CLUSTER(ok_of_a_pipeline_follows_the_stream),
 	IN_CLUSTER(replicas_share_a_snapshot),
+	IN_CLUSTER(replica_is_cut_without_an_mbuf),
+	IN_CLUSTER(replica_is_cut_when_the_stream_is_full),
+	ALONE(replica_is_cut_when_the_history_changes),
+	IN_SYNC(replica_is_cut_when_it_connects_again),
 	ALONE(link_ends_without_an_mbuf),
 	ALONE(link_ends_without_memory_for_a_command),
 	ALONE(link_ends_if_its_file_is_unreadable),
@@ -905,6 +911,7 @@ tell(void *owner)
 	const struct host_shape shape = {.data_lcores = LCORES,
 					 .queues = 1,
 					 .cluster = told->cluster,
+					 .directives = told->directives,
 					 .node_timeout_ms = 1000};
 	(void)owner;
 	host_create(&host, NODE, &shape, root);

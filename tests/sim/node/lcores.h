@@ -45,6 +45,8 @@ void hear_increments(struct caller *c, unsigned before, unsigned rounds);
 /* Stalls lcore HOLDER while its client c holds the key's slot. release_key() lets it go on. */
 void hold_key(struct caller *c, struct host *host, const char *key);
 void release_key(struct caller *c, struct host *host);
+/* Lets time pass while the stack of this data lcore gets no mbuf to send from. */
+void pass_without_mbufs(const struct host *host, unsigned lcore, uint64_t us);
 void freeze(const struct host *host, unsigned lcore, bool frozen);
 /* Lets a stopped lcore run a single turn, and gives the others time for all that they have to
  * do. */
@@ -59,6 +61,10 @@ void leave(struct caller *c, struct caller *admin, enum leaving how, int64_t id)
 void ok_follows_the_stream(struct host *host);
 void ok_of_a_pipeline_follows_the_stream(struct host *host);
 void replicas_share_a_snapshot(struct host *host);
+void replica_is_cut_without_an_mbuf(struct host *host);
+void replica_is_cut_when_the_stream_is_full(struct host *host);
+void replica_is_cut_when_the_history_changes(struct host *host);
+void replica_is_cut_when_it_connects_again(struct host *host);
 
 void link_ends_without_an_mbuf(struct host *host);
 void link_ends_without_memory_for_a_command(struct host *host);

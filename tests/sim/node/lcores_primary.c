@@ -101,21 +101,27 @@ expect_recovery(struct caller *admin, struct caller *link)
 }
 
 void
-link_ends_without_an_mbuf(struct host *host)
+pass_without_mbufs(const struct host *host, unsigned lcore, uint64_t us)
 {
-	struct caller admin, link;
-	struct stack *stack = host->node.data[0]->stack;
+	struct stack *stack = host->node.data[lcore - 1]->stack;
 	struct rte_mempool *usual = stack->config.pool;
 	struct rte_mempool *empty =
 		rte_pktmbuf_pool_create("empty", 1, 0, 0, RTE_MBUF_DEFAULT_BUF_SIZE, SOCKET_ID_ANY);
 	ASSERT(empty != NULL && rte_pktmbuf_alloc(empty) != NULL);
-	dial(&admin, host, 2);
-	make_replica(&admin, &link);
 	stack->config.pool = empty;
-	SEND(&link, "+PONG\r\n");
-	pass(QUICK_US);
+	pass(us);
 	stack->config.pool = usual;
 	rte_mempool_free(empty);
+}
+
+void
+link_ends_without_an_mbuf(struct host *host)
+{
+	struct caller admin, link;
+	dial(&admin, host, 2);
+	make_replica(&admin, &link);
+	SEND(&link, "+PONG\r\n");
+	pass_without_mbufs(host, 1, QUICK_US);
 	expect_end(host, &link, SYNC_END_NO_MBUF);
 	expect_recovery(&admin, &link);
 }

@@ -2,21 +2,29 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "app/data/repl/primary/replicas.h"
 #include "app/net/tcp/stack.h"
 #include "tests/sim/node/lcores.h"
 #include "tests/sim/node/scheduler.h"
 
+static void
+drain(struct caller *c)
+{
+	static uint8_t bytes[4096];
+	uint64_t until_us = scheduler_now_us() + CLOSE_US; /* sync-replication never falls silent */
+	while (scheduler_now_us() < until_us && caller_read(c, bytes, sizeof(bytes), SOON_US) > 0)
+		;
+}
+
 void
 follow(struct caller *c, struct host *host, unsigned lcore)
 {
-	static uint8_t bytes[4096];
 	struct answer answer;
 	dial(c, host, lcore);
 	caller_ask(c, &answer, "CLUSTER ADDSLOTSRANGE 0 16383");
 	pass(CLOSE_US);
 	caller_say(c, "PSYNC ? -1");
-	while (caller_read(c, bytes, sizeof(bytes), SOON_US) > 0)
-		;
+	drain(c);
 	expect(repl_sent(host->node.repl) != REPL_NOBODY_FOLLOWS, "nobody follows");
 }
 
@@ -152,4 +160,94 @@ replicas_share_a_snapshot(struct host *host)
 	for (unsigned i = 0; i < 3; i++)
 		caller_hang_up(&replicas[i]);
 	caller_hang_up(&writes);
+}
+
+/* ---- why a replica is disconnected ---- */
+
+#define REPLICA_ID "1111111111111111111111111111111111111111"
+
+/* Expects that the replica's connection ends, and that INFO counts only this field. */
+static void
+expect_cut(struct host *host, struct caller *replica, const char *field)
+{
+	struct caller admin;
+	char info[8192];
+	size_t len = 0, n;
+	uint32_t cuts = 0;
+	drain(replica);
+	expect(replica->ended || replica->closing, "the replica is still connected");
+	caller_hang_up(replica);
+	dial(&admin, host, 2);
+	caller_say(&admin, "INFO replication");
+	while ((n = caller_read(&admin, info + len, sizeof(info) - 1 - len, SOON_US)) > 0)
+		len += n;
+	info[len] = '\0';
+	const char *line = strstr(info, field);
+	expect(line != NULL && strncmp(line + strlen(field), ":1\r", 3) == 0, "%s is not 1", field);
+	for (unsigned why = 0; why < CUT_COUNT; why++)
+		cuts += host->node.repl->cuts[why];
+	expect(cuts == 1, "%u replicas were cut off", cuts);
+	caller_hang_up(&admin);
+}
+
+void
+replica_is_cut_without_an_mbuf(struct host *host)
+{
+	struct caller replica;
+	dial(&replica, host, 1);
+	caller_say(&replica, "PSYNC ? -1");
+	pass_without_mbufs(host, 1, SOON_US);
+	expect_cut(host, &replica, "replica_cut_no_room");
+}
+
+/* The stream keeps what a replica needs until its address space is used up, which is 4 GB. */
+void
+replica_is_cut_when_the_stream_is_full(struct host *host)
+{
+	struct caller replica, writes;
+	struct answer answer;
+	struct stream *stream = &host->node.repl->stream;
+	stream->most = 4;
+	follow(&replica, host, 1);
+	dial(&writes, host, 2);
+	for (unsigned i = 0; i < 3 * stream->most; i++)
+		caller_put(&writes, &answer, key_name(1), STREAM_SEGMENT);
+	expect_cut(host, &replica, "replica_cut_backlog");
+	caller_hang_up(&writes);
+}
+
+void
+replica_is_cut_when_the_history_changes(struct host *host)
+{
+	struct caller replica, admin;
+	follow(&replica, host, 1);
+	dial(&admin, host, 2);
+	caller_say(&admin, "REPLICAOF 10.0.0.2 %u", HOST_PORT);
+	expect_reply(&admin, "OK");
+	caller_say(&admin, "REPLICAOF NO ONE");
+	expect_reply(&admin, "OK");
+	expect_cut(host, &replica, "replica_cut_history");
+	caller_hang_up(&admin);
+}
+
+void
+replica_is_cut_when_it_connects_again(struct host *host)
+{
+	struct caller admin, links[2];
+	dial(&admin, host, 2);
+	caller_say(&admin, "CLUSTER ADDSLOTSRANGE 0 16383");
+	expect_reply(&admin, "OK");
+	pass(2 * CLOSE_US);
+	for (unsigned i = 0; i < 2; i++) {
+		dial(&links[i], host, 1 + i);
+		caller_say(&links[i], "REPLCONF set-cluster-node-id %s", REPLICA_ID);
+		expect_reply(&links[i], "OK");
+		caller_say(&links[i], "PSYNC ? -1 marks %lu",
+			   host->node.repl->lossless.record.epoch);
+		drain(&links[i]);
+	}
+	expect_cut(host, &links[0], "replica_cut_replaced");
+	expect(!links[1].ended && !links[1].closing, "the newer link has ended too");
+	caller_hang_up(&links[1]);
+	caller_hang_up(&admin);
 }
