@@ -311,15 +311,6 @@ emit_ping_voters(struct cluster *c, struct effects *out)
 	}
 }
 
-static void
-send_all(struct cluster *c, struct effects *out, const struct bus_msg *msg, uint64_t after)
-{
-	for (uint32_t i = 1; i < c->high; i++) {
-		if (reachable(&c->nodes[i]))
-			send_to(c, out, c->nodes[i].out, msg, after);
-	}
-}
-
 bool
 emit_fail_all(struct cluster *c, struct effects *out, uint32_t failed)
 {
@@ -330,7 +321,10 @@ emit_fail_all(struct cluster *c, struct effects *out, uint32_t failed)
 	struct bus_msg *msg = new_message(c, out, BUS_FAIL, EMIT_DURABLE);
 	ASSERT(msg != NULL);
 	msg->failed = c->nodes[failed].id;
-	send_all(c, out, msg, 0);
+	for (uint32_t i = 1; i < c->high; i++) {
+		if (reachable(&c->nodes[i]) && (failed != 0 || !restart_excludes(c, i)))
+			send_to(c, out, c->nodes[i].out, msg, 0);
+	}
 	return true;
 }
 

@@ -61,7 +61,8 @@ bool emit_module_to_voters(struct cluster *c, struct effects *out, enum module_t
 			   struct span payload);
 /* Pings the voters and our siblings, so that they learn of a PFAIL at once (fast_suspicion). */
 void emit_ping_voters(struct cluster *c, struct effects *out);
-/* Broadcasts a FAIL message. Returns false if there is no room for it in this step. */
+/* Broadcasts a FAIL message; restart.h Y9 has the exception. Returns false if there is no room for
+ * it in this step. */
 bool emit_fail_all(struct cluster *c, struct effects *out, uint32_t failed);
 /* Sends a FAIL message about ourselves to one node, whose outbound link must be up. */
 void emit_own_fail(struct cluster *c, struct effects *out, uint32_t node);

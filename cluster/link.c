@@ -68,7 +68,7 @@ link_on_up(struct cluster *c, bus_link link, const char *own_ip, struct effects 
 	 * or its answer would never come. */
 	c->nodes[node].ping_pending = !emit_ping(c, out, node, false);
 	election_ask_again(c, node, out);
-	if (c->restart.state == RESTART_YIELDING)
+	if (c->restart.state == RESTART_YIELDING && !restart_excludes(c, node))
 		emit_own_fail(c, out, node);
 }
 

@@ -24,6 +24,7 @@
 #define VAR_SHARD_ID        "shard-id:"
 #define VAR_NODENAME        "nodename:"
 #define VAR_FOREIGN_OFFSET  "foreign-offset:"
+#define VAR_UNSYNCED_OFFSET "unsynced-offset:"
 #define VAR_SLOT            "slot:"
 
 static const char *const status_texts[NODES_FILE_STATUS_COUNT] = {
@@ -71,6 +72,16 @@ put_vars_of(struct text_writer *t, const char *name, const struct node *n)
 	text_word(t, name);
 	text_id(t, &n->id);
 	text_word(t, " ");
+}
+
+static void
+put_offset(struct text_writer *t, const char *name, const struct node *n, uint64_t offset)
+{
+	if (offset == 0)
+		return;
+	put_vars_of(t, name, n);
+	text_number(t, offset);
+	text_word(t, "\n");
 }
 
 static void
@@ -155,11 +166,8 @@ nodes_file_write(const struct cluster *c, const struct cluster_facts *facts, voi
 			text_id(&t, &n->shard_id);
 			text_word(&t, "\n");
 		}
-		if (n->foreign_offset != 0) {
-			put_vars_of(&t, VAR_FOREIGN_OFFSET, n);
-			text_number(&t, n->foreign_offset);
-			text_word(&t, "\n");
-		}
+		put_offset(&t, VAR_FOREIGN_OFFSET, n, n->foreign_offset);
+		put_offset(&t, VAR_UNSYNCED_OFFSET, n, n->unsynced_offset);
 		if (n->nodename[0] != '\0') {
 			put_vars_of(&t, VAR_NODENAME, n);
 			text_word(&t, n->nodename);
@@ -611,7 +619,8 @@ fill_var(struct reader *r, struct span name, struct span value)
 	if (starts_with(name, VAR_SLOT, &of))
 		return fill_changed_slot(r, of, value);
 	bool shard = starts_with(name, VAR_SHARD_ID, &of);
-	bool offset = starts_with(name, VAR_FOREIGN_OFFSET, &of);
+	bool foreign = starts_with(name, VAR_FOREIGN_OFFSET, &of);
+	bool offset = foreign || starts_with(name, VAR_UNSYNCED_OFFSET, &of);
 	if (!shard && !offset && !starts_with(name, VAR_NODENAME, &of))
 		return NODES_FILE_OK; /* another implementation's variable */
 	uint32_t node = named_node(r->c, of);
@@ -619,8 +628,10 @@ fill_var(struct reader *r, struct span name, struct span value)
 		return NODES_FILE_BAD_VARS;
 	struct node *n = &r->c->nodes[node];
 	if (offset)
-		return field_number(value, UINT64_MAX, &n->foreign_offset) ? NODES_FILE_OK
-									   : NODES_FILE_BAD_NUMBER;
+		return field_number(value, UINT64_MAX,
+				    foreign ? &n->foreign_offset : &n->unsynced_offset)
+			       ? NODES_FILE_OK
+			       : NODES_FILE_BAD_NUMBER;
 	if (shard)
 		return node_id_parse(value, &n->shard_id) ? NODES_FILE_OK : NODES_FILE_BAD_FIELD;
 	if ((n->flags & NODE_MYSELF) != 0)

@@ -5,6 +5,7 @@
  *     vars shard-id:<id> <shard id>   ours: what a line of Redis 7.0 has no place for
  *     vars nodename:<id> <name>       ours
  *     vars foreign-offset:<id> <n>    ours (restart.h Y5)
+ *     vars unsynced-offset:<id> <n>   ours (restart.h Y9)
  *     vars syncPromise <n>            ours, once sync-replication has been on (RULES.md S5)
  *     vars syncNote <replication id>,<offset>,<epoch>[,<id>[,<id>]]   ours (RULES.md S8)
  *     vars currentEpoch <n> lastVoteEpoch <n>
@@ -62,14 +63,14 @@ enum nodes_file_status {
 const char *nodes_file_status_text(enum nodes_file_status status);
 
 /*
- * Returns the most that nodes_file_write() needs for a view of so many nodes. A node's four lines
- * have less than 1152 bytes without its slots. A slot takes at most 6 bytes at its owner
+ * Returns the most that nodes_file_write() needs for a view of so many nodes. A node's five lines
+ * have less than 1248 bytes without its slots. A slot takes at most 6 bytes at its owner
  * (" 16383") and 51 as an open slot (" [16383->-<id>]").
  */
 static inline size_t
 nodes_file_size_max(uint32_t nodes_max)
 {
-	return ((size_t)nodes_max + 1) * 1152 + (size_t)SLOT_COUNT * (6 + 51);
+	return ((size_t)nodes_max + 1) * 1248 + (size_t)SLOT_COUNT * (6 + 51);
 }
 
 /* Writes the file's text to at, and returns the bytes needed. The text is complete only if that is

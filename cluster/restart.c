@@ -45,15 +45,32 @@ is_ahead(const struct cluster *c, const struct node *n)
 	return n->offset > c->restart.offset && n->offset != n->foreign_offset;
 }
 
+/* Y9 */
+static bool
+is_doubtful(const struct node *n)
+{
+	if (!has_told_offset(n))
+		return !n->was_replica || n->foreign_offset != 0;
+	if (n->offset != 0 && n->offset == n->foreign_offset)
+		return true;
+	return n->data_too_old &&
+	       (!n->was_replica || n->foreign_offset != 0 || n->offset <= n->unsynced_offset);
+}
+
 /* Y7 */
 static bool
 is_comparable(const struct cluster *c, const struct node *n)
 {
 	if (!n->data_too_old)
 		return true;
-	if (c->restart.offset == 0)
-		return !c->facts->lacks_offset;
-	return n->was_replica && n->foreign_offset != RESTART_OFFSET_UNKNOWN;
+	return c->restart.offset == 0 ? !c->facts->lacks_offset : !is_doubtful(n);
+}
+
+bool
+restart_excludes(const struct cluster *c, uint32_t node)
+{
+	const struct node *n = &c->nodes[node];
+	return c->restart.has_trusted && is_ours(n) && is_doubtful(n);
 }
 
 static uint32_t
@@ -136,6 +153,7 @@ static void
 yield_to(struct cluster *c, uint32_t replica, struct effects *out)
 {
 	struct restart *r = &c->restart;
+	r->has_trusted = !c->consent.lost_data && !is_doubtful(&c->nodes[replica]);
 	if (!could_be_elected(c, &c->nodes[replica]) || !c->facts->data_alive ||
 	    !emit_fail_all(c, out, 0))
 		return;
@@ -174,7 +192,8 @@ hear_replicas(struct cluster *c, struct effects *out)
 		} else if (is_ahead(c, n) && !n->data_too_old) {
 			yield_to(c, i, out);
 			return;
-		} else if (is_ahead(c, n) && is_comparable(c, n)) {
+		} else if (is_ahead(c, n) && is_comparable(c, n) &&
+			   (restarted == NODE_NONE || !is_doubtful(n))) {
 			restarted = i;
 		}
 	}
@@ -284,24 +303,40 @@ restart_run(struct cluster *c, struct effects *out)
 }
 
 /* A replica of ours cannot be ahead of us while we serve. An unsynced one's offset stands still. */
-void
-restart_note_offset(struct cluster *c, uint32_t node, bool moved)
+static uint64_t
+foreign_offset_of(const struct cluster *c, const struct node *n, enum restart_origin origin)
 {
-	struct node *n = &c->nodes[node];
+	bool moved = origin == RESTART_FROM_OTHER_SHARD;
 	bool undecided = c->restart.state != RESTART_DECIDED || c->facts->loading;
 	bool stays_unknown =
 		n->foreign_offset == RESTART_OFFSET_UNKNOWN && (undecided || n->offset == 0);
-	if (n->primary == 0 && !moved && (n->loading || stays_unknown))
-		return;
+	if (origin == RESTART_WAS_OURS && (n->loading || stays_unknown))
+		return n->foreign_offset;
 	bool ahead = !undecided && !c->consent.lost_data && n->offset > c->facts->offset;
-	bool foreign = n->primary == 0 && (moved || ahead || n->offset == n->foreign_offset);
-	uint64_t offset = foreign ? n->offset : 0;
+	/* Y9. Such an offset may still grow, or fall to that of a file. */
+	if (!moved && (n->data_too_old || n->loading) &&
+	    (origin == RESTART_FROM_OUR_SHARD || ahead || n->foreign_offset != 0))
+		return RESTART_OFFSET_UNKNOWN;
+	if (!moved && !ahead && n->offset != n->foreign_offset)
+		return 0;
 	/* A replica that has moved without data may still have the files of its former shard. */
-	if ((foreign && moved && offset == 0) || offset > RESTART_OFFSET_UNKNOWN)
-		offset = RESTART_OFFSET_UNKNOWN;
-	if (offset == n->foreign_offset)
+	if ((moved && n->offset == 0) || n->offset > RESTART_OFFSET_UNKNOWN)
+		return RESTART_OFFSET_UNKNOWN;
+	return n->offset;
+}
+
+void
+restart_note_offset(struct cluster *c, uint32_t node, enum restart_origin origin)
+{
+	struct node *n = &c->nodes[node];
+	uint64_t foreign = is_ours(n) ? foreign_offset_of(c, n, origin) : 0;
+	uint64_t unsynced = is_ours(n) ? n->unsynced_offset : 0;
+	if (foreign != 0 && n->offset > unsynced)
+		unsynced = n->offset < RESTART_OFFSET_UNKNOWN ? n->offset : RESTART_OFFSET_UNKNOWN;
+	if (foreign == n->foreign_offset && unsynced == n->unsynced_offset)
 		return;
-	n->foreign_offset = offset;
+	n->foreign_offset = foreign;
+	n->unsynced_offset = unsynced;
 	persist_want(c);
 }
 

@@ -23,6 +23,11 @@
  *     with sync-replication it always does. It has no vote, and no slots whose loss would make it
  *     a replica, so it follows the winner by itself. With sync-replication it goes on with an empty
  *     set if all of its replicas have answered, and none can stand or is ahead.
+ * Y9  A replica's offset can be the greatest although it lacks our writes. A replaced primary is
+ *     the usual example. So a replica is doubtful if its offset is foreign, or if its data is old
+ *     and may be from before its first sync with us. It can restart from such a file even after
+ *     that sync, so nodes.conf keeps the greatest offset that it had before. If we yield to a
+ *     replica that is not doubtful, the doubtful ones get no FAIL message, and Y7 is not for them.
  */
 #pragma once
 #include <stdbool.h>
@@ -38,10 +43,12 @@ struct effects;
 #define RESTART_LOAD_MS      600000 /* the wait for a replica that loads */
 #define RESTART_FAIL_MS      1000   /* Y8: between two FAIL messages */
 /* As a replica's foreign_offset: its files may be of another history (Y7). It has come from another
- * shard, or we have gone on after a restart without it, and it has shown no data since. */
+ * shard or with old data, or we have gone on without it, and it has shown no fresh data since. */
 #define RESTART_OFFSET_UNKNOWN ((uint64_t)INT64_MAX) /* the most that nodes.conf can hold */
 
 enum restart_state { RESTART_DECIDED, RESTART_LISTENING, RESTART_YIELDING };
+/* What a node was before its latest header. */
+enum restart_origin { RESTART_WAS_OURS, RESTART_FROM_OUR_SHARD, RESTART_FROM_OTHER_SHARD };
 
 struct restart {
 	enum restart_state state;
@@ -50,6 +57,7 @@ struct restart {
 	uint64_t until_ms;          /* YIELDING: when we give up */
 	uint64_t failed_ms;         /* YIELDING: when we sent our last FAIL message */
 	bool asked;                 /* YIELDING: one of our replicas has asked for votes */
+	bool has_trusted;           /* YIELDING: to a replica that is not doubtful (Y9) */
 };
 
 /* Returns whether our view has a replica of ours. */
@@ -59,8 +67,9 @@ bool restart_has_replica(const struct cluster *c);
 void restart_begin(struct cluster *c);
 /* Takes the next step if it is due. */
 void restart_run(struct cluster *c, struct effects *out);
-/* Notes the offset of node if it is our replica and that offset is foreign (Y5). moved: the header
- * that brought the offset has also made it our replica, and it comes from another shard. */
-void restart_note_offset(struct cluster *c, uint32_t node, bool moved);
+/* Notes the offset of node if it is our replica and that offset is foreign (Y5, Y9). */
+void restart_note_offset(struct cluster *c, uint32_t node, enum restart_origin origin);
+/* Returns whether node must not get our FAIL message about ourselves (Y9). */
+bool restart_excludes(const struct cluster *c, uint32_t node);
 /* Notes that one of our replicas asks for votes. It gets time for a second attempt. */
 void restart_on_request(struct cluster *c);

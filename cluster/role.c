@@ -103,6 +103,8 @@ role_follow(struct cluster *c, uint32_t node, struct effects *out)
 	if (!same_shard || (node_is_primary(me) && !shares_marks))
 		slots_close_all(c);
 	view_set_role(c, 0, true, node);
+	if (!c->consent.on)
+		c->nodes[node].yields = false; /* it did not yield to us (restart.h Y9) */
 	if (node_id_is_nobody(&c->nodes[node].shard_id))
 		/* Redis 7.0 sends no shard id, so we invent one, as 7.2 does. */
 		c->nodes[node].shard_id = view_random_id(c);

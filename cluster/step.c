@@ -260,10 +260,11 @@ take_heartbeat(struct cluster *c, uint32_t sender, const struct cluster_event *e
 		handshake_update_address(c, sender, event, out);
 	if (msg->head.type == BUS_PONG && event->link == n->out)
 		link_on_pong(c, sender, out);
-	bool elsewhere =
-		(node_votes(n) || n->primary != NODE_NONE) && !view_same_shard(c, sender, 0);
+	enum restart_origin origin = n->primary == 0 ? RESTART_WAS_OURS : RESTART_FROM_OUR_SHARD;
+	if ((node_votes(n) || n->primary != NODE_NONE) && !view_same_shard(c, sender, 0))
+		origin = RESTART_FROM_OTHER_SHARD;
 	role_on_head(c, sender, &msg->head, out);
-	restart_note_offset(c, sender, elsewhere);
+	restart_note_offset(c, sender, origin);
 	role_on_shard_id(c, sender, &msg->ping);
 	slots_on_head(c, sender, &msg->head, out);
 	epoch_on_collision(c, sender, &msg->head, out);

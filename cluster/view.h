@@ -78,6 +78,8 @@ struct node {
 	 * when it has no healthy replica. 0 means that this does not apply. */
 	uint64_t fail_ms, voted_ms, orphaned_ms;
 	uint64_t foreign_offset; /* see restart.h Y5; 0: none */
+	uint64_t
+		unsynced_offset; /* its files may be of another history up to here (restart.h Y9) */
 	uint64_t epoch_ms;       /* when config_epoch last rose; 0: not since our start */
 	uint64_t met_ms;      /* when a handshake with it ended; 0: gossip or nodes.conf named it */
 	uint64_t promoted_ms; /* when we learned that it became a primary; 0: never */

@@ -2,7 +2,7 @@
 scenario = executable('scenario', files('scenario.c', 'story.c'), dependencies: sim_cluster_dep, c_args: march)
 foreach name : [
   'address', 'collision', 'failover', 'failure', 'fast', 'fast_again', 'forget', 'half_heard', 'handover', 'handover_alone',
-  'handover_importing', 'handover_restarted', 'manual',
+  'handover_abandoned', 'handover_importing', 'handover_restarted', 'manual',
   'manual_timeout', 'many_fail', 'meet', 'migration', 'minority', 'old_data', 'partition', 'rank',
   'refusals', 'replicate', 'role_on_disk', 'slot_conflict', 'stands_still', 'stopped', 'update', 'vote_crash', 'vote_on_disk',
   'votes_twice',

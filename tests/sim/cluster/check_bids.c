@@ -16,6 +16,11 @@ struct bid {
 	uint32_t primary;
 };
 
+struct bidder {
+	struct bid bid;
+	uint32_t served; /* the last history in which this host took writes, in any of its lives */
+};
+
 /* True: Redis would start an election with data of this age, too. */
 static bool
 stock_bids(const struct world *w, const struct host *h)
@@ -34,9 +39,20 @@ is_awaited(const struct world *w, const struct host *h, const struct host *prima
 	       host_now_ms(w, primary) < primary->repl.pause_until_ms;
 }
 
-static void
-on_bid(struct bid *bid, struct world *w, const struct host *h, uint64_t epoch)
+/* True: h has more than the file of its restarted primary, and all of it is of the history that the
+ * primary served last. What only the file has was given up before. */
+static bool
+is_more_current(const struct world *w, const struct host *h, const struct host *primary,
+		uint32_t served)
 {
+	return served != HISTORY_NONE && h->repl.copy.end > primary->repl.copy.end &&
+	       history_lacks(&w->histories, (struct copy){served, UINT64_MAX}, h->repl.copy) == 0;
+}
+
+static void
+on_bid(struct bidder *bidders, struct world *w, const struct host *h, uint64_t epoch)
+{
+	struct bid *bid = &bidders[h->index].bid;
 	const struct cluster *c = h->cluster;
 	bool manual = c->manual.state == MANUAL_CAN_START;
 	uint32_t of = c->nodes[0].primary;
@@ -50,8 +66,9 @@ on_bid(struct bid *bid, struct world *w, const struct host *h, uint64_t epoch)
 	if (bid->primary == HOST_NONE)
 		return;
 	const struct host *primary = &w->hosts[bid->primary];
-	if (w->options.quick && !manual && c->nodes[of].yields)
-		return; /* a known gap of restart.h Y7; see README.md */
+	if (!manual && c->nodes[of].yields &&
+	    is_more_current(w, h, primary, bidders[bid->primary].served))
+		return;
 	if (manual ? is_awaited(w, h, primary) : !stock_bids(w, h))
 		bid->lost = history_lacks(&w->histories, h->repl.copy, primary->repl.copy);
 }
@@ -71,9 +88,9 @@ on_refusal(struct world *w, const struct host *h, enum election_refusal refusal)
 static void
 on_trace(void *state, struct world *w, const struct host *h, const struct effect *effect)
 {
-	struct bid *bid = (struct bid *)state + h->index;
+	const struct bid *bid = &((struct bidder *)state)[h->index].bid;
 	if (effect->trace == TRACE_ELECTION_ASKING)
-		on_bid(bid, w, h, effect->number);
+		on_bid(state, w, h, effect->number);
 	if (effect->trace == TRACE_ELECTION_REFUSED)
 		on_refusal(w, h, (enum election_refusal)effect->number);
 	if (effect->trace != TRACE_WON || bid->epoch != effect->number || bid->lost == 0)
@@ -85,5 +102,15 @@ on_trace(void *state, struct world *w, const struct host *h, const struct effect
 		      bid->age_ms == UINT64_MAX ? "not of that primary" : "too old");
 }
 
-const struct checker check_bids = {
-	.name = "bids", .host_size = sizeof(struct bid), .trace = on_trace};
+static void
+on_stepped(void *state, struct world *w, const struct host *h)
+{
+	(void)w;
+	if (h->repl.primary == HOST_NONE && h->cluster->health.ok)
+		((struct bidder *)state)[h->index].served = h->repl.copy.history;
+}
+
+const struct checker check_bids = {.name = "bids",
+				   .host_size = sizeof(struct bidder),
+				   .trace = on_trace,
+				   .stepped = on_stepped};

@@ -8,8 +8,9 @@
 struct life {                           /* of one host's process */
 	bool heard_stranger;            /* its last frame came from a node that it did not know */
 	bool replicas[WORLD_HOSTS_MAX]; /* its replicas, by nodes.conf at its start */
-	uint64_t undecided_us;          /* when it was last seen waiting for its replicas */
-	uint8_t link;                   /* enum repl_link, as of its last step */
+	uint64_t unsynced[WORLD_HOSTS_MAX]; /* and their unsynced_offset */
+	uint64_t undecided_us;              /* when it was last seen waiting for its replicas */
+	uint8_t link;                       /* enum repl_link, as of its last step */
 };
 
 static void
@@ -23,8 +24,10 @@ on_boot(void *state, struct world *w, const struct host *h)
 		uint32_t host =
 			c->nodes[i].primary == 0 ? world_find(w, &c->nodes[i].id) : HOST_NONE;
 		/* One that was ahead while this node served has a history that was given up. */
-		if (host != HOST_NONE && c->nodes[i].foreign_offset == 0)
+		if (host != HOST_NONE && c->nodes[i].foreign_offset == 0) {
 			life->replicas[host] = true;
+			life->unsynced[host] = c->nodes[i].unsynced_offset;
+		}
 	}
 }
 
@@ -85,6 +88,10 @@ on_stepped(void *state, struct world *w, const struct host *h)
 	if (primary->cluster == NULL || !repl_takes_writes(primary->cluster))
 		return; /* its slots have gone to another shard meanwhile */
 	uint64_t loaded = w->histories.list[p->led_history].at;
+	uint32_t node = view_find(primary->cluster, &h->id);
+	if (node != NODE_NONE && primary->cluster->nodes[node].data_too_old &&
+	    r->copy.end <= lives[primary->index].unsynced[h->index])
+		return; /* restart.h Y9: the primary cannot tell this from an abandoned history */
 	if (r->copy.end > loaded && history_lacks(&w->histories, p->copy, r->copy) > 0)
 		world_violate(
 			w, VIOLATION_SAFETY,

@@ -367,7 +367,7 @@ longest_text(uint32_t nodes_max)
 		n->flags &= i == 0 ? UINT16_MAX : (uint16_t)~NODE_MYSELF;
 		n->port = n->cport = UINT16_MAX;
 		n->ping_sent_ms = n->pong_received_ms = NOW;
-		n->config_epoch = UINT64_MAX;
+		n->config_epoch = n->foreign_offset = n->unsynced_offset = UINT64_MAX;
 		memset(&n->id, 'a', sizeof(n->id));
 		n->shard_id = n->id;
 		memset(n->ip, 'f', BUS_IP_LEN - 1);
@@ -392,6 +392,20 @@ START_TEST(the_longest_text_has_room_in_what_is_set_aside)
 		ck_assert_uint_le(len, max);
 		ck_assert_uint_gt(len, max / 10 * 8);
 	}
+}
+END_TEST
+
+START_TEST(an_unsynced_offset_is_kept)
+{
+	char text[1024] = "";
+	struct cluster *c = view_new(NODES_MAX, &config);
+	read_ok(c, span_of(A40 " :1@2 myself,master - 0 0 1 connected\n" B40 " :3@4 slave " A40
+			       " 0 0 1 connected\nvars unsynced-offset:" B40 " 500\n" VARS));
+	ck_assert_uint_eq(c->nodes[1].unsynced_offset, 500);
+	ck_assert_uint_eq(c->nodes[1].foreign_offset, 0);
+	ck_assert_uint_lt(nodes_file_write(c, &facts, text, sizeof(text)), sizeof(text));
+	ck_assert_ptr_nonnull(strstr(text, "\nvars unsynced-offset:" B40 " 500\n"));
+	free(c);
 }
 END_TEST
 
@@ -685,7 +699,7 @@ main(void)
 {
 	return RUN_CASES(
 		"nodes_file", every_golden_file_loads, a_file_of_the_first_pollis_loads,
-		a_file_with_a_foreign_offset_loads,
+		a_file_with_a_foreign_offset_loads, an_unsynced_offset_is_kept,
 		a_note_without_a_mark_gives_a_legacy_mark_which_is_read_back,
 		a_file_with_a_promise_and_a_note_loads, a_golden_file_says_who_owns_what,
 		a_replica_speaks_for_its_primary, what_is_written_reads_as_the_same,

@@ -267,6 +267,60 @@ START_TEST(an_offset_of_another_shard_is_no_reason_to_yield)
 }
 END_TEST
 
+/* Returns a replica that was our primary, and comes to us while we serve. */
+static uint32_t
+replaced_primary(struct shard *s, uint64_t offset)
+{
+	uint32_t old = node_fixture_replica(s->h, 'o', s->b);
+	hear(s, s->r, 100, 0);
+	s->h->c->nodes[old].shard_id = s->h->c->nodes[0].shard_id = s->h->c->nodes[s->r].id;
+	struct bus_head *head = node_fixture_frame(s->h, BUS_PING, old);
+	head->replica_of = s->h->c->nodes[0].id;
+	head->offset = offset;
+	head->message_flags = BUS_DATA_TOO_OLD;
+	node_fixture_deliver(s->h, old);
+	return old;
+}
+
+START_TEST(old_data_counts_only_beyond_the_offset_that_a_replica_came_with)
+{
+	static const struct {
+		bool synced;
+		uint64_t offset; /* of its file */
+		enum restart_state state;
+	} cases[] = {{false, 501, RESTART_DECIDED},
+		     {true, 400, RESTART_DECIDED},
+		     {true, 500, RESTART_DECIDED},
+		     {true, 501, RESTART_YIELDING}};
+	for (unsigned i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		struct shard s = restarted();
+		uint32_t old = replaced_primary(&s, 500);
+		if (cases[i].synced)
+			hear(&s, old, 100, 0);
+		restart_begin(s.h->c);
+		hear(&s, old, cases[i].offset, BUS_DATA_TOO_OLD);
+		ck_assert_int_eq(after(&s, BALLOT_RESTART_MS), cases[i].state);
+		node_fixture_free(s.h);
+	}
+}
+END_TEST
+
+START_TEST(a_doubtful_replica_is_told_only_if_no_other_is_ahead)
+{
+	for (uint64_t other = 0; other <= 200; other += 200) {
+		struct shard s = restarted();
+		uint32_t old = replaced_primary(&s, 500);
+		s.h->c->restart.offset = s.h->facts.offset = 0;
+		restart_begin(s.h->c);
+		hear(&s, s.r, other, BUS_DATA_TOO_OLD);
+		hear(&s, old, 500, BUS_DATA_TOO_OLD);
+		ck_assert_int_eq(after(&s, BALLOT_RESTART_MS), RESTART_YIELDING);
+		ck_assert_uint_eq(s.h->c->counters.sent[BUS_FAIL], other == 0 ? 4 : 3);
+		node_fixture_free(s.h);
+	}
+}
+END_TEST
+
 START_TEST(the_wait_for_an_election_ends_after_twice_the_timeout)
 {
 	struct shard s = yielding();
@@ -340,6 +394,8 @@ main(void)
 			 a_primary_without_slots_yields_and_follows_the_winner,
 			 a_primary_without_slots_starts_afresh_only_with_the_best_copy,
 			 an_offset_of_another_shard_is_no_reason_to_yield,
+			 old_data_counts_only_beyond_the_offset_that_a_replica_came_with,
+			 a_doubtful_replica_is_told_only_if_no_other_is_ahead,
 			 a_primary_that_lacks_writes_fails_itself_and_votes,
 			 a_primary_whose_vote_is_needed_waits_for_its_replica_to_connect,
 			 the_wait_for_an_election_ends_after_twice_the_timeout,
