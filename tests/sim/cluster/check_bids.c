@@ -69,6 +69,10 @@ on_bid(struct bidder *bidders, struct world *w, const struct host *h, uint64_t e
 	if (!manual && c->nodes[of].yields &&
 	    is_more_current(w, h, primary, bidders[bid->primary].served))
 		return;
+	/* The primary has stopped waiting, and h has not heard of that. Both have writes that the
+	 * other lacks, and Redis would have lost those of h (restart.h Y4, Y7). */
+	if (!manual && c->nodes[of].yields && primary->repl.gave_up)
+		return;
 	if (manual ? is_awaited(w, h, primary) : !stock_bids(w, h))
 		bid->lost = history_lacks(&w->histories, h->repl.copy, primary->repl.copy);
 }

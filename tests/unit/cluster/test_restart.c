@@ -153,6 +153,10 @@ START_TEST(old_data_stands_only_if_it_is_ahead_of_a_yielding_primary)
 		ck_assert_int_eq(h->c->election.state,
 				 offset < 100 ? ELECTION_WAITING : ELECTION_IDLE);
 		ck_assert_uint_eq(h->c->election.rank, offset < 100);
+		node_fixture_frame(h, BUS_PING, primary)->offset = offset; /* it serves again */
+		node_fixture_deliver(h, primary);
+		node_fixture_tick(h, 1);
+		ck_assert_int_eq(h->c->election.state, ELECTION_IDLE);
 		node_fixture_free(h);
 	}
 }
