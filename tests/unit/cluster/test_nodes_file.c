@@ -151,6 +151,22 @@ START_TEST(a_file_with_a_foreign_offset_loads)
 }
 END_TEST
 
+/* Of a primary after CLUSTER FAILOVER, once the former primary has synced with it. */
+START_TEST(an_unsynced_offset_is_kept)
+{
+	char text[1024] = "";
+	struct cluster *c = view_new(NODES_MAX, &config);
+	read_ok(c, golden("pollis-unsynced-offset", 1));
+	ck_assert_uint_eq(c->nodes[1].primary, 0);
+	ck_assert_uint_eq(c->nodes[1].unsynced_offset, 1463);
+	ck_assert_uint_eq(c->nodes[1].foreign_offset, 0);
+	ck_assert_uint_lt(nodes_file_write(c, &facts, text, sizeof(text)), sizeof(text));
+	ck_assert_ptr_nonnull(strstr(
+		text, "\nvars unsynced-offset:ad403ef3d1bc77b6e324c09242d2439c8a87bb93 1463\n"));
+	free(c);
+}
+END_TEST
+
 START_TEST(a_file_with_a_promise_and_a_note_loads)
 {
 	struct cluster *c = view_new(NODES_MAX, &config);
@@ -392,20 +408,6 @@ START_TEST(the_longest_text_has_room_in_what_is_set_aside)
 		ck_assert_uint_le(len, max);
 		ck_assert_uint_gt(len, max / 10 * 8);
 	}
-}
-END_TEST
-
-START_TEST(an_unsynced_offset_is_kept)
-{
-	char text[1024] = "";
-	struct cluster *c = view_new(NODES_MAX, &config);
-	read_ok(c, span_of(A40 " :1@2 myself,master - 0 0 1 connected\n" B40 " :3@4 slave " A40
-			       " 0 0 1 connected\nvars unsynced-offset:" B40 " 500\n" VARS));
-	ck_assert_uint_eq(c->nodes[1].unsynced_offset, 500);
-	ck_assert_uint_eq(c->nodes[1].foreign_offset, 0);
-	ck_assert_uint_lt(nodes_file_write(c, &facts, text, sizeof(text)), sizeof(text));
-	ck_assert_ptr_nonnull(strstr(text, "\nvars unsynced-offset:" B40 " 500\n"));
-	free(c);
 }
 END_TEST
 
