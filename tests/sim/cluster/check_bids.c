@@ -19,6 +19,7 @@ struct bid {
 struct bidder {
 	struct bid bid;
 	uint32_t served; /* the last history in which this host took writes, in any of its lives */
+	bool heard_ok[WORLD_HOSTS_MAX]; /* that host has shown that it serves, since it yielded */
 };
 
 /* True: Redis would start an election with data of this age, too. */
@@ -71,7 +72,8 @@ on_bid(struct bidder *bidders, struct world *w, const struct host *h, uint64_t e
 		return;
 	/* The primary has stopped waiting, and h has not heard of that. Both have writes that the
 	 * other lacks, and Redis would have lost those of h (restart.h Y4, Y7). */
-	if (!manual && c->nodes[of].yields && primary->repl.gave_up)
+	if (!manual && c->nodes[of].yields && primary->repl.gave_up &&
+	    !bidders[h->index].heard_ok[bid->primary])
 		return;
 	if (manual ? is_awaited(w, h, primary) : !stock_bids(w, h))
 		bid->lost = history_lacks(&w->histories, h->repl.copy, primary->repl.copy);
@@ -107,6 +109,18 @@ on_trace(void *state, struct world *w, const struct host *h, const struct effect
 }
 
 static void
+on_receive(void *state, struct world *w, const struct host *h, const struct host *from,
+	   const struct bus_msg *msg)
+{
+	(void)w;
+	bool *heard_ok = &((struct bidder *)state)[h->index].heard_ok[from->index];
+	if (msg->head.type == BUS_FAIL && node_id_equal(&msg->failed, &msg->head.sender))
+		*heard_ok = false;
+	else if (msg->head.state_ok)
+		*heard_ok = true;
+}
+
+static void
 on_stepped(void *state, struct world *w, const struct host *h)
 {
 	(void)w;
@@ -116,5 +130,6 @@ on_stepped(void *state, struct world *w, const struct host *h)
 
 const struct checker check_bids = {.name = "bids",
 				   .host_size = sizeof(struct bidder),
+				   .receive = on_receive,
 				   .trace = on_trace,
 				   .stepped = on_stepped};

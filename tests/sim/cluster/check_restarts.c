@@ -89,7 +89,7 @@ on_stepped(void *state, struct world *w, const struct host *h)
 		return; /* its slots have gone to another shard meanwhile */
 	uint64_t loaded = w->histories.list[p->led_history].at;
 	uint32_t node = view_find(primary->cluster, &h->id);
-	if (node != NODE_NONE && primary->cluster->nodes[node].data_too_old &&
+	if (loaded != 0 && node != NODE_NONE && primary->cluster->nodes[node].data_too_old &&
 	    r->copy.end <= lives[primary->index].unsynced[h->index])
 		return; /* restart.h Y9: the primary cannot tell this from an abandoned history */
 	if (r->copy.end > loaded && history_lacks(&w->histories, p->copy, r->copy) > 0)
