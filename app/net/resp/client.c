@@ -107,9 +107,12 @@ client_moves(struct session *session)
 {
 	struct client *client = client_of_session(session);
 	uint64_t before = client->moved;
-	client->moved = (uint64_t)(client->input_len + client->blob_filled) << 32 |
+	uint32_t backlog = client->has_backlog ? conn_unread(client->conn) : 0;
+	bool waits = client->waiter != NULL || client->parking == PARK_WAITS;
+	bool has_stalled = session->wait >= WAIT_KEY && backlog >= CLIENT_COUNTED_MIN;
+	client->moved = (uint64_t)(client->input_len + client->blob_filled + backlog) << 32 |
 			conn_queued(client->conn);
-	return client->waiter != NULL || client->parking == PARK_WAITS || client->moved != before;
+	return (waits && !has_stalled) || client->moved != before;
 }
 
 static bool
@@ -247,7 +250,9 @@ count_input(struct client *client)
 {
 	const struct blob *blob = client->session.long_argument;
 	size_t size = client->input_size + (blob != NULL ? blob->len : 0);
-	if (client->reads_on)
+	if (client->has_backlog && !client->reads_on)
+		client->has_backlog = conn_unread(client->conn) >= CLIENT_COUNTED_MIN;
+	if (client->has_backlog)
 		size += conn_unread(client->conn);
 	set_buffered(client, &client->session.input_buffered, size);
 	if (size > client->largest->input)
@@ -272,7 +277,7 @@ input_free(struct client *client)
 	client->allocator->release(client->allocator, client->input, client->input_size);
 	client->input = NULL;
 	client->input_from = client->input_len = client->input_size = 0;
-	set_buffered(client, &client->session.input_buffered, 0);
+	count_input(client);
 }
 
 ALWAYS_INLINE void
@@ -284,6 +289,8 @@ client_take(struct client *client)
 		return;
 	if (client->input == NULL) {
 		conn_consume(client->conn, (uint32_t)taken);
+		if (__builtin_expect(client->has_backlog, false))
+			count_input(client);
 		return;
 	}
 	long_argument_free(client); /* it was of the first command */
@@ -332,6 +339,8 @@ input_append(struct client *client, size_t want)
 	uint32_t unread = conn_unread(client->conn);
 	if (unread == 0)
 		return true;
+	if (unread > CLIENT_COLLECT_MAX)
+		unread = CLIENT_COLLECT_MAX;
 	size_t len = client->input_len + unread, trusted = trusted_size(len);
 	size_t size = want > len ? want : len;
 	if (size > trusted)
@@ -342,6 +351,8 @@ input_append(struct client *client, size_t want)
 		return false;
 	conn_read(client->conn, client->input + client->input_len, unread, false);
 	client->input_len = len;
+	if (client->has_backlog)
+		count_input(client);
 	return true;
 }
 
@@ -433,9 +444,9 @@ client_read_on(struct client *client, bool reads_on)
 	if (client->reads_on == reads_on)
 		return;
 	client->reads_on = reads_on;
+	client->has_backlog = true;
 	conn_read_on(client->conn, reads_on);
-	if (!reads_on)
-		count_input(client);
+	count_input(client);
 }
 
 bool

@@ -26,6 +26,8 @@
 #define CLIENT_BLOCK_SIZE ((size_t)16 * 1024) /* heap blocks for replies */
 #define CLIENT_QUEUED_MAX (1u << 30)          /* limits queued output, whose offsets have 32 bits */
 #define CLIENT_INPUT_MIN  1024u
+/* This is more than a window, so only a backlog is collected in several steps. */
+#define CLIENT_COLLECT_MAX (1u << 20)
 
 /* These say why a client ended. INFO counts all but CLIENT_OPEN, as client_end_NAME. */
 enum client_end {
@@ -84,6 +86,7 @@ struct client {
 	uint8_t end;            /* enum client_end; not CLIENT_OPEN: linked in serve->closing */
 	uint8_t cork;           /* enum client_cork; not CORK_NONE: linked in that list of serve */
 	uint8_t parking;        /* enum client_parking */
+	bool has_backlog;       /* it reads on, or has yet to run what it received that way */
 	STAILQ_ENTRY(client) closing_link;
 	struct session session;
 	/* cork_link and the next five fields are used only while cork is not CORK_NONE. */
@@ -137,9 +140,9 @@ client_place_argument(const struct client *client, struct span *argv)
 /* Drops the first taken bytes of the source, and sets taken to 0. What follows them stays where it
  * is until client_collect(), or until client_take() has dropped it too. */
 void client_take(struct client *client);
-/* Copies all that has arrived to the input buffer. want is the least that the first command needs,
- * as the parser has just returned it, or 0. Returns false without memory, or if the input exceeds
- * limit; in that case it sets beyond_limit. */
+/* Copies what has arrived to the input buffer, up to CLIENT_COLLECT_MAX bytes. want is the least
+ * that the first command needs, as the parser has just returned it, or 0. Returns false without
+ * memory, or if the input exceeds limit; in that case it sets beyond_limit. */
 bool client_collect(struct client *client, size_t want, size_t limit);
 /* While a client waits for a key, all its input is received, as in Redis. Otherwise its FIN could
  * stay behind a closed window, and it would pop an element that nobody gets. */
@@ -147,7 +150,7 @@ void client_read_on(struct client *client, bool reads_on);
 /* Counts that input. Beyond client-query-buffer-limit it sets beyond_limit, and returns false. */
 bool client_check_unread(struct client *client);
 /* Returns whether the client has a command under way, or its buffers have changed since the last
- * call. This is serve_hooks.moves. */
+ * call. A blocked command with a large backlog does not count. This is serve_hooks.moves. */
 bool client_moves(struct session *session);
 /* Returns the writer of the client's replies. This is serve_hooks.writer. */
 struct resp_writer *client_writer(struct session *session);

@@ -194,6 +194,22 @@ def test_a_blocked_client_that_leaves_behind_a_long_pipeline_pops_nothing(server
 
 
 @either
+@pytest.mark.asan
+def test_a_pipeline_counts_for_maxmemory_clients_until_it_has_run(server):
+    with Host() as host:
+        start(host, server, "--maxmemory-clients", "30mb")
+        admin, clients = local(host), [local(host) for _ in range(4)]
+        for client in clients:
+            number = client.call("CLIENT", "ID")
+            with contextlib.suppress(Down):
+                client.send(("BLPOP", "jobs", 0), ("WAIT", 1, 0), *[("ECHO", bytes(10_000))] * 1000)
+            wait_until(lambda: (line := admin.call("CLIENT", "LIST", "ID", number)) == b"" or
+                       int(re.search(rb"qbuf=(\d+)", line)[1]) >= 10_000_000, "the pipeline has arrived")
+            admin.call("CLIENT", "UNBLOCK", number)
+        wait_until(lambda: info(admin, "stats", "evicted_clients") != "0", "40 MB are too much")
+
+
+@either
 def test_the_kernel_listens_where_bind_and_port_say(server):
     def reached(port=PORT):
         return {address for address in (LOCAL, LOCAL6) if serves(local, host, address, port)} | {

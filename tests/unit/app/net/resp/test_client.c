@@ -205,6 +205,56 @@ START_TEST(lack_of_memory_is_no_limit)
 }
 END_TEST
 
+/* ---- the backlog of a blocked client ---- */
+
+static uint8_t backlog[3 * CLIENT_COLLECT_MAX];
+
+static void
+receive_backlog(void)
+{
+	open_client();
+	client_read_on(client, true);
+	conn.unread = (struct span){backlog, sizeof(backlog)};
+	ck_assert(client_check_unread(client));
+}
+
+static void
+take_source(void)
+{
+	client->taken = client_source(client).len;
+	client_take(client);
+}
+
+START_TEST(a_backlog_is_collected_in_steps_and_counts_until_it_has_run)
+{
+	receive_backlog();
+	client_read_on(client, false);
+	ck_assert_uint_eq(client->session.input_buffered, sizeof(backlog));
+	ck_assert(client_collect(client, 0, sizeof(backlog)));
+	ck_assert_uint_eq(client_source(client).len, CLIENT_COLLECT_MAX);
+	take_source();
+	ck_assert_uint_eq(client->session.input_buffered, sizeof(backlog) - CLIENT_COLLECT_MAX);
+	take_source();
+	ck_assert_uint_eq(client->session.input_buffered, 0);
+	close_client();
+}
+END_TEST
+
+START_TEST(a_blocked_client_stalls_only_with_a_large_backlog)
+{
+	receive_backlog();
+	client->waiter = (struct waiter *)backlog; /* it is not looked at */
+	client->session.wait = WAIT_KEY;
+	ck_assert(client_moves(&client->session));
+	ck_assert(!client_moves(&client->session));
+	conn.unread.len = CLIENT_COUNTED_MIN - 1;
+	ck_assert(client_moves(&client->session));
+	ck_assert(client_moves(&client->session));
+	client->session.wait = WAIT_NONE;
+	close_client();
+}
+END_TEST
+
 /* ---- long arguments ---- */
 
 #define LONG 100000u
@@ -373,6 +423,8 @@ main(void)
 	return RUN_CASES("client", replies_that_wait_have_a_limit_of_1_gb,
 			 client_output_buffer_limit_is_the_first_size_that_is_too_much,
 			 client_query_buffer_limit_is_the_last_size_that_is_taken,
+			 a_backlog_is_collected_in_steps_and_counts_until_it_has_run,
+			 a_blocked_client_stalls_only_with_a_large_backlog,
 			 lack_of_memory_is_no_limit, set_stores_a_long_value_where_it_was_received,
 			 a_long_argument_may_be_cut_anywhere,
 			 only_a_value_that_will_not_be_read_goes_to_a_blob,
