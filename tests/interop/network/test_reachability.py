@@ -11,7 +11,6 @@ import pathlib
 import signal
 import socket
 import struct
-import time
 from typing import NamedTuple
 
 import pytest
@@ -469,18 +468,29 @@ def test_a_client_connects_with_a_syn_cookie():
             wait_until(lambda: connects_with_cookie(address), "cookies are in use")
 
 
+def connect_with_number(source, seq):
+    """Returns a connection to the node whose initial sequence number is seq."""
+    repair, queue, queue_seq, send_queue = 19, 20, 21, 2  # <linux/tcp.h>
+    client = socket.socket()
+    for option, value in ((repair, 1), (queue, send_queue), (queue_seq, seq), (repair, 0)):
+        client.setsockopt(socket.IPPROTO_TCP, option, value)
+    client.settimeout(30)
+    client.bind(source)
+    client.connect((HOST_IP, PORT))
+    return client
+
+
 def test_an_ended_connection_leaves_its_ports_to_the_kernel():
     with Host() as host:
         site = Site(host, ETH1)
         site.start_pollis()
-        for path in (XDP, KERNEL):
-            with socket.create_connection((HOST_IP, PORT), 30, (PEER_IP, 9)) as client:
+        for path, seq in ((XDP, 5000), (KERNEL, 6000)):  # the second lies in the first one's window
+            with connect_with_number((PEER_IP, 9), seq) as client:
                 client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
                 client.sendall(b"PING\r\n")
                 check(client.recv(100) == b"+PONG\r\n" and site.path_of(client) == path, path)
             wait_until(lambda: fields(site.ask("INFO", "clients"))["connected_clients"] == "1", "the client has left")
             site.run(f"host: ip route replace {PEER_IP} via 10.74.0.1")
-            time.sleep(0.01)  # for 4 ms, Linux's next initial sequence number lies in the last one's first window
 
 
 def test_syns_that_arrive_together_open_one_connection():

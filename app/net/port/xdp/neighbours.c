@@ -105,6 +105,7 @@ pass_on_syns(struct neighbours *n)
 			xdp_program_admit(n->program, &syn.flow, syn.seq);
 			syns_give_to_node(n->syns, &syn);
 		} else {
+			xdp_program_revoke(n->program, &syn.flow);
 			syns_give_to_kernel(n->syns, &syn);
 		}
 	}

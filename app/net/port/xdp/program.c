@@ -173,6 +173,14 @@ xdp_program_admit(const struct xdp_program *program, const struct flow *flow, ui
 	atomic_store(&opening->hash, (uint32_t)hash);
 }
 
+void
+xdp_program_revoke(const struct xdp_program *program, const struct flow *flow)
+{
+	uint64_t hash = flows_hash(&program->flows, flow);
+	struct xdp_opening *opening = &program->mapped->admitted[hash >> OPENING_SHIFT];
+	atomic_compare_exchange_strong(&opening->hash, &(uint32_t){(uint32_t)hash}, 0);
+}
+
 int
 xdp_program_add_socket(const struct xdp_program *program, uint32_t queue, int fd)
 {

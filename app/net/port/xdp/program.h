@@ -53,6 +53,8 @@ struct xdp_program {                 /* descriptors; -1: none */
 /* These make no system call, and are for any thread. This one lets the segments that follow a SYN
  * reach the node, until another SYN takes its place in a table. */
 void xdp_program_admit(const struct xdp_program *program, const struct flow *flow, uint32_t seq);
+/* Undoes that for a connection of the kernel, which would be reset when it reaches that number. */
+void xdp_program_revoke(const struct xdp_program *program, const struct flow *flow);
 /* ADDRESS_NONE: all frames of that family go to the kernel. */
 void xdp_program_set_address(const struct xdp_program *program, enum address_family family,
 			     struct address own);
