@@ -533,10 +533,19 @@ is_plentiful(const struct server *server)
 	       mapped_by_keys(server) + defrag_waste(server->keys) < atomic_load(&o->capacity);
 }
 
+/* Returns whether memory would be plentiful even if keys grew to maxmemory and filled no hole. */
+static bool
+stays_plentiful(const struct server *server)
+{
+	uint64_t limit = server->config.maxmemory;
+	uint64_t capacity = atomic_load(&server->data->overdraft->capacity);
+	return limit > 0 && limit < elapsed(2 * defrag_waste(server->keys), capacity);
+}
+
 static bool
 waste_has_lasted(struct server *server)
 {
-	if (!defrag_is_due(server->keys))
+	if (stays_plentiful(server) || !defrag_is_due(server->keys))
 		server->memory.waste_since_us = server->now_us;
 	return elapsed(server->memory.waste_since_us, server->now_us) >= WASTE_LASTS_US;
 }

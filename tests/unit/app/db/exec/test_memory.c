@@ -115,6 +115,20 @@ START_TEST(only_lasting_holes_are_removed_while_memory_is_plentiful)
 }
 END_TEST
 
+START_TEST(holes_stay_if_maxmemory_never_needs_their_pages)
+{
+	struct overdraft overdraft = {.size = 64 << 20, .capacity = 1000 << 20};
+	struct session_fixture *t = open_alone("noeviction");
+	fill(t, 0, KEYS, "");
+	limit(t, 700 << 20);
+	t->server->data->move = move_nowhere;
+	t->server->data->overdraft = &overdraft;
+	ck_assert(!defragments_after(t, 1, 0) && !defragments_after(t, 5000, 140));
+	ck_assert(defragments_after(t, 3000, 160));
+	session_fixture_close(t);
+}
+END_TEST
+
 static uint64_t
 slow_ticks(void)
 {
@@ -667,6 +681,7 @@ main(void)
 	return RUN_CASES(
 		"memory", noeviction_refuses_what_needs_room_and_nothing_else,
 		only_lasting_holes_are_removed_while_memory_is_plentiful,
+		holes_stay_if_maxmemory_never_needs_their_pages,
 		a_pass_rests_between_its_steps_unless_holes_exceed_the_free_memory,
 		writes_wait_for_no_pass_once_memory_is_plentiful,
 		an_evicted_key_is_no_change_to_save, only_a_transaction_that_adds_data_needs_room,
