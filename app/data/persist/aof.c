@@ -12,12 +12,15 @@
 #include "app/db/exec/feed.h"
 #include "app/db/exec/info_fields.h"
 #include "app/db/store/slot_table.h"
+#include "app/sys/threads/clock.h"
 #include "app/sys/threads/ipc/relax.h"
 #include "app/sys/threads/log.h"
 #include "proto/base/assert.h"
 #include "proto/base/compiler.h"
 #include "proto/base/counter.h"
 #include "proto/base/elapsed.h"
+
+#define DEFER_US 200u
 
 bool
 aof_open(struct persist *node)
@@ -523,10 +526,27 @@ aof_wake(void *persist)
 }
 
 bool
+aof_defer(struct persist_lcore *l, bool has_received)
+{
+	const struct aof *aof = l->node->aof;
+	if (!has_received || !atomic_load_explicit(&aof->feeds, memory_order_relaxed) ||
+	    !atomic_load_explicit(&aof->writer.is_awaited, memory_order_relaxed)) {
+		l->defers_until_us = 0;
+		return false;
+	}
+	uint64_t now_us = clock_now_us(l->node->clock);
+	if (l->defers_until_us == 0)
+		l->defers_until_us = now_us + DEFER_US;
+	else if (now_us >= l->defers_until_us)
+		l->defers_until_us = 0;
+	return l->defers_until_us != 0;
+}
+
+bool
 aof_turn(struct persist_lcore *l)
 {
 	struct aof *aof = l->node->aof;
-	if (atomic_load_explicit(&aof->feeds, memory_order_relaxed) &&
+	if (atomic_load_explicit(&aof->feeds, memory_order_relaxed) && l->defers_until_us == 0 &&
 	    !server_feed(l->server)->failed)
 		aof_wake(l->node);
 	DASSERT(l->self != 1 || !aof->dormant || is_idle(l));

@@ -6,6 +6,7 @@
 #include <rte_malloc.h>
 #include <rte_mbuf.h>
 
+#include "app/data/persist/aof.h"
 #include "app/db/exec/feed.h"
 #include "app/db/exec/memory.h"
 #include "app/db/exec/stats/stalls.h"
@@ -750,7 +751,8 @@ data_turn(struct data_lcore *d)
 	unsigned work = d->serve.has_backlog;
 	if (unlikely(d->serve.has_backlog))
 		serve_older_commands(d, &now_us);
-	work += serve_frames(d, &now_us);
+	unsigned received = serve_frames(d, &now_us);
+	work += received;
 	if (work > 0)
 		transmit_early(d, now_us);
 	work += read_mail(d, &now_us);
@@ -761,6 +763,7 @@ data_turn(struct data_lcore *d)
 	work += boundary(d);
 	if (d->repl.node != NULL) {
 		repl_begin_turn(&d->repl, now_us);
+		d->serve.defers_disk = aof_defer(&d->persist, received > 0);
 		work += booked(d, PHASE_PERSISTENCE, persist_turn(&d->persist, now_us));
 		work += booked(d, PHASE_REPLICATION, repl_turn(&d->repl));
 		if (unlikely(d->migration.sides != 0))
@@ -771,6 +774,7 @@ data_turn(struct data_lcore *d)
 	if (work > 0) /* TCP's timestamps must not fall behind those sent during a long script */
 		now_us = clock_now_us(d->clock);
 	work += transmit(d, now_us);
+	d->serve.defers_disk = false;
 	if (unlikely(d->phase == DATA_DRAINING))
 		drain(d, now_us);
 

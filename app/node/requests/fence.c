@@ -87,7 +87,7 @@ fence_take(struct serve *serve, uint64_t now_us)
 	uint64_t end = stream_end(&serve->of.repl->node->stream);
 	if (server_feed(serve->of.server)->failed && needs(serve, FENCE_ANY_OFFSET))
 		return FENCE_NEVER; /* a write is missing in the stream */
-	if (reply_fences_in_file(f) < end && f->wake_disk != NULL)
+	if (reply_fences_in_file(f) < end && f->wake_disk != NULL && !serve->defers_disk)
 		f->wake_disk(f->disk);
 	return end + lacks_lease(serve, now_us);
 }

@@ -86,6 +86,7 @@ struct serve_options {
 struct serve {
 	struct serve_options of;
 	bool time_is_old;   /* a script has received frames since the turn read the clock */
+	bool defers_disk;   /* a later turn wakes the writer of the append-only file */
 	bool draining;      /* shutting down: no new clients, no more commands */
 	bool fetched;       /* the group's keys have been prefetched */
 	bool has_inline;    /* the group has an inline command, which cannot be parsed again */
