@@ -90,9 +90,14 @@ class Server:
         return ["--json", "--quiet", "--server", f"{self.ips[0]}:{TLS_PORT if tls else PORT}",
                 *(self.files.cli_options() if tls else ()), "--order", next(self.orders), *options]
 
-    def rounds(self, *options: object, tls: bool = False) -> list[Options]:
-        return [self.load("--seconds", self.options.seconds, *options, tls=tls)
+    def rounds(self, *options: object) -> list[Options]:
+        return [self.load("--seconds", self.options.seconds, *options)
                 for _ in range(self.options.rounds)]
+
+    def with_and_without_tls(self, *options: object) -> list[Options]:
+        """The two take turns, because the speed of the machine changes."""
+        return [self.load("--seconds", self.options.seconds, *options, tls=tls)
+                for _ in range(2 * self.options.rounds) for tls in (False, True)]
 
     def await_info(self, name: str, value: str) -> None:
         wait_until(lambda: fields(self.admin.call("INFO"))[name] == value, f"{name} is {value}",
@@ -155,9 +160,10 @@ def cost(runs: Sequence[Run]) -> float:
 
 def bare_costs(server: Server, _: str) -> Iterator[float]:
     server.run([server.load("--load-only", "--keys", min(BARE_KEYS, server.options.keys))])
-    for connections, tls in itertools.product((64, MANY), (False, True)):
-        yield cost(server.run(server.rounds("--keys", min(BARE_KEYS, server.options.keys),
-                                            "--connections", connections, tls=tls)))
+    for connections in (64, MANY):
+        runs = server.run(server.with_and_without_tls("--keys", min(BARE_KEYS, server.options.keys),
+                                                      "--connections", connections))
+        yield from (cost(runs[::2]), cost(runs[1::2]))
 
 
 def mix_costs(server: Server, name: str) -> Iterator[float]:
@@ -184,9 +190,8 @@ def mix_costs(server: Server, name: str) -> Iterator[float]:
     call("CONFIG", "SET", "appendfsync", "everysec", "appendonly", "yes")
     server.await_info("aof_rewrite_scheduled", "0")
     server.await_info("aof_rewrite_in_progress", "0")
-    runs = server.run_with_replica(server.rounds(*load) + server.rounds(*load, tls=True))
-    yield cost(runs[:server.options.rounds])
-    yield cost(runs[server.options.rounds:])
+    runs = server.run_with_replica(server.with_and_without_tls(*load))
+    yield from (cost(runs[::2]), cost(runs[1::2]))
 
 
 def measure(kind: type[Server], table: str, options: argparse.Namespace) -> list[float]:
@@ -226,7 +231,8 @@ def main() -> int:
     parser.add_argument("--only", nargs="+", choices=tables, default=tables, help="these tables")
     parser.add_argument("--keys", type=int, default=10000000, help="of the mix (10000000)")
     parser.add_argument("--seconds", type=float, default=1, help="of each run (1)")
-    parser.add_argument("--rounds", type=int, default=2, help="runs of each row and server (2)")
+    parser.add_argument("--rounds", type=int, default=2,
+                        help="runs of each row and server, doubled where TLS is compared (2)")
     options = parser.parse_args()
     print_header(stock.find(PEER).server)
     isolate()
