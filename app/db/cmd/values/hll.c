@@ -17,8 +17,9 @@
 #define ZERO_RUN_MAX     64
 #define MERGE_RUNS       5 /* runs that are checked for merging after a change */
 
-#define BLOCK      64u /* registers that a portable loop takes at a time (vectors.h) */
-#define HISTOGRAMS 8u  /* so that equal registers in a row do not wait for the same counter */
+#define BLOCK      64u  /* registers that a portable loop takes at a time (vectors.h) */
+#define STRETCH    512u /* registers among which count_avx2() counts each value */
+#define HISTOGRAMS 8u   /* so that equal registers in a row do not wait for the same counter */
 
 enum { DENSE, SPARSE };
 
@@ -417,12 +418,47 @@ tau(double x)
 	return sum / 3;
 }
 
-uint64_t
-hll_estimate(const uint8_t registers[HLL_REGISTERS])
+#ifdef __x86_64__
+static inline AVX2 uint32_t
+count_equal_avx2(const uint8_t *stretch, unsigned value)
 {
-	const double alpha = 0.721347520444481703680, m = HLL_REGISTERS; /* 1 / (2 ln 2) */
-	uint32_t counts[64] = {0}, parts[HISTOGRAMS][64] = {{0}};
-	for (unsigned i = 0; i < HLL_REGISTERS; i += HISTOGRAMS) {
+	const __m256i wanted = _mm256_set1_epi8((char)value), zero = _mm256_setzero_si256();
+	__m256i even = zero, odd = zero;
+	for (unsigned i = 0; i < STRETCH; i += 64) { /* an equal byte gives -1 */
+		even = _mm256_sub_epi8(even, _mm256_cmpeq_epi8(avx2_load(stretch + i), wanted));
+		odd = _mm256_sub_epi8(odd, _mm256_cmpeq_epi8(avx2_load(stretch + i + 32), wanted));
+	}
+	__m256i sums = _mm256_sad_epu8(_mm256_add_epi8(even, odd), zero);
+	return (uint32_t)(sums[0] + sums[1] + sums[2] + sums[3]);
+}
+
+/* Counts one value after the other. That ends early, because large values are rare. It leaves the
+ * last stretch to the portable loop, and returns how many registers it has done. */
+static AVX2 unsigned
+count_avx2(uint32_t counts[64], const uint8_t *registers)
+{
+	unsigned i = 0;
+	for (; i < HLL_REGISTERS - STRETCH; i += STRETCH) {
+		for (unsigned value = 0, left = STRETCH; value < 64 && left > 0; value++) {
+			uint32_t equal = count_equal_avx2(registers + i, value);
+			counts[value] += equal;
+			left -= equal;
+		}
+	}
+	return i;
+}
+#endif
+
+/* Adds to counts how many registers have each value. */
+static void
+count_values(uint32_t counts[64], const uint8_t registers[HLL_REGISTERS])
+{
+	uint32_t parts[HISTOGRAMS][64] = {{0}};
+	unsigned i = 0;
+#ifdef __x86_64__
+	i = has_avx2() ? count_avx2(counts, registers) : 0;
+#endif
+	for (; i < HLL_REGISTERS; i += HISTOGRAMS) {
 		uint64_t word;
 		memcpy(&word, registers + i, sizeof(word));
 #pragma GCC unroll 8
@@ -432,6 +468,14 @@ hll_estimate(const uint8_t registers[HLL_REGISTERS])
 	for (unsigned k = 0; k < HISTOGRAMS; k++)
 		for (unsigned value = 0; value < 64; value++)
 			counts[value] += parts[k][value];
+}
+
+uint64_t
+hll_estimate(const uint8_t registers[HLL_REGISTERS])
+{
+	const double alpha = 0.721347520444481703680, m = HLL_REGISTERS; /* 1 / (2 ln 2) */
+	uint32_t counts[64] = {0};
+	count_values(counts, registers);
 	double z = m * tau((m - counts[VALUE_BITS + 1]) / m);
 	for (int value = VALUE_BITS; value >= 1; value--)
 		z = (z + counts[value]) * 0.5;

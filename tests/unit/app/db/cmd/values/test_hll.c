@@ -190,6 +190,22 @@ START_TEST(all_dense_registers_at_once_equal_one_at_a_time)
 }
 END_TEST
 
+/* Shifting takes each register through both the vector loop and the portable one. */
+START_TEST(an_estimate_does_not_depend_on_the_order_of_the_registers)
+{
+	static uint8_t twice[2 * HLL_REGISTERS];
+	struct prng prng;
+	prng_seed(&prng, 1);
+	for (unsigned least = 0; least <= 40; least += 8) {
+		for (unsigned i = 0; i < HLL_REGISTERS; i++)
+			twice[i] = twice[HLL_REGISTERS + i] =
+				(uint8_t)(least + prng_below(&prng, 64 - least));
+		for (unsigned shift = 1; shift < HLL_REGISTERS; shift += 257)
+			ck_assert_uint_eq(hll_estimate(twice + shift), hll_estimate(twice));
+	}
+}
+END_TEST
+
 int
 main(void)
 {
@@ -199,5 +215,6 @@ main(void)
 		a_count_is_cached_until_it_is_invalidated, a_value_that_is_cut_is_corrupt_or_none,
 		any_bytes_behind_a_sparse_header_are_survived,
 		all_dense_registers_at_once_equal_one_at_a_time,
+		an_estimate_does_not_depend_on_the_order_of_the_registers,
 		sparse_opcodes_end_at_64_zeros_4_values_and_the_value_32);
 }
