@@ -397,8 +397,6 @@ static void
 turn_off(struct persist_lcore *l)
 {
 	struct aof *aof = l->node->aof;
-	if (aof->feeds) /* the file gets the writes of this barrier too */
-		aof_writer_allow(&aof->writer, stream_end_of(l));
 	if (snapshot_file_is_busy(&aof->rewrite.file))
 		notes_add(l->notes, NOTE_NOTICE,
 			  "Killing running AOF rewrite child: appendonly was turned off");
@@ -430,6 +428,8 @@ follow_config(struct persist_lcore *l)
 	aof_folder_init(&folder, config);
 	bool moved = strcmp(folder.path, aof->folder.path) != 0;
 	aof->folder = folder;
+	if (aof->feeds && (moved || !config->appendonly)) /* it ends with this barrier's writes */
+		aof_writer_allow(&aof->writer, stream_end_of(l));
 	if (!config->appendonly && aof->state != AOF_OFF) {
 		turn_off(l);
 	} else if (config->appendonly && (aof->state == AOF_OFF || moved)) {
@@ -526,7 +526,7 @@ aof_wake(void *persist)
 }
 
 bool
-aof_defer(struct persist_lcore *l, bool has_received)
+aof_defer(struct persist_lcore *l, bool has_received, uint64_t turn_us)
 {
 	const struct aof *aof = l->node->aof;
 	if (!has_received || !atomic_load_explicit(&aof->feeds, memory_order_relaxed) ||
@@ -534,10 +534,9 @@ aof_defer(struct persist_lcore *l, bool has_received)
 		l->defers_until_us = 0;
 		return false;
 	}
-	uint64_t now_us = clock_now_us(l->node->clock);
 	if (l->defers_until_us == 0)
-		l->defers_until_us = now_us + DEFER_US;
-	else if (now_us >= l->defers_until_us)
+		l->defers_until_us = turn_us + DEFER_US;
+	if (clock_now_us(l->node->clock) >= l->defers_until_us)
 		l->defers_until_us = 0;
 	return l->defers_until_us != 0;
 }

@@ -73,9 +73,9 @@ bool aof_turn(struct persist_lcore *l);
 /* Lets the writer take what has been appended. This is reply_fences.wake_disk. */
 void aof_wake(void *persist);
 /* Waking the writer is a system call. So while replies wait for it, a turn that has received frames
- * leaves that to a later turn, for at most 200 us. Call this before aof_turn(). Returns whether
- * this turn does so; another must then follow at once. */
-bool aof_defer(struct persist_lcore *l, bool has_received);
+ * leaves that to the next, unless 200 us have passed since the first such turn began (turn_us).
+ * Call this before aof_turn(). Returns whether this turn does so; the next must follow at once. */
+bool aof_defer(struct persist_lcore *l, bool has_received, uint64_t turn_us);
 /* Ten times a second, on data lcore 1: schedules an automatic rewrite if one is due. */
 void aof_watch(struct persist_lcore *first);
 /* These are for data lcore 1 before it sleeps: whether aof_turn() has work now, and whether

@@ -763,7 +763,8 @@ data_turn(struct data_lcore *d)
 	work += boundary(d);
 	if (d->repl.node != NULL) {
 		repl_begin_turn(&d->repl, now_us);
-		d->serve.defers_disk = aof_defer(&d->persist, received > 0);
+		d->serve.defers_disk =
+			aof_defer(&d->persist, received > 0, clock_at_us(d->clock, started));
 		work += booked(d, PHASE_PERSISTENCE, persist_turn(&d->persist, now_us));
 		work += booked(d, PHASE_REPLICATION, repl_turn(&d->repl));
 		if (unlikely(d->migration.sides != 0))
