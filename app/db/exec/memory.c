@@ -537,7 +537,7 @@ is_plentiful(const struct server *server)
 static bool
 stays_plentiful(const struct server *server)
 {
-	uint64_t limit = server->config.maxmemory;
+	uint64_t limit = is_exempt(server) ? 0 : server->config.maxmemory;
 	uint64_t capacity = atomic_load(&server->data->overdraft->capacity);
 	return limit > 0 && limit < elapsed(2 * defrag_waste(server->keys), capacity);
 }
