@@ -25,7 +25,7 @@ from lab.measure.local import POLLIS, LocalServer, encode, servers
 
 PEER = "valkey-9.1"
 TIMES_MAX, MORE_MISSES_MAX, VISITS_MAX = 3, 0.01, 0.1
-ROUNDS, TAGS, VALUE = 3, 16, b"v" * 64
+ROUNDS, TAGS, VALUE = 6, 16, b"v" * 64
 EXPIRY_S = 8
 
 
@@ -50,9 +50,12 @@ def eviction_cost(everyone: list[LocalServer], keys: int, tagged: bool) -> bool:
     times = []
     for server in everyone:
         populate(server, keys, tagged)
-        with_room = min(map(server.cost, batches[:ROUNDS])) * 1e9 / count
-        server.call("CONFIG", "SET", "maxmemory", server.field("memory", "used_memory"))
-        evicting = min(map(server.cost, batches[ROUNDS:])) * 1e9 / count
+        costs = []
+        for number, batch in enumerate(batches):  # in turns, because the machine's speed changes
+            limit = server.field("memory", "used_memory") if number % 2 else 0
+            server.call("CONFIG", "SET", "maxmemory", limit)
+            costs.append(server.cost(batch) * 1e9 / count)
+        with_room, evicting = min(costs[::2]), min(costs[1::2])
         times.append(evicting / with_room)
         print(f"{server.name}: {with_room:.0f} ns with room, {evicting:.0f} ns when it evicts")
     return say_verdict(times[0] <= TIMES_MAX, f"an evicting SET costs {times[0]:.2f} times one with "
