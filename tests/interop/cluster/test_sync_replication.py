@@ -4,6 +4,7 @@ The node timeout is so long that no failure is detected: every failover here is 
 """
 import contextlib
 import pathlib
+import re
 import select
 import shutil
 import signal
@@ -108,6 +109,12 @@ def test_acknowledged_writes_survive_each_kind_of_failover():
         leads(lab, other, 1, heir)
         check(ask(lab, other, "INCR", "n") == 4, "a manual failover keeps the writes")
 
+        # FORCE makes one attempt, and the node timeout is longer than this test waits.
+        wait_until(lambda: voters <= linked_from(lab, 1), "votes can reach node 1", WAIT_S)
+        own, primary = (lab.ask(who, "CLUSTER", "MYID") for who in (1, other))
+        follows = re.compile(b"%s .* slave %s " % (own, primary))
+        wait_until(lambda: all(follows.search(lab.ask(who, "CLUSTER", "NODES")) for who in (*VOTERS, heir)),
+                   "all know the primary of node 1", WAIT_S)
         lab.kill(other)
         lab.ask(1, "CLUSTER", "FAILOVER", "FORCE")
         leads(lab, 1, heir)
@@ -128,6 +135,7 @@ def test_a_shard_restarts_by_itself_only_after_an_orderly_shutdown():
         leads(lab, 1, 2)
         check(ask(lab, 1, "INCR", "n") == 2, "the shard goes on")
 
+        lab.ask(2, "CONFIG", "SET", "cluster-quick-election", "no")  # it could win between the kills
         for who in (1, 2):
             lab.kill(who)
         lab.start(1, 2)
