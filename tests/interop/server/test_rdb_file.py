@@ -10,6 +10,7 @@ import pytest
 from lab import Node, RedisServer, check, wait_until
 
 KEYS = 100_000
+DIGEST_S = 120  # the sanitized build needs many seconds for one on a busy machine
 
 
 def digest(client):
@@ -50,7 +51,7 @@ def refused(lab, what):
 
 
 def save_and_load(lab, folder):
-    client = lab.redis()
+    client = lab.redis(DIGEST_S)
     fill(client, KEYS)
     client.set("large", "x" * 3_000_000)
     fill_large(client, "as it was")
@@ -70,7 +71,7 @@ def save_and_load(lab, folder):
         time.sleep(0.6)
     lab.kill()
     lab.start()
-    client = lab.redis()
+    client = lab.redis(DIGEST_S)
     check(digest(client) == expected, "we find other keys in redis-server's file")
     check(client.dbsize() == KEYS + 61 - 1000, "a key whose time was over was loaded")
     return expected
@@ -84,7 +85,7 @@ def kill_while_saving(lab, expected):
         time.sleep(wait_ms / 1000)
         lab.kill()
         lab.start()
-        client = lab.redis()
+        client = lab.redis(DIGEST_S)
         seen = client.exists("not saved")  # the new file, whole, or the old one, whole
         client.delete("not saved")
         check(digest(client) == expected, f"killed {wait_ms} ms into BGSAVE: the file is damaged (new: {seen})")
