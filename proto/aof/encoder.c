@@ -9,6 +9,7 @@
 
 #include "proto/base/assert.h"
 #include "proto/base/crc64.h"
+#include "proto/base/fields.h"
 #include "proto/base/number.h"
 
 #define MARK AOF_MARK_PREFIX
@@ -61,27 +62,6 @@ put_mark(struct aof_encoder *e, struct aof_output *out, int64_t db)
 		put(out, SPAN("\r\n"));
 }
 
-/* Takes the bytes up to the first separator off a text, and the separator. */
-static struct span
-take_until(struct span *text, uint8_t separator)
-{
-	const uint8_t *end = memchr(text->at, separator, text->len);
-	struct span front = {text->at, end != NULL ? (size_t)(end - text->at) : text->len};
-	size_t used = front.len + (end != NULL);
-	*text = (struct span){text->at + used, text->len - used};
-	return front;
-}
-
-static bool
-parse_count(struct span digits, uint64_t *count)
-{
-	int64_t number;
-	if (!number_parse(digits.at, digits.len, &number) || number < 0)
-		return false;
-	*count = (uint64_t)number;
-	return true;
-}
-
 /* Returns whether a command is a record, and gets its epoch if so. */
 static bool
 read_epoch(struct span command, uint64_t *epoch)
@@ -89,12 +69,13 @@ read_epoch(struct span command, uint64_t *epoch)
 	if (!span_begins(command, SPAN(PING)))
 		return false;
 	struct span text = {command.at + SPAN(PING).len, command.len - SPAN(PING).len};
-	take_until(&text, '\n'); /* the length of the argument */
-	struct span kind = take_until(&text, ' ');
+	field_next(&text, "\n"); /* the length of the argument */
+	struct span kind = field_next(&text, " ");
 	if (span_equal(kind, SPAN("sync")))
-		return parse_count(take_until(&text, ' '), epoch);
-	take_until(&text, ','); /* the lease, and the version of the roster */
-	return span_equal(kind, SPAN("shard")) && parse_count(take_until(&text, ','), epoch);
+		return field_number(field_next(&text, " "), INT64_MAX, epoch);
+	field_next(&text, ","); /* the lease, and the version of the roster */
+	return span_equal(kind, SPAN("shard")) &&
+	       field_number(field_next(&text, ","), INT64_MAX, epoch);
 }
 
 /* Takes a piece of an AOF_TRANSIENT command. The epoch changes at the end of a record. */
@@ -219,8 +200,8 @@ read_mark(struct aof_position *position, struct span line)
 	if (line.len < digits_at + 2 || line.at[digits_at - 1] != ':')
 		return;
 	struct span numbers = {line.at + digits_at, line.len - digits_at - 2};
-	if (!parse_count(take_until(&numbers, ':'), &read.offset) ||
-	    (numbers.len > 0 && !parse_count(numbers, &read.epoch)))
+	if (!field_number(field_next(&numbers, ":"), INT64_MAX, &read.offset) ||
+	    (numbers.len > 0 && !field_number(numbers, INT64_MAX, &read.epoch)))
 		return;
 	memcpy(read.id, line.at + id_at, AOF_ID_LEN);
 	*position = read;
