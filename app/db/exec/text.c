@@ -12,7 +12,8 @@
 
 #include "app/db/store/buffer.h"
 
-#define DECIMAL_DIGITS_MAX 19u /* so many fit in 64 bits */
+#define DECIMAL_DIGITS_MAX 19u                 /* so many fit in 64 bits */
+#define EXACT_MAX          (UINT64_C(1) << 53) /* a double holds all integers up to this */
 
 bool
 text_open(struct text *t, struct allocator *allocator, size_t size)
@@ -86,7 +87,9 @@ parse_decimal(struct span word, double *value)
 		scale *= has_point ? 10 : 1;
 	}
 	*value = (double)digits;
-	if (scale > 1 && digits > 0) {
+	if (digits <= EXACT_MAX) {
+		*value /= (double)scale; /* both are exact, so only the quotient is rounded */
+	} else if (scale > 1) {
 		/* The quotient has at least 63 bits, and its last one also stands for the
 		 * remainder. So it is rounded only once, by the conversion. */
 		int up = __builtin_clzll(digits), down = __builtin_clzll(scale);

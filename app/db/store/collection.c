@@ -507,12 +507,12 @@ drop_owned_score(struct allocator *a, struct collection *c, struct span name, do
 	ASSERT(dropped);
 }
 
-/* Changes a score. The steps that can fail come first. */
+/* Changes a score. by_name is what find_score() has found. The steps that can fail come first. */
 static enum put_result
 move_score(struct allocator *a, const struct collection_rules *rules, struct collection *c,
-	   struct span name, double from, double to)
+	   struct span name, struct tree_cursor *by_name, double from, double to)
 {
-	struct tree_cursor at, by_name;
+	struct tree_cursor at;
 	struct span value = {(uint8_t *)&to, sizeof(to)};
 	if (score_key(from) == score_key(to))
 		return PUT_OLD;
@@ -522,14 +522,13 @@ move_score(struct allocator *a, const struct collection_rules *rules, struct col
 		return PUT_FULL;
 	struct blob *blob = tree_item(&at).name_blob;
 	bool large = !is_small_zset(c);
-	if (large &&
-	    (!find_in_items(rules, c, name, &by_name) || !tree_own(a, &c->items, &by_name)))
+	uint64_t rank = tree_rank(&at) + (to < from); /* once the new item is there */
+	if ((large && !tree_own(a, &c->items, by_name)) || !add_score(a, c, name, blob, to))
 		return PUT_FULL;
-	if (!add_score(a, c, name, blob, to))
-		return PUT_FULL;
-	drop_owned_score(a, c, name, from);
-	bool set = !large || tree_set_value(a, &c->items, &by_name, value);
-	ASSERT(set);
+	tree_seek(&c->scores, rank, &at);
+	bool moved = tree_remove(a, &c->scores, &at) &&
+		     (!large || tree_set_value(a, &c->items, by_name, value));
+	ASSERT(moved);
 	return PUT_OLD;
 }
 
@@ -544,8 +543,8 @@ zset_put(struct allocator *a, const struct collection_rules *rules, struct colle
 	if (score == 0)
 		/* -0 is stored as 0, as Redis does in a listpack (but not in a skip list). */
 		score = 0;
-	if (zset_score(rules, c, name, &old))
-		return move_score(a, rules, c, name, old, score);
+	if (find_score(rules, c, name, &at, &old))
+		return move_score(a, rules, c, name, &at, old, score);
 	if (!zset_set_encoding(a, rules, c, name, score))
 		return PUT_FULL;
 	if (name.len >= SHARED_MIN) {
