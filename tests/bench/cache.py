@@ -40,8 +40,9 @@ def sets(numbers: Iterable[int], tagged: bool, *options: bytes) -> bytes:
 def populate(server: LocalServer, keys: int, tagged: bool) -> None:
     server.call("CONFIG", "SET", "maxmemory", 0, "maxmemory-policy", "allkeys-lru")
     server.clear()
-    for tag in range(TAGS):
-        server.call("DEBUG", "POPULATE", keys // TAGS, f"{{tag{tag}}}" if tagged else tag, len(VALUE))
+    for tag in range(TAGS):  # as large as the new keys, so that each SET evicts one
+        prefix = f"{{tag{tag}}}" if tagged else f"old{tag}"
+        server.call("DEBUG", "POPULATE", keys // TAGS, prefix, len(VALUE))
 
 
 def eviction_cost(everyone: list[LocalServer], keys: int, tagged: bool) -> bool:
