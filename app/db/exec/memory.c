@@ -170,14 +170,13 @@ may_evict(const struct server *server)
 }
 
 static void
-evict(struct server *server, const struct entry *e)
+evict(struct server *server, const struct key *key)
 {
-	struct key key;
+	const struct span name = {key->at, key->len};
 	pubsub_catch_up(server);
-	feed_unlink(server, entry_key(e), server->config.lazy_eviction);
-	notify_key(server, NOTIFY_EVICTED, "evicted", entry_key(e));
-	keyspace_key(server->keys, entry_key(e), &key);
-	keyspace_delete(server->keys, &key, 0);   /* at time 0 it cannot count as expired */
+	feed_unlink(server, name, server->config.lazy_eviction);
+	notify_key(server, NOTIFY_EVICTED, "evicted", name);
+	keyspace_delete(server->keys, key, 0);    /* at time 0 it cannot count as expired */
 	keyspace_count_changes(server->keys, -1); /* as in Redis, it is no reason to save */
 	server->counters.evicted_keys++;
 	server->memory.has_unused_database |=
@@ -210,12 +209,11 @@ evict_one(struct server *server, bool urgent)
 				  urgent};
 	uint32_t held = keyspace_locks_held(server->keys);
 	uint64_t effects = server_effects(server);
-	const struct entry *e = waits_for_others(server) || has_better_remedy(server)
-					? NULL
-					: evict_choose(&server->victims, server->keys, &rule);
-	if (e == NULL)
+	struct key victim;
+	if (waits_for_others(server) || has_better_remedy(server) ||
+	    evict_choose(&server->victims, server->keys, &rule, &victim) == NULL)
 		return false;
-	evict(server, e);
+	evict(server, &victim);
 	if (server_effects(server) == effects && TAILQ_EMPTY(&server->blocked_clients.ready))
 		keyspace_unlock(server->keys, held); /* locks.h L6 does not apply */
 	return true;

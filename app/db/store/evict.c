@@ -10,6 +10,8 @@
 
 #define TIME_MAX (UINT64_MAX - 1) /* a score that stands for a time is this less the time */
 
+#define CHOICES_PER_RUN 4u /* samples_due() */
+
 static const char *const names[EVICT_POLICIES] = {
 	[EVICT_NOTHING] = "noeviction",
 	[EVICT_ALL_LRU] = "allkeys-lru",
@@ -63,7 +65,7 @@ is_volatile(enum evict_policy policy)
 static uint64_t
 score_of(const struct evict_rule *rule, const struct entry *e)
 {
-	if (e == NULL || (is_volatile(rule->policy) && (e->flags & ENTRY_HAS_EXPIRE) == 0))
+	if (is_volatile(rule->policy) && (e->flags & ENTRY_HAS_EXPIRE) == 0)
 		return 0;
 	if (is_by_recency(rule->policy))
 		return TIME_MAX - access_last_ms(rule->access, e->access);
@@ -78,7 +80,25 @@ struct sampling {
 	const struct evict_rule *rule;
 };
 
-/* Adds an entry to the pool, unless that is full of better ones or has it already. */
+static bool
+has_enough(const struct evict_pool *pool)
+{
+	return pool->count >= EVICT_POOL_SIZE / 4;
+}
+
+/* Returns the number of candidates with a lower score. */
+static unsigned
+rank_of(const struct evict_pool *pool, uint64_t score)
+{
+	unsigned rank = 0;
+	for (unsigned step = EVICT_POOL_SIZE; step > 0; step /= 2) {
+		unsigned next = rank + step < pool->count ? rank + step : pool->count;
+		rank = next > 0 && pool->at[next - 1].score < score ? next : rank;
+	}
+	return rank;
+}
+
+/* Adds an entry to the pool, unless that has enough better ones or has it already. */
 static void
 offer(void *sampling, uint16_t slot, const struct entry *e)
 {
@@ -87,35 +107,38 @@ offer(void *sampling, uint16_t slot, const struct entry *e)
 	const struct keyspace *ks = s->keys;
 	uint64_t score = score_of(s->rule, e);
 	struct key key;
-	if ((pool->count == EVICT_POOL_SIZE && score <= pool->at[0].score) ||
-	    keyspace_slot_is_spared(ks, slot))
+	if ((has_enough(pool) && score <= pool->at[0].score) || keyspace_slot_is_spared(ks, slot))
 		return;
 	keyspace_key_in(ks, entry_key(e), slot, &key);
-	for (unsigned i = 0; i < pool->count; i++)
+	unsigned i = rank_of(pool, score);
+	for (; i < pool->count && pool->at[i].score == score; i++)
 		if (pool->at[i].hash == key.hash && pool->at[i].db == keyspace_selected(ks))
 			return;
 	if (pool->count == EVICT_POOL_SIZE)
-		memmove(pool->at, pool->at + 1, --pool->count * sizeof(pool->at[0]));
-	unsigned i = pool->count++;
-	for (; i > 0 && pool->at[i - 1].score > score; i--)
-		pool->at[i] = pool->at[i - 1];
+		memmove(pool->at, pool->at + 1, --i * sizeof(pool->at[0]));
+	else
+		memmove(pool->at + i + 1, pool->at + i, (pool->count++ - i) * sizeof(pool->at[0]));
 	pool->at[i] = (struct evict_candidate){score, key.hash, keyspace_selected(ks), key.slot};
 }
 
-/* Returns the best candidate with its slot locked, or NULL. It drops those whose keys were deleted
- * or used meanwhile, and those whose slots are in use. */
+/* Takes the best candidate out, and returns it with its slot locked, or NULL. It drops those whose
+ * keys were deleted or used meanwhile, and those whose slots are in use. */
 static const struct entry *
-best_of(struct evict_pool *pool, struct keyspace *ks, const struct evict_rule *rule)
+best_of(struct evict_pool *pool, struct keyspace *ks, const struct evict_rule *rule,
+	struct key *key)
 {
 	uint32_t held = keyspace_locks_held(ks);
-	for (; pool->count > 0; pool->count--) {
-		const struct evict_candidate *best = &pool->at[pool->count - 1];
+	while (pool->count > 0) {
+		const struct evict_candidate *best = &pool->at[--pool->count];
 		if (keyspace_slot_is_spared(ks, best->slot) || !keyspace_lock(ks, best->slot, 0))
 			continue;
 		keyspace_select(ks, best->db);
 		const struct entry *e = keyspace_find_hash(ks, best->slot, best->hash);
-		if (score_of(rule, e) >= best->score)
+		if (e != NULL && score_of(rule, e) >= best->score) {
+			*key = (struct key){entry_key_at(e), entry_key_len(e), best->slot,
+					    best->hash};
 			return e;
+		}
 		keyspace_unlock(ks, held);
 	}
 	return NULL;
@@ -139,10 +162,14 @@ sample_selected(struct keyspace *ks, const struct evict_rule *rule, enum sample_
 }
 
 static const struct entry *
-sample(struct keyspace *ks, const struct evict_rule *rule, enum sample_kind kind)
+choose_any(struct keyspace *ks, const struct evict_rule *rule, enum sample_kind kind,
+	   struct key *key)
 {
 	keyspace_select_random(ks, is_volatile(rule->policy), rule->access->prng);
-	return sample_selected(ks, rule, kind);
+	const struct entry *e = sample_selected(ks, rule, kind);
+	if (e != NULL)
+		keyspace_key(ks, entry_key(e), key);
+	return e;
 }
 
 /* E4. Returns NULL if there is only database 0. */
@@ -168,6 +195,16 @@ offer_single(struct sampling *s, const struct entry *e, uint32_t held)
 	return true;
 }
 
+/* One long run of samples waits for memory little longer than a short one. So a pool that has
+ * enough candidates gets the samples of several choices at once. */
+static unsigned
+samples_due(struct evict_pool *pool, const struct evict_rule *rule)
+{
+	if (!has_enough(pool))
+		return rule->samples;
+	return ++pool->choices % CHOICES_PER_RUN == 0 ? rule->samples * CHOICES_PER_RUN : 0;
+}
+
 /* A single sample is searched for more thoroughly than a run, and stands in for an empty one. */
 static void
 add_samples(struct evict_pool *pool, struct keyspace *ks, const struct evict_rule *rule)
@@ -176,7 +213,7 @@ add_samples(struct evict_pool *pool, struct keyspace *ks, const struct evict_rul
 	struct prng *prng = rule->access->prng;
 	bool expiring = is_volatile(rule->policy);
 	uint32_t held = keyspace_locks_held(ks);
-	for (unsigned left = rule->samples; left > 0;) {
+	for (unsigned left = samples_due(pool, rule); left > 0;) {
 		keyspace_select_random(ks, expiring, prng);
 		unsigned count = keyspace_sample_run(ks, expiring, left, prng, offer, &s);
 		if (count == 0 && !offer_single(&s, sample_selected(ks, rule, kind_of(rule)), held))
@@ -187,7 +224,8 @@ add_samples(struct evict_pool *pool, struct keyspace *ks, const struct evict_rul
 }
 
 static const struct entry *
-choose_by_score(struct evict_pool *pool, struct keyspace *ks, const struct evict_rule *rule)
+choose_by_score(struct evict_pool *pool, struct keyspace *ks, const struct evict_rule *rule,
+		struct key *key)
 {
 	const struct entry *best = NULL;
 	if (pool->policy != rule->policy)
@@ -195,20 +233,21 @@ choose_by_score(struct evict_pool *pool, struct keyspace *ks, const struct evict
 	/* The second round begins with an empty pool. */
 	for (unsigned round = 0; round < 2 && best == NULL; round++) {
 		add_samples(pool, ks, rule);
-		best = best_of(pool, ks, rule);
+		best = best_of(pool, ks, rule, key);
 	}
 	return best;
 }
 
 const struct entry *
-evict_choose(struct evict_pool *pool, struct keyspace *ks, const struct evict_rule *rule)
+evict_choose(struct evict_pool *pool, struct keyspace *ks, const struct evict_rule *rule,
+	     struct key *key)
 {
 	if (!evict_is_possible(ks, rule->policy))
 		return NULL;
-	const struct entry *e = is_random(rule->policy) ? sample(ks, rule, kind_of(rule))
-							: choose_by_score(pool, ks, rule);
+	const struct entry *e = is_random(rule->policy) ? choose_any(ks, rule, kind_of(rule), key)
+							: choose_by_score(pool, ks, rule, key);
 	if (e == NULL && rule->urgent && is_volatile(rule->policy))
-		return sample(ks, rule, SAMPLE_EXPIRING_THOROUGH);
+		return choose_any(ks, rule, SAMPLE_EXPIRING_THOROUGH, key);
 	return e;
 }
 

@@ -1,7 +1,8 @@
 /* app/db/store/evict.h - chooses the entry to evict (maxmemory-policy, maxmemory-samples).
  *
- * Each choice draws its samples from all databases and slots, and adds them to a pool that keeps
- * the best candidates for later choices, as in Redis. The samples are neighbours in their tables.
+ * Samples are drawn from all databases and slots, and added to a pool that keeps the best
+ * candidates for later choices, as in Redis. The samples of up to 4 choices are drawn together,
+ * and are neighbours in their tables.
  *
  * E1  A volatile policy never chooses an entry that does not expire.
  * E2  An entry is chosen whenever the policy allows any, unless other lcores hold the slots.
@@ -33,7 +34,8 @@ const char *evict_policy_name(enum evict_policy policy);
 enum evict_policy evict_policy_of(const char *name);
 bool evict_by_frequency(enum evict_policy policy);
 
-#define EVICT_POOL_SIZE 16u
+/* The keys of a hash tag may all be hot, so the pool has to outlast many useless runs. */
+#define EVICT_POOL_SIZE 64u
 
 /* A score says how well an entry suits the policy: the highest is evicted first. */
 struct evict_candidate {
@@ -45,7 +47,7 @@ struct evict_candidate {
 /* One lcore's candidates, the best last. Their keys may have changed since. All zero: empty. */
 struct evict_pool {
 	enum evict_policy policy; /* that gave the scores */
-	unsigned count;
+	unsigned count, choices;
 	uint32_t db; /* E4: the last in turn */
 	struct evict_candidate at[EVICT_POOL_SIZE];
 };
@@ -57,9 +59,9 @@ struct evict_rule {
 	bool urgent; /* E3 */
 };
 
-/* Returns the best victim without deleting it, and leaves its database selected and its slot
- * locked. Returns NULL if there is none (E2, E3). */
+/* Returns the best victim without deleting it, sets *key to its key, and leaves its database
+ * selected and its slot locked. Returns NULL if there is none (E2, E3). */
 const struct entry *evict_choose(struct evict_pool *pool, struct keyspace *ks,
-				 const struct evict_rule *rule);
+				 const struct evict_rule *rule, struct key *key);
 /* Returns whether there is a key that the policy allows to be evicted. */
 bool evict_is_possible(const struct keyspace *ks, enum evict_policy policy);

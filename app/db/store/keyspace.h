@@ -251,7 +251,7 @@ const struct entry *keyspace_sample(struct keyspace *ks, enum sample_kind kind, 
 /* Visits up to SAMPLE_RUN_MAX neighbouring entries from a random place on, each with its slot
  * locked, and returns how many. Together they wait for memory less than one keyspace_sample().
  * There may be fewer than count, or none, above all if only few keys expire. */
-#define SAMPLE_RUN_MAX 8u
+#define SAMPLE_RUN_MAX 20u
 unsigned keyspace_sample_run(struct keyspace *ks, bool expiring, unsigned count, struct prng *prng,
 			     void (*visit)(void *owner, uint16_t slot, const struct entry *entry),
 			     void *owner);

@@ -9,6 +9,7 @@
 #define DRAWS_MAX    64u
 #define WALK_MAX     256u /* buckets in which a key with a TTL is then looked for */
 #define RUN_BUCKETS  8u   /* in which a run of samples is looked for, in each slot */
+#define RUN_PREFETCH 5u   /* buckets, which hold about SAMPLE_RUN_MAX keys */
 #define FAILURES_MAX 4u   /* draws of busy slots before sampling gives up */
 
 static uint32_t
@@ -163,6 +164,8 @@ collect_run(const struct table *t, bool expiring, unsigned max, uint64_t random,
 {
 	uint32_t buckets = used_buckets(t), at = bucket_index(t, random);
 	uint64_t in_chain = 0;
+	for (uint32_t i = at; i < at + RUN_PREFETCH && i < buckets; i++)
+		__builtin_prefetch(next_in_chain(bucket_at(t, i)));
 	for (const struct bucket *b = bucket_at(t, at); b != NULL; b = next_in_chain(b))
 		in_chain += entries_in(b);
 	unsigned count = 0, skip = (unsigned)((random >> 32) * in_chain >> 32);
@@ -191,7 +194,7 @@ next_start(struct keyspace *ks, const struct slot_tally *tally, struct prng *prn
 {
 	struct run_start start = ks->runs[0], *drawn = &ks->runs[1];
 	ks->runs[0] = *drawn;
-	for (uint64_t i = 0; i < 2 && drawn->tally == tally; i++)
+	for (uint64_t i = 0; i < RUN_PREFETCH && drawn->tally == tally; i++)
 		keyspace_prefetch_bucket(ks, &(struct key){.slot = (uint16_t)drawn->slot,
 							   .hash = drawn->random + i});
 	drawn->slot = slot_tally_draw(tally, prng, &drawn->nth);

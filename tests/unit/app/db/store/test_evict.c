@@ -21,6 +21,7 @@ struct fixture {
 	struct access access;
 	struct prng prng;
 	struct evict_pool pool;
+	struct key victim; /* of the last choice */
 };
 
 static struct fixture fixture;
@@ -74,7 +75,7 @@ static const struct entry *
 choose(struct fixture *f, enum evict_policy policy)
 {
 	const struct evict_rule rule = {policy, SAMPLES, &f->access, false};
-	return evict_choose(&f->pool, f->keys, &rule);
+	return evict_choose(&f->pool, f->keys, &rule, &f->victim);
 }
 
 /* Evicts so many; answers how many of them were of the first half. */
@@ -83,12 +84,11 @@ evict(struct fixture *f, enum evict_policy policy, uint32_t count)
 {
 	uint32_t first_half = 0;
 	for (uint32_t i = 0; i < count; i++) {
-		struct key key;
 		const struct entry *e = choose(f, policy);
 		ck_assert_ptr_nonnull(e);
 		first_half += number_of(e) < KEYS / 2;
-		keyspace_key(f->keys, entry_key(e), &key);
-		ck_assert(keyspace_delete(f->keys, &key, 0));
+		ck_assert_ptr_eq(keyspace_find(f->keys, &f->victim, 0), e);
+		ck_assert(keyspace_delete(f->keys, &f->victim, 0));
 	}
 	return first_half;
 }
@@ -223,6 +223,23 @@ START_TEST(a_candidate_that_was_used_meanwhile_stays)
 }
 END_TEST
 
+/* Every second run of samples finds only the hot keys. */
+START_TEST(the_keys_of_a_hot_hash_tag_stay)
+{
+	struct fixture *f = setup(false);
+	uint32_t hot = 0;
+	for (uint32_t n = 0; n < KEYS; n++, f->access.now_ms += MINUTE_MS)
+		put(f, n, 0);
+	for (uint32_t n = 0; n < KEYS; n += 2)
+		keyspace_touch(f->keys, find(f, n));
+	evict(f, EVICT_ALL_LRU, KEYS / 8);
+	for (uint32_t n = 0; n < KEYS; n += 2)
+		hot += find(f, n) != NULL;
+	ck_assert_uint_ge(hot, KEYS / 2 - KEYS / 8 / 100);
+	teardown(f);
+}
+END_TEST
+
 static void
 count_by_slot_size(void *counts, uint16_t slot, const struct entry *e)
 {
@@ -344,7 +361,7 @@ main(void)
 			 the_counter_is_a_logarithm,
 			 the_counter_decays_by_one_in_lfu_decay_time_minutes,
 			 the_idle_the_rare_and_the_short_lived_go_first,
-			 a_candidate_that_was_used_meanwhile_stays,
+			 a_candidate_that_was_used_meanwhile_stays, the_keys_of_a_hot_hash_tag_stay,
 			 runs_of_samples_are_fair_to_keys_that_are_alone_in_their_slots,
 			 runs_of_samples_reach_the_ends_of_buckets, random_policies_prefer_nobody,
 			 volatile_policies_never_touch_what_does_not_expire,
