@@ -83,7 +83,7 @@ struct sampling {
 static bool
 has_enough(const struct evict_pool *pool)
 {
-	return pool->count >= EVICT_POOL_SIZE / 4;
+	return pool->count >= EVICT_POOL_SIZE - EVICT_POOL_SIZE / 4;
 }
 
 /* Returns the number of candidates with a lower score. */
@@ -196,13 +196,14 @@ offer_single(struct sampling *s, const struct entry *e, uint32_t held)
 }
 
 /* One long run of samples waits for memory little longer than a short one. So a pool that has
- * enough candidates gets the samples of several choices at once. */
+ * enough candidates gets the samples of several choices at once, if they fit in one run. */
 static unsigned
 samples_due(struct evict_pool *pool, const struct evict_rule *rule)
 {
-	if (!has_enough(pool))
+	unsigned together = rule->samples * CHOICES_PER_RUN;
+	if (!has_enough(pool) || together > SAMPLE_RUN_MAX)
 		return rule->samples;
-	return ++pool->choices % CHOICES_PER_RUN == 0 ? rule->samples * CHOICES_PER_RUN : 0;
+	return ++pool->choices % CHOICES_PER_RUN == 0 ? together : 0;
 }
 
 /* A single sample is searched for more thoroughly than a run, and stands in for an empty one. */

@@ -235,7 +235,7 @@ START_TEST(the_keys_of_a_hot_hash_tag_stay)
 	evict(f, EVICT_ALL_LRU, KEYS / 8);
 	for (uint32_t n = 0; n < KEYS; n += 2)
 		hot += find(f, n) != NULL;
-	ck_assert_uint_ge(hot, KEYS / 2 - KEYS / 8 / 100);
+	ck_assert_uint_ge(hot, KEYS / 2 - 1); /* Valkey 9.1 takes 1 hot key in 1,000 */
 	teardown(f);
 }
 END_TEST
