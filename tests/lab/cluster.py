@@ -248,7 +248,8 @@ class Cluster:
         for earlier, later in itertools.combinations(nodes, 2):
             self.ask(later, "CLUSTER", "MEET", *self.address(earlier))
         for who in nodes:
-            wait_until(lambda: all(self.flags(who, other) & {"master", "slave"} for other in nodes),
+            others = set(nodes) - {who}  # a stock node that is alone does not know its address
+            wait_until(lambda: all(self.flags(who, other) & {"master", "slave"} for other in others),
                        f"{who} knows all nodes", FORM_S)
 
     def replicate(self, primary: Who, *replicas: Who) -> None:
