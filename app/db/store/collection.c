@@ -382,23 +382,33 @@ find_in_items(const struct collection_rules *rules, const struct collection *c, 
 	return tree_find(&c->items, name_key(rules, name), name, at);
 }
 
-/* Finds a member's score. *at is its item: in scores for a small zset, else in items. */
+/* Finds a member's item: in scores for a small zset, else in items. */
+static bool
+find_member(const struct collection_rules *rules, const struct collection *c, struct span name,
+	    struct tree_cursor *at)
+{
+	return is_small_zset(c) ? tree_find_linear(&c->scores, name, at)
+				: find_in_items(rules, c, name, at);
+}
+
+static double
+score_at(const struct collection *c, struct tree_cursor *member)
+{
+	struct item item = tree_item(member);
+	double score;
+	if (is_small_zset(c))
+		return item_score(&item);
+	memcpy(&score, item.value.at, sizeof(score));
+	return score;
+}
+
 static bool
 find_score(const struct collection_rules *rules, const struct collection *c, struct span name,
 	   struct tree_cursor *at, double *score)
 {
-	struct item item;
-	if (is_small_zset(c)) {
-		if (!tree_find_linear(&c->scores, name, at))
-			return false;
-		item = tree_item(at);
-		*score = item_score(&item);
-		return true;
-	}
-	if (!find_in_items(rules, c, name, at))
+	if (!find_member(rules, c, name, at))
 		return false;
-	item = tree_item(at);
-	memcpy(score, item.value.at, sizeof(*score));
+	*score = score_at(c, at);
 	return true;
 }
 
@@ -507,12 +517,13 @@ drop_owned_score(struct allocator *a, struct collection *c, struct span name, do
 	ASSERT(dropped);
 }
 
-/* Changes a score. by_name is what find_score() has found. The steps that can fail come first. */
+/* Changes a score. by_name is from find_member(). The steps that can fail come first. */
 static enum put_result
 move_score(struct allocator *a, const struct collection_rules *rules, struct collection *c,
-	   struct span name, struct tree_cursor *by_name, double from, double to)
+	   struct span name, struct tree_cursor *by_name, double to)
 {
 	struct tree_cursor at;
+	double from = score_at(c, by_name);
 	struct span value = {(uint8_t *)&to, sizeof(to)};
 	if (score_key(from) == score_key(to))
 		return PUT_OLD;
@@ -538,13 +549,12 @@ zset_put(struct allocator *a, const struct collection_rules *rules, struct colle
 {
 	struct tree_cursor at;
 	struct blob *blob = NULL;
-	double old;
 	ASSERT(!isnan(score));
 	if (score == 0)
 		/* -0 is stored as 0, as Redis does in a listpack (but not in a skip list). */
 		score = 0;
-	if (find_score(rules, c, name, &at, &old))
-		return move_score(a, rules, c, name, &at, old, score);
+	if (find_member(rules, c, name, &at))
+		return move_score(a, rules, c, name, &at, score);
 	if (!zset_set_encoding(a, rules, c, name, score))
 		return PUT_FULL;
 	if (name.len >= SHARED_MIN) {
