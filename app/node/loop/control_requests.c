@@ -39,38 +39,61 @@ drop_slot(struct data_lcore *d, uint16_t slot)
 			  slot);
 }
 
-/* Drops a slot if it is not busy. */
+static bool
+is_replica(const struct data_lcore *d)
+{
+	return (group_mode(d->repl.node->group) & SLOT_MODE_REPLICA) != 0;
+}
+
+/* Q4 */
+static bool
+drops_wait(const struct data_lcore *d)
+{
+	const struct repl *repl = d->repl.node;
+	return !is_replica(d) && (repl->persist->load.under_way || repl->restored ||
+				  !repl_facts_role_is_settled(repl->facts));
+}
+
+/* Drops a slot, or notes it for later. */
 static void
 try_drop(struct data_lcore *d, uint16_t slot)
 {
 	struct control_requests *r = &d->control_requests;
-	bool locked = server_lock(d->server, slot);
+	bool locked = !drops_wait(d) && server_lock(d->server, slot);
 	slot_bitmap_set(&r->to_drop, slot, !locked);
 	r->drops |= !locked;
-	if (locked)
+	if (locked && !is_replica(d))
 		drop_slot(d, slot);
 	server_unlock(d->server);
+}
+
+static bool
+must_drop(const struct data_lcore *d)
+{
+	return (d->control_requests.drops && !drops_wait(d)) || d->control_requests.drops_all;
 }
 
 bool
 control_requests_want_barrier(const struct data_lcore *d)
 {
 	const struct control_requests *r = &d->control_requests;
-	return r->drops || r->drops_all || r->count_slot < r->count_end;
+	return must_drop(d) || r->count_slot < r->count_end;
 }
 
 void
 control_requests_act(struct data_lcore *d)
 {
 	struct control_requests *r = &d->control_requests;
-	for (uint16_t slot = 0; r->drops && slot < SLOT_COUNT; slot++)
+	bool drops = r->drops && !drops_wait(d);
+	r->drops &= !drops;
+	for (uint16_t slot = 0; drops && slot < SLOT_COUNT; slot++)
 		if (slot_bitmap_has(&r->to_drop, slot))
 			try_drop(d, slot);
 	if (r->drops_all) {
 		memory_flush(d->server);
 		d->repl.emptied = true;
 	}
-	r->drops = r->drops_all = false;
+	r->drops_all = false;
 	count_keys(d);
 }
 
@@ -82,7 +105,7 @@ begin_count(struct data_lcore *d, const struct mail *mail)
 	r->count_slot = mail->b == SLOT_COUNT ? 0 : (uint32_t)mail->b;
 	r->count_end = mail->b == SLOT_COUNT ? SLOT_COUNT : r->count_slot + 1;
 	r->counts_pending++;
-	if (!r->drops && !r->drops_all)
+	if (!must_drop(d))
 		count_keys(d);
 }
 

@@ -11,6 +11,9 @@
  * Q2  An answer that finds the ring full is sent on a later turn.
  * Q3  Data lcore 1 counts and deletes the keys of a slot under its lock. If that is busy, it does
  *     so inside a barrier, and answers nothing until then.
+ * Q4  The keys of a lost slot are deleted only by a primary that has loaded its files and taken its
+ *     role, and so never by a node that has become a replica meanwhile. Otherwise the deletions
+ *     would not move the offset, and a partial sync would succeed without those keys.
  * One per data lcore, which alone calls it.
  */
 #pragma once

@@ -38,6 +38,8 @@ if get_option('b_sanitize') != 'thread'
   foreach fault : ['aof', 'migration']
     test('sim/node_' + fault, sim_node, args: ['--fault', fault, '--seeds', seeds == '15' ? '8' : '2'], suite: 'sim', timeout: 300)
   endforeach
+  # A restarted primary loses most slots to its successor while it loads, and then the rest to a migration's target.
+  test('sim/node_slots_lost_while_loading', sim_node, args: ['--fault', 'migration', '--first', '944699615', '--seeds', '1'], suite: 'sim', timeout: 300)
   test('sim/lossless', sim_lossless, args: ['--seeds', seeds == '15' ? '6' : '2'], suite: ['sim', 'full'], timeout: 300)
   test('sim/lossless_outages', sim_lossless, args: ['--only', 'outages', '--seeds', seeds == '15' ? '13' : '2'], suite: ['sim', 'full'], timeout: 300)
   test('sim/lossless_brief', sim_lossless, args: ['--seeds', '3'], suite: ['sim', 'brief'], timeout: 300)
