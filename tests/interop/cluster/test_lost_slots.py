@@ -3,7 +3,7 @@
 import pytest
 import redis
 
-from lab import Cluster, check, wait_until
+from lab import Cluster, Down, check, fields, wait_until
 
 KEYS, OTHERS = 500, 50
 
@@ -27,3 +27,53 @@ def test_keys_of_a_lost_slot_are_deleted_at_the_replicas_too():
             wait_until(lambda: count[who]() == 0, f"{who} has no key of the lost slot", 10)
             check(int(lab.cli(who, "DBSIZE")) == OTHERS, f"{who} keeps the others")
         print(f"lost slots: {KEYS} keys are gone at the primary, at our replica and at a stock one")
+
+
+@pytest.mark.parametrize("role", ["slave", "master"])
+def test_a_primary_that_loses_slots_while_it_loads_ends_with_the_keys_of_its_shard(role):
+    """Node 1 loses one slot to r1. If its role is to be slave, it first loses all others to node 2."""
+    slot, lost, kept = 5061, [f"{{bar}}{i}" for i in range(OTHERS)], [f"{{b}}{i}" for i in range(KEYS)]
+    options = ["--repl-diskless-sync-delay", "0", "--cluster-replica-no-failover", "yes"]
+    files = ["--appendonly", "yes", "--appendfsync", "always", "--rdbcompression", "no",
+             "--key-load-delay", "100000", "--loading-process-events-interval-bytes", "1024"]
+    with Cluster(2, 1, options, version="valkey-9.1", own_options=lambda who: files if who == 1 else []) as lab:
+        def info(who):
+            return fields(lab.ask(who, "INFO"))
+
+        def slots(seen_by, who):
+            return lab.nodes(seen_by).get(lab.endpoint(who), [()])[-1]
+
+        lab.form({1: (0, 8191), "r1": (8192, 16383)}, {2: 1})
+        for keys in (lost, kept):
+            lab.ask(1, "MSET", *(word for key in keys for word in (key, "v" * 1024)))
+        wait_until(lambda: lab.ask(2, "DBSIZE") == KEYS + OTHERS, "the replica has the keys")
+        lab.ask(1, "BGREWRITEAOF")
+        wait_until(lambda: info(1).items() >= {("aof_rewrite_in_progress", "0"), ("aof_rewrite_scheduled", "0")},
+                   "the keys are in the base")
+        lab.kill(1)
+        if role == "slave":
+            lab.ask(2, "CLUSTER", "FAILOVER", "TAKEOVER")
+            wait_until(lambda: slots("r1", 2), "r1 knows the successor")
+            # While the slot has no owner at 2 and r1 is stopped, no UPDATE can tell 1 about it.
+            lab.strike("stop", "r1")
+            lab.ask(2, "CLUSTER", "FLUSHSLOT", slot)
+            lab.ask(2, "CLUSTER", "DELSLOTS", slot)
+            lab.strike("stop", 2)
+        lab.start(1, ready="Server initialized")
+        wait_until(lambda: "db0" in info(1), "the first keys are loaded", tolerate=(Down,))
+        if role == "slave":
+            lab.recover("stop", 2)
+            wait_until(lambda: slots(1, 1) == (str(slot),), "1 has only one slot left")
+            lab.recover("stop", "r1")
+        lab.ask("r1", "CLUSTER", "BUMPEPOCH")
+        lab.ask("r1", "CLUSTER", "SETSLOT", slot, "NODE", lab.ask("r1", "CLUSTER", "MYID"))
+        wait_until(lambda: str(slot) in slots(1, "r1"), "1 knows the new owner")
+        check(info(1)["loading"] == "1", "1 is still loading")
+        lab.ask(1, "CONFIG", "SET", "key-load-delay", 0)
+
+        replica = 1 if role == "slave" else 2
+        wait_until(lambda: info(replica).get("master_link_status") == "up", "the replica is in sync")
+        check(info(1)["role"] == role, f"1 is a {role}")
+        for who in (1, 2):
+            wait_until(lambda: sorted(lab.ask(who, "KEYS", "*")) == sorted(key.encode() for key in kept),
+                       lambda: f"{who} has just the {KEYS} keys of the shard's slots: {lab.ask(who, 'DBSIZE')}", 10)
