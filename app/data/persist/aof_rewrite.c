@@ -215,6 +215,7 @@ aof_rewrite(void *persist_lcore, bool *later)
 	if (snapshot_file_is_busy(&r->file) ? r->file.given_up == NULL : aof_rewrite_is_due(l))
 		return "ERR Background append only file rewriting already in progress";
 	r->scheduled = true;
+	l->node->aof->dormant = false; /* a single data lcore runs this without a barrier */
 	*later = !aof_rewrite_is_due(l);
 	return NULL;
 }

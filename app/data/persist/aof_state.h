@@ -55,7 +55,7 @@ struct aof {
 	struct aof_whole whole;
 	_Atomic enum aof_state state;
 	_Atomic bool awaits_base; /* writes wait for it (aof.h A4) */
-	/* Turns skip the file, because aof_is_idle(). Loads, faults and barriers end this. */
+	/* Turns skip the file, because aof_is_idle(). Whatever brings it work ends this. */
 	bool dormant;
 	bool is_interrupted;   /* files that were in use have ended, and no base follows yet */
 	bool wants_always;     /* appendfsync, as last seen */

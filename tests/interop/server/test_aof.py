@@ -88,6 +88,16 @@ def test_the_file_goes_on_when_the_writer_is_ahead_of_the_lcore():
         check(restart(node).mget("before", "after") == [b"1", b"1"], "both writes are back")
 
 
+@pytest.mark.shapes("three")
+def test_a_rewrite_runs_while_appendonly_is_off():
+    with Node(memory=256) as node:
+        client = node.redis()
+        client.set("key", 1)
+        aof.rewrite(client)
+        node.options += aof.OPTIONS
+        check(restart(node, signal.SIGKILL).get("key") == b"1", "the base has the key")
+
+
 @pytest.mark.asan
 @pytest.mark.shapes("three")
 def test_it_is_switched_on_and_off_while_the_node_runs():
