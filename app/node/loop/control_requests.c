@@ -12,17 +12,18 @@
 #include "app/node/loop/data.h"
 #include "app/sys/threads/ipc/cluster_words.h"
 
-/* Goes on counting, and stops at a busy slot. Keys that a migration would delete do not count. */
+/* Goes on counting, and stops at a busy slot. Keys that wait to be deleted do not count. */
 static void
 count_keys(struct data_lcore *d)
 {
 	struct control_requests *r = &d->control_requests;
 	for (; r->count_slot < r->count_end && server_lock(d->server, r->count_slot);
 	     r->count_slot++) {
-		bool moves = migration_has_slot(&d->migration, r->count_slot) &&
-			     slot_owner(d->migration.node->slots, r->count_slot) != 0;
+		bool goes = slot_bitmap_has(&r->to_drop, r->count_slot) ||
+			    (migration_has_slot(&d->migration, r->count_slot) &&
+			     slot_owner(d->migration.node->slots, r->count_slot) != 0);
 		r->slot_keys[r->count_slot] =
-			moves ? 0 : (uint32_t)server_slot_count(d->server, (uint16_t)r->count_slot);
+			goes ? 0 : (uint32_t)server_slot_count(d->server, (uint16_t)r->count_slot);
 		server_unlock(d->server);
 	}
 }
@@ -50,8 +51,9 @@ static bool
 drops_wait(const struct data_lcore *d)
 {
 	const struct repl *repl = d->repl.node;
-	return !is_replica(d) && (repl->persist->load.under_way || repl->restored ||
-				  !repl_facts_role_is_settled(repl->facts));
+	return !is_replica(d) &&
+	       (repl->persist->load.under_way || repl->restored ||
+		repl_facts_undecided(repl->facts) || !repl_facts_role_is_settled(repl->facts));
 }
 
 /* Drops a slot, or notes it for later. */

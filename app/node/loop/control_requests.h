@@ -11,9 +11,9 @@
  * Q2  An answer that finds the ring full is sent on a later turn.
  * Q3  Data lcore 1 counts and deletes the keys of a slot under its lock. If that is busy, it does
  *     so inside a barrier, and answers nothing until then.
- * Q4  The keys of a lost slot are deleted only by a primary that has loaded its files and taken its
- *     role, and so never by a node that has become a replica meanwhile. Otherwise the deletions
- *     would not move the offset, and a partial sync would succeed without those keys.
+ * Q4  The keys of a lost slot are deleted only by a primary that has loaded its files and is sure
+ *     of its role, and never by a node that has become a replica meanwhile. Otherwise a partial
+ *     sync could succeed without those keys, or the deletions could hide that a replica is ahead.
  * One per data lcore, which alone calls it.
  */
 #pragma once

@@ -1,5 +1,7 @@
 """A primary that loses a slot with keys in it to a claim of a greater epoch: they are gone at its replicas, too, as with Redis 7.2 and Valkey
 (db.c, delKeysInSlot). Else they would be back when the slot is, and the replica has taken over."""
+import shutil
+
 import pytest
 import redis
 
@@ -77,3 +79,37 @@ def test_a_primary_that_loses_slots_while_it_loads_ends_with_the_keys_of_its_sha
         for who in (1, 2):
             wait_until(lambda: sorted(lab.ask(who, "KEYS", "*")) == sorted(key.encode() for key in kept),
                        lambda: f"{who} has just the {KEYS} keys of the shard's slots: {lab.ask(who, 'DBSIZE')}", 10)
+
+
+def test_deleting_a_lost_slot_does_not_hide_that_a_replica_is_ahead():
+    """Node 1 restarts from files that lack its last write, and loses a slot while it loads them."""
+    slot, keys = 5061, [f"{{{tag}}}{i}" for tag in ("bar", "b") for i in range(KEYS)]
+    options = ["--repl-diskless-sync-delay", "0", "--cluster-node-timeout", "8000"]
+    files = ["--appendonly", "yes", "--appendfsync", "always", "--rdbcompression", "no",
+             "--key-load-delay", "100000", "--loading-process-events-interval-bytes", "1024"]
+    with Cluster(2, 1, options, version="valkey-9.1", own_options=lambda who: files if who == 1 else []) as lab:
+        def info(who):
+            return fields(lab.ask(who, "INFO"))
+
+        lab.form({1: (0, 8191), "r1": (8192, 16383)}, {2: 1})
+        for part in (keys[:KEYS], keys[KEYS:]):
+            lab.ask(1, "MSET", *(word for key in part for word in (key, "v" * 1024)))
+        lab.ask(1, "BGREWRITEAOF")
+        wait_until(lambda: info(1).items() >= {("aof_rewrite_in_progress", "0"), ("aof_rewrite_scheduled", "0")},
+                   "the keys are in the base")
+        folder = lab.path(1, "appendonlydir")
+        shutil.copytree(folder, f"{folder}.old")
+        lab.ask(1, "SET", "{b}last", 1)
+        wait_until(lambda: lab.ask(2, "DBSIZE") == len(keys) + 1, "the replica has all writes")
+        lab.kill(1)
+        shutil.rmtree(folder)
+        shutil.move(f"{folder}.old", folder)
+        lab.start(1, ready="Server initialized")
+        wait_until(lambda: "db0" in info(1), "the first keys are loaded", tolerate=(Down,))
+        lab.ask("r1", "CLUSTER", "BUMPEPOCH")
+        lab.ask("r1", "CLUSTER", "SETSLOT", slot, "NODE", lab.ask("r1", "CLUSTER", "MYID"))
+        wait_until(lambda: str(slot) in lab.nodes(1)[lab.endpoint("r1")][-1], "1 knows the new owner", 30)
+        check(info(1)["loading"] == "1", "1 is still loading")
+        lab.ask(1, "CONFIG", "SET", "key-load-delay", 0)
+        wait_until(lambda: "up" in (info(who).get("master_link_status") for who in (1, 2)), "the shard is in sync", 30)
+        check(all(lab.ask(who, "KEYS", "*last") for who in (1, 2)), "both have the last write")
