@@ -105,7 +105,7 @@ on_finish(struct layer *layer)
 	a->release(a, conn_of(layer), sizeof(struct kernel_conn));
 }
 
-static enum tcp_event
+static uint8_t /* enum tcp_event */
 end_for(int error)
 {
 	if (error == ECONNREFUSED)
