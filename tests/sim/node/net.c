@@ -436,10 +436,12 @@ net_repeat_notice(unsigned from, unsigned to)
 		deliver(to, notice->bytes, notice->len, 0);
 }
 
-void
+uint32_t
 net_lose(uint32_t loss)
 {
+	uint32_t before = net.faults.loss;
 	net.faults.loss = loss;
+	return before;
 }
 
 void

@@ -57,8 +57,8 @@ void net_delay_notices(unsigned from, unsigned to, uint64_t us);
 void net_disturb_notices(unsigned from, uint64_t us);
 /* Delivers a copy of the last notice that was sent in one direction, if there was one. */
 void net_repeat_notice(unsigned from, unsigned to);
-/* Changes net_faults.loss. */
-void net_lose(uint32_t loss);
+/* Changes net_faults.loss, and returns its old value. */
+uint32_t net_lose(uint32_t loss);
 /* Removes all cuts, holds, limits, firewalls and delays of notices. */
 void net_heal(void);
 /* Calls watch with the payload of each TCP segment that is sent to this host. */

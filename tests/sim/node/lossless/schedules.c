@@ -15,8 +15,6 @@
 #include "tests/sim/node/lossless/steps.h"
 #include "tests/sim/node/scheduler.h"
 
-#define TELL_ATTEMPTS 5
-
 /* ---- commits ---- */
 
 /* MEMBERS_ACK: P has only the spare left. */
@@ -334,21 +332,22 @@ notice_ends_lease(struct episode *e)
 	replace_within_lease(e, crash);
 }
 
-/* A frame of the command may be lost. */
 static void
 hand_over(struct episode *e)
 {
-	const struct shutdown *shutdown = &e->shard->hosts[e->p].node.repl->persist->shutdown;
 	step_deafen(BIT(e->p));
-	for (unsigned i = 0; i < TELL_ATTEMPTS && shutdown->state == SHUTDOWN_IDLE; i++)
-		shard_tell(e->shard, e->p, "SHUTDOWN SAVE FAILOVER");
+	shard_tell(e->shard, e->p, "SHUTDOWN SAVE FAILOVER");
 }
 
 /* SEE_HANDOVER, STOP_READING: P gets reads before it hears that its successor has won. */
 static void
 handover_ends_lease(struct episode *e)
 {
-	if (!replace_within_lease(e, hand_over))
+	/* A replica that is asked for consent before it has P's last record waits for the lease. */
+	uint32_t loss = net_lose(0);
+	bool is_replaced = replace_within_lease(e, hand_over);
+	net_lose(loss);
+	if (!is_replaced)
 		return;
 	scheduler_sleep(4 * THINK_US);
 	net_heal();
