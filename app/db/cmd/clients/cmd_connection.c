@@ -689,8 +689,10 @@ client_scope(const struct server *server, const struct call *call)
 	(void)server;
 	if (span_is(call->argv[1], "list"))
 		return SCOPE_GATHER;
-	return span_is_one_of(call->argv[1], "kill pause unpause unblock tracking") ? SCOPE_BARRIER
-										    : SCOPE_CONN;
+	if (span_is(call->argv[1], "pause")) /* the end of the barrier stops expiry */
+		return SCOPE_STILL;
+	return span_is_one_of(call->argv[1], "kill unpause unblock tracking") ? SCOPE_BARRIER
+									      : SCOPE_CONN;
 }
 
 /* clang-format off */
