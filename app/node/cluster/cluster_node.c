@@ -288,8 +288,10 @@ watch_restart(const struct cluster_node *node)
 {
 	struct repl_facts *facts = node->of.facts;
 	if (repl_facts_undecided(facts) && node->cluster->restart.state == RESTART_DECIDED &&
-	    persist_role_is_durable(node->cluster) && repl_facts_role_is_settled(facts))
+	    persist_role_is_durable(node->cluster) && repl_facts_role_is_settled(facts)) {
 		atomic_store_explicit(&facts->undecided, false, memory_order_release);
+		idle_wake(facts->first_idle); /* control_requests.h Q4 */
+	}
 }
 
 /* Logs the timeline of a promotion when the data lcores serve. */

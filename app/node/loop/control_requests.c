@@ -56,12 +56,20 @@ drops_wait(const struct data_lcore *d)
 		repl_facts_undecided(repl->facts) || !repl_facts_role_is_settled(repl->facts));
 }
 
+static bool
+is_back(const struct data_lcore *d, uint16_t slot)
+{
+	enum slot_state state = slot_word_state(slot_table_get(d->repl.node->slots, slot));
+	return state != SLOT_REMOTE && state != SLOT_UNOWNED;
+}
+
 /* Drops a slot, or notes it for later. */
 static void
 try_drop(struct data_lcore *d, uint16_t slot)
 {
 	struct control_requests *r = &d->control_requests;
-	bool locked = !drops_wait(d) && server_lock(d->server, slot);
+	bool waits = drops_wait(d), locked = !waits && server_lock(d->server, slot);
+	r->drops_waited |= waits;
 	slot_bitmap_set(&r->to_drop, slot, !locked);
 	r->drops |= !locked;
 	if (locked && !is_replica(d))
@@ -88,9 +96,13 @@ control_requests_act(struct data_lcore *d)
 	struct control_requests *r = &d->control_requests;
 	bool drops = r->drops && !drops_wait(d);
 	r->drops &= !drops;
-	for (uint16_t slot = 0; drops && slot < SLOT_COUNT; slot++)
+	for (uint16_t slot = 0; drops && slot < SLOT_COUNT; slot++) {
+		if (r->drops_waited && is_back(d, slot))
+			slot_bitmap_set(&r->to_drop, slot, false);
 		if (slot_bitmap_has(&r->to_drop, slot))
 			try_drop(d, slot);
+	}
+	r->drops_waited &= r->drops;
 	if (r->drops_all) {
 		memory_flush(d->server);
 		d->repl.emptied = true;

@@ -14,6 +14,8 @@
  * Q4  The keys of a lost slot are deleted only by a primary that has loaded its files and is sure
  *     of its role, and never by a node that has become a replica meanwhile. Otherwise a partial
  *     sync could succeed without those keys, or the deletions could hide that a replica is ahead.
+ *     A slot that is back by then keeps its keys, because clients may have written to it. After a
+ *     crash during the wait, the slot is marked as importing, as is any other that has keys.
  * One per data lcore, which alone calls it.
  */
 #pragma once
@@ -34,6 +36,7 @@ struct control_requests {
 	uint32_t *slot_keys;            /* the counts go here */
 	uint32_t count_slot, count_end; /* the slots that are still to be counted */
 	bool drops, drops_all;          /* some slots, or all keys, wait to be deleted */
+	bool drops_waited;              /* Q4 */
 	struct slot_bitmap to_drop;
 	/* The last SETSLOT that waits for the replicas: its number (0: none), and its end in the
 	 * replication stream. */

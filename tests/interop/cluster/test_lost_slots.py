@@ -5,7 +5,7 @@ import shutil
 import pytest
 import redis
 
-from lab import Cluster, Down, check, fields, wait_until
+from lab import Cluster, Down, Refusal, check, fields, wait_until
 
 KEYS, OTHERS = 500, 50
 
@@ -113,3 +113,27 @@ def test_deleting_a_lost_slot_does_not_hide_that_a_replica_is_ahead():
         lab.ask(1, "CONFIG", "SET", "key-load-delay", 0)
         wait_until(lambda: "up" in (info(who).get("master_link_status") for who in (1, 2)), "the shard is in sync", 30)
         check(all(lab.ask(who, "KEYS", "*last") for who in (1, 2)), "both have the last write")
+
+
+def test_a_slot_that_is_back_before_its_keys_were_deleted_keeps_them():
+    """The replica is dead, so node 1 stays unsure of its role for a while after its restart. A
+    deletion at the end of that time could hit writes that it has just acknowledged."""
+    with Cluster(2, 1, ["--cluster-node-timeout", "10000", "--appendonly", "yes", "--appendfsync", "always"],
+                 version="valkey-9.1") as lab:
+        def take_slot(who, told):
+            lab.ask(who, "CLUSTER", "SETSLOT", 5061, "NODE", lab.ask(who, "CLUSTER", "MYID"))
+            lab.ask(who, "CLUSTER", "BUMPEPOCH")
+            wait_until(lambda: "5061" not in lab.nodes(told)[lab.endpoint(told)][-1]
+                       and "0-8191" not in lab.nodes(told)[lab.endpoint(told)][-1], f"{told} has lost the slot", 30)
+
+        lab.form({1: (0, 8191), "r1": (8192, 16383)}, {2: 1})
+        lab.ask(1, "SET", "{bar}old", 1)
+        lab.kill(2)
+        lab.kill(1)
+        lab.start(1)
+        take_slot("r1", told=1)
+        take_slot(1, told="r1")
+        check(lab.info(1)["cluster_state"] == "fail", "1 still waits for its replica")
+        wait_until(lambda: lab.ask(1, "SET", "{bar}new", 1), "1 accepts a write", 30, tolerate=(Refusal,))
+        lab.ask(1, "CONFIG", "SET", "hz", 10)  # a barrier, in which deletions would run
+        check(lab.ask(1, "MGET", "{bar}old", "{bar}new") == [b"1", b"1"], "a deletion came late")
