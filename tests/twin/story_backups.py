@@ -54,7 +54,8 @@ def a_tool_that_knows_no_mark_gets_all_keys(x):
     x.write(400, size=50000)
     with socket.create_connection(x.address, timeout=20) as link, link.makefile("rb") as stream:
         link.sendall(b"PSYNC ? -1\r\n")
-        line = stream.readline()
+        while (line := stream.readline()) == b"\n":  # keeps the link alive until the snapshot begins
+            pass
         check(line.startswith(b"+FULLRESYNC "), f"X answers {line}")
         while not line.startswith(b"$"):
             line = stream.readline()
