@@ -13,6 +13,7 @@ import itertools
 import os
 import shutil
 import signal
+import ssl
 import subprocess
 import tempfile
 from collections.abc import Callable, Mapping, Sequence
@@ -43,6 +44,7 @@ class Cluster:
     memory: megabytes for each Pollis node. build: where its program is.
     prefix_command: goes in front of every node's command line.
     cli_options: for redis-cli, such as those for TLS.
+    tls: for ask(), if the nodes accept only TLS.
     prepare: is called in the namespace before the first node starts.
     """
 
@@ -52,6 +54,7 @@ class Cluster:
                  own_options: Callable[[Who], Sequence[str]] = lambda who: (),
                  lcores: Callable[[int], str] | None = None, memory: int = 256, build: str = BUILD,
                  prefix_command: Sequence[str] = (), cli_options: Sequence[str] = (),
+                 tls: ssl.SSLContext | None = None,
                  prepare: Callable[[Cluster], None] | None = None) -> None:
         self.name = f"pollis-c{os.getpid()}"
         self.count, self.stock = count, stock
@@ -63,7 +66,7 @@ class Cluster:
         self.versions = {who: find(version if isinstance(version, str) else version.get(who, DEBIAN))
                          for who in self.everybody() if isinstance(who, str)}
         self.processes: dict[Who, subprocess.Popen[bytes]] = {}
-        self.cli_options = list(cli_options)
+        self.cli_options, self.tls = list(cli_options), tls
         self.frozen: set[Who] = set()
 
     def __enter__(self) -> Self:
@@ -195,7 +198,7 @@ class Cluster:
 
     def ask(self, who: Who, *arguments: object, seconds: float = 20) -> Any:
         """One command on a new connection. Raises Refusal or Down."""
-        with Connection(self.address(who), seconds) as connection:
+        with Connection(self.address(who), seconds, self.tls) as connection:
             return connection.call(*arguments)
 
     def text(self, who: Who, *arguments: str) -> str:

@@ -247,10 +247,10 @@ def test_a_target_that_refuses_or_is_silent_fails_the_job():
 def test_the_source_uses_tls_and_the_primary_user(target):
     good = Certificates()
     port = lambda who: PORT if isinstance(who, int) else STOCK_PORT + 1  # noqa: E731
-    with pair(1, target, cli_options=good.cli_options(),
+    context = good.context(good)
+    with pair(1, target, cli_options=good.cli_options(), tls=context,
               options=[*good.directives(), "--tls-cluster", "yes", "--tls-replication", "yes"],
               own_options=lambda who: ["--port", "0", "--tls-port", str(port(who))]) as lab:
-        context = good.context(good)
         with Connection(lab.address(1), WAIT_S, context) as source, \
                 Connection(lab.address(target), WAIT_S, context) as taker:
             source.call("SET", MOVES, "v" * 3000000)
