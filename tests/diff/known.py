@@ -66,7 +66,7 @@ FIXED = [
           r"^client list (not-|name|db|idle|capa|user|skipme|id \S* )"),
     Known("WAIT in a script", ["""EVAL "return redis.call('wait', 1, 0)" 0"""]),
     Known("a TTL runs down during a script",
-          ["""EVAL "redis.call('set', KEYS[1], 1, 'px', 5) for i = 1, 3e6 do end
+          ["""EVAL "redis.call('set', KEYS[1], 1, 'px', 5) for i = 1, 6e5 do end
                     return redis.call('pttl', KEYS[1])" 1 k"""]),
     Known("os.clock() in scripts",
           ['EVAL "local a = os.clock() while os.clock() == a do end return os.clock() > a" 0']),
@@ -117,7 +117,7 @@ FIXED = [
           ["""EVAL "redis.call('set', KEYS[1], 1e17)" 1 k""", "GET k"],
           r"call\(('[^']*',_|[\w\[\].]+,_)+(-0\.1|1e17|1e-7|1e300|-?2\^63|0/0|\d{17})"),
     Known("the clock moves during a script",
-          ["""EVAL "local a = redis.call('time') for i = 1, 3e6 do end
+          ["""EVAL "local a = redis.call('time') for i = 1, 1e4 do end
                     local b = redis.call('time') return a[1] == b[1] and a[2] == b[2]" 0"""]),
     Known("a read-only transaction is refused above maxmemory",
           ["CONFIG SET maxmemory 1", "MULTI", "GET a", "EXEC"]),
