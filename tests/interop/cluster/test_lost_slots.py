@@ -31,17 +31,34 @@ def test_keys_of_a_lost_slot_are_deleted_at_the_replicas_too():
         print(f"lost slots: {KEYS} keys are gone at the primary, at our replica and at a stock one")
 
 
+def slowly_loading(options):
+    """Node 1 has an append-only file, and takes 100 ms to load each key of its base."""
+    files = ["--appendonly", "yes", "--appendfsync", "always", "--rdbcompression", "no",
+             "--key-load-delay", "100000", "--loading-process-events-interval-bytes", "1024"]
+    return Cluster(2, 1, options, version="valkey-9.1", own_options=lambda who: files if who == 1 else [])
+
+
+def info(lab, who):
+    return fields(lab.ask(who, "INFO"))
+
+
+def rewrite(lab):
+    lab.ask(1, "BGREWRITEAOF")
+    wait_until(lambda: info(lab, 1).items() >= {("aof_rewrite_in_progress", "0"), ("aof_rewrite_scheduled", "0")},
+               "the keys are in the base")
+
+
+def begin_load(lab):
+    lab.start(1, ready="Server initialized")
+    wait_until(lambda: "db0" in info(lab, 1), "the first keys are loaded", tolerate=(Down,))
+
+
 @pytest.mark.parametrize("role", ["slave", "master"])
 def test_a_primary_that_loses_slots_while_it_loads_ends_with_the_keys_of_its_shard(role):
     """Node 1 loses one slot to r1. If its role is to be slave, it first loses all others to node 2."""
     slot, lost, kept = 5061, [f"{{bar}}{i}" for i in range(OTHERS)], [f"{{b}}{i}" for i in range(KEYS)]
     options = ["--repl-diskless-sync-delay", "0", "--cluster-replica-no-failover", "yes"]
-    files = ["--appendonly", "yes", "--appendfsync", "always", "--rdbcompression", "no",
-             "--key-load-delay", "100000", "--loading-process-events-interval-bytes", "1024"]
-    with Cluster(2, 1, options, version="valkey-9.1", own_options=lambda who: files if who == 1 else []) as lab:
-        def info(who):
-            return fields(lab.ask(who, "INFO"))
-
+    with slowly_loading(options) as lab:
         def slots(seen_by, who):
             return lab.nodes(seen_by).get(lab.endpoint(who), [()])[-1]
 
@@ -49,9 +66,7 @@ def test_a_primary_that_loses_slots_while_it_loads_ends_with_the_keys_of_its_sha
         for keys in (lost, kept):
             lab.ask(1, "MSET", *(word for key in keys for word in (key, "v" * 1024)))
         wait_until(lambda: lab.ask(2, "DBSIZE") == KEYS + OTHERS, "the replica has the keys")
-        lab.ask(1, "BGREWRITEAOF")
-        wait_until(lambda: info(1).items() >= {("aof_rewrite_in_progress", "0"), ("aof_rewrite_scheduled", "0")},
-                   "the keys are in the base")
+        rewrite(lab)
         lab.kill(1)
         if role == "slave":
             lab.ask(2, "CLUSTER", "FAILOVER", "TAKEOVER")
@@ -61,8 +76,7 @@ def test_a_primary_that_loses_slots_while_it_loads_ends_with_the_keys_of_its_sha
             lab.ask(2, "CLUSTER", "FLUSHSLOT", slot)
             lab.ask(2, "CLUSTER", "DELSLOTS", slot)
             lab.strike("stop", 2)
-        lab.start(1, ready="Server initialized")
-        wait_until(lambda: "db0" in info(1), "the first keys are loaded", tolerate=(Down,))
+        begin_load(lab)
         if role == "slave":
             lab.recover("stop", 2)
             wait_until(lambda: slots(1, 1) == (str(slot),), "1 has only one slot left")
@@ -70,12 +84,12 @@ def test_a_primary_that_loses_slots_while_it_loads_ends_with_the_keys_of_its_sha
         lab.ask("r1", "CLUSTER", "BUMPEPOCH")
         lab.ask("r1", "CLUSTER", "SETSLOT", slot, "NODE", lab.ask("r1", "CLUSTER", "MYID"))
         wait_until(lambda: str(slot) in slots(1, "r1"), "1 knows the new owner")
-        check(info(1)["loading"] == "1", "1 is still loading")
+        check(info(lab, 1)["loading"] == "1", "1 is still loading")
         lab.ask(1, "CONFIG", "SET", "key-load-delay", 0)
 
         replica = 1 if role == "slave" else 2
-        wait_until(lambda: info(replica).get("master_link_status") == "up", "the replica is in sync")
-        check(info(1)["role"] == role, f"1 is a {role}")
+        wait_until(lambda: info(lab, replica).get("master_link_status") == "up", "the replica is in sync")
+        check(info(lab, 1)["role"] == role, f"1 is a {role}")
         for who in (1, 2):
             wait_until(lambda: sorted(lab.ask(who, "KEYS", "*")) == sorted(key.encode() for key in kept),
                        lambda: f"{who} has just the {KEYS} keys of the shard's slots: {lab.ask(who, 'DBSIZE')}", 10)
@@ -85,18 +99,11 @@ def test_deleting_a_lost_slot_does_not_hide_that_a_replica_is_ahead():
     """Node 1 restarts from files that lack its last write, and loses a slot while it loads them."""
     slot, keys = 5061, [f"{{{tag}}}{i}" for tag in ("bar", "b") for i in range(KEYS)]
     options = ["--repl-diskless-sync-delay", "0", "--cluster-node-timeout", "8000"]
-    files = ["--appendonly", "yes", "--appendfsync", "always", "--rdbcompression", "no",
-             "--key-load-delay", "100000", "--loading-process-events-interval-bytes", "1024"]
-    with Cluster(2, 1, options, version="valkey-9.1", own_options=lambda who: files if who == 1 else []) as lab:
-        def info(who):
-            return fields(lab.ask(who, "INFO"))
-
+    with slowly_loading(options) as lab:
         lab.form({1: (0, 8191), "r1": (8192, 16383)}, {2: 1})
         for part in (keys[:KEYS], keys[KEYS:]):
             lab.ask(1, "MSET", *(word for key in part for word in (key, "v" * 1024)))
-        lab.ask(1, "BGREWRITEAOF")
-        wait_until(lambda: info(1).items() >= {("aof_rewrite_in_progress", "0"), ("aof_rewrite_scheduled", "0")},
-                   "the keys are in the base")
+        rewrite(lab)
         folder = lab.path(1, "appendonlydir")
         shutil.copytree(folder, f"{folder}.old")
         lab.ask(1, "SET", "{b}last", 1)
@@ -104,14 +111,13 @@ def test_deleting_a_lost_slot_does_not_hide_that_a_replica_is_ahead():
         lab.kill(1)
         shutil.rmtree(folder)
         shutil.move(f"{folder}.old", folder)
-        lab.start(1, ready="Server initialized")
-        wait_until(lambda: "db0" in info(1), "the first keys are loaded", tolerate=(Down,))
+        begin_load(lab)
         lab.ask("r1", "CLUSTER", "BUMPEPOCH")
         lab.ask("r1", "CLUSTER", "SETSLOT", slot, "NODE", lab.ask("r1", "CLUSTER", "MYID"))
         wait_until(lambda: str(slot) in lab.nodes(1)[lab.endpoint("r1")][-1], "1 knows the new owner", 30)
-        check(info(1)["loading"] == "1", "1 is still loading")
+        check(info(lab, 1)["loading"] == "1", "1 is still loading")
         lab.ask(1, "CONFIG", "SET", "key-load-delay", 0)
-        wait_until(lambda: "up" in (info(who).get("master_link_status") for who in (1, 2)), "the shard is in sync", 30)
+        wait_until(lambda: "up" in (info(lab, who).get("master_link_status") for who in (1, 2)), "the shard is in sync", 30)
         check(all(lab.ask(who, "KEYS", "*last") for who in (1, 2)), "both have the last write")
 
 
