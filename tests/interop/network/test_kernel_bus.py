@@ -287,7 +287,12 @@ def test_a_lost_host_is_detected_and_a_stop_hands_over():
 
 @pytest.mark.long
 def test_a_crash_without_a_keeper_is_a_silence():
+    """If a link has unread data, the kernel resets it instead of sending a FIN, and a reset is no
+    evidence (RULES.md Q7). So only the resets that refuse a connection pass here."""
     with with_detector() as lab:
+        run("ip", "netns", "exec", lab.network.namespace(2).name, "nft",
+            "add chain inet filter unread { type filter hook input priority -1; }; "
+            "add rule inet filter unread tcp flags & rst == rst tcp sequence != 0 drop")
         keeper.end(keeper.keepers_of(lab.processes[1].pid), signal.SIGKILL)
         lab.kill(1)
         wait_until(lambda: lab.ask(2, "INCR", KEY), "the replica serves", tolerate=(Refusal,))
