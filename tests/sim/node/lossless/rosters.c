@@ -355,11 +355,14 @@ replica_disk_stalls(struct episode *e)
 	let_two_go_on(e, e->r);
 }
 
-/* REPLY_SYNCED */
+/* REPLY_SYNCED. The frames that were kept back from Q are dropped, or Q would get the write. */
 static void
 primary_disk_stalls(struct episode *e)
 {
 	write_past_disk(e, e->p);
+	net_cut(e->p, e->q, true);
+	shard_hold(BIT(e->p), BIT(e->q), NET_NOTHING);
+	net_cut(e->p, e->q, false);
 	let_two_go_on(e, e->p);
 }
 
