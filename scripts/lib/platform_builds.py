@@ -186,12 +186,13 @@ class Platform(NamedTuple):
     about: str
     build: Callable[[], pathlib.Path]
     patience: int = 1  # POLLIS_PATIENCE
+    has_keeper: bool = True  # qemu-user refuses clone() with CLONE_VM for a new process
 
 
 PLATFORMS = {
     "installed": Platform("this machine, meson install from a clone", installed_here),
     "debian-13": Platform("Debian 13, from its own package", debian_13),
     "newest-dpdk": Platform(f"DPDK and gcc of Debian {NEWEST_SUITE}", newest_dpdk),
-    "arm64": Platform("Debian 12 for arm64, under qemu-user", arm64, patience=5),
+    "arm64": Platform("Debian 12 for arm64, under qemu-user", arm64, patience=5, has_keeper=False),
     "clang": Platform("this machine, clang", clang),
 }
