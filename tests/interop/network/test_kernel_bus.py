@@ -38,6 +38,10 @@ def close_firewall(space, *rules):
         }}""")
 
 
+def nft(lab, who, command):
+    return run("ip", "netns", "exec", lab.network.namespace(who).name, "nft", command).stdout
+
+
 def start(host, server, *more):
     options = ["--cluster-enabled", "yes", "--cluster-node-timeout", "1000", "--dir", host.folder,
                "--cluster-config-file", f"{server}.conf", *more]
@@ -245,17 +249,15 @@ def test_notices_with_tls(network, tmp_path):
 @pytest.mark.long
 @pytest.mark.parametrize("network, primary, replica", [(Guarded, 1, 2), (Mixed, 2, 1)])
 def test_the_firewall_applies_to_a_notice_and_the_keeper_repeats_it(network, primary, replica):
-    def nft(command):
-        return run("ip", "netns", "exec", lab.network.namespace(replica).name, "nft", command).stdout
-
     with Cluster(4, options=(*NEVER, "--keeper-timeout", "60000"), network=network, memory=320) as lab:
         form(lab, (primary, 3, 4), (replica,))
-        nft("add chain inet filter lossy { type filter hook input priority -1; }; "
+        nft(lab, replica, "add chain inet filter lossy { type filter hook input priority -1; }; "
             "add rule inet filter lossy tcp flags & rst == rst counter drop")
         lab.kill(primary)
-        wait_until(lambda: "packets 0 " not in nft("list chain inet filter lossy"), "a reset is dropped")
+        wait_until(lambda: "packets 0 " not in nft(lab, replica, "list chain inet filter lossy"),
+                   "a reset is dropped")
         assert lab.counters(replica)["cluster_crash_noticed"] == 0
-        nft("flush chain inet filter lossy")
+        nft(lab, replica, "flush chain inet filter lossy")
         wait_until(lambda: role(lab, replica) == b"master", "the replica is elected")
 
 
@@ -290,8 +292,7 @@ def test_a_crash_without_a_keeper_is_a_silence():
     """If a link has unread data, the kernel resets it instead of sending a FIN, and a reset is no
     evidence (RULES.md Q7). So only the resets that refuse a connection pass here."""
     with with_detector() as lab:
-        run("ip", "netns", "exec", lab.network.namespace(2).name, "nft",
-            "add chain inet filter unread { type filter hook input priority -1; }; "
+        nft(lab, 2, "add chain inet filter unread { type filter hook input priority -1; }; "
             "add rule inet filter unread tcp flags & rst == rst tcp sequence != 0 drop")
         keeper.end(keeper.keepers_of(lab.processes[1].pid), signal.SIGKILL)
         lab.kill(1)
