@@ -258,8 +258,10 @@ keeper_dismiss(struct keeper *keeper)
 
 /* ---- in the next node ---- */
 
+/* A process that exits leaves its namespaces before the kernel frees its memory, and with that its
+ * port and EAL's locks. It may have been in ours. */
 static bool
-shares_namespace(pid_t pid, const char *kind)
+may_share_namespace(pid_t pid, const char *kind)
 {
 	char path[64];
 	struct stat ours, theirs;
@@ -267,7 +269,7 @@ shares_namespace(pid_t pid, const char *kind)
 	if (stat(path, &ours) < 0)
 		return false;
 	snprintf(path, sizeof(path), "/proc/%d/ns/%s", (int)pid, kind);
-	return stat(path, &theirs) == 0 && theirs.st_ino == ours.st_ino;
+	return stat(path, &theirs) == 0 ? theirs.st_ino == ours.st_ino : errno == ENOENT;
 }
 
 /* The parent of a keeper changes when its node has ended. The number in its name means nothing in
@@ -283,7 +285,7 @@ is_left_behind(pid_t pid)
 		return false;
 	long node = strtol(at + strlen(name), &at, 10);
 	return strlen(at) >= strlen(") S 1") && strtol(at + strlen(") S"), NULL, 10) != node &&
-	       shares_namespace(pid, "net") && shares_namespace(pid, "pid");
+	       may_share_namespace(pid, "net") && may_share_namespace(pid, "pid");
 }
 
 static void

@@ -174,6 +174,21 @@ def test_a_start_leaves_the_keeper_of_a_running_container_alone():
         assert keepers and keeper.keepers_in("/proc/thread-self/ns/net") == keepers
 
 
+@pytest.mark.parametrize("how", (signal.SIGURG, signal.SIGKILL), ids=("it leaves", "it is killed"))
+def test_a_start_waits_until_the_kernel_has_freed_what_the_keeper_held(how):
+    """A process that exits leaves its network namespace first. Its files keep their locks until the
+    kernel has freed its memory, which takes the longer, the more of it was used."""
+    with Node(*PATIENT, memory=2048) as node:
+        for key in range(12):
+            node.cli("SETRANGE", str(key), str(100 << 20), "x")
+        old = node.process.pid
+        node.kill()
+        os.kill(keeper.keepers_of(old)[0], how)
+        wait_until(lambda: not keeper.keepers_of(old), "the keeper exits", every=0.001)
+        node.start()
+        assert node.cli("PING") == b"PONG\n"
+
+
 def test_the_keeper_leaves_by_itself_and_a_node_runs_without_one():
     with Node("--keeper-timeout", "100", memory=512) as node:
         node.kill()
