@@ -37,6 +37,7 @@ GROUPS = (  # a test belongs to the first one that matches
     Group("sync-recovery", r"interop/cluster/test_sync_recovery"),
     Group("planted-races", r"planted/.*by_live_clusters.*-races\]"),
     Group("planted-live", r"planted/.*by_live_clusters"),
+    Group("planted-failover", r"planted/.*-failover\]"),
     Group("planted", r"planted/"),
     Group("cards", r"cards/"),
     Group("benchmarks", r"bench/"),

@@ -13,8 +13,12 @@ def test_planted_bugs_apply():
 
 @pytest.mark.long
 @pytest.mark.timeout(3600)
-def test_planted_bugs_are_found():
-    run_script("planted")
+@pytest.mark.parametrize("area", ["failover", "others"])
+def test_planted_bugs_are_found(area):
+    bugs = [bug.name for bug in read_bugs(pathlib.Path(__file__).parent)
+            if bug.name.startswith(("cluster_", "lossless_")) == (area == "failover")]
+    assert bugs
+    run_script("planted", *bugs)
 
 
 @pytest.mark.long
