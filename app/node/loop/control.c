@@ -71,9 +71,9 @@ stop(struct local_node *node)
 	if (node->stopping)
 		return;
 	node->stopping = true;
-	/* Redis sends this when a shutdown begins. Here a shutdown can still be aborted at that
+	/* Redis says this when a shutdown begins. Here a shutdown can still be aborted at that
 	 * point, and systemd kills a service that has said STOPPING=1 and goes on running. */
-	service_notify(node->service, "STOPPING=1\n");
+	service_stopping(node->service);
 	node->stop_pending = (UINT32_C(1) << node->data_count) - 1;
 	post_stops(node);
 }

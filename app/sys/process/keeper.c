@@ -27,6 +27,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "app/sys/process/service.h"
+#include "app/sys/threads/monotonic.h"
 #include "app/sys/threads/thread.h"
 
 #define NAME_PREFIX  "keeper/"
@@ -34,6 +36,8 @@
 #define LEAVE_SIGNAL SIGURG /* harmless to any other process */
 #define LEAVE_MS     10000  /* for a keeper to leave, and again after SIGKILL */
 #define DUMP_POLL_MS 1
+#define STOP_MS      60000 /* for all stopping nodes together to end */
+#define STOP_POLL_MS 100
 
 /* The sanitizers replace clone() with a version that refuses CLONE_VM without CLONE_THREAD. */
 int libc_clone(int (*run)(void *), void *stack, int flags, void *argument, ...) __asm__("__clone");
@@ -258,8 +262,8 @@ keeper_dismiss(struct keeper *keeper)
 
 /* ---- in the next node ---- */
 
-/* A process that exits leaves its namespaces before the kernel frees its memory, and with that its
- * port and EAL's locks. It may have been in ours. */
+/* A process that exits leaves its namespaces before the kernel releases its files: the port, EAL's
+ * memory and EAL's locks. It may have been in ours. */
 static bool
 may_share_namespace(pid_t pid, const char *kind)
 {
@@ -270,6 +274,26 @@ may_share_namespace(pid_t pid, const char *kind)
 		return false;
 	snprintf(path, sizeof(path), "/proc/%d/ns/%s", (int)pid, kind);
 	return stat(path, &theirs) == 0 ? theirs.st_ino == ours.st_ino : errno == ENOENT;
+}
+
+static bool
+is_stopping(pid_t pid)
+{
+	char name[32];
+	read_proc(pid, "comm", name, sizeof(name));
+	return strcmp(name, SERVICE_STOPPING_NAME "\n") == 0 && may_share_namespace(pid, "net");
+}
+
+/* After DEBUG RESTART the process does not end, but gets its name back. */
+static void
+await_stop(pid_t pid, uint64_t until_ms)
+{
+	int fd = is_stopping(pid) ? open_pidfd(pid) : -1;
+	if (fd < 0)
+		return;
+	while (monotonic_ms() < until_ms && !has_ended(fd, STOP_POLL_MS) && is_stopping(pid))
+		continue;
+	close(fd);
 }
 
 /* The parent of a keeper changes when its node has ended. The number in its name means nothing in
@@ -311,17 +335,30 @@ proc_has_our_numbers(void)
 	       strtol(self, NULL, 10) == getpid();
 }
 
+/* Returns 0 after the last one. */
+static pid_t
+next_process(DIR *processes)
+{
+	/* NOLINTNEXTLINE(concurrency-mt-unsafe): there is no other thread yet */
+	for (const struct dirent *entry; (entry = readdir(processes)) != NULL;) {
+		pid_t pid = (pid_t)strtol(entry->d_name, NULL, 10);
+		if (pid > 0)
+			return pid;
+	}
+	return 0;
+}
+
 void
 keeper_relieve_others(void)
 {
 	DIR *processes = proc_has_our_numbers() ? opendir("/proc") : NULL;
 	if (processes == NULL)
 		return;
-	/* NOLINTNEXTLINE(concurrency-mt-unsafe): there is no other thread yet */
-	for (const struct dirent *entry; (entry = readdir(processes)) != NULL;) {
-		pid_t pid = (pid_t)strtol(entry->d_name, NULL, 10);
-		if (pid > 0)
-			relieve(pid);
-	}
+	uint64_t until_ms = monotonic_ms() + STOP_MS;
+	for (pid_t pid; (pid = next_process(processes)) != 0;)
+		await_stop(pid, until_ms);
+	rewinddir(processes);
+	for (pid_t pid; (pid = next_process(processes)) != 0;)
+		relieve(pid);
 	closedir(processes);
 }

@@ -174,18 +174,42 @@ def test_a_start_leaves_the_keeper_of_a_running_container_alone():
         assert keepers and keeper.keepers_in("/proc/thread-self/ns/net") == keepers
 
 
+def fill(call):
+    """The more memory is in use, the longer a process takes to end."""
+    for key in range(8):
+        call("SETRANGE", str(key), str(100 << 20), "x")
+
+
 @pytest.mark.parametrize("how", (signal.SIGURG, signal.SIGKILL), ids=("it leaves", "it is killed"))
 def test_a_start_waits_until_the_kernel_has_freed_what_the_keeper_held(how):
-    """A process that exits leaves its network namespace first. Its files keep their locks until the
-    kernel has freed its memory, which takes the longer, the more of it was used."""
-    with Node(*PATIENT, memory=2048) as node:
-        for key in range(12):
-            node.cli("SETRANGE", str(key), str(100 << 20), "x")
-        old = node.process.pid
+    """A process that exits leaves its network namespace before its files lose their locks."""
+    with Node(*PATIENT, memory=1536) as node:
+        fill(node.cli)
         node.kill()
-        os.kill(keeper.keepers_of(old)[0], how)
-        wait_until(lambda: not keeper.keepers_of(old), "the keeper exits", every=0.001)
+        os.kill(keeper.keepers_of(node.process.pid)[0], how)
+        wait_until(lambda: not keeper.keepers_in("/proc/thread-self/ns/net"), "the keeper exits",
+                   every=0.001)
         node.start()
+        assert node.cli("PING") == b"PONG\n"
+
+
+def test_redis_server_can_be_started_right_after_shutdown():
+    command = [stock.find(stock.DEBIAN).server, "--save", ""]
+    with Processes() as processes:
+        processes.serve("old", command)
+        fill(lambda *words: run("redis-cli", *words))
+        run("redis-cli", "SHUTDOWN")
+        processes.serve("new", command)
+
+
+@pytest.mark.parametrize("timeout", ("60000", "0"), ids=("with a keeper", "without"))
+def test_a_node_can_be_started_right_after_shutdown(timeout):
+    with Node("--keeper-timeout", timeout, memory=1536) as node:
+        old = node.process
+        fill(node.cli)
+        node.cli("SHUTDOWN")
+        node.start()
+        assert old.poll() == 0
         assert node.cli("PING") == b"PONG\n"
 
 
