@@ -9,13 +9,17 @@ from collections.abc import Callable
 END_S = 20
 
 
+def is_zombie(folder: pathlib.Path) -> bool:
+    return "State:\tZ" in (folder / "status").read_text()
+
+
 def find(matches: Callable[[str, pathlib.Path], bool]) -> list[int]:
     """Returns the running keepers for whose name and folder in /proc matches() is true."""
     found = []
     for folder in pathlib.Path("/proc").glob("[0-9]*"):
         with contextlib.suppress(OSError):
             name = (folder / "comm").read_text().strip()
-            if name.startswith("keeper/") and os.stat(folder / "ns/net") and matches(name, folder):
+            if name.startswith("keeper/") and matches(name, folder) and not is_zombie(folder):
                 found.append(int(folder.name))
     return found
 
@@ -25,7 +29,7 @@ def keepers_of(node_pid: int) -> list[int]:
 
 
 def keepers_in(namespace: str) -> list[int]:
-    """namespace: the path of a network namespace."""
+    """namespace: the path of a network namespace. A keeper that is exiting has left it."""
     return find(lambda _, folder: os.path.samefile(folder / "ns/net", namespace))
 
 
