@@ -45,7 +45,9 @@ if get_option('b_sanitize') != 'thread'
   test('sim/lossless_brief', sim_lossless, args: ['--seeds', '3'], suite: ['sim', 'brief'], timeout: 300)
   test('sim/lossless_fences', sim_lossless, args: ['--only', 'fences', '--seeds', '2'], suite: 'sim', timeout: 300)
   test('sim/lossless_fences_after_force', sim_lossless, args: ['--only', 'force_lingers', '--fences', '--seeds', '1'], suite: 'sim', timeout: 300)
-  foreach schedule : ['dead_link_is_last', 'files_are_ahead', 'planned_restart', 'notice_ends_lease', 'handover_ends_lease']
+  # About half of the seeds make the dead link the one that counts.
+  test('sim/lossless_dead_link_is_last', sim_lossless, args: ['--only', 'dead_link_is_last', '--files', 'rdb', '--seeds', seeds == '15' ? '12' : '1'], suite: 'sim', timeout: 300)
+  foreach schedule : ['files_are_ahead', 'planned_restart', 'notice_ends_lease', 'handover_ends_lease']
     test('sim/lossless_' + schedule, sim_lossless, args: ['--only', schedule, '--files', 'rdb', '--seeds', '1'], suite: 'sim', timeout: 300)
   endforeach
   test('sim/lossless_kill_in_barrier', sim_lossless, args: ['--only', 'kill_in_barrier', '--first', '4', '--seeds', '1'], suite: 'sim', timeout: 300)
