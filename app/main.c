@@ -37,12 +37,16 @@
 #include "app/sys/process/launch.h"
 #include "app/sys/process/relaunch.h"
 #include "app/sys/process/service.h"
+#include "app/sys/process/stopping.h"
 #include "app/sys/threads/log.h"
 #include "app/sys/threads/resolver.h"
 #include "proto/base/address.h"
 
 #define ERROR_MAX 256
 #define PID_FILE  "/var/run/pollis.pid" /* if daemonize is on and no pidfile is named */
+
+#define STOPPING_WAIT_MS  60000u /* for another node to end */
+#define STOPPING_QUIET_MS 1000u
 
 static const char help[] =
 	"usage: pollis FILE [OPTIONS]\n"
@@ -364,6 +368,17 @@ write_pid(const struct config *config, struct service *service)
 		log_warning("Failed to write the pid file %s: %s", path, rte_strerror(-rc));
 }
 
+/* If the wait ends first, EAL tells whether that node is in the way. */
+static void
+await_stopping_nodes(void)
+{
+	if (stopping_await_others(STOPPING_QUIET_MS))
+		return;
+	fprintf(stderr, "pollis: waiting up to %u s for a node that is stopping\n",
+		STOPPING_WAIT_MS / 1000);
+	stopping_await_others(STOPPING_WAIT_MS - STOPPING_QUIET_MS);
+}
+
 static int
 run(struct config *config, const struct config_files *files, struct launch *launch,
     struct ending *ending)
@@ -371,6 +386,7 @@ run(struct config *config, const struct config_files *files, struct launch *laun
 	struct eal_lcores lcores;
 	struct service service;
 	char error[ERROR_MAX];
+	await_stopping_nodes();
 	/* Before EAL starts its threads: it reads the environment, and a fork would not copy
 	 * threads. */
 	enum supervision supervision = service_supervise(&service, config->supervised);

@@ -26,6 +26,7 @@
 #include "app/node/loop/node.h"
 #include "app/sys/memory/overdraft.h"
 #include "app/sys/process/service.h"
+#include "app/sys/process/stopping.h"
 #include "app/sys/threads/log.h"
 
 #define CONTROL_CLOCK_US 1000000 /* wall clock is compared once a second */
@@ -71,9 +72,11 @@ stop(struct local_node *node)
 	if (node->stopping)
 		return;
 	node->stopping = true;
-	/* Redis says this when a shutdown begins. Here a shutdown can still be aborted at that
+	if (node->service != NULL)
+		stopping_announce();
+	/* Redis sends this when a shutdown begins. Here a shutdown can still be aborted at that
 	 * point, and systemd kills a service that has said STOPPING=1 and goes on running. */
-	service_stopping(node->service);
+	service_notify(node->service, "STOPPING=1\n");
 	node->stop_pending = (UINT32_C(1) << node->data_count) - 1;
 	post_stops(node);
 }

@@ -27,8 +27,6 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "app/sys/process/service.h"
-#include "app/sys/threads/monotonic.h"
 #include "app/sys/threads/thread.h"
 
 #define NAME_PREFIX  "keeper/"
@@ -36,8 +34,6 @@
 #define LEAVE_SIGNAL SIGURG /* harmless to any other process */
 #define LEAVE_MS     10000  /* for a keeper to leave, and again after SIGKILL */
 #define DUMP_POLL_MS 1
-#define STOP_MS      60000 /* for all stopping nodes together to end */
-#define STOP_POLL_MS 100
 
 /* The sanitizers replace clone() with a version that refuses CLONE_VM without CLONE_THREAD. */
 int libc_clone(int (*run)(void *), void *stack, int flags, void *argument, ...) __asm__("__clone");
@@ -114,13 +110,16 @@ is_for_others(const struct keeper *k, int fds, const char *name, int fd)
 	struct sockaddr_un address = {0};
 	socklen_t address_len = sizeof(address) - 1;
 	struct stat status;
-	char path[PATH_MAX];
+	char path[PATH_MAX] = "";
 	size_t len = strlen(k->folder);
 	if (getsockname(fd, (struct sockaddr *)&address, &address_len) == 0)
 		return address.sun_family == AF_UNIX && k->socket_path[0] != '\0' &&
 		       strcmp(address.sun_path, k->socket_path) == 0;
-	return len > 0 && readlinkat(fds, name, path, sizeof(path)) >= (ssize_t)len &&
-	       memcmp(path, k->folder, len) == 0 && fstat(fd, &status) == 0 &&
+	if (readlinkat(fds, name, path, sizeof(path) - 1) < 0)
+		return false;
+	if (strncmp(path, "net:[", strlen("net:[")) == 0) /* stopping_announce() */
+		return true;
+	return len > 0 && strncmp(path, k->folder, len) == 0 && fstat(fd, &status) == 0 &&
 	       (S_ISREG(status.st_mode) || S_ISDIR(status.st_mode));
 }
 
@@ -276,26 +275,6 @@ may_share_namespace(pid_t pid, const char *kind)
 	return stat(path, &theirs) == 0 ? theirs.st_ino == ours.st_ino : errno == ENOENT;
 }
 
-static bool
-is_stopping(pid_t pid)
-{
-	char name[32];
-	read_proc(pid, "comm", name, sizeof(name));
-	return strcmp(name, SERVICE_STOPPING_NAME "\n") == 0 && may_share_namespace(pid, "net");
-}
-
-/* After DEBUG RESTART the process does not end, but gets its name back. */
-static void
-await_stop(pid_t pid, uint64_t until_ms)
-{
-	int fd = is_stopping(pid) ? open_pidfd(pid) : -1;
-	if (fd < 0)
-		return;
-	while (monotonic_ms() < until_ms && !has_ended(fd, STOP_POLL_MS) && is_stopping(pid))
-		continue;
-	close(fd);
-}
-
 /* The parent of a keeper changes when its node has ended. The number in its name means nothing in
  * another PID namespace. */
 static bool
@@ -335,30 +314,17 @@ proc_has_our_numbers(void)
 	       strtol(self, NULL, 10) == getpid();
 }
 
-/* Returns 0 after the last one. */
-static pid_t
-next_process(DIR *processes)
-{
-	/* NOLINTNEXTLINE(concurrency-mt-unsafe): there is no other thread yet */
-	for (const struct dirent *entry; (entry = readdir(processes)) != NULL;) {
-		pid_t pid = (pid_t)strtol(entry->d_name, NULL, 10);
-		if (pid > 0)
-			return pid;
-	}
-	return 0;
-}
-
 void
 keeper_relieve_others(void)
 {
 	DIR *processes = proc_has_our_numbers() ? opendir("/proc") : NULL;
 	if (processes == NULL)
 		return;
-	uint64_t until_ms = monotonic_ms() + STOP_MS;
-	for (pid_t pid; (pid = next_process(processes)) != 0;)
-		await_stop(pid, until_ms);
-	rewinddir(processes);
-	for (pid_t pid; (pid = next_process(processes)) != 0;)
-		relieve(pid);
+	/* NOLINTNEXTLINE(concurrency-mt-unsafe): there is no other thread yet */
+	for (const struct dirent *entry; (entry = readdir(processes)) != NULL;) {
+		pid_t pid = (pid_t)strtol(entry->d_name, NULL, 10);
+		if (pid > 0)
+			relieve(pid);
+	}
 	closedir(processes);
 }

@@ -40,7 +40,6 @@ void keeper_close_files(const struct keeper *keeper);
 /* For run(): sleeps, and returns false as soon as a new node wants the port. */
 bool keeper_rest(uint32_t us);
 
-/* Waits for the nodes in our network namespace that are stopping (service_stopping()). Then tells
- * the keepers of ended nodes in our network and PID namespaces to leave, and waits until they have.
- * Call it before EAL starts. */
+/* Tells the keepers of ended nodes in our network and PID namespaces to leave, and waits until
+ * they have. Call it before EAL starts. */
 void keeper_relieve_others(void);

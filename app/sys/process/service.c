@@ -8,7 +8,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/time.h>
 #include <unistd.h>
 
@@ -105,15 +104,6 @@ service_started(struct service *service)
 	if (write(service->starter, "", 1) < 0)
 		errno = 0; /* the waiting process was killed */
 	close(service->starter);
-}
-
-void
-service_stopping(const struct service *service)
-{
-	if (service == NULL)
-		return;
-	prctl(PR_SET_NAME, SERVICE_STOPPING_NAME);
-	service_notify(service, "STOPPING=1\n");
 }
 
 int

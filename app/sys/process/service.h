@@ -13,9 +13,8 @@
 
 #include "app/db/config/choices.h"
 
-#define SERVICE_PATH_MAX      512
-#define SERVICE_TITLE_MAX     128
-#define SERVICE_STOPPING_NAME "pollis-stopping"
+#define SERVICE_PATH_MAX  512
+#define SERVICE_TITLE_MAX 128
 
 enum supervision {
 	SUPERVISION_NONE,      /* not asked for, or "auto" without a supervisor */
@@ -43,10 +42,6 @@ void service_notify(const struct service *service, const char *state);
 int service_detach(struct service *service);
 /* The node runs. A background process closes its terminal now, and the waiting process exits. */
 void service_started(struct service *service);
-/* The node will end. Tells the supervisor, and renames the process, so that the next node waits for
- * it: clients are disconnected long before the port is free. Call it on the main thread, before any
- * client is disconnected. service may be NULL. */
-void service_stopping(const struct service *service);
 /* Writes the pid file, which service_close() removes. Returns 0 or negative errno. */
 int service_write_pid(struct service *service, const char *path);
 /* Removes the pid file and closes the supervisor's socket. */

@@ -213,6 +213,17 @@ def test_a_node_can_be_started_right_after_shutdown(timeout):
         assert node.cli("PING") == b"PONG\n"
 
 
+def test_a_start_says_that_it_waits_for_a_node_that_stops_slowly():
+    with Node(*PATIENT, memory=512) as node, Processes() as processes:
+        with open("/proc/thread-self/ns/net", "rb") as namespace:
+            fcntl.lockf(namespace, fcntl.LOCK_SH)  # as such a node does
+            node.kill()
+            new = processes.start("new", node.command())
+            wait_until(lambda: "for a node that is stopping" in processes.log(new), "it says so")
+            assert keeper.keepers_of(node.process.pid)
+        wait_until(lambda: "Ready to accept" in processes.log(new), "it starts")
+
+
 def test_the_keeper_leaves_by_itself_and_a_node_runs_without_one():
     with Node("--keeper-timeout", "100", memory=512) as node:
         node.kill()

@@ -1,0 +1,14 @@
+/* app/sys/process/stopping.h - makes a node that starts wait for one that is stopping.
+ *
+ * The kernel ends the connections of redis-server with its process, so the next one can start as
+ * soon as "redis-cli SHUTDOWN" returns. A node has to end its connections while it still has the
+ * port, and frees its memory after that.
+ */
+#pragma once
+#include <stdbool.h>
+
+/* Call it before any client is disconnected. It lasts until the process has ended, and its keeper
+ * has called keeper_close_files(). */
+void stopping_announce(void);
+/* Waits until no node in our network namespace is stopping. Returns false after wait_ms. */
+bool stopping_await_others(unsigned wait_ms);
