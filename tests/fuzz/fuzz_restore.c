@@ -124,9 +124,10 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		ASSERT(restore(d, SPAN("b"), own));
 		check_same(d, SPAN("a"), SPAN("b"));
 		free((void *)(uintptr_t)own.at);
+		ask(d, (struct span[]){SPAN("FLUSHALL")}, 1);
+		keyspace_check(d->server->keys);
 	}
 	free(payload);
-	ask(d, (struct span[]){SPAN("FLUSHALL")}, 1);
-	keyspace_check(d->server->keys);
+	ASSERT(span_equal(ask(d, (struct span[]){SPAN("DBSIZE")}, 1), SPAN(":0\r\n")));
 	return 0;
 }

@@ -2,6 +2,7 @@
 #include "tests/sim/node/scheduler.h"
 
 #include <setjmp.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -44,6 +45,18 @@ static struct {
 	size_t stack_size;
 	struct task tasks[TASKS_MAX];
 } turns = {.self = TASK_NONE};
+
+#ifdef __SANITIZE_ADDRESS__
+/* AddressSanitizer asks for the signal stack twice in each switch, which took 1/4 of a run. */
+int
+sigaltstack(const stack_t *wanted, stack_t *old)
+{
+	(void)wanted;
+	if (old != NULL)
+		*old = (stack_t){.ss_flags = SS_DISABLE};
+	return 0;
+}
+#endif
 
 /* AddressSanitizer must be told before and after each switch between stacks. */
 static void

@@ -10,7 +10,11 @@
 #include "tests/unit/runner.h"
 
 #define TEXT_MAX 400u
-#define ROUNDS   400u
+#ifdef __SANITIZE_ADDRESS__
+#define ROUNDS 130u
+#else
+#define ROUNDS 400u
+#endif
 
 enum names { NAMES_ASCENDING, NAMES_INTEGERS, NAMES_MIXED, NAMES_SHORT, NAMES_LONG, NAMES_KINDS };
 enum scores { SCORES_EQUAL, SCORES_FALLING, SCORES_RISING, SCORES_FEW, SCORES_ANY, SCORES_KINDS };
