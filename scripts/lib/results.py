@@ -55,13 +55,14 @@ def meson_result(line: str, build: str) -> Result:
 
 
 def meson_suite(build: pathlib.Path, suite: str, logs: pathlib.Path,
-                prefix: Sequence[str] = (), omitted: str = "brief") -> list[Result]:
+                prefix: Sequence[str] = (), omitted: Sequence[str] = ()) -> list[Result]:
     report = build / "meson-logs" / f"{suite}.json"
     report.unlink(missing_ok=True)
     log = logs / f"{suite}.{build.name}.log"
     argv = [*prefix, "meson", "test", "--no-rebuild", "--suite", suite, "--logbase", suite,
             "--num-processes", str((os.cpu_count() or 1) + 1),  # some tests sleep
-            "--no-suite", omitted, "--timeout-multiplier", "16" if prefix else "8"]
+            *(f"--no-suite={name}" for name in omitted),
+            "--timeout-multiplier", "16" if prefix else "8"]
     environment = {"CK_FORK": "yes" if build.name == "release" else "no",
                    "UBSAN_OPTIONS": "halt_on_error=1:print_stacktrace=1"}
     status = run_logged(argv, log, build, environment)

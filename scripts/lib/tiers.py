@@ -78,8 +78,9 @@ class Run:
     def wants(self, suite: str) -> bool:
         return self.options.only in (None, suite)
 
-    def suites(self, kind: str, names: Sequence[str], prefix: Sequence[str] = ()) -> None:
-        omitted = "brief" if self.options.all else "full"
+    def suites(self, kind: str, names: Sequence[str], prefix: Sequence[str] = (),
+               omitted: Sequence[str] = ("brief",)) -> None:
+        """omitted: suites of simulations, which tests/sim/meson.build explains."""
         for name in filter(self.wants, names):
             self.record(f"{name} ({kind})", time.monotonic(),
                         meson_suite(ROOT / "build" / kind, name, LOGS, prefix, omitted))
@@ -115,12 +116,13 @@ class Run:
     def in_background(self, kind: str, suites: Sequence[str]) -> None:
         """The simulators, the builds and the suites of one build get the processor time that live
         tests leave."""
+        omitted = ("brief", "scripted") if self.options.all else ("full",)
         if self.build_without("release", ONLY_SANITIZED_SUITES, IN_BACKGROUND):
-            self.suites("release", ("sim",), IN_BACKGROUND)
+            self.suites("release", ("sim",), IN_BACKGROUND, omitted)
         if self.options.all:
             self.build("tsan", "stress", prefix=IN_BACKGROUND)
         if self.build(kind, prefix=IN_BACKGROUND):
-            self.suites(kind, suites, IN_BACKGROUND)
+            self.suites(kind, suites, IN_BACKGROUND, ("full",))
 
     def default_tier(self) -> None:
         with ThreadPoolExecutor(max_workers=1) as background:
@@ -170,11 +172,12 @@ class Run:
             self.live(part, "rotates and not long")
         elif part == "unsanitized":
             if self.build("release"):
-                self.suites("release", ONLY_SANITIZED_SUITES)
+                self.suites("release", SUITES, omitted=("brief", "full"))
             self.live(part, ONLY_SANITIZED)
         elif part != "sanitized":
             self.long_tests(part, "--part", part)
-        elif self.build_without("asan", ALL_SUITES):
+        elif self.build_without("asan", ONLY_SANITIZED_SUITES):
+            self.suites("asan", ("sim",), omitted=("brief", "scripted"))
             self.live(part, f"{SANITIZED} and also_in_two", jobs=SANITIZED_JOBS, kind="asan")
         verdicts = {result.verdict for result in self.results[first:]}
         if not verdicts:

@@ -1,5 +1,7 @@
 # Simulators: virtual time, faults drawn from a seed.
-# scripts/test omits the suite full, and --all omits the suite brief, which has a part of its seeds.
+# The suite brief has a part of the seeds of the suite full. scripts/test runs brief. --all runs full
+# in the release build, and brief in the sanitized one, which takes 5 to 9 times as long for a seed.
+# It runs the suite scripted only in the sanitized build. --long runs what --all omits.
 
 # A sanitized build does not repeat the seeds of the release build.
 other_seeds = get_option('b_sanitize') == 'none' ? [] : ['--first', '1001']
@@ -7,10 +9,10 @@ other_seeds = get_option('b_sanitize') == 'none' ? [] : ['--first', '1001']
 sim_tcp_pair = executable('sim_tcp_pair', files('tcp_pair.c'),
   dependencies: proto_dep,
   c_args: march)
-test('sim/tcp_pair', sim_tcp_pair, args: ['--seeds', '100'] + other_seeds, suite: 'sim', timeout: 300)
+test('sim/tcp_pair', sim_tcp_pair, args: ['--seeds', other_seeds == [] ? '100' : '25'] + other_seeds, suite: 'sim', timeout: 300)
 
 sim_explore = executable('sim_explore', files('explore.c'), dependencies: proto_dep, c_args: march)
-test('sim/explore', sim_explore, args: ['--depth', '7'], suite: 'sim', timeout: 300)
+test('sim/explore', sim_explore, args: ['--depth', '7'], suite: ['sim', 'scripted'], timeout: 300)
 
 if dpdk.found()
   sim_stack_pair = executable('sim_stack_pair', files('stack_pair.c'),
@@ -19,7 +21,7 @@ if dpdk.found()
     c_args: dpdk_args)
   seeds = get_option('b_sanitize') == 'none' ? 40 : 8
   test('sim/stack_pair', sim_stack_pair, args: ['--seeds', seeds.to_string()] + other_seeds, suite: ['sim', 'full'], timeout: 300)
-  test('sim/stack_pair_brief', sim_stack_pair, args: ['--seeds', '14'], suite: ['sim', 'brief'], timeout: 300)
+  test('sim/stack_pair_brief', sim_stack_pair, args: ['--seeds', seeds == 40 ? '14' : '3'] + other_seeds, suite: ['sim', 'brief'], timeout: 300)
   test('sim/stack_pair_segmentation', sim_stack_pair, args: ['--seeds', (seeds / 2).to_string(), '--segmentation'] + other_seeds, suite: 'sim', timeout: 300)
   subdir('node')
 endif

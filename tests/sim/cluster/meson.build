@@ -10,9 +10,9 @@ sim_cluster_dep = declare_dependency(link_with: sim_cluster_lib, include_directo
 sim_cluster = executable('sim_cluster', files('main.c', 'outage.c', 'trials.c'), dependencies: sim_cluster_dep, c_args: march)
 seeds = get_option('b_sanitize') == 'none' ? '200' : '40'
 test('sim/cluster', sim_cluster, args: ['--seeds', seeds] + other_seeds, suite: ['sim', 'full'], priority: 1, timeout: 300)
-test('sim/cluster_brief', sim_cluster, args: ['--seeds', '70'], suite: ['sim', 'brief'], timeout: 300)
+test('sim/cluster_brief', sim_cluster, args: ['--seeds', seeds == '200' ? '70' : '12'] + other_seeds, suite: ['sim', 'brief'], timeout: 300)
 test('sim/cluster_quick', sim_cluster, args: ['--quick', '--seeds', get_option('b_sanitize') == 'none' ? '20' : '4'] + other_seeds, suite: 'sim', timeout: 300)
-test('sim/cluster_outage', sim_cluster, args: ['--seeds', '3', '--nodes', '60', '--kill-third'] + other_seeds, suite: 'sim', timeout: 300)
+test('sim/cluster_outage', sim_cluster, args: ['--seeds', seeds == '200' ? '3' : '1', '--nodes', '60', '--kill-third'] + other_seeds, suite: 'sim', timeout: 300)
 if get_option('b_sanitize') == 'none'
   test('sim/cluster_twice', sim_cluster, args: ['--seeds', '10', '--first', '1000001', '--twice'], suite: 'sim', timeout: 300)
 endif
