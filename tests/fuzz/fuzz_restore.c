@@ -129,5 +129,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	}
 	free(payload);
 	ASSERT(span_equal(ask(d, (struct span[]){SPAN("DBSIZE")}, 1), SPAN(":0\r\n")));
+	struct keyspace_sums sums = keyspace_sums(d->server->keys);
+	ASSERT(sums.expires == 0 && sums.expire_ms == 0 && sums.timed_hashes == 0);
 	return 0;
 }

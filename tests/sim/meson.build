@@ -3,13 +3,16 @@
 # in the release build, and brief in the sanitized one, which takes 5 to 9 times as long for a seed.
 # It runs the suite scripted only in the sanitized build. --long runs what --all omits.
 
-# A sanitized build does not repeat the seeds of the release build.
+# With these, a sanitized build does not repeat the seeds of the release build.
 other_seeds = get_option('b_sanitize') == 'none' ? [] : ['--first', '1001']
 
 sim_tcp_pair = executable('sim_tcp_pair', files('tcp_pair.c'),
   dependencies: proto_dep,
   c_args: march)
 test('sim/tcp_pair', sim_tcp_pair, args: ['--seeds', other_seeds == [] ? '100' : '25'] + other_seeds, suite: 'sim', timeout: 300)
+if other_seeds != []
+  test('sim/tcp_pair_more', sim_tcp_pair, args: ['--first', '1026', '--seeds', '75'], suite: ['sim', 'full'], timeout: 300)
+endif
 
 sim_explore = executable('sim_explore', files('explore.c'), dependencies: proto_dep, c_args: march)
 test('sim/explore', sim_explore, args: ['--depth', '7'], suite: ['sim', 'scripted'], timeout: 300)

@@ -15,4 +15,6 @@ test('sim/cluster_quick', sim_cluster, args: ['--quick', '--seeds', get_option('
 test('sim/cluster_outage', sim_cluster, args: ['--seeds', seeds == '200' ? '3' : '1', '--nodes', '60', '--kill-third'] + other_seeds, suite: 'sim', timeout: 300)
 if get_option('b_sanitize') == 'none'
   test('sim/cluster_twice', sim_cluster, args: ['--seeds', '10', '--first', '1000001', '--twice'], suite: 'sim', timeout: 300)
+else
+  test('sim/cluster_outage_more', sim_cluster, args: ['--first', '1002', '--seeds', '2', '--nodes', '60', '--kill-third'], suite: ['sim', 'full'], timeout: 300)
 endif

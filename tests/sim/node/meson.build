@@ -35,6 +35,8 @@ if get_option('b_sanitize') != 'thread'
   seeds = get_option('b_sanitize') == 'none' ? '15' : '3'
   test('sim/node', sim_node, args: ['--first', '20', '--seeds', seeds], suite: ['sim', 'full'], priority: 1, timeout: 300)
   test('sim/node_brief', sim_node, args: ['--first', '22', '--seeds', seeds == '15' ? '5' : '1'], suite: ['sim', 'brief'], priority: 1, timeout: 300)
+  # This seed has a single node.
+  test('sim/node_alone', sim_node, args: ['--first', '20', '--seeds', '1'], suite: ['sim', 'brief'], timeout: 300)
   foreach fault : ['aof', 'migration']
     test('sim/node_' + fault, sim_node, args: ['--fault', fault, '--seeds', seeds == '15' ? '8' : '2'], suite: 'sim', timeout: 300)
   endforeach
