@@ -3,14 +3,15 @@
 # in the release build, and brief in the sanitized one, which takes 5 to 9 times as long for a seed.
 # It runs the suite scripted only in the sanitized build. --long runs what --all omits.
 
+unsanitized = get_option('b_sanitize') == 'none'
 # With these, a sanitized build does not repeat the seeds of the release build.
-other_seeds = get_option('b_sanitize') == 'none' ? [] : ['--first', '1001']
+other_seeds = unsanitized ? [] : ['--first', '1001']
 
 sim_tcp_pair = executable('sim_tcp_pair', files('tcp_pair.c'),
   dependencies: proto_dep,
   c_args: march)
-test('sim/tcp_pair', sim_tcp_pair, args: ['--seeds', other_seeds == [] ? '100' : '25'] + other_seeds, suite: 'sim', timeout: 300)
-if other_seeds != []
+test('sim/tcp_pair', sim_tcp_pair, args: ['--seeds', unsanitized ? '100' : '25'] + other_seeds, suite: 'sim', timeout: 300)
+if not unsanitized
   test('sim/tcp_pair_more', sim_tcp_pair, args: ['--first', '1026', '--seeds', '75'], suite: ['sim', 'full'], timeout: 300)
 endif
 
@@ -22,9 +23,9 @@ if dpdk.found()
     include_directories: root,
     dependencies: [dpdk, proto_dep, tcp_dep],
     c_args: dpdk_args)
-  seeds = get_option('b_sanitize') == 'none' ? 40 : 8
+  seeds = unsanitized ? 40 : 8
   test('sim/stack_pair', sim_stack_pair, args: ['--seeds', seeds.to_string()] + other_seeds, suite: ['sim', 'full'], timeout: 300)
-  test('sim/stack_pair_brief', sim_stack_pair, args: ['--seeds', seeds == 40 ? '14' : '3'] + other_seeds, suite: ['sim', 'brief'], timeout: 300)
+  test('sim/stack_pair_brief', sim_stack_pair, args: ['--seeds', unsanitized ? '14' : '3'] + other_seeds, suite: ['sim', 'brief'], timeout: 300)
   test('sim/stack_pair_segmentation', sim_stack_pair, args: ['--seeds', (seeds / 2).to_string(), '--segmentation'] + other_seeds, suite: 'sim', timeout: 300)
   subdir('node')
 endif

@@ -8,12 +8,12 @@ sim_cluster_lib = static_library('sim_cluster',
 sim_cluster_dep = declare_dependency(link_with: sim_cluster_lib, include_directories: root, dependencies: cluster_dep)
 
 sim_cluster = executable('sim_cluster', files('main.c', 'outage.c', 'trials.c'), dependencies: sim_cluster_dep, c_args: march)
-seeds = get_option('b_sanitize') == 'none' ? '200' : '40'
+seeds = unsanitized ? '200' : '40'
 test('sim/cluster', sim_cluster, args: ['--seeds', seeds] + other_seeds, suite: ['sim', 'full'], priority: 1, timeout: 300)
-test('sim/cluster_brief', sim_cluster, args: ['--seeds', seeds == '200' ? '70' : '12'] + other_seeds, suite: ['sim', 'brief'], timeout: 300)
-test('sim/cluster_quick', sim_cluster, args: ['--quick', '--seeds', get_option('b_sanitize') == 'none' ? '20' : '4'] + other_seeds, suite: 'sim', timeout: 300)
-test('sim/cluster_outage', sim_cluster, args: ['--seeds', seeds == '200' ? '3' : '1', '--nodes', '60', '--kill-third'] + other_seeds, suite: 'sim', timeout: 300)
-if get_option('b_sanitize') == 'none'
+test('sim/cluster_brief', sim_cluster, args: ['--seeds', unsanitized ? '70' : '12'] + other_seeds, suite: ['sim', 'brief'], timeout: 300)
+test('sim/cluster_quick', sim_cluster, args: ['--quick', '--seeds', unsanitized ? '20' : '4'] + other_seeds, suite: 'sim', timeout: 300)
+test('sim/cluster_outage', sim_cluster, args: ['--seeds', unsanitized ? '3' : '1', '--nodes', '60', '--kill-third'] + other_seeds, suite: 'sim', timeout: 300)
+if unsanitized
   test('sim/cluster_twice', sim_cluster, args: ['--seeds', '10', '--first', '1000001', '--twice'], suite: 'sim', timeout: 300)
 else
   test('sim/cluster_outage_more', sim_cluster, args: ['--first', '1002', '--seeds', '2', '--nodes', '60', '--kill-third'], suite: ['sim', 'full'], timeout: 300)

@@ -32,23 +32,23 @@ sim_lossless = executable('sim_lossless',
   c_args: dpdk_args)
 # scheduler.c tells AddressSanitizer of its stack switches. ThreadSanitizer has nothing to see here.
 if get_option('b_sanitize') != 'thread'
-  seeds = get_option('b_sanitize') == 'none' ? '15' : '3'
+  seeds = unsanitized ? '15' : '3'
   test('sim/node', sim_node, args: ['--first', '20', '--seeds', seeds], suite: ['sim', 'full'], priority: 1, timeout: 300)
-  test('sim/node_brief', sim_node, args: ['--first', '22', '--seeds', seeds == '15' ? '5' : '1'], suite: ['sim', 'brief'], priority: 1, timeout: 300)
+  test('sim/node_brief', sim_node, args: ['--first', '22', '--seeds', unsanitized ? '5' : '1'], suite: ['sim', 'brief'], priority: 1, timeout: 300)
   # This seed has a single node.
   test('sim/node_alone', sim_node, args: ['--first', '20', '--seeds', '1'], suite: ['sim', 'brief'], timeout: 300)
   foreach fault : ['aof', 'migration']
-    test('sim/node_' + fault, sim_node, args: ['--fault', fault, '--seeds', seeds == '15' ? '8' : '2'], suite: 'sim', timeout: 300)
+    test('sim/node_' + fault, sim_node, args: ['--fault', fault, '--seeds', unsanitized ? '8' : '2'], suite: 'sim', timeout: 300)
   endforeach
   # A restarted primary loses most slots to its successor while it loads, and then the rest to a migration's target.
   test('sim/node_slots_lost_while_loading', sim_node, args: ['--fault', 'migration', '--first', '944699615', '--seeds', '1'], suite: ['sim', 'scripted'], timeout: 300)
-  test('sim/lossless', sim_lossless, args: ['--seeds', seeds == '15' ? '6' : '2'], suite: ['sim', 'full'], timeout: 300)
-  test('sim/lossless_outages', sim_lossless, args: ['--only', 'outages', '--seeds', seeds == '15' ? '13' : '2'], suite: seeds == '15' ? ['sim', 'full'] : 'sim', timeout: 300)
-  test('sim/lossless_brief', sim_lossless, args: ['--seeds', seeds == '15' ? '3' : '1'], suite: ['sim', 'brief'], timeout: 300)
+  test('sim/lossless', sim_lossless, args: ['--seeds', unsanitized ? '6' : '2'], suite: ['sim', 'full'], timeout: 300)
+  test('sim/lossless_outages', sim_lossless, args: ['--only', 'outages', '--seeds', unsanitized ? '13' : '2'], suite: unsanitized ? ['sim', 'full'] : 'sim', timeout: 300)
+  test('sim/lossless_brief', sim_lossless, args: ['--seeds', unsanitized ? '3' : '1'], suite: ['sim', 'brief'], timeout: 300)
   test('sim/lossless_fences', sim_lossless, args: ['--only', 'fences', '--seeds', '2'], suite: ['sim', 'scripted'], timeout: 300)
   test('sim/lossless_fences_after_force', sim_lossless, args: ['--only', 'force_lingers', '--fences', '--seeds', '1'], suite: ['sim', 'scripted'], timeout: 300)
   # About half of the seeds make the dead link the one that counts.
-  test('sim/lossless_dead_link_is_last', sim_lossless, args: ['--only', 'dead_link_is_last', '--files', 'rdb', '--seeds', seeds == '15' ? '12' : '1'], suite: 'sim', timeout: 300)
+  test('sim/lossless_dead_link_is_last', sim_lossless, args: ['--only', 'dead_link_is_last', '--files', 'rdb', '--seeds', unsanitized ? '12' : '1'], suite: 'sim', timeout: 300)
   foreach schedule : ['files_are_ahead', 'planned_restart', 'notice_ends_lease', 'handover_ends_lease']
     test('sim/lossless_' + schedule, sim_lossless, args: ['--only', schedule, '--files', 'rdb', '--seeds', '1'], suite: ['sim', 'scripted'], timeout: 300)
   endforeach
@@ -56,7 +56,7 @@ if get_option('b_sanitize') != 'thread'
   test('sim/lossless_off', sim_lossless, args: ['--off', '--only', 'unheard_request', '--files', 'rdb', '--seeds', '2'], suite: ['sim', 'scripted'], timeout: 300)
   test('sim/lcores', sim_lcores, suite: ['sim', 'scripted'], timeout: 120)
 endif
-if get_option('b_sanitize') == 'none'
+if unsanitized
   foreach schedule : ['legacy_member_is_silent', 'legacy_member_is_behind_files']
     test('sim/lossless_' + schedule, sim_lossless, args: ['--only', schedule, '--seeds', '1'], suite: 'sim', timeout: 300)
   endforeach
