@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#if defined(__x86_64__) && __GNUC__ >= 11 && !defined(__AVX512F__) &&                              \
+#if defined(__x86_64__) && __GNUC__ >= 11 && !defined(RTE_MEMCPY_AVX512) &&                        \
 	!defined(_X86INTRIN_H_INCLUDED)
 #include <nmmintrin.h>
 #include <x86gprintrin.h>
@@ -16,4 +16,9 @@
 #include <avxintrin.h>
 
 #include <avx2intrin.h>
+
+#ifdef __AVX512F__ /* rte_vect.h needs only this type from the headers of AVX-512 */
+typedef long long __m512i __attribute__((vector_size(64), may_alias));
+#define XXH_VECTOR XXH_AVX2 /* the hashes are the same */
+#endif
 #endif
