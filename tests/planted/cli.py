@@ -44,6 +44,7 @@ from planted.bug import Bug, Planted, read_bugs, write_files
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 LEFT_OUT = shutil.ignore_patterns(".git", "build", "build-*", "__pycache__")
+QUICK_BUILD = ("-Dwhole=false", "-Ddebug=false", "-Dc_args=-g1")  # reports need only line numbers
 BUILD_SECONDS = 900
 TEST_SECONDS = 600
 LIVE = "live/"
@@ -82,8 +83,9 @@ class Tree:
         self.source = directory / "tree"
         self.build = directory / "build"
         shutil.copytree(ROOT, self.source, ignore=LEFT_OUT, symlinks=True)
-        command = ["meson", "setup", "-Dwhole=false", str(self.build), str(self.source), *options]
-        code, output = run(command, directory, BUILD_SECONDS)
+        command = ["meson", "setup", *QUICK_BUILD, str(self.build), str(self.source), *options]
+        linker = {"CC_LD": os.environ.get("CC_LD", "mold")} if shutil.which("mold") else {}
+        code, output = run(command, directory, BUILD_SECONDS, linker)
         if code != 0:
             raise Planted("meson setup failed:\n" + output)
         code, output = run(["meson", "introspect", "--tests", str(self.build)], directory, 60)
