@@ -40,7 +40,7 @@ struct migrate_job {
 };
 
 void
-migrate_init(struct migration *m)
+migrate_init(struct migrate *m)
 {
 	TAILQ_INIT(&m->jobs);
 	TAILQ_INIT(&m->links);
@@ -51,7 +51,7 @@ migrate_init(struct migration *m)
 static void
 close_link(struct serve *serve, struct migrate_link *link, uint64_t now_us)
 {
-	struct migration *m = &serve->migration;
+	struct migrate *m = &serve->migration;
 	struct allocator *a = serve->of.allocator;
 	TAILQ_REMOVE(&m->links, link, next);
 	m->link_count--;
@@ -71,7 +71,7 @@ on_event(struct link *base, uint8_t events, uint64_t now_us)
 }
 
 static struct migrate_link *
-find_idle(const struct migration *m, const struct migrate_job *job)
+find_idle(const struct migrate *m, const struct migrate_job *job)
 {
 	struct migrate_link *link;
 	TAILQ_FOREACH (link, &m->links, next)
@@ -85,7 +85,7 @@ find_idle(const struct migration *m, const struct migrate_job *job)
 static bool
 make_room(struct serve *serve, uint64_t now_us)
 {
-	struct migration *m = &serve->migration;
+	struct migrate *m = &serve->migration;
 	struct migrate_link *link;
 	if (m->link_count < MIGRATE_LINKS_MAX)
 		return true;
@@ -101,7 +101,7 @@ make_room(struct serve *serve, uint64_t now_us)
 static struct migrate_link *
 open_link(struct serve *serve, struct migrate_job *job, uint64_t now_us)
 {
-	struct migration *m = &serve->migration;
+	struct migrate *m = &serve->migration;
 	struct allocator *a = serve->of.allocator;
 	struct migrate_link *link = make_room(serve, now_us) ? a->alloc(a, sizeof(*link)) : NULL;
 	if (link == NULL)
@@ -154,7 +154,7 @@ bool
 migrate_begin(void *migration, const struct call *call, struct transfer *t)
 {
 	struct serve *serve = migration;
-	struct migration *m = &serve->migration;
+	struct migrate *m = &serve->migration;
 	struct allocator *a = serve->of.allocator;
 	struct migrate_job *job = m->taking != NULL ? a->alloc(a, sizeof(*job)) : NULL;
 	if (job == NULL)
@@ -175,7 +175,7 @@ migrate_begin(void *migration, const struct call *call, struct transfer *t)
 void
 migrate_take(struct serve *serve, struct waiter *waiter)
 {
-	struct migration *m = &serve->migration;
+	struct migrate *m = &serve->migration;
 	m->taking = waiter;
 	serve_run_waiter(serve, waiter);
 	if (m->taking == NULL)
@@ -187,7 +187,7 @@ migrate_take(struct serve *serve, struct waiter *waiter)
 static void
 finish(struct serve *serve, struct migrate_job *job, enum transfer_end end, uint64_t now_us)
 {
-	struct migration *m = &serve->migration;
+	struct migrate *m = &serve->migration;
 	struct allocator *a = serve->of.allocator;
 	struct migrate_link *link = job->link;
 	struct waiter *waiter = job->waiter;
@@ -436,7 +436,7 @@ migrate_next_at(const struct serve *serve)
 void
 migrate_stop(struct serve *serve, uint64_t now_us)
 {
-	struct migration *m = &serve->migration;
+	struct migrate *m = &serve->migration;
 	while (!TAILQ_EMPTY(&m->jobs)) {
 		struct migrate_job *job = TAILQ_FIRST(&m->jobs);
 		finish(serve, job, failure(job), now_us);

@@ -44,7 +44,7 @@ struct serve;
 struct migrate_job;
 struct migrate_link;
 
-struct migration {
+struct migrate {
 	TAILQ_HEAD(, migrate_job) jobs;
 	TAILQ_HEAD(, migrate_link) links; /* the last used one comes last */
 	unsigned link_count;
@@ -52,7 +52,7 @@ struct migration {
 	uint64_t ended[TRANSFER_END_COUNT];
 };
 
-void migrate_init(struct migration *m);
+void migrate_init(struct migrate *m);
 /* Runs a MIGRATE whose locks are held, after all commands that came before it. */
 void migrate_take(struct serve *serve, struct waiter *waiter);
 /* Starts a job for the transfer; migration is the struct serve. This is serve_hooks.migrate.

@@ -134,7 +134,7 @@ struct serve {
 	struct resp_writer discarded; /* takes the pushes for a client that has ended */
 	struct buffer bus_fenced, bus_unfenced; /* bus_messages.h */
 	uint64_t bus_fence;
-	struct migration migration;
+	struct migrate migration;
 	uint64_t attack_logged_us; /* when SESSION_ATTACK was logged last; 0: never */
 	struct serve_counters counters;
 };
