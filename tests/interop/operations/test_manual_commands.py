@@ -252,10 +252,13 @@ def test_undoing_a_mistake(kind, count):
         fill(primary)
         before = int(time.time()) + 1
         wait_until(lambda: time.time() > before + 1, "a later second begins")
-        primary.run("redis-cli FLUSHALL; redis-cli SET {b}later 1")
+        flushes = ("FLUSHALL", "flushall async", "FLUSHDB SYNC")
+        for flush in flushes:
+            primary.run(f"redis-cli {flush}; redis-cli SET {{b}}later 1")
         await_keys(shard, 1)
         primary.run(save)
-        for repair, keys in ((remove, KEYS + 1), (f"TIME={before}\n{truncate}", KEYS)):
+        remove_all = "\n".join([remove] * len(flushes))
+        for repair, keys in ((remove_all, KEYS + 1), (f"TIME={before}\n{truncate}", KEYS)):
             stop_shard(shard)
             primary.run(repair)
             start_shard(kind, shard)
