@@ -34,7 +34,7 @@
  *     (client_memory.h). No key is evicted while client buffers alone exceed the limit.
  * V11 While more memory is free than a pass of defrag.h could win, the pass begins only when it has
  *     been due for 3 s, since new keys may fill the holes. It then takes 5 % of an lcore's time.
- *     None begins if maxmemory ensures that so much stays free.
+ *     None begins if maxmemory ensures that so much stays free. A repeated pass does not wait.
  */
 #pragma once
 #include <stdbool.h>

@@ -23,12 +23,19 @@ defrag_waste(const struct keyspace *ks)
 	return mapped > used ? mapped - used : 0;
 }
 
+/* Notes the present waste, and returns by how much it exceeds the least. */
+static size_t
+note_waste(struct defrag *d, const struct keyspace *ks)
+{
+	size_t waste = defrag_waste(ks);
+	d->least_waste = waste < d->least_waste ? waste : d->least_waste;
+	return waste - d->least_waste;
+}
+
 static bool
 is_due(struct defrag *d, const struct keyspace *ks, bool memory_is_short)
 {
-	size_t waste = defrag_waste(ks), mapped = allocator_mapped(ks->allocator);
-	d->waste = waste < d->waste ? waste : d->waste;
-	size_t grown = waste - d->waste;
+	size_t grown = note_waste(d, ks), mapped = allocator_mapped(ks->allocator);
 	return memory_is_short ? grown > SHORT_DUE_MIN && grown > mapped / SHORT_DUE_SHARE
 			       : grown > DUE_MIN && grown > mapped / DUE_SHARE;
 }
@@ -164,20 +171,24 @@ begin_pass(struct defrag *d, struct keyspace *ks, bool has_area)
 			     .has_area = has_area,
 			     .waste = defrag_waste(ks),
 			     .used = keyspace_used(ks)};
+	d->least_waste = d->waste;
 	atomic_store_explicit(&ks->shared->defrag_runs, true, memory_order_relaxed);
 }
 
-/* What was deleted during the pass may have left holes behind it, so that repeats it too. */
+/* What was deleted during the pass may have left holes behind it, so that repeats it too. Data
+ * that was also added during the pass shows only as new waste. */
 static void
 end_pass(struct defrag *d, struct keyspace *ks, bool memory_is_short)
 {
 	open_area(d, ks);
 	size_t waste = defrag_waste(ks), used = keyspace_used(ks), much = d->waste / REPEAT_SHARE;
-	if (waste + much < d->waste || (used + much < d->used && waste > SHORT_DUE_MIN)) {
+	bool has_new_waste = is_due(d, ks, false);
+	if (has_new_waste || waste + much < d->waste ||
+	    (used + much < d->used && waste > SHORT_DUE_MIN)) {
 		begin_pass(d, ks, memory_is_short && close_area(ks));
 		return;
 	}
-	*d = (struct defrag){.waste = waste < d->waste ? waste : d->waste};
+	*d = (struct defrag){.least_waste = d->least_waste};
 	atomic_store_explicit(&ks->shared->defrag_runs, false, memory_order_relaxed);
 }
 
@@ -199,6 +210,7 @@ go_on(struct defrag *d, struct keyspace *ks, bool memory_is_short, unsigned step
 	uint32_t held = ks->held_count;
 	d->step = (struct defrag_counters){0};
 	ks->counters.work += steps;
+	note_waste(d, ks);
 	if (database_of(ks, d->db) == NULL) { /* it was flushed during the pass */
 		d->slot = SLOT_COUNT;
 		d->bucket = d->entry = 0;

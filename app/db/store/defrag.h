@@ -2,9 +2,9 @@
  * can be used for values of other sizes.
  *
  * A pass visits all keys, in bounded steps. It begins when the waste, which is the allocator's
- * mapped less used bytes, has grown by a share of its memory since the last pass. So the work is in
- * proportion to what was deleted. Values that a snapshot or a reply refers to stay where
- * they are, and so do the long members of sorted sets and the consumer groups of streams.
+ * mapped less used bytes, is a share of its memory above its least value since the last pass began.
+ * So the work is in proportion to what was deleted. Values that a snapshot or a reply refers to
+ * stay where they are, and so do the long members of sorted sets and streams' consumer groups.
  *
  * The pages that this frees are scattered. So a pass may also empty one area of the memory
  * (allocator.close_area), to make room for long values. It does so after defrag_begin(), and in
@@ -25,8 +25,8 @@ struct defrag { /* a keyspace has one; all zero: no pass so far */
 	bool running;
 	bool has_area;               /* the pass has closed one */
 	struct defrag_counters step; /* of the last step */
-	size_t waste; /* at the start of the running pass, or the least since the last one */
-	size_t used;  /* at the start of the running pass */
+	size_t waste, used;          /* at the start of the running pass */
+	size_t least_waste;          /* since the last pass began */
 	/* The pass goes on here. If keys have changed meanwhile, it may miss some. */
 	uint32_t db, slot, bucket, entry;
 	uint32_t refusals; /* times in a row that the slot was busy */

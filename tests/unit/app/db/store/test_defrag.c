@@ -173,6 +173,44 @@ START_TEST(only_new_waste_begins_a_pass)
 }
 END_TEST
 
+/* Begins a pass with 30 MB of waste, and makes its second step with the given waste. */
+static void
+dip_in_a_pass(struct keyspace *ks, size_t waste)
+{
+	static _Atomic size_t mapped;
+	memory.table.mapped = &mapped;
+	mapped = memory.table.used + 30 * MB;
+	defrag_step(ks, false, 16);
+	ck_assert(defrag_is_running(ks));
+	mapped = memory.table.used + waste;
+	defrag_step(ks, false, 16);
+}
+
+START_TEST(waste_that_goes_and_returns_during_a_pass_repeats_it)
+{
+	struct keyspace *ks = filled();
+	size_t one_pass = run_pass(ks, 10 * MB, false);
+	dip_in_a_pass(ks, MB);
+	size_t moved = run_pass(ks, 30 * MB, false);
+	ck_assert(moved > one_pass && moved <= 2 * one_pass);
+	ck_assert_uint_eq(run_pass(ks, 30 * MB, true), 0);
+	keyspace_destroy(ks);
+}
+END_TEST
+
+START_TEST(a_little_waste_that_returns_is_left_until_memory_is_short)
+{
+	struct keyspace *ks = filled();
+	size_t one_pass = run_pass(ks, 10 * MB, false);
+	dip_in_a_pass(ks, 28 * MB);
+	ck_assert_uint_le(run_pass(ks, 30 * MB, false), one_pass);
+	ck_assert_uint_eq(run_pass(ks, 30 * MB, false), 0);
+	ck_assert_uint_gt(run_pass(ks, 30 * MB, true), 0);
+	ck_assert_uint_eq(run_pass(ks, 30 * MB, true), 0);
+	keyspace_destroy(ks);
+}
+END_TEST
+
 static unsigned closings, openings;
 
 static bool
@@ -255,6 +293,8 @@ main(void)
 			 a_pass_moves_the_buckets_of_a_large_slot,
 			 a_pass_skips_a_database_that_is_flushed_meanwhile,
 			 what_a_snapshot_refers_to_stays, only_new_waste_begins_a_pass,
+			 waste_that_goes_and_returns_during_a_pass_repeats_it,
+			 a_little_waste_that_returns_is_left_until_memory_is_short,
 			 only_a_pass_in_short_memory_closes_an_area_in_advance,
 			 a_pass_that_is_asked_for_closes_an_area_and_runs_once,
 			 a_pass_does_not_wait_for_ever_for_a_slot);
