@@ -19,17 +19,19 @@ from __future__ import annotations
 
 import argparse
 import concurrent.futures
+import contextlib
 import dataclasses
 import multiprocessing
 import os
 import random
-import socket
 import sys
 import threading
 from typing import TYPE_CHECKING
 
+from lab import Cluster, Connection, Down, Refusal, Wires, wait_until
+from lab.background import Background
+
 if TYPE_CHECKING:
-    from lab import Cluster
     from lab.shards import Shards
 
 KINDS: dict[str, list[tuple[int | str, int | str]]] = {
@@ -57,68 +59,58 @@ class Loss:
             setattr(self, field.name, getattr(self, field.name) + getattr(other, field.name))
 
 
-def command(*words: bytes) -> bytes:
-    return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%b\r\n" % (len(word), word) for word in words)
-
-
 def value_of(n: int) -> bytes:
     return b"%08d" % n * (VALUE_LEN // 8)
 
 
-class Pipeline:
+class Pipeline(Background):
     """One connection that writes keys prefix0, prefix1, ... as fast as they are taken, and reads the answers."""
 
     def __init__(self, address: tuple[str, int], prefix: str) -> None:
-        self.prefix = prefix
-        self.socket = socket.create_connection(address, timeout=5)
-        self.socket.settimeout(QUIET_S)
-        self.sender = threading.Thread(target=self.send, daemon=True)
+        super().__init__(prefix)
+        self.connection = Connection(address, 20)
+        self.connection.socket.settimeout(QUIET_S)
+        self.sent = 0
 
     def key(self, n: int) -> bytes:
-        return f"{self.prefix}{n}".encode()
+        return f"{self.name}{n}".encode()
 
-    def send(self) -> None:
+    def turn(self) -> None:
         try:
-            for n in range(VALUES_MAX):
-                self.socket.sendall(command(b"SET", self.key(n), value_of(n)))
-                if n % WAIT_EVERY == WAIT_EVERY - 1:
-                    self.socket.sendall(command(b"WAIT", b"1", b"500"))
-        except OSError:
-            pass  # the primary is gone: what was answered counts
+            self.connection.send(("SET", self.key(self.sent), value_of(self.sent)))
+            self.sent += 1
+            if self.sent % WAIT_EVERY == 0:
+                self.connection.send(("WAIT", 1, 500))
+        except Down:  # the primary is gone: what was answered counts
+            self.stopping = True
+        if self.sent == VALUES_MAX:
+            self.stopping = True
 
     def answers(self) -> tuple[int, int]:
         """Reads until the connection ends or falls silent: how many writes were answered OK, and how many of them confirmed."""
-        received = b""
-        try:
-            while data := self.socket.recv(65536):
-                received += data
-        except OSError:
-            pass
         answered = confirmed = 0
-        for line in received.split(b"\r\n")[:-1]:
-            if line == b"+OK":
-                answered += 1
-            elif line.startswith(b":") and int(line[1:]) >= 1:
-                confirmed = answered
-            elif not line.startswith(b":"):
-                break  # an error: the node is no primary any more
+        with contextlib.suppress(Down):
+            while not isinstance(reply := self.connection.receive(), Refusal):  # no primary any more
+                if reply == b"OK":
+                    answered += 1
+                elif reply >= 1:
+                    confirmed = answered
         return answered, confirmed
 
 
 def one_round(lab: Cluster, shards: Shards, i: int, n: int, how: str) -> Loss:
     """The primary of shard i is struck while it is written to."""
     import redis
-    from lab import wait_until
     old, new = shards.pairs[i]
     tag = next(k for k in (f"t{k}" for k in range(10000)) if shards.shard_of(k) == i)
     pipeline = Pipeline(lab.address(old), f"{{{tag}}}{n}:")
-    pipeline.sender.start()
+    pipeline.start()
     strike = threading.Timer(random.uniform(*STRIKE_S), lab.strike, (how, old))
     strike.start()
     answered, confirmed = pipeline.answers()
     strike.join()
-    pipeline.sender.join()
-    pipeline.socket.close()
+    pipeline.stop()
+    pipeline.connection.close()
     wait_until(lambda: shards.is_primary(new) and lab.info(new)["cluster_state"] == "ok", f"{new} takes over from {old}", 40)
     host, port = lab.address(new)
     loss = Loss(1, confirmed, answered)
@@ -138,7 +130,6 @@ def one_round(lab: Cluster, shards: Shards, i: int, n: int, how: str) -> Loss:
 
 def run_kind(kind: str, rounds: int, hows: list[str], seed: int) -> Loss:
     """A fresh cluster in namespaces of its own."""
-    from lab import Cluster, Wires
     from lab.shards import Shards
     random.seed(seed)
     pairs = KINDS[kind]

@@ -3,8 +3,8 @@
 Four connections write in pipelines while a fifth looks at INFO. The expiring keys fill the node once; each policy then has to make room for
 SHARE bytes more. The figures printed are the lowest and highest used_memory seen under each policy, in percent of maxmemory.
 """
-import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import redis
@@ -47,23 +47,15 @@ def write(r, prefix, size, expire):
 
 def load(lab, name, size, expire, watch):
     """Writes from WRITERS connections; answers what watch() saw meanwhile. A writer's failure is the test's."""
-    failures, seen = [], []
-
-    def writer(number):
-        try:
-            write(lab.redis(), f"{name}:{number}", size // WRITERS, expire)
-        except Exception as error:  # pylint: disable=broad-except
-            failures.append(error)
-
-    threads = [threading.Thread(target=writer, args=(n,)) for n in range(WRITERS)]
-    for thread in threads:
-        thread.start()
-    while any(thread.is_alive() for thread in threads):
-        seen.append(watch())
-        time.sleep(LOOK_S)  # INFO holds all data lcores: looks must not be the load
-    for thread in threads:
-        thread.join()
-    check(not failures, f"{name}: {failures[:1]}")
+    seen = []
+    with ThreadPoolExecutor(WRITERS) as pool:
+        writers = [pool.submit(write, lab.redis(), f"{name}:{n}", size // WRITERS, expire)
+                   for n in range(WRITERS)]
+        while not all(writer.done() for writer in writers):
+            seen.append(watch())
+            time.sleep(LOOK_S)  # INFO holds all data lcores: looks must not be the load
+    for writer in writers:
+        check(writer.exception() is None, f"{name}: {writer.exception()!r}")
     return seen + [watch()]
 
 
