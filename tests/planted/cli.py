@@ -44,7 +44,8 @@ from planted.bug import Bug, Planted, read_bugs, write_files
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 LEFT_OUT = shutil.ignore_patterns(".git", "build", "build-*", "__pycache__")
-QUICK_BUILD = ("-Dwhole=false", "-Ddebug=false", "-Dc_args=-g1")  # reports need only line numbers
+# Reports need only line numbers. meson ignores CFLAGS if it is given c_args.
+QUICK_BUILD = ("-Dwhole=false", "-Ddebug=false", f"-Dc_args=-g1 {os.environ.get('CFLAGS', '')}")
 BUILD_SECONDS = 900
 TEST_SECONDS = 600
 LIVE = "live/"
