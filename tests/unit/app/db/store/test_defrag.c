@@ -71,14 +71,20 @@ find(struct keyspace *ks, uint32_t n)
 	return keyspace_find(ks, &key, 0);
 }
 
+static void
+set_waste(size_t waste)
+{
+	static _Atomic size_t mapped;
+	mapped = memory.table.used + waste;
+	memory.table.mapped = &mapped;
+}
+
 /* Returns the bytes that were moved, if the allocator has this much waste. */
 static size_t
 run_pass(struct keyspace *ks, size_t waste, bool memory_is_short)
 {
-	static _Atomic size_t mapped;
 	moved_bytes = long_moves = 0;
-	mapped = memory.table.used + waste;
-	memory.table.mapped = &mapped;
+	set_waste(waste);
 	do
 		ck_assert_uint_le(defrag_step(ks, memory_is_short, 16).moved, 64);
 	while (defrag_is_running(ks));
@@ -177,12 +183,10 @@ END_TEST
 static void
 dip_in_a_pass(struct keyspace *ks, size_t waste)
 {
-	static _Atomic size_t mapped;
-	memory.table.mapped = &mapped;
-	mapped = memory.table.used + 30 * MB;
+	set_waste(30 * MB);
 	defrag_step(ks, false, 16);
 	ck_assert(defrag_is_running(ks));
-	mapped = memory.table.used + waste;
+	set_waste(waste);
 	defrag_step(ks, false, 16);
 }
 
