@@ -52,8 +52,8 @@ def test_the_load_generator_checks_every_reply():
         check(refused.returncode == 1 and "refused" in refused.stderr, f"a closed port: {refused.stderr}")
 
 
-@pytest.mark.parametrize("version", [
-    stock.DEBIAN, *(pytest.param(version, marks=pytest.mark.long) for version in stock.CURRENT)])
+@pytest.mark.long
+@pytest.mark.parametrize("version", [stock.DEBIAN, *stock.CURRENT])
 def test_a_shape_is_measured_beside_stock(tmp_path, version):
     """The script has no target for this shape, so only a wrong reply fails it."""
     require("dpdk-testpmd", "taskset")
@@ -80,7 +80,7 @@ def test_valkey_is_measured_beside_redis_by_default(tmp_path):
     assert done.returncode == 0, done.stdout + done.stderr
     assert "peer: redis-server " in done.stdout and "peer: valkey-server 9.1." in done.stdout
     [row] = json.loads(path.read_text(encoding="utf-8"))
-    assert row["redis_rps"] > 0 and row["valkey_rps"] > 0
+    assert all(row[name] > 0 for name in ("pollis_rps", "redis_rps", "valkey_rps", "macswap_pps"))
     assert row["valkey_ratio"] == pytest.approx(row["pollis_rps"] / row["valkey_rps"], abs=0.02)
 
 
