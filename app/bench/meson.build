@@ -7,7 +7,7 @@ bench_lib = static_library('bench',
 bench_dep = declare_dependency(link_with: bench_lib, dependencies: [proto_dep, cc.find_library('m')])
 
 bench_lcore_sources = files('certificates.c', 'flood.c', 'lcore.c')
-executable('pollis-bench', 'main.c', bench_lcore_sources,
+pollis_bench = executable('pollis-bench', 'main.c', bench_lcore_sources,
   include_directories: root,
   dependencies: [bench_dep, sys_dep, port_dep, tcp_dep, tls_dep],
   c_args: dpdk_args,

@@ -18,17 +18,14 @@ bench_steps = executable('bench_steps', 'steps.c', include_directories: root, de
 test('bench/steps', bench_steps, args: ['--no-huge', '-m', '128', '--no-pci', '--no-shconf', '--no-telemetry', '--log-level', 'error',
   '-l', '0', '--', '16000'], suite: 'unit', protocol: 'exitcode', is_parallel: false, timeout: 60)
 
-apply_sources = files('../../app/sys/threads/preempt.c', '../../app/sys/threads/ipc/barrier.c', '../../app/sys/threads/ipc/relax.c')
-foreach name : ['replica/stream_refusal', 'replica/sync_apply']
-  apply_sources += files('../../app/data/repl/' + name + '.c')
-endforeach
-apply_sources += files('../../app/data/stream/stream.c')
-bench_apply = executable('bench_apply', 'apply.c', apply_sources, include_directories: root,
+bench_apply = executable('bench_apply', 'apply.c', include_directories: root,
+  objects: [sync_objects, sys_lib.extract_objects('threads/preempt.c'), ipc_lib.extract_objects('barrier.c')],
   dependencies: [dpdk, cmd_dep, dependency('threads')], c_args: dpdk_args)
 test('bench/apply', bench_apply, args: ['1000'], suite: 'unit', protocol: 'exitcode', is_parallel: false, timeout: 60)
 
 # Linked as the node is, which takes long: scripts/bench-lcores builds it.
 executable('bench_lcores', 'lcores.c', bench_lcore_sources, include_directories: root,
   dependencies: [loop_dep, bench_dep, jemalloc], c_args: dpdk_args + whole, link_args: whole_link, build_by_default: false)
-executable('bench_lossless', 'lossless.c', bench_lcore_sources, include_directories: root,
+executable('bench_lossless', 'lossless.c', include_directories: root,
+  objects: pollis_bench.extract_objects(bench_lcore_sources),
   dependencies: [loop_dep, bench_dep, jemalloc], c_args: dpdk_args)

@@ -33,6 +33,10 @@ fuzz_targets = [ # name, dependency by name of variable, changes of each seed in
   ['tls_records', 'tls_session_dep', '500'],
 ]
 
+if not get_option('fuzz')
+  fuzz_driver = static_library('fuzz_driver', 'driver.c', dependencies: proto_dep, c_args: march)
+endif
+
 foreach target : fuzz_targets
   name = target[0]
   if target[1] in ['tcp_dep', 'tls_session_dep'] and not dpdk.found()
@@ -51,7 +55,7 @@ foreach target : fuzz_targets
       c_args: args, link_args: '-fsanitize=fuzzer',
       build_by_default: false)
   else
-    replay = executable('fuzz_' + name, sources, 'driver.c',
+    replay = executable('fuzz_' + name, sources, link_whole: fuzz_driver,
       include_directories: root, dependencies: deps, c_args: args)
     test('fuzz-smoke/' + name, replay,
       args: ['--changes', target[2], meson.current_source_dir() / 'corpus' / name],

@@ -7,9 +7,11 @@ foreach name : ['command', 'nodes_file', 'render']
 endforeach
 
 # Decisions: cluster_fixture.c is a few whole nodes in virtual time.
+cluster_fixture = static_library('cluster_fixture', 'cluster_fixture.c',
+  dependencies: [cluster_dep, check], c_args: march, include_directories: root)
 foreach name : ['ballot', 'consent', 'debug', 'detector', 'election', 'failure', 'gossip', 'handshake', 'health', 'link', 'manual', 'quick', 'recovery', 'restart', 'role', 'roster', 'shard', 'slots', 'step', 'takeover', 'view']
   test('unit/cluster_' + name,
-    executable('test_cluster_' + name, 'test_' + name + '.c', 'cluster_fixture.c',
+    executable('test_cluster_' + name, 'test_' + name + '.c', link_with: cluster_fixture,
       override_options: quick, dependencies: [cluster_dep, check], c_args: march, include_directories: root),
     suite: 'unit', protocol: 'exitcode', timeout: 120)
 endforeach

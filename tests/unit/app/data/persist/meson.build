@@ -1,4 +1,4 @@
-# Parts of app/data/persist that need no EAL, compiled into their tests.
+# Parts of app/data/persist that need no EAL, linked into their tests.
 rdb_folders = [
   '-DGOLDEN_FILES="' + meson.project_source_root() / 'tests/golden/rdb-files' + '"',
   '-DGOLDEN_NEWER="' + meson.project_source_root() / 'tests/golden/newer' + '"',
@@ -6,18 +6,18 @@ rdb_folders = [
 ]
 foreach name : ['external', 'keys', 'newer']
   test('unit/persist_rdb_' + name,
-    executable('test_persist_rdb_' + name, 'test_rdb_' + name + '.c', '../../../../../app/data/persist/rdb_keys.c',
+    executable('test_persist_rdb_' + name, 'test_rdb_' + name + '.c', objects: persist_lib.extract_objects('rdb_keys.c'),
       include_directories: root, override_options: quick, dependencies: [cmd_dep, check],
       c_args: [march, rdb_folders]),
     suite: 'unit', protocol: 'exitcode', timeout: 60)
 endforeach
 
 test('unit/persist_file_pieces',
-  executable('test_persist_file_pieces', 'test_file_pieces.c', '../../../../../app/data/persist/file_pieces.c', include_directories: root,
+  executable('test_persist_file_pieces', 'test_file_pieces.c', objects: persist_lib.extract_objects('file_pieces.c'), include_directories: root,
     override_options: quick, dependencies: [dpdk, proto_dep, sys_dep, store_dep, jemalloc, check], c_args: dpdk_args),
   suite: 'unit', protocol: 'exitcode', timeout: 60)
 
 test('unit/persist_aof_steps',
-  executable('test_persist_aof_steps', 'test_aof_steps.c', '../../../../../app/data/persist/aof_steps.c',
+  executable('test_persist_aof_steps', 'test_aof_steps.c', objects: persist_lib.extract_objects('aof_steps.c'),
     include_directories: root, override_options: quick, dependencies: [proto_dep, check], c_args: march),
   suite: 'unit', protocol: 'exitcode', timeout: 60)

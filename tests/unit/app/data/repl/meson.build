@@ -1,38 +1,34 @@
-# Parts of app/data/repl that need no EAL, compiled into their tests.
+# Parts of app/data/repl that need no EAL, linked into their tests.
 test('unit/repl_stream_refusal',
-  executable('test_repl_stream_refusal', 'test_stream_refusal.c', '../../../../../app/data/repl/replica/stream_refusal.c',
+  executable('test_repl_stream_refusal', 'test_stream_refusal.c', objects: repl_lib.extract_objects('replica/stream_refusal.c'),
     include_directories: root, override_options: quick, dependencies: [cmd_dep, check],
     c_args: march),
   suite: 'unit', protocol: 'exitcode', timeout: 60)
 
-sync_sources = []
-foreach name : ['replica/stream_refusal', 'replica/sync_apply']
-  sync_sources += files('../../../../../app/data/repl/' + name + '.c')
-endforeach
-sync_sources += files('../../../../../app/data/stream/stream.c')
-sync_sources += files('../../../../../app/sys/threads/ipc/relax.c')
+stream_objects = [stream_lib.extract_objects('stream.c'), ipc_lib.extract_objects('relax.c')]
+sync_objects = [repl_lib.extract_objects('replica/stream_refusal.c', 'replica/sync_apply.c'), stream_objects]
 test('unit/repl_sync_apply',
-  executable('test_repl_sync_apply', 'test_sync_apply.c', sync_sources, include_directories: root,
+  executable('test_repl_sync_apply', 'test_sync_apply.c', objects: sync_objects, include_directories: root,
     override_options: quick, dependencies: [dpdk, cmd_dep, check], c_args: dpdk_args),
   suite: 'unit', protocol: 'exitcode', timeout: 60)
 
 test('unit/repl_psync',
-  executable('test_repl_psync', 'test_psync.c', '../../../../../app/data/repl/primary/psync.c', '../../../../../app/data/stream/stream.c', '../../../../../app/sys/threads/ipc/relax.c',
+  executable('test_repl_psync', 'test_psync.c', objects: [repl_lib.extract_objects('primary/psync.c'), stream_objects],
     include_directories: root, override_options: quick, dependencies: [dpdk, cmd_dep, check], c_args: dpdk_args),
   suite: 'unit', protocol: 'exitcode', timeout: 60)
 
 test('unit/repl_transitions',
-  executable('test_repl_transitions', 'test_transitions.c', '../../../../../app/data/repl/transitions.c',
+  executable('test_repl_transitions', 'test_transitions.c', objects: repl_lib.extract_objects('transitions.c'),
     include_directories: root, override_options: quick, dependencies: [proto_dep, check], c_args: march),
   suite: 'unit', protocol: 'exitcode', timeout: 60)
 
 test('unit/repl_promise',
-  executable('test_repl_promise', 'test_promise.c', '../../../../../app/data/repl/replica/promise.c', '../../../../../app/data/repl/record.c',
-    '../../../../../app/data/repl/mark.c', '../../../../../app/data/repl/lossless_note.c',
+  executable('test_repl_promise', 'test_promise.c',
+    objects: repl_lib.extract_objects('replica/promise.c', 'record.c', 'mark.c', 'lossless_note.c'),
     include_directories: root, override_options: quick, dependencies: [dpdk, cluster_dep, check], c_args: dpdk_args),
   suite: 'unit', protocol: 'exitcode', timeout: 60)
 
 test('unit/moving_slots',
-  executable('test_moving_slots', 'test_moving_slots.c', '../../../../../app/data/repl/moving_slots.c',
+  executable('test_moving_slots', 'test_moving_slots.c', objects: repl_lib.extract_objects('moving_slots.c'),
     include_directories: root, override_options: quick, dependencies: [cmd_dep, check], c_args: march),
   suite: 'unit', protocol: 'exitcode', timeout: 60)

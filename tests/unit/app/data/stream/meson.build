@@ -1,5 +1,5 @@
 test('unit/repl_stream',
-  executable('test_repl_stream', 'test_stream.c', '../../../../../app/data/stream/stream.c', include_directories: root,
+  executable('test_repl_stream', 'test_stream.c', objects: stream_lib.extract_objects('stream.c'), include_directories: root,
     override_options: quick, dependencies: [proto_dep, check], c_args: march),
   suite: 'unit', protocol: 'exitcode', timeout: 60)
 

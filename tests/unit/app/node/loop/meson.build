@@ -7,7 +7,7 @@ test('unit/lcore_telemetry',
   suite: 'unit', protocol: 'exitcode', timeout: 60)
 
 test('unit/lcore_repl_log',
-  executable('test_lcore_repl_log', 'test_repl_log.c', files('../../../../../app/node/loop/repl_log.c'), include_directories: root,
+  executable('test_lcore_repl_log', 'test_repl_log.c', objects: loop_lib.extract_objects('repl_log.c'), include_directories: root,
     override_options: quick, dependencies: [node_cluster_dep, dpdk, check], c_args: dpdk_args),
   suite: 'unit', protocol: 'exitcode', timeout: 60)
 

@@ -1,5 +1,6 @@
 test('unit/serve_waiter',
-  executable('test_serve_waiter', 'test_waiter.c', '../../../../../app/node/requests/waiter.c', '../../../../../app/sys/threads/ipc/part.c',
+  executable('test_serve_waiter', 'test_waiter.c',
+    objects: [requests_lib.extract_objects('waiter.c'), ipc_lib.extract_objects('part.c')],
     include_directories: root, override_options: quick, dependencies: [cmd_dep, check], c_args: march),
   suite: 'unit', protocol: 'exitcode', timeout: 60)
 

@@ -6,6 +6,6 @@ foreach name : ['mail', 'notes']
 endforeach
 
 test('unit/ipc_messages',
-  executable('test_ipc_messages', 'test_messages.c', '../../../../../../app/sys/threads/ipc/messages.c', '../../../../../../app/sys/threads/ipc/part.c', include_directories: root,
+  executable('test_ipc_messages', 'test_messages.c', objects: ipc_lib.extract_objects('messages.c', 'part.c'), include_directories: root,
     override_options: quick, dependencies: [cmd_dep, check], c_args: march),
   suite: 'unit', protocol: 'exitcode', timeout: 60)
