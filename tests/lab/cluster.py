@@ -187,9 +187,9 @@ class Cluster:
 
     def tool(self, *argv: str, timeout: float = 60) -> str:
         """Runs a program in the cluster's namespace. Returns its output, whatever its status."""
-        return subprocess.run(["ip", "netns", "exec", self.name, *argv], check=False, text=True,
-                              timeout=timeout, stdout=subprocess.PIPE,
-                              stderr=subprocess.STDOUT).stdout
+        enter = [] if self.space.is_joined() else ["ip", "netns", "exec", self.name]
+        return subprocess.run([*enter, *argv], check=False, text=True, timeout=timeout,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT).stdout
 
     def cli(self, who: Who, *arguments: str) -> str:
         ip, port = self.address(who)

@@ -16,11 +16,12 @@ def is_zombie(folder: pathlib.Path) -> bool:
 def find(matches: Callable[[str, pathlib.Path], bool]) -> list[int]:
     """Returns the running keepers for whose name and folder in /proc matches() is true."""
     found = []
-    for folder in pathlib.Path("/proc").glob("[0-9]*"):
-        with contextlib.suppress(OSError):
-            name = (folder / "comm").read_text().strip()
-            if name.startswith("keeper/") and matches(name, folder) and not is_zombie(folder):
-                found.append(int(folder.name))
+    for pid in filter(str.isdigit, os.listdir("/proc")):
+        with contextlib.suppress(OSError), open(f"/proc/{pid}/comm", "rb", buffering=0) as comm:
+            if (name := comm.read()).startswith(b"keeper/"):
+                folder = pathlib.Path("/proc", pid)
+                if matches(name.decode().strip(), folder) and not is_zombie(folder):
+                    found.append(int(pid))
     return found
 
 

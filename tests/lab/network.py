@@ -95,6 +95,10 @@ class Namespace:
     def ip(self, *arguments: str) -> None:
         run("ip", "-n", self.name, *arguments)
 
+    def is_joined(self) -> bool:
+        """Whether this thread is in the namespace."""
+        return os.path.samefile("/proc/thread-self/ns/net", f"/var/run/netns/{self.name}")
+
     def join(self) -> None:
         """Sockets and processes that this thread creates from now on belong to the namespace."""
         if self.home is None:
