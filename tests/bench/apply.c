@@ -1,7 +1,7 @@
 /* tests/bench/apply.c - how fast a replica applies its primary's stream, beside how fast a primary
  * with one lcore can write it. No wire: the stream lies in memory, so what limits is the code.
  *
- *     bench_apply [KEYS]            SETs of random keys of 16 bytes with values of 64
+ *     bench_apply [KEYS [SLICES]]   SETs of random keys of 16 bytes with values of 64
  *
  * Prints the nanoseconds per write of the primary and of the replica, the fastest of SLICES slices
  * each, and their ratio. One lcore applies the stream; if the replica has two, it takes slot locks
@@ -39,7 +39,7 @@ struct bench {
 	struct repl_lcore lcore;
 	struct idle idles[LCORES_MAX];
 	uint64_t ticks_per_us;
-	uint32_t keys;
+	uint32_t keys, slices;
 	uint8_t *text; /* COMMANDS of them */
 	size_t len;
 };
@@ -236,7 +236,7 @@ run(struct bench *b, void (*write_all)(struct bench *b))
 		write_text(b, NULL, key);
 		write_all(b);
 	}
-	for (unsigned i = 0; i < SLICES; i++) {
+	for (unsigned i = 0; i < b->slices; i++) {
 		write_text(b, &prng, 0);
 		double begun = now_ns();
 		write_all(b);
@@ -252,8 +252,10 @@ main(int argc, char **argv)
 	static struct bench b;
 	b.ticks_per_us = ticks_per_us();
 	b.keys = argc > 1 ? (uint32_t)strtoul(argv[1], NULL, 10) : KEYS;
+	b.slices = argc > 2 ? (uint32_t)strtoul(argv[2], NULL, 10) : SLICES;
 	b.text = malloc((size_t)COMMANDS * COMMAND);
-	if (b.keys == 0 || b.text == NULL || !config_init(&b.config) || !open_node(&b, 1))
+	if (b.keys == 0 || b.slices == 0 || b.text == NULL || !config_init(&b.config) ||
+	    !open_node(&b, 1))
 		return EXIT_FAILURE;
 	pin(0);
 	double primary = run(&b, write_as_primary);

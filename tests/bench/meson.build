@@ -12,16 +12,16 @@ executable('bench_shim', 'shim.c', include_directories: root, dependencies: [dpd
 
 bench_parts = executable('bench_parts', 'parts.c', include_directories: root, dependencies: [loop_dep, jemalloc], c_args: dpdk_args)
 test('bench/parts', bench_parts, args: ['--no-huge', '-m', '128', '--no-pci', '--no-shconf', '--no-telemetry', '--log-level', 'error',
-  '-l', '0', '--', '1600'], suite: 'unit', protocol: 'exitcode', is_parallel: false, timeout: 60)
+  '-l', '0', '--', '1600'], suite: 'unit', protocol: 'exitcode', timeout: 60)
 
 bench_steps = executable('bench_steps', 'steps.c', include_directories: root, dependencies: [loop_dep, cmd_dep, jemalloc], c_args: dpdk_args)
 test('bench/steps', bench_steps, args: ['--no-huge', '-m', '128', '--no-pci', '--no-shconf', '--no-telemetry', '--log-level', 'error',
-  '-l', '0', '--', '16000'], suite: 'unit', protocol: 'exitcode', is_parallel: false, timeout: 60)
+  '-l', '0', '--', '16000'], suite: 'unit', protocol: 'exitcode', timeout: 60)
 
 bench_apply = executable('bench_apply', 'apply.c', include_directories: root,
   objects: [sync_objects, sys_lib.extract_objects('threads/preempt.c'), ipc_lib.extract_objects('barrier.c')],
   dependencies: [dpdk, cmd_dep, dependency('threads')], c_args: dpdk_args)
-test('bench/apply', bench_apply, args: ['1000'], suite: 'unit', protocol: 'exitcode', is_parallel: false, timeout: 60)
+test('bench/apply', bench_apply, args: ['1000', '1'], suite: 'unit', protocol: 'exitcode', timeout: 60)
 
 # Linked as the node is, which takes long: scripts/bench-lcores builds it.
 executable('bench_lcores', 'lcores.c', bench_lcore_sources, include_directories: root,
