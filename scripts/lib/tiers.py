@@ -64,12 +64,10 @@ class Run:
         return status == 0
 
     def build_release(self) -> bool:
-        """Builds what the first step needs."""
+        """Builds what the first steps need. The simulators use the core that the node's link leaves."""
         if self.options.only in ONLY_SANITIZED_SUITES:
             return self.build("release")
-        if self.options.only or self.options.long:
-            return self.build_without("release", ONLY_SANITIZED_SUITES)
-        return self.build_without("release", ALL_SUITES)
+        return self.build_without("release", ONLY_SANITIZED_SUITES)
 
     def build_without(self, kind: str, suites: Sequence[str], prefix: Sequence[str] = ()) -> bool:
         return (self.build(kind, "build.ninja", prefix=prefix)
@@ -117,8 +115,7 @@ class Run:
         """The simulators, the builds and the suites of one build get the processor time that live
         tests leave."""
         omitted = ("brief", "scripted") if self.options.all else ("full",)
-        if self.build_without("release", ONLY_SANITIZED_SUITES, IN_BACKGROUND):
-            self.suites("release", ("sim",), IN_BACKGROUND, omitted)
+        self.suites("release", ("sim",), IN_BACKGROUND, omitted)
         if self.options.all:
             self.build("tsan", "stress", prefix=IN_BACKGROUND)
         if self.build(kind, prefix=IN_BACKGROUND):
