@@ -1,6 +1,6 @@
 # Everything below may include <rte_*.h>. A later -march wins over the corei7 of libdpdk.pc.
 dpdk_args = march + ['-DALLOW_EXPERIMENTAL_API',
-  '-include' + meson.current_source_dir() / 'sys/process/few_intrinsics.h']
+  '-isystem' + meson.current_source_dir() / 'sys/process/intrinsics']
 
 subdir('sys')
 subdir('net')

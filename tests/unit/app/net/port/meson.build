@@ -10,7 +10,7 @@ between = []
 foreach name : ['info_get', 'rss_hash_update', 'rss_hash_conf_get', 'rss_reta_update', 'rss_reta_query']
   between += '-Wl,--wrap=rte_eth_dev_' + name
 endforeach
-without_gfni = cc.get_supported_arguments('-mno-gfni') # rte_thash.h would need more than few_intrinsics.h
+without_gfni = cc.get_supported_arguments('-mno-gfni') # rte_thash.h would need more than our immintrin.h
 test('unit/rss',
   executable('test_rss', 'test_rss.c', include_directories: root, override_options: quick, dependencies: [port_dep, tcp_dep, check],
     c_args: dpdk_args + without_gfni, link_args: between),
