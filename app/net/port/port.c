@@ -274,7 +274,7 @@ wait_for_link(uint16_t port_id)
 	for (unsigned ms = 0; ms < LINK_WAIT_MS; ms += 10) {
 		if (rte_eth_link_get_nowait(port_id, &link) < 0 || link.link_status)
 			return;
-		rte_delay_ms(10);
+		rte_delay_us_sleep(10 * 1000);
 	}
 }
 
