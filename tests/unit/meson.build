@@ -16,5 +16,6 @@ foreach folder : folders
 endforeach
 if dpdk.found()
   test('unit/call_cycles', find_program('python3'),
-    args: [files('test_call_cycles.py'), meson.project_build_root()], depends: pollis, suite: 'unit')
+    args: [files('test_call_cycles.py'), meson.project_build_root()], depends: pollis, suite: 'unit',
+    priority: 1)
 endif

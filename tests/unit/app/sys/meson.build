@@ -5,7 +5,7 @@ foreach path : ['memory/extents', 'memory/obstacles', 'process/card', 'process/e
   test('unit/' + name,
     executable('test_' + name, fs.parent(path) / 'test_' + name + '.c', include_directories: root, override_options: quick, dependencies: [sys_dep, check],
       c_args: dpdk_args),
-    suite: 'unit', protocol: 'exitcode', timeout: 60)
+    suite: 'unit', protocol: 'exitcode', timeout: 60, priority: 1) # some of them mostly sleep
 endforeach
 
 test('unit/config_load',
