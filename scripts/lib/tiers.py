@@ -20,8 +20,7 @@ SUITES = ("unit", "pkt", "sim", "scenario", "fuzz-smoke")
 ALL_SUITES = (*SUITES, "stress")
 TIMES = LOGS / "times.txt"
 ONLY_SANITIZED_SUITES = ("unit", "pkt", "scenario", "fuzz-smoke")  # in the tier --all
-LIVE_JOBS = 3 * (os.cpu_count() or 1)  # live tests mostly wait
-LONG_JOBS = 4 * (os.cpu_count() or 1)
+LIVE_JOBS = 4 * (os.cpu_count() or 1)  # live tests mostly wait
 SANITIZED_JOBS = 2 * (os.cpu_count() or 1)
 IN_BACKGROUND = ("nice", "-n", "19")
 SLOWEST_SHOWN = 20
@@ -159,7 +158,7 @@ class Run:
                                            detail=tail(log.read_text(errors="replace")))])
 
     def long_tests(self, step: str, *selection: str) -> None:
-        self.live(step, "long and not alone", *selection, jobs=LONG_JOBS, may_be_empty=True)
+        self.live(step, "long and not alone", *selection, may_be_empty=True)
         self.live(f"{step}-alone", "long and alone", *selection, jobs=1, may_be_empty=True)
 
     def long_part(self, part: str) -> None:
