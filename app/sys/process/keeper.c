@@ -212,6 +212,11 @@ host(void *keeper)
 	_Alignas(64) char stack[STACK_BYTES];
 	sigset_t all;
 	sigfillset(&all);
+#ifdef __SANITIZE_ADDRESS__ /* it cannot report a fault whose signal is blocked */
+	static const int faults[] = {SIGSEGV, SIGBUS, SIGILL, SIGFPE, SIGTRAP};
+	for (size_t i = 0; i < sizeof(faults) / sizeof(faults[0]); i++)
+		sigdelset(&all, faults[i]);
+#endif
 	pthread_sigmask(SIG_SETMASK, &all, NULL);
 	pid_t pid = libc_clone(keep, stack + sizeof(stack), CLONE_VM | CLONE_FILES | CLONE_PIDFD, k,
 			       &k->fd);
