@@ -13,8 +13,6 @@ Verdict = Literal["passed", "failed", "skipped", "flaky"]
 # Reads other projects' RDB files, which exist only beside some checkouts: CI may skip it too.
 OPTIONAL = {"unit/persist_rdb_external"}
 NO_TESTS_SELECTED = 5  # pytest's exit status
-# In CI, undefined behaviour executes a trap (scripts/build): SIGILL on x86, and SIGTRAP on ARM.
-REPORT_TRAPS = {"ASAN_OPTIONS": f"handle_sigill=1:handle_sigtrap=1:{os.getenv('ASAN_OPTIONS', '')}"}
 
 
 class Result(NamedTuple):
@@ -66,7 +64,8 @@ def meson_suite(build: pathlib.Path, suite: str, logs: pathlib.Path,
             *(f"--no-suite={name}" for name in omitted),
             "--timeout-multiplier", "16" if prefix else "8"]
     environment = {"CK_FORK": "yes" if build.name == "release" else "no",
-                   "UBSAN_OPTIONS": "halt_on_error=1:print_stacktrace=1", **REPORT_TRAPS}
+                   "ASAN_OPTIONS": f"handle_sigill=1:handle_sigtrap=1:{os.getenv('ASAN_OPTIONS', '')}",
+                   "UBSAN_OPTIONS": "halt_on_error=1:print_stacktrace=1"}
     status = run_logged(argv, log, build, environment)
     lines = report.read_text().splitlines() if report.exists() else []
     results = [meson_result(line, build.name) for line in lines]

@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 
 import long_parts
-from results import REPORT_TRAPS, Result, meson_suite, pytest_run, run_logged, tail
+from results import Result, meson_suite, pytest_run, run_logged, tail
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 LOGS = ROOT / "build" / "results"
@@ -32,7 +32,6 @@ ASAN_NODE = {
     "POLLIS_PATIENCE": "3",
     "LSAN_OPTIONS": f"suppressions={ROOT}/tests/lab/leaks.supp:print_suppressions=0",
     "UBSAN_OPTIONS": "print_stacktrace=1",
-    **REPORT_TRAPS,
 }
 
 

@@ -1,5 +1,6 @@
 """Child processes: short commands, and servers that log to a file."""
 import ctypes
+import os
 import re
 import shutil
 import signal
@@ -22,6 +23,9 @@ STOP_S = 15
 REALTIME = ("chrt", "-r", "5")
 READY = "Ready to accept"
 SANITIZER_REPORT = re.compile(r"==\d+==ERROR: \w+Sanitizer|WARNING: ThreadSanitizer|runtime error: ")
+
+# In CI, undefined behaviour executes a trap (scripts/build): SIGILL on x86, and SIGTRAP on ARM.
+os.environ["ASAN_OPTIONS"] = f"handle_sigill=1:handle_sigtrap=1:{os.getenv('ASAN_OPTIONS', '')}"
 
 
 def die_with_parent() -> None:
@@ -79,7 +83,7 @@ def end(process: subprocess.Popen[bytes], how: signal.Signals = signal.SIGKILL) 
 
 
 def check_no_sanitizer_report(log: str) -> None:
-    """UBSan lets the process go on, and a test may not notice a crash: the log has both."""
+    """UBSan may let the process go on, and a test may not notice a crash: the log has both."""
     report = SANITIZER_REPORT.search(log)
     if report:
         raise AssertionError(f"sanitizer report: {log[max(report.start() - 200, 0):][:6000]}")

@@ -82,6 +82,16 @@ def test_a_sanitizer_report_in_a_log_fails(line):
         process.check_no_sanitizer_report(f"Ready to accept connections\n{line}\n")
 
 
+def test_a_trap_for_undefined_behaviour_is_reported_with_its_line(tmp_path):
+    source, program, log = (str(tmp_path / name) for name in ("sum.c", "sum", "log"))
+    (tmp_path / "sum.c").write_text("int main(int argc, char **argv) {\nreturn argc + 0x7fffffff;\n}\n")
+    process.run("gcc", "-g1", "-fsanitize=address,undefined", "-fsanitize-undefined-trap-on-error",
+                source, "-o", program)
+    process.start_server([program], log).wait(60)
+    with pytest.raises(AssertionError, match=r"(?s)sanitizer report.*sum\.c:2"):
+        process.check_no_sanitizer_report(process.read_log(log))
+
+
 def test_a_wait_outlasts_loading_but_no_other_error():
     errors = [Refusal("LOADING Redis is loading"), redis.BusyLoadingError(), Refusal("ERR other")]
 

@@ -18,7 +18,8 @@ def check_kept(there, *kinds):
         released = {name for name in (folder / "names.txt").read_text().splitlines()
                     if name.split()[0] in kinds}
         assert len(released) > (50 if "source" in kinds else 100)
-        assert sorted(released - there) == [], f"gone since {folder.name}"
+        gone = sorted(released - there)
+        assert not gone, f"gone since {folder.name}: {gone}"
 
 
 def test_released_fields_directives_and_commands_still_exist():
