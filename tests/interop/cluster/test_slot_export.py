@@ -313,6 +313,19 @@ def test_writes_resume_when_the_claim_does_not_come():
         check(await_state(lab, 1, "failed")["message"].startswith("Unpaused before"), "the warning")
 
 
+def test_a_promoted_replica_continues_the_pause():
+    """The target may still claim the slots, and would lack a write."""
+    with pair(1, "r1", replicas={2: 1}) as lab, Connection(lab.address(2), WAIT_S) as writer:
+        pause(lab, 1)
+        lab.ask_to_take_over(2, 1, "r1")
+        wait_until(lambda: lab.ask(2, "INCR", STAYS), "other slots are served", tolerate=(Refusal,))
+        writer.send(["INCR", MOVES])
+        waiting(lab, 2, 1)
+        check(lab.ask(2, "GET", MOVES) is None, "the write has not run")
+        check(writer.receive() == 1, "the write runs after the timeout")
+        await_state(lab, 2, "failed")
+
+
 @LONG
 def test_the_moved_keys_leave_the_append_only_file():
     with pair(1, "r1", options=["--appendonly", "yes"]) as lab:

@@ -2,8 +2,8 @@
  * deleted.
  *
  * Our replicas know the export for that time (app/data/repl/moving_slots.h). One that is promoted
- * meanwhile deletes the keys of the slots that have gone. With sync-replication it first goes on
- * with the pause (export_adopt()).
+ * meanwhile goes on with the pause (export_adopt()), because the target may still claim the slots.
+ * Then it deletes the keys of those that have gone.
  */
 #include "app/data/migration/checks.h"
 #include "app/data/migration/export/run.h"

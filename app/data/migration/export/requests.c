@@ -332,7 +332,7 @@ export_adopt(struct migration_lcore *l, struct moving_task *task)
 	struct repl *repl = l->repl->node;
 	struct job model = {.target = task->target, .ranges.at = l->node->parsed};
 	struct peer target;
-	if (!repl->lossless.on || !task->decided || run_of(l)->job != NULL ||
+	if (!task->decided || run_of(l)->job != NULL ||
 	    peers_find(&l->node->peers, (struct span){task->target.bytes, NODE_ID_LEN}, &target) ==
 		    PEER_NONE)
 		return false;
@@ -345,7 +345,7 @@ export_adopt(struct migration_lcore *l, struct moving_task *task)
 	if (job == NULL)
 		return false;
 	export_begin_run(l, job, EXPORT_GRANTED, NULL);
-	run_of(l)->facts.awaits_outcome = true;
+	run_of(l)->facts.awaits_outcome = repl->lossless.on;
 	hold_begin(l);
 	return true;
 }
