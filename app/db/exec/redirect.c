@@ -26,7 +26,7 @@ conditions_of_slot(const struct slot_table *t, uint16_t slot)
 	if (slot != SLOT_COUNT)
 		c.word = slot_table_get(t, slot);
 	c.mode = slot_table_mode(t);
-	if (c.mode & SLOT_MODE_REPLICA)
+	if (c.mode & (SLOT_MODE_STEPS_DOWN | SLOT_MODE_REPLICA))
 		c.primary = (uint16_t)atomic_load_explicit(&t->primary, memory_order_relaxed);
 	return c;
 }
@@ -243,7 +243,7 @@ redirect_slot_is_here(const struct server *server, uint16_t slot)
 {
 	struct conditions c = conditions_of_slot(server->group->slots, slot);
 	enum slot_state state = slot_word_state(c.word);
-	return state == SLOT_REMOTE ? is_our_primarys(&c) : state != SLOT_UNOWNED;
+	return state == SLOT_REMOTE ? slot_word_node(c.word) == c.primary : state != SLOT_UNOWNED;
 }
 
 /* Returns true if the call does not hold its slot. It is then refused as BUSY, or it is being
@@ -379,7 +379,7 @@ redirect_waiting(struct server *server, const struct call *call, struct resp_wri
 	uint32_t word = now.word, mode = now.mode;
 	enum slot_state state = slot_word_state(word);
 	enum redirect redirect = REDIRECT_NONE;
-	if ((mode & SLOT_MODE_REPLICA) && !(mode & SLOT_MODE_FOLLOWS))
+	if ((mode & (SLOT_MODE_STEPS_DOWN | SLOT_MODE_REPLICA)) && !(mode & SLOT_MODE_FOLLOWS))
 		return false; /* the change of role is about to unblock the client */
 	if (!(mode & SLOT_MODE_OK))
 		redirect = REDIRECT_DOWN;

@@ -45,6 +45,8 @@ enum slot_mode {
 	SLOT_MODE_LOADING = 32,       /* a full sync is being received */
 	/* Data lcores still apply a primary's stream and feed nothing into ours. */
 	SLOT_MODE_FOLLOWS = 64,
+	/* The words are being changed to those of a replica. primary is set; REPLICA comes last. */
+	SLOT_MODE_STEPS_DOWN = 128,
 };
 
 struct slot_endpoint {

@@ -111,6 +111,8 @@ publish_slots(struct slot_table *t, const struct cluster *c, const struct config
 	bool replica = node_is_replica(me), taken = false;
 	uint32_t before = slot_table_mode(t), mode = 0;
 	publish_endpoints(t, c, config);
+	if (replica && !(before & SLOT_MODE_REPLICA))
+		slot_table_set_mode(t, before | SLOT_MODE_STEPS_DOWN, me->primary);
 	for (unsigned slot = 0; slot < SLOT_COUNT; slot++) {
 		uint32_t old = slot_table_get(t, (uint16_t)slot);
 		uint32_t new = word_of(c, (uint16_t)slot, old);

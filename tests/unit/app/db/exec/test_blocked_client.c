@@ -547,7 +547,11 @@ START_TEST(who_waits_for_a_slot_that_left_is_sent_after_it)
 	slot_table_set(table, slot, slot_word(SLOT_MIGRATING, 2));
 	pass_ms(200);
 	ck_assert_uint_eq(answered(0), 0);
+	slot_table_set_mode(table, SLOT_MODE_OK | SLOT_MODE_STEPS_DOWN, 2);
 	slot_table_set(table, slot, slot_word(SLOT_REMOTE, 2));
+	pass_ms(200);
+	ck_assert_uint_eq(answered(0), 0); /* the change of role would unblock them */
+	slot_table_set_mode(table, SLOT_MODE_OK, 1);
 	pass_ms(200);
 	HEARS(&waiters[0], "-MOVED 12182 10.0.0.9:6379\r\n");
 	HEARS(&waiters[2], "-MOVED 12182 10.0.0.9:6379\r\n");

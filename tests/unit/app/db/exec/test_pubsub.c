@@ -204,7 +204,11 @@ START_TEST(a_slot_that_left_takes_its_channels_along)
 	slot_table_set(table, 5061, slot_word(SLOT_LOCAL, 1));
 	pubsub_tick(d->group.members[0], true);
 	HEARS(0, "");
+	slot_table_set_mode(table, SLOT_MODE_OK | SLOT_MODE_STEPS_DOWN, 2);
 	slot_table_set(table, 12182, slot_word(SLOT_REMOTE, 2));
+	pubsub_tick(d->group.members[0], true);
+	HEARS(0, ""); /* the slot stays in our shard */
+	slot_table_set_mode(table, SLOT_MODE_OK, 1);
 	pubsub_tick(d->group.members[0], true);
 	HEARS(0, "*3\r\n$12\r\nsunsubscribe\r\n$3\r\nfoo\r\n:1\r\n");
 	HEARS(1, "*3\r\n$12\r\nsunsubscribe\r\n$3\r\nfoo\r\n:0\r\n");

@@ -18,6 +18,22 @@ static struct slot_table *table;
 static struct cluster *view;
 static struct config config;
 static uint32_t other;
+static uint32_t mode_at_word, primary_at_word; /* when the word of SLOT was last set */
+
+/* NOLINTBEGIN(bugprone-reserved-identifier,readability-identifier-naming): the linker's names */
+bool __real_slot_table_set(struct slot_table *t, uint16_t slot, uint32_t word);
+bool __wrap_slot_table_set(struct slot_table *t, uint16_t slot, uint32_t word);
+
+bool
+__wrap_slot_table_set(struct slot_table *t, uint16_t slot, uint32_t word)
+{
+	if (slot == SLOT) {
+		mode_at_word = slot_table_mode(t);
+		primary_at_word = t->primary;
+	}
+	return __real_slot_table_set(t, slot, word);
+}
+/* NOLINTEND(bugprone-reserved-identifier,readability-identifier-naming) */
 
 static void
 fresh(void)
@@ -82,6 +98,24 @@ START_TEST(a_slot_that_is_taken_away_asks_for_a_fence)
 	ck_assert(publish_slots(table, view, &config));
 	ck_assert_uint_eq(slot_table_get(table, SLOT), slot_word(SLOT_REMOTE, other));
 	ck_assert(!publish_slots(table, view, &config));
+	done();
+}
+END_TEST
+
+START_TEST(a_reader_of_a_new_word_sees_that_the_node_steps_down)
+{
+	const uint32_t roles = SLOT_MODE_STEPS_DOWN | SLOT_MODE_REPLICA;
+	fresh();
+	own();
+	publish_slots(table, view, &config);
+	ck_assert_uint_eq(mode_at_word & roles, 0);
+	view_set_owner(view, SLOT, other);
+	view->nodes[0].flags ^= NODE_PRIMARY | NODE_REPLICA;
+	view->nodes[0].primary = other;
+	publish_slots(table, view, &config);
+	ck_assert_uint_eq(mode_at_word & roles, SLOT_MODE_STEPS_DOWN);
+	ck_assert_uint_eq(primary_at_word, other);
+	ck_assert_uint_eq(slot_table_mode(table) & roles, SLOT_MODE_REPLICA);
 	done();
 }
 END_TEST
@@ -233,6 +267,7 @@ main(void)
 {
 	return RUN_CASES("publish", a_slot_is_local_only_when_that_is_on_disk,
 			 a_slot_that_is_taken_away_asks_for_a_fence,
+			 a_reader_of_a_new_word_sees_that_the_node_steps_down,
 			 only_the_end_of_a_migration_asks_for_a_fence,
 			 no_key_comes_into_a_slot_that_is_closed, an_importing_slot_names_its_owner,
 			 a_slot_that_is_won_keeps_its_word_until_that_is_on_disk,
