@@ -43,6 +43,8 @@ if get_option('b_sanitize') != 'thread'
   endforeach
   # A restarted primary loses most slots to its successor while it loads, and then the rest to a migration's target.
   test('sim/node_slots_lost_while_loading', sim_node, args: ['--fault', 'migration', '--first', '944699615', '--seeds', '1'], suite: ['sim', 'scripted'], timeout: 300)
+  # The target of a migration loses power just after its claim, and its shard needs a census.
+  test('sim/node_target_needs_census', sim_node, args: ['--fault', 'migration', '--first', '74', '--seeds', '1'], suite: ['sim', 'scripted'], timeout: 300)
   test('sim/lossless', sim_lossless, args: ['--seeds', unsanitized ? '6' : '2'], suite: ['sim', 'full'], timeout: 300)
   test('sim/lossless_outages', sim_lossless, args: ['--only', 'outages', '--seeds', unsanitized ? '13' : '2'], suite: unsanitized ? ['sim', 'full'] : 'sim', timeout: 300)
   test('sim/lossless_brief', sim_lossless, args: ['--seeds', unsanitized ? '3' : '1'], suite: ['sim', 'brief'], timeout: 300)

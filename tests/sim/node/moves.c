@@ -92,6 +92,32 @@ assign_again(const struct run *r, const struct job *job)
 }
 
 static void
+set_census(const struct pair *shard, const char *value)
+{
+	struct answer answer;
+	operator_ask(shard->primary, &answer, "CONFIG SET sync-census %s", value);
+	operator_ask(shard->replica, &answer, "CONFIG SET sync-census %s", value);
+}
+
+/* A target may lose its memory before its replica has the first record of the claim's epoch. Then
+ * neither has a proof (RULES.md S4), and the manual tells the operator to allow a census. */
+static void
+allow_census(const struct run *r)
+{
+	const struct host *primary = &r->world->hosts[r->target.primary];
+	struct answer info;
+	if (!host_serves(primary, r->moved->tag) ||
+	    running_job(&r->world->hosts[r->target.replica]) == NULL)
+		return;
+	operator_ask(primary->id, &info, "CLUSTER INFO");
+	if (strstr(info.text, "sync_waits_for:census") == NULL)
+		return;
+	set_census(&r->target, "yes");
+	scheduler_sleep(STOPPED_US);
+	set_census(&r->target, "no");
+}
+
+static void
 await_end(const struct run *r)
 {
 	uint64_t until_us = scheduler_now_us() + END_US;
@@ -101,10 +127,12 @@ await_end(const struct run *r)
 		while ((job = running_job(&r->world->hosts[i])) != NULL && !violated()) {
 			if (scheduler_now_us() > until_us)
 				violate("M3: a job of n%u stays in the state %s", i, job->state);
-			if (r->is_lossless && i == r->source.replica &&
-			    scheduler_now_us() > stopped_us) {
+			bool has_stopped = r->is_lossless && scheduler_now_us() > stopped_us;
+			if (has_stopped && i == r->source.replica) {
 				stopped_us = NEVER;
 				assign_again(r, job);
+			} else if (has_stopped) {
+				allow_census(r);
 			}
 			scheduler_sleep(LOOK_US);
 		}
