@@ -37,6 +37,7 @@ struct run {
 	enum job_protocol protocol;
 	struct pair source, target;
 	const struct account *moved; /* one of those that move in this round */
+	bool target_has_crashed;     /* its primary, in this round */
 	struct ledger ledger;
 };
 
@@ -106,7 +107,7 @@ allow_census(const struct run *r)
 {
 	const struct host *primary = &r->world->hosts[r->target.primary];
 	struct answer info;
-	if (!host_serves(primary, r->moved->tag) ||
+	if (!r->target_has_crashed || !host_serves(primary, r->moved->tag) ||
 	    running_job(&r->world->hosts[r->target.replica]) == NULL)
 		return;
 	operator_ask(primary->id, &info, "CLUSTER INFO");
@@ -198,6 +199,7 @@ restart(struct run *r, unsigned victim)
 		volume_await_trap(host, WORK_US);
 	}
 	volume_crash(host);
+	r->target_has_crashed = victim == r->target.primary;
 	if ((r->is_lossless || r->ledger.syncs_always) && scheduler_random(3) != 0)
 		volume_lose_power(host);
 	let_fault_last(r);
@@ -358,6 +360,7 @@ run_round(struct run *r)
 	struct answer answer;
 	char ranges[RANGES_SIZE];
 	choose_slots(r, ranges);
+	r->target_has_crashed = false;
 	r->protocol = scheduler_random(2) == 0 ? JOB_VALKEY : JOB_REDIS;
 	const struct pair *shard = scheduler_random(2) == 0 ? &r->source : &r->target;
 	struct volume_faults *disk = volume_faults(&w->hosts[shard->primary]);

@@ -20,7 +20,7 @@ static struct config config;
 static uint32_t other;
 static uint32_t mode_at_word, primary_at_word; /* when the word of SLOT was last set */
 
-/* NOLINTBEGIN(bugprone-reserved-identifier,readability-identifier-naming): the linker's names */
+/* NOLINTBEGIN(*reserved-identifier,readability-identifier-naming): the linker's names */
 bool __real_slot_table_set(struct slot_table *t, uint16_t slot, uint32_t word);
 bool __wrap_slot_table_set(struct slot_table *t, uint16_t slot, uint32_t word);
 
@@ -33,7 +33,7 @@ __wrap_slot_table_set(struct slot_table *t, uint16_t slot, uint32_t word)
 	}
 	return __real_slot_table_set(t, slot, word);
 }
-/* NOLINTEND(bugprone-reserved-identifier,readability-identifier-naming) */
+/* NOLINTEND(*reserved-identifier,readability-identifier-naming) */
 
 static void
 fresh(void)
