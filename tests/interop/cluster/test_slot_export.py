@@ -5,6 +5,7 @@ the slots.
 """
 import contextlib
 import signal
+import time
 
 import pytest
 from redis.crc import key_slot
@@ -316,13 +317,16 @@ def test_writes_resume_when_the_claim_does_not_come():
 def test_a_promoted_replica_continues_the_pause():
     """The target may still claim the slots, and would lack a write."""
     with pair(1, "r1", replicas={2: 1}) as lab, Connection(lab.address(2), WAIT_S) as writer:
+        lab.ask(2, "CONFIG", "SET", "cluster-slot-migration-write-pause-timeout", 12000)
         pause(lab, 1)
+        began = time.monotonic()
         lab.ask_to_take_over(2, 1, "r1")
         wait_until(lambda: lab.ask(2, "INCR", STAYS), "other slots are served", tolerate=(Refusal,))
         writer.send(["INCR", MOVES])
         waiting(lab, 2, 1)
         check(lab.ask(2, "GET", MOVES) is None, "the write has not run")
         check(writer.receive() == 1, "the write runs after the timeout")
+        check(time.monotonic() - began > 11, "the longer timeout counts")
         await_state(lab, 2, "failed")
 
 

@@ -135,22 +135,28 @@ end_job(struct migration_lcore *l, struct job *job, enum export_end why, const c
 	note(l, outcome == JOB_FAILED ? NOTE_WARNING : NOTE_NOTICE, job, job->state);
 }
 
+uint64_t
+export_pause_ms(const struct migration_lcore *l, enum job_protocol protocol)
+{
+	if (protocol == JOB_VALKEY)
+		return VALKEY_PAUSE_MS;
+	uint64_t pause_ms = server_config(l->repl->server)->slot_migration_pause_ms;
+	return pause_ms < UINT32_MAX ? pause_ms : UINT32_MAX;
+}
+
 void
 export_begin_run(struct migration_lcore *l, struct job *job, enum export_state state,
 		 struct client *client)
 {
 	struct export_run *r = run_of(l);
 	struct server *server = l->repl->server;
-	uint64_t pause_ms = job->protocol == JOB_VALKEY
-				    ? VALKEY_PAUSE_MS
-				    : server_config(server)->slot_migration_pause_ms;
 	struct peer target;
 	memset(r, 0, sizeof(*r));
 	r->job = job;
 	r->lcore = l;
 	r->state = state;
 	r->heard_us = r->gathered_us = server_now_us(server);
-	r->pause_ms = pause_ms < UINT32_MAX ? pause_ms : UINT32_MAX;
+	r->pause_ms = export_pause_ms(l, job->protocol);
 	r->facts.protocol = job->protocol;
 	r->facts.grant_asked = job->protocol == JOB_REDIS;
 	r->facts.owner = OWNER_UNCLEAR;

@@ -345,7 +345,10 @@ export_adopt(struct migration_lcore *l, struct moving_task *task)
 	if (job == NULL)
 		return false;
 	export_begin_run(l, job, EXPORT_GRANTED, NULL);
-	run_of(l)->facts.awaits_outcome = repl->lossless.on;
+	struct export_run *r = run_of(l);
+	uint64_t redis_ms = export_pause_ms(l, JOB_REDIS); /* a task does not name its protocol */
+	r->pause_ms = r->pause_ms > redis_ms ? r->pause_ms : redis_ms;
+	r->facts.awaits_outcome = repl->lossless.on;
 	hold_begin(l);
 	return true;
 }

@@ -78,6 +78,8 @@ void export_begin_run(struct migration_lcore *l, struct job *job, enum export_st
 		      struct client *client);
 /* Begins the oldest job that waits, unless there is a run. */
 void export_begin_next(struct migration_lcore *l);
+/* Returns the timeout of a pause. */
+uint64_t export_pause_ms(const struct migration_lcore *l, enum job_protocol protocol);
 
 /* ---- target.c: the dialogue with the target ---- */
 
