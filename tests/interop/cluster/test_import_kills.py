@@ -95,7 +95,7 @@ class Trial:
                         if who != victim and site.state(who)["role"] == "master")
             site.wait(lambda: site.lab.ask(victim, "CLUSTER", "REPLICATE", site.ids[heir]),
                       "the victim follows its heir")
-        site.wait(site.agrees, "all nodes agree")
+        site.wait(site.agrees, lambda: f"all nodes agree: {[site.view(who) for who in site.kinds]}")
         # A target would try again. A killed Pollis resets no connection, so a Redis source that has
         # nothing to send would go on waiting.
         for shard in (1, 0) if self.protocol == REDIS else ():
