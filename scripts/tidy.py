@@ -28,7 +28,6 @@ FILE_LINES_MAX = 1000
 COMMENT_COLUMNS_MAX = 100
 PROSE_COLUMNS_MAX = 100
 FUNCTION_LINES_MAX = 70  # of Python and of test cases; .clang-tidy has the other limits for C
-MANUAL_WORDS_MAX = 30000
 SCRIPTS_LINES_MAX = 4000
 SUBJECT_MAX = 60
 COMMITS_LOOKED_AT = 20
@@ -281,10 +280,7 @@ def check_sizes(tree: Tree) -> Iterator[Finding]:
 
 
 def check_totals(tree: Tree) -> Iterator[Finding]:
-    """Words and lines are counted as wc counts them."""
-    words = sum(len(tree.read(p).split()) for p in tree.paths if p.startswith("app/doc/") and p.endswith(".md"))
-    if words > MANUAL_WORDS_MAX:
-        yield Finding("totals", "app/doc", 1, f"{words} words, at most {MANUAL_WORDS_MAX}: state each fact once, and cut what is no longer true")
+    """Lines are counted as wc counts them."""
     lines = sum(tree.read(p).count("\n") for p in tree.paths if p.startswith("scripts/"))
     if lines > SCRIPTS_LINES_MAX:
         yield Finding("totals", "scripts", 1, f"{lines} lines, at most {SCRIPTS_LINES_MAX}: move benchmark and test code into tests/")

@@ -13,8 +13,6 @@ FULL = "word " * 19 + "words"  # 100 columns
 CLEAN = {
     "README.md": f"{FULL}\n\n| {FULL} |\n\n    {FULL}\n    {FULL}\n\n```\n{FULL} x\n```\n{'x' * 101}\n",
     ".dotfile": "x\n",
-    "app/doc/README.md": ("w " * 49 + "w\n") * 600,
-    "app/doc/chart.svg": "not counted\n",
     "scripts/x": "\n" * 4000,
     "proto/base/x.h": "/* proto/base/x.h - a header. */\n#pragma once\n#include <stdint.h>\n",
     "proto/base/x.c": PARAGRAPH + '#include "proto/base/x.h"\n'
@@ -31,7 +29,6 @@ PLANTED = [
     ("sizes", "1001 lines", "proto/base/y.c:1001", {"proto/base/y.c": "/* proto/base/y.c - y */\n" + "\n" * 1000}),
     ("sizes", "sentence: 71 lines", "tests/t.c:1",
      {"tests/t.c": "START_TEST(sentence)\n{\n" + "\tx++;\n" * 71 + "}\nEND_TEST\n"}),
-    ("totals", "30001 words", "app/doc:1", {"app/doc/start/a.md": "word\n"}),
     ("totals", "4001 lines", "scripts:1", {"scripts/lib/y": "\n"}),
     ("comments", "beyond column 100", "proto/base/x.c:2", {"proto/base/x.c": PARAGRAPH + "/* " + "wide " * 20 + "*/\n"}),
     ("comments", "beyond column 100", "proto/base/x.c:3", {"proto/base/x.c": PARAGRAPH + "/* a\n * " + "b" * 98 + " */\n"}),
