@@ -10,8 +10,6 @@ from xml.etree import ElementTree
 
 Verdict = Literal["passed", "failed", "skipped", "flaky"]
 
-# Reads other projects' RDB files, which exist only beside some checkouts: CI may skip it too.
-OPTIONAL = {"unit/persist_rdb_external"}
 NO_TESTS_SELECTED = 5  # pytest's exit status
 
 
@@ -47,7 +45,7 @@ def meson_result(line: str, build: str) -> Result:
     test = json.loads(line)
     name = test["name"].split(" / ")[-1]
     verdict: Verdict = "passed" if test["result"] in ("OK", "EXPECTEDFAIL") else "failed"
-    if test["result"] == "SKIP" and (name in OPTIONAL or not os.environ.get("CI")):
+    if test["result"] == "SKIP" and not os.environ.get("CI"):
         verdict = "skipped"
     output = tail(test.get("stdout", "") + test.get("stderr", ""))
     return Result(f"{name} ({build})", verdict, test["duration"],

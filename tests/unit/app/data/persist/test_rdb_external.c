@@ -1,11 +1,8 @@
 /* tests/unit/app/data/persist/test_rdb_external.c - loads the test files of other RDB parsers. They
- * are not part of the project, so the program is skipped where their folder does not exist. */
-#include <unistd.h>
-
+ * are not part of the project, so the program is built only with the option rdb_files. */
 #include "tests/unit/app/data/persist/rdb_files.h"
 
-#define FILES_MIN    40u
-#define EXIT_SKIPPED 77
+#define FILES_MIN 40u
 
 /* All other files must load, including those that are too new for Redis 7.0. */
 static enum rdb_keys_refusal
@@ -26,9 +23,5 @@ END_TEST
 int
 main(void)
 {
-	if (access(EXTERNAL_FILES, F_OK) != 0) {
-		printf("skipped: %s does not exist\n", EXTERNAL_FILES);
-		return EXIT_SKIPPED;
-	}
 	return RUN_CASES("rdb_external", external_files_load_or_are_refused_by_name);
 }
