@@ -23,7 +23,7 @@ pytestmark = pytest.mark.long
 CONFIG = "/etc/pollis/pollis.conf"
 PASSWORD = "a-long-random-password"
 LOGIN = f"export REDISCLI_AUTH={PASSWORD}"
-PREVIOUS_RELEASE = "a426d8bf"
+PREVIOUS_RELEASES = ("a426d8bf", "3b2e5cea")
 KEYS = 50
 STARTING = (redis.RedisError,)
 
@@ -267,16 +267,17 @@ def test_undoing_a_mistake(kind, count):
 
 
 @pytest.mark.timeout(1500)  # the first run builds the release
-def test_a_rolling_upgrade():
+@pytest.mark.parametrize("previous", PREVIOUS_RELEASES)
+def test_a_rolling_upgrade(previous):
     (upgrade,) = blocks("operate/upgrading.md", "A rolling upgrade")
     (hand_over,) = blocks("operate/upgrading.md", "Handing over a primary")
-    old_build = release.node_build(PREVIOUS_RELEASE)
+    old_build = release.node_build(previous)
     with Machines(7) as (*machines, desk):
         for machine in machines:
             shutil.copy(f"{old_build}/app/pollis", machine.path("/usr/bin/pollis"))
             shutil.copy(f"{BUILD}/app/pollis", machine.path("/tmp/pollis_new.deb"))
         desk.run(LOGIN)
-        first_cluster(machines, desk)  # the release cannot be reached from its own machine
+        first_cluster(machines, desk)  # 0.1.0 cannot be reached from its own machine
         primaries, replicas = machines[:3], machines[3:]
         fill(primaries[0])
         old_version = client(primaries[0]).info()["pollis_version"]
