@@ -319,15 +319,23 @@ base_collectgarbage(lua_State *L)
 	return 1;
 }
 
-/* Wraps a function of the library string, its upvalue, and enforces PATTERN_MAX. */
+/* Wraps a function of the library string, its upvalue, and enforces PATTERN_MAX. The matcher reads
+ * a pattern up to its first NUL, and does not recurse if that part has no special character. */
 static int
 string_matched(lua_State *L)
 {
-	bool plain = lua_isboolean(L, 4) && lua_toboolean(L, 4);
-	if (lua_objlen(L, 2) > PATTERN_MAX && lua_isstring(L, 2) && !plain &&
-	    strpbrk(lua_tostring(L, 2), PATTERN_SIGNS) != NULL)
+	const char *pattern = lua_tostring(L, 2);
+	if (pattern != NULL && strlen(pattern) > PATTERN_MAX &&
+	    strpbrk(pattern, PATTERN_SIGNS) != NULL)
 		return luaL_error(L, "pattern too long");
 	return lua_tocfunction(L, lua_upvalueindex(1))(L);
+}
+
+/* Only find has a fourth argument that turns the matcher off. */
+static int
+string_find(lua_State *L)
+{
+	return lua_toboolean(L, 4) ? lua_tocfunction(L, lua_upvalueindex(1))(L) : string_matched(L);
 }
 
 /* ---- the globals ---- */
@@ -407,7 +415,8 @@ open_libraries(lua_State *L, const char *version)
 {
 	static const char *const writes[] = {"insert", "remove", "sort", "setn", NULL};
 	static const char *const reads[] = {"foreach", "foreachi", NULL};
-	static const char *const matches[] = {"find", "match", "gmatch", "gfind", "gsub", NULL};
+	static const char *const matches[] = {"match", "gmatch", "gfind", "gsub", NULL};
+	static const char *const finds[] = {"find", NULL};
 	open_library(L, luaopen_base, "");
 	open_library(L, luaopen_table, LUA_TABLIBNAME);
 	open_library(L, luaopen_string, LUA_STRLIBNAME);
@@ -418,6 +427,7 @@ open_libraries(lua_State *L, const char *version)
 	guard(L, table_shown, reads);
 	lua_getglobal(L, LUA_STRLIBNAME);
 	guard(L, string_matched, matches);
+	guard(L, string_find, finds);
 	lua_getglobal(L, LUA_MATHLIBNAME);
 	script_replace_random(L);
 	lua_pop(L, 3);

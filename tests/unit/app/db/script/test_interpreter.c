@@ -270,6 +270,56 @@ START_TEST(known_faults_are_mended)
 }
 END_TEST
 
+/* The replies are those of Valkey 9.1. */
+START_TEST(tohex_rounds_its_count_before_it_limits_it)
+{
+	static const char *const cases[][2] = {
+		{"-2147483648.25", "000000FF"},
+		{"-2147483647.75", "000000FF"},
+		{"2147483647.5", "000000FF"},
+		{"'6442450944.25'", "000000FF"},
+		{"2147483647.25", "000000ff"},
+		{"2.5", "ff"},
+		{"-3.5", "00FF"},
+		{"2^32 + 1", "f"},
+		{"0/0", ""},
+		{"1/0", ""},
+	};
+	struct fixture *f = fixture_create(MEMORY);
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		char script[64], reply[48];
+		snprintf(script, sizeof(script), "return bit.tohex(255, %s)", cases[i][0]);
+		snprintf(reply, sizeof(reply), "$%zu\r\n%s\r\n", strlen(cases[i][1]), cases[i][1]);
+		ck_assert_str_eq(eval(f, script), reply);
+	}
+	fixture_free(f);
+}
+END_TEST
+
+START_TEST(only_a_search_without_recursion_may_have_a_long_pattern)
+{
+	static const char *const cases[][2] = {
+		{"s:match(p, 1, true)", "pattern too long"},
+		{"s:gmatch(p, 1, true)()", "pattern too long"},
+		{"s:gfind(p, 1, true)()", "pattern too long"},
+		{"s:gsub(p, '', true)", "pattern too long"},
+		{"s:find(p, 1, false)", "pattern too long"},
+		{"p:find(p, 1, true)", ":1\r\n"},
+		{"p:find(p, 1, 0)", ":1\r\n"},
+		{"#s:match(s)", ":300000\r\n"},
+		{"#s:match('a?\\0' .. p)", ":1\r\n"},
+	};
+	struct fixture *f = fixture_create(MEMORY);
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		char script[128];
+		snprintf(script, sizeof(script),
+			 "local s, p = ('a'):rep(3e5), ('a?'):rep(3e5) return %s", cases[i][0]);
+		ck_assert_msg(strstr(eval(f, script), cases[i][1]) != NULL, "%s", script);
+	}
+	fixture_free(f);
+}
+END_TEST
+
 /* VALUES_MAX is lower here, see meson.build. The array itself is one of the values. */
 START_TEST(a_reply_of_too_many_values_fails)
 {
@@ -388,5 +438,7 @@ main(void)
 		many_scripts_do_not_fill_the_interpreter, garbage_is_collected_before_the_bound,
 		killed_script_does_not_survive, words_of_commands_are_limited_by_the_stack_alone,
 		log_and_targets_reach_the_host, endless_replies_end, known_faults_are_mended,
+		tohex_rounds_its_count_before_it_limits_it,
+		only_a_search_without_recursion_may_have_a_long_pattern,
 		a_reply_of_too_many_values_fails, only_small_blocks_are_kept_and_only_so_many);
 }
