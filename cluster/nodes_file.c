@@ -11,6 +11,7 @@
 #include "cluster/failure.h"
 #include "cluster/node_line.h"
 #include "cluster/persist.h"
+#include "cluster/slots.h"
 #include "proto/base/assert.h"
 #include "proto/base/fields.h"
 
@@ -25,6 +26,7 @@
 #define VAR_NODENAME        "nodename:"
 #define VAR_FOREIGN_OFFSET  "foreign-offset:"
 #define VAR_UNSYNCED_OFFSET "unsynced-offset:"
+#define VAR_UNAWARE         "unaware:"
 #define VAR_SLOT            "slot:"
 
 static const char *const status_texts[NODES_FILE_STATUS_COUNT] = {
@@ -168,6 +170,13 @@ nodes_file_write(const struct cluster *c, const struct cluster_facts *facts, voi
 		}
 		put_offset(&t, VAR_FOREIGN_OFFSET, n, n->foreign_offset);
 		put_offset(&t, VAR_UNSYNCED_OFFSET, n, n->unsynced_offset);
+		if (n->unaware_end != 0) {
+			put_vars_of(&t, VAR_UNAWARE, n);
+			text_number(&t, n->unaware_first);
+			text_word(&t, "-");
+			text_number(&t, n->unaware_end - 1u);
+			text_word(&t, "\n");
+		}
 		if (n->nodename[0] != '\0') {
 			put_vars_of(&t, VAR_NODENAME, n);
 			text_word(&t, n->nodename);
@@ -572,9 +581,22 @@ fill_changed_slot(struct reader *r, struct span number, struct span value)
 	    !read_node(c, field_next(&value, ","), &nodes[2]) || value.len != 0 ||
 	    (nodes[0] != NODE_NONE && !node_is_primary(&c->nodes[nodes[0]])))
 		return NODES_FILE_BAD_CHANGED_SLOT;
+	slots_note_import(c, (uint16_t)slot, nodes[0]);
 	view_set_owner(c, (uint16_t)slot, nodes[0]);
 	c->migrating_to[slot] = nodes[1];
 	c->importing_from[slot] = nodes[2];
+	return NODES_FILE_OK;
+}
+
+static enum nodes_file_status
+fill_unaware(struct cluster *c, uint32_t node, struct span value)
+{
+	uint64_t first, last;
+	if (node == NODE_NONE || !field_number(field_next(&value, "-"), SLOT_COUNT - 1, &first) ||
+	    !field_number(value, SLOT_COUNT - 1, &last) || last < first)
+		return NODES_FILE_BAD_VARS;
+	c->nodes[node].unaware_first = (uint16_t)first;
+	c->nodes[node].unaware_end = (uint16_t)(last + 1);
 	return NODES_FILE_OK;
 }
 
@@ -618,6 +640,8 @@ fill_var(struct reader *r, struct span name, struct span value)
 		return fill_note(&r->c->consent.note, value);
 	if (starts_with(name, VAR_SLOT, &of))
 		return fill_changed_slot(r, of, value);
+	if (starts_with(name, VAR_UNAWARE, &of))
+		return fill_unaware(r->c, named_node(r->c, of), value);
 	bool shard = starts_with(name, VAR_SHARD_ID, &of);
 	bool foreign = starts_with(name, VAR_FOREIGN_OFFSET, &of);
 	bool offset = foreign || starts_with(name, VAR_UNSYNCED_OFFSET, &of);

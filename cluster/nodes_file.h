@@ -6,6 +6,7 @@
  *     vars nodename:<id> <name>       ours
  *     vars foreign-offset:<id> <n>    ours (restart.h Y5)
  *     vars unsynced-offset:<id> <n>   ours (restart.h Y9)
+ *     vars unaware:<id> <first slot>-<last slot>   ours (slots.h O6)
  *     vars syncPromise <n>            ours, once sync-replication has been on (RULES.md S5)
  *     vars syncNote <replication id>,<offset>,<epoch>[,<id>[,<id>]]   ours (RULES.md S8)
  *     vars currentEpoch <n> lastVoteEpoch <n>

@@ -41,7 +41,7 @@ claim_wins(const struct cluster *c, unsigned slot, uint64_t epoch)
 struct taking { /* what one claim took */
 	uint32_t from_mine, claimed;
 	struct slot_bitmap dirty;
-	bool has_dirty;
+	bool has_dirty, is_stale;
 };
 
 static bool
@@ -57,6 +57,48 @@ is_given_away(const struct cluster *c, uint16_t slot)
 	return c->migrating_to[slot] != NODE_NONE || is_offered(c, slot);
 }
 
+/* An atomic migration sets no mark, and its source keeps a copy until it hears our claim. It counts
+ * only with sync-replication, where the source takes no write meanwhile. */
+void
+slots_note_import(struct cluster *c, uint16_t slot, uint32_t node)
+{
+	uint32_t old = c->owner[slot];
+	if (node == NODE_NONE || node != view_my_primary(c) || old == NODE_NONE ||
+	    (c->importing_from[slot] == NODE_NONE && !c->consent.on) || view_same_shard(c, 0, old))
+		return;
+	for (uint32_t i = 1; i < c->high; i++) {
+		struct node *n = &c->nodes[i];
+		if (!n->in_use || !view_same_shard(c, i, old))
+			continue;
+		if (n->unaware_end == 0 || slot < n->unaware_first)
+			n->unaware_first = slot;
+		if (slot >= n->unaware_end)
+			n->unaware_end = (uint16_t)(slot + 1);
+	}
+}
+
+static bool
+is_stale_claim(const struct cluster *c, unsigned slot, uint32_t node)
+{
+	const struct node *n = &c->nodes[node];
+	return slot >= n->unaware_first && slot < n->unaware_end && c->owner[slot] != NODE_NONE &&
+	       view_same_shard(c, 0, c->owner[slot]) && !view_same_shard(c, 0, node);
+}
+
+static void
+note_awareness(struct cluster *c, uint32_t node, const struct slot_bitmap *shown)
+{
+	struct node *n = &c->nodes[node];
+	if (n->unaware_end == 0)
+		return;
+	for (unsigned slot = n->unaware_first; slot < n->unaware_end; slot++) {
+		if (slot_bitmap_has(shown, slot) && is_stale_claim(c, slot, node))
+			return;
+	}
+	n->unaware_end = 0;
+	persist_want(c);
+}
+
 static void
 take_slot(struct cluster *c, uint16_t slot, uint32_t node, uint32_t mine, struct taking *taking)
 {
@@ -64,8 +106,11 @@ take_slot(struct cluster *c, uint16_t slot, uint32_t node, uint32_t mine, struct
 	bool dirty = old == 0 && slots_key_count(c, slot) > 0;
 	/* With sync-replication the keys stay unless we were giving them away: they were
 	 * acknowledged, and the claimant may lack them. As after A39, an operator decides. */
-	bool keeps =
-		dirty && c->consent.on && !is_given_away(c, slot) && !view_same_shard(c, 0, node);
+	bool guarded = dirty && c->consent.on && !view_same_shard(c, 0, node);
+	bool stale = is_stale_claim(c, slot, node);
+	bool keeps = (stale || guarded) && !is_given_away(c, slot);
+	taking->is_stale |= stale && keeps;
+	slots_note_import(c, slot, node);
 	if (dirty && !keeps) {
 		slot_bitmap_set(&taking->dirty, slot, true);
 		taking->has_dirty = true;
@@ -148,7 +193,8 @@ settle_claim(struct cluster *c, uint32_t node, const struct taking *taking, stru
 		taking->from_mine > 0 && mine != NODE_NONE && c->nodes[mine].slot_count == 0;
 	if (all_lost)
 		node = heir_of(c, mine, node);
-	bool follow = c->config.allow_replica_migration || taking->claimed == taking->from_mine ||
+	bool may_leave = c->config.allow_replica_migration || taking->claimed == taking->from_mine;
+	bool follow = (may_leave && !taking->is_stale) ||
 		      (mine != NODE_NONE && view_same_shard(c, mine, node));
 	if (all_lost && follow) {
 		emit_trace(c, out, TRACE_DEMOTED, node, taking->from_mine);
@@ -212,6 +258,7 @@ slots_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head, s
 	uint32_t primary = node_is_primary(n) ? sender : n->primary;
 	if (primary == NODE_NONE)
 		return;
+	note_awareness(c, sender, &head->slots);
 	const struct node *claimant = &c->nodes[primary];
 	if (memcmp(&claimant->slots, &head->slots, sizeof(head->slots)) == 0 &&
 	    !has_unclaimed_slots(c, claimant))
@@ -280,6 +327,7 @@ slots_assign(struct cluster *c, uint16_t slot, uint32_t node, struct effects *ou
 	if (c->owner[slot] == node && !(node == 0 && imports))
 		/* redis-cli tells every primary, but most know it from the new owner. */
 		return;
+	slots_note_import(c, slot, node);
 	view_set_owner(c, slot, node);
 	if (node == 0)
 		c->importing_from[slot] = NODE_NONE;
@@ -300,11 +348,11 @@ slots_settle(struct cluster *c, uint16_t slot, uint32_t node, struct effects *ou
 		slot_bitmap_set(&c->consent.imported, slot, true);
 		return;
 	}
-	if (node != 0 && node == mine)
-		slots_open(c, slot, NODE_NONE, c->migrating_to[slot]);
 	if (c->migrating_to[slot] != NODE_NONE && slots_key_count(c, slot) == 0)
 		slots_open(c, slot, c->importing_from[slot], NODE_NONE);
 	slots_assign(c, slot, node, out);
+	if (node != 0 && node == mine)
+		slots_open(c, slot, NODE_NONE, c->migrating_to[slot]);
 	if (imported && !epoch_is_greatest(c))
 		epoch_take(c, c->live.current_epoch + 1, out);
 	if (node == 0) {

@@ -9,6 +9,9 @@
  * O4  If another node takes all our (or our primary's) slots, we follow it.
  * O5  A replica has the marks that its primary's stream brings, and keeps them when it takes over
  *     (RULES.md A44).
+ * O6  After an import our shard has the only copy of the keys. A node of the source's shard is
+ *     unaware of that until it sends a header without the slot. If its claim wins before then, the
+ *     import is open again: we keep the keys, and do not follow it.
  */
 #pragma once
 #include <stdbool.h>
@@ -40,6 +43,9 @@ void slots_claimed(struct cluster *c, uint32_t node, uint64_t epoch,
 /* Applies an UPDATE message, or returns why not (RULES.md A22). */
 enum update_refusal slots_on_update(struct cluster *c, uint32_t sender,
 				    const struct bus_update *update, struct effects *out);
+/* Call this before node becomes the slot's owner. If that ends an import of our shard, the nodes of
+ * the old owner's shard become unaware (O6). */
+void slots_note_import(struct cluster *c, uint16_t slot, uint32_t node);
 /* Sets a slot's owner for ADDSLOTS, DELSLOTS or SETSLOT NODE. If that is us, the import ends. */
 void slots_assign(struct cluster *c, uint16_t slot, uint32_t node,
 		  struct effects *out); /* NODE_NONE: no owner */

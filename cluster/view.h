@@ -84,6 +84,9 @@ struct node {
 	uint64_t met_ms;      /* when a handshake with it ended; 0: gossip or nodes.conf named it */
 	uint64_t promoted_ms; /* when we learned that it became a primary; 0: never */
 	struct node_id shard_id; /* all zero: not announced (Redis 7.0) */
+	/* It may not know that our shard has imported slots of this range from its own (slots.h
+	 * O6). The end is exclusive, and 0 if there are none. */
+	uint16_t unaware_first, unaware_end;
 	struct slot_bitmap slots;
 	char hostname[BUS_NAME_MAX], nodename[BUS_NAME_MAX];
 };

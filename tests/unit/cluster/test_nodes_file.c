@@ -607,6 +607,9 @@ static const struct {
 	{ME "\nvars currentEpoch 9 lastVoteEpoch -1\n", NODES_FILE_BAD_NUMBER, 2},
 	{ME "\nvars shard-id:" B40 " " S40 "\n" VARS, NODES_FILE_BAD_VARS, 2},
 	{ME "\nvars shard-id:" A40 " 5\n" VARS, NODES_FILE_BAD_FIELD, 2},
+	{ME "\nvars unaware:" B40 " 5-5\n" VARS, NODES_FILE_BAD_VARS, 2},
+	{ME "\nvars unaware:" A40 " 5-4\n" VARS, NODES_FILE_BAD_VARS, 2},
+	{ME "\nvars unaware:" A40 " 5-16384\n" VARS, NODES_FILE_BAD_VARS, 2},
 	{VARS, NODES_FILE_NO_MYSELF, 1},
 	{"\n" A40 " 1.2.3.4:1@2 myself,master - 0 0 1\n" VARS, NODES_FILE_BAD_LINE, 2},
 	{A40 "\n" VARS, NODES_FILE_BAD_LINE, 1},
@@ -661,6 +664,18 @@ static const struct {
 	 NODES_FILE_BAD_CHANGED_SLOT, 3},
 };
 
+START_TEST(an_appended_import_leaves_its_source_unaware)
+{
+	char text[1024] = "";
+	struct cluster *c = view_new(NODES_MAX, &config);
+	read_ok(c, SPAN(ME " [5-<-" B40 "]\n" B40 " 1.2.3.4:1@2 master - 0 0 1 connected 5\n"
+			   "vars unaware:" B40 " 7-9\n" VARS "vars slot:5 " A40 ",-,-" EPOCHS));
+	ck_assert_uint_lt(nodes_file_write(c, &facts, text, sizeof(text)), sizeof(text));
+	ck_assert_ptr_nonnull(strstr(text, "\nvars unaware:" B40 " 5-9\n"));
+	free(c);
+}
+END_TEST
+
 START_TEST(each_damage_has_its_word_and_line)
 {
 	for (size_t i = 0; i < sizeof(malformed) / sizeof(malformed[0]); i++) {
@@ -702,6 +717,7 @@ main(void)
 	return RUN_CASES(
 		"nodes_file", every_golden_file_loads, a_file_of_the_first_pollis_loads,
 		a_file_with_a_foreign_offset_loads, an_unsynced_offset_is_kept,
+		an_appended_import_leaves_its_source_unaware,
 		a_note_without_a_mark_gives_a_legacy_mark_which_is_read_back,
 		a_file_with_a_promise_and_a_note_loads, a_golden_file_says_who_owns_what,
 		a_replica_speaks_for_its_primary, what_is_written_reads_as_the_same,

@@ -230,6 +230,39 @@ START_TEST(a_replica_follows_who_takes_its_primarys_slots)
 }
 END_TEST
 
+static void
+import_from_c(struct land *l)
+{
+	l->h->keys[25] = 3;
+	l->h->c->importing_from[25] = l->c;
+	slots_assign(l->h->c, 25, 0, l->h->out);
+}
+
+START_TEST(only_a_stale_claim_leaves_the_imported_keys)
+{
+	enum { STALE, AWARE, GIVEN_BACK, OTHER_SHARD, OTHER_SLOT, CASES };
+	for (unsigned i = 0; i < CASES; i++) {
+		struct land l = land_new();
+		uint32_t replica = node_fixture_replica(l.h, 'r', l.c);
+		uint32_t claimant = i == OTHER_SHARD ? l.b : replica;
+		uint32_t heard = i == AWARE ? replica : l.c;
+		unsigned slot = i == OTHER_SLOT ? 5 : 25;
+		import_from_c(&l);
+		l.h->keys[5] = 3;
+		node_fixture_frame(l.h, BUS_PING, heard);
+		node_fixture_deliver(l.h, heard);
+		if (i == GIVEN_BACK)
+			l.h->c->migrating_to[25] = l.c;
+		claim(&l, claimant, slot, 'z')->replica_of = (struct node_id){{0}};
+		node_fixture_deliver(l.h, claimant);
+		ck_assert_uint_eq(l.h->c->owner[slot], claimant);
+		ck_assert_uint_eq(node_fixture_count(l.h, EFFECT_DROP_SLOT), i != STALE);
+		ck_assert_uint_eq(l.h->c->importing_from[slot], i == STALE ? claimant : NODE_NONE);
+		node_fixture_free(l.h);
+	}
+}
+END_TEST
+
 START_TEST(the_importer_goes_on_with_the_heir_of_its_source)
 {
 	struct land l = land_new();
@@ -390,6 +423,7 @@ main(void)
 		the_greater_epoch_wins_an_equal_one_does_not, a_stale_claim_is_answered_by_update,
 		a_stale_replica_is_told_too, what_its_owner_stops_claiming_anybody_may_take,
 		a_claim_renewed_ends_the_doubt, keys_of_a_lost_slot_are_dropped,
+		only_a_stale_claim_leaves_the_imported_keys,
 		who_loses_its_last_slot_follows_and_keeps_its_keys_for_the_sync,
 		the_mark_of_a_lost_slot_ends_with_the_role_of_primary,
 		without_replica_migration_only_an_heir_is_followed,
