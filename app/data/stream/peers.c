@@ -18,6 +18,7 @@ describe(const struct node *n, bool other_port, struct peer *out)
 	out->shard = n->shard_id;
 	out->config_epoch = n->config_epoch;
 	out->sync_replication = n->sync_replication;
+	out->was_heard = n->offset_ms != 0;
 	memcpy(out->ip, n->ip, sizeof(out->ip));
 	out->port = node_client_port(n, other_port);
 	out->primary = n->primary;

@@ -24,6 +24,7 @@ struct peer {
 	uint16_t port;       /* for clients; the one for TLS if tls-replication is set */
 	uint32_t primary;    /* the index of its primary; PEER_NONE: none, or not known */
 	bool is_primary, has_failed, no_failover, sync_replication;
+	bool was_heard; /* since our start; until then sync_replication is not known */
 };
 
 #define PEER_WORDS (sizeof(struct peer) / sizeof(uint64_t))

@@ -163,7 +163,7 @@ export_begin_run(struct migration_lcore *l, struct job *job, enum export_state s
 	if (peers_find(&l->node->peers, (struct span){job->target.bytes, NODE_ID_LEN}, &target) !=
 	    PEER_NONE) {
 		r->target_shard = target.shard;
-		r->facts.awaits_outcome = l->repl->node->lossless.on && target.sync_replication;
+		r->facts.awaits_outcome = l->repl->node->lossless.on && !target_lacks_mode(&target);
 	}
 	ranges_mark(job->ranges, &r->slots, true);
 	channel_init(&r->main, l, client);

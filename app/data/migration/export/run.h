@@ -91,6 +91,8 @@ void target_turn(struct export_run *r, uint64_t now_us);
 void target_keep_waiting(struct export_run *r, uint64_t now_us);
 /* Returns whether nothing has come from the target for too long. */
 bool target_is_silent(const struct export_run *r, uint64_t now_us);
+/* Returns whether the node itself has shown on the bus that it has no sync-replication. */
+bool target_lacks_mode(const struct peer *peer);
 /* Asks the target's shard from time to time whether it has given up (states.h E3). */
 void target_inquire(struct export_run *r, uint64_t now_us);
 

@@ -231,6 +231,22 @@ find_primary(const struct export_run *r, struct peer *found)
 	return any;
 }
 
+bool
+target_lacks_mode(const struct peer *peer)
+{
+	return peer->was_heard && !peer->sync_replication;
+}
+
+/* A stock server refuses the question, and will never tell the outcome. But any server may send an
+ * error, such as that of maxclients, so the error alone proves nothing. */
+static bool
+cannot_tell(const struct export_run *r, const char *line)
+{
+	struct peer peer;
+	return strncmp(line, "-ERR ", 5) == 0 && strstr(line, "AUTH") == NULL &&
+	       find_primary(r, &peer) && target_lacks_mode(&peer);
+}
+
 static void
 ask(struct export_run *r, uint64_t now_us)
 {
@@ -263,8 +279,8 @@ target_inquire(struct export_run *r, uint64_t now_us)
 	channel_send(c, &c->out);
 	while ((line = channel_read_line(c)) != NULL) {
 		r->facts.declined |= strcmp(line, "+" OUTCOME_FAILED) == 0;
-		if (strncmp(line, "-ERR ", 5) == 0 && strstr(line, "AUTH") == NULL)
-			r->facts.awaits_outcome = false; /* a stock server never answers */
+		if (cannot_tell(r, line))
+			r->facts.awaits_outcome = false;
 		answered |= strcmp(line, "+OK") != 0;
 	}
 	if (answered || c->link.conn == NULL || c->link.peer_done ||
