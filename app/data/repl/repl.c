@@ -63,20 +63,24 @@ repl_of(const struct repl *repl, unsigned member)
 	return server_hooks(repl->group->members[member])->repl.owner;
 }
 
-/* True during a manual failover and a shutdown, because replicas wait for an offset that does not
- * move. True while the file is loaded, when there is no offset yet; and until our role is certain,
- * so that replicas can go on where the file ends. True from the moment a primary is told to become
- * a replica, because its new primary would not know what it appended. */
+/* True while the file is loaded, when there is no offset yet; and until our role is certain, so
+ * that replicas can go on where the file ends. True from the moment a primary is told to become a
+ * replica, because its new primary would not know what it appended. */
+bool
+repl_lead_is_unsure(const struct repl *repl)
+{
+	return repl->restored || repl_facts_undecided(repl->facts) || lossless_is_silent(repl) ||
+	       (repl->role == REPL_PRIMARY && (group_mode(repl->group) & SLOT_MODE_REPLICA)) ||
+	       (atomic_load_explicit(&repl->group->closed, memory_order_relaxed) & GROUP_LOADING) !=
+		       0;
+}
+
+/* During a manual failover and a shutdown, replicas wait for an offset that does not move. */
 bool
 repl_writes_paused(const struct repl_lcore *l)
 {
-	return repl_facts_paused(l->node->facts, l->now_us) || l->node->restored ||
-	       repl_facts_undecided(l->node->facts) || lossless_is_silent(l->node) ||
-	       (l->node->role == REPL_PRIMARY &&
-		(group_mode(l->node->group) & SLOT_MODE_REPLICA)) ||
-	       atomic_load_explicit(&l->node->group->shutting_down, memory_order_relaxed) ||
-	       (atomic_load_explicit(&l->node->group->closed, memory_order_relaxed) &
-		GROUP_LOADING) != 0;
+	return repl_facts_paused(l->node->facts, l->now_us) || repl_lead_is_unsure(l->node) ||
+	       atomic_load_explicit(&l->node->group->shutting_down, memory_order_relaxed);
 }
 
 /* A replica's keys expire when its primary says so. While the offset must not move, or writes are

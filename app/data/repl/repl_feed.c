@@ -5,6 +5,7 @@
 
 #include "app/db/exec/command_row.h"
 #include "app/db/exec/feed.h"
+#include "proto/base/assert.h"
 
 _Static_assert(STREAM_MARKS == NEWER_KINDS, "a mark follows the last transaction with its kind");
 
@@ -113,6 +114,7 @@ repl_flush(struct repl_lcore *l)
 	struct span bytes = feed_take(l->server);
 	if (bytes.len == 0)
 		return; /* a transaction is half done, and is appended whole */
+	DASSERT(!lossless_is_silent(l->node)); /* only a primary that leads has writes */
 	bool due = atomic_load_explicit(&l->node->select_due, memory_order_acquire);
 	if (due && !span_begins(bytes, SPAN(FED_SELECT)))
 		repl_feed_select(l);

@@ -46,14 +46,14 @@ is_replica(const struct data_lcore *d)
 	return (group_mode(d->repl.node->group) & SLOT_MODE_REPLICA) != 0;
 }
 
-/* Q4 */
+/* A manual failover or a shutdown does not delay the deletions, as in Valkey: our successor would
+ * keep the keys for ever. */
 static bool
 drops_wait(const struct data_lcore *d)
 {
 	const struct repl *repl = d->repl.node;
-	return !is_replica(d) &&
-	       (repl->persist->load.under_way || repl->restored ||
-		repl_facts_undecided(repl->facts) || !repl_facts_role_is_settled(repl->facts));
+	return !is_replica(d) && (repl->persist->load.under_way || repl_lead_is_unsure(repl) ||
+				  !repl_facts_role_is_settled(repl->facts));
 }
 
 static bool

@@ -12,7 +12,7 @@
  * Q3  Data lcore 1 counts and deletes the keys of a slot under its lock. If that is busy, it does
  *     so inside a barrier, and answers nothing until then.
  * Q4  The keys of a lost slot are deleted only by a primary that has loaded its files and is sure
- *     of its role, and never by a node that has become a replica meanwhile. Otherwise a partial
+ *     that it leads, and never by a node that has become a replica meanwhile. Otherwise a partial
  *     sync could succeed without those keys, or the deletions could hide that a replica is ahead.
  *     A slot that is back by then keeps its keys, because clients may have written to it. After a
  *     crash during the wait, the slot is marked as importing, as is any other that has keys.

@@ -6,6 +6,7 @@ import pytest
 import redis
 
 from lab import Cluster, Down, Refusal, check, fields, wait_until
+from lab.sync_shard import WAIT_S, sync_shard
 
 KEYS, OTHERS = 500, 50
 
@@ -143,3 +144,26 @@ def test_a_slot_that_is_back_before_its_keys_were_deleted_keeps_them():
         wait_until(lambda: lab.ask(1, "SET", "{bar}new", 1), "1 accepts a write", 30, tolerate=(Refusal,))
         lab.ask(1, "CONFIG", "SET", "hz", 10)  # a barrier, in which deletions would run
         check(lab.ask(1, "MGET", "{bar}old", "{bar}new") == [b"1", b"1"], "a deletion came late")
+
+
+def test_a_restarted_primary_does_not_outbid_a_whole_replica_with_its_deletions():
+    """With sync-replication. The primary's old file has many keys of a slot that has moved since."""
+    slot, keys = 5061, [f"{{bar}}{i}" for i in range(2900)]
+    with sync_shard() as shard:
+        lab = shard.lab
+        primary, _, other = shard.settle()
+        shard.kill(other)
+        wait_until(lambda: info(lab, primary).items() >= {("sync_set_size", "1"), ("sync_set_changing", "0")},
+                   "the dead replica has left the set", WAIT_S)
+        lab.ask(primary, "MSET", *(word for key in keys for word in (key, 1)))
+        lab.ask(primary, "SAVE")
+        lab.ask(primary, "DEL", *keys)
+        lab.ask(primary, "SADD", "{b}last", 1)
+        source, target = (lab.ask(who, "CLUSTER", "MYID") for who in (primary, "r1"))
+        lab.ask("r1", "CLUSTER", "SETSLOT", slot, "IMPORTING", source)
+        lab.ask(primary, "CLUSTER", "SETSLOT", slot, "MIGRATING", target)
+        shard.kill(primary)
+        lab.ask("r1", "CLUSTER", "SETSLOT", slot, "NODE", target)
+        lab.start(primary)
+        found = wait_until(lambda: shard.read("{b}last"), shard.describe, WAIT_S)
+        check(found == [{1}], "the acknowledged write is there")
