@@ -21,8 +21,8 @@ struct feed_item {
 	struct address address;
 	uint8_t mac[MAC_SIZE];
 	bool has_mac;
-	bool is_route; /* a question about the route with this address and these ports */
-	uint16_t remote_port, local_port;
+	bool is_route; /* a question about the route with this address and this port */
+	uint16_t local_port;
 };
 
 struct feed_queue {
@@ -34,7 +34,6 @@ struct neighbour_feed { /* zeroed at first */
 	struct feed_queue questions, answers;
 	void (*wake)(void *helper); /* the stack calls it after a question */
 	void *helper;
-	bool (*has_source_port)(void *device, uint16_t port); /* false: it is the kernel's */
 	/* The device passes on only the segments of these connections. False: it has no room. */
 	bool (*add_flow)(void *device, const struct flow *flow);
 	void (*remove_flow)(void *device, const struct flow *flow);

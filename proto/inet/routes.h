@@ -32,11 +32,10 @@ struct routes {                      /* zeroed: empty */
 	} at[ROUTES_MAX];
 };
 
-/* accepted: the peer is the client. */
 static inline struct flow
-routes_key(struct flow flow, bool accepted)
+routes_key(struct flow flow)
 {
-	*(accepted ? &flow.remote_port : &flow.local_port) = 0;
+	flow.remote_port = 0;
 	return flow;
 }
 

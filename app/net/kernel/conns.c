@@ -82,7 +82,7 @@ establish(struct kernel_conns *kernel, struct kernel_conn *c)
 		layer_set_local(&c->layer, place->local, place->local_port);
 	}
 	if (place->is_outgoing)
-		layer_raise(&c->layer, CONN_CONNECTED);
+		layer_connected(&c->layer);
 	else
 		layer_accept(&c->layer);
 }
@@ -265,6 +265,7 @@ kernel_conns_open(const struct kernel_options *options)
 		return NULL;
 	}
 	layer_provider_add(&kernel->provider, options->stack, LAYER_KERNEL);
+	stack_prefer_kernel(options->stack);
 	return kernel;
 }
 

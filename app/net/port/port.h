@@ -53,10 +53,8 @@ struct port {
 	int rx_fds[PORT_QUEUES_MAX]; /* readable when frames wait; -1: not supported */
 	void (*tap_handler)(int);    /* net_tap: called before each burst (port.c) */
 	struct bond bond;
-	/* On a shared interface: a feed for each lcore, control's first, and the TCP ports that
-	 * outgoing connections may use. Else NULL and 0. */
+	/* On a shared interface: a feed for each lcore, control's first. Else NULL. */
 	struct neighbour_feed *feeds;
-	uint16_t first_source_port, source_ports;
 	struct port_queue queues[PORT_QUEUES_MAX];
 };
 

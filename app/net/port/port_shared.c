@@ -92,9 +92,6 @@ port_start_shared(struct port *port, const struct xdp_settings *settings,
 		return -EIO;
 	port->receive = receive;
 	port->feeds = port->xdp->neighbours.feeds;
-	port->first_source_port = port->xdp->claims.first_source;
-	port->source_ports =
-		(uint16_t)(port->xdp->claims.last_source - port->first_source_port + 1);
 	memcpy(port->mac, settings->interface.mac, sizeof(port->mac));
 	for (uint16_t q = 0; q < PORT_QUEUES_MAX; q++)
 		port->rx_fds[q] = port->xdp->queues[q].epoll_fd;

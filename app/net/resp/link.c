@@ -23,7 +23,7 @@ check_peer(const struct config *config, const struct link_peer *peer)
 }
 
 enum link_status
-link_resolve(struct server *server, struct stack *stack, struct link_peer *peer)
+link_resolve(struct server *server, struct link_peer *peer)
 {
 	enum resolve_result found = RESOLVE_DONE;
 	if (address_is_none(peer->address))
@@ -31,17 +31,14 @@ link_resolve(struct server *server, struct stack *stack, struct link_peer *peer)
 					   : RESOLVE_FAILED;
 	if (found != RESOLVE_DONE)
 		return found == RESOLVE_PENDING ? LINK_RESOLVING : LINK_NO_ADDRESS;
-	enum link_status status = check_peer(server_config(server), peer);
-	if (status == LINK_OK && !stack_knows_route(stack, peer->address, peer->port))
-		return LINK_RESOLVING;
-	return status;
+	return check_peer(server_config(server), peer);
 }
 
 enum link_status
 link_connect(struct link *link, struct server *server, struct stack *stack, struct link_peer *peer,
 	     uint64_t now_us)
 {
-	enum link_status status = link_resolve(server, stack, peer);
+	enum link_status status = link_resolve(server, peer);
 	if (status == LINK_OK)
 		link->conn = stack_connect(stack, peer->address, peer->port, link, now_us);
 	if (peer->tls)

@@ -55,9 +55,8 @@ struct link {                  /* all zero: closed */
 	char line[LINK_LINE_MAX];
 };
 
-/* Sets the peer's address unless it has one, and checks that this node can connect to it.
- * On a shared interface it also resolves the route. */
-enum link_status link_resolve(struct server *server, struct stack *stack, struct link_peer *peer);
+/* Sets the peer's address unless it has one, and checks that this node can connect to it. */
+enum link_status link_resolve(struct server *server, struct link_peer *peer);
 /* Does the same, and begins to connect a closed link. */
 enum link_status link_connect(struct link *link, struct server *server, struct stack *stack,
 			      struct link_peer *peer, uint64_t now_us);

@@ -479,11 +479,18 @@ layer_accept(struct layer *layer)
 		layer_raise(layer, CONN_ACCEPTED);
 }
 
+void
+layer_connected(struct layer *layer)
+{
+	counter_add(&layer->upper->stack->counters.connected, 1);
+	layer_raise(layer, CONN_CONNECTED);
+}
+
 bool
 stack_has_kernel(const struct stack *stack)
 {
 	const struct layer_provider *kernel = stack->layers.providers[LAYER_KERNEL];
-	return kernel != NULL && kernel->connect != NULL;
+	return stack->prefers_kernel && kernel != NULL && kernel->connect != NULL;
 }
 
 struct conn *

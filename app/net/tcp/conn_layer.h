@@ -106,6 +106,8 @@ bool layer_open(struct layer *layer, struct layer_provider *provider, struct con
  * TLS if its port demands that. It resets a TCP connection that the stack would have refused. */
 void layer_set_local(struct layer *layer, struct address address, uint16_t port);
 void layer_accept(struct layer *layer);
+/* Counts and reports the success of a provider's connect(). */
+void layer_connected(struct layer *layer);
 /* Reports events to the user. The user of an accepted layer first hears of it by CONN_ACCEPTED. */
 void layer_raise(struct layer *layer, uint8_t events);
 /* Resets the layer after that time; UINT64_MAX: never. It has no effect after a close. */

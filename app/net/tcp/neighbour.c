@@ -113,23 +113,16 @@ wait_for(struct stack *stack, uint32_t index, struct rte_mbuf *m)
 
 /* ---- routes ---- */
 
-static void
-ask_for_route(struct stack *stack, const struct flow *key)
-{
-	ask_feed(stack, &(struct feed_item){.address = key->remote,
-					    .is_route = true,
-					    .remote_port = key->remote_port,
-					    .local_port = key->local_port});
-}
-
 /* Returns false, and asks for the route, if the feed's cache lacks it. */
 static bool
-find_route(struct stack *stack, struct flow flow, bool accepted, struct route *route)
+find_route(struct stack *stack, struct flow flow, struct route *route)
 {
-	struct flow key = routes_key(flow, accepted);
+	struct flow key = routes_key(flow);
 	if (routes_find(stack->config.feed->routes, &key, route))
 		return true;
-	ask_for_route(stack, &key);
+	ask_feed(stack, &(struct feed_item){.address = key.remote,
+					    .is_route = true,
+					    .local_port = key.local_port});
 	return false;
 }
 
@@ -138,39 +131,18 @@ find_route_of(const struct conn *conn, struct route *route)
 {
 	struct flow flow;
 	stack_flow_key(conn, &flow);
-	return find_route(conn->stack, flow, (conn->flags & CONN_PASSIVE) != 0, route);
-}
-
-bool
-stack_knows_route(struct stack *stack, struct address peer, uint16_t port)
-{
-	struct route route;
-	return stack->config.feed == NULL ||
-	       find_route(stack, (struct flow){.remote = peer, .remote_port = port}, false, &route);
-}
-
-/* The kernel reports no changes of NAT, so each attempt renews the answer for the next one. */
-bool
-neighbour_reaches(struct stack *stack, struct address peer, uint16_t port)
-{
-	const struct flow key = {.remote = peer, .remote_port = port};
-	struct route route;
-	if (stack->config.feed == NULL)
-		return true;
-	bool found = routes_find(stack->config.feed->routes, &key, &route);
-	ask_for_route(stack, &key);
-	return found && !address_is_none(route.hop);
+	return find_route(conn->stack, flow, route);
 }
 
 void
-neighbour_limit_mss(struct stack *stack, struct flow flow, bool accepted, uint16_t *mss)
+neighbour_limit_mss(struct stack *stack, struct flow flow, uint16_t *mss)
 {
 	const struct tcp_config *tcp = stack_tcp_config(stack, &flow);
 	struct route route;
 	uint32_t most = tcp_default_mss(tcp);
 	if (stack->config.feed == NULL)
 		return;
-	if (find_route(stack, flow, accepted, &route))
+	if (find_route(stack, flow, &route))
 		most = RTE_MAX(route.mtu, (uint32_t)TCP_MTU_FLOOR) -
 		       (tcp->ipv6 ? IPV6_TCP_HEADERS : IP_TCP_HEADERS);
 	*mss = (uint16_t)RTE_MIN(*mss, most);
@@ -250,7 +222,7 @@ neighbour_resolve(struct stack *stack, struct rte_mbuf *m, struct address destin
 	struct route route;
 	if (stack->config.feed == NULL)
 		return resolve_by_gateway(stack, m, destination, NULL);
-	if (!find_route(stack, (struct flow){.remote = destination}, false, &route) ||
+	if (!find_route(stack, (struct flow){.remote = destination}, &route) ||
 	    address_is_none(route.hop))
 		return drop(m, &stack->counters.arp_failed);
 	return resolve(stack, m, route.hop, NULL);

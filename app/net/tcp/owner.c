@@ -6,7 +6,6 @@
 
 #include <rte_branch_prediction.h>
 
-#include "proto/base/assert.h"
 #include "proto/base/bytes.h"
 #include "proto/base/compiler.h"
 #include "proto/inet/icmp.h"
@@ -16,18 +15,6 @@
 #define DEFAULT_OWNER 1u
 #define BY_HASH       (OWNER_EVERYBODY - 1)
 #define PORTS_SIZE    4u
-#define CONTROL_SHARE 4 /* the control lcore gets 1/4 of limited source ports */
-
-void
-owner_limit_sources(struct owner_map *map, uint16_t first, uint16_t count)
-{
-	if (count == 0)
-		return;
-	ASSERT(first >= OWNER_CONTROL_PORT);
-	map->first_source = first;
-	map->first_control = (uint16_t)(first + count - count / CONTROL_SHARE);
-	map->last_source = (uint16_t)(first + count - 1);
-}
 
 /* Returns BY_HASH if the port does not decide. */
 static inline unsigned

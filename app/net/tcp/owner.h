@@ -30,11 +30,9 @@ struct owner_map {
 	unsigned data_count;
 	uint16_t rss_table;             /* entries of the port's table; 0: it has none */
 	uint16_t client_port, tls_port; /* at the start; they may be above OWNER_CONTROL_PORT */
-	uint16_t lcore_port; /* the first data lcore's, the others follow; 0: they have none */
-	uint16_t bus_port;   /* 0: no cluster, nothing is control's */
-	/* All 0, or the only source ports that may be used, which lie above OWNER_CONTROL_PORT. The
-	 * control lcore has those from first_control on. */
-	uint16_t first_source, first_control, last_source;
+	uint16_t lcore_port;  /* the first data lcore's, the others follow; 0: they have none */
+	uint16_t bus_port;    /* 0: no cluster, nothing is control's */
+	bool kernel_connects; /* so control needs no source ports */
 };
 
 static inline bool
@@ -42,12 +40,10 @@ owner_is_control(const struct owner_map *map, uint16_t local_port)
 {
 	return map->bus_port != 0 &&
 	       (local_port == map->bus_port ||
-		(local_port >= OWNER_CONTROL_PORT && local_port >= map->first_control &&
+		(local_port >= OWNER_CONTROL_PORT && !map->kernel_connects &&
 		 local_port != map->client_port && local_port != map->tls_port));
 }
 
-/* Restricts outgoing connections to count ports from first on; count 0 changes nothing. */
-void owner_limit_sources(struct owner_map *map, uint16_t first, uint16_t count);
 /* Returns the lcore: 0 is control, and data lcores count from 1. local is our address. */
 unsigned owner_of_flow(const struct owner_map *map, const struct flow *flow, struct address local);
 /* frame: Ethernet header onwards, len contiguous bytes; nothing is checked that packet_parse() will

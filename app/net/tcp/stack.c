@@ -441,20 +441,14 @@ static uint16_t
 port_choose(struct stack *stack, struct flow *key)
 {
 	const struct owner_map *owners = stack->config.owners;
-	const struct neighbour_feed *feed = stack->config.feed;
 	bool control = owners != NULL && stack->config.self == 0;
 	uint32_t first = control ? OWNER_CONTROL_PORT : PORT_FIRST;
 	uint32_t count = control ? 65536 - OWNER_CONTROL_PORT : OWNER_CONTROL_PORT - PORT_FIRST;
-	if (owners != NULL && owners->first_source != 0) {
-		first = control ? owners->first_control : owners->first_source;
-		count = (control ? owners->last_source + 1u : owners->first_control) - first;
-	}
 	for (unsigned i = 0; i < STACK_PORT_TRIES_MAX; i++) {
 		/* RFC 6056 3.3.2. */
 		key->local_port = (uint16_t)(first + prng_below(&stack->prng, count));
 		if (listener_find(stack, key->local_port) == NULL && port_is_ours(stack, key) &&
-		    rte_hash_lookup_with_hash(stack->flows, key, flow_hash(stack, key)) < 0 &&
-		    (feed == NULL || feed->has_source_port(feed->device, key->local_port)))
+		    rte_hash_lookup_with_hash(stack->flows, key, flow_hash(stack, key)) < 0)
 			return key->local_port;
 	}
 	return 0;
@@ -466,19 +460,11 @@ stack_prefer_kernel(struct stack *stack)
 	stack->prefers_kernel = true;
 }
 
-static bool
-needs_kernel(struct stack *stack, struct address peer, uint16_t port)
-{
-	if (!address_is_unicast(peer))
-		return address_is_loopback(peer);
-	return stack->prefers_kernel || !neighbour_reaches(stack, peer, port);
-}
-
 struct conn *
 stack_connect(struct stack *stack, struct address peer, uint16_t port, void *user, uint64_t now_us)
 {
 	struct flow key = {.remote = peer, .remote_port = port};
-	if (stack_has_kernel(stack) && needs_kernel(stack, peer, port))
+	if (stack_has_kernel(stack) && (address_is_unicast(peer) || address_is_loopback(peer)))
 		return layers_connect(stack, peer, port, user);
 	if (!address_is_unicast(peer) ||
 	    address_is_none(host_address_for(&stack->config.host, peer)) ||

@@ -100,14 +100,11 @@ void stack_secure(struct stack *stack, uint16_t port, bool secure);
  * failure shows as an event. */
 struct conn *stack_connect(struct stack *stack, struct address address, uint16_t port, void *user,
 			   uint64_t now_us);
-/* Returns whether stack_connect() uses the kernel for peers that the stack cannot reach, such as
- * those on this machine. It does on a shared interface. */
+/* Returns whether stack_connect() leaves all connections to the kernel. It does on a shared
+ * interface, where only the kernel knows what its NAT, firewall and IPsec do to them. */
 bool stack_has_kernel(const struct stack *stack);
-/* From now on it uses the kernel for all peers, if stack_has_kernel(). */
+/* Turns that on. */
 void stack_prefer_kernel(struct stack *stack);
-/* Returns false while the kernel is asked for the route. stack_connect() would leave the connection
- * to the kernel then, so a caller that wants the fast path asks again later. */
-bool stack_knows_route(struct stack *stack, struct address address, uint16_t port);
 /* Adds TLS to what stack_connect() has just returned, and returns the connection to use instead.
  * CONN_CONNECTED follows the handshake. host is for SNI. NULL: conn was NULL, or is released. */
 struct conn *conn_secure(struct conn *conn, struct span host);

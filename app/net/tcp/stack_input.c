@@ -62,7 +62,7 @@ answer_with_cookie(struct stack *stack, const struct packet *packet, const struc
 	struct cookie_secret secret = secret_for(stack, key, packet->segment.options.has_timestamp);
 	cookie_answer(&secret, key, stack_tcp_config(stack, key), &packet->segment, stack->now_us,
 		      &answer);
-	neighbour_limit_mss(stack, *key, true, &answer.options.mss);
+	neighbour_limit_mss(stack, *key, &answer.options.mss);
 	counter_add(&stack->counters.cookies_sent, 1);
 	stack->cookies_until_us = stack->now_us + 2 * COOKIE_TICK_US;
 	stack_reply_segment(stack, packet, &answer);
@@ -326,7 +326,7 @@ prepare_control(struct stack *stack, const struct rte_mbuf *m, struct packet *pa
 	if (s->flags & TCP_RST)
 		stack_keep_notice(stack, m, packet);
 	else
-		neighbour_limit_mss(stack, flow, (s->flags & TCP_ACK) == 0, &s->options.mss);
+		neighbour_limit_mss(stack, flow, &s->options.mss);
 }
 
 /* Handles everything but TCP at once; TCP segments are collected. */

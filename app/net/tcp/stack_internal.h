@@ -190,17 +190,14 @@ void stack_control_send(struct stack *stack, const uint8_t *frame, uint16_t len)
 bool neighbour_resolve(struct stack *stack, struct rte_mbuf *m, struct address destination);
 /* As neighbour_resolve(), for a connection: remembers the answer for a while. */
 bool neighbour_resolve_conn(struct conn *conn, struct rte_mbuf *m);
-/* Returns whether the stack itself can open a connection to this peer. If not, the kernel must. */
-bool neighbour_reaches(struct stack *stack, struct address peer, uint16_t port);
 /* The peer does not answer: the neighbour cache has to check the MAC of the next hop. */
 void neighbour_doubt(struct conn *conn);
 /* The cache entry at index has got its MAC: sends the frames that wait for it. */
 void neighbour_release(struct stack *stack, uint32_t index);
 void neighbour_send_arp(struct stack *stack, const struct arp_packet *arp);
-/* Lowers the MSS option of a SYN, ours or the peer's, to what the kernel's route allows. accepted:
- * the peer is the client. It does nothing without a feed. */
-__rte_cold void neighbour_limit_mss(struct stack *stack, struct flow flow, bool accepted,
-				    uint16_t *mss);
+/* Lowers the MSS option of a SYN, ours or the peer's, to what the kernel's route allows. It does
+ * nothing without a feed. */
+__rte_cold void neighbour_limit_mss(struct stack *stack, struct flow flow, uint16_t *mss);
 /* Takes what config.feed has brought, if there is one. */
 void neighbour_read_feed(struct stack *stack);
 void neighbour_tick(struct stack *stack);

@@ -315,8 +315,7 @@ limit_syn(struct conn *conn, struct tcp_segment *syn)
 {
 	struct flow flow;
 	stack_flow_key(conn, &flow);
-	neighbour_limit_mss(conn->stack, flow, (conn->flags & CONN_PASSIVE) != 0,
-			    &syn->options.mss);
+	neighbour_limit_mss(conn->stack, flow, &syn->options.mss);
 }
 
 /* Adds to emit what leaves in the same frame. */

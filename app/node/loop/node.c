@@ -534,8 +534,8 @@ node_create(struct local_node *node, struct config *config, struct port *port,
 				   .client_port = config->port,
 				   .tls_port = config->tls_port,
 				   .lcore_port = config->lcore_port,
-				   .bus_port = config_bus_port(config)};
-	owner_limit_sources(&owners, port->first_source_port, port->source_ports);
+				   .bus_port = config_bus_port(config),
+				   .kernel_connects = port->xdp != NULL};
 	if (!rewrite_open(&node->rewrite, config, node->mailboxes, &node->control_idle))
 		return -errno;
 	rc = wire_init(&node->wire, port, &owners, node->data_count + 1, idles);

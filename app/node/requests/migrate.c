@@ -346,9 +346,9 @@ step(struct serve *serve, struct migrate_job *job, uint64_t now_us)
 		finish(serve, job, TRANSFER_ROLE_CHANGED, now_us);
 		return false;
 	}
-	enum link_status found = job->target.port != 0 ? link_resolve(serve->of.server,
-								      serve->of.stack, &job->target)
-						       : LINK_NO_ADDRESS;
+	enum link_status found = job->target.port != 0
+					 ? link_resolve(serve->of.server, &job->target)
+					 : LINK_NO_ADDRESS;
 	if (found == LINK_RESOLVING && !is_overdue(job, now_us))
 		return false;
 	if (found != LINK_OK) {

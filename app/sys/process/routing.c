@@ -1,13 +1,10 @@
-/* app/sys/process/routing.c - the questions of 'ip route get' and 'nft list chains'. */
+/* app/sys/process/routing.c - the questions of 'ip route get' and 'ip xfrm policy count'. */
 #include "app/sys/process/routing.h"
 
 #include <endian.h>
-#include <linux/netfilter.h>
-#include <linux/netfilter/nf_tables.h>
-#include <linux/netfilter/nfnetlink.h>
-#include <stdio.h>
+#include <errno.h>
+#include <linux/xfrm.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 #include "app/sys/process/netlink.h"
 #include "proto/inet/headers.h"
@@ -47,7 +44,6 @@ read_route(void *result, const struct netlink_message *message)
 		answer->interface = netlink_number(attributes, RTA_OIF, 0);
 	if (!address_is_none(gateway_in(attributes)))
 		answer->hop = gateway_in(attributes);
-	answer->source = netlink_address(netlink_attribute(attributes, RTA_PREFSRC));
 	answer->mtu =
 		mtu_in(netlink_attribute(attributes, RTA_METRICS), header.rtm_family == AF_INET);
 }
@@ -77,60 +73,29 @@ routing_ask(int fd, const struct flow *flow, struct address source, unsigned sco
 	return netlink_ask(fd, &request, read_route, answer) == 0;
 }
 
-/* ---- NAT ---- */
+/* ---- IPsec ---- */
 
 static void
-read_chain(void *found, const struct netlink_message *message)
+read_policy_counts(void *result, const struct netlink_message *message)
 {
-	struct nfgenmsg header;
-	struct span attributes;
-	if (!netlink_split(message->body, &header, sizeof(header), &attributes))
-		return;
-	struct span type = netlink_attribute(attributes, NFTA_CHAIN_TYPE);
-	struct span hook = netlink_attribute(attributes, NFTA_CHAIN_HOOK);
-	if (type.len == sizeof("nat") && memcmp(type.at, "nat", type.len) == 0 &&
-	    be32toh(netlink_number(hook, NFTA_HOOK_HOOKNUM, 0)) == NF_INET_LOCAL_OUT)
-		*(bool *)found = true;
+	uint32_t flags;
+	struct xfrmu_spdinfo counts;
+	struct span attributes, rest;
+	if (netlink_split(message->body, &flags, sizeof(flags), &attributes) &&
+	    netlink_split(netlink_attribute(attributes, XFRMA_SPD_INFO), &counts, sizeof(counts),
+			  &rest))
+		*(bool *)result = counts.incnt != 0 || counts.outcnt != 0;
 }
 
-static bool
-nftables_has_output_nat(void)
-{
-	const struct nfgenmsg all = {.nfgen_family = NFPROTO_UNSPEC};
-	const struct netlink_request request = {.type = NFNL_SUBSYS_NFTABLES << 8 |
-							NFT_MSG_GETCHAIN,
-						.flags = NLM_F_DUMP,
-						.header = &all,
-						.header_size = sizeof(all)};
-	bool found = false;
-	int fd = netlink_open(NETLINK_NETFILTER, 0);
-	if (fd < 0)
-		return false;
-	netlink_ask(fd, &request, read_chain, &found);
-	close(fd);
-	return found;
-}
-
-/* path lists the tables of iptables-legacy. Only root may read it. */
-static bool
-lists_nat(const char *path)
-{
-	char line[32];
-	bool found = false;
-	FILE *tables = fopen(path, "re");
-	if (tables == NULL)
-		return false;
-	while (!found && fgets(line, sizeof(line), tables) != NULL)
-		found = strcmp(line, "nat\n") == 0;
-	fclose(tables);
-	return found;
-}
-
-/* There is no NAT without conntrack, and the question would load the module of nftables. */
 bool
-routing_has_output_nat(void)
+routing_may_use_ipsec(int fd)
 {
-	return access("/proc/sys/net/netfilter/nf_conntrack_max", F_OK) == 0 &&
-	       (nftables_has_output_nat() || lists_nat("/proc/net/ip_tables_names") ||
-		lists_nat("/proc/net/ip6_tables_names"));
+	const uint32_t flags = 0;
+	const struct netlink_request request = {
+		.type = XFRM_MSG_GETSPDINFO, .header = &flags, .header_size = sizeof(flags)};
+	bool has_policies = true;
+	if (fd < 0)
+		return fd != -EPROTONOSUPPORT;
+	netlink_ask(fd, &request, read_policy_counts, &has_policies);
+	return has_policies;
 }

@@ -16,7 +16,7 @@ import pytest
 
 from lab import PORT, Connection, Down, Refusal, check, fields, process, require, run, shape, stock, wait_until
 from lab.resp import LocalConnection
-from lab.shared import HOST_IP, HOST_IP6, PEER_IP, Host, inside
+from lab.shared import HOST_IP, HOST_IP6, Host, inside
 from lab.tls import TLS_PORT, Certificates
 
 LOCAL, LOCAL6, FLOATING, MISSING = "127.0.0.1", "::1", "10.76.0.50", "10.76.0.60"
@@ -407,11 +407,7 @@ def test_a_primary_behind_another_interface_is_reached():
             node.call("REPLICAOF", "10.75.0.1", STOCK_PORT)
             wait_until(lambda: info(node, "replication", "master_link_status") == "up", "the node is in sync")
             check(kernel_count(node) == 1, "the kernel carries the link")
-        with socket.create_server((PEER_IP, STOCK_PORT)) as primary, remote() as node:
-            primary.settimeout(30)
-            node.call("REPLICAOF", PEER_IP, STOCK_PORT)
-            with primary.accept()[0]:
-                check(kernel_count(node) == 0, "XDP carries what it can")
+            check(kernel_count(node, "connected") == 1, "it counts as an outgoing connection")
 
 
 @pytest.mark.long
@@ -467,7 +463,7 @@ def test_maxclients_local_clients_fit_whatever_the_soft_limit_of_files():
 def test_clients_leave_the_node_enough_files_to_save():
     require("prlimit")
     with Host() as host:
-        host.start(argv=["prlimit", "--nofile=1500", *host.pollis("--maxclients", "1000", "--ip", f"{HOST_IP}/24")])
+        host.start(argv=["prlimit", "--nofile=500", *host.pollis("--maxclients", "1000", "--ip", f"{HOST_IP}/24")])
         check("too low for maxclients 1000" in host.log(), host.log())
         clients = [local(host) for _ in range(400)]
         check(read_to_the_end(clients[-1]) == b"-ERR max number of clients reached\r\n", "the last one is refused")

@@ -35,8 +35,8 @@ class Client(NamedTuple):
 class Primary(NamedTuple):
     """The server is told to replicate address, and must arrive at a listener on that machine."""
     address: str
-    path: str
     machine: str = "peer"
+    path: str = KERNEL
 
 
 class Setup(NamedTuple):
@@ -81,15 +81,18 @@ FLUSH = "host: ip addr flush dev eth0 scope global"
 JUMBO = ["host: ip link set eth0 mtu 9001", "peer: ip link set wire mtu 9001"]
 BACK_BY_ETH1 = ("host: ip route add 10.75.0.0/24 via 10.74.0.1 table 9; ip route add fd00:75::/64 via fd00:74::1 table 9; "
                 f"ip rule add from {HOST_IP} table 9; ip -6 rule add from {HOST_IP6} table 9")
-FAR_PRIMARIES = [Primary(FAR, XDP, "far"), Primary(FAR6, XDP, "far")]
+FAR_PRIMARIES = [Primary(FAR, "far"), Primary(FAR6, "far")]
 
 QUICK = {
     "localhost": Setup([], [*both(XDP), *both(KERNEL, "host"), Client("127.0.0.1", KERNEL, "host"),
-                            Client("::1", KERNEL, "host"), Primary(PEER_IP, XDP), Primary("127.0.0.1", KERNEL, "host")]),
+                            Client("::1", KERNEL, "host"), Primary(PEER_IP), Primary("127.0.0.1", "host")]),
     "late addresses": Setup([FLUSH], [Client("127.0.0.1", KERNEL, "host"), ADD_OWN, *both(XDP),
-                                      Primary(PEER_IP, KERNEL)]),
+                                      Primary(PEER_IP)]),
     "policy route through a second NIC": Setup([*ROUTED, *ETH1], [
         *both(XDP, "far"), BACK_BY_ETH1, *both(KERNEL, "far"), *both(XDP)]),
+    "answers that XDP does not see": Setup([
+        *ETH1, f"peer: ip route add {HOST_IP} via 10.74.0.2; ip route add {HOST_IP6} via fd00:74::2"],
+        [*both(KERNEL), Primary(PEER_IP), Primary(PEER_IP6)]),
     "route MTU behind a silent gateway": Setup([
         *JUMBO, *far_behind("peer"), "far: ip link set in mtu 9001", nft("peer", "filter", "output", "icmp type 3 drop",
                                                                          "icmpv6 type 2 drop"),
@@ -101,7 +104,8 @@ QUICK = {
         *both(XDP), nft("host", "nat", "prerouting", f"tcp dport {PORT} dnat ip to {FAR}",
                         f"tcp dport {PORT} dnat ip6 to {FAR6}"), *both(CONTAINER)]),
     "bind to a second address": Setup([ADD_SECOND], [
-        Client(SECOND, XDP), *both(REFUSED), Client("127.0.0.1", REFUSED, "host")], ["--bind", SECOND]),
+        Client(SECOND, XDP), *both(REFUSED), Client("127.0.0.1", REFUSED, "host"), Primary(PEER_IP)],
+        ["--bind", SECOND]),
 }
 LONG = {
     "several addresses": Setup([ADD_SECOND], [*both(XDP), Client(SECOND, KERNEL), Client(SECOND6, KERNEL)]),
@@ -113,9 +117,9 @@ LONG = {
     "IPv4 after IPv6": Setup([f"host: ip addr del {HOST_IP}/24 dev eth0"], [
         Client(HOST_IP6, XDP), f"host: ip addr add {HOST_IP}/24 dev eth0", *both(XDP)]),
     "IPv6 only": Setup([*ROUTED, "host: ip -4 addr flush dev eth0"], [
-        Client(HOST_IP6, XDP), Client(HOST_IP6, XDP, "far"), Primary(FAR6, XDP, "far")]),
+        Client(HOST_IP6, XDP), Client(HOST_IP6, XDP, "far"), Primary(FAR6, "far")]),
     "second NIC": Setup(ETH1, [Client("10.74.0.2", KERNEL), Client("fd00:74::2", KERNEL), *both(XDP),
-                               Primary("10.74.0.1", KERNEL), Primary("fd00:74::1", KERNEL)]),
+                               Primary("10.74.0.1"), Primary("fd00:74::1")]),
     "two NICs in one subnet": Setup([
         "peer: ip link add wire1 type veth peer name eth1 address 02:00:00:00:00:09 netns $host; "
         "ip link add br0 type bridge; ip addr flush dev wire; ip link set wire master br0; "
@@ -124,7 +128,7 @@ LONG = {
         Client(HOST_IP, EITHER), Client("10.76.0.3", KERNEL),
         f"peer: ip neighbour replace {HOST_IP} lladdr 02:00:00:00:00:09 dev br0", Client(HOST_IP, KERNEL)]),
     "asymmetric route": Setup([*far_behind("peer"), *ETH1, "host: ip route add default via 10.74.0.1; "
-                               "ip route add default via fd00:74::1"], [*both(KERNEL, "far"), Primary(FAR, KERNEL, "far")]),
+                               "ip route add default via fd00:74::1"], [*both(KERNEL, "far"), Primary(FAR, "far")]),
     "policy route by source and port": Setup([
         *far_behind("peer"), f"host: ip route add default via 10.76.0.99; ip route add default via {PEER_IP} table 9; "
         f"ip rule add from {HOST_IP} ipproto tcp sport {PORT} table 9"], [Client(HOST_IP, XDP, "far")]),
@@ -137,7 +141,7 @@ LONG = {
     "pod with a /32 and a link route": Setup([
         f"host: ip -4 addr flush dev eth0; ip addr add {HOST_IP}/32 dev eth0; ip route add 169.254.1.1 dev eth0; "
         "ip route add default via 169.254.1.1", "peer: ip addr add 169.254.1.1 dev wire scope link",
-        *far_behind("peer")], [Client(HOST_IP, XDP), Client(HOST_IP, XDP, "far"), Primary(FAR, XDP, "far")]),
+        *far_behind("peer")], [Client(HOST_IP, XDP), Client(HOST_IP, XDP, "far"), Primary(FAR, "far")]),
     "bridge": Setup([FLUSH, "host: ip link add br0 type bridge; ip link set eth0 master br0; ip link set br0 up",
                      ADD_OWN.replace("eth0", "br0"), "peer: ip link set wire gso_max_segs 1"], both(XDP),
                     ["--interface", "br0"]),
@@ -148,10 +152,10 @@ LONG = {
     "VXLAN": Setup([f"{machine}: ip link add vx0 up type vxlan id 5 remote {other} dstport 4789; "
                     f"ip addr add 10.73.0.{number}/24 dev vx0"
                     for machine, other, number in (("peer", HOST_IP, 1), ("host", PEER_IP, 2))],
-                   [Client("10.73.0.2", KERNEL), Primary("10.73.0.1", KERNEL), *both(XDP)]),
-    "local container": Setup(far_behind("host"), [*both(KERNEL, "far"), Primary(FAR, KERNEL, "far")]),
+                   [Client("10.73.0.2", KERNEL), Primary("10.73.0.1"), *both(XDP)]),
+    "local container": Setup(far_behind("host"), [*both(KERNEL, "far"), Primary(FAR, "far")]),
     "NAT of outgoing connections": Setup([*ROUTED, nft("host", "nat", "output", f"ip daddr 10.96.0.1 dnat ip to {FAR}")],
-                                         [Primary("10.96.0.1", KERNEL, "far"), *both(XDP)]),
+                                         [Primary("10.96.0.1", "far"), *both(XDP)]),
     "NAT for one client": Setup([*far_behind("peer"), *ROUTED[-1:], nft(
         "host", "nat", "prerouting", f"ip saddr {FAR} tcp dport {PORT} redirect to :1")],
         [Client(HOST_IP, REFUSED, "far"), Client(HOST_IP, XDP)]),

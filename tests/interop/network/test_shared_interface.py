@@ -31,11 +31,6 @@ def check_large_value(address):
               f"300 KB come back from {address}")
 
 
-def source_ports(host):
-    first, last = re.findall(r"source ports (\d+)-(\d+)", host.log())[-1]
-    return range(int(first), int(last) + 1)
-
-
 def connect_out(listener):
     """Makes the node connect to a listener at the peer. Returns the connection and its source port."""
     listener.settimeout(30)
@@ -103,14 +98,14 @@ def ipv6(source, destination, protocol, payload):
 
 def sample_packets(connect):
     """Yields a name, whether the kernel should get it, the Ethernet type and the packet. After connect(), the
-    node has a client at CLIENT_PORT, has connected from source_port to PRIMARY_PORT, and has only reserved unused_port."""
+    node has a client at CLIENT_PORT, and has connected from source_port to PRIMARY_PORT."""
     def segment(source, destination):
         return frames.tcp(PEER_IP, HOST_IP, (source, destination), 0)
 
     for kind, build, host, peer, other, icmp, error, echo in (
             (0x800, frames.ipv4, HOST_IP, PEER_IP, "10.76.0.9", 1, 3, 8),
             (0x86dd, ipv6, HOST_IP6, PEER_IP6, "fd00:76::9", 58, 2, 128)):
-        source_port, unused_port = connect(host, peer)
+        source_port = connect(host, peer)
 
         def quote(type_, source, protocol, port, remote=CLIENT_PORT):
             return build(peer, host, icmp, frames.icmp(
@@ -120,16 +115,13 @@ def sample_packets(connect):
                 ("client port", False, build(peer, host, frames.TCP, segment(CLIENT_PORT, PORT))),
                 ("no connection", True, build(peer, host, frames.TCP, segment(CLIENT_PORT + 1, PORT))),
                 ("another client", True, build(other, host, frames.TCP, segment(CLIENT_PORT, PORT))),
-                ("source port", False, build(peer, host, frames.TCP, segment(PRIMARY_PORT, source_port))),
-                ("another peer's port", True, build(peer, host, frames.TCP, segment(443, source_port))),
-                ("unused source port", True, build(peer, host, frames.TCP, segment(PRIMARY_PORT, unused_port))),
-                ("the peer's port", True, build(peer, host, frames.TCP, segment(source_port, PRIMARY_PORT))),
+                ("source port", True, build(peer, host, frames.TCP, segment(PRIMARY_PORT, source_port))),
+                ("the peer's port", True, build(peer, host, frames.TCP, segment(PORT, CLIENT_PORT))),
                 ("service", True, build(peer, host, frames.TCP, segment(PORT, SERVICE_PORT))),
                 ("UDP", True, build(peer, host, frames.UDP, segment(CLIENT_PORT, PORT))),
                 ("other address", True, build(peer, other, frames.TCP, segment(CLIENT_PORT, PORT))),
                 ("error", False, quote(error, host, frames.TCP, PORT)),
-                ("error for a source port", False, quote(error, host, frames.TCP, source_port, PRIMARY_PORT)),
-                ("error for another peer's port", True, quote(error, host, frames.TCP, source_port, 443)),
+                ("error for a source port", True, quote(error, host, frames.TCP, source_port, PRIMARY_PORT)),
                 ("error for no connection", True, quote(error, host, frames.TCP, PORT, CLIENT_PORT + 1)),
                 ("error for the service", True, quote(error, host, frames.TCP, SERVICE_PORT)),
                 ("error for UDP", True, quote(error, host, frames.UDP, PORT)),
@@ -161,7 +153,7 @@ def test_only_the_nodes_packets_are_taken_from_the_kernel():
         with socket.create_server((peer, PRIMARY_PORT), family=kept[-1].family) as primary:
             link, port = connect_out(primary)
         kept.append(link)
-        return port, next(other for other in source_ports(host) if other != port)
+        return port
 
     kept = []
     with Host() as host, socket.socket(socket.AF_PACKET, socket.SOCK_RAW) as wire:
@@ -182,29 +174,20 @@ def test_only_the_nodes_packets_are_taken_from_the_kernel():
 
 
 def test_the_nodes_ports_are_reserved_and_follow_config_set():
-    """As on a busy machine with a wide ip_local_port_range, no 1024 consecutive ports are free."""
-    busy = [*range(57400, 64512, 1000), *range(64513, 65536, 2)]
     with Host() as host:
         with inside(host.space):
-            taken = [socket.create_server((HOST_IP, port)) for port in (7001, *busy)]
-        host.start("--ip", f"{HOST_IP}/24", "--bind", "*", "::*")
-        ports = [port for port in source_ports(host) if port not in busy]
-        check(len(ports) == 1024 and ports[-1] == 65534, f"the highest free ports: {ports}")
-        for port in (PORT, ports[0], ports[-1]):
-            check(not can_listen(host, "", port), f"port {port} is reserved")
+            taken = socket.create_server((HOST_IP, 7001))
+        host.start("--ip", f"{HOST_IP}/24", "--bind", "*", "::*", "--cluster-enabled", "yes")
         check(b"tcp=kernel" in ask("CLIENT", "INFO", address=HOST_IP6), "ip has selected XDP's address")
-        for i in range(24):
-            with socket.create_server((PEER_IP, PRIMARY_PORT + i)) as primary:
-                link, port = connect_out(primary)
-                taken.append(link)
-                check(port in ports, f"an outgoing connection uses a reserved port, not {port}")
         with Connection((HOST_IP, PORT), 30) as old:
             with pytest.raises(Refusal, match="Unable to listen on this port"):
-                old.call("CONFIG", "SET", "port", taken[0].getsockname()[1])
-            old.call("CONFIG", "SET", "port", 7002)
-            check(ask("PING", port=7002) == b"PONG" and old.call("PING") == b"PONG", "both work")
+                old.call("CONFIG", "SET", "port", taken.getsockname()[1])
+            old.call("CONFIG", "SET", "port", 62000)  # with a dedicated NIC, this is a source port of the bus
+            check(ask("PING", port=62000) == b"PONG" and old.call("PING") == b"PONG", "both work")
             with pytest.raises(Down):
                 ask("PING")
+            check(not can_listen(host, "", PORT), "the old port stays reserved")
+            check(can_listen(host, "", 65535), "no source port is reserved")
 
 
 def routed_client(host):
@@ -364,7 +347,7 @@ def test_the_node_follows_the_queues_and_the_mtu_of_its_interface():
     with Host(queues=4) as host:
         host.use_queues(1)
         host.start()
-        check("1 socket," in host.log(), host.log())
+        check("1 socket\n" in host.log(), host.log())
         host.use_queues(4)
         wait_until(lambda: "new queues: 4 sockets" in host.log(), "the new queues are served")
         clients = [Connection((address, PORT), 30) for address in BOTH * 10]
@@ -448,3 +431,19 @@ def test_three_nodes_fail_over_while_their_hosts_keep_serving():
         for service in services:
             service.close()
             check(service.echoes > 0, "the service was in use")
+
+
+def test_a_slot_moves_between_hosts_whichever_side_connects():
+    value = os.urandom(500_000)
+    with Cluster(2, stock=0, network=Interfaces, memory=320) as lab:
+        lab.ask(1, "CLUSTER", "ADDSLOTSRANGE", 0, 8191)
+        lab.ask(2, "CLUSTER", "ADDSLOTSRANGE", 8192, 16383)
+        lab.ask(1, "CLUSTER", "MEET", *lab.address(2))
+        wait_until(lambda: all("cluster_state:ok" in lab.cli(who, "CLUSTER", "INFO") for who in (1, 2)), "one cluster")
+        lab.ask(1, "SET", "{b}", value)
+        slot = lab.ask(1, "CLUSTER", "KEYSLOT", "{b}")
+        for source, target, words in ((1, 2, ["MIGRATESLOTS", "SLOTSRANGE", slot, slot, "NODE", lab.ask(2, "CLUSTER", "MYID")]),
+                                      (2, 1, ["MIGRATION", "IMPORT", slot, slot])):
+            lab.ask(1, "CLUSTER", *words)
+            wait_until(lambda: lab.ask(target, "GET", "{b}") == value and lab.ask(source, "DBSIZE") == 0,
+                       f"node {target} serves the slot", tolerate=(Refusal,))

@@ -16,9 +16,9 @@ claims_init(struct claims *claims, const struct networks *networks)
 	open_files_add((rlim_t)CLAIMS_MAX * ADDRESS_FAMILIES);
 }
 
-/* reuse: as for a server, the connections that a former listener has left are no obstacle. */
+/* As for a server, the connections that a former listener has left are no obstacle. */
 static int
-open_bound(struct address own, uint16_t port, int reuse)
+open_bound(struct address own, uint16_t port)
 {
 	const int on = 1, off = 0;
 	const union socket_address at = socket_address_of(own, port, 0);
@@ -26,7 +26,7 @@ open_bound(struct address own, uint16_t port, int reuse)
 	if (fd < 0)
 		return -errno;
 	setsockopt(fd, IPPROTO_IP, IP_FREEBIND, &on, sizeof(on)); /* it may still be tentative */
-	setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &reuse, sizeof(reuse));
+	setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
 	/* While SO_REUSEADDR is set, another program could listen on the port. */
 	if (bind(fd, &at.any, sizeof(at)) == 0 &&
 	    setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &off, sizeof(off)) == 0)
@@ -45,9 +45,12 @@ keep_only(struct claims *claims, unsigned count)
 				close(claims->at[claims->count - 1].fds[family]);
 }
 
-static int
-claim_port(struct claims *claims, uint16_t port, bool reuse)
+int
+claims_add(struct claims *claims, uint16_t port)
 {
+	for (unsigned i = 0; i < claims->count; i++)
+		if (claims->at[i].port == port)
+			return 0;
 	if (claims->count == CLAIMS_MAX)
 		return -ENOSPC;
 	struct claim *claim = &claims->at[claims->count++];
@@ -56,7 +59,7 @@ claim_port(struct claims *claims, uint16_t port, bool reuse)
 	for (unsigned family = 0; family < ADDRESS_FAMILIES; family++) {
 		if (!networks_have(&claims->networks, family))
 			continue;
-		int fd = open_bound(claims->networks.of[family].own, port, reuse);
+		int fd = open_bound(claims->networks.of[family].own, port);
 		if (fd < 0) {
 			keep_only(claims, claims->count - 1);
 			return fd;
@@ -66,48 +69,15 @@ claim_port(struct claims *claims, uint16_t port, bool reuse)
 	return 0;
 }
 
-int
-claims_add(struct claims *claims, uint16_t port)
-{
-	for (unsigned i = 0; i < claims->count; i++)
-		if (claims->at[i].port == port)
-			return 0;
-	return claim_port(claims, port, true);
-}
-
-int
-claims_add_sources(struct claims *claims)
-{
-	unsigned missing = CLAIMS_SOURCE_PORTS;
-	for (uint16_t port = UINT16_MAX; port >= CLAIMS_SOURCE_MIN && missing > 0; port--) {
-		int rc = claim_port(claims, port, false);
-		if (rc == -EADDRINUSE)
-			continue;
-		if (rc < 0)
-			return rc;
-		if (missing-- == CLAIMS_SOURCE_PORTS)
-			claims->last_source = port;
-		claims->first_source = port;
-		claims->is_source[port - CLAIMS_SOURCE_MIN] = true;
-	}
-	return missing == 0 ? 0 : -EADDRINUSE;
-}
-
 void
 claims_share(const struct claims *claims, bool shares)
 {
 	const int reuse = shares;
 	for (const struct claim *c = claims->at; c < claims->at + claims->count; c++)
 		for (unsigned family = 0; family < ADDRESS_FAMILIES; family++)
-			if (c->fds[family] >= 0 && !claims_has_source(claims, c->port))
+			if (c->fds[family] >= 0)
 				setsockopt(c->fds[family], SOL_SOCKET, SO_REUSEADDR, &reuse,
 					   sizeof(reuse));
-}
-
-bool
-claims_has_source(const struct claims *claims, uint16_t port)
-{
-	return port >= CLAIMS_SOURCE_MIN && claims->is_source[port - CLAIMS_SOURCE_MIN];
 }
 
 void

@@ -10,9 +10,7 @@
 
 #include "proto/base/networks.h"
 
-#define CLAIMS_SOURCE_PORTS 1024  /* for the node's outgoing connections */
-#define CLAIMS_SOURCE_MIN   57344 /* the lowest port that they may have */
-#define CLAIMS_MAX          (CLAIMS_SOURCE_PORTS + 256)
+#define CLAIMS_MAX 256
 
 struct claim {
 	uint16_t port;
@@ -23,9 +21,6 @@ struct claims {
 	struct networks networks;
 	unsigned count;
 	struct claim at[CLAIMS_MAX];
-	/* The source ports. These fields do not change after claims_add_sources(). */
-	uint16_t first_source, last_source;
-	bool is_source[UINT16_MAX + 1 - CLAIMS_SOURCE_MIN];
 };
 
 /* Also raises the soft limit of open files by what the claims may need. */
@@ -33,10 +28,6 @@ void claims_init(struct claims *claims, const struct networks *networks);
 /* Returns 0, also if the port was claimed before; -EADDRINUSE; -ENOSPC beyond CLAIMS_MAX; or
  * another negative errno. */
 int claims_add(struct claims *claims, uint16_t port);
-/* Claims the CLAIMS_SOURCE_PORTS highest free ports. They need not be consecutive, because the
- * kernel may have connections all over that range. Returns 0 or negative errno. */
-int claims_add_sources(struct claims *claims);
 /* While shares is set, the node can open listeners at the ports of claims_add(). */
 void claims_share(const struct claims *claims, bool shares);
-bool claims_has_source(const struct claims *claims, uint16_t port);
 void claims_close(struct claims *claims);

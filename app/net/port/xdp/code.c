@@ -462,6 +462,9 @@ require_new_connection(struct code *c)
 static void
 take_syn(struct code *c, const struct xdp_program *program)
 {
+	point_into_map(c, RESULT, program->table, offsetof(struct xdp_table, leaves_syns));
+	load(c, BPF_W, VALUE, RESULT, 0);
+	jump_if(c, VALUE, BPF_JNE, 0, TO_KERNEL);
 	jump(c, BPF_JMP | BPF_JGT | BPF_K, END, 0, XDP_SYN_MAX, TO_KERNEL);
 	store(c, BPF_H, FRAME, LENGTH, END);
 	combine(c, BPF_MOV, ARG4, END);

@@ -17,6 +17,7 @@ struct xdp_opening {           /* a recent SYN */
 struct xdp_table {
 	_Atomic uint64_t addresses[ADDRESS_FAMILIES][2]; /* the node's; all zero: it has none */
 	_Atomic uint64_t lost_syns;
+	_Atomic uint32_t leaves_syns; /* xdp_program_leave_syns() */
 	/* The SYNs that XDP has seen, and those that the node has got. A host that the firewall
 	 * keeps out can overwrite only the former, which are needed for microseconds. */
 	struct xdp_opening offered[OPENINGS_MAX], admitted[OPENINGS_MAX];

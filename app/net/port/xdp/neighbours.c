@@ -1,4 +1,4 @@
-/* app/net/port/xdp/neighbours.c - one netlink socket for requests, and one for notifications. */
+/* app/net/port/xdp/neighbours.c - requests and notifications have separate netlink sockets. */
 #include "app/net/port/xdp/neighbours.h"
 
 #include <errno.h>
@@ -88,8 +88,7 @@ answer_questions(struct neighbours *n, struct neighbour_feed *feed)
 	struct feed_item q;
 	for (unsigned i = 0; i < FEED_QUEUE_MAX && feed_take(&feed->questions, &q); i++) {
 		if (q.is_route)
-			router_ask(&n->router,
-				   &(struct flow){q.address, q.remote_port, q.local_port});
+			router_ask(&n->router, &(struct flow){q.address, 0, q.local_port});
 		else
 			answer(n, feed, q.address);
 	}
@@ -100,8 +99,7 @@ pass_on_syns(struct neighbours *n)
 {
 	struct xdp_syn syn;
 	for (unsigned i = 0; i < SYNS_MAX && xdp_program_take_syn(n->program, &syn); i++) {
-		const struct flow key = routes_key(syn.flow, true);
-		if (router_ask(&n->router, &key)) {
+		if (router_admits(&n->router, &syn.flow)) {
 			xdp_program_admit(n->program, &syn.flow, syn.seq);
 			syns_give_to_node(n->syns, &syn);
 		} else {
@@ -173,13 +171,14 @@ neighbours_start(struct neighbours *n, const struct router_settings *settings,
 	if (n->feeds == NULL)
 		return -ENOMEM;
 	n->requests = netlink_open(NETLINK_ROUTE, 0);
+	n->policies = netlink_open(NETLINK_XFRM, 0);
 	n->events = netlink_open(NETLINK_ROUTE, GROUPS);
 	n->bell = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
 	if (n->bell < 0)
 		return -errno;
 	if (n->events < 0 || n->requests < 0)
 		return n->events < 0 ? n->events : n->requests;
-	router_init(&n->router, settings, program, n->requests);
+	router_init(&n->router, settings, program, n->requests, n->policies);
 	for (unsigned i = 0; i < feed_count; i++) {
 		n->feeds[i].wake = wake;
 		n->feeds[i].helper = n;
@@ -193,7 +192,7 @@ neighbours_start(struct neighbours *n, const struct router_settings *settings,
 void
 neighbours_stop(struct neighbours *n)
 {
-	const int fds[] = {n->requests, n->events, n->bell};
+	const int fds[] = {n->requests, n->policies, n->events, n->bell};
 	if (n->feeds == NULL)
 		return;
 	if (n->started) {

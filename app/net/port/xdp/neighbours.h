@@ -19,7 +19,7 @@ struct neighbours {
 	const struct xdp_program *program;
 	struct neighbour_feed *feeds;
 	unsigned feed_count;
-	int requests, events, bell; /* two netlink sockets and an eventfd */
+	int requests, policies, events, bell; /* three netlink sockets and an eventfd */
 	pthread_t thread;
 	bool started;
 	_Atomic bool stopping;

@@ -143,6 +143,12 @@ xdp_program_set_address(const struct xdp_program *program, enum address_family f
 		atomic_store(&program->mapped->addresses[family][i], words[i]);
 }
 
+void
+xdp_program_leave_syns(const struct xdp_program *program, bool leaves)
+{
+	atomic_store(&program->mapped->leaves_syns, leaves);
+}
+
 bool
 xdp_program_take_syn(const struct xdp_program *program, struct xdp_syn *syn)
 {

@@ -58,6 +58,8 @@ void xdp_program_revoke(const struct xdp_program *program, const struct flow *fl
 /* ADDRESS_NONE: all frames of that family go to the kernel. */
 void xdp_program_set_address(const struct xdp_program *program, enum address_family family,
 			     struct address own);
+/* While leaves is set, the filter takes no SYN, so the kernel gets all new connections. */
+void xdp_program_leave_syns(const struct xdp_program *program, bool leaves);
 /* Returns how many SYNs have found the ring full. */
 uint64_t xdp_program_lost_syns(const struct xdp_program *program);
 /* For one thread. Returns false if the ring is empty. */

@@ -10,10 +10,28 @@
 #include "app/sys/threads/monotonic.h"
 #include "proto/inet/neighbour_feed.h"
 
-#define CHANGE_PAUSE_MS 50 /* changes come in groups */
-#define REFRESH_STEP    64 /* questions, before SYNs get their turn */
-#define NAT_TRUST_MS    1000
+#define CHANGE_PAUSE_MS 50   /* changes come in groups */
+#define REFRESH_STEP    64   /* questions, before SYNs get their turn */
+#define IPSEC_PAUSE_MS  1000 /* between questions, while there are policies */
 #define LATE_PAUSE_MS   (2 * FEED_PAUSE_MAX_US / 1000)
+
+/* ---- IPsec ---- */
+
+/* Any policy counts, because only the kernel can tell which connections it applies to. */
+static void
+follow_ipsec(struct router *r)
+{
+	bool before = r->has_ipsec;
+	r->has_ipsec = routing_may_use_ipsec(r->policies);
+	if (r->has_ipsec == before)
+		return;
+	xdp_program_leave_syns(r->program, r->has_ipsec);
+	if (r->has_ipsec)
+		log_notice("This machine has IPsec policies, or does not let the node count them: "
+			   "the kernel serves new clients in place of XDP");
+	else
+		log_notice("This machine has no IPsec policies any more: XDP serves new clients");
+}
 
 /* ---- addresses ---- */
 
@@ -74,14 +92,16 @@ read_interface(struct router *r, uint64_t now_ms)
 
 void
 router_init(struct router *r, const struct router_settings *settings,
-	    const struct xdp_program *program, int requests)
+	    const struct xdp_program *program, int requests, int policies)
 {
 	r->settings = *settings;
 	r->program = program;
 	r->requests = requests;
+	r->policies = policies;
 	r->own = settings->networks;
 	r->refreshed = ROUTES_MAX;
 	r->routes.secret = rte_rand();
+	follow_ipsec(r);
 	read_interface(r, monotonic_ms());
 	if (r->present == 0)
 		log_warning("The interface has no address for the node yet: XDP waits for one, and "
@@ -90,26 +110,6 @@ router_init(struct router *r, const struct router_settings *settings,
 }
 
 /* ---- routes ---- */
-
-static bool
-has_output_nat(struct router *r)
-{
-	if (monotonic_ms() >= r->nat_known_until_ms) {
-		r->has_output_nat = routing_has_output_nat();
-		r->nat_known_until_ms = monotonic_ms() + NAT_TRUST_MS;
-	}
-	return r->has_output_nat;
-}
-
-/* A late address has no source ports: they were reserved at the start. */
-static bool
-may_connect(struct router *r, const struct flow *key)
-{
-	struct address own = networks_own(&r->settings.networks, key->remote);
-	struct routing_answer answer;
-	return routing_ask(r->requests, key, ADDRESS_NONE, r->settings.interface, &answer) &&
-	       !address_is_none(own) && address_equal(answer.source, own) && !has_output_nat(r);
-}
 
 static struct route
 route_for(struct router *r, const struct flow *key)
@@ -121,8 +121,7 @@ route_for(struct router *r, const struct flow *key)
 	    !routing_ask(r->requests, key, r->own.of[family].own, r->settings.interface, &answer))
 		return route;
 	route.mtu = answer.mtu != 0 ? RTE_MIN(answer.mtu, r->mtu[family]) : r->mtu[family];
-	if (answer.interface == r->settings.interface &&
-	    (key->local_port != 0 || may_connect(r, key)))
+	if (answer.interface == r->settings.interface)
 		route.hop = answer.hop;
 	return route;
 }
@@ -135,6 +134,14 @@ router_ask(struct router *r, const struct flow *key)
 	return !address_is_none(route.hop);
 }
 
+bool
+router_admits(struct router *r, const struct flow *flow)
+{
+	const struct flow key = routes_key(*flow);
+	follow_ipsec(r);
+	return !r->has_ipsec && router_ask(r, &key);
+}
+
 void
 router_note_change(struct router *r)
 {
@@ -145,8 +152,10 @@ int
 router_refresh(struct router *r)
 {
 	struct flow key;
+	if (r->has_ipsec)
+		follow_ipsec(r);
 	if (r->refreshed == ROUTES_MAX && r->refresh_at_ms == UINT64_MAX)
-		return -1;
+		return r->has_ipsec ? IPSEC_PAUSE_MS : -1;
 	uint64_t now_ms = monotonic_ms();
 	if (r->refreshed == ROUTES_MAX) {
 		if (now_ms < r->refresh_at_ms)

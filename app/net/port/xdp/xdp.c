@@ -37,8 +37,6 @@ refuse(const struct xdp *xdp, const char *step, int rc, char error[XDP_ERROR_MAX
 		remedy = "raise the hard limit of open files (ulimit -n) to 4096";
 	else if (rc == -EBUSY || rc == -EEXIST)
 		remedy = "another node or program uses XDP on this interface: see 'ip link show'";
-	else if (rc == -EADDRINUSE)
-		remedy = "the kernel uses too many ports above 57343: lower ip_local_port_range";
 	snprintf(error, XDP_ERROR_MAX, "interface %s: cannot %s: %s: %s", xdp->interface.name, step,
 		 rte_strerror(-rc), remedy);
 	return false;
@@ -68,19 +66,6 @@ xdp_claim(struct xdp *xdp, const uint16_t *ports, char error[XDP_ERROR_MAX])
 		return false;
 	}
 	return true;
-}
-
-static bool
-claim_sources(struct xdp *xdp, char error[XDP_ERROR_MAX])
-{
-	int rc = claims_add_sources(&xdp->claims);
-	return rc == 0 || refuse(xdp, "reserve source ports", rc, error);
-}
-
-static bool
-has_source_port(void *device, uint16_t port)
-{
-	return claims_has_source(&((const struct xdp *)device)->claims, port);
 }
 
 static bool
@@ -214,15 +199,14 @@ open_parts(struct xdp *xdp, const struct xdp_settings *settings, char error[XDP_
 		return refuse(xdp, "load the XDP program", rc, error);
 	if (opened < 0)
 		return refuse(xdp, "open a raw socket", opened, error);
-	if (!xdp_claim(xdp, settings->ports, error) || !claim_sources(xdp, error) ||
-	    !attach(xdp, settings->mode, error) || !open_sockets(xdp, error))
+	if (!xdp_claim(xdp, settings->ports, error) || !attach(xdp, settings->mode, error) ||
+	    !open_sockets(xdp, error))
 		return false;
 	rc = neighbours_start(&xdp->neighbours, &settings->addresses, &xdp->program, &xdp->syns,
 			      xdp->layout.stacks);
 	if (rc < 0)
 		return refuse(xdp, "read the kernel's routes", rc, error);
 	for (unsigned i = 0; i < xdp->layout.stacks; i++) {
-		xdp->neighbours.feeds[i].has_source_port = has_source_port;
 		xdp->neighbours.feeds[i].add_flow = add_flow;
 		xdp->neighbours.feeds[i].remove_flow = remove_flow;
 		xdp->neighbours.feeds[i].device = xdp;
@@ -249,11 +233,9 @@ xdp_open(const struct xdp_settings *settings, const struct xdp_layout *layout,
 		xdp_close(xdp);
 		return NULL;
 	}
-	log_notice("interface %s: driver %s, %s XDP, %u socket%s, source ports %u-%u",
-		   xdp->interface.name, xdp->interface.driver,
-		   xdp->is_native ? "native" : "generic", xdp->socket_count,
-		   xdp->socket_count > 1 ? "s" : "", xdp->claims.first_source,
-		   xdp->claims.last_source);
+	log_notice("interface %s: driver %s, %s XDP, %u socket%s", xdp->interface.name,
+		   xdp->interface.driver, xdp->is_native ? "native" : "generic", xdp->socket_count,
+		   xdp->socket_count > 1 ? "s" : "");
 	if (!xdp->is_native && xdp_is_virtual(&xdp->interface) &&
 	    !xdp->sockets[0].takes_long_frames)
 		log_warning(

@@ -10,20 +10,20 @@
 static struct flow
 client(uint32_t number, uint16_t port)
 {
-	return routes_key((struct flow){address_from_ipv4(0x0b000000 + number), port, 6379}, true);
+	return routes_key((struct flow){address_from_ipv4(0x0b000000 + number), port, 6379});
 }
 
 START_TEST(the_connections_of_a_client_share_an_entry)
 {
 	static struct routes routes = {.secret = SECRET};
 	const struct flow first = client(1, 40000), second = client(1, 40001);
-	const struct flow outgoing = routes_key((struct flow){first.remote, 6379, 65000}, false);
+	const struct flow other_port = routes_key((struct flow){first.remote, 40000, 6380});
 	struct route route = {address_from_ipv4(0x0a000001), 1500}, found;
 	ck_assert(!routes_find(&routes, &first, &found));
 	routes_put(&routes, &first, &route);
 	ck_assert(routes_find(&routes, &second, &found));
 	ck_assert(address_equal(found.hop, route.hop) && found.mtu == 1500);
-	ck_assert(!routes_find(&routes, &outgoing, &found));
+	ck_assert(!routes_find(&routes, &other_port, &found));
 }
 END_TEST
 

@@ -176,13 +176,6 @@ stack_next_ready(struct stack *stack)
 }
 
 /* No MIGRATE target can be reached. */
-bool
-stack_knows_route(struct stack *stack, struct address address, uint16_t port)
-{
-	(void)stack, (void)address, (void)port;
-	return true;
-}
-
 struct conn *
 stack_connect(struct stack *stack, struct address address, uint16_t port, void *user,
 	      uint64_t now_us)
