@@ -120,7 +120,7 @@ void repl_wake_senders(const struct repl_lcore *l);
 /* True: another node may lead the shard. Nothing of our own may then enter the stream, because an
  * election would take it for writes that the others lack. */
 bool repl_lead_is_unsure(const struct repl *repl);
-/* True: the offset must not move, for that reason, or because of a manual failover or a shutdown. */
+/* True: the offset must not move, for that reason, or for a manual failover or a shutdown. */
 bool repl_writes_paused(const struct repl_lcore *l);
 /* These tell this lcore, or all of them, whether keys may expire. Call one after a change and
  * before the next command; the second inside a barrier, or before the lcores run. */
