@@ -17,7 +17,7 @@ import re
 import subprocess
 import sys
 
-import long_parts
+import long_record
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 FILE_SECONDS_MAX = 300
@@ -66,11 +66,10 @@ def lint(build: pathlib.Path, path: str, steps: int) -> str:
 
 
 def changed(compiled: set[str]) -> set[str]:
-    names = long_parts.git("diff", "--name-only", long_parts.read_record()["lint"][0], "--")
-    untracked = long_parts.git("ls-files", "--others", "--exclude-standard")
-    if names is None or untracked is None or ".clang-tidy" in names:
+    names = long_record.changed_since_pass("lint")
+    if names is None or any(name.endswith(".clang-tidy") for name in names):
         return compiled
-    files = {*names.split(), *untracked.split()}
+    files = set(names)
     chosen = compiled & files
     headers = {name for name in files if name.endswith(".h")}
     for path in sorted(compiled, key=lambda path: (path not in chosen, path)):

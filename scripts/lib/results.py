@@ -11,6 +11,7 @@ from xml.etree import ElementTree
 Verdict = Literal["passed", "failed", "skipped", "flaky"]
 
 NO_TESTS_SELECTED = 5  # pytest's exit status
+RETRIED = "failed attempt: "  # begins a line of a test's output, if the test has repeated something
 
 
 class Result(NamedTuple):
@@ -74,15 +75,16 @@ def pytest_result(case: ElementTree.Element) -> Result:
     name = f"{case.get('file')}::{case.get('name')}".partition("@")[0]  # without xdist's group
     seconds = float(case.get("time", 0))
     stalled = case.find("properties/property[@name='stalled']") is not None
+    retried = [line for line in case.findtext("system-out", "").splitlines() if line.startswith(RETRIED)]
     for trouble in case:
         if trouble.tag in ("failure", "error"):
             output = tail(case.findtext("system-out", ""), 25)
-            detail = f"{tail(trouble.text or '', 25)}\n{output}"
+            detail = "\n".join([*retried, tail(trouble.text or "", 25), output])
             excused = stalled and "sanitizer report" not in (trouble.text or "")
             return Result(name, "failed", seconds, detail, excused)
         if trouble.tag == "skipped":
             return Result(name, "skipped", seconds, trouble.get("message", ""))
-    return Result(name, "passed", seconds)
+    return Result(name, "flaky" if retried else "passed", seconds, "\n".join(retried))
 
 
 def pytest_run(folder: pathlib.Path, arguments: Sequence[str], log: pathlib.Path,

@@ -12,6 +12,7 @@ from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 
 import long_parts
+import long_record
 from results import Result, meson_suite, pytest_run, run_logged, tail
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
@@ -40,6 +41,8 @@ class Run:
         self.options = options
         self.results: list[Result] = []
         self.began = time.monotonic()
+        self.tree = long_record.tree()
+        self.part: str | None = None  # of --long; "": its tests run without regard to their parts
 
     def record(self, step: str, began: float, results: list[Result], note: str = "") -> None:
         self.results += results
@@ -50,6 +53,8 @@ class Run:
         for result in results:
             if result.verdict != "passed":
                 lines.append(f"{result.verdict.upper()} {result.name}: {result.detail.strip()}")
+            if self.part is not None and result.verdict in ("failed", "flaky"):
+                long_record.record_failure(self.part or long_parts.part_of(result.name), self.tree, result)
         print("\n".join(lines), flush=True)
 
     def build(self, kind: str, *targets: str, prefix: Sequence[str] = ()) -> bool:
@@ -129,7 +134,7 @@ class Run:
         self.stress()
 
     def all_tier(self) -> None:
-        commit = long_parts.git("rev-parse", "HEAD") or "0"
+        commit = long_record.git("rev-parse", "HEAD") or "0"
         with ThreadPoolExecutor(max_workers=1) as background:
             sanitized_node = background.submit(self.build_without, "asan", ALL_SUITES, IN_BACKGROUND)
             rest = background.submit(self.in_background, "asan", ("sim", *ONLY_SANITIZED_SUITES))
@@ -179,14 +184,29 @@ class Run:
         if not verdicts:
             self.record(part, began, [Result(part, "failed", detail="no test was reported")])
         elif verdicts == {"passed"}:
-            long_parts.record_pass(part, time.monotonic() - began)
+            long_record.record_pass(part, self.tree, time.monotonic() - began)
 
     def long_tier(self) -> None:
         if self.options.only:
+            self.part = ""
             self.long_tests("long")
             return
-        for part in self.options.part or long_parts.PARTS:
-            self.long_part(part)
+        for part in self.options.part:
+            self.part = part
+            with long_record.attempt(part, self.tree):
+                self.long_part(part)
+
+
+def changed_parts(parts: Sequence[str]) -> list[str]:
+    reasons = {part: long_record.reason_to_run(part) for part in parts}
+    for part, reason in reasons.items():
+        print(f"{part}: {reason or 'left out, because its inputs are as when it passed'}", flush=True)
+    return [part for part in parts if reasons[part]]
+
+
+def report_open_failures() -> None:
+    for row in long_record.open_failures():
+        print(f"open in {long_record.FAILURES}: {row['part']} at {row['failed at']}: {row['test']}")
 
 
 def targets_without(kind: str, suites: Sequence[str]) -> list[str]:
@@ -215,7 +235,7 @@ def report(results: Sequence[Result]) -> int:
     for name in failed:
         print(f"failed: {name}")
     print(summary(results))
-    return 1 if failed or not any(result.verdict == "passed" for result in results) else 0
+    return 1 if failed or not any(result.verdict in ("passed", "flaky") for result in results) else 0
 
 
 def arguments() -> argparse.Namespace:
@@ -226,10 +246,12 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--shape", choices=("one", "two", "three", "queues"))
     parser.add_argument("--match", default="")
     parser.add_argument("--part", choices=long_parts.PARTS, action="append")
+    parser.add_argument("--changed", action="store_true")
     options = parser.parse_args()
-    if options.part and (options.only or options.match or options.shape):
-        parser.error("--part cannot be combined with --only, --match or --shape")
-    options.long |= bool(options.part)
+    if (options.part or options.changed) and (options.only or options.match or options.shape):
+        parser.error("--part and --changed cannot be combined with --only, --match or --shape")
+    options.long |= bool(options.part or options.changed)
+    options.part = options.part or long_parts.PARTS
     if options.only == "planted":
         options.match = "test_planted"
     elif options.only not in (None, "live"):
@@ -245,6 +267,12 @@ def arguments() -> argparse.Namespace:
 
 def main() -> int:
     options = arguments()
+    if options.changed:
+        options.part = changed_parts(options.part)
+    if not options.part and not options.all:
+        report_open_failures()
+        print(summary([]))
+        return 0
     shutil.rmtree(LOGS, ignore_errors=True)
     LOGS.mkdir(parents=True)
     run = Run(options)
@@ -257,6 +285,8 @@ def main() -> int:
             run.long_tier()
         if not options.all and not options.long:
             run.default_tier()
+    if options.long:
+        report_open_failures()
     return report(run.results)
 
 

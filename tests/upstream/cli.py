@@ -92,13 +92,15 @@ def check_file(runner: Runner, file: TestFile, listed: Mapping[str, Known],
         result = verdict.judge_control(control)
         return result, report.row(file, result, None, options.failures)
     rows = []
-    for _ in range(1 + options.retry):
+    for attempt in range(1 + options.retry):
         ours = runner.run(file, [name for name in listed if listed[name].skip])
         result = verdict.judge(file, control, ours, listed)
         rows.append(report.row(file, result, ours, options.failures))
         if result.is_good:
             break
-    return result, "\n    the file is run again:\n".join(rows)
+        if attempt < options.retry:
+            rows.append(report.retry(file, result))
+    return result, "\n".join(rows)
 
 
 def is_accepted(result: Verdict, least: float | None) -> bool:

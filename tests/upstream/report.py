@@ -20,6 +20,12 @@ def shorten(text: str) -> str:
     return re.sub(r"[^ -~]", "?", line)
 
 
+def retry(file: TestFile, verdict: Verdict) -> str:
+    """scripts/test finds this line by its first words, and records it."""
+    reasons = "; ".join([*verdict.errors, *(f"{name}: {why}" for name, why in verdict.unlisted.items())])
+    return f"failed attempt: {file.title} is run again: {shorten(reasons)}"
+
+
 def row(file: TestFile, verdict: Verdict, ours: Result | None, with_known: bool) -> str:
     """A file's row and the remarks below it. ours is None if only the control has run."""
     causes = ["ERROR"] * bool(verdict.errors) + ["UNLISTED FAILURE"] * bool(verdict.unlisted)
