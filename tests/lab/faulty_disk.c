@@ -11,11 +11,15 @@
  *
  *     fail    fdatasync() fails with EIO
  *     stall   fdatasync() and posix_fadvise() wait until the file is removed, for at most 60 s
+ *     slow    fdatasync() takes a second
+ *     hang    has a pattern: writes and syncs stall for files whose path matches it
  *     kill    has a number n: SIGKILL comes before the n-th fsync(), renameat() or unlinkat()
  */
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
+#include <limits.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -27,6 +31,7 @@
 
 #define TEXT_MAX     8192
 #define STALL_MS_MAX 60000
+#define HANG_POLL_MS 10
 
 static int
 control_folder(void)
@@ -54,6 +59,47 @@ count_step(void)
 	if (read(fd, number, sizeof(number) - 1) > 0 && ++steps >= strtol(number, NULL, 10))
 		kill(getpid(), SIGKILL);
 	close(fd);
+}
+
+static bool
+hangs(int fd)
+{
+	char pattern[PATH_MAX] = "", path[PATH_MAX] = "", name[64];
+	int order = openat(control_folder(), "hang", O_RDONLY | O_CLOEXEC);
+	if (order < 0)
+		return false;
+	snprintf(name, sizeof(name), "/proc/self/fd/%d", fd);
+	bool matches = read(order, pattern, sizeof(pattern) - 1) > 0 &&
+		       readlink(name, path, sizeof(path) - 1) > 0 && fnmatch(pattern, path, 0) == 0;
+	close(order);
+	return matches;
+}
+
+static void
+hang_if_ordered(int fd)
+{
+	for (unsigned ms = 0; ms < STALL_MS_MAX && hangs(fd); ms += HANG_POLL_MS)
+		usleep(HANG_POLL_MS * 1000);
+}
+
+ssize_t
+write(int fd, const void *buf, size_t n)
+{
+	hang_if_ordered(fd);
+	return syscall(SYS_write, fd, buf, n);
+}
+
+/* The C library does not call the function above. */
+int
+fflush(FILE *stream)
+{
+	if (stream == NULL)
+		return fflush_unlocked(NULL);
+	flockfile(stream);
+	hang_if_ordered(fileno(stream));
+	int rc = fflush_unlocked(stream);
+	funlockfile(stream);
+	return rc;
 }
 
 /* Keeps an open file's contents, whatever becomes of its name. */
@@ -99,6 +145,7 @@ sync_and_record(long call, int fd)
 {
 	char text[TEXT_MAX];
 	struct stat file;
+	hang_if_ordered(fd);
 	if (fstat(fd, &file) < 0)
 		return -1;
 	int len = S_ISDIR(file.st_mode)
@@ -141,6 +188,8 @@ int
 fdatasync(int fildes)
 {
 	stall_if_ordered();
+	if (is_ordered("slow"))
+		usleep(1000000);
 	if (!is_ordered("fail"))
 		return sync_and_record(SYS_fdatasync, fildes);
 	errno = EIO;

@@ -33,6 +33,7 @@ aof_open(struct persist *node)
 	node->fences->wake_disk = aof_wake;
 	node->fences->disk = node;
 	aof->config_version = UINT64_MAX;
+	activity_step(&aof->base_activity);
 	aof->writer.claim.fd = -1;
 	aof->rewrite.last_took_s = -1;
 	aof->rewrite.file = (struct snapshot_file){.disk = disk_create(&node->idles[0], true),
@@ -222,6 +223,24 @@ aof_is_behind(const struct persist_lcore *l)
 	const struct aof *aof = l->node->aof;
 	return aof->awaits_base ||
 	       (unwritten_bytes(l) > AOF_BEHIND_MAX && atomic_load(&aof->writer.error) == 0);
+}
+
+/* The stream also grows by PINGs, for which nobody waits. So a primary's stall begins with a held
+ * reply, and goes on if that client gives up. */
+uint64_t
+aof_stalled_us(struct persist *node, uint64_t offset, uint64_t now_us)
+{
+	struct aof *aof = node->aof;
+	const struct persist_lcore *first = node->members[0];
+	bool is_replica = (group_mode(node->group) & SLOT_MODE_REPLICA) != 0;
+	bool lags = reply_fences_in_file(node->fences) < offset;
+	bool is_needed = is_replica || atomic_load(&node->fences->waiting) != 0 ||
+			 activity_is_timed(&aof->writer.activity);
+	uint64_t writer_us = activity_stalled_us(
+		&aof->writer.activity, (lags && is_needed) || aof_is_behind(first), now_us);
+	uint64_t base_us =
+		activity_stalled_us(&aof->base_activity, aof->awaits_base && !is_replica, now_us);
+	return writer_us > base_us ? writer_us : base_us;
 }
 
 bool
@@ -553,6 +572,8 @@ aof_turn(struct persist_lcore *l)
 		return false;
 	bool busy = aof_collect(l);
 	busy |= snapshot_file_turn(l, &aof->rewrite.file, !aof->ordering);
+	if (busy || (aof->awaits_base && aof->rewrite.file.jobs_under_way == 0 && !aof_adopts(aof)))
+		activity_step(&aof->base_activity);
 	if (aof->state == AOF_OFF)
 		aof->dormant = is_idle(l);
 	return busy || has_step_due(l);

@@ -123,6 +123,9 @@ bool aof_durable(const struct persist *node, uint64_t *offset);
 uint64_t aof_unwritten(const struct persist_lcore *l);
 /* Returns whether writes have to wait for the disk (A3, A4). */
 bool aof_is_behind(const struct persist_lcore *l);
+/* Returns for how long the service has waited for one write or sync of the files. offset is the end
+ * of the stream. Any lcore may call it. */
+uint64_t aof_stalled_us(struct persist *node, uint64_t offset, uint64_t now_us);
 /* Returns whether the files have yet to show the effect of a CONFIG SET. */
 bool aof_is_settling(const struct persist *node);
 

@@ -55,6 +55,7 @@ struct aof {
 	struct aof_whole whole;
 	_Atomic enum aof_state state;
 	_Atomic bool awaits_base; /* writes wait for it (aof.h A4) */
+	struct activity base_activity;
 	/* Turns skip the file, because aof_is_idle(). Whatever brings it work ends this. */
 	bool dormant;
 	bool is_interrupted;   /* files that were in use have ended, and no base follows yet */

@@ -210,6 +210,7 @@ write_some(struct aof_writer *w, uint64_t position, uint64_t limit, uint64_t *wr
 	sum_up(w, &out, w->encoder.marks != marks, position == limit);
 	*error = -disk_write_all(w->fd, out.at, out.len);
 	*written += out.len;
+	activity_step(&w->activity);
 	return position;
 }
 
@@ -325,6 +326,7 @@ static int
 end_sync(struct aof_writer *w)
 {
 	int rc = w->sync.job.result;
+	activity_step(&w->activity);
 	atomic_store(&w->syncing, false);
 	if (rc < 0 && w->safe_size < w->size && atomic_load(&w->exits))
 		(void)!ftruncate(w->fd, (off_t)w->safe_size); /* W3 */
@@ -591,6 +593,7 @@ static void
 sleep_until(struct aof_writer *w, uint64_t at_us)
 {
 	uint64_t now = now_us(w);
+	activity_rest(&w->activity);
 	idle_wait(&w->idle, at_us > now ? at_us - now : 0, has_work, w);
 }
 
@@ -627,6 +630,7 @@ run(struct disk_job *job)
 {
 	struct aof_writer *w = (struct aof_writer *)job;
 	for (;;) {
+		activity_step(&w->activity);
 		bool closing = atomic_load(&w->closing);
 		w->seen_policy = atomic_load(&w->policy);
 		if (w->seen_policy != AOF_SYNC_ALWAYS)

@@ -29,6 +29,7 @@
 #include "app/data/persist/aof_folder.h"
 #include "app/data/persist/snapshot.h"
 #include "app/db/config/choices.h"
+#include "app/sys/threads/activity.h"
 #include "app/sys/threads/disk.h"
 #include "app/sys/threads/idle.h"
 #include "proto/aof/checksum.h"
@@ -102,6 +103,7 @@ struct aof_writer { /* job must be first */
 	_Atomic int error;                   /* errno of the last write or sync; 0: it worked */
 	_Atomic bool lost;                   /* it has given the file up */
 	_Atomic bool syncing;
+	struct activity activity; /* each write and each sync ends a step */
 	/* Only the writer uses these. */
 	_Alignas(64) int fd;         /* -1: none is open */
 	bool follows;                /* it appends the stream to fd */

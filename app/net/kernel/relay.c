@@ -438,7 +438,9 @@ work(void *owner)
 	struct relay *relay = owner;
 	struct epoll_event events[EVENTS_MAX];
 	while (!atomic_load(&relay->stopping)) {
+		activity_rest(&relay->activity);
 		idle_wait(&relay->idle, IDLE_SLEEP_MAX_US, has_work, relay);
+		activity_step(&relay->activity);
 		retry_listeners(relay);
 		int count = epoll_wait(relay->epoll_fd, events, EVENTS_MAX, 0);
 		for (int i = 0; i < count; i++) {

@@ -21,6 +21,7 @@
 #include <stdint.h>
 
 #include "app/net/kernel/byte_ring.h"
+#include "app/sys/threads/activity.h"
 #include "app/sys/threads/idle.h"
 #include "proto/base/address.h"
 
@@ -86,6 +87,7 @@ struct relay {
 	uint64_t failing;   /* a bit for each listener whose last accept() has failed */
 	int epoll_fd;
 	_Atomic bool stopping;
+	struct activity activity;
 	pthread_t thread;
 	struct idle idle;
 };

@@ -576,3 +576,9 @@ tls_add_figures(const struct tls *tls, struct tls_figures *sum)
 	for (unsigned i = 0; i < TLS_FAILURE_COUNT; i++)
 		sum->failed[i] += counter_read(&tls->counters.failed[i]);
 }
+
+uint64_t
+tls_stalled_us(struct tls *tls, uint64_t now_us)
+{
+	return worker_stalled_us(&tls->worker, now_us);
+}

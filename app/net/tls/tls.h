@@ -61,3 +61,5 @@ int tls_start(struct tls *tls);
 void tls_destroy(struct tls *tls);
 /* Adds this lcore's figures to sum. Any thread may call it. */
 void tls_add_figures(const struct tls *tls, struct tls_figures *sum);
+/* This is worker_stalled_us() for the worker. */
+uint64_t tls_stalled_us(struct tls *tls, uint64_t now_us);

@@ -58,6 +58,7 @@ enum outage { /* reasons why the node cannot serve clients, as bits */
 	      OUTAGE_LOADING = 2, /* the RDB file, at start */
 	      OUTAGE_LAST_SAVE = 4,
 	      OUTAGE_NO_PORT = 8,
+	      OUTAGE_HANG = 16, /* of a helper thread or its disk */
 };
 
 struct cluster_hooks { /* towards the data lcores; they may queue, but neither wait nor refuse */
@@ -184,6 +185,8 @@ bool cluster_node_awaits_epoch(const struct cluster_node *node);
 /* Returns the number of the last state that is on disk. */
 uint64_t cluster_node_durable(const struct cluster_node *node);
 
+/* Returns for how long a decision has waited for one save of nodes.conf. Any lcore may call it. */
+uint64_t cluster_node_save_stalled_us(struct cluster_node *node, uint64_t now_us);
 /* These return the number of bus links and their memory. Any lcore may call them. */
 uint64_t cluster_node_links(const struct cluster_node *node);
 uint64_t cluster_node_links_memory(const struct cluster_node *node);

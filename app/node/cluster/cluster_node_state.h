@@ -7,6 +7,7 @@
 #include "app/node/cluster/deferred_effects.h"
 #include "app/node/cluster/replies.h"
 #include "app/node/cluster/timeline.h"
+#include "app/sys/threads/activity.h"
 #include "app/sys/threads/disk.h"
 #include "cluster/ballot.h"
 #include "cluster/election.h"
@@ -31,6 +32,7 @@ struct save {                 /* one at a time (cluster.h C4) */
 	uint8_t *text;
 	size_t size; /* of text */
 	struct disk_replace job;
+	struct activity activity; /* of job, if a decision waits for it */
 };
 
 struct cluster_node_counters {

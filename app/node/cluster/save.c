@@ -122,11 +122,26 @@ take_note(struct cluster_node *node, char error[CLUSTER_NODE_ERROR_MAX])
 	return job->job.result == 0;
 }
 
+/* This runs on the helper. */
+static void
+run_save(struct disk_job *job)
+{
+	struct save *s = (struct save *)((char *)job - offsetof(struct save, job));
+	disk_run_replace(job);
+	activity_rest(&s->activity);
+}
+
+uint64_t
+cluster_node_save_stalled_us(struct cluster_node *node, uint64_t now_us)
+{
+	return activity_stalled_us(&node->save.activity, true, now_us);
+}
+
 bool
 save_open(struct cluster_node *node, char error[CLUSTER_NODE_ERROR_MAX])
 {
 	struct disk_replace *job = &node->save.job;
-	job->job.run = disk_run_replace;
+	job->job.run = run_save;
 	job->lock_fd = -1;
 	path_of(node->of.config, job->path);
 	/* A save must not fail for lack of memory, so the longest text has room from the start. */
@@ -175,6 +190,8 @@ submit(struct cluster_node *node)
 	struct save *s = &node->save;
 	s->retry_at_ms = 0;
 	s->begun_ms = node->now_ms;
+	if (!s->in_file)
+		activity_step(&s->activity);
 	s->with_helper = disk_submit(node->disk, &s->job.job);
 	if (!s->with_helper)
 		s->retry_at_ms = node->now_ms + 1;
@@ -225,6 +242,8 @@ save_begin(struct cluster_node *node, const struct effect *persist)
 	s->in_file = appended || persist->save == SAVE_LATER;
 	s->waits = !s->in_file;
 	s->dirty = s->dirty || !appended;
+	if (s->waits && s->with_helper)
+		activity_step(&s->activity);
 	write_if_due(node);
 }
 

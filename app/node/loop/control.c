@@ -381,6 +381,7 @@ control_turn(struct local_node *node)
 		clock_sync(&node->clock);
 		node->clock_at_us = now_us + CONTROL_CLOCK_US;
 	}
+	hangs_turn(node, now_us);
 	log_departure(node);
 	if (node->cluster == NULL) /* in cluster mode the cluster's core sets it */
 		log_set_role((group_mode(&node->group) & SLOT_MODE_REPLICA) != 0);

@@ -178,6 +178,8 @@ hook_outages(void *owner, uint64_t now_ms, uint64_t stall_ms)
 	for (unsigned i = 0; i < o->data_count; i++)
 		if (is_stalled(&o->watched[i], o->data[i], now_ms, stall_ms))
 			outages |= OUTAGE_STALLED;
+	if (o->hangs)
+		outages |= OUTAGE_HANG;
 	if ((atomic_load(&o->repl->group->closed) & GROUP_LOADING) != 0)
 		outages |= OUTAGE_LOADING;
 	if (atomic_load(&o->repl->persist->shutdown.event) % SHUTDOWN_EVENT_COUNT ==

@@ -100,6 +100,7 @@ struct control_calls {
 	uint32_t repeats;         /* how often the state of slots was sent again */
 	uint32_t loads_seen;      /* full syncs that the cluster node has been told of */
 	bool port_down;           /* set by the control loop while the port does not work */
+	bool hangs;               /* likewise, while a helper thread hangs (hangs.h) */
 	uint32_t slot_keys[SLOT_COUNT];
 };
 

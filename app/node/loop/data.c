@@ -631,6 +631,7 @@ next_at(const struct data_lcore *d, uint64_t now_us)
 			 barrier_next_at(d, now_us),
 			 serve_next_at(&d->serve),
 			 migration_next_at(&d->migration),
+			 d->repl.hangs ? d->hang_watch.at_us : UINT64_MAX,
 			 d->persist.node != NULL ? persist_next_at(&d->persist) : UINT64_MAX,
 			 d->repl.node != NULL ? repl_next_at(&d->repl) : UINT64_MAX};
 	uint64_t first = UINT64_MAX;
@@ -746,6 +747,8 @@ data_turn(struct data_lcore *d)
 	uint64_t started = clock_ticks(), in_driver = cycles_in_driver(d);
 	uint64_t now_us = clock_at_us(d->clock, started);
 	turn_begin(d->server, started);
+	if (unlikely(now_us >= d->hang_watch.at_us) && d->repl.node != NULL)
+		hangs_watch(d, now_us);
 
 	bool was_rung = stack_is_rung(d->stack);
 	unsigned work = d->serve.has_backlog;

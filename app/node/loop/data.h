@@ -24,6 +24,7 @@
 #include "app/net/tcp/impair.h"
 #include "app/net/tcp/stack.h"
 #include "app/node/loop/control_requests.h"
+#include "app/node/loop/hangs.h"
 #include "app/node/loop/wire.h"
 #include "app/node/requests/serve.h"
 #include "app/sys/process/machine.h"
@@ -94,6 +95,7 @@ struct data_lcore {
 	struct persist_lcore persist;
 	struct repl_lcore repl;
 	struct migration_lcore migration;
+	struct hang_watch hang_watch;
 	const struct cluster_node *cluster;        /* for INFO; NULL: no cluster */
 	const struct stack_counters *bus_counters; /* likewise: of the control lcore's stack */
 	uint64_t tick_at_us, drain_until_us, sleeps_until_us, stall_log_at_us;

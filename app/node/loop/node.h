@@ -63,6 +63,7 @@ struct local_node {
 	struct repl_facts repl_facts;
 	struct repl_log repl_log;
 	struct watchdog watchdog;
+	struct hangs hangs;
 	struct machine machine;
 	struct pool_watch pools;
 	unsigned data_count, stopped_count;

@@ -5,7 +5,7 @@
  * same turn, stream first. With an append-only file the write must also be in that file. With
  * appendfsync always or sync-replication more is needed (fence.h): the stream must be durable or
  * committed, and reads and pushes wait as well. With cluster-shard-timeout, replies to writes also
- * wait while a replica may be replacing this node.
+ * wait while a replica may be replacing this node. They and PING wait while a helper thread hangs.
  *
  *     CORK_NONE --a call runs--> CORK_TURN --safe at the end of the turn--> CORK_NONE
  *                                          --not yet: it gets a fence--> CORK_WAITS --safe-->
@@ -90,6 +90,8 @@ cork_choose(struct serve *serve)
 static bool
 reply_waits(const struct serve *serve, const struct call *call)
 {
+	if (serve->corks != CORKS_NOTHING && fence_holds_probe(serve, call))
+		return true;
 	if (serve->corks == CORKS_ALL)
 		return fence_applies_to(call);
 	return serve->corks == CORKS_WRITES && call->command != NULL &&

@@ -35,7 +35,16 @@ fence_is_needed(const struct serve *serve)
 bool
 fence_holds_writes(const struct serve *serve)
 {
-	return serve->of.repl != NULL && needs(serve, FENCE_ANY_OFFSET | FENCE_CONFIRMED);
+	return serve->of.repl != NULL &&
+	       (needs(serve, FENCE_ANY_OFFSET | FENCE_CONFIRMED) || serve->of.repl->hangs);
+}
+
+/* A replica begins its handshake with PING, which must not wait for that replica's commit. */
+bool
+fence_holds_probe(const struct serve *serve, const struct call *call)
+{
+	return serve->of.repl->hangs && call->command != NULL &&
+	       (call->command->traits & TRAIT_PROBES) && !needs(serve, FENCE_COMMITTED);
 }
 
 /* A replica's own writes do not reach its file. One that still has a deadline has just been
@@ -44,7 +53,8 @@ bool
 fence_holds_new_writes(const struct serve *serve)
 {
 	return fence_holds_writes(serve) &&
-	       (!server_is_replica(serve->of.server) || needs(serve, FENCE_CONFIRMED));
+	       (!server_is_replica(serve->of.server) || needs(serve, FENCE_CONFIRMED) ||
+		serve->of.repl->hangs);
 }
 
 uint32_t
@@ -117,5 +127,6 @@ is_in_file(const struct serve *serve, uint64_t fence)
 bool
 fence_is_safe(const struct serve *serve, uint64_t fence)
 {
-	return fence != FENCE_NEVER && fence_is_committed(serve, fence) && is_in_file(serve, fence);
+	return fence != FENCE_NEVER && !serve->of.repl->hangs && fence_is_committed(serve, fence) &&
+	       is_in_file(serve, fence);
 }

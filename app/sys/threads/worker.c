@@ -30,6 +30,7 @@ work(void *argument)
 	if (worker->background)
 		setpriority(PRIO_PROCESS, 0, BACKGROUND_NICE); /* a failure is harmless */
 	for (;;) {
+		activity_step(&worker->activity);
 		if (!await_post(worker))
 			continue;
 		uint32_t next = atomic_load(&worker->finished);
@@ -93,4 +94,11 @@ worker_collect(struct worker *worker)
 	if (!worker_has_finished(worker))
 		return NULL;
 	return worker->jobs[worker->collected++ % WORKER_JOBS_MAX];
+}
+
+uint64_t
+worker_stalled_us(struct worker *worker, uint64_t now_us)
+{
+	bool has_jobs = atomic_load(&worker->finished) != atomic_load(&worker->submitted);
+	return activity_stalled_us(&worker->activity, has_jobs, now_us);
 }

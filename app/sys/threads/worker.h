@@ -12,6 +12,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "app/sys/threads/activity.h"
+
 #define WORKER_JOBS_MAX 64u /* a power of two */
 
 struct worker {
@@ -27,6 +29,7 @@ struct worker {
 	_Atomic uint32_t submitted, finished;
 	uint32_t collected;
 	bool started;
+	struct activity activity;
 	pthread_t thread;
 	sem_t posted; /* once for each job, and once for the end */
 };
@@ -42,3 +45,5 @@ void worker_submit(struct worker *worker, void *job);
 bool worker_has_finished(const struct worker *worker);
 /* Returns the next finished job, or NULL. */
 void *worker_collect(struct worker *worker);
+/* Returns for how long jobs have waited since the last one ended. Any lcore may call it. */
+uint64_t worker_stalled_us(struct worker *worker, uint64_t now_us);

@@ -130,6 +130,7 @@ a_unit_is_admitted_once(struct host *host)
 		   "CONFIG SET cluster-node-timeout 10"); /* so long a unit waits for its shard */
 	expect_reply(&c, "OK");
 	freeze(host, 0, true); /* the control lcore would restore the slot table */
+	activity_rest(&host->node.hangs.control); /* this story takes its place */
 	publish(host, &healthy, &healthy);
 	for (size_t u = 0; u < sizeof(units) / sizeof(units[0]); u++)
 		for (size_t i = 0; i < sizeof(changes) / sizeof(changes[0]); i++)

@@ -268,7 +268,7 @@ heartbeat(struct repl_lcore *l)
 		if (keeps_up(repl, member_link(repl, &members->ids[i])))
 			s->commit.kept_up_us[i] = l->now_us;
 	s->commit.looks_at_roster = true;
-	if (has_links(repl) && !repl_writes_paused(l) && !s->orders.gives_up_lease)
+	if (has_links(repl) && !repl_writes_paused(l) && !s->orders.gives_up_lease && !l->hangs)
 		append_record(l);
 	else
 		s->commit.record_at_us = l->now_us + lease_us(l) / COMMIT_RENEWALS_MAX;

@@ -140,7 +140,10 @@ serve_stacks(void *neighbours)
 	};
 	eventfd_t rings;
 	while (!atomic_load(&n->stopping)) {
-		poll(fds, sizeof(fds) / sizeof(fds[0]), router_refresh(&n->router));
+		int wait_ms = router_refresh(&n->router);
+		activity_rest(&n->activity);
+		poll(fds, sizeof(fds) / sizeof(fds[0]), wait_ms);
+		activity_step(&n->activity);
 		if (fds[0].revents != 0)
 			eventfd_read(n->bell, &rings);
 		if (fds[1].revents != 0)

@@ -12,6 +12,7 @@
 
 #include "app/net/port/xdp/router.h"
 #include "app/net/port/xdp/syns.h"
+#include "app/sys/threads/activity.h"
 #include "proto/inet/neighbour_feed.h"
 
 struct neighbours {
@@ -20,6 +21,7 @@ struct neighbours {
 	struct neighbour_feed *feeds;
 	unsigned feed_count;
 	int requests, policies, events, bell; /* three netlink sockets and an eventfd */
+	struct activity activity;
 	pthread_t thread;
 	bool started;
 	_Atomic bool stopping;
