@@ -282,15 +282,26 @@ take_piece(struct persist_lcore *first)
 		rdb_load_end(first);
 }
 
+static void
+allow_keys(const struct server_group *group, enum overdraw overdraws)
+{
+	for (unsigned i = 0; i < group->count; i++)
+		allocator_allow(server_data_allocator(group->members[i]), overdraws);
+}
+
+/* The keys of a node that was full may take a little more memory when they are loaded. */
 void
 rdb_load_act(struct persist_lcore *first)
 {
 	if (!rdb_load_wants_barrier(first))
 		return;
+	enum overdraw before = server_data_allocator(first->server)->overdraws;
+	allow_keys(first->node->group, OVERDRAW_RESERVE);
 	if (first->node->load.aof != NULL)
 		aof_load_step(first);
 	else
 		take_piece(first);
+	allow_keys(first->node->group, before);
 }
 
 bool

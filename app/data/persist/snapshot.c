@@ -38,6 +38,8 @@
 #define SNAPSHOT_PIECES   16u                /* pieces of the keyspace that are taken in one turn */
 #define SNAPSHOT_AROUND   64u                /* bytes of a record besides key and value */
 #define SNAPSHOT_PREFETCH 512u               /* bytes ahead of the writer */
+#define RESERVE_PARTS     (2 * SNAPSHOT_AHEAD) /* with more under way, a share gets no reserve */
+#define RESERVE_KEPT      8u /* nor inside a write, if snapshots keep 1/8 of the overdraft's size */
 
 struct deferred {
 	struct deferred *next;
@@ -126,6 +128,39 @@ snapshot_header(const struct persist_lcore *l, const struct snapshot_history *hi
 	return rdb_writer_take(&w);
 }
 
+/* ---- the overdraft's reserve ---- */
+
+struct allowance {
+	enum overdraw buffers, data;
+};
+
+static const struct allowance with_reserve = {OVERDRAW_RESERVE, OVERDRAW_RESERVE};
+
+/* Returns the old allowance, for the call that restores it. */
+static struct allowance
+allow(const struct persist_lcore *l, struct allowance allowance)
+{
+	return (struct allowance){
+		allocator_allow(l->allocator, allowance.buffers),
+		allocator_allow(server_data_allocator(l->server), allowance.data)};
+}
+
+/* A full node must be able to save, since it refuses even deletions after a failed save. The
+ * reserve is not for what piles up behind a slow reader. */
+static struct allowance
+allowance_of(const struct snapshot_share *s)
+{
+	const struct persist_lcore *l = s->lcore;
+	const struct allocator *a = l->allocator;
+	bool piles_up = s->under_way > RESERVE_PARTS ||
+			(a->overdraws == OVERDRAW_ALL && a->overdraft != NULL &&
+			 atomic_load(&l->node->group->budget.snapshots) >
+				 a->overdraft->size / RESERVE_KEPT);
+	return piles_up ? (struct allowance){a->overdraws,
+					     server_data_allocator(l->server)->overdraws}
+			: with_reserve;
+}
+
 /* ---- parts ---- */
 
 static void
@@ -161,8 +196,10 @@ static bool
 part_open(struct snapshot_share *s)
 {
 	struct persist_lcore *l = s->lcore;
+	struct allowance before = allow(l, allowance_of(s));
 	s->part = crowds_out_writes(l) ? NULL
 				       : remote_part_create(l->allocator, l->self, SNAPSHOT_PART);
+	allow(l, before);
 	s->failed |= s->part == NULL;
 	s->db = s->selects ? DATABASE_NONE : 0;
 	server_add_snapshot_bytes(l->server, s->part != NULL ? s->part->size : 0);
@@ -233,10 +270,12 @@ static void
 defer(struct snapshot_share *s, uint32_t db, const struct entry *e)
 {
 	struct persist_lcore *l = s->lcore;
+	struct allowance before = allow(l, allowance_of(s));
 	struct deferred *deferred =
 		crowds_out_writes(l) ? NULL : l->allocator->alloc(l->allocator, sizeof(*deferred));
 	if (deferred != NULL)
 		deferred->entry = keyspace_ref(server_keys(l->server), e);
+	allow(l, before);
 	if (deferred == NULL || deferred->entry == NULL) {
 		l->allocator->release(l->allocator, deferred, sizeof(*deferred));
 		s->failed = true;
@@ -400,7 +439,9 @@ begin_shares(struct persist_lcore *l, uint32_t ahead, enum snapshot_reader reade
 		struct server *server = r->group->members[i];
 		struct persist_lcore *at = r->members[i];
 		struct allocator *a = server_buffer_allocator(server);
+		enum overdraw before = allocator_allow(a, OVERDRAW_RESERVE);
 		struct snapshot_share *s = a->alloc(a, sizeof(*s));
+		allocator_allow(a, before);
 		server_keyspace_watch(server)->take = take;
 		if (s == NULL) {
 			keyspace_unguard(server_keys(server));
@@ -596,7 +637,9 @@ begin(struct persist_lcore *l, const struct snapshot_sink *sink, void *owner, ui
 	snapshot->sink = sink;
 	snapshot->owner = owner;
 	atomic_store_explicit(&snapshot->unwanted, false, memory_order_relaxed);
+	struct allowance before = allow(l, with_reserve);
 	snapshot->shares = begin_shares(l, ahead, reader, slots);
+	allow(l, before);
 	if (snapshot->shares < l->node->lcores)
 		sink->fail(owner);
 	if (snapshot->shares == 0)

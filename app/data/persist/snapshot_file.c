@@ -139,9 +139,11 @@ static bool
 put_header(struct persist_lcore *first, struct snapshot_file *file,
 	   const struct snapshot_history *history)
 {
+	enum overdraw before = allocator_allow(first->allocator, OVERDRAW_RESERVE);
 	/* The part is given lcore 0, so that it does not count among any share's parts under
 	 * way. */
 	struct remote_part *part = remote_part_create(first->allocator, 0, SNAPSHOT_HEADER_MAX);
+	allocator_allow(first->allocator, before);
 	if (part == NULL)
 		return false;
 	part->bytes.len = snapshot_header(first, history, file->reader, (uint8_t *)(part + 1));

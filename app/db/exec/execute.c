@@ -197,8 +197,11 @@ run_handler(struct server *server, struct call *call, struct resp_writer *w)
 		return;
 	}
 	enum overdraw before = allocator_allow(server->allocator, OVERDRAW_ALL);
+	size_t used = server->data->used;
 	call->command->run(server, call, w);
 	allocator_allow(server->allocator, before);
+	if (call->command->effect != EFFECT_INNER) /* its commands have come here themselves */
+		memory_after_write(server, call, used);
 }
 
 /* A replica would run all of a command that has exhausted the overdraft here. */

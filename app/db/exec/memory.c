@@ -34,6 +34,10 @@
 /* V11 */
 #define WASTE_LASTS_US UINT64_C(3000000)
 #define LEISURE_SHARE  20u
+/* V12. Writes free more than they add, since they miss what another lcore works on. */
+#define FREED_PER_ADDED 2u
+#define ADDED_MIN       2048u /* bytes; smaller writes free together */
+#define FREED_KEYS      128u  /* plus one per argument: a large value frees few small keys */
 
 uint64_t
 memory_used(const struct server *server)
@@ -315,10 +319,26 @@ evict_some(struct server *server, bool for_call)
 	return evicted || !over || can_evict_later(server);
 }
 
-/*
- * Deleted data counts as free, whichever member still holds it: this releases more of it than most
- * calls allocate.
- */
+static NOINLINE void
+release_for_added(struct server *server, const struct call *call)
+{
+	server->memory.lazyfree_pending |= keyspace_release_bytes(
+		server->keys, FREED_PER_ADDED * server->memory.added, FREED_KEYS + call->argc);
+	server->memory.added = 0;
+}
+
+ALWAYS_INLINE void
+memory_after_write(struct server *server, const struct call *call, size_t used_before)
+{
+	ptrdiff_t added = (ptrdiff_t)(server->data->used - used_before);
+	if (added <= 0)
+		return;
+	server->memory.added += (size_t)added;
+	if (server->memory.added >= ADDED_MIN)
+		release_for_added(server, call);
+}
+
+/* Deleted data counts as free, whichever member holds it, since the call frees what it adds. */
 static bool
 release_for_call(struct server *server)
 {

@@ -35,6 +35,8 @@
  * V11 While more memory is free than a pass of defrag.h could win, the pass begins only when it has
  *     been due for 3 s, since new keys may fill the holes. It then takes 5 % of an lcore's time.
  *     None begins if maxmemory ensures that so much stays free. A repeated pass does not wait.
+ * V12 While deleted data waits to be freed on any lcore, a write frees twice as many bytes of it as
+ *     it has added. So that data cannot pile up, however many commands run between two ticks.
  */
 #pragma once
 #include <stdbool.h>
@@ -58,6 +60,7 @@ struct memory_member {
 	uint64_t snapshot_bytes; /* bytes kept for a snapshot (V6) */
 	uint64_t moves_owed;     /* steps of defragmentation that writes have made necessary */
 	int64_t used_when_even;  /* bytes; what was added since is the debt of V3 */
+	size_t added;            /* bytes of writes that have yet to free deleted data (V12) */
 	uint64_t waste_since_us, defrag_at_us; /* V11 */
 	struct repayment repayment;            /* only member 0 uses it */
 	bool has_unused_database;              /* the next barrier frees its tables (V10) */
@@ -77,6 +80,8 @@ uint64_t memory_not_counted(const struct server *server);
 uint64_t memory_limit(struct server *server);
 /* Evicts keys for a call that needs memory. Returns false if the call must be refused. */
 bool memory_make_room(struct server *server, const struct call *call);
+/* Frees deleted data after a write (V12). used_before is the data allocator's earlier count. */
+void memory_after_write(struct server *server, const struct call *call, size_t used_before);
 /* The first returns whether any write may have to wait (V3), and the second whether this one
  * has. */
 bool memory_is_behind(const struct server *server);

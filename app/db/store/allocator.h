@@ -22,8 +22,9 @@ struct overdraft { /* a node has one; all figures are bytes */
 	_Atomic size_t capacity; /* what the node can hold without it */
 };
 
-/* How much of the overdraft a request may use. Outside writes, all buffers together get half. */
-enum overdraw { OVERDRAW_HALF, OVERDRAW_ALL, OVERDRAW_NONE };
+/* How much of the overdraft a request may use. Outside writes, all buffers together get half. A
+ * reserve beyond its size lets a node be saved and loaded after writes have taken all of it. */
+enum overdraw { OVERDRAW_HALF, OVERDRAW_ALL, OVERDRAW_NONE, OVERDRAW_RESERVE };
 
 struct allocator {
 	void *(*alloc)(struct allocator *a, size_t size); /* NULL: limit or no memory */
@@ -66,6 +67,10 @@ struct allocator {
 	 * barrier. Sanitizer builds and tests/sim/node assert it at each use. It may be NULL. */
 	bool (*may_use)(const struct allocator *a);
 	const void *lcore; /* the owner, for may_use */
+	/* Frees deleted data for a request of size bytes that would fail otherwise. Returns false
+	 * if there was none. It may be NULL. */
+	bool (*reclaim)(void *reclaimer, size_t size);
+	void *reclaimer;
 };
 
 static inline bool

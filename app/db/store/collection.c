@@ -727,22 +727,24 @@ lazyfree_add(struct lazyfree *g, struct allocator *a, struct collection *c)
 	unsigned steps = FREE_AT_ONCE;
 	if (release_some(a, c, &steps))
 		return;
-	put_before(c, g->first);
-	g->first = c;
-	g->count++;
+	put_before(c, atomic_exchange(&g->first, NULL));
+	atomic_store(&g->first, c);
 }
 
 bool
 lazyfree_step(struct lazyfree *g, struct allocator *a, unsigned steps)
 {
-	while (g->first != NULL && steps > 0) {
-		struct collection *c = g->first, *next = next_to_free(c);
+	if (atomic_load(&g->first) == NULL)
+		return true;
+	struct collection *c = atomic_exchange(&g->first, NULL);
+	while (c != NULL && steps > 0) {
+		struct collection *next = next_to_free(c);
 		if (!release_some(a, c, &steps)) {
 			put_before(c, next);
 			break;
 		}
-		g->first = next;
-		g->count--;
+		c = next;
 	}
-	return g->first == NULL;
+	atomic_store(&g->first, c);
+	return c == NULL;
 }

@@ -157,14 +157,14 @@ double item_score(const struct item *item); /* of an item in scores */
 uint64_t collection_scan(struct collection *c, uint64_t cursor, uint64_t want,
 			 void (*visit)(void *owner, const struct item *item), void *owner);
 
-/* This lists deleted collections that are too large to be freed at once (lazy free). */
+/* This lists deleted collections that are too large to be freed at once (lazy free). Its owner
+ * takes the list out of first to work on it. At other times, any thread may take it over. */
 struct lazyfree {
-	struct collection *first;
-	uint64_t count;
+	_Atomic(struct collection *) first;
 };
 
 /* Frees the collection now if it is small, else in later calls of lazyfree_step(). The caller must
- * not use c any more. All collections of one list must be of one allocator. */
+ * not use c any more. All collections of one list must be of allocators that share their memory. */
 void lazyfree_add(struct lazyfree *g, struct allocator *a, struct collection *c);
 /* Frees up to steps nodes. Returns true if nothing is left. */
 bool lazyfree_step(struct lazyfree *g, struct allocator *a, unsigned steps);

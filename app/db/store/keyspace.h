@@ -277,5 +277,9 @@ void keyspace_note_fields(struct keyspace *ks, const struct key *key, struct ent
 /* Frees a part of the keys and collections that this view has flushed or deleted. Their memory
  * counts as used until then. Returns true if nothing is left but what a snapshot still needs. */
 bool keyspace_release_some(struct keyspace *ks, unsigned nodes);
+/* Frees so many bytes of the data that any view has deleted, but only about so many keys of flushed
+ * tables. It publishes no counts, so it may run inside a transaction. Returns false if it found
+ * nothing. Otherwise this view may have taken over work for keyspace_release_some(). */
+bool keyspace_release_bytes(struct keyspace *ks, size_t bytes, uint64_t keys);
 /* Asserts the invariants. The keyspace must be exclusive. */
 void keyspace_check(const struct keyspace *ks);

@@ -10,6 +10,7 @@
 /* So few keys are freed at once: that is cheaper than moving tables. */
 #define SMALL_MAX         512u
 #define SLOTS_PER_RELEASE 64u /* empty slots that cost as much to pass as one entry to release */
+#define RELEASE_STEP      8u  /* nodes or keys between two looks at the bytes that were freed */
 
 /* Returns how many entries it held. */
 static unsigned
@@ -131,9 +132,10 @@ keyspace_slot_drop(struct keyspace *ks, uint16_t slot)
 	if (d == NULL)
 		return keyspace_slot_clear(ks, slot);
 	detach(ks, slot, d);
-	d->next = ks->dropped;
-	ks->dropped = d;
-	return d->table.count;
+	uint32_t count = d->table.count;
+	d->next = atomic_exchange(&ks->dropped, NULL);
+	atomic_store(&ks->dropped, d);
+	return count;
 }
 
 static void
@@ -152,16 +154,36 @@ keyspace_clear(struct keyspace *ks)
 	}
 }
 
+static size_t
+bytes_of_list(const struct flushed_tables *r)
+{
+	size_t bytes = 0;
+	for (; r != NULL; r = r->next)
+		bytes += r->bytes;
+	return bytes;
+}
+
 /* Returns the bytes in use, less those that earlier flushes have yet to free. */
 static size_t
 bytes_in_use(const struct keyspace *ks)
 {
-	size_t bytes = keyspace_used(ks);
+	size_t bytes = keyspace_used(ks), flushed = 0;
 	for (unsigned i = 0; i < ks->shared->view_count; i++)
-		for (const struct flushed_tables *r = ks->shared->views[i]->flushed; r != NULL;
-		     r = r->next)
-			bytes -= r->bytes < bytes ? r->bytes : bytes;
-	return bytes;
+		flushed += bytes_of_list(ks->shared->views[i]->kept) +
+			   bytes_of_list(ks->shared->views[i]->flushed);
+	return bytes > flushed ? bytes - flushed : 0;
+}
+
+/* Lists the kept tables that no snapshot needs as deleted data. */
+static void
+list_unguarded(struct keyspace *ks)
+{
+	for (struct flushed_tables **at; *(at = first_unguarded(ks)) != NULL;) {
+		struct flushed_tables *r = *at;
+		*at = r->next;
+		r->next = atomic_exchange(&ks->flushed, NULL);
+		atomic_store(&ks->flushed, r);
+	}
 }
 
 static void
@@ -195,8 +217,9 @@ set_aside(struct keyspace *ks, struct flushed_tables *r, size_t other_bytes)
 	r->slot = r->bucket = 0;
 	bytes -= sizeof(*r) < bytes ? sizeof(*r) : bytes;
 	r->bytes = bytes > other_bytes ? (size_t)(share * (double)(bytes - other_bytes)) : 0;
-	r->next = ks->flushed;
-	ks->flushed = r;
+	r->next = ks->kept;
+	ks->kept = r;
+	list_unguarded(ks);
 	ks->counters.changes += count;
 	forget_keys(ks);
 }
@@ -254,46 +277,86 @@ clear_some(struct keyspace *ks, struct flushed_tables *r, unsigned entries)
 static bool
 release_flushed(struct keyspace *ks, unsigned nodes)
 {
-	struct flushed_tables **at = first_unguarded(ks), *r = *at;
+	struct flushed_tables *r = ks->flushed != NULL ? atomic_exchange(&ks->flushed, NULL) : NULL;
 	if (r == NULL)
 		return true;
 	size_t before = ks->allocator->used;
 	bool gone = clear_some(ks, r, nodes);
 	size_t released = before - ks->allocator->used;
 	r->bytes -= released < r->bytes ? released : r->bytes;
-	if (!gone)
-		return false;
-	*at = r->next;
-	ks->allocator->release(ks->allocator, r, sizeof(*r));
+	atomic_store(&ks->flushed, gone ? r->next : r);
+	if (gone)
+		ks->allocator->release(ks->allocator, r, sizeof(*r));
 	return false; /* the next call sees whether more is left */
 }
 
 static bool
 release_dropped(struct keyspace *ks, unsigned entries)
 {
-	struct dropped_table *d = ks->dropped;
-	if (d != NULL && clear_dropped(ks, d, entries)) {
-		ks->dropped = d->next;
+	struct dropped_table *d = ks->dropped != NULL ? atomic_exchange(&ks->dropped, NULL) : NULL;
+	if (d == NULL)
+		return true;
+	bool gone = clear_dropped(ks, d, entries);
+	atomic_store(&ks->dropped, gone ? d->next : d);
+	if (gone)
 		ks->allocator->release(ks->allocator, d, sizeof(*d));
-	}
-	return d == NULL;
+	return false;
+}
+
+static bool
+release_step(struct keyspace *ks, unsigned nodes)
+{
+	ks->counters.work += ks->lazyfree.first != NULL ? nodes : 0;
+	return lazyfree_step(&ks->lazyfree, ks->allocator, nodes) && release_dropped(ks, nodes) &&
+	       release_flushed(ks, nodes);
 }
 
 bool
 keyspace_release_some(struct keyspace *ks, unsigned nodes)
 {
-	ks->counters.work += ks->lazyfree.first != NULL ? nodes : 0;
-	bool done = lazyfree_step(&ks->lazyfree, ks->allocator, nodes) &&
-		    release_dropped(ks, nodes) && release_flushed(ks, nodes);
+	list_unguarded(ks);
+	bool done = release_step(ks, nodes);
 	keyspace_publish(ks);
 	return done;
+}
+
+/* Takes over the lists of another view. Our own must be empty. Returns false if all are. */
+static bool
+take_over(struct keyspace *ks)
+{
+	for (unsigned i = 0; i < ks->shared->view_count; i++) {
+		struct keyspace *other = ks->shared->views[i];
+		if (!has_deleted_data(other))
+			continue;
+		atomic_store(&ks->shown_releasing, true);
+		atomic_store(&ks->lazyfree.first, atomic_exchange(&other->lazyfree.first, NULL));
+		atomic_store(&ks->dropped, atomic_exchange(&other->dropped, NULL));
+		atomic_store(&ks->flushed, atomic_exchange(&other->flushed, NULL));
+		return true;
+	}
+	return false;
+}
+
+bool
+keyspace_release_bytes(struct keyspace *ks, size_t bytes, uint64_t keys)
+{
+	size_t before = ks->allocator->used;
+	bool found = false;
+	list_unguarded(ks);
+	for (uint64_t done = 0; before - ks->allocator->used < bytes && done < keys &&
+				(has_deleted_data(ks) || take_over(ks));
+	     found = true) {
+		done += ks->lazyfree.first == NULL ? RELEASE_STEP : 0;
+		release_step(ks, RELEASE_STEP);
+	}
+	return found;
 }
 
 size_t
 keyspace_flushed_bytes_guarded(const struct keyspace *ks)
 {
 	size_t bytes = 0;
-	for (const struct flushed_tables *r = ks->flushed; r != NULL; r = r->next)
+	for (const struct flushed_tables *r = ks->kept; r != NULL; r = r->next)
 		if (atomic_load_explicit(&r->guarded, memory_order_relaxed))
 			bytes += r->bytes;
 	return bytes;

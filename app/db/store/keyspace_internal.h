@@ -157,10 +157,8 @@ struct keyspace {
 	struct name_secret secret;
 	struct keyspace_counters counters;
 	struct view_figures *unshown; /* those whose counts have changed since keyspace_publish() */
-	struct lazyfree lazyfree;
-	struct run_start runs[2]; /* the next one first */
-	struct flushed_tables *flushed;
-	struct dropped_table *dropped;
+	struct run_start runs[2];     /* the next one first */
+	struct flushed_tables *kept;  /* they were flushed while a snapshot guarded them */
 	struct database_guard *guard_of; /* keyspace_take_next() goes on here; NULL: it is done */
 	uint32_t guard_slot, guard_piece;
 	uint32_t guard_prefetched; /* the pieces of guard_of before this one have been prefetched */
@@ -168,6 +166,12 @@ struct keyspace {
 	uint32_t visit_prefetched; /* the end of the slots that it has last prefetched */
 	bool visiting;             /* visit_slot has been begun */
 	uint16_t held[LOCK_COUNT]; /* the locks, in the order they were taken */
+	/* These list deleted data. The view takes a list out to work on it, and only the view puts
+	 * one here. So another view can take over a whole list by an exchange. */
+	struct lazyfree lazyfree;
+	_Atomic(struct flushed_tables *) flushed;
+	_Atomic(struct dropped_table *) dropped;
+	uint8_t lists_padding[CACHE_LINE];
 	/* Other views read these: keyspace_publish(). */
 	_Atomic size_t shown_used;
 	_Atomic bool shown_releasing;
@@ -505,11 +509,19 @@ uncount_entry(struct keyspace *ks, uint32_t slot, const struct entry *e)
 	ks->figures->sums.extended_streams -= (e->flags & ENTRY_IS_EXTENDED_STREAM) != 0;
 }
 
-/* Returns the first flushed tables that no snapshot needs; *result is NULL if there are none. */
+static inline bool
+has_deleted_data(const struct keyspace *ks)
+{
+	return atomic_load_explicit(&ks->lazyfree.first, memory_order_relaxed) != NULL ||
+	       atomic_load_explicit(&ks->dropped, memory_order_relaxed) != NULL ||
+	       atomic_load_explicit(&ks->flushed, memory_order_relaxed) != NULL;
+}
+
+/* Returns the first kept tables that no snapshot needs; *result is NULL if there are none. */
 static inline struct flushed_tables **
 first_unguarded(struct keyspace *ks)
 {
-	struct flushed_tables **at = &ks->flushed;
+	struct flushed_tables **at = &ks->kept;
 	while (*at != NULL && atomic_load_explicit(&(*at)->guarded, memory_order_acquire))
 		at = &(*at)->next;
 	return at;

@@ -3,6 +3,12 @@
 
 #include "proto/base/compiler.h"
 
+static bool
+reclaim(void *keyspace, size_t size)
+{
+	return keyspace_release_bytes(keyspace, size, UINT64_MAX);
+}
+
 static struct keyspace *
 add_view(struct shared_keys *shared, struct allocator *allocator, const struct name_secret *secret)
 {
@@ -13,6 +19,8 @@ add_view(struct shared_keys *shared, struct allocator *allocator, const struct n
 	memset(ks, 0, sizeof(*ks));
 	ks->shared = shared;
 	ks->allocator = allocator;
+	allocator->reclaim = reclaim;
+	allocator->reclaimer = ks;
 	ks->secret = *secret;
 	ks->index = shared->view_count++;
 	shared->views[ks->index] = ks;
@@ -59,6 +67,7 @@ keyspace_destroy(struct keyspace *ks)
 	struct allocator *a = ks->allocator;
 	for (unsigned i = 0; shared->destroyed == 0 && i < shared->view_count; i++) {
 		shared->views[i]->needs_locks = false;
+		shared->views[i]->allocator->reclaim = NULL;
 		keyspace_unguard(shared->views[i]);
 	}
 	string_copy_cancel(ks);
@@ -89,8 +98,7 @@ show_count(const struct shared_keys *shared, struct view_figures *f)
 ALWAYS_INLINE void
 keyspace_publish(struct keyspace *ks)
 {
-	bool releasing =
-		ks->lazyfree.first != NULL || ks->dropped != NULL || *first_unguarded(ks) != NULL;
+	bool releasing = has_deleted_data(ks) || *first_unguarded(ks) != NULL;
 	for (struct view_figures *f; (f = ks->unshown) != NULL; ks->unshown = f->next_unshown) {
 		show_count(ks->shared, f);
 		f->unshown = false;

@@ -23,6 +23,9 @@
 /* The overdraft gets more addresses than its size, for gaps and for jemalloc's metadata. */
 #define OVERDRAFT_SPACE     2u
 #define OVERDRAFT_SPACE_MIN ((size_t)16 << 20)
+/* The reserve is the sum of these. A snapshot's guards take up to 1/10 of what its databases do. */
+#define RESERVE_SHARE 4u /* of the overdraft's size */
+#define RESERVE_MIN   ((size_t)8 << 20)
 
 /* jemalloc would otherwise ask for ever larger extents, and keep what it does not need of them.
  * NOLINTNEXTLINE(cppcoreguidelines-avoid-non-const-global-variables): jemalloc declares it */
@@ -237,10 +240,13 @@ static bool
 may_overdraw(const struct allocator *a, size_t more)
 {
 	size_t size = overdraft.account.size;
+	if (a->overdraws == OVERDRAW_RESERVE)
+		size += RESERVE_MIN + size / RESERVE_SHARE;
 	if (more > size || atomic_load(&overdraft.account.used) > size - more)
 		return false;
-	return a->overdraws == OVERDRAW_ALL || (a->overdraws == OVERDRAW_HALF &&
-						atomic_load(&overdraft.buffers) + more <= size / 2);
+	if (a->overdraws == OVERDRAW_HALF)
+		return atomic_load(&overdraft.buffers) + more <= size / 2;
+	return a->overdraws != OVERDRAW_NONE;
 }
 
 /* The counts wrap around for a negative change. */
@@ -317,6 +323,11 @@ alloc_again(struct allocator *a, void *first, size_t size)
 	}
 	if (at == NULL)
 		at = overdraw(a, size);
+	while (at == NULL && a->overdraws != OVERDRAW_NONE && a->reclaim != NULL &&
+	       a->reclaim(a->reclaimer, size)) {
+		at = alloc_outside_area(size, cache->flags);
+		at = at != NULL ? at : overdraw(a, size);
+	}
 	return at == NULL && gives_up_area(a, size) ? mallocx(size, cache->flags) : at;
 }
 

@@ -100,6 +100,37 @@ def test_a_full_server_delivers_a_whole_stream_to_a_group(full):
     assert full.eval(read, 0) == entries == full.xpending("jobs", "workers")["pending"]
 
 
+GREEDY = {
+    "long strings": "'set', i, ('x'):rep(5000)",
+    "short strings": "'set', i, ('x'):rep(900)",
+    "lists": "'rpush', i % 500, ('x'):rep(1000)",
+    "hashes": "'hset', i % 50000, i, ('x'):rep(200)",
+    "sorted sets": f"'zadd', i % 4, i, {MEMBER}",
+}
+
+
+@pytest.mark.parametrize("values", [name if name == "long strings" else pytest.param(name, marks=pytest.mark.long)
+                                    for name in GREEDY])
+def test_a_node_without_overdraft_left_saves_restarts_and_deletes(values):
+    with small_node("--save", "3600 1", "--rdbcompression", "yes", "--memory-overdraft", "32mb") as node:
+        r = node.redis(60)
+        for db in range(1, 16):
+            node.redis(db=db).set("key", 1)
+        assert until_refused(lambda _: repeat(r, 10000000, GREEDY[values])) == 0
+        hold_snapshot(r)
+        assert r.delete(1) == 1
+        say(r, "BGSAVE CANCEL")
+        r.config_set("rdb-key-save-delay", 0)
+        wait_until(lambda: not aof.persistence(r)["rdb_bgsave_in_progress"], "the snapshot ends")
+        assert aof.persistence(r)["rdb_last_bgsave_status"] == "ok" and r.save() and r.delete(2) == 1
+        keys = r.dbsize()
+        r.shutdown()
+        assert node.process.wait(60) == 0
+        node.start()
+        r = node.redis(60)
+        assert r.dbsize() == keys and r.save() and r.flushall()
+
+
 def ordinary_memory(node):
     status = pathlib.Path(f"/proc/{node.process.pid}/status").read_text()
     return int(re.search(r"RssAnon:\s*(\d+)", status)[1]) * 1024

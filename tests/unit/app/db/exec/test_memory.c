@@ -627,6 +627,72 @@ START_TEST(what_another_lcore_still_releases_is_as_good_as_free)
 }
 END_TEST
 
+enum discard { BY_DEL, BY_EXPIRY, BY_EVICTION, BY_FLUSH, BY_SLOT_DROP, DISCARD_COUNT };
+
+static void
+discard(struct session_fixture *t, enum discard how)
+{
+	if (how == BY_DEL) {
+		session_fixture_line(t, "DEL list");
+	} else if (how == BY_EXPIRY) {
+		session_fixture_line(t, "PEXPIRE list 1");
+		server_set_time(t->server, t->server->unix_ms + 2, t->server->now_us + 2000);
+		session_fixture_line(t, "EXISTS list");
+	} else if (how == BY_EVICTION) {
+		session_fixture_line(t, "CONFIG SET maxmemory-policy allkeys-lru maxmemory 1");
+		for (unsigned i = 0; i < TURNS_MAX && keyspace_count(t->server->keys) > 0; i++)
+			session_fixture_line(t, "LPUSHX none x");
+		limit(t, 0);
+	} else if (how == BY_FLUSH) {
+		session_fixture_line(t, "FLUSHALL");
+	} else {
+		hold_slot(t->server, "a");
+		keyspace_slot_drop(t->server->keys, slot_of("a"));
+		server_unlock(t->server);
+	}
+	ck_assert_str_eq(session_fixture_line(t, "DBSIZE"), ":0\r\n");
+}
+
+/* One member writes and the other discards. Neither has a tick. */
+static uint64_t
+peak_of_rounds(enum discard how, unsigned rounds)
+{
+	char line[256];
+	uint64_t peak = 0;
+	session_fixture_open_group(talks, &group, MEMBERS);
+	while (rounds-- > 0) {
+		for (unsigned i = 0; i < KEYS; i++) {
+			snprintf(line, sizeof(line), "%s%0200u x",
+				 how < BY_FLUSH ? "RPUSH list " : "SET {a}", i);
+			session_fixture_line(&talks[0], line);
+		}
+		discard(&talks[1], how);
+		uint64_t used = memory_used(talks[0].server) + memory_used(talks[1].server);
+		peak = used > peak ? used : peak;
+	}
+	session_fixture_close_group(talks, &group);
+	return peak;
+}
+
+START_TEST(a_writer_frees_what_another_lcore_has_discarded)
+{
+	for (enum discard how = 0; how < DISCARD_COUNT; how++)
+		ck_assert_uint_le(peak_of_rounds(how, 20), peak_of_rounds(how, 2) + SLACK);
+}
+END_TEST
+
+START_TEST(one_long_value_frees_few_flushed_keys)
+{
+	struct session_fixture *t = open_alone("noeviction");
+	fill(t, 0, 10 * KEYS, "");
+	uint64_t before = keyspace_counters(t->server->keys)->work;
+	ck_assert_str_eq(session_fixture_line(t, "FLUSHALL"), "+OK\r\n");
+	ck_assert_str_eq(session_fixture_line(t, "SETRANGE long 999999 x"), ":1000000\r\n");
+	ck_assert_uint_lt(keyspace_counters(t->server->keys)->work - before, SHARE_UNITS);
+	session_fixture_close(t);
+}
+END_TEST
+
 START_TEST(the_budget_is_never_below_what_is_used)
 {
 	struct budget b = {0};
@@ -703,6 +769,7 @@ main(void)
 		a_lcore_evicts_any_key_whose_slot_is_not_busy,
 		what_another_lcore_still_releases_is_as_good_as_free,
 		no_key_is_evicted_until_an_evicted_client_is_freed,
-		the_budget_is_never_below_what_is_used,
+		a_writer_frees_what_another_lcore_has_discarded,
+		one_long_value_frees_few_flushed_keys, the_budget_is_never_below_what_is_used,
 		object_and_restore_speak_of_what_the_policy_keeps);
 }

@@ -345,13 +345,13 @@ START_TEST(a_large_collection_is_freed_in_steps)
 				 (struct span){(uint8_t *)name, (size_t)len}, n);
 		}
 		lazyfree_add(&g, &f.memory.table, c);
+		ck_assert_ptr_eq(g.first, c);
 	}
-	ck_assert_uint_eq(g.count, 2);
 	unsigned turns = 0;
 	while (!lazyfree_step(&g, &f.memory.table, 10))
 		turns++;
 	ck_assert_uint_gt(turns, 5);
-	ck_assert_uint_eq(g.count, 0);
+	ck_assert_ptr_null(g.first);
 	ck_assert_uint_eq(f.memory.table.used, 0);
 }
 END_TEST
