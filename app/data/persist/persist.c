@@ -37,6 +37,8 @@ persist_turn(struct persist_lcore *l, uint64_t now_us)
 			aof_watch(l);
 		}
 	}
+	if (l->self == 1 && group_must_exit(l->node->group))
+		shutdown_end_snapshots(l->node);
 	bool busy = snapshot_turn(l);
 	busy |= aof_turn(l);
 	if (l->self == 1) {

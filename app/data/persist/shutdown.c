@@ -16,6 +16,8 @@
 #define ATTEMPT_US  5500000 /* after which it has given up (cluster/RULES.md J) */
 #define QUIET_US    1000000 /* after so long without a MOVED, the clients have left */
 
+#define ERROR_REFUSED "ERR Errors trying to SHUTDOWN. Check logs."
+
 static void
 set_state(struct shutdown *shutdown, enum shutdown_state state)
 {
@@ -53,6 +55,18 @@ serves_slots(const struct slot_table *slots)
 	return false;
 }
 
+/* Returns whether SAFE forbids the shutdown. */
+static bool
+is_unsafe(struct persist_lcore *l, unsigned words)
+{
+	if (!(words & SHUTDOWN_SAFE) || !serves_slots(l->node->group->slots))
+		return false;
+	notes_add(l->notes, NOTE_WARNING,
+		  "This is a voting primary. Shutting down may cause the cluster to go down. %s",
+		  words & SHUTDOWN_FORCE ? "Exit anyway." : "Can't exit.");
+	return !(words & SHUTDOWN_FORCE);
+}
+
 const char *
 shutdown_ask(struct persist_lcore *first, unsigned words)
 {
@@ -67,14 +81,10 @@ shutdown_ask(struct persist_lcore *first, unsigned words)
 			stay(first, SHUTDOWN_EVENT_ABORTED);
 		return NULL;
 	}
-	if ((words & SHUTDOWN_SAFE) && serves_slots(node->group->slots)) {
-		notes_add(first->notes, NOTE_WARNING,
-			  "This is a voting primary. Shutting down may cause the cluster to go "
-			  "down. %s",
-			  words & SHUTDOWN_FORCE ? "Exit anyway." : "Can't exit.");
-		if (!(words & SHUTDOWN_FORCE))
-			return "ERR Errors trying to SHUTDOWN. Check logs.";
-	}
+	if (group_must_exit(node->group))
+		words |= SHUTDOWN_NOSAVE | SHUTDOWN_FORCE;
+	else if (is_unsafe(first, words))
+		return ERROR_REFUSED;
 	shutdown->words = (shutdown->words & ~(unsigned)SHUTDOWN_ABORT) | words;
 	if ((words & SHUTDOWN_FAILOVER) && shutdown->state <= SHUTDOWN_WAITING &&
 	    serves_slots(node->group->slots) && !node->load.under_way)
@@ -91,11 +101,23 @@ shutdown_ask(struct persist_lcore *first, unsigned words)
 	return NULL;
 }
 
+const char *
+shutdown_ask_while_busy(void *persist_lcore, unsigned words)
+{
+	struct persist_lcore *l = persist_lcore;
+	if (is_unsafe(l, words) || (!(words & SHUTDOWN_FORCE) && aof_refuses_shutdown(l, false)))
+		return ERROR_REFUSED;
+	atomic_fetch_or(&l->node->group->closed, GROUP_MUST_EXIT);
+	l->shutdown_asked = true; /* it goes on like a signal once the scripts have ended */
+	l->shutdown_words = words;
+	return NULL;
+}
+
 void
 shutdown_obey_signal(struct persist_lcore *l)
 {
 	if (l->shutdown_asked)
-		shutdown_ask(l, l->shutdown_words);
+		shutdown_ask(l->node->members[0], l->shutdown_words);
 	l->shutdown_asked = false;
 }
 
@@ -184,6 +206,15 @@ end_full_sync(struct persist *node)
 		snapshot_cancel(&node->snapshot);
 }
 
+void
+shutdown_end_snapshots(struct persist *node)
+{
+	node->file.scheduled = false;
+	if (node->file.out.taking)
+		rdb_file_give_up(node, "the node is shutting down");
+	end_full_sync(node);
+}
+
 /* Returns the number of the save to wait for. */
 static uint64_t
 begin_last_save(struct persist_lcore *first)
@@ -223,10 +254,7 @@ shutdown_turn(struct persist_lcore *first)
 	case SHUTDOWN_IDLE:
 		break;
 	case SHUTDOWN_DONE:
-		node->file.scheduled = false;
-		if (node->file.out.taking)
-			rdb_file_give_up(node, "the node is shutting down");
-		end_full_sync(node);
+		shutdown_end_snapshots(node);
 		break;
 	case SHUTDOWN_WAITING:
 		if (group_has_handed_over(node->group))
@@ -244,8 +272,10 @@ shutdown_turn(struct persist_lcore *first)
 		break;
 	case SHUTDOWN_SAVING:
 		end_full_sync(node);
-		if (node->file.scheduled && rdb_file_is_loading(first)) {
-			go(first); /* a full sync has deleted the keys before the save began */
+		/* The save is given up, or a full sync has deleted the keys before it began. */
+		if (group_must_exit(node->group) ||
+		    (node->file.scheduled && rdb_file_is_loading(first))) {
+			go(first);
 			break;
 		}
 		if (atomic_load(&node->file.ended) < shutdown->save)

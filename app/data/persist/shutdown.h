@@ -30,6 +30,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+struct persist;
 struct persist_lcore;
 struct text;
 
@@ -85,6 +86,11 @@ struct shutdown {
 /* Inside a barrier: begins a shutdown, or aborts it. words: flags of enum shutdown_word. Returns
  * the error, or NULL. first: data lcore 1. */
 const char *shutdown_ask(struct persist_lcore *first, unsigned words);
+/* Any data lcore, during a long script: returns the error if a shutdown with NOSAVE would fail.
+ * Otherwise all scripts end, and the shutdown can neither fail nor be aborted. */
+const char *shutdown_ask_while_busy(void *persist_lcore, unsigned words);
+/* Data lcore 1: gives up every save, rewrite and full sync. */
+void shutdown_end_snapshots(struct persist *node);
 /* Inside a barrier, in WAITING: a replica is being asked to take over. */
 void shutdown_hand_over(struct persist_lcore *first);
 /* Each turn of data lcore 1: takes the next step when it is due. */

@@ -116,7 +116,6 @@ redis_commands(void)
 		.busy_error = scripts_busy_error,
 		.collect = scripting_collect,
 		.evict = scripting_evict,
-		.end_all = scripts_end_all,
 	};
 	return (struct command_set){
 		.rows = t->rows,

@@ -21,4 +21,3 @@ bool script_keys_are_declared(const struct server *server, const struct call *ca
 const char *scripts_busy_error(const struct server_group *group);
 bool scripting_collect(struct server *server);
 void scripting_evict(struct server *server);
-void scripts_end_all(const struct server_group *group);

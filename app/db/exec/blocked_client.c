@@ -353,7 +353,7 @@ blocked_clients_serve(struct server *server)
 	struct watched_key *k;
 	while ((k = TAILQ_FIRST(ready)) != NULL) {
 		TAILQ_REMOVE(ready, k, ready_link);
-		if (!serve_key(server, k)) {
+		if (group_must_exit(server->group) || !serve_key(server, k)) {
 			defer(server, k);
 			continue;
 		}

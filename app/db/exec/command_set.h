@@ -29,8 +29,6 @@ struct script_support {
 	bool (*keys_are_declared)(const struct server *server, const struct call *call);
 	/* Returns the error for commands refused while a script exceeds busy-reply-threshold. */
 	const char *(*busy_error)(const struct server_group *group);
-	/* Ends all such scripts, even those that have written, because the node shuts down. */
-	void (*end_all)(const struct server_group *group);
 	/* Collects some of Lua's garbage. Returns false if there was too little. */
 	bool (*collect)(struct server *server);
 	/* Shrinks the script cache to its limit. It needs a barrier. */

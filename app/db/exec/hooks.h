@@ -148,6 +148,8 @@ struct persistence_hooks {
 	/* Starts or aborts a shutdown, inside a barrier; words has bits of enum shutdown_word.
 	 * Returns NULL or the error. If it has started, the client waits (WAIT_SHUTDOWN). */
 	const char *(*shutdown)(void *owner, unsigned words);
+	/* Starts one with NOSAVE while a long script runs, and so without a barrier. */
+	const char *(*shutdown_while_busy)(void *owner, unsigned words);
 	/* These are BGREWRITEAOF, DEBUG LOADAOF and DEBUG AOF-FLUSH-SLEEP, inside a barrier. They
 	 * return NULL or the error. *later is set if the rewrite has to wait for a snapshot. */
 	const char *(*rewrite_aof)(void *owner, bool *later);

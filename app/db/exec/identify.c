@@ -140,7 +140,7 @@ server_pause_level(const struct server *server)
 	if (server->now_us < server->pause.until_us)
 		return server->pause.level;
 	if (!atomic_load_explicit(&server->group->shutting_down, memory_order_relaxed))
-		return PAUSE_NONE;
+		return group_must_exit(server->group) ? PAUSE_WRITES : PAUSE_NONE;
 	return group_has_handed_over(server->group) ? PAUSE_NONE : PAUSE_WRITES;
 }
 

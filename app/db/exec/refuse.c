@@ -134,17 +134,6 @@ refusal_of_role(struct server *server, struct call *call, unsigned flags, struct
 	return REFUSAL_NONE;
 }
 
-/* SHUTDOWN without NOSAVE would have to wait for the script: that may take for ever. */
-static bool
-may_run_while_busy(const struct call *call, unsigned flags)
-{
-	bool ends_scripts = (call->command->traits & TRAIT_ENDS_SCRIPTS) != 0;
-	for (uint32_t i = 1; ends_scripts && i < call->argc; i++)
-		if (span_is(call->argv[i], "nosave"))
-			return true;
-	return !ends_scripts && (flags & COMMAND_ALLOW_BUSY) != 0;
-}
-
 static enum refusal
 refusal_when_closed(const struct call *call, unsigned flags)
 {
@@ -158,7 +147,7 @@ refusal_when_closed(const struct call *call, unsigned flags)
 		return REFUSAL_AOF_FAILED;
 	if (sync_stops(call, flags, closed))
 		return REFUSAL_NO_SYNC_REPLICAS;
-	if (closed < GROUP_BUSY || may_run_while_busy(call, flags))
+	if (closed < GROUP_BUSY || (flags & COMMAND_ALLOW_BUSY))
 		return REFUSAL_NONE;
 	return REFUSAL_BUSY;
 }
@@ -283,7 +272,8 @@ refusal_of(struct server *server, struct call *call, struct resp_writer *w)
 	if (call->command == NULL || !call->admitted)
 		return refusal_of_words(call);
 	redirect_read_conditions(server, call);
-	if (__builtin_expect(call->refused_as_busy, false))
+	if (__builtin_expect(call->refused_as_busy, false) &&
+	    !(call->command->traits & TRAIT_ENDS_SCRIPTS))
 		return refusal_by_script(server, call, w);
 	unsigned flags = call_flags(call);
 	if ((session & SESSION_MULTI) != 0 && (flags & COMMAND_NO_MULTI))
@@ -493,11 +483,8 @@ server_refuses_as_busy(const struct server *server, const struct call *call)
 {
 	if (!server_is_busy(server) || !call->admitted)
 		return false;
-	if (!may_run_while_busy(call, call_flags(call)))
-		return true;
-	if (call->command->traits & TRAIT_ENDS_SCRIPTS)
-		server->commands.scripts.end_all(server->group);
-	return false;
+	return !(call_flags(call) & COMMAND_ALLOW_BUSY) ||
+	       (call->command->traits & TRAIT_ENDS_SCRIPTS);
 }
 
 void

@@ -173,7 +173,16 @@ enum {
 	GROUP_NO_SYNC = GROUP_NO_SYNC_WRITES | GROUP_NO_SYNC_READS,
 	GROUP_AOF_FAILED = 8,
 	GROUP_BUSY = 16,
+	GROUP_MUST_EXIT = 1 << 30, /* counts as a busy script that never ends */
 };
+
+/* Returns whether SHUTDOWN NOSAVE was accepted during a long script. The keys may then hold half of
+ * a script's writes, so they must reach no client, replica or file any more. */
+static inline bool
+group_must_exit(const struct server_group *group)
+{
+	return (atomic_load(&group->closed) & GROUP_MUST_EXIT) != 0;
+}
 
 /* Returns the member whose own port (lcore-ports) is announced for the slot. */
 static inline unsigned
@@ -278,10 +287,10 @@ void call_prefetch(struct server *server, const struct call *calls, size_t count
 /* This sink discards replies, as for CLIENT REPLY OFF and for our primary. */
 extern const struct resp_sink call_nowhere;
 /* These return whether a script has exceeded busy-reply-threshold, and whether a call gets -BUSY
- * instead of waiting for it. SHUTDOWN NOSAVE ends such scripts. */
+ * instead of waiting for it. */
 bool server_is_busy(const struct server *server);
 bool server_refuses_as_busy(const struct server *server, const struct call *call);
-/* Refuses such a call, as call_execute() does. */
+/* Refuses such a call, as call_execute() does. SHUTDOWN runs instead, without its barrier. */
 void server_reply_busy(struct server *server, const struct call *call, struct resp_writer *w);
 /* Checks and runs a call. Its whole reply goes to w, in the session's protocol. */
 void call_execute(struct server *server, struct call *call, struct resp_writer *w);

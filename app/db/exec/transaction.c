@@ -398,6 +398,10 @@ run_queue(struct server *server, struct call *call, struct resp_writer *w)
 			call_run(server, &q->call, w);
 		if (w->errors != before)
 			server_count_error(server, w->error);
+		if (w->failed && group_must_exit(server->group)) { /* a script was ended halfway */
+			feed_drop(server, mark);
+			break;
+		}
 	}
 	call_end_group(server);
 	feed_end(server, mark);

@@ -265,6 +265,7 @@ hooks_of(struct data_lcore *d)
 			    .load_aof = aof_load_again,
 			    .delay_aof = aof_delay,
 			    .shutdown = ask_shutdown,
+			    .shutdown_while_busy = shutdown_ask_while_busy,
 			    .saved_at_s = saved_at_s},
 		.process = {.rewrite = rewrite_now,
 			    .read_aclfile = config_read_aclfile,

@@ -10,6 +10,8 @@
  * long one. That one can end at any moment, so each command's fate is decided once, and
  * call_execute() gets no command that it would have to refuse as BUSY.
  */
+#include <string.h>
+
 #include "app/db/exec/locks.h"
 #include "app/db/exec/transaction.h"
 #include "app/node/requests/busy_waiters.h"
@@ -18,6 +20,8 @@
 #include "app/node/requests/group.h"
 #include "app/node/requests/park.h"
 #include "app/node/requests/serve.h"
+
+#define LOCAL_SPANS 64 /* a command that needs more room is parsed into the heap */
 
 /* Returns whether the client's input can be handled now. */
 static bool
@@ -39,34 +43,73 @@ runs_inside_script(struct serve *serve, const struct call *call)
 	       call_lock_also(serve->of.server, call);
 }
 
+/* Runs or refuses a parsed command. Returns false if it has to wait for the end of the script. */
+static bool
+answer(struct serve *serve, struct client *client, struct span *argv,
+       const struct resp_command *command)
+{
+	struct server *server = serve->of.server;
+	struct call call = {.session = &client->session, .argv = argv, .argc = command->argc};
+	client_place_argument(client, argv);
+	serve_identify(serve, &call);
+	if (server_refuses_as_busy(server, &call))
+		server_reply_busy(server, &call, &client->writer);
+	else if (runs_inside_script(serve, &call))
+		call_execute(server, &call, &client->writer);
+	else
+		return false;
+	return true;
+}
+
+/* Does the same for a complete command of known size at bytes. The parser unquotes an inline
+ * command in place, so it gets a copy: a command that has to wait is parsed again. */
+static bool
+parse_and_answer(struct serve *serve, struct client *client, uint8_t *bytes,
+		 struct resp_command command)
+{
+	struct allocator *a = serve->of.allocator;
+	struct resp_limits limits = serve_limits_of(serve, client);
+	struct span local[LOCAL_SPANS]; /* SCRIPT KILL and SHUTDOWN must work without free memory */
+	bool is_inline = bytes[0] != '*';
+	size_t size = command.argc * sizeof(*local) + (is_inline ? command.size : 0);
+	struct span *argv = size <= sizeof(local) ? local : a->alloc(a, size);
+	if (argv == NULL)
+		return false;
+	if (is_inline)
+		bytes = memcpy(argv + command.argc, bytes, command.size);
+	bool answered = resp_parse(&client->parser, &limits, bytes, command.size, argv,
+				   command.argc, &command) == RESP_OK &&
+			answer(serve, client, argv, &command);
+	if (argv != local)
+		a->release(a, argv, size);
+	return answered;
+}
+
 /* Handles the client's next command. Returns false if none can run now, and sets *again if one has
  * to wait for the end of the script. */
 static bool
 talk_step(struct serve *serve, struct client *client, bool *again)
 {
-	struct server *server = serve->of.server;
+	struct resp_limits limits = serve_limits_of(serve, client);
 	struct resp_command command;
-	struct call call;
 	struct span source = client_source(client);
+	uint8_t *bytes = (uint8_t *)(uintptr_t)source.at;
 	if (source.len == 0)
 		return false;
-	enum resp_status status = serve_parse(serve, client, source, &call, &command);
+	/* Without room for arguments the parser only measures, and RESP_OK is an empty command. */
+	enum resp_status status =
+		resp_parse(&client->parser, &limits, bytes, source.len, NULL, 0, &command);
 	if (status == RESP_MORE && conn_unread(client->conn) > 0)
 		return client_collect(client, command.want,
-				      server_config(server)->client_query_buffer_limit);
+				      server_config(serve->of.server)->client_query_buffer_limit);
 	if (status == RESP_MORE)
 		return false;
-	bool is_call = status == RESP_OK && command.argc > 0;
-	bool refused = is_call && server_refuses_as_busy(server, &call);
-	*again = status != RESP_OK || (is_call && !refused && !runs_inside_script(serve, &call));
+	*again = status == RESP_WIDE ? !parse_and_answer(serve, client, bytes, command)
+				     : status != RESP_OK;
 	if (*again)
 		return false;
 	client->session.bytes_in += command.size;
 	client->taken = command.size;
-	if (refused)
-		server_reply_busy(server, &call, &client->writer);
-	else if (is_call)
-		call_execute(server, &call, &client->writer);
 	client_take(client);
 	return client_flush(client) && !serve_client_stopped(client);
 }

@@ -326,12 +326,38 @@ take_shutdown_words(const struct call *call, unsigned *words)
 	       (*words == SHUTDOWN_ABORT || !(*words & SHUTDOWN_ABORT));
 }
 
+/* A long script may never end, so this cannot wait for a barrier. */
+static void
+shut_down_while_busy(struct server *server, struct call *call, unsigned words,
+		     struct resp_writer *w)
+{
+	const struct server_group *group = server->group;
+	const char *error;
+	if (words == SHUTDOWN_ABORT && !atomic_load(&group->shutting_down) &&
+	    !group_must_exit(group))
+		error = "ERR No shutdown in progress.";
+	else if (!(words & SHUTDOWN_NOSAVE) || server->hooks.persist.shutdown_while_busy == NULL)
+		error = server->commands.scripts.busy_error(group);
+	else
+		error = server->hooks.persist.shutdown_while_busy(server->hooks.persist.owner,
+								  words);
+	if (error != NULL)
+		resp_error(w, error);
+	else /* the client would take the reply to its next command for that of SHUTDOWN */
+		call->session->flags |= SESSION_REPLY_OFF;
+}
+
 static void
 cmd_shutdown(struct server *server, struct call *call, struct resp_writer *w)
 {
 	unsigned words;
 	const char *error = NULL;
-	if (!take_shutdown_words(call, &words))
+	bool valid = take_shutdown_words(call, &words);
+	if (valid && (call->refused_as_busy || server_is_busy(server))) {
+		shut_down_while_busy(server, call, words, w);
+		return;
+	}
+	if (!valid)
 		error = ERROR_SYNTAX;
 	else if (server->hooks.persist.shutdown != NULL)
 		error = server->hooks.persist.shutdown(server->hooks.persist.owner, words);

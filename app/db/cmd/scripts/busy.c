@@ -75,6 +75,16 @@ script_time_us(struct scripting *s)
 	return s->run.time_us;
 }
 
+/* The script's writes will be dropped, so its client gets no reply, even if it ends well. */
+static void
+end_if_node_exits(struct scripting *s)
+{
+	if (!group_must_exit(s->server->group))
+		return;
+	atomic_fetch_or(&s->state, SCRIPT_HAS_TO_END);
+	s->run.writer->failed = true;
+}
+
 /* Waits for the locks or the barrier that a command needs. */
 static bool
 await(struct scripting *s, const struct call *call)
@@ -99,6 +109,7 @@ script_reach(struct scripting *s, const struct call *call)
 		return true;
 	uint64_t before = server_ticks(s->server);
 	bool reached = await(s, call);
+	end_if_node_exits(s); /* the keys may be those of a script that was ended halfway */
 	uint64_t now = server_ticks(s->server);
 	if ((state_of(s->server) & SCRIPT_IS_LONG) == 0) /* else other lcores read when it began */
 		s->run.began += now - before;
@@ -177,6 +188,7 @@ script_poll(void *scripting)
 		log_long_script(s, us / 1000);
 	}
 	server_process_events(server, is_long);
+	end_if_node_exits(s);
 	s->run.events_at_us = runs_us(s) + EVENTS_US;
 	return state_of(server) & SCRIPT_HAS_TO_END ? SCRIPT_KILLED : SCRIPT_GOES_ON;
 }
@@ -241,13 +253,6 @@ scripts_kill(struct server_group *group, enum script_kind kind, struct resp_writ
 		resp_simple(w, "OK");
 	else
 		resp_error(w, why);
-}
-
-void
-scripts_end_all(const struct server_group *group)
-{
-	for (unsigned i = 0; next_long(group, &i) != 0; i++)
-		atomic_fetch_or(&group->members[i]->scripting->state, SCRIPT_HAS_TO_END);
 }
 
 void

@@ -5,8 +5,8 @@
  *            --busy-reply-threshold--> all clients of the node are refused with BUSY
  *            --SCRIPT KILL, from any lcore--> the script ends with an error
  *
- * Y1  A script that has called a command which writes is ended by SHUTDOWN NOSAVE only: then
- *     replicas get nothing of what it did.
+ * Y1  A script that has called a command which writes is ended only by a SHUTDOWN NOSAVE that was
+ *     accepted. Replicas then get nothing of what it did, and the node can only exit.
  * Y2  Each member's state is one atomic word, scripting.state, so SCRIPT KILL and the script's
  *     first write cannot miss each other.
  */

@@ -362,6 +362,7 @@ script_run(struct scripting *s, struct call *call, const struct script_start *st
 	};
 	bool counted;
 	begin(s, call, start);
+	s->run.writer = w;
 	struct feed_mark mark = feed_begin(s->server); /* X1 */
 	prefetch_first_key(s->server, call);
 	enum script_engine engine = interpreter_run(in, &what, w, &counted);

@@ -44,6 +44,7 @@ struct script_start {
 struct script_run {              /* the one that runs */
 	const struct call *call; /* EVAL or FCALL; NULL: none does */
 	const struct script_start *start;
+	struct resp_writer *writer;   /* of its reply */
 	bool read_only;               /* it may not write */
 	bool wrote;                   /* X2 */
 	bool oom_at_start;            /* memory was short when it began, and it may not take more */

@@ -391,7 +391,7 @@ talk_meanwhile(void *owner, bool busy)
 	call_execute(talking->group.members[0], &call, &w);
 	*w.at = '\0';
 	if (strstr(said, "kill") == NULL || heard[0] == '-') /* it would run for ever */
-		scripts_end_all(&talking->group);
+		talking->group.members[0]->scripting->state |= SCRIPT_HAS_TO_END;
 }
 
 /* From now on scripts run for long, and the other client says these words meanwhile. */
