@@ -253,10 +253,21 @@ open_words(lua_State *L)
 	return luaL_ref(L, LUA_REGISTRYINDEX);
 }
 
+/* Lua makes these strings where nothing catches an error, so they must need no memory then. */
+static void
+keep_error_texts(lua_State *L)
+{
+	lua_pushliteral(L, "C stack overflow");
+	luaL_ref(L, LUA_REGISTRYINDEX);
+	lua_pushliteral(L, "error in error handling");
+	luaL_ref(L, LUA_REGISTRYINDEX);
+}
+
 static int
 open_protected(lua_State *L)
 {
 	struct interpreter *in = interpreter_of(L);
+	keep_error_texts(L);
 	sandbox_open(L, lua_touserdata(L, 1));
 	lua_newtable(L);
 	in->compiled = luaL_ref(L, LUA_REGISTRYINDEX);

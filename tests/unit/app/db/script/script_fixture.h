@@ -50,6 +50,8 @@ static inline void
 fixture_log(void *owner, enum script_log_level level, struct span text)
 {
 	struct fixture *f = owner;
+	if (text.len > sizeof(f->logged) - 2)
+		text.len = sizeof(f->logged) - 2;
 	f->logged[0] = (char)('0' + level);
 	memcpy(f->logged + 1, text.at, text.len);
 	f->logged[1 + text.len] = '\0';

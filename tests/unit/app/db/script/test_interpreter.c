@@ -320,6 +320,39 @@ START_TEST(only_a_search_without_recursion_may_have_a_long_pattern)
 }
 END_TEST
 
+static void
+exhaust_memory(void *fixture, unsigned targets)
+{
+	(void)targets;
+	((struct fixture *)fixture)->in->memory_max = 0;
+}
+
+/* Lua allocates for a coroutine that does not run yet: its stack, or the text of an error. */
+START_TEST(a_resume_without_memory_fails_only_the_script)
+{
+	static const char *const scripts[] = {
+		"local co = coroutine.create(function() end) unpack({}, 1, 900) "
+		"redis.set_repl(0) return coroutine.resume(co, unpack(KEYS, 1, 400))",
+		"local co = coroutine.wrap(function() end) unpack({}, 1, 900) "
+		"redis.set_repl(0) return co(unpack(KEYS, 1, 400))",
+		"local c, resume = {}, coroutine.resume for i = 1, 250 do "
+		"c[i] = coroutine.create(function() resume(c[i + 1]) end) end "
+		"redis.set_repl(0) resume(c[1])",
+	};
+	for (size_t i = 0; i < sizeof(scripts) / sizeof(scripts[0]); i++) {
+		struct fixture *f = fixture_create(MEMORY);
+		f->in->host.set_targets = exhaust_memory;
+		eval(f, scripts[i]);
+		ck_assert_uint_eq(f->in->memory_max, 0);
+		f->in->memory_max = MEMORY;
+		ck_assert_str_eq(eval(f, "return coroutine.wrap(function(...) return #{...} "
+					 "end)(('a'):rep(400):byte(1, -1))"),
+				 ":400\r\n");
+		fixture_free(f);
+	}
+}
+END_TEST
+
 /* VALUES_MAX is lower here, see meson.build. The array itself is one of the values. */
 START_TEST(a_reply_of_too_many_values_fails)
 {
@@ -438,6 +471,7 @@ main(void)
 		many_scripts_do_not_fill_the_interpreter, garbage_is_collected_before_the_bound,
 		killed_script_does_not_survive, words_of_commands_are_limited_by_the_stack_alone,
 		log_and_targets_reach_the_host, endless_replies_end, known_faults_are_mended,
+		a_resume_without_memory_fails_only_the_script,
 		tohex_rounds_its_count_before_it_limits_it,
 		only_a_search_without_recursion_may_have_a_long_pattern,
 		a_reply_of_too_many_values_fails, only_small_blocks_are_kept_and_only_so_many);
