@@ -31,6 +31,7 @@
 #include "app/node/loop/keeper_duty.h"
 #include "app/node/loop/node.h"
 #include "app/sys/process/config_load.h"
+#include "app/sys/process/crash_report.h"
 #include "app/sys/process/eal.h"
 #include "app/sys/process/eal_defaults.h"
 #include "app/sys/process/inspect.h"
@@ -308,11 +309,19 @@ serve(struct config *config, struct service *service, const struct eal_lcores *l
 	return status;
 }
 
+static void
+report_crash(const struct crash *crash)
+{
+	crash_report(crash, POLLIS_VERSION);
+}
+
 static bool
 open_log(const struct config *config, char error[ERROR_MAX])
 {
 	char path[DISK_PATH_MAX];
 	log_configure(config->loglevel, config->log_format, config->log_timestamp_format);
+	crash_log_enable(config->crash_log_enabled);
+	crash_install(report_crash);
 	if (config->syslog_enabled)
 		log_to_syslog(config->syslog_ident, config->syslog_facility);
 	if (config->logfile[0] == '\0')

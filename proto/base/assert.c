@@ -5,6 +5,21 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "proto/base/assert_report.h"
+
+static assert_reporter **
+reporter(void)
+{
+	static assert_reporter *report;
+	return &report;
+}
+
+void
+assert_set_reporter(assert_reporter *report)
+{
+	*reporter() = report;
+}
+
 static void
 say(const char *text)
 {
@@ -17,6 +32,10 @@ say(const char *text)
 _Noreturn void
 assert_failed(const char *file, int line, const char *function, const char *expression)
 {
+	if (*reporter() != NULL) {
+		(*reporter())(&(struct failed_assertion){file, function, expression, line});
+		abort();
+	}
 	char digits[12];
 	char *at = &digits[sizeof(digits) - 1];
 	*at = '\0';

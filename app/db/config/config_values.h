@@ -195,6 +195,7 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	char pidfile[CONFIG_TEXT_MAX], logfile[CONFIG_TEXT_MAX],
 		proc_title_template[CONFIG_TEXT_MAX];
 	bool syslog_enabled;
+	bool crash_log_enabled;
 	char syslog_ident[CONFIG_TEXT_MAX];
 	int syslog_facility; /* LOG_USER, or LOG_LOCAL0 to LOG_LOCAL7 */
 	/* files and logs */

@@ -27,6 +27,7 @@
 #include "app/sys/memory/overdraft.h"
 #include "app/sys/process/service.h"
 #include "app/sys/process/stopping.h"
+#include "app/sys/threads/crash.h"
 #include "app/sys/threads/log.h"
 
 #define CONTROL_CLOCK_US 1000000 /* wall clock is compared once a second */
@@ -162,6 +163,7 @@ take_config(struct local_node *node, struct config *changed)
 	rte_free(changed);
 	log_configure(node->config->loglevel, node->config->log_format,
 		      node->config->log_timestamp_format);
+	crash_log_enable(node->config->crash_log_enabled);
 	choose_log_writer(node);
 	listeners_follow_bus(node);
 	if (node->service != NULL && node->config->set_proc_title &&

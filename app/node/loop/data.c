@@ -10,7 +10,9 @@
 #include "app/db/exec/feed.h"
 #include "app/db/exec/memory.h"
 #include "app/db/exec/stats/stalls.h"
+#include "app/db/exec/stats/timing.h"
 #include "app/db/exec/tracking/tracking.h"
+#include "app/sys/threads/crash.h"
 #include "app/sys/threads/ipc/relax.h"
 #include "app/sys/threads/preempt.h"
 #include "app/sys/threads/tsan.h"
@@ -822,11 +824,13 @@ data_main(void *data_lcore)
 {
 	struct data_lcore *d = data_lcore;
 	*running() = d;
+	crash_prepare_thread(timing_running(d->server));
 	claim_memory(d, may_use);
 	stack_announce(d->stack);
 	while (d->phase != DATA_STOPPED)
 		data_turn(d);
 	claim_memory(d, NULL);
+	crash_prepare_thread(NULL);
 	tsan_lcore_ends(d);
 	return 0;
 }

@@ -27,6 +27,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "app/sys/threads/crash.h"
+#include "app/sys/threads/libc_clone.h"
 #include "app/sys/threads/thread.h"
 
 #define NAME_PREFIX  "keeper/"
@@ -34,9 +36,6 @@
 #define LEAVE_SIGNAL SIGURG /* harmless to any other process */
 #define LEAVE_MS     10000  /* for a keeper to leave, and again after SIGKILL */
 #define DUMP_POLL_MS 1
-
-/* The sanitizers replace clone() with a version that refuses CLONE_VM without CLONE_THREAD. */
-int libc_clone(int (*run)(void *), void *stack, int flags, void *argument, ...) __asm__("__clone");
 
 static int
 open_pidfd(pid_t pid)
@@ -172,39 +171,6 @@ keeper_rest(uint32_t us)
 
 /* ---- in the node ---- */
 
-static int *
-crash_fd(void)
-{
-	static int fd = -1;
-	return &fd;
-}
-
-/* A fault happens again after the return, so that the core shows its place. */
-static void
-on_fatal_signal(int number, siginfo_t *info, void *context)
-{
-	(void)context;
-	eventfd_write(*crash_fd(), 1);
-	bool is_fault =
-		number == SIGSEGV || number == SIGBUS || number == SIGILL || number == SIGFPE;
-	if (!is_fault || info->si_code <= 0)
-		raise(number);
-}
-
-static void
-report_fatal_signals(int fd)
-{
-	static const int fatal[] = {SIGSEGV, SIGBUS, SIGILL,  SIGFPE,  SIGABRT,
-				    SIGQUIT, SIGSYS, SIGTRAP, SIGXCPU, SIGXFSZ};
-	const struct sigaction report = {.sa_sigaction = on_fatal_signal,
-					 .sa_flags = (int)(SA_SIGINFO | SA_RESETHAND)};
-	struct sigaction before;
-	*crash_fd() = fd;
-	for (size_t i = 0; i < sizeof(fatal) / sizeof(fatal[0]); i++)
-		if (sigaction(fatal[i], NULL, &before) == 0 && before.sa_handler == SIG_DFL)
-			sigaction(fatal[i], &report, NULL);
-}
-
 static void *
 host(void *keeper)
 {
@@ -247,7 +213,7 @@ keeper_start(struct keeper *keeper)
 	if (keeper->error < 0)
 		pthread_join(keeper->host, NULL);
 	else
-		report_fatal_signals(keeper->crash_fd);
+		crash_set_keeper(keeper->crash_fd);
 	return keeper->error;
 }
 

@@ -12,6 +12,8 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/socket.h>
+#include <sys/un.h>
 #include <syslog.h>
 #include <time.h>
 #include <unistd.h>
@@ -49,6 +51,8 @@ struct log_state {
 	_Atomic enum log_time time;
 	char ident[LOG_IDENT_MAX]; /* syslog(3) keeps a pointer to it */
 	char path[PATH_MAX];       /* of logfile */
+	int facility;              /* of syslog */
+	atomic_long utc_offset_s;  /* when the last line was written */
 	atomic_bool uses_thread;
 	int pipe[2];
 	_Atomic uint32_t pending; /* records in the pipe, or being written */
@@ -108,6 +112,7 @@ log_to_syslog(const char *ident, int facility)
 {
 	struct log_state *state = log_state();
 	snprintf(state->ident, sizeof(state->ident), "%s", ident);
+	state->facility = facility;
 	openlog(state->ident, LOG_PID | LOG_NDELAY | LOG_NOWAIT, facility);
 	atomic_store(&state->syslog, true);
 }
@@ -126,6 +131,9 @@ write_record(struct log_record *record)
 	char line[LOG_LINE_MAX];
 	struct log_state *state = log_state();
 	enum log_level level = record->event.level;
+	struct tm local = {0};
+	localtime_r(&record->event.time.tv_sec, &local);
+	state->utc_offset_s = record->event.utc_offset_s = local.tm_gmtoff;
 	record->event.text = record->text;
 	log_line_format(line, &record->event, state->format, state->time);
 	rte_log(levels[level].rte_level, RTE_LOGTYPE_USER1, "%s\n", line);
@@ -245,4 +253,45 @@ log_warning(const char *format, ...)
 	va_start(args, format);
 	log_line(LEVEL_WARNING, format, args);
 	va_end(args);
+}
+
+/* syslog(3) takes a lock and allocates. */
+static void
+send_to_syslog(const struct log_event *event)
+{
+	const struct log_state *state = log_state();
+	const struct sockaddr_un to = {.sun_family = AF_UNIX, .sun_path = _PATH_LOG};
+	char line[LOG_LINE_MAX];
+	int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	if (fd < 0)
+		return;
+	snprintf(line, sizeof(line), "<%d>%s[%d]: %s", state->facility | LOG_WARNING, state->ident,
+		 event->pid, event->text);
+	sendto(fd, line, strlen(line), 0, (const struct sockaddr *)&to, sizeof(to));
+	close(fd);
+}
+
+void
+log_crash(int pid, const char *format, ...)
+{
+	struct log_state *state = log_state();
+	struct log_record record;
+	char line[LOG_LINE_MAX];
+	va_list args;
+	begin_record(&record, LEVEL_WARNING);
+	va_start(args, format);
+	vsnprintf(record.text, sizeof(record.text), format, args);
+	va_end(args);
+	record.event.pid = pid;
+	record.event.utc_offset_s = state->utc_offset_s;
+	record.event.text = record.text;
+	log_line_format(line, &record.event, state->format, state->time);
+	size_t len = strlen(line);
+	line[len++] = '\n';
+	if (state->path[0] != '\0')
+		append(state->path, line, len);
+	else if (write(STDOUT_FILENO, line, len) < 0)
+		errno = 0;
+	if (state->syslog)
+		send_to_syslog(&record.event);
 }

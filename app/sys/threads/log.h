@@ -30,3 +30,6 @@ void log_debug(const char *format, ...) __attribute__((format(printf, 1, 2)));
 void log_verbose(const char *format, ...) __attribute__((format(printf, 1, 2)));
 void log_notice(const char *format, ...) __attribute__((format(printf, 1, 2)));
 void log_warning(const char *format, ...) __attribute__((format(printf, 1, 2)));
+/* Writes a warning for the crashed process pid, at any loglevel. It neither allocates nor takes a
+ * lock, and needs no descriptor but standard output. */
+void log_crash(int pid, const char *format, ...) __attribute__((format(printf, 2, 3)));

@@ -7,12 +7,39 @@
 #define TIME_MAX   48
 #define QUOTED_MAX (6 * LOG_TEXT_MAX)
 
-static void
-format_time(char text[TIME_MAX], struct timespec time, enum log_time format)
+static int
+days_of_month(const struct tm *tm)
 {
+	static const int days[] = {31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
+	int year = 1900 + tm->tm_year;
+	return days[tm->tm_mon] + (tm->tm_mon == 1 && year % (year % 100 == 0 ? 400 : 4) == 0);
+}
+
+/* localtime_r() and gmtime_r() take a lock, which a thread of a crashed node may hold. */
+static struct tm
+local_time(const struct log_event *event)
+{
+	time_t s = event->time.tv_sec + event->utc_offset_s;
+	struct tm tm = {.tm_year = 70,
+			.tm_mday = 1 + (int)(s / 86400),
+			.tm_hour = (int)(s / 3600 % 24),
+			.tm_min = (int)(s / 60 % 60),
+			.tm_sec = (int)(s % 60),
+			.tm_gmtoff = event->utc_offset_s};
+	while (tm.tm_mday > days_of_month(&tm)) {
+		tm.tm_mday -= days_of_month(&tm);
+		tm.tm_mon = (tm.tm_mon + 1) % 12;
+		tm.tm_year += tm.tm_mon == 0;
+	}
+	return tm;
+}
+
+static void
+format_time(char text[TIME_MAX], const struct log_event *event, enum log_time format)
+{
+	struct timespec time = event->time;
 	long ms = time.tv_nsec / 1000000;
-	struct tm tm;
-	localtime_r(&time.tv_sec, &tm);
+	struct tm tm = local_time(event);
 	if (format == LOG_TIME_MILLISECONDS) {
 		snprintf(text, TIME_MAX, "%lld", (long long)time.tv_sec * 1000 + ms);
 	} else if (format == LOG_TIME_LEGACY) {
@@ -60,7 +87,7 @@ log_line_format(char line[LOG_LINE_MAX], const struct log_event *event, enum log
 	static const char marks[] = ".-*#";
 	const char *role = event->replica ? "replica" : "primary", *level = levels[event->level];
 	char when[TIME_MAX], text[QUOTED_MAX];
-	format_time(when, event->time, time);
+	format_time(when, event, time);
 	switch (format) {
 	case LOG_LEGACY:
 		snprintf(line, LOG_LINE_MAX, "%d:%c %s %c %s", event->pid,

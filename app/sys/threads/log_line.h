@@ -15,10 +15,11 @@ struct log_event {
 	int pid;
 	bool replica;
 	struct timespec time;
+	long utc_offset_s; /* of the local time zone */
 	enum log_level level;
 	const char *text; /* shorter than LOG_TEXT_MAX */
 };
 
-/* Writes the line without a line end. */
+/* Writes the line without a line end. It neither allocates nor takes a lock. */
 void log_line_format(char line[LOG_LINE_MAX], const struct log_event *event, enum log_format format,
 		     enum log_time time);

@@ -2,9 +2,13 @@
  * moved. */
 #include "app/sys/threads/thread.h"
 
+#include <errno.h>
 #include <sched.h>
+#include <stdlib.h>
 
 #include <rte_lcore.h>
+
+#include "app/sys/threads/crash.h"
 
 static cpu_set_t *
 allowed_cores(void)
@@ -34,13 +38,33 @@ helper_cores(void)
 	return CPU_COUNT(&spare) > 0 ? spare : rte_lcore_cpuset(rte_get_main_lcore());
 }
 
+struct thread_entry {
+	void *(*run)(void *);
+	void *argument;
+};
+
+static void *
+enter(void *thread_entry)
+{
+	struct thread_entry entry = *(struct thread_entry *)thread_entry;
+	free(thread_entry);
+	crash_prepare_thread(NULL);
+	return entry.run(entry.argument);
+}
+
 int
 thread_start(pthread_t *thread, const char *name, void *(*run)(void *), void *argument)
 {
 	cpu_set_t cores = helper_cores();
-	int rc = pthread_create(thread, NULL, run, argument);
-	if (rc != 0)
+	struct thread_entry *entry = malloc(sizeof(*entry));
+	if (entry == NULL)
+		return -ENOMEM;
+	*entry = (struct thread_entry){run, argument};
+	int rc = pthread_create(thread, NULL, enter, entry);
+	if (rc != 0) {
+		free(entry);
 		return -rc;
+	}
 	/* This fails if the process has lost those cores since. The thread then stays. */
 	pthread_setaffinity_np(*thread, sizeof(cores), &cores);
 	pthread_setname_np(*thread, name);

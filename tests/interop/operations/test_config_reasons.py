@@ -6,8 +6,7 @@ import pytest
 from lab import NODE_IP, PORT, Connection, Node, RedisServer, Refusal, say
 from lab.config_files import manual_table
 
-WITHOUT_COMMANDS = {"RDMA", "Multipath TCP", "upstart", "crash reports", "client eviction",
-                    "list compression"}
+WITHOUT_COMMANDS = {"RDMA", "Multipath TCP", "upstart", "client eviction", "list compression"}
 
 
 def unsupported_features():

@@ -65,20 +65,28 @@ timing_begin(struct server *server, const struct call *call, const struct resp_w
 {
 	struct timing *t = &server->timing;
 	bool brief = is_brief(t, call);
+	const char *outer = t->running;
+	t->running = call->command->name;
 	if (t->count > 0 && (!brief || t->last->command != call->command))
 		end_together(server);
 	if (call->grouped && t->ticks == 0)
 		t->ticks = server_ticks(server);
 	if (brief)
-		return (struct timing_start){.ticks = TOGETHER};
+		return (struct timing_start){.ticks = TOGETHER, .outer = outer};
 	return (struct timing_start){call->grouped ? t->ticks : server_ticks(server),
-				     resp_position(w)};
+				     resp_position(w), outer};
 }
 
 void
 timing_begin_early(struct server *server, const struct call *call)
 {
-	timing_begin(server, call, &(struct resp_writer){0});
+	server->timing.running = timing_begin(server, call, &(struct resp_writer){0}).outer;
+}
+
+const char *const *
+timing_running(const struct server *server)
+{
+	return &server->timing.running;
 }
 
 /* Returns the size of a RESP header with this number. */
@@ -136,6 +144,7 @@ timing_end(struct server *server, const struct call *call, const struct resp_wri
 	   struct timing_start start)
 {
 	struct timing *t = &server->timing;
+	t->running = start.outer;
 	if (start.ticks == TOGETHER) {
 		t->last = call;
 		t->count++;

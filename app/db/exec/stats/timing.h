@@ -28,6 +28,7 @@ struct server;
 struct timing {
 	uint64_t ticks;          /* when the clock was last read in this group; 0: no group runs */
 	const struct call *last; /* the last of the calls that are being timed together */
+	const char *running;     /* the name of the innermost command that runs, or NULL */
 	uint32_t count;          /* how many those are */
 	bool times_each_call;    /* T3, T4: a threshold is small */
 };
@@ -35,9 +36,12 @@ struct timing {
 struct timing_start {
 	uint64_t ticks;
 	uint64_t position; /* of the reply's writer */
+	const char *outer; /* the command inside which this one runs, or NULL */
 };
 
 void timing_config_changed(struct server *server);
+/* Returns where a crash report finds the name of the running command. */
+const char *const *timing_running(const struct server *server);
 /* Call this before a call runs, and pass its result to timing_end() afterwards. */
 struct timing_start timing_begin(struct server *server, const struct call *call,
 				 const struct resp_writer *w);

@@ -351,7 +351,7 @@ START_TEST(a_start_is_judged_on_the_final_values)
 		{"supervised upstart", CONFIG_REFUSED, 2, "use supervised systemd"},
 		{"supervised systemd", CONFIG_OK, 0, ""},
 		{"server_cpulist 0-3", CONFIG_REFUSED, 2, "--lcores"},
-		{"databases 16\ncrash-log-enabled yes", CONFIG_OK, 0, ""},
+		{"databases 16\nslowlog-entry-max-argc 64", CONFIG_OK, 0, ""},
 		{"port 60000", CONFIG_OK, 0, ""},
 		{"port 60000\ncluster-enabled yes", CONFIG_BAD_VALUE, 0, "up to 55535"},
 		{"port 55535\ncluster-enabled yes", CONFIG_OK, 0, ""},
@@ -542,19 +542,19 @@ START_TEST(an_ipv6_gateway_is_link_local_or_in_the_prefix)
 }
 END_TEST
 
-START_TEST(a_default_of_redis_that_has_no_effect_is_warned_of)
+START_TEST(a_value_that_has_no_effect_is_warned_of)
 {
-	static const char text[] = "protected-mode no\ncrash-log-enabled yes\n";
+	static const char text[] = "protected-mode no\nslowlog-entry-max-argc 64\n";
 	struct config config = fresh();
 	struct config_place place;
 	char error[ERROR_SIZE], warning[CONFIG_WARNING_MAX], value[CONFIG_VALUE_MAX];
 	int line;
 	ck_assert_int_eq(parse(&config, text, strlen(text), &line, error), CONFIG_OK);
 	size_t at = config_warning(&config, 0, &place, warning);
-	ck_assert_ptr_nonnull(strstr(warning, "crash-log-enabled yes has no effect"));
+	ck_assert_ptr_nonnull(strstr(warning, "slowlog-entry-max-argc 64 has no effect"));
 	ck_assert_uint_eq(place.line, 2);
 	ck_assert_uint_eq(config_warning(&config, at, &place, warning), 0);
-	ck_assert_str_eq(shown(&config, "crash-log-enabled", value), "no");
+	ck_assert_str_eq(shown(&config, "slowlog-entry-max-argc", value), "32");
 	config_free(&config);
 }
 END_TEST
@@ -823,21 +823,20 @@ END_TEST
 int
 main(void)
 {
-	return RUN_CASES("config", numbers_and_words_are_taken_in_range_only,
-			 memory_has_the_units_of_redis, addresses_are_four_octets_and_a_prefix,
-			 output_limits_are_read_in_groups_of_four, save_points_are_pairs,
-			 there_are_sixteen_save_points_at_most,
-			 a_save_is_due_after_its_time_and_changes,
-			 config_set_refuses_at_once_what_would_not_happen,
-			 the_ports_of_both_transports_are_judged_together,
-			 a_start_is_judged_on_the_final_values, an_alias_is_the_same_directive,
-			 texts_with_a_form_are_checked, dir_and_dbfilename_are_protected,
-			 who_is_served_follows_from_protected_mode_and_the_password,
-			 an_ipv6_gateway_is_link_local_or_in_the_prefix,
-			 a_default_of_redis_that_has_no_effect_is_warned_of,
-			 what_is_fixed_at_start_cannot_be_set_later,
-			 texts_are_taken_up_to_their_limit, every_directive_takes_what_it_shows,
-			 a_copy_changes_alone, a_text_is_read_line_by_line,
-			 a_line_may_be_as_long_as_a_value, a_password_has_any_bytes_and_any_length,
-			 arguments_are_names_and_the_words_behind_them);
+	return RUN_CASES(
+		"config", numbers_and_words_are_taken_in_range_only, memory_has_the_units_of_redis,
+		addresses_are_four_octets_and_a_prefix, output_limits_are_read_in_groups_of_four,
+		save_points_are_pairs, there_are_sixteen_save_points_at_most,
+		a_save_is_due_after_its_time_and_changes,
+		config_set_refuses_at_once_what_would_not_happen,
+		the_ports_of_both_transports_are_judged_together,
+		a_start_is_judged_on_the_final_values, an_alias_is_the_same_directive,
+		texts_with_a_form_are_checked, dir_and_dbfilename_are_protected,
+		who_is_served_follows_from_protected_mode_and_the_password,
+		an_ipv6_gateway_is_link_local_or_in_the_prefix,
+		a_value_that_has_no_effect_is_warned_of, what_is_fixed_at_start_cannot_be_set_later,
+		texts_are_taken_up_to_their_limit, every_directive_takes_what_it_shows,
+		a_copy_changes_alone, a_text_is_read_line_by_line, a_line_may_be_as_long_as_a_value,
+		a_password_has_any_bytes_and_any_length,
+		arguments_are_names_and_the_words_behind_them);
 }
