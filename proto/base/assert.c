@@ -10,6 +10,7 @@
 static assert_reporter **
 reporter(void)
 {
+	/* NOLINTNEXTLINE(cppcoreguidelines-avoid-non-const-global-variables): it points to code */
 	static assert_reporter *report;
 	return &report;
 }
