@@ -54,6 +54,15 @@ tick_by(struct cluster *c, uint64_t at_ms)
 		c->tick_at_ms = at_ms > c->now_ms ? at_ms : c->now_ms;
 }
 
+/* A PING shows what is on disk, and the PONG that follows a save goes only to the links that were
+ * up before it. So the PING stays pending until our new role or slots are saved. No heartbeat need
+ * follow for minutes, because gossip postpones them. */
+static void
+ping_new_link(struct cluster *c, uint32_t node, struct effects *out)
+{
+	c->nodes[node].ping_pending = !emit_ping(c, out, node, false) || persist_is_pending(c);
+}
+
 void
 link_on_up(struct cluster *c, bus_link link, const char *own_ip, struct effects *out)
 {
@@ -66,7 +75,7 @@ link_on_up(struct cluster *c, bus_link link, const char *own_ip, struct effects 
 	handshake_learn_own_ip(c, own_ip, false);
 	/* A ping that waited since an earlier connection goes out on this one,
 	 * or its answer would never come. */
-	c->nodes[node].ping_pending = !emit_ping(c, out, node, false);
+	ping_new_link(c, node, out);
 	election_ask_again(c, node, out);
 	if (c->restart.state == RESTART_YIELDING && !restart_excludes(c, node))
 		emit_own_fail(c, out, node);
@@ -244,7 +253,7 @@ link_tick_node(struct cluster *c, uint32_t node, struct effects *out)
 	if (n->out == 0 && c->now_ms >= n->connect_at_ms && !c->debug.no_reconnection)
 		connect_node(c, node, out);
 	if (n->ping_pending && n->out_up)
-		n->ping_pending = !emit_ping(c, out, node, false);
+		ping_new_link(c, node, out);
 	if (node_has(n, NODE_HANDSHAKE))
 		return true;
 	if (is_stuck(c, n))

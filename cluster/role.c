@@ -203,10 +203,13 @@ become_replica(struct cluster *c, uint32_t sender, const struct bus_head *head, 
 	uint32_t primary = view_find(c, &head->replica_of);
 	struct node *n = &c->nodes[sender];
 	if (node_is_primary(n)) {
-		if (primary != NODE_NONE && c->nodes[primary].config_epoch > head->config_epoch)
-			return; /* R3 */
-		if (sent_before_it_won(c, n, head))
+		/* R3: the frame seems old. But the sender may not know its new primary's epoch yet,
+		 * and gossip can postpone heartbeats for minutes, so we ask again. */
+		if ((primary != NODE_NONE && c->nodes[primary].config_epoch > head->config_epoch) ||
+		    sent_before_it_won(c, n, head)) {
+			n->ping_pending = true;
 			return;
+		}
 		/*
 		 * R3: the frame names us as its primary, so it is from before the sender replaced
 		 * us. Accepting it would leave the sender's slots unowned here, and save its
@@ -244,6 +247,8 @@ role_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head, st
 	if (node_is_primary(n) ||
 	    (epoch_is_delayed(c, sender, head->config_epoch) && claims_slots(head))) /* R3 */
 		return;
+	/* Without a claim, it may be from before the sender became a replica, so we ask again. */
+	n->ping_pending |= !claims_slots(head);
 	role_set_primary(c, sender, out);
 }
 

@@ -41,6 +41,40 @@ START_TEST(a_missing_link_is_opened_and_greeted)
 }
 END_TEST
 
+START_TEST(a_role_is_repeated_on_a_link_that_came_up_during_its_save)
+{
+	struct pair p = pair_new();
+	p.n->out_up = false;
+	node_fixture_replica(p.h, 'm', p.b);
+	node_fixture_step(p.h, &(struct cluster_event){.kind = CLUSTER_LINK_UP, .link = p.n->out});
+	ck_assert(node_id_is_nobody(&node_fixture_sent(p.h, BUS_PING)->msg->head.replica_of));
+	node_fixture_saved(p.h);
+	node_fixture_tick(p.h, 100);
+	ck_assert_ptr_nonnull(node_fixture_sent(p.h, BUS_PING));
+	ck_assert(node_id_equal(&node_fixture_sent(p.h, BUS_PING)->msg->head.replica_of, &p.n->id));
+	node_fixture_free(p.h);
+}
+END_TEST
+
+START_TEST(a_peer_whose_new_role_seems_old_is_asked_again)
+{
+	for (unsigned was_replica = 0; was_replica < 2; was_replica++) {
+		struct pair p = pair_new();
+		uint32_t primary = node_fixture_primary(p.h, 'c', 0, 9);
+		struct bus_head *head = node_fixture_frame(p.h, BUS_PING, p.b);
+		if (was_replica)
+			view_set_role(p.h->c, p.b, true, primary);
+		else
+			head->replica_of = node_fixture_id('c');
+		node_fixture_deliver(p.h, p.b);
+		ck_assert(node_is_primary(p.n));
+		node_fixture_tick(p.h, 100);
+		ck_assert_uint_eq(p.n->ping_sent_ms, p.h->facts.now_ms);
+		node_fixture_free(p.h);
+	}
+}
+END_TEST
+
 START_TEST(a_failed_call_is_silence_and_is_repeated_in_time)
 {
 	struct pair p = pair_new();
@@ -345,6 +379,8 @@ main(void)
 {
 	return RUN_CASES(
 		"link", a_missing_link_is_opened_and_greeted,
+		a_role_is_repeated_on_a_link_that_came_up_during_its_save,
+		a_peer_whose_new_role_seems_old_is_asked_again,
 		with_fast_suspicion_few_voters_ping_each_other_more_often,
 		a_failed_call_is_silence_and_is_repeated_in_time,
 		a_link_that_ends_leaves_its_ping_waiting, events_of_forgotten_links_change_nothing,
