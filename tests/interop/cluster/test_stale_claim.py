@@ -66,4 +66,6 @@ def test_the_target_keeps_the_only_copy(kind, case):
         check(ids[heir] not in [line.split()[3] for who in (target, replica)
                                 for line in lab.ask(who, "CLUSTER", "NODES").splitlines()], "nobody follows the winner")
         wait(lambda: read_keys(lab, heir) == [b"v"] * len(KEYS), "a client finds all keys")
+        wait(lambda: lab.ask(target, "CLUSTER", "SETSLOT", SLOT, "NODE", ids[target]), "the move is repeated")
+        wait(lambda: lab.nodes(heir)[lab.endpoint(target)][3] == (str(SLOT),), "the target has the slot")
         wait(lambda: all(lab.ask(who, "DBSIZE") == len(KEYS) for who in (target, replica)), "both copies remain")
