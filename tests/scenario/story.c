@@ -140,6 +140,7 @@ do_cluster(struct story *story, const struct words *words)
 {
 	uint64_t primaries = after_word(words, "primaries", 3),
 		 replicas = after_word(words, "replicas", 0);
+	bool quick = words->count > 0 && strcmp(words->at[words->count - 1], "quick") == 0;
 	bool fast = words->count > 0 && strcmp(words->at[words->count - 1], "fast") == 0;
 	struct world_options options = {.seed = after_word(words, "seed", 1),
 					.hosts = (uint32_t)(primaries + replicas),
@@ -148,10 +149,15 @@ do_cluster(struct story *story, const struct words *words)
 					.latency_us = LATENCY_US,
 					.known = true,
 					.fast = fast,
+					.quick = quick,
+					.shard_timeout_ms =
+						(uint32_t)after_word(words, "shard-timeout", 0),
 					.steady = true};
 	if (story->world != NULL || options.hosts > WORLD_HOSTS_MAX || options.shards == 0)
 		return false;
 	story->world = world_new(&options);
+	if (quick)
+		setup_use_defaults(story->world);
 	if (!setup_create(story->world))
 		return false;
 	world_run(story->world, (story->world->now_us / MILLION + 5) * MILLION);
@@ -352,6 +358,18 @@ do_saves(struct story *story, const struct words *words)
 	return true;
 }
 
+/* save n1: it writes one RDB file now. */
+static bool
+do_save(struct story *story, const struct words *words)
+{
+	struct host *h = host_at(story, words, 1);
+	if (h == NULL)
+		return false;
+	h->repl.saved = h->repl.copy;
+	h->repl.saved_shard = h->repl.copy_shard;
+	return true;
+}
+
 /* twice PERCENT: so many of the frames arrive twice. */
 static bool
 do_twice(struct story *story, const struct words *words)
@@ -512,6 +530,7 @@ static const struct verb {
 	{"data-stop", do_data},
 	{"data-go", do_data},
 	{"writes", do_writes},
+	{"save", do_save},
 	{"saves", do_saves},
 	{"twice", do_twice},
 	{"set", do_set},

@@ -33,3 +33,13 @@ def test_the_version_is_newer_than_every_release():
     assert [folder.name for folder in release.RELEASES.iterdir() if folder.name not in "".join(released)] == []
     assert f" v={versions[0]} " in run(f"{BUILD}/app/pollis", "--version").stdout
     assert pathlib.Path(ROOT, "app/packaging/debian/changelog").read_text().startswith(f"pollis ({versions[0]})")
+
+
+def test_each_exemption_of_the_cluster_simulator_is_explained():
+    summary = run(f"{BUILD}/tests/sim/cluster/sim_cluster", "--seeds", "0").stdout
+    _, known, others = (MANUAL / "develop/cluster-exemptions.md").read_text().split("\n## ", 2)
+    for kind, text in (("exemption", others), ("known failure", known)):
+        names = re.findall(rf"^{kind} (\w+):", summary, re.M)
+        assert sorted(names) == sorted(re.findall(r"^\| `(\w+)` \|", text, re.M))
+    for name in names:
+        assert f"known failure: {name}" in pathlib.Path(ROOT, f"tests/scenario/known_{name}.txt").read_text()

@@ -84,6 +84,14 @@ check_persisted(struct world *w, const struct host *h)
 }
 
 void
+check_full_sync(struct world *w, const struct host *h, const struct host *primary)
+{
+	for (unsigned i = 0; i < CHECKER_COUNT; i++)
+		if (checkers[i]->full_sync != NULL)
+			checkers[i]->full_sync(w->checks[i], w, h, primary);
+}
+
+void
 check_stepped(struct world *w, const struct host *h)
 {
 	for (unsigned i = 0; i < CHECKER_COUNT; i++)

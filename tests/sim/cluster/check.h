@@ -4,8 +4,7 @@
  *     check_votes      K1   a voter votes at most once per epoch, also across restarts, and only if
  *                           all rules for a vote hold
  *     check_wins       K2   the winner of an epoch has votes of that epoch from a majority of
- *                           distinct voters; no other node wins it, unless an operator has changed
- *                           who votes
+ *                           distinct voters; no other node wins it
  *     check_slots      K3   at most one node claims a slot with the same configuration epoch
  *     check_epochs     K4   epochs never decrease, also across restarts; in a collision only the
  *                           node with the smaller id takes a new one
@@ -33,7 +32,8 @@
  *                           three saves, and the loss of a host D later; no node sees the
  *                           cluster down
  *
- * Checkers see only what W3 (world.h) allows. A violation ends the run.
+ * Checkers see only what W3 (world.h) allows. A violation ends the run, unless it has an
+ * exemption (exemption.h).
  */
 #pragma once
 #include "tests/sim/cluster/world.h"
@@ -62,6 +62,9 @@ struct checker {
 	void (*trace)(void *state, struct world *w, const struct host *h,
 		      const struct effect *effect);
 	void (*persisted)(void *state, struct world *w, const struct host *h);
+	/* Called before a full sync replaces the data of h. */
+	void (*full_sync)(void *state, struct world *w, const struct host *h,
+			  const struct host *primary);
 	/* Called when all effects of a step have run. */
 	void (*stepped)(void *state, struct world *w, const struct host *h);
 };
@@ -81,6 +84,7 @@ void check_notice(struct world *w, const struct host *h, uint32_t from,
 		  const struct notice *notice);
 void check_trace(struct world *w, const struct host *h, const struct effect *effect);
 void check_persisted(struct world *w, const struct host *h);
+void check_full_sync(struct world *w, const struct host *h, const struct host *primary);
 void check_stepped(struct world *w, const struct host *h);
 
 /* check_agreement.c: returns NULL if all nodes agree, else what is wrong. text: memory for that,

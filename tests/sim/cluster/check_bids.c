@@ -9,11 +9,12 @@
 
 #define SECOND_MS 1000 /* RULES.md A27: Redis counts in seconds */
 
-/* The last election that a host started. lost: bytes of writes that are lost without need if it
- * wins. */
+/* The last election that a host started. lost: bytes of writes that are lost if it wins. */
 struct bid {
-	uint64_t epoch, lost, age_ms;
+	uint64_t epoch, lost, age_ms, primary_epoch;
 	uint32_t primary;
+	enum exemption exemption; /* of that loss */
+	bool quick, won;
 };
 
 struct bidder {
@@ -50,6 +51,35 @@ is_more_current(const struct world *w, const struct host *h, const struct host *
 	       history_lacks(&w->histories, (struct copy){served, UINT64_MAX}, h->repl.copy) == 0;
 }
 
+/* True: only the primary's process has ended, and h heard it until then. A kernel would have
+ * delivered the rest of the stream. */
+static bool
+was_cut_short(const struct host *h, const struct host *primary)
+{
+	return !primary->alive && !primary->machine_down &&
+	       h->repl.copy.history == primary->repl.copy.history &&
+	       h->repl.heard_us + NET_RTO_US > primary->repl.updated_us;
+}
+
+static enum exemption
+exemption_of(const struct bidder *bidders, const struct world *w, const struct host *h,
+	     const struct host *primary)
+{
+	const struct cluster *c = h->cluster;
+	if (c->manual.state == MANUAL_CAN_START)
+		return is_awaited(w, h, primary) ? EXEMPT_NONE : EXEMPT_FORCED_FAILOVER;
+	if (stock_bids(w, h))
+		return w->options.quick && was_cut_short(h, primary) ? EXEMPT_UNSENT_STREAM
+								     : EXEMPT_ASYNCHRONOUS_LOSS;
+	if (!c->nodes[c->nodes[0].primary].yields)
+		return EXEMPT_NONE;
+	if (is_more_current(w, h, primary, bidders[primary->index].served))
+		return EXEMPT_ABANDONED_FILE;
+	/* The primary has stopped waiting, and h has not heard of that. */
+	bool expired = primary->repl.gave_up && !bidders[h->index].heard_ok[primary->index];
+	return expired ? EXEMPT_EXPIRED_YIELD : EXEMPT_NONE;
+}
+
 static void
 on_bid(struct bidder *bidders, struct world *w, const struct host *h, uint64_t epoch)
 {
@@ -67,16 +97,24 @@ on_bid(struct bidder *bidders, struct world *w, const struct host *h, uint64_t e
 	if (bid->primary == HOST_NONE)
 		return;
 	const struct host *primary = &w->hosts[bid->primary];
-	if (!manual && c->nodes[of].yields &&
-	    is_more_current(w, h, primary, bidders[bid->primary].served))
-		return;
-	/* The primary has stopped waiting, and h has not heard of that. Both have writes that the
-	 * other lacks, and Redis would have lost those of h (restart.h Y4, Y7). */
-	if (!manual && c->nodes[of].yields && primary->repl.gave_up &&
-	    !bidders[h->index].heard_ok[bid->primary])
-		return;
-	if (manual ? is_awaited(w, h, primary) : !stock_bids(w, h))
-		bid->lost = history_lacks(&w->histories, h->repl.copy, primary->repl.copy);
+	bid->lost = history_lacks(&w->histories, h->repl.copy, primary->repl.copy);
+	bid->exemption = exemption_of(bidders, w, h, primary);
+	bid->primary_epoch = c->nodes[of].config_epoch;
+	bid->quick = !manual && quick_stands(c);
+}
+
+/* A sibling that has replaced the same primary loses what it has acknowledged since. */
+static void
+count_rivals(const struct bidder *bidders, struct world *w, const struct bid *bid)
+{
+	for (uint32_t i = 0; i < w->host_count; i++) {
+		const struct bid *other = &bidders[i].bid;
+		if (other->won && other->primary == bid->primary &&
+		    other->primary_epoch == bid->primary_epoch && w->hosts[i].alive &&
+		    node_votes(&w->hosts[i].cluster->nodes[0]))
+			exempt(w, bid->quick || other->quick ? EXEMPT_SECOND_WINNER
+							     : EXEMPT_ASYNCHRONOUS_LOSS);
+	}
 }
 
 static void
@@ -94,12 +132,16 @@ on_refusal(struct world *w, const struct host *h, enum election_refusal refusal)
 static void
 on_trace(void *state, struct world *w, const struct host *h, const struct effect *effect)
 {
-	const struct bid *bid = &((struct bidder *)state)[h->index].bid;
+	struct bid *bid = &((struct bidder *)state)[h->index].bid;
 	if (effect->trace == TRACE_ELECTION_ASKING)
 		on_bid(state, w, h, effect->number);
 	if (effect->trace == TRACE_ELECTION_REFUSED)
 		on_refusal(w, h, (enum election_refusal)effect->number);
-	if (effect->trace != TRACE_WON || bid->epoch != effect->number || bid->lost == 0)
+	if (effect->trace != TRACE_WON || bid->epoch != effect->number)
+		return;
+	count_rivals(state, w, bid);
+	bid->won = true;
+	if (bid->lost == 0 || exempt(w, bid->exemption))
 		return;
 	world_violate(w, VIOLATION_SAFETY,
 		      "K7: n%u takes over without %llu bytes of writes that n%u had acknowledged: "

@@ -60,8 +60,10 @@ on_send(void *state, struct world *w, const struct host *h, const struct bus_hea
 	(void)to;
 	/* After RESET HARD the new id is sent before it is on disk. A crash then brings the old
 	 * node back, with its own epochs. */
-	if (h->disk.facts.valid && !node_id_equal(&head->sender, &h->disk.facts.id))
+	if (h->disk.facts.valid && !node_id_equal(&head->sender, &h->disk.facts.id)) {
+		exempt(w, EXEMPT_NEW_ID_UNSAVED);
 		return;
+	}
 	const char *what = revealed(&h->disk.facts, head, after);
 	if (what != NULL)
 		world_violate(w, VIOLATION_SAFETY,

@@ -2,18 +2,18 @@
  * (RULES.md A11, A12).
  *
  * A report counts here if its sender calls itself a primary; the node's own rules are stricter.
- * With more than FAILURE_HOSTS_MAX hosts the table would be too large, and only totals are counted.
+ * In a large cluster the table has room only for the reports that the last hosts receive.
  */
 #include <stdlib.h>
 
 #include "proto/base/assert.h"
 #include "tests/sim/cluster/check.h"
 
-#define FAILURE_HOSTS_MAX 64u
+#define FAILURE_TABLE_MAX (64u * 64 * 64) /* entries, besides those of one observer */
 #define FAILURE_SLACK_MS  1
 
 struct failure {
-	uint32_t hosts; /* 0: no table */
+	uint32_t hosts, first_observer;
 	/* [observer][target][reporter]: when the reporter last called the target failing, by the
 	 * observer's clock. */
 	uint64_t *at_ms;
@@ -24,12 +24,11 @@ init(const struct world *w)
 {
 	struct failure *failure = calloc(1, sizeof(*failure));
 	ASSERT(failure != NULL);
-	if (w->host_count <= FAILURE_HOSTS_MAX) {
-		failure->hosts = w->host_count;
-		failure->at_ms = calloc((size_t)w->host_count * w->host_count * w->host_count,
-					sizeof(uint64_t));
-		ASSERT(failure->at_ms != NULL);
-	}
+	uint32_t each = w->host_count * w->host_count, room = 1 + FAILURE_TABLE_MAX / each;
+	failure->hosts = w->host_count;
+	failure->first_observer = room < w->host_count ? w->host_count - room : 0;
+	failure->at_ms = calloc(w->host_count - failure->first_observer, each * sizeof(uint64_t));
+	ASSERT(failure->at_ms != NULL);
 	return failure;
 }
 
@@ -44,7 +43,8 @@ release(void *state)
 static uint64_t *
 reports(const struct failure *failure, uint32_t observer, uint32_t target)
 {
-	return &failure->at_ms[((size_t)observer * failure->hosts + target) * failure->hosts];
+	size_t row = observer - failure->first_observer;
+	return &failure->at_ms[(row * failure->hosts + target) * failure->hosts];
 }
 
 static void
@@ -52,8 +52,9 @@ on_boot(void *state, struct world *w, const struct host *h)
 {
 	(void)w;
 	struct failure *failure = state;
-	for (size_t i = 0; i < (size_t)failure->hosts * failure->hosts; i++)
-		failure->at_ms[(size_t)h->index * failure->hosts * failure->hosts + i] = 0;
+	if (h->index >= failure->first_observer)
+		memset(reports(failure, h->index, 0), 0,
+		       sizeof(uint64_t) * failure->hosts * failure->hosts);
 }
 
 static void
@@ -61,7 +62,7 @@ on_receive(void *state, struct world *w, const struct host *h, const struct host
 	   const struct bus_msg *msg)
 {
 	struct failure *failure = state;
-	if (failure->hosts == 0 || msg->head.type > BUS_MEET ||
+	if (h->index < failure->first_observer || msg->head.type > BUS_MEET ||
 	    !node_id_is_nobody(&msg->head.replica_of))
 		return;
 	for (unsigned i = 0; i < msg->ping.gossip_count; i++) {
@@ -84,8 +85,10 @@ on_trace(void *state, struct world *w, const struct host *h, const struct effect
 	w->counts.fails++;
 	const struct cluster *c = h->cluster;
 	uint32_t target = world_find(w, &c->nodes[effect->node].id);
-	if (failure->hosts == 0 || target == HOST_NONE)
+	if (h->index < failure->first_observer || target == HOST_NONE) {
+		exempt(w, EXEMPT_UNWATCHED_FAILURE);
 		return;
+	}
 	unsigned voters = 0, fresh = node_votes(&c->nodes[0]);
 	for (uint32_t i = 0; i < c->high; i++)
 		voters += c->nodes[i].in_use && node_votes(&c->nodes[i]);

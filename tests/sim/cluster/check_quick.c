@@ -15,9 +15,11 @@ struct life { /* of one host's process; times are the world's, 0: never */
 	uint32_t primary;        /* index in its view, as of its last step */
 	bool primary_failed;     /* as of its last step, or by a trace of this one */
 	struct node_id replaced; /* by its last quick win */
-	/* A replica has won by this host's silence. */
+	/* A replica has replaced this host in a quick election. */
 	uint32_t successor, successor_life;
 	uint64_t succeeded_us;
+	enum exemption exemption; /* if it acknowledges writes nevertheless */
+	bool read_stale;
 	bool asked_by_silence; /* in its last request for votes */
 };
 
@@ -98,7 +100,7 @@ on_bid(struct life *life, struct world *w, const struct host *h)
 			      (unsigned long long)told.end);
 }
 
-/* The limit counts while the successor keeps its role, and the primary has not heard of that. */
+/* The limit counts until the primary has heard of its successor. */
 static void
 check_limit(struct life *life, struct world *w, const struct host *h)
 {
@@ -108,11 +110,21 @@ check_limit(struct life *life, struct world *w, const struct host *h)
 	const struct host *successor = &w->hosts[life->successor];
 	uint32_t node = view_find(c, &successor->id);
 	uint64_t won_ms = h->clock_ms + life->succeeded_us / US_PER_MS;
-	if (!h->alive || !successor->alive || successor->life != life->successor_life ||
-	    node == NODE_NONE || c->nodes[node].primary != 0 || !node_votes(&c->nodes[0]) ||
-	    !node_is_primary(&successor->cluster->nodes[0]))
+	if (!h->alive || node == NODE_NONE || c->nodes[node].primary != 0 ||
+	    !node_votes(&c->nodes[0]))
 		life->succeeded_us = 0;
-	else if (c->health.ok && c->detector.acknowledges_until_ms > won_ms)
+	if (!successor->alive || successor->life != life->successor_life ||
+	    !node_is_primary(&successor->cluster->nodes[0]))
+		life->exemption = EXEMPT_SUCCESSOR_GONE;
+	if (life->succeeded_us == 0 || !c->health.ok)
+		return;
+	if (c->detector.acknowledges_until_ms <= won_ms) {
+		if (!life->read_stale && host_running(h) && successor->repl.primary == HOST_NONE)
+			life->read_stale = exempt(w, EXEMPT_STALE_READS);
+		return;
+	}
+	life->succeeded_us = 0;
+	if (!exempt(w, life->exemption))
 		world_violate(w, VIOLATION_SAFETY,
 			      "K17: n%u may acknowledge writes after n%u has replaced it",
 			      h->index + 1, successor->index + 1);
@@ -129,8 +141,11 @@ on_win(struct life *lives, struct world *w, const struct host *h)
 	w->counts.quick_wins++;
 	life->replaced = c->nodes[life->primary].id;
 	uint32_t old = world_find(w, &life->replaced);
-	if (!life->asked_by_silence || life->primary_failed || old == HOST_NONE)
+	if (old == HOST_NONE)
 		return;
+	bool fenced = life->asked_by_silence && !life->primary_failed;
+	lives[old].exemption = fenced ? EXEMPT_NONE : EXEMPT_UNFENCED_PRIMARY;
+	lives[old].read_stale = false;
 	lives[old].successor = h->index;
 	lives[old].successor_life = h->life;
 	lives[old].succeeded_us = w->now_us;

@@ -8,9 +8,9 @@
 struct life {                           /* of one host's process */
 	bool heard_stranger;            /* its last frame came from a node that it did not know */
 	bool replicas[WORLD_HOSTS_MAX]; /* its replicas, by nodes.conf at its start */
+	bool foreign[WORLD_HOSTS_MAX];  /* those with a foreign_offset */
 	uint64_t unsynced[WORLD_HOSTS_MAX]; /* and their unsynced_offset */
 	uint64_t undecided_us;              /* when it was last seen waiting for its replicas */
-	uint8_t link;                       /* enum repl_link, as of its last step */
 };
 
 static void
@@ -18,13 +18,13 @@ on_boot(void *state, struct world *w, const struct host *h)
 {
 	struct life *life = (struct life *)state + h->index;
 	const struct cluster *c = h->cluster;
-	*life = (struct life){.link = REPL_DOWN};
+	*life = (struct life){0};
 	bool takes_writes = repl_takes_writes(c);
 	for (uint32_t i = 1; i < c->high && takes_writes; i++) {
 		uint32_t host =
 			c->nodes[i].primary == 0 ? world_find(w, &c->nodes[i].id) : HOST_NONE;
-		/* One that was ahead while this node served has a history that was given up. */
-		if (host != HOST_NONE && c->nodes[i].foreign_offset == 0) {
+		if (host != HOST_NONE) {
+			life->foreign[host] = c->nodes[i].foreign_offset != 0;
 			life->replicas[host] = true;
 			life->unsynced[host] = c->nodes[i].unsynced_offset;
 		}
@@ -71,28 +71,44 @@ could_take_over(const struct host *h, const struct replication *primary, uint64_
 static void
 on_stepped(void *state, struct world *w, const struct host *h)
 {
-	struct life *lives = state;
-	const struct replication *r = &h->repl;
-	bool begins = r->link == REPL_ASKED && lives[h->index].link != REPL_ASKED;
-	lives[h->index].link = (uint8_t)r->link;
 	if (h->cluster->restart.state != RESTART_DECIDED)
-		lives[h->index].undecided_us = w->now_us;
-	if (!begins)
-		return;
-	const struct host *primary = &w->hosts[r->primary];
-	const struct replication *p = &primary->repl;
-	if (p->led_history == HISTORY_NONE || p->led_history != r->coming.history || p->gave_up ||
-	    !lives[primary->index].replicas[h->index] ||
-	    !could_take_over(h, p, lives[primary->index].undecided_us))
-		return;
-	if (primary->cluster == NULL || !repl_takes_writes(primary->cluster))
-		return; /* its slots have gone to another shard meanwhile */
-	uint64_t loaded = w->histories.list[p->led_history].at;
+		((struct life *)state)[h->index].undecided_us = w->now_us;
+}
+
+/* life is that of the primary, which has started with the offset loaded. */
+static enum exemption
+exemption_of(const struct life *life, const struct host *h, const struct host *primary,
+	     uint64_t loaded)
+{
+	if (!repl_takes_writes(primary->cluster))
+		return EXEMPT_SLOTS_HAVE_LEFT;
+	if (!life->replicas[h->index])
+		return h->repl.copy_shard == primary->repl.shard ? EXEMPT_UNLISTED_REPLICA
+								 : EXEMPT_FOREIGN_REPLICA;
+	if (life->foreign[h->index])
+		return EXEMPT_FOREIGN_REPLICA;
+	if (primary->repl.gave_up)
+		return EXEMPT_EXPIRED_WAIT;
+	if (!could_take_over(h, &primary->repl, life->undecided_us))
+		return EXEMPT_REPLICA_CANNOT_STAND;
+	/* The primary cannot tell such an offset from one of an abandoned history. */
 	uint32_t node = view_find(primary->cluster, &h->id);
-	if (loaded != 0 && node != NODE_NONE && primary->cluster->nodes[node].data_too_old &&
-	    r->copy.end <= lives[primary->index].unsynced[h->index])
-		return; /* restart.h Y9: the primary cannot tell this from an abandoned history */
-	if (r->copy.end > loaded && history_lacks(&w->histories, p->copy, r->copy) > 0)
+	bool doubtful = loaded != 0 && node != NODE_NONE &&
+			primary->cluster->nodes[node].data_too_old &&
+			h->repl.copy.end <= life->unsynced[h->index];
+	return doubtful ? EXEMPT_DOUBTFUL_OFFSET : EXEMPT_NONE;
+}
+
+static void
+on_full_sync(void *state, struct world *w, const struct host *h, const struct host *primary)
+{
+	const struct replication *r = &h->repl, *p = &primary->repl;
+	if (p->led_history == HISTORY_NONE || p->led_history != p->copy.history ||
+	    primary->life == 1)
+		return; /* it has not restarted as a primary */
+	uint64_t loaded = w->histories.list[p->led_history].at;
+	if (r->copy.end > loaded && history_lacks(&w->histories, p->copy, r->copy) > 0 &&
+	    !exempt(w, exemption_of((struct life *)state + primary->index, h, primary, loaded)))
 		world_violate(
 			w, VIOLATION_SAFETY,
 			"K13: n%u has restarted with offset %llu, and wipes n%u, which has %llu",
@@ -103,6 +119,7 @@ on_stepped(void *state, struct world *w, const struct host *h)
 const struct checker check_restarts = {.name = "restarts",
 				       .host_size = sizeof(struct life),
 				       .boot = on_boot,
+				       .full_sync = on_full_sync,
 				       .send = on_send,
 				       .receive = on_receive,
 				       .stepped = on_stepped};

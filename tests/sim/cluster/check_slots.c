@@ -1,17 +1,20 @@
 /* tests/sim/cluster/check_slots.c - K3: two nodes never claim one slot with the same configuration
  * epoch.
  *
- * Redis Cluster does not promise this after a node has taken an epoch without votes (TAKEOVER,
- * SETSLOT, BUMPEPOCH, a resolved collision): a node elected elsewhere may have the same epoch until
- * the collision is noticed. From then on this check is off, and only agreement (K10) is required.
+ * Redis Cluster does not promise this for an epoch that a node has taken without votes (TAKEOVER,
+ * SETSLOT, BUMPEPOCH, a resolved collision): another node may have the same one until the collision
+ * is noticed. Only the claims of that node with that epoch are exempt.
  */
 #include <stdlib.h>
 #include <string.h>
 
 #include "proto/base/assert.h"
+#include "tests/sim/cluster/book.h"
 #include "tests/sim/cluster/check.h"
 
 #define CLAIMS_MAX 256
+
+enum origin { ORIGIN_OTHER, ORIGIN_ELECTED, ORIGIN_UNVOTED };
 
 struct claim {
 	uint64_t epoch;
@@ -22,7 +25,8 @@ struct claim {
 struct slots {
 	struct claim claims[CLAIMS_MAX]; /* a ring: new ones replace the oldest */
 	unsigned count;
-	struct claim *last; /* by host: the last claim that was checked */
+	struct book origins; /* (node, epoch) -> enum origin */
+	struct claim *last;  /* by host: the last claim that was checked */
 };
 
 static void *
@@ -39,6 +43,7 @@ static void
 release(void *state)
 {
 	struct slots *slots = state;
+	book_free(&slots->origins);
 	free(slots->last);
 	free(slots);
 }
@@ -60,6 +65,17 @@ is_empty(const struct slot_bitmap *map)
 	return memcmp(map, &none, sizeof(none)) == 0;
 }
 
+/* Two winners of one epoch have passed K2 only if they knew different voters. */
+static enum exemption
+exemption_of(struct slots *slots, const struct claim *claim, const struct node_id *rival)
+{
+	uint64_t a = book_at(&slots->origins, &claim->id, claim->epoch)->value;
+	uint64_t b = book_at(&slots->origins, rival, claim->epoch)->value;
+	if (a == ORIGIN_UNVOTED || b == ORIGIN_UNVOTED)
+		return EXEMPT_EPOCH_WITHOUT_VOTES;
+	return a == ORIGIN_ELECTED && b == ORIGIN_ELECTED ? EXEMPT_VOTERS_CHANGED : EXEMPT_NONE;
+}
+
 static void
 look(struct slots *slots, struct world *w, const struct host *h, const struct bus_head *head)
 {
@@ -75,7 +91,7 @@ look(struct slots *slots, struct world *w, const struct host *h, const struct bu
 		}
 		unsigned slot = overlap(&claim->slots, &head->slots);
 		char other[16];
-		if (slot < SLOT_COUNT && !w->unsafe_used)
+		if (slot < SLOT_COUNT && !exempt(w, exemption_of(slots, claim, &head->sender)))
 			world_violate(w, VIOLATION_SAFETY,
 				      "K3: n%u claims slot %u with epoch %llu, as %s does",
 				      h->index + 1, slot, (unsigned long long)head->config_epoch,
@@ -97,7 +113,7 @@ on_send(void *state, struct world *w, const struct host *h, const struct bus_hea
 	(void)to;
 	struct slots *slots = state;
 	struct claim *last = &slots->last[h->index];
-	if (!node_id_is_nobody(&head->replica_of) || w->unsafe_used)
+	if (!node_id_is_nobody(&head->replica_of))
 		return;
 	if (last->epoch == head->config_epoch && node_id_equal(&last->id, &head->sender) &&
 	    memcmp(&last->slots, &head->slots, sizeof(last->slots)) == 0)
@@ -110,11 +126,13 @@ on_send(void *state, struct world *w, const struct host *h, const struct bus_hea
 static void
 on_trace(void *state, struct world *w, const struct host *h, const struct effect *effect)
 {
-	(void)state;
-	(void)h;
+	(void)w;
+	struct slots *slots = state;
 	if (effect->trace == TRACE_TAKEOVER || effect->trace == TRACE_EPOCH_BUMP ||
 	    effect->trace == TRACE_EPOCH_COLLISION)
-		w->unsafe_used = true;
+		book_at(&slots->origins, &h->id, effect->number)->value = ORIGIN_UNVOTED;
+	else if (effect->trace == TRACE_WON)
+		book_at(&slots->origins, &h->id, effect->number)->value = ORIGIN_ELECTED;
 }
 
 const struct checker check_slots = {

@@ -124,10 +124,8 @@ on_trace(void *state, struct world *w, const struct host *h, const struct effect
 	struct wins *wins = state;
 	if (effect->trace == TRACE_ELECTION_ASKING)
 		w->counts.elections++;
-	if (effect->trace == TRACE_TAKEOVER) {
+	if (effect->trace == TRACE_TAKEOVER)
 		w->counts.takeovers++;
-		w->electorate_touched = true;
-	}
 	if (effect->trace != TRACE_WON)
 		return;
 	w->counts.wins++;
@@ -140,7 +138,9 @@ on_trace(void *state, struct world *w, const struct host *h, const struct effect
 	struct book_entry *entry = book_at(&wins->winners, &nobody, effect->number);
 	char other[16];
 	uint64_t electorate = grants > 0 ? wins->grants[h->index]->electorate : 0;
-	if (entry->value != 0 && entry->value == electorate && !w->electorate_touched)
+	if (entry->value != 0 && entry->value != electorate)
+		exempt(w, EXEMPT_VOTERS_CHANGED);
+	else if (entry->value != 0)
 		world_violate(w, VIOLATION_SAFETY, "K2: n%u wins epoch %llu, as %s has before",
 			      h->index + 1, (unsigned long long)effect->number,
 			      world_name(w, &entry->other, other));

@@ -38,6 +38,7 @@ host_init(struct world *w, uint32_t index)
 {
 	struct host *h = &w->hosts[index];
 	h->index = index;
+	h->zone = (index % w->options.shards + index / w->options.shards) % WORLD_ZONES;
 	h->address = 1;
 	host_address(h);
 	h->clock_ms = 1000 + (w->options.steady ? index * 1000ull

@@ -64,6 +64,7 @@ struct host {
 	bool reads_forgery;      /* its current step handles a frame that a stranger made up */
 	bool sends_for_detector; /* the frame that it is sending is one of cluster/detector.h */
 	uint32_t index, life;
+	uint32_t zone; /* a replica begins in the zone after that of its primary */
 	bool alive, paused, machine_down, data_dead, restarting;
 	bool repl_cut, repl_refuses; /* repl_refuses: its replicas get -NOAUTH */
 	uint32_t address;            /* generation: part of the ip, changes when the host moves */

@@ -29,7 +29,7 @@ post(struct world *w, uint32_t from, const struct host *to, const struct notice 
 {
 	struct frame *frame = frame_new(NOTICE_LEN);
 	notice_encode(notice, frame->bytes);
-	uint64_t delay_us = w->latency_us +
+	uint64_t delay_us = net_distance_us(w, from, to->index) +
 			    prng_below(&w->fault_prng, fails(w) ? LATE_US_MAX : w->jitter_us + 1);
 	world_push(w, (struct event){.due_us = w->now_us + delay_us,
 				     .kind = EVENT_NOTICE,

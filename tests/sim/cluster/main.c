@@ -1,9 +1,7 @@
 /* tests/sim/cluster/main.c - runs seeds: each is a cluster of its own shape, trouble
  * for a while, then it must agree.
  *
- *     scripts/sim --seeds N [--first S] [--nodes M] [--seconds T] [--timeout MS] [--loss PERCENT]
- *         [--calm] [--kill-third] [--quick] [--all] [--twice]
- *                 [--require-all-refusals] [--verbose]
+ * scripts/sim --help lists the options.
  *
  * Exit status: 0 clean; 10 crash (an assertion or a signal), 11 safety, 12 liveness: the seed is
  * printed. 13: a refusal that never was. 1: usage.
@@ -41,13 +39,19 @@
 #define US_PER_S   1000000ull
 #define HEAP_KEPT  (1 << 30)
 #define PERCENT    10000u /* of a million */
+/* These are for --outage: a data centre with three zones, and the default node timeout. */
+#define NEAR_US    100u
+#define ZONE_US    400u
+#define TIMEOUT_MS 15000u
 
 struct arguments {
 	uint64_t first, seeds, seconds;
 	uint32_t nodes; /* 0: from the seed */
 	uint64_t timeout_ms;
 	uint32_t loss_per_million;
-	bool calm, twice, verbose, all, require, kill_third, quick;
+	bool calm, twice, verbose, all, require, quick, defaults, meet, zones;
+	enum outage_kind outage;
+	uint32_t victims, shard_timeout_ms;
 };
 
 struct totals {
@@ -82,11 +86,13 @@ shape(const struct arguments *arguments, uint64_t seed, struct prng *prng)
 		 least = nodes < 6 ? nodes / 2 + 1 : nodes / 3;
 	least = least < 1 ? 1 : least;
 	uint32_t shards = least + (uint32_t)prng_below(prng, most - least + 1);
-	if (arguments->kill_third)
+	if (arguments->outage != OUTAGE_NONE)
 		shards = nodes / 2; /* each has a replica */
 	uint64_t timeout_ms =
 		timeouts_ms[prng_below(prng, sizeof(timeouts_ms) / sizeof(timeouts_ms[0]))];
-	return (struct world_options){
+	if (arguments->zones)
+		timeout_ms = TIMEOUT_MS;
+	struct world_options options = {
 		.seed = seed,
 		.hosts = nodes,
 		.shards = shards,
@@ -94,12 +100,19 @@ shape(const struct arguments *arguments, uint64_t seed, struct prng *prng)
 		.loss_per_million = arguments->loss_per_million,
 		.latency_us = 50 + (uint32_t)prng_below(prng, 2000),
 		.jitter_us = 50 + (uint32_t)prng_below(prng, 4000),
-		.quick = arguments->quick,
+		.quick = arguments->quick || arguments->defaults,
 		.shard_timeout_ms = arguments->quick ? shard_timeouts_ms[prng_below(prng, 4)] : 0,
-		.instant_syncs = arguments->kill_third,
-		.short_files = arguments->kill_third,
-		.known = nodes >= KNOWN_FROM || prng_below(prng, 2) == 0,
+		.instant_syncs = arguments->outage != OUTAGE_NONE,
+		.short_files = arguments->outage != OUTAGE_NONE,
+		.known = !arguments->meet && (nodes >= KNOWN_FROM || prng_below(prng, 2) == 0),
 		.fast = !arguments->calm && prng_below(prng, 2) == 0};
+	if (arguments->zones) {
+		options.latency_us = options.jitter_us = NEAR_US;
+		options.zone_us = ZONE_US;
+	}
+	if (arguments->shard_timeout_ms != 0)
+		options.shard_timeout_ms = arguments->shard_timeout_ms;
+	return options;
 }
 
 /* Directives that may be set so or so. */
@@ -124,18 +137,6 @@ vary(struct world *w, struct prng *prng)
 		config->blacklist_ttl_s = 5;
 		config->repl_ping_period_s = validity && barrier == 0 ? 1 : 10;
 		config->replica_no_failover = prng_below(prng, 20) == 0;
-	}
-}
-
-/* The defaults of the node. */
-static void
-use_defaults(struct world *w)
-{
-	for (uint32_t i = 0; i < w->host_count; i++) {
-		struct cluster_config *config = &w->hosts[i].config;
-		config->fast_suspicion = config->fast_election = true;
-		config->self_fencing = false;
-		config->ping_interval_ms = 0;
 	}
 }
 
@@ -173,9 +174,11 @@ run_trouble(struct world *w, const struct arguments *arguments, struct prng *prn
 	struct nemesis_profile profile = {.interval_us = 1000000 + prng_below(prng, 1000000),
 					  .unsafe = prng_below(prng, 3) == 0,
 					  .rebuild = prng_below(prng, 4) == 0,
-					  .quick = arguments->quick};
-	if (arguments->quick && !arguments->calm && arguments->loss_per_million == 0)
+					  .quick = w->options.quick};
+	if (profile.quick && !arguments->calm && arguments->loss_per_million == 0)
 		trials_run(w);
+	else if (profile.quick)
+		exempt(w, EXEMPT_UNTIMED_FAILOVER);
 	if (!arguments->calm)
 		nemesis_begin(w, &profile);
 	world_run(w, w->now_us + arguments->seconds * US_PER_S);
@@ -209,8 +212,8 @@ run_seed(const struct arguments *arguments, uint64_t seed, uint64_t *agree_us)
 		w->say = print_line;
 		w->say_frames = true;
 	}
-	if (arguments->kill_third)
-		use_defaults(w);
+	if (arguments->defaults || arguments->outage != OUTAGE_NONE)
+		setup_use_defaults(w);
 	else
 		vary(w, &prng);
 	if (!setup_create(w)) {
@@ -219,9 +222,11 @@ run_seed(const struct arguments *arguments, uint64_t seed, uint64_t *agree_us)
 		world_violate(w, VIOLATION_LIVENESS, "the cluster does not form: %s",
 			      what == NULL ? "nodes are missing" : what);
 	}
+	if (arguments->meet && w->violation == VIOLATION_NONE)
+		printf("the cluster has formed after %llu ms\n", w->now_us / US_PER_MS);
 	*agree_us = 0;
-	if (w->violation == VIOLATION_NONE && arguments->kill_third)
-		outage_run(w);
+	if (w->violation == VIOLATION_NONE && arguments->outage != OUTAGE_NONE)
+		outage_run(w, arguments->outage, arguments->victims);
 	else if (w->violation == VIOLATION_NONE)
 		*agree_us = run_trouble(w, arguments, &prng);
 	return w;
@@ -290,7 +295,7 @@ print_totals(const struct totals *totals, uint64_t seeds, double seconds)
 	       (unsigned long long)c->wins, (unsigned long long)c->takeovers,
 	       (unsigned long long)c->pfails, (unsigned long long)c->fails,
 	       (unsigned long long)c->crashes);
-	if (totals->quick)
+	if (totals->quick || c->quick_wins > 0)
 		printf("crashes noticed %llu, silences confirmed %llu, quick wins %llu, replicas "
 		       "disregarded %llu, timed failovers %llu\n",
 		       (unsigned long long)c->traced[TRACE_CRASH_NOTICED],
@@ -300,6 +305,11 @@ print_totals(const struct totals *totals, uint64_t seeds, double seconds)
 		       (unsigned long long)c->timed_failovers);
 	for (unsigned i = 0; i < reasoned_count(totals); i++)
 		print_reasons(totals, reasoned[i]);
+	for (unsigned i = EXEMPT_NONE + 1; i < EXEMPT_COUNT; i++)
+		printf("%s %s: %llu in %llu seeds\n",
+		       i < EXEMPT_FIRST_FAILURE ? "exemption" : "known failure", exemption_name(i),
+		       (unsigned long long)c->exempted[i],
+		       (unsigned long long)c->exempted_seeds[i]);
 	printf("faults %llu:", (unsigned long long)c->faults);
 	for (unsigned kind = 0; kind < nemesis_kinds(); kind++)
 		printf("%s %s %llu", kind == 0 ? "" : ",", nemesis_name(kind),
@@ -397,6 +407,17 @@ usage(void)
 }
 
 static bool
+parse_outage(const char *word, struct arguments *arguments)
+{
+	static const char *const words[OUTAGE_KINDS] = {"", "crash", "power", "zone"};
+	for (unsigned kind = 0; kind < OUTAGE_KINDS; kind++)
+		if (strcmp(word, words[kind]) == 0)
+			arguments->outage = kind;
+	arguments->defaults = arguments->zones = true;
+	return arguments->outage != OUTAGE_NONE;
+}
+
+static bool
 parse(int argc, char **argv, struct arguments *arguments)
 {
 	static const struct option options[] = {
@@ -409,6 +430,11 @@ parse(int argc, char **argv, struct arguments *arguments)
 		{"calm", no_argument, NULL, 'c'},
 		{"kill-third", no_argument, NULL, 'k'},
 		{"quick", no_argument, NULL, 'q'},
+		{"defaults", no_argument, NULL, 'd'},
+		{"meet", no_argument, NULL, 'M'},
+		{"outage", required_argument, NULL, 'o'},
+		{"victims", required_argument, NULL, 'V'},
+		{"shard-timeout", required_argument, NULL, 'D'},
 		{"all", no_argument, NULL, 'a'},
 		{"twice", no_argument, NULL, '2'},
 		{"require-all-refusals", no_argument, NULL, 'r'},
@@ -416,10 +442,10 @@ parse(int argc, char **argv, struct arguments *arguments)
 		{NULL, 0, NULL, 0},
 	};
 	for (int option; (option = getopt_long(argc, argv, "", options, NULL)) != -1;) {
-		if (option == '?')
+		if (option == '?' || (option == 'o' && !parse_outage(optarg, arguments)))
 			return false;
 		char *end = NULL;
-		uint64_t number = optarg != NULL ? strtoull(optarg, &end, 10) : 0;
+		uint64_t number = optarg != NULL && option != 'o' ? strtoull(optarg, &end, 10) : 0;
 		if (option == 'l' && end != NULL && *end == '\0')
 			arguments->loss_per_million = (uint32_t)number * PERCENT;
 		if (end != NULL && *end != '\0')
@@ -430,7 +456,12 @@ parse(int argc, char **argv, struct arguments *arguments)
 		arguments->seconds = option == 's' ? number : arguments->seconds;
 		arguments->timeout_ms = option == 't' ? number : arguments->timeout_ms;
 		arguments->calm |= option == 'c';
-		arguments->kill_third |= option == 'k';
+		arguments->victims = option == 'V' ? (uint32_t)number : arguments->victims;
+		arguments->shard_timeout_ms =
+			option == 'D' ? (uint32_t)number : arguments->shard_timeout_ms;
+		arguments->outage = option == 'k' ? OUTAGE_POWER : arguments->outage;
+		arguments->defaults |= option == 'd';
+		arguments->meet |= option == 'M';
 		arguments->quick |= option == 'q';
 		arguments->all |= option == 'a';
 		arguments->twice |= option == '2';
@@ -471,7 +502,8 @@ main(int argc, char **argv)
 		}
 	}
 	print_totals(&totals, done, wall() - begun);
-	if (!arguments.kill_third && print_never(&totals) > 0 && arguments.require && status == 0)
+	if (arguments.outage == OUTAGE_NONE && print_never(&totals) > 0 && arguments.require &&
+	    status == 0)
 		status = EXIT_NEVER;
 	else if (status != 0)
 		printf("violated: see above; replay: --first %llu --seeds 1 --verbose\n",

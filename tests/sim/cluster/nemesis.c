@@ -19,7 +19,7 @@
 #define CRASH_STEPS_MAX 40
 #define CLOCK_STEP_MS   3600000ull
 #define ASYMMETRIC      1u
-#define REPAIR_TIMEOUTS 10 /* so long the nodes may find each other's new addresses without help */
+#define REPAIR_TIMEOUTS 10 /* the operator helps only if the nodes still disagree after so long */
 
 struct nemesis { /* of one world; it ends with it */
 	struct nemesis_profile profile;
@@ -604,9 +604,10 @@ nemesis_repaired(struct world *w)
 {
 	if (check_agreed(w))
 		return true;
+	if (w->now_us - w->nemesis->healed_us <= REPAIR_TIMEOUTS * w->options.node_timeout_ms * MS)
+		return false;
 	if (w->nemesis->profile.rebuild)
-		operator_repair(w, w->now_us - w->nemesis->healed_us >
-					   REPAIR_TIMEOUTS * w->options.node_timeout_ms * MS);
+		operator_repair(w);
 	operator_fix(w);
 	return false;
 }

@@ -122,11 +122,18 @@ net_blocked(const struct world *w, uint32_t from, uint32_t to)
 	       w->cut[(size_t)from * w->host_count + to] > 0;
 }
 
+uint64_t
+net_distance_us(const struct world *w, uint32_t from, uint32_t to)
+{
+	bool far = from != HOST_NONE && w->hosts[from].zone != w->hosts[to].zone;
+	return w->latency_us + (far ? w->options.zone_us : 0);
+}
+
 static uint64_t
-net_latency_us(struct world *w)
+net_latency_us(struct world *w, const struct conn *conn)
 {
 	uint64_t jitter = w->jitter_us > 0 ? prng_below(&w->net_prng, w->jitter_us) : 0;
-	return w->latency_us + jitter;
+	return net_distance_us(w, conn->ends[0].host, conn->ends[1].host) + jitter;
 }
 
 static bool
@@ -163,7 +170,7 @@ static void
 lane_fly(struct world *w, struct conn *conn, uint8_t to, enum net_item item, struct frame *frame)
 {
 	struct lane *lane = &conn->lanes[to];
-	uint64_t due_us = w->now_us + net_latency_us(w);
+	uint64_t due_us = w->now_us + net_latency_us(w, conn);
 	if (due_us < lane->last_us)
 		due_us = lane->last_us;
 	lane->last_us = due_us;
@@ -218,7 +225,7 @@ net_connect(struct world *w, struct host *h, bus_link link, const char *ip, uint
 	link_open(h, conn, 0, link);
 	conn->ends[1] = (struct conn_end){.conn = conn, .host = to, .side = 1};
 	conn->refs++;
-	world_push(w, (struct event){.due_us = w->now_us + net_latency_us(w),
+	world_push(w, (struct event){.due_us = w->now_us + net_latency_us(w, conn),
 				     .kind = EVENT_SYN,
 				     .host = to,
 				     .conn = conn});

@@ -92,6 +92,8 @@ void net_send_stranger(struct world *w, struct conn *conn, struct frame *frame);
 void net_end_stranger(struct world *w, struct conn *conn);
 /* Releases the reference of an event that will not run. */
 void net_let_go(struct conn *conn);
+/* Returns the time that a packet takes, without jitter. */
+uint64_t net_distance_us(const struct world *w, uint32_t from, uint32_t to);
 bool net_blocked(const struct world *w, uint32_t from, uint32_t to);
 
 void net_on_syn(struct world *w, const struct event *event);

@@ -162,7 +162,6 @@ operator_merge(struct world *w)
 	if (source == NULL || target == NULL || source == target ||
 	    target->cluster->voter_count <= MERGE_VOTERS_MIN)
 		return;
-	w->electorate_touched = true;
 	(void)host_command(w, target, "CLUSTER BUMPEPOCH");
 	const uint32_t *owner = source->cluster->owner;
 	for (unsigned slot = 0, first = 0; slot < SLOT_COUNT; slot++) {
@@ -212,9 +211,6 @@ operator_forget(struct world *w)
 	struct host *voter = pick(w, is_voter);
 	if (!other->alive && voter != NULL)
 		h = voter;
-	uint32_t index = view_find(h->cluster, &other->id);
-	if (index != NODE_NONE && node_votes(&h->cluster->nodes[index]))
-		w->electorate_touched = true;
 	about(w, h, "CLUSTER FORGET %.40s", other);
 }
 
@@ -246,6 +242,7 @@ operator_fix(struct world *w)
 		if (h == NULL)
 			continue;
 		char text[WORLD_TEXT_MAX];
+		exempt(w, EXEMPT_OPERATOR_ASSIGNS);
 		(void)snprintf(text, sizeof(text), "CLUSTER DELSLOTS %u", w->moved[i]);
 		(void)host_command(w, h, text);
 		(void)snprintf(text, sizeof(text), "CLUSTER ADDSLOTS %u", w->moved[i]);
@@ -263,6 +260,7 @@ forget_strangers(struct world *w, struct host *h)
 		    world_find(w, &node->id) != HOST_NONE)
 			continue;
 		char text[WORLD_TEXT_MAX];
+		exempt(w, EXEMPT_OPERATOR_FORGETS);
 		(void)snprintf(text, sizeof(text), "CLUSTER FORGET %.40s",
 			       (const char *)node->id.bytes);
 		(void)host_command(w, h, text);
@@ -270,16 +268,17 @@ forget_strangers(struct world *w, struct host *h)
 }
 
 static void
-meet_missing(struct world *w, struct host *h, bool late)
+meet_missing(struct world *w, struct host *h)
 {
 	for (uint32_t i = 0; i < w->host_count; i++) {
 		const struct host *other = &w->hosts[i];
 		uint32_t index = view_find(h->cluster, &other->id);
-		bool lost = index != NODE_NONE && late && index != 0 &&
+		bool lost = index != NODE_NONE && index != 0 &&
 			    strcmp(h->cluster->nodes[index].ip, other->ip) != 0;
 		if (index != NODE_NONE && !lost)
 			continue;
 		char text[WORLD_TEXT_MAX];
+		exempt(w, EXEMPT_OPERATOR_MEETS);
 		(void)snprintf(text, sizeof(text), "CLUSTER MEET %s %u", other->ip, WORLD_PORT);
 		(void)host_command(w, h, text);
 	}
@@ -291,17 +290,19 @@ give_primary(struct world *w, struct host *h)
 {
 	const struct node *myself = &h->cluster->nodes[0];
 	struct host *primary = pick(w, is_voter);
-	if (is_replica(h) && myself->primary == NODE_NONE && primary != NULL)
+	if (is_replica(h) && myself->primary == NODE_NONE && primary != NULL) {
+		exempt(w, EXEMPT_OPERATOR_REPLICATES);
 		about(w, h, "CLUSTER REPLICATE %.40s", primary);
+	}
 }
 
 void
-operator_repair(struct world *w, bool late)
+operator_repair(struct world *w)
 {
 	for (uint32_t i = 0; i < w->host_count; i++)
 		if (host_running(&w->hosts[i])) {
 			forget_strangers(w, &w->hosts[i]);
-			meet_missing(w, &w->hosts[i], late);
+			meet_missing(w, &w->hosts[i]);
 			give_primary(w, &w->hosts[i]);
 		}
 }

@@ -21,5 +21,5 @@ void operator_reset(struct world *w);
  * itself replaced before other nodes learn of it. */
 void operator_fix(struct world *w);
 /* Makes all nodes forget ids that no host has and meet hosts that they do not know, and gives a
- * primary to replicas without one. late: nodes also meet hosts whose address has changed. */
-void operator_repair(struct world *w, bool late);
+ * primary to replicas without one. Nodes also meet hosts whose address has changed. */
+void operator_repair(struct world *w);

@@ -12,7 +12,7 @@
  * struct copy is what a host really has. struct dataset is what its node believes, by the node's
  * own rules. check_bids.c compares the two.
  */
-#include "tests/sim/cluster/world.h"
+#include "tests/sim/cluster/check.h"
 
 #define CONNECT_US_MIN  50000u
 #define CONNECT_US      600000u
@@ -138,7 +138,10 @@ static void
 ask(struct world *w, struct host *h, const struct host *primary)
 {
 	struct replication *r = &h->repl;
-	if (w->options.steady || w->options.instant_syncs || can_continue(w, r, &primary->repl)) {
+	bool continues = can_continue(w, r, &primary->repl);
+	if (!continues)
+		check_full_sync(w, h, primary);
+	if (w->options.steady || w->options.instant_syncs || continues) {
 		begin_stream(w, h, primary->repl.copy);
 		return;
 	}
@@ -251,8 +254,10 @@ repl_flush(struct world *w, struct host *primary)
 		struct replication *r = &h->repl;
 		if (h->alive && r->primary == primary->index && r->link == REPL_UP &&
 		    r->copy.history == primary->repl.copy.history &&
-		    r->copy.end < primary->repl.copy.end && reachable(w, h, primary))
+		    r->copy.end < primary->repl.copy.end && reachable(w, h, primary)) {
 			r->copy = primary->repl.copy;
+			exempt(w, EXEMPT_STREAM_FLUSHED);
+		}
 	}
 }
 

@@ -71,6 +71,18 @@ write_roster(const struct world *w, struct host *h)
 	h->disk.facts = disk_parse(h->disk.text, len);
 }
 
+void
+setup_use_defaults(struct world *w)
+{
+	for (uint32_t i = 0; i < w->host_count; i++) {
+		struct cluster_config *config = &w->hosts[i].config;
+		config->fast_suspicion = config->fast_election = true;
+		config->self_fencing = false;
+		config->ping_interval_ms = 0;
+		config->blacklist_ttl_s = 5;
+	}
+}
+
 static void
 boot_one(struct world *w, uint64_t index)
 {

@@ -134,8 +134,10 @@ static void
 try_failover(struct world *w)
 {
 	struct host *primary = &w->hosts[below(w, w->options.shards)];
-	if (!can_fail_over(w, primary))
+	if (!can_fail_over(w, primary)) {
+		exempt(w, EXEMPT_UNTIMED_FAILOVER);
 		return;
+	}
 	bool power = w->options.shard_timeout_ms != 0 && all_are_quick(w) && below(w, 2) == 0;
 	uint64_t downs = w->counts.traced[TRACE_STATE_FAIL];
 	uint64_t limit_us = 3 * round_trip_us(w) + 3 * (uint64_t)DISK_US_MAX + ROUNDING_US;

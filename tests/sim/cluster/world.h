@@ -21,6 +21,7 @@
 #include "cluster/view.h"
 #include "proto/base/prng.h"
 #include "proto/bus/codec.h"
+#include "tests/sim/cluster/exemption.h"
 #include "tests/sim/cluster/host.h"
 
 #define WORLD_HOSTS_MAX 2048
@@ -32,6 +33,7 @@
 #define HOST_NONE       UINT32_MAX
 #define WORLD_MOVED_MAX 64
 #define WORLD_TEXT_MAX  512
+#define WORLD_ZONES     3
 #define WORLD_CHECKERS  12
 
 enum violation_kind { VIOLATION_NONE, VIOLATION_SAFETY, VIOLATION_LIVENESS };
@@ -43,6 +45,7 @@ struct world_options {
 	uint64_t node_timeout_ms;
 	uint32_t loss_per_million;
 	uint32_t latency_us, jitter_us;
+	uint32_t zone_us; /* further latency between two zones */
 	/* Every host starts from a nodes.conf that names all; false: MEET, ADDSLOTS, REPLICATE. */
 	bool known;
 	bool fast;  /* the directives of RULES.md E2 */
@@ -84,6 +87,7 @@ struct world_counts {
 	uint64_t steps, frames, bytes, persists, appended, crashes, elections, votes, wins,
 		takeovers, fails, pfails;
 	uint64_t faults, false_fails, quick_wins, timed_failovers;
+	uint64_t exempted[EXEMPT_COUNT], exempted_seeds[EXEMPT_COUNT];
 	uint64_t traced[TRACE_COUNT];
 	uint64_t reasons[TRACE_COUNT]
 			[WORLD_ROLES_MAX]; /* by trace and number, of those that carry a reason */
@@ -102,11 +106,7 @@ struct world {
 	uint8_t *cut; /* [from * host_count + to]: how many cuts cover this direction */
 	uint32_t loss_per_million, duplicate_per_million;
 	uint32_t latency_us, jitter_us;
-	bool keepers_fail; /* notices may be missing, lost or late */
-	/* An operator moved an epoch without consensus: TAKEOVER, SETSLOT, BUMPEPOCH, collision. */
-	bool unsafe_used;
-	/* An operator changed who votes and asked nobody: TAKEOVER, FORGET of a voter. */
-	bool electorate_touched;
+	bool keepers_fail;         /* notices may be missing, lost or late */
 	uint32_t keys[SLOT_COUNT]; /* how many keys each slot holds, wherever it is served */
 	struct histories histories;
 	struct effects *effects;
@@ -121,7 +121,6 @@ struct world {
 	uint16_t moved[WORLD_MOVED_MAX]; /* slots that an operator moved, the last ones */
 	unsigned moved_count;
 	void *checks[WORLD_CHECKERS];
-	bool observers_off;
 	enum violation_kind violation;
 	char violation_text[WORLD_TEXT_MAX];
 	struct world_counts counts;
@@ -152,6 +151,8 @@ uint32_t world_find(const struct world *w, const struct node_id *id);
 const char *world_name(const struct world *w, const struct node_id *id, char *text);
 
 /* setup.c */
+/* Gives the hosts the node's default settings, except that a ban ends within a run. */
+void setup_use_defaults(struct world *w);
 void setup_boot_all(struct world *w);
 /* Forms the cluster and runs until it has converged; false: it did not in time. */
 bool setup_create(struct world *w);
