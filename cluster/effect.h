@@ -38,12 +38,12 @@ enum effect_kind {
 	 */
 	EFFECT_SLOTS,
 	/* We are now a primary (node is NODE_NONE) or a replica of node, or that primary's address
-	 * has changed. number is ROLE_OTHER_SHARD if our keys are from another shard. */
+	 * has changed. number is ROLE_OTHER_SHARD if our keys are from another shard. A new
+	 * primary begins a new replication history (RULES.md C2). */
 	EFFECT_ROLE,
-	EFFECT_NEW_HISTORY,  /* promoted: replid shifts, PSYNC2 (RULES.md C2) */
 	EFFECT_PAUSE_WRITES, /* number: until (monotonic ms); 0: end the pause */
 	EFFECT_DROP_SLOT,    /* slot: lost while it held keys: delete them */
-	EFFECT_DROP_ALL,     /* RESET of a replica: empty the keyspace */
+	EFFECT_DROP_ALL,     /* RESET of a replica: the next EFFECT_ROLE empties the keyspace */
 	EFFECT_PUBLISHED,    /* msg: a received message for our subscribers */
 	/* trace, node, number: a decision, for the log, the counters and the simulator's checks. */
 	EFFECT_TRACE,

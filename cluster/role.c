@@ -125,7 +125,6 @@ role_lead(struct cluster *c, struct effects *out)
 	view_set_role(c, 0, false, NODE_NONE);
 	c->data_shard = c->nodes[0].shard_id;
 	reset_role_state(c);
-	emit_add(out, EFFECT_NEW_HISTORY)->after = persist_number(c);
 	announce_role(c, out, NODE_NONE, true);
 }
 

@@ -13,6 +13,7 @@
  *     stall   fdatasync() and posix_fadvise() wait until the file is removed, for at most 60 s
  *     slow    fdatasync() takes a second
  *     hang    has a pattern: writes and syncs stall for files whose path matches it
+ *     preempt the main thread pauses for 300 ms whenever it has woken another thread
  *     kill    has a number n: SIGKILL comes before the n-th fsync(), renameat() or unlinkat()
  */
 #include <dirent.h>
@@ -25,12 +26,14 @@
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/eventfd.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
 #define TEXT_MAX     8192
 #define STALL_MS_MAX 60000
+#define PREEMPT_US   300000
 #define HANG_POLL_MS 10
 
 static int
@@ -86,7 +89,10 @@ ssize_t
 write(int fd, const void *buf, size_t n)
 {
 	hang_if_ordered(fd);
-	return syscall(SYS_write, fd, buf, n);
+	ssize_t written = syscall(SYS_write, fd, buf, n);
+	if (written == sizeof(eventfd_t) && gettid() == getpid() && is_ordered("preempt"))
+		usleep(PREEMPT_US);
+	return written;
 }
 
 /* The C library does not call the function above. */

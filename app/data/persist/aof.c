@@ -11,7 +11,7 @@
 #include "app/data/persist/aof_state.h"
 #include "app/db/exec/feed.h"
 #include "app/db/exec/info_fields.h"
-#include "app/db/store/slot_table.h"
+#include "app/db/exec/node_role.h"
 #include "app/sys/threads/clock.h"
 #include "app/sys/threads/ipc/relax.h"
 #include "app/sys/threads/log.h"
@@ -145,7 +145,7 @@ apply_settings(const struct persist_lcore *l)
 	bool is_bound = aof->whole.state != AOF_CLAIM_NONE; /* aof_claim.h K2 */
 	enum aof_policy policy = is_bound ? AOF_SYNC_ALWAYS : config->appendfsync;
 	bool on = aof->state == AOF_ON, holds = is_bound || (on && policy == AOF_SYNC_ALWAYS);
-	bool is_replica = (group_mode(l->node->group) & SLOT_MODE_REPLICA) != 0;
+	bool is_replica = node_acts_as_replica(group_mode(l->node->group));
 	atomic_store(&aof->writer.stamps, config->aof_timestamp_enabled);
 	atomic_store(&aof->writer.exits,
 		     holds || (on && is_replica && !config->replica_ignore_disk_write_errors));
@@ -232,7 +232,7 @@ aof_stalled_us(struct persist *node, uint64_t offset, uint64_t now_us)
 {
 	struct aof *aof = node->aof;
 	const struct persist_lcore *first = node->members[0];
-	bool is_replica = (group_mode(node->group) & SLOT_MODE_REPLICA) != 0;
+	bool is_replica = node_acts_as_replica(group_mode(node->group));
 	bool lags = reply_fences_in_file(node->fences) < offset;
 	bool is_needed = is_replica || atomic_load(&node->fences->waiting) != 0 ||
 			 activity_is_timed(&aof->writer.activity);

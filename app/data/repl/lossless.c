@@ -195,14 +195,12 @@ follow_switch(struct repl_lcore *first)
 }
 
 bool
-lossless_delays_role(struct repl_lcore *first)
+lossless_delays_role(struct repl_lcore *first, bool to_replica)
 {
 	struct repl *repl = first->node;
-	if (first->self != 1)
-		return false;
 	take_orders(first);
 	follow_switch(first);
-	return repl->lossless.on && repl->primary_port == 0 && !repl->lossless.orders.is_primary;
+	return repl->lossless.on && !to_replica && !repl->lossless.orders.is_primary;
 }
 
 void

@@ -57,7 +57,7 @@ uint64_t lossless_next_at(const struct repl_lcore *l);
 bool lossless_wants_barrier(const struct repl_lcore *l);
 void lossless_act(struct repl_lcore *l);
 /* Returns whether a promotion has to wait, because the orders do not name its epoch yet. */
-bool lossless_delays_role(struct repl_lcore *first);
+bool lossless_delays_role(struct repl_lcore *first, bool to_replica);
 /* Call this when the role has been set, before anything is appended. It runs inside a barrier. */
 void lossless_change_role(struct repl_lcore *first, bool other_shard);
 /* Returns whether this is a primary that must not append to its stream. Any lcore may call it. */

@@ -5,15 +5,11 @@
 #include "app/data/repl/replica/sync.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <string.h>
 
-#include <rte_malloc.h>
-
 #include "app/db/exec/feed.h"
-#include "app/db/store/slot_table.h"
+#include "app/db/exec/node_role.h"
 #include "app/sys/threads/clock.h"
-#include "app/sys/threads/ipc/cluster_words.h"
 #include "proto/base/bytes.h"
 #include "proto/base/elapsed.h"
 
@@ -70,7 +66,7 @@ bool
 repl_lead_is_unsure(const struct repl *repl)
 {
 	return repl->restored || repl_facts_undecided(repl->facts) || lossless_is_silent(repl) ||
-	       (repl->role == REPL_PRIMARY && (group_mode(repl->group) & SLOT_MODE_REPLICA)) ||
+	       node_role(group_mode(repl->group)) == ROLE_DEMOTING ||
 	       (atomic_load_explicit(&repl->group->closed, memory_order_relaxed) & GROUP_LOADING) !=
 		       0;
 }
@@ -127,10 +123,36 @@ repl_feed_everywhere(const struct repl_lcore *l, bool on)
 /* With sync-replication a node is whole after a restart only if its file and its note name the same
  * history (RULES.md S8). So a successor that is being stopped too keeps the one that it saves. */
 static bool
-promotion_waits(const struct repl_lcore *l)
+promotion_waits(const struct repl *repl, const struct role_change *change)
 {
-	return l->new_history && l->node->lossless.on &&
-	       l->node->persist->shutdown.state >= SHUTDOWN_SAVING;
+	return change->promotions != repl->applied.promotions && repl->lossless.on &&
+	       repl->persist->shutdown.state >= SHUTDOWN_SAVING;
+}
+
+bool
+repl_role_is_due(const struct repl_lcore *l)
+{
+	const struct repl *repl = l->node;
+	struct role_change change;
+	return l->self == 1 && !repl_facts_role_is_settled(repl->facts) &&
+	       !repl->persist->load.under_way && repl_facts_role(repl->facts, &change) != 0 &&
+	       !promotion_waits(repl, &change);
+}
+
+/* Returns false if the change has to wait for a later barrier. */
+static bool
+take_role(struct repl_lcore *l)
+{
+	struct role_change change;
+	uint32_t version = repl_facts_role(l->node->facts, &change);
+	if (version == 0 || promotion_waits(l->node, &change)) {
+		rdb_file_act(l->persist);
+		return false;
+	}
+	if (!repl_change_role(l, &change))
+		return false;
+	atomic_store_explicit(&l->node->facts->roles_taken, version, memory_order_release);
+	return true;
 }
 
 bool
@@ -138,8 +160,7 @@ repl_wants_barrier(const struct repl_lcore *l)
 {
 	if (l->node->persist->load.under_way) /* rdb_load.h D2 */
 		return rdb_load_wants_barrier(l->persist) || l->persist->shutdown_asked;
-	bool changes_role = (l->role_changed || l->new_history) && !promotion_waits(l);
-	return changes_role || l->emptied || l->resume_us != 0 || server_feed(l->server)->failed ||
+	return repl_role_is_due(l) || l->resume_us != 0 || server_feed(l->server)->failed ||
 	       replica_waits(l) || sync_waits(l) || rdb_file_wants_barrier(l->persist) ||
 	       aof_wants_barrier(l->persist) || l->persist->shutdown_asked || l->backlog_expired ||
 	       failover_wants_barrier(l) || shutdown_wait_wants_barrier(l) ||
@@ -181,7 +202,7 @@ drop_backlog(struct repl_lcore *l)
  * 3. A history with a hole, or of keys that CLUSTER RESET deletes, is given up before a promotion
  *    could keep it as the second one, from which replicas go on.
  * 4. What the old primary has sent is applied before the history shifts and the link ends, or
- *    those writes would be lost. That may take several barriers, so the requests stay set.
+ *    those writes would be lost. That may take several barriers, so the change stays pending.
  * 5. History and role change in one barrier, so that no write of ours enters the old history.
  * 6. A manual failover's pause ends only after the role has changed: a write before that would be
  *    unknown to the new primary. The exchange leaves a newer pause alone.
@@ -207,23 +228,10 @@ repl_act(struct repl_lcore *l)
 		drop_backlog(l);
 	shutdown_wait_act(l);
 	failover_act(l);
-	if (l->emptied)
-		repl_drop_all(l);
-	if (promotion_waits(l)) {
-		rdb_file_act(l->persist);
+	if (l->self == 1 && !repl_facts_role_is_settled(l->node->facts) && !take_role(l))
 		return;
-	}
-	if ((l->new_history || l->role_changed) && sync_catch_up(l))
-		return;
-	if (l->role_changed && lossless_delays_role(l))
-		return;
-	if (l->new_history)
-		repl_shift_history(l);
-	if (l->role_changed)
-		repl_change_role(l);
 	atomic_compare_exchange_strong(&l->node->facts->paused_until_us, &l->resume_us, 0);
 	l->resume_us = 0;
-	l->new_history = l->role_changed = false;
 	lossless_act(l);
 	replica_act(l);
 	rdb_file_act(l->persist);
@@ -337,42 +345,11 @@ repl_next_at(const struct repl_lcore *l)
 	return at;
 }
 
-static void
-take_primary(struct repl *repl, const struct mail *mail)
-{
-	repl->primary_host[0] = '\0';
-	repl->primary_address = ADDRESS_NONE;
-	if (mail->b & MAIL_ROLE_NAMED) {
-		struct cluster_words *name = (struct cluster_words *)(uintptr_t)mail->a;
-		snprintf(repl->primary_host, sizeof(repl->primary_host), "%.*s",
-			 (int)name->argv[0].len, (const char *)name->argv[0].at);
-		rte_free(name);
-	} else if (mail->a != 0) {
-		repl->primary_address = address_from_ipv4((uint32_t)mail->a);
-		address_text(repl->primary_address, repl->primary_host);
-	}
-}
-
 void
 repl_mail(struct repl_lcore *l, const struct mail *mail)
 {
-	switch (mail->kind) {
-	case MAIL_ROLE:
-		take_primary(l->node, mail);
-		l->node->primary_port = (uint16_t)mail->b;
-		l->role_changed = true;
-		l->other_shard |= (mail->b & MAIL_ROLE_OTHER_SHARD) != 0;
-		l->roles++;
-		break;
-	case MAIL_NEW_HISTORY:
-		l->new_history = true;
-		break;
-	case MAIL_RESUME:
+	if (mail->kind == MAIL_RESUME)
 		l->resume_us = mail->a;
-		break;
-	default:
-		break;
-	}
 }
 
 void

@@ -58,7 +58,9 @@ void repl_begin_turn(struct repl_lcore *l, uint64_t now_us);
 bool repl_turn(struct repl_lcore *l);
 /* Returns when repl_turn() is due at the latest, in monotonic microseconds. */
 uint64_t repl_next_at(const struct repl_lcore *l);
-/* Takes a request of the control lcore: a new role, a new history, or the end of a pause. */
+/* Returns whether this lcore has a change of role to apply. */
+bool repl_role_is_due(const struct repl_lcore *l);
+/* Takes the control lcore's request to end a pause. */
 void repl_mail(struct repl_lcore *l, const struct mail *mail);
 /* At shutdown: closes the link to our primary. */
 void repl_stop(struct repl_lcore *l);

@@ -5,9 +5,9 @@
 
 #include "app/data/repl/repl_role.h"
 #include "app/db/exec/handler.h"
+#include "app/db/exec/node_role.h"
 #include "app/db/exec/replay/applier.h"
 #include "app/db/exec/transaction.h"
-#include "app/db/store/slot_table.h"
 #include "proto/base/number.h"
 
 #define FILE_READER REPL_REPLICAS_MAX /* the stream's reader after those of the replicas */
@@ -62,8 +62,7 @@ history(void *repl_lcore)
 	struct repl_lcore *l = repl_lcore;
 	struct repl *repl = l->node;
 	repl_flush_all(repl);
-	if (repl->role == REPL_PRIMARY && !repl->backlog &&
-	    !(group_mode(repl->group) & SLOT_MODE_REPLICA))
+	if (node_role(group_mode(repl->group)) == ROLE_PRIMARY && !repl->backlog)
 		repl_feed_everywhere(l, true);
 	struct snapshot_history now = repl_history(repl, stream_end(&repl->stream));
 	if (!is_shared(repl))

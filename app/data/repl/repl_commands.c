@@ -245,10 +245,11 @@ call_role(struct repl_lcore *l, struct resp_writer *w)
 		const struct sync *sync =
 			repl_role_is_pending(repl) ? NULL : repl_of(repl, 0)->sync;
 		bool up = sync != NULL && repl->dataset.state == DATASET_STREAMING;
+		const struct role_change primary = repl_primary_shown(repl);
 		resp_array(w, 5);
 		resp_bulk_text(w, "slave");
-		resp_bulk_text(w, repl_primary_host(repl));
-		resp_integer(w, repl->primary_port);
+		resp_bulk_text(w, primary.host);
+		resp_integer(w, primary.port);
 		resp_bulk_text(w, sync != NULL ? sync_state_name(sync) : "connect");
 		resp_integer(w, up ? (int64_t)end : -1);
 		return;
@@ -282,7 +283,7 @@ log_request(const struct repl_lcore *l, const struct session *by, uint16_t port)
 			  client);
 	else
 		notes_add(l->notes, NOTE_NOTICE, "REPLICAOF %s:%u enabled (user request from '%s')",
-			  l->node->primary_host, port, client);
+			  server_config(l->server)->replicaof_host, port, client);
 }
 
 /* Redis: replicaofCommand(). */

@@ -44,10 +44,11 @@ info_replica(const struct repl_lcore *l, struct text *out)
 	uint32_t failures;
 	bool failed =
 		stream_failure_read(&repl->stream_failure, &failures, command) && failures > 0;
+	const struct role_change primary = repl_primary_shown(repl);
 	const struct info_field link[] = {
 		INFO_TEXT("role", "slave"),
-		INFO_TEXT("master_host", repl_primary_host(repl)),
-		INFO_NUMBER("master_port", repl->primary_port),
+		INFO_TEXT("master_host", primary.host),
+		INFO_NUMBER("master_port", primary.port),
 		INFO_TEXT("master_link_status", up ? "up" : "down"),
 		INFO_SIGNED("master_last_io_seconds_ago", up ? seconds : -1),
 		INFO_NUMBER("master_sync_in_progress", sync_receives_all(sync)),

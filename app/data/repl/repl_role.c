@@ -9,6 +9,7 @@
 #include "app/db/cmd/scripts/functions.h"
 #include "app/db/exec/blocked_client.h"
 #include "app/db/exec/memory.h"
+#include "app/db/exec/node_role.h"
 #include "app/db/store/slot_table.h"
 #include "app/sys/threads/clock.h"
 
@@ -22,8 +23,8 @@ repl_retire_id(struct repl *repl)
 
 /* PSYNC2: replicas that have the old history up to here can go on with the new one (Redis:
  * shiftReplicationId()). */
-void
-repl_shift_history(struct repl_lcore *l)
+static void
+shift_history(struct repl_lcore *l)
 {
 	struct repl *repl = l->node;
 	if (!repl->backlog) { /* without a stream nobody can go on from here */
@@ -69,11 +70,10 @@ repl_delete_data(struct repl *repl)
 
 /* The old primary's history is given up, too, so that no replica goes on with it from an empty
  * node. */
-void
-repl_drop_all(struct repl_lcore *l)
+static void
+drop_all(struct repl_lcore *l)
 {
 	struct repl *repl = l->node;
-	l->emptied = false;
 	sync_destroy(l);
 	repl_delete_data(repl);
 	repl->backlog = false;
@@ -93,16 +93,17 @@ repl_change_mode(struct repl *repl, uint32_t set, uint32_t clear)
 void
 repl_follow(struct repl *repl)
 {
-	struct repl_lcore *first = repl_of(repl, 0);
-	const struct config *config = server_config(first->server);
+	const struct config *config = server_config(repl->group->members[0]);
 	uint16_t port = config->replicaof_port;
-	memcpy(repl->primary_host, config->replicaof_host, sizeof(repl->primary_host));
-	repl->primary_address = ADDRESS_NONE;
-	repl->primary_port = port;
-	first->new_history |= repl->role == REPL_REPLICA && port == 0;
-	first->role_changed = true;
-	first->roles++;
-	atomic_store_explicit(&repl->facts->roles_asked, first->roles, memory_order_relaxed);
+	struct role_change change;
+	repl_facts_role(repl->facts, &change);
+	change.promotions += repl->role == REPL_REPLICA && port == 0;
+	change.is_replica = port != 0;
+	change.port = port;
+	_Static_assert(sizeof(change.host) == sizeof(config->replicaof_host), "it is copied");
+	memcpy(change.host, config->replicaof_host, sizeof(change.host));
+	repl_facts_ask_role(repl->facts, &change);
+	idle_wake(&repl->idles[0]);
 	repl_change_mode(repl, port != 0 ? SLOT_MODE_REPLICA : 0,
 			 port != 0 ? 0 : SLOT_MODE_REPLICA);
 }
@@ -133,7 +134,18 @@ repl_role_shown(const struct repl *repl)
 {
 	if (!repl_role_is_pending(repl))
 		return repl->role;
-	return repl->primary_port != 0 ? REPL_REPLICA : REPL_PRIMARY;
+	return node_acts_as_replica(group_mode(repl->group)) ? REPL_REPLICA : REPL_PRIMARY;
+}
+
+struct role_change
+repl_primary_shown(const struct repl *repl)
+{
+	struct role_change shown = repl->applied;
+	if (repl_role_is_pending(repl))
+		repl_facts_role(repl->facts, &shown);
+	if (shown.host[0] == '\0')
+		snprintf(shown.host, sizeof(shown.host), "0.0.0.0");
+	return shown;
 }
 
 /* Replicas go on from the old primary's stream, in the database that it selected last. We may not
@@ -145,24 +157,27 @@ take_over_stream(struct repl *repl)
 	repl_owe_select(repl);
 }
 
-void
-repl_change_role(struct repl_lcore *l)
+static void
+set_role(struct repl_lcore *l, const struct role_change *change, bool other_shard)
 {
 	struct repl *repl = l->node;
 	sync_destroy(l);
-	/* A primary whose address is not known yet has a port all the same (mail.h). */
-	repl->role = repl->primary_port != 0 ? REPL_REPLICA : REPL_PRIMARY;
+	repl->applied = *change;
+	l->roles = change->number;
+	if (!address_parse(span_of(change->host), &repl->primary_address))
+		repl->primary_address = ADDRESS_NONE;
+	repl->role = change->is_replica ? REPL_REPLICA : REPL_PRIMARY;
 	/* What a primary wrote after the file was saved is lost, so it must not go on with the same
 	 * history. */
 	if (repl->restored && repl->role == REPL_PRIMARY)
-		repl_shift_history(l);
+		shift_history(l);
 	if (atomic_load(&repl->facts->roles_taken) == 0)
 		repl->facts->lacks_offset = dataset_is_whole(&repl->dataset) && !repl->restored;
 	repl->restored = false;
 	bool follows = repl->role == REPL_REPLICA;
 	repl_change_mode(repl, follows ? SLOT_MODE_FOLLOWS : 0, follows ? 0 : SLOT_MODE_FOLLOWS);
 	repl_feed_everywhere(l, !follows && (repl->backlog || aof_needs_stream(repl->persist)));
-	lossless_change_role(l, l->other_shard);
+	lossless_change_role(l, other_shard);
 	if (repl->role == REPL_PRIMARY)
 		take_over_stream(repl);
 	if (rdb_load_feed_expired(l->persist))
@@ -170,15 +185,30 @@ repl_change_role(struct repl_lcore *l)
 	moving_tell(&repl->moving, MOVING_ROLE, NULL, SPAN(""));
 	if (repl->role == REPL_REPLICA)
 		blocked_clients_end_all(l->server, UNBLOCK_ROLE);
-	if (repl->role == REPL_REPLICA && repl->primary_host[0] != '\0')
+	if (repl->role == REPL_REPLICA && change->host[0] != '\0')
 		sync_create(l);
 	if (follows)
-		dataset_follow(&repl->dataset, !l->other_shard);
+		dataset_follow(&repl->dataset, !other_shard);
 	else
 		dataset_lead(&repl->dataset);
-	l->other_shard = false;
 	repl_show_dataset(repl);
 	if (repl->clock != NULL)
 		atomic_store(&repl->facts->role_taken_us, clock_now_us(repl->clock));
-	atomic_store_explicit(&repl->facts->roles_taken, l->roles, memory_order_release);
+}
+
+bool
+repl_change_role(struct repl_lcore *l, const struct role_change *change)
+{
+	const struct role_change *applied = &l->node->applied;
+	bool resets = change->resets != applied->resets;
+	bool other_shard = change->shard_moves != applied->shard_moves;
+	if ((!resets && sync_catch_up(l, other_shard)) ||
+	    lossless_delays_role(l, change->is_replica))
+		return false;
+	if (resets)
+		drop_all(l);
+	if (change->promotions != applied->promotions)
+		shift_history(l);
+	set_role(l, change, other_shard);
+	return true;
 }

@@ -55,11 +55,10 @@ struct repl {
 	bool restored;              /* the history is the file's; no role is known yet */
 	/* The database that the stream has selected at its end. */
 	int64_t stream_db;
-	_Atomic bool select_due;            /* SELECT 0 is to come before the next write */
-	char primary_host[CONFIG_TEXT_MAX]; /* a name or an address; empty: not known yet */
-	struct address primary_address;     /* what it was resolved to last, or ADDRESS_NONE */
-	uint16_t primary_port;
-	struct sync *link;                    /* memory for the link to our primary: sync_size() */
+	_Atomic bool select_due;        /* SELECT 0 is to come before the next write */
+	struct role_change applied;     /* the last one */
+	struct address primary_address; /* what its host was resolved to last, or ADDRESS_NONE */
+	struct sync *link;              /* memory for the link to our primary: sync_size() */
 	struct stream_failure stream_failure; /* the last command of our primary that failed here */
 	struct stream_failure link_detail;    /* link_error with more details, if link_has_detail */
 	_Atomic bool link_has_detail;
@@ -108,15 +107,13 @@ struct repl_lcore {
 	uint64_t pinged_us; /* when the last keepalive was due; the period may change at any time */
 	uint64_t followed_us; /* when the node last had a replica, for repl-backlog-ttl */
 	bool backlog_expired;
-	bool disk_is_behind;            /* aof_is_behind() in this turn: writes wait */
-	bool hangs;                     /* the node waits for a hung thread, and may be replaced */
-	bool wakes_control;             /* the control lcore has something to log or to act on */
-	uint64_t watch_at_us;           /* next replica_watch() */
-	bool new_history, role_changed; /* asked by control, done in the next barrier */
-	bool other_shard;               /* with role_changed: our keys are not from its history */
-	bool emptied;                   /* CLUSTER RESET of a replica */
-	uint32_t roles;                 /* changes of role that were asked so far */
-	uint64_t resume_us;             /* end time of a pause to lift; 0: none */
+	bool disk_is_behind;  /* aof_is_behind() in this turn: writes wait */
+	bool hangs;           /* the node waits for a hung thread, and may be replaced */
+	bool wakes_control;   /* the control lcore has something to log or to act on */
+	uint64_t watch_at_us; /* next replica_watch() */
+	bool emptied;
+	uint32_t roles;
+	uint64_t resume_us; /* end time of a pause to lift; 0: none */
 	/* One more than the stream offset up to which the most advanced of its replicas has been
 	 * sent. 0: none has caught up yet. */
 	_Atomic uint64_t sent;

@@ -14,6 +14,7 @@
 
 #include "app/data/stream/dataset.h"
 #include "app/data/stream/handover.h"
+#include "app/data/stream/role_change.h"
 #include "cluster/sync_facts.h"
 #include "proto/base/shared_words.h"
 
@@ -26,7 +27,7 @@ struct idle;
 struct repl_facts {
 	_Atomic uint64_t dataset; /* dataset_pack() */
 	_Atomic uint64_t history; /* as in struct cluster_facts; it is written before dataset */
-	_Atomic uint32_t roles_asked, roles_taken;
+	_Atomic uint32_t roles_asked, roles_taken; /* versions of role */
 	_Atomic uint64_t role_taken_us; /* in cluster mode; it is written before roles_taken */
 	/* Writes wait until this monotonic time (manual failover); 0: no pause. */
 	_Atomic uint64_t paused_until_us;
@@ -37,9 +38,8 @@ struct repl_facts {
 	 * lcore 1 sets this before it reports the end of the load. */
 	_Atomic bool files_edited;
 	_Atomic bool lacks_offset; /* as in struct cluster_facts; set with the first role */
-	/* Our id in the cluster, and our primary's. They are written before each change of role is
-	 * asked for. */
-	_Atomic uint8_t node_id[REPL_FACTS_ID_LEN], primary_id[REPL_FACTS_ID_LEN];
+	/* Our id in the cluster. It is written before each change of role is asked for. */
+	_Atomic uint8_t node_id[REPL_FACTS_ID_LEN];
 	/* Data lcore 1 notes when the node at our primary's address has not told its id; 0: it has.
 	 * When our primary has answered a later PING, the control lcore copies that time to the
 	 * second word, and wakes data lcore 1 (app/data/repl/replica/identity.h). */
@@ -52,6 +52,7 @@ struct repl_facts {
 	/* As in struct cluster_facts. Any data lcore writes the next of them, in turn. */
 	_Atomic uint64_t foreign_psyncs[FOREIGN_PSYNCS_MAX];
 	_Atomic uint32_t next_foreign_psync;
+	_Atomic uint64_t role[REPL_FACTS_WORDS(struct role_change)];
 	struct idle *first_idle;
 	struct sync_note note; /* what nodes.conf had; set before the data lcores run */
 	struct handover handover;
@@ -70,7 +71,26 @@ repl_facts_link_up(const struct repl_facts *facts)
 	return repl_facts_dataset(facts).state == DATASET_STREAMING;
 }
 
-/* True: the data lcores have the role that the control lcore asked for last. */
+/* Numbers the change, and publishes it. The caller then wakes data lcore 1. */
+static inline void
+repl_facts_ask_role(struct repl_facts *facts, struct role_change *change)
+{
+	change->number++;
+	shared_words_write(&facts->roles_asked, facts->role, change, REPL_FACTS_WORDS(*change));
+}
+
+/* Copies the last change. Returns its version, or 0 if there is none or it is being written. */
+static inline uint32_t
+repl_facts_role(const struct repl_facts *facts, struct role_change *change)
+{
+	uint32_t version;
+	size_t words = REPL_FACTS_WORDS(*change);
+	return shared_words_read(&facts->roles_asked, facts->role, change, words, &version)
+		       ? version
+		       : 0;
+}
+
+/* True: the data lcores have the role that was asked for last. */
 static inline bool
 repl_facts_role_is_settled(const struct repl_facts *facts)
 {

@@ -3,6 +3,7 @@
  * owner. */
 #include "app/db/exec/redirect.h"
 
+#include "app/db/exec/node_role.h"
 #include "app/db/exec/server_internal.h"
 #include "app/db/exec/transaction.h"
 #include "app/db/store/slot_table.h"
@@ -213,7 +214,7 @@ asking(const struct call *call)
 static bool
 is_our_primarys(const struct conditions *c)
 {
-	return (c->mode & SLOT_MODE_REPLICA) && slot_word_node(c->word) == c->primary;
+	return node_acts_as_replica(c->mode) && slot_word_node(c->word) == c->primary;
 }
 
 /* A READONLY client reads from a replica of the slot's owner. */
@@ -379,7 +380,8 @@ redirect_waiting(struct server *server, const struct call *call, struct resp_wri
 	uint32_t word = now.word, mode = now.mode;
 	enum slot_state state = slot_word_state(word);
 	enum redirect redirect = REDIRECT_NONE;
-	if ((mode & (SLOT_MODE_STEPS_DOWN | SLOT_MODE_REPLICA)) && !(mode & SLOT_MODE_FOLLOWS))
+	if (node_role(mode) == ROLE_DEMOTING ||
+	    (node_role(mode) == ROLE_PRIMARY && (mode & SLOT_MODE_STEPS_DOWN)))
 		return false; /* the change of role is about to unblock the client */
 	if (!(mode & SLOT_MODE_OK))
 		redirect = REDIRECT_DOWN;
@@ -400,7 +402,7 @@ redirect_to_primary(const struct server *server, const struct call *call, unsign
 		    struct resp_writer *w)
 {
 	const struct session *s = call->session;
-	bool fails_over = server->writes_paused && (call->conditions.mode & SLOT_MODE_FOLLOWS);
+	bool fails_over = server->writes_paused && node_role(call->conditions.mode) == ROLE_REPLICA;
 	if (!s->follows_redirects || fails_over || server->config.replicaof_port == 0)
 		return false;
 	bool reads = (flags & COMMAND_READONLY) && !(call->command->traits & TRAIT_RUNS_QUEUE);

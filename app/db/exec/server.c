@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "app/db/exec/memory.h"
+#include "app/db/exec/node_role.h"
 #include "app/db/exec/own_times.h"
 #include "app/db/exec/redirect.h"
 #include "app/db/exec/server_internal.h"
@@ -208,7 +209,7 @@ server_wall_us(const struct server *server)
 bool
 server_is_replica(const struct server *server)
 {
-	return (group_mode(server->group) & (SLOT_MODE_REPLICA | SLOT_MODE_FOLLOWS)) != 0;
+	return node_role(group_mode(server->group)) != ROLE_PRIMARY;
 }
 
 uint32_t
@@ -221,6 +222,5 @@ group_mode(const struct server_group *group)
 bool
 group_has_handed_over(const struct server_group *group)
 {
-	const uint32_t replica = SLOT_MODE_REPLICA | SLOT_MODE_FOLLOWS;
-	return atomic_load(&group->hands_over) && (group_mode(group) & replica) == replica;
+	return atomic_load(&group->hands_over) && node_role(group_mode(group)) == ROLE_REPLICA;
 }

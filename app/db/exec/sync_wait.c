@@ -1,6 +1,7 @@
 /* app/db/exec/sync_wait.c - which calls wait for their shard, and for how long. */
 #include "app/db/exec/sync_wait.h"
 
+#include "app/db/exec/node_role.h"
 #include "app/db/exec/redirect.h"
 #include "app/db/exec/server_internal.h"
 #include "app/db/exec/transaction.h"
@@ -18,7 +19,7 @@ sync_stops(const struct call *call, unsigned flags, uint32_t closed)
 			   (closed & GROUP_NO_SYNC_READS ? COMMAND_READONLY : 0);
 	if ((flags & stopped) == 0 || (call->session->flags & SESSION_PRIMARY))
 		return false;
-	return (c->mode & SLOT_MODE_REPLICA) == 0 ||
+	return !node_acts_as_replica(c->mode) ||
 	       (call->key.at != NULL && slot_word_state(c->word) == SLOT_LOCAL);
 }
 

@@ -45,14 +45,6 @@ struct text;
 #define DISK_RETRY_MS          1000
 #define CLUSTER_NODE_REST_US   10000
 
-struct cluster_role { /* this node's role */
-	bool replica;
-	bool primary_known;
-	char ip[BUS_IP_LEN]; /* of our primary */
-	uint16_t port;
-	bool same_shard; /* our keys are of that primary's history */
-};
-
 enum outage { /* reasons why the node cannot serve clients, as bits */
 	      OUTAGE_STALLED = 1,
 	      OUTAGE_LOADING = 2, /* the RDB file, at start */
@@ -65,11 +57,8 @@ struct cluster_hooks { /* towards the data lcores; they may queue, but neither w
 	void *owner;
 	/* Asks for a fence. Call cluster_node_fenced(number) once all have ended a turn since. */
 	void (*fence)(void *owner, uint64_t number);
-	void (*role)(void *owner, const struct cluster_role *role);
-	void (*new_history)(void *owner);
 	void (*pause)(void *owner, uint64_t until_ms); /* monotonic; 0 ends it */
 	void (*drop_slots)(void *owner, const struct slot_bitmap *slots);
-	void (*drop_all)(void *owner);
 	/* Replies to writes may leave only before this monotonic time; 0: there is no limit. */
 	void (*limit_replies)(void *owner, uint64_t until_us);
 	void (*abandon_replies)(void *owner); /* resets the clients whose replies are held */

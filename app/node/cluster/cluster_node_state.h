@@ -77,10 +77,10 @@ struct cluster_node {
 	bool begun;
 	bool tls_cluster, tls_replication; /* as effects_follow_tls() saw them last */
 	uint32_t followed; /* the primary that the data lcores were last told of, or NODE_NONE */
-	struct cluster_role role; /* what they were told */
-	uint64_t config_version;  /* of the configuration that the last turn has seen */
-	unsigned outages;         /* set of enum outage, as of this turn */
-	uint64_t stalled_ms;      /* since when a data lcore is stalled; 0: none is */
+	struct role_change role; /* what they were told */
+	uint64_t config_version; /* of the configuration that the last turn has seen */
+	unsigned outages;        /* set of enum outage, as of this turn */
+	uint64_t stalled_ms;     /* since when a data lcore is stalled; 0: none is */
 	bool stall_logged;
 	bool put_off; /* the last command left something to the next step */
 	/* The state that our data will have after the pending change of role. */

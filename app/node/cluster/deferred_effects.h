@@ -7,9 +7,9 @@
  *     copied, so the caller may use their memory again.
  * G2  A frame is refused if more than DEFERRED_BYTES_MAX would wait, or there is no memory for it;
  *     for the cluster it is as if the network had lost it.
- * G3  A change (a new role or history, DROP_ALL, the end of a pause) needs no memory and is never
+ * G3  A change (a new role, DROP_ALL, the end of a pause) needs no memory and is never
  *     refused. If DEFERRED_CHANGES_MAX wait, the oldest one that a later one supersedes makes room.
- *     There always is one: changes are of five kinds, and wait for one of two saves (persist.h P1).
+ *     There always is one: changes are of four kinds, and wait for one of two saves (persist.h P1).
  * Used by the control lcore only.
  */
 #pragma once

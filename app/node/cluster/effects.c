@@ -46,25 +46,26 @@ store_id(_Atomic uint8_t *to, const struct node_id *id)
 static void
 change_role(struct cluster_node *node, uint32_t primary, bool replica, bool same_shard)
 {
-	const struct cluster_hooks *hooks = &node->of.hooks;
-	struct cluster_role role = {.replica = replica, .same_shard = same_shard};
-	if (role.replica && view_has(node->cluster, primary)) {
+	struct role_change *role = &node->role;
+	role->is_replica = replica;
+	role->shard_moves += !same_shard;
+	role->host[0] = '\0';
+	role->port = 0;
+	if (replica && view_has(node->cluster, primary)) {
 		const struct node *n = &node->cluster->nodes[primary];
-		role.primary_known = n->ip[0] != '\0';
-		memcpy(role.ip, n->ip, sizeof(role.ip));
-		role.port = replication_port(node, n);
-		store_id(node->of.facts->primary_id, &n->id);
+		memcpy(role->host, n->ip, sizeof(n->ip));
+		role->port = replication_port(node, n);
+		role->id = n->id;
 	}
-	node->role = role;
-	node->followed = role.primary_known ? primary : NODE_NONE;
+	node->followed = role->host[0] != '\0' ? primary : NODE_NONE;
 	node->dataset_asked = cluster_node_dataset(node);
 	if (replica)
 		dataset_follow(&node->dataset_asked, same_shard);
 	else
 		dataset_lead(&node->dataset_asked);
 	store_id(node->of.facts->node_id, &view_myself(node->cluster)->id);
-	atomic_fetch_add_explicit(&node->of.facts->roles_asked, 1, memory_order_relaxed);
-	hooks->role(hooks->owner, &role);
+	repl_facts_ask_role(node->of.facts, role);
+	idle_wake(node->of.facts->first_idle);
 	log_set_role(replica);
 }
 
@@ -159,10 +160,8 @@ run(struct cluster_node *node, const struct effect *e)
 		effects_publish(node);
 		break;
 	case EFFECT_ROLE:
+		node->role.promotions += e->node == NODE_NONE;
 		change_role(node, e->node, e->node != NODE_NONE, e->number != ROLE_OTHER_SHARD);
-		break;
-	case EFFECT_NEW_HISTORY:
-		hooks->new_history(hooks->owner);
 		break;
 	case EFFECT_PAUSE_WRITES:
 		pause_writes(node, e->number);
@@ -172,7 +171,7 @@ run(struct cluster_node *node, const struct effect *e)
 		node->slots_dropped = true;
 		break;
 	case EFFECT_DROP_ALL:
-		hooks->drop_all(hooks->owner);
+		node->role.resets++; /* this is part of the EFFECT_ROLE that follows */
 		break;
 	case EFFECT_PUBLISHED:
 		hooks->published(hooks->owner, e->msg->head.type == BUS_PUBLISH_SHARD,
@@ -235,7 +234,7 @@ confirm_primary(struct cluster_node *node)
 	    !view_has(node->cluster, node->followed))
 		return;
 	const struct node *n = &node->cluster->nodes[node->followed];
-	if (n->acked_ms <= doubted_ms || strcmp(n->ip, node->role.ip) != 0 ||
+	if (n->acked_ms <= doubted_ms || strcmp(n->ip, node->role.host) != 0 ||
 	    replication_port(node, n) != node->role.port)
 		return;
 	atomic_store(&facts->primary_confirmed_ms, doubted_ms);

@@ -22,7 +22,7 @@
 
 #include "app/data/stream/stream_memory.h"
 #include "app/db/config/proc_title.h"
-#include "app/db/store/slot_table.h"
+#include "app/db/exec/node_role.h"
 #include "app/node/loop/node.h"
 #include "app/sys/memory/overdraft.h"
 #include "app/sys/process/service.h"
@@ -386,7 +386,7 @@ control_turn(struct local_node *node)
 	hangs_turn(node, now_us);
 	log_departure(node);
 	if (node->cluster == NULL) /* in cluster mode the cluster's core sets it */
-		log_set_role((group_mode(&node->group) & SLOT_MODE_REPLICA) != 0);
+		log_set_role(node_acts_as_replica(group_mode(&node->group)));
 	write_logs(node, now_us);
 	read_mail(node);
 	rewrite_turn(&node->rewrite);

@@ -15,7 +15,6 @@
 #include "app/sys/threads/ipc/cluster_words.h"
 #include "app/sys/threads/ipc/relax.h"
 #include "app/sys/threads/log.h"
-#include "proto/base/address.h"
 
 #define DROPPED_LOG_US 1000000
 
@@ -77,24 +76,6 @@ hook_fence(void *owner, uint64_t number)
 	post_all(owner, MAIL_FENCE, number, 0);
 }
 
-/* Data lcore 1 has the link to the primary, so only it is told of the role. */
-static void
-hook_role(void *owner, const struct cluster_role *role)
-{
-	struct address address;
-	struct span host = span_of(role->ip);
-	struct cluster_words *name;
-	uint64_t shard = role->same_shard ? 0 : MAIL_ROLE_OTHER_SHARD;
-	if (!role->replica)
-		post(owner, 1, MAIL_ROLE, 0, 0);
-	else if (address_parse(host, &address) && address_is_ipv4(address))
-		post(owner, 1, MAIL_ROLE, address_to_ipv4(address), role->port | shard);
-	else if (host.len > 0 && (name = cluster_words_copy(&host, 1)) != NULL)
-		post(owner, 1, MAIL_ROLE, (uintptr_t)name, role->port | shard | MAIL_ROLE_NAMED);
-	else
-		post(owner, 1, MAIL_ROLE, 0, 1 | shard);
-}
-
 static void
 hook_drop_slots(void *owner, const struct slot_bitmap *slots)
 {
@@ -102,12 +83,6 @@ hook_drop_slots(void *owner, const struct slot_bitmap *slots)
 	for (unsigned slot = 0; slot < SLOT_COUNT; slot++)
 		if (slot_bitmap_has(slots, slot))
 			post(o, 1, MAIL_DROP_SLOT, slot, 0);
-}
-
-static void
-hook_new_history(void *owner)
-{
-	post(owner, 1, MAIL_NEW_HISTORY, 0, 0);
 }
 
 static void
@@ -123,12 +98,6 @@ hook_pause(void *owner, uint64_t until_ms)
 	until_us +=
 		until_us == before; /* unlike the last pause, whose MAIL_RESUME may be under way */
 	atomic_store_explicit(&o->facts->paused_until_us, until_us, memory_order_release);
-}
-
-static void
-hook_drop_all(void *owner)
-{
-	post(owner, 1, MAIL_DROP_ALL, 0, 0);
 }
 
 static void
@@ -209,11 +178,8 @@ control_calls_hooks(struct control_calls *control_calls)
 	return (struct cluster_hooks){
 		.owner = control_calls,
 		.fence = hook_fence,
-		.role = hook_role,
-		.new_history = hook_new_history,
 		.pause = hook_pause,
 		.drop_slots = hook_drop_slots,
-		.drop_all = hook_drop_all,
 		.limit_replies = hook_limit_replies,
 		.abandon_replies = hook_abandon_replies,
 		.replicate = hook_replicate,

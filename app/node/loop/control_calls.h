@@ -1,9 +1,9 @@
 /* app/node/loop/control_calls.h - the control lcore between its cluster node and the data lcores:
- * CLUSTER commands in, fences and roles out.
+ * CLUSTER commands in, fences out.
  *
  *     data lcore --MAIL_CALLS--> control_calls_mail() --> cluster_node_command() --(on disk?)-->
  *         --MAIL_REPLIES--> data lcore
- *     cluster node --hooks--> MAIL_FENCE, MAIL_ROLE, MAIL_DROP_SLOT ... --> all data lcores
+ *     cluster node --hooks--> MAIL_FENCE, MAIL_DROP_SLOT ... --> all data lcores
  *
  * J1  Remote calls run in the order they came, one command at a time; one that needs to know how
  *     many keys a slot holds waits for the data lcores' counts, and those behind it wait with it.
@@ -11,9 +11,9 @@
  *     if this node gets the slot. That of a promotion also waits for the data lcores' new role.
  *     With sync-replication a command that needs a new epoch waits for that, for a limited time.
  * J3  Mail that finds its ring full is kept in order and sent on a later turn. Its causes bound
- *     it: a reply for each client that waits, one for each slot that is given up, and changes of
- *     role, of which none comes any more when a data lcore stands still: heartbeats stop then.
- * J4  Mail is never dropped, because it may carry a fence or a role. If CONTROL_UNSENT_MAX mails
+ *     it: a reply for each client that waits, one for each slot that is given up, and the
+ *     fences, of which none comes any more when a data lcore stands still: heartbeats stop then.
+ * J4  Mail is never dropped, because it may carry a fence or a reply. If CONTROL_UNSENT_MAX mails
  *     are kept, or there is no memory for another, control waits until a data lcore reads its ring.
  *     This is the one exception to M2 of mail.h. Control sends no heartbeats while it waits.
  * J5  Outside of MULTI, a valid SETSLOT first goes to the replicas, if one understands it. Its call

@@ -654,8 +654,8 @@ work_is_waiting(void *data_lcore)
 	       replica_can_send(&d->repl) || serve_can_relay(&d->serve) ||
 	       control_requests_acked(d) || persist_has_work(&d->persist) ||
 	       stack_is_rung(d->stack) || server_next_at(d->server) < d->sleeps_until_us ||
-	       (d->repl.node != NULL &&
-		(lossless_has_work(&d->repl) || sync_batch_waits(&d->repl)));
+	       (d->repl.node != NULL && (lossless_has_work(&d->repl) ||
+					 sync_batch_waits(&d->repl) || repl_role_is_due(&d->repl)));
 }
 
 static void

@@ -1,6 +1,7 @@
 /* app/node/loop/hangs.c - asks each thread that the service depends on for its progress. */
 #include "app/node/loop/hangs.h"
 
+#include "app/db/exec/node_role.h"
 #include "app/net/kernel/relay.h"
 #include "app/net/port/xdp/xdp.h"
 #include "app/node/loop/node.h"
@@ -110,7 +111,7 @@ hangs_watch(struct data_lcore *d, uint64_t now_us)
 	struct hang_watch *watch = &d->hang_watch;
 	bool hangs = saves_to_exit(d) || longest_hang(d->node, now_us).us >
 						 hold_after_us(d->node, server_config(d->server));
-	bool is_primary = (group_mode(&d->node->group) & SLOT_MODE_REPLICA) == 0;
+	bool is_primary = !node_acts_as_replica(group_mode(&d->node->group));
 	if (d->repl.hangs && watch->was_primary && !is_primary)
 		reply_fences_abandon(&d->repl.node->fences);
 	watch->was_primary = is_primary;

@@ -8,8 +8,8 @@
  */
 #include "app/node/requests/pause.h"
 
+#include "app/db/exec/node_role.h"
 #include "app/db/exec/sync_wait.h"
-#include "app/db/store/slot_table.h"
 #include "app/node/requests/fence.h"
 #include "app/node/requests/queues.h"
 #include "proto/base/compiler.h"
@@ -32,7 +32,7 @@ static ALWAYS_INLINE bool
 fails_over(const struct repl_lcore *repl)
 {
 	return repl_facts_paused(repl->node->facts, repl->now_us) ||
-	       slot_mode_takes_over(group_mode(repl->node->group));
+	       node_role(group_mode(repl->node->group)) == ROLE_PROMOTING;
 }
 
 ALWAYS_INLINE enum pause_level

@@ -217,6 +217,7 @@ host_do(struct world *w, struct host *h, const struct effect *effect)
 		h->sends_for_detector = false;
 		break;
 	case EFFECT_ROLE:
+		say_effect(w, h, effect);
 		repl_follow(w, h,
 			    effect->node == NODE_NONE ? NULL : &h->cluster->nodes[effect->node].id,
 			    effect->number != ROLE_OTHER_SHARD);
@@ -233,7 +234,6 @@ host_do(struct world *w, struct host *h, const struct effect *effect)
 		say_effect(w, h, effect);
 		break;
 	case EFFECT_SLOTS:
-	case EFFECT_NEW_HISTORY:
 	case EFFECT_DROP_SLOT:
 	case EFFECT_PUBLISHED:
 		say_effect(w, h, effect);

@@ -122,6 +122,6 @@ say_effect(struct world *w, const struct host *h, const struct effect *effect)
 		say(w, h, "drops the keys of slot %u", effect->slot);
 	else if (effect->kind == EFFECT_DROP_ALL)
 		say(w, h, "drops all keys");
-	else if (effect->kind == EFFECT_NEW_HISTORY)
+	else if (effect->kind == EFFECT_ROLE && effect->node == NODE_NONE)
 		say(w, h, "begins a new replication history");
 }

@@ -231,9 +231,7 @@ run_effect(struct cluster_fixture *t, unsigned node, const struct effect *effect
 		break;
 	case EFFECT_ROLE:
 		run_role(n, effect, t->now_ms);
-		break;
-	case EFFECT_NEW_HISTORY:
-		n->histories++;
+		n->histories += effect->node == NODE_NONE;
 		break;
 	case EFFECT_PAUSE_WRITES:
 		n->pause_until_ms = effect->number;

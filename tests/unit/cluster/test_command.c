@@ -669,7 +669,7 @@ START_TEST(failover_is_for_replicas)
 	c = replica_of_b(); /* no link to b is up */
 	ALL_REFUSED(c, as_replica);
 	ck_assert_str_eq(run(c, "CLUSTER FAILOVER TAKEOVER"), OK);
-	ck_assert(emitted(EFFECT_PERSIST) && emitted(EFFECT_NEW_HISTORY));
+	ck_assert(emitted(EFFECT_PERSIST) && emitted(EFFECT_ROLE));
 	ck_assert(node_is_primary(&c->nodes[0]));
 	ck_assert_uint_eq(c->owner[10], 0);
 	free(c);

@@ -163,7 +163,6 @@ START_TEST(what_a_win_reveals_waits_for_it)
 	vote(&b, b.d, epoch);
 	vote(&b, b.e, epoch);
 	uint64_t number = node_fixture_find(b.h, EFFECT_PERSIST, 0)->number;
-	ck_assert_uint_eq(node_fixture_find(b.h, EFFECT_NEW_HISTORY, 0)->after, number);
 	ck_assert_uint_eq(node_fixture_find(b.h, EFFECT_ROLE, 0)->after, number);
 	ck_assert_uint_eq(node_fixture_find(b.h, EFFECT_ROLE, 0)->node, NODE_NONE);
 	const struct effect *pong = node_fixture_sent(b.h, BUS_PONG);

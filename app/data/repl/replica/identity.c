@@ -5,15 +5,6 @@
 #include "app/data/repl/repl.h"
 #include "proto/base/fields.h"
 
-static bool
-is_primary_id(const struct repl_facts *facts, const struct node_id *id)
-{
-	for (unsigned i = 0; i < NODE_ID_LEN; i++)
-		if (id->bytes[i] != atomic_load(&facts->primary_id[i]))
-			return false;
-	return true;
-}
-
 enum sync_end
 identity_on_answer(struct repl_lcore *l, struct span answer)
 {
@@ -23,7 +14,8 @@ identity_on_answer(struct repl_lcore *l, struct span answer)
 		return SYNC_END_AUTH_NEEDED;
 	bool has_id = node_id_parse(field_next(&answer, " "), &id);
 	atomic_store(&facts->primary_doubted_ms, has_id ? 0 : l->now_us / 1000);
-	return !has_id || is_primary_id(facts, &id) ? SYNC_END_NONE : SYNC_END_OTHER_NODE;
+	return !has_id || node_id_equal(&id, &l->node->applied.id) ? SYNC_END_NONE
+								   : SYNC_END_OTHER_NODE;
 }
 
 /* While a change of role is on its way, the PONG may be that of our next primary. */

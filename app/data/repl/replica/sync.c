@@ -108,7 +108,7 @@ note_end(struct repl_lcore *l, enum sync_end reason, enum link_status status)
 	if (reason == SYNC_END_BAD_SNAPSHOT || reason == SYNC_END_OTHER_TYPE)
 		rdb_keys_refusal_detail(&l->sync->keys, detail);
 	else if (reason == SYNC_END_NO_ADDRESS)
-		snprintf(detail, sizeof(detail), "%s", repl->primary_host);
+		snprintf(detail, sizeof(detail), "%s", repl->applied.host);
 	else if (reason == SYNC_END_UNREACHABLE)
 		snprintf(detail, sizeof(detail), "%s %s",
 			 address_text(repl->primary_address, address), obstacles[status]);
@@ -666,13 +666,13 @@ sync_waits(const struct repl_lcore *l)
 }
 
 bool
-sync_catch_up(struct repl_lcore *l)
+sync_catch_up(struct repl_lcore *l, bool other_shard)
 {
 	struct sync *s = l->sync;
 	/* Our old keys are gone, and all new ones are in the file. A node that stopped now would
 	 * have none, and could become a primary with that. */
 	if (s != NULL && s->state == SYNC_LOADING && s->payload == PAYLOAD_FROM_FILE &&
-	    !l->other_shard) {
+	    !other_shard) {
 		sync_act(l);
 		return s->link.conn != NULL;
 	}
@@ -727,8 +727,8 @@ connect_again(struct repl_lcore *l)
 		s->retry_at_us = l->now_us + REPL_RETRY_US;
 		return;
 	}
-	struct link_peer primary = {.host = span_of(repl->primary_host),
-				    .port = repl->primary_port,
+	struct link_peer primary = {.host = span_of(repl->applied.host),
+				    .port = repl->applied.port,
 				    .tls = server_config(l->server)->tls_replication};
 	s->link = (struct link){.on_event = on_event, .owner = l};
 	enum link_status status = link_connect(&s->link, l->server, l->stack, &primary, l->now_us);
@@ -752,8 +752,8 @@ connect_again(struct repl_lcore *l)
 	conn_set_urgent(s->link.conn);
 	if (l->now_us >= s->log_at_us) {
 		s->log_at_us = l->now_us + LOG_INTERVAL_US;
-		notes_add(l->notes, NOTE_NOTICE, "Connecting to MASTER %s:%u", repl->primary_host,
-			  repl->primary_port);
+		notes_add(l->notes, NOTE_NOTICE, "Connecting to MASTER %s:%u", repl->applied.host,
+			  repl->applied.port);
 		notes_add(l->notes, NOTE_NOTICE, "MASTER <-> REPLICA sync started");
 	}
 	sync_set_state(s, SYNC_CONNECTING);

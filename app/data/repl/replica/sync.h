@@ -11,7 +11,7 @@ struct sync;
 /* Bytes that repl->link must have. They are reserved at start, so that no node lacks the memory to
  * follow a primary. */
 size_t sync_size(void);
-/* Sets up l->sync for repl->primary_host and primary_port. The next turn connects. There must be
+/* Sets up l->sync for the primary in repl->applied. The next turn connects. There must be
  * no link yet. */
 void sync_create(struct repl_lcore *l);
 /* Ends the link, if there is one. Call it inside a barrier, or when all lcores have ended. */
@@ -30,7 +30,7 @@ void sync_act(struct repl_lcore *l);
 /* Before a change of role, inside a barrier: applies a part of what has arrived from the old
  * primary, which is its stream, or a snapshot that is complete. True: call again in the next
  * barrier. */
-bool sync_catch_up(struct repl_lcore *l);
+bool sync_catch_up(struct repl_lcore *l, bool other_shard);
 /* Call this once a turn: it connects, sends ACKs and checks timeouts. True: there is work. */
 bool sync_turn(struct repl_lcore *l);
 /* Call this in the middle of a command: tells our primary if that is a part of its transaction. */

@@ -119,7 +119,7 @@ sync_apply_begin(struct repl_lcore *l)
 	reader_free(&s->reader);
 	s->reader = (struct reader){.server = l->server, .source = REPLAY_PRIMARY};
 	applier_begin(&s->applier, l->node->lcores > 1 ? &shared : &alone, l, &l->node->stream_db);
-	address_endpoint_text(l->node->primary_address, l->node->primary_port,
+	address_endpoint_text(l->node->primary_address, l->node->applied.port,
 			      s->applier.session.address);
 }
 

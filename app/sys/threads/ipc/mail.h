@@ -19,10 +19,8 @@
 #include "app/sys/threads/idle.h"
 #include "app/sys/threads/ipc/message_inbox.h"
 
-#define MAIL_LCORES_MAX       16         /* control and fifteen data lcores */
-#define MAIL_RING_SIZE        1024       /* a power of two; a ring has room for one less */
-#define MAIL_ROLE_OTHER_SHARD (1u << 16) /* our keys are from another replication history */
-#define MAIL_ROLE_NAMED       (1u << 17) /* our primary announces a host name as its address */
+#define MAIL_LCORES_MAX 16   /* control and fifteen data lcores */
+#define MAIL_RING_SIZE  1024 /* a power of two; a ring has room for one less */
 
 /* Each comment names sender and receiver, and says what the arguments a and b are. */
 enum mail_kind {
@@ -45,19 +43,13 @@ enum mail_kind {
 	/* Data -> data: a is a struct remote_part of a snapshot, or NULL when the sender's share
 	 * has ended; then b is 1 if it failed. */
 	MAIL_SNAPSHOT,
-	/* Control -> data 1: a is our primary's address, or 0 if that is not known yet. b is its
-	 * client port, with MAIL_ROLE_OTHER_SHARD if that applies. If both are 0, we are a
-	 * primary. With MAIL_ROLE_NAMED in b, a is a struct cluster_words that has the host name,
-	 * and that the receiver frees. */
-	MAIL_ROLE,
-	MAIL_NEW_HISTORY, /* control -> data 1: we were promoted: shift the replication id */
 	/* Control -> data 1: a manual failover is over. The pause that would end at a (us) ends in
 	 * the next barrier. */
 	MAIL_RESUME,
 	MAIL_DROP_SLOT, /* control -> data 1: a: slot that was lost: delete its keys */
-	MAIL_DROP_ALL,  /* control -> data 1: empty the keyspace */
-	MAIL_FENCE,     /* control -> data: answer from a loop boundary; a: number */
-	MAIL_FENCED,    /* data -> control: a: number */
+	MAIL_DROP_ALL,
+	MAIL_FENCE,  /* control -> data: answer from a loop boundary; a: number */
+	MAIL_FENCED, /* data -> control: a: number */
 	/* Control -> data 1: write the key count of slot b into a, which is uint32_t[SLOT_COUNT].
 	 * If b is SLOT_COUNT, write those of all slots. */
 	MAIL_COUNT_KEYS,

@@ -144,7 +144,7 @@ START_TEST(a_change_past_the_limit_displaces_the_oldest_that_is_superseded)
 	fresh();
 	change(EFFECT_ROLE, 1, 7, 0); /* the only one of its save */
 	change(EFFECT_DROP_ALL, 2, NODE_NONE, 0);
-	change(EFFECT_NEW_HISTORY, 2, NODE_NONE, 0);
+	change(EFFECT_PAUSE_WRITES, 2, NODE_NONE, 0);
 	change(EFFECT_ROLE, 2, NODE_NONE, 0);
 	change(EFFECT_ROLE, 2, 5, ROLE_OTHER_SHARD);
 	for (uint32_t node = 6; node <= DEFERRED_CHANGES_MAX + 1; node++)
@@ -152,7 +152,7 @@ START_TEST(a_change_past_the_limit_displaces_the_oldest_that_is_superseded)
 	ck_assert_uint_eq(deferred.count, DEFERRED_CHANGES_MAX);
 	expect_change(1, EFFECT_ROLE, 7, 0);
 	expect_change(2, EFFECT_DROP_ALL, NODE_NONE, 0);
-	expect_change(2, EFFECT_NEW_HISTORY, NODE_NONE, 0);
+	expect_change(2, EFFECT_PAUSE_WRITES, NODE_NONE, 0);
 	expect_change(2, EFFECT_ROLE, NODE_NONE, 0);
 	expect_change(2, EFFECT_ROLE, 6, ROLE_OTHER_SHARD);
 	for (uint32_t node = 7; node <= DEFERRED_CHANGES_MAX + 1; node++)
