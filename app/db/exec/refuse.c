@@ -7,6 +7,7 @@
 
 #include "app/db/exec/access.h"
 #include "app/db/exec/memory.h"
+#include "app/db/exec/node_role.h"
 #include "app/db/exec/redirect.h"
 #include "app/db/exec/server_internal.h"
 #include "app/db/exec/subcommand.h"
@@ -120,11 +121,11 @@ refusal_of_role(struct server *server, struct call *call, unsigned flags, struct
 	uint32_t mode = call->conditions.mode;
 	if (group->slots == NULL && !server->config.replica_serve_stale_data)
 		mode |= SLOT_MODE_STALE_REFUSED;
-	bool replica = (mode & SLOT_MODE_REPLICA) != 0;
+	bool replica = node_acts_as_replica(mode);
 	if (replica && group->slots == NULL && redirect_to_primary(server, call, flags, w))
 		return REFUSAL_REDIRECTED;
 	if ((flags & COMMAND_WRITE) &&
-	    ((replica && server->config.replica_read_only) || slot_mode_takes_over(mode)))
+	    ((replica && server->config.replica_read_only) || node_role(mode) == ROLE_PROMOTING))
 		return REFUSAL_READ_ONLY;
 	if (replica && (mode & SLOT_MODE_STALE_REFUSED) && !(mode & SLOT_MODE_LINK_UP) &&
 	    !(flags & COMMAND_STALE))
@@ -446,7 +447,7 @@ refusal_when_stale(struct server *server, const struct call *call)
 	uint32_t mode = call->conditions.mode;
 	bool refused = server->group->slots != NULL ? (mode & SLOT_MODE_STALE_REFUSED) != 0
 						    : !server->config.replica_serve_stale_data;
-	bool stale = (mode & SLOT_MODE_REPLICA) && !(mode & SLOT_MODE_LINK_UP);
+	bool stale = node_acts_as_replica(mode) && !(mode & SLOT_MODE_LINK_UP);
 	if (!stale || !refused || (call_flags(call) & COMMAND_STALE) ||
 	    (call->session->flags & SESSION_PRIMARY))
 		return NULL;
@@ -460,8 +461,8 @@ refusal_of_script_write(struct server *server, const struct call *call)
 	uint32_t mode = call->conditions.mode;
 	if (!(call_flags(call) & COMMAND_WRITE) || (call->session->flags & SESSION_PRIMARY))
 		return NULL;
-	if (((mode & SLOT_MODE_REPLICA) && server->config.replica_read_only) ||
-	    slot_mode_takes_over(mode))
+	if ((node_acts_as_replica(mode) && server->config.replica_read_only) ||
+	    node_role(mode) == ROLE_PROMOTING)
 		return count(server, REFUSAL_READ_ONLY);
 	if (lacks_disk(server, call))
 		return count(server, REFUSAL_SAVE_FAILED);

@@ -70,14 +70,6 @@ size_t slot_table_size(void);
 struct slot_table *slot_table_format(void *mem, size_t size); /* NULL: misaligned or too small */
 struct slot_table *slot_table_attach(void *mem, size_t size); /* NULL: wrong magic or version */
 
-/* Returns true if the cluster has made this node a primary, but its data lcores have not changed
- * their role yet. A write now would be in no replica's stream. */
-static inline bool
-slot_mode_takes_over(uint32_t mode)
-{
-	return (mode & (SLOT_MODE_FOLLOWS | SLOT_MODE_REPLICA)) == SLOT_MODE_FOLLOWS;
-}
-
 static inline uint32_t
 slot_word(enum slot_state state, uint32_t node)
 {
