@@ -1,6 +1,7 @@
 /* app/data/migration/checks.c - the same conditions, in the words of each protocol. */
 #include "app/data/migration/checks.h"
 
+#include "app/db/exec/node_role.h"
 #include "proto/resp/writer.h"
 
 uint32_t
@@ -50,7 +51,7 @@ has_open_slot(const struct slot_table *slots)
 static bool
 is_replica(const struct slot_table *slots)
 {
-	return (slot_table_mode(slots) & (SLOT_MODE_REPLICA | SLOT_MODE_FOLLOWS)) != 0;
+	return node_role(slot_table_mode(slots)) != ROLE_PRIMARY;
 }
 
 bool

@@ -163,7 +163,6 @@ set_role(struct repl_lcore *l, const struct role_change *change, bool other_shar
 	struct repl *repl = l->node;
 	sync_destroy(l);
 	repl->applied = *change;
-	l->roles = change->number;
 	if (!address_parse(span_of(change->host), &repl->primary_address))
 		repl->primary_address = ADDRESS_NONE;
 	repl->role = change->is_replica ? REPL_REPLICA : REPL_PRIMARY;

@@ -111,9 +111,7 @@ struct repl_lcore {
 	bool hangs;           /* the node waits for a hung thread, and may be replaced */
 	bool wakes_control;   /* the control lcore has something to log or to act on */
 	uint64_t watch_at_us; /* next replica_watch() */
-	bool emptied;
-	uint32_t roles;
-	uint64_t resume_us; /* end time of a pause to lift; 0: none */
+	uint64_t resume_us;   /* end time of a pause to lift; 0: none */
 	/* One more than the stream offset up to which the most advanced of its replicas has been
 	 * sent. 0: none has caught up yet. */
 	_Atomic uint64_t sent;

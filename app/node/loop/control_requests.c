@@ -7,7 +7,7 @@
 #include "app/data/repl/stream_cluster.h"
 #include "app/db/exec/databases.h"
 #include "app/db/exec/locks.h"
-#include "app/db/exec/memory.h"
+#include "app/db/exec/node_role.h"
 #include "app/node/cluster/cluster_node.h"
 #include "app/node/loop/data.h"
 #include "app/sys/threads/ipc/cluster_words.h"
@@ -43,7 +43,7 @@ drop_slot(struct data_lcore *d, uint16_t slot)
 static bool
 is_replica(const struct data_lcore *d)
 {
-	return (group_mode(d->repl.node->group) & SLOT_MODE_REPLICA) != 0;
+	return node_acts_as_replica(group_mode(d->repl.node->group));
 }
 
 /* A manual failover or a shutdown does not delay the deletions, as in Valkey: our successor would
@@ -80,7 +80,7 @@ try_drop(struct data_lcore *d, uint16_t slot)
 static bool
 must_drop(const struct data_lcore *d)
 {
-	return (d->control_requests.drops && !drops_wait(d)) || d->control_requests.drops_all;
+	return d->control_requests.drops && !drops_wait(d);
 }
 
 bool
@@ -103,11 +103,6 @@ control_requests_act(struct data_lcore *d)
 			try_drop(d, slot);
 	}
 	r->drops_waited &= r->drops;
-	if (r->drops_all) {
-		memory_flush(d->server);
-		d->repl.emptied = true;
-	}
-	r->drops_all = false;
 	count_keys(d);
 }
 
@@ -157,8 +152,6 @@ control_requests_mail(struct data_lcore *d, const struct mail *mail, uint64_t no
 		try_drop(d, (uint16_t)mail->a);
 	} else if (mail->kind == MAIL_CLUSTER_WORDS) {
 		feed_setslot(d, (struct cluster_words *)(uintptr_t)mail->a, mail->b);
-	} else if (mail->kind == MAIL_DROP_ALL) {
-		d->control_requests.drops_all = true;
 	} else {
 		return false;
 	}

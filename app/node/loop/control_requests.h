@@ -35,7 +35,7 @@ struct control_requests {
 	unsigned counts_pending;        /* answers to MAIL_COUNT_KEYS that have not left */
 	uint32_t *slot_keys;            /* the counts go here */
 	uint32_t count_slot, count_end; /* the slots that are still to be counted */
-	bool drops, drops_all;          /* some slots, or all keys, wait to be deleted */
+	bool drops;                     /* some slots wait to be deleted */
 	bool drops_waited;              /* Q4 */
 	struct slot_bitmap to_drop;
 	/* The last SETSLOT that waits for the replicas: its number (0: none), and its end in the

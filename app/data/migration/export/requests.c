@@ -5,6 +5,7 @@
 #include "app/data/migration/checks.h"
 #include "app/data/migration/export/run.h"
 #include "app/db/exec/handler.h"
+#include "app/db/exec/node_role.h"
 #include "app/net/resp/client.h"
 #include "proto/base/number.h"
 
@@ -287,7 +288,7 @@ tell_outcome(struct migration_lcore *l, const struct call *call, struct resp_wri
 		return;
 	}
 	bool serves =
-		(group_mode(repl->group) & (SLOT_MODE_REPLICA | SLOT_MODE_FOLLOWS)) == 0 &&
+		node_role(group_mode(repl->group)) == ROLE_PRIMARY &&
 		(atomic_load(&repl->group->closed) & (GROUP_LOADING | GROUP_NO_SYNC_READS)) == 0 &&
 		atomic_load(&repl->facts->handover.table_is_current);
 	if (slot_owner(l->node->slots, (unsigned)slot) == 0 ||

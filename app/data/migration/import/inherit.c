@@ -72,8 +72,8 @@ take_over(struct migration_lcore *l, struct moving_task *task)
 	} else if (task->imports) {
 		im->job->state = "occurring-on-primary";
 		import_fail(l, im, JOB_FAILED,
-			    l->repl->roles > 1 ? "A failover occurred during slot import"
-					       : "Process restarted");
+			    repl->applied.number > 1 ? "A failover occurred during slot import"
+						     : "Process restarted");
 	} else {
 		im->job->state = "cleaning-up";
 		im->outcome = JOB_FAILED;
