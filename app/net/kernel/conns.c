@@ -265,7 +265,6 @@ kernel_conns_open(const struct kernel_options *options)
 		return NULL;
 	}
 	layer_provider_add(&kernel->provider, options->stack, LAYER_KERNEL);
-	stack_prefer_kernel(options->stack);
 	return kernel;
 }
 

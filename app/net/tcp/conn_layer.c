@@ -490,7 +490,7 @@ bool
 stack_has_kernel(const struct stack *stack)
 {
 	const struct layer_provider *kernel = stack->layers.providers[LAYER_KERNEL];
-	return stack->prefers_kernel && kernel != NULL && kernel->connect != NULL;
+	return kernel != NULL && kernel->connect != NULL;
 }
 
 struct conn *

@@ -454,12 +454,6 @@ port_choose(struct stack *stack, struct flow *key)
 	return 0;
 }
 
-void
-stack_prefer_kernel(struct stack *stack)
-{
-	stack->prefers_kernel = true;
-}
-
 struct conn *
 stack_connect(struct stack *stack, struct address peer, uint16_t port, void *user, uint64_t now_us)
 {

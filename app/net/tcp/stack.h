@@ -103,8 +103,6 @@ struct conn *stack_connect(struct stack *stack, struct address address, uint16_t
 /* Returns whether stack_connect() leaves all connections to the kernel. It does on a shared
  * interface, where only the kernel knows what its NAT, firewall and IPsec do to them. */
 bool stack_has_kernel(const struct stack *stack);
-/* Turns that on. */
-void stack_prefer_kernel(struct stack *stack);
 /* Adds TLS to what stack_connect() has just returned, and returns the connection to use instead.
  * CONN_CONNECTED follows the handshake. host is for SNI. NULL: conn was NULL, or is released. */
 struct conn *conn_secure(struct conn *conn, struct span host);

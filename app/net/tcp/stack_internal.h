@@ -94,7 +94,6 @@ struct stack {
 	uint16_t long_mbufs_max; /* as configured; a refusal by the device clears that of config */
 	struct listener listeners[STACK_LISTENERS_MAX];
 	uint8_t unbound_families; /* stack_bind() */
-	bool prefers_kernel;      /* stack_prefer_kernel() */
 	struct conn_dirty_list free;
 	struct conn *conns;           /* config.conn_max */
 	_Atomic uint32_t conn_count;  /* read by anybody */

@@ -101,7 +101,6 @@ bus_create(const struct bus_options *options)
 	bus->of = *options;
 	bus->places = places;
 	bus->next_accepted = 1;
-	stack_prefer_kernel(options->stack);
 	STAILQ_INIT(&bus->free);
 	STAILQ_INIT(&bus->failed);
 	STAILQ_INIT(&bus->closed);
