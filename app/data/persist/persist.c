@@ -91,8 +91,7 @@ persist_mail(struct persist_lcore *l, const struct mail *mail)
 		snapshot_part_done(l, part);
 		return true;
 	case MAIL_SIGNAL:
-		l->shutdown_asked = true;
-		l->shutdown_words = (unsigned)mail->a;
+		shutdown_ask_later(l, (unsigned)mail->a);
 		return true;
 	default:
 		return false;

@@ -89,6 +89,8 @@ shutdown_ask(struct persist_lcore *first, unsigned words)
 	if ((words & SHUTDOWN_FAILOVER) && shutdown->state <= SHUTDOWN_WAITING &&
 	    serves_slots(node->group->slots) && !node->load.under_way)
 		atomic_store(&node->group->hands_over, true);
+	if ((words & SHUTDOWN_NOW) && group_must_exit(node->group))
+		shutdown->until_us = 0; /* a signal on another lcore may have been obeyed first */
 	if (shutdown->state != SHUTDOWN_IDLE)
 		return NULL;
 	uint64_t timeout_us = (uint64_t)server_config(first->server)->shutdown_timeout_s * 1000000;
@@ -101,6 +103,16 @@ shutdown_ask(struct persist_lcore *first, unsigned words)
 	return NULL;
 }
 
+/* The latest signal counts, but it takes no word away from a SHUTDOWN that was accepted. */
+void
+shutdown_ask_later(struct persist_lcore *l, unsigned words)
+{
+	if (l->shutdown_asked && group_must_exit(l->node->group))
+		words |= l->shutdown_words;
+	l->shutdown_asked = true;
+	l->shutdown_words = words;
+}
+
 const char *
 shutdown_ask_while_busy(void *persist_lcore, unsigned words)
 {
@@ -108,8 +120,7 @@ shutdown_ask_while_busy(void *persist_lcore, unsigned words)
 	if (is_unsafe(l, words) || (!(words & SHUTDOWN_FORCE) && aof_refuses_shutdown(l, false)))
 		return ERROR_REFUSED;
 	atomic_fetch_or(&l->node->group->closed, GROUP_MUST_EXIT);
-	l->shutdown_asked = true; /* it goes on like a signal once the scripts have ended */
-	l->shutdown_words = words;
+	shutdown_ask_later(l, words);
 	return NULL;
 }
 

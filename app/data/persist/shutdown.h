@@ -86,6 +86,8 @@ struct shutdown {
 /* Inside a barrier: begins a shutdown, or aborts it. words: flags of enum shutdown_word. Returns
  * the error, or NULL. first: data lcore 1. */
 const char *shutdown_ask(struct persist_lcore *first, unsigned words);
+/* Any data lcore: leaves the request to shutdown_obey_signal() in its next barrier. */
+void shutdown_ask_later(struct persist_lcore *l, unsigned words);
 /* Any data lcore, during a long script: returns the error if a shutdown with NOSAVE would fail.
  * Otherwise all scripts end, and the shutdown can neither fail nor be aborted. */
 const char *shutdown_ask_while_busy(void *persist_lcore, unsigned words);

@@ -168,7 +168,8 @@ log_end(struct serve *serve, const struct client *client, uint64_t now_us)
 			  "Connection aborted: %s",
 			  client->session.address);
 	}
-	if (!is_cut_off(client))
+	/* The reply of a script that SHUTDOWN ends is made to fail, though no memory is lacking. */
+	if (!is_cut_off(client) || group_must_exit(server_group(serve->of.server)))
 		return;
 	session_text(serve->of.server, &client->session, text, sizeof(text));
 	if (client->end == CLIENT_END_NO_MEMORY) {

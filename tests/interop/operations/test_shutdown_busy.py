@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from lab import NODE_IP, PORT, Connection, Down, Node, RedisServer, wait_until
+from lab import NODE_IP, PORT, Connection, Down, Node, RedisServer, stays, wait_until
 
 HALF = ("EVAL", "redis.call('decrby', KEYS[1], 10) redis.call('lpush', KEYS[2], 'half') "
         "redis.call('pexpire', KEYS[1], 1) while true do end", 2, "{k}a", "{k}list")
@@ -29,6 +29,7 @@ def serving(kind, folder, *options):
         stack.enter_context(server)
         yield SimpleNamespace(process=server.process, address=address,
                               connect=lambda: stack.enter_context(Connection(address, 30)))
+        assert kind != "pollis" or "lack of memory" not in server.log()
 
 
 def ask(client, request):
@@ -50,7 +51,7 @@ def assert_refused(server, client, request, error):
 
 
 def assert_exits(server, request):
-    with server.connect() as client, pytest.raises(Down):
+    with server.connect() as client, pytest.raises(Down, match="closed|reset"):
         ask(client, request)
     assert server.process.wait(60) == 0
 
@@ -139,3 +140,22 @@ def test_a_node_that_waits_for_its_replica_stays_busy_and_saves_nothing(tmp_path
             assert server.process.wait(60) == 0
             assert (replica.keys(), replica.get("{k}a")) == ([b"{k}a"], b"100")
     assert not list(folder.iterdir())
+
+
+@BOTH
+def test_a_signal_that_waits_for_the_script_does_not_cancel_now(kind, tmp_path_factory):
+    folder = tmp_path_factory.mktemp("primary")
+    with serving(kind, folder, "--shutdown-timeout", "1000", "--repl-timeout", "1000", "--save", "1000 1") as server:
+        stock = RedisServer(str(tmp_path_factory.mktemp("replica")), "--replicaof", *map(str, server.address),
+                            version="valkey-9.1")
+        with stock as replica, contextlib.ExitStack() as stack:
+            client = server.connect()
+            wait_until(lambda: replica.info()["master_link_status"] == "up", "the replica follows")
+            stock.process.send_signal(signal.SIGSTOP)
+            stack.callback(stock.process.send_signal, signal.SIGCONT)
+            client.call("SET", "{k}a", 100)
+            make_busy(server, HALF)
+            server.process.terminate()
+            stays(lambda: ask(client, b"SCRIPT KILL").startswith("UNKILLABLE"), "the script goes on", 0.3)
+            assert_exits(server, b"SHUTDOWN NOSAVE NOW")
+    assert not list(folder.glob("*.rdb"))
