@@ -50,16 +50,23 @@ def test_a_report_names_the_thread_and_the_command_but_no_data():
         assert "secret" not in log
 
 
+def configure(node, *settings):
+    """The control lcore may apply the log's settings after the reply. It then changes the title."""
+    node.redis().config_set(*settings, "proc-title-template", "configured")
+    title = pathlib.Path(f"/proc/{node.process.pid}/cmdline")
+    wait_until(lambda: title.read_bytes().startswith(b"configured"), "the settings apply")
+
+
 def test_config_set_turns_the_report_off():
     with Node(memory=512) as node:
-        node.redis().config_set("crash-log-enabled", "no")
+        configure(node, "crash-log-enabled", "no")
         crash(node.process)
         stays(lambda: "BUG REPORT" not in node.log(), "nothing is reported", 0.5)
 
 
 def test_config_set_turns_it_on_in_the_format_of_the_log_and_without_a_keeper():
     with Node("--crash-log-enabled", "no", "--keeper-timeout", "0", memory=512) as node:
-        node.redis().config_set("crash-log-enabled", "yes", "log-format", "json")
+        configure(node, "crash-log-enabled", "yes", "log-format", "json")
         crash(node.process)
         wait_until(lambda: END in node.log(), "the report is complete")
         assert json.loads(node.log().splitlines()[-1])["pid"] == node.process.pid
