@@ -167,6 +167,21 @@ START_TEST(an_unsynced_offset_is_kept)
 }
 END_TEST
 
+/* Of a primary that has imported slot 100, before the source and its replica have heard that. */
+START_TEST(the_unaware_nodes_are_kept)
+{
+	struct cluster *c = view_new(NODES_MAX, &config);
+	read_ok(c, golden("pollis-unaware", 1));
+	ck_assert_uint_eq(c->high, 6);
+	for (uint32_t i = 0; i < c->high; i++) {
+		bool is_source = view_same_shard(c, i, c->owner[99]);
+		ck_assert_uint_eq(c->nodes[i].unaware_first, is_source ? 100 : 0);
+		ck_assert_uint_eq(c->nodes[i].unaware_end, is_source ? 101 : 0);
+	}
+	free(c);
+}
+END_TEST
+
 START_TEST(a_file_with_a_promise_and_a_note_loads)
 {
 	struct cluster *c = view_new(NODES_MAX, &config);
@@ -717,7 +732,7 @@ main(void)
 	return RUN_CASES(
 		"nodes_file", every_golden_file_loads, a_file_of_the_first_pollis_loads,
 		a_file_with_a_foreign_offset_loads, an_unsynced_offset_is_kept,
-		an_appended_import_leaves_its_source_unaware,
+		an_appended_import_leaves_its_source_unaware, the_unaware_nodes_are_kept,
 		a_note_without_a_mark_gives_a_legacy_mark_which_is_read_back,
 		a_file_with_a_promise_and_a_note_loads, a_golden_file_says_who_owns_what,
 		a_replica_speaks_for_its_primary, what_is_written_reads_as_the_same,
