@@ -41,7 +41,9 @@ claim_wins(const struct cluster *c, unsigned slot, uint64_t epoch)
 struct taking { /* what one claim took */
 	uint32_t from_mine, claimed;
 	struct slot_bitmap dirty;
-	bool has_dirty, is_stale;
+	bool has_dirty;
+	bool is_failover; /* the marks of the claimant's predecessor now name the claimant */
+	bool imports;     /* an import was open before the claim, or the claim has reopened one */
 };
 
 static bool
@@ -99,6 +101,23 @@ note_awareness(struct cluster *c, uint32_t node, const struct slot_bitmap *shown
 	persist_want(c);
 }
 
+static bool
+has_open_import(const struct cluster *c)
+{
+	for (unsigned slot = 0; slot < SLOT_COUNT; slot++) {
+		if (c->importing_from[slot] != NODE_NONE)
+			return true;
+	}
+	return false;
+}
+
+/* Only the target's own claim says that MIGRATE has moved all keys. */
+static bool
+ends_our_export(const struct cluster *c, uint16_t slot, uint32_t node, const struct taking *taking)
+{
+	return is_offered(c, slot) || (c->migrating_to[slot] == node && !taking->is_failover);
+}
+
 static void
 take_slot(struct cluster *c, uint16_t slot, uint32_t node, uint32_t mine, struct taking *taking)
 {
@@ -107,9 +126,9 @@ take_slot(struct cluster *c, uint16_t slot, uint32_t node, uint32_t mine, struct
 	/* With sync-replication the keys stay unless we were giving them away: they were
 	 * acknowledged, and the claimant may lack them. As after A39, an operator decides. */
 	bool guarded = dirty && c->consent.on && !view_same_shard(c, 0, node);
-	bool stale = is_stale_claim(c, slot, node);
-	bool keeps = (stale || guarded) && !is_given_away(c, slot);
-	taking->is_stale |= stale && keeps;
+	bool reopens = is_stale_claim(c, slot, node) && !ends_our_export(c, slot, node, taking);
+	bool keeps = reopens || (guarded && !is_given_away(c, slot));
+	taking->imports |= reopens;
 	slots_note_import(c, slot, node);
 	if (dirty && !keeps) {
 		slot_bitmap_set(&taking->dirty, slot, true);
@@ -128,8 +147,10 @@ take_slot(struct cluster *c, uint16_t slot, uint32_t node, uint32_t mine, struct
 		c->importing_from[slot] = node;
 	view_set_owner(c, slot, node);
 	persist_slot(c, slot);
-	if (old != NODE_NONE && c->nodes[old].slot_count == 0 && view_same_shard(c, old, node))
+	if (old != NODE_NONE && c->nodes[old].slot_count == 0 && view_same_shard(c, old, node)) {
 		slots_redirect(c, old, node);
+		taking->is_failover = true;
+	}
 }
 
 static void
@@ -194,7 +215,7 @@ settle_claim(struct cluster *c, uint32_t node, const struct taking *taking, stru
 	if (all_lost)
 		node = heir_of(c, mine, node);
 	bool may_leave = c->config.allow_replica_migration || taking->claimed == taking->from_mine;
-	bool follow = (may_leave && !taking->is_stale) ||
+	bool follow = (may_leave && !taking->imports) ||
 		      (mine != NODE_NONE && view_same_shard(c, mine, node));
 	if (all_lost && follow) {
 		emit_trace(c, out, TRACE_DEMOTED, node, taking->from_mine);
@@ -214,7 +235,7 @@ slots_claimed(struct cluster *c, uint32_t node, uint64_t epoch, const struct slo
 	      struct effects *out)
 {
 	ASSERT(node != 0 && node_is_primary(&c->nodes[node]));
-	struct taking taking = {0};
+	struct taking taking = {.imports = has_open_import(c)};
 	for (unsigned byte = 0; byte < SLOT_BITMAP_SIZE; byte++) {
 		unsigned bits = claimed->bytes[byte];
 		taking.claimed += (uint32_t)__builtin_popcount(bits);
@@ -361,7 +382,7 @@ slots_settle(struct cluster *c, uint16_t slot, uint32_t node, struct effects *ou
 	}
 	if (!was_mine || c->nodes[mine].slot_count > 0)
 		return;
-	if (c->config.allow_replica_migration) {
+	if (c->config.allow_replica_migration && !has_open_import(c)) {
 		emit_trace(c, out, TRACE_DEMOTED, node, 1);
 		role_follow(c, node, out);
 	} else if (mine == 0) {

@@ -6,7 +6,8 @@
  * O2  A slot we lose is lost at once (slots_served_here()); one we win counts when it is on disk.
  * O3  Keys of lost slots are dropped, unless we lost everything and become a replica: then the sync
  *     replaces them.
- * O4  If another node takes all our (or our primary's) slots, we follow it.
+ * O4  If another node takes all our (or our primary's) slots, we follow it. With an open import we
+ *     stay in our shard, which has the only copy of the keys that have arrived.
  * O5  A replica has the marks that its primary's stream brings, and keeps them when it takes over
  *     (RULES.md A44).
  * O6  After an import our shard has the only copy of the keys. A node of the source's shard is
@@ -51,8 +52,8 @@ void slots_assign(struct cluster *c, uint16_t slot, uint32_t node,
 		  struct effects *out); /* NODE_NONE: no owner */
 /* Carries out SETSLOT slot NODE. Besides slots_assign(), it ends the migration of an empty slot and
  * bumps our epoch if we imported the slot. If that was our last slot, we become a replica of node,
- * unless cluster-allow-replica-migration is off. node must be a primary, and a slot that we give
- * away must have no keys. */
+ * unless cluster-allow-replica-migration is off or an import is open. node must be a primary, and a
+ * slot that we give away must have no keys. */
 void slots_settle(struct cluster *c, uint16_t slot, uint32_t node, struct effects *out);
 /* Sets both marks of a slot, for SETSLOT IMPORTING, MIGRATING and STABLE. */
 void slots_open(struct cluster *c, uint16_t slot, uint32_t importing_from,

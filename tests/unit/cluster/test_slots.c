@@ -163,7 +163,6 @@ START_TEST(who_loses_its_last_slot_follows_and_keeps_its_keys_for_the_sync)
 {
 	struct land l = land_new();
 	l.h->keys[5] = 3;
-	l.h->c->importing_from[25] = l.c;
 	claim_all_of_ours(&l);
 	node_fixture_deliver(l.h, l.b);
 	ck_assert_uint_eq(node_fixture_count(l.h, EFFECT_DROP_SLOT), 0);
@@ -171,10 +170,42 @@ START_TEST(who_loses_its_last_slot_follows_and_keeps_its_keys_for_the_sync)
 	ck_assert_uint_eq(node_fixture_find(l.h, EFFECT_ROLE, 0)->node, l.b);
 	ck_assert_uint_eq(node_fixture_find(l.h, EFFECT_ROLE, 0)->after, l.h->c->live_number);
 	ck_assert_uint_eq(node_fixture_traced(l.h, TRACE_DEMOTED)->node, l.b);
-	ck_assert_uint_eq(l.h->c->importing_from[25], NODE_NONE);
 	ck_assert_mem_eq(l.h->c->nodes[0].shard_id.bytes, l.h->c->nodes[l.b].shard_id.bytes,
 			 NODE_ID_LEN);
 	node_fixture_free(l.h);
+}
+END_TEST
+
+START_TEST(an_importer_that_loses_its_last_slot_stays_in_its_shard)
+{
+	enum { BY_CLAIM, BY_SETSLOT, BY_FAILOVER, WAYS };
+	for (unsigned i = 0; i < 2 * WAYS; i++) {
+		struct land l = land_new();
+		struct cluster *c = l.h->c;
+		unsigned way = i % WAYS;
+		uint32_t primary = NODE_NONE;
+		if (i >= WAYS) {
+			primary = node_fixture_primary(l.h, 'p', 0, 9);
+			node_fixture_replica(l.h, 'm', primary);
+		}
+		if (way == BY_FAILOVER)
+			c->nodes[l.b].shard_id = c->nodes[view_my_primary(c)].shard_id;
+		c->importing_from[25] = l.c;
+		l.h->keys[25] = 3;
+		if (way == BY_SETSLOT) {
+			c->facts = &l.h->facts;
+			for (uint16_t slot = 0; slot < 10; slot++)
+				slots_settle(c, slot, l.b, l.h->out);
+		} else {
+			claim_all_of_ours(&l);
+			node_fixture_deliver(l.h, l.b);
+		}
+		ck_assert_uint_eq(c->nodes[l.b].slot_count, 20);
+		ck_assert_uint_eq(c->nodes[0].primary, way == BY_FAILOVER ? l.b : primary);
+		ck_assert(way == BY_FAILOVER || c->importing_from[25] == l.c);
+		ck_assert_uint_eq(node_fixture_count(l.h, EFFECT_DROP_SLOT), 0);
+		node_fixture_free(l.h);
+	}
 }
 END_TEST
 
@@ -240,24 +271,30 @@ import_from_c(struct land *l)
 
 START_TEST(only_a_stale_claim_leaves_the_imported_keys)
 {
-	enum { STALE, AWARE, GIVEN_BACK, OTHER_SHARD, OTHER_SLOT, CASES };
+	enum { STALE, MOVING_ON, MOVING_BACK, GIVEN_BACK, AWARE, OTHER_SHARD, OTHER_SLOT, CASES };
 	for (unsigned i = 0; i < CASES; i++) {
 		struct land l = land_new();
 		uint32_t replica = node_fixture_replica(l.h, 'r', l.c);
-		uint32_t claimant = i == OTHER_SHARD ? l.b : replica;
-		uint32_t heard = i == AWARE ? replica : l.c;
+		uint32_t claimant = i == OTHER_SHARD ? l.b : i == GIVEN_BACK ? l.c : replica;
+		uint32_t heard = i == AWARE || i == GIVEN_BACK ? replica : l.c;
 		unsigned slot = i == OTHER_SLOT ? 5 : 25;
+		/* The source's last slot changes hands before slot 25 does. */
+		for (uint16_t later = 26; later < 30; later++)
+			view_set_owner(l.h->c, later, l.b);
 		import_from_c(&l);
 		l.h->keys[5] = 3;
 		node_fixture_frame(l.h, BUS_PING, heard);
 		node_fixture_deliver(l.h, heard);
+		if (i == MOVING_ON || i == MOVING_BACK)
+			l.h->c->migrating_to[25] = i == MOVING_ON ? l.b : l.c;
 		if (i == GIVEN_BACK)
-			l.h->c->migrating_to[25] = l.c;
+			l.h->c->migrating_to[25] = claimant;
 		claim(&l, claimant, slot, 'z')->replica_of = (struct node_id){{0}};
 		node_fixture_deliver(l.h, claimant);
 		ck_assert_uint_eq(l.h->c->owner[slot], claimant);
-		ck_assert_uint_eq(node_fixture_count(l.h, EFFECT_DROP_SLOT), i != STALE);
-		ck_assert_uint_eq(l.h->c->importing_from[slot], i == STALE ? claimant : NODE_NONE);
+		ck_assert_uint_eq(node_fixture_count(l.h, EFFECT_DROP_SLOT), i >= GIVEN_BACK);
+		ck_assert_uint_eq(l.h->c->importing_from[slot],
+				  i < GIVEN_BACK ? claimant : NODE_NONE);
 		node_fixture_free(l.h);
 	}
 }
@@ -425,6 +462,7 @@ main(void)
 		a_claim_renewed_ends_the_doubt, keys_of_a_lost_slot_are_dropped,
 		only_a_stale_claim_leaves_the_imported_keys,
 		who_loses_its_last_slot_follows_and_keeps_its_keys_for_the_sync,
+		an_importer_that_loses_its_last_slot_stays_in_its_shard,
 		the_mark_of_a_lost_slot_ends_with_the_role_of_primary,
 		without_replica_migration_only_an_heir_is_followed,
 		a_replica_follows_who_takes_its_primarys_slots,
