@@ -8,7 +8,7 @@ from lab import run_script
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
 
 
-@pytest.mark.parametrize("script, seeds", [("sim", 50), ("sim-node", 15), ("sim-tcp", 50)])
+@pytest.mark.parametrize("script, seeds", [("sim", 50), ("sim-node", 100), ("sim-tcp", 50)])
 def test_fresh_seeds_are_clean(script, seeds):
     first = 10_000 + secrets.randbelow(1_000_000_000)
     run_script(script, "--first", str(first), "--seeds", str(seeds))
@@ -19,7 +19,7 @@ def test_fresh_seeds_are_linearizable_with_sync_replication():
     run_script("sim-node", "--lossless", "--first", str(first), "--seeds", "300")
 
 
-@pytest.mark.parametrize("fault", ["aof", "migration"])
-def test_fresh_seeds_lose_no_key(fault):
+@pytest.mark.parametrize("fault, seeds", [("aof", 100), ("migration", 100), ("single", 15)])
+def test_fresh_seeds_lose_no_key(fault, seeds):
     first = 10_000 + secrets.randbelow(1_000_000_000)
-    run_script("sim-node", "--fault", fault, "--first", str(first), "--seeds", "100")
+    run_script("sim-node", "--fault", fault, "--first", str(first), "--seeds", str(seeds))

@@ -43,3 +43,16 @@ def test_each_exemption_of_the_cluster_simulator_is_explained():
         assert sorted(names) == sorted(re.findall(r"^\| `(\w+)` \|", text, re.M))
     for name in names:
         assert f"known failure: {name}" in pathlib.Path(ROOT, f"tests/scenario/known_{name}.txt").read_text()
+
+
+def test_each_excuse_of_the_node_simulator_is_explained():
+    folder = pathlib.Path(ROOT, "tests/sim/node")
+    exemptions, failures = (folder / "excuses.h").read_text().lower().split("#define known_failures")
+    _, known, others = (MANUAL / "develop/node-exemptions.md").read_text().split("\n## ", 2)
+    for source, text in ((exemptions, others), (failures, known)):
+        names = re.findall(r"\tx\((\w+)\)", source)
+        assert sorted(names) == sorted(re.findall(r"^\| `(\w+)` \|", text, re.M))
+    assert len(names) <= 11, "the list of known failures may only shrink"
+    for name in names:
+        assert re.search(rf'"{name}",.* {name.upper()}}}', (folder / "chaos/scenarios.c").read_text())
+        assert f"'{name}'" in (folder / "meson.build").read_text()

@@ -27,7 +27,7 @@ struct host;
 
 struct book {
 	char key[32];
-	uint32_t sent, acked;
+	uint32_t sent, applied, acked;
 	/* The last reign that a client saw, and the newest version that it showed. */
 	uint64_t reign;
 	uint32_t shown;

@@ -7,6 +7,7 @@
 
 #include "proto/base/assert.h"
 #include "tests/sim/node/caller.h"
+#include "tests/sim/node/excuses.h"
 #include "tests/sim/node/host.h"
 #include "tests/sim/node/scheduler.h"
 
@@ -130,6 +131,9 @@ run_writer(void *actor)
 			c->all->written++;
 			book_read(book, &before, asked(c),
 				  (uint32_t)strtoul(answer.text, NULL, 10));
+			if (strtoul(answer.text, NULL, 10) < book->applied)
+				excuse(WRITE_WITHOUT_WAIT, "%s has lost a version", book->key);
+			book->applied = version;
 			book_applied(book, &before, asked(c), version);
 			if (c->all->strict)
 				book_acked(book, version);

@@ -12,6 +12,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/resource.h>
 
 #include "app/sys/process/secret.h"
 #include "app/sys/threads/clock.h"
@@ -117,6 +118,15 @@ clock_ticks_per_us(void)
 	return TICKS_PER_US;
 }
 
+/* The control lcore asks for this twice in each turn. */
+int
+getrusage(__rusage_who_t who, struct rusage *usage)
+{
+	(void)who;
+	memset(usage, 0, sizeof(*usage));
+	return 0;
+}
+
 bool
 preempt_none(void)
 {
@@ -142,6 +152,7 @@ int
 idle_add_fd(struct idle *idle, int fd)
 {
 	net_set_waker(fd, idle);
+	idle->epoll_fd = fd;
 	return 0;
 }
 

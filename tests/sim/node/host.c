@@ -44,8 +44,11 @@ host_turn_us_min(void)
 }
 
 static void
-take_time(void)
+end_turn(struct local_node *node)
 {
+	struct host *host = (struct host *)(void *)((char *)node - offsetof(struct host, node));
+	if (host->after_turn != NULL)
+		host->after_turn(host);
 	bool slow = scheduler_random(SLOW_ONE) == 0;
 	scheduler_sleep(*host_turn_us_min() + scheduler_random(slow ? SLOW_TURN_US : TURN_US));
 }
@@ -57,7 +60,7 @@ run_control(void *of)
 	control_begin(node);
 	while (node->stopped_count < node->data_count) {
 		control_turn(node);
-		take_time();
+		end_turn(node);
 	}
 	control_end(node);
 }
@@ -92,7 +95,7 @@ run_data(void *of)
 	stack_announce(d->stack);
 	while (d->phase != DATA_STOPPED) {
 		data_turn(d);
-		take_time();
+		end_turn(d->node);
 	}
 	claim_memory(d, NULL);
 }
@@ -194,6 +197,7 @@ host_boot(struct host *host)
 	interleave_begin(host);
 	host->alive = true;
 	host->boots++;
+	host->booted_us = scheduler_now_us();
 	host->tasks[0] = scheduler_start(run_control, &host->node);
 	for (unsigned i = 0; i < lcores.data_count; i++)
 		host->tasks[i + 1] = scheduler_start(run_data, host->node.data[i]);
@@ -358,6 +362,34 @@ host_serves(const struct host *host, const char *key)
 	uint16_t slot = key_slot((const uint8_t *)key, strlen(key));
 	return host->alive && !host_is_replica(host) &&
 	       slot_word_state(slot_table_get(host->node.group.slots, slot)) == SLOT_LOCAL;
+}
+
+unsigned
+host_primary(const struct host *host)
+{
+	return address_to_ipv4(host->node.repl->primary_address) - HOST_ADDRESS(0);
+}
+
+/* One of the lcores can always take the lock: the one that holds it. */
+struct span
+host_string(struct host *host, const char *name)
+{
+	const struct entry *entry = NULL;
+	unsigned switch_one = host->switch_one;
+	host->switch_one = 0;
+	for (unsigned i = 0; i < host->shape.data_lcores; i++) {
+		struct keyspace *keys = host->node.data[i]->server->keys;
+		uint32_t locks = keyspace_locks_held(keys);
+		struct key key;
+		keyspace_key(keys, (struct span){(const uint8_t *)name, strlen(name)}, &key);
+		if (!keyspace_lock(keys, key.slot, 0))
+			continue;
+		entry = keyspace_find_hash(keys, key.slot, key.hash);
+		keyspace_unlock(keys, locks);
+		break;
+	}
+	host->switch_one = switch_one;
+	return entry != NULL ? entry_value(entry) : (struct span){NULL, 0};
 }
 
 uint64_t

@@ -40,6 +40,7 @@ struct host {
 	struct host_shape shape;
 	bool alive, frozen;
 	unsigned boots;
+	uint64_t booted_us;
 	uint64_t calls_parked; /* before the present boot */
 	char name[8], dir[128];
 	struct local_node node;
@@ -52,6 +53,8 @@ struct host {
 	int keeper;
 	uint64_t keeper_until_us;
 	unsigned switched; /* lcores that are stopped at a switch point */
+	struct control_stop control_stop;
+	void (*after_turn)(struct host *host); /* of any lcore; may be NULL */
 };
 
 /* Prepares a host with an empty folder below root. Once per simulation. */
@@ -89,6 +92,11 @@ bool host_is_loading(const struct host *host);
 uint32_t host_full_syncs(const struct host *host);
 /* True: it is a primary and serves this key. */
 bool host_serves(const struct host *host, const char *key);
+/* Returns the number of a replica's primary. */
+unsigned host_primary(const struct host *host);
+/* Returns the value of a string, which is valid until the caller waits. It is empty if there is no
+ * such key. */
+struct span host_string(struct host *host, const char *name);
 /* Returns how many bytes its lcores use for keys and clients. */
 uint64_t host_memory(const struct host *host);
 /* Returns how often a call has found a slot busy, in all boots. */

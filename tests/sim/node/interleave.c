@@ -2,6 +2,7 @@
 #include "tests/sim/node/interleave.h"
 
 #include "app/db/cmd/command.h"
+#include "app/node/cluster/cluster_node_state.h"
 #include "tests/sim/node/arena.h"
 #include "tests/sim/node/env.h"
 #include "tests/sim/node/host.h"
@@ -9,6 +10,8 @@
 
 #define SWITCH_US 40 /* at most; a few turns of another lcore */
 #define LOOK_US   20
+
+static struct host *running[NET_HOSTS_MAX];
 
 static struct host *
 host_of(const struct server *server)
@@ -47,9 +50,47 @@ at_switch_point(void *owner, enum lock_moment moment)
 	host->switched--;
 }
 
+static void
+after_effect(void)
+{
+	for (unsigned i = 0; i < NET_HOSTS_MAX; i++) {
+		struct host *host = running[i];
+		if (host == NULL || host->tasks[0] != scheduler_self() ||
+		    host->control_stop.effects == 0 || --host->control_stop.effects > 0)
+			continue;
+		env_say("---- the control lcore stops for %lu us", host->control_stop.us);
+		host->switched++;
+		scheduler_sleep(host->control_stop.us);
+		host->switched--;
+	}
+}
+
+/* The node calls the first function after each effect that it runs, and the second after each that
+ * has waited for the disk. */
+/* NOLINTBEGIN(*-reserved-identifier,cert-dcl*,readability-identifier-naming): the linker's names */
+__typeof__(timeline_on_effect) __real_timeline_on_effect, __wrap_timeline_on_effect;
+__typeof__(deferred_effects_free) __real_deferred_effects_free, __wrap_deferred_effects_free;
+
+void
+__wrap_timeline_on_effect(struct timeline *t, const struct cluster *c, const struct effect *e,
+			  uint64_t now_us)
+{
+	__real_timeline_on_effect(t, c, e, now_us);
+	after_effect();
+}
+
+void
+__wrap_deferred_effects_free(struct deferred *deferred, struct deferred_effect *item)
+{
+	__real_deferred_effects_free(deferred, item);
+	after_effect();
+}
+/* NOLINTEND(*-reserved-identifier,cert-dcl*,readability-identifier-naming) */
+
 void
 interleave_begin(struct host *host)
 {
+	running[host->id] = host;
 	host->switch_one = host->shape.switch_one;
 	for (unsigned i = 0; i < host->shape.data_lcores; i++)
 		host->node.data[i]->server->watch.interleave = at_switch_point;
@@ -69,6 +110,10 @@ is_inside_work(const struct host *host)
 void
 interleave_end(struct host *host)
 {
+	running[host->id] = NULL;
+	if (host->control_stop.us != 0)
+		scheduler_wake(host->tasks[0], scheduler_now_us());
+	host->control_stop = (struct control_stop){0};
 	host->switch_one = 0;
 	for (unsigned lcore = 1; lcore <= host->shape.data_lcores; lcore++)
 		stall_release(host, lcore);

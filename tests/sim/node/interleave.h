@@ -6,7 +6,8 @@
  *     by chance   for some microseconds, as if the others ran at the same time
  *     a stall     until it is released, as if the kernel had given its core to another process
  *
- * Data lcores are numbered from 1.
+ * Data lcores are numbered from 1. The control lcore can be stopped after any effect of the cluster
+ * protocol.
  */
 #pragma once
 #include <stdbool.h>
@@ -22,6 +23,12 @@ struct lcore_stall {
 	enum { STALL_NONE, STALL_ARMED, STALL_REACHED } state;
 	enum lock_moment moment;
 	uint32_t slot;
+};
+
+/* The control lcore stops for so long after the last of so many further effects. */
+struct control_stop {
+	unsigned effects; /* 0: it does not stop */
+	uint64_t us;
 };
 
 /* Installs the switch points in a node that has just been created. */

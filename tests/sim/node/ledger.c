@@ -36,15 +36,12 @@ raise_to(uint32_t *value, uint32_t least)
 /* ---- connections ---- */
 
 static bool
-is_connected(struct account *a, struct caller *c)
+is_connected(struct caller *c)
 {
-	if (c->conn != NULL || caller_call(c, a->host))
-		return true;
-	a->host = (unsigned)scheduler_random(a->ledger->host_count);
-	return false;
+	return c->conn != NULL || caller_call(c, 0);
 }
 
-/* Returns whether a command has worked. If not, it hangs up and chooses the next host. */
+/* Returns whether a command has worked. If not, it hangs up. */
 static bool
 has_worked(struct account *a, struct caller *c, const struct answer *answer)
 {
@@ -53,10 +50,7 @@ has_worked(struct account *a, struct caller *c, const struct answer *answer)
 	caller_hang_up(c);
 	a->ledger->counts->refused += answer->kind == ANSWER_ERROR;
 	a->ledger->counts->lost += answer->kind == ANSWER_NONE;
-	bool is_moved = answer->kind == ANSWER_ERROR && strncmp(answer->text, "MOVED", 5) == 0;
-	a->host = is_moved ? (unsigned)strtoul(strrchr(answer->text, '.') + 1, NULL, 10) - 1
-			   : (unsigned)scheduler_random(a->ledger->host_count);
-	scheduler_sleep(scheduler_random(is_moved ? LOOK_US : RETRY_US));
+	scheduler_sleep(scheduler_random(RETRY_US));
 	return false;
 }
 
@@ -114,7 +108,7 @@ read_account(struct account *a, struct caller *c, uint32_t *version)
 	struct answer ballast;
 	int64_t ring[RING];
 	uint32_t before;
-	if (!is_connected(a, c) || !read_counter(a, c, &before) || !read_ring(a, c, ring))
+	if (!is_connected(c) || !read_counter(a, c, &before) || !read_ring(a, c, ring))
 		return false;
 	caller_ask(c, &ballast, "STRLEN %sballast", a->tag);
 	if (!has_worked(a, c, &ballast) || !read_counter(a, c, version) || *version != before)
@@ -141,8 +135,7 @@ note_ack(struct account *a, const struct caller *c, uint32_t version, uint64_t s
 	l->counts->written++;
 	a->acked = version;
 	a->acked_us[version] = scheduler_now_us();
-	if (!l->reads_may_lag)
-		a->kept = version;
+	a->kept = version;
 	if (sent_us >= l->logged_from_us)
 		a->written = version;
 	if (sent_us >= l->logged_from_us && l->syncs_always)
@@ -262,7 +255,7 @@ ledger_open(struct ledger *l)
 		a->ballast = 1 + (uint32_t)scheduler_random(BALLAST_MAX);
 		snprintf(a->tag, sizeof(a->tag), "{%c%c}", (char)('a' + (a - l->accounts)),
 			 (char)('a' + scheduler_random(26)));
-		while (!is_overdue(a, began_us) && !(is_connected(a, &c) && create_keys(a, &c)))
+		while (!is_overdue(a, began_us) && !(is_connected(&c) && create_keys(a, &c)))
 			continue;
 		caller_hang_up(&c);
 	}
@@ -306,16 +299,13 @@ audit(struct account *a)
 	return version;
 }
 
-uint64_t
+void
 ledger_audit(struct ledger *l)
 {
-	uint64_t keys = 0;
 	for (struct account *a = l->accounts; a < l->accounts + LEDGER_ACCOUNTS; a++) {
 		raise_to(&a->kept, a->acked);
 		a->kept = audit(a);
-		keys += 2 + (a->kept < LIVE ? a->kept : LIVE);
 	}
-	return keys;
 }
 
 /* L4 */

@@ -24,7 +24,6 @@ struct ledger;
 struct account {
 	struct ledger *ledger;
 	char tag[8];
-	unsigned host; /* that is asked next */
 	int task;
 	uint32_t sent, acked;
 	uint32_t kept;    /* no read may show less */
@@ -37,8 +36,6 @@ struct account {
 
 struct ledger {
 	struct clients *counts; /* for the summary */
-	unsigned host_count;    /* clients ask the hosts 0 to host_count - 1 */
-	bool reads_may_lag;     /* a former owner of a slot may answer */
 	bool syncs_always;
 	uint64_t pause_us; /* at most, between two transactions of a client */
 	/* The append-only file protects the transactions that are sent from then on. */
@@ -55,8 +52,7 @@ void ledger_stop(struct ledger *ledger);
 /* Notes that all transactions that were acknowledged before that time are on disk. */
 void ledger_note_sync(struct ledger *ledger, uint64_t before_us);
 
-/* The clients must be stopped for the following functions. This one checks L1 and L2, and returns
- * the number of keys. */
-uint64_t ledger_audit(struct ledger *ledger);
+/* The clients must be stopped for the following functions. This one checks L1 and L2. */
+void ledger_audit(struct ledger *ledger);
 /* Checks L1 to L4 after a restart of the only primary, and goes on from what that has loaded. */
 void ledger_recover(struct ledger *ledger, bool lost_power);

@@ -12,12 +12,15 @@
 #include <unistd.h>
 
 #include "tests/sim/eal.h"
+#include "tests/sim/node/chaos/pairs.h"
+#include "tests/sim/node/chaos/scenarios.h"
+#include "tests/sim/node/excuses.h"
 #include "tests/sim/node/world.h"
 
 struct options {
 	uint64_t seeds, first;
 	struct world_options world;
-	bool twice, all;
+	bool twice, all, requires_pairs;
 };
 
 struct totals {
@@ -34,10 +37,10 @@ the_world(void)
 static bool
 take_options(int argc, char **argv, struct options *o)
 {
-	static const struct option options[] = {{"seeds", 1, NULL, 'n'},   {"first", 1, NULL, 'f'},
-						{"twice", 0, NULL, 't'},   {"all", 0, NULL, 'a'},
-						{"verbose", 0, NULL, 'v'}, {"lcores", 1, NULL, 'l'},
-						{"fault", 1, NULL, 'x'},   {NULL, 0, NULL, 0}};
+	static const struct option options[] = {
+		{"seeds", 1, NULL, 'n'}, {"first", 1, NULL, 'f'},         {"twice", 0, NULL, 't'},
+		{"all", 0, NULL, 'a'},   {"verbose", 0, NULL, 'v'},       {"lcores", 1, NULL, 'l'},
+		{"fault", 1, NULL, 'x'}, {"require-pairs", 0, NULL, 'p'}, {NULL, 0, NULL, 0}};
 	for (int c; (c = getopt_long(argc, argv, "", options, NULL)) != -1;)
 		switch (c) {
 		case 'n':
@@ -60,6 +63,9 @@ take_options(int argc, char **argv, struct options *o)
 			break;
 		case 'x':
 			o->world.fault = optarg;
+			break;
+		case 'p':
+			o->requires_pairs = true;
 			break;
 		default:
 			return false;
@@ -96,6 +102,7 @@ run_seed(uint64_t seed, const struct options *o, struct totals *t)
 			 options.fault);
 	snprintf(crash_text, sizeof(crash_text), "seed %lu crashed: %s --verbose\n", seed, replay);
 	options.seed = seed;
+	excuses_begin(seed);
 	world_run(world, &options);
 	uint64_t fingerprint = world->fingerprint;
 	if (o->twice && !violated()) {
@@ -127,17 +134,24 @@ main(int argc, char **argv)
 	struct totals t = {.seeds = 0};
 	/* So that output is not lost if an assertion ends the run. */
 	setvbuf(stdout, NULL, _IOLBF, 0);
-	if (!take_options(argc, argv, &o) || !sim_eal_start("1024"))
+	if (!take_options(argc, argv, &o) || !sim_eal_start("2048"))
 		return 2;
 	signal(SIGXFSZ, SIG_IGN); /* disk.c */
 	signal(SIGABRT, on_abort);
 	signal(SIGSEGV, on_crash);
-	for (uint64_t seed = o.first; seed < o.first + o.seeds && (t.failed == 0 || o.all); seed++)
-		run_seed(seed, &o, &t);
+	enum excuse expected = scenario_failure(o.world.fault);
+	while (t.seeds < o.seeds && (o.all || (t.failed == 0 && excuse_seeds(expected) == 0)))
+		run_seed(o.first + t.seeds, &o, &t);
+	bool is_fixed = expected != NO_EXCUSE && excuse_seeds(expected) == 0;
+	if (is_fixed)
+		puts("The known failure has not occurred. If it is fixed, remove it from "
+		     "excuses.h.");
+	bool lacks_pairs = !pairs_print() && o.requires_pairs;
+	excuses_print();
 	printf("%lu seeds, %.0f virtual s in %.1f s of CPU; %lu writes, %lu acknowledged by WAIT, "
 	       "%lu reads, %lu other commands, %lu refused, %lu without an answer, %lu parked; "
 	       "%lu seeds failed\n",
 	       t.seeds, (double)t.virtual_us / 1e6, (double)clock() / CLOCKS_PER_SEC, t.written,
 	       t.acked, t.read, t.noise, t.refused, t.lost, t.parked, t.failed);
-	return t.failed != 0;
+	return t.failed != 0 || lacks_pairs || is_fixed;
 }

@@ -1,11 +1,15 @@
 # Whole nodes in virtual time. env.c, arena.c and disk.c stand before the archives that have functions of the same names.
-sim_env = declare_dependency(link_args: '-Wl,--wrap=lzf_compress,--wrap=rte_eth_dev_info_get', dependencies: [loop_dep, jemalloc]) # env.c, net.c
+sim_env = declare_dependency(dependencies: [loop_dep, jemalloc], link_args: [
+  '-Wl,--wrap=lzf_compress,--wrap=rte_eth_dev_info_get', # env.c, net.c
+  '-Wl,--wrap=timeline_on_effect,--wrap=deferred_effects_free']) # interleave.c
 volume_args = '-Wl,--wrap=write,--wrap=fsync,--wrap=fdatasync,--wrap=_exit' # volume.h
 sim_node = executable('sim_node',
   files('arena.c', 'book.c', 'caller.c', 'client.c', 'contention.c', 'contention_clients.c',
-    'disk.c', 'env.c', 'host.c', 'interleave.c', 'ledger.c', 'main.c', 'moves.c', 'nemesis.c',
+    'disk.c', 'env.c', 'excuses.c', 'host.c', 'interleave.c', 'ledger.c', 'main.c', 'nemesis.c',
     'net.c', 'operator.c', 'pauses.c', 'restarts.c', 'shards.c', 'stock.c', 'syncs.c', 'scheduler.c',
-    'volume.c', 'world.c'),
+    'volume.c', 'world.c', 'chaos/clients.c', 'chaos/copies.c', 'chaos/faults.c', 'chaos/losses.c',
+    'chaos/pairs.c', 'chaos/plan.c', 'chaos/recovery.c', 'chaos/repairs.c', 'chaos/reshard.c',
+    'chaos/run.c', 'chaos/scenarios.c'),
   link_args: volume_args,
   include_directories: root,
   dependencies: sim_env,
@@ -26,25 +30,22 @@ sim_lossless = executable('sim_lossless',
   files('lossless/census.c', 'lossless/faults.c', 'lossless/fences.c', 'lossless/legacy.c',
     'lossless/main.c', 'lossless/outages.c', 'lossless/recovery.c', 'lossless/rosters.c',
     'lossless/schedules.c', 'lossless/shard.c', 'lossless/steps.c', 'lossless/workload.c'),
-  objects: [sim_machine, sim_node.extract_objects('book.c', 'volume.c')],
+  objects: [sim_machine, sim_node.extract_objects('book.c', 'excuses.c', 'volume.c')],
   link_args: volume_args,
   include_directories: root,
   dependencies: [sim_env, history_dep],
   c_args: dpdk_args)
 # scheduler.c tells AddressSanitizer of its stack switches. ThreadSanitizer has nothing to see here.
 if get_option('b_sanitize') != 'thread'
-  seeds = unsanitized ? '15' : '3'
-  test('sim/node', sim_node, args: ['--first', '20', '--seeds', seeds], suite: ['sim', 'full'], priority: 1, timeout: 300)
-  test('sim/node_brief', sim_node, args: ['--first', '22', '--seeds', unsanitized ? '5' : '1'], suite: ['sim', 'brief'], priority: 1, timeout: 300)
+  test('sim/node', sim_node, args: ['--seeds', unsanitized ? '30' : '2'], suite: ['sim', 'full'], priority: 1, timeout: 900)
+  test('sim/node_brief', sim_node, args: ['--seeds', unsanitized ? '4' : '1'], suite: ['sim', 'brief'], priority: 1, timeout: 300)
+  test('sim/node_single', sim_node, args: ['--fault', 'single', '--first', '20', '--seeds', unsanitized ? '15' : '3'], suite: ['sim', 'full'], priority: 1, timeout: 300)
+  test('sim/node_single_brief', sim_node, args: ['--fault', 'single', '--first', '22', '--seeds', unsanitized ? '5' : '1'], suite: ['sim', 'brief'], priority: 1, timeout: 300)
   # This seed has a single node.
-  test('sim/node_alone', sim_node, args: ['--first', '20', '--seeds', '1'], suite: ['sim', 'brief'], timeout: 300)
+  test('sim/node_alone', sim_node, args: ['--fault', 'single', '--first', '20', '--seeds', '1'], suite: ['sim', 'brief'], timeout: 300)
   foreach fault : ['aof', 'migration']
     test('sim/node_' + fault, sim_node, args: ['--fault', fault, '--seeds', unsanitized ? '8' : '2'], suite: 'sim', timeout: 300)
   endforeach
-  # A restarted primary loses most slots to its successor while it loads, and then the rest to a migration's target.
-  test('sim/node_slots_lost_while_loading', sim_node, args: ['--fault', 'migration', '--first', '944699615', '--seeds', '1'], suite: ['sim', 'scripted'], timeout: 300)
-  # The target of a migration loses power just after its claim, and its shard needs a census.
-  test('sim/node_target_needs_census', sim_node, args: ['--fault', 'migration', '--first', '74', '--seeds', '1'], suite: ['sim', 'scripted'], timeout: 300)
   test('sim/lossless', sim_lossless, args: ['--seeds', unsanitized ? '6' : '2'], suite: ['sim', 'full'], timeout: 300)
   test('sim/lossless_outages', sim_lossless, args: ['--only', 'outages', '--seeds', unsanitized ? '13' : '2'], suite: unsanitized ? ['sim', 'full'] : 'sim', timeout: 300)
   test('sim/lossless_brief', sim_lossless, args: ['--seeds', unsanitized ? '3' : '1'], suite: ['sim', 'brief'], timeout: 300)
@@ -60,11 +61,21 @@ if get_option('b_sanitize') != 'thread'
   test('sim/lcores', sim_lcores, suite: ['sim', 'scripted'], timeout: 120)
 endif
 if unsanitized
+  # Each of these ends at the first seed that shows its known failure.
+  foreach scenario : ['stream_dies_with_process', 'two_winners', 'winner_returns_empty', 'unsynced_replica_wins',
+      'flipped_bit_spreads', 'members_lack_votes', 'crossing_moves_stop', 'source_returns_empty',
+      'new_shard_does_not_elect', 'handover_loses_writes', 'handover_stops']
+    test('sim/node_' + scenario, sim_node, args: ['--fault', scenario], suite: ['sim', 'full'], timeout: 300)
+  endforeach
+  foreach scenario : ['stale_claim', 'disk_hangs', 'target_refuses_clients', 'restart_drops_slot',
+      'slots_lost_while_loading', 'target_loses_power']
+    test('sim/node_' + scenario, sim_node, args: ['--fault', scenario, '--seeds', '3'], suite: ['sim', 'full'], timeout: 300)
+  endforeach
   foreach schedule : ['legacy_member_is_silent', 'legacy_member_is_behind_files']
     test('sim/lossless_' + schedule, sim_lossless, args: ['--only', schedule, '--seeds', '1'], suite: 'sim', timeout: 300)
   endforeach
   test('sim/node_twice', sim_node, args: ['--seeds', '2', '--first', '1000001', '--twice'], suite: ['sim', 'full'], timeout: 300)
-  foreach fault : ['aof', 'migration']
+  foreach fault : ['aof', 'migration', 'single']
     test('sim/node_twice_' + fault, sim_node, args: ['--fault', fault, '--seeds', '1', '--first', '1000001', '--twice'], suite: 'sim', timeout: 300)
   endforeach
 endif

@@ -59,7 +59,7 @@ struct place { /* the port of one host */
 	uint64_t sent_us[NET_HOSTS_MAX];
 	enum net_traffic holds[NET_HOSTS_MAX]; /* to that host */
 	struct queue held[NET_HOSTS_MAX];
-	enum net_traffic rejects[NET_HOSTS_MAX]; /* to that host */
+	enum net_traffic rejects[NET_HOSTS_MAX], drops[NET_HOSTS_MAX]; /* to that host */
 	uint64_t notice_delay_us[NET_HOSTS_MAX];
 	struct frame *last_notice[NET_HOSTS_MAX];
 	net_watcher *watch; /* of the frames to this host */
@@ -249,7 +249,8 @@ carry(unsigned from, unsigned to, const uint8_t *bytes, uint32_t len)
 	struct place *sender = &net.places[from], *receiver = &net.places[to];
 	const struct net_faults *f = &net.faults;
 	net.sent++;
-	if (receiver->port == NULL || sender->cut[to] || intercept(from, to, bytes, len))
+	if (receiver->port == NULL || sender->cut[to] ||
+	    (sender->drops[to] & traffic_of(bytes)) != 0 || intercept(from, to, bytes, len))
 		return;
 	if (receiver->watch != NULL && traffic_of(bytes) != NET_NOTHING)
 		receiver->watch(receiver->watch_owner, from, payload_of(bytes));
@@ -393,6 +394,12 @@ net_cut(unsigned from, unsigned to, bool cut)
 }
 
 void
+net_drop(unsigned from, unsigned to, enum net_traffic traffic)
+{
+	net.places[from].drops[to] = traffic;
+}
+
+void
 net_hold(unsigned from, unsigned to, enum net_traffic traffic)
 {
 	struct place *sender = &net.places[from];
@@ -465,6 +472,7 @@ net_heal(void)
 		memset(net.places[i].rate, 0, sizeof(net.places[i].rate));
 		for (unsigned to = 0; to < NET_HOSTS_MAX; to++) {
 			net_reject(i, to, NET_NOTHING);
+			net_drop(i, to, NET_NOTHING);
 			net_delay_notices(i, to, 0);
 			net_hold(i, to, NET_NOTHING);
 		}
@@ -496,13 +504,11 @@ uint64_t
 net_next_at(const struct idle *idle)
 {
 	uint64_t first = NEVER;
-	for (unsigned i = 0; i < NET_HOSTS_MAX; i++)
-		for (unsigned q = 0; q < NET_QUEUES_MAX; q++) {
-			const struct queue *queue = &net.places[i].queues[q];
-			if (queue->waker == idle && queue->first != NULL &&
-			    queue->first->at_us < first)
-				first = queue->first->at_us;
-		}
+	for (unsigned q = 0; q < NET_QUEUES_MAX && idle->epoll_fd >= 0; q++) {
+		const struct queue *queue = &net.places[idle->epoll_fd / NET_QUEUES_MAX].queues[q];
+		if (queue->waker == idle && queue->first != NULL && queue->first->at_us < first)
+			first = queue->first->at_us;
+	}
 	return first;
 }
 

@@ -13,7 +13,7 @@
 
 #include "proto/base/span.h"
 
-#define NET_HOSTS_MAX  10
+#define NET_HOSTS_MAX  13
 #define NET_QUEUES_MAX 4
 #define NET_DATA_PORT  6379
 
@@ -42,6 +42,8 @@ void net_plug(struct port *port);
 void net_unplug(unsigned host);
 /* Cuts or restores one direction. */
 void net_cut(unsigned from, unsigned to, bool cut);
+/* Drops these kinds of traffic in one direction. */
+void net_drop(unsigned from, unsigned to, enum net_traffic traffic);
 /* Limits one direction to so many bytes per second; 0: no limit. */
 void net_slow(unsigned from, unsigned to, uint64_t bytes_per_s);
 /* Keeps back these kinds of traffic in one direction, and delivers the frames of the other kinds
@@ -72,7 +74,8 @@ void net_mac(unsigned host, uint8_t mac[6]);
  * arrives at that queue. */
 int net_fd(unsigned host, unsigned queue);
 void net_set_waker(int fd, struct idle *idle);
-/* Returns when the next frame arrives at a queue that wakes idle. */
+/* Returns when the next frame arrives at a queue that wakes idle, whose epoll_fd is the descriptor
+ * of one such queue. */
 uint64_t net_next_at(const struct idle *idle);
 /* Frames sent since net_begin(), and those of them that were lost by chance. */
 uint64_t net_sent(void);

@@ -291,7 +291,6 @@ restarts_tell(struct world *w)
 	r->world = w;
 	r->syncs_each_second = policies[policy][0] == 'e';
 	r->ledger.counts = &w->clients;
-	r->ledger.host_count = 1;
 	r->ledger.syncs_always = policies[policy][0] == 'a';
 	r->ledger.pause_us = PAUSE_US;
 	for (unsigned i = 0; i < w->host_count; i++) {

@@ -24,6 +24,11 @@
 #endif
 #define START_US 10000000u /* not 0, which means "never" */
 
+struct registers {
+	jmp_buf place; /* where a task waits */
+	ucontext_t context;
+};
+
 struct task {
 	bool used, frozen;
 	int name;       /* index in the table + TASKS_MAX * how often that place was used */
@@ -32,8 +37,7 @@ struct task {
 	void *owner;
 	void *stack; /* reused by the next task */
 	bool begun;
-	jmp_buf place; /* where it waits */
-	ucontext_t context;
+	struct registers *registers; /* apart, because each switch reads the table of tasks */
 };
 
 static struct {
@@ -44,6 +48,7 @@ static struct {
 	const void *stack; /* the scheduler's own, as AddressSanitizer reports it */
 	size_t stack_size;
 	struct task tasks[TASKS_MAX];
+	struct registers registers[TASKS_MAX];
 } turns = {.self = TASK_NONE};
 
 #ifdef __SANITIZE_ADDRESS__
@@ -166,17 +171,18 @@ scheduler_start(void (*run)(void *owner), void *owner)
 		task->stack = mmap(NULL, STACK_SIZE, PROT_READ | PROT_WRITE,
 				   MAP_PRIVATE | MAP_ANONYMOUS | MAP_STACK, -1, 0);
 	ASSERT(task->stack != MAP_FAILED);
+	task->registers = &turns.registers[i];
 	task->used = true;
 	task->begun = task->frozen = false;
 	task->name = task->name == 0 ? i + TASKS_MAX : task->name + TASKS_MAX;
 	task->at_us = turns.now_us;
 	task->run = run;
 	task->owner = owner;
-	getcontext(&task->context);
-	task->context.uc_stack.ss_sp = task->stack;
-	task->context.uc_stack.ss_size = STACK_SIZE;
-	task->context.uc_link = NULL;
-	makecontext(&task->context, task_main, 0);
+	getcontext(&task->registers->context);
+	task->registers->context.uc_stack.ss_sp = task->stack;
+	task->registers->context.uc_stack.ss_size = STACK_SIZE;
+	task->registers->context.uc_link = NULL;
+	makecontext(&task->registers->context, task_main, 0);
 	turns.count = i < turns.count ? turns.count : i + 1;
 	return task->name;
 }
@@ -196,7 +202,7 @@ scheduler_wait(uint64_t until_us)
 	ASSERT(turns.self != TASK_NONE);
 	struct task *task = &turns.tasks[turns.self];
 	task->at_us = until_us;
-	if (_setjmp(task->place) == 0) {
+	if (_setjmp(task->registers->place) == 0) {
 		begin_switch(NULL);
 		_longjmp(turns.scheduler, 1);
 	}
@@ -253,9 +259,9 @@ resume(struct task *task)
 	}
 	begin_switch(task);
 	if (task->begun)
-		_longjmp(task->place, 1);
+		_longjmp(task->registers->place, 1);
 	task->begun = true;
-	setcontext(&task->context);
+	setcontext(&task->registers->context);
 }
 
 bool

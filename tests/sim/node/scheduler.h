@@ -17,7 +17,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define TASKS_MAX 160
+#define TASKS_MAX 256
 #define TASK_NONE (-1)
 #define NEVER     UINT64_MAX
 

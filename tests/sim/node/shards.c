@@ -10,6 +10,7 @@
 #include "tests/sim/node/book.h"
 #include "tests/sim/node/caller.h"
 #include "tests/sim/node/env.h"
+#include "tests/sim/node/excuses.h"
 #include "tests/sim/node/operator.h"
 #include "tests/sim/node/scheduler.h"
 #include "tests/sim/node/world.h"
@@ -62,13 +63,6 @@ shards_write_files(struct world *w)
 
 /* ---- is anything missing? ---- */
 
-/* Returns the number of a replica's primary. */
-static unsigned
-follows(const struct host *host)
-{
-	return address_to_ipv4(host->node.repl->primary_address) - HOST_ADDRESS(0);
-}
-
 static unsigned
 served(const struct host *host)
 {
@@ -100,9 +94,9 @@ shards_missing(const struct world *w)
 			return "a node's cluster_state is not ok";
 		if (!host_is_replica(host))
 			continue;
-		if (!host_in_sync(host) || follows(host) >= w->host_count)
+		if (!host_in_sync(host) || host_primary(host) >= w->host_count)
 			return "a replica is not in sync";
-		replicas[follows(host)]++;
+		replicas[host_primary(host)]++;
 	}
 	for (unsigned i = 0; i < w->host_count; i++) {
 		const struct host *host = &w->hosts[i];
@@ -137,7 +131,7 @@ with_replicas(const struct world *w, unsigned count, unsigned *replica)
 	for (unsigned i = 0; i < w->host_count; i++) {
 		unsigned found = 0;
 		for (unsigned k = 0; k < w->host_count; k++)
-			if (host_in_sync(&w->hosts[k]) && follows(&w->hosts[k]) == i) {
+			if (host_in_sync(&w->hosts[k]) && host_primary(&w->hosts[k]) == i) {
 				*replica = k;
 				found++;
 			}
@@ -156,6 +150,7 @@ shards_even(const struct world *w)
 	while (scheduler_now_us() < until_us && shards_missing(w) != NULL && !violated()) {
 		const struct host *orphan = with_replicas(w, 0, &replica);
 		if (orphan != NULL && with_replicas(w, 2, &replica) != NULL) {
+			excuse(REPLICA_REASSIGNED, "%s has no replica", orphan->name);
 			operator_ask(orphan->id, &answer, "CLUSTER MYID");
 			operator_ask(replica, &answer, "CLUSTER REPLICATE %s", answer.text);
 		}
@@ -168,7 +163,7 @@ shards_list(const struct world *w, struct pair *out)
 {
 	for (unsigned i = 0; i < w->host_count; i++)
 		if (host_is_replica(&w->hosts[i]))
-			*out++ = (struct pair){follows(&w->hosts[i]), i};
+			*out++ = (struct pair){host_primary(&w->hosts[i]), i};
 }
 
 /* ---- are members equal? ---- */

@@ -10,6 +10,7 @@
 #include "tests/sim/node/book.h"
 #include "tests/sim/node/disk.h"
 #include "tests/sim/node/env.h"
+#include "tests/sim/node/excuses.h"
 #include "tests/sim/node/host.h"
 #include "tests/sim/node/net.h"
 #include "tests/sim/node/operator.h"
@@ -111,7 +112,8 @@ lose_file(const struct host *host)
 {
 	char path[256];
 	snprintf(path, sizeof(path), "%s/dump.rdb", host->dir);
-	(void)unlink(path); /* the file may not exist */
+	if (unlink(path) == 0)
+		excuse(REPLICA_FILE_REMOVED, "%s starts empty", host->name);
 }
 
 /* ---- data of another primary, or too old ---- */
@@ -212,6 +214,7 @@ syncs_broken(struct world *w, const struct pair *pair)
 	switch (scheduler_random(5)) {
 	case 0: /* now only the old data of the replica remains */
 		host_kill_somehow(&w->hosts[now.primary]);
+		excuse(REPLICA_FORCED, "n%u has only old data", now.replica);
 		operator_fail_over(w, &now, "CLUSTER FAILOVER FORCE");
 		host_boot(&w->hosts[now.primary]);
 		break;

@@ -2,6 +2,7 @@
  * as hard links in a shadow of the host's folder. */
 #include "tests/sim/node/volume.h"
 
+#include <ctype.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -27,6 +28,7 @@
 #define SLOW_ONE     40
 #define SPLIT_ONE    4 /* one write in so many has a step in its middle */
 #define LOOK_US      200
+#define HUNG_LOOK_US 20000
 
 struct file {
 	ino_t inode;
@@ -223,7 +225,8 @@ begin_call(struct file_call *a, int fd)
 	for (a->volume = volumes; a->volume < volumes + NET_HOSTS_MAX; a->volume++) {
 		const struct host *host = a->volume->host;
 		a->crashes = a->volume->crashes;
-		if (host != NULL && strncmp(a->path, host->dir, strlen(host->dir)) == 0)
+		if (host != NULL && strncmp(a->path, host->dir, strlen(host->dir)) == 0 &&
+		    !isdigit(a->path[strlen(host->dir)]))
 			return fstat(fd, &a->stat) == 0;
 	}
 	return false;
@@ -246,7 +249,7 @@ fail(const struct file_call *a, int error)
 
 /* V1. Returns false if the node has crashed meanwhile. */
 static bool
-step(const struct file_call *a, uint64_t us_max)
+step(const struct file_call *a, uint64_t us_min, uint64_t us_span)
 {
 	struct volume *v = a->volume;
 	if (!disk_is_helper())
@@ -254,7 +257,8 @@ step(const struct file_call *a, uint64_t us_max)
 	bool counts = v->trap_steps == STEPS_OF_NODES_FILE
 			      ? strstr(a->path, "/nodes.conf") != NULL
 			      : v->trap_steps == STEPS_ALL || strstr(a->path, ".incr") == NULL;
-	uint64_t until_us = scheduler_now_us() + scheduler_random(us_max + faults_of(a).slow_us);
+	uint64_t until_us =
+		scheduler_now_us() + us_min + scheduler_random(us_span + faults_of(a).slow_us);
 	if (v->has_trap && counts && v->steps_left-- == 0) {
 		env_say("---- a helper stops at %s", a->path + strlen(v->host->dir));
 		v->has_trap = false;
@@ -263,6 +267,8 @@ step(const struct file_call *a, uint64_t us_max)
 	}
 	while (a->crashes == v->crashes && (scheduler_now_us() < until_us || v->has_exited))
 		scheduler_wait(v->has_exited ? NEVER : until_us);
+	while (a->crashes == v->crashes && v->faults.hangs)
+		scheduler_sleep(HUNG_LOOK_US);
 	return a->crashes == v->crashes;
 }
 
@@ -282,7 +288,7 @@ __wrap_write(int fd, const void *bytes, size_t len)
 	if (len == 0 || !begin_call(&a, fd))
 		return __real_write(fd, bytes, len);
 	synced_length(a.volume, &a.stat); /* the file may have been shortened */
-	if (!step(&a, WRITE_US))
+	if (!step(&a, 0, WRITE_US))
 		return (ssize_t)len;
 	bool is_full = faults_of(&a).is_full;
 	if (is_full && (len == 1 || scheduler_random(2) == 0))
@@ -299,7 +305,8 @@ __wrap_fsync(int fd)
 	struct file_call a;
 	if (!begin_call(&a, fd))
 		return __real_fsync(fd);
-	if (!step(&a, scheduler_random(SLOW_ONE) == 0 ? SLOW_SYNC_US : SYNC_US))
+	if (!step(&a, a.volume->faults.sync_us,
+		  scheduler_random(SLOW_ONE) == 0 ? SLOW_SYNC_US : SYNC_US))
 		return 0;
 	if (faults_of(&a).fails_syncs)
 		return fail(&a, EIO);
@@ -307,7 +314,7 @@ __wrap_fsync(int fd)
 		sync_names(a.volume, a.path);
 	else
 		*synced_length(a.volume, &a.stat) = a.stat.st_size;
-	step(&a, WRITE_US);
+	step(&a, 0, WRITE_US);
 	return 0;
 }
 

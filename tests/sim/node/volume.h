@@ -18,8 +18,10 @@
 
 struct host;
 
-/* These affect only the append-only files, so that nodes.conf can still be saved. */
 struct volume_faults {
+	bool hangs;       /* no step ends */
+	uint64_t sync_us; /* each sync takes so much longer */
+	/* The others affect only the append-only files, so that nodes.conf can still be saved. */
 	bool is_full;     /* writes fail with ENOSPC, some after a part */
 	bool fails_syncs; /* with EIO */
 	uint64_t slow_us; /* each step takes up to so much longer */

@@ -9,9 +9,9 @@
 
 #include "proto/base/assert.h"
 #include "tests/sim/node/caller.h"
+#include "tests/sim/node/chaos/run.h"
 #include "tests/sim/node/contention.h"
 #include "tests/sim/node/env.h"
-#include "tests/sim/node/moves.h"
 #include "tests/sim/node/nemesis.h"
 #include "tests/sim/node/net.h"
 #include "tests/sim/node/restarts.h"
@@ -146,22 +146,15 @@ tell_of_restarts(struct world *w)
 	restarts_tell(w);
 }
 
+/* One feature or one fault at a time, with expectations that hold only then. */
 static void
-tell_of_moves(struct world *w)
+tell_of_single(struct world *w)
 {
-	create_hosts(w, 2 * SHARDS, true);
-	moves_tell(w);
-}
-
-static void
-tell(void *owner)
-{
-	struct world *w = owner;
+	if (strcmp(w->options.fault, "single") == 0)
+		w->options.fault = NULL;
 	const char *fault = w->options.fault;
 	if (fault != NULL && strcmp(fault, "aof") == 0)
 		tell_of_restarts(w);
-	else if (fault != NULL && strcmp(fault, "migration") == 0)
-		tell_of_moves(w);
 	else if (fault != NULL ? strcmp(fault, "stock") == 0 : w->options.seed % ALONE_ONE == 5)
 		tell_of_stock(w);
 	else if (fault != NULL ? strcmp(fault, "pair") == 0 : w->options.seed % PAIR_ONE == 3)
@@ -170,6 +163,16 @@ tell(void *owner)
 		tell_of_one(w);
 	else
 		tell_of_cluster(w);
+}
+
+static void
+tell(void *owner)
+{
+	struct world *w = owner;
+	if (run_knows(w->options.fault))
+		run_tell(w);
+	else
+		tell_of_single(w);
 	for (unsigned i = 0; i < w->host_count; i++)
 		host_switch_off(&w->hosts[i]);
 }
@@ -197,6 +200,7 @@ world_run(struct world *world, const struct world_options *options)
 	violations_forget();
 	scheduler_begin(options->seed);
 	env_begin(options->verbose);
+	env_say("---- seed %lu", options->seed);
 	net_begin(&faults);
 	if (!scheduler_run(scheduler_start(tell, world)))
 		violate("nobody has anything to do any more");

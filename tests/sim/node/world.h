@@ -6,13 +6,13 @@
 #include "tests/sim/node/client.h"
 #include "tests/sim/node/host.h"
 
-#define WORLD_HOSTS_MAX 6
+#define WORLD_HOSTS_MAX (NET_HOSTS_MAX - 1)
 
 struct world_options {
 	uint64_t seed;
 	bool verbose;
 	unsigned lcores;   /* data lcores of every host; 0: from the seed */
-	const char *fault; /* every fault has this in its name; NULL: random */
+	const char *fault; /* a setup, a scenario, or part of a name in nemesis.c; may be NULL */
 };
 
 struct world {

@@ -9,33 +9,21 @@
 #include "cluster/view.h"
 #include "tests/sim/node/book.h"
 #include "tests/sim/node/env.h"
+#include "tests/sim/node/excuses.h"
 #include "tests/sim/node/scheduler.h"
 
 #define LOOK_US 500 /* no full sync from the winner begins sooner */
 
-/* Sets the member's bit for each token in its log of this group. One of its lcores can always take
- * the lock: the one that holds it. */
+/* Sets the member's bit for each token in its log of this group. */
 static void
-read_log(const struct host *host, unsigned group, uint8_t *holders)
+read_log(struct host *host, unsigned group, uint8_t *holders)
 {
 	char name[32];
-	int len = snprintf(name, sizeof(name), "log{%u}", group);
-	for (unsigned i = 0; i < host->shape.data_lcores; i++) {
-		struct keyspace *keys = host->node.data[i]->server->keys;
-		uint32_t locks = keyspace_locks_held(keys);
-		struct key key;
-		keyspace_key(keys, (struct span){(const uint8_t *)name, (size_t)len}, &key);
-		if (!keyspace_lock(keys, key.slot, 0))
-			continue;
-		const struct entry *entry = keyspace_find_hash(keys, key.slot, key.hash);
-		struct span log = entry != NULL ? entry_value(entry) : (struct span){NULL, 0};
-		for (size_t at = 0; at < log.len; at += HISTORY_TOKEN_LEN)
-			if (log.at[at] == '~') /* an APPEND may be under way */
-				holders[workload_token_number(log.at + at)] |=
-					(uint8_t)BIT(host->id);
-		keyspace_unlock(keys, locks);
-		return;
-	}
+	snprintf(name, sizeof(name), "log{%u}", group);
+	struct span log = host_string(host, name);
+	for (size_t at = 0; at < log.len; at += HISTORY_TOKEN_LEN)
+		if (log.at[at] == '~') /* an APPEND may be under way */
+			holders[workload_token_number(log.at + at)] |= (uint8_t)BIT(host->id);
 }
 
 /* Returns the members that have to take part. Spares do not, and only their promise tells them
@@ -88,7 +76,7 @@ judge(struct census_watch *c, unsigned winner)
 	for (unsigned i = 0; i < s->members; i++)
 		for (unsigned g = 1; (roll & BIT(i)) != 0 && s->hosts[i].alive && g <= w->group;
 		     g++)
-			read_log(&s->hosts[i], g, holders);
+			read_log(&w->shard->hosts[i], g, holders);
 	for (unsigned token = 0; token < w->tokens; token++) {
 		unsigned group = w->shown_in[token];
 		if (group == 0 || w->groups[group].is_void || (holders[token] & BIT(winner)) != 0)
@@ -102,8 +90,11 @@ judge(struct census_watch *c, unsigned winner)
 	env_say("---- the census of n%u loses %u tokens", winner, lost);
 	if (!c->is_allowed)
 		violate("n%u holds a census without sync-census", winner);
-	if (excuses)
+	if (excuses) {
+		excuse(NO_COPY_LEFT,
+		       "the history before the census is not checked where it has gaps");
 		void_groups(w, holders, winner);
+	}
 	c->excused += lost;
 	c->count++;
 }

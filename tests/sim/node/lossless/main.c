@@ -14,6 +14,7 @@
 #include "tests/sim/eal.h"
 #include "tests/sim/node/book.h"
 #include "tests/sim/node/env.h"
+#include "tests/sim/node/excuses.h"
 #include "tests/sim/node/lossless/faults.h"
 #include "tests/sim/node/lossless/fences.h"
 #include "tests/sim/node/lossless/outages.h"
@@ -209,6 +210,7 @@ run_seed(uint64_t seed)
 		 o->files != FILES_COUNT ? " --files " : "",
 		 o->files != FILES_COUNT ? shard_files_name(o->files) : "");
 	run.seed = seed;
+	excuses_begin(seed);
 	violations_forget();
 	scheduler_begin(seed);
 	env_begin(o->verbose);
@@ -298,6 +300,7 @@ main(int argc, char **argv)
 	signal(SIGSEGV, on_crash);
 	for (uint64_t i = 0; i < o->seeds && (t->failed == 0 || o->all); i++)
 		run_seed(o->first + i);
+	excuses_print();
 	printf("%lu seeds with sync-replication %s, %.0f virtual s in %.1f s of CPU\n"
 	       "%lu episodes, %lu of them changed the primary, %lu stopped without sync-census\n"
 	       "%lu censuses lost %lu writes that no member had any more\n"

@@ -7,6 +7,7 @@
 #include "tests/sim/node/book.h"
 #include "tests/sim/node/caller.h"
 #include "tests/sim/node/env.h"
+#include "tests/sim/node/excuses.h"
 #include "tests/sim/node/scheduler.h"
 
 #define SETTLE_US     30000000
@@ -128,7 +129,7 @@ says_why(const struct shard *s)
 static void
 allow_census(struct episode *e)
 {
-	env_say("---- the shard has stopped");
+	excuse(CENSUS_ALLOWED, "the shard has stopped");
 	e->stops++;
 	e->census->is_allowed = true;
 	shard_configure(e->shard, EVERYBODY, "sync-census", "yes");
@@ -163,6 +164,8 @@ recovery_await_two(struct episode *e, unsigned third)
 	while (!workload_await_ack(e->workload, two, 2 * s->timeout_us) && !violated() &&
 	       broken_among(s, two) == 0 &&
 	       (scheduler_now_us() < begun_us + SETTLE_US || fail(s, "the end of a third member")));
+	if (broken_among(s, two) != 0)
+		excuse(TOO_FEW_NODES, "one of the other two is not whole");
 }
 
 static void

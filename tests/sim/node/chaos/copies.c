@@ -1,0 +1,242 @@
+/* tests/sim/node/chaos/copies.c - compares each node with its state after the turn before. */
+#include "tests/sim/node/chaos/copies.h"
+
+#include <string.h>
+
+#include "app/data/migration/migration.h"
+#include "app/db/cmd/command.h"
+#include "app/db/store/slot_table.h"
+#include "tests/sim/node/chaos/plan.h"
+#include "tests/sim/node/env.h"
+
+struct node_facts facts[WORLD_HOSTS_MAX];
+
+static struct copies copies[SLOTS][WRITES_MAX];
+static unsigned complete;
+static struct seen {
+	uint64_t offset, keys;
+	size_t lengths[SLOTS];
+	const char *states[SLOTS];
+} seen[WORLD_HOSTS_MAX];
+
+void
+copies_begin(void)
+{
+	memset(copies, 0, sizeof(copies));
+	memset(seen, 0, sizeof(seen));
+	for (unsigned node = 0; node < WORLD_HOSTS_MAX; node++)
+		facts[node] = (struct node_facts){.primary = node, .synced_with = NOBODY};
+}
+
+void
+copies_begin_round(void)
+{
+	complete = copies_primaries();
+	FOR_EACH (node, run.nodes) {
+		facts[node].replaced = NOBODY;
+		facts[node].deleted = 0;
+		facts[node].siblings = copies_shard(node);
+		complete |= facts[node].is_linked ? BIT(node) : 0;
+	}
+	for (unsigned slot = 0; slot < SLOTS; slot++)
+		for (unsigned i = 0; i < slots[slot].write_count; i++) {
+			copies[slot][i].ended = copies[slot][i].discarded = 0;
+			copies[slot][i].owner = copies_owner(slot);
+		}
+}
+
+static void
+follow_log(unsigned node, unsigned slot, bool is_new_owner)
+{
+	struct span log = host_string(&run.hosts[node], slots[slot].log);
+	bool has[WRITES_MAX], serves = HAS(facts[node].owned | facts[node].open, slot);
+	if (log.len == seen[node].lengths[slot] && !is_new_owner)
+		return;
+	if (log.len < seen[node].lengths[slot]) {
+		env_say("---- n%u discards writes of slot %u", node, slots[slot].number);
+		facts[node].deleted |= BIT(slot);
+		run_note(EVENT_DISCARD, node, slot);
+	}
+	seen[node].lengths[slot] = log.len;
+	clients_parse(slot, log, has);
+	for (unsigned i = 0; i < slots[slot].write_count; i++) {
+		struct copies *c = &copies[slot][i];
+		if (has[i] && serves && (is_new_owner || !HAS(c->holders | c->ended, node)))
+			c->owner = node;
+		if (has[i]) {
+			c->holders |= BIT(node);
+			c->ended &= ~BIT(node);
+			c->discarded &= ~BIT(node);
+		} else {
+			c->discarded |= c->holders & BIT(node);
+			c->holders &= ~BIT(node);
+		}
+	}
+}
+
+static void
+follow_role(const struct host *host)
+{
+	struct node_facts *f = &facts[host->id];
+	unsigned primary = host_is_replica(host) ? host_primary(host) : host->id;
+	if (primary == host->id && f->primary != host->id)
+		f->replaced = f->primary;
+	if (primary < WORLD_HOSTS_MAX)
+		f->primary = primary;
+	if (f->is_linked && !host_in_sync(host))
+		f->unlinked_us = scheduler_now_us();
+	f->is_linked = host_in_sync(host);
+	if (f->is_linked)
+		f->synced_with = f->primary;
+}
+
+static enum slot_state
+state_of(const struct host *host, unsigned number)
+{
+	return slot_word_state(slot_table_get(host->node.group.slots, (uint16_t)number));
+}
+
+/* Returns the slots that the node has gained. */
+static unsigned
+follow_slots(const struct host *host)
+{
+	struct node_facts *f = &facts[host->id];
+	unsigned before = f->owned;
+	f->owned = f->open = 0;
+	for (unsigned slot = 0; slot < SLOTS && f->primary == host->id; slot++) {
+		enum slot_state state = state_of(host, slots[slot].number);
+		f->owned |= state == SLOT_LOCAL || state == SLOT_MIGRATING ? BIT(slot) : 0;
+		f->open |= state == SLOT_IMPORTING || state == SLOT_MIGRATING ? BIT(slot) : 0;
+	}
+	f->has_slots = f->owned != 0;
+	for (unsigned shard = 0; shard < plan.shards; shard++) /* these slots never move */
+		f->has_slots |= state_of(host, SLOT_COUNT * shard / plan.shards) == SLOT_LOCAL;
+	FOR_EACH (slot, f->owned & ~before) {
+		env_say("---- %s owns slot %u", host->name, slots[slot].number);
+		f->owned_us[slot] = scheduler_now_us();
+		run_note(EVENT_OWNER, host->id, slot);
+	}
+	return f->owned & ~before;
+}
+
+static void
+follow_jobs(const struct host *host)
+{
+	const char *states[SLOTS] = {NULL};
+	const struct job *job;
+	TAILQ_FOREACH (job, &host->node.migration->jobs.list, link)
+		for (unsigned slot = 0; slot < SLOTS && job->outcome == JOB_RUNNING; slot++)
+			if (job->ranges.at[0].first == slots[slot].number)
+				states[slot] = job->state;
+	facts[host->id].moving = 0;
+	for (unsigned slot = 0; slot < SLOTS; slot++) {
+		const char *state = states[slot], *before = seen[host->id].states[slot];
+		seen[host->id].states[slot] = state;
+		facts[host->id].moving |= state != NULL ? BIT(slot) : 0;
+		if (state == NULL || state == before || host_is_replica(host))
+			continue;
+		bool grants =
+			strcmp(state, "failover-granted") == 0 || strcmp(state, "stream-eof") == 0;
+		env_say("---- slot %u: %s", slots[slot].number, state);
+		run_note(grants ? EVENT_GRANT : EVENT_MOVE, host->id, slot);
+	}
+}
+
+void
+copies_follow(struct host *host)
+{
+	struct seen *s = &seen[host->id];
+	uint64_t keys = keyspace_count(host->node.data[0]->server->keys);
+	unsigned gained = 0;
+	/* A node that has just started takes a moment to assume the role in its nodes.conf. */
+	if (scheduler_now_us() > host->booted_us + 10 * MS) {
+		follow_role(host);
+		gained = follow_slots(host);
+	}
+	follow_jobs(host);
+	FOR_EACH (slot, s->offset != host_offset(host) || s->keys != keys ? BIT(SLOTS) - 1 : gained)
+		follow_log(host->id, slot, HAS(gained, slot));
+	s->offset = host_offset(host);
+	s->keys = keys;
+}
+
+void
+copies_note_end(unsigned node)
+{
+	for (unsigned slot = 0; slot < SLOTS; slot++)
+		for (struct copies *c = copies[slot]; c < copies[slot] + slots[slot].write_count;
+		     c++) {
+			c->ended |= c->holders & BIT(node);
+			c->holders &= ~BIT(node);
+		}
+	seen[node] = (struct seen){0};
+	facts[node].synced_with = NOBODY;
+	facts[node].is_linked = false;
+	facts[node].moving = 0;
+}
+
+const struct copies *
+copies_of(unsigned slot, unsigned write)
+{
+	FOR_EACH (node, copies_running())
+		follow_log(node, slot, false);
+	return &copies[slot][write];
+}
+
+unsigned
+copies_owner(unsigned slot)
+{
+	unsigned owner = NOBODY;
+	FOR_EACH (node, run.nodes)
+		if (HAS(facts[node].owned, slot) &&
+		    (owner == NOBODY || facts[node].owned_us[slot] > facts[owner].owned_us[slot]))
+			owner = node;
+	return owner;
+}
+
+unsigned
+copies_shard(unsigned node)
+{
+	unsigned set = 0;
+	FOR_EACH (other, run.nodes)
+		set |= facts[other].primary == facts[node].primary ? BIT(other) : 0;
+	return set;
+}
+
+unsigned
+copies_primaries(void)
+{
+	unsigned set = 0;
+	FOR_EACH (node, run.nodes)
+		set |= facts[node].primary == node ? BIT(node) : 0;
+	return set;
+}
+
+unsigned
+copies_voters(void)
+{
+	unsigned set = 0;
+	FOR_EACH (node, copies_primaries())
+		set |= facts[node].has_slots ? BIT(node) : 0;
+	FOR_EACH (node, set) /* a replaced primary may not know that yet */
+		if (facts[node].replaced != NOBODY && facts[facts[node].replaced].replaced != node)
+			set &= ~BIT(facts[node].replaced);
+	return set;
+}
+
+unsigned
+copies_complete(void)
+{
+	return complete;
+}
+
+unsigned
+copies_running(void)
+{
+	unsigned set = 0;
+	FOR_EACH (node, run.nodes)
+		set |= run.hosts[node].alive && !scheduler_ended(run.hosts[node].tasks[0])
+			       ? BIT(node)
+			       : 0;
+	return set;
+}

@@ -1,0 +1,48 @@
+/* tests/sim/node/chaos/copies.h - follows which nodes have each write and each slot.
+ *
+ * It reads the nodes' memory after each turn, but only what GET, ROLE, CLUSTER NODES and the lists
+ * of migrations would show. That serves to aim faults, and to check the conditions of an excuse,
+ * such as "the replica had not received it". Whether a write is lost is decided by clients alone.
+ */
+#pragma once
+#include "tests/sim/node/chaos/clients.h"
+
+/* The copies of one write. */
+struct copies {
+	unsigned holders;   /* running nodes that have it */
+	unsigned ended;     /* nodes that ended with it, and have not got it again */
+	unsigned discarded; /* nodes that deleted it in this round, and have not got it again */
+	unsigned owner;     /* the last node that began to serve it */
+};
+
+struct node_facts {
+	unsigned primary;     /* that it follows or last followed; itself, if it is one */
+	unsigned replaced;    /* the primary that it has replaced in this round, or NOBODY */
+	unsigned synced_with; /* the primary of its last link in this process, or NOBODY */
+	unsigned siblings;    /* its shard when the round began */
+	bool is_linked, has_slots;
+	uint64_t unlinked_us;         /* when its link last went down */
+	unsigned owned, open, moving; /* sets of slots. The first outlasts the process. */
+	unsigned deleted;             /* the slots whose keys it has deleted in this round */
+	uint64_t owned_us[SLOTS];     /* since when */
+};
+
+extern struct node_facts facts[WORLD_HOSTS_MAX];
+
+void copies_begin(void);
+void copies_begin_round(void);
+/* This is host.after_turn. */
+void copies_follow(struct host *host);
+/* Call this when the node's process has ended. */
+void copies_note_end(unsigned node);
+const struct copies *copies_of(unsigned slot, unsigned write);
+/* Returns the node that has taken the slot last of those that claim it, or NOBODY. */
+unsigned copies_owner(unsigned slot);
+/* Returns the nodes whose primary is that of this node. */
+unsigned copies_shard(unsigned node);
+unsigned copies_primaries(void);
+/* Returns the primaries that have slots. */
+unsigned copies_voters(void);
+/* Returns the nodes that had all data of their shard when the round began. */
+unsigned copies_complete(void);
+unsigned copies_running(void);

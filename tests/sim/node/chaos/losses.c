@@ -1,0 +1,231 @@
+/* tests/sim/node/chaos/losses.c - looks for the sentence of the manual that allows a loss. */
+#include "tests/sim/node/chaos/losses.h"
+
+#include "tests/sim/node/chaos/copies.h"
+#include "tests/sim/node/chaos/faults.h"
+#include "tests/sim/node/chaos/plan.h"
+#include "tests/sim/node/chaos/repairs.h"
+#include "tests/sim/node/chaos/reshard.h"
+#include "tests/sim/node/excuses.h"
+
+#define NEWS_US  (2 * SECOND) /* for a node to learn of its successor, and to save that */
+#define PAUSE_US (5 * SECOND) /* half of a source's pause */
+
+struct loss {
+	unsigned slot, node; /* that lacks the write */
+	const struct write *write;
+	struct move *move;
+	struct copies copies;
+};
+
+static bool
+has_had(unsigned nodes, unsigned kinds)
+{
+	return (nodes & faults_struck(kinds)) != 0;
+}
+
+static bool
+has_flipped_bit(unsigned nodes)
+{
+	return has_had(nodes & plan.appending, BIT(DAMAGED_FILE));
+}
+
+static bool
+may_have_old_file(unsigned nodes)
+{
+	unsigned ended = nodes & faults_struck(CRASHES);
+	return (ended & ~plan.appending) != 0 ||
+	       has_had(ended, POWER_FAILURES | BIT(DAMAGED_FILE) | BIT(FULL_DISK) | BIT(HUNG_DISK));
+}
+
+/* ---- slots that move ---- */
+
+/* A handover survives a fault that is shorter than the pause, if each node keeps its role and its
+ * data. */
+static bool
+may_handover_fail(const struct move *m)
+{
+	bool has_failed_over = false;
+	FOR_EACH (node, m->ends)
+		has_failed_over |= facts[node].replaced != NOBODY;
+	return has_failed_over || may_have_old_file(m->ends) ||
+	       (faults_struck_after(ENDS | SILENCES, m->began_us + PAUSE_US) & m->ends) != 0;
+}
+
+static enum excuse
+excuse_by_handover(const struct loss *l)
+{
+	struct move *m = l->move;
+	if (!reshard_was_disturbed(l->slot))
+		return NO_EXCUSE;
+	m->source_returned |= has_had(BIT(l->node) & m->sources & plan.appending, CRASHES) &&
+			      HAS(facts[l->node].deleted & facts[l->node].owned, l->slot);
+	if (m->source_returned) /* the writes that it takes then are lost too */
+		return SOURCE_RETURNS_EMPTY;
+	return !plan_has(SYNC_REPLICATION) && may_handover_fail(m) ? HANDOVER_LOSES_WRITES
+								   : NO_EXCUSE;
+}
+
+/* While a slot is open, its key can be on both shards, or on the one that is not asked. */
+static bool
+is_in_open_slot(const struct loss *l)
+{
+	unsigned elsewhere = (l->copies.holders | l->copies.ended) & ~facts[l->node].siblings;
+	return l->move->kind == MOVE_CLASSIC && reshard_was_disturbed(l->slot) &&
+	       (elsewhere != 0 || HAS(repairs.overwritten, l->slot));
+}
+
+/* ---- within a shard ---- */
+
+/* This is the table "What each setting can lose". */
+static bool
+may_be_unsaved(const struct loss *l, unsigned node)
+{
+	if (HAS(repairs.emptied, node))
+		return true;
+	if (!HAS(plan.appending, node) || node != l->write->acked_by)
+		return has_had(BIT(node), CRASHES);
+	return !plan_has(ALWAYS) && has_had(BIT(node), POWER_FAILURES);
+}
+
+/* The node has restarted without the write, and is still the primary. */
+static enum excuse
+excuse_by_restart(const struct loss *l)
+{
+	unsigned survivors = (l->copies.holders | l->copies.discarded) & ~BIT(l->node);
+	if (l->move->kind != MOVE_NONE)
+		survivors &= copies_shard(l->node);
+	if (!may_be_unsaved(l, l->node))
+		return NO_EXCUSE;
+	if (survivors != 0 && facts[l->node].replaced != NOBODY && !HAS(plan.stock, l->node))
+		return WINNER_RETURNS_EMPTY;
+	if (survivors == 0)
+		return UNSAVED_WRITE;
+	bool was_unheard = has_had(run.nodes, SILENCES) || (survivors & ~faults_struck(ENDS)) == 0;
+	bool had_no_slots = l->move->is_first_slot && has_had(BIT(l->node), POWER_FAILURES);
+	return was_unheard || had_no_slots || HAS(plan.stock, l->node) ? REPLICA_OVERWRITTEN
+								       : NO_EXCUSE;
+}
+
+/* Another node has taken the place of the one that served the write. */
+static enum excuse
+excuse_by_failover(const struct loss *l)
+{
+	unsigned owner = l->copies.owner, both = BIT(owner) | BIT(l->node);
+	const struct node_facts *winner = &facts[l->node];
+	if (winner->replaced != NOBODY && winner->replaced == facts[owner].replaced &&
+	    !has_had(both, SILENCES | BIT(FORCED_FAILOVER)) &&
+	    !HAS(faults_struck_after(ENDS, l->write->sent_us), owner))
+		return TWO_WINNERS;
+	if (!has_had(BIT(owner), ENDS | SILENCES | BIT(FORCED_FAILOVER)))
+		return NO_EXCUSE;
+	if (winner->synced_with == NOBODY && winner->replaced == owner &&
+	    l->write->sent_us > run.hosts[owner].booted_us &&
+	    !HAS(faults_struck_after(ENDS, l->write->sent_us), owner) &&
+	    has_had(BIT(owner), ENDS) && !has_had(both, BIT(FORCED_FAILOVER)))
+		return UNSYNCED_REPLICA_WINS;
+	if (winner->synced_with == owner && winner->unlinked_us > l->write->sent_us &&
+	    has_had(BIT(owner), KEPT_CRASHES) &&
+	    !has_had(both, SILENCES | POWER_FAILURES | BIT(FORCED_FAILOVER)))
+		return STREAM_DIES_WITH_PROCESS;
+	return UNREPLICATED_WRITE;
+}
+
+static enum excuse
+excuse_for_loss(const struct loss *l)
+{
+	const struct move *m = l->move;
+	unsigned owner = l->copies.owner;
+	bool has_crossed = m->kind > MOVE_CLASSIC && !HAS(facts[owner].siblings, l->node);
+	if (has_flipped_bit(l->copies.ended & ~repairs.emptied & (BIT(owner) | BIT(l->node))))
+		return FLIPPED_BIT_SPREADS;
+	if (is_in_open_slot(l))
+		return OPEN_SLOT_LOSS;
+	if (has_crossed && excuse_by_handover(l) != NO_EXCUSE)
+		return excuse_by_handover(l);
+	if (!plan_has(SYNC_REPLICATION))
+		return owner == l->node && HAS(l->copies.ended, owner) ? excuse_by_restart(l)
+								       : excuse_by_failover(l);
+	bool has_no_copy = ((l->copies.holders | l->copies.discarded) & copies_shard(l->node)) == 0;
+	return has_no_copy && HAS(repairs.vouched, l->node) && may_be_unsaved(l, owner)
+		       ? NO_COPY_LEFT
+		       : NO_EXCUSE;
+}
+
+/* A primary answers reads until it learns of its successor, or finds itself in a minority. */
+static enum excuse
+excuse_for_two_owners(const struct loss *l)
+{
+	unsigned owner = l->copies.owner, both = BIT(owner) | BIT(l->node);
+	uint64_t overlap_us = scheduler_now_us() - facts[owner].owned_us[l->slot];
+	bool is_hindered = has_had(both, SILENCES | ENDS | DELAYS);
+	if (!plan_has(SYNC_REPLICATION) &&
+	    overlap_us < NEWS_US + (is_hindered ? 2 * plan.timeout_us : 0))
+		return STALE_PRIMARY;
+	if (HAS(facts[owner].siblings, l->node) || !reshard_was_disturbed(l->slot))
+		return NO_EXCUSE;
+	return l->move->kind == MOVE_CLASSIC ? OPEN_SLOT_LOSS : excuse_by_handover(l);
+}
+
+void
+losses_judge(unsigned slot, unsigned write, unsigned node)
+{
+	struct write *w = &slots[slot].writes[write];
+	struct loss l = {slot, node, w, &moves[slot], *copies_of(slot, write)};
+	const struct node_facts *owner = &facts[l.copies.owner];
+	w->is_lost =
+		!HAS(owner->owned, slot) || owner->owned_us[slot] <= facts[node].owned_us[slot];
+	excuse(w->is_lost ? excuse_for_loss(&l) : excuse_for_two_owners(&l),
+	       "%s: n%u serves slot %u without write %u, which n%u acknowledged at %.6f and n%u "
+	       "served "
+	       "last (held by %#x, ended with %#x, discarded by %#x)",
+	       w->is_lost ? "lost write" : "two owners", node, slots[slot].number, write,
+	       w->acked_by, (double)w->acked_us / SECOND, l.copies.owner, l.copies.holders,
+	       l.copies.ended, l.copies.discarded);
+}
+
+void
+losses_judge_stopped(unsigned slot)
+{
+	for (unsigned i = 0; i < slots[slot].write_count; i++) {
+		const struct write *w = &slots[slot].writes[i];
+		const struct copies *c = copies_of(slot, i);
+		if (w->acked_us != 0 && !w->is_lost && c->holders == 0)
+			losses_judge(slot, i,
+				     copies_owner(slot) != NOBODY ? copies_owner(slot) : c->owner);
+	}
+}
+
+void
+losses_judge_garbage(unsigned slot, unsigned node)
+{
+	excuse(has_flipped_bit(copies_shard(node) | moves[slot].ends) ? FLIPPED_BIT_SPREADS
+								      : NO_EXCUSE,
+	       "wrong data: n%u has a torn, repeated or unknown write in slot %u", node,
+	       slots[slot].number);
+	run.is_over = true;
+}
+
+void
+losses_judge_keys(unsigned slot, unsigned node)
+{
+	enum excuse why = NO_EXCUSE;
+	if (has_flipped_bit(copies_shard(node) | moves[slot].ends))
+		why = FLIPPED_BIT_SPREADS;
+	else if (moves[slot].source_returned)
+		why = SOURCE_RETURNS_EMPTY;
+	else if (moves[slot].kind == MOVE_CLASSIC && reshard_was_disturbed(slot))
+		why = OPEN_SLOT_LOSS;
+	else if (slots[slot].has_moved && may_have_old_file(facts[node].siblings))
+		why = OLD_KEYS_LOADED;
+	excuse(why, "wrong keys: n%u has too many or too few in slot %u", node, slots[slot].number);
+	run.is_over = true;
+}
+
+void
+losses_judge_replica(unsigned node)
+{
+	excuse(has_flipped_bit(copies_shard(node)) ? FLIPPED_BIT_SPREADS : NO_EXCUSE,
+	       "wrong keys: n%u differs from its primary", node);
+	run.is_over = true;
+}

@@ -1,0 +1,267 @@
+/* tests/sim/node/chaos/recovery.c - waits for service, looks for an excuse if there is none, and
+ * then compares the nodes. */
+#include "tests/sim/node/chaos/recovery.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "tests/sim/node/chaos/copies.h"
+#include "tests/sim/node/chaos/faults.h"
+#include "tests/sim/node/chaos/losses.h"
+#include "tests/sim/node/chaos/plan.h"
+#include "tests/sim/node/chaos/repairs.h"
+#include "tests/sim/node/chaos/reshard.h"
+#include "tests/sim/node/env.h"
+#include "tests/sim/node/excuses.h"
+
+#define ASK_US      (10 * SECOND)
+#define REPAIRS_MAX 3
+
+static uint64_t
+deadline_us(void)
+{
+	return scheduler_now_us() + 5 * plan.timeout_us + 70 * SECOND;
+}
+
+/* Returns the slots that have taken no write in time. */
+static unsigned
+await_service(void)
+{
+	uint64_t from_us = scheduler_now_us(), until_us = deadline_us();
+	unsigned stopped = BIT(SLOTS) - 1;
+	clients_wake();
+	while (stopped != 0 && scheduler_now_us() < until_us && run_goes_on()) {
+		run_sleep(100 * MS);
+		FOR_EACH (slot, stopped)
+			stopped &= slots[slot].served_us >= from_us ? ~BIT(slot) : ~0u;
+	}
+	return run_goes_on() ? stopped : 0;
+}
+
+static void
+show_nodes(void)
+{
+	struct answer answer;
+	FOR_EACH (node, copies_running()) {
+		run_ask(node, 10 * MS, &answer, "CLUSTER NODES");
+		env_say("---- the view of n%u:\n%s", node, answer.text);
+	}
+}
+
+/* ---- excuses ---- */
+
+static enum excuse
+excuse_by_moves(unsigned stopped, unsigned down)
+{
+	if (!plan_has(SYNC_REPLICATION))
+		return NO_EXCUSE;
+	FOR_EACH (primary, copies_primaries() & ~copies_voters() & faults_struck(ENDS))
+		FOR_EACH (replica, stopped == 0 ? copies_shard(primary) & ~BIT(primary) : 0)
+			if (!facts[replica].is_linked)
+				return NEW_SHARD_DOES_NOT_ELECT;
+	FOR_EACH (slot, reshard_atomic()) {
+		const struct move *m = &moves[slot];
+		if (!HAS(stopped, slot) || !reshard_was_disturbed(slot))
+			continue;
+		if ((faults_struck_after(ANY_FAULT, m->began_us) & (m->sources | m->targets)) == 0)
+			return CROSSING_MOVES_STOP;
+		if (m->is_first_slot && (down & m->targets) == BIT(m->target) &&
+		    stopped == BIT(slot) && count_of(m->targets & copies_complete()) == 3 &&
+		    (m->targets & copies_primaries()) == BIT(m->target))
+			return NEW_SHARD_DOES_NOT_ELECT;
+		return HANDOVER_STOPS;
+	}
+	return NO_EXCUSE;
+}
+
+/* A failover needs a majority of the primaries, and a replica whose data is recent. A synchronous
+ * shard needs two such members. */
+static enum excuse
+excuse_by_absence(unsigned down)
+{
+	unsigned voters = copies_voters();
+	unsigned fit = copies_complete() & ~down & ~faults_struck(ENDS);
+	FOR_EACH (primary, voters) {
+		unsigned shard = copies_shard(primary) | facts[primary].siblings,
+			 left = shard & fit;
+		bool is_sync = plan_has(SYNC_REPLICATION) && HAS(plan.serving, primary);
+		FOR_EACH (node, left & ~BIT(primary))
+			left &= facts[node].synced_with == primary ? ~0u : ~BIT(node);
+		if (is_sync ? (shard & down) != 0 && count_of(left) < 2
+			    : HAS(down, primary) && left == 0)
+			return TOO_FEW_NODES;
+	}
+	if (2 * count_of(voters & ~down) > count_of(voters))
+		return NO_EXCUSE;
+	return plan_has(SYNC_REPLICATION) && (down & plan.stock) == 0 ? MEMBERS_LACK_VOTES
+								      : TOO_FEW_NODES;
+}
+
+/* If the absent nodes are no excuse, the slots may have stopped for a reason that needs a
+ * repair. */
+static void
+check_service_without(unsigned down)
+{
+	unsigned stopped = await_service();
+	if (stopped == 0)
+		return;
+	enum excuse why = excuse_by_absence(down);
+	if (why == NO_EXCUSE)
+		why = excuse_by_moves(stopped, down);
+	FOR_EACH (slot, why == NO_EXCUSE ? stopped : 0)
+		if (moves[slot].kind == MOVE_CLASSIC && reshard_was_disturbed(slot))
+			stopped &= ~BIT(slot);
+	if (stopped == 0)
+		why = OPEN_SLOT_STOPS;
+	if (why == NO_EXCUSE && repairs_start_shards())
+		return;
+	show_nodes();
+	excuse(why, "not served: slots %#x, while the nodes %#x stay down or hang", stopped, down);
+}
+
+/* ---- rest ---- */
+
+/* Returns why the node is not at rest, or NULL. */
+static const char *
+unrest_of(unsigned node)
+{
+	const struct node_facts *f = &facts[node];
+	if (!HAS(copies_running(), node))
+		return "is down";
+	if (f->primary != node && (!f->is_linked || facts[f->primary].primary != f->primary))
+		return "is not in sync";
+	FOR_EACH (slot, f->owned)
+		if (copies_owner(slot) != node)
+			return "claims the slot of another node";
+	return f->moving != 0 ? "has a migration that does not end" : NULL;
+}
+
+static const char *
+complaint_of(unsigned node)
+{
+	struct answer answer;
+	if (!run_ask(node, SECOND, &answer, "CLUSTER NODES") ||
+	    strstr(answer.text, "fail ") != NULL || strstr(answer.text, "fail?") != NULL ||
+	    strstr(answer.text, "fail,") != NULL || strstr(answer.text, "disconnected") != NULL)
+		return "takes a node for failed";
+	run_ask(node, SECOND, &answer, "CLUSTER INFO");
+	return strstr(answer.text, "cluster_state:ok") == NULL ? "takes the cluster for down"
+							       : NULL;
+}
+
+static const char *
+find_unrest(void)
+{
+	static char text[80];
+	for (unsigned asks = 0; asks < 2; asks++)
+		FOR_EACH (node, run.nodes) {
+			const char *why = asks ? complaint_of(node) : unrest_of(node);
+			if (why == NULL)
+				continue;
+			snprintf(text, sizeof(text), "n%u %s", node, why);
+			return text;
+		}
+	return NULL;
+}
+
+/* Returns what is still wrong at the deadline, or NULL. */
+static const char *
+await_rest(uint64_t until_us)
+{
+	for (unsigned calm = 0; calm < 2 && run_goes_on();) {
+		run_sleep(1500 * MS);
+		const char *unrest = find_unrest();
+		if (unrest != NULL && scheduler_now_us() > until_us)
+			return unrest;
+		calm = unrest == NULL ? calm + 1 : 0;
+	}
+	return NULL;
+}
+
+void
+recovery_await_rest(void)
+{
+	const char *unrest = await_rest(deadline_us());
+	if (unrest != NULL)
+		violate("no rest: %s", unrest);
+}
+
+static void
+check_service(void)
+{
+	for (unsigned round = 0; run_goes_on(); round++) {
+		uint64_t until_us = deadline_us();
+		unsigned stopped = await_service();
+		const char *unrest = await_rest(until_us);
+		clients_pause();
+		bool is_well = stopped == 0 && unrest == NULL;
+		if (!run_goes_on())
+			return;
+		if (round < REPAIRS_MAX &&
+		    ((!is_well && repairs_start_shards()) || repairs_close_slots())) {
+			clients_resume();
+			continue;
+		}
+		if (is_well)
+			return;
+		show_nodes();
+		FOR_EACH (node, run.nodes)
+			stopped |= facts[node].moving;
+		excuse(excuse_by_moves(stopped, 0), "not served: slots %#x; %s", stopped,
+		       unrest != NULL ? unrest : "all nodes are at rest");
+		FOR_EACH (slot, stopped)
+			losses_judge_stopped(slot);
+		run.is_over = true;
+	}
+}
+
+/* ---- keys ---- */
+
+static void
+compare_with_primary(unsigned node)
+{
+	uint64_t until_us = deadline_us();
+	struct answer ours, theirs;
+	while (!run_ask(node, ASK_US, &ours, "DEBUG DIGEST") ||
+	       !run_ask(facts[node].primary, ASK_US, &theirs, "DEBUG DIGEST") ||
+	       strcmp(ours.text, theirs.text) != 0) {
+		if (scheduler_now_us() > until_us) {
+			losses_judge_replica(node);
+			return;
+		}
+		run_sleep(SECOND);
+	}
+}
+
+static void
+check_keys(void)
+{
+	struct answer answer;
+	for (unsigned slot = 0; slot < SLOTS && !violated(); slot++)
+		FOR_EACH (node, copies_primaries()) {
+			run_ask(node, ASK_US, &answer, "CLUSTER COUNTKEYSINSLOT %u",
+				slots[slot].number);
+			if (HAS(facts[node].owned, slot) ? !clients_audit(slot, node)
+							 : answer.number != 0)
+				losses_judge_keys(slot, node);
+		}
+	FOR_EACH (node, run.nodes & ~copies_primaries())
+		if (!violated())
+			compare_with_primary(node);
+}
+
+void
+recovery_check(void)
+{
+	while (reshard_running() != 0)
+		run_sleep(100 * MS);
+	unsigned down = faults_await_end();
+	if (down != 0)
+		check_service_without(down);
+	faults_end_all();
+	check_service();
+	clients_pause();
+	if (run_goes_on())
+		check_keys();
+	repairs_end();
+}

@@ -1,0 +1,157 @@
+/* tests/sim/node/chaos/reshard.c - a task for each slot that moves. */
+#include "tests/sim/node/chaos/reshard.h"
+
+#include "tests/sim/node/chaos/copies.h"
+#include "tests/sim/node/chaos/faults.h"
+#include "tests/sim/node/chaos/plan.h"
+#include "tests/sim/node/env.h"
+
+#define ASK_US  (10 * SECOND)
+#define MOVE_US (20 * SECOND)
+
+struct move moves[SLOTS];
+
+bool
+reshard_was_disturbed(unsigned slot)
+{
+	unsigned disturbed = faults_struck(ANY_FAULT);
+	FOR_EACH (other, (BIT(SLOTS) - 1) & ~BIT(slot))
+		disturbed |= moves[other].ends;
+	return (moves[slot].ends & disturbed) != 0;
+}
+
+bool
+reshard_keys(unsigned slot, unsigned source, unsigned target, const char *option)
+{
+	unsigned number = slots[slot].number;
+	struct answer answer, key;
+	while (run_ask(source, ASK_US, &answer, "CLUSTER COUNTKEYSINSLOT %u", number)) {
+		if (answer.number == 0)
+			return true;
+		if (!run_ask(source, ASK_US, &key, "CLUSTER GETKEYSINSLOT %u 1", number) ||
+		    !run_ask(source, ASK_US, &answer, "MIGRATE 10.0.0.%u %u %s 0 8000%s",
+			     target + 1, HOST_PORT, key.text, option))
+			break;
+		run_note(EVENT_MOVE, source, slot);
+	}
+	return false;
+}
+
+static bool
+set_slot(unsigned node, unsigned slot, const char *how, unsigned other)
+{
+	struct answer answer;
+	env_say("---- n%u: SETSLOT %u %s n%u", node, slots[slot].number, how, other);
+	return run_ask(node, ASK_US, &answer, "CLUSTER SETSLOT %u %s %s", slots[slot].number, how,
+		       plan.ids[other]);
+}
+
+/* These are the steps of redis-cli --cluster reshard. */
+static bool
+move_by_keys(const struct move *m, unsigned slot)
+{
+	if (!set_slot(m->target, slot, "IMPORTING", m->source) ||
+	    !set_slot(m->source, slot, "MIGRATING", m->target) ||
+	    !reshard_keys(slot, m->source, m->target, ""))
+		return false;
+	run_note(EVENT_GRANT, m->target, slot);
+	if (!set_slot(m->target, slot, "NODE", m->target) ||
+	    !set_slot(m->source, slot, "NODE", m->target))
+		return false;
+	FOR_EACH (node, copies_primaries() & ~BIT(m->source) & ~BIT(m->target))
+		if (!set_slot(node, slot, "NODE", m->target))
+			return false;
+	return true;
+}
+
+static bool
+move_atomically(const struct move *m, unsigned slot)
+{
+	uint64_t until_us = scheduler_now_us() + MOVE_US;
+	unsigned number = slots[slot].number;
+	struct answer answer;
+	if (m->kind == MOVE_VALKEY)
+		run_ask(m->source, ASK_US, &answer, "CLUSTER MIGRATESLOTS SLOTSRANGE %u %u NODE %s",
+			number, number, plan.ids[m->target]);
+	else
+		run_ask(m->target, ASK_US, &answer, "CLUSTER MIGRATION IMPORT %u %u", number,
+			number);
+	do
+		scheduler_sleep(20 * MS);
+	while (HAS(facts[m->source].moving | facts[m->target].moving, slot) &&
+	       scheduler_now_us() < until_us);
+	return HAS(facts[m->target].owned & ~facts[m->source].owned, slot);
+}
+
+static bool
+choose_ends(struct move *m, unsigned slot, unsigned target)
+{
+	unsigned source = copies_owner(slot),
+		 empty = copies_primaries() & copies_running() & ~copies_voters() & plan.serving;
+	if (target == NOBODY)
+		target = any_of(empty != 0 && !one_in(5)
+					? empty
+					: copies_primaries() & plan.serving & ~BIT(source));
+	if (source == NOBODY || target == NOBODY)
+		return false;
+	m->began_us = scheduler_now_us();
+	m->source = source;
+	m->target = target;
+	m->sources = copies_shard(source);
+	m->targets = copies_shard(target);
+	m->ends |= m->sources | m->targets;
+	m->is_first_slot = HAS(empty, target);
+	env_say("---- slot %u moves from n%u to n%u", slots[slot].number, source, target);
+	return true;
+}
+
+static void
+run_moves(void *move)
+{
+	struct move *m = move;
+	unsigned slot = (unsigned)(m - moves);
+	bool is_alone = m->left == 1 && !plan_has(NEW_SHARD), has_moved;
+	do
+		has_moved =
+			m->kind == MOVE_CLASSIC ? move_by_keys(m, slot) : move_atomically(m, slot);
+	while (has_moved && --m->left > 0 && run_goes_on() && choose_ends(m, slot, NOBODY));
+	if (is_alone && faults_struck(ANY_FAULT) == 0 && copies_owner(slot) != m->target)
+		violate("slot %u has not moved, although nothing has failed", slots[slot].number);
+}
+
+void
+reshard_start(unsigned slot, unsigned target, enum move_kind kind, unsigned times)
+{
+	struct move *m = &moves[slot];
+	if (!choose_ends(m, slot, target))
+		return;
+	slots[slot].has_moved = true;
+	m->kind = kind;
+	m->left = times;
+	m->task = scheduler_start(run_moves, m);
+}
+
+unsigned
+reshard_running(void)
+{
+	unsigned set = 0;
+	for (unsigned slot = 0; slot < SLOTS; slot++)
+		set |= scheduler_ended(moves[slot].task) ? 0 : BIT(slot);
+	return set;
+}
+
+unsigned
+reshard_atomic(void)
+{
+	unsigned set = 0;
+	for (unsigned slot = 0; slot < SLOTS; slot++)
+		set |= moves[slot].kind > MOVE_CLASSIC ? BIT(slot) : 0;
+	return set;
+}
+
+void
+reshard_forget(void)
+{
+	for (unsigned slot = 0; slot < SLOTS; slot++)
+		moves[slot] = (struct move){.task = TASK_NONE};
+}

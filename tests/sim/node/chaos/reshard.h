@@ -1,0 +1,33 @@
+/* tests/sim/node/chaos/reshard.h - moves slots as an operator's tool does, which gives up at the
+ * first error. */
+#pragma once
+#include "tests/sim/node/chaos/run.h"
+
+enum move_kind { MOVE_NONE, MOVE_CLASSIC, MOVE_VALKEY, MOVE_REDIS };
+
+/* What has happened to a slot in this round. */
+extern struct move {
+	enum move_kind kind;
+	unsigned source, target;   /* of its last move */
+	unsigned sources, targets; /* the shards of those two */
+	unsigned ends;             /* the shards of all its moves */
+	bool is_first_slot;        /* of the target */
+	bool source_returned;      /* with the slot, but without its keys */
+	uint64_t began_us;
+	unsigned left;
+	int task;
+} moves[SLOTS];
+
+/* Begins to move a slot so often, first to target. NOBODY: to any shard, and mostly an empty
+ * one. */
+void reshard_start(unsigned slot, unsigned target, enum move_kind kind, unsigned times);
+/* Returns the slots whose moves have not ended. */
+unsigned reshard_running(void);
+/* Returns the slots that have had an atomic move in this round. */
+unsigned reshard_atomic(void);
+/* Returns whether the slot has moved in this round, and a fault or another move has met a shard
+ * that it moved between. */
+bool reshard_was_disturbed(unsigned slot);
+/* Moves all keys of an open slot by MIGRATE, and returns whether that has worked. */
+bool reshard_keys(unsigned slot, unsigned source, unsigned target, const char *option);
+void reshard_forget(void);

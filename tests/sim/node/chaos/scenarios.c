@@ -1,0 +1,250 @@
+/* tests/sim/node/chaos/scenarios.c - n0 is the primary of slot 0, and n1 is its replica. */
+#include "tests/sim/node/chaos/scenarios.h"
+
+#include <string.h>
+
+#include "tests/sim/node/chaos/copies.h"
+#include "tests/sim/node/chaos/faults.h"
+#include "tests/sim/node/chaos/reshard.h"
+#include "tests/sim/node/volume.h"
+
+#define T        plan.timeout_us
+#define SHORT    BIT(SHORT_TIMEOUT)
+#define SYNC     (BIT(SYNC_REPLICATION) | BIT(TWO_REPLICAS))
+#define GROWS    (SYNC | SHORT | BIT(ALWAYS) | BIT(EMPTY_SHARD))
+#define OLD_KEYS "local\tk={}for\ti=100,3000\tdo\tk[#k+1]=KEYS[1]..i\tend\t"
+
+static void
+tell(unsigned node, const char *command)
+{
+	struct answer answer;
+	if (!run_ask(node, 10 * SECOND, &answer, "%s", command))
+		violate("the scenario fails: n%u does not run %s", node, command);
+}
+
+static void
+slow_down(unsigned node, uint64_t sync_us)
+{
+	volume_faults(&run.hosts[node])->sync_us = plan.sync_us[node] = sync_us;
+}
+
+static unsigned
+last_primary(void)
+{
+	return run.world->host_count - plan.members;
+}
+
+/* Slot 0 moves to the last shard. */
+static void
+move_until(enum move_kind kind, enum event event)
+{
+	reshard_start(0, last_primary(), kind, 1);
+	if (!run_await(event, 20 * SECOND))
+		violate("the scenario fails: the move does not get far enough");
+}
+
+/* ---- failovers ---- */
+
+static void
+stream_dies_with_process(void)
+{
+	faults_begin(LOST_PACKETS, 0, 30 * MS);
+	run_sleep(25 * MS);
+	faults_begin(CRASH, 0, 2 * T);
+}
+
+static void
+two_winners(void)
+{
+	unsigned first = strcmp(plan.ids[1], plan.ids[2]) < 0 ? 1 : 2;
+	slow_down(first, 240 * MS);
+	slow_down(3 - first, 150 * MS);
+	faults_begin(CRASH, 0, T);
+}
+
+static void
+winner_returns_empty(void)
+{
+	faults_begin(CRASH, 0, 1500 * MS);
+	run_sleep(500 * MS);
+	faults_begin(CRASH, 1, SECOND);
+}
+
+/* The primary restarts with less than its replica, yields in vain, and serves. */
+static void
+unsynced_replica_wins(void)
+{
+	tell(1, "SAVE");
+	faults_begin_between(BUS_CUT, 1, run.nodes & ~copies_shard(0), 4 * SECOND + 12 * T);
+	faults_begin(KILL, 1, 200 * MS);
+	faults_begin(KILL, 0, 200 * MS);
+	run_sleep(3 * SECOND);
+	faults_begin_between(CUT_OFF, 1, BIT(0), 20 * T);
+	run_sleep(12 * T);
+	faults_begin(FREEZE, 0, 8 * T);
+}
+
+static void
+flipped_bit_spreads(void)
+{
+	run_sleep(2 * SECOND);
+	faults_begin(KILL, 0, 500 * MS);
+	faults_begin(DAMAGED_FILE, 0, 500 * MS);
+}
+
+/* n5 is on the machine of n0. */
+static void
+members_lack_votes(void)
+{
+	tell(5, "CLUSTER FAILOVER");
+	run_sleep(5 * SECOND);
+	faults_begin(STAYS_DOWN, 0, NEVER);
+}
+
+static void
+disk_hangs(void)
+{
+	faults_begin(HUNG_DISK, 0, NEVER);
+}
+
+/* ---- moves ---- */
+
+/* Nobody hears the target's claim. After a failover elsewhere, the source's replica wins an even
+ * greater epoch. */
+static void
+hide_claim(void)
+{
+	faults_cut_shard(last_primary(), 1500 * MS);
+	faults_begin(FAILOVER, plan.members, SECOND);
+	run_sleep(500 * MS);
+}
+
+static void
+stale_claim(void)
+{
+	hide_claim();
+	move_until(MOVE_CLASSIC, EVENT_GRANT);
+	run_sleep(200);
+	faults_begin(CRASH, 0, T);
+}
+
+static void
+claim_is_unheard(void)
+{
+	move_until(MOVE_VALKEY, EVENT_GRANT);
+	hide_claim();
+	faults_begin(CRASH, 0, T);
+}
+
+static void
+crossing_moves_stop(void)
+{
+	for (unsigned slot = 0; slot < 4; slot++)
+		reshard_start(slot, NOBODY, MOVE_VALKEY, 20);
+}
+
+static void
+source_returns_empty(void)
+{
+	move_until(MOVE_VALKEY, EVENT_GRANT);
+	FOR_EACH (node, copies_shard(0))
+		volume_set_trap(&run.hosts[node], STEPS_OF_NODES_FILE, 0);
+	run_sleep(500 * MS);
+	faults_begin(ALL_POWER, 0, SECOND);
+	FOR_EACH (node, moves[0].targets)
+		faults_begin(KILL, node, 20 * SECOND);
+}
+
+static void
+new_shard_does_not_elect(void)
+{
+	move_until(MOVE_VALKEY, EVENT_GRANT);
+	faults_begin(STAYS_DOWN, last_primary(), NEVER);
+}
+
+/* The source learns while it loads that both its replica and the target have taken slots. */
+static void
+slots_lost_while_loading(void)
+{
+	move_until(MOVE_VALKEY, EVENT_GRANT);
+	faults_begin(KILL, 0, 3 * T);
+}
+
+/* Its only replica may lack the first record of the claim's epoch, so the shard can stop. */
+static void
+target_loses_power(void)
+{
+	move_until(MOVE_VALKEY, EVENT_OWNER);
+	faults_begin(MACHINE_POWER, last_primary(), SECOND);
+}
+
+/* The claim waits for the disk for longer than a source pauses for a stock target. */
+static void
+target_refuses_clients(void)
+{
+	struct caller c = {.conn = NULL};
+	struct answer answer;
+	caller_call(&c, last_primary());
+	move_until(MOVE_VALKEY, EVENT_GRANT);
+	faults_begin(HUNG_DISK, last_primary(), 13 * SECOND);
+	caller_ask(&c, &answer, "CONFIG SET maxclients 1");
+	run_sleep(11 * SECOND);
+	caller_ask(&c, &answer, "CONFIG SET maxclients 100");
+	caller_hang_up(&c);
+	clients_hurry(0, 0);
+}
+
+/* The primary's file has many keys of a slot that has moved when it restarts. */
+static void
+restart_drops_slot(void)
+{
+	struct answer answer;
+	faults_begin(CRASH, 2, 10 * T);
+	run_sleep(3 * T);
+	run_ask(0, T, &answer,
+		"EVAL " OLD_KEYS "for\t_,n\tin\tpairs(k)do\tredis.call('SET',n,1)end 1 %s",
+		slots[0].log);
+	tell(0, "SAVE");
+	run_ask(0, T, &answer, "EVAL " OLD_KEYS "redis.call('DEL',unpack(k)) 1 %s", slots[0].log);
+	clients_hurry(3, 0);
+	run_sleep(100 * MS);
+	move_until(MOVE_CLASSIC, EVENT_GRANT);
+	faults_begin(KILL, 0, 200 * MS);
+}
+
+/* clang-format off */
+static const struct scenario scenarios[] = {
+	{"stream_dies_with_process", stream_dies_with_process, {BIT(DEFAULTS)},  STREAM_DIES_WITH_PROCESS},
+	{"two_winners",              two_winners,              {BIT(TWO_REPLICAS)}, TWO_WINNERS},
+	{"winner_returns_empty",     winner_returns_empty,     {BIT(ALWAYS) | BIT(PRIMARY_FILES)}, WINNER_RETURNS_EMPTY},
+	{"unsynced_replica_wins",    unsynced_replica_wins,    {SHORT},          UNSYNCED_REPLICA_WINS},
+	{"flipped_bit_spreads",      flipped_bit_spreads,      {BIT(ALWAYS)},    FLIPPED_BIT_SPREADS},
+	{"members_lack_votes",       members_lack_votes,       {SYNC | SHORT | BIT(SHARED_MACHINES)}, MEMBERS_LACK_VOTES},
+	{"crossing_moves_stop",      crossing_moves_stop,      {SYNC | SHORT | BIT(FEW_SHARDS), 100 * MS}, CROSSING_MOVES_STOP},
+	{"source_returns_empty",     source_returns_empty,     {GROWS | BIT(FEW_SHARDS)}, SOURCE_RETURNS_EMPTY},
+	{"new_shard_does_not_elect", new_shard_does_not_elect, {GROWS},          NEW_SHARD_DOES_NOT_ELECT},
+	{"handover_loses_writes",    claim_is_unheard,         {BIT(EMPTY_SHARD)},  HANDOVER_LOSES_WRITES},
+	{"handover_stops",           claim_is_unheard,         {GROWS},          HANDOVER_STOPS},
+	{"stale_claim",              stale_claim,              {SHORT | BIT(EMPTY_SHARD)}},
+	{"slots_lost_while_loading", slots_lost_while_loading, {SYNC | SHORT | BIT(EVERYSEC)}},
+	{"target_loses_power",       target_loses_power,       {BIT(SYNC_REPLICATION) | SHORT | BIT(EVERYSEC)}},
+	{"disk_hangs",               disk_hangs,               {SHORT | BIT(EVERYSEC)}},
+	{"target_refuses_clients",   target_refuses_clients,   {SYNC}},
+	{"restart_drops_slot",       restart_drops_slot,       {SYNC | SHORT}},
+};
+/* clang-format on */
+
+const struct scenario *
+scenario_named(const char *name)
+{
+	for (size_t i = 0; name != NULL && i < sizeof(scenarios) / sizeof(scenarios[0]); i++)
+		if (strcmp(scenarios[i].name, name) == 0)
+			return &scenarios[i];
+	return NULL;
+}
+
+enum excuse
+scenario_failure(const char *name)
+{
+	return scenario_named(name) != NULL ? scenario_named(name)->failure : NO_EXCUSE;
+}

@@ -1,0 +1,51 @@
+/* tests/sim/node/excuses.h - every reason for which an oracle accepts what it would otherwise
+ * report, and every repair by an operator. app/doc/develop/exemptions.md explains each.
+ *
+ * An *exemption* is a limit of the design, most of which Redis has too. A *known failure* is a
+ * fault of Pollis that is not fixed yet. It has a scenario of the same name in chaos/scenarios.c,
+ * and that list may only shrink.
+ */
+#pragma once
+#include <stdint.h>
+
+#define EXEMPTIONS(X)                                                                              \
+	X(UNSAVED_WRITE)                                                                           \
+	X(UNREPLICATED_WRITE)                                                                      \
+	X(REPLICA_OVERWRITTEN)                                                                     \
+	X(STALE_PRIMARY)                                                                           \
+	X(OPEN_SLOT_LOSS)                                                                          \
+	X(OPEN_SLOT_STOPS)                                                                         \
+	X(OPEN_SLOT_FIXED)                                                                         \
+	X(OLD_KEYS_LOADED)                                                                         \
+	X(TOO_FEW_NODES)                                                                           \
+	X(CENSUS_ALLOWED)                                                                          \
+	X(TAKEOVER_SENT)                                                                           \
+	X(NO_COPY_LEFT)                                                                            \
+	X(DAMAGED_FILES_REMOVED)                                                                   \
+	X(WRITE_WITHOUT_WAIT)                                                                      \
+	X(REPLICA_FILE_REMOVED)                                                                    \
+	X(REPLICA_REASSIGNED)                                                                      \
+	X(REPLICA_FORCED)
+
+#define KNOWN_FAILURES(X)                                                                          \
+	X(STREAM_DIES_WITH_PROCESS)                                                                \
+	X(TWO_WINNERS)                                                                             \
+	X(WINNER_RETURNS_EMPTY)                                                                    \
+	X(UNSYNCED_REPLICA_WINS)                                                                   \
+	X(FLIPPED_BIT_SPREADS)                                                                     \
+	X(MEMBERS_LACK_VOTES)                                                                      \
+	X(CROSSING_MOVES_STOP)                                                                     \
+	X(SOURCE_RETURNS_EMPTY)                                                                    \
+	X(NEW_SHARD_DOES_NOT_ELECT)                                                                \
+	X(HANDOVER_LOSES_WRITES)                                                                   \
+	X(HANDOVER_STOPS)
+
+#define EXCUSE_VALUE(name) name,
+enum excuse { NO_EXCUSE, EXEMPTIONS(EXCUSE_VALUE) KNOWN_FAILURES(EXCUSE_VALUE) EXCUSE_COUNT };
+
+void excuses_begin(uint64_t seed);
+/* Counts the excuse for what the text describes. With NO_EXCUSE, the seed fails. */
+void excuse(enum excuse why, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Returns how many seeds have needed it. */
+uint64_t excuse_seeds(enum excuse why);
+void excuses_print(void);
