@@ -131,6 +131,15 @@ excuse_by_failover(const struct loss *l)
 	return UNREPLICATED_WRITE;
 }
 
+/* The nodes of an emptied shard join another one as spares, which a census does not ask. */
+static unsigned
+members_of(unsigned node)
+{
+	unsigned shard = copies_shard(node);
+	unsigned founders = (BIT(plan.members) - 1) << (node - node % plan.members);
+	return count_of(shard) > 3 ? shard & founders : shard;
+}
+
 static enum excuse
 excuse_for_loss(const struct loss *l)
 {
@@ -146,7 +155,7 @@ excuse_for_loss(const struct loss *l)
 	if (!plan_has(SYNC_REPLICATION))
 		return owner == l->node && HAS(l->copies.ended, owner) ? excuse_by_restart(l)
 								       : excuse_by_failover(l);
-	bool has_no_copy = ((l->copies.holders | l->copies.discarded) & copies_shard(l->node)) == 0;
+	bool has_no_copy = ((l->copies.holders | l->copies.discarded) & members_of(l->node)) == 0;
 	return has_no_copy && HAS(repairs.vouched, l->node) && may_be_unsaved(l, owner)
 		       ? NO_COPY_LEFT
 		       : NO_EXCUSE;

@@ -63,7 +63,7 @@ excuse_by_moves(unsigned stopped, unsigned down)
 		const struct move *m = &moves[slot];
 		if (!HAS(stopped, slot) || !reshard_was_disturbed(slot))
 			continue;
-		if ((faults_struck_after(ANY_FAULT, m->began_us) & (m->sources | m->targets)) == 0)
+		if ((faults_struck(ANY_FAULT) & m->ends) == 0)
 			return CROSSING_MOVES_STOP;
 		if (m->is_first_slot && (down & m->targets) == BIT(m->target) &&
 		    stopped == BIT(slot) && count_of(m->targets & copies_complete()) == 3 &&

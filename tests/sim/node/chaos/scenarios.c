@@ -139,8 +139,8 @@ claim_is_unheard(void)
 static void
 crossing_moves_stop(void)
 {
-	for (unsigned slot = 0; slot < 4; slot++)
-		reshard_start(slot, NOBODY, MOVE_VALKEY, 20);
+	for (unsigned slot = 0; slot < 3; slot++)
+		reshard_start(slot, (slot + 1) % 3 * plan.members, MOVE_VALKEY, 20);
 }
 
 static void
@@ -220,7 +220,7 @@ static const struct scenario scenarios[] = {
 	{"unsynced_replica_wins",    unsynced_replica_wins,    {SHORT},          UNSYNCED_REPLICA_WINS},
 	{"flipped_bit_spreads",      flipped_bit_spreads,      {BIT(ALWAYS)},    FLIPPED_BIT_SPREADS},
 	{"members_lack_votes",       members_lack_votes,       {SYNC | SHORT | BIT(SHARED_MACHINES)}, MEMBERS_LACK_VOTES},
-	{"crossing_moves_stop",      crossing_moves_stop,      {SYNC | SHORT | BIT(FEW_SHARDS), 100 * MS}, CROSSING_MOVES_STOP},
+	{"crossing_moves_stop",      crossing_moves_stop,      {SYNC | SHORT, 100 * MS}, CROSSING_MOVES_STOP},
 	{"source_returns_empty",     source_returns_empty,     {GROWS | BIT(FEW_SHARDS)}, SOURCE_RETURNS_EMPTY},
 	{"new_shard_does_not_elect", new_shard_does_not_elect, {GROWS},          NEW_SHARD_DOES_NOT_ELECT},
 	{"handover_loses_writes",    claim_is_unheard,         {BIT(EMPTY_SHARD)},  HANDOVER_LOSES_WRITES},
