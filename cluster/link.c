@@ -197,11 +197,14 @@ is_doubted(const struct cluster *c, const struct node *n)
 	       (uint32_t)(n - c->nodes) == c->nodes[0].primary;
 }
 
+/* While a node counts as unaware of an import, a deliberate claim of it is taken for a stale one
+ * (slots.h O6). So we keep that time short. */
 static bool
 ping_is_due(const struct cluster *c, const struct node *n)
 {
 	return n->out != 0 && n->ping_sent_ms == 0 &&
-	       (c->now_ms - n->pong_received_ms > link_ping_interval_ms(c, n) || is_doubted(c, n));
+	       (c->now_ms - n->pong_received_ms > link_ping_interval_ms(c, n) || is_doubted(c, n) ||
+		n->unaware_end != 0);
 }
 
 /*

@@ -97,8 +97,8 @@ note_awareness(struct cluster *c, uint32_t node, const struct slot_bitmap *shown
 		if (slot_bitmap_has(shown, slot) && is_stale_claim(c, slot, node))
 			return;
 	}
+	/* A save for this would slow a reshard. After a restart, the next header tells us again. */
 	n->unaware_end = 0;
-	persist_want(c);
 }
 
 static bool

@@ -2,6 +2,7 @@
  * (RULES.md A20 to A23). */
 #include "tests/unit/runner.h"
 
+#include "cluster/link.h"
 #include "cluster/role.h"
 #include "cluster/slots.h"
 #include "tests/unit/cluster/node_fixture_ask.h"
@@ -300,6 +301,22 @@ START_TEST(only_a_stale_claim_leaves_the_imported_keys)
 }
 END_TEST
 
+START_TEST(the_source_is_asked_at_once_whether_it_knows_of_an_import)
+{
+	struct land l = land_new();
+	struct cluster *c = l.h->c;
+	import_from_c(&l);
+	c->nodes[l.b].ping_sent_ms = c->nodes[l.c].ping_sent_ms = 0;
+	c->nodes[l.b].pong_received_ms = c->nodes[l.c].pong_received_ms = c->now_ms;
+	c->facts = &l.h->facts;
+	link_tick_node(c, l.b, l.h->out);
+	link_tick_node(c, l.c, l.h->out);
+	ck_assert_uint_eq(c->nodes[l.b].ping_sent_ms, 0);
+	ck_assert_uint_ne(c->nodes[l.c].ping_sent_ms, 0);
+	node_fixture_free(l.h);
+}
+END_TEST
+
 START_TEST(the_importer_goes_on_with_the_heir_of_its_source)
 {
 	struct land l = land_new();
@@ -461,6 +478,7 @@ main(void)
 		a_stale_replica_is_told_too, what_its_owner_stops_claiming_anybody_may_take,
 		a_claim_renewed_ends_the_doubt, keys_of_a_lost_slot_are_dropped,
 		only_a_stale_claim_leaves_the_imported_keys,
+		the_source_is_asked_at_once_whether_it_knows_of_an_import,
 		who_loses_its_last_slot_follows_and_keeps_its_keys_for_the_sync,
 		an_importer_that_loses_its_last_slot_stays_in_its_shard,
 		the_mark_of_a_lost_slot_ends_with_the_role_of_primary,
