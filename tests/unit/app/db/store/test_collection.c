@@ -174,7 +174,8 @@ ref_or_unref(void)
 		return;
 	}
 	compare(f.held, f.then);
-	struct lazyfree g = {0};
+	struct lazyfree g;
+	atomic_init(&g.first, NULL);
 	lazyfree_add(&g, a, f.held);
 	while (!lazyfree_step(&g, a, 1 + (unsigned)prng_below(&f.prng, 3)))
 		;
@@ -334,7 +335,8 @@ END_TEST
 
 START_TEST(a_large_collection_is_freed_in_steps)
 {
-	struct lazyfree g = {0};
+	struct lazyfree g;
+	atomic_init(&g.first, NULL);
 	limited_init(&f.memory);
 	for (unsigned round = 0; round < 2; round++) {
 		struct collection *c = collection_create(&f.memory.table, VALUE_ZSET);
