@@ -295,7 +295,7 @@ caller_hear_within(struct caller *c, struct answer *out, uint64_t patience_us)
 	if (c->conn == NULL)
 		return;
 	while (!read_reply(c, out)) {
-		if (c->ended || scheduler_now_us() >= until_us) {
+		if (c->ended || c->gives_up || scheduler_now_us() >= until_us) {
 			caller_hang_up(c);
 			out->kind = ANSWER_NONE;
 			return;

@@ -38,7 +38,8 @@ struct caller {
 	unsigned host;     /* to which the connection goes */
 	int task;
 	bool connected, ended;
-	bool closing; /* the node has sent FIN */
+	bool closing;  /* the node has sent FIN */
+	bool gives_up; /* another task has ended its wait for replies on this connection */
 	struct reply_reader reader;
 };
 

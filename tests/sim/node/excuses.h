@@ -1,5 +1,5 @@
 /* tests/sim/node/excuses.h - every reason for which an oracle accepts what it would otherwise
- * report, and every repair by an operator. app/doc/develop/exemptions.md explains each.
+ * report, and every repair by an operator. app/doc/develop/node-exemptions.md explains each.
  *
  * An *exemption* is a limit of the design, most of which Redis has too. A *known failure* is a
  * fault of Pollis that is not fixed yet. It has a scenario of the same name in chaos/scenarios.c,
@@ -22,6 +22,7 @@
 	X(TAKEOVER_SENT)                                                                           \
 	X(NO_COPY_LEFT)                                                                            \
 	X(DAMAGED_FILES_REMOVED)                                                                   \
+	X(SEED_ENDS_EARLY)                                                                         \
 	X(WRITE_WITHOUT_WAIT)                                                                      \
 	X(REPLICA_FILE_REMOVED)                                                                    \
 	X(REPLICA_REASSIGNED)                                                                      \
@@ -32,12 +33,14 @@
 	X(TWO_WINNERS)                                                                             \
 	X(WINNER_RETURNS_EMPTY)                                                                    \
 	X(UNSYNCED_REPLICA_WINS)                                                                   \
+	X(RESTARTED_REPLICA_LOSES)                                                                 \
 	X(FLIPPED_BIT_SPREADS)                                                                     \
 	X(MEMBERS_LACK_VOTES)                                                                      \
 	X(CROSSING_MOVES_STOP)                                                                     \
 	X(SOURCE_RETURNS_EMPTY)                                                                    \
 	X(NEW_SHARD_DOES_NOT_ELECT)                                                                \
 	X(HANDOVER_LOSES_WRITES)                                                                   \
+	X(HANDOVER_LEAVES_KEYS)                                                                    \
 	X(HANDOVER_STOPS)
 
 #define EXCUSE_VALUE(name) name,

@@ -370,6 +370,15 @@ host_primary(const struct host *host)
 	return address_to_ipv4(host->node.repl->primary_address) - HOST_ADDRESS(0);
 }
 
+unsigned
+host_replicas_online(const struct host *host)
+{
+	unsigned count = 0;
+	for (unsigned i = 0; i < REPL_REPLICAS_MAX; i++)
+		count += atomic_load(&host->node.repl->replicas[i].state) == REPLICA_ONLINE;
+	return count;
+}
+
 /* One of the lcores can always take the lock: the one that holds it. */
 struct span
 host_string(struct host *host, const char *name)

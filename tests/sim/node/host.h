@@ -94,6 +94,7 @@ uint32_t host_full_syncs(const struct host *host);
 bool host_serves(const struct host *host, const char *key);
 /* Returns the number of a replica's primary. */
 unsigned host_primary(const struct host *host);
+unsigned host_replicas_online(const struct host *host);
 /* Returns the value of a string, which is valid until the caller waits. It is empty if there is no
  * such key. */
 struct span host_string(struct host *host, const char *name);

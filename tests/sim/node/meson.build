@@ -64,7 +64,8 @@ if unsanitized
   # Each of these ends at the first seed that shows its known failure.
   foreach scenario : ['stream_dies_with_process', 'two_winners', 'winner_returns_empty', 'unsynced_replica_wins',
       'flipped_bit_spreads', 'members_lack_votes', 'crossing_moves_stop', 'source_returns_empty',
-      'new_shard_does_not_elect', 'handover_loses_writes', 'handover_stops']
+      'new_shard_does_not_elect', 'handover_loses_writes', 'handover_leaves_keys', 'handover_stops',
+      'restarted_replica_loses']
     test('sim/node_' + scenario, sim_node, args: ['--fault', scenario], suite: ['sim', 'full'], timeout: 300)
   endforeach
   foreach scenario : ['stale_claim', 'disk_hangs', 'target_refuses_clients', 'restart_drops_slot',

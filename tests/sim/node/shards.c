@@ -73,15 +73,6 @@ served(const struct host *host)
 	return count;
 }
 
-static unsigned
-replicas_online(const struct host *host)
-{
-	unsigned count = 0;
-	for (unsigned i = 0; i < REPL_REPLICAS_MAX; i++)
-		count += atomic_load(&host->node.repl->replicas[i].state) == REPLICA_ONLINE;
-	return count;
-}
-
 const char *
 shards_missing(const struct world *w)
 {
@@ -102,7 +93,7 @@ shards_missing(const struct world *w)
 		const struct host *host = &w->hosts[i];
 		if (host_is_replica(host))
 			continue;
-		if (replicas[i] != 1 || replicas_online(host) != 1)
+		if (replicas[i] != 1 || host_replicas_online(host) != 1)
 			return "a primary has no replica, or several";
 		slots += served(host);
 	}

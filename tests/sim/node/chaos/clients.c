@@ -20,6 +20,7 @@
 #define AUDIT_US     (10 * SECOND)
 #define THINK_MAX_US (4 * SECOND)
 #define HURRIED_MAX  100 /* writes to a slot in a round; after that, its clients take their time */
+#define BURST_TURNS  10
 #define REDIRECTS    3
 #define SCRIPT       "redis.call('APPEND',KEYS[1],ARGV[1])return(redis.call('APPEND',KEYS[1],ARGV[2]))"
 
@@ -29,6 +30,7 @@ static struct log_client {
 	unsigned slot, node, invited_by;
 	unsigned write;      /* that was refused, and is sent again; WRITES_MAX: none */
 	unsigned hurried_to; /* a number of writes */
+	unsigned burst;      /* turns without a pause */
 	uint64_t hurried_us;
 	bool roams, is_asking;
 	int task;
@@ -161,6 +163,7 @@ append(struct log_client *c)
 		run.world->clients.written++;
 		write->acked_us = scheduler_now_us();
 		write->acked_by = c->node;
+		copies_refresh(c->slot);
 		slot->served_us =
 			write->sent_us > slot->served_us ? write->sent_us : slot->served_us;
 	}
@@ -191,7 +194,10 @@ run_client(void *client)
 		c->is_asking = false;
 		if (read_log(c))
 			append(c);
-		think(c);
+		if (c->burst > 0)
+			c->burst--;
+		else
+			think(c);
 	}
 	caller_hang_up(&c->caller);
 }
@@ -251,10 +257,19 @@ clients_hurry(unsigned slot, unsigned node)
 		if (slots[slot].write_count >= c->hurried_to)
 			continue;
 		c->hurried_us = scheduler_now_us();
-		if (c->roams && node != NOBODY)
+		if (c->roams && node != NOBODY) {
 			c->invited_by = node;
+			c->caller.gives_up = c->caller.host != node;
+		}
 		scheduler_wake(c->task, scheduler_now_us() + scheduler_random(MS));
 	}
+}
+
+void
+clients_burst(unsigned slot)
+{
+	clients[2 * slot].burst = BURST_TURNS;
+	scheduler_wake(clients[2 * slot].task, scheduler_now_us());
 }
 
 /* The text has the names of keys, without separators. */

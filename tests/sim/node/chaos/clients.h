@@ -22,9 +22,9 @@ struct write {
 
 extern struct slot {
 	uint16_t number;
-	char log[16];       /* the key */
-	uint64_t served_us; /* when the latest write was sent that has been acknowledged */
-	bool has_moved;     /* in any round */
+	char log[16];        /* the key */
+	uint64_t served_us;  /* when the latest write was sent that has been acknowledged */
+	unsigned move_kinds; /* a set, of all rounds */
 	unsigned write_count;
 	struct write writes[WRITES_MAX];
 } slots[SLOTS];
@@ -38,6 +38,8 @@ void clients_pause(void);
 void clients_wake(void);
 /* The clients of the slot send more often for a while. One turns to node, unless that is NOBODY. */
 void clients_hurry(unsigned slot, unsigned node);
+/* One of them sends its next few requests without a pause. */
+void clients_burst(unsigned slot);
 /* Reads the log at the slot's owner, and returns whether the slot has the keys that it implies. */
 bool clients_audit(unsigned slot, unsigned owner);
 /* Marks the writes that a log has. Returns false if a token is torn, unknown or repeated. */

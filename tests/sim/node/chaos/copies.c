@@ -35,6 +35,7 @@ copies_begin_round(void)
 	FOR_EACH (node, run.nodes) {
 		facts[node].replaced = NOBODY;
 		facts[node].deleted = 0;
+		facts[node].has_granted = false;
 		facts[node].siblings = copies_shard(node);
 		complete |= facts[node].is_linked ? BIT(node) : 0;
 	}
@@ -63,6 +64,8 @@ follow_log(unsigned node, unsigned slot, bool is_new_owner)
 		struct copies *c = &copies[slot][i];
 		if (has[i] && serves && (is_new_owner || !HAS(c->holders | c->ended, node)))
 			c->owner = node;
+		if (has[i] && !HAS(c->holders | c->ended, node))
+			c->got_us[node] = scheduler_now_us();
 		if (has[i]) {
 			c->holders |= BIT(node);
 			c->ended &= ~BIT(node);
@@ -119,15 +122,24 @@ follow_slots(const struct host *host)
 	return f->owned & ~before;
 }
 
+static unsigned
+slots_in(struct slot_ranges ranges)
+{
+	unsigned set = 0;
+	RANGES_FOREACH (number, ranges)
+		for (unsigned slot = 0; slot < SLOTS; slot++)
+			set |= slots[slot].number == number ? BIT(slot) : 0;
+	return set;
+}
+
 static void
 follow_jobs(const struct host *host)
 {
 	const char *states[SLOTS] = {NULL};
 	const struct job *job;
 	TAILQ_FOREACH (job, &host->node.migration->jobs.list, link)
-		for (unsigned slot = 0; slot < SLOTS && job->outcome == JOB_RUNNING; slot++)
-			if (job->ranges.at[0].first == slots[slot].number)
-				states[slot] = job->state;
+		FOR_EACH (slot, job->outcome == JOB_RUNNING ? slots_in(job->ranges) : 0)
+			states[slot] = job->state;
 	facts[host->id].moving = 0;
 	for (unsigned slot = 0; slot < SLOTS; slot++) {
 		const char *state = states[slot], *before = seen[host->id].states[slot];
@@ -137,6 +149,7 @@ follow_jobs(const struct host *host)
 			continue;
 		bool grants =
 			strcmp(state, "failover-granted") == 0 || strcmp(state, "stream-eof") == 0;
+		facts[host->id].has_granted |= grants;
 		env_say("---- slot %u: %s", slots[slot].number, state);
 		run_note(grants ? EVENT_GRANT : EVENT_MOVE, host->id, slot);
 	}
@@ -175,11 +188,17 @@ copies_note_end(unsigned node)
 	facts[node].moving = 0;
 }
 
-const struct copies *
-copies_of(unsigned slot, unsigned write)
+void
+copies_refresh(unsigned slot)
 {
 	FOR_EACH (node, copies_running())
 		follow_log(node, slot, false);
+}
+
+const struct copies *
+copies_of(unsigned slot, unsigned write)
+{
+	copies_refresh(slot);
 	return &copies[slot][write];
 }
 

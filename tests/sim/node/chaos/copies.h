@@ -13,6 +13,7 @@ struct copies {
 	unsigned ended;     /* nodes that ended with it, and have not got it again */
 	unsigned discarded; /* nodes that deleted it in this round, and have not got it again */
 	unsigned owner;     /* the last node that began to serve it */
+	uint64_t got_us[WORLD_HOSTS_MAX];
 };
 
 struct node_facts {
@@ -20,6 +21,7 @@ struct node_facts {
 	unsigned replaced;    /* the primary that it has replaced in this round, or NOBODY */
 	unsigned synced_with; /* the primary of its last link in this process, or NOBODY */
 	unsigned siblings;    /* its shard when the round began */
+	bool has_granted;     /* or has been granted a slot, in this round */
 	bool is_linked, has_slots;
 	uint64_t unlinked_us;         /* when its link last went down */
 	unsigned owned, open, moving; /* sets of slots. The first outlasts the process. */
@@ -35,6 +37,8 @@ void copies_begin_round(void);
 void copies_follow(struct host *host);
 /* Call this when the node's process has ended. */
 void copies_note_end(unsigned node);
+/* Looks at the slot now. A write to a primary without a stream is not noticed otherwise. */
+void copies_refresh(unsigned slot);
 const struct copies *copies_of(unsigned slot, unsigned write);
 /* Returns the node that has taken the slot last of those that claim it, or NOBODY. */
 unsigned copies_owner(unsigned slot);

@@ -46,11 +46,11 @@ static const struct {
 	[LOST_PACKETS]    = {"lost packets",     { 3,  3, 0}, 10 * MS,    200 * MS},
 	[SLOW_DISK]       = {"slow disk",        { 3,  1, 1}, SECOND,     10 * SECOND},
 	[HUNG_DISK]       = {"hung disk",        { 5,  2, 0}, SECOND,     LONG},
-	[FULL_DISK]       = {"full disk",        { 4,  0, 0}, 100 * MS,   5 * SECOND},
+	[FULL_DISK]       = {"full disk",        { 9,  1, 0}, 100 * MS,   5 * SECOND},
 	[SNAPSHOT]        = {"snapshot",         { 3,  0, 0}, MS,         MS},
-	[FAILOVER]        = {"failover",         { 3,  0, 0}, 5 * SECOND, 5 * SECOND},
+	[FAILOVER]        = {"failover",         { 5,  4, 0}, 5 * SECOND, 5 * SECOND},
 	[FORCED_FAILOVER] = {"forced failover",  { 3,  0, 0}, 5 * SECOND, 5 * SECOND},
-	[CANCEL]          = {"cancel",           { 3,  0, 0}, MS,         MS},
+	[CANCEL]          = {"cancel",           {15,  0, 1}, MS,         MS},
 	/* clang-format on */
 };
 
@@ -58,7 +58,7 @@ static struct fault {
 	enum fault_kind kind;
 	unsigned nodes;
 	unsigned from, to; /* the ends of the links that it affects */
-	uint64_t until_us, sync_us;
+	uint64_t began_us, until_us, sync_us;
 	bool is_over;
 } faults[FAULTS_MAX], *end = faults;
 static unsigned told_to_stop;
@@ -70,12 +70,20 @@ faults_name(enum fault_kind kind)
 }
 
 unsigned
-faults_struck_after(unsigned set, uint64_t after_us)
+faults_struck_during(unsigned set, uint64_t from_us, uint64_t to_us)
 {
 	unsigned nodes = 0;
 	for (const struct fault *f = faults; f < end; f++)
-		nodes |= HAS(set, f->kind) && f->until_us > after_us ? f->nodes : 0;
+		nodes |= HAS(set, f->kind) && f->until_us > from_us && f->began_us <= to_us
+				 ? f->nodes
+				 : 0;
 	return nodes;
+}
+
+unsigned
+faults_struck_after(unsigned set, uint64_t after_us)
+{
+	return faults_struck_during(set, after_us, NEVER);
 }
 
 unsigned
@@ -141,6 +149,7 @@ add(enum fault_kind kind, unsigned nodes, uint64_t us)
 	ASSERT(end < faults + FAULTS_MAX);
 	*end = (struct fault){.kind = kind,
 			      .nodes = nodes,
+			      .began_us = scheduler_now_us(),
 			      .until_us = us == NEVER ? NEVER : scheduler_now_us() + us};
 	return end++;
 }
@@ -155,6 +164,8 @@ end_process(unsigned node, void (*kill)(struct host *host))
 		return;
 	if (host_has_ended(host)) /* it still has to close its files */
 		*volume_faults(host) = (struct volume_faults){0};
+	FOR_EACH (slot, facts[node].owned)
+		copies_refresh(slot);
 	volume_kill(host, kill);
 	copies_note_end(node);
 }
@@ -310,7 +321,8 @@ faults_begin_between(enum fault_kind kind, unsigned node, unsigned peers, uint64
 	bool is_inward = one_in(2);
 	env_say("---- fault: %s of n%u, for %.3f s, peers %#x", kinds[kind].name, node,
 		us == NEVER ? -1 : (double)us / SECOND, peers);
-	pairs_count(kind);
+	if (run.hosts[node].alive)
+		pairs_count(kind);
 	f->from = is_inward ? peers : BIT(node);
 	f->to = is_inward ? BIT(node) : peers;
 	if (count_of(peers) < count_of(run.nodes) - 1)
@@ -338,22 +350,35 @@ faults_cut_shard(unsigned node, uint64_t us)
 	apply();
 }
 
+static unsigned
+weight_of(enum fault_kind kind, unsigned node)
+{
+	if ((kind == CANCEL && facts[node].moving == 0) ||
+	    (kind == FULL_DISK && !HAS(plan.appending, node)))
+		return 0;
+	return kinds[kind].weights[plan.theme];
+}
+
 enum fault_kind
-faults_draw_kind(void)
+faults_draw_kind(unsigned node)
 {
 	enum fault_kind kind = 0;
 	uint64_t sum = 0;
 	for (unsigned i = 0; i < FAULT_KIND_COUNT; i++)
-		sum += kinds[i].weights[plan.theme];
-	for (uint64_t drawn = scheduler_random(sum); drawn >= kinds[kind].weights[plan.theme];
-	     kind++)
-		drawn -= kinds[kind].weights[plan.theme];
+		sum += weight_of(i, node);
+	for (uint64_t drawn = scheduler_random(sum); drawn >= weight_of(kind, node); kind++)
+		drawn -= weight_of(kind, node);
 	return kind;
 }
 
 void
 faults_draw(enum fault_kind kind, unsigned node)
 {
+	if (HAS(CRASHES, kind) && run.hosts[node].alive &&
+	    one_in(5)) { /* inside a write or a sync */
+		volume_set_trap(&run.hosts[node], STEPS_OF_FOLDERS, (unsigned)scheduler_random(8));
+		volume_await_trap(&run.hosts[node], 100 * MS);
+	}
 	if (kind == BUS_CUT && !one_in(3))
 		faults_cut_shard(node, duration_of(kind));
 	else if (HAS(CUTS, kind) && one_in(3))

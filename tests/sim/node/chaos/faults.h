@@ -34,8 +34,9 @@ enum fault_kind {
 #define CRASHES        (KEPT_CRASHES | BIT(KILL) | POWER_FAILURES)
 #define ENDS           (CRASHES | BIT(PLANNED_STOP))
 #define CUTS           (BIT(CUT_OFF) | BIT(ONE_WAY_CUT) | BIT(BUS_CUT))
-#define SILENCES       (CUTS | BIT(FREEZE) | BIT(CONTROL_STOP) | BIT(HUNG_DISK))
+#define SILENCES       (CUTS | BIT(FREEZE) | BIT(HUNG_DISK))
 #define DELAYS         (BIT(LAGGING_REPLICA) | BIT(LOST_PACKETS) | BIT(SLOW_DISK) | BIT(FULL_DISK))
+#define DISK_FAULTS    (BIT(SLOW_DISK) | BIT(HUNG_DISK) | BIT(FULL_DISK))
 #define ANY_FAULT      (BIT(FAULT_KIND_COUNT) - 1)
 
 const char *faults_name(enum fault_kind kind);
@@ -45,7 +46,8 @@ void faults_begin(enum fault_kind kind, unsigned node, uint64_t us);
 void faults_begin_between(enum fault_kind kind, unsigned node, unsigned peers, uint64_t us);
 /* Cuts the bus between the node's shard and all others. */
 void faults_cut_shard(unsigned node, uint64_t us);
-enum fault_kind faults_draw_kind(void);
+/* Returns a kind of fault that can affect the node now. */
+enum fault_kind faults_draw_kind(unsigned node);
 /* Begins a fault, whose duration and peers are random. */
 void faults_draw(enum fault_kind kind, unsigned node);
 /* Waits at most until that time or a wake-up, and ends the faults that are due. */
@@ -59,3 +61,5 @@ void faults_forget(void);
 unsigned faults_struck(unsigned kinds);
 /* The same for the faults that have lasted beyond that time. */
 unsigned faults_struck_after(unsigned kinds, uint64_t after_us);
+/* The same for those that have also begun before the second time. */
+unsigned faults_struck_during(unsigned kinds, uint64_t from_us, uint64_t to_us);

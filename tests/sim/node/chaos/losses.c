@@ -10,6 +10,7 @@
 
 #define NEWS_US  (2 * SECOND) /* for a node to learn of its successor, and to save that */
 #define PAUSE_US (5 * SECOND) /* half of a source's pause */
+#define SYNC_US  (2 * SECOND) /* for a write to reach a replica, or a quick disk */
 
 struct loss {
 	unsigned slot, node; /* that lacks the write */
@@ -38,17 +39,26 @@ may_have_old_file(unsigned nodes)
 	       has_had(ended, POWER_FAILURES | BIT(DAMAGED_FILE) | BIT(FULL_DISK) | BIT(HUNG_DISK));
 }
 
+static bool
+has_failed_over(unsigned nodes)
+{
+	FOR_EACH (node, nodes)
+		if (facts[node].replaced != NOBODY)
+			return true;
+	return false;
+}
+
 /* ---- slots that move ---- */
 
 /* A handover survives a fault that is shorter than the pause, if each node keeps its role and its
- * data. */
+ * data, and no other move takes an epoch meanwhile. */
 static bool
 may_handover_fail(const struct move *m)
 {
-	bool has_failed_over = false;
-	FOR_EACH (node, m->ends)
-		has_failed_over |= facts[node].replaced != NOBODY;
-	return has_failed_over || may_have_old_file(m->ends) ||
+	return has_failed_over(m->ends) ||
+	       (reshard_has_crossed((unsigned)(m - moves)) && has_had(m->ends, SILENCES | ENDS)) ||
+	       may_have_old_file(m->ends &
+				 (copies_primaries() | BIT(m->source) | BIT(m->target))) ||
 	       (faults_struck_after(ENDS | SILENCES, m->began_us + PAUSE_US) & m->ends) != 0;
 }
 
@@ -72,7 +82,7 @@ is_in_open_slot(const struct loss *l)
 {
 	unsigned elsewhere = (l->copies.holders | l->copies.ended) & ~facts[l->node].siblings;
 	return l->move->kind == MOVE_CLASSIC && reshard_was_disturbed(l->slot) &&
-	       (elsewhere != 0 || HAS(repairs.overwritten, l->slot));
+	       (elsewhere != 0 || HAS(repairs.dropped[l->slot], l->copies.owner));
 }
 
 /* ---- within a shard ---- */
@@ -83,28 +93,61 @@ may_be_unsaved(const struct loss *l, unsigned node)
 {
 	if (HAS(repairs.emptied, node))
 		return true;
-	if (!HAS(plan.appending, node) || node != l->write->acked_by)
+	if (!HAS(plan.appending, node))
 		return has_had(BIT(node), CRASHES);
-	return !plan_has(ALWAYS) && has_had(BIT(node), POWER_FAILURES);
+	uint64_t got_us = l->copies.got_us[node];
+	uint64_t synced_us = HAS(faults_struck_after(DISK_FAULTS | BIT(FREEZE), got_us), node)
+				     ? NEVER
+				     : got_us + SYNC_US + 8 * plan.sync_us[node];
+	unsigned kinds = node != l->write->acked_by ? CRASHES
+			 : plan_has(ALWAYS)         ? 0
+						    : POWER_FAILURES;
+	return HAS(faults_struck_during(kinds, got_us, synced_us), node);
 }
 
-/* The node has restarted without the write, and is still the primary. */
+/* The primary has restarted without the write, and has kept its role. */
 static enum excuse
-excuse_by_restart(const struct loss *l)
+excuse_by_restart(const struct loss *l, unsigned node)
 {
-	unsigned survivors = (l->copies.holders | l->copies.discarded) & ~BIT(l->node);
-	if (l->move->kind != MOVE_NONE)
-		survivors &= copies_shard(l->node);
-	if (!may_be_unsaved(l, l->node))
+	uint64_t booted_us = run.hosts[node].booted_us, won_us = facts[node].owned_us[l->slot];
+	unsigned survivors =
+		(l->copies.holders | l->copies.discarded) & facts[node].siblings & ~BIT(node);
+	unsigned heard = survivors & ~faults_struck_after(ENDS, booted_us + plan.timeout_us / 2) &
+			 ~(plan.stock & faults_struck(ENDS));
+	if (!may_be_unsaved(l, node))
 		return NO_EXCUSE;
-	if (survivors != 0 && facts[l->node].replaced != NOBODY && !HAS(plan.stock, l->node))
-		return WINNER_RETURNS_EMPTY;
 	if (survivors == 0)
 		return UNSAVED_WRITE;
-	bool was_unheard = has_had(run.nodes, SILENCES) || (survivors & ~faults_struck(ENDS)) == 0;
-	bool had_no_slots = l->move->is_first_slot && has_had(BIT(l->node), POWER_FAILURES);
-	return was_unheard || had_no_slots || HAS(plan.stock, l->node) ? REPLICA_OVERWRITTEN
-								       : NO_EXCUSE;
+	if (facts[node].replaced != NOBODY && !HAS(plan.stock, node) &&
+	    HAS(faults_struck_during(CRASHES, won_us, won_us + 2 * NEWS_US), node))
+		return WINNER_RETURNS_EMPTY;
+	if (heard == 0 || HAS(plan.stock, node) || faults_struck_after(SILENCES, booted_us) != 0 ||
+	    (l->move->is_first_slot && has_had(BIT(node), POWER_FAILURES)))
+		return REPLICA_OVERWRITTEN;
+	return (heard & ~faults_struck(ENDS)) == 0 ? RESTARTED_REPLICA_LOSES : NO_EXCUSE;
+}
+
+/* The write has never reached the winner. */
+static enum excuse
+excuse_by_lag(const struct loss *l)
+{
+	unsigned owner = l->copies.owner, both = BIT(owner) | BIT(l->node);
+	const struct node_facts *winner = &facts[l->node];
+	uint64_t got_us = l->copies.got_us[owner];
+	if (winner->synced_with == NOBODY && winner->replaced == owner &&
+	    !HAS(faults_struck_after(ENDS, got_us), owner) && has_had(BIT(owner), ENDS) &&
+	    !has_had(both, BIT(FORCED_FAILOVER)))
+		return UNSYNCED_REPLICA_WINS;
+	if (winner->synced_with == owner && winner->unlinked_us > got_us &&
+	    HAS(faults_struck_after(KEPT_CRASHES, got_us), owner) &&
+	    (both & faults_struck_during(SILENCES | POWER_FAILURES | BIT(FORCED_FAILOVER), got_us,
+					 winner->unlinked_us)) == 0)
+		return STREAM_DIES_WITH_PROCESS;
+	/* After a fault, a replica can take some seconds to connect and to sync. */
+	unsigned hindered = faults_struck_during(CRASHES | SILENCES | DELAYS | BIT(FORCED_FAILOVER),
+						 0, got_us + SYNC_US);
+	return (both & hindered) != 0 || winner->synced_with != owner ? UNREPLICATED_WRITE
+								      : NO_EXCUSE;
 }
 
 /* Another node has taken the place of the one that served the write. */
@@ -112,23 +155,20 @@ static enum excuse
 excuse_by_failover(const struct loss *l)
 {
 	unsigned owner = l->copies.owner, both = BIT(owner) | BIT(l->node);
-	const struct node_facts *winner = &facts[l->node];
-	if (winner->replaced != NOBODY && winner->replaced == facts[owner].replaced &&
-	    !has_had(both, SILENCES | BIT(FORCED_FAILOVER)) &&
-	    !HAS(faults_struck_after(ENDS, l->write->sent_us), owner))
+	uint64_t sent_us = l->write->sent_us;
+	if (facts[l->node].replaced != NOBODY && facts[l->node].replaced == facts[owner].replaced &&
+	    !has_had(both, BIT(FORCED_FAILOVER)) &&
+	    !HAS(faults_struck_after(ENDS | SILENCES, sent_us), owner))
 		return TWO_WINNERS;
 	if (!has_had(BIT(owner), ENDS | SILENCES | BIT(FORCED_FAILOVER)))
 		return NO_EXCUSE;
-	if (winner->synced_with == NOBODY && winner->replaced == owner &&
-	    l->write->sent_us > run.hosts[owner].booted_us &&
-	    !HAS(faults_struck_after(ENDS, l->write->sent_us), owner) &&
-	    has_had(BIT(owner), ENDS) && !has_had(both, BIT(FORCED_FAILOVER)))
-		return UNSYNCED_REPLICA_WINS;
-	if (winner->synced_with == owner && winner->unlinked_us > l->write->sent_us &&
-	    has_had(BIT(owner), KEPT_CRASHES) &&
-	    !has_had(both, SILENCES | POWER_FAILURES | BIT(FORCED_FAILOVER)))
-		return STREAM_DIES_WITH_PROCESS;
-	return UNREPLICATED_WRITE;
+	if (!HAS(facts[owner].siblings, l->node)) /* the slot has moved on since the loss */
+		return HAS(l->copies.ended, owner) || has_failed_over(facts[owner].siblings)
+			       ? UNREPLICATED_WRITE
+			       : NO_EXCUSE;
+	if (HAS(l->copies.ended, l->node))
+		return may_be_unsaved(l, l->node) ? UNSAVED_WRITE : NO_EXCUSE;
+	return HAS(l->copies.discarded, l->node) ? excuse_by_restart(l, owner) : excuse_by_lag(l);
 }
 
 /* The nodes of an emptied shard join another one as spares, which a census does not ask. */
@@ -153,7 +193,7 @@ excuse_for_loss(const struct loss *l)
 	if (has_crossed && excuse_by_handover(l) != NO_EXCUSE)
 		return excuse_by_handover(l);
 	if (!plan_has(SYNC_REPLICATION))
-		return owner == l->node && HAS(l->copies.ended, owner) ? excuse_by_restart(l)
+		return owner == l->node && HAS(l->copies.ended, owner) ? excuse_by_restart(l, owner)
 								       : excuse_by_failover(l);
 	bool has_no_copy = ((l->copies.holders | l->copies.discarded) & members_of(l->node)) == 0;
 	return has_no_copy && HAS(repairs.vouched, l->node) && may_be_unsaved(l, owner)
@@ -167,7 +207,8 @@ excuse_for_two_owners(const struct loss *l)
 {
 	unsigned owner = l->copies.owner, both = BIT(owner) | BIT(l->node);
 	uint64_t overlap_us = scheduler_now_us() - facts[owner].owned_us[l->slot];
-	bool is_hindered = has_had(both, SILENCES | ENDS | DELAYS);
+	bool is_hindered = (both & faults_struck_after(SILENCES | ENDS | BIT(SLOW_DISK),
+						       facts[owner].owned_us[l->slot])) != 0;
 	if (!plan_has(SYNC_REPLICATION) &&
 	    overlap_us < NEWS_US + (is_hindered ? 2 * plan.timeout_us : 0))
 		return STALE_PRIMARY;
@@ -219,15 +260,21 @@ void
 losses_judge_keys(unsigned slot, unsigned node)
 {
 	enum excuse why = NO_EXCUSE;
+	bool is_owner = HAS(facts[node].owned, slot);
 	if (has_flipped_bit(copies_shard(node) | moves[slot].ends))
 		why = FLIPPED_BIT_SPREADS;
 	else if (moves[slot].source_returned)
 		why = SOURCE_RETURNS_EMPTY;
 	else if (moves[slot].kind == MOVE_CLASSIC && reshard_was_disturbed(slot))
 		why = OPEN_SLOT_LOSS;
-	else if (slots[slot].has_moved && may_have_old_file(facts[node].siblings))
+	else if (!is_owner && moves[slot].kind > MOVE_CLASSIC &&
+		 has_had(moves[slot].ends & plan.appending, ENDS))
+		why = HANDOVER_LEAVES_KEYS;
+	else if ((slots[slot].move_kinds & (is_owner ? BIT(MOVE_CLASSIC) : ~0u)) != 0 &&
+		 has_had(facts[node].siblings & ~plan.appending, CRASHES))
 		why = OLD_KEYS_LOADED;
-	excuse(why, "wrong keys: n%u has too many or too few in slot %u", node, slots[slot].number);
+	excuse(why, "wrong keys: n%u has too many or too few in slot %u, or has it open", node,
+	       slots[slot].number);
 	run.is_over = true;
 }
 

@@ -8,7 +8,7 @@ void losses_judge(unsigned slot, unsigned write, unsigned node);
 void losses_judge_stopped(unsigned slot);
 /* A node has answered with bytes that no sequence of writes gives. */
 void losses_judge_garbage(unsigned slot, unsigned node);
-/* In a cluster at rest, a node has other keys of the slot than the log implies. */
+/* In a cluster at rest, a node has other keys of the slot than the log implies, or has it open. */
 void losses_judge_keys(unsigned slot, unsigned node);
 /* In a cluster at rest, a replica differs from its primary. */
 void losses_judge_replica(unsigned node);

@@ -36,6 +36,8 @@ pairs_feature_name(enum feature feature)
 static const char *
 why_never(enum fault_kind kind, enum feature feature)
 {
+	if (kind == CANCEL && feature == CLASSIC_MOVE)
+		return "only atomic moves can be cancelled";
 	return kind == FULL_DISK && feature == DEFAULTS
 		       ? "only append-only files find the disk full"
 		       : NULL;
@@ -45,8 +47,6 @@ void
 pairs_count(enum fault_kind kind)
 {
 	unsigned features = plan.features, moving = reshard_running();
-	if (kind == FULL_DISK && plan.appending == 0)
-		return;
 	FOR_EACH (slot, moving)
 		features |= BIT(moves[slot].kind == MOVE_CLASSIC ? CLASSIC_MOVE : ATOMIC_MOVE);
 	FOR_EACH (feature, features | (count_of(moving) > 1 ? BIT(SEVERAL_MOVES) : 0))

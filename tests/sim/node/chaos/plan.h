@@ -11,9 +11,7 @@ enum feature {
 	PRIMARY_FILES, /* only the first primaries have an append-only file */
 	SYNC_REPLICATION,
 	SHARD_TIMEOUT,
-	/* A model: a node without any of our additions to failover, whose keeper acts as a
-	 * kernel. */
-	STOCK_MEMBERS,
+	STOCK_MEMBERS, /* a model: nodes without our additions to failover */
 	SHARED_MACHINES,
 	UNEVEN_DISKS,
 	SEVERAL_LCORES,

@@ -50,6 +50,20 @@ show_nodes(void)
 
 /* ---- excuses ---- */
 
+/* Returns the slots whose jobs wait for the outcome of a grant, or are queued behind such a job. */
+static unsigned
+paused_slots(void)
+{
+	unsigned moving = 0, granting = 0;
+	FOR_EACH (node, run.nodes) {
+		moving |= facts[node].moving;
+		granting |= facts[node].has_granted ? BIT(node) : 0;
+	}
+	FOR_EACH (slot, moving)
+		moving &= (moves[slot].ends & granting) != 0 ? ~0u : ~BIT(slot);
+	return moving;
+}
+
 static enum excuse
 excuse_by_moves(unsigned stopped, unsigned down)
 {
@@ -59,14 +73,16 @@ excuse_by_moves(unsigned stopped, unsigned down)
 		FOR_EACH (replica, stopped == 0 ? copies_shard(primary) & ~BIT(primary) : 0)
 			if (!facts[replica].is_linked)
 				return NEW_SHARD_DOES_NOT_ELECT;
-	FOR_EACH (slot, reshard_atomic()) {
+	if ((stopped & ~paused_slots()) != 0)
+		return NO_EXCUSE;
+	FOR_EACH (slot, stopped) {
 		const struct move *m = &moves[slot];
-		if (!HAS(stopped, slot) || !reshard_was_disturbed(slot))
+		if (!reshard_was_disturbed(slot))
 			continue;
 		if ((faults_struck(ANY_FAULT) & m->ends) == 0)
 			return CROSSING_MOVES_STOP;
 		if (m->is_first_slot && (down & m->targets) == BIT(m->target) &&
-		    stopped == BIT(slot) && count_of(m->targets & copies_complete()) == 3 &&
+		    count_of(m->targets & copies_complete()) == 3 &&
 		    (m->targets & copies_primaries()) == BIT(m->target))
 			return NEW_SHARD_DOES_NOT_ELECT;
 		return HANDOVER_STOPS;
@@ -80,12 +96,11 @@ static enum excuse
 excuse_by_absence(unsigned down)
 {
 	unsigned voters = copies_voters();
-	unsigned fit = copies_complete() & ~down & ~faults_struck(ENDS);
 	FOR_EACH (primary, voters) {
-		unsigned shard = copies_shard(primary) | facts[primary].siblings,
-			 left = shard & fit;
+		unsigned shard = copies_shard(primary) | facts[primary].siblings;
 		bool is_sync = plan_has(SYNC_REPLICATION) && HAS(plan.serving, primary);
-		FOR_EACH (node, left & ~BIT(primary))
+		unsigned left = shard & ~down & (is_sync ? repairs_intact_nodes() : ~0u);
+		FOR_EACH (node, is_sync ? 0 : left)
 			left &= facts[node].synced_with == primary ? ~0u : ~BIT(node);
 		if (is_sync ? (shard & down) != 0 && count_of(left) < 2
 			    : HAS(down, primary) && left == 0)
@@ -130,6 +145,9 @@ unrest_of(unsigned node)
 		return "is down";
 	if (f->primary != node && (!f->is_linked || facts[f->primary].primary != f->primary))
 		return "is not in sync";
+	if (f->primary == node &&
+	    host_replicas_online(&run.hosts[node]) >= count_of(copies_shard(node)))
+		return "still has the link of a replica that has ended";
 	FOR_EACH (slot, f->owned)
 		if (copies_owner(slot) != node)
 			return "claims the slot of another node";
@@ -241,8 +259,9 @@ check_keys(void)
 		FOR_EACH (node, copies_primaries()) {
 			run_ask(node, ASK_US, &answer, "CLUSTER COUNTKEYSINSLOT %u",
 				slots[slot].number);
-			if (HAS(facts[node].owned, slot) ? !clients_audit(slot, node)
-							 : answer.number != 0)
+			bool is_right = HAS(facts[node].owned, slot) ? clients_audit(slot, node)
+								     : answer.number == 0;
+			if (!is_right || HAS(facts[node].open, slot))
 				losses_judge_keys(slot, node);
 		}
 	FOR_EACH (node, run.nodes & ~copies_primaries())

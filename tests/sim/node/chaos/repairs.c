@@ -65,9 +65,9 @@ close_slot(unsigned slot)
 	FOR_EACH (node, open & ~BIT(owner)) {
 		run_ask(node, ASK_US, &answer, "CLUSTER SETSLOT %u IMPORTING %s", number,
 			plan.ids[owner]);
-		if (!reshard_keys(slot, node, owner, "")) {
-			repairs.overwritten |= BIT(slot);
-			reshard_keys(slot, node, owner, " REPLACE");
+		if (!reshard_keys(slot, node, owner)) { /* the operator keeps the owner's keys */
+			repairs.dropped[slot] |= copies_shard(node);
+			run_ask(node, ASK_US, &answer, "CLUSTER FLUSHSLOT %u", number);
 		}
 		run_ask(node, ASK_US, &answer, "CLUSTER SETSLOT %u STABLE", number);
 	}
@@ -92,13 +92,18 @@ field(const struct answer *info, const char *name)
 	return at != NULL ? strtoull(at + strlen(name), NULL, 10) : 0;
 }
 
+unsigned
+repairs_intact_nodes(void)
+{
+	return copies_complete() &
+	       ~faults_struck(plan_has(ALWAYS) ? BIT(DAMAGED_FILE) | BIT(FULL_DISK) : CRASHES);
+}
+
 /* A shard needs no operator if two of its members have kept their data. */
 static enum excuse
 excuse_for_stop(unsigned shard, enum excuse repair)
 {
-	unsigned broken =
-		faults_struck(plan_has(ALWAYS) ? BIT(DAMAGED_FILE) | BIT(FULL_DISK) : CRASHES);
-	if (count_of(shard & ~broken & copies_complete()) < 2)
+	if (count_of(shard & repairs_intact_nodes()) < 2)
 		return repair;
 	FOR_EACH (slot, reshard_atomic())
 		if ((moves[slot].ends & shard) != 0 && reshard_was_disturbed(slot))

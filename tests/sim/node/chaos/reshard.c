@@ -1,6 +1,8 @@
 /* tests/sim/node/chaos/reshard.c - a task for each slot that moves. */
 #include "tests/sim/node/chaos/reshard.h"
 
+#include <stdio.h>
+
 #include "tests/sim/node/chaos/copies.h"
 #include "tests/sim/node/chaos/faults.h"
 #include "tests/sim/node/chaos/plan.h"
@@ -12,16 +14,23 @@
 struct move moves[SLOTS];
 
 bool
-reshard_was_disturbed(unsigned slot)
+reshard_has_crossed(unsigned slot)
 {
-	unsigned disturbed = faults_struck(ANY_FAULT);
-	FOR_EACH (other, (BIT(SLOTS) - 1) & ~BIT(slot))
-		disturbed |= moves[other].ends;
-	return (moves[slot].ends & disturbed) != 0;
+	unsigned ends = 0;
+	FOR_EACH (other, (BIT(SLOTS) - 1) & ~BIT(slot) & ~moves[slot].others)
+		ends |= moves[other].ends;
+	return (moves[slot].ends & ends) != 0;
 }
 
 bool
-reshard_keys(unsigned slot, unsigned source, unsigned target, const char *option)
+reshard_was_disturbed(unsigned slot)
+{
+	return reshard_has_crossed(slot) ||
+	       (moves[slot].ends & faults_struck(ANY_FAULT & ~BIT(SNAPSHOT) & ~BIT(CANCEL))) != 0;
+}
+
+bool
+reshard_keys(unsigned slot, unsigned source, unsigned target)
 {
 	unsigned number = slots[slot].number;
 	struct answer answer, key;
@@ -29,8 +38,8 @@ reshard_keys(unsigned slot, unsigned source, unsigned target, const char *option
 		if (answer.number == 0)
 			return true;
 		if (!run_ask(source, ASK_US, &key, "CLUSTER GETKEYSINSLOT %u 1", number) ||
-		    !run_ask(source, ASK_US, &answer, "MIGRATE 10.0.0.%u %u %s 0 8000%s",
-			     target + 1, HOST_PORT, key.text, option))
+		    !run_ask(source, ASK_US, &answer, "MIGRATE 10.0.0.%u %u %s 0 8000", target + 1,
+			     HOST_PORT, key.text))
 			break;
 		run_note(EVENT_MOVE, source, slot);
 	}
@@ -52,7 +61,7 @@ move_by_keys(const struct move *m, unsigned slot)
 {
 	if (!set_slot(m->target, slot, "IMPORTING", m->source) ||
 	    !set_slot(m->source, slot, "MIGRATING", m->target) ||
-	    !reshard_keys(slot, m->source, m->target, ""))
+	    !reshard_keys(slot, m->source, m->target))
 		return false;
 	run_note(EVENT_GRANT, m->target, slot);
 	if (!set_slot(m->target, slot, "NODE", m->target) ||
@@ -68,14 +77,15 @@ static bool
 move_atomically(const struct move *m, unsigned slot)
 {
 	uint64_t until_us = scheduler_now_us() + MOVE_US;
-	unsigned number = slots[slot].number;
+	char ranges[SLOTS * 12 + 1], *at = ranges;
 	struct answer answer;
+	FOR_EACH (each, BIT(slot) | m->others)
+		at += snprintf(at, 13, " %u %u", slots[each].number, slots[each].number);
 	if (m->kind == MOVE_VALKEY)
-		run_ask(m->source, ASK_US, &answer, "CLUSTER MIGRATESLOTS SLOTSRANGE %u %u NODE %s",
-			number, number, plan.ids[m->target]);
+		run_ask(m->source, ASK_US, &answer, "CLUSTER MIGRATESLOTS SLOTSRANGE%s NODE %s",
+			ranges, plan.ids[m->target]);
 	else
-		run_ask(m->target, ASK_US, &answer, "CLUSTER MIGRATION IMPORT %u %u", number,
-			number);
+		run_ask(m->target, ASK_US, &answer, "CLUSTER MIGRATION IMPORT%s", ranges);
 	do
 		scheduler_sleep(20 * MS);
 	while (HAS(facts[m->source].moving | facts[m->target].moving, slot) &&
@@ -110,7 +120,8 @@ run_moves(void *move)
 {
 	struct move *m = move;
 	unsigned slot = (unsigned)(m - moves);
-	bool is_alone = m->left == 1 && !plan_has(NEW_SHARD), has_moved;
+	/* A node may refuse a move during another, or before its replicas have synced. */
+	bool is_alone = m->left == 1 && (m->targets & ~copies_complete()) == 0, has_moved;
 	do
 		has_moved =
 			m->kind == MOVE_CLASSIC ? move_by_keys(m, slot) : move_atomically(m, slot);
@@ -125,10 +136,23 @@ reshard_start(unsigned slot, unsigned target, enum move_kind kind, unsigned time
 	struct move *m = &moves[slot];
 	if (!choose_ends(m, slot, target))
 		return;
-	slots[slot].has_moved = true;
+	slots[slot].move_kinds |= BIT(kind);
 	m->kind = kind;
 	m->left = times;
 	m->task = scheduler_start(run_moves, m);
+}
+
+void
+reshard_add_slots(unsigned slot)
+{
+	struct move *m = &moves[slot];
+	m->others = m->kind != MOVE_NONE ? facts[m->source].owned & ~BIT(slot) : 0;
+	FOR_EACH (other, m->others) {
+		slots[other].move_kinds |= BIT(m->kind);
+		moves[other] = *m;
+		moves[other].others |= BIT(slot);
+		moves[other].task = TASK_NONE;
+	}
 }
 
 unsigned

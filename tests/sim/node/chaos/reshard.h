@@ -14,6 +14,7 @@ extern struct move {
 	bool is_first_slot;        /* of the target */
 	bool source_returned;      /* with the slot, but without its keys */
 	uint64_t began_us;
+	unsigned others; /* slots of the same job */
 	unsigned left;
 	int task;
 } moves[SLOTS];
@@ -21,13 +22,16 @@ extern struct move {
 /* Begins to move a slot so often, first to target. NOBODY: to any shard, and mostly an empty
  * one. */
 void reshard_start(unsigned slot, unsigned target, enum move_kind kind, unsigned times);
+/* Adds the source's other slots to the atomic move that has just been started. */
+void reshard_add_slots(unsigned slot);
 /* Returns the slots whose moves have not ended. */
 unsigned reshard_running(void);
 /* Returns the slots that have had an atomic move in this round. */
 unsigned reshard_atomic(void);
-/* Returns whether the slot has moved in this round, and a fault or another move has met a shard
- * that it moved between. */
+/* Returns whether another move of this round has met a shard between which the slot has moved. */
+bool reshard_has_crossed(unsigned slot);
+/* The same for another move or a fault. */
 bool reshard_was_disturbed(unsigned slot);
 /* Moves all keys of an open slot by MIGRATE, and returns whether that has worked. */
-bool reshard_keys(unsigned slot, unsigned source, unsigned target, const char *option);
+bool reshard_keys(unsigned slot, unsigned source, unsigned target);
 void reshard_forget(void);

@@ -103,6 +103,8 @@ begin_moves(unsigned slot, bool only_atomic)
 	enum move_kind kind = is_classic ? MOVE_CLASSIC : kinds[scheduler_random(3)];
 	if (copies_primaries() != copies_voters() ? !one_in(8) : one_in(2)) {
 		reshard_start(slot, NOBODY, kind, 1);
+		if (!is_classic && one_in(3))
+			reshard_add_slots(slot);
 		return;
 	}
 	for (unsigned i = 0; i < 3; i++)
@@ -127,7 +129,9 @@ await_moment(bool is_first)
 	} else if (drawn < 4) {
 		run_sleep(any_time(10 * MS, 2 * plan.timeout_us));
 	}
-	run_sleep(any_time(200, 30 * MS));
+	run_sleep(any_time(100, 30 * MS));
+	clients_burst(run.event_slot);
+	run_sleep(scheduler_random(300));
 }
 
 /* Most faults of a round strike the nodes that have one slot, or are about to get it. */
@@ -147,9 +151,12 @@ choose_victim(unsigned slot)
 static void
 strike(unsigned slot)
 {
-	enum fault_kind kind = faults_draw_kind();
+	unsigned victim = choose_victim(slot);
+	if (!run.hosts[victim].alive)
+		victim = any_of(copies_shard(victim));
+	enum fault_kind kind = faults_draw_kind(victim);
 	unsigned primary = moves[slot].kind != MOVE_NONE ? moves[slot].source : copies_owner(slot);
-	faults_draw(kind, choose_victim(slot));
+	faults_draw(kind, victim);
 	if (HAS(DELAYS | CUTS, kind) && primary != NOBODY &&
 	    (plan.theme != ANYTHING || one_in(3))) {
 		run_sleep(any_time(5 * MS, kind == LOST_PACKETS ? 50 * MS : 500 * MS));
@@ -205,6 +212,9 @@ run_tell(struct world *w)
 		faults_forget();
 		reshard_forget();
 	}
+	if (run.is_over && !violated())
+		excuse(SEED_ENDS_EARLY,
+		       "the cluster is left with a stopped slot or with wrong keys");
 	callers_end();
 	FOR_EACH (node, BIT(w->host_count) - 1)
 		volume_unmount(&w->hosts[node]);

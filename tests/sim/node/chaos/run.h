@@ -36,7 +36,7 @@ extern struct run {
 	struct world *world;
 	struct host *hosts;
 	unsigned nodes; /* that have joined the cluster */
-	bool is_over;   /* a known failure has left the cluster unusable */
+	bool is_over;   /* an excused failure has left the cluster unusable */
 	int task;
 	unsigned awaited; /* events */
 	unsigned event_node, event_slot;

@@ -84,6 +84,21 @@ unsynced_replica_wins(void)
 	faults_begin(FREEZE, 0, 8 * T);
 }
 
+/* n0 is replaced while it has many writes of its own, and later has the newer file. */
+static void
+restarted_replica_loses(void)
+{
+	faults_begin(CUT_OFF, 0, 3 * T);
+	tell(0, "EVAL redis.call('SET',KEYS[1],string.rep('x',1e6)) 1 b");
+	run_sleep(3 * T + 15 * SECOND);
+	tell(1, "SAVE");
+	clients_burst(0);
+	run_sleep(SECOND);
+	tell(0, "SAVE");
+	faults_begin(KILL, 0, 200 * MS);
+	faults_begin(KILL, 1, 200 * MS);
+}
+
 static void
 flipped_bit_spreads(void)
 {
@@ -162,6 +177,14 @@ new_shard_does_not_elect(void)
 	faults_begin(STAYS_DOWN, last_primary(), NEVER);
 }
 
+static void
+handover_leaves_keys(void)
+{
+	move_until(MOVE_VALKEY, EVENT_DISCARD);
+	run_sleep(500);
+	faults_begin(ALL_POWER, last_primary(), SECOND);
+}
+
 /* The source learns while it loads that both its replica and the target have taken slots. */
 static void
 slots_lost_while_loading(void)
@@ -218,12 +241,14 @@ static const struct scenario scenarios[] = {
 	{"two_winners",              two_winners,              {BIT(TWO_REPLICAS)}, TWO_WINNERS},
 	{"winner_returns_empty",     winner_returns_empty,     {BIT(ALWAYS) | BIT(PRIMARY_FILES)}, WINNER_RETURNS_EMPTY},
 	{"unsynced_replica_wins",    unsynced_replica_wins,    {SHORT},          UNSYNCED_REPLICA_WINS},
+	{"restarted_replica_loses",  restarted_replica_loses,  {SHORT},          RESTARTED_REPLICA_LOSES},
 	{"flipped_bit_spreads",      flipped_bit_spreads,      {BIT(ALWAYS)},    FLIPPED_BIT_SPREADS},
 	{"members_lack_votes",       members_lack_votes,       {SYNC | SHORT | BIT(SHARED_MACHINES)}, MEMBERS_LACK_VOTES},
 	{"crossing_moves_stop",      crossing_moves_stop,      {SYNC | SHORT, 100 * MS}, CROSSING_MOVES_STOP},
 	{"source_returns_empty",     source_returns_empty,     {GROWS | BIT(FEW_SHARDS)}, SOURCE_RETURNS_EMPTY},
 	{"new_shard_does_not_elect", new_shard_does_not_elect, {GROWS},          NEW_SHARD_DOES_NOT_ELECT},
 	{"handover_loses_writes",    claim_is_unheard,         {BIT(EMPTY_SHARD)},  HANDOVER_LOSES_WRITES},
+	{"handover_leaves_keys",     handover_leaves_keys,     {GROWS},          HANDOVER_LEAVES_KEYS},
 	{"handover_stops",           claim_is_unheard,         {GROWS},          HANDOVER_STOPS},
 	{"stale_claim",              stale_claim,              {SHORT | BIT(EMPTY_SHARD)}},
 	{"slots_lost_while_loading", slots_lost_while_loading, {SYNC | SHORT | BIT(EVERYSEC)}},
