@@ -66,18 +66,20 @@ persist_role_is_durable(const struct cluster *c)
 }
 
 static bool
-gains_slots(const struct cluster *c)
+gains_slots(const struct cluster *c, const struct public_state *since)
 {
 	uint8_t gained = 0;
 	for (unsigned byte = 0; byte < SLOT_BITMAP_SIZE; byte++)
-		gained |= (uint8_t)(c->live.slots.bytes[byte] & ~c->durable.slots.bytes[byte]);
+		gained |= (uint8_t)(c->live.slots.bytes[byte] & ~since->slots.bytes[byte]);
 	return gained != 0;
 }
 
 bool
 persist_is_pending(const struct cluster *c)
 {
-	return gains_slots(c) || !persist_role_is_durable(c);
+	return gains_slots(c, &c->durable) ||
+	       (c->in_flight_number != 0 && gains_slots(c, &c->in_flight)) ||
+	       !persist_role_is_durable(c);
 }
 
 /* Returns whether the live state has a change that must survive a power failure. */

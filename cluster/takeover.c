@@ -71,7 +71,7 @@ static bool
 is_saved(const struct cluster *c)
 {
 	for (unsigned slot = 0; slot < SLOT_COUNT; slot++)
-		if (is_claimed(c, slot) && !slot_bitmap_has(&c->durable.slots, slot))
+		if (is_claimed(c, slot) && !slots_served_here(c, (uint16_t)slot))
 			return false;
 	return true;
 }

@@ -383,8 +383,10 @@ view_same_shard(const struct cluster *c, uint32_t a, uint32_t b)
 bool
 slots_served_here(const struct cluster *c, uint16_t slot)
 {
+	/* A save that is under way may still record that we had lost the slot. */
 	return c->owner[slot] == 0 && node_id_is_nobody(&c->durable.replica_of) &&
-	       slot_bitmap_has(&c->durable.slots, slot);
+	       slot_bitmap_has(&c->durable.slots, slot) &&
+	       (c->in_flight_number == 0 || slot_bitmap_has(&c->in_flight.slots, slot));
 }
 
 struct cluster_config *

@@ -2,6 +2,7 @@
  * (RULES.md A45). */
 #include "tests/unit/runner.h"
 
+#include "cluster/persist.h"
 #include "cluster/takeover.h"
 #include "tests/unit/cluster/node_fixture_command.h"
 
@@ -49,6 +50,25 @@ START_TEST(slots_are_announced_and_served_only_after_the_save)
 	ck_assert_int_eq(h->c->takeover.state, TAKEOVER_TAKEN);
 	ck_assert(slots_served_here(h->c, 10) && slots_served_here(h->c, 12));
 	ck_assert_uint_eq(h->c->owner[13], source);
+}
+END_TEST
+
+/* The file on disk still has the slot, but the one that is being written has not. */
+START_TEST(a_slot_that_returns_during_the_save_of_its_loss_waits_for_the_next_save)
+{
+	begin();
+	view_set_owner(h->c, 9, source);
+	persist_number(h->c);
+	node_fixture_step(h, &(struct cluster_event){.kind = CLUSTER_TICK});
+	ask(9, 9, UINT64_MAX);
+	for (unsigned saves = 0; saves < 2; saves++) {
+		ck_assert(!slots_served_here(h->c, 9) && persist_is_pending(h->c));
+		ck_assert_int_eq(h->c->takeover.state, TAKEOVER_SAVING);
+		node_fixture_step(h, &(struct cluster_event){.kind = CLUSTER_PERSISTED,
+							     .number = h->c->in_flight_number});
+	}
+	ck_assert_int_eq(h->c->takeover.state, TAKEOVER_TAKEN);
+	ck_assert(slots_served_here(h->c, 9));
 }
 END_TEST
 
@@ -175,6 +195,7 @@ main(void)
 {
 	return RUN_CASES(
 		"takeover", slots_are_announced_and_served_only_after_the_save,
+		a_slot_that_returns_during_the_save_of_its_loss_waits_for_the_next_save,
 		a_manual_failover_gets_its_offset_together_with_the_claimed_slots,
 		a_claim_that_is_saved_too_late_is_withdrawn, each_takeover_has_an_epoch_of_its_own,
 		the_new_epoch_is_above_one_that_the_source_has_told, a_refusal_claims_nothing,
