@@ -56,7 +56,8 @@ static bool
 may_handover_fail(const struct move *m)
 {
 	return has_failed_over(m->ends) ||
-	       (reshard_has_crossed((unsigned)(m - moves)) && has_had(m->ends, SILENCES | ENDS)) ||
+	       (reshard_has_crossed((unsigned)(m - moves)) &&
+		(plan_has(UNEVEN_DISKS) || has_had(m->ends, SILENCES | ENDS | DELAYS))) ||
 	       may_have_old_file(m->ends &
 				 (copies_primaries() | BIT(m->source) | BIT(m->target))) ||
 	       (faults_struck_after(ENDS | SILENCES, m->began_us + PAUSE_US) & m->ends) != 0;
@@ -195,10 +196,9 @@ excuse_for_loss(const struct loss *l)
 	if (!plan_has(SYNC_REPLICATION))
 		return owner == l->node && HAS(l->copies.ended, owner) ? excuse_by_restart(l, owner)
 								       : excuse_by_failover(l);
-	bool has_no_copy = ((l->copies.holders | l->copies.discarded) & members_of(l->node)) == 0;
-	return has_no_copy && HAS(repairs.vouched, l->node) && may_be_unsaved(l, owner)
-		       ? NO_COPY_LEFT
-		       : NO_EXCUSE;
+	bool has_no_copy = ((l->copies.holders | l->copies.discarded) & members_of(owner)) == 0;
+	return has_no_copy && HAS(repairs.vouched, owner) && may_be_unsaved(l, owner) ? NO_COPY_LEFT
+										      : NO_EXCUSE;
 }
 
 /* A primary answers reads until it learns of its successor, or finds itself in a minority. */

@@ -53,7 +53,8 @@ close_slot(unsigned slot)
 			open |= BIT(node);
 	if (open == 0 && owner != NOBODY)
 		return false;
-	excuse(reshard_was_disturbed(slot) ? OPEN_SLOT_FIXED : NO_EXCUSE,
+	slots[slot].was_fixed |= reshard_was_disturbed(slot);
+	excuse(slots[slot].was_fixed ? OPEN_SLOT_FIXED : NO_EXCUSE,
 	       "slot %u is open at %#x, and owned by n%u", number, open, owner);
 	if (owner == NOBODY) {
 		owner = open != 0 ? first_of(open) : facts[moves[slot].target].primary;
@@ -79,7 +80,9 @@ repairs_close_slots(void)
 {
 	bool has_closed = false;
 	for (unsigned slot = 0; slot < SLOTS; slot++)
-		has_closed |= moves[slot].kind == MOVE_CLASSIC && close_slot(slot);
+		if (moves[slot].kind == MOVE_CLASSIC ||
+		    (moves[slot].kind == MOVE_NONE && slots[slot].was_fixed))
+			has_closed |= close_slot(slot);
 	return has_closed;
 }
 
@@ -112,7 +115,7 @@ excuse_for_stop(unsigned shard, enum excuse repair)
 }
 
 static bool
-start_shard(unsigned shard)
+start_shard(unsigned shard, const char *takeover_reason)
 {
 	bool needs_census = false, needs_takeover = false;
 	uint64_t furthest = 0;
@@ -121,7 +124,7 @@ start_shard(unsigned shard)
 	FOR_EACH (node, shard) {
 		run_ask(node, ASK_US, &info, "INFO replication");
 		needs_census |= strstr(info.text, "sync_waits_for:census") != NULL;
-		needs_takeover |= strstr(info.text, "sync_waits_for:operator") != NULL;
+		needs_takeover |= strstr(info.text, takeover_reason) != NULL;
 		uint64_t position =
 			field(&info, "\nsync_epoch:") << 32 | field(&info, "\nmaster_repl_offset:");
 		best = position > furthest ? node : best;
@@ -142,8 +145,12 @@ bool
 repairs_start_shards(void)
 {
 	bool has_started = false;
-	FOR_EACH (primary, plan_has(SYNC_REPLICATION) ? copies_primaries() : 0)
-		has_started |= start_shard(copies_shard(primary));
+	unsigned primaries = plan_has(SYNC_REPLICATION) ? copies_primaries() : 0;
+	FOR_EACH (primary, primaries)
+		has_started |= start_shard(copies_shard(primary), "sync_waits_for:operator");
+	/* No other shard withholds its vote, so this election will never come. */
+	FOR_EACH (primary, has_started || copies_running() != run.nodes ? 0 : primaries)
+		has_started |= start_shard(copies_shard(primary), "sync_waits_for:election");
 	return has_started;
 }
 
