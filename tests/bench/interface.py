@@ -1,7 +1,7 @@
 """Compares pollis --interface with Valkey 9.1 on the same veth pair.
 
 usage: scripts/bench-interface [--seconds S] [--rounds N] [--stock VERSION] [--loopback]
-                               [--against BINARY]
+                               [--against BINARY] [--untuned]
 
 Both servers run on core 1 in one network namespace, and use the same address. The client,
 pollis-bench-sockets, runs on core 0 at the other end of the veth, with 64 connections, 100,000 keys
@@ -15,6 +15,9 @@ server's own driver input also runs on core 0, and so does Valkey's TCP input.
 With --loopback the client runs on the servers' host and connects to 127.0.0.1, so that the kernel
 carries the connections of both. All threads of Pollis then share core 1.
 
+--untuned measures what a new user sees instead: the stock server's own benchmark program runs at
+127.0.0.1, and nothing is pinned by hand. It prints the median rate of each server.
+
 "CPU" is the processor time of the server's process for each request. "work" is that of the thread
 that runs commands, for Pollis without the time in which it polls and finds nothing. Needs root.
 """
@@ -25,12 +28,17 @@ import json
 import os
 import pathlib
 import signal
+import statistics
 
 from lab import BUILD, PORT, check, run, stock
 from lab.measure.header import print_header
 from lab.shared import HOST_IP, Host
 
 SHAPES = [(command, pipeline) for pipeline in (1, 16) for command in ("GET", "SET")]
+UNTUNED = {"GET, 1 connection": "-t get -c 1 -n 20000",
+           "GET, 50 connections": "-t get -n 100000",
+           "GET, 50 connections, pipeline 16": "-t get -P 16 -n 1000000",
+           "SET of 100 KB, 16 connections": "-t set -c 16 -d 100000 -n 10000"}
 SERVER_CORE = min(1, (os.cpu_count() or 1) - 1)
 
 
@@ -62,6 +70,30 @@ def measure(host: Host, address: str, argv: list[str], seconds: float) -> list[t
     return results
 
 
+def measure_untuned(host: Host, argv: list[str], benchmark: str) -> list[float]:
+    """Returns the requests per second for each load."""
+    def rate(options: str) -> float:
+        return float(run(benchmark, "--csv", *options.split()).stdout.splitlines()[-1].split('"')[3])
+
+    host.start(argv=[*argv, "--save", ""])
+    rate("-t set -n 1000")  # creates the key that GET reads
+    rates = [rate(options) for options in UNTUNED.values()]
+    host.kill(signal.SIGTERM)
+    return rates
+
+
+def compare_untuned(builds: dict[str, str], peer: stock.Stock, rounds: int) -> None:
+    servers = {name: [program, "--interface", "eth0"] for name, program in builds.items()}
+    servers[peer.name] = [peer.server]
+    with Host() as host:
+        host.space.join()
+        runs = [{name: measure_untuned(host, argv, peer.benchmark) for name, argv in servers.items()}
+                for _ in range(rounds)]
+    print(f"{'requests/s':34}", *(f"{name:>11}" for name in servers))
+    for i, load in enumerate(UNTUNED):
+        print(f"{load:34}", *(f"{statistics.median(one[name][i] for one in runs):11.0f}" for name in servers))
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
@@ -70,6 +102,7 @@ def main() -> None:
     parser.add_argument("--stock", default="valkey-9.1", choices=stock.VERSIONS)
     parser.add_argument("--loopback", action="store_true")
     parser.add_argument("--against", metavar="BINARY", help="also measure this build of the node")
+    parser.add_argument("--untuned", action="store_true")
     args = parser.parse_args()
     address, control_core = ("127.0.0.1", SERVER_CORE) if args.loopback else (HOST_IP, 0)
     builds = {"pollis": f"{BUILD}/app/pollis", **({"other": args.against} if args.against else {})}
@@ -79,6 +112,9 @@ def main() -> None:
     peer = stock.find(args.stock).server
     servers[args.stock] = ["taskset", "-c", str(SERVER_CORE), peer, "--bind", address]
     print_header(peer)
+    if args.untuned:
+        compare_untuned(builds, stock.find(args.stock), args.rounds)
+        return
     with Host() as host:
         run("ip", "netns", "exec", host.peer.name, "sh", "-c",
             "echo 1 > /sys/class/net/wire/queues/rx-0/rps_cpus")

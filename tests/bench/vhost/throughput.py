@@ -1,8 +1,9 @@
 """The main table: GET and SET on Pollis, redis-server and Valkey."""
+import itertools
 import time
 
-from bench.vhost.servers import JUMBO_MBUFS, VALKEY_PORT, Pollis, Redis, load, measure
-from bench.vhost.shape_list import Shape
+from bench.vhost.servers import JUMBO_MBUFS, VALKEY_PORT, Pollis, Redis, best, load, run_once
+from bench.vhost.shape_list import MTU, Shape
 from lab import Processes
 from lab.measure.generator import Run
 from lab.measure.header import say_verdict
@@ -49,24 +50,32 @@ def print_row(row: Run) -> None:
 
 def main_table(processes: Processes, wanted: list[Shape], valkey: str | None, rounds: int,
                seconds: float, ceiling: int, until: float) -> list[Run]:
-    """No shape begins after the monotonic time until."""
+    """Each round visits all shapes, so that a slow minute of the machine does not decide a row.
+
+    No shape begins after the monotonic time until.
+    """
     print(f"\n{head(valkey is not None)}", flush=True)
     peers = [Redis(processes)] + ([Redis(processes, "valkey", valkey, VALKEY_PORT)] if valkey else [])
     ours = Pollis(processes)
     rows, loaded = [], None
-    for shape in wanted:
+    runs: dict[str, list[list[Run]]] = {}
+    for _, shape in itertools.product(range(rounds), wanted):
         if time.monotonic() > until:
-            print(f"{shape.name:<29} left out: no time left")
-            continue
+            break
         if shape.mtu != ours.mtu:
             ours.rest(False)
             processes.stop(ours.node)
-            ours = Pollis(processes, options=["--rx-mbufs", JUMBO_MBUFS], mtu=shape.mtu)
+            ours = Pollis(processes, options=["--rx-mbufs", JUMBO_MBUFS], mtu=shape.mtu) if shape.mtu != MTU else Pollis(processes)
             loaded = None
         if shape.value != loaded:
             load(processes, (ours, *peers), shape)
             loaded = shape.value
-        pollis_run, redis_run, *valkey_runs = measure(processes, (ours, *peers), shape, rounds, seconds)
+        runs.setdefault(shape.name, []).append([run_once(processes, server, shape, seconds) for server in (ours, *peers)])
+    for shape in wanted:
+        if shape.name not in runs:
+            print(f"{shape.name:<29} left out: no time left")
+            continue
+        pollis_run, redis_run, *valkey_runs = (best(list(of_server)) for of_server in zip(*runs[shape.name]))
         rows.append(row_of(shape, pollis_run, redis_run, ceiling))
         for run in valkey_runs:
             rows[-1].update(valkey_rps=round(run["rps"]), valkey_p99_us=run["p99_us"],
