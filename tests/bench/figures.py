@@ -24,8 +24,8 @@ from lab.measure.header import header
 ROOT = Path(__file__).resolve().parents[2]
 RESULTS, README, PAGE = "tests/bench/results", "README.md", "app/doc/reference/performance.md"
 TABLES = f"{RESULTS}/tables.md"
-IN_MANUAL = ("throughput", "production", "lcores", "aof", "lossless", "failover", "memory")
-HEADLINES = ("get", "pipeline", "production", "lcores", "failover", "memory")
+IN_MANUAL = ("throughput", "interface", "localhost", "production", "lcores", "aof", "lossless", "failover", "memory")
+HEADLINES = ("get", "pipeline", "interface", "localhost", "production", "writes", "lcores", "failover", "memory")
 MISSED = ("NOT MET:", "aim missed:", "missed:")
 COLOURS = ("#0072b2", "#e69f00", "#999999")
 
@@ -144,9 +144,31 @@ def throughput(text: str) -> Section:
                   for name, shape in shapes.items() if re.search(r"-c64-p(1|16)-64B", name)}
     title = "Million requests per second: one core, 64 connections, 64-byte values"
     return Section(table, {
-        "get": headline("GETs per second on one core, 64 connections", shapes["get-c64-p1-64B"]),
+        "get": headline("GETs per second on a DPDK port: one core, 64 connections", shapes["get-c64-p1-64B"]),
         "pipeline": headline("The same with pipelines of 16", shapes["get-c64-p16-64B"]),
     }, bar_chart(title, ["Pollis", *names], bars))
+
+
+def beside_peer(text: str, rates: dict[str, tuple[int, int]]) -> list[Row]:
+    return [["Load", "Pollis", peers(text)[0]],
+            *([load, rounded(ours), f"{rounded(theirs)} ({ours / theirs:.2f}×)"]
+              for load, (ours, theirs) in rates.items())]
+
+
+def interface(text: str) -> Section:
+    rows = rows_of(r"^(\w+) +(\d+)  pollis +(\d+) .*\n.* valkey\S* +(\d+) ", text.replace(",", ""))
+    table = beside_peer(text, {f"{r[1]}, pipeline {r[2]}": (int(r[3]), int(r[4])) for r in rows})
+    _, ours, theirs = table[1]
+    return Section(table, {"interface": ["GETs per second with `--interface`, both on one veth pair",
+                                         ours, f"{peers(text)[0]}: {theirs}"]})
+
+
+def localhost(text: str) -> Section:
+    rows = rows_of(r"^([GS]ET.*?) +(\d+) +(\d+)$", text)
+    table = beside_peer(text, {r[1]: (int(r[2]), int(r[3])) for r in rows})
+    _, ours, theirs = table[2]
+    return Section(table, {"localhost": ["GETs per second at 127.0.0.1, with `valkey-benchmark`",
+                                         ours, f"{peers(text)[0]}: {theirs}"]})
 
 
 def offload(text: str) -> Section:
@@ -190,15 +212,19 @@ def production(text: str) -> Section:
     def cells(row: re.Match[str]) -> Row:
         return [rounded(int(row[2])), f"{rounded(int(row[3]))} ({row[4]}×)"]
 
+    def headline(what: str, row: re.Match[str]) -> Row:
+        ours, theirs = cells(row)
+        return [what, f"{ours} ns", f"{peer}: {theirs.replace(' ', ' ns ')}"]
+
     peer, reads = peers(text)[0], rows("reads")
     table: list[Row] = [["Setting", "Reads: Pollis", peer, "Writes: Pollis", peer]]
     table += [[f"bare {row[1].replace(', 64 connections', '')}", *cells(row), "", ""]
               for row in rows("bare")[:2]]
     table += [[read[1], *cells(read), *cells(write)] for read, write in zip(reads, rows("writes"))]
-    ours, theirs = cells(reads[-1])
-    return Section(table, {"production": [
-        "CPU time per request, 75 % reads, with cluster mode, ACL, eviction, a replica, an "
-        "append-only file and TLS", f"{ours} ns", f"{peer}: {theirs.replace(' ', ' ns ')}"]})
+    return Section(table, {
+        "production": headline("Time of the command thread per request on a DPDK port: 75 % reads, with cluster "
+                               "mode, ACL, eviction, a replica, an append-only file and TLS", reads[-1]),
+        "writes": headline("The same with 98 % writes", rows("writes")[-1])})
 
 
 def shapes(text: str) -> Section:
@@ -255,7 +281,8 @@ def memory(text: str) -> Section:
     rows_of(r"^worst: ", text)
     rows = rows_of(r"^(\d+) keys: pollis ([\d.]+) bytes per key +\w+-server ([\d.]+)", text)
     table = [[f"{int(r[1]):,}", f"{float(r[2]):.0f}", f"{float(r[3]):.0f}"] for r in rows]
-    peer, (_, ours, theirs) = peers(text)[0], table[-1]
+    peer, (_, *sizes) = peers(text)[0], zip(*table)
+    ours, theirs = (f"{min(column, key=int)} to {max(column, key=int)}" for column in sizes)
     return Section(list(zip(["Keys", "Pollis", peer], *table)), {
         "memory": ["Bytes per key (16-byte key, 64-byte value)", ours, f"{peer}: {theirs}"]})
 
@@ -337,6 +364,8 @@ class Benchmark(NamedTuple):
 BENCHMARKS = {
     "throughput": Benchmark("main.txt", throughput, "scripts/bench --seconds 1 --only "
                             "c1-p1-64B,c64-p1-64B,c64-p16-64B,c64-p1-1024B,100000B"),
+    "interface": Benchmark("interface.txt", interface, "scripts/bench-interface --seconds 1 --rounds 3"),
+    "localhost": Benchmark("localhost.txt", localhost, "scripts/bench-interface --untuned --rounds 5"),
     "production": Benchmark("production.txt", production, "scripts/bench-production"),
     "shapes": Benchmark("shapes.txt", shapes, "scripts/bench-shapes"),
     "lcores": Benchmark("lcores.txt", lcores, "scripts/bench-lcores"),
