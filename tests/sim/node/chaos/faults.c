@@ -44,7 +44,7 @@ static const struct {
 	[BUS_CUT]         = {"bus cut",          { 3,  1, 5}, SECOND,     LONG},
 	[LAGGING_REPLICA] = {"lagging replica",  { 3,  2, 0}, 50 * MS,    5 * SECOND},
 	[LOST_PACKETS]    = {"lost packets",     { 3,  3, 0}, 10 * MS,    200 * MS},
-	[SLOW_DISK]       = {"slow disk",        { 3,  1, 1}, SECOND,     10 * SECOND},
+	[SLOW_DISK]       = {"slow disk",        { 3,  6, 1}, SECOND,     10 * SECOND},
 	[HUNG_DISK]       = {"hung disk",        { 5,  2, 0}, SECOND,     LONG},
 	[FULL_DISK]       = {"full disk",        { 9,  1, 0}, 100 * MS,   5 * SECOND},
 	[SNAPSHOT]        = {"snapshot",         { 3,  0, 0}, MS,         MS},
@@ -371,6 +371,17 @@ faults_draw_kind(unsigned node)
 	return kind;
 }
 
+/* The nodes of a shard have the same writes, so their disks are busy at the same time. */
+static void
+slow_down_shard(unsigned node)
+{
+	FOR_EACH (member, copies_shard(node)) {
+		faults_begin(SLOW_DISK, member, 10 * SECOND);
+		end[-1].sync_us = scheduler_random(400 * MS);
+	}
+	apply();
+}
+
 void
 faults_draw(enum fault_kind kind, unsigned node)
 {
@@ -381,6 +392,8 @@ faults_draw(enum fault_kind kind, unsigned node)
 	}
 	if (kind == BUS_CUT && !one_in(3))
 		faults_cut_shard(node, duration_of(kind));
+	else if (kind == SLOW_DISK && plan.theme == CRASHING)
+		slow_down_shard(node);
 	else if (HAS(CUTS, kind) && one_in(3))
 		faults_begin_between(kind, node, BIT(any_of(run.nodes & ~BIT(node))),
 				     duration_of(kind));
