@@ -2,7 +2,7 @@
 import itertools
 import time
 
-from bench.vhost.servers import JUMBO_MBUFS, VALKEY_PORT, Pollis, Redis, best, load, run_once
+from bench.vhost.servers import JUMBO_MBUFS, VALKEY_PORT, Pollis, Redis, RestingServer, best, load, run_once
 from bench.vhost.shape_list import MTU, Shape
 from lab import Processes
 from lab.measure.generator import Run
@@ -70,7 +70,8 @@ def main_table(processes: Processes, wanted: list[Shape], valkey: str | None, ro
         if shape.value != loaded:
             load(processes, (ours, *peers), shape)
             loaded = shape.value
-        runs.setdefault(shape.name, []).append([run_once(processes, server, shape, seconds) for server in (ours, *peers)])
+        servers: list[RestingServer] = [ours, *peers]
+        runs.setdefault(shape.name, []).append([run_once(processes, server, shape, seconds) for server in servers])
     for shape in wanted:
         if shape.name not in runs:
             print(f"{shape.name:<29} left out: no time left")
