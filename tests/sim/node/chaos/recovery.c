@@ -64,6 +64,21 @@ paused_slots(void)
 	return moving;
 }
 
+/* Returns the first slots of shards whose primary is down, and whose two replicas stay replicas. */
+static unsigned
+slots_of_headless_targets(unsigned down)
+{
+	unsigned set = 0;
+	FOR_EACH (slot, reshard_atomic()) {
+		const struct move *m = &moves[slot];
+		if (m->is_first_slot && (down & m->targets) == BIT(m->target) &&
+		    count_of(m->targets & copies_complete()) == 3 &&
+		    (m->targets & copies_primaries()) == BIT(m->target))
+			set |= BIT(slot);
+	}
+	return set;
+}
+
 static enum excuse
 excuse_by_moves(unsigned stopped, unsigned down)
 {
@@ -73,6 +88,8 @@ excuse_by_moves(unsigned stopped, unsigned down)
 		FOR_EACH (replica, stopped == 0 ? copies_shard(primary) & ~BIT(primary) : 0)
 			if (!facts[replica].is_linked)
 				return NEW_SHARD_DOES_NOT_ELECT;
+	if (stopped != 0 && (stopped & ~slots_of_headless_targets(down)) == 0)
+		return NEW_SHARD_DOES_NOT_ELECT;
 	if ((stopped & ~paused_slots()) != 0)
 		return NO_EXCUSE;
 	FOR_EACH (slot, stopped) {
@@ -81,10 +98,6 @@ excuse_by_moves(unsigned stopped, unsigned down)
 			continue;
 		if ((faults_struck(ANY_FAULT) & m->ends) == 0)
 			return CROSSING_MOVES_STOP;
-		if (m->is_first_slot && (down & m->targets) == BIT(m->target) &&
-		    count_of(m->targets & copies_complete()) == 3 &&
-		    (m->targets & copies_primaries()) == BIT(m->target))
-			return NEW_SHARD_DOES_NOT_ELECT;
 		return HANDOVER_STOPS;
 	}
 	return NO_EXCUSE;
@@ -121,13 +134,13 @@ check_service_without(unsigned down)
 	if (stopped == 0)
 		return;
 	enum excuse why = excuse_by_absence(down);
-	if (why == NO_EXCUSE)
-		why = excuse_by_moves(stopped, down);
 	FOR_EACH (slot, why == NO_EXCUSE ? stopped : 0)
 		if (moves[slot].kind == MOVE_CLASSIC && reshard_was_disturbed(slot))
 			stopped &= ~BIT(slot);
 	if (stopped == 0)
 		why = OPEN_SLOT_STOPS;
+	if (why == NO_EXCUSE)
+		why = excuse_by_moves(stopped, down);
 	if (why == NO_EXCUSE && repairs_start_shards())
 		return;
 	show_nodes();
