@@ -249,16 +249,15 @@ static void
 disk_append(struct world *w, struct host *h)
 {
 	struct disk *disk = &h->disk;
-	const struct disk_facts before = disk->facts;
 	size_t len = nodes_file_write_slots(h->cluster, NULL, 0);
 	disk->text = realloc(disk->text, disk->len + len);
 	ASSERT(disk->text != NULL);
 	nodes_file_write_slots(h->cluster, disk->text + disk->len, len);
 	disk->len += len;
 	disk->unsynced += len;
-	disk->facts = disk_parse(disk->text, disk->len);
+	const struct disk_facts after = disk_parse(disk->text, disk->len);
 	w->counts.appended++;
-	if (promises_more(&before, &disk->facts))
+	if (promises_more(&disk->facts, &after))
 		world_violate(w, VIOLATION_SAFETY,
 			      "P3: n%u has a new epoch, vote or role in a line that is not synced",
 			      h->index + 1);
@@ -361,6 +360,8 @@ disk_done(struct world *w, struct host *h, uint64_t number)
 	}
 	if (disk->in_flight_text != NULL)
 		disk_rename(disk);
+	else if (disk->unsynced > 0) /* appended lines count from now on, as a new text does */
+		disk->facts = disk_parse(disk->text, disk->len);
 	disk->in_flight_number = 0;
 	disk->done_number = number;
 	check_persisted(w, h);
@@ -380,6 +381,8 @@ disk_lose_power(struct world *w, struct disk *disk)
 void
 disk_crash(struct world *w, struct host *h, bool power)
 {
+	if (h->disk.unsynced > 0)
+		h->disk.facts = disk_parse(h->disk.text, h->disk.len);
 	struct disk *disk = &h->disk;
 	disk->done_number = 0;
 	disk->owed = false;
