@@ -63,8 +63,9 @@ def test_the_target_keeps_the_only_copy(kind, case):
 
         for who in (target, replica):
             wait(lambda: lab.nodes(who)[lab.endpoint(heir)][3], f"{who} has heard the winner's claim")
-            if kind == POLLIS:  # a node can learn the winner's role before its epoch
-                wait(lambda: str(SLOT) not in lab.nodes(who)[lab.endpoint(target)][3], f"the claim has won at {who}")
+            # A node can learn the winner's role before its claim.
+            wait(lambda: len({str(SLOT) in lab.nodes(each)[lab.endpoint(target)][3] for each in (who, heir)}) == 1,
+                 lambda: f"{who} and the winner agree: {[lab.ask(each, 'CLUSTER', 'NODES') for each in (who, heir)]}")
         check(ids[heir] not in [line.split()[3] for who in (target, replica)
                                 for line in lab.ask(who, "CLUSTER", "NODES").splitlines()], "nobody follows the winner")
         wait(lambda: read_keys(lab, heir) == [b"v"] * len(KEYS), "a client finds all keys")
