@@ -1,4 +1,5 @@
 """A fatal signal leaves a report in the log, as in Valkey, and the keeper does not wait for it."""
+import ctypes
 import json
 import os
 import pathlib
@@ -14,8 +15,8 @@ CRASHED, END = "crashed by signal: 11", "BUG REPORT END"
 
 
 def crash(process, thread=None):
-    """The kernel prefers the thread whose ID is given."""
-    os.kill(thread or process.pid, signal.SIGSEGV)
+    """Any thread may take a signal from kill(), so this names one."""
+    assert ctypes.CDLL(None).tgkill(process.pid, thread or process.pid, int(signal.SIGSEGV)) == 0
     assert process.wait(60) == -signal.SIGSEGV
 
 
