@@ -27,6 +27,7 @@ cluster_sources = files(
   'notice.c',
   'outsider.c',
   'persist.c',
+  'position.c',
   'quick.c',
   'recovery.c',
   'render.c',
