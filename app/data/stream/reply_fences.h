@@ -15,6 +15,7 @@
  *     that hold such replies are then reset.
  * F4  With FENCE_CONFIRMED, no reply to a write is released at or after confirmed_until_us. Each
  *     data lcore compares that with the clock, so it holds while the control lcore is paused too.
+ *     A read that runs at or after that time waits like a write.
  * A zeroed struct holds nothing back. Any thread may call the functions.
  */
 #pragma once

@@ -1,23 +1,24 @@
 /* app/node/requests/cork.c - output leaves after the replication stream that it depends on is safe.
  *
- * What connections have queued is lost when the process dies. So a client must not read OK before
- * the write has left for a replica, or the write is lost in the failover. Usually both leave in the
- * same turn, stream first. With an append-only file the write must also be in that file. With
+ * A client must not read OK before its write is on the way to a replica, or a crash loses it. The
+ * reply waits only for this node, and never for the replica (send_stream.c). Usually both leave in
+ * one turn, stream first. With an append-only file the write must also be in that file. With
  * appendfsync always or sync-replication more is needed (fence.h): the stream must be durable or
- * committed, and reads and pushes wait as well. With cluster-shard-timeout, replies to writes also
- * wait while a replica may be replacing this node. They and PING wait while a helper thread hangs.
+ * committed, and reads and pushes wait as well. Replies to reads and writes also wait while another
+ * node may be serving our slots. Writes and PING wait while a helper thread hangs.
  *
  *     CORK_NONE --a call runs--> CORK_TURN --safe at the end of the turn--> CORK_NONE
  *                                          --not yet: it gets a fence--> CORK_WAITS --safe-->
  *                                          CORK_OVER --next turn--> CORK_NONE
  *
- * K1  No reply waits longer than SEND_WAIT_US for the stream to be sent. After such a timeout
- *     replies do not wait for that for UNCORKED_US, nor until the stream has been sent up to where
- *     it ended then.
+ * K1  No reply waits longer than SEND_WAIT_US for a busy lcore or port to send the stream. After
+ *     such a timeout replies do not wait for that for UNCORKED_US, nor until the stream has been
+ *     sent up to where it ended then.
  * K2  While a client's replies wait, so do its next commands: else they would run ahead of the
- *     replica without a bound. For the same reason a client's turn ends when TURN_BYTES were
- *     written in it: the effects of a whole pipeline would take the replica longer than K1 allows.
- * K3  The replica that has been sent most of the stream counts: it wins the election.
+ *     sender without a bound. For the same reason a client's turn ends when TURN_BYTES were
+ *     written in it: the effects of a whole pipeline would take the sender longer than K1 allows.
+ * K3  The replica that has been sent most of the stream counts: it wins the election. One that
+ *     holds its connection up counts only if all do.
  * K4  A client has one fence at a time. Output that comes while it waits gets the next one, so a
  *     steady flow of pushes cannot hold earlier output back.
  * K5  Output that is not written, durable or committed as needed never leaves. A client that ends
@@ -28,6 +29,7 @@
 
 #include "app/db/exec/feed.h"
 #include "app/db/exec/sync_wait.h"
+#include "app/db/exec/transaction.h"
 #include "app/node/requests/fence.h"
 
 #define SEND_WAIT_US 100000
@@ -87,6 +89,14 @@ cork_choose(struct serve *serve)
 		serve->released = stream_end(&serve->of.repl->node->stream);
 }
 
+/* The row of CLUSTER has an effect, but clients must be able to ask who serves their slots. */
+static bool
+may_write(const struct call *call)
+{
+	return call->command->effect != EFFECT_NONE &&
+	       (call->command->scope != SCOPE_CLUSTER || (call_flags(call) & COMMAND_ADMIN) != 0);
+}
+
 static bool
 reply_waits(const struct serve *serve, const struct call *call)
 {
@@ -95,7 +105,7 @@ reply_waits(const struct serve *serve, const struct call *call)
 	if (serve->corks == CORKS_ALL)
 		return fence_applies_to(call);
 	return serve->corks == CORKS_WRITES && call->command != NULL &&
-	       call->command->effect != EFFECT_NONE;
+	       (may_write(call) || fence_holds_read(serve, call));
 }
 
 /* The cork comes first, because a long script transmits in the middle of its call. */

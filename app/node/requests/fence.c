@@ -72,6 +72,22 @@ fence_applies_to(const struct call *call)
 	       (call_flags(call) & (COMMAND_WRITE | COMMAND_READONLY)) != 0;
 }
 
+/* The turn's time will not do, because this lcore may have been paused since. */
+static bool
+is_confirmed(const struct serve *serve)
+{
+	return repl_read_clock(serve->of.repl->node) <
+	       atomic_load(&fences_of(serve)->confirmed_until_us);
+}
+
+/* A read that has arrived before the limit precedes every write of a successor, so its reply may
+ * leave at any time. */
+bool
+fence_holds_read(const struct serve *serve, const struct call *call)
+{
+	return needs(serve, FENCE_CONFIRMED) && fence_applies_to(call) && !is_confirmed(serve);
+}
+
 /* -ASK and -TRYAGAIN tell that a key is missing. */
 bool
 fence_is_waived(const struct call *call, const struct resp_writer *w)
@@ -102,7 +118,6 @@ fence_take(struct serve *serve, uint64_t now_us)
 	return end + lacks_lease(serve, now_us);
 }
 
-/* The turn's time will not do for F4, because this lcore may have been paused since. */
 bool
 fence_is_committed(const struct serve *serve, uint64_t fence)
 {
@@ -112,8 +127,7 @@ fence_is_committed(const struct serve *serve, uint64_t fence)
 		return true;
 	if ((needed & FENCE_COMMITTED) && fence > atomic_load(&f->committed))
 		return false;
-	return (needed & FENCE_CONFIRMED) == 0 ||
-	       repl_read_clock(serve->of.repl->node) < atomic_load(&f->confirmed_until_us);
+	return (needed & FENCE_CONFIRMED) == 0 || is_confirmed(serve);
 }
 
 /* A fence can lie beyond the stream's end: without a lease, and after a replica's full sync. */

@@ -13,6 +13,8 @@ bool fence_holds_new_writes(const struct serve *serve);
 bool fence_applies_to(const struct call *call);
 /* Returns whether the call is a PING whose reply waits because the node hangs. */
 bool fence_holds_probe(const struct serve *serve, const struct call *call);
+/* Returns whether the call looks at keys that a successor may have changed by now. */
+bool fence_holds_read(const struct serve *serve, const struct call *call);
 /* Returns whether the call was refused without a look at the keys. w has its reply. */
 bool fence_is_waived(const struct call *call, const struct resp_writer *w);
 /* Returns the fence of all that this lcore has seen or written so far. It appends the lcore's feed,

@@ -61,7 +61,7 @@ def serves(lab, who):
     if "sync_refusal" in state:
         return state["role"] == "master" and state["sync_refusal"] != "none"
     try:
-        return lab.ask(who, "SET", f"{TAG}new", 1)
+        return lab.ask(who, "SET", f"{TAG}new{who}", 1)
     except Refusal:
         return False
 
@@ -70,16 +70,22 @@ def lose_host(lab, fault, old, new):
     """Returns the last value that the old primary acknowledged."""
     confirmed = lab.counters(new)["cluster_silence_confirmed"]
     writer = counter(lab, old, may_end=True)
-    with running(writer), Connection(lab.address(old), 60) as late:
+    with running(writer), Connection(lab.address(old), 60) as late, Connection(lab.address(old), 60) as reader:
         writer.await_more()
         with fault(lab, old):
             wait_until(lambda: serves(lab, new), f"{new} takes over", every=0.005)
             replaced_at = time.monotonic()
+            reader.send(("EXISTS", f"{TAG}new{new}"))
+            if fault is cut_off:
+                for probe in (("PING",), ("INFO",), ("CLUSTER", "NODES")):
+                    check(lab.ask(old, *probe), f"the old primary answers {probe}")
             late.send(("SET", f"{TAG}late", 1))
             time.sleep(0.2)  # so that the write usually runs during the fault
         await_watched(lab, new, old)
         with contextlib.suppress(Down):
             check(late.receive() != b"OK", "the old primary acknowledges no later write")
+        with contextlib.suppress(Down):
+            check(reader.receive() != 0, "the old primary serves no old value")
     check(writer.sent_at < replaced_at, "no write was acknowledged after the successor's first")
     check(lab.counters(new)["cluster_silence_confirmed"] == confirmed + 1, "the detector found it")
     check(total(lab, "cluster_pfail", (new, *VOTERS)) == 0, "no node timeout has passed")

@@ -281,7 +281,7 @@ START_TEST(writes_wait_from_the_deadline_until_it_is_extended_or_lifted)
 		ck_assert_str_eq(ask(two, "INCR n"), ":1\r\n");
 		sleep_us(1);
 		ck_assert_str_eq(ask(two, "INCR n;QUIT"), "");
-		ck_assert_str_eq(ask(one, "GET n"), "$1\r\n2\r\n");
+		ck_assert_str_eq(ask(one, "PING"), "+PONG\r\n");
 		ck_assert_uint_eq(node.fences->waiting, 1u << 2);
 		ck_assert(!serve_cork_is_over(&node.lcores[2].serve));
 		if (lifts)
@@ -291,6 +291,32 @@ START_TEST(writes_wait_from_the_deadline_until_it_is_extended_or_lifted)
 		ck_assert(serve_cork_is_over(&node.lcores[2].serve));
 		run();
 		ck_assert_str_eq(peer_read(two), ":2\r\n+OK\r\n");
+		node_close();
+	}
+}
+END_TEST
+
+START_TEST(reads_wait_only_from_the_deadline_until_it_is_lifted)
+{
+	static const char *const cases[][2] = {
+		{"GET k", "$-1\r\n"},
+		{"DBSIZE", ":0\r\n"},
+		{"KEYS *", "*0\r\n"},
+	};
+	for (unsigned i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		open_confirmed_for(MS);
+		node.has_replica = true;
+		node.stream_end = 100;
+		ck_assert_str_eq(ask(two, cases[i][0]), cases[i][1]);
+		node.replica_sent = 100;
+		node.paused_us = MS;
+		ck_assert_str_eq(ask(two, cases[i][0]), "");
+		ck_assert_str_ne(ask(one, "INFO clients"), "");
+		ck_assert_uint_eq(node.fences->waiting, 1u << 2);
+		node.fences->needs = 0;
+		ck_assert(serve_cork_is_over(&node.lcores[2].serve));
+		run();
+		ck_assert_str_eq(peer_read(two), cases[i][1]);
 		node_close();
 	}
 }
@@ -337,6 +363,7 @@ main(void)
 			 without_a_lease_a_read_waits_for_the_commit_of_a_later_byte,
 			 a_slow_replica_does_not_release_what_is_not_durable,
 			 writes_wait_from_the_deadline_until_it_is_extended_or_lifted,
+			 reads_wait_only_from_the_deadline_until_it_is_lifted,
 			 a_pause_inside_a_turn_does_not_hide_the_deadline,
 			 a_client_is_reset_after_the_node_timeout_without_a_confirmation);
 }
