@@ -267,7 +267,9 @@ tcp_tune(struct tcp *t, uint64_t now_us)
 {
 	uint64_t fast_us = t->rtt.srtt_8 / 4 + RTT_GRANULARITY_US;
 	if (now_us - t->tune_at_us <= fast_us && t->unread < t->rcv_room / 2)
-		t->rcv_room = least(2 * t->rcv_room, t->config->rcv_buffer);
+		t->rcv_room *= 2;
+	uint32_t budget = least(t->config->rcv_budget, TCP_WINDOW_UNSCALED << t->rcv_wscale);
+	t->rcv_room = least(t->rcv_room, most(t->config->rcv_buffer, budget));
 	t->tune_seq = t->rcv_nxt + t->rcv_room;
 	t->tune_at_us = now_us;
 }
@@ -322,7 +324,7 @@ tcp_check(const struct tcp *t)
 	ASSERT(t->cc.mss == t->snd_mss);
 	ASSERT(t->backoff <= TCP_BACKOFF_MAX);
 	ASSERT(t->dup_acks <= TCP_DUP_ACKS_MAX);
-	ASSERT(t->rcv_room <= t->config->rcv_buffer);
+	ASSERT(t->rcv_room <= most(t->config->rcv_buffer, TCP_WINDOW_UNSCALED << t->rcv_wscale));
 	if (t->frto_new) /* S10 */
 		ASSERT(t->send_at == t->snd_nxt || (t->marks & TCP_MARK_FRTO) == 0);
 }

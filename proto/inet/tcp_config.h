@@ -16,6 +16,8 @@ struct tcp_config {
 	uint32_t rcv_buffer; /* bytes a connection may hold unread, out-of-order ones included */
 	/* The same at first; it grows where the window slows the peer down. */
 	uint32_t rcv_buffer_initial;
+	/* It replaces rcv_buffer while it is larger. The owner may change it at any time. */
+	uint32_t rcv_budget;
 	uint16_t ooo_ranges_max; /* separate out-of-order runs kept per connection */
 	uint64_t rto_min_us, rto_initial_us, rto_max_us;
 	/* The minimum for a peer that delays its ACKs, or has no SACK to show that it does not. */

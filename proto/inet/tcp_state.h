@@ -115,7 +115,7 @@ struct tcp {
 	tcp_seq acked_to; /* the ACK we sent last */
 	uint32_t unread;  /* bytes in order that the reader has not consumed */
 	uint32_t timed_seq;
-	uint32_t rcv_room;   /* bytes that may be unread; grows up to config->rcv_buffer */
+	uint32_t rcv_room;   /* bytes that may be unread; tcp_tune() changes it */
 	tcp_seq tune_seq;    /* when RCV.NXT gets there, tcp_tune() is called */
 	uint64_t tune_at_us; /* when it was called last; before that: when the connection began */
 	uint32_t ts_recent;  /* RFC 7323 4.3; TCP_MARK_TIMESTAMPS */

@@ -496,6 +496,7 @@ play_set(struct player *p, const char *text)
 		FIELD(mss),
 		FIELD(wscale),
 		FIELD(rcv_buffer),
+		FIELD(rcv_budget),
 		FIELD(ooo_ranges_max),
 		FIELD(rto_min_us),
 		FIELD(rto_min_slow_us),

@@ -554,14 +554,28 @@ walk_on(struct snapshot_share *s)
 	return result != STEP_BUSY;
 }
 
+void
+snapshot_set_in_flight(struct persist_lcore *l, uint32_t bytes)
+{
+	atomic_store(&l->node->snapshot.in_flight,
+		     (uint32_t)(bytes / SNAPSHOT_PART / l->node->lcores));
+}
+
+static bool
+is_far_ahead(const struct snapshot_share *s)
+{
+	return s->under_way >=
+	       (uint64_t)s->ahead + atomic_load(&s->lcore->node->snapshot.in_flight);
+}
+
 bool
 snapshot_waits(const struct persist_lcore *l)
 {
 	const struct snapshot_share *s = l->share;
 	if (s == NULL)
 		return true;
-	return (s->under_way >= s->ahead || is_delayed(s) || has_nothing_to_write(s)) &&
-	       !is_complete(s) && l->outgoing.first == NULL &&
+	return (is_far_ahead(s) || is_delayed(s) || has_nothing_to_write(s)) && !is_complete(s) &&
+	       l->outgoing.first == NULL &&
 	       !atomic_load_explicit(&l->node->snapshot.unwanted, memory_order_relaxed);
 }
 
@@ -577,7 +591,7 @@ snapshot_turn(struct persist_lcore *l)
 		send_functions(s);
 	uint64_t until = s->writer.total + SNAPSHOT_PART;
 	for (unsigned n = 0; n < SNAPSHOT_PIECES && s->writer.total < until; n++) {
-		if (s->failed || s->under_way >= s->ahead || is_delayed(s))
+		if (s->failed || is_far_ahead(s) || is_delayed(s))
 			break;
 		if (s->half.entry != NULL || s->deferred != NULL)
 			write_deferred(s);
@@ -636,6 +650,7 @@ begin(struct persist_lcore *l, const struct snapshot_sink *sink, void *owner, ui
 	snapshot->sender = l->self;
 	snapshot->sink = sink;
 	snapshot->owner = owner;
+	snapshot_set_in_flight(l, 0);
 	atomic_store_explicit(&snapshot->unwanted, false, memory_order_relaxed);
 	struct allowance before = allow(l, with_reserve);
 	snapshot->shares = begin_shares(l, ahead, reader, slots);

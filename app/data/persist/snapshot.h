@@ -57,6 +57,7 @@ struct snapshot {
 	uint64_t keys;           /* at the cut; written inside its barrier */
 	/* It stands in for a new snapshot, so the present rdb-key-save-delay applies. */
 	_Atomic bool is_reused;
+	_Atomic uint32_t in_flight; /* parts of each share; see snapshot_set_in_flight() */
 	/* Only the sender uses the rest. */
 	const struct snapshot_sink *sink; /* NULL: there is no snapshot */
 	void *owner;
@@ -89,6 +90,8 @@ snapshot_cancel(struct snapshot *snapshot)
 	atomic_store_explicit(&snapshot->unwanted, true, memory_order_relaxed);
 }
 
+/* Reports how many bytes the sink has in the network. So many more may be under way. */
+void snapshot_set_in_flight(struct persist_lcore *l, uint32_t bytes);
 /* Writes about one part of this lcore's share. Returns true if there was work. */
 bool snapshot_turn(struct persist_lcore *l);
 /* Returns true if the lcore has no share, or must wait for parts to come back. */

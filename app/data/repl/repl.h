@@ -48,6 +48,8 @@ void repl_mark_received(struct repl *repl, const struct command *command, uint64
  * REPL_NOBODY_FOLLOWS: there is none. */
 #define REPL_NOBODY_FOLLOWS UINT64_MAX
 uint64_t repl_sent(const struct repl *repl);
+/* This bit of repl_lcore.sent prefers a replica whose connection is not blocked. */
+#define REPL_SENT_FREELY (UINT64_C(1) << 63)
 /* Called when the stream has been sent: wakes lcores whose replies wait for that. */
 void repl_publish_sent(struct repl_lcore *l);
 /* Call this once a turn, before persist_turn(). It sets the time, and handles timeouts and

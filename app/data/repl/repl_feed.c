@@ -41,7 +41,7 @@ repl_sent(const struct repl *repl)
 		uint64_t sent = atomic_load(&l->sent);
 		most = sent > most ? sent : most;
 	}
-	return most - 1; /* 0: REPL_NOBODY_FOLLOWS */
+	return (most & ~REPL_SENT_FREELY) - 1; /* 0: REPL_NOBODY_FOLLOWS */
 }
 
 void

@@ -150,6 +150,7 @@ update(struct kernel_conns *kernel, struct kernel_conn *c)
 		return;
 	}
 	layer_set_in_flight(layer, byte_ring_count(&channel->out));
+	layer_set_full(layer, atomic_load(&channel->is_full));
 	layer_remind(layer);
 	if (!atomic_load(&channel->input_ended) || byte_ring_count(&channel->in) > 0)
 		return;

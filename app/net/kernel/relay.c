@@ -186,14 +186,14 @@ read_socket(struct relay_place *place)
 }
 
 /* If the peer is gone, what it has sent is still read. Replies to a Unix socket are then dropped.
- * Bytes for a TCP socket stay, because they must not count as transmitted. */
+ * Bytes for a TCP socket stay, because they must not count as sent. */
 static bool
 write_socket(struct relay_place *place)
 {
 	struct relay_channel *channel = place->channel;
 	if (atomic_load(&place->error) != 0)
 		return false;
-	struct byte_ring_part rest = byte_ring_contents(&channel->out, channel->written);
+	struct byte_ring_part rest = byte_ring_contents(&channel->out, 0);
 	struct msghdr message = {.msg_iov = rest.pieces, .msg_iovlen = RTE_DIM(rest.pieces)};
 	ssize_t n = rest.len > 0 ? sendmsg(place->fd, &message, MSG_NOSIGNAL) : 0;
 	if (n < 0 && errno != EAGAIN) {
@@ -203,13 +203,13 @@ write_socket(struct relay_place *place)
 			return true;
 		n = rest.len;
 	}
-	uint32_t written = channel->written + (n > 0 ? (uint32_t)n : 0);
-	bool is_exact = written > 0 && place->is_tcp && atomic_load(&place->replicates);
-	uint32_t unsent = is_exact ? tcp_socket_unsent(place->fd) : 0;
-	channel->written = RTE_MIN(written, unsent);
-	if (written == channel->written)
-		return false;
-	byte_ring_remove(&channel->out, written - channel->written);
+	bool is_full = n < (ssize_t)rest.len;
+	bool has_changed = is_full != atomic_load(&channel->is_full);
+	if (has_changed)
+		atomic_store(&channel->is_full, is_full);
+	if (n <= 0)
+		return has_changed;
+	byte_ring_remove(&channel->out, (uint32_t)n);
 	return true;
 }
 
@@ -240,7 +240,7 @@ open_channel(struct relay *relay, struct relay_place *place)
 	atomic_init(&channel->input_ended, false);
 	atomic_init(&channel->has_input, false);
 	channel->reads_to_the_end = false;
-	channel->written = 0;
+	atomic_init(&channel->is_full, false);
 	byte_ring_init(&channel->in);
 	byte_ring_init(&channel->out);
 	place->channel = channel;

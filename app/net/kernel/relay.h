@@ -34,9 +34,9 @@ enum relay_side { RELAY_LCORE, RELAY_THREAD, RELAY_SIDES };
 struct relay_channel {
 	_Atomic bool input_ended; /* nothing more is added to in */
 	_Atomic bool has_input;   /* the socket may have more: tell the thread of new room in in */
-	/* Only the thread uses these two. */
+	_Atomic bool is_full;     /* the socket has not taken all of the last write */
+	/* Only the thread uses this. */
 	bool reads_to_the_end; /* a short read does not mean that the socket is empty */
-	uint32_t written;      /* bytes at the front of out that the kernel has not transmitted */
 	struct byte_ring in, out;
 };
 
@@ -45,7 +45,7 @@ struct relay_place {
 	_Atomic enum relay_fate fate;
 	_Atomic int
 		error; /* the errno that has ended a TCP connection; its input can still be read */
-	_Atomic bool replicates; /* bytes stay in out until the kernel has transmitted them */
+	_Atomic bool replicates; /* it is a link between a primary and its replica */
 	bool is_tcp, is_outgoing;
 	int fd; /* 0: none */
 	struct address remote, local;

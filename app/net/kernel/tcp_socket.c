@@ -3,10 +3,7 @@
 
 #include <errno.h>
 #include <limits.h>
-#include <linux/sockios.h>
 #include <linux/tcp.h>
-#include <poll.h>
-#include <sys/ioctl.h>
 #include <unistd.h>
 
 #define KEEPALIVE_MAX_S  32767u /* the kernel refuses more */
@@ -94,26 +91,6 @@ tcp_socket_error(int fd)
 	int error = 0;
 	socklen_t len = sizeof(error);
 	return getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &len) == 0 ? error : errno;
-}
-
-static uint32_t
-count_unsent(int fd)
-{
-	int bytes = 0;
-	ioctl(fd, SIOCOUTQNSD, &bytes);
-	return (uint32_t)bytes;
-}
-
-/* With a low-water mark of 1, a socket is writable only when all has been transmitted. The kernel
- * reports that moment only if somebody has found the socket unwritable before, as poll() does. */
-uint32_t
-tcp_socket_unsent(int fd)
-{
-	if (count_unsent(fd) == 0)
-		return 0;
-	set_option(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, 1);
-	poll(&(struct pollfd){.fd = fd, .events = POLLOUT}, 1, 0);
-	return count_unsent(fd);
 }
 
 /* Unread input would turn the FIN into a RST, which discards the last replies. */

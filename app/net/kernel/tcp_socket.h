@@ -20,8 +20,5 @@ int tcp_socket_connect(const union socket_address *to);
 void tcp_socket_prepare(int fd, uint32_t keepalive_s);
 /* Returns and clears the errno that has ended the connection, or 0. */
 int tcp_socket_error(int fd);
-/* Returns how many written bytes the kernel has never transmitted. If there are any, epoll reports
- * EPOLLOUT when they have left. */
-uint32_t tcp_socket_unsent(int fd);
 /* Chooses what close() sends: a RST, or the written bytes and a FIN. */
 void tcp_socket_prepare_close(int fd, bool resets);

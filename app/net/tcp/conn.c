@@ -27,6 +27,9 @@
 #define COPY_AHEAD           4096u
 #define HEAP_ROOM            3072 /* bytes: two full segments */
 #define CHECK_MBUFS          32
+/* Behind so many bytes in flight, the last chunk leaves as a copy, so that it can still be filled.
+ * Otherwise each short write to a distant peer would keep an mbuf for a round trip. */
+#define LONG_FLIGHT 4096u
 
 uint32_t
 conn_chunk_capacity(const struct conn *conn)
@@ -210,6 +213,8 @@ ooo_join_next(struct conn *conn, struct rte_mbuf *m)
 	if (!mbuf_join(m, next))
 		return;
 	c->next = behind;
+	if (behind == NULL)
+		conn->ooo_last = m;
 	conn->ooo_count--;
 }
 
@@ -218,11 +223,15 @@ ooo_insert(struct conn *conn, struct rte_mbuf *m)
 {
 	struct rte_mbuf *prev = NULL, *next = conn->ooo_first;
 	uint32_t position = chunk_of(m)->position;
+	if (next != NULL && seq_lt(chunk_of(conn->ooo_last)->position, position))
+		next = conn->ooo_last; /* a whole window can arrive behind one lost segment */
 	while (next != NULL && seq_lt(chunk_of(next)->position, position)) {
 		prev = next;
 		next = chunk_of(next)->next;
 	}
 	chunk_of(m)->next = next;
+	if (next == NULL)
+		conn->ooo_last = m;
 	if (prev == NULL)
 		conn->ooo_first = m;
 	else
@@ -489,6 +498,22 @@ conn_unsent(const struct conn *conn)
 	return conn->flags & CONN_UPPER ? upper_unsent(conn) : conn_tcp_unsent(conn);
 }
 
+uint32_t
+conn_waiting(const struct conn *conn)
+{
+	uint32_t in_flight = conn->flags & CONN_UPPER ? upper_taken(conn)
+						      : conn->tx_bytes - conn_tcp_unsent(conn);
+	return conn->tx_bytes - RTE_MIN(in_flight, conn->stack->flight_budget);
+}
+
+/* A connection leaves the dirty list only when TCP has no further segment. */
+bool
+conn_is_flushed(const struct conn *conn)
+{
+	return conn->flags & CONN_UPPER ? upper_is_flushed(conn)
+					: (conn->flags & CONN_ON_DIRTY) == 0;
+}
+
 void
 conn_figures(const struct conn *conn, struct conn_figures *out)
 {
@@ -570,7 +595,7 @@ conn_chunk_exactly(struct conn *conn, uint32_t from, uint32_t len)
 	if (c->kind != CHUNK_BYTES || c->open || c->len != len ||
 	    c->position != conn->tx_front + from)
 		return NULL;
-	return m;
+	return from > LONG_FLIGHT && c->next == NULL ? NULL : m;
 }
 
 /* Copies len bytes of a chunk. A large value is rarely in the cache, and the processor's own

@@ -53,9 +53,9 @@ struct conn {
 	struct rte_mbuf *tx_first, *tx_last;
 	/* Chunk of the segment sent last: where the next search begins. */
 	struct rte_mbuf *tx_cursor;
-	struct rte_mbuf *ooo_first;
-	TAILQ_ENTRY(conn) ready_link;  /* also links half-open ones and orphans */
-	STAILQ_ENTRY(conn) dirty_link; /* also links the free list */
+	struct rte_mbuf *ooo_first, *ooo_last; /* the last is valid only with a first */
+	TAILQ_ENTRY(conn) ready_link;          /* also links half-open ones and orphans */
+	STAILQ_ENTRY(conn) dirty_link;         /* also links the free list */
 	struct wheel_node timer;
 	uint64_t timer_at_us;          /* when the node is due; TCP_NEVER: not armed */
 	struct ether_address next_hop; /* all zero: not known yet */
@@ -105,7 +105,8 @@ void conn_keep(struct conn *conn, struct rte_mbuf *m, uint32_t offset,
 	       const struct tcp_accept *accept);
 /* Appends bytes to the receive queue. Returns false without memory, after some of them. */
 bool conn_receive(struct conn *conn, struct span bytes);
-/* Returns the chunk that has exactly the bytes [from, from + len) of the send queue, or NULL. */
+/* Returns the chunk that has exactly the bytes [from, from + len) of the send queue, or NULL if
+ * they have to be copied. */
 struct rte_mbuf *conn_chunk_exactly(struct conn *conn, uint32_t from, uint32_t len);
 /* Returns the chunk that has the byte at offset from of the send queue. */
 struct chunk *conn_chunk_at(struct conn *conn, uint32_t from);

@@ -15,7 +15,8 @@
 #include "proto/base/prefetch.h"
 
 /* Bytes that a layer keeps ready for TCP. It limits the work for one connection in a turn. */
-#define AHEAD_MAX (64u * 1024)
+#define AHEAD_MAX        (64u * 1024)
+#define STREAM_AHEAD_MAX (4u << 20) /* the largest send buffer of Linux, by default */
 
 struct upper {
 	struct conn conn; /* first: layer_of() */
@@ -291,6 +292,12 @@ layer_set_in_flight(struct layer *layer, uint32_t bytes)
 }
 
 void
+layer_set_full(struct layer *layer, bool is_full)
+{
+	layer->is_full = is_full;
+}
+
+void
 upper_close(struct conn *upper)
 {
 	struct layer *layer = layer_of(upper);
@@ -352,16 +359,46 @@ upper_unsent(const struct conn *upper)
 	return upper->tx_bytes - layer->taken + taken_behind(layer, lower_unsent(layer));
 }
 
+uint32_t
+upper_taken(const struct conn *upper)
+{
+	return layer_of(upper)->taken;
+}
+
+bool
+upper_is_flushed(const struct conn *upper)
+{
+	const struct layer *layer = layer_of(upper);
+	if (layer->lower == NULL)
+		return layer->is_full;
+	if (conn_is_kernel(upper))
+		return layer_of(layer->lower)->is_full;
+	return ((upper->flags | layer->lower->flags) & CONN_ON_DIRTY) == 0;
+}
+
 const struct conn *
 upper_lower(const struct conn *upper)
 {
 	return layer_of(upper)->lower;
 }
 
+/* The keeper cannot encrypt, so the replication stream waits for its window as records in mbufs. */
+static bool
+is_for_keeper(const struct conn *lower)
+{
+	return (lower->flags & (CONN_URGENT | CONN_KERNEL)) == CONN_URGENT;
+}
+
+static bool
+takes_mbufs(const struct conn *lower)
+{
+	return !conn_has_its_share(lower) || (is_for_keeper(lower) && !lower->stack->scarce_mbufs);
+}
+
 bool
 layer_wants_bytes(const struct layer *layer)
 {
-	return lower_unsent(layer) < AHEAD_MAX;
+	return lower_unsent(layer) < (is_for_keeper(layer->lower) ? STREAM_AHEAD_MAX : AHEAD_MAX);
 }
 
 uint8_t *
@@ -369,7 +406,7 @@ layer_room(struct layer *layer, uint32_t size)
 {
 	struct conn *lower = layer->lower;
 	uint8_t *at, *end;
-	if (conn_has_its_share(lower) || !conn_room(lower, 1, &at, &end))
+	if (!takes_mbufs(lower) || !conn_room(lower, 1, &at, &end))
 		return NULL;
 	if ((size_t)(end - at) >= size)
 		return at;
@@ -398,7 +435,7 @@ layer_write(struct layer *layer, struct span bytes)
 	struct conn *lower = layer->lower;
 	struct allocator *a = layer->provider->allocator;
 	uint8_t *at, *end;
-	while (bytes.len > 0 && !conn_has_its_share(lower) && conn_room(lower, 1, &at, &end)) {
+	while (bytes.len > 0 && takes_mbufs(lower) && conn_room(lower, 1, &at, &end)) {
 		size_t len = RTE_MIN((size_t)(end - at), bytes.len);
 		memcpy(at, bytes.at, len);
 		conn_commit(lower, at + len);

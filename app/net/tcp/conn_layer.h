@@ -83,6 +83,7 @@ struct layer {
 	bool ended;     /* only finish() follows */
 	bool aborted;   /* layer_abort() has ended it */
 	bool timed_out; /* its deadline has ended it */
+	bool is_full;   /* layer_set_full() */
 	uint64_t deadline_us;
 	LIST_ENTRY(layer) link;
 };
@@ -137,6 +138,8 @@ bool layer_is_drained(const struct layer *layer);
 /* Reports that the peer has all taken bytes but the last ones. A layer that has a lower connection
  * need not call this. */
 void layer_set_in_flight(struct layer *layer, uint32_t bytes);
+/* Reports whether the kernel's socket has refused some of the taken bytes. */
+void layer_set_full(struct layer *layer, bool is_full);
 
 /* Returns whether the lower connection needs more bytes to keep sending. */
 bool layer_wants_bytes(const struct layer *layer);

@@ -33,5 +33,8 @@ void upper_close(struct conn *upper);
 void upper_abort(struct conn *upper);
 void upper_release(struct conn *upper);
 uint32_t upper_unsent(const struct conn *upper);
+bool upper_is_flushed(const struct conn *upper);
+/* Returns how many of the queued bytes the layer has passed on. */
+uint32_t upper_taken(const struct conn *upper);
 /* Returns the connection below; NULL if there is none. */
 const struct conn *upper_lower(const struct conn *upper);

@@ -3,7 +3,8 @@
  *
  *     few free connections    the oldest one that is half open; if there is none, of those that
  *                             were released the one that has been closing longest
- *     data mbufs, 1/4 left    a client has 16 KB in mbufs each way: replies beyond that lie in its
+ *     data mbufs, 1/2 left    windows no longer grow with the path
+ *                 1/4 left    a client has 16 KB in mbufs each way: replies beyond that lie in its
  *                             user's memory, and bytes that nobody reads have to be sent again.
  *                             No frame has several segments: a driver that takes nothing would
  *                             keep them all
@@ -21,7 +22,8 @@
  */
 #include "app/net/tcp/stack_internal.h"
 
-#define SCARCE_SHARE   4  /* of the most data mbufs that were ever free */
+#define BUDGET_SHARE   2  /* of the most data mbufs that were ever free */
+#define SCARCE_SHARE   4  /* the same */
 #define LOW_SHARE      8  /* the same */
 #define VERY_LOW_SHARE 16 /* the same */
 #define CHECK_US       1000
@@ -113,6 +115,17 @@ is_stalled(const struct conn *conn)
 	       (uint64_t)t->rtt.rto_us << t->backoff >= STALLED_US;
 }
 
+/* The budget for long paths is half of the pool, which all lcores share. A sender may have as much
+ * in flight as is still free of it, so one gets half of the budget, and any number of them stay
+ * within it. A receive window takes no mbufs until it is used, so it gets that half directly. */
+static void
+set_budget(struct stack *stack, uint32_t left)
+{
+	uint64_t mbufs = left - RTE_MIN(left, stack->mbufs_most / BUDGET_SHARE);
+	stack->flight_budget = (uint32_t)RTE_MIN(mbufs * stack->config.tcp.mss, CC_CWND_MAX);
+	stack->config.tcp.rcv_budget = stack->ipv6_tcp.rcv_budget = stack->flight_budget / 2;
+}
+
 uint32_t
 stack_set_shares(struct stack *stack)
 {
@@ -126,6 +139,7 @@ stack_set_shares(struct stack *stack)
 	stack->share = stack->short_of_mbufs ? 0
 		       : stack->scarce_mbufs ? SCARCE_BYTES
 					     : CONN_DIRECT_MAX;
+	set_budget(stack, left);
 	return left;
 }
 

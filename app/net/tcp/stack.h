@@ -232,6 +232,12 @@ bool conn_has_its_share(const struct conn *conn);
 uint32_t conn_queued(const struct conn *conn);
 /* Returns how many of the queued bytes have never been sent. */
 uint32_t conn_unsent(const struct conn *conn);
+/* Returns conn_queued() without the bytes in flight, as far as the node's budget covers those
+ * (pressure.c). A sender of bulk data limits this number, so that its queue grows with the path. */
+uint32_t conn_waiting(const struct conn *conn);
+/* Returns whether this node has sent all that it may: any unsent bytes wait for a window, or for
+ * room in the kernel's socket. */
+bool conn_is_flushed(const struct conn *conn);
 /* Returns the size of the memory that holds the queued bytes. */
 uint64_t conn_queue_memory(const struct conn *conn);
 

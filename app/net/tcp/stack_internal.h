@@ -114,11 +114,12 @@ struct stack {
 	/* pressure.c */
 	struct sources sources;
 	uint64_t checked_at_us;
-	uint64_t evict_at_us;  /* of stalled connections; 0: there are enough mbufs */
-	uint32_t mbufs_most;   /* that were ever free */
-	uint32_t mbufs_queued; /* behind others, ever; it wraps */
-	uint32_t hand;         /* the connection looked at next */
-	uint32_t share;        /* bytes in mbufs, each way, that a client may have */
+	uint64_t evict_at_us;   /* of stalled connections; 0: there are enough mbufs */
+	uint32_t mbufs_most;    /* that were ever free */
+	uint32_t mbufs_queued;  /* behind others, ever; it wraps */
+	uint32_t hand;          /* the connection looked at next */
+	uint32_t share;         /* bytes in mbufs, each way, that a client may have */
+	uint32_t flight_budget; /* bytes in flight that conn_waiting() leaves out */
 	bool scarce_mbufs, short_of_mbufs;
 	struct tcp_config ipv6_tcp;
 	/* link.c */

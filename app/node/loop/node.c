@@ -75,6 +75,7 @@ stack_settings(struct local_node *node, unsigned lcore, struct stack_config *out
 	};
 	stack_config_addresses(out, port->mac, &config->networks);
 	tcp_config_defaults(&out->tcp, out->mtu);
+	out->tcp.wscale = 9; /* for windows of up to 32 MB, as in Linux */
 	out->tcp.keepalive_us = (uint64_t)config->tcp_keepalive_s * 1000000;
 	out->tcp.keepalive_interval_us = out->tcp.keepalive_us / 3;
 	out->tcp.keepalive_probes = 3;

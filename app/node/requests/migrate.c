@@ -224,7 +224,7 @@ send_some(struct migrate_job *job)
 	size_t sent = 0;
 	while (!transfer_is_sent(job->transfer) && sent < MIGRATE_TURN_MAX) {
 		uint8_t *at, *end;
-		if (conn_queued(conn) >= MIGRATE_SEND_AHEAD ||
+		if (conn_waiting(conn) >= MIGRATE_SEND_AHEAD ||
 		    !conn_room(conn, RESP_ROOM_MAX, &at, &end))
 			return false; /* acknowledgements will make room */
 		size_t n = transfer_write(job->transfer, at, (size_t)(end - at));

@@ -34,7 +34,7 @@
 
 #define MIGRATE_LINKS_MAX    64u
 #define MIGRATE_LINK_IDLE_US 10000000u    /* as long as Redis keeps one */
-#define MIGRATE_SEND_AHEAD   (256u << 10) /* bytes of a job that its target has not acknowledged */
+#define MIGRATE_SEND_AHEAD   (256u << 10) /* bytes that are queued beside those in flight */
 #define MIGRATE_TURN_MAX     (64u << 10)  /* bytes of a job written in a turn */
 #define MIGRATE_DELETE_MAX   128u         /* keys of a job deleted in a turn */
 

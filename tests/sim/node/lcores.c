@@ -819,6 +819,7 @@ older_frames_come_first(struct host *host)
 #define ALONE(tell)      {#tell, tell, false, NULL}
 #define IN_CLUSTER(tell) {#tell, tell, true, NULL}
 #define IN_SYNC(tell)    {#tell, tell, true, (const char *const[]){"sync-replication", "yes", NULL}}
+#define NO_KEEPER(tell)  {#tell, tell, true, (const char *const[]){"keeper-timeout", "0", NULL}}
 /* clang-format on */
 
 static const struct story stories[] = {
@@ -839,7 +840,8 @@ static const struct story stories[] = {
 	ALONE(who_has_left_is_served_nothing),
 	ALONE(last_configuration_wins),
 	IN_CLUSTER(ok_follows_the_stream),
-	IN_CLUSTER(ok_of_a_pipeline_follows_the_stream),
+	NO_KEEPER(ok_of_a_pipeline_follows_the_stream),
+	IN_CLUSTER(schedules_5_and_7_no_reply_waits_for_a_replica),
 	IN_CLUSTER(replicas_share_a_snapshot),
 	IN_CLUSTER(replica_is_cut_without_an_mbuf),
 	IN_CLUSTER(replica_is_cut_when_the_stream_is_full),

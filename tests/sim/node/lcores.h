@@ -60,6 +60,7 @@ void leave(struct caller *c, struct caller *admin, enum leaving how, int64_t id)
 
 void ok_follows_the_stream(struct host *host);
 void ok_of_a_pipeline_follows_the_stream(struct host *host);
+void schedules_5_and_7_no_reply_waits_for_a_replica(struct host *host);
 void replicas_share_a_snapshot(struct host *host);
 void replica_is_cut_without_an_mbuf(struct host *host);
 void replica_is_cut_when_the_stream_is_full(struct host *host);

@@ -40,7 +40,7 @@ time_of(struct caller *c, const char *verb, const char *key)
 }
 
 /* If the primary died now the write would be lost, so the client must not have read OK yet. But a
- * replica that gets no data delays clients once, not with every write. */
+ * sender that does not run delays clients once, not with every write. */
 void
 ok_follows_the_stream(struct host *host)
 {
@@ -71,7 +71,33 @@ ok_follows_the_stream(struct host *host)
 	caller_hang_up(&reads);
 }
 
-/* A replica that does not read has most of the stream still to come. A pipeline's first write runs
+/* Neither a replica that stops reading nor its loss delays a reply. The writes first fill its
+ * window, then its send queue, and then stay in the stream. */
+void
+schedules_5_and_7_no_reply_waits_for_a_replica(struct host *host)
+{
+	const unsigned writes = 40;
+	struct caller replica, callers[2];
+	struct answer answer;
+	follow(&replica, host, 1);
+	dial(&callers[0], host, 1);
+	dial(&callers[1], host, 2);
+	for (unsigned i = 0; i < writes; i++) {
+		struct caller *c = &callers[i % 2];
+		if (i == writes - 2)
+			caller_hang_up(&replica);
+		uint64_t begun_us = scheduler_now_us();
+		caller_put(c, &answer, key_name(2), 40000);
+		uint64_t took_us = scheduler_now_us() - begun_us;
+		expect(took_us < QUICK_US, "write %u waits for the replica: %lu us", i, took_us);
+		took_us = time_of(c, "GET", key_name(3));
+		expect(took_us < QUICK_US, "a reader waits for %lu us", took_us);
+	}
+	caller_hang_up(&callers[0]);
+	caller_hang_up(&callers[1]);
+}
+
+/* Without a keeper, replies wait for a replica that does not read. A pipeline's first write runs
  * at once, and its reply waits. The second runs later, in the barrier, and its reply waits for
  * more. */
 void

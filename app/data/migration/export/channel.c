@@ -54,7 +54,7 @@ is_open(const struct channel *c)
 static size_t
 give(struct channel *c, struct span bytes)
 {
-	size_t queued = is_open(c) ? conn_queued(c->link.conn) : CHANNEL_AHEAD;
+	size_t queued = is_open(c) ? conn_waiting(c->link.conn) : CHANNEL_AHEAD;
 	size_t room = queued < CHANNEL_AHEAD ? CHANNEL_AHEAD - queued : 0;
 	return link_send(&c->link, (struct span){bytes.at, bytes.len < room ? bytes.len : room});
 }

@@ -10,7 +10,7 @@
 #include "app/data/migration/migration.h"
 #include "app/net/resp/link.h"
 
-#define CHANNEL_AHEAD (1u << 20) /* unacknowledged TCP bytes */
+#define CHANNEL_AHEAD (1u << 20) /* bytes that are queued beside those in flight */
 
 struct channel {
 	struct migration_lcore *lcore; /* NULL: it is not in use */

@@ -11,7 +11,7 @@
 
 /* With its header a piece fills one size class of the allocator. */
 #define PIECE_SIZE ((size_t)256 * 1024 - sizeof(struct remote_part))
-#define SEND_AHEAD (1u << 20) /* unacknowledged TCP bytes of one replica's file */
+#define SEND_AHEAD (1u << 20) /* bytes that are queued beside those in flight */
 
 struct file_job { /* job must be first */
 	struct disk_job job;
@@ -234,7 +234,7 @@ deliver(struct repl_lcore *l, const struct sent_file *file, struct delivery *d)
 	d->piece = NULL;
 	if (!wanted || state_of(d->replica) != REPLICA_SNAPSHOT)
 		return false;
-	if (file->fd >= 0 && conn_queued(d->replica->client->conn) < SEND_AHEAD)
+	if (file->fd >= 0 && conn_waiting(d->replica->client->conn) < SEND_AHEAD)
 		read_piece(l, file, d);
 	return true;
 }

@@ -125,6 +125,18 @@ replica_send_part(struct repl_lcore *l, struct replica *r, struct remote_part *p
 	snapshot_part_used(l->persist, part);
 }
 
+/* Returns the bytes in flight on the longest path of these replicas. */
+static uint32_t
+most_in_flight(struct replica *first)
+{
+	uint32_t most = 0;
+	for (struct replica *r = first; r != NULL; r = in_snapshot(r->next)) {
+		uint32_t bytes = conn_queued(r->client->conn) - conn_waiting(r->client->conn);
+		most = bytes > most ? bytes : most;
+	}
+	return most;
+}
+
 static void
 take_part(void *repl_lcore, struct remote_part *part)
 {
@@ -139,6 +151,7 @@ take_part(void *repl_lcore, struct remote_part *part)
 		snapshot_part_used(l->persist, part);
 		return;
 	}
+	snapshot_set_in_flight(l->persist, most_in_flight(first));
 	uint64_t crc = crc64(first->crc, part->bytes.at, part->bytes.len);
 	for (r = in_snapshot(first->next); r != NULL; r = in_snapshot(r->next))
 		part->sharers++;

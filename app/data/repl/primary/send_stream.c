@@ -2,15 +2,20 @@
  * takes it. */
 #include "app/data/repl/primary/replicas_internal.h"
 
-#define SEND_AHEAD (1u << 20) /* unacknowledged TCP bytes of one replica's stream */
+#define SEND_AHEAD (1u << 20) /* bytes that are queued beside those in flight */
 #define SEND_PIECE RESP_ROOM_MAX
+
+static bool
+has_room(const struct replica *r)
+{
+	return conn_waiting(r->client->conn) < SEND_AHEAD;
+}
 
 static bool
 send_buffered(struct repl_lcore *l, struct replica *r)
 {
 	bool sent = false;
-	while (r->buffered.first != NULL && state_of(r) == REPLICA_ONLINE &&
-	       conn_queued(r->client->conn) < SEND_AHEAD) {
+	while (r->buffered.first != NULL && state_of(r) == REPLICA_ONLINE && has_room(r)) {
 		struct remote_part *part = r->buffered.first;
 		r->buffered.first = part->next;
 		replica_send_part(l, r, part);
@@ -47,7 +52,7 @@ replica_send_stream(struct repl_lcore *l, struct replica *r, uint64_t committed)
 		return sent;
 	if (r->sent < committed && cut_off_if_lacking(l, r))
 		return true;
-	while (r->sent < committed && conn_queued(r->client->conn) < SEND_AHEAD) {
+	while (r->sent < committed && has_room(r)) {
 		uint8_t *at, *end;
 		uint64_t left = committed - r->sent;
 		uint32_t need = left < SEND_PIECE ? (uint32_t)left : SEND_PIECE;
@@ -67,8 +72,8 @@ replica_send_stream(struct repl_lcore *l, struct replica *r, uint64_t committed)
 }
 
 /* A replica has no output buffer of its own. The limits are for what the stream still keeps for it,
- * and for the queued part of its snapshot. Once it is online, its connection takes only SEND_AHEAD
- * bytes, which count as little as Redis's socket buffer. The hard limit is at least the backlog, as
+ * and for the queued part of its snapshot. Once it is online, the bytes that its connection has
+ * taken count as little as Redis's socket buffer. The hard limit is at least the backlog, as
  * in Redis's checkClientOutputBufferLimits(). */
 void
 replica_limit_output(struct repl_lcore *l, struct replica *r, uint64_t committed)
@@ -91,6 +96,28 @@ replica_limit_output(struct repl_lcore *l, struct replica *r, uint64_t committed
 		replica_cut_off(l, r, CUT_OUTPUT_LIMIT);
 }
 
+/* Returns whether the rest of the send queue waits for the replica or the path, and would still be
+ * sent after a crash. A full socket of the kernel holds as much as that of Redis. */
+static bool
+is_up_to_peer(const struct repl_lcore *l, const struct conn *conn)
+{
+	return conn_is_flushed(conn) &&
+	       (conn_is_kernel(conn) || server_config(l->server)->keeper_timeout_ms != 0);
+}
+
+/* Returns the replica's value for repl_lcore.sent. What does not fit into a blocked connection
+ * counts as sent, because the replica would otherwise set the speed of the writers. */
+static uint64_t
+progress_of(const struct repl_lcore *l, const struct replica *r, uint64_t committed)
+{
+	const struct conn *conn = r->client->conn;
+	uint32_t unsent = conn_unsent(conn), waiting = conn_waiting(conn);
+	if ((unsent == 0 && waiting == 0) || !is_up_to_peer(l, conn))
+		return (r->sent - unsent + 1) | REPL_SENT_FREELY;
+	bool overflows = waiting > 0 && committed + waiting >= r->sent + SEND_AHEAD;
+	return (overflows ? committed : r->sent) + 1;
+}
+
 /* Called when the stream has been sent. A replica that has not caught up since its sync does not
  * count: it could not take over without loss. */
 bool
@@ -100,13 +127,12 @@ replica_update_sent(struct repl_lcore *l)
 	for (struct replica *r = l->replicas; r != NULL; r = r->next) {
 		if (state_of(r) != REPLICA_ONLINE || r->without_stream)
 			continue;
-		uint64_t sent = r->sent - conn_unsent(r->client->conn);
-		if (!r->caught_up && sent >= committed) {
+		if (!r->caught_up && r->sent - conn_unsent(r->client->conn) >= committed) {
 			r->caught_up = true;
 			conn_set_urgent(r->client->conn);
 		}
-		if (r->caught_up && sent + 1 > most)
-			most = sent + 1;
+		uint64_t sent = r->caught_up ? progress_of(l, r, committed) : 0;
+		most = sent > most ? sent : most;
 	}
 	if (most == atomic_load_explicit(&l->sent, memory_order_relaxed))
 		return false;
@@ -118,8 +144,11 @@ bool
 replica_can_send(const struct repl_lcore *l)
 {
 	const struct mark_hold *hold = &l->node->lossless.hold;
+	uint64_t sent = l->replicas != NULL ? atomic_load(&l->sent) : 0;
+	if (sent != 0 && sent <= mark_limit(hold, stream_committed(&l->node->stream)))
+		return true; /* all connections are blocked, and replies wait for progress_of() */
 	for (const struct replica *r = l->replicas; r != NULL; r = r->next)
-		if (state_of(r) == REPLICA_ONLINE && conn_queued(r->client->conn) < SEND_AHEAD &&
+		if (state_of(r) == REPLICA_ONLINE && has_room(r) &&
 		    (r->buffered.first != NULL ||
 		     (!r->without_stream &&
 		      r->sent < mark_limit(hold, stream_committed(&l->node->stream)))))

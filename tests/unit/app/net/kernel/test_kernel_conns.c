@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <limits.h>
+#include <linux/sockios.h>
 #include <net/if.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -271,19 +272,18 @@ START_TEST(the_file_has_its_mode_and_replaces_only_a_socket)
 }
 END_TEST
 
-START_TEST(replicated_bytes_are_unsent_until_the_kernel_has_transmitted_them)
+START_TEST(a_connection_with_unsent_bytes_is_flushed_when_its_socket_is_full)
 {
-	const size_t len = 200000;
+	const size_t piece = 50000;
+	size_t len = 0;
 	struct bench b;
-	int arrived;
 	bench_connect_out(&b);
 	conn_set_replicates(b.conn);
-	queue_bytes(b.conn, len);
-	AWAIT(&b, conn_unsent(b.conn) < len);
-	for (unsigned i = 0; i < QUIET_TURNS; i++)
-		turn(&b);
-	ck_assert_int_eq(ioctl(b.fd, FIONREAD, &arrived), 0);
-	ck_assert_uint_le(len - conn_unsent(b.conn), 2 * (size_t)arrived); /* some may be dropped */
+	for (; conn_unsent(b.conn) == 0; len += piece) {
+		queue_bytes(b.conn, piece);
+		ck_assert(!conn_is_flushed(b.conn));
+		AWAIT(&b, conn_unsent(b.conn) == 0 || conn_is_flushed(b.conn));
+	}
 	AWAIT(&b, client_read(&b) == len);
 	AWAIT(&b, conn_unsent(b.conn) == 0);
 	bench_close(&b);
@@ -299,7 +299,8 @@ START_TEST(a_reset_follows_all_input_and_later_output_stays_unsent)
 	for (ssize_t n; sent < sizeof(bytes); turn(&b))
 		if ((n = write(b.fd, bytes, sizeof(bytes) - sent)) > 0)
 			sent += (size_t)n;
-	AWAIT(&b, tcp_socket_unsent(b.fd) == 0);
+	int unsent;
+	AWAIT(&b, ioctl(b.fd, SIOCOUTQNSD, &unsent) == 0 && unsent == 0);
 	tcp_socket_prepare_close(b.fd, true);
 	close(b.fd);
 	b.fd = -1;
@@ -387,7 +388,7 @@ main(void)
 			 what_is_queued_at_a_release_reaches_a_slow_client,
 			 unread_input_is_bounded_and_outlives_its_client,
 			 the_file_has_its_mode_and_replaces_only_a_socket,
-			 replicated_bytes_are_unsent_until_the_kernel_has_transmitted_them,
+			 a_connection_with_unsent_bytes_is_flushed_when_its_socket_is_full,
 			 a_reset_follows_all_input_and_later_output_stays_unsent,
 			 an_abort_resets_the_peer_before_the_release,
 			 refused_and_abandoned_attempts_give_their_places_back,

@@ -319,6 +319,12 @@ conn_queued(const struct conn *conn)
 	return (uint32_t)(conn->queued - conn->sent);
 }
 
+uint32_t
+conn_waiting(const struct conn *conn)
+{
+	return conn_queued(conn);
+}
+
 bool
 conn_has_its_share(const struct conn *conn)
 {
