@@ -1,0 +1,88 @@
+"""Compares Pollis with Valkey 9.1 when the only replica is far away, or behind a slow link.
+
+Each primary has a replica of its own kind. Pollis is on taps, and Valkey on veths.
+
+full sync   60 MB of random values over a round trip of 30 ms; the median of the rounds.
+            Target: at most 1.4 times Valkey's time.
+writes      2,500 SETs of 10 KB are offered each second, with the replica 30 ms away, and then
+            behind 10 Mbit/s. Target: at least 0.95 times the rate that Valkey serves.
+
+Needs root and /dev/net/tun. Exit status 2: a target was missed.
+"""
+import argparse
+import json
+import random
+import statistics
+import time
+
+from lab import BUILD, Cluster, Connection, Who, check, fields, run, stock, wait_until
+from lab.distance import Distances
+from lab.measure.header import print_header
+
+PEER = "valkey-9.1"
+ROUND_TRIP_S, SLOW_MBIT = 0.03, 10
+VALUE_SIZE, KEYS, RATE = 10000, 6000, 2500
+SYNC_RATIO_MAX, WRITE_RATIO_MIN = 1.4, 0.95
+OPTIONS = ("--cluster-enabled", "no", "--repl-diskless-sync-delay", "0", "--repl-diskless-load", "swapdb")
+MBUFS = ("--rx-mbufs", "24000")  # about as many as the default maxclients gives
+
+
+def full_sync(lab: Cluster, primary: Who, replica: Who) -> float:
+    lab.ask(replica, "REPLICAOF", "NO", "ONE")
+    lab.ask(replica, "FLUSHALL")
+    begun = time.monotonic()
+    lab.ask(replica, "REPLICAOF", *lab.address(primary))
+    wait_until(lambda: fields(lab.ask(replica, "INFO", "replication"))["master_link_status"] == "up",
+               "the full sync ends", 60, every=0.02)
+    seconds = time.monotonic() - begun
+    check(lab.ask(replica, "DBSIZE") == KEYS, "the replica has all keys")
+    return seconds
+
+
+def write_rate(lab: Cluster, primary: Who, seconds: float) -> float:
+    with Connection(lab.address(primary), 60) as client:
+        client.call("INCR", "round")
+        check(client.call("WAIT", 1, 50000) == 1, "the replica has caught up")
+    out = json.loads(run(f"{BUILD}/app/bench/pollis-bench-sockets", "--server", lab.endpoint(primary),
+                         *f"--quiet --json --connections 4 --keys 100 --mix 0:100 --rate {RATE}".split(),
+                         "--value-size", str(VALUE_SIZE), "--seconds", str(seconds)).stdout)
+    check(out["errors"] + out["wrong"] == 0, str(out))
+    check("state=online" in lab.text(primary, "INFO", "replication"), "the replica still follows")
+    return float(out["rps"])
+
+
+def measure(lab: Cluster, primary: Who, replica: Who, seconds: float, rounds: int) -> list[float]:
+    with Connection(lab.address(primary)) as client:
+        for key in range(KEYS):
+            client.call("SET", key, random.randbytes(VALUE_SIZE))
+    with lab.network.delayed(replica, primary, ROUND_TRIP_S):
+        sync = statistics.median(full_sync(lab, primary, replica) for _ in range(rounds))
+        far = write_rate(lab, primary, seconds)
+    check(lab.ask(primary, "INCR", "round") > 0, "the primary takes writes")
+    wait_until(lambda: lab.ask(replica, "GET", "round") == b"2", "the replica catches up", 60)
+    with lab.network.limited(replica, SLOW_MBIT):
+        slow = write_rate(lab, primary, seconds)
+    lab.ask(replica, "REPLICAOF", "NO", "ONE")
+    return [sync, far, slow]
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--seconds", type=float, default=3, help="of each load (3)")
+    parser.add_argument("--rounds", type=int, default=3, help="of the full sync (3)")
+    args = parser.parse_args()
+    print_header(stock.find(PEER).server)
+    with Cluster(2, stock=2, options=OPTIONS, network=Distances, version=PEER, memory=512,
+                 own_options=lambda who: MBUFS if isinstance(who, int) else ()) as lab:
+        ours = measure(lab, 1, 2, args.seconds, args.rounds)
+        theirs = measure(lab, "r1", "r2", args.seconds, args.rounds)
+    names = ("full sync at 30 ms, s", "SETs a second at 30 ms", "SETs a second at 10 Mbit/s")
+    ratios = [one / other for one, other in zip(ours, theirs)]
+    print(f"\n{'':28}{'pollis':>10}{PEER:>12}{'ratio':>8}")
+    for row in zip(names, ours, theirs, ratios):
+        print("{:28}{:10.2f}{:12.2f}{:8.2f}".format(*row))
+    met = (ratios[0] <= SYNC_RATIO_MAX, *(ratio >= WRITE_RATIO_MIN for ratio in ratios[1:]))
+    missed = [f"NOT MET: {name}" for name, is_met in zip(names, met) if not is_met]
+    print("\n".join(missed) or "All targets are met.")
+    return 2 if missed else 0
