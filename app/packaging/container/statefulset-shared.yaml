@@ -10,6 +10,8 @@ data:
     save 3600 1 300 100 60 10000
     maxmemory 1gb
     cluster-enabled yes
+    # A kill of the whole container ends the keeper too, so no crash notice is sent.
+    cluster-shard-timeout 1000
     shutdown-on-sigterm failover
 ---
 # The name pollis resolves to the pods that are ready. Cluster clients learn the rest from them.

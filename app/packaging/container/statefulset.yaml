@@ -22,6 +22,8 @@ data:
     save 3600 1 300 100 60 10000
     maxmemory 1500mb
     cluster-enabled yes
+    # A kill of the whole container ends the keeper too, so no crash notice is sent.
+    cluster-shard-timeout 1000
     shutdown-on-sigterm failover
 ---
 # A StatefulSet needs this Service for its pods' names. Clients cannot use it, because it lists the
