@@ -200,7 +200,8 @@ ask(struct cluster *c, const struct witness *self, struct effects *out)
 	memcpy(payload + 24, c->data_shard.bytes, NODE_ID_LEN);
 	for (uint32_t i = 1; i < c->high; i++)
 		if (c->nodes[i].in_use && is_asked(c, self, &c->nodes[i].id))
-			emit_module(c, out, i, MODULE_ASK, (struct span){payload, CONSENT_ASK_LEN});
+			emit_may_be_lost(emit_module(c, out, i, MODULE_ASK,
+						     (struct span){payload, CONSENT_ASK_LEN}));
 	s->attempt.ask_at_ms = c->now_ms + CONSENT_AGAIN_MS;
 }
 

@@ -115,7 +115,7 @@ election_ping_rivals(struct cluster *c, struct effects *out)
 {
 	for (uint32_t i = 1; i < c->high; i++) {
 		if (election_is_rival(c, &c->nodes[i]) && emit_has_room(c, out, 1))
-			emit_ping(c, out, i, true);
+			c->nodes[i].ping_pending |= !emit_ping(c, out, i, true);
 	}
 }
 

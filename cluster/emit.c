@@ -1,6 +1,5 @@
-/* cluster/emit.c - frames and effects. Gossip of a broadcast is drawn once and shared:
- * with and without extensions its frames differ in nothing else, and a broadcast to
- * 4096 nodes needs two messages.
+/* cluster/emit.c - frames and effects. The frames of a broadcast differ only in their extensions,
+ * so one to 4096 nodes needs at most three messages.
  */
 #include "cluster/emit.h"
 
@@ -145,7 +144,7 @@ fill_hostname(const struct cluster *c, struct bus_ping *ping)
 }
 
 static void
-fill_extensions(const struct cluster *c, struct bus_ping *ping, enum emit_state state)
+fill_extensions(const struct cluster *c, struct bus_ping *ping)
 {
 	const struct node *me = &c->nodes[0];
 	fill_hostname(c, ping);
@@ -163,30 +162,41 @@ fill_extensions(const struct cluster *c, struct bus_ping *ping, enum emit_state 
 	ping->extensions |= BUS_EXT_SHARD_ID;
 	/* With our old role, a new shard id would tell our replicas that their shard has only been
 	 * renamed, and they would offer its keys as those of the new one (role.h R5). */
-	bool old_role = state == EMIT_DURABLE && !persist_role_is_durable(c);
-	ping->shard_id = old_role ? c->durable.shard_id : me->shard_id;
+	ping->shard_id = persist_role_is_durable(c) ? me->shard_id : c->durable.shard_id;
 }
 
-static bool
-takes_extensions(const struct cluster *c, uint32_t node)
+/* A node that has been heard, and does not say that it reads extensions, is no 7.2 (RULES.md G). */
+static enum emit_form
+form_for(const struct cluster *c, uint32_t node)
 {
-	return node != NODE_NONE && node_has(&c->nodes[node], NODE_EXTENSIONS);
+	if (node != NODE_NONE && node_has(&c->nodes[node], NODE_EXTENSIONS))
+		return EMIT_EXTENDED;
+	return node != NODE_NONE && c->nodes[node].offset_ms != 0 ? EMIT_HOSTNAME : EMIT_BARE;
 }
 
+/* Returns a PING, PONG or MEET without gossip, or NULL. */
 static struct bus_msg *
-new_ping(struct cluster *c, struct effects *out, enum bus_type type, enum emit_state state,
-	 uint32_t receiver, bool brief)
+new_heartbeat(struct cluster *c, struct effects *out, enum bus_type type, enum emit_form form)
 {
-	struct bus_msg *msg = new_message(c, out, type, state);
+	struct bus_msg *msg = new_message(c, out, type, EMIT_DURABLE);
 	if (msg == NULL)
 		return NULL;
-	struct bus_ping *ping = &msg->ping;
-	*ping = (struct bus_ping){0};
-	ping->gossip = out->gossip + out->gossip_count;
-	ping->gossip_count = (uint16_t)gossip_build(c, receiver, brief, ping->gossip,
-						    EFFECT_GOSSIP_MAX - out->gossip_count);
-	out->gossip_count += ping->gossip_count;
+	msg->ping = (struct bus_ping){.gossip = out->gossip + out->gossip_count};
+	if (form == EMIT_EXTENDED)
+		fill_extensions(c, &msg->ping);
+	else if (form == EMIT_HOSTNAME)
+		fill_hostname(c, &msg->ping);
 	return msg;
+}
+
+/* Draws the gossip of the heartbeats that were made since the last call. Returns its length. */
+static uint16_t
+add_gossip(struct cluster *c, struct effects *out, uint32_t receiver, bool brief)
+{
+	uint32_t count = gossip_build(c, receiver, brief, out->gossip + out->gossip_count,
+				      EFFECT_GOSSIP_MAX - out->gossip_count);
+	out->gossip_count += count;
+	return (uint16_t)count;
 }
 
 static bool
@@ -195,13 +205,10 @@ ping_family(struct cluster *c, struct effects *out, enum bus_type type, uint32_t
 {
 	if (!c->facts->data_alive && node != NODE_NONE) /* E3 */
 		return false;
-	struct bus_msg *msg = new_ping(c, out, type, EMIT_DURABLE, node, brief);
+	struct bus_msg *msg = new_heartbeat(c, out, type, form_for(c, node));
 	if (msg == NULL)
 		return false;
-	if (takes_extensions(c, node))
-		fill_extensions(c, &msg->ping, EMIT_DURABLE);
-	else if (node != NODE_NONE && c->nodes[node].offset_ms != 0)
-		fill_hostname(c, &msg->ping); /* it has been heard, so it is no 7.2 (RULES.md G) */
+	msg->ping.gossip_count = add_gossip(c, out, node, brief);
 	send_to(c, out, link, msg, 0);
 	return true;
 }
@@ -243,8 +250,8 @@ emit_answer(struct cluster *c, struct effects *out, uint32_t node, bus_link link
 	if (!emit_pong_on(c, out, node, link))
 		return false;
 	/* The view may not know yet what this PING says: its sender reads extensions. */
-	if ((ping->message_flags & BUS_EXT_DATA) != 0 && !takes_extensions(c, node))
-		fill_extensions(c, &out->messages[out->message_count - 1].ping, EMIT_DURABLE);
+	if ((ping->message_flags & BUS_EXT_DATA) != 0 && form_for(c, node) != EMIT_EXTENDED)
+		fill_extensions(c, &out->messages[out->message_count - 1].ping);
 	return true;
 }
 
@@ -254,61 +261,57 @@ reachable(const struct node *n)
 	return n->in_use && !node_has(n, NODE_MYSELF | NODE_HANDSHAKE) && n->out_up;
 }
 
-static bool
-is_sibling(const struct cluster *c, const struct node *n)
+bool
+emit_state_on(struct cluster *c, struct effects *out, struct emit_batch *batch, uint32_t node,
+	      bus_link link)
 {
-	return node_is_replica(n) && n->primary != NODE_NONE &&
-	       (n->primary == 0 || n->primary == c->nodes[0].primary);
-}
-
-struct broadcast { /* one section of gossip, at most two frames */
-	const struct bus_msg *plain, *extended;
-};
-
-static bool
-broadcast_new(struct cluster *c, struct effects *out, enum bus_type type, enum emit_state state,
-	      struct broadcast *b)
-{
-	if (out->message_count + 2 > EFFECT_MESSAGES_MAX || !c->facts->data_alive)
+	enum emit_form form = form_for(c, node);
+	if (batch->heartbeats[form] == NULL)
+		batch->heartbeats[form] = new_heartbeat(c, out, BUS_PONG, form);
+	if (batch->heartbeats[form] == NULL)
 		return false;
-	struct bus_msg *plain = new_ping(c, out, type, state, NODE_NONE, false);
-	struct bus_msg *extended = &out->messages[out->message_count++];
-	*extended = *plain;
-	fill_hostname(c, &plain->ping);
-	fill_extensions(c, &extended->ping, state);
-	*b = (struct broadcast){plain, extended};
+	send_to(c, out, link, batch->heartbeats[form], 0);
+	batch->frames++;
 	return true;
 }
 
-void
-emit_pong_all(struct cluster *c, struct effects *out, bool siblings_only, uint64_t after)
+bool
+emit_fail_on(struct cluster *c, struct effects *out, struct emit_batch *batch, uint32_t failed,
+	     bus_link link)
 {
-	struct broadcast b;
-	if (!broadcast_new(c, out, BUS_PONG, after != 0 ? EMIT_LIVE : EMIT_DURABLE, &b))
-		return;
-	for (uint32_t i = 1; i < c->high; i++) {
-		const struct node *n = &c->nodes[i];
-		if (reachable(n) && (!siblings_only || is_sibling(c, n)))
-			send_to(c, out, n->out, takes_extensions(c, i) ? b.extended : b.plain,
-				after);
-	}
+	if (batch->fail == NULL)
+		batch->fail = new_message(c, out, BUS_FAIL, EMIT_DURABLE);
+	if (batch->fail == NULL)
+		return false;
+	batch->fail->failed = c->nodes[failed].id;
+	send_to(c, out, link, batch->fail, 0);
+	batch->frames++;
+	return true;
 }
 
-void
+bool
 emit_ping_voters(struct cluster *c, struct effects *out)
 {
-	struct broadcast b;
-	if (!broadcast_new(c, out, BUS_PING, EMIT_DURABLE, &b))
-		return;
+	struct bus_msg *pings[EMIT_FORM_COUNT];
+	if (out->message_count + EMIT_FORM_COUNT > EFFECT_MESSAGES_MAX || !c->facts->data_alive)
+		return false;
+	for (enum emit_form form = 0; form < EMIT_FORM_COUNT; form++)
+		pings[form] = new_heartbeat(c, out, BUS_PING, form);
+	uint16_t gossip_count = add_gossip(c, out, NODE_NONE, false);
+	for (enum emit_form form = 0; form < EMIT_FORM_COUNT; form++) {
+		ASSERT(pings[form] != NULL);
+		pings[form]->ping.gossip_count = gossip_count;
+	}
 	for (uint32_t i = 1; i < c->high; i++) {
 		struct node *n = &c->nodes[i];
 		if (!reachable(n) || node_has(n, NODE_PFAIL | NODE_FAIL) ||
-		    !(node_votes(n) || is_sibling(c, n)))
+		    !(node_votes(n) || view_is_sibling(c, n)))
 			continue;
-		send_to(c, out, n->out, takes_extensions(c, i) ? b.extended : b.plain, 0);
+		send_to(c, out, n->out, pings[form_for(c, i)], 0);
 		if (n->ping_sent_ms == 0)
 			n->ping_sent_ms = c->now_ms;
 	}
+	return true;
 }
 
 bool
@@ -429,6 +432,16 @@ emit_module(struct cluster *c, struct effects *out, uint32_t node, enum module_t
 }
 
 bool
+emit_beat(struct cluster *c, struct effects *out, uint32_t node, struct span payload,
+	  uint64_t offset)
+{
+	if (!emit_module(c, out, node, MODULE_BEAT, payload))
+		return false;
+	out->messages[out->message_count - 1].head.offset = offset;
+	return true;
+}
+
+bool
 emit_module_to_voters(struct cluster *c, struct effects *out, enum module_type type,
 		      struct span payload)
 {
@@ -458,7 +471,8 @@ publish_to(struct cluster *c, struct effects *out, enum bus_type type, bool ligh
 	struct bus_msg *msg = NULL;
 	for (uint32_t i = 1; i < c->high; i++) {
 		const struct node *n = &c->nodes[i];
-		bool meant = type == BUS_PUBLISH || is_sibling(c, n) || i == c->nodes[0].primary;
+		bool meant =
+			type == BUS_PUBLISH || view_is_sibling(c, n) || i == c->nodes[0].primary;
 		if (!reachable(n) || !meant || takes_light(n) != light)
 			continue;
 		if (msg == NULL)

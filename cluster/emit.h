@@ -3,10 +3,9 @@
  *     emit_ping(), emit_vote() ... --> header from durable or live state --> EFFECT_SEND
  *
  * E1  PING, PONG, MEET, FAIL, UPDATE and MFSTART show the durable state and are sent at once.
- *     AUTH_REQUEST, AUTH_ACK and the PONG of a new primary show the live state and wait for its
- *     save (cluster.h C3).
- * E2  A message for which there is no room is not sent; functions that return a bool report that. A
- *     trace for which there is no room is only counted.
+ *     AUTH_REQUEST and AUTH_ACK show the live state and wait for its save (cluster.h C3).
+ * E2  A message for which there is no room is not sent. Functions that return a bool report that,
+ *     and the caller must use the result. A trace for which there is no room is only counted.
  * E3  A node that cannot serve (facts.data_alive) must be replaced, and peers take any frame for a
  *     sign of life. So it holds back heartbeats, FAIL, UPDATE and MODULE until it can serve again.
  *     It still votes, because replicas do not decide who has failed, and it answers nodes that it
@@ -21,6 +20,23 @@
 struct cluster;
 
 enum emit_state { EMIT_DURABLE, EMIT_LIVE };
+
+#define EMIT_MUST_USE __attribute__((warn_unused_result))
+
+/* What a heartbeat carries after its gossip. That depends on what its receiver can read. */
+enum emit_form { EMIT_BARE, EMIT_HOSTNAME, EMIT_EXTENDED, EMIT_FORM_COUNT };
+
+struct emit_batch { /* messages that many links share within one step; it begins zeroed */
+	struct bus_msg *heartbeats[EMIT_FORM_COUNT], *fail;
+	unsigned frames;
+};
+
+/* Discards the result for a message whose loss a repetition or a timeout makes up for. */
+static inline void
+emit_may_be_lost(bool sent)
+{
+	(void)sent;
+}
 
 /* Empties out. */
 void emit_begin(struct effects *out);
@@ -40,30 +56,38 @@ bool emit_has_room(const struct cluster *c, const struct effects *out, unsigned 
 /* emit_ping() sends on the node's outbound link: a MEET if the node still needs one, and with less
  * gossip if brief. The _on forms send on the given link, whose node may be NODE_NONE. All return
  * false if nothing was sent. */
-bool emit_ping(struct cluster *c, struct effects *out, uint32_t node, bool brief);
-bool emit_ping_on(struct cluster *c, struct effects *out, uint32_t node, bus_link link);
-bool emit_pong_on(struct cluster *c, struct effects *out, uint32_t node, bus_link link);
+EMIT_MUST_USE bool emit_ping(struct cluster *c, struct effects *out, uint32_t node, bool brief);
+EMIT_MUST_USE bool emit_ping_on(struct cluster *c, struct effects *out, uint32_t node,
+				bus_link link);
+EMIT_MUST_USE bool emit_pong_on(struct cluster *c, struct effects *out, uint32_t node,
+				bus_link link);
 /* Answers a PING or MEET that came on link from node, which may be NODE_NONE. */
-bool emit_answer(struct cluster *c, struct effects *out, uint32_t node, bus_link link,
-		 const struct bus_head *ping);
-/* Sends a PONG to every node, or every sibling, whose outbound link is up. If after is not 0, the
- * PONG shows the live state and waits for that save. */
-void emit_pong_all(struct cluster *c, struct effects *out, bool siblings_only, uint64_t after);
+EMIT_MUST_USE bool emit_answer(struct cluster *c, struct effects *out, uint32_t node, bus_link link,
+			       const struct bus_head *ping);
+/* Sends a PONG without gossip on a link of the node. */
+EMIT_MUST_USE bool emit_state_on(struct cluster *c, struct effects *out, struct emit_batch *batch,
+				 uint32_t node, bus_link link);
+/* Sends a FAIL message. All those of a batch must be about the same node. */
+EMIT_MUST_USE bool emit_fail_on(struct cluster *c, struct effects *out, struct emit_batch *batch,
+				uint32_t failed, bus_link link);
 /* Sends a client's message to all connected nodes, or to those of our shard. The texts are not
  * copied. */
 void emit_publish(struct cluster *c, struct effects *out, bool shard,
 		  const struct bus_publish *publish);
 /* Sends a MODULE message with a copy of the payload, or returns false. */
-bool emit_module(struct cluster *c, struct effects *out, uint32_t node, enum module_type type,
-		 struct span payload);
+EMIT_MUST_USE bool emit_module(struct cluster *c, struct effects *out, uint32_t node,
+			       enum module_type type, struct span payload);
 /* The same, to the voters that have cluster-quick-election, except our primary. */
-bool emit_module_to_voters(struct cluster *c, struct effects *out, enum module_type type,
-			   struct span payload);
+EMIT_MUST_USE bool emit_module_to_voters(struct cluster *c, struct effects *out,
+					 enum module_type type, struct span payload);
+/* Sends MODULE_BEAT with this replication offset in its header. */
+EMIT_MUST_USE bool emit_beat(struct cluster *c, struct effects *out, uint32_t node,
+			     struct span payload, uint64_t offset);
 /* Pings the voters and our siblings, so that they learn of a PFAIL at once (fast_suspicion). */
-void emit_ping_voters(struct cluster *c, struct effects *out);
+EMIT_MUST_USE bool emit_ping_voters(struct cluster *c, struct effects *out);
 /* Broadcasts a FAIL message; restart.h Y9 has the exception. Returns false if there is no room for
  * it in this step. */
-bool emit_fail_all(struct cluster *c, struct effects *out, uint32_t failed);
+EMIT_MUST_USE bool emit_fail_all(struct cluster *c, struct effects *out, uint32_t failed);
 /* Sends a FAIL message about ourselves to one node, whose outbound link must be up. */
 void emit_own_fail(struct cluster *c, struct effects *out, uint32_t node);
 /* Asks all nodes that have not voted for us. The caller has requested the epoch's save. */

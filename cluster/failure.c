@@ -181,7 +181,7 @@ failure_declare(struct cluster *c, uint32_t node, struct effects *out)
 	if (node_has(&c->nodes[node], NODE_FAIL))
 		return;
 	set_fail(c, &c->nodes[node]);
-	plan_broadcast(c, node);
+	announce_replaced(c, node);
 	emit_trace(c, out, TRACE_FAIL_DECLARED, node, 0);
 }
 
@@ -258,8 +258,7 @@ failure_tell_voters(struct cluster *c, struct effects *out)
 	c->suspicion_wanted = c->suspicion_wanted && c->config.fast_suspicion;
 	if (!c->suspicion_wanted || c->now_ms < c->suspicion_at_ms)
 		return;
-	emit_ping_voters(c, out);
-	c->suspicion_wanted = false;
+	c->suspicion_wanted = !emit_ping_voters(c, out);
 	c->suspicion_at_ms = c->now_ms + (uint64_t)c->voter_count * FAILURE_TELL_MS_PER_VOTER;
 }
 

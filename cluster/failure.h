@@ -55,7 +55,7 @@ uint32_t failure_report_count(struct cluster *c, uint32_t node);
 void failure_sweep(struct cluster *c);
 /* Marks the node FAIL if a quorum reports it. failure_broadcast() sends that later. */
 void failure_decide(struct cluster *c, uint32_t node, struct effects *out);
-/* Marks the node FAIL without a quorum, and has failure_broadcast() send that. */
+/* Marks a node that we have replaced FAIL, without a quorum. Our claim must be durable. */
 void failure_declare(struct cluster *c, uint32_t node, struct effects *out);
 /* Handles a FAIL message: marks the node FAIL, or returns why not (RULES.md A13). */
 enum fail_refusal failure_on_message(struct cluster *c, const struct node_id *failed,

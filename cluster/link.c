@@ -54,13 +54,14 @@ tick_by(struct cluster *c, uint64_t at_ms)
 		c->tick_at_ms = at_ms > c->now_ms ? at_ms : c->now_ms;
 }
 
-/* A PING shows what is on disk, and the PONG that follows a save goes only to the links that were
- * up before it. So the PING stays pending until our new role or slots are saved. No heartbeat need
- * follow for minutes, because gossip postpones them. */
+/* The PING shows the durable state, so no PONG with it is due any more. */
 static void
 ping_new_link(struct cluster *c, uint32_t node, struct effects *out)
 {
-	c->nodes[node].ping_pending = !emit_ping(c, out, node, false) || persist_is_pending(c);
+	struct node *n = &c->nodes[node];
+	n->ping_pending = !emit_ping(c, out, node, false);
+	if (!n->ping_pending)
+		n->due &= (uint8_t)~DUE_STATE;
 }
 
 void
@@ -76,6 +77,8 @@ link_on_up(struct cluster *c, bus_link link, const char *own_ip, struct effects 
 	/* A ping that waited since an earlier connection goes out on this one,
 	 * or its answer would never come. */
 	ping_new_link(c, node, out);
+	announce_resume(c, node);
+	detector_on_new_link(c, node);
 	election_ask_again(c, node, out);
 	if (c->restart.state == RESTART_YIELDING && !restart_excludes(c, node))
 		emit_own_fail(c, out, node);
@@ -118,6 +121,7 @@ link_bind_in(struct cluster *c, uint32_t node, bus_link link, struct effects *ou
 	n->ping_pending = n->ping_pending || n->in != 0;
 	emit_close(out, n->in);
 	view_set_in(c, node, link);
+	detector_on_new_link(c, node);
 	quick_on_new_link(c, node);
 	/*
 	 * The peer has just connected, so it is reachable. It may ask for a vote, and our answer
@@ -259,6 +263,7 @@ link_tick_node(struct cluster *c, uint32_t node, struct effects *out)
 		ping_new_link(c, node, out);
 	if (node_has(n, NODE_HANDSHAKE))
 		return true;
+	announce_resume(c, node);
 	if (is_stuck(c, n))
 		link_close_out(c, node, out);
 	if (c->facts->data_alive)
@@ -283,7 +288,7 @@ link_tick_random(struct cluster *c, struct effects *out)
 			oldest = node;
 	}
 	if (oldest != NODE_NONE)
-		emit_ping(c, out, oldest, false);
+		emit_may_be_lost(emit_ping(c, out, oldest, false));
 }
 
 void

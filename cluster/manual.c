@@ -124,7 +124,7 @@ announce_paused(struct cluster *c, struct effects *out)
 		return;
 	m->announced = true;
 	if (m->replica != NODE_NONE && c->nodes[m->replica].in == m->link)
-		emit_ping_on(c, out, m->replica, m->link);
+		emit_may_be_lost(emit_ping_on(c, out, m->replica, m->link));
 }
 
 enum mfstart_refusal

@@ -1,5 +1,6 @@
 # Decisions of a node among nodes: no DPDK, no clock, no heap, no I/O.
 cluster_sources = files(
+  'announce.c',
   'ballot.c',
   'check.c',
   'command.c',

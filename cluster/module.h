@@ -16,7 +16,8 @@ enum module_type {
 	MODULE_CONFIRM,
 	MODULE_DISREGARD,
 	MODULE_AGREE,
-	MODULE_STATUS, /* recovery.h */
+	MODULE_STATUS,     /* recovery.h */
+	MODULE_RENEW = 15, /* detector.h */
 };
 
 #define MODULE_PAYLOAD_MAX 208
@@ -24,7 +25,7 @@ enum module_type {
 static inline bool
 module_is_of_detector(unsigned type)
 {
-	return type >= MODULE_BEAT && type <= MODULE_AGREE;
+	return (type >= MODULE_BEAT && type <= MODULE_AGREE) || type == MODULE_RENEW;
 }
 
 static inline uint64_t

@@ -7,8 +7,6 @@
 #include "cluster/view.h"
 #include "proto/base/assert.h"
 
-#define ANSWER_UNREAD_MS 1000 /* how long a busy peer may leave a frame unread */
-
 void
 persist_want(struct cluster *c)
 {
@@ -130,22 +128,6 @@ persist_end(struct cluster *c, struct effects *out)
 	c->changed.count = 0;
 }
 
-/*
- * Our last PONG to a peer may still be unread on its own link when it reads our claim on ours.
- * Redis 7.0 then takes us for a replica again and leaves our slots without an owner, until the next
- * heartbeat. So a PONG with the new role follows on that link at once.
- */
-static void
-supersede_answers(struct cluster *c)
-{
-	for (uint32_t i = 1; i < c->high; i++) {
-		struct node *n = &c->nodes[i];
-		if (n->in_use && n->in != 0 && c->now_ms - n->data_received_ms < ANSWER_UNREAD_MS)
-			n->pong_pending = true;
-	}
-	c->tick_at_ms = c->now_ms;
-}
-
 void
 persist_done(struct cluster *c, uint64_t number)
 {
@@ -157,7 +139,7 @@ persist_done(struct cluster *c, uint64_t number)
 		c->slots_changed = true;
 	if (!node_id_is_nobody(&c->durable.replica_of) &&
 	    node_id_is_nobody(&c->in_flight.replica_of))
-		supersede_answers(c);
+		announce_promotion(c);
 	c->durable = c->in_flight;
 	c->durable_number = number;
 	c->in_flight_number = 0;

@@ -51,7 +51,9 @@ struct quick {
 	uint64_t offset;             /* we must have the stream up to here */
 	/* The primary of this history has crashed, so its lease is over (Q5); 0: none has. */
 	uint64_t ended_history;
-	bool owes_fail; /* we have won, and the replaced node is not FAIL yet */
+	uint64_t
+		crashed_ms; /* when our primary crashed; 0: it has not. The detector renews this. */
+	bool owes_fail;     /* we have won, and the replaced node is not FAIL yet */
 	uint32_t replaced;
 };
 

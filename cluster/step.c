@@ -102,12 +102,7 @@ step_end(struct cluster *c, struct effects *out)
 	if (c->health_wanted)
 		health_run(c, out);
 	c->health_wanted = false;
-	if (c->broadcast != PONG_TO_NOBODY && c->facts->data_alive &&
-	    c->takeover.state != TAKEOVER_SAVING) {
-		emit_pong_all(c, out, c->broadcast == PONG_TO_SIBLINGS,
-			      c->broadcast == PONG_TO_ALL ? persist_covers(c) : 0);
-		c->broadcast = PONG_TO_NOBODY;
-	}
+	announce_run(c, out);
 	if (c->slots_changed)
 		emit_add(out, EFFECT_SLOTS);
 	c->version += c->slots_changed || c->save_wanted;
@@ -196,7 +191,7 @@ cluster_next_at(const struct cluster *c)
 	if (waits && c->now_ms + MANUAL_OFFSET_POLL_MS < at_ms)
 		at_ms = c->now_ms + MANUAL_OFFSET_POLL_MS;
 	at_ms = sooner(at_ms, sooner(quick_next_at(c), c->detector.next_at_ms));
-	return sooner(at_ms, consent_next_at(c));
+	return sooner(at_ms, sooner(consent_next_at(c), announce_next_at(c)));
 }
 
 static void
@@ -316,7 +311,7 @@ on_own_frame(struct cluster *c, uint32_t bound, const struct cluster_event *even
 {
 	uint16_t type = event->msg->head.type;
 	if (type == BUS_PING || type == BUS_MEET)
-		emit_pong_on(c, out, NODE_NONE, event->link);
+		emit_may_be_lost(emit_pong_on(c, out, NODE_NONE, event->link));
 	if (bound != NODE_NONE && node_has(&c->nodes[bound], NODE_HANDSHAKE))
 		handshake_on_answer(c, bound, 0, event, out);
 	refuse(c, out, 0, MESSAGE_FROM_MYSELF);

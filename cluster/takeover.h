@@ -6,7 +6,7 @@
  * T1  All slots are claimed in one step, with an epoch that is greater than any known before.
  * T2  The slots are announced and served only when that is on disk (slots.h O2).
  * T3  Nothing is announced after the deadline, because the source may accept writes again by then.
- *     If the save ends too late, the claim is withdrawn. So no PONG is broadcast during the save.
+ *     If the save ends too late, the claim is withdrawn. No frame has shown it by then.
  */
 #pragma once
 #include <stdbool.h>

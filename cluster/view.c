@@ -344,6 +344,7 @@ view_set_in(struct cluster *c, uint32_t node, bus_link link)
 	n->in = 0;
 	lcore_ports_forget(c, node);
 	n->pong_pending = false;
+	n->due &= (uint8_t)~DUE_ANSWER;
 	n->in_lost_ms = c->now_ms;
 	if (link == 0)
 		return;

@@ -17,6 +17,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "cluster/announce.h"
 #include "cluster/cluster.h"
 #include "cluster/consent.h"
 #include "cluster/detector.h"
@@ -42,6 +43,7 @@ struct node {
 	bool out_up, pong_on_out; /* out is established; a PONG has come on it */
 	/* These are unsent on out, and on in (emit.h E2, E3); the tick retries. */
 	bool ping_pending, pong_pending;
+	uint8_t due;           /* enum announce_due */
 	bool fail_unsent;      /* we reached the quorum, and the FAIL still has to be sent */
 	bool invited;          /* we were to MEET it, or a MEET named it; it may not know us yet */
 	bool data_too_old;     /* a replica has said that it would start no election */
@@ -69,6 +71,7 @@ struct node {
 	uint64_t token_sent_ms;    /* the same for our token */
 	struct notice_token token; /* its own, with has_token */
 	uint64_t echoed_ms;        /* when it last answered a beat of ours */
+	uint64_t linked_ms;        /* when a link with it was last established */
 	struct testimony testimony;
 	uint64_t created_ms;
 	uint64_t config_epoch;
@@ -118,7 +121,7 @@ struct view_table {
 	uint64_t *places;
 };
 
-/* A step ends with a PONG to these nodes. Siblings see the durable state, all the live one. */
+/* A step makes a PONG due for these nodes: for siblings at once, for all after its save. */
 enum pong_broadcast { PONG_TO_NOBODY, PONG_TO_SIBLINGS, PONG_TO_ALL };
 
 struct cluster {
@@ -176,6 +179,7 @@ struct cluster {
 		fails_unsent, disk_wanted, text_wanted; /* persist.h P3 */
 	struct changed_slots changed, saved;            /* for the next save; in the last one */
 	enum pong_broadcast broadcast;
+	struct announce announce;
 	struct cluster_counters counters;
 	struct cluster_debug debug;
 	struct node nodes[];
@@ -209,6 +213,14 @@ static inline bool
 node_votes(const struct node *n) /* a "voting master" in Redis's terms */
 {
 	return node_is_primary(n) && n->slot_count > 0;
+}
+
+/* Returns whether the node replicates us, or our primary. */
+static inline bool
+view_is_sibling(const struct cluster *c, const struct node *n)
+{
+	return node_is_replica(n) && n->primary != NODE_NONE &&
+	       (n->primary == 0 || n->primary == c->nodes[0].primary);
 }
 
 static inline uint32_t

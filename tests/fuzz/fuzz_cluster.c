@@ -235,11 +235,11 @@ static void
 step_module(struct run *run)
 {
 	const struct detector *d = &run->c->detector;
-	unsigned type = take(run) % (MODULE_AGREE + 1), sender = take(run) % SENDERS;
+	unsigned type = take(run) % (MODULE_RENEW + 1), sender = take(run) % SENDERS;
 	uint64_t term = take(run), sent_ms = run->facts.now_ms;
 	if (term == UINT8_MAX && type == MODULE_CONFIRM) {
 		term = d->suspicion.term;
-		sent_ms = d->suspicion.asked_ms;
+		sent_ms = d->suspicion.first.asked_ms;
 	} else if (term == UINT8_MAX) {
 		term = d->watches[0].echoed.term;
 	}
@@ -249,6 +249,10 @@ step_module(struct run *run)
 	store_be64(payload + 16, take(run));
 	memcpy(payload + DETECTOR_BEAT_LEN, id_of(take(run) % SENDERS).bytes, NODE_ID_LEN);
 	size_t len = type >= MODULE_DISREGARD ? sizeof(payload) : DETECTOR_BEAT_LEN;
+	if (type == MODULE_RENEW) {
+		store_be64(payload + DETECTOR_BEAT_LEN, take(run) * UINT64_C(16));
+		len = DETECTOR_BEAT_LEN + sizeof(uint64_t);
+	}
 	if (type == MODULE_TOKEN)
 		memset(payload, (int)sender, len = NOTICE_TOKEN_LEN);
 	make_message(run, BUS_MODULE, sender);

@@ -499,6 +499,8 @@ do_set(struct story *story, const struct words *words)
 			config->repl_ping_period_s = value;
 		else if (strcmp(words->at[1], "cluster-allow-replica-migration") == 0)
 			config->allow_replica_migration = value != 0;
+		else if (strcmp(words->at[1], "cluster-restart-handover") == 0)
+			config->restart_handover = value != 0;
 		else
 			return false;
 		w->hosts[i].config = *config;

@@ -1,7 +1,9 @@
 """A disk that takes 500 ms for every fsync: heartbeats go on, and what must be on disk waits."""
 import time
 
-from lab import Cluster, check, wait_until
+import pytest
+
+from lab import Cluster, Connection, check, wait_until
 
 FSYNC_MS = 500
 
@@ -27,3 +29,23 @@ def form_on_a_slow_disk():
 def test_a_slow_disk_delays_replies_but_not_the_control_lcore():
     longest = form_on_a_slow_disk()
     check(longest < FSYNC_MS * 1000, f"a turn of {longest} us was long enough to contain an fsync")
+
+
+@pytest.mark.parametrize("counts", [(2, 0), pytest.param((0, 2), marks=pytest.mark.long)], ids=["pollis", "valkey"])
+def test_a_new_role_is_told_on_a_link_that_comes_up_during_its_save(counts):
+    """No heartbeat makes up for it here, as in a large cluster, where gossip postpones them."""
+    options = ["--cluster-node-timeout", "600000", "--enable-debug-command", "yes"]
+    with Cluster(*counts, options, {"POLLIS_TEST_FSYNC_DELAY_MS": str(FSYNC_MS)}, version="valkey-9.1") as lab:
+        primary, replica = lab.everybody()
+        lab.form({primary: (0, 16383)})
+        for who in lab.everybody():
+            lab.ask(who, "DEBUG", "DISABLE-CLUSTER-RANDOM-PING", 1)
+        primary_id = lab.ask(primary, "CLUSTER", "MYID")
+        lab.ask(replica, "DEBUG", "DISABLE-CLUSTER-RECONNECTION", 1)
+        lab.ask(replica, "DEBUG", "CLUSTERLINK", "KILL", "TO", primary_id)
+        with Connection(lab.address(replica), 20) as admin:
+            admin.send(("CLUSTER", "REPLICATE", primary_id))
+            wait_until(lambda: lab.flags(replica, replica) == {"slave"}, "the role is decided")
+            lab.ask(replica, "DEBUG", "DISABLE-CLUSTER-RECONNECTION", 0)
+            check(admin.receive() == b"OK", "the role is saved")
+        wait_until(lambda: lab.flags(primary, replica) == {"slave"}, "the primary knows its replica")

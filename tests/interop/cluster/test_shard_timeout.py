@@ -31,6 +31,14 @@ def cut_off(lab, who):
 
 
 @contextlib.contextmanager
+def deaf(lab, who):
+    """The node's packets arrive, but it gets only those of clients."""
+    lab.network.cut([(other, who) for other in lab.everybody() if other != who])
+    yield
+    lab.network.heal()
+
+
+@contextlib.contextmanager
 def stopped(lab, who):
     lab.strike("stop", who)
     yield
@@ -107,6 +115,11 @@ def test_a_lost_host_is_replaced_and_acknowledges_no_later_write():
         check(resets(lab, PRIMARY) > 0, "the clients with held replies were reset")
         await_beats(lab, REPLICA)
         lose_host(lab, control_lcore_stopped, REPLICA, PRIMARY)
+
+
+def test_a_deaf_primary_is_replaced_and_acknowledges_no_later_write():
+    with watched_shard(TIMEOUT_MS) as lab:
+        lose_host(lab, deaf, PRIMARY, REPLICA)
 
 
 @pytest.mark.long

@@ -25,7 +25,7 @@
  *                           confirmations
  *                      K15  after a notice, only a replica that has its offset stands early
  *                      K16  a quick election sets FAIL only after it is won
- *                      K17  a primary acknowledges nothing once a replica has won by its silence
+ *                      K17  a primary answers no client once a replica has won by its silence
  *     trials           K18  one cut pair of nodes, resets and pauses below D/2 start no quick
  *                           election, and stop no primary for long
  *                      K19  with healthy peers, a win follows a crash within three round trips and

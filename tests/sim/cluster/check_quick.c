@@ -8,10 +8,9 @@ struct life { /* of one host's process; times are the world's, 0: never */
 	struct notice notice;
 	uint32_t notice_from;
 	uint64_t notice_us;
-	uint64_t question; /* the last that was confirmed, by its sent_ms */
+	uint64_t confirmed
+		[WORLD_HOSTS_MAX]; /* the last question that each has confirmed, by sent_ms */
 	uint64_t confirmed_us;
-	uint32_t confirmations;
-	uint8_t confirmed_by[WORLD_HOSTS_MAX / 8];
 	uint32_t primary;        /* index in its view, as of its last step */
 	bool primary_failed;     /* as of its last step, or by a trace of this one */
 	struct node_id replaced; /* by its last quick win */
@@ -19,8 +18,7 @@ struct life { /* of one host's process; times are the world's, 0: never */
 	uint32_t successor, successor_life;
 	uint64_t succeeded_us;
 	enum exemption exemption; /* if it acknowledges writes nevertheless */
-	bool read_stale;
-	bool asked_by_silence; /* in its last request for votes */
+	bool asked_by_silence;    /* in its last request for votes */
 };
 
 static void
@@ -58,16 +56,11 @@ on_receive(void *state, struct world *w, const struct host *h, const struct host
 	if (msg->head.type != BUS_MODULE || msg->module.type != MODULE_CONFIRM)
 		return;
 	uint64_t question = load_be64(msg->module.payload.at + 8);
-	if (question > life->question) {
-		memset(life->confirmed_by, 0, sizeof(life->confirmed_by));
-		life->question = question;
-		life->confirmations = 0;
-	}
-	uint8_t *byte = &life->confirmed_by[from->index / 8],
-		bit = (uint8_t)(1u << from->index % 8);
-	life->confirmations += question == life->question && (*byte & bit) == 0;
-	*byte |= question == life->question ? bit : 0;
-	if (life->confirmations > h->cluster->voter_count / 2)
+	uint32_t confirmations = 0;
+	life->confirmed[from->index] = question;
+	for (uint32_t i = 0; i < w->host_count; i++)
+		confirmations += life->confirmed[i] >= question;
+	if (confirmations > h->cluster->voter_count / 2)
 		life->confirmed_us = w->now_us;
 }
 
@@ -100,7 +93,7 @@ on_bid(struct life *life, struct world *w, const struct host *h)
 			      (unsigned long long)told.end);
 }
 
-/* The limit counts until the primary has heard of its successor. */
+/* Past its limit a primary holds reads and writes. That counts until it hears of its successor. */
 static void
 check_limit(struct life *life, struct world *w, const struct host *h)
 {
@@ -118,15 +111,12 @@ check_limit(struct life *life, struct world *w, const struct host *h)
 		life->exemption = EXEMPT_SUCCESSOR_GONE;
 	if (life->succeeded_us == 0 || !c->health.ok)
 		return;
-	if (c->detector.acknowledges_until_ms <= won_ms) {
-		if (!life->read_stale && host_running(h) && successor->repl.primary == HOST_NONE)
-			life->read_stale = exempt(w, EXEMPT_STALE_READS);
+	if (c->detector.acknowledges_until_ms <= won_ms)
 		return;
-	}
 	life->succeeded_us = 0;
 	if (!exempt(w, life->exemption))
 		world_violate(w, VIOLATION_SAFETY,
-			      "K17: n%u may acknowledge writes after n%u has replaced it",
+			      "K17: n%u may answer reads or writes after n%u has replaced it",
 			      h->index + 1, successor->index + 1);
 }
 
@@ -145,7 +135,6 @@ on_win(struct life *lives, struct world *w, const struct host *h)
 		return;
 	bool fenced = life->asked_by_silence && !life->primary_failed;
 	lives[old].exemption = fenced ? EXEMPT_NONE : EXEMPT_UNFENCED_PRIMARY;
-	lives[old].read_stale = false;
 	lives[old].successor = h->index;
 	lives[old].successor_life = h->life;
 	lives[old].succeeded_us = w->now_us;

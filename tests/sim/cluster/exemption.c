@@ -28,7 +28,6 @@ static const char *const names[EXEMPT_COUNT] = {
 	[EXEMPT_UNLISTED_REPLICA] = "unlisted_replica",
 	[EXEMPT_EXPIRED_YIELD] = "expired_yield",
 	[EXEMPT_DOUBTFUL_OFFSET] = "doubtful_offset",
-	[EXEMPT_STALE_READS] = "stale_reads",
 };
 
 const char *

@@ -72,12 +72,12 @@ node_fixture_tick(struct node_fixture *h, uint64_t ms)
 /* Returns a node that was started 10 s ago, so the delays after a start are over, and that has
  * saved its state. */
 static inline struct node_fixture *
-node_fixture_new(void)
+node_fixture_sized(uint32_t nodes_max)
 {
 	struct node_fixture *h = calloc(1, sizeof(*h));
 	struct cluster_config config = settings_of_tests(HAND_T);
 	memcpy(config.ip, "10.0.0.1", 9);
-	h->c = cluster_format(calloc(1, cluster_size(HAND_NODES)), HAND_NODES, &config, 1,
+	h->c = cluster_format(calloc(1, cluster_size(nodes_max)), nodes_max, &config, 1,
 			      HAND_STARTED);
 	h->out = calloc(1, sizeof(*h->out));
 	h->facts = (struct cluster_facts){.now_ms = HAND_STARTED,
@@ -95,6 +95,12 @@ node_fixture_new(void)
 	node_fixture_tick(h, 10000);
 	node_fixture_saved(h);
 	return h;
+}
+
+static inline struct node_fixture *
+node_fixture_new(void)
+{
+	return node_fixture_sized(HAND_NODES);
 }
 
 static inline void

@@ -52,6 +52,19 @@ node_fixture_sent(const struct node_fixture *h, enum bus_type type)
 	return NULL;
 }
 
+/* Checks that the last step has sent no PONG, ends its save, and returns the header of the PONG
+ * that follows. */
+static inline const struct bus_head *
+node_fixture_announced(struct node_fixture *h)
+{
+	ck_assert_ptr_null(node_fixture_sent(h, BUS_PONG));
+	node_fixture_step(h, &(struct cluster_event){.kind = CLUSTER_PERSISTED,
+						     .number = h->c->in_flight_number});
+	const struct effect *pong = node_fixture_sent(h, BUS_PONG);
+	ck_assert_ptr_nonnull(pong);
+	return &pong->msg->head;
+}
+
 static inline unsigned
 node_fixture_sent_count(const struct node_fixture *h, enum bus_type type)
 {

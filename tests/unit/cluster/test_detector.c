@@ -86,6 +86,16 @@ limit_ms(const struct scene *s)
 	return s->h->c->detector.acknowledges_until_ms;
 }
 
+/* Echoes the next probe as the voter c, and returns the request that follows. */
+static struct beat
+request_to_disregard(struct scene *s)
+{
+	wait_for(s, s->c, MODULE_BEAT);
+	say(s, s->c, MODULE_ECHO, node_fixture_beat(s->h, s->c, MODULE_BEAT));
+	ck_assert_ptr_null(node_fixture_told(s->h, s->d, MODULE_DISREGARD));
+	return node_fixture_beat(s->h, s->c, MODULE_DISREGARD);
+}
+
 START_TEST(an_echo_begins_a_term_and_each_moves_the_limit)
 {
 	struct scene s = watching();
@@ -124,7 +134,7 @@ START_TEST(the_limit_ends_when_the_other_voters_are_no_quorum)
 	struct scene s = watching();
 	struct beat beat = echo_next_beat(&s);
 	ck_assert_int_eq(say(&s, s.c, MODULE_AGREE, beat), DETECTOR_STALE);
-	ck_assert_uint_eq(wait_for(&s, s.c, MODULE_DISREGARD), SILENCE);
+	ck_assert_uint_eq(request_to_disregard(&s).sent_ms, beat.sent_ms + D / 2);
 	ck_assert_int_eq(say(&s, s.c, MODULE_AGREE, of_term(beat.term - 1)), DETECTOR_STALE);
 	ck_assert_uint_eq(limit_ms(&s), beat.sent_ms + LIMIT);
 	ck_assert_int_eq(say(&s, s.c, MODULE_AGREE, beat), DETECTOR_TAKEN);
@@ -138,8 +148,7 @@ END_TEST
 START_TEST(an_echo_makes_earlier_agreements_stale)
 {
 	struct scene s = watching();
-	wait_for(&s, s.c, MODULE_DISREGARD);
-	struct beat question = node_fixture_beat(s.h, s.c, MODULE_DISREGARD);
+	struct beat question = request_to_disregard(&s);
 	struct beat beat = echo_next_beat(&s);
 	ck_assert_int_eq(say(&s, s.c, MODULE_AGREE, question), DETECTOR_STALE);
 	ck_assert_uint_eq(limit_ms(&s), beat.sent_ms + LIMIT);
@@ -147,17 +156,34 @@ START_TEST(an_echo_makes_earlier_agreements_stale)
 }
 END_TEST
 
-START_TEST(unanswered_messages_slow_down_and_never_stop)
+START_TEST(a_deaf_primary_stops_its_beats_and_asks_for_no_agreement)
 {
 	struct scene s = watching();
+	uint64_t reached = s.h->facts.offset++;
+	echo_next_beat(&s);
 	for (unsigned i = 0; i < DETECTOR_UNANSWERED_MAX; i++)
 		ck_assert_uint_eq(wait_for(&s, s.r, MODULE_BEAT), BEAT);
-	uint64_t wait_ms = wait_for(&s, s.r, MODULE_BEAT);
-	ck_assert(wait_ms >= DETECTOR_RETRY_MS && wait_ms < DETECTOR_RETRY_MS + BEAT);
-	wait_for(&s, s.c, MODULE_DISREGARD);
-	ck_assert_uint_eq(wait_for(&s, s.c, MODULE_DISREGARD), DETECTOR_RETRY_MS);
+	ck_assert_uint_eq(node_fixture_sent(s.h, BUS_MODULE)->msg->head.offset, reached);
+	ck_assert_uint_eq(wait_for(&s, s.r, MODULE_BEAT), UINT64_MAX);
+	ck_assert_uint_eq(wait_for(&s, s.c, MODULE_DISREGARD), UINT64_MAX);
+	wait_for(&s, s.c, MODULE_BEAT);
+	ck_assert_uint_eq(wait_for(&s, s.c, MODULE_BEAT), DETECTOR_RETRY_MS);
+	node_fixture_quick_frame(s.h, BUS_PING, s.r);
+	node_fixture_deliver(s.h, s.r);
 	echo_next_beat(&s);
 	ck_assert_uint_eq(wait_for(&s, s.r, MODULE_BEAT), BEAT);
+	node_fixture_free(s.h);
+}
+END_TEST
+
+START_TEST(beats_to_a_disregarded_replica_slow_down_and_never_stop)
+{
+	struct scene s = watching();
+	say(&s, s.c, MODULE_AGREE, request_to_disregard(&s));
+	for (unsigned i = 0; i < DETECTOR_UNANSWERED_MAX; i++)
+		wait_for(&s, s.r, MODULE_BEAT);
+	uint64_t wait_ms = wait_for(&s, s.r, MODULE_BEAT);
+	ck_assert(wait_ms >= DETECTOR_RETRY_MS && wait_ms < DETECTOR_RETRY_MS + BEAT);
 	node_fixture_free(s.h);
 }
 END_TEST
@@ -361,23 +387,213 @@ START_TEST(malformed_messages_and_those_of_other_shards_are_refused)
 }
 END_TEST
 
+/* ---- renewal ---- */
+
+static enum detector_refusal
+renew(struct scene *s, uint64_t term, uint64_t age_ms)
+{
+	uint8_t payload[DETECTOR_BEAT_LEN + sizeof(age_ms)] = {0};
+	store_be64(payload, term);
+	store_be64(payload + 16, D);
+	store_be64(payload + DETECTOR_BEAT_LEN, age_ms);
+	node_fixture_module(s->h, s->r, MODULE_RENEW, (struct span){payload, sizeof(payload)});
+	const struct effect *refused = node_fixture_traced(s->h, TRACE_DETECTOR_REFUSED);
+	return refused != NULL ? (enum detector_refusal)refused->number : DETECTOR_TAKEN;
+}
+
+START_TEST(a_suspicion_is_repeated_and_only_prompt_answers_count)
+{
+	for (unsigned late_ms = 0; late_ms < 2; late_ms++) {
+		struct scene s = scene_new(REPLICA);
+		say(&s, s.p, MODULE_BEAT, of_term(TERM));
+		wait_for(&s, s.c, MODULE_SUSPECT);
+		for (uint64_t round = 1; round <= 6; round++) {
+			ck_assert_uint_eq(wait_for(&s, s.c, MODULE_RENEW), DETECTOR_RENEW_MS);
+			const uint8_t *payload = node_fixture_told(s.h, s.d, MODULE_RENEW);
+			ck_assert_uint_eq(load_be64(payload + DETECTOR_BEAT_LEN),
+					  SILENCE + round * DETECTOR_RENEW_MS);
+		}
+		struct beat question = node_fixture_beat(s.h, s.c, MODULE_RENEW);
+		say(&s, s.c, MODULE_CONFIRM, question);
+		s.h->facts.now_ms += DETECTOR_RENEW_MS + late_ms;
+		say(&s, s.d, MODULE_CONFIRM, question);
+		ck_assert_int_eq(node_fixture_sent(s.h, BUS_AUTH_REQUEST) != NULL, late_ms == 0);
+		node_fixture_free(s.h);
+	}
+}
+END_TEST
+
+START_TEST(renewals_end_when_the_primary_answers_or_fails)
+{
+	for (int answers = 0; answers < 2; answers++) {
+		struct scene s = scene_new(REPLICA);
+		say(&s, s.p, MODULE_BEAT, of_term(TERM));
+		node_fixture_tick(s.h, QUICK_WINDOW_MS);
+		ck_assert_ptr_nonnull(node_fixture_told(s.h, s.c, MODULE_RENEW));
+		if (answers)
+			s.h->c->nodes[s.p].acked_ms = s.h->facts.now_ms;
+		else
+			failure_set_flags(s.h->c, s.p, NODE_PFAIL);
+		ck_assert_uint_eq(wait_for(&s, s.c, MODULE_RENEW), UINT64_MAX);
+		node_fixture_free(s.h);
+	}
+}
+END_TEST
+
+START_TEST(a_crash_is_renewed_without_beats_and_despite_refused_links)
+{
+	struct scene s = scene_new(REPLICA);
+	s.h->c->quick.crashed_ms = s.h->facts.now_ms;
+	ck_assert_uint_eq(wait_for(&s, s.c, MODULE_RENEW), DETECTOR_RENEW_MS);
+	struct beat question = node_fixture_beat(s.h, s.c, MODULE_RENEW);
+	node_fixture_step(s.h, &(struct cluster_event){.kind = CLUSTER_LINK_DOWN,
+						       .link = s.h->c->nodes[s.p].out});
+	say(&s, s.c, MODULE_CONFIRM, question);
+	say(&s, s.d, MODULE_CONFIRM, question);
+	ck_assert_uint_eq(s.h->c->quick.until_ms, question.sent_ms + QUICK_WINDOW_MS);
+	s.h->c->quick.crashed_ms = 0;
+	ck_assert_uint_eq(wait_for(&s, s.c, MODULE_RENEW), UINT64_MAX);
+	node_fixture_free(s.h);
+}
+END_TEST
+
+START_TEST(a_voter_renews_only_what_it_has_witnessed_from_the_start)
+{
+	enum { AGE = 10000 };
+	struct scene s = scene_new(VOTER);
+	struct node *primary = &s.h->c->nodes[s.p];
+	uint64_t since_ms = s.h->facts.now_ms;
+	const struct {
+		uint64_t *event_ms, harmless_ms, term;
+		enum detector_refusal refusal; /* if the event is 1 ms later */
+	} cases[] = {
+		{&primary->echoed_ms, since_ms + DETECTOR_OLD_FRAMES_MS, TERM,
+		 DETECTOR_PRIMARY_ALIVE},
+		{&primary->acked_ms, since_ms + DETECTOR_OLD_FRAMES_MS, TERM,
+		 DETECTOR_PRIMARY_ALIVE},
+		{&primary->data_received_ms, since_ms + DETECTOR_OLD_FRAMES_MS, 0,
+		 DETECTOR_PRIMARY_ALIVE},
+		{&s.h->c->health.started_ms, since_ms - DETECTOR_RENEW_MS - 1, 0,
+		 DETECTOR_RESTARTING},
+		{&s.h->c->detector.no_voter_ms, since_ms - 1, TERM, DETECTOR_RESTARTING},
+	};
+	node_fixture_tick(s.h, AGE);
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		*cases[i].event_ms = cases[i].harmless_ms + 1;
+		ck_assert_int_eq(renew(&s, cases[i].term, AGE), cases[i].refusal);
+		*cases[i].event_ms = cases[i].harmless_ms;
+		ck_assert_int_eq(renew(&s, cases[i].term, AGE), DETECTOR_TAKEN);
+	}
+	ck_assert_int_eq(renew(&s, 0, UINT64_MAX), DETECTOR_RESTARTING);
+	say(&s, s.p, MODULE_DISREGARD, of_term(TERM));
+	ck_assert_int_eq(renew(&s, TERM, AGE), DETECTOR_DISREGARDED);
+	ck_assert_int_eq(renew(&s, 0, AGE), DETECTOR_TAKEN);
+	node_fixture_free(s.h);
+}
+END_TEST
+
+START_TEST(a_new_link_of_the_primary_ends_renewals_even_if_the_question_was_delayed)
+{
+	for (int inbound = 0; inbound < 2; inbound++) {
+		struct scene s = scene_new(VOTER);
+		struct node *primary = &s.h->c->nodes[s.p];
+		node_fixture_quick_frame(s.h, BUS_PING, s.p);
+		primary->out_up = inbound;
+		if (inbound)
+			node_fixture_receive(s.h, s.h->accepted += 2);
+		else
+			node_fixture_step(s.h, &(struct cluster_event){.kind = CLUSTER_LINK_UP,
+								       .link = primary->out});
+		node_fixture_tick(s.h, 1000 + DETECTOR_RENEW_MS);
+		ck_assert_int_eq(renew(&s, 0, 1000), DETECTOR_PRIMARY_ALIVE);
+		ck_assert_int_eq(renew(&s, 0, 999), DETECTOR_TAKEN);
+		node_fixture_free(s.h);
+	}
+}
+END_TEST
+
+START_TEST(the_pings_of_a_deaf_primary_prevent_only_the_first_confirmation)
+{
+	struct scene s = scene_new(VOTER);
+	for (int renews = 0; renews < 2; renews++) {
+		ck_assert_int_eq(renews ? renew(&s, TERM, 1000)
+					: say(&s, s.r, MODULE_SUSPECT, of_term(TERM)),
+				 DETECTOR_TAKEN);
+		node_fixture_quick_frame(s.h, BUS_PING, s.p);
+		node_fixture_deliver(s.h, s.p);
+		ck_assert_uint_eq(wait_for(&s, s.r, MODULE_CONFIRM), renews ? PROBE : UINT64_MAX);
+	}
+	node_fixture_free(s.h);
+}
+END_TEST
+
+START_TEST(a_confirmation_waits_for_room)
+{
+	struct scene s = scene_new(VOTER);
+	while (s.h->c->node_count < HAND_NODES) {
+		struct node_id id = node_fixture_id('x');
+		id.bytes[0] = (uint8_t)('0' + s.h->c->node_count % 10);
+		id.bytes[1] = (uint8_t)('0' + s.h->c->node_count / 10);
+		view_rename(s.h->c, node_fixture_replica(s.h, 'z', s.p), &id);
+	}
+	for (uint32_t node = s.r; node < HAND_NODES; node++)
+		ck_assert_int_eq(say(&s, node, MODULE_SUSPECT, of_term(TERM)), DETECTOR_TAKEN);
+	unsigned confirmed = 0;
+	for (int step = 0; step < 2; step++) {
+		ck_assert_uint_lt(confirmed, HAND_NODES - s.r);
+		node_fixture_tick(s.h, cluster_next_at(s.h->c) - s.h->facts.now_ms);
+		for (uint32_t node = s.r; node < HAND_NODES; node++)
+			confirmed += node_fixture_told(s.h, node, MODULE_CONFIRM) != NULL;
+	}
+	ck_assert_uint_eq(confirmed, HAND_NODES - s.r);
+	node_fixture_free(s.h);
+}
+END_TEST
+
+START_TEST(a_confirmation_waits_for_its_link_while_it_is_true)
+{
+	for (int reason = 0; reason < 3; reason++) {
+		struct scene s = scene_new(VOTER);
+		struct node *replica = &s.h->c->nodes[s.r];
+		replica->out_up = false;
+		say(&s, s.r, MODULE_SUSPECT, of_term(TERM));
+		node_fixture_tick(s.h, PROBE);
+		if (reason == 1)
+			say(&s, s.p, MODULE_DISREGARD, of_term(TERM));
+		s.h->facts.now_ms += reason == 2 ? QUICK_WINDOW_MS : 0;
+		node_fixture_step(s.h, &(struct cluster_event){.kind = CLUSTER_LINK_UP,
+							       .link = replica->out});
+		ck_assert_int_eq(node_fixture_told(s.h, s.r, MODULE_CONFIRM) != NULL, reason == 0);
+		node_fixture_free(s.h);
+	}
+}
+END_TEST
+
 int
 main(void)
 {
-	return RUN_CASES("cluster_detector", an_echo_begins_a_term_and_each_moves_the_limit,
-			 nothing_is_held_if_no_write_could_be_lost,
-			 the_limit_ends_when_the_other_voters_are_no_quorum,
-			 an_echo_makes_earlier_agreements_stale,
-			 unanswered_messages_slow_down_and_never_stop,
-			 a_replaced_primary_keeps_its_limit,
-			 a_quorum_of_confirmations_starts_the_election,
-			 a_beat_or_the_window_closes_the_question,
-			 no_suspicion_without_a_term_and_a_stream_or_after_a_closed_link,
-			 a_fin_is_a_silence_until_the_next_beat, our_own_stall_is_no_silence,
-			 only_our_primary_gets_the_echo_of_a_term,
-			 a_voter_confirms_after_an_unanswered_probe_and_stands_by_it,
-			 an_echo_or_an_agreement_during_the_probe_prevents_the_confirmation,
-			 an_agreement_covers_its_term_and_earlier_ones,
-			 a_voter_that_may_not_know_earlier_answers_gives_none,
-			 malformed_messages_and_those_of_other_shards_are_refused);
+	return RUN_CASES(
+		"cluster_detector", an_echo_begins_a_term_and_each_moves_the_limit,
+		nothing_is_held_if_no_write_could_be_lost,
+		the_limit_ends_when_the_other_voters_are_no_quorum,
+		an_echo_makes_earlier_agreements_stale,
+		a_deaf_primary_stops_its_beats_and_asks_for_no_agreement,
+		beats_to_a_disregarded_replica_slow_down_and_never_stop,
+		a_replaced_primary_keeps_its_limit, a_quorum_of_confirmations_starts_the_election,
+		a_beat_or_the_window_closes_the_question,
+		no_suspicion_without_a_term_and_a_stream_or_after_a_closed_link,
+		a_fin_is_a_silence_until_the_next_beat, our_own_stall_is_no_silence,
+		only_our_primary_gets_the_echo_of_a_term,
+		a_voter_confirms_after_an_unanswered_probe_and_stands_by_it,
+		an_echo_or_an_agreement_during_the_probe_prevents_the_confirmation,
+		an_agreement_covers_its_term_and_earlier_ones,
+		a_voter_that_may_not_know_earlier_answers_gives_none,
+		malformed_messages_and_those_of_other_shards_are_refused,
+		a_suspicion_is_repeated_and_only_prompt_answers_count,
+		renewals_end_when_the_primary_answers_or_fails,
+		a_crash_is_renewed_without_beats_and_despite_refused_links,
+		a_voter_renews_only_what_it_has_witnessed_from_the_start,
+		a_new_link_of_the_primary_ends_renewals_even_if_the_question_was_delayed,
+		the_pings_of_a_deaf_primary_prevent_only_the_first_confirmation,
+		a_confirmation_waits_for_room, a_confirmation_waits_for_its_link_while_it_is_true);
 }

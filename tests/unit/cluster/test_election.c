@@ -165,22 +165,21 @@ START_TEST(what_a_win_reveals_waits_for_it)
 	uint64_t number = node_fixture_find(b.h, EFFECT_PERSIST, 0)->number;
 	ck_assert_uint_eq(node_fixture_find(b.h, EFFECT_ROLE, 0)->after, number);
 	ck_assert_uint_eq(node_fixture_find(b.h, EFFECT_ROLE, 0)->node, NODE_NONE);
-	const struct effect *pong = node_fixture_sent(b.h, BUS_PONG);
-	ck_assert_uint_eq(node_fixture_sent_count(b.h, BUS_PONG), 4);
-	ck_assert_uint_eq(pong->after, number);
-	ck_assert_uint_eq(pong->msg->head.config_epoch, epoch);
-	ck_assert(node_id_is_nobody(&pong->msg->head.replica_of));
-	ck_assert(slot_bitmap_has(&pong->msg->head.slots, 0));
+	ck_assert_ptr_null(node_fixture_sent(b.h, BUS_PONG));
 	/* Not served, and not shown to who asks, before it is on disk. */
 	ck_assert(!slots_served_here(b.h->c, 0));
 	node_fixture_frame(b.h, BUS_PING, b.c);
 	node_fixture_deliver(b.h, b.c);
-	pong = node_fixture_sent(b.h, BUS_PONG);
+	const struct effect *pong = node_fixture_sent(b.h, BUS_PONG);
 	ck_assert_uint_eq(pong->after, 0);
 	ck_assert(!node_id_is_nobody(&pong->msg->head.replica_of));
 	ck_assert_uint_eq(pong->msg->head.config_epoch, 'b');
 	node_fixture_step(b.h,
 			  &(struct cluster_event){.kind = CLUSTER_PERSISTED, .number = number});
+	pong = node_fixture_sent(b.h, BUS_PONG);
+	ck_assert_uint_eq(pong->msg->head.config_epoch, epoch);
+	ck_assert(node_id_is_nobody(&pong->msg->head.replica_of));
+	ck_assert(slot_bitmap_has(&pong->msg->head.slots, 0));
 	ck_assert(slots_served_here(b.h->c, 0));
 	ck_assert_uint_eq(node_fixture_count(b.h, EFFECT_SLOTS), 1);
 	node_fixture_free(b.h);

@@ -41,21 +41,6 @@ START_TEST(a_missing_link_is_opened_and_greeted)
 }
 END_TEST
 
-START_TEST(a_role_is_repeated_on_a_link_that_came_up_during_its_save)
-{
-	struct pair p = pair_new();
-	p.n->out_up = false;
-	node_fixture_replica(p.h, 'm', p.b);
-	node_fixture_step(p.h, &(struct cluster_event){.kind = CLUSTER_LINK_UP, .link = p.n->out});
-	ck_assert(node_id_is_nobody(&node_fixture_sent(p.h, BUS_PING)->msg->head.replica_of));
-	node_fixture_saved(p.h);
-	node_fixture_tick(p.h, 100);
-	ck_assert_ptr_nonnull(node_fixture_sent(p.h, BUS_PING));
-	ck_assert(node_id_equal(&node_fixture_sent(p.h, BUS_PING)->msg->head.replica_of, &p.n->id));
-	node_fixture_free(p.h);
-}
-END_TEST
-
 START_TEST(a_peer_whose_new_role_seems_old_is_asked_again)
 {
 	for (unsigned was_replica = 0; was_replica < 2; was_replica++) {
@@ -379,7 +364,6 @@ main(void)
 {
 	return RUN_CASES(
 		"link", a_missing_link_is_opened_and_greeted,
-		a_role_is_repeated_on_a_link_that_came_up_during_its_save,
 		a_peer_whose_new_role_seems_old_is_asked_again,
 		with_fast_suspicion_few_voters_ping_each_other_more_often,
 		a_failed_call_is_silence_and_is_repeated_in_time,

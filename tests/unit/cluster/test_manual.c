@@ -142,9 +142,8 @@ START_TEST(force_asks_at_once_and_takeover_asks_nobody)
 	ck_assert_ptr_null(node_fixture_sent(h, BUS_AUTH_REQUEST));
 	ck_assert_uint_eq(h->c->nodes[0].config_epoch, epoch + 1);
 	ck_assert_uint_eq(h->c->owner[0], 0);
-	ck_assert_uint_eq(node_fixture_sent(h, BUS_PONG)->after,
-			  node_fixture_find(h, EFFECT_PERSIST, 0)->number);
 	ck_assert_ptr_nonnull(node_fixture_traced(h, TRACE_TAKEOVER));
+	ck_assert_uint_eq(node_fixture_announced(h)->config_epoch, epoch + 1);
 	node_fixture_free(h);
 }
 END_TEST

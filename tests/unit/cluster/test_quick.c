@@ -129,7 +129,7 @@ START_TEST(a_notice_wins_at_once_and_fail_follows_the_saved_claim)
 	vote(&s, s.c);
 	vote(&s, s.d);
 	ck_assert_ptr_nonnull(node_fixture_traced(s.h, TRACE_WON));
-	uint64_t save = node_fixture_sent(s.h, BUS_PONG)->after;
+	uint64_t save = node_fixture_find(s.h, EFFECT_ROLE, 0)->after;
 	node_fixture_tick(s.h, 1);
 	ck_assert(!node_fixture_flagged(s.h, s.b, NODE_FAIL));
 	node_fixture_step(s.h, &(struct cluster_event){.kind = CLUSTER_PERSISTED, .number = save});

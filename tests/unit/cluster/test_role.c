@@ -247,8 +247,7 @@ START_TEST(replicate_is_refused_for_a_reason)
 	step_end(k.h->c, k.h->out);
 	ck_assert_uint_eq(k.h->c->nodes[0].primary, k.c);
 	/* H2, Valkey 8.1: everybody is told, when it is on disk. */
-	ck_assert_uint_eq(node_fixture_sent(k.h, BUS_PONG)->after,
-			  node_fixture_find(k.h, EFFECT_PERSIST, 0)->number);
+	ck_assert(node_id_equal(&node_fixture_announced(k.h)->replica_of, &k.h->c->nodes[k.c].id));
 	node_fixture_free(k.h);
 }
 END_TEST

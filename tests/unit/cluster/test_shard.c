@@ -57,8 +57,10 @@ START_TEST(a_replica_that_follows_its_primary_into_another_shard_has_no_data)
 		node_fixture_deliver(k.h, k.p);
 		ck_assert_uint_eq(k.h->c->nodes[0].primary, k.a);
 		ck_assert_uint_eq(node_fixture_find(k.h, EFFECT_ROLE, 0)->number, ROLE_OTHER_SHARD);
-		ck_assert_uint_eq(node_fixture_sent(k.h, BUS_PONG)->msg->head.offset, 0);
 		ck_assert_ptr_nonnull(node_fixture_traced(k.h, TRACE_SUB_REPLICA));
+		node_fixture_frame(k.h, BUS_PING, k.a);
+		node_fixture_deliver(k.h, k.a);
+		ck_assert_uint_eq(node_fixture_sent(k.h, BUS_PONG)->msg->head.offset, 0);
 		node_fixture_free(k.h);
 	}
 }
@@ -207,20 +209,6 @@ START_TEST(only_the_replica_that_its_primary_names_asks_for_votes)
 }
 END_TEST
 
-START_TEST(a_win_is_repeated_on_the_links_that_peers_opened)
-{
-	struct shard k = shard_new();
-	node_fixture_command(k.h, "CLUSTER FAILOVER TAKEOVER");
-	node_fixture_saved(k.h);
-	ck_assert_uint_le(cluster_next_at(k.h->c), k.h->facts.now_ms);
-	node_fixture_tick(k.h, 0);
-	const struct effect *pong = node_fixture_sent(k.h, BUS_PONG);
-	ck_assert_uint_eq(pong->link, k.h->c->nodes[k.p].in);
-	ck_assert(node_id_is_nobody(&pong->msg->head.replica_of));
-	node_fixture_free(k.h);
-}
-END_TEST
-
 START_TEST(a_claim_with_a_fallen_epoch_counts_after_the_timeout)
 {
 	struct shard k = shard_new();
@@ -312,7 +300,7 @@ main(void)
 			 open_slots_survive_failovers_at_both_ends,
 			 a_replica_ends_a_move_with_its_primary,
 			 only_the_replica_that_its_primary_names_asks_for_votes,
-			 a_win_is_repeated_on_the_links_that_peers_opened,
+
 			 a_claim_with_a_fallen_epoch_counts_after_the_timeout,
 			 a_primary_that_names_another_shard_has_not_renamed_ours,
 			 a_new_shard_id_is_shown_together_with_the_new_role,

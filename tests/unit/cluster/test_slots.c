@@ -384,9 +384,8 @@ START_TEST(settling_an_imported_slot_raises_our_epoch_and_is_told)
 	ck_assert_uint_eq(l.h->c->owner[35], 0);
 	ck_assert_uint_eq(l.h->c->importing_from[35], NODE_NONE);
 	ck_assert_uint_gt(l.h->c->nodes[0].config_epoch, epoch);
+	ck_assert(slot_bitmap_has(&node_fixture_announced(l.h)->slots, 35));
 	ck_assert_uint_eq(node_fixture_sent_count(l.h, BUS_PONG), 3);
-	ck_assert_uint_eq(node_fixture_sent(l.h, BUS_PONG)->after,
-			  node_fixture_find(l.h, EFFECT_PERSIST, 0)->number);
 	cluster_check(l.h->c);
 	node_fixture_free(l.h);
 }
