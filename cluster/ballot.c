@@ -4,7 +4,7 @@
 
 #include "cluster/emit.h"
 #include "cluster/view.h"
-#include "proto/base/assert.h"
+#include "proto/base/elapsed.h"
 
 static bool
 has_stale_slot(const struct cluster *c, const struct bus_head *request, uint16_t *stale_slot)
@@ -33,6 +33,44 @@ voted_just_now(const struct cluster *c, const struct node *primary, const struct
 	       c->now_ms - primary->voted_ms < 2 * c->config.node_timeout_ms;
 }
 
+static bool
+is_spent(const struct cluster *c, uint64_t epoch)
+{
+	return epoch <= c->live.last_vote_epoch &&
+	       (c->unspent.bits[epoch % BALLOT_LATE_EPOCHS / 64] >> epoch % 64 & 1) == 0;
+}
+
+static void
+spend(struct cluster *c, uint64_t epoch)
+{
+	uint64_t last = c->live.last_vote_epoch;
+	for (uint64_t e = greater(last, elapsed(BALLOT_LATE_EPOCHS, epoch)) + 1; e < epoch; e++)
+		c->unspent.bits[e % BALLOT_LATE_EPOCHS / 64] |= 1ull << e % 64;
+	c->unspent.bits[epoch % BALLOT_LATE_EPOCHS / 64] &= ~(1ull << epoch % 64);
+	c->live.last_vote_epoch = greater(last, epoch);
+}
+
+void
+ballot_spend_all(struct cluster *c)
+{
+	c->unspent = (struct unspent_epochs){0};
+	c->live.last_vote_epoch = c->live.current_epoch;
+}
+
+/* B3. A node may also have taken the epoch without votes. */
+static bool
+may_be_late(const struct cluster *c, const struct node *n, uint64_t epoch)
+{
+	if (!c->config.quick_election || !n->two_phases || n->primary == NODE_NONE ||
+	    c->live.current_epoch - epoch >= BALLOT_LATE_EPOCHS ||
+	    epoch < c->nodes[n->primary].voted_epoch || epoch < c->nodes[n->primary].config_epoch)
+		return false;
+	for (uint32_t i = 0; i < c->high; i++)
+		if (c->nodes[i].in_use && c->nodes[i].config_epoch == epoch)
+			return false;
+	return true;
+}
+
 enum ballot
 ballot_decide(const struct cluster *c, uint32_t node, const struct bus_head *request,
 	      uint16_t *stale_slot)
@@ -43,9 +81,10 @@ ballot_decide(const struct cluster *c, uint32_t node, const struct bus_head *req
 		return BALLOT_NOT_A_VOTER;
 	if (c->now_ms - c->health.started_ms < BALLOT_RESTART_MS && !forced)
 		return BALLOT_RESTARTING;
-	if (request->current_epoch < c->live.current_epoch)
+	if (request->current_epoch < c->live.current_epoch &&
+	    !may_be_late(c, n, request->current_epoch))
 		return BALLOT_OLD_EPOCH;
-	if (c->live.last_vote_epoch >= c->live.current_epoch)
+	if (is_spent(c, request->current_epoch))
 		return BALLOT_ALREADY_VOTED;
 	if (!node_is_replica(n))
 		return BALLOT_NOT_A_REPLICA;
@@ -85,9 +124,10 @@ ballot_on_request(struct cluster *c, uint32_t node, const struct bus_head *reque
 			emit_update(c, out, node, c->owner[stale_slot]);
 		return;
 	}
-	ASSERT(c->live.last_vote_epoch < c->live.current_epoch);
-	c->live.last_vote_epoch = c->live.current_epoch;
-	c->nodes[c->nodes[node].primary].voted_ms = c->now_ms;
-	emit_vote(c, out, node);
-	emit_trace(c, out, TRACE_VOTE, node, c->live.last_vote_epoch);
+	struct node *primary = &c->nodes[c->nodes[node].primary];
+	spend(c, request->current_epoch);
+	primary->voted_ms = c->now_ms;
+	primary->voted_epoch = request->current_epoch;
+	emit_vote(c, out, node, request->current_epoch);
+	emit_trace(c, out, TRACE_VOTE, node, request->current_epoch);
 }

@@ -4,6 +4,8 @@
  *     vote leaves (persist.h P2).
  * B2  A refusal gets no reply, except that a requester whose claim is stale gets an UPDATE (Valkey
  *     8.1).
+ * B3  Our own candidates also get a late vote: one in an epoch below the current one, in which we
+ *     have not voted. So shards elect side by side. The votes for one shard have rising epochs.
  */
 #pragma once
 #include <stdint.h>
@@ -12,7 +14,14 @@ struct cluster;
 struct effects;
 struct bus_head;
 
-#define BALLOT_RESTART_MS 2000 /* Valkey 9.1: no vote so soon after a start (RULES.md E4) */
+#define BALLOT_RESTART_MS  2000 /* Valkey 9.1: no vote so soon after a start (RULES.md E4) */
+#define BALLOT_LATE_EPOCHS 8192 /* how late a vote can be: two rounds of the most shards */
+
+/* The epochs below last_vote_epoch in which we have not voted, modulo BALLOT_LATE_EPOCHS. This is
+ * not saved, so a restart spends them. */
+struct unspent_epochs {
+	uint64_t bits[BALLOT_LATE_EPOCHS / 64];
+};
 
 enum ballot {
 	BALLOT_GRANTED,
@@ -38,6 +47,8 @@ const char *ballot_name(enum ballot ballot);
  */
 enum ballot ballot_decide(const struct cluster *c, uint32_t node, const struct bus_head *request,
 			  uint16_t *stale_slot);
+/* Gives up our votes in all epochs up to the current one. */
+void ballot_spend_all(struct cluster *c);
 /* Acts on ballot_decide(): records and sends the vote (B1), or traces the refusal (B2). */
 void ballot_on_request(struct cluster *c, uint32_t node, const struct bus_head *request,
 		       struct effects *out);

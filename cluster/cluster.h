@@ -100,11 +100,13 @@ struct cluster_facts {    /* what the rest of the node knows, as of this step */
 	/* A primary's is the end of its replication stream. A replica's is what it has applied, or
 	 * 0 if it has no data of its shard. */
 	uint64_t offset;
-	uint64_t history;     /* a digest of the replication id in which offset counts */
-	bool has_data;        /* we hold all keys of our shard as of offset, even if that is 0 */
-	bool loading;         /* we load our file, or a full sync replaces the old keys */
-	bool lacks_offset;    /* the file that we loaded at our start had keys, but no offset */
-	bool primary_link_up; /* replica: in sync, and receiving the stream */
+	uint64_t history;      /* a digest of the replication id in which offset counts */
+	bool has_data;         /* we hold all keys of our shard as of offset, even if that is 0 */
+	bool loading;          /* we load our file, or a full sync replaces the old keys */
+	bool lacks_offset;     /* the file that we loaded at our start had keys, but no offset */
+	bool primary_link_up;  /* replica: in sync, and receiving the stream */
+	bool refuses_writes;   /* as a primary we would answer MISCONF */
+	uint64_t files_offset; /* a restart would bring back no write beyond it */
 	/* When a replica last heard from its primary; it may be later than now_ms. It is 0 if that
 	 * has not happened since the start, or since we were a primary. */
 	uint64_t data_fresh_ms;

@@ -436,8 +436,9 @@ static void
 stand_instead(struct cluster *c, uint32_t asker, uint64_t epoch, struct effects *out)
 {
 	if (epoch != c->consent.refused_epoch && c->election.epoch <= epoch &&
-	    consent_is_member(c) && sync_set_has(&c->facts->sync.roster.set, &c->nodes[asker].id))
-		manual_start(c, MANUAL_FORCE, out);
+	    consent_is_member(c) && sync_set_has(&c->facts->sync.roster.set, &c->nodes[asker].id) &&
+	    manual_start(c, MANUAL_FORCE, out) == MANUAL_STARTED)
+		c->manual.cause = FAILOVER_RECOVERY;
 }
 
 static enum consent_refusal

@@ -15,12 +15,6 @@
 #define TERMS_OF_A_NODE (UINT64_C(1) << 32) /* each process counts up from a random number */
 
 static uint64_t
-later(uint64_t a_ms, uint64_t b_ms)
-{
-	return a_ms > b_ms ? a_ms : b_ms;
-}
-
-static uint64_t
 silence_ms(uint64_t timeout_ms)
 {
 	return timeout_ms * 2 / 3;
@@ -348,7 +342,7 @@ static void
 renew(struct cluster *c, const struct beat *question, uint64_t since_ms, struct effects *out)
 {
 	struct suspicion *s = &c->detector.suspicion;
-	uint64_t last_ms = later(since_ms, later(s->first.asked_ms, s->renewal.asked_ms));
+	uint64_t last_ms = greater(since_ms, greater(s->first.asked_ms, s->renewal.asked_ms));
 	struct message m;
 	struct span payload = encode(&m, question, NULL);
 	store_be64(m.bytes + payload.len, c->now_ms - since_ms);
@@ -418,8 +412,8 @@ judge_past(const struct cluster *c, const struct node *primary, uint64_t term, u
 	if (c->health.started_ms + DETECTOR_RENEW_MS >= since_ms ||
 	    c->detector.no_voter_ms >= since_ms)
 		return DETECTOR_RESTARTING;
-	uint64_t heard_ms = later(primary->echoed_ms,
-				  term != 0 ? primary->acked_ms : primary->data_received_ms);
+	uint64_t heard_ms = greater(primary->echoed_ms,
+				    term != 0 ? primary->acked_ms : primary->data_received_ms);
 	if (heard_ms > since_ms + DETECTOR_OLD_FRAMES_MS)
 		return DETECTOR_PRIMARY_ALIVE;
 	return primary->linked_ms + DETECTOR_RENEW_MS >= since_ms ? DETECTOR_PRIMARY_ALIVE
@@ -449,7 +443,7 @@ on_suspect(struct cluster *c, uint32_t sender, const struct beat *question,
 	uint64_t since_ms = 0;
 	if (msg->module.type == MODULE_RENEW) {
 		uint64_t age_ms = load_be64(msg->module.payload.at + DETECTOR_BEAT_LEN);
-		since_ms = later(elapsed(age_ms, c->now_ms), 1);
+		since_ms = greater(elapsed(age_ms, c->now_ms), 1);
 	}
 	if (replica->primary != view_find(c, &msg->head.replica_of))
 		return DETECTOR_OTHER_SHARD;

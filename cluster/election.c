@@ -8,32 +8,67 @@
 
 #include "cluster/emit.h"
 #include "cluster/epoch.h"
+#include "cluster/position.h"
 #include "cluster/role.h"
 #include "cluster/view.h"
 #include "proto/base/assert.h"
 #include "proto/base/elapsed.h"
 
+#define PATIENCE_DOUBLINGS_MAX 8
+
+static const struct {
+	bool is_forced;   /* voters need no FAIL */
+	bool is_early;    /* it rests on evidence, and a FAIL will follow if it comes to nothing */
+	uint32_t rank_ms; /* the wait for each better sibling; 0: this replica has been chosen */
+} causes[FAILOVER_CAUSE_COUNT] = {
+	[FAILOVER_CRASH_NOTICE] = {true, true, QUICK_RANK_MS},
+	[FAILOVER_CONFIRMED_SILENCE] = {true, true, QUICK_RANK_MS},
+	[FAILOVER_NODE_TIMEOUT] = {false, false, ELECTION_RANK_MS},
+	[FAILOVER_RESTART_HANDOVER] = {false, false, ELECTION_RANK_MS},
+	[FAILOVER_SHUTDOWN_HANDOVER] = {true, false, 0},
+	[FAILOVER_MANUAL] = {true, false, 0},
+	[FAILOVER_FORCED] = {true, false, 0},
+	[FAILOVER_DISK_ERROR] = {true, false, 0},
+	[FAILOVER_RECOVERY] = {true, false, 0},
+};
+
+/* ---- who may stand ---- */
+
+static enum failover_cause
+present_cause(const struct cluster *c)
+{
+	uint32_t primary = c->nodes[0].primary;
+	if (c->manual.state == MANUAL_CAN_START)
+		return c->manual.cause;
+	if (c->quick.stands)
+		return c->quick.cause;
+	if (c->recovery.stands)
+		return FAILOVER_RECOVERY;
+	if (primary == NODE_NONE || !node_has(&c->nodes[primary], NODE_FAIL))
+		return FAILOVER_NO_CAUSE;
+	return c->nodes[primary].yields ? FAILOVER_RESTART_HANDOVER : FAILOVER_NODE_TIMEOUT;
+}
+
+static bool
+is_early(const struct cluster *c)
+{
+	return causes[c->election.cause].is_early;
+}
+
+/* Otherwise an attempt has one request, and ends only at its timeout, as in Redis. */
+static bool
+is_eager(const struct cluster *c)
+{
+	return c->config.fast_election || is_early(c);
+}
+
 bool
-voter_set_has(const struct voter_set *votes, uint32_t voter)
+election_is_pending(const struct cluster *c)
 {
-	return (votes->bits[voter / 64] >> voter % 64 & 1) != 0;
-}
-
-void
-voter_set_add(struct voter_set *votes, uint32_t voter)
-{
-	ASSERT(voter < CLUSTER_NODES_MAX && !voter_set_has(votes, voter));
-	votes->bits[voter / 64] |= 1ull << voter % 64;
-	votes->count++;
-}
-
-void
-voter_set_drop(struct voter_set *votes, uint32_t voter)
-{
-	if (!voter_set_has(votes, voter))
-		return;
-	votes->bits[voter / 64] &= ~(1ull << voter % 64);
-	votes->count--;
+	if (node_is_primary(&c->nodes[0]))
+		return !persist_role_is_durable(c);
+	return c->now_ms < c->quick.until_ms ||
+	       (c->election.state == ELECTION_ASKING && present_cause(c) != FAILOVER_NO_CAUSE);
 }
 
 static uint64_t
@@ -81,7 +116,7 @@ election_decide(const struct cluster *c, bool manual)
 		return ELECTION_PRIMARY_UNKNOWN;
 	const struct node *primary = &c->nodes[me->primary];
 	bool recovers = c->recovery.stands;
-	if (!node_has(primary, NODE_FAIL) && !manual && !quick_stands(c) && !recovers)
+	if (!manual && present_cause(c) == FAILOVER_NO_CAUSE)
 		return ELECTION_PRIMARY_ALIVE;
 	if (primary->slot_count == 0 && !primary->yields && !recovers)
 		return ELECTION_PRIMARY_EMPTY;
@@ -101,20 +136,23 @@ election_decide(const struct cluster *c, bool manual)
 	return data_is_too_old(c) ? ELECTION_DATA_TOO_OLD : ELECTION_ALLOWED;
 }
 
-/* A sibling that is marked FAIL will not stand, so we skip it; Redis counts it. */
-bool
-election_is_rival(const struct cluster *c, const struct node *n)
+/* ---- who goes first ---- */
+
+/* A sibling that has failed or crashed will not stand, so we skip it; Redis counts it. */
+static bool
+is_rival(const struct cluster *c, const struct node *n)
 {
 	return n->in_use && node_is_replica(n) && n->primary == c->nodes[0].primary &&
-	       !node_has(n, NODE_NOFAILOVER | NODE_FAIL) &&
+	       !node_has(n, NODE_NOFAILOVER | NODE_FAIL) && n->crash.at_ms == 0 &&
 	       (!n->data_too_old || is_ahead_of_yielding_primary(c, n->offset));
 }
 
-void
-election_ping_rivals(struct cluster *c, struct effects *out)
+/* They need our position for their ranks, and their PONGs bring us theirs. */
+static void
+ping_rivals(struct cluster *c, struct effects *out)
 {
 	for (uint32_t i = 1; i < c->high; i++) {
-		if (election_is_rival(c, &c->nodes[i]) && emit_has_room(c, out, 1))
+		if (is_rival(c, &c->nodes[i]) && emit_has_room(c, out, 1))
 			c->nodes[i].ping_pending |= !emit_ping(c, out, i, true);
 	}
 }
@@ -126,11 +164,12 @@ election_rank(const struct cluster *c)
 	uint32_t rank = 0;
 	for (uint32_t i = 1; i < c->high; i++) {
 		const struct node *n = &c->nodes[i];
-		if (!election_is_rival(c, n))
+		if (!is_rival(c, n))
 			continue;
-		bool tie_lost = n->offset == c->facts->offset &&
-				node_id_compare(&n->id, &me->id) < 0; /* Valkey 8.0 */
-		rank += n->offset > c->facts->offset || tie_lost || !c->facts->has_data;
+		int order = position_compare(c, n);
+		bool wins_tie = node_id_compare(&n->id, &me->id) < 0 && /* Valkey 8.0 */
+				(n->quick_election || !is_early(c));
+		rank += order > 0 || (order == 0 && wins_tie) || !c->facts->has_data;
 	}
 	return rank;
 }
@@ -153,6 +192,72 @@ election_shard_rank(const struct cluster *c)
 	}
 	return rank;
 }
+
+/* An offset from before the primary's end may have grown since. */
+static bool
+has_final_offset(const struct cluster *c, const struct node *n)
+{
+	if (!is_early(c))
+		return n->offset_ms >= c->nodes[n->primary].fail_ms;
+	return n->quick_election ? n->lost_primary : n->offset_ms >= c->quick.since_ms;
+}
+
+/* L5 */
+static bool
+is_best(const struct cluster *c)
+{
+	if (!is_eager(c) || !c->facts->has_data || c->election.rank != 0)
+		return false;
+	if (!is_early(c) && c->facts->primary_link_up &&
+	    c->facts->data_fresh_ms > c->nodes[c->nodes[0].primary].fail_ms)
+		return false; /* the primary is back, and may still be sending what we lack */
+	for (uint32_t i = 1; i < c->high; i++)
+		if (is_rival(c, &c->nodes[i]) && !has_final_offset(c, &c->nodes[i]))
+			return false;
+	return true;
+}
+
+uint64_t
+election_yields_until(const struct cluster *c)
+{
+	uint64_t until_ms = 0;
+	if (!is_early(c) || (c->election.rank == 0 && c->election.collisions != 0))
+		return 0;
+	for (const struct node *n = c->nodes + 1; n < c->nodes + c->high; n++)
+		if (is_rival(c, n) && n->asked_ms != 0)
+			until_ms = greater(until_ms, n->asked_ms + ELECTION_YIELD_MS);
+	return until_ms;
+}
+
+/* L8 */
+static bool
+goes_one_at_a_time(const struct cluster *c)
+{
+	return c->config.quick_election && is_eager(c) && electorate_first_voter(c) != NODE_NONE;
+}
+
+/* Redis only ever adds delay; Valkey 8 follows the rank both ways, and so do we (RULES.md A29). If
+ * the primary fails during a manual failover, the operator's choice stands. */
+static void
+find_turn(struct cluster *c)
+{
+	struct election *e = &c->election;
+	bool is_chosen = causes[e->cause].rank_ms == 0 || c->manual.state != MANUAL_IDLE ||
+			 c->recovery.stands;
+	e->rank = is_chosen ? 0 : election_rank(c);
+	e->best = !is_chosen && is_best(c);
+	uint64_t wait_ms =
+		is_chosen ? 0 : e->delay_ms + e->rank * (uint64_t)causes[e->cause].rank_ms;
+	if (e->best && c->config.quick_election)
+		wait_ms = 0;
+	else if (e->best) /* all shards ask for the same epoch */
+		wait_ms = sooner(wait_ms, election_shard_rank(c) * (uint64_t)ELECTION_FAST_RANK_MS);
+	e->start_at_ms = greater(e->began_ms + wait_ms, is_chosen ? 0 : election_yields_until(c));
+	if (e->opened_ms != 0 && goes_one_at_a_time(c))
+		e->start_at_ms = greater(e->start_at_ms, e->opened_ms + ELECTION_PATIENCE_MS);
+}
+
+/* ---- an attempt ---- */
 
 uint64_t
 election_timeout_ms(const struct cluster *c)
@@ -180,7 +285,8 @@ move_to(struct cluster *c, enum election_state state)
 	ASSERT((allowed[e->state] >> state & 1) != 0);
 	e->state = state;
 	if (state != ELECTION_ASKING) {
-		e->epoch = e->end_at_ms = 0;
+		e->epoch = e->overtaken_ms = 0;
+		e->is_split = e->is_outbid = false;
 		e->votes = (struct voter_set){0};
 	}
 }
@@ -204,9 +310,9 @@ static void
 note_refusal(struct cluster *c, enum election_refusal refusal, struct effects *out)
 {
 	struct election *e = &c->election;
-	/* No votes were requested yet, so the next attempt need not wait. */
-	if (e->state == ELECTION_WAITING)
-		e->start_at_ms = 0;
+	/* Only a request after a FAIL makes the next attempt wait. */
+	if (e->state == ELECTION_WAITING || causes[e->cause].is_forced)
+		e->start_at_ms = e->collisions = 0;
 	move_to(c, ELECTION_IDLE);
 	if (e->refused == refusal)
 		return;
@@ -215,136 +321,88 @@ note_refusal(struct cluster *c, enum election_refusal refusal, struct effects *o
 		emit_trace(c, out, TRACE_ELECTION_REFUSED, c->nodes[0].primary, refusal);
 }
 
-static uint64_t
-rank_delay_ms(const struct cluster *c)
-{
-	const struct election *e = &c->election;
-	return e->rank * (uint64_t)ELECTION_RANK_MS +
-	       e->shard_rank * (uint64_t)ELECTION_SHARD_RANK_MS;
-}
-
-/* L5. An offset from before the FAIL may have grown since. */
-static bool
-is_best(const struct cluster *c)
-{
-	uint64_t fail_ms = c->nodes[c->nodes[0].primary].fail_ms;
-	if (!c->config.fast_election || !c->facts->has_data || c->election.rank != 0)
-		return false;
-	if (c->facts->primary_link_up && c->facts->data_fresh_ms > fail_ms)
-		return false; /* the primary is back, and may still be sending what we lack */
-	for (uint32_t i = 1; i < c->high; i++) {
-		if (election_is_rival(c, &c->nodes[i]) && c->nodes[i].offset_ms < fail_ms)
-			return false;
-	}
-	return true;
-}
-
-static bool
-has_rival(const struct cluster *c)
-{
-	for (uint32_t i = 1; i < c->high; i++) {
-		if (election_is_rival(c, &c->nodes[i]))
-			return true;
-	}
-	return false;
-}
-
-/* Brings the start forward if we have turned out to be the best replica. When many shards have
- * failed our turn may come later instead; we wait for it if no sibling could overtake us. */
 static void
-hurry(struct cluster *c)
-{
-	struct election *e = &c->election;
-	if (e->best || !is_best(c))
-		return;
-	e->best = true;
-	uint64_t at_ms = c->now_ms + election_shard_rank(c) * (uint64_t)ELECTION_FAST_RANK_MS;
-	if (at_ms < e->start_at_ms || !has_rival(c))
-		e->start_at_ms = at_ms;
-}
-
-static void
-schedule(struct cluster *c, bool manual, struct effects *out)
+schedule(struct cluster *c, struct effects *out)
 {
 	struct election *e = &c->election;
 	move_to(c, ELECTION_WAITING);
-	e->best = quick_stands(c);
-	e->rank = manual ? 0 : election_rank(c);
-	e->shard_rank = !manual && c->config.failed_primary_rank ? election_shard_rank(c) : 0;
-	e->start_at_ms = c->now_ms;
-	if (!manual) {
-		e->start_at_ms += rank_delay_ms(c) + ELECTION_DELAY_MS +
-				  prng_below(&c->prng, ELECTION_JITTER_MS);
-		hurry(c);
+	e->began_ms = c->now_ms;
+	e->delay_ms = QUICK_SETTLE_MS;
+	if (!causes[e->cause].is_forced) {
+		e->shard_rank = c->config.failed_primary_rank ? election_shard_rank(c) : 0;
+		e->delay_ms = e->shard_rank * (uint64_t)ELECTION_SHARD_RANK_MS + ELECTION_DELAY_MS +
+			      prng_below(&c->prng, ELECTION_JITTER_MS);
 	}
+	find_turn(c);
 	emit_trace(c, out, TRACE_ELECTION_WAITING, c->nodes[0].primary, e->start_at_ms - c->now_ms);
-	if (c->config.fast_election && !manual && !e->best)
-		election_ping_rivals(c, out);
+	if (is_eager(c) && causes[e->cause].rank_ms != 0 && !e->best)
+		ping_rivals(c, out);
 	if (c->broadcast == PONG_TO_NOBODY)
 		c->broadcast = PONG_TO_SIBLINGS;
 }
 
-/* Redis only ever adds delay; Valkey 8 follows the rank both ways, and so do we (RULES.md A29). */
+/* Returns the only voter that may be asked now, or NODE_NONE (L8). It may be hung, and no FAIL will
+ * follow to make up for that unless the cause is early. */
+static uint32_t
+only_voter(const struct cluster *c)
+{
+	const struct election *e = &c->election;
+	bool waits = is_early(c) || c->now_ms < e->start_at_ms + ELECTION_PATIENCE_MS;
+	return waits && e->votes.count == 0 && goes_one_at_a_time(c) ? electorate_first_voter(c)
+								     : NODE_NONE;
+}
+
+/* Asks the nodes with indexes from first to before end, as far as they could still vote. Those
+ * without a vote are asked too, which tells other candidates that the epoch is taken. */
 static void
-follow_rank(struct cluster *c)
+ask_nodes(struct cluster *c, uint32_t first, uint32_t end, struct effects *out)
+{
+	const struct election *e = &c->election;
+	struct voter_set asked = {0};
+	uint32_t only = only_voter(c);
+	for (uint32_t i = first; i < end; i++) {
+		const struct node *n = &c->nodes[i];
+		if (!voter_set_has(&e->votes, i) &&
+		    (only == NODE_NONE || i == only || !node_votes(n)) &&
+		    (e->epoch == c->live.current_epoch || n->two_phases))
+			voter_set_add(&asked, i);
+	}
+	emit_auth_request(c, out, &asked, e->epoch, causes[e->cause].is_forced);
+}
+
+/* A request that still waits for our disk is not repeated. */
+static void
+request(struct cluster *c, bool is_first, struct effects *out)
 {
 	struct election *e = &c->election;
-	uint32_t rank = election_rank(c);
-	if (rank != e->rank) {
-		e->start_at_ms -= rank_delay_ms(c);
-		e->rank = rank;
-		e->start_at_ms += rank_delay_ms(c);
-		e->best = false;
-	}
-	hurry(c);
-}
-
-/* Returns whether our vote requests carry FORCE_ACK (election.h L5). */
-static bool
-forces(const struct cluster *c)
-{
-	return c->manual.state == MANUAL_CAN_START || quick_stands(c) || c->recovery.stands;
-}
-
-/* A request is valid only for its own epoch, so none is sent once the current epoch moves on. */
-static bool
-may_request(const struct cluster *c)
-{
-	return c->election.state == ELECTION_ASKING && c->election.epoch == c->live.current_epoch;
-}
-
-static void
-request(struct cluster *c, struct effects *out)
-{
-	if (may_request(c))
-		emit_auth_request_all(c, out, forces(c));
-	c->election.again_at_ms =
-		c->now_ms + ELECTION_FAST_AGAIN_MS + elapsed(c->election.start_at_ms, c->now_ms);
+	if (is_first || c->durable.current_epoch >= e->epoch)
+		ask_nodes(c, 1, c->high, out);
+	e->again_at_ms = c->now_ms + sooner(ELECTION_FAST_AGAIN_MS + c->now_ms - e->start_at_ms,
+					    ELECTION_AGAIN_MS_MAX);
 }
 
 static void
 ask(struct cluster *c, struct effects *out)
 {
 	struct election *e = &c->election;
+	bool has_own_epochs = c->config.quick_election && !goes_one_at_a_time(c);
 	move_to(c, ELECTION_ASKING);
-	ASSERT(c->live.current_epoch < EPOCH_MAX);
-	e->epoch = ++c->live.current_epoch;
-	/* Our own vote in this epoch is spent: once we have won we are a voter, and a rival's
-	 * request for the same epoch that comes late must not find our vote unspent. Redis leaves
-	 * that open (found by the simulator).
-	 */
-	c->live.last_vote_epoch = e->epoch;
+	e->start_at_ms = is_eager(c) ? c->now_ms : e->start_at_ms;
+	e->epoch = has_own_epochs ? electorate_shard_epoch(c) : c->live.current_epoch + 1;
+	ASSERT(e->epoch <= EPOCH_MAX);
+	c->live.current_epoch = e->epoch;
+	ballot_spend_all(c); /* L3 */
 	persist_want(c);
 	c->failover_wanted |= election_votes_needed(c) == 0;
-	request(c, out);
+	request(c, true, out);
 	emit_trace(c, out, TRACE_ELECTION_ASKING, c->nodes[0].primary, e->epoch);
 }
 
 void
 election_ask_again(struct cluster *c, uint32_t node, struct effects *out)
 {
-	if (may_request(c) && !node_has(&c->nodes[node], NODE_HANDSHAKE))
-		emit_auth_request(c, out, node, forces(c));
+	if (c->election.state == ELECTION_ASKING && present_cause(c) == c->election.cause)
+		ask_nodes(c, node, node + 1, out);
 }
 
 void
@@ -380,67 +438,116 @@ void
 election_win(struct cluster *c, struct effects *out)
 {
 	emit_trace(c, out, TRACE_WON, 0, c->election.epoch);
-	quick_on_win(c);
+	claim_begin(c, c->election.epoch, is_early(c));
 	election_take_over(c, c->election.epoch, out);
 }
 
-static bool
-try_win(struct cluster *c, struct effects *out)
+/* Returns when we give up an attempt whose epoch another node has reached (L7). */
+static uint64_t
+end_of_patience(struct cluster *c)
 {
 	struct election *e = &c->election;
-	if (e->votes.count < election_votes_needed(c))
-		return false;
-	e->end_at_ms = 0; /* the votes were not split (L7) */
-	return consent_take_over(c, e->epoch, out);
+	if (!is_eager(c) || e->votes.count >= election_votes_needed(c) ||
+	    c->durable.current_epoch < e->epoch ||
+	    (!e->is_split && c->live.current_epoch == e->epoch))
+		return UINT64_MAX;
+	if (e->overtaken_ms == 0) {
+		e->overtaken_ms = c->now_ms;
+		e->chance = (uint32_t)prng_below(&c->prng, 100);
+	}
+	bool is_patient = e->is_outbid || goes_one_at_a_time(c) ||
+			  (!e->is_split && electorate_can_elect_late(c));
+	uint64_t least_ms = is_patient ? ELECTION_PATIENCE_MS : ELECTION_COLLISION_MS;
+	return e->overtaken_ms + (least_ms << e->collisions) * (100 + e->chance) / 100;
+}
+
+static void
+continue_attempt(struct cluster *c, struct effects *out)
+{
+	struct election *e = &c->election;
+	uint64_t end_ms = end_of_patience(c);
+	if (c->now_ms >= end_ms) {
+		emit_trace(c, out, TRACE_ELECTION_EXPIRED, NODE_NONE, e->epoch);
+		move_to(c, ELECTION_IDLE);
+		e->start_at_ms = 0;
+		e->collisions += e->collisions < PATIENCE_DOUBLINGS_MAX;
+		return;
+	}
+	if (is_eager(c) && c->now_ms >= e->again_at_ms)
+		request(c, false, out);
+	e->again_at_ms = sooner(e->again_at_ms, end_ms);
+}
+
+/* Returns whether we keep our votes although we may not use them now. A stall is usually short.
+ * Voters that lock would not vote again when the FAIL comes, after our evidence has lapsed. */
+static bool
+is_suspended(const struct cluster *c, enum election_refusal refusal)
+{
+	return refusal == ELECTION_DATA_STALLED ||
+	       (refusal == ELECTION_NOT_WHOLE && !c->facts->sync.is_current) ||
+	       (refusal == ELECTION_PRIMARY_ALIVE && c->quick.crashed_ms != 0 &&
+		goes_one_at_a_time(c) &&
+		c->now_ms < c->election.start_at_ms + election_timeout_ms(c));
+}
+
+/* A request that has left serves any cause. Otherwise a new kind of cause begins afresh. */
+static void
+follow_cause(struct cluster *c)
+{
+	struct election *e = &c->election;
+	enum failover_cause cause = present_cause(c);
+	if (e->state != ELECTION_ASKING && causes[cause].rank_ms != causes[e->cause].rank_ms)
+		election_reset(c);
+	e->cause = cause;
+	e->refused = ELECTION_ALLOWED;
 }
 
 void
 election_run(struct cluster *c, struct effects *out)
 {
 	struct election *e = &c->election;
-	bool manual = c->manual.state == MANUAL_CAN_START;
 	if (e->lost_epoch != 0)
 		emit_trace(c, out, TRACE_ELECTION_RESET, NODE_NONE, e->lost_epoch);
 	e->lost_epoch = 0;
-	enum election_refusal refusal = election_decide(c, manual);
-	bool lacks_report = refusal == ELECTION_NOT_WHOLE && !c->facts->sync.is_current;
-	if ((refusal == ELECTION_DATA_STALLED || lacks_report) && e->state == ELECTION_ASKING) {
-		/* Both are usually short, and a new attempt would have to wait. */
+	enum election_refusal refusal = election_decide(c, c->manual.state == MANUAL_CAN_START);
+	if (e->state == ELECTION_ASKING && is_suspended(c, refusal)) {
 		e->again_at_ms = c->now_ms + ELECTION_FAST_AGAIN_MS;
-		e->end_at_ms = e->end_at_ms != 0 ? e->again_at_ms : 0;
 		return;
 	}
 	if (refusal != ELECTION_ALLOWED) {
 		note_refusal(c, refusal, out);
 		return;
 	}
-	e->refused = ELECTION_ALLOWED;
-	if (e->state == ELECTION_ASKING && try_win(c, out))
+	follow_cause(c);
+	if (e->state == ELECTION_ASKING && e->votes.count >= election_votes_needed(c) &&
+	    consent_take_over(c, e->epoch, out))
 		return;
-	if (e->state != ELECTION_IDLE && c->now_ms > e->start_at_ms &&
-	    c->now_ms - e->start_at_ms > election_timeout_ms(c)) {
+	if (e->state != ELECTION_IDLE &&
+	    elapsed(e->start_at_ms, c->now_ms) > election_timeout_ms(c)) {
 		emit_trace(c, out, TRACE_ELECTION_EXPIRED, c->nodes[0].primary, e->epoch);
 		move_to(c, ELECTION_IDLE);
 	}
-	if (e->end_at_ms != 0 && c->now_ms >= e->end_at_ms) { /* L7 */
-		emit_trace(c, out, TRACE_ELECTION_EXPIRED, NODE_NONE, e->epoch);
-		move_to(c, ELECTION_IDLE);
-		e->start_at_ms = 0;
-	}
-	/* If the primary fails during a manual failover, the operator's choice stands. A quick
-	 * election has compared the offsets already. */
-	bool chosen = c->manual.state != MANUAL_IDLE || quick_stands(c) || c->recovery.stands;
+	if (e->state == ELECTION_ASKING)
+		continue_attempt(c, out);
 	bool may_retry = e->start_at_ms == 0 || c->now_ms > e->start_at_ms + election_retry_ms(c);
-	if (e->state == ELECTION_IDLE && may_retry)
-		schedule(c, chosen, out);
-	if (e->state == ELECTION_WAITING && !chosen)
-		follow_rank(c);
+	if (e->state == ELECTION_WAITING)
+		find_turn(c);
+	else if (e->state == ELECTION_IDLE && may_retry)
+		schedule(c, out);
 	if (e->state == ELECTION_WAITING && c->now_ms >= e->start_at_ms)
 		ask(c, out);
-	else if (c->config.fast_election && e->state == ELECTION_ASKING &&
-		 c->now_ms >= e->again_at_ms)
-		request(c, out);
 }
+
+uint64_t
+election_next_at(const struct cluster *c)
+{
+	const struct election *e = &c->election;
+	if (e->state == ELECTION_IDLE || !is_eager(c))
+		return UINT64_MAX;
+	return e->state == ELECTION_WAITING ? e->start_at_ms : e->again_at_ms;
+}
+
+/* ---- what others say ---- */
 
 static enum vote_ignored
 judge_vote(const struct cluster *c, uint32_t voter, const struct bus_head *head)
@@ -465,6 +572,8 @@ election_on_vote(struct cluster *c, uint32_t voter, const struct bus_head *head,
 		emit_trace(c, out, TRACE_VOTE_IGNORED, voter, ignored);
 		return ignored;
 	}
+	if (only_voter(c) != NODE_NONE)
+		e->again_at_ms = c->now_ms;
 	voter_set_add(&e->votes, voter);
 	c->failover_wanted = true;
 	emit_trace(c, out, TRACE_VOTE_RECEIVED, voter, e->epoch);
@@ -474,20 +583,28 @@ election_on_vote(struct cluster *c, uint32_t voter, const struct bus_head *head,
 void
 election_on_epoch(struct cluster *c, uint64_t config_epoch)
 {
-	if (c->election.state != ELECTION_ASKING || config_epoch < c->election.epoch)
+	struct election *e = &c->election;
+	if (config_epoch == c->live.current_epoch)
+		e->opened_ms = 0;
+	c->failover_wanted |= e->state != ELECTION_IDLE && is_eager(c);
+	if (e->state != ELECTION_ASKING || config_epoch < e->epoch)
 		return;
-	c->election.lost_epoch = c->election.epoch;
+	if (config_epoch > e->epoch && c->config.quick_election && is_eager(c) &&
+	    (electorate_can_elect_late(c) || (e->votes.count > 0 && goes_one_at_a_time(c))))
+		return;
+	e->lost_epoch = e->epoch;
 	election_reset(c);
 	c->failover_wanted = true;
 }
 
 void
-election_on_rival(struct cluster *c, uint64_t epoch)
+election_on_rival(struct cluster *c, uint32_t rival, uint64_t epoch)
 {
 	struct election *e = &c->election;
-	if (e->state != ELECTION_ASKING || !e->best || epoch < e->epoch || e->end_at_ms != 0)
+	c->nodes[rival].asked_ms = c->now_ms;
+	if (e->state != ELECTION_ASKING)
 		return;
-	uint64_t left_ms = (uint64_t)ELECTION_COLLISION_MS << e->collisions;
-	e->collisions += e->collisions < ELECTION_COLLISIONS_MAX;
-	e->end_at_ms = c->now_ms + left_ms + prng_below(&c->prng, left_ms);
+	e->is_split |= epoch == e->epoch;
+	e->is_outbid |= epoch > e->epoch && is_rival(c, &c->nodes[rival]);
+	c->failover_wanted = true;
 }

@@ -1,7 +1,7 @@
-/* cluster/election.h - a replica's bid to replace its failed primary.
+/* cluster/election.h - a replica's bid to replace its primary, whatever the cause.
  *
- *     IDLE --primary FAIL--> WAITING --start_at_ms--> ASKING --quorum--> won: primary, IDLE
- *       ^--------------- auth timeout, primary back, role changed -----------'
+ *     IDLE --a cause--> WAITING --its turn--> ASKING --a quorum--> primary (claim.h), IDLE
+ *       ^--------- timeout, epoch lost, cause gone, role changed -------'
  *
  * L1  A replica wins epoch E only with grants for E from a majority of distinct voters: votes
  *     are a set bound to an epoch, not a counter, so that a late, repeated or older grant cannot
@@ -11,24 +11,25 @@
  * L3  A candidate has voted for itself in the epoch that it asks for, so the winner of E is never
  *     part of another majority for E.
  * L4  A new primary, a new manual failover or a win resets the attempt (RULES.md A28, Valkey 8.1).
- * L5  With fast_election the best replica does not wait: it has data, and every sibling has shown
- *     since the FAIL that it is not ahead. Other replicas keep Redis's delays, or they would
- *     overtake a better stock sibling. Only a manual failover and a quick election (quick.h) carry
- *     FORCEACK: our FAIL may be one that the voters have cleared, because the primary is back. A
- *     replica whose primary has sent it something since the FAIL keeps the delay too.
- * L6  With fast_election, voters that have not replied are asked again within the attempt, so that
- *     a temporary refusal or a lost frame does not cost a whole attempt. A node that has voted
- *     refuses the repeated request, so L1 and L3 stand.
- * L7  Without a random delay, the best replicas of two shards may split the votes of one epoch. So
- *     they go by the rank of their shards, and one that hears a rival ends its attempt early, after
- *     a random time that doubles with each collision.
+ * L5  The best replica does not wait: it has data, and every sibling has shown since the primary's
+ *     end that it is not ahead. After a FAIL the others keep Redis's delays, or they would overtake
+ *     a better stock sibling. So does one whose primary has sent it something since. That request
+ *     is not forced, because the voters may have cleared the FAIL.
+ * L6  Voters that have not replied are asked again within the attempt, so that a temporary refusal
+ *     or a lost frame does not cost a whole attempt.
+ * L7  Each shard asks in epochs of its own. When another node reaches our epoch, the attempt ends
+ *     after a random time that doubles each time. That time is long if we can still win, or if a
+ *     new request would disturb the other one.
+ * L8  If voters that lock are needed, shards go one at a time. They ask for the same epoch, and at
+ *     first only one voter, whose refusal locks nothing. None asks while an election is open.
+ * Without fast_election, L5 to L8 apply only to elections on evidence (quick.h).
  * RULES.md A26 to A31, A33, A34.
  */
 #pragma once
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "cluster/cluster.h"
+#include "cluster/electorate.h"
 
 struct cluster;
 struct effects;
@@ -41,15 +42,26 @@ struct node;
 #define ELECTION_JITTER_MS       500
 #define ELECTION_RANK_MS         1000
 #define ELECTION_SHARD_RANK_MS   500 /* RULES.md A30 */
-#define ELECTION_FAST_RANK_MS    20  /* L7: per rank of the shard */
+#define ELECTION_FAST_RANK_MS    20  /* per rank of the shard, without epochs of its own */
 #define ELECTION_FAST_AGAIN_MS   50  /* L6: the first pause; it doubles */
-#define ELECTION_COLLISION_MS    100 /* L7: the least time left after the first collision */
-#define ELECTION_COLLISIONS_MAX  8   /* L7: that time doubles at most so often */
+#define ELECTION_AGAIN_MS_MAX    1000
+#define ELECTION_YIELD_MS        1500 /* after each request of a sibling, if we stand early */
+#define ELECTION_COLLISION_MS    100  /* L7: the least short time */
+#define ELECTION_PATIENCE_MS     1000 /* L7: the least long time; L8: the longest wait */
 
-/* This has a bit for each index in the view. The epoch of the votes is in struct election. */
-struct voter_set {
-	uint32_t count;
-	uint64_t bits[CLUSTER_NODES_MAX / 64];
+enum failover_cause {
+	FAILOVER_NO_CAUSE,
+	FAILOVER_CRASH_NOTICE,
+	FAILOVER_CONFIRMED_SILENCE,
+	FAILOVER_NODE_TIMEOUT,
+	FAILOVER_RESTART_HANDOVER,
+	FAILOVER_SHUTDOWN_HANDOVER,
+	FAILOVER_MANUAL,
+	FAILOVER_FORCED,
+	FAILOVER_TAKEOVER,   /* this needs no election */
+	FAILOVER_DISK_ERROR, /* RULES.md S15 */
+	FAILOVER_RECOVERY,   /* RULES.md S4, S14 */
+	FAILOVER_CAUSE_COUNT,
 };
 
 enum election_state { ELECTION_IDLE, ELECTION_WAITING, ELECTION_ASKING };
@@ -87,12 +99,16 @@ enum vote_ignored {
 
 struct election {
 	enum election_state state;
-	uint64_t epoch; /* asked for; 0 unless ASKING */
+	enum failover_cause cause;   /* of the latest attempt */
+	uint64_t began_ms, delay_ms; /* WAITING: since when, and how long without the rank */
+	uint64_t epoch;              /* asked for; 0 unless ASKING */
 	struct voter_set votes;
-	uint64_t start_at_ms; /* of the last attempt, the base of timeout and retry; 0: none yet */
-	uint64_t again_at_ms; /* fast_election, ASKING: when to repeat the request */
-	uint64_t end_at_ms;   /* L7, ASKING: when to give up after a collision; 0: none */
-	uint32_t collisions;
+	uint64_t start_at_ms;  /* of the last attempt, the base of timeout and retry; 0: none yet */
+	uint64_t again_at_ms;  /* ASKING: when to repeat the request */
+	uint64_t overtaken_ms; /* when another node reached our epoch; 0: none has */
+	bool is_split, is_outbid; /* a rival asks for our epoch; a sibling asks for a later one */
+	uint32_t collisions, chance; /* attempts that ended so; percent added to this one's time */
+	uint64_t opened_ms;  /* when another node began the current epoch; 0: it has been won */
 	bool best;           /* L5 */
 	uint64_t lost_epoch; /* another node has won it; 0 once that is traced */
 	uint32_t rank, shard_rank;
@@ -102,11 +118,6 @@ struct election {
 const char *election_refusal_name(enum election_refusal refusal);
 const char *vote_ignored_name(enum vote_ignored ignored);
 
-bool voter_set_has(const struct voter_set *votes, uint32_t voter);
-/* The voter must not be in the set yet. */
-void voter_set_add(struct voter_set *votes, uint32_t voter);
-/* Removes the vote of a node that leaves the view. */
-void voter_set_drop(struct voter_set *votes, uint32_t voter);
 /*
  * Decides whether we may start an election, and changes nothing. manual overrides the age of our
  * data and cluster-replica-no-failover (RULES.md A26).
@@ -114,11 +125,11 @@ void voter_set_drop(struct voter_set *votes, uint32_t voter);
 enum election_refusal election_decide(const struct cluster *c, bool manual);
 /* Returns whether we are a replica whose data is complete, but too old for an election. */
 bool election_data_is_too_old(const struct cluster *c);
-/* Returns whether the node is a sibling that may stand. */
-bool election_is_rival(const struct cluster *c, const struct node *n);
-/* Pings those siblings. They need our offset for their ranks, and their PONGs bring us theirs. */
-void election_ping_rivals(struct cluster *c, struct effects *out);
-/* Returns how many siblings have a greater offset, or ours and a smaller id (RULES.md A29). Without
+/* Returns whether we may yet replace the primary that our frames name. */
+bool election_is_pending(const struct cluster *c);
+/* Returns until when we leave an early election to a sibling that has asked; 0: none has. */
+uint64_t election_yields_until(const struct cluster *c);
+/* Returns how many siblings are ahead, or level and have a smaller id (RULES.md A29). Without
  * data we rank behind all of them. */
 uint32_t election_rank(const struct cluster *c);
 /* Returns how many failed shards hold their elections before ours (RULES.md A30). */
@@ -130,6 +141,7 @@ uint64_t election_retry_ms(const struct cluster *c);
 void election_ask_again(struct cluster *c, uint32_t node, struct effects *out);
 /* Does what is due: schedules an election, updates our rank, asks for votes, expires or wins. */
 void election_run(struct cluster *c, struct effects *out);
+uint64_t election_next_at(const struct cluster *c);
 /* Abandons the attempt, so that the next one need not wait (L4). */
 void election_reset(struct cluster *c);
 /* Abandons the attempt in favour of another node. The next one waits as after a defeat. */
@@ -139,11 +151,11 @@ enum vote_ignored election_on_vote(struct cluster *c, uint32_t voter, const stru
 				   struct effects *out);
 /*
  * Restarts our election at once if a peer's config epoch has reached the one that we ask for,
- * because that peer has won it (Valkey 8.1, RULES.md A34).
+ * unless we can still win (Valkey 8.1, RULES.md A34).
  */
 void election_on_epoch(struct cluster *c, uint64_t config_epoch);
 /* Notes another replica's request for votes in this epoch (L7). */
-void election_on_rival(struct cluster *c, uint64_t epoch);
+void election_on_rival(struct cluster *c, uint32_t rival, uint64_t epoch);
 /* Makes us primary with our primary's slots, after a win or a TAKEOVER (RULES.md A34). We must be a
  * replica whose primary is known. */
 void election_take_over(struct cluster *c, uint64_t epoch, struct effects *out);

@@ -101,14 +101,16 @@ fill_head(const struct cluster *c, struct bus_head *head, enum bus_type type,
 	/* Valkey 9.1 elects without delay if all replicas of a shard set this flag (RULES.md
 	 * A28). Our own replicas wait for it in a quick election. */
 	if (replica && me->primary != NODE_NONE &&
-	    (node_has(&c->nodes[me->primary], NODE_FAIL) || quick_is_final(c)))
+	    (node_has(&c->nodes[me->primary], NODE_FAIL) || c->quick.is_final))
 		flags |= NODE_PRIMARY_FAIL;
 	head->flags = (uint16_t)(flags | (replica ? NODE_REPLICA : NODE_PRIMARY));
 	memcpy(head->my_ip, c->config.ip, BUS_IP_LEN);
 	if (c->consent.on)
 		head->message_flags |= BUS_SYNC_REPLICATION;
 	if (c->config.quick_election)
-		head->message_flags |= BUS_QUICK_ELECTION;
+		head->message_flags |= BUS_QUICK_ELECTION | BUS_TWO_PHASES;
+	if (replica && c->config.quick_election && election_is_pending(c))
+		head->message_flags |= BUS_STANDS;
 	if (manual_is_paused(c))
 		head->message_flags |= BUS_PAUSED;
 	if (replica && c->facts->loading)
@@ -343,36 +345,29 @@ emit_own_fail(struct cluster *c, struct effects *out, uint32_t node)
 }
 
 void
-emit_auth_request_all(struct cluster *c, struct effects *out, bool force_ack)
+emit_auth_request(struct cluster *c, struct effects *out, const struct voter_set *nodes,
+		  uint64_t epoch, bool force_ack)
 {
 	struct bus_msg *msg = new_message(c, out, BUS_AUTH_REQUEST, EMIT_LIVE);
 	if (msg == NULL)
 		return;
+	msg->head.current_epoch = epoch;
 	if (force_ack)
 		msg->head.message_flags |= BUS_FORCE_ACK;
 	for (uint32_t i = 1; i < c->high; i++) {
-		if (reachable(&c->nodes[i]) && !voter_set_has(&c->election.votes, i))
+		if (reachable(&c->nodes[i]) && voter_set_has(nodes, i))
 			send_to(c, out, c->nodes[i].out, msg, persist_covers(c));
 	}
 }
 
 void
-emit_auth_request(struct cluster *c, struct effects *out, uint32_t node, bool force_ack)
-{
-	struct bus_msg *msg = new_message(c, out, BUS_AUTH_REQUEST, EMIT_LIVE);
-	if (msg == NULL)
-		return;
-	if (force_ack)
-		msg->head.message_flags |= BUS_FORCE_ACK;
-	send_to(c, out, c->nodes[node].out, msg, persist_covers(c));
-}
-
-void
-emit_vote(struct cluster *c, struct effects *out, uint32_t node)
+emit_vote(struct cluster *c, struct effects *out, uint32_t node, uint64_t epoch)
 {
 	struct bus_msg *msg = new_message(c, out, BUS_AUTH_ACK, EMIT_LIVE);
-	if (msg != NULL)
-		send_to(c, out, c->nodes[node].out, msg, persist_number(c));
+	if (msg == NULL)
+		return;
+	msg->head.current_epoch = epoch;
+	send_to(c, out, c->nodes[node].out, msg, persist_number(c));
 }
 
 void

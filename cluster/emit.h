@@ -18,6 +18,7 @@
 #include "cluster/effect.h"
 
 struct cluster;
+struct voter_set;
 
 enum emit_state { EMIT_DURABLE, EMIT_LIVE };
 
@@ -90,12 +91,11 @@ EMIT_MUST_USE bool emit_ping_voters(struct cluster *c, struct effects *out);
 EMIT_MUST_USE bool emit_fail_all(struct cluster *c, struct effects *out, uint32_t failed);
 /* Sends a FAIL message about ourselves to one node, whose outbound link must be up. */
 void emit_own_fail(struct cluster *c, struct effects *out, uint32_t node);
-/* Asks all nodes that have not voted for us. The caller has requested the epoch's save. */
-void emit_auth_request_all(struct cluster *c, struct effects *out, bool force_ack);
-/* Asks one node, whose outbound link must be up. */
-void emit_auth_request(struct cluster *c, struct effects *out, uint32_t node, bool force_ack);
+/* Asks these nodes for their votes. The caller has requested the epoch's save. */
+void emit_auth_request(struct cluster *c, struct effects *out, const struct voter_set *nodes,
+		       uint64_t epoch, bool force_ack);
 /* Sends AUTH_ACK after a synced save, which it requests. The node's outbound link must be up. */
-void emit_vote(struct cluster *c, struct effects *out, uint32_t node);
+void emit_vote(struct cluster *c, struct effects *out, uint32_t node, uint64_t epoch);
 /* Sends to the node to the epoch and slots of the node about. This and emit_mfstart() send nothing
  * while the outbound link is down. */
 void emit_update(struct cluster *c, struct effects *out, uint32_t to, uint32_t about);

@@ -22,6 +22,7 @@ epoch_raise_current(struct cluster *c, uint64_t epoch)
 	if (epoch <= c->live.current_epoch)
 		return;
 	c->live.current_epoch = epoch;
+	c->election.opened_ms = c->now_ms;
 	persist_want(c);
 }
 
@@ -69,6 +70,7 @@ set_own(struct cluster *c, uint64_t epoch)
 {
 	epoch_raise_current(c, epoch);
 	view_myself(c)->config_epoch = epoch;
+	c->election.opened_ms = 0;
 	c->broadcast = PONG_TO_ALL; /* Valkey 8.1 */
 	persist_want(c);
 }

@@ -94,6 +94,17 @@ reason_of_view(const struct cluster *c)
 	return is_fenced(c) ? HEALTH_FENCED : HEALTH_OK;
 }
 
+/* A replica that stands would discard what we acknowledge now (RULES.md Q2). */
+static bool
+is_challenged(const struct cluster *c)
+{
+	for (const struct node *n = c->nodes + 1; n < c->nodes + c->high; n++)
+		if (n->in_use && n->primary == 0 && n->stands && !c->consent.on &&
+		    c->now_ms - n->data_received_ms < c->config.node_timeout_ms)
+			return true;
+	return false;
+}
+
 enum health_reason
 health_decide(const struct cluster *c)
 {
@@ -103,7 +114,7 @@ health_decide(const struct cluster *c)
 	uint64_t ready_ms = c->health.loading_ms != 0 ? c->health.loading_ms : c->health.started_ms;
 	if (c->now_ms - ready_ms < HEALTH_WRITABLE_MS)
 		return HEALTH_STARTING;
-	if (c->restart.state != RESTART_DECIDED)
+	if (c->restart.state != RESTART_DECIDED || is_challenged(c))
 		return HEALTH_HANDOVER;
 	if (c->health.minority_ms != 0 && c->now_ms - c->health.minority_ms < health_rejoin_ms(c))
 		return HEALTH_REJOINING;

@@ -17,6 +17,7 @@
 #include <stdint.h>
 
 #include "cluster/effect.h"
+#include "cluster/election.h"
 
 struct cluster;
 struct cluster_facts;
@@ -63,7 +64,7 @@ enum manual_end {
 
 struct manual { /* in MANUAL_PAUSED_FOR we are the primary, otherwise the replica */
 	enum manual_state state;
-	bool by_primary; /* our primary has asked for it, in its stream */
+	enum failover_cause cause;
 	uint64_t deadline_ms;
 	uint64_t offset; /* what our primary stopped at */
 	bool offset_known;

@@ -16,8 +16,11 @@ enum module_type {
 	MODULE_CONFIRM,
 	MODULE_DISREGARD,
 	MODULE_AGREE,
-	MODULE_STATUS,     /* recovery.h */
-	MODULE_RENEW = 15, /* detector.h */
+	MODULE_STATUS, /* recovery.h */
+	MODULE_FILES,  /* quick.h */
+	MODULE_CLAIM,  /* claim.h */
+	MODULE_ACCEPT,
+	MODULE_RENEW, /* detector.h */
 };
 
 #define MODULE_PAYLOAD_MAX 208

@@ -139,6 +139,7 @@ quick_end_name(enum quick_end end)
 		[QUICK_OTHER_HISTORY] = "other_history", [QUICK_BEHIND] = "behind",
 		[QUICK_NO_QUORUM] = "no_quorum",         [QUICK_OUTRANKED] = "outranked",
 		[QUICK_PRIMARY_HEARD] = "primary_heard", [QUICK_NOT_ELECTED] = "not_elected",
+		[QUICK_CANNOT_WRITE] = "cannot_write",
 	};
 	return NAME_OF(names, end);
 }

@@ -258,6 +258,7 @@ decide(struct cluster *c, const struct hearing *h, const struct status *chosen)
 		stands = false;
 	}
 	if (stands && !r->stands) {
+		r->silent_ms = silence_ms(c);
 		c->failover_wanted = true;
 		if (!asking)
 			election_reset(c);
@@ -285,8 +286,10 @@ relieve_primary(struct cluster *c, const struct status *own, struct effects *out
 	if (c->now_ms < r->relieve_ms || c->manual.state != MANUAL_IDLE)
 		return;
 	r->relieve_ms = c->now_ms + 2 * turn_ms;
-	if (manual_start(c, MANUAL_DEFAULT, out) == MANUAL_STARTED)
-		emit_trace(c, out, TRACE_BAD_DISK, primary, 0);
+	if (manual_start(c, MANUAL_DEFAULT, out) != MANUAL_STARTED)
+		return;
+	c->manual.cause = FAILOVER_DISK_ERROR;
+	emit_trace(c, out, TRACE_BAD_DISK, primary, 0);
 }
 
 /* ---- what the shard waits for ---- */

@@ -45,6 +45,7 @@ struct recovery {
 	uint64_t starving_ms; /* since when we lead without ACKs; 0: we do not */
 	uint64_t troubled_ms; /* since when the shard refuses writes; 0: it does not */
 	uint64_t relieve_ms;  /* when we may take over from a primary with a disk error */
+	uint64_t silent_ms;   /* how long no record had come when we began to stand */
 	enum sync_wait wait;  /* what it has waited for, for a lease or longer */
 	bool stands;          /* this node should ask now */
 	bool gives_way;       /* it cannot win by the others' statuses, or must not (S16) */

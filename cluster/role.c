@@ -70,7 +70,7 @@ static void
 reset_role_state(struct cluster *c)
 {
 	election_reset(c);
-	quick_on_role(c);
+	c->quick = (struct quick){0};
 	detector_disarm(c);
 	consent_on_role(c);
 	c->broadcast = PONG_TO_ALL;

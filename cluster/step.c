@@ -91,6 +91,7 @@ step_end(struct cluster *c, struct effects *out)
 	role_follow_chain(c, out);
 	detector_run(c, out);
 	quick_run(c, out);
+	claim_declare(c, out);
 	failure_broadcast(c, out); /* before a request for votes: voters must know */
 	sync_switch_run(c, out);
 	recovery_run(c, out);
@@ -103,6 +104,7 @@ step_end(struct cluster *c, struct effects *out)
 		health_run(c, out);
 	c->health_wanted = false;
 	announce_run(c, out);
+	claim_run(c, out);
 	if (c->slots_changed)
 		emit_add(out, EFFECT_SLOTS);
 	c->version += c->slots_changed || c->save_wanted;
@@ -175,15 +177,7 @@ on_tick(struct cluster *c, struct effects *out)
 uint64_t
 cluster_next_at(const struct cluster *c)
 {
-	uint64_t at_ms = c->tick_at_ms;
-	bool exact = c->config.fast_election || c->manual.state == MANUAL_CAN_START;
-	if (exact && c->election.state == ELECTION_WAITING && c->election.start_at_ms < at_ms)
-		at_ms = c->election.start_at_ms;
-	if (c->config.fast_election && c->election.state == ELECTION_ASKING &&
-	    c->election.again_at_ms < at_ms)
-		at_ms = c->election.again_at_ms;
-	if (c->election.end_at_ms != 0 && c->election.end_at_ms < at_ms)
-		at_ms = c->election.end_at_ms;
+	uint64_t at_ms = sooner(c->tick_at_ms, sooner(election_next_at(c), claim_next_at(c)));
 	if (c->fails_unsent && c->fails_at_ms > c->now_ms && c->fails_at_ms < at_ms)
 		at_ms = c->fails_at_ms;
 	bool waits = (c->manual.state == MANUAL_WAIT_OFFSET && c->manual.offset_known) ||
@@ -234,9 +228,13 @@ take_head(struct cluster *c, uint32_t sender, const struct cluster_event *event,
 	n->loading = (head->message_flags & BUS_LOADING) != 0;
 	n->sync_replication = (head->message_flags & BUS_SYNC_REPLICATION) != 0;
 	n->quick_election = (head->message_flags & BUS_QUICK_ELECTION) != 0;
+	n->two_phases = (head->message_flags & BUS_TWO_PHASES) != 0;
+	n->stands = (head->message_flags & BUS_STANDS) != 0;
+	n->ping_pending |= n->stands && n->primary == 0 && !c->health.ok; /* we wait for its end */
 	n->lost_primary = (head->flags & NODE_PRIMARY_FAIL) != 0;
 	if (head->state_ok && !c->consent.on)
 		n->yields = false; /* it has given up, and takes writes again (restart.h Y1) */
+	quick_on_head(c, sender);
 	link_bind_in(c, sender, event->link, out);
 	epoch_on_head(c, sender, head);
 	if ((head->message_flags & BUS_PAUSED) != 0)
@@ -342,8 +340,7 @@ on_other(struct cluster *c, uint32_t sender, const struct cluster_event *event, 
 		refusal = of_fail[failure_on_message(c, &msg->failed, sender, out)];
 		break;
 	case BUS_AUTH_REQUEST:
-		election_on_rival(c, msg->head.current_epoch);
-		quick_on_rival(c, sender);
+		election_on_rival(c, sender, msg->head.current_epoch);
 		ballot_on_request(c, sender, &msg->head, out);
 		break;
 	case BUS_AUTH_ACK:
@@ -363,6 +360,7 @@ on_other(struct cluster *c, uint32_t sender, const struct cluster_event *event, 
 		lcore_ports_on_message(c, sender, &msg->module);
 		consent_on_message(c, sender, &msg->module, out);
 		quick_on_message(c, sender, &msg->module, out);
+		claim_on_message(c, sender, &msg->module);
 		break;
 	default:
 		refusal = MESSAGE_UNKNOWN_TYPE;
@@ -506,7 +504,7 @@ cluster_step(struct cluster *c, const struct cluster_event *event,
 		takeover_begin(c, event->takeover);
 		break;
 	case CLUSTER_NOTICE:
-		quick_on_notice(c, event->notice, out);
+		quick_on_notice(c, event->notice);
 		break;
 	}
 	step_end(c, out);

@@ -242,6 +242,7 @@ remove_references(struct cluster *c, uint32_t node)
 		c->closing_to = NODE_NONE;
 	detector_forget(c, node);
 	voter_set_drop(&c->election.votes, node);
+	voter_set_drop(&c->claim.accepted, node);
 	if (c->manual.state == MANUAL_PAUSED_FOR && c->manual.replica == node)
 		c->manual.replica = NODE_NONE;
 }

@@ -18,6 +18,8 @@
 #include <stdint.h>
 
 #include "cluster/announce.h"
+#include "cluster/ballot.h"
+#include "cluster/claim.h"
 #include "cluster/cluster.h"
 #include "cluster/consent.h"
 #include "cluster/detector.h"
@@ -52,7 +54,8 @@ struct node {
 	bool was_replica;      /* nodes.conf named it as our replica at our start */
 	bool sync_replication; /* its last header says that it is in this mode */
 	bool quick_election;   /* likewise: it has cluster-quick-election */
-	bool lost_primary;     /* likewise: its primary is FAIL, or quick_is_final() */
+	bool lost_primary; /* likewise: its primary is FAIL, or it has evidence and a final offset */
+	bool two_phases, stands; /* likewise: BUS_TWO_PHASES, BUS_STANDS */
 	bool has_token;
 	uint32_t slot_count;
 	uint32_t primary;      /* index; NODE_NONE: a primary, or one whose primary is unknown */
@@ -73,6 +76,11 @@ struct node {
 	uint64_t echoed_ms;        /* when it last answered a beat of ours */
 	uint64_t linked_ms;        /* when a link with it was last established */
 	struct testimony testimony;
+	struct member_crash crash;
+	uint64_t files_sent;                 /* the end of our files, as we last told it */
+	uint64_t asked_ms;                   /* when it last asked for votes */
+	uint64_t voted_epoch;                /* of our last vote for one of its replicas */
+	uint64_t accept_epoch, accept_after; /* we owe it ACCEPT after this save; epoch 0: no */
 	uint64_t created_ms;
 	uint64_t config_epoch;
 	uint32_t replica_count, replica_before, ok_replica_count; /* see migrate_count() */
@@ -155,6 +163,8 @@ struct cluster {
 	struct node_id data_shard;
 	bool data_left;
 	struct election election;
+	struct own_claim claim;
+	struct unspent_epochs unspent;
 	struct quick quick;
 	struct detector detector;
 	struct manual manual;

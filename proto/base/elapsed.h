@@ -16,3 +16,9 @@ sooner(uint64_t a, uint64_t b)
 {
 	return a < b ? a : b;
 }
+
+static inline uint64_t
+greater(uint64_t a, uint64_t b)
+{
+	return a > b ? a : b;
+}

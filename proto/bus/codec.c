@@ -45,7 +45,7 @@ enum {
 	HEAD_CPORT = 2248,
 	HEAD_FLAGS = 2250,
 	HEAD_STATE = 2252,
-	HEAD_MESSAGE_FLAGS = 2253, /* three bytes, two of them always 0 */
+	HEAD_MESSAGE_FLAGS = 2253, /* three bytes, the last always 0 */
 };
 NEXT(HEAD_LENGTH, HEAD_SIGNATURE, 4);
 NEXT(BUS_FRAME_PREFIX, HEAD_LENGTH, 4u);
@@ -284,7 +284,7 @@ decode_head(const uint8_t *frame, struct bus_head *head)
 	copy_text(head->my_ip, frame + HEAD_MY_IP, BUS_IP_LEN);
 	memcpy(head->slots.bytes, frame + HEAD_SLOTS, SLOT_BITMAP_SIZE);
 	head->state_ok = frame[HEAD_STATE] == STATE_OK;
-	head->message_flags = frame[HEAD_MESSAGE_FLAGS];
+	head->message_flags = load_le16(frame + HEAD_MESSAGE_FLAGS);
 }
 
 static void
@@ -588,8 +588,8 @@ encode_head(const struct bus_head *head, uint32_t len, uint8_t *at)
 	store_be16(at + HEAD_CPORT, head->cport);
 	store_be16(at + HEAD_FLAGS, head->flags);
 	at[HEAD_STATE] = (uint8_t)(head->state_ok ? STATE_OK : STATE_FAIL);
-	at[HEAD_MESSAGE_FLAGS] = head->message_flags;
-	memset(at + HEAD_MESSAGE_FLAGS + 1, 0, 2);
+	store_le16(at + HEAD_MESSAGE_FLAGS, head->message_flags);
+	at[HEAD_MESSAGE_FLAGS + 2] = 0;
 }
 
 static void

@@ -115,7 +115,10 @@ enum bus_message_flag {
 	BUS_LOADING = 32,
 	BUS_SYNC_REPLICATION = 64,
 	BUS_DATA_TOO_OLD = 128,
-}; /* first mflags byte */
+	/* These are in the second byte. */
+	BUS_TWO_PHASES = 0x4000, /* the sender gives late votes, and accepts claims */
+	BUS_STANDS = 0x8000,     /* it may yet replace its primary */
+};                               /* first mflags byte */
 
 struct bus_head {
 	/* This is an enum bus_type. Of a message of unknown type only the header is used. */
@@ -133,7 +136,7 @@ struct bus_head {
 	char my_ip[BUS_IP_LEN];    /* empty: take the peer address of the connection */
 	struct slot_bitmap slots;  /* a replica sends its primary's */
 	bool state_ok;
-	uint8_t message_flags; /* enum bus_message_flag */
+	uint16_t message_flags; /* enum bus_message_flag */
 };
 
 struct bus_gossip {

@@ -6,8 +6,10 @@ foreach name : [
   'manual_timeout', 'many_fail', 'meet', 'migration', 'minority', 'old_data', 'partition', 'rank',
   'refusals', 'replicate', 'role_on_disk', 'slot_conflict', 'stands_still', 'stopped', 'update', 'vote_crash', 'vote_on_disk',
   'votes_twice',
+  'claim_contested', 'second_crash', 'slow_voters', 'returns_unheard', 'returns_alone',
+  'returns_during_save', 'best_without_voters', 'crash_together', 'manual_split',
   'cut_off', 'deaf', 'lost_with_sibling', 'silence_outdated', 'silence_renewed',
-  'known_doubtful_offset', 'known_expired_yield', 'known_second_winner', 'known_unlisted_replica',
+  'known_doubtful_offset', 'known_expired_yield', 'second_winner', 'known_unlisted_replica',
   'known_unsent_stream',
 ]
   test('scenario/' + name, scenario, args: files(name + '.txt'), suite: 'scenario', timeout: 60)

@@ -36,7 +36,7 @@ struct rdb_file {
 	uint64_t number;        /* of the save that began last */
 	_Atomic uint64_t ended; /* number of the last that ended; see group->save_failed */
 	uint64_t changes_saved, changes_at_cut;
-	uint64_t position_at_cut; /* the end of the replication stream */
+	_Atomic uint64_t position_at_cut; /* the end of the replication stream */
 	uint64_t saved_at_s, cut_at_us, last_took_s, saves;
 	char why[RDB_FILE_WHY_MAX]; /* why the next save begins, for the log */
 	/* The helper thread owns these fields. */

@@ -101,7 +101,7 @@ report_is_stale(const struct repl_lcore *l)
 	const struct sync_report *r = &s->report;
 	return r->refuses != (s->refusal != LOSSLESS_SERVES) || r->starves != starves(l) ||
 	       r->committed != commit_has_roster(l->node) ||
-	       r->disk_error != repl_aof_has_error(l->node);
+	       r->disk_error != repl_aof_has_error(l->node, server_config(l->server));
 }
 
 /* Before each report the link is checked against the orders, so that obeyed is true. */
@@ -131,7 +131,7 @@ report(struct repl_lcore *l)
 		.committed = commit_has_roster(repl),
 		.refuses = s->refusal != LOSSLESS_SERVES,
 		.starves = starves(l),
-		.disk_error = repl_aof_has_error(repl),
+		.disk_error = repl_aof_has_error(repl, server_config(l->server)),
 		.unguarded = s->unguarded,
 		.holds_lease = s->commit.leading && s->record.lease_ms > 0,
 	};

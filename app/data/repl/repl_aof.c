@@ -175,9 +175,8 @@ repl_aof_kept_offset(const struct repl *repl)
 }
 
 bool
-repl_aof_has_error(const struct repl *repl)
+repl_aof_has_error(const struct repl *repl, const struct config *config)
 {
-	const struct config *config = server_config(repl->group->members[0]);
 	return (atomic_load(&repl->group->closed) & GROUP_AOF_FAILED) != 0 ||
 	       (atomic_load(&repl->group->save_failed) && config->stop_writes_on_bgsave_error &&
 		config->save_points.count > 0);

@@ -6,6 +6,7 @@
 
 #include "app/data/persist/aof.h"
 
+struct config;
 struct repl;
 struct repl_lcore;
 
@@ -16,7 +17,7 @@ extern const struct aof_hooks repl_aof_hooks;
  * actor of a barrier may ask; likewise for the next function. */
 uint64_t repl_aof_kept_offset(const struct repl *repl);
 /* Returns whether writes are refused with -MISCONF, for the append-only file or a failed save. */
-bool repl_aof_has_error(const struct repl *repl);
+bool repl_aof_has_error(const struct repl *repl, const struct config *config);
 
 /* The arguments of WAITAOF. */
 struct aof_wait {

@@ -111,7 +111,7 @@ log_no_vote(const struct cluster *c, const struct effect *e)
 			    ID(c, e->node), e->epoch, c->live.current_epoch);
 	else if (ballot == BALLOT_ALREADY_VOTED)
 		log_warning("Failover auth denied to %.*s: already voted for epoch %lu",
-			    ID(c, e->node), c->live.current_epoch);
+			    ID(c, e->node), e->epoch);
 	else
 		log_warning("Failover auth denied to %.*s: %s (epoch %lu)", ID(c, e->node),
 			    reasons[ballot] != NULL ? reasons[ballot] : ballot_name(ballot),
@@ -186,10 +186,13 @@ log_manual(const struct cluster *c, const struct effect *e)
 {
 	if (e->trace == TRACE_MANUAL_STARTED && e->node != 0)
 		log_warning("Manual failover requested by replica %.*s.", ID(c, e->node));
+	else if (e->trace == TRACE_MANUAL_STARTED &&
+		 (c->manual.cause == FAILOVER_DISK_ERROR || c->manual.cause == FAILOVER_RECOVERY))
+		log_notice("Starting a failover, because the shard cannot take writes.");
 	else if (e->trace == TRACE_MANUAL_STARTED)
 		log_warning("%s failover %s request accepted.",
 			    e->number == MANUAL_FORCE ? "Forced" : "Manual",
-			    c->manual.by_primary ? "primary" : "user");
+			    c->manual.cause == FAILOVER_SHUTDOWN_HANDOVER ? "primary" : "user");
 	else if (e->number == MANUAL_TIMED_OUT)
 		log_warning("Manual failover timed out.");
 	else
@@ -390,6 +393,7 @@ log_quick_end(enum quick_end end)
 		[QUICK_OUTRANKED] = "another replica goes first",
 		[QUICK_PRIMARY_HEARD] = "the primary is reachable again",
 		[QUICK_NOT_ELECTED] = "this replica was not elected in time",
+		[QUICK_CANNOT_WRITE] = "this replica cannot write to its disk",
 	};
 	log_notice("No quick failover: %s (%s).", reasons[end] != NULL ? reasons[end] : "see INFO",
 		   quick_end_name(end));

@@ -97,6 +97,9 @@ gather(const struct cluster_node *node, struct cluster_facts *facts)
 			   (node->outages & OUTAGE_LOADING) != 0,
 		.lacks_offset = atomic_load(&node->of.facts->lacks_offset),
 		.primary_link_up = dataset.state == DATASET_STREAMING,
+		.refuses_writes =
+			node->of.hooks.refuses_writes(node->of.hooks.owner, node->of.config),
+		.files_offset = node->of.config->appendonly ? UINT64_MAX : node->saved_offset,
 		.data_fresh_ms = (dataset.fresh_us + 999) / 1000,
 		.primary_doubted_ms = atomic_load(&node->of.facts->primary_doubted_ms),
 		.writes_paused =
@@ -446,6 +449,9 @@ cluster_node_turn(struct cluster_node *node, uint64_t now_us)
 	bool link_up = repl_facts_link_up(node->of.facts);
 	changed |= node->link_was_up != link_up;
 	node->link_was_up = link_up;
+	uint64_t saved_offset = node->of.hooks.saved_offset(node->of.hooks.owner);
+	changed |= node->saved_offset != saved_offset;
+	node->saved_offset = saved_offset;
 	bus_ready(node->bus, now_us);
 	take_notices(node);
 	if (stack_has_kernel(node->of.stack))

@@ -68,7 +68,9 @@ struct cluster_hooks { /* towards the data lcores; they may queue, but neither w
 	unsigned (*outages)(void *owner, uint64_t now_ms, uint64_t stall_ms);
 	/* Delivers a message to our subscribers. The texts are valid only during the call. */
 	void (*published)(void *owner, bool shard, struct span channel, struct span text);
-	uint64_t (*stream_end)(void *owner); /* offset after the last write */
+	uint64_t (*stream_end)(void *owner);   /* offset after the last write */
+	uint64_t (*saved_offset)(void *owner); /* that at which the latest save began */
+	bool (*refuses_writes)(void *owner, const struct config *config); /* with MISCONF */
 };
 
 struct cluster_node_options {

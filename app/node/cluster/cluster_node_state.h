@@ -92,6 +92,7 @@ struct cluster_node {
 	struct sync_orders orders; /* as they were last published */
 	uint32_t report_version;   /* of the report that the last turn has seen */
 	struct timeline timeline;
+	uint64_t saved_offset;
 	bool link_was_up; /* to our primary, in the last turn */
 	struct cluster_node_counters counters;
 };

@@ -21,6 +21,8 @@ static const char *const cause_names[FAILOVER_CAUSE_COUNT] = {
 	[FAILOVER_MANUAL] = "manual",
 	[FAILOVER_FORCED] = "forced",
 	[FAILOVER_TAKEOVER] = "takeover",
+	[FAILOVER_DISK_ERROR] = "disk_error",
+	[FAILOVER_RECOVERY] = "recovery",
 };
 
 static const char *const step_names[FAILOVER_STEP_COUNT] = {
@@ -38,32 +40,18 @@ move_to(struct timeline *t, enum failover_step step, uint64_t now_us)
 	t->step_at_us = now_us;
 }
 
-static void
-begin(struct timeline *t, struct failover_ground ground, uint64_t epoch)
-{
-	memset(t->step_us, 0, sizeof(t->step_us));
-	t->cause = ground.cause;
-	t->epoch = epoch;
-	t->step_us[FAILOVER_DETECT] = ground.detect_us;
-	t->step = FAILOVER_WAIT;
-	t->step_at_us = ground.at_us;
-	t->published_us = 0;
-}
-
 /* A FAIL flag can be older than our role, or come from nodes.conf. Its times are then unknown. */
-static struct failover_ground
-ground_of_election(const struct timeline *t, const struct cluster *c, uint64_t now_us)
+static void
+begin(struct timeline *t, enum failover_cause cause, uint64_t epoch, uint64_t now_us)
 {
-	if (c->manual.state == MANUAL_CAN_START)
-		return t->request;
-	if (quick_stands(c))
-		return t->evidence;
-	struct failover_ground ground = t->failure;
-	uint32_t primary = c->nodes[0].primary;
-	bool yields = primary != NODE_NONE && c->nodes[primary].yields;
-	ground.cause = yields ? FAILOVER_RESTART_HANDOVER : FAILOVER_NODE_TIMEOUT;
-	ground.at_us = ground.at_us != 0 ? ground.at_us : now_us;
-	return ground;
+	const struct failover_ground *ground = &t->grounds[cause];
+	memset(t->step_us, 0, sizeof(t->step_us));
+	t->cause = cause;
+	t->epoch = epoch;
+	t->step_us[FAILOVER_DETECT] = ground->detect_us;
+	t->step = FAILOVER_WAIT;
+	t->step_at_us = ground->at_us != 0 ? ground->at_us : now_us;
+	t->published_us = 0;
 }
 
 static uint64_t
@@ -73,37 +61,33 @@ silence_us(const struct cluster *c, uint32_t node)
 	return heard_ms != 0 ? elapsed(heard_ms, c->now_ms) * 1000 : 0;
 }
 
-static enum failover_cause
-cause_of_request(const struct cluster *c, enum manual_form form)
-{
-	if (c->manual.by_primary)
-		return FAILOVER_SHUTDOWN_HANDOVER;
-	return form == MANUAL_FORCE ? FAILOVER_FORCED : FAILOVER_MANUAL;
-}
-
 static void
 on_trace(struct timeline *t, const struct cluster *c, const struct effect *e, uint64_t now_us)
 {
 	switch (e->trace) {
 	case TRACE_CRASH_NOTICED: /* a notice does not tell when the process ended */
-		t->evidence = (struct failover_ground){FAILOVER_CRASH_NOTICE, now_us, 0};
+		t->grounds[FAILOVER_CRASH_NOTICE] = (struct failover_ground){now_us, 0};
 		break;
 	case TRACE_SILENCE_CONFIRMED:
-		t->evidence = (struct failover_ground){FAILOVER_CONFIRMED_SILENCE, now_us,
-						       e->number * 1000};
+		t->grounds[FAILOVER_CONFIRMED_SILENCE] =
+			(struct failover_ground){now_us, e->number * 1000};
 		break;
 	case TRACE_FAIL:
 	case TRACE_FAIL_TOLD:
 		if (e->node == c->nodes[0].primary)
-			t->failure = (struct failover_ground){FAILOVER_NODE_TIMEOUT, now_us,
-							      silence_us(c, e->node)};
+			t->grounds[FAILOVER_NODE_TIMEOUT] = t->grounds[FAILOVER_RESTART_HANDOVER] =
+				(struct failover_ground){now_us, silence_us(c, e->node)};
 		break;
 	case TRACE_MANUAL_STARTED:
-		t->request = (struct failover_ground){
-			cause_of_request(c, (enum manual_form)e->number), now_us, 0};
+		t->grounds[c->manual.cause] = (struct failover_ground){now_us, 0};
+		break;
+	case TRACE_ELECTION_WAITING:
+		if (c->recovery.stands && c->election.collisions == 0)
+			t->grounds[FAILOVER_RECOVERY] =
+				(struct failover_ground){now_us, c->recovery.silent_ms * 1000};
 		break;
 	case TRACE_ELECTION_ASKING:
-		begin(t, ground_of_election(t, c, now_us), e->number);
+		begin(t, c->election.cause, e->number, now_us);
 		move_to(t, FAILOVER_VOTE, now_us);
 		break;
 	case TRACE_CONSENT_ASKED: /* a primary asks too, for a new epoch */
@@ -111,7 +95,7 @@ on_trace(struct timeline *t, const struct cluster *c, const struct effect *e, ui
 			move_to(t, FAILOVER_CONSENT, now_us);
 		break;
 	case TRACE_TAKEOVER:
-		begin(t, (struct failover_ground){FAILOVER_TAKEOVER, now_us, 0}, e->number);
+		begin(t, FAILOVER_TAKEOVER, e->number, now_us);
 		move_to(t, FAILOVER_SAVE, now_us);
 		break;
 	case TRACE_WON:
@@ -130,7 +114,8 @@ on_role(struct timeline *t, const struct cluster *c, uint32_t primary, uint64_t 
 		move_to(t, FAILOVER_SWITCH, now_us);
 	else if (t->step >= FAILOVER_SAVE && node_is_replica(&c->nodes[0]))
 		t->cause = FAILOVER_NO_CAUSE;
-	t->failure = (struct failover_ground){0};
+	t->grounds[FAILOVER_NODE_TIMEOUT] = t->grounds[FAILOVER_RESTART_HANDOVER] =
+		(struct failover_ground){0};
 }
 
 void

@@ -11,24 +11,11 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-struct cluster;
-struct effect;
+#include "cluster/election.h"
+
 struct text;
 
 #define TIMELINE_LINE_MAX 320
-
-enum failover_cause {
-	FAILOVER_NO_CAUSE,
-	FAILOVER_CRASH_NOTICE,
-	FAILOVER_CONFIRMED_SILENCE,
-	FAILOVER_NODE_TIMEOUT,
-	FAILOVER_RESTART_HANDOVER,
-	FAILOVER_SHUTDOWN_HANDOVER,
-	FAILOVER_MANUAL,
-	FAILOVER_FORCED,
-	FAILOVER_TAKEOVER,
-	FAILOVER_CAUSE_COUNT,
-};
 
 enum failover_step {
 	FAILOVER_DETECT,
@@ -40,15 +27,13 @@ enum failover_step {
 	FAILOVER_STEP_COUNT,
 };
 
-struct failover_ground { /* something that lets a replica stand */
-	enum failover_cause cause;
-	uint64_t at_us; /* 0: there is none */
+struct failover_ground { /* when a cause arose, and how long it took to detect */
+	uint64_t at_us;  /* 0: there is none */
 	uint64_t detect_us;
 };
 
 struct timeline {
-	/* The latest ground of each kind. The one that holds when votes are asked for counts. */
-	struct failover_ground evidence, failure, request;
+	struct failover_ground grounds[FAILOVER_CAUSE_COUNT]; /* the latest of each */
 	/* The promotion that is under way: its present step, and the length of those before. */
 	enum failover_cause cause; /* FAILOVER_NO_CAUSE: there is none */
 	enum failover_step step;

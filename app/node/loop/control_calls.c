@@ -7,6 +7,8 @@
 
 #include <rte_malloc.h>
 
+#include "app/data/persist/persist.h"
+#include "app/data/repl/repl_aof.h"
 #include "app/data/repl/stream_cluster.h"
 #include "app/db/exec/pubsub.h"
 #include "app/db/exec/transaction.h"
@@ -172,6 +174,20 @@ hook_stream_end(void *owner)
 	return stream_end(&o->repl->stream);
 }
 
+static uint64_t
+hook_saved_offset(void *owner)
+{
+	const struct control_calls *o = owner;
+	return o->repl->persist->file.position_at_cut;
+}
+
+static bool
+hook_refuses_writes(void *owner, const struct config *config)
+{
+	const struct control_calls *o = owner;
+	return repl_aof_has_error(o->repl, config);
+}
+
 struct cluster_hooks
 control_calls_hooks(struct control_calls *control_calls)
 {
@@ -186,6 +202,8 @@ control_calls_hooks(struct control_calls *control_calls)
 		.outages = hook_outages,
 		.published = hook_published,
 		.stream_end = hook_stream_end,
+		.saved_offset = hook_saved_offset,
+		.refuses_writes = hook_refuses_writes,
 	};
 }
 

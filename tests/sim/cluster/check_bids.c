@@ -14,7 +14,7 @@ struct bid {
 	uint64_t epoch, lost, age_ms, primary_epoch;
 	uint32_t primary;
 	enum exemption exemption; /* of that loss */
-	bool quick, won;
+	bool quick, won, has_served;
 };
 
 struct bidder {
@@ -88,7 +88,7 @@ on_bid(struct bidder *bidders, struct world *w, const struct host *h, uint64_t e
 	bool manual = c->manual.state == MANUAL_CAN_START;
 	uint32_t of = c->nodes[0].primary;
 	*bid = (struct bid){.epoch = epoch, .age_ms = repl_age_ms(w, h), .primary = HOST_NONE};
-	if (!manual && !quick_stands(c) && /* K14 checks its evidence */
+	if (!manual && !c->quick.stands && /* K14 checks its evidence */
 	    (of == NODE_NONE || (c->nodes[of].flags & NODE_FAIL) == 0))
 		world_violate(w, VIOLATION_SAFETY, "K7: n%u bids though its primary has not failed",
 			      h->index + 1);
@@ -100,20 +100,26 @@ on_bid(struct bidder *bidders, struct world *w, const struct host *h, uint64_t e
 	bid->lost = history_lacks(&w->histories, h->repl.copy, primary->repl.copy);
 	bid->exemption = exemption_of(bidders, w, h, primary);
 	bid->primary_epoch = c->nodes[of].config_epoch;
-	bid->quick = !manual && quick_stands(c);
+	bid->quick = !manual && c->quick.stands;
 }
 
-/* A sibling that has replaced the same primary loses what it has acknowledged since. */
+/* Of two siblings that have replaced the same primary, the one with the lower epoch loses what it
+ * has acknowledged. After a FAIL, Redis allows that too. */
 static void
-count_rivals(const struct bidder *bidders, struct world *w, const struct bid *bid)
+check_rivals(const struct bidder *bidders, struct world *w, const struct bid *bid)
 {
 	for (uint32_t i = 0; i < w->host_count; i++) {
 		const struct bid *other = &bidders[i].bid;
-		if (other->won && other->primary == bid->primary &&
-		    other->primary_epoch == bid->primary_epoch && w->hosts[i].alive &&
-		    node_votes(&w->hosts[i].cluster->nodes[0]))
-			exempt(w, bid->quick || other->quick ? EXEMPT_SECOND_WINNER
-							     : EXEMPT_ASYNCHRONOUS_LOSS);
+		if (other == bid || !other->won || other->primary != bid->primary ||
+		    other->primary_epoch != bid->primary_epoch || !w->hosts[i].alive ||
+		    !node_votes(&w->hosts[i].cluster->nodes[0]) ||
+		    !(other->epoch < bid->epoch ? other : bid)->has_served)
+			continue;
+		if (!exempt(w, bid->quick || other->quick ? EXEMPT_NONE : EXEMPT_ASYNCHRONOUS_LOSS))
+			world_violate(w, VIOLATION_SAFETY,
+				      "K7: n%u and a sibling have both replaced n%u, and the loser "
+				      "has served",
+				      i + 1, bid->primary + 1);
 	}
 }
 
@@ -139,7 +145,7 @@ on_trace(void *state, struct world *w, const struct host *h, const struct effect
 		on_refusal(w, h, (enum election_refusal)effect->number);
 	if (effect->trace != TRACE_WON || bid->epoch != effect->number)
 		return;
-	count_rivals(state, w, bid);
+	check_rivals(state, w, bid);
 	bid->won = true;
 	if (bid->lost == 0 || exempt(w, bid->exemption))
 		return;
@@ -165,7 +171,11 @@ on_receive(void *state, struct world *w, const struct host *h, const struct host
 static void
 on_stepped(void *state, struct world *w, const struct host *h)
 {
-	(void)w;
+	struct bid *bid = &((struct bidder *)state)[h->index].bid;
+	if (bid->won && !bid->has_served && host_acknowledges(w, h)) {
+		bid->has_served = true;
+		check_rivals(state, w, bid);
+	}
 	if (h->repl.primary == HOST_NONE && h->cluster->health.ok)
 		((struct bidder *)state)[h->index].served = h->repl.copy.history;
 }

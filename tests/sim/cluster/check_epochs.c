@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "proto/base/assert.h"
+#include "proto/base/elapsed.h"
 #include "tests/sim/cluster/book.h"
 #include "tests/sim/cluster/check.h"
 
@@ -80,7 +81,13 @@ on_send(void *state, struct world *w, const struct host *h, const struct bus_hea
 	(void)after;
 	(void)to;
 	struct epochs *epochs = state;
-	not_below(epochs, w, h, &head->sender, SHOWN_CURRENT, head->current_epoch);
+	uint64_t current = head->current_epoch;
+	/* These two name the epoch of their election, which may be late (RULES.md Q10). */
+	if (h->config.quick_election &&
+	    (head->type == BUS_AUTH_REQUEST || head->type == BUS_AUTH_ACK))
+		current = greater(current,
+				  book_at(&epochs->shown, &head->sender, SHOWN_CURRENT)->value);
+	not_below(epochs, w, h, &head->sender, SHOWN_CURRENT, current);
 	if (node_id_is_nobody(&head->replica_of) && h->cluster->nodes[0].slot_count > 0 &&
 	    node_id_equal(&h->id, &head->sender))
 		not_below(epochs, w, h, &head->sender, SHOWN_CONFIG, head->config_epoch);

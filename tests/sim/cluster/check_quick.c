@@ -3,11 +3,11 @@
 #include "proto/base/bytes.h"
 #include "tests/sim/cluster/check.h"
 
-struct life { /* of one host's process; times are the world's, 0: never */
-	/* The last notice from the keeper of its primary that it could not tell to be stale. */
-	struct notice notice;
-	uint32_t notice_from;
-	uint64_t notice_us;
+struct life {            /* of one host's process; times are the world's, 0: never */
+	struct noticed { /* the last notice from the keeper of each host */
+		struct notice notice;
+		uint64_t at_us;
+	} noticed[WORLD_HOSTS_MAX];
 	uint64_t confirmed
 		[WORLD_HOSTS_MAX]; /* the last question that each has confirmed, by sent_ms */
 	uint64_t confirmed_us;
@@ -40,12 +40,8 @@ on_notice(void *state, struct world *w, const struct host *h, uint32_t from,
 	  const struct notice *notice)
 {
 	struct life *life = (struct life *)state + h->index;
-	if (from == HOST_NONE || from != primary_of(w, h) ||
-	    notice->history != h->repl.copy.history)
-		return;
-	life->notice = *notice;
-	life->notice_from = from;
-	life->notice_us = w->now_us;
+	if (from != HOST_NONE)
+		life->noticed[from] = (struct noticed){*notice, w->now_us};
 }
 
 static void
@@ -78,15 +74,16 @@ on_bid(struct life *life, struct world *w, const struct host *h)
 	if (c->manual.state == MANUAL_CAN_START || c->nodes[0].primary == NODE_NONE ||
 	    node_has(&c->nodes[c->nodes[0].primary], NODE_FAIL) || primary_of(w, h) == HOST_NONE)
 		return;
-	bool noticed = is_recent(w, life->notice_us) && life->notice_from == primary_of(w, h);
-	life->asked_by_silence = !noticed;
-	if (!noticed && !is_recent(w, life->confirmed_us))
+	const struct noticed *last = &life->noticed[primary_of(w, h)];
+	life->asked_by_silence = c->election.cause != FAILOVER_CRASH_NOTICE;
+	bool noticed = !life->asked_by_silence && last->at_us != 0;
+	if (!(noticed && is_recent(w, last->at_us)) &&
+	    !((noticed || life->asked_by_silence) && is_recent(w, life->confirmed_us)))
 		world_violate(w, VIOLATION_SAFETY,
 			      "K14: n%u stands without a notice or a quorum of confirmations",
 			      h->index + 1);
-	struct copy told = {(uint32_t)life->notice.history, life->notice.offset};
-	if (noticed && c->quick.cause == QUICK_CRASH &&
-	    history_lacks(&w->histories, h->repl.copy, told) > 0)
+	struct copy told = {(uint32_t)last->notice.history, last->notice.offset};
+	if (noticed && history_lacks(&w->histories, h->repl.copy, told) > 0)
 		world_violate(w, VIOLATION_SAFETY,
 			      "K15: n%u stands with offset %llu, but clients were told of %llu",
 			      h->index + 1, (unsigned long long)h->repl.copy.end,
@@ -126,7 +123,7 @@ on_win(struct life *lives, struct world *w, const struct host *h)
 {
 	struct life *life = &lives[h->index];
 	const struct cluster *c = h->cluster;
-	if (!c->quick.owes_fail || life->primary == NODE_NONE)
+	if (!c->claim.owes_fail || life->primary == NODE_NONE)
 		return;
 	w->counts.quick_wins++;
 	life->replaced = c->nodes[life->primary].id;

@@ -107,10 +107,19 @@ host_facts(struct world *w, struct host *h)
 		.loading = loads || h->repl.link == REPL_LOADING,
 		.primary_link_up = belief->state == DATASET_STREAMING,
 		.data_fresh_ms = (belief->fresh_us + US_PER_MS - 1) / US_PER_MS,
+		.files_offset = UINT64_MAX, /* a restart may bring back any part of the copy */
 		.data_alive = host_can_serve(w, h),
 		.writes_paused = now_ms<h->repl.pause_until_ms, .slot_keys = myself->slot_count> 0
 					 ? w->keys
 					 : NULL};
+}
+
+bool
+host_acknowledges(const struct world *w, const struct host *h)
+{
+	return h->alive && h->repl.primary == HOST_NONE && node_votes(&h->cluster->nodes[0]) &&
+	       h->cluster->health.ok &&
+	       host_now_ms(w, h) < h->cluster->detector.acknowledges_until_ms;
 }
 
 static void

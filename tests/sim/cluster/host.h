@@ -128,3 +128,5 @@ host_running(const struct host *h)
 {
 	return h->alive && !h->paused;
 }
+/* Returns whether the host is a primary that replies to writes now. */
+bool host_acknowledges(const struct world *w, const struct host *h);

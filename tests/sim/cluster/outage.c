@@ -37,7 +37,7 @@ all_shards_serve(struct world *w)
 {
 	uint32_t served = 0;
 	for (const struct host *h = w->hosts; h < w->hosts + w->host_count; h++)
-		if (h->alive && h->repl.primary == HOST_NONE && h->cluster->health.ok)
+		if (host_acknowledges(w, h))
 			served += h->cluster->nodes[0].slot_count;
 	return served == SLOT_COUNT;
 }

@@ -30,7 +30,6 @@
 
 #define KNOWN_FAILURES(X)                                                                          \
 	X(STREAM_DIES_WITH_PROCESS)                                                                \
-	X(TWO_WINNERS)                                                                             \
 	X(WINNER_RETURNS_EMPTY)                                                                    \
 	X(UNSYNCED_REPLICA_WINS)                                                                   \
 	X(RESTARTED_REPLICA_LOSES)                                                                 \

@@ -13,7 +13,7 @@ node_fixture_make_quick(struct node_fixture *h)
 	h->c->config.node_timeout_ms = 60000;
 	for (uint32_t i = 1; i < h->c->high; i++) {
 		struct node *n = &h->c->nodes[i];
-		n->quick_election = n->pong_on_out = true;
+		n->quick_election = n->two_phases = n->pong_on_out = true;
 		n->offset_ms = h->facts.now_ms;
 	}
 	node_fixture_settle(h);
@@ -24,6 +24,7 @@ node_fixture_quick_frame(struct node_fixture *h, enum bus_type type, uint32_t fr
 {
 	struct bus_head *head = node_fixture_frame(h, type, from);
 	head->message_flags = h->c->nodes[from].quick_election ? BUS_QUICK_ELECTION : 0;
+	head->message_flags |= h->c->nodes[from].two_phases ? BUS_TWO_PHASES : 0;
 	return head;
 }
 

@@ -443,7 +443,8 @@ END_TEST
 START_TEST(a_crash_is_renewed_without_beats_and_despite_refused_links)
 {
 	struct scene s = scene_new(REPLICA);
-	s.h->c->quick.crashed_ms = s.h->facts.now_ms;
+	s.h->c->nodes[s.p].crash = (struct member_crash){.at_ms = s.h->facts.now_ms, .history = 7};
+	s.h->facts.history = 7;
 	ck_assert_uint_eq(wait_for(&s, s.c, MODULE_RENEW), DETECTOR_RENEW_MS);
 	struct beat question = node_fixture_beat(s.h, s.c, MODULE_RENEW);
 	node_fixture_step(s.h, &(struct cluster_event){.kind = CLUSTER_LINK_DOWN,
@@ -451,7 +452,7 @@ START_TEST(a_crash_is_renewed_without_beats_and_despite_refused_links)
 	say(&s, s.c, MODULE_CONFIRM, question);
 	say(&s, s.d, MODULE_CONFIRM, question);
 	ck_assert_uint_eq(s.h->c->quick.until_ms, question.sent_ms + QUICK_WINDOW_MS);
-	s.h->c->quick.crashed_ms = 0;
+	s.h->c->nodes[s.p].crash.at_ms = 0;
 	ck_assert_uint_eq(wait_for(&s, s.c, MODULE_RENEW), UINT64_MAX);
 	node_fixture_free(s.h);
 }

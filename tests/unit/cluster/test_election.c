@@ -571,6 +571,7 @@ START_TEST(with_fast_election_a_collision_ends_the_attempt_early)
 	uint32_t rival = node_fixture_replica(b.h, 'r', b.c);
 	b.h->c->config.fast_election = true;
 	ask_now(&b);
+	node_fixture_saved(b.h);
 	uint64_t epoch = b.h->c->election.epoch;
 	node_fixture_frame(b.h, BUS_AUTH_REQUEST, rival);
 	node_fixture_deliver(b.h, rival);

@@ -98,7 +98,7 @@ suspect_and_confirm(struct shard *s)
 	node_fixture_detector(s->h, s->d, MODULE_CONFIRM, question, NODE_NONE);
 }
 
-START_TEST(only_replicas_get_the_token_and_again_in_time)
+START_TEST(only_members_get_the_token_and_again_in_time)
 {
 	struct node_fixture *h = node_fixture_new();
 	node_fixture_primary(h, 'm', 0, 99);
@@ -269,8 +269,8 @@ START_TEST(siblings_stand_in_the_order_of_their_final_offsets)
 		uint64_t offset, wait_ms; /* offset 0: it does not answer */
 	} rows[] = {
 		{'r', OFFSET, 0},
-		{'f', OFFSET, QUICK_RANK_MS},
-		{'r', OFFSET + 1, QUICK_RANK_MS},
+		{'f', OFFSET, QUICK_SETTLE_MS + QUICK_RANK_MS},
+		{'r', OFFSET + 1, QUICK_SETTLE_MS + QUICK_RANK_MS},
 		{'f', OFFSET - 1, 0},
 		{'r', 0, QUICK_SETTLE_MS},
 	};
@@ -302,8 +302,11 @@ START_TEST(a_sibling_that_has_asked_first_is_left_alone)
 		node_fixture_deliver(s.h, s.sibling);
 		if (before)
 			notify(&s, crash);
-		ck_assert_int_eq(ended(&s), QUICK_OUTRANKED);
-		ck_assert(!asks(&s));
+		node_fixture_tick(s.h, ELECTION_YIELD_MS - 1);
+		ck_assert_int_eq(s.h->c->quick.traced, QUICK_OUTRANKED);
+		ck_assert_uint_eq(s.h->c->counters.sent[BUS_AUTH_REQUEST], 0);
+		node_fixture_tick(s.h, 1);
+		ck_assert(asks(&s));
 		node_fixture_free(s.h);
 	}
 }
@@ -342,8 +345,9 @@ START_TEST(a_notice_may_show_that_a_standing_replica_is_behind)
 	struct shard s = shard_new(0);
 	suspect_and_confirm(&s);
 	notify(&s, (struct crash){crash.token, HISTORY, OFFSET + 1});
-	ck_assert_int_eq(ended(&s), QUICK_BEHIND);
 	ck_assert_int_eq(s.h->c->election.state, ELECTION_IDLE);
+	node_fixture_tick(s.h, QUICK_WINDOW_MS);
+	ck_assert_int_eq(ended(&s), QUICK_BEHIND);
 	node_fixture_free(s.h);
 }
 END_TEST
@@ -408,10 +412,148 @@ START_TEST(a_notice_ends_the_lease_and_a_silence_does_not)
 }
 END_TEST
 
+START_TEST(a_replica_that_is_behind_stands_if_nothing_has_more)
+{
+	static const struct {
+		uint64_t files, sibling; /* their offsets; sibling 0: it does not answer */
+		bool stands;
+	} rows[] = {
+		{OFFSET, OFFSET, true},      {OFFSET + 1, OFFSET, false},
+		{UINT64_MAX, OFFSET, false}, {OFFSET, OFFSET + 1, false},
+		{OFFSET, 0, false},
+	};
+	for (unsigned i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+		struct shard s = shard_new('r');
+		uint8_t files[8];
+		store_be64(files, rows[i].files);
+		node_fixture_module(s.h, s.b, MODULE_FILES, (struct span){files, sizeof(files)});
+		notify(&s, (struct crash){crash.token, HISTORY, OFFSET + 5});
+		if (rows[i].sibling != 0)
+			hear_sibling(&s, rows[i].sibling);
+		node_fixture_tick(s.h, QUICK_WINDOW_MS / 2);
+		ck_assert_int_eq(s.h->c->election.state == ELECTION_ASKING, rows[i].stands);
+		node_fixture_free(s.h);
+	}
+}
+END_TEST
+
+START_TEST(a_replica_that_cannot_write_does_not_stand_early)
+{
+	struct shard s = shard_new(0);
+	s.h->facts.refuses_writes = true;
+	notify(&s, crash);
+	node_fixture_tick(s.h, QUICK_WINDOW_MS);
+	ck_assert_int_eq(ended(&s), QUICK_CANNOT_WRITE);
+	ck_assert_uint_eq(s.h->c->counters.sent[BUS_AUTH_REQUEST], 0);
+	node_fixture_free(s.h);
+}
+END_TEST
+
+static struct shard
+shard_among_redis(char sibling)
+{
+	struct shard s = shard_new(sibling);
+	for (uint32_t i = s.c; i <= s.d; i++)
+		s.h->c->nodes[i].quick_election = s.h->c->nodes[i].two_phases = false;
+	return s;
+}
+
+START_TEST(voters_that_lock_are_asked_after_the_first_and_their_votes_are_kept)
+{
+	struct shard s = shard_among_redis(0);
+	notify(&s, crash);
+	ck_assert_uint_eq(node_fixture_sent_count(s.h, BUS_AUTH_REQUEST), 1);
+	ck_assert_uint_eq(node_fixture_sent(s.h, BUS_AUTH_REQUEST)->link, s.h->c->nodes[s.c].out);
+	node_fixture_saved(s.h);
+	vote(&s, s.c);
+	ck_assert_uint_eq(node_fixture_sent_count(s.h, BUS_AUTH_REQUEST), 2);
+	node_fixture_tick(s.h, QUICK_WINDOW_MS);
+	vote(&s, s.d);
+	ck_assert(node_is_replica(&s.h->c->nodes[0]));
+	node_fixture_quick_frame(s.h, BUS_FAIL, s.c);
+	s.h->msg.failed = s.h->c->nodes[s.b].id;
+	node_fixture_deliver(s.h, s.c);
+	ck_assert(node_is_primary(&s.h->c->nodes[0]));
+	node_fixture_free(s.h);
+}
+END_TEST
+
+START_TEST(voters_that_lock_are_not_asked_while_another_election_is_open)
+{
+	struct shard s = shard_among_redis(0);
+	uint64_t epoch = ++node_fixture_quick_frame(s.h, BUS_PING, s.d)->current_epoch;
+	node_fixture_deliver(s.h, s.d);
+	notify(&s, crash);
+	ck_assert(!asks(&s));
+	node_fixture_quick_frame(s.h, BUS_PONG, s.d)->config_epoch = epoch;
+	node_fixture_deliver(s.h, s.d);
+	ck_assert_uint_eq(s.h->c->election.epoch, epoch + 1);
+	node_fixture_free(s.h);
+}
+END_TEST
+
+START_TEST(among_stock_voters_a_winner_holds_its_replies_while_a_sibling_answers)
+{
+	struct shard s = shard_among_redis('r');
+	notify(&s, crash);
+	hear_sibling(&s, OFFSET);
+	node_fixture_saved(s.h);
+	vote(&s, s.c);
+	vote(&s, s.d);
+	node_fixture_saved(s.h);
+	for (unsigned i = 0; i < 20; i++) {
+		node_fixture_tick(s.h, CLAIM_SIBLING_MS / 4);
+		node_fixture_quick_frame(s.h, BUS_PONG, s.sibling);
+		node_fixture_receive(s.h, s.h->c->nodes[s.sibling].out);
+		ck_assert_uint_lt(s.h->c->detector.acknowledges_until_ms, s.h->facts.now_ms);
+	}
+	node_fixture_tick(s.h, CLAIM_SIBLING_MS);
+	ck_assert_uint_eq(s.h->c->detector.acknowledges_until_ms, UINT64_MAX);
+	node_fixture_free(s.h);
+}
+END_TEST
+
+static bool
+grants(struct node_fixture *h, uint32_t candidate, uint64_t epoch)
+{
+	struct bus_head *head = node_fixture_quick_frame(h, BUS_AUTH_REQUEST, candidate);
+	head->message_flags |= BUS_FORCE_ACK;
+	head->current_epoch = epoch;
+	node_fixture_deliver(h, candidate);
+	const struct effect *ack = node_fixture_sent(h, BUS_AUTH_ACK);
+	ck_assert(ack == NULL || ack->msg->head.current_epoch == epoch);
+	return ack != NULL;
+}
+
+START_TEST(a_late_vote_is_given_once_and_never_below_one_for_the_same_shard)
+{
+	struct node_fixture *h = node_fixture_new();
+	node_fixture_primary(h, 'm', 0, 99);
+	uint32_t b = node_fixture_primary(h, 'b', 100, 199),
+		 c = node_fixture_primary(h, 'c', 200, 299);
+	uint32_t r = node_fixture_replica(h, 'r', b), s = node_fixture_replica(h, 's', b),
+		 t = node_fixture_replica(h, 't', c), u = node_fixture_replica(h, 'u', c);
+	h->c->live.last_vote_epoch = h->c->live.current_epoch = 200; /* as after a restart */
+	node_fixture_make_quick(h);
+	ck_assert(grants(h, r, 209));
+	ck_assert(!grants(h, s, 206));
+	ck_assert(!grants(h, t, 199));
+	ck_assert(grants(h, t, 205));
+	ck_assert(!grants(h, u, 205));
+	ck_assert(grants(h, r, 205 + BALLOT_LATE_EPOCHS + 1));
+	ck_assert(!grants(h, u, 205));
+	ck_assert(!grants(h, u, 209));
+	h->c->nodes[u].two_phases = false;
+	ck_assert(!grants(h, u, 300));
+	ck_assert(grants(h, t, 300));
+	node_fixture_free(h);
+}
+END_TEST
+
 int
 main(void)
 {
-	return RUN_CASES("cluster_quick", only_replicas_get_the_token_and_again_in_time,
+	return RUN_CASES("cluster_quick", only_members_get_the_token_and_again_in_time,
 			 a_notice_wins_at_once_and_fail_follows_the_saved_claim,
 			 a_notice_hides_the_token_and_cannot_be_altered,
 			 a_notice_needs_the_token_of_the_current_process,
@@ -428,5 +570,11 @@ main(void)
 			 a_notice_may_show_that_a_standing_replica_is_behind,
 			 a_failed_attempt_leaves_no_flag_and_does_not_delay_the_ordinary_one,
 			 the_conditions_of_an_automatic_failover_apply,
-			 a_notice_ends_the_lease_and_a_silence_does_not);
+			 a_notice_ends_the_lease_and_a_silence_does_not,
+			 a_replica_that_is_behind_stands_if_nothing_has_more,
+			 a_replica_that_cannot_write_does_not_stand_early,
+			 voters_that_lock_are_asked_after_the_first_and_their_votes_are_kept,
+			 voters_that_lock_are_not_asked_while_another_election_is_open,
+			 among_stock_voters_a_winner_holds_its_replies_while_a_sibling_answers,
+			 a_late_vote_is_given_once_and_never_below_one_for_the_same_shard);
 }

@@ -160,7 +160,7 @@ excuse_by_failover(const struct loss *l)
 	if (facts[l->node].replaced != NOBODY && facts[l->node].replaced == facts[owner].replaced &&
 	    !has_had(both, BIT(FORCED_FAILOVER)) &&
 	    !HAS(faults_struck_after(ENDS | SILENCES, sent_us), owner))
-		return TWO_WINNERS;
+		return NO_EXCUSE; /* two siblings have won */
 	if (!has_had(BIT(owner), ENDS | SILENCES | BIT(FORCED_FAILOVER)))
 		return NO_EXCUSE;
 	if (!HAS(facts[owner].siblings, l->node)) /* the slot has moved on since the loss */

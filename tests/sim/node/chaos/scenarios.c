@@ -238,7 +238,7 @@ restart_drops_slot(void)
 /* clang-format off */
 static const struct scenario scenarios[] = {
 	{"stream_dies_with_process", stream_dies_with_process, {BIT(DEFAULTS)},  STREAM_DIES_WITH_PROCESS},
-	{"two_winners",              two_winners,              {BIT(TWO_REPLICAS)}, TWO_WINNERS},
+	{"two_winners",              two_winners,              {BIT(TWO_REPLICAS)}, NO_EXCUSE},
 	{"winner_returns_empty",     winner_returns_empty,     {BIT(ALWAYS) | BIT(PRIMARY_FILES)}, WINNER_RETURNS_EMPTY},
 	{"unsynced_replica_wins",    unsynced_replica_wins,    {SHORT},          UNSYNCED_REPLICA_WINS},
 	{"restarted_replica_loses",  restarted_replica_loses,  {SHORT},          RESTARTED_REPLICA_LOSES},
