@@ -143,6 +143,7 @@ STATICS = {
     "app/db/cmd/commands.c": "table once",  # filled once, and shared by all servers
     "app/sys/process/eal.c": "at",  # a signal's handler has no owner
     "app/sys/threads/crash.c": "state thread",  # likewise
+    "app/sys/process/keeper.c": "place",  # likewise
     "proto/base/assert.c": "report",  # nor has a failed assertion
     "app/node/loop/telemetry.c": "shared",  # DPDK's telemetry passes no owner to what it calls
     "app/node/loop/data.c": "lcore",  # one for each thread: an allocator's check is not told which lcore calls

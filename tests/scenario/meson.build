@@ -10,7 +10,7 @@ foreach name : [
   'returns_during_save', 'best_without_voters', 'crash_together', 'manual_split',
   'cut_off', 'deaf', 'lost_with_sibling', 'silence_outdated', 'silence_renewed',
   'known_doubtful_offset', 'known_expired_yield', 'second_winner', 'known_unlisted_replica',
-  'known_unsent_stream',
+  'keeper_finishes_stream',
 ]
   test('scenario/' + name, scenario, args: files(name + '.txt'), suite: 'scenario', timeout: 60)
 endforeach

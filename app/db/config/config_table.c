@@ -522,7 +522,7 @@ const struct directive config_table[] = {
 	DIRECTIVE("cluster-shard-timeout", FLAGS(OR_ZERO),
 		  NUMBER(DETECTOR_TIMEOUT_MS_MIN, DETECTOR_TIMEOUT_MS_MAX, "0"),
 		  READ(cluster_shard_timeout_ms)),
-	DIRECTIVE("keeper-timeout", FLAGS(FIXED), NUMBER(0, 60000, "2000"),
+	DIRECTIVE("keeper-timeout", FLAGS(FIXED), NUMBER(0, 60000, "60000"),
 		  READ(keeper_timeout_ms)),
 	DIRECTIVE("cluster-self-fencing", YES_NO("no"), READ(cluster_self_fencing)),
 	DIRECTIVE("sync-replication", YES_NO("no"), READ(sync_replication)),

@@ -511,17 +511,24 @@ relay_close_listeners(struct relay *relay)
 		close_and_clear(&relay->listeners[i].fd);
 }
 
-bool
+void
 relay_close_sockets(struct relay *relay, bool only_replication)
 {
-	bool has_closed = false;
 	for (struct relay_place *p = relay->places; p < relay->places + relay->place_count; p++) {
 		if (p->fd <= 0 || (only_replication && !atomic_load(&p->replicates)))
 			continue;
 		if (p->is_tcp)
 			tcp_socket_prepare_close(p->fd, false);
 		close_and_clear(&p->fd);
-		has_closed = true;
 	}
-	return has_closed;
+}
+
+struct relay_place *
+relay_find(struct relay *relay, struct address remote, uint16_t remote_port, uint16_t local_port)
+{
+	for (struct relay_place *p = relay->places; p < relay->places + relay->place_count; p++)
+		if (p->fd > 0 && p->is_tcp && !p->is_outgoing && p->remote_port == remote_port &&
+		    p->local_port == local_port && address_equal(p->remote, remote))
+			return p;
+	return NULL;
 }

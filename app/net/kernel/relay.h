@@ -117,7 +117,9 @@ bool relay_mark(struct relay *relay, enum relay_side side, struct relay_place *p
 void relay_take_marks(struct relay *relay, enum relay_side side,
 		      void (*visit)(void *owner, struct relay_place *place), void *owner);
 
-/* These two are for the keeper, when the thread has ended. They take no lock and allocate nothing.
- * The second returns whether it has closed a socket. */
+/* These are for the keeper, when the thread has ended. They take no lock and allocate nothing. */
 void relay_close_listeners(struct relay *relay);
-bool relay_close_sockets(struct relay *relay, bool only_replication);
+void relay_close_sockets(struct relay *relay, bool only_replication);
+/* Returns the place of an accepted TCP socket, or NULL. */
+struct relay_place *relay_find(struct relay *relay, struct address remote, uint16_t remote_port,
+			       uint16_t local_port);

@@ -3,11 +3,14 @@
 
 #include <errno.h>
 #include <limits.h>
+#include <linux/sockios.h>
 #include <linux/tcp.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 
 #define KEEPALIVE_MAX_S  32767u /* the kernel refuses more */
 #define KEEPALIVE_PROBES 3
+#define COUNT_ATTEMPTS   1000
 
 static void
 set_option(int fd, int level, int name, int value)
@@ -102,4 +105,28 @@ tcp_socket_prepare_close(int fd, bool resets)
 		setsockopt(fd, SOL_SOCKET, SO_LINGER, &at_once, sizeof(at_once));
 	else
 		recv(fd, NULL, INT_MAX, MSG_TRUNC);
+}
+
+uint32_t
+tcp_socket_unacknowledged(int fd)
+{
+	int bytes = 0;
+	ioctl(fd, SIOCOUTQ, &bytes);
+	return (uint32_t)bytes;
+}
+
+/* The sum is right only if no ACK arrives between its two terms. */
+bool
+tcp_socket_written(int fd, uint32_t *written)
+{
+	struct tcp_info info = {0};
+	for (unsigned i = 0; i < COUNT_ATTEMPTS; i++) {
+		uint32_t waiting = tcp_socket_unacknowledged(fd);
+		if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &(socklen_t){sizeof(info)}) < 0)
+			return false;
+		*written = (uint32_t)info.tcpi_bytes_acked + waiting;
+		if (waiting == tcp_socket_unacknowledged(fd))
+			return true;
+	}
+	return false;
 }

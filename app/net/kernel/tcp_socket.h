@@ -22,3 +22,7 @@ void tcp_socket_prepare(int fd, uint32_t keepalive_s);
 int tcp_socket_error(int fd);
 /* Chooses what close() sends: a RST, or the written bytes and a FIN. */
 void tcp_socket_prepare_close(int fd, bool resets);
+
+uint32_t tcp_socket_unacknowledged(int fd);
+/* Finds how many bytes were ever written to an accepted socket, modulo 2^32. */
+bool tcp_socket_written(int fd, uint32_t *written);

@@ -20,6 +20,8 @@ remains_init(struct remains *remains, const struct stack *stack)
 {
 	remains->host = stack->config.host;
 	remains->notice_port = 0;
+	remains->takes = NULL;
+	remains->is_replaced = false;
 	nd_init(&remains->nd);
 	neighbour_cache_init(&remains->neighbours);
 }
@@ -39,21 +41,27 @@ remains_follow(struct remains *remains, const struct stack *stack)
 	remains->nd.state = remains->host.ipv6_assigned ? ND_ASSIGNED : ND_OFF;
 }
 
+struct destination {
+	struct flow flow;
+	struct ether_address mac;
+};
+
 static void
-write_reset(const struct remains *remains, const struct flow *flow, struct ether_address mac,
-	    struct tcp_segment reset, struct remains_frame *out)
+write_segment(const struct packet_host *host, const struct destination *peer,
+	      const struct tcp_segment *segment, const uint8_t *payload, struct remains_frame *out)
 {
-	const struct packet_host *host = &remains->host;
+	const struct flow *flow = &peer->flow;
+	struct ether_address mac = peer->mac;
 	bool ipv4 = address_is_ipv4(flow->remote);
-	uint16_t headers = ipv4 ? packet_tcp_headers_size(&reset.options)
-				: packet_tcp6_headers_size(&reset.options);
-	memcpy(out->bytes + headers, remains->notice, reset.payload_len);
-	out->len = (uint16_t)(headers + reset.payload_len);
+	uint16_t headers = ipv4 ? packet_tcp_headers_size(&segment->options)
+				: packet_tcp6_headers_size(&segment->options);
+	memcpy(out->bytes + headers, payload, segment->payload_len);
+	out->len = (uint16_t)(headers + segment->payload_len);
 	if (!ipv4) {
 		struct packet_flow6 to = {host->mac,        mac,
 					  host->ipv6,       flow->remote,
 					  flow->local_port, flow->remote_port};
-		packet_tcp6_headers(out->bytes, &to, &reset, PACKET_SUM_COMPLETE);
+		packet_tcp6_headers(out->bytes, &to, segment, PACKET_SUM_COMPLETE);
 		return;
 	}
 	struct packet_flow to = {.source_mac = host->mac,
@@ -63,9 +71,19 @@ write_reset(const struct remains *remains, const struct flow *flow, struct ether
 				 .source_port = flow->local_port,
 				 .destination_port = flow->remote_port,
 				 .ttl = IP_HOP_LIMIT};
-	packet_tcp_headers(out->bytes, &to, &reset, false);
+	packet_tcp_headers(out->bytes, &to, segment, false);
 	packet_tcp_checksum(out->bytes + ETHER_SIZE + IP_SIZE,
 			    (uint16_t)(out->len - ETHER_SIZE - IP_SIZE), to.source, to.destination);
+}
+
+void
+remains_write(const struct remains *remains, const struct conn *conn,
+	      const struct tcp_segment *segment, const uint8_t *payload, struct remains_frame *out)
+{
+	const struct conn_head *head = &conn->head;
+	struct destination peer = {{head->remote_address, head->remote_port, head->local_port},
+				   conn->next_hop};
+	write_segment(&remains->host, &peer, segment, payload, out);
 }
 
 bool
@@ -85,18 +103,16 @@ remains_reset(const struct remains *remains, const struct remains_table *table, 
 	    memcmp(&conn->next_hop, &unknown, sizeof(unknown)) == 0 ||
 	    address_is_none(host_address_for(&remains->host, conn->head.remote_address)))
 		return 0;
-	struct flow flow = {conn->head.remote_address, conn->head.remote_port,
-			    conn->head.local_port};
 	/* A peer whose SYN we have not answered yet wants the ACK. */
 	struct tcp_segment reset = {
 		.seq = tcp->snd_nxt, .ack = tcp->rcv_nxt, .flags = TCP_RST | TCP_ACK};
 	if (table->is_bus && remains->notice_port != 0)
 		reset.payload_len = STACK_NOTICE_LEN;
-	write_reset(remains, &flow, conn->next_hop, reset, &out[0]);
+	remains_write(remains, conn, &reset, remains->notice, &out[0]);
 	if (tcp->snd_una == tcp->snd_nxt)
 		return 1;
 	reset.seq = tcp->snd_una;
-	write_reset(remains, &flow, conn->next_hop, reset, &out[1]);
+	remains_write(remains, conn, &reset, remains->notice, &out[1]);
 	return 2;
 }
 
@@ -105,11 +121,14 @@ refuse(const struct remains *remains, const struct packet *packet, struct remain
 {
 	struct flow flow = {packet->source, packet->source_port, packet->destination_port};
 	struct tcp_segment reset;
+	if (remains->takes != NULL && remains->takes(remains->owner, packet))
+		return false;
 	if (!tcp_reset_for(&packet->segment, &reset))
 		return false;
 	if (flow.local_port == remains->notice_port) /* the first notice may have been lost */
 		reset.payload_len = STACK_NOTICE_LEN;
-	write_reset(remains, &flow, packet->source_mac, reset, out);
+	write_segment(&remains->host, &(struct destination){flow, packet->source_mac}, &reset,
+		      remains->notice, out);
 	return true;
 }
 
@@ -118,10 +137,11 @@ answer_arp(struct remains *remains, const struct packet *packet, struct remains_
 {
 	struct arp_outcome outcome;
 	arp_input(&remains->host, &remains->neighbours, &packet->arp, 0, &outcome);
+	remains->is_replaced |= outcome.conflict;
 	if (outcome.reply)
 		arp_encode_frame(out->bytes, outcome.packet.target_mac, &outcome.packet);
 	out->len = ARP_FRAME_SIZE;
-	return outcome.reply;
+	return outcome.reply && !outcome.conflict;
 }
 
 /* The address is not defended: a node that tests whether it is free may be our successor. */
@@ -133,9 +153,14 @@ answer_nd(struct remains *remains, const uint8_t *frame, const struct packet *pa
 	struct nd_message message;
 	struct nd_outcome outcome;
 	if (icmpv6_parse(&remains->host, frame, packet, &error) != ICMP_NEIGHBOUR ||
-	    !nd_decode(frame, packet, &message) || message.is_advertisement ||
-	    address_is_none(message.source))
+	    !nd_decode(frame, packet, &message))
 		return false;
+	if (message.is_advertisement || address_is_none(message.source)) {
+		remains->is_replaced |= address_equal(message.target, remains->host.ipv6) &&
+					memcmp(&message.sender_mac, &remains->host.mac,
+					       sizeof(message.sender_mac)) != 0;
+		return false;
+	}
 	nd_input(&remains->nd, &remains->host, &remains->neighbours, &message, 0, &outcome);
 	memcpy(out->bytes, outcome.reply, outcome.reply_len);
 	out->len = outcome.reply_len;

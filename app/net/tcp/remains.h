@@ -10,8 +10,9 @@
 
 #include "app/net/tcp/stack.h"
 
-#define REMAINS_FRAME_MAX  128
-#define REMAINS_RESETS_MAX 2 /* for one connection */
+#define REMAINS_PAYLOAD_MAX 1460
+#define REMAINS_FRAME_MAX   (PACKET_TCP_HEADERS_MAX + REMAINS_PAYLOAD_MAX)
+#define REMAINS_RESETS_MAX  2 /* for one connection */
 
 struct remains_frame {
 	uint16_t len;
@@ -23,6 +24,10 @@ struct remains {
 	/* Resets of the cluster bus have this payload; 0: there is no bus, or no notice. */
 	uint16_t notice_port;
 	uint8_t notice[STACK_NOTICE_LEN];
+	/* It sees each TCP segment first, and returns true if that is not to be refused. */
+	bool (*takes)(void *owner, const struct packet *packet); /* may be NULL */
+	void *owner;
+	bool is_replaced; /* another host has announced our address */
 	struct nd nd;
 	struct neighbour_cache neighbours; /* ARP and neighbour discovery write to it */
 };
@@ -44,6 +49,10 @@ bool remains_is_peer(const struct remains_table *table, uint32_t index);
 /* Writes the resets for the connection at index, and returns their number. */
 unsigned remains_reset(const struct remains *remains, const struct remains_table *table,
 		       uint32_t index, struct remains_frame out[REMAINS_RESETS_MAX]);
+/* Writes any segment of a connection, with at most REMAINS_PAYLOAD_MAX bytes. */
+void remains_write(const struct remains *remains, const struct conn *conn,
+		   const struct tcp_segment *segment, const uint8_t *payload,
+		   struct remains_frame *out);
 /* Writes the answer to a received frame, or returns false if it needs none. */
 bool remains_answer(struct remains *remains, const struct rte_mbuf *frame,
 		    struct remains_frame *out);

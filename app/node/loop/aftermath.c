@@ -1,7 +1,8 @@
-/* app/node/loop/aftermath.c - connects app/net/tcp/remains.h to the port, and writes the notice. */
+/* app/node/loop/aftermath.c - the steps after a node's end, their timing, and the notice. */
 #include "app/node/loop/aftermath.h"
 
 #include <stdio.h>
+#include <sys/socket.h>
 
 #include <rte_malloc.h>
 #include <rte_mbuf.h>
@@ -10,16 +11,36 @@
 #include "app/db/exec/feed.h"
 #include "app/net/port/inherit.h"
 #include "app/net/tcp/remains.h"
+#include "app/node/cluster/notice_socket.h"
+#include "app/node/loop/aftermath_streams.h"
 #include "app/node/loop/node.h"
 
 #define BURST 32
+
+/* Clients are reset after the election, so that their first question about slots finds its
+ * winner. */
+#define ELECTION_US 20000
+/* Resets are repeated after intervals that double, as a kernel repeats its FIN. */
+#define PEERS_AGAIN_US   5000
+#define CLIENTS_AGAIN_US 200000
+/* The default time of refusals after an orderly stop, and where the kernel refuses afterwards. */
+#define BRIEF_US         2000000
+#define STALL_US         10000000 /* a stream without progress is given up */
+#define HURRIED_STALL_US 250000   /* the same while a new node waits, */
+#define HURRIED_US       2000000  /* which it does for at most so long */
+#define SENDING_REST_US  50
+#define REST_US          500
+#define IDLE_REST_US     5000
+#define SENDING_US       5000 /* after a stream's last segment, rests are short for so long */
 
 _Static_assert(NOTICE_LEN == STACK_NOTICE_LEN, "the stack carries the cluster's notice");
 
 struct lcore_remains {
 	struct remains_table table;
-	const uint64_t *released; /* these two are NULL for the control lcore */
+	struct relay *relay;      /* NULL unless the interface is shared */
+	const uint64_t *released; /* these three are NULL for the control lcore */
 	const struct feed *feed;
+	const struct repl_lcore *repl;
 };
 
 struct aftermath {
@@ -37,25 +58,27 @@ struct aftermath {
 	uint16_t count;
 	struct rte_mbuf *frames[BURST];
 	struct remains remains;
+	const struct clock *clock;
+	uint64_t begun_us, now_us; /* of the clock */
+	/* These count from begun_us. Streams may outlast the refusals. */
+	uint64_t refuse_us, brief_us, limit_us, peers_at_us, clients_at_us, sent_at_us;
+	uint64_t stall_us;
+	bool has_reset_clients;
+	struct last_streams streams;
 };
 
-struct aftermath *
-aftermath_prepare(struct local_node *node)
+static struct relay *
+relay_of(const struct local_node *node, unsigned lcore)
 {
-	struct port *port = node->port;
-	char name[RTE_MEMPOOL_NAMESIZE];
-	struct aftermath *a = rte_zmalloc("aftermath", sizeof(*a), RTE_CACHE_LINE_SIZE);
-	if (a == NULL)
-		return NULL;
-	snprintf(name, sizeof(name), "aftermath_%u", port->id);
-	a->pool =
-		rte_pktmbuf_pool_create(name, port->plan.tx_descriptors + 2u * BURST, 0, 0,
-					RTE_PKTMBUF_HEADROOM + REMAINS_FRAME_MAX, port->socket_id);
-	if (a->pool == NULL) {
-		rte_free(a);
-		return NULL;
-	}
-	a->port = port;
+	struct kernel_conns *conns = node->listeners.kernel.conns[lcore];
+	return node->port->xdp != NULL && conns != NULL ? kernel_conns_relay(conns) : NULL;
+}
+
+static void
+note_node(struct aftermath *a, struct local_node *node)
+{
+	a->port = node->port;
+	a->clock = &node->clock;
 	a->wire = &node->wire;
 	a->stack = node->data[0]->stack;
 	remains_init(&a->remains, a->stack);
@@ -63,13 +86,40 @@ aftermath_prepare(struct local_node *node)
 		a->repl = node->repl;
 		a->token = node->token;
 		a->bus_port = node->wire.owners.bus_port;
-		a->lcores[a->lcore_count++].table = remains_table_of(node->control_stack);
+		a->lcores[a->lcore_count++] = (struct lcore_remains){
+			.table = remains_table_of(node->control_stack), .relay = relay_of(node, 0)};
 	}
 	for (unsigned i = 0; i < node->data_count; i++) {
 		struct data_lcore *d = node->data[i];
 		a->lcores[a->lcore_count++] = (struct lcore_remains){
-			remains_table_of(d->stack), &d->serve.released, server_feed(d->server)};
+			remains_table_of(d->stack), relay_of(node, i + 1), &d->serve.released,
+			server_feed(d->server), &d->repl};
 	}
+}
+
+/* A driver may free a sent mbuf only when its ring is full, and each member of a bond has one. */
+struct aftermath *
+aftermath_prepare(struct local_node *node)
+{
+	const struct port *port = node->port;
+	unsigned rings = RTE_MAX(port->bond.count, 1u);
+	char name[RTE_MEMPOOL_NAMESIZE];
+	struct aftermath *a = rte_zmalloc("aftermath", sizeof(*a), RTE_CACHE_LINE_SIZE);
+	if (a == NULL)
+		return NULL;
+	snprintf(name, sizeof(name), "aftermath_%u", port->id);
+	a->pool =
+		rte_pktmbuf_pool_create(name, rings * port->plan.tx_descriptors + 2u * BURST, 0, 0,
+					RTE_PKTMBUF_HEADROOM + REMAINS_FRAME_MAX, port->socket_id);
+	if (a->pool == NULL) {
+		rte_free(a);
+		return NULL;
+	}
+	note_node(a, node);
+	a->limit_us = node->config->keeper_timeout_ms * UINT64_C(1000);
+	a->brief_us = config_is_given(node->config, "keeper-timeout") ? a->limit_us : BRIEF_US;
+	a->refuse_us = port->xdp != NULL ? a->brief_us : a->limit_us;
+	a->stall_us = STALL_US;
 	return a;
 }
 
@@ -77,6 +127,8 @@ void
 aftermath_forget_node(struct aftermath *a)
 {
 	remains_follow(&a->remains, a->stack);
+	if (a->begun_us == 0)
+		a->refuse_us = a->brief_us;
 	a->lcore_count = 0;
 	a->repl = NULL;
 	a->stack = NULL;
@@ -116,8 +168,9 @@ flush(struct aftermath *a)
 }
 
 static void
-send_frame(struct aftermath *a, const struct remains_frame *frame)
+send_frame(void *aftermath, const struct remains_frame *frame)
 {
+	struct aftermath *a = aftermath;
 	struct rte_mbuf *m = a->is_ready ? rte_pktmbuf_alloc(a->pool) : NULL;
 	if (m == NULL)
 		return;
@@ -127,22 +180,55 @@ send_frame(struct aftermath *a, const struct remains_frame *frame)
 		flush(a);
 }
 
+/* ---- resets ---- */
+
 static void
-reset(struct aftermath *a, bool peers)
+reset_table(struct aftermath *a, const struct remains_table *table, bool peers)
 {
 	struct remains_frame resets[REMAINS_RESETS_MAX];
 	flush(a);
-	for (unsigned lcore = 0; lcore < a->lcore_count && a->is_ready; lcore++) {
-		const struct remains_table *table = &a->lcores[lcore].table;
-		for (uint32_t i = 0; i < table->count; i++) {
-			unsigned count = remains_is_peer(table, i) == peers
-						 ? remains_reset(&a->remains, table, i, resets)
-						 : 0;
-			for (unsigned r = 0; r < count; r++)
-				send_frame(a, &resets[r]);
-		}
-		flush(a);
+	for (uint32_t i = 0; i < table->count && a->is_ready; i++) {
+		if (remains_is_peer(table, i) != peers)
+			continue;
+		const struct remains_table one = {
+			last_streams_current(&a->streams, &table->conns[i]), 1, table->is_bus};
+		unsigned count =
+			one.conns != NULL ? remains_reset(&a->remains, &one, 0, resets) : 0;
+		for (unsigned r = 0; r < count; r++)
+			send_frame(a, &resets[r]);
 	}
+	flush(a);
+}
+
+/* A socket that has sent the notice stays open, so that it can repeat it. */
+static void
+reset_kernel_bus(const struct aftermath *a, const struct relay *bus)
+{
+	for (uint32_t i = 0; i < bus->place_count; i++) {
+		int fd = bus->places[i].fd;
+		if (fd > 0 && !notice_socket_send(fd, a->remains.notice))
+			shutdown(fd, SHUT_RDWR);
+	}
+}
+
+static void
+reset_lcore(struct aftermath *a, const struct lcore_remains *l, bool peers)
+{
+	reset_table(a, &l->table, peers);
+	if (l->relay == NULL)
+		return;
+	relay_close_listeners(l->relay);
+	if (!l->table.is_bus)
+		relay_close_sockets(l->relay, peers);
+	else if (peers)
+		reset_kernel_bus(a, l->relay);
+}
+
+static void
+reset(struct aftermath *a, bool peers)
+{
+	for (unsigned i = 0; i < a->lcore_count; i++)
+		reset_lcore(a, &a->lcores[i], peers);
 }
 
 /* ---- the notice ---- */
@@ -163,48 +249,62 @@ acknowledged_offset(const struct aftermath *a)
 	return offset;
 }
 
-bool
-aftermath_reset_peers(struct aftermath *a)
+/* A replica has a notice too, because others may know of its election before its data lcores do.
+ * It has acknowledged no write. */
+static void
+write_notice(struct aftermath *a)
 {
+	bool is_primary = a->repl->role == REPL_PRIMARY;
+	struct notice notice = notice_sign(&a->token, repl_id_digest(a->repl),
+					   is_primary ? acknowledged_offset(a) : 0);
+	notice_encode(&notice, a->remains.notice);
+	a->remains.notice_port = a->bus_port;
+	a->clients_at_us = is_primary ? ELECTION_US : 0;
+}
+
+/* ---- turns ---- */
+
+/* Until the clients are reset, a refusal would reset those that send. */
+static bool
+takes_segment(void *aftermath, const struct packet *packet)
+{
+	struct aftermath *a = aftermath;
+	return last_streams_input(&a->streams, packet, a->now_us) ||
+	       (!a->has_reset_clients && packet->destination_port != a->bus_port &&
+		(packet->segment.flags & TCP_SYN) == 0);
+}
+
+/* The bus comes first, so that a fault in a stream cannot keep the notice back. */
+static void
+begin(struct aftermath *a)
+{
+	a->begun_us = a->now_us;
+	a->peers_at_us = PEERS_AGAIN_US;
+	a->remains.takes = takes_segment;
+	a->remains.owner = a->streams.owner = a;
+	a->streams.remains = &a->remains;
+	a->streams.send = send_frame;
 	if (a->stack != NULL)
 		remains_follow(&a->remains, a->stack);
-	if (a->repl != NULL && a->repl->role == REPL_PRIMARY) {
-		struct notice notice =
-			notice_sign(&a->token, repl_id_digest(a->repl), acknowledged_offset(a));
-		notice_encode(&notice, a->remains.notice);
-		a->remains.notice_port = a->bus_port;
-	}
+	if (a->repl != NULL)
+		write_notice(a);
 	take_port(a);
-	reset(a, true);
-	return a->remains.notice_port != 0;
+	flush(a);
+	for (const struct lcore_remains *l = a->lcores; l < a->lcores + a->lcore_count; l++) {
+		if (l->repl != NULL)
+			last_streams_add(&a->streams, l->repl, l->relay, a->now_us);
+		last_streams_turn(&a->streams, a->now_us, a->stall_us);
+		reset_lcore(a, l, true);
+	}
 }
 
-const uint8_t *
-aftermath_notice(const struct aftermath *a)
-{
-	return a->remains.notice_port != 0 ? a->remains.notice : NULL;
-}
-
-void
-aftermath_reset_clients(struct aftermath *a)
-{
-	reset(a, false);
-}
-
-void
-aftermath_reset_again(struct aftermath *a)
-{
-	reset(a, true);
-	reset(a, false);
-}
-
-bool
-aftermath_refuse(struct aftermath *a)
+/* Polls each queue once, and returns whether anything had arrived. */
+static bool
+receive(struct aftermath *a)
 {
 	struct rte_mbuf *received[BURST];
 	struct remains_frame answer;
 	bool any = false;
-	flush(a);
 	for (uint16_t q = 0; q < a->port->plan.queues && a->is_ready; q++) {
 		uint16_t count = port_rx(a->port, q, received, BURST);
 		for (uint16_t i = 0; i < count; i++)
@@ -215,4 +315,63 @@ aftermath_refuse(struct aftermath *a)
 		any |= count > 0;
 	}
 	return any;
+}
+
+static void
+reset_if_due(struct aftermath *a, uint64_t us)
+{
+	if (us >= a->peers_at_us) {
+		a->peers_at_us = 2 * us + PEERS_AGAIN_US;
+		reset(a, true);
+	}
+	if (us >= a->clients_at_us) {
+		a->clients_at_us = 2 * us + CLIENTS_AGAIN_US;
+		a->has_reset_clients = true;
+		reset(a, false);
+	}
+}
+
+uint32_t
+aftermath_turn(struct aftermath *a)
+{
+	a->now_us = clock_now_us(a->clock);
+	if (a->begun_us == 0)
+		begin(a);
+	uint64_t us = a->now_us - a->begun_us;
+	reset_if_due(a, us);
+	bool has_received = receive(a);
+	bool has_sent =
+		last_streams_turn(&a->streams, a->now_us, us < a->limit_us ? a->stall_us : 0);
+	flush(a);
+	if (a->remains.is_replaced)
+		aftermath_hurry(a);
+	if (us >= a->refuse_us && a->has_reset_clients && a->streams.open_count == 0)
+		return AFTERMATH_OVER;
+	if (has_sent)
+		a->sent_at_us = us;
+	if (has_received || has_sent)
+		return 0;
+	if (a->streams.open_count > 0)
+		return us < a->sent_at_us + SENDING_US ? SENDING_REST_US : REST_US;
+	return us < BRIEF_US ? REST_US : IDLE_REST_US;
+}
+
+void
+aftermath_hurry(struct aftermath *a)
+{
+	a->refuse_us = 0;
+	a->stall_us = HURRIED_STALL_US;
+	a->limit_us = RTE_MIN(a->limit_us, a->now_us - a->begun_us + HURRIED_US);
+}
+
+struct last_streams *
+aftermath_streams(struct aftermath *a)
+{
+	return &a->streams;
+}
+
+bool
+aftermath_has_reset_clients(const struct aftermath *a)
+{
+	return a->has_reset_clients;
 }

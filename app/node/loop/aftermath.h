@@ -1,32 +1,37 @@
-/* app/node/loop/aftermath.h - what is sent on a node's port after its lcores have stopped, at
- * whatever instruction. The keeper calls these functions (keeper_duty.h), and so does the
- * simulator.
+/* app/node/loop/aftermath.h - what is sent for a node after its lcores have stopped, at whatever
+ * instruction. The keeper calls these functions (keeper_duty.h), and so does the simulator.
  *
- * They follow the rules of app/net/tcp/remains.h, and have mbufs of their own. Only the driver may
- * still use what the node has left half done.
+ *     a crash --> resets of the bus, with the notice --20 ms--> resets to clients --> refusals
+ *                  '--> the rest of each replica's stream --> its reset
+ *     an orderly stop ----------------------------------------------------------------> refusals
+ *
+ * They take no lock, and have mbufs of their own. Only the driver and the streams follow pointers
+ * that the node may have damaged.
  */
 #pragma once
 #include <stdbool.h>
 #include <stdint.h>
 
+#define AFTERMATH_OVER UINT32_MAX
+
 struct aftermath;
+struct last_streams;
 struct local_node;
 
-/* Call it on the main lcore after node_create(). Returns NULL without memory. */
+/* Call it on the main lcore after node_create(). The node's clock must outlive the result. Returns
+ * NULL without memory. */
 struct aftermath *aftermath_prepare(struct local_node *node);
-/* Call it before node_destroy() if the aftermath is to outlive the node. Then only
- * aftermath_refuse() sends anything. */
+/* Call it before node_destroy() if the aftermath is to outlive the node. No stream may still
+ * read the node's memory. Before the first turn, it means that the node has stopped in order. */
 void aftermath_forget_node(struct aftermath *a);
 /* Call it after port_stop(), because the driver may hold its mbufs. a may be NULL. */
 void aftermath_free(struct aftermath *a);
 
-/* Call this first. It takes the port over, and resets the links to other nodes. Returns whether
- * the node was a primary, so that there is a notice of its crash (cluster/notice.h). */
-bool aftermath_reset_peers(struct aftermath *a);
-/* Returns its NOTICE_LEN bytes after that call, or NULL if there is none. */
-const uint8_t *aftermath_notice(const struct aftermath *a);
-void aftermath_reset_clients(struct aftermath *a);
-/* Repeats both. A peer that sends nothing would never learn that its reset was lost. */
-void aftermath_reset_again(struct aftermath *a);
-/* Polls each queue once, and answers what has arrived. Returns whether anything had. */
-bool aftermath_refuse(struct aftermath *a);
+/* Does what is due; the first call takes the port over. Returns the microseconds to rest before the
+ * next call, or AFTERMATH_OVER. */
+uint32_t aftermath_turn(struct aftermath *a);
+/* A new node wants the port. Only streams that make progress go on, and not for long. */
+void aftermath_hurry(struct aftermath *a);
+/* If a turn has faulted, end these streams. Further turns then do all the rest. */
+struct last_streams *aftermath_streams(struct aftermath *a);
+bool aftermath_has_reset_clients(const struct aftermath *a);

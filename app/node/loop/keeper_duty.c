@@ -1,86 +1,44 @@
-/* app/node/loop/keeper_duty.c - the keeper's steps, and their timing. */
+/* app/node/loop/keeper_duty.c - the keeper's loop, its start, and its part in an orderly stop. */
 #include "app/node/loop/keeper_duty.h"
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 #include <rte_eal.h>
 #include <rte_errno.h>
 
-#include "app/node/cluster/notice_socket.h"
 #include "app/node/loop/aftermath.h"
+#include "app/node/loop/aftermath_streams.h"
 #include "app/node/loop/node.h"
 #include "app/sys/threads/log.h"
-#include "app/sys/threads/monotonic.h"
 
-/* Clients are reset after the election, so that their first question about slots finds its
- * winner. */
-#define ELECTION_US 20000
-#define AGAIN_MS    200
-#define REST_US     500
-#define SPARE_S     10 /* for the resets, and to close the port */
+#define MARGIN_S 10 /* beyond keeper-timeout: for the resets, and to close the port */
 
-/* Ends the links of a bus that the kernel carries. A socket that has sent the notice stays open,
- * so that it can repeat it if the peer has not reacted. */
 static void
-reset_kernel_bus(const struct keeper_duty *duty)
+take_turns(void *keeper_duty)
 {
-	struct relay *bus = duty->relays[0];
-	const uint8_t *notice = aftermath_notice(duty->aftermath);
-	for (uint32_t i = 0; bus != NULL && i < bus->place_count; i++) {
-		int fd = bus->places[i].fd;
-		if (fd > 0 && (notice == NULL || !notice_socket_send(fd, notice)))
-			shutdown(fd, SHUT_RDWR);
-	}
-}
-
-/* The resets are repeated after intervals that double, as a kernel repeats its FIN. */
-static void
-refuse(const struct keeper_duty *duty)
-{
-	uint64_t begun_ms = monotonic_ms(), again_ms = AGAIN_MS;
-	for (uint64_t ms = 0; ms < duty->timeout_ms; ms = monotonic_ms() - begun_ms) {
-		if (ms >= again_ms) {
-			reset_kernel_bus(duty);
-			aftermath_reset_again(duty->aftermath);
-			again_ms = 2 * ms + AGAIN_MS;
+	struct keeper_duty *duty = keeper_duty;
+	bool has_files = true;
+	for (uint32_t us; (us = aftermath_turn(duty->aftermath)) != AFTERMATH_OVER;) {
+		if (has_files && aftermath_has_reset_clients(duty->aftermath)) {
+			keeper_close_files(&duty->keeper);
+			has_files = false;
 		}
-		if (!keeper_rest(aftermath_refuse(duty->aftermath) ? 0 : REST_US))
-			return;
+		if (!keeper_rest(us))
+			aftermath_hurry(duty->aftermath);
 	}
 }
 
-/* Closes the kernel's listeners, and ends its connections to other nodes. Returns whether one of
- * them was for replication. */
-static bool
-close_kernel_peers(const struct keeper_duty *duty)
-{
-	bool had_peers = false;
-	for (unsigned i = 0; i < MAIL_LCORES_MAX; i++) {
-		if (duty->relays[i] == NULL)
-			continue;
-		relay_close_listeners(duty->relays[i]);
-		had_peers |= relay_close_sockets(duty->relays[i], true);
-	}
-	reset_kernel_bus(duty);
-	return had_peers;
-}
-
+/* A card is left to the kernel, as after a crash. To close it, some drivers wait for seconds for
+ * EAL's interrupt thread, which has ended with the node. */
 static void
 run(void *keeper_duty)
 {
 	struct keeper_duty *duty = keeper_duty;
-	bool had_peers = aftermath_reset_peers(duty->aftermath);
-	if (close_kernel_peers(duty) || had_peers)
-		usleep(ELECTION_US);
-	aftermath_reset_clients(duty->aftermath);
-	for (unsigned i = 1; i < MAIL_LCORES_MAX; i++)
-		if (duty->relays[i] != NULL)
-			relay_close_sockets(duty->relays[i], false);
-	keeper_close_files(&duty->keeper);
-	refuse(duty);
+	if (!keeper_try(take_turns, duty)) {
+		last_streams_end(aftermath_streams(duty->aftermath));
+		take_turns(duty);
+	}
 	if (!duty->closes_port)
 		return;
 	port_stop(duty->port);
@@ -95,14 +53,10 @@ keeper_duty_begin(struct keeper_duty *duty, struct local_node *node)
 	if (config->keeper_timeout_ms == 0)
 		return;
 	duty->port = node->port;
-	duty->timeout_ms = config->keeper_timeout_ms;
 	duty->aftermath = aftermath_prepare(node);
-	for (unsigned i = 0; i < MAIL_LCORES_MAX && node->port->xdp != NULL; i++)
-		if (node->listeners.kernel.conns[i] != NULL)
-			duty->relays[i] = kernel_conns_relay(node->listeners.kernel.conns[i]);
 	keeper->run = run;
 	keeper->owner = duty;
-	keeper->seconds = duty->timeout_ms / 1000 + SPARE_S;
+	keeper->seconds = config->keeper_timeout_ms / 1000 + MARGIN_S;
 	if (realpath(config->dir, keeper->folder) == NULL)
 		keeper->folder[0] = '\0';
 	snprintf(keeper->socket_path, sizeof(keeper->socket_path), "%s",
@@ -122,6 +76,16 @@ keeper_duty_begin(struct keeper_duty *duty, struct local_node *node)
 	}
 }
 
+static bool
+port_has_card(const struct port *port)
+{
+	struct rte_eth_dev_info info;
+	for (uint16_t i = 0; i < port->bond.count; i++)
+		if (rte_eth_dev_info_get(port->bond.members[i], &info) == 0 && port_is_card(&info))
+			return true;
+	return port->plan.pci;
+}
+
 /* On a shared interface the kernel refuses connections as soon as the port is closed. */
 bool
 keeper_duty_hand_over(struct keeper_duty *duty, bool exits)
@@ -135,6 +99,6 @@ keeper_duty_hand_over(struct keeper_duty *duty, bool exits)
 	}
 	aftermath_forget_node(duty->aftermath);
 	port_watch_stop(&duty->port->watch);
-	duty->closes_port = true;
+	duty->closes_port = !port_has_card(duty->port);
 	return true;
 }

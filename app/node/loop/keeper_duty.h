@@ -1,29 +1,18 @@
 /* app/node/loop/keeper_duty.h - what the keeper (app/sys/process/keeper.h) does when the node has
- * ended.
- *
- *     a crash --> resets to other nodes, with the notice --20 ms--> resets to clients --.
- *                                                                                       v
- *     an orderly stop ------------------------> it refuses connections for keeper-timeout
- *
- * After an orderly stop it then closes the port and ends EAL in the node's place. The main lcore
- * calls these functions.
+ * ended: it runs aftermath.h, and gives up the node's files. After an orderly stop it then closes a
+ * virtual port and ends EAL in the node's place. The main lcore calls these functions.
  */
 #pragma once
 #include <stdbool.h>
-#include <stdint.h>
 
 #include "app/sys/process/keeper.h"
-#include "app/sys/threads/ipc/mail.h"
 
 struct local_node;
-struct relay;
 
 struct keeper_duty { /* all zero at first; it must not move */
 	struct keeper keeper;
 	struct aftermath *aftermath; /* NULL: there is no keeper */
 	struct port *port;
-	struct relay *relays[MAIL_LCORES_MAX]; /* by lcore, on a shared interface */
-	uint32_t timeout_ms;
 	bool closes_port;
 };
 

@@ -13,6 +13,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <sched.h>
+#include <setjmp.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -157,6 +158,51 @@ keep(void *keeper)
 	k->run(k->owner);
 	close_range(0, UINT_MAX, 0); /* the node may still dump its core */
 	return 0;
+}
+
+static sigjmp_buf *
+way_out(void)
+{
+	static sigjmp_buf place;
+	return &place;
+}
+
+static void
+leave_step(int number)
+{
+	siglongjmp(*way_out(), number);
+}
+
+/* A sanitizer keeps its handlers, so that it reports the fault. */
+static void
+handle_faults(void (*handler)(int))
+{
+#ifdef __SANITIZE_ADDRESS__
+	(void)handler;
+#else
+	static const int numbers[] = {SIGSEGV, SIGBUS, SIGILL, SIGFPE, SIGABRT};
+	sigset_t faults;
+	sigemptyset(&faults);
+	for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
+		signal(numbers[i], SIG_IGN); /* discards one that was sent while the node ran */
+		signal(numbers[i], handler);
+		sigaddset(&faults, numbers[i]);
+	}
+	pthread_sigmask(SIG_UNBLOCK, &faults, NULL);
+#endif
+}
+
+bool
+keeper_try(void (*step)(void *owner), void *owner)
+{
+	if (sigsetjmp(*way_out(), true) != 0) {
+		handle_faults(SIG_DFL);
+		return false;
+	}
+	handle_faults(leave_step);
+	step(owner);
+	handle_faults(SIG_DFL);
+	return true;
 }
 
 bool

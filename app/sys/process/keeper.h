@@ -37,6 +37,8 @@ void keeper_dismiss(struct keeper *keeper);
 /* For run(): closes what others would wait for. These are the node's output, its Unix socket with
  * the connections, and its files with their locks. */
 void keeper_close_files(const struct keeper *keeper);
+/* For run(): calls step, and returns false if a fault or a failed assertion has ended that. */
+bool keeper_try(void (*step)(void *owner), void *owner);
 /* For run(): sleeps, and returns false as soon as a new node wants the port. */
 bool keeper_rest(uint32_t us);
 

@@ -4,7 +4,8 @@ import signal
 
 import pytest
 
-from lab import Cluster, Connection, Refusal, Wires, stays, wait_until
+from lab import Cluster, Connection, Refusal, stays, wait_until
+from lab.loss import dropping
 from lab.quick_election import KEY, NEVER, await_shard, crash_under_writes, form, role
 from lab.shared import Interfaces
 
@@ -81,13 +82,15 @@ def test_no_election_without_a_crash_or_all_acknowledged_writes_or_the_directive
 
 
 def test_the_notice_counts_a_write_whose_client_has_quit():
-    with Cluster(4, options=(*NEVER, "--keeper-timeout", "60000"), network=Wires) as lab:
+    with Cluster(4, options=NEVER) as lab:
         form(lab, (1, 2, 3), (4,))
         lab.ask(1, "SET", KEY, 1)
-        lab.strike("cut", 4)
-        with Connection(lab.address(1), 20) as client:
+        with dropping("tcp sport 6379", bridged=True), Connection(lab.address(1), 20) as client:
             client.send(("SET", KEY, 2), ("QUIT",))
             assert client.receive() == b"OK"
-        lab.kill(1)
-        lab.recover("cut", 4)
-        wait_until(lambda: lab.counters(4)["cluster_quick_ended_behind"] == 1, "it is behind")
+            lab.kill(1)
+            wait_until(lambda: lab.counters(4)["cluster_crash_noticed"] == 1, "the notice arrives")
+            stays(lambda: role(lab, 4) == b"slave", "it lacks the write", 0.5)
+        with Connection(lab.address(4), 20) as reader:
+            reader.call("READONLY")
+            wait_until(lambda: reader.call("GET", KEY) == b"2", "the keeper delivers the write")

@@ -51,16 +51,6 @@ is_more_current(const struct world *w, const struct host *h, const struct host *
 	       history_lacks(&w->histories, (struct copy){served, UINT64_MAX}, h->repl.copy) == 0;
 }
 
-/* True: only the primary's process has ended, and h heard it until then. A kernel would have
- * delivered the rest of the stream. */
-static bool
-was_cut_short(const struct host *h, const struct host *primary)
-{
-	return !primary->alive && !primary->machine_down &&
-	       h->repl.copy.history == primary->repl.copy.history &&
-	       h->repl.heard_us + NET_RTO_US > primary->repl.updated_us;
-}
-
 static enum exemption
 exemption_of(const struct bidder *bidders, const struct world *w, const struct host *h,
 	     const struct host *primary)
@@ -69,8 +59,7 @@ exemption_of(const struct bidder *bidders, const struct world *w, const struct h
 	if (c->manual.state == MANUAL_CAN_START)
 		return is_awaited(w, h, primary) ? EXEMPT_NONE : EXEMPT_FORCED_FAILOVER;
 	if (stock_bids(w, h))
-		return w->options.quick && was_cut_short(h, primary) ? EXEMPT_UNSENT_STREAM
-								     : EXEMPT_ASYNCHRONOUS_LOSS;
+		return EXEMPT_ASYNCHRONOUS_LOSS;
 	if (!c->nodes[c->nodes[0].primary].yields)
 		return EXEMPT_NONE;
 	if (is_more_current(w, h, primary, bidders[primary->index].served))

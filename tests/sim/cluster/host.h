@@ -34,6 +34,7 @@ struct replication {      /* repl.c */
 	struct copy coming;  /* ASKED, LOADING: the data of the full sync */
 	uint64_t due_us;   /* when the next state begins; 0 in DOWN: the primary is not reachable */
 	uint64_t heard_us; /* when the last byte came from the primary */
+	uint64_t rest_at_us; /* when a keeper can deliver the rest of the stream; 0: none tries */
 	/* When its data was last up to date, by Redis's rules; REPL_NEVER: it has no data of this
 	 * primary. */
 	uint64_t fresh_us;
@@ -111,8 +112,8 @@ void host_tick(struct world *w, struct host *h, uint64_t number);
 void repl_update(struct world *w, struct host *h);
 /* primary: NULL makes the host a primary. same_shard: as its node sees it. */
 void repl_follow(struct world *w, struct host *h, const struct node_id *primary, bool same_shard);
-/* The replicas that can be reached get all that this primary has written. */
-void repl_flush(struct world *w, struct host *primary);
+/* The keeper sends the rest of the stream. It arrives after delay_us, or when a cut has ended. */
+void repl_finish(struct world *w, struct host *primary, uint64_t delay_us);
 void repl_boot(struct world *w, struct host *h);
 /* Returns whether it is loading its RDB file, and whether it can serve clients. */
 bool repl_loads_file(const struct world *w, const struct host *h);

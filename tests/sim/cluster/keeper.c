@@ -46,8 +46,7 @@ keeper_on_crash(struct world *w, struct host *h)
 		return;
 	if (host_running(h))
 		repl_update(w, h);
-	if (!fails(w))
-		repl_flush(w, h);
+	repl_finish(w, h, fails(w) ? NET_RTO_US : 0);
 	struct notice notice =
 		notice_sign(&h->config.token, h->repl.copy.history, h->repl.copy.end);
 	for (uint32_t i = 0; i < w->host_count; i++)

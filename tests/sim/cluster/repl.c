@@ -19,6 +19,7 @@
 #define LAG_US          20000u
 #define QUICK_LAG_US    2000u /* less than the time between two beats, or no replica would stand */
 #define SILENCE_US      60000000ull /* repl-timeout */
+#define STALL_US        10000000u   /* as in app/node/loop/aftermath.c */
 #define BACKLOG         1000000u    /* bytes; a replica that lacks more needs a full sync */
 #define PAYLOAD_US      500000u
 #define SLOW_PAYLOAD_US 15000000u /* one in SLOW_ONE: repl-diskless-sync-delay, or much data */
@@ -52,16 +53,22 @@ refuses(const struct world *w, const struct host *primary)
 }
 
 static bool
+has_path(const struct world *w, const struct host *h, const struct host *primary)
+{
+	return !h->repl_cut && !net_blocked(w, h->index, primary->index) &&
+	       !net_blocked(w, primary->index, h->index);
+}
+
+static bool
 reachable(const struct world *w, const struct host *h, const struct host *primary)
 {
-	return host_running(primary) && !h->repl_cut && !primary->data_dead &&
-	       !net_blocked(w, h->index, primary->index) &&
-	       !net_blocked(w, primary->index, h->index);
+	return host_running(primary) && !primary->data_dead && has_path(w, h, primary);
 }
 
 static void
 go_down(const struct world *w, struct host *h)
 {
+	h->repl.rest_at_us = 0;
 	struct replication *r = &h->repl;
 	if (r->link == REPL_UP && r->fresh_us != REPL_NEVER)
 		r->fresh_us = w->now_us;
@@ -185,6 +192,22 @@ has_ended(const struct world *w, const struct host *h, const struct host *primar
 	return told || other || w->now_us - r->heard_us > SILENCE_US;
 }
 
+/* Returns whether the keeper of the primary still keeps the link open. */
+static bool
+follow_keeper(const struct world *w, struct host *h, const struct host *primary)
+{
+	struct replication *r = &h->repl;
+	bool sends = r->rest_at_us != 0 && !primary->alive && !primary->machine_down &&
+		     r->copy.history == primary->repl.copy.history &&
+		     w->now_us < r->rest_at_us + STALL_US;
+	if (sends && (w->now_us < r->rest_at_us || !has_path(w, h, primary)))
+		return true;
+	if (sends)
+		r->copy = primary->repl.copy;
+	r->rest_at_us = 0;
+	return false;
+}
+
 static void
 follow_connected(struct world *w, struct host *h, const struct host *primary)
 {
@@ -194,6 +217,8 @@ follow_connected(struct world *w, struct host *h, const struct host *primary)
 			begin_stream(w, h, r->coming);
 		return;
 	}
+	if (follow_keeper(w, h, primary))
+		return;
 	if (has_ended(w, h, primary)) {
 		go_down(w, h);
 		return;
@@ -248,15 +273,17 @@ repl_update(struct world *w, struct host *h)
 }
 
 void
-repl_flush(struct world *w, struct host *primary)
+repl_finish(struct world *w, struct host *primary, uint64_t delay_us)
 {
 	for (struct host *h = w->hosts; h < w->hosts + w->host_count; h++) {
 		struct replication *r = &h->repl;
 		if (h->alive && r->primary == primary->index && r->link == REPL_UP &&
 		    r->copy.history == primary->repl.copy.history &&
-		    r->copy.end < primary->repl.copy.end && reachable(w, h, primary)) {
-			r->copy = primary->repl.copy;
-			exempt(w, EXEMPT_STREAM_FLUSHED);
+		    r->copy.end < primary->repl.copy.end) {
+			if (delay_us == 0 && has_path(w, h, primary))
+				r->copy = primary->repl.copy;
+			else
+				r->rest_at_us = w->now_us + delay_us;
 		}
 	}
 }

@@ -29,7 +29,6 @@
 	X(REPLICA_FORCED)
 
 #define KNOWN_FAILURES(X)                                                                          \
-	X(STREAM_DIES_WITH_PROCESS)                                                                \
 	X(WINNER_RETURNS_EMPTY)                                                                    \
 	X(UNSYNCED_REPLICA_WINS)                                                                   \
 	X(RESTARTED_REPLICA_LOSES)                                                                 \

@@ -15,6 +15,7 @@
 #include "app/db/store/slot_table.h"
 #include "app/net/tcp/chunk.h"
 #include "app/node/loop/aftermath.h"
+#include "app/node/loop/aftermath_streams.h"
 #include "app/node/loop/control.h"
 #include "proto/base/assert.h"
 #include "proto/base/crc16.h"
@@ -29,8 +30,6 @@
 #define SLOW_TURN_US  3000 /* but one in SLOW_ONE this: another process had the core */
 #define SLOW_ONE      3000
 #define MTU           1500
-#define ELECTION_US   10000 /* these two as in app/node/loop/keeper_duty.c */
-#define REST_US       500
 #define HOST_LOSS_ONE 3
 #define LATE_TIMEOUTS 6 /* a late notice may outlast a failover and a restart */
 
@@ -234,9 +233,35 @@ host_kill(struct host *host)
 	net_unplug(host->id);
 }
 
+static bool
+read_copy(const void *copy, uint64_t offset, uint8_t *to, size_t len)
+{
+	memcpy(to, (const uint8_t *)copy + offset, len);
+	return true;
+}
+
+/* A real keeper has the node's memory to the end. Here that goes when the node's files are closed,
+ * so unfinished streams get a copy of their bytes. */
+static void
+copy_streams(struct last_streams *all)
+{
+	for (struct last_stream *s = all->of; s < all->of + all->count; s++) {
+		uint32_t from = s->acknowledged, len = s->is_open ? s->bytes.end - from : 0;
+		uint8_t *copy = malloc(len + 1);
+		ASSERT(copy != NULL && (len == 0 || tail_bytes_read(&s->bytes, from, copy, len)));
+		s->bytes = (struct tail_bytes){.queue_end = from,
+					       .end = from + len,
+					       .read_more = read_copy,
+					       .owner = copy};
+	}
+}
+
 static void
 free_keeper(struct host *host)
 {
+	const struct last_streams *all = aftermath_streams(host->aftermath);
+	for (unsigned i = 0; i < all->count; i++)
+		free((void *)(uintptr_t)all->of[i].bytes.owner);
 	aftermath_free(host->aftermath);
 	host->aftermath = NULL;
 	net_unplug(host->id);
@@ -246,8 +271,8 @@ static void
 run_keeper(void *of)
 {
 	struct host *host = of;
-	while (scheduler_now_us() < host->keeper_until_us)
-		scheduler_sleep(aftermath_refuse(host->aftermath) ? 1 : REST_US);
+	for (uint32_t us; (us = aftermath_turn(host->aftermath)) != AFTERMATH_OVER;)
+		scheduler_sleep(us + 1);
 	free_keeper(host);
 }
 
@@ -262,12 +287,12 @@ host_kill_process(struct host *host)
 	ASSERT(aftermath != NULL);
 	if (has_ended)
 		aftermath_forget_node(aftermath);
-	if (aftermath_reset_peers(aftermath))
-		scheduler_sleep(ELECTION_US);
-	aftermath_reset_clients(aftermath);
+	for (uint32_t us = aftermath_turn(aftermath); !aftermath_has_reset_clients(aftermath);
+	     us = aftermath_turn(aftermath))
+		scheduler_sleep(us + 1);
+	copy_streams(aftermath_streams(aftermath));
 	if (!has_ended)
 		aftermath_forget_node(aftermath);
-	host->keeper_until_us = scheduler_now_us() + host->config.keeper_timeout_ms * 1000ull;
 	destroy_node(host);
 	host->aftermath = aftermath;
 	host->keeper = scheduler_start(run_keeper, host);

@@ -51,7 +51,6 @@ struct host {
 	unsigned switch_one;         /* as in shape, from which it is set at each boot */
 	struct aftermath *aftermath; /* while its keeper runs, which is this task */
 	int keeper;
-	uint64_t keeper_until_us;
 	unsigned switched; /* lcores that are stopped at a switch point */
 	struct control_stop control_stop;
 	void (*after_turn)(struct host *host); /* of any lcore; may be NULL */

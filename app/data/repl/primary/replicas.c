@@ -479,6 +479,17 @@ end_if_served(struct repl_lcore *l, struct replica *r)
 	return true;
 }
 
+/* Nothing but the stream is queued from now on. */
+static void
+note_shift(struct replica *r)
+{
+	if (r->has_shift || state_of(r) != REPLICA_ONLINE || r->buffered.first != NULL ||
+	    r->without_stream)
+		return;
+	r->stream_shift = conn_position(r->client->conn) - (uint32_t)r->sent;
+	r->has_shift = true;
+}
+
 bool
 replica_turn(struct repl_lcore *l)
 {
@@ -488,6 +499,7 @@ replica_turn(struct repl_lcore *l)
 	uint64_t committed = stream_committed(&l->node->stream);
 	uint64_t sendable = mark_limit(&l->node->lossless.hold, committed);
 	for (struct replica *r = l->replicas; r != NULL; r = r->next) {
+		note_shift(r);
 		if (state_of(r) == REPLICA_ONLINE && replica_send_stream(l, r, sendable)) {
 			busy = true;
 			if (state_of(r) != REPLICA_FREE && !r->without_stream)

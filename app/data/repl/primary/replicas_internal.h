@@ -26,6 +26,9 @@ struct replica {
 	char id_text[REPL_ID_LEN];
 	int64_t wanted; /* PSYNC's offset: the next byte */
 	uint64_t sent;  /* stream offset */
+	/* For the keeper: a byte's position in the connection, minus its offset in the stream. */
+	uint32_t stream_shift;
+	_Atomic bool has_shift;
 	bool capa_eof, capa_psync2;
 	bool plain; /* SYNC: the snapshot comes without a line that names the history */
 	enum snapshot_reader reader;

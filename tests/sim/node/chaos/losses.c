@@ -8,9 +8,10 @@
 #include "tests/sim/node/chaos/reshard.h"
 #include "tests/sim/node/excuses.h"
 
-#define NEWS_US  (2 * SECOND) /* for a node to learn of its successor, and to save that */
-#define PAUSE_US (5 * SECOND) /* half of a source's pause */
-#define SYNC_US  (2 * SECOND) /* for a write to reach a replica, or a quick disk */
+#define RETRANSMIT_US SECOND       /* the longest pause of a keeper */
+#define NEWS_US       (2 * SECOND) /* for a node to learn of its successor, and to save that */
+#define PAUSE_US      (5 * SECOND) /* half of a source's pause */
+#define SYNC_US       (2 * SECOND) /* for a write to reach a replica, or a quick disk */
 
 struct loss {
 	unsigned slot, node; /* that lacks the write */
@@ -142,8 +143,10 @@ excuse_by_lag(const struct loss *l)
 	if (winner->synced_with == owner && winner->unlinked_us > got_us &&
 	    HAS(faults_struck_after(KEPT_CRASHES, got_us), owner) &&
 	    (both & faults_struck_during(SILENCES | POWER_FAILURES | BIT(FORCED_FAILOVER), got_us,
+					 winner->unlinked_us)) == 0 &&
+	    (both & faults_struck_during(DELAYS, winner->unlinked_us - RETRANSMIT_US,
 					 winner->unlinked_us)) == 0)
-		return STREAM_DIES_WITH_PROCESS;
+		return NO_EXCUSE; /* the keeper could have finished the stream */
 	/* After a fault, a replica can take some seconds to connect and to sync. */
 	unsigned hindered = faults_struck_during(CRASHES | SILENCES | DELAYS | BIT(FORCED_FAILOVER),
 						 0, got_us + SYNC_US);

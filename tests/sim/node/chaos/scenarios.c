@@ -46,11 +46,15 @@ move_until(enum move_kind kind, enum event event)
 /* ---- failovers ---- */
 
 static void
-stream_dies_with_process(void)
+keeper_finishes_stream(void)
 {
 	faults_begin(LOST_PACKETS, 0, 30 * MS);
 	run_sleep(25 * MS);
+	uint64_t end = stream_committed(&run.hosts[0].node.repl->stream);
 	faults_begin(CRASH, 0, 2 * T);
+	run_sleep(SECOND);
+	if (run.hosts[1].node.repl->second_offset <= end)
+		violate("n1 has not taken over with the whole stream");
 }
 
 static void
@@ -237,7 +241,6 @@ restart_drops_slot(void)
 
 /* clang-format off */
 static const struct scenario scenarios[] = {
-	{"stream_dies_with_process", stream_dies_with_process, {BIT(DEFAULTS)},  STREAM_DIES_WITH_PROCESS},
 	{"two_winners",              two_winners,              {BIT(TWO_REPLICAS)}, NO_EXCUSE},
 	{"winner_returns_empty",     winner_returns_empty,     {BIT(ALWAYS) | BIT(PRIMARY_FILES)}, WINNER_RETURNS_EMPTY},
 	{"unsynced_replica_wins",    unsynced_replica_wins,    {SHORT},          UNSYNCED_REPLICA_WINS},
@@ -250,6 +253,7 @@ static const struct scenario scenarios[] = {
 	{"handover_loses_writes",    claim_is_unheard,         {BIT(EMPTY_SHARD)},  HANDOVER_LOSES_WRITES},
 	{"handover_leaves_keys",     handover_leaves_keys,     {GROWS},          HANDOVER_LEAVES_KEYS},
 	{"handover_stops",           claim_is_unheard,         {GROWS},          HANDOVER_STOPS},
+	{"keeper_finishes_stream",   keeper_finishes_stream,   {BIT(DEFAULTS)}},
 	{"stale_claim",              stale_claim,              {SHORT | BIT(EMPTY_SHARD)}},
 	{"slots_lost_while_loading", slots_lost_while_loading, {SYNC | SHORT | BIT(EVERYSEC)}},
 	{"target_loses_power",       target_loses_power,       {BIT(SYNC_REPLICATION) | SHORT | BIT(EVERYSEC)}},

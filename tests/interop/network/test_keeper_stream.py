@@ -1,0 +1,124 @@
+"""A crashed primary's replica still gets the acknowledged writes: from the kernel of a stock server,
+and from the keeper of a node. The test plays the replica, because the periodic REPLCONF ACK of a
+real one makes a kernel discard the rest."""
+import contextlib
+import random
+
+import pytest
+
+from lab import NODE_IP, PORT, Cluster, Connection, Down, Node, Processes, keeper, stock, wait_until
+from lab.background import Repeating
+from lab.loss import dropping
+from lab.network import IPV6_READY
+from lab.quick_election import KEY, NEVER, crash_under_writes, form, role
+from lab.shared import HOST_IP, Host
+from lab.tls import Certificates
+
+QUIET = ("--repl-ping-replica-period", "3600", "--repl-diskless-sync", "no")
+
+
+def follow(address, tls=None):
+    """Returns a client, and a replica that has read the whole stream."""
+    client, replica = (Connection(address, 20, tls) for _ in range(2))
+    replica.send(("PSYNC", "?", -1))
+    while b"$" not in replica.buffer:
+        replica.more()
+    wait_until(lambda: replica.send(("REPLCONF", "ACK", 0)) or
+               b"state=online" in client.call("INFO", "replication"), "the replica is online")
+    client.call("SET", "first", "write")
+    while not replica.buffer.endswith(b"write\r\n"):
+        replica.more()
+    replica.buffer = b""
+    return client, replica
+
+
+def to_port_of(replica):
+    return f"tcp dport {replica.socket.getsockname()[1]}"
+
+
+def crash_with_unsent_writes(crash, address, count, size, tls=None):
+    client, replica = follow(address, tls)
+    writes = [[b"SET", b"key", random.Random(i).randbytes(size)] for i in range(count)]
+    with client, replica:
+        with dropping(to_port_of(replica)):
+            for write in writes:
+                assert client.call(*write) == b"OK"
+            crash()
+        with dropping(f"{to_port_of(replica)} numgen inc mod 100 == 50"):
+            assert all(replica.receive() == write for write in writes)
+            with pytest.raises(Down, match="reset|closed|EOF"):
+                replica.receive()
+
+
+def test_the_kernel_finishes_the_stream_of_valkey():
+    with Processes() as processes:
+        server = processes.serve("stock", [stock.find("valkey-9.1").server, "--save", "", *QUIET])
+        crash_with_unsent_writes(lambda: (server.kill(), server.wait()), ("127.0.0.1", 6379), 10, 50)
+
+
+@pytest.mark.asan
+@pytest.mark.shapes("two", "queues")
+@pytest.mark.parametrize("count, size", [(1, 50), (500, 50000)], ids=("one packet", "25 MB"))
+def test_the_keeper_finishes_the_stream(count, size):
+    with Node(*QUIET, memory=512) as node:
+        crash_with_unsent_writes(node.kill, (NODE_IP, PORT), count, size)
+
+
+def test_with_tls_over_ipv6():
+    certificates = Certificates()
+    with Node(*QUIET, "--ip", "fd00:77::2/64", "--tls-port", "6380", *certificates.directives(),
+              memory=512) as node:
+        node.space.ip("addr", "add", "fd00:77::1/64", "dev", "dtap0", "nodad")
+        wait_until(lambda: IPV6_READY in node.log(), "duplicate address detection succeeds")
+        crash_with_unsent_writes(node.kill, ("fd00:77::2", 6380), 70, 50000,
+                                 certificates.context(certificates))
+
+
+@pytest.mark.parametrize("path", ("xdp", "kernel"))
+def test_on_a_shared_interface(path):
+    with Host() as host:
+        host.start(*QUIET)
+        if path == "kernel":
+            host.space.join()
+        crash_with_unsent_writes(host.kill, (HOST_IP, PORT), 200, 50000)
+
+
+def test_a_replica_that_is_gone_does_not_keep_the_next_node_from_starting():
+    with Node(*QUIET, memory=512) as node:
+        client, replica = follow((NODE_IP, PORT))
+        with client, replica, dropping(to_port_of(replica)):
+            client.call("SET", "last", "write")
+            node.kill()
+            old = node.process.pid
+            node.start()
+            assert not keeper.keepers_of(old)
+
+
+def test_a_replica_is_elected_although_the_last_segment_and_the_notice_were_lost():
+    with Cluster(4, options=NEVER) as lab:
+        form(lab, (1, 2, 3), (4,))
+        with Connection(lab.address(1), 20) as client:
+            with dropping(f"ip saddr {lab.address(1)[0]}", bridged=True):
+                client.call("SET", KEY, "acknowledged")
+                lab.kill(1)
+                with pytest.raises(Down, match="reset"):
+                    client.receive()
+        wait_until(lambda: role(lab, 4) == b"master", "the replica is elected")
+        assert lab.ask(4, "GET", KEY) == b"acknowledged"
+
+
+@pytest.mark.shapes("two")
+def test_a_crash_under_pipelines_of_large_values_loses_no_write():
+    def writer(connection):
+        def pipeline():
+            connection.send(*[("SET", f"{KEY}{i}", b"x" * 50000) for i in range(32)])
+            replies.extend(connection.receive() for _ in range(32))
+        return Repeating(pipeline)
+
+    replies = []
+    with Cluster(4, options=NEVER) as lab, contextlib.ExitStack() as stack:
+        form(lab, (1, 2, 3), (4,))
+        for _ in range(8):
+            writer(stack.enter_context(Connection(lab.address(1), 20))).start()
+        wait_until(lambda: len(replies) > 500, "the pipelines run")
+        crash_under_writes(lab, 1, (4,))
