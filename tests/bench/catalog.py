@@ -13,7 +13,7 @@ VHOST = Benchmark("vhost.cli", "the main table, or those that --only names")
 TABLES = ("idle", "flood", "loss", "offload", "commands", "scripts", "aof", "bigkeys", "steps", "tls")
 BENCHMARKS = {
     "cache": Benchmark("cache", "the cost of eviction and expiry", "release", "--long"),
-    "distance": Benchmark("distance", "a replica that is far away or slow", "release", "--long"),
+    "distance": Benchmark("distance", "a replica that is far away or slow", "node", "--long"),
     "failover": Benchmark("failover", "the phases of a failover; false suspicions"),
     "growth": Benchmark("growth", "how the cost of an operation grows with its input", "release", "--test"),
     "interface": Benchmark("interface", "a node on a shared interface"),

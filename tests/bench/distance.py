@@ -10,18 +10,19 @@ writes      2,500 SETs of 10 KB are offered each second, with the replica 30 ms 
 Needs root and /dev/net/tun. Exit status 2: a target was missed.
 """
 import argparse
-import json
 import random
 import statistics
 import time
 
-from lab import BUILD, Cluster, Connection, Who, check, fields, run, stock, wait_until
+from lab import Cluster, Connection, Who, check, fields, stock, wait_until
 from lab.distance import Distances
 from lab.measure.header import print_header
+from lab.measure.local import encode
 
 PEER = "valkey-9.1"
 ROUND_TRIP_S, SLOW_MBIT = 0.03, 10
 VALUE_SIZE, KEYS, RATE = 10000, 6000, 2500
+BATCH = 2  # the client sleeps between pipelines, so that it leaves the cores to the servers
 SYNC_RATIO_MAX, WRITE_RATIO_MIN = 1.4, 0.95
 OPTIONS = ("--cluster-enabled", "no", "--repl-diskless-sync-delay", "0", "--repl-diskless-load", "swapdb")
 MBUFS = ("--rx-mbufs", "24000")  # about as many as the default maxclients gives
@@ -43,12 +44,15 @@ def write_rate(lab: Cluster, primary: Who, seconds: float) -> float:
     with Connection(lab.address(primary), 60) as client:
         client.call("INCR", "round")
         check(client.call("WAIT", 1, 50000) == 1, "the replica has caught up")
-    out = json.loads(run(f"{BUILD}/app/bench/pollis-bench-sockets", "--server", lab.endpoint(primary),
-                         *f"--quiet --json --connections 4 --keys 100 --mix 0:100 --rate {RATE}".split(),
-                         "--value-size", str(VALUE_SIZE), "--seconds", str(seconds)).stdout)
-    check(out["errors"] + out["wrong"] == 0, str(out))
+        batch = encode((b"SET", b"%d" % key, random.randbytes(VALUE_SIZE)) for key in range(BATCH))
+        served, begun = 0, time.monotonic()
+        while (elapsed := time.monotonic() - begun) < seconds:
+            client.socket.sendall(batch)
+            check(all(client.receive() == b"OK" for _ in range(BATCH)), "the writes succeed")
+            served += BATCH
+            time.sleep(max(0, begun + served / RATE - time.monotonic()))
     check("state=online" in lab.text(primary, "INFO", "replication"), "the replica still follows")
-    return float(out["rps"])
+    return served / elapsed
 
 
 def measure(lab: Cluster, primary: Who, replica: Who, seconds: float, rounds: int) -> list[float]:
