@@ -3,8 +3,10 @@ import random
 
 import pytest
 
-from lab import Cluster, Connection, check, fields, wait_until
+from lab import PORT, Cluster, Connection, check, fields, run, wait_until
 from lab.distance import Distances
+from lab.process import Processes
+from lab.shared import HOST_IP, Host
 from lab.tls import Certificates
 
 OPTIONS = ("--cluster-enabled", "no", "--repl-diskless-sync-delay", "0", "--enable-debug-command", "yes")
@@ -40,6 +42,25 @@ def test_schedule_7_writes_run_ahead_of_a_slow_replica(primary, tls, tmp_path):
             write(lab, primary, count)
             check(lab.ask(replica, "DBSIZE") < 0.9 * count, "the replies have not waited for the link")
         await_same(lab, primary, replica)
+
+
+def test_schedule_7_writes_run_ahead_of_a_slow_replica_that_the_kernel_carries():
+    count, port = 1500, 7001
+    with Host() as host, Processes() as processes:
+        host.space.ip("link", "set", "lo", "mtu", "1500")
+        host.start(*OPTIONS)
+        processes.serve("replica", host.command(
+            *f"redis-server --port {port} --protected-mode no --replicaof 127.0.0.1 {PORT}".split(),
+            "--save", "", "--dir", processes.folder), "Finished with success")
+        with Connection((HOST_IP, PORT), 120) as client, Connection((HOST_IP, port), 60) as replica:
+            client.call("SET", 0, 0)
+            check(client.call("WAIT", 1, 100000) == 1, "the replica follows")
+            run(*host.command(*"tc qdisc add dev lo root tbf rate 10mbit burst 16kb latency 10ms".split()))
+            for key in range(count):
+                client.call("SET", key, bytes(VALUE_SIZE))
+            check(replica.call("DBSIZE") < 0.9 * count, "the replies have not waited for the link")
+            run(*host.command(*"tc qdisc del dev lo root".split()))
+            wait_until(lambda: replica.call("DBSIZE") == count, "the replica catches up", 60)
 
 
 def test_a_distant_replica_gets_all_data_although_packets_are_lost():
