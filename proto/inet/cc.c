@@ -6,6 +6,8 @@
 #include "proto/base/compiler.h"
 #include "proto/inet/bounds.h"
 
+#define PROVED_SEGMENTS 24u
+
 /* RFC 5681 3.1, equation (4). */
 static uint32_t
 half_flight(const struct cc *cc, uint32_t flight)
@@ -45,6 +47,17 @@ enter(struct cc *cc, enum cc_phase phase)
 	cc->credit = 0;
 }
 
+/* RFC 3465 2.2 and 2.3 allow two segments for each ACK of slow start, and one after a timeout. But
+ * receivers acknowledge whole bursts, so a long path would take seconds to fill. A window that has
+ * proved itself therefore gets the limit of RFC 9406 4.3. */
+static uint32_t
+segments_per_ack(const struct cc *cc)
+{
+	if (cc->phase == CC_LOSS)
+		return 1;
+	return cc->cwnd < PROVED_SEGMENTS * cc->mss ? 2 : 8;
+}
+
 static void
 grow(struct cc *cc, uint32_t acked, uint32_t flight)
 {
@@ -53,8 +66,7 @@ grow(struct cc *cc, uint32_t acked, uint32_t flight)
 	if (cc->cwnd >= CC_CWND_MAX || flight + cc->mss <= (slow_start ? cc->cwnd / 2 : cc->cwnd))
 		return;
 	if (slow_start) {
-		/* RFC 3465 2.2 and 2.3: two segments per ACK at most, one after a timeout. */
-		cc->cwnd += least(acked, (cc->phase == CC_LOSS ? 1u : 2u) * cc->mss);
+		cc->cwnd += least(acked, segments_per_ack(cc) * cc->mss);
 		return;
 	}
 	cc->credit += acked;
