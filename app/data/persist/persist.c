@@ -41,6 +41,7 @@ persist_turn(struct persist_lcore *l, uint64_t now_us)
 		shutdown_end_snapshots(l->node);
 	bool busy = snapshot_turn(l);
 	busy |= aof_turn(l);
+	shutdown_watch_clients(l);
 	if (l->self == 1) {
 		busy |= replaced_files_turn(l->node);
 		busy |= file_pieces_turn(&l->node->pieces);
@@ -61,11 +62,12 @@ persist_next_at(const struct persist_lcore *l)
 	uint64_t at = l->share != NULL ? l->watch_at_us : UINT64_MAX;
 	if (l->share != NULL && key_delay_waits(&l->snapshot_delay, l->now_us))
 		at = sooner(at, l->snapshot_delay.until_us);
+	at = sooner(at, shutdown_next_at(l));
 	if (l->self != 1)
 		return at;
 	if (server_config(l->server)->save_points.count > 0 || aof_is_watched(l->node))
 		at = sooner(at, l->watch_at_us + SAVE_POLL_US);
-	return sooner(at, sooner(rdb_load_next_at(l), shutdown_next_at(l)));
+	return sooner(at, rdb_load_next_at(l));
 }
 
 bool

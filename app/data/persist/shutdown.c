@@ -2,9 +2,12 @@
 #include "app/data/persist/shutdown.h"
 
 #include "app/data/persist/persist.h"
+#include "app/db/exec/node_role.h"
 #include "app/db/exec/parts.h"
+#include "app/db/exec/redirect.h"
 #include "app/db/exec/refusal.h"
 #include "app/db/exec/text.h"
+#include "app/db/exec/tracking/tracking.h"
 #include "app/db/store/slot_table.h"
 #include "proto/base/assert.h"
 #include "proto/base/counter.h"
@@ -14,7 +17,7 @@
 	5000 /* how often to check on other lcores and the disk, which send no mail */
 #define HANDOVER_US 2000000 /* how long a successor has to take over */
 #define ATTEMPT_US  5500000 /* after which it has given up (cluster/RULES.md J) */
-#define QUIET_US    1000000 /* after so long without a MOVED, the clients have left */
+#define QUIET_US    1000000 /* a client may need so long to act on a MOVED */
 
 #define ERROR_REFUSED "ERR Errors trying to SHUTDOWN. Check logs."
 
@@ -23,6 +26,8 @@ set_state(struct shutdown *shutdown, enum shutdown_state state)
 {
 	ASSERT(shutdown_may_become(shutdown->state, state));
 	shutdown->state = state;
+	shutdown->step_is_due = false;
+	atomic_store(&shutdown->untold, 0);
 }
 
 static void
@@ -67,6 +72,105 @@ is_unsafe(struct persist_lcore *l, unsigned words)
 	return !(words & SHUTDOWN_FORCE);
 }
 
+/* ---- redirecting clients ---- */
+
+/* Runs inside a barrier. state is LINGERING or REDIRECTING. */
+static void
+begin_redirecting(struct persist_lcore *first, enum shutdown_state state, uint64_t until_us)
+{
+	const struct server_group *group = first->node->group;
+	struct shutdown *shutdown = &first->node->shutdown;
+	set_state(shutdown, state);
+	shutdown->step_until_us = until_us;
+	for (unsigned i = 0; i < group->count; i++)
+		redirect_begin_sweep(group->members[i]);
+	atomic_store(&shutdown->untold, (UINT32_C(1) << group->count) - 1);
+	publish_event(first->node, SHUTDOWN_EVENT_REDIRECTING);
+	notes_add(first->notes, NOTE_NOTICE,
+		  "%s has taken over. Redirecting clients before shutting down.",
+		  state == SHUTDOWN_LINGERING ? "Another node" : "A replica");
+}
+
+static uint32_t
+untold_bit(const struct persist_lcore *l)
+{
+	return atomic_load_explicit(&l->node->shutdown.untold, memory_order_relaxed) &
+	       (UINT32_C(1) << (l->self - 1));
+}
+
+void
+shutdown_watch_clients(struct persist_lcore *l)
+{
+	uint32_t bit = untold_bit(l);
+	if (bit != 0 && redirect_has_told_all(l->server))
+		atomic_fetch_and(&l->node->shutdown.untold, ~bit);
+}
+
+static bool
+is_urgent(const struct persist *node)
+{
+	return (node->shutdown.words & SHUTDOWN_NOW) || group_must_exit(node->group);
+}
+
+static bool
+still_redirects(const struct persist_lcore *first)
+{
+	const struct server_group *group = first->node->group;
+	const struct shutdown *shutdown = &first->node->shutdown;
+	if (is_urgent(first->node) || first->now_us >= shutdown->step_until_us)
+		return false;
+	if (atomic_load(&shutdown->untold) != 0)
+		return true;
+	for (unsigned i = 0; i < group->count; i++)
+		if (elapsed(counter_read(&server_refusals(group->members[i])->moved_at_us),
+			    first->now_us) < QUIET_US)
+			return true;
+	return elapsed(atomic_load(&group->slots->lost_at_us), first->now_us) < QUIET_US;
+}
+
+static uint64_t
+timeout_us(const struct persist_lcore *l)
+{
+	return (uint64_t)server_config(l->server)->shutdown_timeout_s * 1000000;
+}
+
+/* Returns until when a node that has lost all its slots may linger, and 0 for any other node. */
+static uint64_t
+lingers_until(const struct persist_lcore *first)
+{
+	const struct slot_table *slots = first->node->group->slots;
+	uint64_t lost_at_us = slots != NULL ? atomic_load(&slots->lost_at_us) : 0;
+	return lost_at_us == 0 || serves_slots(slots) ? 0 : lost_at_us + timeout_us(first);
+}
+
+/* ---- requests ---- */
+
+static void
+decide_handover(struct persist *node)
+{
+	if ((node->shutdown.words & SHUTDOWN_FAILOVER) && serves_slots(node->group->slots) &&
+	    !node->load.under_way)
+		atomic_store(&node->group->hands_over, true);
+}
+
+/* A node that was elected while it lingered needs the whole timeout for its replicas. */
+static void
+begin_waiting(struct persist_lcore *first)
+{
+	struct persist *node = first->node;
+	struct shutdown *shutdown = &node->shutdown;
+	set_state(shutdown, SHUTDOWN_WAITING);
+	shutdown->had_slots = serves_slots(node->group->slots);
+	if (shutdown->words & SHUTDOWN_NOW)
+		shutdown->until_us = 0;
+	else if (shutdown->had_slots)
+		shutdown->until_us = server_now_us(first->server) + timeout_us(first);
+	decide_handover(node);
+	node->hooks->shutdown_begins(first->replication);
+	atomic_store(&node->group->shutting_down, true);
+	node->hooks->shutdown_paused_writes(first->replication);
+}
+
 const char *
 shutdown_ask(struct persist_lcore *first, unsigned words)
 {
@@ -86,20 +190,19 @@ shutdown_ask(struct persist_lcore *first, unsigned words)
 	else if (is_unsafe(first, words))
 		return ERROR_REFUSED;
 	shutdown->words = (shutdown->words & ~(unsigned)SHUTDOWN_ABORT) | words;
-	if ((words & SHUTDOWN_FAILOVER) && shutdown->state <= SHUTDOWN_WAITING &&
-	    serves_slots(node->group->slots) && !node->load.under_way)
-		atomic_store(&node->group->hands_over, true);
+	if (shutdown->state == SHUTDOWN_WAITING)
+		decide_handover(node);
 	if ((words & SHUTDOWN_NOW) && group_must_exit(node->group))
 		shutdown->until_us = 0; /* a signal on another lcore may have been obeyed first */
 	if (shutdown->state != SHUTDOWN_IDLE)
 		return NULL;
-	uint64_t timeout_us = (uint64_t)server_config(first->server)->shutdown_timeout_s * 1000000;
+	uint64_t now_us = server_now_us(first->server), linger_us = lingers_until(first);
 	shutdown->asked++;
-	set_state(shutdown, SHUTDOWN_WAITING);
-	shutdown->until_us = words & SHUTDOWN_NOW ? 0 : server_now_us(first->server) + timeout_us;
-	node->hooks->shutdown_begins(first->replication);
-	atomic_store(&node->group->shutting_down, true);
-	node->hooks->shutdown_paused_writes(first->replication);
+	shutdown->until_us = now_us + timeout_us(first);
+	if (now_us < linger_us && !is_urgent(node))
+		begin_redirecting(first, SHUTDOWN_LINGERING, linger_us);
+	else
+		begin_waiting(first);
 	return NULL;
 }
 
@@ -124,12 +227,30 @@ shutdown_ask_while_busy(void *persist_lcore, unsigned words)
 	return NULL;
 }
 
-void
-shutdown_obey_signal(struct persist_lcore *l)
+bool
+shutdown_wants_barrier(const struct persist_lcore *l)
 {
+	return l->shutdown_asked || (l->self == 1 && l->node->shutdown.step_is_due);
+}
+
+void
+shutdown_act(struct persist_lcore *l)
+{
+	struct shutdown *shutdown = &l->node->shutdown;
 	if (l->shutdown_asked)
 		shutdown_ask(l->node->members[0], l->shutdown_words);
 	l->shutdown_asked = false;
+	if (!shutdown_wants_barrier(l))
+		return;
+	if (shutdown->state == SHUTDOWN_WAITING) {
+		atomic_store(&l->node->group->hands_over, true);
+		tracking_note_flush(l->server);
+		begin_redirecting(l, SHUTDOWN_REDIRECTING, shutdown->until_us);
+	} else if (is_unsafe(l, shutdown->words)) {
+		stay(l, SHUTDOWN_EVENT_ABORTED);
+	} else {
+		begin_waiting(l);
+	}
 }
 
 /* ---- the handover ---- */
@@ -158,33 +279,6 @@ await_successor(struct persist_lcore *first)
 		stay(first, SHUTDOWN_EVENT_ABORTED);
 	else
 		set_state(shutdown, SHUTDOWN_WAITING);
-}
-
-static void
-begin_redirecting(struct persist_lcore *first)
-{
-	struct shutdown *shutdown = &first->node->shutdown;
-	set_state(shutdown, SHUTDOWN_REDIRECTING);
-	shutdown->step_until_us = first->now_us + QUIET_US;
-	publish_event(first->node, SHUTDOWN_EVENT_REDIRECTING);
-	notes_add(first->notes, NOTE_NOTICE,
-		  "A replica has taken over. Redirecting clients before shutting down.");
-}
-
-static bool
-still_redirects(struct persist_lcore *first)
-{
-	const struct server_group *group = first->node->group;
-	struct shutdown *shutdown = &first->node->shutdown;
-	uint64_t moved = 0;
-	for (unsigned i = 0; i < group->count; i++)
-		moved += counter_read(
-			&server_refusals(group->members[i])->redirected[REDIRECT_MOVED]);
-	if (moved != shutdown->moved)
-		shutdown->step_until_us = first->now_us + QUIET_US;
-	shutdown->moved = moved;
-	return !(shutdown->words & SHUTDOWN_NOW) && first->now_us < shutdown->until_us &&
-	       first->now_us < shutdown->step_until_us;
 }
 
 /* ---- the last steps ---- */
@@ -267,9 +361,12 @@ shutdown_turn(struct persist_lcore *first)
 	case SHUTDOWN_DONE:
 		shutdown_end_snapshots(node);
 		break;
+	case SHUTDOWN_LINGERING:
+		shutdown->step_is_due = !still_redirects(first);
+		break;
 	case SHUTDOWN_WAITING:
-		if (group_has_handed_over(node->group))
-			begin_redirecting(first);
+		if (shutdown->had_slots && node_role(group_mode(node->group)) == ROLE_REPLICA)
+			shutdown->step_is_due = true;
 		else if (!aof_delays_shutdown(node) &&
 			 node->hooks->replicas_are_done(first->replication))
 			save_or_go(first);
@@ -300,11 +397,13 @@ shutdown_turn(struct persist_lcore *first)
 }
 
 uint64_t
-shutdown_next_at(const struct persist_lcore *first)
+shutdown_next_at(const struct persist_lcore *l)
 {
-	enum shutdown_state state = first->node->shutdown.state;
-	return state != SHUTDOWN_IDLE && state != SHUTDOWN_DONE ? first->now_us + SHUTDOWN_POLL_US
-								: UINT64_MAX;
+	const struct shutdown *shutdown = &l->node->shutdown;
+	bool polls = l->self == 1
+			     ? shutdown->state != SHUTDOWN_IDLE && shutdown->state != SHUTDOWN_DONE
+			     : untold_bit(l) != 0;
+	return polls ? l->now_us + SHUTDOWN_POLL_US : UINT64_MAX;
 }
 
 void

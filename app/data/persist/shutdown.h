@@ -7,8 +7,12 @@
  * With FAILOVER, a cluster primary takes these steps before it saves:
  *
  *     WAITING --it names a successor--> HANDING_OVER --it is a replica, or 2 s--> WAITING
- *     WAITING --it is a replica--> REDIRECTING --1 s without a MOVED, shutdown-timeout, or NOW-->
- *     SAVING
+ *     WAITING --it is a replica--> REDIRECTING --its clients know (L6)--> SAVING
+ *
+ * The latter also applies to a primary that is replaced without having asked for it. A node that
+ * had lost its slots before the request works on as usual at first, so it stays a good replica:
+ *
+ *     IDLE --> LINGERING --its clients know (L6)--> WAITING
  *
  * Each step goes back to IDLE at SHUTDOWN ABORT, or if a file could not be written. SAVING is
  * skipped if there is nothing to save.
@@ -21,9 +25,15 @@
  *     given up, and what it has not written yet is dropped.
  * L4  A node that has handed over pauses nothing, and replies MOVED until it ends. It does not
  *     connect to the new primary: a full sync would delete the keys that it is about to save, and
- *     with sync-replication it would join a set that it leaves at once.
+ *     with sync-replication it would join a set that it leaves at once. Its keys grow old, so
+ *     it redirects READONLY clients too, and invalidates what tracking clients have cached.
  * L5  SHUTDOWN ABORT prolongs HANDING_OVER until the successor has won or given up, because it
- * would lack the writes that were resumed. Written inside a barrier, or by data lcore 1.
+ *     would lack the writes that were resumed.
+ * L6  Some client libraries learn of a new owner only by MOVED. So the node stays until each
+ *     connection that used its slots has had one or has ended, and none has been needed for 1 s.
+ *     NOW ends that wait. So does shutdown-timeout, from the request or from an earlier loss.
+ *
+ * The state is written inside a barrier, or by data lcore 1.
  */
 #pragma once
 #include <stdatomic.h>
@@ -36,6 +46,7 @@ struct text;
 
 enum shutdown_state {
 	SHUTDOWN_IDLE,
+	SHUTDOWN_LINGERING,
 	SHUTDOWN_WAITING,
 	SHUTDOWN_HANDING_OVER,
 	SHUTDOWN_REDIRECTING,
@@ -47,7 +58,8 @@ static inline bool
 shutdown_may_become(enum shutdown_state from, enum shutdown_state to)
 {
 	static const uint8_t next[] = {
-		[SHUTDOWN_IDLE] = 1u << SHUTDOWN_WAITING,
+		[SHUTDOWN_IDLE] = (1u << SHUTDOWN_LINGERING) | (1u << SHUTDOWN_WAITING),
+		[SHUTDOWN_LINGERING] = (1u << SHUTDOWN_IDLE) | (1u << SHUTDOWN_WAITING),
 		[SHUTDOWN_WAITING] = (1u << SHUTDOWN_IDLE) | (1u << SHUTDOWN_HANDING_OVER) |
 				     (1u << SHUTDOWN_REDIRECTING) | (1u << SHUTDOWN_SAVING) |
 				     (1u << SHUTDOWN_DONE),
@@ -78,15 +90,18 @@ struct shutdown {
 	uint64_t asked;            /* shutdowns so far */
 	_Atomic uint64_t given_up; /* number of the last one that failed or was aborted */
 	uint64_t until_us;         /* end of the wait for replicas, and of REDIRECTING */
-	uint64_t step_until_us;    /* end of HANDING_OVER; of REDIRECTING unless a MOVED is sent */
-	uint64_t moved;            /* MOVED replies of the node when that was set */
-	uint64_t save;             /* number of the save to wait for */
+	uint64_t step_until_us;    /* end of LINGERING, HANDING_OVER or REDIRECTING */
+	_Atomic uint32_t
+		untold;   /* a bit for each data lcore whose clients may still need a MOVED */
+	bool had_slots;   /* when WAITING began */
+	bool step_is_due; /* the next step needs a barrier */
+	uint64_t save;    /* number of the save to wait for */
 };
 
 /* Inside a barrier: begins a shutdown, or aborts it. words: flags of enum shutdown_word. Returns
  * the error, or NULL. first: data lcore 1. */
 const char *shutdown_ask(struct persist_lcore *first, unsigned words);
-/* Any data lcore: leaves the request to shutdown_obey_signal() in its next barrier. */
+/* Any data lcore: leaves the request to shutdown_act() in its next barrier. */
 void shutdown_ask_later(struct persist_lcore *l, unsigned words);
 /* Any data lcore, during a long script: returns the error if a shutdown with NOSAVE would fail.
  * Otherwise all scripts end, and the shutdown can neither fail nor be aborted. */
@@ -97,9 +112,12 @@ void shutdown_end_snapshots(struct persist *node);
 void shutdown_hand_over(struct persist_lcore *first);
 /* Each turn of data lcore 1: takes the next step when it is due. */
 void shutdown_turn(struct persist_lcore *first);
-/* Inside a barrier: begins the shutdown that a signal has asked for, if there is one. */
-void shutdown_obey_signal(struct persist_lcore *l);
-/* Returns when shutdown_turn() is due, in monotonic microseconds; UINT64_MAX if never. */
-uint64_t shutdown_next_at(const struct persist_lcore *first);
+/* Each turn of each data lcore: finds out whether its clients have been redirected. */
+void shutdown_watch_clients(struct persist_lcore *l);
+bool shutdown_wants_barrier(const struct persist_lcore *l);
+/* Inside a barrier: begins the shutdown that a signal has asked for, or takes the next step. */
+void shutdown_act(struct persist_lcore *l);
+/* Returns when this lcore's next turn is due, in monotonic microseconds; UINT64_MAX if never. */
+uint64_t shutdown_next_at(const struct persist_lcore *l);
 /* Appends the line of INFO server about a shutdown in progress. */
 void shutdown_info(const struct persist_lcore *l, struct text *out);

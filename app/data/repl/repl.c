@@ -159,11 +159,11 @@ bool
 repl_wants_barrier(const struct repl_lcore *l)
 {
 	if (l->node->persist->load.under_way) /* rdb_load.h D2 */
-		return rdb_load_wants_barrier(l->persist) || l->persist->shutdown_asked;
+		return rdb_load_wants_barrier(l->persist) || shutdown_wants_barrier(l->persist);
 	return repl_role_is_due(l) || l->resume_us != 0 || server_feed(l->server)->failed ||
 	       replica_waits(l) || sync_waits(l) || rdb_file_wants_barrier(l->persist) ||
-	       aof_wants_barrier(l->persist) || l->persist->shutdown_asked || l->backlog_expired ||
-	       failover_wants_barrier(l) || shutdown_wait_wants_barrier(l) ||
+	       aof_wants_barrier(l->persist) || shutdown_wants_barrier(l->persist) ||
+	       l->backlog_expired || failover_wants_barrier(l) || shutdown_wait_wants_barrier(l) ||
 	       lossless_wants_barrier(l);
 }
 
@@ -213,7 +213,7 @@ void
 repl_act(struct repl_lcore *l)
 {
 	repl_flush_all(l->node);
-	shutdown_obey_signal(l->persist);
+	shutdown_act(l->persist);
 	rdb_load_act(l->persist);
 	if (l->node->persist->load.under_way)
 		return;

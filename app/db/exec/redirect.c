@@ -287,7 +287,9 @@ check_slot(struct server *server, const struct call *call, uint32_t word)
 		return n.crosses || (n.different && n.missing > 0) ? REDIRECT_TRY_AGAIN
 								   : REDIRECT_NONE;
 	case SLOT_REMOTE:
-		return replica_may_read(call) ? REDIRECT_NONE : REDIRECT_MOVED;
+		return replica_may_read(call) && !group_has_handed_over(server->group)
+			       ? REDIRECT_NONE
+			       : REDIRECT_MOVED;
 	case SLOT_UNOWNED:
 		break;
 	}
@@ -332,16 +334,21 @@ write_error(struct server *server, const struct call *call, enum redirect redire
 	if (!slot_table_endpoint_of(server->group->slots, slot_word_node(word), call->key.slot,
 				    session_uses_tls(call->session), endpoint))
 		endpoint[0] = '\0';
-	if (redirect == REDIRECT_ASK)
+	if (redirect == REDIRECT_ASK) {
 		resp_errorf(w, "ASK %u %s", call->key.slot, endpoint);
-	else
-		resp_errorf(w, "MOVED %u %s", call->key.slot, endpoint);
+		return;
+	}
+	resp_errorf(w, "MOVED %u %s", call->key.slot, endpoint);
+	call->session->flags &= ~(uint32_t)SESSION_ROUTES_HERE;
+	counter_raise(&server->refusals.moved_at_us, server->now_us);
 }
 
 enum redirect
 redirect_check(struct server *server, const struct call *call, struct resp_writer *w)
 {
 	uint32_t word = call->conditions.word, mode = call->conditions.mode;
+	if (slot_word_state(word) == SLOT_LOCAL || slot_word_state(word) == SLOT_MIGRATING)
+		call->session->flags |= SESSION_ROUTES_HERE;
 	/* The common case is one key in a stable slot of ours. */
 	if (slot_word_state(word) == SLOT_LOCAL && (mode & SLOT_MODE_OK) &&
 	    call->command->first_key == call->command->last_key && call->command->first_key != 0 &&
@@ -393,6 +400,30 @@ redirect_waiting(struct server *server, const struct call *call, struct resp_wri
 	if (redirect != REDIRECT_NONE)
 		write_error(server, call, redirect, word, w);
 	return redirect != REDIRECT_NONE;
+}
+
+void
+redirect_begin_sweep(struct server *server)
+{
+	server->sessions.sweeps[SWEEP_REDIRECTED] = NULL;
+	sweep_begin(server, SWEEP_REDIRECTED);
+}
+
+/* A subscriber, or the client that waits for its SHUTDOWN, sends nothing that could get a MOVED. */
+static bool
+awaits_moved(const struct session *session)
+{
+	return (session->flags & SESSION_ROUTES_HERE) && session->wait != WAIT_SHUTDOWN &&
+	       !(session->flags & (SESSION_SUBSCRIBED | SESSION_MONITOR | SESSION_REPLICA));
+}
+
+bool
+redirect_has_told_all(struct server *server)
+{
+	struct session *const *next = &server->sessions.sweeps[SWEEP_REDIRECTED];
+	for (unsigned i = 0; i < SWEEP_STEP && *next != NULL && !awaits_moved(*next); i++)
+		sweep_next(server, SWEEP_REDIRECTED);
+	return *next == NULL;
 }
 
 /* During FAILOVER writes are paused, and the new primary would still send the client back here.

@@ -32,6 +32,11 @@ bool redirect_waiting(struct server *server, const struct call *call, struct res
 /* Returns whether a primary redirects the call, by call->conditions, whichever keys it has. */
 bool redirect_is_certain(const struct server *server, const struct call *call);
 
+/* For a node that has lost its slots. The first begins a sweep of the server's sessions. The second
+ * takes a step, and returns true when each that had used our slots has had a MOVED or has ended. */
+void redirect_begin_sweep(struct server *server);
+bool redirect_has_told_all(struct server *server);
+
 /* Returns whether the slot is ours or our primary's, so that we serve its shard channels. */
 bool redirect_slot_is_here(const struct server *server, uint16_t slot);
 /* For a replica outside cluster mode: replies -REDIRECT if the client has asked for that with

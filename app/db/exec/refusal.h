@@ -70,6 +70,7 @@ enum redirect {
 /* The server's own lcore writes these, and any lcore may read them (proto/base/counter.h). */
 struct refusal_counters {
 	_Atomic uint64_t refused[REFUSAL_COUNT], redirected[REDIRECT_COUNT];
+	_Atomic uint64_t moved_at_us; /* the time of the last MOVED */
 };
 
 /* These return NAME: the enum value without its prefix, in lower case. */

@@ -56,6 +56,7 @@ enum session_flag {
 	SESSION_TRACKING = 1 << 29,   /* it has a tracker, which may be turned off (tracking.h) */
 	SESSION_RESTRICTED = 1 << 30, /* its commands must be checked (access.h) */
 	SESSION_PRIMARY = 1024,       /* our primary's stream: no slot or role check applies */
+	SESSION_ROUTES_HERE = 8192,   /* it has used a slot of ours, and had no MOVED since */
 };
 
 /* What a client waits for; its next commands wait with it. */
@@ -130,7 +131,7 @@ struct session {
 TAILQ_HEAD(session_list, session);
 
 /* A sweep visits all sessions of a server, a few in each turn. */
-enum sweep { SWEEP_IDLE, SWEEP_CLOSING, SWEEP_KINDS };
+enum sweep { SWEEP_IDLE, SWEEP_CLOSING, SWEEP_REDIRECTED, SWEEP_KINDS };
 
 #define SWEEP_STEP 256u /* sessions in one turn */
 

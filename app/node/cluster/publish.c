@@ -63,6 +63,13 @@ keeps_all(uint32_t old, uint32_t new)
 	return true;
 }
 
+static bool
+goes_to_another_node(uint32_t old, uint32_t new)
+{
+	enum slot_state was = slot_word_state(old);
+	return (was == SLOT_LOCAL || was == SLOT_MIGRATING) && slot_word_state(new) == SLOT_REMOTE;
+}
+
 static void
 endpoint_text(const struct node *n, const struct config *config, char text[SLOT_ENDPOINT_MAX])
 {
@@ -119,6 +126,9 @@ publish_slots(struct slot_table *t, const struct cluster *c, const struct config
 		if (new == old)
 			continue;
 		taken = taken || !keeps_all(old, new);
+		if (goes_to_another_node(old, new))
+			atomic_store_explicit(&t->lost_at_us, c->now_ms * 1000,
+					      memory_order_relaxed);
 		slot_table_set(t, (uint16_t)slot, new);
 	}
 	mode |= c->health.ok ? SLOT_MODE_OK : 0;

@@ -99,6 +99,9 @@ read_signals(struct local_node *node, int fd)
 		node->signal_pending = true;
 		node->shutdown_words = interrupt ? node->config->shutdown_on_sigint
 						 : node->config->shutdown_on_sigterm;
+		if (interrupt &&
+		    node->shutdown_logged % SHUTDOWN_EVENT_COUNT == SHUTDOWN_EVENT_REDIRECTING)
+			node->shutdown_words |= SHUTDOWN_NOW;
 	}
 	if (node->signal_pending)
 		node->signal_pending =

@@ -29,7 +29,7 @@ static void
 session_merge(struct session *session, const struct session *travelled)
 {
 	const uint32_t changes = SESSION_REPLY_SKIP | SESSION_REPLY_SKIP_NEXT | SESSION_ASKING |
-				 SESSION_MULTI | SESSION_DIRTY_EXEC;
+				 SESSION_MULTI | SESSION_DIRTY_EXEC | SESSION_ROUTES_HERE;
 	session->flags = (session->flags & ~changes) | (travelled->flags & changes) |
 			 (travelled->flags & SESSION_CLOSE_AFTER_REPLY);
 	session->last_command = travelled->last_command;

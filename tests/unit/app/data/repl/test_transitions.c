@@ -50,9 +50,9 @@ END_TEST
 
 START_TEST(a_shutdown_that_is_over_cannot_be_taken_back)
 {
-	/* 0 IDLE, 1 WAITING, 2 HANDING_OVER, 3 REDIRECTING, 4 SAVING, 5 DONE */
-	static const char arrows[] = " 0>1  1>2  2>1  1>3  1>4  1>5  3>4  3>5  4>5 "
-				     " 1>0  2>0  3>0  4>0 ";
+	/* 0 IDLE, 1 LINGERING, 2 WAITING, 3 HANDING_OVER, 4 REDIRECTING, 5 SAVING, 6 DONE */
+	static const char arrows[] = " 0>1  1>2  0>2  2>3  3>2  2>4  2>5  2>6  4>5  4>6  5>6 "
+				     " 1>0  2>0  3>0  4>0  5>0 ";
 	EXPECT_ARROWS(shutdown_may_become, SHUTDOWN_DONE, arrows);
 }
 END_TEST

@@ -351,6 +351,41 @@ START_TEST(a_node_without_an_address_is_named_by_slot_only)
 }
 END_TEST
 
+static bool
+all_are_told(void)
+{
+	redirect_begin_sweep(session_fixture.server);
+	return redirect_has_told_all(session_fixture.server);
+}
+
+START_TEST(a_client_of_our_slots_is_awaited_until_it_gets_moved)
+{
+	setup();
+	arrange(SLOT_MIGRATING, OK, 0);
+	ck_assert(all_are_told());
+	ck_assert_int_eq(check("GET {h}gone"), REDIRECT_ASK);
+	ck_assert(!all_are_told());
+	slot_table_set(table, slot_of("{h}"), slot_word(SLOT_REMOTE, OTHER));
+	ck_assert_int_eq(check("GET {h}"), REDIRECT_MOVED);
+	ck_assert(all_are_told());
+	ck_assert_int_eq(check("GET {x}"), REDIRECT_NONE);
+	ck_assert(!all_are_told());
+	teardown();
+}
+END_TEST
+
+START_TEST(a_node_that_has_handed_over_serves_no_old_value)
+{
+	setup();
+	arrange(SLOT_REMOTE, OK | SLOT_MODE_REPLICA, SESSION_READONLY);
+	ck_assert_int_eq(check("GET {h}"), REDIRECT_NONE);
+	slot_table_change_mode(table, SLOT_MODE_FOLLOWS, 0);
+	group.hands_over = true;
+	ck_assert_int_eq(check("GET {h}"), REDIRECT_MOVED);
+	teardown();
+}
+END_TEST
+
 int
 main(void)
 {
@@ -362,6 +397,8 @@ main(void)
 			 a_readonly_client_reads_from_a_replica_of_the_owner,
 			 nothing_is_written_while_the_data_lcores_still_follow,
 			 asking_holds_for_one_command,
+			 a_client_of_our_slots_is_awaited_until_it_gets_moved,
+			 a_node_that_has_handed_over_serves_no_old_value,
 			 a_replica_takes_writes_from_its_primary_alone,
 			 a_replica_gives_the_first_reason_of_several,
 			 a_node_without_an_address_is_named_by_slot_only);
