@@ -1,5 +1,7 @@
 """Programs that use stock client libraries. Their sources are in tests/interop/clients."""
 import os
+import pathlib
+import shutil
 import subprocess
 from typing import Self
 
@@ -21,7 +23,7 @@ def require_library(package: str, *probe: str) -> None:
 
 
 def node_program(source: str) -> list[str]:
-    """The command that runs a source file. Like the next three, it raises Missing."""
+    """The command that runs a source file. Like the next four, it raises Missing."""
     return ["env", f"NODE_PATH={npm_modules()}/node_modules", "node", f"{SOURCES}/{source}"]
 
 
@@ -41,6 +43,22 @@ def php_program(source: str) -> list[str]:
 def ruby_program(source: str) -> list[str]:
     require_library("ruby-redis", "ruby", "-e", "require 'redis'")
     return ["ruby", f"{SOURCES}/{source}"]
+
+
+def go_program(source: str, folder: str) -> list[str]:
+    """Compiles the source into folder, with what scripts/lib/go_redis.py has unpacked."""
+    compiler, library = f"{CACHE}/platforms/go", f"{CACHE}/platforms/go-redis"
+    if not all(os.path.exists(f"{root}/packages") for root in (compiler, library)):
+        raise Missing("go-redis not found: run scripts/install-deps --long")
+    # An import path with a version is resolved only for a module inside GOPATH.
+    module = pathlib.Path(folder, "src", "client")
+    module.mkdir(parents=True)
+    (module / "go.mod").write_text("module client\n")
+    shutil.copy(f"{SOURCES}/{source}", module)
+    subprocess.run([f"{compiler}/usr/bin/go", "build"], check=True, cwd=module,
+                   env={"GO111MODULE": "off", "CGO_ENABLED": "0", "GOCACHE": f"{compiler}/cache",
+                        "GOPATH": f"{folder}:{library}/usr/share/gocode"})
+    return [str(module / "client")]
 
 
 def tag_of(first: int, last: int) -> str:

@@ -1,0 +1,28 @@
+"""Unpacks go-redis and a compiler for it from a newer Debian, because Debian 12 has only version 5.
+
+scripts/install-deps --long runs this file. Nothing is installed on the machine.
+"""
+import subprocess
+import sys
+
+from debian_archive import CACHE, Archive, Unavailable
+from platform_builds import NEWEST_SUITE
+
+COMPILER, LIBRARY = CACHE / "go", CACHE / "go-redis"
+# The package's other dependencies take 2 GB, and only its extras need them.
+PACKAGES = ("golang-github-redis-go-redis-dev", "golang-github-dgryski-go-rendezvous-dev",
+            "golang-github-cespare-xxhash-v2-dev")
+
+
+def main() -> None:
+    architecture = subprocess.check_output(["dpkg", "--print-architecture"], text=True).strip()
+    archive = Archive(NEWEST_SUITE, architecture)
+    try:
+        archive.unpacked(COMPILER.name, ["golang-go"], dependencies=True)
+        archive.unpacked(LIBRARY.name, PACKAGES, dependencies=False)
+    except Unavailable as error:
+        sys.exit(f"go-redis: {error}")
+
+
+if __name__ == "__main__":
+    main()
