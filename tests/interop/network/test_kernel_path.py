@@ -10,7 +10,6 @@ import signal
 import socket
 import ssl
 import subprocess
-import time
 
 import pytest
 
@@ -412,7 +411,7 @@ def test_a_primary_behind_another_interface_is_reached():
 
 @pytest.mark.long
 @pytest.mark.shapes("two")
-def test_a_reply_waits_until_the_kernel_has_transmitted_its_write():
+def test_a_write_that_the_kernel_has_not_transmitted_survives_a_crash():
     """The replica's window is closed, and the node's socket would take much more."""
     with Host() as host:
         host.start("--repl-diskless-sync-delay", "0")
@@ -428,9 +427,10 @@ def test_a_reply_waits_until_the_kernel_has_transmitted_its_write():
         wait_until(lambda: "state=online" in info(writer, "replication", "slave0"), "the replica is online")
         writer.call("SET", "first", 1)
         next(line for line in stream if line == b"first\r\n")
-        began = time.monotonic()
         writer.call("SET", "second", b"v" * 30000)
-        check(time.monotonic() - began > 0.09, "the reply has waited for the longest time, 100 ms")
+        host.process.kill()
+        host.process.wait(60)
+        check(b"v" * 30000 + b"\r\n" in stream, "the replica gets the acknowledged write")
 
 
 def anonymous_kb(pid):
