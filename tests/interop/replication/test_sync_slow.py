@@ -1,8 +1,7 @@
 """A replica a hundred times slower than its primary is written to: it falls behind until it is cut off, in clear words, at a bounded cost, and
 catches up when it is itself again.
 
-POLLIS_SLOW_SECONDS: how long it is slow (default 4): it runs for 2 ms of every 200. Replies to writes wait for a replica
-for 100 ms: one that always came back before that would be waited for, and never be behind.
+POLLIS_SLOW_SECONDS: how long it is slow (default 4): it runs for 2 ms of every 200.
 """
 import os
 import threading
