@@ -71,19 +71,26 @@ claim_begin(struct cluster *c, uint64_t epoch, bool primary_has_ended)
 		.epoch = c->config.quick_election && !c->consent.on ? epoch : 0,
 		.replaced = c->nodes[0].primary,
 		.was_failed = node_has(&c->nodes[c->nodes[0].primary], NODE_FAIL),
+		.is_early = primary_has_ended,
 		.owes_fail = primary_has_ended};
 }
 
-/* A stock sibling stands only after a FAIL. */
+/* A sibling needs a cause too, and a stock one has none but FAIL. One of ours that has answered a
+ * PING after our claim follows us unless it still stands, so we need not wait for its disk. */
 static bool
 could_win(const struct cluster *c, const struct node *n)
 {
-	return n->in_use && n->primary == c->claim.replaced && n->crash.at_ms == 0 &&
+	const struct own_claim *claim = &c->claim;
+	bool has_ended = claim->is_early || c->nodes[claim->replaced].crash.at_ms != 0;
+	if (n->two_phases && !n->stands && claim->saved_ms != 0 && n->acked_ms >= claim->saved_ms)
+		return false;
+	return n->in_use && n->primary == claim->replaced && n->crash.at_ms == 0 &&
 	       !node_has(n, NODE_NOFAILOVER | NODE_FAIL) &&
-	       (n->quick_election || c->claim.was_failed);
+	       (claim->was_failed || (n->quick_election && has_ended));
 }
 
-/* A sibling that answers will either follow us or show its own claim, when its disk is done. */
+/* A sibling that answers will either follow us or show its own claim. One that has asked for a
+ * later epoch may have won it, so it is waited for until it fails. */
 static bool
 is_contested(const struct cluster *c)
 {
@@ -91,9 +98,10 @@ is_contested(const struct cluster *c)
 	uint64_t saved_ms = claim->saved_ms != 0 ? claim->saved_ms : c->now_ms, heard_ms = 0;
 	uint32_t voters = 0;
 	for (const struct node *n = c->nodes + 1; n < c->nodes + c->high; n++) {
+		uint64_t at_ms = n->asked_epoch > claim->epoch ? c->now_ms : n->acked_ms;
 		voters += n->in_use && node_votes(n) && n->two_phases;
 		if (could_win(c, n))
-			heard_ms = greater(heard_ms, greater(n->acked_ms, saved_ms));
+			heard_ms = greater(heard_ms, greater(at_ms, saved_ms));
 	}
 	uint64_t wait_ms = voters >= view_quorum(c) ? CLAIM_VOTERS_MS : CLAIM_SIBLING_MS;
 	return heard_ms != 0 && claim->accepted.count < view_quorum(c) &&
@@ -137,10 +145,14 @@ claim_run(struct cluster *c, struct effects *out)
 	struct own_claim *claim = &c->claim;
 	if (claim->owes_accept)
 		send_accepts(c, out);
-	if (claim->epoch != 0 && !(node_votes(&c->nodes[0]) && is_contested(c)))
-		claim->epoch = claim->again_at_ms = 0;
 	if (claim->epoch == 0)
 		return;
+	if (!node_votes(&c->nodes[0]) || !is_contested(c)) {
+		if (persist_role_is_durable(c)) /* until then the old primary may still crash */
+			claim->epoch = 0;
+		claim->again_at_ms = 0;
+		return;
+	}
 	c->detector.acknowledges_until_ms = 1;
 	if (persist_role_is_durable(c) && c->now_ms >= claim->again_at_ms)
 		ask(c, out);

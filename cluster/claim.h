@@ -18,6 +18,7 @@
 struct own_claim {
 	uint64_t epoch; /* that we have won; 0: the phase is over */
 	uint32_t replaced;
+	bool is_early;                  /* we had evidence of its end */
 	bool was_failed;                /* it was FAIL when we won */
 	uint64_t saved_ms, again_at_ms; /* 0: the win is not on disk yet */
 	struct voter_set accepted;

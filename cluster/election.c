@@ -341,15 +341,18 @@ schedule(struct cluster *c, struct effects *out)
 		c->broadcast = PONG_TO_SIBLINGS;
 }
 
-/* Returns the only voter that may be asked now, or NODE_NONE (L8). It may be hung, and no FAIL will
- * follow to make up for that unless the cause is early. */
+/* Returns the only voter that may be asked now, or NODE_NONE (L8). It may be hung. We do without it
+ * if no other shard can be electing, and after a while if no FAIL will follow to make up for it. */
 static uint32_t
 only_voter(const struct cluster *c)
 {
 	const struct election *e = &c->election;
-	bool waits = is_early(c) || c->now_ms < e->start_at_ms + ELECTION_PATIENCE_MS;
-	return waits && e->votes.count == 0 && goes_one_at_a_time(c) ? electorate_first_voter(c)
-								     : NODE_NONE;
+	if (e->votes.count > 0 || !goes_one_at_a_time(c) ||
+	    (!is_early(c) && c->now_ms >= e->start_at_ms + ELECTION_PATIENCE_MS))
+		return NODE_NONE;
+	uint32_t first = electorate_first_voter(c);
+	return !e->is_split && electorate_has_answered(c, first, e->start_at_ms + 1) ? NODE_NONE
+										     : first;
 }
 
 /* Asks the nodes with indexes from first to before end, as far as they could still vote. Those
@@ -377,6 +380,8 @@ request(struct cluster *c, bool is_first, struct effects *out)
 	struct election *e = &c->election;
 	if (is_first || c->durable.current_epoch >= e->epoch)
 		ask_nodes(c, 1, c->high, out);
+	if (!is_first && only_voter(c) != NODE_NONE)
+		emit_may_be_lost(emit_ping_voters(c, out));
 	e->again_at_ms = c->now_ms + sooner(ELECTION_FAST_AGAIN_MS + c->now_ms - e->start_at_ms,
 					    ELECTION_AGAIN_MS_MAX);
 }
@@ -490,13 +495,17 @@ is_suspended(const struct cluster *c, enum election_refusal refusal)
 		c->now_ms < c->election.start_at_ms + election_timeout_ms(c));
 }
 
-/* A request that has left serves any cause. Otherwise a new kind of cause begins afresh. */
+/* A new kind of cause begins afresh, because a vote may have been lost. An attempt goes on if it has
+ * its quorum, or if its voters would not vote again. */
 static void
 follow_cause(struct cluster *c)
 {
 	struct election *e = &c->election;
 	enum failover_cause cause = present_cause(c);
-	if (e->state != ELECTION_ASKING && causes[cause].rank_ms != causes[e->cause].rank_ms)
+	bool goes_on = e->state == ELECTION_ASKING &&
+		       (causes[cause].is_forced || e->votes.count >= election_votes_needed(c) ||
+			goes_one_at_a_time(c));
+	if (!goes_on && causes[cause].rank_ms != causes[e->cause].rank_ms)
 		election_reset(c);
 	e->cause = cause;
 	e->refused = ELECTION_ALLOWED;
@@ -602,6 +611,7 @@ election_on_rival(struct cluster *c, uint32_t rival, uint64_t epoch)
 {
 	struct election *e = &c->election;
 	c->nodes[rival].asked_ms = c->now_ms;
+	c->nodes[rival].asked_epoch = epoch;
 	if (e->state != ELECTION_ASKING)
 		return;
 	e->is_split |= epoch == e->epoch;

@@ -31,7 +31,8 @@ static bool
 could_vote(const struct cluster *c, uint32_t node)
 {
 	const struct node *n = &c->nodes[node];
-	return n->in_use && node_votes(n) && n->out_up && n->in != 0 && node != c->nodes[0].primary;
+	return n->in_use && node_votes(n) && n->out_up && n->in != 0 &&
+	       (node != c->nodes[0].primary || c->manual.offset_known);
 }
 
 bool
@@ -72,7 +73,17 @@ electorate_first_voter(const struct cluster *c)
 	return others < election_votes_needed(c) ? first : NODE_NONE;
 }
 
-/* Shards are numbered by their first slots, which a failover does not change. */
+bool
+electorate_has_answered(const struct cluster *c, uint32_t except, uint64_t since_ms)
+{
+	for (uint32_t i = 1; i < c->high; i++)
+		if (c->nodes[i].in_use && node_votes(&c->nodes[i]) && i != except &&
+		    i != c->nodes[0].primary && c->nodes[i].acked_ms < since_ms)
+			return false;
+	return true;
+}
+
+/* Shards are numbered from 1 by their first slots, which a failover does not change. */
 uint64_t
 electorate_shard_epoch(const struct cluster *c)
 {

@@ -22,11 +22,13 @@ void voter_set_add(struct voter_set *votes, uint32_t voter);
 /* Removes the vote of a node that leaves the view. */
 void voter_set_drop(struct voter_set *votes, uint32_t voter);
 
-/* Returns whether we have links with enough voters, not counting our primary. */
+/* Returns whether we have links with enough voters. Our primary counts if it has paused for us. */
 bool electorate_is_reachable(const struct cluster *c);
 /* Returns whether our votes and the late ones that we may still get are enough. */
 bool electorate_can_elect_late(const struct cluster *c);
 /* If we need voters that lock, returns the one that all candidates ask first; else NODE_NONE. */
 uint32_t electorate_first_voter(const struct cluster *c);
+/* Returns whether all voters but this one and our primary have answered a PING since then. */
+bool electorate_has_answered(const struct cluster *c, uint32_t except, uint64_t since_ms);
 /* Returns the next epoch that belongs to our shard (RULES.md Q10). */
 uint64_t electorate_shard_epoch(const struct cluster *c);

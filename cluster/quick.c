@@ -13,7 +13,8 @@
 #include "proto/base/bytes.h"
 #include "proto/base/elapsed.h"
 
-#define POLL_MS 1 /* for the offset, which grows without an event */
+#define CONTACT_MS 100 /* a replica that had heard nothing for longer may have been cut off */
+#define POLL_MS    1   /* for the offset, which grows without an event */
 
 _Static_assert(QUICK_WINDOW_MS <= HEALTH_WRITABLE_MS, "a restarted primary must not serve yet");
 
@@ -66,11 +67,13 @@ quick_on_new_link(struct cluster *c, uint32_t node)
 }
 
 void
-quick_on_head(struct cluster *c, uint32_t node)
+quick_on_head(struct cluster *c, uint32_t node, const struct bus_head *head)
 {
 	struct member_crash *crash = &c->nodes[node].crash;
 	if (c->now_ms > crash->noticed_ms + QUICK_SETTLE_MS)
 		crash->at_ms = 0;
+	if (!node_id_is_nobody(&head->replica_of))
+		crash->replica_offset = head->offset;
 }
 
 void
@@ -170,11 +173,11 @@ quick_knows_crash(const struct cluster *c)
 
 /* ---- standing (Q3) ---- */
 
-/* Returns what ends the evidence. A winner's offsets continue ours even before we have synced. */
+/* Returns what ends the evidence. A winner's history continues ours unless we were ahead of it. */
 static enum quick_end
 refute(const struct cluster *c, const struct node *primary)
 {
-	bool is_new = primary->promoted_ms != 0 && primary->promoted_ms >= c->facts->data_fresh_ms;
+	bool is_new = c->facts->offset != 0 && c->facts->offset <= primary->crash.replica_offset;
 	if (!c->config.quick_election || !primary->quick_election)
 		return QUICK_SWITCHED_OFF;
 	if (c->quick.crashed_ms == 0)
@@ -201,11 +204,14 @@ offset_is_final(const struct cluster *c)
 	       (has_all_writes(c) && c->now_ms >= q->since_ms + QUICK_SETTLE_MS);
 }
 
-/* Returns whether waiting would save nothing, because no file and no member has more than we. */
+/* Returns whether waiting would save nothing, because no file and no member has more than we.
+ * If we were cut off before the notice came, we may have missed the news of a save. */
 static bool
 rest_is_lost(const struct cluster *c, const struct node *primary)
 {
-	if (c->consent.on || c->quick.crashed_ms == 0 || c->facts->primary_link_up ||
+	uint64_t heard_ms = greater(primary->data_received_ms, c->facts->data_fresh_ms);
+	if (c->consent.on || c->quick.crashed_ms == 0 ||
+	    heard_ms + CONTACT_MS < c->quick.crashed_ms || c->facts->primary_link_up ||
 	    !primary->crash.knows_files || primary->crash.files_offset > c->facts->offset)
 		return false;
 	for (uint32_t i = 1; i < c->high; i++) {

@@ -38,6 +38,7 @@ struct member_crash {               /* what we know of a member's end; part of s
 	uint64_t history, offset;   /* from its notice */
 	bool knows_files;           /* it has told us that its files end before files_offset */
 	uint64_t files_offset;
+	uint64_t replica_offset; /* the last that it has shown as a replica; 0: none */
 };
 
 struct quick {
@@ -62,7 +63,7 @@ void quick_on_message(struct cluster *c, uint32_t sender, const struct bus_modul
 /* The node has connected anew, and may be another process. It repeats its token. */
 void quick_on_new_link(struct cluster *c, uint32_t node);
 /* A frame of the node has come. */
-void quick_on_head(struct cluster *c, uint32_t node);
+void quick_on_head(struct cluster *c, uint32_t node, const struct bus_head *head);
 /* Handles CLUSTER_NOTICE. One that is not signed with a member's token is ignored. */
 void quick_on_notice(struct cluster *c, const struct notice *notice);
 /* A quorum has not heard our primary, which cannot have served since from_ms. That begins evidence,

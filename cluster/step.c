@@ -234,7 +234,7 @@ take_head(struct cluster *c, uint32_t sender, const struct cluster_event *event,
 	n->lost_primary = (head->flags & NODE_PRIMARY_FAIL) != 0;
 	if (head->state_ok && !c->consent.on)
 		n->yields = false; /* it has given up, and takes writes again (restart.h Y1) */
-	quick_on_head(c, sender);
+	quick_on_head(c, sender, head);
 	link_bind_in(c, sender, event->link, out);
 	epoch_on_head(c, sender, head);
 	if ((head->message_flags & BUS_PAUSED) != 0)

@@ -78,7 +78,7 @@ struct node {
 	struct testimony testimony;
 	struct member_crash crash;
 	uint64_t files_sent;                 /* the end of our files, as we last told it */
-	uint64_t asked_ms;                   /* when it last asked for votes */
+	uint64_t asked_ms, asked_epoch;      /* of its last request for votes */
 	uint64_t voted_epoch;                /* of our last vote for one of its replicas */
 	uint64_t accept_epoch, accept_after; /* we owe it ACCEPT after this save; epoch 0: no */
 	uint64_t created_ms;

@@ -8,6 +8,7 @@ foreach name : [
   'votes_twice',
   'claim_contested', 'second_crash', 'slow_voters', 'returns_unheard', 'returns_alone',
   'returns_during_save', 'best_without_voters', 'crash_together', 'manual_split',
+  'later_winner_pauses', 'diverged_sibling',
   'cut_off', 'deaf', 'lost_with_sibling', 'silence_outdated', 'silence_renewed',
   'known_doubtful_offset', 'known_expired_yield', 'second_winner', 'known_unlisted_replica',
   'keeper_finishes_stream',

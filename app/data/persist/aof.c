@@ -236,8 +236,10 @@ aof_stalled_us(struct persist *node, uint64_t offset, uint64_t now_us)
 	bool lags = reply_fences_in_file(node->fences) < offset;
 	bool is_needed = is_replica || atomic_load(&node->fences->waiting) != 0 ||
 			 activity_is_timed(&aof->writer.activity);
-	uint64_t writer_us = activity_stalled_us(
-		&aof->writer.activity, (lags && is_needed) || aof_is_behind(first), now_us);
+	bool loads = (atomic_load(&node->group->closed) & GROUP_LOADING) != 0;
+	uint64_t writer_us =
+		activity_stalled_us(&aof->writer.activity,
+				    loads || (lags && is_needed) || aof_is_behind(first), now_us);
 	uint64_t base_us =
 		activity_stalled_us(&aof->base_activity, aof->awaits_base && !is_replica, now_us);
 	return writer_us > base_us ? writer_us : base_us;

@@ -449,6 +449,34 @@ START_TEST(a_replica_that_cannot_write_does_not_stand_early)
 }
 END_TEST
 
+START_TEST(a_replica_that_was_cut_off_does_not_trust_what_it_knows_of_files)
+{
+	struct shard s = shard_new(0);
+	node_fixture_module(s.h, s.b, MODULE_FILES, (struct span){(uint8_t[8]){0}, 8});
+	s.h->facts.now_ms += 200;
+	notify(&s, (struct crash){crash.token, HISTORY, OFFSET + 5});
+	node_fixture_tick(s.h, QUICK_WINDOW_MS);
+	ck_assert_int_eq(ended(&s), QUICK_BEHIND);
+	node_fixture_free(s.h);
+}
+END_TEST
+
+START_TEST(a_fail_ends_an_early_attempt_whose_votes_were_lost)
+{
+	struct shard s = shard_new(0);
+	s.h->c->config.fast_election = true;
+	notify(&s, crash);
+	node_fixture_saved(s.h);
+	uint64_t epoch = s.h->c->election.epoch;
+	node_fixture_tick(s.h, 10);
+	node_fixture_quick_frame(s.h, BUS_FAIL, s.c);
+	s.h->msg.failed = s.h->c->nodes[s.b].id;
+	node_fixture_deliver(s.h, s.c);
+	ck_assert_uint_gt(s.h->c->election.epoch, epoch);
+	node_fixture_free(s.h);
+}
+END_TEST
+
 static struct shard
 shard_among_redis(char sibling)
 {
@@ -478,6 +506,24 @@ START_TEST(voters_that_lock_are_asked_after_the_first_and_their_votes_are_kept)
 }
 END_TEST
 
+START_TEST(a_silent_first_voter_is_passed_over_if_all_others_answer)
+{
+	for (unsigned answers = 0; answers < 2; answers++) {
+		struct shard s = shard_among_redis(0);
+		s.h->c->nodes[s.d].ping_sent_ms = 0;
+		notify(&s, crash);
+		node_fixture_saved(s.h);
+		node_fixture_tick(s.h, ELECTION_FAST_AGAIN_MS);
+		node_fixture_quick_frame(s.h, BUS_PONG, s.d);
+		if (answers)
+			node_fixture_receive(s.h, s.h->c->nodes[s.d].out);
+		node_fixture_tick(s.h, ELECTION_AGAIN_MS_MAX);
+		ck_assert_uint_eq(node_fixture_sent_count(s.h, BUS_AUTH_REQUEST), answers ? 3 : 1);
+		node_fixture_free(s.h);
+	}
+}
+END_TEST
+
 START_TEST(voters_that_lock_are_not_asked_while_another_election_is_open)
 {
 	struct shard s = shard_among_redis(0);
@@ -503,7 +549,7 @@ START_TEST(among_stock_voters_a_winner_holds_its_replies_while_a_sibling_answers
 	node_fixture_saved(s.h);
 	for (unsigned i = 0; i < 20; i++) {
 		node_fixture_tick(s.h, CLAIM_SIBLING_MS / 4);
-		node_fixture_quick_frame(s.h, BUS_PONG, s.sibling);
+		node_fixture_quick_frame(s.h, BUS_PONG, s.sibling)->message_flags |= BUS_STANDS;
 		node_fixture_receive(s.h, s.h->c->nodes[s.sibling].out);
 		ck_assert_uint_lt(s.h->c->detector.acknowledges_until_ms, s.h->facts.now_ms);
 	}
@@ -576,5 +622,8 @@ main(void)
 			 voters_that_lock_are_asked_after_the_first_and_their_votes_are_kept,
 			 voters_that_lock_are_not_asked_while_another_election_is_open,
 			 among_stock_voters_a_winner_holds_its_replies_while_a_sibling_answers,
-			 a_late_vote_is_given_once_and_never_below_one_for_the_same_shard);
+			 a_late_vote_is_given_once_and_never_below_one_for_the_same_shard,
+			 a_replica_that_was_cut_off_does_not_trust_what_it_knows_of_files,
+			 a_fail_ends_an_early_attempt_whose_votes_were_lost,
+			 a_silent_first_voter_is_passed_over_if_all_others_answer);
 }
