@@ -26,6 +26,7 @@
 #include <stdint.h>
 
 #include "cluster/effect.h"
+#include "cluster/history_stamp.h"
 #include "cluster/notice.h"
 #include "cluster/request_refusal.h"
 #include "cluster/sync_facts.h"
@@ -100,6 +101,8 @@ struct cluster_facts {    /* what the rest of the node knows, as of this step */
 	/* A primary's is the end of its replication stream. A replica's is what it has applied, or
 	 * 0 if it has no data of its shard. */
 	uint64_t offset;
+	/* This is what the replication id has in the place of a stamp. */
+	struct history_stamp stamp;
 	uint64_t history;      /* a digest of the replication id in which offset counts */
 	bool has_data;         /* we hold all keys of our shard as of offset, even if that is 0 */
 	bool loading;          /* we load our file, or a full sync replaces the old keys */

@@ -79,15 +79,6 @@ data_age_ms(const struct cluster *c)
 	return age > timeout ? age - timeout : age;
 }
 
-/* restart.h Y7 */
-static bool
-is_ahead_of_yielding_primary(const struct cluster *c, uint64_t offset)
-{
-	uint32_t primary = c->nodes[0].primary;
-	return primary != NODE_NONE && c->nodes[primary].yields &&
-	       offset > c->nodes[primary].offset;
-}
-
 static bool
 data_is_too_old(const struct cluster *c)
 {
@@ -95,7 +86,7 @@ data_is_too_old(const struct cluster *c)
 	uint64_t limit = config->repl_ping_period_s * (uint64_t)1000 +
 			 config->node_timeout_ms * config->replica_validity_factor;
 	if (config->replica_validity_factor == 0 || c->consent.on ||
-	    is_ahead_of_yielding_primary(c, c->facts->offset))
+	    restart_is_heir(c, &c->nodes[0]))
 		return false;
 	return c->facts->data_fresh_ms == 0 || data_age_ms(c) > limit;
 }
@@ -144,7 +135,7 @@ is_rival(const struct cluster *c, const struct node *n)
 {
 	return n->in_use && node_is_replica(n) && n->primary == c->nodes[0].primary &&
 	       !node_has(n, NODE_NOFAILOVER | NODE_FAIL) && n->crash.at_ms == 0 &&
-	       (!n->data_too_old || is_ahead_of_yielding_primary(c, n->offset));
+	       (!n->data_too_old || restart_is_heir(c, n));
 }
 
 /* They need our position for their ranks, and their PONGs bring us theirs. */

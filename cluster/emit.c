@@ -84,13 +84,15 @@ fill_head(const struct cluster *c, struct bus_head *head, enum bus_type type,
 	bool replica = !node_id_is_nobody(&state->replica_of);
 	unsigned flags =
 		me->flags & (NODE_MYSELF | NODE_NOFAILOVER | (replica ? 0u : NODE_MIGRATE_TO));
+	struct position own = position_own(c);
 	*head = (struct bus_head){.type = (uint16_t)type,
 				  .port = me->port,
 				  .pport = me->pport,
 				  .cport = me->cport,
 				  .current_epoch = state->current_epoch,
 				  .config_epoch = state->config_epoch,
-				  .offset = c->data_left ? 0 : c->facts->offset,
+				  .offset = c->data_left ? 0 : own.offset,
+				  .history = own.history,
 				  .sender = me->id,
 				  .replica_of = state->replica_of,
 				  .slots = state->slots,

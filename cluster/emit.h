@@ -86,7 +86,7 @@ EMIT_MUST_USE bool emit_beat(struct cluster *c, struct effects *out, uint32_t no
 			     struct span payload, uint64_t offset);
 /* Pings the voters and our siblings, so that they learn of a PFAIL at once (fast_suspicion). */
 EMIT_MUST_USE bool emit_ping_voters(struct cluster *c, struct effects *out);
-/* Broadcasts a FAIL message; restart.h Y9 has the exception. Returns false if there is no room for
+/* Broadcasts a FAIL message; restart.h has the exception. Returns false if there is no room for
  * it in this step. */
 EMIT_MUST_USE bool emit_fail_all(struct cluster *c, struct effects *out, uint32_t failed);
 /* Sends a FAIL message about ourselves to one node, whose outbound link must be up. */

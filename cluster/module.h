@@ -20,7 +20,9 @@ enum module_type {
 	MODULE_FILES,  /* quick.h */
 	MODULE_CLAIM,  /* claim.h */
 	MODULE_ACCEPT,
-	MODULE_RENEW, /* detector.h */
+	MODULE_RENEW,     /* detector.h */
+	MODULE_LEASE_ASK, /* restart.h */
+	MODULE_LEASE,
 };
 
 #define MODULE_PAYLOAD_MAX 208

@@ -25,7 +25,10 @@
 #define VAR_SHARD_ID        "shard-id:"
 #define VAR_NODENAME        "nodename:"
 #define VAR_FOREIGN_OFFSET  "foreign-offset:"
-#define VAR_UNSYNCED_OFFSET "unsynced-offset:"
+#define VAR_RESTARTS        "restarts"
+#define VAR_FORMER_SHARD    "formerShard"
+#define VAR_TERM_BEFORE     "termBefore"
+#define VAR_TERM_AFTER      "termAfter"
 #define VAR_UNAWARE         "unaware:"
 #define VAR_SLOT            "slot:"
 
@@ -124,14 +127,20 @@ nodes_file_write_slots(const struct cluster *c, void *at, size_t size)
 }
 
 static void
+put_number(struct text_writer *t, const char *start, uint64_t number)
+{
+	if (number == 0)
+		return;
+	text_word(t, start);
+	text_number(t, number);
+	text_word(t, "\n");
+}
+
+static void
 put_sync_vars(struct text_writer *t, const struct cluster *c)
 {
 	const struct sync_note *note = &c->consent.note;
-	if (c->live.promise != 0) {
-		text_word(t, "vars " VAR_PROMISE " ");
-		text_number(t, c->live.promise);
-		text_word(t, "\n");
-	}
+	put_number(t, "vars " VAR_PROMISE " ", c->live.promise);
 	if (c->live.mark.exists) {
 		uint8_t text[ROSTER_TEXT_MAX];
 		text_word(t, "vars " VAR_MARK " ");
@@ -169,7 +178,6 @@ nodes_file_write(const struct cluster *c, const struct cluster_facts *facts, voi
 			text_word(&t, "\n");
 		}
 		put_offset(&t, VAR_FOREIGN_OFFSET, n, n->foreign_offset);
-		put_offset(&t, VAR_UNSYNCED_OFFSET, n, n->unsynced_offset);
 		if (n->unaware_end != 0) {
 			put_vars_of(&t, VAR_UNAWARE, n);
 			text_number(&t, n->unaware_first);
@@ -183,6 +191,10 @@ nodes_file_write(const struct cluster *c, const struct cluster_facts *facts, voi
 			text_word(&t, "\n");
 		}
 	}
+	put_number(&t, "vars " VAR_RESTARTS " ", c->restart.count);
+	put_number(&t, "vars " VAR_FORMER_SHARD " ", c->restart.former_shard);
+	put_number(&t, "vars " VAR_TERM_BEFORE " ", c->restart.term_before);
+	put_number(&t, "vars " VAR_TERM_AFTER " ", c->restart.term_after);
 	put_sync_vars(&t, c);
 	text_word(&t, "vars ");
 	put_epochs(&t, c);
@@ -620,20 +632,31 @@ fill_note(struct sync_note *note, struct span value)
 }
 
 static enum nodes_file_status
+fill_number(struct span value, uint64_t *number)
+{
+	return field_number(value, EPOCH_MAX, number) ? NODES_FILE_OK : NODES_FILE_BAD_NUMBER;
+}
+
+static enum nodes_file_status
 fill_var(struct reader *r, struct span name, struct span value)
 {
 	struct span of;
 	if (word_is(name, VAR_CURRENT_EPOCH))
-		return field_number(value, EPOCH_MAX, &r->current_epoch) ? NODES_FILE_OK
-									 : NODES_FILE_BAD_NUMBER;
+		return fill_number(value, &r->current_epoch);
 	if (word_is(name, VAR_LAST_VOTE_EPOCH)) {
 		r->epochs_seen = true;
-		return field_number(value, EPOCH_MAX, &r->last_vote_epoch) ? NODES_FILE_OK
-									   : NODES_FILE_BAD_NUMBER;
+		return fill_number(value, &r->last_vote_epoch);
 	}
 	if (word_is(name, VAR_PROMISE))
-		return field_number(value, EPOCH_MAX, &r->c->live.promise) ? NODES_FILE_OK
-									   : NODES_FILE_BAD_NUMBER;
+		return fill_number(value, &r->c->live.promise);
+	if (word_is(name, VAR_RESTARTS))
+		return fill_number(value, &r->c->restart.count);
+	if (word_is(name, VAR_FORMER_SHARD))
+		return fill_number(value, &r->c->restart.former_shard);
+	if (word_is(name, VAR_TERM_BEFORE))
+		return fill_number(value, &r->c->restart.term_before);
+	if (word_is(name, VAR_TERM_AFTER))
+		return fill_number(value, &r->c->restart.term_after);
 	if (word_is(name, VAR_MARK))
 		return roster_parse(value, &r->c->live.mark) ? NODES_FILE_OK : NODES_FILE_BAD_VARS;
 	if (word_is(name, VAR_NOTE))
@@ -643,8 +666,7 @@ fill_var(struct reader *r, struct span name, struct span value)
 	if (starts_with(name, VAR_UNAWARE, &of))
 		return fill_unaware(r->c, named_node(r->c, of), value);
 	bool shard = starts_with(name, VAR_SHARD_ID, &of);
-	bool foreign = starts_with(name, VAR_FOREIGN_OFFSET, &of);
-	bool offset = foreign || starts_with(name, VAR_UNSYNCED_OFFSET, &of);
+	bool offset = starts_with(name, VAR_FOREIGN_OFFSET, &of);
 	if (!shard && !offset && !starts_with(name, VAR_NODENAME, &of))
 		return NODES_FILE_OK; /* another implementation's variable */
 	uint32_t node = named_node(r->c, of);
@@ -652,10 +674,8 @@ fill_var(struct reader *r, struct span name, struct span value)
 		return NODES_FILE_BAD_VARS;
 	struct node *n = &r->c->nodes[node];
 	if (offset)
-		return field_number(value, UINT64_MAX,
-				    foreign ? &n->foreign_offset : &n->unsynced_offset)
-			       ? NODES_FILE_OK
-			       : NODES_FILE_BAD_NUMBER;
+		return field_number(value, UINT64_MAX, &n->foreign_offset) ? NODES_FILE_OK
+									   : NODES_FILE_BAD_NUMBER;
 	if (shard)
 		return node_id_parse(value, &n->shard_id) ? NODES_FILE_OK : NODES_FILE_BAD_FIELD;
 	if ((n->flags & NODE_MYSELF) != 0)

@@ -5,8 +5,9 @@
  *     vars shard-id:<id> <shard id>   ours: what a line of Redis 7.0 has no place for
  *     vars nodename:<id> <name>       ours
  *     vars foreign-offset:<id> <n>    ours (restart.h Y5)
- *     vars unsynced-offset:<id> <n>   ours (restart.h Y9)
  *     vars unaware:<id> <first slot>-<last slot>   ours (slots.h O6)
+ *     vars restarts <n>               ours (position.h)
+ *     vars formerShard <n>            ours (restart.h), as are termBefore and termAfter
  *     vars syncPromise <n>            ours, once sync-replication has been on (RULES.md S5)
  *     vars syncNote <replication id>,<offset>,<epoch>[,<id>[,<id>]]   ours (RULES.md S8)
  *     vars currentEpoch <n> lastVoteEpoch <n>

@@ -1,10 +1,11 @@
-/* cluster/restart.c - the decision of a restarted primary, from the headers of its replicas. */
+/* cluster/restart.c - the decision of a restarted primary, from the headers of its shard. */
 #include "cluster/restart.h"
 
 #include "cluster/ballot.h"
 #include "cluster/emit.h"
 #include "cluster/role.h"
 #include "cluster/view.h"
+#include "proto/base/bytes.h"
 #include "proto/base/elapsed.h"
 
 static uint64_t
@@ -38,39 +39,78 @@ has_told_offset(const struct node *n)
 	return was_heard(n) && !n->loading;
 }
 
+/* The primary that we have replaced, and its other replicas, may not follow us yet. */
+static bool
+is_member(const struct cluster *c, uint32_t node)
+{
+	const struct node *n = &c->nodes[node];
+	const struct node *leader = n->primary != NODE_NONE ? &c->nodes[n->primary] : n;
+	return is_ours(n) || (n->in_use && !node_votes(leader) && view_same_shard(c, 0, node));
+}
+
+/* A term that our promotion has skipped is a rival's, and does not continue our file. Of those
+ * before it we know less, but one that continues our file has a greater offset. */
+static struct position
+credited(const struct cluster *c, const struct node *n)
+{
+	const struct restart *r = &c->restart;
+	struct position p = position_of(n);
+	bool is_skipped = p.history > r->term_before && p.history < r->term_after;
+	bool is_short = p.history < r->term_before && p.offset <= r->loaded.offset;
+	if ((is_skipped || is_short) && p.history != 0 && p.history != r->loaded.history)
+		p.history |= POSITION_NO_TERM;
+	return p;
+}
+
 /* Y2, Y5 */
 static bool
 is_ahead(const struct cluster *c, const struct node *n)
 {
-	return n->offset > c->restart.offset && n->offset != n->foreign_offset;
+	struct position its = credited(c, n), ours = c->restart.loaded;
+	if (position_order(its, ours) <= 0)
+		return false;
+	if (ours.offset == 0 && (n->data_too_old || n->history != 0))
+		return !n->data_too_old || !c->facts->lacks_offset;
+	return position_is_comparable(its, ours) || position_is_of_our_epoch(c, its) ||
+	       (!n->data_too_old && n->offset != n->foreign_offset);
 }
 
-/* Y9 */
+/* Old data without a term may be that of another shard. */
 static bool
-is_doubtful(const struct node *n)
+is_better(const struct cluster *c, const struct node *a, const struct node *b)
 {
-	if (!has_told_offset(n))
-		return !n->was_replica || n->foreign_offset != 0;
-	if (n->offset != 0 && n->offset == n->foreign_offset)
-		return true;
-	return n->data_too_old &&
-	       (!n->was_replica || n->foreign_offset != 0 || n->offset <= n->unsynced_offset);
+	bool a_is_known = !a->data_too_old || position_has_term(credited(c, a));
+	bool b_is_known = !b->data_too_old || position_has_term(credited(c, b));
+	if (a_is_known != b_is_known && !position_is_comparable(credited(c, a), credited(c, b)))
+		return a_is_known;
+	return position_order(credited(c, a), credited(c, b)) > 0;
 }
 
-/* Y7 */
-static bool
-is_comparable(const struct cluster *c, const struct node *n)
+/* Returns the best of our replicas that are ahead, or NODE_NONE. */
+static uint32_t
+best_replica(const struct cluster *c)
 {
-	if (!n->data_too_old)
-		return true;
-	return c->restart.offset == 0 ? !c->facts->lacks_offset : !is_doubtful(n);
+	uint32_t best = NODE_NONE;
+	for (uint32_t i = 1; i < c->high; i++) {
+		const struct node *n = &c->nodes[i];
+		if (is_candidate(n) && has_told_offset(n) && is_ahead(c, n) &&
+		    (best == NODE_NONE || is_better(c, n, &c->nodes[best])))
+			best = i;
+	}
+	return best;
 }
 
 bool
 restart_excludes(const struct cluster *c, uint32_t node)
 {
 	const struct node *n = &c->nodes[node];
-	return c->restart.has_trusted && is_ours(n) && is_doubtful(n);
+	if (c->consent.lost_data || !is_ours(n))
+		return false;
+	if (!has_told_offset(n))
+		return !n->was_replica || n->foreign_offset != 0;
+	uint32_t best = best_replica(c);
+	return !is_ahead(c, n) || (n->data_too_old && best != NODE_NONE && best != node &&
+				   (n->history == 0 || n->history != c->nodes[best].history));
 }
 
 static uint32_t
@@ -108,7 +148,9 @@ restart_begin(struct cluster *c)
 {
 	for (uint32_t i = 1; i < c->high; i++)
 		c->nodes[i].was_replica = is_ours(&c->nodes[i]);
-	if (!c->consent.lost_data && may_have_keys(c) && restart_has_replica(c))
+	/* Any node without slots may have joined our shard since nodes.conf was written. */
+	bool has_others = c->node_count - 1 > c->voter_count - node_votes(&c->nodes[0]);
+	if (!c->consent.lost_data && may_have_keys(c) && has_others)
 		c->restart.state = RESTART_LISTENING;
 }
 
@@ -117,20 +159,6 @@ decide(struct cluster *c)
 {
 	c->restart.state = RESTART_DECIDED;
 	c->health_wanted = true;
-}
-
-/* Our history goes on from what we loaded, and so parts from that of a replica that has more. */
-static void
-stay_primary(struct cluster *c)
-{
-	for (uint32_t i = 1; i < c->high; i++) {
-		struct node *n = &c->nodes[i];
-		if (is_ours(n) && !has_told_offset(n) && n->foreign_offset == 0) {
-			n->foreign_offset = RESTART_OFFSET_UNKNOWN;
-			persist_want(c);
-		}
-	}
-	decide(c);
 }
 
 /*
@@ -153,18 +181,19 @@ static void
 yield_to(struct cluster *c, uint32_t replica, struct effects *out)
 {
 	struct restart *r = &c->restart;
-	r->has_trusted = !c->consent.lost_data && !is_doubtful(&c->nodes[replica]);
 	if (!could_be_elected(c, &c->nodes[replica]) || !c->facts->data_alive ||
 	    !emit_fail_all(c, out, 0))
 		return;
+	for (uint32_t i = 1; i < c->high; i++)
+		c->nodes[i].was_replica |= is_ours(&c->nodes[i]);
 	r->state = RESTART_YIELDING;
 	r->failed_ms = c->now_ms;
 	r->until_ms = c->now_ms + longer(2 * c->config.node_timeout_ms, RESTART_YIELD_MS_MIN);
 	emit_trace(c, out, TRACE_HANDOVER_STARTED, replica,
-		   elapsed(r->offset, c->nodes[replica].offset));
+		   elapsed(r->loaded.offset, c->nodes[replica].offset));
 }
 
-/* A silent replica gets T like any node. One that has failed gets only the time for which we do not
+/* A silent member gets T like any node. One that has failed gets only the time for which we do not
  * serve anyway. */
 static bool
 is_awaited(const struct cluster *c, const struct node *n)
@@ -176,36 +205,36 @@ is_awaited(const struct cluster *c, const struct node *n)
 	return c->restart.quorum_ms == 0 || c->now_ms - c->restart.quorum_ms < wait_ms;
 }
 
-/* A replica that has restarted may have less than one that is still loading. */
+/* A replica that has restarted may have less than one that is still loading. A node that may have
+ * joined us gets the time for which we do not serve anyway. */
 static void
-hear_replicas(struct cluster *c, struct effects *out)
+hear_members(struct cluster *c, struct effects *out)
 {
-	uint32_t silent = NODE_NONE, restarted = NODE_NONE;
-	bool waits = false;
+	uint32_t silent = NODE_NONE, best = best_replica(c);
+	bool waits = false, has_fresh = false;
+	bool starts = c->now_ms - c->restart.loaded_ms < HEALTH_WRITABLE_MS;
 	for (uint32_t i = 1; i < c->high; i++) {
 		const struct node *n = &c->nodes[i];
-		if (!is_candidate(n))
+		if (!n->in_use || node_has(n, NODE_NOFAILOVER | NODE_HANDSHAKE))
 			continue;
-		if (!has_told_offset(n)) {
+		if (!is_member(c, i)) {
+			waits |= starts && !was_heard(n) && !node_votes(n);
+		} else if (!has_told_offset(n) || (!is_ours(n) && is_ahead(c, n))) {
 			silent = i;
-			waits = waits || is_awaited(c, n);
-		} else if (is_ahead(c, n) && !n->data_too_old) {
-			yield_to(c, i, out);
-			return;
-		} else if (is_ahead(c, n) && is_comparable(c, n) &&
-			   (restarted == NODE_NONE || !is_doubtful(n))) {
-			restarted = i;
+			waits |= is_awaited(c, n);
+		} else {
+			has_fresh |= is_ahead(c, n) && !n->data_too_old;
 		}
 	}
-	if (waits)
+	if (waits && !has_fresh)
 		return;
-	if (restarted != NODE_NONE) {
-		yield_to(c, restarted, out);
+	if (best != NODE_NONE) {
+		yield_to(c, best, out);
 		return;
 	}
 	if (silent != NODE_NONE)
 		emit_trace(c, out, TRACE_HANDOVER_EXPIRED, silent, 0);
-	stay_primary(c);
+	decide(c);
 }
 
 static bool
@@ -266,10 +295,74 @@ yield_to_any(struct cluster *c, struct effects *out)
 			yield_to(c, i, out);
 }
 
+bool
+restart_is_heir(const struct cluster *c, const struct node *n)
+{
+	const struct node *me = &c->nodes[0];
+	if (me->primary == NODE_NONE || !c->nodes[me->primary].yields)
+		return false;
+	const struct node *primary = &c->nodes[me->primary];
+	if (n != me)
+		return position_order(position_of(n), position_of(primary)) > 0;
+	/* Release 0.2.0 grants no lease, but tells in each header that it does not serve yet. */
+	uint64_t until_ms = primary->history != 0 ? c->restart.lease_until_ms
+						  : primary->offset_ms + c->config.node_timeout_ms;
+	return position_compare(c, primary) < 0 && c->now_ms < until_ms;
+}
+
+static void
+ask_for_lease(struct cluster *c, struct effects *out)
+{
+	uint32_t primary = c->nodes[0].primary;
+	uint8_t now[sizeof(c->now_ms)];
+	if (primary == NODE_NONE || !c->nodes[primary].yields || c->consent.on ||
+	    c->now_ms - c->restart.lease_asked_ms < RESTART_RENEW_MS)
+		return;
+	store_be64(now, c->now_ms);
+	bool needs = election_data_is_too_old(c) || c->now_ms < c->restart.lease_until_ms;
+	if (needs &&
+	    emit_module(c, out, primary, MODULE_LEASE_ASK, (struct span){now, sizeof(now)}))
+		c->restart.lease_asked_ms = c->now_ms;
+}
+
+void
+restart_on_message(struct cluster *c, uint32_t sender, const struct bus_module *module,
+		   struct effects *out)
+{
+	struct restart *r = &c->restart;
+	if (module->module_id != module_id() || module->payload.len != sizeof(uint64_t))
+		return;
+	if (module->type == MODULE_LEASE_ASK && r->state == RESTART_YIELDING &&
+	    c->now_ms + RESTART_LEASE_MS <= r->until_ms && is_ours(&c->nodes[sender]) &&
+	    !restart_excludes(c, sender)) /* if this fails, the replica asks again */
+		(void)!emit_module(c, out, sender, MODULE_LEASE, module->payload);
+	uint64_t asked_ms = load_be64(module->payload.at);
+	if (module->type == MODULE_LEASE && sender == c->nodes[0].primary &&
+	    asked_ms <= r->lease_asked_ms) {
+		r->lease_until_ms = asked_ms + RESTART_LEASE_MS;
+		c->failover_wanted = true;
+	}
+}
+
+/* The new epoch is known only at the end of the step. The save of the role includes this. */
+static void
+note_promotion(struct cluster *c)
+{
+	struct restart *r = &c->restart;
+	if (!r->is_promoted)
+		return;
+	struct position own = position_own(c);
+	r->is_promoted = false;
+	r->term_before = position_has_term(own) ? own.history : 0;
+	r->term_after = position_stamp(c).term;
+}
+
 void
 restart_run(struct cluster *c, struct effects *out)
 {
 	struct restart *r = &c->restart;
+	note_promotion(c);
+	ask_for_lease(c, out);
 	if (r->state != RESTART_DECIDED || c->consent.lost_data)
 		follow_winner(c, out);
 	const struct sync_report *report = &c->facts->sync;
@@ -280,7 +373,7 @@ restart_run(struct cluster *c, struct effects *out)
 		return;
 	if (r->loaded_ms == 0) {
 		r->loaded_ms = c->now_ms;
-		r->offset = c->facts->offset;
+		r->loaded = position_own(c);
 	}
 	bool votes = node_votes(&c->nodes[0]);
 	if (r->quorum_ms == 0 && other_voters_heard(c) + votes >= view_quorum(c))
@@ -293,50 +386,46 @@ restart_run(struct cluster *c, struct effects *out)
 	} else if (!c->config.restart_handover) {
 		/* An election that began while we were silent gets the time to end. */
 		if (c->now_ms - r->loaded_ms >= HEALTH_WRITABLE_MS)
-			stay_primary(c);
+			decide(c);
 	} else if (r->state == RESTART_LISTENING) {
-		hear_replicas(c, out);
+		hear_members(c, out);
 	} else if (c->now_ms >= r->until_ms) {
 		emit_trace(c, out, TRACE_HANDOVER_EXPIRED, NODE_NONE, 0);
-		stay_primary(c);
+		decide(c);
 	}
 }
 
 /* A replica of ours cannot be ahead of us while we serve. An unsynced one's offset stands still. */
 static uint64_t
-foreign_offset_of(const struct cluster *c, const struct node *n, enum restart_origin origin)
+foreign_offset_of(const struct cluster *c, const struct node *n, bool is_unsynced)
 {
-	bool moved = origin == RESTART_FROM_OTHER_SHARD;
-	bool undecided = c->restart.state != RESTART_DECIDED || c->facts->loading;
-	bool stays_unknown =
-		n->foreign_offset == RESTART_OFFSET_UNKNOWN && (undecided || n->offset == 0);
-	if (origin == RESTART_WAS_OURS && (n->loading || stays_unknown))
+	if (n->loading)
 		return n->foreign_offset;
-	bool ahead = !undecided && !c->consent.lost_data && n->offset > c->facts->offset;
-	/* Y9. Such an offset may still grow, or fall to that of a file. */
-	if (!moved && (n->data_too_old || n->loading) &&
-	    (origin == RESTART_FROM_OUR_SHARD || ahead || n->foreign_offset != 0))
-		return RESTART_OFFSET_UNKNOWN;
-	if (!moved && !ahead && n->offset != n->foreign_offset)
+	bool serves = c->restart.state == RESTART_DECIDED && !c->facts->loading;
+	bool ahead = serves && !c->consent.lost_data && n->offset > c->facts->offset;
+	if (!is_unsynced && !ahead && n->offset != n->foreign_offset)
 		return 0;
-	/* A replica that has moved without data may still have the files of its former shard. */
-	if ((moved && n->offset == 0) || n->offset > RESTART_OFFSET_UNKNOWN)
-		return RESTART_OFFSET_UNKNOWN;
-	return n->offset;
+	return n->offset < INT64_MAX ? n->offset : INT64_MAX; /* the most that nodes.conf holds */
+}
+
+/* A stock primary that we have replaced does not stand before it has synced. */
+bool
+restart_is_newcomer(const struct cluster *c, uint32_t node)
+{
+	const struct node *n = &c->nodes[node];
+	if (view_same_shard(c, node, 0))
+		return node_is_primary(n) && n->history == 0 && c->restart.state != RESTART_DECIDED;
+	return node_votes(n) || n->primary != NODE_NONE;
 }
 
 void
-restart_note_offset(struct cluster *c, uint32_t node, enum restart_origin origin)
+restart_note_offset(struct cluster *c, uint32_t node, bool is_newcomer)
 {
 	struct node *n = &c->nodes[node];
-	uint64_t foreign = is_ours(n) ? foreign_offset_of(c, n, origin) : 0;
-	uint64_t unsynced = is_ours(n) ? n->unsynced_offset : 0;
-	if (foreign != 0 && n->offset > unsynced)
-		unsynced = n->offset < RESTART_OFFSET_UNKNOWN ? n->offset : RESTART_OFFSET_UNKNOWN;
-	if (foreign == n->foreign_offset && unsynced == n->unsynced_offset)
+	uint64_t foreign = is_ours(n) ? foreign_offset_of(c, n, is_newcomer) : 0;
+	if (foreign == n->foreign_offset)
 		return;
 	n->foreign_offset = foreign;
-	n->unsynced_offset = unsynced;
 	persist_want(c);
 }
 

@@ -73,6 +73,7 @@ reset_role_state(struct cluster *c)
 	c->quick = (struct quick){0};
 	detector_disarm(c);
 	consent_on_role(c);
+	c->restart.lease_until_ms = 0;
 	c->broadcast = PONG_TO_ALL;
 	persist_want(c);
 }
@@ -102,9 +103,11 @@ role_follow(struct cluster *c, uint32_t node, struct effects *out)
 	bool shares_marks = node_has(&c->nodes[node], NODE_LIGHT_PUBLISH) && !c->consent.on;
 	if (!same_shard || (node_is_primary(me) && !shares_marks))
 		slots_close_all(c);
+	if (!same_shard && position_has_term(position_own(c)))
+		c->restart.former_shard = c->facts->stamp.shard;
 	view_set_role(c, 0, true, node);
 	if (!c->consent.on)
-		c->nodes[node].yields = false; /* it did not yield to us (restart.h Y9) */
+		c->nodes[node].yields = false; /* it did not yield to us */
 	if (node_id_is_nobody(&c->nodes[node].shard_id))
 		/* Redis 7.0 sends no shard id, so we invent one, as 7.2 does. */
 		c->nodes[node].shard_id = view_random_id(c);
@@ -123,6 +126,7 @@ role_lead(struct cluster *c, struct effects *out)
 	if (node_is_primary(&c->nodes[0]))
 		return;
 	view_set_role(c, 0, false, NODE_NONE);
+	c->restart.is_promoted = true;
 	c->data_shard = c->nodes[0].shard_id;
 	reset_role_state(c);
 	announce_role(c, out, NODE_NONE, true);

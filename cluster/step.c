@@ -219,6 +219,7 @@ take_head(struct cluster *c, uint32_t sender, const struct cluster_event *event,
 	n->data_received_ms = c->now_ms;
 	c->version +=
 		(n->offset == 0) != (head->offset == 0); /* SLOTS hides replicas without data */
+	n->history = head->history;
 	n->offset = head->offset;
 	n->offset_ms = c->now_ms;
 	/* A sibling's offset may make us the best replica (election.h L5). */
@@ -255,11 +256,9 @@ take_heartbeat(struct cluster *c, uint32_t sender, const struct cluster_event *e
 		handshake_update_address(c, sender, event, out);
 	if (msg->head.type == BUS_PONG && event->link == n->out)
 		link_on_pong(c, sender, out);
-	enum restart_origin origin = n->primary == 0 ? RESTART_WAS_OURS : RESTART_FROM_OUR_SHARD;
-	if ((node_votes(n) || n->primary != NODE_NONE) && !view_same_shard(c, sender, 0))
-		origin = RESTART_FROM_OTHER_SHARD;
+	bool is_newcomer = restart_is_newcomer(c, sender);
 	role_on_head(c, sender, &msg->head, out);
-	restart_note_offset(c, sender, origin);
+	restart_note_offset(c, sender, is_newcomer);
 	role_on_shard_id(c, sender, &msg->ping);
 	slots_on_head(c, sender, &msg->head, out);
 	epoch_on_collision(c, sender, &msg->head, out);
@@ -357,6 +356,7 @@ on_other(struct cluster *c, uint32_t sender, const struct cluster_event *event, 
 		emit_add(out, EFFECT_PUBLISHED)->msg = msg;
 		break;
 	case BUS_MODULE:
+		restart_on_message(c, sender, &msg->module, out);
 		lcore_ports_on_message(c, sender, &msg->module);
 		consent_on_message(c, sender, &msg->module, out);
 		quick_on_message(c, sender, &msg->module, out);

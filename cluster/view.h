@@ -51,7 +51,7 @@ struct node {
 	bool data_too_old;     /* a replica has said that it would start no election */
 	bool loading;          /* a replica has said that its offset is not known yet */
 	bool yields;           /* it is FAIL by its own message (restart.h Y3) */
-	bool was_replica;      /* nodes.conf named it as our replica at our start */
+	bool was_replica;      /* it was our replica at our start, or when we yielded */
 	bool sync_replication; /* its last header says that it is in this mode */
 	bool quick_election;   /* likewise: it has cluster-quick-election */
 	bool lost_primary; /* likewise: its primary is FAIL, or it has evidence and a final offset */
@@ -89,8 +89,7 @@ struct node {
 	 * when it has no healthy replica. 0 means that this does not apply. */
 	uint64_t fail_ms, voted_ms, orphaned_ms;
 	uint64_t foreign_offset; /* see restart.h Y5; 0: none */
-	uint64_t
-		unsynced_offset; /* its files may be of another history up to here (restart.h Y9) */
+	uint64_t history;        /* in which its offset counts (position.h) */
 	uint64_t epoch_ms;       /* when config_epoch last rose; 0: not since our start */
 	uint64_t met_ms;      /* when a handshake with it ended; 0: gossip or nodes.conf named it */
 	uint64_t promoted_ms; /* when we learned that it became a primary; 0: never */

@@ -131,6 +131,7 @@ struct bus_head {
 	uint64_t current_epoch;
 	uint64_t config_epoch; /* a replica sends its primary's */
 	uint64_t offset;       /* bytes of the replication stream */
+	uint64_t history;      /* ours, in bytes that stock leaves 0 (cluster/position.h) */
 	struct node_id sender;
 	struct node_id replica_of; /* all zero: the sender is a primary */
 	char my_ip[BUS_IP_LEN];    /* empty: take the peer address of the connection */

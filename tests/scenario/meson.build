@@ -2,6 +2,7 @@
 scenario = executable('scenario', files('scenario.c', 'story.c'), dependencies: sim_cluster_dep, c_args: march)
 foreach name : [
   'address', 'collision', 'failover', 'failure', 'fast', 'fast_again', 'forget', 'half_heard', 'handover', 'handover_alone',
+  'handover_expired', 'handover_former_shard', 'handover_later_term', 'handover_predecessor', 'handover_rival',
   'handover_abandoned', 'handover_importing', 'handover_restarted', 'manual',
   'manual_timeout', 'many_fail', 'meet', 'migration', 'minority', 'old_data', 'partition', 'rank',
   'refusals', 'replicate', 'role_on_disk', 'slot_conflict', 'stands_still', 'stopped', 'update', 'vote_crash', 'vote_on_disk',
@@ -10,7 +11,7 @@ foreach name : [
   'returns_during_save', 'best_without_voters', 'crash_together', 'manual_split',
   'later_winner_pauses', 'diverged_sibling',
   'cut_off', 'deaf', 'lost_with_sibling', 'silence_outdated', 'silence_renewed',
-  'known_doubtful_offset', 'known_expired_yield', 'second_winner', 'known_unlisted_replica',
+  'second_winner',
   'keeper_finishes_stream',
 ]
   test('scenario/' + name, scenario, args: files(name + '.txt'), suite: 'scenario', timeout: 60)

@@ -18,12 +18,42 @@
 #define BACKLOG_DEFAULT (1u << 20)  /* of repl-backlog-size */
 #define BACKLOG_LEAST   (16u << 10) /* as in Redis */
 
+/* The digits of an id from which on it has the parts of a stamp. Those before them are random. */
+enum { ID_TERM_AT = 16, ID_SHARD_AT = 32 };
+
+static void
+put_digits(char *id, unsigned from, unsigned end, uint64_t number)
+{
+	for (unsigned i = end; i-- > from; number >>= 4)
+		id[i] = "0123456789abcdef"[number & 15];
+}
+
+static uint64_t
+read_digits(const char *id, unsigned from, unsigned end)
+{
+	uint64_t number = 0;
+	for (unsigned i = from; i < end; i++)
+		number = number << 4 | ((unsigned)(id[i] <= '9' ? id[i] : id[i] + 9) & 15);
+	return number;
+}
+
+struct history_stamp
+repl_id_stamp(const struct repl *repl)
+{
+	return (struct history_stamp){read_digits(repl->id, ID_TERM_AT, ID_SHARD_AT),
+				      (uint32_t)read_digits(repl->id, ID_SHARD_AT, REPL_ID_LEN)};
+}
+
 void
 repl_new_id(struct repl *repl, struct prng *prng)
 {
 	for (unsigned i = 0; i < REPL_ID_LEN; i++)
 		repl->id[i] = "0123456789abcdef"[prng_below(prng, 16)];
 	repl->id[REPL_ID_LEN] = '\0';
+	if (repl->stamp.term != 0) {
+		put_digits(repl->id, ID_TERM_AT, ID_SHARD_AT, repl->stamp.term);
+		put_digits(repl->id, ID_SHARD_AT, REPL_ID_LEN, repl->stamp.shard);
+	}
 }
 
 uint64_t
@@ -32,7 +62,8 @@ repl_id_digest(const struct repl *repl)
 	uint64_t digest = 0;
 	for (unsigned i = 0; i < REPL_ID_LEN; i += sizeof(digest))
 		digest = digest * 31 + load_be64((const uint8_t *)repl->id + i);
-	return digest;
+	/* A crash notice of this process must not pass for one of the process that led this id. */
+	return digest + repl->owes_history;
 }
 
 uint64_t
@@ -65,8 +96,8 @@ repl_of(const struct repl *repl, unsigned member)
 bool
 repl_lead_is_unsure(const struct repl *repl)
 {
-	return repl->restored || repl_facts_undecided(repl->facts) || lossless_is_silent(repl) ||
-	       node_role(group_mode(repl->group)) == ROLE_DEMOTING ||
+	return repl->restored || repl->owes_history || repl_facts_undecided(repl->facts) ||
+	       lossless_is_silent(repl) || node_role(group_mode(repl->group)) == ROLE_DEMOTING ||
 	       (atomic_load_explicit(&repl->group->closed, memory_order_relaxed) & GROUP_LOADING) !=
 		       0;
 }
@@ -129,11 +160,20 @@ promotion_waits(const struct repl *repl, const struct role_change *change)
 	       repl->persist->shutdown.state >= SHUTDOWN_SAVING;
 }
 
+static bool
+history_is_due(const struct repl_lcore *l)
+{
+	const struct repl *repl = l->node;
+	return l->self == 1 && repl->owes_history && !repl_facts_undecided(repl->facts);
+}
+
 bool
 repl_role_is_due(const struct repl_lcore *l)
 {
 	const struct repl *repl = l->node;
 	struct role_change change;
+	if (history_is_due(l))
+		return true;
 	return l->self == 1 && !repl_facts_role_is_settled(repl->facts) &&
 	       !repl->persist->load.under_way && repl_facts_role(repl->facts, &change) != 0 &&
 	       !promotion_waits(repl, &change);
@@ -230,6 +270,8 @@ repl_act(struct repl_lcore *l)
 	failover_act(l);
 	if (l->self == 1 && !repl_facts_role_is_settled(l->node->facts) && !take_role(l))
 		return;
+	if (history_is_due(l))
+		repl_begin_history(l);
 	atomic_compare_exchange_strong(&l->node->facts->paused_until_us, &l->resume_us, 0);
 	l->resume_us = 0;
 	lossless_act(l);

@@ -137,6 +137,7 @@ uint64_t repl_lag_s(const struct repl_lcore *l, const struct replica_entry *repl
 void repl_new_id(struct repl *repl, struct prng *prng);
 /* Returns a digest of the replication id. */
 uint64_t repl_id_digest(const struct repl *repl);
+struct history_stamp repl_id_stamp(const struct repl *repl);
 /* Switches the collecting of effects on or off for all lcores. Call it inside a barrier. */
 void repl_feed_everywhere(const struct repl_lcore *l, bool on);
 /* Disconnects the replicas to which any lcore has begun to send, for a new history. */

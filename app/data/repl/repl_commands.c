@@ -56,7 +56,7 @@ repl_ask_acks(struct repl_lcore *l)
 static const char *
 refusal_of_sync(const struct repl *repl)
 {
-	if (repl_facts_undecided(repl->facts))
+	if (repl_facts_undecided(repl->facts) || repl->owes_history)
 		return "LOADING This node does not know yet whether it is still a primary";
 	if (repl->failover.state != FAILOVER_NONE)
 		return "NOMASTERLINK Can't SYNC while failing over";

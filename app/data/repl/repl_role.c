@@ -33,12 +33,53 @@ shift_history(struct repl_lcore *l)
 	}
 	repl_retire_id(repl);
 	repl_new_id(repl, server_prng(l->server));
-	if (!repl->restored) /* at start this happens every time */
+	if (!repl->restored && !repl->owes_history) /* at start this happens every time */
 		notes_add(l->notes, NOTE_WARNING,
 			  "Setting secondary replication ID to %s, valid up to offset: %lu. New "
 			  "replication ID is %s",
 			  repl->id2, repl->second_offset, repl->id);
 	repl_drop_replicas(repl);
+}
+
+/* Terms must grow even if another server has rewritten nodes.conf without our count of restarts. */
+static void
+take_stamp(struct repl *repl, struct history_stamp stamp)
+{
+	struct history_stamp held = repl_id_stamp(repl);
+	if (stamp.term != 0 && held.shard == stamp.shard && held.term >= stamp.term)
+		stamp.term = held.term + 1;
+	repl->stamp = stamp;
+}
+
+/* What a primary wrote after the file was saved is lost, so it must not go on with the same
+ * history. */
+void
+repl_begin_history(struct repl_lcore *l)
+{
+	struct repl *repl = l->node;
+	take_stamp(repl, repl->applied.stamp);
+	if (repl->restored || (repl->slots != NULL && stream_end(&repl->stream) > 0))
+		shift_history(l);
+	else if (repl->slots != NULL)
+		repl_new_id(repl, server_prng(l->server));
+	repl->owes_history = false;
+	repl_show_dataset(repl);
+	repl_settle_everywhere(l);
+}
+
+/* A restarted primary may learn late that it was replaced, as with Sentinel. If nothing was written
+ * or sent under its new id, the id of its files names the same data, and the successor knows it. */
+static void
+take_back_unused_id(struct repl *repl)
+{
+	if (repl->role != REPL_PRIMARY || repl->applied.promotions != 0 || repl->lossless.on ||
+	    atomic_load(&repl->replicas_taken) != 0 ||
+	    repl->second_offset != stream_end(&repl->stream) + 1)
+		return;
+	memcpy(repl->id, repl->id2, sizeof(repl->id));
+	memset(repl->id2, '0', REPL_ID_LEN);
+	repl->second_offset = 0;
+	repl->lineage = (struct aof_lineage){0};
 }
 
 void
@@ -55,6 +96,9 @@ repl_show_dataset(struct repl *repl)
 {
 	dataset_check(&repl->dataset);
 	atomic_store(&repl->facts->history, repl_id_digest(repl));
+	struct history_stamp stamp = repl_id_stamp(repl);
+	atomic_store(&repl->facts->stamp_term, stamp.term);
+	atomic_store(&repl->facts->stamp_shard, stamp.shard);
 	atomic_store_explicit(&repl->facts->dataset, dataset_pack(&repl->dataset),
 			      memory_order_release);
 }
@@ -163,15 +207,20 @@ set_role(struct repl_lcore *l, const struct role_change *change, bool other_shar
 	struct repl *repl = l->node;
 	sync_destroy(l);
 	repl->applied = *change;
+	if (change->is_replica) {
+		take_back_unused_id(repl);
+		repl->stamp = (struct history_stamp){0};
+		repl->owes_history = false;
+	}
 	if (!address_parse(span_of(change->host), &repl->primary_address))
 		repl->primary_address = ADDRESS_NONE;
 	repl->role = change->is_replica ? REPL_REPLICA : REPL_PRIMARY;
-	/* What a primary wrote after the file was saved is lost, so it must not go on with the same
-	 * history. */
-	if (repl->restored && repl->role == REPL_PRIMARY)
-		shift_history(l);
-	if (atomic_load(&repl->facts->roles_taken) == 0)
+	if (atomic_load(&repl->facts->roles_taken) == 0) {
 		repl->facts->lacks_offset = dataset_is_whole(&repl->dataset) && !repl->restored;
+		repl->owes_history = repl->role == REPL_PRIMARY && repl->stamp.term == 0;
+	}
+	if (repl->owes_history && (!repl_facts_undecided(repl->facts) || repl->lossless.on))
+		repl_begin_history(l);
 	repl->restored = false;
 	bool follows = repl->role == REPL_REPLICA;
 	repl_change_mode(repl, follows ? SLOT_MODE_FOLLOWS : 0, follows ? 0 : SLOT_MODE_FOLLOWS);
@@ -206,8 +255,10 @@ repl_change_role(struct repl_lcore *l, const struct role_change *change)
 		return false;
 	if (resets)
 		drop_all(l);
-	if (change->promotions != applied->promotions)
+	if (change->promotions != applied->promotions) {
+		take_stamp(l->node, change->stamp);
 		shift_history(l);
+	}
 	set_role(l, change, other_shard);
 	return true;
 }

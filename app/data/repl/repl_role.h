@@ -5,6 +5,8 @@
 
 /* Records, before our role is known, that the loaded keys are those of history id at offset. */
 void repl_restore(struct repl *repl, const char id[REPL_ID_LEN], uint64_t offset);
+/* Draws the id under which a node that has started as a primary takes writes. */
+void repl_begin_history(struct repl_lcore *l);
 /* Applies all of the change. Returns false if it applies none of it yet. */
 bool repl_change_role(struct repl_lcore *l, const struct role_change *change);
 /* Outside of cluster mode: follows the primary that the directive replicaof names, from the next

@@ -53,6 +53,9 @@ struct repl {
 	struct aof_lineage lineage; /* id2 and the ids before it, for sync-replication */
 	_Atomic bool backlog;       /* the stream has a backlog for partial syncs */
 	bool restored;              /* the history is the file's; no role is known yet */
+	/* A restarted primary keeps the id of its files until it knows that it stays a primary. */
+	bool owes_history;
+	struct history_stamp stamp; /* for new ids, while we lead */
 	/* The database that the stream has selected at its end. */
 	int64_t stream_db;
 	_Atomic bool select_due;        /* SELECT 0 is to come before the next write */

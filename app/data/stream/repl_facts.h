@@ -25,8 +25,10 @@
 struct idle;
 
 struct repl_facts {
-	_Atomic uint64_t dataset; /* dataset_pack() */
-	_Atomic uint64_t history; /* as in struct cluster_facts; it is written before dataset */
+	_Atomic uint64_t dataset;    /* dataset_pack() */
+	_Atomic uint64_t history;    /* as in struct cluster_facts; it is written before dataset */
+	_Atomic uint64_t stamp_term; /* likewise */
+	_Atomic uint32_t stamp_shard;
 	_Atomic uint32_t roles_asked, roles_taken; /* versions of role */
 	_Atomic uint64_t role_taken_us; /* in cluster mode; it is written before roles_taken */
 	/* Writes wait until this monotonic time (manual failover); 0: no pause. */

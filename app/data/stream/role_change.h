@@ -9,6 +9,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "cluster/history_stamp.h"
 #include "proto/bus/msg.h"
 
 #define ROLE_HOST_MAX 256
@@ -17,7 +18,8 @@ struct role_change {
 	_Alignas(uint64_t) uint32_t number; /* from 1 */
 	uint32_t promotions;                /* a new history begins */
 	uint32_t shard_moves;               /* our keys are not of the new primary's history */
-	uint32_t resets; /* all keys are deleted, as for CLUSTER RESET of a replica */
+	uint32_t resets;            /* all keys are deleted, as for CLUSTER RESET of a replica */
+	struct history_stamp stamp; /* for the ids that a cluster primary draws */
 	bool is_replica;
 	/* These describe a replica's primary. */
 	uint16_t port;

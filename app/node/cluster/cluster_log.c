@@ -234,10 +234,9 @@ log_state(const struct cluster *c, const struct effect *e)
 			log_warning("This node may have lost acknowledged writes in its restart. "
 				    "Letting a replica take over (sync-replication).");
 		else
-			log_warning("Replica %.*s has %lu bytes of writes that this node lost in "
-				    "its restart. "
+			log_warning("Replica %.*s has writes that this node lost in its restart. "
 				    "Letting a replica take over (cluster-restart-handover).",
-				    ID(c, e->node), e->number);
+				    ID(c, e->node));
 		break;
 	case TRACE_HANDOVER_EXPIRED:
 		if (e->node != NODE_NONE)

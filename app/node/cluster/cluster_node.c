@@ -117,6 +117,8 @@ gather(const struct cluster_node *node, struct cluster_facts *facts)
 		facts->foreign_psyncs[i] = atomic_load(&node->of.facts->foreign_psyncs[i]);
 	/* Read last: the offset and the lease above must not be of a later history than this. */
 	facts->history = atomic_load(&node->of.facts->history);
+	facts->stamp.term = atomic_load(&node->of.facts->stamp_term);
+	facts->stamp.shard = atomic_load(&node->of.facts->stamp_shard);
 }
 
 /* CONFIG SET takes effect at the next step, also for replies that data lcores give directly. */

@@ -48,6 +48,7 @@ change_role(struct cluster_node *node, uint32_t primary, bool replica, bool same
 {
 	struct role_change *role = &node->role;
 	role->is_replica = replica;
+	role->stamp = replica ? (struct history_stamp){0} : position_stamp(node->cluster);
 	role->shard_moves += !same_shard;
 	role->host[0] = '\0';
 	role->port = 0;

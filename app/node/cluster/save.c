@@ -71,6 +71,7 @@ load(struct cluster_node *node, char error[CLUSTER_NODE_ERROR_MAX])
 	enum nodes_file_status status =
 		nodes_file_read(node->cluster, (struct span){text, len}, &line);
 	free(text);
+	node->save.dirty = status == NODES_FILE_OK && position_note_restart(node->cluster);
 	const struct node *me = view_myself(node->cluster);
 	if (status == NODES_FILE_OK)
 		log_notice("Node configuration loaded, I'm %.*s", NODE_ID_LEN, me->id.bytes);
@@ -122,6 +123,20 @@ take_note(struct cluster_node *node, char error[CLUSTER_NODE_ERROR_MAX])
 	return job->job.result == 0;
 }
 
+/* No later process may serve in the term of this one. A full disk does not prevent the start: the
+ * count then goes into the next save. */
+static void
+save_restart_count(struct cluster_node *node)
+{
+	struct save *s = &node->save;
+	if (!s->dirty)
+		return;
+	make_text(node);
+	disk_run_replace(&s->job.job);
+	if (s->job.job.result != 0)
+		persist_want(node->cluster);
+}
+
 /* This runs on the helper. */
 static void
 run_save(struct disk_job *job)
@@ -154,6 +169,7 @@ save_open(struct cluster_node *node, char error[CLUSTER_NODE_ERROR_MAX])
 	}
 	if (!lock(node, error) || !load(node, error) || !take_note(node, error))
 		return false;
+	save_restart_count(node);
 	node->disk = disk_create(node->of.idle, false);
 	if (node->disk == NULL)
 		snprintf(error, CLUSTER_NODE_ERROR_MAX, "cannot start the disk thread: %s",

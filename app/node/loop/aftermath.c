@@ -239,6 +239,8 @@ static uint64_t
 acknowledged_offset(const struct aftermath *a)
 {
 	uint64_t end = stream_end(&a->repl->stream);
+	if (a->repl->owes_history)
+		return end;
 	uint64_t offset = a->repl->second_offset > 0 ? a->repl->second_offset - 1 : 0;
 	for (const struct lcore_remains *l = a->lcores; l < a->lcores + a->lcore_count; l++) {
 		if (l->released == NULL)

@@ -175,20 +175,30 @@ def test_a_repaired_primary_with_sync_replication_goes_on_after_takeover():
         check(lab.ask(1, "DBSIZE") == lab.ask(2, "DBSIZE") == 101, "both have the keys of the file")
 
 
-def test_the_files_are_kept_when_a_primary_hands_over(tmp_path):
+@pytest.mark.parametrize("sync", ("full", "partial"))
+def test_the_files_are_kept_when_a_primary_hands_over(tmp_path, sync):
     """A truncation after a crash cannot be told from a power failure, so the replica wins."""
     with Cluster(2, 1, (*aof.OPTIONS, *QUICK, "--cluster-node-timeout", "15000")) as lab:
         primary, replica = shard(lab)
         primary.flushall()
+        if sync == "full":
+            replica.config_set("repl-backlog-size", 16384)
+            primary.set("{b}beyond the backlog", "x" * 1000000)
+            primary.delete("{b}beyond the backlog")
         await_link(primary, replica)
         lab.kill(1)
         incr = pathlib.Path(lab.path(1, aof.FOLDER), "appendonly.aof.1.incr.aof")
         incr.write_bytes(incr.read_bytes().partition(FLUSHALL)[0])
         lab.start(1)
         wait_until(lambda: b"master_link_status:up" in lab.ask(1, "INFO"), "it becomes a replica", 30)
-        check(lab.ask(1, "DBSIZE") == 0 and f"{aof.FOLDER}.replaced" in lab.log(1), "the log names the copy")
-        aof.await_rewrite(redis.Redis(*lab.address(1)))
-        shutil.copytree(lab.path(1, f"{aof.FOLDER}.replaced"), tmp_path / aof.FOLDER)
+        if sync == "full":
+            check(lab.ask(1, "DBSIZE") == 0 and f"{aof.FOLDER}.replaced" in lab.log(1), "the log names the copy")
+            aof.await_rewrite(redis.Redis(*lab.address(1)))
+            shutil.copytree(lab.path(1, f"{aof.FOLDER}.replaced"), tmp_path / aof.FOLDER)
+        else:
+            wait_until(lambda: FLUSHALL in incr.read_bytes(), "the file is continued")
+            shutil.copytree(incr.parent, tmp_path / aof.FOLDER)
+            (tmp_path / aof.FOLDER / incr.name).write_bytes(incr.read_bytes().partition(FLUSHALL)[0])
         with RedisServer(str(tmp_path), *aof.OPTIONS) as other:
             check(len(contents(other)) == 101, "the copy has the keys")
 

@@ -20,7 +20,6 @@ struct bid {
 struct bidder {
 	struct bid bid;
 	uint32_t served; /* the last history in which this host took writes, in any of its lives */
-	bool heard_ok[WORLD_HOSTS_MAX]; /* that host has shown that it serves, since it yielded */
 };
 
 /* True: Redis would start an election with data of this age, too. */
@@ -47,8 +46,11 @@ static bool
 is_more_current(const struct world *w, const struct host *h, const struct host *primary,
 		uint32_t served)
 {
-	return served != HISTORY_NONE && h->repl.copy.end > primary->repl.copy.end &&
-	       history_lacks(&w->histories, (struct copy){served, UINT64_MAX}, h->repl.copy) == 0;
+	const struct histories *all = &w->histories;
+	struct copy led = {served, UINT64_MAX};
+	return history_lacks(all, h->repl.copy, led) <
+		       history_lacks(all, primary->repl.copy, led) &&
+	       history_lacks(all, led, h->repl.copy) == 0;
 }
 
 static enum exemption
@@ -64,9 +66,7 @@ exemption_of(const struct bidder *bidders, const struct world *w, const struct h
 		return EXEMPT_NONE;
 	if (is_more_current(w, h, primary, bidders[primary->index].served))
 		return EXEMPT_ABANDONED_FILE;
-	/* The primary has stopped waiting, and h has not heard of that. */
-	bool expired = primary->repl.gave_up && !bidders[h->index].heard_ok[primary->index];
-	return expired ? EXEMPT_EXPIRED_YIELD : EXEMPT_NONE;
+	return EXEMPT_NONE;
 }
 
 static void
@@ -87,6 +87,9 @@ on_bid(struct bidder *bidders, struct world *w, const struct host *h, uint64_t e
 		return;
 	const struct host *primary = &w->hosts[bid->primary];
 	bid->lost = history_lacks(&w->histories, h->repl.copy, primary->repl.copy);
+	if (primary->cluster->restart.state == RESTART_YIELDING &&
+	    primary->repl.loaded_shard != primary->repl.shard)
+		bid->lost = 0; /* its file has no write of this shard */
 	bid->exemption = exemption_of(bidders, w, h, primary);
 	bid->primary_epoch = c->nodes[of].config_epoch;
 	bid->quick = !manual && c->quick.stands;
@@ -146,18 +149,6 @@ on_trace(void *state, struct world *w, const struct host *h, const struct effect
 }
 
 static void
-on_receive(void *state, struct world *w, const struct host *h, const struct host *from,
-	   const struct bus_msg *msg)
-{
-	(void)w;
-	bool *heard_ok = &((struct bidder *)state)[h->index].heard_ok[from->index];
-	if (msg->head.type == BUS_FAIL && node_id_equal(&msg->failed, &msg->head.sender))
-		*heard_ok = false;
-	else if (msg->head.state_ok)
-		*heard_ok = true;
-}
-
-static void
 on_stepped(void *state, struct world *w, const struct host *h)
 {
 	struct bid *bid = &((struct bidder *)state)[h->index].bid;
@@ -171,6 +162,5 @@ on_stepped(void *state, struct world *w, const struct host *h)
 
 const struct checker check_bids = {.name = "bids",
 				   .host_size = sizeof(struct bidder),
-				   .receive = on_receive,
 				   .trace = on_trace,
 				   .stepped = on_stepped};

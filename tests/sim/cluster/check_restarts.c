@@ -1,34 +1,25 @@
 /* tests/sim/cluster/check_restarts.c - K12: a node that cannot serve gives no sign of life to the
- * nodes that it knows. K13: a restarted primary does not replace the data of a replica that has
- * more, unless it has waited for that replica in vain. This holds too if the replica has restarted
- * or is loading, and if the primary only imports a slot.
+ * nodes that it knows. K13: a restarted primary does not replace the data of a node that has
+ * more of the history that it led last, unless it has waited for that node in vain. This holds too
+ * if that node has restarted, is loading or did not follow it yet, and if the primary only imports
+ * a slot.
  */
 #include "tests/sim/cluster/check.h"
 
-struct life {                           /* of one host's process */
-	bool heard_stranger;            /* its last frame came from a node that it did not know */
-	bool replicas[WORLD_HOSTS_MAX]; /* its replicas, by nodes.conf at its start */
-	bool foreign[WORLD_HOSTS_MAX];  /* those with a foreign_offset */
-	uint64_t unsynced[WORLD_HOSTS_MAX]; /* and their unsynced_offset */
-	uint64_t undecided_us;              /* when it was last seen waiting for its replicas */
+struct life {                             /* of one host's process */
+	bool heard_stranger;              /* its last frame came from a node that it did not know */
+	bool knows[WORLD_HOSTS_MAX];      /* that host is of its cluster, and was not forgotten */
+	uint64_t undecided_us;            /* when it was last seen waiting for its replicas */
+	uint32_t history, history_before; /* the last one that it went on with; that at its start */
 };
 
 static void
 on_boot(void *state, struct world *w, const struct host *h)
 {
 	struct life *life = (struct life *)state + h->index;
-	const struct cluster *c = h->cluster;
-	*life = (struct life){0};
-	bool takes_writes = repl_takes_writes(c);
-	for (uint32_t i = 1; i < c->high && takes_writes; i++) {
-		uint32_t host =
-			c->nodes[i].primary == 0 ? world_find(w, &c->nodes[i].id) : HOST_NONE;
-		if (host != HOST_NONE) {
-			life->foreign[host] = c->nodes[i].foreign_offset != 0;
-			life->replicas[host] = true;
-			life->unsynced[host] = c->nodes[i].unsynced_offset;
-		}
-	}
+	*life = (struct life){.history = life->history, .history_before = life->history};
+	for (uint32_t i = 0; i < w->host_count; i++)
+		life->knows[i] = view_find(h->cluster, &w->hosts[i].id) != NODE_NONE;
 }
 
 static void
@@ -64,39 +55,32 @@ could_take_over(const struct host *h, const struct replication *primary, uint64_
 	const struct replication *r = &h->repl;
 	return !h->config.replica_no_failover && dataset_is_eligible(&r->belief) &&
 	       !h->cluster->data_left &&
-	       (r->followed_us < primary->booted_us ||
-		(r->followed_us == r->booted_us && r->booted_us <= undecided_us));
+	       (r->booted_us < primary->booted_us || r->booted_us <= undecided_us);
 }
 
 static void
 on_stepped(void *state, struct world *w, const struct host *h)
 {
+	struct life *life = (struct life *)state + h->index;
 	if (h->cluster->restart.state != RESTART_DECIDED)
-		((struct life *)state)[h->index].undecided_us = w->now_us;
+		life->undecided_us = w->now_us;
+	else
+		life->history = h->repl.copy.history;
 }
 
-/* life is that of the primary, which has started with the offset loaded. */
+/* life is that of the primary. */
 static enum exemption
-exemption_of(const struct life *life, const struct host *h, const struct host *primary,
-	     uint64_t loaded)
+exemption_of(const struct life *life, const struct host *h, const struct host *primary)
 {
 	if (!repl_takes_writes(primary->cluster))
 		return EXEMPT_SLOTS_HAVE_LEFT;
-	if (!life->replicas[h->index])
-		return h->repl.copy_shard == primary->repl.shard ? EXEMPT_UNLISTED_REPLICA
-								 : EXEMPT_FOREIGN_REPLICA;
-	if (life->foreign[h->index])
+	if (h->repl.copy_shard != primary->repl.shard || !life->knows[h->index])
 		return EXEMPT_FOREIGN_REPLICA;
 	if (primary->repl.gave_up)
 		return EXEMPT_EXPIRED_WAIT;
 	if (!could_take_over(h, &primary->repl, life->undecided_us))
 		return EXEMPT_REPLICA_CANNOT_STAND;
-	/* The primary cannot tell such an offset from one of an abandoned history. */
-	uint32_t node = view_find(primary->cluster, &h->id);
-	bool doubtful = loaded != 0 && node != NODE_NONE &&
-			primary->cluster->nodes[node].data_too_old &&
-			h->repl.copy.end <= life->unsynced[h->index];
-	return doubtful ? EXEMPT_DOUBTFUL_OFFSET : EXEMPT_NONE;
+	return EXEMPT_NONE;
 }
 
 static void
@@ -107,8 +91,11 @@ on_full_sync(void *state, struct world *w, const struct host *h, const struct ho
 	    primary->life == 1)
 		return; /* it has not restarted as a primary */
 	uint64_t loaded = w->histories.list[p->led_history].at;
-	if (r->copy.end > loaded && history_lacks(&w->histories, p->copy, r->copy) > 0 &&
-	    !exempt(w, exemption_of((struct life *)state + primary->index, h, primary, loaded)))
+	const struct life *life = (struct life *)state + primary->index;
+	struct copy led = {life->history_before, UINT64_MAX};
+	if (history_lacks(&w->histories, r->copy, led) <
+		    history_lacks(&w->histories, p->copy, led) &&
+	    !exempt(w, exemption_of(life, h, primary)))
 		world_violate(
 			w, VIOLATION_SAFETY,
 			"K13: n%u has restarted with offset %llu, and wipes n%u, which has %llu",

@@ -22,9 +22,6 @@ static const char *const names[EXEMPT_COUNT] = {
 	[EXEMPT_OPERATOR_FORGETS] = "operator_forgets",
 	[EXEMPT_OPERATOR_MEETS] = "operator_meets",
 	[EXEMPT_OPERATOR_REPLICATES] = "operator_replicates",
-	[EXEMPT_UNLISTED_REPLICA] = "unlisted_replica",
-	[EXEMPT_EXPIRED_YIELD] = "expired_yield",
-	[EXEMPT_DOUBTFUL_OFFSET] = "doubtful_offset",
 };
 
 const char *

@@ -16,7 +16,8 @@ history_begin(struct histories *all, struct copy from)
 	}
 	if (all->count == HISTORY_NONE)
 		all->list[all->count++] = (struct history){.before = HISTORY_NONE};
-	all->list[all->count] = (struct history){.before = from.history, .at = from.end};
+	all->list[all->count] = (struct history){
+		.before = from.history, .at = from.end, .stamp = all->list[from.history].stamp};
 	return (struct copy){.history = (uint32_t)all->count++, .end = from.end};
 }
 

@@ -11,6 +11,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "cluster/history_stamp.h"
+
 #define HISTORY_NONE 0u
 
 struct copy { /* all writes of history up to offset end; HISTORY_NONE: no data at all */
@@ -21,6 +23,7 @@ struct copy { /* all writes of history up to offset end; HISTORY_NONE: no data a
 struct history {
 	uint32_t before; /* HISTORY_NONE: it began with an empty data set */
 	uint64_t at;
+	struct history_stamp stamp; /* that of the history before it, until its primary serves */
 };
 
 struct histories {

@@ -102,6 +102,7 @@ host_facts(struct world *w, struct host *h)
 		.now_ms = now_ms,
 		.unix_ms = w->now_us / US_PER_MS + h->unix_skew_ms,
 		.offset = loads ? 0 : dataset_offset(belief, h->repl.copy.end),
+		.stamp = repl_stamp(w, h),
 		.history = h->repl.copy.history,
 		.has_data = !loads && dataset_is_eligible(belief),
 		.loading = loads || h->repl.link == REPL_LOADING,
@@ -407,18 +408,17 @@ host_load(struct world *w, struct host *h)
 			      line, nodes_file_status_text(status));
 }
 
-/* A new node's first text is written before it opens its port. */
+/* A new node, or a restarted primary, writes its text before it opens its port. */
 static void
 host_first_text(struct world *w, struct host *h)
 {
-	char first[4096];
 	struct cluster_facts facts = {.now_ms = host_now_ms(w, h), .data_alive = true};
-	size_t len = nodes_file_write(h->cluster, &facts, first, sizeof(first));
-	ASSERT(len <= sizeof(first));
-	h->disk.text = malloc(len);
+	size_t len = nodes_file_write(h->cluster, &facts, NULL, 0);
+	h->disk.text = realloc(h->disk.text, len);
 	ASSERT(h->disk.text != NULL);
-	memcpy(h->disk.text, first, len);
+	nodes_file_write(h->cluster, &facts, h->disk.text, len);
 	h->disk.len = len;
+	h->disk.unsynced = 0;
 	h->disk.facts = disk_parse(h->disk.text, len);
 }
 
@@ -436,7 +436,7 @@ host_boot(struct world *w, struct host *h)
 		       host_now_ms(w, h));
 	if (h->disk.text != NULL)
 		host_load(w, h);
-	else
+	if (h->disk.text == NULL || position_note_restart(h->cluster))
 		host_first_text(w, h);
 	h->id = h->cluster->nodes[0].id;
 	repl_boot(w, h);

@@ -44,13 +44,13 @@ struct replication {      /* repl.c */
 	bool saves;              /* RDB files, now and then */
 	uint64_t save_us;
 	struct copy saved;
-	uint32_t saved_shard;
-	uint64_t load_us;   /* how long it takes to load its RDB file */
-	uint64_t loaded_us; /* when the load of this process ends */
+	uint32_t saved_shard, loaded_shard; /* of its file now, and at its start */
+	uint64_t load_us;                   /* how long it takes to load its RDB file */
+	uint64_t loaded_us;                 /* when the load of this process ends */
 	uint64_t booted_us;
 	uint32_t led_history;  /* the history that it began as a primary at its start; else none */
-	uint64_t followed_us;  /* since when this process follows its primary */
 	bool gave_up;          /* this process has stopped waiting for a replica (restart.h Y4) */
+	bool owes_stamp;       /* it is a primary whose history has no term of its own yet */
 	struct dataset belief; /* what the node itself believes of its copy */
 };
 
@@ -114,6 +114,7 @@ void repl_update(struct world *w, struct host *h);
 void repl_follow(struct world *w, struct host *h, const struct node_id *primary, bool same_shard);
 /* The keeper sends the rest of the stream. It arrives after delay_us, or when a cut has ended. */
 void repl_finish(struct world *w, struct host *primary, uint64_t delay_us);
+struct history_stamp repl_stamp(const struct world *w, const struct host *h);
 void repl_boot(struct world *w, struct host *h);
 /* Returns whether it is loading its RDB file, and whether it can serve clients. */
 bool repl_loads_file(const struct world *w, const struct host *h);

@@ -254,12 +254,36 @@ follow(struct world *w, struct host *h)
 		follow_connected(w, h, primary);
 }
 
+struct history_stamp
+repl_stamp(const struct world *w, const struct host *h)
+{
+	uint32_t history = h->repl.copy.history;
+	return history != HISTORY_NONE ? w->histories.list[history].stamp
+				       : (struct history_stamp){0};
+}
+
+/* As repl_begin_history(). */
+static void
+stamp_history(struct world *w, struct host *h)
+{
+	const struct cluster *c = h->cluster;
+	if (!h->repl.owes_stamp || c->restart.state != RESTART_DECIDED ||
+	    !node_is_primary(&c->nodes[0]))
+		return;
+	struct history_stamp stamp = position_stamp(c), held = repl_stamp(w, h);
+	if (held.shard == stamp.shard && held.term >= stamp.term)
+		stamp.term = held.term + 1;
+	w->histories.list[h->repl.copy.history].stamp = stamp;
+	h->repl.owes_stamp = false;
+}
+
 void
 repl_update(struct world *w, struct host *h)
 {
 	struct replication *r = &h->repl;
 	if (r->updated_us == w->now_us || repl_loads_file(w, h))
 		return;
+	stamp_history(w, h);
 	if (r->primary == HOST_NONE)
 		write_some(w, h);
 	else
@@ -297,6 +321,7 @@ lead(struct world *w, struct host *h)
 	h->repl.copy = history_begin(&w->histories, h->repl.copy);
 	h->repl.copy_shard = h->repl.shard;
 	h->repl.fresh_us = REPL_NEVER; /* as Redis's repl_down_since of 0 */
+	h->repl.owes_stamp = true;
 	dataset_lead(&h->repl.belief);
 }
 
@@ -312,8 +337,8 @@ repl_follow(struct world *w, struct host *h, const struct node_id *primary, bool
 		lead(w, h);
 		return;
 	}
-	r->followed_us = w->now_us;
 	r->led_history = HISTORY_NONE;
+	r->owes_stamp = false;
 	r->primary_id = *primary;
 	r->primary = world_find(w, primary);
 	if (r->primary == HOST_NONE)
@@ -351,6 +376,7 @@ repl_boot(struct world *w, struct host *h)
 		.copy = r->saved,
 		.saved_shard = r->saved_shard,
 		.copy_shard = r->saved_shard,
+		.loaded_shard = r->saved_shard,
 		.load_us = r->load_us,
 		.loaded_us = r->saved.history != HISTORY_NONE ? w->now_us + r->load_us : 0,
 		.booted_us = w->now_us,

@@ -29,9 +29,6 @@
 	X(REPLICA_FORCED)
 
 #define KNOWN_FAILURES(X)                                                                          \
-	X(WINNER_RETURNS_EMPTY)                                                                    \
-	X(UNSYNCED_REPLICA_WINS)                                                                   \
-	X(RESTARTED_REPLICA_LOSES)                                                                 \
 	X(FLIPPED_BIT_SPREADS)                                                                     \
 	X(MEMBERS_LACK_VOTES)                                                                      \
 	X(CROSSING_MOVES_STOP)                                                                     \

@@ -152,17 +152,30 @@ START_TEST(a_file_with_a_foreign_offset_loads)
 END_TEST
 
 /* Of a primary after CLUSTER FAILOVER, once the former primary has synced with it. */
-START_TEST(an_unsynced_offset_is_kept)
+START_TEST(a_file_with_an_unsynced_offset_loads)
 {
-	char text[1024] = "";
 	struct cluster *c = view_new(NODES_MAX, &config);
 	read_ok(c, golden("pollis-unsynced-offset", 1));
 	ck_assert_uint_eq(c->nodes[1].primary, 0);
-	ck_assert_uint_eq(c->nodes[1].unsynced_offset, 1463);
 	ck_assert_uint_eq(c->nodes[1].foreign_offset, 0);
+	free(c);
+}
+END_TEST
+
+/* Of a node that has changed its shard, and has restarted as the primary of the new one. */
+START_TEST(the_restarts_and_the_former_shard_are_kept)
+{
+	char text[2048] = "";
+	struct cluster *c = view_new(NODES_MAX, &config);
+	read_ok(c, golden("pollis-restarts", 1));
+	/* Its replication id was 61d617d36a6eff960000000004000002be7ba34c. */
+	ck_assert_uint_eq(position_stamp(c).term, 0x4000002);
+	ck_assert_uint_eq(position_stamp(c).shard, 0xbe7ba34c);
 	ck_assert_uint_lt(nodes_file_write(c, &facts, text, sizeof(text)), sizeof(text));
-	ck_assert_ptr_nonnull(strstr(
-		text, "\nvars unsynced-offset:ad403ef3d1bc77b6e324c09242d2439c8a87bb93 1463\n"));
+	ck_assert_ptr_nonnull(strstr(text, "vars restarts 1\n"
+					   "vars formerShard 211190473\n"
+					   "vars termBefore 1\n"
+					   "vars termAfter 67108865\n"));
 	free(c);
 }
 END_TEST
@@ -398,7 +411,7 @@ longest_text(uint32_t nodes_max)
 		n->flags &= i == 0 ? UINT16_MAX : (uint16_t)~NODE_MYSELF;
 		n->port = n->cport = UINT16_MAX;
 		n->ping_sent_ms = n->pong_received_ms = NOW;
-		n->config_epoch = n->foreign_offset = n->unsynced_offset = UINT64_MAX;
+		n->config_epoch = n->foreign_offset = UINT64_MAX;
 		memset(&n->id, 'a', sizeof(n->id));
 		n->shard_id = n->id;
 		memset(n->ip, 'f', BUS_IP_LEN - 1);
@@ -731,7 +744,8 @@ main(void)
 {
 	return RUN_CASES(
 		"nodes_file", every_golden_file_loads, a_file_of_the_first_pollis_loads,
-		a_file_with_a_foreign_offset_loads, an_unsynced_offset_is_kept,
+		a_file_with_a_foreign_offset_loads, a_file_with_an_unsynced_offset_loads,
+		the_restarts_and_the_former_shard_are_kept,
 		an_appended_import_leaves_its_source_unaware, the_unaware_nodes_are_kept,
 		a_note_without_a_mark_gives_a_legacy_mark_which_is_read_back,
 		a_file_with_a_promise_and_a_note_loads, a_golden_file_says_who_owns_what,

@@ -3,6 +3,7 @@
 #include "tests/unit/runner.h"
 
 #include "cluster/ballot.h"
+#include "cluster/module.h"
 #include "tests/unit/cluster/node_fixture_command.h"
 
 struct shard { /* we have restarted with offset 100; r is our replica, b and c are voters */
@@ -30,6 +31,7 @@ static void
 hear(struct shard *s, uint32_t node, uint64_t offset, uint8_t message_flags)
 {
 	struct bus_head *head = node_fixture_frame(s->h, BUS_PING, node);
+	head->history = s->h->c->nodes[node].history;
 	head->offset = offset;
 	head->message_flags = message_flags;
 	node_fixture_deliver(s->h, node);
@@ -83,29 +85,98 @@ START_TEST(a_replica_that_would_not_stand_is_not_waited_for)
 }
 END_TEST
 
-START_TEST(a_restarted_replica_is_ahead_only_in_the_same_history)
+START_TEST(a_restarted_replica_is_ahead_by_its_position)
 {
-	static const struct {
-		uint64_t loaded;
-		bool lacks_offset, was_replica, unheard;
-		enum restart_state state;
+	const uint64_t a = POSITION_NO_TERM | 1, b = POSITION_NO_TERM | 2;
+	const uint64_t led = 7 << POSITION_RESTART_BITS;
+	const struct {
+		struct position ours, its;
+		bool yields, lacks_offset;
 	} cases[] = {
-		{100, false, true, false, RESTART_YIELDING},
-		{100, false, true, true, RESTART_DECIDED},
-		{100, false, false, false, RESTART_DECIDED},
-		{0, false, false, true, RESTART_YIELDING},
-		{0, true, true, false, RESTART_DECIDED},
+		{{5, 100}, {5, 101}, true, false},   {{5, 100}, {5, 100}, false, false},
+		{{5, 100}, {6, 50}, true, false},    {{5, 100}, {4, 500}, false, false},
+		{{5, 100}, {6, 0}, false, false},    {{5, 100}, {0, 500}, false, false},
+		{{a, 100}, {a, 101}, true, false},   {{a, 100}, {b, 101}, false, false},
+		{{a, 100}, {led, 101}, true, false}, {{a, 100}, {5, 101}, false, false},
+		{{a, 0}, {0, 101}, true, false},     {{a, 0}, {5, 101}, false, true},
 	};
 	for (unsigned i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		struct shard s = restarted();
-		s.h->c->restart.offset = s.h->facts.offset = cases[i].loaded;
+		s.h->c->nodes[0].config_epoch = 7;
+		s.h->c->restart.loaded = cases[i].ours;
 		s.h->facts.lacks_offset = cases[i].lacks_offset;
-		s.h->c->nodes[s.r].was_replica = cases[i].was_replica;
-		s.h->c->nodes[s.r].foreign_offset = cases[i].unheard ? RESTART_OFFSET_UNKNOWN : 0;
-		hear(&s, s.r, 101, BUS_DATA_TOO_OLD);
-		ck_assert_int_eq(after(&s, BALLOT_RESTART_MS), cases[i].state);
+		s.h->c->nodes[s.r].history = cases[i].its.history;
+		hear(&s, s.r, cases[i].its.offset, BUS_DATA_TOO_OLD);
+		ck_assert_int_eq(after(&s, BALLOT_RESTART_MS),
+				 cases[i].yields ? RESTART_YIELDING : RESTART_DECIDED);
 		node_fixture_free(s.h);
 	}
+}
+END_TEST
+
+START_TEST(the_term_of_a_rival_is_not_ahead)
+{
+	for (uint64_t term = 2; term <= 6; term++) {
+		struct shard s = restarted();
+		s.h->c->restart.loaded = (struct position){1, 100};
+		s.h->c->restart.term_before = 3;
+		s.h->c->restart.term_after = 5;
+		s.h->c->nodes[s.r].history = term;
+		hear(&s, s.r, term == 4 ? 500 : 50, BUS_DATA_TOO_OLD);
+		ck_assert_int_eq(after(&s, BALLOT_RESTART_MS),
+				 term == 2 || term == 4 ? RESTART_DECIDED : RESTART_YIELDING);
+		node_fixture_free(s.h);
+	}
+}
+END_TEST
+
+START_TEST(each_restart_and_each_epoch_has_a_later_term)
+{
+	struct shard s = restarted();
+	struct cluster *c = s.h->c;
+	uint64_t first = position_stamp(c).term;
+	ck_assert(position_note_restart(c));
+	ck_assert_uint_gt(position_stamp(c).term, first);
+	c->restart.count = POSITION_RESTARTS_MAX;
+	uint64_t last = position_stamp(c).term;
+	c->restart.count = 0;
+	c->nodes[0].config_epoch++;
+	ck_assert_uint_gt(position_stamp(c).term, last);
+	c->nodes[0].config_epoch = UINT64_C(1) << 62;
+	ck_assert_uint_eq(position_stamp(c).term, 0);
+	node_fixture_free(s.h);
+}
+END_TEST
+
+START_TEST(a_member_that_does_not_follow_yet_gets_the_timeout)
+{
+	for (unsigned is_member = 0; is_member <= 1; is_member++) {
+		struct shard s = restarted();
+		uint32_t other = node_fixture_add(s.h, 'o', NODE_PRIMARY);
+		s.h->c->nodes[0].shard_id = s.h->c->nodes[0].id;
+		s.h->c->nodes[other].shard_id = s.h->c->nodes[is_member ? 0 : other].id;
+		hear(&s, s.r, 100, 0);
+		ck_assert_int_eq(after(&s, 0), RESTART_LISTENING);
+		ck_assert_int_eq(after(&s, HEALTH_WRITABLE_MS),
+				 is_member ? RESTART_LISTENING : RESTART_DECIDED);
+		ck_assert_int_eq(after(&s, 13000), RESTART_DECIDED);
+		node_fixture_free(s.h);
+	}
+}
+END_TEST
+
+START_TEST(no_lease_outlasts_the_yield)
+{
+	struct shard s = yielding();
+	for (uint64_t late_ms = 0; late_ms <= 1; late_ms++) {
+		s.h->facts.now_ms = s.h->c->restart.until_ms - RESTART_LEASE_MS + late_ms;
+		node_fixture_frame(s.h, BUS_MODULE, s.r);
+		s.h->msg.module =
+			(struct bus_module){module_id(), MODULE_LEASE_ASK, SPAN("12345678")};
+		node_fixture_deliver(s.h, s.r);
+		ck_assert_uint_eq(node_fixture_sent_count(s.h, BUS_MODULE), late_ms == 0);
+	}
+	node_fixture_free(s.h);
 }
 END_TEST
 
@@ -118,9 +189,6 @@ START_TEST(a_replica_that_loads_is_waited_for_while_it_answers)
 	}
 	hear(&s, s.r, 0, BUS_LOADING);
 	ck_assert_int_eq(after(&s, 10000), RESTART_DECIDED);
-	ck_assert_uint_eq(s.h->c->nodes[s.r].foreign_offset, RESTART_OFFSET_UNKNOWN);
-	hear(&s, s.r, 100, 0);
-	ck_assert_uint_eq(s.h->c->nodes[s.r].foreign_offset, 0);
 	node_fixture_free(s.h);
 	s = restarted();
 	after(&s, 0);
@@ -261,65 +329,24 @@ START_TEST(an_offset_of_another_shard_is_no_reason_to_yield)
 	head->offset = 50;
 	node_fixture_deliver(s.h, moved);
 	ck_assert_uint_eq(s.h->c->nodes[moved].foreign_offset, 50);
-	moved = node_fixture_replica(s.h, 't', s.b);
-	head = node_fixture_frame(s.h, BUS_PING, moved);
-	head->replica_of = s.h->c->nodes[0].id;
-	head->offset = 0;
-	node_fixture_deliver(s.h, moved);
-	ck_assert_uint_eq(s.h->c->nodes[moved].foreign_offset, RESTART_OFFSET_UNKNOWN);
 	node_fixture_free(s.h);
 }
 END_TEST
 
-/* Returns a replica that was our primary, and comes to us while we serve. */
-static uint32_t
-replaced_primary(struct shard *s, uint64_t offset)
-{
-	uint32_t old = node_fixture_replica(s->h, 'o', s->b);
-	hear(s, s->r, 100, 0);
-	s->h->c->nodes[old].shard_id = s->h->c->nodes[0].shard_id = s->h->c->nodes[s->r].id;
-	struct bus_head *head = node_fixture_frame(s->h, BUS_PING, old);
-	head->replica_of = s->h->c->nodes[0].id;
-	head->offset = offset;
-	head->message_flags = BUS_DATA_TOO_OLD;
-	node_fixture_deliver(s->h, old);
-	return old;
-}
-
-START_TEST(old_data_counts_only_beyond_the_offset_that_a_replica_came_with)
-{
-	static const struct {
-		bool synced;
-		uint64_t offset; /* of its file */
-		enum restart_state state;
-	} cases[] = {{false, 501, RESTART_DECIDED},
-		     {true, 400, RESTART_DECIDED},
-		     {true, 500, RESTART_DECIDED},
-		     {true, 501, RESTART_YIELDING}};
-	for (unsigned i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-		struct shard s = restarted();
-		uint32_t old = replaced_primary(&s, 500);
-		if (cases[i].synced)
-			hear(&s, old, 100, 0);
-		restart_begin(s.h->c);
-		hear(&s, old, cases[i].offset, BUS_DATA_TOO_OLD);
-		ck_assert_int_eq(after(&s, BALLOT_RESTART_MS), cases[i].state);
-		node_fixture_free(s.h);
-	}
-}
-END_TEST
-
-START_TEST(a_doubtful_replica_is_told_only_if_no_other_is_ahead)
+START_TEST(a_replica_of_an_earlier_term_is_told_only_if_no_other_is_ahead)
 {
 	for (uint64_t other = 0; other <= 200; other += 200) {
 		struct shard s = restarted();
-		uint32_t old = replaced_primary(&s, 500);
-		s.h->c->restart.offset = s.h->facts.offset = 0;
-		restart_begin(s.h->c);
+		uint32_t old = node_fixture_replica(s.h, 'o', 0);
+		s.h->c->restart.loaded.offset = 0;
+		s.h->c->nodes[old].history = 4;
+		s.h->c->nodes[s.r].history = 5;
 		hear(&s, s.r, other, BUS_DATA_TOO_OLD);
 		hear(&s, old, 500, BUS_DATA_TOO_OLD);
 		ck_assert_int_eq(after(&s, BALLOT_RESTART_MS), RESTART_YIELDING);
-		ck_assert_uint_eq(s.h->c->counters.sent[BUS_FAIL], other == 0 ? 4 : 3);
+		ck_assert_uint_eq(s.h->c->counters.sent[BUS_FAIL], 3);
+		s.h->c->facts = &s.h->facts;
+		ck_assert(restart_excludes(s.h->c, other == 0 ? s.r : old));
 		node_fixture_free(s.h);
 	}
 }
@@ -392,14 +419,16 @@ main(void)
 {
 	return RUN_CASES("restart", a_primary_with_all_writes_decides_at_the_first_header,
 			 a_replica_that_would_not_stand_is_not_waited_for,
-			 a_restarted_replica_is_ahead_only_in_the_same_history,
+			 a_restarted_replica_is_ahead_by_its_position,
+			 each_restart_and_each_epoch_has_a_later_term,
+			 a_member_that_does_not_follow_yet_gets_the_timeout,
+			 no_lease_outlasts_the_yield, the_term_of_a_rival_is_not_ahead,
 			 a_replica_that_loads_is_waited_for_while_it_answers,
 			 old_data_stands_only_if_it_is_ahead_of_a_yielding_primary,
 			 a_primary_without_slots_yields_and_follows_the_winner,
 			 a_primary_without_slots_starts_afresh_only_with_the_best_copy,
 			 an_offset_of_another_shard_is_no_reason_to_yield,
-			 old_data_counts_only_beyond_the_offset_that_a_replica_came_with,
-			 a_doubtful_replica_is_told_only_if_no_other_is_ahead,
+			 a_replica_of_an_earlier_term_is_told_only_if_no_other_is_ahead,
 			 a_primary_that_lacks_writes_fails_itself_and_votes,
 			 a_primary_whose_vote_is_needed_waits_for_its_replica_to_connect,
 			 the_wait_for_an_election_ends_after_twice_the_timeout,

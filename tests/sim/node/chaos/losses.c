@@ -111,7 +111,7 @@ may_be_unsaved(const struct loss *l, unsigned node)
 static enum excuse
 excuse_by_restart(const struct loss *l, unsigned node)
 {
-	uint64_t booted_us = run.hosts[node].booted_us, won_us = facts[node].owned_us[l->slot];
+	uint64_t booted_us = run.hosts[node].booted_us;
 	unsigned survivors =
 		(l->copies.holders | l->copies.discarded) & facts[node].siblings & ~BIT(node);
 	unsigned heard = survivors & ~faults_struck_after(ENDS, booted_us + plan.timeout_us / 2) &
@@ -120,13 +120,10 @@ excuse_by_restart(const struct loss *l, unsigned node)
 		return NO_EXCUSE;
 	if (survivors == 0)
 		return UNSAVED_WRITE;
-	if (facts[node].replaced != NOBODY && !HAS(plan.stock, node) &&
-	    HAS(faults_struck_during(CRASHES, won_us, won_us + 2 * NEWS_US), node))
-		return WINNER_RETURNS_EMPTY;
 	if (heard == 0 || HAS(plan.stock, node) || faults_struck_after(SILENCES, booted_us) != 0 ||
 	    (l->move->is_first_slot && has_had(BIT(node), POWER_FAILURES)))
 		return REPLICA_OVERWRITTEN;
-	return (heard & ~faults_struck(ENDS)) == 0 ? RESTARTED_REPLICA_LOSES : NO_EXCUSE;
+	return NO_EXCUSE;
 }
 
 /* The write has never reached the winner. */
@@ -136,10 +133,11 @@ excuse_by_lag(const struct loss *l)
 	unsigned owner = l->copies.owner, both = BIT(owner) | BIT(l->node);
 	const struct node_facts *winner = &facts[l->node];
 	uint64_t got_us = l->copies.got_us[owner];
+	/* A replica that has never synced must not replace a primary that has served since. */
 	if (winner->synced_with == NOBODY && winner->replaced == owner &&
 	    !HAS(faults_struck_after(ENDS, got_us), owner) && has_had(BIT(owner), ENDS) &&
 	    !has_had(both, BIT(FORCED_FAILOVER)))
-		return UNSYNCED_REPLICA_WINS;
+		return NO_EXCUSE;
 	if (winner->synced_with == owner && winner->unlinked_us > got_us &&
 	    HAS(faults_struck_after(KEPT_CRASHES, got_us), owner) &&
 	    (both & faults_struck_during(SILENCES | POWER_FAILURES | BIT(FORCED_FAILOVER), got_us,

@@ -242,9 +242,9 @@ restart_drops_slot(void)
 /* clang-format off */
 static const struct scenario scenarios[] = {
 	{"two_winners",              two_winners,              {BIT(TWO_REPLICAS)}, NO_EXCUSE},
-	{"winner_returns_empty",     winner_returns_empty,     {BIT(ALWAYS) | BIT(PRIMARY_FILES)}, WINNER_RETURNS_EMPTY},
-	{"unsynced_replica_wins",    unsynced_replica_wins,    {SHORT},          UNSYNCED_REPLICA_WINS},
-	{"restarted_replica_loses",  restarted_replica_loses,  {SHORT},          RESTARTED_REPLICA_LOSES},
+	{"winner_returns_empty",     winner_returns_empty,     {BIT(ALWAYS) | BIT(PRIMARY_FILES)}},
+	{"unsynced_replica_wins",    unsynced_replica_wins,    {SHORT}},
+	{"restarted_replica_loses",  restarted_replica_loses,  {SHORT}},
 	{"flipped_bit_spreads",      flipped_bit_spreads,      {BIT(ALWAYS)},    FLIPPED_BIT_SPREADS},
 	{"members_lack_votes",       members_lack_votes,       {SYNC | SHORT | BIT(SHARED_MACHINES)}, MEMBERS_LACK_VOTES},
 	{"crossing_moves_stop",      crossing_moves_stop,      {SYNC | SHORT, 100 * MS}, CROSSING_MOVES_STOP},
