@@ -13,6 +13,7 @@
 struct bid {
 	uint64_t epoch, lost, age_ms, primary_epoch;
 	uint32_t primary;
+	struct slot_bitmap slots;
 	enum exemption exemption; /* of that loss */
 	bool quick, won, has_served;
 };
@@ -91,8 +92,19 @@ on_bid(struct bidder *bidders, struct world *w, const struct host *h, uint64_t e
 	    primary->repl.loaded_shard != primary->repl.shard)
 		bid->lost = 0; /* its file has no write of this shard */
 	bid->exemption = exemption_of(bidders, w, h, primary);
+	bid->slots = c->nodes[of].slots;
 	bid->primary_epoch = c->nodes[of].config_epoch;
 	bid->quick = !manual && c->quick.stands;
+}
+
+/* A winner leaves the slots that it did not know of, and a sibling may take those. */
+static bool
+share_a_slot(const struct bid *a, const struct bid *b)
+{
+	uint8_t shared = 0;
+	for (unsigned i = 0; i < SLOT_BITMAP_SIZE; i++)
+		shared |= a->slots.bytes[i] & b->slots.bytes[i];
+	return shared != 0;
 }
 
 /* Of two siblings that have replaced the same primary, the one with the lower epoch loses what it
@@ -104,7 +116,7 @@ check_rivals(const struct bidder *bidders, struct world *w, const struct bid *bi
 		const struct bid *other = &bidders[i].bid;
 		if (other == bid || !other->won || other->primary != bid->primary ||
 		    other->primary_epoch != bid->primary_epoch || !w->hosts[i].alive ||
-		    !node_votes(&w->hosts[i].cluster->nodes[0]) ||
+		    !node_votes(&w->hosts[i].cluster->nodes[0]) || !share_a_slot(bid, other) ||
 		    !(other->epoch < bid->epoch ? other : bid)->has_served)
 			continue;
 		if (!exempt(w, bid->quick || other->quick ? EXEMPT_NONE : EXEMPT_ASYNCHRONOUS_LOSS))
