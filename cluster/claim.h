@@ -5,7 +5,7 @@
  *            <--ACCEPT, after a save--                     <--follows it--
  *
  * Either a quorum of voters or all siblings are enough. A voter that has saved the claim refuses
- * the siblings, because their requests are stale. Stock voters never accept, so the wait is bounded.
+ * the siblings, because their requests are stale. Stock voters never accept, so waits are bounded.
  */
 #pragma once
 #include "cluster/electorate.h"

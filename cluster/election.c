@@ -486,8 +486,8 @@ is_suspended(const struct cluster *c, enum election_refusal refusal)
 		c->now_ms < c->election.start_at_ms + election_timeout_ms(c));
 }
 
-/* A new kind of cause begins afresh, because a vote may have been lost. An attempt goes on if it has
- * its quorum, or if its voters would not vote again. */
+/* A new kind of cause begins afresh, because a vote may have been lost. An attempt goes on if it
+ * has its quorum, or if its voters would not vote again. */
 static void
 follow_cause(struct cluster *c)
 {

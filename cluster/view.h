@@ -54,7 +54,7 @@ struct node {
 	bool was_replica;      /* it was our replica at our start, or when we yielded */
 	bool sync_replication; /* its last header says that it is in this mode */
 	bool quick_election;   /* likewise: it has cluster-quick-election */
-	bool lost_primary; /* likewise: its primary is FAIL, or it has evidence and a final offset */
+	bool lost_primary;     /* likewise: its primary is FAIL, or its quick.is_final */
 	bool two_phases, stands; /* likewise: BUS_TWO_PHASES, BUS_STANDS */
 	bool has_token;
 	uint32_t slot_count;

@@ -126,6 +126,15 @@ disk_hangs(void)
 	faults_begin(HUNG_DISK, 0, NEVER);
 }
 
+/* A restarted primary waits for minutes for a replica that loads, but not for one that is stuck. */
+static void
+load_hangs(void)
+{
+	faults_begin(KILL, 1, SECOND);
+	faults_begin(KILL, 0, SECOND);
+	faults_begin(HUNG_DISK, 1, NEVER);
+}
+
 /* ---- moves ---- */
 
 /* Nobody hears the target's claim. After a failover elsewhere, the source's replica wins an even
@@ -257,6 +266,7 @@ static const struct scenario scenarios[] = {
 	{"stale_claim",              stale_claim,              {SHORT | BIT(EMPTY_SHARD)}},
 	{"slots_lost_while_loading", slots_lost_while_loading, {SYNC | SHORT | BIT(EVERYSEC)}},
 	{"target_loses_power",       target_loses_power,       {BIT(SYNC_REPLICATION) | SHORT | BIT(EVERYSEC)}},
+	{"load_hangs",               load_hangs,               {SHORT | BIT(ALWAYS)}},
 	{"disk_hangs",               disk_hangs,               {SHORT | BIT(EVERYSEC)}},
 	{"target_refuses_clients",   target_refuses_clients,   {SYNC}},
 	{"restart_drops_slot",       restart_drops_slot,       {SYNC | SHORT}},
