@@ -8,13 +8,14 @@ import time
 
 import pytest
 
-from lab import NODE_IP, PORT, Connection, Down, Node, Refusal, check, fields, wait_until
+from lab import BUILD, NODE_IP, PORT, Connection, Down, Node, Refusal, check, fields, release, wait_until
 from lab.background import running
 from lab.counter import PinnedCounter
-from lab.detector import PRIMARY, REPLICA, TAG, VOTERS, await_watched, between, total, watched_shard
+from lab.detector import PRIMARY, REPLICA, TAG, VOTER_START_S, VOTERS, await_watched, between, total, watched_shard
 
 TIMEOUT_MS = 750  # no pause of a loaded machine is that long
 TIMEOUT_S = TIMEOUT_MS / 1000
+RELEASE_0_2_0 = "3b2e5cea"
 PTRACE_DETACH, PTRACE_SEIZE, PTRACE_INTERRUPT = 17, 0x4206, 0x4207
 
 
@@ -139,6 +140,26 @@ def test_with_sync_replication_a_lost_host_loses_no_write(fault):
         first = wait_until(lambda: lab.ask(REPLICA, "INCR", f"{TAG}n"), "writes are taken again",
                            tolerate=(Refusal,))
         check(first > last, f"the successor counts on from {last}, not {first}")
+
+
+@pytest.mark.long
+@pytest.mark.timeout(900)
+def test_a_lost_host_is_replaced_at_each_stage_of_an_upgrade():
+    """PRIMARY keeps the old release. The replica is upgraded first, and then the voters."""
+    with watched_shard(TIMEOUT_MS, build=release.node_build(RELEASE_0_2_0)) as lab:
+        lab.build = BUILD
+        for upgraded in ((REPLICA,), VOTERS):
+            for who in upgraded:
+                lab.kill(who)
+                lab.start(who)
+            await_watched(lab, PRIMARY, REPLICA)
+            time.sleep(VOTER_START_S)
+            with cut_off(lab, PRIMARY):
+                wait_until(lambda: serves(lab, REPLICA), "the old release is replaced")
+            check(total(lab, "cluster_pfail", VOTERS) == 0, "no node timeout has passed")
+            await_watched(lab, REPLICA, PRIMARY)
+            await_beats(lab, REPLICA)
+            lose_host(lab, deaf, REPLICA, PRIMARY)
 
 
 def test_other_faults_cause_no_election_and_writes_go_on():
