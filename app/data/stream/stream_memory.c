@@ -13,15 +13,19 @@
 /* Few enough that returning them to the kernel does not delay a control turn. */
 #define SEGMENTS_A_TURN 4u
 
-/* Without overcommit the kernel refuses more address space than there is memory. */
+/* Without overcommit the kernel refuses more address space than there is memory. The mapping is
+ * shared, so that the spare keeper can finish the stream. */
 static void *
 reserve(uint32_t *segments, uint32_t segment)
 {
 	for (; *segments >= IDLE_SEGMENTS; *segments /= 2) {
-		void *at = mmap(NULL, (size_t)*segments * segment, PROT_READ | PROT_WRITE,
-				MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
-		if (at != MAP_FAILED)
+		size_t size = (size_t)*segments * segment;
+		void *at = mmap(NULL, size, PROT_READ | PROT_WRITE,
+				MAP_SHARED | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+		if (at != MAP_FAILED) {
+			madvise(at, size, MADV_DONTDUMP); /* a core dump would allocate all of it */
 			return at;
+		}
 	}
 	return NULL;
 }
@@ -56,11 +60,17 @@ stream_memory_free(struct stream_memory *m)
 static void
 release(void *at, size_t size)
 {
-	madvise(at, size, MADV_DONTNEED);
+	madvise(at, size, MADV_REMOVE);
 }
 
 bool
 stream_memory_turn(struct stream *stream)
 {
 	return stream_give_back(stream, SEGMENTS_A_TURN, release) == SEGMENTS_A_TURN;
+}
+
+void
+stream_memory_abandon(const struct stream_memory *m)
+{
+	release(m->on_demand, (size_t)m->on_demand_count * m->segment);
 }

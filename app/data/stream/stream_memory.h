@@ -18,3 +18,5 @@ void stream_memory_free(struct stream_memory *memory);
 /* Returns a few segments that no replica needs to the kernel. The control lcore calls it each turn.
  * Returns true if there may be more. */
 bool stream_memory_turn(struct stream *stream);
+/* For the keeper: returns all on-demand segments to the kernel. */
+void stream_memory_abandon(const struct stream_memory *memory);

@@ -12,6 +12,7 @@
 #include <rte_common.h>
 
 #include "app/net/kernel/tcp_socket.h"
+#include "app/sys/memory/shared.h"
 #include "app/sys/threads/log.h"
 #include "app/sys/threads/thread.h"
 #include "proto/base/counter.h"
@@ -464,7 +465,7 @@ free_resources(struct relay *relay)
 	idle_close(&relay->idle);
 	close_and_clear(&relay->epoll_fd);
 	pthread_mutex_destroy(&relay->listeners_lock);
-	free(relay->places);
+	shared_unmap(relay->places, relay->place_count * sizeof(*relay->places));
 }
 
 int
@@ -472,7 +473,7 @@ relay_start(struct relay *relay)
 {
 	pthread_mutex_init(&relay->listeners_lock, NULL);
 	relay->next = relay->turn = relay;
-	relay->places = calloc(relay->place_count, sizeof(*relay->places));
+	relay->places = shared_map(relay->place_count * sizeof(*relay->places));
 	relay->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
 	int rc = relay->places == NULL || relay->epoll_fd < 0 ? -errno : idle_init(&relay->idle);
 	idle_sleep_at_once(&relay->idle);

@@ -7,12 +7,28 @@
 #include <rte_eal.h>
 #include <rte_errno.h>
 
+#include "app/data/stream/stream_memory.h"
 #include "app/node/loop/aftermath.h"
 #include "app/node/loop/aftermath_streams.h"
 #include "app/node/loop/node.h"
+#include "app/sys/memory/arena.h"
 #include "app/sys/threads/log.h"
 
 #define MARGIN_S 10 /* beyond keeper-timeout: for the resets, and to close the port */
+
+/* Send queues may lie among the keys, so the streams come first. Returns whether more is left. */
+static bool
+free_some_memory(struct keeper_duty *duty)
+{
+	if (duty->backlog == NULL || aftermath_streams(duty->aftermath)->open_count > 0 ||
+	    keeper_awaits_dump(&duty->keeper))
+		return false;
+	if (arena_abandon_some())
+		return true;
+	stream_memory_abandon(duty->backlog);
+	duty->backlog = NULL;
+	return false;
+}
 
 static void
 take_turns(void *keeper_duty)
@@ -21,9 +37,12 @@ take_turns(void *keeper_duty)
 	bool has_files = true;
 	for (uint32_t us; (us = aftermath_turn(duty->aftermath)) != AFTERMATH_OVER;) {
 		if (has_files && aftermath_has_reset_clients(duty->aftermath)) {
+			keeper_dismiss_spare(&duty->keeper);
 			keeper_close_files(&duty->keeper);
 			has_files = false;
 		}
+		if (!has_files && free_some_memory(duty))
+			us = 0;
 		if (!keeper_rest(us))
 			aftermath_hurry(duty->aftermath);
 	}
@@ -35,10 +54,14 @@ static void
 run(void *keeper_duty)
 {
 	struct keeper_duty *duty = keeper_duty;
+	/* The spare's copy of the driver does not know the queues of a restarted port. */
+	if (keeper_is_spare(&duty->keeper) && duty->port->restarts > 0)
+		duty->port->halted = true;
 	if (!keeper_try(take_turns, duty)) {
 		last_streams_end(aftermath_streams(duty->aftermath));
 		take_turns(duty);
 	}
+	keeper_dismiss_spare(&duty->keeper);
 	if (!duty->closes_port)
 		return;
 	port_stop(duty->port);
@@ -53,6 +76,7 @@ keeper_duty_begin(struct keeper_duty *duty, struct local_node *node)
 	if (config->keeper_timeout_ms == 0)
 		return;
 	duty->port = node->port;
+	duty->backlog = &node->repl->stream.memory;
 	duty->aftermath = aftermath_prepare(node);
 	keeper->run = run;
 	keeper->owner = duty;
@@ -73,6 +97,9 @@ keeper_duty_begin(struct keeper_duty *duty, struct local_node *node)
 			    "crash: start the node from an init process that waits for both");
 	} else {
 		log_notice("the keeper is process %d", (int)keeper->pid);
+		if (keeper->spare_pid < 0)
+			log_warning("cannot start the spare keeper, so an OOM kill will not be "
+				    "reported: raise the limits of processes and memory");
 	}
 }
 
@@ -97,6 +124,8 @@ keeper_duty_hand_over(struct keeper_duty *duty, bool exits)
 		aftermath_free(duty->aftermath); /* it has sent nothing */
 		return false;
 	}
+	keeper_dismiss_spare(&duty->keeper);
+	duty->backlog = NULL;
 	aftermath_forget_node(duty->aftermath);
 	port_watch_stop(&duty->port->watch);
 	duty->closes_port = !port_has_card(duty->port);

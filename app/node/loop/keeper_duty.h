@@ -1,6 +1,6 @@
 /* app/node/loop/keeper_duty.h - what the keeper (app/sys/process/keeper.h) does when the node has
- * ended: it runs aftermath.h, and gives up the node's files. After an orderly stop it then closes a
- * virtual port and ends EAL in the node's place. The main lcore calls these functions.
+ * ended: it runs aftermath.h, and gives up the node's files and keys. After an orderly stop it
+ * closes a virtual port and ends EAL in the node's place. The main lcore calls these functions.
  */
 #pragma once
 #include <stdbool.h>
@@ -13,6 +13,7 @@ struct keeper_duty { /* all zero at first; it must not move */
 	struct keeper keeper;
 	struct aftermath *aftermath; /* NULL: there is no keeper */
 	struct port *port;
+	const struct stream_memory *backlog; /* NULL: neither it nor the keys are to be freed */
 	bool closes_port;
 };
 

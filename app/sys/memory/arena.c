@@ -582,3 +582,12 @@ arena_allocator_close(struct allocator *a)
 	rte_free(cache);
 	a->state = NULL;
 }
+
+bool
+arena_abandon_some(void)
+{
+	if (pages_abandon_some())
+		return true;
+	overdraft_abandon();
+	return false;
+}

@@ -26,3 +26,6 @@ int arena_open_overdraft(size_t size);
 /* Discards everything that was allocated. EAL's heap gets the memory back only when the process
  * ends. */
 void arena_allocator_close(struct allocator *a);
+/* For the keeper: returns some MB of the dead node's keys to the kernel, without a lock. Returns
+ * false when none are left. The reserves stay. */
+bool arena_abandon_some(void);

@@ -38,3 +38,9 @@ arena_allocator_close(struct allocator *a)
 {
 	(void)a;
 }
+
+bool
+arena_abandon_some(void)
+{
+	return false;
+}

@@ -99,3 +99,9 @@ overdraft_purge_some(void)
 		purge(mapping.at + pages.purge_at);
 	}
 }
+
+void
+overdraft_abandon(void)
+{
+	madvise(mapping.at, mapping.size, MADV_DONTNEED);
+}

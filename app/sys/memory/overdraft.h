@@ -18,3 +18,5 @@ void overdraft_give(void *at, size_t size);
 /* Returns up to 8 MB of freed pages to the kernel. It makes system calls, but only if pages have
  * been freed. Always call it on the same thread. */
 void overdraft_purge_some(void);
+/* For the keeper: returns all pages to the kernel, without a lock. */
+void overdraft_abandon(void);

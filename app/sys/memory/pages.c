@@ -11,6 +11,7 @@
 #include <rte_memory.h>
 
 #include "app/sys/memory/obstacles.h"
+#include "app/sys/memory/shared.h"
 #include "proto/base/compiler.h"
 #include "proto/base/prng.h"
 
@@ -32,6 +33,7 @@
 #define AREA_SHARE   64u
 #define AREA_CHOICES 8u   /* the best of so many places is closed */
 #define BLOCKS_MAX   256u /* later blocks get no areas */
+#define ABANDON_STEP ((size_t)16 << 20)
 
 struct range {
 	uint8_t *at;
@@ -44,8 +46,8 @@ static struct {
 	pthread_mutex_t lock;
 	struct extents sockets[RTE_MAX_NUMA_NODES];
 	size_t total;
-	size_t promised; /* total, with what pages_take_rest() has left to EAL */
-	struct range blocks[BLOCKS_MAX];
+	size_t promised;      /* total, with what pages_take_rest() has left to EAL */
+	struct range *blocks; /* BLOCKS_MAX, shared with the keepers; unused ones are empty */
 	unsigned block_count;
 	struct extents area_free; /* the free ranges of the closed area */
 	size_t area_for;          /* the size that it was closed for, or 0 */
@@ -93,7 +95,7 @@ add_block(size_t size, int socket_id)
 		return false;
 	extents_give(extents_of(at), at, size);
 	pool.total += size;
-	if (pool.block_count < BLOCKS_MAX)
+	if (pool.blocks != NULL && pool.block_count < BLOCKS_MAX)
 		pool.blocks[pool.block_count++] = (struct range){at, size};
 	return true;
 }
@@ -196,6 +198,8 @@ pages_open(struct page_user *user, int socket_id, size_t reserve)
 {
 	*user = (struct page_user){.socket_id = socket_id, .reserve_size = reserve};
 	pthread_mutex_init(&user->reserve_lock, NULL);
+	if (pool.blocks == NULL)
+		pool.blocks = shared_map(BLOCKS_MAX * sizeof(*pool.blocks));
 	if (reserve == 0)
 		return true;
 	user->reserve = take_near(reserve, socket_id);
@@ -407,4 +411,25 @@ const _Atomic bool *
 pages_exhausted(void)
 {
 	return &lack.exhausted;
+}
+
+/* EAL's memory is a file, so unmapping it would free nothing. A step ends at a page boundary. */
+bool
+pages_abandon_some(void)
+{
+	for (unsigned i = 0; pool.blocks != NULL && i < BLOCKS_MAX; i++) {
+		struct range *block = &pool.blocks[i];
+		if (block->size == 0)
+			continue;
+		size_t page = rte_mem_virt2memseg_list(block->at)->page_sz;
+		size_t step = RTE_MAX(ABANDON_STEP, page);
+		size_t size = RTE_MIN(block->size, step - (uintptr_t)block->at % step);
+		uint8_t *from = RTE_PTR_ALIGN_CEIL(block->at, page);
+		*block = (struct range){block->at + size, block->size - size};
+		uint8_t *to = RTE_PTR_ALIGN_FLOOR(block->at, page);
+		if (from < to)
+			madvise(from, (size_t)(to - from), MADV_REMOVE);
+		return true;
+	}
+	return false;
 }

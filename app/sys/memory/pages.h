@@ -53,3 +53,5 @@ bool pages_are_in_area(const void *at, size_t size);
 /* Return the words for allocator.lack and allocator.exhausted. */
 const _Atomic size_t *pages_lack(void);
 const _Atomic bool *pages_exhausted(void);
+/* Does the work of arena_abandon_some() for the pool. */
+bool pages_abandon_some(void);

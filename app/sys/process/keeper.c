@@ -3,8 +3,8 @@
  * The C library knows nothing of such a process. It borrows the stack and the thread-local storage
  * of a thread that does nothing but wait for it.
  *
- * Rejected: a supervisor with memory of its own. It would have to start the NIC again, and learns
- * of a crash only when the kernel has freed the node's memory, which takes 80 ms per GB.
+ * Rejected: the spare alone. Drivers such as mlx5 and vhost have state in private memory, and so
+ * has any port after a restart.
  */
 #include "app/sys/process/keeper.h"
 
@@ -19,6 +19,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
@@ -32,11 +33,16 @@
 #include "app/sys/threads/libc_clone.h"
 #include "app/sys/threads/thread.h"
 
-#define NAME_PREFIX  "keeper/"
-#define STACK_BYTES  (512u << 10)
-#define LEAVE_SIGNAL SIGURG /* harmless to any other process */
-#define LEAVE_MS     10000  /* for a keeper to leave, and again after SIGKILL */
-#define DUMP_POLL_MS 1
+#define NAME_PREFIX   "keeper/"
+#define STACK_BYTES   (512u << 10)
+#define LEAVE_SIGNAL  SIGURG /* harmless to any other process */
+#define LEAVE_MS      10000  /* for a keeper to leave, and again after SIGKILL */
+#define DUMP_POLL_MS  1
+#define EXIT_POLLS    2000 /* of 1 ms each; the spare then waits for the complete end */
+#define BALLAST_BYTES (4u << 20)
+#define PF_EXITING    4 /* of the kernel's flags of a thread */
+
+enum stat_field { STAT_NAME = 2, STAT_FLAGS = 9, STAT_THREADS = 20 }; /* proc_pid_stat(5) */
 
 static int
 open_pidfd(pid_t pid)
@@ -67,6 +73,15 @@ read_proc(pid_t pid, const char *name, char *text, size_t size)
 	text[len > 0 ? len : 0] = '\0';
 	if (fd >= 0)
 		close(fd);
+}
+
+/* It does not after "unshare --pid" without a new mount. */
+static bool
+proc_has_our_numbers(void)
+{
+	char self[16] = "";
+	return readlink("/proc/self", self, sizeof(self) - 1) > 0 &&
+	       strtol(self, NULL, 10) == getpid();
 }
 
 /* ---- in the keeper ---- */
@@ -143,21 +158,32 @@ keeper_close_files(const struct keeper *keeper)
 	}
 }
 
-static int
-keep(void *keeper)
+static void
+do_duty(const struct keeper *k)
 {
-	const struct keeper *k = keeper;
 	sigset_t alarm_only;
 	sigemptyset(&alarm_only);
 	sigaddset(&alarm_only, SIGALRM);
-	stand_apart(k);
-	await_end(k);
 	signal(SIGALRM, SIG_DFL);
 	alarm(k->seconds);
 	pthread_sigmask(SIG_UNBLOCK, &alarm_only, NULL);
 	k->run(k->owner);
 	close_range(0, UINT_MAX, 0); /* the node may still dump its core */
+}
+
+static int
+keep(void *keeper)
+{
+	stand_apart(keeper);
+	await_end(keeper);
+	do_duty(keeper);
 	return 0;
+}
+
+bool
+keeper_awaits_dump(const struct keeper *keeper)
+{
+	return !keeper_is_spare(keeper) && !has_ended(keeper->node_fd, 0);
 }
 
 static sigjmp_buf *
@@ -215,13 +241,98 @@ keeper_rest(uint32_t us)
 	       0;
 }
 
+/* ---- in the spare ---- */
+
+/* Returns 0 if the thread is gone. */
+static unsigned long
+read_stat(pid_t thread, enum stat_field field)
+{
+	char text[512];
+	read_proc(thread, "stat", text, sizeof(text));
+	const char *at = strrchr(text, ')');
+	for (unsigned i = STAT_NAME; at != NULL && i < field; i++)
+		at = strchr(at + 1, ' ');
+	return at != NULL ? strtoul(at, NULL, 10) : 0;
+}
+
+/* Returns whether no thread of the process will run its code again. The threads are counted first,
+ * because the listing may skip one while others leave. */
+static bool
+is_exiting(pid_t pid)
+{
+	_Alignas(struct dirent64) char entries[4096];
+	const struct dirent64 *entry;
+	char path[64];
+	unsigned long threads = read_stat(pid, STAT_THREADS), exiting = 0;
+	snprintf(path, sizeof(path), "/proc/%d/task", (int)pid);
+	int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (fd < 0)
+		return false;
+	ssize_t len = getdents64(fd, entries, sizeof(entries));
+	close(fd);
+	for (ssize_t at = 0; at < len; at += entry->d_reclen) {
+		entry = (const void *)(entries + at);
+		pid_t thread = (pid_t)strtol(entry->d_name, NULL, 10);
+		if (thread > 0 && (read_stat(thread, STAT_FLAGS) & PF_EXITING) == 0)
+			return false;
+		exiting += thread > 0;
+	}
+	return threads > 0 && exiting == threads && proc_has_our_numbers();
+}
+
+static void
+await_exit(pid_t pid, int pidfd)
+{
+	for (unsigned i = 0; !has_ended(pidfd, i < EXIT_POLLS ? 1 : -1) && !is_exiting(pid); i++)
+		continue;
+}
+
+/* Of the node and the keeper, the last to exit unmaps their memory, which takes 80 ms per GB. The
+ * other one wakes the spare. Memory is then still exhausted, so the spare frees some of its own. */
+static int
+stand_by(void *keeper)
+{
+	const struct keeper *k = keeper;
+	struct pollfd ends[] = {{.fd = k->node_fd, .events = POLLIN},
+				{.fd = k->fd, .events = POLLIN}};
+	stand_apart(k);
+	void *ballast = mmap(NULL, BALLAST_BYTES, PROT_READ | PROT_WRITE,
+			     MAP_PRIVATE | MAP_ANONYMOUS | MAP_POPULATE, -1, 0);
+	while (poll(ends, 2, -1) <= 0)
+		continue;
+	if (ballast != MAP_FAILED)
+		munmap(ballast, BALLAST_BYTES);
+	await_exit(k->pid, k->fd);
+	await_exit(k->node_pid, k->node_fd);
+	if (keeper_is_spare(k)) /* spare_pid was set after our start, so EAL's memory is shared */
+		do_duty(k);
+	return 0;
+}
+
+bool
+keeper_is_spare(const struct keeper *keeper)
+{
+	return getpid() == keeper->spare_pid;
+}
+
+/* Only the node is its parent, and waits. */
+void
+keeper_dismiss_spare(const struct keeper *keeper)
+{
+	if (keeper->spare_pid <= 0 || keeper_is_spare(keeper))
+		return;
+	send_signal(keeper->spare_fd, SIGKILL);
+	while (waitpid(keeper->spare_pid, NULL, __WALL) < 0 && errno == EINTR)
+		continue;
+}
+
 /* ---- in the node ---- */
 
 static void *
 host(void *keeper)
 {
 	struct keeper *k = keeper;
-	_Alignas(64) char stack[STACK_BYTES];
+	_Alignas(64) char stack[STACK_BYTES], spare_stack[STACK_BYTES];
 	sigset_t all;
 	sigfillset(&all);
 #ifdef __SANITIZE_ADDRESS__ /* it cannot report a fault whose signal is blocked */
@@ -234,6 +345,9 @@ host(void *keeper)
 			       &k->fd);
 	k->error = pid < 0 ? -errno : 0;
 	k->pid = pid;
+	if (pid > 0)
+		k->spare_pid = libc_clone(stand_by, spare_stack + sizeof(spare_stack),
+					  CLONE_FILES | CLONE_PIDFD, k, &k->spare_fd);
 	sem_post(&k->started);
 	while (pid > 0 && waitpid(pid, NULL, __WALL) < 0 && errno == EINTR)
 		continue;
@@ -272,6 +386,7 @@ keeper_will_survive(const struct keeper *keeper)
 void
 keeper_dismiss(struct keeper *keeper)
 {
+	keeper_dismiss_spare(keeper);
 	send_signal(keeper->fd, SIGKILL);
 	pthread_join(keeper->host, NULL);
 }
@@ -320,15 +435,6 @@ relieve(pid_t pid)
 		has_ended(fd, LEAVE_MS);
 	}
 	close(fd);
-}
-
-/* It does not after "unshare --pid" without a new mount. */
-static bool
-proc_has_our_numbers(void)
-{
-	char self[16] = "";
-	return readlink("/proc/self", self, sizeof(self) - 1) > 0 &&
-	       strtol(self, NULL, 10) == getpid();
 }
 
 void

@@ -2,8 +2,12 @@
  * and descriptors, so the port and the connection tables still exist when the node has ended. It
  * then does what a kernel does for a dead process (app/node/loop/keeper_duty.h).
  *
- * The keeper is named keeper/PID, after the node. It has its own session, and ignores every signal
- * but SIGKILL. What kills both processes looks like a lost host to others.
+ * The OOM killer ends all processes that share a memory. So a third one, the spare, takes the place
+ * of a keeper that has ended with the node. It shares the descriptors, EAL's memory and that of
+ * app/sys/memory/shared.h. It sees all other memory as it was at keeper_start().
+ *
+ * Both are named keeper/PID, after the node. They have sessions of their own, and ignore every
+ * signal but SIGKILL. What kills all three processes looks like a lost host to others.
  */
 #pragma once
 #include <limits.h>
@@ -22,18 +26,25 @@ struct keeper {
 	char folder[PATH_MAX];      /* of the node's files; see keeper_close_files() */
 	char socket_path[PATH_MAX]; /* of its Unix socket, or empty */
 
-	pid_t pid, node_pid;
-	int fd, node_fd, crash_fd, error;
+	pid_t pid, spare_pid, node_pid; /* spare_pid is negative if there is no spare */
+	int fd, spare_fd, node_fd, crash_fd, error;
 	pthread_t host;
 	sem_t started;
 };
 
-/* Starts the keeper. The struct must not move. Returns 0 or negative errno. Main lcore. */
+/* Starts the keeper. The struct must lie in EAL's memory. Returns 0 or negative errno.
+ * Main lcore. */
 int keeper_start(struct keeper *keeper);
 /* Returns false if the keeper has been killed, or will be with this process 1. */
 bool keeper_will_survive(const struct keeper *keeper);
 /* Ends a keeper that was started, without run(). */
 void keeper_dismiss(struct keeper *keeper);
+/* Ends only the spare. The node or run() may call it; in the spare it does nothing. */
+void keeper_dismiss_spare(const struct keeper *keeper);
+/* For run(): returns whether this process is the spare. */
+bool keeper_is_spare(const struct keeper *keeper);
+/* For run(): returns whether the node's memory may still be needed for its core dump. */
+bool keeper_awaits_dump(const struct keeper *keeper);
 /* For run(): closes what others would wait for. These are the node's output, its Unix socket with
  * the connections, and its files with their locks. */
 void keeper_close_files(const struct keeper *keeper);

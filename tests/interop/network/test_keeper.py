@@ -10,9 +10,10 @@ import socket
 import pytest
 
 from lab import KERNEL_IP, NODE_IP, PORT, Connection, Down, Hugepages, Node, Processes, keeper
-from lab import run, stock, wait_until
+from lab import run, stays, stock, wait_until
 from lab.network import IPV6_READY, veth_for_node
 from lab.node import pollis_command
+from lab.oom import MemoryGroup
 from lab.resp import LocalConnection
 from lab.shared import HOST_IP, Host
 from lab.tls import Certificates
@@ -186,11 +187,41 @@ def test_a_start_waits_until_the_kernel_has_freed_what_the_keeper_held(how):
     with Node(*PATIENT, memory=1536) as node:
         fill(node.cli)
         node.kill()
+        wait_until(lambda: len(keeper.keepers_of(node.process.pid)) == 1, "the spare has left")
         os.kill(keeper.keepers_of(node.process.pid)[0], how)
         wait_until(lambda: not keeper.keepers_in("/proc/thread-self/ns/net"), "the keeper exits",
                    every=0.001)
         node.start()
         assert node.cli("PING") == b"PONG\n"
+
+
+@pytest.mark.parametrize("how", ("kill -9", "out of memory"))
+def test_the_keeper_survives_the_oom_killer_and_holds_no_keys(how):
+    with MemoryGroup() as group, Node(memory=768, prefix_command=group.prefix) as node:
+        clients = waiting_clients(lambda: Connection(NODE, 20))
+        empty = group.used()
+        node.cli("SETRANGE", "large", str(200 << 20), "x")
+        assert group.used() > empty + (150 << 20)
+        if how == "kill -9":
+            node.kill()
+        else:
+            group.exhaust(NODE)
+        assert_all_end(clients)
+        assert node.process.wait(60) == -signal.SIGKILL
+        wait_until(lambda: group.used() < empty + (16 << 20), "the keys are freed")
+        assert is_refused(NODE)
+        assert group.kills() == (how == "out of memory")
+
+
+def test_refusals_go_on_until_another_host_has_the_address():
+    with Node(memory=512) as node:
+        node.kill()
+        stays(lambda: is_refused(NODE), "connections are refused", 3)
+        run("ip", "addr", "add", f"{NODE_IP}/24", "dev", "dtap0")
+        with socket.socket(type=socket.SOCK_DGRAM) as successor:
+            successor.bind(NODE)
+            successor.sendto(b"this needs an ARP request", ("10.77.0.99", 9))
+        wait_until(lambda: not keeper.keepers_of(node.process.pid), "the keeper leaves")
 
 
 def test_redis_server_can_be_started_right_after_shutdown():

@@ -3,6 +3,8 @@ and from the keeper of a node. The test plays the replica, because the periodic 
 real one makes a kernel discard the rest."""
 import contextlib
 import random
+import re
+import signal
 
 import pytest
 
@@ -10,6 +12,7 @@ from lab import NODE_IP, PORT, Cluster, Connection, Down, Node, Processes, keepe
 from lab.background import Repeating
 from lab.loss import dropping
 from lab.network import IPV6_READY
+from lab.oom import MemoryGroup
 from lab.quick_election import KEY, NEVER, crash_under_writes, form, role
 from lab.shared import HOST_IP, Host
 from lab.tls import Certificates
@@ -50,6 +53,12 @@ def crash_with_unsent_writes(crash, address, count, size, tls=None):
                 replica.receive()
 
 
+def kill_with_keeper(node):
+    """Leaves only the spare, as the OOM killer does."""
+    keeper.end([int(re.search(r"the keeper is process (\d+)", node.log())[1])], signal.SIGKILL)
+    node.kill()
+
+
 def test_the_kernel_finishes_the_stream_of_valkey():
     with Processes() as processes:
         server = processes.serve("stock", [stock.find("valkey-9.1").server, "--save", "", *QUIET])
@@ -75,12 +84,13 @@ def test_with_tls_over_ipv6():
 
 
 @pytest.mark.parametrize("path", ("xdp", "kernel"))
-def test_on_a_shared_interface(path):
+@pytest.mark.parametrize("kill", (Host.kill, kill_with_keeper), ids=("keeper", "spare"))
+def test_on_a_shared_interface(path, kill):
     with Host() as host:
         host.start(*QUIET)
         if path == "kernel":
             host.space.join()
-        crash_with_unsent_writes(host.kill, (HOST_IP, PORT), 200, 50000)
+        crash_with_unsent_writes(lambda: kill(host), (HOST_IP, PORT), 200, 50000)
 
 
 def test_a_replica_that_is_gone_does_not_keep_the_next_node_from_starting():
@@ -122,3 +132,15 @@ def test_a_crash_under_pipelines_of_large_values_loses_no_write():
             writer(stack.enter_context(Connection(lab.address(1), 20))).start()
         wait_until(lambda: len(replies) > 500, "the pipelines run")
         crash_under_writes(lab, 1, (4,))
+
+
+def test_an_oom_kill_is_followed_by_an_election():
+    with MemoryGroup() as group, Cluster(4, options=NEVER) as lab:
+        lab.kill(1)
+        lab.prefix_command = group.prefix
+        lab.start(1)
+        form(lab, (1, 2, 3), (4,))
+        written = group.exhaust(lab.address(1), KEY)
+        wait_until(lambda: role(lab, 4) == b"master", "the replica is elected")
+        assert lab.ask(4, "DBSIZE") >= written > 0
+        assert group.kills() == 1

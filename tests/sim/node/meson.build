@@ -68,7 +68,7 @@ if unsanitized
   endforeach
   foreach scenario : ['stale_claim', 'disk_hangs', 'load_hangs', 'target_refuses_clients', 'restart_drops_slot',
       'winner_returns_empty', 'unsynced_replica_wins', 'restarted_replica_loses',
-      'slots_lost_while_loading', 'two_winners', 'target_loses_power', 'keeper_finishes_stream']
+      'slots_lost_while_loading', 'two_winners', 'target_loses_power', 'keeper_finishes_stream', 'keeper_repeats_notice']
     test('sim/node_' + scenario, sim_node, args: ['--fault', scenario, '--seeds', '3'], suite: ['sim', 'full'], timeout: 300)
   endforeach
   foreach schedule : ['legacy_member_is_silent', 'legacy_member_is_behind_files']

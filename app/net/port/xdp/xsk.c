@@ -11,6 +11,7 @@
 
 #include <rte_mbuf.h>
 
+#include "app/sys/memory/shared.h"
 #include "proto/base/assert.h"
 #include "proto/base/counter.h"
 #include "proto/inet/checksum.h"
@@ -59,13 +60,18 @@ buffers_size(const struct xsk *xsk)
 	return (size_t)(xsk->options.rx_frames + xsk->options.tx_frames) * xsk->buffer_size;
 }
 
+static size_t
+free_list_size(const struct xsk *xsk)
+{
+	return (xsk->options.tx_frames + 1) * sizeof(xsk->free_buffers[0]);
+}
+
 static int
 register_buffers(struct xsk *xsk)
 {
 	struct xdp_umem_reg region;
-	void *at = mmap(NULL, buffers_size(xsk), PROT_READ | PROT_WRITE,
-			MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-	if (at == MAP_FAILED)
+	void *at = shared_map(buffers_size(xsk));
+	if (at == NULL)
 		return -errno;
 	xsk->buffers = at;
 	memset(&region, 0, sizeof(region)); /* newer kernels read its padding */
@@ -138,7 +144,7 @@ hand_out_buffers(struct xsk *xsk)
 	for (uint32_t i = 0; i < o->rx_frames; i++)
 		*address_at(&xsk->fill, i) = (uint64_t)i * xsk->buffer_size;
 	advance(xsk->fill.producer, o->rx_frames);
-	xsk->free_buffers = calloc(o->tx_frames + 1, sizeof(xsk->free_buffers[0]));
+	xsk->free_buffers = shared_map(free_list_size(xsk));
 	if (xsk->free_buffers == NULL)
 		return -ENOMEM;
 	for (uint32_t i = 0; i < o->tx_frames; i++)
@@ -194,7 +200,7 @@ xsk_close(struct xsk *xsk)
 	close(xsk->fd);
 	if (xsk->buffers != NULL)
 		munmap(xsk->buffers, buffers_size(xsk));
-	free(xsk->free_buffers);
+	shared_unmap(xsk->free_buffers, free_list_size(xsk));
 }
 
 /* ---- receiving ---- */

@@ -3,9 +3,13 @@
 
 #include <string.h>
 
+#include "app/node/cluster/cluster_node_state.h"
+#include "cluster/view.h"
 #include "tests/sim/node/chaos/copies.h"
 #include "tests/sim/node/chaos/faults.h"
 #include "tests/sim/node/chaos/reshard.h"
+#include "tests/sim/node/net.h"
+#include "tests/sim/node/scheduler.h"
 #include "tests/sim/node/volume.h"
 
 #define T        plan.timeout_us
@@ -45,16 +49,42 @@ move_until(enum move_kind kind, enum event event)
 
 /* ---- failovers ---- */
 
+/* The last write is too long for the send queue. */
 static void
 keeper_finishes_stream(void)
 {
-	faults_begin(LOST_PACKETS, 0, 30 * MS);
+	struct answer answer;
+	faults_begin(LOST_PACKETS, 0, 200 * MS);
 	run_sleep(25 * MS);
+	if (!run_ask(0, T, &answer,
+		     "EVAL redis.call('SET',KEYS[1]..1,string.rep('x',2e6))"
+		     "redis.call('DEL',KEYS[1]..1) 1 %s",
+		     slots[0].log))
+		violate("the scenario fails: n0 does not take the write");
 	uint64_t end = stream_committed(&run.hosts[0].node.repl->stream);
 	faults_begin(CRASH, 0, 2 * T);
-	run_sleep(SECOND);
+	run_sleep(2 * SECOND);
 	if (run.hosts[1].node.repl->second_offset <= end)
 		violate("n1 has not taken over with the whole stream");
+}
+
+static void
+lose_first_notice(void *unused)
+{
+	(void)unused;
+	net_delay_notices(0, 1, NEVER);
+	scheduler_sleep(3 * MS);
+	net_delay_notices(0, 1, 0);
+}
+
+static void
+keeper_repeats_notice(void)
+{
+	scheduler_start(lose_first_notice, NULL);
+	run_sleep(MS);
+	faults_begin(CRASH, 0, 2 * T); /* it returns when the clients are reset */
+	if (run.hosts[1].node.cluster->cluster->counters.traced[TRACE_CRASH_NOTICED] == 0)
+		violate("n1 has no notice");
 }
 
 static void
@@ -262,6 +292,7 @@ static const struct scenario scenarios[] = {
 	{"handover_loses_writes",    claim_is_unheard,         {BIT(EMPTY_SHARD)},  HANDOVER_LOSES_WRITES},
 	{"handover_leaves_keys",     handover_leaves_keys,     {GROWS},          HANDOVER_LEAVES_KEYS},
 	{"handover_stops",           claim_is_unheard,         {GROWS},          HANDOVER_STOPS},
+	{"keeper_repeats_notice",    keeper_repeats_notice,    {BIT(DEFAULTS)}},
 	{"keeper_finishes_stream",   keeper_finishes_stream,   {BIT(DEFAULTS)}},
 	{"stale_claim",              stale_claim,              {SHORT | BIT(EMPTY_SHARD)}},
 	{"slots_lost_while_loading", slots_lost_while_loading, {SYNC | SHORT | BIT(EVERYSEC)}},

@@ -1,5 +1,5 @@
 foreach path : ['memory/extents', 'memory/obstacles', 'process/card', 'process/crash', 'process/eal_output',
-  'process/host_check', 'process/launch', 'process/service', 'threads/clock', 'threads/disk',
+  'process/host_check', 'process/keeper', 'process/launch', 'process/service', 'threads/clock', 'threads/disk',
   'threads/preempt', 'threads/resolver']
   name = fs.name(path)
   test('unit/' + name,

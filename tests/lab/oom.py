@@ -1,0 +1,66 @@
+"""A memory cgroup below that of the test, in which the OOM killer can end a node."""
+import os
+import pathlib
+import re
+from typing import Self
+
+from lab import Connection, Down, wait_until
+from lab.needs import Missing
+
+ROOM = 16 << 20
+VALUE = b"x" * 50000
+
+
+def own_group() -> pathlib.Path:
+    lines = pathlib.Path("/proc/self/cgroup").read_text()
+    if found := re.search(r"^\d+:memory:/(.*)", lines, re.M):
+        return pathlib.Path("/sys/fs/cgroup/memory", found[1])
+    return pathlib.Path("/sys/fs/cgroup", lines.rpartition("0::/")[2].strip())
+
+
+class MemoryGroup:
+    """prefix starts a program in the group, also after "ip netns exec" has mounted a new /sys."""
+
+    def __enter__(self) -> Self:
+        self.path = own_group() / f"pollis-oom{os.getpid()}"
+        try:
+            self.path.mkdir()
+        except OSError as error:
+            raise Missing(f"cannot make a cgroup: {error}") from error
+        if not (self.path / "memory.stat").exists():
+            self.path.rmdir()
+            raise Missing(f"{self.path.parent} does not pass on the memory controller")
+        self.is_v2 = (self.path / "memory.max").exists()
+        self.prefix = ["sh", "-c", 'echo $$ > "$0" && exec "$@"',
+                       f"/proc/{os.getpid()}/root{self.path}/cgroup.procs"]
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        def remove() -> bool:
+            self.path.rmdir()
+            return True
+        wait_until(remove, "the cgroup is empty", tolerate=(OSError,))
+
+    def file(self, v1: str, v2: str) -> pathlib.Path:
+        return self.path / f"memory.{v2 if self.is_v2 else v1}"
+
+    def used(self) -> int:
+        return int(self.file("usage_in_bytes", "current").read_text())
+
+    def kills(self) -> int:
+        words = self.file("oom_control", "events").read_text().split()
+        return int(words[words.index("oom_kill") + 1])
+
+    def exhaust(self, address: tuple[str, int], key: str = "key") -> int:
+        """Sets a limit, and adds keys until the node has gone. Returns how many it acknowledged."""
+        if (swap := self.file("swappiness", "swap.max")).exists():
+            swap.write_text("0")
+        limit = self.used() + ROOM
+        self.file("limit_in_bytes", "max").write_text(str(limit))
+        with Connection(address, 20) as client:
+            for count in range(limit // len(VALUE)):
+                try:
+                    client.call("SET", f"{key}{count}", VALUE)
+                except Down:
+                    return count
+        raise AssertionError("the node has outgrown its cgroup")
