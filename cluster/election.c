@@ -301,8 +301,8 @@ static void
 note_refusal(struct cluster *c, enum election_refusal refusal, struct effects *out)
 {
 	struct election *e = &c->election;
-	/* Only a request after a FAIL makes the next attempt wait. */
-	if (e->state == ELECTION_WAITING || causes[e->cause].is_forced)
+	/* The next attempt need not wait if no votes were requested, or only on evidence. */
+	if (e->state == ELECTION_WAITING || is_early(c))
 		e->start_at_ms = e->collisions = 0;
 	move_to(c, ELECTION_IDLE);
 	if (e->refused == refusal)

@@ -256,6 +256,15 @@ judge(struct cluster *c, const struct node *primary, struct effects *out)
 		end(c);
 }
 
+/* The ordinary election then takes over. An older FAIL may be one that the voters have cleared. */
+static bool
+has_failed_since(const struct cluster *c, const struct node *primary)
+{
+	uint64_t since_ms = c->quick.since_ms;
+	return node_has(primary, NODE_FAIL) &&
+	       (primary->fail_ms > since_ms || c->now_ms > since_ms + c->config.node_timeout_ms);
+}
+
 void
 quick_run(struct cluster *c, struct effects *out)
 {
@@ -272,8 +281,7 @@ quick_run(struct cluster *c, struct effects *out)
 	enum quick_end refuted = refute(c, primary);
 	if (refuted != QUICK_NO_OBSTACLE)
 		trace(c, refuted, out);
-	if (refuted != QUICK_NO_OBSTACLE ||
-	    (node_has(primary, NODE_FAIL) && primary->fail_ms > q->since_ms))
+	if (refuted != QUICK_NO_OBSTACLE || has_failed_since(c, primary))
 		end(c);
 	else
 		judge(c, primary, out);
