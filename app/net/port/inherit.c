@@ -39,6 +39,17 @@ open_socket(const struct port *port)
 	return bind(fd, (struct sockaddr *)&link, sizeof(link)) == 0 ? fd : -1;
 }
 
+bool
+inherit_is_brief(const struct port *port)
+{
+	struct rte_eth_dev_info info;
+	if (port->xdp != NULL)
+		return true;
+	return rte_eth_dev_info_get(port->id, &info) == 0 &&
+	       (strcmp(info.driver_name, "net_vhost") == 0 ||
+		strcmp(info.driver_name, "net_memif") == 0);
+}
+
 struct inherited_port
 inherit_port(struct port *port, uint16_t queue, bool was_in_use)
 {

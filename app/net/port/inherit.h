@@ -14,6 +14,9 @@ struct inherited_port {
 	bool is_lost; /* the device must not be used */
 };
 
+/* Returns whether the port should be closed soon. The kernel then answers on a shared interface.
+ * The peer of vhost or memif may wait on a control socket, which only the node has served. */
+bool inherit_is_brief(const struct port *port);
 /* queue: the one to send on. If an lcore was using it, its backlog is given up. */
 struct inherited_port inherit_port(struct port *port, uint16_t queue, bool was_in_use);
 /* Waits until the device has taken all earlier frames, for 0.1 s at most. Nothing may be sent or

@@ -23,7 +23,7 @@
 /* Resets are repeated after intervals that double, as a kernel repeats its FIN. */
 #define PEERS_AGAIN_US   5000
 #define CLIENTS_AGAIN_US 200000
-/* The default time of refusals after an orderly stop, and where the kernel refuses afterwards. */
+/* The default time of refusals after an orderly stop, and with inherit_is_brief(). */
 #define BRIEF_US         2000000
 #define STALL_US         10000000 /* a stream without progress is given up */
 #define HURRIED_STALL_US 250000   /* the same while a new node waits, */
@@ -118,7 +118,7 @@ aftermath_prepare(struct local_node *node)
 	note_node(a, node);
 	a->limit_us = node->config->keeper_timeout_ms * UINT64_C(1000);
 	a->brief_us = config_is_given(node->config, "keeper-timeout") ? a->limit_us : BRIEF_US;
-	a->refuse_us = port->xdp != NULL ? a->brief_us : a->limit_us;
+	a->refuse_us = inherit_is_brief(port) ? a->brief_us : a->limit_us;
 	a->stall_us = STALL_US;
 	return a;
 }
