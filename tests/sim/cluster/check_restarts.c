@@ -55,7 +55,7 @@ could_take_over(const struct host *h, const struct replication *primary, uint64_
 	const struct replication *r = &h->repl;
 	return !h->config.replica_no_failover && dataset_is_eligible(&r->belief) &&
 	       !h->cluster->data_left &&
-	       (r->booted_us < primary->booted_us || r->booted_us <= undecided_us);
+	       (r->booted_us <= primary->booted_us || r->booted_us <= undecided_us);
 }
 
 static void
