@@ -1,11 +1,19 @@
 """A shard whose primary crashes. With NEVER, only a quick election can replace it in time."""
 import re
-from collections.abc import Sequence
+import signal
+import time
+from collections.abc import Collection, Sequence
 
 from lab import Cluster, Connection, Down, Refusal, Who, check, wait_until
 from lab.background import Background
+from lab.cluster import Ranges
+from lab.measure.failover_probe import last_failover, ready_shard
 
 NEVER = ("--cluster-node-timeout", "600000", "--cluster-ping-interval", "200")
+SYNC_AT_ONCE = ("--repl-diskless-sync-delay", "0")
+THIRDS: Ranges = {1: (0, 5460), 2: (5461, 10922), 3: (10923, 16383)}
+NEW_LINK_S = 1
+SAVE_DELAY = "POLLIS_TEST_FSYNC_DELAY_MS"
 KEY = "{b}n"  # of the first of three primaries
 
 
@@ -48,6 +56,51 @@ def await_shard(lab: Cluster, primary: Who, replicas: Sequence[Who], voters: Seq
         wait_until(lambda: b"connected" in lab.ask(replica, "ROLE") and
                    lab.counters(replica)["cluster_token_received"] > 0,
                    f"{replica} follows {primary}, and has its token")
+
+
+def await_calm(lab: Cluster, primary: Who, replicas: Collection[Who]) -> None:
+    """Waits until all nodes that run know the shard, and the primary has sent two more rounds of
+    heartbeats. It needs no counter that only some releases have."""
+    def is_whole() -> bool:
+        shard = ready_shard(lab.address(primary))
+        return shard is not None and len(shard.replicas) == len(replicas)
+
+    def pongs() -> int:
+        return int(lab.info(primary)["cluster_stats_messages_pong_received"])
+
+    wait_until(is_whole, f"{replicas} follow {primary}", 60, every=0.1, tolerate=(Down, Refusal))
+    enough = pongs() + 2 * len(lab.everybody())
+    wait_until(lambda: pongs() >= enough, f"{primary} exchanges heartbeats")
+    wait_until(is_whole, "nodes that have connected meanwhile are ready", 60, tolerate=(Down, Refusal))
+
+
+def cause(lab: Cluster, winner: Who) -> str:
+    """Waits until the node has reported the election of its present epoch, and returns the cause."""
+    def reported() -> str:
+        last = last_failover(lab.address(winner))
+        return last["cause"] if last["epoch"] == lab.info(winner)["cluster_my_epoch"] else ""
+
+    return wait_until(reported, f"{winner} reports its election")
+
+
+def slow_saves(lab: Cluster, delay_ms: int, *nodes: Who) -> None:
+    """Restarts Pollis nodes, so that each of their saves of nodes.conf takes so much longer.
+
+    Returns when their links are no longer new. A voter takes a link that came up just before a
+    crash for that of a restarted primary, and does not renew the evidence then.
+    """
+    def has_old_links() -> bool:
+        ages = [time.time() - link[link.index(b"create-time") + 1] / 1000
+                for link in lab.ask(who, "CLUSTER", "LINKS")]
+        return len(ages) == 2 * (len(lab.everybody()) - 1) and min(ages) > NEW_LINK_S
+
+    for who in nodes:
+        lab.kill(who, signal.SIGTERM)
+    lab.environment[SAVE_DELAY] = str(delay_ms)
+    lab.start(*nodes)
+    del lab.environment[SAVE_DELAY]
+    for who in nodes:
+        wait_until(has_old_links, f"{who} is linked again", 60, tolerate=(Down,))
 
 
 def crash_under_writes(lab: Cluster, primary: Who, replicas: Sequence[Who],
