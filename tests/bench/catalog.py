@@ -15,6 +15,7 @@ BENCHMARKS = {
     "cache": Benchmark("cache", "the cost of eviction and expiry", "release", "--long"),
     "distance": Benchmark("distance", "a replica that is far away or slow", "node", "--long"),
     "failover": Benchmark("failover", "the phases of a failover; false suspicions"),
+    "failures": Benchmark("failures", "the outage after each kind of failure", "release", "--all"),
     "growth": Benchmark("growth", "how the cost of an operation grows with its input", "release", "--test"),
     "interface": Benchmark("interface", "a node on a shared interface"),
     "lcores": Benchmark("lcores", "two data lcores against one"),
