@@ -235,7 +235,7 @@ static void
 step_module(struct run *run)
 {
 	const struct detector *d = &run->c->detector;
-	unsigned type = take(run) % (MODULE_RENEW + 1), sender = take(run) % SENDERS;
+	unsigned type = take(run) % (MODULE_LEASE + 1), sender = take(run) % SENDERS;
 	uint64_t term = take(run), sent_ms = run->facts.now_ms;
 	if (term == UINT8_MAX && type == MODULE_CONFIRM) {
 		term = d->suspicion.term;

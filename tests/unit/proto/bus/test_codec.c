@@ -549,7 +549,7 @@ END_TEST
 
 START_TEST(what_is_reserved_is_ignored_and_written_as_zero)
 {
-	static const unsigned reserved[] = {2216, 2245, 2254, 2255, DATA_AT + 102, EXT_AT + 6};
+	static const unsigned reserved[] = {2216, 2245, 2255, DATA_AT + 102, EXT_AT + 6};
 	struct frame frame = encode_form(BUS_PING);
 	struct bus_msg msg;
 	for (size_t i = 0; i < sizeof(reserved) / sizeof(reserved[0]); i++)

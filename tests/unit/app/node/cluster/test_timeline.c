@@ -35,6 +35,7 @@ fresh(void)
 	primary = add_primary('a');
 	other = add_primary('b');
 	view_set_role(view, 0, true, primary);
+	view->election.cause = FAILOVER_NODE_TIMEOUT;
 	memset(&timeline, 0, sizeof(timeline));
 	now_us = START_MS * UINT64_C(1000);
 }
@@ -100,7 +101,7 @@ START_TEST(the_log_and_info_show_the_same_steps_and_their_sum)
 {
 	fresh();
 	expect_in(timeline_info, "failover_last_cause:none\r\nfailover_last_epoch:0\r\n");
-	view->quick.state = QUICK_STANDING;
+	view->election.cause = FAILOVER_CONFIRMED_SILENCE;
 	trace_after(0, TRACE_SILENCE_CONFIRMED, primary, 31);
 	trace_after(200, TRACE_ELECTION_ASKING, primary, EPOCH);
 	trace_after(3000, TRACE_CONSENT_ASKED, 0, EPOCH);
@@ -124,7 +125,7 @@ START_TEST(a_crash_notice_counts_from_its_arrival)
 {
 	fresh();
 	view->nodes[primary].data_received_ms = START_MS - 5000;
-	view->quick.state = QUICK_STANDING;
+	view->election.cause = FAILOVER_CRASH_NOTICE;
 	trace_after(0, TRACE_CRASH_NOTICED, primary, 12345);
 	win();
 	expect("crash_notice, epoch 7; detect 0.000, wait 0.200, vote 3.000, consent 0.000, save");
@@ -135,10 +136,10 @@ START_TEST(a_timeout_after_a_failed_quick_election_counts_from_the_last_frame)
 {
 	fresh();
 	view->nodes[primary].data_received_ms = START_MS;
-	view->quick.state = QUICK_STANDING;
+	view->election.cause = FAILOVER_CRASH_NOTICE;
 	trace_after(0, TRACE_CRASH_NOTICED, primary, 0);
 	trace_after(0, TRACE_ELECTION_ASKING, primary, EPOCH - 1);
-	view->quick.state = QUICK_IDLE;
+	view->election.cause = FAILOVER_NODE_TIMEOUT;
 	trace_after(15000000, TRACE_FAIL_TOLD, primary, other);
 	trace_after(100, TRACE_FAIL, other, 2);
 	win();
@@ -172,7 +173,7 @@ END_TEST
 START_TEST(a_primary_that_yields_is_a_restart_handover)
 {
 	fresh();
-	view->nodes[primary].yields = true;
+	view->election.cause = FAILOVER_RESTART_HANDOVER;
 	trace_after(0, TRACE_FAIL_TOLD, primary, primary);
 	win();
 	expect("restart_handover, epoch 7; detect 0.000, wait 0.200,");
@@ -180,11 +181,12 @@ START_TEST(a_primary_that_yields_is_a_restart_handover)
 END_TEST
 
 static void
-request(enum manual_form form, bool by_primary, const char *expected)
+request(enum manual_form form, enum failover_cause cause, const char *expected)
 {
 	fresh();
 	trace_after(0, TRACE_FAIL, primary, 2);
-	view->manual = (struct manual){.state = MANUAL_CAN_START, .by_primary = by_primary};
+	view->manual = (struct manual){.state = MANUAL_CAN_START, .cause = cause};
+	view->election.cause = cause;
 	trace_after(9000, TRACE_MANUAL_STARTED, 0, form);
 	win();
 	expect(expected);
@@ -193,9 +195,10 @@ request(enum manual_form form, bool by_primary, const char *expected)
 
 START_TEST(each_kind_of_request_has_its_cause)
 {
-	request(MANUAL_DEFAULT, false, "cause manual,");
-	request(MANUAL_FORCE, false, "cause forced,");
-	request(MANUAL_FORCE, true, "cause shutdown_handover,");
+	request(MANUAL_DEFAULT, FAILOVER_MANUAL, "cause manual,");
+	request(MANUAL_FORCE, FAILOVER_FORCED, "cause forced,");
+	request(MANUAL_DEFAULT, FAILOVER_DISK_ERROR, "cause disk_error,");
+	request(MANUAL_FORCE, FAILOVER_SHUTDOWN_HANDOVER, "cause shutdown_handover,");
 	fresh();
 	trace_after(0, TRACE_TAKEOVER, 0, EPOCH);
 	serve();
