@@ -205,6 +205,14 @@ replica_begin_full(struct repl_lcore *l, struct replica *first)
 	bool begins_backlog = !repl->backlog;
 	if (begins_backlog)
 		repl_feed_everywhere(l, true);
+	/* The replica keeps the snapshot as its file. In a cluster, the offset 0 would say that it
+	 * has no data. And after a time without a backlog, a file with older keys may have this
+	 * offset. */
+	if (repl->slots != NULL && (begins_backlog || stream_end(&repl->stream) == 0) &&
+	    repl->role == REPL_PRIMARY && !repl_writes_paused(l)) { /* shutdown.h L2 */
+		repl_owe_select(repl);
+		repl_feed_select(l);
+	}
 	uint64_t offset = stream_end(&repl->stream);
 	struct snapshot_history history = repl_history(repl, offset);
 	struct span header = {bytes, snapshot_header(l->persist, &history, first->reader, bytes)};
@@ -218,16 +226,11 @@ replica_begin_full(struct repl_lcore *l, struct replica *first)
 		else
 			send_header(l, r, header);
 	}
-	/* As in Redis, SELECT comes before the next write. In a cluster it comes at once if the
-	 * offset is 0, because that offset tells other nodes that a replica has no data; and with
-	 * a new backlog, because a file with older keys may have this offset. */
+	/* As in Redis, SELECT comes before the next write. */
 	if (repl->role == REPL_PRIMARY)
 		repl_owe_select(repl);
 	else
 		atomic_store(&repl->select_due, false);
-	if (repl->slots != NULL && (offset == 0 || begins_backlog) &&
-	    !repl_writes_paused(l)) /* shutdown.h L2 */
-		repl_feed_select(l);
 	if (uses_file) {
 		send_file_begin(l, &history);
 		return;

@@ -156,6 +156,17 @@ disk_hangs(void)
 	faults_begin(HUNG_DISK, 0, NEVER);
 }
 
+/* The replica's only file is that of its first full sync. It must count as data. */
+static void
+first_sync_counts(void)
+{
+	faults_begin(KILL, 1, SECOND);
+	faults_begin(KILL, 0, SECOND);
+	run_sleep(10 * SECOND);
+	if (host_is_replica(&run.hosts[1]))
+		violate("n0 has restarted without a file, and has overwritten that of n1");
+}
+
 /* A restarted primary waits for minutes for a replica that loads, but not for one that is stuck. */
 static void
 load_hangs(void)
@@ -298,6 +309,7 @@ static const struct scenario scenarios[] = {
 	{"slots_lost_while_loading", slots_lost_while_loading, {SYNC | SHORT | BIT(EVERYSEC)}},
 	{"target_loses_power",       target_loses_power,       {BIT(SYNC_REPLICATION) | SHORT | BIT(EVERYSEC)}},
 	{"load_hangs",               load_hangs,               {SHORT | BIT(ALWAYS)}},
+	{"first_sync_counts",        first_sync_counts,        {BIT(DEFAULTS)}},
 	{"disk_hangs",               disk_hangs,               {SHORT | BIT(EVERYSEC)}},
 	{"target_refuses_clients",   target_refuses_clients,   {SYNC}},
 	{"restart_drops_slot",       restart_drops_slot,       {SYNC | SHORT}},
