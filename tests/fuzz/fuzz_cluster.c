@@ -253,6 +253,12 @@ step_module(struct run *run)
 		store_be64(payload + DETECTOR_BEAT_LEN, take(run) * UINT64_C(16));
 		len = DETECTOR_BEAT_LEN + sizeof(uint64_t);
 	}
+	if (type == MODULE_FILES || type == MODULE_ACCEPT)
+		len = sizeof(uint64_t);
+	if (type == MODULE_CLAIM) {
+		memmove(payload + sizeof(uint64_t), payload + DETECTOR_BEAT_LEN, NODE_ID_LEN);
+		len = sizeof(uint64_t) + NODE_ID_LEN;
+	}
 	if (type == MODULE_TOKEN)
 		memset(payload, (int)sender, len = NOTICE_TOKEN_LEN);
 	make_message(run, BUS_MODULE, sender);
