@@ -274,7 +274,7 @@ GROUPS = {
         "slot-claim": Case("kill -9 when an atomic migration's target may claim the slot",
                            functools.partial(migration, GRANTED), fresh=True),
         "slot-pause": Case("the same when the source has paused, which lasts 10 s with any T",
-                           functools.partial(migration, {b"failover-paused", *GRANTED}), Layout(), 1, fresh=True),
+                           functools.partial(migration, {b"failover-paused", *GRANTED}), Layout(), fresh=True),
         "notice-lost": Case("the first crash notices are lost", notice_lost),
         "no-notices": Case("a firewall drops resets that have a payload", notices_filtered),
         "one-shard": Case("kill -9 in a cluster of one shard", kill, SHORT._replace(voters=0), 1, fresh=True),
