@@ -140,6 +140,7 @@ excuse_by_lag(const struct loss *l)
 		return NO_EXCUSE;
 	if (winner->synced_with == owner && winner->unlinked_us > got_us &&
 	    HAS(faults_struck_after(KEPT_CRASHES, got_us), owner) &&
+	    !HAS(faults_struck_during(ENDS, got_us, winner->unlinked_us), l->node) &&
 	    (both & faults_struck_during(SILENCES | POWER_FAILURES | BIT(FORCED_FAILOVER), got_us,
 					 winner->unlinked_us)) == 0 &&
 	    (both & faults_struck_during(DELAYS, winner->unlinked_us - RETRANSMIT_US,
@@ -187,7 +188,11 @@ excuse_for_loss(const struct loss *l)
 {
 	const struct move *m = l->move;
 	unsigned owner = l->copies.owner;
-	bool has_crossed = m->kind > MOVE_CLASSIC && !HAS(facts[owner].siblings, l->node);
+	/* A source that returns with the slot counts as its owner even before it serves. */
+	bool is_back = HAS(m->sources & l->copies.discarded, l->node) &&
+		       (l->copies.holders & m->targets) != 0;
+	bool has_crossed =
+		m->kind > MOVE_CLASSIC && (is_back || !HAS(facts[owner].siblings, l->node));
 	if (has_flipped_bit(l->copies.ended & ~repairs.emptied & (BIT(owner) | BIT(l->node))))
 		return FLIPPED_BIT_SPREADS;
 	if (is_in_open_slot(l))
