@@ -195,6 +195,7 @@ def test_a_start_waits_until_the_kernel_has_freed_what_the_keeper_held(how):
         assert node.cli("PING") == b"PONG\n"
 
 
+@pytest.mark.long  # it needs a memory cgroup
 @pytest.mark.parametrize("how", ("kill -9", "out of memory"))
 def test_the_keeper_survives_the_oom_killer_and_holds_no_keys(how):
     with MemoryGroup() as group, Node(memory=768, prefix_command=group.prefix) as node:

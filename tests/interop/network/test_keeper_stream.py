@@ -134,6 +134,7 @@ def test_a_crash_under_pipelines_of_large_values_loses_no_write():
         crash_under_writes(lab, 1, (4,))
 
 
+@pytest.mark.long  # it needs a memory cgroup
 def test_an_oom_kill_is_followed_by_an_election():
     with MemoryGroup() as group, Cluster(4, options=NEVER) as lab:
         lab.kill(1)
