@@ -27,11 +27,13 @@ voter_set_drop(struct voter_set *votes, uint32_t voter)
 	votes->count--;
 }
 
+/* A stock voter without a link to us would lose its vote. Ours keep it, so they count even if they
+ * have sent nothing on their link since we have known them. */
 static bool
 could_vote(const struct cluster *c, uint32_t node)
 {
 	const struct node *n = &c->nodes[node];
-	return n->in_use && node_votes(n) && n->out_up && n->in != 0 &&
+	return n->in_use && node_votes(n) && n->out_up && (n->in != 0 || n->quick_election) &&
 	       (node != c->nodes[0].primary || c->manual.offset_known);
 }
 

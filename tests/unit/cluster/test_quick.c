@@ -252,6 +252,7 @@ END_TEST
 START_TEST(no_votes_are_asked_without_links_to_a_quorum)
 {
 	struct shard s = shard_new(0);
+	s.h->c->nodes[s.d].quick_election = false;
 	node_fixture_step(s.h, &(struct cluster_event){.kind = CLUSTER_LINK_DOWN,
 						       .link = s.h->c->nodes[s.d].in});
 	notify(&s, crash);

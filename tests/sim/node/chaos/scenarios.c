@@ -85,6 +85,9 @@ keeper_repeats_notice(void)
 	faults_begin(CRASH, 0, 2 * T); /* it returns when the clients are reset */
 	if (run.hosts[1].node.cluster->cluster->counters.traced[TRACE_CRASH_NOTICED] == 0)
 		violate("n1 has no notice");
+	run_sleep(100 * MS);
+	if (host_is_replica(&run.hosts[1]))
+		violate("n1 has not taken over");
 }
 
 static void
