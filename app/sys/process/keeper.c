@@ -40,7 +40,8 @@
 #define DUMP_POLL_MS  1
 #define EXIT_POLLS    2000 /* of 1 ms each; the spare then waits for the complete end */
 #define BALLAST_BYTES (4u << 20)
-#define PF_EXITING    4 /* of the kernel's flags of a thread */
+#define STATUS_BYTES  65536 /* of /proc/PID/status, which lists all groups */
+#define PF_EXITING    4     /* of the kernel's flags of a thread */
 
 enum stat_field { STAT_NAME = 2, STAT_FLAGS = 9, STAT_THREADS = 20 }; /* proc_pid_stat(5) */
 
@@ -50,10 +51,10 @@ open_pidfd(pid_t pid)
 	return (int)syscall(SYS_pidfd_open, pid, 0);
 }
 
-static void
+static bool
 send_signal(int pidfd, int number)
 {
-	syscall(SYS_pidfd_send_signal, pidfd, number, NULL, 0);
+	return syscall(SYS_pidfd_send_signal, pidfd, number, NULL, 0) == 0;
 }
 
 static bool
@@ -394,17 +395,28 @@ keeper_dismiss(struct keeper *keeper)
 /* ---- in the next node ---- */
 
 /* A process that exits leaves its namespaces before the kernel releases its files: the port, EAL's
- * memory and EAL's locks. It may have been in ours. */
+ * memory and EAL's locks. It may have been in ours.
+ *
+ * Rejected: /proc/PID/ns, which only root can read if the program has file capabilities. */
 static bool
-may_share_namespace(pid_t pid, const char *kind)
+may_share_network(pid_t pid)
 {
 	char path[64];
 	struct stat ours, theirs;
-	snprintf(path, sizeof(path), "/proc/self/ns/%s", kind);
-	if (stat(path, &ours) < 0)
+	if (stat("/proc/self/net/dev", &ours) < 0)
 		return false;
-	snprintf(path, sizeof(path), "/proc/%d/ns/%s", (int)pid, kind);
+	snprintf(path, sizeof(path), "/proc/%d/net/dev", (int)pid);
 	return stat(path, &theirs) == 0 ? theirs.st_ino == ours.st_ino : errno == ENOENT;
+}
+
+/* A process in a PID namespace below ours has more than one number. */
+static bool
+shares_pid_namespace(pid_t pid)
+{
+	char status[STATUS_BYTES], line[32];
+	read_proc(pid, "status", status, sizeof(status));
+	snprintf(line, sizeof(line), "\nNSpid:\t%d\n", (int)pid);
+	return strstr(status, line) != NULL;
 }
 
 /* The parent of a keeper changes when its node has ended. The number in its name means nothing in
@@ -420,7 +432,7 @@ is_left_behind(pid_t pid)
 		return false;
 	long node = strtol(at + strlen(name), &at, 10);
 	return strlen(at) >= strlen(") S 1") && strtol(at + strlen(") S"), NULL, 10) != node &&
-	       may_share_namespace(pid, "net") && may_share_namespace(pid, "pid");
+	       may_share_network(pid) && shares_pid_namespace(pid);
 }
 
 static void
@@ -429,8 +441,7 @@ relieve(pid_t pid)
 	int fd = is_left_behind(pid) ? open_pidfd(pid) : -1;
 	if (fd < 0)
 		return;
-	send_signal(fd, LEAVE_SIGNAL);
-	if (!has_ended(fd, LEAVE_MS) && is_left_behind(pid)) {
+	if (send_signal(fd, LEAVE_SIGNAL) && !has_ended(fd, LEAVE_MS) && is_left_behind(pid)) {
 		send_signal(fd, SIGKILL);
 		has_ended(fd, LEAVE_MS);
 	}

@@ -11,6 +11,7 @@ import pytest
 
 from lab import KERNEL_IP, NODE_IP, PORT, Connection, Down, Hugepages, Node, Processes, keeper
 from lab import run, stays, stock, wait_until
+from lab.needs import require
 from lab.network import IPV6_READY, veth_for_node
 from lab.node import pollis_command
 from lab.oom import MemoryGroup
@@ -173,6 +174,36 @@ def test_a_start_leaves_the_keeper_of_a_running_container_alone():
         other.insert(1, "--no-shconf")
         processes.serve("other", [*other, "--ip", "10.77.1.2/24", "--keeper-timeout", 0, "--save", ""])
         assert keepers and keeper.keepers_in("/proc/thread-self/ns/net") == keepers
+
+
+def test_a_start_leaves_the_keeper_of_another_network_namespace_alone():
+    with Node(memory=512) as node:
+        node.kill()
+        with Node(name="pollis-u", memory=512):
+            assert keeper.keepers_of(node.process.pid)
+
+
+def test_a_program_with_file_capabilities_can_be_started_after_a_crash():
+    def install(node):
+        veth_for_node()
+        os.chown(node.folder, 65534, 65534)
+        run("install", program, node.folder)
+        run("setcap", "cap_net_admin,cap_net_raw+ep", f"{node.folder}/pollis")
+
+    def command(node):
+        """setpriv still has its capabilities, and env does not, so the node gains them."""
+        return ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups",
+                "env", f"XDG_RUNTIME_DIR={node.folder}", "./pollis", *eal, "--ip", f"{NODE_IP}/24"]
+
+    require("setpriv")
+    require("setcap")
+    program, *eal = pollis_command("capable", "net_af_packet0,iface=node0", "(0-1)@0", 512)
+    with Node(command=command, prepare=install) as node:
+        old = node.process.pid
+        node.kill()
+        node.start()
+        assert not keeper.keepers_of(old)
+        assert node.cli("PING") == b"PONG\n"
 
 
 def fill(call):
