@@ -119,7 +119,10 @@ still_redirects(const struct persist_lcore *first)
 	const struct shutdown *shutdown = &first->node->shutdown;
 	if (is_urgent(first->node) || first->now_us >= shutdown->step_until_us)
 		return false;
-	if (atomic_load(&shutdown->untold) != 0)
+	/* The successor may refuse writes until we are back, so idle clients are not waited for. */
+	bool is_missed = shutdown->state == SHUTDOWN_REDIRECTING &&
+			 server_config(first->server)->min_replicas_to_write > 0;
+	if (atomic_load(&shutdown->untold) != 0 && !is_missed)
 		return true;
 	for (unsigned i = 0; i < group->count; i++)
 		if (elapsed(counter_read(&server_refusals(group->members[i])->moved_at_us),

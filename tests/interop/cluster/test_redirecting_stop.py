@@ -98,6 +98,14 @@ def test_shutdown_timeout_ends_the_wait(loss):
 
 
 @long
+def test_an_idle_client_does_not_hold_up_a_node_that_its_successor_needs():
+    with shard("--min-replicas-to-write", "1") as (lab, connect):
+        connect(f"GET {KEY}")
+        handover(lab)
+        ends(lab)
+
+
+@long
 def test_after_a_handover_nobody_keeps_an_old_value():
     with shard() as (lab, connect):
         listener = connect()
