@@ -29,6 +29,7 @@
 #define VAR_FORMER_SHARD    "formerShard"
 #define VAR_TERM_BEFORE     "termBefore"
 #define VAR_TERM_AFTER      "termAfter"
+#define VAR_WON_EARLY       "wonEarly"
 #define VAR_UNAWARE         "unaware:"
 #define VAR_SLOT            "slot:"
 
@@ -195,6 +196,7 @@ nodes_file_write(const struct cluster *c, const struct cluster_facts *facts, voi
 	put_number(&t, "vars " VAR_FORMER_SHARD " ", c->restart.former_shard);
 	put_number(&t, "vars " VAR_TERM_BEFORE " ", c->restart.term_before);
 	put_number(&t, "vars " VAR_TERM_AFTER " ", c->restart.term_after);
+	put_number(&t, "vars " VAR_WON_EARLY " ", c->restart.won_early);
 	put_sync_vars(&t, c);
 	text_word(&t, "vars ");
 	put_epochs(&t, c);
@@ -657,6 +659,8 @@ fill_var(struct reader *r, struct span name, struct span value)
 		return fill_number(value, &r->c->restart.term_before);
 	if (word_is(name, VAR_TERM_AFTER))
 		return fill_number(value, &r->c->restart.term_after);
+	if (word_is(name, VAR_WON_EARLY))
+		return fill_number(value, &r->c->restart.won_early);
 	if (word_is(name, VAR_MARK))
 		return roster_parse(value, &r->c->live.mark) ? NODES_FILE_OK : NODES_FILE_BAD_VARS;
 	if (word_is(name, VAR_NOTE))

@@ -48,14 +48,24 @@ is_member(const struct cluster *c, uint32_t node)
 	return is_ours(n) || (n->in_use && !node_votes(leader) && view_same_shard(c, 0, node));
 }
 
-/* A term that our promotion has skipped is a rival's, and does not continue our file. Of those
+/* A node that has never followed us cannot be ahead of a file from after our promotion. */
+static bool
+may_have_more(const struct cluster *c, const struct node *n)
+{
+	const struct restart *r = &c->restart;
+	return is_ours(n) || was_heard(n) || !position_has_term(r->loaded) ||
+	       r->loaded.history < r->term_after;
+}
+
+/* A term that our promotion has skipped is a rival's, and does not continue our file. But if we
+ * crashed after an early win, the shard may have gone on in it without hearing of us. Of the terms
  * before it we know less, but one that continues our file has a greater offset. */
 static struct position
 credited(const struct cluster *c, const struct node *n)
 {
 	const struct restart *r = &c->restart;
 	struct position p = position_of(n);
-	bool is_skipped = p.history > r->term_before && p.history < r->term_after;
+	bool is_skipped = p.history > r->term_before && p.history < r->term_after && !r->won_early;
 	bool is_short = p.history < r->term_before && p.offset <= r->loaded.offset;
 	if ((is_skipped || is_short) && p.history != 0 && p.history != r->loaded.history)
 		p.history |= POSITION_NO_TERM;
@@ -194,11 +204,12 @@ yield_to(struct cluster *c, uint32_t replica, struct effects *out)
 }
 
 /* A silent member gets T like any node. One that has failed gets only the time for which we do not
- * serve anyway. */
+ * serve anyway, unless it is the primary that we have declared failed before its T was over. */
 static bool
 is_awaited(const struct cluster *c, const struct node *n)
 {
-	uint64_t wait_ms = node_has(n, NODE_FAIL) ? 0 : c->config.node_timeout_ms;
+	bool has_failed = node_has(n, NODE_FAIL) && !(c->restart.won_early && node_is_primary(n));
+	uint64_t wait_ms = has_failed ? 0 : c->config.node_timeout_ms;
 	wait_ms = longer(wait_ms, HEALTH_WRITABLE_MS);
 	if (n->loading && c->now_ms - n->offset_ms < wait_ms)
 		wait_ms = longer(wait_ms, RESTART_LOAD_MS);
@@ -217,7 +228,7 @@ hear_members(struct cluster *c, struct effects *out)
 		const struct node *n = &c->nodes[i];
 		if (!n->in_use || node_has(n, NODE_NOFAILOVER | NODE_HANDSHAKE))
 			continue;
-		if (!is_member(c, i)) {
+		if (!is_member(c, i) || !may_have_more(c, n)) {
 			waits |= starts && !was_heard(n) && !node_votes(n);
 		} else if (!has_told_offset(n) || (!is_ours(n) && is_ahead(c, n))) {
 			silent = i;
@@ -355,6 +366,18 @@ note_promotion(struct cluster *c)
 	r->is_promoted = false;
 	r->term_before = position_has_term(own) ? own.history : 0;
 	r->term_after = position_stamp(c).term;
+	r->won_early = c->claim.owes_fail && !c->claim.was_failed && !c->consent.on;
+	r->early_until_ms = c->now_ms + c->config.node_timeout_ms;
+}
+
+static void
+forget_early_win(struct cluster *c)
+{
+	struct restart *r = &c->restart;
+	if (!r->won_early || r->state != RESTART_DECIDED || c->now_ms < r->early_until_ms)
+		return;
+	r->won_early = false;
+	persist_want(c);
 }
 
 void
@@ -362,6 +385,7 @@ restart_run(struct cluster *c, struct effects *out)
 {
 	struct restart *r = &c->restart;
 	note_promotion(c);
+	forget_early_win(c);
 	ask_for_lease(c, out);
 	if (r->state != RESTART_DECIDED || c->consent.lost_data)
 		follow_winner(c, out);

@@ -59,6 +59,9 @@ struct restart {
 	uint64_t former_shard;
 	/* So are the terms of our data before and after our last promotion; 0: it had none. */
 	uint64_t term_before, term_after;
+	/* And so is this: 1 from a quick election until a stock replica would have won, too. */
+	uint64_t won_early;
+	uint64_t early_until_ms;
 	bool is_promoted;   /* in this step */
 	uint64_t quorum_ms; /* when the waits of Y4 began; 0: not yet */
 	uint64_t until_ms;  /* YIELDING: when we give up */
