@@ -30,6 +30,8 @@
 #define VAR_TERM_BEFORE     "termBefore"
 #define VAR_TERM_AFTER      "termAfter"
 #define VAR_WON_EARLY       "wonEarly"
+#define VAR_WON_OFFSET      "wonOffset"
+#define VAR_TERM_RESUMED    "termResumed"
 #define VAR_UNAWARE         "unaware:"
 #define VAR_SLOT            "slot:"
 
@@ -197,6 +199,8 @@ nodes_file_write(const struct cluster *c, const struct cluster_facts *facts, voi
 	put_number(&t, "vars " VAR_TERM_BEFORE " ", c->restart.term_before);
 	put_number(&t, "vars " VAR_TERM_AFTER " ", c->restart.term_after);
 	put_number(&t, "vars " VAR_WON_EARLY " ", c->restart.won_early);
+	put_number(&t, "vars " VAR_WON_OFFSET " ", c->restart.won_offset);
+	put_number(&t, "vars " VAR_TERM_RESUMED " ", c->restart.term_resumed);
 	put_sync_vars(&t, c);
 	text_word(&t, "vars ");
 	put_epochs(&t, c);
@@ -661,6 +665,10 @@ fill_var(struct reader *r, struct span name, struct span value)
 		return fill_number(value, &r->c->restart.term_after);
 	if (word_is(name, VAR_WON_EARLY))
 		return fill_number(value, &r->c->restart.won_early);
+	if (word_is(name, VAR_WON_OFFSET))
+		return fill_number(value, &r->c->restart.won_offset);
+	if (word_is(name, VAR_TERM_RESUMED))
+		return fill_number(value, &r->c->restart.term_resumed);
 	if (word_is(name, VAR_MARK))
 		return roster_parse(value, &r->c->live.mark) ? NODES_FILE_OK : NODES_FILE_BAD_VARS;
 	if (word_is(name, VAR_NOTE))

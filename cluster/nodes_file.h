@@ -7,7 +7,8 @@
  *     vars foreign-offset:<id> <n>    ours (restart.h Y5)
  *     vars unaware:<id> <first slot>-<last slot>   ours (slots.h O6)
  *     vars restarts <n>               ours (position.h)
- *     vars formerShard <n>            ours (restart.h), as are termBefore, termAfter and wonEarly
+ *     vars formerShard <n>            ours (restart.h), as are termBefore, termAfter, wonEarly,
+ *                                     wonOffset and termResumed
  *     vars syncPromise <n>            ours, once sync-replication has been on (RULES.md S5)
  *     vars syncNote <replication id>,<offset>,<epoch>[,<id>[,<id>]]   ours (RULES.md S8)
  *     vars currentEpoch <n> lastVoteEpoch <n>

@@ -17,6 +17,7 @@ position_note_restart(struct cluster *c)
 {
 	bool counts = node_is_primary(&c->nodes[0]) && !c->consent.on;
 	c->restart.count += counts;
+	c->restart.term_started = position_stamp(c).term;
 	return counts;
 }
 
@@ -31,12 +32,23 @@ position_stamp(const struct cluster *c)
 				      shard_digest(c)};
 }
 
+/* A file that ends at our early win has no write of the new term. Perhaps nobody has heard of that
+ * win, and the shard has gone on without us. */
+static uint64_t
+term_of_data(const struct cluster *c)
+{
+	const struct restart *r = &c->restart;
+	bool is_unused = r->state != RESTART_DECIDED && c->facts->stamp.term == r->term_after &&
+			 c->facts->offset == r->won_offset;
+	return is_unused && r->term_before != 0 ? r->term_before : c->facts->stamp.term;
+}
+
 struct position
 position_own(const struct cluster *c)
 {
 	struct history_stamp stamp = c->facts->stamp;
 	if (stamp.shard == shard_digest(c))
-		return (struct position){stamp.term, c->facts->offset};
+		return (struct position){term_of_data(c), c->facts->offset};
 	/* A file from before we joined this shard has none of its data. One of any other shard is
 	 * a backup that an operator has put here. */
 	bool is_left_over = stamp.shard != 0 && stamp.shard == c->restart.former_shard &&

@@ -8,12 +8,6 @@
 #include "proto/base/bytes.h"
 #include "proto/base/elapsed.h"
 
-static uint64_t
-longer(uint64_t a_ms, uint64_t b_ms)
-{
-	return a_ms > b_ms ? a_ms : b_ms;
-}
-
 static bool
 is_ours(const struct node *n)
 {
@@ -81,6 +75,8 @@ is_ahead(const struct cluster *c, const struct node *n)
 		return false;
 	if (ours.offset == 0 && (n->data_too_old || n->history != 0))
 		return !n->data_too_old || !c->facts->lacks_offset;
+	if (n->data_too_old && n->history < c->restart.term_resumed)
+		return false;
 	return position_is_comparable(its, ours) || position_is_of_our_epoch(c, its) ||
 	       (!n->data_too_old && n->offset != n->foreign_offset);
 }
@@ -171,6 +167,15 @@ decide(struct cluster *c)
 	c->health_wanted = true;
 }
 
+/* We stay the primary, and give up whatever our file lacks. */
+static void
+resume(struct cluster *c)
+{
+	c->restart.term_resumed = c->restart.term_started;
+	persist_want(c);
+	decide(c);
+}
+
 /*
  * A stock replica asks for votes once in 4T, so its request must not be lost. Voters that restarted
  * together with us refuse at first. And the replica's link to us still leads to our old process,
@@ -198,7 +203,7 @@ yield_to(struct cluster *c, uint32_t replica, struct effects *out)
 		c->nodes[i].was_replica |= is_ours(&c->nodes[i]);
 	r->state = RESTART_YIELDING;
 	r->failed_ms = c->now_ms;
-	r->until_ms = c->now_ms + longer(2 * c->config.node_timeout_ms, RESTART_YIELD_MS_MIN);
+	r->until_ms = c->now_ms + greater(2 * c->config.node_timeout_ms, RESTART_YIELD_MS_MIN);
 	emit_trace(c, out, TRACE_HANDOVER_STARTED, replica,
 		   elapsed(r->loaded.offset, c->nodes[replica].offset));
 }
@@ -210,9 +215,9 @@ is_awaited(const struct cluster *c, const struct node *n)
 {
 	bool has_failed = node_has(n, NODE_FAIL) && !(c->restart.won_early && node_is_primary(n));
 	uint64_t wait_ms = has_failed ? 0 : c->config.node_timeout_ms;
-	wait_ms = longer(wait_ms, HEALTH_WRITABLE_MS);
+	wait_ms = greater(wait_ms, HEALTH_WRITABLE_MS);
 	if (n->loading && c->now_ms - n->offset_ms < wait_ms)
-		wait_ms = longer(wait_ms, RESTART_LOAD_MS);
+		wait_ms = greater(wait_ms, RESTART_LOAD_MS);
 	return c->restart.quorum_ms == 0 || c->now_ms - c->restart.quorum_ms < wait_ms;
 }
 
@@ -245,7 +250,7 @@ hear_members(struct cluster *c, struct effects *out)
 	}
 	if (silent != NODE_NONE)
 		emit_trace(c, out, TRACE_HANDOVER_EXPIRED, silent, 0);
-	decide(c);
+	resume(c);
 }
 
 static bool
@@ -367,6 +372,8 @@ note_promotion(struct cluster *c)
 	r->term_before = position_has_term(own) ? own.history : 0;
 	r->term_after = position_stamp(c).term;
 	r->won_early = c->claim.owes_fail && !c->claim.was_failed && !c->consent.on;
+	r->won_offset = r->won_early ? own.offset : 0;
+	r->term_resumed = 0;
 	r->early_until_ms = c->now_ms + c->config.node_timeout_ms;
 }
 
@@ -377,6 +384,7 @@ forget_early_win(struct cluster *c)
 	if (!r->won_early || r->state != RESTART_DECIDED || c->now_ms < r->early_until_ms)
 		return;
 	r->won_early = false;
+	r->won_offset = 0;
 	persist_want(c);
 }
 
@@ -410,12 +418,12 @@ restart_run(struct cluster *c, struct effects *out)
 	} else if (!c->config.restart_handover) {
 		/* An election that began while we were silent gets the time to end. */
 		if (c->now_ms - r->loaded_ms >= HEALTH_WRITABLE_MS)
-			decide(c);
+			resume(c);
 	} else if (r->state == RESTART_LISTENING) {
 		hear_members(c, out);
 	} else if (c->now_ms >= r->until_ms) {
 		emit_trace(c, out, TRACE_HANDOVER_EXPIRED, NODE_NONE, 0);
-		decide(c);
+		resume(c);
 	}
 }
 
@@ -461,6 +469,6 @@ restart_on_request(struct cluster *c)
 		return;
 	r->asked = true;
 	/* Redis begins the second attempt after twice the time of the first (RULES.md A28). */
-	uint64_t attempt_ms = longer(2 * c->config.node_timeout_ms, ELECTION_TIMEOUT_MS);
+	uint64_t attempt_ms = greater(2 * c->config.node_timeout_ms, ELECTION_TIMEOUT_MS);
 	r->until_ms = c->now_ms + 2 * attempt_ms + RESTART_YIELD_MS_MIN;
 }

@@ -8,7 +8,8 @@
  *     keeps the history of its files, so that a successor can continue it.
  * Y2  The node hears all members of its shard that take part in elections, also those that do not
  *     follow it yet. One is ahead if its position is beyond the one that we loaded (position.h).
- *     One that says that it is loading is waited for.
+ *     One that says that it is loading is waited for. Old data from before a restart after which we
+ *     went on was given up then, as in a restore. It is ahead only of an empty primary.
  * Y3  To yield, the node sends a FAIL message about itself, which every version of Redis and Valkey
  *     believes, and answers no PING, since a PONG would clear the FAIL. The election that follows
  *     is an ordinary one. The node votes in it, so a cluster of one or two shards has a quorum too.
@@ -61,7 +62,11 @@ struct restart {
 	uint64_t term_before, term_after;
 	/* And so is this: 1 from a quick election until a stock replica would have won, too. */
 	uint64_t won_early;
+	uint64_t won_offset; /* our offset at that election, also in nodes.conf */
 	uint64_t early_until_ms;
+	/* These are the terms of this start, and of the last one after which we stayed the primary.
+	 * The latter is in nodes.conf until our next promotion. */
+	uint64_t term_started, term_resumed;
 	bool is_promoted;   /* in this step */
 	uint64_t quorum_ms; /* when the waits of Y4 began; 0: not yet */
 	uint64_t until_ms;  /* YIELDING: when we give up */

@@ -18,8 +18,9 @@
 #define BACKLOG_DEFAULT (1u << 20)  /* of repl-backlog-size */
 #define BACKLOG_LEAST   (16u << 10) /* as in Redis */
 
-/* The digits of an id from which on it has the parts of a stamp. Those before them are random. */
-enum { ID_TERM_AT = 16, ID_SHARD_AT = 32 };
+/* The digits of an id from which on it has the low bits of the offset at which it was drawn,
+ * and the parts of a stamp. Those before them are random. */
+enum { ID_START_AT = 8, ID_TERM_AT = 16, ID_SHARD_AT = 32 };
 
 static void
 put_digits(char *id, unsigned from, unsigned end, uint64_t number)
@@ -38,10 +39,21 @@ read_digits(const char *id, unsigned from, unsigned end)
 }
 
 struct history_stamp
-repl_id_stamp(const struct repl *repl)
+repl_id_stamp(const char id[REPL_ID_LEN])
 {
-	return (struct history_stamp){read_digits(repl->id, ID_TERM_AT, ID_SHARD_AT),
-				      (uint32_t)read_digits(repl->id, ID_SHARD_AT, REPL_ID_LEN)};
+	return (struct history_stamp){read_digits(id, ID_TERM_AT, ID_SHARD_AT),
+				      (uint32_t)read_digits(id, ID_SHARD_AT, REPL_ID_LEN)};
+}
+
+uint64_t
+repl_term_start(const struct repl *repl)
+{
+	if (repl->second_offset == 0 ||
+	    repl_id_stamp(repl->id).shard != repl_id_stamp(repl->id2).shard)
+		return 0;
+	uint64_t taken_at = repl->second_offset - 1;
+	uint32_t lag = (uint32_t)(read_digits(repl->id, ID_START_AT, ID_TERM_AT) - taken_at);
+	return lag <= INT32_MAX ? taken_at + lag : 0;
 }
 
 void
@@ -51,6 +63,7 @@ repl_new_id(struct repl *repl, struct prng *prng)
 		repl->id[i] = "0123456789abcdef"[prng_below(prng, 16)];
 	repl->id[REPL_ID_LEN] = '\0';
 	if (repl->stamp.term != 0) {
+		put_digits(repl->id, ID_START_AT, ID_TERM_AT, stream_end(&repl->stream));
 		put_digits(repl->id, ID_TERM_AT, ID_SHARD_AT, repl->stamp.term);
 		put_digits(repl->id, ID_SHARD_AT, REPL_ID_LEN, repl->stamp.shard);
 	}

@@ -137,7 +137,10 @@ uint64_t repl_lag_s(const struct repl_lcore *l, const struct replica_entry *repl
 void repl_new_id(struct repl *repl, struct prng *prng);
 /* Returns a digest of the replication id. */
 uint64_t repl_id_digest(const struct repl *repl);
-struct history_stamp repl_id_stamp(const struct repl *repl);
+struct history_stamp repl_id_stamp(const char id[REPL_ID_LEN]);
+/* Returns the offset below which our data is still of the term of id2, or 0 if that is unknown. A
+ * replica takes its primary's id at +CONTINUE, before it has all that the primary began with. */
+uint64_t repl_term_start(const struct repl *repl);
 /* Switches the collecting of effects on or off for all lcores. Call it inside a barrier. */
 void repl_feed_everywhere(const struct repl_lcore *l, bool on);
 /* Disconnects the replicas to which any lcore has begun to send, for a new history. */

@@ -45,7 +45,7 @@ shift_history(struct repl_lcore *l)
 static void
 take_stamp(struct repl *repl, struct history_stamp stamp)
 {
-	struct history_stamp held = repl_id_stamp(repl);
+	struct history_stamp held = repl_id_stamp(repl->id);
 	if (stamp.term != 0 && held.shard == stamp.shard && held.term >= stamp.term)
 		stamp.term = held.term + 1;
 	repl->stamp = stamp;
@@ -96,7 +96,8 @@ repl_show_dataset(struct repl *repl)
 {
 	dataset_check(&repl->dataset);
 	atomic_store(&repl->facts->history, repl_id_digest(repl));
-	struct history_stamp stamp = repl_id_stamp(repl);
+	bool lags = stream_end(&repl->stream) < repl_term_start(repl);
+	struct history_stamp stamp = repl_id_stamp(lags ? repl->id2 : repl->id);
 	atomic_store(&repl->facts->stamp_term, stamp.term);
 	atomic_store(&repl->facts->stamp_shard, stamp.shard);
 	atomic_store_explicit(&repl->facts->dataset, dataset_pack(&repl->dataset),

@@ -5,7 +5,7 @@ import signal
 
 import pytest
 
-from lab import SLOTS, Cluster, Connection, Down, Refusal, check, fields, stays, wait_until
+from lab import SLOTS, Cluster, Connection, Down, Refusal, check, fields, run, stays, wait_until
 from lab.faults import Routers
 from lab.imports import POLLIS, VALKEY, WAIT_S, tag_of
 
@@ -206,3 +206,53 @@ def test_a_primary_that_stops_in_order_and_returns_with_less(handover):
         check(state(lab, leads)["master_replid"][16:32] == f"{term:016x}", "files rely on the place of the term")
         assert count(lab, leads, "first") == COUNT
         assert count(lab, leads, "second") == (COUNT if handover == "yes" else 0)
+
+
+@BOTH
+def test_a_restore_survives_a_restart_before_any_save(kind):
+    with shard(kind, timeout_ms=2000) as (lab, primary, replica, _):
+        lab.ask(primary, "SAVE")
+        write(lab, primary, "unwanted")
+        lab.ask(replica, "SAVE")
+        kill_both(lab, primary, replica)
+        lab.start(primary)
+        assert count(lab, primary, "unwanted") == 0
+        lab.kill(primary, signal.SIGTERM)
+        lab.start(replica, primary)
+        assert count(lab, leader(lab, primary, replica), "unwanted") == 0
+
+
+@BOTH
+def test_a_replica_that_still_catches_up_does_not_outrank_a_sibling_with_more(kind):
+    """A wrong password keeps a replica from syncing, and a slow wire from catching up."""
+    ours = 4 if kind == POLLIS else 0
+    options = ["--cluster-node-timeout", "3000", "--save", "", "--repl-diskless-sync-delay", "0",
+               "--repl-backlog-size", "16mb", "--cluster-replica-validity-factor", "0",
+               "--cluster-allow-replica-migration", "no"]
+    with Cluster(ours, 6 - ours, options, network=Routers, version=VALKEY) as lab:
+        old, new, behind, ahead, *voters = lab.everybody()
+        lab.form({voters[0]: (0, 0), voters[1]: (1, 1), old: (2, SLOTS - 1)}, dict.fromkeys((new, behind, ahead), old))
+        write(lab, old, "first", replicas=3)
+        for who in (behind, ahead):
+            lab.ask(who, "CONFIG", "SET", "masterauth", "wrong", "cluster-replica-no-failover", "yes")
+        lab.ask(behind, "CLIENT", "KILL", "TYPE", "master")
+        for key in keys("large"):
+            lab.ask(old, "SET", key, "x" * 80000)
+        write(lab, old, "second", replicas=2)
+        lab.kill(old)
+        for who in (behind, ahead, *voters):
+            wait(lambda: "master" in lab.flags(who, new), "the first winner is known")
+        for who in (behind, ahead):
+            lab.ask(who, "CONFIG", "SET", "cluster-replica-no-failover", "no")
+        wait(lambda: "nofailover" not in lab.flags(behind, ahead) | lab.flags(ahead, behind), "they know their rival")
+        run("tc", "-n", lab.network.space.name, "qdisc", "add", "dev", lab.network.wire(behind), "root",
+            "tbf", "rate", "2mbit", "burst", "64k", "latency", "50ms")
+        lab.ask(behind, "CONFIG", "SET", "masterauth", "")
+        wait(lambda: state(lab, behind)["master_replid"] == state(lab, new)["master_replid"], "it has the new ID")
+        lab.network.cut(itertools.permutations((new, behind)))
+        check(lab.ask(behind, "DBSIZE") < 2 * COUNT, "it has not caught up")
+        lab.strike("stop", new)  # without a crash notice, the ranks alone decide
+        winner = wait(lambda: next((who for who in (behind, ahead) if state(lab, who)["role"] == "master"), None),
+                      "a second winner")
+        lab.kill(new)
+        assert count(lab, winner, "second") == COUNT

@@ -65,7 +65,10 @@ exemption_of(const struct bidder *bidders, const struct world *w, const struct h
 		return EXEMPT_ASYNCHRONOUS_LOSS;
 	if (!c->nodes[c->nodes[0].primary].yields)
 		return EXEMPT_NONE;
-	if (is_more_current(w, h, primary, bidders[primary->index].served))
+	/* It gave up the writes of such a file when it left their shard. */
+	bool has_foreign_file = primary->cluster->restart.state == RESTART_YIELDING &&
+				primary->repl.loaded_shard != primary->repl.shard;
+	if (has_foreign_file || is_more_current(w, h, primary, bidders[primary->index].served))
 		return EXEMPT_ABANDONED_FILE;
 	return EXEMPT_NONE;
 }
@@ -88,9 +91,6 @@ on_bid(struct bidder *bidders, struct world *w, const struct host *h, uint64_t e
 		return;
 	const struct host *primary = &w->hosts[bid->primary];
 	bid->lost = history_lacks(&w->histories, h->repl.copy, primary->repl.copy);
-	if (primary->cluster->restart.state == RESTART_YIELDING &&
-	    primary->repl.loaded_shard != primary->repl.shard)
-		bid->lost = 0; /* its file has no write of this shard */
 	bid->exemption = exemption_of(bidders, w, h, primary);
 	bid->slots = c->nodes[of].slots;
 	bid->primary_epoch = c->nodes[of].config_epoch;

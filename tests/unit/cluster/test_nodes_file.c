@@ -175,7 +175,10 @@ START_TEST(the_restarts_and_the_former_shard_are_kept)
 	ck_assert_ptr_nonnull(strstr(text, "vars restarts 1\n"
 					   "vars formerShard 211190473\n"
 					   "vars termBefore 1\n"
-					   "vars termAfter 67108865\n"));
+					   "vars termAfter 67108865\n"
+					   "vars wonEarly 1\n"
+					   "vars wonOffset 50\n"
+					   "vars termResumed 67108866\n"));
 	free(c);
 }
 END_TEST

@@ -130,6 +130,25 @@ START_TEST(the_term_of_a_rival_is_not_ahead)
 }
 END_TEST
 
+START_TEST(data_that_was_given_up_is_ahead_only_of_an_empty_primary)
+{
+	const struct {
+		uint64_t our_offset, its_term;
+		bool yields;
+	} cases[] = {{100, 5, false}, {100, 6, true}, {0, 5, true}};
+	for (unsigned i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		struct shard s = restarted();
+		s.h->c->restart.loaded = (struct position){5, cases[i].our_offset};
+		s.h->c->restart.term_resumed = 6;
+		s.h->c->nodes[s.r].history = cases[i].its_term;
+		hear(&s, s.r, 500, BUS_DATA_TOO_OLD);
+		ck_assert_int_eq(after(&s, BALLOT_RESTART_MS),
+				 cases[i].yields ? RESTART_YIELDING : RESTART_DECIDED);
+		node_fixture_free(s.h);
+	}
+}
+END_TEST
+
 START_TEST(each_restart_and_each_epoch_has_a_later_term)
 {
 	struct shard s = restarted();
@@ -420,6 +439,7 @@ main(void)
 	return RUN_CASES("restart", a_primary_with_all_writes_decides_at_the_first_header,
 			 a_replica_that_would_not_stand_is_not_waited_for,
 			 a_restarted_replica_is_ahead_by_its_position,
+			 data_that_was_given_up_is_ahead_only_of_an_empty_primary,
 			 each_restart_and_each_epoch_has_a_later_term,
 			 a_member_that_does_not_follow_yet_gets_the_timeout,
 			 no_lease_outlasts_the_yield, the_term_of_a_rival_is_not_ahead,

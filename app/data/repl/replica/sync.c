@@ -479,6 +479,7 @@ continue_history(struct repl_lcore *l, struct span id)
 	sync_introduce(l);
 	s->ack_at_us = l->now_us;
 	s->began_at = stream_end(&repl->stream);
+	s->term_start = repl_term_start(repl);
 	s->fresh_before_us = repl->dataset.fresh_us;
 	repl_change_mode(repl, SLOT_MODE_LINK_UP, SLOT_MODE_LOADING);
 	dataset_stream(&repl->dataset, l->now_us);
@@ -849,6 +850,16 @@ run_link(struct repl_lcore *l)
 	       (applies && s->state == SYNC_STREAMING && has_commands(s));
 }
 
+static void
+show_term_if_reached(struct repl_lcore *l)
+{
+	struct sync *s = l->sync;
+	if (s == NULL || s->term_start == 0 || stream_end(&l->node->stream) < s->term_start)
+		return;
+	s->term_start = 0;
+	repl_show_dataset(l->node);
+}
+
 /* Lcore 1 parses the next commands first, while the others are busy with the batch. */
 bool
 sync_turn(struct repl_lcore *l)
@@ -856,7 +867,9 @@ sync_turn(struct repl_lcore *l)
 	if (l->sync != NULL && batch_is_open(&l->sync->batch))
 		read_ahead(l);
 	bool has_applied = sync_apply_shares(l);
-	return (l->sync != NULL && run_link(l)) || has_applied;
+	bool has_run = l->sync != NULL && run_link(l);
+	show_term_if_reached(l);
+	return has_run || has_applied;
 }
 
 uint64_t

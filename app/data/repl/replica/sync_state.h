@@ -59,8 +59,9 @@ struct sync {
 	enum payload payload;               /* written by sync_set_payload() only */
 	int64_t payload_size, payload_read; /* as struct sync_payload */
 	char tail[REPL_ID_LEN];             /* its last bytes so far */
-	bool on_disk;  /* the payload is written to a file in dir, and becomes the RDB file */
-	bool has_rest; /* a direct load has paused with bytes left in the buffer */
+	bool on_disk;        /* the payload is written to a file in dir, and becomes the RDB file */
+	uint64_t term_start; /* repl_term_start(), until we have reached it; then 0 */
+	bool has_rest;       /* a direct load has paused with bytes left in the buffer */
 	bool file_begun, file_complete, disk_failed;
 	struct rdb_keys keys;
 	/* A full sync broke off while it was loaded: the next barrier deletes what it has
