@@ -86,6 +86,7 @@ keeper_duty_begin(struct keeper_duty *duty, struct local_node *node)
 	snprintf(keeper->socket_path, sizeof(keeper->socket_path), "%s",
 		 node->listeners.kernel.file.address.sun_path);
 	int rc = duty->aftermath != NULL ? keeper_start(keeper) : -ENOMEM;
+	node->repl->lacks_keeper = rc < 0 || !keeper_will_survive(keeper);
 	if (rc < 0) {
 		log_warning("cannot start the keeper: %s. After a crash, clients and replicas will "
 			    "have to wait for their timeouts",

@@ -101,8 +101,9 @@ replica_limit_output(struct repl_lcore *l, struct replica *r, uint64_t committed
 static bool
 is_up_to_peer(const struct repl_lcore *l, const struct conn *conn)
 {
-	return conn_is_flushed(conn) &&
-	       (conn_is_kernel(conn) || server_config(l->server)->keeper_timeout_ms != 0);
+	bool has_keeper =
+		server_config(l->server)->keeper_timeout_ms != 0 && !l->node->lacks_keeper;
+	return conn_is_flushed(conn) && (conn_is_kernel(conn) || has_keeper);
 }
 
 /* Returns the replica's value for repl_lcore.sent. What does not fit into a blocked connection
