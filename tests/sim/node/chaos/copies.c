@@ -259,3 +259,12 @@ copies_running(void)
 			       : 0;
 	return set;
 }
+
+/* The nodes of an emptied shard join another one as spares, which a census does not ask. */
+unsigned
+copies_members(unsigned node)
+{
+	unsigned shard = copies_shard(node);
+	unsigned founders = (BIT(plan.members) - 1) << (node - node % plan.members);
+	return count_of(shard) > 3 ? shard & founders : shard;
+}

@@ -50,3 +50,5 @@ unsigned copies_voters(void);
 /* Returns the nodes that had all data of their shard when the round began. */
 unsigned copies_complete(void);
 unsigned copies_running(void);
+/* Returns the node's shard without its spares. */
+unsigned copies_members(unsigned node);

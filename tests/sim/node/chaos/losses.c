@@ -174,15 +174,6 @@ excuse_by_failover(const struct loss *l)
 	return HAS(l->copies.discarded, l->node) ? excuse_by_restart(l, owner) : excuse_by_lag(l);
 }
 
-/* The nodes of an emptied shard join another one as spares, which a census does not ask. */
-static unsigned
-members_of(unsigned node)
-{
-	unsigned shard = copies_shard(node);
-	unsigned founders = (BIT(plan.members) - 1) << (node - node % plan.members);
-	return count_of(shard) > 3 ? shard & founders : shard;
-}
-
 static enum excuse
 excuse_for_loss(const struct loss *l)
 {
@@ -202,7 +193,7 @@ excuse_for_loss(const struct loss *l)
 	if (!plan_has(SYNC_REPLICATION))
 		return owner == l->node && HAS(l->copies.ended, owner) ? excuse_by_restart(l, owner)
 								       : excuse_by_failover(l);
-	bool has_no_copy = ((l->copies.holders | l->copies.discarded) & members_of(owner)) == 0;
+	bool has_no_copy = ((l->copies.holders | l->copies.discarded) & copies_members(owner)) == 0;
 	return has_no_copy && HAS(repairs.vouched, owner) && may_be_unsaved(l, owner) ? NO_COPY_LEFT
 										      : NO_EXCUSE;
 }

@@ -112,7 +112,8 @@ excuse_by_absence(unsigned down)
 	FOR_EACH (primary, voters) {
 		unsigned shard = copies_shard(primary) | facts[primary].siblings;
 		bool is_sync = plan_has(SYNC_REPLICATION) && HAS(plan.serving, primary);
-		unsigned left = shard & ~down & (is_sync ? repairs_intact_nodes() : ~0u);
+		unsigned left = shard & ~down &
+				(is_sync ? repairs_intact_nodes() & copies_members(primary) : ~0u);
 		FOR_EACH (node, is_sync ? 0 : left)
 			left &= facts[node].synced_with == primary ? ~0u : ~BIT(node);
 		if (is_sync ? (shard & down) != 0 && count_of(left) < 2
