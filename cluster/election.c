@@ -208,15 +208,23 @@ is_best(const struct cluster *c)
 	return true;
 }
 
+/* After a FAIL we must be no later than Redis. But Redis has no handover by a restarted primary, so
+ * a sibling with more data then gets the node timeout, however slow its disk is. */
 uint64_t
 election_yields_until(const struct cluster *c)
 {
+	const struct election *e = &c->election;
+	bool is_handover = !c->consent.on && e->cause == FAILOVER_RESTART_HANDOVER;
+	bool heeds_requests = is_early(c) && (e->rank != 0 || e->collisions == 0);
 	uint64_t until_ms = 0;
-	if (!is_early(c) || (c->election.rank == 0 && c->election.collisions != 0))
-		return 0;
-	for (const struct node *n = c->nodes + 1; n < c->nodes + c->high; n++)
-		if (is_rival(c, n) && n->asked_ms != 0)
+	for (const struct node *n = c->nodes + 1; n < c->nodes + c->high; n++) {
+		if (!is_rival(c, n))
+			continue;
+		if (heeds_requests && n->asked_ms != 0)
 			until_ms = greater(until_ms, n->asked_ms + ELECTION_YIELD_MS);
+		if (is_handover && n->two_phases && position_compare(c, n) > 0)
+			until_ms = greater(until_ms, e->began_ms + c->config.node_timeout_ms);
+	}
 	return until_ms;
 }
 

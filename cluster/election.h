@@ -127,7 +127,7 @@ enum election_refusal election_decide(const struct cluster *c, bool manual);
 bool election_data_is_too_old(const struct cluster *c);
 /* Returns whether we may yet replace the primary that our frames name. */
 bool election_is_pending(const struct cluster *c);
-/* Returns until when we leave an early election to a sibling that has asked; 0: none has. */
+/* Returns until when we leave the election to a sibling, beyond our rank; 0: we do not. */
 uint64_t election_yields_until(const struct cluster *c);
 /* Returns how many siblings are ahead, or level and have a smaller id (RULES.md A29). Without
  * data we rank behind all of them. */

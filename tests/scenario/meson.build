@@ -11,7 +11,7 @@ foreach name : [
   'votes_twice',
   'claim_contested', 'second_crash', 'slow_voters', 'returns_unheard', 'returns_alone',
   'returns_during_save', 'best_without_voters', 'crash_together', 'manual_split',
-  'later_winner_pauses', 'diverged_sibling',
+  'later_winner_pauses', 'diverged_sibling', 'handover_slow_best',
   'cut_off', 'deaf', 'lost_with_sibling', 'silence_outdated', 'silence_renewed',
   'second_winner',
   'keeper_finishes_stream',
