@@ -180,23 +180,25 @@ resume(struct cluster *c)
  * A stock replica asks for votes once in 4T, so its request must not be lost. Voters that restarted
  * together with us refuse at first. And the replica's link to us still leads to our old process,
  * until its next PING, which may take T/2. We wait that long only if our own vote is needed.
+ * A running replica of ours asks again, so it need not wait once all members have been heard.
  */
 static bool
-could_be_elected(const struct cluster *c, const struct node *replica)
+could_be_elected(const struct cluster *c, const struct node *replica, bool knows_all)
 {
 	uint64_t quorum_ms = c->restart.quorum_ms;
-	if (quorum_ms == 0 || c->now_ms - c->health.started_ms < BALLOT_RESTART_MS)
-		return false;
 	bool needed = other_voters_heard(c) < view_quorum(c);
+	bool is_ready = knows_all && !needed && replica->two_phases && !replica->data_too_old;
+	if (quorum_ms == 0 || (!is_ready && c->now_ms - c->health.started_ms < BALLOT_RESTART_MS))
+		return false;
 	return replica->in != 0 ||
 	       c->now_ms - quorum_ms >= (needed ? c->config.node_timeout_ms : RESTART_LINK_MS);
 }
 
 static void
-yield_to(struct cluster *c, uint32_t replica, struct effects *out)
+yield_to(struct cluster *c, uint32_t replica, bool knows_all, struct effects *out)
 {
 	struct restart *r = &c->restart;
-	if (!could_be_elected(c, &c->nodes[replica]) || !c->facts->data_alive ||
+	if (!could_be_elected(c, &c->nodes[replica], knows_all) || !c->facts->data_alive ||
 	    !emit_fail_all(c, out, 0))
 		return;
 	for (uint32_t i = 1; i < c->high; i++)
@@ -245,7 +247,7 @@ hear_members(struct cluster *c, struct effects *out)
 	if (waits && !has_fresh)
 		return;
 	if (best != NODE_NONE) {
-		yield_to(c, best, out);
+		yield_to(c, best, !waits, out);
 		return;
 	}
 	if (silent != NODE_NONE)
@@ -308,7 +310,7 @@ yield_to_any(struct cluster *c, struct effects *out)
 	}
 	for (uint32_t i = 1; i < c->high && r->state != RESTART_YIELDING; i++)
 		if (is_candidate(&c->nodes[i]) && was_heard(&c->nodes[i]) && !c->recovery.stands)
-			yield_to(c, i, out);
+			yield_to(c, i, false, out);
 }
 
 bool
