@@ -349,7 +349,7 @@ begin_partial(struct repl_lcore *l, struct replica *r)
 /* ---- turns ---- */
 
 /* Returns whether a replica has waited long enough for others to share its snapshot. A snapshot
- * costs no fork here, so repl-diskless-sync-delay counts only if it is above its default. */
+ * costs no fork here, so repl-diskless-sync-delay counts only if it is 0 or above its default. */
 static bool
 has_gathered(const struct repl_lcore *l, const struct replica *r)
 {
@@ -359,7 +359,7 @@ has_gathered(const struct repl_lcore *l, const struct replica *r)
 	for (unsigned i = 0; config->repl_diskless_sync_max_replicas > 0 && i < REPL_REPLICAS_MAX;
 	     i++)
 		waiting += atomic_load(&l->node->replicas[i].state) == REPLICA_ASKED;
-	if (waiting > 0 && waiting >= config->repl_diskless_sync_max_replicas)
+	if (delay_s == 0 || (waiting > 0 && waiting >= config->repl_diskless_sync_max_replicas))
 		return true;
 	return waited_us >=
 	       (delay_s > SYNC_DELAY_DEFAULT_S ? delay_s * UINT64_C(1000000) : GATHER_US);
