@@ -41,8 +41,7 @@ quick_send_token(struct cluster *c, uint32_t node, struct effects *out)
 }
 
 void
-quick_on_message(struct cluster *c, uint32_t sender, const struct bus_module *module,
-		 struct effects *out)
+quick_on_message(struct cluster *c, uint32_t sender, const struct bus_module *module)
 {
 	struct node *n = &c->nodes[sender];
 	if (module->module_id != module_id())
@@ -51,8 +50,6 @@ quick_on_message(struct cluster *c, uint32_t sender, const struct bus_module *mo
 		n->crash.knows_files = true;
 		n->crash.files_offset = load_be64(module->payload.at);
 	} else if (module->type == MODULE_TOKEN && module->payload.len == NOTICE_TOKEN_LEN) {
-		if (!n->has_token)
-			emit_trace(c, out, TRACE_TOKEN_RECEIVED, sender, 0);
 		memcpy(n->token.bytes, module->payload.at, NOTICE_TOKEN_LEN);
 		n->has_token = true;
 	}
@@ -106,7 +103,8 @@ trace(struct cluster *c, enum quick_end obstacle, struct effects *out)
 static void
 end(struct cluster *c)
 {
-	c->quick = (struct quick){.ended_history = c->quick.ended_history};
+	c->quick = (struct quick){.ended_history = c->quick.ended_history,
+				  .has_token = c->quick.has_token};
 	c->failover_wanted = true;
 	if (c->nodes[0].primary != NODE_NONE)
 		c->nodes[c->nodes[0].primary].crash.at_ms = 0;
@@ -274,6 +272,9 @@ quick_run(struct cluster *c, struct effects *out)
 		return;
 	}
 	const struct node *primary = &c->nodes[c->nodes[0].primary];
+	if (primary->has_token && !q->has_token)
+		emit_trace(c, out, TRACE_TOKEN_RECEIVED, c->nodes[0].primary, 0);
+	q->has_token = primary->has_token;
 	if (primary->crash.at_ms > q->crashed_ms)
 		begin_with_notice(c, &primary->crash, out);
 	if (q->cause == FAILOVER_NO_CAUSE || is_committed(c))

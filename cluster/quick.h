@@ -48,9 +48,10 @@ struct quick {
 	uint64_t offset;             /* clients were told of writes up to here */
 	/* The primary of this history has crashed, so its lease is over (Q5); 0: none has. */
 	uint64_t ended_history;
+	bool has_token;        /* of our primary, in the last step */
 	bool is_final;         /* our offset grows no more; our frames say so */
 	bool stands;           /* the evidence is a cause for an election now */
-	enum quick_end traced; /* the last obstacle that was */
+	enum quick_end traced; /* the obstacle that was reported last */
 };
 
 const char *quick_end_name(enum quick_end end);
@@ -58,8 +59,7 @@ const char *quick_end_name(enum quick_end end);
 /* Gives a member of our shard our token and the end of our files, if that is due. */
 void quick_send_token(struct cluster *c, uint32_t node, struct effects *out);
 /* Handles a MODULE message. Any but TOKEN and FILES is ignored. */
-void quick_on_message(struct cluster *c, uint32_t sender, const struct bus_module *module,
-		      struct effects *out);
+void quick_on_message(struct cluster *c, uint32_t sender, const struct bus_module *module);
 /* The node has connected anew, and may be another process. It repeats its token. */
 void quick_on_new_link(struct cluster *c, uint32_t node);
 /* A frame of the node has come. */

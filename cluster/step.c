@@ -359,7 +359,7 @@ on_other(struct cluster *c, uint32_t sender, const struct cluster_event *event, 
 		restart_on_message(c, sender, &msg->module, out);
 		lcore_ports_on_message(c, sender, &msg->module);
 		consent_on_message(c, sender, &msg->module, out);
-		quick_on_message(c, sender, &msg->module, out);
+		quick_on_message(c, sender, &msg->module);
 		claim_on_message(c, sender, &msg->module);
 		break;
 	default:
