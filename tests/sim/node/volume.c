@@ -376,6 +376,12 @@ volume_set_trap(const struct host *host, enum volume_steps steps, unsigned count
 }
 
 void
+volume_remove_trap(const struct host *host)
+{
+	volumes[host->id].has_trap = false;
+}
+
+void
 volume_await_trap(const struct host *host, uint64_t patience_us)
 {
 	const struct volume *v = &volumes[host->id];

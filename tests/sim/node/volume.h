@@ -41,6 +41,7 @@ struct volume_faults *volume_faults(const struct host *host);
 
 /* Lets count such steps pass. The helper that reaches the next one stays there until the crash. */
 void volume_set_trap(const struct host *host, enum volume_steps steps, unsigned count);
+void volume_remove_trap(const struct host *host);
 /* Waits until a helper is in the trap or the node has exited, for at most so long. */
 void volume_await_trap(const struct host *host, uint64_t patience_us);
 /* Returns whether the node has called _exit(). It stands still until volume_crash(). */

@@ -122,6 +122,8 @@ apply_to_node(unsigned node)
 	struct volume_faults *disk = volume_faults(host);
 	if (!host->alive && !HAS(suffering(ENDS), node)) {
 		env_say("---- n%u starts", node);
+		volume_remove_trap(
+			host); /* it may have stopped before the crash that was aimed at it */
 		host_boot(host);
 	}
 	*disk = (struct volume_faults){.hangs = HAS(suffering(BIT(HUNG_DISK)), node),
