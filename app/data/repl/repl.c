@@ -283,8 +283,12 @@ repl_act(struct repl_lcore *l)
 	failover_act(l);
 	if (l->self == 1 && !repl_facts_role_is_settled(l->node->facts) && !take_role(l))
 		return;
-	if (history_is_due(l))
+	if (history_is_due(l)) {
 		repl_begin_history(l);
+		/* An absent replica may return as a winner. Only our offset shows it our writes. */
+		if (atomic_load(&l->node->facts->expects_replicas))
+			repl_feed_everywhere(l, true);
+	}
 	atomic_compare_exchange_strong(&l->node->facts->paused_until_us, &l->resume_us, 0);
 	l->resume_us = 0;
 	lossless_act(l);

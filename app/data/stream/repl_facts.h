@@ -36,6 +36,7 @@ struct repl_facts {
 	/* A restarted primary does not know yet whether it keeps its slots (cluster/restart.h). The
 	 * control lcore sets this before the data lcores run, and clears it once. */
 	_Atomic bool undecided;
+	_Atomic bool expects_replicas; /* nodes.conf names some; set before that is cleared */
 	/* An operator has edited the files that were loaded, so a primary does not hand over. Data
 	 * lcore 1 sets this before it reports the end of the load. */
 	_Atomic bool files_edited;

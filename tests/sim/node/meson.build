@@ -66,7 +66,7 @@ if unsanitized
       'new_shard_does_not_elect', 'handover_loses_writes', 'handover_leaves_keys', 'handover_stops']
     test('sim/node_' + scenario, sim_node, args: ['--fault', scenario], suite: ['sim', 'full'], timeout: 300)
   endforeach
-  foreach scenario : ['stale_claim', 'disk_hangs', 'load_hangs', 'first_sync_counts',
+  foreach scenario : ['stale_claim', 'disk_hangs', 'load_hangs', 'first_sync_counts', 'unseen_winner_returns',
       'target_refuses_clients', 'restart_drops_slot',
       'winner_returns_empty', 'unsynced_replica_wins', 'restarted_replica_loses',
       'slots_lost_while_loading', 'two_winners', 'target_loses_power', 'keeper_finishes_stream', 'keeper_repeats_notice']

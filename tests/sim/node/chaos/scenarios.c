@@ -170,6 +170,23 @@ first_sync_counts(void)
 		violate("n0 has restarted without a file, and has overwritten that of n1");
 }
 
+/* n1 saves its win, but nobody hears it. n0 returns empty and serves, before n1 returns too. */
+static void
+unseen_winner_returns(void)
+{
+	slow_down(1, 20 * MS);
+	faults_begin(CRASH, 0, SECOND);
+	for (unsigned i = 0;
+	     i < 1000 && !node_is_primary(run.hosts[1].node.cluster->cluster->nodes); i++)
+		run_sleep(MS);
+	faults_begin(FREEZE, 1, 500 * MS);
+	run_sleep(300 * MS);
+	faults_begin(KILL, 1, 4 * T + 5 * SECOND);
+	run_sleep(4 * T + 15 * SECOND);
+	if (host_is_replica(&run.hosts[0]))
+		violate("n1 has overwritten what n0 has served since");
+}
+
 /* A restarted primary waits for minutes for a replica that loads, but not for one that is stuck. */
 static void
 load_hangs(void)
@@ -313,6 +330,7 @@ static const struct scenario scenarios[] = {
 	{"target_loses_power",       target_loses_power,       {BIT(SYNC_REPLICATION) | SHORT | BIT(EVERYSEC)}},
 	{"load_hangs",               load_hangs,               {SHORT | BIT(ALWAYS)}},
 	{"first_sync_counts",        first_sync_counts,        {BIT(DEFAULTS)}},
+	{"unseen_winner_returns",    unseen_winner_returns,    {SHORT}},
 	{"disk_hangs",               disk_hangs,               {SHORT | BIT(EVERYSEC)}},
 	{"target_refuses_clients",   target_refuses_clients,   {SYNC}},
 	{"restart_drops_slot",       restart_drops_slot,       {SYNC | SHORT}},
