@@ -7,7 +7,6 @@
 #include "proto/inet/bounds.h"
 
 #define PROVED_SEGMENTS 24u
-#define BURST_SEGMENTS 32u
 
 /* RFC 5681 3.1, equation (4). */
 static uint32_t
@@ -50,13 +49,13 @@ enter(struct cc *cc, enum cc_phase phase)
 
 /* RFC 3465 2.2 and 2.3 allow two segments for each ACK of slow start, and one after a timeout. But
  * receivers acknowledge whole bursts, so a long path would take seconds to fill. A window that has
- * proved itself therefore counts a whole burst. Linux has no limit at all. */
+ * proved itself therefore gets the limit of RFC 9406 4.3. */
 static uint32_t
 segments_per_ack(const struct cc *cc)
 {
 	if (cc->phase == CC_LOSS)
 		return 1;
-	return cc->cwnd < PROVED_SEGMENTS * cc->mss ? 2 : BURST_SEGMENTS;
+	return cc->cwnd < PROVED_SEGMENTS * cc->mss ? 2 : 8;
 }
 
 static void

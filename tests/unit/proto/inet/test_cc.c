@@ -35,12 +35,12 @@ START_TEST(ten_segments_to_begin_with_one_if_the_handshake_was_lost_twice)
 }
 END_TEST
 
-START_TEST(a_large_window_grows_by_one_burst_at_most)
+START_TEST(a_large_window_grows_by_eight_segments_at_most)
 {
 	struct cc cc = fresh(0);
-	cc.cwnd = 48 * MSS;
-	cc_on_ack(&cc, 1 + 48 * MSS, 48 * MSS, 48 * MSS, 48 * MSS + 1);
-	ck_assert_uint_eq(cc.cwnd, 80000);
+	cc.cwnd = 32 * MSS;
+	cc_on_ack(&cc, 1 + 32 * MSS, 32 * MSS, 32 * MSS, 32 * MSS + 1);
+	ck_assert_uint_eq(cc.cwnd, 40000);
 }
 END_TEST
 
@@ -267,7 +267,7 @@ main(void)
 {
 	return RUN_CASES("cc", ten_segments_to_begin_with_one_if_the_handshake_was_lost_twice,
 			 slow_start_grows_by_what_is_acknowledged_two_segments_at_most,
-			 a_large_window_grows_by_one_burst_at_most,
+			 a_large_window_grows_by_eight_segments_at_most,
 			 a_window_that_is_not_filled_does_not_grow,
 			 congestion_avoidance_grows_by_one_segment_per_window,
 			 two_duplicates_each_let_one_segment_out_the_third_retransmits,
