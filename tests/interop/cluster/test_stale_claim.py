@@ -30,6 +30,14 @@ def read_keys(lab, who):
         return client.call("MGET", *KEYS)
 
 
+def raise_current_epoch(lab, who, primaries, epoch):
+    """BUMPEPOCH does nothing at the node with the greatest epoch, so two primaries take turns."""
+    turns = itertools.cycle(primaries)
+    wait(lambda: int(lab.ask(next(turns), "CLUSTER", "BUMPEPOCH").split()[1]) >= epoch, f"a primary has epoch {epoch}")
+    for each in (who, *primaries):
+        wait(lambda: int(lab.info(each)["cluster_current_epoch"]) >= epoch, f"{each} knows epoch {epoch}")
+
+
 @pytest.mark.parametrize("kind, case", [pytest.param(VALKEY, "first slot", marks=pytest.mark.long),
                                         (POLLIS, "first slot"), (POLLIS, "restart")])
 def test_the_target_keeps_the_only_copy(kind, case):
@@ -50,8 +58,7 @@ def test_the_target_keeps_the_only_copy(kind, case):
             lab.network.cut(itertools.permutations(pair))
         lab.ask(target, "CLUSTER", "SETSLOT", SLOT, "NODE", ids[target])
         epoch = int(lab.info(target)["cluster_my_epoch"])
-        lab.ask(voters[0], "CLUSTER", "BUMPEPOCH")  # so that the IDs do not decide
-        wait(lambda: int(lab.info(heir)["cluster_current_epoch"]) >= epoch, "the next election outbids the target")
+        raise_current_epoch(lab, heir, voters, epoch)  # so that its election outbids the target
         lab.kill(source)
         if kind == POLLIS:
             wait(lambda: "master" in lab.flags(voters[0], heir), "the source is replaced")
