@@ -1,5 +1,5 @@
 /* tests/sim/node/excuses.h - every reason for which an oracle accepts what it would otherwise
- * report, and every repair by an operator. app/doc/develop/node-exemptions.md explains each.
+ * report. app/doc/develop/node-exemptions.md explains each.
  *
  * An *exemption* is a limit of the design, most of which Redis has too. A *known failure* is a
  * fault of Pollis that is not fixed yet. It has a scenario of the same name in chaos/scenarios.c,
@@ -15,14 +15,14 @@
 	X(STALE_PRIMARY)                                                                           \
 	X(OPEN_SLOT_LOSS)                                                                          \
 	X(OPEN_SLOT_STOPS)                                                                         \
-	X(OPEN_SLOT_FIXED)                                                                         \
+	X(RESHARD_RESUMED)                                                                         \
 	X(OLD_KEYS_LOADED)                                                                         \
 	X(TOO_FEW_NODES)                                                                           \
 	X(CENSUS_ALLOWED)                                                                          \
-	X(TAKEOVER_SENT)                                                                           \
+	X(SHARD_STOPS)                                                                             \
 	X(NO_COPY_LEFT)                                                                            \
 	X(DAMAGED_FILES_REMOVED)                                                                   \
-	X(SEED_ENDS_EARLY)                                                                         \
+	X(CLUSTER_GIVEN_UP)                                                                        \
 	X(WRITE_WITHOUT_WAIT)                                                                      \
 	X(REPLICA_FILE_REMOVED)                                                                    \
 	X(REPLICA_REASSIGNED)                                                                      \

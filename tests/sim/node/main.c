@@ -24,7 +24,8 @@ struct options {
 };
 
 struct totals {
-	uint64_t seeds, failed, virtual_us, written, acked, read, refused, lost, noise, parked;
+	uint64_t seeds, rounds, failed, virtual_us, written, acked, read, refused, lost, noise,
+		parked;
 };
 
 static struct world *
@@ -115,6 +116,7 @@ run_seed(uint64_t seed, const struct options *o, struct totals *t)
 		printf("seed %lu failed: %s --verbose\n", seed, replay);
 	const struct clients *c = &world->clients;
 	t->seeds++;
+	t->rounds += world->rounds;
 	t->failed += violated();
 	t->virtual_us += world->virtual_us;
 	t->written += c->written;
@@ -148,6 +150,8 @@ main(int argc, char **argv)
 		     "excuses.h.");
 	bool lacks_pairs = !pairs_print() && o.requires_pairs;
 	excuses_print();
+	if (t.rounds > 0)
+		printf("%lu rounds of moves and faults\n", t.rounds);
 	printf("%lu seeds, %.0f virtual s in %.1f s of CPU; %lu writes, %lu acknowledged by WAIT, "
 	       "%lu reads, %lu other commands, %lu refused, %lu without an answer, %lu parked; "
 	       "%lu seeds failed\n",

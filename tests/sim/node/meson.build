@@ -9,7 +9,7 @@ sim_node = executable('sim_node',
     'net.c', 'operator.c', 'pauses.c', 'restarts.c', 'shards.c', 'stock.c', 'syncs.c', 'scheduler.c',
     'volume.c', 'world.c', 'chaos/clients.c', 'chaos/copies.c', 'chaos/faults.c', 'chaos/losses.c',
     'chaos/pairs.c', 'chaos/plan.c', 'chaos/recovery.c', 'chaos/repairs.c', 'chaos/reshard.c',
-    'chaos/run.c', 'chaos/scenarios.c'),
+    'chaos/run.c', 'chaos/scenarios.c', 'chaos/stops.c', 'members.c'),
   link_args: volume_args,
   include_directories: root,
   dependencies: sim_env,
@@ -30,7 +30,7 @@ sim_lossless = executable('sim_lossless',
   files('lossless/census.c', 'lossless/faults.c', 'lossless/fences.c', 'lossless/legacy.c',
     'lossless/main.c', 'lossless/outages.c', 'lossless/recovery.c', 'lossless/rosters.c',
     'lossless/schedules.c', 'lossless/shard.c', 'lossless/steps.c', 'lossless/workload.c'),
-  objects: [sim_machine, sim_node.extract_objects('book.c', 'excuses.c', 'volume.c')],
+  objects: [sim_machine, sim_node.extract_objects('book.c', 'excuses.c', 'members.c', 'volume.c')],
   link_args: volume_args,
   include_directories: root,
   dependencies: [sim_env, history_dep],
@@ -67,7 +67,7 @@ if unsanitized
     test('sim/node_' + scenario, sim_node, args: ['--fault', scenario], suite: ['sim', 'full'], timeout: 300)
   endforeach
   foreach scenario : ['stale_claim', 'disk_hangs', 'load_hangs', 'first_sync_counts', 'unseen_winner_returns',
-      'target_refuses_clients', 'restart_drops_slot',
+      'target_refuses_clients', 'restart_drops_slot', 'shard_stops', 'census_starts_shard', 'takeover_starts_shard',
       'winner_returns_empty', 'unsynced_replica_wins', 'restarted_replica_loses',
       'slots_lost_while_loading', 'two_winners', 'target_loses_power', 'keeper_finishes_stream', 'keeper_repeats_notice']
     test('sim/node_' + scenario, sim_node, args: ['--fault', scenario, '--seeds', '3'], suite: ['sim', 'full'], timeout: 300)

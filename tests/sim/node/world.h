@@ -22,6 +22,7 @@ struct world {
 	struct host hosts[WORLD_HOSTS_MAX];
 	struct clients clients;
 	uint64_t virtual_us, fingerprint;
+	unsigned rounds; /* of chaos/run.h */
 };
 
 /* cluster-node-timeout of all. */

@@ -25,7 +25,6 @@ extern struct slot {
 	char log[16];        /* the key */
 	uint64_t served_us;  /* when the latest write was sent that has been acknowledged */
 	unsigned move_kinds; /* a set, of all rounds */
-	bool was_fixed; /* a replica may still have it open, which shows when that takes over */
 	unsigned write_count;
 	struct write writes[WRITES_MAX];
 } slots[SLOTS];

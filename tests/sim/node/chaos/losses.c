@@ -6,6 +6,7 @@
 #include "tests/sim/node/chaos/plan.h"
 #include "tests/sim/node/chaos/repairs.h"
 #include "tests/sim/node/chaos/reshard.h"
+#include "tests/sim/node/chaos/stops.h"
 #include "tests/sim/node/excuses.h"
 
 #define RETRANSMIT_US SECOND       /* the longest pause of a keeper */
@@ -84,7 +85,7 @@ is_in_open_slot(const struct loss *l)
 {
 	unsigned elsewhere = (l->copies.holders | l->copies.ended) & ~facts[l->node].siblings;
 	return l->move->kind == MOVE_CLASSIC && reshard_was_disturbed(l->slot) &&
-	       (elsewhere != 0 || HAS(repairs.dropped[l->slot], l->copies.owner));
+	       (elsewhere != 0 || HAS(l->move->dropped, l->copies.owner));
 }
 
 /* ---- within a shard ---- */
@@ -194,8 +195,10 @@ excuse_for_loss(const struct loss *l)
 		return owner == l->node && HAS(l->copies.ended, owner) ? excuse_by_restart(l, owner)
 								       : excuse_by_failover(l);
 	bool has_no_copy = ((l->copies.holders | l->copies.discarded) & copies_members(owner)) == 0;
-	return has_no_copy && HAS(repairs.vouched, owner) && may_be_unsaved(l, owner) ? NO_COPY_LEFT
-										      : NO_EXCUSE;
+	bool may_lose =
+		HAS(run.halted, owner) ||
+		(plan.has_census && count_of(copies_members(owner) & stops_intact_nodes()) < 2);
+	return has_no_copy && may_lose && may_be_unsaved(l, owner) ? NO_COPY_LEFT : NO_EXCUSE;
 }
 
 /* A primary answers reads until it learns of its successor, or finds itself in a minority. */

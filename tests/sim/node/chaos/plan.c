@@ -80,6 +80,8 @@ directives_of(unsigned node)
 		at = add(at, "appendonly", "yes");
 	if (plan_has(ALWAYS))
 		at = add(at, "appendfsync", "always");
+	if (plan.has_census)
+		at = add(at, "sync-census", "yes");
 	if (HAS(plan.stock, node)) {
 		at = add(at, "cluster-quick-election", "no");
 		at = add(at, "cluster-fast-election", "no");
@@ -117,7 +119,7 @@ create_host(unsigned node)
 		.switch_one = 32,
 		.directives = directives_of(node)};
 	shape.queues = 1 + (unsigned)scheduler_random(shape.data_lcores);
-	host_create(&run.hosts[node], node, &shape, run.world->root);
+	host_create(&run.hosts[node], node, &shape, run.folder);
 	run.hosts[node].after_turn = after_turn;
 	volume_mount(&run.hosts[node]);
 }
@@ -128,6 +130,8 @@ plan_draw(const struct outline *outline)
 	static const enum theme themes[] = {ANYTHING, ANYTHING, CRASHING, GROWING, GROWING};
 	plan = (struct plan){.theme = themes[scheduler_random(5)]};
 	plan.features = outline != NULL ? outline->features : draw_features();
+	plan.has_census =
+		outline == NULL && plan_has(SYNC_REPLICATION) && run.world->options.seed % 2 == 0;
 	memset(polling, 0, sizeof(polling));
 	plan.shards = !plan_has(FEW_SHARDS)                               ? 3
 		      : plan_has(EMPTY_SHARD) && !plan_has(STOCK_MEMBERS) ? 1

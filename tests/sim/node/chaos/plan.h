@@ -43,6 +43,7 @@ extern struct plan {
 	unsigned shards, members;  /* shards with slots; nodes of each shard */
 	unsigned stock, appending; /* sets of nodes; the latter have an append-only file */
 	unsigned serving;          /* the nodes whose shards may have the clients' slots */
+	bool has_census;           /* the nodes are configured with sync-census */
 	uint64_t timeout_us;
 	uint64_t sync_us[WORLD_HOSTS_MAX];
 	char ids[WORLD_HOSTS_MAX][41];

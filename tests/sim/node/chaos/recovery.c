@@ -11,11 +11,12 @@
 #include "tests/sim/node/chaos/plan.h"
 #include "tests/sim/node/chaos/repairs.h"
 #include "tests/sim/node/chaos/reshard.h"
+#include "tests/sim/node/chaos/stops.h"
 #include "tests/sim/node/env.h"
 #include "tests/sim/node/excuses.h"
 
 #define ASK_US      (10 * SECOND)
-#define REPAIRS_MAX 3
+#define RESUMES_MAX 4
 
 static uint64_t
 deadline_us(void)
@@ -113,7 +114,7 @@ excuse_by_absence(unsigned down)
 		unsigned shard = copies_shard(primary) | facts[primary].siblings;
 		bool is_sync = plan_has(SYNC_REPLICATION) && HAS(plan.serving, primary);
 		unsigned left = shard & ~down &
-				(is_sync ? repairs_intact_nodes() & copies_members(primary) : ~0u);
+				(is_sync ? stops_intact_nodes() & copies_members(primary) : ~0u);
 		FOR_EACH (node, is_sync ? 0 : left)
 			left &= facts[node].synced_with == primary ? ~0u : ~BIT(node);
 		if (is_sync ? (shard & down) != 0 && count_of(left) < 2
@@ -126,8 +127,7 @@ excuse_by_absence(unsigned down)
 								      : TOO_FEW_NODES;
 }
 
-/* If the absent nodes are no excuse, the slots may have stopped for a reason that needs a
- * repair. */
+/* A shard that has stopped for good is judged when the absent nodes are back. */
 static void
 check_service_without(unsigned down)
 {
@@ -142,7 +142,7 @@ check_service_without(unsigned down)
 		why = OPEN_SLOT_STOPS;
 	if (why == NO_EXCUSE)
 		why = excuse_by_moves(stopped, down);
-	if (why == NO_EXCUSE && repairs_start_shards())
+	if (why == NO_EXCUSE && (stopped & ~stops_slots(stops_find())) == 0)
 		return;
 	show_nodes();
 	excuse(why, "not served: slots %#x, while the nodes %#x stay down or hang", stopped, down);
@@ -218,6 +218,22 @@ recovery_await_rest(void)
 		violate("no rest: %s", unrest);
 }
 
+/* All other slots must be served, unless they have an excuse of their own. */
+static void
+judge_halt(unsigned stopped)
+{
+	unsigned others = stopped & ~stops_slots(run.halted);
+	excuse(SHARD_STOPS, "the nodes %#x wait for their operator", run.halted);
+	FOR_EACH (slot, others)
+		if (moves[slot].kind == MOVE_CLASSIC && reshard_was_disturbed(slot)) {
+			excuse(OPEN_SLOT_STOPS, "slot %u is left open", slots[slot].number);
+			others &= ~BIT(slot);
+		}
+	if (others != 0)
+		excuse(excuse_by_moves(others, 0), "not served: slots %#x, beside a stopped shard",
+		       others);
+}
+
 static void
 check_service(void)
 {
@@ -229,8 +245,8 @@ check_service(void)
 		bool is_well = stopped == 0 && unrest == NULL;
 		if (!run_goes_on())
 			return;
-		if (round < REPAIRS_MAX &&
-		    ((!is_well && repairs_start_shards()) || repairs_close_slots())) {
+		run.halted = is_well ? 0 : stops_find();
+		if (run.halted == 0 && round < RESUMES_MAX && reshard_resume()) {
 			clients_resume();
 			continue;
 		}
@@ -239,8 +255,11 @@ check_service(void)
 		show_nodes();
 		FOR_EACH (node, run.nodes)
 			stopped |= facts[node].moving;
-		excuse(excuse_by_moves(stopped, 0), "not served: slots %#x; %s", stopped,
-		       unrest != NULL ? unrest : "all nodes are at rest");
+		if (run.halted != 0)
+			judge_halt(stopped);
+		else
+			excuse(excuse_by_moves(stopped, 0), "not served: slots %#x; %s", stopped,
+			       unrest != NULL ? unrest : "all nodes are at rest");
 		FOR_EACH (slot, stopped)
 			losses_judge_stopped(slot);
 		run.is_over = true;
@@ -296,5 +315,5 @@ recovery_check(void)
 	clients_pause();
 	if (run_goes_on())
 		check_keys();
-	repairs_end();
+	repairs.emptied = 0;
 }

@@ -7,6 +7,7 @@
 #include "tests/sim/node/chaos/faults.h"
 #include "tests/sim/node/chaos/plan.h"
 #include "tests/sim/node/env.h"
+#include "tests/sim/node/excuses.h"
 
 #define ASK_US  (10 * SECOND)
 #define MOVE_US (20 * SECOND)
@@ -29,8 +30,8 @@ reshard_was_disturbed(unsigned slot)
 	       (moves[slot].ends & faults_struck(ANY_FAULT & ~BIT(SNAPSHOT) & ~BIT(CANCEL))) != 0;
 }
 
-bool
-reshard_keys(unsigned slot, unsigned source, unsigned target)
+static bool
+move_keys(unsigned slot, unsigned source, unsigned target, bool replaces)
 {
 	unsigned number = slots[slot].number;
 	struct answer answer, key;
@@ -38,8 +39,8 @@ reshard_keys(unsigned slot, unsigned source, unsigned target)
 		if (answer.number == 0)
 			return true;
 		if (!run_ask(source, ASK_US, &key, "CLUSTER GETKEYSINSLOT %u 1", number) ||
-		    !run_ask(source, ASK_US, &answer, "MIGRATE 10.0.0.%u %u %s 0 8000", target + 1,
-			     HOST_PORT, key.text))
+		    !run_ask(source, ASK_US, &answer, "MIGRATE 10.0.0.%u %u %s 0 8000%s",
+			     target + 1, HOST_PORT, key.text, replaces ? " REPLACE" : ""))
 			break;
 		run_note(EVENT_MOVE, source, slot);
 	}
@@ -55,22 +56,107 @@ set_slot(unsigned node, unsigned slot, const char *how, unsigned other)
 		       plan.ids[other]);
 }
 
+static bool
+open_slot(unsigned slot, unsigned source, unsigned target)
+{
+	return set_slot(target, slot, "IMPORTING", source) &&
+	       set_slot(source, slot, "MIGRATING", target);
+}
+
+static bool
+assign_slot(unsigned slot, unsigned source, unsigned target)
+{
+	run_note(EVENT_GRANT, target, slot);
+	if (!set_slot(target, slot, "NODE", target) || !set_slot(source, slot, "NODE", target))
+		return false;
+	FOR_EACH (node, copies_primaries() & ~BIT(source) & ~BIT(target))
+		if (!set_slot(node, slot, "NODE", target))
+			return false;
+	return true;
+}
+
 /* These are the steps of redis-cli --cluster reshard. */
 static bool
 move_by_keys(const struct move *m, unsigned slot)
 {
-	if (!set_slot(m->target, slot, "IMPORTING", m->source) ||
-	    !set_slot(m->source, slot, "MIGRATING", m->target) ||
-	    !reshard_keys(slot, m->source, m->target))
+	return open_slot(slot, m->source, m->target) &&
+	       move_keys(slot, m->source, m->target, false) &&
+	       assign_slot(slot, m->source, m->target);
+}
+
+/* Returns the primaries that have the slot open, or have keys of it without owning it. */
+static unsigned
+unsettled_nodes(unsigned slot)
+{
+	unsigned set = 0;
+	struct answer keys;
+	FOR_EACH (node, copies_primaries()) {
+		run_ask(node, ASK_US, &keys, "CLUSTER COUNTKEYSINSLOT %u", slots[slot].number);
+		if (HAS(facts[node].open, slot) || (node != copies_owner(slot) && keys.number > 0))
+			set |= BIT(node);
+	}
+	return set;
+}
+
+/* If both shards have a key, the owner's counts, because clients have been using it. */
+static void
+repeat_move(unsigned slot, unsigned owner, unsigned target)
+{
+	if (!open_slot(slot, owner, target))
+		return;
+	if (!move_keys(slot, owner, target, false))
+		moves[slot].dropped |= copies_shard(target);
+	if (move_keys(slot, owner, target, true))
+		assign_slot(slot, owner, target);
+}
+
+/* The target owns the slot, but a failover or a restart has undone steps at these nodes. */
+static void
+collect_keys(unsigned slot, unsigned nodes, unsigned target)
+{
+	unsigned number = slots[slot].number;
+	struct answer answer;
+	run_ask(target, ASK_US, &answer, "CLUSTER SETSLOT %u STABLE", number);
+	FOR_EACH (node, nodes & ~BIT(target)) {
+		set_slot(node, slot, "IMPORTING", target); /* or it would redirect MIGRATE */
+		if (!move_keys(slot, node, target, false)) {
+			moves[slot].dropped |= copies_shard(node);
+			run_ask(node, ASK_US, &answer, "CLUSTER FLUSHSLOT %u", number);
+		}
+		run_ask(node, ASK_US, &answer, "CLUSTER SETSLOT %u STABLE", number);
+	}
+}
+
+static bool
+resume(unsigned slot)
+{
+	unsigned unsettled = unsettled_nodes(slot), owner = copies_owner(slot);
+	unsigned source = facts[moves[slot].source].primary;
+	unsigned target = facts[moves[slot].target].primary;
+	if (unsettled != 0 || owner == NOBODY)
+		excuse(reshard_was_disturbed(slot) ? RESHARD_RESUMED : NO_EXCUSE,
+		       "slot %u is open at %#x, and owned by n%u", slots[slot].number, unsettled,
+		       owner);
+	else if (owner == target)
 		return false;
-	run_note(EVENT_GRANT, m->target, slot);
-	if (!set_slot(m->target, slot, "NODE", m->target) ||
-	    !set_slot(m->source, slot, "NODE", m->target))
-		return false;
-	FOR_EACH (node, copies_primaries() & ~BIT(m->source) & ~BIT(m->target))
-		if (!set_slot(node, slot, "NODE", m->target))
-			return false;
+	if (owner == NOBODY) { /* the target has forgotten the last step */
+		set_slot(target, slot, "IMPORTING", source);
+		assign_slot(slot, source, target);
+	} else if (owner != target) {
+		repeat_move(slot, owner, target);
+	} else {
+		collect_keys(slot, unsettled, target);
+	}
 	return true;
+}
+
+bool
+reshard_resume(void)
+{
+	bool has_resumed = false;
+	for (unsigned slot = 0; slot < SLOTS; slot++)
+		has_resumed |= moves[slot].kind == MOVE_CLASSIC && resume(slot);
+	return has_resumed;
 }
 
 static bool

@@ -1,5 +1,5 @@
-/* tests/sim/node/chaos/reshard.h - moves slots as an operator's tool does, which gives up at the
- * first error. */
+/* tests/sim/node/chaos/reshard.h - moves slots as a client does. It stops at the first error, and
+ * resumes a move by MIGRATE when the faults are over, because no server can finish that. */
 #pragma once
 #include "tests/sim/node/chaos/run.h"
 
@@ -14,7 +14,8 @@ extern struct move {
 	bool is_first_slot;        /* of the target */
 	bool source_returned;      /* with the slot, but without its keys */
 	uint64_t began_us;
-	unsigned others; /* slots of the same job */
+	unsigned others;  /* slots of the same job */
+	unsigned dropped; /* nodes whose keys were given up, because the owner had them too */
 	unsigned left;
 	int task;
 } moves[SLOTS];
@@ -32,6 +33,6 @@ unsigned reshard_atomic(void);
 bool reshard_has_crossed(unsigned slot);
 /* The same for another move or a fault. */
 bool reshard_was_disturbed(unsigned slot);
-/* Moves all keys of an open slot by MIGRATE, and returns whether that has worked. */
-bool reshard_keys(unsigned slot, unsigned source, unsigned target);
+/* Finishes the interrupted moves by MIGRATE, and returns whether there were any. */
+bool reshard_resume(void);
 void reshard_forget(void);

@@ -5,6 +5,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "proto/base/assert.h"
 #include "tests/sim/node/chaos/clients.h"
@@ -186,20 +187,45 @@ run_knows(const char *name)
 	return name == NULL || strcmp(name, "migration") == 0 || scenario_named(name) != NULL;
 }
 
-void
-run_tell(struct world *w)
+static void
+begin_cluster(struct world *w, const struct scenario *scenario)
 {
-	const struct scenario *scenario = scenario_named(w->options.fault);
 	run = (struct run){.world = w, .hosts = w->hosts, .task = scheduler_self()};
+	snprintf(run.folder, sizeof(run.folder), "%s/%u", w->root, w->rounds);
+	ASSERT(mkdir(run.folder, 0700) == 0);
 	plan_draw(scenario != NULL ? &scenario->outline : NULL);
 	copies_begin();
 	faults_forget();
 	reshard_forget();
 	clients_begin();
 	plan_form();
+}
+
+static void
+end_cluster(void)
+{
+	if (run.is_over && !violated())
+		excuse(CLUSTER_GIVEN_UP, "it is left with a stopped slot or with wrong keys");
+	callers_end();
+	FOR_EACH (node, BIT(run.world->host_count) - 1) {
+		volume_unmount(&run.hosts[node]);
+		host_switch_off(&run.hosts[node]);
+	}
+}
+
+void
+run_tell(struct world *w)
+{
+	const struct scenario *scenario = scenario_named(w->options.fault);
+	begin_cluster(w, scenario);
 	unsigned rounds = scenario != NULL ? 1 : plan.theme == GROWING ? 2 : 3;
-	for (unsigned i = 0; i < rounds && run_goes_on(); i++) {
-		env_say("---- round %u", i);
+	while (w->rounds < rounds && !violated()) {
+		if (run.is_over) {
+			end_cluster();
+			begin_cluster(w, scenario);
+			continue;
+		}
+		env_say("---- round %u", w->rounds++);
 		clients_resume();
 		run_sleep(100 * MS);
 		plan_add_new_shard();
@@ -212,10 +238,5 @@ run_tell(struct world *w)
 		faults_forget();
 		reshard_forget();
 	}
-	if (run.is_over && !violated())
-		excuse(SEED_ENDS_EARLY,
-		       "the cluster is left with a stopped slot or with wrong keys");
-	callers_end();
-	FOR_EACH (node, BIT(w->host_count) - 1)
-		volume_unmount(&w->hosts[node]);
+	end_cluster();
 }

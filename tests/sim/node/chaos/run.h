@@ -35,8 +35,10 @@ enum event {
 extern struct run {
 	struct world *world;
 	struct host *hosts;
-	unsigned nodes; /* that have joined the cluster */
-	bool is_over;   /* an excused failure has left the cluster unusable */
+	unsigned nodes;  /* that have joined the cluster */
+	bool is_over;    /* an excused failure has left the cluster unusable */
+	unsigned halted; /* nodes of the shards that have stopped for good (stops.h) */
+	char folder[80];
 	int task;
 	unsigned awaited; /* events */
 	unsigned event_node, event_slot;

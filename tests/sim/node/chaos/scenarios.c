@@ -8,6 +8,7 @@
 #include "tests/sim/node/chaos/copies.h"
 #include "tests/sim/node/chaos/faults.h"
 #include "tests/sim/node/chaos/reshard.h"
+#include "tests/sim/node/chaos/stops.h"
 #include "tests/sim/node/net.h"
 #include "tests/sim/node/scheduler.h"
 #include "tests/sim/node/volume.h"
@@ -196,6 +197,45 @@ load_hangs(void)
 	faults_begin(HUNG_DISK, 1, NEVER);
 }
 
+/* ---- shards that stop, and the repairs of the manual ---- */
+
+static void
+shard_stops(void)
+{
+	FOR_EACH (node, copies_shard(0))
+		faults_begin(KILL, node, SECOND);
+}
+
+/* All members have every write in their files, so the repair must lose nothing. */
+static void
+stop_and_tell(unsigned nodes, const char *repair)
+{
+	clients_pause();
+	run_sleep(3 * SECOND);
+	shard_stops();
+	clients_resume();
+	run_sleep(5 * T);
+	if (stops_find() != copies_shard(0))
+		violate("the shard of n0 does not ask for its operator");
+	FOR_EACH (node, nodes)
+		tell(node, repair);
+	run_sleep(5 * T);
+	if (stops_find() != 0)
+		violate("not served: %s has not started the shard", repair);
+}
+
+static void
+census_starts_shard(void)
+{
+	stop_and_tell(copies_shard(0), "CONFIG SET sync-census yes");
+}
+
+static void
+takeover_starts_shard(void)
+{
+	stop_and_tell(BIT(run.world->options.seed % plan.members), "CLUSTER FAILOVER TAKEOVER");
+}
+
 /* ---- moves ---- */
 
 /* Nobody hears the target's claim. After a failover elsewhere, the source's replica wins an even
@@ -328,6 +368,9 @@ static const struct scenario scenarios[] = {
 	{"stale_claim",              stale_claim,              {SHORT | BIT(EMPTY_SHARD)}},
 	{"slots_lost_while_loading", slots_lost_while_loading, {SYNC | SHORT | BIT(EVERYSEC)}},
 	{"target_loses_power",       target_loses_power,       {BIT(SYNC_REPLICATION) | SHORT | BIT(EVERYSEC)}},
+	{"shard_stops",              shard_stops,              {SYNC | SHORT},   SHARD_STOPS},
+	{"census_starts_shard",      census_starts_shard,      {SYNC | SHORT | BIT(EVERYSEC)}},
+	{"takeover_starts_shard",    takeover_starts_shard,    {SYNC | SHORT | BIT(EVERYSEC)}},
 	{"load_hangs",               load_hangs,               {SHORT | BIT(ALWAYS)}},
 	{"first_sync_counts",        first_sync_counts,        {BIT(DEFAULTS)}},
 	{"unseen_winner_returns",    unseen_winner_returns,    {SHORT}},

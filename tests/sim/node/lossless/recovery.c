@@ -8,6 +8,7 @@
 #include "tests/sim/node/caller.h"
 #include "tests/sim/node/env.h"
 #include "tests/sim/node/excuses.h"
+#include "tests/sim/node/members.h"
 #include "tests/sim/node/scheduler.h"
 
 #define SETTLE_US     30000000
@@ -107,9 +108,12 @@ static bool
 needs_census(const struct episode *e)
 {
 	const struct shard *s = e->shard;
-	int fewest = s->setup.spares == SPARES_NONE ? 2 : 1;
-	return e->may_stop && s->setup.files != FILES_ALWAYS &&
-	       __builtin_popcount(broken_among(s, shard_members(s))) >= fewest;
+	unsigned running = 0;
+	for (unsigned i = 0; i < s->members; i++)
+		running |= s->hosts[i].alive ? BIT(i) : 0;
+	unsigned members = members_among(s->hosts, running), broken = broken_among(s, members);
+	return e->may_stop && s->setup.files != FILES_ALWAYS && broken != 0 &&
+	       __builtin_popcount(members & ~broken) < 2;
 }
 
 /* A spare need not know. */

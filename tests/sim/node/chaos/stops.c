@@ -1,0 +1,94 @@
+/* tests/sim/node/chaos/stops.c - compares what the members say with the faults that they had. */
+#include "tests/sim/node/chaos/stops.h"
+
+#include <string.h>
+
+#include "tests/sim/node/chaos/copies.h"
+#include "tests/sim/node/chaos/faults.h"
+#include "tests/sim/node/chaos/plan.h"
+#include "tests/sim/node/chaos/reshard.h"
+#include "tests/sim/node/env.h"
+#include "tests/sim/node/members.h"
+
+unsigned
+stops_intact_nodes(void)
+{
+	return copies_complete() &
+	       ~faults_struck(plan_has(ALWAYS) ? BIT(DAMAGED_FILE) | BIT(FULL_DISK) : CRASHES);
+}
+
+static bool
+says(unsigned node, const char *command, const char *text)
+{
+	struct answer answer;
+	return run_ask(node, 10 * SECOND, &answer, "%s", command) &&
+	       strstr(answer.text, text) != NULL;
+}
+
+/* A member that has crashed counts again when it has caught up. */
+static bool
+may_stop(unsigned members)
+{
+	unsigned kept = members;
+	FOR_EACH (node, members & ~stops_intact_nodes())
+		if (says(node, "INFO replication", "sync_whole:0"))
+			kept &= ~BIT(node);
+	return kept != members && count_of(kept) < 2;
+}
+
+static bool
+says_why(unsigned node)
+{
+	bool lacks_member = (copies_shard(node) & ~copies_running()) != 0;
+	return says(node, "CLUSTER INFO", "cluster_state:fail") &&
+	       (says(node, "CLUSTER INFO", "sync_waits_for:operator") ||
+		(lacks_member && says(node, "CLUSTER INFO", "sync_waits_for:member")) ||
+		(!plan.has_census && says(node, "CLUSTER INFO", "sync_waits_for:census")));
+}
+
+unsigned
+stops_find(void)
+{
+	unsigned halted = 0;
+	FOR_EACH (primary, plan_has(SYNC_REPLICATION) ? copies_primaries() & plan.serving : 0) {
+		unsigned shard = copies_shard(primary), silent = 0;
+		unsigned members = members_among(run.hosts, shard & copies_running());
+		if (!may_stop(members))
+			continue;
+		FOR_EACH (node, members)
+			silent |= says_why(node) ? 0 : BIT(node);
+		if (silent == 0)
+			halted |= shard;
+		else
+			env_say("---- the shard of n%u may stop, but %#x do not say so", primary,
+				silent);
+	}
+	return halted;
+}
+
+/* With cluster-require-full-coverage, a node serves nothing while an owner has failed. */
+static bool
+lacks_coverage(unsigned node, unsigned halted)
+{
+	struct answer answer;
+	run_ask(node, 10 * SECOND, &answer, "CLUSTER NODES");
+	char *rest = answer.text;
+	for (const char *line; (line = strsep(&rest, "\n")) != NULL;)
+		FOR_EACH (owner, halted & copies_voters())
+			if (strstr(line, plan.ids[owner]) == line && strstr(line, ",fail") != NULL)
+				return true;
+	return false;
+}
+
+unsigned
+stops_slots(unsigned halted)
+{
+	unsigned set = 0;
+	FOR_EACH (slot, halted != 0 ? BIT(SLOTS) - 1 : 0) {
+		unsigned owner = copies_owner(slot);
+		if (((BIT(owner) | moves[slot].sources | moves[slot].targets) & halted) != 0 ||
+		    (owner != NOBODY && lacks_coverage(owner, halted)))
+			set |= BIT(slot);
+	}
+	return set;
+}
