@@ -20,6 +20,10 @@ run one after the other, --rounds times, and the run with the highest rate count
 The targets are at least 4 times Valkey's rate at 64 connections, and at most 1/3 of its median
 latency at one connection. The aims are 8 times its rate, and 0.8 of the asynchronous rate.
 
+--against BUILD compares sync and always with another build folder instead, which needs app/pollis
+and tests/bench/bench_lossless, compiled with the same options. The builds alternate, and the median
+of the changes of all rounds counts. The target is that no shape is more than 5 % slower.
+
 Needs root, two cores, hugepages (reserved for the run), Valkey 9.1, etcd and h2load
 (scripts/install-deps --long).
 It builds build/release first, unless POLLIS_BUILD names the build to measure.
@@ -29,11 +33,13 @@ from __future__ import annotations
 
 import argparse
 import os
+import statistics
 
+from bench.vhost.against import SLOWER_MAX
 from lab import BUILD, NODE_IP, ROOT, Hugepages, Missing, Processes, check, require, stock
 from lab.measure import etcd
 from lab.measure.generator import Run, reports
-from lab.measure.header import print_header
+from lab.measure.header import print_header, say_verdict
 from lab.network import isolate, take_down_on_signals
 from lab.vhost import CLIENT_CORE, CLIENT_IP, SERVER_CORE, Link, node_command, shard_options
 
@@ -62,16 +68,17 @@ def directives(folder: str, ip: str, mode: bool) -> list[object]:
             "--profile-dir", f"{ROOT}/drivers-config", "--sync-replication", "yes" if mode else "no"]
 
 
-def measure_pollis(options: argparse.Namespace, mode: bool, *further: str) -> list[Run]:
+def measure_pollis(options: argparse.Namespace, mode: bool, *further: str, build: str = BUILD) -> list[Run]:
     with Processes() as processes:
         folder, link = processes.folder, Link(processes.folder)
         argv = node_command(link.virtio(), NODE_MB, *directives(folder, REPLICA_IP, mode), *further,
                             ip=f"{REPLICA_IP}/24", core=CLIENT_CORE,
-                            program=f"{BUILD}/tests/bench/bench_lossless")
+                            program=f"{build}/tests/bench/bench_lossless")
         for load in loads(options):
             argv += ["run", "--ip", f"{CLIENT_IP}/24", "--server", NODE_IP, *load]
         primary = processes.serve("primary", node_command(link.vhost(), NODE_MB,
-                                                          *directives(folder, NODE_IP, mode), *further))
+                                                          *directives(folder, NODE_IP, mode), *further,
+                                                          program=f"{build}/app/pollis"))
         found = reports(processes, argv)[2:]
         primary.kill()  # an orderly stop would wait for the replica
     for report, replica in zip(found[::2], found[1::2]):
@@ -127,19 +134,47 @@ def print_table(best: dict[str, list[Run]]) -> bool:
     return rate >= RATE_MIN and latency <= LATENCY_MAX
 
 
+def compare_builds(options: argparse.Namespace) -> bool:
+    """Returns whether the target is met."""
+    print(f"\n{'shape':<24} {'this/s':>9} {'other/s':>9} {'change':>7} {'range':>13}")
+    slower = []
+    for name, further in (("sync", ()), ("always", ALWAYS)):
+        rounds = []
+        for i in range(options.rounds):
+            order = -1 if i % 2 else 1
+            rounds.append([measure_pollis(options, True, *further, build=build)
+                           for build in (BUILD, options.against)[::order]][::order])
+        for i, (connections, pipeline) in enumerate(SHAPES):
+            shape = f"{name}-c{connections}-p{pipeline}-64B"
+            pairs = [(this[i]["rps"], other[i]["rps"]) for this, other in rounds]
+            changes = [this / other - 1 for this, other in pairs]
+            change = statistics.median(changes)
+            print(f"{shape:<24}", *(f"{statistics.median(rates):9.0f}" for rates in zip(*pairs)),
+                  f"{change:+7.1%} {100 * min(changes):+6.1f} {100 * max(changes):+6.1f}", flush=True)
+            slower += [shape] if change < -SLOWER_MAX else []
+    return say_verdict(not slower, f"slower than {options.against} by more than {100 * SLOWER_MAX:.0f} %: "
+                       f"{', '.join(slower) or 'no shape'}; wanted: none")
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--seconds", type=float, default=1, help="of each run (1)")
     parser.add_argument("--rounds", type=int, default=3, help="runs of each shape and server (3)")
     parser.add_argument("--keys", type=int, default=1000000, help="number of keys (1000000)")
+    parser.add_argument("--against", metavar="BUILD", help="compare with the build in this folder")
     options = parser.parse_args()
-    valkey = stock.find("valkey-9.1").server
-    require(*etcd.PROGRAMS)
     if (os.cpu_count() or 1) < 2:
         raise Missing("needs two cores")
     isolate()
     take_down_on_signals()
+    if options.against:
+        require(f"{options.against}/app/pollis", f"{options.against}/tests/bench/bench_lossless")
+        print_header()
+        with Hugepages(2 * NODE_MB):
+            return 0 if compare_builds(options) else 2
+    valkey = stock.find("valkey-9.1").server
+    require(*etcd.PROGRAMS)
     print_header(valkey)
     with Hugepages(2 * NODE_MB), Processes() as peers:
         start_valkey_pair(peers, valkey)
