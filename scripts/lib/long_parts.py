@@ -47,7 +47,8 @@ GROUPS = (  # a test belongs to the first one that matches
     Group("upstream", r"upstream/", f"{LIVE} scripts/redis-suite"),
     Group("simulators", r"sim/", f"{NODE} {SIMULATORS}"),
     Group("model", r"model/", "tests/model/"),
-    Group("sync-recovery", r"interop/cluster/test_sync_recovery", LIVE),
+    Group("sync-recovery", r"interop/cluster/test_sync_(recovery|machines|moves|upgrade)", f"{LIVE} tests/history/"),
+    Group("sync-soak", r"interop/cluster/test_sync_soak", f"{LIVE} tests/history/"),
     Group("planted-races", r"planted/.*by_live_clusters.*-races\]", PLANTED_LIVE),
     Group("planted-live", r"planted/.*by_live_clusters", PLANTED_LIVE),
     # Any change of the node can shift the seed that finds a bug.
@@ -58,8 +59,7 @@ GROUPS = (  # a test belongs to the first one that matches
     Group("benchmarks", r"bench/", "app/bench/ app/net/tcp/ app/net/port/ scripts/bench tests/lab/"),
     Group("package", r"interop/operations/test_(package|container|report|service_rights)", f"{INSTALLED} scripts/"),
     Group("containers", r"interop/operations/test_(image|systemd)", INSTALLED),
-    Group("manual", r"interop/operations/test_manual",
-          f"{LIVE} {INSTALLED} README.md app/doc/*.md tests/golden/releases/"),
+    Group("manual", r"interop/operations/test_manual", f"{LIVE} {INSTALLED} README.md app/doc/*.md tests/golden/releases/"),
     *(Group(f"platform-{name}", rf"test_platforms.*-{name}\]", PLATFORM)
       for name in ("installed", "debian-13", "newest-dpdk", "arm64")),
     Group("platform-clang", r"test_platforms.*-clang\]", f"{PLATFORM} {NODE}"),

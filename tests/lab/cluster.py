@@ -42,7 +42,8 @@ class Cluster:
     own_options: returns further directives for one node, at each of its starts.
     lcores: returns a Pollis node's argument of --lcores instead of the shape's.
     memory: megabytes for each Pollis node. build: where its program is.
-    prefix_command: goes in front of every node's command line.
+    own_builds: for the nodes that run another build.
+    prefix_command: goes in front of every node's command line. own_prefix: returns that of one node.
     cli_options: for redis-cli, such as those for TLS.
     tls: for ask(), if the nodes accept only TLS.
     prepare: is called in the namespace before the first node starts.
@@ -54,6 +55,8 @@ class Cluster:
                  own_options: Callable[[Who], Sequence[str]] = lambda who: (),
                  lcores: Callable[[int], str] | None = None, memory: int = 256, build: str = BUILD,
                  prefix_command: Sequence[str] = (), cli_options: Sequence[str] = (),
+                 own_builds: Mapping[Who, str] | None = None,
+                 own_prefix: Callable[[Who], Sequence[str]] = lambda who: (),
                  tls: ssl.SSLContext | None = None,
                  prepare: Callable[[Cluster], None] | None = None) -> None:
         self.name = f"pollis-c{os.getpid()}"
@@ -63,6 +66,7 @@ class Cluster:
         self.network_type, self.own_options, self.prepare = network, own_options, prepare
         self.lcores = lcores or shape().lcores
         self.memory, self.build, self.prefix_command = memory, build, prefix_command
+        self.own_builds, self.own_prefix = dict(own_builds or {}), own_prefix
         self.versions = {who: find(version if isinstance(version, str) else version.get(who, DEBIAN))
                          for who in self.everybody() if isinstance(who, str)}
         self.processes: dict[Who, subprocess.Popen[bytes]] = {}
@@ -130,9 +134,9 @@ class Cluster:
         else:
             device = self.network.device(who)
             program = [*pollis_command(f"{self.name}-{who}", device, self.lcores(who), self.memory,
-                                       build=self.build), *self.network.options(who),
+                                       build=self.own_builds.get(who, self.build)), *self.network.options(who),
                        "--maxclients", "64", "--rx-mbufs", "4096", *shape().options]
-        return [*self.prefix_command, *program, "--save", "", "--dir", self.folder,
+        return [*self.prefix_command, *self.own_prefix(who), *program, "--save", "", "--dir", self.folder,
                 "--dbfilename", f"{who}.rdb", "--appenddirname", f"{who}.appendonlydir",
                 "--cluster-enabled", "yes",
                 "--cluster-config-file", f"{who}.nodes.conf", *self.options, *self.own_options(who)]

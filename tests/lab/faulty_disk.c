@@ -12,6 +12,7 @@
  *     fail    fdatasync() fails with EIO
  *     stall   fdatasync() and posix_fadvise() wait until the file is removed, for at most 60 s
  *     slow    fdatasync() takes a second
+ *     delay   has a number of milliseconds, which each fsync() and fdatasync() takes longer
  *     hang    has a pattern: writes and syncs stall for files whose path matches it
  *     preempt the main thread pauses for 300 ms whenever it has woken another thread
  *     kill    has a number n: SIGKILL comes before the n-th fsync(), renameat() or unlinkat()
@@ -51,17 +52,26 @@ is_ordered(const char *order)
 	return faccessat(control_folder(), order, F_OK, 0) == 0;
 }
 
+/* Returns -1 without that order. */
+static long
+ordered_number(const char *order)
+{
+	char text[32] = "";
+	int fd = openat(control_folder(), order, O_RDONLY | O_CLOEXEC);
+	if (fd < 0)
+		return -1;
+	long number = read(fd, text, sizeof(text) - 1) > 0 ? strtol(text, NULL, 10) : -1;
+	close(fd);
+	return number;
+}
+
 static void
 count_step(void)
 {
 	static _Atomic long steps;
-	char number[32] = "";
-	int fd = openat(control_folder(), "kill", O_RDONLY | O_CLOEXEC);
-	if (fd < 0)
-		return;
-	if (read(fd, number, sizeof(number) - 1) > 0 && ++steps >= strtol(number, NULL, 10))
+	long last = ordered_number("kill");
+	if (last >= 0 && ++steps >= last)
 		kill(getpid(), SIGKILL);
-	close(fd);
 }
 
 static bool
@@ -158,6 +168,9 @@ sync_and_record(long call, int fd)
 			  ? describe_folder(fd, file.st_ino, text)
 			  : snprintf(text, sizeof(text), "file %lu %ld", file.st_ino, file.st_size);
 	keep(fd, file.st_ino);
+	long delay_ms = ordered_number("delay");
+	if (delay_ms > 0)
+		usleep((useconds_t)delay_ms * 1000);
 	if (syscall(call, fd) < 0)
 		return -1;
 	text[len++] = '\n';

@@ -13,7 +13,7 @@ import time
 from collections.abc import Iterable, Sequence
 from typing import Any, NamedTuple
 
-from lab import BUILD, SLOTS, Cluster, Connection, Down, Refusal, check
+from lab import BUILD, SLOTS, Cluster, Connection, Down, Refusal, Who, check
 
 VOTER_SLOTS = 2  # the first slots belong to the voters
 GROUP_TOKENS = 40
@@ -93,7 +93,7 @@ class Request(NamedTuple):
         return f"{audit} queue={text(b''.join(reply[1]))} value={text(reply[2])}"
 
 
-def perform(connection: Connection, node: int, request: Request) -> tuple[str, str]:
+def perform(connection: Connection, node: Who, request: Request) -> tuple[str, str]:
     """Returns the outcome, and the line for the history."""
     commands, begin = request.commands(), time.monotonic_ns()
     words = [f"node={node}"]
@@ -119,7 +119,7 @@ def perform(connection: Connection, node: int, request: Request) -> tuple[str, s
 class Workload:
     """pause: the mean time between two operations of a client, in seconds."""
 
-    def __init__(self, lab: Cluster, members: Iterable[int], pause: float) -> None:
+    def __init__(self, lab: Cluster, members: Iterable[Who], pause: float) -> None:
         self.lab, self.members, self.pause = lab, list(members), pause
         self.lock = threading.Lock()
         self.history: dict[int, list[str]] = {}  # by group
@@ -129,13 +129,17 @@ class Workload:
         self.long_scripts_only = False  # writers send nothing else, and do not pause
         self.avoided_slot = 0  # no new group gets it
         self.acked_at = 0.0  # when the last acknowledged write was sent
+        self.acked_by = self.members[0]
         self.errors: list[Exception] = []
         self.stopping = threading.Event()
         self.threads: list[threading.Thread] = []
 
+    def may_use(self, slot: int) -> bool:
+        return slot >= VOTER_SLOTS and slot != self.avoided_slot
+
     def open_group(self) -> None:
         group = next(reversed(self.history), 0) + 1
-        while slot_of(group) < VOTER_SLOTS or slot_of(group) == self.avoided_slot:
+        while not self.may_use(slot_of(group)):
             group += 1
         self.history[group], self.group_tokens, self.last_set = [], 0, ""
         self.groups.append(group)
@@ -162,23 +166,28 @@ class Workload:
                 self.last_set = request.token
             return request
 
-    def use(self, connection: Connection, node: int, kinds: Sequence[str]) -> None:
+    def use(self, connection: Connection, node: Who, kinds: Sequence[str]) -> None:
         outcome = "ok"
         while outcome != "unanswered":
             pause = 0 if self.long_scripts_only and kinds is WRITER_KINDS else self.pause
             if self.stopping.wait(random.uniform(0, 2 * pause) if outcome == "ok" else RETRY_S):
                 return
-            request, sent_at = self.draw(kinds), time.monotonic()
-            outcome, line = perform(connection, node, request)
-            with self.lock:
-                if outcome == "ok" or kinds is WRITER_KINDS:
-                    self.history[request.group].append(line)
-                if request.token and outcome == "ok":
-                    self.acked_at = max(self.acked_at, sent_at)
-                if request.token and outcome == "refused" and request.group == self.groups[-1]:
-                    self.group_tokens -= 1
+            outcome = self.operate(connection, node, kinds)
 
-    def run_client(self, node: int, kinds: Sequence[str]) -> None:
+    def operate(self, connection: Connection, node: Who, kinds: Sequence[str]) -> str:
+        """Performs and records one operation, and returns its outcome."""
+        request, sent_at = self.draw(kinds), time.monotonic()
+        outcome, line = perform(connection, node, request)
+        with self.lock:
+            if outcome == "ok" or kinds is WRITER_KINDS:
+                self.history[request.group].append(line)
+            if request.token and outcome == "ok" and sent_at > self.acked_at:
+                self.acked_by, self.acked_at = node, sent_at
+            if request.token and outcome == "refused" and request.group == self.groups[-1]:
+                self.group_tokens -= 1
+        return outcome
+
+    def run_client(self, node: Who, kinds: Sequence[str]) -> None:
         while not self.stopping.wait(RETRY_S):
             try:
                 with Connection(self.lab.address(node), ANSWER_S) as connection:
@@ -205,7 +214,7 @@ class Workload:
             thread.join()
         check(not self.errors, lambda: f"a client failed: {self.errors[0]!r}")
 
-    def read_finals(self, primary: int, groups: Sequence[int], finals: list[str]) -> None:
+    def read_finals(self, primary: Who, groups: Sequence[int], finals: list[str]) -> None:
         """Adds the groups that finals still lacks, until the node does not answer a read."""
         with Connection(self.lab.address(primary), ANSWER_S) as connection:
             for group in groups[len(finals):]:
