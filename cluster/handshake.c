@@ -163,9 +163,12 @@ handshake_on_wrong_id(struct cluster *c, uint32_t node, struct effects *out)
 bool
 handshake_expire(struct cluster *c, uint32_t node, struct effects *out)
 {
-	const struct node *n = &c->nodes[node];
-	if (!node_has(n, NODE_HANDSHAKE) ||
-	    c->now_ms - n->created_ms <= link_handshake_timeout_ms(c))
+	struct node *n = &c->nodes[node];
+	if (!node_has(n, NODE_HANDSHAKE))
+		return false;
+	if (!c->facts->data_alive) /* we send nothing, so the peer cannot answer */
+		n->created_ms = c->now_ms;
+	if (c->now_ms - n->created_ms <= link_handshake_timeout_ms(c))
 		return false;
 	view_remove(c, node, out);
 	return true;
