@@ -6,6 +6,7 @@
 #include "cluster/command.h"
 #include "cluster/emit.h"
 #include "cluster/slots.h"
+#include "cluster/succession.h"
 #include "proto/base/number.h"
 #include "proto/resp/writer.h"
 
@@ -199,6 +200,11 @@ setslot_node(struct request *r, uint16_t slot)
 			    "ERR Can't assign hashslot %u to a different node while I still hold "
 			    "keys for this hash slot.",
 			    (unsigned)slot);
+		return;
+	}
+	if (node == 0 && r->c->importing_from[slot] != NODE_NONE && succession_is_suspected(r->c)) {
+		resp_error(request_refuse(r, REQUEST_NO_REPLICAS),
+			   "NOREPLICAS A replica may be replacing this node. Try again later.");
 		return;
 	}
 	if (r->facts->setslot == SETSLOT_CHECK)

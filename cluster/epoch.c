@@ -5,6 +5,7 @@
 #include "cluster/epoch.h"
 
 #include "cluster/emit.h"
+#include "cluster/succession.h"
 #include "cluster/view.h"
 #include "proto/base/assert.h"
 
@@ -90,8 +91,13 @@ epoch_on_collision(struct cluster *c, uint32_t sender, const struct bus_head *he
 	if (!node_is_primary(me) || !node_is_primary(&c->nodes[sender]) ||
 	    head->config_epoch != me->config_epoch)
 		return;
-	if (node_id_compare(&me->id, &c->nodes[sender].id) > 0)
+	if (node_id_compare(&me->id, &c->nodes[sender].id) > 0 &&
+	    !succession_is_ours(c, sender, head))
 		return; /* Q2: the node with the greater id keeps its epoch */
+	if (succession_is_possible(c)) {
+		c->nodes[sender].ping_pending = true; /* its answer brings us here again */
+		return;
+	}
 	if (consent_defers_epoch(c))
 		return;
 	set_own(c, next_epoch(c));

@@ -40,6 +40,7 @@ cluster_sources = files(
   'roster.c',
   'slots.c',
   'step.c',
+  'succession.c',
   'sync_switch.c',
   'takeover.c',
   'text.c',

@@ -9,6 +9,7 @@
 #include "cluster/emit.h"
 #include "cluster/epoch.h"
 #include "cluster/role.h"
+#include "cluster/succession.h"
 #include "cluster/view.h"
 #include "proto/base/assert.h"
 
@@ -296,6 +297,8 @@ take_imported(struct cluster *c, uint32_t sender, const struct slot_bitmap *ours
 	      struct effects *out)
 {
 	enum update_refusal refusal = UPDATE_MYSELF;
+	if (succession_is_suspected(c))
+		return refusal;
 	for (unsigned slot = 0; slot < SLOT_COUNT && node_is_primary(&c->nodes[0]); slot++) {
 		if (c->importing_from[slot] == sender && c->owner[slot] == sender &&
 		    slot_bitmap_has(ours, slot)) {

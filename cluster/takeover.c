@@ -4,6 +4,7 @@
 
 #include "cluster/epoch.h"
 #include "cluster/slots.h"
+#include "cluster/succession.h"
 #include "cluster/view.h"
 #include "proto/base/assert.h"
 
@@ -104,6 +105,6 @@ takeover_run(struct cluster *c, struct effects *out)
 	t->state = judge(c);
 	/* During a manual failover our replica is about to claim the slots that it knows of. */
 	if (t->state == TAKEOVER_WAITING && c->manual.state == MANUAL_IDLE &&
-	    c->facts->data_alive && has_new_epoch(c, out))
+	    c->facts->data_alive && !succession_is_suspected(c) && has_new_epoch(c, out))
 		claim(c, out);
 }

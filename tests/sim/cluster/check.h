@@ -7,7 +7,7 @@
  *                           distinct voters; no other node wins it
  *     check_slots      K3   at most one node claims a slot with the same configuration epoch
  *     check_epochs     K4   epochs never decrease, also across restarts; in a collision only the
- *                           node with the smaller id takes a new one
+ *                           node with the smaller id, or the other's successor, takes a new one
  *     check_disk       K5   what a peer sees is already on disk
  *     check_failure    K6   FAIL by quorum needs reports of distinct voting primaries, none older
  *                           than two node timeouts

@@ -1,5 +1,6 @@
 /* tests/sim/cluster/check_epochs.c - K4: a node's epochs never decrease, also across restarts; in a
- * collision only the node with the smaller id takes a new one.
+ * collision only the node with the smaller id takes a new one, unless the other has stopped serving
+ * and claims slots that this one serves.
  *
  * Epochs are recorded by node id, as RESET HARD makes a new node. A replica's header shows its
  * primary's configuration epoch, so only headers of primaries are compared.
@@ -16,6 +17,7 @@ enum { SHOWN_CURRENT, SHOWN_CONFIG };
 struct before { /* the state before a step that receives a frame */
 	struct node_id sender;
 	uint64_t config_epoch;
+	bool serves_its_slots; /* and the sender does not */
 };
 
 struct epochs {
@@ -100,8 +102,12 @@ on_receive(void *state, struct world *w, const struct host *h, const struct host
 	(void)w;
 	(void)from;
 	struct epochs *epochs = state;
-	epochs->before[h->index] =
-		(struct before){msg->head.sender, h->cluster->nodes[0].config_epoch};
+	const struct node *me = &h->cluster->nodes[0];
+	bool serves_alone = h->cluster->health.ok && !msg->head.state_ok;
+	uint8_t shared = 0;
+	for (unsigned byte = 0; serves_alone && byte < SLOT_BITMAP_SIZE; byte++)
+		shared |= me->slots.bytes[byte] & msg->head.slots.bytes[byte];
+	epochs->before[h->index] = (struct before){msg->head.sender, me->config_epoch, shared != 0};
 }
 
 static void
@@ -111,7 +117,7 @@ on_trace(void *state, struct world *w, const struct host *h, const struct effect
 	const struct before *before = &epochs->before[h->index];
 	if (effect->trace != TRACE_EPOCH_COLLISION)
 		return;
-	if (node_id_compare(&h->id, &before->sender) > 0)
+	if (node_id_compare(&h->id, &before->sender) > 0 && !before->serves_its_slots)
 		world_violate(w, VIOLATION_SAFETY,
 			      "K4: n%u gives way in a collision, though its id is the greater",
 			      h->index + 1);

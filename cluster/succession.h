@@ -1,0 +1,23 @@
+/* cluster/succession.h - a primary that may have been replaced takes no epoch without votes
+ * (RULES.md A24, A25).
+ *
+ * A new epoch counts for all slots in the node's view. It would outbid a successor that the node
+ * has not heard of, which would then discard its writes. With sync-replication the shard's own
+ * rules prevent that, and all of these functions return false.
+ */
+#pragma once
+#include <stdbool.h>
+#include <stdint.h>
+
+struct bus_head;
+struct cluster;
+
+/* Returns whether a node of our shard stands for election, or we have only just been out of touch
+ * with the cluster. A collision of epochs is not urgent, and waits for the end of this. */
+bool succession_is_possible(const struct cluster *c);
+/* Returns whether one stands, or is still silent after we were out of touch. No import ends
+ * meanwhile. */
+bool succession_is_suspected(const struct cluster *c);
+/* The sender has our config epoch. Returns whether it is a primary of our shard that has stopped
+ * serving, but still claims slots that we serve. We then take the new epoch, whatever our id. */
+bool succession_is_ours(const struct cluster *c, uint32_t sender, const struct bus_head *head);

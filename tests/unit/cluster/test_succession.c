@@ -1,0 +1,149 @@
+/* tests/unit/cluster/test_succession.c - a primary that may have been replaced does not outbid its
+ * successor. */
+#include "tests/unit/runner.h"
+
+#include "tests/unit/cluster/node_fixture_command.h"
+
+#define OUR_EPOCH 'm'
+
+static struct node_fixture *h;
+static uint32_t source, other, replica;
+
+static void
+begin(void)
+{
+	if (h != NULL)
+		node_fixture_free(h);
+	h = node_fixture_new();
+	node_fixture_primary(h, 'm', 0, 9);
+	source = node_fixture_primary(h, 'b', 10, 19);
+	other = node_fixture_primary(h, 'x', 20, SLOT_COUNT - 1);
+	replica = node_fixture_replica(h, 'a', 0);
+	h->c->nodes[other].config_epoch = OUR_EPOCH - 1;
+	h->c->health.minority_ms = 0;
+	node_fixture_settle(h);
+}
+
+static void
+hear(uint32_t node, uint16_t message_flags)
+{
+	node_fixture_frame(h, BUS_PONG, node)->message_flags = message_flags;
+	node_fixture_deliver(h, node);
+}
+
+static bool
+has_new_epoch(void)
+{
+	return h->c->nodes[0].config_epoch != OUR_EPOCH;
+}
+
+static void
+replica_stands(void)
+{
+	hear(replica, BUS_STANDS);
+}
+
+static void
+be_cut_off(void)
+{
+	for (unsigned i = 0; i < 3; i++)
+		node_fixture_tick(h, HAND_T);
+	ck_assert_int_eq(h->c->health.reason, HEALTH_MINORITY);
+	hear(source, 0);
+}
+
+static void
+be_frozen(void)
+{
+	cluster_stalled(h->c, h->facts.now_ms, h->facts.now_ms + 2 * HAND_T);
+	h->facts.now_ms += 2 * HAND_T;
+}
+
+static void (*const doubts[])(void) = {replica_stands, be_cut_off, be_frozen};
+#define DOUBT_COUNT (sizeof(doubts) / sizeof(doubts[0]))
+
+START_TEST(a_collision_waits_until_a_successor_would_have_been_heard)
+{
+	for (size_t i = 0; i < DOUBT_COUNT; i++) {
+		begin();
+		doubts[i]();
+		h->c->nodes[other].config_epoch = OUR_EPOCH;
+		hear(other, 0);
+		ck_assert(!has_new_epoch());
+		node_fixture_tick(h, HAND_T);
+		hear(replica, 0);
+		hear(other, 0);
+		ck_assert(has_new_epoch());
+	}
+}
+END_TEST
+
+START_TEST(setslot_ends_no_import_before_the_replica_is_heard)
+{
+	for (size_t i = 0; i < DOUBT_COUNT; i++) {
+		begin();
+		node_fixture_command(h, "CLUSTER SETSLOT 10 IMPORTING $b");
+		doubts[i]();
+		const char *reply = node_fixture_command(h, "CLUSTER SETSLOT 10 NODE $m");
+		ck_assert_ptr_nonnull(strstr(reply, "-NOREPLICAS"));
+		ck_assert(!has_new_epoch() && h->c->owner[10] == source);
+		hear(replica, 0);
+		node_fixture_command(h, "CLUSTER SETSLOT 10 NODE $m");
+		ck_assert(has_new_epoch() && h->c->owner[10] == 0);
+	}
+}
+END_TEST
+
+START_TEST(an_update_ends_no_import_while_the_replica_stands)
+{
+	for (unsigned stands = 0; stands < 2; stands++) {
+		begin();
+		node_fixture_command(h, "CLUSTER SETSLOT 10 IMPORTING $b");
+		hear(replica, stands ? BUS_STANDS : 0);
+		node_fixture_frame(h, BUS_UPDATE, source);
+		h->msg.update.id = node_fixture_id('m');
+		slot_bitmap_set(&h->msg.update.slots, 10, true);
+		node_fixture_deliver(h, source);
+		ck_assert(has_new_epoch() == !stands);
+	}
+}
+END_TEST
+
+START_TEST(an_atomic_import_waits_while_the_replica_stands)
+{
+	struct takeover_request request = {.source = node_fixture_id('b'), .until_ms = UINT64_MAX};
+	slot_bitmap_set(&request.slots, 10, true);
+	begin();
+	replica_stands();
+	node_fixture_step(h,
+			  &(struct cluster_event){.kind = CLUSTER_TAKEOVER, .takeover = &request});
+	ck_assert(!has_new_epoch());
+	hear(replica, 0);
+	ck_assert(has_new_epoch() && h->c->owner[10] == 0);
+}
+END_TEST
+
+START_TEST(within_a_shard_the_primary_that_serves_wins_a_collision)
+{
+	for (unsigned serves = 0; serves < 2; serves++) {
+		begin();
+		struct bus_head *head = node_fixture_frame(h, BUS_PING, replica);
+		head->replica_of = (struct node_id){0};
+		head->flags = NODE_PRIMARY;
+		head->message_flags = BUS_TWO_PHASES;
+		head->state_ok = serves;
+		node_fixture_deliver(h, replica);
+		ck_assert(has_new_epoch() == !serves);
+	}
+}
+END_TEST
+
+int
+main(void)
+{
+	return RUN_CASES("succession", a_collision_waits_until_a_successor_would_have_been_heard,
+			 setslot_ends_no_import_before_the_replica_is_heard,
+			 an_update_ends_no_import_while_the_replica_stands,
+			 an_atomic_import_waits_while_the_replica_stands,
+			 within_a_shard_the_primary_that_serves_wins_a_collision);
+}
