@@ -135,11 +135,14 @@ note_end_of_pause(const struct serve *serve)
 	atomic_fetch_and(&server_group(serve->of.server)->paused_members, ~own_bit(serve));
 }
 
+/* Stock servers drop the command of a client that leaves during a pause, and the handover of a slot
+ * is a pause there. They do run one that has waited for MIGRATE. */
 static bool
 stays_paused(struct serve *serve, struct waiter *waiter)
 {
 	bool has_ended = waiter->awaits_shard && waiter->client->end != CLIENT_OPEN;
-	if (!has_ended && !(waiter->paused && waiter_has_left(waiter)))
+	bool is_held = !waiter->awaits_shard && server_group(serve->of.server)->held_slots != NULL;
+	if (!has_ended && !((waiter->paused || is_held) && waiter_has_left(waiter)))
 		return true;
 	serve_return_unanswered(serve, waiter);
 	return false;
