@@ -617,6 +617,20 @@ end_if_used_up(struct repl_lcore *l)
 		sync_hang_up(l, s->ends);
 }
 
+static bool
+is_past_last_write(const struct repl_lcore *l)
+{
+	return l->node->persist->shutdown.state >= SHUTDOWN_SAVING;
+}
+
+/* The final snapshot would lack what we acknowledged from now on. */
+static void
+end_for_shutdown(struct repl_lcore *l)
+{
+	if (is_past_last_write(l) && l->sync->state != SYNC_IDLE && l->sync->state != SYNC_LOADING)
+		sync_hang_up(l, SYNC_END_NONE);
+}
+
 /* Inside a barrier: handles what has arrived, or a part of it. */
 void
 sync_act(struct repl_lcore *l)
@@ -626,6 +640,7 @@ sync_act(struct repl_lcore *l)
 	if (s == NULL)
 		return;
 	sync_drop_half(l);
+	end_for_shutdown(l);
 	if (s->link.conn == NULL)
 		return;
 	if (!uses_file(s) && s->state != SYNC_STREAMING && !s->has_rest && !collect(l))
@@ -724,7 +739,7 @@ connect_again(struct repl_lcore *l)
 {
 	struct sync *s = l->sync;
 	struct repl *repl = l->node;
-	if (group_has_handed_over(repl->group)) { /* shutdown.h L4 */
+	if (group_has_handed_over(repl->group) || is_past_last_write(l)) { /* shutdown.h L1, L4 */
 		s->retry_at_us = l->now_us + REPL_RETRY_US;
 		return;
 	}
@@ -799,6 +814,7 @@ run_link(struct repl_lcore *l)
 {
 	struct sync *s = l->sync;
 	enum sync_end reason = SYNC_END_NONE;
+	end_for_shutdown(l);
 	if (s->state == SYNC_GREETING && s->greeting == GREET_DONE && !greet(l))
 		reason = SYNC_END_NO_MBUF;
 	if (s->state == SYNC_LOADING && s->payload == PAYLOAD_TO_FILE)
