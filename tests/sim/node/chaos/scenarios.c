@@ -197,6 +197,58 @@ load_hangs(void)
 	faults_begin(HUNG_DISK, 1, NEVER);
 }
 
+/* n0 hears of a collision when it knows the epoch of an election, but not yet its outcome. */
+static void
+replaced_primary_collides(void)
+{
+	unsigned primaries = copies_primaries() & ~BIT(0), rival = first_of(primaries);
+	FOR_EACH (node, primaries)
+		rival = strcmp(plan.ids[node], plan.ids[rival]) > 0 ? node : rival;
+	faults_begin_between(BUS_CUT, 0, run.nodes & ~BIT(0), SECOND);
+	faults_begin_between(BUS_CUT, 0, run.nodes & ~copies_shard(0), NEVER);
+	tell(0, "CLUSTER BUMPEPOCH");
+	tell(rival, "CLUSTER BUMPEPOCH");
+	slow_down(0, 300 * MS);
+	slow_down(1, 100 * MS);
+	for (uint64_t us = 0;
+	     us < 5 * T && !node_is_primary(run.hosts[1].node.cluster->cluster->nodes); us += MS)
+		run_sleep(MS);
+	faults_end_all();
+	run_sleep(3 * T);
+	if (copies_owner(0) != 1)
+		violate("n0 has outbid its successor");
+}
+
+static void
+stop_replica_under_writes(void)
+{
+	slow_down(1, 200 * MS);
+	faults_begin(PLANNED_STOP, 1, 2 * SECOND);
+	clients_burst(0);
+	run_sleep(100 * MS);
+}
+
+/* n1 and n2 can elect only if n1 has saved all that it has acknowledged. */
+static void
+stopped_replica_is_whole(void)
+{
+	stop_replica_under_writes();
+	faults_begin(STAYS_DOWN, 0, NEVER);
+}
+
+/* Only n2 has the last writes, and it is cut off for longer than the restarted primary waits. The
+ * shard must go on, and with the file of n1. */
+static void
+best_replica_is_cut_off(void)
+{
+	stop_replica_under_writes();
+	faults_begin(CUT_OFF, 2, 10 * T);
+	faults_begin(CRASH, 0, 2 * SECOND);
+	run_sleep(8 * T);
+	if (copies_owner(0) != 1)
+		violate("n1 has not taken over");
+}
+
 /* ---- shards that stop, and the repairs of the manual ---- */
 
 static void
@@ -315,6 +367,21 @@ target_loses_power(void)
 	faults_begin(MACHINE_POWER, last_primary(), SECOND);
 }
 
+static void
+held_clients_leave(void)
+{
+	const unsigned count = 40;
+	move_until(MOVE_VALKEY, EVENT_GRANT);
+	faults_begin(FREEZE, last_primary(), 3 * SECOND);
+	for (unsigned i = 0; i < count; i++) {
+		struct answer answer;
+		run_ask(0, 10 * MS, &answer, "DEL %sx", slots[0].log);
+	}
+	run_sleep(100 * MS);
+	if (atomic_load(&run.hosts[0].node.clients) >= count)
+		violate("n0 still counts the clients that have left");
+}
+
 /* The claim waits for the disk for longer than a source pauses for a stock target. */
 static void
 target_refuses_clients(void)
@@ -371,6 +438,10 @@ static const struct scenario scenarios[] = {
 	{"shard_stops",              shard_stops,              {SYNC | SHORT},   SHARD_STOPS},
 	{"census_starts_shard",      census_starts_shard,      {SYNC | SHORT | BIT(EVERYSEC)}},
 	{"takeover_starts_shard",    takeover_starts_shard,    {SYNC | SHORT | BIT(EVERYSEC)}},
+	{"replaced_primary_collides", replaced_primary_collides, {SHORT}},
+	{"best_replica_is_cut_off",  best_replica_is_cut_off,  {SHORT | BIT(TWO_REPLICAS)}},
+	{"stopped_replica_is_whole", stopped_replica_is_whole, {SYNC | SHORT}},
+	{"held_clients_leave",       held_clients_leave,       {BIT(DEFAULTS)}},
 	{"load_hangs",               load_hangs,               {SHORT | BIT(ALWAYS)}},
 	{"first_sync_counts",        first_sync_counts,        {BIT(DEFAULTS)}},
 	{"unseen_winner_returns",    unseen_winner_returns,    {SHORT}},
