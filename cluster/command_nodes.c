@@ -294,11 +294,6 @@ command_bumpepoch(struct request *r)
 	struct text_writer reply = text_reply(r->w);
 	bool bumped = epoch_bump(r->c, r->out);
 	text_word(&reply, bumped ? "+BUMPED " : "+STILL ");
-	bool deferred = bumped && !epoch_is_greatest(r->c); /* the gate asks for the next one */
-	uint64_t asked = r->c->consent.attempt.epoch;
-	if (deferred)
-		text_number(&reply, asked != 0 ? asked : r->c->live.current_epoch + 1);
-	else
-		text_number(&reply, view_myself(r->c)->config_epoch);
+	text_number(&reply, view_myself(r->c)->config_epoch);
 	text_word(&reply, "\r\n");
 }

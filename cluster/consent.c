@@ -9,10 +9,10 @@
 #include "cluster/emit.h"
 #include "cluster/epoch.h"
 #include "cluster/module.h"
-#include "cluster/slots.h"
 #include "cluster/view.h"
 #include "cluster/witness.h"
 #include "proto/base/bytes.h"
+#include "proto/base/elapsed.h"
 
 #define LEASE_POLL_MS 5
 #define FAILURES_MAX  3 /* so often the time of an attempt doubles, for slow disks */
@@ -93,13 +93,14 @@ consent_on_role(struct cluster *c)
 	s->leads = s->lost_data = s->first.exists = false;
 	s->wanted_ms = s->forgot_ms = s->outbid_ms = s->granted_ms = 0;
 	s->failures = 0;
-	s->imported = (struct slot_bitmap){{0}};
 	recovery_on_role(c);
 }
 
 static void
-lead(struct cluster *c, const struct roster *first)
+lead(struct cluster *c, uint64_t term, const struct roster *first)
 {
+	if (c->consent.on)
+		term_take(c, term);
 	consent_on_role(c);
 	c->consent.first = *first;
 	c->consent.leads = true;
@@ -107,10 +108,13 @@ lead(struct cluster *c, const struct roster *first)
 	c->health_wanted = true;
 }
 
+/* A node that has lost data must not continue its term. Term 0 would mean none. */
 void
 consent_start_afresh(struct cluster *c)
 {
-	lead(c, &(struct roster){.exists = true});
+	if (c->consent.lost_data && c->nodes[0].term >= c->live.current_epoch)
+		epoch_raise_current(c, c->nodes[0].term + 1);
+	lead(c, greater(c->live.current_epoch, 1), &(struct roster){.exists = true});
 }
 
 bool
@@ -244,7 +248,7 @@ consent_take_over(struct cluster *c, uint64_t epoch, struct effects *out)
 	}
 	election_win(c, out);
 	if (s->on)
-		lead(c, &first);
+		lead(c, epoch, &first);
 	return true;
 }
 
@@ -261,21 +265,7 @@ on_consent(struct cluster *c, uint32_t sender, uint64_t epoch, const struct witn
 	emit_trace(c, out, TRACE_CONSENT_RECEIVED, sender, epoch);
 }
 
-/* ---- a primary that wants a new epoch ---- */
-
-/* Without slots and without members there is nothing that an epoch could take from anybody. */
-bool
-consent_defers_epoch(struct cluster *c)
-{
-	struct consent *s = &c->consent;
-	const struct node *me = &c->nodes[0];
-	if (!s->on || !node_is_primary(me) ||
-	    (me->slot_count == 0 && witness_roster(c)->members.count == 0))
-		return false;
-	s->wanted_ms = s->wanted_ms != 0 ? s->wanted_ms : c->now_ms;
-	s->requests++;
-	return true;
-}
+/* ---- a primary ---- */
 
 void
 consent_on_forget(struct cluster *c, const struct node_id *id)
@@ -289,11 +279,9 @@ consent_on_forget(struct cluster *c, const struct node_id *id)
 }
 
 bool
-consent_awaits_epoch(const struct cluster *c)
+consent_awaits_member(const struct cluster *c)
 {
-	uint64_t wanted_ms = c->consent.wanted_ms;
-	return (wanted_ms != 0 && c->now_ms < wanted_ms + election_timeout_ms(c)) ||
-	       c->consent.forgot_ms != 0 || c->live.config_epoch != c->durable.config_epoch;
+	return c->consent.forgot_ms != 0;
 }
 
 static void
@@ -309,21 +297,17 @@ watch_forgotten(struct cluster *c)
 
 /* A primary that leads keeps its roster. */
 static void
-take_epoch(struct cluster *c, const struct roster *first, struct effects *out)
+take_term(struct cluster *c, const struct roster *first)
 {
 	struct consent *s = &c->consent;
-	struct slot_bitmap imported = s->imported;
-	epoch_take(c, s->attempt.epoch, out);
-	if (!s->leads) {
+	if (s->leads) {
+		term_take(c, s->attempt.epoch);
+	} else {
 		set_mark_early(c, first);
-		lead(c, first);
+		lead(c, s->attempt.epoch, first);
 	}
 	s->attempt = (struct consent_attempt){0};
 	s->wanted_ms = s->outbid_ms = 0;
-	s->imported = (struct slot_bitmap){{0}};
-	for (unsigned slot = 0; slot < SLOT_COUNT; slot++)
-		if (slot_bitmap_has(&imported, slot) && c->importing_from[slot] != NODE_NONE)
-			slots_settle(c, (uint16_t)slot, 0, out);
 }
 
 /* S6. A replica that is taking over needs a lease for that, so it gets that long and T/2 more. */
@@ -333,8 +317,7 @@ watch_promises(struct cluster *c)
 	struct consent *s = &c->consent;
 	const struct sync_report *report = &c->facts->sync;
 	uint64_t timeout_ms = c->config.node_timeout_ms;
-	if (report->outbid_by <= c->nodes[0].config_epoch ||
-	    !epoch_is_credible(c, report->outbid_by))
+	if (report->outbid_by <= c->nodes[0].term || !epoch_is_credible(c, report->outbid_by))
 		return;
 	s->outbid_ms = s->outbid_ms != 0 ? s->outbid_ms : c->now_ms;
 	if (s->wanted_ms != 0 ||
@@ -362,22 +345,11 @@ seek_epoch(struct cluster *c, struct effects *out)
 		emit_trace(c, out, TRACE_CONSENT_OVERDUE, 0, s->attempt.epoch);
 	}
 	if (has_consent(c, &first, out))
-		take_epoch(c, &first, out);
+		take_term(c, &first);
 }
 
-/* S8. A promise above our epoch may have been given to another node, except by the legacy rules. */
-static bool
-may_resume(const struct cluster *c)
-{
-	const struct sync_report *report = &c->facts->sync;
-	const struct node *me = &c->nodes[0];
-	return c->consent.lost_data && report->whole && !report->lacks_tail &&
-	       node_id_equal(&report->roster.primary, &me->id) &&
-	       report->roster.since.epoch == me->config_epoch &&
-	       (c->live.promise <= me->config_epoch || report->roster.legacy);
-}
-
-/* S13. Voters correct a restarted primary's claim to slots before it may serve (health.h). */
+/* S8, S13. A restarted primary always asks, because only the others can tell that its files are an
+ * old copy. It first gives them the time to answer. */
 static void
 seek_lead(struct cluster *c, struct effects *out)
 {
@@ -385,14 +357,12 @@ seek_lead(struct cluster *c, struct effects *out)
 	struct roster first;
 	uint64_t limit_ms = (sync_lease_ms(c->config.node_timeout_ms) + CONSENT_RETRY_MS)
 			    << s->failures;
-	if (may_resume(c)) {
-		lead(c, &c->facts->sync.roster);
-	} else if (!c->recovery.stands || c->now_ms < c->health.started_ms + HEALTH_WRITABLE_MS) {
+	if (!c->recovery.stands || c->now_ms < c->health.started_ms + HEALTH_WRITABLE_MS) {
 		s->attempt = (struct consent_attempt){0};
 	} else if (s->attempt.epoch == 0) {
 		begin_attempt(c, c->live.current_epoch + 1, out);
 	} else if (has_consent(c, &first, out)) {
-		take_epoch(c, &first, out);
+		take_term(c, &first);
 	} else if (c->now_ms > s->attempt.began_ms + limit_ms) {
 		s->attempt = (struct consent_attempt){0};
 		s->failures += s->failures < FAILURES_MAX;
@@ -404,8 +374,8 @@ run_primary(struct cluster *c, struct effects *out)
 {
 	struct consent *s = &c->consent;
 	const struct node *me = &c->nodes[0];
-	if (node_votes(me))
-		raise_promise(c, me->config_epoch);
+	if (node_votes(me) || c->live.mark.members.count > 0)
+		raise_promise(c, me->term);
 	if (!witness_is_ready(c))
 		return;
 	if (s->forgot_ms != 0)
@@ -431,7 +401,7 @@ refuse(struct cluster *c, uint32_t asker, uint64_t epoch, enum consent_refusal r
 	emit_trace(c, out, TRACE_CONSENT_REFUSED, asker, refusal);
 }
 
-/* The other replica of our set has the votes, and lacks writes. It waits for us in vain. */
+/* The other replica of our set stands, and lacks writes. It waits for us in vain. */
 static void
 stand_instead(struct cluster *c, uint32_t asker, uint64_t epoch, struct effects *out)
 {
@@ -456,7 +426,7 @@ judge(const struct cluster *c, const struct consent_grant *asked, const uint8_t 
 		return CONSENT_PROMISED;
 	struct sync_position now = witness_of_self(c).position;
 	if (c->consent.leads)
-		now = (struct sync_position){c->nodes[0].config_epoch, c->facts->offset};
+		now = (struct sync_position){c->nodes[0].term, c->facts->offset};
 	return sync_is_ahead(now, asked->position) ? CONSENT_AHEAD : CONSENT_GIVEN;
 }
 
@@ -630,8 +600,7 @@ consent_update_orders(struct cluster *c)
 	struct sync_orders *orders = &s->orders;
 	const struct node *me = &c->nodes[0];
 	bool primary = node_is_primary(me);
-	bool saved = persist_role_is_durable(c) &&
-		     (!primary || c->durable.config_epoch == me->config_epoch);
+	bool saved = persist_role_is_durable(c) && (!primary || c->durable.term == me->term);
 	orders->on = s->on;
 	if (!s->on)
 		return;
@@ -653,7 +622,7 @@ consent_update_orders(struct cluster *c)
 		return;
 	orders->is_primary = primary;
 	orders->leads = s->leads;
-	orders->epoch = primary ? me->config_epoch : 0;
+	orders->epoch = primary ? me->term : 0;
 	if (s->first.exists) {
 		orders->first = s->first;
 		orders->first.primary = me->id;

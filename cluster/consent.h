@@ -1,8 +1,8 @@
-/* cluster/consent.h - the gate of sync-replication: no node of a shard takes a new config epoch
+/* cluster/consent.h - the gate of sync-replication: no node of a shard begins a term (term.h)
  * without the consent that shows it to have every acknowledged write (RULES.md S4 to S9).
  *
  *     asker                                        another member
- *     has the votes, or is the primary
+ *     stands, or is the primary
  *     raises its promise, cuts its link
  *     ASK(epoch, position, shard) ---------------> raises its promise, cuts its link or stops
  *                                                  is not ahead; its promise is on disk
@@ -69,14 +69,13 @@ struct consent {
 	uint64_t refused_epoch; /* of the last ASK that was refused */
 	/* The rest is a primary's. */
 	bool leads;
-	bool lost_data;              /* it has restarted, and has not led since (S8) */
-	struct roster first;         /* if it exists, the next orders begin a term with it */
-	uint32_t failures;           /* attempts since it has stopped leading */
-	uint64_t wanted_ms;          /* since when it wants a new epoch; 0: it does not */
-	uint64_t forgot_ms;          /* since when a forgotten member awaits its replacement */
-	uint64_t requests;           /* how often a command has asked for one of these two */
-	uint64_t outbid_ms;          /* since when a replica's promise is above its epoch */
-	struct slot_bitmap imported; /* slots that become ours with the new epoch */
+	bool lost_data;      /* it has restarted, and has not led since (S8) */
+	struct roster first; /* if it exists, the next orders begin a term with it */
+	uint32_t failures;   /* attempts since it has stopped leading */
+	uint64_t wanted_ms;  /* since when it wants a new term; 0: it does not */
+	uint64_t forgot_ms;  /* since when a forgotten member awaits its replacement */
+	uint64_t requests;   /* how often a command has forgotten a member */
+	uint64_t outbid_ms;  /* since when a replica's promise is above its epoch */
 };
 
 const char *consent_refusal_name(enum consent_refusal refusal);
@@ -94,16 +93,13 @@ enum election_refusal consent_decide_standing(const struct cluster *c, bool manu
 bool consent_is_member(const struct cluster *c);
 /* Returns whether the shard would stop if this replica left it. */
 bool consent_is_last_member(const struct cluster *c);
-/* Takes over if this replica, which has the votes for the epoch, may do so now, and returns
+/* Takes over if this replica, whose election has this epoch, may do so now, and returns
  * whether it has. Until then call it in each run of the election. */
 bool consent_take_over(struct cluster *c, uint64_t epoch, struct effects *out);
 /* Call this when CLUSTER FORGET has removed a node. */
 void consent_on_forget(struct cluster *c, const struct node_id *id);
-/* Returns true if this primary cannot take a new epoch at once. The gate then gets one for it. */
-bool consent_defers_epoch(struct cluster *c);
-/* Returns whether such an epoch, or the replacement of a forgotten member, may still come soon, so
- * that a reply should wait for it. */
-bool consent_awaits_epoch(const struct cluster *c);
+/* Returns whether a forgotten member may still be replaced soon, so that a reply should wait. */
+bool consent_awaits_member(const struct cluster *c);
 
 /* Handles a MODULE message. One that is not ASK, CONSENT or STATUS is ignored. */
 void consent_on_message(struct cluster *c, uint32_t sender, const struct bus_module *module,

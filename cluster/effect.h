@@ -111,6 +111,9 @@ enum cluster_trace {
 	TRACE_SUSPICION_CONFIRMED, /* by us, to the replica node */
 	TRACE_DISREGARDED,         /* our replica node; number: ms since its last echo */
 	TRACE_DETECTOR_REFUSED,    /* number: enum detector_refusal */
+	TRACE_VOTES_WAIVED,        /* term.h; number: the term for which consent is enough */
+	TRACE_DEPOSED_CLAIM,       /* node still claims to lead; number: its term */
+	TRACE_TERM_RECALLED,       /* node follows us in the term number, unknown to nodes.conf */
 	TRACE_COUNT,
 };
 

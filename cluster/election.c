@@ -109,7 +109,8 @@ election_decide(const struct cluster *c, bool manual)
 	bool recovers = c->recovery.stands;
 	if (!manual && present_cause(c) == FAILOVER_NO_CAUSE)
 		return ELECTION_PRIMARY_ALIVE;
-	if (primary->slot_count == 0 && !primary->yields && !recovers)
+	if (primary->slot_count == 0 && !primary->yields && !recovers &&
+	    !(node_is_primary(primary) && term_elects(c)))
 		return ELECTION_PRIMARY_EMPTY;
 	if (!c->facts->data_alive)
 		return ELECTION_DATA_STALLED;
@@ -285,7 +286,7 @@ move_to(struct cluster *c, enum election_state state)
 	e->state = state;
 	if (state != ELECTION_ASKING) {
 		e->epoch = e->overtaken_ms = 0;
-		e->is_split = e->is_outbid = false;
+		e->is_split = e->is_outbid = e->waives_votes = false;
 		e->votes = (struct voter_set){0};
 	}
 }
@@ -397,7 +398,7 @@ ask(struct cluster *c, struct effects *out)
 	c->live.current_epoch = e->epoch;
 	ballot_spend_all(c); /* L3 */
 	persist_want(c);
-	c->failover_wanted |= election_votes_needed(c) == 0;
+	c->failover_wanted |= election_votes_needed(c) == 0 || term_elects(c);
 	request(c, true, out);
 	emit_trace(c, out, TRACE_ELECTION_ASKING, c->nodes[0].primary, e->epoch);
 }
@@ -438,12 +439,40 @@ election_votes_needed(const struct cluster *c)
 	return is_fenced && c->voter_count == quorum ? quorum - 1 : quorum;
 }
 
+/* Without the votes our view may have slots that have left the shard, and a new config epoch would
+ * take them back (RULES.md T2). */
 void
 election_win(struct cluster *c, struct effects *out)
 {
-	emit_trace(c, out, TRACE_WON, 0, c->election.epoch);
-	claim_begin(c, c->election.epoch, is_early(c));
-	election_take_over(c, c->election.epoch, out);
+	const struct election *e = &c->election;
+	const struct node *old = &c->nodes[c->nodes[0].primary];
+	bool has_votes = e->votes.count >= election_votes_needed(c) || old->slot_count == 0;
+	bool inherits = c->consent.on && (!has_votes || e->epoch <= old->config_epoch);
+	emit_trace(c, out, TRACE_WON, 0, e->epoch);
+	claim_begin(c, e->epoch, is_early(c) && !inherits);
+	election_take_over(c, inherits ? old->config_epoch : e->epoch, out);
+	c->term.owes_epoch = inherits;
+}
+
+static bool
+has_enough_votes(const struct cluster *c)
+{
+	return c->election.waives_votes || c->election.votes.count >= election_votes_needed(c);
+}
+
+/* Voters refuse a request that is not forced if they hear the primary again. We respect that while
+ * it sends us records. */
+static void
+consider_waiver(struct cluster *c, struct effects *out)
+{
+	struct election *e = &c->election;
+	e->waives_votes = e->waives_votes && term_elects(c);
+	if (e->state != ELECTION_ASKING || has_enough_votes(c) || !term_elects(c) ||
+	    (!causes[e->cause].is_forced && c->now_ms < c->facts->sync.lease_until_ms) ||
+	    (electorate_is_reachable(c) && c->now_ms < e->start_at_ms + TERM_VOTES_MS))
+		return;
+	e->waives_votes = true;
+	emit_trace(c, out, TRACE_VOTES_WAIVED, 0, e->epoch);
 }
 
 /* Returns when we give up an attempt whose epoch another node has reached (L7). */
@@ -451,8 +480,7 @@ static uint64_t
 end_of_patience(struct cluster *c)
 {
 	struct election *e = &c->election;
-	if (!is_eager(c) || e->votes.count >= election_votes_needed(c) ||
-	    c->durable.current_epoch < e->epoch ||
+	if (!is_eager(c) || has_enough_votes(c) || c->durable.current_epoch < e->epoch ||
 	    (!e->is_split && c->live.current_epoch == e->epoch))
 		return UINT64_MAX;
 	if (e->overtaken_ms == 0) {
@@ -502,8 +530,7 @@ follow_cause(struct cluster *c)
 	struct election *e = &c->election;
 	enum failover_cause cause = present_cause(c);
 	bool goes_on = e->state == ELECTION_ASKING &&
-		       (causes[cause].is_forced || e->votes.count >= election_votes_needed(c) ||
-			goes_one_at_a_time(c));
+		       (causes[cause].is_forced || has_enough_votes(c) || goes_one_at_a_time(c));
 	if (!goes_on && causes[cause].rank_ms != causes[e->cause].rank_ms)
 		election_reset(c);
 	e->cause = cause;
@@ -527,7 +554,8 @@ election_run(struct cluster *c, struct effects *out)
 		return;
 	}
 	follow_cause(c);
-	if (e->state == ELECTION_ASKING && e->votes.count >= election_votes_needed(c) &&
+	consider_waiver(c, out);
+	if (e->state == ELECTION_ASKING && has_enough_votes(c) &&
 	    consent_take_over(c, e->epoch, out))
 		return;
 	if (e->state != ELECTION_IDLE &&
@@ -595,7 +623,7 @@ election_on_epoch(struct cluster *c, uint64_t config_epoch)
 	if (config_epoch == c->live.current_epoch)
 		e->opened_ms = 0;
 	c->failover_wanted |= e->state != ELECTION_IDLE && is_eager(c);
-	if (e->state != ELECTION_ASKING || config_epoch < e->epoch)
+	if (e->state != ELECTION_ASKING || config_epoch < e->epoch || e->waives_votes)
 		return;
 	if (config_epoch > e->epoch && c->config.quick_election && is_eager(c) &&
 	    (electorate_can_elect_late(c) || (e->votes.count > 0 && goes_one_at_a_time(c))))

@@ -109,6 +109,7 @@ struct election {
 	bool is_split, is_outbid; /* a rival asks for our epoch; a sibling asks for a later one */
 	uint32_t collisions, chance; /* attempts that ended so; percent added to this one's time */
 	uint64_t opened_ms;  /* when another node began the current epoch; 0: it has been won */
+	bool waives_votes;   /* ASKING: consent alone will do (term.h) */
 	bool best;           /* L5 */
 	uint64_t lost_epoch; /* another node has won it; 0 once that is traced */
 	uint32_t rank, shard_rank;

@@ -93,6 +93,7 @@ fill_head(const struct cluster *c, struct bus_head *head, enum bus_type type,
 				  .config_epoch = state->config_epoch,
 				  .offset = c->data_left ? 0 : own.offset,
 				  .history = own.history,
+				  .term = state->term,
 				  .sender = me->id,
 				  .replica_of = state->replica_of,
 				  .slots = state->slots,
@@ -108,7 +109,7 @@ fill_head(const struct cluster *c, struct bus_head *head, enum bus_type type,
 	head->flags = (uint16_t)(flags | (replica ? NODE_REPLICA : NODE_PRIMARY));
 	memcpy(head->my_ip, c->config.ip, BUS_IP_LEN);
 	if (c->consent.on)
-		head->message_flags |= BUS_SYNC_REPLICATION;
+		head->message_flags |= BUS_SYNC_REPLICATION | BUS_TERMS;
 	if (c->config.quick_election)
 		head->message_flags |= BUS_QUICK_ELECTION | BUS_TWO_PHASES;
 	if (replica && c->config.quick_election && election_is_pending(c))

@@ -71,7 +71,7 @@ set_own(struct cluster *c, uint64_t epoch)
 {
 	epoch_raise_current(c, epoch);
 	view_myself(c)->config_epoch = epoch;
-	c->election.opened_ms = 0;
+	c->election.opened_ms = c->term.owes_epoch = 0;
 	c->broadcast = PONG_TO_ALL; /* Valkey 8.1 */
 	persist_want(c);
 }
@@ -98,7 +98,7 @@ epoch_on_collision(struct cluster *c, uint32_t sender, const struct bus_head *he
 		c->nodes[sender].ping_pending = true; /* its answer brings us here again */
 		return;
 	}
-	if (consent_defers_epoch(c))
+	if (!term_may_take_epoch(c))
 		return;
 	set_own(c, next_epoch(c));
 	emit_trace(c, out, TRACE_EPOCH_COLLISION, sender, me->config_epoch);
@@ -119,8 +119,7 @@ epoch_bump(struct cluster *c, struct effects *out)
 {
 	if (epoch_is_greatest(c))
 		return false;
-	if (!consent_defers_epoch(c))
-		epoch_take(c, next_epoch(c), out);
+	epoch_take(c, next_epoch(c), out);
 	return true;
 }
 

@@ -36,7 +36,7 @@ bool epoch_is_delayed(const struct cluster *c, uint32_t node, uint64_t config_ep
 void epoch_raise_current(struct cluster *c, uint64_t epoch);
 /* Returns whether our config epoch is the current epoch, and not 0. */
 bool epoch_is_greatest(const struct cluster *c);
-/* Makes this our config epoch, without a vote and without consent. */
+/* Makes this our config epoch, without a vote. */
 void epoch_take(struct cluster *c, uint64_t epoch, struct effects *out);
 /* Raises the current epoch, and a primary's config epoch, to those in its header (Q1). */
 void epoch_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head);
@@ -50,7 +50,7 @@ void epoch_on_collision(struct cluster *c, uint32_t sender, const struct bus_hea
 void epoch_raise_node(struct cluster *c, uint32_t node, uint64_t config_epoch);
 /*
  * Takes a new config epoch without a vote. Returns false ("STILL") if ours is already the current
- * epoch and not 0. With sync-replication the epoch comes later, after a consent (consent.h).
+ * epoch and not 0.
  */
 bool epoch_bump(struct cluster *c, struct effects *out);
 /* Carries out CLUSTER SET-CONFIG-EPOCH, or returns why not. */

@@ -104,6 +104,7 @@ take_new_identity(struct cluster *c)
 	view_rename(c, 0, &id);
 	c->data_shard = me->shard_id = view_random_id(c);
 	me->config_epoch = 0;
+	me->term = c->consent.on; /* the first */
 	c->live = (struct public_state){0};
 	/* No peer knows the new identity, so it may be shown before it is saved. */
 	c->durable = c->live;
@@ -123,6 +124,8 @@ reset_node(struct cluster *c, bool hard, struct effects *out)
 	election_reset(c);
 	if (node_is_replica(me))
 		role_leave_shard(c, out);
+	else if (c->consent.on) /* our next term must not count in the shard that we leave */
+		c->data_shard = me->shard_id = view_random_id(c);
 	for (unsigned slot = 0; slot < SLOT_COUNT; slot++)
 		view_set_owner(c, (uint16_t)slot, NODE_NONE);
 	slots_close_all(c);

@@ -82,6 +82,15 @@ health_fence_at(const struct cluster *c)
 	return few_ms;
 }
 
+/* With sync-replication the lease shows that the primary has not been replaced. In a minority no
+ * owner can be marked FAIL, so full coverage cannot be assumed there. */
+static bool
+serves_in_minority(const struct cluster *c)
+{
+	return c->consent.on && !c->config.require_full_coverage && c->voter_count > 0 &&
+	       c->live.mark.exists && c->recovery.wait == SYNC_WAIT_NONE;
+}
+
 static enum health_reason
 reason_of_view(const struct cluster *c)
 {
@@ -89,7 +98,7 @@ reason_of_view(const struct cluster *c)
 		return HEALTH_SLOT_UNOWNED;
 	if (c->config.require_full_coverage && owner_failed(c))
 		return HEALTH_OWNER_FAILED;
-	if (reachable_count(c) < view_quorum(c))
+	if (reachable_count(c) < view_quorum(c) && !serves_in_minority(c))
 		return HEALTH_MINORITY;
 	return is_fenced(c) ? HEALTH_FENCED : HEALTH_OK;
 }
@@ -135,7 +144,10 @@ health_run(struct cluster *c, struct effects *out)
 	if (c->facts->loading && node_is_primary(&c->nodes[0]))
 		h->loading_ms = c->now_ms;
 	enum health_reason reason = health_decide(c);
-	if ((reachable_count(c) < view_quorum(c) && !is_new(c)) || reason == HEALTH_FENCED)
+	bool has_lease = c->consent.on && c->live.mark.members.count > 0;
+	if ((reachable_count(c) < view_quorum(c) && !is_new(c) && !has_lease &&
+	     !serves_in_minority(c)) ||
+	    reason == HEALTH_FENCED)
 		h->minority_ms = c->now_ms;
 	if (h->reason == reason && h->ok == (reason == HEALTH_OK))
 		return;

@@ -1,7 +1,7 @@
 /* cluster/health.h - is the cluster ok, as far as this node can tell: may it serve (RULES.md A37)?
  *
  * H1  fail: a slot without owner or with a failed one (require_full_coverage), or fewer than a
- *     quorum of voting primaries in reach. A minority never serves.
+ *     quorum of voting primaries in reach. RULES.md T5 has the exception for sync-replication.
  * H2  A primary is not ok for HEALTH_WRITABLE_MS after its start and after loading its file, nor
  *     for clamp(T, 0.5 s, 5 s) after it was in a minority: it may have been replaced and not
  *     know. A replica does not wait.

@@ -51,7 +51,7 @@ can_be_answered(const struct cluster *c)
 	uint32_t voters = 0;
 	for (uint32_t i = 1; i < c->high; i++)
 		voters += c->nodes[i].in_use && node_votes(&c->nodes[i]) && c->nodes[i].in != 0;
-	return voters >= election_votes_needed(c);
+	return voters >= election_votes_needed(c) || term_elects(c);
 }
 
 /* An earlier attempt, or the pause after it, must not delay the manual failover (election.h L4). */

@@ -43,6 +43,7 @@ cluster_sources = files(
   'succession.c',
   'sync_switch.c',
   'takeover.c',
+  'term.c',
   'text.c',
   'view.c',
   'witness.c',

@@ -22,6 +22,8 @@
 #define VAR_PROMISE         "syncPromise"
 #define VAR_MARK            "syncMark"
 #define VAR_NOTE            "syncNote"
+#define VAR_OWES_EPOCH      "syncOwesEpoch"
+#define VAR_SYNC_TERM       "sync-term:"
 #define VAR_SHARD_ID        "shard-id:"
 #define VAR_NODENAME        "nodename:"
 #define VAR_FOREIGN_OFFSET  "foreign-offset:"
@@ -144,6 +146,7 @@ put_sync_vars(struct text_writer *t, const struct cluster *c)
 {
 	const struct sync_note *note = &c->consent.note;
 	put_number(t, "vars " VAR_PROMISE " ", c->live.promise);
+	put_number(t, "vars " VAR_OWES_EPOCH " ", c->term.owes_epoch);
 	if (c->live.mark.exists) {
 		uint8_t text[ROSTER_TEXT_MAX];
 		text_word(t, "vars " VAR_MARK " ");
@@ -181,6 +184,7 @@ nodes_file_write(const struct cluster *c, const struct cluster_facts *facts, voi
 			text_word(&t, "\n");
 		}
 		put_offset(&t, VAR_FOREIGN_OFFSET, n, n->foreign_offset);
+		put_offset(&t, VAR_SYNC_TERM, n, n->term);
 		if (n->unaware_end != 0) {
 			put_vars_of(&t, VAR_UNAWARE, n);
 			text_number(&t, n->unaware_first);
@@ -644,6 +648,12 @@ fill_number(struct span value, uint64_t *number)
 }
 
 static enum nodes_file_status
+fill_term(struct cluster *c, uint32_t node, struct span value)
+{
+	return node != NODE_NONE ? fill_number(value, &c->nodes[node].term) : NODES_FILE_BAD_VARS;
+}
+
+static enum nodes_file_status
 fill_var(struct reader *r, struct span name, struct span value)
 {
 	struct span of;
@@ -669,6 +679,10 @@ fill_var(struct reader *r, struct span name, struct span value)
 		return fill_number(value, &r->c->restart.won_offset);
 	if (word_is(name, VAR_TERM_RESUMED))
 		return fill_number(value, &r->c->restart.term_resumed);
+	if (word_is(name, VAR_OWES_EPOCH))
+		return fill_number(value, &r->c->term.owes_epoch);
+	if (starts_with(name, VAR_SYNC_TERM, &of))
+		return fill_term(r->c, named_node(r->c, of), value);
 	if (word_is(name, VAR_MARK))
 		return roster_parse(value, &r->c->live.mark) ? NODES_FILE_OK : NODES_FILE_BAD_VARS;
 	if (word_is(name, VAR_NOTE))

@@ -45,6 +45,7 @@ persist_live(struct cluster *c)
 	c->live.replica_of = (struct node_id){{0}};
 	if (node_is_replica(me) && me->primary != NODE_NONE)
 		c->live.replica_of = c->nodes[me->primary].id;
+	c->live.term = shown != NODE_NONE && c->consent.on ? c->nodes[shown].term : 0;
 	if (shown == NODE_NONE) {
 		c->live.config_epoch = 0;
 		c->live.slots = (struct slot_bitmap){{0}};
@@ -86,7 +87,7 @@ needs_fsync(const struct cluster *c)
 {
 	const struct public_state *live = &c->live, *durable = &c->durable;
 	return live->current_epoch != durable->current_epoch ||
-	       live->config_epoch != durable->config_epoch ||
+	       live->config_epoch != durable->config_epoch || live->term != durable->term ||
 	       live->last_vote_epoch != durable->last_vote_epoch ||
 	       live->promise != durable->promise || !roster_equal(&live->mark, &durable->mark) ||
 	       !node_id_equal(&live->replica_of, &durable->replica_of);

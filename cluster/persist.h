@@ -29,7 +29,7 @@ struct cluster;
 struct effects;
 
 struct public_state { /* what our frames say of ourselves */
-	uint64_t current_epoch, config_epoch;
+	uint64_t current_epoch, config_epoch, term;
 	struct node_id replica_of; /* all zero: we are a primary */
 	struct node_id shard_id;
 	struct slot_bitmap slots; /* own, or our primary's */

@@ -229,7 +229,7 @@ obstacle_of(const struct cluster *c, const struct node *primary)
 		return QUICK_BEHIND;
 	if (c->facts->refuses_writes)
 		return QUICK_CANNOT_WRITE;
-	if (c->election.state != ELECTION_ASKING && !electorate_is_reachable(c))
+	if (c->election.state != ELECTION_ASKING && !electorate_is_reachable(c) && !term_elects(c))
 		return QUICK_NO_QUORUM; /* a request in vain could lock some voters */
 	return c->now_ms < c->quick.until_ms ? QUICK_NO_OBSTACLE : QUICK_NOT_ELECTED;
 }

@@ -113,21 +113,18 @@ is_left_behind(const struct cluster *c)
 	return primary->offset_ms > c->facts->sync.record_ms && !primary->yields;
 }
 
-/* A voter corrects a claim to slots that have moved. A replica needs the votes for that, and a
- * primary must at least have been answered. */
 static bool
 could_stand(const struct cluster *c)
 {
-	const struct node *me = &c->nodes[0];
-	uint32_t voters = node_votes(me);
+	if (node_is_primary(&c->nodes[0]))
+		return !c->consent.leads;
+	uint32_t voters = 0;
 	for (uint32_t i = 1; i < c->high; i++) {
 		const struct node *n = &c->nodes[i];
 		voters += n->in_use && node_votes(n) && n->in != 0 && n->acked_ms != 0;
 	}
-	if (node_is_replica(me))
-		return c->facts->has_data && !c->config.replica_no_failover &&
-		       voters >= election_votes_needed(c);
-	return !c->consent.leads && (c->voter_count == 0 || voters >= view_quorum(c));
+	return c->facts->has_data && !c->config.replica_no_failover &&
+	       (term_elects(c) || voters >= election_votes_needed(c));
 }
 
 static struct status
@@ -219,12 +216,13 @@ may_replace_primary(const struct cluster *c, const struct hearing *h)
 {
 	const struct node *primary = &c->nodes[c->nodes[0].primary];
 	const struct status *status = recovery_status_of(c, &primary->id);
+	bool is_replaceable = node_votes(primary) || (node_is_primary(primary) && term_elects(c));
 	if (node_has(primary, NODE_FAIL))
-		return !consent_is_member(c) && (node_votes(primary) || primary->yields);
+		return !consent_is_member(c) && (is_replaceable || primary->yields);
 	if (status != NULL && (status->flags & STATUS_LEADS) == 0)
 		return true;
 	bool can_fail = c->voter_count > view_quorum(c);
-	return node_votes(primary) && silence_ms(c) >= c->config.node_timeout_ms + lease_ms(c) &&
+	return is_replaceable && silence_ms(c) >= c->config.node_timeout_ms + lease_ms(c) &&
 	       (h->count > 1 || (!can_fail && node_has(primary, NODE_PFAIL)));
 }
 
@@ -316,7 +314,7 @@ nobody_has_a_mark(const struct cluster *c, const struct hearing *h, uint32_t pri
 	return primary == 0 ? h->count > 1 : recovery_status_of(c, &c->nodes[primary].id) != NULL;
 }
 
-/* A node that has just started does not stand before it has reached the voters. */
+/* A node that needs votes does not stand before it has reached the voters. */
 static bool
 all_would_stand(const struct hearing *h)
 {
@@ -336,7 +334,8 @@ wait_of(const struct cluster *c, const struct hearing *h, const struct status *c
 	const struct status *own = h->all[0];
 	uint32_t primary = view_my_primary(c);
 	uint64_t flags = own->flags | h->flags;
-	if (primary == NODE_NONE || !node_votes(&c->nodes[primary]))
+	if (primary == NODE_NONE ||
+	    (!node_votes(&c->nodes[primary]) && own->witness.mark.members.count == 0))
 		return SYNC_WAIT_NONE;
 	if ((own->flags & STATUS_REFUSES) != 0 ||
 	    ((h->flags & STATUS_REFUSES) != 0 && chosen == NULL))
@@ -358,10 +357,11 @@ wait_of(const struct cluster *c, const struct hearing *h, const struct status *c
 		return SYNC_WAIT_OPERATOR;
 	if (!all_members_count(c, &own->witness.mark))
 		return SYNC_WAIT_MEMBER;
-	return all_would_stand(h) ? SYNC_WAIT_OPERATOR : SYNC_WAIT_ELECTION;
+	bool is_final = all_would_stand(h) || (term_elects(c) && (flags & STATUS_SERVED) == 0);
+	return is_final ? SYNC_WAIT_OPERATOR : SYNC_WAIT_ELECTION;
 }
 
-/* Every new epoch interrupts a shard for a moment, and commands wait that out. */
+/* Every new term interrupts a shard for a moment, and commands wait that out. */
 static void
 show_wait(struct cluster *c, enum sync_wait wait, struct effects *out)
 {

@@ -125,11 +125,22 @@ is_quorum(struct group group, const struct roster *roster)
 	return alone || votes(group, roster) >= 2;
 }
 
+/* A primary that lacks its own roster's record has started from an old copy of its files. */
+static bool
+has_whole_primary(struct group group, const struct roster *roster)
+{
+	for (uint32_t i = 0; i < group.count; i++)
+		if (node_id_equal(&group.at[i]->id, &roster->primary))
+			return group.at[i]->whole &&
+			       !sync_is_ahead(roster->since, group.at[i]->position);
+	return false;
+}
+
 static bool
 has_all_commits(struct group group, const struct roster *roster)
 {
 	const struct sync_set *set = &roster->set;
-	return has(group, &roster->primary, true) ||
+	return has_whole_primary(group, roster) ||
 	       (set->count > 0 && count_in(group, set, true) == set->count);
 }
 

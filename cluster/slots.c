@@ -367,11 +367,6 @@ slots_settle(struct cluster *c, uint16_t slot, uint32_t node, struct effects *ou
 	uint32_t mine = view_my_primary(c);
 	bool was_mine = mine != NODE_NONE && c->owner[slot] == mine,
 	     imported = node == 0 && c->importing_from[slot] != NODE_NONE;
-	/* Until we have the new epoch, the source's claim would take the slot back. */
-	if (imported && !epoch_is_greatest(c) && consent_defers_epoch(c)) {
-		slot_bitmap_set(&c->consent.imported, slot, true);
-		return;
-	}
 	if (c->migrating_to[slot] != NODE_NONE && slots_key_count(c, slot) == 0)
 		slots_open(c, slot, c->importing_from[slot], NODE_NONE);
 	slots_assign(c, slot, node, out);

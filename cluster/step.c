@@ -96,6 +96,7 @@ step_end(struct cluster *c, struct effects *out)
 	sync_switch_run(c, out);
 	recovery_run(c, out);
 	consent_run(c, out);
+	term_run(c, out);
 	takeover_run(c, out);
 	step_end_failover(c, out);
 	restart_run(c, out);
@@ -202,7 +203,8 @@ judge_head(const struct cluster *c, const struct bus_head *head, const struct bu
 		return MESSAGE_BAD_ID;
 	if (node_id_equal(&head->sender, &head->replica_of))
 		return MESSAGE_OWN_REPLICA;
-	if (!epoch_is_credible(c, head->current_epoch) || !epoch_is_credible(c, head->config_epoch))
+	if (!epoch_is_credible(c, head->current_epoch) ||
+	    !epoch_is_credible(c, head->config_epoch) || !epoch_is_credible(c, head->term))
 		return MESSAGE_EPOCH_TOO_GREAT;
 	if (head->type == BUS_UPDATE && !epoch_is_credible(c, msg->update.config_epoch))
 		return MESSAGE_EPOCH_TOO_GREAT;
@@ -230,6 +232,7 @@ take_head(struct cluster *c, uint32_t sender, const struct cluster_event *event,
 	n->sync_replication = (head->message_flags & BUS_SYNC_REPLICATION) != 0;
 	n->quick_election = (head->message_flags & BUS_QUICK_ELECTION) != 0;
 	n->two_phases = (head->message_flags & BUS_TWO_PHASES) != 0;
+	n->knows_terms = (head->message_flags & BUS_TERMS) != 0;
 	n->stands = (head->message_flags & BUS_STANDS) != 0;
 	n->ping_pending |= n->stands && n->primary == 0 && !c->health.ok; /* we wait for its end */
 	n->lost_primary = (head->flags & NODE_PRIMARY_FAIL) != 0;
@@ -238,6 +241,7 @@ take_head(struct cluster *c, uint32_t sender, const struct cluster_event *event,
 	quick_on_head(c, sender, head);
 	link_bind_in(c, sender, event->link, out);
 	epoch_on_head(c, sender, head);
+	term_recall(c, sender, head, out);
 	if ((head->message_flags & BUS_PAUSED) != 0)
 		manual_on_paused(c, sender, head);
 }
@@ -257,10 +261,11 @@ take_heartbeat(struct cluster *c, uint32_t sender, const struct cluster_event *e
 	if (msg->head.type == BUS_PONG && event->link == n->out)
 		link_on_pong(c, sender, out);
 	bool is_newcomer = restart_is_newcomer(c, sender);
-	role_on_head(c, sender, &msg->head, out);
+	bool is_current = term_on_role(c, sender, &msg->head, out);
 	restart_note_offset(c, sender, is_newcomer);
 	role_on_shard_id(c, sender, &msg->ping);
-	slots_on_head(c, sender, &msg->head, out);
+	if (is_current)
+		term_on_claim(c, sender, msg, out);
 	epoch_on_collision(c, sender, &msg->head, out);
 	gossip_process(c, sender, msg, out);
 	gossip_process_extensions(c, sender, &msg->ping, out);
@@ -346,7 +351,8 @@ on_other(struct cluster *c, uint32_t sender, const struct cluster_event *event, 
 		election_on_vote(c, sender, &msg->head, out);
 		break;
 	case BUS_UPDATE:
-		refusal = of_update[slots_on_update(c, sender, &msg->update, out)];
+		if (!term_on_update(c, &msg->update, out))
+			refusal = of_update[slots_on_update(c, sender, &msg->update, out)];
 		break;
 	case BUS_MFSTART:
 		refusal = of_mfstart[manual_on_mfstart(c, sender, event->link, out)];

@@ -32,7 +32,7 @@ struct sync_orders {
 	uint64_t number;
 	uint64_t floor;   /* take nothing from a primary whose epoch is below this */
 	uint64_t promise; /* it is on disk; take nothing from a primary of a greater epoch */
-	uint64_t epoch;   /* with is_primary: our config epoch, which is on disk */
+	uint64_t epoch;   /* with is_primary: our term, which is on disk */
 	uint64_t terms;   /* when this grows, lead with the first roster */
 	struct roster first;
 	struct roster mark;     /* it is on disk */
@@ -62,7 +62,6 @@ struct sync_report {
 	bool is_current; /* false: replication is changing its role, and the rest means nothing */
 	bool whole;
 	bool leads;
-	bool lacks_tail;    /* it may have sent more in the epoch that it led than its file has */
 	bool file_vouches;  /* appendfsync always is to keep this node whole (S12) */
 	bool roster_is_due; /* it may become the mark: a file that vouches has its record */
 	bool committed;     /* a primary: the first record of the roster is */

@@ -32,7 +32,7 @@ primary_may_end(const struct cluster *c)
 		if (status == NULL || (status->flags & STATUS_KEEPS_MODE) != 0)
 			return false;
 	}
-	return c->consent.leads && c->consent.wanted_ms == 0;
+	return c->consent.leads && c->consent.wanted_ms == 0 && !c->term.owes_epoch;
 }
 
 bool

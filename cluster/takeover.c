@@ -45,8 +45,6 @@ has_new_epoch(struct cluster *c, struct effects *out)
 {
 	if (c->nodes[0].config_epoch > c->takeover.known_epoch && epoch_is_greatest(c))
 		return true;
-	if (c->consent.wanted_ms != 0 || consent_defers_epoch(c))
-		return false;
 	epoch_take(c, c->live.current_epoch + 1, out);
 	return true;
 }

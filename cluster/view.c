@@ -425,7 +425,6 @@ cluster_format(void *mem, uint32_t nodes_max, const struct cluster_config *confi
 	c->health.started_ms = now_ms;
 	c->manual.replica = NODE_NONE;
 	c->consent.on = config->sync_replication;
-	consent_start_afresh(c);
 	c->detector.next_at_ms = c->detector.acknowledges_until_ms = UINT64_MAX;
 	c->tick_at_ms = now_ms;
 	struct node_id id = view_random_id(c);
@@ -433,6 +432,7 @@ cluster_format(void *mem, uint32_t nodes_max, const struct cluster_config *confi
 	ASSERT(me == 0);
 	c->data_shard = c->nodes[me].shard_id = view_random_id(c);
 	c->nodes[me].quick_election = config->quick_election;
+	consent_start_afresh(c);
 	persist_want(c);
 	persist_loaded(c);
 	return c;

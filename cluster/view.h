@@ -32,6 +32,7 @@
 #include "cluster/recovery.h"
 #include "cluster/restart.h"
 #include "cluster/takeover.h"
+#include "cluster/term.h"
 
 #define NODE_NONE          UINT32_MAX
 #define VIEW_BLACKLIST_MAX 256
@@ -56,6 +57,7 @@ struct node {
 	bool quick_election;   /* likewise: it has cluster-quick-election */
 	bool lost_primary;     /* likewise: its primary is FAIL, or its quick.is_final */
 	bool two_phases, stands; /* likewise: BUS_TWO_PHASES, BUS_STANDS */
+	bool knows_terms;        /* likewise: BUS_TERMS */
 	bool has_token;
 	uint32_t slot_count;
 	uint32_t primary;      /* index; NODE_NONE: a primary, or one whose primary is unknown */
@@ -83,6 +85,9 @@ struct node {
 	uint64_t accept_epoch, accept_after; /* we owe it ACCEPT after this save; epoch 0: no */
 	uint64_t created_ms;
 	uint64_t config_epoch;
+	/* This is the term that it leads or follows (term.h), and its current epoch when we first
+	 * heard that. Either is 0 if it is not known. */
+	uint64_t term, term_seen_in;
 	uint32_t replica_count, replica_before, ok_replica_count; /* see migrate_count() */
 	uint64_t offset, offset_ms; /* the offset that it last announced, and when */
 	/* These say when it was marked FAIL, when we last voted for one of its replicas, and since
@@ -170,6 +175,7 @@ struct cluster {
 	struct health health;
 	struct restart restart;
 	struct consent consent;
+	struct term term;
 	struct outsider outsider;
 	struct recovery recovery;
 	struct takeover takeover;

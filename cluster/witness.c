@@ -35,7 +35,8 @@ bool
 witness_counts(const struct cluster *c)
 {
 	const struct roster *roster = witness_roster(c);
-	return roster->legacy ? witness_is_whole(c) && node_is_replica(&c->nodes[0])
+	return roster->legacy ? witness_is_whole(c) && (node_is_replica(&c->nodes[0]) ||
+							roster->members.count == 0)
 			      : roster->exists;
 }
 

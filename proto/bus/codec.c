@@ -41,6 +41,7 @@ enum {
 	HEAD_MY_IP = 2168,
 	HEAD_EXTENSIONS = 2214, /* how many */
 	HEAD_ZEROS = 2216,
+	HEAD_TERM = 2220,
 	HEAD_HISTORY = 2228, /* amid the zeros, of which Redis has taken from both ends */
 	HEAD_PPORT = 2246,
 	HEAD_CPORT = 2248,
@@ -274,6 +275,7 @@ static void
 decode_head(const uint8_t *frame, struct bus_head *head)
 {
 	head->port = load_be16(frame + HEAD_PORT);
+	head->term = load_be64(frame + HEAD_TERM);
 	head->history = load_be64(frame + HEAD_HISTORY);
 	head->pport = load_be16(frame + HEAD_PPORT);
 	head->cport = load_be16(frame + HEAD_CPORT);
@@ -586,6 +588,7 @@ encode_head(const struct bus_head *head, uint32_t len, uint8_t *at)
 	memcpy(at + HEAD_REPLICA_OF, head->replica_of.bytes, NODE_ID_LEN);
 	copy_text(at + HEAD_MY_IP, head->my_ip, BUS_IP_LEN);
 	memset(at + HEAD_EXTENSIONS, 0, HEAD_PPORT - HEAD_EXTENSIONS);
+	store_be64(at + HEAD_TERM, head->term);
 	store_be64(at + HEAD_HISTORY, head->history);
 	store_be16(at + HEAD_PPORT, head->pport);
 	store_be16(at + HEAD_CPORT, head->cport);

@@ -116,6 +116,7 @@ enum bus_message_flag {
 	BUS_SYNC_REPLICATION = 64,
 	BUS_DATA_TOO_OLD = 128,
 	/* These are in the second byte. */
+	BUS_TERMS = 0x2000,      /* the sender goes by terms (cluster/term.h) */
 	BUS_TWO_PHASES = 0x4000, /* the sender gives late votes, and accepts claims */
 	BUS_STANDS = 0x8000,     /* it may yet replace its primary */
 };                               /* first mflags byte */
@@ -132,6 +133,7 @@ struct bus_head {
 	uint64_t config_epoch; /* a replica sends its primary's */
 	uint64_t offset;       /* bytes of the replication stream */
 	uint64_t history;      /* ours, in bytes that stock leaves 0 (cluster/position.h) */
+	uint64_t term;         /* likewise (cluster/term.h); a replica sends its primary's */
 	struct node_id sender;
 	struct node_id replica_of; /* all zero: the sender is a primary */
 	char my_ip[BUS_IP_LEN];    /* empty: take the peer address of the connection */

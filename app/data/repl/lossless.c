@@ -125,7 +125,6 @@ report(struct repl_lcore *l)
 		.is_current = s->on,
 		.whole = s->whole,
 		.leads = s->commit.leading,
-		.lacks_tail = s->lacks_tail,
 		.file_vouches = repl_aof_kept_offset(repl) != UINT64_MAX,
 		.roster_is_due = s->hold.is_due,
 		.committed = commit_has_roster(repl),
@@ -171,7 +170,7 @@ begin_epoch(struct repl_lcore *l)
 		first.since = (struct sync_position){s->orders.epoch, 0};
 	s->terms = s->orders.terms;
 	s->whole = s->has_history = true;
-	s->lacks_tail = s->unguarded = false;
+	s->unguarded = false;
 	s->offered_epoch = 0;
 	commit_begin_epoch(l, &first);
 }
@@ -243,7 +242,6 @@ lossless_restore(struct repl_lcore *first, int64_t epoch, bool vouched)
 	s->record = (struct record){.epoch = noted ? note->epoch : position.epoch};
 	if (s->whole) {
 		s->record.roster = note->roster;
-		s->lacks_tail = !noted;
 		notes_add(first->notes, NOTE_NOTICE, "sync-replication: %s.",
 			  noted ? "the loaded data is all that this node had at its shutdown"
 				: "the append-only file has all that this node has acknowledged");

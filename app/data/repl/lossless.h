@@ -25,7 +25,6 @@ struct text;
 struct lossless {
 	bool on;              /* it changes only inside a barrier */
 	bool has_history;     /* the stream's end is an offset of this shard */
-	bool lacks_tail;      /* as in the report */
 	bool whole;           /* S8 */
 	struct record record; /* the last one; of one in a file or snapshot, only the epoch */
 	struct sync_orders orders;

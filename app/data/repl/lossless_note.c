@@ -11,18 +11,16 @@ static bool
 starts_afresh(const struct lossless *s)
 {
 	const struct roster *first = &s->orders.first;
-	return s->orders.leads && s->terms != s->orders.terms && first->since.epoch == 0 &&
-	       !roster_equal(first, &s->record.roster);
+	return s->orders.leads && s->terms != s->orders.terms && first->since.epoch == 0;
 }
 
-/* A note would let a node resume the epoch of which it lacks the tail. Its file still vouches.
- * A winner that has not begun its epoch notes the old roster, and wins by it again. */
+/* A winner that has not begun its epoch notes the old roster, and wins by it again. */
 struct sync_note
 lossless_note(const struct repl *repl)
 {
 	const struct lossless *s = &repl->lossless;
 	struct sync_note note = {
-		.exists = s->whole && !s->lacks_tail && !starts_afresh(s),
+		.exists = s->whole && !starts_afresh(s),
 		.offset = stream_end(&repl->stream),
 		.epoch = s->record.epoch,
 		.roster = s->record.roster,

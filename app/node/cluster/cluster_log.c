@@ -168,7 +168,8 @@ log_election(const struct cluster *c, const struct effect *e, uint64_t offset)
 		break;
 	case TRACE_WON:
 		log_warning("Failover election won: I'm the new master.");
-		log_warning("configEpoch set to %lu after successful failover", e->number);
+		log_warning("configEpoch set to %lu after successful failover",
+			    c->nodes[0].config_epoch);
 		break;
 	case TRACE_TAKEOVER:
 		log_warning("Taking over the master (user request).");
@@ -340,6 +341,14 @@ log_consent(const struct cluster *c, const struct effect *e)
 	switch (e->trace) {
 	case TRACE_CONSENT_ASKED:
 		log_notice("Asking the synchronous set for consent to epoch %lu.", e->number);
+		break;
+	case TRACE_VOTES_WAIVED:
+		log_notice("Too few masters have voted. The shard elects by itself.");
+		break;
+	case TRACE_TERM_RECALLED:
+		log_warning("The cluster config file is an old copy. Taking this node's role and "
+			    "slots from its replica %.*s.",
+			    ID(c, e->node));
 		break;
 	case TRACE_CONSENT_OVERDUE:
 		log_warning("No replica of the synchronous set consents to epoch %lu.", e->number);

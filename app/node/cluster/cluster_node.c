@@ -569,15 +569,15 @@ cluster_node_is_promoted(const struct cluster_node *node)
 }
 
 uint64_t
-cluster_node_epoch_requests(const struct cluster_node *node)
+cluster_node_members_forgotten(const struct cluster_node *node)
 {
 	return node->cluster->consent.requests;
 }
 
 bool
-cluster_node_awaits_epoch(const struct cluster_node *node)
+cluster_node_awaits_member(const struct cluster_node *node)
 {
-	return consent_awaits_epoch(node->cluster);
+	return consent_awaits_member(node->cluster);
 }
 
 static bool

@@ -169,10 +169,10 @@ bool cluster_node_must_exit(const struct cluster_node *node);
 void cluster_node_loaded(struct cluster_node *node, const uint32_t *slot_keys);
 /* Returns whether we have decided to become a primary, and that is not on disk yet. */
 bool cluster_node_is_promoted(const struct cluster_node *node);
-/* With sync-replication a new config epoch needs consent. These return how often one has been
- * requested, and whether the reply to such a request should still wait for it. */
-uint64_t cluster_node_epoch_requests(const struct cluster_node *node);
-bool cluster_node_awaits_epoch(const struct cluster_node *node);
+/* With sync-replication the reply to CLUSTER FORGET waits until a spare has replaced the member.
+ * These return how often a member has been forgotten, and whether that reply should wait. */
+uint64_t cluster_node_members_forgotten(const struct cluster_node *node);
+bool cluster_node_awaits_member(const struct cluster_node *node);
 /* Returns the number of the last state that is on disk. */
 uint64_t cluster_node_durable(const struct cluster_node *node);
 

@@ -327,9 +327,9 @@ run_command(struct control_calls *o, struct control_call *control_call, const st
 		.slot_keys = o->counts_known ? o->slot_keys : NULL,
 	};
 	uint32_t errors = w->errors;
-	uint64_t requests = cluster_node_epoch_requests(o->cluster);
+	uint64_t requests = cluster_node_members_forgotten(o->cluster);
 	uint64_t after = cluster_node_command(o->cluster, &command, w);
-	control_call->bumps |= requests != cluster_node_epoch_requests(o->cluster);
+	control_call->forgets |= requests != cluster_node_members_forgotten(o->cluster);
 	control_call->promotes |= after != 0 && cluster_node_is_promoted(o->cluster);
 	control_call->after = after > control_call->after ? after : control_call->after;
 	if (!checks || w->errors != errors)
@@ -432,7 +432,7 @@ reply_settled(struct control_calls *o)
 	while ((control_call = STAILQ_FIRST(&all)) != NULL) {
 		STAILQ_REMOVE_HEAD(&all, next);
 		if (control_call->after > durable ||
-		    (control_call->bumps && cluster_node_awaits_epoch(o->cluster)) ||
+		    (control_call->forgets && cluster_node_awaits_member(o->cluster)) ||
 		    (control_call->promotes && !repl_facts_role_is_settled(o->facts))) {
 			STAILQ_INSERT_TAIL(&o->settling, control_call, next);
 			continue;

@@ -9,7 +9,7 @@
  *     many keys a slot holds waits for the data lcores' counts, and those behind it wait with it.
  * J2  A reply leaves when the state that it tells of is on disk; that of SETSLOT waits for it only
  *     if this node gets the slot. That of a promotion also waits for the data lcores' new role.
- *     With sync-replication a command that needs a new epoch waits for that, for a limited time.
+ *     With sync-replication FORGET waits for the member's replacement, for a limited time.
  * J3  Mail that finds its ring full is kept in order and sent on a later turn. Its causes bound
  *     it: a reply for each client that waits, one for each slot that is given up, and the
  *     fences, of which none comes any more when a data lcore stands still: heartbeats stop then.
@@ -53,7 +53,7 @@ struct control_call { /* a waiter of CLUSTER commands */
 	/* begun: the call at done has been prepared; silent: CLIENT REPLY suppresses its reply */
 	bool begun, silent;
 	bool promotes;  /* it has made us a primary (J2) */
-	bool bumps;     /* it has requested an epoch that needs consent (J2) */
+	bool forgets;   /* it has forgotten a member of our synchronous shard (J2) */
 	uint64_t after; /* number of the state that must be on disk before the reply (J2) */
 	struct setslot_wait setslot;
 };

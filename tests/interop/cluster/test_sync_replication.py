@@ -280,8 +280,9 @@ def test_slots_move_between_two_shards_in_the_mode():
         for key in keys:
             ask(lab, 1, "SET", key, key)
         source, target = (lab.cli(who, "CLUSTER", "MYID") for who in (1, 3))
+        term = state(lab, 3)["sync_epoch"]
         out = lab.tool("redis-cli", "--cluster", "reshard", lab.endpoint(1), "--cluster-from", source,
                        "--cluster-to", target, "--cluster-slots", "20", "--cluster-yes")
         check(out.count("Moving slot") == 40 and "rror" not in out, out)
         check(ask(lab, 3, "MGET", *keys) == [key.encode() for key in keys], "all keys have moved")
-        check(lab.counters(3)["cluster_consent_received"] > 0, "the new epoch had consent")
+        check(state(lab, 3)["sync_epoch"] == term, "the new config epoch has not ended the term")

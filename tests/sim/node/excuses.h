@@ -30,10 +30,8 @@
 
 #define KNOWN_FAILURES(X)                                                                          \
 	X(FLIPPED_BIT_SPREADS)                                                                     \
-	X(MEMBERS_LACK_VOTES)                                                                      \
 	X(CROSSING_MOVES_STOP)                                                                     \
 	X(SOURCE_RETURNS_EMPTY)                                                                    \
-	X(NEW_SHARD_DOES_NOT_ELECT)                                                                \
 	X(HANDOVER_LOSES_WRITES)                                                                   \
 	X(HANDOVER_LEAVES_KEYS)                                                                    \
 	X(HANDOVER_STOPS)

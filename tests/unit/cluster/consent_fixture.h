@@ -25,6 +25,7 @@ begin(char owner)
 	report = &h->facts.sync;
 	orders = &h->c->consent.orders;
 	primary = node_fixture_primary(h, owner, 0, 99);
+	h->c->nodes[primary].term = (uint64_t)owner;
 	voters[0] = node_fixture_primary(h, 'c', 100, 199);
 	voters[1] = node_fixture_primary(h, 'd', 200, SLOT_COUNT - 1);
 	sibling = node_fixture_replica(h, 'r', primary);

@@ -177,43 +177,6 @@ START_TEST(a_replica_of_the_set_stays_in_its_shard)
 }
 END_TEST
 
-START_TEST(a_primary_takes_an_epoch_and_an_imported_slot_only_with_consent)
-{
-	be_primary();
-	node_fixture_command(h, "CLUSTER SETSLOT 100 IMPORTING $c");
-	node_fixture_command(h, "CLUSTER SETSLOT 100 NODE $m");
-	node_fixture_settle(h);
-	obey();
-	ck_assert_uint_eq(sent(MODULE_ASK), NEXT);
-	ck_assert(consent_awaits_epoch(h->c));
-	ck_assert_uint_eq(h->c->nodes[0].config_epoch, 'm');
-	ck_assert_uint_eq(h->c->owner[100], voters[0]);
-	consents(sibling, NEXT);
-	node_fixture_saved(h);
-	ck_assert_uint_eq(orders->epoch, NEXT);
-	ck_assert_uint_eq(h->c->owner[100], 0);
-	ck_assert(!consent_awaits_epoch(h->c));
-}
-END_TEST
-
-START_TEST(an_atomic_import_is_claimed_only_with_consent)
-{
-	struct takeover_request request = {.source = node_fixture_id('c'), .until_ms = UINT64_MAX};
-	slot_bitmap_set(&request.slots, 100, true);
-	be_primary();
-	node_fixture_step(h,
-			  &(struct cluster_event){.kind = CLUSTER_TAKEOVER, .takeover = &request});
-	node_fixture_settle(h);
-	obey();
-	ck_assert_uint_eq(sent(MODULE_ASK), NEXT);
-	ck_assert_uint_eq(h->c->owner[100], voters[0]);
-	consents(sibling, NEXT);
-	node_fixture_saved(h);
-	ck_assert_int_eq(h->c->takeover.state, TAKEOVER_TAKEN);
-	ck_assert(slots_served_here(h->c, 100) && orders->epoch == NEXT);
-}
-END_TEST
-
 START_TEST(a_primary_outbids_a_promise_once_a_takeover_has_had_its_time)
 {
 	be_primary();
@@ -230,7 +193,9 @@ END_TEST
 START_TEST(a_primary_without_consent_says_so_once_and_keeps_asking_for_the_same_epoch)
 {
 	be_primary();
-	node_fixture_command(h, "CLUSTER BUMPEPOCH");
+	report->outbid_by = NEXT - 1;
+	node_fixture_tick(h, 1);
+	node_fixture_tick(h, sync_lease_ms(HAND_T) + HAND_T / 2);
 	obey();
 	node_fixture_tick(h, election_timeout_ms(h->c) + 1);
 	ck_assert_ptr_nonnull(node_fixture_traced(h, TRACE_CONSENT_OVERDUE));
@@ -303,11 +268,11 @@ START_TEST(a_member_stays_until_the_forgotten_one_is_replaced)
 	node_fixture_replica(h, 's', 0);
 	node_fixture_command(h, "CLUSTER FORGET $r");
 	node_fixture_settle(h);
-	ck_assert(consent_awaits_epoch(h->c));
+	ck_assert(consent_awaits_member(h->c));
 	ck_assert_uint_eq(orders->follower_count, 1);
 	have_roster('m', 'm', "s");
 	node_fixture_tick(h, 1);
-	ck_assert(!consent_awaits_epoch(h->c));
+	ck_assert(!consent_awaits_member(h->c));
 }
 END_TEST
 
@@ -326,8 +291,6 @@ main(void)
 			 a_promise_to_another_node_ends_our_own_attempt,
 			 only_a_whole_replica_of_the_set_stands,
 			 a_replica_of_the_set_stays_in_its_shard,
-			 a_primary_takes_an_epoch_and_an_imported_slot_only_with_consent,
-			 an_atomic_import_is_claimed_only_with_consent,
 			 a_primary_outbids_a_promise_once_a_takeover_has_had_its_time,
 			 a_primary_without_consent_says_so_once_and_keeps_asking_for_the_same_epoch,
 			 a_replica_outside_the_mode_is_an_outsider_unless_it_never_stands);

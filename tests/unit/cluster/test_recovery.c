@@ -177,6 +177,7 @@ START_TEST(a_primary_switches_when_its_replicas_agree)
 	uint64_t terms = orders->terms;
 	node_fixture_frame(h, BUS_PING, sibling)->message_flags |= BUS_SYNC_REPLICATION;
 	node_fixture_deliver(h, sibling);
+	node_fixture_saved(h);
 	ck_assert(orders->on && orders->terms == terms + 1 && orders->first.members.count == 0);
 }
 END_TEST

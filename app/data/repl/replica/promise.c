@@ -42,6 +42,11 @@ promise_on_answer(struct repl_lcore *l, struct span answer)
 		return SYNC_END_OTHER_NODE;
 	if (link.epoch < s->orders.floor)
 		return SYNC_END_OLD_EPOCH;
+	/* A primary's stream only grows within a term, so this one has started from old files. */
+	if (s->whole && link.epoch == s->record.epoch &&
+	    node_id_equal(&id, &s->record.roster.primary) &&
+	    link.whole_at < stream_end(&l->node->stream))
+		return SYNC_END_PRIMARY_BEHIND;
 	link.legacy = !span_equal(field_next(&rest, " "), SPAN("MARKS"));
 	if (!roster_parse(rest, &s->offered) || s->offered.since.epoch != link.epoch)
 		s->offered.exists = false;
@@ -91,7 +96,7 @@ void
 promise_lose_data(struct repl *repl)
 {
 	struct lossless *s = &repl->lossless;
-	s->whole = s->has_history = s->lacks_tail = false;
+	s->whole = s->has_history = false;
 	s->record = (struct record){0};
 	s->loaded_end = 0;
 	s->report_is_due = true;
@@ -137,7 +142,6 @@ promise_apply_record(struct repl_lcore *l, struct span text, uint64_t offset)
 		date_legacy(&record.roster, &s->record.roster, offset);
 	bool is_new =
 		!s->whole || s->hold.end == 0 || !roster_equal(&record.roster, &s->record.roster);
-	s->lacks_tail = false;
 	s->record = record;
 	s->record_us = l->now_us;
 	s->has_history = true;

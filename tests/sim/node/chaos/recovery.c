@@ -65,32 +65,11 @@ paused_slots(void)
 	return moving;
 }
 
-/* Returns the first slots of shards whose primary is down, and whose two replicas stay replicas. */
-static unsigned
-slots_of_headless_targets(unsigned down)
-{
-	unsigned set = 0;
-	FOR_EACH (slot, reshard_atomic()) {
-		const struct move *m = &moves[slot];
-		if (m->is_first_slot && (down & m->targets) == BIT(m->target) &&
-		    count_of(m->targets & copies_complete()) == 3 &&
-		    (m->targets & copies_primaries()) == BIT(m->target))
-			set |= BIT(slot);
-	}
-	return set;
-}
-
 static enum excuse
-excuse_by_moves(unsigned stopped, unsigned down)
+excuse_by_moves(unsigned stopped)
 {
 	if (!plan_has(SYNC_REPLICATION))
 		return NO_EXCUSE;
-	FOR_EACH (primary, copies_primaries() & ~copies_voters() & faults_struck(ENDS))
-		FOR_EACH (replica, stopped == 0 ? copies_shard(primary) & ~BIT(primary) : 0)
-			if (!facts[replica].is_linked)
-				return NEW_SHARD_DOES_NOT_ELECT;
-	if (stopped != 0 && (stopped & ~slots_of_headless_targets(down)) == 0)
-		return NEW_SHARD_DOES_NOT_ELECT;
 	if ((stopped & ~paused_slots()) != 0)
 		return NO_EXCUSE;
 	FOR_EACH (slot, stopped) {
@@ -105,7 +84,7 @@ excuse_by_moves(unsigned stopped, unsigned down)
 }
 
 /* A failover needs a majority of the primaries, and a replica whose data is recent. A synchronous
- * shard needs two such members. */
+ * shard needs only two such members. */
 static enum excuse
 excuse_by_absence(unsigned down)
 {
@@ -121,10 +100,9 @@ excuse_by_absence(unsigned down)
 			    : HAS(down, primary) && left == 0)
 			return TOO_FEW_NODES;
 	}
-	if (2 * count_of(voters & ~down) > count_of(voters))
-		return NO_EXCUSE;
-	return plan_has(SYNC_REPLICATION) && (down & plan.stock) == 0 ? MEMBERS_LACK_VOTES
-								      : TOO_FEW_NODES;
+	unsigned need_votes = voters & down & (plan_has(SYNC_REPLICATION) ? ~plan.serving : ~0u);
+	return need_votes != 0 && 2 * count_of(voters & ~down) <= count_of(voters) ? TOO_FEW_NODES
+										   : NO_EXCUSE;
 }
 
 /* A shard that has stopped for good is judged when the absent nodes are back. */
@@ -141,7 +119,7 @@ check_service_without(unsigned down)
 	if (stopped == 0)
 		why = OPEN_SLOT_STOPS;
 	if (why == NO_EXCUSE)
-		why = excuse_by_moves(stopped, down);
+		why = excuse_by_moves(stopped);
 	if (why == NO_EXCUSE && (stopped & ~stops_slots(stops_find())) == 0)
 		return;
 	show_nodes();
@@ -230,7 +208,7 @@ judge_halt(unsigned stopped)
 			others &= ~BIT(slot);
 		}
 	if (others != 0)
-		excuse(excuse_by_moves(others, 0), "not served: slots %#x, beside a stopped shard",
+		excuse(excuse_by_moves(others), "not served: slots %#x, beside a stopped shard",
 		       others);
 }
 
@@ -258,7 +236,7 @@ check_service(void)
 		if (run.halted != 0)
 			judge_halt(stopped);
 		else
-			excuse(excuse_by_moves(stopped, 0), "not served: slots %#x; %s", stopped,
+			excuse(excuse_by_moves(stopped), "not served: slots %#x; %s", stopped,
 			       unrest != NULL ? unrest : "all nodes are at rest");
 		FOR_EACH (slot, stopped)
 			losses_judge_stopped(slot);

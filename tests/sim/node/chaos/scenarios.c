@@ -155,6 +155,23 @@ members_lack_votes(void)
 }
 
 static void
+all_primaries_lost(void)
+{
+	FOR_EACH (node, copies_primaries())
+		faults_begin(STAYS_DOWN, node, NEVER);
+}
+
+static void
+empty_shard_elects(void)
+{
+	unsigned replicas = copies_shard(last_primary()) & ~BIT(last_primary());
+	faults_begin(STAYS_DOWN, last_primary(), NEVER);
+	run_sleep(5 * T);
+	if (count_of(replicas & copies_primaries()) != 1)
+		violate("the shard without slots has not elected one primary");
+}
+
+static void
 disk_hangs(void)
 {
 	faults_begin(HUNG_DISK, 0, NEVER);
@@ -423,10 +440,12 @@ static const struct scenario scenarios[] = {
 	{"unsynced_replica_wins",    unsynced_replica_wins,    {SHORT}},
 	{"restarted_replica_loses",  restarted_replica_loses,  {SHORT}},
 	{"flipped_bit_spreads",      flipped_bit_spreads,      {BIT(ALWAYS)},    FLIPPED_BIT_SPREADS},
-	{"members_lack_votes",       members_lack_votes,       {SYNC | SHORT | BIT(SHARED_MACHINES)}, MEMBERS_LACK_VOTES},
+	{"members_lack_votes",       members_lack_votes,       {SYNC | SHORT | BIT(SHARED_MACHINES)}},
+	{"all_primaries_lost",       all_primaries_lost,       {SYNC | SHORT}},
+	{"empty_shard_elects",       empty_shard_elects,       {GROWS}},
 	{"crossing_moves_stop",      crossing_moves_stop,      {SYNC | SHORT, 100 * MS}, CROSSING_MOVES_STOP},
 	{"source_returns_empty",     source_returns_empty,     {GROWS | BIT(FEW_SHARDS)}, SOURCE_RETURNS_EMPTY},
-	{"new_shard_does_not_elect", new_shard_does_not_elect, {GROWS},          NEW_SHARD_DOES_NOT_ELECT},
+	{"new_shard_does_not_elect", new_shard_does_not_elect, {GROWS}},
 	{"handover_loses_writes",    claim_is_unheard,         {BIT(EMPTY_SHARD)},  HANDOVER_LOSES_WRITES},
 	{"handover_leaves_keys",     handover_leaves_keys,     {GROWS},          HANDOVER_LEAVES_KEYS},
 	{"handover_stops",           claim_is_unheard,         {GROWS},          HANDOVER_STOPS},

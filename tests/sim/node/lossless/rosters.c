@@ -69,7 +69,7 @@ bump_epoch(struct episode *e)
 {
 	shard_tell(e->shard, MEMBERS_MAX, "CLUSTER BUMPEPOCH");
 	scheduler_sleep(MESSAGE_US);
-	shard_tell(e->shard, e->p, "CLUSTER BUMPEPOCH");
+	shard_bump(e->shard, e->p);
 }
 
 /* ---- marks ---- */
@@ -271,7 +271,7 @@ pivot_is_passed_over(struct episode *e)
 	scheduler_sleep(MESSAGE_US);
 	isolate(side);
 	step_await_write(e, e->r, 4 * e->shard->timeout_us);
-	shard_tell(e->shard, e->p, "CLUSTER BUMPEPOCH");
+	shard_bump(e->shard, e->p);
 	scheduler_sleep(e->shard->lease_us / 2);
 }
 

@@ -94,7 +94,7 @@ deposed_bumps(struct episode *e)
 	scheduler_sleep(e->shard->lease_us / 2);
 	step_deafen(BIT(e->p));
 	step_await_write(e, e->r, 2 * e->shard->timeout_us);
-	shard_tell(e->shard, e->p, "CLUSTER BUMPEPOCH");
+	shard_bump(e->shard, e->p);
 	scheduler_sleep(e->shard->lease_us);
 }
 
@@ -109,7 +109,7 @@ crossing_attempts(struct episode *e)
 	step_force(e, e->r);
 	scheduler_sleep(MESSAGE_US);
 	shard_hold(EVERYBODY, BIT(e->p), NET_BOTH);
-	shard_tell(e->shard, e->p, "CLUSTER BUMPEPOCH");
+	shard_bump(e->shard, e->p);
 	step_await_write(e, e->r, e->shard->timeout_us);
 	shard_hold(BIT(e->r), BIT(e->p), NET_DATA);
 	scheduler_sleep(MESSAGE_US);
@@ -143,7 +143,7 @@ force_lingers(struct episode *e)
 	step_force(e, e->r);
 	scheduler_sleep(MESSAGE_US);
 	step_deafen(BIT(e->r));
-	shard_tell(e->shard, e->p, "CLUSTER BUMPEPOCH");
+	shard_bump(e->shard, e->p);
 	scheduler_sleep(e->shard->lease_us);
 }
 

@@ -278,6 +278,15 @@ shard_promise(const struct shard *s, unsigned member)
 
 /* ---- faults ---- */
 
+void
+shard_bump(struct shard *s, unsigned member)
+{
+	shard_tell(s, member, "CLUSTER BUMPEPOCH");
+	struct cluster *c = s->hosts[member].alive ? s->hosts[member].node.cluster->cluster : NULL;
+	if (c != NULL && c->consent.on && c->consent.leads)
+		c->consent.wanted_ms = c->now_ms;
+}
+
 bool
 shard_tell(struct shard *s, unsigned member, const char *command)
 {

@@ -233,15 +233,19 @@ START_TEST(a_node_that_ends_before_its_term_stays_whole_unless_it_starts_afresh)
 	ck_assert(roster_equal(&note.roster, &state->record.roster));
 	note = note_before_term("2,7,90," ID_A ",+" ID_B ",+" ID_C, "2,8,0," ID_B ",+" ID_C);
 	ck_assert_msg(note.exists, "the winner in a shard of three");
-	note = note_before_term("2,7,0," ID_B, "2,7,0," ID_B);
-	ck_assert_msg(note.exists, "a primary that resumes without members");
-	note = note_before_term("2,0,90," ID_B ",+" ID_A, "2,0,90," ID_B ",+" ID_A);
-	ck_assert_msg(note.exists, "a primary that resumes epoch 0");
 	ck_assert(!note_before_term("2,7,90," ID_A ",+" ID_B, NULL).exists);
 	state->terms = state->orders.terms;
 	ck_assert(lossless_note(&repl).exists);
-	state->lacks_tail = true;
-	ck_assert(!lossless_note(&repl).exists);
+}
+END_TEST
+
+START_TEST(a_whole_replica_refuses_a_primary_that_is_behind_it_in_the_same_term)
+{
+	*state = (struct lossless){.whole = true};
+	ck_assert(record_parse(SPAN("shard 500 2,7,90," ID_A ",+" ID_B), &state->record));
+	ck_assert_int_eq(greeted("+EPOCH " ID_A " 7 999 MARKS"), SYNC_END_PRIMARY_BEHIND);
+	ck_assert_int_eq(greeted("+EPOCH " ID_A " 7 1000 MARKS"), SYNC_END_NONE);
+	ck_assert_int_eq(greeted("+EPOCH " ID_A " 8 999 MARKS"), SYNC_END_NONE);
 }
 END_TEST
 
@@ -256,5 +260,6 @@ main(void)
 			 a_record_that_was_written_after_the_greeting_makes_a_replica_whole,
 			 a_replica_keeps_the_longest_lease_that_it_was_asked_for,
 			 a_record_on_a_link_outside_the_mode_ends_that_link,
-			 a_node_that_ends_before_its_term_stays_whole_unless_it_starts_afresh);
+			 a_node_that_ends_before_its_term_stays_whole_unless_it_starts_afresh,
+			 a_whole_replica_refuses_a_primary_that_is_behind_it_in_the_same_term);
 }

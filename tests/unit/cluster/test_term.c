@@ -1,0 +1,263 @@
+/* tests/unit/cluster/test_term.c - terms and config epochs of a synchronous shard (RULES.md T). */
+#include "tests/unit/runner.h"
+
+#include "cluster/nodes_file.h"
+#include "tests/unit/cluster/consent_fixture.h"
+
+#define ME (&h->c->nodes[0])
+
+static struct slot_bitmap
+slots_below(unsigned end)
+{
+	struct slot_bitmap slots = {{0}};
+	for (unsigned slot = 0; slot < end; slot++)
+		slot_bitmap_set(&slots, slot, true);
+	return slots;
+}
+
+static struct bus_head *
+heartbeat(uint32_t from, uint64_t term)
+{
+	struct bus_head *head = node_fixture_frame(h, BUS_PING, from);
+	head->message_flags = BUS_SYNC_REPLICATION | BUS_TERMS;
+	head->term = term;
+	h->msg.ping.extensions = BUS_EXT_SHARD_ID;
+	h->msg.ping.shard_id = h->c->nodes[from].shard_id;
+	return head;
+}
+
+static void
+claims(uint32_t from, uint64_t term, uint64_t epoch, struct slot_bitmap slots)
+{
+	struct bus_head *head = heartbeat(from, term);
+	head->replica_of = (struct node_id){{0}};
+	head->config_epoch = epoch;
+	head->slots = slots;
+	node_fixture_deliver(h, from);
+}
+
+static void
+update_about(uint32_t node, uint64_t epoch, struct slot_bitmap slots)
+{
+	node_fixture_frame(h, BUS_UPDATE, voters[0]);
+	h->msg.update = (struct bus_update){
+		.id = h->c->nodes[node].id, .config_epoch = epoch, .slots = slots};
+	node_fixture_deliver(h, voters[0]);
+}
+
+static void
+voters_answer(unsigned count)
+{
+	node_fixture_settle(h);
+	for (unsigned i = 0; i < count; i++) {
+		struct node *n = &h->c->nodes[voters[i]];
+		n->acked_ms = n->data_received_ms = h->facts.now_ms;
+		failure_on_pong(h->c, voters[i], h->out);
+	}
+	node_fixture_settle(h);
+	node_fixture_tick(h, TERM_SETTLE_MS);
+	node_fixture_saved(h);
+}
+
+/* Returns the term. */
+static uint64_t
+stand_without_votes(bool sibling_knows_terms)
+{
+	be_replica();
+	h->c->nodes[sibling].knows_terms = sibling_knows_terms;
+	node_fixture_command(h, "CLUSTER FAILOVER FORCE");
+	node_fixture_settle(h);
+	uint64_t term = h->c->election.epoch;
+	ck_assert(!orders->asks);
+	node_fixture_tick(h, TERM_VOTES_MS);
+	obey();
+	consents(sibling, term);
+	node_fixture_saved(h);
+	report->leads = is_primary();
+	return term;
+}
+
+START_TEST(without_votes_a_winner_keeps_the_epoch_until_the_voters_answer)
+{
+	uint64_t term = stand_without_votes(true);
+	ck_assert(orders->leads && orders->epoch == term && slots_served_here(h->c, 0));
+	ck_assert(ME->config_epoch == EPOCH);
+	voters_answer(1);
+	uint32_t twin = node_fixture_add(h, 'z', NODE_PRIMARY);
+	claims(twin, 1, EPOCH, slots_below(0));
+	ck_assert(ME->config_epoch == EPOCH);
+	update_about(voters[1], 'd' + 1, slots_below(1));
+	voters_answer(2);
+	ck_assert(ME->config_epoch > term && orders->epoch == term);
+	ck_assert_uint_eq(h->c->owner[0], voters[1]);
+}
+END_TEST
+
+START_TEST(a_member_of_the_last_release_makes_votes_necessary)
+{
+	stand_without_votes(false);
+	ck_assert(!is_primary() && !orders->asks);
+}
+END_TEST
+
+START_TEST(terms_and_an_owed_epoch_survive_a_restart)
+{
+	static uint8_t text[8192];
+	uint32_t line;
+	uint64_t term = stand_without_votes(true);
+	size_t len = nodes_file_write(h->c, &h->facts, text, sizeof(text));
+	struct cluster_config config = h->c->config;
+	struct cluster *c = cluster_format(h->c, HAND_NODES, &config, 1, h->facts.now_ms);
+	ck_assert_int_eq(nodes_file_read(c, (struct span){text, len}, &line), NODES_FILE_OK);
+	ck_assert(ME->term == term && c->nodes[primary].term == EPOCH && c->term.owes_epoch);
+	ck_assert(!c->consent.leads);
+}
+END_TEST
+
+START_TEST(a_deposed_primary_is_outbid_and_not_followed)
+{
+	for (int by_update = 0; by_update < 2; by_update++) {
+		stand_without_votes(true);
+		voters_answer(2);
+		h->keys[0] = 1;
+		if (by_update)
+			update_about(primary, NEXT, slots_below(101));
+		else
+			claims(primary, EPOCH, NEXT, slots_below(101));
+		ck_assert_ptr_null(node_fixture_find(h, EFFECT_DROP_SLOT, 0));
+		ck_assert_uint_eq(ME->slot_count, 101); /* with the one that it had imported */
+		voters_answer(2);
+		ck_assert_uint_gt(ME->config_epoch, NEXT);
+	}
+}
+END_TEST
+
+START_TEST(a_primary_follows_a_greater_term_whatever_its_epoch)
+{
+	be_primary();
+	h->keys[0] = 1;
+	claims(sibling, NEXT - 1, 1, slots_below(99));
+	ck_assert(ME->primary == sibling && h->c->owner[0] == sibling);
+	ck_assert_ptr_null(node_fixture_find(h, EFFECT_DROP_SLOT, 0));
+}
+END_TEST
+
+START_TEST(an_update_deposes_us_only_by_an_epoch_from_after_its_node_followed)
+{
+	be_primary();
+	heartbeat(sibling, 'm');
+	node_fixture_deliver(h, sibling);
+	update_about(sibling, NEXT - 1, slots_below(100));
+	ck_assert(is_primary());
+	update_about(sibling, NEXT, slots_below(100));
+	ck_assert_uint_eq(ME->primary, sibling);
+}
+END_TEST
+
+START_TEST(other_shards_go_by_the_term_too)
+{
+	be_primary();
+	uint32_t winner = node_fixture_replica(h, 's', voters[0]);
+	struct slot_bitmap slots = h->c->nodes[voters[0]].slots;
+	claims(winner, 'c' + 1, 'c', slots);
+	ck_assert_uint_eq(h->c->owner[100], winner);
+	claims(voters[0], 'c', NEXT, slots);
+	ck_assert_uint_eq(h->c->owner[100], winner);
+}
+END_TEST
+
+START_TEST(a_winner_without_slots_is_followed_and_a_reset_replica_is_not)
+{
+	for (int is_reset = 0; is_reset < 2; is_reset++) {
+		be_primary();
+		node_fixture_command(h, "CLUSTER DELSLOTSRANGE 0 99");
+		heartbeat(sibling, NEXT - 1)->replica_of = (struct node_id){{0}};
+		if (is_reset)
+			h->msg.ping.shard_id = node_fixture_id('z');
+		node_fixture_deliver(h, sibling);
+		ck_assert(is_primary() == is_reset);
+	}
+}
+END_TEST
+
+START_TEST(a_leader_takes_a_config_epoch_within_its_term)
+{
+	be_primary();
+	uint64_t terms = orders->terms;
+	node_fixture_command(h, "CLUSTER SETSLOT 100 IMPORTING $c");
+	node_fixture_command(h, "CLUSTER SETSLOT 100 NODE $m");
+	ck_assert(!orders->asks);
+	node_fixture_saved(h);
+	ck_assert(slots_served_here(h->c, 100) && ME->config_epoch == NEXT);
+	claims(node_fixture_add(h, 'z', NODE_PRIMARY), 1, NEXT, slots_below(0));
+	node_fixture_saved(h);
+	ck_assert(ME->config_epoch == NEXT + 1 && orders->epoch == 'm' && orders->terms == terms);
+}
+END_TEST
+
+START_TEST(a_minority_serves_unless_it_needs_full_coverage)
+{
+	be_primary();
+	for (unsigned i = 0; i < 2; i++)
+		failure_set_flags(h->c, voters[i], NODE_PFAIL);
+	h->c->health.minority_ms = 0;
+	node_fixture_settle(h);
+	ck_assert_int_eq(h->c->health.reason, HEALTH_MINORITY);
+	h->c->config.require_full_coverage = false;
+	node_fixture_settle(h);
+	ck_assert(h->c->health.ok);
+}
+END_TEST
+
+START_TEST(a_replica_corrects_an_old_nodes_file)
+{
+	be_replica();
+	struct bus_head *head = heartbeat(primary, NEXT);
+	head->replica_of = ME->id;
+	head->config_epoch = NEXT;
+	head->slots = slots_below(101);
+	node_fixture_deliver(h, primary);
+	node_fixture_saved(h);
+	ck_assert(is_primary() && !orders->leads && ME->term == NEXT && ME->slot_count == 101);
+}
+END_TEST
+
+START_TEST(a_role_of_an_earlier_term_leaves_no_slot_unowned)
+{
+	be_replica();
+	heartbeat(primary, EPOCH - 1)->replica_of = h->c->nodes[sibling].id;
+	node_fixture_deliver(h, primary);
+	ck_assert(h->c->owner[0] == primary && ME->primary == primary);
+}
+END_TEST
+
+START_TEST(a_primary_with_old_files_proves_nothing)
+{
+	be_replica();
+	struct roster first;
+	struct witness laggard = {ME->id, report->position, report->roster, true}, old = laggard;
+	const struct witness *group[] = {&laggard, &old};
+	old.id = h->c->nodes[primary].id;
+	ck_assert_int_eq(roster_judge(group, 2, &first), ROSTER_PROOF);
+	old.position.epoch = old.mark.since.epoch = EPOCH - 1;
+	ck_assert_int_eq(roster_judge(group, 2, &first), ROSTER_DENIED);
+}
+END_TEST
+
+int
+main(void)
+{
+	return RUN_CASES("term", without_votes_a_winner_keeps_the_epoch_until_the_voters_answer,
+			 a_member_of_the_last_release_makes_votes_necessary,
+			 terms_and_an_owed_epoch_survive_a_restart,
+			 a_deposed_primary_is_outbid_and_not_followed,
+			 a_primary_follows_a_greater_term_whatever_its_epoch,
+			 an_update_deposes_us_only_by_an_epoch_from_after_its_node_followed,
+			 other_shards_go_by_the_term_too,
+			 a_winner_without_slots_is_followed_and_a_reset_replica_is_not,
+			 a_leader_takes_a_config_epoch_within_its_term,
+			 a_minority_serves_unless_it_needs_full_coverage,
+			 a_replica_corrects_an_old_nodes_file,
+			 a_role_of_an_earlier_term_leaves_no_slot_unowned,
+			 a_primary_with_old_files_proves_nothing);
+}
