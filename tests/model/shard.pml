@@ -102,7 +102,7 @@ byte pending, legacy;
 byte leaseless;          /* entries with which a primary has given up its lease */
 byte primary[6], tip[6]; /* by epoch: who has claimed it, and the end of its stream */
 byte sent[6], base[6];   /* by epoch: how far replicas can get, and what it has loaded */
-byte top = 1; /* the greatest epoch claimed: in the end every node follows it (cluster/RULES.md A20, A23) */
+byte top = 1; /* the greatest epoch claimed: in the end every node follows it (term.pml) */
 byte shown;   /* entries that a client was told of, by OK or by a read */
 byte gone;    /* shown entries that at some moment no member had; only a census may lose them */
 byte aged;
@@ -445,7 +445,8 @@ inline restart(n, how, loses) {
 	}
 }
 
-/* A primary crashes after it has saved all and its note, and its next process goes on in its epoch. */
+/* A primary crashes after it has saved all and its note. In release 0.2.0 its next process goes on in
+ * its epoch. A later release asks, as after a restart with `always`. */
 #define HAS_LED(n) (IN(n, whole) && primary[epoch[last[n]]] == n && last[n] == tip[epoch[last[n]]])
 inline resume(n) {
 	d_step {
