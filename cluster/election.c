@@ -114,7 +114,7 @@ election_decide(const struct cluster *c, bool manual)
 		return ELECTION_PRIMARY_EMPTY;
 	if (!c->facts->data_alive)
 		return ELECTION_DATA_STALLED;
-	if (c->facts->loading)
+	if (c->facts->loading || c->facts->damaged)
 		return ELECTION_LOADING;
 	enum election_refusal standing = consent_decide_standing(c, manual);
 	if (manual || recovers || standing != ELECTION_ALLOWED)

@@ -82,7 +82,7 @@ enum manual_refusal
 manual_start(struct cluster *c, enum manual_form form, struct effects *out)
 {
 	enum manual_refusal refusal = manual_decide(c, form);
-	if (refusal == MANUAL_STARTED && c->facts->loading)
+	if (refusal == MANUAL_STARTED && (c->facts->loading || c->facts->damaged))
 		refusal = MANUAL_LOADING;
 	if (refusal == MANUAL_STARTED && form != MANUAL_TAKEOVER &&
 	    consent_decide_standing(c, true) != ELECTION_ALLOWED)

@@ -123,7 +123,7 @@ could_stand(const struct cluster *c)
 		const struct node *n = &c->nodes[i];
 		voters += n->in_use && node_votes(n) && n->in != 0 && n->acked_ms != 0;
 	}
-	return c->facts->has_data && !c->config.replica_no_failover &&
+	return c->facts->has_data && !c->facts->damaged && !c->config.replica_no_failover &&
 	       (term_elects(c) || voters >= election_votes_needed(c));
 }
 

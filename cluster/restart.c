@@ -132,7 +132,7 @@ other_voters_heard(const struct cluster *c)
 static bool
 may_have_keys(const struct cluster *c)
 {
-	bool has = node_votes(&c->nodes[0]);
+	bool has = node_votes(&c->nodes[0]) || c->restart.is_damaged;
 	if (!node_is_primary(&c->nodes[0]) || c->voter_count == 0)
 		return false;
 	for (unsigned slot = 0; slot < SLOT_COUNT && !has; slot++)
@@ -158,6 +158,16 @@ restart_begin(struct cluster *c)
 	bool has_others = c->node_count - 1 > c->voter_count - node_votes(&c->nodes[0]);
 	if (!c->consent.lost_data && may_have_keys(c) && has_others)
 		c->restart.state = RESTART_LISTENING;
+}
+
+bool
+restart_may_get_copy(const struct cluster *c)
+{
+	if (!node_is_primary(&c->nodes[0]) || c->consent.lost_data)
+		return true;
+	return !c->consent.on && !c->restart.finds_no_copy &&
+	       (c->restart.state != RESTART_DECIDED ||
+		(!node_votes(&c->nodes[0]) && restart_has_replica(c)));
 }
 
 static void
@@ -248,6 +258,10 @@ hear_members(struct cluster *c, struct effects *out)
 		return;
 	if (best != NODE_NONE) {
 		yield_to(c, best, !waits, out);
+		return;
+	}
+	if (c->facts->damaged) {
+		c->restart.finds_no_copy = silent == NODE_NONE;
 		return;
 	}
 	if (silent != NODE_NONE)
@@ -390,6 +404,21 @@ forget_early_win(struct cluster *c)
 	persist_want(c);
 }
 
+/* Y9. A primary without slots has not listened so far. */
+static void
+note_damage(struct cluster *c)
+{
+	struct restart *r = &c->restart;
+	bool is_new = c->facts->damaged && !r->is_damaged;
+	r->is_damaged = c->facts->damaged;
+	if (!r->is_damaged || c->consent.on)
+		return;
+	if (is_new || (r->state == RESTART_YIELDING && c->now_ms >= r->until_ms)) {
+		r->state = RESTART_LISTENING;
+		r->asked = false;
+	}
+}
+
 void
 restart_run(struct cluster *c, struct effects *out)
 {
@@ -397,6 +426,7 @@ restart_run(struct cluster *c, struct effects *out)
 	note_promotion(c);
 	forget_early_win(c);
 	ask_for_lease(c, out);
+	note_damage(c);
 	if (r->state != RESTART_DECIDED || c->consent.lost_data)
 		follow_winner(c, out);
 	const struct sync_report *report = &c->facts->sync;
@@ -417,7 +447,7 @@ restart_run(struct cluster *c, struct effects *out)
 		consent_start_afresh(c);
 	} else if (must_yield) {
 		yield_to_any(c, out);
-	} else if (!c->config.restart_handover) {
+	} else if (!c->config.restart_handover && !r->is_damaged) {
 		/* An election that began while we were silent gets the time to end. */
 		if (c->now_ms - r->loaded_ms >= HEALTH_WRITABLE_MS)
 			resume(c);

@@ -28,6 +28,9 @@
  *     with sync-replication it always does. It has no vote, and no slots whose loss would make it
  *     a replica, so it follows the winner by itself. With sync-replication it goes on with an empty
  *     set if all of its replicas have answered, and none can stand or is ahead.
+ * Y9  A primary whose files are damaged has no keys, and never goes on, whatever is configured. It
+ *     waits for silent members without a bound, and yields again and again. If all have answered
+ *     and none can take over, its process ends.
  */
 #pragma once
 #include <stdbool.h>
@@ -67,11 +70,12 @@ struct restart {
 	/* These are the terms of this start, and of the last one after which we stayed the primary.
 	 * The latter is in nodes.conf until our next promotion. */
 	uint64_t term_started, term_resumed;
-	bool is_promoted;   /* in this step */
-	uint64_t quorum_ms; /* when the waits of Y4 began; 0: not yet */
-	uint64_t until_ms;  /* YIELDING: when we give up */
-	uint64_t failed_ms; /* YIELDING: when we sent our last FAIL message */
-	bool asked;         /* YIELDING: one of our replicas has asked for votes */
+	bool is_damaged, finds_no_copy; /* Y9 */
+	bool is_promoted;               /* in this step */
+	uint64_t quorum_ms;             /* when the waits of Y4 began; 0: not yet */
+	uint64_t until_ms;              /* YIELDING: when we give up */
+	uint64_t failed_ms;             /* YIELDING: when we sent our last FAIL message */
+	bool asked;                     /* YIELDING: one of our replicas has asked for votes */
 	uint64_t lease_asked_ms, lease_until_ms; /* a replica's (Y7) */
 };
 
@@ -80,6 +84,8 @@ bool restart_has_replica(const struct cluster *c);
 /* Begins to listen if nodes.conf, which has just been read, gives us slots or an import, and
  * another node could have their keys. */
 void restart_begin(struct cluster *c);
+/* Returns whether a node without its files can still expect the keys from its shard (Y9). */
+bool restart_may_get_copy(const struct cluster *c);
 /* Takes the next step if it is due. */
 void restart_run(struct cluster *c, struct effects *out);
 /* Returns whether node would come with a foreign offset if it became our replica now (Y5). */

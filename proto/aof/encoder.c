@@ -50,7 +50,6 @@ put_mark(struct aof_encoder *e, struct aof_output *out, int64_t db)
 	e->miscounts = e->mark_due = false;
 	if (e->position.id[0] == '\0')
 		return;
-	e->marks++;
 	put_select_if_due(e, out, db);
 	put(out, SPAN(MARK));
 	put(out, (struct span){(const uint8_t *)e->position.id, AOF_ID_LEN});

@@ -59,7 +59,7 @@ struct aof_output {
 struct aof_encoder { /* a copy can be restored to encode the same bytes again */
 	struct aof_scanner scanner;
 	struct aof_position position; /* of the next byte of the stream */
-	uint64_t commands, marks;     /* that have been written */
+	uint64_t commands;            /* that have been written */
 	uint64_t stamped_s;           /* the file's last time stamp */
 	bool select_due;              /* the file has no SELECT yet */
 	bool miscounts;               /* a mark must come before the next command */

@@ -108,6 +108,43 @@ manifest_parse(struct span text, struct manifest *manifest, size_t *line)
 	return MANIFEST_OK;
 }
 
+/* Returns the number of a file that is named NAME.n.kind.*, or 0. */
+static int64_t
+number_in_name(const char *name, struct span kind)
+{
+	const char *end = strrchr(name, '.');
+	int64_t number;
+	if (end == NULL || (size_t)(end - name) < kind.len ||
+	    memcmp(end - kind.len, kind.at, kind.len) != 0)
+		return 0;
+	end -= kind.len;
+	const char *at = end;
+	while (at > name && at[-1] != '.')
+		at--;
+	return number_parse((const uint8_t *)at, (size_t)(end - at), &number) ? number : 0;
+}
+
+/* The letters of incr and history files differ in one bit. But history comes before the incr files,
+ * and ends with a base. */
+bool
+manifest_is_regular(const struct manifest *manifest)
+{
+	bool has_incr = false, lacks_old_base = false;
+	for (size_t i = 0; i < manifest->count; i++) {
+		const struct manifest_entry *e = &manifest->entries[i];
+		int64_t incr = number_in_name(e->name, SPAN(".incr"));
+		int64_t base = number_in_name(e->name, SPAN(".base"));
+		if ((incr + base != 0 && incr + base != e->seq) ||
+		    (e->type == MANIFEST_HISTORY && has_incr) ||
+		    (e->type == MANIFEST_INCR && base != 0))
+			return false;
+		has_incr |= e->type == MANIFEST_INCR;
+		if (e->type == MANIFEST_HISTORY)
+			lacks_old_base = incr != 0;
+	}
+	return !lacks_old_base;
+}
+
 const char *
 manifest_status_text(enum manifest_status status)
 {

@@ -8,6 +8,7 @@
  * Names are quoted as in redis.conf. Redis: aofLoadManifestFromFile().
  */
 #pragma once
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -51,6 +52,9 @@ size_t manifest_entries_max(struct span text);
  * *line is the number of the offending line, from 1. */
 enum manifest_status manifest_parse(struct span text, struct manifest *manifest, size_t *line)
 	__attribute__((warn_unused_result));
+/* Returns whether a server could have written these entries. A manifest has no checksum, but a
+ * flipped bit that changes which files are loaded makes it irregular, or names a missing file. */
+bool manifest_is_regular(const struct manifest *manifest);
 /* Returns Redis's message for a failure. */
 const char *manifest_status_text(enum manifest_status status);
 /* Writes an entry's line and returns its length, or 0 if the quoted name makes it too long. */

@@ -9,7 +9,9 @@ from typing import Any
 
 import redis
 
+from lab import process
 from lab.expect import check, wait_until
+from lab.node import Node
 from lab.resp import say
 from lab.settings import BUILD
 
@@ -168,3 +170,18 @@ class Disk:
         shutil.rmtree(self.directory)
         after.rename(self.directory)
         self.begin_journal()
+
+
+def files_of(node: Node) -> dict[pathlib.Path, bytes]:
+    return {path: path.read_bytes() for path in pathlib.Path(node.folder).rglob("*")
+            if path.is_file()}
+
+
+def check_refuses(node: Node, message: str) -> None:
+    """The node ends with this message as its last line, and changes no file."""
+    before = files_of(node)
+    node.remove_log()
+    node.process = process.start_server(node.command(), node.log_path, folder=node.folder)
+    check(node.process.wait(60) == 1, lambda: f"exit status 1: {node.log()}")
+    check(message in node.log().splitlines()[-1], lambda: f"'{message}' is logged: {node.log()}")
+    check(files_of(node) == before, "no file is changed")

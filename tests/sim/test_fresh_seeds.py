@@ -23,3 +23,9 @@ def test_fresh_seeds_are_linearizable_with_sync_replication():
 def test_fresh_seeds_lose_no_key(fault, seeds):
     first = 10_000 + secrets.randbelow(1_000_000_000)
     run_script("sim-node", "--fault", fault, "--first", str(first), "--seeds", str(seeds))
+
+
+@pytest.mark.parametrize("scenario", ["flipped_bits", "flipped_bits_sync"])
+def test_no_flipped_bit_at_1000_places_reaches_a_replica(scenario):
+    first = 10_000 + secrets.randbelow(1_000_000_000)
+    run_script("sim-node", "--fault", scenario, "--first", str(first), "--seeds", "100")

@@ -56,8 +56,8 @@ aof_close(struct persist *node)
 	if (aof->feeds)
 		aof_wake(node);
 	if (aof_writer_close(&aof->writer) && aof->state == AOF_ON)
-		aof_folder_close(&aof->folder, aof->writer.checksum.file);
-	if (aof->whole.is_beyond_repair)
+		aof_folder_close(&aof->folder, aof->writer.checksum.file.crc);
+	if (node->load.is_damaged)
 		aof_claim_retract(&aof->writer.claim);
 	if (aof_claim_exists(&aof->writer.claim))
 		close(aof->writer.claim.fd);

@@ -14,13 +14,15 @@
 
 #include "app/data/persist/rdb_file.h"
 #include "app/sys/threads/log.h"
+#include "proto/aof/checksum.h"
 
 #define INCR_SUFFIX   ".incr.aof"
 #define NAME_SIZE     (CONFIG_TEXT_MAX + 32) /* of a name that may be too long for a file */
 #define ENTRIES_ADDED 2                      /* by one step, at most */
 #define FILE_MODE     0644
 #define COPY_STEP     ((size_t)4 << 20)
-#define RECORD_SIZE   64 /* of NAME.closed, at most */
+#define RECORD_SIZE   64   /* of NAME.closed, at most */
+#define SAMPLE_SIZE   4096 /* of each end of a file, in which a checksum is looked for */
 #define APPENDS       (O_WRONLY | O_APPEND | O_CLOEXEC)
 
 /* An open folder, during one step. */
@@ -66,6 +68,13 @@ static const char *
 record_name(const struct aof_folder *folder, char name[NAME_SIZE])
 {
 	snprintf(name, NAME_SIZE, "%s.closed", folder->name);
+	return name;
+}
+
+static const char *
+accept_name(const struct aof_folder *folder, char name[NAME_SIZE])
+{
+	snprintf(name, NAME_SIZE, "%s" AOF_ACCEPT_SUFFIX, folder->name);
 	return name;
 }
 
@@ -389,12 +398,47 @@ aof_folder_read_record(const struct aof_folder *folder, struct aof_record *recor
 	return len > 0 && *end == '\n';
 }
 
+bool
+aof_folder_is_accepted(const struct aof_folder *folder)
+{
+	char name[NAME_SIZE], path[DISK_PATH_MAX];
+	aof_folder_path(folder, accept_name(folder, name), path);
+	return access(path, F_OK) == 0;
+}
+
+static bool
+has_checksum_at(int fd, off_t offset)
+{
+	static const char line[] = "\r\n" AOF_CHECKSUM_PREFIX;
+	char bytes[SAMPLE_SIZE];
+	ssize_t len = pread(fd, bytes, sizeof(bytes), offset);
+	return len > 0 && memmem(bytes, (size_t)len, line, strlen(line)) != NULL;
+}
+
+bool
+aof_folder_has_checksums(const struct aof_folder *folder, const struct manifest *manifest)
+{
+	char path[DISK_PATH_MAX];
+	bool found = false;
+	for (size_t i = 0; !found && i < manifest->count; i++) {
+		aof_folder_path(folder, manifest->entries[i].name, path);
+		int fd = open(path, O_RDONLY | O_CLOEXEC);
+		if (fd < 0)
+			continue;
+		found = has_checksum_at(fd, 0) ||
+			has_checksum_at(fd, lseek(fd, -SAMPLE_SIZE, SEEK_END));
+		close(fd);
+	}
+	return found;
+}
+
 /* The caller syncs the names before it changes a listed file or the manifest. */
 static int
 remove_record(const struct visit *v)
 {
 	char name[NAME_SIZE];
-	if (unlinkat(v->dir, record_name(v->folder, name), 0) < 0 && errno != ENOENT)
+	if ((unlinkat(v->dir, record_name(v->folder, name), 0) < 0 && errno != ENOENT) ||
+	    (unlinkat(v->dir, accept_name(v->folder, name), 0) < 0 && errno != ENOENT))
 		return fail(v->folder, "remove", name);
 	return 0;
 }
@@ -752,6 +796,15 @@ keep_files(const struct visit *v, DIR *to)
 	return rc == 0 ? disk_sync(dirfd(to)) : rc;
 }
 
+/* A symbolic link could lead to files that are not ours to remove. */
+static int
+open_copy(const char *path)
+{
+	if (mkdir(path, 0755) < 0 && errno != EEXIST)
+		return -1;
+	return open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+}
+
 int
 aof_folder_keep(const struct aof_folder *folder, const char *path)
 {
@@ -759,10 +812,7 @@ aof_folder_keep(const struct aof_folder *folder, const char *path)
 	int rc = enter(&v, folder);
 	if (rc < 0)
 		return leave(&v, rc);
-	if (mkdir(path, 0755) < 0 && errno != EEXIST)
-		return leave(&v, last_error());
-	/* A symbolic link could lead to files that are not ours to remove. */
-	int fd = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+	int fd = open_copy(path);
 	DIR *to = fd >= 0 ? fdopendir(fd) : NULL;
 	if (to == NULL) {
 		rc = last_error();
@@ -773,4 +823,52 @@ aof_folder_keep(const struct aof_folder *folder, const char *path)
 	rc = keep_files(&v, to);
 	closedir(to);
 	return leave(&v, rc == 0 ? disk_sync_directory(path) : rc);
+}
+
+static int
+move_file(int from_dir, int to_dir, const char *name)
+{
+	if (renameat(from_dir, name, to_dir, name) == 0 || errno == ENOENT)
+		return 0;
+	int rc = copy_file(from_dir, name, 0, to_dir, name);
+	return rc == 0 && unlinkat(from_dir, name, 0) < 0 ? last_error() : rc;
+}
+
+/* The manifest goes last, so what an interruption leaves does not load either. */
+static int
+move_files(const struct aof_folder *folder, DIR *from, int to_dir)
+{
+	char manifest[NAME_SIZE];
+	const struct dirent *entry;
+	size_t len = strlen(folder->name);
+	int rc = 0;
+	manifest_name(folder, manifest);
+	/* NOLINTNEXTLINE(concurrency-mt-unsafe): a stream of our own */
+	while (rc == 0 && (entry = readdir(from)) != NULL) {
+		const char *name = entry->d_name;
+		if (strncmp(name, folder->name, len) == 0 &&
+		    (name[len] == '.' || name[len] == '\0') && strcmp(name, manifest) != 0)
+			rc = move_file(dirfd(from), to_dir, name);
+	}
+	if (rc == 0)
+		rc = move_file(dirfd(from), to_dir, manifest);
+	if (rc == 0)
+		rc = disk_sync(to_dir);
+	return rc == 0 ? disk_sync(dirfd(from)) : rc;
+}
+
+int
+aof_folder_move(const struct aof_folder *folder, const char *path)
+{
+	DIR *from = opendir(folder->path);
+	if (from == NULL)
+		return last_error();
+	int to_dir = open_copy(path);
+	int rc = to_dir < 0 ? last_error() : disk_sync_directory(path);
+	if (rc == 0)
+		rc = move_files(folder, from, to_dir);
+	if (to_dir >= 0)
+		close(to_dir);
+	closedir(from);
+	return rc;
 }

@@ -4,6 +4,7 @@
  *     NAME.n.base.rdb      the keys at some moment; NAME.n.base.aof if they are commands
  *     NAME.n.incr.aof      the commands since then, in one or more files
  *     NAME.closed          after an orderly shutdown: the size and checksum that the files had then
+ *     NAME.accept          made by an operator: the next start takes the files as they are
  *     temp-NAME.*          not listed yet
  *
  * D1  Whenever the machine stops, the manifest lists files that exist and belong together. A file's
@@ -25,6 +26,7 @@
 #include "proto/aof/manifest.h"
 
 #define AOF_ERROR_MAX      512
+#define AOF_ACCEPT_SUFFIX  ".accept"
 #define AOF_DAMAGED_SUFFIX ".damaged"
 
 struct aof_folder {
@@ -95,6 +97,10 @@ int aof_folder_open(const struct aof_folder *folder, const struct aof_tear *tear
 int aof_folder_close(const struct aof_folder *folder, uint64_t checksum);
 /* Reads that record. Returns false if there is none. Nothing is logged. */
 bool aof_folder_read_record(const struct aof_folder *folder, struct aof_record *record);
+/* Returns whether NAME.accept exists. It is removed together with the record. */
+bool aof_folder_is_accepted(const struct aof_folder *folder);
+/* Returns whether a file of the manifest has a checksum near its beginning or its end. */
+bool aof_folder_has_checksums(const struct aof_folder *folder, const struct manifest *manifest);
 /* Creates and lists the next incr file, and opens it. */
 int aof_folder_rotate(const struct aof_folder *folder);
 /* Creates and opens an incr file that is not listed, because its base does not exist yet. */
@@ -111,3 +117,6 @@ int aof_folder_clean(const struct aof_folder *folder);
 /* Makes the folder at path have the manifest and the listed files, and nothing else. They are hard
  * links if possible. The caller logs a failure. */
 int aof_folder_keep(const struct aof_folder *folder, const char *path);
+/* Moves all files into the folder at path, without reading the manifest. What that folder has under
+ * other names stays, so an interrupted move can be continued. The caller logs a failure. */
+int aof_folder_move(const struct aof_folder *folder, const char *path);

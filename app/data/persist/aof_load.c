@@ -21,6 +21,7 @@
 
 #define CHECK_TOOL                                                                                 \
 	"make a backup of your AOF file, then use redis-check-aof --fix <filename.manifest>"
+#define ACCEPT_HINT "To load the files as they are, create %s/%s" AOF_ACCEPT_SUFFIX
 
 enum stage {
 	STAGE_BETWEEN,  /* the next file is opened when the last one has been closed */
@@ -52,6 +53,7 @@ struct aof_load {
 	struct aof_record closed;
 	struct aof_tear tear;
 	bool survives_damage; /* L4 */
+	bool is_accepted;     /* L3 */
 	struct aof_replay replay;
 };
 
@@ -69,6 +71,14 @@ static bool
 has_failed(const struct persist_lcore *l)
 {
 	return l->node->load.error[0] != '\0';
+}
+
+static void
+refuse_damage(const struct persist_lcore *l, const struct aof_load *a, const char *sign)
+{
+	l->node->load.is_damaged = true;
+	refuse(l, "The append-only files are damaged: %s. " ACCEPT_HINT, sign, a->folder.path,
+	       a->folder.name);
 }
 
 /* ---- before the first file ---- */
@@ -90,7 +100,8 @@ start_without_manifest(const struct persist_lcore *l, struct aof_load *a)
 	char path[DISK_PATH_MAX];
 	struct stat file = {.st_size = 0};
 	rdb_file_path(path, config->dir, config->dbfilename);
-	if (aof_folder_has_commands(&a->folder))
+	l->node->load.is_damaged = aof_folder_has_commands(&a->folder);
+	if (l->node->load.is_damaged)
 		refuse(l,
 		       "%s has append-only files, but no manifest lists them: restore %s.manifest, "
 		       "or move the folder away",
@@ -121,7 +132,7 @@ list_files(const struct persist_lcore *l, struct aof_load *a, enum manifest_type
 			add_file(l, a, entry, &file);
 			continue;
 		}
-		l->node->aof->whole.is_beyond_repair = errno == ENOENT;
+		l->node->load.is_damaged = errno == ENOENT;
 		refuse(l, "Unable to obtain the AOF file %s length. stat: %s", entry->name,
 		       strerrordesc_np(errno));
 	}
@@ -131,7 +142,9 @@ static void
 find_files(const struct persist_lcore *l, struct aof_load *a)
 {
 	char error[AOF_ERROR_MAX];
-	if (aof_folder_read(&a->folder, &a->manifest, error) < 0) {
+	int rc = aof_folder_read(&a->folder, &a->manifest, error);
+	if (rc < 0) {
+		l->node->load.is_damaged = rc == -EINVAL;
 		refuse(l, "%s", error);
 		return;
 	}
@@ -143,6 +156,10 @@ find_files(const struct persist_lcore *l, struct aof_load *a)
 	list_files(l, a, MANIFEST_BASE);
 	a->base_size = l->node->load.size;
 	list_files(l, a, MANIFEST_INCR);
+	a->is_accepted = aof_folder_is_accepted(&a->folder);
+	if (!has_failed(l) && !a->is_accepted && !manifest_is_regular(&a->manifest) &&
+	    aof_folder_has_checksums(&a->folder, &a->manifest))
+		refuse_damage(l, a, "the manifest has a wrong number or type");
 }
 
 /* Sets up the load, which then refuses clients. Returns NULL without memory. */
@@ -249,7 +266,7 @@ static void
 cut_tail(struct persist_lcore *l, struct aof_load *a, const char *directive)
 {
 	if (a->next + 1 < a->count) {
-		l->node->aof->whole.is_beyond_repair = true;
+		l->node->load.is_damaged = true;
 		refuse(l, "Fatal error: the truncated file is not the last file: %s", name_of(a));
 		return;
 	}
@@ -265,12 +282,36 @@ cut_tail(struct persist_lcore *l, struct aof_load *a, const char *directive)
 	end_file(l, a);
 }
 
+/* A damaged length makes a command reach beyond the end of the file, over later checksums. */
+static bool
+hides_checksum(const struct aof_load *a)
+{
+	return aof_checksum_is_in_tail(&a->replay.checksum, reader_bytes(&a->replay.reader));
+}
+
+/* It can also make a command end at a wrong place, and that command has then run. Neither another
+ * item follows it, nor the zeros of a power failure. */
+static bool
+may_have_run_damage(const struct aof_load *a)
+{
+	const struct aof_checksum *checksum = &a->replay.checksum;
+	uint8_t next = reader_bytes(&a->replay.reader).at[0];
+	return checksum->has_lengths && checksum->has_later_command && next != '*' && next != '#' &&
+	       next != 0;
+}
+
 static void
 on_malformed(struct persist_lcore *l, struct aof_load *a)
 {
 	uint64_t tail = a->files[a->next].size - a->replay.reader.offset;
 	bool is_last = a->next + 1 == a->count;
-	if (is_last && a->survives_damage && a->rdb_path[0] == '\0') {
+	bool moves_tail = is_last && a->survives_damage && a->rdb_path[0] == '\0';
+	bool drops_tail =
+		is_last && tail <= server_config(l->server)->aof_load_corrupt_tail_max_size;
+	if (!a->is_accepted &&
+	    (moves_tail ? may_have_run_damage(a) : drops_tail && hides_checksum(a))) {
+		refuse_damage(l, a, "a command is malformed");
+	} else if (moves_tail) {
 		notes_add(l->notes, NOTE_WARNING,
 			  "The last %lu bytes of the AOF %s are damaged. They are moved to "
 			  "%s" AOF_DAMAGED_SUFFIX ", and this node starts as not whole",
@@ -278,10 +319,10 @@ on_malformed(struct persist_lcore *l, struct aof_load *a)
 		a->tear.is_kept = true;
 		l->node->aof->whole.damaged_bytes = tail;
 		cut_tail(l, a, "sync-replication");
-	} else if (is_last && tail <= server_config(l->server)->aof_load_corrupt_tail_max_size) {
+	} else if (drops_tail) {
 		cut_tail(l, a, "aof-load-corrupt-tail-max-size");
 	} else {
-		l->node->aof->whole.is_beyond_repair = true;
+		l->node->load.is_damaged = true;
 		refuse(l,
 		       "Bad file format reading the append only file %s at offset %lu: " CHECK_TOOL
 		       ". In the last file, aof-load-corrupt-tail-max-size %lu discards the rest",
@@ -289,21 +330,15 @@ on_malformed(struct persist_lcore *l, struct aof_load *a)
 	}
 }
 
-/* A damaged length makes a command reach beyond the end of the file, over later checksums. */
-static bool
-hides_checksum(struct span rest)
-{
-	static const char line[] = "\r\n" AOF_CHECKSUM_PREFIX;
-	return memmem(rest.at, rest.len, line, strlen(line)) != NULL;
-}
-
 static void
 on_end_of_file(struct persist_lcore *l, struct aof_load *a)
 {
 	if (reader_bytes(&a->replay.reader).len == 0) {
 		end_file(l, a);
-	} else if (a->survives_damage && hides_checksum(reader_bytes(&a->replay.reader))) {
+	} else if (a->survives_damage && hides_checksum(a)) {
 		on_malformed(l, a);
+	} else if (!a->is_accepted && hides_checksum(a)) {
+		refuse_damage(l, a, "a command reaches beyond the end of its file");
 	} else if (server_config(l->server)->aof_load_truncated) {
 		notes_add(l->notes, NOTE_WARNING,
 			  "!!! Warning: short read while loading the AOF file %s!!!", name_of(a));
@@ -319,8 +354,12 @@ on_end_of_file(struct persist_lcore *l, struct aof_load *a)
 static void
 check_replay(struct persist_lcore *l, const struct aof_load *a, enum aof_replay_status status)
 {
+	l->node->load.is_damaged = status != AOF_REPLAY_OK && status != AOF_REPLAY_NO_MEMORY;
 	if (status == AOF_REPLAY_NO_MEMORY)
 		refuse(l, "Out of memory reading the append only file %s: increase EAL memory (-m)",
+		       name_of(a));
+	else if (status == AOF_REPLAY_MISFRAMED)
+		refuse(l, "Bad file format reading the append only file %s: " CHECK_TOOL,
 		       name_of(a));
 	else if (status == AOF_REPLAY_UNKNOWN)
 		refuse(l, "Unknown command '%s' reading the append only file %s",
@@ -342,6 +381,17 @@ take_position(struct aof_load *a, const struct rdb_keys *keys)
 		a->replay.position = a->position;
 		a->replay.position.awaits_mark = true;
 	}
+}
+
+/* The reader gets the size of the file, so that a damaged length is not taken for a large value. */
+static void
+begin_rdb(const struct persist_lcore *l, struct aof_load *a)
+{
+	struct rdb_keys *keys = l->node->load.keys;
+	struct rdb_limits limits = keys->reader.limits;
+	limits.size = a->files[a->next].size;
+	rdb_reader_init(&keys->reader, &limits, keys->scratch, sizeof(keys->scratch));
+	a->stage = STAGE_RDB;
 }
 
 /* As in Redis, keys that have expired are loaded too, because commands may follow for them. */
@@ -372,7 +422,7 @@ take_piece(struct persist_lcore *l, struct aof_load *a)
 		bool is_rdb = span_begins(in, SPAN("REDIS")) || span_begins(in, SPAN("VALKEY"));
 		begin_commands(l, a, 0);
 		if (a->next == 0 && (is_rdb || a->rdb_path[0] != '\0'))
-			a->stage = STAGE_RDB;
+			begin_rdb(l, a);
 		if (a->next == 0)
 			l->node->group->from_redis = aof_commands_are_from_redis(in);
 	}
@@ -413,15 +463,31 @@ has_current_record(const struct aof_load *a)
 	return checksum->at_last_line != a->closed.checksum && incr->seq <= a->closed.seq;
 }
 
-/* L3 */
-static void
-check_for_edits(struct persist_lcore *l, const struct aof_load *a)
+/* Adds the evidence of the record of an orderly shutdown to that of the checksums. */
+static enum aof_verdict
+verdict_of(const struct persist_lcore *l, const struct aof_load *a)
 {
 	const struct aof_checksum *checksum = &a->replay.checksum;
+	if (checksum->verdict == AOF_DAMAGED || !has_current_record(a))
+		return checksum->verdict;
+	if (a->closed.size != l->node->load.size)
+		return AOF_EDITED;
+	if (checksum->verdict != AOF_SOUND || a->tear.is_kept)
+		return checksum->verdict;
+	return a->closed.checksum == checksum->file.crc ? AOF_SOUND : AOF_DAMAGED;
+}
+
+/* L3 */
+static void
+check_for_changes(struct persist_lcore *l, const struct aof_load *a)
+{
 	struct aof *aof = l->node->aof;
-	aof->was_edited = checksum->differs ||
-			  (has_current_record(a) && (a->closed.size != l->node->load.size ||
-						     a->closed.checksum != checksum->file));
+	enum aof_verdict verdict = verdict_of(l, a);
+	if (verdict > AOF_EDITED && !a->is_accepted)
+		refuse_damage(l, a, "a checksum is wrong");
+	if (has_failed(l) || l->node->load.again)
+		return;
+	aof->was_edited = verdict != AOF_SOUND || a->is_accepted;
 	if (aof->was_edited)
 		notes_add(l->notes, NOTE_WARNING,
 			  "The append-only files were changed after this node wrote them. It "
@@ -438,13 +504,14 @@ open_for_writing(struct persist_lcore *l, struct aof_load *a)
 	struct aof_first_base *first = &order->first_base;
 	bool rewrites = snapshot_file_is_busy(&aof->rewrite.file);
 	order->tear = a->tear;
-	if (!l->node->load.again)
-		check_for_edits(l, a);
+	check_for_changes(l, a);
+	if (has_failed(l))
+		return;
 	order->retracts =
 		!l->node->load.again && !aof_whole_judge_files(l, &a->position, a->tear.is_kept);
 	order->checksum = a->replay.checksum;
 	if (rewrites) /* the earlier files are about to be replaced */
-		order->checksum.earlier = 0;
+		order->checksum.earlier = (struct aof_digest){0};
 	order->base = (struct aof_base){.as_commands = !config->aof_use_rdb_preamble &&
 						       a->rdb_path[0] == '\0',
 					.keeps_history = config->aof_disable_auto_gc,
@@ -484,11 +551,16 @@ finish(struct persist_lcore *l, struct aof_load *a)
 	describe_keys(l, a);
 	file_pieces_end(&l->node->pieces);
 	reader_free(&a->replay.reader);
+	l->node->replaced.has_folder = a->rdb_path[0] == '\0';
 	aof_load_free(a);
 	l->node->load.aof = NULL;
 	rdb_load_end(l);
 	if (!resumes || has_failed(l))
 		return;
+	if (l->node->load.is_damaged) {
+		aof_set_state(l, AOF_WAITING);
+		return;
+	}
 	aof_order(l, AOF_ORDER_RESUME);
 	aof_set_state(l, AOF_ON);
 	aof->feeds = true; /* aof_act() does not follow DEBUG LOADAOF */

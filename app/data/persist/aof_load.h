@@ -7,9 +7,10 @@
  * L1  Only the last file that is not empty may be torn. No file is changed unless all have loaded.
  * L2  If no file is listed, the RDB file is loaded and becomes the first base. The node does not
  *     start if the folder has commands that no manifest lists, which a rewrite would destroy.
- * L3  The files count as edited if a checksum in them is wrong (proto/aof/checksum.h), or they
- *     differ from the record of an orderly shutdown. Neither a crash nor a run of an earlier
- *     release causes that.
+ * L3  The files count as edited if a checksum in them has moved (proto/aof/checksum.h), or their
+ *     size differs from the record of an orderly shutdown. Neither a crash nor a run of an earlier
+ *     release causes that. Any other change is damage (rdb_load.h D3), unless an operator has
+ *     accepted it.
  * L4  With sync-replication, a damaged tail of the last file is moved to a file of its own, and the
  *     node starts as not whole. A command that is only cut short is no damage.
  */

@@ -27,8 +27,9 @@ aof_replay_add(struct aof_replay *r, struct span bytes)
 	return r->has_commands ? AOF_REPLAY_OK : AOF_REPLAY_NO_MEMORY;
 }
 
-/* Follows the position and the checksum through the items that have run. */
-static void
+/* Follows the position and the checksum through the items that have run. Returns false if one is
+ * malformed: the parser, as that of Redis, does not look at the line end behind an argument. */
+static bool
 follow(struct persist_lcore *l, struct aof_replay *r, struct span ran)
 {
 	struct aof_scanner scanner = {0};
@@ -36,6 +37,8 @@ follow(struct persist_lcore *l, struct aof_replay *r, struct span ran)
 	for (; ran.len > 0; count++) {
 		const uint8_t *at = ran.at;
 		enum aof_item item = aof_scan(&scanner, &ran);
+		if (item == AOF_BAD || item == AOF_MORE)
+			return false;
 		struct span bytes = {at, (size_t)(ran.at - at)};
 		r->has_run |= item != AOF_ANNOTATION;
 		if (r->rebuild.emit != NULL)
@@ -45,6 +48,7 @@ follow(struct persist_lcore *l, struct aof_replay *r, struct span ran)
 		aof_checksum_follow(&r->checksum, item, bytes);
 	}
 	rdb_load_delay(l, count);
+	return true;
 }
 
 enum aof_replay_status
@@ -52,14 +56,17 @@ aof_replay_run(struct persist_lcore *l, struct aof_replay *r)
 {
 	struct feed *feed = server_feed(l->server);
 	enum replay_status status = REPLAY_MORE;
-	bool feeds = feed->on;
+	bool feeds = feed->on, is_framed = true;
 	feed->on = false;
-	while (status == REPLAY_MORE && !rdb_load_pauses(l)) {
+	while (is_framed && status == REPLAY_MORE && !rdb_load_pauses(l)) {
 		struct span unused = reader_bytes(&r->reader);
 		status = applier_run(&r->applier, &r->reader, 0);
-		follow(l, r, (struct span){unused.at, unused.len - reader_bytes(&r->reader).len});
+		unused.len -= reader_bytes(&r->reader).len;
+		is_framed = follow(l, r, unused);
 	}
 	feed->on = feeds;
+	if (!is_framed)
+		return AOF_REPLAY_MISFRAMED;
 	r->has_commands = status == REPLAY_MORE;
 	r->is_malformed = status == REPLAY_MALFORMED || status == REPLAY_TOO_LONG;
 	if (status != REPLAY_FAILED)

@@ -19,8 +19,9 @@ struct persist_lcore;
 enum aof_replay_status {
 	AOF_REPLAY_OK,
 	AOF_REPLAY_NO_MEMORY,
-	AOF_REPLAY_UNKNOWN, /* applier.name is not a command */
-	AOF_REPLAY_FAILED,  /* applier.name has failed with applier.error */
+	AOF_REPLAY_UNKNOWN,   /* applier.name is not a command */
+	AOF_REPLAY_MISFRAMED, /* a command has run, although it lacks a line end */
+	AOF_REPLAY_FAILED,    /* applier.name has failed with applier.error */
 };
 
 struct aof_replay {           /* all zero at first */

@@ -34,14 +34,13 @@ write_commands(void *aof_rewrite, struct span bytes)
 static int
 mark_base(struct aof_rewrite *r)
 {
-	uint8_t bytes[AOF_ADDED_MAX + AOF_CHECKSUM_LINE_SIZE];
+	uint8_t bytes[AOF_ADDED_MAX + AOF_CHECKSUM_MAX];
 	struct aof_output out = {.at = bytes, .size = AOF_ADDED_MAX};
 	struct aof_encoder encoder;
 	aof_writer_init_encoder(&encoder, &r->history);
 	aof_encode_end(&encoder, &out);
 	aof_checksum_add(&r->checksum, (struct span){bytes, out.len});
-	aof_checksum_line(&r->checksum, bytes + out.len);
-	out.len += AOF_CHECKSUM_LINE_SIZE;
+	out.len += aof_checksum_lines(&r->checksum, bytes + out.len);
 	r->file.size += out.len;
 	return aof_folder_extend_base(&r->folder, (struct span){bytes, out.len});
 }

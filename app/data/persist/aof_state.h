@@ -44,7 +44,6 @@ struct aof_whole {
 	/* These describe the load at the start. */
 	bool vouches;
 	struct aof_lineage lineage;
-	bool is_beyond_repair;  /* it has failed at damage, so the claim goes when the node ends */
 	uint64_t damaged_bytes; /* that it has moved out of the last file */
 };
 

@@ -26,7 +26,6 @@
 /* Unless replies wait for it, the writer rests so long between two batches. Lcores then need no
  * system call to wake it. */
 #define BATCH_US      1000u
-#define CHECKSUM_US   100000u         /* W6 */
 #define GATHER_MAX_US 2000u           /* see sync_due_at() */
 #define SLOW_SYNC_US  (2 * SECOND_US) /* as in Redis */
 #define LOG_EVERY_US  (30 * SECOND_US)
@@ -156,34 +155,14 @@ drop_marks(struct aof_writer *w, const struct aof_encoder *before)
 
 /* ---- writing ---- */
 
-static bool
-takes_checksum(const struct aof_writer *w)
-{
-	return w->encoder.position.id[0] != '\0' && !w->encoder.scanner.in_transaction;
-}
-
-static uint64_t
-checksum_due_at(const struct aof_writer *w)
-{
-	if (!takes_checksum(w))
-		return UINT64_MAX;
-	return w->checksum_at_us > w->retry_at_us ? w->checksum_at_us : w->retry_at_us;
-}
-
-/* Adds the output to the checksum, and at the end of a batch appends that if it is due (W6). */
+/* Adds the output to the checksum, and appends that at the end of a batch (W6). */
 static void
-sum_up(struct aof_writer *w, struct aof_output *out, bool has_mark, bool ends_batch)
+sum_up(struct aof_writer *w, struct aof_output *out, bool ends_batch)
 {
+	bool has_checksums = w->encoder.position.id[0] != '\0' || w->checksum.has_lines;
 	aof_checksum_add(&w->checksum, (struct span){out->at, out->len});
-	if (out->len > 0)
-		w->checksum_at_us =
-			has_mark ? 0 : sooner(w->checksum_at_us, now_us(w) + CHECKSUM_US);
-	if (!ends_batch || !takes_checksum(w) || w->checksum_at_us == UINT64_MAX ||
-	    (now_us(w) < w->checksum_at_us && !w->ends_file))
-		return;
-	aof_checksum_line(&w->checksum, out->at + out->len);
-	out->len += AOF_CHECKSUM_LINE_SIZE;
-	w->checksum_at_us = UINT64_MAX;
+	if (ends_batch && has_checksums && w->checksum.is_due && !w->encoder.scanner.in_transaction)
+		out->len += aof_checksum_lines(&w->checksum, out->at + out->len);
 }
 
 /* Encodes and writes the stream from position on, up to limit or as much as the buffers hold, and
@@ -194,8 +173,7 @@ write_some(struct aof_writer *w, uint64_t position, uint64_t limit, uint64_t *wr
 {
 	size_t len = limit - position < INPUT_SIZE ? (size_t)(limit - position) : INPUT_SIZE;
 	struct span in = {w->input, len};
-	struct aof_output out = {.at = w->output, .size = OUTPUT_SIZE - AOF_CHECKSUM_LINE_SIZE};
-	uint64_t marks = w->encoder.marks;
+	struct aof_output out = {.at = w->output, .size = OUTPUT_SIZE - AOF_CHECKSUM_MAX};
 	uint64_t stamp_s =
 		atomic_load(&w->stamps) ? clock_unix_ms(w->node->clock, now_us(w)) / 1000 : 0;
 	*error = ENODATA;
@@ -207,7 +185,7 @@ write_some(struct aof_writer *w, uint64_t position, uint64_t limit, uint64_t *wr
 		return position;
 	if (position == limit)
 		aof_encode_end(&w->encoder, &out);
-	sum_up(w, &out, w->encoder.marks != marks, position == limit);
+	sum_up(w, &out, position == limit);
 	*error = -disk_write_all(w->fd, out.at, out.len);
 	*written += out.len;
 	activity_step(&w->activity);
@@ -243,10 +221,8 @@ append(struct aof_writer *w, uint64_t limit)
 	do
 		position = write_some(w, position, limit, &written, &error);
 	while (error == 0 && position < limit);
-	if (error != 0) {
+	if (error != 0)
 		w->checksum = checksum;
-		w->checksum_at_us = 0;
-	}
 	if (error != 0 && error != ENODATA && position == limit && drop_marks(w, &before)) {
 		written = 0;
 	} else if (error != 0) {
@@ -424,7 +400,6 @@ begin_following(struct aof_writer *w, const struct aof_order *order)
 	aof_writer_init_encoder(&w->encoder, &order->history);
 	w->encoder.is_exact = aof_claim_exists(&w->claim);
 	w->checksum = order->kind == AOF_ORDER_RESUME ? order->checksum : (struct aof_checksum){0};
-	w->checksum_at_us = UINT64_MAX;
 	w->follows = true;
 	w->safe_size = w->size = (uint64_t)lseek(w->fd, 0, SEEK_END);
 	w->synced_commands = w->group = w->retry_at_us = 0;
@@ -438,9 +413,7 @@ complete(struct aof_writer *w, uint64_t position)
 {
 	if (!w->follows)
 		return -ENODATA;
-	w->ends_file = true;
 	int rc = append(w, position);
-	w->ends_file = false;
 	if (rc == 0)
 		rc = sync_file(w);
 	if (rc == 0)
@@ -601,7 +574,7 @@ sleep_until(struct aof_writer *w, uint64_t at_us)
 static void
 follow(struct aof_writer *w)
 {
-	bool is_due = w->seen_limit > counter_read(&w->taken) || now_us(w) >= checksum_due_at(w) ||
+	bool is_due = w->seen_limit > counter_read(&w->taken) ||
 		      (w->encoder.miscounts && now_us(w) >= w->retry_at_us);
 	bool fails = atomic_load(&w->error) != 0;
 	bool wrote =
@@ -619,10 +592,10 @@ follow(struct aof_writer *w)
 		commit(w);
 	else if (wrote && !atomic_load(&w->is_awaited))
 		relax_sleep(&w->ordered, 0, BATCH_US);
-	else if (atomic_load(&w->error) != 0)
+	else if (atomic_load(&w->error) != 0 || w->retry_at_us > now_us(w))
 		sleep_until(w, sooner(w->retry_at_us, due_us));
 	else
-		sleep_until(w, sooner(checksum_due_at(w), due_us));
+		sleep_until(w, due_us);
 }
 
 static void

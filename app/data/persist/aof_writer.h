@@ -15,8 +15,8 @@
  * W4  Everything that arrives during one write or sync is covered by the next one (group commit).
  * W5  With everysec a second thread syncs, and writing goes on meanwhile. Acknowledged writes then
  *     survive the end of the process, however long the sync takes.
- * W6  A file with position marks gets a checksum after each batch with a mark, at its end, and
- *     within 100 ms of any other batch.
+ * W6  In a file with position marks, each batch ends with a checksum. It is part of the same write,
+ *     so it costs no system call.
  *
  * Places in the stream are positions: unlike offsets, they never fall (app/data/stream/stream.h).
  */
@@ -107,15 +107,13 @@ struct aof_writer { /* job must be first */
 	/* Only the writer uses these. */
 	_Alignas(64) int fd;         /* -1: none is open */
 	bool follows;                /* it appends the stream to fd */
-	bool ends_file;              /* the batch is the file's last */
 	bool is_complete;            /* the thread has ended, and the file has the whole stream */
 	struct aof_folder folder;    /* of the last AOF_ORDER_START; else its path is empty */
 	struct aof_claim_file claim; /* lcores use it too, until the load has ended */
 	struct aof_encoder encoder;
 	struct aof_checksum checksum;
-	uint64_t checksum_at_us; /* when the next one is due; UINT64_MAX: the file ends with one */
-	uint64_t size;           /* of the file */
-	uint64_t safe_size;      /* no reply has depended on later bytes; UINT64_MAX: unknown */
+	uint64_t size;      /* of the file */
+	uint64_t safe_size; /* no reply has depended on later bytes; UINT64_MAX: unknown */
 	uint64_t synced_commands, group; /* group: commands for which the next sync waits */
 	struct aof_sync sync;            /* the running or last one */
 	struct disk *syncer;

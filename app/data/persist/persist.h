@@ -37,10 +37,13 @@ struct persist_hooks {
 	bool (*save_begins)(void *replication, struct snapshot_history *history);
 	/* Called inside a barrier when the file has been loaded, before clients are served. */
 	void (*loaded)(void *replication, const struct rdb_keys *keys);
+	/* Called before that if the file is damaged. Returns false if no other node can have the
+	 * keys. Otherwise it deletes those that were loaded (rdb_load.h D3). */
+	bool (*await_copy)(void *replication);
 	/* Writes the records of slot migrations under way, and returns their size; with at NULL,
 	 * an upper bound. Called inside the barrier in which a snapshot begins. It may be NULL. */
 	size_t (*write_migrations)(void *replication, bool for_valkey, uint8_t *at, size_t size);
-	/* Returns whether a full sync has deleted the old keys and not loaded all new ones. */
+	/* Returns whether a full sync has yet to bring keys that were deleted for it. */
 	bool (*dataset_is_partial)(const void *replication);
 	/* Returns whether the replication offset must not move. */
 	bool (*writes_paused)(const void *replication);

@@ -178,6 +178,8 @@ const char *
 rdb_file_save(struct persist_lcore *first, enum save_how how, bool *later)
 {
 	struct rdb_file *file = &first->node->file;
+	if (first->node->load.is_damaged)
+		return "ERR The files of this node are damaged, and it has no keys to save";
 	if (how == SAVE_FLUSHED)
 		return save_flushed(first);
 	if (how == SAVE_CANCEL)

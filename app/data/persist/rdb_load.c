@@ -192,11 +192,26 @@ hand_over(struct persist_lcore *l)
 	atomic_fetch_and(&node->group->closed, ~(uint32_t)GROUP_LOADING);
 }
 
+/* D3 */
+static void
+start_without_keys(struct persist_lcore *l)
+{
+	struct rdb_load *load = &l->node->load;
+	rdb_keys_free(load->keys);
+	rdb_keys_init(load->keys, l->server, l->allocator, 0);
+	if (!l->node->hooks->await_copy(l->replication))
+		return;
+	memcpy(load->damage, load->error, sizeof(load->damage));
+	load->error[0] = '\0';
+}
+
 void
 rdb_load_end(struct persist_lcore *l)
 {
 	struct rdb_load *load = &l->node->load;
 	struct rdb_keys *keys = load->keys;
+	if (load->is_damaged && !load->again)
+		start_without_keys(l);
 	load->under_way = false;
 	load->took_us = l->now_us - load->started_us;
 	load->loaded = keys->count;
@@ -250,9 +265,9 @@ rdb_load_take(struct persist_lcore *l, struct span *in, char text[RDB_LOAD_REASO
 	struct rdb_keys *keys = l->node->load.keys;
 	if (piece->job.result < 0)
 		return strerrordesc_np(-piece->job.result);
-	if (piece->len == 0)
-		return "the file is truncated";
-	const char *reason = reason_of(keys, rdb_load_read(l, keys, in), text);
+	const char *reason = piece->len == 0 ? "the file is truncated"
+					     : reason_of(keys, rdb_load_read(l, keys, in), text);
+	l->node->load.is_damaged = reason != NULL && reason != no_memory;
 	log_maker(l);
 	return reason;
 }
@@ -327,7 +342,11 @@ void
 rdb_load_log(const struct rdb_load *load)
 {
 	double seconds = (double)load->took_us / 1e6;
-	if (load->from_aof) {
+	if (load->damage[0] != '\0') {
+		log_warning("%s", load->damage);
+		log_warning("This node starts without its files, and waits for the keys of another "
+			    "node");
+	} else if (load->from_aof) {
 		log_notice("DB loaded from append only file: %.3f seconds, %lu keys", seconds,
 			   load->loaded);
 	} else {

@@ -9,6 +9,9 @@
  *     nothing is skipped, and no client is served from a part of the keys.
  * D2  Until the node knows of which history its keys are, it takes no role: it asks no primary, and
  *     no key expires.
+ * D3  If another node may have the keys, the node does not end for a file's content, but starts
+ *     without keys. Until a full sync begins, it writes no file and must not act as a primary.
+ *     Unsupported content counts as damage too, because a flipped bit can look like it.
  * With appendonly yes the steps are those of aof_load.h.
  * Written by data lcore 1; after MAIL_LOADED control may read it.
  */
@@ -31,8 +34,9 @@ struct persist_lcore;
 
 struct rdb_load {
 	bool found, under_way, mailed, maker_logged;
-	bool from_aof;        /* appendonly is on, so its files are loaded instead */
-	bool again;           /* DEBUG LOADAOF, which leaves the replication history as it is */
+	bool from_aof;   /* appendonly is on, so its files are loaded instead */
+	bool again;      /* DEBUG LOADAOF, which leaves the replication history as it is */
+	bool is_damaged; /* the content of the files was refused, and they are still in place */
 	struct aof_load *aof; /* while such files are loaded; else NULL */
 	struct rdb_keys *keys;
 	uint64_t size, started_us, started_s, took_us;
@@ -43,7 +47,8 @@ struct rdb_load {
 	struct collection *expired_names; /* until rdb_load_feed_expired(); NULL: none */
 	struct key_delay delay;
 	char path[DISK_PATH_MAX];
-	char error[RDB_LOAD_ERROR_MAX]; /* empty: none */
+	char error[RDB_LOAD_ERROR_MAX];  /* empty: none */
+	char damage[RDB_LOAD_ERROR_MAX]; /* the error that the node has outlived (D3) */
 };
 
 /* Opens the file, if there is one, before the lcores run. Returns false if it cannot be opened;

@@ -52,6 +52,20 @@ run(struct disk_job *job)
 	job->result = 0;
 }
 
+static void
+move_damaged(struct disk_job *job)
+{
+	const struct replaced_files *r = (struct replaced_files *)job;
+	const char *path = r->has_folder ? r->folder.path : r->rdb_path;
+	char kept[DISK_PATH_MAX + sizeof(AOF_DAMAGED_SUFFIX)];
+	snprintf(kept, sizeof(kept), "%s" AOF_DAMAGED_SUFFIX, path);
+	if (r->has_folder)
+		job->result = aof_folder_move(&r->folder, kept);
+	else
+		job->result = rename(path, kept) == 0 ? disk_sync_directory(kept) : -errno;
+	report(path, kept, job->result);
+}
+
 /* ---- data lcore 1 ---- */
 
 void
@@ -72,11 +86,12 @@ replaced_files_keep(struct persist_lcore *l)
 	struct replaced_files *r = &node->replaced;
 	r->wanted &= elapsed(r->loaded_us, server_now_us(l->server)) < REPLACED_FILES_WINDOW_US ||
 		     rdb_file_changes(node) == r->changes;
+	r->wanted |= node->load.is_damaged && !r->under_way;
 	if (r->wanted && !node->pieces.open) {
 		rdb_file_path(r->rdb_path, config->dir, config->dbfilename);
 		aof_folder_init(&r->folder, config);
-		r->has_folder = node->load.from_aof;
-		r->job.run = run;
+		r->has_folder |= node->load.from_aof && !node->load.is_damaged;
+		r->job.run = node->load.is_damaged ? move_damaged : run;
 		r->under_way = disk_submit(node->pieces.disk, &r->job);
 		r->wanted = !r->under_way;
 	}
@@ -88,6 +103,6 @@ replaced_files_turn(struct persist *node)
 {
 	if (!node->replaced.under_way || disk_done(node->pieces.disk) == NULL)
 		return false;
-	node->replaced.under_way = false;
+	node->replaced.under_way = node->load.is_damaged = false;
 	return true;
 }

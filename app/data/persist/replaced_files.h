@@ -7,6 +7,7 @@
  *     It must begin within REPLACED_FILES_WINDOW_US, or while the keys are unchanged.
  * K2  The files that were kept before are removed, so there is one such copy at most.
  * K3  A failure is logged, and does not stop the sync.
+ * K4  Files that were refused as damaged are moved instead, to names that end with .damaged.
  * Data lcore 1 calls the functions, or the actor of a barrier.
  */
 #pragma once
@@ -27,7 +28,7 @@ struct replaced_files { /* job must be first; all zero at first */
 	uint64_t loaded_us, changes; /* when the load ended, and rdb_file_changes() then */
 	/* The helper thread of persist.pieces owns these while the job is under way. */
 	char rdb_path[DISK_PATH_MAX];
-	bool has_folder;
+	bool has_folder; /* the load has read append-only files */
 	struct aof_folder folder;
 };
 

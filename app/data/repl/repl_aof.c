@@ -47,13 +47,15 @@ need(void *repl_lcore, uint64_t position)
 	stream_need_position(own_stream(repl_lcore), FILE_READER, position);
 }
 
-/* Returns whether another node may have our history, now or after a restart. */
+/* Returns whether another node may have our history, now or after a restart. Edited files
+ * count, because their last mark must not stay that of the history from before the edit. */
 static bool
 is_shared(const struct repl *repl)
 {
 	return repl->backlog &&
 	       (repl->slots != NULL || repl->role == REPL_REPLICA || repl->restored ||
-		repl->second_offset != 0 || atomic_load(&repl->replicas_taken) > 0);
+		repl->facts->files_edited || repl->second_offset != 0 ||
+		atomic_load(&repl->replicas_taken) > 0);
 }
 
 static struct snapshot_history

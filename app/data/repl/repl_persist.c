@@ -93,6 +93,18 @@ loaded(void *repl_lcore, const struct rdb_keys *keys)
 	repl_flush_all(repl);
 }
 
+static bool
+await_copy(void *repl_lcore)
+{
+	struct repl_lcore *first = repl_lcore;
+	struct repl *repl = first->node;
+	if (!repl->facts->may_get_copy && server_config(first->server)->replicaof_port == 0)
+		return false;
+	atomic_store(&repl->facts->files_damaged, true);
+	repl_delete_data(repl);
+	return true;
+}
+
 static size_t
 write_migrations(void *repl_lcore, bool for_valkey, uint8_t *at, size_t size)
 {
@@ -104,7 +116,7 @@ static bool
 dataset_is_partial(const void *repl_lcore)
 {
 	const struct repl_lcore *l = repl_lcore;
-	return l->node->dataset.state == DATASET_PARTIAL;
+	return l->node->dataset.state == DATASET_PARTIAL || l->node->facts->files_damaged;
 }
 
 static bool
@@ -123,6 +135,7 @@ const struct persist_hooks repl_persist_hooks = {
 	.aof = &repl_aof_hooks,
 	.save_begins = save_begins,
 	.loaded = loaded,
+	.await_copy = await_copy,
 	.write_migrations = write_migrations,
 	.dataset_is_partial = dataset_is_partial,
 	.writes_paused = writes_paused,

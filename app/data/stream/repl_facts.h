@@ -40,6 +40,10 @@ struct repl_facts {
 	/* An operator has edited the files that were loaded, so a primary does not hand over. Data
 	 * lcore 1 sets this before it reports the end of the load. */
 	_Atomic bool files_edited;
+	/* The node has started without its files (app/data/persist/rdb_load.h D3). Data lcore 1
+	 * sets this at the same time, and clears it when a full sync begins. */
+	_Atomic bool files_damaged;
+	bool may_get_copy;         /* restart_may_get_copy(); set before the data lcores run */
 	_Atomic bool lacks_offset; /* as in struct cluster_facts; set with the first role */
 	/* Our id in the cluster. It is written before each change of role is asked for. */
 	_Atomic uint8_t node_id[REPL_FACTS_ID_LEN];
@@ -105,7 +109,8 @@ repl_facts_role_is_settled(const struct repl_facts *facts)
 static inline bool
 repl_facts_undecided(const struct repl_facts *facts)
 {
-	return atomic_load_explicit(&facts->undecided, memory_order_acquire);
+	return atomic_load_explicit(&facts->undecided, memory_order_acquire) ||
+	       atomic_load_explicit(&facts->files_damaged, memory_order_acquire);
 }
 
 static inline bool

@@ -95,6 +95,7 @@ gather(const struct cluster_node *node, struct cluster_facts *facts)
 		.has_data = dataset_is_eligible(&dataset),
 		.loading = (slot_table_mode(node->slots) & SLOT_MODE_LOADING) != 0 ||
 			   (node->outages & OUTAGE_LOADING) != 0,
+		.damaged = atomic_load(&node->of.facts->files_damaged),
 		.lacks_offset = atomic_load(&node->of.facts->lacks_offset),
 		.primary_link_up = dataset.state == DATASET_STREAMING,
 		.refuses_writes =
@@ -292,7 +293,7 @@ static void
 watch_restart(const struct cluster_node *node)
 {
 	struct repl_facts *facts = node->of.facts;
-	if (repl_facts_undecided(facts) && node->cluster->restart.state == RESTART_DECIDED &&
+	if (atomic_load(&facts->undecided) && node->cluster->restart.state == RESTART_DECIDED &&
 	    persist_role_is_durable(node->cluster) && repl_facts_role_is_settled(facts)) {
 		atomic_store(&facts->expects_replicas, restart_has_replica(node->cluster));
 		atomic_store_explicit(&facts->undecided, false, memory_order_release);
@@ -757,7 +758,14 @@ cluster_node_create(const struct cluster_node_options *options, char error[CLUST
 	}
 	forget_lost_address(node);
 	atomic_store(&options->facts->undecided, node->cluster->restart.state != RESTART_DECIDED);
+	options->facts->may_get_copy = restart_may_get_copy(node->cluster);
 	return node;
+}
+
+bool
+cluster_node_may_get_copy(const struct cluster_node *node)
+{
+	return restart_may_get_copy(node->cluster);
 }
 
 void

@@ -163,6 +163,8 @@ void cluster_node_replicate_open_slots(struct cluster_node *node);
 /* Passes the owner and the mark of one slot of this primary to hooks.replicate. */
 void cluster_node_replicate_slot(struct cluster_node *node, uint16_t slot);
 bool cluster_node_is_primary(const struct cluster_node *node);
+/* This is restart_may_get_copy(). */
+bool cluster_node_may_get_copy(const struct cluster_node *node);
 /* Returns whether the node must exit: a save has failed under cluster-config-save-behavior sync. */
 bool cluster_node_must_exit(const struct cluster_node *node);
 /* Reports that the RDB file was loaded at start, with the number of keys in each slot. */

@@ -199,6 +199,21 @@ end_loading(struct local_node *node)
 		control_calls_loaded(&node->control_calls);
 }
 
+/* A node that has started without its damaged files ends instead of becoming an empty primary. */
+static void
+check_damage(struct local_node *node)
+{
+	if (node->stopping || !atomic_load(&node->repl->facts->files_damaged) ||
+	    (atomic_load(&node->group.closed) & GROUP_LOADING) != 0)
+		return;
+	if (node->cluster != NULL ? cluster_node_may_get_copy(node->cluster)
+				  : node->config->replicaof_port != 0)
+		return;
+	log_warning("No other node can provide the keys. %s", node->persist->load.damage);
+	node->failed = true;
+	stop(node);
+}
+
 static void
 on_mail(struct local_node *node, const struct mail *mail)
 {
@@ -228,6 +243,7 @@ read_mail(struct local_node *node)
 		control_calls_publish(&node->control_calls);
 	for (unsigned i = 0; i < n; i++)
 		on_mail(node, &mails[i]);
+	check_damage(node);
 	if (node->stop_pending != 0)
 		post_stops(node);
 }

@@ -610,7 +610,9 @@ node_run(struct local_node *node)
 		rte_eal_wait_lcore(node->data_lcore_ids[i]);
 		tsan_lcore_ended(node->data[i]);
 	}
-	if (node->persist->load.error[0] == '\0') /* otherwise that is the last line, as in Redis */
+	/* The error of a load is the last line, as in Redis. */
+	if (node->persist->load.error[0] == '\0' &&
+	    !(node->failed && node->persist->load.is_damaged))
 		log_warning("Pollis is now ready to exit, bye bye...");
 	return status;
 }

@@ -68,7 +68,7 @@ def test_a_replica_follows_when_a_command_is_removed(tmp_path, how):
 
 @pytest.mark.parametrize("name", ("2.base.aof", "2.incr.aof", "3.incr.aof"))
 def test_a_replica_follows_when_a_value_is_changed_in_any_file(tmp_path, name):
-    """The lengths stay as they are, so only a checksum can tell."""
+    """The lengths stay as they are, so only a checksum can tell, and the operator has to accept the change."""
     options = ("--aof-use-rdb-preamble", "no", "--repl-ping-replica-period", "3600")
     with primary_and_replica(tmp_path, *options) as (node, replica):
         client, folder = node.redis(), pathlib.Path(node.folder, aof.FOLDER)
@@ -81,8 +81,15 @@ def test_a_replica_follows_when_a_value_is_changed_in_any_file(tmp_path, name):
         client.set("in the last one", "wrong")
         await_link(client, replica)
         await_checksum(aof.last_incr(node.folder), b"wrong")
-        restart(node, replica, signal.SIGKILL, folder / f"appendonly.aof.{name}",
-                lambda data: data.replace(b"wrong", b"right"))
+        node.kill()
+        path, accept = folder / f"appendonly.aof.{name}", folder / "appendonly.aof.accept"
+        path.write_bytes(path.read_bytes().replace(b"wrong", b"right"))
+        aof.check_refuses(node, accept.name)
+        check(replica.mget(replica.keys()) == [b"wrong"] * 3, "the replica keeps its values")
+        accept.touch()
+        node.start()
+        check(EDITED in node.log() and not accept.exists(), "the change is accepted once")
+        restart(node, replica, signal.SIGTERM)
         check(b"right" in replica.mget(replica.keys()), "the replica has the new value")
 
 

@@ -6,8 +6,8 @@ import tempfile
 
 import pytest
 
-from lab import NODE_IP, PORT, Connection, Node, aof, check, process, say, wait_until
-from lab.aof import await_rewrite, contents, encode, listed, persistence, write_every_type
+from lab import NODE_IP, PORT, Connection, Node, aof, check, say, wait_until
+from lab.aof import await_rewrite, check_refuses, contents, encode, files_of, listed, persistence, write_every_type
 
 
 def restart(node, how=signal.SIGTERM):
@@ -27,21 +27,6 @@ def put_files(node, *files):
         lines += f"file appendonly.aof.{seq}.incr.aof seq {seq} type i\n"
     (folder / aof.MANIFEST).write_text(lines)
     return folder
-
-
-def files_of(node):
-    return {path: path.read_bytes() for path in pathlib.Path(node.folder).rglob("*")
-            if path.is_file()}
-
-
-def check_refuses(node, message):
-    """The node ends with this message as its last line, and changes no file."""
-    before = files_of(node)
-    node.remove_log()
-    node.process = process.start_server(node.command(), node.log_path, folder=node.folder)
-    check(node.process.wait(60) == 1, lambda: f"exit status 1: {node.log()}")
-    check(message in node.log().splitlines()[-1], lambda: f"'{message}' is logged: {node.log()}")
-    check(files_of(node) == before, "no file is changed")
 
 
 @pytest.mark.core

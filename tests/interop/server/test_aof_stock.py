@@ -66,7 +66,7 @@ def test_a_single_file_of_redis_6_is_moved_into_the_folder(tmp_path, name):
 
 
 @pytest.mark.core
-@pytest.mark.parametrize("name", ("pollis", "checksums"))
+@pytest.mark.parametrize("name", ("pollis", "checksums", "lengths"))
 def test_the_folder_of_an_earlier_release_loads(tmp_path, name):
     for folder in ("ours", "theirs"):
         shutil.copytree(f"{GOLDEN}/{name}", tmp_path / folder / aof.FOLDER)
@@ -88,6 +88,11 @@ def test_an_edit_of_a_recorded_folder_is_recognised(tmp_path, by):
     if by == "its checksums":
         (tmp_path / aof.FOLDER / "appendonly.aof.closed").unlink()
         incr.write_bytes(incr.read_bytes().replace(b"item7", b"item8"))
+        with Node(*aof.OPTIONS, memory=256) as node:
+            node.kill()
+            node.options += ["--dir", str(tmp_path)]
+            aof.check_refuses(node, "a checksum is wrong")
+        incr.with_name("appendonly.aof.accept").touch()
     else:
         incr.write_bytes(b"")
     with Node(*aof.OPTIONS, "--dir", str(tmp_path), memory=256) as node:

@@ -21,7 +21,6 @@
 	X(CENSUS_ALLOWED)                                                                          \
 	X(SHARD_STOPS)                                                                             \
 	X(NO_COPY_LEFT)                                                                            \
-	X(DAMAGED_FILES_REMOVED)                                                                   \
 	X(CLUSTER_GIVEN_UP)                                                                        \
 	X(WRITE_WITHOUT_WAIT)                                                                      \
 	X(REPLICA_FILE_REMOVED)                                                                    \
@@ -29,7 +28,6 @@
 	X(REPLICA_FORCED)
 
 #define KNOWN_FAILURES(X)                                                                          \
-	X(FLIPPED_BIT_SPREADS)                                                                     \
 	X(CROSSING_MOVES_STOP)                                                                     \
 	X(SOURCE_RETURNS_EMPTY)                                                                    \
 	X(HANDOVER_LOSES_WRITES)                                                                   \

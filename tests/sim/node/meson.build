@@ -8,7 +8,7 @@ sim_node = executable('sim_node',
     'disk.c', 'env.c', 'excuses.c', 'host.c', 'interleave.c', 'ledger.c', 'main.c', 'nemesis.c',
     'net.c', 'operator.c', 'pauses.c', 'restarts.c', 'shards.c', 'stock.c', 'syncs.c', 'scheduler.c',
     'volume.c', 'world.c', 'chaos/clients.c', 'chaos/copies.c', 'chaos/faults.c', 'chaos/losses.c',
-    'chaos/pairs.c', 'chaos/plan.c', 'chaos/recovery.c', 'chaos/repairs.c', 'chaos/reshard.c',
+    'chaos/pairs.c', 'chaos/plan.c', 'chaos/recovery.c', 'chaos/damage.c', 'chaos/files.c', 'chaos/reshard.c',
     'chaos/run.c', 'chaos/scenarios.c', 'chaos/stops.c', 'members.c'),
   link_args: volume_args,
   include_directories: root,
@@ -62,7 +62,7 @@ if get_option('b_sanitize') != 'thread'
 endif
 if unsanitized
   # Each of these ends at the first seed that shows its known failure.
-  foreach scenario : ['flipped_bit_spreads', 'crossing_moves_stop', 'source_returns_empty',
+  foreach scenario : ['crossing_moves_stop', 'source_returns_empty',
       'handover_loses_writes', 'handover_leaves_keys', 'handover_stops']
     test('sim/node_' + scenario, sim_node, args: ['--fault', scenario], suite: ['sim', 'full'], timeout: 300)
   endforeach
@@ -73,6 +73,10 @@ if unsanitized
       'winner_returns_empty', 'unsynced_replica_wins', 'restarted_replica_loses',
       'slots_lost_while_loading', 'two_winners', 'target_loses_power', 'keeper_finishes_stream', 'keeper_repeats_notice']
     test('sim/node_' + scenario, sim_node, args: ['--fault', scenario, '--seeds', '3'], suite: ['sim', 'full'], timeout: 300)
+  endforeach
+  foreach scenario : ['flipped_bits', 'flipped_bits_sync', 'old_folders', 'old_epoch',
+      'old_folders_sync', 'old_epoch_sync', 'damage_awaits_replica', 'only_copy_is_damaged']
+    test('sim/node_' + scenario, sim_node, args: ['--fault', scenario, '--seeds', '2'], suite: ['sim', 'full'], timeout: 300)
   endforeach
   foreach schedule : ['legacy_member_is_silent', 'legacy_member_is_behind_files']
     test('sim/lossless_' + schedule, sim_lossless, args: ['--only', schedule, '--seeds', '1'], suite: 'sim', timeout: 300)

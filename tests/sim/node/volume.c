@@ -206,6 +206,13 @@ volume_lose_power(const struct host *host)
 	visit(v, host->dir, host->dir, undo_creation);
 	visit(v, shadow_of(v, host->dir, shadow), host->dir, undo_removal);
 	visit(v, host->dir, host->dir, tear);
+	volume_sync(host);
+}
+
+void
+volume_sync(const struct host *host)
+{
+	struct volume *v = &volumes[host->id];
 	v->file_count = 0;
 	sync_all(v, host->dir, NULL);
 }

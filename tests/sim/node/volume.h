@@ -53,5 +53,7 @@ void volume_crash(struct host *host);
 void volume_kill(struct host *host, void (*kill)(struct host *host));
 /* Lets a node whose lcores have ended close its files, as after SHUTDOWN. */
 void volume_close(struct host *host);
+/* Makes all files and names synced. */
+void volume_sync(const struct host *host);
 /* V3. The node must not run. */
 void volume_lose_power(const struct host *host);

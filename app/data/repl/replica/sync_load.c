@@ -137,6 +137,7 @@ await_payload(struct repl_lcore *l)
 	l->sync->has_rest = !replaced_files_keep(l->persist);
 	if (l->sync->has_rest)
 		return SYNC_END_NONE;
+	atomic_store(&l->node->facts->files_damaged, false);
 	for (;;) {
 		switch (sync_take_line(l->sync, &values)) {
 		case PRIMARY_MORE:

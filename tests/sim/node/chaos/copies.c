@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "app/data/migration/migration.h"
+#include "app/data/persist/persist.h"
 #include "app/db/cmd/command.h"
 #include "app/db/store/slot_table.h"
 #include "tests/sim/node/chaos/plan.h"
@@ -167,6 +168,8 @@ copies_follow(struct host *host)
 		gained = follow_slots(host);
 	}
 	follow_jobs(host);
+	if (host->node.persist->load.under_way && gained == 0) /* the files may yet be refused */
+		return;
 	FOR_EACH (slot, s->offset != host_offset(host) || s->keys != keys ? BIT(SLOTS) - 1 : gained)
 		follow_log(host->id, slot, HAS(gained, slot));
 	s->offset = host_offset(host);

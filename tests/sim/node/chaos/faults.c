@@ -2,26 +2,19 @@
  * disks and the processes from those that have not ended. */
 #include "tests/sim/node/chaos/faults.h"
 
-#include <fcntl.h>
-#include <glob.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-#include <unistd.h>
-
-#include "app/sys/threads/disk.h"
 #include "proto/base/assert.h"
 #include "tests/sim/node/chaos/copies.h"
+#include "tests/sim/node/chaos/files.h"
 #include "tests/sim/node/chaos/pairs.h"
 #include "tests/sim/node/chaos/plan.h"
-#include "tests/sim/node/chaos/repairs.h"
 #include "tests/sim/node/env.h"
 #include "tests/sim/node/volume.h"
 
 #define FAULTS_MAX 128
 #define LOOK_US    (100 * MS)
 #define ASK_US     (5 * MS)
-#define LONG       0 /* as most_us: 3 node timeouts */
+#define REFUSAL_US (10 * SECOND) /* between the starts of a node that refuses its files */
+#define LONG       0             /* as most_us: 3 node timeouts */
 
 static const struct {
 	const char *name;
@@ -33,6 +26,7 @@ static const struct {
 	[KILL]            = {"kill",             { 3,  1, 0}, 200 * MS,   LONG},
 	[SECOND_CRASH]    = {"second crash",     { 3,  6, 0}, 200 * MS,   5 * SECOND},
 	[DAMAGED_FILE]    = {"damaged file",     { 3,  0, 0}, 200 * MS,   5 * SECOND},
+	[OLD_FOLDER]      = {"old folder",       { 3,  0, 0}, 200 * MS,   5 * SECOND},
 	[MACHINE_POWER]   = {"power of machine", { 3,  1, 0}, SECOND,     LONG},
 	[ALL_POWER]       = {"power of all",     { 3,  1, 4}, SECOND,     LONG},
 	[STAYS_DOWN]      = {"stays down",       { 3,  1, 5}, NEVER,      NEVER},
@@ -187,42 +181,15 @@ cut_power(unsigned nodes)
 	}
 }
 
-static void
-flip_bit(unsigned node)
-{
-	char pattern[256];
-	glob_t found;
-	snprintf(pattern, sizeof(pattern), "%s/%s", run.hosts[node].dir,
-		 HAS(plan.appending, node) ? "appendonlydir/*.incr.aof" : "dump.rdb");
-	if (glob(pattern, 0, NULL, &found) != 0)
-		return;
-	int fd = open(found.gl_pathv[found.gl_pathc - 1], O_RDWR);
-	size_t len;
-	uint8_t *bytes = disk_read_file(fd, &len);
-	size_t at = scheduler_random(len + 1);
-	/* Most bytes of a real file belong to values, but few of these do. */
-	const uint8_t *value = one_in(4) ? NULL : memmem(bytes + at, len - at, "}\r\n$2\r\n", 7);
-	at = value != NULL ? (size_t)(value - bytes) + 7 : at;
-	if (at < len) {
-		bytes[at] ^= (uint8_t)BIT(scheduler_random(8));
-		ASSERT(pwrite(fd, bytes + at, 1, (off_t)at) == 1);
-	}
-	free(bytes);
-	close(fd);
-	globfree(&found);
-}
-
 /* A node may end because it was told to, because its disk is full, or because of its files. */
 static void
 restart_ended(unsigned node)
 {
 	bool has_exited = volume_has_exited(&run.hosts[node]);
+	bool is_damaged = files_are_refused(node) && HAS(faults_struck(BIT(DAMAGED_FILE)), node);
 	end_process(node, host_kill_process);
-	add(has_exited ? CRASH : PLANNED_STOP, BIT(node), SECOND);
-	if (!has_exited &&
-	    HAS(faults_struck(BIT(DAMAGED_FILE)) & ~told_to_stop & ~repairs.emptied, node))
-		repairs_remove_files(node);
-	else if (!HAS(faults_struck(BIT(FULL_DISK)) | told_to_stop, node))
+	add(has_exited ? CRASH : PLANNED_STOP, BIT(node), is_damaged ? REFUSAL_US : SECOND);
+	if (!is_damaged && !HAS(faults_struck(BIT(FULL_DISK)) | told_to_stop, node))
 		violate("n%u has ended by itself", node);
 	told_to_stop &= ~BIT(node);
 }
@@ -300,7 +267,7 @@ strike(struct fault *f, unsigned node, uint64_t us)
 			add(ALL_POWER, BIT(other), us / 2 + duration_of(ALL_POWER));
 		cut_power(f->kind == ALL_POWER ? run.nodes : f->nodes);
 	} else if (HAS(CRASHES, f->kind)) {
-		end_process(node, f->kind == KILL ? host_kill : host_kill_process);
+		end_process(node, HAS(KEPT_CRASHES, f->kind) ? host_kill_process : host_kill);
 	} else if (f->kind == CONTROL_STOP) {
 		run.hosts[node].control_stop =
 			(struct control_stop){1 + (unsigned)scheduler_random(12), us};
@@ -310,7 +277,9 @@ strike(struct fault *f, unsigned node, uint64_t us)
 		command(f, node);
 	}
 	if (f->kind == DAMAGED_FILE)
-		flip_bit(node);
+		files_flip_bit(node);
+	if (f->kind == OLD_FOLDER)
+		files_restore(node);
 	apply();
 	if (f->kind == SECOND_CRASH)
 		crash_successor(node);

@@ -8,6 +8,7 @@ enum fault_kind {
 	KILL,         /* the keeper ends too */
 	SECOND_CRASH, /* a crash, and soon after one of the node that serves next */
 	DAMAGED_FILE, /* a crash, and a flipped bit in the file that the node will load */
+	OLD_FOLDER,   /* a kill, and the data files from the beginning of the round */
 	MACHINE_POWER,
 	ALL_POWER,
 	STAYS_DOWN, /* the machine has no power until the cluster has recovered without it */
@@ -31,12 +32,13 @@ enum fault_kind {
 
 #define POWER_FAILURES (BIT(MACHINE_POWER) | BIT(ALL_POWER) | BIT(STAYS_DOWN))
 #define KEPT_CRASHES   (BIT(CRASH) | BIT(SECOND_CRASH) | BIT(DAMAGED_FILE))
-#define CRASHES        (KEPT_CRASHES | BIT(KILL) | POWER_FAILURES)
+#define CRASHES        (KEPT_CRASHES | BIT(KILL) | BIT(OLD_FOLDER) | POWER_FAILURES)
 #define ENDS           (CRASHES | BIT(PLANNED_STOP))
 #define CUTS           (BIT(CUT_OFF) | BIT(ONE_WAY_CUT) | BIT(BUS_CUT))
 #define SILENCES       (CUTS | BIT(FREEZE) | BIT(HUNG_DISK))
 #define DELAYS         (BIT(LAGGING_REPLICA) | BIT(LOST_PACKETS) | BIT(SLOW_DISK) | BIT(FULL_DISK))
 #define DISK_FAULTS    (BIT(SLOW_DISK) | BIT(HUNG_DISK) | BIT(FULL_DISK))
+#define FILE_FAULTS    (BIT(DAMAGED_FILE) | BIT(OLD_FOLDER))
 #define ANY_FAULT      (BIT(FAULT_KIND_COUNT) - 1)
 
 const char *faults_name(enum fault_kind kind);

@@ -4,7 +4,6 @@
 #include "tests/sim/node/chaos/copies.h"
 #include "tests/sim/node/chaos/faults.h"
 #include "tests/sim/node/chaos/plan.h"
-#include "tests/sim/node/chaos/repairs.h"
 #include "tests/sim/node/chaos/reshard.h"
 #include "tests/sim/node/chaos/stops.h"
 #include "tests/sim/node/excuses.h"
@@ -28,17 +27,11 @@ has_had(unsigned nodes, unsigned kinds)
 }
 
 static bool
-has_flipped_bit(unsigned nodes)
-{
-	return has_had(nodes & plan.appending, BIT(DAMAGED_FILE));
-}
-
-static bool
 may_have_old_file(unsigned nodes)
 {
 	unsigned ended = nodes & faults_struck(CRASHES);
 	return (ended & ~plan.appending) != 0 ||
-	       has_had(ended, POWER_FAILURES | BIT(DAMAGED_FILE) | BIT(FULL_DISK) | BIT(HUNG_DISK));
+	       has_had(ended, POWER_FAILURES | FILE_FAULTS | BIT(FULL_DISK) | BIT(HUNG_DISK));
 }
 
 static bool
@@ -94,7 +87,7 @@ is_in_open_slot(const struct loss *l)
 static bool
 may_be_unsaved(const struct loss *l, unsigned node)
 {
-	if (HAS(repairs.emptied, node))
+	if (has_had(BIT(node), FILE_FAULTS))
 		return true;
 	if (!HAS(plan.appending, node))
 		return has_had(BIT(node), CRASHES);
@@ -185,8 +178,6 @@ excuse_for_loss(const struct loss *l)
 		       (l->copies.holders & m->targets) != 0;
 	bool has_crossed =
 		m->kind > MOVE_CLASSIC && (is_back || !HAS(facts[owner].siblings, l->node));
-	if (has_flipped_bit(l->copies.ended & ~repairs.emptied & (BIT(owner) | BIT(l->node))))
-		return FLIPPED_BIT_SPREADS;
 	if (is_in_open_slot(l))
 		return OPEN_SLOT_LOSS;
 	if (has_crossed && excuse_by_handover(l) != NO_EXCUSE)
@@ -249,10 +240,8 @@ losses_judge_stopped(unsigned slot)
 void
 losses_judge_garbage(unsigned slot, unsigned node)
 {
-	excuse(has_flipped_bit(copies_shard(node) | moves[slot].ends) ? FLIPPED_BIT_SPREADS
-								      : NO_EXCUSE,
-	       "wrong data: n%u has a torn, repeated or unknown write in slot %u", node,
-	       slots[slot].number);
+	violate("wrong data: n%u has a torn, repeated or unknown write in slot %u", node,
+		slots[slot].number);
 	run.is_over = true;
 }
 
@@ -261,9 +250,7 @@ losses_judge_keys(unsigned slot, unsigned node)
 {
 	enum excuse why = NO_EXCUSE;
 	bool is_owner = HAS(facts[node].owned, slot);
-	if (has_flipped_bit(copies_shard(node) | moves[slot].ends))
-		why = FLIPPED_BIT_SPREADS;
-	else if (moves[slot].source_returned)
+	if (moves[slot].source_returned)
 		why = SOURCE_RETURNS_EMPTY;
 	else if (moves[slot].kind == MOVE_CLASSIC && reshard_was_disturbed(slot))
 		why = OPEN_SLOT_LOSS;
@@ -271,7 +258,8 @@ losses_judge_keys(unsigned slot, unsigned node)
 		 has_had(moves[slot].ends & plan.appending, ENDS))
 		why = HANDOVER_LEAVES_KEYS;
 	else if ((slots[slot].move_kinds & (is_owner ? BIT(MOVE_CLASSIC) : ~0u)) != 0 &&
-		 has_had(facts[node].siblings & ~plan.appending, CRASHES))
+		 (has_had(facts[node].siblings & ~plan.appending, CRASHES) ||
+		  has_had(facts[node].siblings, BIT(OLD_FOLDER))))
 		why = OLD_KEYS_LOADED;
 	excuse(why, "wrong keys: n%u has too many or too few in slot %u, or has it open", node,
 	       slots[slot].number);
@@ -281,7 +269,6 @@ losses_judge_keys(unsigned slot, unsigned node)
 void
 losses_judge_replica(unsigned node)
 {
-	excuse(has_flipped_bit(copies_shard(node)) ? FLIPPED_BIT_SPREADS : NO_EXCUSE,
-	       "wrong keys: n%u differs from its primary", node);
+	violate("wrong keys: n%u differs from its primary", node);
 	run.is_over = true;
 }

@@ -9,7 +9,6 @@
 #include "tests/sim/node/chaos/faults.h"
 #include "tests/sim/node/chaos/losses.h"
 #include "tests/sim/node/chaos/plan.h"
-#include "tests/sim/node/chaos/repairs.h"
 #include "tests/sim/node/chaos/reshard.h"
 #include "tests/sim/node/chaos/stops.h"
 #include "tests/sim/node/env.h"
@@ -293,5 +292,4 @@ recovery_check(void)
 	clients_pause();
 	if (run_goes_on())
 		check_keys();
-	repairs.emptied = 0;
 }

@@ -11,6 +11,7 @@
 #include "tests/sim/node/chaos/clients.h"
 #include "tests/sim/node/chaos/copies.h"
 #include "tests/sim/node/chaos/faults.h"
+#include "tests/sim/node/chaos/files.h"
 #include "tests/sim/node/chaos/plan.h"
 #include "tests/sim/node/chaos/recovery.h"
 #include "tests/sim/node/chaos/reshard.h"
@@ -230,6 +231,8 @@ run_tell(struct world *w)
 		run_sleep(100 * MS);
 		plan_add_new_shard();
 		copies_begin_round();
+		FOR_EACH (node, run.nodes)
+			files_copy(node, false);
 		if (scenario != NULL)
 			scenario->play();
 		else

@@ -6,6 +6,7 @@
 #include "app/node/cluster/cluster_node_state.h"
 #include "cluster/view.h"
 #include "tests/sim/node/chaos/copies.h"
+#include "tests/sim/node/chaos/damage.h"
 #include "tests/sim/node/chaos/faults.h"
 #include "tests/sim/node/chaos/reshard.h"
 #include "tests/sim/node/chaos/stops.h"
@@ -138,10 +139,10 @@ restarted_replica_loses(void)
 }
 
 static void
-flipped_bit_spreads(void)
+only_copy_is_damaged(void)
 {
 	run_sleep(2 * SECOND);
-	faults_begin(KILL, 0, 500 * MS);
+	faults_begin(DAMAGED_FILE, 1, 500 * MS);
 	faults_begin(DAMAGED_FILE, 0, 500 * MS);
 }
 
@@ -439,10 +440,17 @@ static const struct scenario scenarios[] = {
 	{"winner_returns_empty",     winner_returns_empty,     {BIT(ALWAYS) | BIT(PRIMARY_FILES)}},
 	{"unsynced_replica_wins",    unsynced_replica_wins,    {SHORT}},
 	{"restarted_replica_loses",  restarted_replica_loses,  {SHORT}},
-	{"flipped_bit_spreads",      flipped_bit_spreads,      {BIT(ALWAYS)},    FLIPPED_BIT_SPREADS},
 	{"members_lack_votes",       members_lack_votes,       {SYNC | SHORT | BIT(SHARED_MACHINES)}},
 	{"all_primaries_lost",       all_primaries_lost,       {SYNC | SHORT}},
 	{"empty_shard_elects",       empty_shard_elects,       {GROWS}},
+	{"flipped_bits",             damage_flip_bits,         {BIT(ALWAYS) | BIT(FEW_SHARDS)}},
+	{"flipped_bits_sync",        damage_flip_bits,         {SYNC | BIT(ALWAYS) | BIT(FEW_SHARDS)}},
+	{"old_folders",              damage_restore_folders,   {BIT(ALWAYS)}},
+	{"old_folders_sync",         damage_restore_folders,   {SYNC | BIT(ALWAYS)}},
+	{"old_epoch",                damage_restore_epoch,     {BIT(ALWAYS)}},
+	{"old_epoch_sync",           damage_restore_epoch,     {SYNC | BIT(ALWAYS)}},
+	{"damage_awaits_replica",    damage_without_replica,   {SHORT | BIT(EVERYSEC)}},
+	{"only_copy_is_damaged",     only_copy_is_damaged,     {SHORT | BIT(ALWAYS)}},
 	{"crossing_moves_stop",      crossing_moves_stop,      {SYNC | SHORT, 100 * MS}, CROSSING_MOVES_STOP},
 	{"source_returns_empty",     source_returns_empty,     {GROWS | BIT(FEW_SHARDS)}, SOURCE_RETURNS_EMPTY},
 	{"new_shard_does_not_elect", new_shard_does_not_elect, {GROWS}},

@@ -5,6 +5,7 @@
 
 #include "tests/sim/node/chaos/copies.h"
 #include "tests/sim/node/chaos/faults.h"
+#include "tests/sim/node/chaos/files.h"
 #include "tests/sim/node/chaos/plan.h"
 #include "tests/sim/node/chaos/reshard.h"
 #include "tests/sim/node/env.h"
@@ -14,7 +15,7 @@ unsigned
 stops_intact_nodes(void)
 {
 	return copies_complete() &
-	       ~faults_struck(plan_has(ALWAYS) ? BIT(DAMAGED_FILE) | BIT(FULL_DISK) : CRASHES);
+	       ~faults_struck(plan_has(ALWAYS) ? FILE_FAULTS | BIT(FULL_DISK) : CRASHES);
 }
 
 static bool
@@ -46,10 +47,23 @@ says_why(unsigned node)
 		(!plan.has_census && says(node, "CLUSTER INFO", "sync_waits_for:census")));
 }
 
+/* The primary refuses its damaged files, and no other node of its shard has data. */
+static bool
+has_no_good_copy(unsigned primary)
+{
+	FOR_EACH (node, copies_shard(primary) & copies_running())
+		if (!files_are_refused(node) &&
+		    (node == primary || host_offset(&run.hosts[node]) > 0))
+			return false;
+	return true;
+}
+
 unsigned
 stops_find(void)
 {
 	unsigned halted = 0;
+	FOR_EACH (primary, copies_primaries() & faults_struck(BIT(DAMAGED_FILE)))
+		halted |= has_no_good_copy(primary) ? copies_shard(primary) : 0;
 	FOR_EACH (primary, plan_has(SYNC_REPLICATION) ? copies_primaries() & plan.serving : 0) {
 		unsigned shard = copies_shard(primary), silent = 0;
 		unsigned members = members_among(run.hosts, shard & copies_running());
