@@ -18,6 +18,7 @@
 #include "cluster/migrate.h"
 #include "cluster/role.h"
 #include "cluster/slots.h"
+#include "cluster/succession.h"
 #include "cluster/sync_switch.h"
 #include "cluster/view.h"
 #include "proto/base/assert.h"
@@ -260,6 +261,7 @@ take_heartbeat(struct cluster *c, uint32_t sender, const struct cluster_event *e
 		handshake_update_address(c, sender, event, out);
 	if (msg->head.type == BUS_PONG && event->link == n->out)
 		link_on_pong(c, sender, out);
+	succession_on_head(c, sender, &msg->head);
 	bool is_newcomer = restart_is_newcomer(c, sender);
 	bool is_current = term_on_role(c, sender, &msg->head, out);
 	restart_note_offset(c, sender, is_newcomer);

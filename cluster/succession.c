@@ -45,15 +45,40 @@ succession_is_suspected(const struct cluster *c)
 	return has_rival(c, true);
 }
 
-/* Stock nodes and release 0.2.0 do not wait, so both sides would take the same epoch again. */
-bool
-succession_is_ours(const struct cluster *c, uint32_t sender, const struct bus_head *head)
+static bool
+claims_our_slots(const struct cluster *c, const struct bus_head *head)
 {
-	if (c->consent.on || !c->health.ok || head->state_ok || !c->nodes[sender].two_phases ||
-	    !view_same_shard(c, 0, sender))
-		return false;
 	for (unsigned byte = 0; byte < SLOT_BITMAP_SIZE; byte++)
 		if ((head->slots.bytes[byte] & c->nodes[0].slots.bytes[byte]) != 0)
 			return true;
 	return false;
+}
+
+/* Stock nodes and release 0.2.0 do not wait, so both sides would take the same epoch again. */
+bool
+succession_is_ours(const struct cluster *c, uint32_t sender, const struct bus_head *head)
+{
+	return !c->consent.on && c->health.ok && !head->state_ok && c->nodes[sender].two_phases &&
+	       view_same_shard(c, 0, sender) && claims_our_slots(c, head);
+}
+
+/* The save under way must not reveal them either. An atomic import settles its own slots. */
+void
+succession_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head)
+{
+	if (c->consent.on || c->nodes[sender].primary != 0 ||
+	    !node_id_is_nobody(&head->replica_of) ||
+	    head->config_epoch <= c->durable.config_epoch || !persist_role_is_durable(c) ||
+	    c->takeover.state == TAKEOVER_SAVING || !claims_our_slots(c, head))
+		return;
+	if (c->live.last_vote_epoch != c->durable.last_vote_epoch)
+		return; /* a vote that waits for the disk has the new epoch in its header */
+	view_myself(c)->config_epoch = c->in_flight.config_epoch = c->durable.config_epoch;
+	for (unsigned slot = 0; slot < SLOT_COUNT; slot++) {
+		if (c->owner[slot] != 0 || slot_bitmap_has(&c->durable.slots, slot))
+			continue;
+		view_set_owner(c, (uint16_t)slot, NODE_NONE);
+		slot_bitmap_set(&c->in_flight.slots, slot, false);
+	}
+	persist_want(c);
 }

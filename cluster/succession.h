@@ -3,7 +3,7 @@
  *
  * A new epoch counts for all slots in the node's view. It would outbid a successor that the node
  * has not heard of, which would then discard its writes. With sync-replication the shard's own
- * rules prevent that, and all of these functions return false.
+ * rules prevent that, and these functions do nothing or return false.
  */
 #pragma once
 #include <stdbool.h>
@@ -21,3 +21,6 @@ bool succession_is_suspected(const struct cluster *c);
 /* The sender has our config epoch. Returns whether it is a primary of our shard that has stopped
  * serving, but still claims slots that we serve. We then take the new epoch, whatever our id. */
 bool succession_is_ours(const struct cluster *c, uint32_t sender, const struct bus_head *head);
+/* If this header shows that our replica has replaced us, gives up the epoch and the slots that
+ * still wait for our disk. Nobody has seen them. Call it before the sender's role changes. */
+void succession_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head);

@@ -138,6 +138,28 @@ START_TEST(within_a_shard_the_primary_that_serves_wins_a_collision)
 }
 END_TEST
 
+START_TEST(an_unsaved_import_gives_way_to_the_successor)
+{
+	for (int lead = -1; lead <= 1; lead++) {
+		begin();
+		node_fixture_command(h, "CLUSTER SETSLOT 10 IMPORTING $b");
+		node_fixture_saved(h);
+		node_fixture_command(h, "CLUSTER SETSLOT 10 NODE $m");
+		struct bus_head *head = node_fixture_frame(h, BUS_PONG, replica);
+		head->replica_of = (struct node_id){0};
+		head->flags = NODE_PRIMARY;
+		head->config_epoch += (uint64_t)lead;
+		slot_bitmap_set(&head->slots, 10, false);
+		node_fixture_deliver(h, replica);
+		ck_assert_uint_eq(h->c->nodes[0].primary, replica);
+		node_fixture_step(h, &(struct cluster_event){.kind = CLUSTER_PERSISTED,
+							     .number = h->c->in_flight_number});
+		ck_assert_uint_eq(h->c->durable.config_epoch, OUR_EPOCH);
+		ck_assert(!slot_bitmap_has(&h->c->durable.slots, 10));
+	}
+}
+END_TEST
+
 int
 main(void)
 {
@@ -145,5 +167,6 @@ main(void)
 			 setslot_ends_no_import_before_the_replica_is_heard,
 			 an_update_ends_no_import_while_the_replica_stands,
 			 an_atomic_import_waits_while_the_replica_stands,
-			 within_a_shard_the_primary_that_serves_wins_a_collision);
+			 within_a_shard_the_primary_that_serves_wins_a_collision,
+			 an_unsaved_import_gives_way_to_the_successor);
 }

@@ -142,6 +142,7 @@ resume(unsigned slot)
 	if (owner == NOBODY) { /* the target has forgotten the last step */
 		set_slot(target, slot, "IMPORTING", source);
 		assign_slot(slot, source, target);
+		collect_keys(slot, unsettled & copies_primaries(), target);
 	} else if (owner != target) {
 		repeat_move(slot, owner, target);
 	} else {
@@ -208,6 +209,8 @@ run_moves(void *move)
 	unsigned slot = (unsigned)(m - moves);
 	/* A node may refuse a move during another, or before its replicas have synced. */
 	bool is_alone = m->left == 1 && (m->targets & ~copies_complete()) == 0, has_moved;
+	is_alone &=
+		!plan_has(SYNC_REPLICATION) || count_of(m->targets) > 1; /* or it takes no keys */
 	do
 		has_moved =
 			m->kind == MOVE_CLASSIC ? move_by_keys(m, slot) : move_atomically(m, slot);

@@ -385,6 +385,17 @@ target_loses_power(void)
 	faults_begin(MACHINE_POWER, last_primary(), SECOND);
 }
 
+/* The target is replaced while its new epoch and its new slot wait for the disk. */
+static void
+import_is_saved_late(void)
+{
+	move_until(MOVE_CLASSIC, EVENT_GRANT);
+	faults_begin(HUNG_DISK, last_primary(), 5 * T);
+	run_sleep(6 * T);
+	if (!host_is_replica(&run.hosts[last_primary()]))
+		violate("the target does not follow its successor");
+}
+
 static void
 held_clients_leave(void)
 {
@@ -468,6 +479,7 @@ static const struct scenario scenarios[] = {
 	{"replaced_primary_collides", replaced_primary_collides, {SHORT}},
 	{"best_replica_is_cut_off",  best_replica_is_cut_off,  {SHORT | BIT(TWO_REPLICAS)}},
 	{"stopped_replica_is_whole", stopped_replica_is_whole, {SYNC | SHORT}},
+	{"import_is_saved_late",     import_is_saved_late,     {SHORT}},
 	{"held_clients_leave",       held_clients_leave,       {BIT(DEFAULTS)}},
 	{"load_hangs",               load_hangs,               {SHORT | BIT(ALWAYS)}},
 	{"first_sync_counts",        first_sync_counts,        {BIT(DEFAULTS)}},
