@@ -45,7 +45,8 @@ persist_live(struct cluster *c)
 	c->live.replica_of = (struct node_id){{0}};
 	if (node_is_replica(me) && me->primary != NODE_NONE)
 		c->live.replica_of = c->nodes[me->primary].id;
-	c->live.term = shown != NODE_NONE && c->consent.on ? c->nodes[shown].term : 0;
+	bool has_term = c->consent.on && shown != NODE_NONE && node_is_primary(&c->nodes[shown]);
+	c->live.term = has_term ? c->nodes[shown].term : 0;
 	if (shown == NODE_NONE) {
 		c->live.config_epoch = 0;
 		c->live.slots = (struct slot_bitmap){{0}};

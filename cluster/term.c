@@ -99,10 +99,24 @@ term_recall(struct cluster *c, uint32_t sender, const struct bus_head *head, str
 	}
 }
 
-bool
-term_on_role(struct cluster *c, uint32_t sender, const struct bus_head *head, struct effects *out)
+static bool
+names_other_shard(const struct node *n, const struct bus_ping *ping)
 {
+	return (ping->extensions & BUS_EXT_SHARD_ID) != 0 &&
+	       !node_id_equal(&ping->shard_id, &n->shard_id);
+}
+
+/* The terms of two shards cannot be compared. We learn of a new shard id only after this heartbeat,
+ * so we ask for another. */
+bool
+term_on_role(struct cluster *c, uint32_t sender, const struct bus_msg *msg, struct effects *out)
+{
+	const struct bus_head *head = &msg->head;
 	struct node *n = &c->nodes[sender];
+	if (names_other_shard(n, &msg->ping)) {
+		set_term(c, n, 0);
+		n->ping_pending |= head->term != 0;
+	}
 	bool follows = !node_id_is_nobody(&head->replica_of);
 	uint32_t primary = follows && head->term != 0 ? view_find(c, &head->replica_of) : NODE_NONE;
 	bool is_earlier = node_is_primary(n) && head->term != 0 && head->term < n->term;
@@ -184,8 +198,8 @@ answer_deposed(struct cluster *c, uint64_t epoch, const struct slot_bitmap *clai
 	if (!node_is_primary(me) || !c->consent.leads)
 		return;
 	for (unsigned slot = 0; slot < SLOT_COUNT; slot++) {
-		if (!slot_bitmap_has(claimed, slot) ||
-		    !shard_wins(c, slot, epoch > me->config_epoch ? epoch : 0))
+		bool is_news = epoch > me->config_epoch || c->importing_from[slot] != NODE_NONE;
+		if (!slot_bitmap_has(claimed, slot) || !shard_wins(c, slot, is_news ? epoch : 0))
 			continue;
 		slots_assign(c, (uint16_t)slot, 0, out);
 		c->broadcast = PONG_TO_ALL;

@@ -231,6 +231,20 @@ START_TEST(a_role_of_an_earlier_term_leaves_no_slot_unowned)
 }
 END_TEST
 
+START_TEST(a_primary_may_follow_an_earlier_term_of_another_shard)
+{
+	be_primary();
+	h->c->nodes[voters[0]].term = NEXT - 1;
+	for (uint64_t epoch = 'd' - 1; epoch <= 'd'; epoch++) { /* the first header seems old */
+		heartbeat(voters[0], 1)->replica_of = h->c->nodes[voters[1]].id;
+		h->msg.head.config_epoch = epoch;
+		h->msg.ping.shard_id = h->c->nodes[voters[1]].shard_id;
+		node_fixture_deliver(h, voters[0]);
+	}
+	ck_assert_uint_eq(h->c->nodes[voters[0]].primary, voters[1]);
+}
+END_TEST
+
 START_TEST(a_primary_with_old_files_proves_nothing)
 {
 	be_replica();
@@ -259,5 +273,6 @@ main(void)
 			 a_minority_serves_unless_it_needs_full_coverage,
 			 a_replica_corrects_an_old_nodes_file,
 			 a_role_of_an_earlier_term_leaves_no_slot_unowned,
-			 a_primary_with_old_files_proves_nothing);
+			 a_primary_with_old_files_proves_nothing,
+			 a_primary_may_follow_an_earlier_term_of_another_shard);
 }

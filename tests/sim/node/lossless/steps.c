@@ -91,7 +91,9 @@ step_shut_down(const struct episode *e, const unsigned *members, unsigned count)
 	uint64_t until_us = scheduler_now_us() + SHUTDOWN_US;
 	for (unsigned i = 0; i < count; i++)
 		while (!s->hosts[members[i]].node.stopping && scheduler_now_us() < until_us) {
-			shard_tell(s, members[i], "SHUTDOWN SAVE");
+			if (s->hosts[members[i]].node.repl->persist->shutdown.state ==
+			    SHUTDOWN_IDLE)
+				shard_tell(s, members[i], "SHUTDOWN SAVE");
 			scheduler_sleep(LOOK_US);
 		}
 	for (unsigned i = 0; i < count; i++)
