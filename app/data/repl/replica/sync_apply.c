@@ -7,6 +7,7 @@
 #include "app/data/repl/replica/stream_refusal.h"
 #include "app/db/exec/blocked_client.h"
 #include "app/db/exec/handler.h"
+#include "app/sys/threads/ipc/mail.h"
 #include "app/sys/threads/ipc/relax.h"
 #include "proto/base/address.h"
 #include "proto/base/counter.h"
@@ -110,11 +111,20 @@ delegate(void *repl_lcore)
 	return true;
 }
 
+/* A primary sends a CLUSTER SETSLOT for each open slot, faster than the control lcore runs them. */
+static bool
+is_busy(void *repl_lcore)
+{
+	const struct repl_lcore *l = repl_lcore;
+	return mail_is_backed_up(l->mailboxes, l->self, 0);
+}
+
 void
 sync_apply_begin(struct repl_lcore *l)
 {
-	static const struct applier_rules alone = {judge, take, forgive, note_part};
-	static const struct applier_rules shared = {judge, take, forgive, note_part, delegate};
+	static const struct applier_rules alone = {judge, take, forgive, note_part, NULL, is_busy};
+	static const struct applier_rules shared = {judge,     take,     forgive,
+						    note_part, delegate, is_busy};
 	struct sync *s = l->sync;
 	reader_free(&s->reader);
 	s->reader = (struct reader){.server = l->server, .source = REPLAY_PRIMARY};

@@ -262,6 +262,13 @@ lock_next(struct applier *a, const struct reader *r)
 
 /* ---- a turn ---- */
 
+static bool
+owner_is_busy(const struct applier *a)
+{
+	return a->places[a->next].verdict == VERDICT_TAKE_ALONE && !a->in_transaction &&
+	       a->rules->is_busy != NULL && a->rules->is_busy(a->owner);
+}
+
 static enum replay_status
 run_group(struct applier *a, struct reader *r)
 {
@@ -271,7 +278,9 @@ run_group(struct applier *a, struct reader *r)
 	enum replay_status status = REPLAY_MORE;
 	call_prefetch(r->server, a->calls + a->next, end - a->next);
 	while (a->next < end && status == REPLAY_MORE) {
-		if (locks && !a->in_transaction && !lock_next(a, r))
+		if (owner_is_busy(a))
+			status = REPLAY_BUSY;
+		else if (locks && !a->in_transaction && !lock_next(a, r))
 			status = a->needs_barrier ? REPLAY_BARRIER : REPLAY_BUSY;
 		else
 			status = run_next(a, r);

@@ -42,6 +42,9 @@ struct applier_rules {
 	/* May take the next calls away, to run them elsewhere (batch.h). If it returns true,
 	 * applier_run() ends. It may be NULL. */
 	bool (*delegate)(void *owner);
+	/* Returns whether a call with VERDICT_TAKE_ALONE has to wait, unless its transaction has
+	 * begun. It may be NULL. */
+	bool (*is_busy)(void *owner);
 };
 
 struct burst_place {

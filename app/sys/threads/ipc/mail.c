@@ -117,6 +117,12 @@ mail_send(struct mailboxes *mailboxes, unsigned from, unsigned to, enum mail_kin
 	return true;
 }
 
+bool
+mail_is_backed_up(const struct mailboxes *mailboxes, unsigned from, unsigned to)
+{
+	return rte_ring_count(mailboxes->mail[to].rings[from]) > MAIL_RING_SIZE / 2;
+}
+
 static void
 refill(struct inbox *in, unsigned from)
 {

@@ -81,6 +81,8 @@ void mailboxes_destroy(struct mailboxes *mailboxes);
  * full (M2). */
 bool mail_send(struct mailboxes *mailboxes, unsigned from, unsigned to, enum mail_kind kind,
 	       uint64_t a, uint64_t b);
+/* Returns whether the ring is more than half full. */
+bool mail_is_backed_up(const struct mailboxes *mailboxes, unsigned from, unsigned to);
 /* These return an inbox for messages, and wake its receiver. Any lcore may call them. */
 struct message_inbox *mail_inbox(struct mailboxes *mailboxes, unsigned inbox);
 void mail_wake_inbox(struct mailboxes *mailboxes, unsigned inbox);
