@@ -138,6 +138,8 @@ struct cluster_facts {    /* what the rest of the node knows, as of this step */
 	void *link_owner;
 	/* Returns whether an atomic migration is giving a slot of ours away. It may be NULL. */
 	bool (*is_given)(const void *given_owner, unsigned slot);
+	/* Returns whether our shard is prepared to take a slot, or has just taken it. Likewise. */
+	bool (*is_taken)(const void *given_owner, unsigned slot);
 	const void *given_owner;
 };
 
@@ -155,6 +157,7 @@ enum cluster_event_kind {
 	CLUSTER_RESYNCED, /* a full sync has ended (slots_on_resync()) */
 	CLUSTER_TAKEOVER, /* takeover: an import has all keys of its slots (takeover.h) */
 	CLUSTER_NOTICE,   /* notice: it has come in a reset, on any link or none (notice.h) */
+	CLUSTER_PROBE,    /* number: the index of a node (agreement.h) */
 };
 
 struct cluster_event {

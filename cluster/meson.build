@@ -1,6 +1,6 @@
 # Decisions of a node among nodes: no DPDK, no clock, no heap, no I/O.
 cluster_sources = files(
-  'announce.c',
+  'agreement.c', 'announce.c',
   'ballot.c',
   'check.c',
   'claim.c',

@@ -55,6 +55,28 @@ is_offered(const struct cluster *c, unsigned slot)
 }
 
 static bool
+is_taken(const struct cluster *c, unsigned slot)
+{
+	const struct cluster_facts *facts = c->facts;
+	return facts->is_taken != NULL && facts->is_taken(facts->given_owner, slot);
+}
+
+bool
+slots_is_handed_over(const struct cluster *c, unsigned slot)
+{
+	return is_offered(c, slot) || is_taken(c, slot);
+}
+
+static bool
+takes_slots(const struct cluster *c)
+{
+	for (unsigned slot = 0; slot < SLOT_COUNT; slot++)
+		if (is_taken(c, slot))
+			return true;
+	return false;
+}
+
+static bool
 is_given_away(const struct cluster *c, uint16_t slot)
 {
 	return c->migrating_to[slot] != NODE_NONE || is_offered(c, slot);
@@ -144,10 +166,12 @@ take_slot(struct cluster *c, uint16_t slot, uint32_t node, uint32_t mine, struct
 	/* The importer goes on with the node that replaced its source. */
 	if (old != NODE_NONE && c->importing_from[slot] == old)
 		c->importing_from[slot] = node == mine ? NODE_NONE : node;
-	if (keeps)
+	if (keeps && !is_taken(c, slot))
 		c->importing_from[slot] = node;
 	view_set_owner(c, slot, node);
 	persist_slot(c, slot);
+	if (slots_is_handed_over(c, slot)) /* others rely on this save, so it is synced */
+		persist_number(c);
 	if (old != NODE_NONE && c->nodes[old].slot_count == 0 && view_same_shard(c, old, node)) {
 		slots_redirect(c, old, node);
 		taking->is_failover = true;
@@ -216,7 +240,7 @@ settle_claim(struct cluster *c, uint32_t node, const struct taking *taking, stru
 	if (all_lost)
 		node = heir_of(c, mine, node);
 	bool may_leave = c->config.allow_replica_migration || taking->claimed == taking->from_mine;
-	bool follow = (may_leave && !taking->imports) ||
+	bool follow = (all_lost && may_leave && !taking->imports && !takes_slots(c)) ||
 		      (mine != NODE_NONE && view_same_shard(c, mine, node));
 	if (all_lost && follow) {
 		emit_trace(c, out, TRACE_DEMOTED, node, taking->from_mine);
@@ -380,7 +404,7 @@ slots_settle(struct cluster *c, uint16_t slot, uint32_t node, struct effects *ou
 	}
 	if (!was_mine || c->nodes[mine].slot_count > 0)
 		return;
-	if (c->config.allow_replica_migration && !has_open_import(c)) {
+	if (c->config.allow_replica_migration && !has_open_import(c) && !takes_slots(c)) {
 		emit_trace(c, out, TRACE_DEMOTED, node, 1);
 		role_follow(c, node, out);
 	} else if (mine == 0) {
@@ -445,11 +469,14 @@ slots_on_load(struct cluster *c, struct effects *out)
 	uint32_t changed = 0;
 	for (unsigned slot = 0; node_is_primary(&c->nodes[0]) && slot < SLOT_COUNT; slot++) {
 		uint32_t owner = c->owner[slot];
+		/* The migration sees to the keys. A claim during the load may have left a mark. */
+		if (slots_is_handed_over(c, slot)) {
+			if (c->importing_from[slot] != NODE_NONE)
+				slots_open(c, (uint16_t)slot, NODE_NONE, NODE_NONE);
+			continue;
+		}
 		if (slots_key_count(c, (uint16_t)slot) == 0 || owner == 0 ||
 		    c->importing_from[slot] != NODE_NONE)
-			continue;
-		/* Its claim may have come after the count. The migration deletes the keys. */
-		if (owner != NODE_NONE && is_offered(c, slot))
 			continue;
 		if (owner == NODE_NONE)
 			slots_assign(c, (uint16_t)slot, 0, out);

@@ -13,6 +13,8 @@
  * O6  After an import our shard has the only copy of the keys. A node of the source's shard is
  *     unaware of that until it sends a header without the slot. If its claim wins before then, the
  *     import is open again: we keep the keys, and do not follow it.
+ * O7  While our shard takes slots by an atomic migration, no claim makes it leave, or opens those
+ *     slots. The migration keeps the keys, and claims the slots again.
  */
 #pragma once
 #include <stdbool.h>
@@ -73,6 +75,8 @@ void slots_reopen(struct cluster *c);
  * otherwise. Returns how many slots changed.
  */
 uint32_t slots_on_load(struct cluster *c, struct effects *out);
+/* Returns whether an atomic migration is handing the slot over, to our shard or from it. */
+bool slots_is_handed_over(const struct cluster *c, unsigned slot);
 /* These read facts.slot_keys of the current step. */
 uint32_t slots_key_count(const struct cluster *c, uint16_t slot);
 bool slots_have_keys(const struct cluster *c); /* in any slot */

@@ -7,6 +7,7 @@
  */
 #include "cluster/step.h"
 
+#include "cluster/agreement.h"
 #include "cluster/ballot.h"
 #include "cluster/emit.h"
 #include "cluster/epoch.h"
@@ -271,6 +272,8 @@ take_heartbeat(struct cluster *c, uint32_t sender, const struct cluster_event *e
 	epoch_on_collision(c, sender, &msg->head, out);
 	gossip_process(c, sender, msg, out);
 	gossip_process_extensions(c, sender, &msg->ping, out);
+	if (msg->head.type == BUS_PONG && event->link == n->out)
+		agreement_on_pong(c, sender, &msg->head, out);
 }
 
 /*
@@ -366,6 +369,7 @@ on_other(struct cluster *c, uint32_t sender, const struct cluster_event *event, 
 	case BUS_MODULE:
 		restart_on_message(c, sender, &msg->module, out);
 		lcore_ports_on_message(c, sender, &msg->module);
+		agreement_on_message(c, sender, msg, out);
 		consent_on_message(c, sender, &msg->module, out);
 		quick_on_message(c, sender, &msg->module);
 		claim_on_message(c, sender, &msg->module);
@@ -510,6 +514,9 @@ cluster_step(struct cluster *c, const struct cluster_event *event,
 		break;
 	case CLUSTER_TAKEOVER:
 		takeover_begin(c, event->takeover);
+		break;
+	case CLUSTER_PROBE:
+		agreement_probe(c, (uint32_t)event->number, out);
 		break;
 	case CLUSTER_NOTICE:
 		quick_on_notice(c, event->notice);

@@ -1,48 +1,124 @@
 /* cluster/takeover.c - checks a takeover in every step until its epoch is there, because the owner
- * or our role may change while the replicas are asked for their consent. */
+ * or our role may change while other nodes are asked. */
 #include "cluster/takeover.h"
 
+#include "cluster/emit.h"
 #include "cluster/epoch.h"
 #include "cluster/slots.h"
 #include "cluster/succession.h"
 #include "cluster/view.h"
 #include "proto/base/assert.h"
+#include "proto/base/elapsed.h"
+
+#define MEMBERS_MS   10 /* the voters are asked if our shard has not answered in this time */
+#define VOTER_ROUNDS 2  /* an UPDATE comes on another link than the first PONG */
+#define BACK_EPOCHS  16 /* T5: so many for each voter, whose elections skip epochs */
 
 void
 takeover_begin(struct cluster *c, const struct takeover_request *request)
 {
 	ASSERT(c->takeover.state == TAKEOVER_NONE || takeover_is_over(c->takeover.state));
 	epoch_raise_current(c, request->source_epoch);
-	c->takeover = (struct takeover){TAKEOVER_WAITING, c->live.current_epoch, *request};
+	c->takeover = (struct takeover){TAKEOVER_WAITING, c->live.current_epoch, *request,
+					.asked_ms = c->now_ms};
 }
 
 static bool
 may_take_from(const struct cluster *c, uint32_t owner, uint32_t source)
 {
+	enum takeover_kind kind = c->takeover.request.kind;
+	if (kind != TAKEOVER_GRANTED && (owner == NODE_NONE || view_same_shard(c, 0, owner)))
+		return true;
 	if (owner == NODE_NONE || source == NODE_NONE)
 		return false;
+	if (kind == TAKEOVER_BACK) /* only from a node that the target has replaced */
+		return owner != source && view_same_shard(c, owner, source);
 	return owner == source || (c->takeover.request.until_ms == UINT64_MAX &&
 				   (owner == 0 || view_same_shard(c, owner, source)));
+}
+
+/* A replaced primary stays one while it has a slot that its successor does not claim. */
+static bool
+has_successor(const struct cluster *c)
+{
+	for (uint32_t i = 1; i < c->high; i++) {
+		const struct node *n = &c->nodes[i];
+		if (n->in_use && node_votes(n) && n->config_epoch > c->nodes[0].config_epoch &&
+		    view_same_shard(c, 0, i) && !c->consent.on && !node_has(n, NODE_FAIL) &&
+		    n->slot_count >= c->nodes[0].slot_count)
+			return true;
+	}
+	return false;
 }
 
 static enum takeover_state
 judge(const struct cluster *c)
 {
 	const struct takeover_request *request = &c->takeover.request;
-	uint32_t source = view_find(c, &request->source);
-	if (!node_is_primary(&c->nodes[0]))
+	uint32_t source = view_find(c, &request->source), refused = 0, gained = 0;
+	if (!node_is_primary(&c->nodes[0]) || has_successor(c))
 		return TAKEOVER_NOT_A_PRIMARY;
-	for (unsigned slot = 0; slot < SLOT_COUNT; slot++)
-		if (slot_bitmap_has(&request->slots, slot) &&
-		    !may_take_from(c, c->owner[slot], source))
-			return TAKEOVER_OTHER_OWNER;
+	for (unsigned slot = 0; slot < SLOT_COUNT; slot++) {
+		if (!slot_bitmap_has(&request->slots, slot))
+			continue;
+		bool may = may_take_from(c, c->owner[slot], source);
+		refused += !may;
+		gained += may && c->owner[slot] != 0;
+	}
+	if (refused > 0 && (request->kind != TAKEOVER_PREPARED || gained == 0))
+		return TAKEOVER_OTHER_OWNER;
 	return c->now_ms > request->until_ms ? TAKEOVER_TOO_LATE : TAKEOVER_WAITING;
+}
+
+/* Pings the voters, or the other nodes of our shard. Returns how many have yet to answer. */
+static uint32_t
+ask_round(struct cluster *c, bool voters, struct effects *out)
+{
+	uint32_t silent = 0;
+	for (uint32_t i = 1; i < c->high; i++) {
+		const struct node *n = &c->nodes[i];
+		if (!n->in_use || !(voters ? node_votes(n) : view_same_shard(c, 0, i)) ||
+		    (n->acked_ms >= c->takeover.asked_ms && !n->stands))
+			continue;
+		silent++;
+		if (n->ping_sent_ms == 0 && n->acked_ms < c->now_ms && emit_has_room(c, out, 1))
+			emit_may_be_lost(emit_ping(c, out, i, true));
+	}
+	return silent;
+}
+
+/* T4, T5. Answers that have waited for us during a stall prove nothing. */
+static bool
+is_still_primary(struct cluster *c, struct effects *out)
+{
+	struct takeover *t = &c->takeover;
+	if (t->request.kind == TAKEOVER_GRANTED)
+		return true;
+	if (!term_may_take_epoch(c))
+		return false;
+	if (c->consent.on && t->request.kind == TAKEOVER_PREPARED)
+		return true;
+	if (c->last_stall_ms > t->asked_ms) {
+		t->asked_ms = c->now_ms;
+		t->rounds = 0;
+	}
+	if (ask_round(c, false, out) == 0 && t->request.kind == TAKEOVER_PREPARED)
+		return true;
+	if (c->now_ms < t->asked_ms + CLUSTER_TICK_MS)
+		c->tick_at_ms = sooner(c->tick_at_ms, c->now_ms + MEMBERS_MS);
+	if (c->now_ms < t->asked_ms + MEMBERS_MS || ask_round(c, true, out) >= view_quorum(c))
+		return false;
+	t->asked_ms = c->now_ms;
+	return ++t->rounds >= VOTER_ROUNDS;
 }
 
 /* Returns whether we have an epoch that no other node has used, and asks for one otherwise. */
 static bool
 has_new_epoch(struct cluster *c, struct effects *out)
 {
+	if (c->takeover.request.kind == TAKEOVER_BACK)
+		epoch_raise_current(c, c->takeover.known_epoch +
+					       (uint64_t)BACK_EPOCHS * (c->voter_count + 1));
 	if (c->nodes[0].config_epoch > c->takeover.known_epoch && epoch_is_greatest(c))
 		return true;
 	epoch_take(c, c->live.current_epoch + 1, out);
@@ -52,8 +128,10 @@ has_new_epoch(struct cluster *c, struct effects *out)
 static void
 claim(struct cluster *c, struct effects *out)
 {
+	uint32_t source = view_find(c, &c->takeover.request.source);
 	for (unsigned slot = 0; slot < SLOT_COUNT; slot++)
-		if (slot_bitmap_has(&c->takeover.request.slots, slot))
+		if (slot_bitmap_has(&c->takeover.request.slots, slot) &&
+		    may_take_from(c, c->owner[slot], source))
 			slots_assign(c, (uint16_t)slot, 0, out);
 	c->broadcast = PONG_TO_ALL;
 	c->health_wanted = true;
@@ -72,7 +150,7 @@ is_saved(const struct cluster *c)
 	for (unsigned slot = 0; slot < SLOT_COUNT; slot++)
 		if (is_claimed(c, slot) && !slots_served_here(c, (uint16_t)slot))
 			return false;
-	return true;
+	return !node_is_primary(&c->nodes[0]) || c->durable.config_epoch > c->takeover.known_epoch;
 }
 
 /* The save has ended in this step, so no frame and no slot table has shown the claim yet. */
@@ -80,6 +158,8 @@ static void
 withdraw(struct cluster *c, struct effects *out)
 {
 	uint32_t source = view_find(c, &c->takeover.request.source);
+	if (source != NODE_NONE && !node_is_primary(&c->nodes[source]))
+		source = NODE_NONE;
 	for (unsigned slot = 0; slot < SLOT_COUNT; slot++) {
 		if (!is_claimed(c, slot))
 			continue;
@@ -103,6 +183,7 @@ takeover_run(struct cluster *c, struct effects *out)
 	t->state = judge(c);
 	/* During a manual failover our replica is about to claim the slots that it knows of. */
 	if (t->state == TAKEOVER_WAITING && c->manual.state == MANUAL_IDLE &&
-	    c->facts->data_alive && !succession_is_suspected(c) && has_new_epoch(c, out))
+	    c->facts->data_alive && !succession_is_suspected(c) && is_still_primary(c, out) &&
+	    has_new_epoch(c, out))
 		claim(c, out);
 }

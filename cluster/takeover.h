@@ -7,6 +7,10 @@
  * T2  The slots are announced and served only when that is on disk (slots.h O2).
  * T3  Nothing is announced after the deadline, because the source may accept writes again by then.
  *     If the save ends too late, the claim is withdrawn. No frame has shown it by then.
+ * T4  A claim that may come at any later time first makes sure that this node has not been
+ *     replaced. Its new epoch would otherwise take all slots from its successor.
+ * T5  A source takes slots back only if the voters that do not answer it are no quorum, and with an
+ *     epoch that exceeds that of a claim which it has not heard.
  */
 #pragma once
 #include <stdbool.h>
@@ -17,6 +21,12 @@
 struct cluster;
 struct effects;
 
+enum takeover_kind {
+	TAKEOVER_GRANTED,  /* all slots or none, right after the grant of a stock source */
+	TAKEOVER_PREPARED, /* those that no third shard has (T4) */
+	TAKEOVER_BACK,     /* we are the source, and request.source is the target (T4, T5) */
+};
+
 struct takeover_request {
 	struct node_id source;
 	struct slot_bitmap slots;
@@ -24,6 +34,7 @@ struct takeover_request {
 	 * the slots may also be taken from a node that has replaced the source. */
 	uint64_t until_ms;
 	uint64_t source_epoch; /* its config epoch, if it has told that with the grant; else 0 */
+	enum takeover_kind kind;
 };
 
 enum takeover_state {
@@ -41,6 +52,8 @@ struct takeover {
 	enum takeover_state state;
 	uint64_t known_epoch; /* the current epoch when it began */
 	struct takeover_request request;
+	uint64_t asked_ms; /* T4: when the present round of PINGs began */
+	uint32_t rounds;   /* that the voters have answered */
 };
 
 static inline bool

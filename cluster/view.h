@@ -102,6 +102,8 @@ struct node {
 	/* It may not know that our shard has imported slots of this range from its own (slots.h
 	 * O6). The end is exclusive, and 0 if there are none. */
 	uint16_t unaware_first, unaware_end;
+	bool is_probed; /* these two belong to agreement.h */
+	uint64_t agreed_ms;
 	struct slot_bitmap slots;
 	char hostname[BUS_NAME_MAX], nodename[BUS_NAME_MAX];
 };
@@ -179,6 +181,7 @@ struct cluster {
 	struct outsider outsider;
 	struct recovery recovery;
 	struct takeover takeover;
+	uint64_t agreements; /* counts the changes of any node's agreed_ms */
 	/* The secret by which Redis 8 nodes know each other, and who has told it (RULES.md A45). */
 	bool has_secret;
 	uint8_t secret[BUS_SECRET_LEN];

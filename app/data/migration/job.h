@@ -20,9 +20,10 @@
 #define JOB_NAME_LEN    40u
 #define JOB_MESSAGE_MAX 256u
 /* A Pollis source tells these capabilities to its target. */
-#define JOB_CAPA_AWAITS "awaits-outcome" /* its pause has no timeout */
-#define JOB_CAPA_PAUSE  "pause-ms:"      /* the timeout follows */
-#define JOB_CAPA_EPOCH  "epoch:"         /* its config epoch follows */
+#define JOB_CAPA_COMMITS "handover"       /* it can commit the handover in its stream */
+#define JOB_CAPA_FINAL   "awaits-outcome" /* it never takes its grant back */
+#define JOB_CAPA_PAUSE   "pause-ms:"      /* the timeout follows */
+#define JOB_CAPA_EPOCH   "epoch:"         /* its config epoch follows */
 
 struct allocator;
 struct prng;

@@ -211,6 +211,18 @@ aof_durable(const struct persist *node, uint64_t *offset)
 	return known;
 }
 
+bool
+aof_sync_now(struct persist *node, uint64_t offset)
+{
+	struct aof_writer *w = &node->aof->writer;
+	uint64_t durable;
+	if (!aof_durable(node, &durable) || durable >= offset || atomic_load(&w->error) != 0)
+		return true;
+	atomic_store(&w->hurries, true);
+	idle_wake(&w->idle);
+	return false;
+}
+
 uint64_t
 aof_unwritten(const struct persist_lcore *l)
 {

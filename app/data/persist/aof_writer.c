@@ -260,6 +260,7 @@ publish_durable(struct aof_writer *w, uint64_t offset)
 	struct reply_fences *fences = w->node->fences;
 	if (atomic_load(&fences->durable) == offset)
 		return;
+	atomic_store(&w->hurries, false);
 	reply_fences_set_durable(fences, offset);
 	wake_lcores(w); /* for WAITAOF, and for a replica's ACK */
 }
@@ -375,7 +376,11 @@ static uint64_t
 sync_due_at(const struct aof_writer *w)
 {
 	uint64_t gather_us = (w->sync.ended_us - w->sync.began_us) / 2;
-	if (unsynced_commands(w) == 0 || w->seen_policy == AOF_SYNC_NO || w->syncer_is_busy)
+	if (unsynced_commands(w) == 0 || w->syncer_is_busy)
+		return UINT64_MAX;
+	if (atomic_load(&w->hurries))
+		return 0;
+	if (w->seen_policy == AOF_SYNC_NO)
 		return UINT64_MAX;
 	if (w->seen_policy == AOF_SYNC_EVERYSEC)
 		return w->sync.began_us + SECOND_US;

@@ -69,15 +69,31 @@ actor_of(const struct moving_slots *m)
 	return m->group->actor != NULL ? m->group->actor : m->group->members[0];
 }
 
+static enum handover_side
+side_of(const struct moving_task *task)
+{
+	if (task == NULL || (!task->decided && !task->commits))
+		return HANDOVER_NO_SIDE;
+	return task->imports ? HANDOVER_TAKES : HANDOVER_GIVES;
+}
+
 void
 moving_mark(struct moving_slots *m, unsigned slot, struct moving_task *task)
 {
 	m->task_of[slot] = number_of(m, task);
 	if (m->handover != NULL) /* M4 */
-		handover_give(m->handover, slot, task != NULL && !task->imports && task->decided);
+		atomic_store(&m->handover->sides[slot], (uint8_t)side_of(task));
 	if (m->group != NULL)
 		keyspace_hide_slot(server_keys(actor_of(m)), (uint16_t)slot,
-				   task != NULL && task->imports);
+				   task != NULL && task->imports && !task->decided);
+}
+
+void
+moving_refresh(struct moving_slots *m, struct moving_task *task)
+{
+	for (unsigned slot = 0; slot < SLOT_COUNT; slot++)
+		if (moving_task_of(m, slot) == task)
+			moving_mark(m, slot, task);
 }
 
 bool
@@ -139,6 +155,9 @@ moving_text(struct moving_slots *m, const struct moving_task *task, const char *
 				first, last);
 		blank = " ";
 	}
+	if (task->commits)
+		len += snprintf(m->text + len, sizeof(m->text) - (size_t)len, ":handover:%.*s",
+				NODE_ID_LEN, task->other_shard.bytes);
 	return (struct span){(const uint8_t *)m->text, (size_t)len};
 }
 
@@ -214,6 +233,17 @@ take_ranges(struct moving_slots *m, struct moving_task *task, struct span ranges
 	}
 }
 
+/* rest is what follows the ranges. */
+static void
+take_stage(struct moving_task *task, struct span state, struct span rest)
+{
+	task->decided = span_is(state, "takeover") || span_is(state, "handoff");
+	task->commits = span_is(field_next(&rest, ":"), "handover");
+	struct span shard = field_next(&rest, ":");
+	if (task->commits && moving_is_name(shard))
+		copy_padded(&task->other_shard, sizeof(task->other_shard), shard);
+}
+
 /* A source's replica may first hear of a task when it has completed. Its keys are deleted next. */
 void
 moving_take_text(void *moving_slots, struct span text)
@@ -232,7 +262,7 @@ moving_take_text(void *moving_slots, struct span text)
 	if (task == NULL)
 		task = moving_add(m, name, imports);
 	if (task != NULL)
-		task->decided = span_is(state, "takeover") || span_is(state, "handoff");
+		take_stage(task, state, text);
 	take_ranges(m, task, ranges);
 	if (task == NULL)
 		return;

@@ -199,13 +199,6 @@ stream_cluster_feed_import(struct repl_lcore *l, const struct moving_task *task)
 }
 
 void
-stream_cluster_feed_decision(struct repl_lcore *l, struct moving_task *task)
-{
-	task->decided = true;
-	stream_cluster_feed_task(l, task, NULL);
-}
-
-void
 stream_cluster_feed_end(struct repl_lcore *l, const struct moving_task *task, bool succeeded,
 			const char *message)
 {

@@ -26,10 +26,9 @@ void stream_cluster_call(struct repl_lcore *l, const struct call *call, struct r
 /* Tells our replicas of a task in Redis's form. state is as for moving_text(). */
 void stream_cluster_feed_task(struct repl_lcore *l, const struct moving_task *task,
 			      const char *state);
-/* These tell our replicas that an import has begun, that we are bound to take its slots, and that
- * it has ended. The keys of a failed import must be deleted before. */
+/* These tell our replicas that an import has begun, and that it has ended. The keys of a failed
+ * import must be deleted before. */
 void stream_cluster_feed_import(struct repl_lcore *l, const struct moving_task *task);
-void stream_cluster_feed_decision(struct repl_lcore *l, struct moving_task *task);
 void stream_cluster_feed_end(struct repl_lcore *l, const struct moving_task *task, bool succeeded,
 			     const char *message);
 /* These return whether an online replica understands CLUSTER SETSLOT, and whether such a replica

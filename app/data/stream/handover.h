@@ -11,6 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "app/db/store/slot_table.h"
 #include "app/sys/threads/idle.h"
 #include "cluster/takeover.h"
 
@@ -22,6 +23,9 @@ enum handover_stage {
 	HANDOVER_ANSWERED,
 };
 
+/* Our shard's part in the handover of a slot, as its stream has it. */
+enum handover_side { HANDOVER_NO_SIDE, HANDOVER_GIVES, HANDOVER_TAKES };
+
 struct handover {
 	_Atomic uint32_t stage; /* enum handover_stage; it says who may use the next three fields */
 	struct takeover_request request;
@@ -30,7 +34,10 @@ struct handover {
 	/* The slot table shows all that the control lcore has decided: no slot and no role of ours
 	 * waits for nodes.conf. */
 	_Atomic bool table_is_current;
-	_Atomic uint8_t given[SLOT_COUNT / 8]; /* see handover_give() */
+	_Atomic uint8_t sides[SLOT_COUNT]; /* enum handover_side */
+	/* A data lcore sets the flag of a node that is to be probed (cluster/agreement.h), and then
+	 * has_probes. The control lcore clears them in the opposite order. */
+	_Atomic bool probes[SLOT_TABLE_NODES], has_probes;
 };
 
 /* Asks for a takeover. Returns false while another one runs. Then wake the control lcore. */
@@ -58,21 +65,17 @@ handover_answer(struct handover *h)
 	return answer;
 }
 
-/* Says whether this node is giving the slot away. With sync-replication it otherwise keeps the keys
- * of a slot that another shard claims (cluster/RULES.md S10). Any lcore may call these two. */
-static inline void
-handover_give(struct handover *h, unsigned slot, bool gives)
-{
-	uint8_t bit = (uint8_t)(1u << slot % 8);
-	if (gives)
-		atomic_fetch_or(&h->given[slot / 8], bit);
-	else
-		atomic_fetch_and(&h->given[slot / 8], (uint8_t)~bit);
-}
-
+/* These are cluster_facts.is_given and is_taken. */
 static inline bool
 handover_is_given(const void *handover, unsigned slot)
 {
 	const struct handover *h = handover;
-	return (atomic_load(&h->given[slot / 8]) >> slot % 8 & 1) != 0;
+	return atomic_load(&h->sides[slot]) == HANDOVER_GIVES;
+}
+
+static inline bool
+handover_is_taken(const void *handover, unsigned slot)
+{
+	const struct handover *h = handover;
+	return atomic_load(&h->sides[slot]) == HANDOVER_TAKES;
 }

@@ -17,6 +17,8 @@ describe(const struct node *n, bool other_port, struct peer *out)
 	out->id = n->id;
 	out->shard = n->shard_id;
 	out->config_epoch = n->config_epoch;
+	out->term = n->term;
+	out->agreed_ms = n->agreed_ms;
 	out->sync_replication = n->sync_replication;
 	out->was_heard = n->offset_ms != 0;
 	memcpy(out->ip, n->ip, sizeof(out->ip));
@@ -32,11 +34,12 @@ peers_follow(struct peers *peers, const struct cluster *c, bool other_port)
 {
 	_Static_assert(PEER_NONE == NODE_NONE, "node.primary is copied");
 	uint32_t count = c->high < SLOT_TABLE_NODES ? c->high : SLOT_TABLE_NODES;
-	if (peers->view_version == c->version && peers->other_port == other_port &&
+	uint64_t version = c->version + c->agreements;
+	if (peers->view_version == version && peers->other_port == other_port &&
 	    c->now_ms < peers->made_ms + REFRESH_MS &&
 	    atomic_load_explicit(&peers->count, memory_order_relaxed) == count)
 		return;
-	peers->view_version = c->version;
+	peers->view_version = version;
 	peers->made_ms = c->now_ms;
 	peers->other_port = other_port;
 	if (c->has_secret)

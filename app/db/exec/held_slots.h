@@ -3,8 +3,9 @@
  *
  * H1  A command waits only while the slot table would let it run here. As soon as the slot is
  *     another node's, it gets -MOVED.
- * H2  While all_writes is set, writes that may touch any slot wait too: FLUSHALL, and scripts that
- *     may use undeclared keys.
+ * H2  While all_writes is set, writes without keys wait too, such as FLUSHALL.
+ * H3  A script waits by its declared keys. If it reaches for a held slot besides those, that call
+ *     is refused, as it would be after the move.
  * The struct changes only inside a barrier.
  */
 #pragma once
@@ -20,10 +21,12 @@ struct held_slots {
 	struct slot_bitmap map;
 	bool reads;      /* reads wait as well as writes */
 	bool all_writes; /* H2 */
+	struct held_slots *next;
 };
 
-/* Holds these slots, or none if held is NULL. held must stay in place until then. Call it inside a
- * barrier. */
-void held_slots_set(struct server_group *group, const struct held_slots *held);
+/* These begin and end a hold, inside a barrier. held must stay in place in between. The second does
+ * nothing if it has not begun. */
+void held_slots_add(struct server_group *group, struct held_slots *held);
+void held_slots_remove(struct server_group *group, struct held_slots *held);
 /* Returns whether a single command has to wait. The group must hold slots. */
 bool held_slots_stop(struct server *server, const struct call *call);

@@ -159,7 +159,7 @@ struct server_group {
 	_Atomic uint32_t transfers;       /* MIGRATE commands under way, and GROUP_HOLDS_SLOTS */
 	_Atomic uint32_t transfers_ended; /* counts those that have ended, and wraps */
 	_Atomic uint32_t paused_members;  /* a bit for each that has calls which a pause stopped */
-	const struct held_slots *held_slots; /* held_slots.h; NULL: none */
+	struct held_slots *held_slots;    /* held_slots.h; NULL: none */
 	struct sync_waits sync_waits;
 };
 

@@ -110,6 +110,7 @@ gather(const struct cluster_node *node, struct cluster_facts *facts)
 		.link = bus_link_facts,
 		.link_owner = node->bus,
 		.is_given = handover_is_given,
+		.is_taken = handover_is_taken,
 		.given_owner = &node->of.facts->handover,
 	};
 	if (node->cluster->consent.on)
@@ -326,6 +327,18 @@ turn_replies(struct cluster_node *node)
 		replies_fenced(r, effects_ask_fence(node));
 }
 
+static void
+turn_probes(struct cluster_node *node)
+{
+	struct handover *h = &node->of.facts->handover;
+	if (!atomic_load(&h->has_probes))
+		return;
+	atomic_store(&h->has_probes, false);
+	for (uint32_t i = 0; i < RTE_MIN(node->cluster->high, SLOT_TABLE_NODES); i++)
+		if (atomic_exchange(&h->probes[i], false))
+			step(node, &(struct cluster_event){.kind = CLUSTER_PROBE, .number = i});
+}
+
 /* Begins the takeover that a data lcore has asked for, and tells it the outcome. */
 static void
 turn_handover(struct cluster_node *node)
@@ -469,6 +482,7 @@ cluster_node_turn(struct cluster_node *node, uint64_t now_us)
 	if (paused || changed || node->now_ms >= cluster_next_at(node->cluster))
 		step(node, &tick);
 	turn_handover(node);
+	turn_probes(node);
 	watch_restart(node);
 	watch_promotion(node);
 	turn_replies(node);
@@ -496,6 +510,7 @@ cluster_node_waiting(const struct cluster_node *node)
 {
 	return disk_waiting(node->disk) || save_is_over(node) ||
 	       atomic_load(&node->of.facts->handover.stage) == HANDOVER_ASKED ||
+	       atomic_load(&node->of.facts->handover.has_probes) ||
 	       node->link_was_up != repl_facts_link_up(node->of.facts) ||
 	       node->report_version != atomic_load(&node->of.facts->report_version);
 }

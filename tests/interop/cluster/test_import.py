@@ -272,6 +272,35 @@ def test_nothing_is_claimed_when_the_source_may_have_resumed_its_writes():
         check(site.owner(target, FIRST) == owner, "the source keeps the slots")
 
 
+def test_a_prepared_target_keeps_its_keys_until_the_source_has_answered():
+    with Site([POLLIS], [POLLIS], options=PATIENT) as site:
+        (owner,), (target,) = site.shards
+        site.lab.strike("stop", owner)
+        with PlayedSource(site, owner, target, FIRST, LAST) as source:
+            source.say("CAPA", "handover")
+            send_keys(site, source, target)
+            source.say("SNAPSHOT-EOF")
+            source.expect("REQUEST-HANDOVER")
+            source.say("PAUSED")
+            source.expect("REQUEST-FAILOVER")
+        site.reaches(target, "failover-granted")
+        check(site.count(target, *SLOTS) == 40, "the keys outlive the connection")
+        site.lab.recover("stop", owner)
+        is_cleaned(site, "The source has not handed the slots over", target)
+        check(site.owner(target, FIRST) == owner, "the source keeps the slots")
+
+
+@pytest.mark.long
+def test_a_recorded_handover_ends_when_its_source_stays_unknown():
+    with Site([DEBIAN], [POLLIS], options=PATIENT) as site:
+        (owner,), (target,) = site.shards
+        site.lab.kill(target)
+        shutil.copy(GOLDEN / "prepared.rdb", site.lab.path(target, "rdb"))
+        site.lab.start(target)
+        is_cleaned(site, "Slots are no longer owned by source node", target)
+        check(site.owner(target, FIRST) == owner, "an old file takes no slot")
+
+
 def sync_site():
     return Site([DEBIAN], [DEBIAN], [POLLIS] * 3, options=PATIENT,
                 own_options=lambda kind: ["--sync-replication", "yes"] * (kind == POLLIS))
@@ -309,16 +338,14 @@ def test_a_promoted_replica_carries_out_a_decision_that_the_source_waits_for():
             source.say("CAPA", "awaits-outcome")
             send_keys(site, source, target)
             source.pause()
-            ask(target, "DEBUG", "DROP-CLUSTER-PACKET-FILTER", 9)  # MODULE: it gets no consent
-            source.grant()
-            site.wait(lambda: site.lab.counters(target)["cluster_consent_asked"] > 0,
-                      "the decision is committed")
-            for who in (heir, other):
-                ask(who, "CONFIG", "SET", "cluster-quick-election", "no")
+            source.expect("REQUEST-FAILOVER")
+            for who in (heir, other):  # the claim waits for them
+                site.lab.strike("stop", who)
+            source.say("FAILOVER-GRANTED")
+            site.wait(lambda: b"keys=40," in ask(target, "INFO", "keyspace"), "it has decided")
             site.lab.kill(target)
-        site.wait(lambda: len({site.state(who)["sync_promise"] for who in (heir, other)}) == 1,
-                  "both replicas have been asked")
-        ask(heir, "CLUSTER", "FAILOVER", "FORCE")
+        for who in (heir, other):
+            site.lab.recover("stop", who)
         winner = site.wait(lambda: site.primary(2), "a replica takes over")
         site.reaches(winner, "success")
         site.wait(lambda: site.owner(owner, LAST) == winner, "the source hears the claim")

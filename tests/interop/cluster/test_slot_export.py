@@ -10,7 +10,7 @@ import time
 import pytest
 from redis.crc import key_slot
 
-from lab import (PORT, SLOTS, Cluster, Connection, RedisServer, Refusal, check, fields, shape,
+from lab import (PORT, SLOTS, Cluster, Connection, RedisServer, Refusal, check, fields,
                  stays, wait_until)
 from lab.migration import (LATER_MS, OPTIONS, REDIS, VALKEY, WAIT_S, Writer, await_state, begin,
                            contents, jobs, move, node_id, tag_in)
@@ -291,11 +291,13 @@ def test_only_writes_to_the_moving_slots_wait_and_all_clients_follow():
         waiting(lab, 1, 1)
         pause(lab, 1)
         writer.send(["INCR", MOVES])
-        script.send(["EVAL", f"return redis.call('INCR', '{MOVES}')", 0])
+        script.send([*increment[:3], MOVES])
         waiting(lab, 1, 3)
         check(lab.ask(1, "INCR", STAYS) == 2 and lab.ask(1, "GET", MOVES) == b"1", "others go on")
-        if shape().data_lcores > 1:  # with one, all scripts wait
-            check(lab.ask(1, *increment) == 3, "so does a script that declares its keys")
+        check(lab.ask(1, *increment) == 3, "so does a script that declares its keys")
+        undeclared = "return redis.call('INCR', ARGV[1])"
+        check(lab.ask(1, "EVAL", undeclared, 0, STAYS) == 4, "and a new one that does not")
+        check("TRYAGAIN" in str(refusal(lab, 1, "EVAL", undeclared, 0, MOVES)), "it cannot write there")
         lab.ask("r1", "DEBUG", "SLOTMIGRATION", "PREVENT-FAILOVER", 0)
         check(str(writer.receive()) == moved and str(popper.receive()) == moved, "redirected")
         check(isinstance(script.receive(), Refusal), "the script finds the slot gone")
@@ -390,7 +392,6 @@ def test_with_sync_replication_the_slots_wait_for_the_outcome(victim):
         lab.strike("stop", 3)
         begin(lab, 1, 2, MOVING)
         await_state(lab, 2, "failover-requested")
-        await_state(lab, 1, "failover-paused")
         lab.strike("stop", 2)
         lab.recover("stop", 3)
         await_state(lab, 1, "failover-granted")
@@ -410,12 +411,10 @@ def test_with_sync_replication_the_slots_wait_for_the_outcome(victim):
             else:
                 lab.recover("stop", 2)
             reply = reader.receive()
-        # A target that learns of the source's failover before it has the grant gives up.
-        states = {None: ["success"], "target": ["failed"], "source": ["success", "failed"]}
-        moved = await_state(lab, source, *states[victim])["state"] == "success"
-        owner, other = (2, source) if moved else (source, 4 if victim == "target" else 2)
-        check(reply.kind == "MOVED" if moved else reply == b"kept", reply)
+        owner = 4 if victim == "target" else 2
+        check(reply.kind == "MOVED", reply)
         wait_until(lambda: lab.ask(owner, "GET", MOVES) == b"kept", "the owner has the key",
                    tolerate=(Refusal,))
-        wait_until(lambda: lab.ask(other, "CLUSTER", "COUNTKEYSINSLOT", key_slot(MOVES.encode())) == 0,
-                   "the other shard has not")
+        await_state(lab, source, "success")
+        check(lab.ask(source, "CLUSTER", "COUNTKEYSINSLOT", key_slot(MOVES.encode())) == 0,
+              "the source has not")

@@ -52,7 +52,4 @@ def test_each_excuse_of_the_node_simulator_is_explained():
     for source, text in ((exemptions, others), (failures, known)):
         names = re.findall(r"\tx\((\w+)\)", source)
         assert sorted(names) == sorted(re.findall(r"^\| `(\w+)` \|", text, re.M))
-    assert len(names) <= 5, "the list of known failures may only shrink"
-    for name in names:
-        assert re.search(rf'"{name}",.* {name.upper()}}}', (folder / "chaos/scenarios.c").read_text())
-        assert f"'{name}'" in (folder / "meson.build").read_text()
+    assert not names, "the list of known failures may only shrink"

@@ -27,12 +27,7 @@
 	X(REPLICA_REASSIGNED)                                                                      \
 	X(REPLICA_FORCED)
 
-#define KNOWN_FAILURES(X)                                                                          \
-	X(CROSSING_MOVES_STOP)                                                                     \
-	X(SOURCE_RETURNS_EMPTY)                                                                    \
-	X(HANDOVER_LOSES_WRITES)                                                                   \
-	X(HANDOVER_LEAVES_KEYS)                                                                    \
-	X(HANDOVER_STOPS)
+#define KNOWN_FAILURES(X)
 
 #define EXCUSE_VALUE(name) name,
 enum excuse { NO_EXCUSE, EXEMPTIONS(EXCUSE_VALUE) KNOWN_FAILURES(EXCUSE_VALUE) EXCUSE_COUNT };

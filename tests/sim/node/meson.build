@@ -61,15 +61,12 @@ if get_option('b_sanitize') != 'thread'
   test('sim/lcores', sim_lcores, suite: ['sim', 'scripted'], timeout: 120)
 endif
 if unsanitized
-  # Each of these ends at the first seed that shows its known failure.
-  foreach scenario : ['crossing_moves_stop', 'source_returns_empty',
-      'handover_loses_writes', 'handover_leaves_keys', 'handover_stops']
-    test('sim/node_' + scenario, sim_node, args: ['--fault', scenario], suite: ['sim', 'full'], timeout: 300)
-  endforeach
   foreach scenario : ['stale_claim', 'disk_hangs', 'load_hangs', 'first_sync_counts', 'unseen_winner_returns',
       'members_lack_votes', 'all_primaries_lost', 'empty_shard_elects', 'new_shard_does_not_elect',
       'target_refuses_clients', 'restart_drops_slot', 'shard_stops', 'census_starts_shard', 'takeover_starts_shard',
       'replaced_primary_collides', 'best_replica_is_cut_off', 'stopped_replica_is_whole', 'import_is_saved_late', 'held_clients_leave',
+      'crossing_moves_stop', 'source_returns_empty', 'moved_keys_are_synced', 'handover_loses_writes',
+      'handover_leaves_keys', 'handover_stops', 'grant_expires', 'first_slot_returns', 'replaced_target_claims',
       'winner_returns_empty', 'unsynced_replica_wins', 'restarted_replica_loses',
       'slots_lost_while_loading', 'two_winners', 'target_loses_power', 'keeper_finishes_stream', 'keeper_repeats_notice']
     test('sim/node_' + scenario, sim_node, args: ['--fault', scenario, '--seeds', '3'], suite: ['sim', 'full'], timeout: 300)

@@ -26,14 +26,21 @@ begin(void)
 }
 
 static enum takeover_state
-ask(unsigned first, unsigned last, uint64_t until_ms)
+ask_as(enum takeover_kind kind, unsigned first, unsigned last, uint64_t until_ms)
 {
-	struct takeover_request request = {.source = node_fixture_id('b'), .until_ms = until_ms};
+	struct takeover_request request = {
+		.source = node_fixture_id('b'), .until_ms = until_ms, .kind = kind};
 	for (unsigned slot = first; slot <= last; slot++)
 		slot_bitmap_set(&request.slots, slot, true);
 	node_fixture_step(h,
 			  &(struct cluster_event){.kind = CLUSTER_TAKEOVER, .takeover = &request});
 	return h->c->takeover.state;
+}
+
+static enum takeover_state
+ask(unsigned first, unsigned last, uint64_t until_ms)
+{
+	return ask_as(TAKEOVER_GRANTED, first, last, until_ms);
 }
 
 START_TEST(slots_are_announced_and_served_only_after_the_save)
@@ -166,6 +173,104 @@ START_TEST(only_a_takeover_without_deadline_follows_a_failover_of_the_source)
 END_TEST
 
 static void
+hear_pong(uint32_t from)
+{
+	node_fixture_step(h, &(struct cluster_event){.kind = CLUSTER_MESSAGE,
+						     .link = h->c->nodes[from].out,
+						     .msg = &h->msg});
+}
+
+static void
+answer_later(uint32_t from)
+{
+	node_fixture_tick(h, 20);
+	node_fixture_frame(h, BUS_PONG, from);
+	hear_pong(from);
+}
+
+START_TEST(a_late_claim_waits_for_the_replicas_and_spares_a_third_shard)
+{
+	begin();
+	uint32_t replica = node_fixture_replica(h, 'r', 0);
+	node_fixture_settle(h);
+	h->facts.now_ms++;
+	ck_assert_int_eq(ask_as(TAKEOVER_PREPARED, 19, 20, UINT64_MAX), TAKEOVER_WAITING);
+	answer_later(replica);
+	ck_assert(h->c->owner[19] == 0 && h->c->owner[20] == other);
+}
+END_TEST
+
+START_TEST(slots_are_taken_back_only_with_the_voters_and_above_an_unheard_claim)
+{
+	begin();
+	h->facts.now_ms++;
+	ask_as(TAKEOVER_BACK, 9, 9, UINT64_MAX);
+	for (unsigned i = 0; i < 4; i++)
+		node_fixture_tick(h, 20);
+	ck_assert_int_eq(h->c->takeover.state, TAKEOVER_WAITING);
+	for (unsigned i = 0; i < 4 && h->c->takeover.state == TAKEOVER_WAITING; i++)
+		answer_later(other);
+	ck_assert_int_eq(h->c->takeover.state, TAKEOVER_SAVING);
+	ck_assert_uint_gt(h->c->nodes[0].config_epoch, KNOWN_EPOCH + 2);
+}
+END_TEST
+
+static bool
+is_below_10(const void *owner, unsigned slot)
+{
+	(void)owner;
+	return slot < 10;
+}
+
+static void
+hear_stale_source(uint64_t epoch)
+{
+	node_fixture_frame(h, BUS_PONG, source);
+	h->msg.head.config_epoch = epoch;
+	for (unsigned slot = 0; slot < 10; slot++)
+		slot_bitmap_set(&h->msg.head.slots, slot, true);
+	hear_pong(source);
+}
+
+START_TEST(a_taker_does_not_follow_a_stale_claim)
+{
+	begin();
+	h->facts.is_taken = is_below_10;
+	hear_stale_source(KNOWN_EPOCH + 1);
+	ck_assert(h->c->nodes[0].slot_count == 0 && node_is_primary(&h->c->nodes[0]));
+}
+END_TEST
+
+START_TEST(a_node_agrees_only_by_a_header_without_the_moved_slots)
+{
+	begin();
+	const struct cluster_event probe = {.kind = CLUSTER_PROBE, .number = source};
+	h->facts.is_taken = is_below_10;
+	node_fixture_step(h, &probe);
+	hear_stale_source(h->c->nodes[source].config_epoch);
+	ck_assert_uint_eq(h->c->nodes[source].agreed_ms, 0);
+	uint64_t asked_ms = ++h->facts.now_ms;
+	node_fixture_step(h, &probe);
+	answer_later(source);
+	ck_assert_uint_eq(h->c->nodes[source].agreed_ms, asked_ms);
+}
+END_TEST
+
+START_TEST(a_member_that_asks_with_a_moved_slot_is_told_its_owner)
+{
+	begin();
+	uint32_t replica = node_fixture_replica(h, 'r', 0);
+	node_fixture_settle(h);
+	node_fixture_frame(h, BUS_MODULE, replica);
+	h->msg.module = (struct bus_module){.module_id = module_id(), .type = MODULE_ASK};
+	slot_bitmap_set(&h->msg.head.slots, 20, true);
+	node_fixture_deliver(h, replica);
+	const struct effect *update = node_fixture_sent(h, BUS_UPDATE);
+	ck_assert(update != NULL && node_id_equal(&update->msg->update.id, &h->c->nodes[other].id));
+}
+END_TEST
+
+static void
 hear_secret(uint32_t from, char letter)
 {
 	node_fixture_frame(h, BUS_PING, from);
@@ -199,6 +304,11 @@ main(void)
 		a_manual_failover_gets_its_offset_together_with_the_claimed_slots,
 		a_claim_that_is_saved_too_late_is_withdrawn, each_takeover_has_an_epoch_of_its_own,
 		the_new_epoch_is_above_one_that_the_source_has_told, a_refusal_claims_nothing,
+		a_member_that_asks_with_a_moved_slot_is_told_its_owner,
+		a_late_claim_waits_for_the_replicas_and_spares_a_third_shard,
+		slots_are_taken_back_only_with_the_voters_and_above_an_unheard_claim,
+		a_taker_does_not_follow_a_stale_claim,
+		a_node_agrees_only_by_a_header_without_the_moved_slots,
 		a_takeover_waits_while_the_node_cannot_serve_but_not_beyond_its_deadline,
 		only_a_takeover_without_deadline_follows_a_failover_of_the_source,
 		the_least_secret_counts_until_its_node_tells_another);

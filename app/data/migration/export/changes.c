@@ -133,7 +133,7 @@ changes_turn(struct export_run *r)
 	if (r->state == EXPORT_PAUSED && !r->pause_is_sent && r->read_offset >= r->pause_offset &&
 	    r->facts.fault == END_NONE) {
 		r->pause_is_sent = busy = true;
-		if (r->job->protocol == JOB_VALKEY)
+		if (r->job->protocol == JOB_VALKEY || r->facts.commits)
 			spool_add_syncslots(&r->filter.out, "PAUSED", 0);
 	}
 	if (r->filter.out.failed)

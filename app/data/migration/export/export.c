@@ -9,11 +9,11 @@
 #include "proto/base/assert.h"
 #include "proto/base/elapsed.h"
 
-#define POLL_US         1000    /* nobody wakes us for new changes or for a new owner */
-#define CLAIM_US        2000000 /* Valkey's target has at least so long after the grant */
-#define YIELD_US        250000  /* see export_claim_delay_us() */
-#define SPREAD_US       50000   /* for our new epoch to reach a stock target */
-#define STALL_US        1000000
+#define POLL_US         1000  /* nobody wakes us for new changes or for a new owner */
+#define SLOW_POLL_US    10000 /* when a grant is older than BRISK_US */
+#define BRISK_US        100000
+#define YIELD_US        250000 /* see export_claim_delay_us() */
+#define SPREAD_US       50000  /* for our new epoch to reach a stock target */
 #define VALKEY_PAUSE_MS 10000u /* twice cluster-manual-failover-timeout */
 #define RANGES_LOGGED   8u
 
@@ -58,20 +58,15 @@ drain_is_overdue(const struct export_run *r, const struct config *config, uint64
 	       waited_us > 2 * elapsed(r->snapshot_us, r->drained_us);
 }
 
-static void
-pause_at_least(struct export_run *r, uint64_t until_us)
-{
-	r->pause_until_us = r->pause_until_us > until_us ? r->pause_until_us : until_us;
-}
-
-/* If this process has been stalled, the control lcore may not have read the target's claim yet. */
 static bool
-pause_is_over(struct export_run *r, uint64_t now_us)
+slots_arrive(const struct migration_lcore *l)
 {
-	if (r->state == EXPORT_GRANTED && elapsed(r->gathered_us, now_us) > STALL_US)
-		pause_at_least(r, now_us + CLAIM_US);
-	r->gathered_us = now_us;
-	return now_us >= r->pause_until_us;
+	RANGES_FOREACH (slot, run_of(l)->job->ranges) {
+		const struct moving_task *task = moving_task_of(&l->repl->node->moving, slot);
+		if (task != NULL && task->imports)
+			return true;
+	}
+	return false;
 }
 
 static void
@@ -83,7 +78,8 @@ gather(struct migration_lcore *l, uint64_t now_us)
 	const struct config *config = server_config(l->repl->server);
 	enum sender_progress progress = l->node->exports->sender.progress;
 	uint32_t generation = atomic_load(&l->node->slots->generation);
-	if (generation != r->table_generation || f->owner == OWNER_UNCLEAR)
+	if (generation != r->table_generation || f->owner == OWNER_UNCLEAR ||
+	    f->owner == OWNER_OTHER)
 		f->owner = hold_find_owner(r);
 	r->table_generation = generation;
 	f->is_primary = repl->role == REPL_PRIMARY;
@@ -96,7 +92,8 @@ gather(struct migration_lcore *l, uint64_t now_us)
 	f->snapshot_is_free = !snapshot_is_under_way(&repl->persist->snapshot);
 	f->snapshot_is_sent = progress == SENDER_DONE;
 	f->drain_is_overdue = drain_is_overdue(r, config, now_us);
-	f->pause_is_over = pause_is_over(r, now_us);
+	f->pause_is_over = now_us >= r->pause_until_us;
+	f->slots_arrive = r->state == EXPORT_AWAITING_SNAPSHOT && slots_arrive(l);
 	f->all_is_safe = is_committed(repl, r->pause_offset) &&
 			 reply_fences_in_file(&repl->fences) >= r->pause_offset;
 	f->transfers = (atomic_load(&repl->group->transfers) & ~GROUP_HOLDS_SLOTS) != 0;
@@ -150,7 +147,6 @@ export_begin_run(struct migration_lcore *l, struct job *job, enum export_state s
 {
 	struct export_run *r = run_of(l);
 	struct server *server = l->repl->server;
-	struct peer target;
 	memset(r, 0, sizeof(*r));
 	r->job = job;
 	r->lcore = l;
@@ -160,14 +156,10 @@ export_begin_run(struct migration_lcore *l, struct job *job, enum export_state s
 	r->facts.protocol = job->protocol;
 	r->facts.grant_asked = job->protocol == JOB_REDIS;
 	r->facts.owner = OWNER_UNCLEAR;
-	if (peers_find(&l->node->peers, (struct span){job->target.bytes, NODE_ID_LEN}, &target) !=
-	    PEER_NONE) {
-		r->target_shard = target.shard;
-		r->facts.awaits_outcome = l->repl->node->lossless.on && !target_lacks_mode(&target);
-	}
+	partner_begin(&r->partner, l, &job->target, NULL);
+	r->facts.is_final = give_is_final(r);
 	ranges_mark(job->ranges, &r->slots, true);
 	channel_init(&r->main, l, client);
-	channel_init(&r->inquiry, l, NULL);
 	l->sides |= SIDE_EXPORT;
 	job->started_ms = server_unix_ms(server);
 	job_set_state(job, export_state_name(state, job->protocol), job->started_ms);
@@ -198,7 +190,7 @@ stop_sending(struct migration_lcore *l, uint64_t now_us)
 	filter_free(&r->filter);
 	channel_close(&r->main, now_us);
 	channel_close(&r->second, now_us);
-	channel_close(&r->inquiry, now_us);
+	partner_hang_up(&r->partner, now_us);
 }
 
 /* More slots may have gone during the cleaning, and the control lcore leaves held ones to us. */
@@ -251,12 +243,14 @@ enter(struct migration_lcore *l, struct export_step step, uint64_t now_us)
 	} else if (r->state == EXPORT_PAUSED) {
 		hold_begin(l);
 	} else if (r->state == EXPORT_GRANTED) {
-		changes_end(r);
-		pause_at_least(r, now_us + (r->job->protocol == JOB_VALKEY ? CLAIM_US
-									   : r->pause_ms * 1000));
+		give_begin(l, now_us);
 	} else if (r->state == EXPORT_CLEANING) {
 		r->end = step.end;
-		r->job->pause_ms = r->paused_us != 0 ? elapsed(r->paused_us, now_us) / 1000 : 0;
+		r->job->pause_ms =
+			r->paused_us != 0
+				? elapsed(r->paused_us, r->left_us != 0 ? r->left_us : now_us) /
+					  1000
+				: 0;
 		stop_sending(l, now_us);
 		hold_narrow(l);
 	} else if (r->state == EXPORT_OVER) {
@@ -272,9 +266,13 @@ advance(struct migration_lcore *l, bool in_barrier, uint64_t now_us)
 	bool moved = false;
 	while (r->job != NULL && r->lcore == l) {
 		gather(l, now_us);
+		if (r->state == EXPORT_GRANTED)
+			give_turn(r, now_us);
 		struct export_step step = export_decide(r->state, &r->facts);
 		bool due = step.state != r->state;
-		r->wants_barrier = due && !in_barrier && export_state_needs_barrier(step.state);
+		r->wants_barrier = due && !in_barrier &&
+				   (export_state_needs_barrier(step.state) ||
+				    (step.state == EXPORT_GRANTED && r->facts.commits));
 		if (!due || r->wants_barrier)
 			return moved || due;
 		enter(l, step, now_us);
@@ -316,20 +314,17 @@ export_turn(struct migration_lcore *l, uint64_t now_us)
 		return busy;
 	if (r->state < EXPORT_CLEANING)
 		target_turn(r, now_us);
-	if (r->state == EXPORT_GRANTED && r->facts.awaits_outcome)
-		target_inquire(r, now_us);
 	busy |= send_and_clean(l);
-	if (!advance(l, false, now_us))
-		return busy;
-	if (r->state == EXPORT_GRANTED) /* writes are paused, so the grant leaves in this turn */
-		changes_turn(r);
-	return true;
+	return advance(l, false, now_us) || busy;
 }
 
 uint64_t
 export_next_at(const struct migration_lcore *l)
 {
-	return l->repl->now_us + POLL_US;
+	const struct export_run *r = run_of(l);
+	bool lingers = r->lcore == l && r->state == EXPORT_GRANTED &&
+		       elapsed(r->given_us, l->repl->now_us) > BRISK_US;
+	return l->repl->now_us + (lingers ? SLOW_POLL_US : POLL_US);
 }
 
 bool
@@ -347,9 +342,17 @@ export_act(struct migration_lcore *l)
 
 /* ---- events ---- */
 
-/* Returns false if the target may take the slots. A pause without a timeout can be ended by hand
- * once a timeout would have ended it. The command may be part of a transaction, so what our
- * replicas have to be told is left to a later turn. */
+/* A shard that is gone for good would hold the slots for ever. So the operator may end the wait for
+ * a target that has failed, once a timeout would have ended it. */
+static bool
+may_abandon_grant(const struct export_run *r, uint64_t now_us)
+{
+	return now_us >= r->pause_until_us && !r->facts.takes_back &&
+	       (!r->facts.commits || partner_has_failed(&r->partner));
+}
+
+/* Returns false if the target may take the slots. The command may be part of a transaction, so
+ * what our replicas have to be told is left to a later turn. */
 static bool
 end_early(struct migration_lcore *l, struct job *job, enum export_end why)
 {
@@ -359,7 +362,8 @@ end_early(struct migration_lcore *l, struct job *job, enum export_end why)
 		end_job(l, job, why, "");
 		return true;
 	}
-	if (r->state > EXPORT_GRANTED || (r->state == EXPORT_GRANTED && now_us < r->pause_until_us))
+	if (r->state > EXPORT_GRANTED ||
+	    (r->state == EXPORT_GRANTED && !may_abandon_grant(r, now_us)))
 		return false;
 	enter(l, (struct export_step){EXPORT_CLEANING, why}, now_us);
 	if (r->trimmed)
@@ -389,11 +393,10 @@ export_settle(struct migration_lcore *l, struct slot_ranges ranges)
 	uint64_t now_us = server_now_us(l->repl->server);
 	if (r->job == NULL || ranges_first_in(ranges, &r->slots) == SLOT_COUNT)
 		return;
-	if (r->state < EXPORT_CLEANING) {
-		bool moved = r->state == EXPORT_GRANTED && hold_find_owner(r) == OWNER_TARGET;
-		enter(l, (struct export_step){EXPORT_CLEANING, moved ? END_MOVED : END_NOT_OWNER},
-		      now_us);
-	}
+	if (r->state == EXPORT_GRANTED) /* the import waits for its task */
+		return;
+	if (r->state < EXPORT_CLEANING)
+		enter(l, (struct export_step){EXPORT_CLEANING, END_NOT_OWNER}, now_us);
 	enter(l, (struct export_step){.state = EXPORT_OVER}, now_us);
 }
 
@@ -403,7 +406,7 @@ uint64_t
 export_claim_delay_us(const struct migration_lcore *l, const struct node_id *source)
 {
 	const struct export_run *r = run_of(l);
-	if (r->job == NULL || r->state != EXPORT_GRANTED)
+	if (r->job == NULL || r->state != EXPORT_GRANTED || r->facts.commits || r->left_us != 0)
 		return 0;
 	const struct node_id *own = &r->job->source;
 	bool first = node_id_compare(own, &r->job->target) < 0 && node_id_compare(own, source) < 0;
@@ -437,5 +440,5 @@ export_stop(struct migration_lcore *l)
 	changes_end(r);
 	filter_free(&r->filter);
 	channel_close(&r->main, now_us);
-	channel_close(&r->inquiry, now_us);
+	partner_hang_up(&r->partner, now_us);
 }

@@ -24,8 +24,8 @@ void export_settle(struct migration_lcore *l, struct slot_ranges ranges);
 uint64_t export_claim_delay_us(const struct migration_lcore *l, const struct node_id *source);
 
 /* Offers a task of our old primary, or of our own last run, when this node has become a primary.
- * Returns true if the export goes on here: the target may still claim the slots, so they stay
- * paused (states.h E3). */
+ * The target may still claim the slots, so they stay paused (states.h E3). Returns false if the
+ * task has to be offered again later. */
 bool export_adopt(struct migration_lcore *l, struct moving_task *task);
 
 /* These are called while l->sides has SIDE_EXPORT. */

@@ -11,27 +11,19 @@
 #include "app/db/store/keyspace_hide.h"
 #include "proto/base/assert.h"
 
-static bool
-is_in_shard(const struct peer *peer, const struct node_id *shard)
-{
-	return !node_id_is_nobody(shard) && node_id_equal(&peer->shard, shard);
-}
-
 /* After a failover the table may still name our old primary. */
 static enum export_owner
 owner_of(const struct export_run *r, uint32_t index)
 {
-	const struct peers *peers = &r->lcore->node->peers;
-	struct peer me, owner;
 	if (index == 0)
 		return OWNER_HERE;
-	if (!peers_get(peers, index, &owner) || !peers_get(peers, 0, &me))
+	if (index == PEER_NONE)
 		return OWNER_UNCLEAR;
-	if (node_id_equal(&owner.id, &r->job->target) || node_id_is_nobody(&r->job->target))
+	if (partner_has(&r->partner, index))
 		return OWNER_TARGET;
-	if (is_in_shard(&owner, &r->target_shard))
-		return OWNER_TARGET;
-	return is_in_shard(&owner, &me.shard) ? OWNER_UNCLEAR : OWNER_OTHER;
+	if (partner_is_ours(&r->partner, index))
+		return OWNER_UNCLEAR;
+	return r->has_arrived ? OWNER_TARGET : OWNER_OTHER; /* they may have moved on */
 }
 
 enum export_owner
@@ -59,16 +51,19 @@ announce(struct migration_lcore *l)
 	struct export_run *r = run_of(l);
 	struct moving_slots *moving = &l->repl->node->moving;
 	struct moving_task *task = moving_find(moving, run_name(r));
+	bool is_new = r->snapshot_us != 0;
 	if (task == NULL && (task = moving_add(moving, run_name(r), false)) == NULL)
 		return false;
 	task->source = r->job->source;
 	if (!node_id_is_nobody(&r->job->target))
 		task->target = r->job->target;
 	task->decided = true;
+	task->commits = r->facts.commits;
+	task->other_shard = r->partner.shard;
 	task->runner = r;
 	RANGES_FOREACH (slot, r->job->ranges)
 		moving_mark(moving, slot, task);
-	if (r->state == EXPORT_PAUSED)
+	if (is_new)
 		stream_cluster_feed_task(l->repl, task, NULL);
 	return true;
 }
@@ -83,6 +78,16 @@ has_lost_a_write(const struct server_group *group)
 }
 
 void
+hold_announce(struct migration_lcore *l)
+{
+	struct export_run *r = run_of(l);
+	r->announced = announce(l);
+	if (!r->announced || has_lost_a_write(l->repl->node->group))
+		r->facts.fault = END_NO_MEMORY;
+	r->pause_offset = stream_end(&l->repl->node->stream);
+}
+
+void
 hold_begin(struct migration_lcore *l)
 {
 	struct export_run *r = run_of(l);
@@ -90,13 +95,16 @@ hold_begin(struct migration_lcore *l)
 	ASSERT(r->paused_us == 0 && (r->state == EXPORT_PAUSED || r->state == EXPORT_GRANTED));
 	r->paused_us = server_now_us(l->repl->server);
 	r->pause_until_us = r->paused_us + r->pause_ms * 1000;
-	r->held = (struct held_slots){r->slots, .reads = repl->lossless.on, .all_writes = true};
-	held_slots_set(repl->group, &r->held);
+	/* If our predecessor has saved the claim, the target serves already. */
+	bool reads = repl->lossless.on || (r->facts.commits && r->state == EXPORT_GRANTED);
+	r->held = (struct held_slots){r->slots, .reads = reads, .all_writes = true};
+	held_slots_add(repl->group, &r->held);
 	repl_flush_all(repl);
-	r->announced = announce(l);
-	if (!r->announced || has_lost_a_write(repl->group))
-		r->facts.fault = END_NO_MEMORY;
 	r->pause_offset = stream_end(&repl->stream);
+	if (!r->facts.commits || r->state == EXPORT_GRANTED)
+		hold_announce(l);
+	else if (has_lost_a_write(repl->group))
+		r->facts.fault = END_NO_MEMORY;
 }
 
 /* A replica's keys are its primary's business. */
@@ -125,8 +133,9 @@ hold_narrow(struct migration_lcore *l)
 		keyspace_hide_slot(server_keys(server), (uint16_t)slot, true);
 	}
 	r->trimmed = false;
+	held_slots_remove(server_group(server), &r->held);
 	r->held = (struct held_slots){r->trim.slots, .reads = true};
-	held_slots_set(server_group(server), &r->held);
+	held_slots_add(server_group(server), &r->held);
 }
 
 /* A node that has become a replica keeps the task, for its new primary to end. */
@@ -138,7 +147,7 @@ hold_end(struct migration_lcore *l)
 	struct moving_task *task = moving_find(&repl->moving, run_name(r));
 	if (r->paused_us == 0)
 		return;
-	held_slots_set(repl->group, NULL);
+	held_slots_remove(repl->group, &r->held);
 	RANGES_FOREACH (slot, r->job->ranges) /* that shows the slots again */
 		moving_mark(&repl->moving, slot, moving_task_of(&repl->moving, slot));
 	if (task == NULL || task->runner != r)

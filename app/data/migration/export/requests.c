@@ -5,7 +5,6 @@
 #include "app/data/migration/checks.h"
 #include "app/data/migration/export/run.h"
 #include "app/db/exec/handler.h"
-#include "app/db/exec/node_role.h"
 #include "app/net/resp/client.h"
 #include "proto/base/number.h"
 
@@ -184,7 +183,7 @@ check_no_run(struct migration_lcore *l, struct span name, const struct node_id *
 		     (r->job->protocol == JOB_REDIS && r->state < EXPORT_GRANTED &&
 		      node_id_equal(target, &r->job->target));
 	r->facts.declined |= again;
-	if (again || r->state == EXPORT_CLEANING)
+	if (again || r->state == EXPORT_CLEANING || r->left_us != 0)
 		resp_error(w, "NOTREADY Cluster is not ready to migrate slots");
 	else
 		resp_error(w, "ERR Another ASM task is already in progress");
@@ -269,35 +268,47 @@ take_ack(struct migration_lcore *l, const struct call *call)
 	r->heard_us = server_now_us(l->repl->server);
 	r->acked = (uint64_t)offset > r->acked ? (uint64_t)offset : r->acked;
 	r->facts.pause_asked = true;
+	if (span_is(call->argv[3], "request-handover") && r->state < EXPORT_PAUSED) {
+		r->facts.commits = true;
+		r->facts.grant_asked = false;
+	}
+	r->facts.grant_asked |= span_is(call->argv[3], "request-failover") && r->pause_is_sent;
 	if (r->drained_us == 0 && span_is(call->argv[3], "wait-stream-eof"))
 		r->drained_us = r->heard_us;
 }
 
-/* CLUSTER SYNCSLOTS OUTCOME name slot, from a source that waits for the claim (states.h E3). Only a
- * primary that serves can know that its shard will not claim the slots. A job that has left the
- * table is judged by its first slot. */
-static void
-tell_outcome(struct migration_lcore *l, const struct call *call, struct resp_writer *w)
+/* Answers a source that waits for the claim (states.h E3). The slots may have moved on since. */
+static const char *
+outcome_of(struct migration_lcore *l, struct span name, unsigned slot)
 {
-	const struct repl *repl = l->repl->node;
-	const struct job *job = jobs_find(&l->node->jobs, call->argv[3]);
+	const struct peers *peers = &l->node->peers;
+	const struct job *job = jobs_find(&l->node->jobs, name);
+	uint32_t owner = slot_owner(l->node->slots, slot);
+	struct peer source;
+	if (owner == 0)
+		return "succeeded";
+	if (!partner_may_answer(l) || moving_find(&l->repl->node->moving, name) != NULL)
+		return "pending";
+	if (job == NULL || job->outcome != JOB_SUCCEEDED || partner_share_shard(peers, 0, owner))
+		return OUTCOME_FAILED;
+	uint32_t asker = peers_find(peers, (struct span){job->source.bytes, NODE_ID_LEN}, &source);
+	return partner_share_shard(peers, asker, owner) ? OUTCOME_FAILED : "succeeded";
+}
+
+/* CLUSTER SYNCSLOTS OUTCOME name slot, and READY name slot node (partner.h) */
+static void
+answer_partner(struct migration_lcore *l, const struct call *call, struct resp_writer *w)
+{
+	struct peer asker;
 	int64_t slot;
 	if (!number_parse(call->argv[4].at, call->argv[4].len, &slot) || slot < 0 ||
-	    slot >= SLOT_COUNT) {
+	    slot >= SLOT_COUNT)
 		resp_error(w, "ERR Invalid or out of range slot");
-		return;
-	}
-	bool serves =
-		node_role(group_mode(repl->group)) == ROLE_PRIMARY &&
-		(atomic_load(&repl->group->closed) & (GROUP_LOADING | GROUP_NO_SYNC_READS)) == 0 &&
-		atomic_load(&repl->facts->handover.table_is_current);
-	if (slot_owner(l->node->slots, (unsigned)slot) == 0 ||
-	    (job != NULL && job->outcome == JOB_SUCCEEDED))
-		resp_simple(w, "succeeded");
-	else if (!serves || (job != NULL && job->outcome == JOB_RUNNING))
-		resp_simple(w, "pending");
+	else if (call->argc == 5)
+		resp_simple(w, outcome_of(l, call->argv[3], (unsigned)slot));
 	else
-		resp_simple(w, OUTCOME_FAILED);
+		give_answer(l, call->argv[3], (unsigned)slot,
+			    peers_find(&l->node->peers, call->argv[5], &asker), w);
 }
 
 bool
@@ -318,8 +329,9 @@ export_syncslots(struct migration_lcore *l, struct call *call, struct resp_write
 		begin_sync(l, call, w);
 	else if (span_is(word, "rdbchannel") && call->argc == 4)
 		take_channel(l, call, w);
-	else if (span_is(word, "outcome") && call->argc == 5)
-		tell_outcome(l, call, w);
+	else if ((span_is(word, "outcome") && call->argc == 5) ||
+		 (span_is(word, "ready") && call->argc == 6))
+		answer_partner(l, call, w);
 	else
 		return false;
 	return true;
@@ -332,24 +344,23 @@ export_adopt(struct migration_lcore *l, struct moving_task *task)
 {
 	struct repl *repl = l->repl->node;
 	struct job model = {.target = task->target, .ranges.at = l->node->parsed};
-	struct peer target;
-	if (!task->decided || run_of(l)->job != NULL ||
-	    peers_find(&l->node->peers, (struct span){task->target.bytes, NODE_ID_LEN}, &target) ==
-		    PEER_NONE)
+	if (run_of(l)->job != NULL)
 		return false;
 	for (unsigned first = 0, last; moving_next_range(&repl->moving, task, &first, &last);
 	     first = last + 1)
 		model.ranges.at[model.ranges.count++] =
 			(struct slot_range){(uint16_t)first, (uint16_t)last};
 	memcpy(model.name, task->name, JOB_NAME_LEN);
-	struct job *job = model.ranges.count > 0 ? add_job(l, &model) : NULL;
+	struct job *job = add_job(l, &model);
 	if (job == NULL)
 		return false;
 	export_begin_run(l, job, EXPORT_GRANTED, NULL);
 	struct export_run *r = run_of(l);
 	uint64_t redis_ms = export_pause_ms(l, JOB_REDIS); /* a task does not name its protocol */
 	r->pause_ms = r->pause_ms > redis_ms ? r->pause_ms : redis_ms;
-	r->facts.awaits_outcome = repl->lossless.on;
+	partner_begin(&r->partner, l, &task->target, &task->other_shard);
+	r->facts.is_final = repl->lossless.on;
+	r->facts.commits = task->commits;
 	hold_begin(l);
 	return true;
 }

@@ -11,10 +11,9 @@
 #include "app/data/migration/export/filter.h"
 #include "app/data/migration/export/sender.h"
 #include "app/data/migration/export/states.h"
+#include "app/data/migration/partner.h"
 #include "app/data/migration/trim.h"
 #include "app/db/exec/held_slots.h"
-
-#define OUTCOME_FAILED "failed" /* the answer to CLUSTER SYNCSLOTS OUTCOME that ends a pause */
 
 struct export_run {
 	struct job *job; /* NULL: there is no run */
@@ -24,10 +23,10 @@ struct export_run {
 	bool wants_barrier;
 	struct export_facts facts; /* some are noted as they happen, the others in each turn */
 	struct slot_bitmap slots;
-	struct node_id target_shard;
+	struct partner partner;
 	uint32_t table_generation; /* of the slot table when facts.owner was found */
 	/* The target. */
-	struct channel main, second, inquiry;
+	struct channel main, second;
 	bool target_is_pollis;
 	uint32_t lines_read, lines_left; /* of the message that is arriving */
 	char detail[LINK_LINE_MAX];      /* its error */
@@ -41,13 +40,16 @@ struct export_run {
 	/* The handover. */
 	uint64_t pause_ms; /* its limit, which the target may have been told */
 	bool announced;    /* our replicas know that the slots are offered */
+	bool grant_is_out; /* the target may know of it */
+	bool has_arrived;  /* our view has had the slots in the target's shard */
 	struct held_slots held;
 	struct trim trim;
 	bool trimmed;
 	/* These are monotonic times; 0: not yet. */
 	uint64_t heard_us, ack_at_us, snapshot_us, drained_us, paused_us, pause_until_us,
 		gathered_us;
-	uint64_t inquiry_at_us, inquiry_until_us, grants_at_us;
+	uint64_t grants_at_us, given_us, back_at_us;
+	uint64_t left_us;       /* since when our view has other owners for all slots */
 	uint64_t newline_at_us; /* it belongs to the second channel's lcore */
 };
 
@@ -91,10 +93,20 @@ void target_turn(struct export_run *r, uint64_t now_us);
 void target_keep_waiting(struct export_run *r, uint64_t now_us);
 /* Returns whether nothing has come from the target for too long. */
 bool target_is_silent(const struct export_run *r, uint64_t now_us);
-/* Returns whether the node itself has shown on the bus that it has no sync-replication. */
-bool target_lacks_mode(const struct peer *peer);
-/* Asks the target's shard from time to time whether it has given up (states.h E3). */
-void target_inquire(struct export_run *r, uint64_t now_us);
+/* Queues the grant. */
+void target_grant(struct export_run *r);
+
+/* ---- give.c: from the grant until the slots have a new owner, or are ours again ---- */
+
+/* Returns whether a grant to the target's shard is final (states.h E3). */
+bool give_is_final(const struct export_run *r);
+/* Does the work of entering EXPORT_GRANTED. With a target that commits, it needs a barrier. */
+void give_begin(struct migration_lcore *l, uint64_t now_us);
+/* Goes on in that state, and completes its facts. */
+void give_turn(struct export_run *r, uint64_t now_us);
+/* Answers CLUSTER SYNCSLOTS READY of the node with this index, inside a barrier. */
+void give_answer(struct migration_lcore *l, struct span name, unsigned slot, uint32_t asker,
+		 struct resp_writer *w);
 
 /* ---- changes.c: from the replication stream to the target ---- */
 
@@ -109,9 +121,11 @@ bool changes_turn(struct export_run *r);
 /* ---- hold.c: the slots from the pause on ---- */
 
 enum export_owner hold_find_owner(const struct export_run *r);
-/* The next three run inside a barrier. The first pauses writes, and tells our replicas. The second
+/* The next three run inside a barrier. The first pauses writes. The second
  * releases the slots that are still ours, and prepares r->trim for the others. The third ends what
  * the first has begun. */
 void hold_begin(struct migration_lcore *l);
 void hold_narrow(struct migration_lcore *l);
 void hold_end(struct migration_lcore *l);
+/* Appends the record of the grant, inside a barrier. It sets r->announced, or a fault. */
+void hold_announce(struct migration_lcore *l);

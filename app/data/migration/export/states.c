@@ -103,7 +103,7 @@ is_done_with(enum export_state state, const struct export_facts *f)
 	case EXPORT_AWAITING_CHANNEL:
 		return f->has_channel;
 	case EXPORT_AWAITING_SNAPSHOT:
-		return f->snapshot_is_free && f->may_append;
+		return f->snapshot_is_free && f->may_append && !f->slots_arrive;
 	case EXPORT_SNAPSHOT:
 		return f->snapshot_is_sent;
 	case EXPORT_STREAMING:
@@ -111,7 +111,8 @@ is_done_with(enum export_state state, const struct export_facts *f)
 	case EXPORT_AWAITING_PAUSE:
 		return f->lag_is_small && f->may_append && !f->transfers;
 	case EXPORT_PAUSED: /* E2, E5 */
-		return f->grant_asked && f->all_is_sent && f->all_is_safe && !f->claims;
+		return f->grant_asked && f->all_is_sent && f->all_is_safe &&
+		       (f->commits ? f->may_append : !f->claims);
 	case EXPORT_GRANTED:
 	case EXPORT_CLEANING:
 	case EXPORT_OVER:
@@ -121,17 +122,27 @@ is_done_with(enum export_state state, const struct export_facts *f)
 	return false;
 }
 
-/* E3. A node that has lost its last slots becomes a replica, so the owner counts first. */
+bool
+export_grant_is_void(const struct export_facts *f)
+{
+	return f->declined || (f->pause_is_over && !f->is_final && f->owner < OWNER_TARGET);
+}
+
+/* E3, E4. A node that has lost its last slots becomes a replica, so the owner counts first. */
 static struct export_step
 decide_granted(const struct export_facts *f)
 {
+	if (f->takes_back || (f->owner >= OWNER_TARGET && f->views_differ && f->is_primary))
+		return go(EXPORT_GRANTED);
 	if (f->owner == OWNER_TARGET)
 		return end(END_MOVED);
 	if (f->owner == OWNER_OTHER || !f->is_primary)
 		return end(END_NOT_OWNER);
-	if (f->declined)
+	if (f->target_is_gone)
 		return end(END_DECLINED);
-	return f->pause_is_over && !f->awaits_outcome ? end(END_CLAIM_TIMEOUT) : go(EXPORT_GRANTED);
+	if (!export_grant_is_void(f) || (f->commits && !f->took_back))
+		return go(EXPORT_GRANTED);
+	return end(f->declined ? END_DECLINED : END_CLAIM_TIMEOUT);
 }
 
 struct export_step

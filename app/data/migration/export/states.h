@@ -11,12 +11,15 @@
  * E2  The target may take the slots only after the grant. That is given while writes are paused,
  *     when all changes have been sent, and our replicas and our append-only file know of it as far
  *     as they have to.
- * E3  After the grant, a broken connection says nothing. Writes stay paused until the slots have a
- *     new owner, or until the pause times out. With awaits_outcome it never times out; instead the
- *     target's shard is asked.
- * E4  Every job ends through CLEANING, which deletes the keys of slots that have a new owner.
+ *     With a target that *commits*, the record of the grant is GIVEN, and follows its PREPARED.
+ * E3  After the grant, a broken connection says nothing. The slots stay paused until they have a
+ *     new owner, or the target's shard says that it lacks the import. Unless the grant is *final*,
+ *     the pause also times out. A target that commits is outbid before writes resume.
+ * E4  Every job ends through CLEANING, which deletes the keys of slots that have a new owner. That
+ *     waits until the saved views of our shard, and of a target that commits, name that owner.
  * E5  If this node took a new epoch for an import while it has granted slots, it could win them
- *     back. So the grant waits for such a claim, and a claim waits for the target's.
+ *     back. A target that commits claims them again. With any other, the grant waits for such a
+ *     claim, and a claim waits for the target's.
  */
 #pragma once
 #include <stdbool.h>
@@ -90,9 +93,13 @@ struct export_facts {
 	bool lag_is_small, drain_is_overdue;
 	bool pause_is_over; /* its time has run out */
 	bool all_is_sent, all_is_safe;
-	bool transfers; /* a MIGRATE is under way, and may yet delete a key */
-	bool claims;    /* an import of this node is taking a new epoch, or has just done so */
-	bool awaits_outcome, declined; /* E3 */
+	bool transfers;    /* a MIGRATE is under way, and may yet delete a key */
+	bool claims;       /* an import of this node is taking a new epoch, or has just done so */
+	bool slots_arrive; /* the import of some of the slots has not ended yet */
+	bool commits, is_final, declined; /* E2, E3 */
+	bool takes_back, took_back;       /* E3: the control lcore outbids the target, or has */
+	bool views_differ;                /* E4 */
+	bool target_is_gone;
 	bool cleaned;
 };
 
@@ -102,6 +109,8 @@ struct export_step {
 };
 
 struct export_step export_decide(enum export_state state, const struct export_facts *facts);
+/* Returns whether the grant has come to nothing (E3). */
+bool export_grant_is_void(const struct export_facts *facts);
 /* Returns whether the work of entering a state needs a barrier. */
 bool export_state_needs_barrier(enum export_state state);
 /* These return what the operator is shown. */

@@ -8,12 +8,10 @@
 #include "proto/base/elapsed.h"
 #include "proto/base/number.h"
 
-#define ACK_US           1000000
-#define LOST_US          2000000 /* of silence, if the cluster has lost the target too */
-#define INQUIRY_US       250000  /* between an answer and the next question */
-#define INQUIRY_LIMIT_US 2000000 /* for one question */
-#define CAPABILITY_MAX   48u
-#define SUBCOMMAND_LINE  6u /* of a message, after its first line */
+#define ACK_US          1000000
+#define LOST_US         2000000 /* of silence, if the cluster has lost the target too */
+#define CAPABILITY_MAX  48u
+#define SUBCOMMAND_LINE 6u /* of a message, after its first line */
 
 static void
 establish(struct export_run *r)
@@ -59,14 +57,15 @@ tell_number(const struct export_run *r, struct spool *out, const char *prefix, u
 static void
 tell_pause(const struct export_run *r, struct spool *out)
 {
-	if (r->facts.awaits_outcome)
-		tell(r, out, JOB_CAPA_AWAITS);
+	tell(r, out, JOB_CAPA_COMMITS);
+	if (r->facts.is_final)
+		tell(r, out, JOB_CAPA_FINAL);
 	tell_number(r, out, JOB_CAPA_PAUSE, r->pause_ms);
 }
 
 /* The grant may overtake the PONG with our latest epoch, which the target has to exceed. */
-static void
-grant(struct export_run *r)
+void
+target_grant(struct export_run *r)
 {
 	bool valkey = r->job->protocol == JOB_VALKEY;
 	struct peer me;
@@ -90,8 +89,6 @@ target_tell(struct export_run *r)
 	} else if (r->state == EXPORT_SNAPSHOT && !valkey) {
 		spool_add(&r->second.out, SPAN("+SLOTSSNAPSHOT\r\n"));
 		tell_pause(r, &r->second.out);
-	} else if (r->state == EXPORT_GRANTED) {
-		grant(r);
 	}
 }
 
@@ -116,6 +113,8 @@ take_subcommand(struct export_run *r, const char *word)
 		r->job->acked_ms = server_unix_ms(r->lcore->repl->server);
 	else if (strcasecmp(word, "request-pause") == 0)
 		r->facts.pause_asked = true;
+	else if (strcasecmp(word, "request-handover") == 0 && r->state < EXPORT_PAUSED)
+		r->facts.pause_asked = r->facts.commits = true;
 	else if (strcasecmp(word, "request-failover") == 0 && r->pause_is_sent)
 		r->facts.grant_asked = true;
 	else if (strcasecmp(word, "request-failover") == 0)
@@ -209,83 +208,4 @@ target_is_silent(const struct export_run *r, uint64_t now_us)
 		return true;
 	return silent_us > LOST_US && (peers_find(&r->lcore->node->peers, id, &peer) == PEER_NONE ||
 				       peer.has_failed || !peer.is_primary);
-}
-
-/* ---- the outcome ---- */
-
-/* Finds the latest primary of the target's shard. One that has been replaced would not answer. */
-static bool
-find_primary(const struct export_run *r, struct peer *found)
-{
-	const struct peers *peers = &r->lcore->node->peers;
-	struct peer peer;
-	bool any = false;
-	for (uint32_t i = 1; i < atomic_load(&peers->count); i++) {
-		if (!peers_get(peers, i, &peer) || !peer.is_primary ||
-		    !node_id_equal(&peer.shard, &r->target_shard) ||
-		    (any && peer.config_epoch <= found->config_epoch))
-			continue;
-		*found = peer;
-		any = true;
-	}
-	return any;
-}
-
-bool
-target_lacks_mode(const struct peer *peer)
-{
-	return peer->was_heard && !peer->sync_replication;
-}
-
-/* A stock server refuses the question, and will never tell the outcome. But any server may send an
- * error, such as that of maxclients, so the error alone proves nothing. */
-static bool
-cannot_tell(const struct export_run *r, const char *line)
-{
-	struct peer peer;
-	return strncmp(line, "-ERR ", 5) == 0 && strstr(line, "AUTH") == NULL &&
-	       find_primary(r, &peer) && target_lacks_mode(&peer);
-}
-
-static void
-ask(struct export_run *r, uint64_t now_us)
-{
-	struct channel *c = &r->inquiry;
-	struct peer peer;
-	r->inquiry_until_us = now_us + INQUIRY_LIMIT_US;
-	if (find_primary(r, &peer))
-		channel_connect(c, &peer, now_us);
-	if (c->link.conn == NULL)
-		return;
-	if (server_config(r->lcore->repl->server)->masterauth.len > 0)
-		channel_authenticate(c);
-	spool_add_syncslots(&c->out, "OUTCOME", 2);
-	spool_add_word(&c->out, run_name(r));
-	spool_add_number(&c->out, r->job->ranges.at[0].first);
-}
-
-void
-target_inquire(struct export_run *r, uint64_t now_us)
-{
-	struct channel *c = &r->inquiry;
-	const char *line;
-	bool answered = false;
-	if (r->inquiry_at_us == 0)
-		r->inquiry_at_us = now_us + INQUIRY_US;
-	if (now_us < r->inquiry_at_us)
-		return;
-	if (c->link.conn == NULL)
-		ask(r, now_us);
-	channel_send(c, &c->out);
-	while ((line = channel_read_line(c)) != NULL) {
-		r->facts.declined |= strcmp(line, "+" OUTCOME_FAILED) == 0;
-		if (cannot_tell(r, line))
-			r->facts.awaits_outcome = false;
-		answered |= strcmp(line, "+OK") != 0;
-	}
-	if (answered || c->link.conn == NULL || c->link.peer_done ||
-	    now_us >= r->inquiry_until_us) {
-		channel_close(c, now_us);
-		r->inquiry_at_us = now_us + INQUIRY_US;
-	}
 }

@@ -75,20 +75,20 @@ may_end(const struct migration_lcore *l, const struct import *im)
 	return im->phase == PHASE_ENDING && (im->task == NULL || import_may_write(l));
 }
 
-/* Returns whether a takeover has been refused, and has to be undone before keys are deleted. */
+/* Returns whether a failed import needs a barrier before its keys are deleted. */
 static bool
-may_retract(const struct migration_lcore *l, const struct import *im)
+must_let_go(const struct import *im)
 {
-	return im->phase == PHASE_CLEANING && im->shows && import_may_write(l);
+	return im->phase == PHASE_CLEANING && (im->shows || import_is_bound(im));
 }
 
-/* A replica that is promoted must not claim the slots with a part of their keys. */
+/* A replica that is promoted must not take a part of the keys for a prepared import. */
 static void
-retract(struct migration_lcore *l, struct import *im)
+let_go(struct migration_lcore *l, struct import *im)
 {
 	import_show(l, im, false);
-	im->task->decided = false;
-	stream_cluster_feed_task(l->repl, im->task, NULL);
+	if (import_is_bound(im))
+		take_record(l, im, false, false);
 }
 
 static bool
@@ -97,7 +97,7 @@ turn(struct migration_lcore *l, struct import *im)
 	bool busy = im->phase == PHASE_RUNNING && import_run(l, im);
 	if (im->phase != PHASE_RUNNING)
 		import_hang_up(l, im);
-	if (im->phase == PHASE_CLEANING && !im->shows && import_trim(l, im, &busy))
+	if (im->phase == PHASE_CLEANING && !must_let_go(im) && import_trim(l, im, &busy))
 		import_set_phase(im, PHASE_ENDING);
 	if (im->phase == PHASE_RESTING && l->repl->now_us >= im->rests_until_us)
 		try_again(l, im);
@@ -147,7 +147,7 @@ import_wants_barrier(const struct migration_lcore *l)
 {
 	const struct import *im;
 	TAILQ_FOREACH (im, imports_of(l), link)
-		if (im->wants_barrier || may_end(l, im) || may_retract(l, im))
+		if (im->wants_barrier || may_end(l, im) || (must_let_go(im) && import_may_write(l)))
 			return true;
 	return inherits(l) && l->repl->now_us >= l->node->imports->inherit_at_us;
 }
@@ -161,8 +161,8 @@ import_act(struct migration_lcore *l)
 	TAILQ_FOREACH (im, imports_of(l), link) {
 		if (im->phase == PHASE_RUNNING && im->wants_barrier)
 			import_run(l, im);
-		if (may_retract(l, im))
-			retract(l, im);
+		if (must_let_go(im) && import_may_write(l))
+			let_go(l, im);
 		if (may_end(l, im)) {
 			import_hang_up(l, im);
 			import_end(l, im);

@@ -10,7 +10,8 @@
  * tasks: only a primary may delete keys.
  *
  * I3  The source's commands change only slots that are hidden, and known to our replicas as moving.
- * I4  While a claim is open, the import neither fails nor deletes a key.
+ * I4  While a claim is open, or the source may have given us the slots, the import neither fails
+ *     nor deletes a key.
  */
 #pragma once
 #include <sys/queue.h>
@@ -18,7 +19,9 @@
 #include "app/data/migration/import/apply.h"
 #include "app/data/migration/import/import.h"
 #include "app/data/migration/import/progress.h"
+#include "app/data/migration/partner.h"
 #include "app/data/migration/trim.h"
+#include "app/db/exec/held_slots.h"
 #include "app/net/resp/link.h"
 
 #define IMPORT_REST_US UINT64_C(10000) /* between two looks at what wakes no lcore */
@@ -52,6 +55,12 @@ struct import {
 	/* These are the slot table's generations when trim and the source were last checked. */
 	uint32_t generation, owner_generation;
 	struct inbound channels[CHANNEL_COUNT];
+	/* These belong to take.c. */
+	struct partner partner;
+	struct held_slots held;
+	struct node_id grantor; /* the node that has last granted or offered the slots */
+	uint64_t owned_us;      /* since when our view gives us all slots; 0: it does not */
+	unsigned missing;       /* the first that it does not give us, or SLOT_COUNT */
 	struct trim trim;
 	struct import_scope scope;
 	struct applier applier;
@@ -113,6 +122,22 @@ void import_end(struct migration_lcore *l, struct import *im);
 
 /* Goes on with a running import. Returns true if there was work. */
 bool import_run(struct migration_lcore *l, struct import *im);
+
+/* ---- take.c ---- */
+
+/* Returns whether the import's task is PREPARED or TAKEN, so that take_turn() ends it. */
+static inline bool
+import_is_bound(const struct import *im)
+{
+	return im->task != NULL && im->task->imports && (im->task->commits || im->task->decided);
+}
+
+/* The next two run inside a barrier. The first finds the source's shard, and holds the slots of a
+ * task that is PREPARED. The second sets the flags of the task, and appends it to the stream. */
+void take_begin(struct migration_lcore *l, struct import *im);
+void take_record(struct migration_lcore *l, struct import *im, bool commits, bool decided);
+/* Goes on with the last step of a bound import, which may leave PHASE_RUNNING. */
+void take_turn(struct migration_lcore *l, struct import *im);
 
 /* ---- inherit.c ---- */
 

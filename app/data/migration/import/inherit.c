@@ -66,7 +66,8 @@ take_over(struct migration_lcore *l, struct moving_task *task)
 	im->inherited = true;
 	im->task = task;
 	task->runner = im;
-	if (task->imports && task->decided && repl->lossless.on) {
+	if (model.ranges.count > 0 && import_is_bound(im) && (task->commits || repl->lossless.on)) {
+		take_begin(l, im);
 		progress_resume(&im->progress, l->repl->now_us);
 		im->job->state = im->progress.step->state;
 	} else if (task->imports) {
@@ -82,6 +83,14 @@ take_over(struct migration_lcore *l, struct moving_task *task)
 	return true;
 }
 
+static bool
+is_granted(const struct migration_lcore *l, const struct moving_task *task)
+{
+	unsigned first = 0, last;
+	return !task->imports && task->decided &&
+	       moving_next_range(moving_of(l), task, &first, &last);
+}
+
 void
 inherit_tasks(struct slot_migration *node)
 {
@@ -93,7 +102,7 @@ inherit_tasks(struct slot_migration *node)
 		if (loads || !task->in_use || task->runner != NULL)
 			continue;
 		if (leads)
-			done &= (!task->imports && export_adopt(l, task)) || take_over(l, task);
+			done &= is_granted(l, task) ? export_adopt(l, task) : take_over(l, task);
 		else if (task->imports)
 			done &= record_of(node, task) != NULL;
 	}
@@ -108,6 +117,7 @@ abandon(struct migration_lcore *l, struct import *im)
 	if (im->phase == PHASE_GONE)
 		return;
 	import_show(l, im, false);
+	held_slots_remove(l->repl->node->group, &im->held);
 	if (im->task != NULL)
 		im->task->runner = NULL;
 	if (im->task != NULL && im->job->protocol == JOB_VALKEY) {

@@ -63,6 +63,7 @@ import_hang_up(struct migration_lcore *l, struct import *im)
 {
 	for (unsigned i = 0; i < CHANNEL_COUNT; i++)
 		import_close_channel(l, &im->channels[i]);
+	partner_hang_up(&im->partner, l->repl->now_us);
 }
 
 void
@@ -86,7 +87,8 @@ import_may_fail(const struct import *im)
 {
 	if (im->phase != PHASE_RUNNING)
 		return im->phase == PHASE_RESTING;
-	return !im->claims && (im->task == NULL || !im->task->decided);
+	return !im->claims && !progress_is_ready(&im->progress) &&
+	       !(import_is_bound(im) && progress_is_granted(&im->progress));
 }
 
 void
@@ -134,7 +136,7 @@ choose_slots(struct migration_lcore *l, struct import *im)
 bool
 import_trim(struct migration_lcore *l, struct import *im, bool *busy)
 {
-	ASSERT(!im->claims && !im->shows); /* I4 */
+	ASSERT(!im->claims && !im->shows && !import_is_bound(im)); /* I4 */
 	if (!import_may_write(l) || !atomic_load(&l->repl->node->facts->handover.table_is_current))
 		return false;
 	choose_slots(l, im);

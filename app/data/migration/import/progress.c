@@ -19,31 +19,33 @@
 
 /* clang-format off */
 static const struct import_step valkey[] = {
-	{"waiting-for-ack", ACTION_ANNOUNCE, AWAIT_EMPTY_SLOTS, NULL, CHANNEL_MAIN},
-	{"waiting-for-ack", ACTION_NONE, AWAIT_WORD, "ack", CHANNEL_MAIN},
-	{"receiving-snapshot", ACTION_NONE, AWAIT_WORD, "snapshot-eof", CHANNEL_MAIN},
-	{"receiving-snapshot", ACTION_NONE, AWAIT_REPLICAS, NULL, CHANNEL_MAIN},
-	{"waiting-for-paused", ACTION_REQUEST_PAUSE, AWAIT_WORD, "paused", CHANNEL_MAIN},
-	{"waiting-for-paused", ACTION_NONE, AWAIT_REPLICAS, NULL, CHANNEL_MAIN},
-	{"failover-requested", ACTION_REQUEST_FAILOVER, AWAIT_WORD, "failover-granted", CHANNEL_MAIN},
-	{"failover-granted", ACTION_DECIDE, AWAIT_REPLICAS, NULL, CHANNEL_MAIN},
-	{"failover-granted", ACTION_CLAIM, AWAIT_TAKEOVER, NULL, CHANNEL_MAIN},
+	{"waiting-for-ack", ACTION_ANNOUNCE, AWAIT_EMPTY_SLOTS, NULL, CHANNEL_MAIN, false},
+	{"waiting-for-ack", ACTION_NONE, AWAIT_WORD, "ack", CHANNEL_MAIN, false},
+	{"receiving-snapshot", ACTION_NONE, AWAIT_WORD, "snapshot-eof", CHANNEL_MAIN, false},
+	{"receiving-snapshot", ACTION_NONE, AWAIT_REPLICAS, NULL, CHANNEL_MAIN, false},
+	{"waiting-for-paused", ACTION_REQUEST_PAUSE, AWAIT_WORD, "paused", CHANNEL_MAIN, false},
+	{"waiting-for-paused", ACTION_PREPARE, AWAIT_REPLICAS, NULL, CHANNEL_MAIN, false},
+	{"failover-requested", ACTION_REQUEST_FAILOVER, AWAIT_WORD, "failover-granted", CHANNEL_MAIN, false},
+	{"failover-granted", ACTION_DECIDE, AWAIT_REPLICAS, NULL, CHANNEL_MAIN, false},
+	{"failover-granted", ACTION_CLAIM, AWAIT_TAKEOVER, NULL, CHANNEL_MAIN, false},
 };
 
 static const struct import_step redis[] = {
-	{"none", ACTION_ANNOUNCE, AWAIT_EMPTY_SLOTS, NULL, CHANNEL_MAIN},
-	{"connecting", ACTION_CONNECT, AWAIT_CONNECTION, NULL, CHANNEL_MAIN},
-	{"auth-reply", ACTION_AUTH, AWAIT_REPLY, "+OK", CHANNEL_MAIN},
-	{"handshake-reply", ACTION_SAY_NODE_ID, AWAIT_REPLY, "+OK", CHANNEL_MAIN},
-	{"syncslots-reply", ACTION_SAY_SYNC, AWAIT_REPLY, "+RDBCHANNELSYNCSLOTS", CHANNEL_MAIN},
-	{"init-rdbchannel", ACTION_CONNECT, AWAIT_CONNECTION, NULL, CHANNEL_SNAPSHOT},
-	{"init-rdbchannel", ACTION_AUTH, AWAIT_REPLY, "+OK", CHANNEL_SNAPSHOT},
-	{"init-rdbchannel", ACTION_SAY_RDBCHANNEL, AWAIT_REPLY, "+SLOTSSNAPSHOT", CHANNEL_SNAPSHOT},
-	{"accumulate-buffer", ACTION_NONE, AWAIT_WORD, "snapshot-eof", CHANNEL_SNAPSHOT},
-	{"ready-to-stream", ACTION_CLOSE_SNAPSHOT, AWAIT_REPLICAS, NULL, CHANNEL_MAIN},
-	{"wait-stream-eof", ACTION_NONE, AWAIT_WORD, "stream-eof", CHANNEL_MAIN},
-	{"takeover", ACTION_DECIDE, AWAIT_REPLICAS, NULL, CHANNEL_MAIN},
-	{"takeover", ACTION_CLAIM, AWAIT_TAKEOVER, NULL, CHANNEL_MAIN},
+	{"none", ACTION_ANNOUNCE, AWAIT_EMPTY_SLOTS, NULL, CHANNEL_MAIN, false},
+	{"connecting", ACTION_CONNECT, AWAIT_CONNECTION, NULL, CHANNEL_MAIN, false},
+	{"auth-reply", ACTION_AUTH, AWAIT_REPLY, "+OK", CHANNEL_MAIN, false},
+	{"handshake-reply", ACTION_SAY_NODE_ID, AWAIT_REPLY, "+OK", CHANNEL_MAIN, false},
+	{"syncslots-reply", ACTION_SAY_SYNC, AWAIT_REPLY, "+RDBCHANNELSYNCSLOTS", CHANNEL_MAIN, false},
+	{"init-rdbchannel", ACTION_CONNECT, AWAIT_CONNECTION, NULL, CHANNEL_SNAPSHOT, false},
+	{"init-rdbchannel", ACTION_AUTH, AWAIT_REPLY, "+OK", CHANNEL_SNAPSHOT, false},
+	{"init-rdbchannel", ACTION_SAY_RDBCHANNEL, AWAIT_REPLY, "+SLOTSSNAPSHOT", CHANNEL_SNAPSHOT, false},
+	{"accumulate-buffer", ACTION_NONE, AWAIT_WORD, "snapshot-eof", CHANNEL_SNAPSHOT, false},
+	{"ready-to-stream", ACTION_CLOSE_SNAPSHOT, AWAIT_REPLICAS, NULL, CHANNEL_MAIN, false},
+	{"wait-stream-eof", ACTION_REQUEST_PAUSE, AWAIT_WORD, "paused", CHANNEL_MAIN, true},
+	{"wait-stream-eof", ACTION_PREPARE, AWAIT_REPLICAS, NULL, CHANNEL_MAIN, true},
+	{"wait-stream-eof", ACTION_REQUEST_FAILOVER, AWAIT_WORD, "stream-eof", CHANNEL_MAIN, false},
+	{"takeover", ACTION_DECIDE, AWAIT_REPLICAS, NULL, CHANNEL_MAIN, false},
+	{"takeover", ACTION_CLAIM, AWAIT_TAKEOVER, NULL, CHANNEL_MAIN, false},
 };
 /* clang-format on */
 
@@ -66,8 +68,7 @@ progress_expect_pause(struct progress *p, uint64_t pause_ms)
 void
 progress_resume(struct progress *p, uint64_t now_us)
 {
-	progress_begin(p, JOB_VALKEY, now_us);
-	p->binding = true;
+	progress_begin(p, p->protocol, now_us);
 	while (p->step->action != ACTION_DECIDE)
 		p->step++;
 }
@@ -82,8 +83,12 @@ void
 progress_advance(struct progress *p, uint64_t now_us)
 {
 	ASSERT(p->step->wait != AWAIT_TAKEOVER);
-	p->step++;
+	do
+		p->step++;
+	while (p->step->needs_commits && !p->commits);
 	p->entered_us = p->heard_us = now_us;
+	if (p->protocol == JOB_REDIS)
+		return;
 	if (p->step->action == ACTION_REQUEST_PAUSE)
 		allow_claim_until(p, now_us + p->window_us);
 	else if (p->step->action == ACTION_REQUEST_FAILOVER)
@@ -112,7 +117,8 @@ static void
 take_capability(struct progress *p, struct span word, bool may_bind)
 {
 	int64_t number;
-	p->binding |= may_bind && span_is(word, JOB_CAPA_AWAITS);
+	p->commits |= span_is(word, JOB_CAPA_COMMITS) && p->step->action == ACTION_NONE;
+	p->is_final |= may_bind && span_is(word, JOB_CAPA_FINAL);
 	if (number_after(SPAN(JOB_CAPA_PAUSE), word, &number))
 		progress_expect_pause(p, (uint64_t)number);
 	else if (number_after(SPAN(JOB_CAPA_EPOCH), word, &number))
@@ -172,10 +178,16 @@ progress_is_granted(const struct progress *p)
 }
 
 bool
+progress_is_ready(const struct progress *p)
+{
+	return p->commits && p->step->action >= ACTION_REQUEST_FAILOVER;
+}
+
+bool
 progress_is_overdue(const struct progress *p, uint64_t now_us, uint64_t timeout_us)
 {
 	if (progress_is_granted(p))
-		return !p->binding && now_us > p->claim_by_us;
+		return !p->is_final && now_us > p->claim_by_us;
 	return p->step->wait != AWAIT_EMPTY_SLOTS && p->step->wait != AWAIT_REPLICAS &&
 	       elapsed(p->heard_us, now_us) > timeout_us;
 }
@@ -183,5 +195,5 @@ progress_is_overdue(const struct progress *p, uint64_t now_us, uint64_t timeout_
 uint64_t
 progress_claim_by_ms(const struct progress *p)
 {
-	return p->binding ? UINT64_MAX : p->claim_by_us / 1000;
+	return p->is_final ? UINT64_MAX : p->claim_by_us / 1000;
 }

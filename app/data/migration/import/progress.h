@@ -6,9 +6,9 @@
  *
  * I1  The slots are claimed only after our replicas have had time to get all keys. With
  *     sync-replication the keys must be committed.
- * I2  They are claimed only while the source certainly holds its writes back, unless the source has
- *     promised to wait for the outcome. Such an import is *binding*: once its decision is in our
- *     stream, whichever node leads our shard claims the slots.
+ * I2  They are claimed only while the source certainly holds its writes back, unless its grant is
+ *     *final*. A source that *commits* grants them only after PREPARED is in our stream, and
+ *     whichever node leads our shard then finishes the handover (take.c).
  * Times are monotonic.
  */
 #pragma once
@@ -28,8 +28,9 @@ enum import_action {
 	ACTION_SAY_RDBCHANNEL,
 	ACTION_CLOSE_SNAPSHOT,
 	ACTION_REQUEST_PAUSE,
+	ACTION_PREPARE,
 	ACTION_REQUEST_FAILOVER,
-	ACTION_DECIDE, /* if it is binding, put the decision into our stream */
+	ACTION_DECIDE, /* record the final grant of a source that does not commit */
 	ACTION_CLAIM,
 };
 
@@ -50,16 +51,17 @@ struct import_step {
 	enum import_wait wait;
 	const char *text;
 	enum import_channel channel;
+	bool needs_commits; /* it is left out for other sources */
 };
 
 struct progress {
 	enum job_protocol protocol;
 	const struct import_step *step;
-	bool binding;
-	uint64_t entered_us; /* the step */
-	uint64_t heard_us;   /* the source's last sign of life, or entered_us */
-	uint64_t acked_us;   /* our last ACK; 0: none */
-	uint64_t window_us;  /* I2: for the claim, from a message that came before the pause */
+	bool commits, is_final; /* I2 */
+	uint64_t entered_us;    /* the step */
+	uint64_t heard_us;      /* the source's last sign of life, or entered_us */
+	uint64_t acked_us;      /* our last ACK; 0: none */
+	uint64_t window_us;     /* I2: for the claim, from a message that came before the pause */
 	uint64_t claim_by_us;
 	uint64_t source_epoch; /* 0: not told */
 };
@@ -76,7 +78,7 @@ enum import_input {
 void progress_begin(struct progress *p, enum job_protocol protocol, uint64_t now_us);
 /* Sets for how long the source pauses its writes, if that is not the default. */
 void progress_expect_pause(struct progress *p, uint64_t pause_ms);
-/* Begins a binding import at the point where its decision is in the stream. */
+/* Goes on as after the grant, which has not come: the source's shard has to be asked. */
 void progress_resume(struct progress *p, uint64_t now_us);
 /* Goes on to the next step. The last one waits for AWAIT_TAKEOVER. */
 void progress_advance(struct progress *p, uint64_t now_us);
@@ -91,6 +93,8 @@ enum import_input progress_take_words(struct progress *p, const struct span *arg
 bool progress_acknowledges(struct progress *p, uint64_t now_us);
 /* Returns whether the source has handed the slots over, so that we no longer need to hear it. */
 bool progress_is_granted(const struct progress *p);
+/* Returns whether a source that commits may have heard that we are prepared. */
+bool progress_is_ready(const struct progress *p);
 /* Returns whether the import has to fail: the source has been silent for longer than timeout_us, or
  * the time for the claim has passed. */
 bool progress_is_overdue(const struct progress *p, uint64_t now_us, uint64_t timeout_us);

@@ -22,11 +22,24 @@
 /* What an action or a wait has achieved. */
 enum result { DONE, WAITS, WORKS, FAILED };
 
+/* Once the source may have heard that we are prepared, only its shard can end the import. */
+static enum result
+end(struct migration_lcore *l, struct import *im, enum job_outcome outcome, const char *message)
+{
+	if (!progress_is_ready(&im->progress)) {
+		import_fail(l, im, outcome, message);
+		return FAILED;
+	}
+	import_hang_up(l, im);
+	progress_resume(&im->progress, l->repl->now_us);
+	im->acted = false;
+	return FAILED;
+}
+
 static enum result
 fail(struct migration_lcore *l, struct import *im, const char *message)
 {
-	import_fail(l, im, JOB_FAILED, message);
-	return FAILED;
+	return end(l, im, JOB_FAILED, message);
 }
 
 static enum result
@@ -117,6 +130,16 @@ say_ack(struct import *im)
 	       say_number(im, reader_of(im)->offset);
 }
 
+/* A source with Redis's protocol takes requests as ACKs, and only if it commits. */
+static bool
+say_request(struct import *im, struct span request)
+{
+	if (im->job->protocol == JOB_VALKEY)
+		return say(im, &request, 1, 0);
+	return !im->progress.commits || (say(im, (struct span[]){SPAN("ACK"), request}, 2, 1) &&
+					 say_number(im, reader_of(im)->offset));
+}
+
 /* ---- actions ---- */
 
 /* Returns whether the end of another migration is still deleting keys in our slots. */
@@ -182,13 +205,12 @@ connect_to_source(struct migration_lcore *l, struct import *im)
 }
 
 static enum result
-decide(struct migration_lcore *l, struct import *im)
+bind_shard(struct migration_lcore *l, struct import *im)
 {
-	if (!im->progress.binding)
-		return DONE;
 	if (!import_may_write(l) || !is_in_barrier(l, im))
 		return WAITS;
-	stream_cluster_feed_decision(l->repl, im->task);
+	take_begin(l, im);
+	take_record(l, im, im->progress.commits, !im->progress.commits);
 	im->unconfirmed = true;
 	return DONE;
 }
@@ -200,10 +222,9 @@ claim(struct migration_lcore *l, struct import *im)
 	struct repl *repl = l->repl->node;
 	struct takeover_request request = {im->job->source, im->scope.slots,
 					   progress_claim_by_ms(&im->progress),
-					   im->progress.source_epoch};
+					   im->progress.source_epoch, TAKEOVER_GRANTED};
 	ASSERT(repl->role == REPL_PRIMARY);
-	ASSERT(!im->unconfirmed);                           /* I1 */
-	ASSERT(!im->progress.binding || im->task->decided); /* I2 */
+	ASSERT(!im->unconfirmed); /* I1 */
 	if (l->repl->now_us < im->rests_until_us || !is_in_barrier(l, im))
 		return WAITS;
 	im->claims =
@@ -251,15 +272,18 @@ act(struct migration_lcore *l, struct import *im)
 		import_close_channel(l, &im->channels[CHANNEL_SNAPSHOT]);
 		break;
 	case ACTION_REQUEST_PAUSE:
-		sent = say(im, (struct span[]){SPAN("REQUEST-PAUSE")}, 1, 0);
+		sent = say_request(im, im->progress.commits ? SPAN("REQUEST-HANDOVER")
+							    : SPAN("REQUEST-PAUSE"));
 		break;
 	case ACTION_REQUEST_FAILOVER:
-		sent = say(im, (struct span[]){SPAN("REQUEST-FAILOVER")}, 1, 0);
+		sent = say_request(im, SPAN("REQUEST-FAILOVER"));
 		break;
 	case ACTION_DECIDE:
-		return decide(l, im);
+		return im->progress.is_final && !im->progress.commits ? bind_shard(l, im) : DONE;
+	case ACTION_PREPARE:
+		return im->progress.commits ? bind_shard(l, im) : DONE;
 	case ACTION_CLAIM:
-		return claim(l, im);
+		return import_is_bound(im) ? DONE : claim(l, im);
 	}
 	return sent ? DONE : fail_lost(l, im);
 }
@@ -312,6 +336,9 @@ await_replicas(struct migration_lcore *l, struct import *im)
 	if (im->unconfirmed)
 		ask_replicas(l, im);
 	im->unconfirmed = false;
+	/* The claim will be on disk, so the keys must be there too. */
+	if (im->progress.commits && !aof_sync_now(l->repl->node->persist, im->offset))
+		return WAITS;
 	return is_confirmed(l, im) && (im->inherited || !refuses_writes(l)) ? DONE : WAITS;
 }
 
@@ -436,6 +463,10 @@ await_word(struct migration_lcore *l, struct import *im)
 static enum result
 await_takeover(struct migration_lcore *l, struct import *im)
 {
+	if (import_is_bound(im)) {
+		take_turn(l, im);
+		return im->phase == PHASE_RUNNING ? WAITS : WORKS;
+	}
 	enum takeover_state answer = handover_answer(&l->repl->node->facts->handover);
 	if (!takeover_is_over(answer))
 		return WAITS;
@@ -488,7 +519,7 @@ watch_owner(struct migration_lcore *l, struct import *im)
 	    node_id_equal(&owner.id, &im->job->source))
 		return DONE;
 	if (im->job->protocol == JOB_REDIS)
-		import_fail(l, im, JOB_CANCELLED, "Cancelled due to slots configuration updated");
+		end(l, im, JOB_CANCELLED, "Cancelled due to slots configuration updated");
 	else if (index == 0)
 		fail(l, im, "Slots were unexpectedly assigned to myself during import");
 	else
@@ -549,7 +580,8 @@ run_step(struct migration_lcore *l, struct import *im)
 bool
 import_run(struct migration_lcore *l, struct import *im)
 {
-	enum result result = import_may_fail(im) ? watch(l, im) : DONE;
+	enum result result =
+		import_may_fail(im) || !progress_is_granted(&im->progress) ? watch(l, im) : DONE;
 	bool advanced = false;
 	im->wants_barrier = im->polls = false;
 	while (result == DONE && (result = run_step(l, im)) == DONE) {

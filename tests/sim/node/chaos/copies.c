@@ -35,8 +35,6 @@ copies_begin_round(void)
 	complete = copies_primaries();
 	FOR_EACH (node, run.nodes) {
 		facts[node].replaced = NOBODY;
-		facts[node].deleted = 0;
-		facts[node].has_granted = false;
 		facts[node].siblings = copies_shard(node);
 		complete |= facts[node].is_linked ? BIT(node) : 0;
 	}
@@ -56,7 +54,6 @@ follow_log(unsigned node, unsigned slot, bool is_new_owner)
 		return;
 	if (log.len < seen[node].lengths[slot]) {
 		env_say("---- n%u discards writes of slot %u", node, slots[slot].number);
-		facts[node].deleted |= BIT(slot);
 		run_note(EVENT_DISCARD, node, slot);
 	}
 	seen[node].lengths[slot] = log.len;
@@ -150,7 +147,6 @@ follow_jobs(const struct host *host)
 			continue;
 		bool grants =
 			strcmp(state, "failover-granted") == 0 || strcmp(state, "stream-eof") == 0;
-		facts[host->id].has_granted |= grants;
 		env_say("---- slot %u: %s", slots[slot].number, state);
 		run_note(grants ? EVENT_GRANT : EVENT_MOVE, host->id, slot);
 	}

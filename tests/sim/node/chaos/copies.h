@@ -21,11 +21,9 @@ struct node_facts {
 	unsigned replaced;    /* the primary that it has replaced in this round, or NOBODY */
 	unsigned synced_with; /* the primary of its last link in this process, or NOBODY */
 	unsigned siblings;    /* its shard when the round began */
-	bool has_granted;     /* or has been granted a slot, in this round */
 	bool is_linked, has_slots;
 	uint64_t unlinked_us;         /* when its link last went down */
 	unsigned owned, open, moving; /* sets of slots. The first outlasts the process. */
-	unsigned deleted;             /* the slots whose keys it has deleted in this round */
 	uint64_t owned_us[SLOTS];     /* since when */
 };
 

@@ -10,7 +10,6 @@
 
 #define RETRANSMIT_US SECOND       /* the longest pause of a keeper */
 #define NEWS_US       (2 * SECOND) /* for a node to learn of its successor, and to save that */
-#define PAUSE_US      (5 * SECOND) /* half of a source's pause */
 #define SYNC_US       (2 * SECOND) /* for a write to reach a replica, or a quick disk */
 
 struct loss {
@@ -27,14 +26,6 @@ has_had(unsigned nodes, unsigned kinds)
 }
 
 static bool
-may_have_old_file(unsigned nodes)
-{
-	unsigned ended = nodes & faults_struck(CRASHES);
-	return (ended & ~plan.appending) != 0 ||
-	       has_had(ended, POWER_FAILURES | FILE_FAULTS | BIT(FULL_DISK) | BIT(HUNG_DISK));
-}
-
-static bool
 has_failed_over(unsigned nodes)
 {
 	FOR_EACH (node, nodes)
@@ -44,33 +35,6 @@ has_failed_over(unsigned nodes)
 }
 
 /* ---- slots that move ---- */
-
-/* A handover survives a fault that is shorter than the pause, if each node keeps its role and its
- * data, and no other move takes an epoch meanwhile. */
-static bool
-may_handover_fail(const struct move *m)
-{
-	return has_failed_over(m->ends) ||
-	       (reshard_has_crossed((unsigned)(m - moves)) &&
-		(plan_has(UNEVEN_DISKS) || has_had(m->ends, SILENCES | ENDS | DELAYS))) ||
-	       may_have_old_file(m->ends &
-				 (copies_primaries() | BIT(m->source) | BIT(m->target))) ||
-	       (faults_struck_after(ENDS | SILENCES, m->began_us + PAUSE_US) & m->ends) != 0;
-}
-
-static enum excuse
-excuse_by_handover(const struct loss *l)
-{
-	struct move *m = l->move;
-	if (!reshard_was_disturbed(l->slot))
-		return NO_EXCUSE;
-	m->source_returned |= has_had(BIT(l->node) & m->sources & plan.appending, CRASHES) &&
-			      HAS(facts[l->node].deleted & facts[l->node].owned, l->slot);
-	if (m->source_returned) /* the writes that it takes then are lost too */
-		return SOURCE_RETURNS_EMPTY;
-	return !plan_has(SYNC_REPLICATION) && may_handover_fail(m) ? HANDOVER_LOSES_WRITES
-								   : NO_EXCUSE;
-}
 
 /* While a slot is open, its key can be on both shards, or on the one that is not asked. */
 static bool
@@ -171,17 +135,9 @@ excuse_by_failover(const struct loss *l)
 static enum excuse
 excuse_for_loss(const struct loss *l)
 {
-	const struct move *m = l->move;
 	unsigned owner = l->copies.owner;
-	/* A source that returns with the slot counts as its owner even before it serves. */
-	bool is_back = HAS(m->sources & l->copies.discarded, l->node) &&
-		       (l->copies.holders & m->targets) != 0;
-	bool has_crossed =
-		m->kind > MOVE_CLASSIC && (is_back || !HAS(facts[owner].siblings, l->node));
 	if (is_in_open_slot(l))
 		return OPEN_SLOT_LOSS;
-	if (has_crossed && excuse_by_handover(l) != NO_EXCUSE)
-		return excuse_by_handover(l);
 	if (!plan_has(SYNC_REPLICATION))
 		return owner == l->node && HAS(l->copies.ended, owner) ? excuse_by_restart(l, owner)
 								       : excuse_by_failover(l);
@@ -205,7 +161,7 @@ excuse_for_two_owners(const struct loss *l)
 		return STALE_PRIMARY;
 	if (HAS(facts[owner].siblings, l->node) || !reshard_was_disturbed(l->slot))
 		return NO_EXCUSE;
-	return l->move->kind == MOVE_CLASSIC ? OPEN_SLOT_LOSS : excuse_by_handover(l);
+	return l->move->kind == MOVE_CLASSIC ? OPEN_SLOT_LOSS : NO_EXCUSE;
 }
 
 void
@@ -250,13 +206,8 @@ losses_judge_keys(unsigned slot, unsigned node)
 {
 	enum excuse why = NO_EXCUSE;
 	bool is_owner = HAS(facts[node].owned, slot);
-	if (moves[slot].source_returned)
-		why = SOURCE_RETURNS_EMPTY;
-	else if (moves[slot].kind == MOVE_CLASSIC && reshard_was_disturbed(slot))
+	if (moves[slot].kind == MOVE_CLASSIC && reshard_was_disturbed(slot))
 		why = OPEN_SLOT_LOSS;
-	else if (!is_owner && moves[slot].kind > MOVE_CLASSIC &&
-		 has_had(moves[slot].ends & plan.appending, ENDS))
-		why = HANDOVER_LEAVES_KEYS;
 	else if ((slots[slot].move_kinds & (is_owner ? BIT(MOVE_CLASSIC) : ~0u)) != 0 &&
 		 (has_had(facts[node].siblings & ~plan.appending, CRASHES) ||
 		  has_had(facts[node].siblings, BIT(OLD_FOLDER))))

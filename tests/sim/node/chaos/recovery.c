@@ -50,38 +50,6 @@ show_nodes(void)
 
 /* ---- excuses ---- */
 
-/* Returns the slots whose jobs wait for the outcome of a grant, or are queued behind such a job. */
-static unsigned
-paused_slots(void)
-{
-	unsigned moving = 0, granting = 0;
-	FOR_EACH (node, run.nodes) {
-		moving |= facts[node].moving;
-		granting |= facts[node].has_granted ? BIT(node) : 0;
-	}
-	FOR_EACH (slot, moving)
-		moving &= (moves[slot].ends & granting) != 0 ? ~0u : ~BIT(slot);
-	return moving;
-}
-
-static enum excuse
-excuse_by_moves(unsigned stopped)
-{
-	if (!plan_has(SYNC_REPLICATION))
-		return NO_EXCUSE;
-	if ((stopped & ~paused_slots()) != 0)
-		return NO_EXCUSE;
-	FOR_EACH (slot, stopped) {
-		const struct move *m = &moves[slot];
-		if (!reshard_was_disturbed(slot))
-			continue;
-		if ((faults_struck(ANY_FAULT) & m->ends) == 0)
-			return CROSSING_MOVES_STOP;
-		return HANDOVER_STOPS;
-	}
-	return NO_EXCUSE;
-}
-
 /* A failover needs a majority of the primaries, and a replica whose data is recent. A synchronous
  * shard needs only two such members. */
 static enum excuse
@@ -117,9 +85,8 @@ check_service_without(unsigned down)
 			stopped &= ~BIT(slot);
 	if (stopped == 0)
 		why = OPEN_SLOT_STOPS;
-	if (why == NO_EXCUSE)
-		why = excuse_by_moves(stopped);
-	if (why == NO_EXCUSE && (stopped & ~stops_slots(stops_find())) == 0)
+	unsigned halted = why == NO_EXCUSE ? stops_find() : 0;
+	if (why == NO_EXCUSE && (stopped & ~stops_slots(halted) & ~reshard_undecided(halted)) == 0)
 		return;
 	show_nodes();
 	excuse(why, "not served: slots %#x, while the nodes %#x stay down or hang", stopped, down);
@@ -199,7 +166,7 @@ recovery_await_rest(void)
 static void
 judge_halt(unsigned stopped)
 {
-	unsigned others = stopped & ~stops_slots(run.halted);
+	unsigned others = stopped & ~stops_slots(run.halted) & ~reshard_undecided(run.halted);
 	excuse(SHARD_STOPS, "the nodes %#x wait for their operator", run.halted);
 	FOR_EACH (slot, others)
 		if (moves[slot].kind == MOVE_CLASSIC && reshard_was_disturbed(slot)) {
@@ -207,8 +174,7 @@ judge_halt(unsigned stopped)
 			others &= ~BIT(slot);
 		}
 	if (others != 0)
-		excuse(excuse_by_moves(others), "not served: slots %#x, beside a stopped shard",
-		       others);
+		violate("not served: slots %#x, beside a stopped shard", others);
 }
 
 static void
@@ -235,8 +201,8 @@ check_service(void)
 		if (run.halted != 0)
 			judge_halt(stopped);
 		else
-			excuse(excuse_by_moves(stopped), "not served: slots %#x; %s", stopped,
-			       unrest != NULL ? unrest : "all nodes are at rest");
+			violate("not served: slots %#x; %s", stopped,
+				unrest != NULL ? unrest : "all nodes are at rest");
 		FOR_EACH (slot, stopped)
 			losses_judge_stopped(slot);
 		run.is_over = true;

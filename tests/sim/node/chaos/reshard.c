@@ -14,8 +14,8 @@
 
 struct move moves[SLOTS];
 
-bool
-reshard_has_crossed(unsigned slot)
+static bool
+has_crossed(unsigned slot)
 {
 	unsigned ends = 0;
 	FOR_EACH (other, (BIT(SLOTS) - 1) & ~BIT(slot) & ~moves[slot].others)
@@ -26,7 +26,7 @@ reshard_has_crossed(unsigned slot)
 bool
 reshard_was_disturbed(unsigned slot)
 {
-	return reshard_has_crossed(slot) ||
+	return has_crossed(slot) ||
 	       (moves[slot].ends & faults_struck(ANY_FAULT & ~BIT(SNAPSHOT) & ~BIT(CANCEL))) != 0;
 }
 
@@ -191,7 +191,6 @@ choose_ends(struct move *m, unsigned slot, unsigned target)
 					: copies_primaries() & plan.serving & ~BIT(source));
 	if (source == NOBODY || target == NOBODY)
 		return false;
-	m->began_us = scheduler_now_us();
 	m->source = source;
 	m->target = target;
 	m->sources = copies_shard(source);
@@ -254,11 +253,13 @@ reshard_running(void)
 }
 
 unsigned
-reshard_atomic(void)
+reshard_undecided(unsigned nodes)
 {
-	unsigned set = 0;
-	for (unsigned slot = 0; slot < SLOTS; slot++)
-		set |= moves[slot].kind > MOVE_CLASSIC ? BIT(slot) : 0;
+	unsigned moving = 0, set = 0;
+	FOR_EACH (node, run.nodes)
+		moving |= facts[node].moving;
+	FOR_EACH (slot, moving)
+		set |= (moves[slot].ends & nodes) != 0 ? BIT(slot) : 0;
 	return set;
 }
 

@@ -12,9 +12,7 @@ extern struct move {
 	unsigned sources, targets; /* the shards of those two */
 	unsigned ends;             /* the shards of all its moves */
 	bool is_first_slot;        /* of the target */
-	bool source_returned;      /* with the slot, but without its keys */
-	uint64_t began_us;
-	unsigned others;  /* slots of the same job */
+	unsigned others;           /* slots of the same job */
 	unsigned dropped; /* nodes whose keys were given up, because the owner had them too */
 	unsigned left;
 	int task;
@@ -27,11 +25,9 @@ void reshard_start(unsigned slot, unsigned target, enum move_kind kind, unsigned
 void reshard_add_slots(unsigned slot);
 /* Returns the slots whose moves have not ended. */
 unsigned reshard_running(void);
-/* Returns the slots that have had an atomic move in this round. */
-unsigned reshard_atomic(void);
-/* Returns whether another move of this round has met a shard between which the slot has moved. */
-bool reshard_has_crossed(unsigned slot);
-/* The same for another move or a fault. */
+/* Returns the slots whose atomic move to or from a shard of these nodes has not ended. */
+unsigned reshard_undecided(unsigned nodes);
+/* Returns whether a fault or another move has met a shard between which the slot has moved. */
 bool reshard_was_disturbed(unsigned slot);
 /* Finishes the interrupted moves by MIGRATE, and returns whether there were any. */
 bool reshard_resume(void);

@@ -335,11 +335,45 @@ claim_is_unheard(void)
 	faults_begin(CRASH, 0, T);
 }
 
+/* Without sync-replication, the source takes back a slot whose claim it does not hear. */
+static void
+grant_expires(void)
+{
+	move_until(MOVE_VALKEY, EVENT_GRANT);
+	faults_cut_shard(last_primary(), 14 * SECOND);
+	run_sleep(11 * SECOND);
+	uint64_t resumed_us = scheduler_now_us();
+	clients_hurry(0, 0);
+	run_sleep(2 * SECOND);
+	if (slots[0].served_us < resumed_us)
+		violate("n0 has not resumed its writes");
+}
+
+/* With everysec, old keys must not become as unsafe as new writes by moving. */
+static void
+moved_keys_are_synced(void)
+{
+	run_sleep(3 * SECOND);
+	move_until(MOVE_VALKEY, EVENT_OWNER);
+	faults_begin(ALL_POWER, 0, SECOND);
+	run_sleep(25 * SECOND);
+	if (!HAS(copies_of(0, 0)->holders, copies_owner(0)))
+		violate("the move has lost an old write");
+}
+
+/* The target wakes up with a grant, after its replica has replaced it. */
+static void
+replaced_target_claims(void)
+{
+	move_until(MOVE_VALKEY, EVENT_GRANT);
+	faults_begin(FREEZE, last_primary(), 3 * T);
+}
+
 static void
 crossing_moves_stop(void)
 {
 	for (unsigned slot = 0; slot < 3; slot++)
-		reshard_start(slot, (slot + 1) % 3 * plan.members, MOVE_VALKEY, 20);
+		reshard_start(slot, (slot + 1) % 3 * plan.members, MOVE_VALKEY, 6);
 }
 
 static void
@@ -462,12 +496,16 @@ static const struct scenario scenarios[] = {
 	{"old_epoch_sync",           damage_restore_epoch,     {SYNC | BIT(ALWAYS)}},
 	{"damage_awaits_replica",    damage_without_replica,   {SHORT | BIT(EVERYSEC)}},
 	{"only_copy_is_damaged",     only_copy_is_damaged,     {SHORT | BIT(ALWAYS)}},
-	{"crossing_moves_stop",      crossing_moves_stop,      {SYNC | SHORT, 100 * MS}, CROSSING_MOVES_STOP},
-	{"source_returns_empty",     source_returns_empty,     {GROWS | BIT(FEW_SHARDS)}, SOURCE_RETURNS_EMPTY},
+	{"crossing_moves_stop",      crossing_moves_stop,      {SYNC | SHORT, 100 * MS}},
+	{"source_returns_empty",     source_returns_empty,     {GROWS | BIT(FEW_SHARDS)}},
 	{"new_shard_does_not_elect", new_shard_does_not_elect, {GROWS}},
-	{"handover_loses_writes",    claim_is_unheard,         {BIT(EMPTY_SHARD)},  HANDOVER_LOSES_WRITES},
-	{"handover_leaves_keys",     handover_leaves_keys,     {GROWS},          HANDOVER_LEAVES_KEYS},
-	{"handover_stops",           claim_is_unheard,         {GROWS},          HANDOVER_STOPS},
+	{"handover_loses_writes",    claim_is_unheard,         {BIT(EMPTY_SHARD)}},
+	{"handover_leaves_keys",     handover_leaves_keys,     {GROWS}},
+	{"handover_stops",           claim_is_unheard,         {GROWS}},
+	{"moved_keys_are_synced",    moved_keys_are_synced,    {SHORT | BIT(EVERYSEC)}},
+	{"grant_expires",            grant_expires,            {BIT(EMPTY_SHARD)}},
+	{"first_slot_returns",       new_shard_does_not_elect, {SHORT | BIT(EMPTY_SHARD)}},
+	{"replaced_target_claims",   replaced_target_claims,   {SHORT}},
 	{"keeper_repeats_notice",    keeper_repeats_notice,    {BIT(DEFAULTS)}},
 	{"keeper_finishes_stream",   keeper_finishes_stream,   {BIT(DEFAULTS)}},
 	{"stale_claim",              stale_claim,              {SHORT | BIT(EMPTY_SHARD)}},

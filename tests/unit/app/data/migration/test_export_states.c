@@ -102,7 +102,7 @@ START_TEST(each_fault_has_its_reason)
 		{EXPORT_PAUSED, {.pause_is_over = true}, END_PAUSE_TIMEOUT},
 		{EXPORT_GRANTED, {.pause_is_over = true}, END_CLAIM_TIMEOUT},
 		{EXPORT_GRANTED, {.owner = OWNER_OTHER}, END_NOT_OWNER},
-		{EXPORT_GRANTED, {.awaits_outcome = true, .declined = true}, END_DECLINED},
+		{EXPORT_GRANTED, {.is_final = true, .declined = true}, END_DECLINED},
 	};
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
 		struct export_facts f = rows[i].facts;
@@ -122,8 +122,8 @@ draw(struct prng *prng)
 {
 	struct export_facts f = {.protocol =
 					 (enum job_protocol)prng_below(prng, JOB_PROTOCOL_COUNT)};
-	bool *mostly[] = {&f.is_primary,  &f.may_append,  &f.connected,     &f.grant_asked,
-			  &f.all_is_sent, &f.all_is_safe, &f.awaits_outcome};
+	bool *mostly[] = {&f.is_primary,  &f.may_append,  &f.connected, &f.grant_asked,
+			  &f.all_is_sent, &f.all_is_safe, &f.is_final};
 	bool *seldom[] = {&f.disconnected, &f.silent, &f.pause_is_over, &f.declined, &f.cleaned};
 	for (size_t i = 0; i < sizeof(mostly) / sizeof(mostly[0]); i++)
 		*mostly[i] = prng_below(prng, 4) != 0;
@@ -146,7 +146,7 @@ START_TEST(the_grant_is_given_only_when_safe_and_is_not_taken_back)
 			    f.fault == END_NONE && f.owner == OWNER_HERE && f.is_primary;
 		bool granted = export_decide(EXPORT_PAUSED, &f).state == EXPORT_GRANTED;
 		bool open = f.is_primary && f.owner <= OWNER_UNCLEAR && !f.declined &&
-			    (f.awaits_outcome || !f.pause_is_over);
+			    (f.is_final || !f.pause_is_over);
 		bool waiting = export_decide(EXPORT_GRANTED, &f).state == EXPORT_GRANTED;
 		if ((granted && !safe) || waiting != open)
 			ck_abort_msg("draw %u", i);
@@ -157,10 +157,25 @@ START_TEST(the_grant_is_given_only_when_safe_and_is_not_taken_back)
 }
 END_TEST
 
+START_TEST(keys_wait_for_the_views_and_writes_for_the_new_epoch)
+{
+	struct export_facts f = {.is_primary = true, .commits = true, .pause_is_over = true};
+	ck_assert_int_eq(export_decide(EXPORT_GRANTED, &f).state, EXPORT_GRANTED);
+	f.took_back = true;
+	ck_assert_int_eq(export_decide(EXPORT_GRANTED, &f).end, END_CLAIM_TIMEOUT);
+	f.owner = OWNER_TARGET;
+	f.views_differ = true;
+	ck_assert_int_eq(export_decide(EXPORT_GRANTED, &f).state, EXPORT_GRANTED);
+	f.views_differ = false;
+	ck_assert_int_eq(export_decide(EXPORT_GRANTED, &f).end, END_MOVED);
+}
+END_TEST
+
 int
 main(void)
 {
 	return RUN_CASES("export_states", a_valkey_job_passes_the_states_of_valkey,
 			 a_redis_job_passes_the_states_of_redis, each_fault_has_its_reason,
-			 the_grant_is_given_only_when_safe_and_is_not_taken_back);
+			 the_grant_is_given_only_when_safe_and_is_not_taken_back,
+			 keys_wait_for_the_views_and_writes_for_the_new_epoch);
 }

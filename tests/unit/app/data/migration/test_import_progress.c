@@ -151,14 +151,30 @@ START_TEST(a_source_that_waits_for_the_outcome_lifts_the_deadline_with_sync_repl
 	for (int may_bind = 0; may_bind <= 1; may_bind++) {
 		progress_begin(&p, JOB_VALKEY, BEGUN);
 		go_to("snapshot-eof", BEGUN);
-		hear("CAPA", JOB_CAPA_AWAITS, may_bind);
+		hear("CAPA", JOB_CAPA_FINAL, may_bind);
 		go_to("failover-granted", BEGUN);
 		progress_advance(&p, BEGUN);
 		ck_assert_int_eq(progress_is_overdue(&p, BEGUN + 900 * SECOND, SECOND), !may_bind);
 		ck_assert_int_eq(progress_claim_by_ms(&p) == UINT64_MAX, may_bind);
 	}
 	progress_resume(&p, BEGUN);
-	ck_assert(p.step->action == ACTION_DECIDE && progress_claim_by_ms(&p) == UINT64_MAX);
+	ck_assert(p.step->action == ACTION_DECIDE && progress_claim_by_ms(&p) == 0);
+}
+END_TEST
+
+START_TEST(a_source_that_commits_is_asked_for_the_slots_only_when_prepared_is_safe)
+{
+	for (enum job_protocol protocol = 0; protocol < JOB_PROTOCOL_COUNT; protocol++) {
+		progress_begin(&p, protocol, BEGUN);
+		go_to("snapshot-eof", BEGUN);
+		hear("CAPA", JOB_CAPA_COMMITS, false);
+		go_to("paused", BEGUN);
+		progress_advance(&p, BEGUN);
+		ck_assert(p.step->action == ACTION_PREPARE && p.step->wait == AWAIT_REPLICAS);
+		ck_assert(!progress_is_ready(&p));
+		progress_advance(&p, BEGUN);
+		ck_assert(p.step->action == ACTION_REQUEST_FAILOVER && progress_is_ready(&p));
+	}
 }
 END_TEST
 
@@ -169,6 +185,7 @@ main(void)
 		"import_progress", the_replicas_are_awaited_before_the_claim,
 		only_the_awaited_word_ends_a_step, empty_lines_keep_a_waiting_snapshot_alive,
 		valkey_gets_no_ack_before_its_own,
+		a_source_that_commits_is_asked_for_the_slots_only_when_prepared_is_safe,
 		the_claim_ends_within_the_pause_that_valkey_guarantees,
 		an_ack_after_a_stall_does_not_renew_the_claim_on_redis,
 		the_claim_ends_within_a_short_pause_of_the_source,

@@ -1,0 +1,189 @@
+/* app/data/migration/export/give.c - the source's side of a handover (states.h E2 to E4). */
+#include <stdio.h>
+#include <string.h>
+
+#include "app/data/migration/checks.h"
+#include "app/data/migration/export/run.h"
+#include "proto/base/elapsed.h"
+
+#define CLAIM_US      2000000 /* Valkey's target has at least so long after the grant */
+#define STALL_US      1000000
+#define BACK_AGAIN_US 100000
+#define ANSWER_MAX    32u
+
+/* Only the node itself can show on the bus that it has no sync-replication. */
+bool
+give_is_final(const struct export_run *r)
+{
+	struct peer target;
+	return r->lcore->repl->node->lossless.on &&
+	       (partner_primary(&r->partner, &target) == PEER_NONE || !target.was_heard ||
+		target.sync_replication);
+}
+
+static void
+grant(struct export_run *r, uint64_t now_us)
+{
+	uint64_t least_us = r->job->protocol == JOB_VALKEY ? CLAIM_US : r->pause_ms * 1000;
+	r->grant_is_out = true;
+	r->pause_until_us = greater(r->pause_until_us, now_us + least_us);
+	if (r->main.link.conn == NULL)
+		return;
+	target_grant(r);
+	changes_turn(r);
+	partner_hang_up(&r->partner, now_us);
+}
+
+void
+give_begin(struct migration_lcore *l, uint64_t now_us)
+{
+	struct export_run *r = run_of(l);
+	struct reply_fences *fences = &l->repl->node->fences;
+	changes_end(r);
+	r->given_us = r->gathered_us = now_us;
+	if (!r->facts.commits) {
+		grant(r, now_us);
+		return;
+	}
+	hold_announce(l);
+	r->facts.declined = r->facts.took_back = r->facts.fault != END_NONE;
+	if (atomic_load(&l->repl->node->senders) != 0)
+		repl_ask_acks(l->repl);
+	if (reply_fences_in_file(fences) < r->pause_offset && fences->wake_disk != NULL)
+		fences->wake_disk(fences->disk);
+}
+
+static bool
+given_is_safe(const struct export_run *r, uint64_t now_us)
+{
+	const struct repl *repl = r->lcore->repl->node;
+	return aof_sync_now(repl->persist, r->pause_offset) && r->facts.all_is_safe &&
+	       r->facts.is_primary && !repl_lead_is_unsure(repl) &&
+	       (repl->lossless.on || repl_acked(repl, r->pause_offset) >= repl_acked(repl, 0) ||
+		elapsed(r->given_us, now_us) > PARTNER_REPLICAS_US);
+}
+
+/* Returns whether the slots are with a node that the target's shard has replaced, and whose
+ * successor has not claimed them. */
+static bool
+is_orphaned(const struct export_run *r)
+{
+	struct peer primary;
+	uint32_t owner = slot_owner(r->lcore->node->slots, r->job->ranges.at[0].first);
+	return partner_has(&r->partner, owner) && owner != partner_primary(&r->partner, &primary);
+}
+
+static void
+compare_views(struct export_run *r, uint64_t now_us)
+{
+	struct export_facts *f = &r->facts;
+	r->has_arrived |= f->owner == OWNER_TARGET;
+	if (f->owner < OWNER_TARGET) {
+		r->left_us = 0;
+		return;
+	}
+	if (r->left_us == 0)
+		r->left_us = now_us;
+	if (f->commits && is_orphaned(r)) {
+		f->views_differ = true;
+		r->left_us = 0;
+		return;
+	}
+	struct agreements agreed = partner_agreements(&r->partner, r->left_us, now_us);
+	f->views_differ = agreed.ours != AGREED_BY_ALL || (f->commits && f->owner == OWNER_TARGET &&
+							   agreed.theirs != AGREED_BY_ALL);
+}
+
+/* An operator may have given some of the slots to a third shard, which keeps them. */
+static bool
+ask_for_epoch(struct export_run *r)
+{
+	struct repl *repl = r->lcore->repl->node;
+	struct takeover_request request = {.until_ms = UINT64_MAX, .kind = TAKEOVER_BACK};
+	if (r->facts.owner == OWNER_TARGET)
+		request.source = r->partner.asked;
+	RANGES_FOREACH (slot, r->job->ranges) {
+		uint32_t owner = slot_owner(r->lcore->node->slots, slot);
+		slot_bitmap_set(&request.slots, slot, owner == 0 || r->facts.owner == OWNER_TARGET);
+	}
+	bool asked = handover_ask(&repl->facts->handover, &request,
+				  &repl->idles[r->lcore->repl->self - 1]);
+	idle_wake(repl->control_idle);
+	return asked;
+}
+
+static void
+take_back(struct export_run *r, uint64_t now_us)
+{
+	struct export_facts *f = &r->facts;
+	if (f->takes_back) {
+		enum takeover_state answer =
+			handover_answer(&r->lcore->repl->node->facts->handover);
+		f->takes_back = !takeover_is_over(answer);
+		f->took_back = answer == TAKEOVER_TAKEN;
+		r->back_at_us = now_us + BACK_AGAIN_US;
+	} else if (export_grant_is_void(f) && !f->took_back && !f->target_is_gone &&
+		   f->is_primary && f->may_append && now_us >= r->back_at_us &&
+		   (f->owner < OWNER_TARGET || is_orphaned(r))) {
+		f->takes_back = ask_for_epoch(r);
+	}
+}
+
+void
+give_turn(struct export_run *r, uint64_t now_us)
+{
+	struct export_facts *f = &r->facts;
+	/* After a stall, the control lcore may not have read the target's claim yet. */
+	if (elapsed(r->gathered_us, now_us) > STALL_US && !f->takes_back)
+		r->pause_until_us = greater(r->pause_until_us, now_us + CLAIM_US);
+	r->gathered_us = now_us;
+	f->pause_is_over = now_us >= r->pause_until_us;
+	f->is_final = f->is_final && give_is_final(r);
+	if (!r->grant_is_out && !export_grant_is_void(f) && given_is_safe(r, now_us))
+		grant(r, now_us);
+	compare_views(r, now_us);
+	if (!f->commits && !f->is_final)
+		return;
+	f->target_is_gone = partner_is_gone(&r->partner, now_us) && f->pause_is_over;
+	const char *answer = r->grant_is_out ? partner_ask(&r->partner, r->job,
+							   r->job->ranges.at[0].first, now_us)
+					     : NULL;
+	f->declined |= answer != NULL && strcmp(answer, "+" OUTCOME_FAILED) == 0;
+	if (f->commits)
+		take_back(r, now_us);
+}
+
+/* Half of the pause that is left is kept as a margin. */
+static void
+answer_by_run(const struct export_run *r, uint64_t now_us, struct resp_writer *w)
+{
+	char text[ANSWER_MAX];
+	snprintf(text, sizeof(text), READY_OFFERED "%lu",
+		 elapsed(now_us, r->pause_until_us) / 2000);
+	if (!r->grant_is_out || export_grant_is_void(&r->facts) || r->facts.takes_back)
+		resp_simple(w, "pending");
+	else
+		resp_simple(w, r->facts.is_final || r->facts.owner == OWNER_TARGET ? READY_GIVEN
+										   : text);
+}
+
+/* GIVEN stays until the views of our shard name the new owner. So without it, our view tells. */
+void
+give_answer(struct migration_lcore *l, struct span name, unsigned slot, uint32_t asker,
+	    struct resp_writer *w)
+{
+	const struct export_run *r = run_of(l);
+	const struct peers *peers = &l->node->peers;
+	uint32_t owner = slot_owner(l->node->slots, slot);
+	bool runs = r->job != NULL && span_equal(name, run_name(r));
+	bool knows = partner_may_answer(l) && asker != PEER_NONE;
+	if (knows && runs && r->state == EXPORT_GRANTED)
+		answer_by_run(r, server_now_us(l->repl->server), w);
+	else if (knows && partner_share_shard(peers, owner, asker))
+		resp_simple(w, READY_GIVEN);
+	else if (!knows || runs || owner == PEER_NONE ||
+		 moving_find(&l->repl->node->moving, name) != NULL)
+		resp_simple(w, "pending");
+	else
+		resp_simple(w, READY_KEPT);
+}

@@ -1,0 +1,193 @@
+/* app/data/migration/import/take.c - the target's side of a handover, from PREPARED on.
+ *
+ * Each turn starts from the task and the slot table, so a successor goes on in the same way:
+ *
+ * I5  While a slot is not ours, we claim it if we have a grant, and otherwise ask the source's
+ *     shard. A task alone is no grant, because it may come from an old file.
+ * I6  Clients wait until the source can no longer take the slots back. Then TAKEN is appended.
+ * I7  The task stays until the saved views of both shards name us. Until then a node with an older
+ *     view may win the slots on the bus, and we claim them again.
+ */
+#include <string.h>
+
+#include "app/data/migration/checks.h"
+#include "app/data/migration/export/export.h"
+#include "app/data/migration/import/import_state.h"
+#include "proto/base/elapsed.h"
+#include "proto/base/fields.h"
+
+#define REFUSED_US 100000 /* between a claim that was refused and the next one */
+
+static void
+follow_task(struct migration_lcore *l, struct import *im)
+{
+	struct server_group *group = l->repl->node->group;
+	held_slots_remove(group, &im->held);
+	im->held = (struct held_slots){im->scope.slots, .reads = true, .all_writes = true};
+	if (im->task->commits && !im->task->decided)
+		held_slots_add(group, &im->held);
+}
+
+static void
+find_missing(const struct migration_lcore *l, struct import *im)
+{
+	im->generation = atomic_load(&l->node->slots->generation);
+	im->missing = SLOT_COUNT;
+	RANGES_FOREACH (slot, im->job->ranges)
+		if (slot < im->missing && slot_owner(l->node->slots, slot) != 0)
+			im->missing = slot;
+}
+
+void
+take_begin(struct migration_lcore *l, struct import *im)
+{
+	partner_begin(&im->partner, l, &im->task->source, &im->task->other_shard);
+	im->task->other_shard = im->partner.shard;
+	im->grantor = im->task->source;
+	im->owned_us = 0;
+	find_missing(l, im);
+	follow_task(l, im);
+}
+
+void
+take_record(struct migration_lcore *l, struct import *im, bool commits, bool decided)
+{
+	im->task->commits = commits;
+	im->task->decided = decided;
+	moving_refresh(moving_of(l), im->task);
+	stream_cluster_feed_task(l->repl, im->task, NULL);
+	follow_task(l, im);
+}
+
+/* Returns whether the source's shard has just said that the slot is not for us. */
+static bool
+ask_source(struct migration_lcore *l, struct import *im, unsigned slot)
+{
+	const char *line = partner_ask(&im->partner, im->job, slot, l->repl->now_us);
+	struct span offered = SPAN("+" READY_OFFERED);
+	uint64_t ms;
+	if (line == NULL)
+		return false;
+	if (line[0] == '-')
+		job_set_message(im->job, "The source does not tell the outcome: %s", line + 1);
+	im->progress.is_final = strcmp(line, "+" READY_GIVEN) == 0;
+	if (span_begins(span_of(line), offered) &&
+	    field_number(span_of(line + offered.len), UINT32_MAX, &ms)) {
+		im->progress.claim_by_us = im->partner.asked_us + ms * 1000;
+		im->grantor = im->partner.asked;
+	}
+	return strcmp(line, "+" READY_KEPT) == 0;
+}
+
+/* Without a grant the request names no source, and gets only what our own shard or nobody has. */
+static void
+claim(struct migration_lcore *l, struct import *im, bool is_granted)
+{
+	struct repl *repl = l->repl->node;
+	struct takeover_request request = {.slots = im->scope.slots,
+					   .until_ms = UINT64_MAX,
+					   .source_epoch = im->progress.source_epoch,
+					   .kind = TAKEOVER_PREPARED};
+	struct peer source;
+	im->wants_barrier = !server_is_actor(l->repl->server);
+	if (im->wants_barrier)
+		return;
+	if (is_granted) {
+		bool follows = im->progress.is_final &&
+			       partner_primary(&im->partner, &source) != PEER_NONE;
+		request.source = follows ? source.id : im->grantor;
+		request.until_ms = progress_claim_by_ms(&im->progress);
+	}
+	im->claims =
+		elapsed(im->progress.entered_us, l->repl->now_us) >=
+			export_claim_delay_us(l, &im->job->source) &&
+		handover_ask(&repl->facts->handover, &request, &repl->idles[l->repl->self - 1]);
+	im->rests_until_us = im->claims ? 0 : l->repl->now_us + IMPORT_REST_US;
+	idle_wake(repl->control_idle);
+}
+
+static void
+await_claim(struct migration_lcore *l, struct import *im)
+{
+	enum takeover_state answer = handover_answer(&l->repl->node->facts->handover);
+	im->claims = !takeover_is_over(answer);
+	if (im->claims)
+		return;
+	im->progress.claim_by_us = 0; /* the source may be taking the slots back by the next one */
+	if (answer == TAKEOVER_OTHER_OWNER)
+		im->progress.is_final = false;
+	if (answer != TAKEOVER_TAKEN)
+		im->rests_until_us = l->repl->now_us + REFUSED_US;
+	partner_hang_up(&im->partner, l->repl->now_us);
+}
+
+/* A source that may take its grant back has done so by now, and may be unable to tell us. */
+static bool
+is_overdue(const struct migration_lcore *l, const struct import *im)
+{
+	return !l->repl->node->lossless.on && !im->task->decided &&
+	       elapsed(im->progress.entered_us, l->repl->now_us) / 1000000 >
+		       server_config(l->repl->server)->repl_timeout_s &&
+	       im->partner.answer[0] == '-';
+}
+
+/* I5. A source that does not commit cannot be asked, but has promised to wait. */
+static void
+obtain(struct migration_lcore *l, struct import *im)
+{
+	uint64_t now_us = l->repl->now_us;
+	uint32_t owner = slot_owner(l->node->slots, im->missing);
+	bool is_gone = partner_is_gone(&im->partner, now_us);
+	im->owned_us = 0;
+	if (!im->task->commits)
+		im->progress.is_final = owner == PEER_NONE || partner_has(&im->partner, owner);
+	if (im->progress.is_final || now_us < im->progress.claim_by_us)
+		claim(l, im, true);
+	else if (partner_is_ours(&im->partner, owner) || (is_gone && owner == PEER_NONE))
+		claim(l, im, false);
+	else if (is_gone || !im->task->commits)
+		import_fail(l, im, JOB_FAILED, "Slots are no longer owned by source node");
+	else if (ask_source(l, im, im->missing) || is_overdue(l, im))
+		import_fail(l, im, JOB_FAILED, "The source has not handed the slots over");
+}
+
+/* I6, I7. A source that a quorum cannot reach takes nothing back (cluster/takeover.h T5). */
+static void
+settle(struct migration_lcore *l, struct import *im)
+{
+	uint64_t now_us = l->repl->now_us;
+	if (im->owned_us == 0)
+		im->owned_us = im->asked_us = now_us;
+	struct agreements agreed = partner_agreements(&im->partner, im->owned_us, now_us);
+	bool has_waited = elapsed(im->owned_us, now_us) > PARTNER_REPLICAS_US;
+	im->progress.is_final |= agreed.theirs >= (has_waited ? AGREED_BY_PRIMARY : AGREED_BY_ALL);
+	if (im->task->decided) {
+		if (agreed.ours != AGREED_BY_ALL || agreed.theirs != AGREED_BY_ALL)
+			return;
+		im->outcome = JOB_SUCCEEDED;
+		import_set_phase(im, PHASE_ENDING);
+	} else if (im->progress.is_final || (has_waited && partner_has_failed(&im->partner))) {
+		im->wants_barrier = !server_is_actor(l->repl->server);
+		if (!im->wants_barrier)
+			take_record(l, im, true, true);
+	} else if (has_waited) {
+		ask_source(l, im, im->job->ranges.at[0].first);
+	}
+}
+
+void
+take_turn(struct migration_lcore *l, struct import *im)
+{
+	im->polls = !im->task->decided || elapsed(im->owned_us, l->repl->now_us) < IMPORT_REST_US;
+	if (im->claims)
+		await_claim(l, im);
+	if (im->claims || !import_may_write(l) || l->repl->now_us < im->rests_until_us)
+		return;
+	bool is_current = atomic_load(&l->repl->node->facts->handover.table_is_current);
+	if (im->generation != atomic_load(&l->node->slots->generation))
+		find_missing(l, im);
+	if (im->missing == SLOT_COUNT)
+		settle(l, im);
+	else if (is_current)
+		obtain(l, im);
+}

@@ -1,0 +1,229 @@
+/* app/data/migration/partner.c - finds a shard in the table of peers, and asks its nodes. */
+#include "app/data/migration/partner.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "app/db/exec/node_role.h"
+#include "app/db/exec/users.h"
+#include "proto/base/elapsed.h"
+
+#define ASK_AGAIN_US 250000   /* between an answer and the next question */
+#define ASK_LIMIT_US 2000000  /* for one question */
+#define FORGOTTEN_US 10000000 /* by then, gossip has named a shard that we had not known */
+#define PROBE_US_MIN 900      /* between two probes, which become rarer with time */
+#define PROBE_US_MAX 250000
+
+static const struct peers *
+peers_of(const struct partner *p)
+{
+	return &p->inquiry.lcore->node->peers;
+}
+
+/* Redis 7.0 names no shard, so a replica counts by its primary. */
+static bool
+get_root(const struct peers *peers, uint32_t index, struct peer *root)
+{
+	return peers_get(peers, index, root) &&
+	       (root->primary == PEER_NONE || peers_get(peers, root->primary, root));
+}
+
+static uint32_t
+find_node(const struct partner *p, struct peer *found)
+{
+	return peers_find(peers_of(p), (struct span){p->node.bytes, NODE_ID_LEN}, found);
+}
+
+void
+partner_begin(struct partner *p, struct migration_lcore *l, const struct node_id *node,
+	      const struct node_id *shard)
+{
+	struct peer peer;
+	*p = (struct partner){.node = *node, .seen_us = server_now_us(l->repl->server)};
+	channel_init(&p->inquiry, l, NULL);
+	if (shard != NULL && !node_id_is_nobody(shard))
+		p->shard = *shard;
+	else if (find_node(p, &peer) != PEER_NONE)
+		p->shard = peer.shard;
+}
+
+bool
+partner_share_shard(const struct peers *peers, uint32_t a, uint32_t b)
+{
+	struct peer first, second;
+	return get_root(peers, a, &first) && get_root(peers, b, &second) &&
+	       (node_id_equal(&first.id, &second.id) ||
+		(!node_id_is_nobody(&first.shard) && node_id_equal(&first.shard, &second.shard)));
+}
+
+bool
+partner_is_ours(const struct partner *p, uint32_t index)
+{
+	return partner_share_shard(peers_of(p), 0, index);
+}
+
+bool
+partner_has(const struct partner *p, uint32_t index)
+{
+	struct peer root;
+	if (!get_root(peers_of(p), index, &root))
+		return false;
+	if (node_id_is_nobody(&p->shard) || node_id_is_nobody(&root.shard))
+		return node_id_equal(&root.id, &p->node);
+	return node_id_equal(&root.shard, &p->shard) ||
+	       (node_id_equal(&root.id, &p->node) && !partner_is_ours(p, index));
+}
+
+/* Terms are drawn from the epochs (cluster/term.h). */
+static uint64_t
+rank_of(const struct peer *primary)
+{
+	return primary->term != 0 ? primary->term : primary->config_epoch;
+}
+
+uint32_t
+partner_primary(const struct partner *p, struct peer *found)
+{
+	uint32_t index = PEER_NONE;
+	struct peer peer;
+	for (uint32_t i = 1; i < atomic_load(&peers_of(p)->count); i++) {
+		if (!peers_get(peers_of(p), i, &peer) || !peer.is_primary || !partner_has(p, i) ||
+		    (index != PEER_NONE && rank_of(&peer) <= rank_of(found)))
+			continue;
+		*found = peer;
+		index = i;
+	}
+	return index;
+}
+
+bool
+partner_has_failed(const struct partner *p)
+{
+	struct peer primary;
+	return partner_primary(p, &primary) != PEER_NONE && primary.has_failed;
+}
+
+bool
+partner_is_gone(struct partner *p, uint64_t now_us)
+{
+	struct peer peer;
+	if (partner_primary(p, &peer) != PEER_NONE) {
+		p->seen_us = now_us;
+		return false;
+	}
+	return partner_is_ours(p, find_node(p, &peer)) ||
+	       elapsed(p->seen_us, now_us) > FORGOTTEN_US;
+}
+
+/* ---- views ---- */
+
+struct agreements
+partner_agreements(struct partner *p, uint64_t since_us, uint64_t now_us)
+{
+	const struct repl *repl = p->inquiry.lcore->repl->node;
+	struct handover *h = &repl->facts->handover;
+	struct agreements all = {AGREED_BY_ALL, AGREED_BY_ALL};
+	struct peer peer;
+	uint32_t primary = partner_primary(p, &peer);
+	bool probes = now_us >= p->probe_at_us;
+	if (!partner_is_gone(p, now_us) && primary == PEER_NONE)
+		all.theirs = AGREED_BY_NONE;
+	for (uint32_t i = 0; i < atomic_load(&peers_of(p)->count); i++) {
+		bool leads = i == 0 || i == primary, is_ours = partner_is_ours(p, i);
+		if ((!is_ours && !partner_has(p, i)) || !peers_get(peers_of(p), i, &peer) ||
+		    peer.agreed_ms > since_us / 1000 || (peer.has_failed && !leads))
+			continue;
+		enum agreement *shard = is_ours ? &all.ours : &all.theirs;
+		*shard = leads || *shard == AGREED_BY_NONE ? AGREED_BY_NONE : AGREED_BY_PRIMARY;
+		if (probes)
+			atomic_store(&h->probes[i], true);
+	}
+	if (probes) {
+		p->probe_at_us =
+			now_us + sooner(PROBE_US_MIN + elapsed(since_us, now_us) / 4, PROBE_US_MAX);
+		atomic_store(&h->has_probes, true);
+		idle_wake(repl->control_idle);
+	}
+	return all;
+}
+
+/* ---- questions ---- */
+
+/* A successor does not know the job's protocol, so it offers both kinds of credentials. */
+static void
+authenticate(struct partner *p)
+{
+	struct channel *c = &p->inquiry;
+	uint8_t secret[PEER_SECRET_LEN];
+	if (server_config(c->lcore->repl->server)->masterauth.len > 0) {
+		channel_authenticate(c);
+		p->lines_to_skip++;
+	}
+	if (peers_secret(peers_of(p), secret)) {
+		spool_add_header(&c->out, '*', 3);
+		spool_add_word(&c->out, SPAN("AUTH"));
+		spool_add_word(&c->out, SPAN(USER_INTERNAL));
+		spool_add_word(&c->out, (struct span){secret, sizeof(secret)});
+		p->lines_to_skip++;
+	}
+}
+
+static void
+send_question(struct partner *p, const struct job *job, unsigned slot, uint64_t now_us)
+{
+	struct channel *c = &p->inquiry;
+	bool imports = job->direction == JOB_IMPORT;
+	struct peer peer, me;
+	if (partner_primary(p, &peer) == PEER_NONE || !peers_get(peers_of(p), 0, &me))
+		return;
+	channel_connect(c, &peer, now_us);
+	if (c->link.conn == NULL)
+		return;
+	p->asked = peer.id;
+	p->asked_us = now_us;
+	p->lines_to_skip = 0;
+	authenticate(p);
+	spool_add_syncslots(&c->out, imports ? "READY" : "OUTCOME", 2u + imports);
+	spool_add_word(&c->out, (struct span){(const uint8_t *)job->name, JOB_NAME_LEN});
+	spool_add_number(&c->out, slot);
+	if (imports)
+		spool_add_word(&c->out, (struct span){me.id.bytes, NODE_ID_LEN});
+}
+
+void
+partner_hang_up(struct partner *p, uint64_t now_us)
+{
+	channel_close(&p->inquiry, now_us);
+	p->ask_at_us = now_us + ASK_AGAIN_US;
+}
+
+const char *
+partner_ask(struct partner *p, const struct job *job, unsigned slot, uint64_t now_us)
+{
+	struct channel *c = &p->inquiry;
+	const char *line = NULL;
+	if (now_us < p->ask_at_us)
+		return NULL;
+	if (c->link.conn == NULL)
+		send_question(p, job, slot, now_us);
+	channel_send(c, &c->out);
+	bool is_open = c->link.conn != NULL && elapsed(p->asked_us, now_us) < ASK_LIMIT_US;
+	while (is_open && (line = channel_read_line(c)) != NULL && p->lines_to_skip > 0)
+		p->lines_to_skip--;
+	if (line != NULL)
+		snprintf(p->answer, sizeof(p->answer), "%s", line);
+	if (line != NULL || !is_open || c->link.peer_done)
+		partner_hang_up(p, now_us);
+	return line != NULL ? p->answer : NULL;
+}
+
+bool
+partner_may_answer(const struct migration_lcore *l)
+{
+	const struct repl *repl = l->repl->node;
+	return node_role(group_mode(repl->group)) == ROLE_PRIMARY && !repl_lead_is_unsure(repl) &&
+	       (atomic_load(&repl->group->closed) & GROUP_NO_SYNC_READS) == 0 &&
+	       atomic_load(&repl->facts->handover.table_is_current) &&
+	       ((atomic_load(&repl->fences.needs) & FENCE_COMMITTED) == 0 ||
+		repl_read_clock(repl) < atomic_load(&repl->fences.lease_until_us));
+}
