@@ -13,6 +13,9 @@
 #define RESTORES 4
 #define WRITES   8
 #define ASK_US   (10 * SECOND)
+#define SCRIPT                                                                                     \
+	"EVAL redis.call('INCR',KEYS[1])"                                                          \
+	"redis.call('SET',KEYS[1]..ARGV[1],('x'):rep(ARGV[1])) 1 {b}n"
 
 static struct answer digest;
 
@@ -21,10 +24,7 @@ static void
 write_keys(unsigned primary)
 {
 	static const char *const commands[] = {"APPEND {b}string", "RPUSH {b}list",
-					       "HINCRBY {b}hash field", "SADD {b}set",
-					       "EVAL "
-					       "redis.call('INCR',KEYS[1])redis.call('SET',KEYS[1]."
-					       ".ARGV[1],('x'):rep(ARGV[1])) 1 {b}n"};
+					       "HINCRBY {b}hash field", "SADD {b}set", (SCRIPT)};
 	struct answer answer;
 	for (unsigned i = 0; i < WRITES; i++) {
 		const char *command = commands[scheduler_random(5)];
