@@ -13,6 +13,8 @@
  * Notices  The notice of a crash arrives at once. A replica whose notice is lost or late waits, which
  *          only ends more leases. A process that never restarts crashes in the step that uses its
  *          notice: it may have taken no steps for any time before.
+ * Arbiters A tiebreak is the first entry that names it, and is claimed in the step that uses it. One
+ *          that was claimed in vain, or whose arbiter has failed or forgotten it, only allows fewer steps.
  * Sets     A bit for each node or entry: 6 is nodes 1 and 2.
  *
  * The bounds, and the rule to leave out, come from the environment: see test_model.py.
@@ -62,6 +64,10 @@
 #define MARK_ALONE      43
 #define BACKLOG         44
 #define LAST_RECORD     45
+#define TIEBREAK        46
+#define ONE_WINNER      47
+#define SAME_TIEBREAK   48
+#define TIEBREAK_KNOWN  49
 /* These leave out nothing. They fail an assertion to show that the model gets that far. */
 #define SEE_TWO_FAILOVERS 101
 #define SEE_REPLACED      102
@@ -72,7 +78,7 @@
 #define SEE_NOTICE        107
 #define SEE_HANDOVER      108
 #define SEE_UPGRADED      109
-#define SEE_WITNESS       110
+#define SEE_NEW_ARBITER   110
 
 #define RULE(r)     (off != r)
 #define SEE(r, c)   assert(off != r || !(c))
@@ -89,8 +95,8 @@
 
 hidden byte off, entries_max, epoch_max, lags_max, census, notices;
 hidden byte always;  /* nodes with appendfsync always */
-hidden byte witness; /* a member that stores only its promise and its mark */
-hidden byte i, k, g, s, y, z, w;
+hidden byte arbiters; /* min-sync-replicas 0 */
+hidden byte i, k, g, s, y, z, w, t;
 byte restarts, shutdowns, changes, lags, resets; /* how many are left */
 byte up;  /* nodes that exist, and have not crashed for good */
 byte old; /* nodes of the release that has no rosters */
@@ -99,6 +105,8 @@ byte old; /* nodes of the release that has no rosters */
  * nodes: the primary and the members. set: whose ACK commits; with pending, that is the pivot. */
 byte entries, path[8], offset[8], epoch[8], since[8], nodes[8], set[8];
 byte pending, legacy;
+byte tiebreak[8];        /* of the roster, as a set with one entry; 0: none */
+byte won[4];             /* by node: the tiebreaks that the arbiters have given to it */
 byte leaseless;          /* entries with which a primary has given up its lease */
 byte primary[6], tip[6]; /* by epoch: who has claimed it, and the end of its stream */
 byte sent[6], base[6];   /* by epoch: how far replicas can get, and what it has loaded */
@@ -130,7 +138,7 @@ inline cut_link(n) { link[n] = 0; need[n] = 0 }
 
 inline forget() { /* After the last entry nobody can claim, so states that differ in these are one. */
 	restarts = 0; shutdowns = 0; changes = 0; lags = 0; resets = 0; whole = 0; gone = 0;
-	for (k : 0 .. 3) { end_attempt(k); source[k] = 0; mark[k] = 0; known[k] = 0; gave[k] = 0; need[k] = 0; loaded[k] = 0 }
+	for (k : 0 .. 3) { end_attempt(k); won[k] = 0; source[k] = 0; mark[k] = 0; known[k] = 0; gave[k] = 0; need[k] = 0; loaded[k] = 0 }
 }
 
 /* ---- the properties ---- */
@@ -138,7 +146,7 @@ inline forget() { /* After the last entry nobody can claim, so states that diffe
 #define GAVE_UP(n)  (RULE(STOP_READING) && ((leaseless & path[last[n]]) >> done[n]) != 0)
 #define MAY_READ(n) (leads[n] && (done[n] > aged && !GAVE_UP(n) || set[last[n]] == 0 && SETTLED(n)))
 #define FRESH(n)    (!MAY_READ(n) || ALL(shown, path[last[n]]))
-#define HOLDERS     (nodes[tip[top]] & (sent[top] || top == 1 -> nodes[sent[top]] : 15) & ~witness)
+#define HOLDERS     (nodes[tip[top]] & (sent[top] || top == 1 -> nodes[sent[top]] : 15))
 #define HELD(n)     (IN(n, HOLDERS) -> path[last[n]] : 0)
 inline check() {
 	gone = (census -> gone | (shown & ~(HELD(0) | HELD(1) | HELD(2) | HELD(3))) : 0);
@@ -185,14 +193,14 @@ inline commit(p, e) {
 #define REPLACES(n, e) (AHEAD(e, mark[n]) || IN(n, whole) && epoch[e] == epoch[mark[n]] && e == known[n] || !RULE(MARK_RISES))
 inline save_mark(n, e) { WHEN(!IN(n, old) && REPLACES(n, e) && (!IN(e, legacy) || RULE(LEGACY_MARK)), mark[n] = e) }
 
-#define SAME_ROSTER(e) (epoch[e] == leads[n] && set[e] == s && nodes[e] == y && IN(e, pending) == z && IN(e, legacy) == w)
-/* With the set s, the nodes y, pending z and legacy w. lag: the mark is not saved yet. */
+#define SAME_ROSTER(e) (epoch[e] == leads[n] && set[e] == s && nodes[e] == y && IN(e, pending) == z && IN(e, legacy) == w && tiebreak[e] == t)
+/* With the set s, the nodes y, pending z, legacy w and the tiebreak t. lag: the mark is not saved yet. */
 inline append(n, lag) {
 	entries++;
 	path[entries] = path[last[n]] | BIT(entries);
 	offset[entries] = offset[last[n]] + 1;
 	since[entries] = (SAME_ROSTER(last[n]) -> since[last[n]] : entries);
-	epoch[entries] = leads[n]; set[entries] = s; nodes[entries] = y;
+	epoch[entries] = leads[n]; set[entries] = s; nodes[entries] = y; tiebreak[entries] = t;
 	pending = pending | z << entries; legacy = legacy | w << entries;
 	last[n] = entries; known[n] = since[entries];
 	tip[leads[n]] = entries;
@@ -201,7 +209,7 @@ inline append(n, lag) {
 	:: lag && since[entries] != mark[n] && !IN(n, old) -> lags--; printf("node %d has not saved its mark\n", n)
 	:: else -> WHEN(RULE(MARK_OF_PRIMARY), save_mark(n, since[entries])); sent[leads[n]] = entries
 	fi;
-	WHEN(s == 0 && (sent[leads[n]] == entries || !RULE(MARK_ALONE)) || s == witness && SETTLED(n) || !RULE(HOLD),
+	WHEN(s == 0 && (sent[leads[n]] == entries || !RULE(MARK_ALONE)) || !RULE(HOLD),
 	     commit(n, entries));
 	check()
 }
@@ -216,8 +224,8 @@ inline append(n, lag) {
 			  (IS_LEGACY(n) -> (x) == MEMBERS(n) : ALL(x, MEMBERS(n))))
 inline write(n, x, lag) {
 	d_step {
-		leads[n] && ROOM && lags >= lag && MAY_NAME(n, x) ->
-		s = x; y = nodes[last[n]]; z = STAYS_PENDING(n); w = IS_LEGACY(n);
+		leads[n] && ROOM && lags >= lag && (x -> MAY_NAME(n, x) : arbiters && !MEMBERS(n)) ->
+		s = x; y = nodes[last[n]]; z = STAYS_PENDING(n); w = IS_LEGACY(n); t = tiebreak[last[n]];
 		append(n, lag)
 	}
 }
@@ -228,7 +236,7 @@ inline hand_over(n) { /* if nobody takes over, its next entry asks for a lease a
 		shutdowns--;
 		printf("node %d gives up its lease\n", n);
 		ADD(leaseless, entries + 1);
-		s = set[last[n]]; y = nodes[last[n]]; z = IN(last[n], pending); w = IN(last[n], legacy);
+		s = set[last[n]]; y = nodes[last[n]]; z = IN(last[n], pending); w = IN(last[n], legacy); t = tiebreak[last[n]];
 		append(n, 0)
 	}
 }
@@ -243,6 +251,34 @@ inline change(n, m, lag) { /* it drops one of two members, or adds one */
 		s = (MEMBERS(n) == 0 -> BIT(m) : MEMBERS(n) & ~BIT(m));
 		z = IN(m, y) && MEMBERS(n) != 0;
 		w = (y & old) || IN(last[n], legacy) && MEMBERS(n);
+		t = (arbiters && !MEMBERS(n) -> BIT(entries + 1) : 0);
+		append(n, lag)
+	}
+}
+
+/* ---- tiebreaks ---- */
+
+/* Without ONE_WINNER, an arbiter restarts and finds the tiebreak open again. */
+#define MAY_WIN(n, e) (!(tiebreak[e] & (won[0] | won[1] | won[2] | won[3]) & ~won[n]) || !RULE(ONE_WINNER))
+inline set_arbiter(n, has_one, lag) { /* it adds, replaces or removes the arbiter of a pair */
+	d_step {
+		arbiters && leads[n] && ROOM && changes > 0 && lags >= lag && !FROZEN(n) && SETTLED(n) &&
+		!IN(last[n], pending) && MEMBERS(n) && SINGLE(MEMBERS(n)) && (has_one || tiebreak[last[n]]) ->
+		changes--;
+		s = MEMBERS(n); y = nodes[last[n]]; z = has_one && RULE(TIEBREAK_KNOWN); w = 0;
+		t = (has_one -> BIT(entries + 1) : 0);
+		append(n, lag)
+	}
+}
+
+inline go_alone(n, lag) {
+	d_step {
+		leads[n] && ROOM && lags >= lag && !FROZEN(n) && tiebreak[last[n]] && !IN(last[n], pending) &&
+		(MAY_WIN(n, last[n]) || won[n] && !RULE(SAME_TIEBREAK)) ->
+		printf("node %d wins the tiebreak, and drops its replica\n", n);
+		SEE(SEE_NEW_ARBITER, pending & tiebreak[last[n]]);
+		won[n] = won[n] | tiebreak[last[n]];
+		s = 0; y = BIT(n); z = 0; w = 0; t = 0;
 		append(n, lag)
 	}
 }
@@ -283,7 +319,6 @@ inline apply(n, lag) { /* the next entry of its link; lag: its mark is not saved
 				SEE(SEE_NOTICE, k == 1 && aged == 0 && offset[i] == 2 && epoch[1] == 1 && !UP(0));
 				SEE(SEE_HANDOVER, k == 1 && aged == 0 && offset[i] == 2 && leaseless == 2 && leads[0]);
 				SEE(SEE_UPGRADED, IN(0, legacy) && !IN(i, legacy) && nodes[i] == 7 && k != 0);
-				SEE(SEE_WITNESS, k == 1 && BIT(n) == witness);
 				commit(k, i)
 			:: else
 			fi
@@ -315,11 +350,11 @@ inline follow(n, m) { /* PSYNC; a primary first steps down */
 		WHEN(!IN(last[n], path[last[m]]) || LACKS_BASE(n, leads[m]), /* full sync */
 		     last[n] = 0; loaded[n] = 0; known[n] = 0; DEL(whole, n));
 		if
-		:: last[n] == last[m] && ADOPTS(n, last[n]) && !IN(n, witness | unmarked) -> /* a heartbeat follows */
+		:: last[n] == last[m] && ADOPTS(n, last[n]) && !IN(n, unmarked) -> /* a heartbeat follows */
 			ADD(whole, n); known[n] = since[last[n]]
 		:: else
 		fi;
-		need[n] = (IN(n, whole | witness) -> 0 : (last[m] -> last[m] : 1));
+		need[n] = (IN(n, whole) -> 0 : (last[m] -> last[m] : 1));
 		check()
 	}
 }
@@ -328,7 +363,7 @@ inline follow(n, m) { /* PSYNC; a primary first steps down */
 
 inline ask(n, step) { /* a primary goes on leading */
 	d_step {
-		IN(n, up & ~unmarked & ~witness & nodes[PRESENTED(n)]) && ROOM && promise[n] + step <= epoch_max ->
+		IN(n, up & ~unmarked & nodes[PRESENTED(n)]) && ROOM && promise[n] + step <= epoch_max ->
 		promise[n] = promise[n] + step;
 		cut_link(n);
 		asks[n] = promise[n]; consents[n] = BIT(n); wholes[n] = whole & BIT(n); greatest[n] = PRESENTED(n);
@@ -346,7 +381,7 @@ inline ask(n, step) { /* a primary goes on leading */
 inline consent(n, m, reset) {
 	d_step {
 		asks[m] > promise[n] && IN(n, up & ~unmarked) && ANSWERS(n, m) &&
-		(IN(n, witness) || !OUTRUNS(n, m) || !RULE(POSITION)) &&
+		(!OUTRUNS(n, m) || !RULE(POSITION)) &&
 		(!reset || MAY_RESET(n) && source[n] != m && !OWN_PRIMARY(n, m)) ->
 		printf("node %d consents to node %d for epoch %d\n", n, m, asks[m]);
 		WHEN(!OWN_PRIMARY(n, m), end_lease(n, reset));
@@ -367,7 +402,8 @@ inline consent(n, m, reset) {
 #define G_PRIMARY BIT(primary[epoch[G]])
 #define AMONG     (consents[n] & nodes[G])
 #define HAS_G     (!AHEAD(G, last[n]) || !RULE(HAS_MARK))
-#define QUORUM    (!SINGLE(AMONG) || nodes[G] == (BIT(n) | G_PRIMARY) || !RULE(CONSENT))
+#define ALONE     (tiebreak[G] && RULE(TIEBREAK) -> MAY_WIN(n, G) : nodes[G] == (BIT(n) | G_PRIMARY))
+#define QUORUM    (!SINGLE(AMONG) || ALONE || !RULE(CONSENT))
 #define HAS_PIVOT (!IN(G, pending) || ALL(set[G], AMONG) || !RULE(PIVOT))
 #define PROVEN    ((wholes[n] & G_PRIMARY) || set[G] && ALL(set[G], wholes[n]) || !RULE(PROOF))
 /* A legacy record names neither the primary nor a pivot. */
@@ -388,8 +424,11 @@ inline claim(n, reset, lag) { /* the first mark is saved early, unless the node 
 		y = (w && BIT(n) != G_PRIMARY -> nodes[G] & ~G_PRIMARY : (AMONG == BIT(n) && RULE(CONSENT) -> BIT(n) : nodes[G]));
 		z = IN(G, pending) && (w -> BIT(n) == G_PRIMARY : !IN(n, set[G]) && RULE(KEEP_PENDING));
 		s = (z -> set[G] : (w -> y : set[G] | AMONG) & ~BIT(n));
+		t = tiebreak[G];
+		WHEN(t && SINGLE(y), won[n] = won[n] | t; s = 0; t = 0);
 		w = w && (!SINGLE(y) || IN(n, old));
-		WHEN(leads[n] && RULE(BUMP), s = set[last[n]]; y = nodes[last[n]]; z = IN(last[n], pending); w = IN(last[n], legacy));
+		WHEN(leads[n] && RULE(BUMP), s = set[last[n]]; y = nodes[last[n]]; z = IN(last[n], pending); w = IN(last[n], legacy);
+		     t = tiebreak[last[n]]);
 		WHEN(!RULE(FIRST_SET) && n != 3, y = BIT(n) | BIT(3); s = BIT(3));
 		WHEN(!BY_PROOF, shown = shown & ~(gone & ~path[last[n]]));
 		WHEN(!leads[n], end_lease(n, reset));
@@ -483,6 +522,7 @@ end:	do
 	:: apply(n, 0) :: apply(n, 1) :: load(n) :: ask(n, 1) :: ask(n, 2) BOTH(claim, n, 0) :: claim(n, 1, 0)
 	:: restart(n, EMPTY, 0) :: restart(n, OLDER, 1) :: restart(n, UNSURE, 0) BOTH(restart, n, SYNCED)
 	:: restart(n, RESET, 0) :: hand_over(n) :: resume(n) :: upgrade(n)
+	BOTH(set_arbiter, n, 0) BOTH(set_arbiter, n, 1) :: go_alone(n, 0) :: go_alone(n, 1) :: write(n, 0, 0)
 	PAIR(n, NEXT(1), NEXT(2), NEXT(3))
 	PAIR(n, NEXT(2), NEXT(1), NEXT(3))
 	PAIR(n, NEXT(3), NEXT(1), NEXT(2))
@@ -507,14 +547,14 @@ init
 			now.resets = atoi(getenv("RESETS"));
 			now.old = atoi(getenv("OLD"));
 			always = atoi(getenv("ALWAYS"));
-			witness = atoi(getenv("WITNESS"));
+			arbiters = atoi(getenv("ARBITERS"));
 			census = atoi(getenv("CENSUS"));
 			notices = atoi(getenv("NOTICES"));
 		};
 		d_step { /* node 0 leads in epoch 1, and all have its data */
 			path[0] = 1; epoch[0] = 1; legacy = (nodes[0] & old) != 0;
 			for (i : 0 .. 3) { promise[i] = UP(i); link[i] = UP(i) && i != 0 }
-			whole = whole & up & ~witness; leads[0] = 1
+			whole = whole & up; tiebreak[0] = arbiters && nodes[0] == 3; leads[0] = 1
 		};
 		run node(0); run node(1); run node(2); run node(3)
 	}

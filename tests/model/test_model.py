@@ -26,7 +26,7 @@ class Bounds(NamedTuple):
     whole: int = 15
     always: int = 0  # nodes with appendfsync always
     old: int = 0  # nodes of the release that has no rosters
-    witness: int = 0
+    arbiters: int = 0  # min-sync-replicas 0; a first roster of two nodes has a tiebreak
     census: int = 0  # sync-census
     notices: int = 0  # whether a crash sends a notice
     entries: int = 3
@@ -38,6 +38,7 @@ class Bounds(NamedTuple):
     resets: int = 0  # a member leaves the shard and returns
 
 
+PAIR = Bounds(up=3, nodes=3, arbiters=1, changes=1, entries=4)
 SEARCHES = {
     "elections": Bounds(entries=4),
     "four-epochs": Bounds(epochs=4),
@@ -63,7 +64,9 @@ SEARCHES = {
     "old-spare": Bounds(old=4, nodes=3, changes=2, restarts=1, always=3, lags=1, epochs=2),
     "old-first-set": Bounds(old=2, nodes=1, changes=2, restarts=1, always=5, lags=1),
     "old-replaced": Bounds(old=4, up=15, changes=2, entries=4, epochs=2),
-    "witness": Bounds(witness=4, set=2, restarts=1, entries=4),
+    "arbiter": PAIR._replace(changes=2, entries=6, lags=1, notices=1),
+    "arbiter-and-restarts": PAIR._replace(restarts=2, always=3, lags=1, census=1),
+    "arbiter-and-spare": PAIR._replace(up=7, changes=2, restarts=1, epochs=2),
 }
 # The others fail within the default bounds.
 BOUNDS_OF = {
@@ -95,7 +98,8 @@ BOUNDS_OF = {
     "SEE_CENSUS": Bounds(census=1, restarts=3, epochs=2, entries=2),
     "SEE_TWO_ON_DISK": Bounds(always=7, restarts=2, lags=1, epochs=2, entries=2),
     "SEE_UPGRADED": Bounds(old=1),
-    "SEE_WITNESS": Bounds(witness=4, set=2),
+    **dict.fromkeys(("TIEBREAK", "ONE_WINNER", "SAME_TIEBREAK", "TIEBREAK_KNOWN", "SEE_NEW_ARBITER"),
+                    PAIR),
 }
 
 
@@ -105,7 +109,7 @@ def build():
     shutil.copy(MODEL, ".")
     subprocess.run(["spin", "-o2", "-a", MODEL.name], check=True, stdout=subprocess.DEVNULL)
     subprocess.run(["gcc", "-O1", "-w", "-DSAFETY", "-DNOREDUCE", "-DNOFAIR", "-DNOBOUNDCHECK",
-                    "-DNOCOMP", "-DMEMLIM=2000", "-o", "pan", "pan.c"], check=True)
+                    "-DNOCOMP", "-DMEMLIM=2200", "-o", "pan", "pan.c"], check=True)
 
 
 def verify(off, bounds, *options):
@@ -133,7 +137,7 @@ def test_all_rules_together_lose_nothing():
 
 def test_each_omitted_rule_is_found_and_each_goal_is_reached():
     build()
-    assert len(NUMBERS) == 45 + 10
+    assert len(NUMBERS) == 49 + 10
     for name, off in NUMBERS.items():
         bounds = BOUNDS_OF.get(name, Bounds())
         output = verify(off, bounds, "-E", "-n", "-w22")
