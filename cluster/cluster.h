@@ -27,6 +27,7 @@
 
 #include "cluster/effect.h"
 #include "cluster/history_stamp.h"
+#include "cluster/location.h"
 #include "cluster/notice.h"
 #include "cluster/request_refusal.h"
 #include "cluster/sync_facts.h"
@@ -57,6 +58,8 @@ struct cluster_config {
 	bool allow_reads_when_down;
 	bool sync_replication; /* the wish (sync_switch.h); consent.on is the state */
 	bool sync_census;
+	bool sync_alone; /* min-sync-replicas is 0 (tiebreak.h) */
+	struct location location;
 	bool restart_handover; /* see restart.h */
 	enum endpoint_type preferred_endpoint;
 	/* What we announce. With tls_bus, port is the TLS port for clients and pport the plain one.

@@ -612,6 +612,7 @@ consent_update_orders(struct cluster *c)
 	orders->gives_up_lease = c->manual.state == MANUAL_PAUSED_FOR && c->facts->writes_paused;
 	orders->has_outsider = c->outsider.has_data;
 	orders->wait = c->recovery.wait;
+	orders->tiebreaks = c->tiebreaks.orders;
 	orders->leads = orders->leads && (s->leads || !primary);
 	orders->follower_count = 0;
 	if (primary) {

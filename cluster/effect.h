@@ -114,6 +114,9 @@ enum cluster_trace {
 	TRACE_VOTES_WAIVED,        /* term.h; number: the term for which consent is enough */
 	TRACE_DEPOSED_CLAIM,       /* node still claims to lead; number: its term */
 	TRACE_TERM_RECALLED,       /* node follows us in the term number, unknown to nodes.conf */
+	TRACE_TIEBREAK_GIVEN,      /* arbiter.h; to node; number: the tiebreak's */
+	TRACE_ARBITER_REFUSED,     /* number: enum arbiter_refusal */
+	TRACE_TIEBREAK_WON,        /* tiebreak.h; node is the arbiter */
 	TRACE_COUNT,
 };
 

@@ -144,7 +144,8 @@ health_run(struct cluster *c, struct effects *out)
 	if (c->facts->loading && node_is_primary(&c->nodes[0]))
 		h->loading_ms = c->now_ms;
 	enum health_reason reason = health_decide(c);
-	bool has_lease = c->consent.on && c->live.mark.members.count > 0;
+	/* A primary that serves without members needs no lease, because nobody can replace it. */
+	bool has_lease = c->consent.on && (c->live.mark.members.count > 0 || c->config.sync_alone);
 	if ((reachable_count(c) < view_quorum(c) && !is_new(c) && !has_lease &&
 	     !serves_in_minority(c)) ||
 	    reason == HEALTH_FENCED)

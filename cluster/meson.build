@@ -1,6 +1,7 @@
 # Decisions of a node among nodes: no DPDK, no clock, no heap, no I/O.
 cluster_sources = files(
   'agreement.c', 'announce.c',
+  'arbiter.c',
   'ballot.c',
   'check.c',
   'claim.c',
@@ -45,6 +46,7 @@ cluster_sources = files(
   'takeover.c',
   'term.c',
   'text.c',
+  'tiebreak.c',
   'view.c',
   'witness.c',
 )

@@ -23,9 +23,11 @@ enum module_type {
 	MODULE_RENEW,     /* detector.h */
 	MODULE_LEASE_ASK, /* restart.h */
 	MODULE_LEASE,
+	MODULE_ARBITER_REQUEST, /* arbiter.h */
+	MODULE_ARBITER_ANSWER,
 };
 
-#define MODULE_PAYLOAD_MAX 208
+#define MODULE_PAYLOAD_MAX 232
 
 static inline bool
 module_is_of_detector(unsigned type)

@@ -1,6 +1,7 @@
 /* cluster/names.c - the words of the counters, the scenario texts and the log: an enum value
  * without its prefix, in small letters. Where redis-server has a line of its own for a decision,
  * the log has that instead (app/node/cluster/cluster_log.c). */
+#include "cluster/arbiter.h"
 #include "cluster/ballot.h"
 #include "cluster/consent.h"
 #include "cluster/detector.h"
@@ -73,6 +74,9 @@ cluster_trace_name(enum cluster_trace trace)
 		[TRACE_SHARD_WAITS] = "sync_wait_changed",
 		[TRACE_BAD_DISK] = "sync_bad_disk",
 		[TRACE_SYNC_SWITCHED] = "sync_switched",
+		[TRACE_TIEBREAK_GIVEN] = "tiebreaks_given",
+		[TRACE_ARBITER_REFUSED] = "arbiter_refused",
+		[TRACE_TIEBREAK_WON] = "tiebreaks_won",
 		[TRACE_OUTSIDER] = "outsider",
 		[TRACE_CRASH_NOTICED] = "crash_noticed",
 		[TRACE_SILENCE_CONFIRMED] = "silence_confirmed",
@@ -302,6 +306,18 @@ message_refusal_name(enum message_refusal refusal)
 		[MESSAGE_UPDATE_SHARD_UNKNOWN] = "update_shard_unknown",
 		[MESSAGE_MFSTART_NOT_A_PRIMARY] = "mfstart_not_a_primary",
 		[MESSAGE_MFSTART_NOT_OUR_REPLICA] = "mfstart_not_our_replica",
+	};
+	return NAME_OF(names, refusal);
+}
+
+const char *
+arbiter_refusal_name(enum arbiter_refusal refusal)
+{
+	static const char *const names[ARBITER_REFUSAL_COUNT] = {
+		[ARBITER_MALFORMED] = "malformed",
+		[ARBITER_FULL] = "full",
+		[ARBITER_TAKEN] = "taken",
+		[ARBITER_UNKNOWN] = "unknown",
 	};
 	return NAME_OF(names, refusal);
 }

@@ -206,6 +206,7 @@ nodes_file_write(const struct cluster *c, const struct cluster_facts *facts, voi
 	put_number(&t, "vars " VAR_WON_OFFSET " ", c->restart.won_offset);
 	put_number(&t, "vars " VAR_TERM_RESUMED " ", c->restart.term_resumed);
 	put_sync_vars(&t, c);
+	arbiter_write(c, &t);
 	text_word(&t, "vars ");
 	put_epochs(&t, c);
 	return t.len;
@@ -687,6 +688,8 @@ fill_var(struct reader *r, struct span name, struct span value)
 		return roster_parse(value, &r->c->live.mark) ? NODES_FILE_OK : NODES_FILE_BAD_VARS;
 	if (word_is(name, VAR_NOTE))
 		return fill_note(&r->c->consent.note, value);
+	if (starts_with(name, ARBITER_VAR, &of))
+		return arbiter_read(r->c, of, value) ? NODES_FILE_OK : NODES_FILE_BAD_VARS;
 	if (starts_with(name, VAR_SLOT, &of))
 		return fill_changed_slot(r, of, value);
 	if (starts_with(name, VAR_UNAWARE, &of))

@@ -11,6 +11,7 @@
  *                                     wonOffset and termResumed
  *     vars syncPromise <n>            ours, once sync-replication has been on (RULES.md S5)
  *     vars syncNote <replication id>,<offset>,<epoch>[,<id>[,<id>]]   ours (RULES.md S8)
+ *     vars tiebreak:<n> <winner>      ours (arbiter.h)
  *     vars currentEpoch <n> lastVoteEpoch <n>
  *     vars slot:<n> <owner>,<migrating to>,<importing from> currentEpoch <n> lastVoteEpoch <n>
  *                                     ours, behind the text: what has become of the slot since; an
@@ -68,12 +69,13 @@ const char *nodes_file_status_text(enum nodes_file_status status);
 /*
  * Returns the most that nodes_file_write() needs for a view of so many nodes. A node's five lines
  * have less than 1248 bytes without its slots. A slot takes at most 6 bytes at its owner
- * (" 16383") and 51 as an open slot (" [16383->-<id>]").
+ * (" 16383") and 51 as an open slot (" [16383->-<id>]"). A tiebreak takes at most 75 bytes.
  */
 static inline size_t
 nodes_file_size_max(uint32_t nodes_max)
 {
-	return ((size_t)nodes_max + 1) * 1248 + (size_t)SLOT_COUNT * (6 + 51);
+	return ((size_t)nodes_max + 1) * 1248 + (size_t)SLOT_COUNT * (6 + 51) +
+	       (size_t)ARBITER_TIEBREAKS_MAX * 75;
 }
 
 /* Writes the file's text to at, and returns the bytes needed. The text is complete only if that is

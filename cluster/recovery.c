@@ -138,6 +138,7 @@ own_status(const struct cluster *c)
 		!served || refuses || (leads && report->disk_error) || !c->config.sync_replication;
 	bool counts = witness_counts(c);
 	struct status status = {.heard_ms = c->now_ms, .witness = witness_of_self(c)};
+	status.witness.tiebreak_won = tiebreak_in_reach(c);
 	status.flags = (misses ? STATUS_NEEDS_ANSWER : 0) |
 		       (served || electing ? STATUS_SERVED : 0) | (leads ? STATUS_LEADS : 0) |
 		       (refuses ? STATUS_REFUSES : 0) | (counts ? STATUS_COUNTS : 0) |
@@ -223,7 +224,8 @@ may_replace_primary(const struct cluster *c, const struct hearing *h)
 		return true;
 	bool can_fail = c->voter_count > view_quorum(c);
 	return is_replaceable && silence_ms(c) >= c->config.node_timeout_ms + lease_ms(c) &&
-	       (h->count > 1 || (!can_fail && node_has(primary, NODE_PFAIL)));
+	       (h->count > 1 || tiebreak_in_reach(c) != 0 ||
+		(!can_fail && node_has(primary, NODE_PFAIL)));
 }
 
 static bool
@@ -247,7 +249,8 @@ decide(struct cluster *c, const struct hearing *h, const struct status *chosen)
 	bool stands =
 		chosen == h->all[0] && ((h->all[0]->flags | h->flags) & STATUS_SERVED) == 0 &&
 		(node_is_primary(me) || (me->primary != NODE_NONE && may_replace_primary(c, h)));
-	bool is_informed = chosen != NULL || (h->count > 1 && !h->all[0]->witness.mark.legacy);
+	bool is_informed = chosen != NULL || h->all[0]->witness.mark.tiebreak.number != 0 ||
+			   (h->count > 1 && !h->all[0]->witness.mark.legacy);
 	r->gives_way = is_informed && forecast(h, h->all[0], false) == ROSTER_DENIED &&
 		       (h->all[0]->flags & STATUS_STANDS) != 0;
 	stands = stands || (r->stands && asking && !r->gives_way && !has_working_leader(h));

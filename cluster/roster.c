@@ -51,7 +51,8 @@ roster_equal(const struct roster *a, const struct roster *b)
 {
 	return a->exists == b->exists && a->since.epoch == b->since.epoch &&
 	       a->since.offset == b->since.offset && a->pending == b->pending &&
-	       a->legacy == b->legacy && node_id_equal(&a->primary, &b->primary) &&
+	       a->legacy == b->legacy && a->tiebreak.number == b->tiebreak.number &&
+	       node_id_equal(&a->primary, &b->primary) &&
 	       sync_set_equal(&a->members, &b->members) && sync_set_equal(&a->set, &b->set);
 }
 
@@ -115,11 +116,15 @@ votes(struct group group, const struct roster *roster)
 	return has(group, &roster->primary, false) + count_in(group, &roster->members, false);
 }
 
-/* Nothing is committed without the only replica, so it is a quorum by itself. */
+/* Nothing is committed without the only replica, so it is a quorum by itself. A tiebreak gives that
+ * right to its winner instead. The primary cannot use a pending one, because the replica may still
+ * go by the roster before it. */
 static bool
 is_quorum(struct group group, const struct roster *roster)
 {
 	bool alone = sync_set_without(&roster->members, &group.at[0]->id).count == 0;
+	if (roster->tiebreak.number != 0)
+		alone = group.at[0]->tiebreak_won == roster->tiebreak.number;
 	if (roster->pending && count_in(group, &roster->set, false) == 0)
 		return false;
 	return alone || votes(group, roster) >= 2;
@@ -170,6 +175,7 @@ first_roster(struct group group, const struct roster *old)
 	if (!node_id_equal(&old->primary, asker) && !node_id_is_nobody(&old->primary))
 		sync_set_add(&first.members, &old->primary);
 	first.legacy = old->legacy;
+	first.tiebreak = old->tiebreak;
 	first.pending = old->pending && !sync_set_has(&old->set, asker);
 	for (uint32_t i = 0; i < first.members.count; i++) {
 		const struct node_id *id = &first.members.ids[i];
@@ -244,19 +250,40 @@ drop_member(struct roster *roster, const struct roster_links *links)
 static bool
 add_member(struct roster *roster, const struct roster_links *links)
 {
-	if (links->spare == NULL || links->keep_up.count < roster->members.count)
+	if (links->spare == NULL || links->keep_up.count < roster->members.count ||
+	    (roster->members.count == 0 && links->tiebreaks.is_coming))
 		return false;
 	roster->pending = roster->members.count > 0;
 	roster->legacy = links->spare_is_legacy || (roster->legacy && roster->pending);
+	roster->tiebreak =
+		roster->pending || roster->legacy ? (struct tiebreak){0} : links->tiebreaks.wanted;
 	sync_set_add(&roster->members, links->spare);
 	if (!roster->pending)
 		roster->set = roster->members;
 	return true;
 }
 
+static bool
+change_tiebreak(struct roster *roster, const struct roster_links *links)
+{
+	const struct tiebreak_orders *orders = &links->tiebreaks;
+	if (links->keep_up.count == 0 || roster->legacy || orders->is_coming ||
+	    orders->wanted.number == roster->tiebreak.number)
+		return false;
+	roster->tiebreak = orders->wanted;
+	roster->pending = orders->wanted.number != 0;
+	return true;
+}
+
 bool
 roster_change(struct roster *roster, const struct roster_links *links)
 {
+	uint64_t won = links->tiebreaks.won;
+	if (won != 0 && won == roster->tiebreak.number && !roster->pending) {
+		*roster = (struct roster){
+			.exists = true, .since = roster->since, .primary = roster->primary};
+		return true;
+	}
 	if (!links->committed)
 		return !roster->pending && !roster->legacy && change_set(roster, links);
 	if (roster->pending) {
@@ -269,7 +296,7 @@ roster_change(struct roster *roster, const struct roster_links *links)
 		return true;
 	}
 	if (roster->members.count < SYNC_SET_MAX)
-		return add_member(roster, links);
+		return add_member(roster, links) || change_tiebreak(roster, links);
 	return drop_member(roster, links) || (!roster->legacy && change_set(roster, links));
 }
 
@@ -295,6 +322,12 @@ roster_format(const struct roster *roster, uint8_t text[ROSTER_TEXT_MAX])
 							     : ",-");
 		text_id(&t, id);
 	}
+	if (roster->tiebreak.number != 0) {
+		text_word(&t, roster->pending ? ",!" : ",@");
+		text_id(&t, &roster->tiebreak.arbiter);
+		text_word(&t, ":");
+		text_number(&t, roster->tiebreak.number);
+	}
 	ASSERT(t.len <= ROSTER_TEXT_MAX);
 	return t.len;
 }
@@ -313,6 +346,17 @@ take_member(struct span field, struct roster *roster)
 	return field.at[0] == '+' || field.at[0] == '-' || field.at[0] == '?';
 }
 
+static bool
+take_tiebreak(struct span text, struct roster *roster)
+{
+	struct tiebreak *tiebreak = &roster->tiebreak;
+	struct span rest = {text.at + 1, text.len - 1};
+	roster->pending = text.at[0] == '!';
+	return roster->members.count == 1 && !roster->legacy &&
+	       node_id_parse(field_next(&rest, ":"), &tiebreak->arbiter) &&
+	       field_number(rest, INT64_MAX, &tiebreak->number) && tiebreak->number != 0;
+}
+
 bool
 roster_parse(struct span text, struct roster *roster)
 {
@@ -326,9 +370,11 @@ roster_parse(struct span text, struct roster *roster)
 	if (!(read.legacy && span_equal(primary, SPAN("*"))) &&
 	    !node_id_parse(primary, &read.primary))
 		return false;
-	while (text.len > 0)
+	while (text.len > 0 && text.at[0] != '@' && text.at[0] != '!')
 		if (!take_member(field_next(&text, ","), &read))
 			return false;
+	if (text.len > 0 && !take_tiebreak(text, &read))
+		return false;
 	if (read.members.count > 0 && read.set.count == 0)
 		return false;
 	*roster = read;

@@ -3,6 +3,8 @@
  *
  * A shard has up to three members: the primary and two replicas. A commit needs two of them, and so
  * does an election, so each election meets a node that knows of each commit.
+ *
+ * In a shard of two, the replica may go on alone, unless a tiebreak decides who may (S17).
  */
 #pragma once
 #include <stdbool.h>
@@ -13,7 +15,7 @@
 #include "proto/bus/msg.h"
 
 #define SYNC_SET_MAX    2
-#define ROSTER_TEXT_MAX 176
+#define ROSTER_TEXT_MAX 200
 
 struct sync_set {
 	uint32_t count;
@@ -27,15 +29,21 @@ struct sync_position {
 	uint64_t epoch, offset;
 };
 
+struct tiebreak { /* arbiter.h */
+	struct node_id arbiter;
+	uint64_t number; /* 0: there is none */
+};
+
 struct roster {
 	/* A node has the roster's first record if its position is at least this. The first roster
 	 * of an epoch has offset 0. */
 	struct sync_position since;
-	struct node_id primary;  /* nobody, if the roster comes from a legacy record */
-	struct sync_set members; /* the replicas among them */
-	struct sync_set set;     /* the members whose ACK commits */
+	struct node_id primary;   /* nobody, if the roster comes from a legacy record */
+	struct sync_set members;  /* the replicas among them */
+	struct sync_set set;      /* the members whose ACK commits */
+	struct tiebreak tiebreak; /* only with one replica */
 	bool exists;
-	bool pending; /* a member is being added, and the set is the one that stays */
+	bool pending; /* a member or a tiebreak is being added; the set is the one that stays */
 	/* A member keeps no mark (release a426d8bf). So only whole replicas consent, the set leaves
 	 * no member out, and there is no census. */
 	bool legacy;
@@ -47,12 +55,21 @@ struct witness {
 	struct sync_position position;
 	struct roster mark;
 	bool whole;
+	uint64_t tiebreak_won; /* its number; only the asker knows this, of itself */
 };
 
 enum roster_verdict {
 	ROSTER_DENIED,
 	ROSTER_CENSUS, /* no member has more than the asker, but all may have lost writes */
 	ROSTER_PROOF,  /* the asker has every acknowledged write */
+};
+
+/* What a primary knows of arbiters (tiebreak.h). */
+struct tiebreak_orders {
+	struct tiebreak wanted; /* for a roster with one replica */
+	uint64_t won;           /* the number of one that we have won, for lack of that replica */
+	bool is_coming;         /* none is wanted yet, but one is being created */
+	bool is_apart;          /* the wanted one is on the machine of neither member */
 };
 
 /* What a primary knows of its replicas. */
@@ -63,6 +80,7 @@ struct roster_links {
 	const struct node_id *spare;  /* one that could join, or NULL */
 	bool spare_is_legacy;
 	bool committed; /* the roster's first record is */
+	struct tiebreak_orders tiebreaks;
 };
 
 bool sync_set_has(const struct sync_set *set, const struct node_id *id);
@@ -85,9 +103,10 @@ bool roster_change(struct roster *roster, const struct roster_links *links);
 
 /* The text is one word, for records, nodes.conf and the bus:
  *
- *     <1 if legacy, else 2>,<epoch>,<offset>,<primary, or *>[,<sign><member>]...
+ *     <1 if legacy, else 2>,<epoch>,<offset>,<primary, or *>[,<sign><member>]...[,<tiebreak>]
  *
- * The sign is + in the set, - outside it, and ? for the member that is being added. */
+ * The sign is + in the set, - outside it, and ? for the member that is being added. A tiebreak
+ * is @<arbiter>:<number>, with ! for @ while it is being added. */
 size_t roster_format(const struct roster *roster, uint8_t text[ROSTER_TEXT_MAX]);
 /* Returns false, and leaves *roster alone, if the text is no roster. */
 bool roster_parse(struct span text, struct roster *roster);

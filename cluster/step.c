@@ -102,6 +102,8 @@ step_end(struct cluster *c, struct effects *out)
 	takeover_run(c, out);
 	step_end_failover(c, out);
 	restart_run(c, out);
+	tiebreak_run(c, out);
+	arbiter_run(c, out);
 	failure_tell_voters(c, out);
 	if (c->health_wanted)
 		health_run(c, out);
@@ -373,6 +375,8 @@ on_other(struct cluster *c, uint32_t sender, const struct cluster_event *event, 
 		consent_on_message(c, sender, &msg->module, out);
 		quick_on_message(c, sender, &msg->module);
 		claim_on_message(c, sender, &msg->module);
+		arbiter_on_message(c, sender, &msg->module, out);
+		tiebreak_on_message(c, sender, &msg->module, out);
 		break;
 	default:
 		refusal = MESSAGE_UNKNOWN_TYPE;

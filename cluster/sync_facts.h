@@ -40,6 +40,7 @@ struct sync_orders {
 	/* A primary's replicas in the cluster's view. Only they may be members. */
 	struct node_id followers[SYNC_FOLLOWERS_MAX];
 	uint32_t follower_count;
+	struct tiebreak_orders tiebreaks;
 	enum sync_wait wait;
 	bool on; /* the mode is in force (sync_switch.h) */
 	bool is_primary;
@@ -68,8 +69,9 @@ struct sync_report {
 	bool refuses;       /* a primary: it refuses writes */
 	bool starves;       /* a primary: that is for lack of ACKs */
 	bool disk_error;
-	bool unguarded;   /* we follow a primary that is not in the mode */
-	bool holds_lease; /* a primary: its last record asks for a lease */
+	bool replica_is_late; /* a primary with a tiebreak: no ACK has come for a lease */
+	bool unguarded;       /* we follow a primary that is not in the mode */
+	bool holds_lease;     /* a primary: its last record asks for a lease */
 };
 
 /* What a whole node leaves in nodes.conf when it ends in order. If its next start loads exactly

@@ -18,6 +18,7 @@
 #include <stdint.h>
 
 #include "cluster/announce.h"
+#include "cluster/arbiter.h"
 #include "cluster/ballot.h"
 #include "cluster/claim.h"
 #include "cluster/cluster.h"
@@ -33,6 +34,7 @@
 #include "cluster/restart.h"
 #include "cluster/takeover.h"
 #include "cluster/term.h"
+#include "cluster/tiebreak.h"
 
 #define NODE_NONE          UINT32_MAX
 #define VIEW_BLACKLIST_MAX 256
@@ -79,6 +81,7 @@ struct node {
 	uint64_t linked_ms;        /* when a link with it was last established */
 	struct testimony testimony;
 	struct member_crash crash;
+	struct candidate candidate;
 	uint64_t files_sent;                 /* the end of our files, as we last told it */
 	uint64_t asked_ms, asked_epoch;      /* of its last request for votes */
 	uint64_t voted_epoch;                /* of our last vote for one of its replicas */
@@ -180,6 +183,8 @@ struct cluster {
 	struct term term;
 	struct outsider outsider;
 	struct recovery recovery;
+	struct tiebreaks tiebreaks;
+	struct arbiter arbiter;
 	struct takeover takeover;
 	uint64_t agreements; /* counts the changes of any node's agreed_ms */
 	/* The secret by which Redis 8 nodes know each other, and who has told it (RULES.md A45). */

@@ -45,7 +45,7 @@ struct witness
 witness_of_self(const struct cluster *c)
 {
 	struct witness self = {c->nodes[0].id, c->facts->sync.position, *witness_roster(c),
-			       witness_is_whole(c)};
+			       witness_is_whole(c), tiebreak_won(c)};
 	if (!self.whole && self.position.epoch > c->live.promise)
 		self.position = (struct sync_position){0};
 	else if (self.position.offset != 0 && self.position.offset < c->facts->offset &&

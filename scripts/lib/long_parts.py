@@ -47,7 +47,7 @@ GROUPS = (  # a test belongs to the first one that matches
     Group("upstream", r"upstream/", f"{LIVE} scripts/redis-suite"),
     Group("simulators", r"sim/", f"{NODE} {SIMULATORS}"),
     Group("model", r"model/", "tests/model/"),
-    Group("sync-recovery", r"interop/cluster/test_sync_(recovery|machines|moves|upgrade)", f"{LIVE} tests/history/"),
+    Group("sync-recovery", r"interop/cluster/test_sync_(recovery|arbiter|machines|moves|upgrade)", f"{LIVE} tests/history/"),
     Group("sync-soak", r"interop/cluster/test_sync_soak", f"{LIVE} tests/history/"),
     Group("planted-races", r"planted/.*by_live_clusters.*-races\]", PLANTED_LIVE),
     Group("planted-live", r"planted/.*by_live_clusters", PLANTED_LIVE),

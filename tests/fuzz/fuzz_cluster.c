@@ -235,7 +235,7 @@ static void
 step_module(struct run *run)
 {
 	const struct detector *d = &run->c->detector;
-	unsigned type = take(run) % (MODULE_LEASE + 1), sender = take(run) % SENDERS;
+	unsigned type = take(run) % (MODULE_ARBITER_ANSWER + 1), sender = take(run) % SENDERS;
 	uint64_t term = take(run), sent_ms = run->facts.now_ms;
 	if (term == UINT8_MAX && type == MODULE_CONFIRM) {
 		term = d->suspicion.term;
@@ -258,6 +258,12 @@ step_module(struct run *run)
 	if (type == MODULE_CLAIM) {
 		memmove(payload + sizeof(uint64_t), payload + DETECTOR_BEAT_LEN, NODE_ID_LEN);
 		len = sizeof(uint64_t) + NODE_ID_LEN;
+	}
+	if (type == MODULE_ARBITER_REQUEST || type == MODULE_ARBITER_ANSWER) {
+		payload[0] = (uint8_t)(term % (ARBITER_VERB_COUNT + 1));
+		if (term > UINT8_MAX / 2)
+			store_be64(payload + 1, run->c->arbiter.entries[0].number);
+		len = type == MODULE_ARBITER_REQUEST ? ARBITER_REQUEST_LEN : ARBITER_ANSWER_LEN;
 	}
 	if (type == MODULE_TOKEN)
 		memset(payload, (int)sender, len = NOTICE_TOKEN_LEN);

@@ -130,6 +130,7 @@ report(struct repl_lcore *l)
 		.committed = commit_has_roster(repl),
 		.refuses = s->refusal != LOSSLESS_SERVES,
 		.starves = starves(l),
+		.replica_is_late = s->commit.leading && s->commit.replica_is_late,
 		.disk_error = repl_aof_has_error(repl, server_config(l->server)),
 		.unguarded = s->unguarded,
 		.holds_lease = s->commit.leading && s->record.lease_ms > 0,

@@ -35,12 +35,22 @@ is_ready(const struct repl_lcore *l)
 	const struct repl *repl = l->node;
 	const struct lossless *s = &repl->lossless;
 	const struct roster *roster = &s->record.roster;
-	bool is_complete = s->whole && roster->set.count == roster->members.count;
+	bool is_complete =
+		s->whole && !roster->pending && roster->set.count == roster->members.count;
 	if (repl->role == REPL_REPLICA)
 		return repl_facts_link_up(repl->facts) &&
 		       (s->unguarded || (is_complete && replica_is_ready(l)));
 	return is_complete && commit_has_roster(repl) && s->refusal != LOSSLESS_NO_LEASE &&
 	       commit_linked(repl) == roster->members.count;
+}
+
+static bool
+arbiter_is_apart(const struct repl *repl)
+{
+	const struct roster *roster = &repl->lossless.record.roster;
+	const struct tiebreak_orders *orders = &repl->lossless.orders.tiebreaks;
+	return commit_has_roster(repl) && !roster->pending && orders->is_apart &&
+	       orders->wanted.number == roster->tiebreak.number;
 }
 
 #define IDS_TEXT_MAX ((size_t)SYNC_SET_MAX * (NODE_ID_LEN + 1))
@@ -69,7 +79,8 @@ lossless_info(const struct repl_lcore *l, struct text *out)
 	long lease_ms = until_us == UINT64_MAX ? -1 : (long)(elapsed(l->now_us, until_us) / 1000);
 	const struct roster *roster = &s->record.roster;
 	const _Atomic uint32_t *refused = s->psyncs_refused;
-	char members[IDS_TEXT_MAX], set[IDS_TEXT_MAX];
+	char members[IDS_TEXT_MAX], set[IDS_TEXT_MAX], arbiter[IDS_TEXT_MAX];
+	struct sync_set arbiters = {roster->tiebreak.number != 0, {roster->tiebreak.arbiter}};
 	const struct info_field fields[] = {
 		INFO_NUMBER("sync_replication", 1),
 		INFO_NUMBER("sync_whole", s->whole),
@@ -80,6 +91,8 @@ lossless_info(const struct repl_lcore *l, struct text *out)
 		INFO_NUMBER("sync_set_changing",
 			    leading && (roster->pending || !commit_has_roster(repl))),
 		INFO_NUMBER("sync_set_linked", leading ? commit_linked(repl) : 0),
+		INFO_TEXT("sync_arbiter", join_ids(&arbiters, arbiter)),
+		INFO_NUMBER("sync_arbiter_apart", arbiter_is_apart(repl)),
 		INFO_NUMBER("sync_epoch", s->record.epoch),
 		INFO_NUMBER("sync_promise", s->orders.promise),
 		INFO_NUMBER("sync_committed_offset",

@@ -19,8 +19,7 @@ static const struct {
 	[LOSSLESS_EMPTY_SET] = {"empty_set",
 		"refusing writes, because no replica has joined the synchronous set"},
 	[LOSSLESS_TOO_FEW_REPLICAS] = {"too_few_replicas",
-		"refusing writes, because fewer than min-sync-replicas replicas of the set are "
-		"connected"},
+		"refusing writes, because too few replicas of the set are connected"},
 	[LOSSLESS_OUTSIDER] = {"outsider",
 		"refusing writes, because a replica without sync-replication could take over"},
 	[LOSSLESS_NO_LEASE] = {"no_lease",
@@ -41,6 +40,7 @@ static enum lossless_refusal
 refusal_of(const struct repl_lcore *l)
 {
 	const struct lossless *s = &l->node->lossless;
+	uint32_t least = server_config(l->server)->min_sync_replicas;
 	if (!s->commit.leading)
 		return LOSSLESS_NOT_WHOLE;
 	if (l->now_us >= s->commit.serves_until_us)
@@ -48,10 +48,9 @@ refusal_of(const struct repl_lcore *l)
 	if (s->orders.has_outsider)
 		return LOSSLESS_OUTSIDER;
 	if (s->record.roster.set.count == 0)
-		return LOSSLESS_EMPTY_SET;
-	return commit_linked(l->node) < server_config(l->server)->min_sync_replicas
-		       ? LOSSLESS_TOO_FEW_REPLICAS
-		       : LOSSLESS_SERVES;
+		return least == 0 ? LOSSLESS_SERVES : LOSSLESS_EMPTY_SET;
+	return commit_linked(l->node) < greater(least, 1) ? LOSSLESS_TOO_FEW_REPLICAS
+							  : LOSSLESS_SERVES;
 }
 
 /* Every new epoch stops commands for a moment, so only a stop that lasts for a lease is logged. */

@@ -527,7 +527,7 @@ const struct directive config_table[] = {
 	DIRECTIVE("cluster-self-fencing", YES_NO("no"), READ(cluster_self_fencing)),
 	DIRECTIVE("sync-replication", YES_NO("no"), READ(sync_replication)),
 	DIRECTIVE("sync-census", YES_NO("no"), READ(sync_census)),
-	DIRECTIVE("min-sync-replicas", FLAGS(FIXED), NUMBER(1, 2, "1"), READ(min_sync_replicas)),
+	DIRECTIVE("min-sync-replicas", NUMBER(0, 2, "1"), READ(min_sync_replicas)),
 	DIRECTIVE("sync-eligible", FLAGS(FIXED), YES_NO("yes"), READ(sync_eligible)),
 	DIRECTIVE("cluster-ping-interval", NUMBER(0, INT_MAX, "0"), READ(cluster_ping_interval_ms)),
 };

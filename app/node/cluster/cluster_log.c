@@ -391,6 +391,22 @@ log_consent(const struct cluster *c, const struct effect *e)
 }
 
 static void
+log_tiebreak(const struct cluster *c, const struct effect *e)
+{
+	if (e->trace == TRACE_TIEBREAK_GIVEN)
+		log_notice("As the arbiter of its shard, allowing %.*s to go on alone.",
+			   ID(c, e->node));
+	else if (e->trace == TRACE_ARBITER_REFUSED)
+		log_notice("As an arbiter, refusing a message of %.*s: %s", ID(c, e->node),
+			   arbiter_refusal_name((enum arbiter_refusal)e->number));
+	else if (e->trace == TRACE_TIEBREAK_WON)
+		log_warning(
+			"Arbiter %.*s allows this node to go on without the other member. Writes "
+			"then have one copy until a replica joins.",
+			ID(c, e->node));
+}
+
+static void
 log_quick_end(enum quick_end end)
 {
 	static const char *const reasons[QUICK_END_COUNT] = {
@@ -461,5 +477,6 @@ cluster_log(const struct cluster *c, const struct effect *trace, uint64_t offset
 	log_state(c, trace);
 	log_members(c, trace);
 	log_consent(c, trace);
+	log_tiebreak(c, trace);
 	log_quick(c, trace, offset);
 }

@@ -88,6 +88,7 @@ struct cluster_node_options {
 	struct cluster_hooks hooks;
 	uint64_t seed;
 	struct notice_token token;
+	uint64_t machine; /* as in struct location */
 	uint64_t now_us;
 };
 

@@ -1,9 +1,11 @@
 /* app/node/cluster/cluster_settings.c - translates directives (RULES.md I) to struct
  * cluster_config. */
 #include <stdio.h>
+#include <string.h>
 
 #include "app/node/cluster/cluster_node_state.h"
 #include "proto/base/address.h"
+#include "proto/base/crc64.h"
 
 #define MANUAL_FAILOVER_TIMEOUT_MS 5000 /* RULES.md J */
 #define BLACKLIST_TTL_S            60
@@ -60,6 +62,9 @@ cluster_settings(const struct cluster_node_options *of, struct cluster_config *o
 		.replica_no_failover = config->cluster_replica_no_failover,
 		.allow_reads_when_down = config->cluster_allow_reads_when_down,
 		.preferred_endpoint = endpoint_type(config->cluster_preferred_endpoint_type),
+		.sync_alone = config->min_sync_replicas == 0,
+		.location = {crc64(0, config->availability_zone, strlen(config->availability_zone)),
+			     of->machine},
 		.sync_replication = config->sync_replication,
 		.sync_census = config->sync_census,
 		.restart_handover =

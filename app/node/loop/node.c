@@ -442,6 +442,7 @@ create_cluster(struct local_node *node, char error[NODE_ERROR_MAX])
 		.facts = &node->repl_facts,
 		.peers = &node->migration->peers,
 		.hooks = control_calls_hooks(&node->control_calls),
+		.machine = machine_boot_digest(),
 		.now_us = clock_now_us(&node->clock),
 	};
 	control_calls_init(&node->control_calls, node->mailboxes, node->data, node->data_count);

@@ -12,6 +12,7 @@
 #include <rte_memory.h>
 
 #include "app/sys/threads/clock.h"
+#include "proto/base/crc64.h"
 
 void
 machine_probe(struct machine *machine)
@@ -47,6 +48,13 @@ find_line(const char *path, const char *label, char line[MACHINE_PATH_MAX])
 		found = strncmp(line, label, strlen(label)) == 0;
 	fclose(file);
 	return found;
+}
+
+uint64_t
+machine_boot_digest(void)
+{
+	char id[MACHINE_PATH_MAX];
+	return find_line("/proc/sys/kernel/random/boot_id", "", id) ? crc64(0, id, strlen(id)) : 0;
 }
 
 /* Returns the number behind label at the start of a line of the file, or 0. */

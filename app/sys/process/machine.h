@@ -22,3 +22,5 @@ uint64_t machine_memory(void);
  * available to the process or its container. The second is what EAL may still add to its heaps. */
 uint64_t machine_ordinary_memory(void);
 uint64_t machine_free_hugepages(void);
+/* Returns a digest of the kernel's boot id, or 0 if that is hidden. It makes system calls. */
+uint64_t machine_boot_digest(void);

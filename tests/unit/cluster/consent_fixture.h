@@ -5,6 +5,7 @@
 #include "cluster/module.h"
 #include "proto/base/bytes.h"
 #include "tests/unit/cluster/node_fixture_command.h"
+#include "tests/unit/cluster/node_fixture_quick.h"
 
 #define EPOCH  'b' /* of our shard, if we are a replica */
 #define NEXT   200 /* an epoch above all that are known */

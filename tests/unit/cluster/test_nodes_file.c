@@ -229,6 +229,24 @@ START_TEST(a_note_without_a_mark_gives_a_legacy_mark_which_is_read_back)
 }
 END_TEST
 
+START_TEST(tiebreaks_and_their_winners_outlast_a_restart)
+{
+	struct cluster_config in_mode = config;
+	in_mode.sync_replication = true;
+	struct cluster *c = view_new(NODES_MAX, &in_mode), *again = view_new(NODES_MAX, &in_mode);
+	read_ok(c, golden("pollis-tiebreak", 1));
+	read_ok(again, write_text(c));
+	const struct arbiter_entry *entries = again->arbiter.entries;
+	ck_assert_uint_eq(again->durable.mark.tiebreak.number, 4611686018427387905);
+	ck_assert_uint_eq(again->arbiter.count, 2);
+	ck_assert(entries[0].number == 77 && node_id_is_nobody(&entries[0].winner));
+	ck_assert_mem_eq(entries[1].winner.bytes, "feb2de461128e4e7c15a96837b442a43c315908f",
+			 NODE_ID_LEN);
+	free(c);
+	free(again);
+}
+END_TEST
+
 START_TEST(a_golden_file_says_who_owns_what)
 {
 	struct cluster *c = view_new(NODES_MAX, &config);
@@ -751,7 +769,8 @@ main(void)
 		the_restarts_and_the_former_shard_are_kept,
 		an_appended_import_leaves_its_source_unaware, the_unaware_nodes_are_kept,
 		a_note_without_a_mark_gives_a_legacy_mark_which_is_read_back,
-		a_file_with_a_promise_and_a_note_loads, a_golden_file_says_who_owns_what,
+		a_file_with_a_promise_and_a_note_loads,
+		tiebreaks_and_their_winners_outlast_a_restart, a_golden_file_says_who_owns_what,
 		a_replica_speaks_for_its_primary, what_is_written_reads_as_the_same,
 		our_ports_and_names_are_those_of_the_configuration,
 		open_slots_names_and_failures_are_read, the_text_is_written_as_redis_7_0_would,

@@ -258,6 +258,36 @@ has_links(const struct repl *repl)
 	return atomic_load(&repl->senders) != 0;
 }
 
+/* S17. Time is counted in heartbeats, so a pause of this node does not make its replica late. */
+static void
+watch_stall(const struct repl_lcore *l)
+{
+	struct repl *repl = l->node;
+	struct lossless *s = &repl->lossless;
+	struct commit *c = &s->commit;
+	bool sends = atomic_load(&s->hold.from) == MARK_NOT_HELD && !repl_writes_paused(l) &&
+		     !s->orders.gives_up_lease && !l->hangs;
+	if (s->record.roster.tiebreak.number != 0 && sends && committed(repl) == c->stalled_at &&
+	    (c->stalled_at < c->last_end || commit_linked(repl) == 0)) {
+		c->stalled_us += lease_us(l) / COMMIT_RENEWALS_MAX;
+		return;
+	}
+	s->report_is_due |= c->replica_is_late;
+	c->replica_is_late = false;
+	c->stalled_us = 0;
+	c->stalled_at = committed(repl);
+}
+
+/* A new roster takes longer, because the replica must save it. The verdict needs a barrier: if the
+ * lcore with the link hangs, the tiebreak must be left to the replica. */
+static bool
+replica_becomes_late(const struct repl_lcore *l)
+{
+	const struct commit *c = &l->node->lossless.commit;
+	return c->stalled_us != 0 && !c->replica_is_late &&
+	       c->stalled_us >= (commit_has_roster(l->node) ? lease_us(l) : patience_us(l));
+}
+
 static void
 heartbeat(struct repl_lcore *l)
 {
@@ -268,6 +298,7 @@ heartbeat(struct repl_lcore *l)
 		if (keeps_up(repl, member_link(repl, &members->ids[i])))
 			s->commit.kept_up_us[i] = l->now_us;
 	s->commit.looks_at_roster = true;
+	watch_stall(l);
 	if (has_links(repl) && !repl_writes_paused(l) && !s->orders.gives_up_lease && !l->hangs)
 		append_record(l);
 	else
@@ -344,6 +375,8 @@ append_roster(struct repl_lcore *l, const struct roster *roster)
 	if (!s->commit.leading || !sync_set_equal(&roster->members, &s->record.roster.members))
 		s->commit.kept_up_us[0] = s->commit.kept_up_us[1] = l->now_us;
 	s->commit.leading = true;
+	s->commit.stalled_us = 0;
+	s->commit.replica_is_late = false;
 	s->record.epoch = roster->since.epoch;
 	s->record.roster = *roster;
 	count_set(repl);
@@ -427,6 +460,7 @@ links_of(const struct repl_lcore *l)
 		links.all_keep_marks &= eligible && !s->commit.links[link].legacy;
 	}
 	find_spare(repl, &links);
+	links.tiebreaks = s->orders.tiebreaks;
 	return links;
 }
 
@@ -459,7 +493,29 @@ bool
 commit_wants_barrier(const struct repl_lcore *first)
 {
 	struct roster next;
-	return next_roster(first, &next);
+	return replica_becomes_late(first) || next_roster(first, &next);
+}
+
+/* The last ACK of a replica that has just failed is recent enough to let it join again. */
+static void
+await_new_ack(struct repl *repl, const struct node_id *id)
+{
+	int link = link_of(repl, id);
+	if (link >= 0)
+		repl->lossless.commit.links[link].began_at = stream_end(&repl->stream);
+}
+
+static void
+log_arbiter(struct repl_lcore *l, const struct roster *old, const struct roster *next)
+{
+	if (next->tiebreak.number == old->tiebreak.number)
+		return;
+	if (next->tiebreak.number != 0)
+		notes_add(l->notes, NOTE_NOTICE, "Node %.*s becomes the arbiter of the shard.",
+			  NODE_ID_LEN, (const char *)next->tiebreak.arbiter.bytes);
+	else if (next->members.count == 1)
+		notes_add(l->notes, NOTE_WARNING,
+			  "The shard has no arbiter any more, so it needs both members.");
 }
 
 void
@@ -468,8 +524,12 @@ commit_act(struct repl_lcore *first)
 	struct repl *repl = first->node;
 	const struct roster *old = &repl->lossless.record.roster;
 	struct roster next;
+	repl->lossless.commit.replica_is_late |= replica_becomes_late(first);
 	if (!next_roster(first, &next))
 		return;
+	if (next.members.count == 0)
+		await_new_ack(repl, &old->members.ids[0]);
+	log_arbiter(first, old, &next);
 	if (old->set.count == 0)
 		set_fences(repl, stream_end(&repl->stream), 0);
 	if (next.set.count < old->set.count &&

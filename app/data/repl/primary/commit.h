@@ -58,6 +58,10 @@ struct commit {
 	uint64_t serves_until_us;
 	struct commit_renewal renewals[COMMIT_RENEWALS_MAX];
 	uint32_t renewal_count;
+	/* With a tiebreak: for how long the committed offset has stayed at stalled_at, although an
+	 * ACK was due. */
+	uint64_t stalled_us, stalled_at;
+	bool replica_is_late; /* as in the report */
 	uint64_t outbid_seen;
 	_Atomic uint64_t outbid_by; /* the greatest promise above our epoch that a replica named */
 };
