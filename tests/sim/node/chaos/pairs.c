@@ -26,6 +26,7 @@ pairs_feature_name(enum feature feature)
 		[FEW_SHARDS] = "one or two shards",
 		[EMPTY_SHARD] = "an empty shard",
 		[NEW_SHARD] = "a new shard",
+		[ARBITERS] = "min-sync-replicas 0",
 		[CLASSIC_MOVE] = "a move by MIGRATE under way",
 		[ATOMIC_MOVE] = "an atomic move under way",
 		[SEVERAL_MOVES] = "several moves under way"};
@@ -62,7 +63,7 @@ pairs_print(void)
 		return false;
 	for (unsigned feature = 0; feature < FEATURE_COUNT; feature++)
 		printf("%c: %-30s%s", 'A' + feature, pairs_feature_name(feature),
-		       feature % 3 == 2 ? "\n" : "");
+		       feature % 3 == 2 || feature == FEATURE_COUNT - 1 ? "\n" : "");
 	printf("%16s", "");
 	for (unsigned feature = 0; feature < FEATURE_COUNT; feature++)
 		printf("%5c", 'A' + feature);

@@ -44,7 +44,8 @@ draw_features(void)
 		[TWO_REPLICAS]     = {40, 70, 70},
 		[FEW_SHARDS]       = {20, 5,  45},
 		[EMPTY_SHARD]      = {30, 5,  100},
-		[NEW_SHARD]        = {50, 50, 15}};
+		[NEW_SHARD]        = {50, 50, 15},
+		[ARBITERS]         = {40, 40, 20}};
 	/* clang-format on */
 	unsigned set = 0;
 	for (unsigned feature = 0; feature < FEATURE_COUNT; feature++)
@@ -57,6 +58,10 @@ draw_features(void)
 		set &= ~BIT(PRIMARY_FILES);
 	if (HAS(set, SYNC_REPLICATION) && one_in(2))
 		set |= BIT(TWO_REPLICAS);
+	if (!HAS(set, SYNC_REPLICATION))
+		set &= ~BIT(ARBITERS);
+	if (HAS(set, ARBITERS) && !one_in(8))
+		set &= ~BIT(TWO_REPLICAS);
 	return HAS(set, EMPTY_SHARD) ? set : set & ~BIT(NEW_SHARD);
 }
 
@@ -69,10 +74,18 @@ add(const char **at, const char *name, const char *value)
 	return at + 2;
 }
 
+static unsigned
+machine_of(unsigned node)
+{
+	return plan_has(SHARED_MACHINES) ? (node / plan.members + node % plan.members) % MACHINES
+					 : node;
+}
+
 static const char *const *
 directives_of(unsigned node)
 {
 	static const char *lists[WORLD_HOSTS_MAX][2 * DIRECTIVES_MAX + 1];
+	static char zones[WORLD_HOSTS_MAX][16];
 	/* These two restore defaults that host.c changes. */
 	const char **at = add(lists[node], "save", "3600 1 300 100 60 10000");
 	at = add(at, "repl-ping-replica-period", "10");
@@ -82,6 +95,11 @@ directives_of(unsigned node)
 		at = add(at, "appendfsync", "always");
 	if (plan.has_census)
 		at = add(at, "sync-census", "yes");
+	if (plan_has(ARBITERS) && HAS(plan.serving, node)) {
+		snprintf(zones[node], sizeof(zones[node]), "m%u", machine_of(node));
+		at = add(at, "availability-zone", zones[node]);
+		at = add(at, "min-sync-replicas", "0");
+	}
 	if (HAS(plan.stock, node)) {
 		at = add(at, "cluster-quick-election", "no");
 		at = add(at, "cluster-fast-election", "no");
@@ -168,9 +186,8 @@ unsigned
 plan_machine(unsigned node)
 {
 	unsigned set = BIT(node);
-	FOR_EACH (other, plan_has(SHARED_MACHINES) ? run.nodes : 0)
-		if ((other / plan.members + other % plan.members) % MACHINES ==
-		    (node / plan.members + node % plan.members) % MACHINES)
+	FOR_EACH (other, run.nodes)
+		if (machine_of(other) == machine_of(node))
 			set |= BIT(other);
 	return set;
 }

@@ -19,6 +19,7 @@ enum feature {
 	FEW_SHARDS, /* one or two have slots, instead of three */
 	EMPTY_SHARD,
 	NEW_SHARD, /* the empty one joins just before the first round */
+	ARBITERS,  /* min-sync-replicas 0 */
 	/* These are features of a moment. */
 	CLASSIC_MOVE,
 	ATOMIC_MOVE,

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "tests/sim/node/chaos/arbiters.h"
 #include "tests/sim/node/chaos/copies.h"
 #include "tests/sim/node/chaos/faults.h"
 #include "tests/sim/node/chaos/losses.h"
@@ -63,6 +64,8 @@ excuse_by_absence(unsigned down)
 				(is_sync ? stops_intact_nodes() & copies_members(primary) : ~0u);
 		FOR_EACH (node, is_sync ? 0 : left)
 			left &= facts[node].synced_with == primary ? ~0u : ~BIT(node);
+		if (is_sync && left != 0 && arbiters_must_serve(first_of(left)))
+			continue;
 		if (is_sync ? (shard & down) != 0 && count_of(left) < 2
 			    : HAS(down, primary) && left == 0)
 			return TOO_FEW_NODES;
@@ -120,6 +123,8 @@ complaint_of(unsigned node)
 	    strstr(answer.text, "fail ") != NULL || strstr(answer.text, "fail?") != NULL ||
 	    strstr(answer.text, "fail,") != NULL || strstr(answer.text, "disconnected") != NULL)
 		return "takes a node for failed";
+	if (arbiters_is_lacking(node))
+		return "has no arbiter on a third machine";
 	run_ask(node, SECOND, &answer, "CLUSTER INFO");
 	return strstr(answer.text, "cluster_state:ok") == NULL ? "takes the cluster for down"
 							       : NULL;

@@ -5,9 +5,11 @@
 
 #include "app/node/cluster/cluster_node_state.h"
 #include "cluster/view.h"
+#include "tests/sim/node/chaos/arbiters.h"
 #include "tests/sim/node/chaos/copies.h"
 #include "tests/sim/node/chaos/damage.h"
 #include "tests/sim/node/chaos/faults.h"
+#include "tests/sim/node/chaos/recovery.h"
 #include "tests/sim/node/chaos/reshard.h"
 #include "tests/sim/node/chaos/stops.h"
 #include "tests/sim/node/net.h"
@@ -18,6 +20,7 @@
 #define SHORT    BIT(SHORT_TIMEOUT)
 #define SYNC     (BIT(SYNC_REPLICATION) | BIT(TWO_REPLICAS))
 #define GROWS    (SYNC | SHORT | BIT(ALWAYS) | BIT(EMPTY_SHARD))
+#define PAIRS    (BIT(SYNC_REPLICATION) | BIT(ARBITERS) | BIT(SHARED_MACHINES))
 #define OLD_KEYS "local\tk={}for\ti=100,3000\tdo\tk[#k+1]=KEYS[1]..i\tend\t"
 
 static void
@@ -479,6 +482,75 @@ restart_drops_slot(void)
 	faults_begin(KILL, 0, 200 * MS);
 }
 
+/* ---- shards of two with an arbiter; n0 and n5 share a machine ---- */
+
+static void
+fail_over(unsigned node)
+{
+	tell(node, "CLUSTER FAILOVER");
+	run_sleep(5 * SECOND);
+}
+
+static void
+expect_write_after(unsigned node, uint64_t us)
+{
+	struct answer answer;
+	run_sleep(us);
+	if (!run_ask(node, 100 * MS, &answer,
+		     "EVAL redis.call('SET',KEYS[1]..1,1)redis.call('DEL',KEYS[1]..1) 1 %s",
+		     slots[0].log))
+		violate("not served: slot 0 waits for the member that has failed");
+}
+
+/* The machine has no primary, one or two. It returns each time. */
+static void
+pairs_lose_machine(void)
+{
+	for (unsigned primaries = 0; primaries <= 2 && run_goes_on(); primaries++) {
+		unsigned wanted = BIT(primaries > 0 ? 0 : 1) | BIT(primaries > 1 ? 5 : 4);
+		FOR_EACH (node, wanted & ~copies_primaries())
+			fail_over(node);
+		uint64_t from_us = scheduler_now_us() + SECOND;
+		faults_begin(STAYS_DOWN, 0, NEVER);
+		run_sleep(3 * T + 5 * SECOND);
+		clients_wake();
+		run_sleep(3 * SECOND);
+		for (unsigned slot = 0; slot < SLOTS; slot++)
+			if (slots[slot].served_us < from_us)
+				violate("not served: slot %u, without %u primaries", slot,
+					primaries);
+		faults_end_all();
+		recovery_await_rest();
+	}
+}
+
+static void
+pair_notices_crash(void)
+{
+	faults_begin(CRASH, 1, 2 * SECOND);
+	expect_write_after(0, 100 * MS);
+	recovery_await_rest();
+	faults_begin(CRASH, 0, 2 * SECOND);
+	expect_write_after(1, 500 * MS);
+}
+
+static void
+pair_notices_silence(void)
+{
+	faults_begin(CUT_OFF, 1, 3 * SECOND);
+	expect_write_after(0, 700 * MS);
+}
+
+/* The replica is whole, and does not know that it has been left behind. */
+static void
+arbiter_restarts(void)
+{
+	faults_begin(CUT_OFF, 1, 4 * SECOND);
+	expect_write_after(0, 3500 * MS);
+	faults_begin(KILL, arbiters_of(0), 100 * MS);
+	faults_begin(KILL, 0, 5 * T);
+}
+
 /* clang-format off */
 static const struct scenario scenarios[] = {
 	{"two_winners",              two_winners,              {BIT(TWO_REPLICAS)}, NO_EXCUSE},
@@ -524,6 +596,10 @@ static const struct scenario scenarios[] = {
 	{"unseen_winner_returns",    unseen_winner_returns,    {SHORT}},
 	{"disk_hangs",               disk_hangs,               {SHORT | BIT(EVERYSEC)}},
 	{"target_refuses_clients",   target_refuses_clients,   {SYNC}},
+	{"pairs_lose_machine",       pairs_lose_machine,       {PAIRS | SHORT}},
+	{"pair_notices_crash",       pair_notices_crash,       {PAIRS}},
+	{"pair_notices_silence",     pair_notices_silence,     {PAIRS | BIT(SHARD_TIMEOUT)}},
+	{"arbiter_restarts",         arbiter_restarts,         {PAIRS | SHORT | BIT(ALWAYS)}},
 	{"restart_drops_slot",       restart_drops_slot,       {SYNC | SHORT}},
 };
 /* clang-format on */
