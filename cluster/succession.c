@@ -62,14 +62,17 @@ succession_is_ours(const struct cluster *c, uint32_t sender, const struct bus_he
 	       view_same_shard(c, 0, sender) && claims_our_slots(c, head);
 }
 
-/* The save under way must not reveal them either. An atomic import settles its own slots. */
+/* The save under way must not reveal them either. An import from a stock source cannot be
+ * finished by our successor, so it keeps its claim. */
 void
 succession_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head)
 {
 	if (c->consent.on || c->nodes[sender].primary != 0 ||
 	    !node_id_is_nobody(&head->replica_of) ||
 	    head->config_epoch <= c->durable.config_epoch || !persist_role_is_durable(c) ||
-	    c->takeover.state == TAKEOVER_SAVING || !claims_our_slots(c, head))
+	    (c->takeover.state == TAKEOVER_SAVING &&
+	     c->takeover.request.kind == TAKEOVER_GRANTED) ||
+	    !claims_our_slots(c, head))
 		return;
 	if (c->live.last_vote_epoch != c->durable.last_vote_epoch)
 		return; /* a vote that waits for the disk has the new epoch in its header */

@@ -87,6 +87,17 @@ ask_round(struct cluster *c, bool voters, struct effects *out)
 	return silent;
 }
 
+/* T5. The PINGs spread the skip before we use it, so that a successor could still outbid us. */
+static bool
+has_skipped_epochs(struct cluster *c)
+{
+	uint64_t least = c->takeover.known_epoch + (uint64_t)BACK_EPOCHS * (c->voter_count + 1);
+	if (c->takeover.request.kind != TAKEOVER_BACK)
+		return true;
+	epoch_raise_current(c, least);
+	return c->durable.current_epoch >= least;
+}
+
 /* T4, T5. Answers that have waited for us during a stall prove nothing. */
 static bool
 is_still_primary(struct cluster *c, struct effects *out)
@@ -98,7 +109,7 @@ is_still_primary(struct cluster *c, struct effects *out)
 		return false;
 	if (c->consent.on && t->request.kind == TAKEOVER_PREPARED)
 		return true;
-	if (c->last_stall_ms > t->asked_ms) {
+	if (!has_skipped_epochs(c) || c->last_stall_ms > t->asked_ms) {
 		t->asked_ms = c->now_ms;
 		t->rounds = 0;
 	}
@@ -116,9 +127,6 @@ is_still_primary(struct cluster *c, struct effects *out)
 static bool
 has_new_epoch(struct cluster *c, struct effects *out)
 {
-	if (c->takeover.request.kind == TAKEOVER_BACK)
-		epoch_raise_current(c, c->takeover.known_epoch +
-					       (uint64_t)BACK_EPOCHS * (c->voter_count + 1));
 	if (c->nodes[0].config_epoch > c->takeover.known_epoch && epoch_is_greatest(c))
 		return true;
 	epoch_take(c, c->live.current_epoch + 1, out);
@@ -150,7 +158,9 @@ is_saved(const struct cluster *c)
 	for (unsigned slot = 0; slot < SLOT_COUNT; slot++)
 		if (is_claimed(c, slot) && !slots_served_here(c, (uint16_t)slot))
 			return false;
-	return !node_is_primary(&c->nodes[0]) || c->durable.config_epoch > c->takeover.known_epoch;
+	return !node_is_primary(&c->nodes[0]) ||
+	       c->durable.config_epoch >=
+		       sooner(c->nodes[0].config_epoch, c->takeover.known_epoch + 1);
 }
 
 /* The save has ended in this step, so no frame and no slot table has shown the claim yet. */

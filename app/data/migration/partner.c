@@ -227,3 +227,18 @@ partner_may_answer(const struct migration_lcore *l)
 	       ((atomic_load(&repl->fences.needs) & FENCE_COMMITTED) == 0 ||
 		repl_read_clock(repl) < atomic_load(&repl->fences.lease_until_us));
 }
+
+bool
+partner_record_is_synced(const struct repl *repl, uint64_t offset, uint64_t waited_us)
+{
+	if (!aof_sync_now(repl->persist, offset))
+		return false;
+	for (unsigned i = 0; i < REPL_REPLICAS_MAX && waited_us <= PARTNER_REPLICAS_US; i++) {
+		const struct replica_entry *e = &repl->replicas[i];
+		uint64_t synced = atomic_load(&e->synced); /* 0: it has no file */
+		if (atomic_load(&e->state) == REPLICA_ONLINE &&
+		    (synced != 0 ? synced : atomic_load(&e->acked)) < offset)
+			return false;
+	}
+	return true;
+}

@@ -3,7 +3,7 @@
 #pragma once
 #include "app/data/migration/export/channel.h"
 
-/* Without sync-replication, a slow replica prolongs a pause by at most so long at each step. */
+/* A slow replica that no commit needs prolongs a pause by at most so long at each step. */
 #define PARTNER_REPLICAS_US 200000
 
 /* A prepared target asks CLUSTER SYNCSLOTS READY name slot node, and a source that has granted its
@@ -54,3 +54,6 @@ void partner_hang_up(struct partner *p, uint64_t now_us);
 bool partner_may_answer(const struct migration_lcore *l);
 /* Returns whether the nodes with these indexes are of one shard. */
 bool partner_share_shard(const struct peers *peers, uint32_t a, uint32_t b);
+/* Returns whether our append-only file has a record on disk, and those of our replicas too, unless
+ * they have had their time. Each nodes.conf will name the new owner, and must not be ahead. */
+bool partner_record_is_synced(const struct repl *repl, uint64_t offset, uint64_t waited_us);

@@ -218,7 +218,8 @@ aof_sync_now(struct persist *node, uint64_t offset)
 	uint64_t durable;
 	if (!aof_durable(node, &durable) || durable >= offset || atomic_load(&w->error) != 0)
 		return true;
-	atomic_store(&w->hurries, true);
+	if (atomic_load(&w->urgent) < offset)
+		atomic_store(&w->urgent, offset);
 	idle_wake(&w->idle);
 	return false;
 }

@@ -260,7 +260,6 @@ publish_durable(struct aof_writer *w, uint64_t offset)
 	struct reply_fences *fences = w->node->fences;
 	if (atomic_load(&fences->durable) == offset)
 		return;
-	atomic_store(&w->hurries, false);
 	reply_fences_set_durable(fences, offset);
 	wake_lcores(w); /* for WAITAOF, and for a replica's ACK */
 }
@@ -378,7 +377,7 @@ sync_due_at(const struct aof_writer *w)
 	uint64_t gather_us = (w->sync.ended_us - w->sync.began_us) / 2;
 	if (unsynced_commands(w) == 0 || w->syncer_is_busy)
 		return UINT64_MAX;
-	if (atomic_load(&w->hurries))
+	if (atomic_load(&w->node->fences->durable) < atomic_load(&w->urgent))
 		return 0;
 	if (w->seen_policy == AOF_SYNC_NO)
 		return UINT64_MAX;
@@ -408,6 +407,8 @@ begin_following(struct aof_writer *w, const struct aof_order *order)
 	w->follows = true;
 	w->safe_size = w->size = (uint64_t)lseek(w->fd, 0, SEEK_END);
 	w->synced_commands = w->group = w->retry_at_us = 0;
+	if (order->kind != AOF_ORDER_ROTATE) /* the offsets may have fallen */
+		atomic_store(&w->urgent, 0);
 	reply_fences_set_written(w->node->fences, w->encoder.position.offset);
 	publish_durable(w, w->encoder.position.offset);
 }

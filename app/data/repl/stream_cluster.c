@@ -116,10 +116,14 @@ configure(struct moving_slots *moving, const struct call *call)
 	}
 }
 
-/* Stock replicas ignore the other subcommands too. */
+/* Stock replicas ignore the other subcommands too. Our nodes.conf is about to name a new owner,
+ * and after a power failure the append-only file must not be older than that. */
 static void
-sync_slots(struct moving_slots *moving, const struct call *call)
+sync_slots(struct repl *repl, const struct call *call)
 {
+	struct moving_slots *moving = &repl->moving;
+	if (repl->role == REPL_REPLICA && value_of(call, "asm-task").len > 0)
+		aof_sync_now(repl->persist, stream_end(&repl->stream) + 1);
 	if (span_is(call->argv[2], "establish"))
 		establish(moving, call);
 	else if (span_is(call->argv[2], "finish"))
@@ -148,7 +152,7 @@ stream_cluster_call(struct repl_lcore *l, const struct call *call, struct resp_w
 	else if (span_is(subcommand, "flushslot"))
 		known = flush_slot(l, call);
 	else if (span_is(subcommand, "syncslots") && call->argc > 2)
-		sync_slots(&repl->moving, call);
+		sync_slots(repl, call);
 	else if (!span_is(subcommand, "setslot") && !span_is(subcommand, "failover"))
 		known = false;
 	else if (repl->slots != NULL && is_for_control(call) &&

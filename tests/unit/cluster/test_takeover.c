@@ -205,6 +205,7 @@ START_TEST(slots_are_taken_back_only_with_the_voters_and_above_an_unheard_claim)
 	begin();
 	h->facts.now_ms++;
 	ask_as(TAKEOVER_BACK, 9, 9, UINT64_MAX);
+	node_fixture_saved(h);
 	for (unsigned i = 0; i < 4; i++)
 		node_fixture_tick(h, 20);
 	ck_assert_int_eq(h->c->takeover.state, TAKEOVER_WAITING);

@@ -57,10 +57,8 @@ static bool
 given_is_safe(const struct export_run *r, uint64_t now_us)
 {
 	const struct repl *repl = r->lcore->repl->node;
-	return aof_sync_now(repl->persist, r->pause_offset) && r->facts.all_is_safe &&
-	       r->facts.is_primary && !repl_lead_is_unsure(repl) &&
-	       (repl->lossless.on || repl_acked(repl, r->pause_offset) >= repl_acked(repl, 0) ||
-		elapsed(r->given_us, now_us) > PARTNER_REPLICAS_US);
+	return partner_record_is_synced(repl, r->pause_offset, elapsed(r->given_us, now_us)) &&
+	       r->facts.all_is_safe && r->facts.is_primary && !repl_lead_is_unsure(repl);
 }
 
 /* Returns whether the slots are with a node that the target's shard has replaced, and whose

@@ -336,8 +336,10 @@ await_replicas(struct migration_lcore *l, struct import *im)
 	if (im->unconfirmed)
 		ask_replicas(l, im);
 	im->unconfirmed = false;
-	/* The claim will be on disk, so the keys must be there too. */
-	if (im->progress.commits && !aof_sync_now(l->repl->node->persist, im->offset))
+	/* The snapshot is synced before the pause, so that little is left for PREPARED. */
+	bool prepares = im->progress.step->action == ACTION_PREPARE;
+	uint64_t waited_us = prepares ? elapsed(im->asked_us, l->repl->now_us) : UINT64_MAX;
+	if (im->progress.commits && !partner_record_is_synced(l->repl->node, im->offset, waited_us))
 		return WAITS;
 	return is_confirmed(l, im) && (im->inherited || !refuses_writes(l)) ? DONE : WAITS;
 }

@@ -364,6 +364,26 @@ moved_keys_are_synced(void)
 		violate("the move has lost an old write");
 }
 
+/* The target's replica replaces it while its claim waits for the disk. */
+static void
+claim_is_saved_late(void)
+{
+	move_until(MOVE_VALKEY, EVENT_GRANT);
+	faults_begin(HUNG_DISK, last_primary(), 5 * T);
+}
+
+/* A member of each shard misses the whole move, and that of the source may then be elected. */
+static void
+members_miss_move(void)
+{
+	faults_begin(KILL, 1, 4 * T);
+	faults_begin(KILL, last_primary() + 1, 4 * T);
+	move_until(MOVE_REDIS, EVENT_DISCARD);
+	faults_cut_shard(last_primary(), 8 * T);
+	run_sleep(4 * T + 2 * SECOND);
+	faults_begin(CRASH, 0, 4 * T);
+}
+
 /* The target wakes up with a grant, after its replica has replaced it. */
 static void
 replaced_target_claims(void)
@@ -575,6 +595,8 @@ static const struct scenario scenarios[] = {
 	{"handover_leaves_keys",     handover_leaves_keys,     {GROWS}},
 	{"handover_stops",           claim_is_unheard,         {GROWS}},
 	{"moved_keys_are_synced",    moved_keys_are_synced,    {SHORT | BIT(EVERYSEC)}},
+	{"claim_is_saved_late",      claim_is_saved_late,      {SHORT}},
+	{"members_miss_move",        members_miss_move,        {SYNC | SHORT | BIT(ALWAYS)}},
 	{"grant_expires",            grant_expires,            {BIT(EMPTY_SHARD)}},
 	{"first_slot_returns",       new_shard_does_not_elect, {SHORT | BIT(EMPTY_SHARD)}},
 	{"replaced_target_claims",   replaced_target_claims,   {SHORT}},
