@@ -117,6 +117,17 @@ partner_is_gone(struct partner *p, uint64_t now_us)
 
 /* ---- views ---- */
 
+/* A replaced primary will take its view from its successor, and a failed node from those that
+ * it has to ask before it can lead. */
+static bool
+is_left_out(const struct partner *p, const struct peer *member, uint32_t leader)
+{
+	struct peer latest;
+	return member->has_failed ||
+	       (member->is_primary && peers_get(peers_of(p), leader, &latest) &&
+		rank_of(member) < rank_of(&latest));
+}
+
 struct agreements
 partner_agreements(struct partner *p, uint64_t since_us, uint64_t now_us)
 {
@@ -131,7 +142,8 @@ partner_agreements(struct partner *p, uint64_t since_us, uint64_t now_us)
 	for (uint32_t i = 0; i < atomic_load(&peers_of(p)->count); i++) {
 		bool leads = i == 0 || i == primary, is_ours = partner_is_ours(p, i);
 		if ((!is_ours && !partner_has(p, i)) || !peers_get(peers_of(p), i, &peer) ||
-		    peer.agreed_ms > since_us / 1000 || (peer.has_failed && !leads))
+		    peer.agreed_ms > since_us / 1000 ||
+		    (!leads && is_left_out(p, &peer, is_ours ? 0 : primary)))
 			continue;
 		enum agreement *shard = is_ours ? &all.ours : &all.theirs;
 		*shard = leads || *shard == AGREED_BY_NONE ? AGREED_BY_NONE : AGREED_BY_PRIMARY;
