@@ -7,7 +7,8 @@ import signal
 import pytest
 import redis
 
-from lab import KERNEL_IP, SLOTS, Cluster, Down, Node, RedisServer, Refusal, aof, check, fields, say, wait_until
+from lab import (KERNEL_IP, SLOTS, Cluster, Down, Node, RedisServer, Refusal, aof, check, fields, process, say,
+                 wait_until)
 
 OPTIONS = (*aof.OPTIONS, "--appendfsync", "always", "--repl-diskless-sync-delay", "0")
 VALUES = {"{a}base": b"in the base", "{a}first": b"900050", "{a}last": b"x" * 100}
@@ -80,9 +81,13 @@ def test_a_damaged_primary_gets_the_keys_of_its_replica(mode, place):
 
 def test_a_damaged_primary_without_a_successor_ends_until_its_files_are_accepted():
     with shard("no", "--cluster-replica-no-failover", "yes") as lab:
+        wait_until(lambda: "slave,nofailover" in pathlib.Path(lab.path(1, "nodes.conf")).read_text(),
+                   "the primary has saved that its replica cannot take over", WAIT_S)
         lab.kill(1)
         path, damaged = flip(lab.path(1, aof.FOLDER), "value")
-        lab.start(1, ready="starts without its files")
+        lab.processes[1] = process.start_server(  # lab.start() needs a node that keeps running
+            ["ip", "netns", "exec", lab.network.namespace(1).name, *lab.command(1)], lab.path(1, "log"),
+            lab.environment)
         check(lab.processes[1].wait(WAIT_S) == 1 and "aof.accept" in lab.log(1).splitlines()[-1], lab.log(1))
         check(path.read_bytes() == damaged and lab.ask(2, "DBSIZE") == len(VALUES), "both copies are unchanged")
         path.with_name("appendonly.aof.accept").touch()
