@@ -113,7 +113,7 @@ migrate_decide(const struct cluster *c, uint32_t *orphan)
 		return MIGRATE_NOT_RICHEST;
 	if (mine <= c->config.migration_barrier)
 		return MIGRATE_BARRIER;
-	if (consent_is_member(c))
+	if (consent_is_member(c) || roster_names(&c->live.mark, &c->nodes[0].id))
 		return MIGRATE_IN_SET;
 	if (another_goes(c, most))
 		return MIGRATE_ANOTHER_GOES;

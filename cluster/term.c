@@ -197,8 +197,9 @@ answer_deposed(struct cluster *c, uint64_t epoch, const struct slot_bitmap *clai
 	epoch_raise_current(c, epoch);
 	if (!node_is_primary(me) || !c->consent.leads)
 		return;
+	bool may_know_more = epoch > me->config_epoch || me->slot_count == 0;
 	for (unsigned slot = 0; slot < SLOT_COUNT; slot++) {
-		bool is_news = epoch > me->config_epoch || c->importing_from[slot] != NODE_NONE;
+		bool is_news = may_know_more || c->importing_from[slot] != NODE_NONE;
 		if (!slot_bitmap_has(claimed, slot) || !shard_wins(c, slot, is_news ? epoch : 0))
 			continue;
 		slots_assign(c, (uint16_t)slot, 0, out);

@@ -167,6 +167,8 @@ START_TEST(a_replica_of_the_set_stays_in_its_shard)
 	h->c->nodes[voters[0]].flags |= NODE_MIGRATE_TO;
 	migrate_count(h->c);
 	ck_assert_int_eq(migrate_decide(h->c, &orphan), MIGRATE_IN_SET);
+	report->roster.set = sync_set_without(&report->roster.set, &h->c->nodes[0].id);
+	ck_assert_int_eq(migrate_decide(h->c, &orphan), MIGRATE_IN_SET); /* as after a failover */
 	have_roster(EPOCH, 'b', "m");
 	ck_assert_int_eq(role_replicate(h->c, voters[0], h->out), REPLICATE_LAST_IN_SET);
 	ck_assert_int_eq(reset_node(h->c, false, h->out), RESET_LAST_IN_SET);

@@ -214,6 +214,16 @@ START_TEST(a_file_with_a_promise_and_a_note_loads)
 }
 END_TEST
 
+START_TEST(a_file_with_terms_loads)
+{
+	struct cluster *c = view_new(NODES_MAX, &config);
+	read_ok(c, golden("pollis-term", 1));
+	ck_assert(c->nodes[0].term == 6 && c->nodes[0].config_epoch == 4 && c->term.owes_epoch);
+	ck_assert_uint_eq(c->nodes[1].term, 1);
+	free(c);
+}
+END_TEST
+
 START_TEST(a_note_without_a_mark_gives_a_legacy_mark_which_is_read_back)
 {
 	struct cluster_config in_mode = config;
@@ -769,7 +779,7 @@ main(void)
 		the_restarts_and_the_former_shard_are_kept,
 		an_appended_import_leaves_its_source_unaware, the_unaware_nodes_are_kept,
 		a_note_without_a_mark_gives_a_legacy_mark_which_is_read_back,
-		a_file_with_a_promise_and_a_note_loads,
+		a_file_with_a_promise_and_a_note_loads, a_file_with_terms_loads,
 		tiebreaks_and_their_winners_outlast_a_restart, a_golden_file_says_who_owns_what,
 		a_replica_speaks_for_its_primary, what_is_written_reads_as_the_same,
 		our_ports_and_names_are_those_of_the_configuration,

@@ -245,6 +245,21 @@ START_TEST(a_primary_may_follow_an_earlier_term_of_another_shard)
 }
 END_TEST
 
+START_TEST(a_leader_takes_the_slot_whose_import_its_predecessor_has_ended)
+{
+	static const char *const before[] = {"CLUSTER DELSLOTSRANGE 0 99",
+					     "CLUSTER SETSLOT 100 IMPORTING $c", "CLUSTER MYID"};
+	struct slot_bitmap slots = {{0}};
+	slot_bitmap_set(&slots, 100, true);
+	for (unsigned i = 0; i < 3; i++) {
+		be_primary();
+		node_fixture_command(h, before[i]);
+		claims(sibling, 1, 'm', slots);
+		ck_assert_uint_eq(h->c->owner[100], i < 2 ? 0 : voters[0]);
+	}
+}
+END_TEST
+
 START_TEST(a_primary_with_old_files_proves_nothing)
 {
 	be_replica();
@@ -274,5 +289,6 @@ main(void)
 			 a_replica_corrects_an_old_nodes_file,
 			 a_role_of_an_earlier_term_leaves_no_slot_unowned,
 			 a_primary_with_old_files_proves_nothing,
-			 a_primary_may_follow_an_earlier_term_of_another_shard);
+			 a_primary_may_follow_an_earlier_term_of_another_shard,
+			 a_leader_takes_the_slot_whose_import_its_predecessor_has_ended);
 }
