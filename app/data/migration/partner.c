@@ -133,7 +133,7 @@ partner_agreements(struct partner *p, uint64_t since_us, uint64_t now_us)
 {
 	const struct repl *repl = p->inquiry.lcore->repl->node;
 	struct handover *h = &repl->facts->handover;
-	struct agreements all = {AGREED_BY_ALL, AGREED_BY_ALL};
+	struct agreements all = {AGREED_BY_ALL, AGREED_BY_ALL, false};
 	struct peer peer;
 	uint32_t primary = partner_primary(p, &peer);
 	bool probes = now_us >= p->probe_at_us;
@@ -142,9 +142,12 @@ partner_agreements(struct partner *p, uint64_t since_us, uint64_t now_us)
 	for (uint32_t i = 0; i < atomic_load(&peers_of(p)->count); i++) {
 		bool leads = i == 0 || i == primary, is_ours = partner_is_ours(p, i);
 		if ((!is_ours && !partner_has(p, i)) || !peers_get(peers_of(p), i, &peer) ||
-		    peer.agreed_ms > since_us / 1000 ||
-		    (!leads && is_left_out(p, &peer, is_ours ? 0 : primary)))
+		    peer.agreed_ms > since_us / 1000)
 			continue;
+		if (!leads && is_left_out(p, &peer, is_ours ? 0 : primary)) {
+			all.omits_theirs |= !is_ours;
+			continue;
+		}
 		enum agreement *shard = is_ours ? &all.ours : &all.theirs;
 		*shard = leads || *shard == AGREED_BY_NONE ? AGREED_BY_NONE : AGREED_BY_PRIMARY;
 		if (probes)

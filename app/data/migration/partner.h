@@ -29,6 +29,7 @@ enum agreement { AGREED_BY_NONE, AGREED_BY_PRIMARY, AGREED_BY_ALL };
 
 struct agreements {
 	enum agreement ours, theirs;
+	bool omits_theirs; /* one of their nodes has not agreed, and does not count */
 };
 
 /* Begins on lcore l, inside a barrier. shard may be NULL. End it by partner_hang_up(). */

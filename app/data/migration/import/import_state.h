@@ -58,9 +58,10 @@ struct import {
 	/* These belong to take.c. */
 	struct partner partner;
 	struct held_slots held;
-	struct node_id grantor; /* the node that has last granted or offered the slots */
-	uint64_t owned_us;      /* since when our view gives us all slots; 0: it does not */
-	unsigned missing;       /* the first that it does not give us, or SLOT_COUNT */
+	struct node_id grantor;        /* the node that has last granted or offered the slots */
+	uint64_t owned_us;             /* since when our view gives us all slots; 0: it does not */
+	bool source_leads, has_outbid; /* since then (take.c I8) */
+	unsigned missing;              /* the first that it does not give us, or SLOT_COUNT */
 	struct trim trim;
 	struct import_scope scope;
 	struct applier applier;

@@ -7,6 +7,9 @@
  * I6  Clients wait until the source can no longer take the slots back. Then TAKEN is appended.
  * I7  The task stays until the saved views of both shards name us. Until then a node with an older
  *     view may win the slots on the bus, and we claim them again.
+ * I8  A node of the source's shard that cannot be asked may have won an election, or taken an
+ *     epoch, with such a view. So we take one more epoch before the task ends. With
+ *     sync-replication, the primary that has agreed must first show that it still has its lease.
  */
 #include <string.h>
 
@@ -118,7 +121,10 @@ await_claim(struct migration_lcore *l, struct import *im)
 		im->progress.is_final = false;
 	if (answer != TAKEOVER_TAKEN)
 		im->rests_until_us = l->repl->now_us + REFUSED_US;
+	im->has_outbid = im->source_leads && answer == TAKEOVER_TAKEN;
+	im->owned_us = 0;
 	partner_hang_up(&im->partner, l->repl->now_us);
+	im->partner.ask_at_us = 0;
 }
 
 /* A source that may take its grant back has done so by now, and may be unable to tell us. */
@@ -139,6 +145,7 @@ obtain(struct migration_lcore *l, struct import *im)
 	uint32_t owner = slot_owner(l->node->slots, im->missing);
 	bool is_gone = partner_is_gone(&im->partner, now_us);
 	im->owned_us = 0;
+	im->source_leads = im->has_outbid = false;
 	if (!im->task->commits)
 		im->progress.is_final = owner == PEER_NONE || partner_has(&im->partner, owner);
 	if (im->progress.is_final || now_us < im->progress.claim_by_us)
@@ -149,6 +156,22 @@ obtain(struct migration_lcore *l, struct import *im)
 		import_fail(l, im, JOB_FAILED, "Slots are no longer owned by source node");
 	else if (ask_source(l, im, im->missing) || is_overdue(l, im))
 		import_fail(l, im, JOB_FAILED, "The source has not handed the slots over");
+}
+
+/* I8. A source that does not let us in would never answer. */
+static void
+outbid_absent(struct migration_lcore *l, struct import *im)
+{
+	im->source_leads |= !l->repl->node->lossless.on || !im->task->commits;
+	if (im->source_leads) {
+		claim(l, im, false);
+		return;
+	}
+	const char *line =
+		partner_ask(&im->partner, im->job, im->job->ranges.at[0].first, l->repl->now_us);
+	im->source_leads = line != NULL && (strcmp(line, "+" READY_GIVEN) == 0 ||
+					    span_begins(span_of(line), SPAN("-NOAUTH")) ||
+					    span_begins(span_of(line), SPAN("-NOPERM")));
 }
 
 /* I6, I7. A source that a quorum cannot reach takes nothing back (cluster/takeover.h T5). */
@@ -164,6 +187,10 @@ settle(struct migration_lcore *l, struct import *im)
 	if (im->task->decided) {
 		if (agreed.ours != AGREED_BY_ALL || agreed.theirs != AGREED_BY_ALL)
 			return;
+		if (agreed.omits_theirs && !im->has_outbid) {
+			outbid_absent(l, im);
+			return;
+		}
 		im->outcome = JOB_SUCCEEDED;
 		import_set_phase(im, PHASE_ENDING);
 	} else if (im->progress.is_final || (has_waited && partner_has_failed(&im->partner))) {

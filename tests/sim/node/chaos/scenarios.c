@@ -357,6 +357,8 @@ static void
 moved_keys_are_synced(void)
 {
 	run_sleep(3 * SECOND);
+	clients_burst(SLOTS - 1); /* the target's next sync is then not due at once */
+	run_sleep(50 * MS);
 	move_until(MOVE_VALKEY, EVENT_OWNER);
 	faults_begin(ALL_POWER, 0, SECOND);
 	run_sleep(25 * SECOND);
@@ -382,6 +384,20 @@ members_miss_move(void)
 	faults_cut_shard(last_primary(), 8 * T);
 	run_sleep(4 * T + 2 * SECOND);
 	faults_begin(CRASH, 0, 4 * T);
+}
+
+/* The source's replica wins with the slot in its view, and is cut off before it can say so. */
+static void
+source_wins_unheard(void)
+{
+	move_until(MOVE_VALKEY, EVENT_GRANT);
+	hide_claim();
+	slow_down(1, 20 * MS);
+	tell(1, "CLUSTER FAILOVER");
+	for (unsigned i = 0; i < 900 && !node_is_primary(run.hosts[1].node.cluster->cluster->nodes);
+	     i++)
+		run_sleep(MS);
+	faults_begin(CUT_OFF, 1, 4 * T);
 }
 
 /* The target wakes up with a grant, after its replica has replaced it. */
@@ -597,6 +613,7 @@ static const struct scenario scenarios[] = {
 	{"moved_keys_are_synced",    moved_keys_are_synced,    {SHORT | BIT(EVERYSEC)}},
 	{"claim_is_saved_late",      claim_is_saved_late,      {SHORT}},
 	{"members_miss_move",        members_miss_move,        {SYNC | SHORT | BIT(ALWAYS)}},
+	{"source_wins_unheard",      source_wins_unheard,      {BIT(SYNC_REPLICATION) | SHORT}},
 	{"grant_expires",            grant_expires,            {BIT(EMPTY_SHARD)}},
 	{"first_slot_returns",       new_shard_does_not_elect, {SHORT | BIT(EMPTY_SHARD)}},
 	{"replaced_target_claims",   replaced_target_claims,   {SHORT}},
