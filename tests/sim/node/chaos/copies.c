@@ -66,6 +66,7 @@ follow_log(unsigned node, unsigned slot, bool is_new_owner)
 			c->got_us[node] = scheduler_now_us();
 		if (has[i]) {
 			c->holders |= BIT(node);
+			c->forgot_us[node] = 0;
 			c->ended &= ~BIT(node);
 			c->discarded &= ~BIT(node);
 		} else {
@@ -97,6 +98,17 @@ state_of(const struct host *host, unsigned number)
 	return slot_word_state(slot_table_get(host->node.group.slots, (uint16_t)number));
 }
 
+/* A primary that was frozen may show a slot only after its successor has got it. It is still the
+ * earlier owner. */
+static uint64_t
+time_of_gain(unsigned node, unsigned slot)
+{
+	FOR_EACH (heir, facts[node].replaced == NOBODY ? run.nodes : 0)
+		if (facts[heir].replaced == node && HAS(facts[heir].owned, slot))
+			return facts[heir].owned_us[slot] - 1;
+	return scheduler_now_us();
+}
+
 /* Returns the slots that the node has gained. */
 static unsigned
 follow_slots(const struct host *host)
@@ -114,7 +126,7 @@ follow_slots(const struct host *host)
 		f->has_slots |= state_of(host, SLOT_COUNT * shard / plan.shards) == SLOT_LOCAL;
 	FOR_EACH (slot, f->owned & ~before) {
 		env_say("---- %s owns slot %u", host->name, slots[slot].number);
-		f->owned_us[slot] = scheduler_now_us();
+		f->owned_us[slot] = time_of_gain(host->id, slot);
 		run_note(EVENT_OWNER, host->id, slot);
 	}
 	return f->owned & ~before;
@@ -178,12 +190,15 @@ copies_note_end(unsigned node)
 	for (unsigned slot = 0; slot < SLOTS; slot++)
 		for (struct copies *c = copies[slot]; c < copies[slot] + slots[slot].write_count;
 		     c++) {
+			if (facts[node].has_served && HAS(c->ended, node) &&
+			    c->forgot_us[node] == 0)
+				c->forgot_us[node] = run.hosts[node].booted_us;
 			c->ended |= c->holders & BIT(node);
 			c->holders &= ~BIT(node);
 		}
 	seen[node] = (struct seen){0};
 	facts[node].synced_with = NOBODY;
-	facts[node].is_linked = false;
+	facts[node].is_linked = facts[node].has_served = false;
 	facts[node].moving = 0;
 }
 

@@ -69,7 +69,8 @@ may_be_unsaved(const struct loss *l, unsigned node)
 static enum excuse
 excuse_by_restart(const struct loss *l, unsigned node)
 {
-	uint64_t booted_us = run.hosts[node].booted_us;
+	uint64_t forgot_us = l->copies.forgot_us[node];
+	uint64_t booted_us = forgot_us != 0 ? forgot_us : run.hosts[node].booted_us;
 	unsigned survivors =
 		(l->copies.holders | l->copies.discarded) & facts[node].siblings & ~BIT(node);
 	unsigned heard = survivors & ~faults_struck_after(ENDS, booted_us + plan.timeout_us / 2) &
