@@ -10,6 +10,7 @@
 #include "cluster/epoch.h"
 #include "cluster/position.h"
 #include "cluster/role.h"
+#include "cluster/succession.h"
 #include "cluster/view.h"
 #include "proto/base/assert.h"
 #include "proto/base/elapsed.h"
@@ -426,6 +427,8 @@ election_take_over(struct cluster *c, uint64_t epoch, struct effects *out)
 			view_set_owner(c, (uint16_t)slot, 0);
 	}
 	ASSERT(c->nodes[old].slot_count == 0);
+	c->succession.won_epoch = epoch;
+	succession_end_import(c, out);
 	persist_want(c);
 }
 

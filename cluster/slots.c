@@ -383,6 +383,15 @@ slots_assign(struct cluster *c, uint16_t slot, uint32_t node, struct effects *ou
 	persist_slot(c, slot);
 }
 
+static void
+note_end_of_import(struct cluster *c, uint16_t slot)
+{
+	uint32_t source = c->importing_from[slot];
+	slots_open(c, slot, NODE_NONE, c->migrating_to[slot]);
+	c->succession.ended_slot = slot;
+	c->succession.ended_from = source != NODE_NONE ? source : 0;
+}
+
 void
 slots_settle(struct cluster *c, uint16_t slot, uint32_t node, struct effects *out)
 {
@@ -395,7 +404,7 @@ slots_settle(struct cluster *c, uint16_t slot, uint32_t node, struct effects *ou
 		slots_open(c, slot, c->importing_from[slot], NODE_NONE);
 	slots_assign(c, slot, node, out);
 	if (node != 0 && node == mine)
-		slots_open(c, slot, NODE_NONE, c->migrating_to[slot]);
+		note_end_of_import(c, slot);
 	if (imported && !epoch_is_greatest(c))
 		epoch_take(c, c->live.current_epoch + 1, out);
 	if (node == 0) {
@@ -415,6 +424,8 @@ slots_settle(struct cluster *c, uint16_t slot, uint32_t node, struct effects *ou
 void
 slots_open(struct cluster *c, uint16_t slot, uint32_t importing_from, uint32_t migrating_to)
 {
+	if (slot == c->succession.ended_slot)
+		c->succession.ended_from = 0;
 	c->importing_from[slot] = importing_from;
 	c->migrating_to[slot] = migrating_to;
 	c->slots_changed = true;

@@ -2,6 +2,7 @@
 #include "cluster/succession.h"
 
 #include "cluster/failure.h"
+#include "cluster/slots.h"
 #include "cluster/view.h"
 #include "proto/base/elapsed.h"
 
@@ -58,7 +59,8 @@ claims_our_slots(const struct cluster *c, const struct bus_head *head)
 bool
 succession_is_ours(const struct cluster *c, uint32_t sender, const struct bus_head *head)
 {
-	return !c->consent.on && c->health.ok && !head->state_ok && c->nodes[sender].two_phases &&
+	bool is_replaced = !head->state_ok || head->config_epoch == c->succession.won_epoch;
+	return !c->consent.on && c->health.ok && is_replaced && c->nodes[sender].two_phases &&
 	       view_same_shard(c, 0, sender) && claims_our_slots(c, head);
 }
 
@@ -84,4 +86,15 @@ succession_on_head(struct cluster *c, uint32_t sender, const struct bus_head *he
 		slot_bitmap_set(&c->in_flight.slots, slot, false);
 	}
 	persist_want(c);
+}
+
+/* The source's heartbeats have reopened the import. All keys came before its end in the stream. */
+void
+succession_end_import(struct cluster *c, struct effects *out)
+{
+	uint32_t slot = c->succession.ended_slot, source = c->succession.ended_from;
+	c->succession.ended_from = 0;
+	if (!c->consent.on && source != 0 && c->owner[slot] == source &&
+	    c->importing_from[slot] == source)
+		slots_assign(c, (uint16_t)slot, 0, out);
 }

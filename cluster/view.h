@@ -32,6 +32,7 @@
 #include "cluster/quick.h"
 #include "cluster/recovery.h"
 #include "cluster/restart.h"
+#include "cluster/succession.h"
 #include "cluster/takeover.h"
 #include "cluster/term.h"
 #include "cluster/tiebreak.h"
@@ -158,6 +159,7 @@ struct cluster {
 	uint32_t owner[SLOT_COUNT];
 	uint32_t migrating_to[SLOT_COUNT], importing_from[SLOT_COUNT]; /* NODE_NONE: no mark */
 	uint32_t closing_slot, closing_to; /* see slots_close(); closing_to NODE_NONE: none */
+	struct succession succession;
 	/* These slots belong to a peer whose last header did not claim them (RULES.md A20). */
 	struct slot_bitmap not_claiming;
 	bool any_not_claiming;     /* a bit of not_claiming may be set */

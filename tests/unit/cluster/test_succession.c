@@ -160,6 +160,62 @@ START_TEST(an_unsaved_import_gives_way_to_the_successor)
 }
 END_TEST
 
+/* Returns our primary. */
+static uint32_t
+begin_as_replica(void)
+{
+	if (h != NULL)
+		node_fixture_free(h);
+	h = node_fixture_new();
+	uint32_t primary = node_fixture_primary(h, 'a', 0, 9);
+	source = node_fixture_primary(h, 'b', 10, SLOT_COUNT - 1);
+	node_fixture_replica(h, 'm', primary);
+	h->c->health.minority_ms = 0;
+	node_fixture_settle(h);
+	return primary;
+}
+
+static void
+replicate(const char *line)
+{
+	h->facts.from_primary = true;
+	node_fixture_command(h, line);
+	h->facts.from_primary = false;
+	node_fixture_saved(h);
+}
+
+START_TEST(a_winner_ends_the_import_that_its_primary_had_ended)
+{
+	for (unsigned begun_again = 0; begun_again < 2; begun_again++) {
+		begin_as_replica();
+		replicate("CLUSTER SETSLOT 10 IMPORTING $b");
+		replicate("CLUSTER SETSLOT 10 NODE $a");
+		slot_bitmap_set(&node_fixture_frame(h, BUS_PING, source)->slots, 10, true);
+		node_fixture_deliver(h, source);
+		ck_assert_uint_eq(h->c->owner[10], source);
+		if (begun_again)
+			replicate("CLUSTER SETSLOT 10 IMPORTING $b");
+		node_fixture_command(h, "CLUSTER FAILOVER TAKEOVER");
+		ck_assert_uint_eq(h->c->owner[10], begun_again ? source : 0);
+	}
+}
+END_TEST
+
+START_TEST(a_winner_outbids_a_predecessor_that_wakes_up_with_the_same_epoch)
+{
+	uint32_t old = begin_as_replica();
+	node_fixture_command(h, "CLUSTER FAILOVER TAKEOVER");
+	node_fixture_settle(h);
+	uint64_t epoch = h->c->nodes[0].config_epoch;
+	struct bus_head *head = node_fixture_frame(h, BUS_PING, old);
+	head->config_epoch = epoch;
+	head->slots = h->c->nodes[0].slots;
+	head->message_flags = BUS_TWO_PHASES;
+	node_fixture_deliver(h, old);
+	ck_assert_uint_gt(h->c->nodes[0].config_epoch, epoch);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -168,5 +224,7 @@ main(void)
 			 an_update_ends_no_import_while_the_replica_stands,
 			 an_atomic_import_waits_while_the_replica_stands,
 			 within_a_shard_the_primary_that_serves_wins_a_collision,
-			 an_unsaved_import_gives_way_to_the_successor);
+			 an_unsaved_import_gives_way_to_the_successor,
+			 a_winner_ends_the_import_that_its_primary_had_ended,
+			 a_winner_outbids_a_predecessor_that_wakes_up_with_the_same_epoch);
 }
