@@ -109,7 +109,7 @@ struct cluster_facts {    /* what the rest of the node knows, as of this step */
 	uint64_t history;      /* a digest of the replication id in which offset counts */
 	bool has_data;         /* we hold all keys of our shard as of offset, even if that is 0 */
 	bool loading;          /* we load our file, or a full sync replaces the old keys */
-	bool damaged;          /* we have started without our files, and no full sync has begun */
+	bool damaged;          /* we have started without our files, and no full sync has ended */
 	bool lacks_offset;     /* the file that we loaded at our start had keys, but no offset */
 	bool primary_link_up;  /* replica: in sync, and receiving the stream */
 	bool refuses_writes;   /* as a primary we would answer MISCONF */

@@ -27,8 +27,8 @@ aof_replay_add(struct aof_replay *r, struct span bytes)
 	return r->has_commands ? AOF_REPLAY_OK : AOF_REPLAY_NO_MEMORY;
 }
 
-/* Follows the position and the checksum through the items that have run. Returns false if one is
- * malformed: the parser, as that of Redis, does not look at the line end behind an argument. */
+/* Follows the position and the checksum through the items that have run. Returns false if the
+ * scanner refuses one that the parser has taken. */
 static bool
 follow(struct persist_lcore *l, struct aof_replay *r, struct span ran)
 {

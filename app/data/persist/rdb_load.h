@@ -10,7 +10,7 @@
  * D2  Until the node knows of which history its keys are, it takes no role: it asks no primary, and
  *     no key expires.
  * D3  If another node may have the keys, the node does not end for a file's content, but starts
- *     without keys. Until a full sync begins, it writes no file and must not act as a primary.
+ *     without keys. Until a full sync has ended, it saves nothing and must not act as a primary.
  *     Unsupported content counts as damage too, because a flipped bit can look like it.
  * With appendonly yes the steps are those of aof_load.h.
  * Written by data lcore 1; after MAIL_LOADED control may read it.
@@ -36,7 +36,7 @@ struct rdb_load {
 	bool found, under_way, mailed, maker_logged;
 	bool from_aof;   /* appendonly is on, so its files are loaded instead */
 	bool again;      /* DEBUG LOADAOF, which leaves the replication history as it is */
-	bool is_damaged; /* the content of the files was refused, and they are still in place */
+	bool is_damaged; /* the content of the files was refused, and no copy has arrived yet */
 	struct aof_load *aof; /* while such files are loaded; else NULL */
 	struct rdb_keys *keys;
 	uint64_t size, started_us, started_s, took_us;

@@ -86,7 +86,7 @@ replaced_files_keep(struct persist_lcore *l)
 	struct replaced_files *r = &node->replaced;
 	r->wanted &= elapsed(r->loaded_us, server_now_us(l->server)) < REPLACED_FILES_WINDOW_US ||
 		     rdb_file_changes(node) == r->changes;
-	r->wanted |= node->load.is_damaged && !r->under_way;
+	r->wanted |= node->load.is_damaged && !r->under_way && !r->is_done;
 	if (r->wanted && !node->pieces.open) {
 		rdb_file_path(r->rdb_path, config->dir, config->dbfilename);
 		aof_folder_init(&r->folder, config);
@@ -103,6 +103,7 @@ replaced_files_turn(struct persist *node)
 {
 	if (!node->replaced.under_way || disk_done(node->pieces.disk) == NULL)
 		return false;
-	node->replaced.under_way = node->load.is_damaged = false;
+	node->replaced.under_way = false;
+	node->replaced.is_done = true;
 	return true;
 }

@@ -24,7 +24,7 @@ struct persist_lcore;
 
 struct replaced_files { /* job must be first; all zero at first */
 	struct disk_job job;
-	bool wanted, under_way;
+	bool wanted, under_way, is_done;
 	uint64_t loaded_us, changes; /* when the load ended, and rdb_file_changes() then */
 	/* The helper thread of persist.pieces owns these while the job is under way. */
 	char rdb_path[DISK_PATH_MAX];

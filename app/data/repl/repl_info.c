@@ -62,9 +62,10 @@ info_replica(const struct repl_lcore *l, struct text *out)
 	if (sync_receives_all(sync))
 		info_payload(l, sync, out);
 	const struct config *config = server_config(l->server);
+	bool may_lead = !atomic_load(&repl->facts->files_damaged); /* Sentinel skips priority 0 */
 	const struct info_field rest[] = {
 		INFO_SIGNED("master_link_down_since_seconds", seconds, .absent = up),
-		INFO_NUMBER("slave_priority", config->replica_priority),
+		INFO_NUMBER("slave_priority", may_lead ? config->replica_priority : 0),
 		INFO_NUMBER("slave_read_only", config->replica_read_only),
 		INFO_NUMBER("replica_announced", config->replica_announced),
 	};

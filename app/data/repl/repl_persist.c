@@ -101,6 +101,8 @@ await_copy(void *repl_lcore)
 	if (!repl->facts->may_get_copy && server_config(first->server)->replicaof_port == 0)
 		return false;
 	atomic_store(&repl->facts->files_damaged, true);
+	if (repl->slots == NULL) /* readers must not conclude that the keys do not exist */
+		repl_change_mode(repl, SLOT_MODE_STALE_REFUSED, 0);
 	repl_delete_data(repl);
 	return true;
 }

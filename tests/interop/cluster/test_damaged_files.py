@@ -96,6 +96,23 @@ def test_a_damaged_primary_without_a_successor_ends_until_its_files_are_accepted
                    tolerate=(redis.RedisError,))
 
 
+def test_a_damaged_node_neither_saves_nor_leads_after_a_sync_that_broke_off():
+    with shard("no") as lab:
+        lab.ask(2, "CONFIG", "SET", "rdb-key-save-delay", str(WAIT_S * 1000000))
+        lab.kill(1, signal.SIGTERM)
+        flip(lab.path(1, aof.FOLDER), "value")
+        lab.start(1)
+        wait_until(lambda: "sync: receiving" in lab.log(1), "the full sync begins", WAIT_S)
+        lab.kill(2)
+        with pytest.raises(Refusal):
+            lab.ask(1, "CLUSTER", "FAILOVER", "TAKEOVER")
+        with pytest.raises(Refusal, match="damaged"):
+            lab.ask(1, "SAVE")
+        lab.start(2)
+        wait_until(lambda: values_of(lab, 1) == VALUES, "it gets the keys", WAIT_S, tolerate=(redis.RedisError,))
+        wait_until(lambda: lab.ask(1, "SAVE"), "it saves them", WAIT_S, tolerate=(Refusal,))
+
+
 def test_a_replica_with_a_damaged_rdb_file_syncs_but_is_not_promoted(tmp_path):
     with Node(memory=256) as node, RedisServer(str(tmp_path), "--bind", "*", "--protected-mode", "no",
                                                "--repl-diskless-sync-delay", "0") as primary:
@@ -106,8 +123,10 @@ def test_a_replica_with_a_damaged_rdb_file_syncs_but_is_not_promoted(tmp_path):
         say(primary, "ACL SETUSER default -psync -sync")
         node.options += ["--replicaof", KERNEL_IP, primary.config_get("port")["port"]]
         node.start()
-        with pytest.raises(redis.ResponseError, match="damaged"):
-            node.redis().save()
+        for command in ("SAVE", "GET key"):
+            with pytest.raises(redis.RedisError, match="Link with MASTER is down"):
+                node.redis().execute_command(*command.split())
+        check(node.redis().info()["slave_priority"] == 0, "Sentinel does not choose it")
         with contextlib.suppress(redis.ConnectionError):
             node.redis().slaveof()
         check(node.process.wait(WAIT_S) == 1, "it ends instead of becoming an empty primary")
@@ -116,4 +135,5 @@ def test_a_replica_with_a_damaged_rdb_file_syncs_but_is_not_promoted(tmp_path):
         node.start()
         aof.await_link(primary, node.redis())
         check(node.redis().get("key") == b"right" and node.redis().save(), "it is an ordinary replica")
+        check(node.redis().info()["slave_priority"] == 100, "Sentinel may choose it")
         check(dump.with_suffix(".rdb.damaged").read_bytes() == b"REDIS0010\xfe", "the file is kept")

@@ -137,7 +137,6 @@ await_payload(struct repl_lcore *l)
 	l->sync->has_rest = !replaced_files_keep(l->persist);
 	if (l->sync->has_rest)
 		return SYNC_END_NONE;
-	atomic_store(&l->node->facts->files_damaged, false);
 	for (;;) {
 		switch (sync_take_line(l->sync, &values)) {
 		case PRIMARY_MORE:
@@ -185,6 +184,16 @@ sync_load_reason(enum rdb_keys_refusal refusal)
 	return SYNC_END_BAD_SNAPSHOT;
 }
 
+/* Only a complete copy ends the state of a node that has started without its files. */
+static void
+end_damage(struct repl *repl)
+{
+	repl->persist->load.is_damaged = false;
+	atomic_store(&repl->facts->files_damaged, false);
+	if (repl->slots == NULL)
+		repl_change_mode(repl, 0, SLOT_MODE_STALE_REFUSED);
+}
+
 static void
 finish_loading(struct repl_lcore *l)
 {
@@ -204,6 +213,7 @@ finish_loading(struct repl_lcore *l)
 		cluster_words_send(l->mailboxes, l->self, 0, &s->keys.open_slots, 1);
 	rdb_keys_free(&s->keys);
 	stream_restart(&repl->stream, s->offset);
+	end_damage(repl);
 	promise_load_data(l);
 	if (base_size > 0)
 		aof_adopt(l->persist, base_size);
