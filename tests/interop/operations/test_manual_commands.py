@@ -266,6 +266,20 @@ def test_undoing_a_mistake(kind, count):
         assert primary.journal().count("The append-only files were changed") == 2
 
 
+@SHARDS
+def test_accepting_changed_files(kind, count):
+    (accept,) = blocks("operate/append-only.md", "Accepting the files")
+    with Machines(count) as machines:
+        shard = shard_of(kind, machines)
+        fill(shard[0])
+        await_keys(shard)
+        stop_shard(shard)
+        shard[0].run("sed -i 's/{b}49/{b}48/' /var/lib/pollis/appendonlydir/*.incr.aof")
+        shard[0].run(accept)
+        start_shard(kind, shard)
+        await_keys(shard, KEYS - 1)
+
+
 @pytest.mark.timeout(1500)  # the first run builds the release
 @pytest.mark.parametrize("previous", PREVIOUS_RELEASES)
 def test_a_rolling_upgrade(previous):
@@ -417,7 +431,8 @@ def test_the_directives_of_the_examples_are_valid():
         *blocks("operate/dedicated-nic.md", "IPv6"), *blocks("operate/failover.md", "A lost host"),
         *blocks("operate/security.md", "One password"), *blocks("operate/security.md", "Users"),
         *blocks("operate/security.md", "Databases"), *blocks("operate/security.md", "Renaming and disabling commands"),
-        *blocks("operate/security.md", "Users from certificates")]
+        *blocks("operate/security.md", "Users from certificates"),
+        *(f"cluster-enabled yes\n{block}" for block in blocks("operate/durability.md", "Shards of two nodes"))]
     with Machines(1) as (machine,):
         for example in examples:
             machine.path("/tmp/example.conf").write_text(
