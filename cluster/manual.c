@@ -13,6 +13,8 @@
 #include "cluster/view.h"
 #include "proto/base/assert.h"
 
+#define TAKEOVER_SKIPPED_ELECTIONS 256 /* each can use one epoch for each shard */
+
 enum manual_refusal
 manual_decide(const struct cluster *c, enum manual_form form)
 {
@@ -66,7 +68,8 @@ allow_start(struct cluster *c, struct effects *out)
 	c->failover_wanted = true;
 }
 
-/* With sync-replication the epoch is always a new one, because it begins with another set. */
+/* With sync-replication the epoch is always a new one, because it begins with another set. The term
+ * must also exceed those that members win while they are cut off from us and from the voters. */
 static void
 take_over(struct cluster *c, struct effects *out)
 {
@@ -75,6 +78,9 @@ take_over(struct cluster *c, struct effects *out)
 	emit_trace(c, out, TRACE_TAKEOVER, 0, c->nodes[0].config_epoch);
 	if (node_is_replica(&c->nodes[0]))
 		election_take_over(c, c->nodes[0].config_epoch, out);
+	uint64_t skipped = (uint64_t)TAKEOVER_SKIPPED_ELECTIONS * (c->voter_count + 1);
+	if (c->consent.on && epoch_is_credible(c, c->live.current_epoch + skipped))
+		epoch_raise_current(c, c->live.current_epoch + skipped);
 	consent_start_afresh(c);
 }
 

@@ -561,6 +561,7 @@ place_node(struct reader *r, struct span line)
 		return NODES_FILE_MYSELF_TWICE;
 	r->myself_seen = true;
 	view_rename(r->c, 0, &id);
+	view_myself(r->c)->term = 0;
 	return NODES_FILE_OK;
 }
 
@@ -863,6 +864,18 @@ settle_epochs(const struct reader *r)
 	c->live.last_vote_epoch = r->last_vote_epoch;
 }
 
+/* In a file of release 0.2.0 our config epoch is our term. A peer's term was saved together with
+ * the current epoch in which we saw it, or with a later one. */
+static void
+settle_terms(struct cluster *c)
+{
+	struct node *me = view_myself(c);
+	if (c->config.sync_replication && node_is_primary(me) && me->term == 0)
+		me->term = me->config_epoch;
+	for (uint32_t i = 1; i < c->high; i++)
+		c->nodes[i].term_seen_in = c->live.current_epoch;
+}
+
 enum nodes_file_status
 nodes_file_read(struct cluster *c, struct span text, uint32_t *line)
 {
@@ -882,6 +895,7 @@ nodes_file_read(struct cluster *c, struct span text, uint32_t *line)
 		return status;
 	settle_shards(c);
 	settle_epochs(&r);
+	settle_terms(c);
 	persist_loaded(c);
 	consent_on_restart(c);
 	restart_begin(c);

@@ -3,6 +3,7 @@
 
 #include "cluster/emit.h"
 #include "cluster/epoch.h"
+#include "cluster/link.h"
 #include "cluster/role.h"
 #include "cluster/slots.h"
 #include "cluster/view.h"
@@ -261,12 +262,33 @@ term_on_claim(struct cluster *c, uint32_t sender, const struct bus_msg *msg, str
 		succeed(c, rival, sender, &head->slots);
 }
 
+/* Returns whether the UPDATE leaves it open which of our slots have left the shard. A stock node
+ * names only one new owner for each PING. And an UPDATE has no effect if we do not know that owner,
+ * or know its epoch already; then we have to hear the owner itself. */
+static bool
+disputes_our_slots(const struct cluster *c, uint32_t node, const struct bus_update *update)
+{
+	const struct node *me = &c->nodes[0];
+	if (update->config_epoch <= me->config_epoch || !overlap(&update->slots, &me->slots))
+		return false;
+	if (node == NODE_NONE)
+		return true;
+	const struct node *n = &c->nodes[node];
+	bool is_awaited = n->data_received_ms < c->recovery.role_ms && !node_has(n, NODE_FAIL);
+	return !view_same_shard(c, 0, node) &&
+	       (update->config_epoch > n->config_epoch || is_awaited);
+}
+
 /* An UPDATE names no term. But a node that has followed ours, and has taken an epoch since then,
  * must have won a later one. */
 bool
 term_on_update(struct cluster *c, const struct bus_update *update, struct effects *out)
 {
 	uint32_t node = view_find(c, &update->id);
+	if (disputes_our_slots(c, node, update)) {
+		c->term.asked_ms = c->now_ms + 1; /* its PING may be of this millisecond */
+		c->term.answered_ms = 0;
+	}
 	if (node == NODE_NONE || node == 0 || !c->consent.on || !is_in_mode(c, node))
 		return false;
 	struct node *n = &c->nodes[node];
@@ -330,9 +352,11 @@ answers_for(const struct cluster *c, uint32_t node)
 	return node_votes(&c->nodes[voter]) ? voter : NODE_NONE;
 }
 
-/* As many must answer as would have had to vote. Each needs a link on which to send UPDATE. */
+/* As many must answer as would have had to vote. Each needs a link on which to send UPDATE. One
+ * that has been silent for the node timeout may be open only at our end. A new link may be younger
+ * than the answer, so the quorum gets a second PING. */
 static bool
-poll_voters(struct cluster *c)
+poll_voters(struct cluster *c, struct effects *out)
 {
 	struct voter_set answered = {0};
 	uint32_t others = 0;
@@ -342,9 +366,12 @@ poll_voters(struct cluster *c)
 		others += voter == i;
 		if (voter == NODE_NONE || voter_set_has(&answered, voter))
 			continue;
-		if (n->acked_ms < c->term.asked_ms)
+		if (n->in != 0 && node_has(n, NODE_PFAIL | NODE_FAIL) && emit_has_room(c, out, 1) &&
+		    c->now_ms - n->data_received_ms > c->config.node_timeout_ms)
+			link_close_in(c, i, out);
+		if (n->acked_ms < greater(c->term.asked_ms, c->term.answered_ms))
 			n->ping_pending |= n->ping_sent_ms == 0;
-		else if (n->in != 0 && !node_has(n, NODE_PFAIL))
+		if (n->acked_ms >= c->term.asked_ms && n->in != 0 && !node_has(n, NODE_PFAIL))
 			voter_set_add(&answered, voter);
 	}
 	return answered.count == others || answered.count > (others + 1) / 2;
@@ -360,7 +387,7 @@ term_run(struct cluster *c, struct effects *out)
 		return;
 	}
 	t->asked_ms = t->asked_ms != 0 ? t->asked_ms : c->now_ms;
-	if (!poll_voters(c))
+	if (!poll_voters(c, out))
 		t->answered_ms = 0;
 	else if (t->answered_ms == 0)
 		t->answered_ms = c->now_ms;

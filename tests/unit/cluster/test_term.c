@@ -93,6 +93,89 @@ START_TEST(without_votes_a_winner_keeps_the_epoch_until_the_voters_answer)
 }
 END_TEST
 
+START_TEST(a_disputed_slot_makes_the_winner_ask_again)
+{
+	enum { UNKNOWN_OWNER, NEW_EPOCH, SILENT_OWNER, DISPUTES };
+	for (int dispute = 0; dispute < DISPUTES; dispute++) {
+		stand_without_votes(true);
+		struct node *owner = &h->c->nodes[node_fixture_add(h, 'z', NODE_PRIMARY)];
+		owner->config_epoch = dispute == SILENT_OWNER ? 'd' : 0;
+		owner->data_received_ms = dispute == SILENT_OWNER ? 0 : h->facts.now_ms;
+		node_fixture_settle(h);
+		for (unsigned i = 0; i < 2; i++)
+			h->c->nodes[voters[i]].acked_ms = h->facts.now_ms;
+		node_fixture_tick(h, 1);
+		node_fixture_frame(h, BUS_UPDATE, voters[0]);
+		h->msg.update = (struct bus_update){
+			.id = node_fixture_id(dispute == UNKNOWN_OWNER ? 'y' : 'z'),
+			.config_epoch = 'd',
+			.slots = slots_below(1)};
+		node_fixture_deliver(h, voters[0]);
+		owner->acked_ms = h->facts.now_ms;
+		node_fixture_tick(h, TERM_SETTLE_MS);
+		ck_assert_uint_eq(ME->config_epoch, EPOCH);
+		owner->acked_ms = h->facts.now_ms;
+		voters_answer(2);
+		ck_assert_uint_gt(ME->config_epoch, EPOCH);
+	}
+}
+END_TEST
+
+START_TEST(a_link_from_before_a_cut_brings_no_update)
+{
+	stand_without_votes(true);
+	failure_set_flags(h->c, voters[0], NODE_PFAIL);
+	h->c->nodes[voters[0]].data_received_ms = 0;
+	voters_answer(2);
+	ck_assert_uint_eq(ME->config_epoch, EPOCH);
+}
+END_TEST
+
+START_TEST(a_takeover_outranks_wins_that_it_has_not_seen)
+{
+	be_replica();
+	uint64_t known = h->c->live.current_epoch;
+	node_fixture_command(h, "CLUSTER FAILOVER TAKEOVER");
+	node_fixture_saved(h);
+	claims(sibling, known + 100, EPOCH, slots_below(100));
+	ck_assert(is_primary() && ME->slot_count == 100 && ME->config_epoch == known + 1);
+}
+END_TEST
+
+static void
+restart(void)
+{
+	static uint8_t text[8192];
+	uint32_t line;
+	size_t len = nodes_file_write(h->c, &h->facts, text, sizeof(text));
+	struct cluster_config config = h->c->config;
+	struct cluster *c = cluster_format(h->c, HAND_NODES, &config, 1, h->facts.now_ms);
+	ck_assert_int_eq(nodes_file_read(c, (struct span){text, len}, &line), NODES_FILE_OK);
+}
+
+START_TEST(a_restarted_primary_learns_of_its_successor_from_an_update)
+{
+	be_primary();
+	heartbeat(sibling, 'm');
+	node_fixture_deliver(h, sibling);
+	restart();
+	update_about(sibling, NEXT - 1, slots_below(100));
+	ck_assert(is_primary());
+	update_about(sibling, NEXT, slots_below(100));
+	ck_assert_uint_eq(ME->primary, sibling);
+}
+END_TEST
+
+START_TEST(in_a_file_without_terms_our_config_epoch_is_our_term)
+{
+	be_primary();
+	ME->term = 0;
+	restart();
+	claims(sibling, 'm' - 1, 'm' - 1, slots_below(100));
+	ck_assert(is_primary() && ME->term == 'm');
+}
+END_TEST
+
 START_TEST(a_member_of_the_last_release_makes_votes_necessary)
 {
 	stand_without_votes(false);
@@ -102,15 +185,10 @@ END_TEST
 
 START_TEST(terms_and_an_owed_epoch_survive_a_restart)
 {
-	static uint8_t text[8192];
-	uint32_t line;
 	uint64_t term = stand_without_votes(true);
-	size_t len = nodes_file_write(h->c, &h->facts, text, sizeof(text));
-	struct cluster_config config = h->c->config;
-	struct cluster *c = cluster_format(h->c, HAND_NODES, &config, 1, h->facts.now_ms);
-	ck_assert_int_eq(nodes_file_read(c, (struct span){text, len}, &line), NODES_FILE_OK);
-	ck_assert(ME->term == term && c->nodes[primary].term == EPOCH && c->term.owes_epoch);
-	ck_assert(!c->consent.leads);
+	restart();
+	ck_assert(ME->term == term && h->c->nodes[primary].term == EPOCH && h->c->term.owes_epoch);
+	ck_assert(!h->c->consent.leads);
 }
 END_TEST
 
@@ -277,6 +355,11 @@ int
 main(void)
 {
 	return RUN_CASES("term", without_votes_a_winner_keeps_the_epoch_until_the_voters_answer,
+			 a_disputed_slot_makes_the_winner_ask_again,
+			 a_link_from_before_a_cut_brings_no_update,
+			 a_takeover_outranks_wins_that_it_has_not_seen,
+			 a_restarted_primary_learns_of_its_successor_from_an_update,
+			 in_a_file_without_terms_our_config_epoch_is_our_term,
 			 a_member_of_the_last_release_makes_votes_necessary,
 			 terms_and_an_owed_epoch_survive_a_restart,
 			 a_deposed_primary_is_outbid_and_not_followed,
