@@ -63,11 +63,9 @@ await_roster(const struct episode *e, unsigned member, uint32_t members, uint32_
 		scheduler_sleep(LOOK_US);
 }
 
-/* P wants a new epoch only if it knows of a greater one. */
 static void
 bump_epoch(struct episode *e)
 {
-	shard_tell(e->shard, MEMBERS_MAX, "CLUSTER BUMPEPOCH");
 	scheduler_sleep(MESSAGE_US);
 	shard_bump(e->shard, e->p);
 }

@@ -94,6 +94,7 @@ deposed_bumps(struct episode *e)
 	scheduler_sleep(e->shard->lease_us / 2);
 	step_deafen(BIT(e->p));
 	step_await_write(e, e->r, 2 * e->shard->timeout_us);
+	shard_tell(e->shard, e->p, "CLUSTER BUMPEPOCH");
 	shard_bump(e->shard, e->p);
 	scheduler_sleep(e->shard->lease_us);
 }

@@ -281,10 +281,10 @@ shard_promise(const struct shard *s, unsigned member)
 void
 shard_bump(struct shard *s, unsigned member)
 {
-	shard_tell(s, member, "CLUSTER BUMPEPOCH");
 	struct cluster *c = s->hosts[member].alive ? s->hosts[member].node.cluster->cluster : NULL;
 	if (c != NULL && c->consent.on && c->consent.leads)
 		c->consent.wanted_ms = c->now_ms;
+	shard_tell(s, member, "CLUSTER SAVECONFIG"); /* its next step comes at once */
 }
 
 bool

@@ -72,7 +72,7 @@ bool shard_is_calm(const struct shard *s);
 uint64_t shard_reached(struct shard *s, unsigned member);
 /* Waits until the mode is in force at all members, or at none. They must run. */
 void shard_await_mode(const struct shard *s, bool on);
-/* A primary takes a config epoch, and asks for a term as it does when a replica has refused it. */
+/* A primary asks for a new term, as it does when a replica has refused it. */
 void shard_bump(struct shard *s, unsigned member);
 /* Returns a member's promise, or the last one that it had. */
 uint64_t shard_promise(const struct shard *s, unsigned member);
