@@ -78,6 +78,17 @@ partner_is_absent(const struct cluster *c)
 	return node_has(&c->nodes[node], NODE_PFAIL | NODE_FAIL) || !view_same_shard(c, 0, node);
 }
 
+/* A primary that hands over at its shutdown runs on for its clients, but never connects to us. The
+ * time limit excludes our later terms, which leave the cause as it is. */
+static bool
+replica_shuts_down(const struct cluster *c)
+{
+	const struct sync_report *report = &c->facts->sync;
+	return c->election.cause == FAILOVER_SHUTDOWN_HANDOVER &&
+	       c->now_ms < c->election.began_ms + c->config.manual_failover_timeout_ms &&
+	       report->roster.since.offset == 0 && !report->committed;
+}
+
 /* A node that stops in order sends no notice, but closes its links. */
 static bool
 replica_is_gone(const struct cluster *c)
@@ -85,7 +96,8 @@ replica_is_gone(const struct cluster *c)
 	uint32_t node = view_find(c, partner_id(c));
 	const struct node *n = node != NODE_NONE ? &c->nodes[node] : NULL;
 	bool has_ended = n == NULL || n->crash.at_ms != 0 || (!n->out_up && n->in == 0);
-	return c->facts->sync.replica_is_late || (c->facts->sync.starves && has_ended);
+	return c->facts->sync.replica_is_late || (c->facts->sync.starves && has_ended) ||
+	       replica_shuts_down(c);
 }
 
 /* Consent is better, because it keeps both copies. It is expected of a primary that has given up
@@ -222,6 +234,15 @@ score(const struct cluster *c, uint32_t node, uint32_t partner)
 	return ours < theirs ? ours * DISTANCE_COUNT + theirs : theirs * DISTANCE_COUNT + ours;
 }
 
+/* Members in two zones are meant to survive the loss of either, which needs a third zone. */
+static bool
+is_apart(const struct cluster *c, uint32_t node, uint32_t partner)
+{
+	enum distance members =
+		location_distance(c->config.location, c->nodes[partner].candidate.location);
+	return score(c, node, partner) / DISTANCE_COUNT >= greater(members, DISTANCE_OTHER_MACHINE);
+}
+
 /* Returns one of the best candidates with at least this score, or NODE_NONE. The hash differs from
  * node to node, which spreads the shards over the arbiters. */
 static uint32_t
@@ -317,8 +338,7 @@ provide(struct cluster *c, struct effects *out)
 	t->orders.wanted = held != NULL ? *held : (struct tiebreak){0};
 	t->orders.is_coming =
 		held == NULL && is_creating(c) && c->now_ms < t->lacking_ms + TIEBREAK_CREATE_MS;
-	t->orders.is_apart =
-		held != NULL && score(c, view_find(c, &held->arbiter), partner) >= DISTANCE_COUNT;
+	t->orders.is_apart = held != NULL && is_apart(c, view_find(c, &held->arbiter), partner);
 }
 
 /* A replica collects locations too, because it needs them as soon as it takes over. */

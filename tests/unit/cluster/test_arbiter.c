@@ -199,6 +199,28 @@ START_TEST(a_primary_that_hears_nothing_does_not_claim)
 }
 END_TEST
 
+START_TEST(a_successor_does_not_wait_for_a_primary_that_shuts_down)
+{
+	static const struct {
+		enum failover_cause cause;
+		bool has_connected, claims;
+	} cases[] = {{FAILOVER_SHUTDOWN_HANDOVER, false, true},
+		     {FAILOVER_SHUTDOWN_HANDOVER, true, false},
+		     {FAILOVER_MANUAL, false, false}};
+	for (unsigned i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		be_primary();
+		have_tiebreak();
+		h->c->config.sync_alone = true;
+		h->c->election.cause = cases[i].cause;
+		h->c->election.began_ms = h->facts.now_ms;
+		report->committed = cases[i].has_connected;
+		node_fixture_tick(h, 1);
+		answers(voters[0], ARBITER_CHECK, NUMBER, TIEBREAK_OPEN);
+		ck_assert(is_asked(voters[0], ARBITER_CLAIM) == cases[i].claims);
+	}
+}
+END_TEST
+
 static void
 locate(uint32_t node, struct location at)
 {
@@ -227,6 +249,27 @@ START_TEST(the_arbiter_is_far_from_both_members)
 }
 END_TEST
 
+START_TEST(an_arbiter_in_the_zone_of_only_one_member_is_not_apart)
+{
+	/* We are at {1, 1}. */
+	static const struct {
+		struct location replica, arbiter;
+		bool is_apart;
+	} cases[] = {{{2, 2}, {3, 3}, true}, {{2, 2}, {1, 3}, false}, {{2, 2}, {2, 3}, false},
+		     {{1, 2}, {1, 3}, true}, {{1, 2}, {1, 2}, false}, {{1, 1}, {1, 1}, false}};
+	for (unsigned i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		be_primary();
+		have_tiebreak();
+		h->c->config.sync_alone = true;
+		h->c->config.location = (struct location){1, 1};
+		locate(sibling, cases[i].replica);
+		locate(voters[0], cases[i].arbiter);
+		node_fixture_tick(h, CLUSTER_TICK_MS);
+		ck_assert(orders->tiebreaks.is_apart == cases[i].is_apart);
+	}
+}
+END_TEST
+
 START_TEST(a_shard_with_an_older_replica_has_no_arbiter)
 {
 	be_primary();
@@ -250,5 +293,7 @@ main(void)
 		malformed_messages_are_refused, only_the_whole_winner_of_the_tiebreak_leads_alone,
 		a_primary_uses_only_a_tiebreak_that_its_replica_has_saved,
 		a_primary_that_hears_nothing_does_not_claim, the_arbiter_is_far_from_both_members,
+		a_successor_does_not_wait_for_a_primary_that_shuts_down,
+		an_arbiter_in_the_zone_of_only_one_member_is_not_apart,
 		a_shard_with_an_older_replica_has_no_arbiter);
 }
