@@ -268,13 +268,16 @@ advance(struct migration_lcore *l, bool in_barrier, uint64_t now_us)
 		gather(l, now_us);
 		if (r->state == EXPORT_GRANTED)
 			give_turn(r, now_us);
+		if (in_barrier && hold_is_outdated(r))
+			hold_follow_owner(l);
 		struct export_step step = export_decide(r->state, &r->facts);
 		bool due = step.state != r->state;
 		r->wants_barrier = due && !in_barrier &&
 				   (export_state_needs_barrier(step.state) ||
 				    (step.state == EXPORT_GRANTED && r->facts.commits));
+		r->wants_barrier |= hold_is_outdated(r);
 		if (!due || r->wants_barrier)
-			return moved || due;
+			return moved || r->wants_barrier;
 		enter(l, step, now_us);
 		moved = true;
 	}
@@ -380,9 +383,11 @@ export_cancel(struct migration_lcore *l, struct job *job)
 void
 export_flushed(struct migration_lcore *l)
 {
+	const struct job *granted = run_of(l)->state == EXPORT_GRANTED ? run_of(l)->job : NULL;
 	struct job *job;
 	TAILQ_FOREACH (job, &l->node->jobs.list, link)
-		if (job->direction == JOB_EXPORT && job->outcome == JOB_RUNNING && !job->on_primary)
+		if (job->direction == JOB_EXPORT && job->outcome == JOB_RUNNING &&
+		    !job->on_primary && job != granted)
 			end_early(l, job, END_FLUSHED);
 }
 

@@ -107,6 +107,21 @@ hold_begin(struct migration_lcore *l)
 		r->facts.fault = END_NO_MEMORY;
 }
 
+bool
+hold_is_outdated(const struct export_run *r)
+{
+	return r->state == EXPORT_GRANTED && r->held.all_writes != (r->left_us == 0);
+}
+
+void
+hold_follow_owner(struct migration_lcore *l)
+{
+	struct export_run *r = run_of(l);
+	r->held.all_writes = r->left_us == 0;
+	RANGES_FOREACH (slot, r->job->ranges)
+		keyspace_hide_slot(server_keys(l->repl->server), (uint16_t)slot, r->left_us != 0);
+}
+
 /* A replica's keys are its primary's business. */
 static bool
 has_gone(const struct migration_lcore *l, unsigned slot)

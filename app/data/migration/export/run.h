@@ -129,3 +129,7 @@ void hold_narrow(struct migration_lcore *l);
 void hold_end(struct migration_lcore *l);
 /* Appends the record of the grant, inside a barrier. It sets r->announced, or a fault. */
 void hold_announce(struct migration_lcore *l);
+/* While our view has other owners for the granted slots, their keys are hidden, and writes without
+ * keys run. The first returns whether the second has to apply that, inside a barrier. */
+bool hold_is_outdated(const struct export_run *r);
+void hold_follow_owner(struct migration_lcore *l);
