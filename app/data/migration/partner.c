@@ -128,19 +128,37 @@ is_left_out(const struct partner *p, const struct peer *member, uint32_t leader)
 		rank_of(member) < rank_of(&latest));
 }
 
+/* Nobody replaces a failed primary without slots, except its members with sync-replication. Such a
+ * node is what remains when the live nodes of a shard have followed its last slots. */
+static bool
+is_deserted(const struct partner *p, uint32_t index, const struct peer *primary)
+{
+	struct peer peer;
+	if (!primary->has_failed || primary->has_slots)
+		return false;
+	if (!p->inquiry.lcore->repl->node->lossless.on)
+		return true;
+	for (uint32_t i = 1; i < atomic_load(&peers_of(p)->count); i++)
+		if (peers_get(peers_of(p), i, &peer) && peer.primary == index)
+			return false;
+	return true;
+}
+
 struct agreements
 partner_agreements(struct partner *p, uint64_t since_us, uint64_t now_us)
 {
 	const struct repl *repl = p->inquiry.lcore->repl->node;
 	struct handover *h = &repl->facts->handover;
-	struct agreements all = {AGREED_BY_ALL, AGREED_BY_ALL, false};
+	struct agreements all = {.ours = AGREED_BY_ALL, .theirs = AGREED_BY_ALL};
 	struct peer peer;
 	uint32_t primary = partner_primary(p, &peer);
 	bool probes = now_us >= p->probe_at_us;
 	if (!partner_is_gone(p, now_us) && primary == PEER_NONE)
 		all.theirs = AGREED_BY_NONE;
+	all.has_leader = primary != PEER_NONE && !is_deserted(p, primary, &peer);
 	for (uint32_t i = 0; i < atomic_load(&peers_of(p)->count); i++) {
-		bool leads = i == 0 || i == primary, is_ours = partner_is_ours(p, i);
+		bool leads = i == 0 || (i == primary && all.has_leader);
+		bool is_ours = partner_is_ours(p, i);
 		if ((!is_ours && !partner_has(p, i)) || !peers_get(peers_of(p), i, &peer) ||
 		    peer.agreed_ms > since_us / 1000)
 			continue;

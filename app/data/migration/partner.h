@@ -24,12 +24,13 @@ struct partner {
 };
 
 /* Who has saved the owners that our view has (cluster/agreement.h). Nodes that have failed or been
- * replaced do not count, except for the latest primary. */
+ * replaced do not count, except for the latest primary while another can replace it. */
 enum agreement { AGREED_BY_NONE, AGREED_BY_PRIMARY, AGREED_BY_ALL };
 
 struct agreements {
 	enum agreement ours, theirs;
 	bool omits_theirs; /* one of their nodes has not agreed, and does not count */
+	bool has_leader;   /* they have a primary that counts */
 };
 
 /* Begins on lcore l, inside a barrier. shard may be NULL. End it by partner_hang_up(). */

@@ -25,6 +25,7 @@ describe(const struct node *n, bool other_port, struct peer *out)
 	out->port = node_client_port(n, other_port);
 	out->primary = n->primary;
 	out->is_primary = node_is_primary(n);
+	out->has_slots = n->slot_count > 0;
 	out->has_failed = node_has(n, NODE_FAIL);
 	out->no_failover = node_has(n, NODE_NOFAILOVER);
 }

@@ -25,7 +25,7 @@ struct peer {
 	char ip[BUS_IP_LEN]; /* an address or a name; empty: not known */
 	uint16_t port;       /* for clients; the one for TLS if tls-replication is set */
 	uint32_t primary;    /* the index of its primary; PEER_NONE: none, or not known */
-	bool is_primary, has_failed, no_failover, sync_replication;
+	bool is_primary, has_slots, has_failed, no_failover, sync_replication;
 	bool was_heard; /* since our start; until then sync_replication is not known */
 };
 

@@ -127,6 +127,17 @@ take_back(struct export_run *r, uint64_t now_us)
 	}
 }
 
+/* The record may come from an old file, and some of its slots may have moved back since. */
+static unsigned
+slot_in_question(const struct export_run *r)
+{
+	if (r->facts.owner == OWNER_UNCLEAR)
+		RANGES_FOREACH (slot, r->job->ranges)
+			if (slot_owner(r->lcore->node->slots, slot) == 0)
+				return slot;
+	return r->job->ranges.at[0].first;
+}
+
 void
 give_turn(struct export_run *r, uint64_t now_us)
 {
@@ -143,9 +154,9 @@ give_turn(struct export_run *r, uint64_t now_us)
 	if (!f->commits && !f->is_final)
 		return;
 	f->target_is_gone = partner_is_gone(&r->partner, now_us) && f->pause_is_over;
-	const char *answer = r->grant_is_out ? partner_ask(&r->partner, r->job,
-							   r->job->ranges.at[0].first, now_us)
-					     : NULL;
+	const char *answer = r->grant_is_out
+				     ? partner_ask(&r->partner, r->job, slot_in_question(r), now_us)
+				     : NULL;
 	f->declined |= answer != NULL && strcmp(answer, "+" OUTCOME_FAILED) == 0;
 	if (f->commits)
 		take_back(r, now_us);

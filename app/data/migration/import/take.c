@@ -188,6 +188,7 @@ settle(struct migration_lcore *l, struct import *im)
 		if (agreed.ours != AGREED_BY_ALL || agreed.theirs != AGREED_BY_ALL)
 			return;
 		if (agreed.omits_theirs && !im->has_outbid) {
+			im->source_leads |= !agreed.has_leader; /* nobody could answer */
 			outbid_absent(l, im);
 			return;
 		}
