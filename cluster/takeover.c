@@ -10,15 +10,28 @@
 #include "proto/base/assert.h"
 #include "proto/base/elapsed.h"
 
-#define MEMBERS_MS   10 /* the voters are asked if our shard has not answered in this time */
-#define VOTER_ROUNDS 2  /* an UPDATE comes on another link than the first PONG */
-#define BACK_EPOCHS  16 /* T5: so many for each voter, whose elections skip epochs */
+#define MEMBERS_MS    10 /* the voters are asked if our shard has not answered in this time */
+#define VOTER_ROUNDS  2  /* an UPDATE comes on another link than the first PONG */
+#define BACK_EPOCHS   16 /* T5: so many for each voter, whose elections skip epochs */
+#define SPREAD_EPOCHS 4  /* a repeated claim draws one of so many */
+
+/* The shards of concurrent handovers would take equal epochs, and each collision lets a source win
+ * its slots back on the bus. They could go on in step for ever. */
+static void
+avoid_collision(struct cluster *c)
+{
+	uint64_t last_ms = c->takeover.asked_ms;
+	if (last_ms != 0 && elapsed(last_ms, c->now_ms) < c->config.node_timeout_ms)
+		epoch_raise_current(c, c->live.current_epoch + prng_below(&c->prng, SPREAD_EPOCHS));
+}
 
 void
 takeover_begin(struct cluster *c, const struct takeover_request *request)
 {
 	ASSERT(c->takeover.state == TAKEOVER_NONE || takeover_is_over(c->takeover.state));
 	epoch_raise_current(c, request->source_epoch);
+	if (request->kind == TAKEOVER_PREPARED)
+		avoid_collision(c);
 	c->takeover = (struct takeover){TAKEOVER_WAITING, c->live.current_epoch, *request,
 					.asked_ms = c->now_ms};
 }

@@ -123,6 +123,22 @@ START_TEST(each_takeover_has_an_epoch_of_its_own)
 }
 END_TEST
 
+START_TEST(repeated_claims_do_not_raise_the_epoch_in_equal_steps)
+{
+	uint64_t steps = 0;
+	begin();
+	for (unsigned slot = 10; slot < 20; slot++) {
+		uint64_t known = h->c->live.current_epoch;
+		ck_assert_int_eq(ask_as(TAKEOVER_PREPARED, slot, slot, UINT64_MAX),
+				 TAKEOVER_SAVING);
+		node_fixture_saved(h);
+		ck_assert_uint_gt(h->c->nodes[0].config_epoch, known);
+		steps |= UINT64_C(1) << (h->c->nodes[0].config_epoch - known);
+	}
+	ck_assert_int_gt(__builtin_popcountll(steps), 2);
+}
+END_TEST
+
 START_TEST(the_new_epoch_is_above_one_that_the_source_has_told)
 {
 	struct takeover_request request = {.source = node_fixture_id('b'),
@@ -304,6 +320,7 @@ main(void)
 		a_slot_that_returns_during_the_save_of_its_loss_waits_for_the_next_save,
 		a_manual_failover_gets_its_offset_together_with_the_claimed_slots,
 		a_claim_that_is_saved_too_late_is_withdrawn, each_takeover_has_an_epoch_of_its_own,
+		repeated_claims_do_not_raise_the_epoch_in_equal_steps,
 		the_new_epoch_is_above_one_that_the_source_has_told, a_refusal_claims_nothing,
 		a_member_that_asks_with_a_moved_slot_is_told_its_owner,
 		a_late_claim_waits_for_the_replicas_and_spares_a_third_shard,
