@@ -14,6 +14,7 @@
 #include "tests/sim/node/chaos/stops.h"
 #include "tests/sim/node/env.h"
 #include "tests/sim/node/excuses.h"
+#include "tests/sim/node/members.h"
 
 #define ASK_US      (10 * SECOND)
 #define RESUMES_MAX 4
@@ -62,6 +63,9 @@ excuse_by_absence(unsigned down)
 		bool is_sync = plan_has(SYNC_REPLICATION) && HAS(plan.serving, primary);
 		unsigned left = shard & ~down &
 				(is_sync ? stops_intact_nodes() & copies_members(primary) : ~0u);
+		if (is_sync) /* a node that has just joined may still be a spare */
+			left &= facts[primary].siblings |
+				members_among(run.hosts, shard & copies_running());
 		FOR_EACH (node, is_sync ? 0 : left)
 			left &= facts[node].synced_with == primary ? ~0u : ~BIT(node);
 		if (is_sync && left != 0 && arbiters_must_serve(first_of(left)))
