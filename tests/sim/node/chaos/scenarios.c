@@ -413,6 +413,10 @@ crossing_moves_stop(void)
 {
 	for (unsigned slot = 0; slot < 3; slot++)
 		reshard_start(slot, (slot + 1) % 3 * plan.members, MOVE_VALKEY, 6);
+	for (unsigned seconds = 0; seconds < 60 && reshard_running() != 0; seconds++)
+		run_sleep(SECOND);
+	if (reshard_running() != 0)
+		violate("18 moves without a fault take more than a minute");
 }
 
 static void
