@@ -102,12 +102,14 @@ def lose_host(lab, fault, old, new):
 
 
 def await_beats(lab, primary):
-    """A replica suspects nothing before an exchange of beats, which no counter shows."""
-    def sent():
-        return int(lab.info(primary).get("cluster_stats_messages_module_sent", 0))
+    """A replica suspects nothing before a beat that follows a prompt echo. After a cut, one of the two
+    links may still wait for a retransmission, so this counts what arrives on each, in turns."""
+    def received(who):
+        return int(lab.info(who).get("cluster_stats_messages_module_received", 0))
 
-    before = sent()
-    wait_until(lambda: sent() >= before + 4, f"{primary} sends beats")
+    for who in (primary, PRIMARY + REPLICA - primary) * 4:
+        before = received(who)
+        wait_until(lambda: received(who) > before, f"{who} gets a beat or an echo")
 
 
 def test_a_lost_host_is_replaced_and_acknowledges_no_later_write():
