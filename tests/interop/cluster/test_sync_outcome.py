@@ -16,7 +16,7 @@ def test_an_error_of_the_target_does_not_end_the_pause():
         ask(source, "SET", tag_of(SLOT), 1)
         ask(source, "DEBUG", "DROP-CLUSTER-PACKET-FILTER", -2)
         site.begin(REDIS, source, target, SLOT, SLOT)
-        site.reaches(target, "completed", REDIS)
+        site.wait(lambda: ask(target, "INCR", tag_of(SLOT)), "the target serves")
         with Connection(site.lab.address(target), WAIT_S) as admin:
             admin.call("CONFIG", "SET", "maxclients", 1)
             site.wait(lambda: int(fields(admin.call("INFO", "stats"))["rejected_connections"]) > 0,
@@ -25,5 +25,6 @@ def test_an_error_of_the_target_does_not_end_the_pause():
             admin.call("CONFIG", "SET", "maxclients", 64)
         ask(source, "DEBUG", "DROP-CLUSTER-PACKET-FILTER", -1)
         ask(source, "DEBUG", "CLUSTERLINK", "KILL", "ALL", site.ids[target])  # a new link begins with a PING
-        site.reaches(source, "completed", REDIS)
-        check(site.wait(lambda: ask(target, "GET", tag_of(SLOT)), "the target serves") == b"1", "the key has moved")
+        for who in (source, target):
+            site.reaches(who, "completed", REDIS)
+        check(site.wait(lambda: ask(target, "GET", tag_of(SLOT)), "the target serves") == b"2", "both writes remain")

@@ -11,6 +11,7 @@
 
 #include "app/data/repl/replica/promise.h"
 #include "app/data/repl/replica/sync_state.h"
+#include "app/sys/threads/ipc/mail.h"
 #include "proto/base/prng.h"
 #include "tests/unit/app/db/cmd/server_fixture.h"
 #include "tests/unit/runner.h"
@@ -127,6 +128,13 @@ void
 repl_wake_senders(const struct repl_lcore *l)
 {
 	(void)l;
+}
+
+bool
+mail_is_backed_up(const struct mailboxes *mailboxes, unsigned from, unsigned to)
+{
+	(void)mailboxes, (void)from, (void)to;
+	return false;
 }
 
 void
