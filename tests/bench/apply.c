@@ -20,6 +20,7 @@
 #include "app/data/repl/replica/sync_state.h"
 #include "app/db/cmd/command.h"
 #include "app/db/cmd/commands.h"
+#include "app/sys/threads/ipc/mail.h"
 #include "proto/base/prng.h"
 #include "proto/resp/parser.h"
 
@@ -73,6 +74,13 @@ void
 repl_wake_senders(const struct repl_lcore *l)
 {
 	(void)l;
+}
+
+bool
+mail_is_backed_up(const struct mailboxes *mailboxes, unsigned from, unsigned to)
+{
+	(void)mailboxes, (void)from, (void)to;
+	return false;
 }
 
 void
