@@ -82,6 +82,14 @@ persist_is_pending(const struct cluster *c)
 	       !persist_role_is_durable(c);
 }
 
+/* The other nodes count a voter in their quorum, so it must not forget that it is one. */
+static bool
+becomes_voter(const struct cluster *c)
+{
+	static const struct slot_bitmap none;
+	return node_votes(&c->nodes[0]) && memcmp(&c->durable.slots, &none, sizeof(none)) == 0;
+}
+
 /* Returns whether the live state has a change that must survive a power failure. */
 static bool
 needs_fsync(const struct cluster *c)
@@ -91,7 +99,7 @@ needs_fsync(const struct cluster *c)
 	       live->config_epoch != durable->config_epoch || live->term != durable->term ||
 	       live->last_vote_epoch != durable->last_vote_epoch ||
 	       live->promise != durable->promise || !roster_equal(&live->mark, &durable->mark) ||
-	       !node_id_equal(&live->replica_of, &durable->replica_of);
+	       !node_id_equal(&live->replica_of, &durable->replica_of) || becomes_voter(c);
 }
 
 static enum save_kind

@@ -9,11 +9,11 @@
  *     one under way has ended.
  * P2  A frame that reveals a decision carries the number of a save that contains it;
  *     saves are numbered 1, 2, 3 ...
- * P3  A new epoch, vote or role of ours, and whatever an operator asks for, counts when it is on
- *     disk. Owners of slots and their marks (importing, migrating) need only outlive the process:
- *     an operator moves thousands of slots, one after the other, and Redis does not fsync for those
- *     either. A power failure may take back the last second of them. What else changes, as a peer's
- *     address, may be written later.
+ * P3  A new epoch, vote or role of ours, our first slot, and whatever an operator asks for, counts
+ *     when it is on disk. Other owners of slots and their marks (importing, migrating) need only
+ *     outlive the process: an operator moves thousands of slots, one after the other, and Redis
+ *     does not fsync for those either. A power failure may take back the last second of them. What
+ *     else changes, as a peer's address, may be written later.
  *
  * Redis writes and fsyncs at the end of an event loop turn, before it writes to any socket
  * (clusterBeforeSleep()). That gives the same order, but its heartbeats wait too.

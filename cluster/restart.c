@@ -419,6 +419,18 @@ note_damage(struct cluster *c)
 	}
 }
 
+/* Y4. We may learn of a voter that our file lacks. */
+static void
+note_quorum(struct cluster *c)
+{
+	struct restart *r = &c->restart;
+	bool is_heard = other_voters_heard(c) + node_votes(&c->nodes[0]) >= view_quorum(c);
+	if (is_heard && r->quorum_ms == 0)
+		r->quorum_ms = c->now_ms;
+	else if (!is_heard && r->state == RESTART_LISTENING)
+		r->quorum_ms = 0;
+}
+
 void
 restart_run(struct cluster *c, struct effects *out)
 {
@@ -440,8 +452,7 @@ restart_run(struct cluster *c, struct effects *out)
 		r->loaded = position_own(c);
 	}
 	bool votes = node_votes(&c->nodes[0]);
-	if (r->quorum_ms == 0 && other_voters_heard(c) + votes >= view_quorum(c))
-		r->quorum_ms = c->now_ms;
+	note_quorum(c);
 	repeat_fail(c, out);
 	if (must_yield && !votes && r->state == RESTART_DECIDED && has_best_copy(c)) {
 		consent_start_afresh(c);

@@ -345,6 +345,24 @@ may_be_unknown_successor(const struct cluster *c, uint32_t node, const struct sl
 	       memcmp(claimed, &c->nodes[primary].slots, sizeof(*claimed)) == 0;
 }
 
+/* A target that has the greatest epoch takes a slot without a new one. If we have restarted before
+ * we saved that, and the target is down, only other nodes can tell us. */
+static enum update_refusal
+recall_export(struct cluster *c, uint32_t node, const struct bus_update *update,
+	      struct effects *out)
+{
+	const struct node *n = &c->nodes[node], *me = &c->nodes[0];
+	if (c->restart.state == RESTART_DECIDED || n->offset_ms != 0 || !node_is_primary(n) ||
+	    n->config_epoch <= me->config_epoch || view_same_shard(c, 0, node))
+		return UPDATE_NOTHING_NEW;
+	struct slot_bitmap claimed = n->slots;
+	for (unsigned byte = 0; byte < SLOT_BITMAP_SIZE; byte++)
+		claimed.bytes[byte] |= update->slots.bytes[byte] & me->slots.bytes[byte];
+	emit_trace(c, out, TRACE_UPDATE_TAKEN, node, update->config_epoch);
+	slots_claimed(c, node, update->config_epoch, &claimed, out);
+	return UPDATE_TAKEN;
+}
+
 enum update_refusal
 slots_on_update(struct cluster *c, uint32_t sender, const struct bus_update *update,
 		struct effects *out)
@@ -355,8 +373,10 @@ slots_on_update(struct cluster *c, uint32_t sender, const struct bus_update *upd
 	if (node == 0)
 		return take_imported(c, sender, &update->slots, out);
 	struct node *n = &c->nodes[node];
-	if (update->config_epoch <= n->config_epoch || node_has(n, NODE_HANDSHAKE))
+	if (update->config_epoch < n->config_epoch || node_has(n, NODE_HANDSHAKE))
 		return UPDATE_NOTHING_NEW;
+	if (update->config_epoch == n->config_epoch)
+		return recall_export(c, node, update, out);
 	if (may_be_unknown_successor(c, node, &update->slots))
 		return UPDATE_SHARD_UNKNOWN;
 	epoch_raise_node(c, node, update->config_epoch);

@@ -160,6 +160,26 @@ START_TEST(an_unsaved_import_gives_way_to_the_successor)
 }
 END_TEST
 
+START_TEST(a_restarted_source_learns_of_a_target_that_took_no_new_epoch)
+{
+	for (unsigned restarts = 0; restarts < 2; restarts++) {
+		begin();
+		uint32_t target = node_fixture_primary(h, 'z', 1, 0);
+		h->c->config.restart_handover = true;
+		h->c->restart.state = restarts ? RESTART_LISTENING : RESTART_DECIDED;
+		hear(source, 0);
+		ck_assert((h->c->restart.quorum_ms != 0) == restarts);
+		node_fixture_frame(h, BUS_UPDATE, source);
+		h->msg.update =
+			(struct bus_update){.id = node_fixture_id('z'), .config_epoch = 'z'};
+		slot_bitmap_set(&h->msg.update.slots, 9, true);
+		node_fixture_deliver(h, source);
+		ck_assert_uint_eq(h->c->owner[9], restarts ? target : 0);
+		ck_assert_uint_eq(h->c->restart.quorum_ms, 0); /* two of four voters */
+	}
+}
+END_TEST
+
 /* Returns our primary. */
 static uint32_t
 begin_as_replica(void)
@@ -226,5 +246,6 @@ main(void)
 			 within_a_shard_the_primary_that_serves_wins_a_collision,
 			 an_unsaved_import_gives_way_to_the_successor,
 			 a_winner_ends_the_import_that_its_primary_had_ended,
-			 a_winner_outbids_a_predecessor_that_wakes_up_with_the_same_epoch);
+			 a_winner_outbids_a_predecessor_that_wakes_up_with_the_same_epoch,
+			 a_restarted_source_learns_of_a_target_that_took_no_new_epoch);
 }

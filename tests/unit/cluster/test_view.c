@@ -141,6 +141,8 @@ saved_as(struct node_fixture *h)
 START_TEST(slots_need_no_fsync_and_epochs_votes_and_roles_do)
 {
 	struct node_fixture *h = node_fixture_new();
+	slots_assign(h->c, 0, 0, h->out); /* the first one makes us a voter */
+	ck_assert_int_eq(saved_as(h), SAVE_SYNCED);
 	node_fixture_primary(h, 'm', 0, 9);
 	uint32_t b = node_fixture_primary(h, 'b', 10, 19);
 	node_fixture_settle(h);
