@@ -36,13 +36,16 @@ has_failed_over(unsigned nodes)
 
 /* ---- slots that move ---- */
 
-/* While a slot is open, its key can be on both shards, or on the one that is not asked. */
+/* While a slot is open, its key can be on both shards, or on the one that is not asked. A
+ * stock source deletes its copy when it hears the claim. */
 static bool
 is_in_open_slot(const struct loss *l)
 {
 	unsigned elsewhere = (l->copies.holders | l->copies.ended) & ~facts[l->node].siblings;
+	unsigned by_stock =
+		l->copies.discarded & l->move->sources & plan.stock & ~facts[l->node].siblings;
 	return l->move->kind == MOVE_CLASSIC && reshard_was_disturbed(l->slot) &&
-	       (elsewhere != 0 || HAS(l->move->dropped, l->copies.owner));
+	       (elsewhere != 0 || HAS(l->move->dropped | by_stock, l->copies.owner));
 }
 
 /* ---- within a shard ---- */
@@ -79,8 +82,7 @@ excuse_by_restart(const struct loss *l, unsigned node)
 		return NO_EXCUSE;
 	if (survivors == 0)
 		return UNSAVED_WRITE;
-	if (heard == 0 || HAS(plan.stock, node) || faults_struck_after(SILENCES, booted_us) != 0 ||
-	    (l->move->is_first_slot && has_had(BIT(node), POWER_FAILURES)))
+	if (heard == 0 || HAS(plan.stock, node) || faults_struck_after(SILENCES, booted_us) != 0)
 		return REPLICA_OVERWRITTEN;
 	return NO_EXCUSE;
 }

@@ -53,14 +53,17 @@ show_nodes(void)
 /* ---- excuses ---- */
 
 /* A failover needs a majority of the primaries, and a replica whose data is recent. A synchronous
- * shard needs only two such members. */
+ * shard needs only two such members. One without slots can stop only those that it is moving. */
 static enum excuse
-excuse_by_absence(unsigned down)
+excuse_by_absence(unsigned down, unsigned stopped)
 {
 	unsigned voters = copies_voters();
-	FOR_EACH (primary, voters) {
+	FOR_EACH (primary, copies_primaries()) {
 		unsigned shard = copies_shard(primary) | facts[primary].siblings;
 		bool is_sync = plan_has(SYNC_REPLICATION) && HAS(plan.serving, primary);
+		if (!HAS(voters, primary) && (!is_sync || facts[primary].has_slots ||
+					      (stopped & ~reshard_undecided(shard)) != 0))
+			continue;
 		unsigned left = shard & ~down &
 				(is_sync ? stops_intact_nodes() & copies_members(primary) : ~0u);
 		if (is_sync) /* a node that has just joined may still be a spare */
@@ -86,7 +89,7 @@ check_service_without(unsigned down)
 	unsigned stopped = await_service();
 	if (stopped == 0)
 		return;
-	enum excuse why = excuse_by_absence(down);
+	enum excuse why = excuse_by_absence(down, stopped);
 	FOR_EACH (slot, why == NO_EXCUSE ? stopped : 0)
 		if (moves[slot].kind == MOVE_CLASSIC && reshard_was_disturbed(slot))
 			stopped &= ~BIT(slot);

@@ -196,7 +196,6 @@ choose_ends(struct move *m, unsigned slot, unsigned target)
 	m->sources = copies_shard(source);
 	m->targets = copies_shard(target);
 	m->ends |= m->sources | m->targets;
-	m->is_first_slot = HAS(empty, target);
 	env_say("---- slot %u moves from n%u to n%u", slots[slot].number, source, target);
 	return true;
 }

@@ -11,7 +11,6 @@ extern struct move {
 	unsigned source, target;   /* of its last move */
 	unsigned sources, targets; /* the shards of those two */
 	unsigned ends;             /* the shards of all its moves */
-	bool is_first_slot;        /* of the target */
 	unsigned others;           /* slots of the same job */
 	unsigned dropped; /* nodes whose keys were given up, because the owner had them too */
 	unsigned left;
