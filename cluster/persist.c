@@ -82,12 +82,16 @@ persist_is_pending(const struct cluster *c)
 	       !persist_role_is_durable(c);
 }
 
-/* The other nodes count a voter in their quorum, so it must not forget that it is one. */
+/* The other nodes count a voter in their quorum, so it must not forget that it is one. And only by
+ * its mark does a restarted primary without slots know that its replicas may have keys. */
 static bool
-becomes_voter(const struct cluster *c)
+gets_first_slot(const struct cluster *c)
 {
 	static const struct slot_bitmap none;
-	return node_votes(&c->nodes[0]) && memcmp(&c->durable.slots, &none, sizeof(none)) == 0;
+	bool gets = node_votes(&c->nodes[0]);
+	for (unsigned i = 0; i < c->changed.count && node_is_primary(&c->nodes[0]); i++)
+		gets |= c->importing_from[c->changed.slots[i]] != NODE_NONE;
+	return gets && memcmp(&c->durable.slots, &none, sizeof(none)) == 0;
 }
 
 /* Returns whether the live state has a change that must survive a power failure. */
@@ -99,7 +103,7 @@ needs_fsync(const struct cluster *c)
 	       live->config_epoch != durable->config_epoch || live->term != durable->term ||
 	       live->last_vote_epoch != durable->last_vote_epoch ||
 	       live->promise != durable->promise || !roster_equal(&live->mark, &durable->mark) ||
-	       !node_id_equal(&live->replica_of, &durable->replica_of) || becomes_voter(c);
+	       !node_id_equal(&live->replica_of, &durable->replica_of) || gets_first_slot(c);
 }
 
 static enum save_kind

@@ -141,10 +141,13 @@ saved_as(struct node_fixture *h)
 START_TEST(slots_need_no_fsync_and_epochs_votes_and_roles_do)
 {
 	struct node_fixture *h = node_fixture_new();
-	slots_assign(h->c, 0, 0, h->out); /* the first one makes us a voter */
+	uint32_t b = node_fixture_primary(h, 'b', 10, 19);
+	node_fixture_settle(h);
+	slots_open(h->c, 0, b, NODE_NONE); /* except for our first slot */
+	ck_assert_int_eq(saved_as(h), SAVE_SYNCED);
+	slots_assign(h->c, 0, 0, h->out);
 	ck_assert_int_eq(saved_as(h), SAVE_SYNCED);
 	node_fixture_primary(h, 'm', 0, 9);
-	uint32_t b = node_fixture_primary(h, 'b', 10, 19);
 	node_fixture_settle(h);
 	slots_open(h->c, 15, b, NODE_NONE); /* SETSLOT 15 IMPORTING b */
 	ck_assert_int_eq(saved_as(h), SAVE_SLOTS);
