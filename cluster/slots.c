@@ -91,6 +91,8 @@ slots_note_import(struct cluster *c, uint16_t slot, uint32_t node)
 	if (node == NODE_NONE || node != view_my_primary(c) || old == NODE_NONE ||
 	    (c->importing_from[slot] == NODE_NONE && !c->consent.on) || view_same_shard(c, 0, old))
 		return;
+	if (c->importing_from[slot] != NODE_NONE)
+		c->imported_ms = c->now_ms;
 	for (uint32_t i = 1; i < c->high; i++) {
 		struct node *n = &c->nodes[i];
 		if (!n->in_use || !view_same_shard(c, i, old))
@@ -110,11 +112,13 @@ is_stale_claim(const struct cluster *c, unsigned slot, uint32_t node)
 	       view_same_shard(c, 0, c->owner[slot]) && !view_same_shard(c, 0, node);
 }
 
+/* A header that has waited in a stalled link may be from before the node had the slot at all. So it
+ * counts only once the node has answered a PING that followed the import. */
 static void
 note_awareness(struct cluster *c, uint32_t node, const struct slot_bitmap *shown)
 {
 	struct node *n = &c->nodes[node];
-	if (n->unaware_end == 0)
+	if (n->unaware_end == 0 || n->acked_ms < c->imported_ms)
 		return;
 	for (unsigned slot = n->unaware_first; slot < n->unaware_end; slot++) {
 		if (slot_bitmap_has(shown, slot) && is_stale_claim(c, slot, node))

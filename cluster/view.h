@@ -160,6 +160,7 @@ struct cluster {
 	uint32_t migrating_to[SLOT_COUNT], importing_from[SLOT_COUNT]; /* NODE_NONE: no mark */
 	uint32_t closing_slot, closing_to; /* see slots_close(); closing_to NODE_NONE: none */
 	struct succession succession;
+	uint64_t imported_ms; /* when our shard has last ended an import by SETSLOT */
 	/* These slots belong to a peer whose last header did not claim them (RULES.md A20). */
 	struct slot_bitmap not_claiming;
 	bool any_not_claiming;     /* a bit of not_claiming may be set */

@@ -284,6 +284,7 @@ START_TEST(only_a_stale_claim_leaves_the_imported_keys)
 			view_set_owner(l.h->c, later, l.b);
 		import_from_c(&l);
 		l.h->keys[5] = 3;
+		l.h->c->nodes[heard].acked_ms = l.h->facts.now_ms;
 		node_fixture_frame(l.h, BUS_PING, heard);
 		node_fixture_deliver(l.h, heard);
 		if (i == MOVING_ON || i == MOVING_BACK)

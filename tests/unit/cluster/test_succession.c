@@ -180,6 +180,40 @@ START_TEST(a_restarted_source_learns_of_a_target_that_took_no_new_epoch)
 }
 END_TEST
 
+START_TEST(delayed_headers_of_the_source_delete_no_imported_key)
+{
+	begin();
+	node_fixture_command(h, "CLUSTER SETSLOT 10 IMPORTING $b");
+	node_fixture_command(h, "CLUSTER SETSLOT 10 NODE $m");
+	node_fixture_saved(h);
+	h->keys[10] = 1;
+	hear(source, 0); /* from before it had the slot */
+	struct bus_head *head = node_fixture_frame(h, BUS_PING, source);
+	head->config_epoch = ++head->current_epoch;
+	slot_bitmap_set(&head->slots, 10, true);
+	node_fixture_deliver(h, source);
+	ck_assert_ptr_null(node_fixture_find(h, EFFECT_DROP_SLOT, 0));
+	ck_assert_uint_eq(h->c->importing_from[10], source);
+}
+END_TEST
+
+START_TEST(a_demoted_primary_says_that_it_loads_before_its_role_is_saved)
+{
+	begin();
+	h->facts.loading = true;
+	struct bus_head *head = node_fixture_frame(h, BUS_PING, replica);
+	head->replica_of = (struct node_id){0};
+	head->flags = NODE_PRIMARY;
+	head->config_epoch = ++head->current_epoch;
+	node_fixture_deliver(h, replica);
+	node_fixture_frame(h, BUS_PING, replica);
+	node_fixture_deliver(h, replica);
+	head = &h->out->messages[0].head;
+	ck_assert(h->out->message_count > 0 && node_id_is_nobody(&head->replica_of));
+	ck_assert(head->message_flags & BUS_LOADING);
+}
+END_TEST
+
 /* Returns our primary. */
 static uint32_t
 begin_as_replica(void)
@@ -247,5 +281,7 @@ main(void)
 			 an_unsaved_import_gives_way_to_the_successor,
 			 a_winner_ends_the_import_that_its_primary_had_ended,
 			 a_winner_outbids_a_predecessor_that_wakes_up_with_the_same_epoch,
-			 a_restarted_source_learns_of_a_target_that_took_no_new_epoch);
+			 a_restarted_source_learns_of_a_target_that_took_no_new_epoch,
+			 delayed_headers_of_the_source_delete_no_imported_key,
+			 a_demoted_primary_says_that_it_loads_before_its_role_is_saved);
 }
