@@ -93,6 +93,8 @@ slots_note_import(struct cluster *c, uint16_t slot, uint32_t node)
 		return;
 	if (c->importing_from[slot] != NODE_NONE)
 		c->imported_ms = c->now_ms;
+	else if (node != 0 && c->nodes[old].term != 0)
+		return; /* our stream has that handover, and our view may be several moves behind */
 	for (uint32_t i = 1; i < c->high; i++) {
 		struct node *n = &c->nodes[i];
 		if (!n->in_use || !view_same_shard(c, i, old))

@@ -2,6 +2,7 @@
  * successor. */
 #include "tests/unit/runner.h"
 
+#include "cluster/slots.h"
 #include "tests/unit/cluster/node_fixture_command.h"
 
 #define OUR_EPOCH 'm'
@@ -270,6 +271,19 @@ START_TEST(a_winner_outbids_a_predecessor_that_wakes_up_with_the_same_epoch)
 }
 END_TEST
 
+START_TEST(a_lagging_replica_opens_no_slot_that_was_handed_over_and_back)
+{
+	uint32_t primary = begin_as_replica();
+	struct slot_bitmap claimed = h->c->nodes[source].slots;
+	h->c->consent.on = true;
+	h->c->nodes[source].term = 1;
+	slots_assign(h->c, 10, primary, h->out);
+	slots_claimed(h->c, source, 'b', &claimed, h->out);
+	ck_assert_uint_eq(h->c->owner[10], source);
+	ck_assert_uint_eq(h->c->importing_from[10], NODE_NONE);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -283,5 +297,6 @@ main(void)
 			 a_winner_outbids_a_predecessor_that_wakes_up_with_the_same_epoch,
 			 a_restarted_source_learns_of_a_target_that_took_no_new_epoch,
 			 delayed_headers_of_the_source_delete_no_imported_key,
-			 a_demoted_primary_says_that_it_loads_before_its_role_is_saved);
+			 a_demoted_primary_says_that_it_loads_before_its_role_is_saved,
+			 a_lagging_replica_opens_no_slot_that_was_handed_over_and_back);
 }
