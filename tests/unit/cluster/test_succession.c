@@ -275,6 +275,7 @@ START_TEST(a_lagging_replica_opens_no_slot_that_was_handed_over_and_back)
 {
 	uint32_t primary = begin_as_replica();
 	struct slot_bitmap claimed = h->c->nodes[source].slots;
+	h->c->facts = &h->facts;
 	h->c->consent.on = true;
 	h->c->nodes[source].term = 1;
 	slots_assign(h->c, 10, primary, h->out);
