@@ -166,7 +166,7 @@ role_set_primary(struct cluster *c, uint32_t node, struct effects *out)
 
 /*
  * The sender has become a replica of primary. Its slots go to that primary, as far as its header
- * lists them (R2).
+ * lists them (R2). If we have replaced it, we end the imports that it has ended meanwhile.
  */
 static void
 hand_over_slots(struct cluster *c, uint32_t sender, uint32_t primary, const struct bus_head *head,
@@ -175,6 +175,7 @@ hand_over_slots(struct cluster *c, uint32_t sender, uint32_t primary, const stru
 	bool hand = primary != NODE_NONE && primary != 0 && view_same_shard(c, sender, primary) &&
 		    head->config_epoch >= c->nodes[primary].config_epoch &&
 		    !node_has(&c->nodes[primary], NODE_HANDSHAKE);
+	bool is_heir = primary == 0 && node_votes(&c->nodes[0]) && view_same_shard(c, 0, sender);
 	if (hand) {
 		if (!node_is_primary(&c->nodes[primary]))
 			role_set_primary(c, primary, out);
@@ -182,7 +183,9 @@ hand_over_slots(struct cluster *c, uint32_t sender, uint32_t primary, const stru
 		slots_redirect(c, sender, primary);
 	}
 	for (unsigned slot = 0; slot < SLOT_COUNT && c->nodes[sender].slot_count > 0; slot++) {
-		if (c->owner[slot] == sender)
+		if (c->owner[slot] == sender && is_heir && c->importing_from[slot] != NODE_NONE)
+			slots_settle(c, (uint16_t)slot, 0, out);
+		else if (c->owner[slot] == sender)
 			view_set_owner(c, (uint16_t)slot,
 				       hand && slot_bitmap_has(&head->slots, slot) ? primary
 										   : NODE_NONE);

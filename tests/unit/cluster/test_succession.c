@@ -285,6 +285,21 @@ START_TEST(a_lagging_replica_opens_no_slot_that_was_handed_over_and_back)
 }
 END_TEST
 
+START_TEST(a_slot_that_the_predecessor_has_imported_is_not_left_without_an_owner)
+{
+	uint32_t old = begin_as_replica();
+	replicate("CLUSTER SETSLOT 10 IMPORTING $b");
+	node_fixture_command(h, "CLUSTER FAILOVER TAKEOVER");
+	node_fixture_settle(h);
+	node_fixture_command(h, "CLUSTER SETSLOT 10 NODE $a");
+	struct bus_head *head = node_fixture_frame(h, BUS_PING, old);
+	head->flags = NODE_REPLICA;
+	head->replica_of = node_fixture_id('m');
+	node_fixture_deliver(h, old);
+	ck_assert_uint_eq(h->c->owner[10], 0);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -299,5 +314,6 @@ main(void)
 			 a_restarted_source_learns_of_a_target_that_took_no_new_epoch,
 			 delayed_headers_of_the_source_delete_no_imported_key,
 			 a_demoted_primary_says_that_it_loads_before_its_role_is_saved,
-			 a_lagging_replica_opens_no_slot_that_was_handed_over_and_back);
+			 a_lagging_replica_opens_no_slot_that_was_handed_over_and_back,
+			 a_slot_that_the_predecessor_has_imported_is_not_left_without_an_owner);
 }
