@@ -295,6 +295,7 @@ START_TEST(a_slot_that_the_predecessor_has_imported_is_not_left_without_an_owner
 	struct bus_head *head = node_fixture_frame(h, BUS_PING, old);
 	head->flags = NODE_REPLICA;
 	head->replica_of = node_fixture_id('m');
+	head->config_epoch = h->c->nodes[0].config_epoch;
 	node_fixture_deliver(h, old);
 	ck_assert_uint_eq(h->c->owner[10], 0);
 }
