@@ -164,6 +164,17 @@ role_set_primary(struct cluster *c, uint32_t node, struct effects *out)
 	emit_trace(c, out, TRACE_ROLE_CHANGED, node, 0);
 }
 
+/* If we may have been replaced in turn, a new epoch would outbid our successor. */
+static void
+inherit_import(struct cluster *c, uint16_t slot, struct effects *out)
+{
+	if (succession_is_possible(c) || !term_may_take_epoch(c))
+		slots_assign(c, slot, 0, out);
+	else
+		slots_settle(c, slot, 0, out);
+	c->broadcast = PONG_TO_ALL;
+}
+
 /*
  * The sender has become a replica of primary. Its slots go to that primary, as far as its header
  * lists them (R2). If we have replaced it, we end the imports that it has ended meanwhile.
@@ -184,7 +195,7 @@ hand_over_slots(struct cluster *c, uint32_t sender, uint32_t primary, const stru
 	}
 	for (unsigned slot = 0; slot < SLOT_COUNT && c->nodes[sender].slot_count > 0; slot++) {
 		if (c->owner[slot] == sender && is_heir && c->importing_from[slot] != NODE_NONE)
-			slots_settle(c, (uint16_t)slot, 0, out);
+			inherit_import(c, (uint16_t)slot, out);
 		else if (c->owner[slot] == sender)
 			view_set_owner(c, (uint16_t)slot,
 				       hand && slot_bitmap_has(&head->slots, slot) ? primary

@@ -114,13 +114,14 @@ is_stale_claim(const struct cluster *c, unsigned slot, uint32_t node)
 	       view_same_shard(c, 0, c->owner[slot]) && !view_same_shard(c, 0, node);
 }
 
-/* A header that has waited in a stalled link may be from before the node had the slot at all. So it
- * counts only once the node has answered a PING that followed the import. */
+/* A header that has waited in a stalled link may be from before the node had the slot at all. So
+ * only the answer to a PING that followed the import counts. */
 static void
 note_awareness(struct cluster *c, uint32_t node, const struct slot_bitmap *shown)
 {
 	struct node *n = &c->nodes[node];
-	if (n->unaware_end == 0 || n->acked_ms < c->imported_ms)
+	if (n->unaware_end == 0 || n->acked_ms < c->imported_ms ||
+	    (c->imported_ms != 0 && n->pong_received_ms != c->now_ms))
 		return;
 	for (unsigned slot = n->unaware_first; slot < n->unaware_end; slot++) {
 		if (slot_bitmap_has(shown, slot) && is_stale_claim(c, slot, node))
@@ -351,19 +352,20 @@ may_be_unknown_successor(const struct cluster *c, uint32_t node, const struct sl
 	       memcmp(claimed, &c->nodes[primary].slots, sizeof(*claimed)) == 0;
 }
 
-/* A target that has the greatest epoch takes a slot without a new one. If we have restarted before
- * we saved that, and the target is down, only other nodes can tell us. */
+/* A target that has the greatest epoch takes its first slot without a new one. If we have restarted
+ * before we saved that, and the target is down, only other nodes can tell us of this voter. Of an
+ * older voter they may list slots that it has given to us. */
 static enum update_refusal
 recall_export(struct cluster *c, uint32_t node, const struct bus_update *update,
 	      struct effects *out)
 {
 	const struct node *n = &c->nodes[node], *me = &c->nodes[0];
 	if (c->restart.state == RESTART_DECIDED || n->offset_ms != 0 || !node_is_primary(n) ||
-	    n->config_epoch <= me->config_epoch || view_same_shard(c, 0, node))
+	    n->slot_count > 0 || n->config_epoch <= me->config_epoch || view_same_shard(c, 0, node))
 		return UPDATE_NOTHING_NEW;
-	struct slot_bitmap claimed = n->slots;
+	struct slot_bitmap claimed = update->slots;
 	for (unsigned byte = 0; byte < SLOT_BITMAP_SIZE; byte++)
-		claimed.bytes[byte] |= update->slots.bytes[byte] & me->slots.bytes[byte];
+		claimed.bytes[byte] &= me->slots.bytes[byte];
 	emit_trace(c, out, TRACE_UPDATE_TAKEN, node, update->config_epoch);
 	slots_claimed(c, node, update->config_epoch, &claimed, out);
 	return UPDATE_TAKEN;

@@ -44,6 +44,8 @@ is_in_open_slot(const struct loss *l)
 	unsigned elsewhere = (l->copies.holders | l->copies.ended) & ~facts[l->node].siblings;
 	unsigned by_stock =
 		l->copies.discarded & l->move->sources & plan.stock & ~facts[l->node].siblings;
+	if (((l->copies.discarded | l->copies.ended) & facts[l->node].siblings) != 0)
+		by_stock = 0; /* the write had arrived */
 	return l->move->kind == MOVE_CLASSIC && reshard_was_disturbed(l->slot) &&
 	       (elsewhere != 0 || HAS(l->move->dropped | by_stock, l->copies.owner));
 }
