@@ -261,6 +261,16 @@ partner_may_answer(const struct migration_lcore *l)
 		repl_read_clock(repl) < atomic_load(&repl->fences.lease_until_us));
 }
 
+void
+partner_flush_record(struct migration_lcore *l, uint64_t offset)
+{
+	struct reply_fences *fences = &l->repl->node->fences;
+	if (atomic_load(&l->repl->node->senders) != 0)
+		repl_ask_acks(l->repl);
+	if (reply_fences_in_file(fences) < offset && fences->wake_disk != NULL)
+		fences->wake_disk(fences->disk);
+}
+
 bool
 partner_record_is_synced(const struct repl *repl, uint64_t offset, uint64_t waited_us)
 {

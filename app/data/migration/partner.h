@@ -56,6 +56,8 @@ void partner_hang_up(struct partner *p, uint64_t now_us);
 bool partner_may_answer(const struct migration_lcore *l);
 /* Returns whether the nodes with these indexes are of one shard. */
 bool partner_share_shard(const struct peers *peers, uint32_t a, uint32_t b);
+/* Asks our replicas to acknowledge a record, and wakes the writer of our file for it. */
+void partner_flush_record(struct migration_lcore *l, uint64_t offset);
 /* Returns whether our append-only file has a record on disk, and those of our replicas too, unless
  * they have had their time. Each nodes.conf will name the new owner, and must not be ahead. */
 bool partner_record_is_synced(const struct repl *repl, uint64_t offset, uint64_t waited_us);

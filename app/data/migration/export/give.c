@@ -38,7 +38,6 @@ void
 give_begin(struct migration_lcore *l, uint64_t now_us)
 {
 	struct export_run *r = run_of(l);
-	struct reply_fences *fences = &l->repl->node->fences;
 	changes_end(r);
 	r->given_us = r->gathered_us = now_us;
 	if (!r->facts.commits) {
@@ -47,10 +46,7 @@ give_begin(struct migration_lcore *l, uint64_t now_us)
 	}
 	hold_announce(l);
 	r->facts.declined = r->facts.took_back = r->facts.fault != END_NONE;
-	if (atomic_load(&l->repl->node->senders) != 0)
-		repl_ask_acks(l->repl);
-	if (reply_fences_in_file(fences) < r->pause_offset && fences->wake_disk != NULL)
-		fences->wake_disk(fences->disk);
+	partner_flush_record(l, r->pause_offset);
 }
 
 static bool

@@ -293,14 +293,10 @@ act(struct migration_lcore *l, struct import *im)
 static void
 ask_replicas(struct migration_lcore *l, struct import *im)
 {
-	struct reply_fences *fences = &l->repl->node->fences;
 	repl_flush(l->repl);
 	im->offset = stream_end(&l->repl->node->stream);
 	im->asked_us = l->repl->now_us;
-	if (atomic_load(&l->repl->node->senders) != 0)
-		repl_ask_acks(l->repl);
-	if (reply_fences_in_file(fences) < im->offset && fences->wake_disk != NULL)
-		fences->wake_disk(fences->disk);
+	partner_flush_record(l, im->offset);
 }
 
 static bool
