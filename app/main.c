@@ -50,18 +50,18 @@
 #define STOPPING_QUIET_MS 1000u
 
 static const char help[] =
-	"usage: pollis FILE [OPTIONS]\n"
-	"       pollis EAL-ARGS -- --ip ADDRESS/BITS [OPTIONS]\n"
-	"       pollis [EAL-ARGS --] --interface NAME [OPTIONS]\n"
+	"usage: pollis [FILE] [OPTIONS]                         through the kernel's sockets\n"
+	"       pollis [EAL-ARGS --] --interface NAME [OPTIONS] on an interface, with XDP\n"
+	"       pollis EAL-ARGS -- --ip ADDRESS/BITS [OPTIONS]  on a DPDK port\n"
 	"\n"
-	"A Redis Cluster node that runs on DPDK. EAL-ARGS are passed to DPDK, and must provide:\n"
+	"A Redis Cluster node that runs on DPDK. For a DPDK port, EAL-ARGS must provide:\n"
 	"  two lcores (control and data)   -l 0,1, or --lcores 0@0,1@0 to share one core\n"
 	"  a port                          a bound NIC, or --vdev net_tap0,iface=dtap0\n"
 	"  memory                          hugepages (see pollis-hugepages), or --no-huge -m 512\n"
-	"FILE is a redis.conf that sets the EAL arguments with a directive: eal-args -l 0,1 ...\n"
+	"FILE is a redis.conf. It can set the EAL arguments with a directive: eal-args -l 0,1 ...\n"
 	"\n"
 	"OPTIONS are redis.conf directives, such as --port 6379 or --maxmemory 1gb. Pollis adds:\n"
-	"  --ip 10.77.0.2/24        the node's IPv4 or IPv6 address, or both (required)\n"
+	"  --ip 10.77.0.2/24        the IPv4 or IPv6 address on a DPDK port, or both\n"
 	"  --interface eth0         or share this interface and its address with the kernel;\n"
 	"                           EAL-ARGS are then optional\n"
 	"  --gateway 10.77.0.1      router for peers in other subnets\n"
@@ -148,6 +148,23 @@ start_device(const struct config *config, const struct port_device *device,
 }
 
 static bool
+start_kernel_port(struct config *config, const struct eal_lcores *lcores, struct port *port,
+		  char error[ERROR_MAX])
+{
+	struct port_plan plan;
+	const struct port_options options = {.data_lcores = (uint16_t)lcores->data_count,
+					     .conn_max = config->maxclients,
+					     .mbufs = config->rx_mbufs};
+	if (!config->idle_mode_set)
+		config->idle_mode = IDLE_ADAPTIVE;
+	enum port_refusal refusal = port_plan_kernel(&options, &plan);
+	if (refusal == PORT_PLANNED)
+		return port_start_kernel(port, &plan, CHUNK_PRIVATE_SIZE, error) == 0;
+	snprintf(error, ERROR_MAX, "%s", port_refusal_text(refusal));
+	return false;
+}
+
+static bool
 start_port(struct config *config, const struct eal_lcores *lcores, struct port *port,
 	   char error[ERROR_MAX])
 {
@@ -201,7 +218,7 @@ wants_help(int argc, char **argv)
 	for (int i = 1; i < argc; i++)
 		if (strcmp(argv[i], "--help") == 0 || strcmp(argv[i], "-h") == 0)
 			return true;
-	return argc == 1;
+	return false;
 }
 
 /* Opens telemetry and packet capture, and logs whether they work. */
@@ -217,8 +234,10 @@ open_to_inspection(struct local_node *node)
 		log_notice("packets can be captured: pollis-capture (scripts/capture)");
 		break;
 	case INSPECT_PRIVATE:
-		log_notice("packets cannot be captured: EAL shares no memory with other processes "
-			   "(--in-memory, --no-shconf or --no-huge)");
+		if (port_has_device(node->port))
+			log_notice("packets cannot be captured: EAL shares no memory with other "
+				   "processes "
+				   "(--in-memory, --no-shconf or --no-huge)");
 		break;
 	case INSPECT_FAILED:
 		log_warning("packets cannot be captured: %s", rte_strerror(rte_errno));
@@ -239,7 +258,7 @@ fail_in_log(const struct config *config, const char *error)
 static void
 log_far_lcores(const struct eal_lcores *lcores, const struct port *port)
 {
-	int socket_id = port->xdp != NULL ? -1 : rte_eth_dev_socket_id(port->id);
+	int socket_id = port->uses_kernel ? -1 : rte_eth_dev_socket_id(port->id);
 	unsigned far = socket_id < 0 ? 0 : eal_far_lcores(lcores, socket_id);
 	if (far > 0)
 		log_warning("%u of %u data lcores are on another NUMA node than the port: use "
@@ -265,11 +284,12 @@ run_node(struct process *process, struct config *config, struct service *service
 	struct local_node *node = &process->node;
 	char error[ERROR_MAX];
 	int status = EXIT_FAILURE;
-	if (resolver_start(config->interface[0] != '\0' ? NULL : &config->networks) < 0)
+	if (resolver_start(config_uses_kernel(config) ? NULL : &config->networks) < 0)
 		return fail_in_log(
 			config,
 			"cannot start the host name resolver thread: raise the process limit");
-	if (!start_port(config, lcores, &process->port, error))
+	if (!(config_is_portless(config) ? start_kernel_port : start_port)(config, lcores,
+									   &process->port, error))
 		return fail_in_log(config, error);
 	log_far_lcores(lcores, &process->port);
 	if (node_create(node, config, &process->port, lcores, error) < 0) {
@@ -342,9 +362,16 @@ log_start(const struct config *config, enum supervision supervision)
 	log_warning("Pollis version=%s, bits=64, pid=%d, just started", POLLIS_VERSION,
 		    (int)getpid());
 	log_warning("Configuration loaded%s%s", config->file[0] != '\0' ? ": " : "", config->file);
-	log_notice("Running mode=%s, port=%u, address=%s.",
-		   config->cluster_enabled ? "cluster" : "standalone", config_main_port(config),
-		   address_text(networks_main(&config->networks), address));
+	const char *mode = config->cluster_enabled ? "cluster" : "standalone";
+	if (config_is_portless(config)) {
+		log_notice("Running mode=%s, port=%u.", mode, config_main_port(config));
+		log_notice(
+			"Serving through the kernel's sockets. For the fast path, give the node a "
+			"DPDK port with eal-args and ip, or share a NIC with --interface NAME");
+	} else {
+		log_notice("Running mode=%s, port=%u, address=%s.", mode, config_main_port(config),
+			   address_text(networks_main(&config->networks), address));
+	}
 	if (supervision == SUPERVISION_SYSTEMD)
 		log_notice("Supervised by systemd. Please make sure you set appropriate values for "
 			   "TimeoutStartSec and TimeoutStopSec in your service unit.");
@@ -395,6 +422,8 @@ run(struct config *config, const struct config_files *files, struct launch *laun
 	struct eal_lcores lcores;
 	struct service service;
 	char error[ERROR_MAX];
+	if (config_is_portless(config) && eal_names_device(launch))
+		return fail("ip is missing: set the node's IP address, e.g. --ip 10.77.0.2/24");
 	await_stopping_nodes();
 	/* Before EAL starts its threads: it reads the environment, and a fork would not copy
 	 * threads. */
@@ -404,7 +433,7 @@ run(struct config *config, const struct config_files *files, struct launch *laun
 	if (control_signals_install() < 0)
 		return fail("cannot block signals");
 	keeper_relieve_others();
-	bool shared = config->interface[0] != '\0';
+	bool shared = config_uses_kernel(config);
 	if (shared && !eal_defaults_add(launch, config->interface, config->maxmemory))
 		return fail("out of memory");
 	if ((shared ? eal_start_without_port : eal_start)(launch->eal_count, launch->eal, &lcores,
@@ -440,13 +469,13 @@ main(int argc, char **argv)
 	tls_memory_install();
 	if (wants_help(argc, argv)) {
 		fputs(help, stdout);
-		return argc == 1 ? EXIT_FAILURE : EXIT_SUCCESS;
+		return EXIT_SUCCESS;
 	}
 	if (argc == 2 && (strcmp(argv[1], "--version") == 0 || strcmp(argv[1], "-v") == 0)) {
 		puts("Pollis server v=" POLLIS_VERSION " bits=64");
 		return EXIT_SUCCESS;
 	}
-	if (strcmp(argv[1], "--check") == 0)
+	if (argc > 1 && strcmp(argv[1], "--check") == 0)
 		return config_check_print(redis_commands().catalog, argc - 2, argv + 2,
 					  listeners_check);
 	/* Options are read first, so that a wrong one is reported before EAL's slow start. */

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "app/db/config/config_table.h"
+#include "app/db/config/ports.h"
 #include "proto/base/number.h"
 
 static unsigned
@@ -141,9 +142,9 @@ config_check_networks(const struct config *config, char *error)
 {
 	if (config->interface[0] != '\0')
 		return check_shared(config, error);
-	if (address_is_none(networks_main(&config->networks)))
-		return config_bad(
-			error, "ip is missing: set the node's IP address, e.g. --ip 10.77.0.2/24");
+	if (config_is_portless(config) && (config->device[0] != '\0' || config->vlan != 0))
+		return config_bad(error, "ip is missing, which device and vlan need: set the "
+					 "node's IP address, e.g. --ip 10.77.0.2/24");
 	for (unsigned family = 0; family < ADDRESS_FAMILIES; family++) {
 		const char *fault = gateway_fault(&config->networks.of[family], family);
 		if (fault != NULL)

@@ -47,6 +47,18 @@ config_listening_ports(const struct config *config, uint16_t bus_port, unsigned 
 }
 
 bool
+config_is_portless(const struct config *config)
+{
+	return config->interface[0] == '\0' && address_is_none(networks_main(&config->networks));
+}
+
+bool
+config_uses_kernel(const struct config *config)
+{
+	return config->interface[0] != '\0' || config_is_portless(config);
+}
+
+bool
 config_uses_tls(const struct config *config)
 {
 	return config->tls_port != 0 || config->tls_replication || config->tls_cluster;

@@ -14,6 +14,10 @@ uint16_t config_bus_port(const struct config *config);
 /* Writes the ports on which a node with so many data lcores listens, and a 0 behind them. */
 void config_listening_ports(const struct config *config, uint16_t bus_port, unsigned data_lcores,
 			    uint16_t ports[CONFIG_PORTS_MAX]);
+/* Returns whether the node has neither ip nor interface, and so serves only through the kernel. */
+bool config_is_portless(const struct config *config);
+/* Returns whether the kernel listens and connects: the node is portless or shares an interface. */
+bool config_uses_kernel(const struct config *config);
 /* Returns whether any connection uses TLS. */
 bool config_uses_tls(const struct config *config);
 

@@ -20,6 +20,9 @@ variable(const struct config *config, const char *program, const char *name, cha
 		snprintf(value, VARIABLE_MAX, "%s", program);
 	else if (strcmp(name, "listen-addr") == 0 && config_main_port(config) == 0)
 		snprintf(value, VARIABLE_MAX, "unixsocket:%s", config->unixsocket);
+	else if (strcmp(name, "listen-addr") == 0 && config_is_portless(config))
+		snprintf(value, VARIABLE_MAX, "%.*s:%u", (int)strcspn(config->bind, " "),
+			 config->bind, config_main_port(config));
 	else if (strcmp(name, "listen-addr") == 0)
 		snprintf(value, VARIABLE_MAX, "%s:%u",
 			 address_text(networks_main(&config->networks), address),

@@ -244,13 +244,12 @@ kernel_conns_open(const struct kernel_options *options)
 		errno = ENOMEM;
 		return NULL;
 	}
-	kernel->provider =
-		(struct layer_provider){.connect = options->interface != 0 ? on_connect : NULL,
-					.send = on_send,
-					.end = on_end,
-					.finish = on_finish,
-					.poll = on_poll,
-					.allocator = options->allocator};
+	kernel->provider = (struct layer_provider){.connect = options->connects ? on_connect : NULL,
+						   .send = on_send,
+						   .end = on_end,
+						   .finish = on_finish,
+						   .poll = on_poll,
+						   .allocator = options->allocator};
 	kernel->idle = options->idle;
 	kernel->relay = (struct relay){.notify = wake_lcore,
 				       .owner = kernel,

@@ -19,8 +19,8 @@ struct kernel_options {
 	struct stack *stack;
 	struct allocator *allocator;
 	struct idle *idle;
-	/* The index of the shared interface. With 0, stack_connect() never uses the kernel. */
-	unsigned interface;
+	bool connects;      /* stack_connect() uses the kernel */
+	unsigned interface; /* the index of the shared interface, or 0 */
 	/* These are as in struct relay. */
 	int fd_limit;
 	const char *refusal;

@@ -31,7 +31,7 @@ static int
 open_socket(const struct port *port)
 {
 	struct rte_eth_dev_info info;
-	if (port->xdp != NULL || rte_eth_dev_info_get(port->id, &info) < 0 ||
+	if (port->uses_kernel || rte_eth_dev_info_get(port->id, &info) < 0 ||
 	    strcmp(info.driver_name, "net_af_packet") != 0)
 		return -1;
 	struct sockaddr_ll link = {.sll_family = AF_PACKET, .sll_ifindex = (int)info.if_index};
@@ -43,7 +43,7 @@ bool
 inherit_is_brief(const struct port *port)
 {
 	struct rte_eth_dev_info info;
-	if (port->xdp != NULL)
+	if (port->uses_kernel)
 		return true;
 	return rte_eth_dev_info_get(port->id, &info) == 0 &&
 	       (strcmp(info.driver_name, "net_vhost") == 0 ||

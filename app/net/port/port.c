@@ -457,10 +457,10 @@ port_stop(struct port *port)
 	for (uint16_t q = 0; q < port->plan.queues; q++)
 		rte_pktmbuf_free_bulk(port->queues[q].backlog, port->queues[q].backlog_count);
 	port_watch_stop(&port->watch);
-	if (port->xdp != NULL) {
+	if (port->xdp != NULL)
 		port_shared_stop(port);
+	if (port->uses_kernel)
 		return;
-	}
 	rte_eth_dev_stop(port->id);
 	rte_eth_dev_close(port->id);
 }

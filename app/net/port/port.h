@@ -35,6 +35,7 @@ struct port_queue {
 
 struct port {
 	uint16_t id;
+	bool uses_kernel; /* which listens and connects: the port is shared, or has no device */
 	/* Takes the place of rte_eth_rx_burst() where a device needs more than that; else NULL. */
 	uint16_t (*receive)(struct port *port, uint16_t queue, struct rte_mbuf **frames,
 			    uint16_t max);
@@ -71,6 +72,9 @@ int port_start(struct port *port, uint16_t port_id, const struct port_plan *plan
 int port_start_shared(struct port *port, const struct xdp_settings *settings,
 		      const struct port_plan *plan, uint16_t private_size,
 		      char error[PORT_ERROR_MAX]);
+/* The same without a device: the kernel carries all connections. */
+int port_start_kernel(struct port *port, const struct port_plan *plan, uint16_t private_size,
+		      char error[PORT_ERROR_MAX]);
 /* Makes sure that the port receives these TCP ports, as xdp_claim(). Only a shared one can fail. */
 bool port_claim(struct port *port, const uint16_t *ports, char error[PORT_ERROR_MAX]);
 /* Closes the device, after all lcores have ended. The pools stay until EAL ends. */
@@ -91,6 +95,12 @@ bool port_prepare_long(void *port, struct rte_mbuf *frame);
 void port_backlog(struct port *port, uint16_t queue, struct rte_mbuf **frames, uint16_t count);
 /* For shutdown: tries to send the kept frames, for about a millisecond at most. */
 void port_flush(struct port *port, uint16_t queue);
+
+static inline bool
+port_has_device(const struct port *port)
+{
+	return !port->uses_kernel || port->xdp != NULL;
+}
 
 /* Returns the number of frames, which the caller owns, without their VLAN tag. Only one lcore at a
  * time may use a queue. */
@@ -127,7 +137,7 @@ uint16_t port_shared_send(struct port *port, uint16_t queue, struct rte_mbuf **f
 static inline uint16_t
 port_offer(struct port *port, uint16_t queue, struct rte_mbuf **frames, uint16_t count)
 {
-	return __builtin_expect(port->xdp == NULL, 1)
+	return __builtin_expect(!port->uses_kernel, 1)
 		       ? rte_eth_tx_burst(port->id, queue, frames, count)
 		       : port_shared_send(port, queue, frames, count);
 }

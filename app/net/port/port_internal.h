@@ -1,4 +1,4 @@
-/* app/net/port/port_internal.h - what port.c and port_shared.c have in common. */
+/* app/net/port/port_internal.h - what the kinds of ports have in common. */
 #pragma once
 #include "app/net/port/port.h"
 

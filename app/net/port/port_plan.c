@@ -243,6 +243,16 @@ port_plan(const struct rte_eth_dev_info *info, const struct profile *profile,
 	return out->rx_interrupts && options->pci ? PORT_REFUSED_INTERRUPTS : PORT_PLANNED;
 }
 
+enum port_refusal
+port_plan_kernel(const struct port_options *options, struct port_plan *out)
+{
+	*out = (struct port_plan){.queues = 1,
+				  .data_lcores = options->data_lcores,
+				  .mtu = MTU_DEFAULT,
+				  .mbuf_data_size = RTE_MBUF_DEFAULT_BUF_SIZE};
+	return plan_pools(options, out);
+}
+
 uint16_t
 port_fewer_queues(uint16_t queues)
 {

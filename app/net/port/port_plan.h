@@ -73,6 +73,8 @@ struct port_plan {
 /* *out is valid only if the result is PORT_PLANNED. */
 enum port_refusal port_plan(const struct rte_eth_dev_info *info, const struct profile *profile,
 			    const struct port_options *options, struct port_plan *out);
+/* The same for a port without a device, which has only pools. */
+enum port_refusal port_plan_kernel(const struct port_options *options, struct port_plan *out);
 /* Some devices take only certain numbers of queues, and do not report which: how many to try after
  * a number was refused. 0: none is left. */
 uint16_t port_fewer_queues(uint16_t queues);

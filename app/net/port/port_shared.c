@@ -22,7 +22,10 @@ receive(struct port *port, uint16_t queue, struct rte_mbuf **frames, uint16_t ma
 uint16_t
 port_shared_send(struct port *port, uint16_t queue, struct rte_mbuf **frames, uint16_t count)
 {
-	return xdp_send(port->xdp, queue, frames, count);
+	if (port_has_device(port))
+		return xdp_send(port->xdp, queue, frames, count);
+	rte_pktmbuf_free_bulk(frames, count);
+	return count;
 }
 
 /* Lcores read the MAC address, so a new one is taken by a restart, which keeps them away. */
@@ -90,6 +93,7 @@ port_start_shared(struct port *port, const struct xdp_settings *settings,
 	port->xdp = xdp_open(settings, &layout, error);
 	if (port->xdp == NULL)
 		return -EIO;
+	port->uses_kernel = true;
 	port->receive = receive;
 	port->feeds = port->xdp->neighbours.feeds;
 	memcpy(port->mac, settings->interface.mac, sizeof(port->mac));

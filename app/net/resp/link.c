@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "app/db/config/ports.h"
 #include "app/db/exec/replay/reader.h"
 #include "app/net/resp/client.h"
 #include "app/sys/threads/resolver.h"
@@ -10,11 +11,11 @@
 
 /* ---- life ---- */
 
-/* On a shared interface the kernel reaches the other programs of this machine. */
+/* Only the kernel reaches the other programs of this machine. */
 static enum link_status
 check_peer(const struct config *config, const struct link_peer *peer)
 {
-	bool is_shared = config->interface[0] != '\0';
+	bool is_shared = config_uses_kernel(config);
 	if (!address_is_unicast(peer->address))
 		return is_shared && address_is_loopback(peer->address) ? LINK_OK : LINK_NOT_UNICAST;
 	bool is_own = address_equal(peer->address, networks_own(&config->networks, peer->address));

@@ -37,7 +37,7 @@ _Static_assert(NOTICE_LEN == STACK_NOTICE_LEN, "the stack carries the cluster's 
 
 struct lcore_remains {
 	struct remains_table table;
-	struct relay *relay;      /* NULL unless the interface is shared */
+	struct relay *relay;      /* NULL unless the kernel carries TCP */
 	const uint64_t *released; /* these three are NULL for the control lcore */
 	const struct feed *feed;
 	const struct repl_lcore *repl;
@@ -71,7 +71,7 @@ static struct relay *
 relay_of(const struct local_node *node, unsigned lcore)
 {
 	struct kernel_conns *conns = node->listeners.kernel.conns[lcore];
-	return node->port->xdp != NULL && conns != NULL ? kernel_conns_relay(conns) : NULL;
+	return node->port->uses_kernel && conns != NULL ? kernel_conns_relay(conns) : NULL;
 }
 
 static void

@@ -114,13 +114,13 @@ port_has_card(const struct port *port)
 	return port->plan.pci;
 }
 
-/* On a shared interface the kernel refuses connections as soon as the port is closed. */
+/* Where the kernel listens, it refuses connections as soon as the port is closed. */
 bool
 keeper_duty_hand_over(struct keeper_duty *duty, bool exits)
 {
 	if (duty->aftermath == NULL)
 		return false;
-	if (!exits || duty->port->xdp != NULL || !keeper_will_survive(&duty->keeper)) {
+	if (!exits || duty->port->uses_kernel || !keeper_will_survive(&duty->keeper)) {
 		keeper_dismiss(&duty->keeper);
 		aftermath_free(duty->aftermath); /* it has sent nothing */
 		return false;

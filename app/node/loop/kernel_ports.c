@@ -3,9 +3,11 @@
 #include "app/node/loop/kernel_ports.h"
 
 #include <errno.h>
+#include <net/if.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "app/db/config/ports.h"
 #include "app/db/exec/info_fields.h"
 #include "app/net/kernel/tcp_socket.h"
 #include "app/net/port/xdp/xdp.h"
@@ -43,20 +45,27 @@ raise_file_limit(const struct local_node *node)
 	uint32_t needed = stack_conn_max(node->data[0]->stack) + 2 * FILES_RESERVED;
 	open_files_add((rlim_t)needed + bus);
 	needed += CLAIMS_MAX * ADDRESS_FAMILIES;
-	if (node->port->xdp != NULL && (uint32_t)open_files_limit() < needed)
+	if (node->port->uses_kernel && (uint32_t)open_files_limit() < needed)
 		log_warning("The limit of open files is %d, which is too low for maxclients %u "
 			    "through the kernel: raise it to %u with ulimit -n or LimitNOFILE",
 			    open_files_limit(), node->config->maxclients, needed);
 }
 
+/* Returns the scope of link-local addresses, or 0. */
+static unsigned
+interface_of(const struct local_node *node)
+{
+	return if_nametoindex(node->config->interface);
+}
+
 static struct kernel_options
 options_of(struct local_node *node, unsigned lcore)
 {
-	const struct xdp *xdp = node->port->xdp;
 	struct kernel_options options = {.stack = stack_of(node, lcore),
 					 .allocator = &node->listeners.bus_allocator,
 					 .idle = &node->control_idle,
-					 .interface = xdp != NULL ? xdp->interface.index : 0,
+					 .connects = node->port->uses_kernel,
+					 .interface = interface_of(node),
 					 .fd_limit = fd_limit(FILES_RESERVED)};
 	if (lcore == 0)
 		return options;
@@ -73,7 +82,7 @@ static bool
 start_relays(struct local_node *node)
 {
 	struct kernel_conns **conns = node->listeners.kernel.conns;
-	bool is_shared = node->port->xdp != NULL;
+	bool is_shared = node->port->uses_kernel;
 	unsigned first = is_shared && node->control_stack != NULL ? 0 : 1;
 	unsigned last = is_shared ? node->data_count : 1;
 	raise_file_limit(node);
@@ -104,7 +113,8 @@ wanted_of(struct local_node *node, unsigned lcore, const struct config *config,
 	  const struct bind_list *bind)
 {
 	struct wanted wanted = {kernel_conns_relay(node->listeners.kernel.conns[lcore]), bind, {0}};
-	wanted.filter = lcore != 0 ? node->port->xdp->program.filter : -1;
+	wanted.filter =
+		lcore != 0 && node->port->xdp != NULL ? node->port->xdp->program.filter : -1;
 	if (lcore == 0)
 		wanted.ports[0] = node->wire.owners.bus_port;
 	else if (config->lcore_port != 0)
@@ -196,16 +206,18 @@ kernel_ports_listen(struct local_node *node, const struct config *config,
 {
 	struct xdp *xdp = node->port->xdp;
 	bool listens = true;
-	if (xdp == NULL)
+	if (!node->port->uses_kernel)
 		return true;
-	claims_share(&xdp->claims, true);
+	if (xdp != NULL)
+		claims_share(&xdp->claims, true);
 	for (unsigned i = node->control_stack != NULL ? 0 : 1; i <= node->data_count; i++) {
 		const struct wanted wanted = wanted_of(node, i, config, bind);
 		close_unwanted(&wanted);
 		for (unsigned p = 0; p < LCORE_PORTS && listens; p++)
 			listens = open_port(config, &wanted, p, error, size);
 	}
-	claims_share(&xdp->claims, false);
+	if (xdp != NULL)
+		claims_share(&xdp->claims, false);
 	return listens;
 }
 
@@ -227,7 +239,8 @@ static void
 warn_of_unnamed(const struct config *config, const struct bind_list *bind)
 {
 	char text[ADDRESS_TEXT_MAX];
-	if (config_is_given(config, "bind") && !config_is_given(config, "ip"))
+	if (config_is_portless(config) ||
+	    (config_is_given(config, "bind") && !config_is_given(config, "ip")))
 		return;
 	struct address other = bind_find_unnamed(bind, &config->networks);
 	if (!address_is_none(other))
@@ -245,7 +258,7 @@ listen_at_start(struct local_node *node, char *error, size_t size)
 	const struct config *config = node->config;
 	char words[CONFIG_TEXT_MAX], obstacle[NODE_ERROR_MAX];
 	struct bind_list own;
-	warn_of_missing(&ports->bind, node->port->xdp->interface.index);
+	warn_of_missing(&ports->bind, interface_of(node));
 	if (kernel_ports_listen(node, config, &ports->bind, error, size)) {
 		warn_of_unnamed(config, &ports->bind);
 		return true;
@@ -293,13 +306,14 @@ kernel_ports_open(struct local_node *node, const struct bind_list *bind, char *e
 	struct kernel_ports *ports = &node->listeners.kernel;
 	const struct config *config = node->config;
 	bool has_file = config->unixsocket[0] != '\0';
+	ports->is_announced = node->port->xdp == NULL; /* there is no faster path to compare with */
 	kernel_ports_keep_bind(ports, bind);
-	if ((has_file || node->port->xdp != NULL) && !start_relays(node)) {
+	if ((has_file || node->port->uses_kernel) && !start_relays(node)) {
 		snprintf(error, size, "cannot start the threads for the kernel's sockets: %s",
 			 strerrordesc_np(errno));
 		return false;
 	}
-	return (node->port->xdp == NULL || listen_at_start(node, error, size)) &&
+	return (!node->port->uses_kernel || listen_at_start(node, error, size)) &&
 	       (!has_file || open_socket_file(ports, config, error, size));
 }
 

@@ -109,8 +109,8 @@ static void
 bind_client_ports(struct local_node *node, const struct config *config,
 		  const struct bind_list *bind)
 {
-	/* On a shared interface the kernel's listeners apply bind, also to late addresses. */
-	node->listeners.families = node->port->xdp != NULL ? (1u << ADDRESS_FAMILIES) - 1
+	/* The kernel's listeners apply bind, also to late addresses. */
+	node->listeners.families = node->port->uses_kernel ? (1u << ADDRESS_FAMILIES) - 1
 							   : bind_families(bind, &config->networks);
 	for (unsigned i = 0; i < node->data_count; i++)
 		stack_bind(node->data[i]->stack, node->listeners.families);

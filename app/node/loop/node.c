@@ -434,7 +434,7 @@ create_cluster(struct local_node *node, char error[NODE_ERROR_MAX])
 		.number = node->port->id,
 		.data_lcores = (uint8_t)node->data_count,
 		.bus_port = node->wire.owners.bus_port,
-		.learns_address = node->port->xdp != NULL && !config_is_given(node->config, "ip"),
+		.learns_address = node->port->uses_kernel && !config_is_given(node->config, "ip"),
 		.config = node->config,
 		.clock = &node->clock,
 		.stack = node->control_stack,
@@ -477,8 +477,8 @@ create_idles(struct local_node *node, char error[NODE_ERROR_MAX])
 	for (unsigned i = 0; i < node->data_count && rc == 0; i++) {
 		rc = idle_init(&node->data_idles[i]);
 		int fd = node->port->rx_fds[i];
-		if (i >= node->port->plan.queues)
-			continue; /* the lcore that polls its queue wakes it */
+		if (i >= node->port->plan.queues || !port_has_device(node->port))
+			continue; /* whoever has work for it wakes it */
 		if (fd < 0)
 			idle_limit_sleep(&node->data_idles[i]);
 		else if (rc == 0)
@@ -538,7 +538,7 @@ node_create(struct local_node *node, struct config *config, struct port *port,
 				   .tls_port = config->tls_port,
 				   .lcore_port = config->lcore_port,
 				   .bus_port = config_bus_port(config),
-				   .kernel_connects = port->xdp != NULL};
+				   .kernel_connects = port->uses_kernel};
 	if (!rewrite_open(&node->rewrite, config, node->mailboxes, &node->control_idle))
 		return -errno;
 	rc = wire_init(&node->wire, port, &owners, node->data_count + 1, idles);

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "app/db/config/config.h"
+#include "app/db/config/ports.h"
 #include "app/sys/threads/resolver.h"
 #include "app/sys/threads/socket_address.h"
 
@@ -119,7 +120,7 @@ bind_warning(const struct bind_list *list, const struct config *config, char *te
 {
 	const struct networks *networks = &config->networks;
 	char shown[ADDRESS_TEXT_MAX];
-	if (config->interface[0] != '\0') {
+	if (config_uses_kernel(config)) {
 		snprintf(text, size,
 			 "bind omits %s, so XDP carries no client. To serve other machines at that "
 			 "address, add it to bind",

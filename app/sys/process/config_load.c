@@ -12,6 +12,7 @@
 
 #include "app/db/config/config_lines.h"
 #include "app/db/config/config_text.h"
+#include "app/db/config/ports.h"
 #include "app/sys/process/config_path.h"
 #include "app/sys/process/config_users.h"
 #include "app/sys/process/host_check.h"
@@ -255,9 +256,10 @@ static bool
 take_interface(struct config *config, struct config_files *files, char *error)
 {
 	char reason[CONFIG_ERROR_MAX];
+	if (config_uses_kernel(config))
+		config_protect_by_default(config); /* the machine may face any network */
 	if (config->interface[0] == '\0')
 		return true;
-	config_protect_by_default(config); /* the interface may face any network */
 	return interface_choose_addresses(config->interface, &files->bind, &config->networks,
 					  reason, sizeof(reason)) ||
 	       report(files, &(struct config_place){0, 0}, NULL, reason, error);

@@ -15,6 +15,9 @@
 #define MACHINE_SHARE  4u    /* without maxmemory: this fraction of the machine's memory, */
 #define DEFAULT_MB_MAX 4096u /* but no more, since EAL keeps a record for each page */
 
+#define CORE_TEXT_MAX   sizeof("1023,")
+#define LCORES_TEXT_MAX (CPU_SETSIZE * CORE_TEXT_MAX)
+
 /* An option may be followed by its value in the same word. */
 static bool
 has_option(const struct launch *launch, const char *const *options)
@@ -39,6 +42,20 @@ choose_lcores(char *text, size_t size)
 			if (CPU_ISSET(core, &allowed))
 				cores[found++] = core;
 	snprintf(text, size, "--lcores=0@%d,1@%d", cores[0], cores[found == 2]);
+}
+
+/* Lets the kernel place both lcores, or all nodes of a machine would crowd on the same two cores. */
+static void
+float_lcores(char text[LCORES_TEXT_MAX])
+{
+	cpu_set_t allowed;
+	if (sched_getaffinity(0, sizeof(allowed), &allowed) < 0)
+		return;
+	char *at = stpcpy(text, "--lcores=(0,1)@(");
+	for (int core = 0; core < CPU_SETSIZE; core++)
+		if (CPU_ISSET(core, &allowed))
+			at += snprintf(at, CORE_TEXT_MAX, "%d,", core);
+	at[-1] = ')';
 }
 
 static uint64_t
@@ -83,12 +100,16 @@ append(struct launch *launch, const char *const *added, int added_count)
 bool
 eal_defaults_add(struct launch *launch, const char *interface, uint64_t maxmemory)
 {
-	char lcores[48], memory[32], prefix[48];
+	char lcores[LCORES_TEXT_MAX], memory[32], prefix[48];
 	const char *added[ADDED_MAX] = {NULL};
 	int count = 0;
+	bool is_portless = interface[0] == '\0';
 	choose_lcores(lcores, sizeof(lcores));
+	if (is_portless)
+		float_lcores(lcores);
 	snprintf(memory, sizeof(memory), "-m%" PRIu64, choose_megabytes(maxmemory));
-	snprintf(prefix, sizeof(prefix), "--file-prefix=pollis-%.15s", interface);
+	snprintf(prefix, sizeof(prefix), "--file-prefix=pollis-%.15s",
+		 is_portless ? "kernel" : interface);
 	if (!HAS(launch, "--no-pci"))
 		added[count++] = "--no-pci";
 	if (!HAS(launch, "-l", "-c", "--lcores"))
@@ -104,5 +125,14 @@ eal_defaults_add(struct launch *launch, const char *interface, uint64_t maxmemor
 		added[count++] = "--no-shconf";
 	if (!HAS(launch, "--file-prefix"))
 		added[count++] = prefix;
+	/* Its socket would lie in a folder that all nodes and users have in common. */
+	if (is_portless && !HAS(launch, "--file-prefix", "--telemetry", "--no-telemetry"))
+		added[count++] = "--no-telemetry";
 	return append(launch, added, count);
+}
+
+bool
+eal_names_device(const struct launch *launch)
+{
+	return HAS(launch, "--vdev", "-a", "--allow", "-b", "--block");
 }

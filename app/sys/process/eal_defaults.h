@@ -1,4 +1,4 @@
-/* app/sys/process/eal_defaults.h - the EAL arguments that a node on a shared interface needs not be
+/* app/sys/process/eal_defaults.h - the EAL arguments that a node without a DPDK port needs not be
  * given.
  */
 #pragma once
@@ -9,5 +9,7 @@
 
 /* Adds --no-pci, and arguments for lcores and for memory unless launch->eal has some. The defaults
  * are one data lcore, and ordinary pages that suffice for maxmemory, which is 0 if it is not set.
- * Returns false if there is no memory. */
+ * interface is empty for a node that has none. Returns false if there is no memory. */
 bool eal_defaults_add(struct launch *launch, const char *interface, uint64_t maxmemory);
+/* Returns whether launch->eal selects a device, which is of no use without the directive ip. */
+bool eal_names_device(const struct launch *launch);

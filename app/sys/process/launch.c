@@ -15,12 +15,10 @@ find_word(int argc, char *const *argv, const char *word)
 	return 0;
 }
 
-/* A node without FILE gets its address from one of these options, none of which is EAL's. */
 static bool
 has_directives(int argc, char *const *argv)
 {
-	return find_word(argc, argv, "--ip") > 0 || find_word(argc, argv, "--include") > 0 ||
-	       find_word(argc, argv, "--config") > 0 || find_word(argc, argv, "--interface") > 0;
+	return argc > 1 && strncmp(argv[1], "--", 2) == 0;
 }
 
 static void

@@ -3,7 +3,7 @@
  *
  *     pollis FILE [EAL-ARGS --] [--name value ...]
  *     pollis EAL-ARGS -- [--name value ...]
- *     pollis --name value ...               if one is --ip, --interface, --include or --config
+ *     pollis [--name value ...]
  */
 #pragma once
 #include <stdbool.h>

@@ -15,7 +15,7 @@ EAL = ["--no-huge", "-m", "256", "--no-pci", "--file-prefix", f"pollis-e{os.getp
 CLUSTER = ["-l", "0,1", "--vdev", "net_null0", "--", "--ip", "10.0.0.1/24", "--cluster-enabled", "yes", "--cluster-config-file"]
 BROKEN, HELD = "broken.conf", "held.conf"  # in the working directory
 CASES = [
-    (EAL + ["-l", "0,1", "--", "--port", "6379"], "ip is missing"),
+    (EAL + ["-l", "0,1", "--vdev", "net_null0", "--", "--port", "6379"], "ip is missing"),
     (EAL + ["-l", "0,1", "--", "--ip", "10.0.0.1"], "prefix"),
     (EAL + ["-l", "0,1", "--", "--ip", "10.0.0.1/32"], "set gateway"),
     (EAL + ["-l", "0,1", "--", "--ip", "10.0.0.1/24", "--nosuch", "1"], "unknown directive 'nosuch'"),

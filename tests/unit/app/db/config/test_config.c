@@ -376,6 +376,8 @@ START_TEST(a_start_is_judged_on_the_final_values)
 	check_starts(cases, COUNT(cases));
 	struct config config = fresh();
 	struct config_problem problem = {0};
+	ck_assert(!config_next_problem(&config, &(struct config_problem){0}));
+	config.vlan = 7;
 	ck_assert(config_next_problem(&config, &problem));
 	ck_assert_int_eq(problem.result, CONFIG_BAD_VALUE);
 	check_error(problem.result, problem.reason, "ip is missing");

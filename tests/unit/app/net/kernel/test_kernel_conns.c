@@ -95,6 +95,7 @@ bench_open(struct bench *b)
 	b->stack = stack_create("node", &config);
 	ck_assert_ptr_nonnull(b->stack);
 	b->kernel = kernel_conns_open(&(struct kernel_options){.stack = b->stack,
+							       .connects = true,
 							       .allocator = &b->allocator,
 							       .idle = &b->idle,
 							       .interface = if_nametoindex("lo"),

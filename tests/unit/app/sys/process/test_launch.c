@@ -47,6 +47,8 @@ START_TEST(a_file_may_stand_first_as_with_redis_server)
 		{"pollis --port 1 --include f", "-m 9", "pollis -m 9", "--port 1 --include f"},
 		{"pollis --config f", "-m 9", "pollis -m 9", "--config f"},
 		{"pollis --ip x", "-m 9", "pollis -m 9", "--ip x"},
+		{"pollis --port 1", "", "pollis", "--port 1"},
+		{"pollis", "", "pollis", ""},
 		{"pollis --", "", "pollis", ""},
 		{"pollis f", "x", "pollis x", "f"},
 	};

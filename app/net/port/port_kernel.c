@@ -1,0 +1,26 @@
+/* app/net/port/port_kernel.c - a port without a device. Connections through the kernel need only
+ * its pools. It has one queue, on which nothing arrives, so that the lcores' loops need no second
+ * form.
+ */
+#include "app/net/port/port.h"
+#include "app/net/port/port_internal.h"
+
+static uint16_t
+receive_nothing(struct port *port, uint16_t queue, struct rte_mbuf **frames, uint16_t max)
+{
+	(void)port, (void)queue, (void)frames, (void)max;
+	return 0;
+}
+
+int
+port_start_kernel(struct port *port, const struct port_plan *plan, uint16_t private_size,
+		  char error[PORT_ERROR_MAX])
+{
+	int rc = port_init(port, 0, 0, plan, private_size, error);
+	port->uses_kernel = true;
+	port->receive = receive_nothing;
+	port->watch.up = true;
+	for (uint16_t q = 0; q < PORT_QUEUES_MAX; q++)
+		port->rx_fds[q] = -1;
+	return rc;
+}
