@@ -166,8 +166,10 @@ handshake_expire(struct cluster *c, uint32_t node, struct effects *out)
 	struct node *n = &c->nodes[node];
 	if (!node_has(n, NODE_HANDSHAKE))
 		return false;
-	if (!c->facts->data_alive) /* we send nothing, so the peer cannot answer */
+	/* The peer cannot answer while we are silent, or before our first link is up. */
+	if (!c->facts->data_alive || (n->out_up && !n->has_connected))
 		n->created_ms = c->now_ms;
+	n->has_connected |= n->out_up;
 	if (c->now_ms - n->created_ms <= link_handshake_timeout_ms(c))
 		return false;
 	view_remove(c, node, out);

@@ -56,6 +56,8 @@ struct node {
 	bool loading;          /* a replica has said that its offset is not known yet */
 	bool yields;           /* it is FAIL by its own message (restart.h Y3) */
 	bool was_replica;      /* it was our replica at our start, or when we yielded */
+	bool is_unheard;       /* nodes.conf named it, and no heartbeat of it has come yet */
+	bool has_connected;    /* a handshake has had an outbound link */
 	bool sync_replication; /* its last header says that it is in this mode */
 	bool quick_election;   /* likewise: it has cluster-quick-election */
 	bool lost_primary;     /* likewise: its primary is FAIL, or its quick.is_final */
