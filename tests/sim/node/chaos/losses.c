@@ -1,6 +1,7 @@
 /* tests/sim/node/chaos/losses.c - looks for the sentence of the manual that allows a loss. */
 #include "tests/sim/node/chaos/losses.h"
 
+#include "proto/base/elapsed.h"
 #include "tests/sim/node/chaos/copies.h"
 #include "tests/sim/node/chaos/faults.h"
 #include "tests/sim/node/chaos/plan.h"
@@ -8,9 +9,10 @@
 #include "tests/sim/node/chaos/stops.h"
 #include "tests/sim/node/excuses.h"
 
-#define RETRANSMIT_US SECOND       /* the longest pause of a keeper */
-#define NEWS_US       (2 * SECOND) /* for a node to learn of its successor, and to save that */
-#define SYNC_US       (2 * SECOND) /* for a write to reach a replica, or a quick disk */
+#define RETRANSMIT_US SECOND        /* the longest pause of a keeper */
+#define NEWS_US       (2 * SECOND)  /* for a node to learn of its successor, and to save that */
+#define SYNC_US       (2 * SECOND)  /* for a write to reach a replica, or a quick disk */
+#define WRITEBACK_US  (30 * SECOND) /* for the kernel to write a file that nobody syncs */
 
 struct loss {
 	unsigned slot, node; /* that lacks the write */
@@ -64,6 +66,9 @@ may_be_unsaved(const struct loss *l, unsigned node)
 	uint64_t synced_us = HAS(faults_struck_after(DISK_FAULTS | BIT(FREEZE), got_us), node)
 				     ? NEVER
 				     : got_us + SYNC_US + 8 * plan.sync_us[node];
+	/* A process that has crashed syncs nothing, as with stock. */
+	if (HAS(faults_struck_during(CRASHES, got_us, synced_us), node))
+		synced_us = greater(synced_us, got_us + WRITEBACK_US);
 	unsigned kinds = node != l->write->acked_by ? CRASHES
 			 : plan_has(ALWAYS)         ? 0
 						    : POWER_FAILURES;
