@@ -209,6 +209,20 @@ ask(struct cluster *c, const struct witness *self, struct effects *out)
 	s->attempt.ask_at_ms = c->now_ms + CONSENT_AGAIN_MS;
 }
 
+/* The data that the members have lost may have said that a slot has left. So a census waits until
+ * we have heard, or suspect, each primary of another shard. */
+static bool
+allows_census(const struct cluster *c)
+{
+	for (uint32_t i = 1; i < c->high; i++) {
+		const struct node *n = &c->nodes[i];
+		if (n->in_use && n->is_unheard && node_is_primary(n) &&
+		    !node_has(n, NODE_PFAIL | NODE_FAIL) && !view_same_shard(c, 0, i))
+			return false;
+	}
+	return c->config.sync_census;
+}
+
 /* Returns whether the attempt has succeeded, with *first. Otherwise it asks for what it lacks. */
 static bool
 has_consent(struct cluster *c, struct roster *first, struct effects *out)
@@ -221,7 +235,7 @@ has_consent(struct cluster *c, struct roster *first, struct effects *out)
 	for (uint32_t i = 0; i < attempt->consent_count; i++)
 		group[1 + i] = &attempt->consents[i];
 	enum roster_verdict verdict = roster_judge(group, 1 + attempt->consent_count, first);
-	if (verdict == ROSTER_DENIED || (verdict == ROSTER_CENSUS && !c->config.sync_census)) {
+	if (verdict == ROSTER_DENIED || (verdict == ROSTER_CENSUS && !allows_census(c))) {
 		if (c->now_ms >= attempt->ask_at_ms)
 			ask(c, &self, out);
 		return false;

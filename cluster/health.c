@@ -154,6 +154,7 @@ health_run(struct cluster *c, struct effects *out)
 		return;
 	bool changed = h->ok != (reason == HEALTH_OK);
 	h->ok = reason == HEALTH_OK;
+	h->was_ok |= h->ok;
 	h->reason = (uint8_t)reason;
 	if (changed)
 		c->slots_changed = true;

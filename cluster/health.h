@@ -33,7 +33,7 @@ enum health_reason {
 };
 
 struct health {
-	bool ok;
+	bool ok, was_ok;
 	uint8_t reason;      /* enum health_reason */
 	uint64_t started_ms, /* of this process */
 		loading_ms,  /* last seen loading its file as a primary; 0: never */

@@ -152,8 +152,10 @@ restart_has_replica(const struct cluster *c)
 void
 restart_begin(struct cluster *c)
 {
-	for (uint32_t i = 1; i < c->high; i++)
+	for (uint32_t i = 1; i < c->high; i++) {
 		c->nodes[i].was_replica = is_ours(&c->nodes[i]);
+		c->nodes[i].is_unheard = true;
+	}
 	/* Any node without slots may have joined our shard since nodes.conf was written. */
 	bool has_others = c->node_count - 1 > c->voter_count - node_votes(&c->nodes[0]);
 	if (!c->consent.lost_data && may_have_keys(c) && has_others)

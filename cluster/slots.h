@@ -15,6 +15,8 @@
  *     import is open again: we keep the keys, and do not follow it.
  * O7  While our shard takes slots by an atomic migration, no claim makes it leave, or opens those
  *     slots. The migration keeps the keys, and claims the slots again.
+ * O8  A restarted primary that has served a slot before it hears of the slot's new shard keeps the
+ *     keys, and marks the slot as importing, as it would have at its start (RULES.md A39).
  */
 #pragma once
 #include <stdbool.h>

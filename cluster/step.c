@@ -271,6 +271,7 @@ take_heartbeat(struct cluster *c, uint32_t sender, const struct cluster_event *e
 	role_on_shard_id(c, sender, &msg->ping);
 	if (is_current)
 		term_on_claim(c, sender, msg, out);
+	n->is_unheard = false;
 	epoch_on_collision(c, sender, &msg->head, out);
 	gossip_process(c, sender, msg, out);
 	gossip_process_extensions(c, sender, &msg->ping, out);

@@ -181,6 +181,24 @@ START_TEST(a_restarted_source_learns_of_a_target_that_took_no_new_epoch)
 }
 END_TEST
 
+START_TEST(a_restarted_source_keeps_what_it_took_before_it_heard_the_target)
+{
+	for (unsigned has_heard = 0; has_heard < 2; has_heard++) {
+		begin();
+		restart_begin(h->c);
+		h->keys[9] = 1;
+		if (has_heard)
+			hear(other, 0);
+		struct bus_head *head = node_fixture_frame(h, BUS_PING, other);
+		head->config_epoch = ++head->current_epoch;
+		slot_bitmap_set(&head->slots, 9, true);
+		node_fixture_deliver(h, other);
+		ck_assert((node_fixture_find(h, EFFECT_DROP_SLOT, 0) != NULL) == has_heard);
+		ck_assert_uint_eq(h->c->importing_from[9], has_heard ? NODE_NONE : other);
+	}
+}
+END_TEST
+
 START_TEST(delayed_headers_of_the_source_delete_no_imported_key)
 {
 	begin();
@@ -313,6 +331,7 @@ main(void)
 			 a_winner_ends_the_import_that_its_primary_had_ended,
 			 a_winner_outbids_a_predecessor_that_wakes_up_with_the_same_epoch,
 			 a_restarted_source_learns_of_a_target_that_took_no_new_epoch,
+			 a_restarted_source_keeps_what_it_took_before_it_heard_the_target,
 			 delayed_headers_of_the_source_delete_no_imported_key,
 			 a_demoted_primary_says_that_it_loads_before_its_role_is_saved,
 			 a_lagging_replica_opens_no_slot_that_was_handed_over_and_back,

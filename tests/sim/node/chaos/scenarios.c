@@ -431,6 +431,21 @@ source_returns_empty(void)
 		faults_begin(KILL, node, 20 * SECOND);
 }
 
+/* The source's shard loses its data, and with it the grant, before it hears the claim. */
+static void
+census_awaits_target(void)
+{
+	move_until(MOVE_VALKEY, EVENT_GRANT);
+	faults_cut_shard(0, 9 * SECOND);
+	run_sleep(500 * MS);
+	FOR_EACH (node, moves[0].sources)
+		faults_begin(KILL, node, 200 * MS);
+	run_sleep(SECOND);
+	plan.has_census = true;
+	FOR_EACH (node, moves[0].sources)
+		tell(node, "CONFIG SET sync-census yes");
+}
+
 static void
 new_shard_does_not_elect(void)
 {
@@ -628,6 +643,7 @@ static const struct scenario scenarios[] = {
 	{"target_loses_power",       target_loses_power,       {BIT(SYNC_REPLICATION) | SHORT | BIT(EVERYSEC)}},
 	{"shard_stops",              shard_stops,              {SYNC | SHORT},   SHARD_STOPS},
 	{"census_starts_shard",      census_starts_shard,      {SYNC | SHORT | BIT(EVERYSEC)}},
+	{"census_awaits_target",     census_awaits_target,     {SYNC}},
 	{"takeover_starts_shard",    takeover_starts_shard,    {SYNC | SHORT | BIT(EVERYSEC)}},
 	{"replaced_primary_collides", replaced_primary_collides, {SHORT}},
 	{"best_replica_is_cut_off",  best_replica_is_cut_off,  {SHORT | BIT(TWO_REPLICAS)}},
