@@ -72,7 +72,7 @@ INCLUDES = {
     "app/net/port/": PROTO + ("app/db/config/choices.h",) + SYS,
     "app/net/tcp/": PROTO + ("app/db/store/",),
     "app/net/tls/": PROTO + ("app/db/store/allocator.h", "app/db/config/tls_values.h") + SYS + ("app/net/tcp/",),
-    "app/net/kernel/": PROTO + ("app/db/store/allocator.h",) + SYS + ("app/net/tcp/",),
+    "app/net/kernel/": PROTO + ("app/db/store/allocator.h", "app/sys/threads/ipc/notes.h") + SYS + ("app/net/tcp/",),
     "app/net/resp/": PROTO + DB + IPC + ("app/sys/threads/resolver.h", "app/net/tcp/"),
 
     "app/data/stream/": PROTO + ("cluster/", "app/db/store/", "app/sys/threads/"),
@@ -107,7 +107,7 @@ BANNED_CALLS = [
     (WITHOUT_DPDK, "rand random srand drand48 getrandom", CHANCE),
     (WITHOUT_DPDK, "malloc calloc realloc free strdup asprintf alloca", HEAP),
     (("app/net/tcp/", "app/node/loop/", "app/sys/threads/ipc/", "app/net/resp/", "app/data/",
-      "app/node/requests/", "app/net/tls/tls.c", "app/net/tls/records.c", "app/net/kernel/conns.c"),
+      "app/node/requests/", "app/net/tls/tls.c", "app/net/tls/records.c", "app/net/kernel/"),
      "malloc calloc realloc free strdup asprintf alloca",
      "the packet path does not touch the libc heap: rte_malloc at start, pools later"),
     (WITHOUT_DPDK,

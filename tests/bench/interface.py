@@ -16,7 +16,8 @@ With --loopback the client runs on the servers' host and connects to 127.0.0.1, 
 carries the connections of both. All threads of Pollis then share core 1.
 
 --untuned measures what a new user sees instead: the stock server's own benchmark program runs at
-127.0.0.1, and nothing is pinned by hand. It prints the median rate of each server.
+127.0.0.1, and nothing is pinned by hand. Pollis has no port, and the build of --against has
+--interface. It prints the median rate of each server, and the loads that miss their targets.
 
 "CPU" is the processor time of the server's process for each request. "work" is that of the thread
 that runs commands, for Pollis without the time in which it polls and finds nothing. Needs root.
@@ -35,10 +36,14 @@ from lab.measure.header import print_header
 from lab.shared import HOST_IP, Host
 
 SHAPES = [(command, pipeline) for pipeline in (1, 16) for command in ("GET", "SET")]
-UNTUNED = {"GET, 1 connection": "-t get -c 1 -n 20000",
-           "GET, 50 connections": "-t get -n 100000",
-           "GET, 50 connections, pipeline 16": "-t get -P 16 -n 1000000",
-           "SET of 100 KB, 16 connections": "-t set -c 16 -d 100000 -n 10000"}
+UNTUNED = {"GET, 1 connection": "-t get -c 1 -n 15000",
+           "GET, 50 connections": "-t get -n 40000",
+           "GET, 1 connection, pipeline 16": "-t get -c 1 -P 16 -n 200000",
+           "GET, 50 connections, pipeline 16": "-t get -P 16 -n 500000",
+           "GET on new connections": "-t get -k 0 -n 5000",
+           "SET of 100 KB, 16 connections": "-t set -c 16 -d 100000 -n 8000",
+           "GET of 100 KB, 16 connections": "-t get -c 16 -n 8000"}  # reads the value of the row before
+SMALL_TARGET, LARGE_TARGET = 1.0, 0.8  # of the stock server's rate
 SERVER_CORE = min(1, (os.cpu_count() or 1) - 1)
 
 
@@ -83,7 +88,8 @@ def measure_untuned(host: Host, argv: list[str], benchmark: str) -> list[float]:
 
 
 def compare_untuned(builds: dict[str, str], peer: stock.Stock, rounds: int) -> None:
-    servers = {name: [program, "--interface", "eth0"] for name, program in builds.items()}
+    servers = {name: [program] if name == "pollis" else [program, "--interface", "eth0"]
+               for name, program in builds.items()}
     servers[peer.name] = [peer.server]
     with Host() as host:
         host.space.join()
@@ -91,7 +97,11 @@ def compare_untuned(builds: dict[str, str], peer: stock.Stock, rounds: int) -> N
                 for _ in range(rounds)]
     print(f"{'requests/s':34}", *(f"{name:>11}" for name in servers))
     for i, load in enumerate(UNTUNED):
-        print(f"{load:34}", *(f"{statistics.median(one[name][i] for one in runs):11.0f}" for name in servers))
+        rates = {name: statistics.median(one[name][i] for one in runs) for name in servers}
+        print(f"{load:34}", *(f"{rate:11.0f}" for rate in rates.values()))
+        ratio, target = rates["pollis"] / rates[peer.name], LARGE_TARGET if "KB" in load else SMALL_TARGET
+        if ratio < target:
+            print(f"NOT MET: {load}: {ratio:.2f} of {peer.name}, and the target is {target}")
 
 
 def main() -> None:

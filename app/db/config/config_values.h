@@ -73,14 +73,15 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	/* network */
 	/* The addresses, separated by blanks: see app/sys/process/bind.h. */
 	char bind[CONFIG_TEXT_MAX];
-	uint16_t port, tls_port; /* 0: none */
-	uint16_t lcore_port;     /* of the first data lcore, the others follow; 0: they have none */
+	char bind_source_addr[CONFIG_TEXT_MAX]; /* empty: the kernel chooses */
+	uint16_t port, tls_port;                /* 0: none */
+	uint16_t lcore_port; /* of the first data lcore, the others follow; 0: they have none */
 	struct networks networks; /* the directives ip and gateway */
 	char unixsocket[CONFIG_TEXT_MAX], unixsocketgroup[CONFIG_TEXT_MAX]; /* empty: none */
 	uint16_t unixsocketperm;
 	uint32_t maxclients;
 	uint32_t maxclients_at_start; /* the node has memory for so many; 0 until CONFIG SET */
-	uint32_t timeout_s, tcp_keepalive_s, tcp_backlog;
+	uint32_t timeout_s, tcp_keepalive_s, tcp_backlog, socket_mark_id;
 	char interface[CONFIG_TEXT_MAX]; /* the kernel's, which the node shares; empty: none */
 	enum xdp_mode xdp_mode;
 	char device[CONFIG_TEXT_MAX]; /* EAL's name of the port; empty: the first one */

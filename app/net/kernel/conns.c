@@ -1,29 +1,54 @@
-/* app/net/kernel/conns.c - the lcore's side: it copies between the rings and the queues. */
+/* app/net/kernel/conns.c - reads sockets into receive queues, and writes them from send queues.
+ *
+ * Events are edge-triggered. A transfer that the kernel cuts short is followed by a new event. A
+ * connection that stops for the turn's budget waits in a list instead.
+ */
 #include "app/net/kernel/conns.h"
 
 #include <errno.h>
+#include <string.h>
 
 #include <rte_malloc.h>
 
 #include "app/db/store/allocator.h"
+#include "app/net/kernel/tcp_socket.h"
 #include "app/net/tcp/conn_layer.h"
+#include "app/sys/threads/ipc/notes.h"
+#include "app/sys/threads/log.h"
 #include "proto/base/counter.h"
 
-/* With so many unread bytes a connection gets no more, and the kernel holds its peer back. */
-#define UNREAD_MAX BYTE_RING_SIZE
+#define WRITE_MAX  (256u * 1024)
+#define PIECES_MAX 128 /* of one write */
+/* A turn's budgets are in bytes. Each system call counts as so many more. */
+#define READ_BUDGET  (128 * 1024)
+#define READ_COST    4096
+#define WRITE_BUDGET (512 * 1024)
+#define WRITE_COST   8192
+
+enum direction { READING, WRITING, DIRECTIONS };
 
 struct kernel_conn {
-	struct layer layer;        /* first: conn_of() */
-	struct relay_place *place; /* until the layer ends */
-	bool is_open;              /* it has a channel */
-	bool peer_done;            /* the user has been told */
+	struct layer layer;         /* first: conn_of() */
+	struct socket_place *place; /* until the layer ends */
+	int error;      /* the errno that has ended a TCP connection; its input can still be read */
+	bool is_open;   /* it is connected */
+	bool has_input; /* the socket may have bytes, or their end */
+	bool reads_to_the_end; /* a short read does not mean that the socket is empty */
+	bool input_ended;
+	bool may_write; /* its next write has been taken from the budget */
+	bool waits[DIRECTIONS];
+	TAILQ_ENTRY(kernel_conn) links[DIRECTIONS];
 };
 
 struct kernel_conns {
 	struct layer_provider provider; /* first: kernel_of() */
-	struct idle *idle;
+	TAILQ_HEAD(, kernel_conn) waiting[DIRECTIONS];
+	int write_budget;                /* what is left of it in this turn */
 	_Atomic uint64_t opened, closed; /* TCP connections */
-	struct relay relay;
+	struct socket_table table;
+	struct notes *notes;
+	_Atomic bool *is_announced;
+	_Alignas(RTE_CACHE_LINE_SIZE) uint8_t input[KERNEL_READ_MAX];
 };
 
 static struct kernel_conns *
@@ -38,11 +63,36 @@ conn_of(struct layer *layer)
 	return (struct kernel_conn *)layer;
 }
 
+static void
+enqueue(struct kernel_conns *kernel, struct kernel_conn *c, enum direction direction)
+{
+	if (!c->waits[direction])
+		TAILQ_INSERT_TAIL(&kernel->waiting[direction], c, links[direction]);
+	c->waits[direction] = true;
+	kernel->provider.has_backlog = true;
+}
+
+static void
+dequeue(struct kernel_conns *kernel, struct kernel_conn *c, enum direction direction)
+{
+	if (c->waits[direction])
+		TAILQ_REMOVE(&kernel->waiting[direction], c, links[direction]);
+	c->waits[direction] = false;
+}
+
+/* The first error counts. A Unix socket has none: its input just ends. */
+static void
+note_error(struct kernel_conn *c, int error)
+{
+	if (c->place->is_tcp && c->error == 0)
+		c->error = error;
+}
+
 /* ---- life of a connection ---- */
 
 /* Returns NULL without memory. The place is then released. */
 static struct kernel_conn *
-conn_new(struct kernel_conns *kernel, struct relay_place *place)
+conn_new(struct kernel_conns *kernel, struct socket_place *place)
 {
 	struct allocator *a = kernel->provider.allocator;
 	struct kernel_conn *c = a->alloc(a, sizeof(*c));
@@ -51,7 +101,7 @@ conn_new(struct kernel_conns *kernel, struct relay_place *place)
 	if (c == NULL || !layer_open(&c->layer, &kernel->provider, NULL)) {
 		if (c != NULL)
 			a->release(a, c, sizeof(*c));
-		relay_release(&kernel->relay, place, RELAY_RESET);
+		socket_table_release(&kernel->table, place);
 		return NULL;
 	}
 	struct conn_head *head = conn_head(c->layer.upper);
@@ -66,20 +116,44 @@ static struct layer *
 on_connect(struct layer_provider *provider, struct address peer, uint16_t port)
 {
 	struct kernel_conns *kernel = kernel_of(provider);
-	struct relay_place *place = relay_connect(&kernel->relay, peer, port);
+	int error = 0;
+	struct socket_place *place = socket_table_connect(&kernel->table, peer, port, &error);
 	struct kernel_conn *c = place != NULL ? conn_new(kernel, place) : NULL;
-	return c != NULL ? &c->layer : NULL;
+	if (c == NULL)
+		return NULL;
+	c->error = error;
+	if (error != 0)
+		enqueue(kernel, c, READING);
+	return &c->layer;
 }
 
-/* The layer may end in here, if the stack refuses it. */
+static void
+announce(const struct kernel_conns *kernel, const struct socket_place *place, struct address own)
+{
+	char remote[ADDRESS_ENDPOINT_MAX], local[ADDRESS_ENDPOINT_MAX];
+	if (kernel->is_announced == NULL || atomic_exchange(kernel->is_announced, true))
+		return;
+	address_endpoint_text(place->remote, place->remote_port, remote);
+	address_endpoint_text(own, place->local_port, local);
+	notes_add(kernel->notes, NOTE_NOTICE,
+		  "The connection from %s to %s passes through the kernel, which is slower than "
+		  "XDP. INFO dpdk counts further ones in kernel_connections",
+		  place->is_outgoing ? local : remote, place->is_outgoing ? remote : local);
+}
+
+/* An accepted layer may end in here, if the stack refuses it. */
 static void
 establish(struct kernel_conns *kernel, struct kernel_conn *c)
 {
-	const struct relay_place *place = c->place;
+	struct socket_place *place = c->place;
 	c->is_open = true;
 	if (place->is_tcp) {
+		union socket_address local = {0};
+		getsockname(place->fd, &local.any, &(socklen_t){sizeof(local)});
+		place->local_port = socket_address_port(&local);
+		layer_set_local(&c->layer, socket_address_ip(&local), place->local_port);
 		counter_add(&kernel->opened, 1);
-		layer_set_local(&c->layer, place->local, place->local_port);
+		announce(kernel, place, socket_address_ip(&local));
 	}
 	if (place->is_outgoing)
 		layer_connected(&c->layer);
@@ -88,13 +162,35 @@ establish(struct kernel_conns *kernel, struct kernel_conn *c)
 }
 
 static void
+on_accept(void *kernel, struct socket_place *place)
+{
+	struct kernel_conn *c = conn_new(kernel, place);
+	if (c != NULL)
+		establish(kernel, c);
+}
+
+static void
+on_accept_error(void *kernel_conns, int error)
+{
+	const struct kernel_conns *kernel = kernel_conns;
+	if (kernel->notes != NULL)
+		notes_add(kernel->notes, NOTE_WARNING, "Accepting client connection: %s",
+			  strerrordesc_np(error));
+	else
+		log_warning("Error accepting cluster node: %s", strerrordesc_np(error));
+}
+
+static void
 on_end(struct layer *layer)
 {
 	struct kernel_conns *kernel = kernel_of(layer->provider);
 	struct kernel_conn *c = conn_of(layer);
 	counter_add(&kernel->closed, c->is_open && c->place->is_tcp);
-	c->place->user = NULL;
-	relay_release(&kernel->relay, c->place, layer->aborted ? RELAY_RESET : RELAY_CLOSE);
+	dequeue(kernel, c, READING);
+	dequeue(kernel, c, WRITING);
+	if (c->place->is_tcp && c->place->fd > 0 && (layer->aborted || !c->input_ended))
+		tcp_socket_prepare_close(c->place->fd, layer->aborted);
+	socket_table_release(&kernel->table, c->place);
 	c->place = NULL;
 }
 
@@ -116,122 +212,161 @@ end_for(int error)
 /* ---- from the peer ---- */
 
 /* After an error, the user gets all that the kernel has received, and then the end. */
-static bool
-can_deliver(const struct kernel_conn *c)
+static void
+consider_reading(struct kernel_conns *kernel, struct kernel_conn *c)
 {
-	return byte_ring_count(&c->place->channel->in) > 0 &&
-	       (layer_unread(&c->layer) < UNREAD_MAX || atomic_load(&c->place->error) != 0);
-}
-
-/* Returns false without memory. */
-static bool
-deliver(struct kernel_conns *kernel, struct kernel_conn *c)
-{
-	struct relay_channel *channel = c->place->channel;
-	struct byte_ring_part contents = byte_ring_contents(&channel->in, 0);
-	for (unsigned i = 0; i < RTE_DIM(contents.pieces); i++) {
-		struct span piece = {contents.pieces[i].iov_base, contents.pieces[i].iov_len};
-		if (piece.len > 0 && !layer_deliver(&c->layer, piece))
-			return false;
-	}
-	byte_ring_remove(&channel->in, contents.len);
-	if (atomic_load(&channel->has_input))
-		relay_tell_thread(&kernel->relay, c->place);
-	return true;
+	if (c->error != 0 ||
+	    (c->has_input && !c->input_ended && layer_unread(&c->layer) < KERNEL_READ_MAX))
+		enqueue(kernel, c, READING);
 }
 
 static void
-update(struct kernel_conns *kernel, struct kernel_conn *c)
+end_input(struct kernel_conn *c)
 {
-	struct layer *layer = &c->layer;
-	struct relay_channel *channel = c->place->channel;
-	if (can_deliver(c) && !deliver(kernel, c)) {
-		layer_abort(layer);
-		return;
-	}
-	layer_set_in_flight(layer, byte_ring_count(&channel->out));
-	layer_set_full(layer, atomic_load(&channel->is_full));
-	layer_remind(layer);
-	if (!atomic_load(&channel->input_ended) || byte_ring_count(&channel->in) > 0)
-		return;
-	int error = atomic_load(&c->place->error);
-	if (error != 0) {
-		layer_end(layer, end_for(error));
-	} else if (!c->peer_done) {
-		c->peer_done = true;
-		layer_raise(layer, CONN_PEER_DONE);
-	}
+	c->input_ended = true;
+	if (c->error != 0)
+		layer_end(&c->layer, end_for(c->error));
+	else
+		layer_raise(&c->layer, CONN_PEER_DONE);
 }
 
-/* The fate is read first: the thread may be freeing a released place, and reusing it. The error is
- * read before the state, so that one of an open socket is not taken for a failed attempt. */
-static void
-visit(void *kernel_conns, struct relay_place *place)
+/* Returns the number of bytes. The layer may end in here. */
+static int
+read_socket(struct kernel_conns *kernel, struct kernel_conn *c)
 {
-	struct kernel_conns *kernel = kernel_conns;
-	if (atomic_load(&place->fate) != RELAY_KEEP)
-		return;
-	int error = atomic_load(&place->error);
-	struct kernel_conn *c = place->user;
-	if (atomic_load(&place->state) != RELAY_OPEN) {
-		if (c != NULL && error != 0)
-			layer_end(&c->layer, end_for(error));
-		return;
+	ssize_t n = c->is_open ? recv(c->place->fd, kernel->input, KERNEL_READ_MAX, 0) : 0;
+	c->has_input = n == KERNEL_READ_MAX || (n > 0 && c->reads_to_the_end);
+	if (n < 0 && errno == EAGAIN && c->error == 0)
+		return 0;
+	if (n <= 0) {
+		note_error(c, n < 0 ? errno : 0);
+		end_input(c);
+		return 0;
 	}
-	if (c == NULL && (c = conn_new(kernel, place)) == NULL)
-		return;
-	if (!c->is_open)
-		establish(kernel, c);
-	if (!c->layer.ended)
-		update(kernel, c);
-}
-
-static void
-on_poll(struct layer_provider *provider)
-{
-	struct kernel_conns *kernel = kernel_of(provider);
-	relay_take_marks(&kernel->relay, RELAY_LCORE, visit, kernel);
-}
-
-/* Runs on the relay's thread. */
-static void
-wake_lcore(void *kernel_conns)
-{
-	struct kernel_conns *kernel = kernel_conns;
-	layer_provider_ring(&kernel->provider);
-	idle_wake(kernel->idle);
+	if (layer_deliver(&c->layer, (struct span){kernel->input, (size_t)n}))
+		consider_reading(kernel, c);
+	else
+		layer_abort(&c->layer);
+	return (int)n;
 }
 
 /* ---- to the peer ---- */
+
+static void
+grant_write(struct kernel_conns *kernel, struct kernel_conn *c)
+{
+	kernel->write_budget -= WRITE_COST + (int)RTE_MIN(layer_sendable(&c->layer), WRITE_MAX);
+	c->may_write = true;
+	dequeue(kernel, c, WRITING);
+}
+
+/* If the peer is gone, what it has sent is still read. Replies to a Unix socket are then dropped.
+ * Bytes for a TCP socket stay, because they must not count as sent. */
+static void
+write_socket(struct kernel_conns *kernel, struct kernel_conn *c)
+{
+	struct iovec pieces[PIECES_MAX];
+	struct msghdr message = {.msg_iov = pieces, .msg_iovlen = PIECES_MAX};
+	int fd = c->place->fd;
+	uint32_t len = layer_gather(&c->layer, WRITE_MAX, pieces, &message.msg_iovlen);
+	ssize_t n = message.msg_iovlen == 1 ? send(fd, pieces[0].iov_base, len, MSG_NOSIGNAL)
+					    : sendmsg(fd, &message, MSG_NOSIGNAL);
+	kernel->table.active_us = layer_now(&c->layer);
+	if (n < 0 && errno != EAGAIN) {
+		note_error(c, errno);
+		shutdown(fd, SHUT_RDWR);
+		if (c->place->is_tcp)
+			return;
+		n = len;
+	}
+	if (n > 0)
+		layer_written(&c->layer, (uint32_t)n);
+	layer_set_full(&c->layer, n < (ssize_t)len);
+	if (c->layer.is_full)
+		socket_table_await_room(&kernel->table, c->place);
+}
+
+/* Replies wait for the replication stream unless its socket is full. So the stream needs no budget,
+ * and does not rely on an earlier refusal. */
+static void
+write_or_wait(struct kernel_conns *kernel, struct kernel_conn *c)
+{
+	const struct layer *layer = &c->layer;
+	if (!c->may_write && !layer->is_full && kernel->write_budget > 0)
+		grant_write(kernel, c);
+	if (c->may_write || c->place->replicates)
+		write_socket(kernel, c);
+	c->may_write = false;
+	if (!layer->is_full && layer_sendable(layer) > 0)
+		enqueue(kernel, c, WRITING);
+}
 
 static void
 on_send(struct layer *layer)
 {
 	struct kernel_conns *kernel = kernel_of(layer->provider);
 	struct kernel_conn *c = conn_of(layer);
-	if (layer_replicates(layer) && !atomic_load(&c->place->replicates))
-		atomic_store(&c->place->replicates, true);
+	c->place->replicates = layer_replicates(layer);
 	if (!c->is_open) {
 		if (layer->closing)
 			layer_abort(layer);
 		return;
 	}
-	struct byte_ring *out = &c->place->channel->out;
-	struct byte_ring_part room = byte_ring_room(out);
-	uint32_t taken = 0;
-	for (unsigned i = 0; i < RTE_DIM(room.pieces); i++)
-		taken += layer_take(layer, room.pieces[i].iov_base,
-				    (uint32_t)room.pieces[i].iov_len);
-	if (taken > 0) {
-		byte_ring_add(out, taken);
-		relay_tell_thread(&kernel->relay, c->place);
-	}
-	if (layer_is_drained(layer) && byte_ring_count(out) == 0) {
+	if (c->error == 0 && layer_sendable(layer) > 0)
+		write_or_wait(kernel, c);
+	if (layer_is_drained(layer))
 		layer_end(layer, TCP_EVENT_CLOSED);
-	} else if (can_deliver(c)) { /* the user has made room */
-		relay_mark(&kernel->relay, RELAY_LCORE, c->place);
-		layer_provider_ring(&kernel->provider);
+	else
+		consider_reading(kernel, c); /* the user may have made room */
+}
+
+/* ---- a turn ---- */
+
+/* A reset means that the attempt had succeeded, and the peer may have sent its reason. */
+static void
+on_events(void *kernel, struct socket_place *place, uint32_t events)
+{
+	struct kernel_conn *c = place->user;
+	if (place->is_tcp && (events & EPOLLERR))
+		note_error(c, tcp_socket_error(place->fd));
+	if (!c->is_open && (c->error == 0 || end_for(c->error) == TCP_EVENT_RESET))
+		establish(kernel, c);
+	c->reads_to_the_end |= (events & SOCKET_INTERRUPTIONS) != 0;
+	c->has_input |= (events & (EPOLLIN | SOCKET_INTERRUPTIONS)) != 0;
+	consider_reading(kernel, c);
+	if (events & (EPOLLOUT | SOCKET_INTERRUPTIONS)) {
+		layer_set_full(&c->layer, false);
+		layer_remind(&c->layer);
 	}
+}
+
+static unsigned
+on_turn(struct layer_provider *provider, uint64_t now_us)
+{
+	struct kernel_conns *kernel = kernel_of(provider);
+	struct kernel_conn *c;
+	unsigned work = socket_table_poll(&kernel->table, now_us);
+	kernel->write_budget = WRITE_BUDGET;
+	for (; kernel->write_budget > 0 && (c = TAILQ_FIRST(&kernel->waiting[WRITING])) != NULL;
+	     work++) {
+		grant_write(kernel, c);
+		layer_remind(&c->layer);
+	}
+	for (int budget = READ_BUDGET;
+	     budget > 0 && (c = TAILQ_FIRST(&kernel->waiting[READING])) != NULL; work++) {
+		dequeue(kernel, c, READING);
+		budget -= READ_COST + read_socket(kernel, c);
+	}
+	provider->has_backlog =
+		!TAILQ_EMPTY(&kernel->waiting[READING]) || !TAILQ_EMPTY(&kernel->waiting[WRITING]);
+	return work;
+}
+
+static void
+ring(void *kernel_conns)
+{
+	struct kernel_conns *kernel = kernel_conns;
+	layer_provider_ring(&kernel->provider);
 }
 
 /* ---- the interface ---- */
@@ -244,21 +379,27 @@ kernel_conns_open(const struct kernel_options *options)
 		errno = ENOMEM;
 		return NULL;
 	}
+	kernel->notes = options->notes;
+	kernel->is_announced = options->is_announced;
 	kernel->provider = (struct layer_provider){.connect = options->connects ? on_connect : NULL,
 						   .send = on_send,
 						   .end = on_end,
 						   .finish = on_finish,
-						   .poll = on_poll,
+						   .turn = on_turn,
 						   .allocator = options->allocator};
-	kernel->idle = options->idle;
-	kernel->relay = (struct relay){.notify = wake_lcore,
-				       .owner = kernel,
-				       .place_count = stack_conn_max(options->stack),
-				       .fd_limit = options->fd_limit,
-				       .refusal = options->refusal,
-				       .interface = options->interface,
-				       .is_announced = options->is_announced};
-	int rc = relay_start(&kernel->relay);
+	TAILQ_INIT(&kernel->waiting[READING]);
+	TAILQ_INIT(&kernel->waiting[WRITING]);
+	kernel->table = (struct socket_table){.on_accept = on_accept,
+					      .on_events = on_events,
+					      .on_accept_error = on_accept_error,
+					      .ring = ring,
+					      .owner = kernel,
+					      .idle = options->idle,
+					      .place_count = stack_conn_max(options->stack),
+					      .fd_limit = options->fd_limit,
+					      .refusal = options->refusal,
+					      .interface = options->interface};
+	int rc = socket_table_open(&kernel->table);
 	if (rc < 0) {
 		rte_free(kernel);
 		errno = -rc;
@@ -274,14 +415,14 @@ kernel_conns_close(struct kernel_conns *kernel)
 	if (kernel == NULL)
 		return;
 	layer_provider_remove(&kernel->provider);
-	relay_stop(&kernel->relay);
+	socket_table_close(&kernel->table);
 	rte_free(kernel);
 }
 
-struct relay *
-kernel_conns_relay(struct kernel_conns *kernel)
+struct socket_table *
+kernel_conns_table(struct kernel_conns *kernel)
 {
-	return &kernel->relay;
+	return &kernel->table;
 }
 
 void
@@ -290,5 +431,5 @@ kernel_conns_add_figures(const struct kernel_conns *kernel, struct kernel_figure
 	uint64_t closed = counter_read(&kernel->closed), opened = counter_read(&kernel->opened);
 	sum->connections += opened > closed ? opened - closed : 0;
 	sum->total += opened;
-	sum->refused += counter_read(&kernel->relay.refused);
+	sum->refused += counter_read(&kernel->table.refused);
 }

@@ -1,6 +1,6 @@
 kernel_lib = static_library('kernel',
-  files('conns.c', 'relay.c', 'socket_file.c', 'tcp_socket.c'),
+  files('conns.c', 'socket_file.c', 'socket_table.c', 'tcp_socket.c'),
   include_directories: root,
-  dependencies: [dpdk, sys_dep, tcp_dep],
+  dependencies: [dpdk, sys_dep, ipc_dep, tcp_dep],
   c_args: dpdk_args + whole)
-kernel_dep = declare_dependency(link_with: kernel_lib, dependencies: [sys_dep, tcp_dep])
+kernel_dep = declare_dependency(link_with: kernel_lib, dependencies: [sys_dep, ipc_dep, tcp_dep])

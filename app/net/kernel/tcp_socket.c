@@ -45,16 +45,21 @@ tcp_socket_can_bind(const union socket_address *at)
 }
 
 int
-tcp_socket_listen(const union socket_address *at, int backlog, bool may_be_missing)
+tcp_socket_listen(const union socket_address *at, struct tcp_listen_options options)
 {
 	int fd = open_for(at);
 	if (fd < 0)
 		return -errno;
 	set_option(fd, SOL_SOCKET, SO_REUSEADDR, true);
-	set_option(fd, IPPROTO_IP, IP_FREEBIND, may_be_missing);
+	set_option(fd, IPPROTO_IP, IP_FREEBIND, options.may_be_missing);
+	tcp_socket_prepare(fd, options.keepalive_s);
+	if (options.mark != 0)
+		set_option(fd, SOL_SOCKET, SO_MARK, (int)options.mark);
 	if (at->any.sa_family == AF_INET6)
 		set_option(fd, IPPROTO_IPV6, IPV6_V6ONLY, true);
-	return bind(fd, &at->any, sizeof(*at)) == 0 && listen(fd, backlog) == 0 ? fd : give_up(fd);
+	return bind(fd, &at->any, sizeof(*at)) == 0 && listen(fd, options.backlog) == 0
+		       ? fd
+		       : give_up(fd);
 }
 
 int
@@ -64,28 +69,48 @@ tcp_socket_filter(int fd, int program)
 	return rc == 0 ? fd : give_up(fd);
 }
 
+void
+tcp_socket_unfilter(int fd)
+{
+	set_option(fd, SOL_SOCKET, SO_DETACH_BPF, 0);
+}
+
+static int
+begin_attempt(int fd, const union socket_address *to)
+{
+	return connect(fd, &to->any, sizeof(*to)) == 0 || errno == EINPROGRESS ? fd : give_up(fd);
+}
+
 int
 tcp_socket_connect(const union socket_address *to)
 {
 	int fd = open_for(to);
+	return fd < 0 ? -errno : begin_attempt(fd, to);
+}
+
+int
+tcp_socket_connect_from(const union socket_address *from, const union socket_address *to)
+{
+	int fd = open_for(to);
 	if (fd < 0)
 		return -errno;
-	return connect(fd, &to->any, sizeof(*to)) == 0 || errno == EINPROGRESS ? fd : give_up(fd);
+	set_option(fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, true);
+	fd = bind(fd, &from->any, sizeof(*from)) == 0 ? begin_attempt(fd, to) : give_up(fd);
+	return fd >= 0 ? fd : tcp_socket_connect(to);
 }
 
 void
 tcp_socket_prepare(int fd, uint32_t keepalive_s)
 {
 	int idle_s = (int)(keepalive_s < KEEPALIVE_MAX_S ? keepalive_s : KEEPALIVE_MAX_S);
-	set_option(fd, SOL_SOCKET, SO_DETACH_BPF, 0);
 	set_option(fd, IPPROTO_TCP, TCP_NODELAY, true);
+	set_option(fd, SOL_SOCKET, SO_KEEPALIVE, idle_s != 0);
 	if (idle_s == 0)
 		return;
 	set_option(fd, IPPROTO_TCP, TCP_KEEPIDLE, idle_s);
 	set_option(fd, IPPROTO_TCP, TCP_KEEPINTVL,
 		   idle_s > KEEPALIVE_PROBES ? idle_s / KEEPALIVE_PROBES : 1);
 	set_option(fd, IPPROTO_TCP, TCP_KEEPCNT, KEEPALIVE_PROBES);
-	set_option(fd, SOL_SOCKET, SO_KEEPALIVE, true);
 }
 
 int

@@ -264,12 +264,6 @@ layer_take(struct layer *layer, uint8_t *to, uint32_t room)
 		return 0;
 	conn_copy_queued(layer->upper, layer->taken, len, to);
 	layer->taken += len;
-	if (layer->lower == NULL) {
-		struct stack_payload *payload = &layer->upper->stack->payload;
-		payload->acked += len;
-		payload->replica_acked += layer_replicates(layer) ? len : 0;
-		payload->writes++;
-	}
 	return len;
 }
 
@@ -279,16 +273,52 @@ layer_is_drained(const struct layer *layer)
 	return layer->closing && layer->taken == conn_queued(layer->upper);
 }
 
-void
-layer_set_in_flight(struct layer *layer, uint32_t bytes)
+static void
+release_sent(struct layer *layer, uint32_t len)
 {
-	if (bytes >= layer->taken)
-		return;
-	conn_release_acked(layer->upper, layer->taken - bytes);
-	layer->taken = bytes;
+	conn_release_acked(layer->upper, len);
 	layer_raise(layer, CONN_WRITABLE);
 	if (layer->closing)
 		set_timer(layer, LAYER_LINGER_US);
+}
+
+/* The peer has all taken bytes but the last ones. */
+static void
+set_in_flight(struct layer *layer, uint32_t bytes)
+{
+	if (bytes >= layer->taken)
+		return;
+	release_sent(layer, layer->taken - bytes);
+	layer->taken = bytes;
+}
+
+uint32_t
+layer_gather(struct layer *layer, uint32_t max, struct iovec *pieces, size_t *count)
+{
+	const struct conn *conn = layer->upper;
+	uint32_t len = RTE_MIN(max, conn_sendable(conn)), done = 0;
+	size_t used = 0;
+	for (struct rte_mbuf *m = conn->tx_first; done < len && used < *count;
+	     m = chunk_of(m)->next) {
+		const struct chunk *c = chunk_of(m);
+		uint32_t skip = conn->tx_front + done - c->position;
+		uint32_t part = RTE_MIN(c->len - skip, len - done);
+		if (part > 0)
+			pieces[used++] = (struct iovec){(void *)(uintptr_t)(c->at + skip), part};
+		done += part;
+	}
+	*count = used;
+	return done;
+}
+
+void
+layer_written(struct layer *layer, uint32_t len)
+{
+	struct stack_payload *payload = &layer->upper->stack->payload;
+	payload->acked += len;
+	payload->replica_acked += layer_replicates(layer) ? len : 0;
+	payload->writes++;
+	release_sent(layer, len);
 }
 
 void
@@ -606,7 +636,7 @@ layers_receive(struct stack *stack)
 		lower->head.events = 0;
 		leave_list(&stack->layers.ready, lower);
 		if (events & CONN_WRITABLE) {
-			layer_set_in_flight(layer, taken_behind(layer, conn_queued(lower)));
+			set_in_flight(layer, taken_behind(layer, conn_queued(lower)));
 			layer_remind(layer);
 		}
 		layer->provider->receive(layer, events);
@@ -646,16 +676,30 @@ layers_send(struct stack *stack, uint16_t flags)
 	}
 }
 
+static bool
+take_ring(struct layer_provider *provider)
+{
+	return atomic_load_explicit(&provider->rung, memory_order_relaxed) &&
+	       atomic_exchange(&provider->rung, false);
+}
+
+unsigned
+stack_poll_kernel(struct stack *stack, uint64_t now_us)
+{
+	struct layer_provider *kernel = stack->layers.providers[LAYER_KERNEL];
+	if (likely(kernel == NULL))
+		return 0;
+	stack->now_us = now_us;
+	take_ring(kernel);
+	return kernel->turn(kernel, now_us);
+}
+
 void
 layers_tick(struct stack *stack)
 {
-	for (unsigned i = 0; i < LAYER_KINDS; i++) {
-		struct layer_provider *provider = stack->layers.providers[i];
-		if (provider != NULL &&
-		    atomic_load_explicit(&provider->rung, memory_order_relaxed) &&
-		    atomic_exchange(&provider->rung, false))
-			provider->poll(provider);
-	}
+	struct layer_provider *tls = stack->layers.providers[LAYER_TLS];
+	if (tls != NULL && take_ring(tls))
+		tls->poll(tls);
 	if (!TAILQ_EMPTY(&stack->layers.ready))
 		layers_receive(stack);
 }
@@ -663,10 +707,11 @@ layers_tick(struct stack *stack)
 bool
 stack_is_rung(const struct stack *stack)
 {
-	for (unsigned i = 0; i < LAYER_KINDS; i++)
-		if (stack->layers.providers[i] != NULL &&
-		    atomic_load(&stack->layers.providers[i]->rung))
+	for (unsigned i = 0; i < LAYER_KINDS; i++) {
+		const struct layer_provider *provider = stack->layers.providers[i];
+		if (provider != NULL && (provider->has_backlog || atomic_load(&provider->rung)))
 			return true;
+	}
 	return false;
 }
 

@@ -24,6 +24,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 #include <sys/queue.h>
+#include <sys/uio.h>
 
 #include "app/net/tcp/stack.h"
 #include "proto/base/span.h"
@@ -46,7 +47,7 @@ struct layer_provider {
 	struct layer *(*secure)(struct layer_provider *provider, struct conn *lower,
 				const struct span *host);
 	/* Opens a TCP connection through the kernel; NULL without memory or a place. Only the layer
-	 * for kernel sockets has this, and only on a shared interface. */
+	 * for kernel sockets has this, and only if the kernel carries TCP. */
 	struct layer *(*connect)(struct layer_provider *provider, struct address peer,
 				 uint16_t port);
 	/* Prefetches what the next receive() and send() need. Only TLS has this. */
@@ -59,8 +60,11 @@ struct layer_provider {
 	void (*end)(struct layer *layer);
 	/* The layer has ended, and no user has its connection. The provider may now free it. */
 	void (*finish)(struct layer *layer);
-	/* Collects the work of a helper thread, in stack_tick() after layer_provider_ring(). */
+	/* Collects the work of a helper thread, in stack_tick() after layer_provider_ring().
+	 * Only TLS has this. */
 	void (*poll)(struct layer_provider *provider);
+	/* Does the work of stack_poll_kernel(). */
+	unsigned (*turn)(struct layer_provider *provider, uint64_t now_us);
 	/* Does the work of conn_next_peer_name(). Only TLS has this. */
 	bool (*peer_name)(struct layer *layer, enum peer_name kind, unsigned *cursor,
 			  struct span *name);
@@ -70,6 +74,7 @@ struct layer_provider {
 	enum layer_kind kind;
 	LIST_HEAD(, layer) layers;
 	uint32_t open_count; /* layers that have not ended */
+	bool has_backlog; /* the provider sets it while turn() has work that no event announces */
 	_Atomic bool rung;
 };
 
@@ -93,7 +98,7 @@ void layer_provider_add(struct layer_provider *provider, struct stack *stack, en
  * stack_destroy(), when no user is left to touch a connection. */
 void layer_provider_remove(struct layer_provider *provider);
 
-/* Any thread may call this after it has left work for poll(). It then wakes the lcore. */
+/* Any thread may call this after it has left work for poll() or turn(). It then wakes the lcore. */
 static inline void
 layer_provider_ring(struct layer_provider *provider)
 {
@@ -135,10 +140,12 @@ uint32_t layer_sendable(const struct layer *layer);
 uint32_t layer_take(struct layer *layer, uint8_t *to, uint32_t room);
 /* Returns whether the user has closed, and everything has been taken. */
 bool layer_is_drained(const struct layer *layer);
-/* Reports that the peer has all taken bytes but the last ones. A layer that has a lower connection
- * need not call this. */
-void layer_set_in_flight(struct layer *layer, uint32_t bytes);
-/* Reports whether the kernel's socket has refused some of the taken bytes. */
+/* A layer without a lower connection uses these two in place of layer_take(). The first points up
+ * to *count pieces at the next bytes that may leave, sets *count, and returns the number of bytes,
+ * which is at most max. The second frees those that the kernel has taken. */
+uint32_t layer_gather(struct layer *layer, uint32_t max, struct iovec *pieces, size_t *count);
+void layer_written(struct layer *layer, uint32_t len);
+/* Reports whether the kernel's socket refuses more bytes. */
 void layer_set_full(struct layer *layer, bool is_full);
 
 /* Returns whether the lower connection needs more bytes to keep sending. */

@@ -142,7 +142,10 @@ uint16_t stack_output_urgent(struct stack *stack, struct rte_mbuf **out, uint16_
 			     uint64_t now_us);
 /* When stack_tick() has work if nothing arrives; UINT64_MAX: never. */
 uint64_t stack_next_at(const struct stack *stack);
-/* Returns whether a helper thread has left work for stack_tick(). Ask before a sleep. */
+/* Accepts and reads the kernel's sockets, and returns how much there was to do. Call it in each
+ * turn, before stack_input() or stack_tick(). */
+unsigned stack_poll_kernel(struct stack *stack, uint64_t now_us);
+/* Returns whether work is left for stack_tick() or stack_poll_kernel(). Ask before a sleep. */
 bool stack_is_rung(const struct stack *stack);
 
 const struct stack_counters *stack_counters(const struct stack *stack);

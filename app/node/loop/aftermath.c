@@ -37,8 +37,8 @@ _Static_assert(NOTICE_LEN == STACK_NOTICE_LEN, "the stack carries the cluster's 
 
 struct lcore_remains {
 	struct remains_table table;
-	struct relay *relay;      /* NULL unless the kernel carries TCP */
-	const uint64_t *released; /* these three are NULL for the control lcore */
+	struct socket_table *sockets; /* NULL unless the kernel carries TCP */
+	const uint64_t *released;     /* these three are NULL for the control lcore */
 	const struct feed *feed;
 	const struct repl_lcore *repl;
 };
@@ -67,11 +67,11 @@ struct aftermath {
 	struct last_streams streams;
 };
 
-static struct relay *
-relay_of(const struct local_node *node, unsigned lcore)
+static struct socket_table *
+sockets_of(const struct local_node *node, unsigned lcore)
 {
 	struct kernel_conns *conns = node->listeners.kernel.conns[lcore];
-	return node->port->uses_kernel && conns != NULL ? kernel_conns_relay(conns) : NULL;
+	return node->port->uses_kernel && conns != NULL ? kernel_conns_table(conns) : NULL;
 }
 
 static void
@@ -86,13 +86,14 @@ note_node(struct aftermath *a, struct local_node *node)
 		a->repl = node->repl;
 		a->token = node->token;
 		a->bus_port = node->wire.owners.bus_port;
-		a->lcores[a->lcore_count++] = (struct lcore_remains){
-			.table = remains_table_of(node->control_stack), .relay = relay_of(node, 0)};
+		a->lcores[a->lcore_count++] =
+			(struct lcore_remains){.table = remains_table_of(node->control_stack),
+					       .sockets = sockets_of(node, 0)};
 	}
 	for (unsigned i = 0; i < node->data_count; i++) {
 		struct data_lcore *d = node->data[i];
 		a->lcores[a->lcore_count++] = (struct lcore_remains){
-			remains_table_of(d->stack), relay_of(node, i + 1), &d->serve.released,
+			remains_table_of(d->stack), sockets_of(node, i + 1), &d->serve.released,
 			server_feed(d->server), &d->repl};
 	}
 }
@@ -202,7 +203,7 @@ reset_table(struct aftermath *a, const struct remains_table *table, bool peers)
 
 /* A socket that has sent the notice stays open, so that it can repeat it. */
 static void
-reset_kernel_bus(const struct aftermath *a, const struct relay *bus)
+reset_kernel_bus(const struct aftermath *a, const struct socket_table *bus)
 {
 	for (uint32_t i = 0; i < bus->place_count; i++) {
 		int fd = bus->places[i].fd;
@@ -215,13 +216,13 @@ static void
 reset_lcore(struct aftermath *a, const struct lcore_remains *l, bool peers)
 {
 	reset_table(a, &l->table, peers);
-	if (l->relay == NULL)
+	if (l->sockets == NULL)
 		return;
-	relay_close_listeners(l->relay);
+	socket_table_close_listeners(l->sockets);
 	if (!l->table.is_bus)
-		relay_close_sockets(l->relay, peers);
+		socket_table_close_sockets(l->sockets, peers);
 	else if (peers)
-		reset_kernel_bus(a, l->relay);
+		reset_kernel_bus(a, l->sockets);
 }
 
 static void
@@ -294,7 +295,7 @@ begin(struct aftermath *a)
 	flush(a);
 	for (const struct lcore_remains *l = a->lcores; l < a->lcores + a->lcore_count; l++) {
 		if (l->repl != NULL)
-			last_streams_add(&a->streams, l->repl, l->relay, a->now_us);
+			last_streams_add(&a->streams, l->repl, l->sockets, a->now_us);
 		last_streams_turn(&a->streams, a->now_us, a->stall_us);
 		reset_lcore(a, l, true);
 	}

@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "app/data/repl/primary/replicas_internal.h"
-#include "app/net/kernel/relay.h"
+#include "app/net/kernel/socket_table.h"
 #include "app/net/kernel/tcp_socket.h"
 
 #define FRAMES_A_TURN 32
@@ -33,13 +33,13 @@ add_backlog(struct tail_bytes *bytes, const struct repl *repl, const struct repl
 		bytes->end += (uint32_t)RTE_MIN(end - bytes->offset, TAIL_MORE_MAX);
 }
 
-/* Only the kernel knows how much it has taken: the relay may have ended inside sendmsg(). */
+/* Only the kernel knows how much it has taken: the lcore may have ended inside sendmsg(). */
 static bool
-open_socket(struct last_stream *s, struct relay *relay)
+open_socket(struct last_stream *s, struct socket_table *sockets)
 {
 	const struct conn_head *head = &s->carrier->head;
-	struct relay_place *place =
-		relay_find(relay, head->remote_address, head->remote_port, head->local_port);
+	struct socket_place *place = socket_table_find(sockets, head->remote_address,
+						       head->remote_port, head->local_port);
 	if (place == NULL || !tcp_socket_written(place->fd, &s->written))
 		return false;
 	s->fd = place->fd;
@@ -48,7 +48,8 @@ open_socket(struct last_stream *s, struct relay *relay)
 }
 
 static bool
-open_stream(struct last_stream *s, const struct replica *r, struct relay *relay, uint64_t now_us)
+open_stream(struct last_stream *s, const struct replica *r, struct socket_table *sockets,
+	    uint64_t now_us)
 {
 	const struct repl *repl = r->lcore->node;
 	s->carrier = tail_carrier(r->client->conn);
@@ -59,18 +60,18 @@ open_stream(struct last_stream *s, const struct replica *r, struct relay *relay,
 	if (s->carrier == r->client->conn && r->has_shift && repl->role == REPL_PRIMARY)
 		add_backlog(&s->bytes, repl, r);
 	if (conn_is_kernel(s->carrier))
-		return relay != NULL && open_socket(s, relay);
+		return sockets != NULL && open_socket(s, sockets);
 	return tail_open(&s->tail, s->carrier, now_us);
 }
 
 void
-last_streams_add(struct last_streams *all, const struct repl_lcore *lcore, struct relay *relay,
-		 uint64_t now_us)
+last_streams_add(struct last_streams *all, const struct repl_lcore *lcore,
+		 struct socket_table *sockets, uint64_t now_us)
 {
 	const struct replica *r = lcore->replicas;
 	for (unsigned i = all->count; r != NULL && i < REPL_REPLICAS_MAX; i++, r = r->next) {
 		struct last_stream *s = &all->of[all->count];
-		s->is_open = state_of(r) == REPLICA_ONLINE && open_stream(s, r, relay, now_us);
+		s->is_open = state_of(r) == REPLICA_ONLINE && open_stream(s, r, sockets, now_us);
 		all->count += s->is_open;
 		all->open_count += s->is_open;
 	}

@@ -9,7 +9,7 @@
 #include "app/data/repl/repl_state.h"
 #include "app/net/tcp/tail.h"
 
-struct relay;
+struct socket_table;
 
 struct last_stream {
 	struct tail tail; /* unless the kernel carries it */
@@ -31,9 +31,9 @@ struct last_streams {
 	struct last_stream of[REPL_REPLICAS_MAX];
 };
 
-/* Takes over the replicas of one lcore. relay has its kernel sockets, and may be NULL. */
-void last_streams_add(struct last_streams *all, const struct repl_lcore *lcore, struct relay *relay,
-		      uint64_t now_us);
+/* Takes over the replicas of one lcore. sockets has its kernel sockets, and may be NULL. */
+void last_streams_add(struct last_streams *all, const struct repl_lcore *lcore,
+		      struct socket_table *sockets, uint64_t now_us);
 /* Returns false if the TCP segment is for none of the open streams. */
 bool last_streams_input(struct last_streams *all, const struct packet *packet, uint64_t now_us);
 /* Sends a burst on each stream, and ends those that are complete or have stalled for stall_us.

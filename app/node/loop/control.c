@@ -306,6 +306,7 @@ turn_stack(struct local_node *node, uint64_t now_us)
 	uint16_t received = wire_receive(&node->wire, 0, frames, CONTROL_BURST, now_us), sent, n;
 	if (received > 0)
 		stack_input(stack, frames, stack_shed(stack, frames, received), now_us);
+	stack_poll_kernel(stack, now_us);
 	stack_tick(stack, now_us);
 	cluster_node_turn(node->cluster, now_us);
 	if (cluster_node_must_exit(node->cluster)) {

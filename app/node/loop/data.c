@@ -70,8 +70,9 @@ receive(struct data_lcore *d, struct rte_mbuf **frames, uint16_t *left, uint64_t
 	uint64_t before = clock_ticks();
 	uint16_t received = wire_receive(d->wire, d->index, frames, DATA_BURST, *now_us);
 	uint16_t n = received;
-	turn_note_wire(d->server, received >= DATA_BURST / 2 || d->has_unsent);
-	if (n > 0) {
+	unsigned sockets = stack_poll_kernel(d->stack, *now_us);
+	turn_note_wire(d->server, received + sockets >= DATA_BURST / 2 || d->has_unsent);
+	if (n + sockets > 0) {
 		uint64_t after = clock_ticks();
 		counter_add(&d->counters.rx_cycles, after - before);
 		*now_us = clock_at_us(d->clock, after);
@@ -82,7 +83,7 @@ receive(struct data_lcore *d, struct rte_mbuf **frames, uint16_t *left, uint64_t
 		n = impair_pop(d->rx_impair, frames, DATA_BURST, *now_us);
 	}
 	*left = stack_shed(d->stack, frames, n);
-	return received + n;
+	return received + n + sockets;
 }
 
 /* Takes frames in, runs the commands in them, and queues the replies on their connections. */
@@ -137,6 +138,16 @@ send_frames(struct data_lcore *d, struct rte_mbuf **frames, uint16_t n, uint64_t
 	mark_at(d, PHASE_TRANSMIT, after);
 }
 
+/* Kernel sockets are written inside the stack, and yield no frames. */
+static unsigned
+book_writes(struct data_lcore *d, unsigned frames, uint64_t writes_before)
+{
+	if (frames > 0 || likely(stack_payload(d->stack)->writes == writes_before))
+		return frames;
+	mark_at(d, PHASE_TRANSMIT, clock_ticks());
+	return 1;
+}
+
 /* Sends the replication stream first: replies to writes may leave only after it (cork.c). */
 static unsigned
 transmit_stream(struct data_lcore *d, uint64_t now_us)
@@ -144,12 +155,14 @@ transmit_stream(struct data_lcore *d, uint64_t now_us)
 	struct rte_mbuf *frames[DATA_BURST];
 	unsigned sent = 0;
 	uint16_t n = DATA_BURST;
+	uint64_t writes = stack_payload(d->stack)->writes;
 	while (d->repl.replicas != NULL && !d->congested && n == DATA_BURST &&
 	       !wire_has_pending(d->wire, d->index)) {
 		n = stack_output_urgent(d->stack, frames, DATA_BURST, now_us);
 		sent += n;
 		send_frames(d, frames, n, now_us);
 	}
+	sent = book_writes(d, sent, writes);
 	repl_publish_sent(&d->repl);
 	return sent + serve_uncork(&d->serve, now_us);
 }
@@ -159,6 +172,7 @@ transmit_frames(struct data_lcore *d, uint64_t now_us)
 {
 	struct rte_mbuf *frames[DATA_BURST];
 	unsigned sent = 0;
+	uint64_t writes = stack_payload(d->stack)->writes;
 	struct turn_share outer = turn_begin_share(d->server, SHARE_US);
 	do {
 		uint16_t burst = d->sends_slowly ? DATA_SLOW_BURST : DATA_BURST;
@@ -169,7 +183,7 @@ transmit_frames(struct data_lcore *d, uint64_t now_us)
 	} while (d->has_unsent && !wire_has_pending(d->wire, d->index) &&
 		 !turn_is_spent(d->server));
 	turn_end_share(d->server, outer);
-	return sent;
+	return book_writes(d, sent, writes);
 }
 
 static unsigned
@@ -784,7 +798,7 @@ data_turn(struct data_lcore *d)
 	if (unlikely(d->phase == DATA_DRAINING))
 		drain(d, now_us);
 
-	/* Housekeeping and the clients of a helper thread keep the lcore busy without frames. */
+	/* Housekeeping and TLS handshakes keep the lcore busy without frames. */
 	account(d, started, in_driver, work > 0 || was_rung || turn_has_worked(d->server));
 	if (work == 0 && d->idle_mode == IDLE_ADAPTIVE && !d->congested) {
 		rest(d);

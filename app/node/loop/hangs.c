@@ -2,7 +2,6 @@
 #include "app/node/loop/hangs.h"
 
 #include "app/db/exec/node_role.h"
-#include "app/net/kernel/relay.h"
 #include "app/net/port/xdp/xdp.h"
 #include "app/node/loop/node.h"
 #include "app/node/requests/cork.h"
@@ -34,15 +33,9 @@ network_hang(struct local_node *node, uint64_t now_us)
 {
 	const struct listeners *l = &node->listeners;
 	struct hang hang = {0};
-	for (unsigned i = 0; i <= node->data_count; i++) {
+	for (unsigned i = 0; i <= node->data_count; i++)
 		if (l->tls[i] != NULL)
 			consider(&hang, "A TLS thread", tls_stalled_us(l->tls[i], now_us));
-		if (l->kernel.conns[i] == NULL)
-			continue;
-		struct relay *relay = kernel_conns_relay(l->kernel.conns[i]);
-		consider(&hang, "A thread for kernel sockets",
-			 activity_stalled_us(&relay->activity, true, now_us));
-	}
 	if (node->port->xdp != NULL)
 		consider(&hang, "The thread for routes",
 			 activity_stalled_us(&node->port->xdp->neighbours.activity, true, now_us));

@@ -20,9 +20,9 @@
 #define FILES_RESERVED 128
 #define LCORE_PORTS    3 /* at most: port, tls-port and one of lcore-ports */
 
-_Static_assert(LCORE_PORTS *BIND_WORDS_MAX < RELAY_LISTENERS_MAX, "and the Unix socket");
+_Static_assert(LCORE_PORTS *BIND_WORDS_MAX < SOCKET_LISTENERS_MAX, "and the Unix socket");
 
-/* ---- relays ---- */
+/* ---- tables ---- */
 
 static struct stack *
 stack_of(const struct local_node *node, unsigned lcore)
@@ -72,6 +72,7 @@ options_of(struct local_node *node, unsigned lcore)
 	options.allocator = node->data[lcore - 1]->allocator;
 	options.idle = node->data[lcore - 1]->idle;
 	options.fd_limit = fd_limit(2 * FILES_RESERVED);
+	options.notes = &node->data[lcore - 1]->notes;
 	options.refusal = "-ERR max number of clients reached\r\n";
 	options.is_announced = &node->listeners.kernel.is_announced;
 	return options;
@@ -79,7 +80,7 @@ options_of(struct local_node *node, unsigned lcore)
 
 /* Returns false and sets errno on failure. */
 static bool
-start_relays(struct local_node *node)
+open_tables(struct local_node *node)
 {
 	struct kernel_conns **conns = node->listeners.kernel.conns;
 	bool is_shared = node->port->uses_kernel;
@@ -93,16 +94,15 @@ start_relays(struct local_node *node)
 			return false;
 	}
 	for (unsigned i = 1; i <= last; i++)
-		kernel_conns_relay(conns[i])->next = kernel_conns_relay(conns[i % last + 1]);
-	kernel_ports_set_keepalive(&node->listeners.kernel, node->config->tcp_keepalive_s);
+		kernel_conns_table(conns[i])->next = kernel_conns_table(conns[i % last + 1]);
 	return true;
 }
 
 /* ---- TCP ports ---- */
 
-/* Where one relay has to listen. */
+/* Where one lcore has to listen. */
 struct wanted {
-	struct relay *relay;
+	struct socket_table *sockets;
 	const struct bind_list *bind;
 	uint16_t ports[LCORE_PORTS]; /* 0: none. The first belongs to this lcore alone */
 	int filter; /* takes the SYNs for XDP; -1: the connections stay in the kernel */
@@ -112,7 +112,7 @@ static struct wanted
 wanted_of(struct local_node *node, unsigned lcore, const struct config *config,
 	  const struct bind_list *bind)
 {
-	struct wanted wanted = {kernel_conns_relay(node->listeners.kernel.conns[lcore]), bind, {0}};
+	struct wanted wanted = {kernel_conns_table(node->listeners.kernel.conns[lcore]), bind, {0}};
 	wanted.filter =
 		lcore != 0 && node->port->xdp != NULL ? node->port->xdp->program.filter : -1;
 	if (lcore == 0)
@@ -129,22 +129,22 @@ wanted_of(struct local_node *node, unsigned lcore, const struct config *config,
 static void
 close_unwanted(const struct wanted *wanted)
 {
-	for (unsigned i = 0; i < RELAY_LISTENERS_MAX; i++) {
-		struct relay_listener *l = &wanted->relay->listeners[i];
+	for (unsigned i = 0; i < SOCKET_LISTENERS_MAX; i++) {
+		struct socket_listener *l = &wanted->sockets->listeners[i];
 		bool has_port = false;
 		for (unsigned p = 0; p < LCORE_PORTS; p++)
 			has_port |= l->port == wanted->ports[p];
 		if (l->fd > 0 && l->port != 0 &&
 		    !(has_port && bind_names(wanted->bind, l->address)))
-			relay_unlisten(wanted->relay, l);
+			socket_table_unlisten(wanted->sockets, l);
 	}
 }
 
 static bool
-has_listener(const struct relay *relay, const struct relay_listener *like)
+has_listener(const struct socket_table *sockets, const struct socket_listener *like)
 {
-	for (const struct relay_listener *l = relay->listeners;
-	     l < relay->listeners + RELAY_LISTENERS_MAX; l++)
+	for (const struct socket_listener *l = sockets->listeners;
+	     l < sockets->listeners + SOCKET_LISTENERS_MAX; l++)
 		if (l->fd > 0 && l->port == like->port && address_equal(l->address, like->address))
 			return true;
 	return false;
@@ -153,19 +153,23 @@ has_listener(const struct relay *relay, const struct relay_listener *like)
 /* Returns 0 or negative errno. As in Redis, an optional address that is missing is left out, and so
  * is one of an IP version that the kernel lacks. The node's own address may still be tentative. */
 static int
-open_listener(const struct config *config, const struct wanted *wanted, struct relay_listener *l,
+open_listener(const struct config *config, const struct wanted *wanted, struct socket_listener *l,
 	      const struct bind_word *word)
 {
-	struct relay *relay = wanted->relay;
+	struct socket_table *sockets = wanted->sockets;
 	bool may_come = word->may_be_missing ||
 			address_equal(l->address, networks_own(&config->networks, l->address));
-	union socket_address at = socket_address_of(l->address, l->port, relay->interface);
-	l->fd = tcp_socket_listen(&at, (int)config->tcp_backlog, may_come);
+	union socket_address at = socket_address_of(l->address, l->port, sockets->interface);
+	const struct tcp_listen_options options = {.backlog = (int)config->tcp_backlog,
+						   .may_be_missing = may_come,
+						   .keepalive_s = sockets->settings.keepalive_s,
+						   .mark = config->socket_mark_id};
+	l->fd = tcp_socket_listen(&at, options);
 	if (l->fd == -EAFNOSUPPORT || (l->fd == -EADDRNOTAVAIL && word->optional))
 		return 0;
 	if (l->fd >= 0 && wanted->filter >= 0)
 		l->fd = tcp_socket_filter(l->fd, wanted->filter);
-	return l->fd < 0 ? l->fd : relay_listen(relay, l);
+	return l->fd < 0 ? l->fd : socket_table_listen(sockets, l);
 }
 
 static bool
@@ -174,10 +178,10 @@ open_port(const struct config *config, const struct wanted *wanted, unsigned ind
 {
 	char text[ADDRESS_ENDPOINT_MAX];
 	for (unsigned i = 0; i < wanted->bind->count; i++) {
-		struct relay_listener l = {.address = wanted->bind->words[i].address,
-					   .port = wanted->ports[index],
-					   .spreads = index > 0};
-		if (l.port == 0 || has_listener(wanted->relay, &l))
+		struct socket_listener l = {.address = wanted->bind->words[i].address,
+					    .port = wanted->ports[index],
+					    .spreads = index > 0};
+		if (l.port == 0 || has_listener(wanted->sockets, &l))
 			continue;
 		int rc = open_listener(config, wanted, &l, &wanted->bind->words[i]);
 		if (rc == 0)
@@ -289,8 +293,8 @@ open_socket_file(struct kernel_ports *ports, const struct config *config, char *
 	if (!socket_file_open(&file, &options, error, size))
 		return false;
 	ports->file = file;
-	int rc = relay_listen(kernel_conns_relay(ports->conns[1]),
-			      &(struct relay_listener){.fd = file.fd});
+	int rc = socket_table_listen(kernel_conns_table(ports->conns[1]),
+				     &(struct socket_listener){.fd = file.fd});
 	if (rc < 0)
 		snprintf(error, size, "Failed opening Unix socket: %s", strerrordesc_np(-rc));
 	else
@@ -305,19 +309,24 @@ kernel_ports_open(struct local_node *node, const struct bind_list *bind, char *e
 {
 	struct kernel_ports *ports = &node->listeners.kernel;
 	const struct config *config = node->config;
+	char warning[CONFIG_WARNING_MAX];
 	bool has_file = config->unixsocket[0] != '\0';
 	ports->is_announced = node->port->xdp == NULL; /* there is no faster path to compare with */
 	kernel_ports_keep_bind(ports, bind);
-	if ((has_file || node->port->uses_kernel) && !start_relays(node)) {
-		snprintf(error, size, "cannot start the threads for the kernel's sockets: %s",
+	if ((has_file || node->port->uses_kernel) && !open_tables(node)) {
+		snprintf(error, size, "cannot create the tables of the kernel's sockets: %s",
 			 strerrordesc_np(errno));
 		return false;
 	}
+	if (!kernel_ports_configure(node, NULL, config, warning, sizeof(warning)))
+		log_warning("%s", warning);
+	if (config->socket_mark_id != 0 && port_has_device(node->port))
+		log_warning("socket-mark-id marks only the connections that the kernel carries, "
+			    "and not those of XDP or a dedicated NIC");
 	return (!node->port->uses_kernel || listen_at_start(node, error, size)) &&
 	       (!has_file || open_socket_file(ports, config, error, size));
 }
 
-/* The relay of data lcore 1 ends before those to which it spreads. */
 void
 kernel_ports_close(struct kernel_ports *ports)
 {
@@ -329,12 +338,45 @@ kernel_ports_close(struct kernel_ports *ports)
 	socket_file_remove(&ports->file);
 }
 
-void
-kernel_ports_set_keepalive(struct kernel_ports *ports, uint32_t seconds)
+/* Returns false with a warning if connections cannot leave from there now. */
+static bool
+choose_source(struct local_node *node, const struct config *config, char *warning, size_t size)
 {
+	struct address *source = &node->listeners.kernel.settings.source;
+	struct bind_list list;
+	*source = ADDRESS_NONE;
+	if (config->bind_source_addr[0] == '\0')
+		return true;
+	if (bind_resolve(config->bind_source_addr, &list, warning, size) && list.count == 1) {
+		*source = list.words[0].address;
+		union socket_address at =
+			socket_address_of(*source, 0, if_nametoindex(config->interface));
+		if (node->port->uses_kernel
+			    ? tcp_socket_can_bind(&at)
+			    : address_equal(*source, networks_own(&config->networks, *source)))
+			return true;
+	}
+	snprintf(warning, size,
+		 "bind-source-addr '%.60s' is not an address of this node, so connections leave "
+		 "from the default address",
+		 config->bind_source_addr);
+	return false;
+}
+
+bool
+kernel_ports_configure(struct local_node *node, const struct config *before,
+		       const struct config *config, char *warning, size_t size)
+{
+	struct kernel_ports *ports = &node->listeners.kernel;
+	bool is_same =
+		before != NULL && strcmp(before->bind_source_addr, config->bind_source_addr) == 0;
+	bool is_usable = is_same || choose_source(node, config, warning, size);
+	ports->settings.keepalive_s = config->tcp_keepalive_s;
 	for (unsigned i = 0; i < MAIL_LCORES_MAX; i++)
 		if (ports->conns[i] != NULL)
-			atomic_store(&kernel_conns_relay(ports->conns[i])->keepalive_s, seconds);
+			socket_table_configure(kernel_conns_table(ports->conns[i]),
+					       &ports->settings);
+	return is_usable;
 }
 
 /* The links of the cluster bus are not counted. */

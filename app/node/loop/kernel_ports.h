@@ -1,8 +1,8 @@
 /* app/node/loop/kernel_ports.h - the node's use of the kernel's sockets (app/net/kernel).
  *
- * The first data lcore serves the Unix socket. On a shared interface every stack has a relay, and
- * the kernel listens on each of the node's ports at each address of bind. It gets what the XDP
- * program does not take. The clients of port and tls-port go to the data lcores in turn.
+ * The first data lcore serves the Unix socket. Without a dedicated NIC every lcore has sockets, and
+ * the kernel listens on each of the node's ports at each address of bind. It gets what no XDP
+ * program takes. The clients of port and tls-port go to the data lcores in turn.
  */
 #pragma once
 #include "app/db/config/config.h"
@@ -15,13 +15,14 @@ struct local_node;
 struct text;
 
 struct kernel_ports {
-	struct kernel_conns *conns[MAIL_LCORES_MAX]; /* by lcore; NULL: it has no relay */
+	struct kernel_conns *conns[MAIL_LCORES_MAX]; /* by lcore; NULL: it has no sockets */
 	struct socket_file file;                     /* its path is empty if there is none */
 	struct bind_list bind;                       /* where the kernel listens */
+	struct socket_settings settings;
 	_Atomic bool is_announced;
 };
 
-/* Starts the relays, and listens. Returns false with one line in error. Call kernel_ports_close()
+/* Opens the tables, and listens. Returns false with one line in error. Call kernel_ports_close()
  * in either case. */
 bool kernel_ports_open(struct local_node *node, const struct bind_list *bind, char *error,
 		       size_t size);
@@ -33,7 +34,9 @@ bool kernel_ports_listen(struct local_node *node, const struct config *config,
 			 const struct bind_list *bind, char *error, size_t size);
 /* Stores an accepted list in ports->bind. Its addresses may come and go from now on. */
 void kernel_ports_keep_bind(struct kernel_ports *ports, const struct bind_list *bind);
-/* Applies tcp-keepalive to new connections. */
-void kernel_ports_set_keepalive(struct kernel_ports *ports, uint32_t seconds);
+/* Applies tcp-keepalive and bind-source-addr to new connections. before is the previous
+ * configuration, or NULL. Returns false with a warning if the source address has no effect. */
+bool kernel_ports_configure(struct local_node *node, const struct config *before,
+			    const struct config *config, char *warning, size_t size);
 /* Appends the lines of INFO dpdk. Any lcore may call it. */
 void kernel_ports_info(const struct kernel_ports *ports, struct text *t);

@@ -236,7 +236,8 @@ listeners_reconfigure(void *data_lcore, const struct config *changed)
 	if (why != NULL)
 		return why;
 	kernel_ports_keep_bind(&node->listeners.kernel, &bind);
-	kernel_ports_set_keepalive(&node->listeners.kernel, changed->tcp_keepalive_s);
+	if (!kernel_ports_configure(node, config, changed, bind_text, sizeof(bind_text)))
+		notes_add(&d->notes, NOTE_WARNING, "%s", bind_text);
 	if (binds && bind_warning(&bind, config, bind_text, sizeof(bind_text)))
 		notes_add(&d->notes, NOTE_WARNING, "%s", bind_text);
 	if (binds)

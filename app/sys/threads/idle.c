@@ -1,4 +1,4 @@
-/* app/sys/threads/idle.c - epoll over rx descriptors and one eventfd. */
+/* app/sys/threads/idle.c - epoll over rx descriptors, kernel sockets and one eventfd. */
 #include "app/sys/threads/idle.h"
 
 #include <errno.h>
@@ -11,8 +11,6 @@
 
 #include <rte_cycles.h>
 #include <rte_pause.h>
-
-#define EVENTS_MAX 4
 
 int
 idle_init(struct idle *idle)
@@ -39,7 +37,7 @@ idle_close(struct idle *idle)
 int
 idle_add_fd(struct idle *idle, int fd)
 {
-	struct epoll_event event = {.events = EPOLLIN, .data.fd = fd};
+	struct epoll_event event = {.events = EPOLLIN, .data.u64 = (uint64_t)fd};
 	return epoll_ctl(idle->epoll_fd, EPOLL_CTL_ADD, fd, &event) == 0 ? 0 : -errno;
 }
 
@@ -58,19 +56,19 @@ idle_sleep_at_once(struct idle *idle)
 /* glibc 2.34 has no epoll_pwait2(). Kernels before 5.11 lack the system call, and a container's
  * seccomp filter may refuse it. */
 static int
-wait_for_events(int epoll_fd, struct epoll_event events[EVENTS_MAX], const struct timespec *timeout)
+wait_for_events(int epoll_fd, struct epoll_event *events, const struct timespec *timeout)
 {
-	long n = syscall(SYS_epoll_pwait2, epoll_fd, events, EVENTS_MAX, timeout, NULL, 0);
+	long n = syscall(SYS_epoll_pwait2, epoll_fd, events, IDLE_EVENTS_MAX, timeout, NULL, 0);
 	if (n >= 0 || (errno != ENOSYS && errno != EPERM))
 		return (int)n;
 	struct pollfd set = {.fd = epoll_fd, .events = POLLIN};
-	return ppoll(&set, 1, timeout, NULL) > 0 ? epoll_wait(epoll_fd, events, EVENTS_MAX, 0) : 0;
+	return ppoll(&set, 1, timeout, NULL) > 0 ? epoll_wait(epoll_fd, events, IDLE_EVENTS_MAX, 0)
+						 : 0;
 }
 
 void
 idle_wait(struct idle *idle, uint64_t sleep_us, bool (*work_waiting)(void *), void *owner)
 {
-	struct epoll_event events[EVENTS_MAX];
 	uint64_t ignored;
 	if (idle->spins < idle->spins_now) {
 		idle->spins++;
@@ -89,14 +87,14 @@ idle_wait(struct idle *idle, uint64_t sleep_us, bool (*work_waiting)(void *), vo
 		struct timespec timeout = {.tv_sec = (time_t)(sleep_us / 1000000),
 					   .tv_nsec = (long)(sleep_us % 1000000) * 1000};
 		uint64_t began = rte_rdtsc();
-		int n = wait_for_events(idle->epoll_fd, events, &timeout);
+		idle->event_count = wait_for_events(idle->epoll_fd, idle->events, &timeout);
 		bool was_short = rte_rdtsc() - began < rte_get_tsc_hz() / 1000000 * IDLE_SHORT_US;
 		unsigned more = idle->spins_now * 2 + 1;
 		idle->spins_now = !was_short               ? idle->spins_now / 4
 				  : more < idle->spins_max ? more
 							   : idle->spins_max;
-		for (int i = 0; i < n; i++)
-			if (events[i].data.fd == idle->event_fd &&
+		for (int i = 0; i < idle->event_count; i++)
+			if (idle->events[i].data.u64 == (uint64_t)idle->event_fd &&
 			    read(idle->event_fd, &ignored, sizeof(ignored)) < 0)
 				continue;
 	}

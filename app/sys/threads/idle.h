@@ -15,18 +15,25 @@
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
+#include <sys/epoll.h>
 
 #define IDLE_SPINS 64 /* maximum of empty turns before a sleep */
 /* A shorter sleep was not worth it: polling would have found the work. */
 #define IDLE_SHORT_US     100
 #define IDLE_POLL_US      1000 /* longest sleep if a port has no descriptor to wait for */
 #define IDLE_SLEEP_MAX_US 1000000
+#define IDLE_EVENTS_MAX   64
+/* The lcore may add descriptors to epoll_fd itself, with data.u64 from this value on. */
+#define IDLE_FIRST_TAG (UINT64_C(1) << 32)
 
 struct idle {
 	int epoll_fd, event_fd;
 	bool sleep_limited;        /* a port has no descriptor: at most IDLE_POLL_US */
 	unsigned spins, spins_max; /* empty turns since the last work, and their limit */
 	unsigned spins_now;        /* empty turns before the next sleep, up to spins_max (L3) */
+	/* These have ended the last sleep. The next one overwrites them. */
+	int event_count;
+	struct epoll_event events[IDLE_EVENTS_MAX];
 	/* Wakers read these, apart from what the lcore writes in every turn. */
 	_Alignas(64) _Atomic bool asleep;
 	bool never_sleeps; /* set before lcores start */

@@ -196,10 +196,10 @@ def test_ping_waits_while_the_last_save_hangs(server, disk):
         check(lab.processes[node].wait(20) == 0, "the node ends in order")
 
 
-@pytest.mark.parametrize("thread", ("TLS thread", "kernel sockets", "routes"))
+@pytest.mark.parametrize("thread", ("TLS thread", "routes"))
 def test_ping_waits_while_a_network_thread_hangs(thread, disk):
     """Each thread is given something to write to a hung log."""
-    with Host() as host, Processes() as processes:
+    with Host() as host:
         host.start(argv=[*disk.prefix, *host.pollis("--tls-port", str(TLS_PORT), *Certificates().directives())])
         with Connection((HOST_IP, PORT), 20) as probe:
             check(probe.call("PING") == b"PONG", "the node answers")
@@ -207,8 +207,6 @@ def test_ping_waits_while_a_network_thread_hangs(thread, disk):
             if thread == "TLS thread":
                 with socket.create_connection((HOST_IP, TLS_PORT), 20) as plain:
                     plain.sendall(b"PING without TLS\r\n")
-            elif thread == "kernel sockets":
-                processes.start("client", host.command("redis-cli", "PING"))
             else:
                 host.space.ip("addr", "del", f"{HOST_IP6}/64", "dev", "eth0")
             await_held_ping(probe)

@@ -1,4 +1,4 @@
-/* tests/unit/app/net/kernel/test_kernel_conns.c - a stack with real sockets and their relay thread.
+/* tests/unit/app/net/kernel/test_kernel_conns.c - a stack with real sockets.
  * The test is both the lcore and the peer. */
 #include "app/net/kernel/conns.h"
 
@@ -6,6 +6,7 @@
 #include <limits.h>
 #include <linux/sockios.h>
 #include <net/if.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/ioctl.h>
@@ -21,8 +22,10 @@
 #include "tests/unit/app/net/tcp/eal.h"
 #include "tests/unit/runner.h"
 
-#define TURNS_MAX   100000 /* before a test gives up on the thread */
-#define QUIET_TURNS 100    /* in which something must not happen */
+#define TURNS_MAX   100000 /* before a test gives up */
+#define TURN_US     100
+#define QUIET_TURNS 100 /* in which something must not happen */
+#define PATIENCE_MS 10000
 #define ERROR_SIZE  256
 #define CONN_MAX    4
 #define LOOPBACK    address_from_ipv4(INADDR_LOOPBACK)
@@ -39,9 +42,10 @@ struct bench {
 	struct idle idle;
 	struct stack *stack;
 	struct kernel_conns *kernel;
-	struct relay *relay;
+	struct socket_table *sockets;
 	struct socket_file file;
 	struct conn *conn;
+	uint64_t now_us;
 	uint8_t events;
 	int fd;          /* the client's socket */
 	size_t received; /* by the client */
@@ -55,14 +59,16 @@ turn(struct bench *b)
 {
 	struct rte_mbuf *frame;
 	struct conn *conn;
-	stack_tick(b->stack, 0);
+	b->now_us += TURN_US;
+	stack_poll_kernel(b->stack, b->now_us);
+	stack_tick(b->stack, b->now_us);
 	while ((conn = stack_next_ready(b->stack)) != NULL) {
 		b->events |= conn_head(conn)->events;
 		conn_head(conn)->events = 0;
 		b->conn = conn;
 	}
-	stack_output(b->stack, &frame, 1, 0);
-	usleep(100);
+	stack_output(b->stack, &frame, 1, b->now_us);
+	usleep(TURN_US);
 }
 
 static bool
@@ -71,7 +77,8 @@ open_file(struct bench *b, const char *name, const char *group, char error[ERROR
 	const struct socket_file_options options = {name, b->dir, group, 0640};
 	if (!socket_file_open(&b->file, &options, error, ERROR_SIZE))
 		return false;
-	ck_assert_int_eq(relay_listen(b->relay, &(struct relay_listener){.fd = b->file.fd}), 0);
+	ck_assert_int_eq(
+		socket_table_listen(b->sockets, &(struct socket_listener){.fd = b->file.fd}), 0);
 	return true;
 }
 
@@ -86,11 +93,12 @@ bench_open(struct bench *b)
 				      .conn_max = CONN_MAX,
 				      .time_wait_max = 4,
 				      .socket_id = SOCKET_ID_ANY};
-	*b = (struct bench){.dir = "/tmp/pollis-unix-XXXXXX", .idle.never_sleeps = true, .fd = -1};
+	*b = (struct bench){.dir = "/tmp/pollis-unix-XXXXXX", .fd = -1};
 	ck_assert_ptr_nonnull(mkdtemp(b->dir));
 	snprintf(b->path, sizeof(b->path), "%s/socket", b->dir);
 	stack_config_addresses(&config, (uint8_t[]){2, 0, 0, 0, 0, 1}, &networks);
 	tcp_config_defaults(&config.tcp, config.mtu);
+	ck_assert_int_eq(idle_init(&b->idle), 0);
 	allocator_init_libc(&b->allocator);
 	b->stack = stack_create("node", &config);
 	ck_assert_ptr_nonnull(b->stack);
@@ -102,7 +110,7 @@ bench_open(struct bench *b)
 							       .fd_limit = INT_MAX,
 							       .refusal = "full"});
 	ck_assert_ptr_nonnull(b->kernel);
-	b->relay = kernel_conns_relay(b->kernel);
+	b->sockets = kernel_conns_table(b->kernel);
 }
 
 static void
@@ -123,7 +131,7 @@ static int
 listen_anywhere(uint16_t *port)
 {
 	union socket_address at = socket_address_of(LOOPBACK, 0, 0);
-	int fd = tcp_socket_listen(&at, 16, false);
+	int fd = tcp_socket_listen(&at, (struct tcp_listen_options){.backlog = 16});
 	ck_assert_int_eq(getsockname(fd, &at.any, &(socklen_t){sizeof(at)}), 0);
 	*port = socket_address_port(&at);
 	return fd;
@@ -149,6 +157,7 @@ bench_close(struct bench *b)
 	kernel_conns_close(b->kernel);
 	socket_file_remove(&b->file);
 	stack_destroy(b->stack);
+	idle_close(&b->idle);
 	if (b->fd >= 0)
 		close(b->fd);
 	ck_assert_int_eq(rmdir(b->dir), 0); /* so the socket is gone */
@@ -234,7 +243,7 @@ START_TEST(unread_input_is_bounded_and_outlives_its_client)
 	for (unsigned i = 0; i < QUIET_TURNS; i++, turn(&b))
 		for (ssize_t n; (n = write(b.fd, bytes, sizeof(bytes))) > 0;)
 			sent += (size_t)n;
-	ck_assert_uint_le(conn_unread(b.conn), 2 * BYTE_RING_SIZE);
+	ck_assert_uint_le(conn_unread(b.conn), 2 * KERNEL_READ_MAX);
 	close(b.fd);
 	b.fd = -1;
 	queue_bytes(b.conn, 100); /* nobody reads this */
@@ -293,7 +302,7 @@ END_TEST
 
 START_TEST(a_reset_follows_all_input_and_later_output_stays_unsent)
 {
-	static const char bytes[3 * BYTE_RING_SIZE];
+	static const char bytes[3 * KERNEL_READ_MAX];
 	struct bench b;
 	size_t sent = 0;
 	bench_connect_out(&b);
@@ -305,7 +314,7 @@ START_TEST(a_reset_follows_all_input_and_later_output_stays_unsent)
 	tcp_socket_prepare_close(b.fd, true);
 	close(b.fd);
 	b.fd = -1;
-	AWAIT(&b, atomic_load(&b.relay->places[0].error) != 0);
+	ck_assert_int_eq(poll(&(struct pollfd){.fd = b.sockets->places[0].fd}, 1, PATIENCE_MS), 1);
 	queue_bytes(b.conn, 100);
 	AWAIT(&b, b.events & CONN_END);
 	ck_assert_uint_eq(conn_head(b.conn)->end, TCP_EVENT_RESET);
@@ -357,13 +366,13 @@ END_TEST
 START_TEST(a_socket_without_a_place_is_refused_and_counted)
 {
 	struct kernel_figures figures = {0};
-	struct relay_listener listener = {0};
+	struct socket_listener listener = {0};
 	struct bench b;
 	int fds[CONN_MAX];
 	bench_open(&b);
 	listener.fd = listen_anywhere(&listener.port);
 	ck_assert(stack_listen(b.stack, listener.port, NULL));
-	ck_assert_int_eq(relay_listen(b.relay, &listener), 0);
+	ck_assert_int_eq(socket_table_listen(b.sockets, &listener), 0);
 	const union socket_address to = socket_address_of(LOOPBACK, listener.port, 0);
 	for (unsigned i = 0; i < CONN_MAX; i++)
 		fds[i] = tcp_socket_connect(&to);
