@@ -152,6 +152,7 @@ start_kernel_port(struct config *config, const struct eal_lcores *lcores, struct
 		  char error[ERROR_MAX])
 {
 	struct port_plan plan;
+	kernel_ports_fit_clients(config);
 	const struct port_options options = {.data_lcores = (uint16_t)lcores->data_count,
 					     .conn_max = config->maxclients,
 					     .mbufs = config->rx_mbufs};
@@ -423,7 +424,7 @@ run(struct config *config, const struct config_files *files, struct launch *laun
 	struct service service;
 	char error[ERROR_MAX];
 	if (config_is_portless(config) && eal_names_device(launch))
-		return fail("ip is missing: set the node's IP address, e.g. --ip 10.77.0.2/24");
+		return fail(EAL_DEVICE_NEEDS_IP);
 	await_stopping_nodes();
 	/* Before EAL starts its threads: it reads the environment, and a fork would not copy
 	 * threads. */

@@ -20,6 +20,7 @@ BENCHMARKS = {
     "interface": Benchmark("interface", "a node on a shared interface"),
     "lcores": Benchmark("lcores", "two data lcores against one"),
     "limits": Benchmark("limits", "latency and CPU use against fixed limits", "release", "--test"),
+    "local-failover": Benchmark("local_failover", "the gap after a crash, without privileges"),
     "lossless": Benchmark("lossless", "SET with sync-replication", "release"),
     "lost-writes": Benchmark("lost_writes", "acknowledged writes that a failover loses"),
     "memory": Benchmark("memory", "bytes per key and per element"),

@@ -3,6 +3,7 @@
  * dropped. */
 #include <string.h>
 
+#include "app/net/tcp/notice_conn.h"
 #include "app/net/tcp/stack_internal.h"
 #include "proto/base/compiler.h"
 #include "proto/inet/fragment.h"
@@ -54,6 +55,19 @@ stack_keep_notice(struct stack *stack, const struct rte_mbuf *m, const struct pa
 		memcpy(stack->notices[stack->notice_count++],
 		       rte_pktmbuf_mtod_offset(m, const void *, packet->payload_offset),
 		       STACK_NOTICE_LEN);
+}
+
+bool
+stack_read_notice(struct stack *stack, struct conn *conn)
+{
+	struct span bytes = conn_peek(conn);
+	if (bytes.len != NOTICE_CONN_LEN || memcmp(bytes.at, NOTICE_MARK, NOTICE_MARK_LEN) != 0)
+		return false;
+	if (stack->notice_count < STACK_BURST_MAX)
+		memcpy(stack->notices[stack->notice_count++], bytes.at + NOTICE_MARK_LEN,
+		       STACK_NOTICE_LEN);
+	conn_consume(conn, NOTICE_CONN_LEN);
+	return true;
 }
 
 bool

@@ -11,6 +11,7 @@
 #include <rte_malloc.h>
 
 #include "app/db/store/allocator.h"
+#include "app/net/tcp/notice_conn.h"
 #include "app/net/tls/tls_internal.h"
 #include "proto/base/assert.h"
 #include "proto/base/counter.h"
@@ -333,6 +334,11 @@ continue_handshake(struct tls_conn *c)
 		layer_end(layer, TCP_EVENT_RESET);
 	if (c->place != TLS_WITH_LCORE)
 		return;
+	if (c->role == TLS_ACCEPTS_NODE && c->session.ssl == NULL &&
+	    stack_read_notice(tls_of(c)->of.stack, layer->lower)) {
+		layer_end(layer, TCP_EVENT_CLOSED);
+		return;
+	}
 	/* A client's last message, its commands and its FIN may arrive together. */
 	if (conn_unread(layer->lower) > 0 && (c->session.ssl != NULL || !(c->ending & CONN_END))) {
 		suspend_deadline(c);

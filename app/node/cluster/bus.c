@@ -11,7 +11,9 @@
 #include <rte_malloc.h>
 
 #include "app/db/store/allocator.h"
+#include "app/net/tcp/notice_conn.h"
 #include "app/node/cluster/link_state.h"
+#include "app/node/cluster/notice_calls.h"
 #include "app/node/cluster/outbox.h"
 #include "app/sys/threads/log.h"
 #include "app/sys/threads/resolver.h"
@@ -394,6 +396,9 @@ pass_over(struct link *link, struct span at)
 static void
 read_link(struct bus *bus, struct link *link)
 {
+	if (link->partial_len == 0 && link->pass == 0 &&
+	    stack_read_notice(bus->of.stack, link->conn))
+		link_fail(bus, link, BUS_END_PEER);
 	while (is_live(link)) {
 		struct span at = conn_peek(link->conn);
 		if (at.len == 0)
@@ -626,6 +631,18 @@ bus_peer(struct bus *bus, bus_link id)
 	const struct link *link = link_find(bus, id);
 	return link != NULL && link->state == LINK_OPEN ? conn_head(link->conn)->remote_address
 							: ADDRESS_NONE;
+}
+
+bool
+bus_describe_call(struct bus *bus, bus_link id, struct notice_call *out)
+{
+	const struct link *link = link_find(bus, id);
+	if (link == NULL || link->state != LINK_OPEN)
+		return false;
+	out->own = conn_local_address(link->conn);
+	out->peer = conn_head(link->conn)->remote_address;
+	out->port = link->port;
+	return true;
 }
 
 static bool

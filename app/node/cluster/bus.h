@@ -29,6 +29,7 @@
 
 struct allocator;
 struct bus;
+struct notice_call;
 
 /* Limits for the bytes of incomplete frames, all links together: for known nodes, and for unknown
  * ones, whose link ends when their frames would exceed it. */
@@ -100,6 +101,8 @@ void bus_close(struct bus *bus, bus_link link);
 bool bus_link_facts(void *bus_owner, bus_link link, struct link_facts *out);
 /* Returns the address at the other end of an open link, or else ADDRESS_NONE. */
 struct address bus_peer(struct bus *bus, bus_link link);
+/* Writes the two ends of an outbound link. Returns false if it is not open. */
+bool bus_describe_call(struct bus *bus, bus_link link, struct notice_call *out);
 /* Sends a heartbeat, a vote and so on. The frame is copied. If the link is not open, it is dropped
  * and counted. */
 void bus_send(struct bus *bus, bus_link link, struct span frame);

@@ -404,7 +404,8 @@ close_notice_socket(struct cluster_node *node)
 }
 
 /* On a bus that the kernel carries, a replica listens for notices from the address of its last link
- * to its primary. It goes on when that link has ended. */
+ * to its primary. It goes on when that link has ended. A primary at a loopback address sends
+ * its notice on a connection, and a raw socket would slow down all local clients. */
 static void
 watch_primary(struct cluster_node *node)
 {
@@ -419,22 +420,25 @@ watch_primary(struct cluster_node *node)
 		return;
 	close_notice_socket(node);
 	node->notice_link = link;
+	if (address_is_loopback(peer) || node->lacks_raw_sockets)
+		return;
 	node->notice_fd = notice_socket_open(peer);
 	int rc =
 		node->notice_fd < 0 ? node->notice_fd : idle_add_fd(node->of.idle, node->notice_fd);
+	node->lacks_raw_sockets = rc == -EPERM;
 	if (rc < 0)
-		log_warning(
-			"Cannot open a raw socket for the notice of a crash: %s. A failover will "
-			"wait for cluster-node-timeout. Grant CAP_NET_RAW, or raise the open "
-			"file limit",
-			rte_strerror(-rc));
+		log_notice("Cannot open a raw socket: %s. If the primary has a DPDK port or runs "
+			   "Pollis 0.2.0, a failover after its crash will wait for "
+			   "cluster-node-timeout. To avoid that, grant CAP_NET_RAW, or raise the "
+			   "open file limit",
+			   rte_strerror(-rc));
 }
 
 static bool
 next_notice(const struct cluster_node *node, uint8_t bytes[NOTICE_LEN])
 {
-	return node->notice_fd >= 0 ? notice_socket_take(node->notice_fd, bytes)
-				    : stack_take_notice(node->of.stack, bytes);
+	return stack_take_notice(node->of.stack, bytes) ||
+	       (node->notice_fd >= 0 && notice_socket_take(node->notice_fd, bytes));
 }
 
 static void

@@ -5,6 +5,7 @@
 #include "app/node/cluster/bus.h"
 #include "app/node/cluster/cluster_node.h"
 #include "app/node/cluster/deferred_effects.h"
+#include "app/node/cluster/notice_calls.h"
 #include "app/node/cluster/replies.h"
 #include "app/node/cluster/timeline.h"
 #include "app/sys/threads/activity.h"
@@ -62,8 +63,10 @@ struct cluster_node {
 	const struct rte_memzone *slots_zone;
 	struct slot_table *slots;
 	struct bus *bus;
-	int notice_fd;        /* notice_socket.h; negative: none */
-	bus_link notice_link; /* whose peer it listens to */
+	int notice_fd;          /* notice_socket.h; negative: none */
+	bus_link notice_link;   /* whose peer it listens to */
+	bool lacks_raw_sockets; /* which the log has said */
+	struct notice_calls notice_calls;
 	struct disk *disk;
 	struct deferred deferred;
 	struct save save;

@@ -10,6 +10,7 @@
 #include "app/sys/threads/clock.h"
 #include "app/sys/threads/idle.h"
 #include "app/sys/threads/log.h"
+#include "cluster/module.h"
 #include "cluster/node_line.h"
 
 #define DROPPED_LOG_MS 1000
@@ -242,6 +243,13 @@ confirm_primary(struct cluster_node *node)
 	idle_wake(facts->first_idle);
 }
 
+static bool
+sends_token(const struct effect *e)
+{
+	return e->kind == EFFECT_SEND && e->msg->head.type == BUS_MODULE &&
+	       e->msg->module.type == MODULE_TOKEN;
+}
+
 void
 effects_run(struct cluster_node *node)
 {
@@ -258,6 +266,8 @@ effects_run(struct cluster_node *node)
 	bus_forget_frame(node->bus);
 	for (unsigned i = 0; i < effects->count; i++) {
 		const struct effect *e = &effects->list[i];
+		if (sends_token(e))
+			notice_calls_update(node);
 		if (e->after > node->cluster->durable_number)
 			defer(node, e);
 		else

@@ -1,8 +1,7 @@
 /* app/node/cluster/notice_socket.c - raw(7) sockets, and TCP_REPAIR for the sequence numbers.
  *
  * Rejected: the notice as the last bytes of the link. The stream may end inside a frame or a TLS
- * record. Also rejected: a connection of its own, which the keeper of a node with its own NIC
- * cannot open.
+ * record.
  */
 #include "app/node/cluster/notice_socket.h"
 

@@ -7,7 +7,8 @@
  * the end of a connection that they have allowed. A raw socket receives only what has passed the
  * machine's firewall.
  *
- * It needs CAP_NET_RAW and CAP_NET_ADMIN, as a shared interface does anyway.
+ * It needs CAP_NET_RAW, and to send also CAP_NET_ADMIN. notice_calls.h needs neither, but the
+ * keeper of a node with its own NIC cannot open a connection.
  */
 #pragma once
 #include <stdbool.h>

@@ -11,6 +11,7 @@
 #include "app/db/exec/feed.h"
 #include "app/net/port/inherit.h"
 #include "app/net/tcp/remains.h"
+#include "app/node/cluster/notice_calls.h"
 #include "app/node/cluster/notice_socket.h"
 #include "app/node/loop/aftermath_streams.h"
 #include "app/node/loop/node.h"
@@ -49,6 +50,7 @@ struct aftermath {
 	const struct stack *stack; /* any one */
 	const struct repl *repl;   /* NULL: there is no cluster, or the node is forgotten */
 	struct notice_token token;
+	struct notice_calls *calls; /* NULL unless the kernel carries a bus */
 	uint16_t bus_port;
 	unsigned lcore_count;
 	struct lcore_remains lcores[MAIL_LCORES_MAX];
@@ -85,6 +87,7 @@ note_node(struct aftermath *a, struct local_node *node)
 	if (node->cluster != NULL) {
 		a->repl = node->repl;
 		a->token = node->token;
+		a->calls = node->port->uses_kernel ? notice_calls_of(node->cluster) : NULL;
 		a->bus_port = node->wire.owners.bus_port;
 		a->lcores[a->lcore_count++] =
 			(struct lcore_remains){.table = remains_table_of(node->control_stack),
@@ -132,6 +135,7 @@ aftermath_forget_node(struct aftermath *a)
 		a->refuse_us = a->brief_us;
 	a->lcore_count = 0;
 	a->repl = NULL;
+	a->calls = NULL;
 	a->stack = NULL;
 	a->wire = NULL;
 }
@@ -291,6 +295,10 @@ begin(struct aftermath *a)
 		remains_follow(&a->remains, a->stack);
 	if (a->repl != NULL)
 		write_notice(a);
+	if (a->calls != NULL) {
+		notice_calls_connect(a->calls);
+		notice_calls_send(a->calls, a->remains.notice);
+	}
 	take_port(a);
 	flush(a);
 	for (const struct lcore_remains *l = a->lcores; l < a->lcores + a->lcore_count; l++) {
@@ -341,6 +349,8 @@ aftermath_turn(struct aftermath *a)
 	if (a->begun_us == 0)
 		begin(a);
 	uint64_t us = a->now_us - a->begun_us;
+	if (a->calls != NULL)
+		notice_calls_send(a->calls, a->remains.notice);
 	reset_if_due(a, us);
 	bool has_received = receive(a);
 	bool has_sent =

@@ -18,7 +18,11 @@
 /* Descriptors that accepted sockets leave to files and outgoing connections, so that the node can
  * still save its data. Clients leave twice as many, so that the cluster bus has some. */
 #define FILES_RESERVED 128
-#define LCORE_PORTS    3 /* at most: port, tls-port and one of lcore-ports */
+/* Without a device every client needs a descriptor, so the reserve is at most this part of all. */
+#define RESERVE_SHARE 32
+#define RESERVE_MIN   16
+#define FILES_OWN     48 /* about as many are open without a client */
+#define LCORE_PORTS   3  /* at most: port, tls-port and one of lcore-ports */
 
 _Static_assert(LCORE_PORTS *BIND_WORDS_MAX < SOCKET_LISTENERS_MAX, "and the Unix socket");
 
@@ -30,11 +34,35 @@ stack_of(const struct local_node *node, unsigned lcore)
 	return lcore == 0 ? node->control_stack : node->data[lcore - 1]->stack;
 }
 
-/* Returns the number below which sockets are accepted. */
 static int
-fd_limit(int reserved)
+small_reserve(int limit)
+{
+	int share = RTE_MAX(limit / RESERVE_SHARE, RESERVE_MIN);
+	return RTE_MIN(share, FILES_RESERVED);
+}
+
+void
+kernel_ports_fit_clients(struct config *config)
+{
+	uint32_t needed = config->maxclients + 2 * FILES_RESERVED + FILES_OWN;
+	open_files_add(needed);
+	int limit = open_files_limit();
+	uint32_t most = (uint32_t)RTE_MAX(limit - 2 * small_reserve(limit) - FILES_OWN, 1);
+	if (config->maxclients <= most)
+		return;
+	log_warning("Current maximum open files is %d. maxclients has been reduced to %u. For %u "
+		    "clients, raise the limit to %u with ulimit -n or LimitNOFILE",
+		    limit, most, config->maxclients, needed);
+	config->maxclients = most;
+}
+
+/* Returns the number below which sockets are accepted, if they leave so many reserves. */
+static int
+fd_limit(const struct local_node *node, int reserves)
 {
 	int limit = open_files_limit();
+	int reserved =
+		reserves * (port_has_device(node->port) ? FILES_RESERVED : small_reserve(limit));
 	return limit - RTE_MIN(reserved, limit / 2);
 }
 
@@ -45,7 +73,7 @@ raise_file_limit(const struct local_node *node)
 	uint32_t needed = stack_conn_max(node->data[0]->stack) + 2 * FILES_RESERVED;
 	open_files_add((rlim_t)needed + bus);
 	needed += CLAIMS_MAX * ADDRESS_FAMILIES;
-	if (node->port->uses_kernel && (uint32_t)open_files_limit() < needed)
+	if (node->port->xdp != NULL && (uint32_t)open_files_limit() < needed)
 		log_warning("The limit of open files is %d, which is too low for maxclients %u "
 			    "through the kernel: raise it to %u with ulimit -n or LimitNOFILE",
 			    open_files_limit(), node->config->maxclients, needed);
@@ -66,12 +94,12 @@ options_of(struct local_node *node, unsigned lcore)
 					 .idle = &node->control_idle,
 					 .connects = node->port->uses_kernel,
 					 .interface = interface_of(node),
-					 .fd_limit = fd_limit(FILES_RESERVED)};
+					 .fd_limit = fd_limit(node, 1)};
 	if (lcore == 0)
 		return options;
 	options.allocator = node->data[lcore - 1]->allocator;
 	options.idle = node->data[lcore - 1]->idle;
-	options.fd_limit = fd_limit(2 * FILES_RESERVED);
+	options.fd_limit = fd_limit(node, 2);
 	options.notes = &node->data[lcore - 1]->notes;
 	options.refusal = "-ERR max number of clients reached\r\n";
 	options.is_announced = &node->listeners.kernel.is_announced;

@@ -22,6 +22,10 @@ struct kernel_ports {
 	_Atomic bool is_announced;
 };
 
+/* For a node without a device, before it is sized: raises the limit of open files, and lowers
+ * maxclients to what that allows, as Redis does. */
+void kernel_ports_fit_clients(struct config *config);
+
 /* Opens the tables, and listens. Returns false with one line in error. Call kernel_ports_close()
  * in either case. */
 bool kernel_ports_open(struct local_node *node, const struct bind_list *bind, char *error,

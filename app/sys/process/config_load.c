@@ -19,9 +19,10 @@
 #include "app/sys/process/interface.h"
 #include "app/sys/threads/log.h"
 
-#define FILE_SIZE_MAX (1u << 20)
-#define PLACE_MAX     128
-#define DEPTH_MAX     16 /* stops a file that includes itself */
+#define FILE_SIZE_MAX  (1u << 20)
+#define STANDARD_INPUT "-"
+#define PLACE_MAX      128
+#define DEPTH_MAX      16 /* stops a file that includes itself */
 
 static bool read_file(struct config *config, struct config_files *files, const char *path,
 		      char *error);
@@ -104,7 +105,8 @@ read_text(struct config *config, struct config_files *files, const char *bytes, 
 static char *
 read_bytes(const char *path, size_t *len)
 {
-	FILE *file = fopen(path, "r");
+	FILE *file = strcmp(path, STANDARD_INPUT) == 0 ? fdopen(dup(STDIN_FILENO), "r")
+						       : fopen(path, "r");
 	char *bytes = file != NULL ? malloc(FILE_SIZE_MAX + 1) : NULL;
 	int code = errno;
 	if (bytes != NULL) {
@@ -163,7 +165,7 @@ read_main_file(struct config *config, struct config_files *files, const char *pa
 {
 	config->main_file = (uint16_t)(files->count + 1);
 	bool done = read_file(config, files, path, error);
-	if (done)
+	if (done && strcmp(path, STANDARD_INPUT) != 0)
 		keep_path(config, path);
 	return done;
 }
@@ -188,7 +190,7 @@ read_option(struct config *config, struct config_files *files, int count, char *
 static bool
 read_options(struct config *config, struct config_files *files, int argc, char **argv, char *error)
 {
-	int i = argc > 0 && argv[0][0] != '-';
+	int i = argc > 0 && (argv[0][0] != '-' || strcmp(argv[0], STANDARD_INPUT) == 0);
 	if (i == 1 && !read_main_file(config, files, argv[0], error))
 		return false;
 	for (int count; i < argc; i += count) {
@@ -379,6 +381,14 @@ check_access(const struct config *config, struct config_files *files)
 		       rte_strerror(errno));
 }
 
+static enum host_path
+path_of(const struct config *config)
+{
+	if (config_is_portless(config))
+		return HOST_SOCKETS;
+	return config_uses_kernel(config) ? HOST_INTERFACE : HOST_DPDK_PORT;
+}
+
 int
 config_check_print(struct acl_catalog commands, int argc, char **argv, config_checker *check_more)
 {
@@ -395,8 +405,7 @@ config_check_print(struct acl_catalog commands, int argc, char **argv, config_ch
 		check_access(&config, &files);
 		struct host host;
 		host_probe(&host);
-		files.errors +=
-			host_check(&host, config.eal_args, config.interface[0] != '\0', stdout);
+		files.errors += host_check(&host, config.eal_args, path_of(&config), stdout);
 		loaded = check_more(&config, error, sizeof(error));
 		if (!loaded)
 			printf("%s\n", error);

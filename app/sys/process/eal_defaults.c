@@ -44,7 +44,7 @@ choose_lcores(char *text, size_t size)
 	snprintf(text, size, "--lcores=0@%d,1@%d", cores[0], cores[found == 2]);
 }
 
-/* Lets the kernel place both lcores, or all nodes of a machine would crowd on the same two cores. */
+/* Lets the kernel place both lcores, or all nodes of a machine would crowd on two cores. */
 static void
 float_lcores(char text[LCORES_TEXT_MAX])
 {

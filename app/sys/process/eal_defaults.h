@@ -7,6 +7,8 @@
 
 #include "app/sys/process/launch.h"
 
+#define EAL_DEVICE_NEEDS_IP "ip is missing: set the node's IP address, e.g. --ip 10.77.0.2/24"
+
 /* Adds --no-pci, and arguments for lcores and for memory unless launch->eal has some. The defaults
  * are one data lcore, and ordinary pages that suffice for maxmemory, which is 0 if it is not set.
  * interface is empty for a node that has none. Returns false if there is no memory. */

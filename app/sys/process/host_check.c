@@ -16,6 +16,7 @@
 
 #include "app/sys/process/card.h"
 #include "app/sys/process/dpdk_compat.h"
+#include "app/sys/process/eal_defaults.h"
 #include "app/sys/process/launch.h"
 
 #define SERVICE_USER     "pollis"
@@ -409,25 +410,26 @@ check_hugepages(struct check *c)
 }
 
 static void
-check_all(struct check *c, bool shares_interface)
+check_all(struct check *c, enum host_path path)
 {
 	char sysfs[PATH_SIZE];
 	struct cards cards;
 	snprintf(sysfs, sizeof(sysfs), "%s" CARD_SYSFS, c->host->root);
 	cards_find(&cards, c->argc, c->argv, sysfs);
-	if (shares_interface)
+	if (path == HOST_INTERFACE)
 		check_interface(c);
 	if (c->argc == 1) /* they will be on the command line */
 		return;
-	if (!shares_interface)
+	if (path == HOST_DPDK_PORT)
 		check_devices(c, &cards);
-	/* With a shared interface, hugepages are used only on request (eal_defaults.h). */
-	if (cards.huge && (!shares_interface || wanted_mb(c) > 0 || has_flag(c, "--in-memory")))
+	/* Without a DPDK port, hugepages are used only on request (eal_defaults.h). */
+	if (cards.huge &&
+	    (path == HOST_DPDK_PORT || wanted_mb(c) > 0 || has_flag(c, "--in-memory")))
 		check_hugepages(c);
 }
 
 unsigned
-host_check(const struct host *host, const char *eal_args, bool shares_interface, FILE *out)
+host_check(const struct host *host, const char *eal_args, enum host_path path, FILE *out)
 {
 	char program[] = "pollis", *command[] = {program};
 	struct launch launch;
@@ -435,7 +437,11 @@ host_check(const struct host *host, const char *eal_args, bool shares_interface,
 	if (launch_read(&launch, 1, command) && launch_take_eal(&launch, eal_args)) {
 		c.argc = launch.eal_count;
 		c.argv = launch.eal;
-		check_all(&c, shares_interface);
+		if (path == HOST_SOCKETS && eal_names_device(&launch)) {
+			fputs(EAL_DEVICE_NEEDS_IP "\n", error_line(&c));
+			path = HOST_DPDK_PORT;
+		}
+		check_all(&c, path);
 	} else {
 		fputs("out of memory\n", error_line(&c));
 	}

@@ -22,9 +22,10 @@ struct host {
 	char drop_ins[HOST_PATH_MAX]; /* the folder of the drop-ins that were installed with us */
 };
 
+enum host_path { HOST_DPDK_PORT, HOST_INTERFACE, HOST_SOCKETS };
+
 /* Describes the calling process. */
 void host_probe(struct host *host);
 /* Prints errors and warnings for a node with these EAL arguments, and returns the number of errors.
- * shares_interface: the node uses AF_XDP on a kernel interface, and no DPDK port. */
-unsigned host_check(const struct host *host, const char *eal_args, bool shares_interface,
-		    FILE *out);
+ */
+unsigned host_check(const struct host *host, const char *eal_args, enum host_path path, FILE *out);

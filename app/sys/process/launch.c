@@ -32,7 +32,7 @@ launch_read(struct launch *launch, int argc, char *const *argv)
 {
 	size_t room = (size_t)argc + 2;
 	int dashes = find_word(argc, argv, "--");
-	bool file = argc > 1 && argv[1][0] != '-';
+	bool file = argc > 1 && (argv[1][0] != '-' || strcmp(argv[1], "-") == 0);
 	/* Without "--" the words are either all directives or all for EAL. */
 	int options = dashes > 0 ? dashes + 1 : file ? 2 : has_directives(argc, argv) ? 1 : argc;
 	*launch = (struct launch){.eal = calloc(room, sizeof(char *)),

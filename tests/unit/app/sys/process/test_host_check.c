@@ -106,7 +106,9 @@ START_TEST(each_lack_is_named_with_its_remedy)
 		const struct host host = {root, e->capabilities, 128 << 20, e->kind == SERVICE,
 					  "drop-ins"};
 		FILE *out = fmemopen(output, sizeof(output), "w");
-		unsigned errors = host_check(&host, e->eal_args, e->kind == INTERFACE, out);
+		unsigned errors =
+			host_check(&host, e->eal_args,
+				   e->kind == INTERFACE ? HOST_INTERFACE : HOST_DPDK_PORT, out);
 		fclose(out);
 		shell(root, "rm -r \"$PWD\"");
 		ck_assert_msg(errors == e->errors, "%s: %u errors: %s", e->eal_args, errors,
