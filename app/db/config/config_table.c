@@ -44,7 +44,7 @@
 #define USE_LCORES   "the node places its threads itself: choose cores with EAL's --lcores option"
 #define NO_RDMA      "RDMA is not supported"
 #define NO_ARRAYS    "arrays are not supported"
-#define IN_BURSTS    "new connections are accepted as their packets arrive"
+#define IN_BURSTS    "new connections are accepted in batches of a fixed size"
 #define IN_GROUPS    "the keys of up to 16 commands are always prefetched together"
 #define BY_REFERENCE "replies always refer to strings of 16 KB or more instead of copying them"
 #define ONE_CHANNEL  "a full sync sends the snapshot and the stream on one connection"

@@ -19,10 +19,11 @@ FROM debian:13-slim
 ARG DEBIAN_FRONTEND=noninteractive
 COPY --from=build /usr/src/pollis/build/package/pollis_*.deb /tmp/
 # The recommended packages are the NIC drivers and redis-cli. The node runs as root, because the
-# device plugin passes devices that belong to root.
+# device plugin passes devices that belong to root. Without a device, any user in group 0 can run it.
 RUN apt-get update && apt-get install -y /tmp/pollis_*.deb \
 	&& rm -r /tmp/pollis_*.deb /var/lib/apt/lists/* \
-	&& chown -R root:root /etc/pollis /var/lib/pollis
+	&& chown -R root:root /etc/pollis /var/lib/pollis \
+	&& install -d -m 770 /run/pollis /var/lib/pollis
 VOLUME /var/lib/pollis
 HEALTHCHECK CMD ["/usr/share/pollis/container/probe", "live"]
 ENTRYPOINT ["/usr/share/pollis/container/entrypoint"]

@@ -1,5 +1,6 @@
-# Six Pollis nodes for any Kubernetes cluster. Each shares its pod's eth0 with the kernel, so it needs
-# no SR-IOV and no hugepages. See containers.md in the manual. Change the lines marked "yours".
+# Six Pollis nodes for any Kubernetes cluster. They use the kernel's sockets, and need no
+# privileges. containers.md in the manual says how they can share eth0 with XDP instead. Change the
+# lines marked "yours".
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -72,6 +73,11 @@ spec:
         app: pollis
     spec:
       terminationGracePeriodSeconds: 300 # the node saves its keys before it exits
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65534
+        runAsGroup: 0
+        fsGroup: 65534
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
@@ -81,14 +87,13 @@ spec:
               app: pollis
       containers:
         - name: pollis
-          image: registry.example/pollis:0.1.0 # yours
+          image: registry.example/pollis:0.3.0 # yours
           securityContext:
             allowPrivilegeEscalation: false
             capabilities:
               drop: [ALL]
-              add: [NET_ADMIN, NET_RAW, BPF, PERFMON, IPC_LOCK]
             seccompProfile:
-              type: RuntimeDefault # yours, if that profile refuses bpf()
+              type: RuntimeDefault
           ports:
             - {name: redis, containerPort: 6379}
             - {name: bus, containerPort: 16379}

@@ -125,8 +125,9 @@ eal_defaults_add(struct launch *launch, const char *interface, uint64_t maxmemor
 		added[count++] = "--no-shconf";
 	if (!HAS(launch, "--file-prefix"))
 		added[count++] = prefix;
-	/* Its socket would lie in a folder that all nodes and users have in common. */
-	if (is_portless && !HAS(launch, "--file-prefix", "--telemetry", "--no-telemetry"))
+	/* Its socket would lie in a folder that all users share, unless systemd provides one. */
+	if (is_portless && secure_getenv("RUNTIME_DIRECTORY") == NULL &&
+	    !HAS(launch, "--file-prefix", "--telemetry", "--no-telemetry"))
 		added[count++] = "--no-telemetry";
 	return append(launch, added, count);
 }

@@ -10,7 +10,7 @@ import sys
 
 import pytest
 
-from lab import BUILD, KERNEL_IP, NODE_IP, PORT, ROOT, Connection, Down, Node, check, run, wait_until
+from lab import BUILD, KERNEL_IP, NODE_IP, PORT, ROOT, Connection, Down, Node, Processes, check, run, wait_until
 from lab.machine_copy import COPY, copy_machine
 
 SOURCE = f"{ROOT}/app/packaging/container"
@@ -159,3 +159,18 @@ def test_the_entry_script_runs_as_process_1_and_the_probes_follow_the_node():
             os.kill(child_of(child_of(lab.process.pid)), signal.SIGKILL)
             subscriber.receive()
         check(lab.process.wait(30) == 128 + signal.SIGKILL, "the container ends after the keeper")
+
+
+@pytest.mark.long
+def test_the_entry_script_needs_neither_root_nor_a_capability():
+    make_image()
+    run("install", "-d", "-m", "770", f"{COPY}/run/pollis", f"{COPY}/var/lib/pollis")
+    user = ["setpriv", "--reuid=65534", "--regid=0", "--clear-groups", "--pdeathsig=keep"]
+    with Processes() as processes:
+        container = processes.serve("node", [
+            *CONTAINER[:CONTAINER.index("env")], "env", "-i", "PATH=/usr/bin", *user, CONTAINER[-1]])
+        check("For the fast path" in processes.log(container), "it does not try XDP")
+        check(run("chroot", COPY, *user, f"{INSTALLED}/probe", "ready").stdout == "PONG\n", "it is ready")
+        check(run("redis-cli", "SET", "key", "value").stdout == "OK\n", "it serves")
+        os.kill(child_of(container.pid), signal.SIGTERM)
+        check(container.wait(30) == 0 and os.path.exists(f"{COPY}/var/lib/pollis/dump.rdb"), "it saves")

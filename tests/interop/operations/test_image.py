@@ -14,6 +14,7 @@ pytestmark = [pytest.mark.long, pytest.mark.alone, pytest.mark.downloads, pytest
 
 PASSWORD = 'a "secret" \\ #1'
 WAIT_S = 90
+XDP_RIGHTS = ("NET_ADMIN", "NET_RAW", "BPF", "PERFMON", "IPC_LOCK")
 
 
 class Pods:
@@ -29,10 +30,11 @@ class Pods:
         (self.config / "pollis.conf").write_text(objects["ConfigMap"]["data"]["pollis.conf"])
         engine.enter_network()
 
-    def start(self, name, *options, arguments=(), without=None, allow_bpf=True):
-        rights = self.spec["securityContext"]["capabilities"]["add"]
+    def start(self, name, *options, arguments=(), rights=(), allow_bpf=False):
+        """Only root gets rights, so it replaces the manifest's user then."""
+        user = "0" if rights else "{runAsUser}:{runAsGroup}".format(**self.set["template"]["spec"]["securityContext"])
         return self.engine.start(
-            name, "--cap-drop=ALL", *(f"--cap-add={one}" for one in rights if one != without),
+            name, "--cap-drop=ALL", *(f"--cap-add={one}" for one in rights), f"--user={user}",
             "--security-opt=no-new-privileges", self.engine.seccomp(allow_bpf),
             f"--memory={self.spec['resources']['limits']['memory'].rstrip('i')}",
             f"--env=POLLIS_PASSWORD={PASSWORD}", f"--volume={self.config}:/etc/pollis:ro",
@@ -94,7 +96,7 @@ def test_six_containers_pass_a_rolling_restart_without_a_client_error(pods):
 
 
 def test_a_published_port_the_probes_and_the_keeper(pods):
-    pod = pods.start("one", f"--publish={NET}.1:{PORT}:{PORT}",
+    pod = pods.start("one", f"--publish={NET}.1:{PORT}:{PORT}", rights=XDP_RIGHTS, allow_bpf=True,
                      arguments=["--cluster-enabled", "no", "--maxclients", "8"])
     pods.await_ready(pod)
     value = bytes(range(256)) * 4096
@@ -119,8 +121,7 @@ def test_a_published_port_the_probes_and_the_keeper(pods):
 
 def test_the_image_alone_serves_a_stranger_only_with_a_password(pods):
     """The command of the manual, without a configuration file."""
-    rights = [f"--cap-add={one}" for one in pods.spec["securityContext"]["capabilities"]["add"]]
-    pod = pods.engine.start("plain", *rights, pods.engine.seccomp(allow_bpf=True), pods.image)
+    pod = pods.engine.start("plain", pods.image)
     pods.await_ready(pod)
     stranger = ("redis-cli", "-h", pod.address())
     check("DENIED" in run(*stranger, "PING").stdout, "protected mode is on")
@@ -135,8 +136,10 @@ def test_the_image_alone_serves_a_stranger_only_with_a_password(pods):
 
 def test_a_missing_right_is_named(pods):
     """Only older kernels need CAP_PERFMON."""
+    demand = {"arguments": ["--interface", "eth0", "--xdp-mode", "native"]}
     for right in ("NET_ADMIN", "NET_RAW", "BPF", "IPC_LOCK"):
-        pod = pods.start(right.lower(), "--ulimit=memlock=65536", without=right)
+        pod = pods.start(right.lower(), "--ulimit=memlock=65536", rights=set(XDP_RIGHTS) - {right},
+                         allow_bpf=True, **demand)
         check(pod.wait() == 1 and f"CAP_{right}" in pod.log(), f"without {right}: {pod.log()}")
-    pod = pods.start("filtered", allow_bpf=False)
+    pod = pods.start("filtered", rights=XDP_RIGHTS, **demand)
     check(pod.wait() == 1 and "seccomp" in pod.log(), f"without bpf(): {pod.log()}")

@@ -4,19 +4,22 @@ import os
 import pathlib
 import re
 import shlex
+import shutil
 import socket
 import subprocess
 
 import pytest
 
 from lab import BUILD, PORT, ROOT, Connection, Down, Refusal, check, keeper, run, wait_until
+from lab.localhost import Localhost
 from lab.network import CLONE_NEWNS
 from lab.shared import HOST_IP, HOST_IP6, Host, inside
 
 
 def commands_of_the_readme():
     screen = pathlib.Path(ROOT, "README.md").read_text().partition("\n## ")[0]
-    return [shlex.split(line, comments=True) for line in re.findall(r"^    (\S.*)", screen, re.M)]
+    found = re.findall(r"^    (\S.*)|`([^`]+)`", screen, re.M)
+    return [shlex.split(line or quoted, comments=True) for line, quoted in found]
 
 
 def command_with(word):
@@ -56,14 +59,12 @@ def host():
 def test_a_plain_redis_cli_reaches_the_first_node_and_a_neighbour_does_not(host):
     wait_until(lambda: "DOWN" not in network_of(host)[0], "the link is up")
     before = network_of(host)
-    start, client = commands_of_the_readme()[:2]
-    check(client[0] == "redis-cli" and not any(word.startswith("-") for word in client), client)
+    start, client = command_with("--local"), ("redis-cli", "SET", "a", "b")
     output(host, *start)
-    check(output(host, *client) == "OK\n", "the README's second command")
+    check(output(host, *client) == "OK\n", "a local client")
     check(not host.has_program(), "the NIC is untouched")
-    spare = re.search(r"pollis-local\S* +\S+ +([0-9.]+)/", network_of(host)[1])[1]
-    host.peer.ip("route", "add", spare, "via", HOST_IP)
-    for address in (HOST_IP, HOST_IP6, spare):
+    check(network_of(host) == before, "no link is added")
+    for address in (HOST_IP, HOST_IP6):
         with pytest.raises(Down, match="refused"):
             Connection((address, PORT), 20)
     check("already running" in on(host, *start).stdout, "a second start is refused")
@@ -72,17 +73,27 @@ def test_a_plain_redis_cli_reaches_the_first_node_and_a_neighbour_does_not(host)
     check(on(host, *client).returncode != 0, "the node has ended")
 
 
+def test_the_local_node_needs_no_root(host):
+    with Localhost() as user:
+        for folder, file in (("scripts", f"{ROOT}/scripts/quickstart"), ("app", user.program)):
+            os.mkdir(f"{user.folder}/{folder}")
+            shutil.copy(file, f"{user.folder}/{folder}")
+        script = ("env", "POLLIS_BUILD=.", f"XDG_RUNTIME_DIR={user.folder}", f"{user.folder}/scripts/quickstart")
+        started, stopped = user.run([*script, "--local"]), user.run([*script, "--stop"])
+        check(started.returncode == 0 and "\nhello\n" in started.stdout, str(started))
+        check(stopped.returncode == 0 and user.run(["redis-cli", "PING"]).returncode != 0, str(stopped))
+
+
 @pytest.mark.long
 def test_a_server_that_has_the_port_is_left_alone(host):
     with inside(host.space), socket.create_server(("127.0.0.1", PORT)):
         done = on(host, "scripts/quickstart", "--local")
         check(done.returncode == 1 and "--local 7000" in done.stdout, done.stdout)
-        check("pollis-local" not in network_of(host)[0], "the veth pair was removed")
         check("hello" in output(host, "scripts/quickstart", "--local", "7000"), "another port")
 
 
 @pytest.mark.long
-def test_the_readme_from_the_first_node_to_the_failover(host):
+def test_the_readme_from_the_cluster_to_the_failover(host):
     commands = commands_of_the_readme()
     for argv in commands[:commands.index(command_with("--stop"))]:
         if argv != ["scripts/test"]:
