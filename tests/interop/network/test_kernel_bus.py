@@ -253,12 +253,24 @@ def test_the_firewall_applies_to_a_notice_and_the_keeper_repeats_it(network, pri
         form(lab, (primary, 3, 4), (replica,))
         nft(lab, replica, "add chain inet filter lossy { type filter hook input priority -1; }; "
             "add rule inet filter lossy tcp flags & rst == rst counter drop")
+        nft(lab, replica, "add chain inet filter calls { type filter hook input priority -1; }; "
+            f"add rule inet filter calls ip saddr {lab.address(primary)[0]} tcp flags & (syn | ack) == syn drop")
         lab.kill(primary)
         wait_until(lambda: "packets 0 " not in nft(lab, replica, "list chain inet filter lossy"),
                    "a reset is dropped")
         assert lab.counters(replica)["cluster_crash_noticed"] == 0
         nft(lab, replica, "flush chain inet filter lossy")
         wait_until(lambda: role(lab, replica) == b"master", "the replica is elected")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("network", [Guarded, Mixed])
+def test_a_notice_on_a_connection_passes_firewalls_and_needs_no_reset(network):
+    with with_stock_voters(network) as lab:
+        form(lab, (1, "r1", "r2"), (2,))
+        nft(lab, 1, "add chain inet filter resets { type filter hook output priority 0; }; "
+            f"add rule inet filter resets ip daddr {lab.address(2)[0]} tcp flags & rst == rst drop")
+        crash_under_writes(lab, 1, (2,))
 
 
 @contextlib.contextmanager
