@@ -22,7 +22,8 @@ def median_gap_ms(name: str) -> float:
         host.create()
         for port in PORTS[:3]:
             outcome = probe(host.shard(port), host.nodes[port].kill)
-            print(f"{name:12}{outcome.since_strike_ms:8.1f} ms, {outcome.lost} writes lost")
+            steps = (f"{step}={ms}" for step, ms in outcome.timeline.items() if step.endswith("_ms"))
+            print(f"{name:12}{outcome.since_strike_ms:8.1f} ms, {outcome.lost} writes lost", *steps)
             gaps.append(outcome.since_strike_ms)
             host.nodes[port].wait()
             host.member(port, *OPTIONS)

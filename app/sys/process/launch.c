@@ -15,10 +15,12 @@ find_word(int argc, char *const *argv, const char *word)
 	return 0;
 }
 
+/* EAL has neither --ip nor --interface, so it would only refuse them. */
 static bool
 has_directives(int argc, char *const *argv)
 {
-	return argc > 1 && strncmp(argv[1], "--", 2) == 0;
+	return (argc > 1 && strncmp(argv[1], "--", 2) == 0) || find_word(argc, argv, "--ip") > 0 ||
+	       find_word(argc, argv, "--interface") > 0;
 }
 
 static void
