@@ -180,8 +180,10 @@ start_port(struct config *config, const struct eal_lcores *lcores, struct port *
 		.conn_max = config->maxclients,
 		.mbufs = config->rx_mbufs,
 		/* Packets that are corrupted on purpose must be detected, so the device must not
-		 * check them. */
-		.rx_offload_mask = config->net_impair[0] != '\0' ? 0 : UINT64_MAX,
+		 * check them. A shared interface only tells of checksums that were left out. */
+		.rx_offload_mask = config->net_impair[0] != '\0' && config->interface[0] == '\0'
+					   ? 0
+					   : UINT64_MAX,
 		.tx_offload_mask = UINT64_MAX,
 		.rss_allowed = true,
 	};
@@ -200,6 +202,8 @@ start_port(struct config *config, const struct eal_lcores *lcores, struct port *
 	}
 	if (start_device(config, &device, &plan, port, error) < 0)
 		return false;
+	if (!port_has_device(port))
+		return true;
 	port->vlan = config->vlan;
 	log_notice(
 		"port %u: %s, %u queue%s, rings %u/%u, mtu %u, %u data and %u control mbufs of %u "

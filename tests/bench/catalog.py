@@ -32,6 +32,7 @@ BENCHMARKS = {
     "shard-timeout": Benchmark("shard_soak", "false elections with cluster-shard-timeout", "node"),
     "stalls": Benchmark("stalls", "the longest wait of a small GET beside large jobs", "release", "--long"),
     "sync": Benchmark("sync", "full syncs, snapshots and resharding"),
+    "veth": Benchmark("veth", "valkey-benchmark through XDP, with small and large values"),
 }
 
 

@@ -8,3 +8,4 @@ from lab import run_script
 def test_the_benchmark_of_a_shared_interface_runs():
     run_script("bench-interface", "--seconds", "0.2", "--rounds", "1")
     run_script("bench-interface", "--untuned", "--rounds", "1")
+    run_script("bench", "veth", "--rounds", "1")

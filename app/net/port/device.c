@@ -33,6 +33,8 @@ describe_interface(const char *name, struct port_device *device, struct port_opt
 		.max_rx_queues = interface->tx_queues,
 		.max_tx_queues = interface->tx_queues,
 		.rx_offload_capa = xdp_is_virtual(interface) ? RTE_ETH_RX_OFFLOAD_TCP_CKSUM : 0,
+		.tx_offload_capa = RTE_ETH_TX_OFFLOAD_TCP_CKSUM | RTE_ETH_TX_OFFLOAD_TCP_TSO |
+				   RTE_ETH_TX_OFFLOAD_MULTI_SEGS,
 	};
 	options->port_mtu = mtu;
 	return 0;

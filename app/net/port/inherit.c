@@ -8,7 +8,6 @@
 
 #include "app/net/port/port.h"
 #include "app/net/port/port_internal.h"
-#include "app/net/port/xdp/xdp.h"
 
 #define FLUSHES_MAX 100 /* of a millisecond each */
 
@@ -58,10 +57,9 @@ inherit_port(struct port *port, uint16_t queue, bool was_in_use)
 		return inherited;
 	poll_tap(port);
 	inherited.socket = open_socket(port);
-	if (was_in_use)
+	/* The frames of a shared interface may point at values, which a spare cannot read. */
+	if (was_in_use || port->xdp != NULL)
 		port->queues[queue].backlog_count = 0;
-	if (was_in_use && port->xdp != NULL)
-		inherited.is_lost = !xsk_drain(&port->xdp->sockets[queue]);
 	return inherited;
 }
 

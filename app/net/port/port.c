@@ -17,6 +17,7 @@
 
 #include "app/net/port/isolate.h"
 #include "app/net/port/port_internal.h"
+#include "app/net/port/xdp/sender.h"
 #include "app/sys/threads/log.h"
 #include "app/sys/threads/tsan.h"
 #include "proto/base/counter.h"
@@ -474,6 +475,10 @@ port_prepare_long(void *port, struct rte_mbuf *frame)
 			  (ipv6 ? RTE_MBUF_F_TX_IPV6 : RTE_MBUF_F_TX_IPV4);
 	if (!ipv6 && (p->plan.tx_offloads & RTE_ETH_TX_OFFLOAD_IPV4_CKSUM))
 		frame->ol_flags |= RTE_MBUF_F_TX_IP_CKSUM;
+	if (p->xdp != NULL) {
+		sender_prepare_long(frame);
+		return true;
+	}
 	/* Drivers read their queue here, and the caller holds no queue's lock. Sequentially
 	 * consistent, as in port_halt(): one of the two sees the other. */
 	atomic_fetch_add(&p->preparing, 1);

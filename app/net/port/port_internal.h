@@ -13,3 +13,5 @@ void port_shared_stop(struct port *port);
 /* Calls port->tap_handler, and then the driver. */
 uint16_t port_receive_from_tap(struct port *port, uint16_t queue, struct rte_mbuf **frames,
 			       uint16_t max);
+/* Makes a port that has its pools one without a device. */
+void port_leave_to_kernel(struct port *port);

@@ -12,15 +12,23 @@ receive_nothing(struct port *port, uint16_t queue, struct rte_mbuf **frames, uin
 	return 0;
 }
 
+void
+port_leave_to_kernel(struct port *port)
+{
+	port->uses_kernel = true;
+	port->plan.queues = 1;
+	port->plan.tx_mbufs_max = 0;
+	port->receive = receive_nothing;
+	port->watch.up = true;
+	for (uint16_t q = 0; q < PORT_QUEUES_MAX; q++)
+		port->rx_fds[q] = -1;
+}
+
 int
 port_start_kernel(struct port *port, const struct port_plan *plan, uint16_t private_size,
 		  char error[PORT_ERROR_MAX])
 {
 	int rc = port_init(port, 0, 0, plan, private_size, error);
-	port->uses_kernel = true;
-	port->receive = receive_nothing;
-	port->watch.up = true;
-	for (uint16_t q = 0; q < PORT_QUEUES_MAX; q++)
-		port->rx_fds[q] = -1;
+	port_leave_to_kernel(port);
 	return rc;
 }

@@ -10,6 +10,7 @@
 #include "app/net/port/port.h"
 #include "app/net/port/port_internal.h"
 #include "app/net/port/xdp/xdp.h"
+#include "app/sys/threads/log.h"
 
 _Static_assert(PORT_QUEUES_MAX <= XDP_PORT_QUEUES_MAX && PORT_ERROR_MAX >= XDP_ERROR_MAX, "sizes");
 
@@ -80,19 +81,25 @@ port_start_shared(struct port *port, const struct xdp_settings *settings,
 	int rc = port_init(port, 0, 0, plan, private_size, error);
 	if (rc < 0)
 		return rc;
-	const struct xdp_layout layout = {
+	struct xdp_layout layout = {
 		.queues = plan->queues,
 		.stacks = (uint16_t)(plan->data_lcores + 1),
 		.rx_frames = plan->rx_descriptors,
-		.tx_frames = plan->tx_descriptors,
 		.mtu = plan->mtu,
 		.wakes = plan->rx_interrupts,
 		.unfinished_checksums = (plan->rx_offloads & RTE_ETH_RX_OFFLOAD_TCP_CKSUM) != 0,
 		.pool = port->data_pool,
 	};
-	port->xdp = xdp_open(settings, &layout, error);
-	if (port->xdp == NULL)
-		return -EIO;
+	for (uint16_t q = 0; q < plan->queues; q++)
+		layout.tx_lost[q] = &port->queues[q].tx_lost;
+	rc = xdp_open(settings, &layout, &port->xdp, error);
+	if (rc == -ENOTSUP && settings->mode == XDP_MODE_AUTO) {
+		log_warning("Serving through the kernel's sockets, without XDP: %s", error);
+		port_leave_to_kernel(port);
+		return 0;
+	}
+	if (rc < 0)
+		return rc;
 	port->uses_kernel = true;
 	port->receive = receive;
 	port->feeds = port->xdp->neighbours.feeds;

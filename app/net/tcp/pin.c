@@ -76,9 +76,9 @@ pin_of(struct stack *stack, struct chunk *chunk)
 		return NULL;
 	if (chunk->release == chunk_gone)
 		return chunk->object;
-	/* A device can read only EAL's memory. */
+	/* A device can read only EAL's memory. The kernel, on a shared interface, reads any. */
 	if (stack->pins.bytes + chunk->len > stack->pins.bytes_max ||
-	    rte_mem_virt2memseg_list(chunk->at) == NULL)
+	    (stack->config.feed == NULL && rte_mem_virt2memseg_list(chunk->at) == NULL))
 		return NULL;
 	struct rte_mbuf *m = rte_pktmbuf_alloc(stack->config.pool);
 	if (m == NULL)

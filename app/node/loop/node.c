@@ -39,6 +39,10 @@
 #define NODE_TIME_WAIT_MAX 65536
 #define NODE_BUS_CONN_MIN  4096u
 
+/* Empty turns before a sleep. They outlast a near client's time between a reply and its next
+ * request, because waking the lcore would take as long again. */
+#define XDP_IDLE_SPINS 256
+
 static void
 stack_settings(struct local_node *node, unsigned lcore, struct stack_config *out)
 {
@@ -479,6 +483,8 @@ create_idles(struct local_node *node, char error[NODE_ERROR_MAX])
 		int fd = node->port->rx_fds[i];
 		if (i >= node->port->plan.queues || !port_has_device(node->port))
 			continue; /* whoever has work for it wakes it */
+		if (node->port->xdp != NULL)
+			node->data_idles[i].spins_max = XDP_IDLE_SPINS;
 		if (fd < 0)
 			idle_limit_sleep(&node->data_idles[i]);
 		else if (rc == 0)

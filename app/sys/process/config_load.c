@@ -405,6 +405,7 @@ config_check_print(struct acl_catalog commands, int argc, char **argv, config_ch
 		check_access(&config, &files);
 		struct host host;
 		host_probe(&host);
+		host.xdp_is_optional = config.xdp_mode == XDP_MODE_AUTO;
 		files.errors += host_check(&host, config.eal_args, path_of(&config), stdout);
 		loaded = check_more(&config, error, sizeof(error));
 		if (!loaded)

@@ -226,7 +226,10 @@ check_rights(struct check *c, enum binding binding)
 	if (c->host->for_service) {
 		check_drop_in(c, binding);
 	} else if (missing != 0) {
-		fprintf(error_line(c), "This process lacks");
+		if (binding == INTERFACE && c->host->xdp_is_optional)
+			fputs("warning: XDP will be off. This process lacks", c->out);
+		else
+			fputs("This process lacks", error_line(c));
 		for (; missing != 0; missing &= missing - 1)
 			fprintf(c->out, " %s", capability_names[__builtin_ctzll(missing)]);
 		fprintf(c->out, ", which %s needs", bindings[binding].name);

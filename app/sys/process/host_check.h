@@ -20,6 +20,7 @@ struct host {
 	 * so the check looks for its drop-ins instead. */
 	bool for_service;
 	char drop_ins[HOST_PATH_MAX]; /* the folder of the drop-ins that were installed with us */
+	bool xdp_is_optional; /* without the rights for it, the node uses the kernel's sockets */
 };
 
 enum host_path { HOST_DPDK_PORT, HOST_INTERFACE, HOST_SOCKETS };

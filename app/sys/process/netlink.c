@@ -72,8 +72,8 @@ read_datagram(int fd, int flags, netlink_reader *reader, void *owner)
 	return GOES_ON;
 }
 
-static size_t
-put_attribute(uint8_t *at, size_t room, uint16_t type, struct span value)
+size_t
+netlink_put(uint8_t *at, size_t room, uint16_t type, struct span value)
 {
 	struct rtattr attribute = {.rta_len = (uint16_t)RTA_LENGTH(value.len), .rta_type = type};
 	if (value.len == 0)
@@ -96,8 +96,8 @@ netlink_ask(int fd, const struct netlink_request *request, netlink_reader *reade
 		header.nlmsg_flags |= NLM_F_ACK;
 	memcpy(bytes + NLMSG_HDRLEN, request->header, request->header_size);
 	for (unsigned i = 0; i < NETLINK_FIELDS_MAX; i++)
-		len += put_attribute(bytes + len, sizeof(bytes) - len, request->attributes[i].type,
-				     request->attributes[i].value);
+		len += netlink_put(bytes + len, sizeof(bytes) - len, request->attributes[i].type,
+				   request->attributes[i].value);
 	header.nlmsg_len = (uint32_t)len;
 	memcpy(bytes, &header, sizeof(header));
 	int rc = send(fd, bytes, len, 0) < 0 ? -errno : GOES_ON;

@@ -37,6 +37,8 @@ int netlink_ask(int fd, const struct netlink_request *request, netlink_reader *r
  * errno if some were lost. */
 int netlink_receive(int fd, netlink_reader *reader, void *owner);
 
+/* Writes an attribute, which must fit, unless value is empty. Returns its size with padding. */
+size_t netlink_put(uint8_t *at, size_t room, uint16_t type, struct span value);
 /* Copies the fixed header of body, and sets the attributes behind it. False: body is too short. */
 bool netlink_split(struct span body, void *header, size_t size, struct span *attributes);
 /* Returns the value of an attribute, which is empty if there is none. */

@@ -72,7 +72,7 @@ def test_one_option_starts_a_node_and_the_kernel_keeps_its_service():
         options = ["--interface", "eth0", "--maxmemory", "16mb", "--protected-mode", "no"]
         for argv, how in ((options, signal.SIGKILL), ([str(config)], signal.SIGTERM)):
             host.start(argv=[f"{BUILD}/app/pollis", *argv])
-            check("native XDP" in host.log() and host.has_program(), host.log())
+            check(f"{'generic' if takes_merged_segments() else 'native'} XDP" in host.log() and host.has_program(), host.log())
             for address in BOTH:
                 check_large_value(address)
             check(ask("CONFIG", "GET", "ip")[1] == f"{HOST_IP}/24 {HOST_IP6}/64".encode(), "ip")
@@ -267,6 +267,10 @@ def test_generic_mode_works_without_root():
         refused = subprocess.run(host.command(*user, *argv), cwd=host.folder, capture_output=True, text=True,
                                  timeout=60, check=False)
         check(refused.returncode == 1 and "CAP_BPF" in refused.stderr, refused.stderr)
+        host.start(argv=[*user, *argv, "--xdp-mode", "auto"])
+        check("without XDP" in host.log() and "CAP_BPF" in host.log() and not host.has_program(), host.log())
+        check_large_value(HOST_IP)
+        host.kill(signal.SIGTERM)
         host.start(argv=[*user, f"--inh-caps={rights}", f"--ambient-caps={rights}", *argv])
         check("generic XDP" in host.log(), host.log())
         for address in BOTH:
@@ -288,7 +292,7 @@ def test_what_cannot_be_shared_is_refused_in_one_line():
                                (["--mtu", "1501"], "remove --mtu"),
                                (["--port", str(SERVICE_PORT)], "TCP port 22: Address already in use"),
                                ([], "TCP port 6379: Address already in use"),
-                               (["--port", "7005"], "another node or program uses XDP")):
+                               (["--port", "7005", "--xdp-mode", "native"], "another node or program uses XDP")):
             argv = host.pollis(*options)
             out = subprocess.run(host.command(argv[0], "--no-shconf", *argv[1:]), capture_output=True, text=True,
                                  timeout=60, check=False)
@@ -346,6 +350,7 @@ def test_the_node_follows_the_queues_and_the_mtu_of_its_interface():
     value = os.urandom(100_000)
     with Host(queues=4) as host:
         host.use_queues(1)
+        host.space.ip("link", "set", "eth0", "gso_max_segs", "1")  # a veth passes long frames whatever its MTU
         host.start()
         check("1 socket\n" in host.log(), host.log())
         host.use_queues(4)

@@ -24,7 +24,7 @@ def test_the_report_has_driver_offloads_and_scaling():
         status, text = report(host, "--interface", "eth0", "--client", f"ip netns exec {host.peer.name}",
                               "--data-lcores", "1,2")
     check(status == 0 and text.endswith("Failed: nothing\n"), "it passes")
-    for words in ("driver veth, native XDP", "af_xdp, 2 queues", "offloads in use: rx-tcp-checksum",
+    for words in ("driver veth, ", " XDP, 2 sockets", "af_xdp, 2 queues", "offloads in use: rx-tcp-checksum",
                   "2 data lcores: link up, 10000 Mbit/s; self-test through the NIC passed"):
         check(words in text, words)
     rows = re.findall(r"^ +(\d) (GET|SET) +(\d+) +[1-9][\d,]* .*x$", text, re.MULTILINE)

@@ -53,10 +53,12 @@ def check_ping(address):
 
 
 def test_the_service_shares_an_interface():
-    config = prepare("interface eth0", "protected-mode no",
+    config = prepare("interface eth0", "xdp-mode native", "protected-mode no",
                      f"eal-args --lcores {shape().lcores()} --no-huge -m 320")
     with Host() as host:
         check_that_it_is_needed("af_xdp.conf", config, host.command())
+        said = subprocess.check_output(host.command(*as_service(), "--check", config, "--xdp-mode", "auto"), text=True)
+        check("warning: XDP will be off" in said and "/af_xdp.conf;" in said, said)
         host.start(argv=[*as_service("af_xdp.conf"), config])
         check_ping(HOST_IP)
 

@@ -101,6 +101,7 @@ pass_on_syns(struct neighbours *n)
 	for (unsigned i = 0; i < SYNS_MAX && xdp_program_take_syn(n->program, &syn); i++) {
 		if (router_admits(&n->router, &syn.flow)) {
 			xdp_program_admit(n->program, &syn.flow, syn.seq);
+			tracking_establish(&n->tracking, &syn);
 			syns_give_to_node(n->syns, &syn);
 		} else {
 			xdp_program_revoke(n->program, &syn.flow);
@@ -176,6 +177,7 @@ neighbours_start(struct neighbours *n, const struct router_settings *settings,
 	n->requests = netlink_open(NETLINK_ROUTE, 0);
 	n->policies = netlink_open(NETLINK_XFRM, 0);
 	n->events = netlink_open(NETLINK_ROUTE, GROUPS);
+	tracking_open(&n->tracking);
 	n->bell = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
 	if (n->bell < 0)
 		return -errno;
@@ -195,7 +197,7 @@ neighbours_start(struct neighbours *n, const struct router_settings *settings,
 void
 neighbours_stop(struct neighbours *n)
 {
-	const int fds[] = {n->requests, n->policies, n->events, n->bell};
+	const int fds[] = {n->requests, n->policies, n->events, n->tracking.fd, n->bell};
 	if (n->feeds == NULL)
 		return;
 	if (n->started) {

@@ -12,6 +12,7 @@
 
 #include "app/net/port/xdp/router.h"
 #include "app/net/port/xdp/syns.h"
+#include "app/net/port/xdp/tracking.h"
 #include "app/sys/threads/activity.h"
 #include "proto/inet/neighbour_feed.h"
 
@@ -26,6 +27,7 @@ struct neighbours {
 	bool started;
 	_Atomic bool stopping;
 	struct syns *syns;
+	struct tracking tracking;
 	struct router router;
 };
 

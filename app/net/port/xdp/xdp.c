@@ -4,7 +4,6 @@
 
 #include <errno.h>
 #include <stdio.h>
-#include <string.h>
 #include <sys/epoll.h>
 #include <unistd.h>
 
@@ -43,16 +42,6 @@ refuse(const struct xdp *xdp, const char *step, int rc, char error[XDP_ERROR_MAX
 }
 
 bool
-xdp_is_virtual(const struct interface *interface)
-{
-	static const char *const drivers[] = {"virtio_net", "hv_netvsc", "vif", "tun"};
-	for (size_t i = 0; i < RTE_DIM(drivers); i++)
-		if (strcmp(interface->driver, drivers[i]) == 0)
-			return true;
-	return !interface->is_hardware;
-}
-
-bool
 xdp_claim(struct xdp *xdp, const uint16_t *ports, char error[XDP_ERROR_MAX])
 {
 	for (; *ports != 0; ports++) {
@@ -80,32 +69,58 @@ remove_flow(void *device, const struct flow *flow)
 	flows_remove(&((const struct xdp *)device)->program.flows, flow);
 }
 
-/* A bond, and netvsc with a virtual function, hand a native program to the devices below them. The
- * frames of those devices cannot reach a socket of this interface. */
 static bool
-suits_native(const struct interface *interface)
+is_refusal_by_driver(const struct xdp *xdp, int rc)
 {
-	return strcmp(interface->driver, "veth") == 0 ||
-	       (interface->is_hardware && strcmp(interface->driver, "hv_netvsc") != 0);
+	return xdp->is_native && rc < 0 && rc != -EBUSY && rc != -EEXIST && rc != -EPERM;
+}
+
+static int
+attach_in_mode(struct xdp *xdp, bool native)
+{
+	xdp->is_native = native;
+	return xdp_program_attach(&xdp->program, xdp->interface.index, native);
 }
 
 static bool
-attach(struct xdp *xdp, enum xdp_mode mode, char error[XDP_ERROR_MAX])
+attach_as_told(struct xdp *xdp, bool native, char error[XDP_ERROR_MAX])
 {
 	const struct interface *interface = &xdp->interface;
-	bool automatic = mode == XDP_MODE_AUTO;
-	xdp->is_native = automatic ? suits_native(interface) : mode == XDP_MODE_NATIVE;
-	int rc = xdp_program_attach(&xdp->program, interface->index, xdp->is_native);
-	if (rc < 0 && xdp->is_native && rc != -EBUSY && rc != -EEXIST && rc != -EPERM) {
+	const char *obstacle = (native ? xdp_native_obstacle : xdp_generic_obstacle)(
+		interface, xdp_support_read(interface));
+	int rc = attach_in_mode(xdp, native);
+	if (is_refusal_by_driver(xdp, rc)) {
 		snprintf(error, XDP_ERROR_MAX,
-			 "interface %s: its driver refuses native XDP (%s): use xdp-mode generic",
+			 "interface %s: its driver refuses native XDP (%s): use xdp-mode auto",
 			 interface->name, rte_strerror(-rc));
-		if (!automatic)
-			return false;
-		log_notice("interface %s: its driver refuses native XDP (%s)", interface->name,
-			   rte_strerror(-rc));
-		xdp->is_native = false;
-		rc = xdp_program_attach(&xdp->program, interface->index, false);
+		return false;
+	}
+	if (rc == 0 && obstacle != NULL)
+		log_warning("interface %s: %s. If clients stall, use xdp-mode auto",
+			    interface->name, obstacle);
+	return rc == 0 || refuse(xdp, "attach the XDP program", rc, error);
+}
+
+static bool
+attach_where_it_works(struct xdp *xdp, char error[XDP_ERROR_MAX])
+{
+	const struct interface *interface = &xdp->interface;
+	const struct xdp_support support = xdp_support_read(interface);
+	const char *not_native = xdp_native_obstacle(interface, support);
+	const char *not_generic = xdp_generic_obstacle(interface, support);
+	int rc = 0;
+	if (not_native == NULL)
+		rc = attach_in_mode(xdp, not_generic != NULL || !xdp_prefers_generic(interface));
+	if (is_refusal_by_driver(xdp, rc))
+		not_native = "its driver refuses native XDP";
+	if (not_native != NULL && not_generic != NULL) {
+		snprintf(error, XDP_ERROR_MAX, "interface %s: %s, and %s", interface->name,
+			 not_native, not_generic);
+		return false;
+	}
+	if (not_native != NULL) {
+		log_notice("interface %s: %s", interface->name, not_native);
+		rc = attach_in_mode(xdp, false);
 	}
 	return rc == 0 || refuse(xdp, "attach the XDP program", rc, error);
 }
@@ -130,7 +145,6 @@ add_socket(struct xdp *xdp)
 		.interface = xdp->interface.index,
 		.queue = index,
 		.rx_frames = rte_align32pow2(RTE_MAX(layout->rx_frames / sharing, RX_FRAMES_MIN)),
-		.tx_frames = index < layout->queues ? rte_align32pow2(layout->tx_frames) : 0,
 		.mtu = layout->mtu,
 		.pool = layout->pool,
 		.unfinished_checksums = layout->unfinished_checksums,
@@ -190,20 +204,29 @@ xdp_follow_queues(struct xdp *xdp, const struct interface *now)
 }
 
 static bool
-open_parts(struct xdp *xdp, const struct xdp_settings *settings, char error[XDP_ERROR_MAX])
+prepare(struct xdp *xdp, uint32_t clients_max, char error[XDP_ERROR_MAX])
 {
-	uint32_t half_open = settings->clients_max / 4 * xdp->layout.stacks;
-	int rc = xdp_program_load(&xdp->program, settings->clients_max + half_open + FLOWS_SPARE);
+	uint32_t half_open = clients_max / 4 * xdp->layout.stacks;
+	int rc = xdp_program_load(&xdp->program, clients_max + half_open + FLOWS_SPARE);
 	int opened = syns_open(&xdp->syns, xdp->layout.unfinished_checksums);
 	if (rc < 0)
 		return refuse(xdp, "load the XDP program", rc, error);
-	if (opened < 0)
-		return refuse(xdp, "open a raw socket", opened, error);
-	if (!xdp_claim(xdp, settings->ports, error) || !attach(xdp, settings->mode, error) ||
-	    !open_sockets(xdp, error))
+	for (unsigned q = 0; q < xdp->layout.queues && opened == 0; q++)
+		opened = sender_open(&xdp->queues[q].sender, xdp->interface.index,
+				     xdp->layout.tx_lost[q]);
+	return opened == 0 || refuse(xdp, "open a raw socket", opened, error);
+}
+
+static bool
+start(struct xdp *xdp, const struct xdp_settings *settings, char error[XDP_ERROR_MAX])
+{
+	bool attached = settings->mode == XDP_MODE_AUTO
+				? attach_where_it_works(xdp, error)
+				: attach_as_told(xdp, settings->mode == XDP_MODE_NATIVE, error);
+	if (!attached || !open_sockets(xdp, error))
 		return false;
-	rc = neighbours_start(&xdp->neighbours, &settings->addresses, &xdp->program, &xdp->syns,
-			      xdp->layout.stacks);
+	int rc = neighbours_start(&xdp->neighbours, &settings->addresses, &xdp->program, &xdp->syns,
+				  xdp->layout.stacks);
 	if (rc < 0)
 		return refuse(xdp, "read the kernel's routes", rc, error);
 	for (unsigned i = 0; i < xdp->layout.stacks; i++) {
@@ -214,35 +237,42 @@ open_parts(struct xdp *xdp, const struct xdp_settings *settings, char error[XDP_
 	return true;
 }
 
-struct xdp *
-xdp_open(const struct xdp_settings *settings, const struct xdp_layout *layout,
+static int
+open_parts(struct xdp *xdp, const struct xdp_settings *settings, char error[XDP_ERROR_MAX])
+{
+	if (!prepare(xdp, settings->clients_max, error))
+		return -ENOTSUP;
+	if (!xdp_claim(xdp, settings->ports, error))
+		return -EADDRINUSE;
+	return start(xdp, settings, error) ? 0 : -ENOTSUP;
+}
+
+int
+xdp_open(const struct xdp_settings *settings, const struct xdp_layout *layout, struct xdp **opened,
 	 char error[XDP_ERROR_MAX])
 {
 	struct xdp *xdp = rte_zmalloc("xdp", sizeof(*xdp), RTE_CACHE_LINE_SIZE);
 	if (xdp == NULL) {
 		snprintf(error, XDP_ERROR_MAX, "out of memory: increase EAL memory (-m)");
-		return NULL;
+		return -ENOMEM;
 	}
 	xdp->interface = settings->interface;
 	xdp->layout = *layout;
 	xdp->rx_queues = settings->interface.rx_queues;
 	for (unsigned q = 0; q < XDP_PORT_QUEUES_MAX; q++)
-		xdp->queues[q] = (struct xdp_queue){.next = q, .epoll_fd = -1};
+		xdp->queues[q] =
+			(struct xdp_queue){.next = q, .epoll_fd = -1, .sender = {-1, -1, NULL}};
 	claims_init(&xdp->claims, &settings->addresses.networks);
-	if (!open_parts(xdp, settings, error)) {
+	int rc = open_parts(xdp, settings, error);
+	if (rc < 0) {
 		xdp_close(xdp);
-		return NULL;
+		return rc;
 	}
 	log_notice("interface %s: driver %s, %s XDP, %u socket%s", xdp->interface.name,
 		   xdp->interface.driver, xdp->is_native ? "native" : "generic", xdp->socket_count,
 		   xdp->socket_count > 1 ? "s" : "");
-	if (!xdp->is_native && xdp_is_virtual(&xdp->interface) &&
-	    !xdp->sockets[0].takes_long_frames)
-		log_warning(
-			"interface %s: before Linux 6.6, generic XDP drops merged segments. If "
-			"drop_port_full rises, run 'ethtool -K NIC gro off' for the NICs below it",
-			xdp->interface.name);
-	return xdp;
+	*opened = xdp;
+	return 0;
 }
 
 void
@@ -253,9 +283,11 @@ xdp_close(struct xdp *xdp)
 	syns_close(&xdp->syns);
 	for (unsigned i = 0; i < xdp->socket_count; i++)
 		xsk_close(&xdp->sockets[i]);
-	for (unsigned q = 0; q < xdp->layout.queues; q++)
+	for (unsigned q = 0; q < xdp->layout.queues; q++) {
+		sender_close(&xdp->queues[q].sender);
 		if (xdp->queues[q].epoll_fd >= 0)
 			close(xdp->queues[q].epoll_fd);
+	}
 	claims_close(&xdp->claims);
 	rte_free(xdp);
 }
@@ -283,5 +315,5 @@ xdp_receive(struct xdp *xdp, uint16_t queue, struct rte_mbuf **frames, uint16_t 
 uint16_t
 xdp_send(struct xdp *xdp, uint16_t queue, struct rte_mbuf **frames, uint16_t count)
 {
-	return xsk_send(&xdp->sockets[queue], frames, count);
+	return sender_send(&xdp->queues[queue].sender, frames, count);
 }

@@ -2,6 +2,7 @@
  *
  *     NIC queue 0..K-1 --XDP program--> socket 0..K-1 --> queue (socket % Q) of the port
  *                              '------> the kernel --SYN--> helper thread --> queue 0
+ *     queue 0..Q-1 of the port --packet socket--> the qdisc --> NIC
  *
  * X1  Nothing outlives the process: program, sockets and claimed ports are all descriptors.
  * X2  The interface's queues, MTU and addresses are never changed.
@@ -15,6 +16,8 @@
 #include "app/net/port/xdp/claims.h"
 #include "app/net/port/xdp/neighbours.h"
 #include "app/net/port/xdp/program.h"
+#include "app/net/port/xdp/sender.h"
+#include "app/net/port/xdp/support.h"
 #include "app/net/port/xdp/xsk.h"
 #include "app/sys/process/interface.h"
 
@@ -32,15 +35,17 @@ struct xdp_settings { /* from the configuration */
 
 struct xdp_layout { /* from the port's plan */
 	uint16_t queues, stacks;
-	uint16_t rx_frames, tx_frames; /* for each queue of the port */
+	uint16_t rx_frames; /* for each queue of the port */
 	uint16_t mtu;
 	bool wakes, unfinished_checksums;
 	struct rte_mempool *pool;
+	_Atomic uint64_t *tx_lost[XDP_PORT_QUEUES_MAX];
 };
 
 struct xdp_queue {
 	_Alignas(64) unsigned next; /* the socket to read first, so that none starves */
 	int epoll_fd;               /* readable while one of its sockets is; -1: not wanted */
+	struct sender sender;
 };
 
 struct xdp {
@@ -57,11 +62,10 @@ struct xdp {
 	struct neighbours neighbours;
 };
 
-/* Returns whether the interface is virtual, so that its frames may have unfinished checksums. */
-bool xdp_is_virtual(const struct interface *interface);
-/* Main thread. Returns NULL with one line in error. */
-struct xdp *xdp_open(const struct xdp_settings *settings, const struct xdp_layout *layout,
-		     char error[XDP_ERROR_MAX]);
+/* Main thread. Returns 0, or negative errno with one line in error. -ENOTSUP: XDP cannot be used
+ * here, but the kernel's sockets may serve the same ports. */
+int xdp_open(const struct xdp_settings *settings, const struct xdp_layout *layout,
+	     struct xdp **opened, char error[XDP_ERROR_MAX]);
 void xdp_close(struct xdp *xdp);
 /* Takes further ports from the kernel; 0 ends the list. It makes system calls, and is for one
  * thread at a time. Returns false with one line in error. */
@@ -70,6 +74,6 @@ bool xdp_claim(struct xdp *xdp, const uint16_t *ports, char error[XDP_ERROR_MAX]
  * thread, and lcores go on meanwhile. */
 void xdp_follow_queues(struct xdp *xdp, const struct interface *now);
 
-/* Only one lcore at a time may use a queue. xsk.h has the contracts. */
+/* Only one lcore at a time may use a queue. xsk.h and sender.h have the contracts. */
 uint16_t xdp_receive(struct xdp *xdp, uint16_t queue, struct rte_mbuf **frames, uint16_t max);
 uint16_t xdp_send(struct xdp *xdp, uint16_t queue, struct rte_mbuf **frames, uint16_t count);

@@ -1,4 +1,4 @@
-/* app/net/port/xdp/xsk.c - the four rings of the kernel's Documentation/networking/af_xdp.rst. */
+/* app/net/port/xdp/xsk.c - the rings of the kernel's Documentation/networking/af_xdp.rst. */
 #include "app/net/port/xdp/xsk.h"
 
 #include <errno.h>
@@ -12,7 +12,6 @@
 #include <rte_mbuf.h>
 
 #include "app/sys/memory/shared.h"
-#include "proto/base/assert.h"
 #include "proto/base/counter.h"
 #include "proto/inet/checksum.h"
 #include "proto/inet/ipv6.h"
@@ -21,8 +20,6 @@
 #define SMALL_BUFFER    2048
 #define LARGE_BUFFER    4096
 #define SMALL_MTU_MAX   1500
-#define KERNEL_BATCH    32 /* frames that one system call sends, by default */
-#define SEND_BUFFER     (4 << 20)
 #define TCP_CHECKSUM_AT 16
 #define USE_SEGMENTS    (1u << 4) /* XDP_USE_SG of Linux 6.6 */
 #define FRAME_GOES_ON   (1u << 0) /* XDP_PKT_CONTD */
@@ -57,13 +54,7 @@ descriptor_at(const struct xsk_ring *ring, uint32_t index)
 static size_t
 buffers_size(const struct xsk *xsk)
 {
-	return (size_t)(xsk->options.rx_frames + xsk->options.tx_frames) * xsk->buffer_size;
-}
-
-static size_t
-free_list_size(const struct xsk *xsk)
-{
-	return (xsk->options.tx_frames + 1) * sizeof(xsk->free_buffers[0]);
+	return (size_t)xsk->options.rx_frames * xsk->buffer_size;
 }
 
 static int
@@ -118,53 +109,51 @@ map_rings(struct xsk *xsk)
 #define KIND(option, offset, entry, field)                                                         \
 	(&(struct ring_kind){option, offset, sizeof(entry),                                        \
 			     offsetof(struct xdp_mmap_offsets, field)})
-	uint32_t rx = xsk->options.rx_frames, tx = xsk->options.tx_frames;
+	uint32_t rx = xsk->options.rx_frames, one = 1;
 	int rc = map_ring(xsk->fd, &xsk->rx,
 			  KIND(XDP_RX_RING, XDP_PGOFF_RX_RING, struct xdp_desc, rx), rx);
 	if (rc == 0)
 		rc = map_ring(xsk->fd, &xsk->fill,
 			      KIND(XDP_UMEM_FILL_RING, XDP_UMEM_PGOFF_FILL_RING, uint64_t, fr), rx);
-	if (rc == 0) /* the kernel wants this ring even if nothing is sent */
-		rc = map_ring(xsk->fd, &xsk->done,
-			      KIND(XDP_UMEM_COMPLETION_RING, XDP_UMEM_PGOFF_COMPLETION_RING,
-				   uint64_t, cr),
-			      RTE_MAX(tx, 1u));
-	if (rc == 0 && tx > 0)
-		rc = map_ring(xsk->fd, &xsk->tx,
-			      KIND(XDP_TX_RING, XDP_PGOFF_TX_RING, struct xdp_desc, tx), tx);
+	/* The kernel wants this ring although nothing is sent. */
+	if (rc == 0 &&
+	    setsockopt(xsk->fd, SOL_XDP, XDP_UMEM_COMPLETION_RING, &one, sizeof(one)) < 0)
+		rc = -errno;
 	return rc;
 #undef KIND
 }
 
-/* The first buffers receive, and the others send. */
-static int
+static void
 hand_out_buffers(struct xsk *xsk)
 {
 	const struct xsk_options *o = &xsk->options;
 	for (uint32_t i = 0; i < o->rx_frames; i++)
 		*address_at(&xsk->fill, i) = (uint64_t)i * xsk->buffer_size;
 	advance(xsk->fill.producer, o->rx_frames);
-	xsk->free_buffers = shared_map(free_list_size(xsk));
-	if (xsk->free_buffers == NULL)
-		return -ENOMEM;
-	for (uint32_t i = 0; i < o->tx_frames; i++)
-		xsk->free_buffers[xsk->free_count++] = (o->rx_frames + i) * xsk->buffer_size;
-	return 0;
+}
+
+/* The kernel checks the flags before it looks for the interface. */
+bool
+xsk_takes_long_frames(void)
+{
+	struct sockaddr_xdp nowhere = {.sxdp_family = AF_XDP, .sxdp_flags = USE_SEGMENTS};
+	int fd = socket(AF_XDP, SOCK_RAW | SOCK_CLOEXEC, 0);
+	if (fd < 0)
+		return false;
+	bool takes = bind(fd, (struct sockaddr *)&nowhere, sizeof(nowhere)) < 0 && errno == ENODEV;
+	close(fd);
+	return takes;
 }
 
 static int
 bind_queue(struct xsk *xsk)
 {
-	const int bytes = SEND_BUFFER; /* the default holds less than 100 full frames */
 	struct sockaddr_xdp address = {.sxdp_family = AF_XDP,
-				       .sxdp_flags = XDP_COPY | USE_SEGMENTS,
+				       .sxdp_flags = XDP_COPY |
+						     (xsk_takes_long_frames() ? USE_SEGMENTS : 0),
 				       .sxdp_ifindex = xsk->options.interface,
 				       .sxdp_queue_id = xsk->options.queue};
-	setsockopt(xsk->fd, SOL_SOCKET, SO_SNDBUFFORCE, &bytes, sizeof(bytes));
-	xsk->takes_long_frames = bind(xsk->fd, (struct sockaddr *)&address, sizeof(address)) == 0;
-	address.sxdp_flags = XDP_COPY;
-	if (xsk->takes_long_frames ||
-	    (errno == EINVAL && bind(xsk->fd, (struct sockaddr *)&address, sizeof(address)) == 0))
+	if (bind(xsk->fd, (struct sockaddr *)&address, sizeof(address)) == 0)
 		return 0;
 	return errno == EINVAL ? -ENXIO : -errno;
 }
@@ -181,10 +170,10 @@ xsk_open(struct xsk *xsk, const struct xsk_options *options)
 	int rc = register_buffers(xsk);
 	if (rc == 0)
 		rc = map_rings(xsk);
-	if (rc == 0)
-		rc = hand_out_buffers(xsk);
-	if (rc == 0)
+	if (rc == 0) {
+		hand_out_buffers(xsk);
 		rc = bind_queue(xsk);
+	}
 	if (rc < 0)
 		xsk_close(xsk);
 	return rc;
@@ -193,14 +182,13 @@ xsk_open(struct xsk *xsk, const struct xsk_options *options)
 void
 xsk_close(struct xsk *xsk)
 {
-	const struct xsk_ring *rings[] = {&xsk->rx, &xsk->fill, &xsk->tx, &xsk->done};
+	const struct xsk_ring *rings[] = {&xsk->rx, &xsk->fill};
 	for (size_t i = 0; i < RTE_DIM(rings); i++)
 		if (rings[i]->map != NULL)
 			munmap(rings[i]->map, rings[i]->map_size);
 	close(xsk->fd);
 	if (xsk->buffers != NULL)
 		munmap(xsk->buffers, buffers_size(xsk));
-	shared_unmap(xsk->free_buffers, free_list_size(xsk));
 }
 
 /* ---- receiving ---- */
@@ -307,63 +295,4 @@ xsk_dropped(const struct xsk *xsk)
 	socklen_t len = sizeof(counts);
 	getsockopt(xsk->fd, SOL_XDP, XDP_STATISTICS, &counts, &len);
 	return counts.rx_dropped + counts.rx_ring_full;
-}
-
-/* ---- sending ---- */
-
-static void
-reclaim_buffers(struct xsk *xsk)
-{
-	uint32_t first = position(xsk->done.consumer), count = position(xsk->done.producer) - first;
-	for (uint32_t i = 0; i < count && xsk->free_count < xsk->options.tx_frames; i++)
-		xsk->free_buffers[xsk->free_count++] = (uint32_t)*address_at(&xsk->done, first + i);
-	advance(xsk->done.consumer, count);
-}
-
-static void
-copy_out(struct xsk *xsk, const struct rte_mbuf *m, struct xdp_desc *to)
-{
-	ASSERT(m->pkt_len <= xsk->buffer_size);
-	*to = (struct xdp_desc){.addr = xsk->free_buffers[--xsk->free_count], .len = m->pkt_len};
-	for (uint8_t *at = xsk->buffers + to->addr; m != NULL; at += m->data_len, m = m->next)
-		memcpy(at, rte_pktmbuf_mtod(m, const void *), m->data_len);
-}
-
-/* EAGAIN: the kernel has sent a batch, or the device is busy. EBUSY: it has dropped a frame. */
-static void
-transmit(const struct xsk *xsk, uint32_t end)
-{
-	uint32_t calls = (end - position(xsk->tx.consumer)) / KERNEL_BATCH + 2;
-	while (calls-- > 0 && position(xsk->tx.consumer) != end)
-		if (sendto(xsk->fd, NULL, 0, MSG_DONTWAIT, NULL, 0) < 0 && errno != EAGAIN &&
-		    errno != EBUSY)
-			return;
-}
-
-/* The kernel sends only during a system call. A frame therefore counts as taken only once it has
- * left the ring: until then it is in the port's backlog, which makes the lcore call again. */
-uint16_t
-xsk_send(struct xsk *xsk, struct rte_mbuf **frames, uint16_t count)
-{
-	uint32_t first = xsk->tx_reported, before = position(xsk->tx.producer) - first;
-	uint32_t queued = before;
-	ASSERT(queued <= count);
-	reclaim_buffers(xsk);
-	for (; queued < count && queued <= xsk->tx.mask && xsk->free_count > 0; queued++)
-		copy_out(xsk, frames[queued], descriptor_at(&xsk->tx, first + queued));
-	advance(xsk->tx.producer, queued - before);
-	transmit(xsk, first + queued);
-	xsk->tx_reported = position(xsk->tx.consumer);
-	uint16_t taken = (uint16_t)(xsk->tx_reported - first);
-	rte_pktmbuf_free_bulk(frames, taken);
-	return taken;
-}
-
-bool
-xsk_drain(struct xsk *xsk)
-{
-	uint32_t end = position(xsk->tx.producer);
-	transmit(xsk, end);
-	xsk->tx_reported = position(xsk->tx.consumer);
-	return xsk->tx_reported == end;
 }

@@ -1,5 +1,5 @@
-/* app/net/port/xdp/xsk.h - one AF_XDP socket, on one queue of an interface. Frames are copied
- * between its buffers and mbufs. Only one thread at a time may use a socket.
+/* app/net/port/xdp/xsk.h - one AF_XDP socket, which receives from one queue of an interface. Frames
+ * are copied from its buffers into mbufs. Only one thread at a time may use a socket.
  *
  * The socket is always in copy mode. In zero-copy mode the kernel's own frames would need the
  * node's buffers, so a node that is stopped or busy would cut off ssh.
@@ -29,7 +29,7 @@ struct xsk_ring { /* shared with the kernel */
 struct xsk_options {
 	unsigned interface;
 	uint32_t queue;
-	uint32_t rx_frames, tx_frames; /* powers of two; tx_frames is 0 if it only receives */
+	uint32_t rx_frames; /* a power of two */
 	uint16_t mtu;
 	struct rte_mempool *pool;
 	/* Accept TCP segments whose checksum the kernel or a hypervisor has left unfinished. */
@@ -39,27 +39,20 @@ struct xsk_options {
 struct xsk {
 	struct xsk_options options;
 	int fd;
-	bool takes_long_frames; /* in several buffers */
 	uint8_t *buffers;
 	uint32_t buffer_size;
-	struct xsk_ring rx, fill, tx, done;
-	uint32_t *free_buffers, free_count; /* for sending */
-	uint32_t tx_reported;               /* tx's consumer, as far as xsk_send() has returned */
+	struct xsk_ring rx, fill;
 	_Atomic uint64_t no_mbuf;
 };
 
+/* Returns whether this kernel can deliver a frame in several buffers. */
+bool xsk_takes_long_frames(void);
 /* Returns 0, or negative errno after closing the socket. -ENXIO: there is no such queue; -EBUSY:
  * the queue has another socket. */
 int xsk_open(struct xsk *xsk, const struct xsk_options *options);
 void xsk_close(struct xsk *xsk);
 /* Makes no system call. The caller owns the frames. */
 uint16_t xsk_receive(struct xsk *xsk, struct rte_mbuf **frames, uint16_t max);
-/* Returns how many of the first frames the kernel has taken, and frees these. The others may be in
- * the ring already, so the next call must begin with them, in the same order. */
-uint16_t xsk_send(struct xsk *xsk, struct rte_mbuf **frames, uint16_t count);
-/* Sends what is left in the ring, so that xsk_send() may begin with any frames. Returns false if
- * the kernel does not take it. */
-bool xsk_drain(struct xsk *xsk);
 /* Returns how many frames the kernel could not deliver. For any thread; a system call. */
 uint64_t xsk_dropped(const struct xsk *xsk);
 /* Completes a TCP checksum that was left unfinished. The frame has no padding. */

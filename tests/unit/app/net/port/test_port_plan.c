@@ -103,7 +103,7 @@ START_TEST(every_profile_gives_the_plan_that_its_devices_can_take)
 		{"net_af_packet",   1, 256,  256,  1500, false, false, false, false, false},
 		{"net_memif",       4, 256,  256,  1500, false, false, false, false, false},
 		{"net_af_xdp",      1, 2048, 2048, 1500, false, false, false, false, false},
-		{"af_xdp",          2, 2048, 512,  1500, false, false, false, true,  false},
+		{"af_xdp",          2, 2048, 512,  1500, false, false, true,  true,  false},
 		{"net_bonding",     4, 2048, 512,  1500, true,  true,  false, false, false},
 		{"mlx5_pci",        4, 2048, 1024, 1500, true,  true,  true,  false, false},
 		{"net_ice",         4, 2048, 1024, 1500, true,  true,  true,  false, false},

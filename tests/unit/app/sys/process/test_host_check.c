@@ -103,8 +103,8 @@ START_TEST(each_lack_is_named_with_its_remedy)
 		shell(root, machine);
 		if (e->change != NULL)
 			shell(root, e->change);
-		const struct host host = {root, e->capabilities, 128 << 20, e->kind == SERVICE,
-					  "drop-ins"};
+		const struct host host = {
+			root, e->capabilities, 128 << 20, e->kind == SERVICE, "drop-ins", false};
 		FILE *out = fmemopen(output, sizeof(output), "w");
 		unsigned errors =
 			host_check(&host, e->eal_args,
