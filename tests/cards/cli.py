@@ -14,6 +14,13 @@ lcores, and prints a table. The tests:
   removed   the NIC is removed; the node logs this and exits. When the NIC is back, the node
             explains how to bind it, and then starts again
 
+With --interface, the node shares virtio cards with Debian's Linux 6.1 and 6.12 instead, and Valkey
+9.1 runs each test first. The node must choose the right path, and the kernel must log no warning.
+
+  plain, fixed, bridge, bond, vlan
+            20 writes of 100 KB and a sync in each direction. "fixed" cannot turn off its offloads
+  full      16 clients fill a link of 4 Mbit/s; ping, the bus and PING are answered within 1 s
+
 Speed is not measured, because KVM is off. A row takes one to two minutes on two busy cores. Needs
 root, /dev/net/tun, qemu-system-x86, busybox-static, redis-cli, python3-redis, and Debian's kernel,
 of which it unpacks a package below build/cards if none is installed.
@@ -32,7 +39,8 @@ import sys
 import tempfile
 import time
 
-from cards.guest import CARDS, TAP, Guest, Image, check_tools
+from cards import interface
+from cards.guest import CARDS, TAP, Guest, Image, check_tools, for_dpdk, kernel
 from cards.scenarios import OWN_IP, ROOT, STORIES, Node
 from lab import Missing
 from lab.network import isolate
@@ -41,9 +49,9 @@ from lab.network import isolate
 def boot(stack: contextlib.ExitStack, image: Image, card: str, iommu: bool, folder: pathlib.Path) -> Guest:
     """Now and then an emulated processor gets no timer interrupts, and the kernel hangs before any node has run. It has one more try."""
     try:
-        return stack.enter_context(Guest(image, card, folder, iommu))
+        return stack.enter_context(Guest(image, folder, *for_dpdk(card, iommu)))
     except TimeoutError:
-        return stack.enter_context(Guest(image, card, pathlib.Path(tempfile.mkdtemp(dir=folder)), iommu))
+        return stack.enter_context(Guest(image, pathlib.Path(tempfile.mkdtemp(dir=folder)), *for_dpdk(card, iommu)))
 
 
 def try_card(image: Image, card: str, args: argparse.Namespace, folder: pathlib.Path) -> int:
@@ -88,6 +96,14 @@ def build_node() -> pathlib.Path:
     return node
 
 
+def try_interface(args: argparse.Namespace, folder: str) -> int:
+    node = args.node or build_node()
+    images = {version: interface.image_of(version, node, pathlib.Path(tempfile.mkdtemp(dir=folder))) for version in args.kernel or interface.KERNELS}
+    failures = sum(interface.try_kernel(image, version, args.setup or list(interface.SETUPS), args.options) for version, image in images.items())
+    print(f"cards: --interface on Linux {' and '.join(images)}: " + (f"{failures} failed" if failures else "all passed"))
+    return 1 if failures else 0
+
+
 def arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="scripts/test-cards", description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
@@ -97,6 +113,9 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--driver", default="vfio-pci", choices=("vfio-pci", "uio_pci_generic"), help="kernel driver to bind the NIC to")
     parser.add_argument("--node", type=pathlib.Path, help="a pollis for processors without AVX-512; default: built in build/cards")
     parser.add_argument("--options", default="", help="more directives for the node: '--mtu 9000'")
+    parser.add_argument("--interface", action="store_true", help="share the cards with the kernel")
+    parser.add_argument("--kernel", action="append", choices=list(interface.KERNELS), help="with --interface; default: all")
+    parser.add_argument("--setup", action="append", choices=list(interface.SETUPS), help="with --interface; default: all")
     args = parser.parse_args()
     args.card = args.card or list(CARDS)
     args.lcores = args.lcores or [1, 3]
@@ -114,7 +133,9 @@ def main() -> int:
     with tempfile.TemporaryDirectory(prefix="pollis-cards") as folder:
         try:
             check_tools()
-            image = Image(args.node or build_node(), ROOT / "drivers-config", pathlib.Path(folder), ROOT / "build" / "cards")
+            if args.interface:
+                return try_interface(args, folder)
+            image = Image(args.node or build_node(), pathlib.Path(folder), *kernel(ROOT / "build" / "cards" / "kernel"))
             isolate()
             print(f"{'card':<10}{'lcores':>6}  " + "".join(f"{name:<9}" for name in args.story), flush=True)
             for card in args.card:

@@ -1,6 +1,6 @@
-"""A small virtual machine for scripts/test-cards: Debian's kernel, busybox, the node, and one PCI card that DPDK can drive.
+"""A small virtual machine for scripts/test-cards: Debian's kernel, busybox, the node, and PCI cards.
 
-    with Guest(image, "e1000e", folder) as guest:      # a tap of this namespace is the other end of the card's wire
+    with Guest(image, folder, *for_dpdk("e1000e", True)) as guest:   # a tap of this namespace is the other end of the card's wire
         guest.run("ls /sys/bus/pci/devices")           # in the guest
         guest.monitor("set_link n0 off")               # at its hardware
 
@@ -8,13 +8,15 @@ Without KVM, so it runs anywhere, and says nothing about speed.
 """
 from __future__ import annotations
 
+import lzma
+import os
 import pathlib
 import re
 import shutil
 import socket
 import subprocess
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from lab import ROOT, Missing, check, die_with_parent, wait_until
 
@@ -64,25 +66,25 @@ def check_tools() -> None:
 # ---- the kernel ----
 
 
-def kernel(folder: pathlib.Path) -> tuple[pathlib.Path, pathlib.Path]:
-    """The kernel and its folder of modules: this machine's, or else Debian's package, unpacked below folder and not installed."""
+def kernel(folder: pathlib.Path) -> tuple[pathlib.Path, list[pathlib.Path]]:
+    """The kernel and its modules for DPDK: this machine's, or else Debian's package, unpacked below folder and not installed."""
     for root in (pathlib.Path("/"), folder):
         for image in sorted(root.glob("boot/vmlinuz-*-amd64"), reverse=True):
             modules = root / "lib/modules" / image.name.removeprefix("vmlinuz-") / "kernel"
             if (modules / f"{MODULES[-1]}.ko").exists():
-                return image, modules
-    unpack_kernel(folder)
+                return image, [modules / f"{name}.ko" for name in MODULES]
+    unpack_kernel(folder, "linux-image-amd64", ("drivers/vfio", "drivers/uio", "virt"))
     return kernel(folder)
 
 
-def unpack_kernel(folder: pathlib.Path) -> None:
+def unpack_kernel(folder: pathlib.Path, meta_package: str, modules: Sequence[str]) -> None:
     folder.mkdir(parents=True, exist_ok=True)
-    about = subprocess.run(["apt-cache", "depends", "linux-image-amd64"], capture_output=True, text=True, check=False).stdout
+    about = subprocess.run(["apt-cache", "depends", meta_package], capture_output=True, text=True, check=False).stdout
     name = re.search(r"Depends: (linux-image-\S+)", about)
     if name is None or subprocess.run(["apt-get", "download", name[1]], cwd=folder, capture_output=True, check=False).returncode != 0:
-        raise Missing("no kernel: apt-get install linux-image-amd64, or apt-get update and a way to Debian's packages")
+        raise Missing(f"no kernel: apt-get cannot download {meta_package}. Run apt-get update")
     package = next(folder.glob("linux-image-*.deb"))
-    wanted = ["./boot/vmlinuz-*", "./lib/modules/*/kernel/drivers/vfio/*", "./lib/modules/*/kernel/drivers/uio/*", "./lib/modules/*/kernel/virt/*"]
+    wanted = ["./boot/vmlinuz-*", *(f"./lib/modules/*/kernel/{name}/*" for name in modules)]
     with subprocess.Popen(["dpkg-deb", "--fsys-tarfile", package], stdout=subprocess.PIPE) as whole:
         subprocess.run(["tar", "-x", "--wildcards", *wanted], stdin=whole.stdout, cwd=folder, check=True)
     package.unlink()
@@ -94,7 +96,7 @@ def unpack_kernel(folder: pathlib.Path) -> None:
 def libraries(program: pathlib.Path) -> Iterator[pathlib.Path]:
     out = subprocess.run(["ldd", program], capture_output=True, text=True, check=True).stdout
     for path in re.findall(r"(/\S+) \(0x", out):
-        yield pathlib.Path(path)
+        yield pathlib.Path(os.path.normpath(path))
 
 
 def record(number: int, name: str, mode: int, data: bytes) -> bytes:
@@ -122,22 +124,24 @@ def stripped(program: pathlib.Path, folder: pathlib.Path) -> bytes:
 class Image:
     """What every guest boots from."""
 
-    def __init__(self, node: pathlib.Path, profiles: pathlib.Path, folder: pathlib.Path, kept: pathlib.Path) -> None:
-        """folder: for files that go with the guest; kept: for a kernel that is to be there the next time."""
-        self.kernel, modules = kernel(kept / "kernel")
+    def __init__(self, node: pathlib.Path, folder: pathlib.Path, vmlinuz: pathlib.Path, modules: Sequence[pathlib.Path],
+                 programs: Sequence[pathlib.Path] = ()) -> None:
+        """folder: for files that go with the guest. modules are loaded in their order, and programs keep their paths."""
+        self.kernel = vmlinuz
         files: dict[str, tuple[int, bytes]] = {
             "init": (0o755, INIT.encode()),
             "bin/busybox": (0o755, pathlib.Path(shutil.which("busybox") or "").read_bytes()),
             "usr/bin/pollis": (0o755, stripped(node, folder)),
             "usr/share/pollis/systemd/grant-vfio": (0o755, pathlib.Path(ROOT, "app/packaging/systemd/grant-vfio").read_bytes()),
-            "modules/order": (0o644, "\n".join(f"{pathlib.PurePath(name).name}.ko" for name in MODULES).encode()),
+            "modules/order": (0o644, "\n".join(module.stem for module in modules).encode()),
         }
-        for name in MODULES:
-            files[f"modules/{pathlib.PurePath(name).name}.ko"] = (0o644, (modules / f"{name}.ko").read_bytes())
-        for profile in profiles.glob("*.conf"):
+        for module in modules:
+            data = module.read_bytes()
+            files[f"modules/{module.stem}"] = (0o644, lzma.decompress(data) if module.suffix == ".xz" else data)
+        for profile in pathlib.Path(ROOT, "drivers-config").glob("*.conf"):
             files[f"usr/share/pollis/drivers-config/{profile.name}"] = (0o644, profile.read_bytes())
         folder_of_plugins = next(pathlib.Path("/usr/lib/x86_64-linux-gnu/dpdk").glob("pmds-*"))
-        shipped = {SETPRIV, pathlib.Path(GCC)}  # glibc loads the latter when a thread ends
+        shipped = {*programs, SETPRIV, pathlib.Path(GCC)}  # glibc loads the last one when a thread ends
         for name in PLUGINS:  # links, as in Debian: a copy would be loaded a second time beside the one that the node is linked with
             library = next(pathlib.Path(LIBRARIES).glob(f"librte_{name}.so.??"))
             files[f"{folder_of_plugins}/librte_{name}.so"[1:]] = (LINK, str(library).encode())
@@ -151,23 +155,28 @@ class Image:
 # ---- the machine ----
 
 
+def for_dpdk(card: str, iommu: bool) -> tuple[list[str], str]:
+    """Returns the options of qemu and of the kernel for a machine with this card."""
+    queues = ",queues=4" if card == "virtio" else ""
+    return (["-smp", "4", *(["-device", "intel-iommu,intremap=on"] if iommu else []),
+             "-netdev", f"tap,id=n0,ifname={TAP},script=no,downscript=no{queues}", "-device", f"{CARDS[card]},id=card,romfile=,addr=05.0"],
+            f"intel_iommu={'on' if iommu else 'off'} hugepages={HUGEPAGES}")
+
+
 class Guest:
-    def __init__(self, image: Image, card: str, folder: pathlib.Path, iommu: bool = True) -> None:
+    def __init__(self, image: Image, folder: pathlib.Path, hardware: Sequence[str], kernel_options: str = "", fds: Sequence[int] = ()) -> None:
         self.folder = folder
         self.buffer = b""  # said by the shell, and not read yet
         self.commands = 0
-        queues = ",queues=4" if card == "virtio" else ""
         command = [
-            "qemu-system-x86_64", "-machine", "q35,accel=tcg,kernel-irqchip=split", "-cpu", "max", "-smp", "4", "-m", str(MEMORY_MB),
-            "-nodefaults", "-no-user-config", "-display", "none", "-no-reboot", *(["-device", "intel-iommu,intremap=on"] if iommu else []),
+            "qemu-system-x86_64", "-machine", "q35,accel=tcg,kernel-irqchip=split", "-cpu", "max", "-m", str(MEMORY_MB),
+            "-nodefaults", "-no-user-config", "-display", "none", "-no-reboot", *hardware,
             "-kernel", str(image.kernel), "-initrd", str(image.initrd),
-            "-append", f"console=ttyS0 quiet panic=-1 intel_iommu={'on' if iommu else 'off'} hugepages={HUGEPAGES}",
-            "-netdev", f"tap,id=n0,ifname={TAP},script=no,downscript=no{queues}",
-            "-device", f"{CARDS[card]},id=card,romfile=,addr=05.0",
+            "-append", f"console=ttyS0 quiet panic=-1 {kernel_options}",
             "-serial", f"file:{folder}/console", "-serial", f"unix:{folder}/shell,server=on,wait=off",
             "-monitor", f"unix:{folder}/monitor,server=on,wait=off"]
         with open(folder / "qemu", "w", encoding="utf-8") as log:
-            self.qemu = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, preexec_fn=die_with_parent)
+            self.qemu = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, pass_fds=fds, preexec_fn=die_with_parent)
 
     def __enter__(self) -> Guest:
         try:

@@ -27,3 +27,12 @@ def test_the_node_serves_on_an_emulated_card(card, lcores):
 @pytest.mark.timeout(3000)
 def test_the_service_starts_on_a_card_without_an_iommu():
     run_script("test-cards", "--card", "e1000", "--lcores", "1", "--driver", "uio_pci_generic", "--story", "service")
+
+
+@pytest.mark.long
+@pytest.mark.alone
+@pytest.mark.downloads
+@pytest.mark.timeout(3000)
+@pytest.mark.parametrize("kernel", ("6.1", "6.12"))
+def test_the_node_shares_an_emulated_card_with_the_kernel(kernel):
+    run_script("test-cards", "--interface", "--kernel", kernel)
