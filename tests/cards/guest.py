@@ -133,11 +133,11 @@ class Image:
             "bin/busybox": (0o755, pathlib.Path(shutil.which("busybox") or "").read_bytes()),
             "usr/bin/pollis": (0o755, stripped(node, folder)),
             "usr/share/pollis/systemd/grant-vfio": (0o755, pathlib.Path(ROOT, "app/packaging/systemd/grant-vfio").read_bytes()),
-            "modules/order": (0o644, "\n".join(module.stem for module in modules).encode()),
+            "modules/order": (0o644, "\n".join(module.name.removesuffix('.xz') for module in modules).encode()),
         }
         for module in modules:
             data = module.read_bytes()
-            files[f"modules/{module.stem}"] = (0o644, lzma.decompress(data) if module.suffix == ".xz" else data)
+            files[f"modules/{module.name.removesuffix('.xz')}"] = (0o644, lzma.decompress(data) if module.suffix == ".xz" else data)
         for profile in pathlib.Path(ROOT, "drivers-config").glob("*.conf"):
             files[f"usr/share/pollis/drivers-config/{profile.name}"] = (0o644, profile.read_bytes())
         folder_of_plugins = next(pathlib.Path("/usr/lib/x86_64-linux-gnu/dpdk").glob("pmds-*"))

@@ -22,7 +22,7 @@ from lab.background import Repeating, running
 from lab.network import isolate
 
 KERNELS = {"6.1": "linux-image-cloud-amd64", "6.12": "linux-image-6.12-cloud-amd64"}
-MODULES = ("virtio", "virtio_ring", "virtio_pci_modern_dev", "virtio_pci_legacy_dev", "virtio_pci", "failover", "net_failover",
+MODULES = ("virtio_ring", "virtio", "virtio_pci_modern_dev", "virtio_pci_legacy_dev", "virtio_pci", "failover", "net_failover",
            "virtio_net", "tls", "bonding", "llc", "stp", "bridge", "garp", "mrp", "8021q")  # unless they are built in
 ORDINARY, FIXED, SLOW = range(3)
 VALUE_SIZE, WRITES, READERS, FULL_S, ANSWER_S = 100_000, 20, 16, 8, 1
@@ -153,7 +153,7 @@ def try_setup(guest: Guest, version: str, name: str, options: str) -> int:
     interface, path = "upper" if setup.upper else f"eth{setup.card}", setup.paths[list(KERNELS).index(version)]
     said = guest.run(f"ip link set eth{setup.card} up; {setup.upper or ':'}; ip link set {interface} up; "
                      f"ip addr add {guest_ip(setup.card)}/24 dev {interface}; dmesg -c >/dev/null")
-    check(said == "", f"{name}: {said}")
+    check(said == "", f"{name}: {said} {(guest.folder / 'console').read_text(errors='replace')}")
     run("ip", "neighbour", "flush", "all")
     for server, command, expected in (("valkey", stock.find("valkey-9.1").server, ""),
                                       ("pollis", f"pollis --interface {interface} --maxmemory 32mb {options}", path)):
