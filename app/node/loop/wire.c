@@ -120,15 +120,14 @@ hand_on(struct wire *wire, unsigned self, unsigned to, struct rte_mbuf *m)
 	if (!enqueue(wire, self, to, m)) {
 		counter_add(&wire->at[self].counters.ring_full, 1);
 		rte_pktmbuf_free(m);
-		return;
 	}
-	idle_wake(wire->idles[to]);
 }
 
 void
 wire_hand_on(void *wire, unsigned self, unsigned to, struct rte_mbuf *frame)
 {
 	hand_on(wire, self, to, frame);
+	idle_wake(((struct wire *)wire)->idles[to]);
 }
 
 /* Lcores modify what they receive, so every other lcore gets a copy. */
@@ -140,17 +139,20 @@ hand_to_others(struct wire *wire, unsigned self, const struct rte_mbuf *m)
 			continue;
 		struct rte_mbuf *copy = rte_pktmbuf_copy(m, wire->port->data_pool, 0, UINT32_MAX);
 		if (copy != NULL)
-			hand_on(wire, self, to, copy);
+			wire_hand_on(wire, self, to, copy);
 		else
 			counter_add(&wire->at[self].counters.ring_full, 1);
 	}
 }
 
-/* Moves self's frames to the front of the array and returns how many; hands on the others. */
+/* Moves self's frames to the front of the array and returns how many; hands on the others. Their
+ * owners are woken last: one that took this core halfway would read newer frames before the
+ * rest. */
 static uint16_t
 sort_out(struct wire *wire, unsigned self, struct rte_mbuf **frames, uint16_t count)
 {
 	uint16_t mine = 0, handed_on = 0;
+	uint32_t owners = 0;
 	if (wire->lcores - wire->first == 1)
 		return count; /* one data lcore, no cluster: all is its own */
 	for (uint16_t i = 0; i < count; i++)
@@ -168,8 +170,11 @@ sort_out(struct wire *wire, unsigned self, struct rte_mbuf **frames, uint16_t co
 			continue;
 		}
 		hand_on(wire, self, owner, m);
+		owners |= UINT32_C(1) << owner;
 		handed_on++;
 	}
+	for (; owners != 0; owners &= owners - 1)
+		idle_wake(wire->idles[__builtin_ctz(owners)]);
 	counter_add(&wire->at[self].counters.handed_on, handed_on);
 	return mine;
 }
