@@ -115,15 +115,6 @@ client_moves(struct session *session)
 	return (waits && !has_stalled) || client->moved != before;
 }
 
-static bool
-output_allowed(struct client *client)
-{
-	uint32_t queued = conn_queued(client->conn);
-	uint64_t limit = client->config->client_output_limit;
-	client->beyond_limit = queued >= CLIENT_QUEUED_MAX || (limit != 0 && queued >= limit);
-	return !client->beyond_limit;
-}
-
 /* Records the longest output queue for INFO clients. Short ones are not looked at. */
 static void
 note_output(struct client *client)
@@ -142,12 +133,21 @@ static struct output_limits
 output_limits(const struct client *client)
 {
 	const struct config *config = client->config;
-	if (client->session.flags & (SESSION_SUBSCRIBED | SESSION_MONITOR))
+	if (client->session.flags & SESSION_SUBSCRIBED)
 		return (struct output_limits){config->pubsub_output_limit,
 					      config->pubsub_output_soft,
 					      config->pubsub_output_soft_s};
 	return (struct output_limits){config->client_output_limit, config->client_output_soft,
 				      config->client_output_soft_s};
+}
+
+static bool
+output_allowed(struct client *client)
+{
+	uint32_t queued = conn_queued(client->conn);
+	uint64_t limit = output_limits(client).hard;
+	client->beyond_limit = queued >= CLIENT_QUEUED_MAX || (limit != 0 && queued >= limit);
+	return !client->beyond_limit;
 }
 
 void

@@ -71,17 +71,15 @@ replica_send_stream(struct repl_lcore *l, struct replica *r, uint64_t committed)
 	return sent;
 }
 
-/* A replica has no output buffer of its own. The limits are for what the stream still keeps for it,
- * and for the queued part of its snapshot. Once it is online, the bytes that its connection has
- * taken count as little as Redis's socket buffer. The hard limit is at least the backlog, as
- * in Redis's checkClientOutputBufferLimits(). */
+/* A replica has no output buffer of its own. The limits are for what the stream still keeps for it.
+ * Neither its snapshot nor the bytes that its connection has taken count, as in Redis. The hard
+ * limit is at least the backlog, as in Redis's checkClientOutputBufferLimits(). */
 void
 replica_limit_output(struct repl_lcore *l, struct replica *r, uint64_t committed)
 {
 	const struct config *config = server_config(l->server);
 	uint64_t hard = config->replica_output_limit, soft = config->replica_output_soft;
-	uint64_t unsent = state_of(r) == REPLICA_ONLINE ? 0 : conn_queued(r->client->conn);
-	unsent += committed > r->sent ? committed - r->sent : 0;
+	uint64_t unsent = committed > r->sent ? committed - r->sent : 0;
 	if (hard != 0 && hard < config->repl_backlog_size)
 		hard = config->repl_backlog_size;
 	if (soft == 0 || unsent < soft)
