@@ -248,6 +248,7 @@ struct words { /* the words of a line, one after the other */
 	size_t len;
 	size_t at;    /* offset of the first unread byte */
 	bool rewrite; /* take quotes and escapes away, in place; else the line stays as it is */
+	bool has_quotes;
 	struct span word;
 };
 
@@ -319,6 +320,7 @@ next_word(struct words *w)
 			break;
 		if (quote == 0 && (c == '"' || c == '\'')) {
 			quote = c;
+			w->has_quotes = true;
 			w->at++;
 			to--;
 			continue;
@@ -341,7 +343,7 @@ next_word(struct words *w)
 /* The first pass counts and checks, the second unescapes in place. So a line with too many words
  * for argv stays unchanged, and can be parsed again. */
 static enum resp_status
-split_line(struct words count, struct args to, uint32_t *argc)
+split_line(struct words count, bool keeps_bytes, struct args to, uint32_t *argc)
 {
 	struct words store = count;
 	enum word found;
@@ -350,7 +352,7 @@ split_line(struct words count, struct args to, uint32_t *argc)
 		++*argc;
 	if (found == WORD_UNBALANCED)
 		return RESP_BAD_QUOTES;
-	if (*argc > to.max)
+	if (*argc > to.max || (keeps_bytes && count.has_quotes))
 		return RESP_WIDE;
 	store.rewrite = true;
 	for (uint32_t i = 0; i < *argc && next_word(&store) == WORD_FOUND; i++)
@@ -359,7 +361,7 @@ split_line(struct words count, struct args to, uint32_t *argc)
 }
 
 static enum resp_status
-parse_inline(struct resp_parser *p, uint8_t *bytes, size_t len, struct args to,
+parse_inline(struct resp_parser *p, bool keeps_bytes, uint8_t *bytes, size_t len, struct args to,
 	     struct resp_command *out)
 {
 	size_t window = len < RESP_INLINE_MAX + 1 ? len : RESP_INLINE_MAX + 1;
@@ -373,7 +375,8 @@ parse_inline(struct resp_parser *p, uint8_t *bytes, size_t len, struct args to,
 	out->size = line_len + 1;
 	if (line_len > 0 && bytes[line_len - 1] == '\r')
 		line_len--;
-	return split_line((struct words){.line = bytes, .len = line_len}, to, &out->argc);
+	return split_line((struct words){.line = bytes, .len = line_len}, keeps_bytes, to,
+			  &out->argc);
 }
 
 /* ---- entry point ---- */
@@ -397,7 +400,8 @@ parse_any(struct resp_parser *p, const struct resp_limits *limits, struct span i
 	if (in.len == 0)
 		return RESP_MORE;
 	if (in.at[0] != '*')
-		return parse_inline(p, (uint8_t *)(uintptr_t)in.at, in.len, to, out);
+		return parse_inline(p, limits->keeps_bytes, (uint8_t *)(uintptr_t)in.at, in.len, to,
+				    out);
 	bool again = p->interrupted;
 	enum resp_status status = parse_array(p, limits, in, to, out);
 	if (status != RESP_OK)

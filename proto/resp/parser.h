@@ -43,6 +43,7 @@ enum resp_status {
 struct resp_limits {
 	uint64_t bulk_max;    /* proto-max-bulk-len */
 	bool unauthenticated; /* Redis's limits before AUTH: 10 arguments of 16 KB */
+	bool keeps_bytes;     /* an inline command with quotes is RESP_WIDE, and stays unchanged */
 };
 
 struct resp_parser {      /* all zero: at the start of a command */

@@ -30,6 +30,7 @@ import verdict
 from known import FIXED, FIXED_IN_CLUSTER, INTENDED, KNOWN, STOCK_BUGS, matcher
 from lab import NODE_IP, PORT, Missing, Node, process, stock, wait_until
 from sequential import ANY, Diff
+from stalled import Stalled
 from together import Together
 from wire import Address, Wire
 
@@ -71,7 +72,8 @@ def compare(options: argparse.Namespace, stocks: dict[str, Address], node: Addre
                     for entries, differ in ((KNOWN + INTENDED, True), (FIXED, False)))
         print(f"{len(KNOWN)} known differences, {len(STOCK_BUGS)} bugs of stock, {len(FIXED)} fixed, {wrong} in the wrong list")
         return 1 if wrong else 0
-    diff: Together | Diff = Together(options, stocks, node) if options.together else Diff(options, stocks, node)
+    kind: type[Stalled | Together | Diff] = Stalled if options.stalled else Together if options.together else Diff
+    diff = kind(options, stocks, node)
     differences = diff.run()
     print(f"{diff.calls} calls, {differences} differences")
     return 1 if differences or not diff.calls else 0
@@ -92,6 +94,7 @@ def main() -> int:
     parser.add_argument("--send-known", action="store_true", help="do not leave out the calls that have a known difference")
     parser.add_argument("--only", default=ANY, metavar="REGEX", help="send only matching commands, without transactions or malformed requests")
     parser.add_argument("--together", action="store_true", help="run scenarios with several concurrent clients")
+    parser.add_argument("--stalled", action="store_true", help="send inline, wide, queued and malformed requests to busy and paused servers")
     parser.add_argument("--cluster", action="store_true", help="run every server in cluster mode with all slots, and put hash tags in keys and patterns")
     parser.add_argument("--no-progress", dest="progress", action="store_false")
     options = parser.parse_args()

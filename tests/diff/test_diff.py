@@ -63,6 +63,13 @@ def test_random_commands_in_cluster_mode(current_servers, judges, calls):
     assert diff("--cluster", *servers, "--seed", seed(), "--calls", calls) == 0
 
 
+@pytest.mark.asan
+@pytest.mark.shapes("three")
+@pytest.mark.parametrize("calls", [400, pytest.param(20000, marks=pytest.mark.long)])
+def test_busy_and_paused_servers(current_servers, calls):
+    assert diff("--stalled", "--stock", "valkey-9.1", "--stock", stock.DEBIAN, "--seed", seed(), "--calls", calls) == 0
+
+
 @pytest.mark.shapes("queues")
 def test_several_clients_against_debian():
     cluster = ["--cluster"] if shape().name == "queues" else []

@@ -155,20 +155,18 @@ call_is_paused(const struct call *call, enum pause_level level)
 }
 
 static bool
-is_moving(struct server *server, struct span name, bool locked)
+is_moving(struct server *server, struct span name)
 {
 	struct key key;
 	keyspace_key(server->keys, name, &key);
-	if (!locked ||
-	    !keyspace_holds(server->keys, key.slot)) /* then it is refused as CROSSSLOT */
-		return !locked && keyspace_has_listeners(server->keys, key.slot);
-	return watched_key_is_moving(server, &key);
+	/* A call that lacks the lock is refused as CROSSSLOT. */
+	return keyspace_holds(server->keys, key.slot) && watched_key_is_moving(server, &key);
 }
 
 /* call is a single command, inside or outside a transaction. A script cannot wait halfway, so one
  * that may use any key counts as naming a moving one. */
 static bool
-names_moving_key(struct server *server, const struct call *call, bool locked)
+names_moving_key(struct server *server, const struct call *call)
 {
 	struct call_keys k;
 	if (server->group->held_slots != NULL && held_slots_stop(server, call))
@@ -184,41 +182,30 @@ names_moving_key(struct server *server, const struct call *call, bool locked)
 	if (!command_keys(call->command, call->argv, call->argc, &k))
 		return false;
 	for (uint32_t i = 0; i < call_keys_count(&k); i++)
-		if (is_moving(server, call->argv[call_keys_at(&k, i)], locked))
+		if (is_moving(server, call->argv[call_keys_at(&k, i)]))
 			return true;
 	return false;
 }
 
 static NOINLINE bool
-writes_moving_key(struct server *server, const struct call *call, bool locked)
+writes_moving_key(struct server *server, const struct call *call)
 {
 	if (!call->admitted || call->queues || (call->session->flags & SESSION_PRIMARY))
 		return false;
 	const struct transaction *t = call_transaction(call);
 	if (t == NULL)
-		return names_moving_key(server, call, locked);
+		return names_moving_key(server, call);
 	for (const struct queued_call *q = t->first; q != NULL; q = q->next)
-		if (names_moving_key(server, &q->call, locked))
+		if (names_moving_key(server, &q->call))
 			return true;
 	return false;
-}
-
-static ALWAYS_INLINE bool
-some_keys_move(const struct server *server)
-{
-	return atomic_load_explicit(&server->group->transfers, memory_order_relaxed) != 0;
 }
 
 ALWAYS_INLINE bool
 call_writes_moving_key(struct server *server, const struct call *call)
 {
-	return some_keys_move(server) && writes_moving_key(server, call, true);
-}
-
-ALWAYS_INLINE bool
-call_may_write_moving_key(struct server *server, const struct call *call)
-{
-	return some_keys_move(server) && writes_moving_key(server, call, false);
+	return atomic_load_explicit(&server->group->transfers, memory_order_relaxed) != 0 &&
+	       writes_moving_key(server, call);
 }
 
 bool

@@ -250,13 +250,15 @@ has_reply(const struct call *call)
 	return !call_is(call, "psync") && !call_is(call, "sync");
 }
 
-/* As in Redis, redirections and LOADING come before BUSY. */
+/* As in Redis, redirections, the error for a subscriber and LOADING come before BUSY. */
 static NOINLINE enum refusal
 refusal_by_script(struct server *server, struct call *call, struct resp_writer *w)
 {
 	enum refusal refusal = refusal_of_role(server, call, call_flags(call), w);
 	if (refusal != REFUSAL_NONE)
 		return refusal;
+	if (only_listens(call))
+		return REFUSAL_SUBSCRIBED;
 	bool loads = atomic_load(&server->group->closed) & GROUP_LOADING;
 	return loads && !(call_flags(call) & COMMAND_LOADING) ? REFUSAL_LOADING : REFUSAL_BUSY;
 }
@@ -273,12 +275,12 @@ refusal_of(struct server *server, struct call *call, struct resp_writer *w)
 	if (call->command == NULL || !call->admitted)
 		return refusal_of_words(call);
 	redirect_read_conditions(server, call);
-	if (__builtin_expect(call->refused_as_busy, false) &&
-	    !(call->command->traits & TRAIT_ENDS_SCRIPTS))
-		return refusal_by_script(server, call, w);
 	unsigned flags = call_flags(call);
 	if ((session & SESSION_MULTI) != 0 && (flags & COMMAND_NO_MULTI))
 		return REFUSAL_IN_TRANSACTION;
+	if (__builtin_expect(call->refused_as_busy, false) &&
+	    !(call->command->traits & TRAIT_ENDS_SCRIPTS))
+		return refusal_by_script(server, call, w);
 	if ((group->slots != NULL || call->conditions.mode != 0) &&
 	    (session & SESSION_PRIMARY) == 0)
 		refusal = refusal_of_role(server, call, flags, w);
@@ -473,13 +475,13 @@ refusal_of_script_write(struct server *server, const struct call *call)
 	return lacks_replicas(server, call) ? count(server, REFUSAL_NO_REPLICAS) : NULL;
 }
 
-bool
+ALWAYS_INLINE bool
 server_is_busy(const struct server *server)
 {
 	return atomic_load_explicit(&server->group->closed, memory_order_acquire) >= GROUP_BUSY;
 }
 
-bool
+ALWAYS_INLINE bool
 server_refuses_as_busy(const struct server *server, const struct call *call)
 {
 	if (!server_is_busy(server) || !call->admitted)

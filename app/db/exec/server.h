@@ -43,7 +43,6 @@ struct call_keys;
 /* These say where and when a call runs. */
 enum call_route {
 	ROUTE_HERE,     /* at once, under the locks of its slots */
-	ROUTE_APART,    /* likewise, but it may have to wait first, and is identified again */
 	ROUTE_BLOCKING, /* BLPOP: answered now or when a key is ready */
 	ROUTE_MIGRATE,  /* MIGRATE: answered when the target has answered */
 	ROUTE_BARRIER,  /* while all members stand still */
@@ -278,10 +277,9 @@ enum pause_level server_pause_level(const struct server *server);
 /* Returns whether an identified call has to wait during such a pause. Calls that will be refused do
  * not wait, nor do those of replicas and of our primary. */
 bool call_is_paused(const struct call *call, enum pause_level level);
-/* Returns whether an identified call writes a key that MIGRATE is moving, and so has to wait. The
- * first needs the call's locks. The second needs none, and may also return true in vain. */
+/* Returns whether an identified call writes a key that MIGRATE is moving, and so has to wait. It
+ * needs the call's locks. */
 bool call_writes_moving_key(struct server *server, const struct call *call);
-bool call_may_write_moving_key(struct server *server, const struct call *call);
 /* Prefetches the entries of up to CALL_GROUP_MAX identified calls. */
 void call_prefetch(struct server *server, const struct call *calls, size_t count);
 /* This sink discards replies, as for CLIENT REPLY OFF and for our primary. */

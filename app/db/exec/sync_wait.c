@@ -103,21 +103,30 @@ flags_of(const struct call *call)
 	return has_script && (flags & COMMAND_MAY_REPLICATE) ? flags | COMMAND_WRITE : flags;
 }
 
+static _Atomic uint64_t *
+since_of(const struct server *server, unsigned flags)
+{
+	struct sync_waits *waits = &server->group->sync_waits;
+	return flags & COMMAND_WRITE ? &waits->writes_since_us : &waits->reads_since_us;
+}
+
+void
+sync_wait_begin(struct server *server, const struct call *call)
+{
+	uint64_t nobody = 0;
+	atomic_compare_exchange_strong(since_of(server, flags_of(call)), &nobody,
+				       server->now_us | 1);
+}
+
 static NOINLINE bool
 awaits_sync(struct server *server, struct call *call, uint32_t closed)
 {
-	struct sync_waits *waits = &server->group->sync_waits;
 	if (!call->admitted || (closed & GROUP_LOADING) || (call->session->flags & SESSION_REPLICA))
 		return false;
 	unsigned flags = flags_of(call);
 	redirect_read_conditions(server, call);
-	if (!sync_stops(call, flags, closed) || redirect_is_certain(server, call))
-		return false;
-	_Atomic uint64_t *since_us =
-		flags & COMMAND_WRITE ? &waits->writes_since_us : &waits->reads_since_us;
-	uint64_t nobody = 0;
-	return atomic_compare_exchange_strong(since_us, &nobody, server->now_us | 1) ||
-	       phase_of(server, since_us) != TIMED_OUT;
+	return sync_stops(call, flags, closed) && !redirect_is_certain(server, call) &&
+	       phase_of(server, since_of(server, flags)) != TIMED_OUT;
 }
 
 /* A flag that is set outside a barrier only spares a call the wait for its fence. */

@@ -16,6 +16,8 @@ bool sync_stops(const struct call *call, unsigned flags, uint32_t closed);
 /* Returns whether an identified call has to wait. Otherwise call_execute() ignores a flag that is
  * set after this check, so check again if a barrier may have come in between. */
 bool call_awaits_sync(struct server *server, struct call *call);
+/* Starts the deadline of such a call, unless an earlier one has (W2). */
+void sync_wait_begin(struct server *server, const struct call *call);
 /* Returns a value that changes when waiting calls may go on. It is never 0. */
 uint64_t sync_wait_state(const struct server *server);
 /* Returns when a wait for the replicas that began at since_us has lasted too long (W3). */

@@ -108,7 +108,7 @@ client_moves(struct session *session)
 	struct client *client = client_of_session(session);
 	uint64_t before = client->moved;
 	uint32_t backlog = client->has_backlog ? conn_unread(client->conn) : 0;
-	bool waits = client->waiter != NULL || client->parking == PARK_WAITS;
+	bool waits = client->waiter != NULL || client->is_parked;
 	bool has_stalled = session->wait >= WAIT_KEY && backlog >= CLIENT_COUNTED_MIN;
 	client->moved = (uint64_t)(client->input_len + client->blob_filled + backlog) << 32 |
 			conn_queued(client->conn);

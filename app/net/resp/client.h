@@ -52,16 +52,6 @@ enum client_cork {
 	CORK_OVER,  /* the wait is over: the next turn goes on with its commands */
 };
 
-/* These say whether a client's next command has to wait (park.c). */
-enum client_parking {
-	PARK_NONE,
-	PARK_WAITS,   /* it is linked in serve->parked, and nothing is parsed */
-	PARK_RETRIES, /* the command is tried again */
-	PARK_URGENT,  /* likewise, after a long wait */
-	PARK_APART,   /* a script is BUSY: the command is refused, or runs as a waiter */
-	PARK_BARRIER, /* it has failed too often, and runs inside a barrier */
-};
-
 struct client {
 	struct conn *conn;
 	struct allocator *allocator;
@@ -75,18 +65,18 @@ struct client {
 	uint32_t soft_at_s;          /* when output passed the soft limit; 0: it is below */
 	bool beyond_limit;           /* it ends because its buffers are too large */
 	bool in_group;               /* some of its commands wait for execution */
-	/* The peer has sent a FIN: the client ends when its commands are answered, or when one of
-	 * them would have to wait. */
-	bool half_closed;
-	bool reads_on; /* client_read_on() */
+	bool half_closed;            /* the peer sends no more, because of a FIN or a reset */
+	bool reads_on;               /* client_read_on() */
 	/* Its command that waits or runs elsewhere, or NULL. Nothing is parsed meanwhile. */
 	struct waiter *waiter;
-	uint64_t moved;         /* what client_moves() saw last */
-	uint8_t protocol_error; /* enum resp_status; RESP_OK: none */
-	uint8_t end;            /* enum client_end; not CLIENT_OPEN: linked in serve->closing */
-	uint8_t cork;           /* enum client_cork; not CORK_NONE: linked in that list of serve */
-	uint8_t parking;        /* enum client_parking */
-	bool has_backlog;       /* it reads on, or has yet to run what it received that way */
+	uint64_t moved;       /* what client_moves() saw last */
+	uint8_t end;          /* enum client_end; not CLIENT_OPEN: linked in serve->closing */
+	uint8_t cork;         /* enum client_cork; not CORK_NONE: linked in that list of serve */
+	uint8_t postponed;    /* enum verdict: why its next command could not run so far */
+	uint8_t urgent_tries; /* of that command, after a long wait for its slot */
+	bool is_parked;       /* it is linked by park_link, and nothing is parsed */
+	bool is_reset;        /* the connection has ended, so its replies go nowhere */
+	bool has_backlog;     /* it reads on, or has yet to run what it received that way */
 	STAILQ_ENTRY(client) closing_link;
 	struct session session;
 	/* cork_link and the next five fields are used only while cork is not CORK_NONE. */
@@ -100,11 +90,10 @@ struct client {
 	/* These are the position of session.long_argument in argv, and its bytes so far. */
 	uint32_t blob_index;
 	size_t blob_filled;
-	/* The rest is used only while parking is not PARK_NONE. */
+	/* The rest is used only while its command is postponed. */
 	TAILQ_ENTRY(client) park_link;
 	uint64_t parked_at_us;
-	uint32_t parked_slot; /* the busy lock; LOCK_COUNT: it waits for something else */
-	uint32_t urgent_tries;
+	uint32_t parked_slot; /* with VERDICT_SLOT: the busy lock */
 };
 
 /* Every command reads so many bytes at the start of the struct. */

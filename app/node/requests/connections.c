@@ -60,10 +60,10 @@ serve_mark_end(struct serve *serve, struct client *client, enum client_end end)
 }
 
 void
-serve_end_broken(struct serve *serve, struct client *client)
+serve_end_broken(struct serve *serve, struct client *client, enum resp_status status)
 {
 	char text[64];
-	resp_status_text(&client->parser, (enum resp_status)client->protocol_error, text);
+	resp_status_text(&client->parser, status, text);
 	resp_errorf(&client->writer, "ERR %s", text);
 	client->session.flags |= SESSION_CLOSE_AFTER_REPLY;
 	client_flush(client);
@@ -80,13 +80,6 @@ serve_abandon(struct serve *serve, struct client *client)
 		STAILQ_INSERT_TAIL(&serve->closing, client, closing_link);
 	serve_mark_end(serve, client, CLIENT_END_UNCONFIRMED);
 	client->end = CLIENT_END_UNCONFIRMED;
-}
-
-void
-serve_put_off(struct client *client)
-{
-	conn_head(client->conn)->events |= CONN_READABLE;
-	conn_remind(client->conn);
 }
 
 /* Sends an error line in place of a session, and closes. What the peer sends is never parsed. */
@@ -195,7 +188,7 @@ end_client(struct serve *serve, struct client *client, uint64_t now_us)
 {
 	struct conn *conn = client->conn;
 	ASSERT(client->waiter == NULL);
-	if (client->parking == PARK_WAITS)
+	if (client->is_parked)
 		serve_unpark(serve, client);
 	client->session.flags |= SESSION_CLOSE_AFTER_REPLY; /* if it lingers, it runs nothing */
 	if (!is_cut_off(client) && client->end != CLIENT_END_UNCONFIRMED &&
@@ -219,13 +212,6 @@ end_client(struct serve *serve, struct client *client, uint64_t now_us)
 }
 
 void
-serve_end_now(struct serve *serve, struct client *client, enum client_end end, uint64_t now_us)
-{
-	client->end = (uint8_t)true_reason(client, end);
-	end_client(serve, client, now_us);
-}
-
-void
 serve_end_marked(struct serve *serve, uint64_t now_us)
 {
 	struct client *client;
@@ -234,6 +220,22 @@ serve_end_marked(struct serve *serve, uint64_t now_us)
 		end_client(serve, client, now_us);
 		turn_spend(serve->of.server, END_UNITS);
 		turn_mark(serve->of.server, PHASE_CLIENTS);
+	}
+}
+
+void
+serve_end_inside_script(struct serve *serve, uint64_t now_us)
+{
+	STAILQ_HEAD(, client) marked = STAILQ_HEAD_INITIALIZER(marked);
+	struct client *client;
+	STAILQ_CONCAT(&marked, &serve->closing);
+	while ((client = STAILQ_FIRST(&marked)) != NULL) {
+		STAILQ_REMOVE_HEAD(&marked, closing_link);
+		if (client->in_group || client->cork != CORK_NONE ||
+		    (client->session.flags & (SESSION_REPLICA | SESSION_MIGRATION)))
+			STAILQ_INSERT_TAIL(&serve->closing, client, closing_link);
+		else
+			end_client(serve, client, now_us);
 	}
 }
 

@@ -6,15 +6,12 @@ bool serve_client_stopped(const struct client *client);
 /* Ends the client when this turn's groups have run. The first reason stays. */
 void serve_mark_end(struct serve *serve, struct client *client, enum client_end end);
 /* Sends the reply to a protocol error, then ends the client. */
-void serve_end_broken(struct serve *serve, struct client *client);
-/* Leaves the rest of the client's input for the next turn. */
-void serve_put_off(struct client *client);
+void serve_end_broken(struct serve *serve, struct client *client, enum resp_status status);
 /* Creates the client of a new connection, or refuses it. False: conn has been released. */
 bool serve_accept(struct serve *serve, struct conn *conn, uint64_t now_us);
-/* Ends an open client that has no command under way. */
-void serve_end_now(struct serve *serve, struct client *client, enum client_end end,
-		   uint64_t now_us);
 void serve_end_marked(struct serve *serve, uint64_t now_us);
+/* Ends those that can go in the middle of a script, so that there is a place for its killer. */
+void serve_end_inside_script(struct serve *serve, uint64_t now_us);
 /* Marks some of the clients that were killed, are idle or hold too much memory. Returns true if
  * there may be more. */
 bool serve_check_limits(struct serve *serve, uint64_t now_us);

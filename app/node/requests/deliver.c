@@ -10,7 +10,6 @@
 #include "app/node/requests/fence.h"
 #include "app/node/requests/group.h"
 #include "app/node/requests/input.h"
-#include "app/node/requests/park.h"
 #include "app/node/requests/post.h"
 #include "app/node/requests/queues.h"
 #include "proto/base/compiler.h"
@@ -74,31 +73,21 @@ note_calls_of_control(const struct serve *serve, const struct waiter *waiter)
 				 waiter->failed >> i & 1 ? waiter->writer.error : NULL, ticks);
 }
 
-/* Lets the client go on, or ends it if its command was not answered. */
+/* Lets the client go on. A command without a reply either was postponed, or ends the client. */
 static void
-resume_client(struct serve *serve, struct client *client, bool answered)
+resume_client(struct serve *serve, struct client *client, bool answered, enum verdict postponed)
 {
 	client->waiter = NULL;
 	session_set_wait(&client->session, WAIT_NONE);
 	client_read_on(client, false);
-	client_take(client);
-	bool flushed = client_flush(client);
 	if (client->end != CLIENT_OPEN)
 		STAILQ_INSERT_TAIL(&serve->closing, client, closing_link);
-	else if (!flushed)
-		serve_mark_end(serve, client, CLIENT_END_OUTPUT);
-	else if (client->protocol_error != RESP_OK)
-		serve_end_broken(serve, client);
-	else if (serve_client_stopped(client))
-		serve_mark_end(serve, client, CLIENT_END_QUIT);
-	else if (!answered)
+	if (postponed != VERDICT_RUN)
+		serve_take_back(serve, client, 0, postponed);
+	serve_end_commands(serve, client);
+	if (!answered && postponed == VERDICT_RUN)
 		serve_mark_end(serve, client, CLIENT_END_PEER);
-	/* serve_while_busy() goes on with it */
-	else if (server_is_inside_command(serve->of.server))
-		serve_put_off(client);
-	else if (!serve_put_off_if_spent(serve, client))
-		serve_pump(serve, client);
-	serve_end_half_closed(serve, client);
+	serve_pump_rest(serve, client);
 }
 
 void
@@ -106,6 +95,7 @@ serve_deliver(struct serve *serve, struct waiter *waiter)
 {
 	struct client *client = waiter->client;
 	bool answered = !waiter->unanswered;
+	enum verdict postponed = waiter->postponed;
 	if (waiter->blocked_client.waits && !blocked_client_leave(&waiter->blocked_client)) {
 		queue_add(serve, QUEUE_SLOT, waiter);
 		return;
@@ -121,7 +111,7 @@ serve_deliver(struct serve *serve, struct waiter *waiter)
 	free_config(serve, waiter->config);
 	gather_end(serve->of.server, &waiter->calls[0], &waiter->gathered);
 	waiter_free(serve->of.allocator, waiter);
-	resume_client(serve, client, answered);
+	resume_client(serve, client, answered, postponed);
 }
 
 void

@@ -3,11 +3,10 @@
 #include "app/node/requests/group.h"
 
 #include "app/db/exec/locks.h"
-#include "app/db/exec/sync_wait.h"
+#include "app/node/requests/admit.h"
 #include "app/node/requests/connections.h"
 #include "app/node/requests/cork.h"
 #include "app/node/requests/park.h"
-#include "app/node/requests/pause.h"
 #include "proto/base/compiler.h"
 
 void
@@ -21,66 +20,58 @@ serve_prefetch(struct serve *serve)
 	counter_add(&serve->counters.calls, serve->count);
 }
 
-/* Handles call i of the group, which cannot run now. Its client's input goes back to that call, and
- * the client's later calls are dropped from the group. */
-static NOINLINE void
-take_back(struct serve *serve, uint32_t i)
+NOINLINE void
+serve_take_back(struct serve *serve, struct client *client, size_t start, enum verdict verdict)
 {
-	struct client *client = serve->owners[i];
-	if (server_refuses_as_busy(serve->of.server, &serve->calls[i])) {
-		server_reply_busy(serve->of.server, &serve->calls[i], &client->writer);
-		return;
-	}
-	client->session.bytes_in -= client->taken - serve->starts[i];
-	client->taken = serve->starts[i];
+	client->session.bytes_in -= client->taken - start;
+	client->taken = start;
 	client->parser = (struct resp_parser){0};
-	client->protocol_error = RESP_OK;
-	serve_park(serve, client);
+	serve_park(serve, client, verdict);
 }
 
-/* Locks the slots of call i of the group. Returns false if it is not to run. */
-static ALWAYS_INLINE bool
-admit_call(struct serve *serve, uint32_t i, bool locks)
+ALWAYS_INLINE void
+serve_follow_verdict(struct serve *serve, struct client *client, struct call *call, size_t start,
+		     enum verdict verdict)
 {
-	struct server *server = serve->of.server;
-	if (serve->owners[i]->parking == PARK_WAITS)
-		return false;
-	if (serve_admit(serve, serve->owners[i], &serve->calls[i], !serve->has_inline) &&
-	    !(locks &&
-	      call_writes_moving_key(server, &serve->calls[i]))) /* a MIGRATE has just begun */
-		return true;
-	take_back(serve, i);
-	return false;
+	if (verdict == VERDICT_BUSY)
+		server_reply_busy(serve->of.server, call, &client->writer);
+	else if (verdict != VERDICT_RUN)
+		serve_take_back(serve, client, start, verdict);
+	else if (__builtin_expect(serve->corks != CORKS_NOTHING, false) && !serve->inside_script)
+		cork_execute(serve, client, call);
+	else
+		call_execute(serve->of.server, call, &client->writer);
+}
+
+ALWAYS_INLINE void
+serve_end_commands(struct serve *serve, struct client *client)
+{
+	client->in_group = false;
+	client_take(client);
+	if (!client_flush(client))
+		serve_mark_end(serve, client, CLIENT_END_OUTPUT);
+	else if (serve_client_stopped(client))
+		serve_mark_end(serve, client, CLIENT_END_QUIT);
 }
 
 static NOINLINE void
 run_calls(struct serve *serve)
 {
-	bool locks = keyspace_needs_locks(server_keys(serve->of.server));
 	serve_prefetch(serve);
 	serve->fetched = false;
 	for (uint32_t i = 0; i < serve->count; i++) {
 		struct client *client = serve->owners[i];
-		if (serve_client_stopped(client) || !admit_call(serve, i, locks))
+		struct call *call = &serve->calls[i];
+		if (serve_client_stopped(client) || client->is_parked)
 			continue;
-		if (__builtin_expect(serve->corks != CORKS_NOTHING, false))
-			cork_execute(serve, client, &serve->calls[i]);
-		else
-			call_execute(serve->of.server, &serve->calls[i], &client->writer);
+		enum verdict verdict = serve_admit(serve, client, call);
+		serve_follow_verdict(serve, client, call, serve->starts[i], verdict);
 	}
 	call_end_group(serve->of.server);
 	server_unlock(serve->of.server);
-	for (uint32_t i = 0; i < serve->source_count; i++) {
-		struct client *client = serve->sources[i];
-		client->in_group = false;
-		client_take(client);
-		if (!client_flush(client))
-			serve_mark_end(serve, client, CLIENT_END_OUTPUT);
-		else if (serve_client_stopped(client))
-			serve_mark_end(serve, client, CLIENT_END_QUIT);
-	}
+	for (uint32_t i = 0; i < serve->source_count; i++)
+		serve_end_commands(serve, serve->sources[i]);
 	turn_spend(serve->of.server, serve->count);
-	serve->has_inline = false;
 	serve->count = serve->source_count = serve->args_used = 0;
 }
 
@@ -88,6 +79,8 @@ run_calls(struct serve *serve)
 ALWAYS_INLINE void
 serve_run_group(struct serve *serve)
 {
+	if (__builtin_expect(serve->inside_script, false))
+		return; /* the group is the script's, and is running */
 	server_thaw_time(serve->of.server);
 	if (serve->source_count > 0)
 		run_calls(serve);
@@ -95,28 +88,25 @@ serve_run_group(struct serve *serve)
 		server_unlock(serve->of.server);
 }
 
-static void
-add_source(struct serve *serve, struct client *client)
-{
-	if (client->in_group)
-		return;
-	client->in_group = true;
-	serve->sources[serve->source_count++] = client;
-}
-
 void
-serve_take_command(struct serve *serve, struct client *client, const struct resp_command *command)
+serve_take_command(struct client *client, const struct resp_command *command)
 {
 	client->taken += command->size;
 	client->session.bytes_in += command->size;
-	add_source(serve, client);
 }
 
 void
 serve_add_call(struct serve *serve, struct client *client, const struct resp_command *command)
 {
 	serve->starts[serve->count] = client->taken;
-	serve_take_command(serve, client, command);
+	serve_take_command(client, command);
+	if (!client->in_group) {
+		client->in_group = true;
+		serve->sources[serve->source_count++] = client;
+	}
+	if (command->argc == 0)
+		return;
+	serve->args_used += command->argc;
 	serve->owners[serve->count] = client;
 	serve->calls[serve->count].grouped = true;
 	serve->count++;
@@ -129,17 +119,8 @@ serve_limits_of(const struct serve *serve, const struct client *client)
 	return (struct resp_limits){
 		.bulk_max = limit < STRING_LEN_MAX ? limit : STRING_LEN_MAX,
 		.unauthenticated = (client->session.flags & SESSION_AUTHENTICATED) == 0,
+		.keeps_bytes = true,
 	};
-}
-
-ALWAYS_INLINE void
-serve_identify(struct serve *serve, struct call *call)
-{
-	call_identify(serve->of.server, call);
-	if (serve_call_is_paused(serve, call) ||
-	    call_may_write_moving_key(serve->of.server, call) ||
-	    call_awaits_sync(serve->of.server, call))
-		call->route = ROUTE_APART;
 }
 
 ALWAYS_INLINE enum resp_status
@@ -155,6 +136,6 @@ serve_parse(struct serve *serve, struct client *client, struct span source, stru
 		return status;
 	client_place_argument(client, argv);
 	*call = (struct call){.session = &client->session, .argv = argv, .argc = command->argc};
-	serve_identify(serve, call);
+	call_identify(serve->of.server, call);
 	return RESP_OK;
 }

@@ -9,6 +9,7 @@
 
 #include <string.h>
 
+#include "app/node/requests/admit.h"
 #include "app/node/requests/connections.h"
 #include "app/node/requests/cork.h"
 #include "app/node/requests/group.h"
@@ -17,16 +18,8 @@
 #include "app/node/requests/route.h"
 #include "proto/base/compiler.h"
 
-#define STEPS_MIN 2u /* of a client in a turn; the first may only run other clients' commands */
-
-enum pump {
-	PUMP_FULL,      /* the group is full: run it and go on */
-	PUMP_EXHAUSTED, /* the source is used up */
-	PUMP_STARVED,   /* the next command is incomplete */
-	PUMP_WIDE,      /* a command with very many arguments */
-	PUMP_BROKEN,    /* protocol error */
-	PUMP_STOPPED,   /* the client waits, or ends */
-};
+#define STEPS_MIN   2u /* of a client in a turn; the first may only run other clients' commands */
+#define LOCAL_SPANS 64 /* a command that runs alone and needs more room is parsed into the heap */
 
 /* Runs what came before the call, which is then identified again, as the first of the next
  * group. Its bytes stay where they are. */
@@ -38,81 +31,53 @@ run_before(struct serve *serve, const struct call *call)
 	memmove(serve->args, call->argv, call->argc * sizeof(*call->argv));
 	*first = *call;
 	first->argv = serve->args;
-	serve_identify(serve, first);
+	call_identify(serve->of.server, first);
 	return first;
 }
 
-static bool
-can_go_on(const struct client *client)
+static ALWAYS_INLINE bool
+can_go_on(const struct serve *serve, const struct client *client)
 {
-	return client->end == CLIENT_OPEN && client->parking != PARK_WAITS &&
-	       !serve_client_stopped(client) && !(client->session.flags & SESSION_IMPORTS);
+	return client->waiter == NULL && client->end == CLIENT_OPEN && !client->is_parked &&
+	       !serve_client_stopped(client) && !(client->session.flags & SESSION_IMPORTS) &&
+	       !serve->draining;
 }
 
 /* Handles a command that does not run in a group, after the client's earlier ones. */
-static NOINLINE enum pump
-set_apart(struct serve *serve, struct client *client, const struct call *call,
+static NOINLINE void
+set_apart(struct serve *serve, struct client *client, struct call *call,
 	  const struct resp_command *command)
 {
-	if (client->in_group)
+	if (client->in_group || call_stands_alone(call))
 		serve_run_group(serve);
-	if (!can_go_on(client))
-		return PUMP_STOPPED;
-	if (!server_refuses_as_busy(serve->of.server, call)) {
-		serve_set_apart(serve, client, call, command);
-		return PUMP_STOPPED;
-	}
-	serve_take_command(serve, client, command);
-	server_reply_busy(serve->of.server, call, &client->writer);
-	return PUMP_FULL;
+	if (!can_go_on(serve, client))
+		return;
+	serve_take_command(client, command);
+	serve_run_alone(serve, client, call);
 }
 
-/* An inline command is unquoted in place, so it cannot be parsed again. It is parsed only when its
- * client's earlier commands cannot be parked any more. Where a slot may be busy, it runs apart. */
+/* Returns whether bytes have arrived that are neither taken nor collected. */
 static ALWAYS_INLINE bool
-is_parsed_once(const struct serve *serve, const struct client *client, struct span source)
+has_unread(const struct client *client)
 {
-	return __builtin_expect(source.at[client->taken] != '*', false) &&
-	       keyspace_needs_locks(server_keys(serve->of.server));
+	return conn_unread(client->conn) != (client->input != NULL ? 0 : client->taken);
 }
 
-static ALWAYS_INLINE bool
-runs_in_group(struct client *client, struct call *call, bool parsed_once)
-{
-	if (call->route != ROUTE_HERE || call->locks == 0)
-		return call->route == ROUTE_HERE;
-	if (__builtin_expect(client->parking >= PARK_APART, false)) {
-		call->route = client->parking == PARK_BARRIER ? ROUTE_BARRIER : ROUTE_HERE;
-		client->parking = PARK_NONE;
-		return false;
-	}
-	return !parsed_once;
-}
-
-static enum pump
-pump_source(struct serve *serve, struct client *client, struct resp_command *command)
+/* Adds commands of the client's source to the group. Returns the status of the first that it cannot
+ * parse, or RESP_OK if the group has to run first. */
+static ALWAYS_INLINE enum resp_status
+fill_group(struct serve *serve, struct client *client, struct resp_command *command)
 {
 	struct span source = client_source(client);
-	for (;;) {
-		if (client->taken == source.len)
-			return PUMP_EXHAUSTED;
-		bool is_inline = source.at[client->taken] != '*';
-		bool once = is_parsed_once(serve, client, source);
-		if (serve->count == CALL_GROUP_MAX || serve->source_count == CALL_GROUP_MAX ||
-		    (is_inline && client->in_group && (once || !serve->has_inline)))
-			return PUMP_FULL;
+	while (client->taken != source.len) {
+		if (serve->count == CALL_GROUP_MAX || serve->source_count == CALL_GROUP_MAX)
+			return RESP_OK;
 		struct call *call = &serve->calls[serve->count];
 		enum resp_status status = serve_parse(serve, client, source, call, command);
-		if (status == RESP_MORE)
-			return PUMP_STARVED;
-		if (status == RESP_WIDE)
-			return serve->args_used > 0 ? PUMP_FULL : PUMP_WIDE;
-		if (status != RESP_OK) {
-			client->protocol_error = (uint8_t)status;
-			return PUMP_BROKEN;
-		}
+		if (status != RESP_OK)
+			return status == RESP_WIDE && serve->args_used > 0 ? RESP_OK : status;
 		if (command->argc == 0) {
-			serve_take_command(serve, client, command);
+			serve_add_call(serve, client, command);
 			continue;
 		}
 		bool alone = call_stands_alone(call);
@@ -121,119 +86,178 @@ pump_source(struct serve *serve, struct client *client, struct resp_command *com
 			     (call->command->traits & TRAIT_RUNS_SCRIPT) != 0;
 		if (alone && (client->in_group || first)) {
 			call = run_before(serve, call);
-			source = client_source(client);
-			if (!can_go_on(client))
-				return PUMP_STOPPED;
+			if (!can_go_on(serve, client))
+				return RESP_OK;
 		}
-		if (!runs_in_group(client, call, once))
-			return set_apart(serve, client, call, command);
-		serve->args_used += command->argc;
+		if (call->route != ROUTE_HERE) {
+			set_apart(serve, client, call, command);
+			return RESP_OK;
+		}
 		serve_add_call(serve, client, command);
-		serve->has_inline |= is_inline;
-		if (alone || serve_puts_off(serve, call))
-			return PUMP_FULL;
+		if (alone || serve_must_yield(serve, call))
+			return RESP_OK;
 	}
+	command->want = 0;
+	return has_unread(client) ? RESP_OK : RESP_MORE;
 }
 
-/* Runs a command with more arguments than a group has room for: alone, with arguments on the
- * heap. */
-static NOINLINE bool
-run_wide(struct serve *serve, struct client *client, uint32_t argc)
+/* Finds the size of the client's next command, and returns RESP_WIDE if it is complete. */
+static NOINLINE enum resp_status
+measure(const struct serve *serve, struct client *client, struct resp_command *command)
+{
+	struct resp_limits limits = serve_limits_of(serve, client);
+	struct span source = client_source(client);
+	enum resp_status status =
+		resp_parse(&client->parser, &limits, (uint8_t *)(uintptr_t)source.at, source.len,
+			   NULL, 0, command);
+	return status == RESP_OK ? RESP_WIDE : status;
+}
+
+/* Handles the client's next command, which is complete, without the group. An inline command is
+ * unquoted in a copy, because one that has to wait is parsed again. A waiter keeps that copy. In
+ * the middle of a script there is no new waiter, and SCRIPT KILL must work without free memory. */
+static NOINLINE void
+parse_alone(struct serve *serve, struct client *client, struct resp_command command)
 {
 	struct allocator *a = serve->of.allocator;
-	struct span *argv = a->alloc(a, argc * sizeof(*argv));
 	struct resp_limits limits = serve_limits_of(serve, client);
-	struct resp_command command;
-	if (argv == NULL)
-		return false;
-	struct span source = client_source(client);
-	bool once = is_parsed_once(serve, client, source);
-	serve->has_inline |= !once && source.at[client->taken] != '*';
-	enum resp_status status = resp_parse(&client->parser, &limits,
-					     (uint8_t *)(uintptr_t)source.at + client->taken,
-					     source.len - client->taken, argv, argc, &command);
-	if (status == RESP_OK) {
-		struct call *call = &serve->calls[serve->count];
-		client_place_argument(client, argv);
-		*call = (struct call){
-			.session = &client->session, .argv = argv, .argc = command.argc};
-		serve_identify(serve, call);
-		if (runs_in_group(client, call, once))
-			serve_add_call(serve, client, &command);
-		else
-			set_apart(serve, client, call, &command);
-		serve_run_group(serve);
+	struct span local[LOCAL_SPANS];
+	uint8_t *bytes = (uint8_t *)(uintptr_t)client_source(client).at;
+	bool is_inline = bytes[0] != '*';
+	size_t size = command.argc * sizeof(*local) + (is_inline ? command.size : 0);
+	bool is_local = size <= sizeof(local) && (!is_inline || serve->inside_script);
+	struct span *argv = is_local ? local : a->alloc(a, size);
+	if (argv == NULL) {
+		serve_mark_end(serve, client, CLIENT_END_INPUT);
+		return;
 	}
-	a->release(a, argv, argc * sizeof(*argv));
-	return status == RESP_OK;
+	if (is_inline)
+		bytes = memcpy(argv + command.argc, bytes, command.size);
+	limits.keeps_bytes = false;
+	struct call call = {.session = &client->session, .argv = argv, .argc = command.argc};
+	enum resp_status status = resp_parse(&client->parser, &limits, bytes, command.size, argv,
+					     command.argc, &command);
+	if (status != RESP_OK) {
+		serve_end_broken(serve, client, status);
+	} else if (command.argc == 0) {
+		serve_take_command(client, &command);
+		client_take(client);
+	} else {
+		client_place_argument(client, argv);
+		call_identify(serve->of.server, &call);
+		set_apart(serve, client, &call, &command);
+	}
+	if (!is_local && is_inline && client->waiter != NULL) {
+		client->waiter->unquoted = argv;
+		client->waiter->unquoted_size = size;
+	} else if (!is_local) {
+		a->release(a, argv, size);
+	}
 }
 
-/* Handles one source of one client. Returns true if there may be more to do. */
-static bool
-pump_step(struct serve *serve, struct client *client)
+/* Handles one source of the client, or with alone one command. Returns true if there may be more to
+ * do. */
+static ALWAYS_INLINE bool
+pump_step(struct serve *serve, struct client *client, bool alone)
 {
 	struct resp_command command;
-	const struct config *config = server_config(serve->of.server);
-	switch (pump_source(serve, client, &command)) {
-	case PUMP_EXHAUSTED:
-		if (conn_unread(client->conn) == (client->input != NULL ? 0 : client->taken))
-			return false; /* its commands run when the group is full, or last */
-		/* Bytes that came while the client was waiting raise no event any more. */
-		serve_run_group(serve);
-		return true;
-	case PUMP_STARVED:
-		serve_run_group(serve);
-		if (conn_unread(client->conn) == 0 || client->parking == PARK_WAITS)
-			return false;
-		if (client_collect(client, command.want, config->client_query_buffer_limit))
-			return true;
+	enum resp_status status =
+		alone ? measure(serve, client, &command) : fill_group(serve, client, &command);
+	if ((status == RESP_MORE && !has_unread(client)) || client->waiter != NULL)
+		return false; /* its commands run when the group is full, or last */
+	serve_run_group(serve);
+	if (status == RESP_OK || !can_go_on(serve, client))
+		return status == RESP_OK;
+	if (status == RESP_WIDE)
+		parse_alone(serve, client, command);
+	else if (status != RESP_MORE)
+		serve_end_broken(serve, client, status);
+	else if (!client_collect(client, command.want, client->config->client_query_buffer_limit))
 		serve_mark_end(serve, client, CLIENT_END_INPUT);
-		return false;
-	case PUMP_WIDE:
-		if (run_wide(serve, client, command.argc))
-			return client->end == CLIENT_OPEN;
-		serve_mark_end(serve, client, CLIENT_END_INPUT);
-		return false;
-	case PUMP_BROKEN:
-		serve_run_group(serve); /* earlier commands get replies; one may be QUIT */
-		if (serve_client_stopped(client))
-			serve_mark_end(serve, client, CLIENT_END_QUIT);
-		else if (client->parking != PARK_WAITS)
-			serve_end_broken(serve, client);
-		return false;
-	case PUMP_FULL:
+	return true;
+}
+
+/*
+ * A client whose peer has left ends when it has no complete command left that can run without
+ * blocking. After a FIN it also stays for the replies that are held. Whatever delays its commands
+ * calls serve_pump() again, and so comes back here.
+ */
+static NOINLINE void
+end_if_done(struct serve *serve, struct client *client)
+{
+	if (client->in_group)
 		serve_run_group(serve);
-		return true;
-	case PUMP_STOPPED:
-		return false;
+	if (client->waiter != NULL) {
+		serve_leave(serve, client->waiter);
+		return;
 	}
-	return false;
+	enum verdict blocks = client->is_reset ? VERDICT_SHARD : VERDICT_HANDOVER;
+	bool goes_on = client->is_parked
+			       ? client->postponed < blocks
+			       : client_source(client).len > 0 && cork_ends_turn(serve, client);
+	if (!goes_on && (client->cork == CORK_NONE || client->is_reset))
+		serve_mark_end(serve, client, CLIENT_END_PEER);
+}
+
+/* The first free_steps are taken even if the turn is spent. */
+static void
+pump(struct serve *serve, struct client *client, unsigned free_steps)
+{
+	for (unsigned steps = 0; can_go_on(serve, client); steps++)
+		if ((client->cork != CORK_NONE && cork_ends_turn(serve, client)) ||
+		    (steps >= free_steps && serve_park_if_spent(serve, client)) ||
+		    !pump_step(serve, client, serve->inside_script))
+			break;
+	if (client->half_closed)
+		end_if_done(serve, client);
 }
 
 void
 serve_pump(struct serve *serve, struct client *client)
 {
-	for (unsigned steps = 0; client->waiter == NULL && can_go_on(client) && !serve->draining;
-	     steps++)
-		if ((client->cork != CORK_NONE && cork_ends_turn(serve, client)) ||
-		    (steps >= STEPS_MIN && serve_put_off_if_spent(serve, client)) ||
-		    !pump_step(serve, client))
-			return;
+	pump(serve, client, STEPS_MIN);
 }
 
-/* As in Redis, commands that came before a FIN are answered, but not one that would have to
- * wait. */
 void
-serve_end_half_closed(struct serve *serve, struct client *client)
+serve_pump_rest(struct serve *serve, struct client *client)
 {
-	if (!client->half_closed)
+	pump(serve, client, 0);
+}
+
+void
+serve_retry_alone(struct serve *serve, struct client *client)
+{
+	if (can_go_on(serve, client))
+		pump_step(serve, client, true);
+	serve_pump_rest(serve, client);
+}
+
+ALWAYS_INLINE void
+serve_conn(struct serve *serve, struct conn *conn, uint64_t now_us)
+{
+	struct conn_head *head = conn_head(conn);
+	uint8_t events = head->events;
+	head->events = 0;
+	if (head->is_link) {
+		link_event(conn, events, now_us);
 		return;
-	if (client->in_group) /* one of its commands may find a slot busy */
-		serve_run_group(serve);
-	if (client->cork != CORK_NONE || (conn_head(client->conn)->events & CONN_READABLE) != 0)
+	}
+	if ((events & CONN_ACCEPTED) && !serve_accept(serve, conn, now_us))
 		return;
-	if (client->waiter != NULL)
-		serve_leave(serve, client->waiter);
-	else if (client->parking != PARK_WAITS)
-		serve_mark_end(serve, client, CLIENT_END_PEER);
+	struct client *client = head->user;
+	if (client == NULL) { /* a migration's, or ended before it could be accepted */
+		if (events & CONN_END)
+			conn_release(conn, now_us);
+		return;
+	}
+	if (__builtin_expect(events & (CONN_PEER_DONE | CONN_END), false)) {
+		client->half_closed = true;
+		client->is_reset |= (events & CONN_END) != 0;
+	}
+	if ((events & CONN_WRITABLE) && client->session.output_buffered > 0)
+		client_drained(client);
+	if (events & (CONN_READABLE | CONN_PEER_DONE | CONN_END))
+		serve_pump(serve, client);
+	if (client->reads_on && !client_check_unread(client))
+		serve_mark_end(serve, client, CLIENT_END_INPUT);
 }

@@ -111,7 +111,7 @@ serve_catch_up(void *publisher)
 	serve_receive_messages(publisher);
 }
 
-/* A blocked client has no reply until it is claimed, and neither has a paused one. */
+/* A blocked client has no reply until it is claimed. */
 bool
 serve_owes_reply(struct session *session)
 {
@@ -120,7 +120,7 @@ serve_owes_reply(struct session *session)
 		return false;
 	if (waiter->blocked_client.waits)
 		return atomic_load(&waiter->blocked_client.claimed);
-	return session->wait != WAIT_PAUSE && session->wait != WAIT_REPLICAS;
+	return session->wait != WAIT_REPLICAS;
 }
 
 static void

@@ -106,7 +106,6 @@ serve_run_waiter(struct serve *serve, struct waiter *waiter)
 void
 serve_leave(struct serve *serve, struct waiter *waiter)
 {
-	serve->some_left = true;
 	atomic_store_explicit(&waiter->left, true, memory_order_relaxed);
 	if (waiter->blocked_client.waits)
 		blocked_client_end(serve->of.server, &waiter->blocked_client, UNBLOCK_GONE);

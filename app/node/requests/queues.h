@@ -16,7 +16,7 @@ uint64_t queue_next_deadline(const struct serve *serve, enum queue queue);
 void serve_set_blocked(struct serve *serve, struct waiter *waiter, bool blocked);
 /* Returns a waiter to its home lcore, once all its calls have replies. */
 void serve_answer(struct serve *serve, struct waiter *waiter);
-/* Does the same without replies, because its client has left. */
+/* Does the same without replies, because its client has left, or its call is postponed. */
 void serve_return_unanswered(struct serve *serve, struct waiter *waiter);
 /* Runs the call of a waiter on this lcore, which holds its locks. Returns false if it has
  * blocked on a key; then it is answered later. */

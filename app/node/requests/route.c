@@ -1,24 +1,22 @@
-/* app/node/requests/route.c - starts a command that does not run in a group. It becomes a waiter,
- * and runs here, inside the barrier or on another lcore. */
+/* app/node/requests/route.c - starts a command that does not run in a group. Unless it is answered
+ * or parked at once, it becomes a waiter, and runs here, inside the barrier or on another lcore. */
 #include "app/node/requests/route.h"
 
 #include "app/db/exec/locks.h"
-#include "app/db/exec/pubsub.h"
-#include "app/db/exec/sync_wait.h"
 #include "app/db/exec/tracking/tracking.h"
 #include "app/db/exec/transaction.h"
 #include "app/db/exec/users.h"
-#include "app/node/requests/busy_waiters.h"
+#include "app/node/requests/admit.h"
 #include "app/node/requests/connections.h"
 #include "app/node/requests/cork.h"
 #include "app/node/requests/gather.h"
 #include "app/node/requests/group.h"
 #include "app/node/requests/park.h"
-#include "app/node/requests/pause.h"
 #include "app/node/requests/post.h"
 #include "app/node/requests/queues.h"
 #include "app/node/requests/wait.h"
 #include "proto/base/assert.h"
+#include "proto/base/compiler.h"
 
 static void
 run_locked(struct serve *serve, struct waiter *waiter)
@@ -26,8 +24,6 @@ run_locked(struct serve *serve, struct waiter *waiter)
 	struct call *call = &waiter->calls[0];
 	session_set_wait(&waiter->client->session,
 			 call->route == ROUTE_BLOCKING ? WAIT_KEY : WAIT_CALL);
-	if (call->route == ROUTE_HERE)
-		call->session = &waiter->client->session;
 	if (call->route == ROUTE_MIGRATE)
 		migrate_take(serve, waiter);
 	else if (serve_run_waiter(serve, waiter))
@@ -37,46 +33,16 @@ run_locked(struct serve *serve, struct waiter *waiter)
 }
 
 static void
-run_here(struct serve *serve, struct waiter *waiter)
-{
-	struct server *server = serve->of.server;
-	struct call *call = &waiter->calls[0];
-	/* The group's calls were checked against moving keys, and must not wait for a script. */
-	if (call->route == ROUTE_MIGRATE || call_stands_alone(call))
-		serve_run_group(serve);
-	server_thaw_time(server);
-	bool locked = serve_admit(serve, waiter->client, call, call->route == ROUTE_HERE);
-	if (locked && call_writes_moving_key(server, call)) {
-		serve_pause(serve, waiter);
-	} else if (locked) {
-		run_locked(serve, waiter);
-	} else if (!serve_refuse_as_busy(serve, waiter)) {
-		session_set_wait(&waiter->client->session, WAIT_CALL);
-		if (!serve_lend_watch(serve, waiter))
-			serve_park(serve, waiter->client);
-	}
-	server_unlock(server);
-}
-
-static bool
-is_killed(const struct waiter *waiter)
-{
-	return (waiter->client->session.flags & SESSION_CLOSE_NOW) != 0;
-}
-
-static void
 act_for(struct serve *serve, struct waiter *waiter)
 {
 	struct server *server = serve->of.server;
 	struct call *call = &waiter->calls[0];
 	uint64_t config_version = server_config(server)->version;
-	if (is_killed(waiter)) {
+	bool is_killed = (waiter->client->session.flags & SESSION_CLOSE_NOW) != 0;
+	if (!is_killed)
+		waiter->postponed = (uint8_t)serve_admit(serve, waiter->client, call);
+	if (is_killed || waiter->postponed != VERDICT_RUN) {
 		serve_return_unanswered(serve, waiter);
-		return;
-	}
-	if (serve_call_is_paused(serve, call) || call_writes_moving_key(server, call) ||
-	    call_awaits_sync(server, call)) {
-		serve_pause(serve, waiter);
 		return;
 	}
 	call->session = &waiter->client->session;
@@ -105,6 +71,39 @@ serve_act(struct serve *serve)
 	cork_choose(serve); /* CONFIG SET may have changed appendfsync */
 }
 
+void
+serve_refuse_acting(struct serve *serve)
+{
+	struct waiter *waiter;
+	while (server_is_busy(serve->of.server) &&
+	       (waiter = queue_take(serve, QUEUE_BARRIER)) != NULL) {
+		waiter->postponed = VERDICT_SCRIPT;
+		serve_return_unanswered(serve, waiter);
+	}
+}
+
+/* WATCH is the only command with keys that Redis allows during a long script. If that holds its
+ * slot, the script's lcore runs it. Returns that lcore, or 0. */
+static unsigned
+lcore_to_lend_to(const struct server *server, const struct call *call, enum verdict verdict)
+{
+	if (verdict != VERDICT_SLOT || !server_is_busy(server) ||
+	    !(call_flags(call) & COMMAND_ALLOW_BUSY))
+		return 0;
+	return keyspace_holder(server_keys(server), server_busy_slot(server));
+}
+
+void
+serve_run_lent(struct serve *serve, struct waiter *waiter)
+{
+	if (call_lock_also(serve->of.server, &waiter->calls[0]))
+		serve_run_waiter(serve, waiter);
+	else
+		waiter->postponed = VERDICT_SCRIPT;
+	server_unlock(serve->of.server);
+	serve_answer(serve, waiter);
+}
+
 /* Adds the client's next commands if they are the control lcore's too. Those that are not are
  * parsed again later. */
 static void
@@ -113,16 +112,11 @@ add_followers(struct serve *serve, struct client *client, struct waiter *waiter)
 	struct span source = client_source(client);
 	struct resp_command command;
 	struct call call;
-	while (client->taken < source.len && source.at[client->taken] == '*') {
-		enum resp_status status = serve_parse(serve, client, source, &call, &command);
-		if (status != RESP_OK && status != RESP_MORE && status != RESP_WIDE)
-			client->protocol_error = (uint8_t)status; /* sent when the client goes on */
-		if (status != RESP_OK || command.argc == 0 || call.route != ROUTE_CONTROL ||
-		    !waiter_add(waiter, &call))
-			return;
-		client->taken += command.size;
-		client->session.bytes_in += command.size;
-	}
+	while (serve_parse(serve, client, source, &call, &command) == RESP_OK && command.argc > 0 &&
+	       call.route == ROUTE_CONTROL && serve_judge(serve, client, &call) == VERDICT_RUN &&
+	       waiter_add(waiter, &call))
+		serve_take_command(client, &command);
+	client->parser = (struct resp_parser){0};
 }
 
 /* Returns a copy of this lcore's configuration with the current users, or NULL without memory. */
@@ -142,26 +136,17 @@ send_to_control(struct serve *serve, struct waiter *waiter)
 {
 	if (waiter->calls[0].route == ROUTE_REWRITE)
 		waiter->config = copy_config(serve);
+	else
+		add_followers(serve, waiter->client, waiter);
 	session_set_wait(&waiter->client->session, WAIT_CALL);
 	waiter->to = 0;
 	waiter->sent_ticks = server_ticks(serve->of.server);
 	serve_post(serve, waiter);
 }
 
-/* A waiter's reply is delivered later, and no message may overtake a subscription's. */
-static bool
-may_subscribe(const struct call *call)
-{
-	const unsigned both = COMMAND_PUBSUB | COMMAND_NOSCRIPT;
-	return call->route == ROUTE_HERE && call->locks != 0 && !call->queues &&
-	       (call_flags(call) & both) == both;
-}
-
 static void
 start(struct serve *serve, struct waiter *waiter)
 {
-	if (may_subscribe(&waiter->calls[0]))
-		waiter->calls[0].route = ROUTE_BARRIER;
 	enum call_route route = waiter->calls[0].route;
 	if (route == ROUTE_GATHER && serve_begin_gather(serve, waiter))
 		return;
@@ -172,52 +157,55 @@ start(struct serve *serve, struct waiter *waiter)
 		send_to_control(serve, waiter);
 	} else if (route == ROUTE_WAIT) {
 		serve_begin_wait(serve, waiter);
+	} else if (waiter->to != 0) {
+		session_set_wait(&waiter->client->session, WAIT_CALL);
+		serve_post(serve, waiter);
 	} else {
-		run_here(serve, waiter);
+		run_locked(serve, waiter);
 	}
 }
 
-void
-serve_start_again(struct serve *serve, struct waiter *waiter)
-{
-	struct call *call = &waiter->calls[0];
-	waiter->bounced = false;
-	call_identify(serve->of.server, call);
-	if (waiter->client->parking == PARK_BARRIER && call->route == ROUTE_HERE) {
-		waiter->client->parking = PARK_NONE;
-		call->route = ROUTE_BARRIER;
-	}
-	if (is_killed(waiter) || serve->draining)
-		serve_return_unanswered(serve, waiter);
-	else if (serve_call_is_paused(serve, call) || call_awaits_sync(serve->of.server, call))
-		serve_pause(serve, waiter);
-	else
-		start(serve, waiter);
-}
-
-void
-serve_set_apart(struct serve *serve, struct client *client, const struct call *call,
-		const struct resp_command *command)
+static void
+set_apart(struct serve *serve, struct client *client, const struct call *call, unsigned lent_to)
 {
 	struct waiter *waiter = waiter_create(serve->of.allocator, call->argc);
-	client->taken += command->size;
-	client->session.bytes_in += command->size;
 	if (waiter == NULL) {
 		serve_mark_end(serve, client, CLIENT_END_INPUT);
 		return;
 	}
 	waiter->client = client;
 	waiter->home = serve->of.self;
+	waiter->to = lent_to;
 	waiter->generation = serve->generation;
 	session_stand_in(&waiter->session, &client->session);
 	atomic_init(&waiter->left, client->half_closed);
 	client->waiter = waiter;
 	bool added = waiter_add(waiter, call);
 	ASSERT(added);
-	if (call->route == ROUTE_CONTROL)
-		add_followers(serve, client, waiter);
-	if (call->route == ROUTE_APART)
-		serve_start_again(serve, waiter);
-	else
-		start(serve, waiter);
+	start(serve, waiter);
+}
+
+NOINLINE void
+serve_run_alone(struct serve *serve, struct client *client, struct call *call)
+{
+	struct server *server = serve->of.server;
+	if (serve_is_starved(client) && call->route == ROUTE_HERE && call->locks != 0 &&
+	    !server_is_busy(server))
+		call->route = ROUTE_BARRIER;
+	if (!serve->inside_script)
+		server_thaw_time(server);
+	enum verdict verdict = serve_admit(serve, client, call);
+	unsigned lent_to = lcore_to_lend_to(server, call, verdict);
+	if (lent_to != 0 || (verdict == VERDICT_RUN && call->route != ROUTE_HERE)) {
+		set_apart(serve, client, call, lent_to);
+	} else {
+		client->in_group = true; /* a script must not serve its own client */
+		serve_follow_verdict(serve, client, call, 0, verdict);
+		counter_add(&serve->counters.calls, verdict == VERDICT_RUN);
+		turn_spend(server, !serve->inside_script);
+	}
+	if (!serve->inside_script)
+		server_unlock(server);
+	if (client->in_group)
+		serve_end_commands(serve, client);
 }

@@ -6,7 +6,6 @@
 #include "app/db/exec/blocked_client.h"
 #include "app/db/exec/client_memory.h"
 #include "app/node/requests/bus_messages.h"
-#include "app/node/requests/busy_waiters.h"
 #include "app/node/requests/connections.h"
 #include "app/node/requests/cork.h"
 #include "app/node/requests/deliver.h"
@@ -33,45 +32,12 @@ serve_init(struct serve *serve, const struct serve_options *options)
 	for (unsigned i = 0; i < QUEUE_COUNT; i++)
 		STAILQ_INIT(&serve->queues[i]);
 	TAILQ_INIT(&serve->parked);
+	TAILQ_INIT(&serve->paused);
 	serve->retry_at_us = UINT64_MAX;
 	for (unsigned i = 0; i <= CORK_OVER; i++)
 		TAILQ_INIT(&serve->corked[i]);
 	migrate_init(&serve->migration);
 	messages_init(&serve->messages, options->allocator, options->mailboxes, options->self);
-}
-
-static void
-serve_conn(struct serve *serve, struct conn *conn, uint64_t now_us)
-{
-	struct conn_head *head = conn_head(conn);
-	uint8_t events = head->events;
-	head->events = 0;
-	if (head->is_link) {
-		link_event(conn, events, now_us);
-		return;
-	}
-	if ((events & CONN_ACCEPTED) && !serve_accept(serve, conn, now_us))
-		return;
-	struct client *client = head->user;
-	if (client == NULL) { /* a migration's, or ended before it could be accepted */
-		if (events & CONN_END)
-			conn_release(conn, now_us);
-		return;
-	}
-	client->half_closed |= (events & CONN_PEER_DONE) != 0;
-	if ((events & CONN_WRITABLE) && client->session.output_buffered > 0)
-		client_drained(client);
-	if (events & CONN_READABLE)
-		serve_pump(serve, client);
-	if (client->reads_on && !client_check_unread(client))
-		serve_mark_end(serve, client, CLIENT_END_INPUT);
-	if ((events & CONN_END) && client->in_group)
-		serve_run_group(serve);
-	client->half_closed |= (events & CONN_END) != 0; /* a parked client's commands still run */
-	if ((events & CONN_END) && client->parking != PARK_WAITS)
-		serve_mark_end(serve, client, CLIENT_END_PEER);
-	else
-		serve_end_half_closed(serve, client);
 }
 
 void
@@ -91,20 +57,13 @@ serve_finish(struct serve *serve, uint64_t now_us)
 }
 
 static void
-go_on(struct serve *serve, struct client *client)
-{
-	serve_pump(serve, client);
-	serve_end_half_closed(serve, client);
-}
-
-static void
 try_again(struct serve *serve, struct client *client)
 {
-	bool was_put_off = client->parked_slot == LOCK_COUNT;
-	if (client->waiter != NULL)
-		serve_start_again(serve, client->waiter);
+	bool was_put_off = client->postponed != VERDICT_SLOT;
+	if (serve_is_starved(client) || server_is_busy(serve->of.server))
+		serve_retry_alone(serve, client);
 	else
-		go_on(serve, client);
+		serve_pump(serve, client);
 	if (was_put_off) /* the next client keeps its place if this one spends the share */
 		serve_run_group(serve);
 }
@@ -120,7 +79,7 @@ serve_backlog(struct serve *serve, uint64_t now_us)
 unsigned
 serve_begin_corks(struct serve *serve)
 {
-	return cork_begin_turn(serve, go_on);
+	return cork_begin_turn(serve, serve_pump);
 }
 
 unsigned
@@ -140,11 +99,16 @@ void
 serve_resume(struct serve *serve, uint64_t now_us)
 {
 	serve_follow_fences(serve);
-	if (queue_is_empty(serve, QUEUE_PAUSE))
+	if (!serve->has_paused || !pause_begin_retry(serve, now_us))
 		return;
 	cork_choose(serve);
-	if (serve_end_pause(serve, now_us, serve_start_again))
-		serve_acted(serve, now_us);
+	for (uint32_t left = serve->paused_count; left > 0 && serve->paused_count > 0; left--) {
+		struct client *client = TAILQ_FIRST(&serve->paused);
+		serve_unpark(serve, client);
+		serve_retry_alone(serve, client);
+	}
+	serve_acted(serve, now_us);
+	pause_end_retry(serve);
 }
 
 bool
@@ -165,8 +129,6 @@ serve_mail(struct serve *serve, const struct mail *mail)
 		serve_gather(serve, waiter);
 	else if (mail->kind == MAIL_CALLS)
 		serve_run_lent(serve, waiter);
-	else if (waiter->bounced)
-		serve_park(serve, waiter->client);
 	else
 		serve_deliver(serve, waiter);
 }
@@ -188,7 +150,6 @@ serve_settle(struct serve *serve, uint64_t now_us)
 	}
 	if (!queue_is_empty(serve, QUEUE_OUTCOME))
 		serve_answer_saves(serve);
-	serve_drop_left(serve);
 	serve_resume(serve, now_us);
 	if (!queue_is_empty(serve, QUEUE_BARRIER))
 		serve_refuse_acting(serve);
@@ -222,7 +183,7 @@ serve_next_at(const struct serve *serve)
 	if (!queue_is_empty(serve, QUEUE_OUTCOME) ||
 	    atomic_load_explicit(&server_group(server)->shutting_down, memory_order_relaxed))
 		at = sooner(at, server_now_us(server) + SERVE_POLL_US);
-	if (!queue_is_empty(serve, QUEUE_PAUSE))
+	if (serve->has_paused)
 		at = sooner(at, serve_pause_next_at(serve));
 	if (server_config(server)->client_output_soft != 0)
 		at = sooner(at, serve->limits_at_us);

@@ -4,9 +4,9 @@
  *         most commands           a group of <= CALL_GROUP_MAX calls, across connections:
  *                                 call_prefetch() for all, then call_lock() and call_execute() for
  *                                 each, in order
- *         its slot is busy        the client is parked, and parsed again later (park.c)
- *         it may have to wait     a waiter (route.c): for a key, the barrier, a pause,
- *                                 replicas, the control lcore, or a gather
+ *         it cannot run yet       the client is parked, and parsed again later (admit.h, park.c)
+ *         its reply comes later   a waiter (route.c): for a key, the barrier, replicas, the
+ *                                 control lcore, or a gather
  *
  * R1  A connection's commands run in the order they came, and its replies leave in that order.
  * R2  Arguments point into received bytes; those are released only after the group has run, or
@@ -51,7 +51,6 @@ TAILQ_HEAD(client_list, client);
 /* What the waiters in a queue wait for. */
 enum queue {
 	QUEUE_BARRIER,
-	QUEUE_PAUSE,    /* the end of a pause or of a MIGRATE of their keys, or their shard */
 	QUEUE_REPLICAS, /* WAIT */
 	QUEUE_OUTCOME,  /* of SAVE, SHUTDOWN or CONFIG SET */
 	QUEUE_SLOT,     /* they were blocked on keys, and need a busy slot to leave them */
@@ -89,8 +88,7 @@ struct serve {
 	bool defers_disk;   /* a later turn wakes the writer of the append-only file */
 	bool draining;      /* shutting down: no new clients, no more commands */
 	bool fetched;       /* the group's keys have been prefetched */
-	bool has_inline;    /* the group has an inline command, which cannot be parsed again */
-	bool met_busy_slot; /* that is why serve_admit() has just failed */
+	bool inside_script; /* clients are being served in the middle of a script (busy.c) */
 	bool has_backlog;   /* the last turn had no time for all parked clients */
 	bool sweep_is_due;  /* some session has to be closed; serve_settle() looks for it */
 	uint32_t count, source_count, args_used;
@@ -101,12 +99,12 @@ struct serve {
 	struct span args[SERVE_ARGS_MAX];
 	STAILQ_HEAD(, client) closing; /* clients that end when this turn's groups have run */
 	struct waiter_list queues[QUEUE_COUNT];
-	struct client_list parked; /* the longest waiting first */
-	uint32_t parked_count;
+	struct client_list parked, paused; /* park.c; the longest waiting first */
+	uint32_t parked_count, paused_count;
 	unsigned closed_by;         /* barrier.deadlines, when a command was last put off for it */
 	uint64_t closed_at_us;      /* when the first was put off for that deadline */
 	uint64_t parked_due_us;     /* when they are looked at again, at the latest */
-	bool some_left;             /* the client of a paused call may have left */
+	bool has_paused;            /* a call was paused since the paused ones were last tried */
 	uint32_t transfers_ended;   /* that of the group, when the paused calls were last tried */
 	uint64_t retry_at_us;       /* when to try those that wait for a MIGRATE; or UINT64_MAX */
 	uint64_t sync_state;        /* sync_wait_state() of those that wait for their shard; or 0 */

@@ -32,6 +32,8 @@ waiter_create(struct allocator *allocator, uint32_t args)
 void
 waiter_free(struct allocator *allocator, struct waiter *waiter)
 {
+	if (waiter->unquoted != NULL)
+		allocator->release(allocator, waiter->unquoted, waiter->unquoted_size);
 	allocator->release(allocator, waiter, size_of(waiter->args_size));
 }
 

@@ -13,7 +13,7 @@
  *     delivered, so nothing moves them.
  * Q2  The waiter has a copy of the session. serve_deliver() copies back what commands have changed.
  * Q3  A client that has disconnected or sent a FIN does not wait. Home sets left, and the call ends
- *     without a reply if it would have to wait for a key or for the end of a pause.
+ *     without a reply if it would have to wait for a key or for replicas.
  * Q4  Memory is freed by the lcore that allocated it: the waiter by home, and the parts of replies
  *     by the lcore that wrote them.
  * Replies up to WAITER_INLINE bytes are stored in the waiter itself and need no second mail.
@@ -48,13 +48,13 @@ struct waiter {
 	uint64_t sent_ticks;
 	uint32_t generation;   /* of the fences, when its reply was written (reply_fences.h F3) */
 	_Atomic bool left;     /* Q3; read by the lcore that has the call */
-	bool paused;           /* it waits for the end of a pause, not for a MIGRATE */
-	bool awaits_shard;     /* app/db/exec/sync_wait.h */
 	bool blocked;          /* it counts in blocked_clients of INFO */
 	bool unanswered;       /* it came back because of Q3 */
-	bool bounced;          /* it came back without having run, and has to be parked */
+	uint8_t postponed;     /* enum verdict: why it came back without having run */
 	bool gathers;          /* ROUTE_GATHER: it is on its way from member to member */
 	struct config *config; /* CONFIG REWRITE: a copy of home's configuration; else NULL */
+	void *unquoted;        /* it owns this copy of an inline command; or NULL */
+	size_t unquoted_size;
 	struct allocator *allocator;
 	struct remote_parts parts;
 	struct resp_writer writer;

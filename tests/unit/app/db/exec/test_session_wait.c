@@ -9,9 +9,9 @@ static const struct {
 	const char *next; /* a letter for each value, in its order; any may be followed by NONE */
 	bool blocked;     /* CLIENT LIST of redis-server 7.0.15 has b */
 } waits[] = {
-	{WAIT_NONE, "NCBKPR..SD", false},     {WAIT_CALL, "NCBKPR....", false},
-	{WAIT_BARRIER, "N...P...SD", false},  {WAIT_KEY, "N.........", true},
-	{WAIT_PAUSE, "NCBKPR....", true},     {WAIT_REPLICAS, "N.....UE..", true},
+	{WAIT_NONE, "NCBKPR..SD", false},     {WAIT_CALL, "N.........", false},
+	{WAIT_BARRIER, "N.......SD", false},  {WAIT_KEY, "N.........", true},
+	{WAIT_PAUSE, "N.........", true},     {WAIT_REPLICAS, "N.....UE..", true},
 	{WAIT_UNBLOCKED, "N.........", true}, {WAIT_UNBLOCKED_ERROR, "N.........", true},
 	{WAIT_SAVE, "N.........", false},     {WAIT_SHUTDOWN, "N.........", false},
 };

@@ -10,7 +10,7 @@ fake_node = static_library('fake_node', 'fake_conn.c', 'fake_node.c',
     resp_lib.extract_all_objects(recursive: false),
     ipc_lib.extract_objects('messages.c', 'part.c')],
   include_directories: root, override_options: quick, dependencies: [proto_dep, check], c_args: march)
-foreach name : ['fences', 'parking', 'requests', 'sync_wait', 'tracking', 'turns', 'waiting']
+foreach name : ['fences', 'leaving', 'parking', 'requests', 'sync_wait', 'tracking', 'turns', 'waiting']
   test('unit/serve_' + name,
     executable('test_serve_' + name, 'test_' + name + '.c', link_with: fake_node,
       override_options: quick, dependencies: [checked_cmd_dep, check], c_args: march),

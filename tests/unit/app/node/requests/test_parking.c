@@ -119,7 +119,6 @@ END_TEST
 
 START_TEST(a_killed_client_is_closed_while_its_slot_is_busy)
 {
-	/* A parked inline command is a waiter, and an array stays in the input. */
 	const char *const requests[] = {"*2\r\n$4\r\nINCR\r\n$4\r\nbusy\r\n", "INCR busy\r\n"};
 	for (unsigned i = 0; i < 2; i++) {
 		struct conn *conn = open_with_busy_slot();

@@ -1,6 +1,8 @@
 /* tests/unit/app/node/requests/test_sync_wait.c - commands that wait until a shard with
  * sync-replication serves again (app/db/exec/sync_wait.h). The test sets the flags by hand. */
+#include "app/db/exec/locks.h"
 #include "app/db/exec/sync_wait.h"
+#include "app/node/requests/admit.h"
 #include "tests/unit/app/node/requests/fake_node.h"
 #include "tests/unit/runner.h"
 
@@ -140,10 +142,16 @@ END_TEST
 START_TEST(a_flag_that_is_set_after_the_check_refuses_nothing)
 {
 	open_closed(0);
-	send_commands(two, "INCR k");
-	serve_ready(&node.lcores[2].serve, node.now_us);
+	struct serve *serve = &node.lcores[2].serve;
+	struct client *client = two->head.user;
+	const struct span argv[] = {SPAN("INCR"), SPAN("k")};
+	struct call call = {.session = &client->session, .argv = argv, .argc = 2};
+	call_identify(serve->of.server, &call);
+	ck_assert_int_eq(serve_admit(serve, client, &call), VERDICT_RUN);
 	set_closed(GROUP_NO_SYNC);
-	serve_finish(&node.lcores[2].serve, node.now_us);
+	call_execute(serve->of.server, &call, &client->writer);
+	server_unlock(serve->of.server);
+	ck_assert(client_flush(client));
 	run();
 	ck_assert_str_eq(peer_read(two), ":1\r\n");
 	close_with_nobody_blocked();

@@ -159,7 +159,6 @@ is_locked_out(struct session_fixture *t, const char *words)
 	ck_assert(call_lock(t->server, &t->call, false));
 	bool waits = call_writes_moving_key(t->server, &t->call);
 	server_unlock(t->server);
-	ck_assert(!waits || call_may_write_moving_key(t->server, &t->call));
 	return waits;
 }
 

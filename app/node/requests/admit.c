@@ -1,0 +1,161 @@
+/* app/node/requests/admit.c - the reasons why a call cannot run now, in their order. */
+#include "app/node/requests/admit.h"
+
+#include "app/db/config/notify_classes.h"
+#include "app/db/exec/locks.h"
+#include "app/db/exec/memory.h"
+#include "app/db/exec/sync_wait.h"
+#include "app/db/exec/transaction.h"
+#include "app/node/requests/pause.h"
+#include "proto/base/compiler.h"
+#include "proto/base/elapsed.h"
+
+#define PATIENCE_US 2000000 /* after so long a write evicts or copies what it needs itself */
+
+/* barrier.h A2. The time counts from the first command that the deadline has put off. */
+static NOINLINE bool
+stays_closed(const struct serve *serve)
+{
+	return atomic_load(&serve->of.barrier->deadlines) != serve->closed_by ||
+	       elapsed(serve->closed_at_us, server_now_us(serve->of.server)) <
+		       barrier_closed_us(serve->of.barrier);
+}
+
+ALWAYS_INLINE bool
+serve_must_yield(const struct serve *serve, const struct call *call)
+{
+	if (!call->admitted || command_is_short(call->command) || call->queues)
+		return false;
+	return (turn_is_full(serve->of.server) ||
+		(barrier_is_closed(serve->of.barrier, serve->of.self) && stays_closed(serve))) &&
+	       !(call->session->flags & (SESSION_REPLICA | SESSION_MIGRATION)) &&
+	       !server_is_busy(serve->of.server);
+}
+
+static bool
+is_patient(const struct serve *serve, const struct client *client)
+{
+	return client->postponed == VERDICT_RUN ||
+	       elapsed(client->parked_at_us, server_now_us(serve->of.server)) < PATIENCE_US;
+}
+
+static ALWAYS_INLINE bool
+is_behind(const struct serve *serve)
+{
+	return memory_is_behind(serve->of.server) || serve->messages.congested != 0 ||
+	       pubsub_is_congested(serve->of.server);
+}
+
+static NOINLINE bool
+waits_for_room(const struct serve *serve, const struct client *client, const struct call *call)
+{
+	struct server *server = serve->of.server;
+	if (call->queues)
+		return false;
+	unsigned flags = call_flags(call);
+	bool notifies = (flags & COMMAND_WRITE) && (server_config(server)->notify_classes &
+						    (NOTIFY_KEYSPACE | NOTIFY_KEYEVENT));
+	bool publishes = (flags & COMMAND_MAY_REPLICATE) && (flags & COMMAND_PUBSUB);
+	bool is_script =
+		(call->command->traits & TRAIT_RUNS_SCRIPT) && (flags & COMMAND_MAY_REPLICATE);
+	if ((notifies || publishes || is_script) && serve->messages.congested != 0)
+		return true;
+	if (!is_patient(serve, client))
+		return false;
+	if ((notifies || publishes) && pubsub_is_congested(server))
+		return true;
+	return ((flags & COMMAND_DENYOOM) || is_script) && memory_delays(server, call);
+}
+
+/* The long script may be another lcore's, and can end at any moment. A command that it would have
+ * refused must then wait for the script of this lcore. */
+static NOINLINE bool
+runs_inside_script(const struct call *call)
+{
+	return call->route == ROUTE_HERE &&
+	       (!call->admitted || (call_flags(call) & COMMAND_ALLOW_BUSY) != 0);
+}
+
+/* Returns whether the call may have to wait for a turn or for room. */
+static ALWAYS_INLINE bool
+is_paced(const struct call *call)
+{
+	return call->admitted &&
+	       ((call->command->flags & (COMMAND_WRITE | COMMAND_PUBSUB)) != 0 ||
+		!command_is_short(call->command)) &&
+	       call->route < ROUTE_BARRIER;
+}
+
+ALWAYS_INLINE enum verdict
+serve_judge(const struct serve *serve, const struct client *client, struct call *call)
+{
+	if (__builtin_expect(server_refuses_as_busy(serve->of.server, call), false))
+		return VERDICT_BUSY;
+	enum verdict paused = pause_verdict(serve, call);
+	if (paused != VERDICT_RUN)
+		return paused;
+	if (call_awaits_sync(serve->of.server, call))
+		return VERDICT_SHARD;
+	if (__builtin_expect(serve->inside_script, false))
+		return runs_inside_script(call) ? VERDICT_RUN : VERDICT_SCRIPT;
+	if (call->locks != 0 && serve_others_resume(serve) && call->route < ROUTE_BARRIER)
+		return VERDICT_TURN;
+	if (!is_paced(call))
+		return VERDICT_RUN;
+	if (serve_must_yield(serve, call))
+		return VERDICT_TURN;
+	return is_behind(serve) && waits_for_room(serve, client, call) ? VERDICT_ROOM : VERDICT_RUN;
+}
+
+/* Locks the call's slots, and checks what is known only then. In the middle of a script only WATCH
+ * needs a lock, which is released with the script's. */
+static ALWAYS_INLINE enum verdict
+take_keys(struct serve *serve, const struct client *client, const struct call *call)
+{
+	struct server *server = serve->of.server;
+	if (__builtin_expect(serve->inside_script, false))
+		return call_lock_also(server, call) ? VERDICT_RUN : VERDICT_SCRIPT;
+	pause_settle(serve);
+	if (keyspace_needs_locks(server_keys(server)) &&
+	    !call_lock(server, call, client->urgent_tries > 0))
+		return VERDICT_SLOT;
+	if (call_writes_moving_key(server, call))
+		return server_group(server)->held_slots != NULL ? VERDICT_HANDOVER
+								: VERDICT_MIGRATE;
+	if (call->admitted && call->command->string_end != NULL && call->route == ROUTE_HERE &&
+	    is_patient(serve, client) && memory_awaits_copy(server, call))
+		return VERDICT_ROOM;
+	return VERDICT_RUN;
+}
+
+/* Records what will show that the wait is over. */
+static NOINLINE void
+note_wait(struct serve *serve, struct call *call, enum verdict verdict)
+{
+	unsigned deadline = atomic_load(&serve->of.barrier->deadlines);
+	if (verdict >= VERDICT_MIGRATE) {
+		pause_note(serve, call, verdict);
+	} else if (verdict == VERDICT_TURN && deadline != serve->closed_by &&
+		   !turn_is_full(serve->of.server)) {
+		serve->closed_by = deadline;
+		serve->closed_at_us = server_now_us(serve->of.server);
+	}
+}
+
+ALWAYS_INLINE enum verdict
+serve_admit(struct serve *serve, struct client *client, struct call *call)
+{
+	enum verdict verdict = serve_judge(serve, client, call);
+	if (verdict == VERDICT_RUN &&
+	    (call->route < ROUTE_BARRIER || server_is_actor(serve->of.server)))
+		verdict = take_keys(serve, client, call);
+	if (__builtin_expect(verdict != VERDICT_RUN, false)) {
+		note_wait(serve, call, verdict);
+		return verdict;
+	}
+	if (call->admitted && !command_is_short(call->command) && call->route < ROUTE_BARRIER)
+		turn_note_long_call(serve->of.server);
+	client->postponed = VERDICT_RUN;
+	client->urgent_tries = 0;
+	return VERDICT_RUN;
+}
