@@ -47,8 +47,10 @@ config_take_ip(struct config *config, const char *value, char *error)
 			return config_bad(error, "expected an address with its prefix, e.g. "
 						 "10.77.0.2/24 or 2001:db8::2/64");
 		if (!address_is_unicast(own) || address_is_link_local(own))
-			return config_bad(error, "expected the address of a host: not a loopback, "
-						 "multicast or IPv6 link-local address");
+			return config_bad(
+				error,
+				"expected the address of a host: not a loopback, "
+				"multicast or IPv6 link-local address. For localhost, remove ip");
 		if (networks_have(&taken, address_family(own)))
 			return config_bad(error, "expected at most one IPv4 and one IPv6 address");
 		taken.of[address_family(own)].own = own;

@@ -193,7 +193,7 @@ refuse(const char *name, const struct bind_list *bind, struct networks *networks
 	if (rc < 0)
 		return rte_strerror(-rc);
 	if (!interface.is_ethernet)
-		return "it is not an Ethernet interface: choose another one";
+		return "it is not an Ethernet interface: choose another one, or remove interface";
 	return interface.is_up ? NULL : "it is down: bring it up with 'ip link set'";
 }
 

@@ -31,7 +31,6 @@ def readable_certificates(host):
     return certificates
 
 
-@pytest.mark.core
 def test_the_bare_command_serves_localhost_on_one_core_and_refuses_strangers(host):
     run("ip", "address", "add", OTHER_IP, "dev", "lo")
     one_core = ("taskset", "-c", max(os.sched_getaffinity(0)), host.program)
@@ -132,7 +131,6 @@ def replace(host, shard, kill):
     return replica[1]
 
 
-@pytest.mark.core
 def test_six_nodes_of_nobody_form_a_cluster_with_quick_failover():
     with Localhost() as host:
         for port in PORTS:

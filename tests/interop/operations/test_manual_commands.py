@@ -34,6 +34,7 @@ NOT_RUN = {
     "start/hardware-report.md": {"Reporting on your hardware": "test_report.py runs the tool"},
     "operate/dedicated-nic.md": {"Setting it up": "scripts/test-cards has PCI cards and hugepages"},
     "start/containers.md": {"Building the image": "test_image.py builds it with podman",
+                            "With XDP": "test_image.py starts a container with these rights",
                             "Running one container": "test_image.py runs it with podman",
                             "Kubernetes": "needs a kubelet", "With SR-IOV": "needs a kubelet and virtual functions"},
     "operate/shared-interface.md": {"Cores and memory": "needs five cores and 8 GB of hugepages"},
