@@ -41,8 +41,8 @@ static const char *const status_texts[NODES_FILE_STATUS_COUNT] = {
 	[NODES_FILE_OK] = "ok",
 	[NODES_FILE_EMPTY] = "the file is empty",
 	[NODES_FILE_CUT_SHORT] =
-		"the file is truncated: it does not end with currentEpoch and lastVoteEpoch",
-	[NODES_FILE_NO_NEWLINE] = "the last epoch may be truncated (if it is not, add a newline)",
+		"the file is truncated: no line has currentEpoch and lastVoteEpoch",
+	[NODES_FILE_NO_NEWLINE] = "the last line may be truncated (if it is not, add a newline)",
 	[NODES_FILE_BAD_LINE] = "a node needs eight fields",
 	[NODES_FILE_BAD_ID] = "invalid node ID",
 	[NODES_FILE_NODE_TWICE] = "duplicate node ID",
@@ -761,10 +761,10 @@ last_line(struct span text)
 }
 
 static bool
-ends_with_epochs(struct span text)
+is_epochs_line(struct span line)
 {
-	struct span rest = last_line(text), line, word;
-	if (!cut(&rest, "\n", &line) || !word_next(&line, &word) || !word_is(word, "vars"))
+	struct span word;
+	if (!word_next(&line, &word) || !word_is(word, "vars"))
 		return false;
 	unsigned found = 0;
 	while (word_next(&line, &word)) {
@@ -772,6 +772,26 @@ ends_with_epochs(struct span text)
 		found |= word_is(word, VAR_LAST_VOTE_EPOCH) ? 2u : 0u;
 	}
 	return found == 3;
+}
+
+static bool
+has_epochs(struct span text)
+{
+	for (struct span line; cut(&text, "\n", &line);)
+		if (is_epochs_line(line))
+			return true;
+	return false;
+}
+
+/* Only an operator appends a node's line, so it must not be dropped like a write that broke off. */
+static bool
+begins_with_node(struct span text)
+{
+	struct span word = {0};
+	struct node_id id;
+	while (word.len == 0 && text.len > 0)
+		word = field_next(&text, " \t\r\n");
+	return node_id_parse(word, &id);
 }
 
 static bool
@@ -809,9 +829,10 @@ static enum nodes_file_status
 take_complete(struct span *text)
 {
 	struct span whole = whole_lines(*text);
-	if (whole.len > 0 && ends_with_epochs(whole)) {
+	if (has_epochs(whole)) {
+		struct span rest = {whole.at + whole.len, text->len - whole.len};
 		*text = whole;
-		return NODES_FILE_OK;
+		return begins_with_node(rest) ? NODES_FILE_NO_NEWLINE : NODES_FILE_OK;
 	}
 	return memchr(text->at, '\0', text->len) != NULL ? NODES_FILE_CUT_SHORT
 							 : check_open_end(*text);

@@ -25,7 +25,7 @@
  *     not know are passed over.
  * F3  A text that was cut short at any byte is refused: the epochs stand at its end, and they must
  *     be there. The newline behind them may be missing, unless a digit could be missing too.
- *     Appended lines count if they are complete. Line ends at the end are what
+ *     Appended lines count if they are complete, also those of nodes. Line ends at the end are what
  *     Redis 7.0 leaves when it is stopped between write and truncate; zeros, and what follows them,
  *     are what a power failure leaves of bytes that were not synced. Both are passed over.
  * F4  What is written is the decided state (view.h, live), so it is durable once this text is.
@@ -36,8 +36,8 @@
 enum nodes_file_status {
 	NODES_FILE_OK,
 	NODES_FILE_EMPTY,      /* nothing there: a new node */
-	NODES_FILE_CUT_SHORT,  /* no whole line of epochs at the end */
-	NODES_FILE_NO_NEWLINE, /* the text ends in lastVoteEpoch, which could have more digits */
+	NODES_FILE_CUT_SHORT,  /* no whole line of epochs */
+	NODES_FILE_NO_NEWLINE, /* the text ends in an epoch or a node's line that could be longer */
 	NODES_FILE_BAD_LINE,   /* fewer than eight fields */
 	NODES_FILE_BAD_ID,
 	NODES_FILE_NODE_TWICE,

@@ -627,6 +627,24 @@ START_TEST(the_last_newline_may_be_missing)
 }
 END_TEST
 
+START_TEST(lines_may_follow_the_epochs)
+{
+	static const char *const texts[] = {
+		VARS ME "\n" B40 " 1.2.3.4:7001@17001 master - 0 0 2 connected 9\n",
+		ME "\n" VARS B40 " 1.2.3.4:7001@17001 master - 0 0 2 connected 9\n",
+		ME "\n" B40 " 1.2.3.4:7001@17001 master - 0 0 2 connected 9\n" VARS
+		   "vars other 1\n",
+	};
+	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+		struct cluster *c = view_new(NODES_MAX, &config);
+		read_ok(c, span_of(texts[i]));
+		ck_assert_uint_eq(c->owner[9], 1);
+		ck_assert_uint_eq(c->live.last_vote_epoch, 7);
+		free(c);
+	}
+}
+END_TEST
+
 START_TEST(a_changed_byte_never_asserts)
 {
 	static const char bytes[] = {'\0', '\n', ' ', ',', '-', '9', '\xff'};
@@ -658,7 +676,8 @@ static const struct {
 	{"", NODES_FILE_EMPTY, 0},
 	{"\n\n", NODES_FILE_EMPTY, 0},
 	{ME "\n", NODES_FILE_CUT_SHORT, 0},
-	{VARS ME "\n", NODES_FILE_CUT_SHORT, 0},
+	{ME "\n" VARS "\n" B40 " 1.2.3.4:7001@17001 master - 0 0 2 connected 9",
+	 NODES_FILE_NO_NEWLINE, 0},
 	{ME "\nvars currentEpoch 9\n", NODES_FILE_CUT_SHORT, 0},
 	{ME "\nvars currentEpoch 70 lastVoteEpoch 7", NODES_FILE_NO_NEWLINE, 0},
 	{ME "\nvars currentEpoch 9 lastVoteEpoch\n", NODES_FILE_BAD_VARS, 2},
@@ -788,8 +807,9 @@ main(void)
 		every_slot_owned_alone_survives, the_greatest_epoch_lifts_the_current_one,
 		a_replica_without_a_shard_id_takes_its_primarys, old_forms_and_padding_are_read,
 		the_port_of_a_node_is_that_of_the_transport_of_our_bus,
-		whole_lines_behind_the_text_count, a_file_cut_short_anywhere_is_refused,
-		the_last_newline_may_be_missing, a_changed_byte_never_asserts,
-		each_damage_has_its_word_and_line, more_nodes_than_places_are_refused,
-		the_longest_text_has_room_in_what_is_set_aside, every_status_has_words);
+		whole_lines_behind_the_text_count, lines_may_follow_the_epochs,
+		a_file_cut_short_anywhere_is_refused, the_last_newline_may_be_missing,
+		a_changed_byte_never_asserts, each_damage_has_its_word_and_line,
+		more_nodes_than_places_are_refused, the_longest_text_has_room_in_what_is_set_aside,
+		every_status_has_words);
 }
