@@ -65,9 +65,10 @@ put_user(struct setup *s, struct acl_user *user)
 	acl_user_free(s->context.allocator, unused);
 }
 
-/* A rule is shown only if it is certain not to be a password with a typing error. */
+/* A rule is shown only if it is certain not to be a password with a typing error. Any other
+ * is named by its position. */
 static void
-report_rule(struct setup *s, const struct acl_rules *rules)
+report_rule(struct setup *s, const struct acl_rules *rules, unsigned position)
 {
 	const char *why = acl_error_text(rules->error);
 	struct span name = rules->user->name;
@@ -75,7 +76,8 @@ report_rule(struct setup *s, const struct acl_rules *rules)
 		report(s, "Error in user declaration '%.*s', rule '%.*s': %s", SHOWN(name),
 		       SHOWN(rules->rule), why);
 	else
-		report(s, "Error in user declaration '%.*s': %s", SHOWN(name), why);
+		report(s, "Error in user declaration '%.*s', word %u after the name: %s",
+		       SHOWN(name), position, why);
 }
 
 /* Defines a user from its rules, which next_word() takes from words. */
@@ -91,10 +93,11 @@ define_user(struct setup *s, struct span name, struct span words,
 	struct acl_user *user = acl_new_user(&s->context, name);
 	if (user != NULL) {
 		acl_rules_begin(&rules, &s->context, user);
-		while (words.len > 0)
+		unsigned position = 0;
+		for (; words.len > 0 && rules.error == ACL_OK; position++)
 			acl_rules_add(&rules, next_word(&words));
 		if (acl_rules_end(&rules) != ACL_OK)
-			report_rule(s, &rules);
+			report_rule(s, &rules, position);
 		acl_rules_free(&rules);
 	}
 	put_user(s, user);

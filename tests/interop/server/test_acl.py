@@ -242,10 +242,11 @@ def test_protected_mode_asks_whether_the_default_user_has_a_password(tmp_path):
 
 
 def test_check_names_each_bad_user_and_rename_but_no_password(tmp_path):
-    status, output = check(tmp_path, "user a +nosuch\nuser b db=-1\nuser b\nuser c hunter2\n"
+    status, output = check(tmp_path, "user a +nosuch\nuser b db=-1\nuser b\nuser c on hunter2 +get\n"
                            "rename-command nosuch x\nrename-command get set")
     expected = ("conf:3: Error in user declaration 'a', rule '+nosuch'", "ID is out of range",
-                "conf:5: Duplicate user", "conf:6: ", "conf:7: No such command", "already exists")
+                "conf:5: Duplicate user", "conf:6: Error in user declaration 'c', word 2 after the name",
+                "conf:7: No such command", "already exists")
     assert status == 1 and [text for text in expected if text not in output] == []
     assert "hunter2" not in output
     status, output = check(tmp_path, "aclfile absent.acl\nuser a")

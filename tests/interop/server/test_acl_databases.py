@@ -71,6 +71,8 @@ def test_rules_are_shown_and_refused_as_in_valkey(tmp_path):
         assert listed(node) == [line.replace(b" alldbs", b"") for line in listed(peer)]
         assert node.call("ACL", "GETUSER", "default")[:12:2] == [
             b"flags", b"passwords", b"commands", b"keys", b"channels", b"selectors"]
+        node.call("ACL", "SETUSER", "anywhere", "(+get ~a)")  # its selector is shown as by Redis
+        assert as_map(node.call("ACL", "GETUSER", "anywhere"))[b"selectors"] == [[b"commands", b"-@all +get", b"keys", b"~a", b"channels", b""]]
 
 
 def test_every_command_needs_the_databases_that_it_needs_in_valkey(tmp_path):

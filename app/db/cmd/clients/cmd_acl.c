@@ -102,6 +102,10 @@ acl_getuser(struct server *server, struct call *call, struct resp_writer *w)
 		passwords++;
 	for (const struct acl_selector *s = user->root.next; s != NULL; s = s->next)
 		selectors++;
+	/* Clients of Redis expect three fields in a selector, so the fourth needs a reason. */
+	bool limits_databases = false;
+	for (const struct acl_selector *s = &user->root; s != NULL; s = s->next)
+		limits_databases |= s->limits_databases;
 	resp_map(w, 7);
 	resp_bulk_text(w, "flags");
 	resp_set(w, user->nopass ? 2 : 1);
@@ -116,9 +120,10 @@ acl_getuser(struct server *server, struct call *call, struct resp_writer *w)
 	resp_bulk_text(w, "selectors");
 	resp_array(w, selectors);
 	for (const struct acl_selector *s = user->root.next; s != NULL; s = s->next) {
-		resp_map(w, 4);
+		resp_map(w, limits_databases ? 4 : 3);
 		reply_selector(server, s, w);
-		reply_databases(server, s, w);
+		if (limits_databases)
+			reply_databases(server, s, w);
 	}
 	reply_databases(server, &user->root, w);
 }
