@@ -260,6 +260,7 @@ EXCEPTIONS: dict[bytes, Optional[Exempt]] = {
     b"client help": kind_only,
     b"command help": kind_only,
     b"function dump": kind_only,  # they are not compressed here
+    b"debug help": kind_only,
     b"function help": kind_only,
     b"function list": kind_only,  # in no order
     b"script help": kind_only,

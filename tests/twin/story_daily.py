@@ -56,7 +56,7 @@ def a_standstill_holds_no_old_writes(x, a, _b, _c):
 def readers_of_a_replica_see_every_type(a, x, _b, _c):
     """Reads of all kinds at X give what A gives; writes are sent to A."""
     keys = {kind: a.key(kind) for kind in ("text", "list", "set", "sorted", "hash")}
-    a.pipeline([("SET", keys["text"], "hello"), ("RPUSH", keys["list"], *range(300)), ("SADD", keys["set"], *range(600)),
+    a.pipeline([("SET", keys["text"], "hello"), ("RPUSH", keys["list"], *range(4000)), ("SADD", keys["set"], *range(600)),
                 ("ZADD", keys["sorted"], 1.5, "a", "-inf", "b", 3, "c"), ("HSET", keys["hash"], "f", "v" * 50, "g", 2)])
     reads = [("GETRANGE", keys["text"], 1, 3), ("LRANGE", keys["list"], -5, -1), ("LPOS", keys["list"], 250), ("SMISMEMBER", keys["set"], 5, 700),
              ("ZRANGE", keys["sorted"], 0, -1, "WITHSCORES"), ("ZRANGEBYSCORE", keys["sorted"], "(1", "+inf"), ("HGETALL", keys["hash"]),

@@ -87,10 +87,14 @@ RACES = {
                       "ten times the margin to maxmemory"),),
 }
 
+OLD_NAMES = "a listpack of a list or set has its name in Redis 7.0"
+OLD_ENCODINGS = dict.fromkeys(("keyspace", "scan", "sort", "type/list", "type/set"),
+                              (Edit("assert_encoding", "::pollis::assert_old_encoding", OLD_NAMES),))
+
 
 def command_file(name: str, standalone: bool = False) -> TestFile:
     return TestFile(f"unit/{name}", memory_mb=1024, standalone=standalone,
-                    edits=RACES.get(name, ()))
+                    edits=RACES.get(name, ()), stand_ins=OLD_ENCODINGS.get(name, ()))
 
 
 COMMANDS = [command_file(name) for name in """
@@ -220,7 +224,8 @@ AOF = [
              "repaired (Redis ships it disabled)"),
         Edit(r"assert_equal 20000 .*", r'test "the counter is right in run [incr ::runs]" '
              r"{wait_done_loading $client; \g<0>}", "its assertions count as tests"))),
-    TestFile("unit/aofrw", 60, memory_mb=1024),
+    TestFile("unit/aofrw", 60, memory_mb=1024,
+             stand_ins=(Edit("r object encoding", "::pollis::old_encoding", OLD_NAMES),)),
 ]
 
 VALKEY_CLUSTER = [

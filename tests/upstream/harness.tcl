@@ -44,3 +44,14 @@ proc ::pollis::read_replicated {s} {
     }
     return $command
 }
+
+# Redis 7.0 has no listpacks for lists and sets. The node reports them, as later versions do.
+proc ::pollis::old_encoding {key} {
+    set encoding [r object encoding $key]
+    if {$encoding ne "listpack"} {return $encoding}
+    switch [r type $key] list {return quicklist} set {return hashtable} default {return listpack}
+}
+
+proc ::pollis::assert_old_encoding {expected key} {
+    assert_match $expected [::pollis::old_encoding $key]
+}

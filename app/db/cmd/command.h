@@ -32,4 +32,5 @@ bool take_scan_options(const struct call *call, uint32_t first, struct scan_opti
  * memory it replies and returns false. */
 bool put_copy(struct server *server, struct span name, const struct entry *e, bool moves,
 	      struct resp_writer *w);
-const char *entry_encoding_name(const struct entry *e); /* as OBJECT ENCODING tells it */
+/* Returns the reply of OBJECT ENCODING. */
+const char *entry_encoding_name(const struct server *server, const struct entry *e);

@@ -366,7 +366,7 @@ const struct directive config_table[] = {
 	DIRECTIVE("set-max-listpack-value", MEMORY(0, "64"), READ(set_max_listpack_value)),
 	DIRECTIVE("hll-sparse-max-bytes", MEMORY(0, "3000"), READ(hll_sparse_max_bytes)),
 	DIRECTIVE("list-max-listpack-size", ALIAS("list-max-ziplist-size"),
-		  NUMBER(INT_MIN, INT_MAX, "-2"), ANY("the size of a list's nodes is fixed")),
+		  NUMBER(INT_MIN, INT_MAX, "-2"), READ(list_max_listpack_size)),
 	DIRECTIVE("list-compress-depth", NUMBER(0, INT_MAX, "0"),
 		  ONLY("0", "list compression is not supported: use list-compress-depth 0")),
 	DIRECTIVE("stream-node-max-bytes", MEMORY(0, "4096"), READ(stream_node_max_bytes)),

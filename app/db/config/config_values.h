@@ -119,7 +119,8 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	bool replica_ignore_maxmemory;
 	uint32_t hash_max_listpack_entries, zset_max_listpack_entries, set_max_intset_entries;
 	uint64_t hash_max_listpack_value, zset_max_listpack_value;
-	uint64_t set_max_listpack_entries, set_max_listpack_value; /* only for files */
+	uint64_t set_max_listpack_entries, set_max_listpack_value; /* files and OBJECT ENCODING */
+	int64_t list_max_listpack_size;                            /* only OBJECT ENCODING */
 	bool rdb_set_listpacks;
 	uint64_t hll_sparse_max_bytes;
 	uint64_t stream_node_max_bytes, stream_node_max_entries; /* 0: no limit */

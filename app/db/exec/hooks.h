@@ -123,7 +123,7 @@ struct replication_hooks {
 	void *owner; /* struct repl_lcore */
 	/* Runs a command of replication, such as PSYNC, REPLCONF, WAIT or ROLE. */
 	void (*replicate)(void *owner, struct call *call, struct resp_writer *w);
-	void (*forget_syncs)(void *owner); /* CONFIG RESETSTAT, inside a barrier */
+	void (*reset_stats)(void *owner); /* CONFIG RESETSTAT, inside a barrier */
 	/* CLIENT KILL has hit a replica of this server. It no longer counts from here on. */
 	void (*replica_killed)(void *owner, struct session *session);
 };

@@ -1,5 +1,6 @@
 /* app/db/exec/subcommand.c - runs the subcommand that a call names, and writes HELP and the errors
  * for bad ones. */
+#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -75,13 +76,14 @@ call_name(const struct call *call)
 }
 
 #define COMMAND_UPPER_MAX 32
+#define HELP_LINE_MAX     1024
 
 static void
-name_in_capitals(const struct call *call, char upper[COMMAND_UPPER_MAX])
+name_in_capitals(const char *name, char upper[COMMAND_UPPER_MAX])
 {
 	size_t n = 0;
-	for (const char *p = call->command->name; *p != '\0' && n + 1 < COMMAND_UPPER_MAX; p++)
-		upper[n++] = (char)(*p & ~0x20);
+	for (const char *p = name; *p != '\0' && n + 1 < COMMAND_UPPER_MAX; p++)
+		upper[n++] = (char)toupper((unsigned char)*p);
 	upper[n] = '\0';
 }
 
@@ -90,7 +92,7 @@ static void
 reply_try_help(struct resp_writer *w, const struct call *call, const char *what)
 {
 	char upper[COMMAND_UPPER_MAX];
-	name_in_capitals(call, upper);
+	name_in_capitals(call->command->name, upper);
 	int shown = call->argv[1].len < 128 ? (int)call->argv[1].len : 128;
 	resp_errorf(w, "ERR %s '%.*s'. Try %s HELP.", what, shown, (const char *)call->argv[1].at,
 		    upper);
@@ -108,19 +110,60 @@ reply_subcommand_syntax(struct resp_writer *w, struct call *call)
 	reply_try_help(w, call, "unknown subcommand or wrong number of arguments for");
 }
 
+static void
+append(char line[HELP_LINE_MAX], const char *text, size_t len)
+{
+	size_t used = strlen(line);
+	snprintf(line + used, HELP_LINE_MAX - used, "%.*s", (int)len, text);
+}
+
+/* Appends a syntax (command_list.h) as Redis does: "DB:id/integer" becomes "DB <id>". */
+static void
+append_syntax(char line[HELP_LINE_MAX], const char *at)
+{
+	while (*at != '\0') {
+		size_t len = 1 + strcspn(at + 1, " |()[]:/.,");
+		if (islower((unsigned char)*at)) {
+			append(line, "<", 1);
+			append(line, at, len);
+			append(line, ">", 1);
+		} else if (*at == ',' || *at == '.') {
+			len = strspn(at, ",.");
+			append(line, " ...", 4);
+		} else if (*at != '/') {
+			len = 1;
+			append(line, *at == ':' ? " " : at, len);
+		}
+		at += len;
+	}
+}
+
+static void
+reply_usage(const struct subcommand *sub, struct resp_writer *w)
+{
+	char line[HELP_LINE_MAX];
+	name_in_capitals(own_name(sub), line);
+	if (sub->syntax != NULL) {
+		append(line, " ", 1);
+		append_syntax(line, sub->syntax);
+	}
+	resp_simple(w, line);
+	snprintf(line, sizeof(line), "    %s.", sub->summary);
+	resp_simple(w, line);
+}
+
 void
 reply_subcommand_help(struct server *server, struct call *call, struct resp_writer *w)
 {
 	const struct command *c = call->command;
-	char line[96], upper[COMMAND_UPPER_MAX];
+	char line[HELP_LINE_MAX], upper[COMMAND_UPPER_MAX];
 	(void)server;
-	name_in_capitals(call, upper);
-	resp_array(w, c->subcommand_count);
+	name_in_capitals(c->name, upper);
+	resp_array(w, 1 + 2 * (size_t)c->subcommand_count);
 	snprintf(line, sizeof(line), "%s <subcommand> [<argument> ...]. Subcommands are:", upper);
 	resp_simple(w, line);
 	for (unsigned i = 0; i < c->subcommand_count; i++)
-		if (strcmp(own_name(&c->subcommands[i]), "help") != 0)
-			resp_simple(w, own_name(&c->subcommands[i]));
+		reply_usage(&c->subcommands[i], w);
 }
 
 void

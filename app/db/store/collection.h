@@ -14,9 +14,9 @@
  * L1  A key never has an empty collection: the caller that removes the last item deletes the key.
  *     Only a stream may be empty.
  * L2  If there is no memory nothing has changed.
- * L3  OBJECT ENCODING follows Redis's limits and never goes back to a smaller one. It determines
+ * L3  The encoding follows Redis's limits and never goes back to a smaller one. It determines
  *     the form in memory, except that linear search ends at SMALL_MAX, whatever the limits are. A
- *     set of strings is always a "hashtable", as in Redis 7.0, but a small one has the small form.
+ *     set of strings is always ENCODING_HASHTABLE, but a small one has the small form.
  * L4  A complete scan with collection_scan() visits every item that exists all the time exactly
  *     once.
  */

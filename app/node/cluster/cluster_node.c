@@ -154,6 +154,7 @@ step(struct cluster_node *node, const struct cluster_event *event)
 		event = &tick;
 	}
 	counter_raise(&node->counters.longest_beat_gap_ms, node->cluster->detector.longest_gap_ms);
+	node->cluster->detector.longest_gap_ms = 0; /* or it would come back after a reset */
 	counter_raise(&node->counters.longest_step_us, clock_now_us(node->of.clock) - started);
 }
 
@@ -927,4 +928,14 @@ cluster_node_info(const struct cluster_node *node, struct text *t)
 		line(t, "bus_frames_", bus_status_name((enum bus_status)i), &b->frames[i]);
 	for (unsigned i = 0; i < BUS_END_COUNT; i++)
 		line(t, "bus_end_", bus_end_name((enum bus_end)i), &b->ended[i]);
+}
+
+/* If the control lcore raises one at the same moment, it stores a new time, never the old one. */
+void
+cluster_node_forget_longest(struct cluster_node *node)
+{
+	atomic_store(&node->counters.longest_step_us, 0);
+	atomic_store(&node->counters.longest_turn_us, 0);
+	atomic_store(&node->counters.longest_stall_us, 0);
+	atomic_store(&node->counters.longest_beat_gap_ms, 0);
 }

@@ -186,3 +186,5 @@ uint64_t cluster_node_links(const struct cluster_node *node);
 uint64_t cluster_node_links_memory(const struct cluster_node *node);
 /* Appends the lines of INFO cluster. Any lcore may call it. */
 void cluster_node_info(const struct cluster_node *node, struct text *t);
+/* Resets the longest times that INFO shows. Any lcore may call it. */
+void cluster_node_forget_longest(struct cluster_node *node);

@@ -150,9 +150,22 @@ saved_at_s(const void *persist_lcore)
 }
 
 static void
-forget_syncs(void *repl_lcore)
+forget_longest_times(const struct local_node *node, unsigned lcores)
 {
-	const struct repl_lcore *l = repl_lcore;
+	for (unsigned i = 0; i < lcores; i++) {
+		atomic_store(&node->data[i]->counters.longest_turn_cycles, 0);
+		atomic_store(&node->data[i]->counters.longest_standstill_cycles, 0);
+	}
+	if (node->cluster != NULL)
+		cluster_node_forget_longest(node->cluster);
+}
+
+static void
+reset_stats(void *repl_lcore)
+{
+	struct repl_lcore *l = repl_lcore;
+	const struct data_lcore *d = container_of(l, struct data_lcore, repl);
+	forget_longest_times(d->node, d->lcores);
 	repl_forget_syncs(l->node);
 	l->node->persist->file.saves = 0;
 	aof_reset_stats(l->node->persist);
@@ -262,7 +275,7 @@ hooks_of(struct data_lcore *d)
 			  .open_reply = serve_open_reply},
 		.repl = {.owner = &d->repl,
 			 .replicate = call_replication,
-			 .forget_syncs = forget_syncs,
+			 .reset_stats = reset_stats,
 			 .replica_killed = replica_killed},
 		.persist = {.owner = &d->persist,
 			    .save = save_file,

@@ -184,7 +184,7 @@ def memory_subcommands(r):
     check(stats["peak.allocated"] >= stats["total.allocated"], "the peak is below")
     check(r.execute_command("MEMORY", "DOCTOR") and r.execute_command("MEMORY", "MALLOC-STATS"), "texts")
     check(r.memory_purge(), "MEMORY PURGE")
-    check(b"usage" in b" ".join(r.execute_command("MEMORY", "HELP")), "MEMORY HELP")
+    check(b"USAGE" in b" ".join(r.execute_command("MEMORY", "HELP")), "MEMORY HELP")
     info = r.info("memory")
     check(info["used_memory_peak"] >= info["used_memory"] > 0 and info["mem_fragmentation_ratio"] >= 1, f"INFO says {info}")
 

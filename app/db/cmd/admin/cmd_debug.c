@@ -255,8 +255,8 @@ debug_object(struct server *server, struct call *call, struct resp_writer *w)
 	snprintf(text, sizeof(text),
 		 "Value at:%p refcount:1 encoding:%s serializedlength:%zu lru:%u "
 		 "lru_seconds_idle:%llu",
-		 (const void *)e, entry_encoding_name(e), payload->len - DUMP_FRAME_SIZE, e->access,
-		 idle_s);
+		 (const void *)e, entry_encoding_name(server, e), payload->len - DUMP_FRAME_SIZE,
+		 e->access, idle_s);
 	blob_release(server->data, payload);
 	resp_simple(w, text);
 }
@@ -592,6 +592,69 @@ debug_is_about_bus(const struct call *call)
 			      "disable-cluster-random-ping");
 }
 
+static const char *const help_lines[] = {
+	"DEBUG <subcommand> [<argument> ...]. Subcommands are:",
+	"AOF-FLUSH-SLEEP <microseconds>",
+	"    Delays each write to the append-only file.",
+	"CLOSE-CLUSTER-LINK-ON-PACKET-DROP (0|1)",
+	"    Closes the link of a bus message that the filter drops.",
+	"CLUSTERLINK KILL (TO|FROM|ALL) (<node-id>|ALL)",
+	"    Closes links of the cluster bus.",
+	"CRASH-AND-RECOVER [<milliseconds>]",
+	"    Restarts the node without saving.",
+	"DIGEST",
+	"    Returns a digest of all data.",
+	"DIGEST-VALUE [<key> ...]",
+	"    Returns a digest of each value.",
+	"DISABLE-CLUSTER-RANDOM-PING (0|1)",
+	"    Stops the pings to random nodes.",
+	"DISABLE-CLUSTER-RECONNECTION (0|1)",
+	"    Stops opening links of the cluster bus.",
+	"DROP-CLUSTER-PACKET-FILTER <type>",
+	"    Drops bus messages of this type, or none with -1.",
+	"HELP",
+	"    Lists the subcommands.",
+	"LOADAOF",
+	"    Loads the append-only file again.",
+	"LOG <message>",
+	"    Writes a line to the log.",
+	"OBJECT <key>",
+	"    Describes how a value is stored.",
+	"PAUSE-CRON (0|1)",
+	"    Stops periodic work.",
+	"POPULATE <count> [<prefix> [<size>]]",
+	"    Creates string keys.",
+	"PROTOCOL <type>",
+	"    Returns a sample of a reply type.",
+	"QUICKLIST-PACKED-THRESHOLD <size>",
+	"    Has no effect.",
+	"RELOAD [<option> ...]",
+	"    Saves the RDB file, and loads it again.",
+	"REPLICATE <argument> ...",
+	"    Sends a command to the replicas without running it.",
+	"RESTART [<milliseconds>]",
+	"    Shuts the node down, and starts it again.",
+	"SET-ACTIVE-EXPIRE (0|1)",
+	"    Turns the search for expired keys off or on.",
+	"SET-DISABLE-DENY-SCRIPTS (0|1)",
+	"    Lets scripts call commands that are denied to them.",
+	"SLEEP <seconds>",
+	"    Stops this connection's data lcore.",
+};
+
+static void
+debug_other(struct server *server, struct call *call, struct resp_writer *w)
+{
+	const size_t count = sizeof(help_lines) / sizeof(help_lines[0]);
+	if (span_is(call->argv[1], "help") && call->argc == 2) {
+		resp_array(w, count);
+		for (size_t i = 0; i < count; i++)
+			resp_simple(w, help_lines[i]);
+	} else if (!debug_value(server, call, w)) {
+		reply_subcommand_syntax(w, call);
+	}
+}
+
 static void
 cmd_debug(struct server *server, struct call *call, struct resp_writer *w)
 {
@@ -627,8 +690,8 @@ cmd_debug(struct server *server, struct call *call, struct resp_writer *w)
 		debug_restart(server, call, w);
 	} else if (debug_is_about_bus(call)) {
 		debug_bus(server, call, w);
-	} else if (!debug_value(server, call, w)) {
-		reply_subcommand_syntax(w, call);
+	} else {
+		debug_other(server, call, w);
 	}
 }
 

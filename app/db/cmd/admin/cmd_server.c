@@ -270,8 +270,8 @@ config_resetstat(struct server *server, struct call *call, struct resp_writer *w
 	(void)call;
 	for (unsigned i = 0; i < server->group->count; i++)
 		forget_statistics(server->group->members[i]);
-	if (server->hooks.repl.forget_syncs != NULL)
-		server->hooks.repl.forget_syncs(server->hooks.repl.owner);
+	if (server->hooks.repl.reset_stats != NULL)
+		server->hooks.repl.reset_stats(server->hooks.repl.owner);
 	resp_simple(w, "OK");
 }
 

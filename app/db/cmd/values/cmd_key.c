@@ -10,6 +10,7 @@
 #include "app/db/store/blob.h"
 #include "proto/base/number.h"
 #include "proto/rdb/dump.h"
+#include "proto/rdb/listpack.h"
 #include "proto/rdb/reader.h"
 
 #define EMBEDDED_MAX       44u   /* longest string that Redis keeps within its object */
@@ -103,12 +104,56 @@ is_integer(struct span value)
 	return number_parse(value.at, value.len, &number);
 }
 
-/* A string's encoding is derived from its value; Redis reports how it happens to be stored. */
+/* A negative limit selects a size from 4 KB to 64 KB. Any other is a number of elements, which must
+ * also fit in 8 KB. */
+static bool
+list_fits_listpack(const struct tree *list, int64_t limit)
+{
+	struct tree_cursor at;
+	int64_t level = limit >= 0 ? 2 : limit < -5 ? 5 : -limit;
+	size_t size = LISTPACK_HEAD_SIZE + 1, size_max = (size_t)2048 << level;
+	if (limit >= 0 && list->count > 1 && list->count > (uint64_t)limit)
+		return false;
+	for (tree_seek(list, 0, &at); !tree_at_end(&at) && size <= size_max; tree_next(&at))
+		size += listpack_put(NULL, tree_item(&at).name);
+	return size <= size_max;
+}
+
+/* In Redis, an intset that outgrows its limit becomes a hash table. */
+static bool
+set_fits_listpack(const struct tree *set, const struct config *config)
+{
+	struct tree_cursor at;
+	bool only_integers = true;
+	if (set->count > config->set_max_listpack_entries)
+		return false;
+	for (tree_seek(set, 0, &at); !tree_at_end(&at); tree_next(&at)) {
+		struct span member = tree_item(&at).name;
+		if (member.len > config->set_max_listpack_value)
+			return false;
+		only_integers &= is_integer(member);
+	}
+	return !only_integers || set->count <= config->set_max_intset_entries;
+}
+
+static enum encoding
+shown_encoding(const struct collection *c, const struct config *config)
+{
+	if (c->type == VALUE_LIST && list_fits_listpack(&c->items, config->list_max_listpack_size))
+		return ENCODING_LISTPACK;
+	if (c->type == VALUE_SET && c->encoding == ENCODING_HASHTABLE &&
+	    set_fits_listpack(&c->items, config))
+		return ENCODING_LISTPACK;
+	return c->encoding;
+}
+
+/* The encoding of a string, list or set is derived from its value; Redis reports how it happens
+ * to be stored. */
 const char *
-entry_encoding_name(const struct entry *e)
+entry_encoding_name(const struct server *server, const struct entry *e)
 {
 	if (e->type != VALUE_STRING)
-		return encoding_name(entry_collection(e)->encoding);
+		return encoding_name(shown_encoding(entry_collection(e), &server->config));
 	if (is_integer(entry_value(e)))
 		return "int";
 	return entry_value(e).len <= EMBEDDED_MAX ? "embstr" : "raw";
@@ -131,7 +176,7 @@ object_encoding(struct server *server, struct call *call, struct resp_writer *w)
 	if (e == NULL)
 		resp_null(w);
 	else
-		resp_bulk_text(w, entry_encoding_name(e));
+		resp_bulk_text(w, entry_encoding_name(server, e));
 }
 
 static void
