@@ -3,9 +3,9 @@
  *     magic and version | aux ... | [select db | [resize]
  *         | { [expire] [idle or freq] type key value } ... ] ... | end | crc64
  *
- * Redis writes REDIS0010 (7.0), 0011 (7.2; Valkey to 8.1), 0012 (7.4), 0013 (8.6) and 0014 (8.8).
- * Valkey 9 writes VALKEY080, in which some numbers mean other things than in Redis since 7.4. So
- * types and opcodes belong to a dialect. Redis: src/rdb.h, rdbLoadRioWithLoadingCtx().
+ * Redis writes REDIS0010 (7.0), 0011 (7.2; Valkey to 8.1), 0012 (7.4), 0013 (8.6), 0014 (8.8) and
+ * 0015 (8.10). Valkey 9 writes VALKEY080, in which some numbers mean other things than in Redis
+ * since 7.4. So types and opcodes belong to a dialect. Redis: rdbLoadRioWithLoadingCtx().
  */
 #pragma once
 #include <stdbool.h>
@@ -24,12 +24,13 @@ enum rdb_version {
 	RDB_VERSION_VALKEY = 80, /* adds hash field TTLs, for Valkey 9 and later */
 };
 
-#define RDB_VERSION_REDIS_MAX 14u
+#define RDB_VERSION_REDIS_MAX 15u
 #define RDB_VERSION_CHECKSUM  5u /* files of older versions end without a checksum */
 #define RDB_MAGIC_SIZE        9u
 
 /* An opcode takes the place of the type byte that begins a key. */
 enum rdb_opcode {
+	RDB_OP_TEMPLATE = 242,    /* Redis 8.10: ID, (field name) */
 	RDB_OP_SLOT_IMPORT = 243, /* Valkey 9 */
 	RDB_OP_SLOT_INFO = 244,   /* Redis 7.4 */
 	RDB_OP_FUNCTION = 245,
@@ -43,7 +44,7 @@ enum rdb_opcode {
 	RDB_OP_SELECT = 254,
 	RDB_OP_END = 255,
 };
-#define RDB_OP_MIN 243u
+#define RDB_OP_MIN 242u
 
 /* Each comment shows what follows the key. (...) is a count, then that many groups. */
 enum rdb_type {
@@ -77,8 +78,19 @@ enum rdb_type {
 	RDB_TYPE_STREAM_4 = 26,             /* see reader.c, Redis 8.6 */
 	RDB_TYPE_STREAM_5 = 27,             /* see reader.c, Redis 8.8 */
 	RDB_TYPE_ARRAY = 28,                /* refused, Redis 8.8 */
+	/* Redis 8.10 has hash templates. Names are 0 and a listpack, or 1 and (string). */
+	RDB_TYPE_TEMPLATE_LISTPACK = 29,     /* names, listpack: any integer, value ... */
+	RDB_TYPE_TEMPLATE_LISTPACK_REF = 30, /* listpack: template ID, value ... */
+	RDB_TYPE_TEMPLATE_ARRAY = 31,        /* names, a string for each */
+	RDB_TYPE_TEMPLATE_ARRAY_REF = 32,    /* template ID, a string for each of its names */
 	RDB_TYPE_COUNT,
 };
+
+static inline bool
+rdb_type_has_template(uint8_t type)
+{
+	return type >= RDB_TYPE_TEMPLATE_LISTPACK && type <= RDB_TYPE_TEMPLATE_ARRAY_REF;
+}
 
 /* Redis refuses a file with a later expiry of a hash field. It lies in the year 10889. */
 #define RDB_FIELD_EXPIRY_MAX ((UINT64_C(1) << 48) - 1)

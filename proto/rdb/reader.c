@@ -10,7 +10,10 @@
  *     A  value of AUX              F  function
  *     V  magic                     C  checksum
  *     X  elements of a module, to their end
- *     s r i m j  the event of a whole item         .  end of a value
+ *     N  field name of a template  P  listpack of such names
+ *     R  ID of a template          f  form of the names; the program for that form follows
+ *     [  the letters up to ) repeat for each field of the template
+ *     s r i m j t  the event of a whole item       .  end of a value
  *
  * Between two calls only the place in the program, the counts of the loops around it and the
  * element cut in two (token.h) are kept, so a value of any type can stop and go on at any byte.
@@ -23,7 +26,7 @@
 #include "proto/base/bytes.h"
 #include "proto/base/compiler.h"
 #include "proto/base/crc64.h"
-#include "proto/rdb/packed.h"
+#include "proto/rdb/listpack.h"
 #include "proto/rdb/short_strings.h"
 #include "proto/rdb/skim.h"
 
@@ -81,6 +84,10 @@ static const char *const value_programs[RDB_TYPE_COUNT] = {
 	[RDB_TYPE_HASH_TTL_LISTPACK] = "MS.",
 	[RDB_TYPE_STREAM_4] = STREAM_4,
 	[RDB_TYPE_STREAM_5] = STREAM_5,
+	[RDB_TYPE_TEMPLATE_LISTPACK] = "f",
+	[RDB_TYPE_TEMPLATE_LISTPACK_REF] = "S.",
+	[RDB_TYPE_TEMPLATE_ARRAY] = "f",
+	[RDB_TYPE_TEMPLATE_ARRAY_REF] = "R[S).",
 };
 
 const char *
@@ -96,6 +103,7 @@ static const char *
 opcode_program(const struct rdb_reader *r, uint8_t opcode)
 {
 	static const char *const programs[UINT8_MAX + 1 - RDB_OP_MIN] = {
+		[RDB_OP_TEMPLATE - RDB_OP_MIN] = "nt(N).",
 		[RDB_OP_SLOT_IMPORT - RDB_OP_MIN] = "jS(LL).",
 		[RDB_OP_SLOT_INFO - RDB_OP_MIN] = "nnni",
 		[RDB_OP_FUNCTION - RDB_OP_MIN] = "F",
@@ -113,7 +121,8 @@ opcode_program(const struct rdb_reader *r, uint8_t opcode)
 		return "k";
 	if (opcode == RDB_OP_SLOT_IMPORT && r->dialect != RDB_DIALECT_VALKEY)
 		return NULL;
-	if (opcode == RDB_OP_SLOT_INFO && r->dialect != RDB_DIALECT_REDIS)
+	if ((opcode == RDB_OP_SLOT_INFO || opcode == RDB_OP_TEMPLATE) &&
+	    r->dialect != RDB_DIALECT_REDIS)
 		return NULL;
 	return programs[opcode - RDB_OP_MIN];
 }
@@ -171,6 +180,12 @@ void
 rdb_reader_room(struct rdb_reader *r, uint8_t *at)
 {
 	rdb_token_room(&r->token, at);
+}
+
+void
+rdb_reader_fields(struct rdb_reader *r, uint64_t count)
+{
+	r->fields = count;
 }
 
 /* ---- elements ---- */
@@ -311,6 +326,7 @@ step_opcode(struct rdb_reader *r, struct span *in)
 		return event;
 	r->item.type = r->token.bytes[0];
 	r->numbers_count = 0;
+	r->fields = 0;
 	r->step = opcode_program(r, r->item.type);
 	if (r->item.type == RDB_OP_END && r->summed != NULL) {
 		r->crc = crc64(r->crc, r->summed, (size_t)(in->at - r->summed));
@@ -363,6 +379,45 @@ step_loop_end(struct rdb_reader *r)
 		r->depth--;
 		r->step++;
 	}
+	return NO_EVENT;
+}
+
+/* Redis: rdbLoadTemplateFields(). */
+static enum rdb_event
+step_names_form(struct rdb_reader *r, struct span *in)
+{
+	static const char *const programs[2][2] = {{"PS.", "(N)S."}, {"P[S).", "(N)[S)."}};
+	uint64_t form;
+	enum rdb_event event = take_number(r, in, &form, NO_EVENT);
+	if (event != NO_EVENT)
+		return event;
+	if (form > 1)
+		return RDB_BAD_TEMPLATE;
+	r->step = programs[r->item.type == RDB_TYPE_TEMPLATE_ARRAY][form];
+	return NO_EVENT;
+}
+
+static enum rdb_event
+step_names(struct rdb_reader *r, struct span *in)
+{
+	uint32_t count;
+	enum rdb_event event = take_string(r, in, *r->step == 'N' ? RDB_FIELD : RDB_FIELD_LISTPACK);
+	r->fields += event == RDB_FIELD;
+	if (event != RDB_FIELD_LISTPACK)
+		return event;
+	if (r->item.bytes.at == NULL || listpack_check(r->item.bytes, &count) != PACKED_OK)
+		return RDB_BAD_TEMPLATE;
+	r->fields = count;
+	return event;
+}
+
+static enum rdb_event
+step_fields_loop(struct rdb_reader *r)
+{
+	if (r->fields == 0)
+		return RDB_BAD_TEMPLATE;
+	r->step++;
+	r->loops[r->depth++] = (struct rdb_loop){.first = r->step, .left = r->fields};
 	return NO_EVENT;
 }
 
@@ -517,6 +572,13 @@ step_element(struct rdb_reader *r, struct span *in)
 		return step_score_text(r, in);
 	case 'I':
 		return step_id(r, in);
+	case 'N':
+	case 'P':
+		return step_names(r, in);
+	case 'R':
+		return take_number(r, in, &r->item.numbers[0], RDB_TEMPLATE_ID);
+	case 't':
+		return RDB_TEMPLATE;
 	case 's':
 		return RDB_SELECT;
 	case 'r':
@@ -547,6 +609,10 @@ step(struct rdb_reader *r, struct span *in)
 		return step_loop(r, in);
 	case ')':
 		return step_loop_end(r);
+	case 'f':
+		return step_names_form(r, in);
+	case '[':
+		return step_fields_loop(r);
 	case 'X':
 		return step_module(r, in);
 	default:
@@ -683,6 +749,7 @@ rdb_event_name(enum rdb_event event)
 		[RDB_FUNCTION] = "function",
 		[RDB_MODULE_AUX] = "module_aux",
 		[RDB_SLOT_IMPORT] = "slot_import",
+		[RDB_TEMPLATE] = "template",
 		[RDB_KEY] = "key",
 		[RDB_COUNT] = "count",
 		[RDB_STRING] = "string",
@@ -691,6 +758,9 @@ rdb_event_name(enum rdb_event event)
 		[RDB_NUMBER] = "number",
 		[RDB_TIME] = "time",
 		[RDB_ID] = "id",
+		[RDB_FIELD] = "field",
+		[RDB_FIELD_LISTPACK] = "field_listpack",
+		[RDB_TEMPLATE_ID] = "template_id",
 		[RDB_VALUE_END] = "value_end",
 		[RDB_FILE_END] = "file_end",
 		[RDB_BAD_MAGIC] = "bad_magic",
@@ -703,6 +773,7 @@ rdb_event_name(enum rdb_event event)
 		[RDB_BAD_ENCODING] = "bad_encoding",
 		[RDB_BAD_COMPRESSED] = "bad_compressed",
 		[RDB_BAD_MODULE] = "bad_module",
+		[RDB_BAD_TEMPLATE] = "bad_template",
 		[RDB_BAD_CHECKSUM] = "bad_checksum",
 	};
 	ASSERT(event < RDB_EVENT_COUNT);

@@ -39,16 +39,20 @@ enum rdb_event {
 	RDB_FUNCTION,    /* bytes: source text of a library */
 	RDB_MODULE_AUX,  /* number: module id. Parts follow, then RDB_VALUE_END */
 	RDB_SLOT_IMPORT, /* a slot migration under way. Parts follow, then RDB_VALUE_END */
+	RDB_TEMPLATE,    /* numbers[0]: its ID, until RDB_VALUE_END. Its fields follow */
 	/* Sets key, type, expire_ms, idle_s and freq. Parts follow, then RDB_VALUE_END. */
 	RDB_KEY,
 	/* These are the parts of a value. They come in the order that enum rdb_type shows. */
-	RDB_COUNT,      /* number: how often the group that follows repeats; 0: not at all */
-	RDB_STRING,     /* bytes */
-	RDB_SCORE,      /* score, which may be NaN */
-	RDB_SCORE_TEXT, /* bytes: a score as Redis printed it, "nan", "inf", "-inf" */
-	RDB_NUMBER,     /* number */
-	RDB_TIME,       /* time_ms */
-	RDB_ID,         /* bytes: 16, a stream entry's id, most significant first */
+	RDB_COUNT,          /* number: how often the group that follows repeats; 0: not at all */
+	RDB_STRING,         /* bytes */
+	RDB_SCORE,          /* score, which may be NaN */
+	RDB_SCORE_TEXT,     /* bytes: a score as Redis printed it, "nan", "inf", "-inf" */
+	RDB_NUMBER,         /* number */
+	RDB_TIME,           /* time_ms */
+	RDB_ID,             /* bytes: 16, a stream entry's id, most significant first */
+	RDB_FIELD,          /* bytes: a field name of a hash template */
+	RDB_FIELD_LISTPACK, /* bytes: all of these names, in a listpack that has been validated */
+	RDB_TEMPLATE_ID,    /* numbers[0], until RDB_VALUE_END; call rdb_reader_fields() */
 	RDB_VALUE_END,
 	RDB_FILE_END,       /* checked: there was a checksum, and it is right */
 	RDB_BAD_MAGIC,      /* not an RDB file */
@@ -61,6 +65,7 @@ enum rdb_event {
 	RDB_BAD_ENCODING,   /* a length or a string in a form that does not exist */
 	RDB_BAD_COMPRESSED, /* LZF data that does not give what was announced */
 	RDB_BAD_MODULE,     /* a module's value that is not made of the known elements */
+	RDB_BAD_TEMPLATE,   /* a hash whose field names are unknown, malformed or skipped */
 	RDB_BAD_CHECKSUM,
 	RDB_EVENT_COUNT,
 };
@@ -101,6 +106,7 @@ struct rdb_reader {
 		const char *first;
 		uint64_t left;
 	} loops[RDB_LOOPS_MAX];
+	uint64_t fields; /* of the template of the hash that is being read */
 	uint8_t depth, numbers_count, element;
 	bool one_value;        /* begun by rdb_reader_init_value() */
 	bool ended;            /* the item before has ended: clear it */
@@ -129,6 +135,8 @@ enum rdb_event rdb_read(struct rdb_reader *r, struct span *in) __attribute__((wa
  * event; if the string is a key or the name of an RDB_AUX, r->item.key points there until that item
  * ends. If at is NULL, the string is skipped. */
 void rdb_reader_room(struct rdb_reader *r, uint8_t *at);
+/* Answers RDB_TEMPLATE_ID with the number of fields in that template, or 0 if it is unknown. */
+void rdb_reader_fields(struct rdb_reader *r, uint64_t count);
 
 /* Returns how many bytes of input have been consumed. */
 uint64_t rdb_reader_used(const struct rdb_reader *r);

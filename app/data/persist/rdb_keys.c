@@ -36,6 +36,7 @@ rdb_keys_init(struct rdb_keys *keys, struct server *server, struct allocator *al
 	memset(keys, 0, sizeof(*keys));
 	keys->server = server;
 	keys->allocator = allocator;
+	keys->templates = &keys->own_templates;
 	keys->history.offset = keys->history.db = -1;
 	rdb_reader_init(&keys->reader, &limits, keys->scratch, sizeof(keys->scratch));
 }
@@ -61,6 +62,7 @@ void
 rdb_keys_free(struct rdb_keys *keys)
 {
 	free_open_slots(keys);
+	rdb_templates_free(&keys->own_templates, keys->allocator);
 	free_room(keys, &keys->room);
 	free_room(keys, &keys->key_room);
 	if (keys->building)
@@ -189,6 +191,7 @@ begin_collection(struct rdb_keys *keys)
 		server_unlock(keys->server);
 	keys->building = rdb_value_begin(&keys->value, server_data_allocator(server),
 					 server_rules(server), item->type, keys->in_steps);
+	keys->value.hash.templates = keys->templates;
 	return keys->building ? RDB_KEYS_TAKEN : RDB_KEYS_NO_MEMORY;
 }
 
@@ -410,15 +413,56 @@ estimate_memory(struct rdb_keys *keys, enum rdb_event event)
 }
 
 static enum rdb_keys_refusal
-take(struct rdb_keys *keys, enum rdb_event event)
+take_template(struct rdb_keys *keys, enum rdb_event event)
 {
-	const struct rdb_item *item = &keys->reader.item;
-	if (event == RDB_ROOM && (keys->only_reads || item->type == RDB_OP_MODULE_AUX)) {
+	enum put_result result =
+		rdb_templates_part(&keys->own_templates, keys->allocator,
+				   server_rules(keys->server), event, &keys->reader.item);
+	return result == PUT_NEW   ? RDB_KEYS_TAKEN
+	       : result == PUT_OLD ? RDB_KEYS_BAD_VALUE
+				   : RDB_KEYS_NO_MEMORY;
+}
+
+/* Even with only_reads, the end of a hash cannot be found without the names of its template. */
+static enum rdb_keys_refusal
+take_long_string(struct rdb_keys *keys)
+{
+	uint8_t type = keys->reader.item.type;
+	bool has_names = type == RDB_OP_TEMPLATE || type == RDB_TYPE_TEMPLATE_LISTPACK ||
+			 type == RDB_TYPE_TEMPLATE_ARRAY;
+	if ((keys->only_reads && !has_names) || type == RDB_OP_MODULE_AUX) {
 		rdb_reader_room(&keys->reader, NULL); /* skips the string */
 		return RDB_KEYS_TAKEN;
 	}
+	return give_room(keys) ? RDB_KEYS_TAKEN : RDB_KEYS_NO_ROOM;
+}
+
+/* Quotes the key as redis-cli reads it. Dots follow one that is cut short. Commas and equals signs
+ * are escaped too, because clients split a field of INFO there. */
+static void
+note_refused_key(struct rdb_keys *keys)
+{
+	struct span key = keys->reader.item.key;
+	char *text = keys->refused_key;
+	const size_t size = sizeof(keys->refused_key);
+	size_t len = 0, i = 0;
+	text[len++] = '"';
+	for (; key.at != NULL && i < key.len && len + sizeof("\\xff\"...") <= size; i++) {
+		uint8_t c = key.at[i];
+		bool is_plain = c >= ' ' && c <= '~' && strchr("\"\\,=", c) == NULL;
+		len += (size_t)snprintf(text + len, size - len, is_plain ? "%c" : "\\x%02x", c);
+	}
+	snprintf(text + len, size - len, "\"%s", i < key.len ? "..." : "");
+}
+
+static enum rdb_keys_refusal
+take(struct rdb_keys *keys, enum rdb_event event)
+{
+	const struct rdb_item *item = &keys->reader.item;
 	if (event == RDB_ROOM)
-		return give_room(keys) ? RDB_KEYS_TAKEN : RDB_KEYS_NO_ROOM;
+		return take_long_string(keys);
+	if (item->type == RDB_OP_TEMPLATE && event < RDB_FILE_END)
+		return take_template(keys, event);
 	if (keys->building && event < RDB_FILE_END)
 		return take_part(keys, event);
 	if (event == RDB_KEY)
@@ -461,7 +505,8 @@ rdb_keys_refusal_detail(const struct rdb_keys *keys, char text[RDB_KEYS_DETAIL_S
 			 r->version, name);
 	} else if (keys->bad == RDB_BAD_TYPE || is_unsupported(keys, keys->bad)) {
 		rdb_type_name(r->item.type, r->dialect, r->item.number, name);
-		snprintf(text, RDB_KEYS_DETAIL_SIZE, "RDB version %u, %s", r->version, name);
+		snprintf(text, RDB_KEYS_DETAIL_SIZE, "RDB version %u, %s, key %s in database %u",
+			 r->version, name, keys->refused_key, keys->db);
 	}
 	return text[0] != '\0';
 }
@@ -512,7 +557,13 @@ read_event(struct rdb_keys *keys, enum rdb_event event, struct span *in, unsigne
 	++*events;
 	if (keys->only_reads)
 		estimate_memory(keys, event);
+	if (event == RDB_TEMPLATE_ID)
+		rdb_reader_fields(
+			&keys->reader,
+			rdb_templates_fields(keys->templates, keys->reader.item.numbers[0]));
 	enum rdb_keys_refusal refusal = take(keys, event);
+	if (refusal == RDB_KEYS_OTHER_TYPE || event == RDB_BAD_TYPE)
+		note_refused_key(keys);
 	if (refusal != RDB_KEYS_TAKEN || !keys->building)
 		return refusal;
 	return refusal_of(rdb_value_items(&keys->value, &keys->reader, in, events));

@@ -20,7 +20,8 @@ struct server;
 #define RDB_KEYS_SCRATCH     4096u
 #define RDB_KEYS_ID_LEN      40u
 #define RDB_KEYS_VERSION_MAX 24u
-#define RDB_KEYS_DETAIL_SIZE 64u
+#define RDB_KEYS_DETAIL_SIZE 208u
+#define RDB_KEYS_SHOWN_SIZE  112u /* of a key in a message */
 /* Our files have this aux field, with the value "redis", while the node uses that format. */
 #define RDB_KEYS_FORMAT_AUX "field-ttl-format"
 
@@ -66,6 +67,9 @@ struct rdb_keys {
 	struct rdb_value value;           /* a collection that is being read */
 	bool building;                    /* value is in use */
 	bool is_string;                   /* the next string is the value of a key */
+	struct rdb_templates own_templates;
+	const struct rdb_templates *templates; /* these, or for a share those of its file */
+	char refused_key[RDB_KEYS_SHOWN_SIZE]; /* quoted; its type is not supported */
 	/* repl-id, repl-offset, repl-stream-db, sync-epoch. */
 	struct {
 		char id[RDB_KEYS_ID_LEN];
@@ -103,8 +107,8 @@ void rdb_keys_init(struct rdb_keys *keys, struct server *server, struct allocato
  * What is left of in after a step must stay in its place until the next call. After a refusal it
  * must not be called again; the keys that were loaded stay. */
 enum rdb_keys_refusal rdb_keys_read(struct rdb_keys *keys, struct span *in);
-/* After a refusal, writes what was not supported, such as "RDB version 14, type 28 (array)" or "RDB
- * version 15". Returns false and writes an empty text if the refusal has no such detail. */
+/* After a refusal, writes what was not supported, such as the version, or a key with its type and
+ * database. Returns false and writes an empty text if the refusal has no such detail. */
 bool rdb_keys_refusal_detail(const struct rdb_keys *keys, char text[RDB_KEYS_DETAIL_SIZE]);
 /* Returns about how many keys one rdb_keys_read() of len bytes adds at most. */
 unsigned rdb_keys_expected(const struct rdb_keys *keys, size_t len);

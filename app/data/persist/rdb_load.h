@@ -26,7 +26,7 @@
 #include "app/sys/threads/disk.h"
 
 #define RDB_LOAD_ERROR_MAX  700
-#define RDB_LOAD_REASON_MAX 120
+#define RDB_LOAD_REASON_MAX 272
 
 struct aof_load;
 struct text;

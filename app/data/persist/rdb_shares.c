@@ -101,6 +101,7 @@ load_share(void *job, unsigned lcore, unsigned index)
 	rdb_keys_init(&part, server, server_buffer_allocator(server), UINT64_MAX);
 	rdb_reader_init_part(&part.reader, &run->keys->reader);
 	part.db = run->keys->db;
+	part.templates = run->keys->templates;
 	part.lock_slot = lock_slot;
 	share->refusal = rdb_keys_read(&part, &in);
 	share->bad = part.bad;

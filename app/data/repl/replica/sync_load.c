@@ -40,6 +40,7 @@ replace_keys(struct repl_lcore *l, enum payload payload)
 {
 	struct sync *s = l->sync;
 	struct repl *repl = l->node;
+	rdb_keys_free(&s->keys); /* the file has been checked with them */
 	rdb_keys_init(&s->keys, l->server, l->allocator,
 		      s->by_mark ? UINT64_MAX : (uint64_t)s->payload_size);
 	s->keys.slot_import = moving_take_range;

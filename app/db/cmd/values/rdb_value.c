@@ -343,7 +343,7 @@ type_of(uint8_t rdb_type)
 	case RDB_TYPE_STREAM_5:
 		return VALUE_STREAM;
 	default:
-		return VALUE_STRING;
+		return rdb_type_has_template(rdb_type) ? VALUE_HASH : VALUE_STRING;
 	}
 }
 
@@ -607,6 +607,9 @@ rdb_value_part(struct rdb_value *v, enum rdb_event event, const struct rdb_item 
 	struct packed_form form;
 	if (v->value_type == VALUE_STREAM)
 		return put_stream_part(v, event, item);
+	if (rdb_type_has_template(v->type))
+		return status_of(
+			rdb_template_hash_part(&v->hash, v->allocator, &v->items, event, item));
 	switch ((int)event) {
 	case RDB_COUNT:
 		builder_expect(&v->items, item->number);
@@ -683,4 +686,5 @@ rdb_value_free(struct rdb_value *v)
 		collection_destroy(v->allocator, v->c);
 	v->c = NULL;
 	buffer_free(&v->name, v->allocator);
+	buffer_free(&v->hash.own_names, v->allocator);
 }

@@ -17,6 +17,7 @@
 #include <stdint.h>
 
 #include "app/db/cmd/values/rdb_stream.h"
+#include "app/db/cmd/values/rdb_template.h"
 #include "app/db/store/buffer.h"
 #include "app/db/store/builder.h"
 #include "app/db/store/entry.h"
@@ -86,6 +87,7 @@ struct rdb_value {
 	uint64_t least_ms, field_ms;
 	struct buffer name; /* a field or member whose value or score is still to come */
 	struct rdb_stream_in stream;
+	struct rdb_template_hash hash; /* for a file, set hash.templates after rdb_value_begin() */
 };
 
 /* Returns whether this enum rdb_type can be read here. Strings cannot: they are one event. */

@@ -193,8 +193,8 @@ START_TEST(versions_that_are_not_known_are_refused)
 		enum rdb_dump_status expected;
 	} cases[] = {
 		{0, DUMP_BAD_VERSION},  {1, DUMP_OK},           {10, DUMP_OK},
-		{11, DUMP_OK},          {12, DUMP_OK},          {14, DUMP_OK},
-		{15, DUMP_BAD_VERSION}, {79, DUMP_BAD_VERSION}, {80, DUMP_OK},
+		{11, DUMP_OK},          {12, DUMP_OK},          {15, DUMP_OK},
+		{16, DUMP_BAD_VERSION}, {79, DUMP_BAD_VERSION}, {80, DUMP_OK},
 		{81, DUMP_BAD_VERSION},
 	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {

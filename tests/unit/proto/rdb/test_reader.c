@@ -430,7 +430,7 @@ START_TEST(what_is_no_rdb_file_or_of_an_unknown_version_is_refused)
 		enum rdb_event expected;
 	} cases[] = {
 		{"REDIS0000", RDB_BAD_VERSION}, {"REDIS0001", RDB_MORE},
-		{"REDIS0014", RDB_MORE},        {"REDIS0015", RDB_BAD_VERSION},
+		{"REDIS0015", RDB_MORE},        {"REDIS0016", RDB_BAD_VERSION},
 		{"REDIS0080", RDB_BAD_VERSION}, {"VALKEY080", RDB_MORE},
 		{"VALKEY011", RDB_BAD_VERSION}, {"VALKEY081", RDB_BAD_VERSION},
 		{"REDIS00x1", RDB_BAD_MAGIC},   {"redis0010", RDB_BAD_MAGIC},

@@ -4,7 +4,7 @@ rdb_folders = [
   '-DGOLDEN_NEWER="' + meson.project_source_root() / 'tests/golden/newer' + '"',
   '-DEXTERNAL_FILES="' + meson.project_source_root() / get_option('rdb_files') + '"',
 ]
-foreach name : ['keys', 'newer'] + (get_option('rdb_files') == '' ? [] : ['external'])
+foreach name : ['keys', 'newer', 'templates'] + (get_option('rdb_files') == '' ? [] : ['external'])
   test('unit/persist_rdb_' + name,
     executable('test_persist_rdb_' + name, 'test_rdb_' + name + '.c', objects: persist_lib.extract_objects('rdb_keys.c'),
       include_directories: root, override_options: quick, dependencies: [cmd_dep, check],

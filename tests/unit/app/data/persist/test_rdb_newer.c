@@ -186,17 +186,18 @@ check_refusal(struct span file, enum rdb_keys_refusal refusal, const char *detai
 START_TEST(unsupported_data_is_refused_by_name)
 {
 	check_refusal(read_file(GOLDEN_NEWER, "redis-8.8.0-array.rdb"), RDB_KEYS_OTHER_TYPE,
-		      "RDB version 14, type 28 (array)");
+		      "RDB version 14, type 28 (array), key \"key\" in database 0");
 	check_refusal(read_file(GOLDEN_NEWER, "redis-8.8.0-vector-set.rdb"), RDB_KEYS_OTHER_TYPE,
-		      "RDB version 14, type 7 (vector set)");
+		      "RDB version 14, type 7 (vector set), key \"key\" in database 0");
 	check_refusal(SPAN("REDIS0012\x07\x01k\x81\x45\xe2\x52\x38\xdf\x91\x2c\x03"),
-		      RDB_KEYS_OTHER_TYPE, "RDB version 12, type 7 (module ReJSON-RL)");
+		      RDB_KEYS_OTHER_TYPE,
+		      "RDB version 12, type 7 (module ReJSON-RL), key \"k\" in database 0");
 	check_refusal(SPAN("REDIS0012\xf7\x81\x45\xe2\x52\x38\xdf\x91\x2c\x03"),
 		      RDB_KEYS_OTHER_TYPE, "RDB version 12, aux data of module ReJSON-RL");
-	check_refusal(SPAN("REDIS0015"), RDB_KEYS_BAD, "RDB version 15");
+	check_refusal(SPAN("REDIS0016"), RDB_KEYS_BAD, "RDB version 16");
 	check_refusal(SPAN("REDIS0014\xf3"), RDB_KEYS_BAD, "RDB version 14, opcode 243");
 	check_refusal(SPAN("VALKEY080\x18\x01k"), RDB_KEYS_BAD,
-		      "RDB version 80, type 24 (unknown)");
+		      "RDB version 80, type 24 (unknown), key \"k\" in database 0");
 	check_refusal(SPAN("REDIS0014\xfe\x10"), RDB_KEYS_OTHER_DATABASE, "");
 }
 END_TEST
@@ -227,7 +228,7 @@ START_TEST(payloads_are_validated_as_in_redis)
 		      "\x10\x10\0\0\0\x03\0\x81g\x02\x81v\x02\x81x\x02\xff" UNSUMMED("\x0e")),
 		 bad},
 		{SPAN("\x04\x01\x01g\x01v" UNSUMMED("\x0a")), footer},
-		{SPAN("\x04\x01\x01g\x01v" UNSUMMED("\x0f")), footer},
+		{SPAN("\x04\x01\x01g\x01v" UNSUMMED("\x10")), footer},
 		{SPAN("\x04\x01\x01g\x01v" UNSUMMED("\x50")), footer},
 	};
 	struct server_fixture *d = server_fixture_open(1);
