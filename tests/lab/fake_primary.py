@@ -80,6 +80,9 @@ class Primary:
             if words == ["CLUSTER", "MYID"]:
                 self.link.sendall(f"$40\r\n{PRIMARY}\r\n".encode())
                 continue
+            if words == ["HELLO"]:
+                self.link.sendall(b"*2\r\n$7\r\nmodules\r\n*0\r\n")
+                continue
             self.greeting.append(words)
             self.link.sendall(b"+PONG\r\n" if words[0] == "PING" else b"+OK\r\n")
         return words[1], int(words[2])

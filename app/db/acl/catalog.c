@@ -8,7 +8,7 @@ const char *const acl_categories[ACL_CATEGORY_COUNT] = {
 	"string",   "bitmap", "hyperloglog", "geo",       "stream",     "pubsub",      "admin",
 	"fast",     "slow",   "blocking",    "dangerous", "connection", "transaction", "scripting"};
 
-/* Redis 8.8 or Valkey 9.1 has these. The last line has the categories of Redis's modules. */
+/* Redis 8.10 or Valkey 9.1 has these. The last line has the categories of Redis's modules. */
 static const char foreign[] =
 	"@array arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen "
 	"armget armset arnext arop arring arscan arseek arset client|capa client|import-source "
@@ -17,7 +17,8 @@ static const char foreign[] =
 	"commandlog commandlog|get commandlog|help commandlog|len commandlog|reset hotkeys "
 	"hotkeys|get hotkeys|help hotkeys|reset hotkeys|start hotkeys|stop increx script|show "
 	"trimslots vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem "
-	"vsetattr vsim waitaof "
+	"vsetattr vsim waitaof backup blmovem himport himport|discard himport|discardall "
+	"himport|prepare himport|set sdiffcard sunioncard "
 	"@bloom @cms @cuckoo @json @search @tdigest @timeseries @topk";
 
 unsigned

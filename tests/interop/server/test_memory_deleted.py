@@ -29,7 +29,7 @@ WRITES = {
         RESTORE @key 0 PAYLOAD REPLACE, RESTORE-ASKING @key 0 PAYLOAD REPLACE,
         LTRIM @key 0 0, LTRIM @key 1 0, LREM @key 0 ITEM, LSET @key 0 v, LPOP @key, RPOP @key,
         LMPOP 1 @key LEFT, LMOVE @key @moved LEFT LEFT, RPOPLPUSH @key @moved, BLPOP @key 0, BRPOP @key 0,
-        BLMPOP 0 1 @key LEFT, BLMOVE @key @moved LEFT LEFT 0, BRPOPLPUSH @key @moved 0,
+        BLMPOP 0 1 @key LEFT, BLMOVE @key @moved LEFT LEFT 0, BRPOPLPUSH @key @moved 0, LMOVEM @key @moved LEFT LEFT,
         SUNIONSTORE @key @set, SINTERSTORE @key @set, SDIFFSTORE @key @set, ZUNIONSTORE @key 1 @zset,
         ZINTERSTORE @key 1 @zset, ZDIFFSTORE @key 1 @zset, ZRANGESTORE @key @zset 0 -1,
         GEORADIUS @geo 1 1 1 km STORE @key, GEORADIUSBYMEMBER @geo here 1 km STORE @key,

@@ -60,7 +60,8 @@ static void
 begin_full_sync(struct caller *link)
 {
 	SEND(link, "+PONG\r\n");
-	while (strstr(hear(link), "REPLCONF") != NULL)
+	for (const char *text = hear(link);
+	     strstr(text, "REPLCONF") != NULL || strstr(text, "HELLO") != NULL; text = hear(link))
 		SEND(link, "+OK\r\n");
 	SEND(link, "+FULLRESYNC " HISTORY " 0\r\n");
 }

@@ -133,8 +133,10 @@ sync_hang_up(struct repl_lcore *l, enum sync_end reason)
 		s->half_loaded |= s->payload == PAYLOAD_DIRECT || s->payload == PAYLOAD_FROM_FILE;
 		if (s->file_begun)
 			file_pieces_end(&l->node->persist->pieces);
-		if (!s->half_loaded)
+		if (!s->half_loaded) {
+			rdb_keys_free(&s->keys);
 			repl_change_mode(l->node, 0, SLOT_MODE_LOADING);
+		}
 		atomic_store(&l->node->group->loads_async, false);
 	}
 	l->node->group->primary = NULL;
@@ -400,6 +402,10 @@ greet(struct repl_lcore *l)
 		if (l->node->slots == NULL)
 			break;
 		return say(l, (struct span[]){SPAN("CLUSTER"), SPAN("MYID")}, 2);
+	case GREET_MODULES:
+		if (l->node->lossless.on) /* the shard's writes may be waiting for this link */
+			break;
+		return say(l, (struct span[]){SPAN("HELLO")}, 1);
 	case GREET_VERSION:
 		/* Valkey 9.1 puts fields with a time only into files for 9.0.0 and later. */
 		return say(l, (struct span[]){SPAN("REPLCONF"), SPAN("version"), SPAN("9.0.0")}, 3);
@@ -551,6 +557,21 @@ on_sync_answer(struct repl_lcore *l, enum primary_line line, const struct primar
 							  : SYNC_END_PSYNC_REFUSED;
 }
 
+/* Every answer is read line by line, except the array of HELLO. */
+static enum primary_line
+take_answer(struct repl_lcore *l, struct primary_values *values)
+{
+	struct sync *s = l->sync;
+	struct span in = reader_bytes(&s->reader);
+	if (s->greeting != GREET_MODULES || !span_begins(in, SPAN("*")))
+		return sync_take_line(s, values);
+	*values = (struct primary_values){.size = primary_modules_read(&s->modules, in, l->notes)};
+	if (values->size == SIZE_MAX)
+		return PRIMARY_BAD_SIZE;
+	s->reader.from += values->size;
+	return values->size > 0 ? PRIMARY_OK : PRIMARY_MORE;
+}
+
 /* Handles the answers that have arrived. */
 static enum sync_end
 read_answers(struct repl_lcore *l)
@@ -559,7 +580,7 @@ read_answers(struct repl_lcore *l)
 	struct primary_values values;
 	enum sync_end reason = SYNC_END_NONE;
 	while (reason == SYNC_END_NONE && (s->state == SYNC_GREETING || s->state == SYNC_ASKING)) {
-		enum primary_line line = sync_take_line(s, &values);
+		enum primary_line line = take_answer(l, &values);
 		if (line == PRIMARY_MORE)
 			return SYNC_END_NONE;
 		if (line == PRIMARY_BAD_SIZE)

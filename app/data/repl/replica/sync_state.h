@@ -4,6 +4,7 @@
 #pragma once
 #include "app/data/persist/rdb_keys.h"
 #include "app/data/repl/repl.h"
+#include "app/data/repl/replica/primary_modules.h"
 #include "app/data/repl/replica/promise.h"
 #include "app/data/repl/replica/sync.h"
 #include "app/data/repl/transitions.h"
@@ -23,6 +24,7 @@ enum greeting {
 	GREET_IP,
 	GREET_CAPA,
 	GREET_IDENTITY,
+	GREET_MODULES,
 	GREET_VERSION,
 	GREET_NODE_ID,
 	GREET_PROMISE,
@@ -41,6 +43,7 @@ struct sync {
 	uint64_t events_ticks; /* when packets were last handled, while the stream is applied */
 	uint64_t log_at_us;    /* the next attempt to connect is logged from then on */
 	struct link_promise promise;
+	struct primary_modules modules;
 	uint64_t acknowledged;  /* the offset in our last ACK */
 	unsigned quick_retries; /* since the last stream, with sync-replication */
 	bool refused;           /* the link ends because of what the primary sent */

@@ -579,6 +579,135 @@ cmd_lmove(struct server *server, struct call *call, struct resp_writer *w)
 		move(server, call, from, to, w);
 }
 
+/* The elements that LMOVEM moves. All are popped before the first is pushed, which matters if both
+ * keys are the same list. */
+struct block {
+	enum list_end from_end, to_end;
+	uint64_t count;
+	bool exactly;
+	bool reversed;      /* the destination gets them in the opposite order */
+	struct tree source; /* a reference to the list as it was */
+};
+
+static bool
+take_block(const struct call *call, struct block *b, struct resp_writer *w)
+{
+	int64_t count;
+	*b = (struct block){.count = 1};
+	if (!take_end(call->argv[3], &b->from_end, w) || !take_end(call->argv[4], &b->to_end, w))
+		return false;
+	if (call->argc == 5)
+		return true;
+	if (call->argc != 8 || !span_is_one_of(call->argv[5], "count exactly") ||
+	    !span_is_one_of(call->argv[7], "obo bulk")) {
+		resp_error(w, ERROR_SYNTAX);
+		return false;
+	}
+	if (!number_parse(call->argv[6].at, call->argv[6].len, &count) || count <= 0) {
+		resp_error(w, "ERR count should be greater than 0");
+		return false;
+	}
+	b->count = (uint64_t)count;
+	b->exactly = span_is(call->argv[5], "exactly");
+	b->reversed = span_is(call->argv[7], "obo") && b->from_end == b->to_end;
+	return true;
+}
+
+/* Returns the block's element with this index, in the order of the destination. */
+static struct span
+block_element(const struct block *b, uint64_t index)
+{
+	struct tree_cursor at;
+	uint64_t first = b->from_end == LIST_HEAD_END ? 0 : (uint64_t)b->source.count - b->count;
+	tree_seek(&b->source, first + (b->reversed ? b->count - 1 - index : index), &at);
+	return tree_item(&at).name;
+}
+
+static void
+roll_back(struct members *m, const struct tree *before)
+{
+	tree_release(members_allocator(m), &m->c->items);
+	m->c->items = tree_ref(before);
+	m->changed = 0;
+}
+
+/* Moves the block and ends both writes. Without memory it changes nothing, replies and returns
+ * false. */
+static bool
+move_block(const struct block *b, struct members *from, struct members *to, struct resp_writer *w)
+{
+	struct server *server = from->server;
+	struct tree before = tree_ref(&to->c->items);
+	bool fits = true;
+	for (uint64_t i = 0; i < b->count && fits; i++)
+		fits = remove_at(from, b->from_end == LIST_HEAD_END ? 0 : length(from->c) - 1);
+	for (uint64_t i = 0; i < b->count && fits; i++)
+		fits = insert_at(to, b->to_end == LIST_HEAD_END ? i : length(to->c),
+				 block_element(b, i));
+	if (!fits) {
+		roll_back(to, &before);
+		reply_out_of_memory(w);
+	}
+	tree_release(members_allocator(to), &before);
+	if (!members_end(to, w) || !fits) {
+		roll_back(from, &b->source);
+		return false;
+	}
+	from->entry = keyspace_find(server->keys, &from->key, server->unix_ms);
+	members_end(from, w);
+	keyspace_count_changes(server->keys, -(int64_t)b->count); /* a move counts once */
+	return true;
+}
+
+/* Replicas get a pop and a push. If the pop empties the destination, its TTL is set again. */
+static void
+feed_block(const struct block *b, const struct members *from, const struct call *call)
+{
+	struct server *server = from->server;
+	struct span key = call->argv[2];
+	bool to_head = b->to_end == LIST_HEAD_END;
+	struct feed_mark mark = feed_begin(server);
+	members_feed_pop(from, pops.fed[b->from_end == LIST_TAIL_END], call->argv[1], b->count);
+	struct feed_words words = feed_words_begin(
+		server, (struct span[]){to_head ? SPAN("LPUSH") : SPAN("RPUSH"), key}, 2);
+	for (uint64_t i = 0; i < b->count; i++)
+		feed_words_add(server, &words, block_element(b, to_head ? b->count - 1 - i : i));
+	feed_words_end(server, &words);
+	if (span_equal(call->argv[1], key) && b->count == b->source.count &&
+	    entry_expire_ms(from->entry) != 0) {
+		char text[NUMBER_SIZE_MAX];
+		struct span at = {(uint8_t *)text,
+				  number_format_unsigned(entry_expire_ms(from->entry), text)};
+		feed_instead(server, (struct span[]){SPAN("PEXPIREAT"), key, at}, 3);
+	}
+	feed_end(server, mark);
+}
+
+static void
+cmd_lmovem(struct server *server, struct call *call, struct resp_writer *w)
+{
+	struct members from, to;
+	struct block b;
+	if (!take_block(call, &b, w) || !members_begin(server, call->argv[1], VALUE_LIST, &from, w))
+		return;
+	if (from.c == NULL || (b.exactly && length(from.c) < b.count)) {
+		resp_null_array(w);
+		return;
+	}
+	if (!members_begin(server, call->argv[2], VALUE_LIST, &to, w) ||
+	    !members_make(&to, VALUE_LIST, w))
+		return;
+	b.count = b.count < length(from.c) ? b.count : length(from.c);
+	b.source = tree_ref(&from.c->items);
+	if (move_block(&b, &from, &to, w)) {
+		feed_block(&b, &from, call);
+		resp_array(w, b.count);
+		for (uint64_t i = 0; i < b.count; i++)
+			resp_bulk(w, block_element(&b, i));
+	}
+	tree_release(members_allocator(&from), &b.source);
+}
+
 /* ---- blocking commands ---- */
 
 static void
@@ -682,6 +811,11 @@ static const struct command rows[] = {
 	 TWO_KEYS(RW | ACCESS | DELETE, RW | INSERT), FEED(SAME), EVENTS(MOVED),
 	 SYNTAX("source/key destination/key (LEFT|RIGHT) (LEFT|RIGHT)"),
 	 ABOUT("6.2.0", "list", "@write @list @slow", "Moves an element from one list to another")},
+	{"lmovem", cmd_lmovem, -5, WRITE | DENYOOM, SCOPE_SLOT,
+	 TWO_KEYS(RW | ACCESS | DELETE, RW | INSERT), FEED(HANDLER), EVENTS(MOVED),
+	 SYNTAX("source/key destination/key (LEFT|RIGHT) (LEFT|RIGHT) "
+		"[(COUNT:count/integer|EXACTLY:exactly/integer) (OBO|BULK)]"),
+	 ABOUT("8.10.0", "list", "@write @list @slow", "Moves elements from one list to another")},
 	{"lmpop", cmd_lmpop, -4, WRITE, SCOPE_SLOT, COUNTED(1, RW | ACCESS | DELETE), FEED(HANDLER),
 	 EVENT(POPPED, LIST, "lmpop"),
 	 SYNTAX("numkeys/integer key... (LEFT|RIGHT) [COUNT:count/integer]"),

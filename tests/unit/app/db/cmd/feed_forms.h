@@ -149,6 +149,8 @@ static const char *const forms[] = {
 	"LREM K -1 V",
 	"LTRIM K 1 -2",
 	"LMOVE K K LEFT RIGHT",
+	"LMOVEM L L LEFT LEFT COUNT N OBO",
+	"LMOVEM L K RIGHT LEFT EXACTLY 2 BULK",
 	"RPOPLPUSH K K",
 	"ZADD K N V N N",
 	"ZADD K NX CH F V",

@@ -44,6 +44,7 @@ static const struct form {
 	{LIST, "BRPOP absent K K 0"},
 	{LIST, "BRPOPLPUSH K K 0"},
 	{LIST, "LMOVE K K LEFT RIGHT"},
+	{LIST, "LMOVEM K K LEFT RIGHT COUNT 2 BULK"},
 	{LIST, "LMPOP 2 absent K LEFT COUNT 1"},
 	{LIST, "RPOPLPUSH K K"},
 	{LIST, "SORT K LIMIT 0 2 STORE K"},

@@ -142,6 +142,8 @@ take_undrawn_steps(void)
 					    "XDELEX {t}x IDS 1 3-1",
 					    "XDEL {t}x 4-1",
 					    "XSETID {t}x 9-1",
+					    "ZADD {t}lex 0 a 0 b",
+					    "ZREMRANGEBYLEX {t}lex - [a",
 					    "MOVE {t}a 1",
 					    "SWAPDB 0 1",
 					    "FLUSHDB",

@@ -168,6 +168,8 @@ START_TEST(a_write_that_ends_halfway_never_leaves_a_replica_different_unnoticed)
 		{list, "LTRIM {t}big 20 -20"},
 		{list, "LPOP {t}big 150"},
 		{list, "LMOVE {t}big {t}big LEFT RIGHT"},
+		{list, "LMOVEM {t}big {t}big LEFT LEFT COUNT 9 OBO"},
+		{list, "LMOVEM {t}big {t}new RIGHT LEFT COUNT 9 BULK"},
 		{list, "COPY {t}big {t}copy"},
 		{set, "SPOP {t}big 20"},
 		{set, "SREM {t}big 1 2 3 4 5 6 7 8"},
