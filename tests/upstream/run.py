@@ -74,7 +74,7 @@ class Runner:
         return result
 
     def run(self, file: TestFile, skipped: Sequence[str], is_control: bool = False) -> Result:
-        stand_ins = not (is_control or self.strict or file.harness is Harness.EXTERNAL)
+        stand_ins = not (is_control or self.strict)
         log = self.logs / f"{'stock-' if is_control else ''}{file.stem}.log"
         command = harness_command(file, skipped)
         notes = {edit.note for edit in file.stand_ins if stand_ins}
