@@ -31,6 +31,7 @@ STARTING = (redis.RedisError,)
 NOT_RUN = {
     "start/installing.md": {"The Debian package": "test_package.py builds and installs it",
                             "Other systems": "scripts/platforms does it"},
+    "start/migrating.md": {"Checking for module data": "needs a Redis with all its modules, which is not packaged"},
     "start/hardware-report.md": {"Reporting on your hardware": "test_report.py runs the tool"},
     "operate/dedicated-nic.md": {"Setting it up": "scripts/test-cards has PCI cards and hugepages"},
     "start/containers.md": {"Building the image": "test_image.py builds it with podman",
