@@ -30,12 +30,14 @@
 #include "app/node/loop/control.h"
 #include "app/node/loop/keeper_duty.h"
 #include "app/node/loop/node.h"
+#include "app/sys/memory/mapping.h"
 #include "app/sys/process/config_load.h"
 #include "app/sys/process/crash_report.h"
 #include "app/sys/process/eal.h"
 #include "app/sys/process/eal_defaults.h"
 #include "app/sys/process/inspect.h"
 #include "app/sys/process/launch.h"
+#include "app/sys/process/libraries.h"
 #include "app/sys/process/relaunch.h"
 #include "app/sys/process/service.h"
 #include "app/sys/process/stopping.h"
@@ -439,11 +441,15 @@ run(struct config *config, const struct config_files *files, struct launch *laun
 		return fail("cannot block signals");
 	keeper_relieve_others();
 	bool shared = config_uses_kernel(config);
-	if (shared && !eal_defaults_add(launch, config->interface, config->maxmemory))
+	if (shared && eal_defaults_let_grow(launch))
+		mapping_choose();
+	if (shared && !eal_defaults_add(launch, config))
 		return fail("out of memory");
 	if ((shared ? eal_start_without_port : eal_start)(launch->eal_count, launch->eal, &lcores,
 							  error) < 0)
 		return fail(error);
+	if (mapping_is_chosen())
+		libraries_release_pages();
 	int status = EXIT_FAILURE;
 	if (open_log(config, error)) {
 		log_start(config, supervision);

@@ -12,11 +12,8 @@ void
 tcp_recovery_pool_init(struct tcp_recovery_pool *pool, struct tcp_recovery *recoveries,
 		       uint32_t count)
 {
-	*pool = (struct tcp_recovery_pool){.count = count, .free_count = count};
-	for (uint32_t i = count; i > 0; i--) {
-		recoveries[i - 1].next_free = pool->free;
-		pool->free = &recoveries[i - 1];
-	}
+	*pool = (struct tcp_recovery_pool){
+		.unused = recoveries, .count = count, .free_count = count};
 }
 
 struct tcp_recovery *
@@ -26,11 +23,14 @@ tcp_recovery_need(struct tcp *t)
 	if (t->recovery != NULL || pool == NULL)
 		return t->recovery;
 	struct tcp_recovery *recovery = pool->free;
-	if (recovery == NULL) {
+	if (pool->free_count == 0) {
 		pool->refused++;
 		return NULL;
 	}
-	pool->free = recovery->next_free;
+	if (recovery != NULL)
+		pool->free = recovery->next_free;
+	else
+		recovery = pool->unused++;
 	pool->free_count--;
 	recovery->scoreboard.count = 0;
 	recovery->rto_at_us = recovery->reorder_at_us = TCP_NEVER;

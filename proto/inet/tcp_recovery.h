@@ -41,6 +41,7 @@ struct tcp_recovery {
 
 struct tcp_recovery_pool {
 	struct tcp_recovery *free;
+	struct tcp_recovery *unused; /* the rest of the array, whose pages are not touched yet */
 	uint32_t free_count, count;
 	uint64_t refused; /* times that it was empty */
 };

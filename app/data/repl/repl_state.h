@@ -94,7 +94,7 @@ struct repl {
 	_Atomic uint64_t config_applied; /* the config.version that the control lcore has applied */
 	_Atomic bool panics; /* propagation-error-behavior: the control lcore ends the process */
 	unsigned lcores;
-	uint64_t capacity; /* for keys, with the hugepages that were free at startup; 0: no limit */
+	_Atomic uint64_t capacity; /* for keys, with what the node can still get; 0: no limit */
 };
 
 struct repl_lcore {

@@ -31,7 +31,8 @@ reserve(uint32_t *segments, uint32_t segment)
 }
 
 bool
-stream_memory_create(struct stream_memory *m, uint64_t backlog, bool own, int socket_id)
+stream_memory_create(struct stream_memory *m, uint64_t backlog, size_t most, bool own,
+		     int socket_id)
 {
 	*m = (struct stream_memory){.segment = STREAM_SEGMENT};
 	while (m->segment < 1u << 31 &&
@@ -41,6 +42,8 @@ stream_memory_create(struct stream_memory *m, uint64_t backlog, bool own, int so
 		return false;
 	m->own_count = own ? (uint32_t)((backlog + m->segment - 1) / m->segment) : 0;
 	m->on_demand_count = STREAM_SEGMENTS_MAX - m->own_count;
+	uint64_t allowed = RTE_MAX(most, 2 * backlog) / m->segment + (uint64_t)IDLE_SEGMENTS;
+	m->on_demand_count = (uint32_t)RTE_MIN(m->on_demand_count, allowed);
 	if (m->own_count > 0)
 		m->own = rte_malloc_socket("stream", (size_t)m->own_count * m->segment,
 					   RTE_CACHE_LINE_SIZE, socket_id);

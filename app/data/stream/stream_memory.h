@@ -2,7 +2,7 @@
  *
  * In cluster mode the backlog is in EAL's memory from the start. What slow replicas need beyond it
  * is in pages of the kernel, which cost memory only while they are in use. A standalone node may
- * never have a replica, so all of its stream is in such pages.
+ * never have a replica, so all of its stream is in such pages. So is that of a node that grows.
  */
 #pragma once
 #include <stdbool.h>
@@ -12,8 +12,10 @@
 #include "app/data/stream/stream.h"
 
 /* Sets up memory for a backlog of so many bytes, in EAL's memory if own is true. Returns false if
- * there is not enough; stream_memory_free() must be called then too. */
-bool stream_memory_create(struct stream_memory *memory, uint64_t backlog, bool own, int socket_id);
+ * there is not enough; stream_memory_free() must be called then too. It reserves addresses for
+ * about most bytes, or twice the backlog if that is more. */
+bool stream_memory_create(struct stream_memory *memory, uint64_t backlog, size_t most, bool own,
+			  int socket_id);
 void stream_memory_free(struct stream_memory *memory);
 /* Returns a few segments that no replica needs to the kernel. The control lcore calls it each turn.
  * Returns true if there may be more. */

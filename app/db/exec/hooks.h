@@ -31,6 +31,7 @@ enum save_how {
 
 struct node_memory {       /* bytes */
 	uint64_t system;   /* all that the node can use */
+	uint64_t resident; /* what the kernel counts, with hugepages; 0: unknown */
 	uint64_t backlog;  /* the part of the replication stream that is always kept */
 	uint64_t replicas; /* the part that is kept for replicas beyond that */
 	uint64_t aof;      /* the end of the stream that the append-only file still lacks */

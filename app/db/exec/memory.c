@@ -9,6 +9,7 @@
 
 #define EXCESS_SHARE       16u   /* V2 */
 #define SHORT_EXCESS_SHARE 256u  /* the same while memory is short (V7) */
+#define SCRIPT_DEBT_SHARE  128u  /* V3 */
 #define URGENT_SHARE       256u  /* an excess above this share is worth a long search for a key */
 #define SMALL_WRITE        4096u /* V3: bytes of arguments */
 #define SMALL_DEBT         (INT64_C(256) << 10) /* no write waits for less */
@@ -454,13 +455,22 @@ memory_is_behind(const struct server *server)
 	return server->memory.over || server->memory.moves_owed >= SHARE_UNITS;
 }
 
+/* A script's arguments do not show what it adds. The pages of an excess stay resident as holes. */
+static bool
+delays_script(struct server *server, const struct call *call)
+{
+	const struct overdraft *o = server->data->overdraft;
+	return (call->command->traits & TRAIT_RUNS_SCRIPT) && o != NULL && o->node_grows &&
+	       debt_of(server) > (int64_t)(memory_limit(server) / SCRIPT_DEBT_SHARE);
+}
+
 bool
 memory_delays(struct server *server, const struct call *call)
 {
 	if (is_deep_in_debt(server) || server->memory.moves_owed > MOVES_OWED_MAX)
 		return true;
 	bool owes = debt_of(server) > SMALL_DEBT || server->memory.moves_owed >= SHARE_UNITS;
-	return owes && argument_bytes(call) >= SMALL_WRITE;
+	return owes && (argument_bytes(call) >= SMALL_WRITE || delays_script(server, call));
 }
 
 /* Nothing is copied for a call that only reads, or is about to be refused. */
@@ -551,13 +561,15 @@ is_plentiful(const struct server *server)
 	       mapped_by_keys(server) + defrag_waste(server->keys) < atomic_load(&o->capacity);
 }
 
-/* Returns whether memory would be plentiful even if keys grew to maxmemory and filled no hole. */
+/* Returns whether memory would be plentiful even if keys grew to maxmemory and filled no hole.
+ * A node that grows should stay close to maxmemory instead. */
 static bool
 stays_plentiful(const struct server *server)
 {
 	uint64_t limit = is_exempt(server) ? 0 : server->config.maxmemory;
 	uint64_t capacity = atomic_load(&server->data->overdraft->capacity);
-	return limit > 0 && limit < elapsed(2 * defrag_waste(server->keys), capacity);
+	return !server->data->overdraft->node_grows && limit > 0 &&
+	       limit < elapsed(2 * defrag_waste(server->keys), capacity);
 }
 
 static bool

@@ -12,7 +12,8 @@
  * V3  Eviction stops when the turn's share is spent (turn.h), but each write first pays for a small
  *     key. What an lcore has added beyond the limit and not evicted is its *debt*. While there is
  *     one, large writes wait between turns, without locks. While it is above 1/16 of the limit, all
- *     writes do, and one that cannot wait evicts it at once.
+ *     writes do, and one that cannot wait evicts it at once. In a node that grows, scripts wait
+ *     above 1/128.
  * V4  A replica does not evict, unless replica-ignore-maxmemory is no. Its primary's commands are
  *     never refused.
  * V5  While writes are paused, nothing is evicted and nothing is refused for lack of memory: a
@@ -34,7 +35,8 @@
  *     (client_memory.h). No key is evicted while client buffers alone exceed the limit.
  * V11 While more memory is free than a pass of defrag.h could win, the pass begins only when it has
  *     been due for 3 s, since new keys may fill the holes. It then takes 5 % of an lcore's time.
- *     None begins if maxmemory ensures that so much stays free. A repeated pass does not wait.
+ *     None begins if maxmemory ensures that so much of a fixed size stays free. A repeated pass
+ *     does not wait.
  * V12 While deleted data waits to be freed on any lcore, a write frees twice as many bytes of it as
  *     it has added. So that data cannot pile up, however many commands run between two ticks.
  */

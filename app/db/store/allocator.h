@@ -20,6 +20,7 @@ struct overdraft { /* a node has one; all figures are bytes */
 	size_t size;
 	_Atomic size_t used;
 	_Atomic size_t capacity; /* what the node can hold without it */
+	bool node_grows; /* it has no fixed size, so the machine pays for each wasted page */
 };
 
 /* How much of the overdraft a request may use. Outside writes, all buffers together get half. A

@@ -16,8 +16,10 @@
 #include <rte_ring.h>
 
 #include "app/net/port/isolate.h"
+#include "app/net/port/lazy_pool.h"
 #include "app/net/port/port_internal.h"
 #include "app/net/port/xdp/sender.h"
+#include "app/sys/memory/mapping.h"
 #include "app/sys/threads/log.h"
 #include "app/sys/threads/tsan.h"
 #include "proto/base/counter.h"
@@ -105,6 +107,8 @@ static struct rte_mempool *
 create_pool(const char *name, unsigned count, unsigned cache, uint16_t private_size,
 	    uint16_t data_size, int socket_id)
 {
+	if (mapping_is_chosen())
+		return lazy_pool_create(name, count, cache, private_size, data_size);
 	const char *ops = rte_mbuf_best_mempool_ops();
 	bool usual = rte_mbuf_user_mempool_ops() == NULL && strcmp(ops, "ring_mp_mc") == 0;
 	struct rte_mempool *pool =

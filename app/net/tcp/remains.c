@@ -29,8 +29,8 @@ remains_init(struct remains *remains, const struct stack *stack)
 struct remains_table
 remains_table_of(const struct stack *stack)
 {
-	return (struct remains_table){stack->conns, stack->config.conn_max,
-				      stack->config.self == 0};
+	return (struct remains_table){stack->conns, stack->config.conn_max, stack->config.self == 0,
+				      &stack->conns_touched};
 }
 
 void

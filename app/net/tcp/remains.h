@@ -36,6 +36,7 @@ struct remains_table { /* a stack's connections */
 	const struct conn *conns;
 	uint32_t count;
 	bool is_bus;
+	const uint32_t *touched; /* no later one is in use; remains_table_of() sets it */
 };
 
 /* Call these two while the stack is whole. */

@@ -142,8 +142,6 @@ stack_create(const char *name, const struct stack_config *config)
 	layers_init(&stack->layers);
 	pins_init(&stack->pins);
 	STAILQ_INIT(&stack->free);
-	for (uint32_t i = 0; i < config->conn_max; i++)
-		STAILQ_INSERT_TAIL(&stack->free, &stack->conns[i], dirty_link);
 	wheel_init(&stack->wheel, 0);
 	prng_seed(&stack->prng, config->seed);
 	stack->long_mbufs_max = config->segmentation.mbufs_max;
@@ -154,7 +152,7 @@ stack_create(const char *name, const struct stack_config *config)
 void
 stack_destroy(struct stack *stack)
 {
-	for (uint32_t i = 0; stack->conns != NULL && i < stack->config.conn_max; i++)
+	for (uint32_t i = 0; i < stack->conns_touched; i++)
 		if (stack->conns[i].flags & CONN_IN_USE)
 			conn_drop_queues(&stack->conns[i]);
 	while (stack->control_count > 0) {
@@ -350,6 +348,10 @@ add_flow(struct stack *stack, const struct flow *key, struct conn *conn)
 struct conn *
 stack_conn_new(struct stack *stack, const struct flow *key, void *user)
 {
+	if (STAILQ_EMPTY(&stack->free) && stack->conns_touched < stack->config.conn_max) {
+		struct conn *fresh = &stack->conns[stack->conns_touched++];
+		STAILQ_INSERT_HEAD(&stack->free, fresh, dirty_link);
+	}
 	struct conn *conn = STAILQ_FIRST(&stack->free);
 	if (conn == NULL || !add_flow(stack, key, conn)) {
 		counter_add(&stack->counters.conn_full, 1);
@@ -566,7 +568,7 @@ conn_release(struct conn *conn, uint64_t now_us)
 void
 stack_abort_all(struct stack *stack)
 {
-	for (uint32_t i = 0; i < stack->config.conn_max; i++)
+	for (uint32_t i = 0; i < stack->conns_touched; i++)
 		if ((stack->conns[i].flags & (CONN_IN_USE | CONN_ENDED)) == CONN_IN_USE)
 			conn_abort(&stack->conns[i]);
 	layers_abort_kernel(stack);

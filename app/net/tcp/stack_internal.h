@@ -95,8 +95,9 @@ struct stack {
 	struct listener listeners[STACK_LISTENERS_MAX];
 	uint8_t unbound_families; /* stack_bind() */
 	struct conn_dirty_list free;
-	struct conn *conns;           /* config.conn_max */
-	_Atomic uint32_t conn_count;  /* read by anybody */
+	struct conn *conns;          /* config.conn_max */
+	_Atomic uint32_t conn_count; /* read by anybody */
+	uint32_t conns_touched; /* the others have never been used, and may have no pages yet */
 	struct time_wait *time_waits; /* config.time_wait_max, used as a ring */
 	uint32_t time_wait_next, time_wait_oldest, time_wait_count;
 	struct shared_address shared[STACK_SHARED_MAX]; /* by address */

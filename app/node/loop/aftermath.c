@@ -192,11 +192,12 @@ reset_table(struct aftermath *a, const struct remains_table *table, bool peers)
 {
 	struct remains_frame resets[REMAINS_RESETS_MAX];
 	flush(a);
-	for (uint32_t i = 0; i < table->count && a->is_ready; i++) {
+	for (uint32_t i = 0; i < table->count && i < *table->touched && a->is_ready; i++) {
 		if (remains_is_peer(table, i) != peers)
 			continue;
 		const struct remains_table one = {
-			last_streams_current(&a->streams, &table->conns[i]), 1, table->is_bus};
+			last_streams_current(&a->streams, &table->conns[i]), 1, table->is_bus,
+			NULL};
 		unsigned count =
 			one.conns != NULL ? remains_reset(&a->remains, &one, 0, resets) : 0;
 		for (unsigned r = 0; r < count; r++)

@@ -24,7 +24,6 @@
 #include "app/db/config/proc_title.h"
 #include "app/db/exec/node_role.h"
 #include "app/node/loop/node.h"
-#include "app/sys/memory/overdraft.h"
 #include "app/sys/process/service.h"
 #include "app/sys/process/stopping.h"
 #include "app/sys/threads/crash.h"
@@ -365,6 +364,8 @@ rest(struct local_node *node, uint64_t now_us)
 		if (sleep_us > CONTROL_REST_US)
 			sleep_us = CONTROL_REST_US;
 	}
+	if (node->memory_watch.pass != MEMORY_PASS_NONE)
+		sleep_us = RTE_MIN(sleep_us, MEMORY_STEP_US);
 	idle_wait(&node->control_idle, sleep_us, work_is_waiting, node);
 }
 
@@ -444,7 +445,7 @@ control_run(struct local_node *node)
 	while (node->stopped_count < node->data_count) {
 		read_signals(node, node->signal_fd);
 		control_turn(node);
-		overdraft_purge_some();
+		memory_watch_turn(node);
 	}
 	control_end(node);
 	close(node->signal_fd);

@@ -12,6 +12,7 @@
 #include "app/db/exec/stats/stalls.h"
 #include "app/db/exec/stats/timing.h"
 #include "app/db/exec/tracking/tracking.h"
+#include "app/sys/memory/mapping.h"
 #include "app/sys/threads/crash.h"
 #include "app/sys/threads/ipc/relax.h"
 #include "app/sys/threads/preempt.h"
@@ -551,10 +552,11 @@ log_memory_full(struct data_lcore *d)
 		return;
 	d->full_logged = true;
 	notes_add(&d->notes, NOTE_WARNING,
-		  "Out Of Memory: EAL memory is exhausted, with %zu bytes used by keys. Keys are "
+		  "Out Of Memory: %s is exhausted, with %zu bytes used by keys. Keys are "
 		  "evicted, or writes are refused under maxmemory-policy noeviction, until memory "
-		  "is freed. Increase EAL memory (-m)",
-		  keyspace_used(server_keys(d->server)));
+		  "is freed. %s",
+		  mapping_is_chosen() ? "memory" : "EAL memory",
+		  keyspace_used(server_keys(d->server)), mapping_remedy());
 }
 
 static void
@@ -567,9 +569,11 @@ check_maxmemory(struct data_lcore *d)
 	d->checked_maxmemory = maxmemory;
 	if (capacity > 0 && maxmemory > capacity)
 		notes_add(&d->notes, NOTE_WARNING,
-			  "maxmemory is %lu MB, but the node has only %lu MB for keys, so "
-			  "maxmemory-policy applies earlier. Increase EAL memory (-m)",
-			  maxmemory >> 20, capacity >> 20);
+			  "maxmemory is %lu MB, but the node has only %lu MB for keys, so %s. %s",
+			  maxmemory >> 20, capacity >> 20,
+			  mapping_is_chosen() ? "the kernel may end it"
+					      : "maxmemory-policy applies earlier",
+			  mapping_remedy());
 }
 
 /* Returns this lcore's share of the memory that keys may take, or SIZE_MAX while no limit is

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include <rte_cycles.h>
+#include <rte_eal.h>
 #include <rte_errno.h>
 #include <rte_launch.h>
 #include <rte_lcore.h>
@@ -23,6 +24,7 @@
 #include "app/node/loop/control.h"
 #include "app/node/loop/inner_waits.h"
 #include "app/sys/memory/arena.h"
+#include "app/sys/memory/mapping.h"
 #include "app/sys/process/config_load.h"
 #include "app/sys/process/config_users.h"
 #include "app/sys/process/secret.h"
@@ -197,7 +199,7 @@ create_replication(struct local_node *node, char error[NODE_ERROR_MAX])
 {
 	struct prng prng;
 	uint64_t seed, backlog = repl_backlog(node->config);
-	bool cluster = node->config->cluster_enabled;
+	bool in_eal = node->config->cluster_enabled && !mapping_is_chosen();
 	int socket = node->port->socket_id;
 	struct stream_memory memory = {0};
 	node->repl = rte_zmalloc_socket("repl", sizeof(*node->repl), RTE_CACHE_LINE_SIZE, socket);
@@ -205,7 +207,7 @@ create_replication(struct local_node *node, char error[NODE_ERROR_MAX])
 		node->repl->link = rte_zmalloc_socket("link to the primary", sync_size(),
 						      RTE_CACHE_LINE_SIZE, socket);
 	if (node->repl == NULL || node->repl->link == NULL ||
-	    !stream_memory_create(&memory, backlog, cluster, socket) ||
+	    !stream_memory_create(&memory, backlog, mapping_allowance(), in_eal, socket) ||
 	    secret_fill(&seed, sizeof(seed)) < 0) {
 		snprintf(error, NODE_ERROR_MAX,
 			 "out of memory for the replication stream (%lu MB): increase EAL memory "
@@ -586,6 +588,14 @@ node_create(struct local_node *node, struct config *config, struct port *port,
 
 #define OVERDRAFT_MIN ((size_t)16 << 20) /* by default, however little memory is available */
 
+/* The kernel pins all of EAL's memory for a card, which a bond may have too. */
+static bool
+may_pin_keys(const struct port *port)
+{
+	return !port->uses_kernel &&
+	       (port->plan.pci || port->bond.count > 0 || port->plan.tx_zero_copy);
+}
+
 /* Gives the rest of the memory to the keys, and tells the operator how much that is. */
 static void
 share_out_memory(const struct local_node *node)
@@ -599,12 +609,21 @@ share_out_memory(const struct local_node *node)
 	size_t most = capacity + machine_free_hugepages();
 	node->repl->capacity = most;
 	if (overdraft == 0) {
-		size_t affordable = RTE_MAX(OVERDRAFT_MIN, machine_ordinary_memory() / 2);
+		size_t affordable = RTE_MIN(machine_ordinary_memory(), mapping_allowance()) / 2;
+		affordable = RTE_MAX(OVERDRAFT_MIN, affordable);
 		overdraft = RTE_MIN(most, affordable);
 	}
 	/* The kernel may refuse it with vm.overcommit_memory 2, or a limit on addresses. */
 	while (overdraft > 0 && arena_open_overdraft(overdraft) < 0)
 		overdraft /= 2;
+	if (mapping_is_chosen()) {
+		log_notice(
+			"memory: the node grows as needed, and has room for %zu MB: maxmemory %lu",
+			capacity >> 20, config->maxmemory);
+		return;
+	}
+	if (!rte_eal_has_hugepages() && !may_pin_keys(node->port))
+		arena_purge_eal();
 	log_notice("memory: %zu MB for keys, with an overdraft of %zu MB; %u MB per data lcore are "
 		   "reserved for replies and replication: maxmemory %lu",
 		   capacity >> 20, overdraft >> 20, NODE_RESERVE >> 20, config->maxmemory);
@@ -618,6 +637,7 @@ node_run(struct local_node *node)
 	if (!control_open(node))
 		return 1;
 	share_out_memory(node);
+	memory_watch_open(&node->memory_watch);
 	for (unsigned i = 0; i < node->data_count; i++) {
 		server_hooks(node->data[i]->server)->process.supervised =
 			node->service != NULL && node->service->fd >= 0;
@@ -626,6 +646,7 @@ node_run(struct local_node *node)
 	if (!loads)
 		control_ready(node);
 	int status = control_run(node);
+	memory_watch_close(&node->memory_watch);
 	for (unsigned i = 0; i < node->data_count; i++) {
 		rte_eal_wait_lcore(node->data_lcore_ids[i]);
 		tsan_lcore_ended(node->data[i]);

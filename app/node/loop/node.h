@@ -15,6 +15,7 @@
 #include "app/node/loop/control_calls.h"
 #include "app/node/loop/data.h"
 #include "app/node/loop/listeners.h"
+#include "app/node/loop/memory_watch.h"
 #include "app/node/loop/pool_watch.h"
 #include "app/node/loop/port_recovery.h"
 #include "app/node/loop/repl_log.h"
@@ -65,6 +66,7 @@ struct local_node {
 	struct watchdog watchdog;
 	struct hangs hangs;
 	struct machine machine;
+	struct memory_watch memory_watch;
 	struct pool_watch pools;
 	unsigned data_count, stopped_count;
 	bool shares_cores;          /* data lcores have fewer cores than there are of them */

@@ -13,6 +13,7 @@
 #include "app/db/exec/info_fields.h"
 #include "app/db/exec/refusal.h"
 #include "app/node/loop/node.h"
+#include "app/sys/memory/mapping.h"
 #include "proto/inet/icmp.h"
 
 /* What the lcores did, added up; the longest turn is the longest of any. */
@@ -411,7 +412,8 @@ node_memory(void *data_lcore, struct node_memory *out)
 	const struct data_lcore *d = data_lcore;
 	repl_memory(d->repl.node, out);
 	out->aof = aof_unwritten(&d->persist);
-	out->system = machine_memory();
+	out->system = mapping_is_chosen() ? d->machine->physical_memory : machine_memory();
+	out->resident = atomic_load(&d->node->memory_watch.resident);
 	out->links = d->cluster != NULL ? cluster_node_links_memory(d->cluster) : 0;
 }
 

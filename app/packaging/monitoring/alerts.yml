@@ -69,7 +69,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: The EAL memory is nearly full. Raise -m, or lower maxmemory.
+          summary: The memory is nearly full. Raise -m or the memory limit, or lower maxmemory.
 
       - alert: PollisOverloaded
         expr: >

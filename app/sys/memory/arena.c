@@ -12,6 +12,7 @@
 #include <rte_lcore.h>
 #include <rte_malloc.h>
 
+#include "app/sys/memory/mapping.h"
 #include "app/sys/memory/overdraft.h"
 #include "app/sys/memory/pages.h"
 #include "proto/base/compiler.h"
@@ -69,7 +70,8 @@ static struct {
 /* ---- extents ---- */
 
 /* jemalloc asks for its own metadata in blocks of 2 MB or more, with that alignment. A full pool
- * has none, and no key could be stored although pages are free. Then the kernel provides one. */
+ * has none, and no key could be stored although pages are free. Then the kernel provides one.
+ * A node that grows asks the kernel first, whose pages take no memory until they are used. */
 #define METADATA_ALIGNMENT ((size_t)2 << 20)
 
 static void *
@@ -90,15 +92,20 @@ extent_alloc(extent_hooks_t *hooks, void *new_addr, size_t size, size_t alignmen
 {
 	struct arena *arena = (struct arena *)hooks;
 	(void)arena_index;
-	void *at = arena == &overdraft.arena ? overdraft_take(new_addr, size, alignment)
-					     : pages_take(&arena->pages, new_addr, size, alignment);
+	*commit = true;
+	void *at = alignment == METADATA_ALIGNMENT && mapping_is_chosen()
+			   ? map_metadata(arena, size)
+			   : NULL;
+	if (at != NULL)
+		return at;
+	at = arena == &overdraft.arena ? overdraft_take(new_addr, size, alignment)
+				       : pages_take(&arena->pages, new_addr, size, alignment);
 	if (at == NULL && alignment == METADATA_ALIGNMENT)
 		at = map_metadata(arena, size);
 	if (at == NULL)
 		return NULL;
 	if (*zero)
 		memset(at, 0, size);
-	*commit = true;
 	return at;
 }
 
@@ -530,6 +537,7 @@ arena_allocator_init(struct allocator *a, int socket_id, size_t reserve)
 		rte_free(arena);
 		return -ENOMEM;
 	}
+	overdraft.account.node_grows = mapping_is_chosen();
 	size_t size = RTE_DIM(arena->query);
 	bool moves = mallctlnametomib("experimental.utilization.query", arena->query, &size) == 0;
 	int rc = create_arena(arena);
@@ -550,6 +558,12 @@ arena_take_rest(void)
 	size_t capacity = pages_capacity();
 	atomic_store(&overdraft.account.capacity, capacity);
 	return capacity;
+}
+
+void
+arena_purge_eal(void)
+{
+	pages_purge_eal();
 }
 
 int

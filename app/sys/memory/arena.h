@@ -1,7 +1,7 @@
 /* app/sys/memory/arena.h - the allocator of release builds: jemalloc arenas, whose pages come from
- * EAL's heap by way of one pool (pages.h).
+ * EAL's heap or a growing mapping by way of one pool (pages.h).
  *
- * So keys, values and reply blocks lie in hugepages that a device can read, and lcores share a lock
+ * In EAL's heap, a device can read keys, values and reply blocks. Lcores share a lock
  * only when they refill their caches. A request that the pool cannot serve goes to the overdraft
  * (overdraft.h). Nothing is ever unmapped: app/db/store/keyspace_prefetch.c relies on freed memory
  * staying readable. Decay times are 0, so that freed pages reach the pool at once.
@@ -18,8 +18,12 @@ int arena_allocator_init(struct allocator *a, int socket_id, size_t reserve);
  * last. Returns 0 or negative errno. */
 int arena_allocator_share(struct allocator *a, const struct allocator *first);
 /* Gives the arenas most of what EAL has left. Call it when all fixed structures are allocated.
- * Returns their capacity in bytes, or SIZE_MAX if they have no limit. */
+ * Returns their capacity in bytes, or SIZE_MAX if they have no limit. A node that grows
+ * (mapping.h) calls it from time to time, because its limits can change. */
 size_t arena_take_rest(void);
+/* Lets purge.h return the free pages that came from EAL. They must be ordinary pages that no device
+ * uses. Call it once, before the lcores start. */
+void arena_purge_eal(void);
 /* Lets all allocators overdraw by size bytes together. Call it once, before the lcores start.
  * Returns 0 or negative errno. */
 int arena_open_overdraft(size_t size);

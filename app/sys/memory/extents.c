@@ -140,6 +140,14 @@ first_from(struct extents *set, void *at)
 	return before != NULL && before->at + before->size > wanted.at ? before : next;
 }
 
+void *
+extents_from(struct extents *set, void *at, size_t *size)
+{
+	struct extent *e = first_from(set, at);
+	*size = e != NULL ? e->size : 0;
+	return e;
+}
+
 /* Returns how many bytes of a range lie in [from, end), and sets *offset to the first. */
 static size_t
 overlap(const struct extent *e, const uint8_t *from, const uint8_t *end, size_t *offset)

@@ -38,6 +38,8 @@ bool extents_have(struct extents *set, size_t size);
 /* Takes size bytes from the range that begins at this address. Returns NULL if there is none, or
  * if it is too short. */
 void *extents_take_at(struct extents *set, void *at, size_t size);
+/* Returns the first range that ends after an address and sets *size, or returns NULL. */
+void *extents_from(struct extents *set, void *at, size_t *size);
 /* These visit several ranges, and so take longer. The first returns how many of size bytes at an
  * address are in the set. The others move those bytes, or all, to another set. */
 size_t extents_bytes_at(struct extents *set, void *at, size_t size);

@@ -15,8 +15,5 @@ bool overdraft_contains(const void *at);
 /* These work as pages_take() and pages_give(). */
 void *overdraft_take(void *at, size_t size, size_t alignment);
 void overdraft_give(void *at, size_t size);
-/* Returns up to 8 MB of freed pages to the kernel. It makes system calls, but only if pages have
- * been freed. Always call it on the same thread. */
-void overdraft_purge_some(void);
 /* For the keeper: returns all pages to the kernel, without a lock. */
 void overdraft_abandon(void);

@@ -1,4 +1,4 @@
-/* app/sys/memory/pages.c - keeps the free pages of each NUMA node, and gets more from EAL. */
+/* app/sys/memory/pages.c - keeps the free pages of each NUMA node, and gets more blocks. */
 #include "app/sys/memory/pages.h"
 
 #include <pthread.h>
@@ -10,6 +10,7 @@
 #include <rte_malloc.h>
 #include <rte_memory.h>
 
+#include "app/sys/memory/mapping.h"
 #include "app/sys/memory/obstacles.h"
 #include "app/sys/memory/shared.h"
 #include "proto/base/compiler.h"
@@ -38,6 +39,7 @@
 struct range {
 	uint8_t *at;
 	size_t size;
+	bool is_reserve; /* it is listed only to be abandoned */
 };
 
 /* A process has one pool, as it has one heap of EAL.
@@ -46,13 +48,14 @@ static struct {
 	pthread_mutex_t lock;
 	struct extents sockets[RTE_MAX_NUMA_NODES];
 	size_t total;
-	size_t promised;      /* total, with what pages_take_rest() has left to EAL */
+	size_t promised;      /* what total can reach, as pages_take_rest() has found */
 	struct range *blocks; /* BLOCKS_MAX, shared with the keepers; unused ones are empty */
 	unsigned block_count;
 	struct extents area_free; /* the free ranges of the closed area */
 	size_t area_for;          /* the size that it was closed for, or 0 */
 	size_t refused_from;      /* EAL has lately refused blocks of this size and more, */
 	uint64_t retry_at;        /* and is not asked for them before this time (TSC) */
+	struct purge purge;
 	struct obstacles obstacles;
 	bool ignores_obstacles; /* see best_place() */
 } pool = {.lock = PTHREAD_MUTEX_INITIALIZER};
@@ -71,7 +74,7 @@ static struct {
 static struct extents *
 extents_of(const void *at)
 {
-	if (rte_socket_count() == 1)
+	if (rte_socket_count() == 1 || mapping_is_chosen())
 		return &pool.sockets[0];
 	return &pool.sockets[rte_mem_virt2memseg_list(at)->socket_id];
 }
@@ -86,17 +89,23 @@ take_near(size_t size, int socket_id)
 	return at;
 }
 
+static void
+list_block(struct range block)
+{
+	if (pool.blocks != NULL && pool.block_count < BLOCKS_MAX)
+		pool.blocks[pool.block_count++] = block;
+}
+
 static bool
 add_block(size_t size, int socket_id)
 {
-	size = RTE_ALIGN_CEIL(size, EXTENT_PAGE);
-	void *at = take_near(size, socket_id);
+	size = RTE_ALIGN_CEIL(size, mapping_is_chosen() ? PURGE_WINDOW : EXTENT_PAGE);
+	void *at = mapping_is_chosen() ? mapping_grow(size) : take_near(size, socket_id);
 	if (at == NULL)
 		return false;
 	extents_give(extents_of(at), at, size);
 	pool.total += size;
-	if (pool.blocks != NULL && pool.block_count < BLOCKS_MAX)
-		pool.blocks[pool.block_count++] = (struct range){at, size};
+	list_block((struct range){.at = at, .size = size});
 	return true;
 }
 
@@ -177,6 +186,14 @@ take_free(int socket_id, void *at, size_t size, size_t alignment)
 	return taken;
 }
 
+static void
+keep_headroom(int socket_id)
+{
+	while (missing_headroom() > 0 && grow(BLOCK_MIN, socket_id))
+		;
+	publish_lack();
+}
+
 static void *
 take_shared(int socket_id, void *at, size_t size, size_t alignment)
 {
@@ -184,13 +201,42 @@ take_shared(int socket_id, void *at, size_t size, size_t alignment)
 	void *taken = take_free(socket_id, at, size, alignment);
 	if (taken == NULL && at == NULL && grow(size + alignment - EXTENT_PAGE, socket_id))
 		taken = take_free(socket_id, NULL, size, alignment);
-	if (taken != NULL)
+	if (taken != NULL) {
 		obstacles_add(&pool.obstacles, (uintptr_t)taken, size);
-	while (missing_headroom() > 0 && grow(BLOCK_MIN, socket_id))
-		;
-	publish_lack();
+		purge_note(&pool.purge, taken, size);
+	}
+	keep_headroom(socket_id);
 	pthread_mutex_unlock(&pool.lock);
 	return taken;
+}
+
+static bool
+purge_pool(enum purge_kind kind, void *at, size_t size)
+{
+	pool.purge = (struct purge){.kind = kind, .free = extents_of(at), .lock = &pool.lock};
+	return purge_open(&pool.purge, at, size);
+}
+
+static bool
+open_mapping(void)
+{
+	size_t size;
+	void *at = mapping_open(&size);
+	return at != NULL && purge_pool(PURGE_HUGE, at, size);
+}
+
+/* The keepers keep only the bytes that were asked for, which hold the first allocations. */
+static void *
+map_reserve(struct page_user *user)
+{
+	size_t kept = user->reserve_size;
+	uint8_t *at = mapping_for_buffers(&user->reserve_size);
+	user->reserve_purge = (struct purge){
+		.kind = PURGE_SHARED, .free = &user->reserve_free, .lock = &user->reserve_lock};
+	if (at == NULL || !purge_open(&user->reserve_purge, at, user->reserve_size))
+		return NULL;
+	list_block((struct range){at + kept, user->reserve_size - kept, .is_reserve = true});
+	return at;
 }
 
 bool
@@ -200,11 +246,13 @@ pages_open(struct page_user *user, int socket_id, size_t reserve)
 	pthread_mutex_init(&user->reserve_lock, NULL);
 	if (pool.blocks == NULL)
 		pool.blocks = shared_map(BLOCKS_MAX * sizeof(*pool.blocks));
+	if (mapping_is_chosen() && pool.purge.windows == NULL && !open_mapping())
+		return false;
 	if (reserve == 0)
 		return true;
-	user->reserve = take_near(reserve, socket_id);
+	user->reserve = mapping_is_chosen() ? map_reserve(user) : take_near(reserve, socket_id);
 	if (user->reserve != NULL)
-		extents_give(&user->reserve_free, user->reserve, reserve);
+		extents_give(&user->reserve_free, user->reserve, user->reserve_size);
 	return user->reserve != NULL;
 }
 
@@ -215,6 +263,8 @@ pages_take(struct page_user *user, void *at, size_t size, size_t alignment)
 	if (user->reserve != NULL) {
 		pthread_mutex_lock(&user->reserve_lock);
 		taken = take_from(&user->reserve_free, at, size, alignment);
+		if (taken != NULL)
+			purge_note(&user->reserve_purge, taken, size);
 		pthread_mutex_unlock(&user->reserve_lock);
 	}
 	if (taken == NULL)
@@ -230,12 +280,14 @@ pages_give(struct page_user *user, void *at, size_t size)
 	if ((uintptr_t)at - (uintptr_t)user->reserve < user->reserve_size) {
 		pthread_mutex_lock(&user->reserve_lock);
 		extents_give(&user->reserve_free, at, size);
+		purge_note(&user->reserve_purge, at, size);
 		pthread_mutex_unlock(&user->reserve_lock);
 		return;
 	}
 	pthread_mutex_lock(&pool.lock);
 	obstacles_remove(&pool.obstacles, (uintptr_t)at, size);
 	extents_give(pages_are_in_area(at, size) ? &pool.area_free : extents_of(at), at, size);
+	purge_note(&pool.purge, at, size);
 	publish_lack();
 	pthread_mutex_unlock(&pool.lock);
 }
@@ -250,7 +302,7 @@ random_place(struct prng *prng, size_t size)
 	uint8_t *place = NULL;
 	for (unsigned i = 0; i < pool.block_count; i++) {
 		const struct range *block = &pool.blocks[i];
-		if (block->size < size)
+		if (block->size < size || block->is_reserve)
 			continue;
 		size_t more = block->size - size + 1;
 		places += more;
@@ -302,8 +354,10 @@ has_range(size_t size)
 static void
 set_area(uint8_t *at, size_t size)
 {
-	if (area.at != NULL)
+	if (area.at != NULL) {
 		extents_move_all(&pool.area_free, extents_of(area.at));
+		purge_note(&pool.purge, area.at, area.size);
+	}
 	area.at = at;
 	area.size = size;
 	if (at != NULL)
@@ -372,10 +426,25 @@ pages_are_in_area(const void *at, size_t size)
 
 /* ---- the whole pool ---- */
 
+/* A node that lacks pages refuses writes, so nothing else may find that a limit has been raised. */
+static void
+follow_limits(void)
+{
+	size_t limit = mapping_limit();
+	pthread_mutex_lock(&pool.lock);
+	pool.promised = limit;
+	keep_headroom(SOCKET_ID_ANY);
+	pthread_mutex_unlock(&pool.lock);
+}
+
 void
 pages_take_rest(void)
 {
 	struct rte_malloc_socket_stats stats;
+	if (mapping_is_chosen()) {
+		follow_limits();
+		return;
+	}
 	pthread_mutex_lock(&pool.lock);
 	pool.promised = pool.total;
 	for (unsigned i = 0; i < rte_socket_count(); i++) {
@@ -392,11 +461,21 @@ pages_take_rest(void)
 	pthread_mutex_unlock(&pool.lock);
 }
 
+/* Without hugepages, EAL has one list of segments. */
+void
+pages_purge_eal(void)
+{
+	const struct rte_memseg_list *list =
+		pool.block_count > 0 ? rte_mem_virt2memseg_list(pool.blocks[0].at) : NULL;
+	if (list != NULL)
+		purge_pool(PURGE_SHARED, list->base_va, list->len);
+}
+
 size_t
 pages_capacity(void)
 {
 	pthread_mutex_lock(&pool.lock);
-	size_t bytes = RTE_MAX(pool.total, pool.promised);
+	size_t bytes = mapping_is_chosen() ? pool.promised : RTE_MAX(pool.total, pool.promised);
 	pthread_mutex_unlock(&pool.lock);
 	return bytes - RTE_MIN(bytes, headroom_of(bytes));
 }
@@ -421,14 +500,21 @@ pages_abandon_some(void)
 		struct range *block = &pool.blocks[i];
 		if (block->size == 0)
 			continue;
-		size_t page = rte_mem_virt2memseg_list(block->at)->page_sz;
+		bool is_private = mapping_is_chosen() && !block->is_reserve;
+		size_t page = mapping_is_chosen() ? PURGE_WINDOW
+						  : rte_mem_virt2memseg_list(block->at)->page_sz;
 		size_t step = RTE_MAX(ABANDON_STEP, page);
-		size_t size = RTE_MIN(block->size, step - (uintptr_t)block->at % step);
+		/* A reserve is nearly all unused addresses, which would take very many steps. */
+		size_t size = block->is_reserve
+				      ? block->size
+				      : RTE_MIN(block->size, step - (uintptr_t)block->at % step);
 		uint8_t *from = RTE_PTR_ALIGN_CEIL(block->at, page);
-		*block = (struct range){block->at + size, block->size - size};
+		block->at += size;
+		block->size -= size;
 		uint8_t *to = RTE_PTR_ALIGN_FLOOR(block->at, page);
 		if (from < to)
-			madvise(from, (size_t)(to - from), MADV_REMOVE);
+			madvise(from, (size_t)(to - from),
+				is_private ? MADV_DONTNEED : MADV_REMOVE);
 		return true;
 	}
 	return false;

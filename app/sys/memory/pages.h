@@ -3,8 +3,11 @@
  *
  *     EAL's heap --large blocks--> pool <--pages--> jemalloc arenas --> keys, buffers
  *
- * Blocks never go back to EAL. The pool has a mutex, and so has each reserve: lcores may share a
- * user.
+ * In a node that grows, the blocks come from mapping.h instead. Each reserve is then a mapping of
+ * its own, and usually large enough for all that its user takes.
+ *
+ * Blocks never go back, but their free pages may (purge.h). The pool has a mutex, and so has each
+ * reserve: lcores may share a user.
  *
  * Small values leave their free pages scattered. To get a long range, one *area* of the pool can be
  * closed: no page is taken from it, while its users move out.
@@ -15,7 +18,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "app/sys/memory/extents.h"
+#include "app/sys/memory/purge.h"
 
 /* What one arena has of the pool. */
 struct page_user {
@@ -26,16 +29,20 @@ struct page_user {
 	size_t reserve_size;
 	struct extents reserve_free;
 	pthread_mutex_t reserve_lock;
+	struct purge reserve_purge;
 };
 
-/* Initializes a user, with a reserve of so many bytes. Returns false if EAL does not have them. */
+/* Initializes a user, with a reserve of so many bytes. Returns false if there is no memory. */
 bool pages_open(struct page_user *user, int socket_id, size_t reserve);
 /* Returns size bytes, or NULL. If at is not NULL they have to begin there. */
 void *pages_take(struct page_user *user, void *at, size_t size, size_t alignment);
 void pages_give(struct page_user *user, void *at, size_t size);
 /* Takes most of what EAL has left as one block, because only pages of the same block can merge.
- * Call it when all fixed structures have been allocated. */
+ * Call it when all fixed structures have been allocated. A node that grows reads its limits
+ * instead. */
 void pages_take_rest(void);
+/* Does the work of arena_purge_eal(). */
+void pages_purge_eal(void);
 /* Returns the bytes that the pool can have in use before it lacks pages. The figure grows if EAL
  * finds further hugepages. */
 size_t pages_capacity(void);

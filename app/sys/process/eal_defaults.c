@@ -8,12 +8,18 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
-#define ADDED_MAX      8
-#define BASE_MB        512u  /* for mbufs, connections and buffers */
-#define MACHINE_SHARE  4u    /* without maxmemory: this fraction of the machine's memory, */
-#define DEFAULT_MB_MAX 4096u /* but no more, since EAL keeps a record for each page */
+#include "app/db/config/config.h"
+#include "app/sys/process/eal.h"
+
+#define ADDED_MAX 8
+
+/* EAL holds only the fixed tables. These figures leave room, but EAL's record of each page makes
+ * 1.2 % of its memory resident. */
+#define BASE_MB      48u
+#define LCORE_MB     16u
+#define CLIENT_BYTES 2048u /* on each data lcore */
+#define PEER_BYTES   (64u << 10)
 
 #define CORE_TEXT_MAX   sizeof("1023,")
 #define LCORES_TEXT_MAX (CPU_SETSIZE * CORE_TEXT_MAX)
@@ -59,13 +65,24 @@ float_lcores(char text[LCORES_TEXT_MAX])
 }
 
 static uint64_t
-choose_megabytes(uint64_t maxmemory)
+choose_megabytes(const struct config *config, unsigned data_lcores)
 {
-	if (maxmemory != 0) /* half as much again, for fragmentation and snapshots */
-		return BASE_MB + (maxmemory >> 20) * 3 / 2;
-	uint64_t machine = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
-	uint64_t share = (machine >> 20) / MACHINE_SHARE;
-	return share < BASE_MB ? BASE_MB : share > DEFAULT_MB_MAX ? DEFAULT_MB_MAX : share;
+	uint64_t peers = config->cluster_enabled ? config->cluster_nodes_max : 0;
+	uint64_t lcore = LCORE_MB + ((uint64_t)config->maxclients * CLIENT_BYTES >> 20);
+	return BASE_MB + data_lcores * lcore + (peers * PEER_BYTES >> 20);
+}
+
+static bool
+has_size(const struct launch *launch)
+{
+	return HAS(launch, "-m", "--socket-mem", "--numa-mem", "--memory-size");
+}
+
+bool
+eal_defaults_let_grow(const struct launch *launch)
+{
+	return !has_size(launch) &&
+	       (HAS(launch, "--no-huge") || !HAS(launch, "--in-memory", "--huge-"));
 }
 
 static const char *
@@ -98,27 +115,29 @@ append(struct launch *launch, const char *const *added, int added_count)
 }
 
 bool
-eal_defaults_add(struct launch *launch, const char *interface, uint64_t maxmemory)
+eal_defaults_add(struct launch *launch, const struct config *config)
 {
+	const char *interface = config->interface;
 	char lcores[LCORES_TEXT_MAX], memory[32], prefix[48];
 	const char *added[ADDED_MAX] = {NULL};
 	int count = 0;
 	bool is_portless = interface[0] == '\0';
+	bool has_lcores = HAS(launch, "-l", "-c", "--lcores");
 	choose_lcores(lcores, sizeof(lcores));
 	if (is_portless)
 		float_lcores(lcores);
-	snprintf(memory, sizeof(memory), "-m%" PRIu64, choose_megabytes(maxmemory));
+	snprintf(memory, sizeof(memory), "-m%" PRIu64,
+		 choose_megabytes(config, has_lcores ? EAL_DATA_LCORES_MAX : 1));
 	snprintf(prefix, sizeof(prefix), "--file-prefix=pollis-%.15s",
 		 is_portless ? "kernel" : interface);
 	if (!HAS(launch, "--no-pci"))
 		added[count++] = "--no-pci";
-	if (!HAS(launch, "-l", "-c", "--lcores"))
+	if (!has_lcores)
 		added[count++] = lcores;
-	bool sized = HAS(launch, "-m", "--socket-mem", "--numa-mem");
-	bool chosen = sized || HAS(launch, "--in-memory", "--huge-", "--no-huge");
+	bool chosen = has_size(launch) || HAS(launch, "--in-memory", "--huge-", "--no-huge");
 	if (!chosen)
 		added[count++] = "--no-huge";
-	if (!sized && (!chosen || HAS(launch, "--no-huge")))
+	if (eal_defaults_let_grow(launch))
 		added[count++] = memory;
 	/* Without EAL's lock file, nodes in several network namespaces can share a prefix. */
 	if (!chosen && !HAS(launch, "--no-shconf"))

@@ -10,12 +10,13 @@
 struct machine {
 	char os[MACHINE_OS_MAX]; /* "Linux 6.1.0-13-amd64 x86_64" */
 	char executable[MACHINE_PATH_MAX];
-	uint64_t ticks_per_us; /* of the processor's time stamp counter */
+	uint64_t physical_memory; /* bytes */
+	uint64_t ticks_per_us;    /* of the processor's time stamp counter */
 };
 
 /* For start-up: makes system calls. */
 void machine_probe(struct machine *machine);
-/* Returns the size of EAL's heaps, used or free: the memory that the node can use. Any lcore may
+/* Returns the size of EAL's heaps, used or free. Any lcore may
  * call it: it takes a lock, but makes no system call. */
 uint64_t machine_memory(void);
 /* These make system calls, and return bytes. The first is the memory outside hugepages that is

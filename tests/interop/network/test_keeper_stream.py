@@ -14,6 +14,7 @@ from lab.loss import dropping
 from lab.network import IPV6_READY
 from lab.oom import MemoryGroup
 from lab.quick_election import KEY, NEVER, crash_under_writes, form, role
+from lab.settings import BUILD
 from lab.shared import HOST_IP, Host
 from lab.tls import Certificates
 
@@ -91,6 +92,35 @@ def test_on_a_shared_interface(path, kill):
         if path == "kernel":
             host.space.join()
         crash_with_unsent_writes(lambda: kill(host), (HOST_IP, PORT), 200, 50000)
+
+
+def growing_node(*options):
+    return [f"{BUILD}/app/pollis", "--save", "", "--protected-mode", "no", *QUIET, *options]
+
+
+@pytest.mark.parametrize("options", ((), ("--interface", "eth0")), ids=("kernel", "xdp"))
+def test_the_spare_finishes_the_stream_of_a_node_that_has_grown(options):
+    """The link's state lies beyond 40 MB of buffers, which a queued transaction holds."""
+    with Host() as host:
+        host.start(argv=growing_node(*options))
+        with Connection((HOST_IP, PORT), 20) as other:
+            other.call("MULTI")
+            for _ in range(400):
+                other.call("ECHO", b"x" * 100000)
+            crash_with_unsent_writes(lambda: kill_with_keeper(host), (HOST_IP, PORT), 200, 50000)
+
+
+@pytest.mark.long  # it needs a memory cgroup
+@pytest.mark.parametrize("options", ((), ("--interface", "eth0")), ids=("kernel", "xdp"))
+def test_the_stream_is_finished_when_the_keys_outgrow_a_cgroup(options):
+    with MemoryGroup() as group, Host() as host:
+        host.start(argv=[*group.prefix, *growing_node(*options)])
+        client, replica = follow((HOST_IP, PORT))
+        with client, replica:
+            with dropping(to_port_of(replica)):
+                written = group.exhaust((HOST_IP, PORT))
+            assert written > 0 and group.kills() == 1
+            assert all(replica.receive()[1] == b"key%d" % i for i in range(written))
 
 
 def test_a_replica_that_is_gone_does_not_keep_the_next_node_from_starting():

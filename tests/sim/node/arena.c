@@ -167,6 +167,11 @@ arena_take_rest(void)
 	return SIZE_MAX;
 }
 
+void
+arena_purge_eal(void)
+{
+}
+
 int
 arena_open_overdraft(size_t size)
 {

@@ -23,6 +23,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "app/sys/memory/mapping.h"
 #include "app/sys/threads/log.h"
 
 #define FILE_PREFIX    "temp-sync-"
@@ -167,8 +168,8 @@ is_too_large(const struct repl_lcore *l)
 	notes_add(
 		l->notes, NOTE_WARNING,
 		"The master's dataset needs more than the %lu MB that this node has for keys. The "
-		"old keys are kept. Increase EAL memory (-m)",
-		room >> 20);
+		"old keys are kept. %s",
+		room >> 20, mapping_remedy());
 	return true;
 }
 

@@ -118,10 +118,10 @@ memory_stats(struct server *server, struct call *call, struct resp_writer *w)
 	add_count(w, "allocator-fragmentation.bytes", r.active - r.used);
 	add_share(w, "allocator-rss.ratio", 1);
 	add_count(w, "allocator-rss.bytes", 0);
-	add_share(w, "rss-overhead.ratio", 1);
-	add_count(w, "rss-overhead.bytes", 0);
-	add_share(w, "fragmentation", fragmentation);
-	add_count(w, "fragmentation.bytes", r.active - r.used);
+	add_share(w, "rss-overhead.ratio", memory_ratio(r.resident, r.active));
+	add_count(w, "rss-overhead.bytes", r.resident - r.active);
+	add_share(w, "fragmentation", memory_ratio(r.fragmented, r.used));
+	add_count(w, "fragmentation.bytes", r.fragmented - r.used);
 }
 
 static void
@@ -139,7 +139,7 @@ memory_doctor(struct server *server, struct call *call, struct resp_writer *w)
 	else if (memory_ratio(r.peak, r.used) > PEAK_FACTOR)
 		len = (size_t)snprintf(text, sizeof(text),
 				       "Peak memory was %.2f times the current usage. The node "
-				       "keeps its hugepages and reuses them.\n",
+				       "returns free pages, but keeps hugepages.\n",
 				       memory_ratio(r.peak, r.used));
 	if (r.used >= SMALL_INSTANCE && memory_ratio(r.active, r.used) > HIGH_FRAGMENTATION)
 		len += (size_t)snprintf(
@@ -171,8 +171,7 @@ memory_malloc_stats(struct server *server, struct call *call, struct resp_writer
 	resp_verbatim(w, "txt", (struct span){(const uint8_t *)text, strlen(text)});
 }
 
-/* Freed pages are coalesced at once, and hugepages are the node's: there is nothing to give
- * back. */
+/* The node returns free pages by itself, within about a second. */
 static void
 memory_purge(struct server *server, struct call *call, struct resp_writer *w)
 {

@@ -66,6 +66,9 @@ memory_report_end(struct memory_report *r, struct server_group *group)
 	budget_raise_peak(&group->budget, r->used);
 	r->peak = atomic_load_explicit(&group->budget.peak, memory_order_relaxed);
 	r->active = r->active > r->used ? r->active : r->used;
+	r->resident = r->node.resident > 0 ? r->node.resident : r->active;
+	const struct overdraft *o = group->members[0]->data->overdraft;
+	r->fragmented = o != NULL && o->node_grows ? r->resident : r->active;
 }
 
 void
@@ -120,7 +123,7 @@ memory_report_info(const struct server *server, const struct memory_report *r, s
 	uint64_t library_bytes = functions != NULL ? functions->bytes : 0;
 	const struct info_field fields[] = {
 		BYTES("used_memory", r->used),
-		BYTES("used_memory_rss", r->active),
+		BYTES("used_memory_rss", r->resident),
 		BYTES("used_memory_peak", r->peak),
 		PERCENTAGE("used_memory_peak_perc", memory_ratio(r->used, r->peak)),
 		INFO_NUMBER("used_memory_overhead", r->used - r->data),
@@ -151,10 +154,10 @@ memory_report_info(const struct server *server, const struct memory_report *r, s
 		INFO_NUMBER("allocator_frag_bytes", r->active - r->used),
 		INFO_TEXT("allocator_rss_ratio", "1.00"),
 		INFO_NUMBER("allocator_rss_bytes", 0),
-		INFO_TEXT("rss_overhead_ratio", "1.00"),
-		INFO_NUMBER("rss_overhead_bytes", 0),
-		INFO_REAL("mem_fragmentation_ratio", memory_ratio(r->active, r->used), 2),
-		INFO_NUMBER("mem_fragmentation_bytes", r->active - r->used),
+		INFO_REAL("rss_overhead_ratio", memory_ratio(r->resident, r->active), 2),
+		INFO_NUMBER("rss_overhead_bytes", above(r->resident, r->active)),
+		INFO_REAL("mem_fragmentation_ratio", memory_ratio(r->fragmented, r->used), 2),
+		INFO_NUMBER("mem_fragmentation_bytes", above(r->fragmented, r->used)),
 		INFO_NUMBER("allocator_muzzy", 0),
 		/* Tables grow by one bucket, and so never have a second array. */
 		INFO_NUMBER("mem_overhead_db_hashtable_rehashing", 0),

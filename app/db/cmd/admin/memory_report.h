@@ -1,14 +1,14 @@
 /* app/db/cmd/admin/memory_report.h - what the node's memory holds, for INFO memory and MEMORY
  * STATS.
  *
- *     system            all of EAL's memory
+ *     system            all of EAL's memory, or the machine's if the node grows
  *       active          pages of the allocator that hold something
  *         used          what is allocated in them
  *           data        keys and values; the rest is buffers of clients and of the server
  *       the rest        free pages, packets, connections, the replication stream
  *
- * The node has all its pages from the start, so what the operating system counts as resident says
- * nothing about fragmentation. used_memory_rss shows active instead.
+ * A node of a fixed size may have all its pages from the start, so its resident size says nothing
+ * about fragmentation.
  */
 #pragma once
 #include <stddef.h>
@@ -21,7 +21,8 @@ struct server_group;
 struct text;
 
 struct memory_report { /* bytes of all lcores, and counts */
-	uint64_t used, peak, startup, data, active;
+	uint64_t used, peak, startup, data, active, resident;
+	uint64_t fragmented;  /* what mem_fragmentation_ratio compares with used */
 	uint64_t not_evicted; /* of used: snapshots, Lua and the replication stream */
 	uint64_t clients;     /* buffers of what serves clients */
 	uint64_t keys, sessions;
