@@ -19,7 +19,7 @@ With --interface, the node shares virtio cards with Debian's Linux 6.1 and 6.12 
 
   plain, fixed, bridge, bond, vlan
             20 writes of 100 KB and a sync in each direction. "fixed" cannot turn off its offloads
-  full      16 clients fill a link of 4 Mbit/s; ping, the bus and PING are answered within 1 s
+  full      16 clients fill a link of 4 Mbit/s; ping and the bus are answered in 1 s, and PING in 2
 
 Speed is not measured, because KVM is off. A row takes one to two minutes on two busy cores. Needs
 root, /dev/net/tun, qemu-system-x86, busybox-static, redis-cli, python3-redis, and Debian's kernel,

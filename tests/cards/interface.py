@@ -25,7 +25,8 @@ KERNELS = {"6.1": "linux-image-cloud-amd64", "6.12": "linux-image-6.12-cloud-amd
 MODULES = ("virtio_ring", "virtio", "virtio_pci_modern_dev", "virtio_pci_legacy_dev", "virtio_pci", "failover", "net_failover",
            "virtio_net", "tls", "bonding", "llc", "stp", "bridge", "garp", "mrp", "8021q")  # unless they are built in
 ORDINARY, FIXED, SLOW = range(3)
-VALUE_SIZE, WRITES, READERS, FULL_S, ANSWER_S = 100_000, 20, 16, 8, 1
+VALUE_SIZE, WRITES, READERS, FULL_S = 100_000, 20, 16, 8
+ANSWER_S = {"ping": 1, "bus": 1, "PING": 2}  # Valkey takes up to 0.9 s for the command
 OPTIONS = ["--save", "", "--protected-mode", "no", "--repl-diskless-sync-delay", "0", "--maxclients", "200"]
 TOTAL_RETRANS_AT = 100  # in struct tcp_info
 
@@ -109,7 +110,7 @@ def full_link(client: Connection, card: int) -> str:
                 one.stopping = True
         used = sum(replies) / (time.monotonic() - began) / BYTES_PER_S
     said = f"replies took {used:.0%} of the link; longest waits: " + ", ".join(f"{name} {one.longest:.2f} s" for name, one in probes.items())
-    check(used > 0.5 and all(one.longest < ANSWER_S for one in probes.values()), said)
+    check(used > 0.5 and all(one.longest < ANSWER_S[name] for name, one in probes.items()), said)
     return said
 
 
