@@ -275,7 +275,8 @@ poll_is_due(const struct socket_table *table, uint64_t now_us)
 	bool has_places = atomic_load_explicit(&table->taken_count, memory_order_relaxed) > 0;
 	if (!has_places && atomic_load_explicit(&table->listener_count, memory_order_relaxed) == 0)
 		return false;
-	return now_us < table->active_us + ACTIVE_US ||
+	bool sleeps_at_once = table->idle->skips > 0; /* the sleep then asks for events */
+	return (now_us < table->active_us + ACTIVE_US && !sleeps_at_once) ||
 	       now_us >= table->polled_us + (has_places ? QUIET_POLL_US : LISTENERS_POLL_US);
 }
 

@@ -12,6 +12,8 @@
 #include <rte_cycles.h>
 #include <rte_pause.h>
 
+#define SKIPS_MAX 511u
+
 int
 idle_init(struct idle *idle)
 {
@@ -66,11 +68,23 @@ wait_for_events(int epoll_fd, struct epoll_event *events, const struct timespec 
 						 : 0;
 }
 
+static void
+adapt_polling(struct idle *idle, bool was_short)
+{
+	bool by_socket = idle->event_count > 0 && idle->events[0].data.u64 >= IDLE_FIRST_TAG;
+	unsigned most = idle->spins_max * (by_socket ? IDLE_SOCKET_FACTOR : 1);
+	if (idle->skips > 0)
+		idle->skips = by_socket ? idle->skips - 1 : idle->skips / 2;
+	else if (by_socket && was_short && most > 0 && idle->spins == most)
+		idle->skips = idle->skips_max = RTE_MIN(idle->skips_max * 2 + 1, SKIPS_MAX);
+	idle->spins_now = was_short ? RTE_MIN(idle->spins_now * 2 + 1, most) : idle->spins_now / 4;
+}
+
 void
 idle_wait(struct idle *idle, uint64_t sleep_us, bool (*work_waiting)(void *), void *owner)
 {
 	uint64_t ignored;
-	if (idle->spins < idle->spins_now) {
+	if (idle->spins < idle->spins_now && idle->skips == 0) {
 		idle->spins++;
 		rte_pause();
 		return;
@@ -88,11 +102,8 @@ idle_wait(struct idle *idle, uint64_t sleep_us, bool (*work_waiting)(void *), vo
 					   .tv_nsec = (long)(sleep_us % 1000000) * 1000};
 		uint64_t began = rte_rdtsc();
 		idle->event_count = wait_for_events(idle->epoll_fd, idle->events, &timeout);
-		bool was_short = rte_rdtsc() - began < rte_get_tsc_hz() / 1000000 * IDLE_SHORT_US;
-		unsigned more = idle->spins_now * 2 + 1;
-		idle->spins_now = !was_short               ? idle->spins_now / 4
-				  : more < idle->spins_max ? more
-							   : idle->spins_max;
+		adapt_polling(idle,
+			      rte_rdtsc() - began < rte_get_tsc_hz() / 1000000 * IDLE_SHORT_US);
 		for (int i = 0; i < idle->event_count; i++)
 			if (idle->events[i].data.u64 == (uint64_t)idle->event_fd &&
 			    read(idle->event_fd, &ignored, sizeof(ignored)) < 0)

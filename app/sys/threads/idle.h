@@ -9,6 +9,9 @@
  *     The fence waits for the cache lines of the mail, which another core has.
  * L3  The number of empty turns before a sleep depends on how long the last sleeps were: if work
  *     arrives milliseconds apart, polling would only take the core from other processes.
+ * L4  A local client may be waiting for the lcore's own core, and then sends only when the lcore
+ *     sleeps. So if a socket ends a short sleep although the lcore has polled in full, some sleeps
+ *     follow without polling. Their number doubles each time, and halves when polling finds work.
  * The main thread sets it up and closes it. In between only its lcore calls, but where noted.
  */
 #pragma once
@@ -18,6 +21,8 @@
 #include <sys/epoll.h>
 
 #define IDLE_SPINS 64 /* maximum of empty turns before a sleep */
+/* It is so many times higher after a socket's event, because that peer often has to wake up. */
+#define IDLE_SOCKET_FACTOR 3
 /* A shorter sleep was not worth it: polling would have found the work. */
 #define IDLE_SHORT_US     100
 #define IDLE_POLL_US      1000 /* longest sleep if a port has no descriptor to wait for */
@@ -30,7 +35,8 @@ struct idle {
 	int epoll_fd, event_fd;
 	bool sleep_limited;        /* a port has no descriptor: at most IDLE_POLL_US */
 	unsigned spins, spins_max; /* empty turns since the last work, and their limit */
-	unsigned spins_now;        /* empty turns before the next sleep, up to spins_max (L3) */
+	unsigned spins_now;        /* empty turns before the next sleep (L3) */
+	unsigned skips, skips_max; /* sleeps without polling: those left, and of how many (L4) */
 	/* These have ended the last sleep. The next one overwrites them. */
 	int event_count;
 	struct epoll_event events[IDLE_EVENTS_MAX];
@@ -57,6 +63,8 @@ void idle_wait(struct idle *idle, uint64_t sleep_us, bool (*work_waiting)(void *
 static inline void
 idle_busy(struct idle *idle)
 {
+	if (idle->spins > 0 && idle->spins < idle->spins_now)
+		idle->skips_max /= 2;
 	idle->spins = 0;
 }
 /* Any thread. True: the lcore sleeps, and its descriptors will wake it. */
