@@ -1,8 +1,8 @@
 """Compares the cost of many commands, sizes, saves and loads with Valkey 9.1 and Redis 8.8.
 
 A cost is the CPU time of the thread that runs commands, for one request of a deep pipeline on a
-Unix socket. It includes a peer's system calls for that socket, which Pollis leaves to a helper
-thread. If the busy cycles of Pollis's data lcore are less, they count, so that polling is left out.
+Unix socket. It includes the system calls for that socket.
+If the busy cycles of Pollis's data lcore are less, they count, so that polling is left out.
 For saves and loads a cost is that of one element, with the CPU time of helper threads.
 The machine's speed changes for seconds at a time, so the whole list is measured in several passes.
 Each server's lowest cost counts. A ratio is the better peer's cost divided by Pollis's.

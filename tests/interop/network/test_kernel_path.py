@@ -394,6 +394,27 @@ def test_a_server_that_names_itself_keeps_its_keys(server):
         check(client.call("GET", "key") == b"kept", "REPLICAOF has left the key")
 
 
+@either
+def test_links_leave_from_bind_source_addr_if_the_machine_has_it(server):
+    def source_of_a_bus_link():
+        with inside(host.space), socket.create_server((LOCAL, 0)) as peer:
+            peer.settimeout(30)
+            admin.call("CLUSTER", "MEET", LOCAL, STOCK_PORT, peer.getsockname()[1])
+            link, (source, _) = peer.accept()
+            link.close()
+            return source
+
+    with Host() as host:
+        start(host, server, "--cluster-enabled", "yes", "--bind-source-addr", "127.0.0.5", "--socket-mark-id", "77")
+        admin = local(host)
+        check(source_of_a_bus_link() == "127.0.0.5", "the address of the start")
+        for value, source in (("127.0.0.6", "127.0.0.6"), ("", LOCAL), (MISSING, LOCAL), (LOCAL6, LOCAL)):
+            admin.call("CONFIG", "SET", "bind-source-addr", value)
+            check(source_of_a_bus_link() == source, f"with '{value}'")
+        require("ss")
+        check("fwmark:0x4d" in run(*host.command("ss", "-Hten", f"sport = {PORT}")).stdout, "the client has the mark")
+
+
 def test_a_primary_behind_another_interface_is_reached():
     with Host() as host:
         far = host.namespace("-far")
@@ -431,6 +452,25 @@ def test_a_write_that_the_kernel_has_not_transmitted_survives_a_crash():
         host.process.kill()
         host.process.wait(60)
         check(b"v" * 30000 + b"\r\n" in stream, "the replica gets the acknowledged write")
+
+
+@pytest.mark.long
+@pytest.mark.shapes("two")
+@pytest.mark.parametrize("keeper_ms, size", [(0, 10), (10000, 300_000)], ids=["without_keeper", "full_socket"])
+def test_a_stopped_local_replica_gets_every_acknowledged_write_after_a_crash(keeper_ms, size):
+    with Host() as host:
+        host.start("--repl-diskless-sync-delay", "0", "--keeper-timeout", str(keeper_ms))
+        writers = [local(host) for _ in range(2)]
+        with stock_beside(host, "--replicaof", LOCAL, str(PORT)) as server, local(host, port=STOCK_PORT) as replica:
+            writers[0].call("SET", "first", 1)
+            check(writers[0].call("WAIT", 1, 20000) == 1, "the replica has caught up")
+            server.send_signal(signal.SIGSTOP)
+            for number in range(30):
+                writers[number % 2].call("SET", number, bytes(size))
+            host.process.kill()
+            host.process.wait(60)
+            server.send_signal(signal.SIGCONT)
+            wait_until(lambda: replica.call("DBSIZE") == 31, "the replica has all writes")
 
 
 def anonymous_kb(pid):

@@ -26,7 +26,7 @@ def chosen_values(folder, address):
         "dir": folder / "other dir", "bind": f"{address} 127.0.0.1", "maxmemory": "100mb",
         "save": "900 1 800 2", "client-output-buffer-limit": "normal 5mb 3000000 7",
         "notify-keyspace-events": "Kg$", "shutdown-on-sigterm": "nosave now",
-        "cluster-shard-timeout": 500,
+        "cluster-shard-timeout": 500, "bind-source-addr": address,
         "tls-cert-file": tls.cert, "tls-key-file": tls.key, "tls-ca-cert-file": tls.ca,
         "tls-client-cert-file": tls.cert, "tls-client-key-file": tls.key, "tls-ca-cert-dir": folder,
         "tls-dh-params-file": folder / "dh.pem", "tls-protocols": "TLSv1.2 TLSv1.3",

@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/ioctl.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -388,6 +389,106 @@ START_TEST(a_socket_without_a_place_is_refused_and_counted)
 }
 END_TEST
 
+START_TEST(writes_beyond_the_budget_wait_for_a_turn_but_replication_does_not)
+{
+	const size_t len = 300000;
+	struct conn *conns[CONN_MAX];
+	struct bench b;
+	uint16_t port;
+	bench_open(&b);
+	b.fd = listen_anywhere(&port);
+	for (unsigned i = 0; i < CONN_MAX; i++) {
+		b.events = 0;
+		conns[i] = stack_connect(b.stack, LOOPBACK, port, NULL, 0);
+		AWAIT(&b, b.events & CONN_CONNECTED);
+	}
+	conn_set_replicates(conns[3]);
+	for (unsigned i = 0; i < CONN_MAX; i++)
+		queue_bytes(conns[i], len);
+	turn(&b);
+	ck_assert_uint_eq(conn_unsent(conns[2]), len);
+	ck_assert(!conn_is_flushed(conns[2]) && stack_is_rung(b.stack));
+	ck_assert_uint_lt(conn_unsent(conns[3]), len);
+	AWAIT(&b, conn_unsent(conns[2]) < len);
+	bench_close(&b);
+}
+END_TEST
+
+START_TEST(an_attempt_without_a_descriptor_ends_by_an_event)
+{
+	struct rlimit limit;
+	struct bench b;
+	uint16_t port;
+	bench_open(&b);
+	b.fd = listen_anywhere(&port);
+	getrlimit(RLIMIT_NOFILE, &limit);
+	setrlimit(RLIMIT_NOFILE, &(struct rlimit){0, limit.rlim_max});
+	const struct conn *conn = stack_connect(b.stack, LOOPBACK, port, NULL, 0);
+	setrlimit(RLIMIT_NOFILE, &limit);
+	ck_assert(conn != NULL && stack_is_rung(b.stack));
+	turn(&b);
+	ck_assert_uint_eq(b.events, CONN_END);
+	bench_close(&b);
+}
+END_TEST
+
+static bool
+is_rung(void *stack)
+{
+	return stack_is_rung(stack);
+}
+
+static void
+sleep_until_input(struct bench *b)
+{
+	ck_assert_int_eq(write(b->fd, "x", 1), 1);
+	idle_busy(&b->idle);
+	for (unsigned i = 0; i <= IDLE_SPINS * IDLE_SOCKET_FACTOR && b->idle.event_count == 0; i++)
+		idle_wait(&b->idle, IDLE_SLEEP_MAX_US, is_rung, b->stack);
+	ck_assert_int_eq(b->idle.event_count, 1);
+}
+
+START_TEST(the_event_of_a_sleep_is_served_unless_its_socket_has_been_closed)
+{
+	struct bench b;
+	bench_connect(&b);
+	turn(&b);
+	sleep_until_input(&b);
+	turn(&b);
+	ck_assert_uint_eq(conn_unread(b.conn), 1);
+	sleep_until_input(&b);
+	conn_abort(b.conn);
+	ck_assert_uint_eq(stack_poll_kernel(b.stack, b.now_us), 0);
+	bench_close(&b);
+}
+END_TEST
+
+START_TEST(an_lcore_stops_polling_for_input_that_comes_only_in_its_sleep)
+{
+	struct bench b;
+	bench_connect(&b);
+	turn(&b);
+	AWAIT(&b, (sleep_until_input(&b), b.idle.skips > 0));
+	turn(&b);
+	sleep_until_input(&b);
+	ck_assert_uint_eq(b.idle.spins, 0);
+	bench_close(&b);
+}
+END_TEST
+
+START_TEST(an_lcore_without_sockets_does_not_ask_for_events)
+{
+	struct bench b;
+	bench_connect_out(&b);
+	conn_abort(b.conn);
+	uint64_t polled_us = b.sockets->polled_us;
+	for (unsigned i = 0; i < QUIET_TURNS; i++)
+		turn(&b);
+	ck_assert_uint_eq(b.sockets->polled_us, polled_us);
+	bench_close(&b);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -402,5 +503,10 @@ main(void)
 			 a_reset_follows_all_input_and_later_output_stays_unsent,
 			 an_abort_resets_the_peer_before_the_release,
 			 refused_and_abandoned_attempts_give_their_places_back,
-			 a_socket_without_a_place_is_refused_and_counted);
+			 a_socket_without_a_place_is_refused_and_counted,
+			 writes_beyond_the_budget_wait_for_a_turn_but_replication_does_not,
+			 an_attempt_without_a_descriptor_ends_by_an_event,
+			 the_event_of_a_sleep_is_served_unless_its_socket_has_been_closed,
+			 an_lcore_stops_polling_for_input_that_comes_only_in_its_sleep,
+			 an_lcore_without_sockets_does_not_ask_for_events);
 }
