@@ -148,13 +148,11 @@ ends_our_export(const struct cluster *c, uint16_t slot, uint32_t node, const str
 	return is_offered(c, slot) || (c->migrating_to[slot] == node && !taking->is_failover);
 }
 
-/* A restart can undo our part of a move. If we have served before hearing the target, our keys may
- * be newer than its claim. */
-static bool
-has_served_unaware(const struct cluster *c, uint16_t slot, uint32_t node)
+bool
+slots_served_unaware(const struct cluster *c, uint16_t slot, uint32_t node)
 {
-	return c->health.was_ok && c->nodes[node].is_unheard && !view_same_shard(c, 0, node) &&
-	       !is_offered(c, slot);
+	return c->owner[slot] == 0 && c->health.was_ok && c->nodes[node].is_unheard &&
+	       !view_same_shard(c, 0, node) && !is_offered(c, slot) && slots_key_count(c, slot) > 0;
 }
 
 static void
@@ -167,7 +165,7 @@ take_slot(struct cluster *c, uint16_t slot, uint32_t node, uint32_t mine, struct
 	bool guarded = dirty && c->consent.on && !view_same_shard(c, 0, node);
 	bool reopens = is_stale_claim(c, slot, node) && !ends_our_export(c, slot, node, taking);
 	bool keeps = reopens || (guarded && !is_given_away(c, slot)) ||
-		     (dirty && has_served_unaware(c, slot, node));
+		     slots_served_unaware(c, slot, node);
 	taking->imports |= reopens;
 	slots_note_import(c, slot, node);
 	if (dirty && !keeps) {

@@ -82,3 +82,6 @@ bool slots_is_handed_over(const struct cluster *c, unsigned slot);
 /* These read facts.slot_keys of the current step. */
 uint32_t slots_key_count(const struct cluster *c, uint16_t slot);
 bool slots_have_keys(const struct cluster *c); /* in any slot */
+/* Returns whether our keys of the slot may be newer than this node's claim of it: we have served
+ * since our restart without having heard that node (O8). */
+bool slots_served_unaware(const struct cluster *c, uint16_t slot, uint32_t node);

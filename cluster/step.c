@@ -269,6 +269,7 @@ take_heartbeat(struct cluster *c, uint32_t sender, const struct cluster_event *e
 	bool is_current = term_on_role(c, sender, msg, out);
 	restart_note_offset(c, sender, is_newcomer);
 	role_on_shard_id(c, sender, &msg->ping);
+	takeover_on_head(c, sender, &msg->head, out);
 	if (is_current)
 		term_on_claim(c, sender, msg, out);
 	n->is_unheard = false;

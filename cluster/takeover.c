@@ -10,10 +10,11 @@
 #include "proto/base/assert.h"
 #include "proto/base/elapsed.h"
 
-#define MEMBERS_MS    10 /* the voters are asked if our shard has not answered in this time */
-#define VOTER_ROUNDS  2  /* an UPDATE comes on another link than the first PONG */
-#define BACK_EPOCHS   16 /* T5: so many for each voter, whose elections skip epochs */
-#define SPREAD_EPOCHS 4  /* a repeated claim draws one of so many */
+#define MEMBERS_MS    10    /* the voters are asked if our shard has not answered in this time */
+#define VOTER_ROUNDS  2     /* an UPDATE comes on another link than the first PONG */
+#define BACK_EPOCHS   16    /* T5: so many for each voter, whose elections skip epochs */
+#define SPREAD_EPOCHS 4     /* a repeated claim draws one of so many */
+#define WRITEBACK_MS  60000 /* for the unsynced steps of a reshard to reach the source's disk */
 
 /* The shards of concurrent handovers would take equal epochs, and each collision lets a source win
  * its slots back on the bus. They could go on in step for ever. */
@@ -33,7 +34,8 @@ takeover_begin(struct cluster *c, const struct takeover_request *request)
 	if (request->kind == TAKEOVER_PREPARED)
 		avoid_collision(c);
 	c->takeover = (struct takeover){TAKEOVER_WAITING, c->live.current_epoch, *request,
-					.asked_ms = c->now_ms};
+					.asked_ms = c->now_ms,
+					.revocable_end = c->takeover.revocable_end};
 }
 
 static bool
@@ -136,24 +138,29 @@ is_still_primary(struct cluster *c, struct effects *out)
 	return ++t->rounds >= VOTER_ROUNDS;
 }
 
-/* Returns whether we have an epoch that no other node has used, and asks for one otherwise. */
+/* T6. The source's new epoch would also win back a reshard that it has forgotten. */
 static bool
-has_new_epoch(struct cluster *c, struct effects *out)
+is_revocable(const struct cluster *c)
 {
-	if (c->nodes[0].config_epoch > c->takeover.known_epoch && epoch_is_greatest(c))
-		return true;
-	epoch_take(c, c->live.current_epoch + 1, out);
-	return true;
+	const struct takeover_request *request = &c->takeover.request;
+	return request->kind == TAKEOVER_PREPARED && request->until_ms != UINT64_MAX &&
+	       (c->imported_ms == 0 || c->now_ms - c->imported_ms > WRITEBACK_MS);
 }
 
 static void
 claim(struct cluster *c, struct effects *out)
 {
 	uint32_t source = view_find(c, &c->takeover.request.source);
-	for (unsigned slot = 0; slot < SLOT_COUNT; slot++)
-		if (slot_bitmap_has(&c->takeover.request.slots, slot) &&
-		    may_take_from(c, c->owner[slot], source))
-			slots_assign(c, (uint16_t)slot, 0, out);
+	if (c->nodes[0].config_epoch <= c->takeover.known_epoch || !epoch_is_greatest(c))
+		epoch_take(c, c->live.current_epoch + 1, out);
+	for (unsigned slot = 0; slot < SLOT_COUNT; slot++) {
+		if (!slot_bitmap_has(&c->takeover.request.slots, slot) ||
+		    !may_take_from(c, c->owner[slot], source))
+			continue;
+		slots_assign(c, (uint16_t)slot, 0, out);
+		if (is_revocable(c))
+			c->takeover.revocable_end = slot + 1;
+	}
 	c->broadcast = PONG_TO_ALL;
 	c->health_wanted = true;
 	c->takeover.state = TAKEOVER_SAVING;
@@ -193,9 +200,30 @@ withdraw(struct cluster *c, struct effects *out)
 }
 
 void
+takeover_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head,
+		 struct effects *out)
+{
+	if ((head->message_flags & BUS_REVOCABLE) == 0 || !node_id_is_nobody(&head->replica_of) ||
+	    head->config_epoch <= c->nodes[0].config_epoch || !term_may_take_epoch(c) ||
+	    succession_is_suspected(c))
+		return;
+	for (uint16_t slot = 0; slot < SLOT_COUNT; slot++) {
+		if (slot_bitmap_has(&head->slots, slot) && slots_served_unaware(c, slot, sender)) {
+			epoch_take(c, c->live.current_epoch + 1, out);
+			return;
+		}
+	}
+}
+
+void
 takeover_run(struct cluster *c, struct effects *out)
 {
 	struct takeover *t = &c->takeover;
+	if (t->revocable_end != 0 && c->health.ok &&
+	    !slots_is_handed_over(c, (t->revocable_end - 1) % SLOT_COUNT)) {
+		t->revocable_end = 0;
+		persist_want(c);
+	}
 	if (t->state == TAKEOVER_SAVING && is_saved(c)) {
 		t->state = c->now_ms > t->request.until_ms ? TAKEOVER_TOO_LATE : TAKEOVER_TAKEN;
 		if (t->state == TAKEOVER_TOO_LATE)
@@ -206,7 +234,6 @@ takeover_run(struct cluster *c, struct effects *out)
 	t->state = judge(c);
 	/* During a manual failover our replica is about to claim the slots that it knows of. */
 	if (t->state == TAKEOVER_WAITING && c->manual.state == MANUAL_IDLE &&
-	    c->facts->data_alive && !succession_is_suspected(c) && is_still_primary(c, out) &&
-	    has_new_epoch(c, out))
+	    c->facts->data_alive && !succession_is_suspected(c) && is_still_primary(c, out))
 		claim(c, out);
 }

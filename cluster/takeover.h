@@ -11,6 +11,9 @@
  *     replaced. Its new epoch would otherwise take all slots from its successor.
  * T5  A source takes slots back only if the voters that do not answer it are no quorum, and with an
  *     epoch that exceeds that of a claim which it has not heard.
+ * T6  A restart can lose the records of a revocable grant, and leave only the target's claim. The
+ *     target has not served it, and says so while it starts. A source that has served the slots
+ *     since its own restart outbids it.
  */
 #pragma once
 #include <stdbool.h>
@@ -54,6 +57,8 @@ struct takeover {
 	struct takeover_request request;
 	uint64_t asked_ms; /* T4: when the present round of PINGs began */
 	uint32_t rounds;   /* that the voters have answered */
+	/* T6: the last slot of a revocable claim plus 1, until its import ends. It is in nodes.conf. */
+	uint64_t revocable_end;
 };
 
 static inline bool
@@ -64,5 +69,8 @@ takeover_is_over(enum takeover_state state)
 
 /* Begins a takeover, inside a step. No other one may be under way. */
 void takeover_begin(struct cluster *c, const struct takeover_request *request);
+/* Applies T6 to a heartbeat, before its claim is taken. */
+void takeover_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head,
+		      struct effects *out);
 /* Does what is due, after consent_run() of the same step. */
 void takeover_run(struct cluster *c, struct effects *out);

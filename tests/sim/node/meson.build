@@ -65,7 +65,7 @@ if unsanitized
       'members_lack_votes', 'all_primaries_lost', 'empty_shard_elects', 'new_shard_does_not_elect',
       'pairs_lose_machine', 'pair_notices_crash', 'pair_notices_silence', 'arbiter_restarts',
       'target_refuses_clients', 'restart_drops_slot',
-      'census_awaits_target', 'shard_stops', 'census_starts_shard', 'takeover_starts_shard',
+      'census_awaits_target', 'unserved_claim_returns', 'shard_stops', 'census_starts_shard', 'takeover_starts_shard',
       'replaced_primary_collides', 'best_replica_is_cut_off', 'stopped_replica_is_whole', 'import_is_saved_late', 'held_clients_leave',
       'crossing_moves_stop', 'source_returns_empty', 'moved_keys_are_synced', 'handover_loses_writes',
       'handover_leaves_keys', 'handover_stops', 'grant_expires', 'first_slot_returns', 'replaced_target_claims',

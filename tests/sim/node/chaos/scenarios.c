@@ -446,6 +446,19 @@ census_awaits_target(void)
 		tell(node, "CONFIG SET sync-census yes");
 }
 
+/* Only the target's shard has saved its claim, and it returns after the source has taken new writes. */
+static void
+unserved_claim_returns(void)
+{
+	move_until(MOVE_VALKEY, EVENT_GRANT);
+	faults_cut_shard(last_primary(), 8 * SECOND);
+	run_sleep(500 * MS);
+	FOR_EACH (node, moves[0].targets)
+		faults_begin(KILL, node, (node == last_primary() ? 8 : 9) * SECOND);
+	FOR_EACH (node, moves[0].sources)
+		faults_begin(KILL, node, 200 * MS);
+}
+
 static void
 new_shard_does_not_elect(void)
 {
@@ -644,6 +657,7 @@ static const struct scenario scenarios[] = {
 	{"shard_stops",              shard_stops,              {SYNC | SHORT},   SHARD_STOPS},
 	{"census_starts_shard",      census_starts_shard,      {SYNC | SHORT | BIT(EVERYSEC)}},
 	{"census_awaits_target",     census_awaits_target,     {SYNC}},
+	{"unserved_claim_returns",   unserved_claim_returns,   {BIT(DEFAULTS)}},
 	{"takeover_starts_shard",    takeover_starts_shard,    {SYNC | SHORT | BIT(EVERYSEC)}},
 	{"replaced_primary_collides", replaced_primary_collides, {SHORT}},
 	{"best_replica_is_cut_off",  best_replica_is_cut_off,  {SHORT | BIT(TWO_REPLICAS)}},
