@@ -174,14 +174,25 @@ excuse_for_two_owners(const struct loss *l)
 	return l->move->kind == MOVE_CLASSIC ? OPEN_SLOT_LOSS : NO_EXCUSE;
 }
 
+/* A winner that has lost power before any node could save its election is not a second owner while
+ * it is down. No node knows of it, so its predecessor serves again, as with stock. */
+static bool
+is_forgotten(unsigned owner, unsigned slot)
+{
+	uint64_t won_us = facts[owner].owned_us[slot];
+	return !HAS(copies_running(), owner) && facts[owner].replaced != NOBODY &&
+	       faults_struck_during(POWER_FAILURES, won_us, won_us + NEWS_US) == run.nodes;
+}
+
 void
 losses_judge(unsigned slot, unsigned write, unsigned node)
 {
 	struct write *w = &slots[slot].writes[write];
 	struct loss l = {slot, node, w, &moves[slot], *copies_of(slot, write)};
 	const struct node_facts *owner = &facts[l.copies.owner];
-	w->is_lost =
-		!HAS(owner->owned, slot) || owner->owned_us[slot] <= facts[node].owned_us[slot];
+	w->is_lost = !HAS(owner->owned, slot) ||
+		     owner->owned_us[slot] <= facts[node].owned_us[slot] ||
+		     is_forgotten(l.copies.owner, slot);
 	excuse(w->is_lost ? excuse_for_loss(&l) : excuse_for_two_owners(&l),
 	       "%s: n%u serves slot %u without write %u, which n%u acknowledged at %.6f and n%u "
 	       "served "
