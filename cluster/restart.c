@@ -4,6 +4,7 @@
 #include "cluster/ballot.h"
 #include "cluster/emit.h"
 #include "cluster/role.h"
+#include "cluster/slots.h"
 #include "cluster/view.h"
 #include "proto/base/bytes.h"
 #include "proto/base/elapsed.h"
@@ -292,6 +293,28 @@ follow_winner(struct cluster *c, struct effects *out)
 	}
 }
 
+/* Y8. All other members have followed our last slot, so nobody is left to consent. */
+static void
+follow_members(struct cluster *c, struct effects *out)
+{
+	const struct sync_set *members = &c->live.mark.members;
+	uint32_t heir = NODE_NONE;
+	if (!c->consent.lost_data || !node_is_primary(&c->nodes[0]) || node_votes(&c->nodes[0]) ||
+	    !c->config.allow_replica_migration)
+		return;
+	for (uint32_t i = 0; i < members->count; i++) {
+		uint32_t node = view_find(c, &members->ids[i]);
+		heir = node != NODE_NONE ? c->nodes[node].primary : NODE_NONE;
+		if (heir == NODE_NONE || !node_votes(&c->nodes[heir]) ||
+		    view_same_shard(c, 0, heir))
+			return;
+	}
+	if (heir == NODE_NONE)
+		return;
+	emit_trace(c, out, TRACE_DEMOTED, heir, 0);
+	role_follow(c, heir, out);
+}
+
 /* Y8 */
 static bool
 has_best_copy(const struct cluster *c)
@@ -443,6 +466,8 @@ restart_run(struct cluster *c, struct effects *out)
 	note_damage(c);
 	if (r->state != RESTART_DECIDED || c->consent.lost_data)
 		follow_winner(c, out);
+	follow_members(c, out);
+	slots_follow_after_load(c, out);
 	const struct sync_report *report = &c->facts->sync;
 	bool must_yield = c->consent.lost_data && (!report->whole || report->roster.legacy);
 	if (r->state != RESTART_DECIDED && !must_yield && (c->consent.on || !may_have_keys(c)))

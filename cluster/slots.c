@@ -246,6 +246,28 @@ heir_of(const struct cluster *c, uint32_t mine, uint32_t node)
 	return node;
 }
 
+/* A member's files may say that its shard takes slots, and the shard cannot do so without it. */
+static bool
+may_have_unread_import(const struct cluster *c, uint32_t claimant)
+{
+	return c->consent.on && c->facts->loading && node_is_replica(&c->nodes[0]) &&
+	       !view_same_shard(c, 0, claimant);
+}
+
+void
+slots_follow_after_load(struct cluster *c, struct effects *out)
+{
+	if (c->facts->loading || node_id_is_nobody(&c->succession.leaves_for))
+		return;
+	uint32_t node = view_find(c, &c->succession.leaves_for), mine = c->nodes[0].primary;
+	c->succession.leaves_for = (struct node_id){0};
+	if (node == NODE_NONE || !node_votes(&c->nodes[node]) || mine == NODE_NONE ||
+	    node_votes(&c->nodes[mine]) || takes_slots(c) || has_open_import(c))
+		return;
+	emit_trace(c, out, TRACE_DEMOTED, node, 0);
+	role_follow(c, node, out);
+}
+
 static void
 settle_claim(struct cluster *c, uint32_t node, const struct taking *taking, struct effects *out)
 {
@@ -257,6 +279,10 @@ settle_claim(struct cluster *c, uint32_t node, const struct taking *taking, stru
 	bool may_leave = c->config.allow_replica_migration || taking->claimed == taking->from_mine;
 	bool follow = (all_lost && may_leave && !taking->imports && !takes_slots(c)) ||
 		      (mine != NODE_NONE && view_same_shard(c, mine, node));
+	if (all_lost && follow && may_have_unread_import(c, node)) {
+		c->succession.leaves_for = c->nodes[node].id;
+		return;
+	}
 	if (all_lost && follow) {
 		emit_trace(c, out, TRACE_DEMOTED, node, taking->from_mine);
 		role_follow(c, node, out);

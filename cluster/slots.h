@@ -85,3 +85,6 @@ bool slots_have_keys(const struct cluster *c); /* in any slot */
 /* Returns whether our keys of the slot may be newer than this node's claim of it: we have served
  * since our restart without having heard that node (O8). */
 bool slots_served_unaware(const struct cluster *c, uint16_t slot, uint32_t node);
+/* A replica with sync-replication leaves an emptied shard only when it has loaded its files, and
+ * these have no import (O7). */
+void slots_follow_after_load(struct cluster *c, struct effects *out);

@@ -319,6 +319,48 @@ START_TEST(a_slot_that_the_predecessor_has_imported_is_not_left_without_an_owner
 }
 END_TEST
 
+static bool
+is_slot_10(const void *unused, unsigned slot)
+{
+	(void)unused;
+	return slot == 10;
+}
+
+START_TEST(a_loading_member_leaves_only_if_its_files_have_no_import)
+{
+	for (unsigned imports = 0; imports < 2; imports++) {
+		uint32_t primary = begin_as_replica();
+		h->c->consent.on = h->c->config.sync_replication = h->facts.loading = true;
+		h->c->config.allow_replica_migration = true;
+		struct bus_head *head = node_fixture_frame(h, BUS_PING, source);
+		memset(&head->slots, 0xff, sizeof(head->slots));
+		node_fixture_deliver(h, source);
+		ck_assert_uint_eq(h->c->nodes[0].primary, primary);
+		h->facts.loading = false;
+		h->facts.is_taken = imports ? is_slot_10 : NULL;
+		node_fixture_tick(h, CLUSTER_TICK_MS);
+		ck_assert_uint_eq(h->c->nodes[0].primary, imports ? primary : source);
+	}
+}
+END_TEST
+
+START_TEST(a_restarted_primary_without_slots_follows_members_that_have_all_left)
+{
+	for (unsigned one_stays = 0; one_stays < 2; one_stays++) {
+		begin();
+		node_fixture_command(h, "CLUSTER FLUSHSLOTS");
+		node_fixture_replica(h, 'c', source);
+		h->c->consent.on = h->c->config.sync_replication = h->c->consent.lost_data = true;
+		h->c->config.allow_replica_migration = h->facts.loading = true;
+		h->c->live.mark.members =
+			(struct sync_set){.count = 1 + one_stays,
+					  .ids = {node_fixture_id('c'), node_fixture_id('a')}};
+		node_fixture_tick(h, CLUSTER_TICK_MS);
+		ck_assert_uint_eq(h->c->nodes[0].primary, one_stays ? NODE_NONE : source);
+	}
+}
+END_TEST
+
 int
 main(void)
 {
@@ -332,6 +374,8 @@ main(void)
 			 a_winner_outbids_a_predecessor_that_wakes_up_with_the_same_epoch,
 			 a_restarted_source_learns_of_a_target_that_took_no_new_epoch,
 			 a_restarted_source_keeps_what_it_took_before_it_heard_the_target,
+			 a_loading_member_leaves_only_if_its_files_have_no_import,
+			 a_restarted_primary_without_slots_follows_members_that_have_all_left,
 			 delayed_headers_of_the_source_delete_no_imported_key,
 			 a_demoted_primary_says_that_it_loads_before_its_role_is_saved,
 			 a_lagging_replica_opens_no_slot_that_was_handed_over_and_back,
