@@ -457,6 +457,9 @@ unserved_claim_returns(void)
 		faults_begin(KILL, node, (node == last_primary() ? 8 : 9) * SECOND);
 	FOR_EACH (node, moves[0].sources)
 		faults_begin(KILL, node, 200 * MS);
+	run_sleep(14 * SECOND);
+	if (!HAS(moves[0].sources, copies_owner(0)))
+		violate("lost write: the source has lost a slot that only it has served");
 }
 
 static void
