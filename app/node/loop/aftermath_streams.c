@@ -94,6 +94,7 @@ send_frames(const struct last_streams *all, struct last_stream *s, uint64_t now_
 	return tail_is_open(&s->tail);
 }
 
+/* The election waits for the end of the link, so the FIN must not wait for a delayed ACK. */
 static bool
 send_to_socket(struct last_stream *s, bool *has_sent)
 {
@@ -101,7 +102,7 @@ send_to_socket(struct last_stream *s, bool *has_sent)
 	uint32_t len = RTE_MIN(s->bytes.end - s->written, BYTES_A_TURN);
 	if (!tail_bytes_read(&s->bytes, s->written, piece, len))
 		return false;
-	ssize_t n = send(s->fd, piece, len, MSG_NOSIGNAL);
+	ssize_t n = len > 0 ? send(s->fd, piece, len, MSG_NOSIGNAL) : shutdown(s->fd, SHUT_WR);
 	if (n < 0 && errno != EAGAIN)
 		return false;
 	*has_sent |= n > 0;
