@@ -463,7 +463,7 @@ close_clients(struct lcore *lcore)
 static void
 close_servers(struct run *run, struct totals *totals)
 {
-	size_t used = 0;
+	size_t used = 0, kept = 0;
 	for (unsigned i = 0; i < LCORES; i++) {
 		add_totals(totals, &run->lcores[i]);
 		close_clients(&run->lcores[i]);
@@ -472,7 +472,9 @@ close_servers(struct run *run, struct totals *totals)
 		server_destroy(run->lcores[i].server);
 	for (unsigned i = 0; i < LCORES; i++)
 		used += run->lcores[i].allocator.used + run->lcores[i].data.used;
-	THREADS_CHECK(used == 0);
+	for (unsigned i = 0; i < LCORES; i++)
+		kept += allocator_kept(&run->lcores[i].data);
+	THREADS_CHECK(used == 0 && kept == 0);
 	session_close(run->replica, &run->primary);
 	server_destroy(run->replica);
 }

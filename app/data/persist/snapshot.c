@@ -24,6 +24,7 @@
 #include "app/db/cmd/values/rdb_value.h"
 #include "app/db/exec/feed.h"
 #include "app/db/exec/locks.h"
+#include "app/db/exec/memory.h"
 #include "app/db/store/evict.h"
 #include "app/db/store/field_times.h"
 #include "app/db/store/keyspace_hide.h"
@@ -45,7 +46,6 @@ struct deferred {
 	struct deferred *next;
 	struct entry *entry;
 	uint32_t db;
-	size_t bytes;
 };
 
 struct snapshot_share {
@@ -65,7 +65,6 @@ struct snapshot_share {
 	struct deferred *deferred;     /* still to be written */
 	struct remote_part *functions; /* libraries, as they were at the cut; NULL: none, or sent */
 	struct rdb_value_out half;     /* entry: whose record has begun, NULL: none */
-	size_t half_bytes;
 };
 
 static enum rdb_version
@@ -154,8 +153,7 @@ allowance_of(const struct snapshot_share *s)
 	const struct allocator *a = l->allocator;
 	bool piles_up = s->under_way > RESERVE_PARTS ||
 			(a->overdraws == OVERDRAW_ALL && a->overdraft != NULL &&
-			 atomic_load(&l->node->group->budget.snapshots) >
-				 a->overdraft->size / RESERVE_KEPT);
+			 memory_of_snapshots(l->server) > a->overdraft->size / RESERVE_KEPT);
 	return piles_up ? (struct allowance){a->overdraws,
 					     server_data_allocator(l->server)->overdraws}
 			: with_reserve;
@@ -266,6 +264,12 @@ write_small(struct snapshot_share *s, uint32_t db, const struct entry *e, size_t
 	ASSERT(whole);
 }
 
+static size_t
+deferred_memory(const struct persist_lcore *l)
+{
+	return l->allocator->usable(l->allocator, sizeof(struct deferred));
+}
+
 static void
 defer(struct snapshot_share *s, uint32_t db, const struct entry *e)
 {
@@ -281,8 +285,7 @@ defer(struct snapshot_share *s, uint32_t db, const struct entry *e)
 		s->failed = true;
 		return;
 	}
-	deferred->bytes = keyspace_ref_bytes(server_keys(l->server), deferred->entry);
-	server_add_snapshot_bytes(l->server, deferred->bytes);
+	server_add_snapshot_bytes(l->server, deferred_memory(l));
 	deferred->db = db;
 	deferred->next = s->deferred;
 	s->deferred = deferred;
@@ -349,7 +352,7 @@ begin_deferred(struct snapshot_share *s)
 {
 	struct deferred *deferred = s->deferred;
 	s->half = value_out(s, deferred->entry);
-	s->half_bytes = deferred->bytes;
+	server_drop_snapshot_bytes(s->lcore->server, deferred_memory(s->lcore));
 	s->deferred = deferred->next;
 	s->lcore->allocator->release(s->lcore->allocator, deferred, sizeof(*deferred));
 }
@@ -357,7 +360,6 @@ begin_deferred(struct snapshot_share *s)
 static void
 release_entry(struct snapshot_share *s)
 {
-	server_drop_snapshot_bytes(s->lcore->server, s->half_bytes);
 	keyspace_unref(server_keys(s->lcore->server), (struct entry *)(uintptr_t)s->half.entry);
 	s->half.entry = NULL;
 }

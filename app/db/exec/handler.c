@@ -132,7 +132,8 @@ void
 reply_blob(struct server *server, struct blob *blob, struct resp_writer *w)
 {
 	struct span value = {blob->bytes, blob->len};
-	if (blob->len >= RESP_REF_MIN && w->sink->by_reference != NULL)
+	if (blob->len >= RESP_REF_MIN && w->sink->by_reference != NULL &&
+	    references_live(&blob->references) < REFERENCES_LIVE_MAX)
 		resp_bulk_reference(w, value, blob_release, server->data, blob_ref(blob));
 	else
 		resp_bulk(w, value);

@@ -50,11 +50,17 @@ memory_used(const struct server *server)
 
 /* Snapshots and Lua may be what has overdrawn, so only the greater figure is left out. */
 uint64_t
-memory_not_counted(const struct server *server)
+memory_buffers_not_counted(const struct server *server)
 {
 	uint64_t kept = server->memory.snapshot_bytes + server->commands.scripts.memory(server);
 	uint64_t overdrawn = allocator_overdrawn(server->allocator);
-	return (kept > overdrawn ? kept : overdrawn) + keyspace_flushed_bytes_guarded(server->keys);
+	return kept > overdrawn ? kept : overdrawn;
+}
+
+uint64_t
+memory_of_snapshots(const struct server *server)
+{
+	return atomic_load(&server->group->budget.snapshots) + keyspace_kept(server->keys);
 }
 
 static enum evict_policy
@@ -66,7 +72,8 @@ policy_of(const struct server *server)
 static int64_t
 used_and_counted(const struct server *server)
 {
-	return (int64_t)(memory_used(server) - memory_not_counted(server));
+	return (int64_t)(memory_used(server) - memory_buffers_not_counted(server) -
+			 allocator_kept(server->data));
 }
 
 /* Estimates the node's memory from the budget. With one member the figure is exact. */
@@ -102,7 +109,7 @@ limit_of_pages(struct server *server)
 	uint64_t at = atomic_load_explicit(full_at, memory_order_relaxed);
 	server->memory.was_short |= lack > 0;
 	if (lack > 0) { /* V6 */
-		uint64_t lent = atomic_load(&server->group->budget.snapshots);
+		uint64_t lent = memory_of_snapshots(server);
 		lack -= lent < lack ? lent : lack;
 	}
 	if ((lack > 0) != (at > 0)) {
@@ -488,13 +495,10 @@ memory_awaits_copy(struct server *server, const struct call *call)
 }
 
 static void
-flush(struct server *server, void (*flush_keys)(struct keyspace *ks, size_t other_bytes))
+flush(struct server *server, void (*flush_keys)(struct keyspace *ks))
 {
-	uint64_t snapshot_bytes = 0;
-	for (unsigned i = 0; i < server->group->count; i++)
-		snapshot_bytes += server->group->members[i]->memory.snapshot_bytes;
 	tracking_note_flush(server);
-	flush_keys(server->keys, snapshot_bytes);
+	flush_keys(server->keys);
 	server->memory.lazyfree_pending = true;
 }
 

@@ -21,7 +21,7 @@
  * V6  Memory kept for a snapshot is not counted, as Redis does not count its child process.
  *     Evicting to make room for it would only keep more. Nor do its pages count as lacking (V7):
  *     keys use the overdraft in their place. Lua's heap and overdrawn buffers are not counted
- *     either.
+ *     either. What a key still shares with a snapshot counts (references.h).
  * V7  While the node is short of free pages (allocator.lack), a lower limit takes the place of
  *     maxmemory, with the same policy. It ends when pages are free again.
  * V8  A write, an EXEC or a script is refused whole if its arguments show that it is too large
@@ -59,7 +59,7 @@ struct repayment {
 /* This is one server's part of the accounting. */
 struct memory_member {
 	int64_t credit;          /* the bytes taken from the group's budget */
-	uint64_t snapshot_bytes; /* bytes kept for a snapshot (V6) */
+	uint64_t snapshot_bytes; /* bytes of a snapshot's buffers (V6) */
 	uint64_t moves_owed;     /* steps of defragmentation that writes have made necessary */
 	int64_t used_when_even;  /* bytes; what was added since is the debt of V3 */
 	size_t added;            /* bytes of writes that have yet to free deleted data (V12) */
@@ -76,8 +76,10 @@ struct memory_member {
 uint64_t memory_used(const struct server *server);
 /* Tells the other lcores of that figure, if there is a limit. */
 void memory_settle(struct server *server);
-/* Returns how many of this lcore's bytes maxmemory does not count (V6). */
-uint64_t memory_not_counted(const struct server *server);
+/* Returns how many bytes of this lcore's buffers maxmemory does not count (V6). */
+uint64_t memory_buffers_not_counted(const struct server *server);
+/* Returns the bytes of buffers and old values that the node keeps for snapshots. */
+uint64_t memory_of_snapshots(const struct server *server);
 /* Returns the node's present limit (V7), or UINT64_MAX if there is none. */
 uint64_t memory_limit(struct server *server);
 /* Evicts keys for a call that needs memory. Returns false if the call must be refused. */

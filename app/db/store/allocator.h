@@ -72,7 +72,23 @@ struct allocator {
 	 * if there was none. It may be NULL. */
 	bool (*reclaim)(void *reclaimer, size_t size);
 	void *reclaimer;
+	/* The part of used that only snapshots need (references.h). It may wrap too. Other lcores
+	 * read it. */
+	_Atomic size_t kept;
 };
+
+static inline size_t
+allocator_kept(const struct allocator *a)
+{
+	return atomic_load_explicit(&a->kept, memory_order_relaxed);
+}
+
+/* The count wraps around for a negative change. */
+static inline void
+allocator_count_kept(struct allocator *a, size_t change)
+{
+	atomic_store_explicit(&a->kept, allocator_kept(a) + change, memory_order_relaxed);
+}
 
 static inline bool
 allocator_is_exhausted(const struct allocator *a)

@@ -67,7 +67,7 @@ blob_memory(const struct allocator *a, const struct blob *blob)
 {
 	if (blob->room == BLOB_DETACHED)
 		return a->usable(a, DETACHED_SIZE) + a->usable(a, blob->len);
-	return a->usable(a, sizeof(*blob) + blob->len);
+	return a->usable(a, blob_size(blob));
 }
 
 struct blob *
@@ -114,16 +114,43 @@ blob_fit(struct allocator *a, struct blob *blob)
 	return smaller;
 }
 
+static void
+destroy(struct allocator *a, struct blob *blob)
+{
+	bool detached = blob->room == BLOB_DETACHED;
+	if (detached)
+		a->release(a, blob_bytes(blob), blob->len);
+	a->release(a, blob, detached ? DETACHED_SIZE : blob_size(blob));
+}
+
+void
+blob_hand_over(struct allocator *a, struct blob *blob)
+{
+	if (references_hand_over(&blob->references))
+		allocator_count_kept(a, blob_memory(a, blob));
+}
+
+void
+blob_release_kept(struct allocator *a, struct blob *blob)
+{
+	if (references_drop_kept(&blob->references))
+		return;
+	allocator_count_kept(a, -blob_memory(a, blob));
+	destroy(a, blob);
+}
+
 void
 blob_release(void *owner, void *object)
 {
 	struct allocator *a = owner;
 	struct blob *blob = object;
-	ASSERT(blob->references > 0);
+	ASSERT(references_live(&blob->references) > 0);
 	if (references_drop(&blob->references))
 		return;
-	bool detached = blob->room == BLOB_DETACHED;
-	if (detached)
-		a->release(a, blob_bytes(blob), blob->len);
-	a->release(a, blob, detached ? DETACHED_SIZE : blob_size(blob));
+	if (references_are_shared(&blob->references)) {
+		blob_hand_over(a, blob);
+		blob_release_kept(a, blob);
+	} else {
+		destroy(a, blob);
+	}
 }

@@ -41,10 +41,13 @@ blob_bytes(const struct blob *blob) /* of any blob */
 bool blob_detaching_saves(const struct allocator *a, size_t len);
 /* Returns a copy of the bytes in the form that takes less memory, or NULL if there is none. */
 struct blob *blob_create_compact(struct allocator *a, struct span bytes);
-/* Returns the memory of a blob without its spare room, as the allocator counts it. */
+/* Returns the memory of a blob with its spare room, as the allocator counts it. */
 size_t blob_memory(const struct allocator *a, const struct blob *blob);
-/* Offers a blob with one reference to allocator.move, and returns its address. */
+/* Offers a blob to allocator.move, and returns its address. The caller has all references. */
 struct blob *blob_move(struct allocator *a, struct blob *blob);
 /* Drops a reference, and frees the blob with the last one. owner is its struct allocator; the
  * signature is that of struct resp_sink's release. */
 void blob_release(void *owner, void *blob);
+/* The first turns a live reference into a kept one (references.h), and the second drops that. */
+void blob_hand_over(struct allocator *a, struct blob *blob);
+void blob_release_kept(struct allocator *a, struct blob *blob);

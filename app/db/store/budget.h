@@ -19,7 +19,7 @@ struct budget {
 	_Atomic int64_t taken;
 	_Atomic uint64_t peak;      /* of taken */
 	_Atomic uint64_t full_at;   /* taken when memory became short; 0: it is not short */
-	_Atomic uint64_t snapshots; /* bytes that they keep, which taken does not count */
+	_Atomic uint64_t snapshots; /* bytes of their buffers, which taken does not count */
 	uint8_t behind[64];
 };
 

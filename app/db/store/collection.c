@@ -14,9 +14,6 @@
 #include "proto/base/compiler.h"
 #include "proto/base/number.h"
 
-#define FREE_AT_ONCE 8u                        /* nodes that are freed at once */
-#define ADDRESS_MAX  ((UINT64_C(1) << 48) - 1) /* the highest user-space address */
-
 const char *
 value_type_name(enum value_type type)
 {
@@ -34,20 +31,11 @@ encoding_name(enum encoding encoding)
 
 /* ---- life ---- */
 
-static size_t
-size_of(const struct collection *c)
-{
-	return c->type == VALUE_ZSET     ? sizeof(struct collection)
-	       : c->type == VALUE_STREAM ? sizeof(struct stream_value)
-	       : c->timed                ? offsetof(struct collection, times) + sizeof(c->times)
-					 : offsetof(struct collection, scores);
-}
-
 /* Creates a collection without items. A timed hash gets its zset from the caller. */
 static ALWAYS_INLINE struct collection *
 create_as(struct allocator *a, const struct collection *form)
 {
-	struct collection *c = a->alloc(a, size_of(form));
+	struct collection *c = a->alloc(a, collection_size(form));
 	if (c == NULL)
 		return NULL;
 	memset(c, 0, offsetof(struct collection, scores)); /* so no bit field waits for a load */
@@ -66,7 +54,7 @@ static ALWAYS_INLINE struct collection *
 create_small(struct allocator *a, enum value_type type, enum encoding encoding, struct shape shape)
 {
 	return create_as(a, &(struct collection){.type = type & 7u,
-						 .encoding = encoding & 15u,
+						 .encoding = encoding & 7u,
 						 .items.shape = shape,
 						 .scores.shape = integer_scores});
 }
@@ -87,56 +75,6 @@ collection_create(struct allocator *a, enum value_type type)
 	return create_small(a, VALUE_LIST, ENCODING_QUICKLIST, by_position);
 }
 
-bool
-collection_move_some(struct allocator *a, struct collection **moved, uint64_t *rank,
-		     unsigned *steps)
-{
-	if ((*moved)->type != VALUE_STREAM)
-		*moved = a->move(a, *moved, size_of(*moved));
-	struct collection *c = *moved;
-	uint64_t items = c->items.count, scores = c->type == VALUE_ZSET ? c->scores.count : 0;
-	while (*steps > 0 && *rank < items + scores)
-		*rank = *rank < items ? tree_move_leaf(a, &c->items, *rank, steps)
-				      : items + tree_move_leaf(a, &c->scores, *rank - items, steps);
-	return *rank >= items + scores;
-}
-
-static bool release_some(struct allocator *a, struct collection *c, unsigned *steps);
-
-static bool
-release_times(struct allocator *a, struct collection *c, unsigned *steps)
-{
-	if (!c->timed || c->times == NULL)
-		return true;
-	if (!release_some(a, c->times, steps))
-		return false;
-	c->times = NULL;
-	return true;
-}
-
-static bool
-release_some(struct allocator *a, struct collection *c, unsigned *steps)
-{
-	/* Times go first: put_before() tells from the items whether there is more to free. */
-	if (c->type == VALUE_STREAM && !stream_release_groups(a, stream_of(c), steps))
-		return false;
-	if (!release_times(a, c, steps) || !tree_release_some(a, &c->items, steps))
-		return false;
-	if (c->type == VALUE_ZSET && !tree_release_some(a, &c->scores, steps))
-		return false;
-	a->release(a, c, size_of(c));
-	return true;
-}
-
-void
-collection_destroy(struct allocator *a, struct collection *c)
-{
-	unsigned steps;
-	do
-		steps = UINT32_MAX;
-	while (!release_some(a, c, &steps));
-}
-
 uint64_t
 collection_count(const struct collection *c)
 {
@@ -147,55 +85,6 @@ bool
 collection_is_void(const struct collection *c)
 {
 	return c->type != VALUE_STREAM && collection_count(c) == 0;
-}
-
-static const struct stream_value *
-as_stream(const struct collection *c)
-{
-	return (const struct stream_value *)c;
-}
-
-size_t
-collection_memory(const struct allocator *a, const struct collection *c, uint64_t samples)
-{
-	if (c->type == VALUE_STREAM)
-		return stream_memory(a, as_stream(c), samples);
-	bool zset = c->type == VALUE_ZSET; /* its two trees share their blobs */
-	size_t bytes = a->usable(a, size_of(c)) + tree_memory(a, &c->items, !zset, samples);
-	if (c->timed)
-		bytes += collection_memory(a, c->times, samples);
-	return zset ? bytes + tree_memory(a, &c->scores, true, samples) : bytes;
-}
-
-size_t
-collection_memory_about(const struct allocator *a, const struct collection *c)
-{
-	if (c->type == VALUE_STREAM)
-		return stream_memory_about(as_stream(c));
-	size_t bytes = a->usable(a, size_of(c)) + tree_memory_about(&c->items);
-	if (c->timed)
-		bytes += collection_memory_about(a, c->times);
-	return bytes + (c->type == VALUE_ZSET ? tree_memory_about(&c->scores) : 0);
-}
-
-struct collection *
-collection_ref(struct allocator *a, const struct collection *c)
-{
-	if (c->type == VALUE_STREAM)
-		return (struct collection *)stream_ref(a, as_stream(c));
-	struct collection *ref = create_as(a, c);
-	if (ref == NULL)
-		return NULL;
-	if (c->timed)
-		ref->times = collection_ref(a, c->times);
-	if (c->timed && ref->times == NULL) {
-		collection_destroy(a, ref);
-		return NULL;
-	}
-	ref->items = tree_ref(&c->items);
-	if (c->type == VALUE_ZSET)
-		ref->scores = tree_ref(&c->scores);
-	return ref;
 }
 
 /* ---- keys ---- */
@@ -315,7 +204,7 @@ keep_as(struct allocator *a, const struct collection_rules *rules, struct collec
 	}
 	if (!reshape(a, rules, &c->items, shape))
 		return false;
-	c->encoding = encoding & 15u;
+	c->encoding = encoding & 7u;
 	return true;
 }
 
@@ -450,9 +339,8 @@ name_item(const struct collection_rules *rules, struct span name, struct blob *b
 	};
 }
 
-/* Creates the second tree of a zset that is not small any more. */
-static bool
-find_by_name(struct allocator *a, const struct collection_rules *rules, struct collection *c)
+bool
+zset_index_names(struct allocator *a, const struct collection_rules *rules, struct collection *c)
 {
 	struct tree to = tree_empty(pairs_by_hash);
 	struct tree_cursor from, at;
@@ -479,7 +367,7 @@ zset_set_encoding(struct allocator *a, const struct collection_rules *rules, str
 	if (!reshape(a, rules, &c->scores,
 		     small ? shape_with_score(c->scores.shape, score) : large_scores))
 		return false;
-	if (!small && is_small_zset(c) && !find_by_name(a, rules, c))
+	if (!small && is_small_zset(c) && !zset_index_names(a, rules, c))
 		return false;
 	if (!stays)
 		c->encoding = ENCODING_SKIPLIST;
@@ -653,98 +541,4 @@ collection_scan(struct collection *c, uint64_t cursor, uint64_t want,
 		last = item.key;
 	}
 	return 0;
-}
-
-void
-collection_check(const struct collection *c)
-{
-	if (c->type == VALUE_STREAM) {
-		stream_check(as_stream(c));
-		return;
-	}
-	tree_check(&c->items);
-	if (c->timed) {
-		ASSERT(c->type == VALUE_HASH && c->times->type == VALUE_ZSET);
-		ASSERT(collection_count(c->times) <= c->items.count);
-		collection_check(c->times);
-	}
-	if (c->type != VALUE_ZSET)
-		return;
-	tree_check(&c->scores);
-	ASSERT(c->items.count == 0 || c->items.count == c->scores.count);
-}
-
-/* ---- copying ---- */
-
-/* A zset's second tree is built anew, so that both trees have the same blobs again. */
-static bool
-unshare(struct allocator *a, const struct collection_rules *rules, struct collection *c)
-{
-	if (c->type == VALUE_ZSET) {
-		bool small = is_small_zset(c);
-		tree_release(a, &c->items);
-		return tree_unshare(a, &c->scores) && (small || find_by_name(a, rules, c));
-	}
-	if (c->type == VALUE_STREAM && !stream_unshare_groups(a, stream_of(c)))
-		return false;
-	return tree_unshare(a, &c->items) && (!c->timed || unshare(a, rules, c->times));
-}
-
-struct collection *
-collection_copy(struct allocator *a, const struct collection_rules *rules,
-		const struct collection *c)
-{
-	struct collection *copy = collection_ref(a, c);
-	if (copy == NULL || unshare(a, rules, copy))
-		return copy;
-	collection_destroy(a, copy);
-	return NULL;
-}
-
-/* ---- lazy freeing ---- */
-
-/* The pointer to the next collection is stored in place of this one's count. */
-static struct collection *
-next_to_free(const struct collection *c)
-{
-	return (struct collection *)(uintptr_t)c->items.count;
-}
-
-static void
-put_before(struct collection *c, const struct collection *next)
-{
-	if (c->items.root == NULL && c->type == VALUE_ZSET) { /* the second tree is next */
-		c->items = c->scores;
-		c->scores.root = NULL;
-	}
-	c->items.count = (uintptr_t)next & ADDRESS_MAX;
-	ASSERT(next_to_free(c) == next);
-}
-
-void
-lazyfree_add(struct lazyfree *g, struct allocator *a, struct collection *c)
-{
-	unsigned steps = FREE_AT_ONCE;
-	if (release_some(a, c, &steps))
-		return;
-	put_before(c, atomic_exchange(&g->first, NULL));
-	atomic_store(&g->first, c);
-}
-
-bool
-lazyfree_step(struct lazyfree *g, struct allocator *a, unsigned steps)
-{
-	if (atomic_load(&g->first) == NULL)
-		return true;
-	struct collection *c = atomic_exchange(&g->first, NULL);
-	while (c != NULL && steps > 0) {
-		struct collection *next = next_to_free(c);
-		if (!release_some(a, c, &steps)) {
-			put_before(c, next);
-			break;
-		}
-		c = next;
-	}
-	atomic_store(&g->first, c);
-	return c == NULL;
 }

@@ -65,7 +65,8 @@ struct collection {
 	struct tree items;
 	uint8_t type : 3;     /* enum value_type */
 	uint8_t timed : 1;    /* a hash that has the field times */
-	uint8_t encoding : 4; /* enum encoding */
+	uint8_t encoding : 3; /* enum encoding */
+	uint8_t kept : 1;     /* it is from collection_keep() */
 	/* The struct is allocated without this union where neither is needed. */
 	union {
 		struct tree scores;       /* of a zset */
@@ -89,11 +90,15 @@ uint64_t collection_count(const struct collection *c); /* of a stream: its nodes
 bool collection_is_void(const struct collection *c);
 /* Returns its memory, as the allocator counts it. samples is as for tree_memory(). */
 size_t collection_memory(const struct allocator *a, const struct collection *c, uint64_t samples);
-/* Estimates the same from the first items. */
-size_t collection_memory_about(const struct allocator *a, const struct collection *c);
+/* Adds the exact figure to *bytes in steps, as collection_move_some() works. The collection must
+ * not change until all is done. */
+bool collection_measure_some(const struct allocator *a, const struct collection *c, uint64_t *rank,
+			     unsigned *steps, size_t *bytes);
 /* Returns another reference to the same items, or NULL if there is no memory. They are shared until
  * one of the two changes, so a must be c's allocator. Release it with collection_destroy(). */
 struct collection *collection_ref(struct allocator *a, const struct collection *c);
+/* The same for a snapshot (references.h). The result may only be read and released. */
+struct collection *collection_keep(struct allocator *a, const struct collection *c);
 /* The same for a copy that shares nothing, and so takes as much memory as it will after a load. */
 struct collection *collection_copy(struct allocator *a, const struct collection_rules *rules,
 				   const struct collection *c);

@@ -3,6 +3,7 @@
 #pragma once
 #include "app/db/store/collection.h"
 #include "app/db/store/name_hash.h"
+#include "app/db/store/stream.h"
 #include "proto/base/bytes.h"
 
 #define SHARED_MIN 64u /* a zset's names from this length on are one blob for both trees */
@@ -17,6 +18,20 @@ static const struct shape by_position = {0}, pairs = {.has_value = 1},
 			  integer_scores = {.key_size = 4, .key_form = KEY_SCORE},
 			  small_scores = {.key_size = 8},
 			  large_scores = {.key_size = 8, .scattered = 1};
+
+/* Returns the size of the collection's own allocation. */
+static inline size_t
+collection_size(const struct collection *c)
+{
+	return c->type == VALUE_ZSET     ? sizeof(struct collection)
+	       : c->type == VALUE_STREAM ? sizeof(struct stream_value)
+	       : c->timed                ? offsetof(struct collection, times) + sizeof(c->times)
+					 : offsetof(struct collection, scores);
+}
+
+/* Builds the tree by name of a zset that has only its scores. Returns false without memory. */
+bool zset_index_names(struct allocator *a, const struct collection_rules *rules,
+		      struct collection *c);
 
 static inline uint32_t
 name_key(const struct collection_rules *rules, struct span name)

@@ -4,7 +4,7 @@
  * A pass visits all keys, in bounded steps. It begins when the waste, which is the allocator's
  * mapped less used bytes, is a share of its memory above its least value since the last pass began.
  * So the work is in proportion to what was deleted. Values that a snapshot or a reply refers to
- * stay where they are, and so do the long members of sorted sets and streams' consumer groups.
+ * stay where they are.
  *
  * The pages that this frees are scattered. So a pass may also empty one area of the memory
  * (allocator.close_area), to make room for long values. It does so after defrag_begin(), and in

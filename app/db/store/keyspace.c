@@ -237,15 +237,17 @@ keyspace_ref(struct keyspace *ks, const struct entry *e)
 		return NULL;
 	memcpy(ref, e, entry_size_of(e));
 	if (blob != NULL)
-		blob_ref(blob);
-	if (c == NULL)
-		return ref;
-	c = collection_ref(ks->allocator, c);
-	if (c == NULL) {
-		ks->allocator->release(ks->allocator, ref, entry_size_of(ref));
-		return NULL;
+		references_add_as(&blob->references, REFERENCE_KEPT);
+	if (c != NULL) {
+		c = collection_keep(ks->allocator, c);
+		if (c == NULL) {
+			ks->allocator->release(ks->allocator, ref, entry_size_of(ref));
+			return NULL;
+		}
+		set_outside(ref, c);
 	}
-	set_outside(ref, c);
+	allocator_count_kept(ks->allocator,
+			     ks->allocator->usable(ks->allocator, entry_size_of(ref)));
 	return ref;
 }
 
@@ -267,20 +269,15 @@ keyspace_lazyfree(struct keyspace *ks)
 	return &ks->lazyfree;
 }
 
-size_t
-keyspace_ref_bytes(const struct keyspace *ks, const struct entry *e)
-{
-	const struct allocator *a = ks->allocator;
-	const struct blob *blob = entry_blob(e);
-	const struct collection *c = entry_collection(e);
-	size_t bytes = a->usable(a, entry_size_of(e));
-	bytes += blob != NULL ? a->usable(a, blob_size(blob)) : 0;
-	return bytes + (c != NULL ? collection_memory_about(a, c) : 0);
-}
-
 void
 keyspace_unref(struct keyspace *ks, struct entry *ref)
 {
+	struct allocator *a = ks->allocator;
+	if (entry_blob(ref) != NULL) {
+		blob_release_kept(a, entry_blob(ref));
+		set_outside(ref, NULL);
+	}
+	allocator_count_kept(a, -a->usable(a, entry_size_of(ref)));
 	entry_free(ks, ref);
 }
 

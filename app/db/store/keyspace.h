@@ -126,10 +126,8 @@ bool keyspace_is_taken(const struct keyspace *ks);
 /* Ends this view's part in the snapshot. If pieces are left, the snapshot is incomplete. */
 void keyspace_unguard(struct keyspace *ks);
 /* Returns a copy of the entry that later changes do not affect, or NULL if there is no memory.
- * Release it with keyspace_unref(). */
+ * Its references are kept ones (references.h). Release it with keyspace_unref(). */
 struct entry *keyspace_ref(struct keyspace *ks, const struct entry *entry);
-/* Estimates the bytes that a result of keyspace_ref() keeps in memory. */
-size_t keyspace_ref_bytes(const struct keyspace *ks, const struct entry *ref);
 void keyspace_unref(struct keyspace *ks, struct entry *ref);
 
 /* Fills in a key for name, with its slot and hash. It points to name's bytes. */
@@ -184,11 +182,9 @@ bool keyspace_delete(struct keyspace *ks, const struct key *key, uint64_t now_ms
 void keyspace_clear(struct keyspace *ks);
 /* These delete the keys of all databases, or of the selected one, quickly; keyspace_release_some()
  * of this view frees them later. Only keys of slots with listeners are reported as changed.
- * other_bytes of the allocators' bytes are not keys', for keyspace_flushed_bytes_guarded(). */
-void keyspace_flush(struct keyspace *ks, size_t other_bytes);
-void keyspace_flush_selected(struct keyspace *ks, size_t other_bytes);
-/* Estimates the bytes that this view has flushed, and cannot free until a snapshot has them. */
-size_t keyspace_flushed_bytes_guarded(const struct keyspace *ks);
+ * While a snapshot needs the keys, that function measures them for keyspace_kept() instead. */
+void keyspace_flush(struct keyspace *ks);
+void keyspace_flush_selected(struct keyspace *ks);
 
 /* Lets other views see this one's share of the next three figures. Unlocking does so, too. */
 void keyspace_publish(struct keyspace *ks);
@@ -199,6 +195,8 @@ uint64_t keyspace_count_of(const struct keyspace *ks, uint32_t db);
 /* Returns a number of keys that the database had at one moment during the call. */
 uint64_t keyspace_count_exactly(const struct keyspace *ks, uint32_t db);
 size_t keyspace_used(const struct keyspace *ks);
+/* Returns how many of those bytes only snapshots need. */
+size_t keyspace_kept(const struct keyspace *ks);
 /* Returns whether another view has deleted data that it has yet to free. */
 bool keyspace_others_release(const struct keyspace *ks);
 

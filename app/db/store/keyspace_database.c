@@ -144,7 +144,7 @@ keyspace_close_unused(struct keyspace *ks)
 		if (!keyspace_database_is_unused(ks, db))
 			continue;
 		keyspace_select(ks, db);
-		keyspace_flush_selected(ks, 0);
+		keyspace_flush_selected(ks);
 		return;
 	}
 }

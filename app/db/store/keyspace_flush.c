@@ -154,24 +154,69 @@ keyspace_clear(struct keyspace *ks)
 	}
 }
 
+/* Returns the memory that table_release() frees. */
 static size_t
-bytes_of_list(const struct flushed_tables *r)
+table_memory(const struct allocator *a, const struct table *t)
 {
-	size_t bytes = 0;
-	for (; r != NULL; r = r->next)
-		bytes += r->bytes;
-	return bytes;
+	size_t arrays = t->capacity / ARRAY_MAX;
+	if (arrays <= 1)
+		return t->first != NULL ? a->usable(a, t->capacity * sizeof(struct bucket)) : 0;
+	return arrays * a->usable(a, ARRAY_MAX * sizeof(struct bucket)) +
+	       a->usable(a, (arrays - 1) * sizeof(struct segment));
 }
 
-/* Returns the bytes in use, less those that earlier flushes have yet to free. */
-static size_t
-bytes_in_use(const struct keyspace *ks)
+/* Adds a bucket's chain to r->kept. Returns false if the steps did not last to its end. */
+static bool
+measure_chain(const struct allocator *a, struct flushed_tables *r, const struct bucket *first,
+	      unsigned *steps)
 {
-	size_t bytes = keyspace_used(ks), flushed = 0;
-	for (unsigned i = 0; i < ks->shared->view_count; i++)
-		flushed += bytes_of_list(ks->shared->views[i]->kept) +
-			   bytes_of_list(ks->shared->views[i]->flushed);
-	return bytes > flushed ? bytes - flushed : 0;
+	uint32_t n = 0;
+	size_t chained = 0;
+	for (const struct bucket *b = first; b != NULL; b = next_in_chain(b)) {
+		chained += b != first ? a->usable(a, sizeof(*b)) : 0;
+		for (unsigned k = 0; k < entries_in(b); k++, n++) {
+			const struct entry *e = b->at[k];
+			const struct collection *c = entry_collection(e);
+			if (n < r->entry)
+				continue;
+			if (c != NULL && !collection_measure_some(a, c, &r->rank, steps, &r->kept))
+				return false;
+			r->kept += a->usable(a, entry_size_of(e)) +
+				   (entry_blob(e) != NULL ? blob_memory(a, entry_blob(e)) : 0);
+			r->entry++;
+			r->rank = 0;
+			steps_spend(steps, 1);
+		}
+	}
+	steps_spend(steps, n == 0);
+	r->kept += chained;
+	r->entry = 0;
+	return true;
+}
+
+/* Counts some flushed keys as the snapshot's. Nobody changes them, so this needs no lock. Returns
+ * true if none was left. */
+static bool
+measure_some(struct keyspace *ks, unsigned steps)
+{
+	struct flushed_tables *r = first_unmeasured(ks);
+	if (r == NULL)
+		return true;
+	size_t before = r->kept;
+	ks->counters.work += steps;
+	while (steps > 0 && r->slot < SLOT_COUNT) {
+		const struct table *t = &r->tables[r->slot];
+		if (r->bucket < used_buckets(t)) {
+			r->bucket +=
+				measure_chain(ks->allocator, r, bucket_at(t, r->bucket), &steps);
+			continue;
+		}
+		r->kept += table_memory(ks->allocator, t);
+		r->bucket = 0;
+		steps -= ++r->slot % SLOTS_PER_RELEASE == 0;
+	}
+	allocator_count_kept(ks->allocator, r->kept - before);
+	return false;
 }
 
 /* Lists the kept tables that no snapshot needs as deleted data. */
@@ -181,6 +226,8 @@ list_unguarded(struct keyspace *ks)
 	for (struct flushed_tables **at; *(at = first_unguarded(ks)) != NULL;) {
 		struct flushed_tables *r = *at;
 		*at = r->next;
+		allocator_count_kept(ks->allocator, -r->kept);
+		r->slot = r->bucket = 0;
 		r->next = atomic_exchange(&ks->flushed, NULL);
 		atomic_store(&ks->flushed, r);
 	}
@@ -204,19 +251,17 @@ forget_keys(struct keyspace *ks)
 
 /* Moves the selected database's tables to r, from where they are freed in steps. */
 static void
-set_aside(struct keyspace *ks, struct flushed_tables *r, size_t other_bytes)
+set_aside(struct keyspace *ks, struct flushed_tables *r)
 {
-	size_t bytes = bytes_in_use(ks);
 	uint64_t count = keyspace_count_of(ks, ks->selected);
-	double share = (double)count / (double)keyspace_count(ks);
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
 		report_changes(ks, slot);
 	memcpy(r->tables, ks->database->tables, sizeof(r->tables));
 	atomic_init(&r->guarded, false);
 	guard_move(ks, r);
-	r->slot = r->bucket = 0;
-	bytes -= sizeof(*r) < bytes ? sizeof(*r) : bytes;
-	r->bytes = bytes > other_bytes ? (size_t)(share * (double)(bytes - other_bytes)) : 0;
+	r->rank = r->slot = r->bucket = r->entry = 0;
+	r->kept = ks->allocator->usable(ks->allocator, sizeof(*r));
+	allocator_count_kept(ks->allocator, r->kept);
 	r->next = ks->kept;
 	ks->kept = r;
 	list_unguarded(ks);
@@ -225,7 +270,7 @@ set_aside(struct keyspace *ks, struct flushed_tables *r, size_t other_bytes)
 }
 
 void
-keyspace_flush_selected(struct keyspace *ks, size_t other_bytes)
+keyspace_flush_selected(struct keyspace *ks)
 {
 	struct flushed_tables *r = NULL;
 	bool listening = ks->listening;
@@ -234,7 +279,7 @@ keyspace_flush_selected(struct keyspace *ks, size_t other_bytes)
 		r = ks->allocator->alloc(ks->allocator, sizeof(*r));
 	ks->listening = false;
 	if (r != NULL)
-		set_aside(ks, r, other_bytes);
+		set_aside(ks, r);
 	else
 		clear_selected(ks);
 	ks->listening = listening;
@@ -242,13 +287,13 @@ keyspace_flush_selected(struct keyspace *ks, size_t other_bytes)
 }
 
 void
-keyspace_flush(struct keyspace *ks, size_t other_bytes)
+keyspace_flush(struct keyspace *ks)
 {
 	uint32_t selected = ks->selected;
 	slot_expiry_clear(&ks->shared->expiry);
 	DATABASE_FOREACH (db, ks) {
 		keyspace_select(ks, db);
-		keyspace_flush_selected(ks, other_bytes);
+		keyspace_flush_selected(ks);
 	}
 	keyspace_select(ks, selected);
 }
@@ -280,10 +325,7 @@ release_flushed(struct keyspace *ks, unsigned nodes)
 	struct flushed_tables *r = ks->flushed != NULL ? atomic_exchange(&ks->flushed, NULL) : NULL;
 	if (r == NULL)
 		return true;
-	size_t before = ks->allocator->used;
 	bool gone = clear_some(ks, r, nodes);
-	size_t released = before - ks->allocator->used;
-	r->bytes -= released < r->bytes ? released : r->bytes;
 	atomic_store(&ks->flushed, gone ? r->next : r);
 	if (gone)
 		ks->allocator->release(ks->allocator, r, sizeof(*r));
@@ -315,7 +357,7 @@ bool
 keyspace_release_some(struct keyspace *ks, unsigned nodes)
 {
 	list_unguarded(ks);
-	bool done = release_step(ks, nodes);
+	bool done = release_step(ks, nodes) && measure_some(ks, nodes);
 	keyspace_publish(ks);
 	return done;
 }
@@ -337,27 +379,28 @@ take_over(struct keyspace *ks)
 	return false;
 }
 
+/* Does a short step. Returns the bytes that it has freed, or has handed over to a snapshot. */
+static size_t
+release_few(struct keyspace *ks)
+{
+	const struct allocator *a = ks->allocator;
+	size_t used = a->used, kept = allocator_kept(a);
+	release_step(ks, RELEASE_STEP);
+	ptrdiff_t handed = (ptrdiff_t)(allocator_kept(a) - kept);
+	return used - a->used + (handed > 0 ? (size_t)handed : 0);
+}
+
 bool
 keyspace_release_bytes(struct keyspace *ks, size_t bytes, uint64_t keys)
 {
-	size_t before = ks->allocator->used;
+	size_t released = 0;
 	bool found = false;
 	list_unguarded(ks);
-	for (uint64_t done = 0; before - ks->allocator->used < bytes && done < keys &&
-				(has_deleted_data(ks) || take_over(ks));
+	for (uint64_t done = 0;
+	     released < bytes && done < keys && (has_deleted_data(ks) || take_over(ks));
 	     found = true) {
 		done += ks->lazyfree.first == NULL ? RELEASE_STEP : 0;
-		release_step(ks, RELEASE_STEP);
+		released += release_few(ks);
 	}
 	return found;
-}
-
-size_t
-keyspace_flushed_bytes_guarded(const struct keyspace *ks)
-{
-	size_t bytes = 0;
-	for (const struct flushed_tables *r = ks->kept; r != NULL; r = r->next)
-		if (atomic_load_explicit(&r->guarded, memory_order_relaxed))
-			bytes += r->bytes;
-	return bytes;
 }

@@ -78,6 +78,12 @@ guard_database(struct keyspace *ks, uint32_t db, const struct slot_bitmap *slots
 	return g;
 }
 
+static size_t
+guard_memory(const struct keyspace *ks, const struct database_guard *g)
+{
+	return ks->allocator->usable(ks->allocator, guard_size(g->first[SLOT_COUNT]));
+}
+
 static void
 free_guard(struct keyspace *ks, struct guard *guard)
 {
@@ -87,8 +93,10 @@ free_guard(struct keyspace *ks, struct guard *guard)
 			atomic_store_explicit(&g->flushed->guarded, false, memory_order_release);
 		else
 			database_of(ks, g->db_now)->guard = NULL;
+		allocator_count_kept(ks->allocator, -guard_memory(ks, g));
 		ks->allocator->release(ks->allocator, g, guard_size(g->first[SLOT_COUNT]));
 	}
+	allocator_count_kept(ks->allocator, -ks->allocator->usable(ks->allocator, sizeof(*guard)));
 	ks->allocator->release(ks->allocator, guard, sizeof(*guard));
 }
 
@@ -99,6 +107,7 @@ create_guard(struct keyspace *ks, const struct slot_bitmap *slots)
 	struct guard *guard = ks->allocator->alloc(ks->allocator, sizeof(*guard));
 	if (guard == NULL)
 		return NULL;
+	allocator_count_kept(ks->allocator, ks->allocator->usable(ks->allocator, sizeof(*guard)));
 	atomic_init(&guard->views, ks->shared->view_count);
 	atomic_init(&guard->walkers, ks->shared->view_count);
 	struct database_guard **end = &guard->databases;
@@ -110,9 +119,22 @@ create_guard(struct keyspace *ks, const struct slot_bitmap *slots)
 			free_guard(ks, guard);
 			return NULL;
 		}
+		allocator_count_kept(ks->allocator, guard_memory(ks, *end));
 		end = &(*end)->next;
 	}
 	return guard;
+}
+
+/* Collections that were deleted later are freed first, so those of old snapshots could stay. */
+static void
+limit_unfreed_snapshots(struct keyspace *ks)
+{
+	struct shared_keys *shared = ks->shared;
+	unsigned steps = shared->unfreed_snapshots < REFERENCES_SNAPSHOTS_MAX ? 0 : UINT32_MAX;
+	bool is_freed = true;
+	for (unsigned i = 0; i < shared->view_count; i++)
+		is_freed &= lazyfree_step(&shared->views[i]->lazyfree, ks->allocator, steps);
+	shared->unfreed_snapshots = is_freed ? 1 : shared->unfreed_snapshots + 1;
 }
 
 bool
@@ -126,6 +148,7 @@ keyspace_guard_slots(struct keyspace *ks, const struct slot_bitmap *slots)
 {
 	struct shared_keys *shared = ks->shared;
 	DASSERT(!ks->needs_locks);
+	limit_unfreed_snapshots(ks);
 	for (unsigned i = 0; i < shared->view_count; i++) {
 		keyspace_unguard(shared->views[i]);
 		keyspace_publish(shared->views[i]);

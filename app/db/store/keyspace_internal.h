@@ -59,8 +59,10 @@ struct database_guard;
 /* Tables that were flushed, and are still to be released. */
 struct flushed_tables {
 	struct flushed_tables *next;
-	size_t bytes;          /* of its keys and values, about */
-	uint32_t slot, bucket; /* those before have been released */
+	size_t kept;           /* the bytes that have been measured for allocator.kept */
+	uint32_t slot, bucket; /* those before have been measured, or later released */
+	uint32_t entry;        /* the measuring goes on with this one of the bucket's chain */
+	uint64_t rank;         /* and here in its collection */
 	_Atomic bool guarded;  /* a snapshot still reads them */
 	struct table tables[SLOT_COUNT];
 };
@@ -114,6 +116,7 @@ struct shared_keys {
 	bool visit_skipped[SLOT_COUNT]; /* active expiry found the slot spared; under its lock */
 	_Atomic bool defrag_runs, copy_runs;
 	unsigned view_count, destroyed;
+	unsigned unfreed_snapshots; /* begun since no collection was waiting to be freed */
 	struct keyspace *views[KEYSPACE_VIEWS_MAX];
 	uint8_t padding[CACHE_LINE];
 	struct defrag defrag;    /* under LOCK_DEFRAG */
@@ -525,4 +528,14 @@ first_unguarded(struct keyspace *ks)
 	while (*at != NULL && atomic_load_explicit(&(*at)->guarded, memory_order_acquire))
 		at = &(*at)->next;
 	return at;
+}
+
+/* Returns the first kept tables that are still to be measured, or NULL. */
+static inline struct flushed_tables *
+first_unmeasured(const struct keyspace *ks)
+{
+	struct flushed_tables *r = ks->kept;
+	while (r != NULL && r->slot == SLOT_COUNT)
+		r = r->next;
+	return r;
 }

@@ -98,7 +98,9 @@ show_count(const struct shared_keys *shared, struct view_figures *f)
 ALWAYS_INLINE void
 keyspace_publish(struct keyspace *ks)
 {
-	bool releasing = has_deleted_data(ks) || *first_unguarded(ks) != NULL;
+	bool releasing = has_deleted_data(ks) ||
+			 (ks->kept != NULL &&
+			  (*first_unguarded(ks) != NULL || first_unmeasured(ks) != NULL));
 	for (struct view_figures *f; (f = ks->unshown) != NULL; ks->unshown = f->next_unshown) {
 		show_count(ks->shared, f);
 		f->unshown = false;
@@ -177,6 +179,15 @@ keyspace_used(const struct keyspace *ks)
 			used += atomic_load_explicit(&ks->shared->views[i]->shown_used,
 						     memory_order_relaxed);
 	return at_least_zero(used);
+}
+
+size_t
+keyspace_kept(const struct keyspace *ks)
+{
+	size_t kept = 0;
+	for (unsigned i = 0; i < ks->shared->view_count; i++)
+		kept += allocator_kept(ks->shared->views[i]->allocator);
+	return at_least_zero(kept);
 }
 
 bool

@@ -482,6 +482,14 @@ leaf_overwrite(struct tree_node *leaf, unsigned index, size_t skip, struct span 
 }
 
 void
+leaf_replace_name_blob(struct tree_node *leaf, unsigned index, size_t skip, struct blob *blob)
+{
+	const uint8_t *lengths = leaf_lengths_at(leaf, index);
+	ASSERT(lengths[0] == LEAF_BLOB);
+	memcpy(texts_at(leaf, lengths, skip), &blob, sizeof(blob));
+}
+
+void
 leaf_replace_value_blob(struct tree_node *leaf, unsigned index, size_t skip, struct blob *blob)
 {
 	const uint8_t *lengths = leaf_lengths_at(leaf, index);
@@ -515,18 +523,31 @@ leaf_ref_blobs(const struct tree_node *leaf)
 }
 
 unsigned
-leaf_release_blobs(struct allocator *a, const struct tree_node *leaf)
+leaf_visit_blobs(struct allocator *a, const struct tree_node *leaf,
+		 void (*visit)(struct allocator *a, struct blob *blob))
 {
 	unsigned count = 0;
 	struct leaf_walk w = {0};
 	while (leaf->had_blobs && leaf_walk(leaf, &w)) {
 		if (w.item.name_blob != NULL)
-			blob_release(a, w.item.name_blob);
+			visit(a, w.item.name_blob);
 		if (w.item.value_blob != NULL)
-			blob_release(a, w.item.value_blob);
+			visit(a, w.item.value_blob);
 		count += (unsigned)(w.item.name_blob != NULL) + (w.item.value_blob != NULL);
 	}
 	return count;
+}
+
+static void
+release_blob(struct allocator *a, struct blob *blob)
+{
+	blob_release(a, blob);
+}
+
+unsigned
+leaf_release_blobs(struct allocator *a, const struct tree_node *leaf)
+{
+	return leaf->had_blobs ? leaf_visit_blobs(a, leaf, release_blob) : 0;
 }
 
 /* at is where the leaf has the address of the blob, which may be NULL. */

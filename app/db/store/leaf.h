@@ -70,8 +70,11 @@ struct tree_node {
 	uint16_t count; /* items, or children */
 	uint8_t level;  /* 0: a leaf */
 	struct shape shape;
-	uint16_t low;  /* of a leaf: where texts begin; offsets count from the node's first byte */
-	uint16_t live; /* of a leaf: bytes of texts, without holes */
+	union {
+		uint16_t low; /* of a leaf: where texts begin, counted from the node's first byte */
+		uint16_t handed; /* of others: children that were handed over (references.h) */
+	};
+	uint16_t live;     /* of a leaf: bytes of texts, without holes */
 	uint8_t had_blobs; /* of a leaf; 0: no text was ever a blob */
 	uint8_t place_size;
 	uint8_t bytes[];
@@ -155,7 +158,8 @@ void leaf_remove(struct tree_node *leaf, unsigned index, size_t skip);
  * them is a blob. */
 bool leaf_overwrite(struct tree_node *leaf, unsigned index, size_t skip, struct span value);
 
-/* Writes another blob's address over the old one. The caller releases the old blob. */
+/* These write another blob's address over the old one. The caller releases the old blob. */
+void leaf_replace_name_blob(struct tree_node *leaf, unsigned index, size_t skip, struct blob *blob);
 void leaf_replace_value_blob(struct tree_node *leaf, unsigned index, size_t skip,
 			     struct blob *blob);
 
@@ -192,6 +196,9 @@ bool leaf_walk(const struct tree_node *leaf, struct leaf_walk *w);
 void leaf_ref_blobs(const struct tree_node *leaf);
 /* Drops a reference to each of them, and returns how many there were. */
 unsigned leaf_release_blobs(struct allocator *a, const struct tree_node *leaf);
+/* Calls visit for each of them, and returns how many there were. */
+unsigned leaf_visit_blobs(struct allocator *a, const struct tree_node *leaf,
+			  void (*visit)(struct allocator *a, struct blob *blob));
 /* Offers the blobs that have no other reference to allocator.move, and returns their number. */
 unsigned leaf_move_blobs(struct allocator *a, struct tree_node *leaf);
 /* Replaces the other blobs with copies. Returns false if there was no memory for one. */

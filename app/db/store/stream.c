@@ -37,34 +37,7 @@ stream_create(struct allocator *a)
 struct stream_value *
 stream_ref(struct allocator *a, const struct stream_value *s)
 {
-	struct stream_value *ref = a->alloc(a, sizeof(*ref));
-	if (ref == NULL)
-		return NULL;
-	*ref = *s;
-	tree_ref(&s->base.items);
-	stream_groups_ref(s);
-	return ref;
-}
-
-size_t
-stream_memory(const struct allocator *a, const struct stream_value *s, uint64_t samples)
-{
-	return a->usable(a, sizeof(*s)) + tree_memory(a, &s->base.items, true, samples) +
-	       stream_groups_memory(a, s, samples);
-}
-
-/* Assumes that all nodes are as large as the first one. */
-size_t
-stream_memory_about(const struct stream_value *s)
-{
-	struct tree_cursor at;
-	size_t bytes = sizeof(*s) + stream_groups_memory_about(s);
-	if (s->base.items.count == 0)
-		return bytes;
-	tree_seek(&s->base.items, 0, &at);
-	const struct blob *first = tree_item(&at).value_blob;
-	return bytes +
-	       s->base.items.count * (first->room == BLOB_DETACHED ? first->len : blob_size(first));
+	return stream_of(collection_ref(a, &s->base));
 }
 
 /* ---- nodes ---- */
@@ -93,8 +66,8 @@ seek_node(const struct tree *t, struct stream_id id, struct tree_cursor *at)
 		tree_prev(at);
 }
 
-/* Makes the node at the cursor exclusive and at least len bytes long, and returns its bytes. NULL:
- * no memory. */
+/* Makes the node at the cursor exclusive and len bytes long, which must not be shorter. Returns its
+ * bytes, or NULL without memory. */
 static uint8_t *
 own_node(struct allocator *a, struct tree *t, struct tree_cursor *at, size_t len)
 {
@@ -102,16 +75,20 @@ own_node(struct allocator *a, struct tree *t, struct tree_cursor *at, size_t len
 		return NULL;
 	struct blob *old = tree_item(at).value_blob, *blob = old;
 	if (old->references > 1 || old->room == BLOB_DETACHED) {
-		blob = blob_create(a, len);
+		/* The copy has the same spare room, so that a snapshot does not change its size. */
+		size_t size = old->room == BLOB_DETACHED ? len : old->len + old->room;
+		blob = blob_create(a, size);
 		if (blob == NULL)
 			return NULL;
-		memcpy(blob->bytes, blob_bytes(old), old->len < len ? old->len : len);
+		memcpy(blob->bytes, blob_bytes(old), old->len);
+		blob->len = old->len;
+		blob->room = (uint32_t)(size - old->len);
+		tree_replace_value_blob(at, blob);
 		blob_release(a, old);
-	} else if (len > old->len) {
-		blob = blob_grow(a, old, len);
-		if (blob == NULL)
-			return NULL;
 	}
+	blob = len > blob->len ? blob_grow(a, blob, len) : blob;
+	if (blob == NULL)
+		return NULL;
 	tree_replace_value_blob(at, blob);
 	return blob->bytes;
 }
@@ -133,15 +110,15 @@ close_node(struct allocator *a, struct tree *t, struct tree_cursor *at)
 {
 	struct item item = tree_item(at);
 	struct blob *blob = item.value_blob;
-	if (blob->references > 1 || blob->room == BLOB_DETACHED || !tree_own(a, t, at) ||
-	    blob->references > 1)
+	if (blob->room == BLOB_DETACHED || !tree_own(a, t, at))
 		return;
-	struct blob *detached =
-		blob_detaching_saves(a, blob->len) ? blob_create_compact(a, item.value) : NULL;
-	if (detached != NULL) {
-		tree_replace_value_blob(at, detached);
+	bool is_shared = references_are_shared(&blob->references);
+	bool copies = is_shared ? blob->room > 0 : blob_detaching_saves(a, blob->len);
+	struct blob *compact = copies ? blob_create_compact(a, item.value) : NULL;
+	if (compact != NULL) {
+		tree_replace_value_blob(at, compact);
 		blob_release(a, blob);
-	} else if (blob->room > 0) {
+	} else if (!is_shared && blob->room > 0) {
 		tree_replace_value_blob(at, blob_fit(a, blob));
 	}
 }
@@ -666,7 +643,6 @@ stream_check(const struct stream_value *s)
 	struct tree_cursor at;
 	uint64_t live = 0;
 	struct stream_id last = {0, 0}, node = {0, 0}, first = {0, 0};
-	tree_check(&s->base.items);
 	for (tree_seek(&s->base.items, 0, &at); !tree_at_end(&at); tree_next(&at)) {
 		struct item item = tree_item(&at);
 		struct stream_id id = stream_node_id(&item);

@@ -58,13 +58,10 @@ stream_of(struct collection *c) /* NULL gives NULL */
 	return (struct stream_value *)c;
 }
 
-/* collection.c calls these for its functions of the same names. NULL: no memory. */
+/* These work as collection_create() and collection_ref(). NULL: no memory. */
 struct stream_value *stream_create(struct allocator *a);
-bool stream_release_groups(struct allocator *a, struct stream_value *s, unsigned *steps);
 struct stream_value *stream_ref(struct allocator *a, const struct stream_value *s);
-bool stream_unshare_groups(struct allocator *a, struct stream_value *s);
-size_t stream_memory(const struct allocator *a, const struct stream_value *s, uint64_t samples);
-size_t stream_memory_about(const struct stream_value *s);
+/* collection_check() calls this once it has checked the trees. */
 void stream_check(const struct stream_value *s);
 
 /* Appends an entry. id must be above s->last, and the fields must not exceed STREAM_BYTES_MAX.

@@ -39,25 +39,6 @@ struct pending_record {
 
 static const struct span no_text = {NULL, 0};
 
-/* ---- all trees of a stream besides its entries ---- */
-
-#define TREES 9u
-
-static void
-trees_of(const struct stream_value *s, struct tree *out[TREES])
-{
-	struct stream_value *own = (struct stream_value *)(uintptr_t)s;
-	out[0] = &own->groups;
-	out[1] = &own->consumers;
-	out[2] = &own->consumer_names;
-	out[3] = &own->pending;
-	out[4] = &own->owned;
-	out[5] = &own->idmp.producers;
-	out[6] = &own->idmp.ids;
-	out[7] = &own->idmp.order;
-	out[8] = &own->by_time;
-}
-
 void
 stream_groups_init(struct stream_value *s)
 {
@@ -68,59 +49,6 @@ stream_groups_init(struct stream_value *s)
 	s->owned = tree_empty(owned_by_id);
 	s->by_time = tree_empty(owned_by_id);
 	s->next_number = 1;
-}
-
-void
-stream_groups_ref(const struct stream_value *s)
-{
-	struct tree *trees[TREES];
-	trees_of(s, trees);
-	for (unsigned i = 0; i < TREES; i++)
-		tree_ref(trees[i]);
-}
-
-bool
-stream_unshare_groups(struct allocator *a, struct stream_value *s)
-{
-	struct tree *trees[TREES];
-	trees_of(s, trees);
-	for (unsigned i = 0; i < TREES; i++)
-		if (!tree_unshare(a, trees[i]))
-			return false;
-	return true;
-}
-
-bool
-stream_release_groups(struct allocator *a, struct stream_value *s, unsigned *steps)
-{
-	struct tree *trees[TREES];
-	trees_of(s, trees);
-	for (unsigned i = 0; i < TREES; i++)
-		if (!tree_release_some(a, trees[i], steps))
-			return false;
-	return true;
-}
-
-size_t
-stream_groups_memory(const struct allocator *a, const struct stream_value *s, uint64_t samples)
-{
-	struct tree *trees[TREES];
-	size_t bytes = 0;
-	trees_of(s, trees);
-	for (unsigned i = 0; i < TREES; i++)
-		bytes += tree_memory(a, trees[i], true, samples);
-	return bytes;
-}
-
-size_t
-stream_groups_memory_about(const struct stream_value *s)
-{
-	struct tree *trees[TREES];
-	size_t bytes = 0;
-	trees_of(s, trees);
-	for (unsigned i = 0; i < TREES; i++)
-		bytes += tree_memory_about(trees[i]);
-	return bytes;
 }
 
 /* ---- keys ---- */
@@ -783,10 +711,6 @@ stream_groups_check(const struct stream_value *s)
 {
 	struct tree_cursor at;
 	uint64_t pending = 0, released = 0, consumers = 0;
-	struct tree *trees[TREES];
-	trees_of(s, trees);
-	for (unsigned i = 0; i < TREES; i++)
-		tree_check(trees[i]);
 	for (tree_seek(&s->groups, 0, &at); !tree_at_end(&at); tree_next(&at)) {
 		struct item item = tree_item(&at);
 		struct stream_group g = group_of(&item);

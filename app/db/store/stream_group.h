@@ -54,13 +54,8 @@ pending_is_released(const struct stream_group *g, const struct stream_pending *p
 	return p->consumer == g->number;
 }
 
-/* stream.c calls these for its functions of the same names. They cover the trees of s->idmp,
- * too. */
+/* stream.c calls these for its functions of the same names. */
 void stream_groups_init(struct stream_value *s);
-void stream_groups_ref(const struct stream_value *s);
-size_t stream_groups_memory(const struct allocator *a, const struct stream_value *s,
-			    uint64_t samples);
-size_t stream_groups_memory_about(const struct stream_value *s);
 void stream_groups_check(const struct stream_value *s);
 
 /* ---- groups; s->groups has them in byte order of their names ---- */

@@ -76,14 +76,71 @@ ref_content(const struct tree_node *n)
 	}
 }
 
-/* Reverses ref_content(). The copy has a reference to each, so nothing is freed. */
-static void
-unref_content(struct allocator *a, const struct tree_node *n)
+/* Turns a live reference to the node into a kept one. If it is the last live one, the content goes
+ * first. Returns false if the steps did not last; the reference is then still live. */
+static bool
+hand_over(struct allocator *a, struct tree_node *n, unsigned *steps)
 {
-	if (n->level == 0)
-		leaf_release_blobs(a, n);
-	for (unsigned i = 0; n->level > 0 && i < n->count; i++)
-		references_drop(&children(n)[i].node->references);
+	if (*steps == 0)
+		return false;
+	if (!references_replace(&n->references, REFERENCE_KEPT)) {
+		for (; n->level > 0 && n->handed < n->count; n->handed++)
+			if (!hand_over(a, children(n)[n->handed].node, steps))
+				return false;
+		if (n->level == 0)
+			steps_spend(steps, leaf_visit_blobs(a, n, blob_hand_over) / BLOBS_PER_STEP);
+		references_hand_over(&n->references);
+		allocator_count_kept(a, a->usable(a, n->size));
+	}
+	steps_spend(steps, 1);
+	return true;
+}
+
+/* These two drop a reference to a node, and with the last one free it and release its content. They
+ * return false if the steps did not last, and are then called again. */
+static bool
+release_kept(struct allocator *a, struct tree_node *n, unsigned *steps)
+{
+	if (*steps == 0)
+		return false;
+	if (!references_drop_kept(&n->references)) {
+		for (; n->level > 0 && n->count > 0; n->count--)
+			if (!release_kept(a, children(n)[n->count - 1].node, steps))
+				return false;
+		if (*steps == 0)
+			return false;
+		if (n->level == 0)
+			steps_spend(steps,
+				    leaf_visit_blobs(a, n, blob_release_kept) / BLOBS_PER_STEP);
+		allocator_count_kept(a, -a->usable(a, n->size));
+		a->release(a, n, n->size);
+	}
+	steps_spend(steps, 1);
+	return true;
+}
+
+/* A hand-over that has begun is completed, even if the snapshot has let go meanwhile. Without any
+ * live reference, an earlier call has completed it. */
+static bool
+release_live(struct allocator *a, struct tree_node *n, unsigned *steps)
+{
+	if (*steps == 0)
+		return false;
+	if (!references_drop(&n->references)) {
+		if (references_are_shared(&n->references) || (n->level > 0 && n->handed > 0))
+			return (references_live(&n->references) == 0 || hand_over(a, n, steps)) &&
+			       release_kept(a, n, steps);
+		for (; n->level > 0 && n->count > 0; n->count--)
+			if (!release_live(a, children(n)[n->count - 1].node, steps))
+				return false;
+		if (*steps == 0)
+			return false;
+		if (n->level == 0)
+			steps_spend(steps, leaf_release_blobs(a, n) / BLOBS_PER_STEP);
+		a->release(a, n, n->size);
+	}
+	steps_spend(steps, 1);
+	return true;
 }
 
 /* Releases a node whose content was copied. If others still refer to the node, it and the copy
@@ -93,11 +150,20 @@ leave(struct allocator *a, struct tree_node *n)
 {
 	if (references_are_shared(&n->references)) {
 		ref_content(n);
-		if (references_drop(&n->references))
-			return;
-		unref_content(a, n); /* the others have released the node meanwhile */
+		release_live(a, n,
+			     &(unsigned){UINT32_MAX}); /* it goes no deeper than that content */
+	} else {
+		a->release(a, n, n->size);
 	}
-	a->release(a, n, n->size);
+}
+
+bool
+tree_is_shared_at(const struct tree_cursor *c)
+{
+	for (unsigned level = c->levels; level-- > 0;)
+		if (references_are_shared(&c->at[level].node->references))
+			return true;
+	return false;
 }
 
 /* Puts another node in the place of the one at this level, which loses a reference. */
@@ -670,31 +736,14 @@ tree_unshare(struct allocator *a, struct tree *t)
 }
 
 bool
-tree_release_some(struct allocator *a, struct tree *t, unsigned *steps)
+tree_release_some(struct allocator *a, struct tree *t, enum reference_kind kind, unsigned *steps)
 {
-	while (t->root != NULL && *steps > 0) {
-		struct tree_node *n = t->root, *parent = NULL;
-		--*steps;
-		bool shared;
-		while (!(shared = references_drop(&n->references)) && n->level > 0 &&
-		       n->count > 0) {
-			parent = n;
-			n = children(n)[n->count - 1].node;
-		}
-		if (!shared) {
-			unsigned more =
-				n->level == 0 ? leaf_release_blobs(a, n) / BLOBS_PER_STEP : 0;
-			*steps -= more < *steps ? more : *steps;
-			a->release(a, n, n->size);
-		}
-		if (parent == NULL)
-			t->root = NULL;
-		else
-			parent->count--;
-	}
-	if (t->root == NULL)
-		t->count = 0;
-	return t->root == NULL;
+	if (t->root != NULL && !(kind == REFERENCE_KEPT ? release_kept(a, t->root, steps)
+							: release_live(a, t->root, steps)))
+		return false;
+	t->root = NULL;
+	t->count = 0;
+	return true;
 }
 
 void
@@ -703,7 +752,7 @@ tree_release(struct allocator *a, struct tree *t)
 	unsigned steps;
 	do
 		steps = UINT32_MAX;
-	while (!tree_release_some(a, t, &steps));
+	while (!tree_release_some(a, t, REFERENCE_LIVE, &steps));
 }
 
 uint64_t
@@ -722,7 +771,7 @@ tree_move_leaf(struct allocator *a, struct tree *t, uint64_t rank, unsigned *ste
 			first += at->items;
 	}
 	t->root = root.node;
-	*steps -= cost < *steps ? cost : *steps;
+	steps_spend(steps, cost);
 	return first + at->items;
 }
 
@@ -740,7 +789,23 @@ blobs_memory(const struct allocator *a, const struct tree_node *leaf)
 	return bytes;
 }
 
-/* Visits the first item of each leaf. Nodes above it are counted with their first child. */
+/* Nodes above the leaves are counted with their first child. */
+size_t
+tree_leaf_memory(const struct allocator *a, const struct tree *t, bool blobs, uint64_t *rank,
+		 unsigned *steps)
+{
+	struct tree_cursor c;
+	tree_seek(t, *rank, &c);
+	ASSERT(c.levels > 0);
+	const struct tree_node *leaf = c.at[0].node;
+	size_t bytes = blobs ? blobs_memory(a, leaf) : 0;
+	for (unsigned level = 0; level < c.levels && c.at[level].index == 0; level++)
+		bytes += a->usable(a, c.at[level].node->size);
+	*rank += leaf->count;
+	steps_spend(steps, 1 + (blobs && leaf->had_blobs ? leaf->count / BLOBS_PER_STEP : 0));
+	return bytes;
+}
+
 #define SAMPLES_MIN      16u
 #define ITEMS_PER_SAMPLE 128u /* with fewer, a walk costs little more than the samples */
 
@@ -763,30 +828,11 @@ sampled_memory(const struct allocator *a, const struct tree *t, bool blobs, uint
 size_t
 tree_memory(const struct allocator *a, const struct tree *t, bool blobs, uint64_t samples)
 {
-	struct tree_cursor c;
 	size_t bytes = 0;
 	uint64_t leaves = samples > SAMPLES_MIN ? samples : SAMPLES_MIN;
 	if (samples > 0 && t->count / ITEMS_PER_SAMPLE > leaves)
 		return sampled_memory(a, t, blobs, leaves);
-	tree_seek(t, 0, &c);
-	while (!tree_at_end(&c)) {
-		for (unsigned level = 0; level < c.levels; level++) {
-			bytes += a->usable(a, c.at[level].node->size);
-			if (level + 1 < c.levels && c.at[level + 1].index > 0)
-				break;
-		}
-		bytes += blobs ? blobs_memory(a, c.at[0].node) : 0;
-		stand_at(&c, c.at[0].node, c.at[0].node->count - 1u);
-		tree_next(&c);
-	}
+	for (uint64_t rank = 0; rank < t->count;)
+		bytes += tree_leaf_memory(a, t, blobs, &rank, &(unsigned){0});
 	return bytes;
-}
-
-size_t
-tree_memory_about(const struct tree *t)
-{
-	struct tree_cursor first;
-	tree_seek(t, 0, &first);
-	return tree_at_end(&first) ? 0
-				   : first.at[0].node->size * t->count / first.at[0].node->count;
 }

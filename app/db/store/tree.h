@@ -50,6 +50,13 @@ tree_empty(struct shape shape)
 	return (struct tree){.shape = shape};
 }
 
+/* Takes the cost of some work from the steps that a call may still do. */
+static inline void
+steps_spend(unsigned *steps, unsigned cost)
+{
+	*steps -= cost < *steps ? cost : *steps;
+}
+
 /* Sets the cursor to the item with this rank, counted from 0. Rank t->count is the end. */
 void tree_seek(const struct tree *t, uint64_t rank, struct tree_cursor *c);
 /* Does the same for several ranks below t->count, and prefetches their items. The leaves of a large
@@ -111,8 +118,10 @@ struct tree tree_ref(const struct tree *t);
 /* Copies all nodes and blobs that have other references. Returns false if there is no memory. */
 bool tree_unshare(struct allocator *a, struct tree *t);
 /* Frees up to *steps nodes and subtracts their number from *steps. A leaf with many blobs counts as
- * several nodes. Returns true if the tree is empty. */
-bool tree_release_some(struct allocator *a, struct tree *t, unsigned *steps);
+ * several nodes. What a snapshot needs is handed over instead. kind is that of the reference to
+ * the root. Returns true if the tree is empty. */
+bool tree_release_some(struct allocator *a, struct tree *t, enum reference_kind kind,
+		       unsigned *steps);
 void tree_release(struct allocator *a, struct tree *t);
 /* Offers the leaf with this rank, its blobs and the nodes above it to allocator.move, unless they
  * have other references. The leaf and each blob take one of *steps. Returns the rank behind that
@@ -121,7 +130,10 @@ uint64_t tree_move_leaf(struct allocator *a, struct tree *t, uint64_t rank, unsi
 /* Returns the memory of all nodes, and of their blobs if wanted, as the allocator counts it. For a
  * large tree it is estimated from at least so many leaves. With 0 it visits the whole tree. */
 size_t tree_memory(const struct allocator *a, const struct tree *t, bool blobs, uint64_t samples);
-/* Estimates the same, without blobs, from the first leaf. */
-size_t tree_memory_about(const struct tree *t);
+/* Returns the part of that for the leaf which begins at *rank, and sets *rank behind it. */
+size_t tree_leaf_memory(const struct allocator *a, const struct tree *t, bool blobs, uint64_t *rank,
+			unsigned *steps);
+/* Returns whether a node on the cursor's path has other references. */
+bool tree_is_shared_at(const struct tree_cursor *c);
 /* Asserts every invariant. */
 void tree_check(const struct tree *t);

@@ -39,7 +39,7 @@ memory_report_add(struct memory_report *r, const struct server *m)
 	r->active += active_of(m, r->active == 0);
 	r->used += memory_used(m) - m->data->used;
 	keyspace_publish(m->keys);
-	r->not_evicted += memory_not_counted(m);
+	r->not_evicted += memory_buffers_not_counted(m);
 	r->startup += m->stats.startup_bytes;
 	r->sessions += m->sessions.count;
 	r->vm_eval += interpreter_bytes(m, SCRIPT_TEXT);
@@ -61,7 +61,7 @@ memory_report_end(struct memory_report *r, struct server_group *group)
 	uint64_t stream = r->node.backlog + r->node.replicas;
 	r->used += stream;
 	r->active += stream;
-	r->not_evicted += stream;
+	r->not_evicted += stream + keyspace_kept(keys);
 	/* As in Redis, the peak is never below a usage that was reported. */
 	budget_raise_peak(&group->budget, r->used);
 	r->peak = atomic_load_explicit(&group->budget.peak, memory_order_relaxed);

@@ -18,13 +18,13 @@
 
 #define DIGEST_LEN 16u /* hexadecimal digits */
 
-/* Sets the key. A value that was received into a blob is not copied. */
+/* Sets the key. A value that was received into a blob is not copied for its first key. */
 static inline enum key_result
 store(struct server *server, const struct session *session, const struct key *key,
       struct span value, uint64_t expire_ms)
 {
 	struct blob *blob = value.len > ENTRY_INLINE_MAX ? session->long_argument : NULL;
-	if (blob != NULL && value.at == blob->bytes)
+	if (blob != NULL && value.at == blob->bytes && !references_are_shared(&blob->references))
 		return keyspace_put_blob(server->keys, key, blob, expire_ms);
 	return keyspace_put(server->keys, key, value, expire_ms);
 }

@@ -66,8 +66,12 @@ run_call(unsigned nth, bool shares)
 	outcome->changes = keyspace_counters(primary->keys)->changes - changes;
 	ck_assert_msg(!outcome->may_not_overdraw, "%s can end halfway", talker.call.command->name);
 	ck_assert(nth > 0 || !primary->feed.failed);
+	keyspace_release_some(primary->keys, UINT16_MAX);
+	size_t counted = talker.memory.table.used - keyspace_kept(primary->keys);
 	while (shared_count > 0)
 		keyspace_unref(primary->keys, shared[--shared_count]);
+	keyspace_release_some(primary->keys, UINT16_MAX);
+	ck_assert_uint_eq(talker.memory.table.used, counted);
 	if (!primary->feed.failed)
 		apply_feed(primary);
 	keyspace_select(primary->keys, 0);

@@ -243,9 +243,10 @@ START_TEST(what_is_flushed_under_a_snapshot_makes_room_and_eviction_goes_on)
 	t->server->watch.take = take_nothing;
 	ck_assert(keyspace_guard(t->server->keys));
 	ck_assert_str_eq(session_fixture_line(t, "FLUSHDB"), "+OK\r\n");
-	uint64_t kept = keyspace_flushed_bytes_guarded(t->server->keys);
-	ck_assert_uint_gt(kept, keys_bytes / 2);
 	fill(t, 0, KEYS / 2, "");
+	while (!keyspace_release_some(t->server->keys, 100))
+		;
+	uint64_t kept = keyspace_kept(t->server->keys);
 	ck_assert_uint_eq(server_counters(t->server)->evicted_keys, 0);
 	for (unsigned i = KEYS; i < 8 * KEYS; i++) {
 		fill(t, i, i + 1, "");
@@ -255,12 +256,13 @@ START_TEST(what_is_flushed_under_a_snapshot_makes_room_and_eviction_goes_on)
 	}
 	ck_assert_uint_gt(server_counters(t->server)->evicted_keys, KEYS);
 	keyspace_unguard(t->server->keys);
+	server_release_soon(t->server);
 	while (server_next_at(t->server) <= t->server->now_us ||
 	       t->server->memory.lazyfree_pending) {
 		next_turn(t);
 		server_tick(t->server, 1000);
 	}
-	ck_assert_uint_eq(keyspace_flushed_bytes_guarded(t->server->keys), 0);
+	ck_assert_uint_eq(keyspace_kept(t->server->keys), 0);
 	session_fixture_close(t);
 }
 END_TEST

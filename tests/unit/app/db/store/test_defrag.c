@@ -144,7 +144,7 @@ START_TEST(a_pass_skips_a_database_that_is_flushed_meanwhile)
 	while (moved == 0)
 		moved = defrag_step(ks, false, 16).moved;
 	keyspace_select(ks, 1);
-	keyspace_flush_selected(ks, 0);
+	keyspace_flush_selected(ks);
 	for (moved = 0; defrag_is_running(ks);)
 		moved += defrag_step(ks, false, 16).moved;
 	ck_assert_uint_ge(moved, KEYS / 2);

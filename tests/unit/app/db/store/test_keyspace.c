@@ -229,7 +229,7 @@ START_TEST(a_flush_is_over_at_once_and_released_in_steps)
 		for (uint32_t n = 0; n < NAMES_MAX; n++)
 			do_put(f, n);
 		uint64_t used = f->memory.table.used;
-		keyspace_flush(f->keys, 0);
+		keyspace_flush(f->keys);
 		ck_assert_uint_eq(keyspace_count(f->keys), 0);
 		ck_assert_uint_eq(keyspace_sums(f->keys).expires, 0);
 		ck_assert_uint_ge(f->memory.table.used, used);
@@ -242,16 +242,16 @@ START_TEST(a_flush_is_over_at_once_and_released_in_steps)
 	ck_assert_uint_eq(keyspace_count(f->keys), 1);
 	ck_assert_uint_lt(f->memory.table.used, empty + 10000);
 	ck_assert(keyspace_release_some(f->keys, 1));
-	keyspace_flush(f->keys, 0); /* a few are cleared */
+	keyspace_flush(f->keys); /* a few are cleared */
 	ck_assert_uint_eq(f->memory.table.used, empty);
 	for (uint32_t n = 0; n < NAMES_MAX; n++)
 		do_put(f, n);
 	f->memory.refuse_in = 1;
-	keyspace_flush(f->keys, 0); /* without memory, too, at once */
+	keyspace_flush(f->keys); /* without memory, too, at once */
 	ck_assert_uint_eq(f->memory.table.used, empty);
 	for (uint32_t n = 0; n < NAMES_MAX; n++)
 		do_put(f, n);
-	keyspace_flush(f->keys, 0);
+	keyspace_flush(f->keys);
 	teardown(f);
 }
 END_TEST

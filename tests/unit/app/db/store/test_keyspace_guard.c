@@ -141,7 +141,7 @@ write_something(void)
 	if (prng_below(&f.prng, 700) == 0)
 		keyspace_slot_clear(f.keys, key.slot);
 	if (prng_below(&f.prng, 3000) == 0)
-		keyspace_flush(f.keys, 0);
+		keyspace_flush(f.keys);
 	if (prng_below(&f.prng, 10) == 0)
 		keyspace_release_some(f.keys, 5);
 }
@@ -212,7 +212,7 @@ run(uint64_t seed)
 		for (uint64_t i = prng_below(&f.prng, 4); i > 0 && more; i--)
 			more = take_next();
 		if (seed % 3 == 0 && prng_below(&f.prng, 100) == 0)
-			keyspace_flush(f.keys, 0);
+			keyspace_flush(f.keys);
 	}
 	ck_assert_uint_gt(f.before_change, 0);
 	check_taken();

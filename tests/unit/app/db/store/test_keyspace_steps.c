@@ -120,7 +120,7 @@ START_TEST(the_sums_of_a_dropped_slot_follow_a_swap_or_a_flush)
 		ck_assert(keyspace_count(ks) == 0 && keyspace_find(ks, key(0), 0) == NULL);
 		ck_assert(!keyspace_release_some(ks, 100) && keyspace_swap(ks, 0, 1));
 		if (flushes)
-			keyspace_flush(ks, 0);
+			keyspace_flush(ks);
 		while (!keyspace_release_some(ks, 100))
 			;
 		keyspace_add_sums(ks, 0, &first);

@@ -122,7 +122,7 @@ START_TEST(an_exclusive_keyspace_takes_no_locks_and_keeps_those_that_were_held)
 	keyspace_set_exclusive(a, true);
 	ck_assert(keyspace_lock(b, slot, 0) && keyspace_holds(c, SLOT));
 	ck_assert_uint_eq(keyspace_locks_held(b), 0);
-	keyspace_flush(a, 0);
+	keyspace_flush(a);
 	keyspace_set_exclusive(a, false);
 	ck_assert(keyspace_holds(a, slot) && !keyspace_lock(b, slot, 0));
 	teardown();
@@ -286,7 +286,7 @@ static void
 flush_and_release(struct keyspace *ks)
 {
 	keyspace_set_exclusive(ks, true);
-	keyspace_flush(ks, 0);
+	keyspace_flush(ks);
 	keyspace_set_exclusive(ks, false);
 	while (!keyspace_release_some(ks, 100))
 		;
@@ -301,11 +301,11 @@ START_TEST(flushed_keys_stay_until_all_views_have_taken_them)
 		for (uint32_t n = 0; n < KEYS; n++)
 			put(c, n, "new", 0);
 	}
-	ck_assert_uint_gt(keyspace_flushed_bytes_guarded(b), 0);
+	ck_assert_uint_gt(keyspace_kept(b), 0);
 	ck_assert(!keyspace_others_release(a));
 	finish_snapshot();
-	ck_assert_uint_eq(keyspace_flushed_bytes_guarded(b), 0);
 	ck_assert(!keyspace_release_some(b, 1) && keyspace_others_release(a));
+	ck_assert_uint_eq(keyspace_kept(b), 0);
 	teardown();
 }
 END_TEST

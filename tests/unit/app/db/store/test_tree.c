@@ -243,7 +243,7 @@ ref_or_unref(void)
 	if (f.holds[i]) {
 		compare(&f.held[i], &f.then[i]);
 		unsigned steps = (unsigned)prng_below(&f.prng, 9);
-		while (!tree_release_some(&f.memory.table, &f.held[i], &steps))
+		while (!tree_release_some(&f.memory.table, &f.held[i], REFERENCE_LIVE, &steps))
 			steps = 1 + (unsigned)prng_below(&f.prng, 9);
 	} else {
 		f.held[i] = tree_ref(&f.tree);
