@@ -22,6 +22,7 @@
 
 #define RELEASED_PER_VICTIM 16u /* nodes of deleted data that are freed in place of one key */
 
+#define HOLES_SHARE 8u /* V7 */
 /* V8 */
 #define LARGE_CALL      (UINT64_C(1) << 20) /* the size of smaller ones is not checked */
 #define EVICTED_SHARE   4u                  /* of the capacity: no more is evicted for one call */
@@ -99,6 +100,17 @@ mapped_by_keys(const struct server *server)
 					    : keyspace_used(server->keys);
 }
 
+/* V7: returns the bytes of the overdraft that may stand in for fragmented memory. */
+static uint64_t
+advance_on_holes(struct server *server)
+{
+	const struct overdraft *o = server->data->overdraft;
+	uint64_t capacity = o != NULL ? atomic_load(&o->capacity) : 0;
+	if (o == NULL || used_by_all_about(server) >= capacity - capacity / HOLES_SHARE)
+		return 0;
+	return elapsed(atomic_load(&o->used), o->size / 2);
+}
+
 /* V7. Evicted keys leave holes, not free pages, so the limit cannot be "until nothing is lacking".
  * It is what was used when memory became short, less what is lacking now. */
 static uint64_t
@@ -109,7 +121,7 @@ limit_of_pages(struct server *server)
 	uint64_t at = atomic_load_explicit(full_at, memory_order_relaxed);
 	server->memory.was_short |= lack > 0;
 	if (lack > 0) { /* V6 */
-		uint64_t lent = memory_of_snapshots(server);
+		uint64_t lent = memory_of_snapshots(server) + advance_on_holes(server);
 		lack -= lent < lack ? lent : lack;
 	}
 	if ((lack > 0) != (at > 0)) {

@@ -23,7 +23,9 @@
  *     keys use the overdraft in their place. Lua's heap and overdrawn buffers are not counted
  *     either. What a key still shares with a snapshot counts (references.h).
  * V7  While the node is short of free pages (allocator.lack), a lower limit takes the place of
- *     maxmemory, with the same policy. It ends when pages are free again.
+ *     maxmemory, with the same policy. It ends when pages are free again. Below 7/8 of the capacity
+ *     the cause is fragmentation, and up to half of the overdraft stands in for the pages, since
+ *     writes may be faster than the passes of defrag.h.
  * V8  A write, an EXEC or a script is refused whole if its arguments show that it is too large
  *     (room.h), or if the overdraft is nearly used up. Once admitted, it takes from the overdraft
  *     what the free pages cannot give, and waits for nothing. If even that fails after a change,

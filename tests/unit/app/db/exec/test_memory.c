@@ -129,6 +129,25 @@ START_TEST(holes_stay_if_maxmemory_never_needs_their_pages)
 }
 END_TEST
 
+START_TEST(half_of_the_overdraft_stands_in_for_fragmented_pages)
+{
+	struct session_fixture *t = open_alone("noeviction");
+	size_t used = memory_used(t->server);
+	struct overdraft overdraft = {.size = used, .capacity = used / 8 * 10};
+	_Atomic size_t lack = 1000;
+	t->server->data->overdraft = &overdraft;
+	t->server->data->lack = &lack;
+	fill(t, 0, 1, "");
+	overdraft.used = used / 2;
+	ck_assert_str_eq(session_fixture_line(t, "SET a b"), OOM);
+	overdraft.used = used / 3;
+	fill(t, 1, 2, "");
+	overdraft.capacity = used / 9 * 10;
+	ck_assert_str_eq(session_fixture_line(t, "SET a b"), OOM);
+	session_fixture_close(t);
+}
+END_TEST
+
 static uint64_t
 slow_ticks(void)
 {
@@ -754,6 +773,7 @@ main(void)
 		writes_wait_for_no_pass_once_memory_is_plentiful,
 		an_evicted_key_is_no_change_to_save, only_a_transaction_that_adds_data_needs_room,
 		what_a_snapshot_keeps_is_not_counted,
+		half_of_the_overdraft_stands_in_for_fragmented_pages,
 		what_is_flushed_under_a_snapshot_makes_room_and_eviction_goes_on,
 		what_a_write_drops_for_lack_of_memory_is_counted,
 		a_handler_whose_memory_is_refused_says_so_and_keeps_the_old_value,
