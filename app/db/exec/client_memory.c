@@ -27,19 +27,26 @@ counted(uint64_t bytes)
 }
 
 static uint64_t
+buffers_of(const struct session *s)
+{
+	return counted(s->input_buffered) + counted(s->output_buffered) +
+	       (s->transaction != NULL ? counted(s->transaction->bytes) : 0);
+}
+
+static uint64_t
 size_of(const struct session *s)
 {
 	if (s->flags & EXEMPT)
 		return 0;
-	return counted(s->input_buffered) + counted(s->output_buffered) +
-	       (s->transaction != NULL ? counted(s->transaction->bytes) : 0);
+	return buffers_of(s) + counted(s->watched_bytes) + counted(s->subscribed_bytes);
 }
 
 static void
 set_size(struct server *server, struct session *s, uint64_t size)
 {
 	struct client_memory *m = &server->client_memory;
-	if (size == s->counted_bytes)
+	uint64_t buffers = size > 0 ? buffers_of(s) : 0;
+	if (size == s->counted_bytes && buffers == s->counted_buffers)
 		return;
 	uint64_t classes = counter_read(&m->classes), used = server->allocator->used;
 	uint64_t bytes = counter_read(&m->bytes) - s->counted_bytes + size;
@@ -55,17 +62,27 @@ set_size(struct server *server, struct session *s, uint64_t size)
 		TAILQ_INSERT_TAIL(&m->by_size[now], s, of_size);
 		classes |= UINT64_C(1) << now;
 	}
+	m->buffered += buffers - s->counted_buffers;
+	s->counted_buffers = buffers;
 	s->counted_bytes = size;
 	s->counted_at_us = server->now_us;
 	atomic_store_explicit(&m->classes, classes, memory_order_relaxed);
 	atomic_store_explicit(&m->bytes, bytes, memory_order_relaxed);
-	atomic_store_explicit(&m->buffers, bytes < used ? bytes : used, memory_order_relaxed);
+	atomic_store_explicit(&m->buffers, m->buffered < used ? m->buffered : used,
+			      memory_order_relaxed);
 }
 
 NOINLINE void
 client_memory_count(struct server *server, struct session *session)
 {
 	set_size(server, session, size_of(session));
+}
+
+void
+client_memory_note_part(struct session *session, uint64_t bytes)
+{
+	if (bytes >= CLIENT_COUNTED_MIN)
+		session->flags |= SESSION_HOLDS_MUCH;
 }
 
 void
@@ -169,7 +186,8 @@ choose(struct server *server)
 		struct session *s = over ? largest(server) : largest_stalled(server);
 		if (s == NULL)
 			break;
-		bool goes = size_of(s) == s->counted_bytes && (over || !is_active(server, s));
+		bool goes = size_of(s) == s->counted_bytes &&
+			    (over || (s->counted_buffers > 0 && !is_active(server, s)));
 		if (goes) {
 			atomic_store(&server->client_memory.frees, true);
 			client_memory_forget(server, s);

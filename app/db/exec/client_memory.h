@@ -1,11 +1,12 @@
 /* app/db/exec/client_memory.h - the memory that clients hold, and which of them to disconnect.
  *
- * Y1  A client's input, its output and its queued transaction each count from CLIENT_COUNTED_MIN
- *     bytes on. Replicas, migrations and clients with CLIENT NO-EVICT do not count.
+ * Y1  A client's *buffers* are its input, its output and its queued transaction. Each of them, its
+ *     watched keys and its subscriptions count from CLIENT_COUNTED_MIN bytes on. Replicas,
+ *     migrations and clients with CLIENT NO-EVICT do not count.
  * Y2  While the sum over all members exceeds maxmemory-clients, the largest clients are evicted,
  *     and no key is until their memory has been freed. Sizes are compared by their powers of two.
- * Y3  While the node is short of pages and clients hold more than 1/16 of its capacity, those that
- *     have neither sent nor read for 0.5 to 1 s are evicted too, the largest first.
+ * Y3  While the node is short of pages and buffers hold more than 1/16 of its capacity, their
+ *     clients are evicted too if they have neither sent nor read for 0.5 to 1 s, the largest first.
  */
 #pragma once
 #include <stdatomic.h>
@@ -21,6 +22,7 @@ struct session;
 
 struct client_memory { /* of one member; the others read the atomic fields */
 	_Atomic uint64_t bytes;
+	uint64_t buffered;        /* the part that is in buffers */
 	_Atomic uint64_t buffers; /* at most so many of them are not references to values */
 	_Atomic uint64_t classes; /* a bit for each list that is not empty */
 	_Atomic bool frees;       /* the node's account still includes a client that was evicted */
@@ -29,6 +31,9 @@ struct client_memory { /* of one member; the others read the atomic fields */
 
 /* Counts a session again. Call it when a part that is or was large enough has changed. */
 void client_memory_count(struct server *server, struct session *session);
+/* Call this when another part than input and output has grown to so many bytes. The session is
+ * counted again when its output is flushed. */
+void client_memory_note_part(struct session *session, uint64_t bytes);
 void client_memory_forget(struct server *server, struct session *session);
 /* Returns whether the memory of clients is about to be freed (Y2). */
 bool client_memory_will_shrink(const struct server *server);

@@ -93,6 +93,8 @@ pubsub_subscribe(struct server *server, struct session *session, enum channel_ki
 	c->count++;
 	server->stats.gauges.subscribers += kind != CHANNEL_MONITOR && count_all(l) == 0;
 	l->counts[kind]++;
+	session->subscribed_bytes += sizeof(*s) + c->len;
+	client_memory_note_part(session, session->subscribed_bytes);
 	if (kind != CHANNEL_MONITOR)
 		session->flags |= SESSION_SUBSCRIBED;
 	return true;
@@ -112,6 +114,8 @@ unsubscribe(struct server *server, struct subscription *s)
 	l->counts[s->channel->kind]--;
 	server->stats.gauges.subscribers -=
 		s->channel->kind != CHANNEL_MONITOR && count_all(l) == 0;
+	if (l->session != NULL)
+		l->session->subscribed_bytes -= sizeof(*s) + s->channel->len;
 	if (l->session != NULL && count_all(l) == 0)
 		l->session->flags &= ~(uint32_t)SESSION_SUBSCRIBED;
 	channel_forget_if_silent(server, s->channel);

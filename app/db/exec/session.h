@@ -41,9 +41,9 @@ enum session_flag {
 	SESSION_MIGRATION = 4096, /* its connection belongs to an atomic slot migration */
 	SESSION_IMPORTS = 16384,  /* app/data/migration reads its input, which is not parsed here */
 	SESSION_MULTI = 32768,    /* between MULTI and EXEC */
-	SESSION_DIRTY_EXEC = 65536,   /* a command was refused there */
-	SESSION_LARGE_QUEUE = 131072, /* one of its transactions has counted in client_memory.h */
-	SESSION_SUBSCRIBED = 262144,  /* to a channel or pattern (pubsub.h) */
+	SESSION_DIRTY_EXEC = 65536,      /* a command was refused there */
+	SESSION_HOLDS_MUCH = 131072,     /* more than its buffers has counted in client_memory.h */
+	SESSION_SUBSCRIBED = 262144,     /* to a channel or pattern (pubsub.h) */
 	SESSION_IMPORT_SOURCE = 1 << 20, /* CLIENT IMPORT-SOURCE (import_mode.h) */
 	SESSION_MONITOR = 1 << 21,       /* MONITOR */
 	SESSION_NO_PASSWORD = 1 << 22,   /* authenticated only because a password was removed */
@@ -110,7 +110,8 @@ struct session {
 	struct allocator *blob_allocator;
 	TAILQ_ENTRY(session) link;
 	TAILQ_ENTRY(session) of_size; /* client_memory.h; only while counted_bytes is not 0 */
-	uint64_t counted_bytes, counted_at_us;
+	uint64_t counted_bytes, counted_buffers, counted_at_us;
+	uint64_t watched_bytes, subscribed_bytes;
 	uint64_t id;
 	uint64_t created_ms;
 	bool follows_redirects;  /* CLIENT CAPA redirect */

@@ -152,6 +152,7 @@ drop_watches(struct server *server, struct session *session)
 	server->stats.gauges.watchers -= session->watches != NULL;
 	watches_release(server, session->watches);
 	session->watches = NULL;
+	session->watched_bytes = 0;
 }
 
 void
@@ -247,8 +248,7 @@ is_refused_in_queue(const struct server *server, const struct transaction *t,
 static void
 check_size(struct server *server, struct session *session)
 {
-	if (session->transaction->bytes >= CLIENT_COUNTED_MIN)
-		session->flags |= SESSION_LARGE_QUEUE;
+	client_memory_note_part(session, session->transaction->bytes);
 	if (session->transaction->bytes + session->input_buffered <=
 	    server->config.client_query_buffer_limit)
 		return;
@@ -361,12 +361,14 @@ cmd_watch(struct server *server, struct call *call, struct resp_writer *w)
 	for (uint32_t i = 1; i < call->argc; i++) {
 		struct key key;
 		keyspace_key(server->keys, call->argv[i], &key);
-		bool is_first = s->watches == NULL;
+		const struct watch *before = s->watches;
 		if (!watch_add(server, &s->watches, &key)) {
 			reply_out_of_memory(w);
 			return;
 		}
-		server->stats.gauges.watchers += is_first;
+		server->stats.gauges.watchers += before == NULL;
+		s->watched_bytes += s->watches != before ? sizeof(struct watch) + key.len : 0;
+		client_memory_note_part(s, s->watched_bytes);
 	}
 	resp_simple(w, "OK");
 }

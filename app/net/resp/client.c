@@ -77,7 +77,7 @@ static ALWAYS_INLINE void
 set_buffered(struct client *client, uint64_t *buffered, uint64_t bytes)
 {
 	bool counts = (*buffered | bytes) >= CLIENT_COUNTED_MIN ||
-		      (client->session.flags & SESSION_LARGE_QUEUE);
+		      (client->session.flags & SESSION_HOLDS_MUCH);
 	*buffered = bytes;
 	if (__builtin_expect(counts, false))
 		client_memory_count(client->server, &client->session);

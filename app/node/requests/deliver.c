@@ -30,11 +30,12 @@ session_merge(struct session *session, const struct session *travelled)
 	const uint32_t changes = SESSION_REPLY_SKIP | SESSION_REPLY_SKIP_NEXT | SESSION_ASKING |
 				 SESSION_MULTI | SESSION_DIRTY_EXEC | SESSION_ROUTES_HERE;
 	session->flags = (session->flags & ~changes) | (travelled->flags & changes) |
-			 (travelled->flags & SESSION_CLOSE_AFTER_REPLY);
+			 (travelled->flags & (SESSION_CLOSE_AFTER_REPLY | SESSION_HOLDS_MUCH));
 	session->last_command = travelled->last_command;
 	session->commands = travelled->commands;
 	session->active_ms = travelled->active_ms;
 	session->watches = travelled->watches;
+	session->watched_bytes = travelled->watched_bytes;
 	transaction_settle(session);
 }
 

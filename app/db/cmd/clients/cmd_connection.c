@@ -295,7 +295,8 @@ session_text(const struct server *server, const struct session *s, char *at, siz
 		s->db, pubsub_count(s, CHANNEL_PLAIN), pubsub_count(s, CHANNEL_PATTERN),
 		pubsub_count(s, CHANNEL_SHARD), queued, watches_count(s->watches),
 		s->input_buffered, bytes, s->output_buffered,
-		s->input_buffered + s->output_buffered + bytes,
+		s->input_buffered + s->output_buffered + bytes + s->watched_bytes +
+			s->subscribed_bytes,
 		s->last_command != NULL ? s->last_command : "NULL", (int)user_name(s).len,
 		(const char *)user_name(s).at, tracking_status(s).redirect, s->protocol,
 		or_empty(s->lib_name), or_empty(s->lib_version), s->follows_redirects ? "r" : "",
