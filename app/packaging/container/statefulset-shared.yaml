@@ -97,7 +97,7 @@ spec:
           ports:
             - {name: redis, containerPort: 6379}
             - {name: bus, containerPort: 16379}
-          # The node takes up to 512 MB plus 1.5 times maxmemory. A CPU limit would pause its lcores.
+          # Keep maxmemory at most 80 % of the memory limit. A CPU limit would pause the lcores.
           resources:
             requests:
               cpu: "2"

@@ -9,6 +9,7 @@ import pytest
 from lab import PORT, Connection, Refusal, keeper, stock, wait_until
 from lab.needs import Hugepages, require
 from lab.oom import MemoryGroup
+from lab.process import run
 from lab.resp import fields
 from lab.settings import BUILD
 from lab.shared import HOST_IP, Host
@@ -69,7 +70,7 @@ def serving(*argv):
             yield Server(host, client)
 
 
-@pytest.mark.parametrize("way, size", [("kernel", 4000), long("kernel", 100), long("kernel", 1000),
+@pytest.mark.parametrize("way, size", [("kernel", 4000), long("kernel", 1000),
                                        long("kernel", 1000000), long("interface", 1000),
                                        long("valkey", 4000)])
 def test_a_cache_takes_little_more_than_a_raised_maxmemory_and_returns_it(way, size):
@@ -82,6 +83,15 @@ def test_a_cache_takes_little_more_than_a_raised_maxmemory_and_returns_it(way, s
         server.falls_to(460 * MB, "full")
         server.call("FLUSHALL")
         server.falls_to(empty + 30 * MB, "flushed")
+
+
+@pytest.mark.long
+def test_a_cache_of_small_values_takes_little_more_than_maxmemory():
+    with serving(POLLIS, "--maxmemory", "400mb", "--maxmemory-policy", "allkeys-lru") as server:
+        for _ in range(9):
+            run("redis-benchmark", "-h", HOST_IP, *"-t set -r 100000000 -d 100 -n 400000 -P 32 -q".split())
+        assert server.info("evicted_keys") > 0
+        server.falls_to(460 * MB, "full")
 
 
 def test_an_empty_cluster_node_is_small_too():
