@@ -150,7 +150,7 @@ output_allowed(struct client *client)
 	return !client->beyond_limit;
 }
 
-void
+ALWAYS_INLINE void
 client_drained(struct client *client)
 {
 	uint32_t queued = conn_queued(client->conn);

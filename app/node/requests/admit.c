@@ -76,18 +76,29 @@ runs_inside_script(const struct call *call)
 	       (!call->admitted || (call_flags(call) & COMMAND_ALLOW_BUSY) != 0);
 }
 
-/* Returns whether the call may have to wait for a turn or for room. */
-static ALWAYS_INLINE bool
-is_paced(const struct call *call)
+/* This is worked out once for a call. In a group the first two are constants. */
+struct circumstances {
+	bool inside_script, runs_here;
+	bool is_long;  /* it may have to wait for a turn */
+	bool is_paced; /* it may have to wait for a turn or for room */
+};
+
+static ALWAYS_INLINE struct circumstances
+circumstances_of(const struct serve *serve, const struct call *call, bool grouped)
 {
-	return call->admitted &&
-	       ((call->command->flags & (COMMAND_WRITE | COMMAND_PUBSUB)) != 0 ||
-		!command_is_short(call->command)) &&
-	       call->route < ROUTE_BARRIER;
+	struct circumstances c = {.inside_script = !grouped && serve->inside_script,
+				  .runs_here = grouped || call->route < ROUTE_BARRIER};
+	if (c.runs_here && call->admitted) {
+		c.is_long = !command_is_short(call->command);
+		c.is_paced =
+			c.is_long || (call->command->flags & (COMMAND_WRITE | COMMAND_PUBSUB)) != 0;
+	}
+	return c;
 }
 
-ALWAYS_INLINE enum verdict
-serve_judge(const struct serve *serve, const struct client *client, struct call *call)
+static ALWAYS_INLINE enum verdict
+judge(const struct serve *serve, const struct client *client, struct call *call,
+      struct circumstances c)
 {
 	if (__builtin_expect(server_refuses_as_busy(serve->of.server, call), false))
 		return VERDICT_BUSY;
@@ -96,24 +107,31 @@ serve_judge(const struct serve *serve, const struct client *client, struct call 
 		return paused;
 	if (call_awaits_sync(serve->of.server, call))
 		return VERDICT_SHARD;
-	if (__builtin_expect(serve->inside_script, false))
+	if (c.inside_script)
 		return runs_inside_script(call) ? VERDICT_RUN : VERDICT_SCRIPT;
-	if (call->locks != 0 && serve_others_resume(serve) && call->route < ROUTE_BARRIER)
+	if (call->locks != 0 && serve_others_resume(serve) && c.runs_here)
 		return VERDICT_TURN;
-	if (!is_paced(call))
+	if (!c.is_paced)
 		return VERDICT_RUN;
-	if (serve_must_yield(serve, call))
+	if (c.is_long && serve_must_yield(serve, call))
 		return VERDICT_TURN;
 	return is_behind(serve) && waits_for_room(serve, client, call) ? VERDICT_ROOM : VERDICT_RUN;
+}
+
+enum verdict
+serve_judge(const struct serve *serve, const struct client *client, struct call *call)
+{
+	return judge(serve, client, call, circumstances_of(serve, call, false));
 }
 
 /* Locks the call's slots, and checks what is known only then. In the middle of a script only WATCH
  * needs a lock, which is released with the script's. */
 static ALWAYS_INLINE enum verdict
-take_keys(struct serve *serve, const struct client *client, const struct call *call)
+take_keys(struct serve *serve, const struct client *client, const struct call *call,
+	  struct circumstances c)
 {
 	struct server *server = serve->of.server;
-	if (__builtin_expect(serve->inside_script, false))
+	if (c.inside_script)
 		return call_lock_also(server, call) ? VERDICT_RUN : VERDICT_SCRIPT;
 	pause_settle(serve);
 	if (keyspace_needs_locks(server_keys(server)) &&
@@ -122,8 +140,8 @@ take_keys(struct serve *serve, const struct client *client, const struct call *c
 	if (call_writes_moving_key(server, call))
 		return server_group(server)->held_slots != NULL ? VERDICT_HANDOVER
 								: VERDICT_MIGRATE;
-	if (call->admitted && call->command->string_end != NULL && call->route == ROUTE_HERE &&
-	    is_patient(serve, client) && memory_awaits_copy(server, call))
+	if (c.is_paced && call->command->string_end != NULL && is_patient(serve, client) &&
+	    memory_awaits_copy(server, call))
 		return VERDICT_ROOM;
 	return VERDICT_RUN;
 }
@@ -142,20 +160,31 @@ note_wait(struct serve *serve, struct call *call, enum verdict verdict)
 	}
 }
 
-ALWAYS_INLINE enum verdict
-serve_admit(struct serve *serve, struct client *client, struct call *call)
+static ALWAYS_INLINE enum verdict
+admit(struct serve *serve, struct client *client, struct call *call, struct circumstances c)
 {
-	enum verdict verdict = serve_judge(serve, client, call);
-	if (verdict == VERDICT_RUN &&
-	    (call->route < ROUTE_BARRIER || server_is_actor(serve->of.server)))
-		verdict = take_keys(serve, client, call);
+	enum verdict verdict = judge(serve, client, call, c);
+	if (verdict == VERDICT_RUN && (c.runs_here || server_is_actor(serve->of.server)))
+		verdict = take_keys(serve, client, call, c);
 	if (__builtin_expect(verdict != VERDICT_RUN, false)) {
 		note_wait(serve, call, verdict);
 		return verdict;
 	}
-	if (call->admitted && !command_is_short(call->command) && call->route < ROUTE_BARRIER)
+	if (c.is_long)
 		turn_note_long_call(serve->of.server);
 	client->postponed = VERDICT_RUN;
 	client->urgent_tries = 0;
 	return VERDICT_RUN;
+}
+
+enum verdict
+serve_admit(struct serve *serve, struct client *client, struct call *call)
+{
+	return admit(serve, client, call, circumstances_of(serve, call, false));
+}
+
+ALWAYS_INLINE enum verdict
+serve_admit_grouped(struct serve *serve, struct client *client, struct call *call)
+{
+	return admit(serve, client, call, circumstances_of(serve, call, true));
 }

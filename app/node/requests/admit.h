@@ -10,5 +10,7 @@ enum verdict serve_judge(const struct serve *serve, const struct client *client,
 /* Judges a call, and takes the locks that it needs to run here. The caller must act on the verdict,
  * and release the locks whatever that is. */
 enum verdict serve_admit(struct serve *serve, struct client *client, struct call *call);
+/* Does the same for a call of the group, which runs here and never in the middle of a script. */
+enum verdict serve_admit_grouped(struct serve *serve, struct client *client, struct call *call);
 /* Returns whether the call may take long, and so has to wait for a later turn. */
 bool serve_must_yield(const struct serve *serve, const struct call *call);

@@ -64,7 +64,7 @@ run_calls(struct serve *serve)
 		struct call *call = &serve->calls[i];
 		if (serve_client_stopped(client) || client->is_parked)
 			continue;
-		enum verdict verdict = serve_admit(serve, client, call);
+		enum verdict verdict = serve_admit_grouped(serve, client, call);
 		serve_follow_verdict(serve, client, call, serve->starts[i], verdict);
 	}
 	call_end_group(serve->of.server);
@@ -88,14 +88,14 @@ serve_run_group(struct serve *serve)
 		server_unlock(serve->of.server);
 }
 
-void
+ALWAYS_INLINE void
 serve_take_command(struct client *client, const struct resp_command *command)
 {
 	client->taken += command->size;
 	client->session.bytes_in += command->size;
 }
 
-void
+ALWAYS_INLINE void
 serve_add_call(struct serve *serve, struct client *client, const struct resp_command *command)
 {
 	serve->starts[serve->count] = client->taken;

@@ -50,7 +50,7 @@ pause_settle(const struct serve *serve)
 		end_pause(serve);
 }
 
-enum pause_level
+ALWAYS_INLINE enum pause_level
 serve_pause_level(const struct serve *serve)
 {
 	enum pause_level level = level_of(serve);
