@@ -20,6 +20,7 @@ from wire import Address, Closed, Wire, request
 
 PIPELINES = 40  # in one stall
 PATIENCE_S = 20
+DOUBT_S = 1  # for bytes that only some stock servers have sent
 SHOWN = 600
 STALLS = {
     "busy": b'EVAL "while true do end" 1 {0}k\r\n',
@@ -51,10 +52,14 @@ def encode(command: str, chance: random.Random) -> bytes:
                      if form == "quoted" or b" " in word else word for word in words) + b"\r\n"
 
 
-def receive(wire: Wire, least: int) -> bytes:
-    """Wait for so many bytes, and also return those that have arrived beyond them."""
+def receive(wire: Wire, expected: list[bytes]) -> bytes:
+    """Return what has arrived, after waiting while that is the beginning of something expected."""
     data = b""
-    while select.select([wire.socket], [], [], PATIENCE_S if len(data) < least else 0)[0]:
+    while True:
+        is_partial = any(whole != data and whole.startswith(data) for whole in expected)
+        seconds = 0 if not is_partial else DOUBT_S if data in expected else PATIENCE_S
+        if not select.select([wire.socket], [], [], seconds)[0]:
+            break
         if not (more := wire.socket.recv(1 << 16)):
             break
         data += more
@@ -79,7 +84,7 @@ def all_others_are_blocked(admin: Wire) -> bool:
     return int(info["connected_clients"]) - int(info["blocked_clients"]) == 2
 
 
-def play(server: Address, stall: str, pipelines: list[Pipeline], least: list[int]) -> list[Outcome]:
+def play(server: Address, stall: str, pipelines: list[Pipeline], expected: list[list[bytes]]) -> list[Outcome]:
     with contextlib.ExitStack() as stack:
         admin, cause, *wires = (stack.enter_context(contextlib.closing(Wire(server))) for _ in range(2 + len(pipelines)))
         for wire in wires:
@@ -102,9 +107,10 @@ def play(server: Address, stall: str, pipelines: list[Pipeline], least: list[int
         elif stall == "paused writes":
             wait_until(lambda: all_others_are_blocked(admin), "each pipeline has ended or is paused", every=0.01)
             admin.call(b"PING")  # a stock server has now sent all earlier replies
-            during = [receive(wire, count) for wire, count in zip(wires, least)]
+            during = [receive(wire, theirs) for wire, theirs in zip(wires, expected)]
             admin.call(b"CLIENT", b"UNPAUSE")
-        return [(during[i], rest(wire), admin.call(b"MGET", b"{%d}k" % i, b"{%d}n" % i)) for i, wire in enumerate(wires)]
+        outcomes = [(during[i], rest(wire), admin.call(b"MGET", b"{%d}k" % i, b"{%d}n" % i)) for i, wire in enumerate(wires)]
+    return outcomes
 
 
 class Stalled:
@@ -125,10 +131,10 @@ class Stalled:
 
     def compare(self, stall: str) -> int:
         pipelines = [self.pipeline(number) for number in range(PIPELINES)]
-        theirs = {name: play(server, stall, pipelines, [0] * PIPELINES) for name, server in self.stocks.items()}
-        least = [min(len(outcomes[i][0]) for outcomes in theirs.values()) for i in range(PIPELINES)]
+        theirs = {name: play(server, stall, pipelines, [[]] * PIPELINES) for name, server in self.stocks.items()}
+        expected = [[outcomes[i][0] for outcomes in theirs.values()] for i in range(PIPELINES)]
         differences = 0
-        for i, ours in enumerate(play(self.node, stall, pipelines, least)):
+        for i, ours in enumerate(play(self.node, stall, pipelines, expected)):
             answers = {name: outcomes[i] for name, outcomes in theirs.items()}
             if not verdict.passes(answers, ours, operator.eq):
                 differences += 1

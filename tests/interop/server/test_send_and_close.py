@@ -69,11 +69,9 @@ def slot_is_locked(address, admin):
 def key_is_migrating(address, admin):
     """The target never answers, so the key stays."""
     with socket.create_server((admin.socket.getsockname()[0], 0)) as target:
-        target.settimeout(20)
         admin.send(("MIGRATE", *target.getsockname(), "z", 0, 100))
-        with target.accept()[0]:
-            send_and_close(address)
-            assert isinstance(admin.receive(), Refusal)
+        send_and_close(address)
+        assert isinstance(admin.receive(), Refusal)
 
 
 def with_file(fsync):
