@@ -57,7 +57,7 @@ struct takeover {
 	struct takeover_request request;
 	uint64_t asked_ms; /* T4: when the present round of PINGs began */
 	uint32_t rounds;   /* that the voters have answered */
-	/* T6: the last slot of a revocable claim plus 1, until its import ends. It is in nodes.conf. */
+	/* T6: the last slot of a revocable claim plus 1, or 0. It is in nodes.conf. */
 	uint64_t revocable_end;
 };
 

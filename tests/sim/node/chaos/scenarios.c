@@ -446,7 +446,7 @@ census_awaits_target(void)
 		tell(node, "CONFIG SET sync-census yes");
 }
 
-/* Only the target's shard has saved its claim, and it returns after the source has taken new writes. */
+/* Only the target's shard has saved its claim. It returns after the source has served. */
 static void
 unserved_claim_returns(void)
 {
