@@ -20,6 +20,7 @@
 /* A piece has 2 to 4 buckets when it is guarded, unless its slot has fewer: 10 to 20 keys. */
 #define PIECE_LEVEL 1u
 #define SKIPS_MAX   256u /* pieces that writers have taken already, in one step */
+#define EMPTY_RUN   64u  /* so many of a view's slots without pieces are skipped together */
 #define ALL_CLASSES UINT32_MAX
 
 /* The guards of the keys that one database had at the cut. They follow those keys through a swap
@@ -55,13 +56,20 @@ guard_size(uint32_t pieces)
 	return sizeof(struct database_guard) + pieces * sizeof(uint32_t);
 }
 
+/* Returns the first slot from this one on that may have keys. The tally omits hidden slots. */
+static uint32_t
+next_used(const struct database *d, uint32_t slot)
+{
+	return slot_tally_hidden(&d->all) > 0 ? slot : slot_tally_next(&d->all, slot);
+}
+
 /* Returns NULL if there is no memory. */
 static struct database_guard *
 guard_database(struct keyspace *ks, uint32_t db, const struct slot_bitmap *slots)
 {
 	struct database *d = database_of(ks, db);
 	uint32_t pieces = 0;
-	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
+	for (uint32_t slot = next_used(d, 0); slot < SLOT_COUNT; slot = next_used(d, slot + 1))
 		pieces += pieces_of(d, slot, slots);
 	struct database_guard *g = ks->allocator->alloc(ks->allocator, guard_size(pieces));
 	if (g == NULL)
@@ -70,9 +78,12 @@ guard_database(struct keyspace *ks, uint32_t db, const struct slot_bitmap *slots
 	g->db_at_cut = g->db_now = db;
 	g->tables = d->tables;
 	g->flushed = NULL;
-	g->first[0] = 0;
-	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
-		g->first[slot + 1] = g->first[slot] + pieces_of(d, slot, slots);
+	for (uint32_t slot = 0, first = 0; slot <= SLOT_COUNT;) {
+		uint32_t used = next_used(d, slot);
+		while (slot <= used)
+			g->first[slot++] = first;
+		first += used < SLOT_COUNT ? pieces_of(d, used, slots) : 0;
+	}
 	memset(g->guarded, 0xff, pieces * sizeof(g->guarded[0]));
 	d->guard = g;
 	return g;
@@ -260,6 +271,16 @@ guard_follow_swap(struct keyspace *ks, uint32_t db)
 	d->guard->tables = d->tables;
 }
 
+/* Returns the view's next slot after this one, or a later one if those between have no pieces. */
+static uint32_t
+slot_after(const struct keyspace *ks, const struct database_guard *g, uint32_t slot)
+{
+	uint32_t far = slot + EMPTY_RUN * ks->shared->view_count;
+	return far < SLOT_COUNT && g->first[far] == g->first[slot + 1]
+		       ? far
+		       : slot + ks->shared->view_count;
+}
+
 static void
 prefetch_next(struct keyspace *ks, const struct database_guard *g)
 {
@@ -267,7 +288,7 @@ prefetch_next(struct keyspace *ks, const struct database_guard *g)
 	size_t count = 0;
 	for (uint32_t slot = ks->guard_slot, number = ks->guard_piece;
 	     slot < SLOT_COUNT && count < PIECES_AHEAD;
-	     slot += ks->shared->view_count, number = 0) {
+	     slot = slot_after(ks, g, slot), number = 0) {
 		uint32_t pieces = g->first[slot + 1] - g->first[slot];
 		for (; number < pieces && count < PIECES_AHEAD; number++)
 			next[count++] = (struct piece){(uint16_t)slot, number, pieces};
@@ -291,7 +312,7 @@ static enum step_result
 take_next_of(struct keyspace *ks, struct database_guard *g)
 {
 	keyspace_select(ks, g->db_now);
-	for (; ks->guard_slot < SLOT_COUNT; ks->guard_slot += ks->shared->view_count) {
+	for (; ks->guard_slot < SLOT_COUNT; ks->guard_slot = slot_after(ks, g, ks->guard_slot)) {
 		uint32_t slot = ks->guard_slot, held = ks->held_count;
 		uint32_t pieces = g->first[slot + 1] - g->first[slot];
 		if (ks->guard_piece < pieces && !keyspace_lock(ks, slot, LOCK_SPINS))
