@@ -497,13 +497,16 @@ bool
 memory_awaits_copy(struct server *server, const struct call *call)
 {
 	keyspace_select(server->keys, call->session->db);
-	if (call->queues || !keyspace_has_long_string(server->keys, &call->key) ||
-	    call->command->string_end(call, 0) == 0 || server_is_replica(server))
+	size_t len = call->queues ? 0 : keyspace_long_string(server->keys, &call->key);
+	if (len == 0 || call->command->string_end(call, 0) == 0 || server_is_replica(server))
 		return false;
 	if (is_over(server) &&
 	    !(may_evict(server) && evict_is_possible(server->keys, policy_of(server))))
 		return false;
-	return !keyspace_unshare(server->keys, &call->key);
+	/* A write that more than doubles the string has more to clear than to copy. */
+	uint64_t end = call->command->string_end(call, len), growth = elapsed(len, end);
+	return end <= string_limit(server, call->session) && growth <= len &&
+	       !keyspace_unshare(server->keys, &call->key, (uint32_t)growth);
 }
 
 static void

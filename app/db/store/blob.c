@@ -80,11 +80,17 @@ blob_move(struct allocator *a, struct blob *blob)
 	return a->move(a, blob, DETACHED_SIZE);
 }
 
+uint32_t
+blob_spare_room(size_t len)
+{
+	return len < ROOM_MAX ? (uint32_t)len : ROOM_MAX;
+}
+
 struct blob *
 blob_grow(struct allocator *a, struct blob *blob, size_t len)
 {
 	ASSERT(blob->references == 1 && len >= blob->len && blob->room != BLOB_DETACHED);
-	size_t more = len - blob->len, room = len < ROOM_MAX ? len : ROOM_MAX;
+	size_t more = len - blob->len, room = blob_spare_room(len);
 	if (more > blob->room) {
 		size_t size = blob_size(blob);
 		struct blob *larger = a->resize(a, blob, size, sizeof(*blob) + len + room);

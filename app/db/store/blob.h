@@ -11,6 +11,7 @@ struct blob *blob_copy(struct allocator *a, const struct blob *blob); /* NULL: n
  * If it has to move it gets spare room, so that appending does not copy it each time. Without
  * memory it returns NULL, and the blob is unchanged. */
 struct blob *blob_grow(struct allocator *a, struct blob *blob, size_t len);
+uint32_t blob_spare_room(size_t len);
 /*
  * Tries to free the spare room of a blob with one reference. Returns its address, which may have
  * changed.

@@ -167,10 +167,12 @@ void keyspace_count_changes(struct keyspace *ks, int64_t more);
 /* Makes the key a string of len bytes, and returns them for the caller to write. Old bytes and the
  * expiry are kept, new bytes are zero. Returns NULL if there is no memory. */
 uint8_t *keyspace_resize(struct keyspace *ks, const struct key *key, size_t len, uint64_t now_ms);
-bool keyspace_has_long_string(struct keyspace *ks, const struct key *key);
-/* Returns false if keyspace_resize() would have to copy such a string, because a snapshot or a
- * reply refers to it. defrag_step() then makes that copy piece by piece, so ask again later. */
-bool keyspace_unshare(struct keyspace *ks, const struct key *key);
+/* Returns the length of the key's string if that is too long to be copied at once, and else 0. */
+size_t keyspace_long_string(struct keyspace *ks, const struct key *key);
+/* Returns false if keyspace_resize() would have to copy such a string to add growth bytes: because
+ * it lacks the room, or a snapshot or a reply refers to it. defrag_step() then makes that copy piece
+ * by piece, so ask again later. */
+bool keyspace_unshare(struct keyspace *ks, const struct key *key, uint32_t growth);
 /* Sets the key's expire time, or removes it with 0. Returns KEY_OK, KEY_ABSENT (also if the key had
  * expired) or KEY_FULL. */
 enum key_result keyspace_expire(struct keyspace *ks, const struct key *key, uint64_t expire_ms,

@@ -1,5 +1,5 @@
 /* app/db/store/keyspace_copy.c - copies a long string in steps: for a writer that must not change
- * the bytes to which others refer, or for defragmentation. A node makes one such copy at a time.
+ * the bytes to which others refer, or that needs more room, or for defragmentation. A node makes one such copy at a time.
  *
  * The copy holds a reference to the original, so nobody changes that in place meanwhile. If the key
  * has another value at the end, the copy is dropped.
@@ -67,34 +67,64 @@ string_copy_step(struct keyspace *ks, unsigned kb)
 		give_to_key(ks, copy);
 }
 
+/* Returns memory that does not count as used until the old string is freed, so that no key is
+ * evicted for it. Returns NULL if memory is short: the string may be able to grow where it is. */
+static struct blob *
+larger_place(struct allocator *a, size_t size)
+{
+	enum overdraw before = allocator_allow(a, OVERDRAW_NONE);
+	struct blob *blob = a->alloc(a, size);
+	allocator_allow(a, before);
+	if (blob == NULL || allocator_lack(a) > 0) {
+		a->release(a, blob, size);
+		return NULL;
+	}
+	a->used -= a->usable(a, size);
+	return blob;
+}
+
 /* Returns false if there is no memory. */
 static bool
-copy_for_writer(struct keyspace *ks, const struct key *key, const struct entry *e)
+copy_for_writer(struct keyspace *ks, const struct key *key, const struct entry *e, uint32_t room)
 {
-	struct string_copy copy = {.db = ks->selected, .slot = key->slot};
-	copy.to = ks->allocator->alloc(ks->allocator, blob_size(entry_blob(e)));
-	if (copy.to != NULL)
-		string_copy_begin(ks, e, copy);
-	return copy.to != NULL;
+	struct allocator *a = ks->allocator;
+	struct blob *blob = entry_blob(e);
+	size_t size = sizeof(*blob) + blob->len + room;
+	struct string_copy copy = {.db = ks->selected,
+				   .slot = key->slot,
+				   .moves = !references_are_shared(&blob->references)};
+	copy.to = copy.moves ? larger_place(a, size) : a->alloc(a, size);
+	if (copy.to == NULL)
+		return false;
+	string_copy_begin(ks, e, copy);
+	copy.to->room = room;
+	return true;
 }
 
-bool
-keyspace_has_long_string(struct keyspace *ks, const struct key *key)
+size_t
+keyspace_long_string(struct keyspace *ks, const struct key *key)
 {
 	const struct entry *e = keyspace_find(ks, key, 0);
-	return e != NULL && entry_blob(e) != NULL && entry_blob(e)->len >= LONG_STRING;
+	size_t len = e != NULL && entry_blob(e) != NULL ? entry_blob(e)->len : 0;
+	return len >= LONG_STRING ? len : 0;
 }
 
 bool
-keyspace_unshare(struct keyspace *ks, const struct key *key)
+keyspace_unshare(struct keyspace *ks, const struct key *key, uint32_t growth)
 {
+	const struct allocator *a = ks->allocator;
 	const struct entry *e = keyspace_find(ks, key, 0);
 	keyspace_edit(ks, key); /* a snapshot takes its reference now */
-	if (!references_are_shared(&entry_blob(e)->references))
+	struct blob *blob = entry_blob(e);
+	uint32_t room =
+		growth > blob->room ? growth + blob_spare_room(blob->len + growth) : blob->room;
+	if (!references_are_shared(&blob->references) &&
+	    (room == blob->room ||
+	     sizeof(*blob) + blob->len + room <= a->usable(a, blob_size(blob))))
 		return true;
 	uint32_t held = ks->held_count;
 	bool waits = !keyspace_lock(ks, LOCK_DEFRAG, 0) || ks->shared->copy.from != NULL ||
-		     copy_for_writer(ks, key, e);
+		     copy_for_writer(ks, key, e, room);
 	keyspace_unlock(ks, held);
 	return !waits;
 }

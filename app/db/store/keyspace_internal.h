@@ -80,7 +80,7 @@ struct dropped_table {
 struct string_copy {
 	struct blob *from, *to; /* NULL: no copy is under way */
 	size_t done;            /* bytes */
-	bool moves;             /* to is from allocator.place */
+	bool moves;             /* to does not count as used yet */
 	uint64_t hash;          /* these three find the key */
 	uint32_t db;
 	uint16_t slot;

@@ -130,21 +130,38 @@ START_TEST(the_sums_of_a_dropped_slot_follow_a_swap_or_a_flush)
 }
 END_TEST
 
+START_TEST(a_string_that_outgrows_its_memory_is_copied_in_steps)
+{
+	unsigned steps = 0;
+	setup();
+	memset(keyspace_resize(ks, key(0), LONG_LEN, 0), 'a', LONG_LEN);
+	size_t used = memory.table.used;
+	for (; !keyspace_unshare(ks, key(0), 10); steps++) {
+		ck_assert_uint_eq(memory.table.used, used);
+		defrag_step(ks, false, 64);
+	}
+	const uint8_t *at = entry_value(keyspace_find(ks, key(0), 0)).at;
+	ck_assert(steps == 16 && keyspace_resize(ks, key(0), LONG_LEN + 10, 0) == at);
+	ck_assert(at[0] == 'a' && memcmp(at, at + 1, LONG_LEN - 1) == 0 && at[LONG_LEN] == 0);
+	teardown();
+}
+END_TEST
+
 START_TEST(a_shared_string_is_copied_in_steps_unless_it_changes)
 {
 	for (unsigned changes = 0; changes < 2; changes++) {
 		unsigned steps = 0;
 		setup();
 		memset(keyspace_resize(ks, key(0), LONG_LEN, 0), 'a', LONG_LEN);
-		ck_assert(keyspace_unshare(ks, key(0)));
+		ck_assert(keyspace_unshare(ks, key(0), 0));
 		struct blob *replied = blob_ref(entry_blob(keyspace_find(ks, key(0), 0)));
-		ck_assert(!keyspace_unshare(ks, key(0)));
+		ck_assert(!keyspace_unshare(ks, key(0), 0));
 		for (; defrag_is_running(ks); steps++) {
 			defrag_step(ks, false, 64);
 			if (changes && steps == 3)
 				keyspace_resize(ks, key(0), LONG_LEN, 0)[0] = 'b';
 		}
-		ck_assert(steps == 16 && keyspace_unshare(ks, key(0)));
+		ck_assert(steps == 16 && keyspace_unshare(ks, key(0), 0));
 		struct span value = entry_value(keyspace_find(ks, key(0), 0));
 		ck_assert(value.at[0] == (changes ? 'b' : 'a') && replied->bytes[0] == 'a');
 		ck_assert(memcmp(value.at + 1, replied->bytes + 1, LONG_LEN - 1) == 0);
@@ -161,5 +178,6 @@ main(void)
 			 expiry_misses_nothing_while_its_table_shrinks,
 			 a_snapshot_gets_each_key_once_while_its_table_shrinks_and_grows,
 			 the_sums_of_a_dropped_slot_follow_a_swap_or_a_flush,
+			 a_string_that_outgrows_its_memory_is_copied_in_steps,
 			 a_shared_string_is_copied_in_steps_unless_it_changes);
 }
