@@ -687,7 +687,8 @@ client_setinfo(struct server *server, struct call *call, struct resp_writer *w)
 static enum command_scope
 client_scope(const struct server *server, const struct call *call)
 {
-	(void)server;
+	if (span_is(call->argv[1], "tracking") && client_tracking_is_local(server, call))
+		return SCOPE_CONN;
 	if (span_is(call->argv[1], "list"))
 		return SCOPE_GATHER;
 	if (span_is(call->argv[1], "pause")) /* the end of the barrier stops expiry */

@@ -2,6 +2,7 @@
 #include "app/db/cmd/clients/cmd_tracking.h"
 
 #include "app/db/cmd/command.h"
+#include "proto/base/number.h"
 
 #define FIRST_OPTION 3u /* the index in argv */
 #define NO_OVERLAP   "Prefixes for a single client must not overlap."
@@ -35,14 +36,13 @@ mode_of(struct span word)
 static bool
 take_redirect(const struct server *server, struct span word, int64_t *id, struct resp_writer *w)
 {
-	unsigned member;
 	if (*id != 0) {
 		resp_error(w, "ERR A client can only redirect to a single other client");
 		return false;
 	}
 	if (!take_integer(word, id, w))
 		return false;
-	if (session_find(server->group, (uint64_t)*id, &member) != NULL)
+	if (tracking_finds_target(server, (uint64_t)*id))
 		return true;
 	resp_error(w, "ERR The client ID you want redirect to does not exist");
 	return false;
@@ -181,6 +181,25 @@ turn_on(struct server *server, const struct call *call, const struct tracking_se
 	}
 	tracking_stop(server, call->session);
 	reply_out_of_memory(w);
+}
+
+/* A transaction runs later, when the node's state may be another. */
+bool
+client_tracking_is_local(const struct server *server, const struct call *call)
+{
+	struct tracking_settings settings = {.options = span_is(call->argv[2], "on") ? TRACKING_ON
+										     : 0};
+	for (uint32_t i = FIRST_OPTION; i < call->argc; i++) {
+		struct span word = call->argv[i];
+		settings.options |= mode_of(word);
+		if (mode_of(word) != 0)
+			continue;
+		if (!span_is(word, "redirect") || settings.redirect != 0 || ++i == call->argc ||
+		    !number_parse(call->argv[i].at, call->argv[i].len, &settings.redirect))
+			return false;
+	}
+	return !(call->session->flags & SESSION_MULTI) &&
+	       tracking_is_local(server, call->session, &settings);
 }
 
 void

@@ -109,12 +109,10 @@ tracking_receive(struct server *server, enum tracking_message kind, struct span 
 void
 tracking_tell_all(struct server *server)
 {
-	const struct chain_table *trackers = &server->group->tracking->trackers;
-	CHAIN_FOREACH (node, trackers) {
-		struct tracker *t = (struct tracker *)node;
-		if (t->settings.options != 0 && !tracker_has_ended(t))
-			tracker_tell(server, t, INVALIDATE_ALL, SPAN(""));
-	}
+	for (unsigned i = 0; i < TRACKER_CHAINS; i++)
+		for (struct tracker *t = server->group->tracking->chains[i]; t != NULL; t = t->next)
+			if (t->settings.options != 0 && !tracker_has_ended(t))
+				tracker_tell(server, t, INVALIDATE_ALL, SPAN(""));
 }
 
 /* Only our own sessions are told, since mail to other members could be dropped again. */

@@ -4,22 +4,52 @@
 
 #include "app/db/exec/tracking/tracking_internal.h"
 
+#define ACT_AFTER_US 1000000 /* so clients that come and go cost a member one barrier a second */
+#define ENDED_MAX    1024u   /* trackers of a member that wait for that barrier */
+
 struct tracker *
 tracker_find(const struct tracking *all, uint64_t id)
 {
-	struct chain_node *node;
-	LIST_FOREACH (node, chain_table_bucket(&all->trackers, id), link) {
-		struct tracker *t = (struct tracker *)node;
+	for (struct tracker *t = all->chains[id % TRACKER_CHAINS]; t != NULL; t = t->next)
 		if (tracker_id(t) == id)
 			return tracker_has_ended(t) ? NULL : t;
-	}
 	return NULL;
+}
+
+static bool
+is_alone(const struct server *server)
+{
+	return !keyspace_needs_locks(server->keys);
 }
 
 bool
 tracking_is_on(const struct server_group *group)
 {
-	return group->tracking != NULL && group->tracking->on > 0;
+	return group->tracking != NULL && group->tracking->table != NULL;
+}
+
+bool
+tracking_is_local(const struct server *server, const struct session *session,
+		  const struct tracking_settings *settings)
+{
+	const struct tracking *all = server->group->tracking;
+	unsigned old = session->tracker != NULL ? session->tracker->settings.options : 0;
+	if (((old | settings->options) & TRACKING_BCAST) || !tracking_is_on(server->group))
+		return false;
+	if (settings->redirect != 0) {
+		const struct tracker *target = tracker_find(all, (uint64_t)settings->redirect);
+		return target != NULL && target->is_target;
+	}
+	return (settings->options & TRACKING_ON) || old == 0 || atomic_load(&all->clients) > 1;
+}
+
+bool
+tracking_finds_target(const struct server *server, uint64_t id)
+{
+	unsigned member;
+	if (is_alone(server))
+		return session_find(server->group, id, &member) != NULL;
+	return tracker_find(server->group->tracking, id) != NULL;
 }
 
 static bool
@@ -32,7 +62,6 @@ open_registry(struct server *server)
 	if (all == NULL)
 		return false;
 	memset(all, 0, sizeof(*all));
-	chain_table_init(&all->trackers);
 	server->group->tracking = all;
 	return true;
 }
@@ -46,8 +75,10 @@ open_tracker(struct server *server, struct session *session, unsigned member)
 	struct tracker *t = a->alloc(a, sizeof(*t));
 	if (t == NULL)
 		return false;
-	*t = (struct tracker){.node.hash = session->id, .member = member, .session = session};
-	chain_table_add(&server->group->tracking->trackers, a, &t->node);
+	*t = (struct tracker){.id = session->id, .member = member, .session = session};
+	_Atomic(struct tracker *) *chain = &server->group->tracking->chains[t->id % TRACKER_CHAINS];
+	while (!atomic_compare_exchange_weak(chain, &t->next, t))
+		;
 	session->tracker = t;
 	session->flags |= SESSION_TRACKING;
 	return true;
@@ -57,6 +88,8 @@ static bool
 open_target(struct server *server, uint64_t id)
 {
 	unsigned member;
+	if (!is_alone(server)) /* it is a target already */
+		return true;
 	struct session *target = session_find(server->group, id, &member);
 	if (!open_tracker(server, target, member))
 		return false;
@@ -75,13 +108,13 @@ static bool
 count_in(struct server *server)
 {
 	struct tracking *all = server->group->tracking;
-	if (all->table == NULL)
+	if (all->table == NULL) {
 		all->table = key_table_create(server->data);
+		choose_listening(server->group);
+	}
 	if (all->table == NULL)
 		return false;
-	all->on++;
 	atomic_fetch_add(&all->clients, 1);
-	choose_listening(server->group);
 	return true;
 }
 
@@ -95,8 +128,8 @@ tracking_start(struct server *server, struct session *session,
 	struct tracker *t = session->tracker;
 	if (t->settings.options == 0 && !count_in(server))
 		return false;
-	t->settings = *settings;
-	t->settings.options |= TRACKING_ON;
+	t->settings.redirect = settings->redirect;
+	t->settings.options = settings->options | TRACKING_ON;
 	t->broken = false;
 	return true;
 }
@@ -108,21 +141,31 @@ turn_off(struct server *server, struct tracker *t)
 	if (t->settings.options == 0)
 		return;
 	broadcast_leave(server, t);
-	t->settings = (struct tracking_settings){0};
+	t->settings.options = 0;
+	t->settings.redirect = 0;
 	t->caching = t->broken = false;
 	if (!tracker_has_ended(t))
 		atomic_fetch_sub(&all->clients, 1);
-	if (--all->on > 0)
-		return;
-	tracking_retire_table(server);
-	choose_listening(server->group);
+}
+
+static void
+act_within(struct server *server, uint64_t us)
+{
+	uint64_t *at_us = &server->tracking.act_at_us;
+	if (*at_us == 0 || server->now_us + us < *at_us)
+		*at_us = server->now_us + us;
 }
 
 void
 tracking_stop(struct server *server, struct session *session)
 {
-	if (session->tracker != NULL)
-		turn_off(server, session->tracker);
+	if (session->tracker == NULL)
+		return;
+	turn_off(server, session->tracker);
+	if (is_alone(server))
+		tracking_act(server);
+	else if (atomic_load(&server->group->tracking->clients) == 0)
+		act_within(server, ACT_AFTER_US);
 }
 
 void
@@ -152,7 +195,7 @@ struct tracking_totals
 tracking_totals(const struct server_group *group)
 {
 	const struct tracking *all = group->tracking;
-	if (!tracking_is_on(group))
+	if (!tracking_is_on(group) || atomic_load(&all->clients) == 0)
 		return (struct tracking_totals){0};
 	return (struct tracking_totals){.clients = atomic_load(&all->clients),
 					.keys = key_table_count(all->table),
@@ -173,6 +216,8 @@ end_tracker(struct server *home, struct tracker *t)
 	t->session->flags &= ~(uint32_t)SESSION_TRACKING;
 	t->session = NULL;
 	LIST_INSERT_HEAD(&home->tracking.ended, t, link);
+	bool is_urgent = ++home->tracking.ended_count >= ENDED_MAX || !LIST_EMPTY(&t->interests);
+	act_within(home, is_urgent ? 0 : ACT_AFTER_US);
 }
 
 void
@@ -188,7 +233,17 @@ tracking_close(struct server *server, struct session *session)
 bool
 tracking_wants_barrier(const struct server *server)
 {
-	return !LIST_EMPTY(&server->tracking.ended);
+	return server->tracking.act_at_us != 0 && server->now_us >= server->tracking.act_at_us;
+}
+
+static void
+unchain(struct tracking *all, const struct tracker *t)
+{
+	struct tracker *first = all->chains[t->id % TRACKER_CHAINS], **at = &first;
+	while (*at != t)
+		at = &(*at)->next;
+	*at = t->next;
+	all->chains[t->id % TRACKER_CHAINS] = first;
 }
 
 void
@@ -199,9 +254,15 @@ tracking_act(struct server *server)
 	while ((t = LIST_FIRST(&server->tracking.ended)) != NULL) {
 		LIST_REMOVE(t, link);
 		turn_off(server, t);
-		chain_table_remove(&server->group->tracking->trackers, a, &t->node);
+		unchain(server->group->tracking, t);
 		a->release(a, t, sizeof(*t));
 	}
+	server->tracking.ended_count = 0;
+	server->tracking.act_at_us = 0;
+	if (!tracking_is_on(server->group) || atomic_load(&server->group->tracking->clients) > 0)
+		return;
+	tracking_retire_table(server);
+	choose_listening(server->group);
 }
 
 static void
@@ -209,11 +270,10 @@ free_registry(struct server *server)
 {
 	struct server_group *group = server->group;
 	struct tracking *all = group->tracking;
-	CHAIN_FOREACH (node, &all->trackers) {
-		struct tracker *t = (struct tracker *)node;
-		if (!tracker_has_ended(t))
-			end_tracker(group->members[t->member], t);
-	}
+	for (unsigned i = 0; i < TRACKER_CHAINS; i++)
+		for (struct tracker *t = all->chains[i]; t != NULL; t = t->next)
+			if (!tracker_has_ended(t))
+				end_tracker(group->members[t->member], t);
 	for (unsigned i = 0; i < group->count; i++)
 		tracking_act(group->members[i]);
 	server->watch_allocator->release(server->watch_allocator, all, sizeof(*all));

@@ -5,8 +5,10 @@
  *     a change --> invalidation --serve_hooks.publish--> the recipient's member, which queues it
  *     the queue --between two replies, and at the end of a turn--> the connection
  *
- * C1  Trackers and their options change only inside a barrier, so any member reads them without a
- *     lock. A session that ends gets no more messages at once, and is removed in the next barrier.
+ * C1  Any member reads trackers without a lock. A session's member adds its tracker and changes its
+ *     settings atomically. A barrier is needed to turn tracking on or off for the node, to change
+ *     prefixes, and to find a new target of redirections. A session that ends gets no more messages
+ *     at once, and its tracker is freed in a later barrier, together with others.
  * C2  A read is recorded, and a change is looked up, under the lock of the key's slot. The
  *     invalidation is in the mail before that lock is released (locks.h L6). So it precedes the
  *     reply to any command that its client sends after the write was acknowledged. With BCAST it is
@@ -64,14 +66,23 @@ struct tracking_totals {
 
 /* This is one member's part of the state. Zeroed, it is empty. */
 struct tracking_member {
-	LIST_HEAD(, tracker) queued;    /* our trackers that have messages to write */
-	LIST_HEAD(, tracker) ended;     /* C1 */
+	LIST_HEAD(, tracker) queued; /* our trackers that have messages to write */
+	LIST_HEAD(, tracker) ended;  /* C1 */
+	uint32_t ended_count;
+	uint64_t act_at_us;             /* when tracking_act() is due; 0: it has nothing to do */
 	struct recent_changes *changes; /* for BCAST; NULL: none so far */
 	struct key_table *retired;      /* a chain of tables that are freed in steps */
 	uint64_t writer;                /* the id of the NOLOOP client whose write runs; else 0 */
 };
 
-/* ---- for the commands; those that change something run inside a barrier ---- */
+/* ---- for the commands ---- */
+
+/* Returns whether the session can take these settings outside a barrier (C1). Options without
+ * TRACKING_ON turn tracking off. */
+bool tracking_is_local(const struct server *server, const struct session *session,
+		       const struct tracking_settings *settings);
+/* Returns whether a session has this id. Outside a barrier it finds only those with trackers. */
+bool tracking_finds_target(const struct server *server, uint64_t id);
 
 /* Turns tracking on for one of the server's sessions, or changes its settings. The target of a
  * redirection must exist. Returns false without memory. */

@@ -5,12 +5,18 @@
 #include "app/db/exec/tracking/tracking.h"
 #include "app/db/store/buffer.h"
 
+#define TRACKER_CHAINS 16381u /* a prime, since the ids of one member have a stride */
+
 /* This belongs to a session that has turned tracking on, or has been named in a redirection. It
  * stays until the session ends. */
 struct tracker {
-	struct chain_node node; /* must be first: it is cast back; its hash is the id */
-	unsigned member;        /* that has the session */
-	struct tracking_settings settings;
+	struct tracker *next; /* in its chain of the registry */
+	uint64_t id;
+	unsigned member; /* that has the session */
+	struct {
+		_Atomic unsigned options;
+		_Atomic int64_t redirect;
+	} settings;
 	LIST_HEAD(, interest) interests; /* by ascending prefix */
 	bool is_target;                  /* it has been named in a redirection */
 	_Atomic bool ended;
@@ -40,18 +46,17 @@ struct interest { /* of one tracker in one prefix */
 
 /* This is the group's part of the state (C1). It is in the memory of watch_allocator. */
 struct tracking {
-	struct chain_table trackers;
 	LIST_HEAD(, prefix) prefixes;
 	uint64_t prefix_count;
-	uint64_t on;              /* trackers with TRACKING_ON, even if they have ended */
-	_Atomic uint64_t clients; /* those of them that have not */
-	struct key_table *table;  /* NULL if and only if on is 0 */
+	_Atomic uint64_t clients; /* trackers with TRACKING_ON that have not ended */
+	struct key_table *table;  /* NULL: tracking is off for the node */
+	_Atomic(struct tracker *) chains[TRACKER_CHAINS];
 };
 
 static inline uint64_t
 tracker_id(const struct tracker *t)
 {
-	return t->node.hash;
+	return t->id;
 }
 
 static inline bool

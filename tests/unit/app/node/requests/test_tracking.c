@@ -229,6 +229,31 @@ START_TEST(ids_of_ended_clients_do_not_pile_up)
 }
 END_TEST
 
+START_TEST(more_clients_come_and_go_without_a_barrier)
+{
+	char line[100];
+	open_tracking(2, "");
+	snprintf(line, sizeof(line), "CLIENT TRACKING ON REDIRECT %ld;GET r",
+		 strtol(ask(reader, "CLIENT ID") + 1, NULL, 10));
+	ask(connect_to(1), line);
+	ck_assert_str_eq(told_of("SET r 1"), INVALID("r"));
+	const struct serve *serve = &node.lcores[2].serve;
+	struct conn *other = connect_to(2);
+	ask(other, "HELLO 3");
+	ck_assert_str_eq(ask(other, "CLIENT TRACKING ON NOLOOP;GET a;GET b"), OK NIL NIL);
+	ask(reader, "SET a 1");
+	ck_assert_str_eq(ask(other, "CLIENT TRACKING OFF"), INVALID("a") OK);
+	ask(reader, "SET b 1");
+	ck_assert_str_eq(ask(other, line), OK "$1\r\n1\r\n");
+	ck_assert_str_eq(told_of("SET r 2"), INVALID("r"));
+	ask(other, "QUIT");
+	ck_assert_uint_eq(serve->counters.barriers, 0);
+	sleep_us(1000 * MS);
+	ck_assert(LIST_EMPTY(&serve->of.server->tracking.ended));
+	node_close();
+}
+END_TEST
+
 static void *
 refuse(struct allocator *a, size_t size)
 {
@@ -254,14 +279,14 @@ END_TEST
 int
 main(void)
 {
-	return RUN_CASES("tracking", a_key_that_was_read_is_invalidated_once,
-			 an_invalidation_follows_the_reply_of_the_clients_own_write,
-			 an_invalidation_waits_for_a_reply_that_is_in_the_mail,
-			 a_blocked_client_is_told_at_once,
-			 an_invalidation_waits_until_the_write_is_safe,
-			 client_caching_applies_to_one_command_or_transaction,
-			 noloop_hides_own_writes_but_not_expiry, bcast_sends_a_turns_keys_by_prefix,
-			 messages_are_redirected_until_the_target_ends,
-			 keys_beyond_the_limit_are_invalidated, ids_of_ended_clients_do_not_pile_up,
-			 without_memory_more_is_invalidated);
+	return RUN_CASES(
+		"tracking", a_key_that_was_read_is_invalidated_once,
+		an_invalidation_follows_the_reply_of_the_clients_own_write,
+		an_invalidation_waits_for_a_reply_that_is_in_the_mail,
+		a_blocked_client_is_told_at_once, an_invalidation_waits_until_the_write_is_safe,
+		client_caching_applies_to_one_command_or_transaction,
+		noloop_hides_own_writes_but_not_expiry, bcast_sends_a_turns_keys_by_prefix,
+		messages_are_redirected_until_the_target_ends,
+		keys_beyond_the_limit_are_invalidated, ids_of_ended_clients_do_not_pile_up,
+		more_clients_come_and_go_without_a_barrier, without_memory_more_is_invalidated);
 }
