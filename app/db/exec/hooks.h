@@ -84,7 +84,11 @@ struct lcore_hooks {
 	void (*primary_killed)(void *owner);
 	/* Applies the ports and TLS settings of a CONFIG SET, inside a barrier and before the
 	 * servers get the configuration. Returns NULL, or the error after changing nothing. */
-	const char *(*reconfigure)(void *owner, const struct config *changed);
+	const char *(*reconfigure)(void *owner, const struct call *call,
+				   const struct config *changed);
+	/* Returns whether a call that is bound for the barrier has to wait, because a helper thread
+	 * reads the files that it needs. Nobody announces the end, so the caller asks again. */
+	bool (*awaits_files)(void *owner, const struct call *call);
 	uint64_t (*wall_us)(void *owner); /* TIME: Unix time; NULL: that of the turn */
 };
 

@@ -143,8 +143,7 @@ configure(const struct loader *l, SSL_CTX *ctx, const struct tls_identity *ident
 					 SSL_OP_DONT_INSERT_EMPTY_FRAGMENTS);
 	SSL_CTX_set_mode(ctx, SSL_MODE_RELEASE_BUFFERS); /* see memory.h */
 	own_records_configure(ctx, l->source->tls->records);
-	return allow_protocols(l, ctx) && allow_ciphers(l, ctx) && use_identity(l, ctx, identity) &&
-	       trust_authorities(l, ctx);
+	return allow_protocols(l, ctx) && allow_ciphers(l, ctx) && use_identity(l, ctx, identity);
 }
 
 static bool
@@ -174,7 +173,8 @@ configure_server(const struct loader *l, SSL_CTX *ctx)
 		return refuse(l, "No tls-cert-file configured!");
 	if (tls->server.key_file[0] == '\0')
 		return refuse(l, "No tls-key-file configured!");
-	if (!configure(l, ctx, &tls->server) || !use_dh_parameters(l, ctx))
+	if (!configure(l, ctx, &tls->server) || !trust_authorities(l, ctx) ||
+	    !use_dh_parameters(l, ctx))
 		return false;
 	if (tls->prefer_server_ciphers)
 		SSL_CTX_set_options(ctx, SSL_OP_CIPHER_SERVER_PREFERENCE);
@@ -222,20 +222,15 @@ exchange(SSL_CTX **a, SSL_CTX **b)
 
 /* ---- loading ---- */
 
-/* This is what a load has read, before any connection uses it. */
-struct loaded {
-	SSL_CTX *server, *client;
-	struct tls_expiry expiry[TLS_USE_COUNT];
-};
-
-/* Call loaded_free() in either case. */
+/* Call tls_loaded_free() in either case. */
 static bool
-read_files(const struct loader *l, struct loaded *to)
+read_files(const struct loader *l, struct tls_loaded *to)
 {
 	to->server = SSL_CTX_new(TLS_server_method());
 	to->client = SSL_CTX_new(TLS_client_method());
 	if (!configure_server(l, to->server) || !configure_client(l, to->client))
 		return false;
+	SSL_CTX_set1_cert_store(to->client, SSL_CTX_get_cert_store(to->server));
 	tls_expiry_add(&to->expiry[TLS_USE_SERVER], SSL_CTX_get0_certificate(to->server));
 	if (has_client_identity(l->source->tls))
 		tls_expiry_add(&to->expiry[TLS_USE_CLIENT], SSL_CTX_get0_certificate(to->client));
@@ -244,11 +239,12 @@ read_files(const struct loader *l, struct loaded *to)
 	return true;
 }
 
-static void
-loaded_free(struct loaded *loaded)
+void
+tls_loaded_free(struct tls_loaded *loaded)
 {
 	SSL_CTX_free(loaded->server); /* each connection has a reference of its own */
 	SSL_CTX_free(loaded->client);
+	*loaded = (struct tls_loaded){0};
 	ERR_clear_error();
 }
 
@@ -262,7 +258,7 @@ set_expiry(struct tls_context *context, const struct tls_expiry expiry[TLS_USE_C
 
 /* The caller holds the lock. loaded gets the earlier settings. */
 static void
-install(struct tls_context *context, struct loaded *loaded, const struct tls_digest *digest)
+install(struct tls_context *context, struct tls_loaded *loaded, const struct tls_digest *digest)
 {
 	exchange(&context->server, &loaded->server);
 	exchange(&context->client, &loaded->client);
@@ -272,26 +268,40 @@ install(struct tls_context *context, struct loaded *loaded, const struct tls_dig
 }
 
 bool
+tls_read_files(const struct tls_source *source, struct tls_loaded *to,
+	       /* NOLINTNEXTLINE(readability-non-const-parameter): written to through a struct */
+	       char error[TLS_ERROR_MAX])
+{
+	/* The digest comes first, so that the next check sees a change during the load. */
+	if (source->tls->auto_reload_interval_s > 0)
+		to->digest = tls_digest_of(source);
+	return read_files(&(struct loader){source, error}, to);
+}
+
+void
+tls_context_install(struct tls_context *context, const struct tls_source *source,
+		    struct tls_loaded *loaded)
+{
+	pthread_mutex_lock(&context->lock);
+	install(context, loaded, &loaded->digest);
+	context->verify_clients = verify_flags(source->tls->auth_clients);
+	context->watch.tls = *source->tls;
+	context->watch.verifies_nodes = source->verifies_nodes;
+	snprintf(context->watch.dir, sizeof(context->watch.dir), "%s", source->dir);
+	atomic_store(&context->check_at_us,
+		     source->tls->auto_reload_interval_s > 0 ? 0 : UINT64_MAX);
+	pthread_mutex_unlock(&context->lock);
+}
+
+bool
 tls_context_load(struct tls_context *context, const struct tls_source *source,
-		 /* NOLINTNEXTLINE(readability-non-const-parameter): written to through a struct */
 		 char error[TLS_ERROR_MAX])
 {
-	bool watches = source->tls->auto_reload_interval_s > 0;
-	/* The digest comes first, so that the next check sees a change during the load. */
-	const struct tls_digest digest = watches ? tls_digest_of(source) : (struct tls_digest){0};
-	struct loaded loaded = {0};
-	bool usable = read_files(&(struct loader){source, error}, &loaded);
-	if (usable) {
-		pthread_mutex_lock(&context->lock);
-		install(context, &loaded, &digest);
-		context->verify_clients = verify_flags(source->tls->auth_clients);
-		context->watch.tls = *source->tls;
-		context->watch.verifies_nodes = source->verifies_nodes;
-		snprintf(context->watch.dir, sizeof(context->watch.dir), "%s", source->dir);
-		atomic_store(&context->check_at_us, watches ? 0 : UINT64_MAX);
-		pthread_mutex_unlock(&context->lock);
-	}
-	loaded_free(&loaded);
+	struct tls_loaded loaded = {0};
+	bool usable = tls_read_files(source, &loaded, error);
+	if (usable)
+		tls_context_install(context, source, &loaded);
+	tls_loaded_free(&loaded);
 	return usable;
 }
 
@@ -334,7 +344,7 @@ begin_check(struct tls_context *context, uint64_t now_us, struct tls_watch *copy
 
 /* Updates watch->seen. With TLS_RELOAD_DONE, loaded has the files that it describes. */
 static enum tls_reload
-check_files(struct tls_watch *watch, struct loaded *loaded,
+check_files(struct tls_watch *watch, struct tls_loaded *loaded,
 	    /* NOLINTNEXTLINE(readability-non-const-parameter): written to through a struct */
 	    char error[TLS_ERROR_MAX])
 {
@@ -354,7 +364,7 @@ check_files(struct tls_watch *watch, struct loaded *loaded,
 
 /* Returns false, and changes nothing, if there has been a load since begin_check(). */
 static bool
-end_check(struct tls_context *context, const struct tls_watch *watch, struct loaded *loaded,
+end_check(struct tls_context *context, const struct tls_watch *watch, struct tls_loaded *loaded,
 	  uint64_t next_us)
 {
 	pthread_mutex_lock(&context->lock);
@@ -375,7 +385,7 @@ tls_context_reload(struct tls_context *context, uint64_t now_us, char error[TLS_
 	struct tls_watch watch;
 	if (!begin_check(context, now_us, &watch))
 		return TLS_RELOAD_NOT_DUE;
-	struct loaded loaded = {0};
+	struct tls_loaded loaded = {0};
 	enum tls_reload result = check_files(&watch, &loaded, error);
 	uint64_t wait_us = result == TLS_RELOAD_POSTPONED
 				   ? TLS_SETTLE_US
@@ -383,7 +393,7 @@ tls_context_reload(struct tls_context *context, uint64_t now_us, char error[TLS_
 	if (!end_check(context, &watch, result == TLS_RELOAD_DONE ? &loaded : NULL,
 		       now_us + wait_us))
 		result = TLS_RELOAD_POSTPONED;
-	loaded_free(&loaded);
+	tls_loaded_free(&loaded);
 	explicit_bzero(&watch, sizeof(watch)); /* it has the passphrases */
 	return result;
 }

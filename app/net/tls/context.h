@@ -49,6 +49,13 @@ struct tls_watch {
 	struct tls_digest loaded, seen; /* at the last load, and at the last check */
 };
 
+/* This is what a load has read, before any connection uses it. Begin with zeros. */
+struct tls_loaded {
+	struct ssl_ctx_st *server, *client;
+	struct tls_expiry expiry[TLS_USE_COUNT];
+	struct tls_digest digest;
+};
+
 struct tls_context {
 	pthread_mutex_t lock;
 	struct ssl_ctx_st *server, *client; /* NULL until the first load */
@@ -66,6 +73,13 @@ void tls_context_free(struct tls_context *context);
  * earlier settings stay. */
 bool tls_context_load(struct tls_context *context, const struct tls_source *source,
 		      char error[TLS_ERROR_MAX]);
+/* These are the three steps of tls_context_load(). Only the second is quick. It leaves the earlier
+ * settings in loaded. The third is also needed if the first has failed. */
+bool tls_read_files(const struct tls_source *source, struct tls_loaded *to,
+		    char error[TLS_ERROR_MAX]);
+void tls_context_install(struct tls_context *context, const struct tls_source *source,
+			 struct tls_loaded *loaded);
+void tls_loaded_free(struct tls_loaded *loaded);
 /* Stops watching and describing the files, until the next load. Handshakes can still begin. */
 void tls_context_retire(struct tls_context *context);
 /* Checks the files if that is due, and loads them if they have changed. Helper threads call it

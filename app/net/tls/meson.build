@@ -12,7 +12,7 @@ tls_session_dep = declare_dependency(link_with: tls_session_lib,
   dependencies: [openssl, proto_dep, store_dep, dependency('threads')])
 
 tls_lib = static_library('tls',
-  files('jobs.c', 'tls.c'),
+  files('jobs.c', 'preload.c', 'tls.c'),
   include_directories: root,
   dependencies: [dpdk, tls_session_dep, sys_dep, tcp_dep],
   c_args: dpdk_args + whole)

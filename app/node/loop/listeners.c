@@ -9,6 +9,7 @@
 #include <rte_errno.h>
 
 #include "app/db/config/ports.h"
+#include "app/db/exec/handler.h"
 #include "app/db/exec/info_fields.h"
 #include "app/node/loop/node.h"
 #include "app/sys/process/bind.h"
@@ -19,22 +20,62 @@
 
 /* ---- TLS ---- */
 
-static bool
-load_files(struct tls_context *context, const struct config *config, char error[TLS_ERROR_MAX])
+static struct tls_source
+source_of(const struct config *config)
 {
-	const struct tls_source source = {
+	return (struct tls_source){
 		.tls = &config->tls,
 		.dir = config->dir,
 		.verifies_nodes = config->tls_cluster || config->tls_replication,
 	};
-	if (config_uses_tls(config))
-		return tls_context_load(context, &source, error);
-	tls_context_retire(context);
-	return true;
+}
+
+/* Returns the index of the next directive of TLS in a CONFIG SET, from i on, or 0. */
+static uint32_t
+next_tls_name(const struct config *config, const struct call *call, uint32_t i, const char **name)
+{
+	for (; i + 1 < call->argc; i += 2)
+		if (config_find(config, call->argv[i], name) != CONFIG_UNKNOWN &&
+		    span_begins(span_of(*name), SPAN("tls-")))
+			return i;
+	return 0;
+}
+
+/* The command reports its own errors when it runs. */
+bool
+listeners_await_files(void *data_lcore, const struct call *call)
+{
+	const struct data_lcore *d = data_lcore;
+	const struct config *config = server_config(d->server);
+	struct tls_preload *preload = &d->node->listeners.preload;
+	char error[CONFIG_ERROR_MAX];
+	struct config changed;
+	const char *name;
+	if (!call_is(call, "config") || !span_is(call->argv[1], "set") ||
+	    next_tls_name(config, call, 2, &name) == 0)
+		return false;
+	if (tls_preload_is_busy(preload, server_now_us(d->server)))
+		return true;
+	if (!config_copy(&changed, config))
+		return false;
+	bool is_valid = true;
+	for (uint32_t i = 2; is_valid && (i = next_tls_name(config, call, i, &name)) != 0; i += 2)
+		is_valid = config_set_bytes(&changed, name, call->argv[i + 1], false, error) ==
+			   CONFIG_OK;
+	/* A command is counted when it begins to run. */
+	const struct tls_asker asker = {call->session->id, call->session->commands + 1,
+					config->tls_version};
+	const struct tls_source source = source_of(&changed);
+	bool waits = is_valid && changed.tls_version != config->tls_version &&
+		     config_uses_tls(&changed) &&
+		     tls_preload_waits(preload, &asker, &source, server_now_us(d->server));
+	config_free(&changed);
+	return waits;
 }
 
 static bool
-configure_tls(struct listeners *l, const struct config *config, char error[TLS_ERROR_MAX])
+configure_tls(struct listeners *l, const struct tls_asker *asker, const struct config *config,
+	      char error[TLS_ERROR_MAX])
 {
 	for (unsigned i = 0; i < MAIL_LCORES_MAX && config_uses_tls(config); i++) {
 		int rc = l->tls[i] != NULL ? tls_start(l->tls[i]) : 0;
@@ -44,7 +85,11 @@ configure_tls(struct listeners *l, const struct config *config, char error[TLS_E
 			return false;
 		}
 	}
-	return load_files(&l->tls_context, config, error);
+	const struct tls_source source = source_of(config);
+	if (config_uses_tls(config))
+		return tls_preload_finish(&l->preload, asker, &l->tls_context, &source, error);
+	tls_context_retire(&l->tls_context);
+	return true;
 }
 
 static bool
@@ -144,10 +189,12 @@ move_listeners(struct data_lcore *d, const struct config *from, const struct con
 
 /* Does the steps of CONFIG SET that can fail. Returns NULL, or the reply. */
 static const char *
-try_change(struct data_lcore *d, const struct config *changed, const struct bind_list *bind)
+try_change(struct data_lcore *d, const struct session *session, const struct config *changed,
+	   const struct bind_list *bind)
 {
 	struct local_node *node = d->node;
 	const struct config *config = server_config(d->server);
+	const struct tls_asker asker = {session->id, session->commands, config->tls_version};
 	char error[TLS_ERROR_MAX], port_error[PORT_ERROR_MAX];
 	uint16_t ports[CONFIG_PORTS_MAX];
 	const char *why = refuse_ports(&node->wire.owners, changed);
@@ -160,7 +207,7 @@ try_change(struct data_lcore *d, const struct config *changed, const struct bind
 	}
 	why = move_listeners(d, config, changed, bind);
 	if (why == NULL && changed->tls_version != config->tls_version &&
-	    !configure_tls(&node->listeners, changed, error)) {
+	    !configure_tls(&node->listeners, &asker, changed, error)) {
 		notes_add(&d->notes, NOTE_WARNING, "%s", error);
 		why = "Unable to update TLS configuration. Check server logs.";
 	}
@@ -178,9 +225,10 @@ listeners_open(struct local_node *node, char *error, size_t size)
 	char why[TLS_ERROR_MAX];
 	struct bind_list bind;
 	tls_context_init(&node->listeners.tls_context);
+	tls_preload_init(&node->listeners.preload);
 	if (!create_tls(node))
 		return -ENOMEM;
-	if (!configure_tls(&node->listeners, config, why)) {
+	if (!configure_tls(&node->listeners, &(struct tls_asker){0}, config, why)) {
 		snprintf(error, size, "Failed to configure TLS. %s", why);
 		return -EINVAL;
 	}
@@ -202,6 +250,7 @@ listeners_close(struct local_node *node)
 	struct listeners *l = &node->listeners;
 	for (unsigned i = 0; i < MAIL_LCORES_MAX; i++)
 		tls_destroy(l->tls[i]);
+	tls_preload_free(&l->preload);
 	tls_context_free(&l->tls_context);
 	kernel_ports_close(&l->kernel);
 }
@@ -212,7 +261,8 @@ listeners_check(const struct config *config, char *error, size_t size)
 	struct tls_context context;
 	char why[TLS_ERROR_MAX];
 	tls_context_init(&context);
-	bool loaded = load_files(&context, config, why);
+	const struct tls_source source = source_of(config);
+	bool loaded = !config_uses_tls(config) || tls_context_load(&context, &source, why);
 	tls_context_free(&context);
 	if (!loaded)
 		snprintf(error, size, "Failed to configure TLS. %s", why);
@@ -220,7 +270,7 @@ listeners_check(const struct config *config, char *error, size_t size)
 }
 
 const char *
-listeners_reconfigure(void *data_lcore, const struct config *changed)
+listeners_reconfigure(void *data_lcore, const struct call *call, const struct config *changed)
 {
 	struct data_lcore *d = data_lcore;
 	struct local_node *node = d->node;
@@ -232,7 +282,7 @@ listeners_reconfigure(void *data_lcore, const struct config *changed)
 		notes_add(&d->notes, NOTE_WARNING, "%s", bind_text);
 		return ERROR_BIND;
 	}
-	const char *why = try_change(d, changed, &bind);
+	const char *why = try_change(d, call->session, changed, &bind);
 	if (why != NULL)
 		return why;
 	kernel_ports_keep_bind(&node->listeners.kernel, &bind);

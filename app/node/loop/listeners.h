@@ -9,15 +9,18 @@
 
 #include "app/db/config/config.h"
 #include "app/db/store/allocator.h"
+#include "app/net/tls/preload.h"
 #include "app/net/tls/tls.h"
 #include "app/node/loop/kernel_ports.h"
 #include "app/sys/threads/ipc/mail.h"
 
+struct call;
 struct local_node;
 struct text;
 
 struct listeners {
 	struct tls_context tls_context;
+	struct tls_preload preload;
 	struct tls *tls[MAIL_LCORES_MAX]; /* by lcore; NULL: it has no stack */
 	struct allocator bus_allocator;
 	struct kernel_ports kernel;
@@ -32,9 +35,12 @@ void listeners_close(struct local_node *node);
 /* Reads the certificates, as a start would. Returns false with one line in error. */
 bool listeners_check(const struct config *config, char *error, size_t size);
 
-/* This is lcore_hooks.reconfigure. The data lcores wait while it reads the files of TLS, and
- * resolves the names in bind. */
-const char *listeners_reconfigure(void *data_lcore, const struct config *changed);
+/* This is lcore_hooks.reconfigure. The data lcores wait while it resolves the names in bind,
+ * and reads files of TLS for which the call has not waited. */
+const char *listeners_reconfigure(void *data_lcore, const struct call *call,
+				  const struct config *changed);
+/* This is lcore_hooks.awaits_files. */
+bool listeners_await_files(void *data_lcore, const struct call *call);
 /* Applies bind and tls-cluster to the bus. The control lcore calls it after CONFIG SET. */
 void listeners_follow_bus(struct local_node *node);
 /* Appends the lines of INFO dpdk. Any lcore may call it. */

@@ -262,6 +262,7 @@ hooks_of(struct data_lcore *d)
 			  .log = log_line_of_script,
 			  .primary_killed = data_primary_killed,
 			  .reconfigure = listeners_reconfigure,
+			  .awaits_files = listeners_await_files,
 			  .migrate_inside = inner_migrate,
 			  .ask_control = inner_ask_control,
 			  .wall_us = wall_us},

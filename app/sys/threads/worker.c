@@ -38,7 +38,8 @@ work(void *argument)
 			return NULL;
 		worker->run(worker->owner, worker->jobs[next % WORKER_JOBS_MAX]);
 		atomic_store(&worker->finished, next + 1);
-		worker->notify(worker->owner);
+		if (worker->notify != NULL)
+			worker->notify(worker->owner);
 		/* Otherwise a thread that needs this core waits for a 4 ms slice. */
 		if (worker->background)
 			sched_yield();

@@ -19,8 +19,8 @@
 struct worker {
 	/* The owner zeroes the struct, and sets these. The functions run on the thread. */
 	void (*run)(void *owner, void *job);
-	void (*notify)(void *owner);
-	void (*tick)(void *owner); /* before each job, and each second without one; may be NULL */
+	void (*notify)(void *owner); /* may be NULL */
+	void (*tick)(void *owner);   /* before each job, and each second without one; may be NULL */
 	void *owner;
 	uint32_t jobs_max; /* that may be under way; at most WORKER_JOBS_MAX */
 	bool background;   /* it lets other threads on its core go first */

@@ -10,7 +10,7 @@ import time
 import pytest
 import redis
 
-from lab import NODE_IP, Connection, Down, Node, RedisServer, Refusal, run, wait_until
+from lab import NODE_IP, PORT, Connection, Down, Node, RedisServer, Refusal, run, wait_until
 from lab.tls import EC_KEY, TLS_PORT, Certificates
 
 BOTH = pytest.mark.parametrize("kind", ["pollis", "valkey-9.1"])
@@ -179,3 +179,18 @@ def test_unusable_files_change_nothing(tmp_path):
         pathlib.Path(good.ca).write_bytes(chain)
         wait_until(lambda: "TLS materials reloaded successfully" in node.log(), "the reload")
         assert shown_certificate((NODE_IP, TLS_PORT), context) == serial_of(cert)
+
+
+@pytest.mark.asan
+@pytest.mark.shapes("three")
+def test_clients_are_served_while_config_set_reads_certificates(tmp_path):
+    good, other = Certificates(tmp_path), Certificates(tmp_path, "other")
+    os.mkfifo(tmp_path / "slow.crt")
+    with server("pollis", good) as (client, address), Connection((NODE_IP, PORT), 20) as admin:
+        admin.send(("CONFIG", "SET", "tls-ca-cert-file", str(tmp_path / "slow.crt")))
+        with open(tmp_path / "slow.crt", "wb") as file:
+            assert client.set("key", 1) and client.config_set("maxmemory", "100mb")
+            assert whoami(address, good.context(good)) == "default"
+            file.write(pathlib.Path(other.ca).read_bytes())
+        assert admin.receive() == b"OK"
+        assert [whoami(address, good.context(shown)) for shown in (good, other)] == [None, "default"]

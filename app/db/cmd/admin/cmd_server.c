@@ -130,9 +130,10 @@ config_set_names_are_valid(struct server *server, struct call *call, struct resp
 /* Applies what may fail: a new requirepass, ports and certificates. False: nothing has changed, and
  * the error has been written. */
 static bool
-apply_or_refuse(struct server *server, const struct config *changed, struct span name,
+apply_or_refuse(struct server *server, const struct config *changed, const struct call *call,
 		struct resp_writer *w)
 {
+	const struct span name = call->argv[2];
 	const struct lcore_hooks *hooks = &server->hooks.lcore;
 	if (changed->sync_replication && !changed->cluster_enabled) {
 		reply_config_set_failed(refuse_in_handler(server, REFUSAL_CONFIG_BAD_VALUE, w),
@@ -147,7 +148,7 @@ apply_or_refuse(struct server *server, const struct config *changed, struct span
 		return false;
 	}
 	const char *why =
-		hooks->reconfigure != NULL ? hooks->reconfigure(hooks->owner, changed) : NULL;
+		hooks->reconfigure != NULL ? hooks->reconfigure(hooks->owner, call, changed) : NULL;
 	if (why != NULL) {
 		acl_user_free(users_context(server).allocator, user);
 		reply_config_set_failed(refuse_in_handler(server, REFUSAL_CONFIG_BAD_VALUE, w),
@@ -160,7 +161,7 @@ apply_or_refuse(struct server *server, const struct config *changed, struct span
 /* Gives every member its own copy of the changed configuration. False: none has one, and the error
  * has been written. */
 static bool
-config_take_everywhere(struct server *server, struct config *changed, struct span name,
+config_take_everywhere(struct server *server, struct config *changed, const struct call *call,
 		       struct resp_writer *w)
 {
 	struct config copies[SERVER_GROUP_MAX];
@@ -171,7 +172,7 @@ config_take_everywhere(struct server *server, struct config *changed, struct spa
 		copied++;
 	if (copied < group->count)
 		reply_out_of_memory(w);
-	bool taken = copied == group->count && apply_or_refuse(server, changed, name, w);
+	bool taken = copied == group->count && apply_or_refuse(server, changed, call, w);
 	config_free(changed);
 	if (!taken) {
 		while (copied-- > 0)
@@ -238,7 +239,7 @@ config_set_all(struct server *server, struct call *call, struct resp_writer *w)
 	}
 	if (!folder_is_there(server, &changed, w))
 		config_free(&changed);
-	else if (config_take_everywhere(server, &changed, call->argv[2], w))
+	else if (config_take_everywhere(server, &changed, call, w))
 		resp_simple(w, "OK");
 }
 
