@@ -307,3 +307,5 @@ void call_run(struct server *server, struct call *call, struct resp_writer *w);
  * Idle sessions get SESSION_CLOSE_NOW. */
 void server_tick(struct server *server, uint64_t budget_us);
 uint64_t server_next_at(const struct server *server); /* us, when server_tick() next has work */
+/* Returns whether housekeeping could go on at once, and so is owed time (turn.h U5). */
+bool server_is_behind(const struct server *server);

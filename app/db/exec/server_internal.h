@@ -78,6 +78,7 @@ struct server {
 	uint64_t retry_at_us; /* server_retry_soon(); UINT64_MAX: nothing is left over */
 	bool active_expire, rounds_paused; /* DEBUG SET-ACTIVE-EXPIRE and PAUSE-CRON */
 	bool expiring;                     /* active expiry is running */
+	bool expiry_is_behind;             /* it goes on in each turn */
 	bool has_garbage;                  /* Lua's collector has work */
 
 	/* The state of each part, as its own header or source file defines it. */

@@ -14,9 +14,13 @@
 #define RETRY_US          100     /* for work that has found a slot busy */
 #define EXPIRE_LAZY_US    10000   /* ... and few of the keys that were looked at are over */
 #define EXPIRE_WORTH      32u     /* keys with a time that may be looked at for each that is over */
+#define EXPIRE_BEHIND     8u      /* with fewer units of work for each deletion, expiry is behind */
 #define EXPIRE_BUCKETS    32u     /* looked at between two looks at the clock */
 #define COLLECTOR_UNITS   512u    /* one step of Lua's collector */
 #define RELEASED_PER_TICK 128u    /* nodes of deleted collections; tests/bench/steps.c times it */
+
+/* If a greater fraction of the visited keys had expired, expiry takes twice what it is owed. */
+#define EXPIRE_FAR_BEHIND 0.2
 
 /* As in Redis, clients that wait or only listen never count as idle. */
 #define NEVER_IDLE                                                                                 \
@@ -72,7 +76,8 @@ take_sample(struct server *server)
 /*
  * Work that exceeds the budget is resumed soon if this round found enough. When millions of keys
  * expire one by one, a visit of a slot would find one in hundreds, so the cycle waits until more
- * have expired, as Redis's does.
+ * have expired, as Redis's does. If about a sixth of the visited keys had expired, expiry is behind,
+ * and gets as much time as the commands until it finds fewer.
  */
 static void
 expire_some(struct server *server)
@@ -91,9 +96,13 @@ expire_some(struct server *server)
 	bool more = result != STEP_DONE;
 	bool worth =
 		(now->expired - before.expired) * EXPIRE_WORTH >= now->not_yet - before.not_yet;
+	server->expiry_is_behind =
+		result == STEP_MORE && !pubsub_is_congested(server) &&
+		(now->changes - before.changes) * EXPIRE_BEHIND > now->work - before.work;
 	if (more)
 		server->active_expire_at_us =
-			server->now_us + (worth ? EXPIRE_BUSY_US : EXPIRE_LAZY_US);
+			sooner(server->active_expire_at_us,
+			       server->now_us + (worth ? EXPIRE_BUSY_US : EXPIRE_LAZY_US));
 	latency_note_ticks(server, LATENCY_EXPIRE, ticks);
 	server->counters.expire_ticks += ticks;
 	server->counters.expire_capped += more;
@@ -106,16 +115,27 @@ expire_some(struct server *server)
 static void
 release_some(struct server *server)
 {
-	feed_shrink(server);
 	server->memory.lazyfree_pending = !keyspace_release_some(server->keys, RELEASED_PER_TICK);
 	if (!server->memory.lazyfree_pending)
 		memory_trim(server);
 	turn_mark(server, PHASE_LAZYFREE);
+}
+
+static void
+collect_some(struct server *server)
+{
 	server->has_garbage = server->commands.scripts.collect(server);
 	if (!server->has_garbage)
 		return;
 	turn_spend(server, COLLECTOR_UNITS);
 	turn_mark(server, PHASE_SCRIPT_GC);
+}
+
+static bool
+may_expire(const struct server *server)
+{
+	return server->active_expire && !server->rounds_paused &&
+	       server_pause_level(server) == PAUSE_NONE;
 }
 
 static void
@@ -124,7 +144,7 @@ begin_round(struct server *server)
 	server->active_expire_at_us = server->now_us + EXPIRE_US;
 	if (server->rounds_paused)
 		return;
-	if (server->active_expire && server_pause_level(server) == PAUSE_NONE)
+	if (may_expire(server))
 		expire_some(server);
 	own_times_tick(server);
 	if (server->config.timeout_s > 0)
@@ -132,15 +152,46 @@ begin_round(struct server *server)
 	take_sample(server);
 }
 
+/* Returns whether a pass of defragmentation, or the copy of a string, goes on without rests. */
+static bool
+moves_are_due(const struct server *server)
+{
+	return defrag_is_copying(server->keys) ||
+	       (server->memory.defrag_at_us == 0 && defrag_is_running(server->keys));
+}
+
+/* Uses the time that is owed for more steps of the work that sends no frames. */
+static void
+catch_up(struct server *server)
+{
+	server->expiry_is_behind = server->expiry_is_behind && may_expire(server);
+	if (server->expiry_is_behind && server->stats.stale_share > EXPIRE_FAR_BEHIND) {
+		uint64_t owed = turn_job_ticks(server);
+		server->turn.share.ticks +=
+			sooner(owed, JOBS_US * server->hooks.process.ticks_per_us - owed);
+	}
+	if (server->expiry_is_behind)
+		expire_some(server);
+	while (!turn_is_spent(server) &&
+	       (server->memory.lazyfree_pending || moves_are_due(server))) {
+		memory_tick(server);
+		release_some(server);
+		turn_spend(server, 1);
+	}
+}
+
 void
 server_tick(struct server *server, uint64_t budget_us)
 {
 	bool rounds = server->now_us >= server->active_expire_at_us;
 	turn_mark(server, PHASE_OTHER);
-	struct turn_share outer = turn_begin_share(server, budget_us);
+	struct turn_share outer = turn_begin_job(server);
+	struct turn_share owed = turn_begin_share(server, budget_us);
 	server->retry_at_us = UINT64_MAX;
 	memory_tick(server);
+	feed_shrink(server);
 	release_some(server);
+	collect_some(server);
 	if (rounds)
 		begin_round(server);
 	pubsub_tick(server, rounds && !server->rounds_paused);
@@ -151,6 +202,9 @@ server_tick(struct server *server, uint64_t budget_us)
 	blocked_clients_tick(server, rounds);
 	sweep_idle_sessions(server);
 	turn_mark(server, PHASE_CLIENTS);
+	turn_end_share(server, owed);
+	if (!rounds || !turn_is_spent(server))
+		catch_up(server);
 	turn_end_share(server, outer);
 }
 
@@ -173,12 +227,24 @@ expire_next_at(const struct server *server)
 	return at > server->active_expire_at_us ? at : server->active_expire_at_us;
 }
 
+static bool
+has_steps_left(const struct server *server)
+{
+	return server->memory.over || server->memory.lazyfree_pending || server->expiry_is_behind ||
+	       moves_are_due(server) || tracking_wants_tick(server) || pubsub_wants_tick(server);
+}
+
+/* Lua's collector is left out, because scripts drive it themselves. */
+bool
+server_is_behind(const struct server *server)
+{
+	return has_steps_left(server) || blocked_clients_next_at(server) <= server->now_us;
+}
+
 uint64_t
 server_next_at(const struct server *server)
 {
-	if (server->memory.over || server->memory.lazyfree_pending ||
-	    defrag_is_copying(server->keys) || tracking_wants_tick(server) || server->has_garbage ||
-	    pubsub_wants_tick(server))
+	if (has_steps_left(server) || server->has_garbage)
 		return server->now_us;
 	uint64_t at = blocked_clients_next_at(server), expire_at = expire_next_at(server);
 	bool rounds = server->config.timeout_s > 0 ||
@@ -190,6 +256,8 @@ server_next_at(const struct server *server)
 		at = sooner(at, server->now_us + IDLE_SWEEP_US);
 	if (defrag_is_running(server->keys))
 		at = sooner(at, server->memory.defrag_at_us);
+	if (server->tracking.act_at_us > server->now_us)
+		at = sooner(at, server->tracking.act_at_us);
 	at = server->retry_at_us < at ? server->retry_at_us : at;
 	return expire_at < at ? expire_at : at;
 }

@@ -6,10 +6,12 @@
 
 #include "app/db/exec/server_internal.h"
 #include "proto/base/compiler.h"
+#include "proto/base/elapsed.h"
 
 #define STEP_FRAMES        16u
 #define STEP_FRAMES_BEHIND 2u
 #define CALL_NOTED_US      10u /* a quicker call is not named as the cause of a stall */
+#define JOB_UNITS_PER_UNIT 5u  /* a job visits several keys in the time of one command */
 
 static ALWAYS_INLINE uint64_t
 units_so_far(const struct server *server)
@@ -43,6 +45,7 @@ turn_begin(struct server *server, uint64_t ticks)
 	t->began_units = units_so_far(server);
 	t->ran_long_call = false;
 	t->slowest.ticks = 0;
+	t->client_ticks = UINT64_MAX;
 	turn_begin_share(server, SHARE_US);
 }
 
@@ -52,6 +55,79 @@ turn_end(struct server *server)
 	struct turn *t = &server->turn;
 	uint64_t units = units_so_far(server) - t->began_units;
 	t->most_units = units > t->most_units ? units : t->most_units;
+}
+
+static uint64_t
+ticks_of(const struct server *server, uint64_t us)
+{
+	return us * server->hooks.process.ticks_per_us;
+}
+
+static uint64_t
+command_ticks(const struct turn *t)
+{
+	return sooner(t->client_ticks, t->phase_ticks[PHASE_COMMAND]);
+}
+
+ALWAYS_INLINE void
+turn_end_commands(struct server *server)
+{
+	server->turn.client_ticks = server->turn.phase_ticks[PHASE_COMMAND];
+}
+
+uint64_t
+turn_job_ticks(const struct server *server)
+{
+	const struct turn *t = &server->turn;
+	if (t->debt.jobs == 0)
+		return 0;
+	return sooner(t->debt.ticks + command_ticks(t), ticks_of(server, JOBS_US)) / t->debt.jobs;
+}
+
+/* The units grow with those of the commands, as far as the turn keeps a share for transmission. */
+struct turn_share
+turn_begin_job(struct server *server)
+{
+	struct turn *t = &server->turn;
+	struct turn_share outer = t->share;
+	uint64_t ticks = turn_job_ticks(server), used = units_so_far(server) - t->began_units;
+	uint64_t units = JOB_UNITS_PER_UNIT * used;
+	units = sooner(greater(units, SHARE_UNITS), elapsed(used, TURN_UNITS - SHARE_UNITS));
+	t->share = (struct turn_share){
+		units_so_far(server) + (ticks > 0 ? units / t->debt.jobs : 0), t->ticks + ticks};
+	return outer;
+}
+
+/* The frames of a held turn count as those of the jobs. */
+static NOINLINE void
+book_debt(struct server *server)
+{
+	struct turn *t = &server->turn;
+	struct turn_debt *debt = &t->debt;
+	turn_mark(server, PHASE_OTHER);
+	uint64_t commands = command_ticks(t), most = ticks_of(server, OWED_MAX_US);
+	uint64_t unpaid = commands + t->phase_ticks[PHASE_BARRIER];
+	if (!debt->holds)
+		unpaid += t->phase_ticks[PHASE_RECEIVE] + t->phase_ticks[PHASE_TRANSMIT];
+	uint64_t paid = elapsed(t->began_ticks + unpaid, t->ticks);
+	debt->ticks = sooner(elapsed(paid, debt->ticks + commands), most);
+	if (t->ran_long_call && !debt->holds)
+		debt->held_until_ticks = t->ticks + sooner(2 * commands, most);
+	debt->holds = debt->ticks > ticks_of(server, SHARE_US) && t->ticks < debt->held_until_ticks;
+}
+
+/* Frames pile up during a long command. So after one, a job that has worked and a full burst of
+ * frames also count as being behind. */
+ALWAYS_INLINE void
+turn_settle(struct server *server, struct turn_jobs jobs)
+{
+	struct turn *t = &server->turn;
+	bool has_overrun = t->debt.holds || t->slowest.ticks > ticks_of(server, SHARE_US);
+	t->debt.jobs = jobs.behind;
+	if (jobs.behind > 0 || (has_overrun && (jobs.worked || t->wire_is_behind)))
+		book_debt(server);
+	else
+		t->debt = (struct turn_debt){0};
 }
 
 ALWAYS_INLINE void
@@ -116,11 +192,17 @@ turn_mark_call(struct server *server, const struct call *call, uint64_t took, ui
 ALWAYS_INLINE bool
 turn_is_full(const struct server *server)
 {
-	return server->turn.ran_long_call && turn_is_spent(server);
+	return server->turn.debt.holds || (server->turn.ran_long_call && turn_is_spent(server));
 }
 
 ALWAYS_INLINE void
 turn_note_long_call(struct server *server)
 {
 	server->turn.ran_long_call = true;
+}
+
+ALWAYS_INLINE bool
+turn_is_held(const struct server *server)
+{
+	return server->turn.debt.holds;
 }

@@ -1,13 +1,18 @@
 /* app/db/exec/turn.h - the budget of work for one turn of a data lcore, and where its time went.
  *
- * U1  A turn has three *shares*: for commands, for housekeeping and for transmission. So none of
- *     them can starve another. A share ends after SHARE_UNITS of work or SHARE_US, whichever comes
- *     first. A unit is a command, a key or bucket visited, a frame, or a KB copied.
+ * U1  A turn has three *shares*: for commands, for housekeeping and for transmission. A share ends
+ *     after SHARE_UNITS of work or SHARE_US, whichever comes first. A unit is a command, a key or
+ *     bucket visited, a frame, or a KB copied.
  * U2  Work that can be large is done in steps, and asks turn_is_spent() between them. Its first
  *     step is always taken, and the rest resumes in later turns. A turn stays below TURN_UNITS.
  * U3  A command is never interrupted. Once the share is spent, only short commands begin, unless no
  *     other kind has run in this turn (turn_is_full()).
  * U4  A turn of LONG_TURN_US or more is a *stall*, and is recorded (stats/stalls.h).
+ * U5  Housekeeping, a snapshot, a primary's stream and a migration are *jobs*. While one is behind,
+ *     the time of commands is *owed* to the jobs. They divide up to JOBS_US of it in each turn.
+ * U6  If more than a share stays owed after a long command, the next turns are *held*: they run
+ *     only short commands. That ends when the debt is paid, when no job can go on, or after twice
+ *     the time of the command.
  */
 #pragma once
 #include <stdbool.h>
@@ -17,6 +22,8 @@
 #define SHARE_UNITS  2048u
 #define TURN_UNITS   8192u
 #define LONG_TURN_US 1000u
+#define JOBS_US      300u
+#define OWED_MAX_US  100000u
 
 struct call;
 struct server;
@@ -49,7 +56,21 @@ struct turn_call {
 	unsigned row;
 };
 
+/* What a turn leaves to do. */
+struct turn_jobs {
+	unsigned behind; /* jobs that could take another step at once */
+	bool worked;     /* one has taken a step, and may find more in the next frames */
+};
+
+struct turn_debt {
+	uint64_t ticks, held_until_ticks;
+	unsigned jobs; /* that were behind after the last turn */
+	bool holds;
+};
+
 struct turn {
+	struct turn_debt debt;
+	uint64_t client_ticks; /* PHASE_COMMAND at turn_end_commands(); before it, UINT64_MAX */
 	struct turn_share share;
 	uint64_t units; /* so far in all turns, without those that the keyspace counts */
 	uint64_t began_units, began_ticks;
@@ -66,6 +87,15 @@ void turn_begin(struct server *server, uint64_t ticks);
 void turn_end(struct server *server);
 /* Begins another share, and returns the current one for turn_end_share(). */
 struct turn_share turn_begin_share(struct server *server, uint64_t us);
+/* Works as turn_begin_share(), for one job's part of what is owed. Without a debt that share is
+ * spent from the start. */
+struct turn_share turn_begin_job(struct server *server);
+/* Returns the length of such a share. */
+uint64_t turn_job_ticks(const struct server *server);
+/* Later commands of this turn are those of a job, such as a primary's stream. */
+void turn_end_commands(struct server *server);
+/* Updates the debt at the end of a turn, and decides whether the next one is held. */
+void turn_settle(struct server *server, struct turn_jobs jobs);
 void turn_end_share(struct server *server, struct turn_share outer);
 void turn_spend(struct server *server, uint64_t units);
 /* Returns whether any unit has been spent in this turn. */
@@ -81,6 +111,7 @@ void turn_mark(struct server *server, enum turn_phase phase);
 void turn_mark_at(struct server *server, enum turn_phase phase, uint64_t ticks);
 /* Books a call, or several like it, that took so long and ended at ticks. */
 void turn_mark_call(struct server *server, const struct call *call, uint64_t took, uint64_t ticks);
-/* Returns whether commands that are not short have to wait for a later turn (U3). */
+/* Returns whether commands that are not short have to wait for a later turn (U3, U6). */
 bool turn_is_full(const struct server *server);
+bool turn_is_held(const struct server *server);
 void turn_note_long_call(struct server *server);

@@ -18,6 +18,7 @@
 #include "app/sys/threads/preempt.h"
 #include "app/sys/threads/tsan.h"
 #include "proto/base/assert.h"
+#include "proto/base/elapsed.h"
 
 static void
 set_time(struct data_lcore *d, uint64_t now_us)
@@ -317,6 +318,35 @@ leave_barrier(struct data_lcore *d)
 		counter_raise(&d->counters.longest_standstill_cycles, cycles);
 }
 
+static struct data_lcore *
+sibling(const struct data_lcore *d, unsigned member)
+{
+	return server_hooks(server_group(d->server)->members[member])->lcore.owner;
+}
+
+/* Commands in the barrier, such as KEYS, take their time from the jobs of all lcores. */
+static void
+act_for_clients(struct data_lcore *d)
+{
+	uint64_t began = clock_ticks();
+	serve_act(&d->serve);
+	uint64_t ended = clock_ticks();
+	uint64_t owed = sooner(ended - began, OWED_MAX_US * clock_ticks_per_us());
+	for (unsigned i = 0; i < d->lcores; i++)
+		sibling(d, i)->barrier_owed_until = greater(d->barrier_owed_until, ended + owed);
+}
+
+static bool
+barrier_is_owed_to_jobs(const struct data_lcore *d)
+{
+	if (clock_ticks() >= d->barrier_owed_until)
+		return false;
+	for (unsigned i = 0; i < d->lcores; i++)
+		if (atomic_load_explicit(&sibling(d, i)->has_jobs, memory_order_relaxed))
+			return true;
+	return false;
+}
+
 /* Acts in the barrier if a command or a snapshot needs all data lcores to stand still. Returns
  * false if none does, or a late lcore will wake this one. If the barrier was not free, the next
  * turn tries again. */
@@ -325,11 +355,12 @@ meet(struct data_lcore *d, uint64_t now_us)
 {
 	struct barrier *barrier = d->serve.of.barrier;
 	bool replicates = d->repl.node != NULL;
-	if (!serve_wants_barrier(&d->serve) && !control_requests_want_barrier(d) &&
+	bool clients_wait = serve_wants_barrier(&d->serve);
+	if ((!clients_wait || barrier_is_owed_to_jobs(d)) && !control_requests_want_barrier(d) &&
 	    !(replicates && repl_wants_barrier(&d->repl)) &&
 	    !(d->migration.sides != 0 && migration_wants_barrier(&d->migration))) {
 		barrier_withdraw(barrier, d->index);
-		return false;
+		return clients_wait;
 	}
 	bool is_actor = barrier_ask(barrier, d->index);
 	if (barrier_is_held_up(barrier, d->index)) {
@@ -356,7 +387,7 @@ meet(struct data_lcore *d, uint64_t now_us)
 		booked(d, PHASE_MIGRATION, d->migration.sides);
 	}
 	uint64_t config_version = server_config(d->server)->version;
-	serve_act(&d->serve);
+	act_for_clients(d);
 	server_end_barrier(d->server);
 	serve_post_messages(&d->serve); /* before another lcore can see the effects, and publish */
 	if (replicates && server_config(d->server)->version != config_version)
@@ -585,12 +616,13 @@ memory_share(const struct data_lcore *d)
 	return limit == UINT64_MAX ? SIZE_MAX : limit / d->lcores;
 }
 
-static void
+/* Returns whether housekeeping is behind. */
+static bool
 tick(struct data_lcore *d, uint64_t now_us)
 {
 	stack_tick(d->stack, now_us);
 	if (now_us < d->tick_at_us && now_us < server_next_at(d->server))
-		return;
+		return false;
 	server_tick(d->server, SHARE_US);
 	log_memory_full(d);
 	check_maxmemory(d);
@@ -601,6 +633,7 @@ tick(struct data_lcore *d, uint64_t now_us)
 		d->link_came_up = port_watch_came_up(&d->wire->port->watch);
 		stack_link_came_up(d->stack, d->wire->port->mac);
 	}
+	return server_is_behind(d->server);
 }
 
 /* Every client has been sent a FIN; connections that have not acknowledged it in time are reset. An
@@ -760,6 +793,21 @@ account(struct data_lcore *d, uint64_t started, uint64_t in_driver, bool busy)
 		counter_raise(&d->counters.longest_turn_cycles, cycles);
 }
 
+/* Takes the steps of persistence, replication and migration. Returns whether there were any. */
+static bool
+copy_keys(struct data_lcore *d, struct turn_jobs *jobs, uint64_t now_us)
+{
+	bool saved = booked(d, PHASE_PERSISTENCE, persist_turn(&d->persist, now_us));
+	bool replicated = booked(d, PHASE_REPLICATION, repl_turn(&d->repl));
+	bool migrated = unlikely(d->migration.sides != 0) &&
+			booked(d, PHASE_MIGRATION, migration_turn(&d->migration, now_us));
+	jobs->behind += saved && !snapshot_waits(&d->persist);
+	jobs->behind += d->repl.sync != NULL && sync_is_behind(&d->repl);
+	jobs->behind += migrated;
+	jobs->worked = saved || replicated || migrated;
+	return jobs->worked;
+}
+
 void
 data_turn(struct data_lcore *d)
 {
@@ -779,19 +827,17 @@ data_turn(struct data_lcore *d)
 	if (work > 0)
 		transmit_early(d, now_us);
 	work += read_mail(d, &now_us);
-	tick(d, now_us);
+	struct turn_jobs jobs = {.behind = tick(d, now_us)};
 	pass_on_wants(d);
 	work += serve_settle(&d->serve, now_us);
 	work += meet(d, now_us);
 	work += boundary(d);
+	turn_end_commands(d->server);
 	if (d->repl.node != NULL) {
 		repl_begin_turn(&d->repl, now_us);
 		d->serve.defers_disk =
 			aof_defer(&d->persist, received > 0, clock_at_us(d->clock, started));
-		work += booked(d, PHASE_PERSISTENCE, persist_turn(&d->persist, now_us));
-		work += booked(d, PHASE_REPLICATION, repl_turn(&d->repl));
-		if (unlikely(d->migration.sides != 0))
-			work += booked(d, PHASE_MIGRATION, migration_turn(&d->migration, now_us));
+		work += copy_keys(d, &jobs, now_us);
 	}
 	serve_flush_listeners(&d->serve, now_us);
 	wake_logger(d);
@@ -801,6 +847,8 @@ data_turn(struct data_lcore *d)
 	d->serve.defers_disk = false;
 	if (unlikely(d->phase == DATA_DRAINING))
 		drain(d, now_us);
+	turn_settle(d->server, jobs);
+	atomic_store_explicit(&d->has_jobs, jobs.behind > 0 || jobs.worked, memory_order_relaxed);
 
 	/* Housekeeping and TLS handshakes keep the lcore busy without frames. */
 	account(d, started, in_driver, work > 0 || was_rung || turn_has_worked(d->server));

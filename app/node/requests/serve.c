@@ -156,7 +156,8 @@ serve_settle(struct serve *serve, uint64_t now_us)
 	serve_acted(serve, now_us);
 	serve_post_waiting(serve);
 	messages_reclaim(&serve->messages);
-	serve->has_backlog = serve->parked_count > 0 && turn_is_spent(serve->of.server);
+	serve->has_backlog = serve->parked_count > 0 &&
+			     (turn_is_spent(serve->of.server) || turn_is_full(serve->of.server));
 	return more || serve->has_backlog || !queue_is_empty(serve, QUEUE_MAIL) ||
 	       serve->used_parts != NULL || serve->messages.waiting != 0;
 }

@@ -1,8 +1,8 @@
 /* tests/sim/node/lcores.h - cases of one node and its lcores: most are in lcores.c, those with a
  * replica in lcores_replica.c, those with a primary in lcores_primary.c, those of commands that ask
  * all lcores in lcores_gather.c, those of pipelines in lcores_pipeline.c, those of busy slots in
- * lcores_park.c and lcores_locks.c, those inside transactions and scripts in lcores_atomic.c, and
- * those at limits in lcores_limits.c. */
+ * lcores_park.c and lcores_locks.c, those inside transactions and scripts in lcores_atomic.c,
+ * those of background jobs in lcores_shares.c, and those at limits in lcores_limits.c. */
 #pragma once
 #include <stdbool.h>
 
@@ -53,6 +53,8 @@ void freeze(const struct host *host, unsigned lcore, bool frozen);
 void one_turn(const struct host *host, unsigned lcore);
 /* Connects a replica that this lcore serves, and lets it receive the snapshot. */
 void follow(struct caller *c, struct host *host, unsigned lcore);
+/* Makes the node a replica with one key. The case plays its primary on link. */
+void lead(struct caller *admin, struct caller *link);
 
 enum leaving { HANGS_UP, CLOSES, IS_KILLED, LEAVINGS };
 /* Ends a client by RST, by FIN, or by admin's CLIENT KILL of its id, whose reply is not read. */
@@ -80,6 +82,13 @@ void migrate_writes_a_part_in_each_turn(struct host *host);
 void migrate_deletes_a_part_in_each_turn(struct host *host);
 void an_event_takes_so_many_steps_at_most(struct host *host);
 void a_key_that_expires_is_no_change_to_save(struct host *host);
+
+void stream_gets_its_share(struct host *host);
+void snapshot_gets_its_share(struct host *host);
+void expiry_gets_its_share(struct host *host);
+void freeing_gets_its_share(struct host *host);
+void messages_get_their_share(struct host *host);
+void expiry_follows_a_pipeline_of_writes(struct host *host);
 
 void a_unit_is_admitted_once(struct host *host);
 void clusterscan_skips_no_slot_of_another_node(struct host *host);

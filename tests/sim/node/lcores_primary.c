@@ -83,6 +83,13 @@ give_full_sync(struct caller *admin, struct caller *link)
 	expect_key(admin, "new");
 }
 
+void
+lead(struct caller *admin, struct caller *link)
+{
+	make_replica(admin, link);
+	give_full_sync(admin, link);
+}
+
 static void
 expect_end(const struct host *host, struct caller *link, enum sync_end end)
 {

@@ -929,3 +929,12 @@ sync_next_at(const struct repl_lcore *l)
 	}
 	return s->heard_at_us + 1000000;
 }
+
+bool
+sync_is_behind(const struct repl_lcore *l)
+{
+	const struct sync *s = l->sync;
+	if (s == NULL)
+		return false;
+	return s->state == SYNC_STREAMING ? !l->disk_is_behind && has_commands(s) : sync_waits(l);
+}

@@ -38,6 +38,8 @@ void sync_tell_applying(const struct repl_lcore *l);
 /* Returns whether this lcore has work for a batch of the stream. Any data lcore may ask, and calls
  * sync_turn() for it. */
 bool sync_batch_waits(const struct repl_lcore *l);
+/* Returns whether bytes of our primary wait for this lcore to apply or load them. */
+bool sync_is_behind(const struct repl_lcore *l);
 /* Returns how many commands of this primary were applied in batches. */
 uint64_t sync_batched_commands(const struct sync *sync);
 /* Ends an open batch. The actor calls it when all lcores have stopped, before

@@ -11,8 +11,9 @@
 #include "app/sys/threads/ipc/relax.h"
 #include "proto/base/address.h"
 #include "proto/base/counter.h"
+#include "proto/base/elapsed.h"
 
-#define APPLY_US  40    /* a turn begins no more commands after this time */
+#define APPLY_US  40    /* a turn begins no more commands after this time, unless more is owed */
 #define SHARES_US 100   /* nor shares of a batch after this time */
 #define POLLS     1000u /* for another lcore's share, before it is given the core */
 
@@ -174,8 +175,9 @@ sync_apply_shares(struct repl_lcore *l)
 	struct batch *b = &l->node->link->batch;
 	if (batch_shares_left(b) == 0)
 		return false;
-	uint64_t end =
-		server_ticks(l->server) + SHARES_US * server_process(l->server)->ticks_per_us;
+	uint64_t least = SHARES_US * server_process(l->server)->ticks_per_us,
+		 owed = turn_job_ticks(l->server);
+	uint64_t end = server_ticks(l->server) + greater(owed, least);
 	while (batch_run_share(b, l->server) && server_ticks(l->server) < end)
 		;
 	if (l->self != 1 && batch_is_done(b))

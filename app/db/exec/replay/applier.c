@@ -269,8 +269,9 @@ owner_is_busy(const struct applier *a)
 	       a->rules->is_busy != NULL && a->rules->is_busy(a->owner);
 }
 
+/* A command that may take long ends the group if it has ended after until_ticks. */
 static enum replay_status
-run_group(struct applier *a, struct reader *r)
+run_group(struct applier *a, struct reader *r, uint64_t until_ticks)
 {
 	uint32_t left = a->count - a->next;
 	uint32_t end = a->next + (left < CALL_GROUP_MAX ? left : CALL_GROUP_MAX);
@@ -288,7 +289,11 @@ run_group(struct applier *a, struct reader *r)
 			break;
 		a->busy_since_us = 0;
 		a->in_transaction = a->places[a->next].open;
+		const struct command *c = a->calls[a->next].command;
 		reader_use(r, a->places[a->next++].size);
+		if (r->source != REPLAY_FILE && !a->in_transaction && c != NULL &&
+		    !command_is_short(c) && server_ticks(r->server) > until_ticks)
+			break;
 	}
 	call_end_group(r->server);
 	return status;
@@ -305,8 +310,9 @@ enum replay_status
 applier_run(struct applier *a, struct reader *r, uint64_t budget_us)
 {
 	struct server *server = r->server;
-	uint64_t start = server_ticks(server),
-		 most = budget_us * server_process(server)->ticks_per_us;
+	uint64_t least = budget_us * server_process(server)->ticks_per_us,
+		 owed = turn_job_ticks(server);
+	uint64_t until = server_ticks(server) + greater(owed, least);
 	uint64_t unix_ms = server_unix_ms(server);
 	enum replay_status status = REPLAY_MORE;
 	a->needs_barrier = false;
@@ -316,11 +322,10 @@ applier_run(struct applier *a, struct reader *r, uint64_t budget_us)
 			applier_parse(a, r);
 		if (delegates(a))
 			break;
-		status = applier_waits(a) ? run_group(a, r) : a->end;
+		status = applier_waits(a) ? run_group(a, r, until) : a->end;
 		if (status == REPLAY_MORE && !applier_waits(a) && a->end != REPLAY_FULL)
 			status = a->end;
-	} while (status == REPLAY_MORE &&
-		 (a->in_transaction || server_ticks(server) - start <= most));
+	} while (status == REPLAY_MORE && (a->in_transaction || server_ticks(server) <= until));
 	server_unlock(server);
 	server_set_expiry_clock(server, unix_ms);
 	return status;

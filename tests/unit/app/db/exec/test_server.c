@@ -417,7 +417,8 @@ pause_after_a_tick(unsigned ended)
  * over. */
 START_TEST(expiry_hurries_only_where_many_keys_are_over)
 {
-	ck_assert_uint_eq(pause_after_a_tick(3000), 1000);
+	ck_assert_uint_eq(pause_after_a_tick(3000), 0);
+	ck_assert_uint_eq(pause_after_a_tick(200), 1000);
 	ck_assert_uint_eq(pause_after_a_tick(1), 10000);
 }
 END_TEST
