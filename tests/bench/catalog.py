@@ -14,6 +14,7 @@ TABLES = ("idle", "flood", "loss", "offload", "commands", "scripts", "aof", "big
 BENCHMARKS = {
     "cache": Benchmark("cache", "the cost of eviction and expiry", "release", "--long"),
     "distance": Benchmark("distance", "a replica that is far away or slow", "node", "--long"),
+    "expiry": Benchmark("expiry", "the keys held for each live one, with a short TTL", "release", "--long"),
     "failover": Benchmark("failover", "the phases of a failover; false suspicions"),
     "failures": Benchmark("failures", "the outage after each kind of failure", "release", "--all"),
     "growth": Benchmark("growth", "how the cost of an operation grows with its input", "release", "--test"),

@@ -2,7 +2,7 @@
 
 A wait is the CPU time that the serving thread uses between the request and its reply. A real-time
 probe on that thread's core measures it, so other processes do not count. The node is on a tap,
-with hugepages.
+with hugepages unless the row says otherwise.
 """
 import argparse
 import contextlib
@@ -25,16 +25,18 @@ SERVER_CORE, CLIENT_CORE = 1, 0
 PAUSE_S = 0.0001
 MEMORY_MB = 1024
 GOAL_MS = 1.0
+GOAL_WITHOUT_HUGEPAGES_MS = 5.0
 
 Server = tuple[tuple[str, int], pathlib.Path]  # its address, and its serving thread in /proc
 
 
 @contextlib.contextmanager
-def pollis(*options: str) -> Iterator[Server]:
+def pollis(*options: str, hugepages: bool = True) -> Iterator[Server]:
     os.environ["POLLIS_LCORES"] = f"0@{CLIENT_CORE},1@{SERVER_CORE}"
-    argv = ["--in-memory" if word == "--no-huge" else word
+    argv = ["--in-memory" if hugepages and word == "--no-huge" else word
             for word in Node(*options, memory=MEMORY_MB).command()]
-    with Hugepages(MEMORY_MB), Node(command=lambda _: argv) as node:
+    with Hugepages(MEMORY_MB) if hugepages else contextlib.nullcontext(), \
+            Node(command=lambda _: argv) as node:
         assert node.process
         threads = pathlib.Path(f"/proc/{node.process.pid}/task").iterdir()
         yield (NODE_IP, PORT), next(thread for thread in threads
@@ -101,15 +103,16 @@ def main() -> int:
     for scenario in stalls.SCENARIOS:
         if not any(text in scenario.name for text in options.only):
             continue
-        directives = stalls.OPTIONS + (stalls.CLUSTER_OPTIONS if scenario.in_cluster else ())
         waits = []
-        for start in (pollis, valkey) * options.rounds:
-            with start(*directives) as server:
-                waits.append(longest_wait_ms(server, scenario, options.share))
+        for _ in range(options.rounds):
+            for start in pollis(*scenario.options, hugepages=scenario.hugepages), valkey(*scenario.options):
+                with start as server:
+                    waits.append(longest_wait_ms(server, scenario, options.share))
         own, peer = statistics.median(waits[::2]), statistics.median(waits[1::2])
-        missed = own >= GOAL_MS and own > peer
+        missed = own >= (GOAL_MS if scenario.hugepages else GOAL_WITHOUT_HUGEPAGES_MS) and own > peer
         misses += missed
         print(f"{scenario.name:32} {scenario.size * options.share:10.0f} {own:10.2f} {peer:10.2f}"
-              + ("  MISSED" if missed else ""), flush=True)
-    print(f"{'NOT MET' if misses else 'ok'}: each wait is below {GOAL_MS:g} ms, or at most Valkey's")
+              + ("" if scenario.hugepages else "  no hugepages") + ("  MISSED" if missed else ""), flush=True)
+    print(f"{'NOT MET' if misses else 'ok'}: each wait is below {GOAL_MS:g} ms "
+          f"({GOAL_WITHOUT_HUGEPAGES_MS:g} ms without hugepages), or at most Valkey's")
     return 1 if misses else 0

@@ -3,15 +3,20 @@
 Each is a generator: it prepares a job of size n, yields, and then does the job and checks its result.
 """
 import contextlib
+import os
+import pathlib
 import resource
+import tempfile
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any, NamedTuple
 
 from lab.expect import check, wait_until
 from lab.resp import Connection, Refusal, fields
+from lab.tls import TLS_PORT, Certificates
 
 ANSWER_S = 120
 BATCH = 1000
+SYSTEM_CA = "/etc/ssl/certs/ca-certificates.crt"
 SLOT = 15891  # of the tag {t}
 OPTIONS = ("--enable-debug-command", "yes", "--rdbcompression", "no", "--maxclients", "10000")
 CLUSTER_OPTIONS = ("--cluster-enabled", "yes")
@@ -91,13 +96,17 @@ class Scenario(NamedTuple):
     steps: Callable[[Stage, int], Steps]
     size: int  # in the benchmark
     in_cluster: bool
+    hugepages: bool  # in the benchmark
+    options: tuple[str, ...]
 
 
 SCENARIOS: list[Scenario] = []
 
 
-def scenario(size: int, in_cluster: bool = False) -> Callable[[Callable[[Stage, int], Steps]], None]:
-    return lambda steps: SCENARIOS.append(Scenario(steps.__name__, steps, size, in_cluster))
+def scenario(size: int, in_cluster: bool = False, hugepages: bool = True,
+             options: tuple[str, ...] = ()) -> Callable[[Callable[[Stage, int], Steps]], None]:
+    options += OPTIONS + (CLUSTER_OPTIONS if in_cluster else ())
+    return lambda steps: SCENARIOS.append(Scenario(steps.__name__, steps, size, in_cluster, hugepages, options))
 
 
 def until_freed(s: Stage, *command: object) -> None:
@@ -282,3 +291,46 @@ def client_list(s: Stage, n: int) -> Steps:
     s.crowd(n, "PING")
     yield
     check(s.call("CLIENT", "LIST").count(b"\n") > n, "all are listed")
+
+
+@scenario(128, hugepages=False, options=("--databases", "128"))
+def bgsave_of_many_databases(s: Stage, n: int) -> Steps:
+    s.pipeline([command for i in reversed(range(n)) for command in (("SELECT", i), ("SET", "key", 1))])
+    yield
+    s.call("BGSAVE")
+    s.await_field("rdb_bgsave_in_progress", 0)
+
+
+@scenario(1_000_000, hugepages=False)
+def set_8_mb_without_hugepages(s: Stage, n: int) -> Steps:
+    return set_in_full_cache(s, n, 8 * n)
+
+
+@scenario(100_000_000, hugepages=False)
+def append_to_growing_string(s: Stage, n: int) -> Steps:
+    piece = b"x" * 100_000
+    yield
+    lengths = s.pipeline([("APPEND", "log", piece)] * (n // len(piece)), batch=1)
+    check(lengths[-1] == n and s.call("GETRANGE", "log", 0, len(piece) - 1) == piece, "all is there")
+
+
+@scenario(150, hugepages=False)
+def change_of_certificates(s: Stage, n: int) -> Steps:
+    """Where the system has no CA file, one with n certificates takes its place."""
+    own = Certificates(s.enter_context(tempfile.TemporaryDirectory()))
+    bundle = pathlib.Path(own.base + "-bundle.crt")
+    bundle.write_bytes(pathlib.Path(own.ca).read_bytes() * n)
+    s.call("CONFIG", "SET", "tls-port", TLS_PORT, *(word.removeprefix("--") for word in own.directives()))
+    yield
+    s.call("CONFIG", "SET", "tls-ca-cert-file", SYSTEM_CA if os.path.exists(SYSTEM_CA) else str(bundle))
+    s.call("CONFIG", "SET", "tls-cert-file", own.cert)
+    s.call("CONFIG", "SET", "tls-port", 0)
+
+
+@scenario(2_000, hugepages=False)
+def tracking_clients_come_and_go(s: Stage, n: int) -> Steps:
+    s.crowd(1, "CLIENT", "TRACKING", "ON")
+    yield
+    for _ in range(n):
+        s.crowd(1, "CLIENT", "TRACKING", "ON")[0].close()
+    s.await_field("tracking_clients", 1)

@@ -22,7 +22,7 @@ def most_units(scenario, size):
     for each in stalls.SCENARIOS])
 def test_the_work_of_a_turn_does_not_grow(scenario):
     """A share also ends by time, so counts below the units of one share and a step vary."""
-    with Node(*stalls.OPTIONS, *(stalls.CLUSTER_OPTIONS if scenario.in_cluster else ())):
+    with Node(*scenario.options):
         if scenario.in_cluster:
             with stalls.Stage(ADDRESS) as stage:
                 stage.take_all_slots()
