@@ -170,8 +170,8 @@ uint8_t *keyspace_resize(struct keyspace *ks, const struct key *key, size_t len,
 /* Returns the length of the key's string if that is too long to be copied at once, and else 0. */
 size_t keyspace_long_string(struct keyspace *ks, const struct key *key);
 /* Returns false if keyspace_resize() would have to copy such a string to add growth bytes: because
- * it lacks the room, or a snapshot or a reply refers to it. defrag_step() then makes that copy piece
- * by piece, so ask again later. */
+ * it lacks the room, or a snapshot or a reply refers to it. defrag_step() then makes that copy
+ * piece by piece, so ask again later. */
 bool keyspace_unshare(struct keyspace *ks, const struct key *key, uint32_t growth);
 /* Sets the key's expire time, or removes it with 0. Returns KEY_OK, KEY_ABSENT (also if the key had
  * expired) or KEY_FULL. */

@@ -1,5 +1,6 @@
 /* app/db/store/keyspace_copy.c - copies a long string in steps: for a writer that must not change
- * the bytes to which others refer, or that needs more room, or for defragmentation. A node makes one such copy at a time.
+ * the bytes to which others refer, or that needs more room, or for defragmentation. A node makes
+ * one such copy at a time.
  *
  * The copy holds a reference to the original, so nobody changes that in place meanwhile. If the key
  * has another value at the end, the copy is dropped.

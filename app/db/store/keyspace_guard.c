@@ -22,6 +22,12 @@
 #define SKIPS_MAX   256u /* pieces that writers have taken already, in one step */
 #define EMPTY_RUN   64u  /* so many of a view's slots without pieces are skipped together */
 #define ALL_CLASSES UINT32_MAX
+#define BLOCK_SLOTS 256u
+
+struct slot_block {
+	uint32_t first;   /* piece */
+	uint32_t *firsts; /* of each slot, behind guarded[]; NULL: the block has no keys */
+};
 
 /* The guards of the keys that one database had at the cut. They follow those keys through a swap
  * or a flush. */
@@ -30,7 +36,8 @@ struct database_guard {
 	uint32_t db_at_cut, db_now;
 	const struct table *tables;     /* those of db_now, or of flushed */
 	struct flushed_tables *flushed; /* NULL: there has been no flush since the cut */
-	uint32_t first[SLOT_COUNT + 1]; /* the first piece of each slot */
+	size_t size;
+	struct slot_block blocks[SLOT_COUNT / BLOCK_SLOTS + 1];
 	uint32_t guarded[];
 };
 
@@ -50,10 +57,11 @@ pieces_of(const struct database *d, uint32_t slot, const struct slot_bitmap *slo
 	return t->level > PIECE_LEVEL ? 1u << (t->level - PIECE_LEVEL) : 1;
 }
 
-static size_t
-guard_size(uint32_t pieces)
+static uint32_t
+first_piece(const struct database_guard *g, uint32_t slot)
 {
-	return sizeof(struct database_guard) + pieces * sizeof(uint32_t);
+	const struct slot_block *block = &g->blocks[slot / BLOCK_SLOTS];
+	return block->firsts != NULL ? block->firsts[slot % BLOCK_SLOTS] : block->first;
 }
 
 /* Returns the first slot from this one on that may have keys. The tally omits hidden slots. */
@@ -63,27 +71,47 @@ next_used(const struct database *d, uint32_t slot)
 	return slot_tally_hidden(&d->all) > 0 ? slot : slot_tally_next(&d->all, slot);
 }
 
+static void
+number_pieces(struct database_guard *g, const struct database *d, const struct slot_bitmap *slots,
+	      uint32_t pieces)
+{
+	uint32_t *next = g->guarded + pieces, first = 0, used = next_used(d, 0);
+	for (uint32_t slot = 0; slot <= SLOT_COUNT; slot += BLOCK_SLOTS) {
+		bool has_keys = used < SLOT_COUNT && used < slot + BLOCK_SLOTS;
+		g->blocks[slot / BLOCK_SLOTS] = (struct slot_block){first, has_keys ? next : NULL};
+		if (!has_keys)
+			continue;
+		for (uint32_t i = 0; i < BLOCK_SLOTS; i++) {
+			*next++ = first;
+			first += pieces_of(d, slot + i, slots);
+		}
+		used = next_used(d, slot + BLOCK_SLOTS);
+	}
+	ASSERT(first == pieces);
+}
+
 /* Returns NULL if there is no memory. */
 static struct database_guard *
 guard_database(struct keyspace *ks, uint32_t db, const struct slot_bitmap *slots)
 {
 	struct database *d = database_of(ks, db);
-	uint32_t pieces = 0;
-	for (uint32_t slot = next_used(d, 0); slot < SLOT_COUNT; slot = next_used(d, slot + 1))
+	uint32_t pieces = 0, blocks = 0, last = UINT32_MAX;
+	for (uint32_t slot = next_used(d, 0); slot < SLOT_COUNT; slot = next_used(d, slot + 1)) {
 		pieces += pieces_of(d, slot, slots);
-	struct database_guard *g = ks->allocator->alloc(ks->allocator, guard_size(pieces));
+		blocks += slot / BLOCK_SLOTS != last;
+		last = slot / BLOCK_SLOTS;
+	}
+	size_t size = sizeof(struct database_guard) +
+		      (pieces + (size_t)blocks * BLOCK_SLOTS) * sizeof(uint32_t);
+	struct database_guard *g = ks->allocator->alloc(ks->allocator, size);
 	if (g == NULL)
 		return NULL;
 	g->next = NULL;
+	g->size = size;
 	g->db_at_cut = g->db_now = db;
 	g->tables = d->tables;
 	g->flushed = NULL;
-	for (uint32_t slot = 0, first = 0; slot <= SLOT_COUNT;) {
-		uint32_t used = next_used(d, slot);
-		while (slot <= used)
-			g->first[slot++] = first;
-		first += used < SLOT_COUNT ? pieces_of(d, used, slots) : 0;
-	}
+	number_pieces(g, d, slots, pieces);
 	memset(g->guarded, 0xff, pieces * sizeof(g->guarded[0]));
 	d->guard = g;
 	return g;
@@ -92,7 +120,7 @@ guard_database(struct keyspace *ks, uint32_t db, const struct slot_bitmap *slots
 static size_t
 guard_memory(const struct keyspace *ks, const struct database_guard *g)
 {
-	return ks->allocator->usable(ks->allocator, guard_size(g->first[SLOT_COUNT]));
+	return ks->allocator->usable(ks->allocator, g->size);
 }
 
 static void
@@ -105,7 +133,7 @@ free_guard(struct keyspace *ks, struct guard *guard)
 		else
 			database_of(ks, g->db_now)->guard = NULL;
 		allocator_count_kept(ks->allocator, -guard_memory(ks, g));
-		ks->allocator->release(ks->allocator, g, guard_size(g->first[SLOT_COUNT]));
+		ks->allocator->release(ks->allocator, g, g->size);
 	}
 	allocator_count_kept(ks->allocator, -ks->allocator->usable(ks->allocator, sizeof(*guard)));
 	ks->allocator->release(ks->allocator, guard, sizeof(*guard));
@@ -213,13 +241,13 @@ take_classes(struct keyspace *ks, struct database_guard *g, uint32_t slot, uint3
 	     uint32_t classes)
 {
 	const struct table *t = &g->tables[slot];
-	uint32_t pieces = g->first[slot + 1] - g->first[slot];
+	uint32_t pieces = first_piece(g, slot + 1) - first_piece(g, slot);
 	DASSERT(holds(ks, slot));
 	classes &= g->guarded[piece];
 	if (classes == 0)
 		return false;
 	g->guarded[piece] &= ~classes;
-	uint32_t number = piece - g->first[slot];
+	uint32_t number = piece - first_piece(g, slot);
 	if (used_buckets(t) >= pieces)
 		for (uint32_t i = number; i < used_buckets(t); i += pieces)
 			take_in_chain(ks, g, bucket_at(t, i), classes, 0, 0);
@@ -233,9 +261,9 @@ void
 guard_end_key(struct keyspace *ks, uint16_t slot, uint64_t hash)
 {
 	struct database_guard *g = ks->database->guard;
-	uint32_t pieces = g != NULL ? g->first[slot + 1] - g->first[slot] : 0;
+	uint32_t pieces = g != NULL ? first_piece(g, slot + 1) - first_piece(g, slot) : 0;
 	if (pieces > 0)
-		take_classes(ks, g, slot, g->first[slot] + ((uint32_t)hash & (pieces - 1)),
+		take_classes(ks, g, slot, first_piece(g, slot) + ((uint32_t)hash & (pieces - 1)),
 			     class_of(tag_of(hash)));
 }
 
@@ -245,7 +273,7 @@ guard_end_slot(struct keyspace *ks, uint16_t slot)
 	struct database_guard *g = ks->database->guard;
 	if (g == NULL)
 		return;
-	for (uint32_t piece = g->first[slot]; piece < g->first[slot + 1]; piece++)
+	for (uint32_t piece = first_piece(g, slot); piece < first_piece(g, slot + 1); piece++)
 		take_classes(ks, g, slot, piece, ALL_CLASSES);
 }
 
@@ -276,7 +304,7 @@ static uint32_t
 slot_after(const struct keyspace *ks, const struct database_guard *g, uint32_t slot)
 {
 	uint32_t far = slot + EMPTY_RUN * ks->shared->view_count;
-	return far < SLOT_COUNT && g->first[far] == g->first[slot + 1]
+	return far < SLOT_COUNT && first_piece(g, far) == first_piece(g, slot + 1)
 		       ? far
 		       : slot + ks->shared->view_count;
 }
@@ -289,10 +317,10 @@ prefetch_next(struct keyspace *ks, const struct database_guard *g)
 	for (uint32_t slot = ks->guard_slot, number = ks->guard_piece;
 	     slot < SLOT_COUNT && count < PIECES_AHEAD;
 	     slot = slot_after(ks, g, slot), number = 0) {
-		uint32_t pieces = g->first[slot + 1] - g->first[slot];
+		uint32_t pieces = first_piece(g, slot + 1) - first_piece(g, slot);
 		for (; number < pieces && count < PIECES_AHEAD; number++)
 			next[count++] = (struct piece){(uint16_t)slot, number, pieces};
-		ks->guard_prefetched = g->first[slot] + number;
+		ks->guard_prefetched = first_piece(g, slot) + number;
 	}
 	pieces_prefetch(ks, next, count);
 }
@@ -301,7 +329,7 @@ prefetch_next(struct keyspace *ks, const struct database_guard *g)
 static bool
 take_piece(struct keyspace *ks, struct database_guard *g)
 {
-	uint32_t piece = g->first[ks->guard_slot] + ks->guard_piece;
+	uint32_t piece = first_piece(g, ks->guard_slot) + ks->guard_piece;
 	if (piece >= ks->guard_prefetched && g->guarded[piece] != 0)
 		prefetch_next(ks, g);
 	ks->guard_piece++;
@@ -314,7 +342,7 @@ take_next_of(struct keyspace *ks, struct database_guard *g)
 	keyspace_select(ks, g->db_now);
 	for (; ks->guard_slot < SLOT_COUNT; ks->guard_slot = slot_after(ks, g, ks->guard_slot)) {
 		uint32_t slot = ks->guard_slot, held = ks->held_count;
-		uint32_t pieces = g->first[slot + 1] - g->first[slot];
+		uint32_t pieces = first_piece(g, slot + 1) - first_piece(g, slot);
 		if (ks->guard_piece < pieces && !keyspace_lock(ks, slot, LOCK_SPINS))
 			return STEP_BUSY;
 		while (ks->guard_piece < pieces)
