@@ -19,9 +19,6 @@
 #define COLLECTOR_UNITS   512u    /* one step of Lua's collector */
 #define RELEASED_PER_TICK 128u    /* nodes of deleted collections; tests/bench/steps.c times it */
 
-/* If a greater fraction of the visited keys had expired, expiry takes twice what it is owed. */
-#define EXPIRE_FAR_BEHIND 0.2
-
 /* As in Redis, clients that wait or only listen never count as idle. */
 #define NEVER_IDLE                                                                                 \
 	(SESSION_SUBSCRIBED | SESSION_MONITOR | SESSION_REPLICA | SESSION_PRIMARY |                \
@@ -76,8 +73,8 @@ take_sample(struct server *server)
 /*
  * Work that exceeds the budget is resumed soon if this round found enough. When millions of keys
  * expire one by one, a visit of a slot would find one in hundreds, so the cycle waits until more
- * have expired, as Redis's does. If about a sixth of the visited keys had expired, expiry is behind,
- * and gets as much time as the commands until it finds fewer.
+ * have expired, as Redis's does. If about a sixth of the visited keys had expired, expiry is
+ * behind, and gets as much time as the commands until it finds fewer.
  */
 static void
 expire_some(struct server *server)
@@ -165,11 +162,6 @@ static void
 catch_up(struct server *server)
 {
 	server->expiry_is_behind = server->expiry_is_behind && may_expire(server);
-	if (server->expiry_is_behind && server->stats.stale_share > EXPIRE_FAR_BEHIND) {
-		uint64_t owed = turn_job_ticks(server);
-		server->turn.share.ticks +=
-			sooner(owed, JOBS_US * server->hooks.process.ticks_per_us - owed);
-	}
 	if (server->expiry_is_behind)
 		expire_some(server);
 	while (!turn_is_spent(server) &&

@@ -114,7 +114,7 @@ judge(const struct serve *serve, const struct client *client, struct call *call,
 	if (!c.is_paced)
 		return VERDICT_RUN;
 	if (c.is_long && serve_must_yield(serve, call))
-		return VERDICT_TURN;
+		return turn_is_held(serve->of.server) ? VERDICT_DEBT : VERDICT_TURN;
 	return is_behind(serve) && waits_for_room(serve, client, call) ? VERDICT_ROOM : VERDICT_RUN;
 }
 
@@ -146,6 +146,14 @@ take_keys(struct serve *serve, const struct client *client, const struct call *c
 	return VERDICT_RUN;
 }
 
+static NOINLINE bool
+awaits_files(const struct serve *serve, const struct call *call)
+{
+	const struct lcore_hooks *hooks = &server_hooks(serve->of.server)->lcore;
+	return call->route == ROUTE_BARRIER && hooks->awaits_files != NULL &&
+	       hooks->awaits_files(hooks->owner, call);
+}
+
 /* Records what will show that the wait is over. */
 static NOINLINE void
 note_wait(struct serve *serve, struct call *call, enum verdict verdict)
@@ -166,6 +174,8 @@ admit(struct serve *serve, struct client *client, struct call *call, struct circ
 	enum verdict verdict = judge(serve, client, call, c);
 	if (verdict == VERDICT_RUN && (c.runs_here || server_is_actor(serve->of.server)))
 		verdict = take_keys(serve, client, call, c);
+	else if (verdict == VERDICT_RUN && awaits_files(serve, call))
+		verdict = VERDICT_ROOM;
 	if (__builtin_expect(verdict != VERDICT_RUN, false)) {
 		note_wait(serve, call, verdict);
 		return verdict;

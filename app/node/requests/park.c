@@ -19,12 +19,20 @@
 #define SLEEP_SHARE      4u
 #define URGENT_TRIES_MAX 10u /* then it needs a barrier; a few are lost by chance on a hot slot */
 
+/* Clients that wait for background jobs have their own list, so that they keep their order. */
+static struct client_list *
+list_of(struct serve *serve, const struct client *client)
+{
+	return client->postponed == VERDICT_DEBT ? &serve->held : &serve->parked;
+}
+
 static void
 enqueue(struct serve *serve, struct client *client)
 {
 	client->is_parked = true;
 	if (client->postponed < VERDICT_MIGRATE) {
-		TAILQ_INSERT_TAIL(&serve->parked, client, park_link);
+		TAILQ_INSERT_TAIL(list_of(serve, client), client, park_link);
+		serve->held_count += client->postponed == VERDICT_DEBT;
 		serve->parked_count++;
 		return;
 	}
@@ -39,7 +47,8 @@ serve_unpark(struct serve *serve, struct client *client)
 {
 	client->is_parked = false;
 	if (client->postponed < VERDICT_MIGRATE) {
-		TAILQ_REMOVE(&serve->parked, client, park_link);
+		TAILQ_REMOVE(list_of(serve, client), client, park_link);
+		serve->held_count -= client->postponed == VERDICT_DEBT;
 		serve->parked_count--;
 		return;
 	}
@@ -100,12 +109,13 @@ serve_retry_parked(struct serve *serve, uint64_t now_us,
 {
 	struct server *server = serve->of.server;
 	uint64_t sleep_us = SLEEP_MAX_US;
-	struct client *client;
 	server_forget_busy_slot(server);
 	serve->parked_due_us = UINT64_MAX;
-	for (uint32_t i = 0, count = serve->parked_count;
-	     i < count && (client = TAILQ_FIRST(&serve->parked)) != NULL; i++) {
-		if (i > 0 && turn_is_spent(server) && !serve->inside_script)
+	uint32_t freed = turn_is_held(server) && !serve->inside_script ? 0 : serve->held_count;
+	for (uint32_t i = 0, count = freed + serve->parked_count - serve->held_count; i < count;
+	     i++) {
+		struct client *client = TAILQ_FIRST(i < freed ? &serve->held : &serve->parked);
+		if (client == NULL || (i > 0 && turn_is_spent(server) && !serve->inside_script))
 			break;
 		turn_spend(server, 1);
 		uint64_t waited_us = elapsed(client->parked_at_us, now_us);

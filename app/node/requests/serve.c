@@ -32,6 +32,7 @@ serve_init(struct serve *serve, const struct serve_options *options)
 	for (unsigned i = 0; i < QUEUE_COUNT; i++)
 		STAILQ_INIT(&serve->queues[i]);
 	TAILQ_INIT(&serve->parked);
+	TAILQ_INIT(&serve->held);
 	TAILQ_INIT(&serve->paused);
 	serve->retry_at_us = UINT64_MAX;
 	for (unsigned i = 0; i <= CORK_OVER; i++)

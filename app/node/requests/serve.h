@@ -99,8 +99,8 @@ struct serve {
 	struct span args[SERVE_ARGS_MAX];
 	STAILQ_HEAD(, client) closing; /* clients that end when this turn's groups have run */
 	struct waiter_list queues[QUEUE_COUNT];
-	struct client_list parked, paused; /* park.c; the longest waiting first */
-	uint32_t parked_count, paused_count;
+	struct client_list parked, held, paused;         /* park.c; the longest waiting first */
+	uint32_t parked_count, held_count, paused_count; /* the first includes the second */
 	unsigned closed_by;         /* barrier.deadlines, when a command was last put off for it */
 	uint64_t closed_at_us;      /* when the first was put off for that deadline */
 	uint64_t parked_due_us;     /* when they are looked at again, at the latest */

@@ -6,7 +6,8 @@ enum verdict {
 	VERDICT_BUSY, /* it is refused, because a script has run for too long */
 	/* These waits are short, so the command is tried again in each turn. */
 	VERDICT_TURN,   /* the turn is spent, or the barrier or older commands go first */
-	VERDICT_ROOM,   /* memory must be freed, a value copied, or messages delivered */
+	VERDICT_DEBT,   /* background jobs go first (turn.h U6); it is tried again after them */
+	VERDICT_ROOM,   /* memory must be freed, a value copied, messages delivered or files read */
 	VERDICT_SLOT,   /* another lcore has locked its slot */
 	VERDICT_SCRIPT, /* it cannot run in the middle of a script */
 	/* From here on the client counts as blocked, and pause.c says when it is tried again. */

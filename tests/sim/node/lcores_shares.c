@@ -21,7 +21,7 @@
 
 static struct host *node;
 static struct caller admin, peer, subscribers[SUBSCRIBERS];
-static uint64_t miss_us, load_us;
+static uint64_t unit_us, miss_us, load_us;
 static struct {
 	uint64_t us, misses;
 } charged[LCORES];
@@ -40,7 +40,7 @@ ticks_after_work(void)
 		if (scheduler_self() != node->tasks[i + 1])
 			continue;
 		uint64_t us =
-			UNIT_US * (keyspace_counters(server->keys)->work + server->turn.units) +
+			unit_us * (keyspace_counters(server->keys)->work + server->turn.units) +
 			COMMAND_US * (server->counters.commands + server->timing.count);
 		pass(us - charged[i].us);
 		uint64_t slow_us = miss_us * (server->counters.keyspace_misses - charged[i].misses);
@@ -56,6 +56,7 @@ static void
 charge_for_work(struct host *host)
 {
 	node = host;
+	unit_us = UNIT_US;
 	memset(charged, 0, sizeof(charged));
 	for (unsigned i = 0; i < LCORES; i++) {
 		server_of(i)->hooks.process.ticks = ticks_after_work;
@@ -92,7 +93,8 @@ struct timed_job {
 struct load {
 	const char *command; /* its reply has one line */
 	uint64_t us;
-	unsigned depth; /* of each client's pipeline */
+	unsigned depth;    /* of each client's pipeline */
+	unsigned together; /* commands that run without a break */
 };
 
 static uint64_t
@@ -124,18 +126,20 @@ time_of(const struct timed_job *job, const struct load *load)
 static void
 expect_share(void (*begin)(void), bool (*is_done)(void))
 {
+	/* Their key is always locked, so it is in a slot in which nothing has to expire. */
 	static const struct load loads[] = {
-		{"LRANGE none 0 1", 100, 4},           {"LRANGE none 0 1", 1000, 1},
-		{"LRANGE none 0 1", 20000, 1},         {"GET none", 100, 1},
-		{"SORT_RO none BY weight*", 20000, 1}, /* it stops all lcores */
+		{"LRANGE void 0 1", 100, 4, 1},
+		{"LRANGE void 0 1", 1000, 1, 1},
+		{"LRANGE void 0 1", 20000, 1, 1},
+		{"GET void", 100, 1, 1},
+		{"SORT_RO void BY weight*", 20000, 1, LOADERS / LCORES}, /* it stops all lcores */
 	};
 	const struct timed_job job = {begin, is_done};
 	uint64_t own_us = time_of(&job, &(struct load){0});
 	expect(own_us > 0 && own_us < JOB_MAX_US / 4, "the job takes %lu us alone", own_us);
 	for (size_t i = 0; i < sizeof(loads) / sizeof(loads[0]); i++) {
 		uint64_t us = time_of(&job, &loads[i]);
-		printf("DBG %lu %lu %s %lu\n", own_us, us, loads[i].command, loads[i].us);
-		expect(us <= 3 * own_us + loads[i].us,
+		expect(us <= 3 * own_us + loads[i].us * loads[i].together,
 		       "a job of %lu us takes %lu us beside %s of %lu us", own_us, us,
 		       loads[i].command, loads[i].us);
 	}
@@ -292,6 +296,7 @@ expiry_follows_a_pipeline_of_writes(struct host *host)
 	unsigned open[LCORES] = {0};
 	uint64_t written[SAMPLES], sent = 0, answered = 0;
 	charge_for_work(host);
+	unit_us = COMMAND_US / 10; /* most units are glances at prefetched keys */
 	for (unsigned i = 0; i < LCORES; i++)
 		dial(&writers[i], host, i + 1);
 	uint64_t until_us = scheduler_now_us();
@@ -307,7 +312,6 @@ expiry_follows_a_pipeline_of_writes(struct host *host)
 		written[n] = answered;
 		uint64_t live =
 			answered - (n < SAMPLES_PER_SECOND ? 0 : written[n - SAMPLES_PER_SECOND]);
-		printf("DBG %lu %lu\n", key_count(), live);
 		expect(live > 0 && 10 * key_count() <= 13 * live,
 		       "there are %lu keys for %lu live ones", key_count(), live);
 	}
