@@ -35,8 +35,10 @@ def pollis(*options: str, hugepages: bool = True) -> Iterator[Server]:
     os.environ["POLLIS_LCORES"] = f"0@{CLIENT_CORE},1@{SERVER_CORE}"
     argv = ["--in-memory" if hugepages and word == "--no-huge" else word
             for word in Node(*options, memory=MEMORY_MB).command()]
-    with Hugepages(MEMORY_MB) if hugepages else contextlib.nullcontext(), \
-            Node(command=lambda _: argv) as node:
+    with contextlib.ExitStack() as stack:
+        if hugepages:
+            stack.enter_context(Hugepages(MEMORY_MB))
+        node = stack.enter_context(Node(command=lambda _: argv))
         assert node.process
         threads = pathlib.Path(f"/proc/{node.process.pid}/task").iterdir()
         yield (NODE_IP, PORT), next(thread for thread in threads
