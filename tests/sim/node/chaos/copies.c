@@ -58,21 +58,28 @@ follow_log(unsigned node, unsigned slot, bool is_new_owner)
 	}
 	seen[node].lengths[slot] = log.len;
 	clients_parse(slot, log, has);
+	bool is_from_old_file = seen[node].keys == 0 && facts[node].synced_with == NOBODY &&
+				host_is_replica(&run.hosts[node]) &&
+				!HAS(facts[node].siblings, copies_owner(slot));
 	for (unsigned i = 0; i < slots[slot].write_count; i++) {
 		struct copies *c = &copies[slot][i];
 		if (has[i] && serves && (is_new_owner || !HAS(c->holders | c->ended, node)))
 			c->owner = node;
 		if (has[i] && !HAS(c->holders | c->ended, node))
 			c->got_us[node] = scheduler_now_us();
+		if (has[i] && is_from_old_file && !HAS(c->holders | c->ended, node))
+			c->outdated |= BIT(node);
 		if (has[i]) {
 			c->holders |= BIT(node);
 			c->forgot_us[node] = 0;
 			c->ended &= ~BIT(node);
 			c->discarded &= ~BIT(node);
 		} else {
-			c->discarded |= c->holders & BIT(node);
+			c->discarded |= c->holders & ~c->outdated & BIT(node);
 			c->holders &= ~BIT(node);
 		}
+		if (serves || !has[i])
+			c->outdated &= ~BIT(node);
 	}
 }
 
@@ -87,6 +94,8 @@ follow_role(const struct host *host)
 		f->primary = primary;
 	if (f->is_linked && !host_in_sync(host))
 		f->unlinked_us = scheduler_now_us();
+	if (!f->is_linked && host_in_sync(host))
+		f->linked_us = scheduler_now_us();
 	f->is_linked = host_in_sync(host);
 	if (f->is_linked)
 		f->synced_with = f->primary;
