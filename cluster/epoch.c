@@ -138,3 +138,15 @@ epoch_set(struct cluster *c, uint64_t epoch)
 	persist_want(c);
 	return SET_EPOCH_DONE;
 }
+
+void
+epoch_outbid_failed(struct cluster *c, uint32_t node, struct effects *out)
+{
+	const struct node *me = &c->nodes[0], *n = &c->nodes[node];
+	if (n->unaware_end == 0 || !node_has(n, NODE_FAIL) || !node_is_primary(n) ||
+	    !node_votes(me) || n->config_epoch != me->config_epoch || succession_is_possible(c) ||
+	    !term_may_take_epoch(c))
+		return;
+	set_own(c, next_epoch(c));
+	emit_trace(c, out, TRACE_EPOCH_COLLISION, node, me->config_epoch);
+}

@@ -55,3 +55,6 @@ void epoch_raise_node(struct cluster *c, uint32_t node, uint64_t config_epoch);
 bool epoch_bump(struct cluster *c, struct effects *out);
 /* Carries out CLUSTER SET-CONFIG-EPOCH, or returns why not. */
 enum set_epoch_refusal epoch_set(struct cluster *c, uint64_t epoch);
+/* Ends a collision with the source of an import, if that has failed before it could do so. Nodes
+ * that heard it first would otherwise leave the slot with it. */
+void epoch_outbid_failed(struct cluster *c, uint32_t node, struct effects *out);

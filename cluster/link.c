@@ -5,6 +5,7 @@
 #include "cluster/link.h"
 
 #include "cluster/emit.h"
+#include "cluster/epoch.h"
 #include "cluster/failure.h"
 #include "cluster/handshake.h"
 #include "cluster/lcore_ports.h"
@@ -270,6 +271,7 @@ link_tick_node(struct cluster *c, uint32_t node, struct effects *out)
 		tick_ping(c, node, out);
 	lcore_ports_announce(c, node, out);
 	quick_send_token(c, node, out);
+	epoch_outbid_failed(c, node, out);
 	failure_suspect(c, node, out);
 	return true;
 }

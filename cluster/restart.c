@@ -273,10 +273,17 @@ hear_members(struct cluster *c, struct effects *out)
 }
 
 static bool
+has_just_won(const struct cluster *c)
+{
+	return !c->consent.on && c->now_ms < c->restart.early_until_ms;
+}
+
+static bool
 has_won(const struct cluster *c, const struct node *n)
 {
 	const struct node *me = &c->nodes[0];
-	return n->in_use && n->was_replica && node_is_primary(n) &&
+	bool is_rival = n->promoted_ms != 0 && has_just_won(c);
+	return n->in_use && (n->was_replica || is_rival) && node_is_primary(n) &&
 	       n->config_epoch > me->config_epoch && node_id_equal(&n->shard_id, &me->shard_id);
 }
 
@@ -464,7 +471,7 @@ restart_run(struct cluster *c, struct effects *out)
 	forget_early_win(c);
 	ask_for_lease(c, out);
 	note_damage(c);
-	if (r->state != RESTART_DECIDED || c->consent.lost_data)
+	if (r->state != RESTART_DECIDED || c->consent.lost_data || has_just_won(c))
 		follow_winner(c, out);
 	follow_members(c, out);
 	slots_follow_after_load(c, out);

@@ -361,6 +361,42 @@ START_TEST(a_restarted_primary_without_slots_follows_members_that_have_all_left)
 }
 END_TEST
 
+START_TEST(a_target_ends_a_collision_with_a_source_that_has_failed)
+{
+	for (unsigned fails = 0; fails < 2; fails++) {
+		begin();
+		node_fixture_command(h, "CLUSTER SETSLOT 10 IMPORTING $b");
+		node_fixture_command(h, "CLUSTER SETSLOT 10 NODE $m");
+		node_fixture_saved(h);
+		uint64_t epoch = h->c->nodes[source].config_epoch = h->c->nodes[0].config_epoch;
+		node_fixture_frame(h, BUS_FAIL, other);
+		h->msg.failed = node_fixture_id(fails ? 'b' : 'a');
+		node_fixture_deliver(h, other);
+		node_fixture_tick(h, CLUSTER_TICK_MS);
+		ck_assert((h->c->nodes[0].config_epoch > epoch) == fails);
+	}
+}
+END_TEST
+
+START_TEST(of_two_winners_without_slots_the_earlier_follows_the_later)
+{
+	for (int lead = -1; lead <= 1; lead += 2) {
+		uint32_t primary = begin_as_replica();
+		uint32_t sibling = node_fixture_replica(h, 's', primary);
+		node_fixture_command(h, "CLUSTER DELSLOTSRANGE 0 9");
+		node_fixture_command(h, "CLUSTER FAILOVER TAKEOVER");
+		node_fixture_saved(h);
+		struct bus_head *head = node_fixture_frame(h, BUS_PING, sibling);
+		head->replica_of = (struct node_id){0};
+		head->flags = NODE_PRIMARY;
+		head->config_epoch = h->c->nodes[0].config_epoch + (uint64_t)lead;
+		head->current_epoch++;
+		node_fixture_deliver(h, sibling);
+		ck_assert_uint_eq(h->c->nodes[0].primary, lead > 0 ? sibling : NODE_NONE);
+	}
+}
+END_TEST
+
 int
 main(void)
 {
@@ -376,6 +412,8 @@ main(void)
 			 a_restarted_source_keeps_what_it_took_before_it_heard_the_target,
 			 a_loading_member_leaves_only_if_its_files_have_no_import,
 			 a_restarted_primary_without_slots_follows_members_that_have_all_left,
+			 a_target_ends_a_collision_with_a_source_that_has_failed,
+			 of_two_winners_without_slots_the_earlier_follows_the_later,
 			 delayed_headers_of_the_source_delete_no_imported_key,
 			 a_demoted_primary_says_that_it_loads_before_its_role_is_saved,
 			 a_lagging_replica_opens_no_slot_that_was_handed_over_and_back,
