@@ -43,6 +43,17 @@ keeps_events(const struct conn_head *head)
 	return client == NULL || client->in_group || client->waiter != NULL;
 }
 
+/* A blocked client that has left must not pop what the script pushes. */
+static void
+note_leaving(struct serve *serve, const struct conn_head *head)
+{
+	if (head->is_link || !(head->events & (CONN_PEER_DONE | CONN_END)))
+		return;
+	const struct client *client = head->user;
+	if (client != NULL && client->waiter != NULL)
+		serve_leave(serve, client->waiter);
+}
+
 void
 serve_while_busy(struct serve *serve, uint64_t now_us)
 {
@@ -59,6 +70,7 @@ serve_while_busy(struct serve *serve, uint64_t now_us)
 			serve_end_inside_script(serve, now_us);
 			continue;
 		}
+		note_leaving(serve, conn_head(conn));
 		conn_remind(conn);
 		if (seen)
 			break;

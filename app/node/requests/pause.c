@@ -8,6 +8,7 @@
 
 #include "app/db/exec/node_role.h"
 #include "app/db/exec/sync_wait.h"
+#include "app/db/exec/transaction.h"
 #include "app/node/requests/fence.h"
 #include "proto/base/compiler.h"
 #include "proto/base/elapsed.h"
@@ -77,6 +78,20 @@ read_is_paused(const struct serve *serve, const struct call *call)
 	       (fails_over(repl) || hands_over(repl->node));
 }
 
+/* Operators pause a primary before they demote it, and its clients must then learn at once that it
+ * takes no writes. The refusal is certain, because only a barrier makes a replica writable. A
+ * client that follows redirections waits, since it gets none during a pause. */
+static NOINLINE bool
+replica_refuses(const struct serve *serve, const struct call *call)
+{
+	struct server *server = serve->of.server;
+	return server_now_us(server) < server_paused_until_us(server) &&
+	       node_role(group_mode(server_group(server))) == ROLE_REPLICA &&
+	       server_config(server)->replica_read_only && (call_flags(call) & COMMAND_WRITE) &&
+	       !call->session->follows_redirects &&
+	       !(serve->of.repl != NULL && fails_over(serve->of.repl));
+}
+
 ALWAYS_INLINE enum verdict
 pause_verdict(const struct serve *serve, const struct call *call)
 {
@@ -84,6 +99,8 @@ pause_verdict(const struct serve *serve, const struct call *call)
 	enum pause_level level = level_of(serve);
 	if (__builtin_expect(level == PAUSE_NONE, true) ||
 	    !(call_is_paused(call, level) || read_is_paused(serve, call)))
+		return VERDICT_RUN;
+	if (replica_refuses(serve, call))
 		return VERDICT_RUN;
 	bool is_ordered = server_pause_level(serve->of.server) != PAUSE_NONE || repl == NULL ||
 			  repl_facts_paused(repl->node->facts, repl->now_us);
