@@ -198,8 +198,10 @@ view_add(struct cluster *c, const struct node_id *id, uint16_t flags)
 	uint32_t node = 0;
 	while (node < c->high && c->nodes[node].in_use)
 		node++;
-	if (node == c->high)
+	if (node == c->high) {
+		memset(view_report(c, 0, node), 0, c->nodes_max * sizeof(*c->reports));
 		c->high++;
+	}
 	c->node_count++;
 	struct node *n = &c->nodes[node];
 	*n = (struct node){.id = *id,
@@ -403,7 +405,8 @@ cluster_format(void *mem, uint32_t nodes_max, const struct cluster_config *confi
 {
 	struct cluster *c = mem;
 	ASSERT(now_ms > 0);
-	memset(mem, 0, cluster_size(nodes_max));
+	/* view_add() clears a node and its reports, so that unused ones need no pages. */
+	memset(c, 0, sizeof(*c));
 	c->config = *config;
 	prng_seed(&c->prng, seed);
 	c->id_secret = prng_next(&c->prng);
@@ -413,6 +416,7 @@ cluster_format(void *mem, uint32_t nodes_max, const struct cluster_config *confi
 	_Static_assert(sizeof(struct node) % 8 == 0 && sizeof(struct cluster) % 8 == 0,
 		       "tables are aligned");
 	void *places = (uint8_t *)mem + table_at(nodes_max);
+	memset(places, 0, sizeof(uint64_t) * 2 * table_places(nodes_max));
 	c->by_id.places = places;
 	c->by_id.mask = table_places(nodes_max) - 1;
 	c->by_link.places = c->by_id.places + table_places(nodes_max);

@@ -70,7 +70,7 @@ def serving(*argv):
             yield Server(host, client)
 
 
-@pytest.mark.parametrize("way, size", [("kernel", 4000), long("kernel", 1000),
+@pytest.mark.parametrize("way, size", [("kernel", 4000), long("kernel", 100), long("kernel", 1000),
                                        long("kernel", 1000000), long("interface", 1000),
                                        long("valkey", 4000)])
 def test_a_cache_takes_little_more_than_a_raised_maxmemory_and_returns_it(way, size):
@@ -94,8 +94,9 @@ def test_a_cache_of_small_values_takes_little_more_than_maxmemory():
         server.falls_to(460 * MB, "full")
 
 
-def test_an_empty_cluster_node_is_small_too():
-    with serving(POLLIS, "--cluster-enabled", "yes") as server:
+@pytest.mark.parametrize("way", ("kernel", long("interface")))
+def test_an_empty_cluster_node_is_small_too(way):
+    with serving(*command(way), "--cluster-enabled", "yes") as server:
         server.falls_to(40 * MB, "empty")
 
 
