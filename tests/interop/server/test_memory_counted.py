@@ -128,3 +128,26 @@ def test_watched_keys_and_subscriptions_count_towards_maxmemory_clients():
     with Node() as node:
         for command, undo in HOARDS:
             hoard(node.redis(), (NODE_IP, PORT), command, undo)
+
+
+def hoard_prefixes(r, address):
+    r.config_set("maxmemory-clients", "200kb")
+
+    def track(batch):
+        words = [word for i in range(100) for word in ("PREFIX", f"{batch}:{i}:".ljust(200, "p"))]
+        client.call("CLIENT", "TRACKING", "ON", "BCAST", *words)
+
+    with Connection(address, 60) as client:
+        for undo in [("CLIENT", "TRACKING", "OFF"), ("RESET",)] * 10:
+            track(0)
+            client.call(*undo)
+        with pytest.raises(Down):
+            for batch in range(150):
+                track(batch)
+    wait_until(lambda: r.info("stats")["evicted_clients"] == 1, "the eviction is counted")
+
+
+@pytest.mark.shapes("three")
+def test_tracked_prefixes_count_towards_maxmemory_clients():
+    with Node() as node:
+        hoard_prefixes(node.redis(), (NODE_IP, PORT))

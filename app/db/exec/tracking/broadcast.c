@@ -77,6 +77,8 @@ tracking_add_prefix(struct server *server, struct session *session, struct span 
 		LIST_INSERT_AFTER(before, interest, of_tracker);
 	else
 		LIST_INSERT_HEAD(&t->interests, interest, of_tracker);
+	session->subscribed_bytes += sizeof(*interest) + p->len;
+	client_memory_note_part(session, session->subscribed_bytes);
 	return true;
 }
 
@@ -100,6 +102,8 @@ broadcast_leave(struct server *server, struct tracker *t)
 	struct interest *interest;
 	while ((interest = LIST_FIRST(&t->interests)) != NULL) {
 		struct prefix *p = interest->prefix;
+		if (!tracker_has_ended(t))
+			t->session->subscribed_bytes -= sizeof(*interest) + p->len;
 		LIST_REMOVE(interest, of_tracker);
 		LIST_REMOVE(interest, of_prefix);
 		a->release(a, interest, sizeof(*interest));
