@@ -400,6 +400,8 @@ static void
 estimate_memory(struct rdb_keys *keys, enum rdb_event event)
 {
 	const struct rdb_item *item = &keys->reader.item;
+	if (rdb_type_has_template(item->type))
+		keys->memory_needed += rdb_templates_name_bytes(keys->templates, event, item);
 	if (event == RDB_KEY)
 		keys->memory_needed +=
 			item->key.len +
@@ -423,14 +425,14 @@ take_template(struct rdb_keys *keys, enum rdb_event event)
 				   : RDB_KEYS_NO_MEMORY;
 }
 
-/* Even with only_reads, the end of a hash cannot be found without the names of its template. */
+/* Even with only_reads, a hash's end and size cannot be found without its template. */
 static enum rdb_keys_refusal
 take_long_string(struct rdb_keys *keys)
 {
 	uint8_t type = keys->reader.item.type;
-	bool has_names = type == RDB_OP_TEMPLATE || type == RDB_TYPE_TEMPLATE_LISTPACK ||
-			 type == RDB_TYPE_TEMPLATE_ARRAY;
-	if ((keys->only_reads && !has_names) || type == RDB_OP_MODULE_AUX) {
+	bool is_needed = type == RDB_OP_TEMPLATE ||
+			 (rdb_type_has_template(type) && type != RDB_TYPE_TEMPLATE_ARRAY_REF);
+	if ((keys->only_reads && !is_needed) || type == RDB_OP_MODULE_AUX) {
 		rdb_reader_room(&keys->reader, NULL); /* skips the string */
 		return RDB_KEYS_TAKEN;
 	}

@@ -93,6 +93,34 @@ rdb_templates_fields(const struct rdb_templates *all, uint64_t id)
 	return count_of(find_names(all, id));
 }
 
+/* Packed values begin with the ID of their template. Returns their number, or 0 if the listpack is
+ * malformed. On success, *at is the place of the first value. */
+static uint32_t
+read_packed_id(struct span pack, size_t *at, uint64_t *id)
+{
+	struct packed_entry entry;
+	uint32_t count;
+	*at = 0;
+	if (listpack_check(pack, &count) != PACKED_OK || !listpack_next(pack, at, &entry) ||
+	    !entry.is_integer)
+		return 0;
+	*id = (uint64_t)entry.integer;
+	return count - 1;
+}
+
+size_t
+rdb_templates_name_bytes(const struct rdb_templates *all, enum rdb_event event,
+			 const struct rdb_item *item)
+{
+	uint64_t id = item->numbers[0];
+	size_t at;
+	bool is_packed = event == RDB_STRING && item->type == RDB_TYPE_TEMPLATE_LISTPACK_REF;
+	if (is_packed ? read_packed_id(item->bytes, &at, &id) == 0 : event != RDB_TEMPLATE_ID)
+		return 0;
+	struct span names = find_names(all, id);
+	return names.len > 0 ? names.len - LENGTH_SIZE * (1 + (size_t)count_of(names)) : 0;
+}
+
 void
 rdb_templates_free(struct rdb_templates *all, struct allocator *a)
 {
@@ -133,11 +161,10 @@ add_packed_values(struct rdb_template_hash *h, struct builder *b, const struct r
 {
 	struct packed_entry entry;
 	char digits[NUMBER_SIZE_MAX];
-	uint32_t count;
-	size_t at = 0;
-	if (listpack_check(item->bytes, &count) != PACKED_OK || count < 2 ||
-	    !listpack_next(item->bytes, &at, &entry) || !entry.is_integer ||
-	    begin_values(h, b, item->type, (uint64_t)entry.integer) != count - 1)
+	uint64_t id = 0;
+	size_t at;
+	uint32_t count = read_packed_id(item->bytes, &at, &id);
+	if (count == 0 || begin_values(h, b, item->type, id) != count)
 		return PUT_OLD;
 	enum put_result result = PUT_NEW;
 	while (result == PUT_NEW && listpack_next(item->bytes, &at, &entry))

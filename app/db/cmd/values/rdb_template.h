@@ -23,6 +23,9 @@ enum put_result rdb_templates_part(struct rdb_templates *all, struct allocator *
 				   const struct rdb_item *item);
 /* Returns the number of a template's fields, or 0 if there is no such template. */
 uint32_t rdb_templates_fields(const struct rdb_templates *all, uint64_t id);
+/* If this event tells the template of a hash, returns the total length of its names; else 0. */
+size_t rdb_templates_name_bytes(const struct rdb_templates *all, enum rdb_event event,
+				const struct rdb_item *item);
 void rdb_templates_free(struct rdb_templates *all, struct allocator *a);
 
 /* One hash that is being read. It begins all zero, and the caller frees own_names. */

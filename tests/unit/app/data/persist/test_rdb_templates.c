@@ -44,6 +44,34 @@ START_TEST(every_form_becomes_a_hash_however_the_file_is_cut)
 }
 END_TEST
 
+/* A replica keeps its old keys if this estimate is more than its memory. */
+START_TEST(the_estimate_of_memory_has_the_names_of_each_hash)
+{
+	enum { NAME_LEN = 0x2000, HASHES = 4 };
+	static const struct span head = SPAN("REDIS0015\xf2\x09\x02\x01z\x60\0");
+	/* clang-format off */
+	static const struct span tail = SPAN(
+		"\x1e\x01k" PACKED_VALUES("\x09")
+		"\x1e\x01l" PACKED_VALUES("\x09")
+		"\x20\x01m\x09" VALUES
+		"\x20\x01n\x09" VALUES
+		"\xff\0\0\0\0\0\0\0\0");
+	/* clang-format on */
+	static uint8_t bytes[2 * NAME_LEN];
+	static struct rdb_keys reads = {.only_reads = true};
+	struct span file = {bytes, head.len + NAME_LEN + tail.len};
+	memcpy(bytes, head.at, head.len);
+	memcpy(bytes + head.len + NAME_LEN, tail.at, tail.len);
+	struct server_fixture *d = server_fixture_open(1);
+	size_t before = keyspace_used(d->group.members[0]->keys);
+	ck_assert_int_eq(load(d, file, &reads, 7), RDB_KEYS_TAKEN);
+	ck_assert_int_eq(load(d, file, &keys, 7), RDB_KEYS_TAKEN);
+	ck_assert_uint_ge(reads.memory_needed, (size_t)HASHES * NAME_LEN);
+	ck_assert_uint_le(reads.memory_needed, keyspace_used(d->group.members[0]->keys) - before);
+	server_fixture_close(d);
+}
+END_TEST
+
 START_TEST(the_reader_needs_the_size_of_a_template_from_its_caller)
 {
 	static const enum rdb_event events[] = {
@@ -131,6 +159,9 @@ START_TEST(a_changed_byte_or_a_failed_allocation_leaks_nothing)
 	for (size_t i = 0; i < every_form.len * sizeof(bytes); i++) {
 		memcpy(copy, every_form.at, every_form.len);
 		copy[i / sizeof(bytes)] = bytes[i % sizeof(bytes)];
+		keys.only_reads = true;
+		load(d, (struct span){copy, every_form.len}, &keys, 50);
+		keys.only_reads = false;
 		refused +=
 			load(d, (struct span){copy, every_form.len}, &keys, 50) != RDB_KEYS_TAKEN;
 	}
@@ -152,6 +183,7 @@ int
 main(void)
 {
 	return RUN_CASES("rdb_templates", every_form_becomes_a_hash_however_the_file_is_cut,
+			 the_estimate_of_memory_has_the_names_of_each_hash,
 			 the_reader_needs_the_size_of_a_template_from_its_caller,
 			 malformed_files_are_refused, a_payload_must_have_a_name_for_each_value,
 			 a_changed_byte_or_a_failed_allocation_leaks_nothing);
