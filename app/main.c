@@ -413,13 +413,13 @@ write_pid(const struct config *config, struct service *service)
 
 /* If the wait ends first, EAL tells whether that node is in the way. */
 static void
-await_stopping_nodes(void)
+await_stopping_nodes(const struct footprint *own)
 {
-	if (stopping_await_others(STOPPING_QUIET_MS))
+	if (stopping_await_others(own, STOPPING_QUIET_MS))
 		return;
 	fprintf(stderr, "pollis: waiting up to %u s for a node that is stopping\n",
 		STOPPING_WAIT_MS / 1000);
-	stopping_await_others(STOPPING_WAIT_MS - STOPPING_QUIET_MS);
+	stopping_await_others(own, STOPPING_WAIT_MS - STOPPING_QUIET_MS);
 }
 
 static int
@@ -431,7 +431,11 @@ run(struct config *config, const struct config_files *files, struct launch *laun
 	char error[ERROR_MAX];
 	if (config_is_portless(config) && eal_names_device(launch))
 		return fail(EAL_DEVICE_NEEDS_IP);
-	await_stopping_nodes();
+	bool shared = config_uses_kernel(config);
+	if (shared && eal_defaults_let_grow(launch))
+		mapping_choose();
+	const struct footprint footprint = footprint_of(config);
+	await_stopping_nodes(&footprint);
 	/* Before EAL starts its threads: it reads the environment, and a fork would not copy
 	 * threads. */
 	enum supervision supervision = service_supervise(&service, config->supervised);
@@ -439,10 +443,9 @@ run(struct config *config, const struct config_files *files, struct launch *laun
 		return fail("daemonize: cannot fork");
 	if (control_signals_install() < 0)
 		return fail("cannot block signals");
-	keeper_relieve_others();
-	bool shared = config_uses_kernel(config);
-	if (shared && eal_defaults_let_grow(launch))
-		mapping_choose();
+	service.records = footprint_open_records();
+	keeper_relieve_others(&footprint, service.records);
+	footprint_record(&footprint, service.records, getpid());
 	if (shared && !eal_defaults_add(launch, config))
 		return fail("out of memory");
 	if ((shared ? eal_start_without_port : eal_start)(launch->eal_count, launch->eal, &lcores,

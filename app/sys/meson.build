@@ -11,7 +11,7 @@ sys_lib = static_library('sys',
     'process/config_users.c', 'process/eal.c', 'process/eal_defaults.c', 'process/eal_output.c',
     'process/host_check.c', 'process/libraries.c', 'process/inspect.c', 'process/interface.c', 'process/keeper.c',
     'process/launch.c', 'process/machine.c', 'process/netlink.c', 'process/relaunch.c',
-    'process/routing.c', 'process/secret.c', 'process/service.c', 'process/stopping.c'),
+    'process/footprint.c', 'process/routing.c', 'process/secret.c', 'process/service.c', 'process/stopping.c'),
   include_directories: root,
   dependencies: [dpdk, jemalloc, proto_dep, dependency('libbsd')],
   c_args: dpdk_args + whole)

@@ -73,7 +73,7 @@ stop(struct local_node *node)
 		return;
 	node->stopping = true;
 	if (node->service != NULL)
-		stopping_announce();
+		stopping_announce(footprint_of(node->config));
 	/* Redis sends this when a shutdown begins. Here a shutdown can still be aborted at that
 	 * point, and systemd kills a service that has said STOPPING=1 and goes on running. */
 	service_notify(node->service, "STOPPING=1\n");

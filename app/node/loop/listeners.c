@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include <rte_errno.h>
 
@@ -13,6 +14,8 @@
 #include "app/db/exec/info_fields.h"
 #include "app/node/loop/node.h"
 #include "app/sys/process/bind.h"
+#include "app/sys/process/footprint.h"
+#include "app/sys/process/service.h"
 #include "proto/base/assert.h"
 
 #define ERROR_BIND "Failed to bind to specified addresses."
@@ -269,6 +272,16 @@ listeners_check(const struct config *config, char *error, size_t size)
 	return loaded;
 }
 
+static void
+record_new_ports(const struct local_node *node, const struct config *from, const struct config *to)
+{
+	if (node->service == NULL || !node->port->uses_kernel ||
+	    (from->port == to->port && from->tls_port == to->tls_port))
+		return;
+	const struct footprint footprint = footprint_of(to);
+	footprint_record(&footprint, node->service->records, getpid());
+}
+
 const char *
 listeners_reconfigure(void *data_lcore, const struct call *call, const struct config *changed)
 {
@@ -294,6 +307,7 @@ listeners_reconfigure(void *data_lcore, const struct call *call, const struct co
 		bind_client_ports(node, changed, &bind);
 	close_client_ports(node, config);
 	open_client_ports(node, changed);
+	record_new_ports(node, config, changed);
 	return NULL;
 }
 

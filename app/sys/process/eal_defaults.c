@@ -139,8 +139,9 @@ eal_defaults_add(struct launch *launch, const struct config *config)
 		added[count++] = "--no-huge";
 	if (eal_defaults_let_grow(launch))
 		added[count++] = memory;
-	/* Without EAL's lock file, nodes in several network namespaces can share a prefix. */
-	if (!chosen && !HAS(launch, "--no-shconf"))
+	/* Without EAL's lock file, several nodes can share a prefix. */
+	bool shares_prefix = !chosen || (is_portless && HAS(launch, "--no-huge"));
+	if (shares_prefix && !HAS(launch, "--no-shconf"))
 		added[count++] = "--no-shconf";
 	if (!HAS(launch, "--file-prefix"))
 		added[count++] = prefix;

@@ -420,9 +420,9 @@ shares_pid_namespace(pid_t pid)
 }
 
 /* The parent of a keeper changes when its node has ended. The number in its name means nothing in
- * another PID namespace. */
+ * another PID namespace. A keeper without a record is exiting, or belongs to an earlier release. */
 static bool
-is_left_behind(pid_t pid)
+is_in_the_way(pid_t pid, const struct footprint *own, int records)
 {
 	static const char name[] = "(" NAME_PREFIX;
 	char text[128], *at;
@@ -430,18 +430,20 @@ is_left_behind(pid_t pid)
 	at = strchr(text, '(');
 	if (at == NULL || strncmp(at, name, strlen(name)) != 0)
 		return false;
-	long node = strtol(at + strlen(name), &at, 10);
+	pid_t node = (pid_t)strtol(at + strlen(name), &at, 10);
 	return strlen(at) >= strlen(") S 1") && strtol(at + strlen(") S"), NULL, 10) != node &&
-	       may_share_network(pid) && shares_pid_namespace(pid);
+	       may_share_network(pid) && shares_pid_namespace(pid) &&
+	       (footprint_overlaps(own, records, node) || !footprint_is_recorded(records, node));
 }
 
 static void
-relieve(pid_t pid)
+relieve(pid_t pid, const struct footprint *own, int records)
 {
-	int fd = is_left_behind(pid) ? open_pidfd(pid) : -1;
+	int fd = is_in_the_way(pid, own, records) ? open_pidfd(pid) : -1;
 	if (fd < 0)
 		return;
-	if (send_signal(fd, LEAVE_SIGNAL) && !has_ended(fd, LEAVE_MS) && is_left_behind(pid)) {
+	if (send_signal(fd, LEAVE_SIGNAL) && !has_ended(fd, LEAVE_MS) &&
+	    is_in_the_way(pid, own, records)) {
 		send_signal(fd, SIGKILL);
 		has_ended(fd, LEAVE_MS);
 	}
@@ -449,7 +451,7 @@ relieve(pid_t pid)
 }
 
 void
-keeper_relieve_others(void)
+keeper_relieve_others(const struct footprint *own, int records)
 {
 	DIR *processes = proc_has_our_numbers() ? opendir("/proc") : NULL;
 	if (processes == NULL)
@@ -458,7 +460,7 @@ keeper_relieve_others(void)
 	for (const struct dirent *entry; (entry = readdir(processes)) != NULL;) {
 		pid_t pid = (pid_t)strtol(entry->d_name, NULL, 10);
 		if (pid > 0)
-			relieve(pid);
+			relieve(pid, own, records);
 	}
 	closedir(processes);
 }

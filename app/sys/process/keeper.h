@@ -17,6 +17,8 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#include "app/sys/process/footprint.h"
+
 struct keeper {
 	/* The caller sets these. run() is called in the keeper when the node has ended. It must
 	 * neither log nor take a lock, and may free this struct. */
@@ -53,6 +55,6 @@ bool keeper_try(void (*step)(void *owner), void *owner);
 /* For run(): sleeps, and returns false as soon as a new node wants the port. */
 bool keeper_rest(uint32_t us);
 
-/* Tells the keepers of ended nodes in our network and PID namespaces to leave, and waits until
- * they have. Call it before EAL starts. */
-void keeper_relieve_others(void);
+/* Tells the keepers of ended nodes in our network and PID namespaces to leave if their
+ * footprints overlap ours, and waits until they have. Call it before EAL starts. */
+void keeper_relieve_others(const struct footprint *own, int records);

@@ -41,7 +41,7 @@ service_supervise(struct service *service, enum supervised mode)
 	struct timeval wait = {.tv_usec = NOTIFY_WAIT_US};
 	const char *name = secure_getenv("NOTIFY_SOCKET");
 	bool asked = mode == SUPERVISED_SYSTEMD;
-	*service = (struct service){.fd = -1};
+	*service = (struct service){.fd = -1, .records = -1};
 	if (!asked && (mode != SUPERVISED_AUTO || name == NULL))
 		return SUPERVISION_NONE;
 	if (name == NULL)

@@ -30,6 +30,7 @@ struct service {
 	char pid_file[SERVICE_PATH_MAX]; /* empty: none was written */
 	bool background;                 /* daemonize yes */
 	int starter;                     /* pipe to the process that waits until we have started */
+	int records; /* of footprints (footprint.h); open until the keeper has ended */
 };
 
 /* Initializes service, so it comes before the other functions. */

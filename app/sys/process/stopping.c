@@ -1,4 +1,4 @@
-/* app/sys/process/stopping.c - a read lock on the file of the network namespace. It needs no folder
+/* app/sys/process/stopping.c - a footprint in the file of the network namespace. It needs no folder
  * and no rights, and nobody can keep us from it, because the file cannot be opened for writing.
  *
  * Rejected: another process name, which would hide the node from pidof.
@@ -8,7 +8,8 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#define POLL_MS 5
+#define POLL_MS  5
+#define ANY_NODE 0 /* all that stop share one record */
 
 static int
 open_namespace(void)
@@ -17,27 +18,20 @@ open_namespace(void)
 }
 
 void
-stopping_announce(void)
+stopping_announce(struct footprint own)
 {
-	fcntl(open_namespace(), F_OFD_SETLK, &(struct flock){.l_type = F_RDLCK});
-}
-
-static bool
-is_locked(int fd)
-{
-	struct flock lock = {.l_type = F_WRLCK};
-	return fcntl(fd, F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
+	footprint_record(&own, open_namespace(), ANY_NODE);
 }
 
 bool
-stopping_await_others(unsigned wait_ms)
+stopping_await_others(const struct footprint *own, unsigned wait_ms)
 {
 	int fd = open_namespace();
 	if (fd < 0)
 		return true;
-	for (unsigned ms = 0; ms < wait_ms && is_locked(fd); ms += POLL_MS)
+	for (unsigned ms = 0; ms < wait_ms && footprint_overlaps(own, fd, ANY_NODE); ms += POLL_MS)
 		usleep(POLL_MS * 1000);
-	bool ended = !is_locked(fd);
+	bool ended = !footprint_overlaps(own, fd, ANY_NODE);
 	close(fd);
 	return ended;
 }

@@ -7,8 +7,11 @@
 #pragma once
 #include <stdbool.h>
 
+#include "app/sys/process/footprint.h"
+
 /* Call it before any client is disconnected. It lasts until the process has ended, and its keeper
  * has called keeper_close_files(). */
-void stopping_announce(void);
-/* Waits until no node in our network namespace is stopping. Returns false after wait_ms. */
-bool stopping_await_others(unsigned wait_ms);
+void stopping_announce(struct footprint own);
+/* Waits until no node in our network namespace whose footprint overlaps ours is stopping.
+ * Returns false after wait_ms. */
+bool stopping_await_others(const struct footprint *own, unsigned wait_ms);

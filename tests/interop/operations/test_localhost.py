@@ -1,5 +1,6 @@
 """Without ip and interface, the node starts like redis-server: for any user, and beside others."""
 import contextlib
+import fcntl
 import os
 import pathlib
 import re
@@ -116,6 +117,35 @@ def test_check_asks_for_ip_only_if_eal_has_a_device():
         check = (host.program, "--check", "--dir", host.folder, "--eal-args")
         assert host.run([*check, "-l 0,1"]).returncode == 0
         assert "ip is missing" in host.run([*check, "-l 0,1 --no-huge --vdev net_null0"]).stdout
+
+
+def test_a_start_dismisses_only_the_keeper_that_is_in_its_way():
+    with Localhost() as host:
+        old = host.node(PORT, "--keeper-timeout", 60000)
+        ask(HOME, "CONFIG", "SET", "port", PORTS[0])
+        old.kill()
+        old.wait(20)
+        host.node(PORTS[1])
+        assert keeper.keepers_of(old.pid)
+        host.node(PORTS[0])
+        assert not keeper.keepers_of(old.pid)
+
+
+def test_a_start_waits_only_for_a_stopping_node_that_is_in_its_way():
+    with Localhost() as host:
+        with open("/proc/thread-self/ns/net", "rb") as namespace:
+            fcntl.lockf(namespace, fcntl.LOCK_SH, 1, PORT)  # as a node on that port does
+            same = host.start("same", [host.program], cwd=host.folder)
+            assert "is stopping" not in host.log(host.node(PORTS[0]))
+            wait_until(lambda: "is stopping" in host.log(same), "it waits")
+        wait_until(lambda: ask(HOME, "PING"), "it starts", tolerate=(Down, Refusal))
+
+
+def test_nodes_of_a_fixed_size_run_side_by_side():
+    with Localhost() as host:
+        for port in PORTS[:2]:
+            host.node(port, eal=("--no-huge", "-m", "512", "--"))
+            assert ask((host.ip, port), "PING") == b"PONG"
 
 
 def replace(host, shard, kill):
