@@ -27,6 +27,7 @@ end(struct keyspace *ks, struct blob *unused)
 	struct allocator *a = ks->allocator;
 	if (copy->moves)
 		a->used += a->usable(a, blob_size(copy->to));
+	allocator_count_kept(a, -copy->kept);
 	blob_release(a, unused);
 	blob_release(a, copy->from);
 	*copy = (struct string_copy){0};
@@ -97,6 +98,9 @@ copy_for_writer(struct keyspace *ks, const struct key *key, const struct entry *
 	copy.to = copy.moves ? larger_place(a, size) : a->alloc(a, size);
 	if (copy.to == NULL)
 		return false;
+	if (!copy.moves && references_live(&blob->references) == 1)
+		copy.kept = a->usable(a, size);
+	allocator_count_kept(a, copy.kept);
 	string_copy_begin(ks, e, copy);
 	copy.to->room = room;
 	return true;

@@ -80,6 +80,7 @@ struct dropped_table {
 struct string_copy {
 	struct blob *from, *to; /* NULL: no copy is under way */
 	size_t done;            /* bytes */
+	size_t kept;            /* to's memory, if only a snapshot has made the copy necessary */
 	bool moves;             /* to does not count as used yet */
 	uint64_t hash;          /* these three find the key */
 	uint32_t db;

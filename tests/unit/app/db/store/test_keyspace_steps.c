@@ -147,6 +147,23 @@ START_TEST(a_string_that_outgrows_its_memory_is_copied_in_steps)
 }
 END_TEST
 
+START_TEST(a_string_counts_once_while_it_is_copied_for_a_snapshot)
+{
+	setup();
+	memset(keyspace_resize(ks, key(0), LONG_LEN, 0), 'a', LONG_LEN);
+	size_t counted = memory.table.used;
+	struct entry *saved = keyspace_ref(ks, keyspace_find(ks, key(0), 0));
+	ck_assert(!keyspace_unshare(ks, key(0), 0));
+	while (defrag_is_running(ks)) {
+		defrag_step(ks, false, 64);
+		ck_assert_uint_eq(memory.table.used - allocator_kept(&memory.table), counted);
+	}
+	keyspace_unref(ks, saved);
+	ck_assert(memory.table.used == counted && allocator_kept(&memory.table) == 0);
+	teardown();
+}
+END_TEST
+
 START_TEST(a_shared_string_is_copied_in_steps_unless_it_changes)
 {
 	for (unsigned changes = 0; changes < 2; changes++) {
@@ -179,5 +196,6 @@ main(void)
 			 a_snapshot_gets_each_key_once_while_its_table_shrinks_and_grows,
 			 the_sums_of_a_dropped_slot_follow_a_swap_or_a_flush,
 			 a_string_that_outgrows_its_memory_is_copied_in_steps,
+			 a_string_counts_once_while_it_is_copied_for_a_snapshot,
 			 a_shared_string_is_copied_in_steps_unless_it_changes);
 }
