@@ -324,7 +324,20 @@ sibling(const struct data_lcore *d, unsigned member)
 	return server_hooks(server_group(d->server)->members[member])->lcore.owner;
 }
 
-/* Commands in the barrier, such as KEYS, take their time from the jobs of all lcores. */
+/* Returns the first lcore after the actor whose clients wait for a barrier, or NULL. */
+static const struct data_lcore *
+next_to_act(const struct data_lcore *d)
+{
+	for (unsigned i = 1; i < d->lcores; i++) {
+		const struct data_lcore *other = sibling(d, (d->index - 1 + i) % d->lcores);
+		if (serve_wants_barrier(&other->serve))
+			return other;
+	}
+	return NULL;
+}
+
+/* Commands in the barrier, such as KEYS, take their time from the jobs of all lcores. Lcores lose
+ * their places while they wait for those, so the next one gets a head start. */
 static void
 act_for_clients(struct data_lcore *d)
 {
@@ -332,14 +345,19 @@ act_for_clients(struct data_lcore *d)
 	serve_act(&d->serve);
 	uint64_t ended = clock_ticks();
 	uint64_t owed = sooner(ended - began, OWED_MAX_US * clock_ticks_per_us());
-	for (unsigned i = 0; i < d->lcores; i++)
-		sibling(d, i)->barrier_owed_until = greater(d->barrier_owed_until, ended + owed);
+	const struct data_lcore *next = next_to_act(d);
+	for (unsigned i = 0; i < d->lcores; i++) {
+		struct data_lcore *each = sibling(d, i);
+		each->barrier_owed_until = greater(d->barrier_owed_until, ended + owed);
+		each->yields_barrier = next != NULL && each != next;
+	}
 }
 
 static bool
 barrier_is_owed_to_jobs(const struct data_lcore *d)
 {
-	if (clock_ticks() >= d->barrier_owed_until)
+	uint64_t head_start = d->yields_barrier ? OWED_MAX_US * clock_ticks_per_us() : 0;
+	if (clock_ticks() >= d->barrier_owed_until + head_start)
 		return false;
 	for (unsigned i = 0; i < d->lcores; i++)
 		if (atomic_load_explicit(&sibling(d, i)->has_jobs, memory_order_relaxed))

@@ -861,6 +861,7 @@ static const struct story stories[] = {
 	ALONE(a_key_that_expires_is_no_change_to_save),
 	ALONE(stream_gets_its_share),
 	ALONE(snapshot_gets_its_share),
+	ALONE(lcores_take_turns_at_the_barrier_beside_a_job),
 	ALONE(expiry_gets_its_share),
 	ALONE(freeing_gets_its_share),
 	ALONE(messages_get_their_share),

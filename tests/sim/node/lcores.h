@@ -85,6 +85,7 @@ void a_key_that_expires_is_no_change_to_save(struct host *host);
 
 void stream_gets_its_share(struct host *host);
 void snapshot_gets_its_share(struct host *host);
+void lcores_take_turns_at_the_barrier_beside_a_job(struct host *host);
 void expiry_gets_its_share(struct host *host);
 void freeing_gets_its_share(struct host *host);
 void messages_get_their_share(struct host *host);

@@ -217,6 +217,44 @@ snapshot_gets_its_share(struct host *host)
 	expect_share(ask_for_snapshot, snapshot_is_written);
 }
 
+/* The lcore with the shortest turns is the first to see that the jobs have had their time. */
+void
+lcores_take_turns_at_the_barrier_beside_a_job(struct host *host)
+{
+	enum { COMMANDS = 20, READS = 10 * COMMANDS, AHEAD_MAX = COMMANDS / 4 };
+	struct caller quick, slow, reader;
+	unsigned of_quick = 0, of_slow = 0, ahead = 0, most_ahead = 0;
+	charge_for_work(host);
+	order("CONFIG SET repl-diskless-sync-delay 0");
+	order("DEBUG POPULATE 100000");
+	dial(&peer, node, 1);
+	dial(&quick, node, 1);
+	dial(&slow, node, HOME);
+	dial(&reader, node, HOME);
+	ask_for_snapshot();
+	miss_us = 2000;
+	for (unsigned i = 0; i < READS; i++)
+		caller_say(&reader, "LRANGE other 0 1");
+	for (unsigned i = 0; i < COMMANDS; i++) {
+		caller_say(&quick, "SORT_RO void BY weight*");
+		caller_say(&slow, "SORT_RO void BY weight*");
+	}
+	for (unsigned i = 0; i < JOB_MAX_US / POLL_US && of_quick < COMMANDS; i++) {
+		discard(&peer);
+		pass(POLL_US);
+		unsigned quick_replies = discard(&quick), slow_replies = discard(&slow);
+		bool waits = serve_wants_barrier(&node->node.data[HOME - 1]->serve);
+		ahead = waits && slow_replies == 0 ? ahead + quick_replies : 0;
+		most_ahead = ahead > most_ahead ? ahead : most_ahead;
+		of_quick += quick_replies;
+		of_slow += slow_replies;
+	}
+	miss_us = 0;
+	expect(of_quick == COMMANDS && of_slow > 0,
+	       "one lcore has acted %u times, and the other %u times", of_quick, of_slow);
+	expect(most_ahead <= AHEAD_MAX, "an lcore waits for %u barriers of another", most_ahead);
+}
+
 static void
 let_keys_expire(void)
 {
