@@ -35,6 +35,10 @@ note_waste(struct defrag *d, const struct keyspace *ks)
 static bool
 is_due(struct defrag *d, const struct keyspace *ks, bool memory_is_short)
 {
+	if (d->met_snapshot && ks->guard == NULL) {
+		d->met_snapshot = false;
+		d->least_waste = 0;
+	}
 	size_t grown = note_waste(d, ks), mapped = allocator_mapped(ks->allocator);
 	return memory_is_short ? grown > SHORT_DUE_MIN && grown > mapped / SHORT_DUE_SHARE
 			       : grown > DUE_MIN && grown > mapped / DUE_SHARE;
@@ -188,7 +192,7 @@ end_pass(struct defrag *d, struct keyspace *ks, bool memory_is_short)
 		begin_pass(d, ks, memory_is_short && close_area(ks));
 		return;
 	}
-	*d = (struct defrag){.least_waste = d->least_waste};
+	*d = (struct defrag){.least_waste = d->least_waste, .met_snapshot = d->met_snapshot};
 	atomic_store_explicit(&ks->shared->defrag_runs, false, memory_order_relaxed);
 }
 
@@ -209,6 +213,7 @@ go_on(struct defrag *d, struct keyspace *ks, bool memory_is_short, unsigned step
 {
 	uint32_t held = ks->held_count;
 	d->step = (struct defrag_counters){0};
+	d->met_snapshot |= ks->guard != NULL;
 	ks->counters.work += steps;
 	note_waste(d, ks);
 	if (database_of(ks, d->db) == NULL) { /* it was flushed during the pass */

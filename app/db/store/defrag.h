@@ -24,6 +24,7 @@ struct defrag_counters {
 struct defrag { /* a keyspace has one; all zero: no pass so far */
 	bool running;
 	bool has_area;               /* the pass has closed one */
+	bool met_snapshot;           /* so another pass may be due after it */
 	struct defrag_counters step; /* of the last step */
 	size_t waste, used;          /* at the start of the running pass */
 	size_t least_waste;          /* since the last pass began */

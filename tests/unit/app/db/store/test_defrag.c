@@ -167,6 +167,19 @@ START_TEST(what_a_snapshot_refers_to_stays)
 }
 END_TEST
 
+START_TEST(a_pass_during_a_snapshot_is_repeated_after_it)
+{
+	struct keyspace *ks = filled();
+	ck_assert(keyspace_guard(ks));
+	run_pass(ks, 100 * MB, false);
+	ck_assert_uint_eq(run_pass(ks, 100 * MB, false), 0);
+	keyspace_unguard(ks);
+	ck_assert_uint_gt(run_pass(ks, 100 * MB, false), 0);
+	ck_assert_uint_eq(run_pass(ks, 100 * MB, false), 0);
+	keyspace_destroy(ks);
+}
+END_TEST
+
 START_TEST(only_new_waste_begins_a_pass)
 {
 	struct keyspace *ks = filled();
@@ -293,13 +306,14 @@ END_TEST
 int
 main(void)
 {
-	return RUN_CASES("defrag", a_pass_moves_everything_and_changes_nothing,
-			 a_pass_moves_the_buckets_of_a_large_slot,
-			 a_pass_skips_a_database_that_is_flushed_meanwhile,
-			 what_a_snapshot_refers_to_stays, only_new_waste_begins_a_pass,
-			 waste_that_goes_and_returns_during_a_pass_repeats_it,
-			 a_little_waste_that_returns_is_left_until_memory_is_short,
-			 only_a_pass_in_short_memory_closes_an_area_in_advance,
-			 a_pass_that_is_asked_for_closes_an_area_and_runs_once,
-			 a_pass_does_not_wait_for_ever_for_a_slot);
+	return RUN_CASES(
+		"defrag", a_pass_moves_everything_and_changes_nothing,
+		a_pass_moves_the_buckets_of_a_large_slot,
+		a_pass_skips_a_database_that_is_flushed_meanwhile, what_a_snapshot_refers_to_stays,
+		a_pass_during_a_snapshot_is_repeated_after_it, only_new_waste_begins_a_pass,
+		waste_that_goes_and_returns_during_a_pass_repeats_it,
+		a_little_waste_that_returns_is_left_until_memory_is_short,
+		only_a_pass_in_short_memory_closes_an_area_in_advance,
+		a_pass_that_is_asked_for_closes_an_area_and_runs_once,
+		a_pass_does_not_wait_for_ever_for_a_slot);
 }
