@@ -12,8 +12,8 @@
  * T5  A source takes slots back only if the voters that do not answer it are no quorum, and with an
  *     epoch that exceeds that of a claim which it has not heard.
  * T6  A restart can lose the records of a revocable grant, and leave only the target's claim. The
- *     target has not served it, and says so while it starts. A source that has served the slots
- *     since its own restart outbids it.
+ *     target says so while it starts. A source that has served the slots since its own restart
+ *     outbids it. The target has not served them, unless the source had been marked as failed.
  */
 #pragma once
 #include <stdbool.h>

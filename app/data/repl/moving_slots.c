@@ -46,6 +46,7 @@ moving_add(struct moving_slots *m, struct span name, bool imports)
 		return NULL;
 	*task = (struct moving_task){.in_use = true, .imports = imports};
 	copy_padded(task->name, sizeof(task->name), name);
+	task->is_recent = m->group != NULL && (group_mode(m->group) & SLOT_MODE_LOADING) == 0;
 	copy_padded(&task->source, sizeof(task->source), SPAN(""));
 	task->target = task->source;
 	return task;

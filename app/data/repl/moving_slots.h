@@ -42,6 +42,7 @@ struct moving_task {
 	bool imports; /* false: our shard is the source */
 	bool decided; /* the target has taken the slots, or the source has offered them */
 	bool commits;
+	bool is_recent;             /* a primary's stream has brought it, and not a file */
 	struct node_id other_shard; /* with commits; all zero: not known */
 	void *runner;               /* M3; NULL: nobody runs it here */
 };

@@ -69,6 +69,7 @@ take_over(struct migration_lcore *l, struct moving_task *task)
 	if (model.ranges.count > 0 && import_is_bound(im) && (task->commits || repl->lossless.on)) {
 		take_begin(l, im);
 		progress_resume(&im->progress, l->repl->now_us);
+		im->progress.is_final = repl->lossless.on && task->decided && task->is_recent;
 		im->job->state = im->progress.step->state;
 	} else if (task->imports) {
 		im->job->state = "occurring-on-primary";

@@ -3,7 +3,8 @@
  * Each turn starts from the task and the slot table, so a successor goes on in the same way:
  *
  * I5  While a slot is not ours, we claim it if we have a grant, and otherwise ask the source's
- *     shard. A task alone is no grant, because it may come from an old file.
+ *     shard. A task alone is no grant, because it may come from an old file. With
+ *     sync-replication, TAKEN from the stream is one: the source may have lost its record since.
  * I6  Clients wait until the source can no longer take the slots back. Then TAKEN is appended.
  * I7  The task stays until the saved views of both shards name us. Until then a node with an older
  *     view may win the slots on the bus, and we claim them again.

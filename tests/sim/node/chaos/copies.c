@@ -288,6 +288,7 @@ unsigned
 copies_members(unsigned node)
 {
 	unsigned shard = copies_shard(node);
+	unsigned count = count_of(shard | facts[node].siblings); /* some may follow a winner */
 	unsigned founders = (BIT(plan.members) - 1) << (node - node % plan.members);
-	return count_of(shard) > 3 ? shard & founders : shard;
+	return count > 3 ? shard & founders : shard;
 }

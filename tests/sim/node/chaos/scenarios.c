@@ -431,6 +431,17 @@ source_returns_empty(void)
 		faults_begin(KILL, node, 20 * SECOND);
 }
 
+static void
+restart_sources_by_census(void)
+{
+	FOR_EACH (node, moves[0].sources)
+		faults_begin(KILL, node, 200 * MS);
+	run_sleep(SECOND);
+	plan.has_census = true;
+	FOR_EACH (node, moves[0].sources)
+		tell(node, "CONFIG SET sync-census yes");
+}
+
 /* The source's shard loses its data, and with it the grant, before it hears the claim. */
 static void
 census_awaits_target(void)
@@ -438,12 +449,19 @@ census_awaits_target(void)
 	move_until(MOVE_VALKEY, EVENT_GRANT);
 	faults_cut_shard(0, 9 * SECOND);
 	run_sleep(500 * MS);
-	FOR_EACH (node, moves[0].sources)
-		faults_begin(KILL, node, 200 * MS);
-	run_sleep(SECOND);
-	plan.has_census = true;
-	FOR_EACH (node, moves[0].sources)
-		tell(node, "CONFIG SET sync-census yes");
+	restart_sources_by_census();
+}
+
+/* The source wins the slot on the bus before it loses the grant, and the target fails over. */
+static void
+successor_keeps_import(void)
+{
+	move_until(MOVE_VALKEY, EVENT_GRANT);
+	hide_claim();
+	tell(0, "CLUSTER BUMPEPOCH");
+	run_sleep(100 * MS);
+	faults_begin(CRASH, last_primary(), 2 * T);
+	restart_sources_by_census();
 }
 
 /* Only the target's shard has saved its claim. It returns after the source has served. */
@@ -661,6 +679,7 @@ static const struct scenario scenarios[] = {
 	{"census_starts_shard",      census_starts_shard,      {SYNC | SHORT | BIT(EVERYSEC)}},
 	{"census_awaits_target",     census_awaits_target,     {SYNC}},
 	{"unserved_claim_returns",   unserved_claim_returns,   {BIT(DEFAULTS)}},
+	{"successor_keeps_import",   successor_keeps_import,   {SYNC}},
 	{"takeover_starts_shard",    takeover_starts_shard,    {SYNC | SHORT | BIT(EVERYSEC)}},
 	{"replaced_primary_collides", replaced_primary_collides, {SHORT}},
 	{"best_replica_is_cut_off",  best_replica_is_cut_off,  {SHORT | BIT(TWO_REPLICAS)}},
