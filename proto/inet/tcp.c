@@ -260,15 +260,22 @@ tcp_set_unread(struct tcp *t, uint32_t unread)
 		t->pending |= TCP_PENDING_ACK;
 }
 
-/* Dynamic right-sizing: a window that was filled within two round trips, and read as fast, is what
- * slows the peer down. One that is never filled costs no memory, and stays small. */
+/*
+ * Dynamic right-sizing: a window that was filled within two round trips, and read as fast, is what
+ * slows the peer down. One that is never filled costs no memory, and stays small.
+ *
+ * Beyond rcv_buffer only the shortest round trip counts, because the average includes stalls and
+ * queues. What the path cannot hold would wait in the port, ahead of all other peers' frames.
+ */
 void
 tcp_tune(struct tcp *t, uint64_t now_us)
 {
-	uint64_t fast_us = t->rtt.srtt_8 / 4 + RTT_GRANULARITY_US;
-	if (now_us - t->tune_at_us <= fast_us && t->unread < t->rcv_room / 2)
-		t->rcv_room *= 2;
+	uint64_t took_us = now_us - t->tune_at_us;
 	uint32_t budget = least(t->config->rcv_budget, TCP_WINDOW_UNSCALED << t->rcv_wscale);
+	if (took_us > 2 * (uint64_t)t->rtt.min_us + RTT_GRANULARITY_US)
+		budget = least(budget, t->rcv_room);
+	if (took_us <= t->rtt.srtt_8 / 4 + RTT_GRANULARITY_US && t->unread < t->rcv_room / 2)
+		t->rcv_room *= 2;
 	t->rcv_room = least(t->rcv_room, most(t->config->rcv_buffer, budget));
 	t->tune_seq = t->rcv_nxt + t->rcv_room;
 	t->tune_at_us = now_us;
