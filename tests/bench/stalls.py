@@ -2,7 +2,7 @@
 
 A wait is the CPU time that the serving thread uses between the request and its reply. A real-time
 probe on that thread's core measures it, so other processes do not count. The node is on a tap,
-with hugepages unless the row says otherwise.
+with hugepages unless the row says otherwise. With --grows it uses kernel sockets and has no fixed size.
 """
 import argparse
 import contextlib
@@ -19,9 +19,12 @@ from multiprocessing.connection import Connection as Pipe
 from lab import NODE_IP, PORT, Connection, Hugepages, Node, RedisServer, stalls, stock
 from lab.measure.header import print_header
 from lab.network import isolate
+from lab.process import Processes
+from lab.settings import BUILD
 
 PEER = "valkey-9.1"
 SERVER_CORE, CLIENT_CORE = 1, 0
+LCORES = f"0@{CLIENT_CORE},1@{SERVER_CORE}"
 PAUSE_S = 0.0001
 MEMORY_MB = 1024
 GOAL_MS = 1.0
@@ -30,9 +33,22 @@ GOAL_WITHOUT_HUGEPAGES_MS = 5.0
 Server = tuple[tuple[str, int], pathlib.Path]  # its address, and its serving thread in /proc
 
 
+def data_lcore(pid: int) -> pathlib.Path:
+    return next(thread for thread in pathlib.Path(f"/proc/{pid}/task").iterdir()
+                if os.sched_getaffinity(int(thread.name)) == {SERVER_CORE})
+
+
+@contextlib.contextmanager
+def growing_pollis(*options: str) -> Iterator[Server]:
+    with Processes() as processes:
+        argv = [f"{BUILD}/app/pollis", f"--lcores={LCORES}", "--", "--port", str(PORT), *options]
+        node = processes.serve("node", argv, cwd=processes.folder)
+        yield ("127.0.0.1", PORT), data_lcore(node.pid)
+
+
 @contextlib.contextmanager
 def pollis(*options: str, hugepages: bool = True) -> Iterator[Server]:
-    os.environ["POLLIS_LCORES"] = f"0@{CLIENT_CORE},1@{SERVER_CORE}"
+    os.environ["POLLIS_LCORES"] = LCORES
     argv = ["--in-memory" if hugepages and word == "--no-huge" else word
             for word in Node(*options, memory=MEMORY_MB).command()]
     with contextlib.ExitStack() as stack:
@@ -40,9 +56,7 @@ def pollis(*options: str, hugepages: bool = True) -> Iterator[Server]:
             stack.enter_context(Hugepages(MEMORY_MB))
         node = stack.enter_context(Node(command=lambda _: argv))
         assert node.process
-        threads = pathlib.Path(f"/proc/{node.process.pid}/task").iterdir()
-        yield (NODE_IP, PORT), next(thread for thread in threads
-                                    if os.sched_getaffinity(int(thread.name)) == {SERVER_CORE})
+        yield (NODE_IP, PORT), data_lcore(node.process.pid)
 
 
 @contextlib.contextmanager
@@ -96,6 +110,8 @@ def main() -> int:
     parser.add_argument("--only", nargs="+", default=[""], help="scenarios whose names contain this")
     parser.add_argument("--rounds", type=int, default=3, help="the median counts (default 3)")
     parser.add_argument("--share", type=float, default=1, help="of the full sizes (default 1)")
+    parser.add_argument("--grows", action="store_true",
+                        help="run only the rows without hugepages, on a node that grows")
     options = parser.parse_args()
     print_header(stock.find(PEER).server)
     isolate()
@@ -103,11 +119,13 @@ def main() -> int:
     print(f"{'scenario':32} {'size':>10} {'Pollis ms':>10} {'Valkey ms':>10}")
     misses = 0
     for scenario in stalls.SCENARIOS:
-        if not any(text in scenario.name for text in options.only):
+        if not any(text in scenario.name for text in options.only) or (options.grows and scenario.hugepages):
             continue
         waits = []
         for _ in range(options.rounds):
-            for start in pollis(*scenario.options, hugepages=scenario.hugepages), valkey(*scenario.options):
+            node = (growing_pollis(*scenario.options) if options.grows
+                    else pollis(*scenario.options, hugepages=scenario.hugepages))
+            for start in node, valkey(*scenario.options):
                 with start as server:
                     waits.append(longest_wait_ms(server, scenario, options.share))
         own, peer = statistics.median(waits[::2]), statistics.median(waits[1::2])
