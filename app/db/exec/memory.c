@@ -15,6 +15,7 @@
 #define SMALL_DEBT         (INT64_C(256) << 10) /* no write waits for less */
 #define VICTIMS_MIN        2u /* a call or a tick may evict so many although the share is spent */
 #define VICTIMS_PER_CLOCK  8u
+#define HURRIED_US         30u  /* of eviction in a tick while frames wait */
 #define TURN_MOVES         128u /* steps of defrag_step() */
 #define CALL_MOVES_MAX     16384u
 #define MOVES_OWED_MAX     (UINT64_C(1) << 18) /* beyond it small writes wait too */
@@ -312,6 +313,17 @@ is_urgent(struct server *server)
 	return limit != UINT64_MAX && used_by_all_about(server) > limit + limit / URGENT_SHARE;
 }
 
+/* A request behind the frames of a large value waits for many turns. So while frames wait, a tick
+ * evicts only briefly, or for as long as commands have run. */
+static bool
+yields_to_frames(const struct server *server, uint64_t started)
+{
+	return server->turn.wire_is_behind &&
+	       elapsed(started, server->turn.ticks) >
+		       greater(HURRIED_US * server->hooks.process.ticks_per_us,
+			       turn_job_ticks(server));
+}
+
 /* Evicts within the bounds of V3, while the node is over its limit. Returns false if it stays there
  * and nothing more can be freed. */
 static bool
@@ -326,6 +338,8 @@ evict_some(struct server *server, bool for_call)
 			turn_mark(server, PHASE_EVICTION);
 		if (n > VICTIMS_MIN && turn_is_spent(server) &&
 		    !(has_not_waited && is_deep_in_debt(server)))
+			break;
+		if (!for_call && yields_to_frames(server, started))
 			break;
 		evicted = evict_one(server, for_call && is_urgent(server));
 		if (!for_call)

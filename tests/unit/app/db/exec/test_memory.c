@@ -516,6 +516,34 @@ START_TEST(a_call_or_a_tick_stops_evicting_when_its_time_is_up)
 }
 END_TEST
 
+static uint64_t
+evicted_after_commands(struct server *server, uint64_t commands_us)
+{
+	uint64_t before = server->counters.evicted_keys, now = tick_at_every_look();
+	turn_begin(server, now - commands_us);
+	turn_mark_at(server, PHASE_COMMAND, now);
+	server_tick(server, SHARE_US);
+	turn_settle(server, (struct turn_jobs){.behind = server_is_behind(server)});
+	return server->counters.evicted_keys - before;
+}
+
+START_TEST(eviction_yields_to_waiting_frames_but_keeps_its_share_beside_commands)
+{
+	struct session_fixture *t = open_alone("allkeys-random");
+	fill(t, 0, 10 * KEYS, "");
+	limit(t, memory_used(t->server) + SLACK);
+	t->server->hooks.process.ticks = tick_at_every_look;
+	t->server->hooks.process.ticks_per_us = 1;
+	ck_assert_int_eq(session_fixture_line(t, "SETRANGE long 200000 x")[0], ':');
+	uint64_t usual = evicted_after_commands(t->server, 0);
+	turn_note_wire(t->server, true);
+	uint64_t hurried = evicted_after_commands(t->server, 0);
+	ck_assert(hurried > 0 && hurried < usual / 2);
+	ck_assert_uint_ge(evicted_after_commands(t->server, SHARE_US), usual);
+	session_fixture_close(t);
+}
+END_TEST
+
 /* Valkey 9.1 stays within one value of the limit. */
 START_TEST(few_keys_with_a_ttl_in_a_large_slot_do_not_let_memory_grow)
 {
@@ -785,6 +813,7 @@ main(void)
 		replicas_hear_of_an_eviction_before_its_cause, lowering_maxmemory_evicts_in_steps,
 		one_turn_evicts_as_much_as_its_commands_have_added,
 		a_call_or_a_tick_stops_evicting_when_its_time_is_up,
+		eviction_yields_to_waiting_frames_but_keeps_its_share_beside_commands,
 		few_keys_with_a_ttl_in_a_large_slot_do_not_let_memory_grow,
 		the_idle_keys_of_a_small_database_go_first,
 		nothing_is_evicted_while_the_offset_must_stand_still,
