@@ -28,6 +28,7 @@ struct node_facts {
 	bool has_served;                 /* this process has answered a client */
 	uint64_t linked_us, unlinked_us; /* when its link last came up, and went down */
 	unsigned owned, open, moving;    /* sets of slots. The first outlasts the process. */
+	uint64_t served_us[SLOTS];       /* when it last answered a client */
 	uint64_t owned_us[SLOTS];        /* since when */
 };
 

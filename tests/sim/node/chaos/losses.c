@@ -184,11 +184,24 @@ is_forgotten(unsigned owner, unsigned slot)
 	       faults_struck_during(POWER_FAILURES, won_us, won_us + NEWS_US) == run.nodes;
 }
 
+/* A target shows a slot before it serves it. Without sync-replication the source may take it back
+ * until then, and is judged as if the move had not begun. */
+static bool
+is_unserved_claim(const struct loss *l)
+{
+	unsigned owner = l->copies.owner;
+	return !plan_has(SYNC_REPLICATION) && l->move->kind != MOVE_CLASSIC &&
+	       HAS(l->move->targets, owner) && HAS(l->move->sources, l->node) &&
+	       facts[owner].served_us[l->slot] < l->copies.got_us[owner];
+}
+
 void
 losses_judge(unsigned slot, unsigned write, unsigned node)
 {
 	struct write *w = &slots[slot].writes[write];
 	struct loss l = {slot, node, w, &moves[slot], *copies_of(slot, write)};
+	if (is_unserved_claim(&l))
+		l.copies.owner = l.move->source;
 	const struct node_facts *owner = &facts[l.copies.owner];
 	w->is_lost = !HAS(owner->owned, slot) ||
 		     owner->owned_us[slot] <= facts[node].owned_us[slot] ||

@@ -8,6 +8,7 @@
 #include "tests/sim/node/chaos/arbiters.h"
 #include "tests/sim/node/chaos/copies.h"
 #include "tests/sim/node/chaos/faults.h"
+#include "tests/sim/node/chaos/files.h"
 #include "tests/sim/node/chaos/losses.h"
 #include "tests/sim/node/chaos/plan.h"
 #include "tests/sim/node/chaos/reshard.h"
@@ -73,8 +74,9 @@ excuse_by_absence(unsigned down, unsigned stopped)
 			left &= facts[node].synced_with == primary ? ~0u : ~BIT(node);
 		if (is_sync && left != 0 && arbiters_must_serve(first_of(left)))
 			continue;
-		if (is_sync ? (shard & down) != 0 && count_of(left) < 2
-			    : HAS(down, primary) && left == 0)
+		bool is_lost =
+			HAS(down, primary) || (files_are_refused(primary) && (shard & down) != 0);
+		if (is_sync ? (shard & down) != 0 && count_of(left) < 2 : is_lost && left == 0)
 			return TOO_FEW_NODES;
 	}
 	unsigned need_votes = voters & down & (plan_has(SYNC_REPLICATION) ? ~plan.serving : ~0u);
