@@ -110,7 +110,7 @@ fill_head(const struct cluster *c, struct bus_head *head, enum bus_type type,
 	memcpy(head->my_ip, c->config.ip, BUS_IP_LEN);
 	if (c->consent.on)
 		head->message_flags |= BUS_SYNC_REPLICATION | BUS_TERMS;
-	if (c->takeover.revocable_end != 0 && !c->health.was_ok)
+	if (c->takeover.revocable_end != 0)
 		head->message_flags |= BUS_REVOCABLE;
 	if (c->config.quick_election)
 		head->message_flags |= BUS_QUICK_ELECTION | BUS_TWO_PHASES;

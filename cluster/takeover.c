@@ -215,12 +215,22 @@ takeover_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head
 	}
 }
 
+/* T6. We serve the slots without the source's agreement if it has failed. */
+static bool
+is_final(const struct cluster *c)
+{
+	uint32_t source = view_find(c, &c->takeover.request.source);
+	if (source == NODE_NONE) /* we have restarted */
+		return c->health.ok;
+	return node_has(&c->nodes[source], NODE_FAIL) || !node_is_primary(&c->nodes[source]) ||
+	       !slots_is_handed_over(c, (c->takeover.revocable_end - 1) % SLOT_COUNT);
+}
+
 void
 takeover_run(struct cluster *c, struct effects *out)
 {
 	struct takeover *t = &c->takeover;
-	if (t->revocable_end != 0 && c->health.ok &&
-	    !slots_is_handed_over(c, (t->revocable_end - 1) % SLOT_COUNT)) {
+	if (t->revocable_end != 0 && is_final(c)) {
 		t->revocable_end = 0;
 		persist_want(c);
 	}

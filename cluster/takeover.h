@@ -11,9 +11,9 @@
  *     replaced. Its new epoch would otherwise take all slots from its successor.
  * T5  A source takes slots back only if the voters that do not answer it are no quorum, and with an
  *     epoch that exceeds that of a claim which it has not heard.
- * T6  A restart can lose the records of a revocable grant, and leave only the target's claim. The
- *     target says so while it starts. A source that has served the slots since its own restart
- *     outbids it. The target has not served them, unless the source had been marked as failed.
+ * T6  A source can lose the record of a revocable grant in a restart. So the target's headers say
+ *     that its claim is revocable, until the import ends or the source fails. A source that has
+ *     served the slots since its restart outbids such a claim.
  */
 #pragma once
 #include <stdbool.h>

@@ -116,7 +116,7 @@ enum bus_message_flag {
 	BUS_SYNC_REPLICATION = 64,
 	BUS_DATA_TOO_OLD = 128,
 	/* These are in the second byte. */
-	BUS_REVOCABLE = 0x1000,  /* it has restarted with a revocable claim (cluster/takeover.h) */
+	BUS_REVOCABLE = 0x1000,  /* the sender has a revocable claim (cluster/takeover.h) */
 	BUS_TERMS = 0x2000,      /* the sender goes by terms (cluster/term.h) */
 	BUS_TWO_PHASES = 0x4000, /* the sender gives late votes, and accepts claims */
 	BUS_STANDS = 0x8000,     /* it may yet replace its primary */
