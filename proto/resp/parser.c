@@ -436,7 +436,10 @@ parse_whole(uint64_t bulk_max, struct span in, struct args to, struct resp_comma
 		if (at > in.len || size > bulk_max)
 			return false;
 	}
-	*out = (struct resp_command){.argc = (uint32_t)argc, .size = at};
+	/* gcc would clear the struct for an initialiser, with a slow string instruction. */
+	out->argc = (uint32_t)argc;
+	out->size = at;
+	out->want = 0;
 	return is_crlf(in.at + at - LINE_END_SIZE);
 }
 

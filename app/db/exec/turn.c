@@ -2,9 +2,8 @@
  * purposes, and passed in. */
 #include "app/db/exec/turn.h"
 
-#include <string.h>
-
 #include "app/db/exec/server_internal.h"
+#include "proto/base/clear.h"
 #include "proto/base/compiler.h"
 #include "proto/base/elapsed.h"
 
@@ -40,7 +39,7 @@ turn_begin(struct server *server, uint64_t ticks)
 {
 	struct turn *t = &server->turn;
 	if (t->ticks != t->began_ticks)
-		memset(t->phase_ticks, 0, sizeof(t->phase_ticks));
+		clear_small(t->phase_ticks, sizeof(t->phase_ticks));
 	t->began_ticks = t->ticks = ticks;
 	t->began_units = units_so_far(server);
 	t->ran_long_call = false;

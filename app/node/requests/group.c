@@ -7,6 +7,7 @@
 #include "app/node/requests/connections.h"
 #include "app/node/requests/cork.h"
 #include "app/node/requests/park.h"
+#include "proto/base/clear.h"
 #include "proto/base/compiler.h"
 
 void
@@ -135,7 +136,10 @@ serve_parse(struct serve *serve, struct client *client, struct span source, stru
 	if (status != RESP_OK || command->argc == 0)
 		return status;
 	client_place_argument(client, argv);
-	*call = (struct call){.session = &client->session, .argv = argv, .argc = command->argc};
+	clear_small(call, sizeof(*call));
+	call->session = &client->session;
+	call->argv = argv;
+	call->argc = command->argc;
 	call_identify(serve->of.server, call);
 	return RESP_OK;
 }
