@@ -300,7 +300,15 @@ follow_winner(struct cluster *c, struct effects *out)
 	}
 }
 
-/* Y8. All other members have followed our last slot, so nobody is left to consent. */
+static bool
+has_lost_data_too(const struct cluster *c, const struct node_id *member)
+{
+	const struct status *status = recovery_status_of(c, member);
+	return c->recovery.wait == SYNC_WAIT_MEMBER && !c->facts->sync.whole && status != NULL &&
+	       !status->witness.whole;
+}
+
+/* Y8. Members have followed our last slot, and the rest can never elect without them. */
 static void
 follow_members(struct cluster *c, struct effects *out)
 {
@@ -311,9 +319,10 @@ follow_members(struct cluster *c, struct effects *out)
 		return;
 	for (uint32_t i = 0; i < members->count; i++) {
 		uint32_t node = view_find(c, &members->ids[i]);
-		heir = node != NODE_NONE ? c->nodes[node].primary : NODE_NONE;
-		if (heir == NODE_NONE || !node_votes(&c->nodes[heir]) ||
-		    view_same_shard(c, 0, heir))
+		uint32_t its = node != NODE_NONE ? c->nodes[node].primary : NODE_NONE;
+		if (its != NODE_NONE && node_votes(&c->nodes[its]) && !view_same_shard(c, 0, its))
+			heir = its;
+		else if (!has_lost_data_too(c, &members->ids[i]))
 			return;
 	}
 	if (heir == NODE_NONE)

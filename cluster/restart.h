@@ -27,9 +27,9 @@
  * Y8  A primary without slots has keys while it imports its first slot. It then yields too, and
  *     with sync-replication it always does. It has no vote, and no slots whose loss would make it
  *     a replica, so it follows the winner by itself. With sync-replication it goes on with an empty
- *     set if all of its replicas have answered, and none can stand or is ahead. If all members
- *     have joined another shard, it follows them. Of two winners without slots, the one with the
- *     smaller epoch follows the other.
+ *     set if all of its replicas have answered, and none can stand or is ahead. If the members
+ *     that it needs have joined another shard, it follows them. Of two winners without slots, the
+ *     one with the smaller epoch follows the other.
  * Y9  A primary whose files are damaged has no keys, and never goes on, whatever is configured. It
  *     waits for silent members without a bound, and yields again and again. If all have answered
  *     and none can take over, its process ends.

@@ -357,6 +357,12 @@ START_TEST(a_restarted_primary_without_slots_follows_members_that_have_all_left)
 					  .ids = {node_fixture_id('c'), node_fixture_id('a')}};
 		node_fixture_tick(h, CLUSTER_TICK_MS);
 		ck_assert_uint_eq(h->c->nodes[0].primary, one_stays ? NODE_NONE : source);
+		/* The one that stays turns out to have lost its data too. */
+		h->c->recovery.wait = SYNC_WAIT_MEMBER;
+		h->c->recovery.peers[0] = (struct status){.heard_ms = h->facts.now_ms,
+							  .witness.id = node_fixture_id('a')};
+		node_fixture_tick(h, CLUSTER_TICK_MS);
+		ck_assert_uint_eq(h->c->nodes[0].primary, source);
 	}
 }
 END_TEST

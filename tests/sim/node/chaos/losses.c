@@ -107,7 +107,9 @@ excuse_by_lag(const struct loss *l)
 	    !has_had(both, BIT(FORCED_FAILOVER)))
 		return NO_EXCUSE;
 	if (winner->synced_with == owner && winner->unlinked_us > got_us &&
-	    HAS(faults_struck_after(KEPT_CRASHES, greater(got_us, winner->linked_us)), owner) &&
+	    HAS(faults_struck_during(KEPT_CRASHES, greater(got_us, winner->linked_us),
+				     winner->unlinked_us),
+		owner) &&
 	    !HAS(faults_struck_during(ENDS, got_us, winner->unlinked_us), l->node) &&
 	    (both & faults_struck_during(SILENCES | POWER_FAILURES | BIT(FORCED_FAILOVER), got_us,
 					 winner->unlinked_us)) == 0 &&
