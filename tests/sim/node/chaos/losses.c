@@ -186,15 +186,24 @@ is_forgotten(unsigned owner, unsigned slot)
 	       faults_struck_during(POWER_FAILURES, won_us, won_us + NEWS_US) == run.nodes;
 }
 
-/* A target shows a slot before it serves it. Without sync-replication the source may take it back
- * until then, and is judged as if the move had not begun. */
-static bool
-is_unserved_claim(const struct loss *l)
+/* A node can have a slot and its keys without ever serving them. Without sync-replication, the
+ * source of an atomic move may take them back from such a target. And the source of a reshard may
+ * load keys that it had moved, and be replaced before it serves. */
+static unsigned
+last_server(const struct loss *l)
 {
+	const struct move *m = l->move;
 	unsigned owner = l->copies.owner;
-	return !plan_has(SYNC_REPLICATION) && l->move->kind != MOVE_CLASSIC &&
-	       HAS(l->move->targets, owner) && HAS(l->move->sources, l->node) &&
-	       facts[owner].served_us[l->slot] < l->copies.got_us[owner];
+	if (facts[owner].served_us[l->slot] >= l->copies.got_us[owner])
+		return owner;
+	bool was_reloaded = HAS(m->sources & l->copies.discarded, owner) &&
+			    HAS(l->copies.ended, m->target) &&
+			    l->copies.got_us[m->target] < l->copies.got_us[owner];
+	if (m->kind == MOVE_CLASSIC)
+		return was_reloaded && HAS(m->targets, l->node) ? m->target : owner;
+	return !plan_has(SYNC_REPLICATION) && HAS(m->targets, owner) && HAS(m->sources, l->node)
+		       ? m->source
+		       : owner;
 }
 
 void
@@ -202,8 +211,7 @@ losses_judge(unsigned slot, unsigned write, unsigned node)
 {
 	struct write *w = &slots[slot].writes[write];
 	struct loss l = {slot, node, w, &moves[slot], *copies_of(slot, write)};
-	if (is_unserved_claim(&l))
-		l.copies.owner = l.move->source;
+	l.copies.owner = last_server(&l);
 	const struct node_facts *owner = &facts[l.copies.owner];
 	w->is_lost = !HAS(owner->owned, slot) ||
 		     owner->owned_us[slot] <= facts[node].owned_us[slot] ||
