@@ -103,8 +103,8 @@ excuse_by_lag(const struct loss *l)
 	uint64_t got_us = l->copies.got_us[owner];
 	/* A replica that has never synced must not replace a primary that has served since. */
 	if (winner->synced_with == NOBODY && winner->replaced == owner &&
-	    !HAS(faults_struck_after(ENDS, got_us), owner) && has_had(BIT(owner), ENDS) &&
-	    !has_had(both, BIT(FORCED_FAILOVER)))
+	    winner->owned_us[l->slot] > got_us && !HAS(faults_struck_after(ENDS, got_us), owner) &&
+	    has_had(BIT(owner), ENDS) && !has_had(both, BIT(FORCED_FAILOVER)))
 		return NO_EXCUSE;
 	if (winner->synced_with == owner && winner->unlinked_us > got_us &&
 	    HAS(faults_struck_during(KEPT_CRASHES, greater(got_us, winner->linked_us),

@@ -191,6 +191,17 @@ judge_halt(unsigned stopped)
 		violate("not served: slots %#x, beside a stopped shard", others);
 }
 
+/* A source runs one job at a time, and serves the slots of those that wait. */
+static unsigned
+queued_behind_halt(void)
+{
+	unsigned stuck = reshard_undecided(run.halted), queued = 0;
+	FOR_EACH (node, copies_primaries())
+		if ((facts[node].moving & stuck) != 0)
+			queued |= facts[node].moving & facts[node].owned & ~stuck;
+	return queued;
+}
+
 static void
 check_service(void)
 {
@@ -211,7 +222,7 @@ check_service(void)
 			return;
 		show_nodes();
 		FOR_EACH (node, run.nodes)
-			stopped |= facts[node].moving;
+			stopped |= facts[node].moving & ~queued_behind_halt();
 		if (run.halted != 0)
 			judge_halt(stopped);
 		else
