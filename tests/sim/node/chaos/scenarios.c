@@ -62,8 +62,8 @@ keeper_finishes_stream(void)
 	faults_begin(LOST_PACKETS, 0, 200 * MS);
 	run_sleep(25 * MS);
 	if (!run_ask(0, T, &answer,
-		     "EVAL redis.call('SET',KEYS[1]..1,string.rep('x',2e6))"
-		     "redis.call('DEL',KEYS[1]..1) 1 %s",
+		     "EVAL redis.call('SET',KEYS[1]..'p',string.rep('x',2e6))"
+		     "redis.call('DEL',KEYS[1]..'p') 1 %s",
 		     slots[0].log))
 		violate("the scenario fails: n0 does not take the write");
 	uint64_t end = stream_committed(&run.hosts[0].node.repl->stream);
@@ -585,10 +585,12 @@ expect_write_after(unsigned node, uint64_t us)
 {
 	struct answer answer;
 	run_sleep(us);
+	uint32_t loss = net_lose(0); /* the probe has no time for a retransmission */
 	if (!run_ask(node, 100 * MS, &answer,
-		     "EVAL redis.call('SET',KEYS[1]..1,1)redis.call('DEL',KEYS[1]..1) 1 %s",
+		     "EVAL redis.call('SET',KEYS[1]..'p',1)redis.call('DEL',KEYS[1]..'p') 1 %s",
 		     slots[0].log))
 		violate("not served: slot 0 waits for the member that has failed");
+	net_lose(loss);
 }
 
 /* The machine has no primary, one or two. It returns each time. */
