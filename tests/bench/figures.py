@@ -365,7 +365,7 @@ BENCHMARKS = {
     "throughput": Benchmark("main.txt", throughput, "scripts/bench --seconds 1 --only "
                             "c1-p1-64B,c64-p1-64B,c64-p16-64B,c64-p1-1024B,100000B"),
     "interface": Benchmark("interface.txt", interface, "scripts/bench-interface --seconds 1 --rounds 3"),
-    "localhost": Benchmark("localhost.txt", localhost, "scripts/bench-interface --untuned --rounds 5"),
+    "localhost": Benchmark("localhost.txt", localhost, "scripts/bench-interface --untuned --rounds 15"),
     "production": Benchmark("production.txt", production, "scripts/bench-production"),
     "shapes": Benchmark("shapes.txt", shapes, "scripts/bench-shapes"),
     "lcores": Benchmark("lcores.txt", lcores, "scripts/bench-lcores"),
