@@ -280,6 +280,8 @@ file_pieces_close(struct file_pieces *f)
 {
 	disk_destroy(f->disk);
 	f->disk = NULL;
-	if (f->open)
-		close_file(f);
+	if (!f->open)
+		return;
+	close_file(f);
+	put_away(f);
 }

@@ -36,8 +36,7 @@ static void
 stop(struct file_pieces *f)
 {
 	file_pieces_close(f);
-	if (f->open) /* a node's allocator ends with it */
-		allocator.release(&allocator, f->memory, FILE_PIECES * FILE_PIECE_SIZE);
+	ck_assert_ptr_null(f->memory);
 	free(f);
 	idle_close(&idle);
 }
