@@ -131,15 +131,21 @@ router_ask(struct router *r, const struct flow *key)
 {
 	struct route route = route_for(r, key);
 	routes_put(&r->routes, key, &route);
+	r->last_key = *key;
+	r->last_routed_ms = address_is_none(route.hop) ? 0 : monotonic_ms();
 	return !address_is_none(route.hop);
 }
 
+/* A client that opens many connections costs one question for its route in each millisecond. */
 bool
 router_admits(struct router *r, const struct flow *flow)
 {
 	const struct flow key = routes_key(*flow);
 	follow_ipsec(r);
-	return !r->has_ipsec && router_ask(r, &key);
+	bool is_known = r->last_routed_ms == monotonic_ms() && r->refresh_at_ms == UINT64_MAX &&
+			r->refreshed == ROUTES_MAX && key.local_port == r->last_key.local_port &&
+			address_equal(key.remote, r->last_key.remote);
+	return !r->has_ipsec && (is_known || router_ask(r, &key));
 }
 
 void

@@ -30,6 +30,8 @@ struct router {
 	bool has_ipsec;
 	uint64_t refresh_at_ms; /* UINT64_MAX: nothing has changed */
 	uint32_t refreshed;     /* entries of the cache that were asked for again */
+	struct flow last_key;
+	uint64_t last_routed_ms; /* when the last question found a route; 0: it found none */
 	struct routes routes;
 };
 
