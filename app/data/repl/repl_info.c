@@ -127,14 +127,18 @@ repl_forget_syncs(struct repl *repl)
 	atomic_store(&repl->partial_refused, 0);
 }
 
-/* Counts the bytes that are kept. Spare segments are left out, like an allocator's free pages. */
+/* Counts the bytes that are kept. Spare segments are left out, like an allocator's free pages.
+ * The backlog is trimmed by whole segments, so it exceeds its size even if nobody lags. The excess
+ * counts as the replicas' only while a reader needs it. */
 void
 repl_memory(const struct repl *repl, struct node_memory *out)
 {
 	uint64_t oldest = psync_oldest(repl), most = atomic_load(&repl->stream.backlog);
-	uint64_t kept = repl->backlog ? stream_end(&repl->stream) - oldest : 0;
+	uint64_t needed = stream_needed(&repl->stream), end = stream_end(&repl->stream);
+	uint64_t kept = repl->backlog ? end - oldest : 0;
 	uint64_t used = (kept + MEMORY_STEP - 1) / MEMORY_STEP * MEMORY_STEP;
-	out->backlog = used < most ? used : most;
+	bool lags = needed < end && end - needed > most;
+	out->backlog = lags && used > most ? most : used;
 	out->replicas = used - out->backlog;
 }
 

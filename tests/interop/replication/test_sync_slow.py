@@ -7,7 +7,7 @@ import os
 import threading
 import time
 
-from lab import Cluster, Connection, Refusal, Wires, check
+from lab import Cluster, Connection, Refusal, Wires, check, wait_until
 from lab.sync import Shard
 
 KEYS = 2000
@@ -67,3 +67,19 @@ def test_a_slow_replica_is_cut_off_at_a_bounded_cost_and_catches_up():
         check(told, f"no reason in the log: {lab.log(1)[-500:]}")
         print(f"a slow replica: {written:.0f} MB written meanwhile, a hundred at once in {worst * 1000:.0f} ms at most, {grown:+.1f} MB; it "
               f"{told[0]}, and caught up ({shard.step.total():.0f} s)")
+
+
+def test_a_replica_that_has_caught_up_is_not_charged_for_a_full_backlog():
+    """Redis 7.0 charges it less than 128 KB."""
+    options = ["--enable-debug-command", "yes", "--repl-backlog-size", f"{BACKLOG_MB}mb"]
+    with Cluster(2, options=options, network=Wires) as lab:
+        shard = Shard(lab, 1, 20)
+        shard.begin(KEYS, 2)
+        shard.writer.stop()
+        primary = shard.nodes[1]
+        for megabytes in (BACKLOG_MB + 1, 1):  # the stream ends at two places of a segment
+            pour(lab.address(1), time.monotonic(), megabytes)
+            wait_until(lambda: primary.info("memory")["mem_clients_slaves"] < 128 << 10,
+                       lambda: f"the replica costs nothing: {primary.info('memory')}", PATIENCE_SECONDS)
+            backlog = primary.info("memory")["mem_replication_backlog"]
+            check(backlog >= BACKLOG_MB << 20, f"a backlog of {backlog} bytes")
