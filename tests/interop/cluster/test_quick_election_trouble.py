@@ -112,8 +112,10 @@ def test_an_election_outlasts_the_slow_saves_of_its_voters():
         assert cause(lab, 4) == "crash_notice"
 
 
+@pytest.mark.alone
 def test_a_winner_that_crashes_at_its_first_write_is_replaced():
-    """Its own write may have reached no other node."""
+    """Its own write may have reached no other node. The sibling then stands only if the notice comes
+    within 100 ms of the winner's last frame, for which the keeper needs a free core."""
     with shard((4, 5)) as lab:
         increment(lab, 1)
         lab.kill(1)
