@@ -27,7 +27,7 @@ conditions_of_slot(const struct slot_table *t, uint16_t slot)
 	if (slot != SLOT_COUNT)
 		c.word = slot_table_get(t, slot);
 	c.mode = slot_table_mode(t);
-	if (c.mode & (SLOT_MODE_STEPS_DOWN | SLOT_MODE_REPLICA))
+	if ((c.mode & (SLOT_MODE_STEPS_DOWN | SLOT_MODE_REPLICA)) || slot_word_state(c.word) == SLOT_REMOTE)
 		c.primary = (uint16_t)atomic_load_explicit(&t->primary, memory_order_relaxed);
 	return c;
 }
@@ -217,11 +217,18 @@ is_our_primarys(const struct conditions *c)
 	return node_acts_as_replica(c->mode) && slot_word_node(c->word) == c->primary;
 }
 
+/* The slot is ours by an election that is still being saved. */
+static bool
+is_just_won(const struct conditions *c)
+{
+	return !(c->mode & (SLOT_MODE_STEPS_DOWN | SLOT_MODE_REPLICA)) && slot_word_state(c->word) == SLOT_REMOTE && slot_word_node(c->word) == c->primary;
+}
+
 /* A READONLY client reads from a replica of the slot's owner. */
 static bool
 replica_may_read(const struct call *call)
 {
-	return is_our_primarys(&call->conditions) &&
+	return (is_our_primarys(&call->conditions) || is_just_won(&call->conditions)) &&
 	       (names_only_channels(call) || ((call->session->flags & SESSION_READONLY) &&
 					      (call_flags(call) & COMMAND_READONLY)));
 }

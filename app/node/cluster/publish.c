@@ -134,7 +134,10 @@ publish_slots(struct slot_table *t, const struct cluster *c, const struct config
 	mode |= c->health.ok ? SLOT_MODE_OK : 0;
 	mode |= replica ? SLOT_MODE_REPLICA : 0;
 	mode |= mode_of_config(config);
-	slot_table_set_mode(t, mode, replica ? me->primary : SLOT_NODE_NONE);
+	/* A winner serves READONLY clients as before, until its slots are saved. */
+	uint32_t former = node_votes(me) && !persist_role_is_durable(c) ? atomic_load(&t->primary)
+									: SLOT_NODE_NONE;
+	slot_table_set_mode(t, mode, replica ? me->primary : former);
 	slot_table_publish(t);
 	return taken || ((before & SLOT_MODE_OK) && !c->health.ok);
 }

@@ -112,6 +112,19 @@ def test_an_election_outlasts_the_slow_saves_of_its_voters():
         assert cause(lab, 4) == "crash_notice"
 
 
+def test_a_winner_redirects_no_reader_while_it_saves_its_role():
+    with shard((4,)) as lab:
+        slow_saves(lab, 100, 4)
+        await_calm(lab, 1, (4,))
+        increment(lab, 1)
+        with Connection(lab.address(4), WAIT_S) as reader:
+            reader.call("READONLY")
+            wait_until(lambda: reader.call("GET", KEY) == b"1", "the replica has the key")
+            lab.kill(1)
+            wait_until(lambda: reader.call("GET", KEY) == b"1" and "Failover complete" in lab.log(4),
+                       "the replica takes over", WAIT_S, every=0.01)
+
+
 @pytest.mark.alone
 def test_a_winner_that_crashes_at_its_first_write_is_replaced():
     """Its own write may have reached no other node. The sibling then stands only if the notice comes
