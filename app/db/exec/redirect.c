@@ -27,7 +27,8 @@ conditions_of_slot(const struct slot_table *t, uint16_t slot)
 	if (slot != SLOT_COUNT)
 		c.word = slot_table_get(t, slot);
 	c.mode = slot_table_mode(t);
-	if ((c.mode & (SLOT_MODE_STEPS_DOWN | SLOT_MODE_REPLICA)) || slot_word_state(c.word) == SLOT_REMOTE)
+	if ((c.mode & (SLOT_MODE_STEPS_DOWN | SLOT_MODE_REPLICA)) ||
+	    slot_word_state(c.word) == SLOT_REMOTE)
 		c.primary = (uint16_t)atomic_load_explicit(&t->primary, memory_order_relaxed);
 	return c;
 }
@@ -221,7 +222,8 @@ is_our_primarys(const struct conditions *c)
 static bool
 is_just_won(const struct conditions *c)
 {
-	return !(c->mode & (SLOT_MODE_STEPS_DOWN | SLOT_MODE_REPLICA)) && slot_word_state(c->word) == SLOT_REMOTE && slot_word_node(c->word) == c->primary;
+	return !(c->mode & (SLOT_MODE_STEPS_DOWN | SLOT_MODE_REPLICA)) &&
+	       slot_word_state(c->word) == SLOT_REMOTE && slot_word_node(c->word) == c->primary;
 }
 
 /* A READONLY client reads from a replica of the slot's owner. */
