@@ -47,7 +47,8 @@ arrange(enum slot_state state, uint32_t mode, uint32_t flags)
 	uint32_t node = state == SLOT_LOCAL ? US : state == SLOT_UNOWNED ? SLOT_NODE_NONE : OTHER;
 	slot_table_set(table, slot_of("{h}"), slot_word(state, node));
 	slot_table_set(table, slot_of("{x}"), slot_word(SLOT_LOCAL, US));
-	slot_table_set_mode(table, mode, OTHER);
+	bool has_primary = mode & (SLOT_MODE_REPLICA | SLOT_MODE_STEPS_DOWN);
+	slot_table_set_mode(table, mode, has_primary ? OTHER : SLOT_NODE_NONE);
 	session_fixture.session.flags = SESSION_AUTHENTICATED | flags;
 }
 
