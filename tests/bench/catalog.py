@@ -18,6 +18,7 @@ BENCHMARKS = {
     "failover": Benchmark("failover", "the phases of a failover; false suspicions"),
     "failures": Benchmark("failures", "the outage after each kind of failure", "release", "--all"),
     "growth": Benchmark("growth", "how the cost of an operation grows with its input", "release", "--test"),
+    "instructions": Benchmark("instructions", "instructions per request, against the recorded counts", "count"),
     "interface": Benchmark("interface", "a node on a shared interface"),
     "lcores": Benchmark("lcores", "two data lcores against one"),
     "limits": Benchmark("limits", "latency and CPU use against fixed limits", "release", "--test"),

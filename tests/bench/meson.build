@@ -1,10 +1,4 @@
 # Run by hand and by scripts/bench; the test only shows that they still run.
-bench_path = executable('bench_path', 'path.c', dependencies: [cmd_dep], c_args: march + whole, link_args: whole_link,
-  build_by_default: false) # linked as the node is, which takes long: scripts/build count builds it
-plain_path = executable('bench_path_plain', 'path.c', dependencies: [cmd_dep], c_args: march)
-foreach op : ['get', 'set', 'limit']
-  test('bench/path_' + op, plain_path, args: [op, '20000'], suite: 'unit', protocol: 'exitcode', timeout: 60)
-endforeach
 if not dpdk.found()
   subdir_done()
 endif
@@ -29,3 +23,9 @@ executable('bench_lcores', 'lcores.c', bench_lcore_sources, include_directories:
 executable('bench_lossless', 'lossless.c', include_directories: root,
   objects: pollis_bench.extract_objects(bench_lcore_sources),
   dependencies: [loop_dep, bench_dep, jemalloc], c_args: dpdk_args)
+# Linked as the node is: scripts/build count builds it.
+if cc.has_header('valgrind/callgrind.h')
+  executable('bench_count', 'count.c', include_directories: root,
+    objects: pollis_bench.extract_objects(bench_lcore_sources),
+    dependencies: [loop_dep, bench_dep, jemalloc], c_args: dpdk_args + whole, link_args: whole_link, build_by_default: false)
+endif

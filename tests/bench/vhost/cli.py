@@ -47,7 +47,7 @@ tests/bench/README.md explains the columns.
                redis-server in PATH. The tables call it "redis", and the line "peer:" names it
   --list       prints the names of the shapes
   --instructions
-               counts instructions per GET and SET without a wire (tests/bench/path.c, callgrind)
+               the same as scripts/bench instructions
   --realtime   runs everything under SCHED_RR, for a machine that has other work
 
 Needs root, two cores, hugepages (reserved for the run), dpdk-testpmd and redis-server
@@ -75,7 +75,6 @@ from bench.vhost.command_list import COMMAND_SECONDS, PIPELINED, SCRIPT_RATIOS_M
 from bench.vhost.commands import command_table
 from bench.vhost.flood import flood_table
 from bench.vhost.idle import idle_table
-from bench.vhost.instructions import instructions
 from bench.vhost.loss import loss_table
 from bench.vhost.offload import offload_table
 from bench.vhost.servers import CLIENT_MB, SERVER_MB, WIDE_CLIENT_MB, Redis, baseline_of, fail, find_valkey
@@ -169,8 +168,7 @@ def run_tables(processes: Processes, options: argparse.Namespace, wanted: list[S
 def main() -> None:
     options = read_options()
     if options.instructions:
-        instructions()
-        return
+        sys.exit(subprocess.call([f"{ROOT}/scripts/bench", "instructions"]))
     wanted = [s for s in shapes(options.quick) if any(text in s.name for text in options.only.split(","))]
     if options.list:
         print("\n".join([s.name for s in wanted] + [name for name in TABLES if options.only in name]))
