@@ -91,15 +91,19 @@ server_figures(const struct load *load, struct server_figures *out)
 	return true;
 }
 
-/* Returns the time that the threads which run commands have worked for one request. A stock server
- * sleeps when it has no work, and Pollis counts its busy cycles. Returns 0 if INFO has neither. */
+/* Returns the time that all threads of the server have worked for one request, or 0 if INFO does
+ * not tell. A data lcore polls, so its busy cycles replace its CPU time. INFO has that time only
+ * for the first data lcore, and the others are taken to have as much. */
 static double
 nanoseconds_per_request(const struct load *load)
 {
-	double hz, work_s = growth(load, "used_cpu_user_main_thread") +
-			    growth(load, "used_cpu_sys_main_thread");
-	if (info_value(load->info[1], "tsc_hz", &hz))
-		work_s = growth(load, "busy_cycles") / hz;
+	double hz, lcores, work_s = growth(load, "used_cpu_user") + growth(load, "used_cpu_sys");
+	if (info_value(load->info[1], "tsc_hz", &hz) &&
+	    info_value(load->info[1], "data_lcores", &lcores)) {
+		work_s -= lcores * (growth(load, "used_cpu_user_main_thread") +
+				    growth(load, "used_cpu_sys_main_thread"));
+		work_s = (work_s > 0 ? work_s : 0) + growth(load, "busy_cycles") / hz;
+	}
 	return work_s > 0 && load->measured.replies > 0
 		       ? work_s * 1e9 / (double)load->measured.replies
 		       : 0;

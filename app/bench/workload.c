@@ -26,7 +26,7 @@ read_templates(struct workload *w, const struct bench_options *o)
 	const char *const lines[WORKLOAD_OP_COUNT] = {
 		[WORKLOAD_GET] = o->get != NULL ? o->get : "GET {key}",
 		[WORKLOAD_SET] = o->set != NULL ? o->set : "SET {key} {value}",
-		[WORKLOAD_INFO] = "INFO dpdk memory cpu",
+		[WORKLOAD_INFO] = "INFO dpdk memory cpu stats",
 		[WORKLOAD_FILL] = o->fill,
 		[WORKLOAD_COMMAND] = o->command,
 		[WORKLOAD_ASIDE] = o->aside,

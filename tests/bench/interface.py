@@ -19,8 +19,8 @@ carries the connections of both. All threads of Pollis then share core 1.
 127.0.0.1, and nothing is pinned by hand. Pollis has no port, and the build of --against has
 --interface. It prints the median rate of each server, and the loads that miss their targets.
 
-"CPU" is the processor time of the server's process for each request. "work" is that of the thread
-that runs commands, for Pollis without the time in which it polls and finds nothing. Needs root.
+"CPU" is the processor time of the server's process for each request. "work" is the same
+without the time in which Pollis polls and finds nothing. Needs root.
 """
 from __future__ import annotations
 

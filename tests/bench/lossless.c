@@ -9,9 +9,11 @@
  * The worker lcore alternates between the generator's turns and those of the replica's data lcore.
  * Ports 1 and 2 have no device: they have the MAC address of port 0, whose frames are sorted by IP
  * address. Each run prints two lines of JSON: the generator's report, and the bytes that the
- * replica has applied meanwhile.
+ * replica has applied meanwhile. After the last run, "run -" takes further runs from standard
+ * input, one in each line and with '|' between the options.
  */
 #include <err.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -21,6 +23,7 @@
 #include <rte_launch.h>
 #include <rte_malloc.h>
 #include <rte_ring.h>
+#include <rte_string_fns.h>
 
 #include "app/bench/lcore.h"
 #include "app/bench/report.h"
@@ -35,6 +38,8 @@
 #define RING_FRAMES 4096
 #define BURST       32
 #define READY_S     120
+#define LINE_BYTES  4096
+#define OPTIONS_MAX 64
 
 /* Offsets in a frame. */
 #define ETHER_TYPE       12
@@ -221,24 +226,47 @@ await_primary(struct bench *b, struct bench_options probe)
 	}
 }
 
+static void
+run_and_report(struct bench *b, int count, char **arguments)
+{
+	const struct stream *stream = &b->replica.repl->stream;
+	struct bench_options options;
+	char error[BENCH_ERROR_MAX];
+	need(bench_options_read(&options, count, arguments, true, error), error);
+	if (b->loads == 0)
+		await_primary(b, options);
+	uint64_t offset = stream_end(stream);
+	struct load *load = run_load(b, &options);
+	report_json(load);
+	printf("{\"replicated_bytes\": %lu}\n", stream_end(stream) - offset);
+	fflush(stdout);
+	load_destroy(load);
+}
+
+/* The replica goes on until the line arrives. Returns false at the end of the input. */
+static bool
+run_next_line(struct bench *b)
+{
+	char line[LINE_BYTES], *arguments[OPTIONS_MAX];
+	while (poll(&(struct pollfd){.fd = fileno(stdin), .events = POLLIN}, 1, 0) <= 0)
+		run_replica(b);
+	if (fgets(line, sizeof(line), stdin) == NULL)
+		return false;
+	line[strcspn(line, "\n")] = '\0';
+	run_and_report(b, rte_strsplit(line, sizeof(line), arguments, OPTIONS_MAX, '|'), arguments);
+	return true;
+}
+
 static int
 run_all(void *bench)
 {
 	struct bench *b = bench;
-	const struct stream *stream = &b->replica.repl->stream;
-	for (char **at = b->runs; *at != NULL; at += 1 + count_before_run(at + 1)) {
-		struct bench_options options;
-		char error[BENCH_ERROR_MAX];
-		need(bench_options_read(&options, count_before_run(at + 1), at + 1, true, error),
-		     error);
-		if (at == b->runs)
-			await_primary(b, options);
-		uint64_t offset = stream_end(stream);
-		struct load *load = run_load(b, &options);
-		report_json(load);
-		printf("{\"replicated_bytes\": %lu}\n", stream_end(stream) - offset);
-		load_destroy(load);
-	}
+	for (char **at = b->runs; *at != NULL; at += 1 + count_before_run(at + 1))
+		if (at[1] == NULL || strcmp(at[1], "-") != 0)
+			run_and_report(b, count_before_run(at + 1), at + 1);
+		else
+			while (run_next_line(b))
+				;
 	atomic_store(&b->done, true);
 	return 0;
 }

@@ -1,9 +1,9 @@
 """Compares the cost of many commands, sizes, saves and loads with Valkey 9.1 and Redis 8.8.
 
-A cost is the CPU time of the thread that runs commands, for one request of a deep pipeline on a
+A cost is the CPU time of all of the server's threads, for one request of a deep pipeline on a
 Unix socket. It includes the system calls for that socket.
 If the busy cycles of Pollis's data lcore are less, they count, so that polling is left out.
-For saves and loads a cost is that of one element, with the CPU time of helper threads.
+For saves and loads a cost is that of one element.
 The machine's speed changes for seconds at a time, so the whole list is measured in several passes.
 Each server's lowest cost counts. A ratio is the better peer's cost divided by Pollis's.
 
@@ -80,7 +80,7 @@ def measure_shape(everyone: list[LocalServer], shape: Shape, rounds: int) -> Cos
 
 def seconds_of_start(server: LocalServer) -> float:
     server.restart()
-    return server.seconds(with_helpers=True)
+    return server.seconds()
 
 
 def lowest(everyone: list[LocalServer], rounds: int, cost: Callable[[LocalServer], float]) -> Costs:
@@ -89,7 +89,7 @@ def lowest(everyone: list[LocalServer], rounds: int, cost: Callable[[LocalServer
 
 
 def measure_saves(everyone: list[LocalServer], rounds: int) -> Costs:
-    return lowest(everyone, rounds, lambda server: server.cost(encode([[b"SAVE"]]), with_helpers=True))
+    return lowest(everyone, rounds, lambda server: server.cost(encode([[b"SAVE"]])))
 
 
 def measure_loads(everyone: list[LocalServer], rounds: int) -> Costs:

@@ -11,6 +11,7 @@ import pathlib
 import select
 import socket
 import tempfile
+import time
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
@@ -25,6 +26,7 @@ from lab.vhost import CLIENT_CORE, NODE, SERVER_CORE, node_command
 POLLIS = "pollis"
 MEMORY_MB = 1024
 PATIENCE_S = 120
+CPUCLOCK_SCHED = 2
 LAST_REPLY = b"end of the pipeline\r\n"
 
 
@@ -114,21 +116,19 @@ class LocalServer:
                 error = tail.find(b"\r\n-") if b"-" in tail else -1
                 check(error < 0, f"{self.name} answers {tail[error + 2:error + 200]!r}")
 
-    def seconds(self, with_helpers: bool = False) -> float:
-        """CPU time so far. Helpers are the other threads, without Pollis's control lcore."""
+    def seconds(self) -> float:
+        """The CPU time of all threads so far, with those that have ended."""
         self.await_sleep()
-        pid = self.process.pid
-        others = [thread for thread in threads_of(pid) if with_helpers and thread.name != str(pid)]
-        return sum(map(cpu_seconds, {self.thread, *others}))
+        return time.clock_gettime(~self.process.pid << 3 | CPUCLOCK_SCHED)  # clock_getcpuclockid(3)
 
-    def cost(self, requests: bytes, with_helpers: bool = False) -> float:
+    def cost(self, requests: bytes) -> float:
         """A data lcore's CPU time includes polling for the client, and its busy cycles include the
         time in which it was preempted. Both are upper bounds, and the lower one counts."""
         has_cycles = self.name == POLLIS
         busy_before = self.busy_seconds() if has_cycles else 0
-        before, own_before = self.seconds(with_helpers), self.seconds()
+        before, own_before = self.seconds(), cpu_seconds(self.thread)
         self.pipeline(requests)
-        used, own = self.seconds(with_helpers) - before, self.seconds() - own_before
+        used, own = self.seconds() - before, cpu_seconds(self.thread) - own_before
         polling = max(own - (self.busy_seconds() - busy_before), 0) if has_cycles else 0
         return used - polling
 
