@@ -16,8 +16,9 @@
 #include "proto/base/compiler.h"
 #include "proto/base/prng.h"
 
-#define BLOCK_MIN   ((size_t)1 << 20)
-#define BLOCK_SHARE 8u /* a new block is 1/8 of the pool */
+#define BLOCK_MIN      ((size_t)1 << 20)
+#define BLOCK_OVERHEAD ((size_t)3 * EXTENT_PAGE) /* for EAL's header, and to align both ends */
+#define BLOCK_SHARE    8u                        /* a new block is 1/8 of the pool */
 /* 1/32 of the pool and at least 4 MB should be free in long ranges. That serves the commands
  * that maxmemory does not refuse, and the writes that come while keys are evicted or moved. */
 #define HEADROOM_SHARE 32u
@@ -437,26 +438,37 @@ follow_limits(void)
 	pthread_mutex_unlock(&pool.lock);
 }
 
+/* Returns the bytes that were free in the socket's heap. No block spans two of EAL's memseg lists,
+ * which hold 16 GB of 2 MB pages each. */
+static size_t
+take_rest_of(int socket_id)
+{
+	struct rte_malloc_socket_stats stats;
+	if (rte_malloc_get_socket_stats(socket_id, &stats) != 0)
+		return 0;
+	size_t bytes = stats.heap_freesz_bytes;
+	size_t wanted = bytes - RTE_MIN(bytes, RTE_MAX(LEFT_MIN, bytes / LEFT_SHARE));
+	while (wanted > 0 && stats.greatest_free_size >= BLOCK_MIN) {
+		size_t size = RTE_MIN(wanted, stats.greatest_free_size - BLOCK_OVERHEAD);
+		if (!add_block(size, socket_id) ||
+		    rte_malloc_get_socket_stats(socket_id, &stats) != 0)
+			break;
+		wanted -= size;
+	}
+	return bytes;
+}
+
 void
 pages_take_rest(void)
 {
-	struct rte_malloc_socket_stats stats;
 	if (mapping_is_chosen()) {
 		follow_limits();
 		return;
 	}
 	pthread_mutex_lock(&pool.lock);
 	pool.promised = pool.total;
-	for (unsigned i = 0; i < rte_socket_count(); i++) {
-		int socket_id = rte_socket_id_by_idx(i);
-		size_t size = rte_malloc_get_socket_stats(socket_id, &stats) == 0
-				      ? stats.greatest_free_size
-				      : 0;
-		size_t left = RTE_MAX(LEFT_MIN, size / LEFT_SHARE);
-		pool.promised += size;
-		if (size > left)
-			add_block(size - left, socket_id);
-	}
+	for (unsigned i = 0; i < rte_socket_count(); i++)
+		pool.promised += take_rest_of(rte_socket_id_by_idx(i));
 	publish_lack();
 	pthread_mutex_unlock(&pool.lock);
 }

@@ -37,7 +37,7 @@ bool pages_open(struct page_user *user, int socket_id, size_t reserve);
 /* Returns size bytes, or NULL. If at is not NULL they have to begin there. */
 void *pages_take(struct page_user *user, void *at, size_t size, size_t alignment);
 void pages_give(struct page_user *user, void *at, size_t size);
-/* Takes most of what EAL has left as one block, because only pages of the same block can merge.
+/* Takes most of what EAL has left in few blocks, because only pages of one block can merge.
  * Call it when all fixed structures have been allocated. A node that grows reads its limits
  * instead. */
 void pages_take_rest(void);

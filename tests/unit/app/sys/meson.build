@@ -12,3 +12,8 @@ test('unit/config_load',
   executable('test_config_load', 'process/test_config_load.c', include_directories: root, override_options: quick,
     dependencies: [sys_dep, config_dep, check], c_args: dpdk_args),
   suite: 'unit', protocol: 'exitcode', timeout: 60)
+
+test('unit/pages',
+  executable('test_pages', 'memory/test_pages.c', include_directories: root, override_options: quick,
+    dependencies: [sys_dep, check], c_args: dpdk_args),
+  suite: 'unit', protocol: 'exitcode', timeout: 60)
