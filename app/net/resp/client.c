@@ -209,7 +209,8 @@ refer_to_value(struct client *client, struct span bytes, void (*release)(void *o
 	       void *owner, void *object)
 {
 	struct allocator *a = client->allocator;
-	if (!conn_has_its_share(client->conn) &&
+	/* A TLS client needs its mbufs for the records. */
+	if (client->session.transport != TRANSPORT_TLS && !conn_has_its_share(client->conn) &&
 	    conn_reference(client->conn, bytes, release, owner, object))
 		return true;
 	struct value *value = a->alloc(a, sizeof(*value));

@@ -17,6 +17,9 @@
 /* Bytes that a layer keeps ready for TCP. It limits the work for one connection in a turn. */
 #define AHEAD_MAX        (64u * 1024)
 #define STREAM_AHEAD_MAX (4u << 20) /* the largest send buffer of Linux, by default */
+#define SCARCE_AHEAD_MAX 4096u /* while mbufs are scarce, so that slow readers hold one record */
+
+#define OVERDUE_CHECK_US 1000000
 
 struct upper {
 	struct conn conn; /* first: layer_of() */
@@ -428,6 +431,8 @@ takes_mbufs(const struct conn *lower)
 bool
 layer_wants_bytes(const struct layer *layer)
 {
+	if (layer->lower->stack->scarce_mbufs && (layer->lower->flags & CONN_URGENT) == 0)
+		return lower_unsent(layer) < SCARCE_AHEAD_MAX;
 	return lower_unsent(layer) < (is_for_keeper(layer->lower) ? STREAM_AHEAD_MAX : AHEAD_MAX);
 }
 
@@ -465,7 +470,8 @@ layer_write(struct layer *layer, struct span bytes)
 	struct conn *lower = layer->lower;
 	struct allocator *a = layer->provider->allocator;
 	uint8_t *at, *end;
-	while (bytes.len > 0 && takes_mbufs(lower) && conn_room(lower, 1, &at, &end)) {
+	while (bytes.len > 0 && !lower->stack->short_of_mbufs && takes_mbufs(lower) &&
+	       conn_room(lower, 1, &at, &end)) {
 		size_t len = RTE_MIN((size_t)(end - at), bytes.len);
 		memcpy(at, bytes.at, len);
 		conn_commit(lower, at + len);
@@ -643,6 +649,14 @@ layers_receive(struct stack *stack)
 	}
 }
 
+static bool
+places_are_short(const struct stack *stack)
+{
+	const struct layer_provider *kernel = stack->layers.providers[LAYER_KERNEL];
+	uint32_t used = stack_conn_count(stack) + (kernel != NULL ? kernel->open_count : 0);
+	return used > stack->config.conn_share / 4 * 3;
+}
+
 static void
 send_or_finish(struct layer *layer)
 {
@@ -653,9 +667,12 @@ send_or_finish(struct layer *layer)
 		return;
 	}
 	if (upper->stack->now_us >= layer->deadline_us) {
-		layer->timed_out = true;
-		layer_abort(layer);
-		return;
+		if (!layer->is_patient || layer->closing || places_are_short(upper->stack)) {
+			layer->timed_out = true;
+			layer_abort(layer);
+			return;
+		}
+		set_timer(layer, OVERDUE_CHECK_US);
 	}
 	if (layer->lower != NULL) {
 		layer->lower->flags |= upper->flags & (CONN_URGENT | CONN_REPLICATES);

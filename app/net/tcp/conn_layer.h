@@ -89,6 +89,9 @@ struct layer {
 	bool aborted;   /* layer_abort() has ended it */
 	bool timed_out; /* its deadline has ended it */
 	bool is_full;   /* layer_set_full() */
+	/* The provider may set this. Until a close, the deadline then applies only while more than
+	 * 3/4 of the stack's conn_share are in use. */
+	bool is_patient;
 	uint64_t deadline_us;
 	LIST_ENTRY(layer) link;
 };

@@ -157,9 +157,9 @@ stack_relieve(struct stack *stack)
 	if (!stack->short_of_mbufs)
 		return;
 	struct conn *worst = NULL;
-	for (unsigned i = 0; i < CHECK_CONNS && i < stack->config.conn_max; i++) {
-		struct conn *conn = &stack->conns[stack->hand];
-		stack->hand = (stack->hand + 1) % stack->config.conn_max;
+	for (unsigned i = 0; i < CHECK_CONNS && i < stack->conns_touched; i++) {
+		struct conn *conn = stack_conn_at(stack, stack->hand);
+		stack->hand = (stack->hand + 1) % stack->conns_touched;
 		if ((conn->flags & (CONN_IN_USE | CONN_ENDED)) != CONN_IN_USE)
 			continue;
 		if (conn->ooo_first != NULL) {

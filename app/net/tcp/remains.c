@@ -29,8 +29,14 @@ remains_init(struct remains *remains, const struct stack *stack)
 struct remains_table
 remains_table_of(const struct stack *stack)
 {
-	return (struct remains_table){stack->conns, stack->config.conn_max, stack->config.self == 0,
-				      &stack->conns_touched};
+	return (struct remains_table){
+		.conns = stack->conns,
+		.count = stack->config.conn_share,
+		.is_bus = stack->config.self == 0,
+		.touched = &stack->conns_touched,
+		.more_conns = stack->more_conns,
+		.more_count = stack->config.conn_max - stack->config.conn_share,
+	};
 }
 
 void
@@ -86,10 +92,17 @@ remains_write(const struct remains *remains, const struct conn *conn,
 	write_segment(&remains->host, &peer, segment, payload, out);
 }
 
+const struct conn *
+remains_conn(const struct remains_table *table, uint32_t index)
+{
+	return index < table->count ? &table->conns[index]
+				    : &table->more_conns[index - table->count];
+}
+
 bool
 remains_is_peer(const struct remains_table *table, uint32_t index)
 {
-	return table->is_bus || (table->conns[index].flags & CONN_REPLICATES) != 0;
+	return table->is_bus || (remains_conn(table, index)->flags & CONN_REPLICATES) != 0;
 }
 
 unsigned
@@ -97,7 +110,7 @@ remains_reset(const struct remains *remains, const struct remains_table *table, 
 	      struct remains_frame out[REMAINS_RESETS_MAX])
 {
 	static const struct ether_address unknown;
-	const struct conn *conn = &table->conns[index];
+	const struct conn *conn = remains_conn(table, index);
 	const struct tcp *tcp = &conn->tcp;
 	if ((conn->flags & (CONN_IN_USE | CONN_ENDED)) != CONN_IN_USE ||
 	    memcmp(&conn->next_hop, &unknown, sizeof(unknown)) == 0 ||

@@ -36,8 +36,12 @@ struct remains_table { /* a stack's connections */
 	const struct conn *conns;
 	uint32_t count;
 	bool is_bus;
-	const uint32_t *touched; /* no later one is in use; remains_table_of() sets it */
+	const uint32_t *touched;       /* no later one is in use; remains_table_of() sets it */
+	const struct conn *more_conns; /* their indexes follow */
+	uint32_t more_count;
 };
+
+const struct conn *remains_conn(const struct remains_table *table, uint32_t index);
 
 /* Call these two while the stack is whole. */
 void remains_init(struct remains *remains, const struct stack *stack);

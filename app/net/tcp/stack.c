@@ -41,7 +41,7 @@ flows_wanted(const struct stack_config *config)
 static uint32_t
 recoveries_wanted(const struct stack_config *config)
 {
-	return config->conn_max / STACK_RECOVERIES_SHARE + STACK_RECOVERIES_MIN;
+	return config->conn_share / STACK_RECOVERIES_SHARE + STACK_RECOVERIES_MIN;
 }
 
 static size_t
@@ -62,6 +62,27 @@ flows_create(const char *name, const struct stack_config *config)
 		.extra_flag = RTE_HASH_EXTRA_FLAGS_EXT_TABLE,
 	};
 	return rte_hash_create(&parameters);
+}
+
+static size_t
+more_conns_size(const struct stack_config *config)
+{
+	return sizeof(struct conn) * (config->conn_max - config->conn_share);
+}
+
+static bool
+places_create(struct stack *stack)
+{
+	struct stack_config *config = &stack->config;
+	ASSERT(config->conn_share <= config->conn_max);
+	if (config->conn_share == 0)
+		config->conn_share = config->conn_max;
+	if (more_conns_size(config) > 0 &&
+	    (stack->more_conns = config->map(more_conns_size(config))) == NULL)
+		return false;
+	stack->conns = rte_zmalloc_socket("conns", sizeof(struct conn) * config->conn_share,
+					  RTE_CACHE_LINE_SIZE, config->socket_id);
+	return stack->conns != NULL;
 }
 
 void
@@ -103,16 +124,15 @@ stack_create(const char *name, const struct stack_config *config)
 	stack->flows = flows_create(name, config);
 	stack->flow_bytes =
 		(uint32_t)((heap_used(config->socket_id) - before) / flows_wanted(config));
-	stack->conns = rte_zmalloc_socket("conns", sizeof(struct conn) * config->conn_max,
-					  RTE_CACHE_LINE_SIZE, config->socket_id);
+	bool has_places = places_create(stack);
 	stack->time_waits =
 		rte_zmalloc_socket("time_waits", sizeof(struct time_wait) * config->time_wait_max,
 				   RTE_CACHE_LINE_SIZE, config->socket_id);
-	uint32_t recoveries = recoveries_wanted(config);
+	uint32_t recoveries = recoveries_wanted(&stack->config);
 	stack->recovery_memory =
 		rte_malloc_socket("tcp_recoveries", sizeof(struct tcp_recovery) * recoveries,
 				  RTE_CACHE_LINE_SIZE, config->socket_id);
-	if (stack->flows == NULL || stack->conns == NULL || stack->time_waits == NULL ||
+	if (stack->flows == NULL || !has_places || stack->time_waits == NULL ||
 	    stack->recovery_memory == NULL ||
 	    !reassembly_init(&stack->reassembly, &stack->counters, config->socket_id)) {
 		stack_destroy(stack);
@@ -153,8 +173,8 @@ void
 stack_destroy(struct stack *stack)
 {
 	for (uint32_t i = 0; i < stack->conns_touched; i++)
-		if (stack->conns[i].flags & CONN_IN_USE)
-			conn_drop_queues(&stack->conns[i]);
+		if (stack_conn_at(stack, i)->flags & CONN_IN_USE)
+			conn_drop_queues(stack_conn_at(stack, i));
 	while (stack->control_count > 0) {
 		rte_pktmbuf_free(stack->control[stack->control_first]);
 		stack->control_first = (stack->control_first + 1) % STACK_CONTROL_MAX;
@@ -165,6 +185,8 @@ stack_destroy(struct stack *stack)
 	pins_drop(&stack->pins);
 	rte_hash_free(stack->flows);
 	rte_free(stack->conns);
+	if (stack->more_conns != NULL)
+		stack->config.unmap(stack->more_conns, more_conns_size(&stack->config));
 	rte_free(stack->time_waits);
 	rte_free(stack->recovery_memory);
 	rte_free(stack->sources.at);
@@ -349,7 +371,7 @@ struct conn *
 stack_conn_new(struct stack *stack, const struct flow *key, void *user)
 {
 	if (STAILQ_EMPTY(&stack->free) && stack->conns_touched < stack->config.conn_max) {
-		struct conn *fresh = &stack->conns[stack->conns_touched++];
+		struct conn *fresh = stack_conn_at(stack, stack->conns_touched++);
 		STAILQ_INSERT_HEAD(&stack->free, fresh, dirty_link);
 	}
 	struct conn *conn = STAILQ_FIRST(&stack->free);
@@ -569,8 +591,8 @@ void
 stack_abort_all(struct stack *stack)
 {
 	for (uint32_t i = 0; i < stack->conns_touched; i++)
-		if ((stack->conns[i].flags & (CONN_IN_USE | CONN_ENDED)) == CONN_IN_USE)
-			conn_abort(&stack->conns[i]);
+		if ((stack_conn_at(stack, i)->flags & (CONN_IN_USE | CONN_ENDED)) == CONN_IN_USE)
+			conn_abort(stack_conn_at(stack, i));
 	layers_abort_kernel(stack);
 }
 
@@ -721,7 +743,7 @@ uint32_t
 stack_trouble_bytes(const struct stack *stack)
 {
 	return (uint32_t)(sizeof(struct tcp_recovery) * recoveries_wanted(&stack->config) /
-			  stack->config.conn_max);
+			  stack->config.conn_share);
 }
 
 static uint32_t
@@ -750,15 +772,16 @@ is_recent(const struct stack *stack, const struct conn *conn)
 	struct flow key;
 	stack_flow_key(conn, &key);
 	const struct recent_flow *r = &stack->recent[flow_hash(stack, &key) % STACK_RECENT_MAX];
-	return r->conn == conn - stack->conns + 1 && memcmp(&key, &r->key, sizeof(key)) == 0;
+	return r->conn != 0 && r->conn == stack_conn_number(stack, conn) &&
+	       memcmp(&key, &r->key, sizeof(key)) == 0;
 }
 
 void
 stack_check(const struct stack *stack)
 {
 	uint32_t used = 0, half_open = 0, recent = 0;
-	for (uint32_t i = 0; i < stack->config.conn_max; i++) {
-		const struct conn *conn = &stack->conns[i];
+	for (uint32_t i = 0; i < stack->conns_touched; i++) {
+		const struct conn *conn = stack_conn_at(stack, i);
 		if ((conn->flags & CONN_IN_USE) == 0)
 			continue;
 		used++;

@@ -56,6 +56,12 @@ struct stack_config {
 	 * user. NULL, for a user that reads all in the turn of its arrival: they stay in mbufs. */
 	struct allocator *allocator;
 	uint32_t conn_max, time_wait_max;
+	/* So many connections have places in EAL's memory; 0: conn_max. The others' places take
+	 * ordinary pages when they are first used. */
+	uint32_t conn_share;
+	/* These provide those pages, zeroed and where a keeper can read them. */
+	void *(*map)(size_t size);
+	void (*unmap)(void *at, size_t size);
 	/* Passive connections that wait for the third segment; beyond, SYN cookies. 0: conn_max /
 	 * 4. */
 	uint32_t half_open_max;

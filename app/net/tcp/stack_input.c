@@ -375,9 +375,9 @@ look_up(struct stack *stack, struct burst *b, const uint8_t *which, uint32_t cou
 			continue;
 		b->found[which[i]] = found[i];
 		if (!flow_is_time_wait(found[i]))
-			stack->recent[hashes[i] % STACK_RECENT_MAX] = (struct recent_flow){
-				.key = b->keys[which[i]],
-				.conn = (uint32_t)((struct conn *)found[i] - stack->conns) + 1};
+			stack->recent[hashes[i] % STACK_RECENT_MAX] =
+				(struct recent_flow){.key = b->keys[which[i]],
+						     .conn = stack_conn_number(stack, found[i])};
 	}
 }
 

@@ -29,7 +29,7 @@
 #define STACK_RECENT_MAX     1024 /* struct recent_flow: 24 KB, which the cache keeps */
 /* Connections that can recover from lost segments at the same time (tcp_recovery.h). */
 #define STACK_RECOVERIES_MIN   64
-#define STACK_RECOVERIES_SHARE 4 /* and 1/4 of conn_max */
+#define STACK_RECOVERIES_SHARE 4 /* and 1/4 of conn_share */
 /* How long a connection uses a MAC before it asks the neighbour cache again. */
 #define STACK_MAC_TRUST_US 1000000
 
@@ -95,7 +95,8 @@ struct stack {
 	struct listener listeners[STACK_LISTENERS_MAX];
 	uint8_t unbound_families; /* stack_bind() */
 	struct conn_dirty_list free;
-	struct conn *conns;          /* config.conn_max */
+	struct conn *conns;          /* config.conn_share */
+	struct conn *more_conns;     /* the rest of config.conn_max */
 	_Atomic uint32_t conn_count; /* read by anybody */
 	uint32_t conns_touched; /* the others have never been used, and may have no pages yet */
 	struct time_wait *time_waits; /* config.time_wait_max, used as a ring */
@@ -143,6 +144,21 @@ static inline const struct tcp_config *
 stack_tcp_config(const struct stack *stack, const struct flow *flow)
 {
 	return address_is_ipv4(flow->remote) ? &stack->config.tcp : &stack->ipv6_tcp;
+}
+
+static inline struct conn *
+stack_conn_at(const struct stack *stack, uint32_t index)
+{
+	uint32_t share = stack->config.conn_share;
+	return index < share ? &stack->conns[index] : &stack->more_conns[index - share];
+}
+
+/* Returns the connection's number for struct recent_flow, or 0 if it is among more_conns. */
+static inline uint32_t
+stack_conn_number(const struct stack *stack, const struct conn *conn)
+{
+	uintptr_t index = ((uintptr_t)conn - (uintptr_t)stack->conns) / sizeof(*conn);
+	return index < stack->config.conn_share ? (uint32_t)index + 1 : 0;
 }
 
 /* Flow table. */

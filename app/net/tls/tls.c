@@ -502,6 +502,7 @@ on_secure(struct layer_provider *provider, struct conn *lower, const struct span
 		retire(c);
 		return NULL;
 	}
+	c->layer.is_patient = c->role != TLS_ACCEPTS_NODE;
 	if (host == NULL)
 		layer_set_deadline(&c->layer, TLS_HANDSHAKE_US);
 	return &c->layer;

@@ -9,7 +9,7 @@
  *     begun go before new ones. Established connections never wait for the worker.
  * T3  An accepted connection is reset once its handshake has waited TLS_HANDSHAKE_US for the peer.
  *     The time in the queue and with the worker does not count. A user who connects has a timeout
- *     of its own.
+ *     of its own. A client, unlike a peer on the cluster bus, is reset only while places are short.
  * T4  OpenSSL refuses each attempt to renegotiate with an alert, which no output limit counts. So a
  *     peer that causes one while the send queue is full is reset.
  * T5  A byte is encrypted once, when it moves to the lower connection. Corked bytes wait before

@@ -192,12 +192,14 @@ reset_table(struct aftermath *a, const struct remains_table *table, bool peers)
 {
 	struct remains_frame resets[REMAINS_RESETS_MAX];
 	flush(a);
-	for (uint32_t i = 0; i < table->count && i < *table->touched && a->is_ready; i++) {
+	uint32_t used = RTE_MIN(table->count + table->more_count, *table->touched);
+	for (uint32_t i = 0; i < used && a->is_ready; i++) {
 		if (remains_is_peer(table, i) != peers)
 			continue;
 		const struct remains_table one = {
-			last_streams_current(&a->streams, &table->conns[i]), 1, table->is_bus,
-			NULL};
+			.conns = last_streams_current(&a->streams, remains_conn(table, i)),
+			.count = 1,
+			.is_bus = table->is_bus};
 		unsigned count =
 			one.conns != NULL ? remains_reset(&a->remains, &one, 0, resets) : 0;
 		for (unsigned r = 0; r < count; r++)

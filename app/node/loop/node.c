@@ -25,6 +25,7 @@
 #include "app/node/loop/inner_waits.h"
 #include "app/sys/memory/arena.h"
 #include "app/sys/memory/mapping.h"
+#include "app/sys/memory/shared.h"
 #include "app/sys/process/config_load.h"
 #include "app/sys/process/config_users.h"
 #include "app/sys/process/secret.h"
@@ -55,6 +56,8 @@ stack_settings(struct local_node *node, unsigned lcore, struct stack_config *out
 	bool zero_copy = port->plan.tx_zero_copy && lcore > 0;
 	/* As many as the bus has places for links (bus.h). */
 	uint32_t bus_conns = RTE_MAX(NODE_BUS_CONN_MIN, 4 * config->cluster_nodes_max);
+	/* Clients normally spread evenly, but one lcore must be able to take them all. */
+	uint32_t share = (config->maxclients + node->data_count - 1) / node->data_count;
 	*out = (struct stack_config){
 		.mtu = port->plan.mtu,
 		.pool = port->data_pool,
@@ -68,6 +71,9 @@ stack_settings(struct local_node *node, unsigned lcore, struct stack_config *out
 				 .device = node->port},
 		.allocator = lcore == 0 ? NULL : node->data[lcore - 1]->allocator,
 		.conn_max = lcore == 0 ? bus_conns : config->maxclients + NODE_CONN_SPARE,
+		.conn_share = lcore == 0 ? NODE_BUS_CONN_MIN : share,
+		.map = shared_map,
+		.unmap = shared_unmap,
 		.time_wait_max = NODE_TIME_WAIT_MAX / (lcore == 0 ? 16 : node->data_count),
 		.source_max = lcore == 0 ? 0 : config->net_source_max,
 		.socket_id = port->socket_id,

@@ -73,7 +73,7 @@ queued_for_target(const struct host *host)
 {
 	const struct stack *stack = host->node.data[1]->stack;
 	for (uint32_t i = 0; i < stack->config.conn_max; i++) {
-		const struct conn *conn = &stack->conns[i];
+		const struct conn *conn = stack_conn_at(stack, i);
 		if (conn->stack != NULL && conn->head.remote_port == HOST_PORT)
 			return conn->tx_front + conn->tx_bytes;
 	}

@@ -129,7 +129,7 @@ START_TEST(the_walk_survives_random_memory)
 {
 	static struct conn conns[512];
 	static struct stack damaged;
-	struct remains_table table = {conns, RTE_DIM(conns), true, NULL};
+	struct remains_table table = {.conns = conns, .count = RTE_DIM(conns), .is_bus = true};
 	struct remains_frame out[REMAINS_RESETS_MAX];
 	struct prng prng;
 	unsigned frames = 0;

@@ -189,10 +189,39 @@ START_TEST(a_released_connection_gives_up_on_a_peer_that_does_not_read)
 }
 END_TEST
 
+/* Takes 3/4 of the server's places with connections to a port without TLS. */
+static void
+crowd(struct pair *p)
+{
+	ck_assert(stack_listen(p->server.stack, PORT + 1, NULL));
+	for (unsigned i = 0; i < CONNS_MAX / 4 * 3; i++) {
+		ck_assert(stack_connect(p->client.stack, p->server.address, PORT + 1, NULL,
+					p->now_us));
+		pair_run(p, 10, 3);
+	}
+	p->server.events = 0;
+}
+
+START_TEST(a_slow_handshake_is_reset_only_when_places_are_short)
+{
+	struct pair p;
+	pair_open(&p, "", 1);
+	struct conn *silent = connect_plain(&p);
+	pair_run(&p, 6 * TLS_HANDSHAKE_US, 1000);
+	ck_assert_uint_eq(p.client.events, CONN_CONNECTED);
+	crowd(&p);
+	pair_run(&p, 2000000, 20);
+	ck_assert(conn_head(silent)->end & TCP_EVENT_RESET);
+	ck_assert_uint_eq(figures_of(&p.server).failed[TLS_FAILED_TIMEOUT], 1);
+	pair_close(&p);
+}
+END_TEST
+
 START_TEST(a_silent_peer_is_reset_after_the_handshake_timeout)
 {
 	struct pair p;
 	pair_open(&p, "", 1);
+	crowd(&p);
 	struct conn *silent = connect_plain(&p);
 	pair_run(&p, TLS_HANDSHAKE_US - 100000, 1000);
 	ck_assert_uint_eq(p.client.events, CONN_CONNECTED);
@@ -259,6 +288,7 @@ START_TEST(the_handshake_timeout_counts_only_the_time_of_the_peer)
 {
 	struct pair p;
 	pair_open(&p, "", 1);
+	crowd(&p);
 	pthread_mutex_lock(&p.context.lock);
 	struct conn *slow = begin_hello(&p);
 	for (unsigned i = 0; i < TLS_JOBS_MAX + 1; i++)
@@ -383,6 +413,7 @@ main(void)
 			 a_user_that_does_not_read_closes_the_window,
 			 a_released_connection_sends_its_queue_before_it_closes,
 			 a_released_connection_gives_up_on_a_peer_that_does_not_read,
+			 a_slow_handshake_is_reset_only_when_places_are_short,
 			 a_silent_peer_is_reset_after_the_handshake_timeout,
 			 more_handshakes_than_the_worker_takes_all_finish,
 			 the_handshake_timeout_counts_only_the_time_of_the_peer,
