@@ -285,6 +285,22 @@ resp_bulk_integer(struct resp_writer *w, int64_t value)
 }
 
 void
+resp_raw_reference(struct resp_writer *w, struct span bytes,
+		   void (*release)(void *owner, void *object), void *owner, void *object)
+{
+	uint64_t position = resp_position(w) + bytes.len;
+	if (bytes.len < RESP_RAW_REF_MIN || w->sink->by_reference == NULL) {
+		resp_raw(w, bytes);
+	} else if (!w->failed && w->sink->by_reference(w, bytes, release, owner, object)) {
+		w->base = position - (uintptr_t)w->at;
+		return;
+	} else {
+		w->failed = true;
+	}
+	release(owner, object);
+}
+
+void
 resp_bulk_reference(struct resp_writer *w, struct span bytes,
 		    void (*release)(void *owner, void *object), void *owner, void *object)
 {
@@ -294,13 +310,7 @@ resp_bulk_reference(struct resp_writer *w, struct span bytes,
 		return;
 	}
 	write_header(w, '$', (int64_t)bytes.len);
-	uint64_t position = resp_position(w) + bytes.len;
-	if (w->failed || !w->sink->by_reference(w, bytes, release, owner, object)) {
-		w->failed = true;
-		release(owner, object);
-		return;
-	}
-	w->base = position - (uintptr_t)w->at;
+	resp_raw_reference(w, bytes, release, owner, object);
 	write_crlf(w);
 }
 

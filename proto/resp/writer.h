@@ -15,7 +15,8 @@
 
 #define RESP_ROOM_MAX 512u /* most bytes ever asked for in one piece */
 /* A bulk string from this size on is sent by reference if it can be. */
-#define RESP_REF_MIN (16ul * 1024)
+#define RESP_REF_MIN     (16ul * 1024)
+#define RESP_RAW_REF_MIN (2ul * 1024) /* the same for encoded replies */
 
 struct resp_writer;
 
@@ -71,6 +72,9 @@ void resp_bulk_integer(struct resp_writer *w,
  * called exactly once in every case: at once if the bytes were copied or the writer has failed. */
 void resp_bulk_reference(struct resp_writer *w, struct span bytes,
 			 void (*release)(void *owner, void *object), void *owner, void *object);
+/* Does the same for bytes that are already encoded. */
+void resp_raw_reference(struct resp_writer *w, struct span bytes,
+			void (*release)(void *owner, void *object), void *owner, void *object);
 void resp_verbatim(struct resp_writer *w, const char format[3],
 		   struct span bytes); /* RESP2: bulk */
 /* These write a verbatim string in pieces: pass exactly len bytes to resp_raw() in between. */

@@ -60,15 +60,18 @@ make(struct replies *r, enum reply_cache_kind kind, const struct cluster *c,
 }
 
 static void
-text_free(struct replies *r, const struct cached_reply *text)
+free_unused(struct replies *r)
 {
-	if (text != NULL)
-		r->allocator->release(r->allocator, (void *)(uintptr_t)text,
+	struct cached_reply *text, *next;
+	for (text = reply_cache_take_unused(&r->reply_cache); text != NULL; text = next) {
+		next = text->next_unused;
+		r->allocator->release(r->allocator, text,
 				      sizeof(*text) + text->len[0] + text->len[1]);
+	}
 }
 
 static void
-keep(struct replies *r, const struct cached_reply *text)
+keep(struct replies *r, struct cached_reply *text)
 {
 	if (text == NULL)
 		return;
@@ -92,7 +95,7 @@ replies_answer(struct replies *r, enum reply_cache_kind kind, const struct clust
 		r->made_ms[kind] = facts->now_ms;
 		r->made++;
 	}
-	resp_raw(w, reply_cache_get(&r->reply_cache, kind, w->protocol));
+	cached_reply_write(reply_cache_get(&r->reply_cache, kind), w);
 	return true;
 }
 
@@ -148,11 +151,12 @@ replies_release(struct replies *r, uint64_t number)
 	for (unsigned i = 0; i < r->kept_count; i++) {
 		const struct kept_text *k = &r->kept[i];
 		if (k->fence != 0 && k->fence <= number)
-			text_free(r, k->text);
+			cached_reply_release(&r->reply_cache, k->text);
 		else
 			r->kept[left++] = *k;
 	}
 	r->kept_count = left;
+	free_unused(r);
 }
 
 /* ---- life ---- */
@@ -172,7 +176,8 @@ replies_close(struct replies *r)
 	for (enum reply_cache_kind kind = REPLY_CACHE_SLOTS; kind < REPLY_CACHE_KIND_COUNT; kind++)
 		keep(r, reply_cache_put(&r->reply_cache, kind, NULL));
 	for (unsigned i = 0; i < r->kept_count; i++)
-		text_free(r, r->kept[i].text);
+		cached_reply_release(&r->reply_cache, r->kept[i].text);
+	free_unused(r);
 	buffer_free(&r->scratch, r->allocator);
 	memset(r, 0, sizeof(*r));
 }

@@ -4,13 +4,13 @@
  *     call without a cached reply --> replies_answer(): renders it for RESP2 and RESP3, caches it
  *     cluster step, command       --> replies_follow(): invalidates what has changed
  *     reply was replaced          --> replies_unfenced(), replies_fenced(n) .. n is answered:
- *                                     replies_release(n) frees it
+ *                                     replies_release(n) frees it once no client needs it
  *
  * R1  A change of the configuration invalidates all three replies before any client or node learns
  *     of the change, so no client that knows of it can read an older state afterwards.
  * R2  SHARDS and NODES also show offsets and times of pings, which may be up to REPLIES_AGE_MS old.
  * However many clients ask, a reply is rendered once per change, or ten times a second, and else
- * copied. Used by the control lcore only.
+ * shared. Used by the control lcore only.
  */
 #pragma once
 #include <stdbool.h>
@@ -29,7 +29,7 @@ struct resp_writer;
 #define REPLIES_KEPT_MAX 32
 
 struct kept_text {
-	const struct cached_reply *text;
+	struct cached_reply *text;
 	uint64_t fence; /* 0: no fence was asked for yet */
 };
 
@@ -52,7 +52,7 @@ struct replies {
 };
 
 void replies_init(struct replies *r, struct allocator *allocator);
-/* Frees all replies. Call it when no data lcore runs any more. */
+/* Frees all replies. Call it when no data lcore runs, and their send queues are gone. */
 void replies_close(struct replies *r);
 /* Writes the cached reply, and renders it first if there is none. False: nothing was written,
  * because there is no memory or too many replaced replies wait. */
@@ -66,5 +66,6 @@ void replies_age(struct replies *r, uint64_t now_ms);
  * number. */
 bool replies_unfenced(const struct replies *r);
 void replies_fenced(struct replies *r, uint64_t number);
-/* The fence with this number was answered: frees the replies that waited for it. */
+/* The fence with this number was answered: releases the replies that waited for it, and frees
+ * those that no send queue refers to. Once per turn. */
 void replies_release(struct replies *r, uint64_t number);

@@ -40,19 +40,6 @@ session_merge(struct session *session, const struct session *travelled)
 }
 
 static void
-write_part(struct serve *serve, struct resp_writer *w, struct remote_part *part)
-{
-	bool small = part->bytes.len < RESP_REF_MIN / 8;
-	if (small)
-		resp_raw(w, part->bytes);
-	if (small || w->failed ||
-	    !w->sink->by_reference(w, part->bytes, serve_part_done, serve, part)) {
-		w->failed |= !small;
-		serve_part_done(serve, part);
-	}
-}
-
-static void
 write_replies(struct serve *serve, struct waiter *waiter)
 {
 	struct resp_writer *w = &waiter->client->writer;
@@ -60,7 +47,7 @@ write_replies(struct serve *serve, struct waiter *waiter)
 	resp_raw(w, (struct span){waiter->bytes, waiter->inline_len});
 	while ((part = waiter->parts.first) != NULL) {
 		waiter->parts.first = part->next;
-		write_part(serve, w, part);
+		resp_raw_reference(w, part->bytes, serve_part_done, serve, part);
 	}
 	w->failed |= waiter->writer.failed;
 }

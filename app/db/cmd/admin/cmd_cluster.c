@@ -1,5 +1,5 @@
 /* app/db/cmd/admin/cmd_cluster.c - the side of cluster mode that data lcores answer
- * themselves: keys of slots, what a session asks for, and copies of replies that the
+ * themselves: keys of slots, what a session asks for, and the replies that the
  * control lcore has cached (reply_cache.h).
  *
  * All other subcommands of CLUSTER are the control lcore's (cluster/command.c), which has the view.
@@ -207,16 +207,16 @@ cmd_cluster(struct server *server, struct call *call, struct resp_writer *w)
 {
 	/* The flag comes first: a reply that is fresh now may replace the one that was read. */
 	bool is_fresh = reply_cache_has(server->group->reply_cache, cached_kind(call));
-	struct span reply_cache =
-		reply_cache_get(server->group->reply_cache, cached_kind(call), w->protocol);
+	struct cached_reply *cached =
+		reply_cache_get(server->group->reply_cache, cached_kind(call));
 	if (server->group->slots == NULL)
 		resp_error(refuse_in_handler(server, REFUSAL_NO_CLUSTER_MODE, w),
 			   "ERR This instance has cluster support disabled");
 	else if (call_is_inside(call) && cluster_need_of(call) == CLUSTER_READS_VIEW && !is_fresh &&
 		 server->hooks.lcore.ask_control != NULL)
 		server->hooks.lcore.ask_control(server->hooks.lcore.owner, call, w);
-	else if (reply_cache.len > 0)
-		resp_raw(w, reply_cache);
+	else if (cached != NULL)
+		cached_reply_write(cached, w);
 	else if (is_slot_stats(call))
 		cmd_slot_stats(server, call, w);
 	else if (moves_slots(call) && server->hooks.migration.migrate_slots != NULL)

@@ -23,23 +23,54 @@ reply_cache_has(const struct reply_cache *reply_cache, enum reply_cache_kind kin
 	       atomic_load_explicit(&reply_cache->fresh[kind], memory_order_acquire);
 }
 
-struct span
-reply_cache_get(const struct reply_cache *reply_cache, enum reply_cache_kind kind, uint8_t protocol)
+struct cached_reply *
+reply_cache_get(const struct reply_cache *reply_cache, enum reply_cache_kind kind)
 {
-	const struct cached_reply *text = NULL;
-	if (reply_cache != NULL && kind < REPLY_CACHE_KIND_COUNT)
-		text = atomic_load_explicit(&reply_cache->text[kind], memory_order_acquire);
-	if (text == NULL)
-		return (struct span){NULL, 0};
-	return protocol == 3 ? (struct span){text->bytes + text->len[0], text->len[1]}
-			     : (struct span){text->bytes, text->len[0]};
+	if (reply_cache == NULL || kind >= REPLY_CACHE_KIND_COUNT)
+		return NULL;
+	return atomic_load_explicit(&reply_cache->text[kind], memory_order_acquire);
 }
 
-const struct cached_reply *
-reply_cache_put(struct reply_cache *reply_cache, enum reply_cache_kind kind,
-		const struct cached_reply *text)
+void
+cached_reply_write(struct cached_reply *text, struct resp_writer *w)
 {
-	const struct cached_reply *old =
+	struct span bytes = w->protocol == 3
+				    ? (struct span){text->bytes + text->len[0], text->len[1]}
+				    : (struct span){text->bytes, text->len[0]};
+	atomic_fetch_add(&text->references, 1);
+	resp_raw_reference(w, bytes, cached_reply_release, text->cache, text);
+}
+
+void
+cached_reply_release(void *reply_cache, void *cached_reply)
+{
+	struct reply_cache *cache = reply_cache;
+	struct cached_reply *text = cached_reply;
+	if (atomic_fetch_sub(&text->references, 1) > 1)
+		return;
+	struct cached_reply *first = atomic_load(&cache->unused);
+	do
+		text->next_unused = first;
+	while (!atomic_compare_exchange_weak(&cache->unused, &first, text));
+}
+
+struct cached_reply *
+reply_cache_take_unused(struct reply_cache *reply_cache)
+{
+	if (atomic_load_explicit(&reply_cache->unused, memory_order_relaxed) == NULL)
+		return NULL;
+	return atomic_exchange(&reply_cache->unused, NULL);
+}
+
+struct cached_reply *
+reply_cache_put(struct reply_cache *reply_cache, enum reply_cache_kind kind,
+		struct cached_reply *text)
+{
+	if (text != NULL) {
+		atomic_init(&text->references, 1);
+		text->cache = reply_cache;
+	}
+	struct cached_reply *old =
 		atomic_load_explicit(&reply_cache->text[kind], memory_order_relaxed);
 	atomic_store_explicit(&reply_cache->text[kind], text, memory_order_release);
 	atomic_store_explicit(&reply_cache->fresh[kind], text != NULL, memory_order_release);

@@ -1,5 +1,5 @@
 /* app/db/cmd/admin/reply_cache.h - whole replies of CLUSTER SLOTS, SHARDS and NODES, made once by
- * the control lcore, copied by all data lcores.
+ * the control lcore, sent by all data lcores.
  *
  *     app/node/cluster/replies.h          data lcores (cmd_cluster.c)
  *     reply_cache_put()                   reply_cache_has() is true: the call is answered here
@@ -10,6 +10,8 @@
  *     good for the rest of the turn.
  * B2  After an invalidation, newly routed calls go to control. A call that was routed before still
  *     runs, with the reply that was valid then.
+ * Send queues refer to a long reply, so that any number of slow readers share one copy. The lcore
+ * that drops the last reference lists the reply as unused, and the control lcore frees it.
  * Writer: the control lcore. Readers: all.
  */
 #pragma once
@@ -29,14 +31,20 @@ enum reply_cache_kind {
 	REPLY_CACHE_KIND_COUNT
 };
 
+struct resp_writer;
+
 struct cached_reply {
+	_Atomic uint64_t references; /* one of the cache, and those of send queues */
+	struct reply_cache *cache;
+	struct cached_reply *next_unused;
 	size_t len[2]; /* in RESP2, in RESP3 */
 	uint8_t bytes[];
 };
 
 struct reply_cache {
-	_Atomic(const struct cached_reply *) text[REPLY_CACHE_KIND_COUNT];
+	_Atomic(struct cached_reply *) text[REPLY_CACHE_KIND_COUNT];
 	atomic_bool fresh[REPLY_CACHE_KIND_COUNT];
+	_Atomic(struct cached_reply *) unused;
 };
 
 /* Returns the kind of a CLUSTER command's reply; REPLY_CACHE_KIND_COUNT if it is not cached. */
@@ -44,13 +52,18 @@ enum reply_cache_kind reply_cache_kind_of(const struct span *argv, uint32_t argc
 
 /* Returns whether a fresh reply is cached. Any lcore may call it; reply_cache may be NULL. */
 bool reply_cache_has(const struct reply_cache *reply_cache, enum reply_cache_kind kind);
-/* Returns the reply that was cached last (B1), or an empty span if there is none yet. */
-struct span reply_cache_get(const struct reply_cache *reply_cache, enum reply_cache_kind kind,
-			    uint8_t protocol);
+/* Returns the reply that was cached last (B1), or NULL if there is none yet. */
+struct cached_reply *reply_cache_get(const struct reply_cache *reply_cache,
+				     enum reply_cache_kind kind);
+/* Writes the reply in the writer's protocol. */
+void cached_reply_write(struct cached_reply *text, struct resp_writer *w);
+/* Drops a reference, on any lcore. The signature is that of struct resp_sink's release. */
+void cached_reply_release(void *reply_cache, void *cached_reply);
 
 /* Only the control lcore calls these. reply_cache_put() does not copy text. It returns the reply
- * that it replaced, or NULL, which the caller frees when B1 allows it. */
-const struct cached_reply *reply_cache_put(struct reply_cache *reply_cache,
-					   enum reply_cache_kind kind,
-					   const struct cached_reply *text);
+ * that it replaced, or NULL, which the caller releases when B1 allows it. */
+struct cached_reply *reply_cache_put(struct reply_cache *reply_cache, enum reply_cache_kind kind,
+				     struct cached_reply *text);
+/* Returns the list of replies that have lost their last reference, for the caller to free. */
+struct cached_reply *reply_cache_take_unused(struct reply_cache *reply_cache);
 void reply_cache_invalidate(struct reply_cache *reply_cache, enum reply_cache_kind kind);

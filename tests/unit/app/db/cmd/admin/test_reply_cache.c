@@ -101,6 +101,38 @@ START_TEST(a_call_routed_here_runs_though_the_cached_reply_was_invalidated)
 }
 END_TEST
 
+static bool
+keep_reference(struct resp_writer *w, struct span bytes, void (*release)(void *, void *),
+	       void *owner, void *object)
+{
+	ck_assert(release == cached_reply_release && owner == &reply_cache);
+	ck_assert_ptr_eq(bytes.at, ((struct cached_reply *)object)->bytes);
+	return !w->failed;
+}
+
+START_TEST(a_replaced_reply_is_unused_after_its_last_reader)
+{
+	static const struct resp_sink sink = {.by_reference = keep_reference};
+	struct resp_writer w = {.sink = &sink, .protocol = 2};
+	char bytes[RESP_RAW_REF_MIN + 1] = {0};
+	setup();
+	struct cached_reply *text = text_of(memset(bytes, 'x', RESP_RAW_REF_MIN), "");
+	reply_cache_put(&reply_cache, REPLY_CACHE_SLOTS, text);
+	cached_reply_write(text, &w);
+	ck_assert_uint_eq(resp_position(&w), RESP_RAW_REF_MIN);
+	w.failed = true; /* this reader keeps no reference */
+	cached_reply_write(text, &w);
+	cached_reply_release(&reply_cache, reply_cache_put(&reply_cache, REPLY_CACHE_SLOTS, NULL));
+	ck_assert_ptr_null(reply_cache_take_unused(&reply_cache));
+	cached_reply_release(&reply_cache, text);
+	ck_assert_ptr_eq(reply_cache_take_unused(&reply_cache), text);
+	ck_assert_ptr_null(text->next_unused);
+	ck_assert_ptr_null(reply_cache_take_unused(&reply_cache));
+	free(text);
+	teardown();
+}
+END_TEST
+
 START_TEST(without_cluster_mode_nothing_is_on_the_board)
 {
 	setup();
@@ -149,6 +181,7 @@ main(void)
 	return RUN_CASES("reply_cache", what_is_not_cached_is_asked_for_on_control,
 			 what_is_cached_is_copied_here_in_the_clients_protocol,
 			 a_call_routed_here_runs_though_the_cached_reply_was_invalidated,
+			 a_replaced_reply_is_unused_after_its_last_reader,
 			 without_cluster_mode_nothing_is_on_the_board,
 			 what_is_wrong_with_a_question_about_keys_is_told_here_as_redis_words_it);
 }
