@@ -23,6 +23,7 @@
 #include "app/node/cluster/cluster_node_state.h"
 #include "app/node/cluster/notice_socket.h"
 #include "app/node/cluster/publish.h"
+#include "app/sys/memory/shared.h"
 #include "app/sys/threads/clock.h"
 #include "app/sys/threads/log.h"
 #include "cluster/persist.h"
@@ -33,6 +34,7 @@
 
 #define MORE_MAX         64 /* steps for one event, if its effects need more room */
 #define REPORT_TRIES_MAX 1000
+#define FULL_LOG_MS      60000
 #define NOTICES_MAX      64 /* in one turn */
 /* A data lcore counts as stalled after a tenth of cluster-node-timeout, within these bounds. */
 #define DATA_STALL_MS_MIN UINT64_C(50)
@@ -311,13 +313,29 @@ watch_promotion(struct cluster_node *node)
 	if (!repl_facts_role_is_settled(facts) ||
 	    !timeline_on_role_taken(&node->timeline, atomic_load(&facts->role_taken_us)))
 		return;
+	atomic_store(&node->counters.promoted_at_s, node->unix_ms / 1000);
 	char bytes[TIMELINE_LINE_MAX];
 	struct text text = {.at = bytes, .size = sizeof(bytes)};
 	timeline_describe(&node->timeline, &text);
 	log_warning("%.*s", (int)text.len, bytes);
 }
 
-/* Replaced replies are freed when no data lcore can be copying them any more (reply_cache.h B1). */
+static void
+watch_node_limit(struct cluster_node *node)
+{
+	const struct cluster *c = node->cluster;
+	if (c->counters.nodes_full == node->full_logged || node->now_ms < node->full_log_at_ms)
+		return;
+	node->full_logged = c->counters.nodes_full;
+	node->full_log_at_ms = node->now_ms + FULL_LOG_MS;
+	log_warning("The cluster has more nodes than cluster-nodes-max (%u), so this node ignores "
+		    "some of them and their slots. %s",
+		    c->nodes_max,
+		    c->nodes_max < CLUSTER_NODES_MAX ? "Raise it, and restart this node."
+						     : "Remove nodes with CLUSTER FORGET.");
+}
+
+/* Replaced replies are released when no data lcore can find them any more (reply_cache.h B1). */
 static void
 turn_replies(struct cluster_node *node)
 {
@@ -490,6 +508,7 @@ cluster_node_turn(struct cluster_node *node, uint64_t now_us)
 	turn_probes(node);
 	watch_restart(node);
 	watch_promotion(node);
+	watch_node_limit(node);
 	turn_replies(node);
 	bus_ready(node->bus, now_us); /* reports links that failed during the steps */
 	hold_turn(node);
@@ -731,10 +750,10 @@ create_parts(struct cluster_node *node, char error[CLUSTER_NODE_ERROR_MAX])
 	snprintf(error, CLUSTER_NODE_ERROR_MAX,
 		 "out of memory for %u nodes: lower cluster-nodes-max or increase EAL memory (-m)",
 		 nodes_max);
-	void *mem = rte_zmalloc("cluster", cluster_size(nodes_max), RTE_CACHE_LINE_SIZE);
+	void *mem = shared_map(cluster_size(nodes_max)); /* only known nodes take pages */
 	node->effects = rte_zmalloc("effects", sizeof(*node->effects), RTE_CACHE_LINE_SIZE);
 	if (mem == NULL || node->effects == NULL) {
-		rte_free(mem);
+		shared_unmap(mem, cluster_size(nodes_max));
 		return false;
 	}
 	cluster_settings(of, &settings);
@@ -798,7 +817,8 @@ cluster_node_destroy(struct cluster_node *node)
 	deferred_effects_close(&node->deferred);
 	replies_close(&node->replies);
 	bus_destroy(node->bus);
-	rte_free(node->cluster);
+	if (node->cluster != NULL)
+		shared_unmap(node->cluster, cluster_size(node->cluster->nodes_max));
 	rte_free(node->effects);
 	rte_memzone_free(node->slots_zone);
 	rte_free(node);
@@ -906,6 +926,7 @@ cluster_node_info(const struct cluster_node *node, struct text *t)
 		INFO_NUMBER("cluster_frames_not_held", counter_read(&c->deferred_effects_refused)),
 		INFO_NUMBER("cluster_data_stopped", counter_read(&c->stopped_data)),
 		INFO_NUMBER("cluster_replies_made", counter_read(&c->replies_made)),
+		INFO_NUMBER("failover_last_time", counter_read(&c->promoted_at_s)),
 		INFO_NUMBER("cluster_longest_beat_gap_ms", counter_read(&c->longest_beat_gap_ms)),
 	};
 	INFO_ADD(t, control);

@@ -45,6 +45,7 @@ struct cluster_node_counters {
 	_Atomic uint64_t longest_step_us, longest_turn_us, longest_beat_gap_ms;
 	_Atomic uint64_t stalls, longest_stall_us;
 	_Atomic uint64_t replies_made;
+	_Atomic uint64_t promoted_at_s; /* the Unix time of the last promotion */
 };
 
 enum hold_state { HOLD_OPEN, HOLD_DEPOSED, HOLD_ABANDONED };
@@ -73,7 +74,8 @@ struct cluster_node {
 	struct hold hold;
 	struct replies replies;
 	uint64_t now_us, now_ms;
-	uint64_t unix_ms; /* the wall clock at now_ms; see set_time() */
+	uint64_t full_logged, full_log_at_ms; /* see watch_node_limit() */
+	uint64_t unix_ms;                     /* the wall clock at now_ms; see set_time() */
 	uint64_t fence_asked, fence_answered;
 	uint64_t pause_until_ms, pause_fence; /* writes are paused once pause_fence is answered */
 	bool paused_seen;                     /* a step knows that writes are paused */

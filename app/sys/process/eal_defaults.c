@@ -19,7 +19,7 @@
 #define BASE_MB      48u
 #define LCORE_MB     16u
 #define CLIENT_BYTES 2048u /* on each data lcore */
-#define PEER_BYTES   (64u << 10)
+#define CLUSTER_MB   56u
 
 #define CORE_TEXT_MAX   sizeof("1023,")
 #define LCORES_TEXT_MAX (CPU_SETSIZE * CORE_TEXT_MAX)
@@ -67,9 +67,8 @@ float_lcores(char text[LCORES_TEXT_MAX])
 static uint64_t
 choose_megabytes(const struct config *config, unsigned data_lcores)
 {
-	uint64_t peers = config->cluster_enabled ? config->cluster_nodes_max : 0;
 	uint64_t lcore = LCORE_MB + ((uint64_t)config->maxclients * CLIENT_BYTES >> 20);
-	return BASE_MB + data_lcores * lcore + (peers * PEER_BYTES >> 20);
+	return BASE_MB + data_lcores * lcore + (config->cluster_enabled ? CLUSTER_MB : 0);
 }
 
 static bool
