@@ -10,9 +10,12 @@ install_data('systemd/af_xdp.conf', 'systemd/net_af_xdp.conf', 'systemd/uio.conf
 install_data('systemd/grant-vfio', install_dir: data / 'pollis/systemd', install_mode: 'rwxr-xr-x')
 install_data('container/entrypoint', 'container/probe', install_dir: data / 'pollis/container', install_mode: 'rwxr-xr-x')
 install_data('container/statefulset.yaml', 'container/statefulset-shared.yaml', install_dir: data / 'pollis/container')
-install_data('pollis.conf', install_dir: data / 'pollis')
+install_data('pollis.conf', 'pollis_client.py', install_dir: data / 'pollis')
 install_data('monitoring/alerts.yml', 'monitoring/info.lua', install_dir: data / 'pollis/monitoring')
-install_man('pollis.1', 'pollis-bench.1', 'pollis-hugepages.8', 'pollis-capture.8', 'pollis-report.8', 'pollis-slots.8')
+install_data('monitoring/pollis-status', install_dir: data / 'pollis/monitoring', install_mode: 'rwxr-xr-x')
+install_symlink('pollis-status', install_dir: get_option('bindir'),
+  pointing_to: get_option('prefix') / data / 'pollis/monitoring/pollis-status')
+install_man('pollis.1', 'pollis-status.1', 'pollis-bench.1', 'pollis-hugepages.8', 'pollis-capture.8', 'pollis-report.8', 'pollis-slots.8')
 foreach tool : ['hugepages', 'capture', 'report', 'slots']
   install_data('../../scripts' / tool, rename: 'pollis-' + tool, install_dir: get_option('sbindir'), install_mode: 'rwxr-xr-x')
 endforeach

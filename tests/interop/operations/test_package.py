@@ -77,6 +77,7 @@ def test_keys_outlive_an_upgrade_and_a_removal_of_the_package():
         lab.redis().execute_command("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
         when_up(lab.redis().set, "key", "value")
         check("16384 of 16384 slots" in on_copy("pollis-slots"), "pollis-slots finds the service's node")
+        check("1 shard, 1 node" in on_copy("sh", "-c", "pollis-status; test $? = 1"), "pollis-status finds it too")
         lab.kill(signal.SIGTERM)
         on_copy("dpkg", "--no-triggers", "--install", package)
         lab.start()

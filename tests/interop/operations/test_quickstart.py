@@ -97,7 +97,8 @@ def test_the_readme_from_the_cluster_to_the_failover(host):
     commands = commands_of_the_readme()
     for argv in commands[:commands.index(command_with("--stop"))]:
         if argv != ["scripts/test"]:
-            output(host, *argv)
+            text = output(host, *argv)
+            check(argv != ["scripts/quickstart"] or text.splitlines()[-1].startswith("OK: 3 shards, 6 nodes"), text)
     check("hello" in output(host, "scripts/quickstart", "--single"), "--single runs beside them")
     output(host, *command_with("--stop"))
     check(set(os.listdir("/run/netns")) == {host.name, host.peer.name}, "the namespaces are gone")

@@ -1,0 +1,44 @@
+"""The RESP client of the installed tools. It needs only Python's standard library."""
+from __future__ import annotations
+
+import contextlib
+import os
+import socket
+from typing import Any
+
+SERVICE_SOCKET = "/run/pollis/pollis.sock"
+LINE_MAX = 1 << 16
+
+
+def password() -> str | None:
+    return os.environ.get("POLLIS_PASSWORD") or os.environ.get("REDISCLI_AUTH")
+
+
+class Client:
+    def __init__(self, connection: socket.socket) -> None:
+        self.socket = connection
+        self.replies = connection.makefile("rb")
+
+    def ask(self, *words: str) -> Any:
+        """Returns the content of a bulk reply, a list for an array, or the whole line of any other."""
+        request = b"".join(b"$%d\r\n%s\r\n" % (len(word), word) for word in map(os.fsencode, words))
+        # A node that refuses the client may have replied and closed already.
+        with contextlib.suppress(ConnectionError):
+            self.socket.sendall(b"*%d\r\n%s" % (len(words), request))
+        return self.read()
+
+    def read(self) -> Any:
+        line = self.replies.readline(LINE_MAX).strip()
+        if not line:
+            raise ConnectionError("the node closed the connection without a reply")
+        kind, count = line[:1], line[1:]
+        if kind not in b"+-:$*":
+            raise ConnectionError("the reply is not in the protocol of Redis")
+        if kind in b"+-:" or not count.isdigit():
+            return line
+        if kind == b"*":
+            return [self.read() for _ in range(int(count))]
+        content = self.replies.read(int(count) + 2)
+        if len(content) < int(count) + 2:
+            raise ConnectionError("the node closed the connection during its reply")
+        return content[:-2]

@@ -1,0 +1,123 @@
+"""pollis-status, on clusters of Pollis and stock nodes."""
+import json
+import os
+import subprocess
+import time
+
+import pytest
+
+from lab import ROOT, Cluster, wait_until
+from lab.network import Bridge6
+from lab.tls import Certificates
+
+TOOL = f"{ROOT}/app/packaging/monitoring/pollis-status"
+THIRDS = (0, 5460), (5461, 10922), (10923, 16383)
+PATIENT = ("--cluster-node-timeout", "60000")
+
+
+def status(*words, **environment):
+    done = subprocess.run([TOOL, "--timeout", "30", *words], env={**os.environ, **environment}, text=True,
+                          capture_output=True, timeout=120, check=False)
+    assert "Traceback" not in done.stderr, done.stderr
+    return done.returncode, done.stdout + done.stderr
+
+
+def await_report(code, risks, *words, **environment):
+    """Returns the JSON once it has exactly these risks."""
+    def matches():
+        got, text = status("--json", *words, **environment)
+        report = json.loads(text)
+        names = {risk["name"] for risk in report.get("risks", ())}
+        print(got, names, report.get("error", ""))
+        return (got, names) == (code, set(risks.split())) and report
+    return wait_until(matches, f"status {code} with the risks: {risks}", 60, every=0.3)
+
+
+def shown(*words):
+    text = status(*words)[1]
+    print(text)
+    return text
+
+
+@pytest.mark.parametrize("version", ["valkey-9.1", pytest.param("redis-8.8", marks=pytest.mark.long)])
+def test_a_mixed_cluster_from_health_to_outage(version):
+    with Cluster(3, stock=3, version={"r1": version}, options=PATIENT) as lab:
+        await_report(2, "slots_unassigned cluster_down", lab.endpoint("r3"))
+        lab.form(dict(zip((1, "r1", 3), THIRDS)), {"r3": 1, 2: "r1", "r2": 3})
+        lab.ask(3, "SET", "a", "b")
+        for who in 1, "r1", "r2":
+            shards = await_report(0, "", lab.endpoint(who))["shards"]
+            assert [shard["slots"] for shard in shards] == [[list(slots)] for slots in THIRDS]
+            servers = [node["server"].lower().split()[0] for shard in shards for node in shard["nodes"]]
+            assert servers == ["pollis", "redis", version.split("-")[0], "pollis", "pollis", "redis"]
+            assert [shard["nodes"][0]["keys"] for shard in shards] == [0, 0, 1]
+        assert "OK: 3 shards, 6 nodes, 0 risks" in shown(lab.endpoint(1))
+
+        before = int(time.time()) - 1
+        lab.ask(2, "CLUSTER", "FAILOVER", "TAKEOVER")
+        wait_until(lambda: "slave" in lab.flags(2, "r1") and "Failover complete" in lab.log(2), "the roles have changed", 60)
+        lab.kill("r1")
+        seeds = lab.endpoint("r1"), lab.endpoint(2)
+        last = await_report(1, "node_down no_replica", *seeds)["shards"][1]["last_failover"]
+        assert last["cause"] == "takeover" and before <= last["time"] <= time.time() + 1
+        text = shown(*seeds)
+        assert "cause: takeover" in text and "Connection refused" in text and text.count("Remedy:") == 2
+
+        lab.strike("stop", 3)
+        report = await_report(2, "primary_down node_down no_replica", "--timeout", "0.5", *seeds)
+        assert f"{lab.endpoint(3)}: no reply within 0.5 s" in report["risks"][0]["subjects"]
+
+
+@pytest.mark.long
+def test_zones_lag_memory_and_a_watch_that_outlives_its_node():
+    zones = {1: "a", 2: "b", 3: "c", "r1": "b", "r2": "c", "r3": "a"}
+    with Cluster(3, stock=3, version="valkey-9.1", options=PATIENT, own_options=lambda who: ["--availability-zone", zones[who]]) as lab:
+        lab.form(dict(zip((1, 2, 3), THIRDS)), {"r1": 1, "r2": 2, "r3": 3})
+        seed = lab.endpoint("r2")
+        await_report(0, "", seed)
+        lab.ask("r3", "CLIENT", "PAUSE", 60000, "WRITE")
+        lab.ask(1, "CONFIG", "SET", "availability-zone", "b")
+        lab.ask(2, "CONFIG", "SET", "maxmemory", "1")
+        lab.ask(3, "SET", "a", "x" * (17 << 20))
+        report = await_report(1, "zone_quorum shard_in_one_zone memory_low replica_behind", seed)
+        assert report["shards"][2]["nodes"][1]["lag_bytes"] > 17 << 20
+        text = shown(seed)
+        assert "Zone b: primary for 2 shards" in text and "slots 0-5460 in zone b" in text
+        with subprocess.Popen([TOOL, "--watch", "--json", "--interval", "0.1", "--timeout", "30", seed], stdout=subprocess.PIPE) as watch:
+            assert json.loads(watch.stdout.readline())["asked"] == seed
+            lab.kill("r2")
+            wait_until(lambda: json.loads(watch.stdout.readline())["asked"] != seed, "another node is asked")
+        assert watch.returncode == 1
+
+
+def test_passwords_tls_and_a_unix_socket():
+    certificates = Certificates()
+    tls, path = certificates.cli_options(), os.path.abspath("socket")
+    with Cluster(1, stock=1, version="valkey-9.1", options=[*PATIENT, *certificates.directives()],
+                 own_options=lambda who: ["--tls-port", "6390", *(["--unixsocket", path] if who == 1 else [])]) as lab:
+        lab.form({1: (0, 16383)}, {"r1": 1})
+        for who in lab.everybody():
+            lab.ask(who, "ACL", "SETUSER", "viewer", "on", ">view", "+info", *(f"+cluster|{word}" for word in ("info", "myid", "nodes", "shards")))
+            lab.ask(who, "CONFIG", "SET", "requirepass", f"secret-{who}")
+        seed, usual = f"{lab.address(1)[0]}:6390", "few_primaries certificate_expires"
+        for node in seed, path:
+            report = await_report(1, usual, *tls, "--user", "viewer", node, REDISCLI_AUTH="view")
+            assert [member["address"][-5:] for member in report["shards"][0]["nodes"]] == [":6390"] * 2
+        await_report(1, f"{usual} not_inspected", *tls, "-a", "secret-1", seed)
+        for words, reason in ((tls, "needs a password"), ([*tls, "-a", "wrong"], "WRONGPASS"), ([], "need --tls"),
+                              (["--tls"], "certificate verify failed"), (["--cacert", "absent"], "cannot load"), (["-h"], "usage")):
+            code, text = status(*words, seed)
+            assert code == 3 and reason in text, text
+
+
+@pytest.mark.long
+def test_a_shard_with_sync_replication_over_ipv6():
+    with Cluster(3, options=["--sync-replication", "yes"], network=Bridge6) as lab:
+        lab.form({1: (0, 16383)}, {2: 1, 3: 1})
+        seed = "[{}]:{}".format(*lab.address(1))
+        await_report(0, "", seed)
+        lab.kill(3)
+        await_report(1, "node_down member_missing", "--timeout", "1", seed)
+        lab.kill(2)
+        await_report(2, "node_down no_replica shard_stopped", "--timeout", "1", seed)
+        assert "waits for: " in shown("--timeout", "3", seed)
