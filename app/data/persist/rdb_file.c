@@ -212,14 +212,6 @@ rdb_file_wants_barrier(const struct persist_lcore *l)
 	       (file->urgent || !node->hooks->dataset_is_partial(l->replication));
 }
 
-/* True: a MIGRATE is under way. Its keys are deleted when their target has them, and the last file
- * must not bring them back. */
-static bool
-moves_keys(const struct persist *node)
-{
-	return (atomic_load(&node->group->transfers) & ~GROUP_HOLDS_SLOTS) > 0;
-}
-
 bool
 rdb_file_hurry_if_current(struct persist_lcore *first)
 {
@@ -228,7 +220,7 @@ rdb_file_hurry_if_current(struct persist_lcore *first)
 	const struct config *config = server_config(first->server);
 	char path[DISK_PATH_MAX];
 	rdb_file_path(path, config->dir, config->dbfilename);
-	if (!under_way(file) || file->out.failed || file->scheduled || moves_keys(node) ||
+	if (!under_way(file) || file->out.failed || file->scheduled ||
 	    file->changes_at_cut != rdb_file_changes(node) || strcmp(path, file->path) != 0 ||
 	    file->position_at_cut != node->hooks->aof->end(first->replication))
 		return false;
@@ -241,8 +233,7 @@ rdb_file_hurry_if_current(struct persist_lcore *first)
 void
 rdb_file_act(struct persist_lcore *l)
 {
-	bool last = l->node->shutdown.state == SHUTDOWN_SAVING;
-	if (rdb_file_wants_barrier(l) && !(last && moves_keys(l->node)))
+	if (rdb_file_wants_barrier(l))
 		begin(l);
 }
 

@@ -148,6 +148,15 @@ lingers_until(const struct persist_lcore *first)
 
 /* ---- requests ---- */
 
+/* MIGRATE deletes its keys when the target has them, and cannot once writes are paused. */
+static bool
+awaits_migrate(const struct persist_lcore *first)
+{
+	const struct persist *node = first->node;
+	return (atomic_load(&node->group->transfers) & ~GROUP_HOLDS_SLOTS) != 0 &&
+	       !is_urgent(node) && first->now_us < node->shutdown.until_us;
+}
+
 static void
 decide_handover(struct persist *node)
 {
@@ -202,8 +211,11 @@ shutdown_ask(struct persist_lcore *first, unsigned words)
 	uint64_t now_us = server_now_us(first->server), linger_us = lingers_until(first);
 	shutdown->asked++;
 	shutdown->until_us = now_us + timeout_us(first);
+	shutdown->step_until_us = 0;
 	if (now_us < linger_us && !is_urgent(node))
 		begin_redirecting(first, SHUTDOWN_LINGERING, linger_us);
+	else if (awaits_migrate(first))
+		set_state(shutdown, SHUTDOWN_LINGERING);
 	else
 		begin_waiting(first);
 	return NULL;
@@ -251,7 +263,7 @@ shutdown_act(struct persist_lcore *l)
 		begin_redirecting(l, SHUTDOWN_REDIRECTING, shutdown->until_us);
 	} else if (is_unsafe(l, shutdown->words)) {
 		stay(l, SHUTDOWN_EVENT_ABORTED);
-	} else {
+	} else if (!awaits_migrate(l)) {
 		begin_waiting(l);
 	}
 }
@@ -365,7 +377,7 @@ shutdown_turn(struct persist_lcore *first)
 		shutdown_end_snapshots(node);
 		break;
 	case SHUTDOWN_LINGERING:
-		shutdown->step_is_due = !still_redirects(first);
+		shutdown->step_is_due = !still_redirects(first) && !awaits_migrate(first);
 		break;
 	case SHUTDOWN_WAITING:
 		if (shutdown->had_slots && node_role(group_mode(node->group)) == ROLE_REPLICA)

@@ -14,6 +14,9 @@
  *
  *     IDLE --> LINGERING --its clients know (L6)--> WAITING
  *
+ * A node also lingers until a MIGRATE under way has ended. After NOW or shutdown-timeout, the keys
+ * of that MIGRATE stay here, although the target may have them too.
+ *
  * Each step goes back to IDLE at SHUTDOWN ABORT, or if a file could not be written. SAVING is
  * skipped if there is nothing to save.
  *

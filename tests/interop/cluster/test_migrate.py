@@ -250,3 +250,23 @@ def test_a_silent_or_dying_target_blocks_only_writers_and_loses_no_key():
         only_writers_wait(lab, ours, host)
         killed_client(lab, ours, host)
         dying_target(lab, ours, "r2")
+
+
+@pytest.mark.parametrize("who", ["r1", 1])
+def test_a_shutdown_lets_migrate_finish_before_it_saves(who):
+    with source_and_targets() as (lab, _, host), contextlib.closing(Silent(host)) as target:
+        source = connect(lab, who)
+        source.config_set("save", "3600 1")
+        source.mset({f"{TAG}moves": 1, f"{TAG}stays": 2})
+        with socket.create_connection(lab.address(who)) as mover:
+            mover.sendall(f"MIGRATE {host} {target.port} {TAG}moves 0 20000\r\n".encode())
+            wait_until(lambda: target.taken, "the target is asked", 5)
+            if who == 1:
+                lab.processes[who].terminate()
+                wait_until(lambda: "shutdown_in_milliseconds" in source.info("server"), "it stops", 5)
+            else:  # a signal would interrupt the read of Redis's MIGRATE
+                mover.sendall(b"SHUTDOWN\r\n")
+            target.taken[0].sendall(b"+OK\r\n+OK\r\n")
+            assert lab.processes[who].wait(20) == 0
+        lab.start(who)
+        assert connect(lab, who).keys() == [f"{TAG}stays".encode()]
