@@ -160,12 +160,24 @@ take_other_primary(struct request *r, uint32_t *node)
 }
 
 static void
+refuse_while_replaced(struct request *r)
+{
+	resp_error(request_refuse(r, REQUEST_NO_REPLICAS),
+		   "NOREPLICAS A replica may be replacing this node. Try again later.");
+}
+
+static void
 setslot_migrating(struct request *r, uint16_t slot)
 {
 	uint32_t node;
 	if (r->c->owner[slot] != 0 && node_is_primary(view_myself(r->c))) {
 		resp_errorf(request_refuse(r, REQUEST_NOT_THE_OWNER),
 			    "ERR I'm not the owner of hash slot %u", (unsigned)slot);
+		return;
+	}
+	/* The client would find no keys to move, and give away a slot whose keys a replica has. */
+	if (node_is_primary(view_myself(r->c)) && r->c->restart.state != RESTART_DECIDED) {
+		refuse_while_replaced(r);
 		return;
 	}
 	if (!take_other_primary(r, &node) || r->facts->setslot == SETSLOT_CHECK)
@@ -203,8 +215,7 @@ setslot_node(struct request *r, uint16_t slot)
 		return;
 	}
 	if (node == 0 && r->c->importing_from[slot] != NODE_NONE && succession_is_suspected(r->c)) {
-		resp_error(request_refuse(r, REQUEST_NO_REPLICAS),
-			   "NOREPLICAS A replica may be replacing this node. Try again later.");
+		refuse_while_replaced(r);
 		return;
 	}
 	if (r->facts->setslot == SETSLOT_CHECK)

@@ -120,12 +120,20 @@ restart_excludes(const struct cluster *c, uint32_t node)
 				   (n->history == 0 || n->history != c->nodes[best].history));
 }
 
+/* A voter that yields too has failed by its own word, but still votes. */
+static bool
+has_fallen_silent(const struct cluster *c, const struct node *n)
+{
+	return node_has(n, NODE_PFAIL | NODE_FAIL) &&
+	       c->now_ms - n->data_received_ms >= c->config.node_timeout_ms;
+}
+
 static uint32_t
 other_voters_heard(const struct cluster *c)
 {
 	uint32_t count = 0;
-	for (uint32_t i = 1; i < c->high; i++)
-		count += c->nodes[i].in_use && node_votes(&c->nodes[i]) && was_heard(&c->nodes[i]);
+	for (const struct node *n = c->nodes + 1; n < c->nodes + c->high; n++)
+		count += n->in_use && node_votes(n) && was_heard(n) && !has_fallen_silent(c, n);
 	return count;
 }
 
@@ -217,6 +225,7 @@ yield_to(struct cluster *c, uint32_t replica, bool knows_all, struct effects *ou
 	for (uint32_t i = 1; i < c->high; i++)
 		c->nodes[i].was_replica |= is_ours(&c->nodes[i]);
 	r->state = RESTART_YIELDING;
+	r->lost_quorum = false;
 	r->failed_ms = c->now_ms;
 	r->until_ms = c->now_ms + greater(2 * c->config.node_timeout_ms, RESTART_YIELD_MS_MIN);
 	emit_trace(c, out, TRACE_HANDOVER_STARTED, replica,
@@ -460,12 +469,19 @@ note_damage(struct cluster *c)
 	}
 }
 
-/* Y4. We may learn of a voter that our file lacks. */
+/* We may learn of a voter that our file lacks, or lose one. No replica could win without a quorum,
+ * so we then yield once more instead of overwriting it. */
 static void
 note_quorum(struct cluster *c)
 {
 	struct restart *r = &c->restart;
 	bool is_heard = other_voters_heard(c) + node_votes(&c->nodes[0]) >= view_quorum(c);
+	r->lost_quorum |= !is_heard;
+	if (r->state == RESTART_YIELDING && r->lost_quorum && !c->consent.on &&
+	    c->now_ms >= r->until_ms) {
+		r->state = RESTART_LISTENING;
+		r->asked = false;
+	}
 	if (is_heard && r->quorum_ms == 0)
 		r->quorum_ms = c->now_ms;
 	else if (!is_heard && r->state == RESTART_LISTENING)

@@ -14,7 +14,7 @@
  *     believes, and answers no PING, since a PONG would clear the FAIL. The election that follows
  *     is an ordinary one. The node votes in it, so a cluster of one or two shards has a quorum too.
  * Y4  Waits are bounded, and begin when a quorum of voters has been heard. Before that the node
- *     could not serve, and no replica could be elected.
+ *     could not serve, and no replica could be elected. They begin anew if the quorum is lost.
  * Y5  If the histories cannot be compared, a greater offset may be of one that was given up. Old
  *     data is then ahead only of an empty primary. And until its first sync, a Redis replica
  *     announces the offset that it had before. We note such an offset in nodes.conf, and a replica
@@ -78,6 +78,7 @@ struct restart {
 	uint64_t until_ms;              /* YIELDING: when we give up */
 	uint64_t failed_ms;             /* YIELDING: when we sent our last FAIL message */
 	bool asked;                     /* YIELDING: one of our replicas has asked for votes */
+	bool lost_quorum;               /* YIELDING: too few voters were in reach at some time */
 	uint64_t lease_asked_ms, lease_until_ms; /* a replica's (Y7) */
 };
 

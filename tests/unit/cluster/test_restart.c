@@ -313,6 +313,33 @@ START_TEST(a_primary_that_lacks_writes_fails_itself_and_votes)
 }
 END_TEST
 
+START_TEST(a_primary_that_loses_the_quorum_yields_again)
+{
+	struct shard s = yielding();
+	failure_set_flags(s.h->c, s.b, NODE_PFAIL);
+	failure_set_flags(s.h->c, s.c, NODE_PFAIL);
+	node_fixture_tick(s.h, 100000);
+	ck_assert_int_eq(s.h->c->restart.state, RESTART_LISTENING);
+	hear(&s, s.r, 101, 0);
+	ck_assert_int_eq(after(&s, 0), RESTART_YIELDING);
+	node_fixture_free(s.h);
+}
+END_TEST
+
+START_TEST(a_primary_that_may_lack_keys_begins_no_reshard)
+{
+	struct shard s = restarted();
+	const char *setslot =
+		"CLUSTER SETSLOT 5 MIGRATING bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb";
+	node_fixture_command(s.h, setslot);
+	ck_assert_uint_eq(s.h->c->migrating_to[5], NODE_NONE);
+	hear(&s, s.r, 100, 0);
+	node_fixture_command(s.h, setslot);
+	ck_assert_uint_eq(s.h->c->migrating_to[5], s.b);
+	node_fixture_free(s.h);
+}
+END_TEST
+
 START_TEST(a_primary_whose_vote_is_needed_waits_for_its_replica_to_connect)
 {
 	struct shard s = restarted();
@@ -453,6 +480,8 @@ main(void)
 			 a_primary_whose_vote_is_needed_waits_for_its_replica_to_connect,
 			 the_wait_for_an_election_ends_after_twice_the_timeout,
 			 a_silent_replica_gets_the_timeout_once_a_quorum_is_heard,
+			 a_primary_that_loses_the_quorum_yields_again,
+			 a_primary_that_may_lack_keys_begins_no_reshard,
 			 without_the_directive_a_primary_stays,
 			 a_loading_primary_is_silent_and_then_waits_like_a_new_one);
 }
