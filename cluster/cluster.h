@@ -60,6 +60,9 @@ struct cluster_config {
 	bool sync_census;
 	bool sync_alone; /* min-sync-replicas is 0 (tiebreak.h) */
 	struct location location;
+	char zone[BUS_NAME_MAX];
+	uint32_t priority;     /* the lower one is preferred */
+	uint64_t failback_ms;  /* 0: off */
 	bool restart_handover; /* see restart.h */
 	enum endpoint_type preferred_endpoint;
 	/* What we announce. With tls_bus, port is the TLS port for clients and pport the plain one.
@@ -113,6 +116,7 @@ struct cluster_facts {    /* what the rest of the node knows, as of this step */
 	bool lacks_offset;     /* the file that we loaded at our start had keys, but no offset */
 	bool primary_link_up;  /* replica: in sync, and receiving the stream */
 	bool refuses_writes;   /* as a primary we would answer MISCONF */
+	bool is_busy;          /* an atomic slot migration or a shutdown is under way */
 	uint64_t files_offset; /* a restart would bring back no write beyond it */
 	/* When a replica last heard from its primary; it may be later than now_ms. It is 0 if that
 	 * has not happened since the start, or since we were a primary. */

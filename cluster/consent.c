@@ -602,8 +602,10 @@ list_followers(const struct cluster *c, bool members, struct sync_orders *orders
 	for (uint32_t i = 1; i < c->high && orders->follower_count < SYNC_FOLLOWERS_MAX; i++) {
 		const struct node *n = &c->nodes[i];
 		if (n->in_use && (n->primary == 0 || view_same_shard(c, 0, i)) &&
-		    roster_names(&c->live.mark, &n->id) == members)
+		    roster_names(&c->live.mark, &n->id) == members) {
+			orders->follower_zones[orders->follower_count] = n->zone.digest;
 			orders->followers[orders->follower_count++] = n->id;
+		}
 	}
 }
 
@@ -628,6 +630,7 @@ consent_update_orders(struct cluster *c)
 	orders->wait = c->recovery.wait;
 	orders->tiebreaks = c->tiebreaks.orders;
 	orders->leads = orders->leads && (s->leads || !primary);
+	orders->zone = me->zone.digest;
 	orders->follower_count = 0;
 	if (primary) {
 		list_followers(c, true, orders);

@@ -117,6 +117,8 @@ enum cluster_trace {
 	TRACE_TIEBREAK_GIVEN,      /* arbiter.h; to node; number: the tiebreak's */
 	TRACE_ARBITER_REFUSED,     /* number: enum arbiter_refusal */
 	TRACE_TIEBREAK_WON,        /* tiebreak.h; node is the arbiter */
+	TRACE_ZONE_RISK,           /* number: 1 if the loss of a zone would now stop a shard */
+	TRACE_FAILBACK,            /* from node; number: the next delay in seconds */
 	TRACE_COUNT,
 };
 

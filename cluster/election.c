@@ -31,6 +31,7 @@ static const struct {
 	[FAILOVER_FORCED] = {true, false, 0},
 	[FAILOVER_DISK_ERROR] = {true, false, 0},
 	[FAILOVER_RECOVERY] = {true, false, 0},
+	[FAILOVER_FAILBACK] = {true, false, 0},
 };
 
 /* ---- who may stand ---- */
@@ -150,18 +151,30 @@ ping_rivals(struct cluster *c, struct effects *out)
 	}
 }
 
+/* A rival that knows no priorities breaks ties by id (Valkey 8.0), and all must use one order. */
+static bool
+rivals_heed_priorities(const struct cluster *c)
+{
+	for (const struct node *n = c->nodes + 1; n < c->nodes + c->high; n++)
+		if (is_rival(c, n) && !zones_are_heeded_by(n))
+			return false;
+	return true;
+}
+
 uint32_t
 election_rank(const struct cluster *c)
 {
 	const struct node *me = &c->nodes[0];
+	bool by_priority = rivals_heed_priorities(c);
 	uint32_t rank = 0;
 	for (uint32_t i = 1; i < c->high; i++) {
 		const struct node *n = &c->nodes[i];
 		if (!is_rival(c, n))
 			continue;
 		int order = position_compare(c, n);
-		bool wins_tie = node_id_compare(&n->id, &me->id) < 0 && /* Valkey 8.0 */
-				(n->quick_election || !is_early(c));
+		bool precedes =
+			by_priority ? node_precedes(n, me) : node_id_compare(&n->id, &me->id) < 0;
+		bool wins_tie = precedes && (n->quick_election || !is_early(c));
 		rank += order > 0 || (order == 0 && wins_tie) || !c->facts->has_data;
 	}
 	return rank;

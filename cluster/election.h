@@ -61,6 +61,7 @@ enum failover_cause {
 	FAILOVER_TAKEOVER,   /* this needs no election */
 	FAILOVER_DISK_ERROR, /* RULES.md S15 */
 	FAILOVER_RECOVERY,   /* RULES.md S4, S14 */
+	FAILOVER_FAILBACK,
 	FAILOVER_CAUSE_COUNT,
 };
 

@@ -1,5 +1,5 @@
 /* cluster/emit.c - frames and effects. The frames of a broadcast differ only in their extensions,
- * so one to 4096 nodes needs at most three messages.
+ * so one to 4096 nodes needs at most four messages.
  */
 #include "cluster/emit.h"
 
@@ -94,6 +94,7 @@ fill_head(const struct cluster *c, struct bus_head *head, enum bus_type type,
 				  .offset = c->data_left ? 0 : own.offset,
 				  .history = own.history,
 				  .term = state->term,
+				  .priority = me->priority,
 				  .sender = me->id,
 				  .replica_of = state->replica_of,
 				  .slots = state->slots,
@@ -116,6 +117,8 @@ fill_head(const struct cluster *c, struct bus_head *head, enum bus_type type,
 		head->message_flags |= BUS_QUICK_ELECTION | BUS_TWO_PHASES;
 	if (replica && c->config.quick_election && election_is_pending(c))
 		head->message_flags |= BUS_STANDS;
+	if (replica && c->failback.state != FAILBACK_WAITING)
+		head->message_flags |= BUS_FAILBACK;
 	if (manual_is_paused(c))
 		head->message_flags |= BUS_PAUSED;
 	/* A demoted primary answers before its new role is on disk. */
@@ -177,6 +180,8 @@ fill_extensions(const struct cluster *c, struct bus_ping *ping)
 static enum emit_form
 form_for(const struct cluster *c, uint32_t node)
 {
+	if (node != NODE_NONE && zones_are_sent_to(c, &c->nodes[node]))
+		return EMIT_ZONED;
 	if (node != NODE_NONE && node_has(&c->nodes[node], NODE_EXTENSIONS))
 		return EMIT_EXTENDED;
 	return node != NODE_NONE && c->nodes[node].offset_ms != 0 ? EMIT_HOSTNAME : EMIT_BARE;
@@ -190,7 +195,11 @@ new_heartbeat(struct cluster *c, struct effects *out, enum bus_type type, enum e
 	if (msg == NULL)
 		return NULL;
 	msg->ping = (struct bus_ping){.gossip = out->gossip + out->gossip_count};
-	if (form == EMIT_EXTENDED)
+	if (form == EMIT_ZONED) {
+		msg->ping.extensions = BUS_EXT_ZONE;
+		memcpy(msg->ping.zone, c->nodes[0].zone_name, BUS_NAME_MAX);
+	}
+	if (form >= EMIT_EXTENDED)
 		fill_extensions(c, &msg->ping);
 	else if (form == EMIT_HOSTNAME)
 		fill_hostname(c, &msg->ping);
@@ -258,7 +267,7 @@ emit_answer(struct cluster *c, struct effects *out, uint32_t node, bus_link link
 	if (!emit_pong_on(c, out, node, link))
 		return false;
 	/* The view may not know yet what this PING says: its sender reads extensions. */
-	if ((ping->message_flags & BUS_EXT_DATA) != 0 && form_for(c, node) != EMIT_EXTENDED)
+	if ((ping->message_flags & BUS_EXT_DATA) != 0 && form_for(c, node) < EMIT_EXTENDED)
 		fill_extensions(c, &out->messages[out->message_count - 1].ping);
 	return true;
 }

@@ -16,6 +16,7 @@ cluster_sources = files(
   'electorate.c',
   'emit.c',
   'epoch.c',
+  'failback.c',
   'failure.c',
   'forget.c',
   'gossip.c',
@@ -49,6 +50,7 @@ cluster_sources = files(
   'tiebreak.c',
   'view.c',
   'witness.c',
+  'zones.c',
 )
 cluster_lib = static_library('cluster', cluster_sources,
   dependencies: proto_dep,

@@ -65,34 +65,54 @@ most_replicas(const struct cluster *c)
 	return most;
 }
 
-/*
- * The replica that migrates is the healthy one with the smallest id, among those of the primaries
- * that have the most.
- */
 static bool
-another_goes(const struct cluster *c, uint32_t most)
+is_candidate(const struct cluster *c, const struct node *n, uint32_t most)
 {
-	for (uint32_t i = 1; i < c->high; i++) {
-		const struct node *n = &c->nodes[i];
-		if (!n->in_use || !node_is_replica(n) || n->primary == NODE_NONE ||
-		    node_has(n, NODE_FAIL) ||
-		    (n->sync_replication && !node_has(n, NODE_NOFAILOVER)))
-			continue;
-		if (c->nodes[n->primary].ok_replica_count == most &&
-		    node_id_compare(&n->id, &c->nodes[0].id) < 0)
-			return true;
-	}
-	return false;
+	return n->in_use && node_is_replica(n) && n->primary != NODE_NONE &&
+	       !node_has(n, NODE_FAIL) && (!n->sync_replication || node_has(n, NODE_NOFAILOVER)) &&
+	       c->nodes[n->primary].ok_replica_count == most;
 }
 
+/* To leave its own shard in one zone is worse than to be in the orphan's zone. */
+static int
+harm_of_move(const struct cluster *c, const struct node *n, const struct node *orphan)
+{
+	const struct node *primary = &c->nodes[n->primary];
+	bool is_needed = primary->zone.digest != 0 && primary->zone.survivors == 1 &&
+			 !zones_are_same(n, primary) && !node_has(n, NODE_NOFAILOVER);
+	return 2 * is_needed + zones_are_same(n, orphan);
+}
+
+/* All candidates must use one order, so zones count only if each of them heeds zones. */
+static bool
+another_goes(const struct cluster *c, uint32_t most, const struct node *orphan)
+{
+	const struct node *me = &c->nodes[0];
+	bool by_id = false, by_zone = false, all_heed = true;
+	for (const struct node *n = me + 1; n < c->nodes + c->high; n++) {
+		if (!is_candidate(c, n, most))
+			continue;
+		bool is_smaller = node_id_compare(&n->id, &me->id) < 0;
+		int harm = harm_of_move(c, n, orphan) - harm_of_move(c, me, orphan);
+		by_id |= is_smaller;
+		by_zone |= harm < 0 || (harm == 0 && is_smaller);
+		all_heed &= zones_are_heeded_by(n);
+	}
+	return all_heed ? by_zone : by_id;
+}
+
+/* With zones the choice of the replica depends on the orphan, so all must pick the same one. */
 static uint32_t
 first_orphan(const struct cluster *c)
 {
+	uint32_t first = NODE_NONE;
 	for (uint32_t i = 1; i < c->high; i++) {
-		if (is_orphan(&c->nodes[i]))
-			return i;
+		if (is_orphan(&c->nodes[i]) &&
+		    (first == NODE_NONE ||
+		     (c->zones.count > 0 && node_precedes(&c->nodes[i], &c->nodes[first]))))
+			first = i;
 	}
-	return NODE_NONE;
+	return first;
 }
 
 enum migrate_refusal
@@ -115,9 +135,9 @@ migrate_decide(const struct cluster *c, uint32_t *orphan)
 		return MIGRATE_BARRIER;
 	if (consent_is_member(c) || roster_names(&c->live.mark, &c->nodes[0].id))
 		return MIGRATE_IN_SET;
-	if (another_goes(c, most))
-		return MIGRATE_ANOTHER_GOES;
 	const struct node *target = &c->nodes[*orphan];
+	if (another_goes(c, most, target))
+		return MIGRATE_ANOTHER_GOES;
 	return c->now_ms - target->orphaned_ms > MIGRATE_DELAY_MS ? MIGRATE_ALLOWED
 								  : MIGRATE_TOO_SOON;
 }

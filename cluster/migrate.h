@@ -3,6 +3,7 @@
  * Each replica decides alone, by the same rule. Among the replicas of the primaries with the most
  * healthy replicas, the one with the smallest id moves. Its primary must have more healthy replicas
  * than cluster-migration-barrier, and the orphan must have had none for MIGRATE_DELAY_MS.
+ * Zones count before ids: both shards should end up with a copy outside their primary's zone.
  */
 #pragma once
 #include <stdint.h>

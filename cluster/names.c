@@ -77,6 +77,8 @@ cluster_trace_name(enum cluster_trace trace)
 		[TRACE_TIEBREAK_GIVEN] = "tiebreaks_given",
 		[TRACE_ARBITER_REFUSED] = "arbiter_refused",
 		[TRACE_TIEBREAK_WON] = "tiebreaks_won",
+		[TRACE_ZONE_RISK] = "zone_risk_changed",
+		[TRACE_FAILBACK] = "failbacks",
 		[TRACE_OUTSIDER] = "outsider",
 		[TRACE_CRASH_NOTICED] = "crash_noticed",
 		[TRACE_SILENCE_CONFIRMED] = "silence_confirmed",
@@ -306,6 +308,7 @@ message_refusal_name(enum message_refusal refusal)
 		[MESSAGE_UPDATE_SHARD_UNKNOWN] = "update_shard_unknown",
 		[MESSAGE_MFSTART_NOT_A_PRIMARY] = "mfstart_not_a_primary",
 		[MESSAGE_MFSTART_NOT_OUR_REPLICA] = "mfstart_not_our_replica",
+		[MESSAGE_FAILBACK_BUSY] = "failback_busy",
 	};
 	return NAME_OF(names, refusal);
 }

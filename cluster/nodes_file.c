@@ -35,6 +35,7 @@
 #define VAR_WON_OFFSET      "wonOffset"
 #define VAR_TERM_RESUMED    "termResumed"
 #define VAR_REVOCABLE       "revocableClaim"
+#define VAR_FAILBACKS       "failbacks"
 #define VAR_UNAWARE         "unaware:"
 #define VAR_SLOT            "slot:"
 
@@ -207,6 +208,7 @@ nodes_file_write(const struct cluster *c, const struct cluster_facts *facts, voi
 	put_number(&t, "vars " VAR_WON_OFFSET " ", c->restart.won_offset);
 	put_number(&t, "vars " VAR_TERM_RESUMED " ", c->restart.term_resumed);
 	put_number(&t, "vars " VAR_REVOCABLE " ", c->takeover.revocable_end);
+	put_number(&t, "vars " VAR_FAILBACKS " ", c->failback.attempts);
 	put_sync_vars(&t, c);
 	arbiter_write(c, &t);
 	text_word(&t, "vars ");
@@ -685,6 +687,8 @@ fill_var(struct reader *r, struct span name, struct span value)
 		return fill_number(value, &r->c->restart.term_resumed);
 	if (word_is(name, VAR_REVOCABLE))
 		return fill_number(value, &r->c->takeover.revocable_end);
+	if (word_is(name, VAR_FAILBACKS))
+		return fill_number(value, &r->c->failback.attempts);
 	if (word_is(name, VAR_OWES_EPOCH))
 		return fill_number(value, &r->c->term.owes_epoch);
 	if (starts_with(name, VAR_SYNC_TERM, &of))

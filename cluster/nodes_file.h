@@ -9,6 +9,7 @@
  *     vars restarts <n>               ours (position.h)
  *     vars formerShard <n>            ours (restart.h), as are termBefore, termAfter, wonEarly,
  *                                     wonOffset and termResumed
+ *     vars failbacks <n>              ours (failback.h)
  *     vars syncPromise <n>            ours, once sync-replication has been on (RULES.md S5)
  *     vars syncNote <replication id>,<offset>,<epoch>[,<id>[,<id>]]   ours (RULES.md S8)
  *     vars tiebreak:<n> <winner>      ours (arbiter.h)

@@ -148,6 +148,11 @@ render_info_text(struct text_writer *t, const struct cluster *c, const struct cl
 	put_message_counts(t, c->counters.received, "_received");
 	put_count(t, "total_cluster_links_buffer_limit_exceeded",
 		  c->counters.traced[TRACE_LINK_OVERFLOW]);
+	if (c->zones.count > 0) {
+		put_count(t, "cluster_zones", c->zones.count);
+		put_count(t, "cluster_zones_critical", c->zones.critical);
+		put_count(t, "cluster_zone_dependent_shards", c->zones.dependent_shards);
+	}
 	if (!c->consent.on)
 		return;
 	text_word(t, "sync_waits_for:");

@@ -63,6 +63,21 @@ reply_endpoint(const struct cluster *c, const struct node *n, struct resp_writer
 	}
 }
 
+static bool
+has_zone(const struct node *n)
+{
+	return n->zone_name[0] != '\0';
+}
+
+static void
+reply_zone(const struct node *n, struct resp_writer *w)
+{
+	if (!has_zone(n))
+		return;
+	resp_bulk_text(w, "availability-zone");
+	resp_bulk_text(w, n->zone_name);
+}
+
 /* ---- SLOTS ---- */
 
 static void
@@ -76,7 +91,7 @@ reply_server(const struct cluster *c, const struct node *n, unsigned slot,
 	reply_endpoint(c, n, w);
 	resp_integer(w, lcore_port_of(n->lcore_ports, slot, port));
 	resp_bulk(w, (struct span){n->id.bytes, NODE_ID_LEN});
-	resp_map(w, (size_t)ip + hostname);
+	resp_map(w, (size_t)ip + hostname + has_zone(n));
 	if (ip) {
 		resp_bulk_text(w, "ip");
 		resp_bulk_text(w, n->ip);
@@ -85,6 +100,7 @@ reply_server(const struct cluster *c, const struct node *n, unsigned slot,
 		resp_bulk_text(w, "hostname");
 		resp_bulk_text(w, n->hostname);
 	}
+	reply_zone(n, w);
 }
 
 /* Returns whether owner or one of its replicas has more than one lcore port. */
@@ -175,7 +191,7 @@ reply_member(const struct cluster *c, const struct node *n, const struct part *p
 	bool alike = n->lcore_ports.first != 0 && n->lcore_ports.count == part->lcores;
 	uint16_t plain_port = c->config.tls_bus ? n->pport : n->port;
 	uint16_t tls_port = c->config.tls_bus ? n->port : n->pport;
-	resp_map(w, 6 + (size_t)(plain_port != 0) + (tls_port != 0) + hostname);
+	resp_map(w, 6 + (size_t)(plain_port != 0) + (tls_port != 0) + hostname + has_zone(n));
 	resp_bulk_text(w, "id");
 	resp_bulk(w, (struct span){n->id.bytes, NODE_ID_LEN});
 	if (plain_port != 0) {
@@ -200,6 +216,7 @@ reply_member(const struct cluster *c, const struct node *n, const struct part *p
 	resp_integer(w, (int64_t)offset_of(n, facts));
 	resp_bulk_text(w, "health");
 	resp_bulk_text(w, health_of(n, facts));
+	reply_zone(n, w);
 }
 
 /* Finds the next range of the node's slots that belongs to the part's lcore. */

@@ -55,6 +55,7 @@ follow_config(struct cluster *c)
 		follow_text(c, me->ip, config->ip, BUS_IP_LEN);
 	follow_text(c, me->hostname, config->hostname, BUS_NAME_MAX);
 	follow_text(c, me->nodename, config->nodename, BUS_NAME_MAX);
+	zones_follow_config(c);
 	if (me->quick_election != config->quick_election)
 		c->broadcast = PONG_TO_ALL; /* peers go by the flag in our last frame */
 	me->quick_election = config->quick_election;
@@ -173,7 +174,9 @@ on_tick(struct cluster *c, struct effects *out)
 		}
 	}
 	c->tick_cursor = 0;
+	zones_count(c, out);
 	migrate_run(c, out);
+	failback_run(c, out);
 	c->failover_wanted = true;
 	c->health_wanted = true;
 	schedule_tick(c);
@@ -226,6 +229,7 @@ take_head(struct cluster *c, uint32_t sender, const struct cluster_event *event,
 	c->version +=
 		(n->offset == 0) != (head->offset == 0); /* SLOTS hides replicas without data */
 	n->history = head->history;
+	n->priority = head->priority;
 	n->offset = head->offset;
 	n->offset_ms = c->now_ms;
 	/* A sibling's offset may make us the best replica (election.h L5). */
@@ -242,6 +246,7 @@ take_head(struct cluster *c, uint32_t sender, const struct cluster_event *event,
 	n->lost_primary = (head->flags & NODE_PRIMARY_FAIL) != 0;
 	if (head->state_ok && !c->consent.on)
 		n->yields = false; /* it has given up, and takes writes again (restart.h Y1) */
+	failback_on_head(c, sender, head, out);
 	quick_on_head(c, sender, head);
 	link_bind_in(c, sender, event->link, out);
 	epoch_on_head(c, sender, head);
@@ -275,6 +280,7 @@ take_heartbeat(struct cluster *c, uint32_t sender, const struct cluster_event *e
 	n->is_unheard = false;
 	epoch_on_collision(c, sender, &msg->head, out);
 	gossip_process(c, sender, msg, out);
+	zones_on_heartbeat(c, sender, &msg->ping);
 	gossip_process_extensions(c, sender, &msg->ping, out);
 	if (msg->head.type == BUS_PONG && event->link == n->out)
 		agreement_on_pong(c, sender, &msg->head, out);
@@ -364,7 +370,10 @@ on_other(struct cluster *c, uint32_t sender, const struct cluster_event *event, 
 			refusal = of_update[slots_on_update(c, sender, &msg->update, out)];
 		break;
 	case BUS_MFSTART:
-		refusal = of_mfstart[manual_on_mfstart(c, sender, event->link, out)];
+		if ((msg->head.message_flags & BUS_FAILBACK) != 0 && failback_would_disturb(c))
+			refusal = MESSAGE_FAILBACK_BUSY;
+		else
+			refusal = of_mfstart[manual_on_mfstart(c, sender, event->link, out)];
 		break;
 	case BUS_PUBLISH:
 	case BUS_PUBLISH_SHARD:

@@ -39,6 +39,7 @@ struct sync_orders {
 	struct node_id primary; /* the node that we follow; all zero: none */
 	/* A primary's replicas in the cluster's view. Only they may be members. */
 	struct node_id followers[SYNC_FOLLOWERS_MAX];
+	uint64_t zone, follower_zones[SYNC_FOLLOWERS_MAX]; /* digests; 0: none */
 	uint32_t follower_count;
 	struct tiebreak_orders tiebreaks;
 	enum sync_wait wait;

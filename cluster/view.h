@@ -25,6 +25,7 @@
 #include "cluster/consent.h"
 #include "cluster/detector.h"
 #include "cluster/election.h"
+#include "cluster/failback.h"
 #include "cluster/health.h"
 #include "cluster/manual.h"
 #include "cluster/outsider.h"
@@ -36,6 +37,7 @@
 #include "cluster/takeover.h"
 #include "cluster/term.h"
 #include "cluster/tiebreak.h"
+#include "cluster/zones.h"
 
 #define NODE_NONE          UINT32_MAX
 #define VIEW_BLACKLIST_MAX 256
@@ -110,8 +112,11 @@ struct node {
 	uint16_t unaware_first, unaware_end;
 	bool is_probed; /* these two belong to agreement.h */
 	uint64_t agreed_ms;
+	uint32_t priority;          /* of its last header */
+	uint64_t failback_until_ms; /* when its announcement expires */
+	struct node_zone zone;
 	struct slot_bitmap slots;
-	char hostname[BUS_NAME_MAX], nodename[BUS_NAME_MAX];
+	char hostname[BUS_NAME_MAX], nodename[BUS_NAME_MAX], zone_name[BUS_NAME_MAX];
 };
 
 struct stall { /* a time in which we did not run: failure.h F4 */
@@ -182,6 +187,8 @@ struct cluster {
 	struct quick quick;
 	struct detector detector;
 	struct manual manual;
+	struct zones zones;
+	struct failback failback;
 	struct health health;
 	struct restart restart;
 	struct consent consent;
@@ -241,6 +248,14 @@ static inline bool
 node_votes(const struct node *n) /* a "voting master" in Redis's terms */
 {
 	return node_is_primary(n) && n->slot_count > 0;
+}
+
+/* Returns whether a comes before b by priority, and then by id. */
+static inline bool
+node_precedes(const struct node *a, const struct node *b)
+{
+	return a->priority != b->priority ? a->priority < b->priority
+					  : node_id_compare(&a->id, &b->id) < 0;
 }
 
 /* Returns whether the node replicates us, or our primary. */

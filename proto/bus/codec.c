@@ -43,6 +43,7 @@ enum {
 	HEAD_ZEROS = 2216,
 	HEAD_TERM = 2220,
 	HEAD_HISTORY = 2228, /* amid the zeros, of which Redis has taken from both ends */
+	HEAD_PRIORITY = 2236,
 	HEAD_PPORT = 2246,
 	HEAD_CPORT = 2248,
 	HEAD_FLAGS = 2250,
@@ -119,6 +120,7 @@ enum extension_type {
 	EXT_TYPE_FORGOTTEN = 2,
 	EXT_TYPE_SHARD_ID = 3,
 	EXT_TYPE_SECRET = 4, /* of Redis; Valkey's IPv4 address for clients is shorter */
+	EXT_TYPE_ZONE = 8,   /* of Valkey 9.1 */
 };
 
 /* Data of UPDATE, PUBLISH and MODULE. */
@@ -277,6 +279,7 @@ decode_head(const uint8_t *frame, struct bus_head *head)
 	head->port = load_be16(frame + HEAD_PORT);
 	head->term = load_be64(frame + HEAD_TERM);
 	head->history = load_be64(frame + HEAD_HISTORY);
+	head->priority = load_be32(frame + HEAD_PRIORITY);
 	head->pport = load_be16(frame + HEAD_PPORT);
 	head->cport = load_be16(frame + HEAD_CPORT);
 	head->flags = load_be16(frame + HEAD_FLAGS);
@@ -352,6 +355,12 @@ decode_extension(struct span extension, struct bus_ping *ping)
 		ping->extensions |= BUS_EXT_SHARD_ID;
 		memcpy(ping->shard_id.bytes, data.at, NODE_ID_LEN);
 		return BUS_OK;
+	case EXT_TYPE_ZONE: /* Valkey does not limit its length, so a long one is no error */
+		if (decode_name(data, ping->zone) == BUS_OK)
+			ping->extensions |= BUS_EXT_ZONE;
+		else
+			ping->skipped_extensions++;
+		return BUS_OK;
 	case EXT_TYPE_SECRET:
 		if (data.len == BUS_SECRET_LEN) {
 			ping->has_secret = true;
@@ -407,6 +416,7 @@ decode_ping(struct span frame, struct bus_gossip *gossip, struct bus_msg *out)
 	ping->skipped_extensions = 0;
 	memset(ping->hostname, 0, BUS_NAME_MAX);
 	memset(ping->nodename, 0, BUS_NAME_MAX);
+	memset(ping->zone, 0, BUS_NAME_MAX);
 	memset(ping->shard_id.bytes, 0, NODE_ID_LEN);
 	data.at += (size_t)count * BUS_GOSSIP_SIZE;
 	data.len -= (size_t)count * BUS_GOSSIP_SIZE;
@@ -534,6 +544,8 @@ ping_size(const struct bus_ping *ping)
 		size += name_extension_size(ping->hostname);
 	if ((ping->extensions & BUS_EXT_NODENAME) != 0)
 		size += name_extension_size(ping->nodename);
+	if ((ping->extensions & BUS_EXT_ZONE) != 0)
+		size += name_extension_size(ping->zone);
 	if ((ping->extensions & BUS_EXT_SHARD_ID) != 0)
 		size += EXT_SHARD_ID_SIZE;
 	return size;
@@ -590,6 +602,7 @@ encode_head(const struct bus_head *head, uint32_t len, uint8_t *at)
 	memset(at + HEAD_EXTENSIONS, 0, HEAD_PPORT - HEAD_EXTENSIONS);
 	store_be64(at + HEAD_TERM, head->term);
 	store_be64(at + HEAD_HISTORY, head->history);
+	store_be32(at + HEAD_PRIORITY, head->priority);
 	store_be16(at + HEAD_PPORT, head->pport);
 	store_be16(at + HEAD_CPORT, head->cport);
 	store_be16(at + HEAD_FLAGS, head->flags);
@@ -647,6 +660,10 @@ encode_ping(const struct bus_msg *msg, uint8_t *frame)
 	}
 	if ((ping->extensions & BUS_EXT_NODENAME) != 0) {
 		at = encode_name(EXT_TYPE_NODENAME, ping->nodename, at);
+		count++;
+	}
+	if ((ping->extensions & BUS_EXT_ZONE) != 0) {
+		at = encode_name(EXT_TYPE_ZONE, ping->zone, at);
 		count++;
 	}
 	for (unsigned i = 0; i < ping->forgotten_count; i++, at += EXT_FORGOTTEN_SIZE) {

@@ -6,8 +6,8 @@
  *
  * B1  A frame that bus_decode() accepts encodes back to the same bytes if it was written as stock
  *     nodes write it: padding and reserved bytes 0, extensions in the order HOSTNAME, NODENAME,
- *     FORGOTTEN, SHARDID. Extensions that bus_ping counts as skipped are left out. Every encoded
- *     value decodes to the same value.
+ *     ZONE, FORGOTTEN, SHARDID. Extensions that bus_ping counts as skipped are left out. Every
+ *     encoded value decodes to the same value.
  * B2  Nothing is read outside the frame, whatever lengths it claims.
  *
  * The functions keep no state, so any lcore may call them. The layouts are in codec.c.

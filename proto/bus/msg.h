@@ -116,6 +116,7 @@ enum bus_message_flag {
 	BUS_SYNC_REPLICATION = 64,
 	BUS_DATA_TOO_OLD = 128,
 	/* These are in the second byte. */
+	BUS_FAILBACK = 0x0800,   /* the sender announces a failback (cluster/failback.h) */
 	BUS_REVOCABLE = 0x1000,  /* the sender has a revocable claim (cluster/takeover.h) */
 	BUS_TERMS = 0x2000,      /* the sender goes by terms (cluster/term.h) */
 	BUS_TWO_PHASES = 0x4000, /* the sender gives late votes, and accepts claims */
@@ -135,6 +136,7 @@ struct bus_head {
 	uint64_t offset;       /* bytes of the replication stream */
 	uint64_t history;      /* ours, in bytes that stock leaves 0 (cluster/position.h) */
 	uint64_t term;         /* likewise (cluster/term.h); a replica sends its primary's */
+	uint32_t priority;     /* likewise: cluster-replica-priority */
 	struct node_id sender;
 	struct node_id replica_of; /* all zero: the sender is a primary */
 	char my_ip[BUS_IP_LEN];    /* empty: take the peer address of the connection */
@@ -162,6 +164,7 @@ enum bus_extension {
 	BUS_EXT_NODENAME = 2,
 	BUS_EXT_FORGOTTEN = 4, /* ignored by bus_encode(), which uses forgotten_count */
 	BUS_EXT_SHARD_ID = 8,
+	BUS_EXT_ZONE = 16,
 };
 
 struct bus_ping { /* PING, PONG and MEET */
@@ -171,7 +174,7 @@ struct bus_ping { /* PING, PONG and MEET */
 	/* bus_decode() counts extensions of unknown type here, and FORGOTTEN beyond the limit. */
 	uint16_t skipped_extensions;
 	struct bus_gossip *gossip;
-	char hostname[BUS_NAME_MAX], nodename[BUS_NAME_MAX];
+	char hostname[BUS_NAME_MAX], nodename[BUS_NAME_MAX], zone[BUS_NAME_MAX];
 	struct node_id shard_id;
 	struct bus_forgotten forgotten[BUS_FORGOTTEN_MAX];
 	/* Redis 8's internal secret. It counts as skipped, because it is never sent on: Valkey

@@ -87,13 +87,13 @@ enum shutdown_event {
 };
 
 struct shutdown {
-	enum shutdown_state state; /* written by set_state() of shutdown.c only */
-	_Atomic uint64_t event;    /* asked * SHUTDOWN_EVENT_COUNT + enum shutdown_event */
-	unsigned words;            /* enum shutdown_word, of all requests together */
-	uint64_t asked;            /* shutdowns so far */
-	_Atomic uint64_t given_up; /* number of the last one that failed or was aborted */
-	uint64_t until_us;         /* end of the wait for replicas, and of REDIRECTING */
-	uint64_t step_until_us;    /* end of LINGERING, HANDING_OVER or REDIRECTING */
+	_Atomic enum shutdown_state state; /* written by set_state() of shutdown.c only */
+	_Atomic uint64_t event;            /* asked * SHUTDOWN_EVENT_COUNT + enum shutdown_event */
+	unsigned words;                    /* enum shutdown_word, of all requests together */
+	uint64_t asked;                    /* shutdowns so far */
+	_Atomic uint64_t given_up;         /* number of the last one that failed or was aborted */
+	uint64_t until_us;                 /* end of the wait for replicas, and of REDIRECTING */
+	uint64_t step_until_us;            /* end of LINGERING, HANDING_OVER or REDIRECTING */
 	_Atomic uint32_t
 		untold;   /* a bit for each data lcore whose clients may still need a MOVED */
 	bool had_slots;   /* when WAITING began */

@@ -9,7 +9,7 @@
 
 /* A node in a handshake has a temporary ID, so it is left out. */
 static void
-describe(const struct node *n, bool other_port, struct peer *out)
+describe(const struct cluster *c, const struct node *n, bool other_port, struct peer *out)
 {
 	memset(out, 0, sizeof(*out));
 	if (!n->in_use || (n->flags & NODE_HANDSHAKE))
@@ -19,6 +19,8 @@ describe(const struct node *n, bool other_port, struct peer *out)
 	out->config_epoch = n->config_epoch;
 	out->term = n->term;
 	out->agreed_ms = n->agreed_ms;
+	/* Another successor would compete with a failback that is under way. */
+	out->rank = failback_is_announced_by(c, n) ? 0 : n->priority + UINT64_C(1);
 	out->sync_replication = n->sync_replication;
 	out->was_heard = n->offset_ms != 0;
 	memcpy(out->ip, n->ip, sizeof(out->ip));
@@ -49,7 +51,7 @@ peers_follow(struct peers *peers, const struct cluster *c, bool other_port)
 		uint64_t old[PEER_WORDS];
 		uint32_t seen;
 		struct peer peer;
-		describe(&c->nodes[i], other_port, &peer);
+		describe(c, &c->nodes[i], other_port, &peer);
 		shared_words_read(&peers->nodes[i].version, peers->nodes[i].words, old, PEER_WORDS,
 				  &seen);
 		/* NOLINTNEXTLINE(bugprone-suspicious-memory-comparison): padding is zeroed */

@@ -22,6 +22,7 @@ struct peer {
 	uint64_t config_epoch;
 	uint64_t term;       /* with sync-replication it orders the primaries of a shard */
 	uint64_t agreed_ms;  /* see cluster/agreement.h */
+	uint64_t rank;       /* as the successor at a planned stop; the lowest is preferred */
 	char ip[BUS_IP_LEN]; /* an address or a name; empty: not known */
 	uint16_t port;       /* for clients; the one for TLS if tls-replication is set */
 	uint32_t primary;    /* the index of its primary; PEER_NONE: none, or not known */

@@ -163,6 +163,7 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	uint32_t min_sync_replicas;
 	bool cluster_fast_suspicion, cluster_fast_election, cluster_self_fencing;
 	bool cluster_restart_handover, cluster_quick_election;
+	uint32_t cluster_replica_priority, cluster_failback_s;
 	uint32_t cluster_shard_timeout_ms;   /* 0: no detector */
 	uint32_t keeper_timeout_ms;          /* 0: no keeper */
 	uint64_t cluster_link_sendbuf_limit; /* bytes; 0: the bus's own limit */

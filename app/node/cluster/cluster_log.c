@@ -190,6 +190,9 @@ log_manual(const struct cluster *c, const struct effect *e)
 	else if (e->trace == TRACE_MANUAL_STARTED &&
 		 (c->manual.cause == FAILOVER_DISK_ERROR || c->manual.cause == FAILOVER_RECOVERY))
 		log_notice("Starting a failover, because the shard cannot take writes.");
+	else if (e->trace == TRACE_MANUAL_STARTED && c->manual.cause == FAILOVER_FAILBACK)
+		log_notice(
+			"Starting a failover, because this node has the better priority or zone.");
 	else if (e->trace == TRACE_MANUAL_STARTED)
 		log_warning("%s failover %s request accepted.",
 			    e->number == MANUAL_FORCE ? "Forced" : "Manual",
@@ -407,6 +410,21 @@ log_tiebreak(const struct cluster *c, const struct effect *e)
 }
 
 static void
+log_zones(const struct cluster *c, const struct effect *e)
+{
+	if (e->trace == TRACE_FAILBACK)
+		log_notice("Failback from %.*s. The next one would wait for %lu seconds.",
+			   ID(c, e->node), e->number);
+	else if (e->trace == TRACE_ZONE_RISK && e->number == 0)
+		log_notice("No shard depends on a single availability zone any more.");
+	else if (e->trace == TRACE_ZONE_RISK)
+		log_notice("The loss of one availability zone would stop shards. Zones with half "
+			   "of the primaries or more: %u (set cluster-failback). Shards that need "
+			   "one zone: %u (add replicas in other zones).",
+			   c->zones.critical, c->zones.dependent_shards);
+}
+
+static void
 log_quick_end(enum quick_end end)
 {
 	static const char *const reasons[QUICK_END_COUNT] = {
@@ -478,5 +496,6 @@ cluster_log(const struct cluster *c, const struct effect *trace, uint64_t offset
 	log_members(c, trace);
 	log_consent(c, trace);
 	log_tiebreak(c, trace);
+	log_zones(c, trace);
 	log_quick(c, trace, offset);
 }

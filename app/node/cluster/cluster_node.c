@@ -102,6 +102,7 @@ gather(const struct cluster_node *node, struct cluster_facts *facts)
 		.primary_link_up = dataset.state == DATASET_STREAMING,
 		.refuses_writes =
 			node->of.hooks.refuses_writes(node->of.hooks.owner, node->of.config),
+		.is_busy = node->of.hooks.is_busy(node->of.hooks.owner),
 		.files_offset = node->of.config->appendonly ? UINT64_MAX : node->saved_offset,
 		.data_fresh_ms = (dataset.fresh_us + 999) / 1000,
 		.primary_doubted_ms = atomic_load(&node->of.facts->primary_doubted_ms),

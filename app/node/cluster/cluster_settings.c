@@ -39,6 +39,7 @@ announce(const struct cluster_node_options *of, struct cluster_config *out)
 			 config->cluster_announce_ip);
 	else if (!of->learns_address && !networks_have_both(&config->networks))
 		address_text(networks_main(&config->networks), out->ip);
+	snprintf(out->zone, sizeof(out->zone), "%s", config->availability_zone);
 	snprintf(out->hostname, sizeof(out->hostname), "%s", config->cluster_announce_hostname);
 	snprintf(out->nodename, sizeof(out->nodename), "%s",
 		 config->cluster_announce_human_nodename);
@@ -65,6 +66,8 @@ cluster_settings(const struct cluster_node_options *of, struct cluster_config *o
 		.sync_alone = config->min_sync_replicas == 0,
 		.location = {crc64(0, config->availability_zone, strlen(config->availability_zone)),
 			     of->machine},
+		.priority = config->cluster_replica_priority,
+		.failback_ms = config->cluster_failback_s * UINT64_C(1000),
 		.sync_replication = config->sync_replication,
 		.sync_census = config->sync_census,
 		.restart_handover =

@@ -23,6 +23,7 @@ static const char *const cause_names[FAILOVER_CAUSE_COUNT] = {
 	[FAILOVER_TAKEOVER] = "takeover",
 	[FAILOVER_DISK_ERROR] = "disk_error",
 	[FAILOVER_RECOVERY] = "recovery",
+	[FAILOVER_FAILBACK] = "failback",
 };
 
 static const char *const step_names[FAILOVER_STEP_COUNT] = {

@@ -188,6 +188,17 @@ hook_refuses_writes(void *owner, const struct config *config)
 	return repl_aof_has_error(o->repl, config);
 }
 
+static bool
+hook_is_busy(void *owner)
+{
+	const struct control_calls *o = owner;
+	for (unsigned i = 0; o->migration != NULL && i < JOB_PROTOCOL_COUNT; i++)
+		if (atomic_load(&o->migration->jobs.running[i][JOB_IMPORT]) > 0 ||
+		    atomic_load(&o->migration->jobs.running[i][JOB_EXPORT]) > 0)
+			return true;
+	return atomic_load(&o->repl->persist->shutdown.state) != SHUTDOWN_IDLE;
+}
+
 struct cluster_hooks
 control_calls_hooks(struct control_calls *control_calls)
 {
@@ -204,6 +215,7 @@ control_calls_hooks(struct control_calls *control_calls)
 		.stream_end = hook_stream_end,
 		.saved_offset = hook_saved_offset,
 		.refuses_writes = hook_refuses_writes,
+		.is_busy = hook_is_busy,
 	};
 }
 

@@ -36,6 +36,15 @@ groups:
         annotations:
           summary: One more failure stops the shard. Start the missing member, or replace it.
 
+      - alert: PollisZoneRisk
+        expr: >
+          redis_cluster_zones_critical{job="pollis"} > 0 or
+          redis_cluster_zone_dependent_shards{job="pollis"} > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The loss of one zone would stop a shard. Set cluster-failback, or add replicas elsewhere.
+
       - alert: PollisReplicaDisconnected
         expr: redis_master_link_up{job="pollis"} == 0
         for: 5m

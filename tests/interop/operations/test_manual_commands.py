@@ -383,6 +383,13 @@ def test_monitoring():
         primary.path("/etc/prometheus/prometheus.yml").write_text(configuration)
         assert "rules found" in primary.run(check_files)
         await_alerts(primary, [])
+        for machine in (primary, replica):
+            machine.run("redis-cli CONFIG SET availability-zone a")
+        await_alerts(primary, ["PollisZoneRisk"])
+        zoned = scrape(primary)
+        for machine in (primary, replica):
+            machine.run("redis-cli CONFIG SET availability-zone ''")
+        wait_until(lambda: "cluster_zones" not in replica.run("redis-cli CLUSTER INFO"), "the zones are gone")
 
         certificates = Certificates(str(replica.path("/etc/pollis")))
         replica.run("chown pollis /etc/pollis/*; redis-cli CONFIG SET tls-port 6380 " + " ".join(
@@ -391,7 +398,7 @@ def test_monitoring():
         check_alerts(primary, series, ["PollisCertificateExpires"])
         rules = primary.path("/etc/prometheus/alerts.yml").read_text()
         used = {*re.findall(r"redis_\w+", rules), *(key for keys in re.findall(r'key=~?"(.*?)"', rules) for key in keys.split("|"))}
-        assert used - set(re.findall(r"\w+", " ".join(series))) == set()
+        assert used - set(re.findall(r"\w+", " ".join([*series, *zoned]))) == set()
 
         replica.run("systemctl stop pollis")
         check_alerts(primary, scrape(replica), ["PollisDown"])

@@ -20,6 +20,7 @@
 #include "tests/sim/cluster/check.h"
 #include "tests/sim/cluster/nemesis.h"
 #include "tests/sim/cluster/outage.h"
+#include "tests/sim/cluster/placement.h"
 #include "tests/sim/cluster/say.h"
 #include "tests/sim/cluster/trials.h"
 #include "tests/sim/cluster/world.h"
@@ -49,7 +50,7 @@ struct arguments {
 	uint32_t nodes; /* 0: from the seed */
 	uint64_t timeout_ms;
 	uint32_t loss_per_million;
-	bool calm, twice, verbose, all, require, quick, defaults, meet, zones;
+	bool calm, twice, verbose, all, require, quick, defaults, meet, zones, failback;
 	enum outage_kind outage;
 	uint32_t victims, shard_timeout_ms;
 };
@@ -88,6 +89,10 @@ shape(const struct arguments *arguments, uint64_t seed, struct prng *prng)
 	uint32_t shards = least + (uint32_t)prng_below(prng, most - least + 1);
 	if (arguments->outage != OUTAGE_NONE)
 		shards = nodes / 2; /* each has a replica */
+	if (arguments->failback) {
+		shards = WORLD_ZONES * (1 + (uint32_t)prng_below(prng, 2));
+		nodes = shards * (2 + (uint32_t)prng_below(prng, 2));
+	}
 	uint64_t timeout_ms =
 		timeouts_ms[prng_below(prng, sizeof(timeouts_ms) / sizeof(timeouts_ms[0]))];
 	if (arguments->zones)
@@ -175,7 +180,9 @@ run_trouble(struct world *w, const struct arguments *arguments, struct prng *prn
 					  .unsafe = prng_below(prng, 3) == 0,
 					  .rebuild = prng_below(prng, 4) == 0,
 					  .quick = w->options.quick};
-	if (profile.quick && !arguments->calm && arguments->loss_per_million == 0)
+	if (arguments->failback)
+		placement_run(w);
+	else if (profile.quick && !arguments->calm && arguments->loss_per_million == 0)
 		trials_run(w);
 	else if (profile.quick)
 		exempt(w, EXEMPT_UNTIMED_FAILOVER);
@@ -216,6 +223,8 @@ run_seed(const struct arguments *arguments, uint64_t seed, uint64_t *agree_us)
 		setup_use_defaults(w);
 	else
 		vary(w, &prng);
+	if (arguments->failback)
+		placement_configure(w);
 	if (!setup_create(w)) {
 		char text[WORLD_TEXT_MAX];
 		const char *what = check_disagreement(w, text);
@@ -229,6 +238,8 @@ run_seed(const struct arguments *arguments, uint64_t seed, uint64_t *agree_us)
 		outage_run(w, arguments->outage, arguments->victims);
 	else if (w->violation == VIOLATION_NONE)
 		*agree_us = run_trouble(w, arguments, &prng);
+	if (w->violation == VIOLATION_NONE && arguments->failback)
+		placement_await_rest(w);
 	return w;
 }
 
@@ -303,6 +314,8 @@ print_totals(const struct totals *totals, uint64_t seeds, double seconds)
 		       (unsigned long long)c->quick_wins,
 		       (unsigned long long)c->traced[TRACE_DISREGARDED],
 		       (unsigned long long)c->timed_failovers);
+	if (c->traced[TRACE_FAILBACK] > 0)
+		printf("failbacks %llu\n", (unsigned long long)c->traced[TRACE_FAILBACK]);
 	for (unsigned i = 0; i < reasoned_count(totals); i++)
 		print_reasons(totals, reasoned[i]);
 	for (unsigned i = EXEMPT_NONE + 1; i < EXEMPT_COUNT; i++)
@@ -329,6 +342,7 @@ unit_test_of(enum cluster_trace trace, unsigned number)
 		[MESSAGE_FAIL_UNKNOWN_NODE] = "test_failure.c",
 		[MESSAGE_UPDATE_MYSELF] = "test_slots.c",
 		[MESSAGE_UPDATE_SHARD_UNKNOWN] = "test_shard.c",
+		[MESSAGE_FAILBACK_BUSY] = "test_zones.c",
 		[MESSAGE_MFSTART_NOT_A_PRIMARY] = "test_manual.c",
 	};
 	if (trace == TRACE_DETECTOR_REFUSED && number == DETECTOR_MALFORMED)
@@ -431,6 +445,7 @@ parse(int argc, char **argv, struct arguments *arguments)
 		{"kill-third", no_argument, NULL, 'k'},
 		{"quick", no_argument, NULL, 'q'},
 		{"defaults", no_argument, NULL, 'd'},
+		{"failback", no_argument, NULL, 'F'},
 		{"meet", no_argument, NULL, 'M'},
 		{"outage", required_argument, NULL, 'o'},
 		{"victims", required_argument, NULL, 'V'},
@@ -460,7 +475,8 @@ parse(int argc, char **argv, struct arguments *arguments)
 		arguments->shard_timeout_ms =
 			option == 'D' ? (uint32_t)number : arguments->shard_timeout_ms;
 		arguments->outage = option == 'k' ? OUTAGE_POWER : arguments->outage;
-		arguments->defaults |= option == 'd';
+		arguments->defaults |= option == 'd' || option == 'F';
+		arguments->failback |= option == 'F';
 		arguments->meet |= option == 'M';
 		arguments->quick |= option == 'q';
 		arguments->all |= option == 'a';

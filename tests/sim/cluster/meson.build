@@ -7,13 +7,14 @@ sim_cluster_lib = static_library('sim_cluster',
   include_directories: root, dependencies: cluster_dep, c_args: march)
 sim_cluster_dep = declare_dependency(link_with: sim_cluster_lib, include_directories: root, dependencies: cluster_dep)
 
-sim_cluster = executable('sim_cluster', files('main.c', 'outage.c', 'trials.c'), dependencies: sim_cluster_dep, c_args: march)
+sim_cluster = executable('sim_cluster', files('main.c', 'outage.c', 'placement.c', 'trials.c'), dependencies: sim_cluster_dep, c_args: march)
 seeds = unsanitized ? '200' : '40'
 test('sim/cluster', sim_cluster, args: ['--seeds', seeds] + other_seeds, suite: ['sim', 'full'], priority: 1, timeout: 300)
 test('sim/cluster_defaults', sim_cluster, args: ['--defaults', '--seeds', unsanitized ? '250' : '50'] + other_seeds, suite: ['sim', 'full'], priority: 1, timeout: 300)
 test('sim/cluster_brief', sim_cluster, args: ['--defaults', '--seeds', unsanitized ? '60' : '10'] + other_seeds, suite: ['sim', 'brief'], timeout: 300)
 test('sim/cluster_quick', sim_cluster, args: ['--quick', '--seeds', unsanitized ? '20' : '4'] + other_seeds, suite: 'sim', timeout: 300)
 test('sim/cluster_outage', sim_cluster, args: ['--seeds', unsanitized ? '3' : '1', '--nodes', '60', '--kill-third'] + other_seeds, suite: 'sim', timeout: 300)
+test('sim/cluster_failback', sim_cluster, args: ['--failback', '--seeds', unsanitized ? '2' : '1'], suite: 'sim', timeout: 300)
 foreach kind : ['crash', 'zone']
   test('sim/cluster_outage_' + kind, sim_cluster, args: ['--seeds', '1', '--nodes', '24', '--outage', kind, '--shard-timeout', '100'], suite: 'sim', timeout: 300)
 endforeach

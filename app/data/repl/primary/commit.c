@@ -424,15 +424,52 @@ is_follower(const struct sync_orders *orders, const struct node_id *id)
 	return false;
 }
 
+static uint64_t
+zone_of(const struct sync_orders *orders, const struct node_id *id)
+{
+	for (uint32_t i = 0; i < orders->follower_count; i++)
+		if (node_id_equal(&orders->followers[i], id))
+			return orders->follower_zones[i];
+	return 0;
+}
+
+/* Returns whether the replica is known to be in a zone that no other member is in. */
+static bool
+adds_a_zone(const struct lossless *s, const struct node_id *id)
+{
+	struct sync_set others = sync_set_without(&s->record.roster.members, id);
+	uint64_t zone = zone_of(&s->orders, id);
+	for (uint32_t i = 0; i < others.count; i++)
+		if (zone_of(&s->orders, &others.ids[i]) == zone)
+			return false;
+	return zone != 0 && zone != s->orders.zone;
+}
+
+/* In a healthy shard, a member that shares its zone makes way for a spare in a further zone. */
+static void
+spread_members(const struct lossless *s, struct roster_links *links)
+{
+	if (links->spare == NULL || links->spare_is_legacy || links->keep_up.count < SYNC_SET_MAX ||
+	    !adds_a_zone(s, links->spare))
+		return;
+	for (uint32_t i = 0; i < SYNC_SET_MAX && links->leave.count == 0; i++) {
+		const struct node_id *id = &links->keep_up.ids[i];
+		if (zone_of(&s->orders, id) != 0 && !adds_a_zone(s, id))
+			sync_set_add(&links->leave, id);
+	}
+}
+
 static void
 find_spare(const struct repl *repl, struct roster_links *links)
 {
 	const struct lossless *s = &repl->lossless;
-	for (uint64_t left = s->commit.linked; left != 0 && links->spare == NULL;
-	     left &= left - 1) {
+	for (uint64_t left = s->commit.linked; left != 0; left &= left - 1) {
 		const struct commit_link *link = &s->commit.links[__builtin_ctzll(left)];
 		if (roster_names(&s->record.roster, &link->id) ||
 		    !keeps_up(repl, __builtin_ctzll(left)) || !is_follower(&s->orders, &link->id))
+			continue;
+		if (links->spare != NULL &&
+		    (adds_a_zone(s, links->spare) || !adds_a_zone(s, &link->id)))
 			continue;
 		links->spare = &link->id;
 		links->spare_is_legacy = link->legacy;
@@ -460,6 +497,8 @@ links_of(const struct repl_lcore *l)
 		links.all_keep_marks &= eligible && !s->commit.links[link].legacy;
 	}
 	find_spare(repl, &links);
+	if (server_config(l->server)->min_sync_replicas < SYNC_SET_MAX) /* else writes would stop */
+		spread_members(s, &links);
 	links.tiebreaks = s->orders.tiebreaks;
 	return links;
 }

@@ -563,9 +563,18 @@ may_succeed(const struct repl *repl, const struct replica *r)
 		peers_find(repl->peers, span_of(id), &peer) == PEER_NONE || !peer.no_failover);
 }
 
-const char *
-replica_successor(const struct repl *repl, uint64_t offset)
+static uint64_t
+rank_of(const struct repl *repl, const char *id)
 {
+	struct peer peer;
+	bool is_known = id != NULL && peers_find(repl->peers, span_of(id), &peer) != PEER_NONE;
+	return is_known ? peer.rank : UINT64_MAX;
+}
+
+const char *
+replica_successor(const struct repl *repl, uint64_t offset, bool *better_lags)
+{
+	uint64_t best = UINT64_MAX, chosen = UINT64_MAX;
 	const char *id = NULL;
 	for (unsigned i = 0; i < repl->lcores; i++)
 		for (const struct replica *r = repl_of(repl, i)->replicas; r != NULL; r = r->next) {
@@ -574,10 +583,16 @@ replica_successor(const struct repl *repl, uint64_t offset)
 				continue;
 			if (session->replica_version < VERSION_OF_HANDOVER)
 				return NULL;
-			if (state_of(r) == REPLICA_ONLINE && may_succeed(repl, r) &&
-			    atomic_load(&r->entry->acked) >= offset)
+			if (state_of(r) != REPLICA_ONLINE || !may_succeed(repl, r))
+				continue;
+			uint64_t rank = rank_of(repl, session->replica_node_id);
+			best = sooner(best, rank);
+			if (atomic_load(&r->entry->acked) >= offset && rank <= chosen) {
 				id = session->replica_node_id;
+				chosen = rank;
+			}
 		}
+	*better_lags = id != NULL && best < chosen;
 	return id;
 }
 

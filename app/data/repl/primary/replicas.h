@@ -107,8 +107,8 @@ void replica_set_lacks(struct repl_lcore *l, const struct client *client, unsign
 void replica_killed(void *repl_lcore, struct session *session);
 /* Returns the cluster's id of a replica that has acknowledged offset and may take over. Returns
  * NULL if there is none, or if any replica would not understand CLUSTER FAILOVER in the stream.
- * Call it in a barrier. */
-const char *replica_successor(const struct repl *repl, uint64_t offset);
+ * It sets *better_lags if a preferred replica has not acknowledged offset. Call it in a barrier. */
+const char *replica_successor(const struct repl *repl, uint64_t offset, bool *better_lags);
 /* Updates this lcore's bits of server_group.good_replicas. */
 void replica_count_good(struct repl_lcore *l);
 /* Returns whether a replica waits for replica_act(), which begins its sync inside a barrier. */

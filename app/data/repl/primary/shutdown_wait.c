@@ -5,6 +5,8 @@
 #include "app/data/repl/repl.h"
 #include "app/db/exec/feed.h"
 
+#define PREFERENCE_US 1000000 /* how long a replica of better priority may take to catch up */
+
 _Static_assert(REPL_REPLICAS_MAX <= 64, "shutdown_wait.examined has a bit for each replica");
 
 static bool
@@ -26,6 +28,7 @@ shutdown_wait_begin(void *repl_lcore)
 	    server_now_us(first->server) < repl->persist->shutdown.until_us)
 		repl_ask_acks(first);
 	repl->shutdown_wait = (struct shutdown_wait){.offset = stream_end(&repl->stream)};
+	repl->shutdown_wait.prefers_until_us = server_now_us(first->server) + PREFERENCE_US;
 	if (must_wait(repl, server_now_us(first->server))) {
 		notes_add(first->notes, NOTE_NOTICE, "Waiting for replicas before shutting down.");
 		repl_ask_acks(first);
@@ -83,8 +86,10 @@ shutdown_wait_act(struct repl_lcore *l)
 		return;
 	wait->searches = false;
 	wait->examined = caught_up(repl);
-	const char *id = needs_successor(repl) ? replica_successor(repl, wait->offset) : NULL;
-	if (id == NULL)
+	const char *id = needs_successor(repl)
+				 ? replica_successor(repl, wait->offset, &wait->better_lags)
+				 : NULL;
+	if (id == NULL || (wait->better_lags && wait->prefers_until_us != 0))
 		return;
 	wait->has_named = true;
 	shutdown_hand_over(l->persist);
@@ -134,6 +139,9 @@ shutdown_wait_is_over(void *repl_lcore)
 	struct repl *repl = first->node;
 	struct shutdown_wait *wait = &repl->shutdown_wait;
 	bool waits = must_wait(repl, first->now_us);
+	if (wait->better_lags && wait->prefers_until_us != 0 &&
+	    (!waits || first->now_us >= wait->prefers_until_us))
+		wait->prefers_until_us = wait->examined = 0;
 	if (needs_successor(repl) && (caught_up(repl) & ~wait->examined) != 0) {
 		wait->searches = !replies_are_held(repl, waits);
 		waits = wait->searches || first->now_us < repl->persist->shutdown.until_us;

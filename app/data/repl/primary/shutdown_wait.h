@@ -17,6 +17,8 @@ struct shutdown_wait {
 	bool searches;    /* shutdown_wait_act() has to look for a successor */
 	bool takes_any;   /* the wait is over, so cluster-replica-no-failover no longer counts */
 	bool has_named;
+	bool better_lags; /* the last search found a successor, but not the preferred one */
+	uint64_t prefers_until_us; /* so long we wait for that one; 0: no longer */
 };
 
 /* persist_hooks.shutdown_begins and persist_hooks.replicas_are_done. */

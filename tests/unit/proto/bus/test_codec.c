@@ -457,6 +457,20 @@ START_TEST(unknown_extensions_are_passed_over_and_counted)
 }
 END_TEST
 
+START_TEST(a_zone_is_read_and_one_that_is_too_long_is_skipped)
+{
+	uint8_t zone[16 + BUS_NAME_MAX] = "\0\0\0\20\0\10\0\0eu-1a";
+	struct bus_msg msg;
+	ck_assert_int_eq(decode_with(zone, 16, 1, &msg), BUS_OK);
+	ck_assert_str_eq(msg.ping.zone, "eu-1a");
+	ck_assert_uint_eq(bus_encoded_len(&msg), DATA_AT + 16);
+	zone[2] = 1;
+	memset(zone + 8, 'z', BUS_NAME_MAX);
+	ck_assert_int_eq(decode_with(zone, sizeof(zone), 1, &msg), BUS_OK);
+	ck_assert(msg.ping.skipped_extensions == 1 && msg.ping.zone[0] == 0);
+}
+END_TEST
+
 START_TEST(a_name_is_taken_up_to_its_limit)
 {
 	uint8_t extension[8 + BUS_NAME_MAX + 8] = {0, 0, 1, 8, 0, 1};
@@ -644,7 +658,7 @@ main(void)
 		lengths_of_a_publish_do_not_wrap,
 		the_length_of_a_frame_is_known_from_its_first_bytes,
 		gossip_is_taken_up_to_its_limit, unknown_extensions_are_passed_over_and_counted,
-		a_name_is_taken_up_to_its_limit,
+		a_zone_is_read_and_one_that_is_too_long_is_skipped, a_name_is_taken_up_to_its_limit,
 		names_that_are_absent_come_out_empty_and_the_last_of_two_counts,
 		extensions_of_ids_have_one_length, forgotten_nodes_are_taken_up_to_their_limit,
 		texts_end_in_zeros_whatever_was_sent,
