@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "app/data/migration/checks.h"
 #include "app/db/exec/node_role.h"
 #include "app/db/exec/users.h"
 #include "proto/base/elapsed.h"
@@ -113,6 +114,19 @@ partner_is_gone(struct partner *p, uint64_t now_us)
 	}
 	return partner_is_ours(p, find_node(p, &peer)) ||
 	       elapsed(p->seen_us, now_us) > FORGOTTEN_US;
+}
+
+bool
+partner_may_have_revoked(const struct migration_lcore *l)
+{
+	struct repl *repl = l->repl->node;
+	for (unsigned slot = 0; slot < SLOT_COUNT && !repl->lossless.on; slot++) {
+		const struct moving_task *task = moving_task_of(&repl->moving, slot);
+		if (task != NULL && task->imports && task->commits && !task->decided &&
+		    slot_owner(l->node->slots, slot) == 0)
+			return true;
+	}
+	return false;
 }
 
 /* ---- views ---- */

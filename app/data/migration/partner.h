@@ -54,6 +54,9 @@ const char *partner_ask(struct partner *p, const struct job *job, unsigned slot,
 void partner_hang_up(struct partner *p, uint64_t now_us);
 /* Returns whether this node may answer such a question: no other can have replaced it. */
 bool partner_may_answer(const struct migration_lcore *l);
+/* Returns whether we have claimed slots that their source may have taken back unheard. All our
+ * slots share one epoch, so a leap of it would win those again, with old keys. */
+bool partner_may_have_revoked(const struct migration_lcore *l);
 /* Returns whether the nodes with these indexes are of one shard. */
 bool partner_share_shard(const struct peers *peers, uint32_t a, uint32_t b);
 /* Asks our replicas to acknowledge a record, and wakes the writer of our file for it. */

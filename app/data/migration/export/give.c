@@ -119,7 +119,10 @@ take_back(struct export_run *r, uint64_t now_us)
 	} else if (export_grant_is_void(f) && !f->took_back && !f->target_is_gone &&
 		   f->is_primary && f->may_append && now_us >= r->back_at_us &&
 		   (f->owner < OWNER_TARGET || is_orphaned(r))) {
-		f->takes_back = ask_for_epoch(r);
+		if (partner_may_have_revoked(r->lcore))
+			r->back_at_us = now_us + BACK_AGAIN_US;
+		else
+			f->takes_back = ask_for_epoch(r);
 	}
 }
 

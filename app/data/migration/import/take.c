@@ -88,14 +88,14 @@ static void
 claim(struct migration_lcore *l, struct import *im, bool is_granted)
 {
 	struct repl *repl = l->repl->node;
-	struct takeover_request request = {.slots = im->scope.slots,
-					   .until_ms = UINT64_MAX,
-					   .source_epoch = im->progress.source_epoch,
-					   .kind = TAKEOVER_PREPARED};
+	struct takeover_request request = {
+		.slots = im->scope.slots, .until_ms = UINT64_MAX, .kind = TAKEOVER_PREPARED};
 	struct peer source;
 	im->wants_barrier = !server_is_actor(l->repl->server);
 	if (im->wants_barrier)
 		return;
+	if (!partner_may_have_revoked(l))
+		request.source_epoch = im->progress.source_epoch;
 	if (is_granted) {
 		bool follows = im->progress.is_final &&
 			       partner_primary(&im->partner, &source) != PEER_NONE;

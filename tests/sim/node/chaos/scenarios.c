@@ -352,6 +352,29 @@ grant_expires(void)
 		violate("n0 has not resumed its writes");
 }
 
+/* The next job tells the target the epoch with which the source has taken slot 0 back. */
+static void
+job_follows_expiry(void)
+{
+	move_until(MOVE_VALKEY, EVENT_GRANT);
+	faults_cut_shard(last_primary(), 14 * SECOND);
+	reshard_start(plan.shards, last_primary(), MOVE_VALKEY, 1);
+	run_sleep(11 * SECOND);
+	clients_hurry(0, 0);
+}
+
+/* Each of two shards has a claim that the other does not hear, and a grant that expires. */
+static void
+crossing_grants_expire(void)
+{
+	faults_cut_shard(last_primary(), 14 * SECOND);
+	reshard_start(0, last_primary(), MOVE_VALKEY, 1);
+	reshard_start(plan.shards - 1, 0, MOVE_VALKEY, 1);
+	run_sleep(12 * SECOND);
+	clients_hurry(0, 0);
+	clients_hurry(plan.shards - 1, last_primary());
+}
+
 /* With everysec, old keys must not become as unsafe as new writes by moving. */
 static void
 moved_keys_are_synced(void)
@@ -670,6 +693,8 @@ static const struct scenario scenarios[] = {
 	{"members_miss_move",        members_miss_move,        {SYNC | SHORT | BIT(ALWAYS)}},
 	{"source_wins_unheard",      source_wins_unheard,      {BIT(SYNC_REPLICATION) | SHORT}},
 	{"grant_expires",            grant_expires,            {BIT(EMPTY_SHARD)}},
+	{"job_follows_expiry",       job_follows_expiry,       {BIT(DEFAULTS)}},
+	{"crossing_grants_expire",   crossing_grants_expire,   {BIT(FEW_SHARDS)}},
 	{"first_slot_returns",       new_shard_does_not_elect, {SHORT | BIT(EMPTY_SHARD)}},
 	{"replaced_target_claims",   replaced_target_claims,   {SHORT}},
 	{"keeper_repeats_notice",    keeper_repeats_notice,    {BIT(DEFAULTS)}},
