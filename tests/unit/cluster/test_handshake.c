@@ -84,6 +84,22 @@ START_TEST(a_handshake_does_not_expire_while_we_are_silent)
 }
 END_TEST
 
+START_TEST(a_late_link_gets_the_whole_time)
+{
+	struct node_fixture *h = node_fixture_new();
+	ck_assert_int_eq(handshake_start(h->c, "10.0.2.2", 7000, 17000), MEET_STARTED);
+	node_fixture_tick(h, HAND_T - 1);
+	node_fixture_step(
+		h, &(struct cluster_event){.kind = CLUSTER_LINK_UP, .link = h->c->nodes[1].out});
+	node_fixture_tick(h, 1);
+	node_fixture_tick(h, HAND_T);
+	ck_assert_uint_eq(h->c->node_count, 2);
+	node_fixture_tick(h, 1);
+	ck_assert_uint_eq(h->c->node_count, 1);
+	node_fixture_free(h);
+}
+END_TEST
+
 START_TEST(a_handshake_ends_in_time)
 {
 	static const struct {
@@ -417,7 +433,8 @@ main(void)
 {
 	return RUN_CASES("handshake", meet_is_refused_for_a_reason,
 			 the_first_frame_is_meet_and_the_first_answer_names_the_node,
-			 a_handshake_ends_in_time, a_handshake_does_not_expire_while_we_are_silent,
+			 a_handshake_ends_in_time, a_late_link_gets_the_whole_time,
+			 a_handshake_does_not_expire_while_we_are_silent,
 			 an_answer_in_the_name_of_a_handshake_ends_that_handshake,
 			 whom_we_know_already_is_not_added_twice, we_do_not_meet_ourselves,
 			 only_meet_makes_a_stranger_known,

@@ -326,6 +326,42 @@ is_slot_10(const void *unused, unsigned slot)
 	return slot == 10;
 }
 
+START_TEST(a_restarted_source_outbids_a_revocable_claim_unless_it_is_older)
+{
+	for (uint64_t epoch = OUR_EPOCH - 1; epoch <= OUR_EPOCH + 1; epoch++) {
+		begin();
+		h->c->nodes[source].is_unheard = true; /* its ID leaves a collision to it */
+		h->keys[9] = 1;
+		struct bus_head *head = node_fixture_frame(h, BUS_PING, source);
+		head->config_epoch = epoch;
+		head->message_flags = BUS_REVOCABLE;
+		slot_bitmap_set(&head->slots, 9, true);
+		node_fixture_deliver(h, source);
+		ck_assert(has_new_epoch() == (epoch >= OUR_EPOCH));
+		ck_assert_uint_eq(h->c->owner[9], 0);
+	}
+}
+END_TEST
+
+START_TEST(a_claim_is_shown_as_revocable_until_its_source_fails)
+{
+	for (unsigned fails = 0; fails < 2; fails++) {
+		begin();
+		h->facts.is_taken = is_slot_10;
+		h->c->takeover.request.source = node_fixture_id('b');
+		h->c->takeover.revocable_end = 11;
+		node_fixture_frame(h, BUS_FAIL, other);
+		h->msg.failed = node_fixture_id(fails ? 'b' : 'a');
+		node_fixture_deliver(h, other);
+		node_fixture_frame(h, BUS_PING, other);
+		node_fixture_deliver(h, other);
+		const struct effect *pong = node_fixture_sent(h, BUS_PONG);
+		ck_assert_ptr_nonnull(pong);
+		ck_assert(((pong->msg->head.message_flags & BUS_REVOCABLE) == 0) == fails);
+	}
+}
+END_TEST
+
 START_TEST(a_loading_member_leaves_only_if_its_files_have_no_import)
 {
 	for (unsigned imports = 0; imports < 2; imports++) {
@@ -420,6 +456,8 @@ main(void)
 			 a_restarted_primary_without_slots_follows_members_that_have_all_left,
 			 a_target_ends_a_collision_with_a_source_that_has_failed,
 			 of_two_winners_without_slots_the_earlier_follows_the_later,
+			 a_restarted_source_outbids_a_revocable_claim_unless_it_is_older,
+			 a_claim_is_shown_as_revocable_until_its_source_fails,
 			 delayed_headers_of_the_source_delete_no_imported_key,
 			 a_demoted_primary_says_that_it_loads_before_its_role_is_saved,
 			 a_lagging_replica_opens_no_slot_that_was_handed_over_and_back,
