@@ -166,6 +166,7 @@ append(struct log_client *c)
 		write->acked_us = scheduler_now_us();
 		write->acked_by = c->node;
 		copies_refresh(c->slot);
+		facts[c->node].served_us[c->slot] = write->acked_us;
 		slot->served_us =
 			write->sent_us > slot->served_us ? write->sent_us : slot->served_us;
 	}

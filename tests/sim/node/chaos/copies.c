@@ -15,6 +15,7 @@ struct node_facts facts[WORLD_HOSTS_MAX];
 static struct copies copies[SLOTS][WRITES_MAX];
 static unsigned complete;
 static struct seen {
+	bool has_role;
 	uint64_t offset, keys;
 	size_t lengths[SLOTS];
 	const char *states[SLOTS];
@@ -35,6 +36,7 @@ copies_begin_round(void)
 	complete = copies_primaries();
 	FOR_EACH (node, run.nodes) {
 		facts[node].replaced = NOBODY;
+		facts[node].recalled = 0;
 		facts[node].siblings = copies_shard(node);
 		complete |= facts[node].is_linked ? BIT(node) : 0;
 	}
@@ -65,10 +67,13 @@ follow_log(unsigned node, unsigned slot, bool is_new_owner)
 		struct copies *c = &copies[slot][i];
 		if (has[i] && serves && (is_new_owner || !HAS(c->holders | c->ended, node)))
 			c->owner = node;
-		if (has[i] && !HAS(c->holders | c->ended, node))
-			c->got_us[node] = scheduler_now_us();
-		if (has[i] && is_from_old_file && !HAS(c->holders | c->ended, node))
+		if (has[i] && is_from_old_file && c->got_us[node] != 0 &&
+		    !HAS(c->holders | c->ended | c->discarded, node))
 			c->outdated |= BIT(node);
+		if (has[i] && !HAS(c->holders | c->ended, node)) {
+			c->got_us[node] = scheduler_now_us();
+			c->reloaded &= ~BIT(node);
+		}
 		if (has[i]) {
 			c->holders |= BIT(node);
 			c->forgot_us[node] = 0;
@@ -93,9 +98,11 @@ follow_role(const struct host *host)
 	if (primary < WORLD_HOSTS_MAX)
 		f->primary = primary;
 	if (f->is_linked && !host_in_sync(host))
-		f->unlinked_us = scheduler_now_us();
-	if (!f->is_linked && host_in_sync(host))
-		f->linked_us = scheduler_now_us();
+		f->link.down_us = scheduler_now_us();
+	if (!f->is_linked && host_in_sync(host)) {
+		f->earlier_link = f->link;
+		f->link = (struct replica_link_facts){f->primary, scheduler_now_us(), 0};
+	}
 	f->is_linked = host_in_sync(host);
 	if (f->is_linked)
 		f->synced_with = f->primary;
@@ -183,6 +190,8 @@ copies_follow(struct host *host)
 	if (scheduler_now_us() > host->booted_us + 10 * MS) {
 		follow_role(host);
 		gained = follow_slots(host);
+		facts[host->id].recalled |= s->has_role ? 0 : gained;
+		s->has_role = true;
 	}
 	follow_jobs(host);
 	if (host->node.persist->load.under_way && gained == 0) /* the files may yet be refused */
@@ -202,11 +211,14 @@ copies_note_end(unsigned node)
 			if (facts[node].has_served && HAS(c->ended, node) &&
 			    c->forgot_us[node] == 0)
 				c->forgot_us[node] = run.hosts[node].booted_us;
+			if (facts[node].has_served && c->got_us[node] < run.hosts[node].booted_us)
+				c->reloaded |= c->holders & BIT(node);
 			c->ended |= c->holders & BIT(node);
 			c->holders &= ~BIT(node);
 		}
 	seen[node] = (struct seen){0};
 	facts[node].synced_with = NOBODY;
+	facts[node].link = facts[node].earlier_link = (struct replica_link_facts){0};
 	facts[node].is_linked = facts[node].has_served = false;
 	facts[node].moving = 0;
 }
@@ -287,8 +299,10 @@ copies_running(void)
 unsigned
 copies_members(unsigned node)
 {
-	unsigned shard = copies_shard(node);
-	unsigned count = count_of(shard | facts[node].siblings); /* some may follow a winner */
+	unsigned shard = copies_shard(node), siblings = facts[node].siblings;
+	FOR_EACH (sibling, HAS(siblings, facts[node].primary) ? siblings : 0)
+		if (HAS(siblings, facts[sibling].primary)) /* it may follow a winner already */
+			shard |= BIT(sibling);
 	unsigned founders = (BIT(plan.members) - 1) << (node - node % plan.members);
-	return count > 3 ? shard & founders : shard;
+	return count_of(shard) > 3 ? shard & founders : shard;
 }

@@ -13,10 +13,17 @@ struct copies {
 	unsigned ended;     /* nodes that ended with it, and have not got it again */
 	unsigned discarded; /* nodes that deleted it in this round, and have not got it again */
 	unsigned outdated;  /* nodes that have it from a file of the time before the slot left */
+	unsigned reloaded;  /* nodes that have served with it after a restart, and ended again */
 	unsigned owner;     /* the last node that began to serve it */
 	uint64_t got_us[WORLD_HOSTS_MAX];
 	/* The start of the first process that has led without it after a restart, or 0. */
 	uint64_t forgot_us[WORLD_HOSTS_MAX];
+};
+
+/* A replica's link, from the end of its sync. */
+struct replica_link_facts {
+	unsigned primary;
+	uint64_t up_us, down_us; /* the latter is 0 while it is up */
 };
 
 struct node_facts {
@@ -25,11 +32,12 @@ struct node_facts {
 	unsigned synced_with; /* the primary of its last link in this process, or NOBODY */
 	unsigned siblings;    /* its shard when the round began */
 	bool is_linked, has_slots;
-	bool has_served;                 /* this process has answered a client */
-	uint64_t linked_us, unlinked_us; /* when its link last came up, and went down */
-	unsigned owned, open, moving;    /* sets of slots. The first outlasts the process. */
-	uint64_t served_us[SLOTS];       /* when it last answered a client */
-	uint64_t owned_us[SLOTS];        /* since when */
+	bool has_served;                              /* this process has answered a client */
+	struct replica_link_facts link, earlier_link; /* of this process */
+	unsigned recalled; /* slots that it has first shown after a restart, in this round */
+	unsigned owned, open, moving; /* sets of slots. The first outlasts the process. */
+	uint64_t served_us[SLOTS];    /* when it last answered a client */
+	uint64_t owned_us[SLOTS];     /* since when */
 };
 
 extern struct node_facts facts[WORLD_HOSTS_MAX];

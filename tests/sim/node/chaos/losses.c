@@ -27,15 +27,6 @@ has_had(unsigned nodes, unsigned kinds)
 	return (nodes & faults_struck(kinds)) != 0;
 }
 
-static bool
-has_failed_over(unsigned nodes)
-{
-	FOR_EACH (node, nodes)
-		if (facts[node].replaced != NOBODY)
-			return true;
-	return false;
-}
-
 /* ---- slots that move ---- */
 
 /* While a slot is open, its key can be on both shards, or on the one that is not asked. A
@@ -66,8 +57,8 @@ may_be_unsaved(const struct loss *l, unsigned node)
 	uint64_t synced_us = HAS(faults_struck_after(DISK_FAULTS | BIT(FREEZE), got_us), node)
 				     ? NEVER
 				     : got_us + SYNC_US + 8 * plan.sync_us[node];
-	/* A process that has crashed syncs nothing, as with stock. */
-	if (HAS(faults_struck_during(CRASHES, got_us, synced_us), node))
+	/* A process that has crashed syncs nothing, as with stock. The next one does at its start. */
+	if (HAS(faults_struck_during(CRASHES, got_us, synced_us) & ~l->copies.reloaded, node))
 		synced_us = greater(synced_us, got_us + WRITEBACK_US);
 	unsigned kinds = node != l->write->acked_by ? CRASHES
 			 : plan_has(ALWAYS)         ? 0
@@ -94,6 +85,29 @@ excuse_by_restart(const struct loss *l, unsigned node)
 	return NO_EXCUSE;
 }
 
+static bool
+keeper_could_send(const struct loss *l, const struct replica_link_facts *link)
+{
+	unsigned owner = l->copies.owner, both = BIT(owner) | BIT(l->node);
+	unsigned obstacles = SILENCES | POWER_FAILURES | BIT(FORCED_FAILOVER);
+	uint64_t got_us = l->copies.got_us[owner], down_us = link->down_us;
+	return link->primary == owner && down_us > got_us &&
+	       HAS(faults_struck_during(KEPT_CRASHES, greater(got_us, link->up_us), down_us),
+		   owner) &&
+	       !HAS(faults_struck_during(ENDS, got_us, down_us), l->node) &&
+	       (both & faults_struck_during(obstacles, got_us, down_us)) == 0 &&
+	       (both & faults_struck_during(DELAYS, down_us - RETRANSMIT_US, down_us)) == 0;
+}
+
+/* All nodes have lost power before they had to have saved this node's election. */
+static bool
+is_forgotten(unsigned winner, unsigned slot)
+{
+	uint64_t won_us = facts[winner].owned_us[slot];
+	return !plan_has(SYNC_REPLICATION) && facts[winner].replaced != NOBODY &&
+	       faults_struck_during(POWER_FAILURES, won_us, won_us + NEWS_US) == run.nodes;
+}
+
 /* The write has never reached the winner. */
 static enum excuse
 excuse_by_lag(const struct loss *l)
@@ -101,26 +115,35 @@ excuse_by_lag(const struct loss *l)
 	unsigned owner = l->copies.owner, both = BIT(owner) | BIT(l->node);
 	const struct node_facts *winner = &facts[l->node];
 	uint64_t got_us = l->copies.got_us[owner];
+	/* A stock primary does not wait for its shard after a restart. */
+	bool has_missed_win = winner->owned_us[l->slot] <= got_us &&
+			      (HAS(plan.stock, owner) || is_forgotten(l->node, l->slot));
 	/* A replica that has never synced must not replace a primary that has served since. */
-	if (winner->synced_with == NOBODY && winner->replaced == owner &&
-	    winner->owned_us[l->slot] > got_us && !HAS(faults_struck_after(ENDS, got_us), owner) &&
-	    has_had(BIT(owner), ENDS) && !has_had(both, BIT(FORCED_FAILOVER)))
+	if (winner->synced_with == NOBODY && winner->replaced == owner && !has_missed_win &&
+	    !HAS(faults_struck_after(ENDS, got_us), owner) && has_had(BIT(owner), ENDS) &&
+	    !has_had(both, BIT(FORCED_FAILOVER)))
 		return NO_EXCUSE;
-	if (winner->synced_with == owner && winner->unlinked_us > got_us &&
-	    HAS(faults_struck_during(KEPT_CRASHES, greater(got_us, winner->linked_us),
-				     winner->unlinked_us),
-		owner) &&
-	    !HAS(faults_struck_during(ENDS, got_us, winner->unlinked_us), l->node) &&
-	    (both & faults_struck_during(SILENCES | POWER_FAILURES | BIT(FORCED_FAILOVER), got_us,
-					 winner->unlinked_us)) == 0 &&
-	    (both & faults_struck_during(DELAYS, winner->unlinked_us - RETRANSMIT_US,
-					 winner->unlinked_us)) == 0)
-		return NO_EXCUSE; /* the keeper could have finished the stream */
+	if (keeper_could_send(l, &winner->link) ||
+	    (winner->synced_with == owner && keeper_could_send(l, &winner->earlier_link)))
+		return NO_EXCUSE;
 	/* After a fault, a replica can take some seconds to connect and to sync. */
 	unsigned hindered = faults_struck_during(CRASHES | SILENCES | DELAYS | BIT(FORCED_FAILOVER),
 						 0, got_us + SYNC_US);
 	return (both & hindered) != 0 || winner->synced_with != owner ? UNREPLICATED_WRITE
 								      : NO_EXCUSE;
+}
+
+/* Another shard has the slot now. The write must have been lost before it moved: to a successor
+ * that lacked it, or in a restart. */
+static enum excuse
+excuse_before_move(const struct loss *l)
+{
+	const struct copies *c = &l->copies;
+	FOR_EACH (heir, facts[c->owner].siblings & ~(c->holders | c->discarded | BIT(c->owner)))
+		if (facts[heir].replaced != NOBODY &&
+		    (!HAS(c->ended, heir) || may_be_unsaved(l, heir)))
+			return UNREPLICATED_WRITE;
+	return HAS(c->ended, c->owner) ? excuse_by_restart(l, c->owner) : NO_EXCUSE;
 }
 
 /* Another node has taken the place of the one that served the write. */
@@ -135,10 +158,8 @@ excuse_by_failover(const struct loss *l)
 		return NO_EXCUSE; /* two siblings have won */
 	if (!has_had(BIT(owner), ENDS | SILENCES | BIT(FORCED_FAILOVER)))
 		return NO_EXCUSE;
-	if (!HAS(facts[owner].siblings, l->node)) /* the slot has moved on since the loss */
-		return HAS(l->copies.ended, owner) || has_failed_over(facts[owner].siblings)
-			       ? UNREPLICATED_WRITE
-			       : NO_EXCUSE;
+	if (!HAS(facts[owner].siblings, l->node))
+		return excuse_before_move(l);
 	if (HAS(l->copies.ended, l->node))
 		return may_be_unsaved(l, l->node) ? UNSAVED_WRITE : NO_EXCUSE;
 	return HAS(l->copies.discarded, l->node) ? excuse_by_restart(l, owner) : excuse_by_lag(l);
@@ -176,14 +197,14 @@ excuse_for_two_owners(const struct loss *l)
 	return l->move->kind == MOVE_CLASSIC ? OPEN_SLOT_LOSS : NO_EXCUSE;
 }
 
-/* A winner that has lost power before any node could save its election is not a second owner while
- * it is down. No node knows of it, so its predecessor serves again, as with stock. */
+/* A target owns a slot from the save of its claim, even if it ends before it shows that. */
 static bool
-is_forgotten(unsigned owner, unsigned slot)
+has_ended_with_claim(const struct loss *l)
 {
-	uint64_t won_us = facts[owner].owned_us[slot];
-	return !HAS(copies_running(), owner) && facts[owner].replaced != NOBODY &&
-	       faults_struck_during(POWER_FAILURES, won_us, won_us + NEWS_US) == run.nodes;
+	const struct move *m = l->move;
+	return !plan_has(SYNC_REPLICATION) && m->kind != MOVE_CLASSIC &&
+	       HAS(m->sources, l->copies.owner) && HAS(m->targets, l->node) &&
+	       HAS(facts[m->target].recalled, l->slot) && HAS(l->copies.ended, m->target);
 }
 
 /* A node can have a slot and its keys without ever serving them. Without sync-replication, the
@@ -211,11 +232,12 @@ losses_judge(unsigned slot, unsigned write, unsigned node)
 {
 	struct write *w = &slots[slot].writes[write];
 	struct loss l = {slot, node, w, &moves[slot], *copies_of(slot, write)};
-	l.copies.owner = last_server(&l);
+	l.copies.owner = has_ended_with_claim(&l) ? l.move->target : last_server(&l);
 	const struct node_facts *owner = &facts[l.copies.owner];
 	w->is_lost = !HAS(owner->owned, slot) ||
 		     owner->owned_us[slot] <= facts[node].owned_us[slot] ||
-		     is_forgotten(l.copies.owner, slot);
+		     (is_forgotten(l.copies.owner, slot) && HAS(owner->siblings, node) &&
+		      !HAS(copies_running(), l.copies.owner));
 	excuse(w->is_lost ? excuse_for_loss(&l) : excuse_for_two_owners(&l),
 	       "%s: n%u serves slot %u without write %u, which n%u acknowledged at %.6f and n%u "
 	       "served "

@@ -74,8 +74,9 @@ excuse_by_absence(unsigned down, unsigned stopped)
 			left &= facts[node].synced_with == primary ? ~0u : ~BIT(node);
 		if (is_sync && left != 0 && arbiters_must_serve(first_of(left)))
 			continue;
-		bool is_lost =
-			HAS(down, primary) || (files_are_refused(primary) && (shard & down) != 0);
+		bool is_damaged = files_are_refused(primary) &&
+				  HAS(faults_struck(BIT(DAMAGED_FILE)), primary);
+		bool is_lost = HAS(down, primary) || (is_damaged && (shard & down) != 0);
 		if (is_sync ? (shard & down) != 0 && count_of(left) < 2 : is_lost && left == 0)
 			return TOO_FEW_NODES;
 	}
@@ -196,9 +197,13 @@ static unsigned
 queued_behind_halt(void)
 {
 	unsigned stuck = reshard_undecided(run.halted), queued = 0;
-	FOR_EACH (node, copies_primaries())
-		if ((facts[node].moving & stuck) != 0)
-			queued |= facts[node].moving & facts[node].owned & ~stuck;
+	FOR_EACH (slot, stuck) {
+		const struct node_facts *source = &facts[facts[moves[slot].source].primary];
+		if (HAS(source->moving, slot))
+			queued |= source->moving & source->owned & ~stuck;
+	}
+	FOR_EACH (node, copies_primaries()) /* a job that its target knows has begun */
+		queued &= ~facts[node].moving | facts[node].owned;
 	return queued;
 }
 
