@@ -178,9 +178,12 @@ take_slot(struct cluster *c, uint16_t slot, uint32_t node, uint32_t mine, struct
 		c->migrating_to[slot] = NODE_NONE;
 	if (old != NODE_NONE && old == mine)
 		taking->from_mine++;
-	/* The importer goes on with the node that replaced its source. */
-	if (old != NODE_NONE && c->importing_from[slot] == old)
-		c->importing_from[slot] = node == mine ? NODE_NONE : node;
+	/* A claim of our own shard ends the import, also at a replica that has lost the record of
+	 * that end. Otherwise the importer goes on with the node that replaced its source. */
+	if (mine != 0 && view_same_shard(c, 0, node))
+		c->importing_from[slot] = NODE_NONE;
+	else if (old != NODE_NONE && c->importing_from[slot] == old)
+		c->importing_from[slot] = node;
 	if (keeps && !is_taken(c, slot))
 		c->importing_from[slot] = node;
 	view_set_owner(c, slot, node);

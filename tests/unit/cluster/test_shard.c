@@ -197,6 +197,19 @@ START_TEST(a_replica_ends_a_move_with_its_primary)
 }
 END_TEST
 
+START_TEST(a_claim_of_our_shard_ends_the_import_of_a_slot_without_owner)
+{
+	struct shard k = shard_new();
+	replicated(&k, "CLUSTER SETSLOT 11 IMPORTING $a");
+	ck_assert_str_eq(node_fixture_command(k.h, "CLUSTER DELSLOTS 11"), OK);
+	ck_assert_uint_eq(k.h->c->importing_from[11], k.a);
+	slot_bitmap_set(&node_fixture_frame(k.h, BUS_PING, k.p)->slots, 11, true);
+	node_fixture_deliver(k.h, k.p);
+	ck_assert(k.h->c->owner[11] == k.p && k.h->c->importing_from[11] == NODE_NONE);
+	node_fixture_free(k.h);
+}
+END_TEST
+
 START_TEST(only_the_replica_that_its_primary_names_asks_for_votes)
 {
 	struct shard k = shard_new();
@@ -299,6 +312,7 @@ main(void)
 			 setslot_changes_nothing_before_the_replicas_have_it,
 			 open_slots_survive_failovers_at_both_ends,
 			 a_replica_ends_a_move_with_its_primary,
+			 a_claim_of_our_shard_ends_the_import_of_a_slot_without_owner,
 			 only_the_replica_that_its_primary_names_asks_for_votes,
 
 			 a_claim_with_a_fallen_epoch_counts_after_the_timeout,
