@@ -27,33 +27,38 @@ static const uint16_t tables[8][256] = {
 	{CRC_TABLE(0x47d3, 0x8fa6, 0x0f6d, 0x1eda, 0x3db4, 0x7b68, 0xf6d0, 0xfd81)},
 };
 
-ALWAYS_INLINE uint16_t
+static ALWAYS_INLINE uint16_t
+add_word(uint16_t crc, const uint8_t *at)
+{
+	return tables[7][at[0] ^ crc >> 8] ^ tables[6][at[1] ^ (crc & 0xff)] ^ tables[5][at[2]] ^
+	       tables[4][at[3]] ^ tables[3][at[4]] ^ tables[2][at[5]] ^ tables[1][at[6]] ^
+	       tables[0][at[7]];
+}
+
+static ALWAYS_INLINE uint16_t
+add_byte(uint16_t crc, uint8_t byte)
+{
+	return (uint16_t)(crc << 8 ^ tables[0][crc >> 8 ^ byte]);
+}
+
+uint16_t
 crc16(const void *bytes, size_t len)
 {
 	const uint8_t *at = bytes;
 	uint16_t crc = 0;
 	for (; len >= 8; len -= 8, at += 8)
-		crc = tables[7][at[0] ^ crc >> 8] ^ tables[6][at[1] ^ (crc & 0xff)] ^
-		      tables[5][at[2]] ^ tables[4][at[3]] ^ tables[3][at[4]] ^ tables[2][at[5]] ^
-		      tables[1][at[6]] ^ tables[0][at[7]];
+		crc = add_word(crc, at);
 	for (; len > 0; len--, at++)
-		crc = (uint16_t)(crc << 8 ^ tables[0][crc >> 8 ^ *at]);
+		crc = add_byte(crc, *at);
 	return crc;
 }
 
-/* Most keys are short and have no tag, and a call of memchr() would cost as much as their CRC. */
-static bool
-has_open_brace(const uint8_t *key, size_t len)
+static ALWAYS_INLINE bool
+has_open_brace(uint64_t word)
 {
 	const uint64_t each = UINT64_C(0x0101010101010101);
-	uint64_t zeros = 0;
-	if (len < 8)
-		return len > 0 && memchr(key, '{', len) != NULL;
-	for (size_t i = 0; i < len; i += 8) {
-		uint64_t word = load_le64(key + (i < len - 8 ? i : len - 8)) ^ '{' * each;
-		zeros |= (word - each) & ~word;
-	}
-	return (zeros & 0x80 * each) != 0;
+	word ^= '{' * each;
+	return ((word - each) & ~word & 0x80 * each) != 0;
 }
 
 static NOINLINE uint16_t
@@ -64,10 +69,17 @@ crc_of_tag(const uint8_t *key, size_t len)
 	return close != NULL && close > tag ? crc16(tag, (size_t)(close - tag)) : crc16(key, len);
 }
 
+/* Most keys are short and have no tag, and a call of memchr() would cost as much as their CRC. */
 ALWAYS_INLINE uint16_t
 key_slot(const uint8_t *key, size_t len)
 {
-	return (has_open_brace(key, len) ? crc_of_tag(key, len) : crc16(key, len)) % SLOT_COUNT;
+	uint16_t crc = 0;
+	size_t done = 0;
+	for (; done + 8 <= len && !has_open_brace(load_le64(key + done)); done += 8)
+		crc = add_word(crc, key + done);
+	for (; done < len && key[done] != '{'; done++)
+		crc = add_byte(crc, key[done]);
+	return (done < len ? crc_of_tag(key, len) : crc) % SLOT_COUNT;
 }
 
 uint32_t

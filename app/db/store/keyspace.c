@@ -45,7 +45,8 @@ keyspace_key_in(const struct keyspace *ks, struct span name, uint16_t slot, stru
 	out->hash = name_hash(&ks->secret, name.at, name.len);
 }
 
-void
+/* This inlines XXH3, whose call would cost as much as the hash of a short key. */
+__attribute__((flatten)) void
 keyspace_key(const struct keyspace *ks, struct span name, struct key *out)
 {
 	keyspace_key_in(ks, name, key_slot(name.at, name.len), out);
