@@ -262,7 +262,7 @@ identify(struct server *server, struct call *call, const struct key *known)
 		call->route = has_keys ? ROUTE_BLOCKING : ROUTE_HERE;
 }
 
-void
+ALWAYS_INLINE void
 call_identify(struct server *server, struct call *call)
 {
 	identify(server, call, NULL);
@@ -316,8 +316,7 @@ call_prefetch(struct server *server, const struct call *calls, size_t count)
 	for (size_t i = 0; i < count; i++) {
 		if (calls[i].key.at == NULL)
 			continue;
-		if (calls[i].locks != 0 && (calls[i].command->flags & COMMAND_WRITE))
-			writes |= UINT32_C(1) << n;
+		writes |= (uint32_t)((calls[i].command->flags & COMMAND_WRITE) != 0) << n;
 		keys[n++] = &calls[i].key;
 	}
 	keyspace_prefetch(server->keys, keys, n, writes);

@@ -2,6 +2,8 @@
  * (slot_expiry.h), some buckets a step. */
 #include "app/db/store/keyspace_internal.h"
 
+#include "proto/base/elapsed.h"
+
 /* An entry costs a cache miss, so those of the next buckets are prefetched while one bucket is
  * visited. */
 #define BUCKETS_AHEAD 3u
@@ -59,6 +61,7 @@ visit_bucket(struct keyspace *ks, uint16_t slot, uint32_t index, uint64_t now_ms
 	struct bucket *first = bucket_at(t, index);
 	struct place place;
 	struct entry *e;
+	uint64_t due_ms = EXPIRY_NEVER;
 	/* The last entry of the chain takes the place of a deleted one, so that place is looked at
 	 * again. A table that loses its last entry has no buckets any more. */
 	for (unsigned n = 0; t->count > 0 && (e = nth_entry(first, n, &place)) != NULL;) {
@@ -68,14 +71,17 @@ visit_bucket(struct keyspace *ks, uint16_t slot, uint32_t index, uint64_t now_ms
 			continue;
 		}
 		if (e->flags & ENTRY_HAS_EXPIRE) {
-			note_due(ks, slot, entry_expire_ms(e));
-			note_due_in_bucket(t, index, entry_expire_ms(e));
+			due_ms = sooner(due_ms, entry_expire_ms(e));
 			ks->counters.not_yet++;
 		}
 		if ((e->flags & ENTRY_HAS_TIMED_FIELDS) == 0 ||
 		    !expire_fields(ks, slot, e, &place, now_ms))
 			n++;
 	}
+	if (t->count == 0)
+		return;
+	note_due(ks, slot, due_ms);
+	note_due_in_bucket(t, index, due_ms);
 }
 
 static void
@@ -135,6 +141,8 @@ prefetch_slots(struct keyspace *ks, uint64_t now_ms)
 			pieces[count++] = (struct piece){.slot = (uint16_t)slot, .step = 1};
 	ks->visit_prefetched = end;
 	keyspace_select(ks, 0);
+	for (uint32_t slot = end; slot < end + PIECES_AHEAD && slot < SLOT_COUNT; slot++)
+		__builtin_prefetch(&ks->database->tables[slot]);
 	pieces_prefetch(ks, pieces, count);
 }
 

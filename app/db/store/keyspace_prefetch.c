@@ -223,6 +223,20 @@ prefetch_group(struct keyspace *ks, const struct key *const *keys, size_t count,
 		ks->collection_groups = COLLECTION_GROUPS;
 }
 
+/* A write that adds a key with a TTL updates four arrays, each with a place for every slot. */
+static NOINLINE void
+prefetch_slot_figures(const struct keyspace *ks, const struct key *const *keys, size_t count,
+		      uint32_t writes)
+{
+	for (writes &= (UINT32_C(1) << count) - 1; writes != 0; writes &= writes - 1) {
+		uint16_t slot = keys[__builtin_ctz(writes)]->slot;
+		__builtin_prefetch(&ks->shared->expiry.due_ms[slot]);
+		__builtin_prefetch(&ks->database->expires_in[slot]);
+		__builtin_prefetch(&ks->database->expiring.weights[slot]);
+		__builtin_prefetch(&ks->database->all.weights[slot]);
+	}
+}
+
 UNLOCKED void
 keyspace_prefetch(struct keyspace *ks, const struct key *const *keys, size_t count, uint32_t writes)
 {
@@ -236,6 +250,8 @@ keyspace_prefetch(struct keyspace *ks, const struct key *const *keys, size_t cou
 		prefetch_group(ks, keys, count, writes, true);
 	else
 		prefetch_group(ks, keys, count, 0, false);
+	if (writes != 0 && ks->figures->sums.expires != 0)
+		prefetch_slot_figures(ks, keys, count, writes);
 }
 
 /* ---- for a snapshot, and for active expiry ---- */

@@ -81,8 +81,9 @@ slot_expiry_begin(struct slot_expiry *x, uint32_t slot, uint64_t now_ms)
 	size_t group = slot / SLOTS_PER_GROUP;
 	unsigned share = share_of(x, slot);
 	atomic_store(&x->due_ms[slot], EXPIRY_NEVER);
-	if ((slot + 1) % SLOTS_PER_GROUP != 0 && slot_expiry_of_slot(x, slot + 1) <= now_ms)
-		return; /* the group stays due, and the neighbour's visit renews the minima */
+	for (uint32_t next = slot + 1; next % SLOTS_PER_GROUP != 0; next++)
+		if (slot_expiry_of_slot(x, next) <= now_ms)
+			return; /* the group stays due, and its last visit renews the minima */
 	renew(&x->group_ms[group], &x->due_ms[group * SLOTS_PER_GROUP], SLOTS_PER_GROUP, 1);
 	renew(&x->shares[share], &x->group_ms[share], SLOT_GROUPS - share, x->count);
 }
