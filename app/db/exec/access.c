@@ -6,6 +6,7 @@
 
 #include "app/db/exec/server_internal.h"
 #include "app/db/exec/transaction.h"
+#include "proto/base/clear.h"
 #include "proto/base/compiler.h"
 
 #define NAME_SHOWN_MAX 128 /* bytes of a user's name in an error */
@@ -72,34 +73,36 @@ databases_of(const struct server *server, const struct call *call, const struct 
 	return d;
 }
 
-static struct acl_request
-request_of(const struct server *server, const struct call *call)
+static void
+describe_call(const struct server *server, const struct call *call, struct acl_request *r)
 {
 	const struct command_set *set = &server->commands;
 	const struct command *c = call->command;
 	const struct subcommand *sub = call_subcommand(call);
-	struct acl_request r = {.argv = call->argv, .argc = call->argc};
+	clear_small(r, sizeof(*r));
+	r->argv = call->argv;
+	r->argc = call->argc;
 	if (c->flags & COMMAND_NO_AUTH)
-		r.row = ACL_NO_ROW;
+		r->row = ACL_NO_ROW;
 	else if (sub != NULL)
-		r.row = set->row_count + (unsigned)(sub - set->subcommands);
+		r->row = set->row_count + (unsigned)(sub - set->subcommands);
 	else
-		r.row = (unsigned)(c - set->rows);
+		r->row = (unsigned)(c - set->rows);
 	if (sub == NULL && call->argc > 1 && (c->traits & TRAIT_CONTAINER))
-		r.unlisted_in = &set->catalog;
-	r.databases = databases_of(server, call, sub);
-	add_keys(&r, c, sub);
+		r->unlisted_in = &set->catalog;
+	r->databases = databases_of(server, call, sub);
+	add_keys(r, c, sub);
 	if (c->channels != CHANNELS_NONE && call->argc > 1)
-		r.channels = (struct acl_range){1, 1,
-						c->channels == CHANNELS_FIRST ? 1 : call->argc - 1};
-	r.channel_patterns = c->channels == CHANNELS_PATTERNS;
-	return r;
+		r->channels = (struct acl_range){
+			1, 1, c->channels == CHANNELS_FIRST ? 1 : call->argc - 1};
+	r->channel_patterns = c->channels == CHANNELS_PATTERNS;
 }
 
 struct acl_verdict
 access_check(const struct server *server, const struct acl_user *user, const struct call *call)
 {
-	const struct acl_request request = request_of(server, call);
+	struct acl_request request;
+	describe_call(server, call, &request);
 	return acl_check(user, &request);
 }
 
@@ -117,7 +120,8 @@ access_allows_any_key(const struct server *server, const struct call *call)
 	const struct acl_user *user = session_user(call->session);
 	if (user == NULL)
 		return true;
-	struct acl_request request = request_of(server, call);
+	struct acl_request request;
+	describe_call(server, call, &request);
 	request.reads_any_key = true;
 	return acl_check(user, &request).denial == ACL_ALLOWED;
 }

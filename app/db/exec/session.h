@@ -95,15 +95,15 @@ struct session {
 	uint64_t active_ms;
 	uint64_t commands, bytes_in;
 	uint64_t input_buffered,
-		output_buffered;   /* bytes buffered for it, kept current by the connection layer */
-	struct watch *watches;     /* WATCH: a chain */
-	struct listener *listener; /* SUBSCRIBE; NULL: never */
-	/* These fields are seldom used. */
-	struct transaction *transaction; /* NULL: there was no MULTI yet */
-	struct tracker *tracker;         /* CLIENT TRACKING; NULL: never */
+		output_buffered; /* bytes buffered for it, kept current by the connection layer */
 	/* If not NULL, this session only stands in for that one, which has the address and name. */
 	const struct session *origin;
 	const struct acl_user *user; /* read it with session_user() */
+	/* These fields are seldom used. */
+	struct transaction *transaction; /* NULL: there was no MULTI yet */
+	struct tracker *tracker;         /* CLIENT TRACKING; NULL: never */
+	struct watch *watches;           /* WATCH: a chain */
+	struct listener *listener;       /* SUBSCRIBE; NULL: never */
 	/* An argument of the next command that was received into a blob, which a key may share
 	 * (app/net/resp/client.h); NULL: none. The blob is of blob_allocator. */
 	struct blob *long_argument;

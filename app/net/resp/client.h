@@ -54,11 +54,9 @@ enum client_cork {
 
 struct client {
 	struct conn *conn;
-	struct allocator *allocator;
 	struct resp_parser parser;
 	struct resp_writer writer;
-	uint8_t *input;                           /* NULL: nothing collected */
-	size_t input_from, input_len, input_size; /* input[from, len) is not consumed yet */
+	uint8_t *input; /* NULL: nothing collected */
 	size_t taken;   /* bytes of the current source that parsed commands used */
 	uint8_t *block; /* heap block being written; NULL: writing into the connection */
 	const struct config *config; /* that of its lcore's server */
@@ -69,7 +67,6 @@ struct client {
 	bool reads_on;               /* client_read_on() */
 	/* Its command that waits or runs elsewhere, or NULL. Nothing is parsed meanwhile. */
 	struct waiter *waiter;
-	uint64_t moved;       /* what client_moves() saw last */
 	uint8_t end;          /* enum client_end; not CLIENT_OPEN: linked in serve->closing */
 	uint8_t cork;         /* enum client_cork; not CORK_NONE: linked in that list of serve */
 	uint8_t postponed;    /* enum verdict: why its next command could not run so far */
@@ -77,15 +74,18 @@ struct client {
 	bool is_parked;       /* it is linked by park_link, and nothing is parsed */
 	bool is_reset;        /* the connection has ended, so its replies go nowhere */
 	bool has_backlog;     /* it reads on, or has yet to run what it received that way */
-	STAILQ_ENTRY(client) closing_link;
-	struct session session;
 	/* cork_link and the next five fields are used only while cork is not CORK_NONE. */
 	TAILQ_ENTRY(client) cork_link;
 	uint32_t cork_position;             /* CORK_WAITS: the end of the output that has a fence */
 	bool cork_again;                    /* later output needs a fence of its own */
 	bool lingers;                       /* it has ended, and stays until its output is safe */
 	uint64_t cork_offset, corked_at_us; /* CORK_WAITS: the offset it waits for; since when */
-	struct buffer_sizes *largest;       /* server_largest() of its lcore's server */
+	struct session session;
+	struct allocator *allocator;
+	size_t input_from, input_len, input_size; /* input[from, len) is not consumed yet */
+	uint64_t moved;                           /* what client_moves() saw last */
+	STAILQ_ENTRY(client) closing_link;
+	struct buffer_sizes *largest; /* server_largest() of its lcore's server */
 	struct server *server;
 	/* These are the position of session.long_argument in argv, and its bytes so far. */
 	uint32_t blob_index;
