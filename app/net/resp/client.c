@@ -335,13 +335,13 @@ trusted_size(size_t arrived)
 }
 
 static bool
-input_append(struct client *client, size_t want)
+input_append(struct client *client, size_t want, uint32_t max)
 {
 	uint32_t unread = conn_unread(client->conn);
 	if (unread == 0)
 		return true;
-	if (unread > CLIENT_COLLECT_MAX)
-		unread = CLIENT_COLLECT_MAX;
+	if (unread > max)
+		unread = max;
 	size_t len = client->input_len + unread, trusted = trusted_size(len);
 	size_t size = want > len ? want : len;
 	if (size > trusted)
@@ -433,10 +433,12 @@ client_collect(struct client *client, size_t want, size_t limit)
 	    want <= trusted_size(arrived) && long_argument_begin(client, want))
 		want = 0;
 	struct blob *blob = client->session.long_argument;
-	if (blob != NULL)
-		client->blob_filled += conn_read(client->conn, blob->bytes + client->blob_filled,
-						 blob->len - client->blob_filled, true);
-	return input_append(client, want);
+	if (blob == NULL || client->blob_filled == blob->len)
+		return input_append(client, want, CLIENT_COLLECT_MAX);
+	client->blob_filled += conn_read(client->conn, blob->bytes + client->blob_filled,
+					 blob->len - client->blob_filled, true);
+	/* The long value of a next command should not pass through the buffer. */
+	return input_append(client, want, CLIENT_INPUT_MIN / 2);
 }
 
 void
