@@ -177,7 +177,8 @@ conn_receive(struct conn *conn, struct span bytes)
 			rx_link(conn, m);
 		}
 		uint16_t len = (uint16_t)RTE_MIN(bytes.len, rte_pktmbuf_tailroom(m));
-		rte_memcpy(rte_pktmbuf_append(m, len), bytes.at, len);
+		memcpy(rte_pktmbuf_mtod_offset(m, uint8_t *, m->data_len), bytes.at, len);
+		rte_pktmbuf_append(m, len);
 		conn->rx_bytes += len;
 		bytes = (struct span){bytes.at + len, bytes.len - len};
 	}
@@ -543,7 +544,7 @@ conn_queue_memory(const struct conn *conn)
 		size += c->kind == CHUNK_LABEL ? sizeof(*c) : sizeof(*m) + m->buf_len;
 		size += c->kind == CHUNK_BYTES ? 0 : c->len;
 	}
-	return size;
+	return RTE_MAX(size, conn->tx_bytes); /* a layer keeps some bytes only as records */
 }
 
 ALWAYS_INLINE void
@@ -655,12 +656,18 @@ conn_drop_ahead(struct conn *conn)
 }
 
 void
+conn_drop_chunks(struct conn *conn)
+{
+	list_free(conn->tx_first);
+	conn->tx_first = conn->tx_last = conn->tx_cursor = NULL;
+}
+
+void
 conn_drop_queues(struct conn *conn)
 {
 	conn_drop_ahead(conn);
 	list_free(conn->rx_first);
-	list_free(conn->tx_first);
+	conn_drop_chunks(conn);
 	conn->rx_first = conn->rx_last = NULL;
-	conn->tx_first = conn->tx_last = conn->tx_cursor = NULL;
 	conn->rx_bytes = conn->buffered = conn->tx_bytes = 0;
 }

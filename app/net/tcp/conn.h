@@ -53,9 +53,13 @@ struct conn {
 	struct rte_mbuf *tx_first, *tx_last;
 	/* Chunk of the segment sent last: where the next search begins. */
 	struct rte_mbuf *tx_cursor;
-	struct rte_mbuf *ooo_first, *ooo_last; /* the last is valid only with a first */
-	TAILQ_ENTRY(conn) ready_link;          /* also links half-open ones and orphans */
-	STAILQ_ENTRY(conn) dirty_link;         /* also links the free list */
+	struct rte_mbuf *ooo_first;
+	union {
+		struct rte_mbuf *ooo_last; /* valid only with a first */
+		struct layer *layer; /* of a CONN_UPPER, which receives nothing out of order */
+	};
+	TAILQ_ENTRY(conn) ready_link;  /* also links half-open ones and orphans */
+	STAILQ_ENTRY(conn) dirty_link; /* also links the free list */
 	struct wheel_node timer;
 	uint64_t timer_at_us;          /* when the node is due; TCP_NEVER: not armed */
 	struct ether_address next_hop; /* all zero: not known yet */
@@ -99,6 +103,8 @@ conn_tcp_unsent(const struct conn *conn)
 uint32_t conn_chunk_capacity(const struct conn *conn);
 /* Frees the bytes that the peer has acknowledged. */
 void conn_release_acked(struct conn *conn, uint32_t acked);
+/* Frees the chunks of the send queue, whose bytes still count as queued. None may be open. */
+void conn_drop_chunks(struct conn *conn);
 /* Queues the payload of m that accept names; it begins at offset in the frame, which may have
  * several mbufs. Takes ownership of m. */
 void conn_keep(struct conn *conn, struct rte_mbuf *m, uint32_t offset,

@@ -22,11 +22,13 @@
 #define OVERDUE_CHECK_US 1000000
 
 struct upper {
-	struct conn conn; /* first: layer_of() */
-	struct layer *layer;
+	struct conn conn;     /* first, so that a pointer to it can be cast */
 	struct address local; /* with CONN_KERNEL */
 	void *memory;         /* the allocator does not align to cache lines */
 };
+
+#define SEND_GROUP     16u              /* layers that are prefetched together */
+#define LAYER_HOT_SIZE (3 * CACHE_LINE) /* a layer, and the state of its provider behind it */
 
 #define UPPER_SIZE (sizeof(struct upper) + _Alignof(struct upper))
 
@@ -34,7 +36,7 @@ static struct layer *
 layer_of(const struct conn *upper)
 {
 	DASSERT(upper->flags & CONN_UPPER);
-	return ((const struct upper *)upper)->layer;
+	return upper->layer;
 }
 
 bool
@@ -61,7 +63,7 @@ layer_open(struct layer *layer, struct layer_provider *provider, struct conn *lo
 	if (memory == NULL)
 		return false;
 	struct upper *upper = RTE_PTR_ALIGN_CEIL(memory, _Alignof(struct upper));
-	*upper = (struct upper){.layer = layer, .memory = memory};
+	*upper = (struct upper){.conn.layer = layer, .memory = memory};
 	*layer = (struct layer){.provider = provider,
 				.upper = &upper->conn,
 				.lower = lower,
@@ -267,6 +269,12 @@ layer_take(struct layer *layer, uint8_t *to, uint32_t room)
 		return 0;
 	conn_copy_queued(layer->upper, layer->taken, len, to);
 	layer->taken += len;
+	const struct chunk *first = chunk_of(layer->upper->tx_first);
+	if (layer->taken == conn_queued(layer->upper) && first->next == NULL &&
+	    first->kind == CHUNK_BYTES && !first->open) {
+		conn_drop_chunks(layer->upper); /* so that the mbuf is used again while cached */
+		layer->freed = layer->taken;
+	}
 	return len;
 }
 
@@ -279,7 +287,14 @@ layer_is_drained(const struct layer *layer)
 static void
 release_sent(struct layer *layer, uint32_t len)
 {
-	conn_release_acked(layer->upper, len);
+	struct conn *upper = layer->upper;
+	/* The bytes of freed chunks come first. */
+	uint32_t freed = RTE_MIN(len, layer->freed);
+	layer->freed -= freed;
+	upper->tx_bytes -= freed;
+	upper->tx_front += freed;
+	if (layer->freed == 0)
+		conn_release_acked(upper, len - freed);
 	layer_raise(layer, CONN_WRITABLE);
 	if (layer->closing)
 		set_timer(layer, LAYER_LINGER_US);
@@ -617,8 +632,7 @@ prefetch_ready(const struct stack *stack)
 		const struct upper *upper = (const struct upper *)layer->upper;
 		prefetch_to_read(upper, &upper->conn.tcp);
 		prefetch_to_read(&upper->conn.tcp.snd_mss, &upper->conn.tcp.snd_mss + 1);
-		prefetch_to_read(&upper->layer, &upper->layer + 1);
-		layer->provider->prefetch(layer);
+		layer->provider->prefetch(layer, false);
 	}
 	TAILQ_FOREACH (lower, &stack->layers.ready, ready_link) {
 		const struct conn *upper = ((const struct layer *)lower->head.user)->upper;
@@ -681,12 +695,44 @@ send_or_finish(struct layer *layer)
 	layer->provider->send(layer);
 }
 
+/* Replies that have waited for a disk or a replica find nothing of their connections in the cache.
+ * Returns for how many layers it has prefetched, from that of first on. */
+static unsigned
+prefetch_dirty(const struct conn *first, uint16_t flags)
+{
+	const struct layer *senders[SEND_GROUP];
+	unsigned seen = 0, count = 0;
+	for (const struct conn *upper = first;
+	     upper != NULL && (upper->flags & flags) == flags && seen < SEND_GROUP;
+	     upper = STAILQ_NEXT(upper, dirty_link), seen++) {
+		if (upper->tx_last == NULL || conn_is_kernel(upper) || conn_sendable(upper) == 0)
+			continue;
+		senders[count++] = upper->layer;
+		prefetch_to_read(upper->layer,
+				 (const void *)((uintptr_t)upper->layer + LAYER_HOT_SIZE));
+		prefetch_to_read(upper->tx_last, chunk_of(upper->tx_last) + 1);
+	}
+	for (unsigned i = 0; i < count; i++) {
+		const struct layer *layer = senders[i];
+		if (layer->lower == NULL)
+			continue;
+		layer->provider->prefetch(layer, true);
+		prefetch_to_read(layer->lower, layer->lower + 1);
+		__builtin_prefetch(chunk_of(layer->upper->tx_last)->at);
+	}
+	return seen;
+}
+
 void
 layers_send(struct stack *stack, uint16_t flags)
 {
 	struct conn *upper;
+	unsigned prefetched = 0;
 	while ((upper = STAILQ_FIRST(&stack->layers.dirty)) != NULL &&
 	       (upper->flags & flags) == flags) {
+		if (prefetched == 0)
+			prefetched = prefetch_dirty(upper, flags);
+		prefetched--;
 		STAILQ_REMOVE_HEAD(&stack->layers.dirty, dirty_link);
 		upper->flags &= (uint16_t)~CONN_ON_DIRTY;
 		send_or_finish(layer_of(upper));

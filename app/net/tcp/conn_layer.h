@@ -12,8 +12,8 @@
  *
  * Y1  A layer takes bytes only inside stack_output(), and only those that TCP could send. Corks
  *     and the order of a turn therefore hold as they do for TCP.
- * Y2  Bytes stay in the upper send queue until the peer has them, so conn_queued() and the output
- *     limits count them.
+ * Y2  Bytes count in conn_queued() of the upper connection, and so for the output limits, until the
+ *     peer has them. The chunk of a short reply is freed as soon as the layer has taken it.
  * Y3  Unread bytes of the upper connection shrink the receive window of the lower one.
  * Y4  After conn_close() or conn_release(), a layer ends when it has passed on what is queued, or
  *     after LAYER_LINGER_US without progress.
@@ -50,8 +50,8 @@ struct layer_provider {
 	 * for kernel sockets has this, and only if the kernel carries TCP. */
 	struct layer *(*connect)(struct layer_provider *provider, struct address peer,
 				 uint16_t port);
-	/* Prefetches what the next receive() and send() need. Only TLS has this. */
-	void (*prefetch)(const struct layer *layer);
+	/* Prefetches what the next send(), or else receive(), needs. Only TLS has this. */
+	void (*prefetch)(const struct layer *layer, bool sends);
 	/* Handles events of the lower connection. It must consume what it has used. */
 	void (*receive)(struct layer *layer, uint8_t events);
 	/* The user has queued or consumed bytes or has closed, or the lower connection has room. */
@@ -83,6 +83,7 @@ struct layer {
 	struct layer_provider *provider;
 	struct conn *upper, *lower; /* lower is NULL once the layer has ended */
 	uint32_t taken; /* bytes at the front of the send queue that the layer has had */
+	uint32_t freed; /* the first of those, whose chunks are gone */
 	bool has_user;  /* somebody has to call conn_release() for upper */
 	bool closing;   /* the user queues nothing more */
 	bool ended;     /* only finish() follows */

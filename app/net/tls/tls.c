@@ -430,13 +430,12 @@ on_poll(struct layer_provider *provider)
 }
 
 static void
-on_prefetch(const struct layer *layer)
+on_prefetch(const struct layer *layer, bool sends)
 {
 	const struct tls_conn *c = (const struct tls_conn *)layer;
 	if (c->state != TLS_OPEN || !tls_session_has_own_records(&c->session))
 		return;
-	cipher_key_prefetch(c->session.own.records.read);
-	cipher_key_prefetch(c->session.own.records.write);
+	cipher_key_prefetch(sends ? c->session.own.records.write : c->session.own.records.read);
 }
 
 static void

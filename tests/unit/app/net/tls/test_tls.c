@@ -101,6 +101,26 @@ START_TEST(corked_bytes_leave_up_to_a_mark_and_never_after_an_abort)
 }
 END_TEST
 
+START_TEST(short_replies_keep_no_chunk_but_count_until_their_ack)
+{
+	struct pair p;
+	pair_connect(&p, "", 1);
+	struct conn *client = p.client.last, *server = p.server.last;
+	struct rte_mbuf *none[1];
+	for (uint32_t end = 100; end <= 300; end += 100) {
+		write_stream(server, end - 100, end);
+		stack_output(p.server.stack, none, 0, p.now_us);
+		ck_assert_uint_eq(conn_queued(server), end);
+		ck_assert_uint_eq(conn_queue_memory(server), end);
+	}
+	write_stream(server, 300, LONG_STREAM);
+	ck_assert_uint_eq(read_all(&p, client, 0), LONG_STREAM);
+	PAIR_AWAIT(&p, conn_queued(server) == 0);
+	ck_assert_uint_eq(conn_queue_memory(server), 0);
+	pair_close(&p);
+}
+END_TEST
+
 /* Replication relies on this: a write counts as sent only if the replica can decrypt it. */
 START_TEST(bytes_count_as_unsent_until_their_whole_record_has_left)
 {
@@ -409,6 +429,7 @@ main(void)
 		return 1;
 	return RUN_CASES("tls", streams_arrive_whole_and_records_use_no_heap,
 			 corked_bytes_leave_up_to_a_mark_and_never_after_an_abort,
+			 short_replies_keep_no_chunk_but_count_until_their_ack,
 			 bytes_count_as_unsent_until_their_whole_record_has_left,
 			 a_user_that_does_not_read_closes_the_window,
 			 a_released_connection_sends_its_queue_before_it_closes,
