@@ -128,7 +128,7 @@ send_frames(struct data_lcore *d, struct rte_mbuf **frames, uint16_t n, uint64_t
 		impair_push(d->tx_impair, frames, n, now_us);
 		n = impair_pop(d->tx_impair, frames, DATA_BURST, now_us);
 	}
-	uint64_t before = clock_ticks();
+	uint64_t before = n > 0 ? clock_ticks() : 0;
 	wire_send(d->wire, d->index, frames, n);
 	if (n == 0)
 		return;
