@@ -57,7 +57,7 @@ may_be_unsaved(const struct loss *l, unsigned node)
 	uint64_t synced_us = HAS(faults_struck_after(DISK_FAULTS | BIT(FREEZE), got_us), node)
 				     ? NEVER
 				     : got_us + SYNC_US + 8 * plan.sync_us[node];
-	/* A process that has crashed syncs nothing, as with stock. The next one does at its start. */
+	/* A process that has crashed syncs nothing, as with stock. The next one does. */
 	if (HAS(faults_struck_during(CRASHES, got_us, synced_us) & ~l->copies.reloaded, node))
 		synced_us = greater(synced_us, got_us + WRITEBACK_US);
 	unsigned kinds = node != l->write->acked_by ? CRASHES
