@@ -38,6 +38,7 @@ else
       march += flag.startswith('-march=') ? [flag] : []
     endforeach
   endif
+  march += cc.get_supported_arguments('-mtune=generic') # corei7 alone tunes for a processor of 2008
 endif
 if debug_assertions
   add_project_arguments('-DPOLLIS_DEBUG', language: 'c')
@@ -47,6 +48,12 @@ if get_option('b_pgo') == 'generate'
 elif get_option('b_pgo') == 'use'
   # What the training did not run is compiled as without a profile, not for size.
   add_project_arguments('-fprofile-partial-training', '-Wno-missing-profile', language: 'c')
+  # What it ran seldom counts as hot too, because gcc optimises all other code for size. A copy is
+  # left to libc, whatever length it had in the training.
+  trained = cc.get_supported_arguments('--param=hot-bb-count-ws-permille=1000',
+    '--param=hot-bb-count-fraction=1000000000', '-mstringop-strategy=libcall')
+  add_project_arguments(trained, language: 'c')
+  add_project_link_arguments(trained, language: 'c')
 endif
 if get_option('b_pgo') != 'off'
   # Other functions are inlined then, which makes three warnings guess wrong, also when linking.

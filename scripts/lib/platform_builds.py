@@ -125,7 +125,7 @@ def debian_13() -> pathlib.Path:
         clone_head(source)
         step(*inside, "scripts/install-deps", "--node")
         step(*inside, "DEB_BUILD_OPTIONS=optimize=-lto noautodbgsym", "DEB_CFLAGS_APPEND=-g0",
-             "scripts/package", "--deps")
+             "scripts/package", "--deps", "--no-pgo")
     log = (source / "build/package/log").read_text(errors="replace")
     if warnings := re.findall(r"^\S+:\d+:\d+: warning: .*", log, re.MULTILINE):
         raise Failed("\n".join(warnings[:40]))

@@ -13,7 +13,9 @@ COPY . .
 # As for dpkg-buildpackage. DEB_BUILD_OPTIONS=optimize=-lto gives a quicker build and a slower node.
 ARG DEB_BUILD_OPTIONS
 ARG DEB_CFLAGS_APPEND
-RUN scripts/package
+# PACKAGE_OPTIONS=--no-pgo leaves out the training, as for a build under emulation.
+ARG PACKAGE_OPTIONS
+RUN scripts/package $PACKAGE_OPTIONS
 
 FROM debian:13-slim
 ARG DEBIAN_FRONTEND=noninteractive
