@@ -20,6 +20,7 @@ BENCHMARKS = {
     "growth": Benchmark("growth", "how the cost of an operation grows with its input", "release", "--test"),
     "instructions": Benchmark("instructions", "instructions per request, against the recorded counts", "count"),
     "interface": Benchmark("interface", "a node on a shared interface"),
+    "latency": Benchmark("latency", "the latency of GET at fixed rates", "release", "--all"),
     "lcores": Benchmark("lcores", "two data lcores against one"),
     "limits": Benchmark("limits", "latency and CPU use against fixed limits", "release", "--test"),
     "local-failover": Benchmark("local_failover", "the gap after a crash, without privileges"),

@@ -4,8 +4,9 @@ It rewrites the marked blocks of README.md, app/doc/reference/performance.md and
 tests/bench/results/tables.md, and draws the charts beside those pages. Each page names the commits,
 the machine and the commands of its result files.
 
---measure first runs the named benchmarks and replaces their result files. It needs root, two idle
-cores and about 25 minutes for all of them. An incomplete run leaves the old file in place.
+--measure first runs the named benchmarks and replaces their result files. They measure the node of
+the last commit's Debian package (scripts/build shipped). That needs root, two idle cores and about
+25 minutes for all of them. An incomplete run leaves the old file in place.
 """
 import argparse
 import os
@@ -24,9 +25,11 @@ from lab.measure.header import header
 ROOT = Path(__file__).resolve().parents[2]
 RESULTS, README, PAGE = "tests/bench/results", "README.md", "app/doc/reference/performance.md"
 TABLES = f"{RESULTS}/tables.md"
-IN_MANUAL = ("throughput", "interface", "localhost", "production", "lcores", "aof", "lossless", "failover", "memory")
-HEADLINES = ("get", "pipeline", "interface", "localhost", "production", "writes", "lcores", "failover", "memory")
+IN_MANUAL = ("throughput", "interface", "latency", "localhost", "production", "loopback", "lcores", "aof",
+             "lossless", "failover", "memory")
+HEADLINES = ("get", "pipeline", "interface", "localhost", "production", "writes", "loopback", "lcores", "failover", "memory")
 MISSED = ("NOT MET:", "aim missed:", "missed:")
+PACKAGED = "build: the package"
 COLOURS = ("#0072b2", "#e69f00", "#999999")
 
 Row = Sequence[str]
@@ -99,7 +102,6 @@ class Shape(NamedTuple):
     pipeline: str
     value: str
     rates: list[float]  # of Pollis, then of each peer
-    p99_us: tuple[float, float]  # of Pollis and of the first peer
     client_limited: bool
 
     def cells(self) -> Row:
@@ -118,8 +120,7 @@ def shapes_of(text: str) -> dict[str, Shape]:
         value = f"{size} B" if int(size) < 1000 else f"{int(size) // 1000} KB"
         value += variant.replace("-jumbo", ", MTU 9000").replace("-copy", ", no zero-copy")
         rates = [numbers[0], *numbers[1:2 * len(peers(text)):2]]
-        shapes[row[0].split()[0]] = Shape(command.upper(), connections, pipeline, value, rates,
-                                          (numbers[-4], numbers[-1]), bool(client))
+        shapes[row[0].split()[0]] = Shape(command.upper(), connections, pipeline, value, rates, bool(client))
     return shapes
 
 
@@ -129,11 +130,10 @@ def shape_header(text: str) -> Row:
 
 def throughput(text: str) -> Section:
     shapes, names = shapes_of(text), peers(text)
-    rows_of(r"^set-c16-p1-100000B-jumbo", text)
+    rows_of(r"^set-c16-p1-100000B ", text)
     shown = re.compile(r"(get-c1-p1-64B|-c64-p1-64B|-c64-p16-64B|get-c64-p1-1024B|-100000B)$")
-    table = [["Command, connections, pipeline", *shape_header(text)[3:],
-              f"p99 in µs: Pollis, {names[0]}"]]
-    table += [[", ".join(shape.cells()[:3]), *shape.cells()[3:], "; ".join(map(rounded, shape.p99_us))]
+    table = [["Command, connections, pipeline", *shape_header(text)[3:]]]
+    table += [[", ".join(shape.cells()[:3]), *shape.cells()[3:]]
               for name, shape in shapes.items() if shown.search(name)]
 
     def headline(what: str, shape: Shape) -> Row:
@@ -169,6 +169,21 @@ def localhost(text: str) -> Section:
     _, ours, theirs = table[2]
     return Section(table, {"localhost": ["GETs per second at 127.0.0.1, with `valkey-benchmark`",
                                          ours, f"{peers(text)[0]}: {theirs}"]})
+
+
+def latency(text: str) -> Section:
+    rows_of(r"^vhost ", text)
+    rows = rows_of(r"^(\w+) +(\d+) +(\S.*?)(?:  +(\S.*))?$", text)
+    return Section([["Link", "GETs per second", "Pollis", peers(text)[0]],
+                    *([r[1], f"{int(r[2]):,}", r[3], r[4] or ""] for r in rows)])
+
+
+def loopback(text: str) -> Section:
+    rows = {mix: rows_of(rf"(?s)^{mix} .*?^Pollis: (\d+) .*?^Valkey: (\d+) ", text)[0] for mix in ("reads", "writes")}
+    table = beside_peer(text, {mix.capitalize(): (int(r[1]), int(r[2])) for mix, r in rows.items()})
+    _, ours, theirs = table[1]
+    return Section(table, {"loopback": ["Requests per second with those settings and 75 % reads, both on loopback",
+                                        ours, f"{peers(text)[0]}: {theirs}"]})
 
 
 def offload(text: str) -> Section:
@@ -217,12 +232,12 @@ def production(text: str) -> Section:
         return [what, f"{ours} ns", f"{peer}: {theirs.replace(' ', ' ns ')}"]
 
     peer, reads = peers(text)[0], rows("reads")
-    table: list[Row] = [["Setting", "Reads: Pollis", peer, "Writes: Pollis", peer]]
+    table: list[Row] = [[f"Setting; ns of {field('counted', text)}", "Reads: Pollis", peer, "Writes: Pollis", peer]]
     table += [[f"bare {row[1].replace(', 64 connections', '')}", *cells(row), "", ""]
               for row in rows("bare")[:2]]
     table += [[read[1], *cells(read), *cells(write)] for read, write in zip(reads, rows("writes"))]
     return Section(table, {
-        "production": headline("Time of the command thread per request on a DPDK port: 75 % reads, with cluster "
+        "production": headline(f"Time of {field('counted', text)} per request on a DPDK port: 75 % reads, with cluster "
                                "mode, ACL, eviction, a replica, an append-only file and TLS", reads[-1]),
         "writes": headline("The same with 98 % writes", rows("writes")[-1])})
 
@@ -362,11 +377,13 @@ class Benchmark(NamedTuple):
 
 
 BENCHMARKS = {
-    "throughput": Benchmark("main.txt", throughput, "scripts/bench --seconds 1 --only "
-                            "c1-p1-64B,c64-p1-64B,c64-p16-64B,c64-p1-1024B,100000B"),
+    "throughput": Benchmark("main.txt", throughput, "scripts/bench --seconds 0.5 --only "
+                            "get-c1-p1-64B,et-c64-p1-64B,et-c64-p16-64B,get-c64-p1-1024B,100000B$"),
+    "latency": Benchmark("latency.txt", latency, "scripts/bench latency"),
     "interface": Benchmark("interface.txt", interface, "scripts/bench-interface --seconds 1 --rounds 3"),
     "localhost": Benchmark("localhost.txt", localhost, "scripts/bench-interface --untuned --rounds 15"),
     "production": Benchmark("production.txt", production, "scripts/bench-production"),
+    "loopback": Benchmark("loopback.txt", loopback, "scripts/bench-production --loopback --deployed --keys 1000000"),
     "shapes": Benchmark("shapes.txt", shapes, "scripts/bench-shapes"),
     "lcores": Benchmark("lcores.txt", lcores, "scripts/bench-lcores"),
     "all-lcores": Benchmark("lcores.txt", all_lcores, "scripts/bench-lcores"),
@@ -391,10 +408,12 @@ def measure(benchmark: Benchmark) -> bool:
     print(f"$ {benchmark.command}", flush=True)
     text = subprocess.run(benchmark.command, shell=True, cwd=ROOT, text=True, check=False,
                           stdout=subprocess.PIPE,
-                          env={**os.environ, "POLLIS_BUILD": "build/release"}).stdout
+                          env={**os.environ, "POLLIS_BUILD": "build/shipped"}).stdout
     print(text, flush=True)
     if not re.search(r"^commit: ", text, re.M):
         text = f"{header()}\n\n{text}"
+    if benchmark.read not in (lcores, all_lcores, apply):  # these have programs of their own
+        text = text.replace("\ndate: ", f"\n{PACKAGED}\ndate: ", 1)
     try:
         benchmark.read(text)
     except (Incomplete, KeyError) as error:
@@ -415,7 +434,7 @@ def commit_of(text: str) -> str:
 
 def origin(text: str) -> str:
     date, machine = field("date", text).split()[0], field("machine", text)
-    return f"at commit {commit_of(text)} on {date} ({machine})"
+    return f"{'with the package of' if PACKAGED in text else 'at'} commit {commit_of(text)} on {date} ({machine})"
 
 
 def method(benchmark: Benchmark, text: str) -> list[str]:
@@ -483,7 +502,7 @@ def main() -> int:
     mode.add_argument("--measure", nargs="+", choices=BENCHMARKS, default=[], metavar="NAME",
                       help="benchmarks to run first: " + ", ".join(BENCHMARKS))
     options = parser.parse_args()
-    if options.measure and subprocess.run([ROOT / "scripts/build", "release"]).returncode != 0:
+    if options.measure and subprocess.run([ROOT / "scripts/build", "shipped"]).returncode != 0:
         return 1
     failed = [name for name in options.measure if not measure(BENCHMARKS[name])]
     stale = {path: text for path, text in documents().items()

@@ -34,7 +34,7 @@ from lab.network import isolate, take_down_on_signals
 from lab.process import Process
 from lab.resp import LocalConnection
 from lab.tls import TLS_PORT, Certificates
-from lab.vhost import (CLIENT_CORE, CLIENT_IP, SERVER_CORE, Link, generator_command, node_command,
+from lab.vhost import (CLIENT_CORE, CLIENT_IP, NODE, SERVER_CORE, Link, generator_command, node_command,
                        shard_options)
 
 PEER = "valkey-9.1"
@@ -116,6 +116,7 @@ class Server:
         """Waits until the keys of the run have expired."""
         deleted = sum(run["server_growth"].get(name, 0) for name in ("expired_keys", "evicted_keys"))
         unpaid = max(run["requests"] - run["hits"] - run["misses"] - deleted, 0)
+        self.await_info("connected_clients", "1")  # closing connections is no cost of expiry
         keys, before = self.admin.call("DBSIZE"), self.work_ns()
         wait_until(lambda: self.admin.call("DBSIZE") <= keys // 100, "the keys expire", PATIENCE_S, every=0.05)
         return float(unpaid * (self.work_ns() - before) / max(keys, 1) / run["requests"])
@@ -201,6 +202,17 @@ class Valkey(Server):
                        "the replica is in sync", PATIENCE_S)
 
 
+class LoopbackPollis(Valkey):
+    """Pollis on kernel sockets, in Valkey's place."""
+
+    ips = ("127.0.0.3", "127.0.0.4")
+
+    def serve(self, core: int, ip: str, directives: Sequence[object]) -> None:
+        self.processes.serve(ip, [NODE, "--no-shconf", "--lcores", f"0@{CLIENT_CORE},1@{core}", "--",
+                                  "--bind", ip, "--bind-source-addr", ip, "--protected-mode", "no",
+                                  "--save", "", *directives])
+
+
 def measure_row(servers: Sequence[Server], name: str, rounds: int, load: Options,
                 expires: bool = False) -> list[Run]:
     """Prints the row, and returns the best run of each server."""
@@ -268,19 +280,19 @@ def mix_table(servers: Sequence[Server], table: str, options: argparse.Namespace
             runs = measure_row(servers, setting, rounds, load, mix.ttl_s > 0)
     ours, (least, aim) = runs[0], LEADS[table]
     lead = runs[-1]["cost"] / ours["cost"]
-    good = options.ours_only or say_verdict(
+    good = options.ours_only or options.loopback or say_verdict(
         lead >= least, f"with all settings the lead is {lead:.1f}; wanted: at least {least}, and the aim is {aim}")
     lcore_ns = 1e9 * ours["server_growth"]["busy_cycles"] / ours["server_after"]["tsc_hz"] / ours["requests"]
     print(f"Pollis's data lcore: {lcore_ns:.0f} ns, {100 * ours['server_busy']:.0f} % busy")
-    for server, run in zip(servers, runs):
-        print(f"{type(server).__name__}: {run['rps']:.0f} requests/s, {run['unpaid']:.0f} ns charged for later expiries")
+    for name, run in zip(("Pollis", "Valkey"), runs):
+        print(f"{name}: {run['rps']:.0f} requests/s, {run['unpaid']:.0f} ns charged for later expiries")
     return good
 
 
 def run_table(table: str, options: argparse.Namespace) -> bool:
     print(f"\n{table:<32} {'Pollis ns':>10} {'Valkey ns':>10} {'lead':>6}")
     with Processes() as ours, Processes() as theirs:
-        servers: list[Server] = [Pollis(ours, options, table != "bare")]
+        servers: list[Server] = [(LoopbackPollis if options.loopback else Pollis)(ours, options, table != "bare")]
         with servers[0].turn():
             servers += [] if options.ours_only else [Valkey(theirs, options, table != "bare")]
         try:
@@ -300,11 +312,13 @@ def main() -> int:
     parser.add_argument("--rounds", type=int, default=2,
                         help="runs of each row and server, doubled in the last row of a whole table (2)")
     parser.add_argument("--deployed", action="store_true", help="only the last row of each mix")
+    parser.add_argument("--loopback", action="store_true", help="Pollis uses kernel sockets, as Valkey does")
     parser.add_argument("--ours-only", action="store_true", help="without Valkey, as for a profile")
     options = parser.parse_args()
     print_header(stock.find(PEER).server)
+    print("counted: all threads")
     isolate()
     take_down_on_signals()
-    with Hugepages(2 * node_megabytes(options)):
+    with Hugepages(0 if options.loopback else 2 * node_megabytes(options)):
         met = [run_table(table, options) for table in options.only if table in MIXES or not options.deployed]
     return 0 if all(met) else 2

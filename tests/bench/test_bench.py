@@ -138,6 +138,7 @@ def test_all_shapes_are_measured_beside_both_peers():
 @pytest.mark.long
 @pytest.mark.parametrize("command, verdicts", [
     ("bench-production --keys 100000 --seconds 0.1 --rounds 1", 3),
+    ("bench-production --keys 100000 --seconds 0.1 --rounds 1 --deployed --loopback", 0),
     ("bench-cache --keys 100000", 5)])
 def test_a_deployed_node_is_measured_beside_valkey(command, verdicts):
     """Exit status 2 is a missed target, which is no failure here."""

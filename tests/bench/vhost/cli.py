@@ -26,6 +26,7 @@ tests/bench/README.md explains the columns.
                and names the shapes that did not fit
   --json FILE  also writes the rows as a list of objects; - is standard output
   --only TEXT  only shapes whose name contains TEXT, or one of several: get-c64,set-c64
+               $ stands for the end of a name.
                These names make other tables instead:
                  idle      100,000 connections of which 10,000 send requests, beside 10,000 in all
                  flood     p99 of 64 clients under SYNs, half-open connections and hostile frames
@@ -169,7 +170,7 @@ def main() -> None:
     options = read_options()
     if options.instructions:
         sys.exit(subprocess.call([f"{ROOT}/scripts/bench", "instructions"]))
-    wanted = [s for s in shapes(options.quick) if any(text in s.name for text in options.only.split(","))]
+    wanted = [s for s in shapes(options.quick) if any(text in f"{s.name}$" for text in options.only.split(","))]
     if options.list:
         print("\n".join([s.name for s in wanted] + [name for name in TABLES if options.only in name]))
         return
