@@ -13,7 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import long_parts
 import long_record
-from results import Result, meson_suite, pytest_run, run_logged, tail
+from results import Result, Verdict, meson_suite, pytest_run, run_logged, tail
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 LOGS = ROOT / "build" / "results"
@@ -125,6 +125,15 @@ class Run:
         if self.build_without(kind, ("stress",), IN_BACKGROUND):
             self.suites(kind, suites, IN_BACKGROUND, ("full",))
 
+    def instructions(self) -> None:
+        """Exit status 77 means that the recorded counts are for another compiler."""
+        if os.uname().machine != "x86_64" or not self.build("count", prefix=IN_BACKGROUND):
+            return
+        step, log, began = "instructions", LOGS / "instructions.log", time.monotonic()
+        status = run_logged(["scripts/bench", step], log, ROOT, {"POLLIS_BUILD": "build/count"})
+        verdict: Verdict = "skipped" if status == 77 and not os.getenv("CI") else "failed" if status else "passed"
+        self.record(step, began, [Result(step, verdict, detail=tail(log.read_text(errors="replace")))])
+
     def default_tier(self) -> None:
         with ThreadPoolExecutor(max_workers=1) as background:
             rest = background.submit(self.in_background, "release", ())
@@ -138,12 +147,14 @@ class Run:
         with ThreadPoolExecutor(max_workers=1) as background:
             sanitized_node = background.submit(self.build_without, "asan", ALL_SUITES, IN_BACKGROUND)
             rest = background.submit(self.in_background, "asan", ("sim", *ONLY_SANITIZED_SUITES))
+            counted = background.submit(self.instructions)
             self.live("live-alone", "not long and alone", jobs=1)  # it leaves the most time
             self.live("live", f"not long and not alone and not {ONLY_SANITIZED}",
                       "--rotation", str(int(commit[:8], 16)))
             if sanitized_node.result():
                 self.live("live-asan", ONLY_SANITIZED, jobs=SANITIZED_JOBS, kind="asan")
             rest.result()
+            counted.result()
         self.stress()
 
     def one_suite(self) -> None:

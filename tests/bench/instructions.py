@@ -15,7 +15,7 @@ import re
 import shlex
 from collections.abc import Sequence
 
-from lab import BUILD, NODE_IP, ROOT, Processes, check, require, run
+from lab import BUILD, NODE_IP, ROOT, Missing, Processes, check, require, run
 from lab.measure.header import say_verdict
 
 COUNT_BUILD = f"{ROOT}/build/count"
@@ -70,7 +70,7 @@ def compare(counts: dict[str, int]) -> bool:
         print(f"{name}: {now} ({100 * growth[name]:+.1f} %)")
     above = [name for name in counts if growth[name] > GROWTH_MAX]
     return say_verdict(not above, f"more than {100 * GROWTH_MAX:.0f} % above the recorded count: "
-                       f"{'; '.join(above) or 'no load'}; wanted: none")
+                       f"{'; '.join(above) or 'no load'}; wanted: none (see scripts/bench instructions --help)")
 
 
 def main() -> int:
@@ -88,10 +88,12 @@ def main() -> int:
         parser.error("--write records only the default loads of build/count")
     loads = {load: load for load in options.load} if options.load else LOADS
     counts = count(build, loads, shlex.split(options.directives), options.profiles)
-    if comparable and not options.write:
+    if comparable and not options.write and compiler() == recorded()["compiler"]:
         return 0 if compare(counts) else 2
     lines = "".join(f"{name}: {number}\n" for name, number in counts.items())
     print(lines, end="")
     if options.write:
         RECORD.write_text(f"compiler: {compiler()}\n{lines}\nscripts/bench instructions --write\n")
+    elif comparable:
+        raise Missing(f"the recorded counts are for the compiler {recorded()['compiler']}, and this is {compiler()}")
     return 0
