@@ -56,8 +56,8 @@ elif get_option('b_pgo') == 'use'
   add_project_link_arguments(trained, language: 'c')
 endif
 if get_option('b_pgo') != 'off'
-  # Other functions are inlined then, which makes three warnings guess wrong, also when linking.
-  wrong_guesses = ['-Wno-maybe-uninitialized', '-Wno-format-truncation', '-Wno-stringop-overflow']
+  # Other functions are inlined then, which makes these warnings guess wrong, also when linking.
+  wrong_guesses = ['-Wno-maybe-uninitialized', '-Wno-format-truncation', '-Wno-stringop-overflow', '-Wno-stringop-overread']
   add_project_arguments(wrong_guesses, language: 'c')
   add_project_link_arguments(wrong_guesses, language: 'c')
 endif
