@@ -313,8 +313,8 @@ main(int argc, char **argv)
 	need(b != NULL && config_init(&b->config), "no memory");
 	need(config_load(&b->config, &files, count, directives, error), error);
 	b->runs = directives + count;
-	for (uint16_t id = 0; id < HOSTS; id++)
-		start_port(b, id);
+	for (enum host id = NODE; id < HOSTS; id++)
+		start_port(b, (uint16_t)id);
 	need(node_create(&b->node, &b->config, &b->ports[NODE], &lcores, error) == 0, error);
 	rte_eal_remote_launch(run_all, b, lcores.data[0]);
 	rte_eal_mp_wait_lcore();
