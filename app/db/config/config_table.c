@@ -437,7 +437,7 @@ const struct directive config_table[] = {
 	DIRECTIVE("cluster-port", FLAGS(FIXED), NUMBER(0, 65535, "0"), READ(cluster_port)),
 	DIRECTIVE("cluster-config-file", FLAGS(FIXED), TEXT("nodes.conf"),
 		  READ(cluster_config_file)),
-	DIRECTIVE("cluster-nodes-max", FLAGS(FIXED), NUMBER(16, 4096, "1024"),
+	DIRECTIVE("cluster-nodes-max", FLAGS(FIXED), NUMBER(16, 4096, "4096"),
 		  READ(cluster_nodes_max)),
 	DIRECTIVE("cluster-node-timeout", NUMBER(1, INT_MAX, "15000"),
 		  READ(cluster_node_timeout_ms)),
