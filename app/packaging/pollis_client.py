@@ -8,6 +8,7 @@ from typing import Any
 
 SERVICE_SOCKET = "/run/pollis/pollis.sock"
 LINE_MAX = 1 << 16
+COUNT_DIGITS_MAX = 9
 
 
 def password() -> str | None:
@@ -32,7 +33,7 @@ class Client:
         if not line:
             raise ConnectionError("the node closed the connection without a reply")
         kind, count = line[:1], line[1:]
-        if kind not in b"+-:$*":
+        if kind not in b"+-:$*" or (kind in b"$*" and len(count) > COUNT_DIGITS_MAX):
             raise ConnectionError("the reply is not in the protocol of Redis")
         if kind in b"+-:" or not count.isdigit():
             return line

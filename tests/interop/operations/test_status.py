@@ -1,6 +1,7 @@
 """pollis-status, on clusters of Pollis and stock nodes."""
 import json
 import os
+import socket
 import subprocess
 import time
 
@@ -108,6 +109,14 @@ def test_passwords_tls_and_a_unix_socket():
                               (["--tls"], "certificate verify failed"), (["--cacert", "absent"], "cannot load"), (["-h"], "usage")):
             code, text = status(*words, seed)
             assert code == 3 and reason in text, text
+
+
+@pytest.mark.parametrize("reply", [b"HTTP/1.1 400\r\n", b"*1\r\n:1\r\n", b"$5\r\nab", b"$99999999999999999999\r\n"])
+def test_a_server_of_another_kind_is_unknown(reply):
+    with socket.create_server("other", family=socket.AF_UNIX) as server, subprocess.Popen([TOOL, "./other"], stdout=subprocess.PIPE) as tool:
+        with server.accept()[0] as connection:
+            connection.sendall(reply)
+        assert tool.stdout.read().startswith(b"UNKNOWN: ./other: ") and tool.wait() == 3
 
 
 @pytest.mark.long
