@@ -6,8 +6,10 @@
 
 #define HEAP "large"
 
+/* NOLINTBEGIN(readability-identifier-naming) */
 #define rte_socket_count()          1u
 #define rte_socket_id_by_idx(index) rte_malloc_heap_get_socket(HEAP)
+/* NOLINTEND(readability-identifier-naming) */
 #include "app/sys/memory/pages.c" /* NOLINT(bugprone-suspicious-include) */
 #include "tests/unit/app/net/tcp/eal.h"
 #include "tests/unit/runner.h"
