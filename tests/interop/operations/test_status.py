@@ -80,10 +80,10 @@ def test_zones_lag_memory_and_a_watch_that_outlives_its_node():
         lab.ask(1, "CONFIG", "SET", "availability-zone", "b")
         lab.ask(2, "CONFIG", "SET", "maxmemory", "1")
         lab.ask(3, "SET", "a", "x" * (17 << 20))
-        report = await_report(1, "zone_quorum shard_in_one_zone memory_low replica_behind", seed)
+        report = await_report(1, "zone_quorum shard_needs_zone memory_low replica_behind", seed)
         assert report["shards"][2]["nodes"][1]["lag_bytes"] > 17 << 20
         text = shown(seed)
-        assert "Zone b: primary for 2 shards" in text and "slots 0-5460 in zone b" in text
+        assert "Zone b: primary for 2 shards" in text and "slots 0-5460 need zone b" in text
         with subprocess.Popen([TOOL, "--watch", "--json", "--interval", "0.1", "--timeout", "30", seed], stdout=subprocess.PIPE) as watch:
             assert json.loads(watch.stdout.readline())["asked"] == seed
             lab.kill("r2")
@@ -125,8 +125,12 @@ def test_a_shard_with_sync_replication_over_ipv6():
         lab.form({1: (0, 16383)}, {2: 1, 3: 1})
         seed = "[{}]:{}".format(*lab.address(1))
         await_report(0, "", seed)
+        for zones, risks in ("abb", "shard_needs_zone"), ("abc", ""):
+            for who, zone in enumerate(zones, 1):
+                lab.ask(who, "CONFIG", "SET", "availability-zone", zone)
+            await_report(int(bool(risks)), risks, seed)
         lab.kill(3)
-        await_report(1, "node_down member_missing", "--timeout", "1", seed)
+        await_report(1, "node_down member_missing shard_needs_zone", "--timeout", "1", seed)
         lab.kill(2)
         await_report(2, "node_down no_replica shard_stopped", "--timeout", "1", seed)
         assert "waits for: " in shown("--timeout", "3", seed)
