@@ -165,6 +165,7 @@ enum cluster_event_kind {
 	CLUSTER_TAKEOVER, /* takeover: an import has all keys of its slots (takeover.h) */
 	CLUSTER_NOTICE,   /* notice: it has come in a reset, on any link or none (notice.h) */
 	CLUSTER_PROBE,    /* number: the index of a node (agreement.h) */
+	CLUSTER_BURST,    /* link: it sends no more published messages before the next PONG */
 };
 
 struct cluster_event {

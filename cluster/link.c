@@ -294,6 +294,14 @@ link_tick_random(struct cluster *c, struct effects *out)
 }
 
 void
+link_on_burst(struct cluster *c, bus_link link, struct effects *out)
+{
+	uint32_t node = view_by_link(c, link);
+	if (node != NODE_NONE && c->nodes[node].ping_sent_ms == 0)
+		emit_may_be_lost(emit_ping(c, out, node, true));
+}
+
+void
 link_on_pong(struct cluster *c, uint32_t node, struct effects *out)
 {
 	struct node *n = &c->nodes[node];

@@ -47,6 +47,8 @@ void link_close_in(struct cluster *c, uint32_t node, struct effects *out);
 bool link_tick_node(struct cluster *c, uint32_t node, struct effects *out);
 /* Pings the node with the oldest PONG among LINK_RANDOM_PICKS random ones. */
 void link_tick_random(struct cluster *c, struct effects *out);
+/* Handles CLUSTER_BURST: pings the node, unless a PING is unanswered. */
+void link_on_burst(struct cluster *c, bus_link link, struct effects *out);
 /* Handles a PONG on our outbound link. */
 void link_on_pong(struct cluster *c, uint32_t node, struct effects *out);
 /* Returns when this node's next ping is due, or when it becomes PFAIL, or when to connect to it.

@@ -533,6 +533,9 @@ cluster_step(struct cluster *c, const struct cluster_event *event,
 	case CLUSTER_PROBE:
 		agreement_probe(c, (uint32_t)event->number, out);
 		break;
+	case CLUSTER_BURST:
+		link_on_burst(c, event->link, out);
+		break;
 	case CLUSTER_NOTICE:
 		quick_on_notice(c, event->notice);
 		break;

@@ -717,6 +717,15 @@ encode_module(const struct bus_module *module, uint8_t *at)
 }
 
 void
+bus_encode_head(const struct bus_head *head, uint32_t len, uint8_t *at)
+{
+	if (head->light)
+		encode_light_head(head, len, at);
+	else
+		encode_head(head, len, at);
+}
+
+void
 bus_encode(const struct bus_msg *msg, uint8_t *at)
 {
 	size_t len = bus_encoded_len(msg);
@@ -725,10 +734,7 @@ bus_encode(const struct bus_msg *msg, uint8_t *at)
 	ASSERT(len <= BUS_MESSAGE_MAX);
 	ASSERT(!msg->head.light || has_light_form(type));
 	uint8_t *data = at + (msg->head.light ? BUS_LIGHT_HEAD_SIZE : BUS_HEAD_SIZE);
-	if (msg->head.light)
-		encode_light_head(&msg->head, (uint32_t)len, at);
-	else
-		encode_head(&msg->head, (uint32_t)len, at);
+	bus_encode_head(&msg->head, (uint32_t)len, at);
 	if (is_ping_family(type))
 		encode_ping(msg, at);
 	else if (type == BUS_FAIL)

@@ -61,3 +61,5 @@ size_t bus_encoded_len(const struct bus_msg *msg);
 /* Writes bus_encoded_len() bytes to at. The type must be known. head.light is allowed only for
  * PUBLISH, PUBLISH_SHARD and MODULE. With extensions, message_flags must have BUS_EXT_DATA. */
 void bus_encode(const struct bus_msg *msg, uint8_t *at);
+/* Writes only the header of a frame of len bytes that is no PING, PONG or MEET. */
+void bus_encode_head(const struct bus_head *head, uint32_t len, uint8_t *at);

@@ -440,6 +440,8 @@ is_for_keeper(const struct conn *lower)
 static bool
 takes_mbufs(const struct conn *lower)
 {
+	if (lower->stack->config.sends_from_heap)
+		return false;
 	return !conn_has_its_share(lower) || (is_for_keeper(lower) && !lower->stack->scarce_mbufs);
 }
 

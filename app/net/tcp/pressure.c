@@ -111,7 +111,7 @@ static bool
 is_stalled(const struct conn *conn)
 {
 	const struct tcp *t = &conn->tcp;
-	return conn->tx_bytes > 0 && t->backoff > 0 &&
+	return conn->tx_bytes > 0 && !conn->stack->config.sends_from_heap && t->backoff > 0 &&
 	       (uint64_t)t->rtt.rto_us << t->backoff >= STALLED_US;
 }
 

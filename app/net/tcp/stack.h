@@ -55,6 +55,8 @@ struct stack_config {
 	/* Holds received bytes while mbufs run short; the stack uses it only inside calls of its
 	 * user. NULL, for a user that reads all in the turn of its arrival: they stay in mbufs. */
 	struct allocator *allocator;
+	/* Its user queues no mbufs, so TLS does not either, and no connection is reset for some. */
+	bool sends_from_heap;
 	uint32_t conn_max, time_wait_max;
 	/* So many connections have places in EAL's memory; 0: conn_max. The others' places take
 	 * ordinary pages when they are first used. */

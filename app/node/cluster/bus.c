@@ -3,14 +3,12 @@
 #include "app/node/cluster/bus.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/queue.h>
 
-#include <rte_hash.h>
-#include <rte_jhash.h>
-#include <rte_malloc.h>
-
 #include "app/db/store/allocator.h"
+#include "app/db/store/buffer.h"
 #include "app/net/tcp/notice_conn.h"
 #include "app/node/cluster/link_state.h"
 #include "app/node/cluster/notice_calls.h"
@@ -20,10 +18,12 @@
 #include "proto/base/address.h"
 #include "proto/base/assert.h"
 #include "proto/base/counter.h"
-#include "proto/resp/writer.h"
 
 #define EVICT_SAMPLES     64
 #define UNRESOLVED_LOG_US 10000000
+#define BUCKETS           4093         /* a prime */
+#define MOVED_MAX         (512u << 10) /* bytes that leave the outboxes in one call */
+#define MEASURE_US        100000
 
 struct link {
 	bus_link id;
@@ -40,30 +40,36 @@ struct link {
 	uint32_t need; /* its length; 0: not known yet */
 	uint32_t pass; /* how many bytes of a skipped frame are still to come */
 	struct outbox messages;
-	uint32_t longest; /* longest message published to this link, in bytes */
-	bool publishes;   /* it is in bus->publishing */
+	uint32_t burst; /* bytes of messages that have left since the last PONG */
+	bool is_paused; /* it is in bus->paused */
+	bool publishes; /* it is in bus->publishing */
 	STAILQ_ENTRY(link) next;
 	STAILQ_ENTRY(link) next_publishing;
 	STAILQ_ENTRY(link) next_resolving;
+	STAILQ_ENTRY(link) next_paused;
+	SLIST_ENTRY(link) next_by_id;
 };
 
 STAILQ_HEAD(link_list, link);
 
 struct bus {
 	struct bus_options of;
-	struct rte_hash *by_id;
-	uint32_t places;
+	SLIST_HEAD(, link) by_id[BUCKETS];
+	uint32_t places,
+		touched; /* places beyond touched have never been used, and take no memory */
 	uint64_t now_us;
 	bus_link next_accepted;
 	uint32_t accepted_now, evict_at;
 	uint64_t collected;
 	bool holds_messages;
 	struct link_list free, failed, closed, publishing; /* publishing: messages wait */
-	struct link_list resolving;
+	struct link_list resolving, paused; /* paused: not read while the inbox is full */
 	uint64_t resolve_at_us, unresolved_log_at_us;
-	struct frames frames;
-	const struct bus_msg *encoded; /* the message whose encoding is in frame */
-	struct frame *frame;
+	struct outboxes outboxes;
+	uint64_t memory_max, measure_at_us;
+	const struct bus_msg *encoded, *published; /* the sources of frame and publication */
+	struct buffer frame;
+	struct publication *publication;
 	struct bus_counters counters;
 	struct bus_msg msg;
 	struct bus_gossip gossip[BUS_GOSSIP_MAX];
@@ -87,17 +93,7 @@ struct bus *
 bus_create(const struct bus_options *options)
 {
 	uint32_t places = 4 * options->nodes_max;
-	char name[RTE_HASH_NAMESIZE];
-	snprintf(name, sizeof(name), "bus_links_%u", options->number);
-	struct rte_hash_parameters hash = {
-		.name = name,
-		.entries = 2 * places,
-		.key_len = sizeof(bus_link),
-		.hash_func = rte_jhash,
-		.socket_id = SOCKET_ID_ANY,
-	};
-	struct bus *bus = rte_zmalloc("bus", sizeof(*bus) + places * sizeof(struct link),
-				      RTE_CACHE_LINE_SIZE);
+	struct bus *bus = calloc(1, sizeof(*bus) + places * sizeof(struct link));
 	if (bus == NULL)
 		return NULL;
 	bus->of = *options;
@@ -108,14 +104,8 @@ bus_create(const struct bus_options *options)
 	STAILQ_INIT(&bus->closed);
 	STAILQ_INIT(&bus->publishing);
 	STAILQ_INIT(&bus->resolving);
-	bus->frames.allocator = options->allocator;
-	for (uint32_t i = 0; i < places; i++)
-		STAILQ_INSERT_TAIL(&bus->free, &bus->links[i], next);
-	bus->by_id = rte_hash_create(&hash);
-	if (bus->by_id == NULL) {
-		rte_free(bus);
-		return NULL;
-	}
+	STAILQ_INIT(&bus->paused);
+	outboxes_init(&bus->outboxes, options->allocator);
 	return bus;
 }
 
@@ -125,14 +115,16 @@ bus_destroy(struct bus *bus)
 	if (bus == NULL)
 		return;
 	struct allocator *a = bus->of.allocator;
-	for (uint32_t i = 0; i < bus->places; i++) {
+	for (uint32_t i = 0; i < bus->touched; i++) {
 		a->release(a, bus->links[i].partial, bus->links[i].partial_size);
 		if (bus->links[i].state != LINK_FREE)
-			outbox_clear(&bus->links[i].messages);
+			outbox_discard(&bus->outboxes, &bus->links[i].messages);
 	}
-	frame_release(bus->frame);
-	rte_hash_free(bus->by_id);
-	rte_free(bus);
+	while (!STAILQ_EMPTY(&bus->outboxes.discarded))
+		outboxes_sweep(&bus->outboxes);
+	bus_forget_frame(bus);
+	buffer_free(&bus->frame, a);
+	free(bus);
 }
 
 const struct bus_counters *
@@ -141,13 +133,45 @@ bus_counters(const struct bus *bus)
 	return &bus->counters;
 }
 
+/* ---- memory ---- */
+
+uint64_t
+bus_memory(const struct bus *bus)
+{
+	return counter_read(&bus->outboxes.memory);
+}
+
+bool
+bus_is_short_of_memory(const struct bus *bus)
+{
+	return bus_memory(bus) > BUS_MEMORY_MIN && bus_memory(bus) > bus->memory_max;
+}
+
+bool
+bus_has_work(const struct bus *bus)
+{
+	return !STAILQ_EMPTY(&bus->outboxes.discarded) ||
+	       (!STAILQ_EMPTY(&bus->paused) && !bus->of.inbox_is_full(bus->of.owner));
+}
+
+static void
+measure_memory(struct bus *bus)
+{
+	if (bus_memory(bus) <= BUS_MEMORY_MIN || bus->now_us < bus->measure_at_us)
+		return;
+	bus->measure_at_us = bus->now_us + MEASURE_US;
+	bus->memory_max = bus_memory(bus) / 2 + bus->of.memory_left() / 2;
+}
+
 /* ---- places ---- */
 
 static struct link *
 link_find(struct bus *bus, bus_link id)
 {
-	void *place;
-	return rte_hash_lookup_data(bus->by_id, &id, &place) >= 0 ? place : NULL;
+	struct link *link = SLIST_FIRST(&bus->by_id[id % BUCKETS]);
+	while (link != NULL && link->id != id)
+		link = SLIST_NEXT(link, next_by_id);
+	return link;
 }
 
 static void
@@ -169,12 +193,14 @@ static struct link *
 link_new(struct bus *bus, bus_link id)
 {
 	struct link *link = STAILQ_FIRST(&bus->free);
-	if (link == NULL)
+	if (link != NULL)
+		STAILQ_REMOVE_HEAD(&bus->free, next);
+	else if (bus->touched < bus->places)
+		link = &bus->links[bus->touched++];
+	else
 		return NULL;
-	if (rte_hash_add_key_data(bus->by_id, &id, link) != 0)
-		return NULL;
-	STAILQ_REMOVE_HEAD(&bus->free, next);
 	*link = (struct link){.id = id, .created_us = bus->now_us};
+	SLIST_INSERT_HEAD(&bus->by_id[id % BUCKETS], link, next_by_id);
 	outbox_init(&link->messages);
 	counter_add(&bus->counters.links, 1);
 	return link;
@@ -199,7 +225,7 @@ link_fail(struct bus *bus, struct link *link, enum bus_end end)
 static void
 link_forget(struct bus *bus, struct link *link)
 {
-	rte_hash_del_key(bus->by_id, &link->id);
+	SLIST_REMOVE(&bus->by_id[link->id % BUCKETS], link, link, next_by_id);
 	set_state(link, LINK_CLOSED);
 	STAILQ_INSERT_TAIL(&bus->closed, link, next);
 }
@@ -210,7 +236,9 @@ link_free(struct bus *bus, struct link *link)
 	struct allocator *a = bus->of.allocator;
 	a->release(a, link->partial, link->partial_size);
 	bus->collected -= link->partial_size;
-	outbox_clear(&link->messages);
+	outbox_discard(&bus->outboxes, &link->messages);
+	if (link->is_paused)
+		STAILQ_REMOVE(&bus->paused, link, link, next_paused);
 	if (link->publishes)
 		STAILQ_REMOVE(&bus->publishing, link, link, next_publishing);
 	if (link->resolves)
@@ -246,15 +274,22 @@ report(struct bus *bus, const struct link *link, enum cluster_event_kind kind)
 }
 
 static void
-deliver(struct bus *bus, const struct link *link, struct span frame)
+deliver(struct bus *bus, struct link *link, struct span frame)
 {
 	bus->msg.head.type = BUS_TYPE_COUNT; /* if the frame is refused before its type is read */
 	enum bus_status status = bus_decode(frame, bus->gossip, &bus->msg);
 	counter_add(&bus->counters.frames[status], 1);
+	if (bus->msg.head.type == BUS_PONG)
+		link->burst = 0;
 	if (status == BUS_OK)
 		report(bus, link, CLUSTER_MESSAGE);
 	else if (bus->of.on_malformed != NULL)
 		bus->of.on_malformed(bus->of.owner, bus->msg.head.type);
+	if ((bus->msg.head.type == BUS_PUBLISH || bus->msg.head.type == BUS_PUBLISH_SHARD) &&
+	    !link->is_paused && bus->of.inbox_is_full(bus->of.owner)) {
+		link->is_paused = true;
+		STAILQ_INSERT_TAIL(&bus->paused, link, next_paused);
+	}
 }
 
 static void
@@ -393,13 +428,14 @@ pass_over(struct link *link, struct span at)
 	return n;
 }
 
+/* A link that is ending is read even if it is paused. */
 static void
-read_link(struct bus *bus, struct link *link)
+read_link(struct bus *bus, struct link *link, bool is_ending)
 {
 	if (link->partial_len == 0 && link->pass == 0 &&
 	    stack_read_notice(bus->of.stack, link->conn))
 		link_fail(bus, link, BUS_END_PEER);
-	while (is_live(link)) {
+	while (is_live(link) && (is_ending || !link->is_paused)) {
 		struct span at = conn_peek(link->conn);
 		if (at.len == 0)
 			return;
@@ -414,13 +450,25 @@ read_link(struct bus *bus, struct link *link)
 	}
 }
 
+static void
+resume_link(struct bus *bus)
+{
+	struct link *link = STAILQ_FIRST(&bus->paused);
+	if (link == NULL || bus->of.inbox_is_full(bus->of.owner))
+		return;
+	STAILQ_REMOVE_HEAD(&bus->paused, next_paused);
+	link->is_paused = false;
+	if (is_live(link))
+		read_link(bus, link, false);
+}
+
 /* All places are taken: ends one link of an unknown node, so that a known one can connect. Looks at
  * EVICT_SAMPLES places per call. */
 static void
 evict_unknown_link(struct bus *bus)
 {
 	for (unsigned i = 0; i < EVICT_SAMPLES; i++) {
-		struct link *link = &bus->links[bus->evict_at++ % bus->places];
+		struct link *link = &bus->links[bus->evict_at++ % bus->touched];
 		if ((link->id & 1) == 0 || link->state != LINK_OPEN ||
 		    bus->of.is_known(bus->of.owner, link->id))
 			continue;
@@ -477,27 +525,41 @@ ready_conn(struct bus *bus, struct conn *conn)
 		counter_add(&bus->counters.connected, 1);
 		report(bus, link, CLUSTER_LINK_UP);
 	}
-	if (events & CONN_READABLE)
-		read_link(bus, link);
+	bool is_ending = (events & (CONN_PEER_DONE | CONN_END)) != 0;
+	if (link->is_paused ? is_ending : (events & CONN_READABLE) != 0)
+		read_link(bus, link, is_ending);
 	link->has_fin |= (events & CONN_PEER_DONE) != 0;
-	if (events & (CONN_PEER_DONE | CONN_END))
+	if (is_ending)
 		link_fail(bus, link, BUS_END_PEER);
 }
 
-/* Passes waiting published messages to their connections, as far as OUTBOX_WINDOW allows. */
+static uint32_t
+move_messages(struct bus *bus, struct link *link)
+{
+	if (link->state != LINK_OPEN || link->burst >= BUS_BURST_MAX)
+		return 0;
+	uint32_t moved = outbox_move(&bus->outboxes, &link->messages, link->conn);
+	link->burst += moved;
+	if (link->burst >= BUS_BURST_MAX)
+		report(bus, link, CLUSTER_BURST);
+	return moved;
+}
+
+/* Passes published messages to their connections. The links take turns. */
 static void
 send_messages(struct bus *bus)
 {
-	struct link_list all = STAILQ_HEAD_INITIALIZER(all);
+	struct link_list served = STAILQ_HEAD_INITIALIZER(served);
 	struct link *link;
-	STAILQ_CONCAT(&all, &bus->publishing);
-	while ((link = STAILQ_FIRST(&all)) != NULL) {
-		STAILQ_REMOVE_HEAD(&all, next_publishing);
-		link->publishes =
-			link->state == LINK_OPEN && !outbox_move(&link->messages, link->conn);
+	uint32_t moved = 0;
+	while (moved < MOVED_MAX && (link = STAILQ_FIRST(&bus->publishing)) != NULL) {
+		STAILQ_REMOVE_HEAD(&bus->publishing, next_publishing);
+		moved += move_messages(bus, link);
+		link->publishes = link->messages.bytes > 0;
 		if (link->publishes)
-			STAILQ_INSERT_TAIL(&bus->publishing, link, next_publishing);
+			STAILQ_INSERT_TAIL(&served, link, next_publishing);
 	}
+	STAILQ_CONCAT(&bus->publishing, &served);
 }
 
 static void
@@ -571,10 +633,13 @@ bus_ready(struct bus *bus, uint64_t now_us)
 	bus->now_us = now_us;
 	while ((conn = stack_next_ready(bus->of.stack)) != NULL)
 		ready_conn(bus, conn);
+	resume_link(bus);
 	if (!bus->holds_messages)
 		send_messages(bus);
 	resolve_hosts(bus);
 	settle(bus);
+	outboxes_sweep(&bus->outboxes);
+	measure_memory(bus);
 }
 
 /* ---- what the cluster asks for ---- */
@@ -645,23 +710,6 @@ bus_describe_call(struct bus *bus, bus_link id, struct notice_call *out)
 	return true;
 }
 
-static bool
-queue_frame(struct conn *conn, struct span frame)
-{
-	while (frame.len > 0) {
-		uint8_t *at, *end;
-		uint32_t need = frame.len < RESP_ROOM_MAX ? (uint32_t)frame.len : RESP_ROOM_MAX;
-		if (!conn_room(conn, need, &at, &end))
-			return false;
-		size_t n = (size_t)(end - at) < frame.len ? (size_t)(end - at) : frame.len;
-		memcpy(at, frame.at, n);
-		conn_commit(conn, at + n);
-		frame.at += n;
-		frame.len -= n;
-	}
-	return true;
-}
-
 void
 bus_send(struct bus *bus, bus_link id, struct span frame)
 {
@@ -670,12 +718,13 @@ bus_send(struct bus *bus, bus_link id, struct span frame)
 		counter_add(&bus->counters.send_forgotten, 1);
 		return;
 	}
-	if (conn_queued(link->conn) > BUS_QUEUE_MAX + link->longest) {
+	uint32_t queued = conn_queued(link->conn);
+	if (queued > BUS_QUEUE_MAX ||
+	    (queued > BUS_QUEUE_UNKNOWN_MAX && !bus->of.is_known(bus->of.owner, id))) {
 		link_fail(bus, link, BUS_END_QUEUE);
 		return;
 	}
-	if (!queue_frame(link->conn, frame)) {
-		conn_abort(link->conn); /* no frame may follow a partial one */
+	if (!outboxes_send(&bus->outboxes, link->conn, frame)) {
 		link_fail(bus, link, BUS_END_NO_MBUF);
 		return;
 	}
@@ -686,24 +735,20 @@ bus_send(struct bus *bus, bus_link id, struct span frame)
 struct span
 bus_frame_of(struct bus *bus, const struct bus_msg *msg)
 {
-	struct span none = {NULL, 0};
-	struct frame *frame = bus->frame;
+	struct buffer *frame = &bus->frame;
 	if (bus->encoded == msg)
-		return (struct span){frame->bytes, frame->len};
+		return (struct span){frame->at, frame->len};
 	size_t len = bus_encoded_len(msg);
 	bus->encoded = NULL;
-	if (len > BUS_MESSAGE_MAX)
-		return none;
-	if (frame == NULL || frame->refs > 1 || len > frame->size) {
-		frame_release(frame);
-		frame = bus->frame = frame_create(&bus->frames, (uint32_t)len);
-		if (frame == NULL)
-			return none;
-	}
-	bus_encode(msg, frame->bytes);
+	frame->len = 0;
+	if (!buffer_reserve(frame, bus->of.allocator, len))
+		return (struct span){NULL, 0};
+	if (msg->head.type == BUS_PING || msg->head.type == BUS_PONG)
+		outboxes_set_head(&bus->outboxes, &msg->head);
+	bus_encode(msg, frame->at);
 	bus->encoded = msg;
-	frame->len = (uint32_t)len;
-	return (struct span){frame->bytes, len};
+	frame->len = len;
+	return (struct span){frame->at, len};
 }
 
 void
@@ -715,7 +760,9 @@ bus_hold_messages(struct bus *bus, bool hold)
 void
 bus_forget_frame(struct bus *bus)
 {
-	bus->encoded = NULL;
+	publication_release(&bus->outboxes, bus->publication);
+	bus->publication = NULL;
+	bus->encoded = bus->published = NULL;
 }
 
 bool
@@ -726,14 +773,18 @@ bus_publish(struct bus *bus, bus_link id, const struct bus_msg *msg)
 		counter_add(&bus->counters.send_forgotten, 1);
 		return true;
 	}
-	if (bus_frame_of(bus, msg).len == 0 || !outbox_add(&link->messages, bus->frame)) {
+	if (bus->published != msg) {
+		bus_forget_frame(bus);
+		bus->publication = publication_create(&bus->outboxes, msg);
+		bus->published = msg;
+	}
+	if (bus->publication == NULL ||
+	    !outbox_add(&bus->outboxes, &link->messages, bus->publication)) {
 		counter_add(&bus->counters.messages_dropped, 1);
 		return false;
 	}
 	counter_add(&bus->counters.frames_sent, 1);
-	counter_add(&bus->counters.bytes_sent, bus->frame->len);
-	if (bus->frame->len > link->longest)
-		link->longest = bus->frame->len;
+	counter_add(&bus->counters.bytes_sent, bus_encoded_len(msg));
 	if (!link->publishes)
 		STAILQ_INSERT_TAIL(&bus->publishing, link, next_publishing);
 	link->publishes = true;

@@ -16,6 +16,8 @@
  * U5  Everything received before a link ended is reported before its LINK_DOWN.
  * U6  Published messages wait for their link in an outbox of their own (outbox.h), so frames of
  *     bus_send() overtake them.
+ * Published messages are not dropped for want of room. Our publishers wait while the bus is short
+ * of memory, and a link that brings messages is not read while too many wait for our subscribers.
  * Every refusal has a counter in struct bus_counters. Used by the control lcore only; any lcore may
  * read the counters.
  */
@@ -36,17 +38,23 @@ struct notice_call;
 #define BUS_COLLECT_MAX         ((uint64_t)1 << 30)
 #define BUS_COLLECT_UNKNOWN_MAX ((uint64_t)64 << 20)
 #define BUS_COLLECT_FIRST       4096u /* every link may have it; enough for most frames */
-/* A link ends if more than this many bytes, published messages not counted, are unacknowledged by
- * the peer when the next frame is sent. */
-#define BUS_QUEUE_MAX (1u << 20)
+/* A link ends if its connection holds more bytes when the next frame is sent. For a known node that
+ * only keeps the connection's 32-bit positions valid: its outbox does not count. */
+#define BUS_QUEUE_MAX         (1u << 30)
+#define BUS_QUEUE_UNKNOWN_MAX (1u << 20)
+#define BUS_MEMORY_MIN        (16u << 20) /* the output of all links may always take this much */
+/* Redis reads a link for as long as it has bytes, and meanwhile answers neither clients nor nodes.
+ * So after this many bytes of published messages a link reports CLUSTER_BURST, and the next ones
+ * wait for a PONG. */
+#define BUS_BURST_MAX (4u << 20)
 
 /* Why a link ended, unless the cluster closed it. */
 enum bus_end {
-	BUS_END_PEER,    /* closed, reset, refused or timed out */
-	BUS_END_FRAMING, /* see enum bus_status */
-	BUS_END_COLLECT, /* an unknown node's frame would exceed the limit */
-	BUS_END_QUEUE,   /* the peer does not read: BUS_QUEUE_MAX */
-	BUS_END_NO_MBUF,
+	BUS_END_PEER,     /* closed, reset, refused or timed out */
+	BUS_END_FRAMING,  /* see enum bus_status */
+	BUS_END_COLLECT,  /* an unknown node's frame would exceed the limit */
+	BUS_END_QUEUE,    /* the peer does not read: BUS_QUEUE_UNKNOWN_MAX */
+	BUS_END_NO_MBUF,  /* the heap had no buffer for a frame */
 	BUS_END_NO_ROUTE, /* the host has no address, or the stack has no connection left */
 	/* Accepted from an unknown node; closed because all places were taken. */
 	BUS_END_EVICTED,
@@ -66,12 +74,11 @@ struct bus_counters {
 	_Atomic uint64_t frames_sent, bytes_sent,
 		send_forgotten; /* send_forgotten: for a link that has ended */
 	_Atomic uint64_t links;
-	_Atomic uint64_t messages_dropped, /* for a peer that reads too slowly */
+	_Atomic uint64_t messages_dropped, /* too long for the bus, or an allocation has failed */
 		messages_not_taken; /* received, but there is no memory for so long a frame */
 };
 
 struct bus_options {
-	unsigned number; /* number of the node in this process */
 	struct stack *stack;
 	struct allocator *allocator;
 	uint32_t nodes_max;   /* there is room for twice as many links in each direction */
@@ -79,10 +86,12 @@ struct bus_options {
 	void (*on_event)(void *owner, const struct cluster_event *event);
 	void (*on_malformed)(void *owner, uint16_t type); /* may be NULL */
 	bool (*is_known)(void *owner, bus_link link);     /* is it bound to a node? */
+	bool (*inbox_is_full)(void *owner); /* do too many messages wait for our subscribers? */
+	uint64_t (*memory_left)(void);      /* bytes that the allocator could still get */
 	void *owner;
 };
 
-/* Returns NULL if there is no memory (rte_errno). options is copied; its stack and allocator must
+/* Returns NULL if there is no memory. options is copied; its stack and allocator must
  * outlive the bus. */
 struct bus *bus_create(const struct bus_options *options);
 /* Frees the bus, which may be NULL. It does not close connections: they end with the stack. */
@@ -107,9 +116,15 @@ bool bus_describe_call(struct bus *bus, bus_link link, struct notice_call *out);
  * and counted. */
 void bus_send(struct bus *bus, bus_link link, struct span frame);
 /* Sends a published message, after others that wait for the same link. Returns false if it was
- * dropped for a full outbox or for lack of memory. A message for a link that is not open is only
+ * dropped (messages_dropped). A message for a link that is not open is only
  * counted. */
 bool bus_publish(struct bus *bus, bus_link link, const struct bus_msg *msg);
+/* Returns whether the output takes more memory than is left, so that publishers must wait. */
+bool bus_is_short_of_memory(const struct bus *bus);
+/* Returns the bytes of memory that the output takes. Any lcore may call it. */
+uint64_t bus_memory(const struct bus *bus);
+/* Returns whether bus_ready() has left work that no event will announce. */
+bool bus_has_work(const struct bus *bus);
 /* While hold is true, published messages stay in their outboxes. */
 void bus_hold_messages(struct bus *bus, bool hold);
 /* Returns the encoded message, valid until the next call with another msg; an empty span if there

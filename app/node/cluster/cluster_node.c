@@ -23,6 +23,7 @@
 #include "app/node/cluster/cluster_node_state.h"
 #include "app/node/cluster/notice_socket.h"
 #include "app/node/cluster/publish.h"
+#include "app/sys/memory/memory_limits.h"
 #include "app/sys/memory/shared.h"
 #include "app/sys/threads/clock.h"
 #include "app/sys/threads/log.h"
@@ -179,6 +180,13 @@ is_known(void *owner, bus_link link)
 {
 	const struct cluster_node *node = owner;
 	return view_by_link(node->cluster, link) != NODE_NONE;
+}
+
+static bool
+inbox_is_full(void *owner)
+{
+	const struct cluster_node *node = owner;
+	return node->of.hooks.inbox_is_full(node->of.hooks.owner);
 }
 
 static void
@@ -533,11 +541,17 @@ cluster_node_next_at(const struct cluster_node *node)
 bool
 cluster_node_waiting(const struct cluster_node *node)
 {
-	return disk_waiting(node->disk) || save_is_over(node) ||
+	return disk_waiting(node->disk) || save_is_over(node) || bus_has_work(node->bus) ||
 	       atomic_load(&node->of.facts->handover.stage) == HANDOVER_ASKED ||
 	       atomic_load(&node->of.facts->handover.has_probes) ||
 	       node->link_was_up != repl_facts_link_up(node->of.facts) ||
 	       node->report_version != atomic_load(&node->of.facts->report_version);
+}
+
+bool
+cluster_node_may_publish(const struct cluster_node *node)
+{
+	return !bus_is_short_of_memory(node->bus);
 }
 
 void
@@ -738,7 +752,6 @@ create_parts(struct cluster_node *node, char error[CLUSTER_NODE_ERROR_MAX])
 	uint32_t nodes_max = of->config->cluster_nodes_max;
 	struct cluster_config settings;
 	struct bus_options bus = {
-		.number = of->number,
 		.stack = of->stack,
 		.allocator = &node->allocator,
 		.nodes_max = nodes_max,
@@ -746,6 +759,8 @@ create_parts(struct cluster_node *node, char error[CLUSTER_NODE_ERROR_MAX])
 		.on_event = on_link_event,
 		.on_malformed = on_malformed,
 		.is_known = is_known,
+		.inbox_is_full = inbox_is_full,
+		.memory_left = limits_unused,
 		.owner = node,
 	};
 	snprintf(error, CLUSTER_NODE_ERROR_MAX,
@@ -903,7 +918,7 @@ cluster_node_links(const struct cluster_node *node)
 uint64_t
 cluster_node_links_memory(const struct cluster_node *node)
 {
-	return cluster_node_links(node) * stack_conn_bytes(node->of.stack);
+	return cluster_node_links(node) * stack_conn_bytes(node->of.stack) + bus_memory(node->bus);
 }
 
 void

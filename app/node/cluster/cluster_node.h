@@ -68,6 +68,7 @@ struct cluster_hooks { /* towards the data lcores; they may queue, but neither w
 	unsigned (*outages)(void *owner, uint64_t now_ms, uint64_t stall_ms);
 	/* Delivers a message to our subscribers. The texts are valid only during the call. */
 	void (*published)(void *owner, bool shard, struct span channel, struct span text);
+	bool (*inbox_is_full)(void *owner);    /* too many of those messages wait */
 	uint64_t (*stream_end)(void *owner);   /* offset after the last write */
 	uint64_t (*saved_offset)(void *owner); /* that at which the latest save began */
 	bool (*refuses_writes)(void *owner, const struct config *config); /* with MISCONF */
@@ -117,10 +118,9 @@ void cluster_node_turned(struct cluster_node *node, uint64_t took_us);
  * is waiting. */
 uint64_t cluster_node_next_at(const struct cluster_node *node);
 bool cluster_node_waiting(const struct cluster_node *node);
-/*
- * Sends a message to every node, or to our shard. On a link with too long a queue it is dropped,
- * counted and logged. The texts are copied.
- */
+/* Returns false while publishers must wait, because the bus is short of memory. */
+bool cluster_node_may_publish(const struct cluster_node *node);
+/* Sends a message to every node, or to our shard. The texts are copied. */
 void cluster_node_publish(struct cluster_node *node, bool shard, struct span channel,
 			  struct span text);
 /* Reports that all data lcores have answered the fence with this number. */

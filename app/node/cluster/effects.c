@@ -99,8 +99,8 @@ log_dropped(struct cluster_node *node, bus_link link)
 	if (node->now_ms < node->dropped_logged_ms + DROPPED_LOG_MS || to == NODE_NONE)
 		return;
 	node->dropped_logged_ms = node->now_ms;
-	log_warning("Dropping Pub/Sub messages for node %.*s because its link is too slow (%" PRIu64
-		    " dropped in total, for all nodes)",
+	log_warning("Dropping Pub/Sub messages for node %.*s because they are too long or memory "
+		    "has run out (%" PRIu64 " dropped in total, for all nodes)",
 		    NODE_ID_LEN, node->cluster->nodes[to].id.bytes,
 		    atomic_load_explicit(&bus_counters(node->bus)->messages_dropped,
 					 memory_order_relaxed));

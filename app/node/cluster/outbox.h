@@ -1,66 +1,65 @@
-/* app/node/cluster/outbox.h - the queue of published messages for one link of the bus, and the
- * reference-counted buffers that hold their frames.
+/* app/node/cluster/outbox.h - the output of the cluster bus. It waits in the heap, so a peer that
+ * does not read holds no mbufs.
  *
- *     outbox_add() ... --> outbox_move(), again and again --> connection
+ *     published message --outbox_add()--> outbox --outbox_move()--> connection
+ *     any other frame   --outboxes_send()------------------------->
  *
- * X1  Frames go to the connection whole and in order, and only while fewer than OUTBOX_WINDOW bytes
- *     are queued there. So a heartbeat, which is queued at once, waits for at most that many bytes
- *     and the rest of one message.
- * X2  A long frame is stored once for all its links. Short frames are copied, many into one buffer.
- * X3  A frame is refused if more than OUTBOX_MAX bytes would wait for its link, or if all frames
- *     together use more than FRAMES_MAX. An empty queue accepts a frame of any length.
- * Used by the control lcore only.
+ * A message is stored once for all its links, and gets its header when it leaves an outbox. That
+ * happens in order, and only when the connection is about to run dry. So a heartbeat waits for at
+ * most OUTBOX_WINDOW bytes and what one call has moved. Used by the control lcore only.
  */
 #pragma once
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <sys/queue.h>
 
-#include "proto/base/span.h"
+#include "proto/bus/msg.h"
 
 struct allocator;
 struct conn;
+struct publication;
 
 #define OUTBOX_WINDOW (256u << 10)
-#define OUTBOX_MAX    ((uint64_t)64 << 20)
-#define FRAMES_MAX    ((uint64_t)512 << 20)
 
-struct frames { /* must outlive the connections that frames were passed to */
+STAILQ_HEAD(outbox_blocks, outbox_block);
+
+struct outboxes { /* what all links share; it must outlive their connections */
 	struct allocator *allocator;
-	uint64_t bytes;
+	_Atomic uint64_t
+		memory; /* bytes, also those that connections hold; any lcore may read it */
+	struct outbox_blocks discarded;
+	struct bus_msg newest; /* has the header for the messages that leave now */
 };
-
-struct frame {
-	struct frames *of;
-	uint32_t refs; /* only with a single reference may the frame change */
-	uint32_t len, size;
-	uint8_t bytes[];
-};
-
-struct outbox_item {
-	TAILQ_ENTRY(outbox_item) next;
-	struct frame *frame;
-};
-
-TAILQ_HEAD(outbox_items, outbox_item);
 
 struct outbox {
-	struct outbox_items items;
-	uint64_t bytes;
+	struct outbox_blocks blocks;
+	struct outbox_block *last; /* valid unless bytes is 0 */
+	uint64_t bytes;            /* as they will be on the wire */
+	/* The first message always has a full header. A peer that has got to know us since our last
+	 * PING could not tell the sender of a light one, and would close the link. */
+	bool has_sent;
 };
 
-/* Returns an empty frame with one reference and room for size bytes, or NULL if there is no memory.
- * The caller writes bytes and sets len. */
-struct frame *frame_create(struct frames *frames, uint32_t size);
-/* Drops one reference, and frees the frame with the last. frame may be NULL. */
-void frame_release(struct frame *frame);
-
-/* box must not move afterwards. */
+/* Neither structure may move afterwards. */
+void outboxes_init(struct outboxes *all, struct allocator *allocator);
 void outbox_init(struct outbox *box);
-/* Drops all frames that wait. */
-void outbox_clear(struct outbox *box);
-/* Queues a frame; the caller keeps its own reference. False: refused (X3), or no memory. */
-bool outbox_add(struct outbox *box, struct frame *frame);
-/* Passes frames to the connection. It releases each when the peer has acknowledged it. False: some
- * still wait. */
-bool outbox_move(struct outbox *box, struct conn *conn);
+/* Takes a heartbeat's header, so that the messages which it overtakes show no older state. */
+void outboxes_set_head(struct outboxes *all, const struct bus_head *head);
+/* Queues a copy of the frame at the connection. Returns false without memory. */
+bool outboxes_send(struct outboxes *all, struct conn *conn, struct span frame);
+/* Frees some of the discarded messages. */
+void outboxes_sweep(struct outboxes *all);
+
+/* Returns a copy of a PUBLISH or PUBLISH_SHARD with one reference. Returns NULL without memory, or
+ * if it is too long for the bus. */
+struct publication *publication_create(struct outboxes *all, const struct bus_msg *msg);
+/* Drops one reference. p may be NULL. */
+void publication_release(struct outboxes *all, struct publication *p);
+
+/* Queues a message; the caller keeps its own reference. Returns false without memory. */
+bool outbox_add(struct outboxes *all, struct outbox *box, struct publication *p);
+/* Passes some messages to the connection if that needs more, and returns their length. */
+uint32_t outbox_move(struct outboxes *all, struct outbox *box, struct conn *conn);
+/* Leaves all waiting messages to outboxes_sweep(). */
+void outbox_discard(struct outboxes *all, struct outbox *box);

@@ -296,13 +296,33 @@ check_port(struct local_node *node, uint64_t now_us)
 	}
 }
 
+/* A broadcast leaves as fast as the port takes it and its answers are read. The rest stays in the
+ * connections for the next turn. Returns whether a frame was sent. */
+static bool
+transmit(struct local_node *node, uint64_t now_us)
+{
+	struct rte_mbuf *frames[CONTROL_BURST];
+	bool sent = false;
+	wire_send(&node->wire, 0, NULL, 0);
+	while (!wire_delays_control(&node->wire, now_us - node->bus_burst_us)) {
+		uint16_t n = stack_output(node->control_stack, frames, CONTROL_BURST, now_us);
+		wire_send(&node->wire, 0, frames, n);
+		sent |= n > 0;
+		if (n == CONTROL_BURST)
+			node->bus_burst_us = now_us;
+		if (n < CONTROL_BURST || wire_waiting(&node->wire, 0))
+			break;
+	}
+	return sent;
+}
+
 /* One turn of the bus's stack. True: there was something to do. */
 static bool
 turn_stack(struct local_node *node, uint64_t now_us)
 {
 	struct stack *stack = node->control_stack;
 	struct rte_mbuf *frames[CONTROL_BURST];
-	uint16_t received = wire_receive(&node->wire, 0, frames, CONTROL_BURST, now_us), sent, n;
+	uint16_t received = wire_receive(&node->wire, 0, frames, CONTROL_BURST, now_us);
 	if (received > 0)
 		stack_input(stack, frames, stack_shed(stack, frames, received), now_us);
 	stack_poll_kernel(stack, now_us);
@@ -313,13 +333,7 @@ turn_stack(struct local_node *node, uint64_t now_us)
 		stop(node);
 	}
 	control_calls_turn(&node->control_calls, now_us);
-	sent = 0;
-	do {
-		n = stack_output(stack, frames, CONTROL_BURST, now_us);
-		wire_send(&node->wire, 0, frames, n);
-		sent = (uint16_t)(sent + n);
-	} while (n == CONTROL_BURST);
-	return received + sent > 0;
+	return transmit(node, now_us) || received > 0;
 }
 
 /* Resets every bus link, so that peers notice at once that this node has ended. */

@@ -167,6 +167,16 @@ hook_published(void *owner, bool shard, struct span channel, struct span text)
 		     &(struct message){shard ? CHANNEL_SHARD : CHANNEL_PLAIN, channel, text});
 }
 
+/* Heartbeats wait behind the messages on a link that is not read, so this limit is generous. */
+#define INBOX_BYTES_MAX (64u << 20)
+
+static bool
+hook_inbox_is_full(void *owner)
+{
+	const struct control_calls *o = owner;
+	return messages_unread(&o->messages, INBOX_OF_BUS) >= INBOX_BYTES_MAX;
+}
+
 static uint64_t
 hook_stream_end(void *owner)
 {
@@ -212,6 +222,7 @@ control_calls_hooks(struct control_calls *control_calls)
 		.replicate = hook_replicate,
 		.outages = hook_outages,
 		.published = hook_published,
+		.inbox_is_full = hook_inbox_is_full,
 		.stream_end = hook_stream_end,
 		.saved_offset = hook_saved_offset,
 		.refuses_writes = hook_refuses_writes,
@@ -498,18 +509,20 @@ take_fenced(struct control_calls *o, const struct mail *mail)
 }
 
 #define PUBLISHED_PER_TURN 512u /* so that heartbeats do not wait for a flood */
+#define LINKS_PER_MESSAGE  64u  /* a message counts once more for so many links */
 
 struct publishing {
 	struct cluster_node *cluster;
-	unsigned count;
+	uint64_t count;
 };
 
 static bool
 publish(void *owner, const struct message *m)
 {
 	struct publishing *p = owner;
-	if (p->count++ == PUBLISHED_PER_TURN)
+	if (p->count >= PUBLISHED_PER_TURN || !cluster_node_may_publish(p->cluster))
 		return false;
+	p->count += 1 + cluster_node_links(p->cluster) / LINKS_PER_MESSAGE;
 	cluster_node_publish(p->cluster, m->kind == CHANNEL_SHARD, m->channel, m->text);
 	return true;
 }
@@ -630,7 +643,9 @@ control_calls_turn(struct control_calls *control_calls, uint64_t now_us)
 bool
 control_calls_waiting(const struct control_calls *control_calls)
 {
-	return !STAILQ_EMPTY(&control_calls->unsent) || control_calls->messages.waiting != 0;
+	return !STAILQ_EMPTY(&control_calls->unsent) || control_calls->messages.waiting != 0 ||
+	       (inbox_has_messages(mail_inbox(control_calls->mailboxes, 0)) &&
+		cluster_node_may_publish(control_calls->cluster));
 }
 
 void

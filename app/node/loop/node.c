@@ -69,7 +69,9 @@ stack_settings(struct local_node *node, unsigned lcore, struct stack_config *out
 				 .zero_copy = zero_copy,
 				 .prepare = port_prepare_long,
 				 .device = node->port},
-		.allocator = lcore == 0 ? NULL : node->data[lcore - 1]->allocator,
+		.allocator = lcore == 0 ? &node->listeners.bus_allocator
+					: node->data[lcore - 1]->allocator,
+		.sends_from_heap = lcore == 0,
 		.conn_max = lcore == 0 ? bus_conns : config->maxclients + NODE_CONN_SPARE,
 		.conn_share = lcore == 0 ? NODE_BUS_CONN_MIN : share,
 		.map = shared_map,

@@ -58,6 +58,7 @@ struct local_node {
 	_Atomic uint32_t clients;
 	struct stack *control_stack;  /* the cluster bus; NULL: no cluster */
 	struct cluster_node *cluster; /* NULL: no cluster */
+	uint64_t bus_burst_us;        /* when that stack last sent a full burst */
 	struct notice_token token;
 	struct control_calls control_calls;
 	struct rewrite rewrite;

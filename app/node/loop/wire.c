@@ -10,9 +10,23 @@
 
 #include "proto/base/assert.h"
 
-#define BURST       32   /* frames of one poll, as in DPDK's examples */
-#define SEIZE_TRIES 1000 /* a polling lcore holds its queue much of the time */
-#define FLUSH_TRIES 100  /* a shutdown does not wait for ever for a queue's lock */
+#define BURST              32   /* frames of one poll, as in DPDK's examples */
+#define SEIZE_TRIES        1000 /* a polling lcore holds its queue much of the time */
+#define FLUSH_TRIES        100  /* a shutdown does not wait for ever for a queue's lock */
+#define CONTROL_RING_SHARE 4    /* of the data mbufs may wait for the control lcore */
+#define CONTROL_RING_MAX   16383u
+#define CONTROL_WAIT_US    1000
+
+/* Thousands of nodes can answer one broadcast at the same moment. */
+static unsigned
+ring_room(const struct wire *wire, unsigned to, unsigned from)
+{
+	const struct port_plan *plan = &wire->port->plan;
+	unsigned room =
+		RTE_MIN(plan->data_mbufs / CONTROL_RING_SHARE, CONTROL_RING_MAX) / plan->queues;
+	return to == 0 && wire->at[from].has_queue && room >= WIRE_RING_SIZE ? room
+									     : WIRE_RING_SIZE - 1;
+}
 
 int
 wire_init(struct wire *wire, struct port *port, const struct owner_map *owners, unsigned lcores,
@@ -39,8 +53,8 @@ wire_init(struct wire *wire, struct port *port, const struct owner_map *owners, 
 			snprintf(name, sizeof(name), "wire_%u_%u_%u", port->id, (uint8_t)from,
 				 (uint8_t)to);
 			wire->rings[to][from] =
-				rte_ring_create(name, WIRE_RING_SIZE, port->socket_id,
-						RING_F_SP_ENQ | RING_F_SC_DEQ);
+				rte_ring_create(name, ring_room(wire, to, from), port->socket_id,
+						RING_F_SP_ENQ | RING_F_SC_DEQ | RING_F_EXACT_SZ);
 			if (wire->rings[to][from] == NULL)
 				return -rte_errno;
 		}
@@ -337,6 +351,15 @@ wire_congested(struct wire *wire, unsigned self, uint64_t now_us)
 	congested |= is_locked_out(wire, self);
 	at->locked_out = false; /* the last round of a shutdown follows without a poll */
 	return congested;
+}
+
+bool
+wire_delays_control(const struct wire *wire, uint64_t since_burst_us)
+{
+	if (atomic_load_explicit(&wire->port->halted, memory_order_relaxed))
+		return false;
+	return wire->at[0].outbox_count > WIRE_OUTBOX_MAX / 2 ||
+	       (since_burst_us < CONTROL_WAIT_US && wire_has_pending(wire, 0));
 }
 
 void

@@ -33,7 +33,7 @@
 #include "app/sys/threads/ipc/mail.h"
 #include "proto/base/counter.h"
 
-#define WIRE_RING_SIZE 1024 /* a power of two: one frame fewer may be under way to an lcore */
+#define WIRE_RING_SIZE 1024 /* one frame fewer may be under way to a data lcore */
 /* Coalesced frames that wait for a busy lcore must not take the whole pool. */
 #define WIRE_LONG_MBUFS_MAX 1024
 #define WIRE_OUTBOX_MAX     512
@@ -98,6 +98,9 @@ void wire_send(struct wire *wire, unsigned self, struct rte_mbuf **frames, uint1
 /* W4, W5. Asked before each round of output; if true, the caller skips the round, and does not
  * sleep on its descriptors: where cores are shared it sleeps briefly. */
 bool wire_congested(struct wire *wire, unsigned self, uint64_t now_us);
+/* The control lcore asks this instead, with the time since its last full burst. It waits only
+ * briefly for the driver, because data lcores can keep that congested for ever. */
+bool wire_delays_control(const struct wire *wire, uint64_t since_burst_us);
 /* Returns whether an extra round may come before that one. It changes nothing. */
 bool wire_is_clear(const struct wire *wire, unsigned self);
 /* True: frames wait for the driver, so the caller ends its round of output. */

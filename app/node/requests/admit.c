@@ -46,6 +46,15 @@ is_behind(const struct serve *serve)
 	       pubsub_is_congested(serve->of.server);
 }
 
+static bool
+may_publish(const struct call *call, unsigned flags)
+{
+	if (call->command->traits & TRAIT_RUNS_SCRIPT)
+		return (flags & (COMMAND_MAY_REPLICATE | COMMAND_WRITE)) != 0;
+	return (flags & COMMAND_MAY_REPLICATE) &&
+	       ((flags & COMMAND_PUBSUB) || (call->command->traits & TRAIT_RUNS_QUEUE));
+}
+
 static NOINLINE bool
 waits_for_room(const struct serve *serve, const struct client *client, const struct call *call)
 {
@@ -58,7 +67,9 @@ waits_for_room(const struct serve *serve, const struct client *client, const str
 	bool publishes = (flags & COMMAND_MAY_REPLICATE) && (flags & COMMAND_PUBSUB);
 	bool is_script =
 		(call->command->traits & TRAIT_RUNS_SCRIPT) && (flags & COMMAND_MAY_REPLICATE);
-	if ((notifies || publishes || is_script) && serve->messages.congested != 0)
+	uint32_t congested = serve->messages.congested;
+	if ((congested != 0 && may_publish(call, flags)) ||
+	    (notifies && (congested & ~(MESSAGES_FOR_BUS | MESSAGES_FENCED)) != 0))
 		return true;
 	if (!is_patient(serve, client))
 		return false;

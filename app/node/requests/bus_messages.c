@@ -1,5 +1,5 @@
 /* app/node/requests/bus_messages.c - one batch of messages waits for its fence, and later ones
- * collect in a second batch. Each has the limit of app/sys/threads/ipc/messages.h L2. */
+ * collect in a second batch. Publishers wait while that one is long. */
 #include "app/node/requests/bus_messages.h"
 
 #include <string.h>
@@ -23,14 +23,15 @@ bus_messages_add(struct serve *serve, const struct message *message)
 	bool waits = serve->corks == CORKS_ALL && !pubsub_is_plain(serve->of.server);
 	if (!waits && !bus_messages_wait(serve)) {
 		messages_add(&serve->messages, CONTROL_LCORE, message);
-	} else if (batch->len > MESSAGES_QUEUED_MAX ||
-		   !buffer_reserve(batch, a,
+	} else if (!buffer_reserve(batch, a,
 				   sizeof(*message) + message->channel.len + message->text.len)) {
 		atomic_fetch_add(&serve->messages.dropped, 1);
 	} else {
 		buffer_append(batch, a, (struct span){(const uint8_t *)message, sizeof(*message)});
 		buffer_append(batch, a, message->channel);
 		buffer_append(batch, a, message->text);
+		if (batch->len >= MESSAGES_CONGESTED)
+			serve->messages.congested |= MESSAGES_FENCED;
 	}
 }
 
@@ -59,6 +60,7 @@ bus_messages_release(struct serve *serve, uint64_t now_us)
 		return;
 	serve->bus_fenced = serve->bus_unfenced;
 	serve->bus_unfenced = (struct buffer){0};
+	serve->messages.congested &= ~MESSAGES_FENCED;
 	serve->bus_fence = fence_take(serve, now_us);
 	mail_if_safe(serve);
 }
@@ -68,4 +70,5 @@ bus_messages_abandon(struct serve *serve)
 {
 	buffer_free(&serve->bus_fenced, serve->of.allocator);
 	buffer_free(&serve->bus_unfenced, serve->of.allocator);
+	serve->messages.congested &= ~MESSAGES_FENCED;
 }

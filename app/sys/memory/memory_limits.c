@@ -115,6 +115,13 @@ limits_available(void)
 }
 
 uint64_t
+limits_unused(void)
+{
+	return RTE_MIN(number_in("/proc/meminfo", "MemAvailable:") * 1024,
+		       left_of(limits_of_cgroups(), "/proc/self/status", "VmRSS:"));
+}
+
+uint64_t
 limits_free_hugepages(void)
 {
 	return number_in("/proc/meminfo", "HugePages_Free:") *

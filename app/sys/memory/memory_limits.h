@@ -12,4 +12,6 @@ uint64_t limits_free_addresses(void);
 uint64_t limits_free_commitment(void);
 /* Returns the machine's available memory, or the limit of our cgroups if that is less. */
 uint64_t limits_available(void);
+/* The same, but without the part of that limit which this process has used. */
+uint64_t limits_unused(void);
 uint64_t limits_free_hugepages(void);

@@ -107,11 +107,26 @@ START_TEST(a_link_beyond_the_send_buffer_limit_is_replaced)
 }
 END_TEST
 
+START_TEST(a_burst_is_followed_by_one_ping)
+{
+	struct node_fixture *h = node_fixture_new();
+	const struct node *b = &h->c->nodes[node_fixture_add(h, 'b', NODE_PRIMARY)];
+	uint64_t before = h->c->counters.sent[BUS_PING];
+	for (unsigned i = 0; i < 2; i++) {
+		node_fixture_step(h,
+				  &(struct cluster_event){.kind = CLUSTER_BURST, .link = b->out});
+		ck_assert_uint_eq(h->c->counters.sent[BUS_PING], before + 1);
+	}
+	node_fixture_free(h);
+}
+END_TEST
+
 int
 main(void)
 {
 	return RUN_CASES("debug", the_filter_drops_one_type_or_all,
 			 a_killed_link_stays_closed_while_reconnection_is_off,
 			 the_random_ping_can_be_turned_off,
-			 a_link_beyond_the_send_buffer_limit_is_replaced);
+			 a_link_beyond_the_send_buffer_limit_is_replaced,
+			 a_burst_is_followed_by_one_ping);
 }

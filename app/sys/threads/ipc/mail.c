@@ -197,9 +197,10 @@ mail_wake_inbox(struct mailboxes *mailboxes, unsigned inbox)
 	idle_wake(mailboxes->idles[inbox == INBOX_OF_BUS ? 1 : inbox]);
 }
 
+/* The control lcore asks for its messages itself, because it may have to leave them unread. */
 bool
 mail_waiting(const struct mailboxes *mailboxes, unsigned to)
 {
 	return has_mail(&mailboxes->mail[to], mailboxes->lcores) ||
-	       inbox_has_messages(&mailboxes->messages[to]);
+	       (to != 0 && inbox_has_messages(&mailboxes->messages[to]));
 }

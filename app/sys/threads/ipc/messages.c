@@ -84,14 +84,20 @@ messages_free(struct messages *m)
 		free_blocks(m, to, m->to[to].end);
 }
 
+uint64_t
+messages_unread(const struct messages *m, unsigned to)
+{
+	return m->to[to].end - atomic_load_explicit(&queue_to(m, to)->read, memory_order_relaxed);
+}
+
 static bool
 add_block(struct messages *m, unsigned to, size_t room)
 {
 	struct message_outbox *out = &m->to[to];
 	struct message_queue *q = queue_to(m, to);
-	uint64_t unread = out->end - atomic_load_explicit(&q->read, memory_order_relaxed);
+	uint64_t unread = messages_unread(m, to);
 	size_t size = sizeof(struct message_block) + room;
-	if (unread > MESSAGES_QUEUED_MAX)
+	if (unread > MESSAGES_QUEUED_MAX && to != 0 && to != INBOX_OF_BUS)
 		return false;
 	size = size > BLOCK_SIZE ? size : BLOCK_SIZE;
 	struct message_block *b = m->allocator->alloc(m->allocator, size);

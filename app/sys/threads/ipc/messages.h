@@ -7,7 +7,7 @@
  *     they were posted, whichever lcores posted them. Posting cannot fail.
  * L2  From MESSAGES_CONGESTED unread bytes on, commands that could add more wait. Beyond
  *     MESSAGES_QUEUED_MAX, or without memory, messages are dropped and counted; a single message
- *     may be longer.
+ *     may be longer. The queues to and from the cluster bus have no such maximum.
  * L3  A subscriber never misses a message and stays connected. A data lcore whose inbox has lost
  *     one closes all its subscribers.
  * L4  A data lcore reads its inbox to the end before it runs the commands that came in the same
@@ -25,6 +25,10 @@
 
 #define MESSAGES_CONGESTED  ((size_t)4 << 20)
 #define MESSAGES_QUEUED_MAX ((size_t)256 << 20)
+/* These bits of messages.congested concern only messages for other nodes. The second is for those
+ * that the lcore has yet to add, because they wait for a fence. */
+#define MESSAGES_FOR_BUS UINT32_C(1)
+#define MESSAGES_FENCED  (UINT32_C(1) << INBOX_COUNT)
 
 struct message_outbox {
 	struct message_block *oldest, *newest; /* NULL: all has been read and freed */
@@ -54,6 +58,8 @@ void messages_init(struct messages *m, struct allocator *allocator, struct mailb
 void messages_free(struct messages *m);
 /* Queues a copy of the message for an inbox, or drops it (L2). */
 void messages_add(struct messages *m, unsigned to, const struct message *message);
+/* Returns the bytes that this lcore has added to an inbox, and that have not been read. */
+uint64_t messages_unread(const struct messages *m, unsigned to);
 /* Records that a message for that inbox is lost (L3). */
 void messages_lose(struct messages *m, unsigned to);
 /* Reveals the added messages, and wakes their receivers. */

@@ -29,7 +29,9 @@ static struct {
 	struct bus *bus;
 	struct conn *conn; /* the peer's end */
 	uint64_t now_us;
-	bool known;
+	bool known, inbox_is_full, owes_pong, withholds_pong;
+	uint64_t memory;      /* of the machine */
+	uint64_t last_offset; /* in the header of the last message that the peer got */
 	bus_link link;
 	unsigned count;
 	struct {
@@ -46,6 +48,7 @@ on_event(void *owner, const struct cluster_event *event)
 {
 	(void)owner;
 	ck_assert_uint_lt(t.count, EVENTS);
+	t.owes_pong |= event->kind == CLUSTER_BURST;
 	t.events[t.count].kind = event->kind;
 	t.link = event->link;
 	if (event->kind == CLUSTER_MESSAGE && event->msg->head.type == BUS_PUBLISH) {
@@ -63,6 +66,19 @@ is_known(void *owner, bus_link link)
 	return t.known;
 }
 
+static bool
+inbox_is_full(void *owner)
+{
+	(void)owner;
+	return t.inbox_is_full;
+}
+
+static uint64_t
+memory_left(void)
+{
+	return t.memory - allocator.used;
+}
+
 static struct stack *
 stack_of(const char *name, uint32_t address)
 {
@@ -73,6 +89,7 @@ stack_of(const char *name, uint32_t address)
 		.mtu = 1500,
 		.pool = pool,
 		.control = pool,
+		.sends_from_heap = address == OURS,
 		.conn_max = 64,
 		.time_wait_max = 64,
 		.secret = {1, 2},
@@ -123,6 +140,23 @@ peer_reads(void)
 }
 
 static void
+peer_sends_frame(const struct bus_msg *msg)
+{
+	uint8_t *at, *end;
+	size_t size = bus_encoded_len(msg);
+	uint8_t *frame = malloc(size);
+	bus_encode(msg, frame);
+	for (size_t from = 0; from < size;) {
+		ck_assert(conn_room(t.conn, 1, &at, &end));
+		size_t n = (size_t)(end - at) < size - from ? (size_t)(end - at) : size - from;
+		memcpy(at, frame + from, n);
+		conn_commit(t.conn, at + n);
+		from += n;
+	}
+	free(frame);
+}
+
+static void
 turn(unsigned turns, bool reads)
 {
 	for (unsigned i = 0; i < turns; i++) {
@@ -133,6 +167,10 @@ turn(unsigned turns, bool reads)
 		carry(t.ours, t.peers);
 		if (reads)
 			peer_reads();
+		if (t.owes_pong && !t.withholds_pong) {
+			peer_sends_frame(&(struct bus_msg){.head.type = BUS_PONG});
+			t.owes_pong = false;
+		}
 		carry(t.peers, t.ours);
 	}
 }
@@ -144,6 +182,7 @@ connected(void)
 	memset(&t, 0, sizeof(t));
 	t.now_us = 1000000;
 	t.known = true;
+	t.memory = 200000000;
 	allocator_init_libc(&allocator);
 	t.ours = stack_of("ours", OURS);
 	t.peers = stack_of("peers", PEERS);
@@ -152,6 +191,8 @@ connected(void)
 				      .allocator = &allocator,
 				      .nodes_max = NODES,
 				      .on_event = on_event,
+				      .inbox_is_full = inbox_is_full,
+				      .memory_left = memory_left,
 				      .is_known = is_known};
 	t.bus = bus_create(&options);
 	ck_assert_ptr_nonnull(t.bus);
@@ -189,7 +230,7 @@ publish(uint32_t number, size_t len, bool light)
 static void
 send_heartbeat(void)
 {
-	static struct bus_msg ping = {.head = {.type = BUS_PING}};
+	static struct bus_msg ping = {.head = {.type = BUS_PING, .offset = 77}};
 	bus_forget_frame(t.bus);
 	bus_send(t.bus, 2, bus_frame_of(t.bus, &ping));
 }
@@ -214,6 +255,7 @@ messages_received(unsigned *ping_at)
 		}
 		memcpy(&number, msg.publish.text.at, 4);
 		ck_assert_uint_eq(number, count);
+		t.last_offset = msg.head.offset;
 		count++;
 	}
 	return count;
@@ -242,34 +284,71 @@ START_TEST(messages_of_one_turn_all_arrive_in_order)
 }
 END_TEST
 
+START_TEST(a_burst_goes_on_only_after_a_pong)
+{
+	unsigned none;
+	connected();
+	t.withholds_pong = true;
+	for (unsigned n = 0; n < 100; n++)
+		ck_assert(publish(n, 100000, true));
+	turn(2000, true);
+	ck_assert_uint_eq(messages_received(&none), BUS_BURST_MAX / 100000 + 1);
+	t.withholds_pong = false;
+	turn(2000, true);
+	ck_assert_uint_eq(messages_received(&none), 100);
+	ended();
+}
+END_TEST
+
 START_TEST(a_heartbeat_goes_ahead_of_messages_that_wait)
 {
 	unsigned before = UINT32_MAX;
 	connected();
 	for (unsigned n = 0; n < 100; n++)
-		ck_assert(publish(n, 100000, true));
+		ck_assert(publish(n, 100000, false));
 	turn(1, true);
 	send_heartbeat();
 	turn(4000, true);
 	ck_assert_uint_eq(messages_received(&before), 100);
 	ck_assert_uint_le(before, OUTBOX_WINDOW / 100000 + 2);
+	ck_assert_uint_eq(t.last_offset, 77);
 	ended();
 }
 END_TEST
 
-START_TEST(a_peer_that_takes_nothing_costs_a_bounded_memory_and_its_messages)
+START_TEST(messages_for_a_peer_that_takes_nothing_get_half_of_the_memory)
+{
+	unsigned taken = 0, before;
+	connected();
+	while (taken < 150 && !bus_is_short_of_memory(t.bus)) {
+		ck_assert(publish(taken++, 1000000, true));
+		turn(1, false);
+	}
+	ck_assert_uint_eq(taken, 100);
+	send_heartbeat();
+	turn(10000, true);
+	ck_assert_uint_eq(messages_received(&before), taken);
+	ck_assert_uint_eq(bus_memory(t.bus), 0);
+	ended();
+}
+END_TEST
+
+START_TEST(waiting_messages_hold_no_mbuf_and_no_header_and_end_with_their_link)
 {
 	connected();
-	unsigned taken = 0;
-	while (publish(taken, 1000000, true))
-		taken++;
-	ck_assert_uint_ge(taken, OUTBOX_MAX / 1000000 - 1);
-	ck_assert_uint_le(taken, OUTBOX_MAX / 1000000);
-	ck_assert_uint_eq(bus_counters(t.bus)->messages_dropped, 1);
-	for (unsigned n = 0; n < 100; n++)
-		send_heartbeat();
-	turn(20, false);
-	ck_assert_uint_eq(t.count, 1); /* and the link stays */
+	unsigned mbufs = rte_mempool_in_use_count(pool);
+	for (unsigned n = 0; n < 40000; n++) {
+		ck_assert(publish(n, 50, false));
+		bus_ready(t.bus, t.now_us);
+	}
+	ck_assert_uint_eq(rte_mempool_in_use_count(pool), mbufs);
+	ck_assert_uint_lt(bus_memory(t.bus), 40000 * 128);
+	bus_close(t.bus, 2);
+	bus_forget_frame(t.bus);
+	turn(1, true);
+	ck_assert(bus_has_work(t.bus));
+	turn(1000, true);
+	ck_assert_uint_eq(bus_memory(t.bus), 0);
 	ended();
 }
 END_TEST
@@ -279,20 +358,10 @@ static void
 peer_sends(uint32_t number, size_t len)
 {
 	struct bus_msg msg = {.head = {.type = BUS_PUBLISH, .light = true}};
-	uint8_t *text = calloc(1, len), *at, *end;
+	uint8_t *text = calloc(1, len);
 	memcpy(text, &number, 4);
 	msg.publish.text = (struct span){text, len};
-	size_t size = bus_encoded_len(&msg);
-	uint8_t *frame = malloc(size);
-	bus_encode(&msg, frame);
-	for (size_t from = 0; from < size;) {
-		ck_assert(conn_room(t.conn, 1, &at, &end));
-		size_t n = (size_t)(end - at) < size - from ? (size_t)(end - at) : size - from;
-		memcpy(at, frame + from, n);
-		conn_commit(t.conn, at + n);
-		from += n;
-	}
-	free(frame);
+	peer_sends_frame(&msg);
 	free(text);
 }
 
@@ -313,6 +382,27 @@ START_TEST(what_arrived_is_reported_before_the_end_of_its_link)
 }
 END_TEST
 
+START_TEST(a_full_inbox_pauses_a_link_until_there_is_room_or_it_ends)
+{
+	for (unsigned ends = 0; ends <= 1; ends++) {
+		connected();
+		t.inbox_is_full = true;
+		for (uint32_t n = 0; n < 50; n++)
+			peer_sends(n, 500);
+		turn(20, false);
+		ck_assert_uint_eq(t.count, 2);
+		if (ends)
+			conn_abort(t.conn);
+		else
+			t.inbox_is_full = false;
+		turn(20, false);
+		ck_assert_uint_eq(t.count, 51 + ends);
+		ck_assert_uint_eq(t.events[50].number, 49);
+		ended();
+	}
+}
+END_TEST
+
 START_TEST(a_long_message_of_a_peer_is_taken_and_its_link_stays)
 {
 	connected();
@@ -326,19 +416,52 @@ START_TEST(a_long_message_of_a_peer_is_taken_and_its_link_stays)
 }
 END_TEST
 
-START_TEST(a_link_whose_peer_takes_no_heartbeats_ends_beyond_the_limit)
+START_TEST(an_unknown_node_that_does_not_read_loses_its_link_beyond_a_limit)
 {
 	static struct bus_msg ping = {.head = {.type = BUS_PING}};
 	connected();
+	t.known = false;
 	size_t len = bus_encoded_len(&ping);
-	for (size_t queued = 0; queued <= BUS_QUEUE_MAX; queued += len)
+	for (size_t queued = 0; queued <= BUS_QUEUE_UNKNOWN_MAX; queued += len)
 		send_heartbeat();
 	ck_assert_uint_eq(bus_counters(t.bus)->ended[BUS_END_QUEUE], 0);
 	send_heartbeat();
 	ck_assert_uint_eq(bus_counters(t.bus)->ended[BUS_END_QUEUE], 1);
-	ck_assert_uint_eq(bus_counters(t.bus)->frames_sent, BUS_QUEUE_MAX / len + 1);
+	ck_assert_uint_eq(bus_counters(t.bus)->frames_sent, BUS_QUEUE_UNKNOWN_MAX / len + 1);
 	turn(1, false);
 	ck_assert_int_eq(t.events[t.count - 1].kind, CLUSTER_LINK_DOWN);
+	ended();
+}
+END_TEST
+
+START_TEST(a_known_node_keeps_its_link_beyond_that_limit)
+{
+	connected();
+	for (unsigned n = 0; n < 1000; n++)
+		send_heartbeat();
+	turn(1000, true);
+	ck_assert_uint_eq(t.received_len, 1000 * BUS_HEAD_SIZE);
+	ended();
+}
+END_TEST
+
+static void *
+refuse(struct allocator *a, size_t size)
+{
+	(void)a;
+	(void)size;
+	return NULL;
+}
+
+START_TEST(a_failed_allocation_is_counted)
+{
+	connected();
+	send_heartbeat();
+	allocator.alloc = refuse;
+	ck_assert(!publish(0, 10, true));
+	ck_assert_uint_eq(bus_counters(t.bus)->messages_dropped, 1);
+	send_heartbeat();
+	ck_assert_uint_eq(bus_counters(t.bus)->ended[BUS_END_NO_MBUF], 1);
 	ended();
 }
 END_TEST
@@ -388,7 +511,7 @@ START_TEST(bytes_that_are_no_frame_end_their_link)
 }
 END_TEST
 
-START_TEST(a_heartbeat_that_finds_no_mbuf_ends_its_link)
+START_TEST(a_heartbeat_that_finds_no_mbuf_is_sent_later)
 {
 	static struct rte_mbuf *taken[MBUFS];
 	unsigned count = 0;
@@ -396,10 +519,12 @@ START_TEST(a_heartbeat_that_finds_no_mbuf_ends_its_link)
 	while (count < MBUFS && (taken[count] = rte_pktmbuf_alloc(pool)) != NULL)
 		count++;
 	send_heartbeat();
+	turn(100, true);
+	ck_assert_uint_eq(t.received_len, 0);
 	rte_pktmbuf_free_bulk(taken, count);
-	ck_assert_uint_eq(bus_counters(t.bus)->ended[BUS_END_NO_MBUF], 1);
-	turn(1, false);
-	ck_assert_int_eq(t.events[t.count - 1].kind, CLUSTER_LINK_DOWN);
+	turn(100, true);
+	ck_assert_uint_eq(t.received_len, BUS_HEAD_SIZE);
+	ck_assert_uint_eq(t.count, 1);
 	ended();
 }
 END_TEST
@@ -504,17 +629,21 @@ main(void)
 	pool = eal_pool(MBUFS);
 	if (pool == NULL)
 		return 1;
-	return RUN_CASES("bus", messages_of_one_turn_all_arrive_in_order,
-			 a_heartbeat_goes_ahead_of_messages_that_wait,
-			 a_peer_that_takes_nothing_costs_a_bounded_memory_and_its_messages,
-			 what_arrived_is_reported_before_the_end_of_its_link,
-			 a_long_message_of_a_peer_is_taken_and_its_link_stays,
-			 a_link_whose_peer_takes_no_heartbeats_ends_beyond_the_limit,
-			 half_of_the_places_are_for_peers_that_connect_and_known_ones_stay,
-			 bytes_that_are_no_frame_end_their_link,
-			 a_heartbeat_that_finds_no_mbuf_ends_its_link,
-			 a_link_that_finds_nobody_is_reported_down,
-			 incomplete_frames_have_a_limit_for_peers_and_one_for_strangers,
-			 info_counts_a_frame_that_cannot_wait_for_the_disk,
-			 info_counts_each_reason_of_a_refusal_and_keeps_their_sums);
+	return RUN_CASES(
+		"bus", messages_of_one_turn_all_arrive_in_order, a_burst_goes_on_only_after_a_pong,
+		a_heartbeat_goes_ahead_of_messages_that_wait,
+		messages_for_a_peer_that_takes_nothing_get_half_of_the_memory,
+		waiting_messages_hold_no_mbuf_and_no_header_and_end_with_their_link,
+		a_full_inbox_pauses_a_link_until_there_is_room_or_it_ends,
+		a_known_node_keeps_its_link_beyond_that_limit, a_failed_allocation_is_counted,
+		what_arrived_is_reported_before_the_end_of_its_link,
+		a_long_message_of_a_peer_is_taken_and_its_link_stays,
+		an_unknown_node_that_does_not_read_loses_its_link_beyond_a_limit,
+		half_of_the_places_are_for_peers_that_connect_and_known_ones_stay,
+		bytes_that_are_no_frame_end_their_link,
+		a_heartbeat_that_finds_no_mbuf_is_sent_later,
+		a_link_that_finds_nobody_is_reported_down,
+		incomplete_frames_have_a_limit_for_peers_and_one_for_strangers,
+		info_counts_a_frame_that_cannot_wait_for_the_disk,
+		info_counts_each_reason_of_a_refusal_and_keeps_their_sums);
 }

@@ -87,6 +87,7 @@ START_TEST(all_writes_run_after_a_fin_and_after_a_reset)
 		{stall_lcore, "SLOWLOG LEN"},
 		{close_barrier, "SMEMBERS none"},
 		{congest_messages, "PUBLISH c m"},
+		{congest_messages, "MULTI;PUBLISH c m;EXEC"},
 		{resume_others, "PING"},
 		{delay_disk, "PING"},
 		{delay_stream, "SET a 1"},
