@@ -127,9 +127,9 @@ serve(uint32_t c)
 	while (at < fake.len[c] && !fake.silent && !load_over(fake.load)) {
 		struct resp_parser parser = {0};
 		struct resp_command command;
-		struct span argv[4];
+		struct span argv[5];
 		ck_assert_int_eq(resp_parse(&parser, &limits, fake.out[c] + at, fake.len[c] - at,
-					    argv, 4, &command),
+					    argv, 5, &command),
 				 RESP_OK);
 		answer(c, argv);
 		at += command.size;
