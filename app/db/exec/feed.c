@@ -11,6 +11,7 @@
 #include "app/db/exec/server_internal.h"
 #include "proto/base/assert.h"
 #include "proto/base/compiler.h"
+#include "proto/base/copy.h"
 #include "proto/base/number.h"
 
 #define FEED_MIN    4096u
@@ -98,8 +99,7 @@ put_words(struct feed *f, const struct span *argv, uint32_t argc)
 	for (uint32_t i = 0; i < argc; i++) {
 		struct span word = argv[i];
 		at = write_header(at, '$', word.len);
-		if (word.len > 0)
-			memcpy(at, word.at, word.len);
+		copy_short(at, word.at, word.len);
 		at += word.len;
 		*at++ = '\r';
 		*at++ = '\n';
@@ -380,7 +380,7 @@ feed_call(struct server *server, const struct call *call)
 	struct span key = call->argv[call->command->first_key];
 	/* A key that was found expired has been fed as deleted by the
 	 * keyspace, and a second DEL is harmless. */
-	const struct entry *e = find_key_as_left(server, key);
+	const struct entry *e = keyspace_find(server->keys, &call->key, 0);
 	if (e == NULL)
 		feed_delete(server, key);
 	else if (effect == EFFECT_TIME)
