@@ -18,7 +18,8 @@
 
 #define SEGMENT    (64u << 10)
 #define OWN        16u
-#define ON_DEMAND  48u
+#define ON_DEMAND  50u
+#define REFERENCED 2u
 #define BACKLOG    (8u * SEGMENT)
 #define WRITERS    3
 #define READERS    3    /* the first one needs all records */
@@ -28,7 +29,7 @@
 #define LARGE_MAX  (3 * SEGMENT)
 #define LARGE_ONE  400 /* one record in so many is large */
 #define PIECE      3000
-#define ROOM       ((uint64_t)(OWN + ON_DEMAND - STREAM_LCORES_MAX) * SEGMENT)
+#define ROOM       ((uint64_t)(OWN + ON_DEMAND - STREAM_LCORES_MAX - REFERENCED) * SEGMENT)
 
 struct run {
 	struct stream stream;
@@ -55,7 +56,8 @@ begin_stream(struct stream *stream)
 					    .on_demand = more,
 					    .own_count = OWN,
 					    .on_demand_count = ON_DEMAND,
-					    .segment = SEGMENT},
+					    .segment = SEGMENT,
+					    .referenced_max = REFERENCED},
 		    BACKLOG);
 }
 
@@ -158,6 +160,23 @@ waits(const struct run *run, unsigned reader, uint64_t lag, bool *bursts)
 	       stream_end(&run->stream) == 0;
 }
 
+/* Half of the pieces are read by reference, some after the writers have gone on. That may lower *len. */
+static bool
+read_piece(struct stream *stream, struct reader *r, size_t *len)
+{
+	struct span bytes;
+	struct stream_block *block =
+		r->at / PIECE % 2 == 0 ? stream_reference(stream, r->at, *len, &bytes) : NULL;
+	if (block == NULL)
+		return stream_read(stream, r->at, r->buffer, *len);
+	if (r->at / PIECE % 64 == 0)
+		sched_yield();
+	memcpy(r->buffer, bytes.at, bytes.len);
+	*len = bytes.len;
+	stream_release(stream, block);
+	return true;
+}
+
 static void /* NOLINTNEXTLINE(readability-function-size): each check is a level of its macro */
 read_records(struct run *run, unsigned reader)
 {
@@ -175,7 +194,7 @@ read_records(struct run *run, unsigned reader)
 		if (reader == 1)
 			raise_to(&run->longest_lag, len);
 		len = len < PIECE ? len : PIECE;
-		if (len > 0 && !stream_read(&run->stream, r.at, r.buffer, len)) {
+		if (len > 0 && !read_piece(&run->stream, &r, &len)) {
 			THREADS_CHECK(reader != 1); /* M5 */
 			THREADS_CHECK(r.at <
 				      stream_oldest(&run->stream)); /* M3: it was overwritten */
@@ -291,7 +310,7 @@ main(void)
 	begin_stream(&run.stream);
 	stream_need(&run.stream, 1, 0);
 	threads_run(&run, WRITERS + READERS + 1, body);
-	THREADS_CHECK(atomic_load(&run.records_read) > 0);
+	THREADS_CHECK(atomic_load(&run.records_read) > 0 && run.stream.referenced == 0);
 	printf("%lu records read, %lu times fallen behind, %lu segments given back, %lu KB needed "
 	       "at most\n",
 	       atomic_load(&run.records_read), atomic_load(&run.laps), atomic_load(&run.given_back),

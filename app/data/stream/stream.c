@@ -1,12 +1,7 @@
-/* app/data/stream/stream.c - segments, and whose memory they have. A reader copies bytes that may
- * be overwritten meanwhile, and proves afterwards that they were not.
+/* app/data/stream/stream.c - segments, and whose memory they have.
  *
- * That proof needs every copy to be of atomic words: before a segment's memory is used again,
- * s->oldest is raised, so a reader that got one byte of a later time also sees that (release and
- * acquire on each word; on x86 they are plain moves). The edges of a record are bytes, since its
- * neighbour in the same word may be another lcore's. Bytes under words is more than C11 speaks of;
- * machines order accesses whatever their size. A page that stream_give_back() took away reads as
- * zeros once the kernel has told all cores: later than s->oldest, too.
+ * A block counts its users: its segment, the readers that copy from it, and its references. It is
+ * free when the last of them has gone, so bytes never change while somebody reads them.
  *
  *     segment n:  places[n % MAX] = n + 1, block      block: which piece of memory, from 0; the
  *                                                     lowest one that is free
@@ -19,7 +14,6 @@
 #include "proto/base/assert.h"
 
 #define IDLE       UINT64_MAX
-#define WORD       sizeof(uint64_t)
 #define BLOCK_BITS 12
 #define NO_LCORE   STREAM_LCORES_MAX
 /* So many blocks beyond the backlog are not given back, because they are soon used again. */
@@ -46,13 +40,14 @@ void
 stream_init(struct stream *s, const struct stream_memory *memory, uint64_t backlog)
 {
 	uint32_t blocks = memory->own_count + memory->on_demand_count;
-	ASSERT(memory->segment >= WORD && (memory->segment & (memory->segment - 1)) == 0);
-	ASSERT(blocks > STREAM_LCORES_MAX + 1 && blocks <= STREAM_SEGMENTS_MAX);
+	ASSERT(memory->segment > 0 && (memory->segment & (memory->segment - 1)) == 0);
+	ASSERT(blocks > STREAM_LCORES_MAX + memory->referenced_max + 1 &&
+	       blocks <= STREAM_SEGMENTS_MAX);
 	memset(s, 0, sizeof(*s));
 	s->memory = *memory;
 	s->segment_bits = (uint32_t)__builtin_ctz(memory->segment);
 	/* Each lcore may hold a block for a segment that another lcore begins first. */
-	s->most = blocks - STREAM_LCORES_MAX;
+	s->most = blocks - STREAM_LCORES_MAX - memory->referenced_max;
 	atomic_init(&s->backlog, backlog);
 	for (unsigned i = 0; i < STREAM_LCORES_MAX; i++)
 		atomic_init(&s->writing[i].from, IDLE);
@@ -82,58 +77,6 @@ stream_mark(struct stream *s, unsigned mark, uint64_t offset)
 		;
 }
 
-/* ---- bytes ---- */
-
-/* Returns the number of bytes before the first whole word. */
-static size_t
-edge(const uint8_t *at, size_t len)
-{
-	size_t n = -(uintptr_t)at % WORD;
-	return n < len ? n : len;
-}
-
-static void /* NOLINTNEXTLINE(readability-non-const-parameter): stored to as atomics */
-store_bytes(uint8_t *to, const uint8_t *from, size_t len)
-{
-	for (size_t i = 0; i < len; i++)
-		atomic_store_explicit((_Atomic uint8_t *)&to[i], from[i], memory_order_release);
-}
-
-static void
-store(uint8_t *to, const uint8_t *from, size_t len)
-{
-	size_t at = edge(to, len);
-	store_bytes(to, from, at);
-	for (; len - at >= WORD; at += WORD) {
-		uint64_t word;
-		memcpy(&word, from + at, WORD);
-		atomic_store_explicit((_Atomic uint64_t *)(void *)(to + at), word,
-				      memory_order_release);
-	}
-	store_bytes(to + at, from + at, len - at);
-}
-
-static void
-load_bytes(uint8_t *to, const uint8_t *from, size_t len)
-{
-	for (size_t i = 0; i < len; i++)
-		to[i] = atomic_load_explicit((const _Atomic uint8_t *)&from[i],
-					     memory_order_acquire);
-}
-
-static void
-load(uint8_t *to, const uint8_t *from, size_t len)
-{
-	size_t at = edge(from, len);
-	load_bytes(to, from, at);
-	for (; len - at >= WORD; at += WORD) {
-		uint64_t word = atomic_load_explicit(
-			(const _Atomic uint64_t *)(const void *)(from + at), memory_order_acquire);
-		memcpy(to + at, &word, WORD);
-	}
-	load_bytes(to + at, from + at, len - at);
-}
-
 /* ---- segments and blocks ---- */
 
 static uint8_t *
@@ -154,6 +97,37 @@ memory_of(const struct stream *s, uint64_t segment)
 	if (place >> BLOCK_BITS != segment + 1)
 		return NULL;
 	return block_at(s, place & ((1u << BLOCK_BITS) - 1));
+}
+
+static void
+leave_block(struct stream *s, struct stream_block *block)
+{
+	if (atomic_fetch_sub(&block->users, 1) == 1)
+		set_bit(s->free, (uint32_t)(block - s->blocks));
+}
+
+/* Becomes a user of the block that has this position, and sets *bytes to at most len bytes from
+ * there on. Returns NULL if the segment has ended. s->oldest is raised before a block is reused, so
+ * it shows whether the block has gone to another segment meanwhile. */
+static struct stream_block *
+use_block(struct stream *s, uint64_t position, size_t len, struct span *bytes)
+{
+	uint64_t segment = position >> s->segment_bits;
+	uint64_t place = atomic_load(&s->places[segment % STREAM_SEGMENTS_MAX]);
+	uint32_t number = place & ((1u << BLOCK_BITS) - 1);
+	struct stream_block *block = &s->blocks[number];
+	uint32_t users = atomic_load(&block->users);
+	do {
+		if (users == 0 || place >> BLOCK_BITS != segment + 1)
+			return NULL;
+	} while (!atomic_compare_exchange_weak(&block->users, &users, users + 1));
+	if (segment < atomic_load(&s->oldest)) {
+		leave_block(s, block);
+		return NULL;
+	}
+	size_t into = position & (s->memory.segment - 1), left = s->memory.segment - into;
+	*bytes = (struct span){block_at(s, number) + into, left < len ? left : len};
+	return block;
 }
 
 /* Returns the position below which all lcores other than self have finished writing. */
@@ -208,7 +182,7 @@ end_oldest(struct stream *s, unsigned self, uint64_t next)
 		if (atomic_compare_exchange_strong_explicit(&s->oldest, &oldest, oldest + 1,
 							    memory_order_seq_cst,
 							    memory_order_acquire))
-			set_bit(s->free, place & ((1u << BLOCK_BITS) - 1));
+			leave_block(s, &s->blocks[place & ((1u << BLOCK_BITS) - 1)]);
 	}
 }
 
@@ -248,10 +222,11 @@ begin_segment(struct stream *s, unsigned self, uint64_t segment)
 		return memory_of(s, segment);
 	uint32_t block = take_block(s);
 	set_bit(s->written, block);
+	atomic_store(&s->blocks[block].users, 1);
 	if (!atomic_compare_exchange_strong_explicit(place, &before,
 						     (segment + 1) << BLOCK_BITS | block,
 						     memory_order_acq_rel, memory_order_acquire))
-		set_bit(s->free, block); /* another lcore was faster */
+		leave_block(s, &s->blocks[block]); /* another lcore was faster */
 	return memory_of(s, segment);
 }
 
@@ -278,7 +253,7 @@ stream_append(struct stream *s, unsigned self, struct span bytes)
 		uint8_t *memory = memory_of(s, segment);
 		if (__builtin_expect(memory == NULL, false))
 			memory = begin_segment(s, self, segment);
-		store(memory + into, bytes.at, n);
+		memcpy(memory + into, bytes.at, n);
 		bytes.at += n;
 		bytes.len -= n;
 		at += n;
@@ -336,30 +311,50 @@ stream_oldest(const struct stream *s)
 }
 
 bool
-stream_read_position(const struct stream *s, uint64_t position, uint8_t *to, size_t len)
+stream_read_position(struct stream *s, uint64_t position, uint8_t *to, size_t len)
 {
-	uint64_t at = position;
-	while (len > 0) {
-		size_t into = at & (s->memory.segment - 1), n = s->memory.segment - into;
-		const uint8_t *memory = memory_of(s, at >> s->segment_bits);
-		n = n < len ? n : len;
-		if (memory == NULL)
+	struct span bytes;
+	for (size_t done = 0; done < len; done += bytes.len) {
+		struct stream_block *block = use_block(s, position + done, len - done, &bytes);
+		if (block == NULL)
 			return false;
-		load(to, memory + into, n);
-		to += n;
-		len -= n;
-		at += n;
+		memcpy(to + done, bytes.at, bytes.len);
+		leave_block(s, block);
 	}
-	return position >> s->segment_bits >=
-	       atomic_load_explicit(&s->oldest, memory_order_acquire);
+	return true;
 }
 
 bool
-stream_read(const struct stream *s, uint64_t from, uint8_t *to, size_t len)
+stream_read(struct stream *s, uint64_t from, uint8_t *to, size_t len)
 {
 	uint64_t position = from - atomic_load_explicit(&s->shift, memory_order_relaxed);
 	return from >= stream_oldest(s) && stream_read_position(s, position, to, len) &&
 	       position >= oldest_position(s);
+}
+
+/* s->referenced counts a block before its first reference and until after its last, so that lcores
+ * which race cannot exceed the limit. */
+struct stream_block *
+stream_reference(struct stream *s, uint64_t from, size_t len, struct span *bytes)
+{
+	uint64_t position = from - atomic_load_explicit(&s->shift, memory_order_relaxed);
+	struct stream_block *block = NULL;
+	if (atomic_fetch_add(&s->referenced, 1) < s->memory.referenced_max &&
+	    from >= stream_oldest(s))
+		block = use_block(s, position, len, bytes);
+	if (block == NULL || atomic_fetch_add(&block->references, 1) > 0)
+		atomic_fetch_sub(&s->referenced, 1);
+	return block;
+}
+
+void
+stream_release(void *stream, void *stream_block)
+{
+	struct stream *s = stream;
+	struct stream_block *block = stream_block;
+	leave_block(s, block);
+	if (atomic_fetch_sub(&block->references, 1) == 1)
+		atomic_fetch_sub(&s->referenced, 1);
 }
 
 /* ---- memory ---- */

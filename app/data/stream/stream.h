@@ -42,6 +42,12 @@ struct stream_memory {   /* all of it the caller's, aligned to a cache line */
 	void *on_demand; /* the others: zeroed pages that cost nothing until written; may be NULL */
 	uint32_t own_count, on_demand_count;
 	uint32_t segment; /* bytes: a power of two */
+	/* The memory of so many segments is set aside for stream_reference(). */
+	uint32_t referenced_max;
+};
+
+struct stream_block { /* the memory of one segment */
+	_Atomic uint32_t users, references;
 };
 
 struct stream {
@@ -64,10 +70,12 @@ struct stream {
 	} needs[STREAM_READERS_MAX];
 	_Alignas(64) _Atomic uint64_t places[STREAM_SEGMENTS_MAX]; /* by segment: stream.c */
 	_Atomic uint64_t free[STREAM_SEGMENTS_MAX / 64], written[STREAM_SEGMENTS_MAX / 64];
+	_Atomic uint32_t referenced; /* blocks that have references */
+	struct stream_block blocks[STREAM_SEGMENTS_MAX];
 };
 
 /* Sets up an empty stream that keeps backlog bytes. The memory must outlive it, and have more than
- * STREAM_LCORES_MAX + 1 segments. */
+ * STREAM_LCORES_MAX + referenced_max + 1 segments. */
 void stream_init(struct stream *stream, const struct stream_memory *memory, uint64_t backlog);
 /* Starts a new history whose next byte has this offset. Call it inside a barrier. */
 void stream_restart(struct stream *stream, uint64_t offset);
@@ -87,7 +95,15 @@ uint64_t stream_committed(const struct stream *stream);
 /* Returns the lowest offset that may still be read. */
 uint64_t stream_oldest(const struct stream *stream);
 /* Copies [from, from + len), which must be committed. False: overwritten, at least in part. */
-bool stream_read(const struct stream *stream, uint64_t from, uint8_t *at, size_t len);
+bool stream_read(struct stream *stream, uint64_t from, uint8_t *at, size_t len);
+/* Sets *bytes to the part of the committed [from, from + len) that lies in its first segment. Those
+ * bytes stay unchanged until stream_release(), even if the stream drops them, and no writer waits
+ * for them. Returns NULL if they are gone, or too many blocks have references: use stream_read()
+ * then. Call it on a data lcore. */
+struct stream_block *stream_reference(struct stream *stream, uint64_t from, size_t len,
+				      struct span *bytes);
+/* Ends one reference. This has the form of a callback of conn_reference(). */
+void stream_release(void *stream, void *stream_block);
 
 /* M5. A reader needs all from this offset on, which must not be below its last one; or, with
  *     STREAM_NEEDS_NOTHING, it needs nothing more. reader is below STREAM_READERS_MAX, and belongs
@@ -100,7 +116,7 @@ uint64_t stream_needed(const struct stream *stream);
  * during stream_restart(). It can also read what an earlier history has left. */
 uint64_t stream_end_position(const struct stream *stream);
 uint64_t stream_committed_position(const struct stream *stream);
-bool stream_read_position(const struct stream *stream, uint64_t position, uint8_t *at, size_t len);
+bool stream_read_position(struct stream *stream, uint64_t position, uint8_t *at, size_t len);
 void stream_need_position(struct stream *stream, unsigned reader, uint64_t position);
 /* Drops bytes that no reader needs any more, and passes up to most unused on-demand segments to
  * release(). Returns their number. Any thread may call it. */

@@ -10,6 +10,9 @@
  * several times as far. */
 #define BACKLOG_SHARE 8u
 #define IDLE_SEGMENTS (2u * STREAM_LCORES_MAX)
+/* Send queues refer to so many segments at most, and to this share of the on-demand ones. */
+#define REFERENCED_SEGMENTS 32u
+#define REFERENCED_SHARE    4u
 /* Few enough that returning them to the kernel does not delay a control turn. */
 #define SEGMENTS_A_TURN 4u
 
@@ -43,11 +46,12 @@ stream_memory_create(struct stream_memory *m, uint64_t backlog, size_t most, boo
 	m->own_count = own ? (uint32_t)((backlog + m->segment - 1) / m->segment) : 0;
 	m->on_demand_count = STREAM_SEGMENTS_MAX - m->own_count;
 	uint64_t allowed = RTE_MAX(most, 2 * backlog) / m->segment + (uint64_t)IDLE_SEGMENTS;
-	m->on_demand_count = (uint32_t)RTE_MIN(m->on_demand_count, allowed);
+	m->on_demand_count = (uint32_t)RTE_MIN(m->on_demand_count, allowed + REFERENCED_SEGMENTS);
 	if (m->own_count > 0)
 		m->own = rte_malloc_socket("stream", (size_t)m->own_count * m->segment,
 					   RTE_CACHE_LINE_SIZE, socket_id);
 	m->on_demand = reserve(&m->on_demand_count, m->segment);
+	m->referenced_max = RTE_MIN(m->on_demand_count / REFERENCED_SHARE, REFERENCED_SEGMENTS);
 	return (m->own != NULL || m->own_count == 0) && m->on_demand != NULL;
 }
 

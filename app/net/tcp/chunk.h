@@ -27,7 +27,8 @@ struct chunk {
 	uint8_t kind;      /* enum chunk_kind */
 	/* Sent by reference: the driver may still read it, so it is never appended to. */
 	bool sealed;
-	bool open; /* conn_room() gave out the space behind its bytes: not freed, sent by copy */
+	bool open;    /* conn_room() gave out the space behind its bytes: not freed, sent by copy */
+	bool lasting; /* of a reference or label: conn_reference_lasting() */
 	void (*release)(void *owner, void *object); /* of a reference or label */
 	void *owner, *object;
 };

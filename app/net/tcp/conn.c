@@ -455,6 +455,7 @@ refer_to(struct conn *conn, struct chunk *c, struct span bytes,
 {
 	c->at = bytes.at;
 	c->len = (uint32_t)bytes.len;
+	c->lasting = false;
 	c->release = release;
 	c->owner = owner;
 	c->object = object;
@@ -470,6 +471,16 @@ conn_reference(struct conn *conn, struct span bytes, void (*release)(void *owner
 	if (m == NULL)
 		return false;
 	refer_to(conn, chunk_of(m), bytes, release, owner, object);
+	return true;
+}
+
+bool
+conn_reference_lasting(struct conn *conn, struct span bytes,
+		       void (*release)(void *owner, void *object), void *owner, void *object)
+{
+	if (!conn_reference(conn, bytes, release, owner, object))
+		return false;
+	chunk_of(conn->tx_last)->lasting = true;
 	return true;
 }
 

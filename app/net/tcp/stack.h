@@ -228,6 +228,9 @@ void conn_commit(struct conn *conn, uint8_t *at);
  * ACK (pin.h Z2), except after conn_set_replicates(). False: no mbuf; release was not called. */
 bool conn_reference(struct conn *conn, struct span bytes,
 		    void (*release)(void *owner, void *object), void *owner, void *object);
+/* As conn_reference(), but release() may come late even after conn_set_replicates(). */
+bool conn_reference_lasting(struct conn *conn, struct span bytes,
+			    void (*release)(void *owner, void *object), void *owner, void *object);
 /* Memory for what the send queue notes about such bytes. */
 struct conn_label {
 	uint64_t words[8];

@@ -219,11 +219,12 @@ static void
 plan_zero_copy(struct conn *conn, const struct tcp_emit *emit, struct long_plan *plan)
 {
 	const struct stack_segmentation *device = &conn->stack->config.segmentation;
-	if (!device->zero_copy || device->mbufs_max < 3 || emit->retransmit ||
-	    (conn->flags & CONN_REPLICATES))
+	if (!device->zero_copy || device->mbufs_max < 3 || emit->retransmit)
 		return;
 	uint32_t last = emit->from + emit->head.payload_len - 1;
 	struct chunk *c = conn_chunk_at(conn, last);
+	if (c->kind == CHUNK_BYTES || ((conn->flags & CONN_REPLICATES) && !c->lasting))
+		return;
 	uint32_t inside = RTE_MIN(conn->tx_front + last - c->position + 1, emit->head.payload_len);
 	uint32_t skip = conn->tx_front + last + 1 - inside - c->position;
 	if (c->len - skip <= plan->room || (plan->pin = pin_of(conn->stack, c)) == NULL)

@@ -17,8 +17,8 @@ struct tail_bytes {
 	struct rte_mbuf *first, *cursor;
 	uint32_t queue_end, end;
 	/* If the caller raises end, this reads the further bytes. The first has this offset. */
-	bool (*read_more)(const void *owner, uint64_t offset, uint8_t *to, size_t len);
-	const void *owner;
+	bool (*read_more)(void *owner, uint64_t offset, uint8_t *to, size_t len);
+	void *owner;
 	uint64_t offset;
 };
 

@@ -15,14 +15,14 @@
 /* ---- taking over ---- */
 
 static bool
-read_stream(const void *stream, uint64_t offset, uint8_t *to, size_t len)
+read_stream(void *stream, uint64_t offset, uint8_t *to, size_t len)
 {
 	return stream_read(stream, offset, to, len);
 }
 
 /* The queue may have a piece that r->sent does not count yet. */
 static void
-add_backlog(struct tail_bytes *bytes, const struct repl *repl, const struct replica *r)
+add_backlog(struct tail_bytes *bytes, struct repl *repl, const struct replica *r)
 {
 	uint64_t end = mark_limit(&repl->lossless.hold, stream_committed(&repl->stream));
 	int32_t ahead = (int32_t)(bytes->queue_end - r->stream_shift - (uint32_t)r->sent);
@@ -51,7 +51,7 @@ static bool
 open_stream(struct last_stream *s, const struct replica *r, struct socket_table *sockets,
 	    uint64_t now_us)
 {
-	const struct repl *repl = r->lcore->node;
+	struct repl *repl = r->lcore->node;
 	s->carrier = tail_carrier(r->client->conn);
 	if (s->carrier == NULL)
 		return false;

@@ -156,11 +156,13 @@ transmit_stream(struct data_lcore *d, uint64_t now_us)
 {
 	struct rte_mbuf *frames[DATA_BURST];
 	unsigned sent = 0;
-	uint16_t n = DATA_BURST;
+	bool more = true;
 	uint64_t writes = stack_payload(d->stack)->writes;
-	while (d->repl.replicas != NULL && !d->congested && n == DATA_BURST &&
+	while (d->repl.replicas != NULL && !d->congested && more &&
 	       !wire_has_pending(d->wire, d->index)) {
-		n = stack_output_urgent(d->stack, frames, DATA_BURST, now_us);
+		uint16_t n = stack_output_urgent(d->stack, frames, DATA_BURST, now_us);
+		/* A few long frames fill a burst. */
+		more = n == DATA_BURST || (n > 0 && stack_segments(d->stack));
 		sent += n;
 		send_frames(d, frames, n, now_us);
 	}

@@ -2,6 +2,7 @@
 and from the keeper of a node. The test plays the replica, because the periodic REPLCONF ACK of a
 real one makes a kernel discard the rest."""
 import contextlib
+import pathlib
 import random
 import re
 import signal
@@ -14,7 +15,7 @@ from lab.loss import dropping
 from lab.network import IPV6_READY
 from lab.oom import MemoryGroup
 from lab.quick_election import KEY, NEVER, crash_under_writes, form, role
-from lab.settings import BUILD
+from lab.settings import BUILD, ROOT
 from lab.shared import HOST_IP, Host
 from lab.tls import Certificates
 
@@ -72,6 +73,26 @@ def test_the_kernel_finishes_the_stream_of_valkey():
 def test_the_keeper_finishes_the_stream(count, size):
     with Node(*QUIET, memory=512) as node:
         crash_with_unsent_writes(node.kill, (NODE_IP, PORT), count, size)
+
+
+def test_a_stream_that_leaves_without_a_copy(tmp_path):
+    """A cluster node has its backlog in EAL's memory. The writes go once around it."""
+    profile = pathlib.Path(ROOT, "drivers-config/net_tap.conf").read_text()
+    (tmp_path / "net_tap.conf").write_text(
+        re.sub(r"(?m)^tx-offloads.*", "tx-offloads tcp-checksum tcp-segmentation zero-copy", profile))
+    with Node(*QUIET, "--profile-dir", str(tmp_path), "--cluster-enabled", "yes", memory=512) as node:
+        node.space.ip("link", "set", "dtap0", "mtu", "1480")  # net_tap counts the Ethernet header
+        node.cli("CLUSTER", "ADDSLOTSRANGE", "0", "16383")
+        wait_until(lambda: b"cluster_state:ok" in node.cli("CLUSTER", "INFO"), "the cluster is up")
+        client, replica = follow((NODE_IP, PORT))
+        with client, replica, dropping(f"{to_port_of(replica)} numgen inc mod 500 == 250"):
+            for i in range(200):
+                write = [b"SET", b"key", random.Random(i).randbytes((50, 5000, 200000)[i % 3])]
+                assert client.call(*write) == b"OK" and replica.receive() == write
+        assert node.dpdk()["tx_zero_copy"] > 0
+        wait_until(lambda: node.dpdk()["pinned_bytes"] == 0, "nothing stays pinned")
+        wait_until(lambda: b"connected_slaves:0" in node.cli("INFO"), "the replica is gone")
+        crash_with_unsent_writes(node.kill, (NODE_IP, PORT), 50, 50000)
 
 
 def test_with_tls_over_ipv6():

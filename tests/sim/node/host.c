@@ -234,7 +234,7 @@ host_kill(struct host *host)
 }
 
 static bool
-read_copy(const void *copy, uint64_t offset, uint8_t *to, size_t len)
+read_copy(void *copy, uint64_t offset, uint8_t *to, size_t len)
 {
 	memcpy(to, (const uint8_t *)copy + offset, len);
 	return true;
@@ -261,7 +261,7 @@ free_keeper(struct host *host)
 {
 	const struct last_streams *all = aftermath_streams(host->aftermath);
 	for (unsigned i = 0; i < all->count; i++)
-		free((void *)(uintptr_t)all->of[i].bytes.owner);
+		free(all->of[i].bytes.owner);
 	aftermath_free(host->aftermath);
 	host->aftermath = NULL;
 	net_unplug(host->id);

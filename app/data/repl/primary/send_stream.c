@@ -3,7 +3,9 @@
 #include "app/data/repl/primary/replicas_internal.h"
 
 #define SEND_AHEAD (1u << 20) /* bytes that are queued beside those in flight */
-#define SEND_PIECE RESP_ROOM_MAX
+/* Bytes of one reference. Fewer are copied, so that short writes share an mbuf. */
+#define REFERENCE_MIN 4096u
+#define REFERENCE_MAX (128u << 10)
 
 static bool
 has_room(const struct replica *r)
@@ -44,6 +46,38 @@ cut_off_if_lacking(struct repl_lcore *l, struct replica *r)
 	return true;
 }
 
+/* These two queue some of the next left bytes, and return their number. */
+static size_t
+queue_reference(struct stream *stream, const struct replica *r, uint64_t left)
+{
+	struct span bytes;
+	struct stream_block *block = stream_reference(
+		stream, r->sent, left < REFERENCE_MAX ? left : REFERENCE_MAX, &bytes);
+	if (block == NULL)
+		return 0;
+	if (conn_reference_lasting(r->client->conn, bytes, stream_release, stream, block))
+		return bytes.len;
+	stream_release(stream, block);
+	return 0;
+}
+
+/* It fills each chunk to its end, because only a whole segment leaves without a second copy. */
+static size_t
+queue_copy(struct repl_lcore *l, struct replica *r, uint64_t left)
+{
+	uint8_t *at, *end;
+	if (!conn_room(r->client->conn, 1, &at, &end))
+		return 0; /* there is no mbuf: the next turn tries again */
+	size_t n = (size_t)(end - at) < left ? (size_t)(end - at) : left;
+	if (!stream_read(&l->node->stream, r->sent, at, n)) {
+		conn_commit(r->client->conn, at);
+		replica_cut_off(l, r, CUT_BACKLOG);
+		return 0;
+	}
+	conn_commit(r->client->conn, at + n);
+	return n;
+}
+
 bool
 replica_send_stream(struct repl_lcore *l, struct replica *r, uint64_t committed)
 {
@@ -53,18 +87,12 @@ replica_send_stream(struct repl_lcore *l, struct replica *r, uint64_t committed)
 	if (r->sent < committed && cut_off_if_lacking(l, r))
 		return true;
 	while (r->sent < committed && has_room(r)) {
-		uint8_t *at, *end;
 		uint64_t left = committed - r->sent;
-		uint32_t need = left < SEND_PIECE ? (uint32_t)left : SEND_PIECE;
-		if (!conn_room(r->client->conn, need, &at, &end))
-			return sent; /* there is no mbuf: the next turn tries again */
-		size_t n = (size_t)(end - at) < left ? (size_t)(end - at) : left;
-		if (!stream_read(&l->node->stream, r->sent, at, n)) {
-			conn_commit(r->client->conn, at);
-			replica_cut_off(l, r, CUT_BACKLOG);
-			return true;
-		}
-		conn_commit(r->client->conn, at + n);
+		size_t n = left >= REFERENCE_MIN ? queue_reference(&l->node->stream, r, left) : 0;
+		if (n == 0)
+			n = queue_copy(l, r, left);
+		if (n == 0)
+			return sent || state_of(r) == REPLICA_FREE;
 		r->sent += n;
 		sent = true;
 	}

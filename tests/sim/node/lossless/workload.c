@@ -47,7 +47,7 @@ check_token_is_replicated(struct shard *s, unsigned member, const void *token)
 	uint8_t recent[RECENT_BYTES];
 	if (!s->setup.mode || s->is_switching || !shard_is_primary(s, member))
 		return;
-	const struct stream *stream = &s->hosts[member].node.repl->stream;
+	struct stream *stream = &s->hosts[member].node.repl->stream;
 	uint64_t end = stream_committed(stream), from = stream_oldest(stream);
 	if (from >= end)
 		return;

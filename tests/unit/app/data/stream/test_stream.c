@@ -19,7 +19,7 @@ static struct stream stream;
 static unsigned released;
 
 static void
-begin(void)
+begin_with(uint32_t referenced_max)
 {
 	released = 0;
 	stream_init(&stream,
@@ -27,8 +27,15 @@ begin(void)
 					    .on_demand = on_demand,
 					    .own_count = OWN,
 					    .on_demand_count = ON_DEMAND,
-					    .segment = SEGMENT},
+					    .segment = SEGMENT,
+					    .referenced_max = referenced_max},
 		    BACKLOG);
+}
+
+static void
+begin(void)
+{
+	begin_with(0);
 }
 
 static uint8_t
@@ -201,6 +208,46 @@ START_TEST(the_last_reader_may_lag_by_the_most_segments_and_no_more)
 }
 END_TEST
 
+START_TEST(referenced_bytes_outlive_their_segment)
+{
+	const uint64_t from = 20 * SEGMENT + 100;
+	struct span bytes, other;
+	begin_with(2);
+	stream_need(&stream, 0, 0);
+	append(22 * SEGMENT);
+	struct stream_block *block = stream_reference(&stream, from, SEGMENT, &bytes);
+	ck_assert(block != NULL && bytes.len == SEGMENT - 100);
+	append(3 * MOST * SEGMENT);
+	ck_assert(!reads(from, 1) && stream_reference(&stream, from, 1, &other) == NULL);
+	stream_need(&stream, 0, STREAM_NEEDS_NOTHING);
+	ck_assert_uint_gt(stream_give_back(&stream, 100, release), 0);
+	for (size_t i = 0; i < bytes.len; i++)
+		ck_assert_uint_eq(bytes.at[i], byte_at(from + i));
+	stream_release(&stream, block);
+	ck_assert_uint_eq(stream_give_back(&stream, 100, release), 1);
+}
+END_TEST
+
+START_TEST(references_are_limited_so_that_writers_always_find_memory)
+{
+	const unsigned most = 30;
+	struct stream_block *last = NULL;
+	struct span bytes;
+	begin_with(most);
+	stream_need(&stream, 0, 0);
+	for (unsigned i = 0; i < 100; i++) {
+		append(SEGMENT);
+		struct stream_block *block = stream_reference(&stream, i * SEGMENT, 1, &bytes);
+		ck_assert((block != NULL) == (i < most) && reads(i * SEGMENT, SEGMENT));
+		if (i == 0) /* a block counts once */
+			ck_assert_ptr_eq(stream_reference(&stream, 1, 1, &bytes), block);
+		last = block != NULL ? block : last;
+	}
+	stream_release(&stream, last);
+	ck_assert_ptr_nonnull(stream_reference(&stream, 99 * SEGMENT, 1, &bytes));
+}
+END_TEST
+
 /* In place of app/sys/threads/ipc/relax.c. Lcore 2 ends its append during the second sleep of
  * lcore 1. */
 static unsigned polls, sleeps;
@@ -244,5 +291,7 @@ main(void)
 			 a_new_history_counts_from_its_offset_and_holds_nothing_older,
 			 a_backlog_may_grow_and_shrink_while_it_is_written,
 			 the_last_reader_may_lag_by_the_most_segments_and_no_more,
+			 referenced_bytes_outlive_their_segment,
+			 references_are_limited_so_that_writers_always_find_memory,
 			 a_writer_that_waits_for_another_sleeps_at_every_200th_look);
 }
