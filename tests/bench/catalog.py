@@ -34,6 +34,7 @@ BENCHMARKS = {
     "shapes": Benchmark("shapes", "the CPU time of commands, saves and loads", "release", "--long"),
     "shard-timeout": Benchmark("shard_soak", "false elections with cluster-shard-timeout", "node"),
     "stalls": Benchmark("stalls", "the longest wait of a small GET beside large jobs", "release", "--long"),
+    "stream": Benchmark("stream", "the cost of a pipelined SET with and without a replica", "release"),
     "sync": Benchmark("sync", "full syncs, snapshots and resharding"),
     "veth": Benchmark("veth", "valkey-benchmark through XDP, with small and large values"),
 }

@@ -27,6 +27,7 @@
 
 #include "app/bench/lcore.h"
 #include "app/bench/report.h"
+#include "app/data/repl/replica/sync.h"
 #include "app/net/port/profile.h"
 #include "app/net/tcp/chunk.h"
 #include "app/node/loop/control.h"
@@ -45,6 +46,7 @@
 #define ETHER_TYPE       12
 #define IPV4_DESTINATION 30
 #define ARP_TARGET       38
+#define TCP_FLAGS_AT     47
 
 struct virtual_port {
 	struct port port;
@@ -58,6 +60,7 @@ struct bench {
 	struct rte_ring *sent_by_replica; /* its control lcore sends too, on another thread */
 	struct config config;
 	uint32_t replica_ip;
+	bool more_is_queued; /* at the primary: its last full segment had no PSH */
 	struct local_node replica;
 	char **runs; /* the arguments from the first "run" on */
 	uint64_t loads;
@@ -87,12 +90,12 @@ send_for_replica(void *bench, struct rte_mbuf **frames, uint16_t count)
 						   NULL);
 }
 
+/* Requests wait in the generator's own port, so that the replica's ACKs can pass them. */
 static uint16_t
 send_for_generator(void *bench, struct rte_mbuf **frames, uint16_t count)
 {
 	struct bench *b = bench;
-	port_tx(&b->port, 0, frames, count);
-	return count;
+	return port_has_backlog(&b->port, 0) ? 0 : port_offer(&b->port, 0, frames, count);
 }
 
 static void
@@ -102,14 +105,17 @@ sort_frame(struct bench *b, struct rte_mbuf *m)
 	bool is_arp = load_be16(frame + ETHER_TYPE) == RTE_ETHER_TYPE_ARP;
 	uint32_t to = load_be32(frame + (is_arp ? ARP_TARGET : IPV4_DESTINATION));
 	struct virtual_port *port = to == b->replica_ip ? &b->of_replica : &b->of_generator;
+	if (to == b->replica_ip && !is_arp)
+		b->more_is_queued = (frame[TCP_FLAGS_AT] & TCP_PSH) == 0 &&
+				    (b->more_is_queued || m->pkt_len > b->port.plan.mtu);
 	if (rte_ring_sp_enqueue(port->received, m) != 0)
 		rte_pktmbuf_free(m);
 }
 
-static void
-run_replica(void *bench)
+/* Returns whether more of the stream may be waiting. */
+static bool
+turn_replica(struct bench *b)
 {
-	struct bench *b = bench;
 	struct rte_mbuf *frames[BURST];
 	uint16_t n = port_rx(&b->port, 0, frames, BURST);
 	for (uint16_t i = 0; i < n; i++)
@@ -118,6 +124,15 @@ run_replica(void *bench)
 		sort_frame(b, frames[i]);
 	data_turn(b->replica.data[0]);
 	port_tx(&b->port, 0, frames, receive(b->sent_by_replica, frames, BURST));
+	return n == BURST || b->more_is_queued || sync_is_behind(&b->replica.data[0]->repl);
+}
+
+/* The generator waits for the replica, which would otherwise fall behind until it is cut off. */
+static void
+run_replica(void *bench)
+{
+	while (turn_replica(bench))
+		;
 }
 
 static struct rte_ring *

@@ -99,6 +99,18 @@ def test_sync_replication_is_measured_beside_valkey():
 
 
 @pytest.mark.long
+def test_the_cost_of_a_replica_is_measured():
+    """Exit status 2 is a missed target, which is no failure here."""
+    with Hugepages(SCRIPT_MB):
+        done = subprocess.run([f"{ROOT}/scripts/bench", "stream", "--rounds", "1", "--seconds", "0.1"],
+                              env={**os.environ, "POLLIS_BUILD": BUILD}, capture_output=True,
+                              text=True, check=False)
+    assert done.returncode in (0, 2), done.stdout + done.stderr
+    rows = [line.split() for line in done.stdout.splitlines() if line.startswith("set-")]
+    assert len(rows) == 2 and all(float(figure) > 0 for row in rows for figure in row[1:])
+
+
+@pytest.mark.long
 def test_slot_migration_is_measured_beside_valkey():
     """Exit status 2 is a missed target, which is no failure here."""
     stock.find("valkey-9.1")
