@@ -160,7 +160,7 @@ waits(const struct run *run, unsigned reader, uint64_t lag, bool *bursts)
 	       stream_end(&run->stream) == 0;
 }
 
-/* Half of the pieces are read by reference, some after the writers have gone on. That may lower *len. */
+/* Reads half of the pieces by reference, which may lower *len. */
 static bool
 read_piece(struct stream *stream, struct reader *r, size_t *len)
 {
@@ -316,6 +316,7 @@ main(void)
 	       atomic_load(&run.records_read), atomic_load(&run.laps), atomic_load(&run.given_back),
 	       atomic_load(&run.longest_lag) >> 10);
 	begin_stream(&lap.stream);
+	atomic_store(&lap.stream.writers, 1u << 1);
 	atomic_store(&lap.stream.writing[1].from, 0);
 	atomic_store(&lap.stream.end, SLOW_LEN);
 	threads_run(&lap, 2, lap_body);

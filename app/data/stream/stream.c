@@ -135,7 +135,8 @@ static uint64_t
 written(const struct stream *s, unsigned self)
 {
 	uint64_t lowest = atomic_load_explicit(&s->end, memory_order_seq_cst);
-	for (unsigned i = 0; i < STREAM_LCORES_MAX; i++) {
+	for (uint32_t left = atomic_load(&s->writers); left != 0; left &= left - 1) {
+		unsigned i = (unsigned)__builtin_ctz(left);
 		uint64_t from = atomic_load_explicit(&s->writing[i].from, memory_order_seq_cst);
 		if (i != self && from < lowest)
 			lowest = from;
@@ -236,6 +237,8 @@ uint64_t
 stream_append(struct stream *s, unsigned self, struct span bytes)
 {
 	_Atomic uint64_t *from = &s->writing[self].from;
+	if ((atomic_load(&s->writers) & 1u << self) == 0)
+		atomic_fetch_or(&s->writers, 1u << self);
 	/*
 	 * This store is sequentially consistent, like the add: a reader that sees our bytes counted
 	 * also sees that we may still be writing them.

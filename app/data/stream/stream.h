@@ -60,7 +60,8 @@ struct stream {
 	_Alignas(64) _Atomic uint64_t end;
 	_Alignas(64) _Atomic uint64_t first; /* where the current history begins */
 	_Atomic uint64_t shift;
-	_Atomic uint64_t oldest; /* the oldest segment that still has its memory */
+	_Atomic uint64_t oldest;  /* the oldest segment that still has its memory */
+	_Atomic uint32_t writers; /* a bit for each lcore that has ever begun to append */
 	_Alignas(64) _Atomic uint64_t marks[STREAM_MARKS]; /* offsets: stream_mark() */
 	struct {
 		_Alignas(64) _Atomic uint64_t from; /* UINT64_MAX: not writing */

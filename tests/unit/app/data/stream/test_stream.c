@@ -272,6 +272,7 @@ relax_sleep_briefly(void)
 START_TEST(a_writer_that_waits_for_another_sleeps_at_every_200th_look)
 {
 	begin();
+	stream.writers = 1u << 2;
 	stream.writing[2].from = 0;
 	append((size_t)MOST * SEGMENT);
 	ck_assert_uint_eq(polls + sleeps, 0);
