@@ -28,6 +28,7 @@ BENCHMARKS = {
     "lost-writes": Benchmark("lost_writes", "acknowledged writes that a failover loses"),
     "memory": Benchmark("memory", "bytes per key and per element"),
     "migration": Benchmark("migration", "the time to move slots atomically", "release"),
+    "one-writer": Benchmark("one_writer", "one client with the append-only file, on the same wire"),
     "production": Benchmark("production", "the cost of a deployment's settings", "release", "--long"),
     "quick-failover": Benchmark("quick_failover", "the gap after a crash or a lost host", "release", "--long"),
     "replica": Benchmark("replica", "how two data lcores divide the work of a replica", "node"),
