@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <poll.h>
+#include <sched.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <sys/syscall.h>
@@ -12,18 +13,27 @@
 #include <rte_cycles.h>
 #include <rte_pause.h>
 
-#define SKIPS_MAX 511u
+#include "app/sys/threads/clock.h"
+
+#define SKIPS_MAX     511u
+#define WAKE_US       20             /* the cost of a sleep and its wake-up */
+#define LOSS_MAX_US   UINT64_C(3000) /* of one poll; about a time slice of the kernel */
+#define CREDIT_MAX_US 10000
 
 int
 idle_init(struct idle *idle)
 {
 	*idle = (struct idle){.spins_max = IDLE_SPINS,
 			      .spins_now = IDLE_SPINS,
+			      .poll_credit_us = CREDIT_MAX_US,
 			      .epoll_fd = epoll_create1(EPOLL_CLOEXEC),
 			      .event_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)};
 	if (idle->epoll_fd < 0 || idle->event_fd < 0)
 		return -errno;
-	return idle_add_fd(idle, idle->event_fd);
+	/* Each write is an edge, so the counter never has to be read. */
+	struct epoll_event event = {.events = EPOLLIN | EPOLLET,
+				    .data.u64 = (uint64_t)idle->event_fd};
+	return epoll_ctl(idle->epoll_fd, EPOLL_CTL_ADD, idle->event_fd, &event) == 0 ? 0 : -errno;
 }
 
 void
@@ -80,10 +90,31 @@ adapt_polling(struct idle *idle, bool was_short)
 	idle->spins_now = was_short ? RTE_MIN(idle->spins_now * 2 + 1, most) : idle->spins_now / 4;
 }
 
+bool
+idle_poll(struct idle *idle, const struct clock *clock, unsigned max_us)
+{
+	if (idle->poll == IDLE_POLL_UNUSED) {
+		bool polls = idle->poll_credit_us >= 0;
+		idle->poll = polls ? IDLE_POLL_RUNS : IDLE_POLL_ENDED;
+		idle->poll_credit_us =
+			RTE_MIN(idle->poll_credit_us + (polls ? WAKE_US : 1), CREDIT_MAX_US);
+		idle->poll_began_us = clock_now_us(clock);
+	}
+	if (idle->poll == IDLE_POLL_ENDED)
+		return false;
+	sched_yield();
+	uint64_t took_us = clock_now_us(clock) - idle->poll_began_us;
+	if (took_us > max_us) {
+		idle->poll_credit_us -=
+			WAKE_US + (int)RTE_MIN(max_us / 4 + took_us - max_us, LOSS_MAX_US);
+		idle->poll = IDLE_POLL_ENDED;
+	}
+	return true;
+}
+
 void
 idle_wait(struct idle *idle, uint64_t sleep_us, bool (*work_waiting)(void *), void *owner)
 {
-	uint64_t ignored;
 	if (idle->spins < idle->spins_now && idle->skips == 0) {
 		idle->spins++;
 		rte_pause();
@@ -104,10 +135,6 @@ idle_wait(struct idle *idle, uint64_t sleep_us, bool (*work_waiting)(void *), vo
 		idle->event_count = wait_for_events(idle->epoll_fd, idle->events, &timeout);
 		adapt_polling(idle,
 			      rte_rdtsc() - began < rte_get_tsc_hz() / 1000000 * IDLE_SHORT_US);
-		for (int i = 0; i < idle->event_count; i++)
-			if (idle->events[i].data.u64 == (uint64_t)idle->event_fd &&
-			    read(idle->event_fd, &ignored, sizeof(ignored)) < 0)
-				continue;
 	}
 	atomic_store_explicit(&idle->asleep, false, memory_order_relaxed);
 }
@@ -121,5 +148,5 @@ idle_wake(struct idle *idle)
 	atomic_thread_fence(memory_order_seq_cst);
 	if (atomic_load_explicit(&idle->asleep, memory_order_seq_cst) &&
 	    write(idle->event_fd, &one, sizeof(one)) < 0)
-		return; /* the counter is full, so the lcore wakes anyway */
+		return; /* only after 2^64 writes */
 }

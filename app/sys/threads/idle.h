@@ -12,6 +12,9 @@
  * L4  A local client may be waiting for the lcore's own core, and then sends only when the lcore
  *     sleeps. So if a socket ends a short sleep although the lcore has polled in full, some sleeps
  *     follow without polling. Their number doubles each time, and halves when polling finds work.
+ * L5  idle_poll() is limited by a credit of time. Polling that finds work earns what a wake-up
+ *     costs. Polling in vain loses a quarter of its limit, and all the time for which others kept
+ *     the core beyond that limit. Without credit, each wait earns 1 us, and so wastes at most 4.
  * The main thread sets it up and closes it. In between only its lcore calls, but where noted.
  */
 #pragma once
@@ -31,12 +34,20 @@
 /* The lcore may add descriptors to epoll_fd itself, with data.u64 from this value on. */
 #define IDLE_FIRST_TAG (UINT64_C(1) << 32)
 
+struct clock;
+
+/* What idle_poll() has done since the last work. */
+enum idle_poll { IDLE_POLL_UNUSED, IDLE_POLL_RUNS, IDLE_POLL_ENDED };
+
 struct idle {
 	int epoll_fd, event_fd;
 	bool sleep_limited;        /* a port has no descriptor: at most IDLE_POLL_US */
 	unsigned spins, spins_max; /* empty turns since the last work, and their limit */
 	unsigned spins_now;        /* empty turns before the next sleep (L3) */
 	unsigned skips, skips_max; /* sleeps without polling: those left, and of how many (L4) */
+	enum idle_poll poll;
+	int poll_credit_us;
+	uint64_t poll_began_us;
 	/* These have ended the last sleep. The next one overwrites them. */
 	int event_count;
 	struct epoll_event events[IDLE_EVENTS_MAX];
@@ -59,6 +70,10 @@ void idle_sleep_at_once(struct idle *idle);
 /* Called by the lcore after a turn without work. sleep_us: time until its next deadline.
  * work_waiting: looks for work a last time before the sleep. */
 void idle_wait(struct idle *idle, uint64_t sleep_us, bool (*work_waiting)(void *), void *owner);
+/* Call this before idle_wait() if another thread should bring work within max_us. Returns true if
+ * the caller is to look for work again instead. It has then offered its core, which that thread may
+ * need. */
+bool idle_poll(struct idle *idle, const struct clock *clock, unsigned max_us);
 /* To be called after a turn with work: the lcore polls again before it sleeps. */
 static inline void
 idle_busy(struct idle *idle)
@@ -66,6 +81,7 @@ idle_busy(struct idle *idle)
 	if (idle->spins > 0 && idle->spins < idle->spins_now)
 		idle->skips_max /= 2;
 	idle->spins = 0;
+	idle->poll = IDLE_POLL_UNUSED;
 }
 /* Any thread. True: the lcore sleeps, and its descriptors will wake it. */
 static inline bool

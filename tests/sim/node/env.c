@@ -168,6 +168,13 @@ idle_sleep_at_once(struct idle *idle)
 	(void)idle; /* simulated lcores always do */
 }
 
+bool
+idle_poll(struct idle *idle, const struct clock *clock, unsigned max_us)
+{
+	(void)idle, (void)clock, (void)max_us;
+	return false; /* simulated time passes only while tasks sleep */
+}
+
 void
 env_keep_up(struct idle *idle)
 {

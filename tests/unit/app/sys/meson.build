@@ -1,6 +1,6 @@
 foreach path : ['memory/extents', 'memory/obstacles', 'memory/purge', 'process/card', 'process/crash', 'process/eal_output',
   'process/host_check', 'process/keeper', 'process/launch', 'process/service', 'threads/clock', 'threads/disk',
-  'threads/preempt', 'threads/resolver']
+  'threads/idle', 'threads/preempt', 'threads/resolver']
   name = fs.name(path)
   test('unit/' + name,
     executable('test_' + name, fs.parent(path) / 'test_' + name + '.c', include_directories: root, override_options: quick, dependencies: [sys_dep, check],
