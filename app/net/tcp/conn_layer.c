@@ -39,6 +39,16 @@ layer_of(const struct conn *upper)
 	return upper->layer;
 }
 
+void
+conn_hold_ack(struct conn *conn, uint64_t at_us)
+{
+	if (conn_is_kernel(conn) || conn_sendable(conn) == conn->tx_bytes)
+		return;
+	struct conn *lower = conn->flags & CONN_UPPER ? layer_of(conn)->lower : conn;
+	if (lower != NULL && conn_sendable(lower) == 0 && lower->tcp.ack_at_us < at_us)
+		lower->tcp.ack_at_us = at_us;
+}
+
 bool
 conn_is_kernel(const struct conn *conn)
 {

@@ -279,6 +279,8 @@ void conn_uncork(struct conn *conn);
  * corked connection send the bytes before such a mark. */
 uint32_t conn_position(const struct conn *conn);
 void conn_uncork_to(struct conn *conn, uint32_t position);
+/* Lets a delayed ACK wait until at_us for the corked bytes, if only they are queued. */
+void conn_hold_ack(struct conn *conn, uint64_t at_us);
 
 void conn_close(struct conn *conn, uint64_t now_us); /* FIN after what is queued; reading goes on */
 void conn_abort(struct conn *conn);                  /* RST, then CONN_END */

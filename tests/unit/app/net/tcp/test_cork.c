@@ -45,6 +45,29 @@ START_TEST(corked_bytes_stay_while_earlier_ones_and_acks_leave)
 }
 END_TEST
 
+START_TEST(an_ack_is_held_only_for_corked_bytes_and_until_its_time)
+{
+	for (unsigned has_reply = 0; has_reply < 2; has_reply++) {
+		struct stack_config config = ordinary_config();
+		struct stack *stack = stack_with(&config);
+		struct conn *conn = connect_from(stack, 1, NOW);
+		struct tcp_segment sent = {0};
+		send_segment(stack, 1, request_after(conn), "x", NOW);
+		conn_cork(conn);
+		if (has_reply)
+			queue(conn, CORKED);
+		conn_hold_ack(conn, NOW + 1500);
+		for (unsigned ms = 0; ms <= 3; ms++) {
+			uint64_t now_us = NOW + ms * UINT64_C(1000);
+			stack_tick(stack, now_us);
+			ck_assert_uint_eq(collect(stack, 1, &sent, now_us), ms == 1 + has_reply);
+		}
+		stack_check(stack);
+		stack_destroy(stack);
+	}
+}
+END_TEST
+
 START_TEST(a_corked_connection_sends_up_to_a_position)
 {
 	struct stack_config config = ordinary_config();
@@ -114,6 +137,7 @@ main(void)
 	if (pool == NULL)
 		return 1;
 	return RUN_CASES("cork", corked_bytes_stay_while_earlier_ones_and_acks_leave,
+			 an_ack_is_held_only_for_corked_bytes_and_until_its_time,
 			 a_corked_connection_sends_up_to_a_position,
 			 a_connection_that_closes_sends_all_of_its_bytes_before_the_fin,
 			 an_urgent_connection_is_served_before_those_that_were_first);

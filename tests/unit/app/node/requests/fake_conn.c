@@ -354,6 +354,13 @@ conn_position(const struct conn *conn)
 }
 
 void
+conn_hold_ack(struct conn *conn, uint64_t at_us)
+{
+	(void)at_us;
+	check_open(conn);
+}
+
+void
 conn_uncork_to(struct conn *conn, uint32_t position)
 {
 	check_open(conn);
