@@ -20,7 +20,8 @@
 #include "proto/base/counter.h"
 #include "proto/base/elapsed.h"
 
-#define DEFER_US 200u
+#define DEFER_US     200u
+#define DEFER_MAX_US 1000u
 
 bool
 aof_open(struct persist *node)
@@ -560,7 +561,7 @@ aof_wake(void *persist)
 }
 
 bool
-aof_defer(struct persist_lcore *l, bool has_received, uint64_t turn_us)
+aof_defer(struct persist_lcore *l, bool has_received, unsigned backlog, uint64_t turn_us)
 {
 	const struct aof *aof = l->node->aof;
 	if (!has_received || !atomic_load_explicit(&aof->feeds, memory_order_relaxed) ||
@@ -570,7 +571,8 @@ aof_defer(struct persist_lcore *l, bool has_received, uint64_t turn_us)
 	}
 	if (l->defers_until_us == 0)
 		l->defers_until_us = turn_us + DEFER_US;
-	if (clock_now_us(l->node->clock) >= l->defers_until_us)
+	uint64_t extra_us = elapsed(DEFER_US, sooner(backlog, DEFER_MAX_US));
+	if (clock_now_us(l->node->clock) >= l->defers_until_us + extra_us)
 		l->defers_until_us = 0;
 	return l->defers_until_us != 0;
 }

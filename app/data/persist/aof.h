@@ -28,6 +28,9 @@
 #include "app/data/persist/snapshot.h"
 #include "app/sys/threads/disk.h"
 
+/* An idle lcore polls so long for a write or sync. After that, a wake-up adds little. */
+#define AOF_POLL_US UINT64_C(600)
+
 struct aof;
 struct aof_lineage;
 struct applier_rules;
@@ -74,8 +77,10 @@ bool aof_turn(struct persist_lcore *l);
 void aof_wake(void *persist);
 /* Waking the writer is a system call. So while replies wait for it, a turn that has received frames
  * leaves that to the next, unless 200 us have passed since the first such turn began (turn_us).
+ * If requests are queuing up, backlog is the lcore's number of connections. The limit is then 1 us
+ * for each, up to 1 ms, because the others keep the lcore busy, and larger batches cost less.
  * Call this before aof_turn(). Returns whether this turn does so; the next must follow at once. */
-bool aof_defer(struct persist_lcore *l, bool has_received, uint64_t turn_us);
+bool aof_defer(struct persist_lcore *l, bool has_received, unsigned backlog, uint64_t turn_us);
 /* Ten times a second, on data lcore 1: schedules an automatic rewrite if one is due. */
 void aof_watch(struct persist_lcore *first);
 /* These are for data lcore 1 before it sleeps: whether aof_turn() has work now, and whether

@@ -26,6 +26,7 @@
 /* Unless replies wait for it, the writer rests so long between two batches. Lcores then need no
  * system call to wake it. */
 #define BATCH_US      1000u
+#define POLL_US       150u            /* outlasts the round trip of a near client */
 #define GATHER_MAX_US 2000u           /* see sync_due_at() */
 #define SLOW_SYNC_US  (2 * SECOND_US) /* as in Redis */
 #define LOG_EVERY_US  (30 * SECOND_US)
@@ -260,8 +261,8 @@ publish_durable(struct aof_writer *w, uint64_t offset)
 	struct reply_fences *fences = w->node->fences;
 	if (atomic_load(&fences->durable) == offset)
 		return;
-	reply_fences_set_durable(fences, offset);
-	wake_lcores(w); /* for WAITAOF, and for a replica's ACK */
+	atomic_store(&fences->durable, offset);
+	wake_lcores(w); /* also for WAITAOF, and for a replica's ACK */
 }
 
 static void
@@ -357,6 +358,7 @@ commit(struct aof_writer *w)
 	uint64_t commands = unsynced_commands(w);
 	if (sync_file(w) < 0)
 		return;
+	idle_busy(&w->idle);
 	uint64_t arrived = atomic_load(&w->limit);
 	bool ordered = aof_writer_has_order(w); /* read after the limit: W1 */
 	ASSERT(unsynced_commands(w) == 0);
@@ -572,8 +574,10 @@ static void
 sleep_until(struct aof_writer *w, uint64_t at_us)
 {
 	uint64_t now = now_us(w);
+	bool expects = atomic_load(&w->is_awaited) && atomic_load(&w->node->fences->few_wait);
 	activity_rest(&w->activity);
-	idle_wait(&w->idle, at_us > now ? at_us - now : 0, has_work, w);
+	if (!expects || !idle_poll(&w->idle, w->node->clock, POLL_US))
+		idle_wait(&w->idle, at_us > now ? at_us - now : 0, has_work, w);
 }
 
 /* Does the next step of writing, syncing or waiting. */
@@ -585,6 +589,8 @@ follow(struct aof_writer *w)
 	bool fails = atomic_load(&w->error) != 0;
 	bool wrote =
 		(fails ? now_us(w) >= w->retry_at_us : is_due) && append(w, w->seen_limit) == 0;
+	if (wrote)
+		idle_busy(&w->idle);
 	if (w->syncer_is_busy)
 		watch_syncer(w);
 	if (!w->follows)

@@ -43,6 +43,9 @@ struct reply_fences {
 	/* With FENCE_COMMITTED: no other node serves our slots before this monotonic time. */
 	_Atomic uint64_t lease_until_us;
 	_Alignas(64) _Atomic uint32_t waiting; /* bit i: data lcore i, from 1, holds replies */
+	/* A hint that the last replies that had to wait were for the same few clients. Wake-ups
+	 * then limit their rate, so the file's writer and the lcores poll for each other. */
+	_Atomic bool few_wait;
 };
 
 /* Wakes the lcores that hold replies. */
@@ -79,7 +82,8 @@ static inline void
 reply_fences_set_written(struct reply_fences *f, uint64_t offset)
 {
 	atomic_store(&f->written, offset);
-	reply_fences_wake(f);
+	if (atomic_load(&f->needs) & FENCE_WRITTEN)
+		reply_fences_wake(f);
 }
 
 /* Publishes the time of F4, which may fall. 0 lifts the limit. Only the control lcore calls it. */

@@ -735,7 +735,9 @@ rest(struct data_lcore *d)
 	uint64_t started = clock_ticks();
 	uint64_t now_us = clock_now_us(d->clock), at = next_at(d, now_us);
 	d->sleeps_until_us = at;
-	idle_wait(d->idle, at > now_us ? at - now_us : 0, work_is_waiting, d);
+	if (!serve_expects_file(&d->serve, elapsed(2 * AOF_POLL_US, now_us)) ||
+	    !idle_poll(d->idle, d->clock, AOF_POLL_US))
+		idle_wait(d->idle, at > now_us ? at - now_us : 0, work_is_waiting, d);
 	counter_add(&d->counters.idle_cycles, clock_ticks() - started);
 }
 
@@ -855,8 +857,9 @@ data_turn(struct data_lcore *d)
 	turn_end_commands(d->server);
 	if (d->repl.node != NULL) {
 		repl_begin_turn(&d->repl, now_us);
-		d->serve.defers_disk =
-			aof_defer(&d->persist, received > 0, clock_at_us(d->clock, started));
+		unsigned backlog = received >= DATA_BURST / 2 ? stack_conn_count(d->stack) : 0;
+		d->serve.defers_disk = aof_defer(&d->persist, received > 0, backlog,
+						 clock_at_us(d->clock, started));
 		work += copy_keys(d, &jobs, now_us);
 	}
 	serve_flush_listeners(&d->serve, now_us);

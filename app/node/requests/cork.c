@@ -35,6 +35,9 @@
 #define SEND_WAIT_US 100000
 #define UNCORKED_US  1000000
 #define TURN_BYTES   65536
+/* The ACK of a request waits so long to travel with a reply that waits for the file. That outlasts
+ * aof_defer(), and is well below a peer's retransmission timeout. */
+#define ACK_HOLD_US 2000
 
 static void
 move(struct serve *serve, struct client *client, enum client_cork to)
@@ -293,6 +296,18 @@ release_waiting(struct serve *serve)
 	return count;
 }
 
+/* Publishes whether this client was among the last few whose output had to wait. */
+static void
+note_few(const struct serve *serve, const struct client *client)
+{
+	_Atomic bool *few_wait = &serve->of.repl->node->fences.few_wait;
+	bool few = false;
+	for (unsigned i = 0; i < SERVE_FEW_CLIENTS; i++)
+		few |= serve->last_fenced[i] == (uintptr_t)client;
+	if (few != atomic_load_explicit(few_wait, memory_order_relaxed))
+		atomic_store_explicit(few_wait, few, memory_order_relaxed);
+}
+
 /* Gives this turn's output its fence, or releases it if that is safe already. */
 static void
 fence_turn(struct serve *serve, uint64_t now_us)
@@ -300,6 +315,7 @@ fence_turn(struct serve *serve, uint64_t now_us)
 	struct client *client;
 	uint64_t fence = fence_take(serve, now_us);
 	bool leaves = may_leave(serve, fence);
+	bool needs_file = !leaves && reply_fences_in_file(&serve->of.repl->node->fences) < fence;
 	if (leaves)
 		note_release(serve, fence);
 	while ((client = TAILQ_FIRST(&serve->corked[CORK_TURN])) != NULL) {
@@ -309,6 +325,11 @@ fence_turn(struct serve *serve, uint64_t now_us)
 			move(serve, client, goes_on ? CORK_OVER : CORK_NONE);
 			continue;
 		}
+		if (needs_file)
+			conn_hold_ack(client->conn, now_us + ACK_HOLD_US);
+		if (TAILQ_NEXT(client, cork_link) == NULL)
+			note_few(serve, client);
+		serve->last_fenced[serve->fenced++ % SERVE_FEW_CLIENTS] = (uintptr_t)client;
 		client->cork_offset = fence;
 		client->cork_position = conn_position(client->conn);
 		client->corked_at_us = now_us;
@@ -354,6 +375,17 @@ serve_cork_is_over(const struct serve *serve)
 	const struct client *first = TAILQ_FIRST(&serve->corked[CORK_WAITS]);
 	return first != NULL && (may_leave(serve, first->cork_offset) ||
 				 serve->generation != fence_generation(serve));
+}
+
+bool
+serve_expects_file(const struct serve *serve, uint64_t since_us)
+{
+	const struct client *first = TAILQ_FIRST(&serve->corked[CORK_WAITS]);
+	if (first == NULL || first->corked_at_us <= since_us)
+		return false;
+	const struct reply_fences *f = &serve->of.repl->node->fences;
+	return atomic_load_explicit(&f->few_wait, memory_order_relaxed) &&
+	       reply_fences_in_file(f) < first->cork_offset;
 }
 
 uint64_t

@@ -59,7 +59,8 @@ enum queue {
 	QUEUE_COUNT
 };
 
-#define RELEASED_ALL UINT64_MAX /* replies have left without a fence */
+#define SERVE_FEW_CLIENTS 4u
+#define RELEASED_ALL      UINT64_MAX /* replies have left without a fence */
 
 /* Which output waits for the replication stream (cork.c). */
 enum corks {
@@ -122,8 +123,10 @@ struct serve {
 	uint32_t generation;  /* of the fences that output waits for (reply_fences.h F3) */
 	struct client_list
 		corked[CORK_OVER + 1]; /* by enum client_cork; the longest waiting first */
-	uint64_t fed_before_turn;      /* feed.appended when the turn began */
-	bool cut_short;                /* a client's turn ended at TURN_BYTES */
+	uintptr_t last_fenced[SERVE_FEW_CLIENTS]; /* addresses of clients, for few_wait */
+	unsigned fenced;                          /* counts the entries made there, and wraps */
+	uint64_t fed_before_turn;                 /* feed.appended when the turn began */
+	bool cut_short;                           /* a client's turn ended at TURN_BYTES */
 	/* The replicas were too slow. No reply waits for the stream to be sent until that time has
 	 * come, and the stream has been sent up to that offset. */
 	bool uncorked;
@@ -191,6 +194,8 @@ unsigned serve_begin_corks(struct serve *serve);
 unsigned serve_uncork(struct serve *serve, uint64_t now_us);
 /* Returns whether a waiting reply may leave now. The lcore asks before it sleeps. */
 bool serve_cork_is_over(const struct serve *serve);
+/* Returns whether one of few clients has begun to wait for the append-only file after since_us. */
+bool serve_expects_file(const struct serve *serve, uint64_t since_us);
 /* Returns when a client that waits next needs a turn; UINT64_MAX if none does. */
 uint64_t serve_next_at(const struct serve *serve);
 /* Returns whether a WAIT can be answered now. The lcore asks before it sleeps. */

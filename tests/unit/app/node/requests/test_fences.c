@@ -93,6 +93,29 @@ START_TEST(only_writes_wait_until_the_file_is_written)
 }
 END_TEST
 
+START_TEST(threads_poll_for_the_file_only_while_few_clients_take_turns)
+{
+	for (unsigned count = 1; count <= SERVE_FEW_CLIENTS + 1; count++) {
+		struct conn *clients[SERVE_FEW_CLIENTS + 1];
+		open_needing(FENCE_WRITTEN);
+		const struct serve *serve = &node.lcores[1].serve;
+		for (unsigned i = 0; i < count; i++)
+			clients[i] = connect_to(1);
+		for (unsigned i = 0; i < 2 * count; i++) {
+			node.stream_end += 100;
+			ck_assert_str_eq(ask(clients[i % count], "SET k v"), "");
+			ck_assert_int_eq(serve_expects_file(serve, 0),
+					 i >= count && count <= SERVE_FEW_CLIENTS);
+			ck_assert(!serve_expects_file(serve, UINT64_MAX));
+			make_safe(node.stream_end);
+			ck_assert(!serve_expects_file(serve, 0));
+			ck_assert_str_eq(peer_read(clients[i % count]), "+OK\r\n");
+		}
+		node_close();
+	}
+}
+END_TEST
+
 START_TEST(a_blocked_client_waits_for_the_write_that_served_it)
 {
 	open_needing(FENCE_DURABLE);
@@ -352,6 +375,7 @@ main(void)
 	return RUN_CASES("serve fences", replies_that_depend_on_keys_wait_for_each_need,
 			 other_replies_and_refusals_do_not_wait,
 			 only_writes_wait_until_the_file_is_written,
+			 threads_poll_for_the_file_only_while_few_clients_take_turns,
 			 a_blocked_client_waits_for_the_write_that_served_it,
 			 only_a_plain_publish_reaches_subscribers_at_once,
 			 notifications_and_monitor_lines_wait,
