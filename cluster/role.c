@@ -194,12 +194,13 @@ hand_over_slots(struct cluster *c, uint32_t sender, uint32_t primary, const stru
 		slots_redirect(c, sender, primary);
 	}
 	for (unsigned slot = 0; slot < SLOT_COUNT && c->nodes[sender].slot_count > 0; slot++) {
+		/* An open slot without an owner would stop all our other slots. */
+		bool is_handed =
+			slot_bitmap_has(&head->slots, slot) || c->importing_from[slot] == primary;
 		if (c->owner[slot] == sender && is_heir && c->importing_from[slot] != NODE_NONE)
 			inherit_import(c, (uint16_t)slot, out);
 		else if (c->owner[slot] == sender)
-			view_set_owner(c, (uint16_t)slot,
-				       hand && slot_bitmap_has(&head->slots, slot) ? primary
-										   : NODE_NONE);
+			view_set_owner(c, (uint16_t)slot, hand && is_handed ? primary : NODE_NONE);
 	}
 }
 

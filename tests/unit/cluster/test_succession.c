@@ -362,6 +362,21 @@ START_TEST(a_claim_is_shown_as_revocable_until_its_source_fails)
 }
 END_TEST
 
+START_TEST(an_open_slot_keeps_an_owner_when_its_source_is_replaced)
+{
+	begin();
+	uint32_t heir = node_fixture_replica(h, 'c', source);
+	node_fixture_command(h, "CLUSTER SETSLOT 10 IMPORTING $b");
+	struct bus_head *head = node_fixture_frame(h, BUS_PING, source);
+	head->replica_of = node_fixture_id('c');
+	head->flags = NODE_REPLICA;
+	head->config_epoch = ++head->current_epoch;
+	slot_bitmap_set(&head->slots, 10, false);
+	node_fixture_deliver(h, source);
+	ck_assert_uint_eq(h->c->owner[10], heir);
+}
+END_TEST
+
 START_TEST(a_loading_member_leaves_only_if_its_files_have_no_import)
 {
 	for (unsigned imports = 0; imports < 2; imports++) {
@@ -458,6 +473,7 @@ main(void)
 			 of_two_winners_without_slots_the_earlier_follows_the_later,
 			 a_restarted_source_outbids_a_revocable_claim_unless_it_is_older,
 			 a_claim_is_shown_as_revocable_until_its_source_fails,
+			 an_open_slot_keeps_an_owner_when_its_source_is_replaced,
 			 delayed_headers_of_the_source_delete_no_imported_key,
 			 a_demoted_primary_says_that_it_loads_before_its_role_is_saved,
 			 a_lagging_replica_opens_no_slot_that_was_handed_over_and_back,
