@@ -8,6 +8,7 @@
 #include "app/db/cmd/command.h"
 #include "app/db/store/slot_table.h"
 #include "tests/sim/node/chaos/plan.h"
+#include "tests/sim/node/chaos/reshard.h"
 #include "tests/sim/node/env.h"
 
 struct node_facts facts[WORLD_HOSTS_MAX];
@@ -61,14 +62,20 @@ follow_log(unsigned node, unsigned slot, bool is_new_owner)
 	seen[node].lengths[slot] = log.len;
 	clients_parse(slot, log, has);
 	bool is_from_old_file = seen[node].keys == 0 && facts[node].synced_with == NOBODY &&
-				host_is_replica(&run.hosts[node]) &&
-				!HAS(facts[node].siblings, copies_owner(slot));
+				host_is_replica(&run.hosts[node]);
+	bool is_elsewhere = !HAS(facts[node].siblings, copies_owner(slot));
 	for (unsigned i = 0; i < slots[slot].write_count; i++) {
 		struct copies *c = &copies[slot][i];
 		if (has[i] && serves && (is_new_owner || !HAS(c->holders | c->ended, node)))
 			c->owner = node;
-		if (has[i] && is_from_old_file && c->got_us[node] != 0 &&
-		    !HAS(c->holders | c->ended | c->discarded, node))
+		bool is_reshard = moves[slot].kind == MOVE_CLASSIC;
+		bool has_left = c->got_us[node] != 0 &&
+				(is_reshard || (is_elsewhere && !HAS(c->discarded, node)));
+		/* The key has come back, so the replicas were right to delete it when it left. */
+		if (has[i] && is_reshard && HAS(c->discarded, node) && facts[node].has_served &&
+		    HAS(facts[node].open & ~facts[node].owned, slot))
+			c->discarded &= ~copies_shard(node);
+		if (has[i] && is_from_old_file && has_left && !HAS(c->holders | c->ended, node))
 			c->outdated |= BIT(node);
 		if (has[i] && !HAS(c->holders | c->ended, node)) {
 			c->got_us[node] = scheduler_now_us();
