@@ -138,15 +138,23 @@ migrate_decide(const struct cluster *c, uint32_t *orphan)
 	const struct node *target = &c->nodes[*orphan];
 	if (another_goes(c, most, target))
 		return MIGRATE_ANOTHER_GOES;
-	return c->now_ms - target->orphaned_ms > MIGRATE_DELAY_MS ? MIGRATE_ALLOWED
-								  : MIGRATE_TOO_SOON;
+	if (c->now_ms - target->orphaned_ms <= MIGRATE_DELAY_MS)
+		return MIGRATE_TOO_SOON;
+	bool is_heard = c->facts->primary_link_up &&
+			c->now_ms <= c->nodes[me->primary].data_received_ms + MIGRATE_HEARD_MS;
+	return is_heard || !c->facts->has_data ? MIGRATE_ALLOWED : MIGRATE_PRIMARY_SILENT;
 }
 
 void
 migrate_run(struct cluster *c, struct effects *out)
 {
 	uint32_t orphan;
-	if (migrate_decide(c, &orphan) != MIGRATE_ALLOWED)
+	enum migrate_refusal refusal = migrate_decide(c, &orphan);
+	if (refusal == MIGRATE_PRIMARY_SILENT && c->facts->primary_link_up) {
+		struct node *primary = &c->nodes[c->nodes[0].primary];
+		primary->ping_pending |= primary->ping_sent_ms == 0;
+	}
+	if (refusal != MIGRATE_ALLOWED)
 		return;
 	emit_trace(c, out, TRACE_MIGRATED, orphan, 0);
 	role_follow(c, orphan, out);

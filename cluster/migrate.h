@@ -12,6 +12,7 @@ struct cluster;
 struct effects;
 
 #define MIGRATE_DELAY_MS 5000
+#define MIGRATE_HEARD_MS 1000 /* a replica with data must have heard its primary so recently */
 
 enum migrate_refusal {
 	MIGRATE_ALLOWED,
@@ -23,7 +24,8 @@ enum migrate_refusal {
 	MIGRATE_NOT_RICHEST, /* another primary has more replicas, or none has two */
 	MIGRATE_ANOTHER_GOES,
 	MIGRATE_TOO_SOON,
-	MIGRATE_IN_SET, /* sync-replication: only spares move */
+	MIGRATE_IN_SET,         /* sync-replication: only spares move */
+	MIGRATE_PRIMARY_SILENT, /* ours may be the last copy of the shard */
 	MIGRATE_REFUSAL_COUNT,
 };
 

@@ -279,6 +279,7 @@ migrate_refusal_name(enum migrate_refusal refusal)
 		[MIGRATE_ANOTHER_GOES] = "another_goes",
 		[MIGRATE_TOO_SOON] = "too_soon",
 		[MIGRATE_IN_SET] = "in_set",
+		[MIGRATE_PRIMARY_SILENT] = "primary_silent",
 	};
 	return NAME_OF(names, refusal);
 }

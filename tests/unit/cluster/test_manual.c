@@ -343,6 +343,14 @@ START_TEST(every_reason_to_stay)
 	uint32_t orphan;
 	ck_assert_int_eq(migrate_decide(c, &orphan), MIGRATE_TOO_SOON);
 	c->now_ms += MIGRATE_DELAY_MS + 1;
+	c->facts = &h->facts;
+	ck_assert_int_eq(migrate_decide(c, &orphan), MIGRATE_PRIMARY_SILENT);
+	c->nodes[1].data_received_ms = c->now_ms;
+	h->facts.primary_link_up = false;
+	ck_assert_int_eq(migrate_decide(c, &orphan), MIGRATE_PRIMARY_SILENT);
+	h->facts.has_data = false;
+	ck_assert_int_eq(migrate_decide(c, &orphan), MIGRATE_ALLOWED);
+	h->facts.has_data = h->facts.primary_link_up = true;
 	ck_assert_int_eq(migrate_decide(c, &orphan), MIGRATE_ALLOWED);
 	ck_assert_uint_eq(orphan, 2);
 	c->config.allow_replica_migration = false;
