@@ -245,7 +245,7 @@ run(struct server *server, struct call *call, struct resp_writer *w)
 		observe_after(server, call, w);
 	/* INFO and RESETSTAT do not count themselves, as in Redis. */
 	timing_end(server, call, w, start);
-	if (w->errors != errors)
+	if (__builtin_expect(w->errors != errors, false))
 		server->stats.commands[row].failed++;
 }
 
@@ -289,9 +289,9 @@ refuse_exec(struct server *server, struct call *call, struct resp_writer *w)
 static ALWAYS_INLINE bool
 is_refused(struct server *server, struct call *call, struct resp_writer *w)
 {
-	if (call->command != NULL && runs_queue(call))
+	if (__builtin_expect(call->command != NULL && runs_queue(call), false))
 		return refuse_exec(server, call, w);
-	if (call_refuse(server, call, w) == REFUSAL_NONE)
+	if (__builtin_expect(call_refuse(server, call, w) == REFUSAL_NONE, true))
 		return false;
 	if (call->session->flags & SESSION_MULTI)
 		call->session->flags |= SESSION_DIRTY_EXEC;
@@ -364,7 +364,7 @@ execute(struct server *server, struct call *call, struct resp_writer *w, bool us
 		errors = to->errors;
 		run_unusual(server, call, to);
 	}
-	if (to->errors != errors)
+	if (__builtin_expect(to->errors != errors, false))
 		server_count_error(server, to->error);
 	if (tracked)
 		tracking_after_command(server, call);

@@ -45,7 +45,7 @@ has_permission(const struct server *server, const struct call *call)
 static ALWAYS_INLINE bool
 may_be_admitted(const struct server *server, const struct call *call)
 {
-	if (!call_arity_is_valid(call))
+	if (__builtin_expect(!call_arity_is_valid(call), false))
 		return false;
 	uint32_t flags = call->session->flags & (SESSION_AUTHENTICATED | SESSION_RESTRICTED);
 	return __builtin_expect(flags == SESSION_AUTHENTICATED, true) ||
@@ -137,7 +137,7 @@ call_may_wait(const struct call *call)
 enum pause_level
 server_pause_level(const struct server *server)
 {
-	if (server->now_us < server->pause.until_us)
+	if (__builtin_expect(server->now_us < server->pause.until_us, false))
 		return server->pause.level;
 	if (!atomic_load_explicit(&server->group->shutting_down, memory_order_relaxed))
 		return group_must_exit(server->group) ? PAUSE_WRITES : PAUSE_NONE;
@@ -212,7 +212,7 @@ bool
 call_stands_alone(const struct call *call)
 {
 	uint32_t traits = call->command != NULL ? call->command->traits : 0;
-	if ((traits & (TRAIT_STANDS_ALONE | TRAIT_PICKS_DATABASE)) == 0)
+	if (__builtin_expect((traits & (TRAIT_STANDS_ALONE | TRAIT_PICKS_DATABASE)) == 0, true))
 		return false;
 	/* The rights of the calls after a SELECT depend on it (access.h A4). */
 	return (traits & TRAIT_STANDS_ALONE) || (call->session->flags & SESSION_RESTRICTED);
@@ -256,7 +256,7 @@ identify(struct server *server, struct call *call, const struct key *known)
 		return;
 	if (has_keys && server->group->count > 1)
 		choose_locks(server, call, &k);
-	if (c->scope > SCOPE_SLOT)
+	if (__builtin_expect(c->scope > SCOPE_SLOT, false))
 		choose_route(server, call);
 	else if (c->flags & COMMAND_BLOCKING)
 		call->route = has_keys ? ROUTE_BLOCKING : ROUTE_HERE;

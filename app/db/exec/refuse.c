@@ -205,7 +205,7 @@ refusal_of_write(struct server *server, struct call *call, unsigned flags)
 		return REFUSAL_NONE;
 	if ((flags & COMMAND_DENYOOM) && !memory_make_room(server, call))
 		return REFUSAL_NO_MEMORY;
-	if (!(traits & runs_others))
+	if (__builtin_expect(!(traits & runs_others), true))
 		read_write_conditions(server->group, &call->conditions);
 	else if (!read_script_conditions(server, call))
 		return REFUSAL_NO_MEMORY;
@@ -272,7 +272,7 @@ refusal_of(struct server *server, struct call *call, struct resp_writer *w)
 	enum refusal refusal = REFUSAL_NONE;
 	if (__builtin_expect(session & SESSION_REPLICA, false) && has_reply(call))
 		return REFUSAL_REPLICA_LINK;
-	if (call->command == NULL || !call->admitted)
+	if (__builtin_expect(call->command == NULL || !call->admitted, false))
 		return refusal_of_words(call);
 	redirect_read_conditions(server, call);
 	unsigned flags = call_flags(call);

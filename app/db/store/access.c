@@ -1,6 +1,8 @@
 /* app/db/store/access.c - computes the access word in both forms. */
 #include "app/db/store/access.h"
 
+#include "proto/base/compiler.h"
+
 #define TICK_MS     64u
 #define MINUTE_MS   60000u
 #define MINUTE_MASK 0xffffffu
@@ -50,18 +52,22 @@ access_frequency(const struct access *rule, uint32_t word)
 	return lost < count ? count - lost : 0;
 }
 
-uint32_t
-access_again(const struct access *rule, uint32_t word)
+static NOINLINE uint32_t
+count_access(const struct access *rule, uint32_t word)
 {
-	if (rule->frozen)
-		return word;
-	if (!rule->frequency)
-		return tick(rule);
 	unsigned count = access_frequency(rule, word);
 	uint64_t above = count > ACCESS_COUNT_FIRST ? count - ACCESS_COUNT_FIRST : 0;
 	if (count < ACCESS_COUNT_MAX && prng_below(rule->prng, above * rule->log_factor + 1) == 0)
 		count++;
 	return access_with_frequency(rule, count);
+}
+
+ALWAYS_INLINE uint32_t
+access_again(const struct access *rule, uint32_t word)
+{
+	if (rule->frozen)
+		return word;
+	return rule->frequency ? count_access(rule, word) : tick(rule);
 }
 
 uint64_t

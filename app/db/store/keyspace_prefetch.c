@@ -129,6 +129,9 @@ read_buckets(struct wanted *wanted, size_t count, const struct entry **entries, 
 			w->bucket->at[places != 0 ? first_place(places) : BUCKET_ENTRIES - 1];
 		if (!is_current(w, shared))
 			continue;
+		/* For about 1 key in 80, the first match is another key with the same tag. */
+		if (__builtin_expect((places & (places - 1)) != 0, false))
+			prefetch_entry(w->bucket->at[first_place(places & (places - 1))], false);
 		if (places != 0) {
 			prefetch_entry(next, shared && w->writes);
 			entries[(*found)++] = next;

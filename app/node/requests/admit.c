@@ -148,7 +148,7 @@ take_keys(struct serve *serve, const struct client *client, const struct call *c
 	if (keyspace_needs_locks(server_keys(server)) &&
 	    !call_lock(server, call, client->urgent_tries > 0))
 		return VERDICT_SLOT;
-	if (call_writes_moving_key(server, call))
+	if (__builtin_expect(call_writes_moving_key(server, call), false))
 		return server_group(server)->held_slots != NULL ? VERDICT_HANDOVER
 								: VERDICT_MIGRATE;
 	if (c.is_paced && call->command->string_end != NULL && is_patient(serve, client) &&

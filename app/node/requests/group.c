@@ -133,7 +133,7 @@ serve_parse(struct serve *serve, struct client *client, struct span source, stru
 	enum resp_status status = resp_parse(
 		&client->parser, &limits, (uint8_t *)(uintptr_t)source.at + client->taken,
 		source.len - client->taken, argv, SERVE_ARGS_MAX - serve->args_used, command);
-	if (status != RESP_OK || command->argc == 0)
+	if (__builtin_expect(status != RESP_OK || command->argc == 0, false))
 		return status;
 	client_place_argument(client, argv);
 	clear_small(call, sizeof(*call));

@@ -67,11 +67,11 @@ timing_begin(struct server *server, const struct call *call, const struct resp_w
 	bool brief = is_brief(t, call);
 	const char *outer = t->running;
 	t->running = call->command->name;
-	if (t->count > 0 && (!brief || t->last->command != call->command))
+	if (__builtin_expect(t->count > 0 && (!brief || t->last->command != call->command), false))
 		end_together(server);
-	if (call->grouped && t->ticks == 0)
+	if (__builtin_expect(call->grouped && t->ticks == 0, false))
 		t->ticks = server_ticks(server);
-	if (brief)
+	if (__builtin_expect(brief, true))
 		return (struct timing_start){.ticks = TOGETHER, .outer = outer};
 	return (struct timing_start){call->grouped ? t->ticks : server_ticks(server),
 				     resp_position(w), outer};
@@ -145,7 +145,7 @@ timing_end(struct server *server, const struct call *call, const struct resp_wri
 {
 	struct timing *t = &server->timing;
 	t->running = start.outer;
-	if (start.ticks == TOGETHER) {
+	if (__builtin_expect(start.ticks == TOGETHER, true)) {
 		t->last = call;
 		t->count++;
 		return;
