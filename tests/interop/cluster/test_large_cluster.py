@@ -77,10 +77,11 @@ def test_slow_readers_of_the_topology_evict_no_key(command, nodes, readers, kilo
         assert sum(peer.links_lost for peer in mocks.peers) == lost
 
 
-def test_the_log_names_the_limit_of_nodes():
+def test_the_limit_of_nodes_costs_no_capacity_and_the_log_names_it():
     with (Cluster(2, options=PATIENT, own_options=lambda who: ["--cluster-nodes-max", "16"] if who == 2 else []) as lab,
           MockPeers(20) as mocks):
         assert lab.ask(1, "CONFIG", "GET", "cluster-nodes-max")[1] == b"4096"
+        assert number(lab, "memory", "mem_capacity", 2) - number(lab, "memory", "mem_capacity") < 2 << 20
         for peer in mocks.peers:
             mocks.tell(peer, (lab.address(2)[0], 16379), MEET)
         wait_until(lambda: "more nodes than cluster-nodes-max (16)" in lab.log(2), "the log names the limit", 60)
