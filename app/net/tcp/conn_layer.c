@@ -497,7 +497,7 @@ layer_write(struct layer *layer, struct span bytes)
 	struct conn *lower = layer->lower;
 	struct allocator *a = layer->provider->allocator;
 	uint8_t *at, *end;
-	while (bytes.len > 0 && !lower->stack->short_of_mbufs && takes_mbufs(lower) &&
+	while (bytes.len > 0 && !lower->stack->scarce_mbufs && takes_mbufs(lower) &&
 	       conn_room(lower, 1, &at, &end)) {
 		size_t len = RTE_MIN((size_t)(end - at), bytes.len);
 		memcpy(at, bytes.at, len);
