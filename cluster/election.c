@@ -287,6 +287,15 @@ election_retry_ms(const struct cluster *c)
 	return c->config.fast_election ? election_timeout_ms(c) : 2 * election_timeout_ms(c);
 }
 
+/* A voter that locks votes again one timeout after its last vote. If attempts had the same length,
+ * a vote that was just too late for one of them would be too late for all. */
+static uint64_t
+attempt_ms(const struct cluster *c)
+{
+	uint64_t timeout_ms = election_timeout_ms(c);
+	return goes_one_at_a_time(c) ? timeout_ms + timeout_ms / 4 : timeout_ms;
+}
+
 static void
 move_to(struct cluster *c, enum election_state state)
 {
@@ -574,8 +583,7 @@ election_run(struct cluster *c, struct effects *out)
 	if (e->state == ELECTION_ASKING && has_enough_votes(c) &&
 	    consent_take_over(c, e->epoch, out))
 		return;
-	if (e->state != ELECTION_IDLE &&
-	    elapsed(e->start_at_ms, c->now_ms) > election_timeout_ms(c)) {
+	if (e->state != ELECTION_IDLE && elapsed(e->start_at_ms, c->now_ms) > attempt_ms(c)) {
 		emit_trace(c, out, TRACE_ELECTION_EXPIRED, c->nodes[0].primary, e->epoch);
 		move_to(c, ELECTION_IDLE);
 	}

@@ -507,6 +507,23 @@ START_TEST(voters_that_lock_are_asked_after_the_first_and_their_votes_are_kept)
 }
 END_TEST
 
+START_TEST(an_attempt_outlasts_the_lock_of_a_voter)
+{
+	struct shard s = shard_among_redis(0);
+	s.h->c->config.fast_election = true;
+	node_fixture_quick_frame(s.h, BUS_FAIL, s.c);
+	s.h->msg.failed = s.h->c->nodes[s.b].id;
+	node_fixture_deliver(s.h, s.c);
+	node_fixture_tick(s.h, 1000);
+	node_fixture_saved(s.h);
+	uint64_t epoch = s.h->c->election.epoch;
+	uint64_t asked_for_ms = s.h->facts.now_ms - s.h->c->election.start_at_ms;
+	node_fixture_tick(s.h, election_timeout_ms(s.h->c) - asked_for_ms + 100);
+	ck_assert(epoch != 0 && s.h->c->election.epoch == epoch);
+	node_fixture_free(s.h);
+}
+END_TEST
+
 START_TEST(a_silent_first_voter_is_passed_over_if_all_others_answer)
 {
 	for (unsigned answers = 0; answers < 2; answers++) {
@@ -626,5 +643,6 @@ main(void)
 			 a_late_vote_is_given_once_and_never_below_one_for_the_same_shard,
 			 a_replica_that_was_cut_off_does_not_trust_what_it_knows_of_files,
 			 a_fail_ends_an_early_attempt_whose_votes_were_lost,
-			 a_silent_first_voter_is_passed_over_if_all_others_answer);
+			 a_silent_first_voter_is_passed_over_if_all_others_answer,
+			 an_attempt_outlasts_the_lock_of_a_voter);
 }
