@@ -190,7 +190,9 @@ hand_over_slots(struct cluster *c, uint32_t sender, uint32_t primary, const stru
 	if (hand) {
 		if (!node_is_primary(&c->nodes[primary]))
 			role_set_primary(c, primary, out);
-		epoch_raise_node(c, primary, head->config_epoch);
+		/* With the epoch but without the slots, we would ignore the UPDATE that has them. */
+		if (c->nodes[sender].slot_count > 0)
+			epoch_raise_node(c, primary, head->config_epoch);
 		slots_redirect(c, sender, primary);
 	}
 	for (unsigned slot = 0; slot < SLOT_COUNT && c->nodes[sender].slot_count > 0; slot++) {

@@ -340,6 +340,29 @@ START_TEST(a_primary_that_may_lack_keys_begins_no_reshard)
 }
 END_TEST
 
+START_TEST(an_update_counts_after_a_former_primary_has_named_our_successor)
+{
+	struct shard s = restarted();
+	struct cluster *c = s.h->c;
+	uint32_t former = node_fixture_replica(s.h, 'f', 0);
+	view_set_role(c, former, false, NODE_NONE);
+	c->nodes[0].shard_id = c->nodes[s.r].shard_id = c->nodes[former].shard_id = c->nodes[0].id;
+	node_fixture_settle(s.h);
+	struct bus_head *head = node_fixture_frame(s.h, BUS_PING, former);
+	uint64_t epoch = head->config_epoch = ++head->current_epoch;
+	head->replica_of = c->nodes[s.r].id;
+	head->slots = c->nodes[0].slots;
+	node_fixture_deliver(s.h, former);
+	ck_assert(node_is_primary(&c->nodes[s.r]));
+	node_fixture_frame(s.h, BUS_UPDATE, s.b);
+	s.h->msg.update = (struct bus_update){
+		.id = c->nodes[s.r].id, .config_epoch = epoch, .slots = c->nodes[0].slots};
+	node_fixture_deliver(s.h, s.b);
+	ck_assert_uint_eq(c->nodes[0].primary, s.r);
+	node_fixture_free(s.h);
+}
+END_TEST
+
 START_TEST(a_primary_whose_vote_is_needed_waits_for_its_replica_to_connect)
 {
 	struct shard s = restarted();
@@ -483,5 +506,6 @@ main(void)
 			 a_primary_that_loses_the_quorum_yields_again,
 			 a_primary_that_may_lack_keys_begins_no_reshard,
 			 without_the_directive_a_primary_stays,
+			 an_update_counts_after_a_former_primary_has_named_our_successor,
 			 a_loading_primary_is_silent_and_then_waits_like_a_new_one);
 }
