@@ -95,6 +95,7 @@ slots_note_import(struct cluster *c, uint16_t slot, uint32_t node)
 		c->imported_ms = c->now_ms;
 	else if (node != 0 && c->nodes[old].term != 0)
 		return; /* our stream has that handover, and our view may be several moves behind */
+	slot_bitmap_set(&c->exported, slot, false);
 	for (uint32_t i = 1; i < c->high; i++) {
 		struct node *n = &c->nodes[i];
 		if (!n->in_use || !view_same_shard(c, i, old))
@@ -111,7 +112,8 @@ is_stale_claim(const struct cluster *c, unsigned slot, uint32_t node)
 {
 	const struct node *n = &c->nodes[node];
 	return slot >= n->unaware_first && slot < n->unaware_end && c->owner[slot] != NODE_NONE &&
-	       view_same_shard(c, 0, c->owner[slot]) && !view_same_shard(c, 0, node);
+	       view_same_shard(c, 0, c->owner[slot]) && !view_same_shard(c, 0, node) &&
+	       !slot_bitmap_has(&c->exported, slot);
 }
 
 /* A header that has waited in a stalled link may be from before the node had the slot at all. So
@@ -465,6 +467,9 @@ slots_settle(struct cluster *c, uint16_t slot, uint32_t node, struct effects *ou
 	uint32_t mine = view_my_primary(c);
 	bool was_mine = mine != NODE_NONE && c->owner[slot] == mine,
 	     imported = node == 0 && c->importing_from[slot] != NODE_NONE;
+	/* An older header of our primary can bring the slot back. That must not reopen an import. */
+	if (mine != 0 && node != mine && c->migrating_to[slot] == node)
+		slot_bitmap_set(&c->exported, slot, true);
 	if (c->migrating_to[slot] != NODE_NONE && slots_key_count(c, slot) == 0)
 		slots_open(c, slot, c->importing_from[slot], NODE_NONE);
 	slots_assign(c, slot, node, out);

@@ -242,7 +242,7 @@ take_head(struct cluster *c, uint32_t sender, const struct cluster_event *event,
 	n->two_phases = (head->message_flags & BUS_TWO_PHASES) != 0;
 	n->knows_terms = (head->message_flags & BUS_TERMS) != 0;
 	n->stands = (head->message_flags & BUS_STANDS) != 0;
-	n->ping_pending |= n->stands && n->primary == 0 && !c->health.ok; /* we wait for its end */
+	n->ping_pending |= n->stands && n->primary == 0; /* we wait for its end */
 	n->lost_primary = (head->flags & NODE_PRIMARY_FAIL) != 0;
 	if (head->state_ok && !c->consent.on)
 		n->yields = false; /* it has given up, and takes writes again (restart.h Y1) */

@@ -170,9 +170,10 @@ struct cluster {
 	uint64_t imported_ms; /* when our shard has last ended an import by SETSLOT */
 	/* These slots belong to a peer whose last header did not claim them (RULES.md A20). */
 	struct slot_bitmap not_claiming;
-	bool any_not_claiming;     /* a bit of not_claiming may be set */
-	uint32_t *reports;         /* see view_report() */
-	uint64_t reports_swept_ms; /* see failure_sweep() */
+	struct slot_bitmap exported; /* SETSLOT has given them away since their last import */
+	bool any_not_claiming;       /* a bit of not_claiming may be set */
+	uint32_t *reports;           /* see view_report() */
+	uint64_t reports_swept_ms;   /* see failure_sweep() */
 	struct banned blacklist[VIEW_BLACKLIST_MAX];
 	uint64_t banned_until_ms;                /* when the last ban ends */
 	struct stall stalls[FAILURE_STALLS_MAX]; /* a ring */

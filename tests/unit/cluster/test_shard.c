@@ -210,6 +210,26 @@ START_TEST(a_claim_of_our_shard_ends_the_import_of_a_slot_without_owner)
 }
 END_TEST
 
+START_TEST(a_late_header_reopens_no_import_of_a_slot_that_has_gone_back)
+{
+	struct shard k = shard_new();
+	replicated(&k, "CLUSTER SETSLOT 11 IMPORTING $a");
+	replicated(&k, "CLUSTER SETSLOT 11 NODE $p");
+	replicated(&k, "CLUSTER SETSLOT 11 MIGRATING $a");
+	replicated(&k, "CLUSTER SETSLOT 11 NODE $a");
+	const uint32_t claimants[] = {k.p, k.a};
+	for (unsigned i = 0; i < 2; i++) {
+		struct bus_head *head = node_fixture_frame(k.h, BUS_PING, claimants[i]);
+		slot_bitmap_set(&head->slots, 11, true);
+		head->config_epoch = ++head->current_epoch;
+		node_fixture_deliver(k.h, claimants[i]);
+		ck_assert_uint_eq(k.h->c->owner[11], claimants[i]);
+	}
+	ck_assert_uint_eq(k.h->c->importing_from[11], NODE_NONE);
+	node_fixture_free(k.h);
+}
+END_TEST
+
 START_TEST(only_the_replica_that_its_primary_names_asks_for_votes)
 {
 	struct shard k = shard_new();
@@ -312,6 +332,7 @@ main(void)
 			 setslot_changes_nothing_before_the_replicas_have_it,
 			 open_slots_survive_failovers_at_both_ends,
 			 a_replica_ends_a_move_with_its_primary,
+			 a_late_header_reopens_no_import_of_a_slot_that_has_gone_back,
 			 a_claim_of_our_shard_ends_the_import_of_a_slot_without_owner,
 			 only_the_replica_that_its_primary_names_asks_for_votes,
 
