@@ -319,6 +319,6 @@ def main() -> int:
     print("counted: all threads")
     isolate()
     take_down_on_signals()
-    with Hugepages(0 if options.loopback else 2 * node_megabytes(options)):
+    with Hugepages(0 if options.loopback else 2 * node_megabytes(options) + CLIENT_MB):
         met = [run_table(table, options) for table in options.only if table in MIXES or not options.deployed]
     return 0 if all(met) else 2
