@@ -36,7 +36,7 @@ struct health {
 	bool ok, was_ok;
 	uint8_t reason;      /* enum health_reason */
 	uint64_t started_ms, /* of this process */
-		loading_ms,  /* last seen loading its file as a primary; 0: never */
+		loading_ms,  /* a primary last loaded, or had to put off a collision; 0: never */
 		minority_ms; /* last seen in a minority; 0: never */
 };
 

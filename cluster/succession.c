@@ -64,11 +64,24 @@ succession_is_ours(const struct cluster *c, uint32_t sender, const struct bus_he
 	       view_same_shard(c, 0, sender) && claims_our_slots(c, head);
 }
 
+/* Stock settles a collision in the 2 s before it serves. We settle none until we know that we stay
+ * the primary, so those 2 s count from then if the other node claims our slots. */
+static void
+note_contest(struct cluster *c, uint32_t sender, const struct bus_head *head)
+{
+	if (c->restart.state != RESTART_LISTENING || !node_id_is_nobody(&head->replica_of) ||
+	    head->config_epoch != c->nodes[0].config_epoch || !claims_our_slots(c, head))
+		return;
+	c->health.loading_ms = c->now_ms;
+	c->nodes[sender].ping_pending = true;
+}
+
 /* The save under way must not reveal them either. An import from a stock source cannot be
  * finished by our successor, so it keeps its claim. */
 void
 succession_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head)
 {
+	note_contest(c, sender, head);
 	if (c->consent.on || c->nodes[sender].primary != 0 ||
 	    !node_id_is_nobody(&head->replica_of) ||
 	    head->config_epoch <= c->durable.config_epoch || !persist_role_is_durable(c) ||

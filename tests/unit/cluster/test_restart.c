@@ -363,6 +363,23 @@ START_TEST(an_update_counts_after_a_former_primary_has_named_our_successor)
 }
 END_TEST
 
+START_TEST(a_contested_primary_leaves_time_for_the_collision)
+{
+	struct shard s = restarted();
+	ck_assert_int_eq(after(&s, 5000), RESTART_LISTENING);
+	view_myself(s.h->c)->config_epoch = s.h->c->nodes[s.c].config_epoch;
+	node_fixture_settle(s.h);
+	slot_bitmap_set(&node_fixture_frame(s.h, BUS_PING, s.c)->slots, 5, true);
+	node_fixture_deliver(s.h, s.c);
+	hear(&s, s.r, 100, 0);
+	ck_assert_int_eq(after(&s, 100), RESTART_DECIDED);
+	ck_assert(!s.h->c->health.ok);
+	after(&s, HEALTH_WRITABLE_MS);
+	ck_assert(s.h->c->health.ok);
+	node_fixture_free(s.h);
+}
+END_TEST
+
 START_TEST(a_primary_whose_vote_is_needed_waits_for_its_replica_to_connect)
 {
 	struct shard s = restarted();
@@ -506,6 +523,7 @@ main(void)
 			 a_primary_that_loses_the_quorum_yields_again,
 			 a_primary_that_may_lack_keys_begins_no_reshard,
 			 without_the_directive_a_primary_stays,
+			 a_contested_primary_leaves_time_for_the_collision,
 			 an_update_counts_after_a_former_primary_has_named_our_successor,
 			 a_loading_primary_is_silent_and_then_waits_like_a_new_one);
 }
