@@ -37,7 +37,6 @@ copies_begin_round(void)
 	complete = copies_primaries();
 	FOR_EACH (node, run.nodes) {
 		facts[node].replaced = NOBODY;
-		facts[node].recalled = 0;
 		facts[node].siblings = copies_shard(node);
 		complete |= facts[node].is_linked ? BIT(node) : 0;
 	}
@@ -187,6 +186,18 @@ follow_jobs(const struct host *host)
 	}
 }
 
+/* A target owns a slot from the save of its claim, even if it ends before it shows that. */
+static void
+recall_claim(unsigned node, unsigned slot)
+{
+	const struct move *m = &moves[slot];
+	if (plan_has(SYNC_REPLICATION) || m->kind == MOVE_CLASSIC || m->target != node)
+		return;
+	for (struct copies *c = copies[slot]; c < copies[slot] + slots[slot].write_count; c++)
+		if (HAS(m->sources, c->owner) && HAS(c->ended, node))
+			c->owner = node;
+}
+
 void
 copies_follow(struct host *host)
 {
@@ -197,7 +208,8 @@ copies_follow(struct host *host)
 	if (scheduler_now_us() > host->booted_us + 10 * MS) {
 		follow_role(host);
 		gained = follow_slots(host);
-		facts[host->id].recalled |= s->has_role ? 0 : gained;
+		FOR_EACH (slot, s->has_role ? 0 : gained)
+			recall_claim(host->id, slot);
 		s->has_role = true;
 	}
 	follow_jobs(host);

@@ -34,7 +34,6 @@ struct node_facts {
 	bool is_linked, has_slots;
 	bool has_served;                              /* this process has answered a client */
 	struct replica_link_facts link, earlier_link; /* of this process */
-	unsigned recalled; /* slots that it has first shown after a restart, in this round */
 	unsigned owned, open, moving; /* sets of slots. The first outlasts the process. */
 	uint64_t served_us[SLOTS];    /* when it last answered a client */
 	uint64_t owned_us[SLOTS];     /* since when */

@@ -197,16 +197,6 @@ excuse_for_two_owners(const struct loss *l)
 	return l->move->kind == MOVE_CLASSIC ? OPEN_SLOT_LOSS : NO_EXCUSE;
 }
 
-/* A target owns a slot from the save of its claim, even if it ends before it shows that. */
-static bool
-has_ended_with_claim(const struct loss *l)
-{
-	const struct move *m = l->move;
-	return !plan_has(SYNC_REPLICATION) && m->kind != MOVE_CLASSIC &&
-	       HAS(m->sources, l->copies.owner) && HAS(m->targets, l->node) &&
-	       HAS(facts[m->target].recalled, l->slot) && HAS(l->copies.ended, m->target);
-}
-
 /* A node can have a slot and its keys without ever serving them. Without sync-replication, the
  * source of an atomic move may take them back from such a target. And the source of a reshard may
  * load keys that it had moved, and be replaced before it serves. */
@@ -232,7 +222,7 @@ losses_judge(unsigned slot, unsigned write, unsigned node)
 {
 	struct write *w = &slots[slot].writes[write];
 	struct loss l = {slot, node, w, &moves[slot], *copies_of(slot, write)};
-	l.copies.owner = has_ended_with_claim(&l) ? l.move->target : last_server(&l);
+	l.copies.owner = last_server(&l);
 	const struct node_facts *owner = &facts[l.copies.owner];
 	w->is_lost = !HAS(owner->owned, slot) ||
 		     owner->owned_us[slot] <= facts[node].owned_us[slot] ||
