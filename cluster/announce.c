@@ -70,7 +70,7 @@ static bool
 fail_is_current(const struct cluster *c)
 {
 	const struct node *n = &c->nodes[c->announce.replaced];
-	return n->in_use && node_has(n, NODE_FAIL) && n->slot_count == 0 &&
+	return n->in_use && node_has(n, NODE_FAIL) && node_is_primary(n) && n->slot_count == 0 &&
 	       node_is_primary(&c->nodes[0]) && c->now_ms - n->fail_ms <= c->config.node_timeout_ms;
 }
 

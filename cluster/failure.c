@@ -199,7 +199,10 @@ failure_on_message(struct cluster *c, const struct node_id *failed, uint32_t sen
 	c->nodes[node].yields |= node == sender;
 	if (node_has(&c->nodes[node], NODE_FAIL))
 		return FAIL_ALREADY;
-	set_fail(c, &c->nodes[node]);
+	struct node *n = &c->nodes[node];
+	set_fail(c, n);
+	/* It may be back already. A PONG ends this FAIL only until the node wins slots. */
+	n->ping_pending |= n->out_up && n->ping_sent_ms == 0 && !node_votes(n) && !n->yields;
 	emit_trace(c, out, TRACE_FAIL_TOLD, node, sender);
 	return FAIL_TAKEN;
 }

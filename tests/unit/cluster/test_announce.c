@@ -96,7 +96,7 @@ END_TEST
 
 START_TEST(a_later_link_gets_the_fail_unless_that_is_out_of_date)
 {
-	enum { CURRENT, RETURNED, OLD };
+	enum { CURRENT, RETURNED, FOLLOWS, OLD };
 	for (int state = CURRENT; state <= OLD; state++) {
 		struct node_fixture *h = replica_new(0);
 		h->c->nodes[VOTER].out_up = false;
@@ -107,12 +107,30 @@ START_TEST(a_later_link_gets_the_fail_unless_that_is_out_of_date)
 			node_fixture_frame(h, BUS_PONG, REPLACED);
 			node_fixture_deliver(h, REPLACED);
 		}
+		if (state == FOLLOWS)
+			view_set_role(h->c, REPLACED, true, 0);
 		link_up(h, VOTER);
 		const struct bus_head *first = &node_fixture_find(h, EFFECT_SEND, 0)->msg->head;
 		ck_assert(first->type == BUS_PING && node_id_is_nobody(&first->replica_of));
 		ck_assert_uint_eq(node_fixture_sent_count(h, BUS_FAIL), state == CURRENT);
 		node_fixture_free(h);
 	}
+}
+END_TEST
+
+START_TEST(a_late_fail_is_checked_before_the_node_can_win_slots)
+{
+	struct node_fixture *h = replica_new(0);
+	const struct node *n = &h->c->nodes[OTHER];
+	step_begin(h->c, &h->facts, h->out);
+	ck_assert_int_eq(failure_on_message(h->c, &n->id, VOTER, h->out), FAIL_TAKEN);
+	step_end(h->c, h->out);
+	node_fixture_tick(h, CLUSTER_TICK_MS);
+	ck_assert_ptr_nonnull(sent_on(h, n->out, BUS_PING));
+	node_fixture_frame(h, BUS_PONG, OTHER);
+	node_fixture_deliver(h, OTHER);
+	ck_assert(!node_has(n, NODE_FAIL));
+	node_fixture_free(h);
 }
 END_TEST
 
@@ -173,6 +191,7 @@ main(void)
 			 a_saved_claim_goes_to_the_shard_the_voters_and_the_rest_and_fail_follows,
 			 a_link_that_comes_up_during_the_save_is_told,
 			 a_later_link_gets_the_fail_unless_that_is_out_of_date,
+			 a_late_fail_is_checked_before_the_node_can_win_slots,
 			 what_does_not_fit_one_step_follows_in_the_next,
 			 a_node_that_cannot_serve_tells_when_it_can,
 			 a_claim_does_not_wait_for_the_saves_of_later_ones);
