@@ -402,11 +402,12 @@ poll_place(struct server *server, const struct blocked_client_place *place)
 /* ---- timeouts, and waits that others end ---- */
 
 static bool
-redirect_if_moved(struct server *server, struct blocked_client *t)
+redirect_if_moved(struct server *server, struct blocked_client *t, bool must_leave)
 {
 	uint8_t text[RESP_ROOM_MAX];
 	struct resp_writer w = {.at = text, .end = text + sizeof(text), .sink = &call_nowhere};
-	if (is_claimed(t) || !redirect_waiting(server, t->call, &w) || !claim(server, t))
+	if (is_claimed(t) || !redirect_waiting(server, t->call, must_leave, &w) ||
+	    !claim(server, t))
 		return false;
 	t->call->refused = true; /* the reply depends on no write */
 	if (!t->silent)
@@ -426,7 +427,7 @@ sweep_clients(struct server *server)
 		all->swept = LIST_NEXT(t, link);
 		for (uint32_t i = 0; t->polls && i < t->place_count && !is_claimed(t); i++)
 			poll_place(server, &t->places[i]);
-		answered += server->group->slots != NULL && redirect_if_moved(server, t);
+		answered += server->group->slots != NULL && redirect_if_moved(server, t, false);
 	}
 	turn_spend(server, seen);
 }
@@ -485,10 +486,13 @@ blocked_clients_drop(struct server *server, bool (*belongs)(const struct session
 void
 blocked_clients_end_all(struct server *server, enum unblock_reason reason)
 {
+	/* Failbacks are routine, so they must not look like errors either. */
+	bool redirects = group_has_handed_over(server->group) ||
+			 (server->group->slots != NULL && server->config.cluster_failback_s != 0);
 	struct blocked_client *t;
 	for (unsigned i = 0; i < server->group->count; i++)
 		LIST_FOREACH (t, &server->group->members[i]->blocked_clients.waiting, link)
-			if (!group_has_handed_over(server->group) || !redirect_if_moved(server, t))
+			if (!redirects || !redirect_if_moved(server, t, true))
 				blocked_client_end(server, t, reason);
 }
 

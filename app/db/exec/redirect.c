@@ -390,7 +390,8 @@ redirect_is_certain(const struct server *server, const struct call *call)
 }
 
 bool
-redirect_waiting(struct server *server, const struct call *call, struct resp_writer *w)
+redirect_waiting(struct server *server, const struct call *call, bool must_leave,
+		 struct resp_writer *w)
 {
 	struct conditions now = conditions_of_slot(server->group->slots, call->key.slot);
 	uint32_t word = now.word, mode = now.mode;
@@ -404,7 +405,7 @@ redirect_waiting(struct server *server, const struct call *call, struct resp_wri
 	else if (state == SLOT_UNOWNED)
 		redirect = REDIRECT_UNOWNED;
 	else if (state == SLOT_REMOTE &&
-		 (!is_our_primarys(&now) || group_has_handed_over(server->group)))
+		 (must_leave || !is_our_primarys(&now) || group_has_handed_over(server->group)))
 		redirect = REDIRECT_MOVED;
 	if (redirect != REDIRECT_NONE)
 		write_error(server, call, redirect, word, w);

@@ -25,10 +25,11 @@ void redirect_free(struct server *server);
 enum redirect redirect_check(struct server *server, const struct call *call, struct resp_writer *w);
 /*
  * Checks a blocked call again: the cluster may be down by now, or the slot another node's. A
- * replica keeps the readers of its primary's slots, unless it has handed over and is about to stop.
- * Returns true if an error was written.
+ * replica keeps the readers of its primary's slots, unless they must leave, or it has handed over
+ * and is about to stop. Returns true if an error was written.
  */
-bool redirect_waiting(struct server *server, const struct call *call, struct resp_writer *w);
+bool redirect_waiting(struct server *server, const struct call *call, bool must_leave,
+		      struct resp_writer *w);
 /* Returns whether a primary redirects the call, by call->conditions, whichever keys it has. */
 bool redirect_is_certain(const struct server *server, const struct call *call);
 

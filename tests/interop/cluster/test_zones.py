@@ -1,11 +1,13 @@
 """availability-zone, cluster-replica-priority and cluster-failback, also among stock nodes."""
 import signal
+from contextlib import closing
 
 import pytest
 
 from lab import SLOTS, Cluster, Down, Refusal, fields, release, stays, wait_until
 from lab.background import running
-from lab.counter import Counter, go_on
+from lab.counter import Counter, go_on, is_moved
+from lab.resp import Connection
 
 OPTIONS = ["--cluster-node-timeout", "15000", "--repl-diskless-sync-delay", "0", "--cluster-allow-replica-migration", "no"]
 SYNC = ["--sync-replication", "yes", "--appendonly", "yes"]
@@ -109,6 +111,24 @@ def test_zones_are_lost_and_restored_in_turn(count, mode, losses):
                 go_on(counters)
             assert cluster_downs(lab) == downs
             assert [state(lab, who)["failover_last_cause"] for who in victims if leads(lab, who)] == ["failback"]
+
+
+@pytest.mark.parametrize("old, new", [(1, 2), pytest.param("r1", 1, marks=long)])
+def test_a_failback_redirects_a_blocked_client(old, new):
+    with Cluster(new, stock=int(old == "r1"), version="valkey-9.1", options=OPTIONS) as lab:
+        lab.form({old: ALL}, {new: old})
+        eventually(lambda: lab.ask(old, "SET", "b", 1), "the primary takes writes")
+        with closing(Connection(lab.address(old), WAIT_S)) as waiter:
+            waiter.send(("BLPOP", "list", "0"))
+            eventually(lambda: "blocked_clients:1" in lab.text(old, "INFO", "clients"), "the client waits")
+            if old == "r1":
+                lab.ask_to_take_over(new, old)
+            else:
+                for who, priority in ((old, 1), (new, 0)):
+                    lab.ask(who, "CONFIG", "SET", "cluster-failback", 1, "cluster-replica-priority", priority)
+            reply = waiter.receive()
+            assert is_moved(reply), reply
+            assert waiter.call("PING") == b"PONG"
 
 
 def zones_in_replies(lab, who):
