@@ -39,6 +39,8 @@ NOT_RUN = {
                             "Running one container": "test_image.py runs it with podman",
                             "Kubernetes": "needs a kubelet", "With SR-IOV": "needs a kubelet and virtual functions"},
     "operate/shared-interface.md": {"Cores and memory": "needs five cores and 8 GB of hugepages"},
+    "operate/failover.md": {"A crash": "a picture"},
+    "operate/durability.md": {"Failover without loss": "a picture"},
     "operate/latency.md": {"Finding the cause of a stall": "a reply"},
 }
 
@@ -440,7 +442,7 @@ def test_the_directives_of_the_examples_are_valid():
         *blocks("operate/dedicated-nic.md", "IPv6"), *blocks("operate/failover.md", "A lost host"),
         *blocks("operate/security.md", "One password"), *blocks("operate/security.md", "Users"),
         *blocks("operate/security.md", "Databases"), *blocks("operate/security.md", "Renaming and disabling commands"),
-        *blocks("operate/security.md", "Users from certificates"),
+        *blocks("operate/security.md", "Users from certificates"), *blocks("operate/zones.md", "Zones and failback"),
         *(f"cluster-enabled yes\n{block}" for block in blocks("operate/durability.md", "Shards of two nodes"))]
     with Machines(1) as (machine,):
         for example in examples:

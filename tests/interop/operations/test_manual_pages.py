@@ -24,6 +24,16 @@ def test_the_contents_list_every_page():
     assert {target for target, _ in links(MANUAL / "README.md")} == set(MANUAL.resolve().glob("*/*.md"))
 
 
+def test_the_promises_name_checks_that_exist():
+    page = (MANUAL / "operate/promises.md").read_text()
+    for mention, files, definition in ((r"`(test_\w+)`", "interop/*/test_*.py", r"def (\w+)\("),
+                                       (r"`(\w+)\(\)`", "sim/node/chaos/*.h", r"(\w+)\("),
+                                       (r"[Bb]ench `([\w-]+)`", "bench/**/*.py", r'"([\w-]+)": Case\(')):
+        source = "".join(path.read_text() for path in pathlib.Path(ROOT, "tests").glob(files))
+        names = set(re.findall(mention, page))
+        assert names and names <= set(re.findall(definition, source))
+
+
 def test_the_version_is_newer_than_every_release():
     """After scripts/add-release, name the commit in its section, and begin a section for the next version."""
     _, *parts = re.split(r"^## (.*)$", (MANUAL / "reference/release-notes.md").read_text(), flags=re.M)
