@@ -12,8 +12,8 @@ check_slots(const struct cluster *c)
 	for (unsigned slot = 0; slot < SLOT_COUNT; slot++) {
 		uint32_t owner = c->owner[slot];
 		ASSERT(owner == NODE_NONE || view_has(c, owner));
-		ASSERT(owner == NODE_NONE ||
-		       slot_bitmap_has(&c->nodes[owner].slots, slot)); /* V2 */
+		/* owner[] and the bitmaps agree. */
+		ASSERT(owner == NODE_NONE || slot_bitmap_has(&c->nodes[owner].slots, slot));
 		ASSERT(c->migrating_to[slot] == NODE_NONE || view_has(c, c->migrating_to[slot]));
 		ASSERT(c->importing_from[slot] == NODE_NONE ||
 		       view_has(c, c->importing_from[slot]));
@@ -39,14 +39,14 @@ check_node(const struct cluster *c, uint32_t node)
 	ASSERT(n->slot_count ==
 	       count_bits(&n->slots)); /* V2, with owned_count: no bit without owner[] */
 	ASSERT(!(node_is_primary(n) && node_is_replica(n)));
-	ASSERT(node_is_replica(n) || n->primary == NODE_NONE); /* V3 */
-	ASSERT(node_is_primary(n) || n->slot_count == 0);      /* V3 */
+	ASSERT(node_is_replica(n) || n->primary == NODE_NONE); /* only a replica has a primary */
+	ASSERT(node_is_primary(n) || n->slot_count == 0);      /* only a primary owns slots */
 	ASSERT(n->primary == NODE_NONE || (view_has(c, n->primary) && n->primary != node));
-	ASSERT(n->config_epoch <= c->live.current_epoch); /* V4 */
+	ASSERT(n->config_epoch <= c->live.current_epoch); /* no epoch exceeds the current one */
 	ASSERT(!(node_has(n, NODE_PFAIL) && node_has(n, NODE_FAIL)));
-	ASSERT(node_has(n, NODE_MYSELF) == (node == 0)); /* V1 */
+	ASSERT(node_has(n, NODE_MYSELF) == (node == 0)); /* we are always the first node */
 	ASSERT(n->out == 0 || view_by_link(c, n->out) == node);
-	ASSERT(n->in == 0 || view_by_link(c, n->in) == node); /* V5 */
+	ASSERT(n->in == 0 || view_by_link(c, n->in) == node); /* a link belongs to one node */
 	ASSERT((n->out & 1) == 0 && (n->in == 0 || (n->in & 1) == 1));
 	ASSERT(n->out != 0 || !n->out_up);
 }
@@ -102,7 +102,7 @@ check_election(const struct cluster *c)
 		ASSERT(!voted || view_has(c, i));
 		votes += voted;
 	}
-	ASSERT(votes == e->votes.count); /* L1 */
+	ASSERT(votes == e->votes.count); /* each voter counts once */
 	ASSERT(c->manual.state != MANUAL_PAUSED_FOR || node_is_primary(&c->nodes[0]));
 	ASSERT(c->manual.state == MANUAL_IDLE || c->manual.state == MANUAL_PAUSED_FOR ||
 	       node_is_replica(&c->nodes[0]));

@@ -129,7 +129,7 @@ command_flushslots(struct request *r)
 
 /* ---- SETSLOT ---- */
 
-#define SETSLOT_TIMEOUT_MS 2000 /* RULES.md A44 */
+#define SETSLOT_TIMEOUT_MS 2000 /* the default wait for the replicas' acknowledgements */
 
 static bool
 take_primary(struct request *r, const char *unknown, uint32_t *node)
@@ -222,7 +222,7 @@ setslot_node(struct request *r, uint16_t slot)
 		return;
 	bool ends_move = r->c->owner[slot] == 0 && r->c->migrating_to[slot] == node;
 	slots_settle(r->c, slot, node, r->out);
-	if (ends_move) /* RULES.md A44 */
+	if (ends_move) /* the target takes the slot only if its source says so */
 		emit_update(r->c, r->out, node, node);
 	reply_ok(r);
 }

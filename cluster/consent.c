@@ -559,7 +559,8 @@ run_replica(struct cluster *c)
 {
 	struct consent *s = &c->consent;
 	uint64_t offered = c->facts->sync.offered_epoch;
-	if (offered > c->live.promise && epoch_is_credible(c, offered)) { /* S6 */
+	/* A primary's greater term becomes our promise before we follow it. */
+	if (offered > c->live.promise && epoch_is_credible(c, offered)) {
 		raise_promise(c, offered);
 		set_mark_early(c, &c->facts->sync.offered);
 		give_up(c, offered);
@@ -568,7 +569,7 @@ run_replica(struct cluster *c)
 		s->attempt = (struct consent_attempt){0};
 }
 
-/* S11 */
+/* Saves a new roster, which may be sent or acknowledged only when it is on disk. */
 static void
 follow_roster(struct cluster *c)
 {

@@ -208,7 +208,7 @@ has_final_offset(const struct cluster *c, const struct node *n)
 	return n->quick_election ? n->lost_primary : n->offset_ms >= c->quick.since_ms;
 }
 
-/* L5 */
+/* The best replica need not wait: it has data, and each sibling has shown that it is not ahead. */
 static bool
 is_best(const struct cluster *c)
 {
@@ -243,7 +243,7 @@ election_yields_until(const struct cluster *c)
 	return until_ms;
 }
 
-/* L8 */
+/* Shards take turns if a quorum needs voters that refuse a shard for 2T after a vote. */
 static bool
 goes_one_at_a_time(const struct cluster *c)
 {
@@ -419,7 +419,7 @@ ask(struct cluster *c, struct effects *out)
 	e->epoch = has_own_epochs ? electorate_shard_epoch(c) : c->live.current_epoch + 1;
 	ASSERT(e->epoch <= EPOCH_MAX);
 	c->live.current_epoch = e->epoch;
-	ballot_spend_all(c); /* L3 */
+	ballot_spend_all(c); /* a candidate votes for nobody else in its own epoch */
 	persist_want(c);
 	c->failover_wanted |= election_votes_needed(c) == 0 || term_elects(c);
 	request(c, true, out);

@@ -41,7 +41,7 @@ struct node;
 #define ELECTION_DELAY_MS        500  /* so that FAIL spreads first (RULES.md A28) */
 #define ELECTION_JITTER_MS       500
 #define ELECTION_RANK_MS         1000
-#define ELECTION_SHARD_RANK_MS   500 /* RULES.md A30 */
+#define ELECTION_SHARD_RANK_MS   500 /* for each failed shard that goes before ours */
 #define ELECTION_FAST_RANK_MS    20  /* per rank of the shard, without epochs of its own */
 #define ELECTION_FAST_AGAIN_MS   50  /* L6: the first pause; it doubles */
 #define ELECTION_AGAIN_MS_MAX    1000
@@ -59,8 +59,8 @@ enum failover_cause {
 	FAILOVER_MANUAL,
 	FAILOVER_FORCED,
 	FAILOVER_TAKEOVER,   /* this needs no election */
-	FAILOVER_DISK_ERROR, /* RULES.md S15 */
-	FAILOVER_RECOVERY,   /* RULES.md S4, S14 */
+	FAILOVER_DISK_ERROR, /* the primary refuses writes because of its disk */
+	FAILOVER_RECOVERY,   /* a synchronous shard has no primary that leads */
 	FAILOVER_FAILBACK,
 	FAILOVER_CAUSE_COUNT,
 };
@@ -111,7 +111,7 @@ struct election {
 	uint32_t collisions, chance; /* attempts that ended so; percent added to this one's time */
 	uint64_t opened_ms;  /* when another node began the current epoch; 0: it has been won */
 	bool waives_votes;   /* ASKING: consent alone will do (term.h) */
-	bool best;           /* L5 */
+	bool best;           /* no sibling is ahead, so we ask without delay */
 	uint64_t lost_epoch; /* another node has won it; 0 once that is traced */
 	uint32_t rank, shard_rank;
 	uint8_t refused; /* the enum election_refusal that was traced last */

@@ -220,7 +220,8 @@ static bool
 ping_family(struct cluster *c, struct effects *out, enum bus_type type, uint32_t node,
 	    bus_link link, bool brief)
 {
-	if (!c->facts->data_alive && node != NODE_NONE) /* E3 */
+	/* A node that cannot serve stays silent, so that it is replaced. */
+	if (!c->facts->data_alive && node != NODE_NONE)
 		return false;
 	struct bus_msg *msg = new_heartbeat(c, out, type, form_for(c, node));
 	if (msg == NULL)
@@ -255,7 +256,8 @@ emit_ping_on(struct cluster *c, struct effects *out, uint32_t node, bus_link lin
 bool
 emit_pong_on(struct cluster *c, struct effects *out, uint32_t node, bus_link link)
 {
-	if (c->restart.state == RESTART_YIELDING && node != NODE_NONE) /* restart.h Y3 */
+	/* A PONG would clear the FAIL that we have declared about ourselves. */
+	if (c->restart.state == RESTART_YIELDING && node != NODE_NONE)
 		return false;
 	return ping_family(c, out, BUS_PONG, node, link, false);
 }
@@ -401,7 +403,8 @@ emit_update(struct cluster *c, struct effects *out, uint32_t to, uint32_t about)
 	msg->update.config_epoch = about == 0 ? c->durable.config_epoch : n->config_epoch;
 	msg->update.slots = about == 0 ? c->durable.slots : n->slots;
 	for (unsigned i = 0; i < SLOT_BITMAP_SIZE; i++)
-		msg->update.slots.bytes[i] &= (uint8_t)~c->not_claiming.bytes[i]; /* RULES.md A20 */
+		/* Leave out the slots that their owner has stopped claiming. */
+		msg->update.slots.bytes[i] &= (uint8_t)~c->not_claiming.bytes[i];
 	send_to(c, out, c->nodes[to].out, msg, 0);
 	emit_trace(c, out, TRACE_UPDATE_SENT, to, about);
 }

@@ -147,7 +147,8 @@ failure_sweep(struct cluster *c)
 	}
 }
 
-/* F5 */
+/* Many nodes count a quorum at once, so in a large cluster each waits a random time to send
+ * FAIL. */
 static void
 plan_broadcast(struct cluster *c, uint32_t node)
 {
@@ -194,7 +195,7 @@ failure_on_message(struct cluster *c, const struct node_id *failed, uint32_t sen
 		return FAIL_UNKNOWN_NODE;
 	if (node == 0)
 		return FAIL_MYSELF;
-	if (c->now_ms < c->fails_at_ms) /* F5 */
+	if (c->now_ms < c->fails_at_ms) /* another node has sent this FAIL, so we need not */
 		c->nodes[node].fail_unsent = false;
 	c->nodes[node].yields |= node == sender;
 	if (node_has(&c->nodes[node], NODE_FAIL))

@@ -270,8 +270,8 @@ gossip_process(struct cluster *c, uint32_t sender, const struct bus_msg *msg, st
 		return;
 	}
 	/* A view of a thousand nodes exceeds the cache, so entries are prefetched ahead. */
-	bool reports =
-		node_votes(&c->nodes[sender]) && node_id_is_nobody(&msg->head.replica_of); /* G3 */
+	/* Only voters report. */
+	bool reports = node_votes(&c->nodes[sender]) && node_id_is_nobody(&msg->head.replica_of);
 	uint32_t reporter = reports ? sender : NODE_NONE;
 	uint64_t hashes[FETCH_AHEAD];
 	for (unsigned i = 0; i < ping->gossip_count + FETCH_AHEAD; i++) {

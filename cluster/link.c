@@ -90,7 +90,7 @@ link_on_down(struct cluster *c, bus_link link, bool by_fin)
 {
 	uint32_t node = view_by_link(c, link);
 	if (node == NODE_NONE)
-		return; /* K3 */
+		return; /* we have closed and forgotten this link */
 	struct node *n = &c->nodes[node];
 	if (node == c->nodes[0].primary)
 		detector_on_link_down(c, by_fin);
@@ -193,7 +193,7 @@ is_stuck(const struct cluster *c, const struct node *n)
 	       (now - n->ping_sent_ms > 2 * timeout && now - n->out_created_ms > 2 * timeout);
 }
 
-/* RULES.md C3 */
+/* Replication waits for a PONG to prove that the node at our primary's address is our primary. */
 static bool
 is_doubted(const struct cluster *c, const struct node *n)
 {

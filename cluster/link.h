@@ -17,7 +17,7 @@
 struct cluster;
 struct node;
 
-#define LINK_RANDOM_PING_MS 1000 /* RULES.md A7 */
+#define LINK_RANDOM_PING_MS 1000 /* so often, one of five random nodes is pinged */
 /* With fast_suspicion a voter pings each other voter 8 times in T, but at most one in 25 ms. */
 #define LINK_VOTER_PINGS   8
 #define LINK_VOTER_PING_MS 25

@@ -120,8 +120,10 @@ manual_start(struct cluster *c, enum manual_form form, struct effects *out)
 bool
 manual_is_paused(const struct cluster *c)
 {
+	/* While imported slots are being saved our frames lack them, so the replica would split the
+	 * shard. */
 	return c->manual.state == MANUAL_PAUSED_FOR && c->facts->writes_paused &&
-	       !c->facts->sync.holds_lease && c->takeover.state != TAKEOVER_SAVING; /* M3 */
+	       !c->facts->sync.holds_lease && c->takeover.state != TAKEOVER_SAVING;
 }
 
 static void

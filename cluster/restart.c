@@ -67,7 +67,7 @@ credited(const struct cluster *c, const struct node *n)
 	return p;
 }
 
-/* Y2, Y5 */
+/* Returns whether the member has data beyond what we loaded, and that was not given up earlier. */
 static bool
 is_ahead(const struct cluster *c, const struct node *n)
 {
@@ -340,7 +340,8 @@ follow_members(struct cluster *c, struct effects *out)
 	role_follow(c, heir, out);
 }
 
-/* Y8 */
+/* A primary without slots may go on if all replicas have answered, and none can stand or is
+ * ahead. */
 static bool
 has_best_copy(const struct cluster *c)
 {
@@ -363,7 +364,7 @@ repeat_fail(struct cluster *c, struct effects *out)
 		r->failed_ms = c->now_ms;
 }
 
-/* Y6 */
+/* With sync-replication, a primary that is not whole yields whenever a replica could stand. */
 static void
 yield_to_any(struct cluster *c, struct effects *out)
 {

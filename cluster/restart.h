@@ -72,7 +72,7 @@ struct restart {
 	/* These are the terms of this start, and of the last one after which we stayed the primary.
 	 * The latter is in nodes.conf until our next promotion. */
 	uint64_t term_started, term_resumed;
-	bool is_damaged, finds_no_copy; /* Y9 */
+	bool is_damaged, finds_no_copy; /* our files are damaged; no member can take over */
 	bool is_promoted;               /* in this step */
 	uint64_t quorum_ms;             /* when the waits of Y4 began; 0: not yet */
 	uint64_t until_ms;              /* YIELDING: when we give up */

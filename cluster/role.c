@@ -264,8 +264,9 @@ role_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head, st
 		become_replica(c, sender, head, out);
 		return;
 	}
+	/* A header that is older than what we know of the claim changes no role. */
 	if (node_is_primary(n) ||
-	    (epoch_is_delayed(c, sender, head->config_epoch) && claims_slots(head))) /* R3 */
+	    (epoch_is_delayed(c, sender, head->config_epoch) && claims_slots(head)))
 		return;
 	/* Without a claim, it may be from before the sender became a replica, so we ask again. */
 	n->ping_pending |= !claims_slots(head);

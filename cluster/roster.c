@@ -163,7 +163,8 @@ judge(struct group group, const struct roster *roster)
 										   : ROSTER_DENIED;
 }
 
-/* S7 */
+/* A winner keeps the old members, and adds those that consented to the set. One that wins alone has
+ * no members. */
 static struct roster
 first_roster(struct group group, const struct roster *old)
 {

@@ -33,7 +33,7 @@ enum update_refusal {
 	UPDATE_UNKNOWN_NODE,
 	UPDATE_MYSELF,
 	UPDATE_NOTHING_NEW,
-	UPDATE_SHARD_UNKNOWN, /* RULES.md A22 */
+	UPDATE_SHARD_UNKNOWN, /* the new owner may have joined our shard: we hear it first */
 	UPDATE_REFUSAL_COUNT
 };
 

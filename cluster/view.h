@@ -212,8 +212,9 @@ struct cluster {
 	uint64_t version; /* grows when CLUSTER SLOTS or a flag NOFAILOVER may have changed */
 	/* These are set during a step, and step_end() acts on them. */
 	bool slots_changed, save_wanted, failover_wanted, health_wanted, suspicion_wanted,
-		fails_unsent, disk_wanted, text_wanted; /* persist.h P3 */
-	struct changed_slots changed, saved;            /* for the next save; in the last one */
+		fails_unsent;
+	bool disk_wanted, text_wanted; /* the next save must be synced, or write the whole text */
+	struct changed_slots changed, saved; /* for the next save; in the last one */
 	enum pong_broadcast broadcast;
 	struct announce announce;
 	struct cluster_counters counters;

@@ -113,7 +113,8 @@ begin_command(struct aof_encoder *e, const struct aof_scanner *before, struct ao
 		e->mark_due = true;
 		return;
 	}
-	if (e->miscounts && before->in_transaction) { /* E4 */
+	/* An annotation would abort the transaction in redis-cli --pipe, so SELECT stands in. */
+	if (e->miscounts && before->in_transaction) {
 		e->select_due |= e->position.id[0] != '\0';
 		e->miscounts = false;
 		e->mark_due = true;

@@ -174,7 +174,7 @@ scoreboard_sack(struct scoreboard *b, tcp_seq left, tcp_seq right, struct scoreb
 	bool borders =
 		left != run_left(b, find(b, left)) || right != b->runs[find(b, right - 1)].end;
 	if (b->count > SCOREBOARD_RUNS_MAX - SCOREBOARD_RESERVE && (borders || right == end))
-		return; /* B3 */
+		return; /* without room for the report, its bytes stay in flight */
 	split(b, left);
 	split(b, right);
 	for (unsigned i = find(b, left); i < b->count && seq_lt(run_left(b, i), right); i++) {
@@ -209,7 +209,7 @@ sent_new(struct scoreboard *b, tcp_seq end, uint32_t now_us, uint32_t grain_us)
 		b->lost += end - last->end;
 	last->end = end;
 	if (late)
-		last->sent_us = now_us; /* B3 */
+		last->sent_us = now_us; /* near the limit, runs share the later time */
 }
 
 /* Runs sent again one after the other share a time if they left together, or
@@ -347,11 +347,11 @@ scoreboard_check(const struct scoreboard *b)
 	uint32_t sacked = 0, lost = 0;
 	for (unsigned i = 0; i < b->count; i++) {
 		const struct scoreboard_run *run = &b->runs[i];
-		ASSERT(seq_lt(run_left(b, i), run->end)); /* B1 */
+		ASSERT(seq_lt(run_left(b, i), run->end)); /* runs are in order, and not empty */
 		ASSERT((run->marks & (SCOREBOARD_SACKED | SCOREBOARD_LOST)) !=
 		       (SCOREBOARD_SACKED | SCOREBOARD_LOST));
 		sacked += run->marks & SCOREBOARD_SACKED ? run->end - run_left(b, i) : 0;
 		lost += run->marks & SCOREBOARD_LOST ? run->end - run_left(b, i) : 0;
 	}
-	ASSERT(sacked == b->sacked && lost == b->lost); /* B2 */
+	ASSERT(sacked == b->sacked && lost == b->lost); /* the totals match the runs */
 }

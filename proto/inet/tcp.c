@@ -287,9 +287,11 @@ static void
 check_timers(const struct tcp *t)
 {
 	if (t->snd_una != t->snd_nxt)
-		ASSERT(t->retransmit_at_us != TCP_NEVER || (t->pending & TCP_PENDING_SYN)); /* S4 */
-	ASSERT(((t->pending & TCP_PENDING_ACK_LATER) != 0) == (t->ack_at_us != TCP_NEVER)); /* S5 */
-	if (t->state == TCP_CLOSED) {                                                       /* S7 */
+		/* Unacknowledged bytes always have a timer, unless the SYN is still to be sent. */
+		ASSERT(t->retransmit_at_us != TCP_NEVER || (t->pending & TCP_PENDING_SYN));
+	/* A delayed ACK is pending exactly while its timer runs. */
+	ASSERT(((t->pending & TCP_PENDING_ACK_LATER) != 0) == (t->ack_at_us != TCP_NEVER));
+	if (t->state == TCP_CLOSED) { /* no timer runs, and only a RST may be pending */
 		ASSERT(t->retransmit_at_us == TCP_NEVER);
 		ASSERT(t->ack_at_us == TCP_NEVER);
 		ASSERT(t->life_at_us == TCP_NEVER);
@@ -304,8 +306,10 @@ check_recovery(const struct tcp *t)
 	const struct tcp_recovery *recovery = t->recovery;
 	if (recovery == NULL)
 		return;
-	ASSERT(t->state != TCP_CLOSED && t->state != TCP_TIME_WAIT); /* S9 */
-	ranges_check(&recovery->ooo, t->rcv_nxt, t->rcv_edge);       /* S3 */
+	/* A connection that has ended keeps no recovery state. */
+	ASSERT(t->state != TCP_CLOSED && t->state != TCP_TIME_WAIT);
+	/* out-of-order data is in the window. */
+	ranges_check(&recovery->ooo, t->rcv_nxt, t->rcv_edge);
 	if (recovery->scoreboard.count == 0)
 		return;
 	scoreboard_check(&recovery->scoreboard);
@@ -317,21 +321,21 @@ void
 tcp_check(const struct tcp *t)
 {
 	ASSERT(t->state < TCP_STATE_COUNT);
-	ASSERT(seq_le(t->snd_una, t->send_at)); /* S1 */
+	ASSERT(seq_le(t->snd_una, t->send_at)); /* we send from within the unacknowledged range */
 	ASSERT(seq_le(t->send_at, t->snd_nxt));
-	ASSERT(seq_le(t->rcv_nxt, t->rcv_edge)); /* S2 */
+	ASSERT(seq_le(t->rcv_nxt, t->rcv_edge)); /* the receive window is never negative */
 	check_timers(t);
 	check_recovery(t);
-	if (t->marks & TCP_MARK_FIN_SENT) /* S6 */
+	if (t->marks & TCP_MARK_FIN_SENT) /* a FIN is sent only after a close */
 		ASSERT(t->marks & TCP_MARK_CLOSING);
 	if (t->marks & TCP_MARK_FIN_SEEN)
 		ASSERT(seq_lt(t->rcv_nxt, t->rcv_fin) || t->state == TCP_CLOSED);
-	ASSERT(t->snd_mss >= TCP_MSS_FLOOR); /* S8 */
+	ASSERT(t->snd_mss >= TCP_MSS_FLOOR); /* a peer cannot force tiny segments */
 	ASSERT(t->cc.cwnd >= t->cc.mss);
 	ASSERT(t->cc.mss == t->snd_mss);
 	ASSERT(t->backoff <= TCP_BACKOFF_MAX);
 	ASSERT(t->dup_acks <= TCP_DUP_ACKS_MAX);
 	ASSERT(t->rcv_room <= most(t->config->rcv_buffer, TCP_WINDOW_UNSCALED << t->rcv_wscale));
-	if (t->frto_new) /* S10 */
+	if (t->frto_new) /* once F-RTO has sent new bytes, it resends nothing */
 		ASSERT(t->send_at == t->snd_nxt || (t->marks & TCP_MARK_FRTO) == 0);
 }

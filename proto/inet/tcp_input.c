@@ -38,7 +38,8 @@ schedule_ack_for_data(struct tcp *t, uint64_t now_us)
 	}
 }
 
-static void /* tcp.h T5 */
+/* A peer without SACK needs an ACK for each segment out of order, up to three. */
+static void
 schedule_duplicate_ack(struct tcp *t)
 {
 	if (t->dup_acks < TCP_DUP_ACKS_MAX)
@@ -448,7 +449,7 @@ input_text(struct tcp *t, const struct tcp_segment *s, uint64_t now_us, struct t
 	struct ranges *ooo = t->recovery != NULL ? &t->recovery->ooo : NULL;
 	bool gap = ooo != NULL && ooo->count > 0;
 	if (gap && seq_lt(ooo->at[0].left, right))
-		right = ooo->at[0].left; /* T2 */
+		right = ooo->at[0].left; /* the bytes that arrived first win */
 	out->skip = (uint16_t)(left - s->seq);
 	out->take = (uint16_t)(right - left);
 	out->ready = out->take + (gap ? ranges_take(ooo, right) : 0);

@@ -143,7 +143,8 @@ apply_settings(const struct persist_lcore *l)
 {
 	const struct config *config = server_config(l->server);
 	struct aof *aof = l->node->aof;
-	bool is_bound = aof->whole.state != AOF_CLAIM_NONE; /* aof_claim.h K2 */
+	/* While the file claims to have every write, it is synced as with appendfsync always. */
+	bool is_bound = aof->whole.state != AOF_CLAIM_NONE;
 	enum aof_policy policy = is_bound ? AOF_SYNC_ALWAYS : config->appendfsync;
 	bool on = aof->state == AOF_ON, holds = is_bound || (on && policy == AOF_SYNC_ALWAYS);
 	bool is_replica = node_acts_as_replica(group_mode(l->node->group));
@@ -556,7 +557,8 @@ void
 aof_wake(void *persist)
 {
 	struct persist *node = persist;
-	if (node->aof->feeds && node->group->actor == NULL) /* aof_writer.h W1 */
+	/* The limit rises only outside barriers, so a barrier's orders precede its bytes. */
+	if (node->aof->feeds && node->group->actor == NULL)
 		aof_writer_allow(&node->aof->writer, stream_end_of(node->members[0]));
 }
 

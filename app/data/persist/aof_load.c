@@ -52,8 +52,8 @@ struct aof_load {
 	bool was_closed;              /* in an orderly shutdown, which has left this record */
 	struct aof_record closed;
 	struct aof_tear tear;
-	bool survives_damage; /* L4 */
-	bool is_accepted;     /* L3 */
+	bool survives_damage; /* a damaged tail is set aside, and the node starts as not whole */
+	bool is_accepted;     /* an operator has accepted the changes to the files */
 	struct aof_replay replay;
 };
 
@@ -92,7 +92,7 @@ add_file(const struct persist_lcore *l, struct aof_load *a, const struct manifes
 	l->node->load.size += (uint64_t)file->st_size;
 }
 
-/* L2 */
+/* Loads the RDB file as the first base, unless the folder has commands that would be lost. */
 static void
 start_without_manifest(const struct persist_lcore *l, struct aof_load *a)
 {
@@ -477,7 +477,7 @@ verdict_of(const struct persist_lcore *l, const struct aof_load *a)
 	return a->closed.checksum == checksum->file.crc ? AOF_SOUND : AOF_DAMAGED;
 }
 
-/* L3 */
+/* Tells edited files from damaged ones, and refuses damage that no operator has accepted. */
 static void
 check_for_changes(struct persist_lcore *l, const struct aof_load *a)
 {

@@ -28,7 +28,8 @@ aof_decide(const struct aof_facts *f)
 		return AOF_STEP_RECEIVED;
 	if (f->claim == AOF_CLAIM_NONE && f->claim_is_wanted && f->claim_may_retry)
 		return AOF_STEP_CLAIM;
-	if (f->clean_due && !f->rewriting) /* aof_folder.h D2 */
+	/* Cleaning and rewriting both write the manifest, so they must not overlap. */
+	if (f->clean_due && !f->rewriting)
 		return AOF_STEP_CLEAN;
 	return aof_can_rewrite(f) ? AOF_STEP_REWRITE : AOF_STEP_NONE;
 }

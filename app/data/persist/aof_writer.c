@@ -231,7 +231,8 @@ append(struct aof_writer *w, uint64_t limit)
 		return error == ENODATA ? lose(w, "continue", error)
 					: retry_later(w, error, limit - from);
 	}
-	ASSERT(position == limit && !aof_scanner_in_command(&w->encoder.scanner)); /* W2 */
+	/* A batch ends between commands, so the file can be cut back to it after an error. */
+	ASSERT(position == limit && !aof_scanner_in_command(&w->encoder.scanner));
 	reply_fences_set_written(w->node->fences, w->encoder.position.offset);
 	write_behind(w, written);
 	w->size += written;
@@ -274,7 +275,8 @@ run_sync(struct disk_job *job)
 static void
 begin_sync(struct aof_writer *w)
 {
-	ASSERT(w->follows && !w->syncer_is_busy); /* W3, W5 */
+	/* One sync runs at a time, and none on a file that was given up. */
+	ASSERT(w->follows && !w->syncer_is_busy);
 	w->sync = (struct aof_sync){.job.run = run_sync,
 				    .fd = w->fd,
 				    .began_us = now_us(w),
@@ -306,7 +308,8 @@ end_sync(struct aof_writer *w)
 	activity_step(&w->activity);
 	atomic_store(&w->syncing, false);
 	if (rc < 0 && w->safe_size < w->size && atomic_load(&w->exits))
-		(void)!ftruncate(w->fd, (off_t)w->safe_size); /* W3 */
+		/* Cut off what was not synced, or a restart would load it from the page cache. */
+		(void)!ftruncate(w->fd, (off_t)w->safe_size);
 	if (rc < 0)
 		return lose(w, "fsync", -rc);
 	w->sync.ended_us = now_us(w);
@@ -332,7 +335,7 @@ sync_file(struct aof_writer *w)
 	return rc;
 }
 
-/* W5 */
+/* With everysec a second thread syncs, so that writing goes on meanwhile. */
 static void
 sync_in_background(struct aof_writer *w)
 {

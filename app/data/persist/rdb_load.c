@@ -192,7 +192,7 @@ hand_over(struct persist_lcore *l)
 	atomic_fetch_and(&node->group->closed, ~(uint32_t)GROUP_LOADING);
 }
 
-/* D3 */
+/* If another node may have the keys, a node with a damaged file starts empty and awaits a sync. */
 static void
 start_without_keys(struct persist_lcore *l)
 {

@@ -191,7 +191,9 @@ shutdown_ask(struct persist_lcore *first, unsigned words)
 	if (words & SHUTDOWN_ABORT) {
 		if (shutdown->state == SHUTDOWN_IDLE || shutdown->state == SHUTDOWN_DONE)
 			return "ERR No shutdown in progress.";
-		if (shutdown->state == SHUTDOWN_HANDING_OVER) /* L5 */
+		/* Writes cannot resume before the successor has won or given up: it would lack
+		 * them. */
+		if (shutdown->state == SHUTDOWN_HANDING_OVER)
 			shutdown->words |= SHUTDOWN_ABORT;
 		else
 			stay(first, SHUTDOWN_EVENT_ABORTED);

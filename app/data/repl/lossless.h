@@ -25,7 +25,7 @@ struct text;
 struct lossless {
 	bool on;              /* it changes only inside a barrier */
 	bool has_history;     /* the stream's end is an offset of this shard */
-	bool whole;           /* S8 */
+	bool whole;           /* no restart or full sync has cost us acknowledged writes */
 	struct record record; /* the last one; of one in a file or snapshot, only the epoch */
 	struct sync_orders orders;
 	uint32_t orders_version;

@@ -82,7 +82,8 @@ void
 moving_mark(struct moving_slots *m, unsigned slot, struct moving_task *task)
 {
 	m->task_of[slot] = number_of(m, task);
-	if (m->handover != NULL) /* M4 */
+	/* The control lcore may see a claim first, so it must know which slots move. */
+	if (m->handover != NULL)
 		atomic_store(&m->handover->sides[slot], (uint8_t)side_of(task));
 	if (m->group != NULL)
 		keyspace_hide_slot(server_keys(actor_of(m)), (uint16_t)slot,

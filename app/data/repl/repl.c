@@ -211,7 +211,8 @@ take_role(struct repl_lcore *l)
 bool
 repl_wants_barrier(const struct repl_lcore *l)
 {
-	if (l->node->persist->load.under_way) /* rdb_load.h D2 */
+	/* The node takes no role until it knows the history of its keys. */
+	if (l->node->persist->load.under_way)
 		return rdb_load_wants_barrier(l->persist) || shutdown_wants_barrier(l->persist);
 	return repl_role_is_due(l) || l->resume_us != 0 || server_feed(l->server)->failed ||
 	       replica_waits(l) || sync_waits(l) || rdb_file_wants_barrier(l->persist) ||

@@ -62,7 +62,7 @@ repl_prepare_load(struct repl_lcore *first)
 	keys->feeds_expired = true;
 	if (repl->slots == NULL && server_config(first->server)->replicaof_port == 0)
 		keys->dead_ms = server_unix_ms(first->server);
-	repl_settle_everywhere(first); /* rdb_load.h D2 */
+	repl_settle_everywhere(first); /* no key expires while the history is unknown */
 }
 
 static void

@@ -12,7 +12,7 @@ enum lossless_refusal {
 	LOSSLESS_SERVES,
 	LOSSLESS_EMPTY_SET,
 	LOSSLESS_TOO_FEW_REPLICAS,
-	LOSSLESS_OUTSIDER, /* cluster/outsider.h O2 */
+	LOSSLESS_OUTSIDER, /* a replica without sync-replication could win and miss the write */
 	LOSSLESS_NO_LEASE,
 	LOSSLESS_NOT_WHOLE,
 	LOSSLESS_REFUSAL_COUNT,

@@ -71,7 +71,7 @@ dataset_stream(struct dataset *d, uint64_t now_us)
 void
 dataset_hear(struct dataset *d, uint64_t now_us)
 {
-	if (d->state == DATASET_STREAMING) /* S3 */
+	if (d->state == DATASET_STREAMING) /* only the stream keeps data fresh */
 		d->fresh_us = now_us;
 }
 

@@ -30,7 +30,7 @@ enum fence_need { FENCE_DURABLE = 1, FENCE_COMMITTED = 2, FENCE_WRITTEN = 4, FEN
 
 struct reply_fences {
 	_Atomic uint32_t needs;      /* enum fence_need */
-	_Atomic uint32_t generation; /* F3 */
+	_Atomic uint32_t generation; /* changes when the offsets of held replies become invalid */
 	/* No replica can have replaced us for our silence before this monotonic time (F4). */
 	_Atomic uint64_t confirmed_until_us;
 	/* These are set before the lcores run. A data lcore calls wake_disk() at most a few times

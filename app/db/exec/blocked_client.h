@@ -84,7 +84,7 @@ struct blocked_clients {
 	/* These are about any member's. */
 	STAILQ_HEAD(, blocked_client) answered;
 	struct ready_list ready;    /* keys that this server has changed, and still holds */
-	struct ready_list deferred; /* B3 */
+	struct ready_list deferred; /* keys whose clients wait for a busy lock or for MIGRATE */
 };
 
 #define TIMEOUT_MS_MAX (UINT64_C(1) << 52) /* longer ones never end */

@@ -8,7 +8,7 @@
 #include "proto/base/elapsed.h"
 
 #define LIMIT_MIN   (UINT64_C(128) << 10) /* as in Redis, so that the limit can be changed again */
-#define SHORT_SHARE 16u                   /* Y3 */
+#define SHORT_SHARE 16u /* of the capacity: above it, stalled clients may be evicted */
 #define STALLED_US  500000u
 #define POLL_US     100000u
 
@@ -140,7 +140,7 @@ client_memory_buffers(const struct server *server)
 	return totals_of(server->group).buffers;
 }
 
-/* Y2 */
+/* Returns our client in the node's largest size class, which maxmemory-clients evicts first. */
 static struct session *
 largest(struct server *server)
 {
@@ -151,7 +151,7 @@ largest(struct server *server)
 	return s;
 }
 
-/* Y3 */
+/* Returns the stalled client to evict while pages are short and buffers hold many of them. */
 static struct session *
 largest_stalled(const struct server *server)
 {

@@ -130,7 +130,7 @@ prepare(struct server *server, size_t size)
 	return true;
 }
 
-/* F2 */
+/* The members' bytes alternate in the stream, so each member's part ends in database 0. */
 static void
 return_to_first_database(struct server *server)
 {

@@ -20,7 +20,7 @@ struct server_group;
 struct held_slots {
 	struct slot_bitmap map;
 	bool reads;      /* reads wait as well as writes */
-	bool all_writes; /* H2 */
+	bool all_writes; /* writes without keys wait too, such as FLUSHALL */
 	struct held_slots *next;
 };
 

@@ -122,7 +122,7 @@ choose_route(const struct server *server, struct call *call)
 		return;
 	default:
 		if (several && (c->traits & TRAIT_ALL_SLOTS) && server_is_replica(server))
-			call->locks |= LOCKS_ANY_KEY; /* replay/batch.h B5 */
+			call->locks |= LOCKS_ANY_KEY; /* wait for a batch of replicated writes */
 		return;
 	}
 }

@@ -102,7 +102,7 @@ take_ascending(struct server *server, const struct call *call, unsigned flags)
 	return true;
 }
 
-/* L8 */
+/* After a busy slot, releases all locks and takes the call's slots in ascending order. */
 static NOINLINE bool
 lock_again(struct server *server, const struct call *call, unsigned flags)
 {
@@ -120,7 +120,8 @@ server_effects(const struct server *server)
 	return server->feed.commands + server->locks.published;
 }
 
-/* L6, L7 */
+/* Releases locks before the next call. A changed slot stays locked until its change is in the
+ * replication stream and its events are in the mail. */
 static ALWAYS_INLINE void
 release_before(struct server *server, bool is_short)
 {

@@ -7,9 +7,9 @@
 #include "proto/base/compiler.h"
 #include "proto/base/elapsed.h"
 
-#define EXCESS_SHARE       16u   /* V2 */
+#define EXCESS_SHARE       16u   /* of maxmemory: the excess that is tolerated for a while */
 #define SHORT_EXCESS_SHARE 256u  /* the same while memory is short (V7) */
-#define SCRIPT_DEBT_SHARE  128u  /* V3 */
+#define SCRIPT_DEBT_SHARE  128u  /* of the limit: above this debt, scripts wait for eviction */
 #define URGENT_SHARE       256u  /* an excess above this share is worth a long search for a key */
 #define SMALL_WRITE        4096u /* V3: bytes of arguments */
 #define SMALL_DEBT         (INT64_C(256) << 10) /* no write waits for less */
@@ -23,8 +23,8 @@
 
 #define RELEASED_PER_VICTIM 16u /* nodes of deleted data that are freed in place of one key */
 
-#define HOLES_SHARE 8u /* V7 */
-/* V8 */
+#define HOLES_SHARE 8u /* with this share of the capacity free, a lack is fragmentation */
+/* A call is refused whole if it is too large, or if the overdraft is nearly used up. */
 #define LARGE_CALL      (UINT64_C(1) << 20) /* the size of smaller ones is not checked */
 #define EVICTED_SHARE   4u                  /* of the capacity: no more is evicted for one call */
 #define OVERDRAFT_SHARE 4u /* of the overdraft: with less left, a full node admits nothing */
@@ -34,7 +34,8 @@
 #define REPAY_CHANGE      ((size_t)1 << 20)
 #define REPAY_REST_US     UINT64_C(100000)
 #define REPAY_REST_MAX_US UINT64_C(3600000000)
-/* V11 */
+/* With enough free memory, defragmentation waits for new keys to fill the holes, and runs
+ * slowly. */
 #define WASTE_LASTS_US UINT64_C(3000000)
 #define LEISURE_SHARE  20u
 /* V12. Writes free more than they add, since they miss what another lcore works on. */
@@ -121,7 +122,7 @@ limit_of_pages(struct server *server)
 	uint64_t lack = allocator_lack(server->data);
 	uint64_t at = atomic_load_explicit(full_at, memory_order_relaxed);
 	server->memory.was_short |= lack > 0;
-	if (lack > 0) { /* V6 */
+	if (lack > 0) { /* pages that a snapshot keeps do not count as lacking */
 		uint64_t lent = memory_of_snapshots(server) + advance_on_holes(server);
 		lack -= lent < lack ? lent : lack;
 	}
@@ -160,7 +161,8 @@ memory_limit(struct server *server)
 	if (!is_overdrawn(server))
 		return limit;
 	server->memory.was_short = true;
-	return lower_limit(limit, atomic_load(&server->data->overdraft->capacity)); /* V9 */
+	/* While the overdraft is in use, the capacity is a limit too, so that data can return. */
+	return lower_limit(limit, atomic_load(&server->data->overdraft->capacity));
 }
 
 static bool
@@ -170,8 +172,9 @@ is_over(struct server *server)
 	return limit != UINT64_MAX && used_by_all_about(server) > limit;
 }
 
+/* A replica does not evict, unless replica-ignore-maxmemory is no. */
 static bool
-is_exempt(const struct server *server) /* V4 */
+is_exempt(const struct server *server)
 {
 	return server->config.replica_ignore_maxmemory && server_is_replica(server);
 }
@@ -208,7 +211,7 @@ evict(struct server *server, const struct key *key)
 		keyspace_database_is_unused(server->keys, keyspace_selected(server->keys));
 }
 
-/* V10 */
+/* Tables of empty databases and large clients are freed before any key is evicted. */
 static bool
 has_better_remedy(const struct server *server)
 {
@@ -276,7 +279,7 @@ argument_bytes(const struct call *call)
 	return bytes;
 }
 
-/* V3 */
+/* Returns what this lcore has added beyond the limit, and has not evicted yet. */
 static int64_t
 debt_of(const struct server *server)
 {
@@ -299,7 +302,7 @@ set_over(struct server *server, bool over)
 		server->memory.used_when_even = used;
 }
 
-/* V10 */
+/* No key is evicted while client buffers alone exceed the limit. */
 static bool
 eviction_helps(struct server *server)
 {
@@ -429,7 +432,7 @@ has_range(struct allocator *a, size_t size)
 	return at != NULL;
 }
 
-/* V8 */
+/* Returns false if the arguments are too large, or the overdraft is nearly used up. */
 static bool
 fits(struct server *server, const struct call *call)
 {
@@ -463,7 +466,8 @@ make_room(struct server *server, const struct call *call)
 	bool made = !is_over(server);
 	if (made && fits(server, call))
 		return true;
-	if (is_exempt(server) || server->writes_paused) /* V4, V5 */
+	/* Neither a replica nor a paused primary may evict, so they refuse nothing for memory. */
+	if (is_exempt(server) || server->writes_paused)
 		return true;
 	if (!made) {
 		timing_begin_early(server, call);
@@ -613,7 +617,7 @@ waste_has_lasted(struct server *server)
 	return elapsed(server->memory.waste_since_us, server->now_us) >= WASTE_LASTS_US;
 }
 
-/* V11 */
+/* Without a shortage, defragments only waste that has lasted, in a small share of the time. */
 static void
 move_at_leisure(struct server *server)
 {

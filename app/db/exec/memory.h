@@ -65,7 +65,7 @@ struct memory_member {
 	uint64_t moves_owed;     /* steps of defragmentation that writes have made necessary */
 	int64_t used_when_even;  /* bytes; what was added since is the debt of V3 */
 	size_t added;            /* bytes of writes that have yet to free deleted data (V12) */
-	uint64_t waste_since_us, defrag_at_us; /* V11 */
+	uint64_t waste_since_us, defrag_at_us; /* these pace defragmentation without a shortage */
 	struct repayment repayment;            /* only member 0 uses it */
 	bool has_unused_database;              /* the next barrier frees its tables (V10) */
 	bool was_short;                        /* memory has run out at some time */

@@ -60,15 +60,17 @@ struct pubsub_member {
 	uint8_t padding[64];
 	struct chain_table subscriptions;
 	struct listener_list to_flush;
-	struct listener_list left, left_for_barrier; /* N3 */
+	/* Sessions that have ended, and lose their subscriptions in steps. */
+	struct listener_list left, left_for_barrier;
 	uint32_t slots_to_check; /* this round has yet to look for lost slots below this one */
 	bool is_behind;          /* pubsub_tick() has stopped at the end of its step */
 	bool plain;              /* pubsub_set_plain() */
-	TAILQ_HEAD(message_list, queued_message) queue; /* N4 */
-	uint64_t queued;                                /* in units of work for one listener */
-	uint64_t last_queued;                           /* the number of the newest message */
-	struct subscription *cursor;                    /* that gets the oldest message next */
-	struct held_messages *held;                     /* of the running command, or NULL */
+	/* Messages for many listeners, which are written to some of them in each turn. */
+	TAILQ_HEAD(message_list, queued_message) queue;
+	uint64_t queued;             /* in units of work for one listener */
+	uint64_t last_queued;        /* the number of the newest message */
+	struct subscription *cursor; /* that gets the oldest message next */
+	struct held_messages *held;  /* of the running command, or NULL */
 };
 
 /* A target of serve_hooks.publish: the other nodes of the cluster, or of our shard. */

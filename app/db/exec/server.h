@@ -117,7 +117,7 @@ struct tracking;
 
 struct sync_waits {                                       /* sync_wait.h */
 	_Atomic uint64_t writes_since_us, reads_since_us; /* W2; 0: no call has waited */
-	_Atomic uint64_t busy_us;                         /* W3 */
+	_Atomic uint64_t busy_us; /* no timeout begins while a long script or transaction runs */
 };
 
 struct server_group {

@@ -73,7 +73,7 @@ transaction_choose_route(const struct server *server, struct call *call)
 		route_exec(server, call, s->transaction);
 	} else if ((c->traits & TRAIT_RESETS) && server->group->count > 1 &&
 		   (s->listener != NULL || s->tracker != NULL)) {
-		call->route = ROUTE_BARRIER; /* pubsub.h N1, tracking.h C1 */
+		call->route = ROUTE_BARRIER; /* patterns and tracking change only in a barrier */
 	}
 }
 
@@ -172,7 +172,8 @@ transaction_end(struct server *server, struct session *session)
 {
 	session->flags &= ~(uint32_t)(SESSION_MULTI | SESSION_DIRTY_EXEC);
 	drop_watches(server, session);
-	if (session->transaction != NULL && session->transaction->home == server) /* T4 */
+	/* The queue is its home lcore's memory: the control lcore only reads it. */
+	if (session->transaction != NULL && session->transaction->home == server)
 		free_queue(session->transaction);
 }
 

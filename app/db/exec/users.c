@@ -203,7 +203,7 @@ users_put(struct server *server, struct acl_user *user, const struct session *ca
 		acl_user_free(users->allocator, user);
 		return false;
 	}
-	ASSERT(replaced != user); /* U2 */
+	ASSERT(replaced != user); /* a user is replaced, never changed in place */
 	if (replaced != NULL)
 		update_sessions(server, caller);
 	acl_user_free(users->allocator, replaced);

@@ -454,7 +454,7 @@ static bool
 is_known(const struct short_script *s, uint32_t i)
 {
 	uint32_t opcode = OPCODE(i);
-	if (opcode == OP_JMP) /* H2 */
+	if (opcode == OP_JMP) /* without backward jumps, a script needs no time limit */
 		return JUMP(i) >= 0;
 	if (opcode == OP_GETGLOBAL)
 		return s->constants[ARG_BX(i)].name < GLOBALS;

@@ -56,7 +56,7 @@ struct evict_rule {
 	enum evict_policy policy;
 	unsigned samples;
 	const struct access *access;
-	bool urgent; /* E3 */
+	bool urgent; /* the search for a key is not bounded */
 };
 
 /* Returns the best victim without deleting it, sets *key to its key, and leaves its database

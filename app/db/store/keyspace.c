@@ -604,7 +604,7 @@ keyspace_put_collection(struct keyspace *ks, const struct key *key, struct colle
 {
 	struct place place;
 	const struct entry *old = find(ks, key, &place);
-	ASSERT(!collection_is_void(c)); /* collection.h L1 */
+	ASSERT(!collection_is_void(c)); /* a key never has an empty collection, except a stream */
 	about_to_change(ks, key);
 	struct entry *e = entry_create(ks, (struct span){key->at, key->len}, 0, expire_ms,
 				       ENTRY_HAS_COLLECTION);

@@ -27,7 +27,7 @@ _Static_assert(sizeof(struct bucket) == 64, "one cache line");
  * databases other than 0 only the version is used. */
 #define STATE_HOLDER   0x1fu /* the index of the view that holds the lock, plus 1 */
 #define STATE_RESERVED 0x1fu /* in its place: keyspace_handover.h */
-#define STATE_WANTED   0x20u /* keyspace_lock.h L3 */
+#define STATE_WANTED   0x20u /* others leave the lock to a caller that has waited for long */
 #define STATE_LISTENED 0x40u /* keyspace_set_listeners() */
 #define STATE_CHANGING 0x80u /* the lowest bit of a version: buckets are being changed */
 _Static_assert(KEYSPACE_VIEWS_MAX < STATE_RESERVED, "every view can hold a lock");

@@ -27,7 +27,7 @@ enum {
 
 /* Flags of an attempt. With none, the lock is tried once, whether it is wanted or not. */
 enum lock_flag {
-	LOCK_SPINS = 1,  /* L2 */
+	LOCK_SPINS = 1,  /* it waits for up to about 2 us */
 	LOCK_YIELDS = 2, /* it fails if the slot is wanted (L3) */
 	LOCK_URGENT = 4, /* success ends the slot's being wanted */
 };

@@ -246,7 +246,7 @@ layer_deliver(struct layer *layer, struct span bytes)
 		payload->reads++;
 	}
 	layer_raise(layer, CONN_READABLE);
-	layer_remind(layer); /* Y3 */
+	layer_remind(layer); /* unread bytes shrink the lower receive window */
 	return conn_receive(layer->upper, bytes);
 }
 
@@ -256,7 +256,7 @@ layer_pass(struct layer *layer, struct span bytes)
 	struct conn *lower = layer->lower;
 	if (layer->has_user && conn_move_first(lower, layer->upper, bytes)) {
 		layer_raise(layer, CONN_READABLE);
-		layer_remind(layer); /* Y3 */
+		layer_remind(layer); /* unread bytes shrink the lower receive window */
 		return true;
 	}
 	bool delivered = layer_deliver(layer, bytes);

@@ -47,7 +47,7 @@ report_peer_done(struct tls_conn *c)
 	c->peer_done = true;
 }
 
-/* T6 */
+/* A KeyUpdate is expensive, so a peer that sends too many in a second is reset. */
 static void
 count_key_update(struct tls_conn *c)
 {
@@ -116,7 +116,7 @@ read_record(struct tls_conn *c, struct span record)
 	follow_status(c, status);
 	if (status == TLS_NEEDS_INPUT && !c->layer.ended && conn_queued(c->layer.lower) > queued &&
 	    !layer_wants_bytes(&c->layer))
-		fail(c, TLS_FAILED_PROTOCOL); /* T4 */
+		fail(c, TLS_FAILED_PROTOCOL); /* alerts must not pile up in a full send queue */
 }
 
 /* The input is gone if the layer ends. What follows a close_notify is ignored (RFC 8446 6.1). */
@@ -235,7 +235,7 @@ enqueue(struct tls_conn *c)
 	ASSERT(c->place == TLS_WITH_LCORE);
 	c->place = TLS_IN_QUEUE;
 	counter_add(&tls->counters.queued, 1);
-	if (tls_session_is_open(&c->session)) /* T2 */
+	if (tls_session_is_open(&c->session)) /* handshakes that have begun go before new ones */
 		TAILQ_INSERT_HEAD(&tls->queue, c, link);
 	else
 		TAILQ_INSERT_TAIL(&tls->queue, c, link);

@@ -310,7 +310,7 @@ watch_restart(const struct cluster_node *node)
 	    persist_role_is_durable(node->cluster) && repl_facts_role_is_settled(facts)) {
 		atomic_store(&facts->expects_replicas, restart_has_replica(node->cluster));
 		atomic_store_explicit(&facts->undecided, false, memory_order_release);
-		idle_wake(facts->first_idle); /* control_requests.h Q4 */
+		idle_wake(facts->first_idle); /* the deletion of lost slots has waited for this */
 	}
 }
 

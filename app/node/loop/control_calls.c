@@ -58,7 +58,9 @@ post(struct control_calls *o, unsigned to, enum mail_kind kind, uint64_t a, uint
 	while (!STAILQ_EMPTY(&o->unsent) || !mail_send(o->mailboxes, 0, to, kind, a, b)) {
 		if (queue_mail(o, to, (struct mail){.kind = kind, .a = a, .b = b}))
 			return;
-		relax_sleep_briefly(); /* J4 */
+		/* Wait for room: mail may carry a reply or a quiesce request, so it is never
+		 * dropped. */
+		relax_sleep_briefly();
 		post_waiting(o);
 	}
 }

@@ -36,7 +36,8 @@
 
 struct data_lcore;
 
-struct setslot_wait {    /* J5 */
+/* A SETSLOT that waits until the replicas have acknowledged it. */
+struct setslot_wait {
 	uint64_t number; /* of the command; 0: it has not been sent to the replicas */
 	uint64_t until_us;
 	uint32_t repeats; /* control_calls.repeats when it was sent */
@@ -58,7 +59,8 @@ struct control_call { /* a waiter of CLUSTER commands */
 	struct setslot_wait setslot;
 };
 
-struct unsent_mail { /* J3 */
+/* Mail that found its ring full. It is sent in order on a later turn. */
+struct unsent_mail {
 	STAILQ_ENTRY(unsent_mail) next;
 	struct mail mail;
 	unsigned to;

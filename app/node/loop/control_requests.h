@@ -36,7 +36,7 @@ struct control_requests {
 	uint32_t *slot_keys;            /* the counts go here */
 	uint32_t count_slot, count_end; /* the slots that are still to be counted */
 	bool drops;                     /* some slots wait to be deleted */
-	bool drops_waited;              /* Q4 */
+	bool drops_waited;              /* their deletion had to wait until we were sure to lead */
 	struct slot_bitmap to_drop;
 	/* The last SETSLOT that waits for the replicas: its number (0: none), and its end in the
 	 * replication stream. */

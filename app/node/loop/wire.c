@@ -330,8 +330,9 @@ wire_has_pending(const struct wire *wire, unsigned self)
 	return frames_pending(wire, self) > 0;
 }
 
+/* An lcore must not poll its own queue while another has it: the two may share a core. */
 static bool
-is_locked_out(const struct wire *wire, unsigned self) /* W5 */
+is_locked_out(const struct wire *wire, unsigned self)
 {
 	return wire->at[self].locked_out && !wire->idles[self]->never_sleeps;
 }

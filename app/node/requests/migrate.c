@@ -32,8 +32,8 @@ struct migrate_job {
 	struct migrate_link *link; /* NULL: none yet */
 	struct link_peer target;
 	bool silent;        /* CLIENT REPLY OFF */
-	bool retried;       /* G4 */
-	bool may_send;      /* G6 */
+	bool retried;       /* a connection that breaks before any answer is tried once more */
+	bool may_send;      /* the values are as safe as a reply to a read must be */
 	uint64_t fence;     /* 0: it has none yet */
 	uint64_t moved_us;  /* when it last made progress */
 	uint32_t in_flight; /* the unacknowledged bytes at that time */
@@ -316,10 +316,12 @@ step_linked(struct serve *serve, struct migrate_job *job, uint64_t now_us)
 		sane = read_replies(job, now_us);
 		note_progress(job, now_us);
 	}
-	bool paused = job->waiter != NULL && serve_pause_level(serve) != PAUSE_NONE; /* G3 */
+	/* No key is deleted while writes are paused. */
+	bool paused = job->waiter != NULL && serve_pause_level(serve) != PAUSE_NONE;
 	bool was_sent = transfer_is_sent(job->transfer);
 	bool settled = transfer_settle(job->transfer, paused ? 0 : MIGRATE_DELETE_MAX);
-	more |= was_sent && !transfer_is_sent(job->transfer); /* transfer.h U6 */
+	/* A hash with field TTLs that the target has refused is sent again in the other format. */
+	more |= was_sent && !transfer_is_sent(job->transfer);
 	if (sane && transfer_is_answered(job->transfer))
 		return step_answered(serve, job, settled, now_us);
 	if (link->base.peer_done || !sane || is_overdue(job, now_us))

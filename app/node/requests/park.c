@@ -14,7 +14,7 @@
 #include "app/db/exec/locks.h"
 #include "proto/base/elapsed.h"
 
-#define URGENT_US        1000 /* keyspace_lock.h L3 */
+#define URGENT_US        1000 /* after so long, a waiter marks the slot as wanted */
 #define SLEEP_MAX_US     500  /* below URGENT_US, so that a wanted slot is taken by its waiter */
 #define SLEEP_SHARE      4u
 #define URGENT_TRIES_MAX 10u /* then it needs a barrier; a few are lost by chance on a hot slot */

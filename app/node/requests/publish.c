@@ -23,7 +23,7 @@ deliver(void *server, const struct message *m)
 	return true;
 }
 
-/* messages.h L3 */
+/* A subscriber must not miss a message and stay connected, so a lost message closes them all. */
 static void
 close_subscribers(struct serve *serve)
 {

@@ -231,9 +231,12 @@ enter(struct migration_lcore *l, struct export_step step, uint64_t now_us)
 {
 	struct export_run *r = run_of(l);
 	ASSERT(step.state > r->state);
-	ASSERT(step.end != END_MOVED || r->state == EXPORT_GRANTED);       /* E1 */
-	ASSERT(step.state != EXPORT_GRANTED || r->state == EXPORT_PAUSED); /* E2 */
-	ASSERT(step.state != EXPORT_OVER || r->state == EXPORT_CLEANING);  /* E4 */
+	/* The slots can move only after the grant. */
+	ASSERT(step.end != END_MOVED || r->state == EXPORT_GRANTED);
+	/* The grant is given only while writes are paused. */
+	ASSERT(step.state != EXPORT_GRANTED || r->state == EXPORT_PAUSED);
+	/* Every job ends through CLEANING. */
+	ASSERT(step.state != EXPORT_OVER || r->state == EXPORT_CLEANING);
 	r->state = step.state;
 	job_set_state(r->job, export_state_name(r->state, r->job->protocol),
 		      server_unix_ms(l->repl->server));

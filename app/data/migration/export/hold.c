@@ -137,7 +137,8 @@ hold_narrow(struct migration_lcore *l)
 {
 	struct export_run *r = run_of(l);
 	struct server *server = l->repl->server;
-	ASSERT(r->state >= EXPORT_CLEANING); /* E3 */
+	/* The slots stay paused until the outcome of the grant is known. */
+	ASSERT(r->state >= EXPORT_CLEANING);
 	r->trimmed = true;
 	if (r->paused_us == 0)
 		return;

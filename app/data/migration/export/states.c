@@ -66,7 +66,7 @@ end(enum export_end why)
 	return (struct export_step){EXPORT_CLEANING, why};
 }
 
-/* E1 */
+/* Before the grant, any fault ends the job, and the slots stay here. */
 static enum export_end
 fault_before_grant(enum export_state state, const struct export_facts *f)
 {
@@ -110,7 +110,9 @@ is_done_with(enum export_state state, const struct export_facts *f)
 		return f->pause_asked;
 	case EXPORT_AWAITING_PAUSE:
 		return f->lag_is_small && f->may_append && !f->transfers;
-	case EXPORT_PAUSED: /* E2, E5 */
+	/* The grant waits until all changes are sent and safe, and no new epoch of ours can undo
+	 * it. */
+	case EXPORT_PAUSED:
 		return f->grant_asked && f->all_is_sent && f->all_is_safe &&
 		       (f->commits ? f->may_append : !f->claims);
 	case EXPORT_GRANTED:

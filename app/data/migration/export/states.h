@@ -96,9 +96,11 @@ struct export_facts {
 	bool transfers;    /* a MIGRATE is under way, and may yet delete a key */
 	bool claims;       /* an import of this node is taking a new epoch, or has just done so */
 	bool slots_arrive; /* the import of some of the slots has not ended yet */
-	bool commits, is_final, declined; /* E2, E3 */
-	bool takes_back, took_back;       /* E3: the control lcore outbids the target, or has */
-	bool views_differ;                /* E4 */
+	/* The target records the handover; the grant never times out; the target lacks the
+	 * import. */
+	bool commits, is_final, declined;
+	bool takes_back, took_back; /* E3: the control lcore outbids the target, or has */
+	bool views_differ;          /* a saved view does not name the new owner yet */
 	bool target_is_gone;
 	bool cleaned;
 };

@@ -13,7 +13,7 @@
 
 struct import_scope {
 	struct slot_bitmap slots;
-	bool takes_functions; /* A2 */
+	bool takes_functions; /* FUNCTION RESTORE may run, as in Redis's snapshot */
 	int64_t db;           /* what the source has selected */
 };
 

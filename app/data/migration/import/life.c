@@ -45,7 +45,8 @@ import_set_phase(struct import *im, enum import_phase phase)
 		[PHASE_GONE] = 0,
 	};
 	ASSERT(allowed[im->phase] & 1u << phase);
-	ASSERT(!im->claims || phase == PHASE_GONE); /* I4 */
+	/* An import does not fail while its claim is open. */
+	ASSERT(!im->claims || phase == PHASE_GONE);
 	ASSERT((im->job == NULL) == (phase == PHASE_GONE));
 	ASSERT(phase == PHASE_ENDING || (im->task != NULL) == (phase == PHASE_CLEANING));
 	im->phase = phase;
@@ -136,7 +137,8 @@ choose_slots(struct migration_lcore *l, struct import *im)
 bool
 import_trim(struct migration_lcore *l, struct import *im, bool *busy)
 {
-	ASSERT(!im->claims && !im->shows && !import_is_bound(im)); /* I4 */
+	/* No key is deleted while the slots may become ours. */
+	ASSERT(!im->claims && !im->shows && !import_is_bound(im));
 	if (!import_may_write(l) || !atomic_load(&l->repl->node->facts->handover.table_is_current))
 		return false;
 	choose_slots(l, im);

@@ -57,7 +57,7 @@ struct import_step {
 struct progress {
 	enum job_protocol protocol;
 	const struct import_step *step;
-	bool commits, is_final; /* I2 */
+	bool commits, is_final; /* the source waits for PREPARED; its grant never times out */
 	uint64_t entered_us;    /* the step */
 	uint64_t heard_us;      /* the source's last sign of life, or entered_us */
 	uint64_t acked_us;      /* our last ACK; 0: none */

@@ -224,7 +224,7 @@ claim(struct migration_lcore *l, struct import *im)
 					   progress_claim_by_ms(&im->progress),
 					   im->progress.source_epoch, TAKEOVER_GRANTED};
 	ASSERT(repl->role == REPL_PRIMARY);
-	ASSERT(!im->unconfirmed); /* I1 */
+	ASSERT(!im->unconfirmed); /* our replicas get the keys before we claim the slots */
 	if (l->repl->now_us < im->rests_until_us || !is_in_barrier(l, im))
 		return WAITS;
 	im->claims =
@@ -426,7 +426,7 @@ apply_some(struct migration_lcore *l, struct import *im, enum replay_status *sta
 {
 	struct applier *a = &im->applier;
 	uint64_t commands = a->session.commands;
-	ASSERT(im->task != NULL && !im->shows); /* I3 */
+	ASSERT(im->task != NULL && !im->shows); /* the source changes only hidden slots */
 	im->scope.takes_functions = im->progress.step->channel == CHANNEL_SNAPSHOT;
 	*status = applier_run(a, reader_of(im), APPLY_US / 2);
 	im->unconfirmed |= a->session.commands != commands;

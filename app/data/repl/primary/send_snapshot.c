@@ -209,7 +209,7 @@ replica_begin_full(struct repl_lcore *l, struct replica *first)
 	 * has no data. And after a time without a backlog, a file with older keys may have this
 	 * offset. */
 	if (repl->slots != NULL && (begins_backlog || stream_end(&repl->stream) == 0) &&
-	    repl->role == REPL_PRIMARY && !repl_writes_paused(l)) { /* shutdown.h L2 */
+	    repl->role == REPL_PRIMARY && !repl_writes_paused(l)) { /* a pause fixes the offset */
 		repl_owe_select(repl);
 		repl_feed_select(l);
 	}

@@ -760,7 +760,9 @@ connect_again(struct repl_lcore *l)
 {
 	struct sync *s = l->sync;
 	struct repl *repl = l->node;
-	if (group_has_handed_over(repl->group) || is_past_last_write(l)) { /* shutdown.h L1, L4 */
+	/* A node that is shutting down starts no sync, which could delete the keys that it
+	 * saves. */
+	if (group_has_handed_over(repl->group) || is_past_last_write(l)) {
 		s->retry_at_us = l->now_us + REPL_RETRY_US;
 		return;
 	}
@@ -869,9 +871,9 @@ run_link(struct repl_lcore *l)
 		time_out(l, SYNC_END_SILENT);
 	if (s->state == SYNC_LOADING && l->now_us >= s->ack_at_us)
 		show_life(l);
-	bool awaited =
-		s->promise.in_mode &&
-		s->acknowledged != promise_limit_ack(l, stream_end(&l->node->stream)); /* S2 */
+	/* With sync-replication, we acknowledge what we have applied without being asked. */
+	bool awaited = s->promise.in_mode &&
+		       s->acknowledged != promise_limit_ack(l, stream_end(&l->node->stream));
 	if (s->state == SYNC_STREAMING &&
 	    (awaited || l->now_us >= s->ack_at_us || has_synced_more(l) ||
 	     s->lacks != repl_kinds_lacked(l))) {

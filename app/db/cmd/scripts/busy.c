@@ -8,7 +8,7 @@
 #include "proto/base/shared_words.h"
 
 #define EVENTS_US      1000   /* packets wait so long at most while a script runs */
-#define FROZEN_US      100000 /* scripting.h X6 */
+#define FROZEN_US      100000 /* TIME and TTLs stand still for so long in a script */
 #define NAME_SHOWN_MAX (SCRIPT_NOTE_MAX / 2)
 
 static uint64_t

@@ -365,12 +365,14 @@ script_run(struct scripting *s, struct call *call, const struct script_start *st
 	bool counted;
 	begin(s, call, start);
 	s->run.writer = w;
-	struct feed_mark mark = feed_begin(s->server); /* X1 */
+	/* Replicas get the script's effects, as one transaction if there are several. */
+	struct feed_mark mark = feed_begin(s->server);
 	prefetch_first_key(s->server, call);
 	enum script_engine engine = interpreter_run(in, &what, w, &counted);
 	s->server->counters.short_script_runs += engine != ENGINE_LUA;
 	s->server->counters.short_script_fallbacks += engine == ENGINE_FALLBACK;
-	if (script_is_undone(s->server)) /* Y1 */
+	/* Replicas get nothing of a script that SHUTDOWN NOSAVE has ended. */
+	if (script_is_undone(s->server))
 		feed_drop(s->server, mark);
 	feed_end(s->server, mark);
 	if (counted)

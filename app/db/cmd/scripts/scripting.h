@@ -44,11 +44,11 @@ struct script_start {
 struct script_run {              /* the one that runs */
 	const struct call *call; /* EVAL or FCALL; NULL: none does */
 	const struct script_start *start;
-	struct resp_writer *writer;   /* of its reply */
-	bool read_only;               /* it may not write */
-	bool wrote;                   /* X2 */
-	bool oom_at_start;            /* memory was short when it began, and it may not take more */
-	unsigned targets;             /* enum script_target */
+	struct resp_writer *writer; /* of its reply */
+	bool read_only;             /* it may not write */
+	bool wrote;        /* from then on, the node's state refuses none of its commands */
+	bool oom_at_start; /* memory was short when it began, and it may not take more */
+	unsigned targets;  /* enum script_target */
 	uint64_t began, events_at_us; /* ticks; since then: when others are looked after */
 	uint64_t time_us;             /* script_time_us(); 0: not asked yet */
 	bool time_is_stale;           /* it has run so long that later commands need a new time */

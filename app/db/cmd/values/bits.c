@@ -254,7 +254,8 @@ bits_add(const struct bit_field *field, enum bit_overflow overflow, int64_t star
 	__int128 one = 1, sum = field->is_signed ? (__int128)start : (__int128)(uint64_t)start;
 	__int128 most = (one << (field->width - (field->is_signed ? 1 : 0))) - 1;
 	__int128 least = field->is_signed ? -most - 1 : 0;
-	bool far_below = field->width < 64 && start < most - INT64_MAX; /* B2 */
+	/* As in Redis, a value this far below the range saturates at the top. */
+	bool far_below = field->width < 64 && start < most - INT64_MAX;
 	sum += by;
 	if (sum >= least && sum <= most)
 		*out = (int64_t)sum;

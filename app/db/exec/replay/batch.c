@@ -18,7 +18,7 @@ _Static_assert(BATCH_WEIGHT_MAX / SHARE_WEIGHT <= BATCH_RANGES, "each share has 
 
 /* ---- choosing the calls ---- */
 
-/* B4, B6 */
+/* There are no batches while a client could see the order of the calls, or memory is short. */
 static bool
 allows_batches(const struct server *server)
 {
@@ -80,7 +80,8 @@ lock_calls(struct keyspace *ks, const struct call *calls, uint32_t count)
 		uint32_t held = keyspace_locks_held(ks);
 		if (!keyspace_lock(ks, calls[i].key.slot, LOCK_YIELDS))
 			return i;
-		if (keyspace_has_listeners(ks, calls[i].key.slot)) { /* B4 */
+		/* Its clients would see the order. */
+		if (keyspace_has_listeners(ks, calls[i].key.slot)) {
 			keyspace_unlock(ks, held);
 			return i;
 		}
@@ -240,7 +241,7 @@ batch_run_share(struct batch *b, struct server *server)
 
 /* ---- the end ---- */
 
-/* B3 */
+/* Sizes the next batch by the time that the last one took, so that clients wait only briefly. */
 static void
 choose_next_weight(struct batch *b, const struct server *server)
 {

@@ -67,7 +67,7 @@ struct tracking_totals {
 /* This is one member's part of the state. Zeroed, it is empty. */
 struct tracking_member {
 	LIST_HEAD(, tracker) queued; /* our trackers that have messages to write */
-	LIST_HEAD(, tracker) ended;  /* C1 */
+	LIST_HEAD(, tracker) ended;  /* a later barrier frees these together */
 	uint32_t ended_count;
 	uint64_t act_at_us;             /* when tracking_act() is due; 0: it has nothing to do */
 	struct recent_changes *changes; /* for BCAST; NULL: none so far */

@@ -99,14 +99,16 @@ barrier_check_in(struct barrier *barrier, unsigned self)
 	return (atomic_load_explicit(&barrier->late, memory_order_relaxed) & 1u << self) &&
 	       atomic_fetch_and(&barrier->late, ~(1u << self)) == 1u << self;
 }
+/* The barrier is closed for an lcore that has missed it, which then begins only short commands. */
 static inline bool
-barrier_is_closed(const struct barrier *barrier, unsigned self) /* A2 */
+barrier_is_closed(const struct barrier *barrier, unsigned self)
 {
 	return (atomic_load_explicit(&barrier->closed, memory_order_relaxed) & 1u << self) &&
 	       barrier_is_asked(barrier);
 }
+/* Returns how long the barrier stays closed. The time doubles with each missed deadline. */
 static inline uint64_t
-barrier_closed_us(const struct barrier *barrier) /* A2 */
+barrier_closed_us(const struct barrier *barrier)
 {
 	uint64_t us = BARRIER_CLOSED_US;
 	unsigned failures = atomic_load_explicit(&barrier->failures, memory_order_relaxed);

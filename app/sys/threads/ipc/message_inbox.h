@@ -23,9 +23,9 @@ struct message_queue {
 struct message_inbox {
 	_Alignas(64) _Atomic uint64_t posted; /* numbers the batches of all senders, from 1 */
 	_Atomic uint32_t senders;             /* a bit for each that has ever posted */
-	_Atomic bool lost;                    /* messages.h L3 */
-	_Alignas(64) uint64_t begun;          /* batches whose first message has been read */
-	bool stopped;                         /* the receiver has left a message */
+	_Atomic bool lost;           /* a message was lost, so all subscribers must be closed */
+	_Alignas(64) uint64_t begun; /* batches whose first message has been read */
+	bool stopped;                /* the receiver has left a message */
 	struct message_queue from[MESSAGE_SENDERS_MAX];
 };
 
