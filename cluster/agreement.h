@@ -1,5 +1,5 @@
 /* cluster/agreement.h - finds out whether another node has saved the same owners as we know, for
- * the slots that an atomic migration hands over (RULES.md A45).
+ * the slots that an atomic migration hands over (RULES.md "Atomic migration").
  *
  * A header shows the slots of its sender's shard as they are on its disk. A node that agrees will
  * therefore neither claim a slot that has left its shard, nor omit one that has come, whether it

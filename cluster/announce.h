@@ -1,4 +1,4 @@
-/* cluster/announce.h - what each peer is still to be told about us (RULES.md A46).
+/* cluster/announce.h - what each peer is still to be told about us (RULES.md "Announcements").
  *
  *     c->broadcast --its save ends--> due for each node --a link, and room--> PONG, then FAIL
  *

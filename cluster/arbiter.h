@@ -1,5 +1,5 @@
-/* cluster/arbiter.h - this node as the arbiter of other shards (RULES.md S17). tiebreak.h has the
- * side of those shards.
+/* cluster/arbiter.h - this node as the arbiter of other shards (RULES.md "Tiebreak"). tiebreak.h
+ * has the side of those shards.
  *
  * An arbiter keeps *tiebreaks* in nodes.conf. Each is a random number, and goes to the first node
  * that claims it, for good. A number is never made twice, so an arbiter may forget a tiebreak at

@@ -57,7 +57,7 @@ ballot_spend_all(struct cluster *c)
 	c->live.last_vote_epoch = c->live.current_epoch;
 }
 
-/* B3. A node may also have taken the epoch without votes. */
+/* A node may also have taken the epoch without votes. See rule "Late votes". */
 static bool
 may_be_late(const struct cluster *c, const struct node *n, uint64_t epoch)
 {

@@ -1,11 +1,13 @@
-/* cluster/ballot.h - a primary's answer to a replica that asks for its vote (RULES.md A32).
+/* cluster/ballot.h - a primary's answer to a replica that asks for its vote (RULES.md
+ * "Granting a vote").
  *
- * B1  At most one vote per epoch, also across a crash: last_vote_epoch is on disk before the
- *     vote leaves (persist.h P2).
- * B2  A refusal gets no reply, except that a requester whose claim is stale gets an UPDATE (Valkey
- *     8.1).
- * B3  Our own candidates also get a late vote: one in an epoch below the current one, in which we
- *     have not voted. So shards elect side by side. The votes for one shard have rising epochs.
+ * Rule "One vote per epoch". At most one vote per epoch, also across a crash: last_vote_epoch is on
+ *     disk before the vote leaves (persist.h "Frames wait for their save").
+ * Rule "Silent refusal". A refusal gets no reply, except that a requester whose claim is stale gets
+ *     an UPDATE (Valkey 8.1).
+ * Rule "Late votes". Our own candidates also get a late vote: one in an epoch below the current
+ *     one, in which we have not voted. So shards elect side by side. The votes for one shard have
+ *     rising epochs.
  */
 #pragma once
 #include <stdint.h>
@@ -14,7 +16,8 @@ struct cluster;
 struct effects;
 struct bus_head;
 
-#define BALLOT_RESTART_MS  2000 /* Valkey 9.1: no vote so soon after a start (RULES.md E4) */
+/* Valkey 9.1: no vote so soon after a start (RULES.md "Safety across restarts"). */
+#define BALLOT_RESTART_MS  2000
 #define BALLOT_LATE_EPOCHS 8192 /* how late a vote can be: two rounds of the most shards */
 
 /* The epochs below last_vote_epoch in which we have not voted, modulo BALLOT_LATE_EPOCHS. This is
@@ -49,6 +52,7 @@ enum ballot ballot_decide(const struct cluster *c, uint32_t node, const struct b
 			  uint16_t *stale_slot);
 /* Gives up our votes in all epochs up to the current one. */
 void ballot_spend_all(struct cluster *c);
-/* Acts on ballot_decide(): records and sends the vote (B1), or traces the refusal (B2). */
+/* Acts on ballot_decide(): records and sends the vote (rule "One vote per epoch"), or traces the
+ * refusal (rule "Silent refusal"). */
 void ballot_on_request(struct cluster *c, uint32_t node, const struct bus_head *request,
 		       struct effects *out);

@@ -37,7 +37,7 @@ check_node(const struct cluster *c, uint32_t node)
 	const struct node *n = &c->nodes[node];
 	ASSERT(view_find(c, &n->id) == node);
 	ASSERT(n->slot_count ==
-	       count_bits(&n->slots)); /* V2, with owned_count: no bit without owner[] */
+	       count_bits(&n->slots)); /* with owned_count: no bit without owner[] */
 	ASSERT(!(node_is_primary(n) && node_is_replica(n)));
 	ASSERT(node_is_replica(n) || n->primary == NODE_NONE); /* only a replica has a primary */
 	ASSERT(node_is_primary(n) || n->slot_count == 0);      /* only a primary owns slots */

@@ -1,5 +1,5 @@
 /* cluster/claim.h - the second phase of an election: the winner holds its replies until no sibling
- * can win after it (RULES.md Q12).
+ * can win after it (RULES.md "Acceptance of a win").
  *
  *     winner --its claim, then CLAIM--> voter       winner --its claim--> sibling
  *            <--ACCEPT, after a save--                     <--follows it--
@@ -22,7 +22,8 @@ struct own_claim {
 	bool was_failed;                /* it was FAIL when we won */
 	uint64_t saved_ms, again_at_ms; /* 0: the win is not on disk yet */
 	struct voter_set accepted;
-	bool owes_fail;   /* the replaced node has ended, and is not FAIL yet (RULES.md Q4) */
+	/* The replaced node has ended, and is not FAIL yet (RULES.md "FAIL after the win"). */
+	bool owes_fail;
 	bool owes_accept; /* as a voter, to some node */
 };
 

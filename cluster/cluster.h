@@ -3,18 +3,19 @@
  *     frame, link, tick, persisted --> cluster_step()    --> struct effects
  *     CLUSTER command              --> cluster_command() --> struct effects, and a reply
  *
- * C1  This folder only decides: it has no clock, random source, heap, file or socket. Time and
- *     facts are arguments, outputs are values.
- * C2  Effects are carried out in their order. An effect with after > 0 waits until the save with
- *     that number is complete (CLUSTER_PERSISTED); later effects that need not wait may overtake
- *     it.
- * C3  Persist before you reveal: a PING or PONG shows only the saved state of our epochs, role and
- *     slots (struct public_state). Frames that reveal more (votes, vote requests, wins, epoch
+ * Rule "Decisions only". This folder only decides: it has no clock, random source, heap, file or
+ *     socket. Time and facts are arguments, outputs are values.
+ * Rule "Order of effects". Effects are carried out in their order. An effect with after > 0 waits
+ *     until the save with that number is complete (CLUSTER_PERSISTED); later effects that need not
+ *     wait may overtake it.
+ * Rule "Persist before you reveal". A PING or PONG shows only the saved state of our epochs, role
+ *     and slots (struct public_state). Frames that reveal more (votes, vote requests, wins, epoch
  *     bumps) wait for their save. A save is synced, except for slots that an operator assigns
- *     (persist.h P3).
- * C4  At most one save is under way. What changes meanwhile goes into the next.
- * C5  A frame from a peer never reaches an ASSERT: every refusal is an enum value, which is also a
- *     counter, a log word and a test's expectation.
+ *     (persist.h "What is synced").
+ * Rule "One save at a time". At most one save is under way. What changes meanwhile goes into the
+ *     next.
+ * Rule "Peers cannot assert". A frame from a peer never reaches an ASSERT: every refusal is an enum
+ *     value, which is also a counter, a log word and a test's expectation.
  *
  * Nothing here is thread-safe: in the node, only the control lcore uses the struct cluster.
  * Throughout this folder, T is cluster-node-timeout, and a uint32_t node is an index into the view
@@ -45,7 +46,8 @@ struct takeover_request;
 
 enum endpoint_type { ENDPOINT_IP, ENDPOINT_HOSTNAME, ENDPOINT_UNKNOWN };
 
-/* These directives (RULES.md I) are read at each step, so that CONFIG SET takes effect. */
+/* These directives (RULES.md "Directives") are read at each step, so that CONFIG SET takes
+ * effect. */
 struct cluster_config {
 	uint64_t node_timeout_ms;
 	uint32_t replica_validity_factor, repl_ping_period_s;
@@ -70,15 +72,16 @@ struct cluster_config {
 	uint16_t port, pport, cport;
 	bool tls_bus;
 	struct lcore_ports lcore_ports;
-	/* cluster-announce-ip, or the node's address; empty: learn it (RULES.md A4). */
+	/* cluster-announce-ip, or the node's address; empty: learn it (RULES.md "Own address"). */
 	char ip[BUS_IP_LEN];
 	char hostname[BUS_NAME_MAX], nodename[BUS_NAME_MAX];
-	/* The rest make failover faster and stay compatible on the wire (RULES.md E2). With all of
-	 * them off we behave as Redis 7.0. */
+	/* The rest make failover faster and stay compatible on the wire (RULES.md "Improvements").
+	 * With all of them off we behave as Redis 7.0. */
 	bool fast_suspicion; /* tell all voting primaries of a PFAIL at once */
 	/* The best replica asks for votes without delay, and a lost election is retried sooner. */
 	bool fast_election;
-	/* Wait longer behind failed shards of smaller shard id (RULES.md A30, Valkey 8.1). */
+	/* Wait longer behind failed shards of smaller shard id (RULES.md "Rank of the shard",
+	 * Valkey 8.1). */
 	bool failed_primary_rank;
 	/* A primary without majority stops writes before its peers may have replaced it. */
 	bool self_fencing;
@@ -94,7 +97,7 @@ struct link_facts {          /* statistics of one bus connection, for CLUSTER LI
 	uint64_t buffer_used, buffer_allocated; /* not acknowledged yet; the memory that holds it */
 };
 
-enum setslot_stage { /* of a SETSLOT that goes to the replicas first (RULES.md A44) */
+enum setslot_stage {                     /* of a SETSLOT that goes to the replicas first */
 		     SETSLOT_AT_ONCE,    /* it does not */
 		     SETSLOT_CHECK,      /* if it is valid, it changes nothing and has no reply */
 		     SETSLOT_REPLICATED, /* the replicas have acknowledged it */
@@ -122,12 +125,14 @@ struct cluster_facts {    /* what the rest of the node knows, as of this step */
 	 * has not happened since the start, or since we were a primary. */
 	uint64_t data_fresh_ms;
 	/* Replication waits until our primary has answered a PING that was sent after this time
-	 * (RULES.md C3); 0: it does not. */
+	 * (RULES.md "The node at the primary's address"); 0: it does not. */
 	uint64_t primary_doubted_ms;
-	/* All data lcores have obeyed EFFECT_PAUSE_WRITES, so offset is final (RULES.md A35). */
+	/* All data lcores have obeyed EFFECT_PAUSE_WRITES, so offset is final (RULES.md
+	 * "Manual failover"). */
 	bool writes_paused;
 	/* This is false while we cannot serve clients: a data lcore is stalled, we load our file as
-	 * a primary, we make our last save, or the port is down. We are then silent (emit.h E3). */
+	 * a primary, we make our last save, or the port is down. We are then silent (emit.h
+	 * "No false sign of life"). */
 	bool data_alive;
 	/* Another command of the same client follows at once, as in EXEC. The cluster state is
 	 * evaluated, and changes are announced and saved, only after the last one. */
@@ -152,7 +157,7 @@ struct cluster_facts {    /* what the rest of the node knows, as of this step */
 
 enum cluster_event_kind {
 	CLUSTER_TICK,
-	/* An outbound link is established; ip: our own address on it (RULES.md A4). */
+	/* An outbound link is established; ip: our own address on it (RULES.md "Own address"). */
 	CLUSTER_LINK_UP,
 	/* A link was closed, reset, refused or timed out, or an EFFECT_CONNECT failed. */
 	CLUSTER_LINK_DOWN,
@@ -205,7 +210,7 @@ void cluster_publish(struct cluster *c, bool shard, const struct bus_publish *pu
 		     const struct cluster_facts *facts, struct effects *out);
 /*
  * Reports, before a step, that this process was stalled from from_ms to until_ms. Peers are not
- * suspected for silence during that time (failure.h F4).
+ * suspected for silence during that time (failure.h "Own stalls do not count").
  */
 void cluster_stalled(struct cluster *c, uint64_t from_ms, uint64_t until_ms);
 /* Counts a frame that could not be decoded as received, as Redis does. */
@@ -215,15 +220,15 @@ uint64_t cluster_next_at(const struct cluster *c);
 
 /* Runs a CLUSTER command, or a DEBUG command about the bus; argv[0] says which. Data lcores answer
  * those about keys (KEYSLOT, COUNTKEYSINSLOT, GETKEYSINSLOT). It writes the reply to w and fills
- * out as a step does. The caller must not send the reply before the effects that wait (C2) have
- * run. A refusal is an error reply, and its reason is returned. */
+ * out as a step does. The caller must not send the reply before the effects that wait (rule
+ * "Order of effects") have run. A refusal is an error reply, and its reason is returned. */
 enum request_refusal cluster_command(struct cluster *c, const struct span *argv, uint32_t argc,
 				     const struct cluster_facts *facts, struct resp_writer *w,
 				     struct effects *out);
 
 /*
  * Returns true for a CLUSTER SETSLOT with a valid slot. *timeout_ms is then how long it may wait
- * for replicas (RULES.md A44); 0 means no limit.
+ * for replicas (RULES.md "Open slots and failovers"); 0 means no limit.
  */
 bool cluster_setslot_parse(const struct span *argv, uint32_t argc, uint16_t *slot,
 			   uint64_t *timeout_ms);

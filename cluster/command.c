@@ -145,8 +145,8 @@ static const struct {
 	int arity; /* counts "CLUSTER" and the subcommand; -n means at least n */
 	command_function run;
 	/*
-	 * The command's save needs no fsync (persist.h P3). Redis does none either, and redis-cli
-	 * --cluster fix and reshard send several such commands per slot.
+	 * The command's save needs no fsync (persist.h "What is synced"). Redis does none either,
+	 * and redis-cli --cluster fix and reshard send several such commands per slot.
 	 */
 	bool unsynced;
 } commands[] = {

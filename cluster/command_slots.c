@@ -36,8 +36,8 @@ collect(struct request *r, unsigned first, unsigned last, bool adding, struct sl
 static void
 apply(struct request *r, const struct slot_bitmap *map, bool adding)
 {
-	/* Redis lets a replica own slots until the next header takes them away; view.h V3 does
-	 * not. */
+	/* Redis lets a replica own slots until the next header takes them away; our view never
+	 * gives a replica slots. */
 	if (adding && !node_is_primary(view_myself(r->c))) {
 		resp_error(request_refuse(r, REQUEST_ON_A_REPLICA),
 			   "ERR Please use ADDSLOTS only with masters.");

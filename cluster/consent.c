@@ -2,7 +2,8 @@
  *
  * A replica cuts its link before it compares positions, and a primary stops leading, because only
  * then is its own position final. If it turns out to be ahead, its promise has risen in vain, which
- * is always safe: the shard then takes a greater epoch (S6, S13).
+ * is always safe: the shard then takes a greater epoch (RULES.md "Promised epoch" and
+ * "Status exchange").
  */
 #include "cluster/consent.h"
 
@@ -49,8 +50,8 @@ set_mark(struct cluster *c, const struct roster *roster)
 	persist_want(c);
 }
 
-/* S11. The first roster of an epoch is saved together with that epoch, which spares a failover two
- * saves. A file that vouches must have the record first. */
+/* The first roster of an epoch is saved together with that epoch, which spares a failover two
+ * saves. A file that vouches must have the record first. See RULES.md "Saved roster". */
 static void
 set_mark_early(struct cluster *c, const struct roster *first)
 {
@@ -153,7 +154,7 @@ consent_is_last_member(const struct cluster *c)
 	       !view_same_shard(c, 0, other);
 }
 
-/* ---- asking (S4) ---- */
+/* ---- asking (RULES.md "Election by consent") ---- */
 
 static void
 begin_attempt(struct cluster *c, uint64_t epoch, struct effects *out)
@@ -324,7 +325,8 @@ take_term(struct cluster *c, const struct roster *first)
 	s->wanted_ms = s->outbid_ms = 0;
 }
 
-/* S6. A replica that is taking over needs a lease for that, so it gets that long and T/2 more. */
+/* A replica that is taking over needs a lease for that, so it gets that long and T/2 more. See
+ * RULES.md "Promised epoch". */
 static void
 watch_promises(struct cluster *c)
 {
@@ -362,8 +364,9 @@ seek_epoch(struct cluster *c, struct effects *out)
 		take_term(c, &first);
 }
 
-/* S8, S13. A restarted primary always asks, because only the others can tell that its files are an
- * old copy. It first gives them the time to answer. */
+/* A restarted primary always asks, because only the others can tell that its files are an
+ * old copy. It first gives them the time to answer. See RULES.md "Whole node" and
+ * "Status exchange". */
 static void
 seek_lead(struct cluster *c, struct effects *out)
 {
@@ -403,7 +406,7 @@ run_primary(struct cluster *c, struct effects *out)
 	}
 }
 
-/* ---- consenting (S5) ---- */
+/* ---- consenting (RULES.md "Giving consent") ---- */
 
 static void
 refuse(struct cluster *c, uint32_t asker, uint64_t epoch, enum consent_refusal refusal,
@@ -480,7 +483,8 @@ on_ask(struct cluster *c, uint32_t sender, const uint8_t *payload, struct effect
 	s->forgot_ms = 0;
 }
 
-/* S9. The only lease that we have given is the asker's, if our last record is its own. */
+/* The only lease that we have given is the asker's, if our last record is its own. See RULES.md
+ * "Read lease". */
 static bool
 is_our_primarys(const struct cluster *c, const struct consent_grant *grant)
 {

@@ -1,5 +1,6 @@
 /* cluster/consent.h - the gate of sync-replication: no node of a shard begins a term (term.h)
- * without the consent that shows it to have every acknowledged write (RULES.md S4 to S9).
+ * without the consent that shows it to have every acknowledged write (RULES.md
+ * "Election by consent" to "Read lease").
  *
  *     asker                                        another member
  *     stands, or is the primary
@@ -69,7 +70,7 @@ struct consent {
 	uint64_t refused_epoch; /* of the last ASK that was refused */
 	/* The rest is a primary's. */
 	bool leads;
-	bool lost_data;      /* it has restarted, and has not led since (S8) */
+	bool lost_data;      /* it has restarted, and has not led since (RULES.md "Whole node") */
 	struct roster first; /* if it exists, the next orders begin a term with it */
 	uint32_t failures;   /* attempts since it has stopped leading */
 	uint64_t wanted_ms;  /* since when it wants a new term; 0: it does not */
@@ -87,7 +88,7 @@ void consent_on_role(struct cluster *c);
 /* Makes this primary go on with the data that it has, and without other members. */
 void consent_start_afresh(struct cluster *c);
 
-/* Returns why this replica may not stand, or ELECTION_ALLOWED (S4). */
+/* Returns why this replica may not stand, or ELECTION_ALLOWED (RULES.md "Election by consent"). */
 enum election_refusal consent_decide_standing(const struct cluster *c, bool manual);
 /* Returns whether this replica is whole and in the set, so that it stands as any replica does. */
 bool consent_is_member(const struct cluster *c);

@@ -71,7 +71,7 @@ could_confirm(const struct node *n)
 	return n->in_use && node_votes(n) && (n->quick_election || n->offset_ms == 0);
 }
 
-/* ---- the primary (Q6, Q8) ---- */
+/* ---- the primary (RULES.md "Beats" and "Hold and disregard") ---- */
 
 static bool
 could_be_replaced(const struct cluster *c, const struct voter_set *agreed)
@@ -254,7 +254,7 @@ run_primary(struct cluster *c, struct effects *out)
 	}
 }
 
-/* ---- the replica (Q7) ---- */
+/* ---- the replica (RULES.md "Confirmed silence") ---- */
 
 void
 detector_disarm(struct cluster *c)
@@ -392,7 +392,7 @@ run_replica(struct cluster *c, struct effects *out)
 		      c->quick.crashed_ms, out);
 }
 
-/* ---- the voter (Q7, Q8) ---- */
+/* ---- the voter (RULES.md "Confirmed silence" and "Hold and disregard") ---- */
 
 static enum detector_refusal
 judge_voter(const struct cluster *c)

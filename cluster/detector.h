@@ -1,5 +1,6 @@
 /* cluster/detector.h - the shard's detector: it finds a lost host within cluster-shard-timeout, D,
- * and keeps a primary that may have been replaced from answering clients (RULES.md Q6 to Q9).
+ * and keeps a primary that may have been replaced from answering clients (RULES.md "Beats" to
+ * "Short lease").
  *
  *     primary --BEAT, every D/6--> replica --SUSPECT, after 2D/3--> voter --BEAT--> primary
  *             <-------ECHO--------         <--CONFIRM, after D/3---       (no ECHO)
@@ -102,8 +103,8 @@ struct detector {
 	uint64_t probe_at_ms; /* when the first probe ends; 0: none is under way */
 	uint64_t next_at_ms;
 	uint64_t no_voter_ms; /* when we last had no vote */
-	/* A primary may answer clients only before this time (Q8); UINT64_MAX: there is no
-	 * limit. It stays as it is when the node becomes a replica. */
+	/* A primary may answer clients only before this time (RULES.md "Hold and disregard");
+	 * UINT64_MAX: there is no limit. It stays as it is when the node becomes a replica. */
 	uint64_t acknowledges_until_ms;
 	uint64_t longest_gap_ms; /* between two beats of our primary */
 };

@@ -1,4 +1,5 @@
-/* cluster/effect.h - what a step asks its caller to do: an ordered list of values (cluster.h C2).
+/* cluster/effect.h - what a step asks its caller to do: an ordered list of values (cluster.h
+ * "Order of effects").
  *
  *     PERSIST 7 | SEND pong | SEND vote, after 7 | SLOTS | TRACE ...
  *
@@ -39,7 +40,7 @@ enum effect_kind {
 	EFFECT_SLOTS,
 	/* We are now a primary (node is NODE_NONE) or a replica of node, or that primary's address
 	 * has changed. number is ROLE_OTHER_SHARD if our keys are from another shard. A new
-	 * primary begins a new replication history (RULES.md C2). */
+	 * primary begins a new replication history (RULES.md "A primary and its replicas"). */
 	EFFECT_ROLE,
 	EFFECT_PAUSE_WRITES, /* number: until (monotonic ms); 0: end the pause */
 	EFFECT_DROP_SLOT,    /* slot: lost while it held keys: delete them */
@@ -124,7 +125,8 @@ enum cluster_trace {
 
 const char *cluster_trace_name(enum cluster_trace trace);
 
-/* This says how to save nodes.conf, and when to report CLUSTER_PERSISTED (persist.h P3).
+/* This says how to save nodes.conf, and when to report CLUSTER_PERSISTED (persist.h
+ * "What is synced").
  *
  * SAVE_SYNCED  Write nodes_file_write() to a new file. Report when that is on disk.
  * SAVE_SLOTS   Append nodes_file_write_slots() to the file, and report without an fsync. If
@@ -135,7 +137,7 @@ enum save_kind { SAVE_SYNCED, SAVE_SLOTS, SAVE_LATER };
 
 struct effect {
 	enum effect_kind kind;
-	uint64_t after; /* the save to wait for (cluster.h C2); 0: none */
+	uint64_t after; /* the save to wait for (cluster.h "Order of effects"); 0: none */
 	bus_link link;
 	uint64_t number;
 	/* The epoch of a refused vote request: its config epoch for BALLOT_STALE_SLOTS, otherwise

@@ -1,8 +1,8 @@
 /* cluster/election.c - a replica's election. election_run() does everything that is due. It is
  * called at each tick, and after a vote, a FAIL or a manual failover.
  *
- * The pause between two attempts counts from start_at_ms of the last (RULES.md A28): a voter of
- * Redis or Valkey 8.0 would silently refuse an earlier one (RULES.md A32).
+ * The pause between two attempts counts from start_at_ms of the last (RULES.md "Election delay"): a
+ * voter of Redis or Valkey 8.0 would silently refuse an earlier one (RULES.md "Granting a vote").
  */
 #include "cluster/election.h"
 
@@ -250,8 +250,8 @@ goes_one_at_a_time(const struct cluster *c)
 	return c->config.quick_election && is_eager(c) && electorate_first_voter(c) != NODE_NONE;
 }
 
-/* Redis only ever adds delay; Valkey 8 follows the rank both ways, and so do we (RULES.md A29). If
- * the primary fails during a manual failover, the operator's choice stands. */
+/* Redis only ever adds delay; Valkey 8 follows the rank both ways, and so do we (RULES.md
+ * "Replica rank"). If the primary fails during a manual failover, the operator's choice stands. */
 static void
 find_turn(struct cluster *c)
 {
@@ -364,8 +364,9 @@ schedule(struct cluster *c, struct effects *out)
 		c->broadcast = PONG_TO_SIBLINGS;
 }
 
-/* Returns the only voter that may be asked now, or NODE_NONE (L8). It may be hung. We do without it
- * if no other shard can be electing, and after a while if no FAIL will follow to make up for it. */
+/* Returns the only voter that may be asked now, or NODE_NONE (rule "Shards take turns"). It may be
+ * hung. We do without it if no other shard can be electing, and after a while if no FAIL will
+ * follow to make up for it. */
 static uint32_t
 only_voter(const struct cluster *c)
 {
@@ -454,7 +455,7 @@ election_take_over(struct cluster *c, uint64_t epoch, struct effects *out)
 	persist_want(c);
 }
 
-/* RULES.md S14. A consent fences our primary, so its vote is never needed. */
+/* A consent fences our primary, so its vote is never needed. See RULES.md "Unreachable primary". */
 uint32_t
 election_votes_needed(const struct cluster *c)
 {
@@ -465,7 +466,7 @@ election_votes_needed(const struct cluster *c)
 }
 
 /* Without the votes our view may have slots that have left the shard, and a new config epoch would
- * take them back (RULES.md T2). */
+ * take them back (RULES.md "Votes are optional"). */
 void
 election_win(struct cluster *c, struct effects *out)
 {
@@ -500,7 +501,8 @@ consider_waiver(struct cluster *c, struct effects *out)
 	emit_trace(c, out, TRACE_VOTES_WAIVED, 0, e->epoch);
 }
 
-/* Returns when we give up an attempt whose epoch another node has reached (L7). */
+/* Returns when we give up an attempt whose epoch another node has reached (rule
+ * "Backoff after a collision"). */
 static uint64_t
 end_of_patience(struct cluster *c)
 {

@@ -3,27 +3,29 @@
  *     IDLE --a cause--> WAITING --its turn--> ASKING --a quorum--> primary (claim.h), IDLE
  *       ^--------- timeout, epoch lost, cause gone, role changed -------'
  *
- * L1  A replica wins epoch E only with grants for E from a majority of distinct voters: votes
- *     are a set bound to an epoch, not a counter, so that a late, repeated or older grant cannot
- *     add up (RULES.md A33, E2 13).
- * L2  The request for votes leaves when its epoch is on disk, and messages that reveal a win leave
- *     when the win is (persist.h).
- * L3  A candidate has voted for itself in the epoch that it asks for, so the winner of E is never
- *     part of another majority for E.
- * L4  A new primary, a new manual failover or a win resets the attempt (RULES.md A28, Valkey 8.1).
- * L5  The best replica does not wait: it has data, and every sibling has shown since the primary's
- *     end that it is not ahead. After a FAIL the others keep Redis's delays, or they would overtake
- *     a better stock sibling. So does one whose primary has sent it something since. That request
- *     is not forced, because the voters may have cleared the FAIL.
- * L6  Voters that have not replied are asked again within the attempt, so that a temporary refusal
- *     or a lost frame does not cost a whole attempt.
- * L7  Each shard asks in epochs of its own. When another node reaches our epoch, the attempt ends
- *     after a random time that doubles each time. That time is long if we can still win, or if a
- *     new request would disturb the other one.
- * L8  If voters that lock are needed, shards go one at a time. They ask for the same epoch, and at
- *     first only one voter, whose refusal locks nothing. None asks while an election is open.
- * Without fast_election, L5 to L8 apply only to elections on evidence (quick.h).
- * RULES.md A26 to A31, A33, A34.
+ * Rule "Majority of one epoch". A replica wins epoch E only with grants for E from a majority of
+ *     distinct voters: votes are a set bound to an epoch, not a counter, so that a late, repeated
+ *     or older grant cannot add up (RULES.md "Counting votes" and "Distinct votes").
+ * Rule "Save before asking". The request for votes leaves when its epoch is on disk, and messages
+ *     that reveal a win leave when the win is (persist.h).
+ * Rule "A candidate's own vote". A candidate has voted for itself in the epoch that it asks for, so
+ *     the winner of E is never part of another majority for E.
+ * Rule "Reset of an attempt". A new primary, a new manual failover or a win resets the attempt
+ *     (RULES.md "Election delay", Valkey 8.1).
+ * Rule "No delay for the best". The best replica does not wait: it has data, and every sibling has
+ *     shown since the primary's end that it is not ahead. After a FAIL the others keep Redis's
+ *     delays, or they would overtake a better stock sibling. So does one whose primary has sent it
+ *     something since. That request is not forced, because the voters may have cleared the FAIL.
+ * Rule "Repeated requests". Voters that have not replied are asked again within the attempt, so
+ *     that a temporary refusal or a lost frame does not cost a whole attempt.
+ * Rule "Backoff after a collision". Each shard asks in epochs of its own. When another node reaches
+ *     our epoch, the attempt ends after a random time that doubles each time. That time is long if
+ *     we can still win, or if a new request would disturb the other one.
+ * Rule "Shards take turns". If voters that lock are needed, shards go one at a time. They ask for
+ *     the same epoch, and at first only one voter, whose refusal locks nothing. None asks while an
+ *     election is open.
+ * Without fast_election, the last four rules apply only to elections on evidence (quick.h).
+ * See also RULES.md "Failover".
  */
 #pragma once
 #include <stdbool.h>
@@ -36,18 +38,18 @@ struct effects;
 struct bus_head;
 struct node;
 
-#define ELECTION_TIMEOUT_MS      2000 /* RULES.md J: max(2T, 2 s) */
+#define ELECTION_TIMEOUT_MS      2000 /* RULES.md "Constants": max(2T, 2 s) */
 #define ELECTION_FAST_TIMEOUT_MS 1000 /* fast_election: max(2T, 1 s), retry at once */
-#define ELECTION_DELAY_MS        500  /* so that FAIL spreads first (RULES.md A28) */
+#define ELECTION_DELAY_MS        500  /* so that FAIL spreads first (RULES.md "Election delay") */
 #define ELECTION_JITTER_MS       500
 #define ELECTION_RANK_MS         1000
 #define ELECTION_SHARD_RANK_MS   500 /* for each failed shard that goes before ours */
 #define ELECTION_FAST_RANK_MS    20  /* per rank of the shard, without epochs of its own */
-#define ELECTION_FAST_AGAIN_MS   50  /* L6: the first pause; it doubles */
+#define ELECTION_FAST_AGAIN_MS   50  /* before voters are asked again; it doubles */
 #define ELECTION_AGAIN_MS_MAX    1000
 #define ELECTION_YIELD_MS        1500 /* after each request of a sibling, if we stand early */
-#define ELECTION_COLLISION_MS    100  /* L7: the least short time */
-#define ELECTION_PATIENCE_MS     1000 /* L7: the least long time; L8: the longest wait */
+#define ELECTION_COLLISION_MS    100  /* the least short backoff after a collision */
+#define ELECTION_PATIENCE_MS     1000 /* the least long one; the longest wait for our turn */
 
 enum failover_cause {
 	FAILOVER_NO_CAUSE,
@@ -67,15 +69,17 @@ enum failover_cause {
 
 enum election_state { ELECTION_IDLE, ELECTION_WAITING, ELECTION_ASKING };
 
-/* Why a replica does not start an election (RULES.md A26, A27). */
+/* Why a replica does not start an election (RULES.md "Who may ask for votes" and
+ * "Age of the data"). */
 enum election_refusal {
 	ELECTION_ALLOWED,
 	ELECTION_NOT_A_REPLICA,
 	ELECTION_PRIMARY_UNKNOWN,
 	ELECTION_PRIMARY_ALIVE,
-	ELECTION_PRIMARY_EMPTY, /* it serves no slot, and does not yield (restart.h Y8) */
-	ELECTION_SWITCHED_OFF,  /* cluster-replica-no-failover */
-	ELECTION_NEVER_SYNCED,  /* we hold no whole data set of its shard */
+	/* It serves no slot, and does not yield (restart.h "Primary without slots"). */
+	ELECTION_PRIMARY_EMPTY,
+	ELECTION_SWITCHED_OFF, /* cluster-replica-no-failover */
+	ELECTION_NEVER_SYNCED, /* we hold no whole data set of its shard */
 	ELECTION_DATA_TOO_OLD,
 	ELECTION_DATA_STALLED, /* we cannot serve (facts.data_alive) */
 	/*
@@ -83,8 +87,8 @@ enum election_refusal {
 			 * failovers too.
 			 */
 	ELECTION_LOADING,
-	ELECTION_NOT_WHOLE,  /* sync-replication: RULES.md S8 */
-	ELECTION_NOT_IN_SET, /* sync-replication: RULES.md S4 */
+	ELECTION_NOT_WHOLE,  /* sync-replication: we may have lost acknowledged writes */
+	ELECTION_NOT_IN_SET, /* sync-replication: our ACKs do not commit */
 	ELECTION_REFUSAL_COUNT,
 };
 
@@ -122,7 +126,7 @@ const char *vote_ignored_name(enum vote_ignored ignored);
 
 /*
  * Decides whether we may start an election, and changes nothing. manual overrides the age of our
- * data and cluster-replica-no-failover (RULES.md A26).
+ * data and cluster-replica-no-failover (RULES.md "Who may ask for votes").
  */
 enum election_refusal election_decide(const struct cluster *c, bool manual);
 /* Returns whether we are a replica whose data is complete, but too old for an election. */
@@ -131,10 +135,11 @@ bool election_data_is_too_old(const struct cluster *c);
 bool election_is_pending(const struct cluster *c);
 /* Returns until when we leave the election to a sibling, beyond our rank; 0: we do not. */
 uint64_t election_yields_until(const struct cluster *c);
-/* Returns how many siblings are ahead, or level and have a smaller id (RULES.md A29). Without
- * data we rank behind all of them. */
+/* Returns how many siblings are ahead, or level and have a smaller id (RULES.md "Replica rank").
+ * Without data we rank behind all of them. */
 uint32_t election_rank(const struct cluster *c);
-/* Returns how many failed shards hold their elections before ours (RULES.md A30). */
+/* Returns how many failed shards hold their elections before ours (RULES.md
+ * "Rank of the shard"). */
 uint32_t election_shard_rank(const struct cluster *c);
 /* These return how long an attempt lasts, and how long after its start the next may begin. */
 uint64_t election_timeout_ms(const struct cluster *c);
@@ -144,7 +149,7 @@ void election_ask_again(struct cluster *c, uint32_t node, struct effects *out);
 /* Does what is due: schedules an election, updates our rank, asks for votes, expires or wins. */
 void election_run(struct cluster *c, struct effects *out);
 uint64_t election_next_at(const struct cluster *c);
-/* Abandons the attempt, so that the next one need not wait (L4). */
+/* Abandons the attempt, so that the next one need not wait (rule "Reset of an attempt"). */
 void election_reset(struct cluster *c);
 /* Abandons the attempt in favour of another node. The next one waits as after a defeat. */
 void election_give_up(struct cluster *c);
@@ -153,13 +158,13 @@ enum vote_ignored election_on_vote(struct cluster *c, uint32_t voter, const stru
 				   struct effects *out);
 /*
  * Restarts our election at once if a peer's config epoch has reached the one that we ask for,
- * unless we can still win (Valkey 8.1, RULES.md A34).
+ * unless we can still win (Valkey 8.1, RULES.md "Winning").
  */
 void election_on_epoch(struct cluster *c, uint64_t config_epoch);
-/* Notes another replica's request for votes in this epoch (L7). */
+/* Notes another replica's request for votes in this epoch (rule "Backoff after a collision"). */
 void election_on_rival(struct cluster *c, uint32_t rival, uint64_t epoch);
-/* Makes us primary with our primary's slots, after a win or a TAKEOVER (RULES.md A34). We must be a
- * replica whose primary is known. */
+/* Makes us primary with our primary's slots, after a win or a TAKEOVER (RULES.md "Winning"). We
+ * must be a replica whose primary is known. */
 void election_take_over(struct cluster *c, uint64_t epoch, struct effects *out);
 /* Takes over in the epoch of our election. The gate calls this (consent.h). */
 void election_win(struct cluster *c, struct effects *out);

@@ -30,5 +30,5 @@ bool electorate_can_elect_late(const struct cluster *c);
 uint32_t electorate_first_voter(const struct cluster *c);
 /* Returns whether all voters but this one and our primary have answered a PING since then. */
 bool electorate_has_answered(const struct cluster *c, uint32_t except, uint64_t since_ms);
-/* Returns the next epoch that belongs to our shard (RULES.md Q10). */
+/* Returns the next epoch that belongs to our shard (RULES.md "Epochs of a shard"). */
 uint64_t electorate_shard_epoch(const struct cluster *c);

@@ -99,11 +99,11 @@ fill_head(const struct cluster *c, struct bus_head *head, enum bus_type type,
 				  .replica_of = state->replica_of,
 				  .slots = state->slots,
 				  .state_ok = c->health.ok};
-	/* Light messages are for peers that say they read them (RULES.md B5); bit 12
-	 * promises more than that (RULES.md B2). */
+	/* Light messages are for peers that say they read them (RULES.md "Light messages"); bit 12
+	 * promises more than that (RULES.md "Flags of a node"). */
 	flags |= NODE_LIGHT_PUBLISH;
 	/* Valkey 9.1 elects without delay if all replicas of a shard set this flag (RULES.md
-	 * A28). Our own replicas wait for it in a quick election. */
+	 * "Election delay"). Our own replicas wait for it in a quick election. */
 	if (replica && me->primary != NODE_NONE &&
 	    (node_has(&c->nodes[me->primary], NODE_FAIL) || c->quick.is_final))
 		flags |= NODE_PRIMARY_FAIL;
@@ -127,7 +127,8 @@ fill_head(const struct cluster *c, struct bus_head *head, enum bus_type type,
 	if (replica && election_data_is_too_old(c))
 		head->message_flags |= BUS_DATA_TOO_OLD;
 	if (type == BUS_PING || type == BUS_PONG || type == BUS_MEET)
-		/* As in Valkey 8.0, the bit says that we understand extensions (RULES.md B4). */
+		/* As in Valkey 8.0, the bit says that we understand extensions (RULES.md
+		 * "Extensions"). */
 		head->message_flags |= BUS_EXT_DATA;
 }
 
@@ -143,7 +144,7 @@ new_message(struct cluster *c, struct effects *out, enum bus_type type, enum emi
 }
 
 /* Redis 7.0 shows that it reads extensions only if it has a host name itself. So ours goes to all
- * peers, as Redis 7.0's does (RULES.md B4). */
+ * peers, as Redis 7.0's does (RULES.md "Extensions"). */
 static void
 fill_hostname(const struct cluster *c, struct bus_ping *ping)
 {
@@ -168,15 +169,17 @@ fill_extensions(const struct cluster *c, struct bus_ping *ping)
 		ping->extensions |= BUS_EXT_FORGOTTEN;
 	/*
 	 * This is always sent: a 7.2 peer without our shard id may crash in a mixed cluster
-	 * (RULES.md G).
+	 * (RULES.md "Shard ids among versions").
 	 */
 	ping->extensions |= BUS_EXT_SHARD_ID;
 	/* With our old role, a new shard id would tell our replicas that their shard has only been
-	 * renamed, and they would offer its keys as those of the new one (role.h R5). */
+	 * renamed, and they would offer its keys as those of the new one (role.h
+	 * "Shard of our keys"). */
 	ping->shard_id = persist_role_is_durable(c) ? me->shard_id : c->durable.shard_id;
 }
 
-/* A node that has been heard, and does not say that it reads extensions, is no 7.2 (RULES.md G). */
+/* A node that has been heard, and does not say that it reads extensions, is no 7.2 (RULES.md
+ * "Shard ids among versions"). */
 static enum emit_form
 form_for(const struct cluster *c, uint32_t node)
 {
@@ -239,7 +242,7 @@ emit_ping(struct cluster *c, struct effects *out, uint32_t node, bool brief)
 	if (!c->facts->data_alive || n->out == 0)
 		return false;
 	/* A link that is still being established takes no frame, but the wait for
-	 * an answer begins (RULES.md A8). */
+	 * an answer begins (RULES.md "PING by deadline"). */
 	if (n->out_up && !ping_family(c, out, meet ? BUS_MEET : BUS_PING, node, n->out, brief))
 		return false;
 	if (n->ping_sent_ms == 0 && !node_has(n, NODE_HANDSHAKE))
@@ -392,7 +395,8 @@ emit_update(struct cluster *c, struct effects *out, uint32_t to, uint32_t about)
 {
 	if (!c->nodes[to].out_up || !c->facts->data_alive)
 		return;
-	/* About ourselves we reveal only what is on disk (cluster.h C3). */
+	/* About ourselves we reveal only what is on disk (cluster.h
+	 * "Persist before you reveal"). */
 	if (about == 0 && !node_id_is_nobody(&c->durable.replica_of))
 		return;
 	struct bus_msg *msg = new_message(c, out, BUS_UPDATE, EMIT_DURABLE);
@@ -468,8 +472,8 @@ emit_module_to_voters(struct cluster *c, struct effects *out, enum module_type t
 }
 
 /*
- * A light header does not name its sender (RULES.md B5). So it is used only after a PONG has shown
- * that the peer associates this link with us.
+ * A light header does not name its sender (RULES.md "Light messages"). So it is used only after a
+ * PONG has shown that the peer associates this link with us.
  */
 static bool
 takes_light(const struct node *n)

@@ -32,7 +32,7 @@ epoch_raise_node(struct cluster *c, uint32_t node, uint64_t config_epoch)
 {
 	struct node *n = &c->nodes[node];
 	ASSERT(node != 0);
-	epoch_raise_current(c, config_epoch); /* view.h V4 must hold for any frame */
+	epoch_raise_current(c, config_epoch); /* no config epoch may exceed the current one */
 	if (config_epoch <= n->config_epoch)
 		return;
 	n->config_epoch = config_epoch;
@@ -93,7 +93,7 @@ epoch_on_collision(struct cluster *c, uint32_t sender, const struct bus_head *he
 		return;
 	if (node_id_compare(&me->id, &c->nodes[sender].id) > 0 &&
 	    !succession_is_ours(c, sender, head))
-		return; /* Q2: the node with the greater id keeps its epoch */
+		return; /* the node with the greater id keeps its epoch */
 	if (succession_is_possible(c)) {
 		c->nodes[sender].ping_pending = true; /* its answer brings us here again */
 		return;

@@ -1,8 +1,10 @@
-/* cluster/epoch.h - the current epoch and config epochs (RULES.md A18, A24, A25).
+/* cluster/epoch.h - the current epoch and config epochs (RULES.md "Epochs heard",
+ * "Collision of epochs" and "Epoch without votes").
  *
- * Q1  current_epoch is the greatest epoch heard anywhere, and saved when it grows (Redis saves it
- *     with the next other change).
- * Q2  Two primaries never keep one config epoch: the one with the smaller id takes a new one.
+ * Rule "Greatest epoch heard". current_epoch is the greatest epoch heard anywhere, and saved when
+ *     it grows (Redis saves it with the next other change).
+ * Rule "Unique config epochs". Two primaries never keep one config epoch: the one with the smaller
+ *     id takes a new one.
  */
 #pragma once
 #include <stdbool.h>
@@ -31,21 +33,23 @@ enum set_epoch_refusal {
 bool epoch_is_credible(const struct cluster *c, uint64_t epoch);
 /* Returns whether a header with this config epoch left node before one that we have already seen.
  * No frame is under way for longer than T. After that the node's epoch has really fallen: a replica
- * that restarts loads 0 (RULES.md A38), and keeps it when it is reset. */
+ * that restarts loads 0 (RULES.md "Format of nodes.conf"), and keeps it when it is reset. */
 bool epoch_is_delayed(const struct cluster *c, uint32_t node, uint64_t config_epoch);
 void epoch_raise_current(struct cluster *c, uint64_t epoch);
 /* Returns whether our config epoch is the current epoch, and not 0. */
 bool epoch_is_greatest(const struct cluster *c);
 /* Makes this our config epoch, without a vote. */
 void epoch_take(struct cluster *c, uint64_t epoch, struct effects *out);
-/* Raises the current epoch, and a primary's config epoch, to those in its header (Q1). */
+/* Raises the current epoch, and a primary's config epoch, to those in its header (rule
+ * "Greatest epoch heard"). */
 void epoch_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head);
-/* Takes a new config epoch if we share ours with a primary of greater id (Q2). */
+/* Takes a new config epoch if we share ours with a primary of greater id (rule
+ * "Unique config epochs"). */
 void epoch_on_collision(struct cluster *c, uint32_t sender, const struct bus_head *head,
 			struct effects *out);
 /*
  * Raises a primary's config epoch after a header, an UPDATE or a handover. It never lowers it, and
- * may end our election (RULES.md A34). node must not be ourselves.
+ * may end our election (RULES.md "Winning"). node must not be ourselves.
  */
 void epoch_raise_node(struct cluster *c, uint32_t node, uint64_t config_epoch);
 /*

@@ -1,5 +1,5 @@
 /* cluster/failback.h - cluster-failback: a replica in a better place than its primary takes over
- * by an ordinary manual failover (RULES.md A48).
+ * by an ordinary manual failover (RULES.md "Failback").
  *
  *     WAITING --in sync for the delay--> ANNOUNCED --its shard has answered--> RUNNING
  *

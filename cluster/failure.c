@@ -218,7 +218,7 @@ failure_on_pong(struct cluster *c, uint32_t node, struct effects *out)
 	}
 	/*
 	 * A primary with slots may be about to be replaced. Its FAIL is cleared only if it still
-	 * has them after 2T (RULES.md A15).
+	 * has them after 2T (RULES.md "End of FAIL").
 	 */
 	if (!node_has(n, NODE_FAIL) ||
 	    (node_votes(n) &&

@@ -1,5 +1,5 @@
 /* cluster/failure.h - failure detection: PFAIL, failure reports, FAIL, and how they are cleared
- * (RULES.md A10 to A15).
+ * (RULES.md "Failure detection").
  *
  *     ok    --no answer for more than T----------> PFAIL
  *     PFAIL --reports from a quorum of voters----> FAIL, and a FAIL message to all nodes
@@ -7,13 +7,15 @@
  *     PFAIL --PONG-------------------------------> ok
  *     FAIL  --PONG; for a voter only after 2T----> ok
  *
- * F1  A node is never PFAIL and FAIL at once.
- * F2  A report older than 2T does not count.
- * F3  There is at most one report per reporter and node.
- * F4  Time in which we were stalled ourselves, up to T, does not count as a peer's silence: PFAIL
- *     comes that much later. The last FAILURE_STALLS_MAX stalls are remembered.
- * F5  Many nodes count a quorum at the same moment. In a large cluster each of them waits a random
- *     time, up to 1 ms per voter, and sends no FAIL message that another has sent meanwhile.
+ * Rule "PFAIL or FAIL". A node is never PFAIL and FAIL at once.
+ * Rule "Reports expire". A report older than 2T does not count.
+ * Rule "One report per reporter". There is at most one report per reporter and node.
+ * Rule "Own stalls do not count". Time in which we were stalled ourselves, up to T, does not count
+ *     as a peer's silence: PFAIL comes that much later. The last FAILURE_STALLS_MAX stalls are
+ *     remembered.
+ * Rule "Staggered FAIL messages". Many nodes count a quorum at the same moment. In a large cluster
+ *     each of them waits a random time, up to 1 ms per voter, and sends no FAIL message that
+ *     another has sent meanwhile.
  */
 #pragma once
 #include <stdbool.h>
@@ -28,7 +30,7 @@ struct cluster;
 /* Suspicions are collected for so long per voter, so that telling them takes at most 250 PINGs a
  * second, however many nodes fail. */
 #define FAILURE_TELL_MS_PER_VOTER 4
-/* With up to so many voters, FAIL messages are sent at once (F5). */
+/* With up to so many voters, FAIL messages are sent at once (rule "Staggered FAIL messages"). */
 #define FAILURE_PROMPT_VOTERS_MAX 16
 #define FAILURE_SWEEP_MS          (UINT64_C(24) * 3600 * 1000)
 
@@ -38,7 +40,7 @@ const char *fail_refusal_name(enum fail_refusal refusal);
 
 /*
  * Marks the node PFAIL if it has been silent too long, and FAIL at once if we are the only voter
- * (RULES.md A10).
+ * (RULES.md "Marking PFAIL").
  */
 void failure_suspect(struct cluster *c, uint32_t node, struct effects *out);
 /* Returns when the node becomes PFAIL if it stays silent; UINT64_MAX if no ping is outstanding. */
@@ -57,7 +59,7 @@ void failure_sweep(struct cluster *c);
 void failure_decide(struct cluster *c, uint32_t node, struct effects *out);
 /* Marks a node that we have replaced FAIL, without a quorum. Our claim must be durable. */
 void failure_declare(struct cluster *c, uint32_t node, struct effects *out);
-/* Handles a FAIL message: marks the node FAIL, or returns why not (RULES.md A13). */
+/* Handles a FAIL message: marks the node FAIL, or returns why not (RULES.md "FAIL message"). */
 enum fail_refusal failure_on_message(struct cluster *c, const struct node_id *failed,
 				     uint32_t sender, struct effects *out);
 /* Handles a PONG on the outbound link: clears PFAIL, and FAIL where the rules allow it. */

@@ -1,9 +1,10 @@
-/* cluster/forget.h - removing nodes: FORGET with its blacklist, RESET (RULES.md A40, A41).
+/* cluster/forget.h - removing nodes: FORGET with its blacklist, RESET (RULES.md "Forgetting a node"
+ * and "Resetting a node").
  *
- * X1  A forgotten node is not learned again by gossip for blacklist_ttl_s;
+ * Rule "Ban after FORGET". A forgotten node is not learned again by gossip for blacklist_ttl_s;
  *     MEET brings it back at once, also while other nodes still report the ban.
- * X2  RESET HARD is the only thing that lowers an epoch, and it ends the identity
- *     that the epochs belonged to.
+ * Rule "Only a hard reset lowers epochs". RESET HARD is the only thing that lowers an epoch, and it
+ *     ends the identity that the epochs belonged to.
  */
 #pragma once
 #include <stdbool.h>
@@ -29,9 +30,10 @@ enum reset_refusal { RESET_DONE, RESET_HAS_KEYS, RESET_LAST_IN_SET, RESET_REFUSA
 enum forget_refusal forget_node(struct cluster *c, const struct node_id *id, uint64_t ttl_ms,
 				struct effects *out);
 bool forget_is_banned(const struct cluster *c, const struct node_id *id);
-/* Ends the ban of a node that has been met again (X1). */
+/* Ends the ban of a node that has been met again (rule "Ban after FORGET"). */
 void forget_pardon(struct cluster *c, const struct node_id *id);
-/* Applies a ban that a peer reports, unless we have met the node since it began (X1). */
+/* Applies a ban that a peer reports, unless we have met the node since it began (rule
+ * "Ban after FORGET"). */
 void forget_on_report(struct cluster *c, uint32_t node, uint64_t left_s, struct effects *out);
 /* Lists up to room blacklisted nodes for the FORGOTTEN_NODE extension; returns their number. */
 uint32_t forget_list(const struct cluster *c, struct bus_forgotten *at, uint32_t room);

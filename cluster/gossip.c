@@ -1,6 +1,6 @@
 /* cluster/gossip.c - gossip carries Unix seconds, and our own times are monotonic, so both
  * directions convert by way of the age. A wrong wall clock therefore affects only whether a PONG
- * time from gossip saves us a ping (RULES.md A17).
+ * time from gossip saves us a ping (RULES.md "Learning from gossip").
  */
 #include "cluster/gossip.h"
 
@@ -113,7 +113,7 @@ gossip_build(struct cluster *c, uint32_t receiver, bool brief, struct bus_gossip
 		/*
 		 * Nodes without an address are included: another node answers at the old one, so a
 		 * quorum must learn that they are unreachable. Redis omits them; Valkey 8.1
-		 * declares FAIL without a quorum (RULES.md A1).
+		 * declares FAIL without a quorum (RULES.md "Identity").
 		 */
 		if (!node_has(n, NODE_HANDSHAKE))
 			fill_entry(c, i, &at[count++]);
@@ -186,9 +186,10 @@ gossip_process_meet(struct cluster *c, const struct bus_ping *ping, struct effec
 }
 
 /*
- * Adopts a newer PONG time from gossip, which saves a ping (RULES.md A17). This is off with a
- * configured ping interval, which promises that each node checks its peers itself. It is also off
- * for voters with self-fencing, since only our own pings renew the lease (health.h H3).
+ * Adopts a newer PONG time from gossip, which saves a ping (RULES.md "Learning from gossip"). This
+ * is off with a configured ping interval, which promises that each node checks its peers itself. It
+ * is also off for voters with self-fencing, since only our own pings renew the lease (health.h
+ * "Fenced without answers").
  */
 static void
 adopt_pong(struct cluster *c, struct node *n, const struct bus_gossip *entry)

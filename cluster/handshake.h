@@ -1,14 +1,14 @@
 /* cluster/handshake.h - how unknown peers join: MEET in both directions, identity,
- * addresses (RULES.md A1 to A4, A16, H1).
+ * addresses (RULES.md "Nodes and links" and "Address changes").
  *
  *     MEET ip port --> HANDSHAKE, random id --first PONG--> renamed to its sender
  *     frame MEET of a new peer --> HANDSHAKE, random id --our own PING, its PONG--> renamed
  *
- * S1  An unknown peer joins only by MEET. Its PING is answered and changes nothing; its other
- *     frames are refused.
- * S2  A handshake completes within max(T, 1 s), or its node is removed.
- * S3  An address in our table is what its node last said of itself on a link it opened, or one at
- *     which gossip reports it healthy (RULES.md A16).
+ * Rule "Joining needs MEET". An unknown peer joins only by MEET. Its PING is answered and changes
+ *     nothing; its other frames are refused.
+ * Rule "Handshake deadline". A handshake completes within max(T, 1 s), or its node is removed.
+ * Rule "Source of an address". An address in our table is what its node last said of itself on a
+ *     link it opened, or one at which gossip reports it healthy (RULES.md "Address changes").
  */
 #pragma once
 #include <stdbool.h>
@@ -30,14 +30,14 @@ enum meet_result handshake_on_meet(struct cluster *c, const struct cluster_event
  * NODE_NONE if it was removed as a duplicate. */
 uint32_t handshake_on_answer(struct cluster *c, uint32_t temporary, uint32_t sender,
 			     const struct cluster_event *event, struct effects *out);
-/* Handles a peer that answers with another id than we expected (RULES.md A1). */
+/* Handles a peer that answers with another id than we expected (RULES.md "Identity"). */
 void handshake_on_wrong_id(struct cluster *c, uint32_t node, struct effects *out);
 /* Removes a node whose handshake has timed out, and returns whether it did. The index is then no
  * longer valid. */
 bool handshake_expire(struct cluster *c, uint32_t node, struct effects *out);
-/* Updates a known node's address from its PING (RULES.md A16). */
+/* Updates a known node's address from its PING (RULES.md "Address changes"). */
 void handshake_update_address(struct cluster *c, uint32_t node, const struct cluster_event *event,
 			      struct effects *out);
-/* Learns our own address from a link, unless one is configured (RULES.md A4). Only a MEET replaces
- * an address that we have. own_ip may be NULL. */
+/* Learns our own address from a link, unless one is configured (RULES.md "Own address"). Only a
+ * MEET replaces an address that we have. own_ip may be NULL. */
 void handshake_learn_own_ip(struct cluster *c, const char *own_ip, bool meet);

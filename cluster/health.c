@@ -103,7 +103,7 @@ reason_of_view(const struct cluster *c)
 	return is_fenced(c) ? HEALTH_FENCED : HEALTH_OK;
 }
 
-/* A replica that stands would discard what we acknowledge now (RULES.md Q2). */
+/* A replica that stands would discard what we acknowledge now (RULES.md "Evidence"). */
 static bool
 is_challenged(const struct cluster *c)
 {
@@ -130,7 +130,8 @@ health_decide(const struct cluster *c)
 	return HEALTH_OK;
 }
 
-/* A new node knows no voter, so it reaches none; but nobody can have replaced it (H2). */
+/* A new node knows no voter, so it reaches none; but nobody can have replaced it (rule
+ * "Delay before serving"). */
 static bool
 is_new(const struct cluster *c)
 {

@@ -1,13 +1,16 @@
-/* cluster/health.h - is the cluster ok, as far as this node can tell: may it serve (RULES.md A37)?
+/* cluster/health.h - is the cluster ok, as far as this node can tell: may it serve (RULES.md
+ * "State of the cluster")?
  *
- * H1  fail: a slot without owner or with a failed one (require_full_coverage), or fewer than a
- *     quorum of voting primaries in reach. RULES.md T5 has the exception for sync-replication.
- * H2  A primary is not ok for HEALTH_WRITABLE_MS after its start and after loading its file, nor
- *     for clamp(T, 0.5 s, 5 s) after it was in a minority: it may have been replaced and not
- *     know. A replica does not wait.
- * H3  self_fencing: a primary is not ok while a majority of voters has not answered a ping sent
- *     within 7/8 T. A peer counts that ping as a sign of life, so it cannot hold us for PFAIL
- *     before T has passed from there (RULES.md A10, E2 9).
+ * Rule "Coverage and quorum". fail: a slot without owner or with a failed one
+ *     (require_full_coverage), or fewer than a quorum of voting primaries in reach. RULES.md
+ *     "Serving in a minority" has the exception for sync-replication.
+ * Rule "Delay before serving". A primary is not ok for HEALTH_WRITABLE_MS after its start and after
+ *     loading its file, nor for clamp(T, 0.5 s, 5 s) after it was in a minority: it may have been
+ *     replaced and not know. A replica does not wait.
+ * Rule "Fenced without answers". self_fencing: a primary is not ok while a majority of voters has
+ *     not answered a ping sent within 7/8 T. A peer counts that ping as a sign of life, so it
+ *     cannot hold us for PFAIL before T has passed from there (RULES.md "Marking PFAIL" and
+ *     "Self-fencing").
  */
 #pragma once
 #include <stdbool.h>
@@ -42,11 +45,11 @@ struct health {
 
 const char *health_reason_name(enum health_reason reason);
 
-/* Derives the state from the view, with the delays of H2, and changes nothing. */
+/* Derives the state from the view, with the delays before a primary serves, and changes nothing. */
 enum health_reason health_decide(const struct cluster *c);
-/* Returns how long a primary waits after it was in a minority (H2). */
+/* Returns how long a primary waits after it was in a minority (rule "Delay before serving"). */
 uint64_t health_rejoin_ms(const struct cluster *c);
 /* Applies the decision; a change is traced and published by EFFECT_SLOTS. */
 void health_run(struct cluster *c, struct effects *out);
-/* When H3 will fence us if nothing is heard; UINT64_MAX: never. */
+/* When self-fencing will stop us if nothing is heard; UINT64_MAX: never. */
 uint64_t health_fence_at(const struct cluster *c);

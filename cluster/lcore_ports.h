@@ -7,8 +7,8 @@
  * they have none: the bus has this type for what only some nodes understand. Nothing is sent unless
  * the directive is set.
  *
- * P1  An announcement is valid until the connection that carried it ends, since the node may
- *     restart without such ports.
+ * Rule "Ports end with their link". An announcement is valid until the connection that carried it
+ *     ends, since the node may restart without such ports.
  */
 #pragma once
 #include <stdbool.h>
@@ -25,5 +25,6 @@ struct effects;
 void lcore_ports_announce(struct cluster *c, uint32_t node, struct effects *out);
 /* Handles a MODULE message. One for another module, or with invalid ports, is ignored. */
 void lcore_ports_on_message(struct cluster *c, uint32_t sender, const struct bus_module *module);
-/* Forgets the node's ports when the connection that announced them ends (P1). */
+/* Forgets the node's ports when the connection that announced them ends (rule
+ * "Ports end with their link"). */
 void lcore_ports_forget(struct cluster *c, uint32_t node);

@@ -104,7 +104,8 @@ link_on_down(struct cluster *c, bus_link link, bool by_fin)
 	}
 	bool refused = !n->out_up;
 	view_set_out(c, node, 0);
-	/* RULES.md A6: a peer that we cannot connect to counts as silent from now on. */
+	/* A peer that we cannot connect to counts as silent from now on (RULES.md
+	 * "Periodic work"). */
 	if (refused && n->ping_sent_ms == 0 && !node_has(n, NODE_HANDSHAKE) && c->facts->data_alive)
 		n->ping_sent_ms = c->now_ms;
 	tick_by(c, n->connect_at_ms);
@@ -177,9 +178,9 @@ connect_node(struct cluster *c, uint32_t node, struct effects *out)
 	effect->node = node;
 }
 
-/* A link older than T is stuck after T/2 without an answer (RULES.md A9). Stock nodes keep it as
- * long as the peer's own frames arrive, so a PONG lost on a half-open connection never comes, and a
- * FAIL is never cleared. We close such a link after 2T. */
+/* A link older than T is stuck after T/2 without an answer (RULES.md "Reconnect"). Stock nodes keep
+ * it as long as the peer's own frames arrive, so a PONG lost on a half-open connection never comes,
+ * and a FAIL is never cleared. We close such a link after 2T. */
 static bool
 is_stuck(const struct cluster *c, const struct node *n)
 {
@@ -203,7 +204,7 @@ is_doubted(const struct cluster *c, const struct node *n)
 }
 
 /* While a node counts as unaware of an import, a deliberate claim of it is taken for a stale one
- * (slots.h O6). So we keep that time short. */
+ * (slots.h "Unaware source"). So we keep that time short. */
 static bool
 ping_is_due(const struct cluster *c, const struct node *n)
 {

@@ -4,7 +4,7 @@
  *
  * Redis names the offset in the frame that answers MFSTART (clusterProcessPacket()), because its
  * writes stop in the same turn. Ours run on other lcores: the offset is named when they have all
- * stopped (M1), which costs one more turn of the control lcore.
+ * stopped (rule "Final offset"), which costs one more turn of the control lcore.
  */
 #include "cluster/manual.h"
 
@@ -56,7 +56,8 @@ can_be_answered(const struct cluster *c)
 	return voters >= election_votes_needed(c) || term_elects(c);
 }
 
-/* An earlier attempt, or the pause after it, must not delay the manual failover (election.h L4). */
+/* An earlier attempt, or the pause after it, must not delay the manual failover (election.h
+ * "Reset of an attempt"). */
 static void
 allow_start(struct cluster *c, struct effects *out)
 {

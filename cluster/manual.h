@@ -1,16 +1,18 @@
-/* cluster/manual.h - manual failover: CLUSTER FAILOVER in its three forms (RULES.md A35, H4).
+/* cluster/manual.h - manual failover: CLUSTER FAILOVER in its three forms (RULES.md
+ * "Manual failover" and "Steps of a manual failover").
  *
  *     replica: IDLE --FAILOVER--> WAIT_OFFSET --PAUSED frame, offset reached--> CAN_START
  *              IDLE --FORCE--> WAIT_VOTERS --they have links to us--> CAN_START
  *              CAN_START begins an election with FORCE_ACK
- *              IDLE --TAKEOVER--> primary at once, with an epoch bump (RULES.md A25)
+ *              IDLE --TAKEOVER--> primary at once, with an epoch bump (epoch.h)
  *     primary: IDLE --MFSTART--> PAUSED_FOR: writes pause, frames carry PAUSED and the offset
  *
- * M1  The offset that we announce is final: PAUSED is not set before facts.writes_paused says that
- *     every data lcore has stopped.
- * M2  Each state but IDLE ends at deadline_ms, and the pause of writes with it.
- * M3  PAUSED is not set while a claim of imported slots is being saved. Our frames lack those slots
- *     until then, so the replica would take only the others, and split the shard.
+ * Rule "Final offset". The offset that we announce is final: PAUSED is not set before
+ *     facts.writes_paused says that every data lcore has stopped.
+ * Rule "Bounded pause". Each state but IDLE ends at deadline_ms, and the pause of writes with it.
+ * Rule "Imported slots before PAUSED". PAUSED is not set while a claim of imported slots is being
+ *     saved. Our frames lack those slots until then, so the replica would take only the others, and
+ *     split the shard.
  */
 #pragma once
 #include <stdbool.h>
@@ -84,11 +86,12 @@ enum manual_refusal manual_start(struct cluster *c, enum manual_form form, struc
 /* Pauses writes for the replica that sent MFSTART on link, or returns why not. */
 enum mfstart_refusal manual_on_mfstart(struct cluster *c, uint32_t node, bus_link link,
 				       struct effects *out);
-/* Returns whether our offset is final (M1), so that our frames may say PAUSED. */
+/* Returns whether our offset is final (rule "Final offset"), so that our frames may say PAUSED. */
 bool manual_is_paused(const struct cluster *c);
 /* Handles a frame with the PAUSED flag from our primary. */
 void manual_on_paused(struct cluster *c, uint32_t node, const struct bus_head *head);
-/* Advances a manual failover that is under way, or ends it at its deadline (M2). */
+/* Advances a manual failover that is under way, or ends it at its deadline (rule
+ * "Bounded pause"). */
 void manual_run(struct cluster *c, struct effects *out);
 /* Ends the manual failover, which must be under way. A primary resumes writes. */
 void manual_end(struct cluster *c, enum manual_end end, struct effects *out);

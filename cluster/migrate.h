@@ -1,4 +1,5 @@
-/* cluster/migrate.h - a spare replica moves to a primary that has none (RULES.md A36).
+/* cluster/migrate.h - a spare replica moves to a primary that has none (RULES.md
+ * "Replica migration").
  *
  * Each replica decides alone, by the same rule. Among the replicas of the primaries with the most
  * healthy replicas, the one with the smallest id moves. Its primary must have more healthy replicas

@@ -1,5 +1,5 @@
 /* cluster/node_line.h - one node as a line of CLUSTER NODES and of nodes.conf, as
- * Redis 7.0 writes it (RULES.md B10).
+ * Redis 7.0 writes it (RULES.md "Node line").
  *
  *     <id> <ip>:<port>@<cport>[,<hostname>] <flags> <primary|-> <ping ms> <pong ms> <epoch>
  *         <connected|disconnected>

@@ -438,7 +438,7 @@ read_slots(struct reader *r, struct span word, uint32_t node)
 }
 
 /* Fields five to seven: ping sent, pong received, config epoch. It only matters whether a time
- * is set (RULES.md B10). */
+ * is set (RULES.md "Node line"). */
 static enum nodes_file_status
 read_numbers(const struct reader *r, const struct span *words, struct node *n)
 {
@@ -450,7 +450,7 @@ read_numbers(const struct reader *r, const struct span *words, struct node *n)
 		n->ping_sent_ms = ping != 0 ? r->c->now_ms : 0;
 		n->pong_received_ms = pong != 0 ? r->c->now_ms : 0;
 	}
-	/* A replica's line carries its primary's epoch (RULES.md A38). */
+	/* A replica's line carries its primary's epoch (RULES.md "Format of nodes.conf"). */
 	n->config_epoch = (n->flags & NODE_REPLICA) != 0 ? 0 : epoch;
 	return NODES_FILE_OK;
 }
@@ -479,7 +479,7 @@ read_role(struct reader *r, struct span word, uint32_t node, uint16_t flags)
 	if (status != NODES_FILE_OK || (flags & NODE_REPLICA) == 0)
 		return status;
 	view_set_role(c, node, true, primary);
-	/* A primary that has replicas may get more (RULES.md A36). */
+	/* A primary that has replicas may get more (RULES.md "Replica migration"). */
 	if (primary != NODE_NONE && node_is_primary(&c->nodes[primary]))
 		c->nodes[primary].flags |= NODE_MIGRATE_TO;
 	return NODES_FILE_OK;
@@ -737,7 +737,7 @@ fill_vars(struct reader *r, struct span line)
 
 /* ---- the whole ---- */
 
-/* Returns the text up to the end of its last complete line (F3). */
+/* Returns the text up to the end of its last complete line (rule "Truncated files"). */
 static struct span
 whole_lines(struct span text)
 {
@@ -816,8 +816,8 @@ next_epoch(struct span *line, const char *name, struct span *digits, uint64_t *e
 	       field_number(*digits, EPOCH_MAX, epoch);
 }
 
-/* Judges a text whose last line lacks its newline (F3). No vote is beyond the current epoch, which
- * usually proves that no digit is missing. */
+/* Judges a text whose last line lacks its newline (rule "Truncated files"). No vote is beyond the
+ * current epoch, which usually proves that no digit is missing. */
 static enum nodes_file_status
 check_open_end(struct span text)
 {
@@ -879,7 +879,7 @@ settle_shards(struct cluster *c)
 	c->data_shard = c->nodes[0].shard_id;
 }
 
-/* V4 (view.h): no epoch is beyond the current one. */
+/* No epoch is beyond the current one. */
 static void
 settle_epochs(const struct reader *r)
 {

@@ -1,5 +1,6 @@
 /* cluster/notice.h - the notice of a crash. The keeper of a dead primary sends it as the payload of
- * TCP resets on the bus, which RFC 9293 3.5.3 allows and stock nodes ignore (RULES.md Q1).
+ * TCP resets on the bus, which RFC 9293 3.5.3 allows and stock nodes ignore (RULES.md
+ * "Token and notice").
  *
  *     signature (16 bytes) | history (8) | offset (8)
  *

@@ -147,7 +147,8 @@ persist_done(struct cluster *c, uint64_t number)
 {
 	if (number == 0 || number != c->in_flight_number)
 		return;
-	/* Slots that have become ours on disk are served from now on (slots.h O2). */
+	/* Slots that have become ours on disk are served from now on (slots.h
+	 * "Lose at once, win on disk"). */
 	if (!node_id_equal(&c->durable.replica_of, &c->in_flight.replica_of) ||
 	    memcmp(&c->durable.slots, &c->in_flight.slots, sizeof(c->durable.slots)) != 0)
 		c->slots_changed = true;

@@ -1,8 +1,8 @@
 /* cluster/quick.c - tokens, notices, and when evidence is a cause for an election.
  *
  * Rejected: declaring the primary FAIL first. Every shard would answer CLUSTERDOWN until the win,
- * and for 2T if no replica wins (RULES.md A15). Also rejected: a refused connection as evidence. It
- * follows an orderly stop too, and does not tell which writes were acknowledged.
+ * and for 2T if no replica wins (RULES.md "End of FAIL"). Also rejected: a refused connection as
+ * evidence. It follows an orderly stop too, and does not tell which writes were acknowledged.
  */
 #include "cluster/quick.h"
 
@@ -18,7 +18,7 @@
 
 _Static_assert(QUICK_WINDOW_MS <= HEALTH_WRITABLE_MS, "a restarted primary must not serve yet");
 
-/* ---- tokens and notices (Q1) ---- */
+/* ---- tokens and notices (RULES.md "Token and notice") ---- */
 
 /* Any member may be the next primary, and may crash before it has sent anything as one. */
 void
@@ -90,7 +90,7 @@ quick_on_notice(struct cluster *c, const struct notice *notice)
 	}
 }
 
-/* ---- evidence (Q2) ---- */
+/* ---- evidence (RULES.md "Evidence") ---- */
 
 static void
 trace(struct cluster *c, enum quick_end obstacle, struct effects *out)
@@ -169,7 +169,7 @@ quick_knows_crash(const struct cluster *c)
 	return c->quick.ended_history != 0 && c->quick.ended_history == c->facts->history;
 }
 
-/* ---- standing (Q3) ---- */
+/* ---- standing (RULES.md "Standing early") ---- */
 
 /* Returns what ends the evidence. A winner's history continues ours unless we were ahead of it. */
 static enum quick_end

@@ -1,5 +1,5 @@
 /* cluster/quick.h - evidence that a primary has ended, on which its replica stands for election
- * without waiting for FAIL (RULES.md Q1 to Q5).
+ * without waiting for FAIL (RULES.md "Quick election").
  *
  * Evidence is a state. A notice or a confirmed silence begins it, and it ends when the primary is
  * heard, has failed, or is replaced. It can be used only while it is fresh, and the voters keep it
@@ -12,7 +12,8 @@
 #include "cluster/election.h"
 #include "cluster/notice.h"
 
-/* Evidence is fresh for so long. A primary that has restarted serves no earlier (health.h H2). */
+/* Evidence is fresh for so long. A primary that has restarted serves no earlier (health.h
+ * "Delay before serving"). */
 #define QUICK_WINDOW_MS 2000
 /* The wait for what is still on its way: the stream's end, old frames, the siblings' offsets. */
 #define QUICK_SETTLE_MS 20
@@ -46,7 +47,8 @@ struct quick {
 	uint64_t since_ms, until_ms; /* when it came; until when it is fresh */
 	uint64_t crashed_ms;         /* 0: it is not of a crash */
 	uint64_t offset;             /* clients were told of writes up to here */
-	/* The primary of this history has crashed, so its lease is over (Q5); 0: none has. */
+	/* The primary of this history has crashed, so its lease is over (RULES.md
+	 * "A notice ends the lease"); 0: none has. */
 	uint64_t ended_history;
 	bool has_token;        /* of our primary, in the last step */
 	bool is_final;         /* our offset grows no more; our frames say so */
@@ -72,7 +74,8 @@ void quick_on_silence(struct cluster *c, uint64_t from_ms, uint64_t offset, stru
 /* Our primary's detector has been heard. */
 void quick_on_beat(struct cluster *c, struct effects *out);
 
-/* Returns whether the process from which our keys come is known to have crashed (Q5). */
+/* Returns whether the process from which our keys come is known to have crashed (RULES.md
+ * "A notice ends the lease"). */
 bool quick_knows_crash(const struct cluster *c);
 
 /* Judges the evidence, before the election of this step. */

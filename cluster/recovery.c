@@ -102,8 +102,8 @@ is_served(const struct cluster *c)
 	       (r->starving_ms == 0 || c->now_ms < r->starving_ms + c->config.node_timeout_ms);
 }
 
-/* S16. Such a primary acknowledges writes without us, so being whole proves nothing. A later
- * record shows that it has entered the mode since. */
+/* Such a primary acknowledges writes without us, so being whole proves nothing. A later
+ * record shows that it has entered the mode since. See RULES.md "Switching the mode". */
 static bool
 is_left_behind(const struct cluster *c)
 {
@@ -161,7 +161,7 @@ send_status(struct cluster *c, uint64_t flags, struct effects *out)
 			witness_tell(c, i, MODULE_STATUS, flags, out);
 }
 
-/* ---- the choice (S13) ---- */
+/* ---- the choice (RULES.md "Status exchange") ---- */
 
 /* Returns what an attempt of this node would come to. With any_census its setting is ignored. */
 static enum roster_verdict
@@ -211,7 +211,8 @@ choose(const struct hearing *h, bool any_census)
 	return best;
 }
 
-/* S14. The usual election replaces a primary that has failed by a replica of its set. */
+/* The usual election replaces a primary that has failed by a replica of its set. See RULES.md
+ * "Unreachable primary". */
 static bool
 may_replace_primary(const struct cluster *c, const struct hearing *h)
 {
@@ -267,7 +268,8 @@ decide(struct cluster *c, const struct hearing *h, const struct status *chosen)
 	r->stands = stands;
 }
 
-/* S15. The replicas of the set take turns, so that one that cannot does not hold up the other. */
+/* The replicas of the set take turns, so that one that cannot does not hold up the other. See
+ * RULES.md "Disk error". */
 static void
 relieve_primary(struct cluster *c, const struct status *own, struct effects *out)
 {

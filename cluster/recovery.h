@@ -1,5 +1,6 @@
 /* cluster/recovery.h - a shard with sync-replication that does not serve finds the member that can
- * lead it, or says what it waits for (RULES.md S13 to S15).
+ * lead it, or says what it waits for (RULES.md "Status exchange", "Unreachable primary" and
+ * "Disk error").
  *
  * An attempt raises promises and cuts links, so a node that is unlikely to win must not make one.
  * The nodes of such a shard therefore send each other a STATUS, which changes nothing. Each of them
@@ -48,7 +49,8 @@ struct recovery {
 	uint64_t silent_ms;   /* how long no record had come when we began to stand */
 	enum sync_wait wait;  /* what it has waited for, for a lease or longer */
 	bool stands;          /* this node should ask now */
-	bool gives_way;       /* it cannot win by the others' statuses, or must not (S16) */
+	/* It cannot win by the others' statuses, or must not (RULES.md "Switching the mode"). */
+	bool gives_way;
 };
 
 void recovery_on_role(struct cluster *c);

@@ -1,5 +1,5 @@
 /* cluster/render.h - the view as the replies that clients, redis-cli and operators read (RULES.md
- * D1, D3), as Redis 7.0 words them.
+ * "Replies of CLUSTER" and "What redis-cli reads"), as Redis 7.0 words them.
  *
  *     NODES INFO       text, RESP3: verbatim    SLOTS SHARDS LINKS    arrays, RESP3: with maps
  *     REPLICAS         lines
@@ -28,7 +28,7 @@ void render_replicas(const struct cluster *c, uint32_t node, const struct cluste
 void render_links(const struct cluster *c, const struct cluster_facts *facts,
 		  struct resp_writer *w);
 /* Writes CLUSTER SLOTS: an entry for each run of slots with one owner. It lists only replicas that
- * have data and are not FAIL (RULES.md D1). */
+ * have data and are not FAIL (RULES.md "Replies of CLUSTER"). */
 void render_slots(const struct cluster *c, const struct cluster_facts *facts,
 		  struct resp_writer *w);
 /* Writes CLUSTER SHARDS: a shard per primary, as Redis 7.0 does (later ones go by shard id). */

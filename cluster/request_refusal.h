@@ -29,7 +29,7 @@ enum request_refusal {
 	REQUEST_BAD_EPOCH,         /* SET-CONFIG-EPOCH */
 	REQUEST_KNOWS_NODES,       /* SET-CONFIG-EPOCH */
 	REQUEST_HAS_EPOCH,         /* SET-CONFIG-EPOCH */
-	REQUEST_NOT_IN_SET,        /* FAILOVER at a spare (RULES.md S4) */
+	REQUEST_NOT_IN_SET,        /* FAILOVER at a spare (RULES.md "Election by consent") */
 	REQUEST_LAST_IN_SET,       /* REPLICATE or RESET at the last replica of a set */
 	REQUEST_REFUSAL_COUNT,
 };

@@ -137,7 +137,8 @@ other_voters_heard(const struct cluster *c)
 	return count;
 }
 
-/* Y8. Without voters no slot can be imported, and no replica elected. */
+/* Without voters no slot can be imported, and no replica elected. See rule
+ * "Primary without slots". */
 static bool
 may_have_keys(const struct cluster *c)
 {
@@ -296,7 +297,8 @@ has_won(const struct cluster *c, const struct node *n)
 	       n->config_epoch > me->config_epoch && node_id_equal(&n->shard_id, &me->shard_id);
 }
 
-/* Y8. A replica that was reset may look like a winner, but it does not connect to us. */
+/* A replica that was reset may look like a winner, but it does not connect to us. See rule
+ * "Primary without slots". */
 static void
 follow_winner(struct cluster *c, struct effects *out)
 {
@@ -317,7 +319,8 @@ has_lost_data_too(const struct cluster *c, const struct node_id *member)
 	       !status->witness.whole;
 }
 
-/* Y8. Members have followed our last slot, and the rest can never elect without them. */
+/* Members have followed our last slot, and the rest can never elect without them. See rule
+ * "Primary without slots". */
 static void
 follow_members(struct cluster *c, struct effects *out)
 {
@@ -354,7 +357,8 @@ has_best_copy(const struct cluster *c)
 	return true;
 }
 
-/* A PONG that was under way ends the FAIL of a primary without slots at once (RULES.md A15). */
+/* A PONG that was under way ends the FAIL of a primary without slots at once (RULES.md
+ * "End of FAIL"). */
 static void
 repeat_fail(struct cluster *c, struct effects *out)
 {
@@ -455,7 +459,7 @@ forget_early_win(struct cluster *c)
 	persist_want(c);
 }
 
-/* Y9. A primary without slots has not listened so far. */
+/* A primary without slots has not listened so far. See rule "Damaged files". */
 static void
 note_damage(struct cluster *c)
 {
@@ -571,7 +575,8 @@ restart_on_request(struct cluster *c)
 	if (r->state != RESTART_YIELDING || r->asked)
 		return;
 	r->asked = true;
-	/* Redis begins the second attempt after twice the time of the first (RULES.md A28). */
+	/* Redis begins the second attempt after twice the time of the first (RULES.md
+	 * "Election delay"). */
 	uint64_t attempt_ms = greater(2 * c->config.node_timeout_ms, ELECTION_TIMEOUT_MS);
 	r->until_ms = c->now_ms + 2 * attempt_ms + RESTART_YIELD_MS_MIN;
 }

@@ -48,12 +48,13 @@ role_set_shard(struct cluster *c, uint32_t node, const struct node_id *shard_id)
 	c->nodes[node].shard_id = *shard_id;
 	c->slots_changed = true;
 	persist_want(c);
-	/* A replica must announce the same shard id as its primary (RULES.md A42, G). */
+	/* A replica must announce the same shard id as its primary (RULES.md
+	 * "Shard ids among versions"). */
 	if (!node_is_replica(&c->nodes[0]) || c->nodes[0].primary != node)
 		return;
 	role_set_shard(c, 0, shard_id);
-	/* A primary has only renamed its shard. One that is a replica now has left it (R5), and
-	 * so has one that names the shard of another primary. */
+	/* A primary has only renamed its shard. One that is a replica now has left it (rule
+	 * "Shard of our keys"), and so has one that names the shard of another primary. */
 	if (node_is_primary(&c->nodes[node]) && !is_shard_of_another(c, node))
 		c->data_shard = *shard_id;
 }
@@ -99,7 +100,8 @@ role_follow(struct cluster *c, uint32_t node, struct effects *out)
 	bool same_shard = node_id_equal(&c->data_shard, &c->nodes[node].shard_id);
 	/* The new primary has our marks only if it takes SETSLOT from the stream, as those do that
 	 * read light messages. A mark that only we keep would do harm later.
-	 * With sync-replication a lost slot leaves one (S10), and the primary repeats its own. */
+	 * With sync-replication a lost slot leaves one (RULES.md "Outsiders"), and the primary
+	 * repeats its own. */
 	bool shares_marks = node_has(&c->nodes[node], NODE_LIGHT_PUBLISH) && !c->consent.on;
 	if (!same_shard || (node_is_primary(me) && !shares_marks))
 		slots_close_all(c);
@@ -149,7 +151,7 @@ role_set_primary(struct cluster *c, uint32_t node, struct effects *out)
 {
 	ASSERT(node != 0);
 	if (node_is_replica(&c->nodes[node])) {
-		/* The node's shard has had replicas (RULES.md A36). */
+		/* The node's shard has had replicas (RULES.md "Replica migration"). */
 		c->nodes[node].flags |= NODE_MIGRATE_TO;
 		/* Redis 7.0 names no shard: a replica that takes over stays in its primary's. */
 		if (c->nodes[node].primary != NODE_NONE) {
@@ -177,7 +179,8 @@ inherit_import(struct cluster *c, uint16_t slot, struct effects *out)
 
 /*
  * The sender has become a replica of primary. Its slots go to that primary, as far as its header
- * lists them (R2). If we have replaced it, we end the imports that it has ended meanwhile.
+ * lists them (rule "Slots stay in the shard"). If we have replaced it, we end the imports that it
+ * has ended meanwhile.
  */
 static void
 hand_over_slots(struct cluster *c, uint32_t sender, uint32_t primary, const struct bus_head *head,
@@ -190,7 +193,8 @@ hand_over_slots(struct cluster *c, uint32_t sender, uint32_t primary, const stru
 	if (hand) {
 		if (!node_is_primary(&c->nodes[primary]))
 			role_set_primary(c, primary, out);
-		/* With the epoch but without the slots, we would ignore the UPDATE that has them. */
+		/* With the epoch but without the slots, we would ignore the UPDATE that has
+		 * them. */
 		if (c->nodes[sender].slot_count > 0)
 			epoch_raise_node(c, primary, head->config_epoch);
 		slots_redirect(c, sender, primary);
@@ -206,10 +210,10 @@ hand_over_slots(struct cluster *c, uint32_t sender, uint32_t primary, const stru
 	}
 }
 
-/* R3: the node won an election a moment ago, and this frame left it before that, on its other link.
+/* The node won an election a moment ago, and this frame left it before that, on its other link.
  * No frame is under way for longer than the node timeout, because its link is closed then. After
  * that time a primary that calls itself a replica may really have given its slots away, and follow
- * a primary of any epoch. */
+ * a primary of any epoch (rule "Old headers change no role"). */
 static bool
 sent_before_it_won(const struct cluster *c, const struct node *n, const struct bus_head *head)
 {
@@ -223,15 +227,16 @@ become_replica(struct cluster *c, uint32_t sender, const struct bus_head *head, 
 	uint32_t primary = view_find(c, &head->replica_of);
 	struct node *n = &c->nodes[sender];
 	if (node_is_primary(n)) {
-		/* R3: the frame seems old. But the sender may not know its new primary's epoch yet,
-		 * and gossip can postpone heartbeats for minutes, so we ask again. */
+		/* The frame seems old. But the sender may not know its new primary's epoch yet,
+		 * and gossip can postpone heartbeats for minutes, so we ask again (rule
+		 * "Old headers change no role"). */
 		if ((primary != NODE_NONE && c->nodes[primary].config_epoch > head->config_epoch) ||
 		    sent_before_it_won(c, n, head)) {
 			n->ping_pending = true;
 			return;
 		}
 		/*
-		 * R3: the frame names us as its primary, so it is from before the sender replaced
+		 * The frame names us as its primary, so it is from before the sender replaced
 		 * us. Accepting it would leave the sender's slots unowned here, and save its
 		 * winning claim as ours.
 		 */

@@ -1,15 +1,18 @@
 /* cluster/role.h - role changes: our own by decision, those of other nodes from their headers
- * (RULES.md A19, A23, A42, H2).
+ * (RULES.md "Role of a peer", "Following the claimant", "Shard ids" and "Becoming a replica").
  *
- * R1  A node's role is what replica_of in its header says, whatever the flags.
- * R2  A primary that becomes a replica of its shard hands its slots to the new primary in our
- *     table, so that no slot is without owner in between (Valkey 8.0); one that leaves its
- *     shard leaves them unowned.
- * R3  A header older than what we know of the claim changes no role (Valkey 8.1).
- * R4  We replicate only primaries: if ours becomes a replica, we follow its primary.
- * R5  The shard of our keys is recorded when we begin to follow a primary, and is not derived from
- *     the view: our primary may have moved to another shard, with whose offsets ours has nothing to
- *     do.
+ * Rule "The header names the role". A node's role is what replica_of in its header says, whatever
+ *     the flags.
+ * Rule "Slots stay in the shard". A primary that becomes a replica of its shard hands its slots to
+ *     the new primary in our table, so that no slot is without owner in between (Valkey 8.0); one
+ *     that leaves its shard leaves them unowned.
+ * Rule "Old headers change no role". A header older than what we know of the claim changes no role
+ *     (Valkey 8.1).
+ * Rule "No chains of replicas". We replicate only primaries: if ours becomes a replica, we follow
+ *     its primary.
+ * Rule "Shard of our keys". The shard of our keys is recorded when we begin to follow a primary,
+ *     and is not derived from the view: our primary may have moved to another shard, with whose
+ *     offsets ours has nothing to do.
  */
 #pragma once
 #include <stdbool.h>
@@ -45,7 +48,7 @@ void role_follow(struct cluster *c, uint32_t node, struct effects *out);
 void role_lead(struct cluster *c, struct effects *out);
 /* Makes us, a replica, an empty primary of a new shard. */
 void role_leave_shard(struct cluster *c, struct effects *out);
-/* Updates the sender's role from its header (R1 to R3). */
+/* Updates the sender's role from its header, by the rules above. */
 void role_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head,
 		  struct effects *out);
 /* Records that another node has become a primary. */

@@ -72,7 +72,7 @@ roster_replaces(const struct roster *roster, const struct roster *mark, bool who
 	       (whole && roster->since.epoch == mark->since.epoch);
 }
 
-/* ---- elections (S4) ---- */
+/* ---- elections (RULES.md "Election by consent") ---- */
 
 struct group {
 	const struct witness *const *at;
@@ -205,7 +205,7 @@ roster_judge(const struct witness *const *witnesses, uint32_t count, struct rost
 	return verdict;
 }
 
-/* ---- changes (S3) ---- */
+/* ---- changes (RULES.md "Roster change") ---- */
 
 static bool
 change_set(struct roster *roster, const struct roster_links *links)

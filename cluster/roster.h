@@ -1,10 +1,12 @@
 /* cluster/roster.h - who belongs to a shard with sync-replication, who may lead it next, and how
- * its members change (RULES.md S3, S4). tests/model has the model of these rules.
+ * its members change (RULES.md "Roster change" and "Election by consent"). tests/model has the
+ * model of these rules.
  *
  * A shard has up to three members: the primary and two replicas. A commit needs two of them, and so
  * does an election, so each election meets a node that knows of each commit.
  *
- * In a shard of two, the replica may go on alone, unless a tiebreak decides who may (S17).
+ * In a shard of two, the replica may go on alone, unless a tiebreak decides who may (RULES.md
+ * "Tiebreak").
  */
 #pragma once
 #include <stdbool.h>
@@ -91,7 +93,8 @@ bool sync_is_ahead(struct sync_position a, struct sync_position b);
 
 bool roster_equal(const struct roster *a, const struct roster *b);
 bool roster_names(const struct roster *roster, const struct node_id *id);
-/* Returns whether a replica with this mark must save the roster of its last record (S11). */
+/* Returns whether a replica with this mark must save the roster of its last record (RULES.md
+ * "Saved roster"). */
 bool roster_replaces(const struct roster *roster, const struct roster *mark, bool whole);
 
 /* Returns whether group[0] may lead with the consent of the others. If so, *first is its first

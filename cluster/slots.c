@@ -13,7 +13,7 @@
 #include "cluster/view.h"
 #include "proto/base/assert.h"
 
-#define UPDATES_MAX 3 /* UPDATEs per stale frame; Redis sends one (RULES.md E2 12) */
+#define UPDATES_MAX 3 /* UPDATEs per stale frame; Redis sends one (RULES.md "Several UPDATEs") */
 
 uint32_t
 slots_key_count(const struct cluster *c, uint16_t slot)
@@ -163,7 +163,8 @@ take_slot(struct cluster *c, uint16_t slot, uint32_t node, uint32_t mine, struct
 	uint32_t old = c->owner[slot];
 	bool dirty = old == 0 && slots_key_count(c, slot) > 0;
 	/* With sync-replication the keys stay unless we were giving them away: they were
-	 * acknowledged, and the claimant may lack them. As after A39, an operator decides. */
+	 * acknowledged, and the claimant may lack them. As for keys found at a start, an operator
+	 * decides. */
 	bool guarded = dirty && c->consent.on && !view_same_shard(c, 0, node);
 	bool reopens = is_stale_claim(c, slot, node) && !ends_our_export(c, slot, node, taking);
 	bool keeps = reopens || (guarded && !is_given_away(c, slot)) ||
@@ -208,7 +209,7 @@ claim_slot(struct cluster *c, uint16_t slot, uint32_t node, uint64_t epoch, stru
 }
 
 /* Slots that the node owned and claims no more stay its own until somebody
- * else claims them (RULES.md A20). */
+ * else claims them (RULES.md "Slot claims"). */
 static void
 note_unclaimed(struct cluster *c, uint32_t node, const struct slot_bitmap *claimed)
 {
@@ -320,8 +321,8 @@ slots_claimed(struct cluster *c, uint32_t node, uint64_t epoch, const struct slo
 }
 
 /*
- * Sends UPDATE if the sender claims a slot whose owner has a greater epoch (RULES.md A21). As in
- * Redis 7.0, replicas get it too.
+ * Sends UPDATE if the sender claims a slot whose owner has a greater epoch (RULES.md
+ * "UPDATE to a stale node"). As in Redis 7.0, replicas get it too.
  */
 static void
 send_updates(struct cluster *c, uint32_t sender, const struct bus_head *head, struct effects *out)
@@ -361,7 +362,8 @@ slots_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head, s
 	send_updates(c, sender, head, out);
 }
 
-/* Takes the slots that we import from the sender, and that it says are ours (RULES.md A44). */
+/* Takes the slots that we import from the sender, and that it says are ours (RULES.md
+ * "Open slots and failovers"). */
 static enum update_refusal
 take_imported(struct cluster *c, uint32_t sender, const struct slot_bitmap *ours,
 	      struct effects *out)
@@ -467,7 +469,8 @@ slots_settle(struct cluster *c, uint16_t slot, uint32_t node, struct effects *ou
 	uint32_t mine = view_my_primary(c);
 	bool was_mine = mine != NODE_NONE && c->owner[slot] == mine,
 	     imported = node == 0 && c->importing_from[slot] != NODE_NONE;
-	/* An older header of our primary can bring the slot back. That must not reopen an import. */
+	/* An older header of our primary can bring the slot back. That must not reopen an
+	 * import. */
 	if (mine != 0 && node != mine && c->migrating_to[slot] == node)
 		slot_bitmap_set(&c->exported, slot, true);
 	if (c->migrating_to[slot] != NODE_NONE && slots_key_count(c, slot) == 0)

@@ -1,22 +1,26 @@
 /* cluster/slots.h - who owns which slot: claims in headers, UPDATE messages, and the keys of lost
- * slots (RULES.md A20 to A23).
+ * slots (RULES.md "Slot claims" to "Following the claimant").
  *
- * O1  A claim wins if nobody owns the slot, if the owner stopped claiming it, or if the owner's
- *     config epoch is smaller.
- * O2  A slot we lose is lost at once (slots_served_here()); one we win counts when it is on disk.
- * O3  Keys of lost slots are dropped, unless we lost everything and become a replica: then the sync
- *     replaces them.
- * O4  If another node takes all our (or our primary's) slots, we follow it. With an open import we
- *     stay in our shard, which has the only copy of the keys that have arrived.
- * O5  A replica has the marks that its primary's stream brings, and keeps them when it takes over
- *     (RULES.md A44).
- * O6  After an import our shard has the only copy of the keys. A node of the source's shard is
- *     unaware of that until it sends a header without the slot. If its claim wins before then, the
- *     import is open again: we keep the keys, and do not follow it.
- * O7  While our shard takes slots by an atomic migration, no claim makes it leave, or opens those
- *     slots. The migration keeps the keys, and claims the slots again.
- * O8  A restarted primary that has served a slot before it hears of the slot's new shard keeps the
- *     keys, and marks the slot as importing, as it would have at its start (RULES.md A39).
+ * Rule "Which claim wins". A claim wins if nobody owns the slot, if the owner stopped claiming it,
+ *     or if the owner's config epoch is smaller.
+ * Rule "Lose at once, win on disk". A slot we lose is lost at once (slots_served_here()); one we
+ *     win counts when it is on disk.
+ * Rule "Keys of lost slots". Keys of lost slots are dropped, unless we lost everything and become a
+ *     replica: then the sync replaces them.
+ * Rule "Losing the last slot". If another node takes all our (or our primary's) slots, we follow
+ *     it. With an open import we stay in our shard, which has the only copy of the keys that have
+ *     arrived.
+ * Rule "Replicas keep open slots". A replica has the marks that its primary's stream brings, and
+ *     keeps them when it takes over (RULES.md "Open slots and failovers").
+ * Rule "Unaware source". After an import our shard has the only copy of the keys. A node of the
+ *     source's shard is unaware of that until it sends a header without the slot. If its claim wins
+ *     before then, the import is open again: we keep the keys, and do not follow it.
+ * Rule "Staying during an import". While our shard takes slots by an atomic migration, no claim
+ *     makes it leave, or opens those slots. The migration keeps the keys, and claims the slots
+ *     again.
+ * Rule "Served after a restart". A restarted primary that has served a slot before it hears of the
+ *     slot's new shard keeps the keys, and marks the slot as importing, as it would have at its
+ *     start (RULES.md "Keys found at a start").
  */
 #pragma once
 #include <stdbool.h>
@@ -42,14 +46,14 @@ const char *update_refusal_name(enum update_refusal refusal);
 /* Applies the slot claims in a known node's PING, PONG or MEET, and corrects stale ones. */
 void slots_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head,
 		   struct effects *out);
-/* Applies another primary's claim to these slots at that config epoch (O1 to O4). */
+/* Applies another primary's claim to these slots at that config epoch, by the rules above. */
 void slots_claimed(struct cluster *c, uint32_t node, uint64_t epoch,
 		   const struct slot_bitmap *claimed, struct effects *out);
-/* Applies an UPDATE message, or returns why not (RULES.md A22). */
+/* Applies an UPDATE message, or returns why not (RULES.md "UPDATE received"). */
 enum update_refusal slots_on_update(struct cluster *c, uint32_t sender,
 				    const struct bus_update *update, struct effects *out);
 /* Call this before node becomes the slot's owner. If that ends an import of our shard, the nodes of
- * the old owner's shard become unaware (O6). */
+ * the old owner's shard become unaware (rule "Unaware source"). */
 void slots_note_import(struct cluster *c, uint16_t slot, uint32_t node);
 /* Sets a slot's owner for ADDSLOTS, DELSLOTS or SETSLOT NODE. If that is us, the import ends. */
 void slots_assign(struct cluster *c, uint16_t slot, uint32_t node,
@@ -72,8 +76,8 @@ void slots_close_all(struct cluster *c);
  * clients get -ASK to node for keys that are not here. */
 void slots_close(struct cluster *c, uint16_t slot, uint32_t node);
 void slots_reopen(struct cluster *c);
-/* Checks the keys that were loaded at start (RULES.md A39, as Redis up to 7.2): a primary
- * takes their slots if nobody has them, and opens them as imports from their owner
+/* Checks the keys that were loaded at start (RULES.md "Keys found at a start", as Redis up to 7.2):
+ * a primary takes their slots if nobody has them, and opens them as imports from their owner
  * otherwise. Returns how many slots changed.
  */
 uint32_t slots_on_load(struct cluster *c, struct effects *out);
@@ -83,8 +87,8 @@ bool slots_is_handed_over(const struct cluster *c, unsigned slot);
 uint32_t slots_key_count(const struct cluster *c, uint16_t slot);
 bool slots_have_keys(const struct cluster *c); /* in any slot */
 /* Returns whether our keys of the slot may be newer than this node's claim of it: we have served
- * since our restart without having heard that node (O8). */
+ * since our restart without having heard that node (rule "Served after a restart"). */
 bool slots_served_unaware(const struct cluster *c, uint16_t slot, uint32_t node);
 /* A replica with sync-replication leaves an emptied shard only when it has loaded its files, and
- * these have no import (O7). */
+ * these have no import (rule "Staying during an import"). */
 void slots_follow_after_load(struct cluster *c, struct effects *out);

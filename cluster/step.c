@@ -218,7 +218,7 @@ judge_head(const struct cluster *c, const struct bus_head *head, const struct bu
 	return MESSAGE_TAKEN;
 }
 
-/* Applies the header fields that every frame of a known node has (RULES.md B6). */
+/* Applies the header fields that every frame of a known node has (RULES.md "Message checks"). */
 static void
 take_head(struct cluster *c, uint32_t sender, const struct cluster_event *event,
 	  struct effects *out)
@@ -232,7 +232,7 @@ take_head(struct cluster *c, uint32_t sender, const struct cluster_event *event,
 	n->priority = head->priority;
 	n->offset = head->offset;
 	n->offset_ms = c->now_ms;
-	/* A sibling's offset may make us the best replica (election.h L5). */
+	/* A sibling's offset may make us the best replica (election.h "No delay for the best"). */
 	c->failover_wanted |= c->config.fast_election && c->election.state == ELECTION_WAITING &&
 			      n->primary == c->nodes[0].primary;
 	n->data_too_old = (head->message_flags & BUS_DATA_TOO_OLD) != 0;
@@ -245,7 +245,7 @@ take_head(struct cluster *c, uint32_t sender, const struct cluster_event *event,
 	n->ping_pending |= n->stands && n->primary == 0; /* we wait for its end */
 	n->lost_primary = (head->flags & NODE_PRIMARY_FAIL) != 0;
 	if (head->state_ok && !c->consent.on)
-		n->yields = false; /* it has given up, and takes writes again (restart.h Y1) */
+		n->yields = false; /* it has given up, and takes writes again */
 	failback_on_head(c, sender, head, out);
 	quick_on_head(c, sender, head);
 	link_bind_in(c, sender, event->link, out);
@@ -320,7 +320,7 @@ on_heartbeat(struct cluster *c, uint32_t sender, uint32_t bound, const struct cl
 
 /*
  * Handles a frame from ourselves, after we connected to our own address. It is answered like an
- * unknown node's, and the handshake ends (RULES.md A2).
+ * unknown node's, and the handshake ends (RULES.md "Handshake").
  */
 static void
 on_own_frame(struct cluster *c, uint32_t bound, const struct cluster_event *event,
@@ -397,8 +397,8 @@ on_other(struct cluster *c, uint32_t sender, const struct cluster_event *event, 
 }
 
 /*
- * A light header has no sender, so the link identifies it (RULES.md B5). The codec has already
- * dropped types that have no light form.
+ * A light header has no sender, so the link identifies it (RULES.md "Light messages"). The codec
+ * has already dropped types that have no light form.
  */
 static void
 on_light(struct cluster *c, const struct cluster_event *event, struct effects *out)
@@ -513,7 +513,7 @@ cluster_step(struct cluster *c, const struct cluster_event *event,
 	case CLUSTER_LINK_DOWN:
 		link_on_down(c, event->link, event->by_fin);
 		break;
-	case CLUSTER_LINK_ACCEPTED: /* the first frame will tell its node (RULES.md A5) */
+	case CLUSTER_LINK_ACCEPTED: /* the first frame will tell its node */
 		break;
 	case CLUSTER_MESSAGE:
 		on_message(c, event, out);

@@ -1,5 +1,5 @@
 /* cluster/succession.h - a primary that may have been replaced takes no epoch without votes
- * (RULES.md A24, A25).
+ * (RULES.md "Collision of epochs" and "Epoch without votes").
  *
  * A new epoch counts for all slots in the node's view. It would outbid a successor that the node
  * has not heard of, which would then discard its writes. With sync-replication the shard's own

@@ -48,7 +48,7 @@ struct sync_orders {
 	bool leads;          /* a primary that does not has restarted, or has consented */
 	bool asks;           /* we ask for consent, so the roster must not change */
 	bool gives_up_lease; /* for a manual failover */
-	bool has_outsider;   /* one with our data (outsider.h O2) */
+	bool has_outsider;   /* one with our data (outsider.h "No writes past an outsider") */
 };
 
 struct sync_report {
@@ -64,7 +64,7 @@ struct sync_report {
 	bool is_current; /* false: replication is changing its role, and the rest means nothing */
 	bool whole;
 	bool leads;
-	bool file_vouches;  /* appendfsync always is to keep this node whole (S12) */
+	bool file_vouches;  /* appendfsync always is to keep this node whole */
 	bool roster_is_due; /* it may become the mark: a file that vouches has its record */
 	bool committed;     /* a primary: the first record of the roster is */
 	bool refuses;       /* a primary: it refuses writes */
@@ -76,7 +76,7 @@ struct sync_report {
 };
 
 /* What a whole node leaves in nodes.conf when it ends in order. If its next start loads exactly
- * this history, it has lost nothing (S8). */
+ * this history, it has lost nothing (RULES.md "Whole node"). */
 struct sync_note {
 	bool exists;
 	struct node_id history; /* the replication id */

@@ -4,7 +4,8 @@
 #include "cluster/emit.h"
 #include "cluster/view.h"
 
-/* A replica that is down would be an outsider too, and would stop all writes (outsider.h O2). */
+/* A replica that is down would be an outsider too, and would stop all writes (outsider.h
+ * "No writes past an outsider"). */
 static bool
 primary_may_begin(const struct cluster *c)
 {
@@ -56,7 +57,7 @@ may_switch(const struct cluster *c)
 	return !on || sync_switch_primary_is_off(c);
 }
 
-/* A replica with a promise follows no primary outside the mode (S10), so that is forgotten. */
+/* Clear the promised epoch, or this replica would refuse a primary without sync-replication. */
 void
 sync_switch_run(struct cluster *c, struct effects *out)
 {

@@ -1,4 +1,5 @@
-/* cluster/sync_switch.h - sync-replication is turned on and off at run time (RULES.md S16).
+/* cluster/sync_switch.h - sync-replication is turned on and off at run time (RULES.md
+ * "Switching the mode").
  *
  * The directive is only a wish. A primary follows it when its replicas agree, so it does not matter
  * in which order the nodes of a shard are configured:

@@ -12,7 +12,7 @@
 
 #define MEMBERS_MS    10    /* the voters are asked if our shard has not answered in this time */
 #define VOTER_ROUNDS  2     /* an UPDATE comes on another link than the first PONG */
-#define BACK_EPOCHS   16    /* T5: so many for each voter, whose elections skip epochs */
+#define BACK_EPOCHS   16    /* so many for each voter, whose elections skip epochs */
 #define SPREAD_EPOCHS 4     /* a repeated claim draws one of so many */
 #define WRITEBACK_MS  60000 /* for the unsynced steps of a reshard to reach the source's disk */
 
@@ -102,7 +102,8 @@ ask_round(struct cluster *c, bool voters, struct effects *out)
 	return silent;
 }
 
-/* T5. The PINGs spread the skip before we use it, so that a successor could still outbid us. */
+/* The PINGs spread the skip before we use it, so that a successor could still outbid us. See rule
+ * "Taking slots back". */
 static bool
 has_skipped_epochs(struct cluster *c)
 {
@@ -113,7 +114,8 @@ has_skipped_epochs(struct cluster *c)
 	return c->durable.current_epoch >= least;
 }
 
-/* T4, T5. Answers that have waited for us during a stall prove nothing. */
+/* Answers that have waited for us during a stall prove nothing. See rules "Check for a successor"
+ * and "Taking slots back". */
 static bool
 is_still_primary(struct cluster *c, struct effects *out)
 {
@@ -138,7 +140,8 @@ is_still_primary(struct cluster *c, struct effects *out)
 	return ++t->rounds >= VOTER_ROUNDS;
 }
 
-/* T6. The source's new epoch would also win back a reshard that it has forgotten. */
+/* The source's new epoch would also win back a reshard that it has forgotten. See rule
+ * "Revocable claim". */
 static bool
 is_revocable(const struct cluster *c)
 {
@@ -215,7 +218,8 @@ takeover_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head
 	}
 }
 
-/* T6. We serve the slots without the source's agreement if it has failed. */
+/* We serve the slots without the source's agreement if it has failed. See rule
+ * "Revocable claim". */
 static bool
 is_final(const struct cluster *c)
 {

@@ -1,4 +1,5 @@
-/* cluster/term.h - terms and config epochs of a shard with sync-replication (RULES.md T).
+/* cluster/term.h - terms and config epochs of a shard with sync-replication (RULES.md
+ * "Terms and config epochs").
  *
  * The term says which node leads a shard, and the members' consent grants it (consent.h). The
  * config epoch says which shard has a slot. A winner without votes may not know that a slot has
@@ -36,7 +37,8 @@ bool term_elects(const struct cluster *c);
 /* Returns whether this primary may take a config epoch that no command has asked for. */
 bool term_may_take_epoch(const struct cluster *c);
 
-/* Takes our role and slots from the header of our own replica, if our nodes.conf is older (T6). */
+/* Takes our role and slots from the header of our own replica, if our nodes.conf is older (RULES.md
+ * "An old nodes.conf"). */
 void term_recall(struct cluster *c, uint32_t sender, const struct bus_head *head,
 		 struct effects *out);
 /* Takes the sender's role and term from a heartbeat. Returns false if that is of an earlier term,
@@ -46,7 +48,8 @@ bool term_on_role(struct cluster *c, uint32_t sender, const struct bus_msg *msg,
 /* Applies the slots of a heartbeat: by terms within the sender's shard, and otherwise by epochs. */
 void term_on_claim(struct cluster *c, uint32_t sender, const struct bus_msg *msg,
 		   struct effects *out);
-/* Returns true if the UPDATE is about our own shard, and has been dealt with (T4). */
+/* Returns true if the UPDATE is about our own shard, and has been dealt with (RULES.md
+ * "A deposed primary"). */
 bool term_on_update(struct cluster *c, const struct bus_update *update, struct effects *out);
 /* Takes the config epoch that we owe, when that is safe. */
 void term_run(struct cluster *c, struct effects *out);

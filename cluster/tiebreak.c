@@ -46,7 +46,7 @@ is_open(const struct cluster *c, const struct tiebreak_watch *w)
 	       silent_ms < c->config.node_timeout_ms + TIEBREAK_CHECK_MS;
 }
 
-/* ---- claims (S17) ---- */
+/* ---- claims (RULES.md "Tiebreak") ---- */
 
 static const struct node_id *
 partner_id(const struct cluster *c)
@@ -173,7 +173,7 @@ follow_roster(struct cluster *c, struct effects *out)
 		release(c, &t->retired, out);
 }
 
-/* ---- the choice of the arbiter (S18) ---- */
+/* ---- the choice of the arbiter (RULES.md "Choice of the arbiter") ---- */
 
 /* A new link may be that of another process, on another machine or of another release. */
 static bool

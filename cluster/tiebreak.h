@@ -1,5 +1,6 @@
 /* cluster/tiebreak.h - a shard of two members with min-sync-replicas 0 keeps a tiebreak at an
- * arbiter (arbiter.h), and the member that wins it goes on alone (RULES.md S17, S18).
+ * arbiter (arbiter.h), and the member that wins it goes on alone (RULES.md "Tiebreak" and
+ * "Choice of the arbiter").
  *
  *     primary --LOCATE--> nodes of other shards; the farthest one becomes the arbiter
  *     primary --CREATE--> arbiter; the roster then names the tiebreak

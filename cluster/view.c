@@ -268,7 +268,7 @@ view_remove(struct cluster *c, uint32_t node, struct effects *out)
 		c->high--;
 }
 
-/* RULES.md A36: if any primary has replicas, a node that gets its first slot becomes a target of
+/* If any primary has replicas, a node that gets its first slot becomes a target of
  * replica migration. */
 static bool
 anybody_has_replicas(const struct cluster *c)

@@ -3,13 +3,16 @@
  *     nodes[]    a node keeps its index while it is known, so slots and reports refer to that
  *     owner[]    slot -> index of the node that serves it, or NODE_NONE
  *     live / in_flight / durable    our own state: decided, being saved, and on disk
- *                                   (cluster.h C3, C4; persist.h)
+ *                                   (persist.h)
  *
- * V1  nodes[0] is this node, always.
- * V2  owner[s] == i exactly if bit s of nodes[i].slots is set; slot_count counts them.
- * V3  A primary's primary is NODE_NONE; a replica owns no slot.
- * V4  current_epoch >= every config_epoch, and neither ever falls but by RESET HARD.
- * V5  A node has at most one outbound and one inbound link, a link at most one node.
+ * Rule "We are node 0". nodes[0] is this node, always.
+ * Rule "Owners match bitmaps". owner[s] == i exactly if bit s of nodes[i].slots is set; slot_count
+ *     counts them.
+ * Rule "Replicas own no slots". A primary's primary is NODE_NONE; a replica owns no slot.
+ * Rule "Epochs only rise". current_epoch >= every config_epoch, and neither ever falls but by RESET
+ *     HARD.
+ * Rule "One link each way". A node has at most one outbound and one inbound link, a link at most
+ *     one node.
  * Only this folder writes it. Flags, roles, slots and links change only through the functions
  * below, failure.h and role.h, which keep the counts true; cluster_check() recounts.
  */
@@ -49,14 +52,15 @@ struct node {
 	uint16_t flags; /* enum bus_node_flag */
 	bool in_use;
 	bool out_up, pong_on_out; /* out is established; a PONG has come on it */
-	/* These are unsent on out, and on in (emit.h E2, E3); the tick retries. */
+	/* These are unsent on out, and on in (emit.h "No room for a message" and
+	 * "No false sign of life"); the tick retries. */
 	bool ping_pending, pong_pending;
 	uint8_t due;           /* enum announce_due */
 	bool fail_unsent;      /* we reached the quorum, and the FAIL still has to be sent */
 	bool invited;          /* we were to MEET it, or a MEET named it; it may not know us yet */
 	bool data_too_old;     /* a replica has said that it would start no election */
 	bool loading;          /* a replica has said that its offset is not known yet */
-	bool yields;           /* it is FAIL by its own message (restart.h Y3) */
+	bool yields;           /* it is FAIL by its own message (restart.h "Yielding") */
 	bool was_replica;      /* it was our replica at our start, or when we yielded */
 	bool is_unheard;       /* nodes.conf named it, and no heartbeat of it has come yet */
 	bool has_connected;    /* a handshake has had an outbound link */
@@ -101,14 +105,14 @@ struct node {
 	/* These say when it was marked FAIL, when we last voted for one of its replicas, and since
 	 * when it has no healthy replica. 0 means that this does not apply. */
 	uint64_t fail_ms, voted_ms, orphaned_ms;
-	uint64_t foreign_offset; /* see restart.h Y5; 0: none */
+	uint64_t foreign_offset; /* an offset of a history that was given up; 0: none */
 	uint64_t history;        /* in which its offset counts (position.h) */
 	uint64_t epoch_ms;       /* when config_epoch last rose; 0: not since our start */
 	uint64_t met_ms;      /* when a handshake with it ended; 0: gossip or nodes.conf named it */
 	uint64_t promoted_ms; /* when we learned that it became a primary; 0: never */
 	struct node_id shard_id; /* all zero: not announced (Redis 7.0) */
 	/* It may not know that our shard has imported slots of this range from its own (slots.h
-	 * O6). The end is exclusive, and 0 if there are none. */
+	 * "Unaware source"). The end is exclusive, and 0 if there are none. */
 	uint16_t unaware_first, unaware_end;
 	bool is_probed; /* these two belong to agreement.h */
 	uint64_t agreed_ms;
@@ -119,7 +123,7 @@ struct node {
 	char hostname[BUS_NAME_MAX], nodename[BUS_NAME_MAX], zone_name[BUS_NAME_MAX];
 };
 
-struct stall { /* a time in which we did not run: failure.h F4 */
+struct stall { /* a time in which we did not run: failure.h "Own stalls do not count" */
 	uint64_t until_ms, stalled_ms;
 };
 
@@ -168,7 +172,8 @@ struct cluster {
 	uint32_t closing_slot, closing_to; /* see slots_close(); closing_to NODE_NONE: none */
 	struct succession succession;
 	uint64_t imported_ms; /* when our shard has last ended an import by SETSLOT */
-	/* These slots belong to a peer whose last header did not claim them (RULES.md A20). */
+	/* These slots belong to a peer whose last header did not claim them (RULES.md
+	 * "Slot claims"). */
 	struct slot_bitmap not_claiming;
 	struct slot_bitmap exported; /* SETSLOT has given them away since their last import */
 	bool any_not_claiming;       /* a bit of not_claiming may be set */
@@ -178,8 +183,9 @@ struct cluster {
 	uint64_t banned_until_ms;                /* when the last ban ends */
 	struct stall stalls[FAILURE_STALLS_MAX]; /* a ring */
 	uint64_t stall_count, last_stall_ms;     /* stalls so far, and when the last one ended */
-	/* The shard whose keys we hold or are about to get (role.h R5). data_left: we have decided
-	 * to follow a primary of another shard, and the facts still describe the old keys. */
+	/* The shard whose keys we hold or are about to get (role.h "Shard of our keys"). data_left:
+	 * we have decided to follow a primary of another shard, and the facts still describe the
+	 * old keys. */
 	struct node_id data_shard;
 	bool data_left;
 	struct election election;
@@ -200,16 +206,18 @@ struct cluster {
 	struct arbiter arbiter;
 	struct takeover takeover;
 	uint64_t agreements; /* counts the changes of any node's agreed_ms */
-	/* The secret by which Redis 8 nodes know each other, and who has told it (RULES.md A45). */
+	/* The secret by which Redis 8 nodes know each other, and who has told it (RULES.md
+	 * "Atomic migration"). */
 	bool has_secret;
 	uint8_t secret[BUS_SECRET_LEN];
 	struct node_id secret_from;
 	uint64_t tick_at_ms, random_ping_at_ms;
 	uint64_t suspicion_at_ms; /* fast_suspicion: when the voters may be pinged again */
-	uint64_t fails_at_ms;     /* when the unsent FAIL messages are due (failure.h F5) */
-	uint32_t tick_cursor;     /* where a tick that ran out of room resumes; 0: at the start */
-	uint64_t sampled;         /* gossip sections built so far */
-	uint64_t version; /* grows when CLUSTER SLOTS or a flag NOFAILOVER may have changed */
+	/* When the unsent FAIL messages are due (failure.h "Staggered FAIL messages"). */
+	uint64_t fails_at_ms;
+	uint32_t tick_cursor; /* where a tick that ran out of room resumes; 0: at the start */
+	uint64_t sampled;     /* gossip sections built so far */
+	uint64_t version;     /* grows when CLUSTER SLOTS or a flag NOFAILOVER may have changed */
 	/* These are set during a step, and step_end() acts on them. */
 	bool slots_changed, save_wanted, failover_wanted, health_wanted, suspicion_wanted,
 		fails_unsent;
@@ -312,7 +320,8 @@ bus_link view_new_link(struct cluster *c, uint32_t node);
 struct node_id view_random_id(struct cluster *c);
 /* Returns whose slots our frames carry: our primary's index, ours, or NODE_NONE if unknown. */
 uint32_t view_my_primary(const struct cluster *c);
-/* Returns whether both have the same primary at their root, or the same shard id (RULES.md A42). */
+/* Returns whether both have the same primary at their root, or the same shard id (RULES.md
+ * "Shard ids"). */
 bool view_same_shard(const struct cluster *c, uint32_t a, uint32_t b);
 /* Returns whether the slot is ours and that is saved. Only then is it published as local. */
 bool slots_served_here(const struct cluster *c, uint16_t slot);

@@ -49,7 +49,7 @@ node_id_is_nobody(const struct node_id *id)
 	return id->bytes[0] == 0;
 }
 
-/* Forty characters of [0-9a-z]: what a peer may call itself (RULES.md A1). */
+/* Forty characters of [0-9a-z]: what a peer may call itself (RULES.md "Identity"). */
 bool node_id_is_valid(const struct node_id *id);
 /* Returns false if the text is not such an ID; *id may have changed then. */
 bool node_id_parse(struct span text, struct node_id *id);
@@ -87,7 +87,7 @@ enum bus_type {
 	BUS_TYPE_COUNT,
 };
 
-/* These are a node's flags in headers and gossip (cluster/RULES.md B2). */
+/* These are a node's flags in headers and gossip (cluster/RULES.md "Flags of a node"). */
 enum bus_node_flag {
 	NODE_PRIMARY = 1,
 	NODE_REPLICA = 2,
@@ -110,7 +110,7 @@ enum bus_message_flag {
 	BUS_PAUSED = 1,
 	BUS_FORCE_ACK = 2,
 	BUS_EXT_DATA = 4,
-	/* Redis and Valkey ignore the rest (RULES.md B1). */
+	/* Redis and Valkey ignore the rest (RULES.md "Message head"). */
 	BUS_QUICK_ELECTION = 16,
 	BUS_LOADING = 32,
 	BUS_SYNC_REPLICATION = 64,

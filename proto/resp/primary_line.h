@@ -1,5 +1,5 @@
 /* proto/resp/primary_line.h - the lines that a primary sends to a replica before its stream of
- * commands (cluster/RULES.md C1).
+ * commands (cluster/RULES.md "A replica and its primary").
  *
  *     to PING, AUTH, REPLCONF    +PONG, +OK, -NOAUTH Authentication required.
  *     to PSYNC                   +FULLRESYNC <id> <offset>, +CONTINUE [<id>], -LOADING ...

@@ -46,7 +46,7 @@ from lab.tls import TLS_PORT, Certificates
 
 PEER = "valkey-9.1"
 PEER_TIMEOUT_MS, DEFAULT_TIMEOUT_MS, STOCK_VOTER_TIMEOUT_MS, SHARD_TIMEOUT_MS = 500, 15000, 2000, 30
-VOTE_LOCK_S = 2 * STOCK_VOTER_TIMEOUT_MS / 1000 + 0.1  # cluster/RULES.md A32
+VOTE_LOCK_S = 2 * STOCK_VOTER_TIMEOUT_MS / 1000 + 0.1  # cluster/RULES.md "Granting a vote"
 NEW_VOTER_S = 4.1  # it confirms no suspicion before this age
 HANG_S = 10
 LIMITS = {"kill": 0.03, "cut": 0.08}  # of V

@@ -1,4 +1,4 @@
-/* tests/model/election.pml - the election of a shard without sync-replication (RULES.md A32, Q).
+/* tests/model/election.pml - the election of a shard without sync-replication (RULES.md "Granting a vote" and "Quick election").
  *
  * The primary P has crashed. Its replicas are the candidates 0 and 1, and candidate 2 is of another
  * shard. Two of three voters are a quorum. A candidate may ask for any epoch above its last one, so

@@ -1,4 +1,4 @@
-/* term.pml - how the cluster learns who leads a shard with sync-replication (cluster/RULES.md T).
+/* term.pml - how the cluster learns who leads a shard with sync-replication (cluster/RULES.md "Terms and config epochs").
  *
  * shard.pml shows that the primary of the greatest term has every write, so an election is one step
  * here. The shard has a slot that stays, and one that may move to another shard without the

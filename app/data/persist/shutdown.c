@@ -16,7 +16,7 @@
 #define SHUTDOWN_POLL_US                                                                           \
 	5000 /* how often to check on other lcores and the disk, which send no mail */
 #define HANDOVER_US 2000000 /* how long a successor has to take over */
-#define ATTEMPT_US  5500000 /* after which it has given up (cluster/RULES.md J) */
+#define ATTEMPT_US  5500000 /* after which it has given up (cluster/RULES.md "Constants") */
 #define QUIET_US    1000000 /* a client may need so long to act on a MOVED */
 
 #define ERROR_REFUSED "ERR Errors trying to SHUTDOWN. Check logs."

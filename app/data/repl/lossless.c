@@ -161,7 +161,7 @@ epoch_is_due(const struct repl *repl)
 	       (s->commit.leading && s->record.epoch != s->orders.epoch);
 }
 
-/* S7. A primary that leads on in a new epoch keeps its members. */
+/* A primary that leads on in a new epoch keeps its members. See RULES.md "First record". */
 static void
 begin_epoch(struct repl_lcore *l)
 {
@@ -221,7 +221,7 @@ lossless_change_role(struct repl_lcore *first, bool other_shard)
 	report(first);
 }
 
-/* ---- restarts (S8) ---- */
+/* ---- restarts (RULES.md "Whole node") ---- */
 
 /* A mark that is ahead of a file shows that the file is not the one that vouched. */
 void

@@ -1,4 +1,5 @@
-/* app/data/repl/lossless.h - sync-replication on the data lcores (cluster/RULES.md S1 to S9).
+/* app/data/repl/lossless.h - sync-replication on the data lcores (cluster/RULES.md
+ * "Synchronous replication").
  *
  *     cluster/consent.h --orders--> lossless_turn() --report--> cluster/consent.h
  *                                     |-- primary/commit.h    the roster, commits and the lease

@@ -1,4 +1,5 @@
-/* app/data/repl/lossless_note.c - what a node notes in nodes.conf when it ends in order (S8). */
+/* app/data/repl/lossless_note.c - what a node notes in nodes.conf when it ends in order (RULES.md
+ * "Whole node"). */
 #include "app/data/repl/lossless.h"
 
 #include <string.h>

@@ -5,12 +5,15 @@
  * them (stream_cluster.h), and snapshots list them. So a node that becomes a primary, by a failover
  * or a restart, knows which keys it has to delete. They would come back when their slot does.
  *
- * M1  The slots of an import are hidden from clients (keyspace_hide.h) until they are taken.
- * M2  A slot belongs to at most one task. Slots with keys that outlive their task go to the task
- *     "leftovers", which hides nothing.
- * M3  While app/data/migration runs a task, commands of a stream or a file do not change it.
- * M4  The control lcore knows which slots a task gives or takes, also on a replica. After a
- *     failover it may see a claim before the data lcores have taken the task over.
+ * Rule "Imports are hidden". The slots of an import are hidden from clients (keyspace_hide.h) until
+ *     they are taken.
+ * Rule "One task per slot". A slot belongs to at most one task. Slots with keys that outlive their
+ *     task go to the task "leftovers", which hides nothing.
+ * Rule "A running task is protected". While app/data/migration runs a task, commands of a stream or
+ *     a file do not change it.
+ * Rule "Control knows moving slots". The control lcore knows which slots a task gives or takes,
+ *     also on a replica. After a failover it may see a claim before the data lcores have taken the
+ *     task over.
  *
  * The records of a handover between Pollis nodes are tasks with *commits*: PREPARED is an import
  * that is not decided, TAKEN one that is, and GIVEN an export.
@@ -44,7 +47,7 @@ struct moving_task {
 	bool commits;
 	bool is_recent;             /* a primary's stream has brought it, and not a file */
 	struct node_id other_shard; /* with commits; all zero: not known */
-	void *runner;               /* M3; NULL: nobody runs it here */
+	void *runner; /* streams leave a running task alone; NULL: nobody runs it here */
 };
 
 enum moving_event {
@@ -80,13 +83,14 @@ struct moving_task *moving_add(struct moving_slots *m, struct span name, bool im
 struct moving_task *moving_task_of(struct moving_slots *m, unsigned slot);
 /* Gives a slot to a task, or to none. */
 void moving_mark(struct moving_slots *m, unsigned slot, struct moving_task *task);
-/* Applies M1 and M4 after a change of the task's flags. */
+/* Hides or shows the slots, and tells the control lcore, after a change of the task's flags. */
 void moving_refresh(struct moving_slots *m, struct moving_task *task);
 /* Finds the first range of a task's slots that begins at *first or later. Returns false if there is
  * none. */
 bool moving_next_range(const struct moving_slots *m, const struct moving_task *task,
 		       unsigned *first, unsigned *last);
-/* Removes a task. With leaves_keys, its slots that have keys become leftovers (M2). */
+/* Removes a task. With leaves_keys, its slots that have keys become leftovers (rule
+ * "One task per slot"). */
 void moving_remove(struct moving_slots *m, struct moving_task *task, bool leaves_keys);
 /* Describes a task as Redis does: "name:source:target:import|migrate:state:0-5 9-9". A NULL state
  * is that of a running task. With commits, ":handover:shard" follows, which Redis and

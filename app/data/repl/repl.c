@@ -165,7 +165,8 @@ repl_feed_everywhere(const struct repl_lcore *l, bool on)
 }
 
 /* With sync-replication a node is whole after a restart only if its file and its note name the same
- * history (RULES.md S8). So a successor that is being stopped too keeps the one that it saves. */
+ * history (RULES.md "Whole node"). So a successor that is being stopped too keeps the one that it
+ * saves. */
 static bool
 promotion_waits(const struct repl *repl, const struct role_change *change)
 {

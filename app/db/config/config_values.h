@@ -136,7 +136,8 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	struct config_secret users_text;
 	bool protected_mode; /* unlike in Redis, on by default only with interface */
 	enum enabled_for enable_debug_command, enable_protected_configs;
-	/* cluster; see cluster/RULES.md I, and struct cluster_config for our own directives */
+	/* cluster; see cluster/RULES.md "Directives", and struct cluster_config for our own
+	 * directives */
 	bool cluster_enabled;
 	uint16_t cluster_port; /* 0: port + 10000 */
 	char cluster_config_file[CONFIG_TEXT_MAX];

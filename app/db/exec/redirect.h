@@ -1,5 +1,5 @@
 /* app/db/exec/redirect.h - decides whether this node serves a command's keys, or where the client
- * has to go (cluster/RULES.md D2).
+ * has to go (cluster/RULES.md "Redirection").
  *
  * Call it under the lock of the first key's slot, right before the command runs: whether a key
  * is here decides between serving, -ASK and -TRYAGAIN. The server's group must have a slot table.

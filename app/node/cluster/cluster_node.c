@@ -642,9 +642,9 @@ is_setslot(const struct span *argv, uint32_t argc)
 	return argc > 1 && word_in(argv[1], setslot, 1);
 }
 
-/* A slot that SETSLOT marks or gives away is usually in the file by now (persist.h P3), and the
- * reply need not wait for the data lcores' fence. A slot that becomes ours is served only when its
- * save is over, so that reply waits. */
+/* A slot that SETSLOT marks or gives away is usually in the file by now (persist.h
+ * "What is synced"), and the reply need not wait for the data lcores' fence. A slot that becomes
+ * ours is served only when its save is over, so that reply waits. */
 static bool
 waits_for_save(const struct cluster_node *node, const struct span *argv, uint32_t argc)
 {

@@ -9,7 +9,7 @@
  *     A SEND that would reveal state n waits in deferred_effects.h until n is on disk.
  *
  * O1  Effects are carried out in their order; one that waits for a state number is kept until that
- *     is on disk (cluster.h C2).
+ *     is on disk (cluster.h "Order of effects").
  * O2  Giving slots away is revealed late: when words of the slot table took slots from data lcores,
  *     the save that says so counts as on disk only after all of them have answered the fence. What
  *     reveals it waits for that save.
@@ -79,7 +79,8 @@ struct cluster_node_options {
 	unsigned number; /* of the node in this process: 0, if it is the only one */
 	uint8_t data_lcores;
 	uint16_t bus_port;
-	/* The kernel chooses among the machine's addresses, so the bus shows ours (RULES.md A4). */
+	/* The kernel chooses among the machine's addresses, so the bus shows ours (RULES.md
+	 * "Own address"). */
 	bool learns_address;
 	const struct config *config; /* read at every step */
 	const struct clock *clock;

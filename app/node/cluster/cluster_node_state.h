@@ -18,7 +18,7 @@
 
 struct rte_memzone;
 
-struct save {                 /* one at a time (cluster.h C4) */
+struct save {                 /* one at a time (cluster.h "One save at a time") */
 	uint64_t number;      /* 0: none under way */
 	uint64_t fence;       /* must be answered before the save counts (O2) */
 	uint64_t retry_at_ms; /* when to repeat a failed save; 0: none failed */

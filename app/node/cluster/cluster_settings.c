@@ -1,4 +1,4 @@
-/* app/node/cluster/cluster_settings.c - translates directives (RULES.md I) to struct
+/* app/node/cluster/cluster_settings.c - translates directives (RULES.md "Directives") to struct
  * cluster_config. */
 #include <stdio.h>
 #include <string.h>
@@ -7,7 +7,7 @@
 #include "proto/base/address.h"
 #include "proto/base/crc64.h"
 
-#define MANUAL_FAILOVER_TIMEOUT_MS 5000 /* RULES.md J */
+#define MANUAL_FAILOVER_TIMEOUT_MS 5000 /* as in Redis */
 #define BLACKLIST_TTL_S            60
 
 static enum endpoint_type

@@ -1,5 +1,5 @@
 /* app/node/cluster/deferred_effects.h - a queue of effects that must not be carried out before a
- * state number is on disk (cluster.h C2). Effects that need not wait overtake them.
+ * state number is on disk (cluster.h "Order of effects"). Effects that need not wait overtake them.
  *
  *     frame or change, after 7 or 8 --> [7][7][8][8] --> deferred_effects_take(7): two, then NULL
  *
@@ -9,7 +9,8 @@
  *     for the cluster it is as if the network had lost it.
  * G3  A change (a new role, DROP_ALL, the end of a pause) needs no memory and is never
  *     refused. If DEFERRED_CHANGES_MAX wait, the oldest one that a later one supersedes makes room.
- *     There always is one: changes are of four kinds, and wait for one of two saves (persist.h P1).
+ *     There always is one: changes are of four kinds, and wait for one of two saves (persist.h
+ *     "Changes join the next save").
  * Used by the control lcore only.
  */
 #pragma once

@@ -1,5 +1,5 @@
 /* app/node/cluster/effects.c - carries out the effects of a cluster step in their order, except
- * those that wait for the disk (cluster.h C2). */
+ * those that wait for the disk (cluster.h "Order of effects"). */
 #include <inttypes.h>
 #include <string.h>
 
@@ -225,8 +225,8 @@ publish_orders(struct cluster_node *node)
 	idle_wake(facts->first_idle);
 }
 
-/* RULES.md C3. A PONG from a new address says nothing about the old one, to which the link goes
- * until the change is on disk. */
+/* A PONG from a new address says nothing about the old one, to which the link goes
+ * until the change is on disk. See RULES.md "The node at the primary's address". */
 static void
 confirm_primary(struct cluster_node *node)
 {

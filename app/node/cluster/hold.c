@@ -1,5 +1,5 @@
 /* app/node/cluster/hold.c - tells the data lcores until when they may acknowledge writes (RULES.md
- * Q8).
+ * "Hold and disregard").
  *
  *     OPEN --the slots are lost after that time--> DEPOSED --fence: abandon held replies-->
  *       ^                                                                             |

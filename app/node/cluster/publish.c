@@ -8,8 +8,8 @@
 #include "app/db/store/slot_table.h"
 #include "cluster/node_line.h"
 
-/* The word for a slot that is ours but not yet saved (slots.h O2): clients get the same redirect as
- * before, unless it leads to a failed node. */
+/* The word for a slot that is ours but not yet saved (slots.h "Lose at once, win on disk"): clients
+ * get the same redirect as before, unless it leads to a failed node. */
 static uint32_t
 word_until_saved(const struct cluster *c, uint32_t old)
 {

@@ -94,7 +94,8 @@ stack_settings(struct local_node *node, unsigned lcore, struct stack_config *out
 	out->tcp.keepalive_interval_us = out->tcp.keepalive_us / 3;
 	out->tcp.keepalive_probes = 3;
 	if (lcore == 0) {
-		/* Redis nodes wait for the ACK before they send more (RULES.md B9). */
+		/* Redis nodes wait for the ACK before they send more (RULES.md
+		 * "Acknowledge at once"). */
 		out->tcp.delayed_ack_us = 0;
 	}
 }

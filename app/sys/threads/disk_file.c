@@ -1,8 +1,8 @@
 /* app/sys/threads/disk_file.c - files that are there whole or not at all, and locked.
  *
  * The lock is the one that redis-server takes on its nodes.conf (flock; Redis: clusterLockConfig();
- * RULES.md A38), so that neither starts on the other's file. As a file that is replaced takes its
- * lock with it, the new one is locked before it gets the name.
+ * RULES.md "Format of nodes.conf"), so that neither starts on the other's file. As a file that is
+ * replaced takes its lock with it, the new one is locked before it gets the name.
  */
 #include <errno.h>
 #include <fcntl.h>

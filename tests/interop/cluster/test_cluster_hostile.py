@@ -10,7 +10,7 @@ FRAME_MAX = HEAD + 104 * 65535 + (1 << 20)
 
 
 def head(kind=PING, length=HEAD, version=1, count=0, message_flags=0, extensions=0, sender=b"a" * 40):
-    """A header as RULES.md B1 lays it out, of a node that nobody knows."""
+    """A header as RULES.md "Message head" lays it out, of a node that nobody knows."""
     frame = bytearray(HEAD)
     struct.pack_into(">4sIHHHH", frame, 0, b"RCmb", length, version, 6379, kind, count)
     frame[40:80] = sender

@@ -186,7 +186,7 @@ def test_a_frozen_replica_is_not_named_and_one_that_abstains_is_the_last_choice(
 
 @pytest.mark.long
 def test_a_replica_takes_over_with_all_writes_while_the_other_is_down():
-    """The primary's consent is the proof (RULES.md S4). Node 3 lacks the second write."""
+    """The primary's consent is the proof (RULES.md "Election by consent"). Node 3 lacks the second write."""
     with Cluster(3, 0, [*OPTIONS, *MODES["sync"]]) as lab:
         form(lab, [2, 3])
         lab.ask(1, "INCR", "n")
@@ -224,7 +224,7 @@ def test_a_primary_that_is_not_replaced_stops_all_the_same():
 @pytest.mark.long
 def test_a_shard_restarts_by_itself_if_the_successor_was_stopped_as_it_won():
     """The signal usually arrives while the successor saves its new role. It has then not begun
-    its epoch, so the next election may choose either node (RULES.md S13)."""
+    its epoch, so the next election may choose either node (RULES.md "Status exchange")."""
     with Cluster(2, 0, [*OPTIONS, "--sync-replication", "yes", "--save", "3600 1"]) as lab:
         form(lab, [2])
         old, new = 1, 2

@@ -1,4 +1,4 @@
-"""A crashed primary is replaced on its keeper's notice (cluster/RULES.md Q1 to Q5). The node timeout
+"""A crashed primary is replaced on its keeper's notice (cluster/RULES.md "Quick election"). The node timeout
 is so long that no test could pass by it."""
 import signal
 

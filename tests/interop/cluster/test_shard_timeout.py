@@ -1,5 +1,5 @@
 """cluster-shard-timeout: a lost host is replaced without waiting for the node timeout, it
-acknowledges no write after that, and nothing else causes an election (cluster/RULES.md Q6 to Q9)."""
+acknowledges no write after that, and nothing else causes an election (cluster/RULES.md "Beats" to "Short lease")."""
 import contextlib
 import ctypes
 import os

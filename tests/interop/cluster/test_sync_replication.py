@@ -149,7 +149,7 @@ def test_a_shard_restarts_by_itself_only_after_an_orderly_shutdown():
 
 
 def test_a_short_lease_delays_reads_instead_of_refusing_them():
-    """RULES.md Q9. The lease of 12 ms has long ended when the replica runs again."""
+    """RULES.md "Short lease". The lease of 12 ms has long ended when the replica runs again."""
     with Cluster(2, 0, [*OPTIONS, *MODE, "--cluster-shard-timeout", "12",
                         "--cluster-quick-election", "no"]) as lab:
         lab.form({1: (0, SLOTS - 1)})

@@ -302,7 +302,7 @@ def test_a_lost_host_is_detected_and_a_stop_hands_over():
 @pytest.mark.long
 def test_a_crash_without_a_keeper_is_a_silence():
     """If a link has unread data, the kernel resets it instead of sending a FIN, and a reset is no
-    evidence (RULES.md Q7). So only the resets that refuse a connection pass here."""
+    evidence (RULES.md "Confirmed silence"). So only the resets that refuse a connection pass here."""
     with with_detector() as lab:
         nft(lab, 2, "add chain inet filter unread { type filter hook input priority -1; }; "
             "add rule inet filter unread tcp flags & rst == rst tcp sequence != 0 drop")

@@ -1,13 +1,14 @@
 /* tests/sim/cluster/check_bids.c - K7: a replica starts an election only for a primary that has
- * failed, and the winner lacks no write that Redis would have kept (RULES.md A26, A27). Redis
- * starts no election with data that is too old or not of this primary, and a manual failover loses
- * nothing. With cluster-replica-validity-factor 0 Redis accepts data of any age, and so must we.
+ * failed, and the winner lacks no write that Redis would have kept (RULES.md
+ * "Who may ask for votes" and "Age of the data"). Redis starts no election with data that is too
+ * old or not of this primary, and a manual failover loses nothing. With
+ * cluster-replica-validity-factor 0 Redis accepts data of any age, and so must we.
  */
 #include "cluster/election.h"
 #include "cluster/persist.h"
 #include "tests/sim/cluster/check.h"
 
-#define SECOND_MS 1000 /* RULES.md A27: Redis counts in seconds */
+#define SECOND_MS 1000 /* Redis counts in seconds (RULES.md "Age of the data") */
 
 /* The last election that a host started. lost: bytes of writes that are lost if it wins. */
 struct bid {

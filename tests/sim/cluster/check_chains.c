@@ -1,5 +1,5 @@
 /* tests/sim/cluster/check_chains.c - K9: no node follows itself, and none follows a replica for
- * long (RULES.md A23).
+ * long (RULES.md "Following the claimant").
  *
  * Time counts only while the node can hear from that replica, not behind a network cut.
  */

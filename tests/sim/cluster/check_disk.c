@@ -1,4 +1,5 @@
-/* tests/sim/cluster/check_disk.c - K5: what a peer sees is on disk (cluster.h C3).
+/* tests/sim/cluster/check_disk.c - K5: what a peer sees is on disk (cluster.h
+ * "Persist before you reveal").
  *
  * The text on the disk is read by the simulator's own parser (disk.c). Heartbeats show exactly what
  * is durable; a frame that waited for a state may leave when the disk is already further.

@@ -84,7 +84,8 @@ on_send(void *state, struct world *w, const struct host *h, const struct bus_hea
 	(void)to;
 	struct epochs *epochs = state;
 	uint64_t current = head->current_epoch;
-	/* These two name the epoch of their election, which may be late (RULES.md Q10). */
+	/* These two name the epoch of their election, which may be late (RULES.md
+	 * "Epochs of a shard"). */
 	if (h->config.quick_election &&
 	    (head->type == BUS_AUTH_REQUEST || head->type == BUS_AUTH_ACK))
 		current = greater(current,

@@ -1,5 +1,5 @@
 /* tests/sim/cluster/check_failure.c - K6: FAIL by quorum needs fresh reports of distinct primaries
- * (RULES.md A11, A12).
+ * (RULES.md "Failure reports" and "FAIL by quorum").
  *
  * A report counts here if its sender calls itself a primary; the node's own rules are stricter.
  * In a large cluster the table has room only for the reports that the last hosts receive.

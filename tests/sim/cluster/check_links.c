@@ -1,4 +1,4 @@
-/* tests/sim/cluster/check_links.c - K8: connections are bounded (view.h V5).
+/* tests/sim/cluster/check_links.c - K8: connections are bounded (view.h "One link each way").
  *
  * cluster_check() asserts the two links per node of the view. This checker counts the open
  * connections of the process, and so finds those that the view forgot without closing them.

@@ -1,5 +1,6 @@
 /* tests/sim/cluster/check_quick.c - K14 to K17: the evidence for a quick election, what it leaves
- * behind, and the primary that it replaces (RULES.md Q2 to Q4, Q8). */
+ * behind, and the primary that it replaces (RULES.md "Evidence", "Standing early",
+ * "FAIL after the win" and "Hold and disregard"). */
 #include "proto/base/bytes.h"
 #include "tests/sim/cluster/check.h"
 

@@ -1,5 +1,5 @@
 /* tests/sim/cluster/check_votes.c - K1: a voter votes once per epoch, also across restarts, and
- * only as RULES.md A32 allows. */
+ * only as RULES.md "Granting a vote" allows. */
 #include <stdlib.h>
 
 #include "proto/base/assert.h"
@@ -61,7 +61,8 @@ on_receive(void *state, struct world *w, const struct host *h, const struct host
 		votes->requests[h->index] = msg->head;
 }
 
-/* Returns the rule of RULES.md A32 that this vote breaks; NULL if it breaks none. */
+/* Returns the condition of RULES.md "Granting a vote" that this vote breaks; NULL if it breaks
+ * none. */
 static const char *
 broken_rule(const struct cluster *c, const struct bus_head *request, const struct effect *vote)
 {

@@ -1,5 +1,5 @@
 /* tests/sim/cluster/host.c - one process: steps its node, carries out the effects in
- * order (cluster.h C2), and can end between any two of them. It stands where the
+ * order (cluster.h "Order of effects"), and can end between any two of them. It stands where the
  * control lcore stands in the program. */
 #include <stdio.h>
 #include <stdlib.h>

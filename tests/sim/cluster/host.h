@@ -5,7 +5,7 @@
  *         effects in order: disk, wire, replication, trace
  *
  * The host remains when its process ends; life is the number of the process. Effects that wait for
- * the disk (cluster.h C2) are queued here.
+ * the disk (cluster.h "Order of effects") are queued here.
  */
 #pragma once
 #include <stdbool.h>
@@ -48,8 +48,9 @@ struct replication {      /* repl.c */
 	uint64_t load_us;                   /* how long it takes to load its RDB file */
 	uint64_t loaded_us;                 /* when the load of this process ends */
 	uint64_t booted_us;
-	uint32_t led_history;  /* the history that it began as a primary at its start; else none */
-	bool gave_up;          /* this process has stopped waiting for a replica (restart.h Y4) */
+	uint32_t led_history; /* the history that it began as a primary at its start; else none */
+	/* This process has stopped waiting for a replica (restart.h "Bounded waits"). */
+	bool gave_up;
 	bool owes_stamp;       /* it is a primary whose history has no term of its own yet */
 	struct dataset belief; /* what the node itself believes of its copy */
 };

@@ -103,7 +103,7 @@ settle_source(struct world *w, uint64_t number)
 		world_later(w, ANSWER_US, settle_source, number);
 }
 
-/* Target first, as redis-cli does: RULES.md H5. */
+/* Target first, as redis-cli does: RULES.md "A slot moves". */
 static void
 settle_slot(struct world *w, uint64_t number)
 {

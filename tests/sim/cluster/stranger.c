@@ -11,7 +11,7 @@
 #include "tests/sim/cluster/say.h"
 #include "tests/sim/cluster/world.h"
 
-#define TYPE_AT       12  /* of a frame: RULES.md B1 */
+#define TYPE_AT       12  /* of a frame: RULES.md "Message head" */
 #define TYPE_OF_LATER 300 /* no version has such a type */
 #define MEETS_SPARE   3
 #define NOWHERE       "10.250.%u.%u"

@@ -48,7 +48,7 @@ struct world_options {
 	uint32_t zone_us; /* further latency between two zones */
 	/* Every host starts from a nodes.conf that names all; false: MEET, ADDSLOTS, REPLICATE. */
 	bool known;
-	bool fast;  /* the directives of RULES.md E2 */
+	bool fast;  /* the directives of RULES.md "Improvements" */
 	bool quick; /* cluster-quick-election, and each process has a keeper */
 	uint32_t shard_timeout_ms;
 	/* Nothing but the nodes themselves draws: fixed delays, rates and ids, for stories. */

@@ -1,12 +1,12 @@
 #!/usr/bin/python3
-"""The table in cluster/README.md against the tree: every file, case and story it names is there, and no row of table A is left out."""
+"""The table in cluster/README.md against the tree: every file, case and story it names is there, and no rule of "What a node does" is left out."""
 import os
 import re
 import sys
 from collections.abc import Iterator
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
-ROWS = range(1, 44)  # of table A
+RULE = re.compile(r"\*\*(.+?)\.?\*\*")
 
 
 def read(path: str) -> str:
@@ -40,17 +40,23 @@ def wrong(row: list[str]) -> Iterator[str]:
             yield f"no story {story}"
 
 
+def wrong_rules(listed: set[str]) -> Iterator[str]:
+    text = read("cluster/RULES.md")
+    required = RULE.findall(text.split("## What a node does")[1].split("\n## ")[0])
+    yield from (f'the rule "{name}" has no row' for name in required if name not in listed)
+    yield from (f'no rule "{name}"' for name in sorted(listed - set(RULE.findall(text))))
+
+
 def main() -> None:
     lines = [line for line in read("cluster/README.md").splitlines() if line.startswith("| ")]
     rows = [[cell.strip() for cell in line.split("|")[1:-1]] for line in lines[1:]]
     faults = [f"row {row[0]}: {fault}" for row in rows for fault in wrong(row)]
-    told = {int(number) for row in rows if not row[0].startswith(("E2", "Q")) for number in re.findall(r"\d+", row[0])}
-    faults += [f"row {number} of table A is not told" for number in ROWS if number not in told]
+    faults += wrong_rules({name for row in rows for name in row[0].split("; ")})
     used = {story for row in rows for story in row[4].split(", ")}
     faults += [f"story {name} is of no row" for name in sorted(file[:-4] for file in os.listdir(os.path.join(ROOT, "tests/scenario"))
                                                                if file.endswith(".txt")) if name not in used]
     print("\n".join(faults) or f"{len(rows)} rows, every name is there")
-    sys.exit(len(faults) > 0 or len(rows) < len(ROWS) // 2)
+    sys.exit(len(faults) > 0)
 
 
 if __name__ == "__main__":

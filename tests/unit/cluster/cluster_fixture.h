@@ -29,7 +29,8 @@ struct cluster_fixture_node {
 	uint64_t pause_until_ms;
 	uint64_t sent[BUS_TYPE_COUNT];
 	uint64_t traced[TRACE_COUNT], last_number[TRACE_COUNT], last_ms[TRACE_COUNT];
-	struct cluster_fixture_event *waiting; /* effects that wait for a save (cluster.h C2) */
+	/* Effects that wait for a save (cluster.h "Order of effects"). */
+	struct cluster_fixture_event *waiting;
 };
 
 struct cluster_fixture {

@@ -1,4 +1,5 @@
-/* tests/unit/cluster/test_announce.c - a role or claim stays due on each link (RULES.md A46). */
+/* tests/unit/cluster/test_announce.c - a role or claim stays due on each link (RULES.md
+ * "Announcements"). */
 #include "tests/unit/runner.h"
 
 #include "cluster/slots.h"

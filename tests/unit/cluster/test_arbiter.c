@@ -1,5 +1,5 @@
 /* tests/unit/cluster/test_arbiter.c - an arbiter, and the members of a shard of two that have a
- * tiebreak there (RULES.md S17, S18). */
+ * tiebreak there (RULES.md "Tiebreak" and "Choice of the arbiter"). */
 #include "tests/unit/runner.h"
 
 #include "tests/unit/cluster/consent_fixture.h"

@@ -1,4 +1,5 @@
-/* tests/unit/cluster/test_ballot.c - every reason to refuse a vote, alone (RULES.md A32). */
+/* tests/unit/cluster/test_ballot.c - every reason to refuse a vote, alone (RULES.md
+ * "Granting a vote"). */
 #include "tests/unit/runner.h"
 
 #include "cluster/ballot.h"
@@ -70,7 +71,8 @@ START_TEST(a_vote_cast_while_a_save_flies_waits_for_the_next)
 	polling_request(&p);
 	ck_assert_int_eq(polling_answer(&p), BALLOT_GRANTED);
 	ck_assert_uint_eq(node_fixture_sent(p.h, BUS_AUTH_ACK)->after, in_flight + 1);
-	ck_assert_ptr_null(node_fixture_find(p.h, EFFECT_PERSIST, 0)); /* cluster.h C4 */
+	/* cluster.h "One save at a time". */
+	ck_assert_ptr_null(node_fixture_find(p.h, EFFECT_PERSIST, 0));
 	node_fixture_step(p.h,
 			  &(struct cluster_event){.kind = CLUSTER_PERSISTED, .number = in_flight});
 	ck_assert_uint_eq(node_fixture_find(p.h, EFFECT_PERSIST, 0)->number, in_flight + 1);

@@ -143,7 +143,7 @@ struct refused {
 	const char *error; /* without "-ERR " and the line's end */
 };
 
-/* N2: refused, and nothing has changed. */
+/* refused, and nothing has changed (command.h "A refusal changes nothing"). */
 static void
 all_refused(struct cluster *c, const struct refused *cases, size_t count)
 {
@@ -505,7 +505,7 @@ START_TEST(a_slot_is_opened_closed_and_moved)
 	ck_assert_str_eq(run(c, "CLUSTER SETSLOT 10 NODE " A40), OK);
 	ck_assert_uint_eq(c->owner[10], 0);
 	ck_assert_uint_eq(c->importing_from[10], NODE_NONE);
-	ck_assert_uint_eq(c->nodes[0].config_epoch, epoch + 1); /* RULES.md A25 */
+	ck_assert_uint_eq(c->nodes[0].config_epoch, epoch + 1); /* RULES.md "Epoch without votes" */
 	ck_assert_str_eq(run(c, "CLUSTER SETSLOT 1 NODE " B40), OK);
 	ck_assert_uint_eq(c->owner[1], 1);
 	free(c);

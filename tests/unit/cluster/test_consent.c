@@ -1,4 +1,5 @@
-/* tests/unit/cluster/test_consent.c - the gate of sync-replication (RULES.md S4 to S9). */
+/* tests/unit/cluster/test_consent.c - the gate of sync-replication (RULES.md "Election by consent"
+ * to "Read lease"). */
 #include "tests/unit/runner.h"
 
 #include "cluster/forget.h"

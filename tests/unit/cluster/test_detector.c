@@ -1,5 +1,5 @@
 /* tests/unit/cluster/test_detector.c - the shard's detector as a primary, a replica and a voter
- * (RULES.md Q6 to Q8). */
+ * (RULES.md "Beats", "Confirmed silence" and "Hold and disregard"). */
 #include "tests/unit/runner.h"
 
 #include "cluster/detector.h"

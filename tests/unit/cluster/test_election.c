@@ -1,5 +1,5 @@
 /* tests/unit/cluster/test_election.c - when a replica bids, and which votes it counts
- * (RULES.md A26 to A31, A33, A34). */
+ * (RULES.md "Failover"). */
 #include "tests/unit/runner.h"
 
 #include "cluster/ballot.h"

@@ -1,4 +1,5 @@
-/* tests/unit/cluster/test_failure.c - PFAIL, reports, FAIL and back (RULES.md A10 to A15). */
+/* tests/unit/cluster/test_failure.c - PFAIL, reports, FAIL and back (RULES.md
+ * "Failure detection"). */
 #include "tests/unit/runner.h"
 
 #include "cluster/emit.h"
@@ -62,7 +63,8 @@ START_TEST(silence_longer_than_the_timeout_is_suspicious)
 }
 END_TEST
 
-/* F4. The ping is of now; we sleep from then to then, and are awake otherwise. */
+/* The ping is of now; we sleep from then to then, and are awake otherwise. See failure.h
+ * "Own stalls do not count". */
 START_TEST(while_we_sleep_nobody_is_silent)
 {
 	static const struct {
@@ -221,7 +223,7 @@ END_TEST
 
 START_TEST(a_voter_that_calls_itself_a_replica_reports_nothing)
 {
-	/* The frame left before it won: R3 of role.h believes nothing of its
+	/* The frame left before it won: role.h "Old headers change no role" believes nothing of its
 	 * role, and its report is as old. */
 	struct ward w = ward_new();
 	report(&w, w.c, NODE_PFAIL);

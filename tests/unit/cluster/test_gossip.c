@@ -1,5 +1,6 @@
 /* tests/unit/cluster/test_gossip.c - what heartbeats say of third nodes, told and believed
- * (RULES.md A11, A16, A17, B4, B7). */
+ * (RULES.md "Failure reports", "Address changes", "Learning from gossip", "Extensions" and
+ * "Gossip section"). */
 #include "tests/unit/runner.h"
 
 #include "cluster/forget.h"

@@ -1,5 +1,6 @@
 /* tests/unit/cluster/test_handshake.c - strangers, addresses, FORGET and RESET
- * (RULES.md A1 to A4, A16, A40, A41, H1). */
+ * (RULES.md "Identity" to "Own address", "Address changes", "Forgetting a node", "Resetting a node"
+ * and "Joining"). */
 #include "tests/unit/runner.h"
 
 #include "cluster/forget.h"

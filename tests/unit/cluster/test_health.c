@@ -1,4 +1,5 @@
-/* tests/unit/cluster/test_health.c - may we serve (RULES.md A37, E2 9)? */
+/* tests/unit/cluster/test_health.c - may we serve (RULES.md "State of the cluster" and
+ * "Self-fencing")? */
 #include "tests/unit/runner.h"
 
 #include "cluster/health.h"

@@ -1,5 +1,5 @@
-/* tests/unit/cluster/test_link.c - connections and the cadence of heartbeats (RULES.md A5 to
- * A9). */
+/* tests/unit/cluster/test_link.c - connections and the cadence of heartbeats (RULES.md
+ * "Two links per peer" to "Reconnect"). */
 #include "tests/unit/runner.h"
 
 #include "cluster/link.h"
@@ -86,7 +86,7 @@ START_TEST(a_link_that_ends_leaves_its_ping_waiting)
 			  &(struct cluster_event){.kind = CLUSTER_LINK_DOWN, .link = p.n->out});
 	node_fixture_tick(p.h, 100);
 	node_fixture_step(p.h, &(struct cluster_event){.kind = CLUSTER_LINK_UP, .link = p.n->out});
-	ck_assert_uint_eq(p.n->ping_sent_ms, 12345); /* K2 */
+	ck_assert_uint_eq(p.n->ping_sent_ms, 12345); /* link.h "Silence outlives a link" */
 	ck_assert_ptr_nonnull(node_fixture_sent(p.h, BUS_PING));
 	node_fixture_free(p.h);
 }

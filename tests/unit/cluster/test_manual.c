@@ -1,5 +1,5 @@
 /* tests/unit/cluster/test_manual.c - failovers on command, and replicas that
- * move (RULES.md A35, A36). */
+ * move (RULES.md "Manual failover" and "Replica migration"). */
 #include "tests/unit/runner.h"
 
 #include "cluster/manual.h"
@@ -221,7 +221,7 @@ START_TEST(a_primary_names_its_offset_when_all_writes_have_stopped)
 	ck_assert_ptr_null(node_fixture_sent(h, BUS_PING));
 	node_fixture_frame(h, BUS_PING, 1);
 	node_fixture_deliver(h, 1);
-	/* M1 */
+	/* manual.h "Final offset" */
 	ck_assert_uint_eq(node_fixture_sent(h, BUS_PONG)->msg->head.message_flags & BUS_PAUSED, 0);
 	ck_assert_uint_eq(cluster_next_at(h->c), h->facts.now_ms + MANUAL_OFFSET_POLL_MS);
 	h->facts.writes_paused = true;

@@ -564,7 +564,8 @@ append_changes(struct cluster *c, char *text, size_t size)
 	return len;
 }
 
-/* F3: whatever part of them a power failure leaves, and zeros behind that. */
+/* Whatever part of them a power failure leaves, and zeros behind that (nodes_file.h
+ * "Truncated files"). */
 START_TEST(whole_lines_behind_the_text_count)
 {
 	static char text[2048];

@@ -1,5 +1,5 @@
-/* tests/unit/cluster/test_quick.c - from a notice to a win, and why an attempt ends (RULES.md Q1 to
- * Q5). */
+/* tests/unit/cluster/test_quick.c - from a notice to a win, and why an attempt ends (RULES.md
+ * "Token and notice" to "A notice ends the lease"). */
 #include "tests/unit/runner.h"
 
 #include "cluster/quick.h"

@@ -1,5 +1,5 @@
 /* tests/unit/cluster/test_recovery.c - a shard with sync-replication that does not serve, and the
- * switch of the mode (RULES.md S13 to S16). */
+ * switch of the mode (RULES.md "Status exchange" to "Switching the mode"). */
 #include "tests/unit/runner.h"
 
 #include "tests/unit/cluster/consent_fixture.h"

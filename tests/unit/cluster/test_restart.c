@@ -1,5 +1,5 @@
 /* tests/unit/cluster/test_restart.c - what a primary does after a restart (restart.h), and the
- * silence of a node that cannot serve (emit.h E3). */
+ * silence of a node that cannot serve (emit.h "No false sign of life"). */
 #include "tests/unit/runner.h"
 
 #include "cluster/ballot.h"

@@ -1,5 +1,6 @@
 /* tests/unit/cluster/test_role.c - roles of others by their headers, our own by decision; epochs
- * (RULES.md A18, A19, A23 to A25, A42). */
+ * (RULES.md "Epochs heard", "Role of a peer", "Following the claimant", "Collision of epochs",
+ * "Epoch without votes" and "Shard ids"). */
 #include "tests/unit/runner.h"
 
 #include "cluster/epoch.h"
@@ -246,7 +247,7 @@ START_TEST(replicate_is_refused_for_a_reason)
 	ck_assert_int_eq(role_replicate(k.h->c, k.c, k.h->out), REPLICATE_ALLOWED);
 	step_end(k.h->c, k.h->out);
 	ck_assert_uint_eq(k.h->c->nodes[0].primary, k.c);
-	/* H2, Valkey 8.1: everybody is told, when it is on disk. */
+	/* Valkey 8.1: everybody is told, when it is on disk (RULES.md "Becoming a replica"). */
 	ck_assert(node_id_equal(&node_fixture_announced(k.h)->replica_of, &k.h->c->nodes[k.c].id));
 	node_fixture_free(k.h);
 }
@@ -333,7 +334,8 @@ START_TEST(epochs_are_heard_and_saved)
 	node_fixture_deliver(k.h, k.b);
 	ck_assert_uint_eq(k.h->c->live.current_epoch, 1000);
 	ck_assert_uint_eq(node_fixture_sent(k.h, BUS_PONG)->msg->head.current_epoch, 1000);
-	head->config_epoch = 2000; /* V4, even of a peer whose current epoch is behind */
+	/* Even of a peer whose current epoch is behind (view.h "Epochs only rise"). */
+	head->config_epoch = 2000;
 	node_fixture_deliver(k.h, k.b);
 	ck_assert_uint_eq(k.h->c->live.current_epoch, 2000);
 	ck_assert_uint_eq(k.h->c->nodes[k.b].config_epoch, 2000);

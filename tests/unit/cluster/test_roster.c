@@ -1,5 +1,6 @@
-/* tests/unit/cluster/test_roster.c - who may lead, and how members change (RULES.md S3, S4, S7).
- * Rosters are written with one letter for each id: "2,7,0,a,+b,-c". */
+/* tests/unit/cluster/test_roster.c - who may lead, and how members change (RULES.md
+ * "Roster change", "Election by consent" and "First record"). Rosters are written with one letter
+ * for each id: "2,7,0,a,+b,-c". */
 #include "tests/unit/runner.h"
 
 #include <ctype.h>

@@ -1,5 +1,6 @@
-/* tests/unit/cluster/test_shard.c - what a node keeps when primaries change: its data (role.h R5)
- * and its open slots (slots.h O5); and the commands that come in the replication stream. */
+/* tests/unit/cluster/test_shard.c - what a node keeps when primaries change: its data (role.h
+ * "Shard of our keys") and its open slots (slots.h "Replicas keep open slots"); and the commands
+ * that come in the replication stream. */
 #include "tests/unit/runner.h"
 
 #include "cluster/slots.h"

@@ -1,5 +1,5 @@
 /* tests/unit/cluster/test_slots.c - claims, UPDATE, keys that are left behind
- * (RULES.md A20 to A23). */
+ * (RULES.md "Slot claims" to "Following the claimant"). */
 #include "tests/unit/runner.h"
 
 #include "cluster/link.h"
@@ -144,7 +144,8 @@ START_TEST(keys_of_a_lost_slot_are_dropped)
 	ck_assert_uint_eq(node_fixture_count(l.h, EFFECT_DROP_SLOT), 1);
 	ck_assert_uint_eq(node_fixture_find(l.h, EFFECT_DROP_SLOT, 0)->slot, 5);
 	ck_assert_uint_eq(l.h->c->migrating_to[5], NODE_NONE);
-	ck_assert(!slots_served_here(l.h->c, 5)); /* O2: at once, whatever is on disk */
+	/* At once, whatever is on disk (slots.h "Lose at once, win on disk"). */
+	ck_assert(!slots_served_here(l.h->c, 5));
 	ck_assert(slot_bitmap_has(&l.h->c->durable.slots, 5));
 	ck_assert(slots_served_here(l.h->c, 7));
 	ck_assert(node_is_primary(&l.h->c->nodes[0]));
@@ -450,7 +451,7 @@ START_TEST(every_word_has_a_name)
 }
 END_TEST
 
-/* UPDATES_MAX (RULES.md E2 12) */
+/* UPDATES_MAX (RULES.md "Several UPDATEs") */
 START_TEST(a_stale_frame_is_answered_by_three_updates_at_most)
 {
 	for (unsigned owners = 3; owners <= 4; owners++) {

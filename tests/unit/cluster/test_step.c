@@ -1,5 +1,5 @@
 /* tests/unit/cluster/test_step.c - whole nodes meet, agree, fail and are
- * replaced (RULES.md H1 to H6). */
+ * replaced (RULES.md "Sequences"). */
 #include "tests/unit/runner.h"
 
 #include "cluster/emit.h"
@@ -24,7 +24,7 @@ START_TEST(strangers_meet_through_one_and_all_know_each_other)
 				  (n->out_up && n->in != 0 && !node_has(n, NODE_HANDSHAKE)));
 		}
 	}
-	/* Epochs 0 collided until all differ (RULES.md A24). */
+	/* Epochs 0 collided until all differ (RULES.md "Collision of epochs"). */
 	for (unsigned i = 0; i < 6; i++) {
 		for (unsigned j = 0; j < i; j++)
 			ck_assert_uint_ne(t->nodes[i].c->nodes[0].config_epoch,
@@ -190,7 +190,7 @@ START_TEST(an_isolated_primary_stops_and_follows_its_replacement_when_it_returns
 	ck_assert(node_is_replica(back));
 	ck_assert_uint_eq(back->primary, cluster_fixture_index(t, 0, 3));
 	ck_assert_uint_eq(t->nodes[0].role_of, cluster_fixture_index(t, 0, 3));
-	ck_assert_uint_eq(t->nodes[0].dropped_slots, 0); /* O3 */
+	ck_assert_uint_eq(t->nodes[0].dropped_slots, 0); /* slots.h "Keys of lost slots" */
 	for (unsigned i = 0; i < 6; i++) {
 		ck_assert(t->nodes[i].c->health.ok);
 		ck_assert_uint_eq(t->nodes[i].c->owner[0], cluster_fixture_index(t, i, 3));
@@ -292,7 +292,7 @@ START_TEST(a_slow_disk_delays_votes_but_no_heartbeat)
 	cluster_fixture_kill(t, 0);
 	ck_assert(cluster_fixture_run_until(t, 3, TRACE_WON, 10000));
 	ck_assert_uint_eq(cluster_fixture_see(t, 3, 1)->flags & (NODE_PFAIL | NODE_FAIL), 0);
-	ck_assert(!slots_served_here(t->nodes[3].c, 0)); /* O2 */
+	ck_assert(!slots_served_here(t->nodes[3].c, 0)); /* slots.h "Lose at once, win on disk" */
 	cluster_fixture_run(t, 3000);
 	ck_assert(slots_served_here(t->nodes[3].c, 0));
 	/* Of node 0, by each of the others. */

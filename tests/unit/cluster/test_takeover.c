@@ -1,5 +1,5 @@
 /* tests/unit/cluster/test_takeover.c - the target of an atomic migration claims its slots
- * (RULES.md A45). */
+ * (RULES.md "Atomic migration"). */
 #include "tests/unit/runner.h"
 
 #include "cluster/persist.h"

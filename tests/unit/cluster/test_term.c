@@ -1,4 +1,5 @@
-/* tests/unit/cluster/test_term.c - terms and config epochs of a synchronous shard (RULES.md T). */
+/* tests/unit/cluster/test_term.c - terms and config epochs of a synchronous shard (RULES.md
+ * "Terms and config epochs"). */
 #include "tests/unit/runner.h"
 
 #include "cluster/nodes_file.h"

@@ -128,7 +128,7 @@ START_TEST(one_save_flies_and_the_next_holds_the_rest)
 }
 END_TEST
 
-/* persist.h P3. */
+/* persist.h "What is synced". */
 static enum save_kind
 saved_as(struct node_fixture *h)
 {

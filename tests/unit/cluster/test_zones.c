@@ -1,4 +1,5 @@
-/* tests/unit/cluster/test_zones.c - zones, priorities and failback: RULES.md A47 and A48. */
+/* tests/unit/cluster/test_zones.c - zones, priorities and failback: RULES.md "Zones and priorities"
+ * and "Failback". */
 #include "cluster/migrate.h"
 #include "cluster/position.h"
 #include "tests/unit/cluster/node_fixture_ask.h"

@@ -20,12 +20,13 @@ void export_flushed(struct migration_lcore *l);
 /* Call this before slots are imported. If they have just left this node, the rest of their old keys
  * is deleted at once. */
 void export_settle(struct migration_lcore *l, struct slot_ranges ranges);
-/* Returns for how long an import from source may have to put off its claim (states.h E5), or 0. */
+/* Returns for how long an import from source may have to put off its claim (states.h
+ * "No new epoch during a grant"), or 0. */
 uint64_t export_claim_delay_us(const struct migration_lcore *l, const struct node_id *source);
 
 /* Offers a task of our old primary, or of our own last run, when this node has become a primary.
- * The target may still claim the slots, so they stay paused (states.h E3). Returns false if the
- * task has to be offered again later. */
+ * The target may still claim the slots, so they stay paused (states.h "Paused after the grant").
+ * Returns false if the task has to be offered again later. */
 bool export_adopt(struct migration_lcore *l, struct moving_task *task);
 
 /* These are called while l->sides has SIDE_EXPORT. */

@@ -1,4 +1,5 @@
-/* app/data/migration/export/give.c - the source's side of a handover (states.h E2 to E4). */
+/* app/data/migration/export/give.c - the source's side of a handover (states.h
+ * "Conditions of the grant", "Paused after the grant" and "Cleaning comes last"). */
 #include <stdio.h>
 #include <string.h>
 

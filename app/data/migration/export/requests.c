@@ -277,7 +277,8 @@ take_ack(struct migration_lcore *l, const struct call *call)
 		r->drained_us = r->heard_us;
 }
 
-/* Answers a source that waits for the claim (states.h E3). The slots may have moved on since. */
+/* Answers a source that waits for the claim (states.h "Paused after the grant"). The slots may have
+ * moved on since. */
 static const char *
 outcome_of(struct migration_lcore *l, struct span name, unsigned slot)
 {

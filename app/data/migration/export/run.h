@@ -98,7 +98,7 @@ void target_grant(struct export_run *r);
 
 /* ---- give.c: from the grant until the slots have a new owner, or are ours again ---- */
 
-/* Returns whether a grant to the target's shard is final (states.h E3). */
+/* Returns whether a grant to the target's shard is final (states.h "Paused after the grant"). */
 bool give_is_final(const struct export_run *r);
 /* Does the work of entering EXPORT_GRANTED. With a target that commits, it needs a barrier. */
 void give_begin(struct migration_lcore *l, uint64_t now_us);

@@ -130,7 +130,8 @@ export_grant_is_void(const struct export_facts *f)
 	return f->declined || (f->pause_is_over && !f->is_final && f->owner < OWNER_TARGET);
 }
 
-/* E3, E4. A node that has lost its last slots becomes a replica, so the owner counts first. */
+/* A node that has lost its last slots becomes a replica, so the owner counts first. See rules
+ * "Paused after the grant" and "Cleaning comes last". */
 static struct export_step
 decide_granted(const struct export_facts *f)
 {

@@ -7,19 +7,21 @@
  *
  *     --> SNAPSHOT --> STREAMING --> [AWAITING_PAUSE] --> PAUSED --> GRANTED --> CLEANING --> OVER
  *
- * E1  Before GRANTED, any fault ends the job, and the slots stay here.
- * E2  The target may take the slots only after the grant. That is given while writes are paused,
- *     when all changes have been sent, and our replicas and our append-only file know of it as far
- *     as they have to.
- *     With a target that *commits*, the record of the grant is GIVEN, and follows its PREPARED.
- * E3  After the grant, a broken connection says nothing. The slots stay paused until they have a
- *     new owner, or the target's shard says that it lacks the import. Unless the grant is *final*,
- *     the pause also times out. A target that commits is outbid before writes resume.
- * E4  Every job ends through CLEANING, which deletes the keys of slots that have a new owner. That
- *     waits until the saved views of our shard, and of a target that commits, name that owner.
- * E5  If this node took a new epoch for an import while it has granted slots, it could win them
- *     back. A target that commits claims them again. With any other, the grant waits for such a
- *     claim, and a claim waits for the target's.
+ * Rule "Fault before the grant". Before GRANTED, any fault ends the job, and the slots stay here.
+ * Rule "Conditions of the grant". The target may take the slots only after the grant. That is given
+ *     while writes are paused, when all changes have been sent, and our replicas and our
+ *     append-only file know of it as far as they have to. With a target that *commits*, the record
+ *     of the grant is GIVEN, and follows its PREPARED.
+ * Rule "Paused after the grant". After the grant, a broken connection says nothing. The slots stay
+ *     paused until they have a new owner, or the target's shard says that it lacks the import.
+ *     Unless the grant is *final*, the pause also times out. A target that commits is outbid before
+ *     writes resume.
+ * Rule "Cleaning comes last". Every job ends through CLEANING, which deletes the keys of slots that
+ *     have a new owner. That waits until the saved views of our shard, and of a target that
+ *     commits, name that owner.
+ * Rule "No new epoch during a grant". If this node took a new epoch for an import while it has
+ *     granted slots, it could win them back. A target that commits claims them again. With any
+ *     other, the grant waits for such a claim, and a claim waits for the target's.
  */
 #pragma once
 #include <stdbool.h>
@@ -99,7 +101,7 @@ struct export_facts {
 	/* The target records the handover; the grant never times out; the target lacks the
 	 * import. */
 	bool commits, is_final, declined;
-	bool takes_back, took_back; /* E3: the control lcore outbids the target, or has */
+	bool takes_back, took_back; /* the control lcore outbids the target, or has */
 	bool views_differ;          /* a saved view does not name the new owner yet */
 	bool target_is_gone;
 	bool cleaned;
@@ -111,7 +113,7 @@ struct export_step {
 };
 
 struct export_step export_decide(enum export_state state, const struct export_facts *facts);
-/* Returns whether the grant has come to nothing (E3). */
+/* Returns whether the grant has come to nothing (rule "Paused after the grant"). */
 bool export_grant_is_void(const struct export_facts *facts);
 /* Returns whether the work of entering a state needs a barrier. */
 bool export_state_needs_barrier(enum export_state state);

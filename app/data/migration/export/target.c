@@ -53,7 +53,7 @@ tell_number(const struct export_run *r, struct spool *out, const char *prefix, u
 	tell(r, out, word);
 }
 
-/* Says how much time the target has for its claim (states.h E3). */
+/* Says how much time the target has for its claim (states.h "Paused after the grant"). */
 static void
 tell_pause(const struct export_run *r, struct spool *out)
 {

@@ -9,9 +9,10 @@
  * closes its connections. A node that becomes a replica makes all its imports GONE, and keeps their
  * tasks: only a primary may delete keys.
  *
- * I3  The source's commands change only slots that are hidden, and known to our replicas as moving.
- * I4  While a claim is open, or the source may have given us the slots, the import neither fails
- *     nor deletes a key.
+ * Rule "Writes to hidden slots". The source's commands change only slots that are hidden, and known
+ *     to our replicas as moving.
+ * Rule "An open claim keeps the keys". While a claim is open, or the source may have given us the
+ *     slots, the import neither fails nor deletes a key.
  */
 #pragma once
 #include <sys/queue.h>
@@ -60,7 +61,7 @@ struct import {
 	struct held_slots held;
 	struct node_id grantor;        /* the node that has last granted or offered the slots */
 	uint64_t owned_us;             /* since when our view gives us all slots; 0: it does not */
-	bool source_leads, has_outbid; /* since then (take.c I8) */
+	bool source_leads, has_outbid; /* since then (take.c "One more epoch") */
 	unsigned missing;              /* the first that it does not give us, or SLOT_COUNT */
 	struct trim trim;
 	struct import_scope scope;

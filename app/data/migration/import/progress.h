@@ -4,11 +4,11 @@
  * A protocol is a list of steps. Each begins with an action, and then waits for one thing. There is
  * no way back: an import that fails begins again with the first step, or not at all.
  *
- * I1  The slots are claimed only after our replicas have had time to get all keys. With
- *     sync-replication the keys must be committed.
- * I2  They are claimed only while the source certainly holds its writes back, unless its grant is
- *     *final*. A source that *commits* grants them only after PREPARED is in our stream, and
- *     whichever node leads our shard then finishes the handover (take.c).
+ * Rule "Replicas before the claim". The slots are claimed only after our replicas have had time to
+ *     get all keys. With sync-replication the keys must be committed.
+ * Rule "Claim during the pause". They are claimed only while the source certainly holds its writes
+ *     back, unless its grant is *final*. A source that *commits* grants them only after PREPARED is
+ *     in our stream, and whichever node leads our shard then finishes the handover (take.c).
  * Times are monotonic.
  */
 #pragma once
@@ -61,7 +61,7 @@ struct progress {
 	uint64_t entered_us;    /* the step */
 	uint64_t heard_us;      /* the source's last sign of life, or entered_us */
 	uint64_t acked_us;      /* our last ACK; 0: none */
-	uint64_t window_us;     /* I2: for the claim, from a message that came before the pause */
+	uint64_t window_us;     /* for the claim, from a message that came before the pause */
 	uint64_t claim_by_us;
 	uint64_t source_epoch; /* 0: not told */
 };

@@ -306,7 +306,7 @@ replicas_have(const struct repl *repl, uint64_t offset)
 }
 
 /* Returns whether the stream up to im->offset is as safe as a reply to a client would need it, and
- * has reached the replicas (progress.h I1). */
+ * has reached the replicas (progress.h "Replicas before the claim"). */
 static bool
 is_confirmed(const struct migration_lcore *l, const struct import *im)
 {

@@ -2,15 +2,17 @@
  *
  * Each turn starts from the task and the slot table, so a successor goes on in the same way:
  *
- * I5  While a slot is not ours, we claim it if we have a grant, and otherwise ask the source's
- *     shard. A task alone is no grant, because it may come from an old file. With
+ * Rule "Claim or ask". While a slot is not ours, we claim it if we have a grant, and otherwise ask
+ *     the source's shard. A task alone is no grant, because it may come from an old file. With
  *     sync-replication, TAKEN from the stream is one: the source may have lost its record since.
- * I6  Clients wait until the source can no longer take the slots back. Then TAKEN is appended.
- * I7  The task stays until the saved views of both shards name us. Until then a node with an older
- *     view may win the slots on the bus, and we claim them again.
- * I8  A node of the source's shard that cannot be asked may have won an election, or taken an
- *     epoch, with such a view. So we take one more epoch before the task ends. With
- *     sync-replication, the primary that has agreed must first show that it still has its lease.
+ * Rule "Clients wait for TAKEN". Clients wait until the source can no longer take the slots back.
+ *     Then TAKEN is appended.
+ * Rule "Both views must agree". The task stays until the saved views of both shards name us. Until
+ *     then a node with an older view may win the slots on the bus, and we claim them again.
+ * Rule "One more epoch". A node of the source's shard that cannot be asked may have won an
+ *     election, or taken an epoch, with such a view. So we take one more epoch before the task
+ *     ends. With sync-replication, the primary that has agreed must first show that it still has
+ *     its lease.
  */
 #include <string.h>
 
@@ -138,7 +140,8 @@ is_overdue(const struct migration_lcore *l, const struct import *im)
 	       im->partner.answer[0] == '-';
 }
 
-/* I5. A source that does not commit cannot be asked, but has promised to wait. */
+/* A source that does not commit cannot be asked, but has promised to wait. See rule
+ * "Claim or ask". */
 static void
 obtain(struct migration_lcore *l, struct import *im)
 {
@@ -159,7 +162,7 @@ obtain(struct migration_lcore *l, struct import *im)
 		import_fail(l, im, JOB_FAILED, "The source has not handed the slots over");
 }
 
-/* I8. A source that does not let us in would never answer. */
+/* A source that does not let us in would never answer. See rule "One more epoch". */
 static void
 outbid_absent(struct migration_lcore *l, struct import *im)
 {
@@ -175,7 +178,8 @@ outbid_absent(struct migration_lcore *l, struct import *im)
 					    span_begins(span_of(line), SPAN("-NOPERM")));
 }
 
-/* I6, I7. A source that a quorum cannot reach takes nothing back (cluster/takeover.h T5). */
+/* A source that a quorum cannot reach takes nothing back (cluster/takeover.h "Taking slots back").
+ * See rules "Clients wait for TAKEN" and "Both views must agree". */
 static void
 settle(struct migration_lcore *l, struct import *im)
 {

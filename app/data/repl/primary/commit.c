@@ -15,7 +15,7 @@ patience_us(const struct repl_lcore *l)
 	return sync_lease_ms(server_config(l->server)->cluster_node_timeout_ms) * 1000;
 }
 
-/* Q9. A takeover after a host loss waits for the lease. */
+/* A takeover after a host loss waits for the lease. See RULES.md "Short lease". */
 static uint64_t
 lease_us(const struct repl_lcore *l)
 {
@@ -128,7 +128,7 @@ commit_accept(struct repl *repl, struct replica_entry *entry, const struct repli
 					       stream_end(&repl->stream)};
 	atomic_store(&entry->in_mode, true);
 	count_set(repl);
-	c->record_at_us = 0; /* that record makes it whole (S8) */
+	c->record_at_us = 0; /* that record makes it whole (RULES.md "Whole node") */
 }
 
 uint32_t
@@ -150,7 +150,8 @@ commit_has_roster(const struct repl *repl)
 	return repl->lossless.commit.leading && committed(repl) >= repl->lossless.commit.first_end;
 }
 
-/* S1. The set commits nothing before its own record, so also not what we have inherited. */
+/* The set commits nothing before its own record, so also not what we have inherited. See RULES.md
+ * "Commit". */
 void
 commit_on_ack(const struct repl_lcore *l)
 {
@@ -258,7 +259,8 @@ has_links(const struct repl *repl)
 	return atomic_load(&repl->senders) != 0;
 }
 
-/* S17. Time is counted in heartbeats, so a pause of this node does not make its replica late. */
+/* Time is counted in heartbeats, so a pause of this node does not make its replica late. See
+ * RULES.md "Tiebreak". */
 static void
 watch_stall(const struct repl_lcore *l)
 {
@@ -413,7 +415,7 @@ commit_stop(struct repl *repl)
 	set_fences(repl, UINT64_MAX, UINT64_MAX);
 }
 
-/* ---- changes of the roster (S3) ---- */
+/* ---- changes of the roster (RULES.md "Roster change") ---- */
 
 static bool
 is_follower(const struct sync_orders *orders, const struct node_id *id)

@@ -1,5 +1,6 @@
 /* app/data/repl/primary/commit.h - a primary with sync-replication: its roster, the committed
- * offset and its lease (cluster/RULES.md S1, S3, S9, Q9).
+ * offset and its lease (cluster/RULES.md "Commit", "Roster change", "Read lease" and
+ * "Short lease").
  *
  *     PSYNC --barrier--> a spare --has caught up, barrier--> a member, in the set while it keeps up
  *     ACK of a replica of the set --> reply_fences.committed --> replies leave; the lease grows
@@ -54,7 +55,8 @@ struct commit {
 	uint64_t kept_up_us[SYNC_SET_MAX]; /* by the index among the members */
 	bool looks_at_roster;              /* even a complete roster may have to change */
 	/* When a lease of L would end. Between the end of a shorter one and this time, commands
-	 * still run, and their replies wait (Q9). A lease may be shorter than a round trip. */
+	 * still run, and their replies wait (RULES.md "Short lease"). A lease may be shorter than a
+	 * round trip. */
 	uint64_t serves_until_us;
 	struct commit_renewal renewals[COMMIT_RENEWALS_MAX];
 	uint32_t renewal_count;

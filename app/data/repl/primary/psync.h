@@ -23,7 +23,8 @@ enum psync_answer {
 enum psync_answer psync_answer(const struct repl *repl, struct span id, int64_t offset,
 			       unsigned lacks);
 /* Likewise for a replica with sync-replication that keeps no mark. It would adopt a roster in our
- * file that we had never saved (cluster/RULES.md S7), so it gets nothing that we have loaded. */
+ * file that we had never saved (cluster/RULES.md "First record"), so it gets nothing that we have
+ * loaded. */
 enum psync_answer psync_answer_legacy(const struct repl *repl, struct span id, int64_t offset,
 				      unsigned lacks);
 /* Returns whether the stream from this offset on has a transaction with one of those kinds. */

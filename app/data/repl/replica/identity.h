@@ -1,5 +1,6 @@
 /* app/data/repl/replica/identity.h - in a cluster, a replica sends PSYNC only to the node that it
- * means to follow (cluster/RULES.md C3). Another node at that address would replace its keys.
+ * means to follow (cluster/RULES.md "The node at the primary's address"). Another node at that
+ * address would replace its keys.
  *
  *     CLUSTER MYID  -->
  *                   <--  the expected id: go on

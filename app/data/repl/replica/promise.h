@@ -1,5 +1,6 @@
 /* app/data/repl/replica/promise.h - a replica with sync-replication: which primary it may follow,
- * the records that it applies, and when it is whole (cluster/RULES.md S6, S8, S9).
+ * the records that it applies, and when it is whole (cluster/RULES.md "Promised epoch",
+ * "Whole node" and "Read lease").
  *
  *     REPLCONF sync-promise <promise>  -->
  *                                      <--  +EPOCH <node id> <epoch> <offset> MARKS [<roster>]
@@ -36,7 +37,7 @@ enum sync_end promise_on_answer(struct repl_lcore *l, struct span answer);
 bool promise_allows_psync(const struct repl_lcore *l);
 /* The primary has accepted us, with a partial or a full sync. */
 void promise_accepted(struct repl_lcore *l);
-/* Returns how much of the stream up to offset we may acknowledge (S2). */
+/* Returns how much of the stream up to offset we may acknowledge (RULES.md "Prompt ACK"). */
 uint64_t promise_limit_ack(const struct repl_lcore *l, uint64_t offset);
 /* The mode has been turned on or off. */
 void promise_on_switch(struct repl_lcore *l);

@@ -1,5 +1,5 @@
 /* app/data/repl/replica/sync.c - the link to our primary: handshake, full or partial sync, stream,
- * ACKs (cluster/RULES.md C1).
+ * ACKs (cluster/RULES.md "A replica and its primary").
  *
  *     IDLE --> CONNECTING --> GREETING --> ASKING --> LOADING --> STREAMING
  *      ^                  any failure: retry        \-- +CONTINUE --^
@@ -271,7 +271,8 @@ sync_tell_applying(const struct repl_lcore *l)
 }
 
 /* Sends an empty line, which is no command, while the primary sends its snapshot: it shows that
- * this node is alive (RULES.md C1; Redis: replicationSendNewlineToMaster()). */
+ * this node is alive (RULES.md "A replica and its primary"; Redis:
+ * replicationSendNewlineToMaster()). */
 static void
 show_life(struct repl_lcore *l)
 {

@@ -154,9 +154,9 @@ sync_apply(struct repl_lcore *l)
 	enum replay_status status = batch_is_open(&l->sync->batch)
 					    ? end_batch(l->sync)
 					    : applier_run(&l->sync->applier, r, APPLY_US);
-	/* P1: our own stream gets the primary's bytes (Redis:
+	/* Our own stream gets the primary's bytes (Redis:
 	 * replicationFeedStreamFromMasterStream()). This holds also if the link ends now: what was
-	 * applied must not come again. */
+	 * applied must not come again (repl.h "Same bytes in every stream"). */
 	if (begin < r->from) {
 		stream_append(&l->node->stream, l->self,
 			      (struct span){r->in.at + begin, r->from - begin});

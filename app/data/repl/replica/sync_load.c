@@ -228,7 +228,8 @@ finish_loading(struct repl_lcore *l)
 	repl->link_error = NULL;
 	repl_drop_replicas(repl);
 	s->ack_again_until_us = l->now_us + REPL_ACK_US;
-	sync_acknowledge(l, s->offset); /* a diskless primary waits for it (RULES.md C1) */
+	/* A diskless primary waits for it (RULES.md "A replica and its primary"). */
+	sync_acknowledge(l, s->offset);
 }
 
 static enum sync_end

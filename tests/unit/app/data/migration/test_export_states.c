@@ -134,7 +134,7 @@ draw(struct prng *prng)
 	return f;
 }
 
-/* E2 and E3 of states.h */
+/* states.h "Conditions of the grant" and "Paused after the grant" */
 START_TEST(the_grant_is_given_only_when_safe_and_is_not_taken_back)
 {
 	struct prng prng;

@@ -41,7 +41,7 @@ check_order(enum job_protocol protocol, const char *expected)
 			ck_assert_int_eq(before, AWAIT_REPLICAS);
 		before = p.step->wait;
 	}
-	ck_assert_int_eq(before, AWAIT_REPLICAS); /* I1 */
+	ck_assert_int_eq(before, AWAIT_REPLICAS); /* progress.h "Replicas before the claim" */
 	ck_assert_str_eq(order, expected);
 }
 

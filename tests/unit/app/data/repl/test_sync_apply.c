@@ -329,7 +329,8 @@ receive_story(struct prng *prng, size_t piece_max)
 	}
 	uint8_t *copy = malloc(SEGMENT);
 	ck_assert(stream_read(&repl.stream, story.len - SEGMENT, copy, SEGMENT));
-	ck_assert_mem_eq(copy, story.text + story.len - SEGMENT, SEGMENT); /* P1 */
+	/* repl.h "Same bytes in every stream". */
+	ck_assert_mem_eq(copy, story.text + story.len - SEGMENT, SEGMENT);
 	free(copy);
 }
 
