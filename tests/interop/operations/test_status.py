@@ -111,6 +111,24 @@ def test_passwords_tls_and_a_unix_socket():
             assert code == 3 and reason in text, text
 
 
+def test_a_member_with_only_a_tls_port_gets_no_password_in_clear():
+    certificates, path = Certificates(), os.path.abspath("socket")
+    with Cluster(1, stock=1, version="valkey-9.1", options=[*PATIENT, *certificates.directives()],
+                 own_options=lambda who: ["--tls-port", "6390", "--tls-cluster", "yes", "--cluster-port", "16379",
+                                          *(["--unixsocket", path] if who == 1 else [])]) as lab:
+        lab.meet()
+        lab.ask("r1", "CONFIG", "SET", "port", 0)
+        wait_until(lambda: ":6390: it has only a TLS port" in shown("-a", "secret", path), "it is left out", 30, every=0.3)
+
+
+def test_an_error_shows_no_password_and_no_control_character():
+    with socket.create_server("other", family=socket.AF_UNIX) as server, \
+            subprocess.Popen([TOOL, "--timeout", "30", "-a", "secret", "./other"], stdout=subprocess.PIPE) as tool:
+        with server.accept()[0] as connection:
+            connection.sendall(b"-ERR \x1b\xc2\x9bunknown command 'AUTH', with args beginning with: 'default' 'secret' \r\n")
+        assert tool.stdout.read() == b"UNKNOWN: ./other: ERR unknown command 'AUTH'\n"
+
+
 @pytest.mark.parametrize("reply", [b"HTTP/1.1 400\r\n", b"*1\r\n:1\r\n", b"$5\r\nab", b"$99999999999999999999\r\n"])
 def test_a_server_of_another_kind_is_unknown(reply):
     with socket.create_server("other", family=socket.AF_UNIX) as server, subprocess.Popen([TOOL, "./other"], stdout=subprocess.PIPE) as tool:
