@@ -14,6 +14,7 @@
 #include "app/db/exec/transaction.h"
 #include "app/node/cluster/cluster_node.h"
 #include "app/node/loop/data.h"
+#include "app/sys/memory/memory_limits.h"
 #include "app/sys/threads/ipc/cluster_words.h"
 #include "app/sys/threads/ipc/relax.h"
 #include "app/sys/threads/log.h"
@@ -170,13 +171,28 @@ hook_published(void *owner, bool shard, struct span channel, struct span text)
 }
 
 /* Heartbeats wait behind the messages on a link that is not read, so this limit is generous. */
-#define INBOX_BYTES_MAX (64u << 20)
+#define INBOX_BYTES_MAX  (64u << 20)
+#define INBOX_MEASURE_US 100000
+
+/* No message is delivered during a busy script, but the node must still answer and vote. So the
+ * inbox may then take as much memory as remains free. */
+static void
+size_inbox(struct control_calls *o, uint64_t now_us)
+{
+	uint64_t unread = messages_unread(&o->messages, INBOX_OF_BUS);
+	if (unread < INBOX_BYTES_MAX || now_us < o->inbox_measure_at_us)
+		return;
+	o->inbox_measure_at_us = now_us + INBOX_MEASURE_US;
+	o->busy_inbox_max = unread / 2 + limits_unused() / 2;
+}
 
 static bool
 hook_inbox_is_full(void *owner)
 {
 	const struct control_calls *o = owner;
-	return messages_unread(&o->messages, INBOX_OF_BUS) >= INBOX_BYTES_MAX;
+	uint64_t unread = messages_unread(&o->messages, INBOX_OF_BUS);
+	return unread >= INBOX_BYTES_MAX &&
+	       (atomic_load(&o->repl->group->closed) < GROUP_BUSY || unread >= o->busy_inbox_max);
 }
 
 static uint64_t
@@ -639,6 +655,7 @@ control_calls_turn(struct control_calls *control_calls, uint64_t now_us)
 	reply_settled(control_calls);
 	messages_post(&control_calls->messages);
 	messages_reclaim(&control_calls->messages);
+	size_inbox(control_calls, now_us);
 	log_dropped(control_calls, now_us);
 }
 

@@ -90,6 +90,7 @@ struct control_calls {
 	struct unsent_list unsent;
 	uint32_t unsent_count;
 	struct messages messages; /* from the bus, for data lcore 1, which passes them on */
+	uint64_t busy_inbox_max, inbox_measure_at_us;
 	/* dropped pub/sub messages that the log was told of, and when */
 	uint64_t dropped_logged, dropped_logged_us;
 	uint64_t fence_seen[MAIL_LCORES_MAX]; /* the last fence that each data lcore answered */

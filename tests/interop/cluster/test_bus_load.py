@@ -14,7 +14,7 @@ from lab.loss import dropping
 from lab.mock_peers import BUS_PORT_OFFSET, FAIL, MockPeers
 from lab.network import SLOTS, Bridge
 from lab.oom import MemoryGroup
-from lab.resp import fields
+from lab.resp import Refusal, fields
 from lab.settings import PORT
 from lab.shared import Interfaces
 from lab.tls import Certificates
@@ -207,6 +207,19 @@ def test_messages_wait_at_their_sender_while_the_receiver_is_busy(sender):
             sleeper.send(("DEBUG", "SLEEP", 10))
             publish_megabytes(lab.address(sender), "plain", 300)
             expect_megabytes(subscriber, 300)
+
+
+def test_links_are_read_during_a_busy_script():
+    with Localhost() as host:
+        first, second = meet_on_localhost(host, "--busy-reply-threshold", "10")
+        with subscribed((host.ip, 7002)) as subscriber, Connection((host.ip, 7002), WAIT_S) as other:
+            second.send(("EVAL", "while true do end", 0))
+            with pytest.raises(Refusal, match="BUSY"):
+                wait_until(lambda: not other.call("PING"), "the script is busy", 60, tolerate=())
+            publish_megabytes((host.ip, 7001), "plain", 80)
+            wait_until(lambda: memory(first, "mem_cluster_links") < 1 << 20, "all messages have left", 30)
+            other.call("SCRIPT", "KILL")
+            expect_megabytes(subscriber, 80)
 
 
 def test_the_directive_limits_a_link():
