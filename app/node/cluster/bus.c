@@ -24,6 +24,10 @@
 #define BUCKETS           4093         /* a prime */
 #define MOVED_MAX         (512u << 10) /* bytes that leave the outboxes in one call */
 #define MEASURE_US        100000
+/* Each call of bus_ready() pays off so many bytes of published messages. One link gets only a
+ * part of what a call moves, so a message counts for some more links than it has. */
+#define DEBT_PAID        (MOVED_MAX / 2)
+#define DEBT_EXTRA_LINKS 8
 
 struct link {
 	bus_link id;
@@ -67,6 +71,7 @@ struct bus {
 	uint64_t resolve_at_us, unresolved_log_at_us;
 	struct outboxes outboxes;
 	uint64_t memory_max, measure_at_us;
+	uint64_t debt; /* bytes that were published, and that we have had no time to send */
 	const struct bus_msg *encoded, *published; /* the sources of frame and publication */
 	struct buffer frame;
 	struct publication *publication;
@@ -148,9 +153,15 @@ bus_is_short_of_memory(const struct bus *bus)
 }
 
 bool
+bus_is_behind(const struct bus *bus)
+{
+	return bus->debt >= MOVED_MAX;
+}
+
+bool
 bus_has_work(const struct bus *bus)
 {
-	return !STAILQ_EMPTY(&bus->outboxes.discarded) ||
+	return bus_is_behind(bus) || !STAILQ_EMPTY(&bus->outboxes.discarded) ||
 	       (!STAILQ_EMPTY(&bus->paused) && !bus->of.inbox_is_full(bus->of.owner));
 }
 
@@ -636,6 +647,7 @@ bus_ready(struct bus *bus, uint64_t now_us)
 	resume_link(bus);
 	if (!bus->holds_messages)
 		send_messages(bus);
+	bus->debt -= bus->debt < DEBT_PAID ? bus->debt : DEBT_PAID;
 	resolve_hosts(bus);
 	settle(bus);
 	outboxes_sweep(&bus->outboxes);
@@ -773,10 +785,12 @@ bus_publish(struct bus *bus, bus_link id, const struct bus_msg *msg)
 		counter_add(&bus->counters.send_forgotten, 1);
 		return true;
 	}
+	size_t len = bus_encoded_len(msg);
 	if (bus->published != msg) {
 		bus_forget_frame(bus);
 		bus->publication = publication_create(&bus->outboxes, msg);
 		bus->published = msg;
+		bus->debt += DEBT_EXTRA_LINKS * len;
 	}
 	if (bus->publication == NULL ||
 	    !outbox_add(&bus->outboxes, &link->messages, bus->publication)) {
@@ -784,7 +798,8 @@ bus_publish(struct bus *bus, bus_link id, const struct bus_msg *msg)
 		return false;
 	}
 	counter_add(&bus->counters.frames_sent, 1);
-	counter_add(&bus->counters.bytes_sent, bus_encoded_len(msg));
+	counter_add(&bus->counters.bytes_sent, len);
+	bus->debt += len;
 	if (!link->publishes)
 		STAILQ_INSERT_TAIL(&bus->publishing, link, next_publishing);
 	link->publishes = true;

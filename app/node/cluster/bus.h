@@ -121,6 +121,9 @@ void bus_send(struct bus *bus, bus_link link, struct span frame);
 bool bus_publish(struct bus *bus, bus_link link, const struct bus_msg *msg);
 /* Returns whether the output takes more memory than is left, so that publishers must wait. */
 bool bus_is_short_of_memory(const struct bus *bus);
+/* Returns whether publishers must wait because this lcore could not have sent their messages yet.
+ * Calls of bus_ready() end that, however slowly the peers read. */
+bool bus_is_behind(const struct bus *bus);
 /* Returns the bytes of memory that the output takes. Any lcore may call it. */
 uint64_t bus_memory(const struct bus *bus);
 /* Returns whether bus_ready() has left work that no event will announce. */

@@ -551,7 +551,7 @@ cluster_node_waiting(const struct cluster_node *node)
 bool
 cluster_node_may_publish(const struct cluster_node *node)
 {
-	return !bus_is_short_of_memory(node->bus);
+	return !bus_is_behind(node->bus) && !bus_is_short_of_memory(node->bus);
 }
 
 void

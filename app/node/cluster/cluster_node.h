@@ -119,7 +119,7 @@ void cluster_node_turned(struct cluster_node *node, uint64_t took_us);
  * is waiting. */
 uint64_t cluster_node_next_at(const struct cluster_node *node);
 bool cluster_node_waiting(const struct cluster_node *node);
-/* Returns false while publishers must wait, because the bus is short of memory. */
+/* Returns false while publishers must wait, because the bus is behind or short of memory. */
 bool cluster_node_may_publish(const struct cluster_node *node);
 /* Sends a message to every node, or to our shard. The texts are copied. */
 void cluster_node_publish(struct cluster_node *node, bool shard, struct span channel,

@@ -353,6 +353,22 @@ START_TEST(waiting_messages_hold_no_mbuf_and_no_header_and_end_with_their_link)
 }
 END_TEST
 
+START_TEST(publishers_wait_for_our_own_turns_but_not_for_a_silent_peer)
+{
+	connected();
+	for (unsigned round = 0; round < 100; round++) {
+		unsigned taken = 0;
+		while (taken < 1000 && !bus_is_behind(t.bus))
+			ck_assert(publish(taken++, 2000, true));
+		ck_assert_uint_gt(taken, 0);
+		ck_assert_uint_le(taken * 2000, 64u << 10); /* a link's share of one call */
+		ck_assert(bus_has_work(t.bus));
+		bus_ready(t.bus, t.now_us);
+	}
+	ended();
+}
+END_TEST
+
 /* The peer's frames, as bytes of its end. */
 static void
 peer_sends(uint32_t number, size_t len)
@@ -636,6 +652,7 @@ main(void)
 		waiting_messages_hold_no_mbuf_and_no_header_and_end_with_their_link,
 		a_full_inbox_pauses_a_link_until_there_is_room_or_it_ends,
 		a_known_node_keeps_its_link_beyond_that_limit, a_failed_allocation_is_counted,
+		publishers_wait_for_our_own_turns_but_not_for_a_silent_peer,
 		what_arrived_is_reported_before_the_end_of_its_link,
 		a_long_message_of_a_peer_is_taken_and_its_link_stays,
 		an_unknown_node_that_does_not_read_loses_its_link_beyond_a_limit,
