@@ -73,7 +73,7 @@ START_TEST(mail_keeps_its_order_without_memory)
 	calls.allocator.alloc = no_memory;
 	control_calls_hooks(&calls).fence(&calls, 3);
 	ck_assert_uint_eq(sent, 4);
-	ck_assert(!control_calls_waiting(&calls));
+	ck_assert(STAILQ_EMPTY(&calls.unsent));
 }
 END_TEST
 
