@@ -70,7 +70,22 @@ def numbered(command, count):
     return b"".join(b"*3\r\n$7\r\n%s\r\n$4\r\nnews\r\n$50\r\n%050d\r\n" % (command, i) for i in range(count))
 
 
+def await_final_links(lab, who, receivers):
+    """Gossip can start a second handshake with a node, which then closes the sender's first link."""
+    def received(receiver):
+        return lab.info(receiver).get("cluster_stats_messages_publish_received")
+
+    wait_until(lambda: "handshake" not in lab.text(who, "CLUSTER", "NODES"), "no handshake is left", WAIT_S)
+    before = {receiver: received(receiver) for receiver in receivers}
+
+    def reaches_all():
+        lab.ask(who, "PUBLISH", "probe", "x")
+        return all(received(receiver) != before[receiver] for receiver in receivers)
+    wait_until(reaches_all, "each link carries messages", WAIT_S)
+
+
 def publish_burst(lab, who, count, receivers, meanwhile_stopped=()):
+    await_final_links(lab, who, receivers)
     with contextlib.ExitStack() as stack:
         subscribers = [stack.enter_context(subscribed(lab.address(r))) for r in receivers]
         publisher = stack.enter_context(Connection(lab.address(who), WAIT_S))
