@@ -143,7 +143,8 @@ START_TEST(what_was_replaced_is_kept_until_its_fence_is_answered)
 	fresh();
 	ask(REPLY_CACHE_SLOTS, 2);
 	ck_assert(!replies_unfenced(&replies));
-	struct span old = reply_cache_get(&replies.reply_cache, REPLY_CACHE_SLOTS, 2);
+	const struct cached_reply *text = reply_cache_get(&replies.reply_cache, REPLY_CACHE_SLOTS);
+	struct span old = {text->bytes, text->len[0]};
 	char before[256];
 	ck_assert_uint_lt(old.len, sizeof(before));
 	memcpy(before, old.at, old.len);
