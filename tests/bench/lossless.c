@@ -10,7 +10,8 @@
  * Ports 1 and 2 have no device: they have the MAC address of port 0, whose frames are sorted by IP
  * address. Each run prints two lines of JSON: the generator's report, and the bytes that the
  * replica has applied meanwhile. After the last run, "run -" takes further runs from standard
- * input, one in each line and with '|' between the options.
+ * input, one in each line and with '|' between the options. Without cluster-enabled, the runs do
+ * not wait for a link to the primary, so that a primary without a replica can get the same load.
  */
 #include <err.h>
 #include <poll.h>
@@ -233,7 +234,7 @@ await_primary(struct bench *b, struct bench_options probe)
 		need(rte_rdtsc() < until, "the primary does not accept writes");
 		for (uint64_t at = rte_rdtsc() + rte_get_tsc_hz() / 10; rte_rdtsc() < at;)
 			run_replica(b);
-		if (!repl_facts_link_up(&b->replica.repl_facts))
+		if (b->config.cluster_enabled && !repl_facts_link_up(&b->replica.repl_facts))
 			continue;
 		struct load *load = run_load(b, &probe);
 		ready = load->measured.errors == 0;

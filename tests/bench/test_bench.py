@@ -107,7 +107,7 @@ def test_the_cost_of_a_replica_is_measured():
                               text=True, check=False)
     assert done.returncode in (0, 2), done.stdout + done.stderr
     rows = [line.split() for line in done.stdout.splitlines() if line.startswith("set-")]
-    assert len(rows) == 2 and all(float(figure) > 0 for row in rows for figure in row[1:])
+    assert len(rows) == 4 and all(float(figure) > 0 for row in rows for figure in row[1:])
 
 
 @pytest.mark.long
