@@ -96,6 +96,7 @@ slots_note_import(struct cluster *c, uint16_t slot, uint32_t node)
 	else if (node != 0 && c->nodes[old].term != 0)
 		return; /* our stream has that handover, and our view may be several moves behind */
 	slot_bitmap_set(&c->exported, slot, false);
+	slot_bitmap_set(&c->imported, slot, node == 0 && c->importing_from[slot] != NODE_NONE);
 	for (uint32_t i = 1; i < c->high; i++) {
 		struct node *n = &c->nodes[i];
 		if (!n->in_use || !view_same_shard(c, i, old))
@@ -114,6 +115,15 @@ is_stale_claim(const struct cluster *c, unsigned slot, uint32_t node)
 	return slot >= n->unaware_first && slot < n->unaware_end && c->owner[slot] != NODE_NONE &&
 	       view_same_shard(c, 0, c->owner[slot]) && !view_same_shard(c, 0, node) &&
 	       !slot_bitmap_has(&c->exported, slot);
+}
+
+/* The slot may have passed through this node on its way to our source, while the bus was cut. */
+static bool
+may_precede_import(const struct cluster *c, uint16_t slot, uint32_t node)
+{
+	return c->owner[slot] == 0 && slot_bitmap_has(&c->imported, slot) &&
+	       c->nodes[node].acked_ms < c->imported_ms && !view_same_shard(c, 0, node) &&
+	       slots_key_count(c, slot) > 0;
 }
 
 /* A header that has waited in a stalled link may be from before the node had the slot at all. So
@@ -166,7 +176,8 @@ take_slot(struct cluster *c, uint16_t slot, uint32_t node, uint32_t mine, struct
 	 * acknowledged, and the claimant may lack them. As for keys found at a start, an operator
 	 * decides. */
 	bool guarded = dirty && c->consent.on && !view_same_shard(c, 0, node);
-	bool reopens = is_stale_claim(c, slot, node) && !ends_our_export(c, slot, node, taking);
+	bool reopens = (is_stale_claim(c, slot, node) || may_precede_import(c, slot, node)) &&
+		       !ends_our_export(c, slot, node, taking);
 	bool keeps = reopens || (guarded && !is_given_away(c, slot)) ||
 		     slots_served_unaware(c, slot, node);
 	taking->imports |= reopens;

@@ -175,6 +175,7 @@ struct cluster {
 	/* These slots belong to a peer whose last header did not claim them (RULES.md
 	 * "Slot claims"). */
 	struct slot_bitmap not_claiming;
+	struct slot_bitmap imported; /* SETSLOT has given them to this process */
 	struct slot_bitmap exported; /* SETSLOT has given them away since their last import */
 	bool any_not_claiming;       /* a bit of not_claiming may be set */
 	uint32_t *reports;           /* see view_report() */

@@ -273,11 +273,23 @@ import_from_c(struct land *l)
 
 START_TEST(only_a_stale_claim_leaves_the_imported_keys)
 {
-	enum { STALE, MOVING_ON, MOVING_BACK, GIVEN_BACK, AWARE, OTHER_SHARD, OTHER_SLOT, CASES };
+	enum {
+		STALE,
+		UNHEARD,
+		MOVING_ON,
+		MOVING_BACK,
+		GIVEN_BACK,
+		AWARE,
+		OTHER_SHARD,
+		OTHER_SLOT,
+		CASES
+	};
 	for (unsigned i = 0; i < CASES; i++) {
 		struct land l = land_new();
 		uint32_t replica = node_fixture_replica(l.h, 'r', l.c);
-		uint32_t claimant = i == OTHER_SHARD ? l.b : i == GIVEN_BACK ? l.c : replica;
+		uint32_t claimant = i == GIVEN_BACK ? l.c : replica;
+		if (i == OTHER_SHARD || i == UNHEARD)
+			claimant = l.b;
 		uint32_t heard = i == AWARE || i == GIVEN_BACK ? replica : l.c;
 		unsigned slot = i == OTHER_SLOT ? 5 : 25;
 		/* The source's last slot changes hands before slot 25 does. */
@@ -286,6 +298,7 @@ START_TEST(only_a_stale_claim_leaves_the_imported_keys)
 		import_from_c(&l);
 		l.h->keys[5] = 3;
 		l.h->c->nodes[heard].acked_ms = l.h->facts.now_ms;
+		l.h->c->nodes[l.b].acked_ms = i == UNHEARD ? 0 : l.h->facts.now_ms;
 		node_fixture_frame(l.h, BUS_PING, heard);
 		node_fixture_deliver(l.h, heard);
 		if (i == MOVING_ON || i == MOVING_BACK)
