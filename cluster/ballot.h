@@ -1,13 +1,13 @@
 /* cluster/ballot.h - a primary's answer to a replica that asks for its vote (RULES.md
  * "Granting a vote").
  *
- * Rule "One vote per epoch". At most one vote per epoch, also across a crash: last_vote_epoch is on
- *     disk before the vote leaves (persist.h "Frames wait for their save").
- * Rule "Silent refusal". A refusal gets no reply, except that a requester whose claim is stale gets
- *     an UPDATE (Valkey 8.1).
- * Rule "Late votes". Our own candidates also get a late vote: one in an epoch below the current
- *     one, in which we have not voted. So shards elect side by side. The votes for one shard have
- *     rising epochs.
+ * - Rule "One vote per epoch". At most one vote per epoch, also across a crash: last_vote_epoch is
+ *   on disk before the vote leaves (persist.h "Frames wait for their save").
+ * - Rule "Silent refusal". A refusal gets no reply, except that a requester whose claim is stale
+ *   gets an UPDATE (Valkey 8.1).
+ * - Rule "Late votes". Our own candidates also get a late vote: one in an epoch below the current
+ *   one, in which we have not voted. So shards elect side by side. The votes for one shard have
+ *   rising epochs.
  */
 #pragma once
 #include <stdint.h>

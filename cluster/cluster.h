@@ -3,19 +3,19 @@
  *     frame, link, tick, persisted --> cluster_step()    --> struct effects
  *     CLUSTER command              --> cluster_command() --> struct effects, and a reply
  *
- * Rule "Decisions only". This folder only decides: it has no clock, random source, heap, file or
- *     socket. Time and facts are arguments, outputs are values.
- * Rule "Order of effects". Effects are carried out in their order. An effect with after > 0 waits
- *     until the save with that number is complete (CLUSTER_PERSISTED); later effects that need not
- *     wait may overtake it.
- * Rule "Persist before you reveal". A PING or PONG shows only the saved state of our epochs, role
- *     and slots (struct public_state). Frames that reveal more (votes, vote requests, wins, epoch
- *     bumps) wait for their save. A save is synced, except for slots that an operator assigns
- *     (persist.h "What is synced").
- * Rule "One save at a time". At most one save is under way. What changes meanwhile goes into the
- *     next.
- * Rule "Peers cannot assert". A frame from a peer never reaches an ASSERT: every refusal is an enum
- *     value, which is also a counter, a log word and a test's expectation.
+ * - Rule "Decisions only". This folder only decides: it has no clock, random source, heap, file or
+ *   socket. Time and facts are arguments, outputs are values.
+ * - Rule "Order of effects". Effects are carried out in their order. An effect with after > 0 waits
+ *   until the save with that number is complete (CLUSTER_PERSISTED); later effects that need not
+ *   wait may overtake it.
+ * - Rule "Persist before you reveal". A PING or PONG shows only the saved state of our epochs, role
+ *   and slots (struct public_state). Frames that reveal more (votes, vote requests, wins, epoch
+ *   bumps) wait for their save. A save is synced, except for slots that an operator assigns
+ *   (persist.h "What is synced").
+ * - Rule "One save at a time". At most one save is under way. What changes meanwhile goes into the
+ *   next.
+ * - Rule "Peers cannot assert". A frame from a peer never reaches an ASSERT: every refusal is an
+ *   enum value, which is also a counter, a log word and a test's expectation.
  *
  * Nothing here is thread-safe: in the node, only the control lcore uses the struct cluster.
  * Throughout this folder, T is cluster-node-timeout, and a uint32_t node is an index into the view

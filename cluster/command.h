@@ -3,11 +3,11 @@
  *     cluster_command() --> a row of command.c's table --> command_<subcommand>(request) -->
  *         one reply, effects
  *
- * Rule "Replies as in Redis". Replies and errors are those of Redis 7.0.15, word for word (RULES.md
- *     "Replies of CLUSTER", tests/diff/cluster_commands.py); a comment marks each one that it does
- *     not have.
- * Rule "A refusal changes nothing". A command that is refused changes nothing: all its arguments
- *     are looked at before the first change.
+ * - Rule "Replies as in Redis". Replies and errors are those of Redis 7.0.15, word for word
+ *   (RULES.md "Replies of CLUSTER", tests/diff/cluster_commands.py); a comment marks each one that
+ *   it does not have.
+ * - Rule "A refusal changes nothing". A command that is refused changes nothing: all its arguments
+ *   are looked at before the first change.
  * Decisions are made where their mechanism lives (handshake.h, slots.h, role.h, manual.h,
  * forget.h, epoch.h); these files only parse arguments and write replies.
  */

@@ -3,27 +3,27 @@
  *     IDLE --a cause--> WAITING --its turn--> ASKING --a quorum--> primary (claim.h), IDLE
  *       ^--------- timeout, epoch lost, cause gone, role changed -------'
  *
- * Rule "Majority of one epoch". A replica wins epoch E only with grants for E from a majority of
- *     distinct voters: votes are a set bound to an epoch, not a counter, so that a late, repeated
- *     or older grant cannot add up (RULES.md "Counting votes" and "Distinct votes").
- * Rule "Save before asking". The request for votes leaves when its epoch is on disk, and messages
- *     that reveal a win leave when the win is (persist.h).
- * Rule "A candidate's own vote". A candidate has voted for itself in the epoch that it asks for, so
- *     the winner of E is never part of another majority for E.
- * Rule "Reset of an attempt". A new primary, a new manual failover or a win resets the attempt
- *     (RULES.md "Election delay", Valkey 8.1).
- * Rule "No delay for the best". The best replica does not wait: it has data, and every sibling has
- *     shown since the primary's end that it is not ahead. After a FAIL the others keep Redis's
- *     delays, or they would overtake a better stock sibling. So does one whose primary has sent it
- *     something since. That request is not forced, because the voters may have cleared the FAIL.
- * Rule "Repeated requests". Voters that have not replied are asked again within the attempt, so
- *     that a temporary refusal or a lost frame does not cost a whole attempt.
- * Rule "Backoff after a collision". Each shard asks in epochs of its own. When another node reaches
- *     our epoch, the attempt ends after a random time that doubles each time. That time is long if
- *     we can still win, or if a new request would disturb the other one.
- * Rule "Shards take turns". If voters that lock are needed, shards go one at a time. They ask for
- *     the same epoch, and at first only one voter, whose refusal locks nothing. None asks while an
- *     election is open.
+ * - Rule "Majority of one epoch". A replica wins epoch E only with grants for E from a majority of
+ *   distinct voters: votes are a set bound to an epoch, not a counter, so that a late, repeated
+ *   or older grant cannot add up (RULES.md "Counting votes" and "Distinct votes").
+ * - Rule "Save before asking". The request for votes leaves when its epoch is on disk, and messages
+ *   that reveal a win leave when the win is (persist.h).
+ * - Rule "A candidate's own vote". A candidate has voted for itself in the epoch that it asks for,
+ *   so the winner of E is never part of another majority for E.
+ * - Rule "Reset of an attempt". A new primary, a new manual failover or a win resets the attempt
+ *   (RULES.md "Election delay", Valkey 8.1).
+ * - Rule "No delay for the best". The best replica does not wait: it has data, and every sibling
+ *   has shown since the primary's end that it is not ahead. After a FAIL the others keep Redis's
+ *   delays, or they would overtake a better stock sibling. So does one whose primary has sent it
+ *   something since. That request is not forced, because the voters may have cleared the FAIL.
+ * - Rule "Repeated requests". Voters that have not replied are asked again within the attempt, so
+ *   that a temporary refusal or a lost frame does not cost a whole attempt.
+ * - Rule "Backoff after a collision". Each shard asks in epochs of its own. When another node
+ *   reaches our epoch, the attempt ends after a random time that doubles each time. That time is
+ *   long if we can still win, or if a new request would disturb the other one.
+ * - Rule "Shards take turns". If voters that lock are needed, shards go one at a time. They ask for
+ *   the same epoch, and at first only one voter, whose refusal locks nothing. None asks while an
+ *   election is open.
  * Without fast_election, the last four rules apply only to elections on evidence (quick.h).
  * See also RULES.md "Failover".
  */

@@ -2,17 +2,17 @@
  *
  *     emit_ping(), emit_vote() ... --> header from durable or live state --> EFFECT_SEND
  *
- * Rule "Durable or live state". PING, PONG, MEET, FAIL, UPDATE and MFSTART show the durable state
- *     and are sent at once. AUTH_REQUEST and AUTH_ACK show the live state and wait for its save
- *     (cluster.h "Persist before you reveal").
- * Rule "No room for a message". A message for which there is no room is not sent. Functions that
- *     return a bool report that, and the caller must use the result. A trace for which there is no
- *     room is only counted.
- * Rule "No false sign of life". A node that cannot serve (facts.data_alive) must be replaced, and
- *     peers take any frame for a sign of life. So it holds back heartbeats, FAIL, UPDATE and MODULE
- *     until it can serve again. It still votes, because replicas do not decide who has failed, and
- *     it answers nodes that it does not know yet, because they do not ask again. The detector goes
- *     on too (detector.h).
+ * - Rule "Durable or live state". PING, PONG, MEET, FAIL, UPDATE and MFSTART show the durable state
+ *   and are sent at once. AUTH_REQUEST and AUTH_ACK show the live state and wait for its save
+ *   (cluster.h "Persist before you reveal").
+ * - Rule "No room for a message". A message for which there is no room is not sent. Functions that
+ *   return a bool report that, and the caller must use the result. A trace for which there is no
+ *   room is only counted.
+ * - Rule "No false sign of life". A node that cannot serve (facts.data_alive) must be replaced, and
+ *   peers take any frame for a sign of life. So it holds back heartbeats, FAIL, UPDATE and MODULE
+ *   until it can serve again. It still votes, because replicas do not decide who has failed, and
+ *   it answers nodes that it does not know yet, because they do not ask again. The detector goes
+ *   on too (detector.h).
  */
 #pragma once
 #include <stdbool.h>

@@ -1,10 +1,10 @@
 /* cluster/epoch.h - the current epoch and config epochs (RULES.md "Epochs heard",
  * "Collision of epochs" and "Epoch without votes").
  *
- * Rule "Greatest epoch heard". current_epoch is the greatest epoch heard anywhere, and saved when
- *     it grows (Redis saves it with the next other change).
- * Rule "Unique config epochs". Two primaries never keep one config epoch: the one with the smaller
- *     id takes a new one.
+ * - Rule "Greatest epoch heard". current_epoch is the greatest epoch heard anywhere, and saved when
+ *   it grows (Redis saves it with the next other change).
+ * - Rule "Unique config epochs". Two primaries never keep one config epoch: the one with the
+ *   smaller id takes a new one.
  */
 #pragma once
 #include <stdbool.h>

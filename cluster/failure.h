@@ -7,15 +7,15 @@
  *     PFAIL --PONG-------------------------------> ok
  *     FAIL  --PONG; for a voter only after 2T----> ok
  *
- * Rule "PFAIL or FAIL". A node is never PFAIL and FAIL at once.
- * Rule "Reports expire". A report older than 2T does not count.
- * Rule "One report per reporter". There is at most one report per reporter and node.
- * Rule "Own stalls do not count". Time in which we were stalled ourselves, up to T, does not count
- *     as a peer's silence: PFAIL comes that much later. The last FAILURE_STALLS_MAX stalls are
- *     remembered.
- * Rule "Staggered FAIL messages". Many nodes count a quorum at the same moment. In a large cluster
- *     each of them waits a random time, up to 1 ms per voter, and sends no FAIL message that
- *     another has sent meanwhile.
+ * - Rule "PFAIL or FAIL". A node is never PFAIL and FAIL at once.
+ * - Rule "Reports expire". A report older than 2T does not count.
+ * - Rule "One report per reporter". There is at most one report per reporter and node.
+ * - Rule "Own stalls do not count". Time in which we were stalled ourselves, up to T, does not
+ *   count as a peer's silence: PFAIL comes that much later. The last FAILURE_STALLS_MAX stalls are
+ *   remembered.
+ * - Rule "Staggered FAIL messages". Many nodes count a quorum at the same moment. In a large
+ *   cluster each of them waits a random time, up to 1 ms per voter, and sends no FAIL message that
+ *   another has sent meanwhile.
  */
 #pragma once
 #include <stdbool.h>

@@ -1,10 +1,10 @@
 /* cluster/forget.h - removing nodes: FORGET with its blacklist, RESET (RULES.md "Forgetting a node"
  * and "Resetting a node").
  *
- * Rule "Ban after FORGET". A forgotten node is not learned again by gossip for blacklist_ttl_s;
- *     MEET brings it back at once, also while other nodes still report the ban.
- * Rule "Only a hard reset lowers epochs". RESET HARD is the only thing that lowers an epoch, and it
- *     ends the identity that the epochs belonged to.
+ * - Rule "Ban after FORGET". A forgotten node is not learned again by gossip for blacklist_ttl_s;
+ *   MEET brings it back at once, also while other nodes still report the ban.
+ * - Rule "Only a hard reset lowers epochs". RESET HARD is the only thing that lowers an epoch, and
+ *   it ends the identity that the epochs belonged to.
  */
 #pragma once
 #include <stdbool.h>

@@ -1,13 +1,13 @@
 /* cluster/gossip.h - building and processing the gossip section of heartbeats (RULES.md
  * "Failure reports", "Address changes", "Learning from gossip" and "Gossip section").
  *
- * Rule "Size of a section". A section holds max(3, N/10) random nodes, at most N-2, then every node
- *     in PFAIL. cluster-message-gossip-perc replaces the tenth.
- * Rule "Invalid ids". A section with an invalid id is refused whole (Valkey 8.1; Redis issue
- *     12921).
- * Rule "Only voters report". Reports count from voting primaries only (Valkey 8.0), and not from a
- *     frame that calls its sender a replica: such a frame is older than the sender's claim. Gossip
- *     from an unknown sender is ignored, except for the new nodes in a MEET.
+ * - Rule "Size of a section". A section holds max(3, N/10) random nodes, at most N-2, then every
+ *   node in PFAIL. cluster-message-gossip-perc replaces the tenth.
+ * - Rule "Invalid ids". A section with an invalid id is refused whole (Valkey 8.1; Redis issue
+ *   12921).
+ * - Rule "Only voters report". Reports count from voting primaries only (Valkey 8.0), and not from
+ *   a frame that calls its sender a replica: such a frame is older than the sender's claim. Gossip
+ *   from an unknown sender is ignored, except for the new nodes in a MEET.
  */
 #pragma once
 #include <stdbool.h>

@@ -4,11 +4,11 @@
  *     MEET ip port --> HANDSHAKE, random id --first PONG--> renamed to its sender
  *     frame MEET of a new peer --> HANDSHAKE, random id --our own PING, its PONG--> renamed
  *
- * Rule "Joining needs MEET". An unknown peer joins only by MEET. Its PING is answered and changes
- *     nothing; its other frames are refused.
- * Rule "Handshake deadline". A handshake completes within max(T, 1 s), or its node is removed.
- * Rule "Source of an address". An address in our table is what its node last said of itself on a
- *     link it opened, or one at which gossip reports it healthy (RULES.md "Address changes").
+ * - Rule "Joining needs MEET". An unknown peer joins only by MEET. Its PING is answered and changes
+ *   nothing; its other frames are refused.
+ * - Rule "Handshake deadline". A handshake completes within max(T, 1 s), or its node is removed.
+ * - Rule "Source of an address". An address in our table is what its node last said of itself on a
+ *   link it opened, or one at which gossip reports it healthy (RULES.md "Address changes").
  */
 #pragma once
 #include <stdbool.h>

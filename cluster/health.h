@@ -1,16 +1,16 @@
 /* cluster/health.h - is the cluster ok, as far as this node can tell: may it serve (RULES.md
  * "State of the cluster")?
  *
- * Rule "Coverage and quorum". fail: a slot without owner or with a failed one
- *     (require_full_coverage), or fewer than a quorum of voting primaries in reach. RULES.md
- *     "Serving in a minority" has the exception for sync-replication.
- * Rule "Delay before serving". A primary is not ok for HEALTH_WRITABLE_MS after its start and after
- *     loading its file, nor for clamp(T, 0.5 s, 5 s) after it was in a minority: it may have been
- *     replaced and not know. A replica does not wait.
- * Rule "Fenced without answers". self_fencing: a primary is not ok while a majority of voters has
- *     not answered a ping sent within 7/8 T. A peer counts that ping as a sign of life, so it
- *     cannot hold us for PFAIL before T has passed from there (RULES.md "Marking PFAIL" and
- *     "Self-fencing").
+ * - Rule "Coverage and quorum". fail: a slot without owner or with a failed one
+ *   (require_full_coverage), or fewer than a quorum of voting primaries in reach. RULES.md
+ *   "Serving in a minority" has the exception for sync-replication.
+ * - Rule "Delay before serving". A primary is not ok for HEALTH_WRITABLE_MS after its start and
+ *   after loading its file, nor for clamp(T, 0.5 s, 5 s) after it was in a minority: it may have
+ *   been replaced and not know. A replica does not wait.
+ * - Rule "Fenced without answers". self_fencing: a primary is not ok while a majority of voters has
+ *   not answered a ping sent within 7/8 T. A peer counts that ping as a sign of life, so it
+ *   cannot hold us for PFAIL before T has passed from there (RULES.md "Marking PFAIL" and
+ *   "Self-fencing").
  */
 #pragma once
 #include <stdbool.h>

@@ -7,8 +7,8 @@
  * they have none: the bus has this type for what only some nodes understand. Nothing is sent unless
  * the directive is set.
  *
- * Rule "Ports end with their link". An announcement is valid until the connection that carried it
- *     ends, since the node may restart without such ports.
+ * - Rule "Ports end with their link". An announcement is valid until the connection that carried it
+ *   ends, since the node may restart without such ports.
  */
 #pragma once
 #include <stdbool.h>

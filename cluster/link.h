@@ -3,12 +3,12 @@
  *
  *     ours (outbound):  we PING, they PONG     theirs (inbound):  they PING, we PONG on it
  *
- * Rule "Choice of the link". Messages that we initiate go on the outbound link; a PONG goes on the
- *     link of its PING.
- * Rule "Silence outlives a link". ping_sent_ms outlives a reconnect: silence on the old connection
- *     still counts.
- * Rule "Closed links are forgotten". A link that was closed by us is forgotten: CLUSTER_LINK_DOWN
- *     for it, or for an unknown link, changes nothing.
+ * - Rule "Choice of the link". Messages that we initiate go on the outbound link; a PONG goes on
+ *   the link of its PING.
+ * - Rule "Silence outlives a link". ping_sent_ms outlives a reconnect: silence on the old
+ *   connection still counts.
+ * - Rule "Closed links are forgotten". A link that was closed by us is forgotten: CLUSTER_LINK_DOWN
+ *   for it, or for an unknown link, changes nothing.
  */
 #pragma once
 #include <stdbool.h>

@@ -7,12 +7,12 @@
  *              IDLE --TAKEOVER--> primary at once, with an epoch bump (epoch.h)
  *     primary: IDLE --MFSTART--> PAUSED_FOR: writes pause, frames carry PAUSED and the offset
  *
- * Rule "Final offset". The offset that we announce is final: PAUSED is not set before
- *     facts.writes_paused says that every data lcore has stopped.
- * Rule "Bounded pause". Each state but IDLE ends at deadline_ms, and the pause of writes with it.
- * Rule "Imported slots before PAUSED". PAUSED is not set while a claim of imported slots is being
- *     saved. Our frames lack those slots until then, so the replica would take only the others, and
- *     split the shard.
+ * - Rule "Final offset". The offset that we announce is final: PAUSED is not set before
+ *   facts.writes_paused says that every data lcore has stopped.
+ * - Rule "Bounded pause". Each state but IDLE ends at deadline_ms, and the pause of writes with it.
+ * - Rule "Imported slots before PAUSED". PAUSED is not set while a claim of imported slots is being
+ *   saved. Our frames lack those slots until then, so the replica would take only the others, and
+ *   split the shard.
  */
 #pragma once
 #include <stdbool.h>

@@ -18,20 +18,20 @@
  *                                     ours, behind the text: what has become of the slot since; an
  *                                     id or "-" each
  *
- * Rule "Stock loads our file". Every stock server from Redis 7.0 to Valkey 9.1 loads what we write:
- *     the lines are those of 7.0, which later versions accept because their users upgraded from it,
- *     and all skip vars that they do not know. The lines of 7.2 would not do: 7.0 takes the fields
- *     that 7.2 writes behind the host name (shard-id=...) for a part of the name.
- * Rule "We load stock files". We load what any of them wrote; fields behind the host name that we
- *     do not know are passed over.
- * Rule "Truncated files". A text that was cut short at any byte is refused: the epochs stand at its
- *     end, and they must be there. The newline behind them may be missing, unless a digit could be
- *     missing too. Appended lines count if they are complete, also those of nodes. Line ends at the
- *     end are what Redis 7.0 leaves when it is stopped between write and truncate; zeros, and what
- *     follows them, are what a power failure leaves of bytes that were not synced. Both are passed
- *     over.
- * Rule "The live state is written". What is written is the decided state (view.h, live), so it is
- *     durable once this text is.
+ * - Rule "Stock loads our file". Every stock server from Redis 7.0 to Valkey 9.1 loads what we
+ *   write: the lines are those of 7.0, which later versions accept because their users upgraded
+ *   from it, and all skip vars that they do not know. The lines of 7.2 would not do: 7.0 takes the
+ *   fields that 7.2 writes behind the host name (shard-id=...) for a part of the name.
+ * - Rule "We load stock files". We load what any of them wrote; fields behind the host name that we
+ *   do not know are passed over.
+ * - Rule "Truncated files". A text that was cut short at any byte is refused: the epochs stand at
+ *   its end, and they must be there. The newline behind them may be missing, unless a digit could
+ *   be missing too. Appended lines count if they are complete, also those of nodes. Line ends at
+ *   the end are what Redis 7.0 leaves when it is stopped between write and truncate; zeros, and
+ *   what follows them, are what a power failure leaves of bytes that were not synced. Both are
+ *   passed over.
+ * - Rule "The live state is written". What is written is the decided state (view.h, live), so it is
+ *   durable once this text is.
  */
 #pragma once
 #include "cluster/view.h"

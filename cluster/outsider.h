@@ -4,14 +4,14 @@
  * An outsider asks nobody for consent, so it could take over without acknowledged writes. The usual
  * one is a stock primary that has given us its last slot.
  *
- * Rule "No sync for an outsider". Its PSYNC is refused (app/data/repl/sync_refusal.c). A former
- *     primary that has never been synced counts its data as too old, and does not stand unless
- *     cluster-replica-validity-factor is 0.
- * Rule "No writes past an outsider". Writes are refused while an outsider may have our data, so
- *     that it misses none. One that has none of it would lose all keys by a takeover, and refusing
- *     writes would not prevent that.
- * Rule "No vote for an outsider". A voter denies an outsider its vote while the shard has another
- *     replica, except in a manual failover.
+ * - Rule "No sync for an outsider". Its PSYNC is refused (app/data/repl/sync_refusal.c). A former
+ *   primary that has never been synced counts its data as too old, and does not stand unless
+ *   cluster-replica-validity-factor is 0.
+ * - Rule "No writes past an outsider". Writes are refused while an outsider may have our data, so
+ *   that it misses none. One that has none of it would lose all keys by a takeover, and refusing
+ *   writes would not prevent that.
+ * - Rule "No vote for an outsider". A voter denies an outsider its vote while the shard has another
+ *   replica, except in a manual failover.
  */
 #pragma once
 #include <stdbool.h>

@@ -5,15 +5,15 @@
  *         shown by PING and PONG
  *                  '-- persist_number(): n of the save that will hold what this step decided
  *
- * Rule "Changes join the next save". One save at a time: a step that changes something meanwhile
- *     asks for the next save when the one under way has ended.
- * Rule "Frames wait for their save". A frame that reveals a decision carries the number of a save
- *     that contains it; saves are numbered 1, 2, 3 ...
- * Rule "What is synced". A new epoch, vote or role of ours, our first slot, and whatever an
- *     operator asks for, counts when it is on disk. Other owners of slots and their marks
- *     (importing, migrating) need only outlive the process: an operator moves thousands of slots,
- *     one after the other, and Redis does not fsync for those either. A power failure may take back
- *     the last second of them. What else changes, as a peer's address, may be written later.
+ * - Rule "Changes join the next save". One save at a time: a step that changes something meanwhile
+ *   asks for the next save when the one under way has ended.
+ * - Rule "Frames wait for their save". A frame that reveals a decision carries the number of a save
+ *   that contains it; saves are numbered 1, 2, 3 ...
+ * - Rule "What is synced". A new epoch, vote or role of ours, our first slot, and whatever an
+ *   operator asks for, counts when it is on disk. Other owners of slots and their marks
+ *   (importing, migrating) need only outlive the process: an operator moves thousands of slots,
+ *   one after the other, and Redis does not fsync for those either. A power failure may take back
+ *   the last second of them. What else changes, as a peer's address, may be written later.
  *
  * Redis writes and fsyncs at the end of an event loop turn, before it writes to any socket
  * (clusterBeforeSleep()). That gives the same order, but its heartbeats wait too.

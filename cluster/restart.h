@@ -5,39 +5,39 @@
  *     LISTENING --no replica is ahead, or the wait is over-----------------> DECIDED
  *         '--a replica is ahead--> YIELDING --replaced, or the wait is over--^
  *
- * Rule "No service while undecided". Until it is decided, the node is not ok (health.h), and its
- *     caller refuses PSYNC. It keeps the history of its files, so that a successor can continue it.
- * Rule "Hearing the members". The node hears all members of its shard that take part in elections,
- *     also those that do not follow it yet. One is ahead if its position is beyond the one that we
- *     loaded (position.h). One that says that it is loading is waited for. Old data from before a
- *     restart after which we went on was given up then, as in a restore. It is ahead only of an
- *     empty primary.
- * Rule "Yielding". To yield, the node sends a FAIL message about itself, which every version of
- *     Redis and Valkey believes, and answers no PING, since a PONG would clear the FAIL. The
- *     election that follows is an ordinary one. The node votes in it, so a cluster of one or two
- *     shards has a quorum too.
- * Rule "Bounded waits". Waits are bounded, and begin when a quorum of voters has been heard. Before
- *     that the node could not serve, and no replica could be elected. They begin anew if the quorum
- *     is lost.
- * Rule "Unrelated histories". If the histories cannot be compared, a greater offset may be of one
- *     that was given up. Old data is then ahead only of an empty primary. And until its first sync,
- *     a Redis replica announces the offset that it had before. We note such an offset in
- *     nodes.conf, and a replica that still has it is not ahead.
- * Rule "Yielding until whole". With sync-replication a restarted primary does not listen. If it is
- *     not whole (RULES.md "Whole node"), it yields again and again, whenever one of its replicas
- *     could stand.
- * Rule "Lease for old data". A replica with old data, as after its own restart, stands only while
- *     it has a lease from the yielding primary. The lease counts from the replica's request, so no
- *     delay extends it. It ends before the primary serves, even if that restarts again.
- * Rule "Primary without slots". A primary without slots has keys while it imports its first slot.
- *     It then yields too, and with sync-replication it always does. It has no vote, and no slots
- *     whose loss would make it a replica, so it follows the winner by itself. With sync-replication
- *     it goes on with an empty set if all of its replicas have answered, and none can stand or is
- *     ahead. If the members that it needs have joined another shard, it follows them. Of two
- *     winners without slots, the one with the smaller epoch follows the other.
- * Rule "Damaged files". A primary whose files are damaged has no keys, and never goes on, whatever
- *     is configured. It waits for silent members without a bound, and yields again and again. If
- *     all have answered and none can take over, its process ends.
+ * - Rule "No service while undecided". Until it is decided, the node is not ok (health.h), and its
+ *   caller refuses PSYNC. It keeps the history of its files, so that a successor can continue it.
+ * - Rule "Hearing the members". The node hears all members of its shard that take part in
+ *   elections, also those that do not follow it yet. One is ahead if its position is beyond the one
+ *   that we loaded (position.h). One that says that it is loading is waited for. Old data from
+ *   before a restart after which we went on was given up then, as in a restore. It is ahead only of
+ *   an empty primary.
+ * - Rule "Yielding". To yield, the node sends a FAIL message about itself, which every version of
+ *   Redis and Valkey believes, and answers no PING, since a PONG would clear the FAIL. The
+ *   election that follows is an ordinary one. The node votes in it, so a cluster of one or two
+ *   shards has a quorum too.
+ * - Rule "Bounded waits". Waits are bounded, and begin when a quorum of voters has been heard.
+ *   Before that the node could not serve, and no replica could be elected. They begin anew if the
+ *   quorum is lost.
+ * - Rule "Unrelated histories". If the histories cannot be compared, a greater offset may be of one
+ *   that was given up. Old data is then ahead only of an empty primary. And until its first sync,
+ *   a Redis replica announces the offset that it had before. We note such an offset in
+ *   nodes.conf, and a replica that still has it is not ahead.
+ * - Rule "Yielding until whole". With sync-replication a restarted primary does not listen. If it
+ *   is not whole (RULES.md "Whole node"), it yields again and again, whenever one of its replicas
+ *   could stand.
+ * - Rule "Lease for old data". A replica with old data, as after its own restart, stands only while
+ *   it has a lease from the yielding primary. The lease counts from the replica's request, so no
+ *   delay extends it. It ends before the primary serves, even if that restarts again.
+ * - Rule "Primary without slots". A primary without slots has keys while it imports its first slot.
+ *   It then yields too, and with sync-replication it always does. It has no vote, and no slots
+ *   whose loss would make it a replica, so it follows the winner by itself. With sync-replication
+ *   it goes on with an empty set if all of its replicas have answered, and none can stand or is
+ *   ahead. If the members that it needs have joined another shard, it follows them. Of two
+ *   winners without slots, the one with the smaller epoch follows the other.
+ * - Rule "Damaged files". A primary whose files are damaged has no keys, and never goes on,
+ *   whatever is configured. It waits for silent members without a bound, and yields again and
+ *   again. If all have answered and none can take over, its process ends.
  */
 #pragma once
 #include <stdbool.h>

@@ -1,18 +1,18 @@
 /* cluster/role.h - role changes: our own by decision, those of other nodes from their headers
  * (RULES.md "Role of a peer", "Following the claimant", "Shard ids" and "Becoming a replica").
  *
- * Rule "The header names the role". A node's role is what replica_of in its header says, whatever
- *     the flags.
- * Rule "Slots stay in the shard". A primary that becomes a replica of its shard hands its slots to
- *     the new primary in our table, so that no slot is without owner in between (Valkey 8.0); one
- *     that leaves its shard leaves them unowned.
- * Rule "Old headers change no role". A header older than what we know of the claim changes no role
- *     (Valkey 8.1).
- * Rule "No chains of replicas". We replicate only primaries: if ours becomes a replica, we follow
- *     its primary.
- * Rule "Shard of our keys". The shard of our keys is recorded when we begin to follow a primary,
- *     and is not derived from the view: our primary may have moved to another shard, with whose
- *     offsets ours has nothing to do.
+ * - Rule "The header names the role". A node's role is what replica_of in its header says, whatever
+ *   the flags.
+ * - Rule "Slots stay in the shard". A primary that becomes a replica of its shard hands its slots
+ *   to the new primary in our table, so that no slot is without owner in between (Valkey 8.0); one
+ *   that leaves its shard leaves them unowned.
+ * - Rule "Old headers change no role". A header older than what we know of the claim changes no
+ *   role (Valkey 8.1).
+ * - Rule "No chains of replicas". We replicate only primaries: if ours becomes a replica, we follow
+ *   its primary.
+ * - Rule "Shard of our keys". The shard of our keys is recorded when we begin to follow a primary,
+ *   and is not derived from the view: our primary may have moved to another shard, with whose
+ *   offsets ours has nothing to do.
  */
 #pragma once
 #include <stdbool.h>

@@ -1,26 +1,26 @@
 /* cluster/slots.h - who owns which slot: claims in headers, UPDATE messages, and the keys of lost
  * slots (RULES.md "Slot claims" to "Following the claimant").
  *
- * Rule "Which claim wins". A claim wins if nobody owns the slot, if the owner stopped claiming it,
- *     or if the owner's config epoch is smaller.
- * Rule "Lose at once, win on disk". A slot we lose is lost at once (slots_served_here()); one we
- *     win counts when it is on disk.
- * Rule "Keys of lost slots". Keys of lost slots are dropped, unless we lost everything and become a
- *     replica: then the sync replaces them.
- * Rule "Losing the last slot". If another node takes all our (or our primary's) slots, we follow
- *     it. With an open import we stay in our shard, which has the only copy of the keys that have
- *     arrived.
- * Rule "Replicas keep open slots". A replica has the marks that its primary's stream brings, and
- *     keeps them when it takes over (RULES.md "Open slots and failovers").
- * Rule "Unaware source". After an import our shard has the only copy of the keys. A node of the
- *     source's shard is unaware of that until it sends a header without the slot. If its claim wins
- *     before then, the import is open again: we keep the keys, and do not follow it.
- * Rule "Staying during an import". While our shard takes slots by an atomic migration, no claim
- *     makes it leave, or opens those slots. The migration keeps the keys, and claims the slots
- *     again.
- * Rule "Served after a restart". A restarted primary that has served a slot before it hears of the
- *     slot's new shard keeps the keys, and marks the slot as importing, as it would have at its
- *     start (RULES.md "Keys found at a start").
+ * - Rule "Which claim wins". A claim wins if nobody owns the slot, if the owner stopped claiming
+ *   it, or if the owner's config epoch is smaller.
+ * - Rule "Lose at once, win on disk". A slot we lose is lost at once (slots_served_here()); one we
+ *   win counts when it is on disk.
+ * - Rule "Keys of lost slots". Keys of lost slots are dropped, unless we lost everything and become
+ *   a replica: then the sync replaces them.
+ * - Rule "Losing the last slot". If another node takes all our (or our primary's) slots, we follow
+ *   it. With an open import we stay in our shard, which has the only copy of the keys that have
+ *   arrived.
+ * - Rule "Replicas keep open slots". A replica has the marks that its primary's stream brings, and
+ *   keeps them when it takes over (RULES.md "Open slots and failovers").
+ * - Rule "Unaware source". After an import our shard has the only copy of the keys. A node of the
+ *   source's shard is unaware of that until it sends a header without the slot. If its claim wins
+ *   before then, the import is open again: we keep the keys, and do not follow it.
+ * - Rule "Staying during an import". While our shard takes slots by an atomic migration, no claim
+ *   makes it leave, or opens those slots. The migration keeps the keys, and claims the slots
+ *   again.
+ * - Rule "Served after a restart". A restarted primary that has served a slot before it hears of
+ *   the slot's new shard keeps the keys, and marks the slot as importing, as it would have at its
+ *   start (RULES.md "Keys found at a start").
  */
 #pragma once
 #include <stdbool.h>

@@ -4,20 +4,21 @@
  *     takeover_begin() --> WAITING for a new epoch --> SAVING nodes.conf --> TAKEN
  *                             '--> refused <-------------'
  *
- * Rule "All slots at once". All slots are claimed in one step, with an epoch that is greater than
- *     any known before.
- * Rule "Save before serving". The slots are announced and served only when that is on disk (slots.h
- *     "Lose at once, win on disk").
- * Rule "Deadline of a claim". Nothing is announced after the deadline, because the source may
- *     accept writes again by then. If the save ends too late, the claim is withdrawn. No frame has
- *     shown it by then.
- * Rule "Check for a successor". A claim that may come at any later time first makes sure that this
- *     node has not been replaced. Its new epoch would otherwise take all slots from its successor.
- * Rule "Taking slots back". A source takes slots back only if the voters that do not answer it are
- *     no quorum, and with an epoch that exceeds that of a claim which it has not heard.
- * Rule "Revocable claim". A source can lose the record of a revocable grant in a restart. So the
- *     target's headers say that its claim is revocable, until the import ends or the source fails.
- *     A source that has served the slots since its restart outbids such a claim.
+ * - Rule "All slots at once". All slots are claimed in one step, with an epoch that is greater than
+ *   any known before.
+ * - Rule "Save before serving". The slots are announced and served only when that is on disk
+ *   (slots.h "Lose at once, win on disk").
+ * - Rule "Deadline of a claim". Nothing is announced after the deadline, because the source may
+ *   accept writes again by then. If the save ends too late, the claim is withdrawn. No frame has
+ *   shown it by then.
+ * - Rule "Check for a successor". A claim that may come at any later time first makes sure that
+ *   this node has not been replaced. Its new epoch would otherwise take all slots from its
+ *   successor.
+ * - Rule "Taking slots back". A source takes slots back only if the voters that do not answer it
+ *   are no quorum, and with an epoch that exceeds that of a claim which it has not heard.
+ * - Rule "Revocable claim". A source can lose the record of a revocable grant in a restart. So the
+ *   target's headers say that its claim is revocable, until the import ends or the source fails.
+ *   A source that has served the slots since its restart outbids such a claim.
  */
 #pragma once
 #include <stdbool.h>

@@ -5,14 +5,14 @@
  *     live / in_flight / durable    our own state: decided, being saved, and on disk
  *                                   (persist.h)
  *
- * Rule "We are node 0". nodes[0] is this node, always.
- * Rule "Owners match bitmaps". owner[s] == i exactly if bit s of nodes[i].slots is set; slot_count
- *     counts them.
- * Rule "Replicas own no slots". A primary's primary is NODE_NONE; a replica owns no slot.
- * Rule "Epochs only rise". current_epoch >= every config_epoch, and neither ever falls but by RESET
- *     HARD.
- * Rule "One link each way". A node has at most one outbound and one inbound link, a link at most
- *     one node.
+ * - Rule "We are node 0". nodes[0] is this node, always.
+ * - Rule "Owners match bitmaps". owner[s] == i exactly if bit s of nodes[i].slots is set;
+ *   slot_count counts them.
+ * - Rule "Replicas own no slots". A primary's primary is NODE_NONE; a replica owns no slot.
+ * - Rule "Epochs only rise". current_epoch >= every config_epoch, and neither ever falls but by
+ *   RESET HARD.
+ * - Rule "One link each way". A node has at most one outbound and one inbound link, a link at most
+ *   one node.
  * Only this folder writes it. Flags, roles, slots and links change only through the functions
  * below, failure.h and role.h, which keep the counts true; cluster_check() recounts.
  */

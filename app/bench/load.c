@@ -93,8 +93,8 @@ list_sender(struct load *load, uint32_t conn)
 	load->senders[at < n ? at : at - n] = conn;
 }
 
-/* Chooses the active connections (B5). One that still waits for replies is listed when it has
- * them. */
+/* Chooses the active connections (rule "Active connections"). One that still waits for replies is
+ * listed when it has them. */
 static void
 draw_active(struct load *load, uint64_t now)
 {
@@ -117,7 +117,7 @@ draw_active(struct load *load, uint64_t now)
 	load->draw_at = now + load->hz;
 }
 
-/* B6: returns how many requests are still to be sent. */
+/* Returns how many requests are still to be sent (rule "Command on the side"). */
 static uint64_t
 aside_remaining(const struct load *load)
 {

@@ -8,20 +8,20 @@
  * received bytes and load_tick() with the time. Each turn it asks load_next() which connection may
  * send how many requests, and load_render() writes them.
  *
- * B1  Closed loop: a connection sends its whole pipeline, and again when all of it is answered (as
- *     redis-benchmark does).
- * B2  Open loop: request n is due at start + n / rate. Its latency counts from then, even if no
- *     connection was free.
- * B3  Every reply is checked against its request. A wrong or missing reply fails the run; error
- *     replies are counted.
- * B4  Nothing is allocated after load_create().
- * B5  With --active only so many connections send. They are chosen again each second of WARM and
- *     MEASURE; the others are open but idle.
- * B6  With --aside the last connection sends only that command, in a closed loop, while the others
- *     are measured. It is not part of their figures. With --aside-requests the phase lasts until so
- *     many are answered.
- * B7  With --wait the last request of each pipeline is followed by WAIT 1 0. It is answered when
- *     WAIT is, which must count a replica.
+ * - Closed loop: a connection sends its whole pipeline, and again when all of it is answered (as
+ *   redis-benchmark does).
+ * - Open loop: request n is due at start + n / rate. Its latency counts from then, even if no
+ *   connection was free.
+ * - Every reply is checked against its request. A wrong or missing reply fails the run; error
+ *   replies are counted.
+ * - Nothing is allocated after load_create().
+ * - Rule "Active connections". With --active only so many connections send. They are chosen again
+ *   each second of WARM and MEASURE; the others are open but idle.
+ * - Rule "Command on the side". With --aside the last connection sends only that command, in a
+ *   closed loop, while the others are measured. It is not part of their figures. With
+ *   --aside-requests the phase lasts until so many are answered.
+ * - Rule "WAIT after a pipeline". With --wait the last request of each pipeline is followed by WAIT
+ *   1 0. It is answered when WAIT is, which must count a replica.
  * Times are ticks of the caller's clock.
  */
 #pragma once
@@ -61,7 +61,7 @@ struct load_pending {
 	uint64_t at; /* when the request was due */
 	uint32_t key;
 	uint8_t op; /* enum workload_op */
-	bool waits; /* B7: WAIT follows it */
+	bool waits; /* WAIT follows it */
 };
 
 struct load_conn {
@@ -102,9 +102,9 @@ struct load {
 	struct load_conn *conns;
 	uint32_t *senders; /* a ring of connections that may send */
 	uint32_t senders_first, senders_count;
-	uint32_t round;   /* B5: how often the active connections were chosen */
+	uint32_t round;   /* how often the active connections were chosen */
 	uint64_t draw_at; /* when they are chosen next */
-	uint32_t aside;   /* B6: number of the connection; options->connections if there is none */
+	uint32_t aside;   /* number of the connection; options->connections if there is none */
 	uint64_t aside_sent, aside_replies;
 	struct load_counters counters; /* of this phase */
 	struct load_counters measured;

@@ -4,17 +4,17 @@
  *     #LEN:<decimal number>
  *     #SUM:<16 hexadecimal digits>
  *
- * C1  These are the length and the CRC-64 of the file's commands and annotations before each line.
- *     Release 0.2.0 writes only the second line, and skips the first.
- * C2  A node that continues a file after loading it combines both with those of the earlier
- *     files, which stay listed for as long as this one does. Such a checksum vouches for all files.
- * C3  Only the last checksum of a file counts. So a change is reported until the node has accepted
- *     it, by appending a checksum of its own.
- * C4  A checksum follows each batch with a position mark. A mark after the last one therefore
- *     comes from an earlier release, unless the file has been cut there.
- * C5  A disk changes bytes, but does not move them. So a wrong checksum means damage if it is still
- *     in its place, and an edit if it has moved.
- * C6  A checksum that is in its place, but inside a command, shows that a length is damaged.
+ * - Rule "Length and CRC". These are the length and the CRC-64 of the file's commands and
+ *   annotations before each line. Release 0.2.0 writes only the second line, and skips the first.
+ * - A node that continues a file after loading it combines both with those of the earlier
+ *   files, which stay listed for as long as this one does. Such a checksum vouches for all files.
+ * - Only the last checksum of a file counts. So a change is reported until the node has accepted
+ *   it, by appending a checksum of its own.
+ * - A checksum follows each batch with a position mark. A mark after the last one therefore
+ *   comes from an earlier release, unless the file has been cut there.
+ * - A disk changes bytes, but does not move them. So a wrong checksum means damage if it is still
+ *   in its place, and an edit if it has moved.
+ * - A checksum that is in its place, but inside a command, shows that a length is damaged.
  * Files without such lines, as those of other servers, always count as sound.
  */
 #pragma once

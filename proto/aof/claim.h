@@ -3,7 +3,7 @@
  *
  *     pollis-claim-1
  *     born <creation time of the file that has this text, in ns>
- *     exact <offset from which the files are in exact mode (encoder.h E5)>
+ *     exact <offset from which the files are in exact mode (encoder.h "Exact mode")>
  *     <replication id> <offset that is synced>
  *     <earlier replication id> <offset at which it ended>     5 such lines; dashes: unused
  *     sum <CRC-64 of the lines above>

@@ -11,21 +11,22 @@
  *
  * The epoch is that of the stream's last record of sync-replication (app/data/repl/record.h).
  *
- * E1  A mark gives the stream's position at its place. Each command after it adds its length.
- * E2  A SELECT makes the position unknown until the next mark. Redis and Valkey write SELECT before
- *     they append anything to a file, so their commands are never counted as part of our stream.
- * E3  The encoder writes a mark before the first command for which counting would be wrong, and at
- *     the end of a batch that had a SELECT. So the position is right wherever a file is cut off,
- *     or it is unknown. It is known at the end of every batch that ends outside a transaction.
- * E4  No annotation stands between MULTI and EXEC, where redis-cli --pipe would make it abort the
- *     transaction. A SELECT takes the place of a mark there, and the mark follows the transaction.
+ * - A mark gives the stream's position at its place. Each command after it adds its length.
+ * - A SELECT makes the position unknown until the next mark. Redis and Valkey write SELECT before
+ *   they append anything to a file, so their commands are never counted as part of our stream.
+ * - Rule "Where marks go". The encoder writes a mark before the first command for which counting
+ *   would be wrong, and at the end of a batch that had a SELECT. So the position is right wherever
+ *   a file is cut off, or it is unknown. It is known at the end of every batch that ends outside a
+ *   transaction.
+ * - No annotation stands between MULTI and EXEC, where redis-cli --pipe would make it abort the
+ *   transaction. A SELECT takes the place of a mark there, and the mark follows the transaction.
  *
  * With an epoch, a mark that is due follows its SELECT or transaction at once, and only a command
  * between the two makes the position unknown.
  *
- * E5  In exact mode the file also has each record that differs from the one before. Outside
- *     transactions, marks stand on both sides of every other command that is left out, and of every
- *     SELECT of the stream. rebuild.h needs that.
+ * - Rule "Exact mode". In exact mode the file also has each record that differs from the one
+ *   before. Outside transactions, marks stand on both sides of every other command that is left
+ *   out, and of every SELECT of the stream. rebuild.h needs that.
  */
 #pragma once
 #include <stdbool.h>
@@ -64,8 +65,8 @@ struct aof_encoder { /* a copy can be restored to encode the same bytes again */
 	bool select_due;              /* the file has no SELECT yet */
 	bool miscounts;               /* a mark must come before the next command */
 	bool mark_due;                /* a mark must come at the end of the batch */
-	bool is_exact; /* E5; the owner may change it between two batches, if there is an id */
-	uint64_t record_sum;          /* the CRC of the last record that was written in that mode */
+	bool is_exact;       /* the owner may change it between two batches, if there is an id */
+	uint64_t record_sum; /* the CRC of the last record that was written in that mode */
 	uint8_t head[AOF_RECORD_MAX]; /* of the last AOF_TRANSIENT command */
 	uint16_t head_len;
 };
@@ -78,12 +79,12 @@ void aof_encoder_next_file(struct aof_encoder *e);
  * empty. */
 void aof_encoder_set_id(struct aof_encoder *e, const char id[AOF_ID_LEN]);
 /* Encodes bytes from the front of *in until they are used up, the rest is the start of a header
- * (scanner.h A2), or out has less than AOF_ROOM_MIN bytes left. now_s is the Unix time for time
- * stamps, or 0 for none. Returns false if the stream is malformed. */
+ * (scanner.h "Scanning in pieces"), or out has less than AOF_ROOM_MIN bytes left. now_s is the Unix
+ * time for time stamps, or 0 for none. Returns false if the stream is malformed. */
 bool aof_encode(struct aof_encoder *e, struct span *in, struct aof_output *out, uint64_t now_s)
 	__attribute__((warn_unused_result));
 /* Ends a batch, outside any command. It needs AOF_ADDED_MAX bytes, which aof_encode() leaves. */
 void aof_encode_end(struct aof_encoder *e, struct aof_output *out);
 
-/* Updates *position by E1 and E2 for the next whole item of a file. It is all zero at first. */
+/* Updates *position for the next whole item of a file. It is all zero at first. */
 void aof_position_follow(struct aof_position *position, enum aof_item item, struct span bytes);

@@ -1,5 +1,5 @@
-/* proto/aof/rebuild.h - turns files in exact mode (encoder.h E5) back into a replication stream, so
- * that a restarted node has a backlog.
+/* proto/aof/rebuild.h - turns files in exact mode (encoder.h "Exact mode") back into a replication
+ * stream, so that a restarted node has a backlog.
  *
  * The stream has the original's commands at the original's offsets. A command that the file leaves
  * out becomes a PING of the same length, so every place where a replica can be is still between

@@ -3,11 +3,11 @@
  *
  *     bytes --> aof_scan() --> the kind of the item that the consumed bytes belong to
  *
- * A1  An item may be consumed in several pieces, so a command of any size needs no memory. Its kind
- *     is known from the first piece on.
- * A2  The items do not depend on how the bytes are cut. Bytes that were not consumed must be
- *     offered again. AOF_SCAN_AHEAD bytes are always enough to make progress.
- * A3  resp_parse() accepts every command that the scanner accepts.
+ * - An item may be consumed in several pieces, so a command of any size needs no memory. Its kind
+ *   is known from the first piece on.
+ * - Rule "Scanning in pieces". The items do not depend on how the bytes are cut. Bytes that were
+ *   not consumed must be offered again. AOF_SCAN_AHEAD bytes are always enough to make progress.
+ * - resp_parse() accepts every command that the scanner accepts.
  */
 #pragma once
 #include <stdbool.h>

@@ -7,9 +7,9 @@
  *     level 3   256 slots of 36 min        6.4 days; later deadlines wait in its last slot and are
  *                                          put in again
  *
- * W1  A node is returned from the first wheel_advance() whose now is at or past its deadline
- *     rounded up to a tick, never before its deadline.
- * W2  Nodes are the caller's memory; one that is linked must not move or be freed.
+ * - A node is returned from the first wheel_advance() whose now is at or past its deadline
+ *   rounded up to a tick, never before its deadline.
+ * - Nodes are the caller's memory; one that is linked must not move or be freed.
  */
 #pragma once
 #include <stdbool.h>

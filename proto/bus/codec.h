@@ -4,11 +4,11 @@
  *           --> bus_decode()      a whole frame as a value, or why only that frame is dropped
  *     value --> bus_encode()      the frame, byte for byte what Redis would send
  *
- * B1  A frame that bus_decode() accepts encodes back to the same bytes if it was written as stock
- *     nodes write it: padding and reserved bytes 0, extensions in the order HOSTNAME, NODENAME,
- *     ZONE, FORGOTTEN, SHARDID. Extensions that bus_ping counts as skipped are left out. Every
- *     encoded value decodes to the same value.
- * B2  Nothing is read outside the frame, whatever lengths it claims.
+ * - A frame that bus_decode() accepts encodes back to the same bytes if it was written as stock
+ *   nodes write it: padding and reserved bytes 0, extensions in the order HOSTNAME, NODENAME,
+ *   ZONE, FORGOTTEN, SHARDID. Extensions that bus_ping counts as skipped are left out. Every
+ *   encoded value decodes to the same value.
+ * - Nothing is read outside the frame, whatever lengths it claims.
  *
  * The functions keep no state, so any lcore may call them. The layouts are in codec.c.
  */

@@ -1,9 +1,9 @@
 /* proto/inet/arp.h - ARP (RFC 826) for Ethernet and IPv4: the packet, and what it tells the
  * neighbour cache.
  *
- * A1  Learns only from frames that answer a pending request or speak to our own address: what
- *     others tell each other, or shout, changes no MAC in use (at most an entry becomes STALE). An
- *     announcement counts as the answer for a PENDING or FAILED entry.
+ * - Rule "No learning from bystanders". Learns only from frames that answer a pending request or
+ *   speak to our own address: what others tell each other, or shout, changes no MAC in use (at most
+ *   an entry becomes STALE). An announcement counts as the answer for a PENDING or FAILED entry.
  */
 #pragma once
 #include <stdbool.h>

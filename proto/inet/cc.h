@@ -9,7 +9,7 @@
  * 3465 (growth by bytes acknowledged, so that dividing ACKs gains nothing). No reset
  * after idle: clients are bursty.
  *
- * C1  cwnd is never below one segment. C2  ssthresh is never below two.
+ * - Rule "Least windows". cwnd is never below one segment, and ssthresh never below two.
  * It only decides; the caller sends. Windows and amounts are bytes.
  */
 #pragma once

@@ -5,9 +5,9 @@
  *                                  PACKET_FRAGMENT
  *                                  PACKET_DROP_*              no reply, counted by name
  *
- * P1  After PACKET_TCP every offset in struct packet lies inside the frame, header lengths
- *     are legal, both checksums hold (or the device has vouched for them), and padding
- *     behind the IP length is cut off.
+ * - After PACKET_TCP every offset in struct packet lies inside the frame, header lengths
+ *   are legal, both checksums hold (or the device has vouched for them), and padding
+ *   behind the IP length is cut off.
  * RFC 894, 826, 791, 8200, 1122 3.2.1, 9293 3.1; tests/pkt/ATTACKS.md 9, 10, 26, 28, 39.
  */
 #pragma once

@@ -3,8 +3,9 @@
  *     rcv_nxt                 first.left   first.right      next.left
  *     ---|---- missing ---------|== here ==|--- missing ------|== here ...
  *
- * R1  Runs are not empty, do not touch, and stand in sequence order.
- * R2  There are never more than RANGES_MAX of them, nor more than the caller allows.
+ * - Runs are not empty, do not touch, and stand in sequence order.
+ * - Rule "Bounded ranges". There are never more than RANGES_MAX of them, nor more than the caller
+ *   allows.
  * The list holds sequence numbers; the bytes stay with their owner. All zero is an empty list.
  */
 #pragma once
@@ -30,9 +31,10 @@ enum ranges_answer {
 };
 
 /* Adds the first contiguous piece of *run that is not here yet, and narrows *run to it.
- * count_max is the most runs that the caller allows (R2). *run must not be empty. */
+ * count_max is the most runs that the caller allows (rule "Bounded ranges"). *run must not be
+ * empty. */
 enum ranges_answer ranges_add(struct ranges *ranges, struct range *run, unsigned count_max);
 /* Removes the first run if it begins at from, and returns its length in bytes; else returns 0. */
 uint32_t ranges_take(struct ranges *ranges, tcp_seq from);
-/* Asserts R1 and R2, and that all lies inside (after, end]. */
+/* Asserts the rules above, and that all lies inside (after, end]. */
 void ranges_check(const struct ranges *ranges, tcp_seq after, tcp_seq end);

@@ -5,12 +5,12 @@
  *     una              runs[0].end       runs[1].end      runs[2].end = what was sent last
  *     ---|== lost =========|== sacked =======|== in flight ===|
  *
- * B1  Runs stand in order, are not empty, and cover [una, end) without a gap.
- * B2  sacked and lost count the bytes marked so; no run is both.
- * B3  There are never more than SCOREBOARD_RUNS_MAX of them. A report that needs more room is not
- *     noted: its bytes count as in flight until the hole before them is filled (CVE-2019-11478).
- *     Sending never fails: near the limit, runs share the later time.
- * B4  Work per call is bounded by SCOREBOARD_RUNS_MAX, whatever a peer reports.
+ * - Runs stand in order, are not empty, and cover [una, end) without a gap.
+ * - sacked and lost count the bytes marked so; no run is both.
+ * - Rule "Bounded runs". There are never more than SCOREBOARD_RUNS_MAX of them. A report that needs
+ *   more room is not noted: its bytes count as in flight until the hole before them is filled
+ *   (CVE-2019-11478). Sending never fails: near the limit, runs share the later time.
+ * - Work per call is bounded by SCOREBOARD_RUNS_MAX, whatever a peer reports.
  *
  * A connection without losses has no scoreboard. What was in flight when it began is one run that
  * left in order of sequence numbers at a guessed time; RACK breaks ties by sequence number, so that
@@ -101,5 +101,5 @@ void scoreboard_lose_all(struct scoreboard *b);
 void scoreboard_lose_unreported(struct scoreboard *b);
 /* Nothing was lost after all: what waits to be sent again is in flight. */
 void scoreboard_lose_none(struct scoreboard *b);
-/* Asserts B1 to B3. */
+/* Asserts the order, the totals and the number of the runs. */
 void scoreboard_check(const struct scoreboard *b);

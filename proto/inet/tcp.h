@@ -8,17 +8,18 @@
  * queue starts at SND.UNA: its first byte is the oldest unacknowledged one. The receive side keeps
  * accepted bytes, out-of-order ones by their offset.
  *
- * T1  The caller must keep the bytes that struct tcp_accept names: they will be acknowledged.
- * T2  First-received bytes win: a segment's bytes are accepted at most once, and at most one
- *     contiguous run of one segment is accepted (the rest is left to be retransmitted).
- * T3  The right edge of the advertised window never moves left, but by the rounding of its scale
- *     when the buffer is full; what was once promised is accepted (RFC 7323 2.4).
- * T4  While bytes, a SYN or a FIN are unacknowledged, or the peer's window is shut on queued bytes,
- *     tcp_next_at() is finite: there is no silent stall.
- * T5  Pure acknowledgements are queued, not sent: tcp_output() emits one per call round, on data
- *     where there is any, so a burst of segments costs one (RFC 9293 3.8.6.3, MUST-58, MUST-59). A
- *     peer without SACK gets an ACK for each segment out of order, three at most: that many
- *     duplicates make it retransmit (RFC 5681 4.2).
+ * - The caller must keep the bytes that struct tcp_accept names: they will be acknowledged.
+ * - Rule "First bytes win". A segment's bytes are accepted at most once, and at most one
+ *   contiguous run of one segment is accepted (the rest is left to be retransmitted).
+ * - Rule "The window never shrinks". The right edge of the advertised window never moves left, but
+ *   by the rounding of its scale when the buffer is full; what was once promised is accepted (RFC
+ *   7323 2.4).
+ * - Rule "No silent stall". While bytes, a SYN or a FIN are unacknowledged, or the peer's window is
+ *   shut on queued bytes, tcp_next_at() is finite: there is no silent stall.
+ * - Pure acknowledgements are queued, not sent: tcp_output() emits one per call round, on data
+ *   where there is any, so a burst of segments costs one (RFC 9293 3.8.6.3, MUST-58, MUST-59). A
+ *   peer without SACK gets an ACK for each segment out of order, three at most: that many
+ *   duplicates make it retransmit (RFC 5681 4.2).
  */
 #pragma once
 #include <stdbool.h>
@@ -111,10 +112,10 @@ enum tcp_event {
 	TCP_EVENT_ACKED = 4,       /* accept.acked > 0: the send queue shrank */
 	TCP_EVENT_RESET = 8,       /* the peer reset it; state is TCP_CLOSED */
 	TCP_EVENT_REFUSED = 16,    /* SYN answered by RST; state is TCP_CLOSED */
-	/* R2 or keepalive gave up; state is TCP_CLOSED. From tcp_output(). */
+	/* Retransmission or keepalive gave up; state is TCP_CLOSED. From tcp_output(). */
 	TCP_EVENT_TIMEOUT = 32,
 	TCP_EVENT_CLOSED = 64, /* orderly end; state is TCP_CLOSED or TCP_TIME_WAIT */
-	/* R1: sent again so often that the path is in doubt. From tcp_output(). */
+	/* Data was sent again so often that the path is in doubt. From tcp_output(). */
 	TCP_EVENT_TROUBLE = 128,
 };
 

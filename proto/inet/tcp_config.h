@@ -28,9 +28,10 @@ struct tcp_config {
 	uint64_t keepalive_us;  /* idle time before the first probe; 0: off */
 	uint64_t keepalive_interval_us;
 	uint8_t keepalive_probes;
-	uint8_t syn_retries;     /* R2 for SYN and SYN-ACK */
-	uint8_t trouble_retries; /* R1: after so many timeouts TCP_EVENT_TROUBLE */
-	/* R2 for data and FIN: how long the peer may be silent after the first timeout. */
+	uint8_t syn_retries;     /* the limit for SYN and SYN-ACK */
+	uint8_t trouble_retries; /* after so many timeouts TCP_EVENT_TROUBLE */
+	/* RFC 9293's R2 for data and FIN: how long the peer may be silent after the first
+	 * timeout. */
 	uint64_t give_up_us;
 	/* How long bytes of a connection whose user has gone wait after the first timeout, shut
 	 * window or not. */

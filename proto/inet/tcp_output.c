@@ -16,9 +16,10 @@
 	(1u << TCP_ESTABLISHED | 1u << TCP_FIN_WAIT_1 | 1u << TCP_CLOSE_WAIT | 1u << TCP_CLOSING | \
 	 1u << TCP_LAST_ACK)
 
-/* The window field. Rounding to the scale must not take back what was promised (T3): it rounds up
- * by less than one unit of scale, as long as the buffer is overfull by no more than that; else
- * down, and bytes up to rcv_edge are still taken (RFC 7323 2.4). */
+/* The window field. Rounding to the scale must not take back what was promised (tcp.h
+ * "The window never shrinks"): it rounds up by less than one unit of scale, as long as the buffer
+ * is overfull by no more than that; else down, and bytes up to rcv_edge are still taken (RFC 7323
+ * 2.4). */
 static uint16_t
 advertise(struct tcp *t)
 {
@@ -289,7 +290,7 @@ output_data(struct tcp *t, uint32_t queued, uint64_t now_us, struct tcp_emit *ou
 	if (!probe && !(fin && len == 0) &&
 	    (len == 0 || !is_worth_sending(t, len, unsent, flight, mss))) {
 		if (t->retransmit_at_us == TCP_NEVER)
-			t->retransmit_at_us = now_us + tcp_rto(t); /* T4: persist */
+			t->retransmit_at_us = now_us + tcp_rto(t); /* the persist timer */
 		return false;
 	}
 	t->pending &= (uint8_t)~TCP_PENDING_PROBE;

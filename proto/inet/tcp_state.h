@@ -11,16 +11,21 @@
  * send_at is snd_nxt, except that a retransmit timeout moves it back to snd_una.
  *
  * Invariants, asserted by tcp_check():
- * S1  snd_una <= send_at <= snd_nxt.
- * S2  rcv_nxt <= rcv_edge.
- * S3  Out-of-order runs are sorted, apart from each other, and inside (rcv_nxt, rcv_edge].
- * S4  snd_una != snd_nxt: the retransmit timer runs, or the SYN is still pending.
- * S5  A delayed ACK is pending exactly while its timer runs.
- * S6  The FIN has been sent only if it was asked for, and then snd_nxt is behind it.
- * S7  CLOSED: no timer runs, and nothing but a RST is pending.
- * S8  snd_mss is at least TCP_MSS_FLOOR, and the congestion window at least one segment.
- * S9  A scoreboard covers [snd_una, send_at). CLOSED and TIME-WAIT have no recovery state.
- * S10 Once F-RTO has sent new bytes, send_at is snd_nxt.
+ * - Rule "Send order". snd_una <= send_at <= snd_nxt.
+ * - Rule "Receive order". rcv_nxt <= rcv_edge.
+ * - Rule "Out-of-order runs". Out-of-order runs are sorted, apart from each other, and inside
+ *   (rcv_nxt, rcv_edge].
+ * - Rule "Retransmit timer". snd_una != snd_nxt: the retransmit timer runs, or the SYN is still
+ *   pending.
+ * - Rule "ACK timer". A delayed ACK is pending exactly while its timer runs.
+ * - Rule "FIN after close". The FIN has been sent only if it was asked for, and then snd_nxt is
+ *   behind it.
+ * - Rule "Closed state". CLOSED: no timer runs, and nothing but a RST is pending.
+ * - Rule "Least sizes". snd_mss is at least TCP_MSS_FLOOR, and the congestion window at least one
+ *   segment.
+ * - Rule "Recovery state". A scoreboard covers [snd_una, send_at). CLOSED and TIME-WAIT have no
+ *   recovery state.
+ * - Once F-RTO has sent new bytes, send_at is snd_nxt.
  */
 #pragma once
 #include <stdbool.h>
@@ -105,7 +110,7 @@ struct tcp {
 	uint16_t snd_mss;   /* payload bytes of our largest segment */
 	uint8_t unmeasured; /* flights that timed out since a round trip was measured; it wraps */
 	tcp_seq rcv_nxt;
-	tcp_seq rcv_edge; /* right edge of the window promised (tcp.h T3) */
+	tcp_seq rcv_edge; /* right edge of the window promised (tcp.h "The window never shrinks") */
 	tcp_seq snd_una;
 	tcp_seq snd_nxt;
 	tcp_seq send_at;

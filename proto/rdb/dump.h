@@ -51,7 +51,7 @@ enum rdb_dump_status rdb_dump_open(struct span payload, struct rdb_dump *out)
 /* Returns the version in the footer of a payload of this enum rdb_type. */
 enum rdb_version rdb_dump_version(uint8_t type);
 /* These write the type, and the footer with the oldest version that has the type. They return false
- * if the window is full (writer.h W1). */
+ * if the window is full (writer.h "Full window"). */
 bool rdb_dump_begin(struct rdb_writer *w, uint8_t type) RDB_UNUSED_RESULT;
 bool rdb_dump_end(struct rdb_writer *w, uint8_t type) RDB_UNUSED_RESULT;
 /* Returns the greatest possible size of the payload for a string of len bytes. */

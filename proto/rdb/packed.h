@@ -3,10 +3,10 @@
  *
  *     x_check(blob) --> PACKED_OK and how many entries --> x_next(blob, &at, &entry) until false
  *
- * P1  After x_check() has returned PACKED_OK, x_next() gives exactly that many entries and never
- *     leaves the blob. On a blob that was not checked it must not be called: a RESTORE payload or a
- *     file may hold anything.
- * P2  Begin with at = 0. Entries lie in the blob; nothing is copied.
+ * - After x_check() has returned PACKED_OK, x_next() gives exactly that many entries and never
+ *   leaves the blob. On a blob that was not checked it must not be called: a RESTORE payload or a
+ *   file may hold anything.
+ * - Rule "Iteration in place". Begin with at = 0. Entries lie in the blob; nothing is copied.
  */
 #pragma once
 #include <stdbool.h>

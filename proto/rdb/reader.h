@@ -6,15 +6,15 @@
  *     RDB_VALUE_END, RDB_KEY ..., RDB_FILE_END
  *       RDB_ROOM may come before any string, RDB_MORE anywhere: all input was used, bring more
  *
- * R1  The events do not depend on how the bytes are cut, but for RDB_MORE, RDB_ROOM and the place
- *     where a string lies.
- * R2  A string is copied at most once here. It stays in the input if all of it is there as it is;
- *     else it is put together in the scratch memory if it fits behind the key; else RDB_ROOM asks
- *     the caller for item.number bytes, and fills them as they arrive.
- * R3  A length beyond the limits is refused before room is asked for.
- * R4  Nothing is skipped silently: every byte belongs to an event, and what is unknown is refused.
- * R5  After RDB_FILE_END and RDB_BAD_* no input is used any more, and the same event is returned
- *     again.
+ * - The events do not depend on how the bytes are cut, but for RDB_MORE, RDB_ROOM and the place
+ *   where a string lies.
+ * - A string is copied at most once here. It stays in the input if all of it is there as it is;
+ *   else it is put together in the scratch memory if it fits behind the key; else RDB_ROOM asks
+ *   the caller for item.number bytes, and fills them as they arrive.
+ * - A length beyond the limits is refused before room is asked for.
+ * - Nothing is skipped silently: every byte belongs to an event, and what is unknown is refused.
+ * - After RDB_FILE_END and RDB_BAD_* no input is used any more, and the same event is returned
+ *   again.
  *
  * The caller provides all memory and decides which keys have expired. Blobs (listpack.h, intset.h,
  * ziplist.h) come as strings and are NOT yet validated.

@@ -5,14 +5,15 @@
  *           ^                                                   |
  *           +--- true: all is written --- rdb_writer_window() <-+  false: full again
  *
- * W1  An rdb_write_ function returns true when all of it is in the window. After false nothing else
- *     may be written until rdb_writer_window() has returned true; until then the strings that were
- *     given must stay as they are.
- * W2  A counting writer has no window, is never full, and its total is exactly what a writer with
- *     the same options would give: a replica must be told the length of what it gets.
- * W3  What is written is one of enum rdb_version, with the encodings that Redis chooses:
- *     integers where the text is one, LZF if it saves 4 bytes (rdbSaveRawString(),
- *     rdbSaveLzfStringObject()).
+ * - Rule "Full window". An rdb_write_ function returns true when all of it is in the window. After
+ *   false nothing else may be written until rdb_writer_window() has returned true; until then the
+ *   strings that were given must stay as they are.
+ * - Rule "Counting writer". A counting writer has no window, is never full, and its total is
+ *   exactly what a writer with the same options would give: a replica must be told the length of
+ *   what it gets.
+ * - What is written is one of enum rdb_version, with the encodings that Redis chooses:
+ *   integers where the text is one, LZF if it saves 4 bytes (rdbSaveRawString(),
+ *   rdbSaveLzfStringObject()).
  *
  * The order of calls is the caller's: header, aux ..., { select, resize, { key, parts of the value
  * as enum rdb_type tells } ... }, end.

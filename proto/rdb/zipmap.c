@@ -9,7 +9,8 @@
 #define COUNT_UNKNOWN 254u
 #define LENGTH_LARGE  254u
 #define END           0xffu
-/* This bit is set in the position *at (packed.h P2) when a value comes next, not a field. */
+/* This bit is set in the position *at (packed.h "Iteration in place") when a value comes next, not
+ * a field. */
 #define AT_VALUE (SIZE_MAX / 2 + 1)
 
 /* Decodes a whole entry and returns its size, free bytes included; 0: it is longer than left. */

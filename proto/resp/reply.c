@@ -277,7 +277,8 @@ check_line(const struct reply_reader *r, struct span piece)
 {
 	if (r->kind != REPLY_BIG_NUMBER)
 		return memchr(piece.at, '\n', piece.len) == NULL ? REPLY_TOKEN : REPLY_BAD_LINE_END;
-	for (size_t i = 0; i < piece.len; i++) { /* the first bad byte decides (P3) */
+	/* The first bad byte decides (rule "Parsing in pieces"). */
+	for (size_t i = 0; i < piece.len; i++) {
 		bool sign = !r->begun && i == 0 && (piece.at[0] == '-' || piece.at[0] == '+');
 		if (piece.at[i] == '\n')
 			return REPLY_BAD_LINE_END;
@@ -299,7 +300,8 @@ on_line(struct reply_reader *r, const struct reply_limits *limits, struct span *
 		check_line(r, (struct span){piece.at, piece.len < room ? piece.len : room});
 	if (status != REPLY_TOKEN)
 		return status;
-	if (piece.len > room) /* after the check: the answer does not depend on the cut (P3) */
+	/* After the check: the answer does not depend on the cut (rule "Parsing in pieces"). */
+	if (piece.len > room)
 		return REPLY_BAD_LINE_TOO_LONG;
 	r->left += piece.len;
 	skip(in, piece.len + (cr != NULL));

@@ -7,13 +7,13 @@
  *
  *     *2 $5 hello :7    array 2 | text "hello" | integer 7, done
  *
- * P1  Nothing is copied but the digits of a header line that is cut. The payload of a
- *     text comes as spans into the bytes given, one or more, the last one marked: a reply
- *     of any size needs no memory.
- * P2  Nothing after the last token is touched: after FULLRESYNC the caller may read what
- *     follows as something else.
- * P3  What comes out does not depend on how the bytes were cut, but for the
- *     number of spans of a text.
+ * - Nothing is copied but the digits of a header line that is cut. The payload of a
+ *   text comes as spans into the bytes given, one or more, the last one marked: a reply
+ *   of any size needs no memory.
+ * - Nothing after the last token is touched: after FULLRESYNC the caller may read what
+ *   follows as something else.
+ * - Rule "Parsing in pieces". What comes out does not depend on how the bytes were cut, but for the
+ *   number of spans of a text.
  *
  * RESP3's streamed strings and aggregates ("$?", "*?") are REPLY_BAD_STREAMED: no Redis and no
  * Valkey sends them.

@@ -38,7 +38,7 @@ room_refill(struct resp_writer *w, size_t need)
 	return true;
 }
 
-/* Makes room for need bytes. Returns false if the writer has failed (W1). */
+/* Makes room for need bytes. Returns false if the writer has failed (rule "Complete or failed"). */
 static inline bool
 room(struct resp_writer *w, size_t need)
 {

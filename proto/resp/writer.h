@@ -3,8 +3,9 @@
  * The writer owns a window [at, end) of the connection's output. When it runs out, the sink is
  * asked for another: in the node that is the next mbuf, in a test a growing buffer.
  *
- * W1  A reply is complete or the writer is failed: after a sink refuses, nothing more is written
- *     and failed stays true until the owner clears it (the connection is closed).
+ * - Rule "Complete or failed". A reply is complete or the writer is failed: after a sink refuses,
+ *   nothing more is written and failed stays true until the owner clears it (the connection is
+ *   closed).
  */
 #pragma once
 #include <stdbool.h>

@@ -6,11 +6,11 @@
  *
  * Records are sealed and opened in place. The caller provides the keys and their cipher.
  *
- * R1  Each call that seals uses the next sequence number, even if it fails. No function seals a
- *     record again, so the caller must send the result or end the connection.
- * R2  A key seals at most records_max records. The last of them is a KeyUpdate or an alert.
- * R3  Nothing is sealed after an alert or a failure of the cipher.
- * R4  Nothing may be opened after a status other than RECORD_DATA and RECORD_NO_DATA.
+ * - Each call that seals uses the next sequence number, even if it fails. No function seals a
+ *   record again, so the caller must send the result or end the connection.
+ * - A key seals at most records_max records. The last of them is a KeyUpdate or an alert.
+ * - Nothing is sealed after an alert or a failure of the cipher.
+ * - Nothing may be opened after a status other than RECORD_DATA and RECORD_NO_DATA.
  */
 #pragma once
 #include <stdbool.h>
@@ -50,7 +50,7 @@ struct record_key {
 /* Set the first four fields, and zero the others. */
 struct record_layer {
 	struct record_key *read, *write;
-	uint32_t records_max; /* R2; at least 2 */
+	uint32_t records_max; /* for one key; at least 2 */
 	bool is_client;
 
 	bool owes_update; /* the peer has asked for a KeyUpdate */

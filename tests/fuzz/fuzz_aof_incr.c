@@ -1,7 +1,7 @@
 /* tests/fuzz/fuzz_aof_incr.c - any bytes as an incr file, and their whole items as a stream.
  *
  * The file that is made of that stream must not depend on how the stream is cut. Wherever that file
- * is cut off, its position must be unknown or exact (proto/aof/encoder.h E3).
+ * is cut off, its position must be unknown or exact (proto/aof/encoder.h "Where marks go").
  */
 #include <stdlib.h>
 

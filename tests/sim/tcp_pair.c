@@ -10,16 +10,16 @@
  * simultaneous open. After every step tcp_check() runs, and these promises of tcp.h are checked
  * from outside:
  *
- *     T1 T2  each byte is accepted once, in its place, and equal to the one written; what is
- *            acknowledged has been kept
- *     T3     the right edge of the window never moves left, except by rounding of the scale
- *     T4     no silent stall: while anything is outstanding there is a deadline, and streams end
- *            within a limit
- *     T5     the number of pure ACKs is limited by what has arrived
- *     SACK   a block reports only data that was kept and not acknowledged before (except a
- *            duplicate); segments have timestamps once these were negotiated, and none is longer
- *            than the MSS
- *     pool   after each connection its recovery state is back in its pool
+ * - each byte is accepted once, in its place, and equal to the one written; what is
+ *   acknowledged has been kept
+ * - the right edge of the window never moves left, except by rounding of the scale
+ * - no silent stall: while anything is outstanding there is a deadline, and streams end
+ *   within a limit
+ * - the number of pure ACKs is limited by what has arrived
+ * - a SACK block reports only data that was kept and not acknowledged before (except a
+ *   duplicate); segments have timestamps once these were negotiated, and none is longer
+ *   than the MSS
+ * - after each connection its recovery state is back in its pool
  *
  *     sim_tcp_pair --seeds 1000 --first 1 [--loss 1000 --reorder 1000
  *         --duplicate 500 (in 1/10000)] [--seconds 60] [--segmentation] [--trace]
@@ -207,7 +207,7 @@ trace(const struct sim *sim, const char *what, const struct frame *f)
 
 /* ---- one end ---- */
 
-/* Checks T3 on the segments that are sent. */
+/* Checks the window's right edge on the segments that are sent. */
 static void
 check_edge(struct sim *sim, struct end *e, const struct tcp_segment *s)
 {

@@ -2,7 +2,7 @@
 10 %, reorders 10 %, duplicates 5 % and corrupts 1 % of its frames, and takes 0.1 to 51 ms each
 way.
 
-    sim_tcp_pair    two TCP machines with random settings, promises T1 to T5 checked at every step
+    sim_tcp_pair    two TCP machines with random settings, the rules of tcp.h checked at every step
                     (no bytes on the wire, so no corruption)
     sim_stack_pair  two whole TCP/IP stacks, streams both ways, mbufs and connections back at the
                     baseline

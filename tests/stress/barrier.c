@@ -1,5 +1,5 @@
 /* tests/stress/barrier.c - lcores that compete for acting, meet, are late and
- * go on (app/sys/threads/ipc/barrier.h A1-A4).
+ * go on (app/sys/threads/ipc/barrier.h).
  *
  * What an actor changes are plain integers, others' too: ThreadSanitizer sees any that are touched
  * without the barrier's order, and the sums at the end show it in any build. Now and then a lcore
@@ -76,7 +76,7 @@ dawdle(struct prng *prng, unsigned spins)
 		prng_next(prng);
 }
 
-/* A4 */
+/* barrier.h "Barrier within a command" */
 static void
 take(struct run *run, unsigned self)
 {
@@ -95,8 +95,8 @@ take(struct run *run, unsigned self)
 	atomic_store(&run->upgrade_lock, false);
 }
 
-/* A3: the lcore has asked in vain, and from now on others act once at most: those that had asked
- * before. */
+/* The lcore has asked in vain, and from now on others act once at most: those that had asked
+ * before (barrier.h "Actors in order"). */
 static void
 begin_to_wait(struct run *run, unsigned self)
 {

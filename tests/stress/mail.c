@@ -1,5 +1,5 @@
 /* tests/stress/mail.c - mail between lcores that poll and sleep
- * (app/sys/threads/ipc/mail.h M1-M3, app/sys/threads/idle.h L1).
+ * (app/sys/threads/ipc/mail.h, app/sys/threads/idle.h).
  *
  * Order: every sender numbers its mails, and mail that one lcore sends because of another's is read
  * after that. Full rings: a sender keeps mail for which there is no room. Wake-ups: lcores send
@@ -51,11 +51,11 @@ static bool
 waiting(void *owner)
 {
 	struct sleeper *s = owner;
-	THREADS_CHECK(idle_asleep(&s->run->idles[s->self])); /* L1: set before the last look */
+	THREADS_CHECK(idle_asleep(&s->run->idles[s->self])); /* set before the last look */
 	return mail_waiting(s->run->mailboxes, s->self);
 }
 
-/* ---- M1, M2: all to all ---- */
+/* ---- mail.h "Order of mail" and "Full rings": all to all ---- */
 
 static void /* NOLINTNEXTLINE(readability-function-size): each check is a level of its macro */
 flood(struct run *run, unsigned self)
@@ -88,7 +88,7 @@ flood(struct run *run, unsigned self)
 		THREADS_CHECK(from == self || got[from] == FLOOD);
 }
 
-/* ---- M3: two lcores, each sleeping until the other's mail comes ---- */
+/* ---- two lcores, each sleeping until the other's mail comes ---- */
 
 /* Waits for a time that lets the mail arrive before, while and after the other lcore goes to
  * sleep. */
@@ -123,7 +123,7 @@ ping(struct run *run, unsigned self)
 	}
 }
 
-/* ---- M1: no sender starves, and a cause is read before its effects ---- */
+/* ---- mail.h "Order of mail": no sender starves, and a cause is read before its effects ---- */
 
 /* direct, relayed: notes from lcore 2 itself, and through lcore 1. */
 static void

@@ -1,5 +1,4 @@
-/* tests/stress/stream.c - several appenders and readers of one stream (app/data/stream/stream.h
- * M1-M5).
+/* tests/stress/stream.c - several appenders and readers of one stream (app/data/stream/stream.h).
  *
  * A record contains the number of its lcore, its own number and length, and is filled with a byte
  * derived from these, so a reader notices torn or incomplete records. Some are longer than several
@@ -88,7 +87,8 @@ write_records(struct run *run, unsigned self)
 		memcpy(bytes, &r, HEAD);
 		for (uint32_t i = HEAD; i < r.len; i++)
 			bytes[i] = filling(&r, i);
-		/* M5 holds while there is memory, since others may append as much at the same
+		/* stream.h "Needed bytes are kept" holds while there is memory, since others may
+		 * append as much at the same
 		 *    time. */
 		while (stream_end(&run->stream) + WRITERS * LARGE_MAX >
 		       atomic_load(&run->needing_at) + ROOM - SEGMENT)
@@ -115,7 +115,8 @@ check_head(struct reader *r)
 	THREADS_CHECK(record->mark == 0x5ec04d && record->lcore >= 1 && record->lcore <= WRITERS);
 	THREADS_CHECK(record->len >= HEAD && record->len < LARGE_MAX);
 	int64_t *last = &r->last[record->lcore];
-	THREADS_CHECK(*last == -1 || (int64_t)record->number == *last + 1); /* M1 */
+	/* stream.h "Order of offsets". */
+	THREADS_CHECK(*last == -1 || (int64_t)record->number == *last + 1);
 	*last = record->number;
 }
 
@@ -195,9 +196,10 @@ read_records(struct run *run, unsigned reader)
 			raise_to(&run->longest_lag, len);
 		len = len < PIECE ? len : PIECE;
 		if (len > 0 && !read_piece(&run->stream, &r, &len)) {
-			THREADS_CHECK(reader != 1); /* M5 */
+			THREADS_CHECK(reader != 1); /* stream.h "Needed bytes are kept" */
 			THREADS_CHECK(r.at <
-				      stream_oldest(&run->stream)); /* M3: it was overwritten */
+				      /* It was overwritten (stream.h "Overwritten bytes"). */
+				      stream_oldest(&run->stream));
 			begin_again(run, &r);
 			continue;
 		}
@@ -240,7 +242,7 @@ body(void *owner, unsigned self)
 		give_back(owner);
 }
 
-/* ---- M4: a writer that lost its core in the middle ---- */
+/* ---- stream.h "Slow writers": a writer that lost its core in the middle ---- */
 
 struct lap {
 	struct stream stream;

@@ -4,11 +4,11 @@
  * A job is only a record for the operator. The side that runs it (export/ or import/) has the state
  * machine, and keeps the record up to date.
  *
- * Rule "Jobs change in a barrier". Jobs are added, ended and removed inside a barrier.
- * Rule "One writer per job". The lcore that runs a job may write its state, message, times and
- *     figures at any time. Other lcores read them inside a barrier.
- * Rule "Lifetime of a job". A job stays in place while it runs. Once it has ended it may be freed
- *     at any time.
+ * - Rule "Jobs change in a barrier". Jobs are added, ended and removed inside a barrier.
+ * - Rule "One writer per job". The lcore that runs a job may write its state, message, times and
+ *   figures at any time. Other lcores read them inside a barrier.
+ * - Rule "Lifetime of a job". A job stays in place while it runs. Once it has ended it may be freed
+ *   at any time.
  */
 #pragma once
 #include <stdatomic.h>

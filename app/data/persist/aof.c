@@ -181,8 +181,8 @@ abandon_replies(const struct persist *node)
 		reply_fences_abandon(node->fences);
 }
 
-/* Makes the servers refuse writes, or accept them again (A3). Only a barrier may end the refusal,
- * so that the first new write has its fence. */
+/* Makes the servers refuse writes, or accept them again (rule "Failing or slow disk"). Only a
+ * barrier may end the refusal, so that the first new write has its fence. */
 static void
 show_error(struct persist *node)
 {

@@ -5,17 +5,17 @@
  *                                ^-- the stream no longer continues the files --'
  *     LOADING --> ON            any state --appendonly no--> OFF
  *
- * A1  The listed files always hold the keys as they were at some moment. In WAITING and STARTING
- *     they are the old files, and new writes are not durable yet.
- * A2  In state ON with appendfsync always, no reply leaves before the writes that it depends on are
- *     synced (app/data/stream/reply_fences.h). With the other policies and aof-write-before-reply,
- *     no write is acknowledged before it is in the file.
- * A3  While the file cannot be written, writes are refused with -MISCONF, and clients whose replies
- *     were waiting for it are disconnected. While the disk is more than AOF_BEHIND_MAX bytes
- *     behind, writes wait.
- * A4  After a full sync, writes wait until the received snapshot is the listed base. If a rewrite
- *     has to make the base, they wait for that with appendfsync always.
- * A5  With sync-replication and always, a whole node stays whole across a crash (aof_claim.h).
+ * - The listed files always hold the keys as they were at some moment. In WAITING and STARTING
+ *   they are the old files, and new writes are not durable yet.
+ * - In state ON with appendfsync always, no reply leaves before the writes that it depends on are
+ *   synced (app/data/stream/reply_fences.h). With the other policies and aof-write-before-reply,
+ *   no write is acknowledged before it is in the file.
+ * - Rule "Failing or slow disk". While the file cannot be written, writes are refused with
+ *   -MISCONF, and clients whose replies were waiting for it are disconnected. While the disk is
+ *   more than AOF_BEHIND_MAX bytes behind, writes wait.
+ * - Rule "Base after a full sync". After a full sync, writes wait until the received snapshot is
+ *   the listed base. If a rewrite has to make the base, they wait for that with appendfsync always.
+ * - With sync-replication and always, a whole node stays whole across a crash (aof_claim.h).
  *
  * Commands and replication only change what is wanted. aof_act() compares that with the state at
  * the end of each barrier, and takes the next step.
@@ -126,7 +126,8 @@ bool aof_needs_stream(const struct persist *node);
 bool aof_durable(const struct persist *node, uint64_t *offset);
 /* Returns the bytes of the stream that are not written to the file yet. */
 uint64_t aof_unwritten(const struct persist_lcore *l);
-/* Returns whether writes have to wait for the disk (A3, A4). */
+/* Returns whether writes have to wait for the disk (rules "Failing or slow disk" and
+ * "Base after a full sync"). */
 bool aof_is_behind(const struct persist_lcore *l);
 /* Returns for how long the service has waited for one write or sync of the files. offset is the end
  * of the stream. Any lcore may call it. */

@@ -5,14 +5,15 @@
  *     NONE --whole, state ON and always--> MAKING --> HELD --any of these ends--> RETRACTING
  *       ^-------------------------------------------------------------------------------'
  *
- * K1  The claim is written after the stream so far has been synced.
- * K2  In every state but NONE the node works as with appendfsync always, whatever is configured.
- * K3  A retraction comes before any other order to the writer, so before the files are replaced.
- * K4  A start that cannot use the claim retracts it before the lcores run. So does one whose
- *     nodes.conf has no mark: the node has left its shard, or an earlier release has run meanwhile.
- * K5  After each sync the claim gets the new offset, without a sync of its own. Files that end
- *     before that offset, or in another history, have been replaced or shortened.
- * K6  A copy of the claim is void, if the file system tells when a file was created.
+ * - The claim is written after the stream so far has been synced.
+ * - In every state but NONE the node works as with appendfsync always, whatever is configured.
+ * - Rule "Retract first". A retraction comes before any other order to the writer, so before the
+ *   files are replaced.
+ * - A start that cannot use the claim retracts it before the lcores run. So does one whose
+ *   nodes.conf has no mark: the node has left its shard, or an earlier release has run meanwhile.
+ * - After each sync the claim gets the new offset, without a sync of its own. Files that end
+ *   before that offset, or in another history, have been replaced or shortened.
+ * - A copy of the claim is void, if the file system tells when a file was created.
  */
 #pragma once
 #include <stdbool.h>
@@ -37,7 +38,7 @@ struct aof_claim_file {
 int aof_claim_open(struct aof_claim_file *f, const struct config *config, bool may_stay);
 /* Writes f->claim and syncs it. After a failure it may be on the disk all the same. */
 int aof_claim_store(struct aof_claim_file *f);
-/* K5. Does nothing without a claim. */
+/* Gives the claim the offset of a sync. Does nothing without a claim. */
 void aof_claim_note_sync(struct aof_claim_file *f, uint64_t offset);
 /* Makes sure that no claim is on the disk. That needs no free space. */
 int aof_claim_retract(struct aof_claim_file *f);

@@ -7,10 +7,10 @@
  *     NAME.accept          made by an operator: the next start takes the files as they are
  *     temp-NAME.*          not listed yet
  *
- * D1  Whenever the machine stops, the manifest lists files that exist and belong together. A file's
- *     name is synced before it is listed, and a file is deleted only after it is off the list.
- * D2  Each step reads the manifest from the disk, so a failed step leaves no state behind. Two
- *     steps that write the manifest must not run at the same time.
+ * - Whenever the machine stops, the manifest lists files that exist and belong together. A file's
+ *   name is synced before it is listed, and a file is deleted only after it is off the list.
+ * - Each step reads the manifest from the disk, so a failed step leaves no state behind. Two
+ *   steps that write the manifest must not run at the same time.
  *
  * All functions but the first four block, so they are for helper threads, start-up and shutdown.
  * They return a descriptor or 0, or else negative errno, which they have logged unless they say
@@ -44,7 +44,7 @@ struct aof_tear {
 /* The contents of NAME.closed. */
 struct aof_record {
 	uint64_t size;     /* of all listed files */
-	uint64_t checksum; /* of the last incr file (proto/aof/checksum.h C1) */
+	uint64_t checksum; /* of the last incr file (proto/aof/checksum.h "Length and CRC") */
 	int64_t seq;       /* of that file; 0 if the record does not name it */
 };
 

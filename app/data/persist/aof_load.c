@@ -44,7 +44,8 @@ struct aof_load {
 	struct listed_file *files; /* those that are not empty, in the order of loading */
 	size_t count, next;
 	uint64_t base_size, file_began_us;
-	char rdb_path[DISK_PATH_MAX]; /* of the RDB file, if that is loaded (L2); else empty */
+	/* Of the RDB file, if that is loaded (rule "No manifest"); else empty. */
+	char rdb_path[DISK_PATH_MAX];
 	struct manifest_entry rdb;
 	uint64_t commands_at;         /* the offset at which the current file's commands begin */
 	struct aof_position position; /* at the end of the last file that had anything to load */

@@ -4,15 +4,16 @@
  *     for each file: its RDB part, if it begins with one --> its commands (aof_replay.h)
  *     then: the writer repairs a torn tail and opens the last incr file --> the node serves
  *
- * L1  Only the last file that is not empty may be torn. No file is changed unless all have loaded.
- * L2  If no file is listed, the RDB file is loaded and becomes the first base. The node does not
- *     start if the folder has commands that no manifest lists, which a rewrite would destroy.
- * L3  The files count as edited if a checksum in them has moved (proto/aof/checksum.h), or their
- *     size differs from the record of an orderly shutdown. Neither a crash nor a run of an earlier
- *     release causes that. Any other change is damage (rdb_load.h D3), unless an operator has
- *     accepted it.
- * L4  With sync-replication, a damaged tail of the last file is moved to a file of its own, and the
- *     node starts as not whole. A command that is only cut short is no damage.
+ * - Only the last file that is not empty may be torn. No file is changed unless all have loaded.
+ * - Rule "No manifest". If no file is listed, the RDB file is loaded and becomes the first base.
+ *   The node does not start if the folder has commands that no manifest lists, which a rewrite
+ *   would destroy.
+ * - The files count as edited if a checksum in them has moved (proto/aof/checksum.h), or their
+ *   size differs from the record of an orderly shutdown. Neither a crash nor a run of an earlier
+ *   release causes that. Any other change is damage (rdb_load.h "Starting without keys"), unless an
+ *   operator has accepted it.
+ * - With sync-replication, a damaged tail of the last file is moved to a file of its own, and the
+ *   node starts as not whole. A command that is only cut short is no damage.
  */
 #pragma once
 #include <stdbool.h>

@@ -53,7 +53,7 @@ struct aof {
 	struct aof_received received;
 	struct aof_whole whole;
 	_Atomic enum aof_state state;
-	_Atomic bool awaits_base; /* writes wait for it (aof.h A4) */
+	_Atomic bool awaits_base; /* writes wait for it (aof.h "Base after a full sync") */
 	struct activity base_activity;
 	/* Turns skip the file, because aof_is_idle(). Whatever brings it work ends this. */
 	bool dormant;

@@ -4,10 +4,11 @@
  * The writer takes one order at a time. If several steps are possible, the first in enum aof_step
  * is taken:
  *
- * N1  A claim that no longer holds is retracted before anything else changes (aof_claim.h K3).
- * N2  The writer leaves its old file, or learns the new id, before it begins another file.
- * N3  A received snapshot becomes the base in place of a rewrite.
- * N4  Nothing else changes the manifest while a rewrite, even a cancelled one, may still use it.
+ * - A claim that no longer holds is retracted before anything else changes (aof_claim.h
+ *   "Retract first").
+ * - The writer leaves its old file, or learns the new id, before it begins another file.
+ * - A received snapshot becomes the base in place of a rewrite.
+ * - Nothing else changes the manifest while a rewrite, even a cancelled one, may still use it.
  */
 #pragma once
 #include <stdbool.h>

@@ -106,7 +106,7 @@ exit_if_fatal(const struct aof_writer *w, const char *action, int error)
 	_exit(EXIT_FAILURE);
 }
 
-/* Gives the file up (W3), and returns the error as a result. */
+/* Gives the file up (rule "Failed sync"), and returns the error as a result. */
 static int
 lose(struct aof_writer *w, const char *action, int error)
 {
@@ -120,7 +120,8 @@ lose(struct aof_writer *w, const char *action, int error)
 	return -error;
 }
 
-/* Handles a batch that could not be written (W2), and returns the error as a result. */
+/* Handles a batch that could not be written (rule "Write errors"), and returns the error as a
+ * result. */
 static int
 retry_later(struct aof_writer *w, int error, uint64_t batch_len)
 {
@@ -156,7 +157,8 @@ drop_marks(struct aof_writer *w, const struct aof_encoder *before)
 
 /* ---- writing ---- */
 
-/* Adds the output to the checksum, and appends that at the end of a batch (W6). */
+/* Adds the output to the checksum, and appends that at the end of a batch (rule
+ * "Checksum per batch"). */
 static void
 sum_up(struct aof_writer *w, struct aof_output *out, bool ends_batch)
 {
@@ -363,7 +365,8 @@ commit(struct aof_writer *w)
 		return;
 	idle_busy(&w->idle);
 	uint64_t arrived = atomic_load(&w->limit);
-	bool ordered = aof_writer_has_order(w); /* read after the limit: W1 */
+	/* Read after the limit, so that no byte overtakes its order. */
+	bool ordered = aof_writer_has_order(w);
 	ASSERT(unsynced_commands(w) == 0);
 	publish_durable(w, w->encoder.position.offset);
 	if (!ordered && atomic_load(&w->error) == 0 && arrived > counter_read(&w->taken))
@@ -623,7 +626,8 @@ run(struct disk_job *job)
 		w->seen_policy = atomic_load(&w->policy);
 		if (w->seen_policy != AOF_SYNC_ALWAYS)
 			w->safe_size = UINT64_MAX;
-		w->seen_limit = atomic_load(&w->limit); /* read before the order: W1 */
+		/* Read before the order, which no byte may overtake. */
+		w->seen_limit = atomic_load(&w->limit);
 		if (aof_writer_has_order(w)) {
 			w->order.result = obey(w, &w->order);
 			w->order.bytes = counter_read(&w->bytes);

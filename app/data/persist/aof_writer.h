@@ -4,19 +4,20 @@
  *     data lcores --limit--> writer: stream --> proto/aof/encoder.h --> write(), fdatasync()
  *     data lcore 1 --one order at a time-->        --written, durable--> reply fences, WAITAOF
  *
- * W1  The writer reads the stream up to limit, which lcores raise outside barriers only. So it gets
- *     an order of a barrier before any byte that was appended in that barrier or later.
- * W2  After a write error the file is cut back to its last whole batch. The bytes stay in the
- *     stream, and are tried again each second. A batch without commands is dropped instead.
- * W3  After a failed sync nothing is known about the file, because the kernel may have dropped the
- *     pages. The writer then gives the file up, and only a new base can follow.
- *     With always it first cuts off what was not synced. A restart would otherwise load those
- *     bytes from the page cache, and append acknowledged writes behind a hole.
- * W4  Everything that arrives during one write or sync is covered by the next one (group commit).
- * W5  With everysec a second thread syncs, and writing goes on meanwhile. Acknowledged writes then
- *     survive the end of the process, however long the sync takes.
- * W6  In a file with position marks, each batch ends with a checksum. It is part of the same write,
- *     so it costs no system call.
+ * - The writer reads the stream up to limit, which lcores raise outside barriers only. So it gets
+ *   an order of a barrier before any byte that was appended in that barrier or later.
+ * - Rule "Write errors". After a write error the file is cut back to its last whole batch. The
+ *   bytes stay in the stream, and are tried again each second. A batch without commands is dropped
+ *   instead.
+ * - Rule "Failed sync". After a failed sync nothing is known about the file, because the kernel may
+ *   have dropped the pages. The writer then gives the file up, and only a new base can follow. With
+ *   always it first cuts off what was not synced. A restart would otherwise load those bytes from
+ *   the page cache, and append acknowledged writes behind a hole.
+ * - Everything that arrives during one write or sync is covered by the next one (group commit).
+ * - With everysec a second thread syncs, and writing goes on meanwhile. Acknowledged writes then
+ *   survive the end of the process, however long the sync takes.
+ * - Rule "Checksum per batch". In a file with position marks, each batch ends with a checksum. It
+ *   is part of the same write, so it costs no system call.
  *
  * Places in the stream are positions: unlike offsets, they never fall (app/data/stream/stream.h).
  */

@@ -7,10 +7,10 @@
  *     end     file_pieces_end() --job--> helper: close, remove what is temporary
  *             file_pieces_keep() --job--> helper: fsync, rename, close
  *
- * P1  At most FILE_PIECES pieces are under way, however large the file is: the faster side waits
- *     for the slower one.
- * P2  No data lcore makes a system call. If a job of the helper fails, error has its errno, and
- *     later jobs do nothing.
+ * - Rule "Bounded pieces". At most FILE_PIECES pieces are under way, however large the file is: the
+ *   faster side waits for the slower one.
+ * - No data lcore makes a system call. If a job of the helper fails, error has its errno, and
+ *   later jobs do nothing.
  * A node has one: the files at start, later the snapshot of a primary (sync_file.c).
  */
 #pragma once

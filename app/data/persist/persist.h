@@ -38,7 +38,8 @@ struct persist_hooks {
 	/* Called inside a barrier when the file has been loaded, before clients are served. */
 	void (*loaded)(void *replication, const struct rdb_keys *keys);
 	/* Called before that if the file is damaged. Returns false if no other node can have the
-	 * keys. Otherwise it deletes those that were loaded (rdb_load.h D3). */
+	 * keys. Otherwise it deletes those that were loaded (rdb_load.h
+	 * "Starting without keys"). */
 	bool (*await_copy)(void *replication);
 	/* Writes the records of slot migrations under way, and returns their size; with at NULL,
 	 * an upper bound. Called inside the barrier in which a snapshot begins. It may be NULL. */

@@ -4,10 +4,10 @@
  *     BGSAVE --barrier--> cut (snapshot.h) --parts of all lcores--> data lcore 1 --jobs-->
  *         helper: write ... fsync, rename, fsync directory
  *
- * F1  The file at the path is the old one or the new one, whole, whenever the
- *     process or the machine stops.
- * F2  No lcore waits for the disk. The helper is not the one that writes votes: an election must
- *     not wait for a snapshot's fsync.
+ * - The file at the path is the old one or the new one, whole, whenever the
+ *   process or the machine stops.
+ * - No lcore waits for the disk. The helper is not the one that writes votes: an election must
+ *   not wait for a snapshot's fsync.
  * Data lcore 1 writes all this, or the actor of a barrier. Fields marked as the helper's belong to
  * it while jobs are under way.
  */

@@ -3,8 +3,8 @@
  *
  *     bytes, in any pieces --> rdb_keys_read() --> keyspace
  *
- * A1  What this node does not support is never skipped: it is refused, and the caller reports it.
- *     The exception is a module's aux data with rdb-skip-module-aux.
+ * - What this node does not support is never skipped: it is refused, and the caller reports it.
+ *   The exception is a module's aux data with rdb-skip-module-aux.
  * Called where all keyspaces may be touched: inside a barrier, or before the lcores run.
  */
 #pragma once

@@ -5,13 +5,14 @@
  *                                                other lcores share (rdb_shares.h)
  *     the end: history and keys, or a reason --MAIL_LOADED--> control: log, serve or exit
  *
- * D1  If the file is damaged, or holds something that this node does not support, the node ends:
- *     nothing is skipped, and no client is served from a part of the keys.
- * D2  Until the node knows of which history its keys are, it takes no role: it asks no primary, and
- *     no key expires.
- * D3  If another node may have the keys, the node does not end for a file's content, but starts
- *     without keys. Until a full sync has ended, it saves nothing and must not act as a primary.
- *     Unsupported content counts as damage too, because a flipped bit can look like it.
+ * - If the file is damaged, or holds something that this node does not support, the node ends:
+ *   nothing is skipped, and no client is served from a part of the keys.
+ * - Rule "No role while loading". Until the node knows of which history its keys are, it takes no
+ *   role: it asks no primary, and no key expires.
+ * - Rule "Starting without keys". If another node may have the keys, the node does not end for a
+ *   file's content, but starts without keys. Until a full sync has ended, it saves nothing and must
+ *   not act as a primary. Unsupported content counts as damage too, because a flipped bit can look
+ *   like it.
  * With appendonly yes the steps are those of aof_load.h.
  * Written by data lcore 1; after MAIL_LOADED control may read it.
  */
@@ -47,8 +48,9 @@ struct rdb_load {
 	struct collection *expired_names; /* until rdb_load_feed_expired(); NULL: none */
 	struct key_delay delay;
 	char path[DISK_PATH_MAX];
-	char error[RDB_LOAD_ERROR_MAX];  /* empty: none */
-	char damage[RDB_LOAD_ERROR_MAX]; /* the error that the node has outlived (D3) */
+	char error[RDB_LOAD_ERROR_MAX]; /* empty: none */
+	/* The error that the node has outlived (rule "Starting without keys"). */
+	char damage[RDB_LOAD_ERROR_MAX];
 };
 
 /* Opens the file, if there is one, before the lcores run. Returns false if it cannot be opened;

@@ -3,11 +3,11 @@
  *
  *     dbfilename --> dbfilename.replaced          appenddirname --> appenddirname.replaced
  *
- * K1  Only the first full sync after the start keeps files, and only if the node has loaded keys.
- *     It must begin within REPLACED_FILES_WINDOW_US, or while the keys are unchanged.
- * K2  The files that were kept before are removed, so there is one such copy at most.
- * K3  A failure is logged, and does not stop the sync.
- * K4  Files that were refused as damaged are moved instead, to names that end with .damaged.
+ * - Only the first full sync after the start keeps files, and only if the node has loaded keys.
+ *   It must begin within REPLACED_FILES_WINDOW_US, or while the keys are unchanged.
+ * - The files that were kept before are removed, so there is one such copy at most.
+ * - A failure is logged, and does not stop the sync.
+ * - Files that were refused as damaged are moved instead, to names that end with .damaged.
  * Data lcore 1 calls the functions, or the actor of a barrier.
  */
 #pragma once

@@ -7,12 +7,12 @@
  * With FAILOVER, a cluster primary takes these steps before it saves:
  *
  *     WAITING --it names a successor--> HANDING_OVER --it is a replica, or 2 s--> WAITING
- *     WAITING --it is a replica--> REDIRECTING --its clients know (L6)--> SAVING
+ *     WAITING --it is a replica--> REDIRECTING --its clients know--> SAVING
  *
  * The latter also applies to a primary that is replaced without having asked for it. A node that
  * had lost its slots before the request works on as usual at first, so it stays a good replica:
  *
- *     IDLE --> LINGERING --its clients know (L6)--> WAITING
+ *     IDLE --> LINGERING --its clients know--> WAITING
  *
  * A node also lingers until a MIGRATE under way has ended. After NOW or shutdown-timeout, the keys
  * of that MIGRATE stay here, although the target may have them too.
@@ -20,21 +20,22 @@
  * Each step goes back to IDLE at SHUTDOWN ABORT, or if a file could not be written. SAVING is
  * skipped if there is nothing to save.
  *
- * L1  The file has every write that was acknowledged: from the first step on writes wait, while
- *     reads and the bus go on.
- * L2  Nothing is appended to the stream after the file's offset, so that replicas which have all of
- *     it go on with +CONTINUE after the restart.
- * L3  A save under way becomes the last one if nothing has changed since its cut. Otherwise it is
- *     given up, and what it has not written yet is dropped.
- * L4  A node that has handed over pauses nothing, and replies MOVED until it ends. It does not
- *     connect to the new primary: a full sync would delete the keys that it is about to save, and
- *     with sync-replication it would join a set that it leaves at once. Its keys grow old, so
- *     it redirects READONLY clients too, and invalidates what tracking clients have cached.
- * L5  SHUTDOWN ABORT prolongs HANDING_OVER until the successor has won or given up, because it
- *     would lack the writes that were resumed.
- * L6  Some client libraries learn of a new owner only by MOVED. So the node stays until each
- *     connection that used its slots has had one or has ended, and none has been needed for 1 s.
- *     NOW ends that wait. So does shutdown-timeout, from the request or from an earlier loss.
+ * - The file has every write that was acknowledged: from the first step on writes wait, while
+ *   reads and the bus go on.
+ * - Rule "The stream ends with the file". Nothing is appended to the stream after the file's
+ *   offset, so that replicas which have all of it go on with +CONTINUE after the restart.
+ * - A save under way becomes the last one if nothing has changed since its cut. Otherwise it is
+ *   given up, and what it has not written yet is dropped.
+ * - A node that has handed over pauses nothing, and replies MOVED until it ends. It does not
+ *   connect to the new primary: a full sync would delete the keys that it is about to save, and
+ *   with sync-replication it would join a set that it leaves at once. Its keys grow old, so
+ *   it redirects READONLY clients too, and invalidates what tracking clients have cached.
+ * - SHUTDOWN ABORT prolongs HANDING_OVER until the successor has won or given up, because it
+ *   would lack the writes that were resumed.
+ * - Rule "Staying for MOVED". Some client libraries learn of a new owner only by MOVED. So the node
+ *   stays until each connection that used its slots has had one or has ended, and none has been
+ *   needed for 1 s. NOW ends that wait. So does shutdown-timeout, from the request or from an
+ *   earlier loss.
  *
  * The state is written inside a barrier, or by data lcore 1.
  */

@@ -1,7 +1,7 @@
 /* app/data/persist/snapshot.c - writes all keys as of one point in time while the node serves: a
  * share for each lcore, and one snapshot out of all shares.
  *
- *     cut (all stand still): every entry is guarded (keyspace.h K5)
+ *     cut (all stand still): every entry is guarded (keyspace.h "Copy-on-write snapshot")
  *     then entries come, piece by piece, or because they are about to change
  *         small ones are written into parts of SNAPSHOT_PART bytes
  *         others are kept by reference, and written a part at a time
@@ -14,7 +14,7 @@
  * There is no fork, and keys that do not change are not copied. The walk stops while as many parts
  * are under way as may be, so memory is bounded by what the replica takes and by what changes
  * meanwhile. When no memory is left the snapshot fails, not the write; maxmemory does not count it
- * (memory.h V6).
+ * (memory.h "Uncounted memory").
  */
 #include <string.h>
 

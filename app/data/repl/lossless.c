@@ -149,7 +149,8 @@ switch_is_due(const struct lossless *s)
 	return s->orders_version != 0 && s->orders.on != s->on;
 }
 
-/* Nothing is appended behind the offset of a shutdown's file (shutdown.h L2). */
+/* Nothing is appended behind the offset of a shutdown's file (shutdown.h
+ * "The stream ends with the file"). */
 static bool
 epoch_is_due(const struct repl *repl)
 {

@@ -5,15 +5,15 @@
  * them (stream_cluster.h), and snapshots list them. So a node that becomes a primary, by a failover
  * or a restart, knows which keys it has to delete. They would come back when their slot does.
  *
- * Rule "Imports are hidden". The slots of an import are hidden from clients (keyspace_hide.h) until
- *     they are taken.
- * Rule "One task per slot". A slot belongs to at most one task. Slots with keys that outlive their
- *     task go to the task "leftovers", which hides nothing.
- * Rule "A running task is protected". While app/data/migration runs a task, commands of a stream or
- *     a file do not change it.
- * Rule "Control knows moving slots". The control lcore knows which slots a task gives or takes,
- *     also on a replica. After a failover it may see a claim before the data lcores have taken the
- *     task over.
+ * - Rule "Imports are hidden". The slots of an import are hidden from clients (keyspace_hide.h)
+ *   until they are taken.
+ * - Rule "One task per slot". A slot belongs to at most one task. Slots with keys that outlive
+ *   their task go to the task "leftovers", which hides nothing.
+ * - Rule "A running task is protected". While app/data/migration runs a task, commands of a stream
+ *   or a file do not change it.
+ * - Rule "Control knows moving slots". The control lcore knows which slots a task gives or takes,
+ *   also on a replica. After a failover it may see a claim before the data lcores have taken the
+ *   task over.
  *
  * The records of a handover between Pollis nodes are tasks with *commits*: PREPARED is an import
  * that is not decided, TAKEN one that is, and GIVEN an export.

@@ -253,7 +253,7 @@ drop_backlog(struct repl_lcore *l)
  * 1. Collected effects are appended first. They belong to the old history and role, and lie below
  *    every offset that a later step names.
  * 2. A signal is obeyed even while the file is loaded. All else waits for the end of the file,
- *    which tells the history of our keys (rdb_load.h D2).
+ *    which tells the history of our keys (rdb_load.h "No role while loading").
  * 3. A history with a hole, or of keys that CLUSTER RESET deletes, is given up before a promotion
  *    could keep it as the second one, from which replicas go on.
  * 4. What the old primary has sent is applied before the history shifts and the link ends, or

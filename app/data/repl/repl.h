@@ -6,14 +6,15 @@
  *     replica   data lcore 1: link to the primary --> RDB, then stream, applied under slot locks
  *               by all data lcores --> ACK each second
  *
- * Rule "Same bytes in every stream". A replica appends to its own stream exactly the bytes that it
- *     has applied, so that any node of the shard can go on with another one's replicas (PSYNC2).
- * Rule "Consistent cut". The cut fixes keys and offset together: all lcores stand still. What
- *     changes later is in the stream, what is in the snapshot was there at the cut (keyspace.h K5).
- * Rule "Apply before ACK". Nothing is acknowledged to the primary before it is applied.
- * Rule "Unsupported input ends the link". If the primary sends what this node does not support, the
- *     link ends with a reason that INFO shows; a command is skipped only if it fails on the
- *     primary, too.
+ * - Rule "Same bytes in every stream". A replica appends to its own stream exactly the bytes that
+ *   it has applied, so that any node of the shard can go on with another one's replicas (PSYNC2).
+ * - Rule "Consistent cut". The cut fixes keys and offset together: all lcores stand still. What
+ *   changes later is in the stream, what is in the snapshot was there at the cut (keyspace.h
+ *   "Copy-on-write snapshot").
+ * - Rule "Apply before ACK". Nothing is acknowledged to the primary before it is applied.
+ * - Rule "Unsupported input ends the link". If the primary sends what this node does not support,
+ *   the link ends with a reason that INFO shows; a command is skipped only if it fails on the
+ *   primary, too.
  */
 #pragma once
 #include "app/data/repl/repl_state.h"

@@ -56,7 +56,8 @@ repl_owe_select(struct repl *repl)
 {
 	atomic_store(&repl->select_due, true);
 	repl->stream_db = 0;
-	if (repl->lcores == 1) /* the feeds of several lcores return there anyway (feed.h F2) */
+	/* The feeds of several lcores return there anyway (feed.h "Database of the feed"). */
+	if (repl->lcores == 1)
 		server_feed(repl->group->members[0])->db = 0;
 }
 

@@ -8,17 +8,18 @@
  *      |                         breaks off
  *      '--- lead: from any state
  *
- * S1  Our offset in bus headers, ROLE and INFO, whether we may ask for a partial sync, whether a
- *     replica may start an election and with which rank, the age of its data and a manual failover
- *     all derive from this value and the end of the replication stream. Nothing else records the
- *     same facts.
- * S2  The offset belongs to the history of our shard. A replica that changes to a primary of
- *     another shard has no data of it (as in Valkey 8.1, clusterSetPrimary() with
- *     full_sync_required). Offset 0 does not tell whether there is data.
- * S3  Only the replication stream keeps data fresh, not what a primary sends before its RDB or
- *     while it refuses a sync.
- * S4  A replica that has refused the content of its primary's stream or snapshot lacks writes.
- *     Until a stream is accepted again it announces offset 0, so that it ranks last.
+ * - Our offset in bus headers, ROLE and INFO, whether we may ask for a partial sync, whether a
+ *   replica may start an election and with which rank, the age of its data and a manual failover
+ *   all derive from this value and the end of the replication stream. Nothing else records the
+ *   same facts.
+ * - The offset belongs to the history of our shard. A replica that changes to a primary of
+ *   another shard has no data of it (as in Valkey 8.1, clusterSetPrimary() with
+ *   full_sync_required). Offset 0 does not tell whether there is data.
+ * - Only the replication stream keeps data fresh, not what a primary sends before its RDB or
+ *   while it refuses a sync.
+ * - Rule "Refused content". A replica that has refused the content of its primary's stream or
+ *   snapshot lacks writes. Until a stream is accepted again it announces offset 0, so that it ranks
+ *   last.
  * These functions have no state of their own, and the time is an argument. The node's value is in
  * repl_facts.h.
  */
@@ -60,14 +61,16 @@ void dataset_hear(struct dataset *d, uint64_t now_us);
 /* The stream began with a command that we cannot apply. The data gets the age that it had before
  * this stream: fresh_us, or 0 for unknown. The state must be DATASET_STREAMING. */
 void dataset_refuse_stream(struct dataset *d, uint64_t fresh_us);
-/* The stream or the snapshot has something that we do not support (S4). Valid in any state. */
+/* The stream or the snapshot has something that we do not support (rule "Refused content"). Valid
+ * in any state. */
 void dataset_refuse(struct dataset *d);
 /* The link to our primary has ended, in whatever state it was. */
 void dataset_lose_link(struct dataset *d);
 
 /* True: we have all keys of our shard as of our offset, so we could serve them. */
 bool dataset_is_whole(const struct dataset *d);
-/* True: the data is whole, and we have refused nothing that followed it (S4). */
+/* True: the data is whole, and we have refused nothing that followed it (rule
+ * "Refused content"). */
 bool dataset_is_eligible(const struct dataset *d);
 /* Returns the offset for bus headers. end: the end of the replication stream. */
 uint64_t dataset_offset(const struct dataset *d, uint64_t end);

@@ -5,17 +5,17 @@
  *                                           >- an offset in the stream, is covered
  *     sync replication --committed---------'   (app/node/requests/cork.c)
  *
- * F1  With FENCE_DURABLE, no byte that depends on the keys leaves before its fence is durable. With
- *     FENCE_COMMITTED, none leaves before its fence is committed. With FENCE_WRITTEN, no reply to a
- *     write leaves before the kernel has the file up to its fence.
- * F2  No wake-up is lost. An lcore sets its bit in waiting before it reads the offsets for the last
- *     time, and a writer reads waiting after it has stored its offset. Both are sequentially
- *     consistent.
- * F3  When the offsets of held replies lose their meaning, the generation changes. The connections
- *     that hold such replies are then reset.
- * F4  With FENCE_CONFIRMED, no reply to a write is released at or after confirmed_until_us. Each
- *     data lcore compares that with the clock, so it holds while the control lcore is paused too.
- *     A read that runs at or after that time waits like a write.
+ * - With FENCE_DURABLE, no byte that depends on the keys leaves before its fence is durable. With
+ *   FENCE_COMMITTED, none leaves before its fence is committed. With FENCE_WRITTEN, no reply to a
+ *   write leaves before the kernel has the file up to its fence.
+ * - No wake-up is lost. An lcore sets its bit in waiting before it reads the offsets for the last
+ *   time, and a writer reads waiting after it has stored its offset. Both are sequentially
+ *   consistent.
+ * - Rule "Generations". When the offsets of held replies lose their meaning, the generation
+ *   changes. The connections that hold such replies are then reset.
+ * - Rule "Confirmed time". With FENCE_CONFIRMED, no reply to a write is released at or after
+ *   confirmed_until_us. Each data lcore compares that with the clock, so it holds while the control
+ *   lcore is paused too. A read that runs at or after that time waits like a write.
  * A zeroed struct holds nothing back. Any thread may call the functions.
  */
 #pragma once
@@ -31,7 +31,8 @@ enum fence_need { FENCE_DURABLE = 1, FENCE_COMMITTED = 2, FENCE_WRITTEN = 4, FEN
 struct reply_fences {
 	_Atomic uint32_t needs;      /* enum fence_need */
 	_Atomic uint32_t generation; /* changes when the offsets of held replies become invalid */
-	/* No replica can have replaced us for our silence before this monotonic time (F4). */
+	/* No replica can have replaced us for our silence before this monotonic time (rule
+	 * "Confirmed time"). */
 	_Atomic uint64_t confirmed_until_us;
 	/* These are set before the lcores run. A data lcore calls wake_disk() at most a few times
 	 * in a turn, when it has begun to wait for bytes that are appended and not in the file. */
@@ -86,7 +87,8 @@ reply_fences_set_written(struct reply_fences *f, uint64_t offset)
 		reply_fences_wake(f);
 }
 
-/* Publishes the time of F4, which may fall. 0 lifts the limit. Only the control lcore calls it. */
+/* Publishes the time from which replies are held, which may fall. 0 lifts the limit. Only the
+ * control lcore calls it. */
 static inline void
 reply_fences_set_confirmed(struct reply_fences *f, uint64_t until_us)
 {
@@ -105,7 +107,7 @@ reply_fences_in_file(const struct reply_fences *f)
 	return needs & FENCE_WRITTEN ? atomic_load(&f->written) : UINT64_MAX;
 }
 
-/* Gives up all replies that are held now (F3). */
+/* Gives up all replies that are held now (rule "Generations"). */
 static inline void
 reply_fences_abandon(struct reply_fences *f)
 {

@@ -167,7 +167,7 @@ is_kept(const struct stream *s, uint64_t oldest, uint64_t next)
 }
 
 /* Ends the oldest segments that are of no use, so that next can be written. Returns false if memory
- * is short because somebody still writes to the oldest one (M4). */
+ * is short because somebody still writes to the oldest one (rule "Slow writers"). */
 static bool
 end_oldest(struct stream *s, unsigned self, uint64_t next)
 {

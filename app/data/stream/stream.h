@@ -10,15 +10,17 @@
  * lies below the lowest of these is committed. Memory for a new segment is that of the oldest one,
  * if that is neither backlog nor needed by a replica; else the stream grows.
  *
- * M1  Bytes are in the order of their offsets for every reader; a slot's writes are in their
- *     order, since it stays locked until they are appended. The bytes of one append stay together.
- * M2  Nothing at or above stream_committed() is read.
- * M3  A reader that needs overwritten bytes gets an error, and never other bytes in their place.
- * M4  A segment is not reused while a slow writer still copies into it. Others wait for it only
- *     when all memory is in use.
- * M5  What a replica needs (stream_need()) is kept while there is memory: the first segments
- *     have memory of their own, the others have address space that costs memory from its first
- *     byte until stream_give_back().
+ * - Rule "Order of offsets". Bytes are in the order of their offsets for every reader; a slot's
+ *   writes are in their order, since it stays locked until they are appended. The bytes of one
+ *   append stay together.
+ * - Nothing at or above stream_committed() is read.
+ * - Rule "Overwritten bytes". A reader that needs overwritten bytes gets an error, and never other
+ *   bytes in their place.
+ * - Rule "Slow writers". A segment is not reused while a slow writer still copies into it. Others
+ *   wait for it only when all memory is in use.
+ * - Rule "Needed bytes are kept". What a replica needs (stream_need()) is kept while there is
+ *   memory: the first segments have memory of their own, the others have address space that costs
+ *   memory from its first byte until stream_give_back().
  * Offsets count from the start of the history (replid) and never fall but by stream_restart(),
  * which runs while all data lcores stand still. Atomics on variables only; stressed under
  * ThreadSanitizer by tests/stress.
@@ -106,9 +108,9 @@ struct stream_block *stream_reference(struct stream *stream, uint64_t from, size
 /* Ends one reference. This has the form of a callback of conn_reference(). */
 void stream_release(void *stream, void *stream_block);
 
-/* M5. A reader needs all from this offset on, which must not be below its last one; or, with
+/* A reader needs all from this offset on, which must not be below its last one; or, with
  *     STREAM_NEEDS_NOTHING, it needs nothing more. reader is below STREAM_READERS_MAX, and belongs
- *     to one lcore at a time. */
+ *     to one lcore at a time. See rule "Needed bytes are kept". */
 #define STREAM_NEEDS_NOTHING UINT64_MAX
 void stream_need(struct stream *stream, unsigned reader, uint64_t from);
 /* Returns the lowest offset that a reader needs, or STREAM_NEEDS_NOTHING. */

@@ -9,10 +9,10 @@
  * caller reads and writes files (app/sys/process/config_load.h). Names, defaults, ranges and error
  * texts are those of Redis 7.0 where it has the directive.
  *
- * F1  A directive without effect here accepts only values that promise nothing. Others are refused,
- *     with the remedy.
- * F2  At start only the final value is checked for that, so that a later line can override an
- *     earlier one. CONFIG SET checks at once.
+ * - A directive without effect here accepts only values that promise nothing. Others are refused,
+ *   with the remedy.
+ * - At start only the final value is checked for that, so that a later line can override an
+ *   earlier one. CONFIG SET checks at once.
  */
 #pragma once
 #include <stdbool.h>

@@ -1,13 +1,13 @@
 /* app/db/exec/access.h - checks a call against the rights of its session's user (app/db/acl).
  *
- * A1  A session whose user may do everything lacks SESSION_RESTRICTED, and is never checked. Nor is
- *     a session without a user: our primary's, or one that loads a file.
- * A2  A call is checked when it is identified. It is checked again if it runs later: at EXEC, in a
- *     barrier, or when the key that it waits for is ready. Each command of a script is checked too.
- * A3  The keys that are checked are the keys that are locked (command_keys.h). Only the patterns of
- *     SORT reach other keys, and its handler asks access_allows_any_key().
- * A4  A call is checked for the database that it will run in. So the SELECT of a restricted session
- *     stands alone, and inside MULTI the queued SELECT commands count.
+ * - A session whose user may do everything lacks SESSION_RESTRICTED, and is never checked. Nor is
+ *   a session without a user: our primary's, or one that loads a file.
+ * - A call is checked when it is identified. It is checked again if it runs later: at EXEC, in a
+ *   barrier, or when the key that it waits for is ready. Each command of a script is checked too.
+ * - The keys that are checked are the keys that are locked (command_keys.h). Only the patterns of
+ *   SORT reach other keys, and its handler asks access_allows_any_key().
+ * - Rule "Database of a call". A call is checked for the database that it will run in. So the
+ *   SELECT of a restricted session stands alone, and inside MULTI the queued SELECT commands count.
  */
 #pragma once
 #include <stdbool.h>

@@ -209,7 +209,7 @@ is_claimed(const struct blocked_client *t)
 	return atomic_load_explicit(&t->claimed, memory_order_relaxed);
 }
 
-/* Gets the right to reply to the client (B2), and lists it as answered. */
+/* Gets the right to reply to the client (rule "The writer serves"), and lists it as answered. */
 static bool
 claim(struct server *server, struct blocked_client *t)
 {
@@ -317,7 +317,8 @@ can_run(struct server *server, const struct blocked_client *t)
 	       (call_lock_also(server, t->call) && !call_writes_moving_key(server, t->call));
 }
 
-/* Returns false if a client could be served, but has to wait for another of its keys (B3). */
+/* Returns false if a client could be served, but has to wait for another of its keys (rule
+ * "Deferred keys"). */
 static bool
 serve_key(struct server *server, struct watched_key *k)
 {

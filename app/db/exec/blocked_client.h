@@ -8,16 +8,17 @@
  *     in either case             --> blocked_clients_answered() on the member that replied, then
  *                                    blocked_client_leave() on the client's own, its home
  *
- * B1  Clients are served in the order in which they began to wait for a key; of several keys, the
- *     one that was written first counts. Only XREADGROUP CLAIM polls.
- * B2  The writer serves the client, before it unlocks the key. One atomic exchange decides between
- *     writers of different keys, the timeout, CLIENT UNBLOCK and a disconnect.
- * B3  Serving BLMOVE or XREAD needs the locks of all the client's keys, which outside cluster mode
- *     may be in several slots. If one is busy, or MIGRATE is moving a key, the client is served a
- *     little later. Until then others may take what was written, as if the client had come after
- *     them.
- * B4  A client that has disconnected gets nothing: the element goes to the next client, or stays in
- *     the key.
+ * - Clients are served in the order in which they began to wait for a key; of several keys, the
+ *   one that was written first counts. Only XREADGROUP CLAIM polls.
+ * - Rule "The writer serves". The writer serves the client, before it unlocks the key. One atomic
+ *   exchange decides between writers of different keys, the timeout, CLIENT UNBLOCK and a
+ *   disconnect.
+ * - Rule "Deferred keys". Serving BLMOVE or XREAD needs the locks of all the client's keys, which
+ *   outside cluster mode may be in several slots. If one is busy, or MIGRATE is moving a key, the
+ *   client is served a little later. Until then others may take what was written, as if the client
+ *   had come after them.
+ * - A client that has disconnected gets nothing: the element goes to the next client, or stays in
+ *   the key.
  *
  * While no client waits, the cost is one branch per command.
  */
@@ -69,7 +70,7 @@ struct blocked_client {
 	bool waits;           /* until blocked_client_leave(); only home uses it */
 	bool silent;          /* CLIENT REPLY OFF or SKIP */
 	bool gone;            /* it was ended with UNBLOCK_GONE */
-	_Atomic bool claimed; /* B2: some member has written its reply, or is writing it */
+	_Atomic bool claimed; /* some member has written its reply, or is writing it */
 };
 
 TAILQ_HEAD(ready_list, watched_key);
@@ -150,8 +151,8 @@ void blocked_clients_drop(struct server *server,
 			  bool (*belongs)(const struct session *, const void *), const void *owner);
 /* A node that has handed over redirects the clients instead. */
 void blocked_clients_end_all(struct server *server, enum unblock_reason reason);
-/* Serves the keys of B3, and ends the waits that have timed out. If rounds is true, it also polls,
- * and redirects clients whose slot is no longer served here. */
+/* Serves the deferred keys, and ends the waits that have timed out. If rounds is true, it also
+ * polls, and redirects clients whose slot is no longer served here. */
 void blocked_clients_tick(struct server *server, bool rounds);
 /* Returns when a timeout may be due next, in monotonic us; UINT64_MAX if none is set. */
 uint64_t blocked_clients_next_at(const struct server *server);

@@ -1,12 +1,13 @@
 /* app/db/exec/client_memory.h - the memory that clients hold, and which of them to disconnect.
  *
- * Y1  A client's *buffers* are its input, its output and its queued transaction. Each of them, its
- *     watched keys and its subscriptions count from CLIENT_COUNTED_MIN bytes on. Replicas,
- *     migrations and clients with CLIENT NO-EVICT do not count.
- * Y2  While the sum over all members exceeds maxmemory-clients, the largest clients are evicted,
- *     and no key is until their memory has been freed. Sizes are compared by their powers of two.
- * Y3  While the node is short of pages and buffers hold more than 1/16 of its capacity, their
- *     clients are evicted too if they have neither sent nor read for 0.5 to 1 s, the largest first.
+ * - A client's *buffers* are its input, its output and its queued transaction. Each of them, its
+ *   watched keys and its subscriptions count from CLIENT_COUNTED_MIN bytes on. Replicas,
+ *   migrations and clients with CLIENT NO-EVICT do not count.
+ * - Rule "Largest clients first". While the sum over all members exceeds maxmemory-clients, the
+ *   largest clients are evicted, and no key is until their memory has been freed. Sizes are
+ *   compared by their powers of two.
+ * - While the node is short of pages and buffers hold more than 1/16 of its capacity, their
+ *   clients are evicted too if they have neither sent nor read for 0.5 to 1 s, the largest first.
  */
 #pragma once
 #include <stdatomic.h>
@@ -35,7 +36,7 @@ void client_memory_count(struct server *server, struct session *session);
  * counted again when its output is flushed. */
 void client_memory_note_part(struct session *session, uint64_t bytes);
 void client_memory_forget(struct server *server, struct session *session);
-/* Returns whether the memory of clients is about to be freed (Y2). */
+/* Returns whether the memory of clients is about to be freed (rule "Largest clients first"). */
 bool client_memory_will_shrink(const struct server *server);
 /* Call it in the turn after client_memory_evict(), once this member has settled its account. */
 void client_memory_settled(struct server *server);

@@ -67,7 +67,7 @@ enum command_trait {
 	TRAIT_HAS_LIBRARIES = 65536,  /* it changes data that is not under a key */
 	TRAIT_ENDS_SCRIPTS = 262144,  /* SHUTDOWN: only NOSAVE ends a busy script */
 	TRAIT_RUNS_SCRIPT = 131072,   /* its flags are also the script's: call->script_flags */
-	TRAIT_BRIEF = 524288,         /* fast whatever its key holds: timing.h T2 */
+	TRAIT_BRIEF = 524288,         /* fast whatever its key holds: timing.h "Timed together" */
 	/* Its arguments bound its work, though it is not fast or brief: command_is_short(). */
 	TRAIT_SHORT = 1048576,
 };
@@ -76,7 +76,7 @@ enum command_trait {
 enum command_scope {
 	SCOPE_CONN,     /* only its connection */
 	SCOPE_SLOT,     /* the locks of its keys' slots */
-	SCOPE_CHANNELS, /* the locks of its channels' slots: pubsub.h N1 */
+	SCOPE_CHANNELS, /* the locks of its channels' slots: pubsub.h "Channels by slot" */
 	SCOPE_GATHER,   /* every lcore is asked, one after another: gather.h */
 	SCOPE_BARRIER,  /* a barrier, if there are several data lcores */
 	SCOPE_STILL,    /* a barrier even with one, so that its client can be made to wait */

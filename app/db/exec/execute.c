@@ -188,7 +188,8 @@ may_write(const struct call *call)
 	return t == NULL || t->has_script || (call_flags(call) & COMMAND_WRITE) != 0;
 }
 
-/* The reply and the working memory of a write must not fail halfway either (memory.h V8). */
+/* The reply and the working memory of a write must not fail halfway either (memory.h
+ * "Refused whole"). */
 static ALWAYS_INLINE void
 run_handler(struct server *server, struct call *call, struct resp_writer *w)
 {

@@ -6,15 +6,16 @@
  *     a key expired        --> feed_unlink()  DEL, before the command that found it expired
  *     the group ends       --> feed_take()    all of it, in order
  *
- * F1  Applying the feed in order to the previous data gives the present data, at any later time and
- *     on any node.
- * F2  A command is fed for the selected database, after a SELECT if that is not the feed's. With
- *     several members, whose bytes alternate in the stream, all that feed_take() returns begins
- *     and ends in database 0. A node that uses only database 0 feeds no SELECT.
- * F3  What one command, transaction or script feeds is one command or one MULTI ... EXEC. But a
- *     replica discards a transaction with a command that it does not know. While such a replica is
- *     attached, those commands are fed between two transactions. With sync-replication they never
- *     are, because a failover must not keep a part of a transaction.
+ * - Rule "Replay gives the same data". Applying the feed in order to the previous data gives the
+ *   present data, at any later time and on any node.
+ * - Rule "Database of the feed". A command is fed for the selected database, after a SELECT if that
+ *   is not the feed's. With several members, whose bytes alternate in the stream, all that
+ *   feed_take() returns begins and ends in database 0. A node that uses only database 0 feeds no
+ *   SELECT.
+ * - Rule "Atomic units". What one command, transaction or script feeds is one command or one MULTI
+ *   ... EXEC. But a replica discards a transaction with a command that it does not know. While such
+ *   a replica is attached, those commands are fed between two transactions. With sync-replication
+ *   they never are, because a failover must not keep a part of a transaction.
  *
  * The feed is off on a primary that has never had a replica, and on any replica, which passes on
  * its primary's stream byte for byte.
@@ -102,7 +103,7 @@ void feed_end(struct server *server, struct feed_mark mark);
 void feed_drop(struct server *server, struct feed_mark mark);
 /* Works as feed_begin() for commands that include that kind, unless they would be split anyway. */
 struct feed_mark feed_begin_newer(struct server *server, enum newer_kind kind);
-/* Call these before and after feeding a command of that kind (F3). */
+/* Call these before and after feeding a command of that kind (rule "Atomic units"). */
 void feed_before_newer(struct server *server, enum newer_kind kind);
 void feed_after_newer(struct server *server, enum newer_kind kind);
 /*

@@ -4,10 +4,10 @@
  *     home --> last member --> ... --> member 1 --> member 0 --------------------> home
  *              its share               its share    its share, then the handler
  *
- * Z1  Each member adds its share between two commands of its own. So the shares show different
- *     moments, but each has the effects of all commands that had replies before this one came.
- * Z2  The handler finds the shares in server->gathered. If that is NULL, it looks at all members
- *     itself: there is only one, or all stand still (inside MULTI, for a script).
+ * - Each member adds its share between two commands of its own. So the shares show different
+ *   moments, but each has the effects of all commands that had replies before this one came.
+ * - The handler finds the shares in server->gathered. If that is NULL, it looks at all members
+ *   itself: there is only one, or all stand still (inside MULTI, for a script).
  */
 #pragma once
 #include <stdbool.h>
@@ -42,7 +42,8 @@ struct gather {
 /* This has no shares. It is for a command that reads what only member 0 may read. */
 extern const struct gather gather_nothing;
 
-/* Runs a handler that needs server->gathered->sums, and first adds all shares if Z2 says so. */
+/* Runs a handler that needs server->gathered->sums, and first adds all shares if nobody has
+ * gathered them. */
 void gather_run(struct server *server, struct call *call, struct resp_writer *w,
 		void (*handler)(struct server *, struct call *, struct resp_writer *));
 /* These allocate and free g->sums. The first returns false without memory. */

@@ -1,11 +1,11 @@
 /* app/db/exec/held_slots.h - the slots whose commands wait while an atomic slot migration hands
  * them over. They wait in the same way as writes to a key that MIGRATE is moving.
  *
- * H1  A command waits only while the slot table would let it run here. As soon as the slot is
- *     another node's, it gets -MOVED.
- * H2  While all_writes is set, writes without keys wait too, such as FLUSHALL.
- * H3  A script waits by its declared keys. If it reaches for a held slot besides those, that call
- *     is refused, as it would be after the move.
+ * - A command waits only while the slot table would let it run here. As soon as the slot is
+ *   another node's, it gets -MOVED.
+ * - While all_writes is set, writes without keys wait too, such as FLUSHALL.
+ * - A script waits by its declared keys. If it reaches for a held slot besides those, that call
+ *   is refused, as it would be after the move.
  * The struct changes only inside a barrier.
  */
 #pragma once

@@ -214,7 +214,7 @@ call_stands_alone(const struct call *call)
 	uint32_t traits = call->command != NULL ? call->command->traits : 0;
 	if (__builtin_expect((traits & (TRAIT_STANDS_ALONE | TRAIT_PICKS_DATABASE)) == 0, true))
 		return false;
-	/* The rights of the calls after a SELECT depend on it (access.h A4). */
+	/* The rights of the calls after a SELECT depend on it (access.h "Database of a call"). */
 	return (traits & TRAIT_STANDS_ALONE) || (call->session->flags & SESSION_RESTRICTED);
 }
 

@@ -8,10 +8,10 @@
 #include "proto/base/elapsed.h"
 
 #define EXCESS_SHARE       16u   /* of maxmemory: the excess that is tolerated for a while */
-#define SHORT_EXCESS_SHARE 256u  /* the same while memory is short (V7) */
+#define SHORT_EXCESS_SHARE 256u  /* the same while memory is short (rule "Short of pages") */
 #define SCRIPT_DEBT_SHARE  128u  /* of the limit: above this debt, scripts wait for eviction */
 #define URGENT_SHARE       256u  /* an excess above this share is worth a long search for a key */
-#define SMALL_WRITE        4096u /* V3: bytes of arguments */
+#define SMALL_WRITE        4096u /* bytes of arguments (rule "Eviction debt") */
 #define SMALL_DEBT         (INT64_C(256) << 10) /* no write waits for less */
 #define VICTIMS_MIN        2u /* a call or a tick may evict so many although the share is spent */
 #define VICTIMS_PER_CLOCK  8u
@@ -29,7 +29,7 @@
 #define EVICTED_SHARE   4u                  /* of the capacity: no more is evicted for one call */
 #define OVERDRAFT_SHARE 4u /* of the overdraft: with less left, a full node admits nothing */
 #define DEEP_SHARE      8u /* of the overdraft */
-/* V9: the time between two passes doubles while the overdrawn bytes hardly change. Some values
+/* The time between two passes doubles while the overdrawn bytes hardly change. Some values
  * cannot move (defrag.h). */
 #define REPAY_CHANGE      ((size_t)1 << 20)
 #define REPAY_REST_US     UINT64_C(100000)
@@ -38,7 +38,8 @@
  * slowly. */
 #define WASTE_LASTS_US UINT64_C(3000000)
 #define LEISURE_SHARE  20u
-/* V12. Writes free more than they add, since they miss what another lcore works on. */
+/* Writes free more than they add, since they miss what another lcore works on. See rule
+ * "Writes free deleted data". */
 #define FREED_PER_ADDED 2u
 #define ADDED_MIN       2048u /* bytes; smaller writes free together */
 #define FREED_KEYS      128u  /* plus one per argument: a large value frees few small keys */
@@ -102,7 +103,8 @@ mapped_by_keys(const struct server *server)
 					    : keyspace_used(server->keys);
 }
 
-/* V7: returns the bytes of the overdraft that may stand in for fragmented memory. */
+/* Returns the bytes of the overdraft that may stand in for fragmented memory (rule
+ * "Short of pages"). */
 static uint64_t
 advance_on_holes(struct server *server)
 {
@@ -113,8 +115,9 @@ advance_on_holes(struct server *server)
 	return elapsed(atomic_load(&o->used), o->size / 2);
 }
 
-/* V7. Evicted keys leave holes, not free pages, so the limit cannot be "until nothing is lacking".
- * It is what was used when memory became short, less what is lacking now. */
+/* Evicted keys leave holes, not free pages, so the limit cannot be "until nothing is lacking".
+ * It is what was used when memory became short, less what is lacking now. See rule
+ * "Short of pages". */
 static uint64_t
 limit_of_pages(struct server *server)
 {
@@ -140,7 +143,8 @@ is_overdrawn(const struct server *server)
 	return o != NULL && atomic_load_explicit(&o->used, memory_order_relaxed) > 0;
 }
 
-/* V9: returns whether writes fill the overdraft faster than the steps between them empty it. */
+/* Returns whether writes fill the overdraft faster than the steps between them empty it (rule
+ * "Repaying the overdraft"). */
 static bool
 is_deeply_overdrawn(const struct server *server)
 {
@@ -179,7 +183,8 @@ is_exempt(const struct server *server)
 	return server->config.replica_ignore_maxmemory && server_is_replica(server);
 }
 
-/* Returns whether to spare live keys, because another lcore is freeing deleted ones (V2). */
+/* Returns whether to spare live keys, because another lcore is freeing deleted ones (rule
+ * "Evict from any slot"). */
 static bool
 waits_for_others(struct server *server)
 {
@@ -243,11 +248,12 @@ evict_one(struct server *server, bool urgent)
 		return false;
 	evict(server, &victim);
 	if (server_effects(server) == effects && TAILQ_EMPTY(&server->blocked_clients.ready))
-		keyspace_unlock(server->keys, held); /* locks.h L6 does not apply */
+		keyspace_unlock(server->keys, held); /* no change has to wait for the stream */
 	return true;
 }
 
-/* Returns whether memory can still be freed, although evict_one() has just failed (V2). */
+/* Returns whether memory can still be freed, although evict_one() has just failed (rule
+ * "Evict from any slot"). */
 static bool
 can_evict_later(struct server *server)
 {
@@ -327,7 +333,7 @@ yields_to_frames(const struct server *server, uint64_t started)
 			       turn_job_ticks(server));
 }
 
-/* Evicts within the bounds of V3, while the node is over its limit. Returns false if it stays there
+/* Evicts within the turn's share, while the node is over its limit. Returns false if it stays there
  * and nothing more can be freed. */
 static bool
 evict_some(struct server *server, bool for_call)
@@ -568,7 +574,8 @@ memory_config_changed(struct server *server)
 	used_by_all_about(server); /* publishes our use in the budget */
 }
 
-/* V9. The other lcores are woken, since their caches have to let go of a closed area. */
+/* The other lcores are woken, since their caches have to let go of a closed area. See rule
+ * "Repaying the overdraft". */
 static void
 repay_overdraft(struct server *server)
 {

@@ -1,4 +1,4 @@
-/* app/db/exec/newer_kind.h - the fed commands that some replicas lack (feed.h F3). */
+/* app/db/exec/newer_kind.h - the fed commands that some replicas lack (feed.h "Atomic units"). */
 #pragma once
 
 struct server_group;

@@ -5,10 +5,10 @@
  *         --notify_end()--> events
  *     a key whose time is over, or that is evicted --notify_key()--> its event, at once
  *
- * Y1  Events follow from the command and from what became of its keys, by its row in the command
- *     table: handlers send none, except for times of hash fields and for streams (notify_done()),
- *     and for a key that MOVE or COPY takes to another database.
- * Y2  They stay on this node, as in Redis.
+ * - Events follow from the command and from what became of its keys, by its row in the command
+ *   table: handlers send none, except for times of hash fields and for streams (notify_done()),
+ *   and for a key that MOVE or COPY takes to another database.
+ * - They stay on this node, as in Redis.
  *
  * Without memory an event is lost. With notify-keyspace-events "", the cost is one branch per
  * command.

@@ -49,7 +49,7 @@ void server_count_blocked(struct server *server, int change);
 /* Passes the shares of all members to the next handler (gather.h). NULL ends that. */
 void server_set_gathered(struct server *server, struct gathered *gathered);
 uint64_t server_new_session_id(struct server *server);
-/* Count the memory that a snapshot holds (memory.h V6). */
+/* Count the memory that a snapshot holds (memory.h "Uncounted memory"). */
 void server_add_snapshot_bytes(struct server *server, uint64_t bytes);
 void server_drop_snapshot_bytes(struct server *server, uint64_t bytes);
 struct keyspace_watch *server_keyspace_watch(struct server *server);

@@ -197,7 +197,7 @@ any_subscription(const struct listener *l)
 	return s;
 }
 
-/* N3. Returns true if it has used up its steps. */
+/* Removes subscriptions of ended sessions. Returns true if it has used up its steps. */
 static bool
 remove_left(struct server *server, struct listener_list *left, uint64_t steps)
 {

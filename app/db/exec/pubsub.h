@@ -3,21 +3,24 @@
  *     slot of "news":  member 0: channel "news" -- listeners: session, session
  *                      member 1: channel "news" -- listeners: session
  *
- *     PUBLISH --pubsub_send()--> our own listeners: written to their connections (N4)
+ *     PUBLISH --pubsub_send()--> our own listeners: written to their connections
  *                            '-> serve_hooks.publish: members that have some, and other nodes
  *     a message from another lcore --pubsub_deliver()--> our own listeners
  *
- * N1  Each member has its own channels, by the slots of their names. It changes them under the
- *     slot's lock, and reads them at any time. Others read them under that lock, so PUBLISH replies
- *     at once with the right count. Patterns and monitors change only inside a barrier.
- * N2  Messages of one publisher reach a listener in the order they were sent; those of a
- *     command come before its reply, except for its own client (held_messages.h).
- *     The events of one key, and the messages of one channel, keep their order whichever
- *     members cause them: they are mailed before the slot is unlocked (locks.h L6), and the next
- *     holder calls pubsub_catch_up().
- * N3  A session that ends gets no more messages at once, and loses its subscriptions in steps.
- * N4  A message for many listeners is queued, and written to some of them in each turn. A listener
- *     gets all that is queued for it before any later message, and before its next command runs.
+ * - Rule "Channels by slot". Each member has its own channels, by the slots of their names. It
+ *   changes them under the slot's lock, and reads them at any time. Others read them under that
+ *   lock, so PUBLISH replies at once with the right count. Patterns and monitors change only inside
+ *   a barrier.
+ * - Rule "Order of messages". Messages of one publisher reach a listener in the order they were
+ *   sent; those of a command come before its reply, except for its own client (held_messages.h).
+ *   The events of one key, and the messages of one channel, keep their order whichever members
+ *   cause them: they are mailed before the slot is unlocked (locks.h "Locked until appended"), and
+ *   the next holder calls pubsub_catch_up().
+ * - Rule "Ended listeners". A session that ends gets no more messages at once, and loses its
+ *   subscriptions in steps.
+ * - Rule "Queued messages". A message for many listeners is queued, and written to some of them in
+ *   each turn. A listener gets all that is queued for it before any later message, and before its
+ *   next command runs.
  */
 #pragma once
 #include <stdatomic.h>
@@ -53,8 +56,9 @@ struct pubsub { /* of a group */
 };
 
 struct pubsub_member {
-	/* Others read these two (N1). The first has a table or NULL for each slot, and only one for
-	 * patterns and monitors. It is NULL before the first channel of a kind. */
+	/* Others read these two (rule "Channels by slot"). The first has a table or NULL for each
+	 * slot, and only one for patterns and monitors. It is NULL before the first channel of a
+	 * kind. */
 	_Atomic(_Atomic(struct chain_table *) *) tables[CHANNEL_KIND_COUNT];
 	TAILQ_HEAD(, channel) patterns; /* oldest first */
 	uint8_t padding[64];
@@ -85,13 +89,14 @@ int64_t pubsub_send(struct server *server, enum channel_kind kind, struct span c
 /* Delivers a message to this member's subscribers only. */
 void pubsub_deliver(struct server *server, enum channel_kind kind, struct span channel,
 		    struct span text);
-/* Delivers the messages that other members have mailed so far (N2). Call it after locking. */
+/* Delivers the messages that other members have mailed so far (rule "Order of messages"). Call it
+ * after locking. */
 void pubsub_catch_up(struct server *server);
 /* Returns the writer for messages to one of the server's subscribers, or NULL if it has ended. */
 struct resp_writer *pubsub_writer(struct server *server, const struct session *session);
 /* Returns the next session with new messages, or NULL. The caller must send its output. */
 struct session *pubsub_next_to_flush(struct server *server);
-/* N4. These write the queued messages for one session, and for all. */
+/* These write the queued messages for one session, and for all. See rule "Queued messages". */
 void pubsub_complete(struct server *server, const struct session *session);
 void pubsub_complete_all(struct server *server);
 /* Returns whether some member has queued so many that publishers should wait. */
@@ -104,7 +109,8 @@ void pubsub_init(struct server *server);
 /* Calls visit() for each slot that a command of SCOPE_CHANNELS needs, until that returns false. */
 bool pubsub_walk_slots(const struct server *server, const struct call *call,
 		       bool (*visit)(const void *owner, uint32_t slot), const void *owner);
-/* Subscribes one of the server's sessions (N1). Returns false if there is no memory. */
+/* Subscribes one of the server's sessions (rule "Channels by slot"). Returns false if there is no
+ * memory. */
 bool pubsub_subscribe(struct server *server, struct session *session, enum channel_kind kind,
 		      struct span name);
 /* Returns false if the session had no such subscription. */
@@ -121,7 +127,7 @@ bool pubsub_all(const struct session *session,
 uint32_t pubsub_count(const struct session *session, enum channel_kind kind);
 /* Ends all subscriptions, for RESET. With several members, call it inside a barrier. */
 void pubsub_leave(struct server *server, struct session *session);
-/* Stops delivery to a session that ends (N3). */
+/* Stops delivery to a session that ends (rule "Ended listeners"). */
 void pubsub_close(struct server *server, struct session *session);
 /* Returns how many channels or patterns of that kind have subscribers on this node. */
 uint64_t pubsub_total(const struct server_group *group, enum channel_kind kind);
@@ -133,7 +139,8 @@ uint32_t pubsub_listeners(const struct server *server, enum channel_kind kind, s
 void pubsub_visit(const struct server *server, enum channel_kind kind,
 		  void (*visit)(void *owner, struct span name), void *owner);
 
-/* Does a step of N3 and N4. A round also ends subscriptions to shard channels of lost slots. */
+/* Does a step of the work for ended sessions and queued messages. A round also ends subscriptions
+ * to shard channels of lost slots. */
 void pubsub_tick(struct server *server, bool begins_round);
 bool pubsub_wants_tick(const struct server *server);
 bool pubsub_wants_barrier(const struct server *server);

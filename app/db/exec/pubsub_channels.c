@@ -1,4 +1,5 @@
-/* app/db/exec/pubsub_channels.c - the channels of each member, by slot (pubsub.h N1).
+/* app/db/exec/pubsub_channels.c - the channels of each member, by slot (pubsub.h
+ * "Channels by slot").
  *
  * Rejected: one table for all members. A keyspace event is sent while other slots are locked, so it
  * could not wait for the lock of its channel.

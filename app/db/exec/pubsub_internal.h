@@ -52,7 +52,7 @@ void channels_free(struct server *member);
 
 struct subscription *subscription_find(const struct server *server, const struct listener *l,
 				       const struct channel *c);
-/* Takes a subscription that ends out of the queue of N4. */
+/* Takes a subscription that ends out of the queue of messages. */
 void pubsub_forget_queued(struct server *server, const struct subscription *s);
 /* Writes queued messages to some listeners. */
 void pubsub_send_queued(struct server *server);

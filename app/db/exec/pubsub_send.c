@@ -1,5 +1,5 @@
 /* app/db/exec/pubsub_send.c - writes messages to listeners, at once or from a queue (pubsub.h
- * N4). */
+ * "Queued messages"). */
 #include "app/db/exec/pubsub_internal.h"
 
 #include <string.h>

@@ -1,5 +1,5 @@
 /* app/db/exec/room.h - the size of a write, a transaction or a script, as far as its arguments
- * show it. memory.h V8 refuses those that are too large for the node.
+ * show it. memory.h refuses those that are too large for the node.
  *
  * This covers the arguments, and the strings that APPEND, SETRANGE, SETBIT and BITFIELD lengthen.
  * What a command or a script computes from other values is left to the overdraft.

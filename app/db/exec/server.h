@@ -5,13 +5,13 @@
  *          --> call_lock()     : locks its slots, if there are several members (locks.h)
  *          --> call_execute()  : checks arity, authentication and limits, runs, and replies
  *
- * S1  A server knows no socket, mbuf, clock or thread. Its owner calls server_set_time() once per
- *     turn, and collects its requests with server_take_wants().
- * S2  A prefetch is only a hint: call_execute() looks the key up again.
- * S3  The servers of a node are the members of a group, and share one keyspace. A call runs on the
- *     member that has its session. Between server_begin_barrier() and server_end_barrier() it may
- *     touch all members and all keys, because the other lcores have stopped
- *     (app/sys/threads/ipc/barrier.h).
+ * - A server knows no socket, mbuf, clock or thread. Its owner calls server_set_time() once per
+ *   turn, and collects its requests with server_take_wants().
+ * - A prefetch is only a hint: call_execute() looks the key up again.
+ * - Rule "Members of a group". The servers of a node are the members of a group, and share one
+ *   keyspace. A call runs on the member that has its session. Between server_begin_barrier() and
+ *   server_end_barrier() it may touch all members and all keys, because the other lcores have
+ *   stopped (app/sys/threads/ipc/barrier.h).
  */
 #pragma once
 #include <stdbool.h>
@@ -116,7 +116,7 @@ struct slot_table;
 struct tracking;
 
 struct sync_waits {                                       /* sync_wait.h */
-	_Atomic uint64_t writes_since_us, reads_since_us; /* W2; 0: no call has waited */
+	_Atomic uint64_t writes_since_us, reads_since_us; /* 0: no call has waited */
 	_Atomic uint64_t busy_us; /* no timeout begins while a long script or transaction runs */
 };
 
@@ -127,7 +127,7 @@ struct server_group {
 	const struct reply_cache *reply_cache; /* replies of CLUSTER; NULL: none */
 	/* min-replicas-to-write: a bit for each, from app/data/repl */
 	_Atomic uint64_t good_replicas;
-	_Atomic uint64_t replicas_lacking[NEWER_KINDS]; /* likewise: feed.h F3 */
+	_Atomic uint64_t replicas_lacking[NEWER_KINDS]; /* likewise: feed.h "Atomic units" */
 	bool never_splits; /* sync-replication is in force; it changes inside a barrier */
 	struct pubsub pubsub;
 	struct tracking *tracking; /* CLIENT TRACKING; NULL: not used so far */
@@ -294,7 +294,8 @@ void server_reply_busy(struct server *server, const struct call *call, struct re
 void call_execute(struct server *server, struct call *call, struct resp_writer *w);
 /* Ends a group of calls. The last one's session, arguments and struct must still be valid. */
 void call_end_group(struct server *server);
-/* These enclose the time for which the other members stand still for this one (S3). */
+/* These enclose the time for which the other members stand still for this one (rule
+ * "Members of a group"). */
 void server_begin_barrier(struct server *server);
 void server_end_barrier(struct server *server);
 /* These say whether the server has housekeeping that needs a barrier, and do it inside one. */
@@ -307,5 +308,6 @@ void call_run(struct server *server, struct call *call, struct resp_writer *w);
  * Idle sessions get SESSION_CLOSE_NOW. */
 void server_tick(struct server *server, uint64_t budget_us);
 uint64_t server_next_at(const struct server *server); /* us, when server_tick() next has work */
-/* Returns whether housekeeping could go on at once, and so is owed time (turn.h U5). */
+/* Returns whether housekeeping could go on at once, and so is owed time (turn.h
+ * "Time owed to jobs"). */
 bool server_is_behind(const struct server *server);

@@ -234,7 +234,7 @@ add_call(struct server *server, struct transaction *t, struct queued_call *q)
 		t->db = call_named_database(server, call, t->db);
 }
 
-/* Returns whether the call cannot be part of this transaction (T5). */
+/* Returns whether the call cannot be part of this transaction (rule "Cluster transactions"). */
 static bool
 is_refused_in_queue(const struct server *server, const struct transaction *t,
 		    const struct call *call)
@@ -389,7 +389,8 @@ run_queue(struct server *server, struct call *call, struct resp_writer *w)
 	struct feed_mark mark = feed_begin(server);
 	resp_array(w, t->count);
 	call_end_group(server); /* EXEC's own: they are another one */
-	/* Every call runs (T2), even if the reply finds no room and the client will be closed. */
+	/* Every call runs (rule "Isolation"), even if the reply finds no room and the client will
+	 * be closed. */
 	for (struct queued_call *q = t->first; q != NULL; q = q->next) {
 		keyspace_interleave(server->keys, BEFORE_INNER_CALL);
 		q->call.session = call->session;
@@ -420,8 +421,8 @@ cmd_exec(struct server *server, struct call *call, struct resp_writer *w)
 		resp_error(w, "ERR EXEC without MULTI");
 		return;
 	}
-	/* Scripts get their room now, because eviction between two commands would break T2. A
-	 * transaction with DENYOOM has got it already. */
+	/* Scripts get their room now, because eviction between two commands would break its
+	 * isolation. A transaction with DENYOOM has got it already. */
 	if (s->transaction->has_script && !(s->flags & SESSION_DIRTY_EXEC) &&
 	    !(call_flags(call) & COMMAND_DENYOOM))
 		s->transaction->out_of_memory = !memory_make_room(server, call);

@@ -5,15 +5,15 @@
  *                  |                             watched keys'
  *                  '-- refused: EXECABORT        inside a barrier, if one of them needs that
  *
- * T1  A command that can be refused when it is queued is refused then, with the error that it would
- *     get if it ran.
- * T2  EXEC runs all of it, in order, in one step: no other command of any client runs between two
- *     of them on any key they touch.
- * T3  A replica gets what they changed as one MULTI ... EXEC.
- * T4  The queue is its home's memory: the control lcore only reads it.
- * T5  A transaction that changes the cluster's view runs on the control lcore, as redis-cli
- *     --cluster fix needs it. Commands that need a data lcore are refused in it when they are
- *     queued: a change is saved only after all data lcores have ended their turns.
+ * - A command that can be refused when it is queued is refused then, with the error that it would
+ *   get if it ran.
+ * - Rule "Isolation". EXEC runs all of it, in order, in one step: no other command of any client
+ *   runs between two of them on any key they touch.
+ * - A replica gets what they changed as one MULTI ... EXEC.
+ * - The queue is its home's memory: the control lcore only reads it.
+ * - Rule "Cluster transactions". A transaction that changes the cluster's view runs on the control
+ *   lcore, as redis-cli --cluster fix needs it. Commands that need a data lcore are refused in it
+ *   when they are queued: a change is saved only after all data lcores have ended their turns.
  */
 #pragma once
 #include "app/db/exec/server.h"
@@ -28,8 +28,9 @@ struct transaction {
 	struct server *home;
 	struct queued_call *first, *last;
 	uint64_t count, bytes;
-	bool needs_barrier;         /* some command needs the barrier */
-	bool for_control, for_data; /* some command needs the control lcore; a data lcore (T5) */
+	bool needs_barrier; /* some command needs the barrier */
+	/* Some command needs the control lcore; a data lcore (rule "Cluster transactions"). */
+	bool for_control, for_data;
 	bool has_script;
 	bool is_stale;      /* a watched key had changed before MULTI, so nothing is queued */
 	bool out_of_memory; /* when EXEC began; only set if it has a script */

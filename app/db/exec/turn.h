@@ -1,18 +1,19 @@
 /* app/db/exec/turn.h - the budget of work for one turn of a data lcore, and where its time went.
  *
- * U1  A turn has three *shares*: for commands, for housekeeping and for transmission. A share ends
- *     after SHARE_UNITS of work or SHARE_US, whichever comes first. A unit is a command, a key or
- *     bucket visited, a frame, or a KB copied.
- * U2  Work that can be large is done in steps, and asks turn_is_spent() between them. Its first
- *     step is always taken, and the rest resumes in later turns. A turn stays below TURN_UNITS.
- * U3  A command is never interrupted. Once the share is spent, only short commands begin, unless no
- *     other kind has run in this turn (turn_is_full()).
- * U4  A turn of LONG_TURN_US or more is a *stall*, and is recorded (stats/stalls.h).
- * U5  Housekeeping, a snapshot, a primary's stream and a migration are *jobs*. While one is behind,
- *     the time of commands is *owed* to the jobs. They divide up to JOBS_US of it in each turn.
- * U6  If more than a share stays owed after a long command, the next turns are *held*: they run
- *     only short commands. That ends when the debt is paid, when no job can go on, or after twice
- *     the time of the command.
+ * - A turn has three *shares*: for commands, for housekeeping and for transmission. A share ends
+ *   after SHARE_UNITS of work or SHARE_US, whichever comes first. A unit is a command, a key or
+ *   bucket visited, a frame, or a KB copied.
+ * - Work that can be large is done in steps, and asks turn_is_spent() between them. Its first
+ *   step is always taken, and the rest resumes in later turns. A turn stays below TURN_UNITS.
+ * - Rule "Commands run to the end". A command is never interrupted. Once the share is spent, only
+ *   short commands begin, unless no other kind has run in this turn (turn_is_full()).
+ * - A turn of LONG_TURN_US or more is a *stall*, and is recorded (stats/stalls.h).
+ * - Rule "Time owed to jobs". Housekeeping, a snapshot, a primary's stream and a migration are
+ *   *jobs*. While one is behind, the time of commands is *owed* to the jobs. They divide up to
+ *   JOBS_US of it in each turn.
+ * - Rule "Held turns". If more than a share stays owed after a long command, the next turns are
+ *   *held*: they run only short commands. That ends when the debt is paid, when no job can go on,
+ *   or after twice the time of the command.
  */
 #pragma once
 #include <stdbool.h>
@@ -111,7 +112,8 @@ void turn_mark(struct server *server, enum turn_phase phase);
 void turn_mark_at(struct server *server, enum turn_phase phase, uint64_t ticks);
 /* Books a call, or several like it, that took so long and ended at ticks. */
 void turn_mark_call(struct server *server, const struct call *call, uint64_t took, uint64_t ticks);
-/* Returns whether commands that are not short have to wait for a later turn (U3, U6). */
+/* Returns whether commands that are not short have to wait for a later turn (rules
+ * "Commands run to the end" and "Held turns"). */
 bool turn_is_full(const struct server *server);
 bool turn_is_held(const struct server *server);
 void turn_note_long_call(struct server *server);

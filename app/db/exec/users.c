@@ -178,7 +178,8 @@ update_session(struct server *member, struct session *session, const struct sess
 		disconnect(member, session, caller);
 }
 
-/* Call it after the table has changed, while the old users still exist (U2). */
+/* Call it after the table has changed, while the old users still exist (rule
+ * "Users are replaced"). */
 static void
 update_sessions(struct server *server, const struct session *caller)
 {

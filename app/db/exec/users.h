@@ -1,11 +1,11 @@
 /* app/db/exec/users.h - the users of a node, and the sessions that are authenticated as them.
  *
- * U1  The members of a group share one table of users, in the first member's memory. It changes
- *     only inside a barrier, so any member may read it without a lock.
- * U2  A change replaces a user, and updates every session before the old user is freed. Nothing
- *     else may keep a pointer to a user: a copy of a session asks its origin.
- * U3  A change applies to a session's next command. The session is closed if its user was deleted,
- *     or if it has a subscription that is no longer allowed.
+ * - The members of a group share one table of users, in the first member's memory. It changes
+ *   only inside a barrier, so any member may read it without a lock.
+ * - Rule "Users are replaced". A change replaces a user, and updates every session before the old
+ *   user is freed. Nothing else may keep a pointer to a user: a copy of a session asks its origin.
+ * - A change applies to a session's next command. The session is closed if its user was deleted,
+ *   or if it has a subscription that is no longer allowed.
  */
 #pragma once
 #include <stdbool.h>

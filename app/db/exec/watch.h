@@ -6,16 +6,17 @@
  *     the slot's table   watched_key     watched_key                  one per key that anybody
  *                                                                     watches; counts its changes
  *
- * O1  A watched key and its watches belong to the slot: they are made, asked and released under
- *     its lock, by any member. Sessions only hold the chain.
- * O2  A key has changed when the keyspace reports it: after a command, expiry, eviction, FLUSHALL,
- *     MIGRATE, the loss of its slot, or our primary's stream. While nobody watches a key of the
- *     slot, that costs a write one branch.
- * O3  A key that had expired at WATCH, and which has only been deleted since, has not changed.
- *     Clients that wait for a key (blocked_client.h) queue at the same watched_key, and hear of it
- *     by the same change.
- * O4  Ending a watch never waits. If its slot is busy, it is released in a later tick.
- * O5  Functions that take a key mean that of the selected database.
+ * - A watched key and its watches belong to the slot: they are made, asked and released under
+ *   its lock, by any member. Sessions only hold the chain.
+ * - A key has changed when the keyspace reports it: after a command, expiry, eviction, FLUSHALL,
+ *   MIGRATE, the loss of its slot, or our primary's stream. While nobody watches a key of the
+ *   slot, that costs a write one branch.
+ * - A key that had expired at WATCH, and which has only been deleted since, has not changed.
+ *   Clients that wait for a key (blocked_client.h) queue at the same watched_key, and hear of it
+ *   by the same change.
+ * - Rule "Unwatching never waits". Ending a watch never waits. If its slot is busy, it is released
+ *   in a later tick.
+ * - Functions that take a key mean that of the selected database.
  */
 #pragma once
 #include <stdbool.h>
@@ -57,9 +58,10 @@ struct watched_key {
 	uint8_t name[];
 };
 
-struct watches {            /* of one server */
-	uint64_t chains;    /* that were begun here */
-	struct watch *left; /* ended watches whose slots were busy (O4) */
+struct watches {         /* of one server */
+	uint64_t chains; /* that were begun here */
+	/* Ended watches whose slots were busy (rule "Unwatching never waits"). */
+	struct watch *left;
 };
 
 /* Returns the watched_key of a key, which is created if need be and counts changes from then on.
@@ -81,7 +83,7 @@ bool watches_are_clean(struct server *server, const struct watch *chain);
 /* Returns whether some key is known to have changed, without checking expiry. It needs no lock. */
 bool watches_are_dirty(const struct watch *chain);
 uint64_t watches_count(const struct watch *chain);
-/* Frees the chain, now or later (O4). It needs no lock. */
+/* Frees the chain, now or later (rule "Unwatching never waits"). It needs no lock. */
 void watches_release(struct server *server, struct watch *chain);
 /* Frees the watches whose slots were busy. */
 void watches_release_left(struct server *server);

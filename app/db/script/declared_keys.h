@@ -1,14 +1,14 @@
 /* app/db/script/declared_keys.h - proves from its bytecode that a script uses only the keys that
  * its caller has declared, so that it never needs another lcore (app/db/cmd/scripts/scripting.h
- * X3).
+ * "Locks of a script").
  *
  *     redis.call('incr', KEYS[1])                                  proven
  *     for _, key in ipairs(KEYS) do redis.call('del', key) end     proven
  *     redis.call('incr', KEYS[1] .. ':count')                      not proven
  *
- * P1  If the proof succeeds, every command that a run can call has a constant name, and the host
- *     has agreed that it uses no other keys than elements of KEYS.
- * P2  The result depends on the script's text alone.
+ * - If the proof succeeds, every command that a run can call has a constant name, and the host
+ *   has agreed that it uses no other keys than elements of KEYS.
+ * - The result depends on the script's text alone.
  * What the proof cannot follow is not proven: functions within the script, upvalues, loadstring().
  */
 #pragma once

@@ -149,7 +149,7 @@ reallocate(struct interpreter *in, void *at, size_t old_size, size_t size)
 	return fits ? at : NULL;
 }
 
-/* This is Lua's allocator, which enforces memory_max (I2). */
+/* This is Lua's allocator, which enforces memory_max (rule "Bounded Lua memory"). */
 static void *
 allocate(void *owner, void *at, size_t old_size, size_t size)
 {
@@ -621,7 +621,7 @@ run(struct run *r)
 	int status = lua_pcall(in->L, 2, 0, 0);
 	lua_settop(in->L, 0);
 	if (status != 0 && r->replying)
-		r->w->failed = true; /* W1: half a reply */
+		r->w->failed = true; /* half a reply */
 	else if (status != 0 && !r->done)
 		resp_error(r->w, "ERR Error running script, not enough memory");
 	if (status != 0)

@@ -6,12 +6,12 @@
  *             --interpreter_run()------> keys and arguments --> its commands, by host->call()
  *                                                           --> its result, as a reply
  *
- * I1  All that a script can reach and did not make itself is read-only: no script changes what
- *     another one finds, but for cjson's settings, the sequence of math.random, and what functions
- *     of one library share.
- * I2  All its memory is the allocator's, and at most memory_max: what does not fit ends the script
- *     with an error.
- * I3  No error of Lua leaves these functions: each one is a reply.
+ * - All that a script can reach and did not make itself is read-only: no script changes what
+ *   another one finds, but for cjson's settings, the sequence of math.random, and what functions
+ *   of one library share.
+ * - Rule "Bounded Lua memory". All its memory is the allocator's, and at most memory_max: what does
+ *   not fit ends the script with an error.
+ * - No error of Lua leaves these functions: each one is a reply.
  */
 #pragma once
 #include <stdbool.h>

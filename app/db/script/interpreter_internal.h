@@ -43,7 +43,8 @@ struct interpreter {
 	bool words_kept;                      /* the last script has not changed either table */
 	uint32_t keeps_tables[SCRIPT_PLACES]; /* numbers of scripts that change no table */
 	struct short_script *shorts[SCRIPT_PLACES]; /* short scripts, by their number */
-	struct answers *answers; /* recorded replies to replay (short_script.h H1), or NULL */
+	/* Recorded replies to replay (short_script.h "Falling back to Lua"), or NULL. */
+	struct answers *answers;
 	struct library *library; /* the new library that is loading; NULL: a registered one */
 	bool loading;
 	bool used_alias; /* the loading library has called the table redis "server" */

@@ -209,7 +209,7 @@ functions_collide(const struct registry *registry, const struct library *added,
 	return false;
 }
 
-/* Checks for name collisions before anything is added (L2). */
+/* Checks for name collisions before anything is added (rule "Adding is atomic"). */
 static bool
 collides(const struct registry *registry, const struct library *added, enum registry_policy policy,
 	 struct resp_writer *w)

@@ -3,9 +3,10 @@
  *     FUNCTION LOAD --library_create()--> interpreter_load() registers its functions
  *                   --registry_add()----> found by FCALL on every lcore
  *
- * L1  The registry changes only while all lcores stand still, and the texts in it not at all: a
- *     caller that has found a function may use it to the end of its command.
- * L2  Adding is all or nothing: a collision of names leaves the registry as it was.
+ * - The registry changes only while all lcores stand still, and the texts in it not at all: a
+ *   caller that has found a function may use it to the end of its command.
+ * - Rule "Adding is atomic". Adding is all or nothing: a collision of names leaves the registry as
+ *   it was.
  * Names of functions are found in any case, those of libraries as they are written.
  */
 #pragma once

@@ -83,7 +83,8 @@ room_for_words(lua_State *L, struct span few[WORDS_ON_STACK], int count)
 				       : lua_newuserdata(L, (size_t)count * sizeof(struct span));
 }
 
-/* A script that Lua runs again first gets the recorded replies (short_script.h H1). */
+/* A script that Lua runs again first gets the recorded replies (short_script.h
+ * "Falling back to Lua"). */
 static struct span
 run_command(struct interpreter *in, const struct span *words, uint32_t count)
 {

@@ -4,10 +4,11 @@
  *     EVALSHA           --script_cache_find()--> the same on all, at once
  *     SCRIPT FLUSH      --script_cache_clear()-> only while all stand still
  *
- * E1  A script that is in the cache does not change and stays where it is until the next barrier:
- *     a command may use the script that it has found to its end.
- * E2  Scripts from SCRIPT LOAD are pinned. The others are to be evicted while they cost more than a
- *     limit and are more than SCRIPT_CACHE_KEPT, the least recently used of a sample first.
+ * - A script that is in the cache does not change and stays where it is until the next barrier:
+ *   a command may use the script that it has found to its end.
+ * - Rule "Eviction of scripts". Scripts from SCRIPT LOAD are pinned. The others are to be evicted
+ *   while they cost more than a limit and are more than SCRIPT_CACHE_KEPT, the least recently used
+ *   of a sample first.
  * Each script's memory is that of the lcore which added it.
  */
 #pragma once

@@ -339,7 +339,8 @@ do_return(struct run *r, uint32_t i)
 
 /* ---- calls ---- */
 
-/* Converts a reply to an item. It records the reply first, because Lua may need it again (H1). */
+/* Converts a reply to an item. It records the reply first, because Lua may need it again (rule
+ * "Falling back to Lua"). */
 static bool
 take_reply(struct run *r, struct span reply, struct item *to)
 {

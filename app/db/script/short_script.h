@@ -7,9 +7,10 @@
  * Locks, counters and limiters are a few commands and a comparison. Lua's tables, interned texts
  * and garbage cost more than these commands do.
  *
- * H1  It does what Lua does, or stops. When Lua then runs the script, commands that have already
- *     run get their recorded replies: no command runs twice, and the errors are Lua's own.
- * H2  No instruction runs twice, so it needs no time limit.
+ * - Rule "Falling back to Lua". It does what Lua does, or stops. When Lua then runs the script,
+ *   commands that have already run get their recorded replies: no command runs twice, and the
+ *   errors are Lua's own.
+ * - No instruction runs twice, so it needs no time limit.
  *
  * The scope of this interpreter is frozen: fix its bugs, but add no instruction, global or reply
  * type. Each addition is another way to differ from Lua.
@@ -78,7 +79,7 @@ struct answers {
  * it is too long, or uses anything that is not implemented here. */
 bool short_script_read(struct span bytecode, struct short_script *out);
 /* Runs the script, writes its result to w and returns true. If it has to stop, it returns false,
- * and answers has the replies for Lua's run (H1). */
+ * and answers has the replies for Lua's run (rule "Falling back to Lua"). */
 bool short_script_run(struct short_script *s, const struct script_host *host,
 		      const struct script_call *call, struct answers *answers,
 		      struct resp_writer *w);

@@ -49,7 +49,8 @@ builder_free(struct builder *b)
 
 /* ---- forms ---- */
 
-/* collection.h L3: sets the encoding for the items of the trees and of the batch. */
+/* Sets the encoding for the items of the trees and of the batch (collection.h
+ * "Encodings only grow"). */
 static void
 choose_encoding(const struct builder *b)
 {

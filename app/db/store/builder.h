@@ -5,10 +5,10 @@
  * The items are collected in a batch, sorted, and written as whole leaves. What does not fit in the
  * first batch is inserted into the trees.
  *
- * B1  The result has the items and the encoding that single insertions would give, and in a small
- *     hash their order.
- * B2  The temporary memory is limited, and with BUILD_IN_STEPS so is the work of each call.
- * B3  After PUT_FULL, or PUT_OLD for names that must be unique, only builder_free() may follow.
+ * - The result has the items and the encoding that single insertions would give, and in a small
+ *   hash their order.
+ * - The temporary memory is limited, and with BUILD_IN_STEPS so is the work of each call.
+ * - After PUT_FULL, or PUT_OLD for names that must be unique, only builder_free() may follow.
  */
 #pragma once
 #include "app/db/store/collection.h"

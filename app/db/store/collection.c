@@ -165,7 +165,8 @@ collection_find(const struct collection_rules *rules, struct collection *c, stru
 	return tree_find_linear(&c->items, name, at);
 }
 
-/* L3: returns the encoding that Redis would use for count items, one of which is item. */
+/* Returns the encoding that Redis would use for count items, one of which is item (rule
+ * "Encodings only grow"). */
 static enum encoding
 encoding_with(const struct collection_rules *rules, const struct collection *c, uint64_t count,
 	      const struct item *item)

@@ -11,14 +11,15 @@
  *     hash with times    items: by hash of the name, and a zset beside it (field_times.h)
  *     stream             items: nodes of entries; more trees for its groups (stream.h)
  *
- * L1  A key never has an empty collection: the caller that removes the last item deletes the key.
- *     Only a stream may be empty.
- * L2  If there is no memory nothing has changed.
- * L3  The encoding follows Redis's limits and never goes back to a smaller one. It determines
- *     the form in memory, except that linear search ends at SMALL_MAX, whatever the limits are. A
- *     set of strings is always ENCODING_HASHTABLE, but a small one has the small form.
- * L4  A complete scan with collection_scan() visits every item that exists all the time exactly
- *     once.
+ * - Rule "No empty collections". A key never has an empty collection: the caller that removes the
+ *   last item deletes the key. Only a stream may be empty.
+ * - If there is no memory nothing has changed.
+ * - Rule "Encodings only grow". The encoding follows Redis's limits and never goes back to a
+ *   smaller one. It determines the form in memory, except that linear search ends at SMALL_MAX,
+ *   whatever the limits are. A set of strings is always ENCODING_HASHTABLE, but a small one has the
+ *   small form.
+ * - A complete scan with collection_scan() visits every item that exists all the time exactly
+ *   once.
  */
 #pragma once
 #include "app/db/store/name_secret.h"
@@ -86,7 +87,8 @@ void collection_destroy(struct allocator *a, struct collection *c);
 bool collection_move_some(struct allocator *a, struct collection **moved, uint64_t *rank,
 			  unsigned *steps);
 uint64_t collection_count(const struct collection *c); /* of a stream: its nodes */
-/* Returns whether it is empty and not a stream, so that its key must be deleted (L1). */
+/* Returns whether it is empty and not a stream, so that its key must be deleted (rule
+ * "No empty collections"). */
 bool collection_is_void(const struct collection *c);
 /* Returns its memory, as the allocator counts it. samples is as for tree_memory(). */
 size_t collection_memory(const struct allocator *a, const struct collection *c, uint64_t samples);

@@ -172,7 +172,7 @@ choose_any(struct keyspace *ks, const struct evict_rule *rule, enum sample_kind 
 	return e;
 }
 
-/* E4. Returns NULL if there is only database 0. */
+/* Returns NULL if there is only database 0. See rule "Databases in turn". */
 static const struct entry *
 sample_in_turn(struct evict_pool *pool, struct keyspace *ks, const struct evict_rule *rule)
 {

@@ -4,11 +4,13 @@
  * candidates for later choices, as in Redis. The samples of up to 4 choices are drawn together,
  * and are neighbours in their tables.
  *
- * E1  A volatile policy never chooses an entry that does not expire.
- * E2  An entry is chosen whenever the policy allows any, unless other lcores hold the slots.
- * E3  The work of a choice is bounded, unless the rule is urgent. In a large slot where few keys
- *     have a TTL, a volatile policy may therefore need several attempts.
- * E4  Each choice also samples one database in turn, so that idle keys of a small one are found.
+ * - A volatile policy never chooses an entry that does not expire.
+ * - Rule "A victim is found". An entry is chosen whenever the policy allows any, unless other
+ *   lcores hold the slots.
+ * - Rule "Bounded search". The work of a choice is bounded, unless the rule is urgent. In a large
+ *   slot where few keys have a TTL, a volatile policy may therefore need several attempts.
+ * - Rule "Databases in turn". Each choice also samples one database in turn, so that idle keys of a
+ *   small one are found.
  */
 #pragma once
 #include <stdbool.h>
@@ -48,7 +50,7 @@ struct evict_candidate {
 struct evict_pool {
 	enum evict_policy policy; /* that gave the scores */
 	unsigned count, choices;
-	uint32_t db; /* E4: the last in turn */
+	uint32_t db; /* the last in turn (rule "Databases in turn") */
 	struct evict_candidate at[EVICT_POOL_SIZE];
 };
 
@@ -60,7 +62,8 @@ struct evict_rule {
 };
 
 /* Returns the best victim without deleting it, sets *key to its key, and leaves its database
- * selected and its slot locked. Returns NULL if there is none (E2, E3). */
+ * selected and its slot locked. Returns NULL if there is none (rules "A victim is found" and
+ * "Bounded search"). */
 const struct entry *evict_choose(struct evict_pool *pool, struct keyspace *ks,
 				 const struct evict_rule *rule, struct key *key);
 /* Returns whether there is a key that the policy allows to be evicted. */

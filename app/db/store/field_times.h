@@ -3,10 +3,10 @@
  *     hash --HEXPIRE--> timed hash:  items   every field and its value, by hash of the name
  *                                    times   a zset of the fields that have a time, by that time
  *
- * F1  A hash whose fields never had a time has no memory for times. Once it has some, it keeps it.
- * F2  An expired field stays until it is removed. The functions below let readers skip it.
- * F3  If there is no memory nothing has changed. One exception: if a field's old time cannot be
- *     restored either, the new one stays.
+ * - A hash whose fields never had a time has no memory for times. Once it has some, it keeps it.
+ * - An expired field stays until it is removed. The functions below let readers skip it.
+ * - If there is no memory nothing has changed. One exception: if a field's old time cannot be
+ *   restored either, the new one stays.
  * Times are unix ms. With now_ms = 0 no field counts as expired: a replica applies its primary's
  * commands like that.
  */

@@ -9,8 +9,9 @@
  *
  * A table has used = 2^level + split buckets. A key's bucket is hash mod 2^level, or hash mod
  * 2^(level + 1) if that bucket has been split already. Each insertion above the load of LOAD
- * entries per bucket splits one bucket, so growth never stops the world (K2). Buckets lie in one
- * array up to ARRAY_MAX and in segments of that size beyond.
+ * entries per bucket splits one bucket, so growth never stops the world (rule
+ * "Incremental resizing"). Buckets lie in one array up to ARRAY_MAX and in segments of that size
+ * beyond.
  *
  * A tag is a byte of the hash that bucket choice does not use; it decides which entry is worth a
  * cache miss. Rejected: rte_hash, whose keys have one length and whose tables cannot grow.
@@ -54,7 +55,8 @@ keyspace_key(const struct keyspace *ks, struct span name, struct key *out)
 
 /* ---- buckets ---- */
 
-/* Makes room for one more bucket. On failure nothing has changed (K3). */
+/* Makes room for one more bucket. On failure nothing has changed (rule
+ * "No change without memory"). */
 static bool
 table_reserve(struct keyspace *ks, struct table *t)
 {
@@ -495,7 +497,7 @@ about_to_change(struct keyspace *ks, const struct key *key)
 	announce_change(ks, key, false);
 }
 
-/* K3: takes back a counted change that did not happen. */
+/* Takes back a counted change that did not happen (rule "No change without memory"). */
 static enum key_result
 refused(struct keyspace *ks)
 {

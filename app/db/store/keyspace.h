@@ -1,19 +1,19 @@
 /* app/db/store/keyspace.h - the keys of a node, a table per database and slot.
  *
- * K1  All data lcores share the tables. A struct keyspace is one lcore's view of them: it has that
- *     lcore's allocator, counters and callbacks. The caller of a function about a key or a slot
- *     holds that slot's lock (keyspace_lock.h).
- * K2  A table grows and shrinks by a few buckets at a time.
- * K3  When memory is refused nothing has changed (KEY_FULL).
- * K4  An entry that was there during a whole scan is visited by it at least once.
- * K5  A snapshot is copy-on-write. It guards all keys, then takes them in pieces of 10 to 20.
- *     Before the first change of a guarded key its entry goes to watch->take, perhaps with a
- *     neighbour. keyspace_ref() keeps an entry for longer, and shares large values instead of
- *     copying them.
- * K6  Callers change a collection between keyspace_edit() and keyspace_edited(). Large ones are
- *     released in steps.
- * K7  Functions about keys and slots work in the view's selected database (keyspace_database.h),
- *     unless they say otherwise.
+ * - All data lcores share the tables. A struct keyspace is one lcore's view of them: it has that
+ *   lcore's allocator, counters and callbacks. The caller of a function about a key or a slot
+ *   holds that slot's lock (keyspace_lock.h).
+ * - Rule "Incremental resizing". A table grows and shrinks by a few buckets at a time.
+ * - Rule "No change without memory". When memory is refused nothing has changed (KEY_FULL).
+ * - An entry that was there during a whole scan is visited by it at least once.
+ * - Rule "Copy-on-write snapshot". A snapshot is copy-on-write. It guards all keys, then takes them
+ *   in pieces of 10 to 20. Before the first change of a guarded key its entry goes to watch->take,
+ *   perhaps with a neighbour. keyspace_ref() keeps an entry for longer, and shares large values
+ *   instead of copying them.
+ * - Rule "Editing a collection". Callers change a collection between keyspace_edit() and
+ *   keyspace_edited(). Large ones are released in steps.
+ * - Functions about keys and slots work in the view's selected database (keyspace_database.h),
+ *   unless they say otherwise.
  * Times are Unix times in ms.
  */
 #pragma once
@@ -112,8 +112,9 @@ bool keyspace_has_listeners(const struct keyspace *ks, uint16_t slot);
  * primary's DEL. */
 void keyspace_keep_expired(struct keyspace *ks, bool keep);
 bool keyspace_keeps_expired(const struct keyspace *ks);
-/* Begins a snapshot (K5): each present entry will go to watch->take of some view, once. The
- * keyspace must be exclusive. Returns false, with nothing guarded, if there is no memory. */
+/* Begins a snapshot (rule "Copy-on-write snapshot"): each present entry will go to watch->take of
+ * some view, once. The keyspace must be exclusive. Returns false, with nothing guarded, if there is
+ * no memory. */
 bool keyspace_guard(struct keyspace *ks);
 /* Does the same for the keys of these slots only. NULL stands for all slots. */
 bool keyspace_guard_slots(struct keyspace *ks, const struct slot_bitmap *slots);

@@ -3,7 +3,7 @@
  *     FLUSHALL:  tables --moved--> struct flushed_tables --some buckets a turn--> allocator
  *                                     '-- a snapshot that guards them takes what it needs first
  *
- * So the command's time does not grow with the number of keys (K2).
+ * So the command's time does not grow with the number of keys (keyspace.h "Incremental resizing").
  */
 #include "app/db/store/keyspace_internal.h"
 

@@ -1,5 +1,5 @@
 /* app/db/store/keyspace_guard.c - entries go to a snapshot piece by piece, or
- * before they change (keyspace.h K5).
+ * before they change (keyspace.h "Copy-on-write snapshot").
  *
  *     slots    0   1       2                     a slot has a power of two of pieces; a key's is
  *                                                told by the low bits of its hash

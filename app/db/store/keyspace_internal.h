@@ -201,7 +201,8 @@ holds(const struct keyspace *ks, uint32_t slot)
 	return !ks->needs_locks || (state_of(lock_of(ks, slot)) & STATE_HOLDER) == ks->index + 1;
 }
 
-/* Returns the table of a slot whose lock the caller holds (L1). */
+/* Returns the table of a slot whose lock the caller holds (keyspace_lock.h
+ * "Use under the lock"). */
 static inline struct table *
 table_of(const struct keyspace *ks, uint32_t slot)
 {
@@ -427,8 +428,8 @@ struct piece {
 /* Prefetches the entries in so many pieces of the selected database. It needs no locks. */
 void pieces_prefetch(const struct keyspace *ks, const struct piece *pieces, size_t count);
 
-/* Takes the key with this hash for the snapshot (K5). While something is guarded, call it before an
- * entry changes or is added. */
+/* Takes the key with this hash for the snapshot (keyspace.h "Copy-on-write snapshot"). While
+ * something is guarded, call it before an entry changes or is added. */
 void guard_end_key(struct keyspace *ks, uint16_t slot, uint64_t hash);
 /* Takes all pieces of a slot. */
 void guard_end_slot(struct keyspace *ks, uint16_t slot);
@@ -437,7 +438,8 @@ void guard_move(struct keyspace *ks, struct flushed_tables *to);
 /* Records that a swap has brought other keys, and their guards, to the database. */
 void guard_follow_swap(struct keyspace *ks, uint32_t db);
 
-/* Every function that sets, alters or deletes an entry begins with this (K5). */
+/* Every function that sets, alters or deletes an entry begins with this (keyspace.h
+ * "Copy-on-write snapshot"). */
 void about_to_change(struct keyspace *ks, const struct key *key);
 /* Deletes an expired entry at its place. */
 void delete_expired(struct keyspace *ks, uint16_t slot, struct entry *e, const struct place *place);

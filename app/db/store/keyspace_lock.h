@@ -1,14 +1,14 @@
 /* app/db/store/keyspace_lock.h - a lock for each slot of a keyspace that several lcores share.
  *
- * L1  Whatever belongs to a slot is used only under its lock, or while the keyspace is exclusive:
- *     its table, entries and collections, its listeners, its guards and its expiry time. Debug
- *     builds assert that in every function of keyspace.h.
- * L2  No function waits for more than about 2 us. A caller that cannot get a lock releases the
- *     others and tries again later, so there is no deadlock.
- * L3  A caller that has waited for long marks the slot as wanted. Others then leave the lock to
- *     it, until they have waited as long.
- * L4  A keyspace with one view takes no locks, and neither does one that is exclusive. There every
- *     attempt succeeds, and every slot counts as held.
+ * - Rule "Use under the lock". Whatever belongs to a slot is used only under its lock, or while the
+ *   keyspace is exclusive: its table, entries and collections, its listeners, its guards and its
+ *   expiry time. Debug builds assert that in every function of keyspace.h.
+ * - Rule "Short spins". No function waits for more than about 2 us. A caller that cannot get a lock
+ *   releases the others and tries again later, so there is no deadlock.
+ * - Rule "Wanted slots". A caller that has waited for long marks the slot as wanted. Others then
+ *   leave the lock to it, until they have waited as long.
+ * - Rule "No locks when alone". A keyspace with one view takes no locks, and neither does one that
+ *   is exclusive. There every attempt succeeds, and every slot counts as held.
  */
 #pragma once
 #include <stdbool.h>
@@ -28,7 +28,7 @@ enum {
 /* Flags of an attempt. With none, the lock is tried once, whether it is wanted or not. */
 enum lock_flag {
 	LOCK_SPINS = 1,  /* it waits for up to about 2 us */
-	LOCK_YIELDS = 2, /* it fails if the slot is wanted (L3) */
+	LOCK_YIELDS = 2, /* it fails if the slot is wanted (rule "Wanted slots") */
 	LOCK_URGENT = 4, /* success ends the slot's being wanted */
 };
 
@@ -42,7 +42,7 @@ enum lock_moment {
 	BEFORE_INNER_CALL,
 };
 
-/* Returns false if this view has the keyspace to itself (L4). */
+/* Returns false if this view has the keyspace to itself (rule "No locks when alone"). */
 bool keyspace_needs_locks(const struct keyspace *ks);
 /* Takes a slot's lock, unless this view holds it already. Returns false if it is busy. */
 bool keyspace_lock(struct keyspace *ks, uint32_t slot, unsigned flags);
@@ -50,7 +50,7 @@ bool keyspace_holds(const struct keyspace *ks, uint32_t slot);
 /* Returns the number of the view that holds the lock, counted from 1, or 0. */
 unsigned keyspace_holder(const struct keyspace *ks, uint32_t slot);
 /* Returns whether an attempt would succeed now. If not, and urgent is true, it marks the slot as
- * wanted (L3). */
+ * wanted (rule "Wanted slots"). */
 bool keyspace_may_lock(struct keyspace *ks, uint32_t slot, bool urgent);
 /* Takes that mark back. */
 void keyspace_unwant(struct keyspace *ks, uint32_t slot);

@@ -15,7 +15,7 @@ _Static_assert(ITEM_INLINE_MAX < LEAF_BLOB, "a length is one byte");
 _Static_assert(sizeof(struct tree_node) +
 			       LEAF_ITEMS_MIN * (size_t)(8 + 2 + 2 * (1 + ITEM_INLINE_MAX)) <=
 		       LEAF_MAX,
-	       "C1");
+	       "any LEAF_ITEMS_MIN items must fit in a leaf");
 
 int
 name_compare(struct span a, struct span b)

@@ -14,9 +14,9 @@
  * collections, whose leaves are seldom in a cache, they are scattered instead: in the order in
  * which they were added, with an offset in each place.
  *
- * C1  A leaf is never larger than LEAF_MAX. Any LEAF_ITEMS_MIN items fit in one, however long their
- *     texts are.
- * C2  Removing an item leaves a hole in scattered texts. leaf_append() does not copy holes.
+ * - A leaf is never larger than LEAF_MAX. Any LEAF_ITEMS_MIN items fit in one, however long their
+ *   texts are.
+ * - Removing an item leaves a hole in scattered texts. leaf_append() does not copy holes.
  * A leaf is also a node of a tree (tree.h), which counts its references.
  */
 #pragma once
@@ -96,7 +96,7 @@ leaf_place_size(struct shape shape)
 	return shape.key_size + (shape.scattered ? sizeof(uint16_t) : 0) + leaf_lengths(shape);
 }
 
-/* Returns the unused bytes between the places and the texts. Holes (C2) do not count. */
+/* Returns the unused bytes between the places and the texts. Holes do not count. */
 static inline size_t
 leaf_free(const struct tree_node *leaf)
 {

@@ -1,5 +1,5 @@
 /* app/db/store/slot_expiry.c - the earliest time of each slot, of groups of slots, and of shares.
- * Accesses are sequentially consistent, which X3 needs. */
+ * Accesses are sequentially consistent, which rule "Only the visitor raises times" needs. */
 #include "app/db/store/slot_expiry.h"
 
 #include <stddef.h>

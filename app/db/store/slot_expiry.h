@@ -5,12 +5,13 @@
  *     group_ms[group]  the same for SLOTS_PER_GROUP neighbours
  *     shares[n]        the same for the groups that lcore n visits: n, n + count, and so on
  *
- * X1  Noting a time takes a few instructions. The key may be deleted or live longer afterwards:
- *     then a visit of its slot finds nothing due.
- * X2  A visit begins by forgetting the slot's time. It then notes every time that it sees, in as
- *     many steps as it needs, while writers go on noting theirs.
- * X3  Any lcore lowers times, under the slot's lock. Only the lcore that visits a group raises
- *     them: it clears a minimum before it reads the times below, so no concurrent note is lost.
+ * - Noting a time takes a few instructions. The key may be deleted or live longer afterwards:
+ *   then a visit of its slot finds nothing due.
+ * - Rule "A visit starts afresh". A visit begins by forgetting the slot's time. It then notes every
+ *   time that it sees, in as many steps as it needs, while writers go on noting theirs.
+ * - Rule "Only the visitor raises times". Any lcore lowers times, under the slot's lock. Only the
+ *   lcore that visits a group raises them: it clears a minimum before it reads the times below, so
+ *   no concurrent note is lost.
  * Times are Unix times in ms.
  */
 #pragma once
@@ -52,5 +53,6 @@ slot_expiry_of_share(const struct slot_expiry *x, unsigned share)
 /* Returns the share's next due slot from this one on, round robin, or SLOT_COUNT. */
 uint32_t slot_expiry_find(const struct slot_expiry *x, unsigned share, uint32_t slot,
 			  uint64_t now_ms);
-/* Begins the visit of a slot of the caller's share (X2). The caller holds the slot's lock. */
+/* Begins the visit of a slot of the caller's share (rule "A visit starts afresh"). The caller holds
+ * the slot's lock. */
 void slot_expiry_begin(struct slot_expiry *x, uint32_t slot, uint64_t now_ms);

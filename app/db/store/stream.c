@@ -272,7 +272,7 @@ settle_first(struct stream_value *s)
 		s->first = (struct stream_id){0, 0};
 }
 
-/* The rules of redis-server, see R1. */
+/* The rules of redis-server (rule "Nodes as in Redis"). */
 static bool
 is_full(const struct collection_rules *rules, const struct stream_node *n,
 	const struct stream_fields *fields)
@@ -487,7 +487,8 @@ ends_below(struct tree_cursor *at, struct stream_id id)
 	return stream_node_prev(&n, &last) && stream_id_compare(last.id, id) < 0;
 }
 
-/* The oldest nodes that trimming removes as a whole, see R1, looking at each of them. */
+/* The oldest nodes that trimming removes as a whole (rule "Nodes as in Redis"), looking at each of
+ * them. */
 static struct whole_nodes
 whole_from_front(const struct stream_value *s, const struct stream_trim *trim)
 {

@@ -6,13 +6,13 @@
  *     groups ... owned     trees of stream_group.h; they are empty without consumer groups
  *     idmp                 the idempotent IDs of recent entries (stream_idmp.h)
  *
- * R1  After the same commands nodes begin, end and look exactly as in redis-server: XTRIM with ~
- *     removes whole nodes, and RDB files hold them. The exception is an entry that XSETID has
- *     let in below the last node's ID: nodes stay in order here, and do not in Redis 7.0.
- * R2  A stream without entries still exists and keeps its last ID. L1 of collection.h does not hold
- *     for it.
- * R3  When memory is refused nothing has changed. Only stream_trim() may have done a part, and
- *     returns how much.
+ * - Rule "Nodes as in Redis". After the same commands nodes begin, end and look exactly as in
+ *   redis-server: XTRIM with ~ removes whole nodes, and RDB files hold them. The exception is an
+ *   entry that XSETID has let in below the last node's ID: nodes stay in order here, and do not in
+ *   Redis 7.0.
+ * - A stream without entries still exists and keeps its last ID, unlike other collections.
+ * - When memory is refused nothing has changed. Only stream_trim() may have done a part, and
+ *   returns how much.
  * The last node has room for more entries, so XADD copies it only if a snapshot holds it.
  */
 #pragma once

@@ -204,7 +204,7 @@ stream_range_next(struct stream_range *r, struct item *item)
 	return true;
 }
 
-/* ---- pending entries by time (Q3) ---- */
+/* ---- pending entries by time (rule "Index by time") ---- */
 
 #define TIME_NAME_MAX (sizeof(int64_t) + ID_NAME_MAX)
 

@@ -13,11 +13,11 @@
  * however many groups there are. Groups and consumers have numbers; the items of one are
  * neighbours in a tree, and their count is the difference of two ranks.
  *
- * Q1  Each pending entry has exactly one consumer, of the same group, or has been released by
- *     XNACK. The group's own number then stands for the consumer.
- * Q2  When memory is refused nothing has changed.
- * Q3  by_time has all pending entries, or none. It is built when XREADGROUP CLAIM needs it, and is
- *     dropped instead of letting an edit fail.
+ * - Rule "One consumer per entry". Each pending entry has exactly one consumer, of the same group,
+ *   or has been released by XNACK. The group's own number then stands for the consumer.
+ * - When memory is refused nothing has changed.
+ * - Rule "Index by time". by_time has all pending entries, or none. It is built when XREADGROUP
+ *   CLAIM needs it, and is dropped instead of letting an edit fail.
  * An entry may be deleted from the stream while it is pending.
  *
  * The structs below are copies: a change of one takes effect when it is stored. Times are in ms
@@ -88,7 +88,8 @@ bool consumer_store(struct allocator *a, struct stream_value *s, const struct st
 bool consumer_delete(struct allocator *a, struct lazyfree *lazyfree, struct stream_value *s,
 		     const struct stream_group *g, struct span name);
 /* Returns the name of an existing consumer. It points into the stream, and is valid until a
- * consumer is created or removed. The number of a group gives an empty name (Q1). */
+ * consumer is created or removed. The number of a group gives an empty name (rule
+ * "One consumer per entry"). */
 struct span consumer_name(const struct stream_value *s, uint32_t number);
 struct stream_consumer consumer_of(const struct item *item); /* item: of s->consumers */
 
@@ -100,9 +101,9 @@ bool pending_find(const struct stream_value *s, const struct stream_group *g, st
 /* Makes an entry pending, or changes its consumer, time and deliveries. False: no memory. */
 bool pending_put(struct allocator *a, struct stream_value *s, const struct stream_group *g,
 		 const struct stream_pending *p);
-/* A file has a group's pending entries before its consumers, so Q1 holds only when each entry that
- * was loaded has been assigned. PUT_OLD: the file is damaged; it has the entry twice, or assigns
- * one that is not pending. */
+/* A file has a group's pending entries before its consumers, so rule "One consumer per entry" holds
+ * only when each entry that was loaded has been assigned. PUT_OLD: the file is damaged; it has the
+ * entry twice, or assigns one that is not pending. */
 enum put_result pending_load(struct allocator *a, struct stream_value *s,
 			     const struct stream_group *g, const struct stream_pending *p);
 enum put_result pending_assign(struct allocator *a, struct stream_value *s,
@@ -134,7 +135,7 @@ bool stream_range_next(struct stream_range *r, struct item *item);
 struct stream_pending pending_of(const struct item *item); /* item: of s->pending */
 struct stream_id owned_of(const struct item *item);        /* item: of s->owned */
 
-/* Builds by_time if it is missing (Q3). False: no memory. */
+/* Builds by_time if it is missing (rule "Index by time"). False: no memory. */
 bool pending_index(struct allocator *a, struct stream_value *s);
 /* Finds up to max pending entries that were delivered at or before until_ms, and are still in the
  * stream. Returns their number, and writes them to out unless that is NULL. The oldest come first

@@ -7,8 +7,8 @@
  *
  * Every step that changes the shape allocates its memory before it begins. It leaves a valid tree
  * of the same items and invalidates the cursor, so the place is found again by its rank. So nothing
- * has to be undone for T3. Rejected: reserving nodes for the whole path first, which takes as much
- * code as the edits themselves.
+ * has to be undone when memory runs out. Rejected: reserving nodes for the whole path first, which
+ * takes as much code as the edits themselves.
  *
  * An item that is inserted before or after all others gets a new leaf if the outermost one is full.
  * So lists that grow at an end consist of full leaves.

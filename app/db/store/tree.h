@@ -9,14 +9,14 @@
  * It is a B+ tree, ordered by position alone (a list), or by key and then name. The key is a hash
  * of the name, or a score.
  *
- * T1  No node is larger than LEAF_MAX; small collections are one leaf.
- * T2  An edit touches one path and its neighbours. Nodes with other references are copied first: so
- *     what tree_ref() returns never changes, and costs memory only for later changes. Snapshots of
- *     large collections rely on this.
- * T3  If there is no memory the sequence has not changed.
- *     A tree at TREE_LEVELS_MAX or TREE_COUNT_MAX refuses to grow in the same way.
- * T4  The work of a call is limited, except where its comment says otherwise; memory is freed in
- *     steps.
+ * - No node is larger than LEAF_MAX; small collections are one leaf.
+ * - Rule "Path copying". An edit touches one path and its neighbours. Nodes with other references
+ *   are copied first: so what tree_ref() returns never changes, and costs memory only for later
+ *   changes. Snapshots of large collections rely on this.
+ * - If there is no memory the sequence has not changed.
+ *   A tree at TREE_LEVELS_MAX or TREE_COUNT_MAX refuses to grow in the same way.
+ * - The work of a call is limited, except where its comment says otherwise; memory is freed in
+ *   steps.
  * An edit invalidates every cursor except its own, whose new place each function describes.
  */
 #pragma once
@@ -95,7 +95,7 @@ bool tree_prev(struct tree_cursor *c);
  * must not lie in this tree's leaves. Returns false if there is no memory. */
 bool tree_insert(struct allocator *a, struct tree *t, struct tree_cursor *c,
 		 const struct item *item);
-/* T2: copies the nodes with other references that an edit at the cursor would change. After that
+/* Copies the nodes with other references that an edit at the cursor would change. After that
  * tree_remove() there cannot fail. Returns false if there is no memory. */
 bool tree_own(struct allocator *a, struct tree *t, struct tree_cursor *c);
 /* Removes the item; the cursor is then at the next one. Returns false if there is no memory, which
@@ -113,7 +113,8 @@ bool tree_set_name(struct allocator *a, struct tree *t, struct tree_cursor *c, s
  * must be unshared (tree_own()). The old blob is not released. */
 void tree_replace_value_blob(const struct tree_cursor *c, struct blob *blob);
 
-/* Returns another reference to the sequence as it is now (T2), to be released like any tree. */
+/* Returns another reference to the sequence as it is now (rule "Path copying"), to be released like
+ * any tree. */
 struct tree tree_ref(const struct tree *t);
 /* Copies all nodes and blobs that have other references. Returns false if there is no memory. */
 bool tree_unshare(struct allocator *a, struct tree *t);

@@ -35,7 +35,7 @@ inner_size(unsigned room)
 	return sizeof(struct tree_node) + room * sizeof(struct child);
 }
 _Static_assert(sizeof(struct tree_node) + TREE_CHILDREN_MAX * sizeof(struct child) <= LEAF_MAX,
-	       "T1");
+	       "no node may be larger than LEAF_MAX");
 
 static inline void
 stand_at(struct tree_cursor *c, struct tree_node *leaf, unsigned index)

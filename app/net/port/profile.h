@@ -5,10 +5,10 @@
  *
  * The build puts a copy of each file into the program, which is used if the file is not found.
  *
- * P1  A file must contain every directive exactly once: a missing one is an error, not a hidden
- *     default.
- * P2  A profile can only restrict what a device reports: an offload that the device lacks stays
- *     off.
+ * - Rule "Complete profiles". A file must contain every directive exactly once: a missing one is an
+ *   error, not a hidden default.
+ * - A profile can only restrict what a device reports: an offload that the device lacks stays
+ *   off.
  *
  * The syntax is redis.conf's: one directive per line, a name and then words; # begins a comment.
  */
@@ -55,7 +55,7 @@ enum profile_result {
 	PROFILE_UNKNOWN,    /* an unknown directive */
 	PROFILE_BAD_VALUE,
 	PROFILE_TWICE,      /* a directive is stated twice */
-	PROFILE_INCOMPLETE, /* a directive is missing (P1) */
+	PROFILE_INCOMPLETE, /* a directive is missing (rule "Complete profiles") */
 	PROFILE_MISMATCH,   /* it is for another driver */
 	PROFILE_RESULT_COUNT,
 };

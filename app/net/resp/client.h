@@ -8,8 +8,8 @@
  *                 mbufs (conn_has_its_share()) they go to heap blocks, so that a client that does
  *                 not read costs memory, not mbufs.
  *
- * C1  Between two turns a client keeps no received mbuf, and no buffer unless a part of a command
- *     has arrived.
+ * - Between two turns a client keeps no received mbuf, and no buffer unless a part of a command
+ *   has arrived.
  * Only the lcore that has the connection calls these functions.
  */
 #pragma once

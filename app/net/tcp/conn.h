@@ -4,8 +4,7 @@
  *     send queue     tx_first -> ... -> tx_last        chunks; the front is SND.UNA
  *                    |<- tx_front skips acknowledged bytes of the first chunk
  *     in order       rx_first -> ... -> rx_last        payload the user has not consumed
- *     out of order   ooo_first -> ...                  sorted by sequence number, no overlap (tcp.h
- *                                                      T2)
+ *     out of order ooo_first -> ... sorted by sequence number, no overlap (tcp.h "First bytes win")
  *
  * Private to app/net/tcp and its tests; users see stack.h. The stack's lcore uses it.
  */

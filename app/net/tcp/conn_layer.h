@@ -10,13 +10,13 @@
  * layer's bytes. A layer for a kernel socket has none, and its upper connection can be the lower
  * one of TLS.
  *
- * Y1  A layer takes bytes only inside stack_output(), and only those that TCP could send. Corks
- *     and the order of a turn therefore hold as they do for TCP.
- * Y2  Bytes count in conn_queued() of the upper connection, and so for the output limits, until the
- *     peer has them. The chunk of a short reply is freed as soon as the layer has taken it.
- * Y3  Unread bytes of the upper connection shrink the receive window of the lower one.
- * Y4  After conn_close() or conn_release(), a layer ends when it has passed on what is queued, or
- *     after LAYER_LINGER_US without progress.
+ * - A layer takes bytes only inside stack_output(), and only those that TCP could send. Corks
+ *   and the order of a turn therefore hold as they do for TCP.
+ * - Bytes count in conn_queued() of the upper connection, and so for the output limits, until the
+ *   peer has them. The chunk of a short reply is freed as soon as the layer has taken it.
+ * - Unread bytes of the upper connection shrink the receive window of the lower one.
+ * - After conn_close() or conn_release(), a layer ends when it has passed on what is queued, or
+ *   after LAYER_LINGER_US without progress.
  * Only the lcore of the stack calls these functions, or the actor of a barrier.
  */
 #pragma once

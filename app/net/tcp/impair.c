@@ -155,7 +155,8 @@ chance(struct impair *impair, uint32_t of)
 	return of > 0 && prng_below(&impair->prng, CHANCE_ONE) < of;
 }
 
-/* One bit flips, in a copy (I2). NULL: no mbuf for the copy, the frame is lost. */
+/* One bit flips, in a copy (rule "Corrupt a copy"). NULL: no mbuf for the copy, the frame is
+ * lost. */
 static struct rte_mbuf *
 corrupt(struct impair *impair, struct rte_mbuf *frame)
 {

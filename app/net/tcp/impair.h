@@ -8,8 +8,9 @@
  * two stacks in the simulator and in front of a live port (directive net-impair), because the
  * kernels we test on have no netem.
  *
- * I1  The same seed, frames and times give the same faults.
- * I2  A corrupted frame is a copy, because others may have a reference to the original.
+ * - The same seed, frames and times give the same faults.
+ * - Rule "Corrupt a copy". A corrupted frame is a copy, because others may have a reference to the
+ *   original.
  * Checksums must be in software then: a device would compute them over the corrupted bytes.
  */
 #pragma once

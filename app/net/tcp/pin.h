@@ -5,11 +5,12 @@
  *                   --> the chunk is acknowledged or dropped --------------------------------+
  *                                                 pins_tick() calls the chunk's release() <--+
  *
- * Z1  An ACK does not show that the device has read a frame: a peer may acknowledge what it has not
- *     got, or reset the connection. It must not be sent what the memory holds next.
- * Z2  Drivers free what they have sent only when they send more. On an idle node a value may stay
- *     pinned: deleting or evicting it frees nothing, and changing it makes a copy. So only a small
- *     share of the memory is pinned at a time, and other chunks are copied.
+ * - Rule "An ACK does not unpin". An ACK does not show that the device has read a frame: a peer may
+ *   acknowledge what it has not got, or reset the connection. It must not be sent what the memory
+ *   holds next.
+ * - Rule "Pinned while idle". Drivers free what they have sent only when they send more. On an idle
+ *   node a value may stay pinned: deleting or evicting it frees nothing, and changing it makes a
+ *   copy. So only a small share of the memory is pinned at a time, and other chunks are copied.
  * Private to app/net/tcp.
  */
 #pragma once

@@ -1,5 +1,6 @@
 /* app/net/tcp/reassembly.c - rte_ip_frag chains fragments only if they tile the packet exactly, and
- * otherwise frees them all. That gives F1. It counts time in any unit, here in microseconds. */
+ * otherwise frees them all. So overlapping fragments are never delivered. It counts time in any
+ * unit, here in microseconds. */
 #include "app/net/tcp/reassembly.h"
 
 #include <rte_ip_frag.h>

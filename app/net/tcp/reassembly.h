@@ -4,10 +4,10 @@
  *
  * Only the first fragment has the ports, so owner_of_frame() gives all of them to one lcore.
  *
- * F1  A packet whose fragments overlap or repeat is never delivered, in either family, and all of
- *     its fragments are dropped (RFC 5722).
- * F2  At most REASSEMBLY_PACKETS_MAX packets are incomplete at a time. Each has at most
- *     RTE_LIBRTE_IP_FRAG_MAX_FRAG fragments, which is 8 in DPDK's default build.
+ * - A packet whose fragments overlap or repeat is never delivered, in either family, and all of
+ *   its fragments are dropped (RFC 5722).
+ * - At most REASSEMBLY_PACKETS_MAX packets are incomplete at a time. Each has at most
+ *   RTE_LIBRTE_IP_FRAG_MAX_FRAG fragments, which is 8 in DPDK's default build.
  */
 #pragma once
 #include <stdbool.h>

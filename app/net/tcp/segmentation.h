@@ -33,7 +33,7 @@ struct stack_segmentation {
 /* Returns whether the stack uses segmentation offload. */
 bool stack_segments(const struct stack *stack);
 /* Tells the stack how many bytes its user has for values. It keeps only a small share of that for
- * frames (pin.h Z2). */
+ * frames (pin.h "Pinned while idle"). */
 void stack_limit_pins(struct stack *stack, size_t memory);
 /* Returns the size of the references that are sent without a copy, and not released yet. */
 size_t stack_pinned_bytes(const struct stack *stack);

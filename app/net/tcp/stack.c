@@ -794,7 +794,8 @@ stack_check(const struct stack *stack)
 					 ? conn->tx_front - chunk_of(conn->tx_first)->position
 					 : 0;
 		ASSERT(queued == conn->tx_bytes + front);
-		/* T4: what is outstanding has a timer, unless it is about to be looked at. */
+		/* What is outstanding has a timer, unless it is about to be looked at (tcp.h
+		 * "No silent stall"). */
 		if ((conn->flags & (CONN_ENDED | CONN_ON_DIRTY)) == 0)
 			ASSERT(conn->timer_at_us <= tcp_next_at(&conn->tcp));
 	}

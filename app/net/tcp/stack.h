@@ -8,13 +8,13 @@
  * here, or the actor of a barrier. Time and randomness come from outside, so a test runs several
  * stacks in one process in virtual time.
  *
- * N1  stack_input() takes ownership of every mbuf given; stack_output() gives ownership away.
- * N2  No pure ACK leaves for a segment whose answer leaves in the same turn: all output happens in
- *     stack_output().
- * N3  An idle connection pins no mbuf: the user copies what it does not consume in the turn in
- *     which it has arrived.
- * N4  A connection handed out stays valid until conn_release(); after its end was seen
- *     (conn->events has an END bit) only conn_release() may be called.
+ * - stack_input() takes ownership of every mbuf given; stack_output() gives ownership away.
+ * - No pure ACK leaves for a segment whose answer leaves in the same turn: all output happens in
+ *   stack_output().
+ * - An idle connection pins no mbuf: the user copies what it does not consume in the turn in
+ *   which it has arrived.
+ * - A connection handed out stays valid until conn_release(); after its end was seen
+ *   (conn->events has an END bit) only conn_release() may be called.
  */
 #pragma once
 #include <stdbool.h>
@@ -225,7 +225,8 @@ bool conn_room(struct conn *conn, uint32_t need, uint8_t **at, uint8_t **end);
 /* Bytes up to at were written into the window of conn_room(): they are queued, and it is closed. */
 void conn_commit(struct conn *conn, uint8_t *at);
 /* Queues bytes that do not change until release(owner, object). That may come long after their
- * ACK (pin.h Z2), except after conn_set_replicates(). False: no mbuf; release was not called. */
+ * ACK (pin.h "Pinned while idle"), except after conn_set_replicates(). False: no mbuf; release was
+ * not called. */
 bool conn_reference(struct conn *conn, struct span bytes,
 		    void (*release)(void *owner, void *object), void *owner, void *object);
 /* As conn_reference(), but release() may come late even after conn_set_replicates(). */

@@ -241,9 +241,9 @@ has_to_wait(const struct conn *conn, const struct tcp_segment *s)
 	       s->payload_len > 0 && (s->flags & (TCP_ACK | TCP_SYN | TCP_RST)) == TCP_ACK;
 }
 
-/* TCP takes one run of a segment (tcp.h, T2). What lies behind it, in a segment that covers bytes
- * received before, is a segment of its own: returns a copy of that payload, and *packet describes
- * it; NULL: nothing is left, or there is no mbuf. */
+/* TCP takes one run of a segment (tcp.h "First bytes win"). What lies behind it, in a segment that
+ * covers bytes received before, is a segment of its own: returns a copy of that payload, and
+ * *packet describes it; NULL: nothing is left, or there is no mbuf. */
 static struct rte_mbuf *
 rest_of(struct conn *conn, struct rte_mbuf *m, struct packet *packet,
 	const struct tcp_accept *accept)

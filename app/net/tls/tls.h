@@ -3,19 +3,20 @@
  *     TCP is established --> handshake --> CONN_ACCEPTED or CONN_CONNECTED --> records --> end
  *                            (worker)                                          (lcore)   (worker)
  *
- * T1  The lcore only encrypts and decrypts records. Its worker thread does the handshakes, frees
- *     OpenSSL's state, reloads changed certificates and writes the log.
- * T2  At most TLS_JOBS_MAX connections are with the worker. Others wait, and handshakes that have
- *     begun go before new ones. Established connections never wait for the worker.
- * T3  An accepted connection is reset once its handshake has waited TLS_HANDSHAKE_US for the peer.
- *     The time in the queue and with the worker does not count. A user who connects has a timeout
- *     of its own. A client, unlike a peer on the cluster bus, is reset only while places are short.
- * T4  OpenSSL refuses each attempt to renegotiate with an alert, which no output limit counts. So a
- *     peer that causes one while the send queue is full is reset.
- * T5  A byte is encrypted once, when it moves to the lower connection. Corked bytes wait before
- *     that, and TCP retransmits the ciphertext. A record that cannot be queued ends the connection.
- * T6  A KeyUpdate of 27 bytes costs the lcore as much as 100 short records, and uses libc's heap.
- *     So a peer that sends more than TLS_KEY_UPDATES_PER_S of them is reset.
+ * - The lcore only encrypts and decrypts records. Its worker thread does the handshakes, frees
+ *   OpenSSL's state, reloads changed certificates and writes the log.
+ * - At most TLS_JOBS_MAX connections are with the worker. Others wait, and handshakes that have
+ *   begun go before new ones. Established connections never wait for the worker.
+ * - Rule "TLS handshake timeout". An accepted connection is reset once its handshake has waited
+ *   TLS_HANDSHAKE_US for the peer. The time in the queue and with the worker does not count. A user
+ *   who connects has a timeout of its own. A client, unlike a peer on the cluster bus, is reset
+ *   only while places are short.
+ * - OpenSSL refuses each attempt to renegotiate with an alert, which no output limit counts. So a
+ *   peer that causes one while the send queue is full is reset.
+ * - A byte is encrypted once, when it moves to the lower connection. Corked bytes wait before
+ *   that, and TCP retransmits the ciphertext. A record that cannot be queued ends the connection.
+ * - Rule "KeyUpdate limit". A KeyUpdate of 27 bytes costs the lcore as much as 100 short records,
+ *   and uses libc's heap. So a peer that sends more than TLS_KEY_UPDATES_PER_S of them is reset.
  */
 #pragma once
 #include <stdatomic.h>

@@ -39,9 +39,12 @@ struct tls_conn {
 	/* While place is TLS_WITH_WORKER, only the worker may use session and step. */
 	struct tls_session session;
 	struct tls_step *step; /* NULL: the worker's job is to close the session */
-	uint64_t left_us;      /* of the handshake's time, while its deadline is suspended (T3) */
+	/* Of the handshake's time, while its deadline is suspended (tls.h
+	 * "TLS handshake timeout"). */
+	uint64_t left_us;
 	TAILQ_ENTRY(tls_conn) link;
-	uint64_t key_updates_until_us; /* the end of the second that key_updates counts (T6) */
+	/* The end of the second that key_updates counts (tls.h "KeyUpdate limit"). */
+	uint64_t key_updates_until_us;
 	uint32_t key_updates;
 	/* The rest never changes. */
 	struct address peer;

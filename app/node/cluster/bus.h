@@ -5,17 +5,17 @@
  *     stack --> bus_ready() --> on_event(LINK_ACCEPTED, LINK_UP, MESSAGE, LINK_DOWN)
  *     bus_connect(), bus_send(), bus_close() --> stack
  *
- * U1  bus_link numbers are never reused. The cluster chooses even ones for bus_connect(); accepted
- *     links get odd ones here.
- * U2  A frame that lies whole in one mbuf is decoded in place; others are collected in a buffer. A
- *     frame that the codec refuses, or for which there is no memory, is counted and skipped; one
- *     that breaks the framing ends its link.
- * U3  bus_connect(), bus_send() and bus_close() may be called from on_event and never call it: if
- *     they fail, bus_ready() reports LINK_DOWN later.
- * U4  After bus_close() no event of that link comes.
- * U5  Everything received before a link ended is reported before its LINK_DOWN.
- * U6  Published messages wait for their link in an outbox of their own (outbox.h), so frames of
- *     bus_send() overtake them.
+ * - Rule "Link numbers". bus_link numbers are never reused. The cluster chooses even ones for
+ *   bus_connect(); accepted links get odd ones here.
+ * - A frame that lies whole in one mbuf is decoded in place; others are collected in a buffer. A
+ *   frame that the codec refuses, or for which there is no memory, is counted and skipped; one
+ *   that breaks the framing ends its link.
+ * - bus_connect(), bus_send() and bus_close() may be called from on_event and never call it: if
+ *   they fail, bus_ready() reports LINK_DOWN later.
+ * - Rule "No event after closing". After bus_close() no event of that link comes.
+ * - Everything received before a link ended is reported before its LINK_DOWN.
+ * - Published messages wait for their link in an outbox of their own (outbox.h), so frames of
+ *   bus_send() overtake them.
  * Published messages are not dropped for want of room. Our publishers wait while the bus is short
  * of memory, and a link that brings messages is not read while too many wait for our subscribers.
  * Every refusal has a counter in struct bus_counters. Used by the control lcore only; any lcore may
@@ -99,11 +99,12 @@ void bus_destroy(struct bus *bus);
 /* Handles all events of the stack and reports them with on_event. An event and its message are
  * valid only during that callback. */
 void bus_ready(struct bus *bus, uint64_t now_us);
-/* Opens a link under an even number (U1). ip may be a host name, which is resolved anew for each
- * link. LINK_UP or LINK_DOWN follows in bus_ready(). If all places are taken no event follows, and
- * the cluster notices by its timeout. */
+/* Opens a link under an even number (rule "Link numbers"). ip may be a host name, which is resolved
+ * anew for each link. LINK_UP or LINK_DOWN follows in bus_ready(). If all places are taken no event
+ * follows, and the cluster notices by its timeout. */
 void bus_connect(struct bus *bus, bus_link link, const char *ip, uint16_t port, uint64_t now_us);
-/* Closes a link without an event (U4). A link that has ended already is ignored. */
+/* Closes a link without an event (rule "No event after closing"). A link that has ended already is
+ * ignored. */
 void bus_close(struct bus *bus, bus_link link);
 /* Fills out what CLUSTER LINKS shows of a link; called through struct cluster_facts, so bus_owner
  * is a struct bus. False: there is no such connection. */

@@ -344,7 +344,8 @@ watch_node_limit(struct cluster_node *node)
 						     : "Remove nodes with CLUSTER FORGET.");
 }
 
-/* Replaced replies are released when no data lcore can find them any more (reply_cache.h B1). */
+/* Replaced replies are released when no data lcore can find them any more (reply_cache.h
+ * "Cached replies never change"). */
 static void
 turn_replies(struct cluster_node *node)
 {

@@ -8,16 +8,16 @@
  *
  *     A SEND that would reveal state n waits in deferred_effects.h until n is on disk.
  *
- * O1  Effects are carried out in their order; one that waits for a state number is kept until that
- *     is on disk (cluster.h "Order of effects").
- * O2  Giving slots away is revealed late: when words of the slot table took slots from data lcores,
- *     the save that says so counts as on disk only after all of them have answered the fence. What
- *     reveals it waits for that save.
- * O3  A save that fails is tried again every DISK_RETRY_MS; until then nothing that depends on it
- *     is revealed. With cluster-config-save-behavior sync the node exits instead.
- * O4  Nothing here waits: not for the disk, not for a data lcore.
- * O5  A turn comes CLUSTER_NODE_REST_US after the one before, or sooner; any further delay counts
- *     as a stall (cluster_stalled()).
+ * - Effects are carried out in their order; one that waits for a state number is kept until that
+ *   is on disk (cluster.h "Order of effects").
+ * - Rule "Quiesce before revealing". Giving slots away is revealed late: when words of the slot
+ *   table took slots from data lcores, the save that says so counts as on disk only after all of
+ *   them have answered the fence. What reveals it waits for that save.
+ * - Rule "Failed saves". A save that fails is tried again every DISK_RETRY_MS; until then nothing
+ *   that depends on it is revealed. With cluster-config-save-behavior sync the node exits instead.
+ * - Nothing here waits: not for the disk, not for a data lcore.
+ * - A turn comes CLUSTER_NODE_REST_US after the one before, or sooner; any further delay counts
+ *   as a stall (cluster_stalled()).
  * It knows no mail and no client: the hooks are the control lcore's
  * (app/node/loop/control_calls.h). Only the control lcore may call, except where a function says
  * otherwise.

@@ -18,9 +18,10 @@
 
 struct rte_memzone;
 
-struct save {                 /* one at a time (cluster.h "One save at a time") */
-	uint64_t number;      /* 0: none under way */
-	uint64_t fence;       /* must be answered before the save counts (O2) */
+struct save {            /* one at a time (cluster.h "One save at a time") */
+	uint64_t number; /* 0: none under way */
+	/* Must be answered before the save counts (cluster_node.h "Quiesce before revealing"). */
+	uint64_t fence;
 	uint64_t retry_at_ms; /* when to repeat a failed save; 0: none failed */
 	uint64_t begun_ms;    /* when the helper got the last text */
 	uint64_t fold_at_ms;  /* when a new text replaces appended lines; 0: none */
@@ -28,7 +29,7 @@ struct save {                 /* one at a time (cluster.h "One save at a time") 
 	bool waits;           /* the text is to be made when the helper is free */
 	bool extensible;      /* the file ends with a whole line of ours */
 	bool with_helper;
-	bool fatal;   /* a save has failed, and the node must exit (O3) */
+	bool fatal; /* a save has failed, and the node must exit (cluster_node.h "Failed saves") */
 	bool in_file; /* the last save is in the file, or may be written later */
 	uint8_t *text;
 	size_t size; /* of text */

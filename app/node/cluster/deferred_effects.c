@@ -67,7 +67,8 @@ supersedes(const struct effect *later, const struct effect *e)
 	       (later->node == NODE_NONE) == (e->node == NODE_NONE);
 }
 
-/* Removes the oldest change that a later one supersedes, and returns it (G3). */
+/* Removes the oldest change that a later one supersedes, and returns it (rule
+ * "Changes are never refused"). */
 static struct deferred_effect *
 take_superseded(struct deferred *deferred)
 {

@@ -3,14 +3,14 @@
  *
  *     frame or change, after 7 or 8 --> [7][7][8][8] --> deferred_effects_take(7): two, then NULL
  *
- * G1  Effects that wait for the same number leave in the order in which they were added. Frames are
- *     copied, so the caller may use their memory again.
- * G2  A frame is refused if more than DEFERRED_BYTES_MAX would wait, or there is no memory for it;
- *     for the cluster it is as if the network had lost it.
- * G3  A change (a new role, DROP_ALL, the end of a pause) needs no memory and is never
- *     refused. If DEFERRED_CHANGES_MAX wait, the oldest one that a later one supersedes makes room.
- *     There always is one: changes are of four kinds, and wait for one of two saves (persist.h
- *     "Changes join the next save").
+ * - Effects that wait for the same number leave in the order in which they were added. Frames are
+ *   copied, so the caller may use their memory again.
+ * - Rule "Frames may be refused". A frame is refused if more than DEFERRED_BYTES_MAX would wait, or
+ *   there is no memory for it; for the cluster it is as if the network had lost it.
+ * - Rule "Changes are never refused". A change (a new role, DROP_ALL, the end of a pause) needs no
+ *   memory and is never refused. If DEFERRED_CHANGES_MAX wait, the oldest one that a later one
+ *   supersedes makes room. There always is one: changes are of four kinds, and wait for one of two
+ *   saves (persist.h "Changes join the next save").
  * Used by the control lcore only.
  */
 #pragma once
@@ -44,10 +44,11 @@ struct deferred {
 void deferred_effects_init(struct deferred *deferred, struct allocator *allocator);
 /* Discards all that still waits. */
 void deferred_effects_close(struct deferred *deferred);
-/* Adds an EFFECT_SEND with its encoded message. Returns false if it is refused (G2). */
+/* Adds an EFFECT_SEND with its encoded message. Returns false if it is refused (rule
+ * "Frames may be refused"). */
 bool deferred_effects_add_frame(struct deferred *deferred, const struct effect *effect,
 				struct span frame);
-/* Adds any other effect (G3). */
+/* Adds any other effect (rule "Changes are never refused"). */
 void deferred_effects_add_change(struct deferred *deferred, const struct effect *effect);
 /* Removes and returns the first effect whose number is at most durable; NULL if there is none. The
  * caller frees it with deferred_effects_free(), before it adds another change. */

@@ -6,9 +6,11 @@
  *     reply was replaced          --> replies_unfenced(), replies_fenced(n) .. n is answered:
  *                                     replies_release(n) frees it once no client needs it
  *
- * R1  A change of the configuration invalidates all three replies before any client or node learns
- *     of the change, so no client that knows of it can read an older state afterwards.
- * R2  SHARDS and NODES also show offsets and times of pings, which may be up to REPLIES_AGE_MS old.
+ * - Rule "Invalidate first". A change of the configuration invalidates all three replies before any
+ *   client or node learns of the change, so no client that knows of it can read an older state
+ *   afterwards.
+ * - Rule "Age of a reply". SHARDS and NODES also show offsets and times of pings, which may be up
+ *   to REPLIES_AGE_MS old.
  * However many clients ask, a reply is rendered once per change, or ten times a second, and else
  * shared. Used by the control lcore only.
  */
@@ -58,9 +60,10 @@ void replies_close(struct replies *r);
  * because there is no memory or too many replaced replies wait. */
 bool replies_answer(struct replies *r, enum reply_cache_kind kind, const struct cluster *c,
 		    const struct cluster_facts *facts, struct resp_writer *w);
-/* Invalidates the replies if the view has changed (R1). Call it after each step and command. */
+/* Invalidates the replies if the view has changed (rule "Invalidate first"). Call it after each
+ * step and command. */
 void replies_follow(struct replies *r, const struct cluster *c, const struct cluster_facts *facts);
-/* Invalidates replies that have become too old (R2). Once per turn. */
+/* Invalidates replies that have become too old (rule "Age of a reply"). Once per turn. */
 void replies_age(struct replies *r, uint64_t now_ms);
 /* True: replies were replaced, and no fence was asked for since. Ask for one and pass its
  * number. */

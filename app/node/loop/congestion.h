@@ -6,10 +6,10 @@
  *     some, and fewer than before     congested
  *     some, as many for a while       congested until CONGESTION_STUCK_US, then stuck
  *
- * G1  Congested: lcores build no more frames. Data that waits in a connection needs no
- *     retransmission, and several ACKs become one.
- * G2  Stuck: lcores send on. The frames are lost as on any broken wire, and retransmission
- *     timers take care of them.
+ * - Rule "Congested driver". Lcores build no more frames. Data that waits in a connection needs no
+ *   retransmission, and several ACKs become one.
+ * - Rule "Stuck driver". Lcores send on. The frames are lost as on any broken wire, and
+ *   retransmission timers take care of them.
  * Counts and time are arguments. Each lcore has a struct congestion of its own, zeroed at first.
  */
 #pragma once
@@ -25,7 +25,8 @@ struct congestion {
 	uint64_t moved_us; /* when pending last fell, or began to be more than 0 */
 };
 
-/* Returns true if the driver is congested (G1). pending is how many frames it has not taken. */
+/* Returns true if the driver is congested (rule "Congested driver"). pending is how many frames it
+ * has not taken. */
 static inline bool
 congestion_update(struct congestion *c, uint32_t pending, uint64_t now_us)
 {

@@ -1,6 +1,6 @@
 /* app/node/loop/control.h - the control lcore: signals, wall clock, shutdown. The main lcore calls
  * all these functions. It leaves fsync to helper threads and writes the log itself; it waits for a
- * data lcore only as control_calls.h J4 says. */
+ * data lcore only when it can keep no more mail (control_calls.h). */
 #pragma once
 #include <stdbool.h>
 

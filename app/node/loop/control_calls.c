@@ -320,7 +320,8 @@ has_more(const struct control_call *control_call)
 
 enum progress { PROGRESS_DONE, PROGRESS_NEEDS_COUNTS, PROGRESS_NEEDS_REPLICAS };
 
-/* Returns whether the call is a SETSLOT that has to go to the replicas first (J5). */
+/* Returns whether the call is a SETSLOT that has to go to the replicas first (rule
+ * "SETSLOT goes to replicas first"). */
 static bool
 replicates_first(const struct control_calls *o, struct control_call *control_call,
 		 const struct call *call, uint64_t now_us)
@@ -433,8 +434,9 @@ run_waiting(struct control_calls *o, uint64_t now_us)
 	}
 }
 
-/* Lets calls go on whose wait for the replicas is over (J5). A node that has become a replica
- * refuses the command with the error that redis-cli expects of it. */
+/* Lets calls go on whose wait for the replicas is over (rule "SETSLOT goes to replicas first"). A
+ * node that has become a replica refuses the command with the error that redis-cli expects of
+ * it. */
 static void
 resume_replicated(struct control_calls *o, uint64_t now_us)
 {
@@ -462,7 +464,8 @@ send_home(struct control_calls *o, struct waiter *p)
 	post(o, p->home, MAIL_REPLIES, (uintptr_t)p, 0);
 }
 
-/* Sends the replies whose state is on disk (J2). The others keep their order. */
+/* Sends the replies whose state is on disk (rule "Reply after the save"). The others keep their
+ * order. */
 static void
 reply_settled(struct control_calls *o)
 {

@@ -5,20 +5,24 @@
  *         --MAIL_REPLIES--> data lcore
  *     cluster node --hooks--> MAIL_FENCE, MAIL_DROP_SLOT ... --> all data lcores
  *
- * J1  Remote calls run in the order they came, one command at a time; one that needs to know how
- *     many keys a slot holds waits for the data lcores' counts, and those behind it wait with it.
- * J2  A reply leaves when the state that it tells of is on disk; that of SETSLOT waits for it only
- *     if this node gets the slot. That of a promotion also waits for the data lcores' new role.
- *     With sync-replication FORGET waits for the member's replacement, for a limited time.
- * J3  Mail that finds its ring full is kept in order and sent on a later turn. Its causes bound
- *     it: a reply for each client that waits, one for each slot that is given up, and the
- *     fences, of which none comes any more when a data lcore stands still: heartbeats stop then.
- * J4  Mail is never dropped, because it may carry a fence or a reply. If CONTROL_UNSENT_MAX mails
- *     are kept, or there is no memory for another, control waits until a data lcore reads its ring.
- *     This is the one exception to M2 of mail.h. Control sends no heartbeats while it waits.
- * J5  Outside of MULTI, a valid SETSLOT first goes to the replicas, if one understands it. Its call
- *     steps aside until they have acknowledged it, and the command is then checked again and run.
- *     If it fails then, or times out, the replicas are sent the slot's real state.
+ * - Remote calls run in the order they came, one command at a time; one that needs to know how
+ *   many keys a slot holds waits for the data lcores' counts, and those behind it wait with it.
+ * - Rule "Reply after the save". A reply leaves when the state that it tells of is on disk; that of
+ *   SETSLOT waits for it only if this node gets the slot. That of a promotion also waits for the
+ *   data lcores' new role. With sync-replication FORGET waits for the member's replacement, for a
+ *   limited time.
+ * - Rule "Unsent mail". Mail that finds its ring full is kept in order and sent on a later turn.
+ *   Its causes bound it: a reply for each client that waits, one for each slot that is given up,
+ *   and the fences, of which none comes any more when a data lcore stands still: heartbeats stop
+ *   then.
+ * - Rule "Mail is never dropped". Mail is never dropped, because it may carry a fence or a reply.
+ *   If CONTROL_UNSENT_MAX mails are kept, or there is no memory for another, control waits until a
+ *   data lcore reads its ring. This is the one exception to mail.h "Full rings". Control sends no
+ *   heartbeats while it waits.
+ * - Rule "SETSLOT goes to replicas first". Outside of MULTI, a valid SETSLOT first goes to the
+ *   replicas, if one understands it. Its call steps aside until they have acknowledged it, and the
+ *   command is then checked again and run. If it fails then, or times out, the replicas are sent
+ *   the slot's real state.
  * Control lcore only.
  */
 #pragma once
@@ -32,7 +36,7 @@
 #include "app/sys/threads/ipc/mail.h"
 #include "app/sys/threads/ipc/messages.h"
 
-#define CONTROL_UNSENT_MAX (16u * SLOT_COUNT) /* J4; they take 12 MB */
+#define CONTROL_UNSENT_MAX (16u * SLOT_COUNT) /* they take 12 MB */
 
 struct data_lcore;
 
@@ -53,9 +57,12 @@ struct control_call { /* a waiter of CLUSTER commands */
 	const struct queued_call *queued; /* the next command of an EXEC that runs */
 	/* begun: the call at done has been prepared; silent: CLIENT REPLY suppresses its reply */
 	bool begun, silent;
-	bool promotes;  /* it has made us a primary (J2) */
-	bool forgets;   /* it has forgotten a member of our synchronous shard (J2) */
-	uint64_t after; /* number of the state that must be on disk before the reply (J2) */
+	bool promotes; /* it has made us a primary (rule "Reply after the save") */
+	/* It has forgotten a member of our synchronous shard (rule "Reply after the save"). */
+	bool forgets;
+	/* Number of the state that must be on disk before the reply (rule
+	 * "Reply after the save"). */
+	uint64_t after;
 	struct setslot_wait setslot;
 };
 
@@ -83,9 +90,11 @@ struct control_calls {
 	struct data_lcore *const *data;
 	unsigned data_count;
 	struct allocator allocator;
-	struct control_call_list waiting;     /* to run */
-	struct control_call_list settling;    /* have run, and wait for the disk (J2) */
-	struct control_call_list replicating; /* wait for the replicas (J5) */
+	struct control_call_list waiting; /* to run */
+	/* Have run, and wait for the disk (rule "Reply after the save"). */
+	struct control_call_list settling;
+	/* Wait for the replicas (rule "SETSLOT goes to replicas first"). */
+	struct control_call_list replicating;
 	uint64_t setslots_sent, setslots_acked;
 	struct unsent_list unsent;
 	uint32_t unsent_count;

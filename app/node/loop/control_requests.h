@@ -5,17 +5,17 @@
  *                               ... end of turn, no mail left: control_requests_answer()
  *     control <--MAIL_FENCED n--
  *
- * Q1  A fence is answered when every command that had begun before it has run, and every mail that
- *     had arrived has been read. Where mail never ends, it is answered after
- *     CONTROL_REQUESTS_FENCE_TURNS turns.
- * Q2  An answer that finds the ring full is sent on a later turn.
- * Q3  Data lcore 1 counts and deletes the keys of a slot under its lock. If that is busy, it does
- *     so inside a barrier, and answers nothing until then.
- * Q4  The keys of a lost slot are deleted only by a primary that has loaded its files and is sure
- *     that it leads, and never by a node that has become a replica meanwhile. Otherwise a partial
- *     sync could succeed without those keys, or the deletions could hide that a replica is ahead.
- *     A slot that is back by then keeps its keys, because clients may have written to it. After a
- *     crash during the wait, the slot is marked as importing, as is any other that has keys.
+ * - A fence is answered when every command that had begun before it has run, and every mail that
+ *   had arrived has been read. Where mail never ends, it is answered after
+ *   CONTROL_REQUESTS_FENCE_TURNS turns.
+ * - An answer that finds the ring full is sent on a later turn.
+ * - Rule "Counting and deleting keys". Data lcore 1 counts and deletes the keys of a slot under its
+ *   lock. If that is busy, it does so inside a barrier, and answers nothing until then.
+ * - The keys of a lost slot are deleted only by a primary that has loaded its files and is sure
+ *   that it leads, and never by a node that has become a replica meanwhile. Otherwise a partial
+ *   sync could succeed without those keys, or the deletions could hide that a replica is ahead.
+ *   A slot that is back by then keeps its keys, because clients may have written to it. After a
+ *   crash during the wait, the slot is marked as importing, as is any other that has keys.
  * One per data lcore, which alone calls it.
  */
 #pragma once
@@ -45,7 +45,8 @@ struct control_requests {
 
 /* Handles a mail. Returns false if it is not a request of control. */
 bool control_requests_mail(struct data_lcore *d, const struct mail *mail, uint64_t now_us);
-/* The first returns whether work is left for a barrier (Q3). The second does it there. */
+/* The first returns whether work is left for a barrier (rule "Counting and deleting keys"). The
+ * second does it there. */
 bool control_requests_want_barrier(const struct data_lcore *d);
 void control_requests_act(struct data_lcore *d);
 /* At the end of a turn: answers what can be answered. mail_left: more mail has come than was read.

@@ -282,7 +282,8 @@ read_mail(struct data_lcore *d, uint64_t *now_us)
 			break;
 		*now_us = clock_now_us(d->clock); /* as in receive() */
 		set_time(d, *now_us);
-		serve_receive_messages(&d->serve); /* before those commands run (messages.h L4) */
+		/* Before those commands run (messages.h "Inbox before commands"). */
+		serve_receive_messages(&d->serve);
 		d->burst_next = 0;
 		d->burst_count = n;
 		while (d->burst_next < n) /* a long script takes the rest: refuse_calls() */

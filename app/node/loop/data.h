@@ -5,12 +5,12 @@
  * One pass of the loop is a turn. While no replication stream is fed, stack_output also runs right
  * after serve_ready, so that replies do not wait for mail and timers.
  *
- * D1  In busy mode a turn makes no system call, waits for no lock (its queue's is only tried),
- *     allocates nothing from libc and logs nothing.
- * D2  What a turn received is answered in that turn, within its budget (app/db/exec/turn.h). Output
- *     is never held back by a timer, but may wait for the replication stream to be safe (cork.c).
- * D3  Everything here belongs to its lcore. Others reach it by mail, and read the
- *     counters, which only it writes.
+ * - In busy mode a turn makes no system call, waits for no lock (its queue's is only tried),
+ *   allocates nothing from libc and logs nothing.
+ * - What a turn received is answered in that turn, within its budget (app/db/exec/turn.h). Output
+ *   is never held back by a timer, but may wait for the replication stream to be safe (cork.c).
+ * - Everything here belongs to its lcore. Others reach it by mail, and read the
+ *   counters, which only it writes.
  */
 #pragma once
 #include <stdatomic.h>

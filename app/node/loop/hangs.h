@@ -1,14 +1,14 @@
 /* app/node/loop/hangs.h - makes a node whose service waits for a hung thread look like a Redis
  * server whose only thread hangs, so that it is replaced in the same way.
  *
- * H1  A primary in a cluster falls silent, as it does for a stalled data lcore. A replica waits for
- *     half of cluster-node-timeout first, so that a slow disk does not keep it from being elected.
- * H2  Before the node can have been replaced, replies to writes and to PING are held, and the lease
- *     of sync-replication is no longer renewed. If it then becomes a replica, those clients are
- *     reset.
- * H3  All of this ends with the thread's next step, so a slow disk causes no failover.
- * H4  Each data lcore decides by itself, because the control lcore may hang too: it writes the log,
- *     which is often on the same disk.
+ * - A primary in a cluster falls silent, as it does for a stalled data lcore. A replica waits for
+ *   half of cluster-node-timeout first, so that a slow disk does not keep it from being elected.
+ * - Before the node can have been replaced, replies to writes and to PING are held, and the lease
+ *   of sync-replication is no longer renewed. If it then becomes a replica, those clients are
+ *   reset.
+ * - All of this ends with the thread's next step, so a slow disk causes no failover.
+ * - Each data lcore decides by itself, because the control lcore may hang too: it writes the log,
+ *   which is often on the same disk.
  *
  * Threads for which no reply waits are not watched: those for BGSAVE and full syncs, the log, the
  * resolver, the port's monitor and the keeper.

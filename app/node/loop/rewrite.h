@@ -5,14 +5,14 @@
  *         --job--> helper: read, config_rewrite(), temporary file, fsync, rename
  *         --done--> rewrite_turn() --MAIL_REPLIES--> data lcore
  *
- * R1  One rewrite at a time, in the order the commands came; the answer leaves
- *     when the file is on disk.
- * R2  The file gets what CONFIG GET said on the asking lcore at that moment: the copy is
- *     its own (waiter.config).
- * R3  Inside EXEC the file is written at once, and everybody waits for the disk, as in Redis: the
- *     answer is one of several. If two overlap, the last to finish counts.
- * R4  ACL SAVE takes the same path, and replaces the aclfile.
- * Control lcore only, but for the two functions of R3.
+ * - One rewrite at a time, in the order the commands came; the answer leaves
+ *   when the file is on disk.
+ * - The file gets what CONFIG GET said on the asking lcore at that moment: the copy is
+ *   its own (waiter.config).
+ * - Rule "Rewrite inside EXEC". Inside EXEC the file is written at once, and everybody waits for
+ *   the disk, as in Redis: the answer is one of several. If two overlap, the last to finish counts.
+ * - ACL SAVE takes the same path, and replaces the aclfile.
+ * Control lcore only, but for the two functions that EXEC uses.
  */
 #pragma once
 #include <stdbool.h>
@@ -42,6 +42,7 @@ bool rewrite_mail(struct rewrite *rewrite, const struct mail *mail);
 void rewrite_turn(struct rewrite *rewrite);
 /* Returns whether rewrite_turn() has work, so that control must not sleep. */
 bool rewrite_waiting(const struct rewrite *rewrite);
-/* These write a file at once, inside a barrier (R3). They return NULL, or why it failed. */
+/* These write a file at once, inside a barrier (rule "Rewrite inside EXEC"). They return NULL, or
+ * why it failed. */
 const char *rewrite_now(const struct config *config);
 const char *rewrite_aclfile_now(const struct config *config);

@@ -211,8 +211,9 @@ poll_queue(struct wire *wire, unsigned self, uint16_t queue, struct rte_mbuf **f
 	return sort_out(wire, self, frames, n);
 }
 
-/* W1. The device wakes a poller that sleeps, but on a busy machine that may take a while. Each look
- * at the queue takes a cache line from its poller, so there is none while the answer is known. */
+/* The device wakes a poller that sleeps, but on a busy machine that may take a while. Each look
+ * at the queue takes a cache line from its poller, so there is none while the answer is known. See
+ * rule "Stale queues". */
 static bool
 queue_is_stale(const struct wire *wire, struct wire_lcore *at, uint16_t queue, uint64_t now_us)
 {
@@ -258,7 +259,8 @@ wire_receive(struct wire *wire, unsigned self, struct rte_mbuf **frames, uint16_
 	if (wire->lcores - wire->first > 1)
 		count = take_handed(wire, self, frames, BURST);
 	/* What others took from our queue, while we were busy, is older than what is in it now. If
-	 * more of it waits, they poll the queue a little longer (W1), and the order is kept. */
+	 * more of it waits, they poll the queue a little longer (rule "Stale queues"), and the
+	 * order is kept. */
 	if (at->has_queue && count < BURST)
 		count = (uint16_t)(count +
 				   poll_queue(wire, self, at->queue, frames + count, now_us));

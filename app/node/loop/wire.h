@@ -6,17 +6,19 @@
  *                                                               (SPSC, one per ordered pair)
  *                                                               ARP, ND: a copy to each lcore
  *
- * W1  An lcore polls the queue it is assigned; it also polls any queue that has not been
- *     polled for WIRE_STALE_US while its lcore is awake, or for WIRE_ASLEEP_US: an lcore
- *     that is busy elsewhere, or gets no core when its device wakes it, delays its own
- *     frames, not its neighbours'.
- * W2  No lcore waits for a queue: if its lock is taken, the next turn tries again. Frames to
- *     send wait in the lcore's outbox.
- * W3  A frame that finds a ring or outbox full is dropped and counted.
- * W4  While the driver is congested (congestion.h) an lcore builds no more frames for it.
- * W5  An lcore that may sleep treats its own queue as congested, too, while another one has it. The
- *     frames that it cannot take would end each sleep at once: on a core that both share it would
- *     poll for a whole time slice, while the other one cannot run and give the queue back.
+ * - Rule "Stale queues". An lcore polls the queue it is assigned; it also polls any queue that has
+ *   not been polled for WIRE_STALE_US while its lcore is awake, or for WIRE_ASLEEP_US: an lcore
+ *   that is busy elsewhere, or gets no core when its device wakes it, delays its own frames, not
+ *   its neighbours'.
+ * - No lcore waits for a queue: if its lock is taken, the next turn tries again. Frames to
+ *   send wait in the lcore's outbox.
+ * - A frame that finds a ring or outbox full is dropped and counted.
+ * - Rule "No frames while congested". While the driver is congested (congestion.h) an lcore builds
+ *   no more frames for it.
+ * - Rule "Locked out". An lcore that may sleep treats its own queue as congested, too, while
+ *   another one has it. The frames that it cannot take would end each sleep at once: on a core that
+ *   both share it would poll for a whole time slice, while the other one cannot run and give the
+ *   queue back.
  *
  * With as many queues as lcores and hardware that spreads flows as owner.h does, only frames of
  * the cluster bus and ARP are handed on.
@@ -50,8 +52,9 @@ struct wire_counters { /* written by its lcore */
 
 struct wire_lcore {
 	_Alignas(64) uint16_t queue;
-	bool has_queue;  /* it is this queue's regular poller */
-	bool locked_out; /* and another lcore had the queue when it polled last (W5) */
+	bool has_queue; /* it is this queue's regular poller */
+	/* And another lcore had the queue when it polled last (rule "Locked out"). */
+	bool locked_out;
 	/* The ring to read first, one further each time, so that busy lcores do not starve
 	 * others. */
 	uint8_t next_from;
@@ -95,8 +98,9 @@ uint16_t wire_receive(struct wire *wire, unsigned self, struct rte_mbuf **frames
 void wire_hand_on(void *wire, unsigned self, unsigned to, struct rte_mbuf *frame);
 /* Takes ownership of all frames. count 0: only tries to empty the outbox. */
 void wire_send(struct wire *wire, unsigned self, struct rte_mbuf **frames, uint16_t count);
-/* W4, W5. Asked before each round of output; if true, the caller skips the round, and does not
- * sleep on its descriptors: where cores are shared it sleeps briefly. */
+/* Asked before each round of output; if true, the caller skips the round, and does not
+ * sleep on its descriptors: where cores are shared it sleeps briefly. See rules
+ * "No frames while congested" and "Locked out". */
 bool wire_congested(struct wire *wire, unsigned self, uint64_t now_us);
 /* The control lcore asks this instead, with the time since its last full burst. It waits only
  * briefly for the driver, because data lcores can keep that congested for ever. */
@@ -108,7 +112,7 @@ bool wire_has_pending(const struct wire *wire, unsigned self);
 /* Asked before self sleeps: is a frame waiting in its rings or in its outbox? */
 bool wire_waiting(const struct wire *wire, unsigned self);
 /* Control lcore: takes the locks of all queues, and keeps them. Returns false while some are still
- * held by other lcores: call it again. Lcores go on as in W2 until wire_release(). */
+ * held by other lcores: call it again. Lcores go on without the queues until wire_release(). */
 bool wire_seize(struct wire *wire);
 void wire_release(struct wire *wire);
 /* At shutdown: tries to send what is still queued. */

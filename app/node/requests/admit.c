@@ -12,7 +12,8 @@
 
 #define PATIENCE_US 2000000 /* after so long a write evicts or copies what it needs itself */
 
-/* barrier.h A2. The time counts from the first command that the deadline has put off. */
+/* The time counts from the first command that the deadline has put off. See barrier.h
+ * "Late lcores". */
 static NOINLINE bool
 stays_closed(const struct serve *serve)
 {

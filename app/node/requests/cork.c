@@ -11,19 +11,20 @@
  *                                          --not yet: it gets a fence--> CORK_WAITS --safe-->
  *                                          CORK_OVER --next turn--> CORK_NONE
  *
- * K1  No reply waits longer than SEND_WAIT_US for a busy lcore or port to send the stream. After
- *     such a timeout replies do not wait for that for UNCORKED_US, nor until the stream has been
- *     sent up to where it ended then.
- * K2  While a client's replies wait, so do its next commands: else they would run ahead of the
- *     sender without a bound. For the same reason a client's turn ends when TURN_BYTES were
- *     written in it: the effects of a whole pipeline would take the sender longer than K1 allows.
- * K3  The replica that has been sent most of the stream counts: it wins the election. One that
- *     holds its connection up counts only if all do.
- * K4  A client has one fence at a time. Output that comes while it waits gets the next one, so a
- *     steady flow of pushes cannot hold earlier output back.
- * K5  Output that is not written, durable or committed as needed never leaves. A client that ends
- *     stays until it is. It is reset after cluster-node-timeout without a commit, or without the
- *     confirmation of reply_fences.h F4. A long script extends that time (sync_wait.h W3).
+ * - Rule "Bounded wait for the sender". No reply waits longer than SEND_WAIT_US for a busy lcore or
+ *   port to send the stream. After such a timeout replies do not wait for that for UNCORKED_US, nor
+ *   until the stream has been sent up to where it ended then.
+ * - While a client's replies wait, so do its next commands: else they would run ahead of the
+ *   sender without a bound. For the same reason a client's turn ends when TURN_BYTES were
+ *   written in it: the effects of a whole pipeline would take the sender longer than SEND_WAIT_US.
+ * - The replica that has been sent most of the stream counts: it wins the election. One that
+ *   holds its connection up counts only if all do.
+ * - A client has one fence at a time. Output that comes while it waits gets the next one, so a
+ *   steady flow of pushes cannot hold earlier output back.
+ * - Rule "Unsafe output never leaves". Output that is not written, durable or committed as needed
+ *   never leaves. A client that ends stays until it is. It is reset after cluster-node-timeout
+ *   without a commit, or without a confirmation (reply_fences.h "Confirmed time"). A long script
+ *   extends that time (sync_wait.h "Busy shard").
  */
 #include "app/node/requests/cork.h"
 
@@ -195,7 +196,7 @@ cork_any_held(const struct serve *serve)
 	return NULL;
 }
 
-/* Returns when a waiting client is given up (K5), or UINT64_MAX. */
+/* Returns when a waiting client is given up (rule "Unsafe output never leaves"), or UINT64_MAX. */
 static uint64_t
 overdue_at(const struct serve *serve, const struct client *client)
 {
@@ -235,7 +236,7 @@ cork_begin_turn(struct serve *serve, void (*resume)(struct serve *, struct clien
 }
 
 /* Returns the offset up to which the stream counts as sent: all of it while replies do not wait for
- * that (K1), or wait for a commit anyway. */
+ * that (rule "Bounded wait for the sender"), or wait for a commit anyway. */
 static uint64_t
 counts_as_sent(const struct serve *serve)
 {
@@ -245,7 +246,8 @@ counts_as_sent(const struct serve *serve)
 	return repl_sent(repl);
 }
 
-/* K1. A new history may have put the stream's end below uncorked_offset. */
+/* A new history may have put the stream's end below uncorked_offset. See rule
+ * "Bounded wait for the sender". */
 static void
 watch_sending(struct serve *serve, uint64_t now_us)
 {

@@ -1,6 +1,6 @@
 /* app/node/requests/fence.c - a fence is the end of the stream. A written slot stays locked until
- * the write is appended (app/db/exec/locks.h L6), and mail is sent after that too. So the end
- * covers all that a command has seen, on whichever lcore it was written.
+ * the write is appended (app/db/exec/locks.h "Locked until appended"), and mail is sent after that
+ * too. So the end covers all that a command has seen, on whichever lcore it was written.
  *
  * Rejected: an offset for each slot. It would spare some reads one round trip, and cost every write
  * a store to shared memory.

@@ -4,8 +4,8 @@
  *     home: serve_begin_gather() --> lcore N --> ... --> lcore 1: replies --> home: serve_deliver()
  *
  * The waiter itself travels, and what each lcore has written lies in parts of its own, which
- * home sends and gives back (waiter.h Q4). Rejected: asking all lcores at once, which needs a
- * waiter for each of them and takes every lcore's time at the same moment.
+ * home sends and gives back (waiter.h "The allocating lcore frees"). Rejected: asking all lcores at
+ * once, which needs a waiter for each of them and takes every lcore's time at the same moment.
  */
 #include "app/node/requests/gather.h"
 

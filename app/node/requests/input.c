@@ -3,8 +3,9 @@
  *
  * A source is one contiguous piece of input: an mbuf, or a client's collected bytes. Commands
  * are taken only from a client's current source. When that is used up and more has arrived, the
- * group runs first, because releasing the source frees the arguments (R2). With one command per
- * segment, the common case, a group spans up to 16 connections. */
+ * group runs first, because releasing the source frees the arguments (serve.h
+ * "Arguments stay in place"). With one command per segment, the common case, a group spans up to 16
+ * connections. */
 #include "app/node/requests/input.h"
 
 #include <string.h>

@@ -26,8 +26,8 @@ struct migrate_link {
 
 struct migrate_job {
 	TAILQ_ENTRY(migrate_job) next;
-	struct waiter *waiter; /* NULL: G7 */
-	enum transfer_end end; /* G7: TRANSFER_END_COUNT until it has ended */
+	struct waiter *waiter; /* NULL inside a transaction or script */
+	enum transfer_end end; /* TRANSFER_END_COUNT until a job without a waiter has ended */
 	struct transfer *transfer;
 	struct migrate_link *link; /* NULL: none yet */
 	struct link_peer target;
@@ -81,7 +81,8 @@ find_idle(const struct migrate *m, const struct migrate_job *job)
 	return NULL;
 }
 
-/* Closes an idle link if the limit is reached (G5). Returns false if all links are busy. */
+/* Closes an idle link if the limit is reached (rule "Connection limit"). Returns false if all links
+ * are busy. */
 static bool
 make_room(struct serve *serve, uint64_t now_us)
 {
@@ -288,8 +289,8 @@ step_answered(struct serve *serve, struct migrate_job *job, bool settled, uint64
 	return false;
 }
 
-/* Retries (G4) or fails a job whose connection is broken or whose timeout has passed. Returns true
- * if there is more to do at once. */
+/* Retries (rule "One retry") or fails a job whose connection is broken or whose timeout has passed.
+ * Returns true if there is more to do at once. */
 static bool
 give_up(struct serve *serve, struct migrate_job *job, bool settled, uint64_t now_us)
 {
@@ -329,7 +330,7 @@ step_linked(struct serve *serve, struct migrate_job *job, uint64_t now_us)
 	return more || (!settled && !paused);
 }
 
-/* G6. The keys do not change during the job, so one fence covers them. */
+/* The keys do not change during the job, so one fence covers them. See rule "Only safe values". */
 static bool
 keys_are_safe(struct serve *serve, struct migrate_job *job, uint64_t now_us)
 {

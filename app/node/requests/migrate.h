@@ -7,21 +7,23 @@
  *     job     without a link --> connecting --> sending, reading --> deleting --> over
  *     link    connecting --> busy <--> idle --LINK_IDLE_US--> closed
  *
- * G1  Only the client that sent MIGRATE waits. Other clients are served, except for writes to the
- *     keys that are moved (app/db/cmd/values/transfer.h U2).
- * G2  A job goes on as long as something moves: the connection comes up, the target acknowledges
- *     bytes or answers. When nothing has moved for its timeout it ends, as it does when the
- *     connection breaks; keys that the target had confirmed by then are deleted here, the others
- *     stay. A job whose client disconnects is completed all the same.
- * G3  While writes are paused (manual failover, CLIENT PAUSE) nothing is deleted: the job waits. If
- *     this node is a replica afterwards, the job ends with an error.
- * G4  A broken connection is tried once more if the target had not answered at all: it may have
- *     closed an idle one. After that, -IOERR.
- * G5  At most LINKS_MAX connections; idle ones make room, and a job that finds none waits
- *     for one, at most its timeout.
- * G6  Keys are sent only when their values are as safe as a reply to a read must be (fence.h).
- * G7  Inside a transaction or script the lcore does nothing else until the job ends, as in Redis. A
- *     pause does not stop such a job, and it is refused if G6 would have to wait.
+ * - Only the client that sent MIGRATE waits. Other clients are served, except for writes to the
+ *   keys that are moved (app/db/cmd/values/transfer.h "Writers wait").
+ * - A job goes on as long as something moves: the connection comes up, the target acknowledges
+ *   bytes or answers. When nothing has moved for its timeout it ends, as it does when the
+ *   connection breaks; keys that the target had confirmed by then are deleted here, the others
+ *   stay. A job whose client disconnects is completed all the same.
+ * - While writes are paused (manual failover, CLIENT PAUSE) nothing is deleted: the job waits. If
+ *   this node is a replica afterwards, the job ends with an error.
+ * - Rule "One retry". A broken connection is tried once more if the target had not answered at all:
+ *   it may have closed an idle one. After that, -IOERR.
+ * - Rule "Connection limit". At most LINKS_MAX connections; idle ones make room, and a job that
+ *   finds none waits for one, at most its timeout.
+ * - Rule "Only safe values". Keys are sent only when their values are as safe as a reply to a read
+ *   must be (fence.h).
+ * - Rule "Blocking MIGRATE". Inside a transaction or script the lcore does nothing else until the
+ *   job ends, as in Redis. A pause does not stop such a job, and it is refused if its values are
+ *   not safe to send yet.
  * Runs on the client's lcore, as a part of its struct serve.
  */
 #pragma once
@@ -58,8 +60,8 @@ void migrate_take(struct serve *serve, struct waiter *waiter);
 /* Starts a job for the transfer; migration is the struct serve. This is serve_hooks.migrate.
  * Returns false without memory or outside of migrate_take(); then the caller still owns t. */
 bool migrate_begin(void *migration, const struct call *call, struct transfer *t);
-/* Runs a whole job for the transfer (G7), which the caller still owns. wait() lets packets flow,
- * and returns the time. */
+/* Runs a whole job for the transfer (rule "Blocking MIGRATE"), which the caller still owns. wait()
+ * lets packets flow, and returns the time. */
 enum transfer_end migrate_inside(struct serve *serve, struct transfer *t,
 				 uint64_t (*wait)(void *owner), void *owner);
 /* Lets every job take a step. Call it each turn. Returns true if there is more to do at once. */

@@ -3,9 +3,10 @@
 #pragma once
 #include "app/node/requests/serve.h"
 
-/* Mails a waiter to waiter->to, now or when there is room (R3). */
+/* Mails a waiter to waiter->to, now or when there is room (serve.h "Queued mail"). */
 void serve_post(struct serve *serve, struct waiter *waiter);
-/* Returns a part that has been sent to the lcore that made it (waiter.h Q4). */
+/* Returns a part that has been sent to the lcore that made it (waiter.h
+ * "The allocating lcore frees"). */
 void serve_part_done(void *serve_owner, void *object);
 /* Does the same for all parts of a list that will not be sent. */
 void serve_drop_parts(struct serve *serve, struct remote_parts *parts);

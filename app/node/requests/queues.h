@@ -21,7 +21,7 @@ void serve_return_unanswered(struct serve *serve, struct waiter *waiter);
 /* Runs the call of a waiter on this lcore, which holds its locks. Returns false if it has
  * blocked on a key; then it is answered later. */
 bool serve_run_waiter(struct serve *serve, struct waiter *waiter);
-/* Records that the waiter's client has left (waiter.h Q3). */
+/* Records that the waiter's client has left (waiter.h "Departed clients"). */
 void serve_leave(struct serve *serve, struct waiter *waiter);
 /* Returns the blocked clients that this lcore has answered to their home lcores. */
 void serve_collect_unblocked(struct serve *serve);

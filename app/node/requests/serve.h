@@ -8,10 +8,11 @@
  *         its reply comes later   a waiter (route.c): for a key, the barrier, replicas, the
  *                                 control lcore, or a gather
  *
- * R1  A connection's commands run in the order they came, and its replies leave in that order.
- * R2  Arguments point into received bytes; those are released only after the group has run, or
- *     the waiter is back.
- * R3  Mail that finds its ring full waits in QUEUE_MAIL, in order; its clients go on waiting.
+ * - A connection's commands run in the order they came, and its replies leave in that order.
+ * - Rule "Arguments stay in place". Arguments point into received bytes; those are released only
+ *   after the group has run, or the waiter is back.
+ * - Rule "Queued mail". Mail that finds its ring full waits in QUEUE_MAIL, in order; its clients go
+ *   on waiting.
  * One instance per data lcore.
  */
 #pragma once
@@ -54,7 +55,7 @@ enum queue {
 	QUEUE_REPLICAS, /* WAIT */
 	QUEUE_OUTCOME,  /* of SAVE, SHUTDOWN or CONFIG SET */
 	QUEUE_SLOT,     /* they were blocked on keys, and need a busy slot to leave them */
-	QUEUE_MAIL,     /* room in a ring (R3) */
+	QUEUE_MAIL,     /* room in a ring (rule "Queued mail") */
 	QUEUE_ANSWERED, /* the delivery of their replies */
 	QUEUE_COUNT
 };
@@ -120,7 +121,8 @@ struct serve {
 	bool relay_waits;     /* the next message from the bus has to wait */
 	unsigned relayed;     /* in this turn */
 	uint32_t pushes_held; /* counts the pushes that were corked, and wraps */
-	uint32_t generation;  /* of the fences that output waits for (reply_fences.h F3) */
+	/* Of the fences that output waits for (reply_fences.h "Generations"). */
+	uint32_t generation;
 	struct client_list
 		corked[CORK_OVER + 1]; /* by enum client_cork; the longest waiting first */
 	uintptr_t last_fenced[SERVE_FEW_CLIENTS]; /* addresses of clients, for few_wait */

@@ -5,8 +5,9 @@ enum verdict {
 	VERDICT_RUN,  /* call_execute() gets it, and may still answer with an error */
 	VERDICT_BUSY, /* it is refused, because a script has run for too long */
 	/* These waits are short, so the command is tried again in each turn. */
-	VERDICT_TURN,   /* the turn is spent, or the barrier or older commands go first */
-	VERDICT_DEBT,   /* background jobs go first (turn.h U6); it is tried again after them */
+	VERDICT_TURN, /* the turn is spent, or the barrier or older commands go first */
+	/* Background jobs go first (turn.h "Held turns"); it is tried again after them. */
+	VERDICT_DEBT,
 	VERDICT_ROOM,   /* memory must be freed, a value copied, messages delivered or files read */
 	VERDICT_SLOT,   /* another lcore has locked its slot */
 	VERDICT_SCRIPT, /* it cannot run in the middle of a script */

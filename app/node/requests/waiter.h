@@ -9,13 +9,13 @@
  *     serve_deliver             <--MAIL_REPLIES--
  *       parts sent by reference --MAIL_PART_DONE--> frees them
  *
- * Q1  The arguments stay in the client's input. No more of that is parsed until the reply has been
- *     delivered, so nothing moves them.
- * Q2  The waiter has a copy of the session. serve_deliver() copies back what commands have changed.
- * Q3  A client that has disconnected or sent a FIN does not wait. Home sets left, and the call ends
- *     without a reply if it would have to wait for a key or for replicas.
- * Q4  Memory is freed by the lcore that allocated it: the waiter by home, and the parts of replies
- *     by the lcore that wrote them.
+ * - Rule "Input is frozen". The arguments stay in the client's input. No more of that is parsed
+ *   until the reply has been delivered, so nothing moves them.
+ * - The waiter has a copy of the session. serve_deliver() copies back what commands have changed.
+ * - Rule "Departed clients". A client that has disconnected or sent a FIN does not wait. Home sets
+ *   left, and the call ends without a reply if it would have to wait for a key or for replicas.
+ * - Rule "The allocating lcore frees". Memory is freed by the lcore that allocated it: the waiter
+ *   by home, and the parts of replies by the lcore that wrote them.
  * Replies up to WAITER_INLINE bytes are stored in the waiter itself and need no second mail.
  */
 #pragma once
@@ -46,10 +46,11 @@ struct waiter {
 	 * call that got an error, and sent_ticks says when they were mailed. */
 	uint32_t failed;
 	uint64_t sent_ticks;
-	uint32_t generation;   /* of the fences, when its reply was written (reply_fences.h F3) */
-	_Atomic bool left;     /* Q3; read by the lcore that has the call */
+	/* Of the fences, when its reply was written (reply_fences.h "Generations"). */
+	uint32_t generation;
+	_Atomic bool left;     /* its client is gone; read by the lcore that has the call */
 	bool blocked;          /* it counts in blocked_clients of INFO */
-	bool unanswered;       /* it came back because of Q3 */
+	bool unanswered;       /* it came back because its client is gone */
 	uint8_t postponed;     /* enum verdict: why it came back without having run */
 	bool gathers;          /* ROUTE_GATHER: it is on its way from member to member */
 	struct config *config; /* CONFIG REWRITE: a copy of home's configuration; else NULL */
@@ -87,8 +88,8 @@ waiter_has_left(const struct waiter *waiter)
  * the home lcore creates and frees it. */
 struct waiter *waiter_create(struct allocator *allocator, uint32_t args);
 void waiter_free(struct allocator *allocator, struct waiter *waiter);
-/* Adds a copy of the call, whose arguments still point to the same bytes (Q1). Returns false if
- * there is no room. */
+/* Adds a copy of the call, whose arguments still point to the same bytes (rule "Input is frozen").
+ * Returns false if there is no room. */
 bool waiter_add(struct waiter *waiter, const struct call *call);
 /* The serving lcore calls these before and after it writes replies to waiter->writer. They go
  * into the waiter, and then into parts from allocator. */

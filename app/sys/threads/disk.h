@@ -2,17 +2,17 @@
  *
  *     disk_submit(job) --ring--> helper: job->run(job) --ring, wake-up--> disk_done()
  *
- * K1  Jobs run one at a time, in the order they came. A job belongs to the helper from
- *     disk_submit() until disk_done() gives it back.
- * K2  disk_submit() and disk_done() make no system call but the wake-up of a
- *     sleeping thread, and never wait.
- * K3  disk_replace: readers of the path see the old text or the new one, whole, whenever the
- *     machine stops; result 0 means that text and name are on disk.
- * K4  disk_append(): the bytes survive the end of the process, but a power failure only after the
- *     next replacement.
- * K5  A locked file has a spare beside it, PATH.spare, that holds room on the disk. If the disk is
- *     full, the text is written into the spare and the two files exchange their names. Only then
- *     may a reader that stays in the file during two replacements see it change.
+ * - Jobs run one at a time, in the order they came. A job belongs to the helper from
+ *   disk_submit() until disk_done() gives it back.
+ * - disk_submit() and disk_done() make no system call but the wake-up of a
+ *   sleeping thread, and never wait.
+ * - Rule "Atomic replacement". disk_replace: readers of the path see the old text or the new one,
+ *   whole, whenever the machine stops; result 0 means that text and name are on disk.
+ * - Rule "Appends are not synced". disk_append(): the bytes survive the end of the process, but a
+ *   power failure only after the next replacement.
+ * - Rule "Spare file". A locked file has a spare beside it, PATH.spare, that holds room on the
+ *   disk. If the disk is full, the text is written into the spare and the two files exchange their
+ *   names. Only then may a reader that stays in the file during two replacements see it change.
  * One lcore submits and takes back the jobs of a struct disk. A job's run() does its work: that for
  * replacing a file is here, and RDB files have their own.
  */
@@ -54,7 +54,7 @@ struct disk_job *disk_done(struct disk *disk);
 /* Returns whether disk_done() has a job. The lcore asks before it sleeps. */
 bool disk_waiting(const struct disk *disk);
 
-/* This is the run() of struct disk_replace (K3). */
+/* This is the run() of struct disk_replace (rule "Atomic replacement"). */
 void disk_run_replace(struct disk_job *job);
 
 /* Appends to the file that disk_lock_file() or disk_run_replace() opened, without waiting for

@@ -121,7 +121,8 @@ replace_by_new(const struct disk_replace *r)
 	return rc;
 }
 
-/* The same by way of the spare, whose blocks are overwritten and so need not be allocated (K5). */
+/* The same by way of the spare, whose blocks are overwritten and so need not be allocated (disk.h
+ * "Spare file"). */
 static int
 replace_by_spare(const struct disk_replace *r, const char *spare)
 {

@@ -3,18 +3,21 @@
  *     lcore:  polls a little -> asleep = true -> looks for work again -> epoll -> asleep = false
  *     waker:  sends mail -> full fence -> if asleep: writes the eventfd
  *
- * L1  No wake-up is lost: the lcore sets the flag before it looks for work a last time, and the
- *     waker reads the flag after its mail is visible (both sequentially consistent).
- * L2  Waking an lcore that is awake costs a fence and a load; one that never sleeps, only a load.
- *     The fence waits for the cache lines of the mail, which another core has.
- * L3  The number of empty turns before a sleep depends on how long the last sleeps were: if work
- *     arrives milliseconds apart, polling would only take the core from other processes.
- * L4  A local client may be waiting for the lcore's own core, and then sends only when the lcore
- *     sleeps. So if a socket ends a short sleep although the lcore has polled in full, some sleeps
- *     follow without polling. Their number doubles each time, and halves when polling finds work.
- * L5  idle_poll() is limited by a credit of time. Polling that finds work earns what a wake-up
- *     costs. Polling in vain loses a quarter of its limit, and all the time for which others kept
- *     the core beyond that limit. Without credit, each wait earns 1 us, and so wastes at most 4.
+ * - Rule "No lost wake-up". No wake-up is lost: the lcore sets the flag before it looks for work a
+ *   last time, and the waker reads the flag after its mail is visible (both sequentially
+ *   consistent).
+ * - Waking an lcore that is awake costs a fence and a load; one that never sleeps, only a load.
+ *   The fence waits for the cache lines of the mail, which another core has.
+ * - Rule "Adaptive polling". The number of empty turns before a sleep depends on how long the last
+ *   sleeps were: if work arrives milliseconds apart, polling would only take the core from other
+ *   processes.
+ * - Rule "Client on the same core". A local client may be waiting for the lcore's own core, and
+ *   then sends only when the lcore sleeps. So if a socket ends a short sleep although the lcore has
+ *   polled in full, some sleeps follow without polling. Their number doubles each time, and halves
+ *   when polling finds work.
+ * - idle_poll() is limited by a credit of time. Polling that finds work earns what a wake-up
+ *   costs. Polling in vain loses a quarter of its limit, and all the time for which others kept
+ *   the core beyond that limit. Without credit, each wait earns 1 us, and so wastes at most 4.
  * The main thread sets it up and closes it. In between only its lcore calls, but where noted.
  */
 #pragma once
@@ -43,8 +46,9 @@ struct idle {
 	int epoll_fd, event_fd;
 	bool sleep_limited;        /* a port has no descriptor: at most IDLE_POLL_US */
 	unsigned spins, spins_max; /* empty turns since the last work, and their limit */
-	unsigned spins_now;        /* empty turns before the next sleep (L3) */
-	unsigned skips, skips_max; /* sleeps without polling: those left, and of how many (L4) */
+	unsigned spins_now;        /* empty turns before the next sleep (rule "Adaptive polling") */
+	/* Sleeps without polling: those left, and of how many (rule "Client on the same core"). */
+	unsigned skips, skips_max;
 	enum idle_poll poll;
 	int poll_credit_us;
 	uint64_t poll_began_us;
@@ -89,5 +93,6 @@ idle_asleep(const struct idle *idle)
 {
 	return atomic_load_explicit(&idle->asleep, memory_order_relaxed);
 }
-/* Any thread, after it has left work for the lcore (L1). A system call only if that sleeps. */
+/* Any thread, after it has left work for the lcore (rule "No lost wake-up"). A system call only if
+ * that sleeps. */
 void idle_wake(struct idle *idle);

@@ -238,7 +238,7 @@ def arp_lies(a):
         a.ask()
     rose = {k for k, _ in a.counters().items() - before} - set(busy())
     check(not rose, f"a lie that changes nothing was counted as something: {rose}{a.heard() if rose else ''}")
-    # Told to us in person it is believed (arp.h, A1), until the owner speaks to us: here at once, because its kernel has to ask.
+    # Told to us in person it is believed (arp.h "No learning from bystanders"), until the owner speaks to us: here at once, because its kernel has to ask.
     a.raw.send(a.arp(2, EVIL, KERNEL_IP, a.node, NODE_IP))
     run("ip", "neigh", "flush", "dev", "dtap0")
     a.ask()

@@ -126,7 +126,7 @@ blocked_client_times_out_on_a_busy_slot(struct host *host)
 	expect_reply(&pops, "1");
 }
 
-/* blocked_client.h B3 */
+/* blocked_client.h "Deferred keys" */
 void
 blmove_is_served_when_its_destination_is_free(struct host *host)
 {
@@ -147,7 +147,8 @@ blmove_is_served_when_its_destination_is_free(struct host *host)
 	expect_reply(&pushes, "0");
 }
 
-/* The timeout comes when the writer has chosen the client, and locks its destination (B2). */
+/* The timeout comes when the writer has chosen the client, and locks its destination
+ * (blocked_client.h "The writer serves"). */
 void
 blocked_client_is_answered_once(struct host *host)
 {

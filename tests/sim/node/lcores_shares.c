@@ -1,4 +1,5 @@
-/* tests/sim/node/lcores_shares.c - cases of background jobs beside a load (turn.h U5, U6).
+/* tests/sim/node/lcores_shares.c - cases of background jobs beside a load (turn.h
+ * "Time owed to jobs" and "Held turns").
  *
  * Here work takes simulated time: UNIT_US for a unit, COMMAND_US for a command, and what the case
  * chooses for a read of a missing key. A job's own time is what it needs without a load. */

@@ -7,21 +7,21 @@
  *
  *     --> SNAPSHOT --> STREAMING --> [AWAITING_PAUSE] --> PAUSED --> GRANTED --> CLEANING --> OVER
  *
- * Rule "Fault before the grant". Before GRANTED, any fault ends the job, and the slots stay here.
- * Rule "Conditions of the grant". The target may take the slots only after the grant. That is given
- *     while writes are paused, when all changes have been sent, and our replicas and our
- *     append-only file know of it as far as they have to. With a target that *commits*, the record
- *     of the grant is GIVEN, and follows its PREPARED.
- * Rule "Paused after the grant". After the grant, a broken connection says nothing. The slots stay
- *     paused until they have a new owner, or the target's shard says that it lacks the import.
- *     Unless the grant is *final*, the pause also times out. A target that commits is outbid before
- *     writes resume.
- * Rule "Cleaning comes last". Every job ends through CLEANING, which deletes the keys of slots that
- *     have a new owner. That waits until the saved views of our shard, and of a target that
- *     commits, name that owner.
- * Rule "No new epoch during a grant". If this node took a new epoch for an import while it has
- *     granted slots, it could win them back. A target that commits claims them again. With any
- *     other, the grant waits for such a claim, and a claim waits for the target's.
+ * - Rule "Fault before the grant". Before GRANTED, any fault ends the job, and the slots stay here.
+ * - Rule "Conditions of the grant". The target may take the slots only after the grant. That is
+ *   given while writes are paused, when all changes have been sent, and our replicas and our
+ *   append-only file know of it as far as they have to. With a target that *commits*, the record of
+ *   the grant is GIVEN, and follows its PREPARED.
+ * - Rule "Paused after the grant". After the grant, a broken connection says nothing. The slots
+ *   stay paused until they have a new owner, or the target's shard says that it lacks the import.
+ *   Unless the grant is *final*, the pause also times out. A target that commits is outbid before
+ *   writes resume.
+ * - Rule "Cleaning comes last". Every job ends through CLEANING, which deletes the keys of slots
+ *   that have a new owner. That waits until the saved views of our shard, and of a target that
+ *   commits, name that owner.
+ * - Rule "No new epoch during a grant". If this node took a new epoch for an import while it has
+ *   granted slots, it could win them back. A target that commits claims them again. With any
+ *   other, the grant waits for such a claim, and a claim waits for the target's.
  */
 #pragma once
 #include <stdbool.h>

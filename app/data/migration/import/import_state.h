@@ -9,10 +9,10 @@
  * closes its connections. A node that becomes a replica makes all its imports GONE, and keeps their
  * tasks: only a primary may delete keys.
  *
- * Rule "Writes to hidden slots". The source's commands change only slots that are hidden, and known
- *     to our replicas as moving.
- * Rule "An open claim keeps the keys". While a claim is open, or the source may have given us the
- *     slots, the import neither fails nor deletes a key.
+ * - Rule "Writes to hidden slots". The source's commands change only slots that are hidden, and
+ *   known to our replicas as moving.
+ * - Rule "An open claim keeps the keys". While a claim is open, or the source may have given us the
+ *   slots, the import neither fails nor deletes a key.
  */
 #pragma once
 #include <sys/queue.h>

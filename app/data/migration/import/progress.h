@@ -4,11 +4,12 @@
  * A protocol is a list of steps. Each begins with an action, and then waits for one thing. There is
  * no way back: an import that fails begins again with the first step, or not at all.
  *
- * Rule "Replicas before the claim". The slots are claimed only after our replicas have had time to
- *     get all keys. With sync-replication the keys must be committed.
- * Rule "Claim during the pause". They are claimed only while the source certainly holds its writes
- *     back, unless its grant is *final*. A source that *commits* grants them only after PREPARED is
- *     in our stream, and whichever node leads our shard then finishes the handover (take.c).
+ * - Rule "Replicas before the claim". The slots are claimed only after our replicas have had time
+ *   to get all keys. With sync-replication the keys must be committed.
+ * - Rule "Claim during the pause". They are claimed only while the source certainly holds its
+ *   writes back, unless its grant is *final*. A source that *commits* grants them only after
+ *   PREPARED is in our stream, and whichever node leads our shard then finishes the handover
+ *   (take.c).
  * Times are monotonic.
  */
 #pragma once

@@ -2,17 +2,17 @@
  *
  * Each turn starts from the task and the slot table, so a successor goes on in the same way:
  *
- * Rule "Claim or ask". While a slot is not ours, we claim it if we have a grant, and otherwise ask
- *     the source's shard. A task alone is no grant, because it may come from an old file. With
- *     sync-replication, TAKEN from the stream is one: the source may have lost its record since.
- * Rule "Clients wait for TAKEN". Clients wait until the source can no longer take the slots back.
- *     Then TAKEN is appended.
- * Rule "Both views must agree". The task stays until the saved views of both shards name us. Until
- *     then a node with an older view may win the slots on the bus, and we claim them again.
- * Rule "One more epoch". A node of the source's shard that cannot be asked may have won an
- *     election, or taken an epoch, with such a view. So we take one more epoch before the task
- *     ends. With sync-replication, the primary that has agreed must first show that it still has
- *     its lease.
+ * - Rule "Claim or ask". While a slot is not ours, we claim it if we have a grant, and otherwise
+ *   ask the source's shard. A task alone is no grant, because it may come from an old file. With
+ *   sync-replication, TAKEN from the stream is one: the source may have lost its record since.
+ * - Rule "Clients wait for TAKEN". Clients wait until the source can no longer take the slots back.
+ *   Then TAKEN is appended.
+ * - Rule "Both views must agree". The task stays until the saved views of both shards name us.
+ *   Until then a node with an older view may win the slots on the bus, and we claim them again.
+ * - Rule "One more epoch". A node of the source's shard that cannot be asked may have won an
+ *   election, or taken an epoch, with such a view. So we take one more epoch before the task
+ *   ends. With sync-replication, the primary that has agreed must first show that it still has
+ *   its lease.
  */
 #include <string.h>
 

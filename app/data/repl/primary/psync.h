@@ -10,11 +10,12 @@ struct repl;
 
 enum psync_answer {
 	PSYNC_CONTINUES,
-	PSYNC_ANEW,           /* the replica has no history */
-	PSYNC_OTHER_HISTORY,  /* its id is neither our replid nor our replid2 */
-	PSYNC_BEYOND_SECOND,  /* it followed replid2 further than we did */
-	PSYNC_NO_BACKLOG,     /* the stream does not hold its next byte, and will not */
-	PSYNC_NEWER_COMMANDS, /* it would discard a transaction in the backlog (feed.h F3) */
+	PSYNC_ANEW,          /* the replica has no history */
+	PSYNC_OTHER_HISTORY, /* its id is neither our replid nor our replid2 */
+	PSYNC_BEYOND_SECOND, /* it followed replid2 further than we did */
+	PSYNC_NO_BACKLOG,    /* the stream does not hold its next byte, and will not */
+	/* It would discard a transaction in the backlog (feed.h "Atomic units"). */
+	PSYNC_NEWER_COMMANDS,
 	PSYNC_ANSWER_COUNT,
 };
 

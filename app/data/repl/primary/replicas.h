@@ -39,7 +39,7 @@ enum replica_cut {
 	CUT_SNAPSHOT,       /* its snapshot could not be made */
 	CUT_HISTORY,        /* our replication id has changed */
 	CUT_REPLACED,       /* sync-replication: the same node has another link */
-	CUT_NEWER_COMMANDS, /* it would discard the next transactions (feed.h F3) */
+	CUT_NEWER_COMMANDS, /* it would discard the next transactions (feed.h "Atomic units") */
 	CUT_COUNT
 };
 

@@ -32,7 +32,8 @@ struct replica {
 	bool capa_eof, capa_psync2;
 	bool plain; /* SYNC: the snapshot comes without a line that names the history */
 	enum snapshot_reader reader;
-	unsigned lacks; /* kinds of commands that it, or a replica of it, lacks (feed.h F3) */
+	/* Kinds of commands that it, or a replica of it, lacks (feed.h "Atomic units"). */
+	unsigned lacks;
 	struct replica_terms terms;
 	bool without_keys;    /* rdb-filter-only: its snapshot has no keys */
 	bool without_stream;  /* rdb-only: it is disconnected after its snapshot */

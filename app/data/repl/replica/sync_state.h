@@ -72,7 +72,7 @@ struct sync {
 	bool half_loaded;
 	/* stream */
 	uint64_t synced; /* FACK of the last ACK; 0: it had none */
-	unsigned lacks;  /* likewise its LACKS: what our replicas lack (feed.h F3) */
+	unsigned lacks;  /* likewise its LACKS: what our replicas lack (feed.h "Atomic units") */
 	struct applier applier;
 	struct batch batch;
 	enum sync_end failure; /* why the link ends after a command has failed */

@@ -5,11 +5,11 @@
  *     reply_cache_put()                   reply_cache_has() is true: the call is answered here
  *     reply_cache_invalidate()            it is false: the call goes to control, which caches anew
  *
- * B1  A reply never changes once it is cached. One that was replaced is kept until every
- *     data lcore has passed a loop boundary since: what reply_cache_get() returns is
- *     good for the rest of the turn.
- * B2  After an invalidation, newly routed calls go to control. A call that was routed before still
- *     runs, with the reply that was valid then.
+ * - Rule "Cached replies never change". A reply never changes once it is cached. One that was
+ *   replaced is kept until every data lcore has passed a loop boundary since: what
+ *   reply_cache_get() returns is good for the rest of the turn.
+ * - After an invalidation, newly routed calls go to control. A call that was routed before still
+ *   runs, with the reply that was valid then.
  * Send queues refer to a long reply, so that any number of slow readers share one copy. The lcore
  * that drops the last reference lists the reply as unused, and the control lcore frees it.
  * Writer: the control lcore. Readers: all.
@@ -52,7 +52,8 @@ enum reply_cache_kind reply_cache_kind_of(const struct span *argv, uint32_t argc
 
 /* Returns whether a fresh reply is cached. Any lcore may call it; reply_cache may be NULL. */
 bool reply_cache_has(const struct reply_cache *reply_cache, enum reply_cache_kind kind);
-/* Returns the reply that was cached last (B1), or NULL if there is none yet. */
+/* Returns the reply that was cached last (rule "Cached replies never change"), or NULL if there is
+ * none yet. */
 struct cached_reply *reply_cache_get(const struct reply_cache *reply_cache,
 				     enum reply_cache_kind kind);
 /* Writes the reply in the writer's protocol. */
@@ -61,7 +62,7 @@ void cached_reply_write(struct cached_reply *text, struct resp_writer *w);
 void cached_reply_release(void *reply_cache, void *cached_reply);
 
 /* Only the control lcore calls these. reply_cache_put() does not copy text. It returns the reply
- * that it replaced, or NULL, which the caller releases when B1 allows it. */
+ * that it replaced, or NULL, which the caller releases when every data lcore has ended its turn. */
 struct cached_reply *reply_cache_put(struct reply_cache *reply_cache, enum reply_cache_kind kind,
 				     struct cached_reply *text);
 /* Returns the list of replies that have lost their last reference, for the caller to free. */

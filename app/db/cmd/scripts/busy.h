@@ -5,10 +5,11 @@
  *            --busy-reply-threshold--> all clients of the node are refused with BUSY
  *            --SCRIPT KILL, from any lcore--> the script ends with an error
  *
- * Y1  A script that has called a command which writes is ended only by a SHUTDOWN NOSAVE that was
- *     accepted. Replicas then get nothing of what it did, and the node can only exit.
- * Y2  Each member's state is one atomic word, scripting.state, so SCRIPT KILL and the script's
- *     first write cannot miss each other.
+ * - Rule "Ending a script that wrote". A script that has called a command which writes is ended
+ *   only by a SHUTDOWN NOSAVE that was accepted. Replicas then get nothing of what it did, and the
+ *   node can only exit.
+ * - Rule "Kill or first write". Each member's state is one atomic word, scripting.state, so SCRIPT
+ *   KILL and the script's first write cannot miss each other.
  */
 #pragma once
 #include "app/db/cmd/scripts/scripting.h"
@@ -24,18 +25,19 @@ enum script_state {
 /* The following functions run on the script's own lcore. */
 void script_begins(struct scripting *s, enum script_kind kind);
 void script_ends(struct scripting *s);
-/* Call this before a script's first write. False: the script has to end instead (Y1). */
+/* Call this before a script's first write. False: the script has to end instead (rule
+ * "Ending a script that wrote"). */
 bool script_may_write(struct server *server);
 /* Returns whether the script was ended although it had written. */
 bool script_is_undone(const struct server *server);
 /* struct script_host.poll */
 enum script_verdict script_poll(void *scripting);
-/* Returns the Unix time for TIME, which stands still at first (scripting.h X6). */
+/* Returns the Unix time for TIME, which stands still at first (scripting.h "Time in a script"). */
 uint64_t script_time_us(struct scripting *s);
-/* Gets access to the keys of a command of the script (scripting.h X3). Returns false if the script
- * lacks LOCK_ANY_KEY for that: the proof that it needs none was wrong. The wait, which may be for
- * another member's long script, does not count towards busy-reply-threshold, and does not shorten
- * the times that the script gives to keys. */
+/* Gets access to the keys of a command of the script (scripting.h "Locks of a script"). Returns
+ * false if the script lacks LOCK_ANY_KEY for that: the proof that it needs none was wrong. The
+ * wait, which may be for another member's long script, does not count towards busy-reply-threshold,
+ * and does not shorten the times that the script gives to keys. */
 bool script_reach(struct scripting *s, const struct call *call);
 
 /* Any lcore may call the following functions. */

@@ -1,5 +1,6 @@
 /* app/db/cmd/scripts/cmd_function.c - FUNCTION and its subcommands. Those that change libraries run
- * inside a barrier (F1 of functions.h) and change either all that they name or nothing. */
+ * inside a barrier (functions.h "Libraries change in a barrier") and change either all that they
+ * name or nothing. */
 #include <string.h>
 
 #include "app/db/cmd/scripts/busy.h"

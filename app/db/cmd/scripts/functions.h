@@ -5,8 +5,8 @@
  *
  * A library is the caller's from functions_open() to functions_add(), then the registry's.
  *
- * F1  Functions that create or free a library, or change the registry, are called inside a barrier,
- *     or before the lcores run.
+ * - Rule "Libraries change in a barrier". Functions that create or free a library, or change the
+ *   registry, are called inside a barrier, or before the lcores run.
  */
 #pragma once
 #include "app/db/script/library.h"

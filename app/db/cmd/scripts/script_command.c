@@ -76,7 +76,8 @@ refusal_of_words(struct scripting *s, const struct call *call, unsigned flags)
 	return NULL;
 }
 
-/* Returns the error, or NULL. Most checks apply only before the script's first write (X2). */
+/* Returns the error, or NULL. Most checks apply only before the script's first write (scripting.h
+ * "Admitted once"). */
 static const char *
 refusal_of_state(struct scripting *s, const struct call *call, unsigned flags)
 {

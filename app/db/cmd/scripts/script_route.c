@@ -1,5 +1,5 @@
 /* app/db/cmd/scripts/script_route.c - which locks a script needs if the node has several data
- * lcores (scripting.h X3, X4).
+ * lcores (scripting.h "Locks of a script" and "Undeclared keys").
  *
  * Rejected: letting all scripts begin at once and undoing one of two that wait for each other. That
  * needs a copy of every key that a script writes, and cannot take back what it has published.

@@ -6,21 +6,23 @@
  *                                             redis.call     v  |
  *                                              script_command(): refused, or run as a client's
  *
- * X1  Replicas get what a script's commands did, as one MULTI ... EXEC if it is more than one.
- * X2  Its commands are checked against the conditions under which it, or its transaction, was
- *     admitted (struct conditions). Once one that writes has been called, none is refused for the
- *     state of the node.
- * X3  A script begins with the locks of its declared keys. It locks further slots as it meets them,
- *     and keeps all to its end. For a command that needs a barrier, it stops the other members from
- *     then on. So it is as if it had run alone.
- * X4  Two such scripts could each wait for a slot that the other holds, so only one runs at a time:
- *     it holds LOCK_ANY_KEY. A script that provably uses only its declared keys does not need that
- *     lock: app/db/script/declared_keys.h.
- * X5  Texts and libraries are known to all members at once. What a library keeps between two calls
- *     of its functions is each member's own.
- * X6  No key expires during a script. For its first 100 ms, time also stands still for TIME and
- *     for TTLs; then it moves on, so that a script which waits for it ends. A long wait for a lock
- *     moves the time of TTLs on too, since Redis would have started the script after that wait.
+ * - Rule "Effects are replicated". Replicas get what a script's commands did, as one MULTI ... EXEC
+ *   if it is more than one.
+ * - Rule "Admitted once". Its commands are checked against the conditions under which it, or its
+ *   transaction, was admitted (struct conditions). Once one that writes has been called, none is
+ *   refused for the state of the node.
+ * - Rule "Locks of a script". A script begins with the locks of its declared keys. It locks further
+ *   slots as it meets them, and keeps all to its end. For a command that needs a barrier, it stops
+ *   the other members from then on. So it is as if it had run alone.
+ * - Rule "Undeclared keys". Two such scripts could each wait for a slot that the other holds, so
+ *   only one runs at a time: it holds LOCK_ANY_KEY. A script that provably uses only its declared
+ *   keys does not need that lock: app/db/script/declared_keys.h.
+ * - Texts and libraries are known to all members at once. What a library keeps between two calls
+ *   of its functions is each member's own.
+ * - Rule "Time in a script". No key expires during a script. For its first 100 ms, time also stands
+ *   still for TIME and for TTLs; then it moves on, so that a script which waits for it ends. A long
+ *   wait for a lock moves the time of TTLs on too, since Redis would have started the script after
+ *   that wait.
  */
 #pragma once
 #include "app/db/cmd/command.h"
@@ -38,7 +40,7 @@ struct script_start {
 	struct script_source source;
 	const char *name;       /* its SHA-1, or the function's */
 	unsigned flags;         /* enum script_flag */
-	_Atomic uint8_t *reach; /* enum script_reach, kept with the text: X3 */
+	_Atomic uint8_t *reach; /* enum script_reach, kept with the text */
 };
 
 struct script_run {              /* the one that runs */
@@ -94,7 +96,7 @@ struct script *scripting_find_text(struct scripting *s, struct span text);
 struct script *scripting_find_name(struct scripting *s, struct span name);
 /* Frees all cached scripts, for SCRIPT FLUSH. Call it inside a barrier. */
 void scripting_flush(struct server_group *group);
-/* Returns the limit for the scripts of EVAL (script_cache.h E2). */
+/* Returns the limit for the scripts of EVAL (script_cache.h "Eviction of scripts"). */
 uint64_t scripting_cache_limit(const struct config *config);
 
 /* Runs a script and writes its reply. Its keys and arguments begin at argv[3]. */

@@ -5,8 +5,9 @@
  *     to write    hash_begin()       members_begin(), and deletes named fields that expired
  *     over time   hash_fields_due()  active expiry deletes all expired fields
  *
- * G1  A writing command never meets an expired field: replicas get its deletion before the command.
- *     So the command does there what it did here, although replicas ignore expiry.
+ * - Rule "Expire before writing". A writing command never meets an expired field: replicas get its
+ *   deletion before the command. So the command does there what it did here, although replicas
+ *   ignore expiry.
  */
 #pragma once
 #include "app/db/cmd/values/members.h"
@@ -42,7 +43,8 @@ name_at(struct field_names names, uint32_t i)
 }
 
 /* Opens the hash at the call's first key as members_begin() does, and deletes those of the named
- * fields that have expired (G1). On error it replies and returns false. */
+ * fields that have expired (rule "Expire before writing"). On error it replies and returns
+ * false. */
 bool hash_begin(struct server *server, const struct call *call, struct field_names names,
 		struct members *m, struct resp_writer *w);
 /* These apply field_put() and field_set_time() to m->c, which must exist and may move. at_ms is a

@@ -4,9 +4,9 @@
  *     to write   members_begin() --> members_make() if the key may be new
  *                                --> change m.c, and count in m.changed --> members_end()
  *
- * M1  A key never holds an empty collection: members_end() deletes it.
- * M2  members_begin() and members_end() make the calls that snapshots and replicas depend on
- *     (keyspace.h K5, K6).
+ * - A key never holds an empty collection: members_end() deletes it.
+ * - members_begin() and members_end() make the calls that snapshots and replicas depend on
+ *   (keyspace.h "Copy-on-write snapshot" and "Editing a collection").
  */
 #pragma once
 #include "app/db/cmd/command.h"

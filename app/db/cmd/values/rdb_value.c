@@ -273,7 +273,7 @@ write_dump(struct rdb_writer *w, struct rdb_value_out out)
 }
 
 /* Returns the size of a payload's window. A small collection gets its upper bound. Any other value
- * is measured by writing it (writer.h W2). */
+ * is measured by writing it (writer.h "Counting writer"). */
 static size_t
 dump_size(struct rdb_value_out out)
 {

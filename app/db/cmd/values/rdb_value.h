@@ -4,12 +4,12 @@
  *     entry --> rdb_value_write() --> writer          reader --> rdb_value_part(), event by event
  *                                                     --> rdb_value_take() --> collection
  *
- * B1  Collections are written in the plain forms that every version reads (count, then items),
- *     unless the caller prefers a listpack. They are read in all forms there have been.
- * B2  The caller chooses the version. What that cannot hold is left out: TTLs of hash fields, and
- *     the extended state of streams (rdb_stream.h).
- * B3  What a payload may hold but a collection may not (a name twice, no item at all, a packed blob
- *     that is broken) is refused.
+ * - Collections are written in the plain forms that every version reads (count, then items),
+ *   unless the caller prefers a listpack. They are read in all forms there have been.
+ * - The caller chooses the version. What that cannot hold is left out: TTLs of hash fields, and
+ *   the extended state of streams (rdb_stream.h).
+ * - Rule "Invalid collections". What a payload may hold but a collection may not (a name twice, no
+ *   item at all, a packed blob that is broken) is refused.
  */
 #pragma once
 #include <stdbool.h>
@@ -105,7 +105,8 @@ enum rdb_value_status rdb_value_part(struct rdb_value *v, enum rdb_event event,
 enum rdb_value_status rdb_value_items(struct rdb_value *v, struct rdb_reader *r, struct span *in,
 				      unsigned *strings);
 /* Call this at RDB_VALUE_END. It frees v, and sets *c to the collection, which the caller then
- * owns. That is NULL after an error, or if it is empty and not a stream (B3). */
+ * owns. That is NULL after an error, or if it is empty and not a stream (rule
+ * "Invalid collections"). */
 enum rdb_value_status rdb_value_take(struct rdb_value *v, struct collection **c);
 /* Abandons the value. It may be called at any time, even twice. */
 void rdb_value_free(struct rdb_value *v);

@@ -25,7 +25,7 @@
 enum key_state {
 	KEY_WAITS,
 	KEY_SENT,
-	KEY_OFFERED,  /* sent in the first of two formats (U6) */
+	KEY_OFFERED,  /* sent in the first of two formats (rule "Second format") */
 	KEY_DECLINED, /* refused in that format; waits for the second pass */
 	KEY_ACKNOWLEDGED,
 	KEY_OVER, /* absent, refused by the target, or settled */
@@ -86,7 +86,7 @@ transfer_end_name(enum transfer_end end)
 
 /* ---- creating and freeing ---- */
 
-/* A key is deleted here only after its target has acknowledged it (U1). */
+/* A key is deleted here only after its target has acknowledged it (rule "Delete after the ACK"). */
 static void
 set_key(struct transfer *t, uint32_t key, enum key_state state)
 {
@@ -576,7 +576,7 @@ transfer_read(struct transfer *t, struct span in)
 	while ((status = reply_next(&t->reader, &limits, &in, &token)) == REPLY_TOKEN) {
 		bool error = token.kind == REPLY_ERROR;
 		if (!error && token.kind != REPLY_SIMPLE)
-			return false; /* only +OK acknowledges (U1) */
+			return false; /* only +OK acknowledges (rule "Delete after the ACK") */
 		if (error && !t->refused)
 			keep_error(t, token.text);
 		if (token.done && !on_answer(t, error))

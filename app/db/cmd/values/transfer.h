@@ -9,22 +9,25 @@
  *     transfer_settle()              what was acknowledged is deleted here, and fed as DEL
  *     transfer_finish()              the reply; transfer_free(): writers of the keys go on
  *
- * U1  A key is deleted only after the target has acknowledged it, and never with COPY.
- * U2  From create to free no command changes the keys: writers wait, readers do not. So what
- *     the target acknowledged is what is deleted, and a write that was acknowledged to its
- *     client is either in what was sent, or runs after the delete and is redirected. The other
- *     way, deleting only what is unchanged, would leave an old value at the target that a
- *     later -ASK brings back to life.
- * U3  A key that is deleted meanwhile (expired, evicted, FLUSHALL, slot lost) is passed over if it
- *     has not been sent yet. Otherwise the target has it, as if it had moved first.
- * U4  A transfer needs a watch for each key, and a buffer for one
- *     payload of TRANSFER_WHOLE_MAX. Longer strings are sent from where they are, piece by piece; a
- *     collection is written out whole before it is sent.
- * U5  When the connection breaks, keys without a reply are kept here. As with Redis, they may be at
- *     the target too.
- * U6  Valkey and Redis refuse each other's payloads of hashes with field TTLs. Such a hash is first
- *     sent as rdb-field-ttl-format says. If the target refuses it, it is sent in the other format
- *     after all other keys have been settled, so transfer_is_sent() can become false again.
+ * - Rule "Delete after the ACK". A key is deleted only after the target has acknowledged it, and
+ *   never with COPY.
+ * - Rule "Writers wait". From create to free no command changes the keys: writers wait, readers do
+ *   not. So what the target acknowledged is what is deleted, and a write that was acknowledged to
+ *   its client is either in what was sent, or runs after the delete and is redirected. The other
+ *   way, deleting only what is unchanged, would leave an old value at the target that a later -ASK
+ *   brings back to life.
+ * - Rule "Keys deleted meanwhile". A key that is deleted meanwhile (expired, evicted, FLUSHALL,
+ *   slot lost) is passed over if it has not been sent yet. Otherwise the target has it, as if it
+ *   had moved first.
+ * - A transfer needs a watch for each key, and a buffer for one
+ *   payload of TRANSFER_WHOLE_MAX. Longer strings are sent from where they are, piece by piece; a
+ *   collection is written out whole before it is sent.
+ * - When the connection breaks, keys without a reply are kept here. As with Redis, they may be at
+ *   the target too.
+ * - Rule "Second format". Valkey and Redis refuse each other's payloads of hashes with field TTLs.
+ *   Such a hash is first sent as rdb-field-ttl-format says. If the target refuses it, it is sent in
+ *   the other format after all other keys have been settled, so transfer_is_sent() can become false
+ *   again.
  *
  * Only the client's lcore uses a transfer. The caller has the connection and the timer.
  * transfer_write() and transfer_settle() lock slots as they need them, and stop at a busy one. The
@@ -88,8 +91,8 @@ bool transfer_read(struct transfer *t, struct span in);
 bool transfer_is_sent(const struct transfer *t);
 bool transfer_is_answered(const struct transfer *t); /* sent, and all answers are here */
 bool transfer_has_answers(const struct transfer *t); /* at least a part of one */
-/* Deletes at most max acknowledged keys (U1), on a node that is still a primary. Returns true if
- * none is left to delete. */
+/* Deletes at most max acknowledged keys (rule "Delete after the ACK"), on a node that is still a
+ * primary. Returns true if none is left to delete. */
 bool transfer_settle(struct transfer *t, unsigned max);
 /* Returns MOVED, TARGET_REFUSED or NO_MEMORY. Call it once all answers are here. */
 enum transfer_end transfer_result(const struct transfer *t);

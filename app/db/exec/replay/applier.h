@@ -3,11 +3,11 @@
  *
  *     reader --applier_parse()--> a burst of calls --applier_run()--> keys
  *
- * A1  No key expires meanwhile, no call is redirected, and no limit for clients applies.
- * A2  Calls run under the locks of their slots, while other lcores serve clients. The slots of a
- *     transaction are locked together. A file is applied inside a barrier.
- * A3  A database that this node lacks may be selected, but must stay empty.
- * A4  A migration obeys maxmemory, and must not select a database that this node lacks.
+ * - No key expires meanwhile, no call is redirected, and no limit for clients applies.
+ * - Calls run under the locks of their slots, while other lcores serve clients. The slots of a
+ *   transaction are locked together. A file is applied inside a barrier.
+ * - A database that this node lacks may be selected, but must stay empty.
+ * - A migration obeys maxmemory, and must not select a database that this node lacks.
  */
 #pragma once
 #include "app/db/exec/replay/reader.h"

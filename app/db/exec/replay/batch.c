@@ -11,7 +11,7 @@
 #define WEIGHT_BYTES 256u
 #define WEIGHT_LEAST (2 * BATCH_WEIGHT_MIN) /* of a full batch, however long the last one took */
 #define SHARE_WEIGHT 32u  /* or up to twice that: about as many calls as are prefetched together */
-#define LCORE_US     100u /* B3: the work of a batch for each lcore */
+#define LCORE_US     100u /* the work of a batch for each lcore (rule "Short batches") */
 #define BATCH_US     400u /* and for all, since one may have to do it alone */
 
 _Static_assert(BATCH_WEIGHT_MAX / SHARE_WEIGHT <= BATCH_RANGES, "each share has a range");
@@ -43,7 +43,7 @@ has_one_slot(const struct call *call)
 	return true;
 }
 
-/* B3. Only a call that is admitted has locks. */
+/* Only a call that is admitted has locks. See rule "Short batches". */
 static bool
 qualifies(const struct call *call, const struct burst_place *place)
 {

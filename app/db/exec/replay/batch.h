@@ -6,19 +6,19 @@
  *                        and unlocks
  *     batch_end()        when all shares are done, the applier counts the commands as used
  *
- * B1  All slots are locked before the first call runs. So a client finds each slot either locked or
- *     as it is after the batch, and never sees a later write without an earlier one.
- * B2  A share waits for nothing, and belongs to no lcore until one begins it. An lcore that sleeps
- *     or is busy therefore delays no batch.
- * B3  A batch has only short writes of one slot, outside transactions. Its size follows the time
- *     that the last one took, so that clients wait for a fraction of a millisecond.
- * B4  Whoever would see the order of the calls gets them from the applier, one by one: MONITOR,
- *     subscribers to keyspace events, clients that track keys, and those that wait for a key of
- *     the slot. A cache could otherwise keep an old value after its client has read a later write.
- * B5  A batch has LOCK_ANY_KEY, so no script stops the lcores in the middle of it, and DBSIZE and
- *     SCAN wait for it. The actor of a barrier has to end it first.
- * B6  A failure is reported by batch_end(), when the calls behind it have run too. So there are no
- *     batches while memory is short.
+ * - All slots are locked before the first call runs. So a client finds each slot either locked or
+ *   as it is after the batch, and never sees a later write without an earlier one.
+ * - A share waits for nothing, and belongs to no lcore until one begins it. An lcore that sleeps
+ *   or is busy therefore delays no batch.
+ * - Rule "Short batches". A batch has only short writes of one slot, outside transactions. Its size
+ *   follows the time that the last one took, so that clients wait for a fraction of a millisecond.
+ * - Whoever would see the order of the calls gets them from the applier, one by one: MONITOR,
+ *   subscribers to keyspace events, clients that track keys, and those that wait for a key of
+ *   the slot. A cache could otherwise keep an old value after its client has read a later write.
+ * - A batch has LOCK_ANY_KEY, so no script stops the lcores in the middle of it, and DBSIZE and
+ *   SCAN wait for it. The actor of a barrier has to end it first.
+ * - A failure is reported by batch_end(), when the calls behind it have run too. So there are no
+ *   batches while memory is short.
  */
 #pragma once
 #include <stdatomic.h>

@@ -4,11 +4,11 @@
  *     in:   | used | parsed | whole, or scanned | not looked at | room |
  *                  ^ from                                       ^ len
  *
- * R1  A command is handed out only when all of it is there. A primary's or a file's transaction is
- *     handed out only when its EXEC is there, so a torn tail leaves no trace in the keys.
- * R2  Bytes do not move while commands are parsed and not yet used: arguments point into them.
- * R3  No limit for clients applies. There are only STRING_LEN_MAX and the node's memory.
- * R4  The time is linear in the number of bytes, however they are cut.
+ * - A command is handed out only when all of it is there. A primary's or a file's transaction is
+ *   handed out only when its EXEC is there, so a torn tail leaves no trace in the keys.
+ * - Bytes do not move while commands are parsed and not yet used: arguments point into them.
+ * - No limit for clients applies. There are only STRING_LEN_MAX and the node's memory.
+ * - The time is linear in the number of bytes, however they are cut.
  */
 #pragma once
 #include <stdbool.h>
@@ -48,7 +48,7 @@ struct reader { /* to begin, zero it and set server and source */
 	struct buffer in;
 	size_t from;     /* the bytes before it are used */
 	size_t parsed;   /* bytes of the commands that are handed out, and not used */
-	size_t whole;    /* bytes behind those that are known to satisfy R1 */
+	size_t whole;    /* bytes behind those that are known to be complete commands */
 	size_t scanned;  /* bytes behind those in which no end has been found */
 	uint64_t offset; /* reader_use() adds to it; the owner may set it */
 	struct aof_scanner scanner;
@@ -63,7 +63,7 @@ struct reader_command {
 };
 
 /* Makes room for at least so many bytes at in.at + in.len. The caller writes them, and adds to
- * in.len. Returns false without memory, or if R2 forbids it. */
+ * in.len. Returns false without memory, or while parsed arguments point into the bytes. */
 bool reader_reserve(struct reader *r, size_t more);
 /* Gives up the memory that a long command or transaction has needed. */
 void reader_shrink(struct reader *r);

@@ -4,9 +4,10 @@
  *     timing_note() --> latency_count()  the command's histogram, if latency-tracking is on
  *                   --> latency_note()   an event's sample, from latency-monitor-threshold on
  *
- * E1  An event keeps its longest sample per second, for the newest LATENCY_SAMPLES seconds.
- * E2  A histogram has four buckets to each power of two of ticks, so a percentile is at most a
- *     quarter too high. Calls that are timed together (timing.h T2) count with their mean.
+ * - An event keeps its longest sample per second, for the newest LATENCY_SAMPLES seconds.
+ * - A histogram has four buckets to each power of two of ticks, so a percentile is at most a
+ *   quarter too high. Calls that are timed together (timing.h "Timed together") count with their
+ *   mean.
  *
  * Each member has its own. LATENCY and INFO collect them one by one (gather.h).
  */

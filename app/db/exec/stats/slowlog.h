@@ -3,10 +3,10 @@
  *
  *     timing.c --> slowlog_note() --> entry -> entry -> ... -> oldest, dropped at the log's limit
  *
- * L1  An entry holds copies: at most SLOWLOG_ARGS_MAX words of SLOWLOG_WORD_MAX
- *     bytes, in one piece of memory.
- * L2  Without memory the command is not logged.
- * L3  Ids count the entries of one kind in the whole node.
+ * - An entry holds copies: at most SLOWLOG_ARGS_MAX words of SLOWLOG_WORD_MAX
+ *   bytes, in one piece of memory.
+ * - Without memory the command is not logged.
+ * - Ids count the entries of one kind in the whole node.
  */
 #pragma once
 #include <stdint.h>
@@ -43,7 +43,7 @@ void slowlog_init(struct server *server);
 /* Logs the call. The caller has compared value with the log's threshold. */
 void slowlog_note(struct server *server, enum log_kind kind, const struct call *call,
 		  uint64_t value);
-/* Logs what no client has sent. The words must be within the limits of L1. */
+/* Logs what no client has sent. The words must be within the limits of an entry. */
 void slowlog_note_event(struct server *server, enum log_kind kind, const struct span *argv,
 			uint32_t argc, uint64_t value);
 void slowlog_free(struct server *server);

@@ -3,14 +3,16 @@
  *
  *     timing_begin() --> the call runs --> timing_end() ... call_end_group()
  *
- * T1  In a group a call begins where the one before it ended: the clock is read between them.
- * T2  Brief calls of one command that follow one another in a group are timed together, since
- *     reading the clock takes a good part of a GET's time. Each counts with an equal share.
- * T3  A call that may be slow is timed alone. Brief calls are too while slowlog-log-slower-than is
- *     below TIMING_TOGETHER_US, since several together take some microseconds.
- * T4  COMMANDLOG gets the sizes of the calls that are timed alone. Brief calls are among them while
- *     its thresholds are below TIMING_TOGETHER_BYTES. Otherwise only the GET of a blob can exceed
- *     one, and reports that itself.
+ * - In a group a call begins where the one before it ended: the clock is read between them.
+ * - Rule "Timed together". Brief calls of one command that follow one another in a group are timed
+ *   together, since reading the clock takes a good part of a GET's time. Each counts with an equal
+ *   share.
+ * - Rule "Timed alone". A call that may be slow is timed alone. Brief calls are too while
+ *   slowlog-log-slower-than is below TIMING_TOGETHER_US, since several together take some
+ *   microseconds.
+ * - Rule "Sizes for COMMANDLOG". COMMANDLOG gets the sizes of the calls that are timed alone. Brief
+ *   calls are among them while its thresholds are below TIMING_TOGETHER_BYTES. Otherwise only the
+ *   GET of a blob can exceed one, and reports that itself.
  */
 #pragma once
 #include <stdbool.h>
@@ -30,7 +32,8 @@ struct timing {
 	const struct call *last; /* the last of the calls that are being timed together */
 	const char *running;     /* the name of the innermost command that runs, or NULL */
 	uint32_t count;          /* how many those are */
-	bool times_each_call;    /* T3, T4: a threshold is small */
+	/* A threshold is small (rules "Timed alone" and "Sizes for COMMANDLOG"). */
+	bool times_each_call;
 };
 
 struct timing_start {
@@ -49,7 +52,7 @@ void timing_end(struct server *server, const struct call *call, const struct res
 		struct timing_start start);
 /* Lets the time from now on count for a grouped call, and not for those before it. */
 void timing_begin_early(struct server *server, const struct call *call);
-/* T4: a GET has replied with a blob of len bytes. */
+/* A GET has replied with a blob of len bytes (rule "Sizes for COMMANDLOG"). */
 void timing_note_blob(struct server *server, const struct call *call, uint64_t len);
 /* Records that count calls like this one took so many ticks in all, in the statistics, SLOWLOG and
  * LATENCY. */

@@ -158,7 +158,8 @@ excess(const struct server *server)
 	return keys > limit ? keys - limit : 0;
 }
 
-/* Invalidates at most max keys of a slot, and returns their number. The slot stays locked (C2). */
+/* Invalidates at most max keys of a slot, and returns their number. The slot stays locked
+ * (tracking.h "Invalidate under the lock"). */
 static uint64_t
 evict_in_slot(struct server *server, struct key_table *table, uint32_t slot, uint64_t max)
 {

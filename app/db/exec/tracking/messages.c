@@ -1,12 +1,13 @@
 /* app/db/exec/tracking/messages.c - routes a message to its recipient's member, and queues it there
- * until it may be written (C3). */
+ * until it may be written (tracking.h "Never inside a reply"). */
 #include <string.h>
 
 #include "app/db/exec/tracking/tracking_internal.h"
 #include "proto/base/number.h"
 
-#define QUEUED_MAX ((size_t)16 << 20) /* bytes for one session; beyond that, C4 applies */
-#define QUEUE_KEPT 1024u              /* bytes of an empty queue's buffer */
+/* Bytes for one session; beyond that, all keys are invalidated. */
+#define QUEUED_MAX ((size_t)16 << 20)
+#define QUEUE_KEPT 1024u /* bytes of an empty queue's buffer */
 
 /* ---- records ---- */
 

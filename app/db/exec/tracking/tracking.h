@@ -5,19 +5,21 @@
  *     a change --> invalidation --serve_hooks.publish--> the recipient's member, which queues it
  *     the queue --between two replies, and at the end of a turn--> the connection
  *
- * C1  Any member reads trackers without a lock. A session's member adds its tracker and changes its
- *     settings atomically. A barrier is needed to turn tracking on or off for the node, to change
- *     prefixes, and to find a new target of redirections. A session that ends gets no more messages
- *     at once, and its tracker is freed in a later barrier, together with others.
- * C2  A read is recorded, and a change is looked up, under the lock of the key's slot. The
- *     invalidation is in the mail before that lock is released (locks.h L6). So it precedes the
- *     reply to any command that its client sends after the write was acknowledged. With BCAST it is
- *     mailed later in the turn, before the replies of the member that made the change leave.
- * C3  An invalidation is never written inside a reply, nor before a reply that is under way. That
- *     reply may have the old value.
- * C4  No invalidation is lost. Without memory a client is told more than needed: that a key it has
- *     just read is invalid, or that all keys are.
- * C5  Keys are tracked by name, whatever their database.
+ * - Rule "Trackers without locks". Any member reads trackers without a lock. A session's member
+ *   adds its tracker and changes its settings atomically. A barrier is needed to turn tracking on
+ *   or off for the node, to change prefixes, and to find a new target of redirections. A session
+ *   that ends gets no more messages at once, and its tracker is freed in a later barrier, together
+ *   with others.
+ * - Rule "Invalidate under the lock". A read is recorded, and a change is looked up, under the lock
+ *   of the key's slot. The invalidation is in the mail before that lock is released (locks.h
+ *   "Locked until appended"). So it precedes the reply to any command that its client sends after
+ *   the write was acknowledged. With BCAST it is mailed later in the turn, before the replies of
+ *   the member that made the change leave.
+ * - Rule "Never inside a reply". An invalidation is never written inside a reply, nor before a
+ *   reply that is under way. That reply may have the old value.
+ * - Rule "No lost invalidation". No invalidation is lost. Without memory a client is told more than
+ *   needed: that a key it has just read is invalid, or that all keys are.
+ * - Keys are tracked by name, whatever their database.
  */
 #pragma once
 #include <stdbool.h>
@@ -77,8 +79,8 @@ struct tracking_member {
 
 /* ---- for the commands ---- */
 
-/* Returns whether the session can take these settings outside a barrier (C1). Options without
- * TRACKING_ON turn tracking off. */
+/* Returns whether the session can take these settings outside a barrier (rule
+ * "Trackers without locks"). Options without TRACKING_ON turn tracking off. */
 bool tracking_is_local(const struct server *server, const struct session *session,
 		       const struct tracking_settings *settings);
 /* Returns whether a session has this id. Outside a barrier it finds only those with trackers. */
@@ -120,10 +122,11 @@ void tracking_note_flush(struct server *server);
 /* Takes a message that another member has passed to serve_hooks.publish. */
 void tracking_receive(struct server *server, enum tracking_message kind, struct span channel,
 		      struct span text);
-/* Call it when mail for this member was dropped (C4). */
+/* Call it when mail for this member was dropped (rule "No lost invalidation"). */
 void tracking_note_lost_mail(struct server *server);
 /* Mails the turn's broadcasts so far. Call it wherever replies to earlier writes may leave before
- * the end of the turn (C2): before a script, a transaction, a barrier, or a reply by mail. */
+ * the end of the turn (rule "Invalidate under the lock"): before a script, a transaction, a
+ * barrier, or a reply by mail. */
 void tracking_mail_broadcasts(struct server *server);
 /* Sends the turn's broadcasts and writes the queued messages. flush() must send a session's output,
  * and must not close the session. */
@@ -135,7 +138,7 @@ void tracking_end_turn(struct server *server, void (*flush)(void *owner, struct 
 /* Invalidates keys beyond tracking-table-max-keys, and frees part of a retired table. */
 void tracking_tick(struct server *server);
 bool tracking_wants_tick(const struct server *server);
-/* Stops delivery to a session that ends (C1). */
+/* Stops delivery to a session that ends (rule "Trackers without locks"). */
 void tracking_close(struct server *server, struct session *session);
 bool tracking_wants_barrier(const struct server *server);
 /* Removes the trackers of ended sessions. Call it inside a barrier. */

@@ -28,7 +28,9 @@ struct tracker {
 	LIST_ENTRY(tracker) link; /* in the member's list of queued or of ended trackers */
 	struct buffer messages;   /* the numbers are of enum tracking_message */
 	bool queued, broken;
-	bool lost; /* a message found no room, so all keys are to be invalidated (C4) */
+	/* A message found no room, so all keys are to be invalidated (tracking.h
+	 * "No lost invalidation"). */
+	bool lost;
 };
 
 struct prefix {
@@ -44,7 +46,8 @@ struct interest { /* of one tracker in one prefix */
 	struct prefix *prefix;
 };
 
-/* This is the group's part of the state (C1). It is in the memory of watch_allocator. */
+/* This is the group's part of the state (tracking.h "Trackers without locks"). It is in the memory
+ * of watch_allocator. */
 struct tracking {
 	LIST_HEAD(, prefix) prefixes;
 	uint64_t prefix_count;
@@ -93,7 +96,8 @@ void tracker_tell(struct server *server, struct tracker *t, enum tracking_messag
 void tracking_tell_all(struct server *server);
 /* Writes the queued messages of one of our trackers to its session. */
 void tracker_write(struct server *server, struct tracker *t);
-/* Works as tracker_write(), unless a reply is under way (C3). Returns false then. */
+/* Works as tracker_write(), unless a reply is under way (tracking.h "Never inside a reply").
+ * Returns false then. */
 bool tracker_try_write(struct server *server, struct tracker *t);
 
 /* ---- broadcast.c ---- */

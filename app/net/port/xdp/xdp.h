@@ -4,9 +4,9 @@
  *                              '------> the kernel --SYN--> helper thread --> queue 0
  *     queue 0..Q-1 of the port --packet socket--> the qdisc --> NIC
  *
- * X1  Nothing outlives the process: program, sockets and claimed ports are all descriptors.
- * X2  The interface's queues, MTU and addresses are never changed.
- * X3  A port stays claimed until the end, because its connections survive CONFIG SET port.
+ * - Nothing outlives the process: program, sockets and claimed ports are all descriptors.
+ * - The interface's queues, MTU and addresses are never changed.
+ * - A port stays claimed until the end, because its connections survive CONFIG SET port.
  *
  * DPDK's net_af_xdp was rejected for this. It leaves its program attached after a crash, cannot
  * wake a sleeping lcore, and needs an lcore's queue for each queue of the NIC.

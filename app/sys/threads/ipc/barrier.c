@@ -121,7 +121,7 @@ may_wait(struct barrier *barrier, unsigned self)
 	return !some_are_late(barrier);
 }
 
-/* A2. The first lcore that runs out of patience ends the wait for all. */
+/* The first lcore that runs out of patience ends the wait for all. See rule "Late lcores". */
 static bool
 gives_up(struct barrier *barrier, unsigned self, unsigned spins)
 {
@@ -163,7 +163,7 @@ stop_all(struct barrier *barrier, unsigned self)
 	return true;
 }
 
-/* A3. Returns the lcore with the oldest request; 0: there is none. */
+/* Returns the lcore with the oldest request; 0: there is none. See rule "Actors in order". */
 static unsigned
 first(struct barrier *barrier)
 {
@@ -211,7 +211,7 @@ barrier_enter(struct barrier *barrier, unsigned self)
 			return true;
 		spins = wait_for(barrier, self, &barrier->wakeups, wakeups, spins);
 		if (atomic_load_explicit(&barrier->actor, memory_order_relaxed) != self)
-			return false; /* A4: its place was taken by one that waits for it now */
+			return false; /* its place was taken by one that waits for it now */
 	}
 	return false;
 }
@@ -282,7 +282,7 @@ barrier_leave(struct barrier *barrier, unsigned self)
 	}
 }
 
-/* A5. Returns false if no share is left. */
+/* Returns false if no share is left. See rule "Shared jobs". */
 static bool
 run_share(struct barrier *barrier, unsigned self)
 {

@@ -6,24 +6,25 @@
  *     others    FREE --barrier_visit()--> WAITING --actor--> STOPPED --barrier_leave()--> FREE
  *                 ^------- gave up after BARRIER_SPINS -------'
  *
- * A1  From the moment when barrier_enter() returns true until barrier_leave() no other lcore
- *     touches anything: what they wrote before is visible to the actor, and what the actor
- *     writes is visible to them.
- * A2  The first wait ends after BARRIER_SPINS, or after a sleep of BARRIER_SLEEP_US where lcores
- *     share cores. The lcores that have not come are then *late*, and nobody waits again until
- *     they have ended their turns. From that deadline on the barrier is *closed* for them: they
- *     begin only short commands, so none is late twice. Each further wait may last longer. So
- *     that a long script does not hold them up, this ends after barrier_closed_us(), which doubles
- *     with each deadline that is missed.
- * A3  One actor at a time, in the order in which they asked: an lcore with short turns does not
- *     keep one with long turns from acting. So an lcore that has asked in vain has to withdraw if
- *     it does not need the barrier any more, or no later one can act.
- * A4  An lcore that finds out in the middle of a command that it needs everybody's data (a script
- *     that calls KEYS or FLUSHALL) goes before all that have only asked:
- *     barrier_take(). Its callers see to it that only one lcore at a time does so, so no actor ever
- *     finds another lcore in the middle of a command.
- * A5  The actor may share a job with the lcores that stand still. Meanwhile A1 does not hold: the
- *     job itself says who may touch what. The actor takes the shares that no other lcore begins.
+ * - From the moment when barrier_enter() returns true until barrier_leave() no other lcore
+ *   touches anything: what they wrote before is visible to the actor, and what the actor
+ *   writes is visible to them.
+ * - Rule "Late lcores". The first wait ends after BARRIER_SPINS, or after a sleep of
+ *   BARRIER_SLEEP_US where lcores share cores. The lcores that have not come are then *late*, and
+ *   nobody waits again until they have ended their turns. From that deadline on the barrier is
+ *   *closed* for them: they begin only short commands, so none is late twice. Each further wait may
+ *   last longer. So that a long script does not hold them up, this ends after barrier_closed_us(),
+ *   which doubles with each deadline that is missed.
+ * - Rule "Actors in order". One actor at a time, in the order in which they asked: an lcore with
+ *   short turns does not keep one with long turns from acting. So an lcore that has asked in vain
+ *   has to withdraw if it does not need the barrier any more, or no later one can act.
+ * - Rule "Barrier within a command". An lcore that finds out in the middle of a command that it
+ *   needs everybody's data (a script that calls KEYS or FLUSHALL) goes before all that have only
+ *   asked: barrier_take(). Its callers see to it that only one lcore at a time does so, so no actor
+ *   ever finds another lcore in the middle of a command.
+ * - Rule "Shared jobs". The actor may share a job with the lcores that stand still. Meanwhile its
+ *   access is not exclusive: the job itself says who may touch what. The actor takes the shares
+ *   that no other lcore begins.
  * Atomics on variables only, no fence, no lock; stressed under ThreadSanitizer by tests/stress.
  * Lcores are numbered from 1 to count.
  */
@@ -33,27 +34,28 @@
 #include <stdint.h>
 
 #define BARRIER_LCORES_MAX 16
-#define BARRIER_SPINS      6000 /* A2; 0.2 to 0.4 ms */
+#define BARRIER_SPINS      6000 /* the first wait: 0.2 to 0.4 ms */
 #define BARRIER_SLEEP_US   1000
-#define BARRIER_CLOSED_US  5000 /* A2; before its first doubling */
+#define BARRIER_CLOSED_US  5000 /* how long it is closed, before its first doubling */
 
 struct barrier {
 	unsigned count;
 	bool shares_cores;                   /* there are more lcores than cores for them */
 	_Alignas(64) _Atomic unsigned actor; /* 0: no lcore asks */
 	_Atomic unsigned wakeups;            /* changes when an actor that sleeps has to look */
-	_Atomic unsigned late, closed;       /* A2: a bit for each lcore */
+	_Atomic unsigned late, closed;       /* a bit for each lcore (rule "Late lcores") */
 	_Atomic unsigned failures;           /* waits that have ended in vain for this actor */
 	_Atomic unsigned deadlines;          /* the same for all actors so far; it wraps */
 	_Atomic uint64_t asked;              /* requests so far */
-	_Alignas(64) _Atomic unsigned unclaimed, unfinished; /* A5: shares of the job */
+	/* Shares of the job (rule "Shared jobs"). */
+	_Alignas(64) _Atomic unsigned unclaimed, unfinished;
 	void (*work)(void *job, unsigned lcore, unsigned share);
 	void *job;
 	struct {
 		_Alignas(64) _Atomic unsigned state;
 		_Atomic unsigned asleep; /* 1: it sleeps while it waits, and must be woken */
 		_Atomic uint64_t since;  /* the number of its request; 0: it has none */
-		bool takes;              /* A4: from barrier_take() to barrier_leave() */
+		bool takes;              /* from barrier_take() to barrier_leave() */
 	} at[BARRIER_LCORES_MAX];
 };
 
@@ -67,12 +69,14 @@ bool barrier_ask(struct barrier *barrier, unsigned self);
 bool barrier_enter(struct barrier *barrier, unsigned self);
 /* Lets the others go on. Only the actor calls it, after barrier_enter() has returned true. */
 void barrier_leave(struct barrier *barrier, unsigned self);
-/* A5. Calls work() once for each share, on any lcore and the last share first, and returns when all
- * are done. Only the actor calls it, after barrier_enter() has returned true. */
+/* Calls work() once for each share, on any lcore and the last share first, and returns when all
+ * are done. Only the actor calls it, after barrier_enter() has returned true. See rule
+ * "Shared jobs". */
 void barrier_share(struct barrier *barrier, void (*work)(void *job, unsigned lcore, unsigned share),
 		   void *job, unsigned shares);
-/* Makes self the actor at once, in the middle of a command (A4). Wake the lcores that sleep, call
- * barrier_enter(), and repeat all three steps until that returns true. */
+/* Makes self the actor at once, in the middle of a command (rule "Barrier within a command"). Wake
+ * the lcores that sleep, call barrier_enter(), and repeat all three steps until that returns
+ * true. */
 void barrier_take(struct barrier *barrier, unsigned self);
 /* True: that lcore stands still, and its memory is the actor's meanwhile. */
 bool barrier_has_stopped(const struct barrier *barrier, unsigned lcore);
@@ -85,7 +89,8 @@ barrier_is_asked(const struct barrier *barrier)
 {
 	return atomic_load_explicit(&barrier->actor, memory_order_seq_cst) != 0;
 }
-/* A2. True: no barrier can succeed before another lcore has ended its turn, so self may sleep. */
+/* True: no barrier can succeed before another lcore has ended its turn, so self may sleep. See rule
+ * "Late lcores". */
 static inline bool
 barrier_is_held_up(const struct barrier *barrier, unsigned self)
 {

@@ -90,8 +90,8 @@ mailboxes_destroy(struct mailboxes *mailboxes)
 	rte_free(mailboxes);
 }
 
-/* M1 needs a time that lies between the memory reads before and after it. An arm64 core may read
- * its counter long before or after those, unless it is fenced. */
+/* The order of mail needs a time that lies between the memory reads before and after it. An arm64
+ * core may read its counter long before or after those, unless it is fenced. */
 static uint64_t
 ordered_time(void)
 {

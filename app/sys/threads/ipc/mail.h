@@ -5,12 +5,13 @@
  *     from 0   -      ring    ring       lcore 0 is control, the others serve data
  *     from 1  ring     -      ring
  *
- * M1  Mail is read in the order in which it was sent, whichever lcore sent it: it does not wait
- *     behind later mail of a busy lcore, and an effect is never read before its cause.
- * M2  If a ring is full, the sender keeps the mail and tries again on a later turn. No lcore waits
- *     for room.
- * M3  A sleeping receiver is woken (idle.h).
- * M4  Published messages need no ring: each lcore has an inbox for them (messages.h).
+ * - Rule "Order of mail". Mail is read in the order in which it was sent, whichever lcore sent it:
+ *   it does not wait behind later mail of a busy lcore, and an effect is never read before its
+ *   cause.
+ * - Rule "Full rings". If a ring is full, the sender keeps the mail and tries again on a later
+ *   turn. No lcore waits for room.
+ * - Rule "Mail wakes its receiver". A sleeping receiver is woken (idle.h).
+ * - Published messages need no ring: each lcore has an inbox for them (messages.h).
  */
 #pragma once
 #include <stdbool.h>
@@ -78,7 +79,7 @@ struct mailboxes *mailboxes_create(unsigned node, unsigned lcores, struct idle *
 /* Call this when all lcores have stopped. What unread mail points to is not freed. */
 void mailboxes_destroy(struct mailboxes *mailboxes);
 /* Sends a mail and wakes its receiver. Only lcore from may call it. Returns false if the ring is
- * full (M2). */
+ * full (rule "Full rings"). */
 bool mail_send(struct mailboxes *mailboxes, unsigned from, unsigned to, enum mail_kind kind,
 	       uint64_t a, uint64_t b);
 /* Returns whether the ring is more than half full. */

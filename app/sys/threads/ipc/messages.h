@@ -3,15 +3,16 @@
  *
  *     | read: the sender frees it | posted | added |
  *
- * L1  What one messages_post() reveals to an lcore is a batch. Batches arrive in the order in which
- *     they were posted, whichever lcores posted them. Posting cannot fail.
- * L2  From MESSAGES_CONGESTED unread bytes on, commands that could add more wait. Beyond
- *     MESSAGES_QUEUED_MAX, or without memory, messages are dropped and counted; a single message
- *     may be longer. The queues to and from the cluster bus have no such maximum.
- * L3  A subscriber never misses a message and stays connected. A data lcore whose inbox has lost
- *     one closes all its subscribers.
- * L4  A data lcore reads its inbox to the end before it runs the commands that came in the same
- *     turn, so that subscribers hear an earlier message before one that those commands publish.
+ * - What one messages_post() reveals to an lcore is a batch. Batches arrive in the order in which
+ *   they were posted, whichever lcores posted them. Posting cannot fail.
+ * - Rule "Congested inbox". From MESSAGES_CONGESTED unread bytes on, commands that could add more
+ *   wait. Beyond MESSAGES_QUEUED_MAX, or without memory, messages are dropped and counted; a single
+ *   message may be longer. The queues to and from the cluster bus have no such maximum.
+ * - Rule "No silent loss". A subscriber never misses a message and stays connected. A data lcore
+ *   whose inbox has lost one closes all its subscribers.
+ * - Rule "Inbox before commands". A data lcore reads its inbox to the end before it runs the
+ *   commands that came in the same turn, so that subscribers hear an earlier message before one
+ *   that those commands publish.
  * Each lcore has one struct messages, the control lcore too.
  */
 #pragma once
@@ -56,11 +57,11 @@ void messages_init(struct messages *m, struct allocator *allocator, struct mailb
 		   unsigned self);
 /* Frees all blocks. No lcore may run any more. */
 void messages_free(struct messages *m);
-/* Queues a copy of the message for an inbox, or drops it (L2). */
+/* Queues a copy of the message for an inbox, or drops it (rule "Congested inbox"). */
 void messages_add(struct messages *m, unsigned to, const struct message *message);
 /* Returns the bytes that this lcore has added to an inbox, and that have not been read. */
 uint64_t messages_unread(const struct messages *m, unsigned to);
-/* Records that a message for that inbox is lost (L3). */
+/* Records that a message for that inbox is lost (rule "No silent loss"). */
 void messages_lose(struct messages *m, unsigned to);
 /* Reveals the added messages, and wakes their receivers. */
 void messages_post(struct messages *m);

@@ -129,7 +129,7 @@ START_TEST(a_reply_makes_it_known)
 }
 END_TEST
 
-/* A2, and the way to FAILED and back. */
+/* The way to FAILED and back. */
 START_TEST(three_requests_a_second_apart_then_nobody)
 {
 	start();
@@ -259,7 +259,7 @@ START_TEST(a_request_for_us_answers_our_own_question_too)
 }
 END_TEST
 
-/* A1 */
+/* arp.h "No learning from bystanders" */
 START_TEST(what_others_say_to_others_teaches_nothing)
 {
 	start();

@@ -145,7 +145,7 @@ START_TEST(timeout_leaves_one_segment_and_halves_the_threshold_once)
 	cc_on_timeout(&cc, 1, 1 + 2 * MSS, true);
 	ck_assert_uint_eq(cc.ssthresh, 4 * MSS);
 	cc_on_timeout(&cc, 1, 2, false);
-	ck_assert_uint_eq(cc.ssthresh, 2 * MSS); /* C2 */
+	ck_assert_uint_eq(cc.ssthresh, 2 * MSS); /* ssthresh is never below two segments */
 }
 END_TEST
 
@@ -179,7 +179,7 @@ START_TEST(the_window_is_bounded)
 	ck_assert_uint_eq(cc.cwnd, CC_CWND_MAX);
 	cc.cwnd = 2 * MSS;
 	cc_on_ack(&cc, 50, 90 * MSS, 90 * MSS, 100);
-	ck_assert_uint_ge(cc.cwnd, MSS); /* C1 */
+	ck_assert_uint_ge(cc.cwnd, MSS); /* cc.h "Least windows" */
 }
 END_TEST
 

@@ -116,7 +116,8 @@ START_TEST(after_a_timeout_all_is_lost_and_may_be_taken_back)
 }
 END_TEST
 
-/* B3: a peer that reports every other byte gets no more room than there is, and sending goes on. */
+/* A peer that reports every other byte gets no more room than there is, and sending goes on
+ * (scoreboard.h "Bounded runs"). */
 START_TEST(reports_without_end_stay_within_the_scoreboard)
 {
 	struct scoreboard b;
@@ -402,7 +403,8 @@ crowd_step(struct scoreboard *b, struct model *m, struct prng *p, uint32_t now_u
 	}
 }
 
-/* B3: with more runs than there is room for it knows less, but nothing wrong. */
+/* With more runs than there is room for it knows less, but nothing wrong (scoreboard.h
+ * "Bounded runs"). */
 START_TEST(a_crowded_scoreboard_believes_nothing_that_is_not_so)
 {
 	struct prng p;

@@ -208,7 +208,7 @@ START_TEST(silence_costs_nothing)
 }
 END_TEST
 
-/* T4 for every state: something outstanding has a deadline. */
+/* tcp.h "No silent stall" for every state: something outstanding has a deadline. */
 START_TEST(what_is_outstanding_has_a_deadline)
 {
 	static const enum tcp_state waiting[] = {TCP_SYN_SENT, TCP_SYN_RECEIVED, TCP_FIN_WAIT_1,

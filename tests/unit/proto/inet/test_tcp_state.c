@@ -68,23 +68,26 @@ END_TEST
 START_TEST(check_finds_every_broken_invariant)
 {
 	BROKEN(t->state = TCP_STATE_COUNT);
-	BROKEN(t->send_at = t->snd_una - 1);                                            /* S1 */
-	BROKEN(t->send_at = t->snd_nxt + 1);                                            /* S1 */
-	BROKEN(t->rcv_edge = t->rcv_nxt - 1);                                           /* S2 */
-	BROKEN(t->recovery->ooo.at[0].left = t->rcv_nxt);                               /* S3 */
-	BROKEN(t->recovery->ooo.at[0].right = t->recovery->ooo.at[0].left);             /* S3 */
-	BROKEN(t->rcv_edge = t->rcv_nxt + 12);                                          /* S3 */
-	BROKEN(t->recovery->ooo.count = RANGES_MAX + 1);                                /* S3 */
-	BROKEN(t->recovery->ooo.at[t->recovery->ooo.count++] = t->recovery->ooo.at[0]); /* S3 */
-	BROKEN(t->retransmit_at_us = TCP_NEVER);                                        /* S4 */
-	BROKEN(t->ack_at_us = 5);                                                       /* S5 */
-	BROKEN(t->pending |= TCP_PENDING_ACK_LATER);                                    /* S5 */
-	BROKEN(t->marks |= TCP_MARK_FIN_SENT);                                          /* S6 */
-	BROKEN(t->state = TCP_CLOSED);                                                  /* S7 */
-	BROKEN(t->snd_mss = TCP_MSS_FLOOR - 1);                                         /* S8 */
-	BROKEN(t->cc.cwnd = t->cc.mss - 1u);                                            /* S8 */
-	BROKEN(t->cc.mss--);                                                            /* S8 */
-	BROKEN(t->recovery->scoreboard = (struct scoreboard){.count = 1});              /* S9 */
+	BROKEN(t->send_at = t->snd_una - 1);              /* tcp_state.h "Send order" */
+	BROKEN(t->send_at = t->snd_nxt + 1);              /* tcp_state.h "Send order" */
+	BROKEN(t->rcv_edge = t->rcv_nxt - 1);             /* tcp_state.h "Receive order" */
+	BROKEN(t->recovery->ooo.at[0].left = t->rcv_nxt); /* tcp_state.h "Out-of-order runs" */
+	/* tcp_state.h "Out-of-order runs". */
+	BROKEN(t->recovery->ooo.at[0].right = t->recovery->ooo.at[0].left);
+	BROKEN(t->rcv_edge = t->rcv_nxt + 12);           /* tcp_state.h "Out-of-order runs" */
+	BROKEN(t->recovery->ooo.count = RANGES_MAX + 1); /* tcp_state.h "Out-of-order runs" */
+	/* tcp_state.h "Out-of-order runs". */
+	BROKEN(t->recovery->ooo.at[t->recovery->ooo.count++] = t->recovery->ooo.at[0]);
+	BROKEN(t->retransmit_at_us = TCP_NEVER);     /* tcp_state.h "Retransmit timer" */
+	BROKEN(t->ack_at_us = 5);                    /* tcp_state.h "ACK timer" */
+	BROKEN(t->pending |= TCP_PENDING_ACK_LATER); /* tcp_state.h "ACK timer" */
+	BROKEN(t->marks |= TCP_MARK_FIN_SENT);       /* tcp_state.h "FIN after close" */
+	BROKEN(t->state = TCP_CLOSED);               /* tcp_state.h "Closed state" */
+	BROKEN(t->snd_mss = TCP_MSS_FLOOR - 1);      /* tcp_state.h "Least sizes" */
+	BROKEN(t->cc.cwnd = t->cc.mss - 1u);         /* tcp_state.h "Least sizes" */
+	BROKEN(t->cc.mss--);                         /* tcp_state.h "Least sizes" */
+	/* tcp_state.h "Recovery state". */
+	BROKEN(t->recovery->scoreboard = (struct scoreboard){.count = 1});
 	BROKEN(t->backoff = TCP_BACKOFF_MAX + 1);
 	BROKEN(t->dup_acks = TCP_DUP_ACKS_MAX + 1);
 }

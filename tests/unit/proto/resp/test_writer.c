@@ -279,7 +279,7 @@ START_TEST(replies_read_as_redis_writes_them)
 }
 END_TEST
 
-/* W1, at each window that can be refused. */
+/* At each window that can be refused (writer.h "Complete or failed"). */
 START_TEST(nothing_is_written_after_a_sink_has_refused)
 {
 	for (size_t i = 0; i < LINE_COUNT; i++) {

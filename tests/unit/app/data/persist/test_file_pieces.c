@@ -119,7 +119,7 @@ START_TEST(a_disk_that_refuses_is_told_and_bounds_memory)
 		file_pieces_room(f)->len = 1;
 		file_pieces_write(f);
 	}
-	ck_assert_ptr_null(file_pieces_room(f)); /* P1 */
+	ck_assert_ptr_null(file_pieces_room(f)); /* file_pieces.h "Bounded pieces" */
 	while (!file_pieces_settled(f))
 		turn(f);
 	ck_assert_int_eq(f->error, -ENOENT);

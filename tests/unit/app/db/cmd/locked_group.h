@@ -1,6 +1,7 @@
 /* tests/unit/app/db/cmd/locked_group.h - a group of two members that runs any command line under
  * locks, for test_locked_keys.c and tests/fuzz/fuzz_command.c. Both link the keyspace with debug
- * assertions, so they abort if a handler uses a slot that was not locked (keyspace_lock.h L1).
+ * assertions, so they abort if a handler uses a slot that was not locked (keyspace_lock.h
+ * "Use under the lock").
  *
  * The members have no hooks, so no command reaches a file, a socket or a clock.
  */

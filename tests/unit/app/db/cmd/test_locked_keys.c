@@ -235,7 +235,8 @@ START_TEST(a_writable_replica_uses_only_locked_slots)
 }
 END_TEST
 
-/* Only the first key's slot is locked, and -ASK depends on which keys are present (locks.h L5). */
+/* Only the first key's slot is locked, and -ASK depends on which keys are present (locks.h
+ * "Lock before checking"). */
 START_TEST(a_cluster_node_uses_only_locked_slots)
 {
 	static const enum slot_state states[] = {SLOT_LOCAL, SLOT_MIGRATING, SLOT_IMPORTING};

@@ -1,5 +1,6 @@
-/* tests/unit/app/db/exec/test_allocations.c - memory.h V8 for every write in the command table, on
- * shared and unshared values. The node's memory fails at the first, second, ... nth allocation.
+/* tests/unit/app/db/exec/test_allocations.c - memory.h "Refused whole" for every write in the
+ * command table, on shared and unshared values. The node's memory fails at the first, second, ...
+ * nth allocation.
  *
  * Each of them may use the whole overdraft, so the write is complete. If that fails too, replicas
  * still get what was done, or a full sync. Each try runs in a child process, so that all begin with

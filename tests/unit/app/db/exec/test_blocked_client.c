@@ -381,7 +381,7 @@ START_TEST(who_hears_no_replies_is_served_all_the_same)
 }
 END_TEST
 
-/* B2 */
+/* blocked_client.h "The writer serves" */
 START_TEST(the_writer_serves_clients_of_another_member_once)
 {
 	setup(2);
@@ -421,7 +421,7 @@ START_TEST(an_answered_client_leaves_when_its_slots_are_free)
 }
 END_TEST
 
-/* Leaves foo deferred on member 0, with two clients (B3). */
+/* Leaves foo deferred on member 0, with two clients (blocked_client.h "Deferred keys"). */
 static void
 push_while_the_destination_is_busy(void)
 {

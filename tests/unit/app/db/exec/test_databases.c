@@ -204,7 +204,7 @@ START_TEST(eviction_takes_keys_of_every_database)
 	ask(&members[0], "CONFIG SET maxmemory-policy allkeys-random");
 	server_set_time(server, SESSION_FIXTURE_UNIX_MS, MANY);
 	server_begin_barrier(server);
-	server_act(server); /* V10 */
+	server_act(server); /* memory.h "Keys go last" */
 	server_end_barrier(server);
 	ck_assert_uint_eq(keyspace_next_database(server->keys, 2), DATABASE_NONE);
 	server_tick(server, 1000);

@@ -1,5 +1,5 @@
-/* tests/unit/app/db/exec/test_feed.c - promise F1 as a property: what a server feeds, executed by
- * another, makes the same keys of it.
+/* tests/unit/app/db/exec/test_feed.c - feed.h "Replay gives the same data" as a property: what a
+ * server feeds, executed by another, makes the same keys of it.
  *
  * Random commands run on one server while its time goes on; what it feeds is parsed and run on a
  * second one as app/data/repl/replica/sync.c does it: as the primary's session, and at time 0, so
@@ -191,8 +191,8 @@ START_TEST(a_write_that_ends_halfway_never_leaves_a_replica_different_unnoticed)
 }
 END_TEST
 
-/* Checks F3 for what one command has fed. The deletion of each expired key is a step of its own.
- * Returns how many commands were inside MULTI. */
+/* Checks feed.h "Atomic units" for what one command has fed. The deletion of each expired key is a
+ * step of its own. Returns how many commands were inside MULTI. */
 static unsigned
 check_whole(const char *line, bool splits, uint64_t expired)
 {

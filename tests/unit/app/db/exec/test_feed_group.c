@@ -1,4 +1,5 @@
-/* tests/unit/app/db/exec/test_feed_group.c - feed.h F1 for transactions on a group of members.
+/* tests/unit/app/db/exec/test_feed_group.c - feed.h "Replay gives the same data" for transactions
+ * on a group of members.
  *
  * Most commands of the random transactions fail or change nothing. Some transactions run under
  * locks; KEYS brings the others into the barrier. A stock replica would exit on a command that

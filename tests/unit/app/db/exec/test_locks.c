@@ -1,4 +1,4 @@
-/* tests/unit/app/db/exec/test_locks.c - locks.h L5 to L9: when a member takes and releases slots,
+/* tests/unit/app/db/exec/test_locks.c - when a member takes and releases slots,
  * while another member holds some. The slots of the keys ascend in the order b, c, d, a. */
 #include <stdio.h>
 
@@ -81,7 +81,7 @@ run(const char *words)
 		ck_assert_str_eq(held(), keys);                                                    \
 	} while (0)
 
-/* L6, L7 */
+/* locks.h "Locked until appended" and "Early release" */
 START_TEST(changed_slots_stay_locked_until_one_append_and_others_do_not)
 {
 	setup();
@@ -144,7 +144,7 @@ START_TEST(without_replicas_a_slot_stays_locked_only_for_its_events)
 }
 END_TEST
 
-/* L7 */
+/* locks.h "Early release" */
 START_TEST(all_is_released_before_a_call_that_may_take_long)
 {
 	setup();
@@ -164,7 +164,7 @@ note_lock(void *owner, enum lock_moment moment)
 		note("lock");
 }
 
-/* L8 */
+/* locks.h "Ascending retry" */
 START_TEST(a_busy_slot_releases_everything_and_the_retry_ascends)
 {
 	setup();
@@ -183,7 +183,7 @@ START_TEST(a_busy_slot_releases_everything_and_the_retry_ascends)
 }
 END_TEST
 
-/* L3 */
+/* keyspace_lock.h "Wanted slots" */
 START_TEST(a_call_leaves_a_wanted_slot_to_an_urgent_one)
 {
 	setup();
@@ -221,7 +221,7 @@ START_TEST(exec_locks_its_queue_and_its_watches_and_queuing_locks_nothing)
 }
 END_TEST
 
-/* L5 */
+/* locks.h "Lock before checking" */
 START_TEST(queuing_locks_a_slot_that_is_migrating)
 {
 	size_t size = (slot_table_size() + 63) / 64 * 64;
@@ -254,7 +254,7 @@ await_slot(void *owner, unsigned polls)
 	ck_assert(!call_lock(other, &members[1].call, false));
 }
 
-/* L9 */
+/* locks.h "One unbounded waiter" */
 START_TEST(a_script_waits_for_an_undeclared_key_and_keeps_its_locks)
 {
 	setup();

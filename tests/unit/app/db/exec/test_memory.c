@@ -448,7 +448,7 @@ START_TEST(replicas_hear_of_an_eviction_before_its_cause)
 }
 END_TEST
 
-/* V3. Nobody writes: turns do it. */
+/* Nobody writes: turns do it. See memory.h "Eviction debt". */
 START_TEST(lowering_maxmemory_evicts_in_steps)
 {
 	struct session_fixture *t = open_alone("allkeys-lru");
@@ -470,7 +470,7 @@ START_TEST(lowering_maxmemory_evicts_in_steps)
 }
 END_TEST
 
-/* V3. The arguments say nothing of what these commands allocate. */
+/* The arguments say nothing of what these commands allocate. See memory.h "Eviction debt". */
 START_TEST(one_turn_evicts_as_much_as_its_commands_have_added)
 {
 	enum { ADDED = 5000, CALLS = 15 };
@@ -495,7 +495,7 @@ tick_at_every_look(void)
 	return ticks += 10;
 }
 
-/* V3. With this clock, eight victims take at least 10 us. */
+/* With this clock, eight victims take at least 10 us. See memory.h "Eviction debt". */
 START_TEST(a_call_or_a_tick_stops_evicting_when_its_time_is_up)
 {
 	struct session_fixture *t = open_alone("allkeys-random");
@@ -583,7 +583,7 @@ START_TEST(the_idle_keys_of_a_small_database_go_first)
 }
 END_TEST
 
-/* V5. */
+/* memory.h "No eviction in a pause". */
 START_TEST(nothing_is_evicted_while_the_offset_must_stand_still)
 {
 	struct session_fixture *t = open_alone("allkeys-lru");
@@ -618,7 +618,7 @@ open_filled_group(void)
 	return memory_used(talks[0].server) + memory_used(talks[1].server);
 }
 
-/* V2 */
+/* memory.h "Evict from any slot" */
 START_TEST(a_lcore_evicts_any_key_whose_slot_is_not_busy)
 {
 	struct session_fixture *t = &talks[1];
@@ -639,7 +639,7 @@ START_TEST(a_lcore_evicts_any_key_whose_slot_is_not_busy)
 }
 END_TEST
 
-/* V2 with noeviction: FLUSHALL makes room for all lcores at once. */
+/* memory.h "Evict from any slot" with noeviction: FLUSHALL makes room for all lcores at once. */
 START_TEST(no_key_is_evicted_until_an_evicted_client_is_freed)
 {
 	struct session_fixture *greedy = &talks[0], *other = &talks[1];

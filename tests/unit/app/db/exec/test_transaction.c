@@ -285,7 +285,7 @@ START_TEST(on_a_replica_the_del_of_a_key_whose_time_was_over_is_no_change)
 }
 END_TEST
 
-/* watch.h O4 */
+/* watch.h "Unwatching never waits" */
 START_TEST(a_watch_in_a_busy_slot_is_released_by_a_later_tick)
 {
 	setup(2);

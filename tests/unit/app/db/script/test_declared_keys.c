@@ -1,4 +1,4 @@
-/* tests/unit/app/db/script/test_declared_keys.c - promise P1: which scripts are proven to use
+/* tests/unit/app/db/script/test_declared_keys.c - which scripts are proven to use
  * declared keys only. Lua itself is the judge: a script that is proven is run, and its commands are
  * seen. */
 #include "app/db/script/declared_keys.h"

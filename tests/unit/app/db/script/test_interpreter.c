@@ -1,4 +1,4 @@
-/* tests/unit/app/db/script/test_interpreter.c - promises I1 to I3, commands and what they
+/* tests/unit/app/db/script/test_interpreter.c - isolation, memory, errors, commands and what they
  * answer. */
 #include "app/db/script/interpreter_internal.h"
 #include "tests/unit/app/db/script/script_fixture.h"
@@ -99,7 +99,7 @@ START_TEST(keys_and_arguments_are_new_for_each_run)
 }
 END_TEST
 
-/* I2: also what C functions collect. */
+/* Also what C functions collect (interpreter.h "Bounded Lua memory"). */
 START_TEST(memory_is_bounded)
 {
 	static const char *const scripts[] = {

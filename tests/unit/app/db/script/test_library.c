@@ -1,5 +1,5 @@
 /* tests/unit/app/db/script/test_library.c - libraries: what redis-server 7.0.15 answers to FUNCTION
- * LOAD, and promises L1 and L2 of the registry. */
+ * LOAD, and the rules of the registry. */
 #include "app/db/script/library.h"
 #include "tests/unit/app/db/script/script_fixture.h"
 #include "tests/unit/runner.h"
@@ -210,7 +210,7 @@ end_registry(struct registry *r)
 	}
 }
 
-/* L2 */
+/* library.h "Adding is atomic" */
 START_TEST(collision_leaves_the_registry_as_it_was)
 {
 	struct fixture *f = fixture_create_kind(MEMORY, true);

@@ -1,7 +1,8 @@
 /* tests/unit/app/db/store/test_evict.c - accesses as they are noted, and who goes when there is no
  * room: seeded, so that a share is a figure.
  *
- * Half of the keys are in one slot, the rest are spread (E2 and equal chances must hold for both).
+ * Half of the keys are in one slot, the rest are spread (evict.h "A victim is found" and equal
+ * chances must hold for both).
  */
 #include "app/db/store/evict.h"
 
@@ -319,7 +320,8 @@ START_TEST(volatile_policies_never_touch_what_does_not_expire)
 				keyspace_expire(f->keys, &key, 2000000, 0);
 		}
 		expiring = (uint32_t)keyspace_sums(f->keys).expires;
-		evict(f, (enum evict_policy)p, expiring); /* E2: all of them are found */
+		/* All of them are found (evict.h "A victim is found"). */
+		evict(f, (enum evict_policy)p, expiring);
 		ck_assert_uint_eq(keyspace_sums(f->keys).expires, 0);
 		ck_assert_ptr_null(choose(f, (enum evict_policy)p));
 		for (uint32_t n = 0; n < KEYS; n++)

@@ -731,7 +731,7 @@ START_TEST(a_long_value_grows_where_it_lies)
 	ck_assert_ptr_ne(entry_value(held).at, at);
 	ck_assert_uint_eq(at[begin + steps - 2], 'x');
 	keyspace_unref(f->keys, held);
-	f->memory.refuse_all = true; /* K3 */
+	f->memory.refuse_all = true; /* keyspace.h "No change without memory" */
 	ck_assert_ptr_null(keyspace_resize(f->keys, &key, 2 * begin, 1));
 	f->memory.refuse_all = false;
 	ck_assert_uint_eq(entry_value(keyspace_find(f->keys, &key, 1)).len, begin + steps);

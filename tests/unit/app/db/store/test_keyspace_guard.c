@@ -1,4 +1,4 @@
-/* tests/unit/app/db/store/test_keyspace_guard.c - promise K5: what a guarded walk takes while
+/* tests/unit/app/db/store/test_keyspace_guard.c - what a guarded walk takes while
  * everything changes is the state at the cut.
  *
  * A model remembers every key's value and expiry at the cut. Then random writes run, and between

@@ -1,5 +1,5 @@
 /* tests/unit/app/db/store/test_keyspace_views.c - one keyspace through three views, which one
- * thread uses in turn: locks (keyspace_lock.h L2 to L4), sums, shares of expiry, and snapshots. */
+ * thread uses in turn: locks (keyspace_lock.h), sums, shares of expiry, and snapshots. */
 #include <string.h>
 
 #include "tests/unit/app/db/store/keys.h"
@@ -40,7 +40,8 @@ setup(void)
 				     : keyspace_join(views[0].keys, &v->memory.table);
 		v->watch = (struct keyspace_watch){.owner = v, .take = take};
 		keyspace_set_watch(v->keys, &v->watch);
-		ck_assert_int_eq(keyspace_needs_locks(views[0].keys), v != views); /* L4 */
+		/* keyspace_lock.h "No locks when alone". */
+		ck_assert_int_eq(keyspace_needs_locks(views[0].keys), v != views);
 	}
 	a = views[0].keys;
 	b = views[1].keys;
@@ -74,7 +75,7 @@ put(struct keyspace *ks, uint32_t n, const char *value, uint64_t expire_ms)
 	return key.slot;
 }
 
-/* L2 */
+/* keyspace_lock.h "Short spins" */
 START_TEST(a_slot_has_one_holder_and_the_last_locks_are_released_first)
 {
 	setup();
@@ -92,7 +93,7 @@ START_TEST(a_slot_has_one_holder_and_the_last_locks_are_released_first)
 }
 END_TEST
 
-/* L3 */
+/* keyspace_lock.h "Wanted slots" */
 START_TEST(a_wanted_slot_is_left_to_an_urgent_attempt)
 {
 	setup();
@@ -111,7 +112,8 @@ START_TEST(a_wanted_slot_is_left_to_an_urgent_attempt)
 }
 END_TEST
 
-/* L4. A script holds slots while it stops the others, and may flush then. */
+/* A script holds slots while it stops the others, and may flush then. See keyspace_lock.h
+ * "No locks when alone". */
 START_TEST(an_exclusive_keyspace_takes_no_locks_and_keeps_those_that_were_held)
 {
 	setup();

@@ -334,7 +334,8 @@ START_TEST(pinned_and_copied_bytes_arrive_in_their_order)
 }
 END_TEST
 
-/* Z1. RFC 9293 3.10.7.4: any ACK up to SND.NXT is acceptable, also of bytes that have not left. */
+/* RFC 9293 3.10.7.4: any ACK up to SND.NXT is acceptable, also of bytes that have not left. See
+ * pin.h "An ACK does not unpin". */
 START_TEST(a_value_is_kept_until_the_device_has_read_it)
 {
 	for (unsigned resets = 0; resets < 2; resets++) {

@@ -1,5 +1,5 @@
 /* tests/unit/app/node/cluster/test_deferred_effects.c - what waits for the disk leaves in order,
- * and only when it may (deferred_effects.h G1 to G3). */
+ * and only when it may (deferred_effects.h). */
 #include <string.h>
 
 #include "app/node/cluster/deferred_effects.h"

@@ -19,7 +19,8 @@ START_TEST(what_it_owes_is_waited_for_until_it_is_stuck)
 	ck_assert(congestion_update(&c, 32, START));
 	ck_assert(congestion_update(&c, 32, START + CONGESTION_STUCK_US - 1));
 	ck_assert(!congestion_update(&c, 32, START + CONGESTION_STUCK_US));
-	ck_assert(!congestion_update(&c, 1024, START + CONGESTION_STUCK_US + 1)); /* G2 */
+	/* congestion.h "Stuck driver". */
+	ck_assert(!congestion_update(&c, 1024, START + CONGESTION_STUCK_US + 1));
 }
 END_TEST
 

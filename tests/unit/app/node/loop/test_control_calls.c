@@ -1,5 +1,6 @@
 /* tests/unit/app/node/loop/test_control_calls.c - control loses no mail and no call when its queue
- * is full or its memory is used up (control_calls.h J3, J4). The test stands in for the ring. */
+ * is full or its memory is used up (control_calls.h "Unsent mail" and "Mail is never dropped"). The
+ * test stands in for the ring. */
 #include "app/node/loop/control_calls.h"
 
 #include "proto/base/assert.h"

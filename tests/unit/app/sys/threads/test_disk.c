@@ -1,4 +1,4 @@
-/* tests/unit/app/sys/threads/test_disk.c - jobs, their results and their order (disk.h K1 to K3);
+/* tests/unit/app/sys/threads/test_disk.c - jobs, their results and their order (disk.h);
  * the lock of a configuration file. */
 #include <errno.h>
 #include <fcntl.h>
@@ -158,7 +158,7 @@ START_TEST(a_slow_disk_delays_the_result_and_not_the_caller)
 }
 END_TEST
 
-/* disk.h K4. */
+/* disk.h "Appends are not synced". */
 START_TEST(lines_are_appended_to_a_file_that_was_opened_or_replaced)
 {
 	struct disk *disk = start();

@@ -1,5 +1,6 @@
-/* tests/unit/app/db/cmd/scripts/test_scripting.c - promises X1 to X4 and Y1: what a script's
- * commands may do, what replicas get, and how a long one ends. Errors are redis-server 7.0.15's. */
+/* tests/unit/app/db/cmd/scripts/test_scripting.c - the rules of scripting.h and busy.h: what a
+ * script's commands may do, what replicas get, and how a long one ends. Errors are redis-server
+ * 7.0.15's. */
 #include "app/db/cmd/scripts/busy.h"
 #include "app/db/cmd/values/transfer.h"
 #include "app/db/store/slot_table.h"
@@ -39,7 +40,7 @@ fed(struct server_fixture *d)
 	return text;
 }
 
-/* X1 */
+/* scripting.h "Effects are replicated" */
 START_TEST(several_effects_are_one_transaction)
 {
 	struct server_fixture *d = server_fixture_open(1);
@@ -74,7 +75,7 @@ identified(struct server_fixture *d, const char *words)
 	return call;
 }
 
-/* X3: the third run is the first one that needs another slot. */
+/* The third run is the first one that needs another slot (scripting.h "Locks of a script"). */
 START_TEST(undeclared_keys_are_reached)
 {
 	struct server_fixture *d = server_fixture_open(3);
@@ -120,7 +121,8 @@ START_TEST(what_came_before_a_script_is_fed_before_it_stops_others)
 }
 END_TEST
 
-/* X4. Where the keys of these commands are is what redis-server's COMMAND INFO says. */
+/* Where the keys of these commands are is what redis-server's COMMAND INFO says. See scripting.h
+ * "Undeclared keys". */
 START_TEST(scripts_of_declared_keys_lock_only_their_slots)
 {
 	static const struct {
@@ -168,7 +170,7 @@ END_TEST
 
 #define BY_ARGUMENT "EVAL return(redis.call('incr',ARGV[1])) 1 "
 
-/* X4 */
+/* scripting.h "Undeclared keys" */
 START_TEST(one_script_at_a_time_may_use_undeclared_keys)
 {
 	struct server_fixture *d = server_fixture_open(3);
@@ -219,7 +221,7 @@ END_TEST
 	"#!lua\tname=l\nredis.register_function('f',function(keys,args)"                           \
 	"return(redis.call('incr'," key "))end)"
 
-/* X4 */
+/* scripting.h "Undeclared keys" */
 START_TEST(queued_function_may_be_replaced_by_one_with_undeclared_keys)
 {
 	struct server_fixture *d = server_fixture_open(3);
@@ -554,7 +556,7 @@ START_TEST(call_that_would_wait_for_a_script_is_refused_as_any_other)
 }
 END_TEST
 
-/* Y1 */
+/* busy.h "Ending a script that wrote" */
 START_TEST(script_that_has_written_is_not_killed)
 {
 	struct server_fixture *d = server_fixture_open(1);
@@ -598,7 +600,8 @@ kill_when_told(void *owner, unsigned level, struct span line)
 		talk_meanwhile(NULL, true);
 }
 
-/* Y2: the kill comes after the script's last look, and before its first write. */
+/* The kill comes after the script's last look, and before its first write (busy.h
+ * "Kill or first write"). */
 START_TEST(script_that_was_killed_unawares_does_not_write)
 {
 	struct server_fixture *d = server_fixture_open(1);
@@ -618,7 +621,7 @@ START_TEST(script_that_was_killed_unawares_does_not_write)
 }
 END_TEST
 
-/* X4: the call is given the locks that a wrong proof would give it. */
+/* The call is given the locks that a wrong proof would give it (scripting.h "Undeclared keys"). */
 START_TEST(script_without_the_lock_does_not_reach_another_slot)
 {
 	struct server_fixture *d = server_fixture_open(3);

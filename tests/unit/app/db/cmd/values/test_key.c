@@ -138,7 +138,7 @@ START_TEST(the_longest_common_subsequence_is_one_and_is_longest)
 }
 END_TEST
 
-/* ---- feed.h F1 ---- */
+/* ---- feed.h "Replay gives the same data" ---- */
 
 static void
 assert_fed(struct server_fixture *d, const char *command, const char *expected)

@@ -1,5 +1,5 @@
 /* tests/unit/app/db/cmd/values/test_migrate.c - MIGRATE's arguments, its keys and its route; and
- * U2: who waits while a transfer is under way. */
+ * who waits while a transfer is under way. */
 #include "app/db/cmd/values/transfer.h"
 #include "tests/unit/app/db/cmd/session_fixture.h"
 #include "tests/unit/runner.h"

@@ -283,7 +283,7 @@ run_with_refusal(const char *line, int nth)
 	return refused;
 }
 
-/* F1 of feed.h. */
+/* feed.h "Replay gives the same data". */
 START_TEST(replica_stays_equal_when_a_consumer_is_refused_memory)
 {
 	static const char *const lines[] = {

@@ -1,6 +1,6 @@
-/* tests/unit/app/db/cmd/values/test_transfer.c - promises U1 to U4: between two servers without a
- * network, whatever the room to write in and the cuts of the answers. The target is a real one:
- * what it holds afterwards is what was moved. */
+/* tests/unit/app/db/cmd/values/test_transfer.c - the rules of transfer.h, between two servers
+ * without a network, whatever the room to write in and the cuts of the answers. The target is a
+ * real one: what it holds afterwards is what was moved. */
 #include "app/db/cmd/values/transfer.h"
 
 #include "proto/resp/parser.h"
@@ -210,7 +210,7 @@ START_TEST(a_connection_that_has_the_database_is_not_asked_to_select)
 }
 END_TEST
 
-/* U1: one by one, so a break loses nothing. */
+/* One by one, so a break loses nothing (transfer.h "Delete after the ACK"). */
 START_TEST(only_what_was_acknowledged_is_deleted)
 {
 	setup();
@@ -273,7 +273,7 @@ START_TEST(a_new_connection_is_told_again_what_the_old_one_did_not_answer)
 }
 END_TEST
 
-/* U3 */
+/* transfer.h "Keys deleted meanwhile" */
 START_TEST(keys_that_go_by_themselves_are_passed_over)
 {
 	setup();
@@ -388,7 +388,7 @@ START_TEST(an_error_that_is_too_long_is_no_answer_and_deletes_nothing)
 }
 END_TEST
 
-/* U6. The first answer is that of Redis 8.8 to a payload of Valkey. */
+/* The first answer is that of Redis 8.8 to a payload of Valkey. See transfer.h "Second format". */
 START_TEST(a_hash_with_field_ttls_is_sent_again_in_the_other_format)
 {
 	static const char refusal[] = "-ERR DUMP payload version or checksum are wrong\r\n";

@@ -1,4 +1,4 @@
-/* tests/unit/app/sys/threads/ipc/test_mail.c - full rings: M2 of mail.h. What several threads do
+/* tests/unit/app/sys/threads/ipc/test_mail.c - full rings. What several threads do
  * with them is tests/stress/mail.c. */
 #include "app/sys/threads/ipc/mail.h"
 
