@@ -114,8 +114,8 @@ check_persist(const struct cluster *c)
 	ASSERT(c->durable.current_epoch <= c->live.current_epoch);
 	ASSERT(c->durable.last_vote_epoch <= c->live.last_vote_epoch);
 	ASSERT(c->live.last_vote_epoch <= c->live.current_epoch);
-	ASSERT(c->durable.promise <= c->live.promise || !c->live.mark.exists);
-	ASSERT(c->live.promise <= c->live.current_epoch);
+	ASSERT(c->durable.promised_epoch <= c->live.promised_epoch || !c->live.saved_roster.exists);
+	ASSERT(c->live.promised_epoch <= c->live.current_epoch);
 	ASSERT(c->in_flight_number == 0 || c->in_flight_number == c->live_number);
 	ASSERT(c->durable_number <= c->live_number);
 	/* A decided epoch is saved, is being saved, or has a save requested. */

@@ -27,9 +27,9 @@ lease_is_over(const struct cluster *c)
 static void
 raise_promise(struct cluster *c, uint64_t epoch)
 {
-	if (epoch <= c->live.promise)
+	if (epoch <= c->live.promised_epoch)
 		return;
-	c->live.promise = epoch;
+	c->live.promised_epoch = epoch;
 	epoch_raise_current(c, epoch);
 	persist_want(c);
 }
@@ -44,41 +44,41 @@ give_up(struct cluster *c, uint64_t epoch)
 }
 
 static void
-set_mark(struct cluster *c, const struct roster *roster)
+save_roster(struct cluster *c, const struct roster *roster)
 {
-	c->live.mark = *roster;
+	c->live.saved_roster = *roster;
 	persist_want(c);
 }
 
 /* The first roster of an epoch is saved together with that epoch, which spares a failover two
  * saves. A file that vouches must have the record first. See RULES.md "Saved roster". */
 static void
-set_mark_early(struct cluster *c, const struct roster *first)
+save_roster_early(struct cluster *c, const struct roster *first)
 {
 	if (first->exists && !c->facts->sync.file_vouches)
-		set_mark(c, first);
+		save_roster(c, first);
 }
 
 /* ---- roles ---- */
 
 /* A primary without slots acknowledges writes too, such as the keys of a slot that it imports. A
- * note of release a426d8bf comes without a mark. */
+ * note of release a426d8bf comes without a saved roster. */
 void
 consent_on_restart(struct cluster *c)
 {
 	struct consent *s = &c->consent;
 	const struct node *me = &c->nodes[0];
-	if (s->note.exists && !c->live.mark.exists) {
-		c->live.mark = s->note.roster;
+	if (s->note.exists && !c->live.saved_roster.exists) {
+		c->live.saved_roster = s->note.roster;
 		if (node_is_primary(me))
-			c->live.mark.primary = me->id;
+			c->live.saved_roster.primary = me->id;
 	}
 	s->on = c->config.sync_replication;
 	if (!s->on)
-		c->live.mark = (struct roster){0};
+		c->live.saved_roster = (struct roster){0};
 	else
-		s->note.roster = c->live.mark;
-	c->durable.mark = c->live.mark;
+		s->note.roster = c->live.saved_roster;
+	c->durable.saved_roster = c->live.saved_roster;
 	consent_on_role(c);
 	s->lost_data = s->on && node_is_primary(me) && (node_votes(me) || restart_has_replica(c));
 	if (node_is_primary(me) && !s->lost_data)
@@ -176,22 +176,24 @@ has_consented(const struct consent_attempt *attempt, const struct node_id *id)
 	return false;
 }
 
-/* A greater mark than ours may name other members. The old primary and a member that lags are
- * seldom needed, so they are left alone at first. */
+/* A greater saved roster than ours may name other members. The old primary and a member that lags
+ * are seldom needed, so they are left alone at first. */
 static bool
 is_asked(const struct cluster *c, const struct witness *self, const struct node_id *id)
 {
 	const struct consent_attempt *attempt = &c->consent.attempt;
-	if (has_consented(attempt, id) || (self->mark.legacy && !sync_set_has(&self->mark.set, id)))
+	if (has_consented(attempt, id) ||
+	    (self->saved_roster.legacy && !sync_set_has(&self->saved_roster.set, id)))
 		return false;
 	if (attempt->ask_at_ms == 0 && !c->recovery.stands &&
-	    sync_set_without(&self->mark.set, &self->id).count > 0)
-		return sync_set_has(&self->mark.set, id);
+	    sync_set_without(&self->saved_roster.set, &self->id).count > 0)
+		return sync_set_has(&self->saved_roster.set, id);
 	for (uint32_t i = 0; i < attempt->consent_count; i++)
-		if (roster_names(&attempt->consents[i].mark, id) &&
-		    sync_is_ahead(attempt->consents[i].mark.since, self->mark.since))
+		if (roster_names(&attempt->consents[i].saved_roster, id) &&
+		    sync_is_ahead(attempt->consents[i].saved_roster.since,
+				  self->saved_roster.since))
 			return true;
-	return roster_names(&self->mark, id);
+	return roster_names(&self->saved_roster, id);
 }
 
 static void
@@ -255,11 +257,11 @@ consent_take_over(struct cluster *c, uint64_t epoch, struct effects *out)
 	struct consent *s = &c->consent;
 	struct roster first = {.exists = true};
 	if (s->on && !c->facts->sync.unguarded) {
-		if (epoch > c->live.promise)
+		if (epoch > c->live.promised_epoch)
 			begin_attempt(c, epoch, out);
 		if (s->attempt.epoch != epoch || !has_consent(c, &first, out))
 			return false;
-		set_mark_early(c, &first);
+		save_roster_early(c, &first);
 	}
 	election_win(c, out);
 	if (s->on)
@@ -318,7 +320,7 @@ take_term(struct cluster *c, const struct roster *first)
 	if (s->leads) {
 		term_take(c, s->attempt.epoch);
 	} else {
-		set_mark_early(c, first);
+		save_roster_early(c, first);
 		lead(c, s->attempt.epoch, first);
 	}
 	s->attempt = (struct consent_attempt){0};
@@ -391,7 +393,7 @@ run_primary(struct cluster *c, struct effects *out)
 {
 	struct consent *s = &c->consent;
 	const struct node *me = &c->nodes[0];
-	if (node_votes(me) || c->live.mark.members.count > 0)
+	if (node_votes(me) || c->live.saved_roster.members.count > 0)
 		raise_promise(c, me->term);
 	if (!witness_is_ready(c))
 		return;
@@ -439,7 +441,7 @@ judge(const struct cluster *c, const struct consent_grant *asked, const uint8_t 
 		return CONSENT_OTHER_SHARD;
 	if (!witness_is_ready(c) || !witness_counts(c))
 		return CONSENT_NOT_WHOLE;
-	if (asked->epoch <= c->live.promise)
+	if (asked->epoch <= c->live.promised_epoch)
 		return CONSENT_PROMISED;
 	struct sync_position now = witness_of_self(c).position;
 	if (c->consent.leads)
@@ -517,7 +519,8 @@ answer(struct cluster *c, struct effects *out)
 		refuse(c, asker, grant->epoch, counts ? CONSENT_AHEAD : CONSENT_NOT_WHOLE, out);
 		return;
 	}
-	if (c->durable.promise < grant->epoch || !(is_our_primarys(c, grant) || lease_is_over(c)))
+	if (c->durable.promised_epoch < grant->epoch ||
+	    !(is_our_primarys(c, grant) || lease_is_over(c)))
 		return;
 	grant->due = false;
 	if (send_consent(c, asker, grant->epoch, out))
@@ -564,9 +567,9 @@ run_replica(struct cluster *c)
 	struct consent *s = &c->consent;
 	uint64_t offered = c->facts->sync.offered_epoch;
 	/* A primary's greater term becomes our promise before we follow it. */
-	if (offered > c->live.promise && epoch_is_credible(c, offered)) {
+	if (offered > c->live.promised_epoch && epoch_is_credible(c, offered)) {
 		raise_promise(c, offered);
-		set_mark_early(c, &c->facts->sync.offered);
+		save_roster_early(c, &c->facts->sync.offered);
 		give_up(c, offered);
 	}
 	if (s->attempt.epoch != c->election.epoch)
@@ -578,11 +581,11 @@ static void
 follow_roster(struct cluster *c)
 {
 	const struct sync_report *report = &c->facts->sync;
-	bool replaces = report->leads
-				? !roster_equal(&report->roster, &c->live.mark)
-				: roster_replaces(&report->roster, &c->live.mark, report->whole);
+	bool replaces = report->leads ? !roster_equal(&report->roster, &c->live.saved_roster)
+				      : roster_replaces(&report->roster, &c->live.saved_roster,
+							report->whole);
 	if (report->roster_is_due && replaces && persist_role_is_durable(c))
-		set_mark(c, &report->roster);
+		save_roster(c, &report->roster);
 }
 
 void
@@ -607,7 +610,7 @@ list_followers(const struct cluster *c, bool members, struct sync_orders *orders
 	for (uint32_t i = 1; i < c->high && orders->follower_count < SYNC_FOLLOWERS_MAX; i++) {
 		const struct node *n = &c->nodes[i];
 		if (n->in_use && (n->primary == 0 || view_same_shard(c, 0, i)) &&
-		    roster_names(&c->live.mark, &n->id) == members) {
+		    roster_names(&c->live.saved_roster, &n->id) == members) {
 			orders->follower_zones[orders->follower_count] = n->zone.digest;
 			orders->followers[orders->follower_count++] = n->id;
 		}
@@ -626,9 +629,9 @@ consent_update_orders(struct cluster *c)
 	if (!s->on)
 		return;
 	orders->asks = s->attempt.epoch != 0 || (primary && !saved);
-	orders->floor = c->live.promise + (primary || orders->asks);
-	orders->promise = c->durable.promise;
-	orders->mark = c->durable.mark;
+	orders->floor = c->live.promised_epoch + (primary || orders->asks);
+	orders->promised_epoch = c->durable.promised_epoch;
+	orders->saved_roster = c->durable.saved_roster;
 	orders->primary = c->durable.replica_of;
 	orders->gives_up_lease = c->manual.state == MANUAL_PAUSED_FOR && c->facts->writes_paused;
 	orders->has_outsider = c->outsider.has_data;

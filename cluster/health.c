@@ -88,7 +88,7 @@ static bool
 serves_in_minority(const struct cluster *c)
 {
 	return c->consent.on && !c->config.require_full_coverage && c->voter_count > 0 &&
-	       c->live.mark.exists && c->recovery.wait == SYNC_WAIT_NONE;
+	       c->live.saved_roster.exists && c->recovery.wait == SYNC_WAIT_NONE;
 }
 
 static enum health_reason
@@ -146,7 +146,8 @@ health_run(struct cluster *c, struct effects *out)
 		h->loading_ms = c->now_ms;
 	enum health_reason reason = health_decide(c);
 	/* A primary that serves without members needs no lease, because nobody can replace it. */
-	bool has_lease = c->consent.on && (c->live.mark.members.count > 0 || c->config.sync_alone);
+	bool has_lease =
+		c->consent.on && (c->live.saved_roster.members.count > 0 || c->config.sync_alone);
 	if ((reachable_count(c) < view_quorum(c) && !is_new(c) && !has_lease &&
 	     !serves_in_minority(c)) ||
 	    reason == HEALTH_FENCED)

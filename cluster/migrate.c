@@ -133,7 +133,7 @@ migrate_decide(const struct cluster *c, uint32_t *orphan)
 		return MIGRATE_NOT_RICHEST;
 	if (mine <= c->config.migration_barrier)
 		return MIGRATE_BARRIER;
-	if (consent_is_member(c) || roster_names(&c->live.mark, &c->nodes[0].id))
+	if (consent_is_member(c) || roster_names(&c->live.saved_roster, &c->nodes[0].id))
 		return MIGRATE_IN_SET;
 	const struct node *target = &c->nodes[*orphan];
 	if (another_goes(c, most, target))

@@ -147,12 +147,12 @@ static void
 put_sync_vars(struct text_writer *t, const struct cluster *c)
 {
 	const struct sync_note *note = &c->consent.note;
-	put_number(t, "vars " VAR_PROMISE " ", c->live.promise);
+	put_number(t, "vars " VAR_PROMISE " ", c->live.promised_epoch);
 	put_number(t, "vars " VAR_OWES_EPOCH " ", c->term.owes_epoch);
-	if (c->live.mark.exists) {
+	if (c->live.saved_roster.exists) {
 		uint8_t text[ROSTER_TEXT_MAX];
 		text_word(t, "vars " VAR_MARK " ");
-		text_put(t, text, roster_format(&c->live.mark, text));
+		text_put(t, text, roster_format(&c->live.saved_roster, text));
 		text_word(t, "\n");
 	}
 	if (!note->exists)
@@ -670,7 +670,7 @@ fill_var(struct reader *r, struct span name, struct span value)
 		return fill_number(value, &r->last_vote_epoch);
 	}
 	if (word_is(name, VAR_PROMISE))
-		return fill_number(value, &r->c->live.promise);
+		return fill_number(value, &r->c->live.promised_epoch);
 	if (word_is(name, VAR_RESTARTS))
 		return fill_number(value, &r->c->restart.count);
 	if (word_is(name, VAR_FORMER_SHARD))
@@ -694,7 +694,8 @@ fill_var(struct reader *r, struct span name, struct span value)
 	if (starts_with(name, VAR_SYNC_TERM, &of))
 		return fill_term(r->c, named_node(r->c, of), value);
 	if (word_is(name, VAR_MARK))
-		return roster_parse(value, &r->c->live.mark) ? NODES_FILE_OK : NODES_FILE_BAD_VARS;
+		return roster_parse(value, &r->c->live.saved_roster) ? NODES_FILE_OK
+								     : NODES_FILE_BAD_VARS;
 	if (word_is(name, VAR_NOTE))
 		return fill_note(&r->c->consent.note, value);
 	if (starts_with(name, ARBITER_VAR, &of))
@@ -889,7 +890,7 @@ settle_epochs(const struct reader *r)
 	for (uint32_t i = 0; i < c->high; i++)
 		if (c->nodes[i].in_use && c->nodes[i].config_epoch > epoch)
 			epoch = c->nodes[i].config_epoch;
-	c->live.current_epoch = epoch > c->live.promise ? epoch : c->live.promise;
+	c->live.current_epoch = epoch > c->live.promised_epoch ? epoch : c->live.promised_epoch;
 	c->live.last_vote_epoch = r->last_vote_epoch;
 }
 

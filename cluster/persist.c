@@ -102,7 +102,8 @@ needs_fsync(const struct cluster *c)
 	return live->current_epoch != durable->current_epoch ||
 	       live->config_epoch != durable->config_epoch || live->term != durable->term ||
 	       live->last_vote_epoch != durable->last_vote_epoch ||
-	       live->promise != durable->promise || !roster_equal(&live->mark, &durable->mark) ||
+	       live->promised_epoch != durable->promised_epoch ||
+	       !roster_equal(&live->saved_roster, &durable->saved_roster) ||
 	       !node_id_equal(&live->replica_of, &durable->replica_of) || gets_first_slot(c);
 }
 

@@ -35,8 +35,8 @@ struct public_state { /* what our frames say of ourselves */
 	struct slot_bitmap slots; /* own, or our primary's */
 	/* These are persisted with the rest, and not sent. */
 	uint64_t last_vote_epoch;
-	uint64_t promise;   /* we follow no primary of an earlier term */
-	struct roster mark; /* the latest roster that we know */
+	uint64_t promised_epoch;    /* we follow no primary of an earlier term */
+	struct roster saved_roster; /* the latest roster that we know */
 };
 
 #define CHANGED_SLOTS_MAX 32 /* in one save; beyond that the whole text is written */

@@ -57,13 +57,14 @@ static struct status *
 place_for(struct cluster *c, const struct node_id *id)
 {
 	struct status *place = NULL;
-	bool is_member = roster_names(&c->live.mark, id);
+	bool is_member = roster_names(&c->live.saved_roster, id);
 	for (uint32_t i = 0; i < RECOVERY_PEERS_MAX; i++) {
 		struct status *status = &c->recovery.peers[i];
 		if (node_id_equal(&status->witness.id, id))
 			return status;
-		if (!is_fresh(c, status) || (place == NULL && is_member &&
-					     !roster_names(&c->live.mark, &status->witness.id)))
+		if (!is_fresh(c, status) ||
+		    (place == NULL && is_member &&
+		     !roster_names(&c->live.saved_roster, &status->witness.id)))
 			place = status;
 	}
 	return place;
@@ -141,7 +142,7 @@ own_status(const struct cluster *c)
 	status.witness.tiebreak_won = tiebreak_in_reach(c);
 	status.flags = (misses ? STATUS_NEEDS_ANSWER : 0) |
 		       (served || electing ? STATUS_SERVED : 0) | (leads ? STATUS_LEADS : 0) |
-		       (refuses ? STATUS_REFUSES : 0) | (counts ? STATUS_COUNTS : 0) |
+		       (refuses ? STATUS_REFUSES : 0) | (counts ? STATUS_CAN_CONSENT : 0) |
 		       (counts && !served && could_stand(c) ? STATUS_STANDS : 0) |
 		       (c->config.sync_census ? STATUS_CENSUS : 0) |
 		       (report->disk_error ? STATUS_BAD_DISK : 0) |
@@ -173,7 +174,7 @@ forecast(const struct hearing *h, const struct status *asker, bool any_census)
 	if ((asker->flags & STATUS_STANDS) == 0)
 		return ROSTER_DENIED;
 	for (uint32_t i = 0; i < h->count; i++)
-		if (h->all[i] != asker && (h->all[i]->flags & STATUS_COUNTS) != 0 &&
+		if (h->all[i] != asker && (h->all[i]->flags & STATUS_CAN_CONSENT) != 0 &&
 		    !sync_is_ahead(h->all[i]->witness.position, asker->witness.position))
 			group[count++] = &h->all[i]->witness;
 	enum roster_verdict verdict = roster_judge(group, count, &first);
@@ -189,8 +190,8 @@ goes_first(const struct witness *a, const struct witness *b)
 		return sync_is_ahead(a->position, b->position);
 	if (a->whole != b->whole)
 		return a->whole;
-	bool a_led = node_id_equal(&a->id, &a->mark.primary);
-	bool b_led = node_id_equal(&b->id, &b->mark.primary);
+	bool a_led = node_id_equal(&a->id, &a->saved_roster.primary);
+	bool b_led = node_id_equal(&b->id, &b->saved_roster.primary);
 	return a_led != b_led ? a_led : node_id_compare(&a->id, &b->id) < 0;
 }
 
@@ -250,8 +251,8 @@ decide(struct cluster *c, const struct hearing *h, const struct status *chosen)
 	bool stands =
 		chosen == h->all[0] && ((h->all[0]->flags | h->flags) & STATUS_SERVED) == 0 &&
 		(node_is_primary(me) || (me->primary != NODE_NONE && may_replace_primary(c, h)));
-	bool is_informed = chosen != NULL || h->all[0]->witness.mark.tiebreak.number != 0 ||
-			   (h->count > 1 && !h->all[0]->witness.mark.legacy);
+	bool is_informed = chosen != NULL || h->all[0]->witness.saved_roster.tiebreak.number != 0 ||
+			   (h->count > 1 && !h->all[0]->witness.saved_roster.legacy);
 	r->gives_way = is_informed && forecast(h, h->all[0], false) == ROSTER_DENIED &&
 		       (h->all[0]->flags & STATUS_STANDS) != 0;
 	stands = stands || (r->stands && asking && !r->gives_way && !has_working_leader(h));
@@ -283,7 +284,7 @@ relieve_primary(struct cluster *c, const struct status *own, struct effects *out
 		r->relieve_ms = 0;
 		return;
 	}
-	bool is_first = node_id_equal(&own->witness.mark.set.ids[0], &own->witness.id);
+	bool is_first = node_id_equal(&own->witness.saved_roster.set.ids[0], &own->witness.id);
 	if (r->relieve_ms == 0)
 		r->relieve_ms = c->now_ms + (is_first ? 0 : turn_ms);
 	if (c->now_ms < r->relieve_ms || c->manual.state != MANUAL_IDLE)
@@ -298,11 +299,11 @@ relieve_primary(struct cluster *c, const struct status *own, struct effects *out
 /* ---- what the shard waits for ---- */
 
 static bool
-all_members_count(const struct cluster *c, const struct roster *mark)
+all_members_count(const struct cluster *c, const struct roster *saved)
 {
-	for (uint32_t i = 0; i <= mark->members.count; i++) {
+	for (uint32_t i = 0; i <= saved->members.count; i++) {
 		const struct node_id *id =
-			i < mark->members.count ? &mark->members.ids[i] : &mark->primary;
+			i < saved->members.count ? &saved->members.ids[i] : &saved->primary;
 		if (!node_id_equal(id, &c->nodes[0].id) && recovery_status_of(c, id) == NULL)
 			return false;
 	}
@@ -314,7 +315,7 @@ static bool
 nobody_has_a_mark(const struct cluster *c, const struct hearing *h, uint32_t primary)
 {
 	for (uint32_t i = 0; i < h->count; i++)
-		if (h->all[i]->witness.mark.exists)
+		if (h->all[i]->witness.saved_roster.exists)
 			return false;
 	return primary == 0 ? h->count > 1 : recovery_status_of(c, &c->nodes[primary].id) != NULL;
 }
@@ -325,7 +326,7 @@ all_would_stand(const struct hearing *h)
 {
 	uint64_t flags = 0;
 	for (uint32_t i = 0; i < h->count; i++) {
-		if ((h->all[i]->flags & (STATUS_COUNTS | STATUS_STANDS)) == STATUS_COUNTS)
+		if ((h->all[i]->flags & (STATUS_CAN_CONSENT | STATUS_STANDS)) == STATUS_CAN_CONSENT)
 			return false;
 		flags |= h->all[i]->flags;
 	}
@@ -340,14 +341,14 @@ wait_of(const struct cluster *c, const struct hearing *h, const struct status *c
 	uint32_t primary = view_my_primary(c);
 	uint64_t flags = own->flags | h->flags;
 	if (primary == NODE_NONE ||
-	    (!node_votes(&c->nodes[primary]) && own->witness.mark.members.count == 0))
+	    (!node_votes(&c->nodes[primary]) && own->witness.saved_roster.members.count == 0))
 		return SYNC_WAIT_NONE;
 	if ((own->flags & STATUS_REFUSES) != 0 ||
 	    ((h->flags & STATUS_REFUSES) != 0 && chosen == NULL))
 		return SYNC_WAIT_REPLICA;
 	if (is_served(c) || has_working_leader(h) ||
 	    (primary != 0 && h->count == 1 &&
-	     (own->witness.mark.legacy || !own->witness.mark.exists)))
+	     (own->witness.saved_roster.legacy || !own->witness.saved_roster.exists)))
 		return SYNC_WAIT_NONE;
 	if (is_left_behind(c))
 		return node_has(&c->nodes[primary], NODE_FAIL) ? SYNC_WAIT_OPERATOR
@@ -360,7 +361,7 @@ wait_of(const struct cluster *c, const struct hearing *h, const struct status *c
 		return SYNC_WAIT_CENSUS;
 	if (nobody_has_a_mark(c, h, primary))
 		return SYNC_WAIT_OPERATOR;
-	if (!all_members_count(c, &own->witness.mark))
+	if (!all_members_count(c, &own->witness.saved_roster))
 		return SYNC_WAIT_MEMBER;
 	bool is_final = all_would_stand(h) || (term_elects(c) && (flags & STATUS_SERVED) == 0);
 	return is_final ? SYNC_WAIT_OPERATOR : SYNC_WAIT_ELECTION;
@@ -385,7 +386,7 @@ bool
 recovery_fails_state(const struct cluster *c)
 {
 	const struct recovery *r = &c->recovery;
-	if (r->wait != SYNC_WAIT_REPLICA || c->live.mark.members.count > 0)
+	if (r->wait != SYNC_WAIT_REPLICA || c->live.saved_roster.members.count > 0)
 		return r->wait != SYNC_WAIT_NONE;
 	for (uint32_t i = 1; i < c->high; i++)
 		if (is_of_our_shard(c, i))

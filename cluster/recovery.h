@@ -24,10 +24,10 @@ enum status_flag {
 	STATUS_NEEDS_ANSWER = 1, /* the sender misses something, so the others send theirs too */
 	STATUS_SERVED = 2,       /* it knows of a primary that works or is being elected */
 	STATUS_LEADS = 4,
-	STATUS_REFUSES = 8, /* it leads, and refuses writes */
-	STATUS_COUNTS = 16, /* it would consent */
-	STATUS_STANDS = 32, /* it would ask */
-	STATUS_CENSUS = 64, /* it has sync-census yes */
+	STATUS_REFUSES = 8,      /* it leads, and refuses writes */
+	STATUS_CAN_CONSENT = 16, /* it would consent */
+	STATUS_STANDS = 32,      /* it would ask */
+	STATUS_CENSUS = 64,      /* it has sync-census yes */
 	STATUS_BAD_DISK = 128,
 	STATUS_KEEPS_MODE = 256, /* it has sync-replication yes (sync_switch.h) */
 };

@@ -324,7 +324,7 @@ has_lost_data_too(const struct cluster *c, const struct node_id *member)
 static void
 follow_members(struct cluster *c, struct effects *out)
 {
-	const struct sync_set *members = &c->live.mark.members;
+	const struct sync_set *members = &c->live.saved_roster.members;
 	uint32_t heir = NODE_NONE;
 	if (!c->consent.lost_data || !node_is_primary(&c->nodes[0]) || node_votes(&c->nodes[0]) ||
 	    !c->config.allow_replica_migration)

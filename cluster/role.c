@@ -117,7 +117,7 @@ role_follow(struct cluster *c, uint32_t node, struct effects *out)
 	c->data_shard = me->shard_id;
 	c->data_left = c->data_left || !same_shard;
 	if (!same_shard)
-		c->live.mark = (struct roster){0};
+		c->live.saved_roster = (struct roster){0};
 	reset_role_state(c);
 	announce_role(c, out, node, same_shard);
 }

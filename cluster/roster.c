@@ -62,14 +62,15 @@ roster_names(const struct roster *roster, const struct node_id *id)
 	return node_id_equal(&roster->primary, id) || sync_set_has(&roster->members, id);
 }
 
-/* Within an epoch, a mark that is ahead of a whole node is left from a shard that began afresh. */
+/* Within an epoch, a saved roster that is ahead of a whole node is left from a shard that began
+ * afresh. */
 bool
-roster_replaces(const struct roster *roster, const struct roster *mark, bool whole)
+roster_replaces(const struct roster *roster, const struct roster *saved, bool whole)
 {
-	if (!roster->exists || roster_equal(roster, mark))
+	if (!roster->exists || roster_equal(roster, saved))
 		return false;
-	return !mark->exists || sync_is_ahead(roster->since, mark->since) ||
-	       (whole && roster->since.epoch == mark->since.epoch);
+	return !saved->exists || sync_is_ahead(roster->since, saved->since) ||
+	       (whole && roster->since.epoch == saved->since.epoch);
 }
 
 /* ---- elections (RULES.md "Election by consent") ---- */
@@ -98,14 +99,14 @@ count_in(struct group group, const struct sync_set *set, bool whole)
 }
 
 static const struct roster *
-greatest_mark(struct group group)
+greatest_saved_roster(struct group group)
 {
-	const struct roster *greatest = &group.at[0]->mark;
+	const struct roster *greatest = &group.at[0]->saved_roster;
 	for (uint32_t i = 1; i < group.count; i++) {
-		const struct roster *mark = &group.at[i]->mark;
-		if (mark->exists &&
-		    (!greatest->exists || sync_is_ahead(mark->since, greatest->since)))
-			greatest = mark;
+		const struct roster *saved = &group.at[i]->saved_roster;
+		if (saved->exists &&
+		    (!greatest->exists || sync_is_ahead(saved->since, greatest->since)))
+			greatest = saved;
 	}
 	return greatest;
 }
@@ -186,22 +187,22 @@ first_roster(struct group group, const struct roster *old)
 	return first;
 }
 
-/* A third node's mark may be ahead of a pair that has a proof. */
+/* A third node's saved roster may be ahead of a pair that has a proof. */
 enum roster_verdict
 roster_judge(const struct witness *const *witnesses, uint32_t count, struct roster *first)
 {
 	struct group group = {witnesses, count};
-	enum roster_verdict verdict = judge(group, greatest_mark(group));
+	enum roster_verdict verdict = judge(group, greatest_saved_roster(group));
 	for (uint32_t i = 1; i < count && verdict != ROSTER_PROOF; i++) {
 		struct group pair = {(const struct witness *const[]){witnesses[0], witnesses[i]},
 				     2};
-		if (judge(pair, greatest_mark(pair)) == ROSTER_PROOF) {
-			*first = first_roster(pair, greatest_mark(pair));
+		if (judge(pair, greatest_saved_roster(pair)) == ROSTER_PROOF) {
+			*first = first_roster(pair, greatest_saved_roster(pair));
 			return ROSTER_PROOF;
 		}
 	}
 	if (verdict != ROSTER_DENIED)
-		*first = first_roster(group, greatest_mark(group));
+		*first = first_roster(group, greatest_saved_roster(group));
 	return verdict;
 }
 

@@ -46,8 +46,8 @@ struct roster {
 	struct tiebreak tiebreak; /* only with one replica */
 	bool exists;
 	bool pending; /* a member or a tiebreak is being added; the set is the one that stays */
-	/* A member keeps no mark (release a426d8bf). So only whole replicas consent, the set leaves
-	 * no member out, and there is no census. */
+	/* A member keeps no saved roster (release a426d8bf). So only whole replicas consent, the
+	 * set leaves no member out, and there is no census. */
 	bool legacy;
 };
 
@@ -55,7 +55,7 @@ struct roster {
 struct witness {
 	struct node_id id;
 	struct sync_position position;
-	struct roster mark;
+	struct roster saved_roster;
 	bool whole;
 	uint64_t tiebreak_won; /* its number; only the asker knows this, of itself */
 };
@@ -93,9 +93,9 @@ bool sync_is_ahead(struct sync_position a, struct sync_position b);
 
 bool roster_equal(const struct roster *a, const struct roster *b);
 bool roster_names(const struct roster *roster, const struct node_id *id);
-/* Returns whether a replica with this mark must save the roster of its last record (RULES.md
- * "Saved roster"). */
-bool roster_replaces(const struct roster *roster, const struct roster *mark, bool whole);
+/* Returns whether a replica with this saved roster must save the roster of its last record
+ * (RULES.md "Saved roster"). */
+bool roster_replaces(const struct roster *roster, const struct roster *saved, bool whole);
 
 /* Returns whether group[0] may lead with the consent of the others. If so, *first is its first
  * roster, without the epoch. */

@@ -30,13 +30,13 @@ const char *sync_wait_name(enum sync_wait wait);
 struct sync_orders {
 	/* This grows when the gate needs a position or a roster that no longer changes. */
 	uint64_t number;
-	uint64_t floor;   /* take nothing from a primary whose epoch is below this */
-	uint64_t promise; /* it is on disk; take nothing from a primary of a greater epoch */
-	uint64_t epoch;   /* with is_primary: our term, which is on disk */
-	uint64_t terms;   /* when this grows, lead with the first roster */
+	uint64_t floor;          /* take nothing from a primary whose epoch is below this */
+	uint64_t promised_epoch; /* it is on disk; take nothing from a primary of a greater epoch */
+	uint64_t epoch;          /* with is_primary: our term, which is on disk */
+	uint64_t terms;          /* when this grows, lead with the first roster */
 	struct roster first;
-	struct roster mark;     /* it is on disk */
-	struct node_id primary; /* the node that we follow; all zero: none */
+	struct roster saved_roster; /* it is on disk */
+	struct node_id primary;     /* the node that we follow; all zero: none */
 	/* A primary's replicas in the cluster's view. Only they may be members. */
 	struct node_id followers[SYNC_FOLLOWERS_MAX];
 	uint64_t zone, follower_zones[SYNC_FOLLOWERS_MAX]; /* digests; 0: none */
@@ -65,7 +65,7 @@ struct sync_report {
 	bool whole;
 	bool leads;
 	bool file_vouches;  /* appendfsync always is to keep this node whole */
-	bool roster_is_due; /* it may become the mark: a file that vouches has its record */
+	bool roster_is_due; /* it may become the saved roster: a file that vouches has its record */
 	bool committed;     /* a primary: the first record of the roster is */
 	bool refuses;       /* a primary: it refuses writes */
 	bool starves;       /* a primary: that is for lack of ACKs */
@@ -82,8 +82,8 @@ struct sync_note {
 	struct node_id history; /* the replication id */
 	uint64_t offset;
 	uint64_t epoch; /* of the last record */
-	/* A note comes with the roster of that record. At a start this is the mark, also without a
-	 * note. */
+	/* A note comes with the roster of that record. At a start this is the saved roster, also
+	 * without a note. */
 	struct roster roster;
 };
 

@@ -66,8 +66,8 @@ sync_switch_run(struct cluster *c, struct effects *out)
 	bool primary = node_is_primary(&c->nodes[0]);
 	c->consent.on = !c->consent.on;
 	if (!c->consent.on || sync_switch_primary_is_off(c))
-		c->live.promise = 0;
-	c->live.mark = (struct roster){0};
+		c->live.promised_epoch = 0;
+	c->live.saved_roster = (struct roster){0};
 	persist_want(c);
 	consent_on_role(c);
 	if (primary && c->consent.on)

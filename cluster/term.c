@@ -73,8 +73,8 @@ has_forgotten(const struct cluster *c, const struct bus_head *head)
 		return c->consent.lost_data &&
 		       (head->term > term_of(me) ||
 			(head->term == me->term && head->config_epoch > me->config_epoch));
-	return c->facts->sync.record_ms == 0 && c->live.mark.exists &&
-	       head->term > greater(greater(me->term, c->live.term), c->live.promise);
+	return c->facts->sync.record_ms == 0 && c->live.saved_roster.exists &&
+	       head->term > greater(greater(me->term, c->live.term), c->live.promised_epoch);
 }
 
 void
@@ -329,10 +329,10 @@ term_may_take_epoch(const struct cluster *c)
 static bool
 still_leads(const struct cluster *c)
 {
-	const struct sync_set *members = &c->live.mark.members;
+	const struct sync_set *members = &c->live.saved_roster.members;
 	for (uint32_t i = 0; i < members->count; i++) {
 		const struct status *status = recovery_status_of(c, &members->ids[i]);
-		if (status != NULL && status->witness.mark.since.epoch <= c->nodes[0].term)
+		if (status != NULL && status->witness.saved_roster.since.epoch <= c->nodes[0].term)
 			return true;
 	}
 	return has_lease(c);

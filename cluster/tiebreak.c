@@ -74,7 +74,7 @@ partner_is_absent(const struct cluster *c)
 	if (node == NODE_NONE || c->quick.cause != FAILOVER_NO_CAUSE)
 		return true;
 	if (status != NULL)
-		return (status->flags & STATUS_COUNTS) == 0;
+		return (status->flags & STATUS_CAN_CONSENT) == 0;
 	return node_has(&c->nodes[node], NODE_PFAIL | NODE_FAIL) || !view_same_shard(c, 0, node);
 }
 

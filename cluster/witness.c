@@ -26,11 +26,12 @@ const struct roster *
 witness_roster(const struct cluster *c)
 {
 	const struct roster *last = &c->facts->sync.roster;
-	bool is_later = persist_role_is_durable(c) && roster_replaces(last, &c->live.mark, false);
-	return witness_is_whole(c) || is_later ? last : &c->live.mark;
+	bool is_later =
+		persist_role_is_durable(c) && roster_replaces(last, &c->live.saved_roster, false);
+	return witness_is_whole(c) || is_later ? last : &c->live.saved_roster;
 }
 
-/* A node that has lost data counts only by its mark. */
+/* A node that has lost data counts only by its saved roster. */
 bool
 witness_counts(const struct cluster *c)
 {
@@ -46,7 +47,7 @@ witness_of_self(const struct cluster *c)
 {
 	struct witness self = {c->nodes[0].id, c->facts->sync.position, *witness_roster(c),
 			       witness_is_whole(c), tiebreak_won(c)};
-	if (!self.whole && self.position.epoch > c->live.promise)
+	if (!self.whole && self.position.epoch > c->live.promised_epoch)
 		self.position = (struct sync_position){0};
 	else if (self.position.offset != 0 && self.position.offset < c->facts->offset &&
 		 node_is_replica(&c->nodes[0]))
@@ -64,7 +65,9 @@ witness_tell(struct cluster *c, uint32_t node, enum module_type type, uint64_t n
 	store_be64(payload + 8, self.position.epoch);
 	store_be64(payload + 16, self.position.offset);
 	payload[24] = self.whole;
-	size_t len = FIXED_LEN + (self.mark.exists ? roster_format(&self.mark, payload + 25) : 0);
+	size_t len =
+		FIXED_LEN +
+		(self.saved_roster.exists ? roster_format(&self.saved_roster, payload + 25) : 0);
 	return emit_module(c, out, node, type, (struct span){payload, len});
 }
 
@@ -80,6 +83,6 @@ witness_read(const struct cluster *c, uint32_t sender, struct span payload, uint
 		.position = {load_be64(payload.at + 8), load_be64(payload.at + 16)},
 		.whole = payload.at[24] != 0,
 	};
-	struct span mark = {payload.at + FIXED_LEN, payload.len - FIXED_LEN};
-	return mark.len == 0 || roster_parse(mark, &witness->mark);
+	struct span saved = {payload.at + FIXED_LEN, payload.len - FIXED_LEN};
+	return saved.len == 0 || roster_parse(saved, &witness->saved_roster);
 }

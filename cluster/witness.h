@@ -1,7 +1,7 @@
 /* cluster/witness.h - what this node says of its data to the other members of its shard, and what
  * it has heard from them. CONSENT (consent.h) and STATUS (recovery.h) have the same payload:
  *
- *     a number (8 bytes), epoch and offset of the position (8 each), whole (1), the mark as text
+ *     a number (8 bytes), epoch and offset of the position (8 each), whole (1), the roster as text
  */
 #pragma once
 #include <stdbool.h>
@@ -18,7 +18,8 @@ bool witness_is_ready(const struct cluster *c);
 bool witness_is_whole(const struct cluster *c);
 /* Returns whether the word of this ready node counts in an election. */
 bool witness_counts(const struct cluster *c);
-/* Returns the roster of our last record if we are whole or it is the later one, or our mark. */
+/* Returns the roster of our last record if we are whole or it is the later one, or our saved
+ * roster. */
 const struct roster *witness_roster(const struct cluster *c);
 struct witness witness_of_self(const struct cluster *c);
 

@@ -140,7 +140,7 @@ static bool
 open_node(struct bench *b, unsigned lcores)
 {
 	void *memory = aligned_alloc(64, (size_t)SEGMENTS * SEGMENT);
-	struct sync *sync = calloc(1, sizeof(*sync));
+	struct primary_link *sync = calloc(1, sizeof(*sync));
 	b->group = (struct server_group){.count = lcores};
 	for (unsigned i = 0; i < lcores; i++) {
 		allocator_init_libc(&b->allocators[i]);
@@ -171,7 +171,7 @@ open_node(struct bench *b, unsigned lcores)
 				       .self = 1,
 				       .server = b->group.members[0],
 				       .allocator = &b->allocators[0],
-				       .sync = sync};
+				       .primary_link = sync};
 	sync_apply_begin(&b->lcore);
 	return true;
 }
@@ -181,7 +181,7 @@ close_node(struct bench *b)
 {
 	for (unsigned i = 0; i < b->group.count; i++)
 		server_destroy(b->group.members[i]);
-	free(b->lcore.sync);
+	free(b->lcore.primary_link);
 	free(b->repl.stream.memory.own);
 }
 
@@ -191,7 +191,7 @@ write_as_primary(struct bench *b)
 {
 	static const struct resp_limits limits = {.bulk_max = 1u << 20};
 	struct server *server = b->lcore.server;
-	struct session *session = &b->lcore.sync->applier.session;
+	struct session *session = &b->lcore.primary_link->applier.session;
 	struct resp_parser parser = {0};
 	uint8_t *at = b->text, *end = b->text + b->len;
 	server->feed.on = true;
@@ -224,7 +224,7 @@ write_as_primary(struct bench *b)
 static void
 apply_as_replica(struct bench *b)
 {
-	struct reader *r = &b->lcore.sync->reader;
+	struct reader *r = &b->lcore.primary_link->reader;
 	r->in = (struct buffer){b->text, b->len, b->len};
 	r->from = 0;
 	while (r->from < r->in.len) {

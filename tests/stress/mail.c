@@ -108,7 +108,7 @@ ping(struct run *run, unsigned self)
 	unsigned next = 1 - self;
 	prng_seed(&prng, self);
 	if (self == 0)
-		mail_send(run->mailboxes, 0, next, MAIL_FENCE, now_us(), 0);
+		mail_send(run->mailboxes, 0, next, MAIL_QUIESCE, now_us(), 0);
 	for (unsigned i = 0; i < PINGS;) {
 		struct mail mail;
 		if (mail_receive(run->mailboxes, self, &mail, 1) == 0) {
@@ -119,7 +119,7 @@ ping(struct run *run, unsigned self)
 		linger(&prng);
 		i++;
 		if (i < PINGS || self != 0)
-			mail_send(run->mailboxes, self, next, MAIL_FENCE, now_us(), i);
+			mail_send(run->mailboxes, self, next, MAIL_QUIESCE, now_us(), i);
 	}
 }
 
@@ -132,7 +132,7 @@ take_note(struct run *run, const struct mail *mail, uint64_t *direct, uint64_t *
 	if (mail->from == 2) {
 		THREADS_CHECK(mail->a == (*direct)++);
 		atomic_store(&run->noted, *direct);
-	} else if (mail->kind == MAIL_FENCED) {
+	} else if (mail->kind == MAIL_QUIESCED) {
 		THREADS_CHECK(mail->a == (*relayed)++);
 		THREADS_CHECK(*direct >= *relayed);
 	}
@@ -163,7 +163,7 @@ relay_notes(struct run *run)
 		if (mail_receive(run->mailboxes, 1, &note, 1) == 0)
 			continue;
 		THREADS_CHECK(note.a == relayed++);
-		while (!mail_send(run->mailboxes, 1, 0, MAIL_FENCED, note.a, 0))
+		while (!mail_send(run->mailboxes, 1, 0, MAIL_QUIESCED, note.a, 0))
 			sched_yield();
 	}
 }
@@ -172,8 +172,8 @@ static void
 write_notes(struct run *run)
 {
 	for (uint64_t i = 0; i < NOTES; i++) {
-		THREADS_CHECK(mail_send(run->mailboxes, 2, 0, MAIL_FENCED, i, 0));
-		while (!mail_send(run->mailboxes, 2, 1, MAIL_FENCED, i, 0))
+		THREADS_CHECK(mail_send(run->mailboxes, 2, 0, MAIL_QUIESCED, i, 0));
+		while (!mail_send(run->mailboxes, 2, 1, MAIL_QUIESCED, i, 0))
 			sched_yield();
 		while (atomic_load(&run->noted) <= i) /* never ends if a sender starves */
 			sched_yield();

@@ -120,7 +120,7 @@ bool
 partner_may_have_revoked(const struct migration_lcore *l)
 {
 	struct repl *repl = l->repl->node;
-	for (unsigned slot = 0; slot < SLOT_COUNT && !repl->lossless.on; slot++) {
+	for (unsigned slot = 0; slot < SLOT_COUNT && !repl->sync_repl.on; slot++) {
 		const struct moving_task *task = moving_task_of(&repl->moving, slot);
 		if (task != NULL && task->imports && task->commits && !task->decided &&
 		    slot_owner(l->node->slots, slot) == 0)
@@ -150,7 +150,7 @@ is_deserted(const struct partner *p, uint32_t index, const struct peer *primary)
 	struct peer peer;
 	if (!primary->has_failed || primary->has_slots)
 		return false;
-	if (!p->inquiry.lcore->repl->node->lossless.on)
+	if (!p->inquiry.lcore->repl->node->sync_repl.on)
 		return true;
 	for (uint32_t i = 1; i < atomic_load(&peers_of(p)->count); i++)
 		if (peers_get(peers_of(p), i, &peer) && peer.primary == index)
@@ -162,7 +162,7 @@ struct agreements
 partner_agreements(struct partner *p, uint64_t since_us, uint64_t now_us)
 {
 	const struct repl *repl = p->inquiry.lcore->repl->node;
-	struct handover *h = &repl->facts->handover;
+	struct slot_claim *h = &repl->facts->slot_claim;
 	struct agreements all = {.ours = AGREED_BY_ALL, .theirs = AGREED_BY_ALL};
 	struct peer peer;
 	uint32_t primary = partner_primary(p, &peer);
@@ -270,7 +270,7 @@ partner_may_answer(const struct migration_lcore *l)
 	const struct repl *repl = l->repl->node;
 	return node_role(group_mode(repl->group)) == ROLE_PRIMARY && !repl_lead_is_unsure(repl) &&
 	       (atomic_load(&repl->group->closed) & GROUP_NO_SYNC_READS) == 0 &&
-	       atomic_load(&repl->facts->handover.table_is_current) &&
+	       atomic_load(&repl->facts->slot_claim.table_is_current) &&
 	       ((atomic_load(&repl->fences.needs) & FENCE_COMMITTED) == 0 ||
 		repl_read_clock(repl) < atomic_load(&repl->fences.lease_until_us));
 }

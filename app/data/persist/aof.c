@@ -645,7 +645,7 @@ aof_info(const struct persist_lcore *l, struct text *out)
 	INFO_ADD(out, fields);
 	if (!enabled)
 		return;
-	bool lossless = server_config(l->server)->sync_replication;
+	bool sync_repl = server_config(l->server)->sync_replication;
 	const struct info_field file[] = {
 		INFO_NUMBER("aof_current_size", aof_size(aof)),
 		INFO_NUMBER("aof_base_size", aof->base_size),
@@ -655,9 +655,9 @@ aof_info(const struct persist_lcore *l, struct text *out)
 		INFO_NUMBER("aof_delayed_fsync",
 			    counter_read(&aof->writer.slow_syncs) - aof->slow_syncs_reset),
 		INFO_NUMBER("aof_claims_whole", aof->whole.state == AOF_CLAIM_HELD,
-			    .absent = !lossless),
+			    .absent = !sync_repl),
 		INFO_NUMBER("aof_damaged_tail_bytes", aof->whole.damaged_bytes,
-			    .absent = !lossless),
+			    .absent = !sync_repl),
 	};
 	INFO_ADD(out, file);
 }

@@ -5,11 +5,11 @@
 #include "app/data/repl/repl_aof.h"
 
 static bool
-needs_save(const struct lossless *s)
+needs_save(const struct sync_repl *s)
 {
 	if (s->commit.leading)
-		return !roster_equal(&s->record.roster, &s->orders.mark);
-	return roster_replaces(&s->record.roster, &s->orders.mark, s->whole);
+		return !roster_equal(&s->record.roster, &s->orders.saved_roster);
+	return roster_replaces(&s->record.roster, &s->orders.saved_roster, s->whole);
 }
 
 static bool
@@ -21,24 +21,24 @@ is_held(const struct mark_hold *hold)
 static bool
 is_due(const struct repl *repl)
 {
-	const struct mark_hold *hold = &repl->lossless.hold;
+	const struct mark_hold *hold = &repl->sync_repl.hold;
 	return is_held(hold) && hold->end != 0 && repl_aof_kept_offset(repl) >= hold->end;
 }
 
 void
 mark_await_record(struct repl *repl)
 {
-	atomic_store(&repl->lossless.hold.from, 0);
-	repl->lossless.hold.end = 0;
+	atomic_store(&repl->sync_repl.hold.from, 0);
+	repl->sync_repl.hold.end = 0;
 }
 
 void
 mark_on_record(struct repl *repl, uint64_t begin, uint64_t end)
 {
-	struct mark_hold *hold = &repl->lossless.hold;
+	struct mark_hold *hold = &repl->sync_repl.hold;
 	if (hold->end == 0)
-		atomic_store(&hold->from, needs_save(&repl->lossless) ? 0 : MARK_NOT_HELD);
-	else if (!is_held(hold) && needs_save(&repl->lossless))
+		atomic_store(&hold->from, needs_save(&repl->sync_repl) ? 0 : MARK_NOT_HELD);
+	else if (!is_held(hold) && needs_save(&repl->sync_repl))
 		atomic_store(&hold->from, begin);
 	hold->end = end;
 	hold->is_due = false;
@@ -47,7 +47,7 @@ mark_on_record(struct repl *repl, uint64_t begin, uint64_t end)
 bool
 mark_has_work(const struct repl *repl)
 {
-	const struct lossless *s = &repl->lossless;
+	const struct sync_repl *s = &repl->sync_repl;
 	bool due = is_due(repl);
 	return due != s->hold.is_due || (due && !needs_save(s));
 }
@@ -55,7 +55,7 @@ mark_has_work(const struct repl *repl)
 void
 mark_turn(struct repl_lcore *first)
 {
-	struct lossless *s = &first->node->lossless;
+	struct sync_repl *s = &first->node->sync_repl;
 	if (!mark_has_work(first->node))
 		return;
 	s->hold.is_due = is_due(first->node);

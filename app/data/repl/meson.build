@@ -1,5 +1,5 @@
 repl_lib = static_library('repl',
-  files('failover.c', 'lossless.c', 'lossless_note.c', 'mark.c', 'moving_slots.c', 'record.c',
+  files('failover.c', 'sync_repl.c', 'sync_repl_note.c', 'mark.c', 'moving_slots.c', 'record.c',
     'repl.c', 'repl_aof.c', 'repl_commands.c', 'repl_feed.c', 'repl_info.c', 'repl_persist.c',
     'repl_role.c', 'stream_cluster.c',
     'sync_info.c', 'sync_refusal.c', 'transitions.c',

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "app/data/stream/handover.h"
+#include "app/data/stream/slot_claim.h"
 #include "app/db/exec/databases.h"
 #include "app/db/exec/handler.h"
 #include "app/db/exec/server.h"
@@ -70,12 +70,12 @@ actor_of(const struct moving_slots *m)
 	return m->group->actor != NULL ? m->group->actor : m->group->members[0];
 }
 
-static enum handover_side
+static enum slot_claim_side
 side_of(const struct moving_task *task)
 {
 	if (task == NULL || (!task->decided && !task->commits))
-		return HANDOVER_NO_SIDE;
-	return task->imports ? HANDOVER_TAKES : HANDOVER_GIVES;
+		return SLOT_CLAIM_NO_SIDE;
+	return task->imports ? SLOT_CLAIM_TAKES : SLOT_CLAIM_GIVES;
 }
 
 void
@@ -83,8 +83,8 @@ moving_mark(struct moving_slots *m, unsigned slot, struct moving_task *task)
 {
 	m->task_of[slot] = number_of(m, task);
 	/* The control lcore may see a claim first, so it must know which slots move. */
-	if (m->handover != NULL)
-		atomic_store(&m->handover->sides[slot], (uint8_t)side_of(task));
+	if (m->slot_claim != NULL)
+		atomic_store(&m->slot_claim->sides[slot], (uint8_t)side_of(task));
 	if (m->group != NULL)
 		keyspace_hide_slot(server_keys(actor_of(m)), (uint16_t)slot,
 				   task != NULL && task->imports && !task->decided);

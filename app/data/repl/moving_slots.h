@@ -34,7 +34,7 @@
 /* Of moving_text(): the fields, and every other slot as a range of its own. */
 #define MOVING_TEXT_MAX (256u + SLOT_COUNT / 2 * 12)
 
-struct handover;
+struct slot_claim;
 struct server;
 struct server_group;
 
@@ -67,7 +67,7 @@ struct moving_slots {                /* all zero: no slot is moving */
 	/* These are set before the lcores run, in cluster mode only. Without a group no slot is
 	 * hidden. */
 	struct server_group *group;
-	struct handover *handover;
+	struct slot_claim *slot_claim;
 	moving_observer observer;
 	void *owner;
 	char text[MOVING_TEXT_MAX];

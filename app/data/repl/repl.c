@@ -92,7 +92,7 @@ repl_init(struct repl *repl, const struct stream_memory *memory, uint64_t backlo
 	  struct prng *prng)
 {
 	stream_init(&repl->stream, memory, backlog);
-	atomic_init(&repl->lossless.hold.from, MARK_NOT_HELD);
+	atomic_init(&repl->sync_repl.hold.from, MARK_NOT_HELD);
 	repl_new_id(repl, prng);
 	memset(repl->id2, '0', REPL_ID_LEN);
 }
@@ -110,7 +110,7 @@ bool
 repl_lead_is_unsure(const struct repl *repl)
 {
 	return repl->restored || repl->owes_history || repl_facts_undecided(repl->facts) ||
-	       lossless_is_silent(repl) || node_role(group_mode(repl->group)) == ROLE_DEMOTING ||
+	       sync_repl_is_silent(repl) || node_role(group_mode(repl->group)) == ROLE_DEMOTING ||
 	       (atomic_load_explicit(&repl->group->closed, memory_order_relaxed) & GROUP_LOADING) !=
 		       0;
 }
@@ -170,7 +170,7 @@ repl_feed_everywhere(const struct repl_lcore *l, bool on)
 static bool
 promotion_waits(const struct repl *repl, const struct role_change *change)
 {
-	return change->promotions != repl->applied.promotions && repl->lossless.on &&
+	return change->promotions != repl->applied.promotions && repl->sync_repl.on &&
 	       repl->persist->shutdown.state >= SHUTDOWN_SAVING;
 }
 
@@ -219,7 +219,7 @@ repl_wants_barrier(const struct repl_lcore *l)
 	       replica_waits(l) || sync_waits(l) || rdb_file_wants_barrier(l->persist) ||
 	       aof_wants_barrier(l->persist) || shutdown_wants_barrier(l->persist) ||
 	       l->backlog_expired || failover_wants_barrier(l) || shutdown_wait_wants_barrier(l) ||
-	       lossless_wants_barrier(l);
+	       sync_repl_wants_barrier(l);
 }
 
 /* Returns whether the append-only file or a slot migration reads the stream. */
@@ -293,7 +293,7 @@ repl_act(struct repl_lcore *l)
 	}
 	atomic_compare_exchange_strong(&l->node->facts->paused_until_us, &l->resume_us, 0);
 	l->resume_us = 0;
-	lossless_act(l);
+	sync_repl_act(l);
 	replica_act(l);
 	rdb_file_act(l->persist);
 	sync_act(l);
@@ -354,8 +354,8 @@ watch_backlog(struct repl_lcore *l)
 	if (atomic_load(&repl->senders) != 0 || repl->role != REPL_PRIMARY || !repl->backlog ||
 	    repl_writes_paused(l) || has_other_readers(repl) || l->followed_us == 0)
 		l->followed_us = l->now_us;
-	l->backlog_expired =
-		ttl_s != 0 && !repl->lossless.on && (l->now_us - l->followed_us) / 1000000 >= ttl_s;
+	l->backlog_expired = ttl_s != 0 && !repl->sync_repl.on &&
+			     (l->now_us - l->followed_us) / 1000000 >= ttl_s;
 }
 
 static void
@@ -375,7 +375,7 @@ repl_begin_turn(struct repl_lcore *l, uint64_t now_us)
 	l->now_us = now_us;
 	l->disk_is_behind = aof_is_behind(l->persist);
 	repl_settle(l);
-	lossless_turn(l);
+	sync_repl_turn(l);
 	keep_alive(l);
 	watch(l);
 }
@@ -397,8 +397,8 @@ repl_next_at(const struct repl_lcore *l)
 		at = ping_at_us(l);
 	if (l->self == 1 && l->node->backlog && l->watch_at_us + BACKLOG_POLL_US < at)
 		at = l->watch_at_us + BACKLOG_POLL_US;
-	if (lossless_next_at(l) < at)
-		at = lossless_next_at(l);
+	if (sync_repl_next_at(l) < at)
+		at = sync_repl_next_at(l);
 	if (failover_next_at(l) < at)
 		at = failover_next_at(l);
 	if (l->replicas != NULL && l->watch_at_us < at)

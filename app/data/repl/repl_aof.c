@@ -98,7 +98,7 @@ is_member(const void *repl_lcore)
 {
 	const struct repl_lcore *l = repl_lcore;
 	const struct sync_note *note = &l->node->facts->note;
-	return l->node->lossless.on && note->roster.exists &&
+	return l->node->sync_repl.on && note->roster.exists &&
 	       !(note->exists && note->roster.legacy);
 }
 
@@ -106,7 +106,7 @@ static bool
 is_whole(const void *repl_lcore)
 {
 	const struct repl_lcore *l = repl_lcore;
-	return l->node->lossless.on && l->node->lossless.whole;
+	return l->node->sync_repl.on && l->node->sync_repl.whole;
 }
 
 /* ---- commands of a file ---- */

@@ -85,7 +85,7 @@ static struct replica_terms
 terms_of(const struct repl *repl, const struct call *call)
 {
 	struct replica_terms terms = {0};
-	if (!repl->lossless.on || call->argc != 5 || call->session->replica_node_id == NULL)
+	if (!repl->sync_repl.on || call->argc != 5 || call->session->replica_node_id == NULL)
 		return terms;
 	struct span epoch = call->argv[4], id = span_of(call->session->replica_node_id);
 	terms.legacy = span_is(call->argv[3], "member");
@@ -110,7 +110,7 @@ call_psync(struct repl_lcore *l, struct call *call, struct resp_writer *w)
 	struct replica_terms terms = terms_of(l->node, call);
 	terms.takes_over = takes_over;
 	if (error == NULL)
-		error = lossless_refuse_psync(l->node, terms.in_mode);
+		error = sync_repl_refuse_psync(l->node, terms.in_mode);
 	if (error == NULL && !terms.in_mode)
 		error = sync_refuse_outsider(l->node, call);
 	if (error != NULL) {
@@ -177,7 +177,7 @@ call_replconf(struct repl_lcore *l, struct call *call, struct resp_writer *w)
 			replica_ack(l, client, (uint64_t)offset, synced > 0 ? (uint64_t)synced : 0);
 		return; /* never answered */
 	}
-	if (l->node->lossless.on && call->argc == 3 && span_is(call->argv[1], "sync-promise")) {
+	if (l->node->sync_repl.on && call->argc == 3 && span_is(call->argv[1], "sync-promise")) {
 		if (take_integer(call->argv[2], &offset, w))
 			commit_greet(l, offset > 0 ? (uint64_t)offset : 0, w);
 		return;
@@ -242,8 +242,8 @@ call_role(struct repl_lcore *l, struct resp_writer *w)
 	uint64_t end = stream_end(&repl->stream);
 	if (repl_role_shown(repl) == REPL_REPLICA) {
 		/* While the role is pending, a link is one to the former primary. */
-		const struct sync *sync =
-			repl_role_is_pending(repl) ? NULL : repl_of(repl, 0)->sync;
+		const struct primary_link *sync =
+			repl_role_is_pending(repl) ? NULL : repl_of(repl, 0)->primary_link;
 		bool up = sync != NULL && repl->dataset.state == DATASET_STREAMING;
 		const struct role_change primary = repl_primary_shown(repl);
 		resp_array(w, 5);

@@ -75,7 +75,7 @@ repl_feed_select(struct repl_lcore *l)
 bool
 repl_splits(const struct repl_lcore *l)
 {
-	return l->node->role == REPL_PRIMARY ? !l->node->lossless.on
+	return l->node->role == REPL_PRIMARY ? !l->node->sync_repl.on
 					     : atomic_load(&l->node->primary_splits);
 }
 
@@ -115,7 +115,7 @@ repl_flush(struct repl_lcore *l)
 	struct span bytes = feed_take(l->server);
 	if (bytes.len == 0)
 		return; /* a transaction is half done, and is appended whole */
-	DASSERT(!lossless_is_silent(l->node)); /* only a primary that leads has writes */
+	DASSERT(!sync_repl_is_silent(l->node)); /* only a primary that leads has writes */
 	bool due = atomic_load_explicit(&l->node->select_due, memory_order_acquire);
 	if (due && !span_begins(bytes, SPAN(FED_SELECT)))
 		repl_feed_select(l);

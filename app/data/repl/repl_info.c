@@ -13,7 +13,7 @@
 
 /* Progress of a full sync. The size of a payload in the $EOF form is not known. */
 static void
-info_payload(const struct repl_lcore *l, const struct sync *sync, struct text *out)
+info_payload(const struct repl_lcore *l, const struct primary_link *sync, struct text *out)
 {
 	struct sync_payload p = sync_payload(sync);
 	double percent = p.total > 0 ? 100.0 * (double)p.read / (double)p.total : 0.0;
@@ -35,7 +35,7 @@ info_replica(const struct repl_lcore *l, struct text *out)
 	const struct repl *repl = l->node;
 	const struct dataset *d = &repl->dataset;
 	bool pending = repl_role_is_pending(repl); /* a link is then one to the former primary */
-	const struct sync *sync = pending ? NULL : repl_of(repl, 0)->sync;
+	const struct primary_link *sync = pending ? NULL : repl_of(repl, 0)->primary_link;
 	bool up = !pending && d->state == DATASET_STREAMING;
 	long seconds = d->fresh_us != 0 ? (long)(elapsed(d->fresh_us, l->now_us) / 1000000) : -1;
 	uint64_t offset = dataset_is_whole(d) ? stream_end(&repl->stream) : 1;
@@ -97,7 +97,7 @@ info_reasons(const struct repl_lcore *l, struct text *out)
 		INFO_NUMBER("histories_broken", atomic_load(&repl->broken_histories)),
 	};
 	INFO_ADD(out, fields);
-	lossless_info(l, out);
+	sync_repl_info(l, out);
 	for (unsigned i = PSYNC_ANEW; i < PSYNC_ANSWER_COUNT; i++)
 		text_add(out, "sync_full_%s:%u\r\n", psyncs[i], atomic_load(&repl->psyncs[i]));
 	for (unsigned i = SYNC_END_NONE + 1; i < SYNC_END_COUNT; i++)

@@ -15,7 +15,7 @@ repl_history(const struct repl *repl, uint64_t offset)
 {
 	struct snapshot_history history = {.offset = offset,
 					   .stream_db = repl->stream_db,
-					   .sync_epoch = repl->lossless.record.epoch};
+					   .sync_epoch = repl->sync_repl.record.epoch};
 	memcpy(history.id, repl->id, sizeof(history.id));
 	return history;
 }
@@ -83,7 +83,7 @@ loaded(void *repl_lcore, const struct rdb_keys *keys)
 		else
 			repl_restore(repl, keys->history.id, (uint64_t)keys->history.offset);
 		repl->stream_db = keys->history.db;
-		lossless_restore(first, edited ? 0 : keys->history.sync_epoch, lineage != NULL);
+		sync_repl_restore(first, edited ? 0 : keys->history.sync_epoch, lineage != NULL);
 	}
 	if (keys->count > 0)
 		replaced_files_note_load(first->persist);

@@ -72,7 +72,7 @@ repl_begin_history(struct repl_lcore *l)
 static void
 take_back_unused_id(struct repl *repl)
 {
-	if (repl->role != REPL_PRIMARY || repl->applied.promotions != 0 || repl->lossless.on ||
+	if (repl->role != REPL_PRIMARY || repl->applied.promotions != 0 || repl->sync_repl.on ||
 	    atomic_load(&repl->replicas_taken) != 0 ||
 	    repl->second_offset != stream_end(&repl->stream) + 1)
 		return;
@@ -220,13 +220,13 @@ set_role(struct repl_lcore *l, const struct role_change *change, bool other_shar
 		repl->facts->lacks_offset = dataset_is_whole(&repl->dataset) && !repl->restored;
 		repl->owes_history = repl->role == REPL_PRIMARY && repl->stamp.term == 0;
 	}
-	if (repl->owes_history && (!repl_facts_undecided(repl->facts) || repl->lossless.on))
+	if (repl->owes_history && (!repl_facts_undecided(repl->facts) || repl->sync_repl.on))
 		repl_begin_history(l);
 	repl->restored = false;
 	bool follows = repl->role == REPL_REPLICA;
 	repl_change_mode(repl, follows ? SLOT_MODE_FOLLOWS : 0, follows ? 0 : SLOT_MODE_FOLLOWS);
 	repl_feed_everywhere(l, !follows && (repl->backlog || aof_needs_stream(repl->persist)));
-	lossless_change_role(l, other_shard);
+	sync_repl_change_role(l, other_shard);
 	if (repl->role == REPL_PRIMARY)
 		take_over_stream(repl);
 	if (rdb_load_feed_expired(l->persist))
@@ -252,7 +252,7 @@ repl_change_role(struct repl_lcore *l, const struct role_change *change)
 	bool resets = change->resets != applied->resets;
 	bool other_shard = change->shard_moves != applied->shard_moves;
 	if ((!resets && sync_catch_up(l, other_shard)) ||
-	    lossless_delays_role(l, change->is_replica))
+	    sync_repl_delays_role(l, change->is_replica))
 		return false;
 	if (resets)
 		drop_all(l);

@@ -11,12 +11,12 @@
 
 #include "app/data/persist/persist.h"
 #include "app/data/repl/failover.h"
-#include "app/data/repl/lossless.h"
 #include "app/data/repl/primary/psync.h"
 #include "app/data/repl/primary/replicas.h"
 #include "app/data/repl/primary/shutdown_wait.h"
 #include "app/data/repl/replica/stream_refusal.h"
 #include "app/data/repl/stream_cluster.h"
+#include "app/data/repl/sync_repl.h"
 #include "app/data/stream/repl_facts.h"
 #include "app/data/stream/reply_fences.h"
 #include "app/data/stream/stream.h"
@@ -38,7 +38,7 @@
 struct client;
 struct clock;
 struct peers;
-struct sync;
+struct primary_link;
 
 enum repl_role { REPL_PRIMARY, REPL_REPLICA };
 
@@ -62,13 +62,13 @@ struct repl {
 	_Atomic bool select_due;        /* SELECT 0 is to come before the next write */
 	struct role_change applied;     /* the last one */
 	struct address primary_address; /* what its host was resolved to last, or ADDRESS_NONE */
-	struct sync *link;              /* memory for the link to our primary: sync_size() */
+	struct primary_link *link;      /* memory for the link to our primary: sync_size() */
 	struct stream_failure stream_failure; /* the last command of our primary that failed here */
 	struct stream_failure link_detail;    /* link_error with more details, if link_has_detail */
 	_Atomic bool link_has_detail;
 	struct moving_slots moving;
 	struct failover failover;
-	struct lossless lossless;
+	struct sync_repl sync_repl;
 	const struct clock *clock; /* in cluster mode */
 	const struct peers *peers; /* likewise */
 	struct shutdown_wait shutdown_wait;
@@ -106,8 +106,8 @@ struct repl_lcore {
 	struct mailboxes *mailboxes;
 	struct notes *notes;
 	struct persist_lcore *persist;
-	struct replica *replicas; /* those that this lcore sends to */
-	struct sync *sync;        /* link to our primary; data lcore 1 only */
+	struct replica *replicas;          /* those that this lcore sends to */
+	struct primary_link *primary_link; /* link to our primary; data lcore 1 only */
 	uint64_t pinged_us; /* when the last keepalive was due; the period may change at any time */
 	uint64_t followed_us; /* when the node last had a replica, for repl-backlog-ttl */
 	bool backlog_expired;

@@ -18,8 +18,8 @@ replica_is_ready(const struct repl_lcore *l)
 {
 	const struct repl *repl = l->node;
 	const struct config *config = server_config(l->server);
-	const struct sync_set *members = &repl->lossless.record.roster.members;
-	struct node_id me = lossless_own_id(repl);
+	const struct sync_set *members = &repl->sync_repl.record.roster.members;
+	struct node_id me = sync_repl_own_id(repl);
 	for (uint32_t i = 0; i < members->count; i++)
 		if (has_failed(repl, &members->ids[i]))
 			return false;
@@ -33,22 +33,22 @@ static bool
 is_ready(const struct repl_lcore *l)
 {
 	const struct repl *repl = l->node;
-	const struct lossless *s = &repl->lossless;
+	const struct sync_repl *s = &repl->sync_repl;
 	const struct roster *roster = &s->record.roster;
 	bool is_complete =
 		s->whole && !roster->pending && roster->set.count == roster->members.count;
 	if (repl->role == REPL_REPLICA)
 		return repl_facts_link_up(repl->facts) &&
 		       (s->unguarded || (is_complete && replica_is_ready(l)));
-	return is_complete && commit_has_roster(repl) && s->refusal != LOSSLESS_NO_LEASE &&
+	return is_complete && commit_has_roster(repl) && s->refusal != SYNC_REPL_NO_LEASE &&
 	       commit_linked(repl) == roster->members.count;
 }
 
 static bool
 arbiter_is_apart(const struct repl *repl)
 {
-	const struct roster *roster = &repl->lossless.record.roster;
-	const struct tiebreak_orders *orders = &repl->lossless.orders.tiebreaks;
+	const struct roster *roster = &repl->sync_repl.record.roster;
+	const struct tiebreak_orders *orders = &repl->sync_repl.orders.tiebreaks;
 	return commit_has_roster(repl) && !roster->pending && orders->is_apart &&
 	       orders->wanted.number == roster->tiebreak.number;
 }
@@ -67,10 +67,10 @@ join_ids(const struct sync_set *set, char text[IDS_TEXT_MAX])
 }
 
 void
-lossless_info(const struct repl_lcore *l, struct text *out)
+sync_repl_info(const struct repl_lcore *l, struct text *out)
 {
 	const struct repl *repl = l->node;
-	const struct lossless *s = &repl->lossless;
+	const struct sync_repl *s = &repl->sync_repl;
 	if (!s->on)
 		return;
 	bool leading = s->commit.leading;
@@ -94,14 +94,14 @@ lossless_info(const struct repl_lcore *l, struct text *out)
 		INFO_TEXT("sync_arbiter", join_ids(&arbiters, arbiter)),
 		INFO_NUMBER("sync_arbiter_apart", arbiter_is_apart(repl)),
 		INFO_NUMBER("sync_epoch", s->record.epoch),
-		INFO_NUMBER("sync_promise", s->orders.promise),
+		INFO_NUMBER("sync_promise", s->orders.promised_epoch),
 		INFO_NUMBER("sync_committed_offset",
 			    leading ? (committed < end ? committed : end) : 0),
 		INFO_SIGNED("sync_lease_ms", lease_ms),
 		INFO_TEXT("sync_refusal", sync_refusal_name(s->refusal)),
 		INFO_TEXT("sync_waits_for", sync_wait_name(s->orders.wait)),
-		INFO_NUMBER("sync_psync_refused_not_whole", refused[LOSSLESS_NOT_WHOLE]),
-		INFO_NUMBER("sync_psync_refused_outsider", refused[LOSSLESS_OUTSIDER]),
+		INFO_NUMBER("sync_psync_refused_not_whole", refused[SYNC_REPL_NOT_WHOLE]),
+		INFO_NUMBER("sync_psync_refused_outsider", refused[SYNC_REPL_OUTSIDER]),
 	};
 	INFO_ADD(out, fields);
 }

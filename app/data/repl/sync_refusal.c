@@ -13,53 +13,53 @@
 
 static const struct {
 	const char *name, *log;
-} refusals[LOSSLESS_REFUSAL_COUNT] = {
+} refusals[SYNC_REPL_REFUSAL_COUNT] = {
 	/* clang-format off */
-	[LOSSLESS_SERVES] = {"none", "accepting reads and writes"},
-	[LOSSLESS_EMPTY_SET] = {"empty_set",
+	[SYNC_REPL_SERVES] = {"none", "accepting reads and writes"},
+	[SYNC_REPL_EMPTY_SET] = {"empty_set",
 		"refusing writes, because no replica has joined the synchronous set"},
-	[LOSSLESS_TOO_FEW_REPLICAS] = {"too_few_replicas",
+	[SYNC_REPL_TOO_FEW_REPLICAS] = {"too_few_replicas",
 		"refusing writes, because too few replicas of the set are connected"},
-	[LOSSLESS_OUTSIDER] = {"outsider",
+	[SYNC_REPL_OUTSIDER] = {"outsider",
 		"refusing writes, because a replica without sync-replication could take over"},
-	[LOSSLESS_NO_LEASE] = {"no_lease",
+	[SYNC_REPL_NO_LEASE] = {"no_lease",
 		"refusing reads and writes, because no replica of the set has renewed the lease"},
-	[LOSSLESS_NOT_WHOLE] = {"not_whole",
+	[SYNC_REPL_NOT_WHOLE] = {"not_whole",
 		"refusing reads and writes, because this node has restarted or has consented to a "
 		"failover, and the shard has not elected a primary yet"},
 	/* clang-format on */
 };
 
 const char *
-sync_refusal_name(enum lossless_refusal refusal)
+sync_refusal_name(enum sync_repl_refusal refusal)
 {
 	return refusals[refusal].name;
 }
 
-static enum lossless_refusal
+static enum sync_repl_refusal
 refusal_of(const struct repl_lcore *l)
 {
-	const struct lossless *s = &l->node->lossless;
+	const struct sync_repl *s = &l->node->sync_repl;
 	uint32_t least = server_config(l->server)->min_sync_replicas;
 	if (!s->commit.leading)
-		return LOSSLESS_NOT_WHOLE;
+		return SYNC_REPL_NOT_WHOLE;
 	if (l->now_us >= s->commit.serves_until_us)
-		return LOSSLESS_NO_LEASE;
+		return SYNC_REPL_NO_LEASE;
 	if (s->orders.has_outsider)
-		return LOSSLESS_OUTSIDER;
+		return SYNC_REPL_OUTSIDER;
 	if (s->record.roster.set.count == 0)
-		return least == 0 ? LOSSLESS_SERVES : LOSSLESS_EMPTY_SET;
-	return commit_linked(l->node) < greater(least, 1) ? LOSSLESS_TOO_FEW_REPLICAS
-							  : LOSSLESS_SERVES;
+		return least == 0 ? SYNC_REPL_SERVES : SYNC_REPL_EMPTY_SET;
+	return commit_linked(l->node) < greater(least, 1) ? SYNC_REPL_TOO_FEW_REPLICAS
+							  : SYNC_REPL_SERVES;
 }
 
 /* Every new epoch stops commands for a moment, so only a stop that lasts for a lease is logged. */
 static void
 log_change(const struct repl_lcore *l)
 {
-	struct lossless *s = &l->node->lossless;
+	struct sync_repl *s = &l->node->sync_repl;
 	uint64_t lease_us = sync_lease_ms(server_config(l->server)->cluster_node_timeout_ms) * 1000;
-	bool serves = s->refusal == LOSSLESS_SERVES;
+	bool serves = s->refusal == SYNC_REPL_SERVES;
 	if (s->refusal == s->logged_refusal ||
 	    (!serves && elapsed(s->refusing_since_us, l->now_us) < lease_us))
 		return;
@@ -73,22 +73,22 @@ void
 sync_refusal_update(struct repl_lcore *l)
 {
 	struct repl *repl = l->node;
-	struct lossless *s = &repl->lossless;
-	enum lossless_refusal refusal = refusal_of(l);
-	uint32_t flags = refusal >= LOSSLESS_NO_LEASE ? GROUP_NO_SYNC
-			 : refusal != LOSSLESS_SERVES ? GROUP_NO_SYNC_WRITES
-						      : 0;
+	struct sync_repl *s = &repl->sync_repl;
+	enum sync_repl_refusal refusal = refusal_of(l);
+	uint32_t flags = refusal >= SYNC_REPL_NO_LEASE ? GROUP_NO_SYNC
+			 : refusal != SYNC_REPL_SERVES ? GROUP_NO_SYNC_WRITES
+						       : 0;
 	uint32_t before =
 		atomic_load_explicit(&repl->group->closed, memory_order_relaxed) & GROUP_NO_SYNC;
 	bool leads = repl->role != REPL_REPLICA && s->orders.is_primary;
-	sync_wait_restart(repl->group,
-			  !leads && s->refusal != LOSSLESS_SERVES ? GROUP_NO_SYNC : flags ^ before);
+	sync_wait_restart(repl->group, !leads && s->refusal != SYNC_REPL_SERVES ? GROUP_NO_SYNC
+										: flags ^ before);
 	if (flags != before)
 		atomic_fetch_xor(&repl->group->closed, flags ^ before);
-	if (s->refusal == LOSSLESS_SERVES)
+	if (s->refusal == SYNC_REPL_SERVES)
 		s->refusing_since_us = l->now_us;
 	if (!leads)
-		s->refusal = s->logged_refusal = LOSSLESS_SERVES;
+		s->refusal = s->logged_refusal = SYNC_REPL_SERVES;
 	else if (refusal != s->refusal && repl_facts_role_is_settled(repl->facts) &&
 		 (s->commit.leading || !s->orders.leads))
 		s->refusal = refusal;
@@ -96,18 +96,18 @@ sync_refusal_update(struct repl_lcore *l)
 }
 
 bool
-lossless_is_silent(const struct repl *repl)
+sync_repl_is_silent(const struct repl *repl)
 {
-	return repl->lossless.on && repl->role == REPL_PRIMARY && !repl->lossless.commit.leading;
+	return repl->sync_repl.on && repl->role == REPL_PRIMARY && !repl->sync_repl.commit.leading;
 }
 
 /* After these errors a stock replica keeps its offset. */
 const char *
-lossless_refuse_psync(struct repl *repl, bool in_mode)
+sync_repl_refuse_psync(struct repl *repl, bool in_mode)
 {
-	struct lossless *s = &repl->lossless;
-	if (lossless_is_silent(repl) || (in_mode && !s->commit.leading)) {
-		atomic_fetch_add(&s->psyncs_refused[LOSSLESS_NOT_WHOLE], 1);
+	struct sync_repl *s = &repl->sync_repl;
+	if (sync_repl_is_silent(repl) || (in_mode && !s->commit.leading)) {
+		atomic_fetch_add(&s->psyncs_refused[SYNC_REPL_NOT_WHOLE], 1);
 		return "NOMASTERLINK This node is not a master with all acknowledged writes";
 	}
 	return NULL;
@@ -166,12 +166,12 @@ const char *
 sync_refuse_outsider(struct repl *repl, const struct call *call)
 {
 	int64_t next;
-	if (!repl->lossless.on || repl->role != REPL_PRIMARY ||
+	if (!repl->sync_repl.on || repl->role != REPL_PRIMARY ||
 	    !may_be_outsider(repl, call->session))
 		return NULL;
 	if (call->argc >= 3 && !is_our_history(repl, call->argv[1]) &&
 	    number_parse(call->argv[2].at, call->argv[2].len, &next) && next > 1)
 		note_foreign_psync(repl->facts, (uint64_t)next - 1);
-	atomic_fetch_add(&repl->lossless.psyncs_refused[LOSSLESS_OUTSIDER], 1);
+	atomic_fetch_add(&repl->sync_repl.psyncs_refused[SYNC_REPL_OUTSIDER], 1);
 	return "NOMASTERLINK A replica needs sync-replication or cluster-replica-no-failover";
 }

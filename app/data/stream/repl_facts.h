@@ -13,8 +13,8 @@
 #include <stdint.h>
 
 #include "app/data/stream/dataset.h"
-#include "app/data/stream/handover.h"
 #include "app/data/stream/role_change.h"
+#include "app/data/stream/slot_claim.h"
 #include "cluster/sync_facts.h"
 #include "proto/base/shared_words.h"
 
@@ -63,7 +63,7 @@ struct repl_facts {
 	_Atomic uint64_t role[REPL_FACTS_WORDS(struct role_change)];
 	struct idle *first_idle;
 	struct sync_note note; /* what nodes.conf had; set before the data lcores run */
-	struct handover handover;
+	struct slot_claim slot_claim;
 };
 
 static inline struct dataset

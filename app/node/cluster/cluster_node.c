@@ -108,14 +108,14 @@ gather(const struct cluster_node *node, struct cluster_facts *facts)
 		.data_fresh_ms = (dataset.fresh_us + 999) / 1000,
 		.primary_doubted_ms = atomic_load(&node->of.facts->primary_doubted_ms),
 		.writes_paused =
-			node->pause_until_ms != 0 && node->fence_answered >= node->pause_fence,
+			node->pause_until_ms != 0 && node->quiesce_answered >= node->pause_quiesce,
 		.data_alive = can_serve(node),
 		.slot_keys = node->loaded_keys != NULL ? node->loaded_keys : maybe_keys(),
 		.link = bus_link_facts,
 		.link_owner = node->bus,
-		.is_given = handover_is_given,
-		.is_taken = handover_is_taken,
-		.given_owner = &node->of.facts->handover,
+		.is_given = slot_claim_is_given,
+		.is_taken = slot_claim_is_taken,
+		.given_owner = &node->of.facts->slot_claim,
 	};
 	if (node->cluster->consent.on)
 		gather_report(node, &facts->sync);
@@ -351,15 +351,15 @@ turn_replies(struct cluster_node *node)
 {
 	struct replies *r = &node->replies;
 	replies_age(r, node->now_ms);
-	replies_release(r, node->fence_answered);
-	if (replies_unfenced(r))
-		replies_fenced(r, effects_ask_fence(node));
+	replies_release(r, node->quiesce_answered);
+	if (replies_unquiesced(r))
+		replies_quiesced(r, effects_ask_quiesce(node));
 }
 
 static void
 turn_probes(struct cluster_node *node)
 {
-	struct handover *h = &node->of.facts->handover;
+	struct slot_claim *h = &node->of.facts->slot_claim;
 	if (!atomic_load(&h->has_probes))
 		return;
 	atomic_store(&h->has_probes, false);
@@ -372,18 +372,18 @@ turn_probes(struct cluster_node *node)
 static void
 turn_handover(struct cluster_node *node)
 {
-	struct handover *h = &node->of.facts->handover;
-	if (atomic_load(&h->stage) == HANDOVER_ASKED) {
-		atomic_store(&h->stage, HANDOVER_UNDER_WAY);
+	struct slot_claim *h = &node->of.facts->slot_claim;
+	if (atomic_load(&h->stage) == SLOT_CLAIM_ASKED) {
+		atomic_store(&h->stage, SLOT_CLAIM_UNDER_WAY);
 		step(node,
 		     &(struct cluster_event){.kind = CLUSTER_TAKEOVER, .takeover = &h->request});
 	}
-	if (atomic_load(&h->stage) != HANDOVER_UNDER_WAY ||
+	if (atomic_load(&h->stage) != SLOT_CLAIM_UNDER_WAY ||
 	    !takeover_is_over(node->cluster->takeover.state))
 		return;
 	struct idle *asker = h->asker;
 	h->answer = node->cluster->takeover.state;
-	atomic_store(&h->stage, HANDOVER_ANSWERED);
+	atomic_store(&h->stage, SLOT_CLAIM_ANSWERED);
 	idle_wake(asker);
 }
 
@@ -510,7 +510,7 @@ cluster_node_turn(struct cluster_node *node, uint64_t now_us)
 	if (number != 0)
 		persisted(node, number);
 	bool paused = node->pause_until_ms != 0 && !node->paused_seen &&
-		      node->fence_answered >= node->pause_fence;
+		      node->quiesce_answered >= node->pause_quiesce;
 	node->paused_seen = node->paused_seen || paused;
 	if (paused || changed || node->now_ms >= cluster_next_at(node->cluster))
 		step(node, &tick);
@@ -543,8 +543,8 @@ bool
 cluster_node_waiting(const struct cluster_node *node)
 {
 	return disk_waiting(node->disk) || save_is_over(node) || bus_has_work(node->bus) ||
-	       atomic_load(&node->of.facts->handover.stage) == HANDOVER_ASKED ||
-	       atomic_load(&node->of.facts->handover.has_probes) ||
+	       atomic_load(&node->of.facts->slot_claim.stage) == SLOT_CLAIM_ASKED ||
+	       atomic_load(&node->of.facts->slot_claim.has_probes) ||
 	       node->link_was_up != repl_facts_link_up(node->of.facts) ||
 	       node->report_version != atomic_load(&node->of.facts->report_version);
 }
@@ -566,11 +566,11 @@ cluster_node_publish(struct cluster_node *node, bool shard, struct span channel,
 }
 
 void
-cluster_node_fenced(struct cluster_node *node, uint64_t number)
+cluster_node_quiesced(struct cluster_node *node, uint64_t number)
 {
-	ASSERT(number <= node->fence_asked);
-	if (number > node->fence_answered)
-		node->fence_answered = number;
+	ASSERT(number <= node->quiesce_asked);
+	if (number > node->quiesce_answered)
+		node->quiesce_answered = number;
 }
 
 /* ---- commands ---- */
@@ -644,8 +644,8 @@ is_setslot(const struct span *argv, uint32_t argc)
 }
 
 /* A slot that SETSLOT marks or gives away is usually in the file by now (persist.h
- * "What is synced"), and the reply need not wait for the data lcores' fence. A slot that becomes
- * ours is served only when its save is over, so that reply waits. */
+ * "What is synced"), and the reply need not wait for the data lcores to quiesce. A slot that
+ * becomes ours is served only when its save is over, so that reply waits. */
 static bool
 waits_for_save(const struct cluster_node *node, const struct span *argv, uint32_t argc)
 {
@@ -939,7 +939,7 @@ cluster_node_info(const struct cluster_node *node, struct text *t)
 		INFO_NUMBER("control_longest_nap_us", counter_read(&c->longest_stall_us)),
 		INFO_NUMBER("cluster_saves", counter_read(&c->saves)),
 		INFO_NUMBER("cluster_saves_failed", counter_read(&c->saves_failed)),
-		INFO_NUMBER("cluster_fences", counter_read(&c->fences)),
+		INFO_NUMBER("cluster_fences", counter_read(&c->quiesces)),
 		INFO_NUMBER("cluster_frames_not_held", counter_read(&c->deferred_effects_refused)),
 		INFO_NUMBER("cluster_data_stopped", counter_read(&c->stopped_data)),
 		INFO_NUMBER("cluster_replies_made", counter_read(&c->replies_made)),

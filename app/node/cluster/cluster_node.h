@@ -4,7 +4,7 @@
  *     bus (links) ---------\                              /--> bus: CONNECT, CLOSE, SEND
  *     clock: TICK ----------+--> cluster_step() --effects-+---> disk: PERSIST n, nodes.conf
  *     disk: PERSISTED n ----/    cluster_command()        +--> slot table: SLOTS
- *     CLUSTER commands ----/                              \--> data lcores: fence, role, drop
+ *     CLUSTER commands ----/                              \--> data lcores: quiesce, role, drop
  *
  *     A SEND that would reveal state n waits in deferred_effects.h until n is on disk.
  *
@@ -12,7 +12,7 @@
  *   is on disk (cluster.h "Order of effects").
  * - Rule "Quiesce before revealing". Giving slots away is revealed late: when words of the slot
  *   table took slots from data lcores, the save that says so counts as on disk only after all of
- *   them have answered the fence. What reveals it waits for that save.
+ *   them have answered the quiesce request. What reveals it waits for that save.
  * - Rule "Failed saves". A save that fails is tried again every DISK_RETRY_MS; until then nothing
  *   that depends on it is revealed. With cluster-config-save-behavior sync the node exits instead.
  * - Nothing here waits: not for the disk, not for a data lcore.
@@ -55,8 +55,9 @@ enum outage { /* reasons why the node cannot serve clients, as bits */
 
 struct cluster_hooks { /* towards the data lcores; they may queue, but neither wait nor refuse */
 	void *owner;
-	/* Asks for a fence. Call cluster_node_fenced(number) once all have ended a turn since. */
-	void (*fence)(void *owner, uint64_t number);
+	/* Asks the data lcores to quiesce. Call cluster_node_quiesced(number) once all have ended a
+	 * turn since. */
+	void (*quiesce)(void *owner, uint64_t number);
 	void (*pause)(void *owner, uint64_t until_ms); /* monotonic; 0 ends it */
 	void (*drop_slots)(void *owner, const struct slot_bitmap *slots);
 	/* Replies to writes may leave only before this monotonic time; 0: there is no limit. */
@@ -124,8 +125,8 @@ bool cluster_node_may_publish(const struct cluster_node *node);
 /* Sends a message to every node, or to our shard. The texts are copied. */
 void cluster_node_publish(struct cluster_node *node, bool shard, struct span channel,
 			  struct span text);
-/* Reports that all data lcores have answered the fence with this number. */
-void cluster_node_fenced(struct cluster_node *node, uint64_t number);
+/* Reports that all data lcores have answered the quiesce request with this number. */
+void cluster_node_quiesced(struct cluster_node *node, uint64_t number);
 
 /* Returns the slot whose keys must be counted before the subcommand may run: SLOT_COUNT for all
  * slots, CLUSTER_NODE_NO_KEYS for none. */

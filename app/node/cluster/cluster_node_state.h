@@ -21,7 +21,7 @@ struct rte_memzone;
 struct save {            /* one at a time (cluster.h "One save at a time") */
 	uint64_t number; /* 0: none under way */
 	/* Must be answered before the save counts (cluster_node.h "Quiesce before revealing"). */
-	uint64_t fence;
+	uint64_t quiesce;
 	uint64_t retry_at_ms; /* when to repeat a failed save; 0: none failed */
 	uint64_t begun_ms;    /* when the helper got the last text */
 	uint64_t fold_at_ms;  /* when a new text replaces appended lines; 0: none */
@@ -38,7 +38,8 @@ struct save {            /* one at a time (cluster.h "One save at a time") */
 };
 
 struct cluster_node_counters {
-	_Atomic uint64_t steps, saves, saves_failed, fences, deferred_effects_refused, stopped_data;
+	_Atomic uint64_t steps, saves, saves_failed, quiesces, deferred_effects_refused,
+		stopped_data;
 	_Atomic uint64_t traced[TRACE_COUNT], refused[MESSAGE_REFUSAL_COUNT], ballots[BALLOT_COUNT];
 	_Atomic uint64_t elections[ELECTION_REFUSAL_COUNT], votes[VOTE_IGNORED_COUNT];
 	_Atomic uint64_t requests[REQUEST_REFUSAL_COUNT], consents[CONSENT_REFUSAL_COUNT];
@@ -53,7 +54,7 @@ enum hold_state { HOLD_OPEN, HOLD_DEPOSED, HOLD_ABANDONED };
 
 struct hold { /* hold.c */
 	enum hold_state state;
-	uint64_t fence;    /* that ends the state */
+	uint64_t quiesce;  /* that ends the state */
 	uint64_t until_us; /* what the data lcores were told last */
 };
 
@@ -77,9 +78,10 @@ struct cluster_node {
 	uint64_t now_us, now_ms;
 	uint64_t full_logged, full_log_at_ms; /* see watch_node_limit() */
 	uint64_t unix_ms;                     /* the wall clock at now_ms; see set_time() */
-	uint64_t fence_asked, fence_answered;
-	uint64_t pause_until_ms, pause_fence; /* writes are paused once pause_fence is answered */
-	bool paused_seen;                     /* a step knows that writes are paused */
+	uint64_t quiesce_asked, quiesce_answered;
+	/* Writes are paused once pause_quiesce is answered. */
+	uint64_t pause_until_ms, pause_quiesce;
+	bool paused_seen; /* a step knows that writes are paused */
 	bool begun;
 	bool tls_cluster, tls_replication; /* as effects_follow_tls() saw them last */
 	uint32_t followed; /* the primary that the data lcores were last told of, or NODE_NONE */
@@ -116,7 +118,7 @@ bool save_is_current(const struct cluster_node *node);
 /* Returns whether a save is complete that save_turn() has not reported yet. */
 bool save_is_over(const struct cluster_node *node);
 /* Takes finished saves from the helper thread, and repeats failed ones. Returns the number of the
- * state that is on disk and fenced, or 0. */
+ * state that is on disk and quiesced, or 0. */
 uint64_t save_turn(struct cluster_node *node);
 /* hold.c. Call it after a turn's steps, before their beats leave. */
 void hold_turn(struct cluster_node *node);
@@ -124,7 +126,7 @@ void hold_turn(struct cluster_node *node);
 void effects_run(struct cluster_node *node);
 /* Counts an EFFECT_TRACE, and its reason if it is a refusal. */
 void effects_count_trace(struct cluster_node_counters *c, const struct effect *e);
-/* Publishes the slot table, with a fence if a data lcore has lost slots by it. */
+/* Publishes the slot table, with a quiesce request if a data lcore has lost slots by it. */
 void effects_publish(struct cluster_node *node);
 /* Passes the slots and the role of nodes.conf to the data lcores, in the first turn. */
 void effects_begin(struct cluster_node *node);
@@ -133,10 +135,10 @@ void effects_follow_tls(struct cluster_node *node);
 /* Carries out the deferred effects that waited for the save with this number. */
 void effects_release(struct cluster_node *node, uint64_t number);
 /*
- * Asks all data lcores to pass a loop boundary, and returns the fence's number, which
- * cluster_node_fenced() reports when they have.
+ * Asks all data lcores to pass a loop boundary, and returns the quiesce request's number, which
+ * cluster_node_quiesced() reports when they have.
  */
-uint64_t effects_ask_fence(struct cluster_node *node);
+uint64_t effects_ask_quiesce(struct cluster_node *node);
 /*
  * These return the state and the offset of our data, as an election counts them: for the role that
  * the data lcores were last asked to take.

@@ -16,12 +16,12 @@
 #define DROPPED_LOG_MS 1000
 
 uint64_t
-effects_ask_fence(struct cluster_node *node)
+effects_ask_quiesce(struct cluster_node *node)
 {
-	node->fence_asked++;
-	counter_add(&node->counters.fences, 1);
-	node->of.hooks.fence(node->of.hooks.owner, node->fence_asked);
-	return node->fence_asked;
+	node->quiesce_asked++;
+	counter_add(&node->counters.quiesces, 1);
+	node->of.hooks.quiesce(node->of.hooks.owner, node->quiesce_asked);
+	return node->quiesce_asked;
 }
 
 static void
@@ -80,15 +80,15 @@ pause_writes(struct cluster_node *node, uint64_t until_ms)
 	hooks->pause(hooks->owner, until_ms);
 	if (until_ms == 0)
 		return;
-	effects_ask_fence(node);
-	node->pause_fence = node->fence_asked;
+	effects_ask_quiesce(node);
+	node->pause_quiesce = node->quiesce_asked;
 }
 
 void
 effects_publish(struct cluster_node *node)
 {
 	if (publish_slots(node->slots, node->cluster, node->of.config))
-		effects_ask_fence(node);
+		effects_ask_quiesce(node);
 }
 
 /* Logs at most once a second; INFO counts every dropped message. */
@@ -254,7 +254,7 @@ void
 effects_run(struct cluster_node *node)
 {
 	const struct effects *effects = node->effects;
-	_Atomic bool *table_is_current = &node->of.facts->handover.table_is_current;
+	_Atomic bool *table_is_current = &node->of.facts->slot_claim.table_is_current;
 	bool pending = persist_is_pending(node->cluster);
 	if (pending)
 		atomic_store(table_is_current, false);

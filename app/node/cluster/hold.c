@@ -1,13 +1,13 @@
 /* app/node/cluster/hold.c - tells the data lcores until when they may acknowledge writes (RULES.md
  * "Hold and disregard").
  *
- *     OPEN --the slots are lost after that time--> DEPOSED --fence: abandon held replies-->
- *       ^                                                                             |
- *       '--------------------------fence: lift the limit-- ABANDONED <----------------'
+ *     OPEN --the slots are lost after that time--> DEPOSED --quiesce: abandon held replies-->
+ *       ^                                                                               |
+ *       '--------------------------quiesce: lift the limit-- ABANDONED <----------------'
  *
- * After the first fence no write runs any more. After the second, every data lcore has reset the
- * clients whose replies it held or found in its mail. A node that loses its slots before that time
- * was not replaced for its silence, so its replies leave as they do without the detector.
+ * After the first quiesce request no write runs any more. After the second, every data lcore has
+ * reset the clients whose replies it held or found in its mail. A node that loses its slots before
+ * that time was not replaced for its silence, so its replies leave as they do without the detector.
  */
 #include "app/node/cluster/cluster_node_state.h"
 #include "app/sys/threads/clock.h"
@@ -25,14 +25,14 @@ static void
 enter(struct cluster_node *node, enum hold_state state)
 {
 	node->hold.state = state;
-	node->hold.fence = effects_ask_fence(node);
+	node->hold.quiesce = effects_ask_quiesce(node);
 }
 
 void
 hold_turn(struct cluster_node *node)
 {
 	struct hold *hold = &node->hold;
-	if (node->fence_answered < hold->fence)
+	if (node->quiesce_answered < hold->quiesce)
 		return;
 	if (hold->state == HOLD_DEPOSED) {
 		node->of.hooks.abandon_replies(node->of.hooks.owner);

@@ -44,9 +44,9 @@ word_of(const struct cluster *c, uint16_t slot, uint32_t old)
 	return slot_word(SLOT_REMOTE, owner);
 }
 
-/* True: the change needs no fence. Either the new word allows every write that the old one did, or,
- * from LOCAL to MIGRATING, a command decides under the slot's lock whether its key is missing,
- * and then answers ASK. */
+/* True: the change needs no quiesce request. Either the new word allows every write that the old
+ * one did, or, from LOCAL to MIGRATING, a command decides under the slot's lock whether its key is
+ * missing, and then answers ASK. */
 static bool
 keeps_all(uint32_t old, uint32_t new)
 {

@@ -12,8 +12,9 @@ struct cluster;
 struct config;
 struct slot_table;
 
-/* Returns true if data lcores may no longer serve something that they served until now. A fence
- * must then pass before other nodes learn of the change. Only the control lcore may call it. */
+/* Returns true if data lcores may no longer serve something that they served until now. A quiesce
+ * request must then pass before other nodes learn of the change. Only the control lcore may call
+ * it. */
 bool publish_slots(struct slot_table *t, const struct cluster *c, const struct config *config);
 /* False: CONFIG SET has changed a directive that the slot table contains, so publish again. */
 bool publish_follows_config(const struct slot_table *t, const struct config *config);

@@ -76,7 +76,7 @@ keep(struct replies *r, struct cached_reply *text)
 	if (text == NULL)
 		return;
 	r->kept[r->kept_count++] = (struct kept_text){.text = text};
-	r->unfenced++;
+	r->unquiesced++;
 }
 
 bool
@@ -129,19 +129,19 @@ replies_age(struct replies *r, uint64_t now_ms)
 /* ---- freeing ---- */
 
 bool
-replies_unfenced(const struct replies *r)
+replies_unquiesced(const struct replies *r)
 {
-	return r->unfenced > 0;
+	return r->unquiesced > 0;
 }
 
 void
-replies_fenced(struct replies *r, uint64_t number)
+replies_quiesced(struct replies *r, uint64_t number)
 {
 	ASSERT(number > 0);
 	for (unsigned i = 0; i < r->kept_count; i++)
-		if (r->kept[i].fence == 0)
-			r->kept[i].fence = number;
-	r->unfenced = 0;
+		if (r->kept[i].quiesce == 0)
+			r->kept[i].quiesce = number;
+	r->unquiesced = 0;
 }
 
 void
@@ -150,7 +150,7 @@ replies_release(struct replies *r, uint64_t number)
 	unsigned left = 0;
 	for (unsigned i = 0; i < r->kept_count; i++) {
 		const struct kept_text *k = &r->kept[i];
-		if (k->fence != 0 && k->fence <= number)
+		if (k->quiesce != 0 && k->quiesce <= number)
 			cached_reply_release(&r->reply_cache, k->text);
 		else
 			r->kept[left++] = *k;

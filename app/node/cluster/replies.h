@@ -3,7 +3,7 @@
  *
  *     call without a cached reply --> replies_answer(): renders it for RESP2 and RESP3, caches it
  *     cluster step, command       --> replies_follow(): invalidates what has changed
- *     reply was replaced          --> replies_unfenced(), replies_fenced(n) .. n is answered:
+ *     reply was replaced          --> replies_unquiesced(), replies_quiesced(n) .. n is answered:
  *                                     replies_release(n) frees it once no client needs it
  *
  * - Rule "Invalidate first". A change of the configuration invalidates all three replies before any
@@ -32,7 +32,7 @@ struct resp_writer;
 
 struct kept_text {
 	struct cached_reply *text;
-	uint64_t fence; /* 0: no fence was asked for yet */
+	uint64_t quiesce; /* 0: no quiesce request was sent yet */
 };
 
 struct replies_basis { /* the facts that the cached replies were made from */
@@ -49,7 +49,7 @@ struct replies {
 	uint64_t made; /* how many were rendered since the start */
 	/* The additional places are for replies_close(). */
 	struct kept_text kept[REPLIES_KEPT_MAX + REPLY_CACHE_KIND_COUNT];
-	unsigned kept_count, unfenced;
+	unsigned kept_count, unquiesced;
 	struct buffer scratch;
 };
 
@@ -65,10 +65,10 @@ bool replies_answer(struct replies *r, enum reply_cache_kind kind, const struct 
 void replies_follow(struct replies *r, const struct cluster *c, const struct cluster_facts *facts);
 /* Invalidates replies that have become too old (rule "Age of a reply"). Once per turn. */
 void replies_age(struct replies *r, uint64_t now_ms);
-/* True: replies were replaced, and no fence was asked for since. Ask for one and pass its
+/* True: replies were replaced, and no quiesce request was sent since. Send one and pass its
  * number. */
-bool replies_unfenced(const struct replies *r);
-void replies_fenced(struct replies *r, uint64_t number);
-/* The fence with this number was answered: releases the replies that waited for it, and frees
- * those that no send queue refers to. Once per turn. */
+bool replies_unquiesced(const struct replies *r);
+void replies_quiesced(struct replies *r, uint64_t number);
+/* The quiesce request with this number was answered: releases the replies that waited for it, and
+ * frees those that no send queue refers to. Once per turn. */
 void replies_release(struct replies *r, uint64_t number);

@@ -182,7 +182,7 @@ cluster_node_leave_note(struct cluster_node *node, struct sync_note note)
 {
 	node->cluster->consent.note = note;
 	if (note.exists)
-		node->cluster->live.mark = note.roster;
+		node->cluster->live.saved_roster = note.roster;
 	node->save.dirty |= note.exists;
 }
 
@@ -253,7 +253,7 @@ save_begin(struct cluster_node *node, const struct effect *persist)
 	struct save *s = &node->save;
 	ASSERT(s->number == 0);
 	s->number = persist->number;
-	s->fence = node->fence_asked;
+	s->quiesce = node->quiesce_asked;
 	bool appended = persist->save == SAVE_SLOTS && append_slots(node);
 	s->in_file = appended || persist->save == SAVE_LATER;
 	s->waits = !s->in_file;
@@ -307,7 +307,7 @@ bool
 save_is_over(const struct cluster_node *node)
 {
 	const struct save *s = &node->save;
-	return s->number != 0 && s->in_file && node->fence_answered >= s->fence;
+	return s->number != 0 && s->in_file && node->quiesce_answered >= s->quiesce;
 }
 
 uint64_t

@@ -24,7 +24,7 @@ read_stream(void *stream, uint64_t offset, uint8_t *to, size_t len)
 static void
 add_backlog(struct tail_bytes *bytes, struct repl *repl, const struct replica *r)
 {
-	uint64_t end = mark_limit(&repl->lossless.hold, stream_committed(&repl->stream));
+	uint64_t end = mark_limit(&repl->sync_repl.hold, stream_committed(&repl->stream));
 	int32_t ahead = (int32_t)(bytes->queue_end - r->stream_shift - (uint32_t)r->sent);
 	bytes->read_more = read_stream;
 	bytes->owner = &repl->stream;

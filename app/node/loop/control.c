@@ -345,7 +345,7 @@ control_end(struct local_node *node)
 		return;
 	uint64_t now_us = clock_now_us(&node->clock);
 	uint16_t n;
-	cluster_node_leave_note(node->cluster, lossless_note(node->repl));
+	cluster_node_leave_note(node->cluster, sync_repl_note(node->repl));
 	stack_abort_all(node->control_stack);
 	do {
 		n = stack_output(node->control_stack, frames, CONTROL_BURST, now_us);

@@ -76,9 +76,9 @@ post_all(struct control_calls *o, enum mail_kind kind, uint64_t a, uint64_t b)
 /* ---- hooks of the cluster node ---- */
 
 static void
-hook_fence(void *owner, uint64_t number)
+hook_quiesce(void *owner, uint64_t number)
 {
-	post_all(owner, MAIL_FENCE, number, 0);
+	post_all(owner, MAIL_QUIESCE, number, 0);
 }
 
 static void
@@ -232,7 +232,7 @@ control_calls_hooks(struct control_calls *control_calls)
 {
 	return (struct cluster_hooks){
 		.owner = control_calls,
-		.fence = hook_fence,
+		.quiesce = hook_quiesce,
 		.pause = hook_pause,
 		.drop_slots = hook_drop_slots,
 		.limit_replies = hook_limit_replies,
@@ -520,13 +520,13 @@ answer_at_once(struct control_calls *o, struct waiter *p, atomic_bool *answered)
 /* ---- the interface ---- */
 
 static void
-take_fenced(struct control_calls *o, const struct mail *mail)
+take_quiesced(struct control_calls *o, const struct mail *mail)
 {
 	uint64_t all = UINT64_MAX;
-	o->fence_seen[mail->from - 1] = mail->a;
+	o->quiesce_seen[mail->from - 1] = mail->a;
 	for (unsigned i = 0; i < o->data_count; i++)
-		all = o->fence_seen[i] < all ? o->fence_seen[i] : all;
-	cluster_node_fenced(o->cluster, all);
+		all = o->quiesce_seen[i] < all ? o->quiesce_seen[i] : all;
+	cluster_node_quiesced(o->cluster, all);
 }
 
 #define PUBLISHED_PER_TURN 512u /* so that heartbeats do not wait for a flood */
@@ -606,8 +606,8 @@ control_calls_mail(struct control_calls *control_calls, const struct mail *mail)
 		take_words(control_calls, object);
 	} else if (mail->kind == MAIL_CLUSTER_ACKED) {
 		control_calls->setslots_acked = mail->a;
-	} else if (mail->kind == MAIL_FENCED) {
-		take_fenced(control_calls, mail);
+	} else if (mail->kind == MAIL_QUIESCED) {
+		take_quiesced(control_calls, mail);
 	} else if (mail->kind == MAIL_COUNTED) {
 		control_calls->counting = false;
 		control_calls->counts_known = !control_calls->load_counts;

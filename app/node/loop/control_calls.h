@@ -1,9 +1,9 @@
 /* app/node/loop/control_calls.h - the control lcore between its cluster node and the data lcores:
- * CLUSTER commands in, fences out.
+ * CLUSTER commands in, quiesce requests out.
  *
  *     data lcore --MAIL_CALLS--> control_calls_mail() --> cluster_node_command() --(on disk?)-->
  *         --MAIL_REPLIES--> data lcore
- *     cluster node --hooks--> MAIL_FENCE, MAIL_DROP_SLOT ... --> all data lcores
+ *     cluster node --hooks--> MAIL_QUIESCE, MAIL_DROP_SLOT ... --> all data lcores
  *
  * - Remote calls run in the order they came, one command at a time; one that needs to know how
  *   many keys a slot holds waits for the data lcores' counts, and those behind it wait with it.
@@ -13,12 +13,12 @@
  *   limited time.
  * - Rule "Unsent mail". Mail that finds its ring full is kept in order and sent on a later turn.
  *   Its causes bound it: a reply for each client that waits, one for each slot that is given up,
- *   and the fences, of which none comes any more when a data lcore stands still: heartbeats stop
- *   then.
- * - Rule "Mail is never dropped". Mail is never dropped, because it may carry a fence or a reply.
- *   If CONTROL_UNSENT_MAX mails are kept, or there is no memory for another, control waits until a
- *   data lcore reads its ring. This is the one exception to mail.h "Full rings". Control sends no
- *   heartbeats while it waits.
+ *   and the quiesce requests, of which none comes any more when a data lcore stands still:
+ *   heartbeats stop then.
+ * - Rule "Mail is never dropped". Mail is never dropped, because it may carry a quiesce request or
+ *   a reply. If CONTROL_UNSENT_MAX mails are kept, or there is no memory for another, control waits
+ *   until a data lcore reads its ring. This is the one exception to mail.h "Full rings". Control
+ *   sends no heartbeats while it waits.
  * - Rule "SETSLOT goes to replicas first". Outside of MULTI, a valid SETSLOT first goes to the
  *   replicas, if one understands it. Its call steps aside until they have acknowledged it, and the
  *   command is then checked again and run. If it fails then, or times out, the replicas are sent
@@ -102,7 +102,8 @@ struct control_calls {
 	uint64_t busy_inbox_max, inbox_measure_at_us;
 	/* dropped pub/sub messages that the log was told of, and when */
 	uint64_t dropped_logged, dropped_logged_us;
-	uint64_t fence_seen[MAIL_LCORES_MAX]; /* the last fence that each data lcore answered */
+	/* The last quiesce request that each data lcore answered. */
+	uint64_t quiesce_seen[MAIL_LCORES_MAX];
 	bool counting;
 	bool counts_known; /* slot_keys is valid for the call in front */
 	/* load_ended: the keys loaded at start must be counted; load_counts: that is under way */

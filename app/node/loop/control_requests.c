@@ -143,9 +143,9 @@ bool
 control_requests_mail(struct data_lcore *d, const struct mail *mail, uint64_t now_us)
 {
 	(void)now_us;
-	if (mail->kind == MAIL_FENCE) {
-		d->control_requests.fence_asked = mail->a;
-		d->control_requests.fence_turns = 0;
+	if (mail->kind == MAIL_QUIESCE) {
+		d->control_requests.quiesce_asked = mail->a;
+		d->control_requests.quiesce_turns = 0;
 	} else if (mail->kind == MAIL_COUNT_KEYS) {
 		begin_count(d, mail);
 	} else if (mail->kind == MAIL_DROP_SLOT) {
@@ -169,9 +169,9 @@ control_requests_answer(struct data_lcore *d, bool mail_left)
 	if (control_requests_acked(d) &&
 	    mail_send(d->mailboxes, d->index, 0, MAIL_CLUSTER_ACKED, r->setslot_number, 0))
 		r->setslot_number = r->setslot_offset = 0;
-	bool passed = !mail_left || r->fence_turns++ >= CONTROL_REQUESTS_FENCE_TURNS;
-	if (passed && r->fence_answered != r->fence_asked &&
-	    mail_send(d->mailboxes, d->index, 0, MAIL_FENCED, r->fence_asked, 0))
-		r->fence_answered = r->fence_asked;
-	return r->counts_pending > 0 || r->fence_answered != r->fence_asked;
+	bool passed = !mail_left || r->quiesce_turns++ >= CONTROL_REQUESTS_QUIESCE_TURNS;
+	if (passed && r->quiesce_answered != r->quiesce_asked &&
+	    mail_send(d->mailboxes, d->index, 0, MAIL_QUIESCED, r->quiesce_asked, 0))
+		r->quiesce_answered = r->quiesce_asked;
+	return r->counts_pending > 0 || r->quiesce_answered != r->quiesce_asked;
 }

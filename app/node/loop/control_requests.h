@@ -1,13 +1,13 @@
 /* app/node/loop/control_requests.h - what a data lcore does when the control lcore asks:
- * answer fences, count keys, delete those of lost slots.
+ * answer quiesce requests, count keys, delete those of lost slots.
  *
- *     control --MAIL_FENCE n--> control_requests_mail()
+ *     control --MAIL_QUIESCE n--> control_requests_mail()
  *                               ... end of turn, no mail left: control_requests_answer()
- *     control <--MAIL_FENCED n--
+ *     control <--MAIL_QUIESCED n--
  *
- * - A fence is answered when every command that had begun before it has run, and every mail that
- *   had arrived has been read. Where mail never ends, it is answered after
- *   CONTROL_REQUESTS_FENCE_TURNS turns.
+ * - A quiesce request is answered when every command that had begun before it has run, and every
+ *   mail that had arrived has been read. Where mail never ends, it is answered after
+ *   CONTROL_REQUESTS_QUIESCE_TURNS turns.
  * - An answer that finds the ring full is sent on a later turn.
  * - Rule "Counting and deleting keys". Data lcore 1 counts and deletes the keys of a slot under its
  *   lock. If that is busy, it does so inside a barrier, and answers nothing until then.
@@ -24,16 +24,16 @@
 
 #include "proto/bus/msg.h"
 
-#define CONTROL_REQUESTS_FENCE_TURNS 256
+#define CONTROL_REQUESTS_QUIESCE_TURNS 256
 
 struct data_lcore;
 struct mail;
 
 struct control_requests {
-	uint64_t fence_asked, fence_answered;
-	unsigned fence_turns;           /* turns that the fence has waited for the end of mail */
-	unsigned counts_pending;        /* answers to MAIL_COUNT_KEYS that have not left */
-	uint32_t *slot_keys;            /* the counts go here */
+	uint64_t quiesce_asked, quiesce_answered;
+	unsigned quiesce_turns;  /* turns that the quiesce request has waited for the end of mail */
+	unsigned counts_pending; /* answers to MAIL_COUNT_KEYS that have not left */
+	uint32_t *slot_keys;     /* the counts go here */
 	uint32_t count_slot, count_end; /* the slots that are still to be counted */
 	bool drops;                     /* some slots wait to be deleted */
 	bool drops_waited;              /* their deletion had to wait until we were sure to lead */

@@ -372,7 +372,7 @@ barrier_is_owed_to_jobs(const struct data_lcore *d)
  * false if none does, or a late lcore will wake this one. If the barrier was not free, the next
  * turn tries again. */
 static bool
-meet(struct data_lcore *d, uint64_t now_us)
+run_barrier(struct data_lcore *d, uint64_t now_us)
 {
 	struct barrier *barrier = d->serve.of.barrier;
 	bool replicates = d->repl.node != NULL;
@@ -514,7 +514,7 @@ void
 data_resume_others(void *data_lcore)
 {
 	struct data_lcore *d = data_lcore;
-	serve_post_messages(&d->serve); /* as in meet() */
+	serve_post_messages(&d->serve); /* as in run_barrier() */
 	if (d->repl.node != NULL)
 		repl_flush_all(d->repl.node);
 	leave_barrier(d);
@@ -726,7 +726,7 @@ work_is_waiting(void *data_lcore)
 	       replica_can_send(&d->repl) || serve_can_relay(&d->serve) ||
 	       control_requests_acked(d) || persist_has_work(&d->persist) ||
 	       stack_is_rung(d->stack) || server_next_at(d->server) < d->sleeps_until_us ||
-	       (d->repl.node != NULL && (lossless_has_work(&d->repl) ||
+	       (d->repl.node != NULL && (sync_repl_has_work(&d->repl) ||
 					 sync_batch_waits(&d->repl) || repl_role_is_due(&d->repl)));
 }
 
@@ -825,7 +825,7 @@ copy_keys(struct data_lcore *d, struct turn_jobs *jobs, uint64_t now_us)
 	bool migrated = unlikely(d->migration.sides != 0) &&
 			booked(d, PHASE_MIGRATION, migration_turn(&d->migration, now_us));
 	jobs->behind += saved && !snapshot_waits(&d->persist);
-	jobs->behind += d->repl.sync != NULL && sync_is_behind(&d->repl);
+	jobs->behind += d->repl.primary_link != NULL && sync_is_behind(&d->repl);
 	jobs->behind += migrated;
 	jobs->worked = saved || replicated || migrated;
 	return jobs->worked;
@@ -853,7 +853,7 @@ data_turn(struct data_lcore *d)
 	struct turn_jobs jobs = {.behind = tick(d, now_us)};
 	pass_on_wants(d);
 	work += serve_settle(&d->serve, now_us);
-	work += meet(d, now_us);
+	work += run_barrier(d, now_us);
 	work += boundary(d);
 	turn_end_commands(d->server);
 	if (d->repl.node != NULL) {

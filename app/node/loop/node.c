@@ -490,7 +490,7 @@ create_cluster(struct local_node *node, char error[NODE_ERROR_MAX])
 	node->control_calls.repl = node->repl;
 	node->repl->clock = &node->clock;
 	node->repl->peers = options.peers;
-	lossless_init(&node->data[0]->repl);
+	sync_repl_init(&node->data[0]->repl);
 	for (unsigned i = 0; i < node->data_count; i++) {
 		node->data[i]->cluster = node->cluster;
 		node->data[i]->bus_counters = stack_counters(node->control_stack);

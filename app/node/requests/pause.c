@@ -74,7 +74,7 @@ static NOINLINE bool
 read_is_paused(const struct serve *serve, const struct call *call)
 {
 	const struct repl_lcore *repl = serve->of.repl;
-	return repl != NULL && repl->node->lossless.on && fence_applies_to(call) &&
+	return repl != NULL && repl->node->sync_repl.on && fence_applies_to(call) &&
 	       (fails_over(repl) || hands_over(repl->node));
 }
 

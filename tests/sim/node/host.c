@@ -372,7 +372,7 @@ host_offset(const struct host *host)
 bool
 host_is_loading(const struct host *host)
 {
-	return host_is_replica(host) && sync_receives_all(host->node.data[0]->repl.sync);
+	return host_is_replica(host) && sync_receives_all(host->node.data[0]->repl.primary_link);
 }
 
 uint32_t

@@ -752,12 +752,12 @@ full_rings_do_not_keep_it(struct host *host)
 	struct caller c;
 	dial(&c, host, 1);
 	freeze(host, 2, true);
-	while (mail_send(mailboxes, 0, 2, MAIL_FENCED, 0, 0))
+	while (mail_send(mailboxes, 0, 2, MAIL_QUIESCED, 0, 0))
 		;
 	caller_say(&c, "SHUTDOWN NOSAVE");
 	pass(SOON_US);
 	freeze(host, 0, true);
-	while (mail_send(mailboxes, 3, 0, MAIL_FENCED, 0, 0))
+	while (mail_send(mailboxes, 3, 0, MAIL_QUIESCED, 0, 0))
 		;
 	freeze(host, 2, false);
 	pass(CLOSE_US);

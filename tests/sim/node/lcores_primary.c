@@ -235,7 +235,8 @@ link_reads_a_part_at_a_time(struct host *host)
 	dial(&admin, host, 2);
 	make_replica(&admin, &link);
 	give_full_sync(&admin, &link);
-	l->sync->link.conn->tcp.rcv_room = 2 * SYNC_READ_MAX; /* as it grows on a long path */
+	/* As it grows on a long path. */
+	l->primary_link->link.conn->tcp.rcv_room = 2 * SYNC_READ_MAX;
 	hold_key(&holder, host, "n");
 	for (unsigned i = 0; i < BURST_CALLS_MAX; i++)
 		SEND(&link, "*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n");
@@ -243,13 +244,13 @@ link_reads_a_part_at_a_time(struct host *host)
 	caller_lend(&link, value, sizeof(value));
 	SEND(&link, "\r\n*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$4\r\nlast\r\n");
 	pass(SOON_US);
-	struct reader *r = &l->sync->reader;
+	struct reader *r = &l->primary_link->reader;
 	size_t before = reader_bytes(r).len;
-	uint32_t unread = conn_unread(l->sync->link.conn);
+	uint32_t unread = conn_unread(l->primary_link->link.conn);
 	expect(unread > SYNC_READ_MAX + RTE_MBUF_DEFAULT_BUF_SIZE, "only %u bytes wait", unread);
 	/* The calls are parsed again, after one read. */
-	r->parsed = l->sync->applier.count = l->sync->applier.next = 0;
-	l->sync->applier.end = REPLAY_STARVED;
+	r->parsed = l->primary_link->applier.count = l->primary_link->applier.next = 0;
+	l->primary_link->applier.end = REPLAY_STARVED;
 	bool (*may_use)(const struct allocator *a) = l->allocator->may_use;
 	l->allocator->may_use = NULL;
 	ASSERT(buffer_reserve(&r->in, l->allocator, 2 * SYNC_READ_MAX));

@@ -269,7 +269,7 @@ replica_is_cut_when_it_connects_again(struct host *host)
 		caller_say(&links[i], "REPLCONF set-cluster-node-id %s", REPLICA_ID);
 		expect_reply(&links[i], "OK");
 		caller_say(&links[i], "PSYNC ? -1 marks %lu",
-			   host->node.repl->lossless.record.epoch);
+			   host->node.repl->sync_repl.record.epoch);
 		drain(&links[i]);
 	}
 	expect_cut(host, &links[0], "replica_cut_replaced");

@@ -10,7 +10,7 @@ members_among(const struct host *hosts, unsigned nodes)
 {
 	struct roster latest = {.exists = false};
 	FOR_EACH (node, nodes) {
-		const struct roster *mark = &hosts[node].node.cluster->cluster->live.mark;
+		const struct roster *mark = &hosts[node].node.cluster->cluster->live.saved_roster;
 		if (mark->exists && (!latest.exists || sync_is_ahead(mark->since, latest.since)))
 			latest = *mark;
 	}

@@ -43,7 +43,7 @@ have_roster(uint64_t epoch, char leader, const char *members)
 	for (; *members != '\0'; members++)
 		roster.members.ids[roster.members.count++] = node_fixture_id(*members);
 	roster.set = roster.members;
-	report->roster = h->c->live.mark = h->c->durable.mark = roster;
+	report->roster = h->c->live.saved_roster = h->c->durable.saved_roster = roster;
 }
 
 /* We and r are the set of b. */

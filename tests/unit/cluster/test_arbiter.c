@@ -109,7 +109,7 @@ static void
 have_tiebreak(void)
 {
 	report->roster.tiebreak = (struct tiebreak){node_fixture_id('c'), NUMBER};
-	h->c->live.mark = h->c->durable.mark = report->roster;
+	h->c->live.saved_roster = h->c->durable.saved_roster = report->roster;
 }
 
 static bool

@@ -103,11 +103,11 @@ START_TEST(every_reason_not_to_consent)
 	ck_assert_int_eq(asks(sibling, EPOCH, EPOCH, OFFSET), CONSENT_PROMISED);
 	ck_assert_int_eq(asks(primary, NEXT, EPOCH - 1, SYNC_OFFSET_ALL), CONSENT_AHEAD);
 	report->whole = false;
-	report->roster = h->c->live.mark = (struct roster){0};
+	report->roster = h->c->live.saved_roster = (struct roster){0};
 	ck_assert_int_eq(asks(sibling, NEXT + 1, EPOCH, OFFSET), CONSENT_NOT_WHOLE);
 	h->c->config.sync_replication = h->c->consent.on = false;
 	ck_assert_int_eq(asks(sibling, NEXT + 2, EPOCH, OFFSET), CONSENT_NOT_IN_MODE);
-	ck_assert_uint_eq(h->c->live.promise, EPOCH);
+	ck_assert_uint_eq(h->c->live.promised_epoch, EPOCH);
 	be_primary();
 	report->roster.legacy = true;
 	ck_assert_int_eq(asks(sibling, NEXT, EPOCH, OFFSET), CONSENT_NOT_A_REPLICA);
@@ -252,12 +252,12 @@ START_TEST(a_new_roster_is_ordered_as_the_mark_when_it_is_on_disk)
 	report->roster.since.offset = OFFSET;
 	report->roster_is_due = true;
 	node_fixture_tick(h, 1);
-	ck_assert_uint_eq(orders->mark.since.offset, 0);
+	ck_assert_uint_eq(orders->saved_roster.since.offset, 0);
 	node_fixture_saved(h);
-	ck_assert_uint_eq(orders->mark.since.offset, OFFSET);
+	ck_assert_uint_eq(orders->saved_roster.since.offset, OFFSET);
 	report->roster_is_due = false;
 	node_fixture_command(h, "CLUSTER REPLICATE $c");
-	ck_assert(!h->c->live.mark.exists);
+	ck_assert(!h->c->live.saved_roster.exists);
 }
 END_TEST
 

@@ -203,7 +203,7 @@ START_TEST(a_file_with_a_promise_and_a_note_loads)
 	struct cluster *c = view_new(NODES_MAX, &config);
 	struct span text = golden("pollis-sync", 1);
 	read_ok(c, text);
-	ck_assert_uint_eq(c->durable.promise, 3);
+	ck_assert_uint_eq(c->durable.promised_epoch, 3);
 	ck_assert_uint_eq(c->consent.note.offset, 441);
 	ck_assert_uint_eq(c->consent.note.epoch, 3);
 	ck_assert(sync_set_has(&c->consent.note.roster.set, &c->nodes[0].id));
@@ -248,10 +248,10 @@ START_TEST(a_note_without_a_mark_gives_a_legacy_mark_which_is_read_back)
 	in_mode.sync_replication = true;
 	struct cluster *c = view_new(NODES_MAX, &in_mode), *again = view_new(NODES_MAX, &in_mode);
 	read_ok(c, golden("pollis-sync", 1));
-	ck_assert(c->durable.mark.legacy && c->durable.mark.since.epoch == 3);
+	ck_assert(c->durable.saved_roster.legacy && c->durable.saved_roster.since.epoch == 3);
 	c->consent.note.exists = false;
 	read_ok(again, write_text(c));
-	ck_assert(roster_equal(&again->durable.mark, &c->durable.mark));
+	ck_assert(roster_equal(&again->durable.saved_roster, &c->durable.saved_roster));
 	free(c);
 	free(again);
 }
@@ -265,7 +265,7 @@ START_TEST(tiebreaks_and_their_winners_outlast_a_restart)
 	read_ok(c, golden("pollis-tiebreak", 1));
 	read_ok(again, write_text(c));
 	const struct arbiter_entry *entries = again->arbiter.entries;
-	ck_assert_uint_eq(again->durable.mark.tiebreak.number, 4611686018427387905);
+	ck_assert_uint_eq(again->durable.saved_roster.tiebreak.number, 4611686018427387905);
 	ck_assert_uint_eq(again->arbiter.count, 2);
 	ck_assert(entries[0].number == 77 && node_id_is_nobody(&entries[0].winner));
 	ck_assert_mem_eq(entries[1].winner.bytes, "feb2de461128e4e7c15a96837b442a43c315908f",

@@ -4,7 +4,7 @@
 
 #include "tests/unit/cluster/consent_fixture.h"
 
-#define UNSERVED (STATUS_NEEDS_ANSWER | STATUS_COUNTS | STATUS_STANDS | STATUS_KEEPS_MODE)
+#define UNSERVED (STATUS_NEEDS_ANSWER | STATUS_CAN_CONSENT | STATUS_STANDS | STATUS_KEEPS_MODE)
 
 /* Delivers a STATUS or CONSENT of a node that has our mark. */
 static void
@@ -15,7 +15,7 @@ says(uint32_t from, enum module_type type, uint64_t number, uint64_t offset, boo
 	store_be64(payload + 8, report->position.epoch);
 	store_be64(payload + 16, offset);
 	payload[24] = whole;
-	const struct roster *mark = &h->c->live.mark;
+	const struct roster *mark = &h->c->live.saved_roster;
 	size_t len = 25 + (mark->exists ? roster_format(mark, payload + 25) : 0);
 	node_fixture_frame(h, BUS_MODULE, from)->message_flags |= BUS_SYNC_REPLICATION;
 	h->msg.module = (struct bus_module){module_id(), (uint8_t)type, {payload, len}};
@@ -60,7 +60,7 @@ START_TEST(a_shard_without_marks_asks_for_the_operator)
 {
 	be_replica();
 	*report = (struct sync_report){.is_current = true};
-	h->c->live.mark = h->c->durable.mark = (struct roster){0};
+	h->c->live.saved_roster = h->c->durable.saved_roster = (struct roster){0};
 	for (int i = 0; i < 2; i++) {
 		says(primary, MODULE_STATUS, STATUS_NEEDS_ANSWER | STATUS_KEEPS_MODE, OFFSET,
 		     false);
@@ -169,7 +169,7 @@ START_TEST(a_primary_switches_when_its_replicas_agree)
 	says(sibling, MODULE_STATUS, STATUS_KEEPS_MODE, OFFSET, true);
 	ck_assert(orders->on);
 	says(sibling, MODULE_STATUS, 0, OFFSET, true);
-	ck_assert(!orders->on && !h->c->live.mark.exists);
+	ck_assert(!orders->on && !h->c->live.saved_roster.exists);
 	h->c->config.sync_replication = true;
 	node_fixture_frame(h, BUS_PING, sibling);
 	node_fixture_deliver(h, sibling);
@@ -205,7 +205,7 @@ START_TEST(a_replica_leaves_the_mode_after_its_primary)
 	ck_assert(orders->on);
 	node_fixture_frame(h, BUS_PING, primary);
 	node_fixture_deliver(h, primary);
-	ck_assert(!orders->on && h->c->live.promise == 0);
+	ck_assert(!orders->on && h->c->live.promised_epoch == 0);
 }
 END_TEST
 

@@ -403,7 +403,7 @@ START_TEST(a_restarted_primary_without_slots_follows_members_that_have_all_left)
 		node_fixture_replica(h, 'c', source);
 		h->c->consent.on = h->c->config.sync_replication = h->c->consent.lost_data = true;
 		h->c->config.allow_replica_migration = h->facts.loading = true;
-		h->c->live.mark.members =
+		h->c->live.saved_roster.members =
 			(struct sync_set){.count = 1 + one_stays,
 					  .ids = {node_fixture_id('c'), node_fixture_id('a')}};
 		node_fixture_tick(h, CLUSTER_TICK_MS);

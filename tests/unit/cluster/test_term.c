@@ -347,7 +347,7 @@ START_TEST(a_primary_with_old_files_proves_nothing)
 	const struct witness *group[] = {&laggard, &old};
 	old.id = h->c->nodes[primary].id;
 	ck_assert_int_eq(roster_judge(group, 2, &first), ROSTER_PROOF);
-	old.position.epoch = old.mark.since.epoch = EPOCH - 1;
+	old.position.epoch = old.saved_roster.since.epoch = EPOCH - 1;
 	ck_assert_int_eq(roster_judge(group, 2, &first), ROSTER_DENIED);
 }
 END_TEST

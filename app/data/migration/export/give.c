@@ -17,7 +17,7 @@ bool
 give_is_final(const struct export_run *r)
 {
 	struct peer target;
-	return r->lcore->repl->node->lossless.on &&
+	return r->lcore->repl->node->sync_repl.on &&
 	       (partner_primary(&r->partner, &target) == PEER_NONE || !target.was_heard ||
 		target.sync_replication);
 }
@@ -101,8 +101,8 @@ ask_for_epoch(struct export_run *r)
 		uint32_t owner = slot_owner(r->lcore->node->slots, slot);
 		slot_bitmap_set(&request.slots, slot, owner == 0 || r->facts.owner == OWNER_TARGET);
 	}
-	bool asked = handover_ask(&repl->facts->handover, &request,
-				  &repl->idles[r->lcore->repl->self - 1]);
+	bool asked = slot_claim_ask(&repl->facts->slot_claim, &request,
+				    &repl->idles[r->lcore->repl->self - 1]);
 	idle_wake(repl->control_idle);
 	return asked;
 }
@@ -113,7 +113,7 @@ take_back(struct export_run *r, uint64_t now_us)
 	struct export_facts *f = &r->facts;
 	if (f->takes_back) {
 		enum takeover_state answer =
-			handover_answer(&r->lcore->repl->node->facts->handover);
+			slot_claim_answer(&r->lcore->repl->node->facts->slot_claim);
 		f->takes_back = !takeover_is_over(answer);
 		f->took_back = answer == TAKEOVER_TAKEN;
 		r->back_at_us = now_us + BACK_AGAIN_US;

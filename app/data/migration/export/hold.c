@@ -96,7 +96,7 @@ hold_begin(struct migration_lcore *l)
 	r->paused_us = server_now_us(l->repl->server);
 	r->pause_until_us = r->paused_us + r->pause_ms * 1000;
 	/* If our predecessor has saved the claim, the target serves already. */
-	bool reads = repl->lossless.on || (r->facts.commits && r->state == EXPORT_GRANTED);
+	bool reads = repl->sync_repl.on || (r->facts.commits && r->state == EXPORT_GRANTED);
 	r->held = (struct held_slots){r->slots, .reads = reads, .all_writes = true};
 	held_slots_add(repl->group, &r->held);
 	repl_flush_all(repl);

@@ -360,7 +360,7 @@ export_adopt(struct migration_lcore *l, struct moving_task *task)
 	uint64_t redis_ms = export_pause_ms(l, JOB_REDIS); /* a task does not name its protocol */
 	r->pause_ms = r->pause_ms > redis_ms ? r->pause_ms : redis_ms;
 	partner_begin(&r->partner, l, &task->target, &task->other_shard);
-	r->facts.is_final = repl->lossless.on;
+	r->facts.is_final = repl->sync_repl.on;
 	r->facts.commits = task->commits;
 	hold_begin(l);
 	return true;

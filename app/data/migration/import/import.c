@@ -24,7 +24,7 @@ import_open(struct slot_migration *node)
 	node->imports->inherit_at_us = UINT64_MAX;
 	node->imports->leads = false;
 	moving->group = first->node->group;
-	moving->handover = &first->node->facts->handover;
+	moving->slot_claim = &first->node->facts->slot_claim;
 	moving->observer = inherit_observe;
 	moving->owner = node;
 	return true;
@@ -102,7 +102,8 @@ turn(struct migration_lcore *l, struct import *im)
 	if (im->phase == PHASE_RESTING && l->repl->now_us >= im->rests_until_us)
 		try_again(l, im);
 	if (im->phase == PHASE_GONE && im->claims)
-		im->claims = !takeover_is_over(handover_answer(&l->repl->node->facts->handover));
+		im->claims =
+			!takeover_is_over(slot_claim_answer(&l->repl->node->facts->slot_claim));
 	if (im->phase != PHASE_GONE || im->claims)
 		return busy;
 	import_free(l, im);

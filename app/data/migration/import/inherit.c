@@ -66,10 +66,11 @@ take_over(struct migration_lcore *l, struct moving_task *task)
 	im->inherited = true;
 	im->task = task;
 	task->runner = im;
-	if (model.ranges.count > 0 && import_is_bound(im) && (task->commits || repl->lossless.on)) {
+	if (model.ranges.count > 0 && import_is_bound(im) &&
+	    (task->commits || repl->sync_repl.on)) {
 		take_begin(l, im);
 		progress_resume(&im->progress, l->repl->now_us);
-		im->progress.is_final = repl->lossless.on && task->decided && task->is_recent;
+		im->progress.is_final = repl->sync_repl.on && task->decided && task->is_recent;
 		im->job->state = im->progress.step->state;
 	} else if (task->imports) {
 		im->job->state = "occurring-on-primary";

@@ -139,7 +139,8 @@ import_trim(struct migration_lcore *l, struct import *im, bool *busy)
 {
 	/* No key is deleted while the slots may become ours. */
 	ASSERT(!im->claims && !im->shows && !import_is_bound(im));
-	if (!import_may_write(l) || !atomic_load(&l->repl->node->facts->handover.table_is_current))
+	if (!import_may_write(l) ||
+	    !atomic_load(&l->repl->node->facts->slot_claim.table_is_current))
 		return false;
 	choose_slots(l, im);
 	bool empty = trim_step(&im->trim, l->repl->server);

@@ -230,7 +230,7 @@ claim(struct migration_lcore *l, struct import *im)
 	im->claims =
 		elapsed(im->progress.entered_us, l->repl->now_us) >=
 			export_claim_delay_us(l, &im->job->source) &&
-		handover_ask(&repl->facts->handover, &request, &repl->idles[l->repl->self - 1]);
+		slot_claim_ask(&repl->facts->slot_claim, &request, &repl->idles[l->repl->self - 1]);
 	if (!im->claims) {
 		im->rests_until_us = l->repl->now_us + IMPORT_REST_US;
 		return WAITS;
@@ -313,7 +313,7 @@ is_confirmed(const struct migration_lcore *l, const struct import *im)
 	const struct repl *repl = l->repl->node;
 	if (reply_fences_in_file(&repl->fences) < im->offset)
 		return false;
-	if (repl->lossless.on)
+	if (repl->sync_repl.on)
 		return atomic_load(&repl->fences.committed) >= im->offset;
 	return replicas_have(repl, im->offset) ||
 	       elapsed(im->asked_us, l->repl->now_us) > CONFIRM_US;
@@ -390,7 +390,7 @@ take_words(struct migration_lcore *l, struct import *im)
 {
 	const struct call *call = im->applier.last;
 	switch (progress_take_words(&im->progress, call->argv + 2, call->argc - 2,
-				    l->repl->node->lossless.on)) {
+				    l->repl->node->sync_repl.on)) {
 	case INPUT_AWAITED:
 		/* The changes begin in database 0, wherever the snapshot has ended. */
 		if (span_is(call->argv[2], "snapshot-eof"))
@@ -465,7 +465,7 @@ await_takeover(struct migration_lcore *l, struct import *im)
 		take_turn(l, im);
 		return im->phase == PHASE_RUNNING ? WAITS : WORKS;
 	}
-	enum takeover_state answer = handover_answer(&l->repl->node->facts->handover);
+	enum takeover_state answer = slot_claim_answer(&l->repl->node->facts->slot_claim);
 	if (!takeover_is_over(answer))
 		return WAITS;
 	im->claims = false;

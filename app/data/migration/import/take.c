@@ -107,7 +107,7 @@ claim(struct migration_lcore *l, struct import *im, bool is_granted)
 	im->claims =
 		elapsed(im->progress.entered_us, l->repl->now_us) >=
 			export_claim_delay_us(l, &im->job->source) &&
-		handover_ask(&repl->facts->handover, &request, &repl->idles[l->repl->self - 1]);
+		slot_claim_ask(&repl->facts->slot_claim, &request, &repl->idles[l->repl->self - 1]);
 	im->rests_until_us = im->claims ? 0 : l->repl->now_us + IMPORT_REST_US;
 	idle_wake(repl->control_idle);
 }
@@ -115,7 +115,7 @@ claim(struct migration_lcore *l, struct import *im, bool is_granted)
 static void
 await_claim(struct migration_lcore *l, struct import *im)
 {
-	enum takeover_state answer = handover_answer(&l->repl->node->facts->handover);
+	enum takeover_state answer = slot_claim_answer(&l->repl->node->facts->slot_claim);
 	im->claims = !takeover_is_over(answer);
 	if (im->claims)
 		return;
@@ -134,7 +134,7 @@ await_claim(struct migration_lcore *l, struct import *im)
 static bool
 is_overdue(const struct migration_lcore *l, const struct import *im)
 {
-	return !l->repl->node->lossless.on && !im->task->decided &&
+	return !l->repl->node->sync_repl.on && !im->task->decided &&
 	       elapsed(im->progress.entered_us, l->repl->now_us) / 1000000 >
 		       server_config(l->repl->server)->repl_timeout_s &&
 	       im->partner.answer[0] == '-';
@@ -166,7 +166,7 @@ obtain(struct migration_lcore *l, struct import *im)
 static void
 outbid_absent(struct migration_lcore *l, struct import *im)
 {
-	im->source_leads |= !l->repl->node->lossless.on || !im->task->commits;
+	im->source_leads |= !l->repl->node->sync_repl.on || !im->task->commits;
 	if (im->source_leads) {
 		claim(l, im, false);
 		return;
@@ -216,7 +216,7 @@ take_turn(struct migration_lcore *l, struct import *im)
 		await_claim(l, im);
 	if (im->claims || !import_may_write(l) || l->repl->now_us < im->rests_until_us)
 		return;
-	bool is_current = atomic_load(&l->repl->node->facts->handover.table_is_current);
+	bool is_current = atomic_load(&l->repl->node->facts->slot_claim.table_is_current);
 	if (im->generation != atomic_load(&l->node->slots->generation))
 		find_missing(l, im);
 	if (im->missing == SLOT_COUNT)

@@ -34,8 +34,8 @@ set_fences(struct repl *repl, uint64_t offset, uint64_t lease_until_us)
 {
 	atomic_store(&repl->fences.committed, offset);
 	atomic_store(&repl->fences.lease_until_us, lease_until_us);
-	repl->lossless.commit.serves_until_us = lease_until_us;
-	repl->lossless.commit.renewal_count = 0;
+	repl->sync_repl.commit.serves_until_us = lease_until_us;
+	repl->sync_repl.commit.renewal_count = 0;
 }
 
 /* ---- links ---- */
@@ -52,7 +52,7 @@ acked_on(const struct replica_entry *link)
 static int
 link_of(const struct repl *repl, const struct node_id *id)
 {
-	const struct commit *c = &repl->lossless.commit;
+	const struct commit *c = &repl->sync_repl.commit;
 	for (uint64_t left = c->linked; left != 0; left &= left - 1)
 		if (node_id_equal(&c->links[__builtin_ctzll(left)].id, id))
 			return __builtin_ctzll(left);
@@ -63,7 +63,7 @@ link_of(const struct repl *repl, const struct node_id *id)
 static int
 member_link(const struct repl *repl, const struct node_id *id)
 {
-	const struct lossless *s = &repl->lossless;
+	const struct sync_repl *s = &repl->sync_repl;
 	int link = link_of(repl, id);
 	return link >= 0 && s->commit.links[link].legacy && !s->record.roster.legacy ? -1 : link;
 }
@@ -71,10 +71,10 @@ member_link(const struct repl *repl, const struct node_id *id)
 static void
 count_set(struct repl *repl)
 {
-	const struct sync_set *set = &repl->lossless.record.roster.set;
+	const struct sync_set *set = &repl->sync_repl.record.roster.set;
 	for (uint32_t i = 0; i < set->count; i++) {
 		int link = member_link(repl, &set->ids[i]);
-		repl->lossless.commit.counted_links[i] = link >= 0 ? &repl->replicas[link] : NULL;
+		repl->sync_repl.commit.counted_links[i] = link >= 0 ? &repl->replicas[link] : NULL;
 	}
 }
 
@@ -82,22 +82,22 @@ void
 commit_greet(struct repl_lcore *l, uint64_t promise, struct resp_writer *w)
 {
 	struct repl *repl = l->node;
-	struct commit *c = &repl->lossless.commit;
-	const char *error = lossless_refuse_psync(repl, true);
+	struct commit *c = &repl->sync_repl.commit;
+	const char *error = sync_repl_refuse_psync(repl, true);
 	if (error != NULL) {
 		resp_error(w, error);
 		return;
 	}
 	char line[RECORD_SIZE_MAX];
-	struct node_id me = lossless_own_id(repl);
+	struct node_id me = sync_repl_own_id(repl);
 	uint8_t first[ROSTER_TEXT_MAX];
-	bool is_saved = atomic_load(&repl->lossless.hold.from) == MARK_NOT_HELD;
+	bool is_saved = atomic_load(&repl->sync_repl.hold.from) == MARK_NOT_HELD;
 	size_t len = is_saved && !c->first.legacy ? roster_format(&c->first, first) : 0;
 	snprintf(line, sizeof(line), "EPOCH %.*s %lu %lu MARKS%s%.*s", NODE_ID_LEN,
-		 (const char *)me.bytes, repl->lossless.record.epoch, stream_end(&repl->stream),
+		 (const char *)me.bytes, repl->sync_repl.record.epoch, stream_end(&repl->stream),
 		 len > 0 ? " " : "", (int)len, (const char *)first);
 	resp_simple(w, line);
-	if (promise <= repl->lossless.record.epoch || promise <= atomic_load(&c->outbid_by))
+	if (promise <= repl->sync_repl.record.epoch || promise <= atomic_load(&c->outbid_by))
 		return;
 	atomic_store(&c->outbid_by, promise);
 	idle_wake(&repl->idles[0]);
@@ -108,7 +108,7 @@ commit_greet(struct repl_lcore *l, uint64_t promise, struct resp_writer *w)
 static void
 end_link(struct repl *repl, int link)
 {
-	repl->lossless.commit.linked &= ~(UINT64_C(1) << link);
+	repl->sync_repl.commit.linked &= ~(UINT64_C(1) << link);
 	for (unsigned i = 0; i < repl->lcores; i++)
 		for (struct replica *r = repl_of(repl, i)->replicas; r != NULL; r = r->next)
 			if (r->entry == &repl->replicas[link] && atomic_load(&r->entry->in_mode))
@@ -118,7 +118,7 @@ end_link(struct repl *repl, int link)
 void
 commit_accept(struct repl *repl, struct replica_entry *entry, const struct replica_terms *terms)
 {
-	struct commit *c = &repl->lossless.commit;
+	struct commit *c = &repl->sync_repl.commit;
 	unsigned index = (unsigned)(entry - repl->replicas);
 	int earlier = link_of(repl, &terms->id);
 	if (earlier >= 0 && earlier != (int)index)
@@ -134,9 +134,9 @@ commit_accept(struct repl *repl, struct replica_entry *entry, const struct repli
 uint32_t
 commit_linked(const struct repl *repl)
 {
-	const struct commit *c = &repl->lossless.commit;
+	const struct commit *c = &repl->sync_repl.commit;
 	uint32_t count = 0;
-	for (uint32_t i = 0; i < repl->lossless.record.roster.set.count; i++) {
+	for (uint32_t i = 0; i < repl->sync_repl.record.roster.set.count; i++) {
 		const struct replica_entry *link = c->counted_links[i];
 		count += link != NULL && atomic_load(&link->state) == REPLICA_ONLINE &&
 			 atomic_load(&link->in_mode);
@@ -147,7 +147,8 @@ commit_linked(const struct repl *repl)
 bool
 commit_has_roster(const struct repl *repl)
 {
-	return repl->lossless.commit.leading && committed(repl) >= repl->lossless.commit.first_end;
+	return repl->sync_repl.commit.leading &&
+	       committed(repl) >= repl->sync_repl.commit.first_end;
 }
 
 /* The set commits nothing before its own record, so also not what we have inherited. See RULES.md
@@ -156,8 +157,8 @@ void
 commit_on_ack(const struct repl_lcore *l)
 {
 	struct repl *repl = l->node;
-	const struct commit *c = &repl->lossless.commit;
-	uint32_t count = repl->lossless.record.roster.set.count;
+	const struct commit *c = &repl->sync_repl.commit;
+	uint32_t count = repl->sync_repl.record.roster.set.count;
 	if (!c->leading || count == 0)
 		return;
 	uint64_t offset = acked_on(c->counted_links[0]);
@@ -184,7 +185,7 @@ await_renewal(struct commit *c, struct commit_renewal renewal)
 static void
 mark_record(const struct repl_lcore *l)
 {
-	struct commit *c = &l->node->lossless.commit;
+	struct commit *c = &l->node->sync_repl.commit;
 	if (l->now_us < c->mark_at_us)
 		return;
 	c->previous_end = c->marked_end;
@@ -197,7 +198,7 @@ static void
 append_record(struct repl_lcore *l)
 {
 	struct repl *repl = l->node;
-	struct lossless *s = &repl->lossless;
+	struct sync_repl *s = &repl->sync_repl;
 	struct commit *c = &s->commit;
 	char command[RECORD_SIZE_MAX];
 	bool hands_over = repl->persist->shutdown.state == SHUTDOWN_HANDING_OVER;
@@ -223,7 +224,7 @@ append_record(struct repl_lcore *l)
 static bool
 renewal_is_committed(const struct repl *repl)
 {
-	const struct commit *c = &repl->lossless.commit;
+	const struct commit *c = &repl->sync_repl.commit;
 	return c->renewal_count > 0 && c->renewals[0].end <= committed(repl);
 }
 
@@ -232,7 +233,7 @@ static void
 renew_lease(struct repl_lcore *l)
 {
 	struct repl *repl = l->node;
-	struct commit *c = &repl->lossless.commit;
+	struct commit *c = &repl->sync_repl.commit;
 	while (renewal_is_committed(repl)) {
 		if (atomic_exchange(&repl->fences.lease_until_us, c->renewals[0].until_us) <=
 		    l->now_us)
@@ -247,7 +248,7 @@ renew_lease(struct repl_lcore *l)
 static bool
 keeps_up(const struct repl *repl, int link)
 {
-	const struct commit *c = &repl->lossless.commit;
+	const struct commit *c = &repl->sync_repl.commit;
 	uint64_t acked = link >= 0 ? acked_on(&repl->replicas[link]) : 0;
 	return link >= 0 && c->links[link].eligible && acked > c->links[link].began_at &&
 	       acked >= c->previous_end;
@@ -265,7 +266,7 @@ static void
 watch_stall(const struct repl_lcore *l)
 {
 	struct repl *repl = l->node;
-	struct lossless *s = &repl->lossless;
+	struct sync_repl *s = &repl->sync_repl;
 	struct commit *c = &s->commit;
 	bool sends = atomic_load(&s->hold.from) == MARK_NOT_HELD && !repl_writes_paused(l) &&
 		     !s->orders.gives_up_lease && !l->hangs;
@@ -285,7 +286,7 @@ watch_stall(const struct repl_lcore *l)
 static bool
 replica_becomes_late(const struct repl_lcore *l)
 {
-	const struct commit *c = &l->node->lossless.commit;
+	const struct commit *c = &l->node->sync_repl.commit;
 	return c->stalled_us != 0 && !c->replica_is_late &&
 	       c->stalled_us >= (commit_has_roster(l->node) ? lease_us(l) : patience_us(l));
 }
@@ -294,7 +295,7 @@ static void
 heartbeat(struct repl_lcore *l)
 {
 	struct repl *repl = l->node;
-	struct lossless *s = &repl->lossless;
+	struct sync_repl *s = &repl->sync_repl;
 	const struct sync_set *members = &s->record.roster.members;
 	for (uint32_t i = 0; i < members->count; i++)
 		if (keeps_up(repl, member_link(repl, &members->ids[i])))
@@ -310,7 +311,7 @@ heartbeat(struct repl_lcore *l)
 void
 commit_give_up_lease(struct repl_lcore *first)
 {
-	if (first->node->lossless.commit.leading)
+	if (first->node->sync_repl.commit.leading)
 		append_record(first);
 }
 
@@ -318,7 +319,7 @@ commit_give_up_lease(struct repl_lcore *first)
 static bool
 may_serve_alone(const struct repl *repl)
 {
-	const struct lossless *s = &repl->lossless;
+	const struct sync_repl *s = &repl->sync_repl;
 	return s->record.roster.set.count == 0 && committed(repl) != UINT64_MAX &&
 	       atomic_load(&s->hold.from) == MARK_NOT_HELD;
 }
@@ -335,7 +336,7 @@ serve_alone(struct repl *repl)
 void
 commit_turn(struct repl_lcore *first)
 {
-	struct lossless *s = &first->node->lossless;
+	struct sync_repl *s = &first->node->sync_repl;
 	struct commit *c = &s->commit;
 	uint64_t outbid_by = atomic_load(&c->outbid_by);
 	s->report_is_due |= outbid_by != c->outbid_seen;
@@ -352,7 +353,7 @@ commit_turn(struct repl_lcore *first)
 bool
 commit_has_work(const struct repl *repl)
 {
-	const struct commit *c = &repl->lossless.commit;
+	const struct commit *c = &repl->sync_repl.commit;
 	return renewal_is_committed(repl) || may_serve_alone(repl) ||
 	       atomic_load(&c->outbid_by) != c->outbid_seen;
 }
@@ -360,7 +361,7 @@ commit_has_work(const struct repl *repl)
 uint64_t
 commit_next_at(const struct repl_lcore *first)
 {
-	const struct commit *c = &first->node->lossless.commit;
+	const struct commit *c = &first->node->sync_repl.commit;
 	return sooner(c->record_at_us,
 		      c->serves_until_us > first->now_us ? c->serves_until_us : UINT64_MAX);
 }
@@ -372,7 +373,7 @@ static void
 append_roster(struct repl_lcore *l, const struct roster *roster)
 {
 	struct repl *repl = l->node;
-	struct lossless *s = &repl->lossless;
+	struct sync_repl *s = &repl->sync_repl;
 	uint64_t begin = stream_end(&repl->stream);
 	if (!s->commit.leading || !sync_set_equal(&roster->members, &s->record.roster.members))
 		s->commit.kept_up_us[0] = s->commit.kept_up_us[1] = l->now_us;
@@ -392,7 +393,7 @@ void
 commit_begin_epoch(struct repl_lcore *first, const struct roster *roster)
 {
 	struct repl *repl = first->node;
-	struct commit *c = &repl->lossless.commit;
+	struct commit *c = &repl->sync_repl.commit;
 	if (!c->leading)
 		set_fences(repl, 0, 0);
 	else if (roster->set.count == 0)
@@ -410,8 +411,8 @@ commit_begin_epoch(struct repl_lcore *first, const struct roster *roster)
 void
 commit_stop(struct repl *repl)
 {
-	repl->lossless.commit.leading = false;
-	repl->lossless.commit.outbid_seen = 0;
+	repl->sync_repl.commit.leading = false;
+	repl->sync_repl.commit.outbid_seen = 0;
 	set_fences(repl, UINT64_MAX, UINT64_MAX);
 }
 
@@ -437,7 +438,7 @@ zone_of(const struct sync_orders *orders, const struct node_id *id)
 
 /* Returns whether the replica is known to be in a zone that no other member is in. */
 static bool
-adds_a_zone(const struct lossless *s, const struct node_id *id)
+adds_a_zone(const struct sync_repl *s, const struct node_id *id)
 {
 	struct sync_set others = sync_set_without(&s->record.roster.members, id);
 	uint64_t zone = zone_of(&s->orders, id);
@@ -449,7 +450,7 @@ adds_a_zone(const struct lossless *s, const struct node_id *id)
 
 /* In a healthy shard, a member that shares its zone makes way for a spare in a further zone. */
 static void
-spread_members(const struct lossless *s, struct roster_links *links)
+spread_members(const struct sync_repl *s, struct roster_links *links)
 {
 	if (links->spare == NULL || links->spare_is_legacy || links->keep_up.count < SYNC_SET_MAX ||
 	    !adds_a_zone(s, links->spare))
@@ -464,7 +465,7 @@ spread_members(const struct lossless *s, struct roster_links *links)
 static void
 find_spare(const struct repl *repl, struct roster_links *links)
 {
-	const struct lossless *s = &repl->lossless;
+	const struct sync_repl *s = &repl->sync_repl;
 	for (uint64_t left = s->commit.linked; left != 0; left &= left - 1) {
 		const struct commit_link *link = &s->commit.links[__builtin_ctzll(left)];
 		if (roster_names(&s->record.roster, &link->id) ||
@@ -482,7 +483,7 @@ static struct roster_links
 links_of(const struct repl_lcore *l)
 {
 	const struct repl *repl = l->node;
-	const struct lossless *s = &repl->lossless;
+	const struct sync_repl *s = &repl->sync_repl;
 	const struct sync_set *members = &s->record.roster.members;
 	uint64_t timeout_us = server_config(l->server)->cluster_node_timeout_ms * UINT64_C(1000);
 	struct roster_links links = {.committed = commit_has_roster(repl), .all_keep_marks = true};
@@ -510,7 +511,7 @@ links_of(const struct repl_lcore *l)
 static bool
 next_roster(const struct repl_lcore *l, struct roster *next)
 {
-	const struct lossless *s = &l->node->lossless;
+	const struct sync_repl *s = &l->node->sync_repl;
 	bool is_complete = s->record.roster.set.count == SYNC_SET_MAX;
 	if ((is_complete && !s->commit.looks_at_roster) || s->orders.asks ||
 	    atomic_load(&s->hold.from) != MARK_NOT_HELD || repl_writes_paused(l))
@@ -543,7 +544,7 @@ await_new_ack(struct repl *repl, const struct node_id *id)
 {
 	int link = link_of(repl, id);
 	if (link >= 0)
-		repl->lossless.commit.links[link].began_at = stream_end(&repl->stream);
+		repl->sync_repl.commit.links[link].began_at = stream_end(&repl->stream);
 }
 
 static void
@@ -563,9 +564,9 @@ void
 commit_act(struct repl_lcore *first)
 {
 	struct repl *repl = first->node;
-	const struct roster *old = &repl->lossless.record.roster;
+	const struct roster *old = &repl->sync_repl.record.roster;
 	struct roster next;
-	repl->lossless.commit.replica_is_late |= replica_becomes_late(first);
+	repl->sync_repl.commit.replica_is_late |= replica_becomes_late(first);
 	if (!next_roster(first, &next))
 		return;
 	if (next.members.count == 0)

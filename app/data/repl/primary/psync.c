@@ -42,7 +42,7 @@ limit_of(const struct repl *repl, struct span id)
 	if (is_same(id, repl->id2))
 		return repl->second_offset;
 	const struct aof_ancestor *ancestor = aof_lineage_find(&repl->lineage, (const char *)id.at);
-	return repl->lossless.on && ancestor != NULL ? ancestor->end + 1 : 0;
+	return repl->sync_repl.on && ancestor != NULL ? ancestor->end + 1 : 0;
 }
 
 /* PSYNC's offsets name the next byte and count from 1; ours count the bytes before it. */
@@ -69,6 +69,6 @@ enum psync_answer
 psync_answer_legacy(const struct repl *repl, struct span id, int64_t offset, unsigned lacks)
 {
 	enum psync_answer answer = psync_answer(repl, id, offset, lacks);
-	bool was_loaded = (uint64_t)offset <= repl->lossless.loaded_end;
+	bool was_loaded = (uint64_t)offset <= repl->sync_repl.loaded_end;
 	return answer == PSYNC_CONTINUES && was_loaded ? PSYNC_NO_BACKLOG : answer;
 }

@@ -406,7 +406,7 @@ static bool
 names_another_epoch(const struct repl *repl, const struct replica *r)
 {
 	return r->terms.in_mode &&
-	       (!repl->lossless.commit.leading || r->terms.epoch != repl->lossless.record.epoch);
+	       (!repl->sync_repl.commit.leading || r->terms.epoch != repl->sync_repl.record.epoch);
 }
 
 void
@@ -497,7 +497,7 @@ replica_turn(struct repl_lcore *l)
 	if (l->replicas == NULL)
 		return busy;
 	uint64_t committed = stream_committed(&l->node->stream);
-	uint64_t sendable = mark_limit(&l->node->lossless.hold, committed);
+	uint64_t sendable = mark_limit(&l->node->sync_repl.hold, committed);
 	for (struct replica *r = l->replicas; r != NULL; r = r->next) {
 		note_shift(r);
 		if (state_of(r) == REPLICA_ONLINE && replica_send_stream(l, r, sendable)) {
@@ -552,9 +552,9 @@ static bool
 may_succeed(const struct repl *repl, const struct replica *r)
 {
 	const char *id = r->client->session.replica_node_id;
-	const struct roster *roster = &repl->lossless.record.roster;
+	const struct roster *roster = &repl->sync_repl.record.roster;
 	struct peer peer;
-	if (repl->lossless.on)
+	if (repl->sync_repl.on)
 		return r->terms.in_mode && r->terms.eligible &&
 		       sync_set_has(&roster->set, &r->terms.id) &&
 		       (!roster->legacy || commit_linked(repl) >= roster->set.count);

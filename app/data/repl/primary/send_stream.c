@@ -170,7 +170,7 @@ replica_update_sent(struct repl_lcore *l)
 bool
 replica_can_send(const struct repl_lcore *l)
 {
-	const struct mark_hold *hold = &l->node->lossless.hold;
+	const struct mark_hold *hold = &l->node->sync_repl.hold;
 	uint64_t sent = l->replicas != NULL ? atomic_load(&l->sent) : 0;
 	if (sent != 0 && sent <= mark_limit(hold, stream_committed(&l->node->stream)))
 		return true; /* all connections are blocked, and replies wait for progress_of() */

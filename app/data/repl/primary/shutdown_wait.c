@@ -42,7 +42,7 @@ replies_are_held(const struct repl *repl, bool expects_acks)
 {
 	const struct reply_fences *f = &repl->fences;
 	uint64_t offset = repl->shutdown_wait.offset;
-	return repl->lossless.on &&
+	return repl->sync_repl.on &&
 	       ((expects_acks && atomic_load(&f->committed) < offset) ||
 		(reply_fences_in_file(f) < offset && atomic_load(&f->waiting) != 0));
 }
@@ -146,7 +146,7 @@ shutdown_wait_is_over(void *repl_lcore)
 		wait->searches = !replies_are_held(repl, waits);
 		waits = wait->searches || first->now_us < repl->persist->shutdown.until_us;
 	}
-	if (!waits && needs_successor(repl) && !repl->lossless.on && !wait->takes_any)
+	if (!waits && needs_successor(repl) && !repl->sync_repl.on && !wait->takes_any)
 		wait->searches = wait->takes_any = true;
 	if (waits || wait->searches)
 		return false;

@@ -16,7 +16,7 @@ is_eligible(const struct repl_lcore *l)
 /* A primary outside the mode ignores the option, or does not know it. It is followed only while the
  * shard is being switched over, that is, by a node that has never been part of a set. */
 static enum sync_end
-judge_outsider(const struct lossless *s, struct span answer)
+judge_outsider(const struct sync_repl *s, struct span answer)
 {
 	if (span_begins(answer, SPAN("-NOAUTH")))
 		return SYNC_END_AUTH_NEEDED;
@@ -29,7 +29,7 @@ judge_outsider(const struct lossless *s, struct span answer)
 enum sync_end
 promise_on_answer(struct repl_lcore *l, struct span answer)
 {
-	struct lossless *s = &l->node->lossless;
+	struct sync_repl *s = &l->node->sync_repl;
 	struct link_promise link = {.in_mode = true, .eligible = is_eligible(l)};
 	struct span rest = answer;
 	struct node_id id;
@@ -50,7 +50,7 @@ promise_on_answer(struct repl_lcore *l, struct span answer)
 	link.legacy = !span_equal(field_next(&rest, " "), SPAN("MARKS"));
 	if (!roster_parse(rest, &s->offered) || s->offered.since.epoch != link.epoch)
 		s->offered.exists = false;
-	l->sync->promise = link;
+	l->primary_link->promise = link;
 	s->offered_epoch = link.epoch;
 	s->report_is_due = true;
 	return SYNC_END_NONE;
@@ -59,43 +59,44 @@ promise_on_answer(struct repl_lcore *l, struct span answer)
 bool
 promise_allows_psync(const struct repl_lcore *l)
 {
-	const struct link_promise *link = &l->sync->promise;
-	const struct sync_orders *orders = &l->node->lossless.orders;
-	return !link->in_mode || (link->epoch >= orders->floor && link->epoch <= orders->promise);
+	const struct link_promise *link = &l->primary_link->promise;
+	const struct sync_orders *orders = &l->node->sync_repl.orders;
+	return !link->in_mode ||
+	       (link->epoch >= orders->floor && link->epoch <= orders->promised_epoch);
 }
 
 void
 promise_accepted(struct repl_lcore *l)
 {
-	struct lossless *s = &l->node->lossless;
-	s->unguarded = s->on && !l->sync->promise.in_mode;
+	struct sync_repl *s = &l->node->sync_repl;
+	s->unguarded = s->on && !l->primary_link->promise.in_mode;
 	s->report_is_due = true;
 }
 
 uint64_t
 promise_limit_ack(const struct repl_lcore *l, uint64_t offset)
 {
-	if (!l->sync->promise.in_mode)
+	if (!l->primary_link->promise.in_mode)
 		return offset;
 	uint64_t kept = repl_aof_kept_offset(l->node);
-	return mark_limit(&l->node->lossless.hold, offset < kept ? offset : kept);
+	return mark_limit(&l->node->sync_repl.hold, offset < kept ? offset : kept);
 }
 
 /* A new handshake tells whether the primary is in the mode. */
 void
 promise_on_switch(struct repl_lcore *l)
 {
-	if (l->sync == NULL)
+	if (l->primary_link == NULL)
 		return;
-	l->sync->promise.in_mode = false;
-	if (l->node->lossless.on && l->sync->state != SYNC_IDLE)
+	l->primary_link->promise.in_mode = false;
+	if (l->node->sync_repl.on && l->primary_link->state != SYNC_IDLE)
 		sync_hang_up(l, SYNC_END_ELIGIBILITY);
 }
 
 void
 promise_lose_data(struct repl *repl)
 {
-	struct lossless *s = &repl->lossless;
+	struct sync_repl *s = &repl->sync_repl;
 	s->whole = s->has_history = false;
 	s->record = (struct record){0};
 	s->loaded_end = 0;
@@ -107,9 +108,9 @@ promise_lose_data(struct repl *repl)
 void
 promise_load_data(struct repl_lcore *l)
 {
-	struct lossless *s = &l->node->lossless;
-	s->record.epoch = l->sync->promise.epoch;
-	s->has_history = l->sync->promise.in_mode;
+	struct sync_repl *s = &l->node->sync_repl;
+	s->record.epoch = l->primary_link->promise.epoch;
+	s->has_history = l->primary_link->promise.in_mode;
 }
 
 /* A legacy record does not say since when it has held, so the first one that we see stands in. */
@@ -124,8 +125,8 @@ date_legacy(struct roster *roster, const struct roster *before, uint64_t offset)
 void
 promise_apply_record(struct repl_lcore *l, struct span text, uint64_t offset)
 {
-	struct lossless *s = &l->node->lossless;
-	struct link_promise *link = &l->sync->promise;
+	struct sync_repl *s = &l->node->sync_repl;
+	struct link_promise *link = &l->primary_link->promise;
 	struct record record;
 	if (!record_parse(text, &record))
 		return;
@@ -160,8 +161,9 @@ promise_apply_record(struct repl_lcore *l, struct span text, uint64_t offset)
 void
 promise_obey(struct repl_lcore *l)
 {
-	struct lossless *s = &l->node->lossless;
-	const struct link_promise *link = l->sync != NULL ? &l->sync->promise : NULL;
+	struct sync_repl *s = &l->node->sync_repl;
+	const struct link_promise *link =
+		l->primary_link != NULL ? &l->primary_link->promise : NULL;
 	uint64_t until_us = clock_now_us(l->node->clock) + s->lease_asked_ms * 1000;
 	if (s->lease_asked_ms > 0 && until_us > s->lease_until_us)
 		s->lease_until_us = until_us;
@@ -173,7 +175,7 @@ promise_obey(struct repl_lcore *l)
 void
 promise_turn(struct repl_lcore *l)
 {
-	const struct sync *s = l->sync;
+	const struct primary_link *s = l->primary_link;
 	if (s != NULL && (s->promise.is_outdated ||
 			  (s->promise.in_mode && s->promise.eligible != is_eligible(l))))
 		sync_hang_up(l, SYNC_END_ELIGIBILITY);

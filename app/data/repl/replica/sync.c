@@ -37,21 +37,21 @@
 size_t
 sync_size(void)
 {
-	return sizeof(struct sync);
+	return sizeof(struct primary_link);
 }
 
 void
 sync_create(struct repl_lcore *l)
 {
-	l->sync = l->node->link;
-	memset(l->sync, 0, sizeof(*l->sync));
+	l->primary_link = l->node->link;
+	memset(l->primary_link, 0, sizeof(*l->primary_link));
 	sync_apply_begin(l);
 }
 
 /* Returns whether the link ends because the primary holds or sent something that this node does not
  * support. This node then knows that it lacks writes. */
 static bool
-refuses_content(const struct sync *s, enum sync_end reason)
+refuses_content(const struct primary_link *s, enum sync_end reason)
 {
 	if (reason == SYNC_END_NO_MEMORY)
 		return s->state == SYNC_STREAMING;
@@ -65,14 +65,14 @@ refuses_content(const struct sync *s, enum sync_end reason)
 static uint64_t
 retry_after_us(struct repl_lcore *l, enum sync_end reason)
 {
-	struct sync *s = l->sync;
+	struct primary_link *s = l->primary_link;
 	bool whole = s->state == SYNC_LOADING || (s->state == SYNC_STREAMING && !l->node->backlog);
 	if (s->disk_failed)
 		return DISK_RETRY_US;
 	/* Every new epoch ends the links of a set, and replies wait until one is back. */
 	s->quick_retries = s->state == SYNC_STREAMING ? 0 : s->quick_retries;
 	uint64_t quick_us = (uint64_t)QUICK_RETRY_US << s->quick_retries;
-	if (l->node->lossless.on && !whole && quick_us < REPL_RETRY_US) {
+	if (l->node->sync_repl.on && !whole && quick_us < REPL_RETRY_US) {
 		s->quick_retries++;
 		return quick_us;
 	}
@@ -106,14 +106,15 @@ note_end(struct repl_lcore *l, enum sync_end reason, enum link_status status)
 	struct repl *repl = l->node;
 	char detail[CONFIG_TEXT_MAX] = "", address[ADDRESS_TEXT_MAX];
 	if (reason == SYNC_END_BAD_SNAPSHOT || reason == SYNC_END_OTHER_TYPE)
-		rdb_keys_refusal_detail(&l->sync->keys, detail);
+		rdb_keys_refusal_detail(&l->primary_link->keys, detail);
 	else if (reason == SYNC_END_NO_ADDRESS)
 		snprintf(detail, sizeof(detail), "%s", repl->applied.host);
 	else if (reason == SYNC_END_UNREACHABLE)
 		snprintf(detail, sizeof(detail), "%s %s",
 			 address_text(repl->primary_address, address), obstacles[status]);
-	const char *error = reason == SYNC_END_BAD_SNAPSHOT ? rdb_event_name(l->sync->keys.bad)
-							    : sync_end_text(reason);
+	const char *error = reason == SYNC_END_BAD_SNAPSHOT
+				    ? rdb_event_name(l->primary_link->keys.bad)
+				    : sync_end_text(reason);
 	atomic_fetch_add_explicit(&repl->link_ends[reason], 1, memory_order_relaxed);
 	if (detail[0] != '\0')
 		stream_failure_note(&repl->link_detail, span_of(error), span_of(detail));
@@ -124,7 +125,7 @@ note_end(struct repl_lcore *l, enum sync_end reason, enum link_status status)
 void
 sync_hang_up(struct repl_lcore *l, enum sync_end reason)
 {
-	struct sync *s = l->sync;
+	struct primary_link *s = l->primary_link;
 	enum sync_end failure = sync_finish_batch(l);
 	s->refused |= failure != SYNC_END_NONE;
 	reason = failure != SYNC_END_NONE ? failure : reason;
@@ -163,20 +164,20 @@ sync_hang_up(struct repl_lcore *l, enum sync_end reason)
 void
 sync_destroy(struct repl_lcore *l)
 {
-	if (l->sync == NULL)
+	if (l->primary_link == NULL)
 		return;
 	sync_hang_up(l, SYNC_END_NONE);
 	sync_drop_half(l);
-	l->sync = NULL;
+	l->primary_link = NULL;
 }
 
 void
 sync_stop(struct repl_lcore *l)
 {
-	if (l->sync == NULL)
+	if (l->primary_link == NULL)
 		return;
 	sync_hang_up(l, SYNC_END_NONE);
-	l->sync->retry_at_us = UINT64_MAX;
+	l->primary_link->retry_at_us = UINT64_MAX;
 }
 
 void
@@ -196,7 +197,7 @@ sync_settle(struct repl_lcore *l)
 }
 
 const char *
-sync_state_name(const struct sync *s)
+sync_state_name(const struct primary_link *s)
 {
 	static const char *const names[] = {"connect",   "connecting", "handshake",
 					    "handshake", "sync",       "connected"};
@@ -204,13 +205,13 @@ sync_state_name(const struct sync *s)
 }
 
 bool
-sync_receives_all(const struct sync *s)
+sync_receives_all(const struct primary_link *s)
 {
 	return s != NULL && s->state == SYNC_LOADING;
 }
 
 struct sync_payload
-sync_payload(const struct sync *s)
+sync_payload(const struct primary_link *s)
 {
 	return (struct sync_payload){
 		.total = s->payload_size, .read = s->payload_read, .heard_at_us = s->heard_at_us};
@@ -223,7 +224,8 @@ sync_payload(const struct sync *s)
 static bool
 say(struct repl_lcore *l, const struct span *words, uint32_t count)
 {
-	return l->sync->link.ended || link_send_command(&l->sync->link, words, count, count);
+	return l->primary_link->link.ended ||
+	       link_send_command(&l->primary_link->link, words, count, count);
 }
 
 /* With sync-replication there is one for each turn, so it is built without snprintf(). */
@@ -231,7 +233,7 @@ void
 sync_acknowledge(struct repl_lcore *l, uint64_t offset)
 {
 	static const char head[] = "$8\r\nREPLCONF\r\n$3\r\nACK\r\n";
-	struct sync *s = l->sync;
+	struct primary_link *s = l->primary_link;
 	uint64_t synced;
 	bool has_file = aof_durable(l->node->persist, &synced);
 	offset = promise_limit_ack(l, offset);
@@ -263,7 +265,7 @@ sync_acknowledge(struct repl_lcore *l, uint64_t offset)
 void
 sync_tell_applying(const struct repl_lcore *l)
 {
-	struct sync *s = l->sync;
+	struct primary_link *s = l->primary_link;
 	if (s != NULL && s->state == SYNC_STREAMING && s->promise.in_mode &&
 	    s->applier.in_transaction)
 		link_send(&s->link, SPAN("*5\r\n$8\r\nREPLCONF\r\n$3\r\nACK\r\n$1\r\n0\r\n"
@@ -276,13 +278,13 @@ sync_tell_applying(const struct repl_lcore *l)
 static void
 show_life(struct repl_lcore *l)
 {
-	if (link_send(&l->sync->link, SPAN("\n")) > 0)
-		l->sync->ack_at_us = l->now_us + REPL_ACK_US;
+	if (link_send(&l->primary_link->link, SPAN("\n")) > 0)
+		l->primary_link->ack_at_us = l->now_us + REPL_ACK_US;
 }
 
 /* The steps follow in their order, from the first for each connection. */
 static void
-set_greeting(struct sync *s, enum greeting greeting)
+set_greeting(struct primary_link *s, enum greeting greeting)
 {
 	ASSERT(greeting == GREET_PING || greeting == s->greeting + 1);
 	s->greeting = greeting;
@@ -303,7 +305,7 @@ id_to_continue(const struct repl_lcore *l)
 	const struct repl *repl = l->node;
 	const struct aof_ancestor *same =
 		aof_lineage_oldest(&repl->lineage, stream_end(&repl->stream));
-	const char *id = l->sync->promise.in_mode && same != NULL ? same->id : repl->id;
+	const char *id = l->primary_link->promise.in_mode && same != NULL ? same->id : repl->id;
 	return (struct span){(const uint8_t *)id, REPL_ID_LEN};
 }
 
@@ -314,14 +316,14 @@ ask_sync(struct repl_lcore *l)
 	char text[NUMBER_SIZE_MAX + 1];
 	size_t n = number_format_unsigned(stream_end(&repl->stream) + 1, text);
 	text[n] = '\0';
-	const struct link_promise *promise = &l->sync->promise;
+	const struct link_promise *promise = &l->primary_link->promise;
 	char epoch[NUMBER_SIZE_MAX];
 	struct span words[] = {SPAN("PSYNC"),
 			       id_to_continue(l),
 			       span_of(text),
 			       SPAN("FAILOVER"),
 			       {(uint8_t *)epoch, number_format_unsigned(promise->epoch, epoch)}};
-	sync_set_state(l->sync, SYNC_ASKING);
+	sync_set_state(l->primary_link, SYNC_ASKING);
 	if (!may_continue(repl)) {
 		notes_add(l->notes, NOTE_NOTICE,
 			  "Partial resynchronization not possible (no cached master)");
@@ -355,7 +357,7 @@ static bool
 say_promise(struct repl_lcore *l)
 {
 	char text[NUMBER_SIZE_MAX];
-	size_t len = number_format_unsigned(l->node->lossless.orders.promise, text);
+	size_t len = number_format_unsigned(l->node->sync_repl.orders.promised_epoch, text);
 	return say(l,
 		   (struct span[]){SPAN("REPLCONF"), SPAN("sync-promise"), {(uint8_t *)text, len}},
 		   3);
@@ -365,7 +367,7 @@ say_promise(struct repl_lcore *l)
 static bool
 greet(struct repl_lcore *l)
 {
-	struct sync *s = l->sync;
+	struct primary_link *s = l->primary_link;
 	const struct config *config = server_config(l->server);
 	char port[NUMBER_SIZE_MAX];
 	struct span auth[3];
@@ -404,7 +406,7 @@ greet(struct repl_lcore *l)
 			break;
 		return say(l, (struct span[]){SPAN("CLUSTER"), SPAN("MYID")}, 2);
 	case GREET_MODULES:
-		if (l->node->lossless.on) /* the shard's writes may be waiting for this link */
+		if (l->node->sync_repl.on) /* the shard's writes may be waiting for this link */
 			break;
 		return say(l, (struct span[]){SPAN("HELLO")}, 1);
 	case GREET_VERSION:
@@ -415,7 +417,7 @@ greet(struct repl_lcore *l)
 			break;
 		return say_node_id(l);
 	case GREET_PROMISE:
-		if (!l->node->lossless.on)
+		if (!l->node->sync_repl.on)
 			break;
 		return say_promise(l);
 	case GREET_DONE: /* sync_turn() tries again */
@@ -431,7 +433,7 @@ greet(struct repl_lcore *l)
 static bool
 collect(struct repl_lcore *l)
 {
-	struct sync *s = l->sync;
+	struct primary_link *s = l->primary_link;
 	return link_read(&s->link, &s->reader, SYNC_READ_MAX) >= 0;
 }
 
@@ -439,14 +441,14 @@ collect(struct repl_lcore *l)
 static void
 read_ahead(struct repl_lcore *l)
 {
-	struct sync *s = l->sync;
+	struct primary_link *s = l->primary_link;
 	if (s->applier.end == REPLAY_STARVED && !collect(l))
 		s->applier.end = REPLAY_NO_MEMORY;
 	applier_parse(&s->applier, &s->reader);
 }
 
 enum primary_line
-sync_take_line(struct sync *s, struct primary_values *values)
+sync_take_line(struct primary_link *s, struct primary_values *values)
 {
 	enum primary_line line = primary_line_read(reader_bytes(&s->reader), values);
 	s->reader.from += values->size;
@@ -457,12 +459,12 @@ void
 sync_introduce(struct repl_lcore *l)
 {
 	struct server *server = l->server;
-	struct session *session = &l->sync->applier.session;
-	const struct conn_head *head = conn_head(l->sync->link.conn);
+	struct session *session = &l->primary_link->applier.session;
+	const struct conn_head *head = conn_head(l->primary_link->link.conn);
 	session->id = server_new_session_id(server);
-	l->sync->streams_since_us = l->now_us;
+	l->primary_link->streams_since_us = l->now_us;
 	session->created_ms = session->active_ms = l->now_us / 1000;
-	address_endpoint_text(conn_local_address(l->sync->link.conn), head->local_port,
+	address_endpoint_text(conn_local_address(l->primary_link->link.conn), head->local_port,
 			      session->local_address);
 	l->node->group->primary = session;
 }
@@ -475,7 +477,7 @@ static enum sync_end
 continue_history(struct repl_lcore *l, struct span id)
 {
 	struct repl *repl = l->node;
-	struct sync *s = l->sync;
+	struct primary_link *s = l->primary_link;
 	if (id.len == REPL_ID_LEN && memcmp(id.at, repl->id, REPL_ID_LEN) != 0) {
 		repl_retire_id(repl);
 		memcpy(repl->id, id.at, REPL_ID_LEN);
@@ -507,7 +509,7 @@ refuses_ping(struct span answer)
 static enum sync_end
 on_greeting_answer(struct repl_lcore *l, enum primary_line line, struct span answer)
 {
-	struct sync *s = l->sync;
+	struct primary_link *s = l->primary_link;
 	if (s->greeting == GREET_PING && refuses_ping(answer))
 		return SYNC_END_PING_REFUSED;
 	if (s->greeting == GREET_AUTH && line == PRIMARY_ERROR)
@@ -562,7 +564,7 @@ on_sync_answer(struct repl_lcore *l, enum primary_line line, const struct primar
 static enum primary_line
 take_answer(struct repl_lcore *l, struct primary_values *values)
 {
-	struct sync *s = l->sync;
+	struct primary_link *s = l->primary_link;
 	struct span in = reader_bytes(&s->reader);
 	if (s->greeting != GREET_MODULES || !span_begins(in, SPAN("*")))
 		return sync_take_line(s, values);
@@ -577,7 +579,7 @@ take_answer(struct repl_lcore *l, struct primary_values *values)
 static enum sync_end
 read_answers(struct repl_lcore *l)
 {
-	struct sync *s = l->sync;
+	struct primary_link *s = l->primary_link;
 	struct primary_values values;
 	enum sync_end reason = SYNC_END_NONE;
 	while (reason == SYNC_END_NONE && (s->state == SYNC_GREETING || s->state == SYNC_ASKING)) {
@@ -594,14 +596,14 @@ read_answers(struct repl_lcore *l)
 
 /* True: the payload goes through a file, and needs no barrier for bytes that arrive. */
 static bool
-uses_file(const struct sync *s)
+uses_file(const struct primary_link *s)
 {
 	return s->state == SYNC_LOADING && s->payload >= PAYLOAD_TO_FILE;
 }
 
 /* True: commands wait to be applied, or more of them may have arrived. */
 static bool
-has_commands(const struct sync *s)
+has_commands(const struct primary_link *s)
 {
 	return applier_waits(&s->applier) || s->applier.end != REPLAY_STARVED ||
 	       conn_unread(s->link.conn) > 0 || batch_is_open(&s->batch);
@@ -610,7 +612,7 @@ has_commands(const struct sync *s)
 static enum sync_end
 apply_stream(struct repl_lcore *l)
 {
-	const struct sync *s = l->sync;
+	const struct primary_link *s = l->primary_link;
 	read_ahead(l);
 	enum sync_end reason = sync_apply(l);
 	/* If each new stream is refused at its first command, the data gets old all the same. */
@@ -622,7 +624,7 @@ apply_stream(struct repl_lcore *l)
 
 /* Returns whether all that has arrived is handled, except an incomplete command or payload. */
 static bool
-is_used_up(const struct sync *s)
+is_used_up(const struct primary_link *s)
 {
 	if (s->state == SYNC_STREAMING)
 		return !has_commands(s);
@@ -634,7 +636,7 @@ is_used_up(const struct sync *s)
 static void
 end_if_used_up(struct repl_lcore *l)
 {
-	const struct sync *s = l->sync;
+	const struct primary_link *s = l->primary_link;
 	if (s->link.conn != NULL && s->ends != SYNC_END_NONE && is_used_up(s))
 		sync_hang_up(l, s->ends);
 }
@@ -649,7 +651,8 @@ is_past_last_write(const struct repl_lcore *l)
 static void
 end_for_shutdown(struct repl_lcore *l)
 {
-	if (is_past_last_write(l) && l->sync->state != SYNC_IDLE && l->sync->state != SYNC_LOADING)
+	if (is_past_last_write(l) && l->primary_link->state != SYNC_IDLE &&
+	    l->primary_link->state != SYNC_LOADING)
 		sync_hang_up(l, SYNC_END_NONE);
 }
 
@@ -657,7 +660,7 @@ end_for_shutdown(struct repl_lcore *l)
 void
 sync_act(struct repl_lcore *l)
 {
-	struct sync *s = l->sync;
+	struct primary_link *s = l->primary_link;
 	enum sync_end reason = SYNC_END_NONE;
 	if (s == NULL)
 		return;
@@ -683,7 +686,7 @@ sync_act(struct repl_lcore *l)
 bool
 sync_waits(const struct repl_lcore *l)
 {
-	const struct sync *s = l->sync;
+	const struct primary_link *s = l->primary_link;
 	if (s == NULL)
 		return false;
 	if (s->half_loaded)
@@ -706,7 +709,7 @@ sync_waits(const struct repl_lcore *l)
 bool
 sync_catch_up(struct repl_lcore *l, bool other_shard)
 {
-	struct sync *s = l->sync;
+	struct primary_link *s = l->primary_link;
 	/* Our old keys are gone, and all new ones are in the file. A node that stopped now would
 	 * have none, and could become a primary with that. */
 	if (s != NULL && s->state == SYNC_LOADING && s->payload == PAYLOAD_FROM_FILE &&
@@ -733,7 +736,7 @@ static void
 on_event(struct link *link, uint8_t events, uint64_t now_us)
 {
 	struct repl_lcore *l = link->owner;
-	struct sync *s = l->sync;
+	struct primary_link *s = l->primary_link;
 	(void)now_us;
 	if (link->peer_done)
 		s->ends = SYNC_END_CLOSED;
@@ -759,7 +762,7 @@ on_event(struct link *link, uint8_t events, uint64_t now_us)
 static void
 connect_again(struct repl_lcore *l)
 {
-	struct sync *s = l->sync;
+	struct primary_link *s = l->primary_link;
 	struct repl *repl = l->node;
 	/* A node that is shutting down starts no sync, which could delete the keys that it
 	 * saves. */
@@ -804,7 +807,7 @@ connect_again(struct repl_lcore *l)
 static void
 time_out(struct repl_lcore *l, enum sync_end reason)
 {
-	enum sync_state state = l->sync->state;
+	enum sync_state state = l->primary_link->state;
 	notes_add(l->notes, NOTE_WARNING, "%s",
 		  state == SYNC_STREAMING ? "MASTER timeout: no data nor PING received..."
 		  : state == SYNC_LOADING ? "Timeout receiving bulk data from MASTER..."
@@ -817,7 +820,7 @@ static bool
 has_synced_more(const struct repl_lcore *l)
 {
 	uint64_t synced;
-	return aof_durable(l->node->persist, &synced) && synced != l->sync->synced;
+	return aof_durable(l->node->persist, &synced) && synced != l->primary_link->synced;
 }
 
 /* We send nothing while we wait for an answer in the handshake, so no reset comes if the primary's
@@ -829,14 +832,15 @@ silence_limit_us(const struct repl_lcore *l)
 	const struct config *config = server_config(l->server);
 	uint64_t limit_us = config->repl_timeout_s * UINT64_C(1000000);
 	uint64_t short_us = (config->cluster_node_timeout_ms + UINT64_C(2000)) * 1000;
-	bool awaits_answer = l->sync->state == SYNC_GREETING || l->sync->state == SYNC_ASKING;
-	return l->node->lossless.on && awaits_answer && short_us < limit_us ? short_us : limit_us;
+	bool awaits_answer =
+		l->primary_link->state == SYNC_GREETING || l->primary_link->state == SYNC_ASKING;
+	return l->node->sync_repl.on && awaits_answer && short_us < limit_us ? short_us : limit_us;
 }
 
 static bool
 run_link(struct repl_lcore *l)
 {
-	struct sync *s = l->sync;
+	struct primary_link *s = l->primary_link;
 	enum sync_end reason = SYNC_END_NONE;
 	end_for_shutdown(l);
 	if (s->state == SYNC_GREETING && s->greeting == GREET_DONE && !greet(l))
@@ -893,7 +897,7 @@ run_link(struct repl_lcore *l)
 static void
 show_term_if_reached(struct repl_lcore *l)
 {
-	struct sync *s = l->sync;
+	struct primary_link *s = l->primary_link;
 	if (s == NULL || s->term_start == 0 || stream_end(&l->node->stream) < s->term_start)
 		return;
 	s->term_start = 0;
@@ -904,10 +908,10 @@ show_term_if_reached(struct repl_lcore *l)
 bool
 sync_turn(struct repl_lcore *l)
 {
-	if (l->sync != NULL && batch_is_open(&l->sync->batch))
+	if (l->primary_link != NULL && batch_is_open(&l->primary_link->batch))
 		read_ahead(l);
 	bool has_applied = sync_apply_shares(l);
-	bool has_run = l->sync != NULL && run_link(l);
+	bool has_run = l->primary_link != NULL && run_link(l);
 	show_term_if_reached(l);
 	return has_run || has_applied;
 }
@@ -915,7 +919,7 @@ sync_turn(struct repl_lcore *l)
 uint64_t
 sync_next_at(const struct repl_lcore *l)
 {
-	const struct sync *s = l->sync;
+	const struct primary_link *s = l->primary_link;
 	if (s == NULL)
 		return UINT64_MAX;
 	switch (s->state) {
@@ -936,7 +940,7 @@ sync_next_at(const struct repl_lcore *l)
 bool
 sync_is_behind(const struct repl_lcore *l)
 {
-	const struct sync *s = l->sync;
+	const struct primary_link *s = l->primary_link;
 	if (s == NULL)
 		return false;
 	return s->state == SYNC_STREAMING ? !l->disk_is_behind && has_commands(s) : sync_waits(l);

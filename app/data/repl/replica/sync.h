@@ -6,12 +6,12 @@
 #include <stdint.h>
 
 struct repl_lcore;
-struct sync;
+struct primary_link;
 
 /* Bytes that repl->link must have. They are reserved at start, so that no node lacks the memory to
  * follow a primary. */
 size_t sync_size(void);
-/* Sets up l->sync for the primary in repl->applied. The next turn connects. There must be
+/* Sets up l->primary_link for the primary in repl->applied. The next turn connects. There must be
  * no link yet. */
 void sync_create(struct repl_lcore *l);
 /* Ends the link, if there is one. Call it inside a barrier, or when all lcores have ended. */
@@ -41,19 +41,19 @@ bool sync_batch_waits(const struct repl_lcore *l);
 /* Returns whether bytes of our primary wait for this lcore to apply or load them. */
 bool sync_is_behind(const struct repl_lcore *l);
 /* Returns how many commands of this primary were applied in batches. */
-uint64_t sync_batched_commands(const struct sync *sync);
+uint64_t sync_batched_commands(const struct primary_link *sync);
 /* Ends an open batch. The actor calls it when all lcores have stopped, before
  * server_begin_barrier(). */
 void sync_settle(struct repl_lcore *l);
 /* Returns when sync_turn() is due, in monotonic microseconds. */
 uint64_t sync_next_at(const struct repl_lcore *l);
 /* Returns the word that ROLE and master_link_state show. sync must not be NULL. */
-const char *sync_state_name(const struct sync *sync);
+const char *sync_state_name(const struct primary_link *sync);
 /* Returns whether a full sync is under way; sync_payload() then gives its progress. sync may be
  * NULL. */
-bool sync_receives_all(const struct sync *sync);
+bool sync_receives_all(const struct primary_link *sync);
 struct sync_payload {
 	int64_t total, read; /* bytes; total 0: not announced, -1: the payload has not begun */
 	uint64_t heard_at_us;
 };
-struct sync_payload sync_payload(const struct sync *sync);
+struct sync_payload sync_payload(const struct primary_link *sync);

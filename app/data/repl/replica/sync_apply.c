@@ -44,9 +44,9 @@ take(void *repl_lcore, struct call *call, struct resp_writer *w)
 	if (call_is(call, "exec")) /* readers get all that the transaction has added to a stream */
 		blocked_clients_serve(l->server);
 	else if (call_is(call, "replconf"))
-		sync_acknowledge(l, l->sync->reader.offset);
+		sync_acknowledge(l, l->primary_link->reader.offset);
 	else if (call_is(call, "ping")) /* record.h */
-		promise_apply_record(l, call->argv[1], l->sync->reader.offset);
+		promise_apply_record(l, call->argv[1], l->primary_link->reader.offset);
 	else if (server_hooks(l->server)->repl.replicate != NULL)
 		server_hooks(l->server)->repl.replicate(l, call, w);
 }
@@ -63,7 +63,7 @@ forgive(void *repl_lcore, const struct call *call, const char *error)
 		refusal = STREAM_UNKNOWN;
 	server_counters(l->server)->unexpected_errors++;
 	stream_failure_note(&l->node->stream_failure, call->argv[0],
-			    span_of(l->sync->applier.error));
+			    span_of(l->primary_link->applier.error));
 	/* As in Redis, a writable replica may differ from its primary on purpose. */
 	if (config->replica_read_only && config->propagation_error_behavior != PROPAGATION_IGNORE)
 		atomic_store(&l->node->panics, true);
@@ -72,7 +72,7 @@ forgive(void *repl_lcore, const struct call *call, const char *error)
 		return true;
 	l->node->backlog = false;
 	aof_break(l->node->persist, 0); /* the stream may end inside a transaction */
-	l->sync->failure = stream_refusal_reason(refusal);
+	l->primary_link->failure = stream_refusal_reason(refusal);
 	return false;
 }
 
@@ -84,9 +84,10 @@ static void
 keep_link_going(const struct repl_lcore *l)
 {
 	uint64_t now = server_ticks(l->server);
-	if (now - l->sync->events_ticks <= EVENTS_US * server_process(l->server)->ticks_per_us)
+	if (now - l->primary_link->events_ticks <=
+	    EVENTS_US * server_process(l->server)->ticks_per_us)
 		return;
-	l->sync->events_ticks = now;
+	l->primary_link->events_ticks = now;
 	server_process_events(l->server, false);
 }
 
@@ -94,8 +95,8 @@ static void
 note_part(void *repl_lcore, const struct call *call)
 {
 	const struct repl_lcore *l = repl_lcore;
-	repl_mark_received(l->node, call->command, l->sync->reader.offset);
-	if (l->sync->promise.in_mode)
+	repl_mark_received(l->node, call->command, l->primary_link->reader.offset);
+	if (l->primary_link->promise.in_mode)
 		keep_link_going(l);
 }
 
@@ -104,8 +105,8 @@ static bool
 delegate(void *repl_lcore)
 {
 	const struct repl_lcore *l = repl_lcore;
-	struct batch *b = &l->sync->batch;
-	if (!batch_begin(b, &l->sync->applier, l->server))
+	struct batch *b = &l->primary_link->batch;
+	if (!batch_begin(b, &l->primary_link->applier, l->server))
 		return false;
 	for (unsigned i = 1; i < l->node->lcores && i < batch_shares_left(b); i++)
 		idle_wake(&l->node->idles[i]);
@@ -126,7 +127,7 @@ sync_apply_begin(struct repl_lcore *l)
 	static const struct applier_rules alone = {judge, take, forgive, note_part, NULL, is_busy};
 	static const struct applier_rules shared = {judge,     take,     forgive,
 						    note_part, delegate, is_busy};
-	struct sync *s = l->sync;
+	struct primary_link *s = l->primary_link;
 	reader_free(&s->reader);
 	s->reader = (struct reader){.server = l->server, .source = REPLAY_PRIMARY};
 	applier_begin(&s->applier, l->node->lcores > 1 ? &shared : &alone, l, &l->node->stream_db);
@@ -135,7 +136,7 @@ sync_apply_begin(struct repl_lcore *l)
 }
 
 static enum replay_status
-end_batch(struct sync *s)
+end_batch(struct primary_link *s)
 {
 	if (batch_is_done(&s->batch) && !batch_end(&s->batch, &s->applier, &s->reader))
 		return REPLAY_FAILED;
@@ -146,14 +147,14 @@ end_batch(struct sync *s)
 enum sync_end
 sync_apply(struct repl_lcore *l)
 {
-	if (l->sync->promise.in_mode)
-		l->sync->events_ticks = server_ticks(l->server);
-	struct reader *r = &l->sync->reader;
+	if (l->primary_link->promise.in_mode)
+		l->primary_link->events_ticks = server_ticks(l->server);
+	struct reader *r = &l->primary_link->reader;
 	size_t begin = r->from;
 	r->offset = stream_end(&l->node->stream);
-	enum replay_status status = batch_is_open(&l->sync->batch)
-					    ? end_batch(l->sync)
-					    : applier_run(&l->sync->applier, r, APPLY_US);
+	enum replay_status status = batch_is_open(&l->primary_link->batch)
+					    ? end_batch(l->primary_link)
+					    : applier_run(&l->primary_link->applier, r, APPLY_US);
 	/* Our own stream gets the primary's bytes (Redis:
 	 * replicationFeedStreamFromMasterStream()). This holds also if the link ends now: what was
 	 * applied must not come again (repl.h "Same bytes in every stream"). */
@@ -162,7 +163,7 @@ sync_apply(struct repl_lcore *l)
 			      (struct span){r->in.at + begin, r->from - begin});
 		repl_wake_senders(l);
 	}
-	return status == REPLAY_FAILED      ? l->sync->failure
+	return status == REPLAY_FAILED      ? l->primary_link->failure
 	       : status == REPLAY_MALFORMED ? SYNC_END_BAD_STREAM
 	       : status == REPLAY_TOO_LONG  ? SYNC_END_LONG_COMMAND
 	       : status == REPLAY_NO_MEMORY ? SYNC_END_NO_MEMORY
@@ -193,7 +194,7 @@ sync_batch_waits(const struct repl_lcore *l)
 }
 
 uint64_t
-sync_batched_commands(const struct sync *s)
+sync_batched_commands(const struct primary_link *s)
 {
 	return counter_read(&s->batch.commands);
 }
@@ -201,7 +202,7 @@ sync_batched_commands(const struct sync *s)
 enum sync_end
 sync_finish_batch(struct repl_lcore *l)
 {
-	struct sync *s = l->node->link;
+	struct primary_link *s = l->node->link;
 	if (!batch_is_open(&s->batch))
 		return SYNC_END_NONE;
 	while (batch_run_share(&s->batch, l->server))

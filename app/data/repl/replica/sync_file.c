@@ -68,7 +68,7 @@ sync_remove_stale_files(const char *dir)
 /* Returns the next received bytes: those read with the line before the payload, then the
  * connection's. */
 static struct span
-next_bytes(const struct sync *s)
+next_bytes(const struct primary_link *s)
 {
 	if (reader_bytes(&s->reader).len > 0)
 		return reader_bytes(&s->reader);
@@ -76,7 +76,7 @@ next_bytes(const struct sync *s)
 }
 
 static void
-consume(struct sync *s, size_t len)
+consume(struct primary_link *s, size_t len)
 {
 	if (reader_bytes(&s->reader).len > 0)
 		s->reader.from += len;
@@ -87,7 +87,7 @@ consume(struct sync *s, size_t len)
 /* Remembers the last bytes that arrived, as many as a mark has. If they are the mark, the payload
  * has ended: nothing follows it before our ACK. */
 static void
-note_tail(struct sync *s, const uint8_t *at, size_t len)
+note_tail(struct primary_link *s, const uint8_t *at, size_t len)
 {
 	size_t keep = len < REPL_ID_LEN ? REPL_ID_LEN - len : 0;
 	memmove(s->tail, s->tail + REPL_ID_LEN - keep, keep);
@@ -95,7 +95,7 @@ note_tail(struct sync *s, const uint8_t *at, size_t len)
 }
 
 static bool
-is_complete(const struct sync *s)
+is_complete(const struct primary_link *s)
 {
 	return s->by_mark ? memcmp(s->tail, s->mark, REPL_ID_LEN) == 0
 			  : s->payload_read == s->payload_size;
@@ -103,7 +103,7 @@ is_complete(const struct sync *s)
 
 /* Copies received bytes into the piece. */
 static void
-fill(struct sync *s, struct file_piece *piece)
+fill(struct primary_link *s, struct file_piece *piece)
 {
 	while (piece->len < FILE_PIECE_SIZE && !is_complete(s)) {
 		struct span in = next_bytes(s);
@@ -127,16 +127,17 @@ open_file(struct repl_lcore *l)
 {
 	char path[DISK_PATH_MAX] = "", name[FILE_NAME_SIZE];
 	snprintf(name, sizeof(name), FILE_NAME, (int)getpid());
-	if (l->sync->on_disk)
+	if (l->primary_link->on_disk)
 		rdb_file_path(path, server_config(l->server)->dir, name);
-	l->sync->file_begun = file_pieces_begin(&l->node->persist->pieces, l->allocator, -1, path);
-	return l->sync->file_begun;
+	l->primary_link->file_begun =
+		file_pieces_begin(&l->node->persist->pieces, l->allocator, -1, path);
+	return l->primary_link->file_begun;
 }
 
 static enum sync_end
 begin_file(struct repl_lcore *l)
 {
-	struct sync *s = l->sync;
+	struct primary_link *s = l->primary_link;
 	if (l->node->persist->pieces.open) /* the last attempt's file is still being closed */
 		return SYNC_END_NONE;
 	memset(s->tail, 0, sizeof(s->tail));
@@ -161,9 +162,9 @@ is_too_large(const struct repl_lcore *l)
 	const struct overdraft *o = server_data_allocator(l->server)->overdraft;
 	if (o == NULL || l->node->capacity == 0)
 		return false;
-	uint64_t room =
-		l->sync->lacked_memory ? atomic_load(&o->capacity) : l->node->capacity + o->size;
-	if (l->sync->keys.memory_needed <= room)
+	uint64_t room = l->primary_link->lacked_memory ? atomic_load(&o->capacity)
+						       : l->node->capacity + o->size;
+	if (l->primary_link->keys.memory_needed <= room)
 		return false;
 	notes_add(
 		l->notes, NOTE_WARNING,
@@ -175,7 +176,7 @@ is_too_large(const struct repl_lcore *l)
 
 /* Checks whether the piece can be loaded, as far as that is known without the values. */
 static enum sync_end
-check_piece(struct sync *s, const struct file_piece *piece)
+check_piece(struct primary_link *s, const struct file_piece *piece)
 {
 	struct span in = {piece->bytes, piece->len};
 	enum sync_end reason = sync_load_reason(rdb_keys_read(&s->keys, &in));
@@ -187,7 +188,7 @@ check_piece(struct sync *s, const struct file_piece *piece)
 enum sync_end
 sync_file_turn(struct repl_lcore *l)
 {
-	struct sync *s = l->sync;
+	struct primary_link *s = l->primary_link;
 	struct file_pieces *file = &l->node->persist->pieces;
 	struct file_piece *piece;
 	if (!s->file_begun) {
@@ -221,7 +222,7 @@ sync_file_turn(struct repl_lcore *l)
 bool
 sync_file_is_behind(const struct repl_lcore *l)
 {
-	const struct sync *s = l->sync;
+	const struct primary_link *s = l->primary_link;
 	const struct file_pieces *file = &l->node->persist->pieces;
 	return l->node->persist->replaced.under_way ||
 	       (s->on_disk && (s->file_begun ? file_pieces_full(file) : file->open));
@@ -230,7 +231,7 @@ sync_file_is_behind(const struct repl_lcore *l)
 size_t
 sync_file_room(struct repl_lcore *l)
 {
-	struct sync *s = l->sync;
+	struct primary_link *s = l->primary_link;
 	struct file_pieces *file = &l->node->persist->pieces;
 	if (sync_file_is_behind(l))
 		return 0;
@@ -248,12 +249,12 @@ void
 sync_file_copy(struct repl_lcore *l, struct span bytes)
 {
 	struct file_pieces *file = &l->node->persist->pieces;
-	if (!l->sync->on_disk)
+	if (!l->primary_link->on_disk)
 		return;
 	struct file_piece *piece = file_pieces_room(file);
 	memcpy(piece->bytes + piece->len, bytes.at, bytes.len);
 	piece->len += bytes.len;
-	if (piece->len == FILE_PIECE_SIZE || l->sync->keys.done)
+	if (piece->len == FILE_PIECE_SIZE || l->primary_link->keys.done)
 		file_pieces_write(file);
 }
 
@@ -262,7 +263,7 @@ sync_file_copy(struct repl_lcore *l, struct span bytes)
 uint64_t
 sync_file_end(struct repl_lcore *l)
 {
-	const struct sync *s = l->sync;
+	const struct primary_link *s = l->primary_link;
 	const struct config *config = server_config(l->server);
 	struct persist *persist = l->node->persist;
 	char path[DISK_PATH_MAX];

@@ -17,7 +17,7 @@
 void
 sync_begin_loading(struct repl_lcore *l, const struct primary_values *history)
 {
-	struct sync *s = l->sync;
+	struct primary_link *s = l->primary_link;
 	memcpy(s->id, history->id.at, REPL_ID_LEN);
 	s->id[REPL_ID_LEN] = '\0';
 	s->offset = (uint64_t)history->number;
@@ -38,7 +38,7 @@ log_loading(const struct repl_lcore *l)
 static void
 replace_keys(struct repl_lcore *l, enum payload payload)
 {
-	struct sync *s = l->sync;
+	struct primary_link *s = l->primary_link;
 	struct repl *repl = l->node;
 	rdb_keys_free(&s->keys); /* the file has been checked with them */
 	rdb_keys_init(&s->keys, l->server, l->allocator,
@@ -64,7 +64,7 @@ replace_keys(struct repl_lcore *l, enum payload payload)
 void
 sync_drop_half(struct repl_lcore *l)
 {
-	struct sync *s = l->sync;
+	struct primary_link *s = l->primary_link;
 	if (!s->half_loaded)
 		return;
 	s->half_loaded = false;
@@ -76,7 +76,7 @@ sync_drop_half(struct repl_lcore *l)
 static void
 log_payload(const struct repl_lcore *l, const char *to)
 {
-	const struct sync *s = l->sync;
+	const struct primary_link *s = l->primary_link;
 	if (s->by_mark)
 		notes_add(l->notes, NOTE_NOTICE,
 			  "MASTER <-> REPLICA sync: receiving streamed RDB from master with EOF %s",
@@ -92,7 +92,7 @@ static void
 begin_swap(struct repl_lcore *l)
 {
 	log_loading(l);
-	if (memcmp(l->sync->id, l->node->id, REPL_ID_LEN) == 0)
+	if (memcmp(l->primary_link->id, l->node->id, REPL_ID_LEN) == 0)
 		atomic_store(&l->node->group->loads_async, true);
 	else
 		repl_change_mode(l->node, SLOT_MODE_LOADING, 0);
@@ -110,7 +110,7 @@ begin_swap(struct repl_lcore *l)
 static void
 begin_payload(struct repl_lcore *l, const struct primary_values *announced)
 {
-	struct sync *s = l->sync;
+	struct primary_link *s = l->primary_link;
 	s->by_mark = announced->id.len > 0;
 	if (s->by_mark)
 		memcpy(s->mark, announced->id.at, REPL_ID_LEN);
@@ -135,11 +135,11 @@ static enum sync_end
 await_payload(struct repl_lcore *l)
 {
 	struct primary_values values;
-	l->sync->has_rest = !replaced_files_keep(l->persist);
-	if (l->sync->has_rest)
+	l->primary_link->has_rest = !replaced_files_keep(l->persist);
+	if (l->primary_link->has_rest)
 		return SYNC_END_NONE;
 	for (;;) {
-		switch (sync_take_line(l->sync, &values)) {
+		switch (sync_take_line(l->primary_link, &values)) {
 		case PRIMARY_MORE:
 			return SYNC_END_NONE;
 		case PRIMARY_ALIVE:
@@ -198,7 +198,7 @@ end_damage(struct repl *repl)
 static void
 finish_loading(struct repl_lcore *l)
 {
-	struct sync *s = l->sync;
+	struct primary_link *s = l->primary_link;
 	struct repl *repl = l->node;
 	uint64_t base_size = sync_file_end(l);
 	repl->stream_db = s->keys.history.db > 0 ? s->keys.history.db : 0;
@@ -235,7 +235,7 @@ finish_loading(struct repl_lcore *l)
 static enum sync_end
 take_keys(struct repl_lcore *l, struct span *in)
 {
-	struct sync *s = l->sync;
+	struct primary_link *s = l->primary_link;
 	/* Old keys are freed first, as many as this step can add: a node need not have room for
 	 * both. */
 	unsigned release = rdb_keys_expected(&s->keys, in->len) + 1;
@@ -247,7 +247,7 @@ take_keys(struct repl_lcore *l, struct span *in)
 static enum sync_end
 load_direct(struct repl_lcore *l)
 {
-	struct sync *s = l->sync;
+	struct primary_link *s = l->primary_link;
 	size_t room;
 	while (!s->keys.done && reader_bytes(&s->reader).len > 0 && !rdb_load_pauses(l->persist) &&
 	       (room = sync_file_room(l)) > 0) {
@@ -289,7 +289,7 @@ load_from_file(struct repl_lcore *l)
 			       : piece->len == 0     ? SYNC_END_SHORT_SNAPSHOT
 						     : take_keys(l, &in);
 	file_pieces_used(file, in.len);
-	if (reason != SYNC_END_NONE || !l->sync->keys.done)
+	if (reason != SYNC_END_NONE || !l->primary_link->keys.done)
 		return reason;
 	finish_loading(l);
 	return SYNC_END_NONE;
@@ -298,7 +298,7 @@ load_from_file(struct repl_lcore *l)
 enum sync_end
 sync_load(struct repl_lcore *l)
 {
-	struct sync *s = l->sync;
+	struct primary_link *s = l->primary_link;
 	enum sync_end reason = s->payload == PAYLOAD_AWAITED ? await_payload(l) : SYNC_END_NONE;
 	if (reason != SYNC_END_NONE)
 		return reason;

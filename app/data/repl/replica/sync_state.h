@@ -31,7 +31,7 @@ enum greeting {
 	GREET_DONE
 };
 
-struct sync {
+struct primary_link {
 	enum sync_state state; /* written by sync_set_state() only */
 	struct link link;
 	enum sync_end ends; /* why the link ends when all that has come is used */
@@ -82,14 +82,14 @@ struct sync {
 };
 
 static inline void
-sync_set_state(struct sync *s, enum sync_state state)
+sync_set_state(struct primary_link *s, enum sync_state state)
 {
 	ASSERT(sync_may_become(s->state, state));
 	s->state = state;
 }
 
 static inline void
-sync_set_payload(struct sync *s, enum payload payload)
+sync_set_payload(struct primary_link *s, enum payload payload)
 {
 	ASSERT(payload_may_become(s->payload, payload));
 	s->payload = payload;
@@ -97,7 +97,7 @@ sync_set_payload(struct sync *s, enum payload payload)
 
 /* Takes the next line out of the buffer. The spans in values point there, until more bytes are
  * received. */
-enum primary_line sync_take_line(struct sync *s, struct primary_values *values);
+enum primary_line sync_take_line(struct primary_link *s, struct primary_values *values);
 /* Ends the connection. A new one is made after a while. */
 void sync_hang_up(struct repl_lcore *l, enum sync_end reason);
 /* Shows our primary in CLIENT LIST, when its stream begins. */

@@ -48,8 +48,8 @@ enum mail_kind {
 	 * the next barrier. */
 	MAIL_RESUME,
 	MAIL_DROP_SLOT, /* control -> data 1: a: slot that was lost: delete its keys */
-	MAIL_FENCE,     /* control -> data: answer from a loop boundary; a: number */
-	MAIL_FENCED,    /* data -> control: a: number */
+	MAIL_QUIESCE,   /* control -> data: answer from a loop boundary; a: number */
+	MAIL_QUIESCED,  /* data -> control: a: number */
 	/* Control -> data 1: write the key count of slot b into a, which is uint32_t[SLOT_COUNT].
 	 * If b is SLOT_COUNT, write those of all slots. */
 	MAIL_COUNT_KEYS,

@@ -216,7 +216,7 @@ lone_winner_loses_files(struct episode *e)
 		stall_disk(e, e->r, STEPS_OF_NODES_FILE);
 		volume_await_trap(&s->hosts[e->r], s->timeout_us);
 		scheduler_sleep(2 * MESSAGE_US);
-		bool is_saved = c->durable.mark.members.count == 0;
+		bool is_saved = c->durable.saved_roster.members.count == 0;
 		shard_lose_power(s, BIT(e->r));
 		if (!is_saved)
 			shard_delete_files(s, e->r);

@@ -262,7 +262,7 @@ shard_await_mode(const struct shard *s, bool on)
 {
 	uint64_t until_us = scheduler_now_us() + SWITCH_US;
 	for (unsigned i = 0; i < s->members; i++)
-		while (s->hosts[i].node.repl->lossless.on != on && !violated()) {
+		while (s->hosts[i].node.repl->sync_repl.on != on && !violated()) {
 			if (scheduler_now_us() > until_us)
 				violate("no progress: n%u does not switch the mode", i);
 			scheduler_sleep(LOOK_US);
@@ -273,7 +273,7 @@ uint64_t
 shard_promise(const struct shard *s, unsigned member)
 {
 	const struct host *host = &s->hosts[member];
-	return host->alive ? host->node.cluster->cluster->live.promise : s->promised[member];
+	return host->alive ? host->node.cluster->cluster->live.promised_epoch : s->promised[member];
 }
 
 /* ---- faults ---- */

@@ -35,7 +35,7 @@ step_await_promotion(const struct episode *e, unsigned member)
 const struct roster *
 step_last_roster(const struct episode *e, unsigned member)
 {
-	return &e->shard->hosts[member].node.repl->lossless.record.roster;
+	return &e->shard->hosts[member].node.repl->sync_repl.record.roster;
 }
 
 void

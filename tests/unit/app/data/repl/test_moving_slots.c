@@ -3,7 +3,7 @@
 #include "tests/unit/runner.h"
 
 #include "app/data/repl/moving_slots.h"
-#include "app/data/stream/handover.h"
+#include "app/data/stream/slot_claim.h"
 #include "app/db/store/keyspace_hide.h"
 #include "tests/unit/app/db/cmd/server_fixture.h"
 
@@ -162,18 +162,18 @@ END_TEST
 
 START_TEST(a_replica_knows_which_slots_its_primary_has_offered)
 {
-	static struct handover handover;
+	static struct slot_claim slot_claim;
 	begin();
-	moving.handover = &handover;
+	moving.slot_claim = &slot_claim;
 	say(fixture, "SET a 1");
 	moving_take_text(&moving, TASK("migrate:send-stream"));
-	ck_assert(!handover_is_given(&handover, SLOT_A));
+	ck_assert(!slot_claim_is_given(&slot_claim, SLOT_A));
 	moving_take_text(&moving, TASK("migrate:handoff"));
-	ck_assert(handover_is_given(&handover, SLOT_A) && !handover_is_given(&handover, 6));
+	ck_assert(slot_claim_is_given(&slot_claim, SLOT_A) && !slot_claim_is_given(&slot_claim, 6));
 	moving_take_text(&moving, TASK("migrate:failed"));
-	ck_assert(!handover_is_given(&handover, SLOT_A));
+	ck_assert(!slot_claim_is_given(&slot_claim, SLOT_A));
 	moving_take_text(&moving, TASK("import:takeover"));
-	ck_assert(!handover_is_given(&handover, SLOT_A));
+	ck_assert(!slot_claim_is_given(&slot_claim, SLOT_A));
 	end();
 }
 END_TEST

@@ -15,9 +15,9 @@
 static struct config config = {.sync_eligible = true};
 static struct clock stopped = {.start_us = CLOCK_START_US};
 static struct repl repl = {.clock = &stopped};
-static struct sync to_primary;
-static struct repl_lcore lcore = {.node = &repl, .sync = &to_primary};
-static struct lossless *const state = &repl.lossless;
+static struct primary_link to_primary;
+static struct repl_lcore lcore = {.node = &repl, .primary_link = &to_primary};
+static struct sync_repl *const state = &repl.sync_repl;
 static enum sync_end ended;
 static uint64_t synced = UINT64_MAX;
 
@@ -91,11 +91,11 @@ END_TEST
 
 START_TEST(psync_waits_until_the_primarys_epoch_is_our_promise)
 {
-	state->orders.floor = state->orders.promise = 5;
+	state->orders.floor = state->orders.promised_epoch = 5;
 	ck_assert_int_eq(greeted("+EPOCH " ID_A " 7 900"), SYNC_END_NONE);
 	ck_assert_uint_eq(state->offered_epoch, 7);
 	ck_assert(!promise_allows_psync(&lcore));
-	state->orders.floor = state->orders.promise = 7;
+	state->orders.floor = state->orders.promised_epoch = 7;
 	ck_assert(promise_allows_psync(&lcore));
 	state->orders.floor = 8;
 	promise_obey(&lcore);
@@ -180,7 +180,7 @@ save_mark(void)
 {
 	mark_turn(&lcore);
 	if (state->hold.is_due)
-		state->orders.mark = state->record.roster;
+		state->orders.saved_roster = state->record.roster;
 	mark_turn(&lcore);
 }
 
@@ -218,12 +218,12 @@ END_TEST
 static struct sync_note
 note_before_term(const char *last, const char *first)
 {
-	*state = (struct lossless){.whole = true};
+	*state = (struct sync_repl){.whole = true};
 	state->orders = (struct sync_orders){.leads = true, .terms = 1, .first.exists = true};
 	memcpy(state->orders.first.primary.bytes, ID_B, NODE_ID_LEN);
 	ck_assert(roster_parse(span_of(last), &state->record.roster));
 	ck_assert(first == NULL || roster_parse(span_of(first), &state->orders.first));
-	return lossless_note(&repl);
+	return sync_repl_note(&repl);
 }
 
 START_TEST(a_node_that_ends_before_its_term_stays_whole_unless_it_starts_afresh)
@@ -235,13 +235,13 @@ START_TEST(a_node_that_ends_before_its_term_stays_whole_unless_it_starts_afresh)
 	ck_assert_msg(note.exists, "the winner in a shard of three");
 	ck_assert(!note_before_term("2,7,90," ID_A ",+" ID_B, NULL).exists);
 	state->terms = state->orders.terms;
-	ck_assert(lossless_note(&repl).exists);
+	ck_assert(sync_repl_note(&repl).exists);
 }
 END_TEST
 
 START_TEST(a_whole_replica_refuses_a_primary_that_is_behind_it_in_the_same_term)
 {
-	*state = (struct lossless){.whole = true};
+	*state = (struct sync_repl){.whole = true};
 	ck_assert(record_parse(SPAN("shard 500 2,7,90," ID_A ",+" ID_B), &state->record));
 	ck_assert_int_eq(greeted("+EPOCH " ID_A " 7 999 MARKS"), SYNC_END_PRIMARY_BEHIND);
 	ck_assert_int_eq(greeted("+EPOCH " ID_A " 7 1000 MARKS"), SYNC_END_NONE);

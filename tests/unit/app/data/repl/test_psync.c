@@ -56,7 +56,7 @@ START_TEST(with_sync_replication_earlier_histories_go_on_too)
 	begin();
 	aof_lineage_add(&repl.lineage, earlier, WRITTEN / 2);
 	ck_assert_int_eq(ask(earlier, 1), PSYNC_OTHER_HISTORY);
-	repl.lossless.on = true;
+	repl.sync_repl.on = true;
 	ck_assert_int_eq(ask(earlier, WRITTEN / 2 + 1), PSYNC_CONTINUES);
 	ck_assert_int_eq(ask(earlier, WRITTEN / 2 + 2), PSYNC_BEYOND_SECOND);
 }
@@ -65,7 +65,7 @@ END_TEST
 START_TEST(a_legacy_replica_gets_nothing_that_was_loaded)
 {
 	begin();
-	repl.lossless.loaded_end = WRITTEN;
+	repl.sync_repl.loaded_end = WRITTEN;
 	ck_assert_int_eq(ask(OLD_ID, WRITTEN), PSYNC_CONTINUES);
 	ck_assert_int_eq(psync_answer_legacy(&repl, SPAN(OLD_ID), WRITTEN, 0), PSYNC_NO_BACKLOG);
 	ck_assert_int_eq(psync_answer_legacy(&repl, SPAN(OLD_ID), WRITTEN + 1, 0), PSYNC_CONTINUES);

@@ -238,12 +238,12 @@ begin(unsigned members)
 				    .self = 1,
 				    .server = fixture->group.members[0],
 				    .allocator = &allocators[0]};
-	lcore.sync = calloc(1, sizeof(*lcore.sync));
-	ck_assert_ptr_nonnull(lcore.sync);
-	repl.link = lcore.sync;
+	lcore.primary_link = calloc(1, sizeof(*lcore.primary_link));
+	ck_assert_ptr_nonnull(lcore.primary_link);
+	repl.link = lcore.primary_link;
 	repl.idles = idles;
 	sync_apply_begin(&lcore);
-	lcore.sync->reader.in.at = story.text;
+	lcore.primary_link->reader.in.at = story.text;
 	barriers = batches = 0;
 	memset(wakes, 0, sizeof(wakes));
 }
@@ -252,9 +252,9 @@ static void
 end(void)
 {
 	size_t used = 0;
-	lcore.sync->reader.in = (struct buffer){0};
-	reader_free(&lcore.sync->reader);
-	free(lcore.sync);
+	lcore.primary_link->reader.in = (struct buffer){0};
+	reader_free(&lcore.primary_link->reader);
+	free(lcore.primary_link);
 	server_fixture_close(fixture);
 	for (unsigned i = 0; i < repl.lcores; i++)
 		used += allocators[i].used;
@@ -272,7 +272,7 @@ other_lcore(unsigned member)
 static void
 apply(void)
 {
-	bool in_barrier = lcore.sync->applier.needs_barrier;
+	bool in_barrier = lcore.primary_link->applier.needs_barrier;
 	barriers += in_barrier;
 	if (in_barrier)
 		server_begin_barrier(lcore.server);
@@ -285,15 +285,15 @@ apply(void)
 static void
 parse(void)
 {
-	applier_parse(&lcore.sync->applier, &lcore.sync->reader);
-	ck_assert_int_lt(lcore.sync->applier.end, REPLAY_FAILED);
+	applier_parse(&lcore.primary_link->applier, &lcore.primary_link->reader);
+	ck_assert_int_lt(lcore.primary_link->applier.end, REPLAY_FAILED);
 }
 
 /* Lets any lcores run the shares of an open batch, while lcore 1 parses on. */
 static void
 complete_batch(void)
 {
-	struct batch *b = &lcore.sync->batch;
+	struct batch *b = &lcore.primary_link->batch;
 	uint64_t offset = stream_end(&repl.stream);
 	batches += batch_is_open(b);
 	while (batch_is_open(b)) {
@@ -307,7 +307,7 @@ complete_batch(void)
 static void
 receive_all(void)
 {
-	lcore.sync->reader.in.len = story.len;
+	lcore.primary_link->reader.in.len = story.len;
 	parse();
 }
 
@@ -315,7 +315,7 @@ receive_all(void)
 static void
 receive_story(struct prng *prng, size_t piece_max)
 {
-	struct sync *s = lcore.sync;
+	struct primary_link *s = lcore.primary_link;
 	while (s->reader.from < story.len) {
 		size_t piece = 1 + prng_below(prng, piece_max);
 		s->reader.in.len =
@@ -410,7 +410,7 @@ START_TEST(a_key_of_a_batch_is_locked_or_written)
 	unsigned readable, shares = 0;
 	do {
 		ck_assert(!server_lock(reader, LOCK_ANY_KEY));
-		ck_assert(batch_run_share(&lcore.sync->batch,
+		ck_assert(batch_run_share(&lcore.primary_link->batch,
 					  fixture->group.members[1 + shares++ % 2]));
 		ck_assert_uint_eq(stream_end(&repl.stream), 0);
 		readable = 0;
@@ -430,7 +430,7 @@ START_TEST(a_key_of_a_batch_is_locked_or_written)
 	ck_assert(sync_batch_waits(&lcore));
 	apply();
 	ck_assert_uint_eq(stream_end(&repl.stream), story.len);
-	ck_assert_uint_eq(lcore.sync->applier.session.commands, WRITES);
+	ck_assert_uint_eq(lcore.primary_link->applier.session.commands, WRITES);
 	end();
 }
 END_TEST
@@ -459,7 +459,7 @@ START_TEST(the_actor_of_a_barrier_ends_a_batch)
 	struct repl_lcore actor = other_lcore(2);
 	write_sets(NULL);
 	apply();
-	ck_assert(batch_run_share(&lcore.sync->batch, fixture->group.members[1]));
+	ck_assert(batch_run_share(&lcore.primary_link->batch, fixture->group.members[1]));
 	ck_assert_int_eq(sync_finish_batch(&actor), SYNC_END_NONE);
 	ck_assert_uint_eq(stream_end(&repl.stream), story.len);
 	ck_assert_str_eq(say(fixture, "DBSIZE"), ":60\r\n");
@@ -495,12 +495,12 @@ START_TEST(there_is_no_batch_while_a_client_tracks_keys)
 	write_sets(NULL);
 	while (stream_end(&repl.stream) < story.len) {
 		apply();
-		ck_assert(!batch_is_open(&lcore.sync->batch));
+		ck_assert(!batch_is_open(&lcore.primary_link->batch));
 	}
 	ck_assert_str_eq(say(fixture, "CLIENT TRACKING OFF"), "+OK\r\n");
 	write_sets(NULL);
 	apply();
-	ck_assert(batch_is_open(&lcore.sync->batch));
+	ck_assert(batch_is_open(&lcore.primary_link->batch));
 	complete_batch();
 	end();
 }
@@ -512,12 +512,12 @@ START_TEST(a_failure_in_a_batch_is_forgiven_or_ends_the_stream_before_it)
 		begin(2);
 		size_t middle = write_sets(fatal ? "SET k0 1 SOMEHOW" : "RPUSH k0 1");
 		apply();
-		ck_assert(batch_is_open(&lcore.sync->batch));
+		ck_assert(batch_is_open(&lcore.primary_link->batch));
 		ck_assert_int_eq(sync_finish_batch(&lcore),
 				 fatal ? SYNC_END_WRITE_REFUSED : SYNC_END_NONE);
 		ck_assert_uint_eq(stream_end(&repl.stream), fatal ? middle : story.len);
 		ck_assert_uint_eq(server_counters(lcore.server)->unexpected_errors, 1);
-		ck_assert_str_eq(lcore.sync->applier.error,
+		ck_assert_str_eq(lcore.primary_link->applier.error,
 				 fatal ? "ERR syntax error"
 				       : "WRONGTYPE Operation against a key holding the wrong kind "
 					 "of value");
@@ -529,9 +529,9 @@ END_TEST
 /* Nobody may see a part of it, so it is applied at once, whatever its length. */
 START_TEST(transaction_is_applied_whole)
 {
-	struct sync *s;
+	struct primary_link *s;
 	begin(3);
-	s = lcore.sync;
+	s = lcore.primary_link;
 	write_step((struct step){.action = PUSH, .from = 1});
 	size_t first = story.len;
 	write_step((struct step){.action = BEGIN});
@@ -552,10 +552,10 @@ END_TEST
 /* As redis-server does, whose client has no limit of arguments either. */
 START_TEST(command_with_many_arguments_is_applied)
 {
-	struct sync *s;
+	struct primary_link *s;
 	const unsigned count = 2 * BURST_ARGS_MAX;
 	begin(2);
-	s = lcore.sync;
+	s = lcore.primary_link;
 	write_step((struct step){.action = PUSH, .from = 1, .number = 5});
 	story.len += (size_t)sprintf((char *)story.text + story.len,
 				     "*%u\r\n$5\r\nRPUSH\r\n$4\r\nwide\r\n", count + 2);
@@ -577,7 +577,7 @@ END_TEST
 START_TEST(search_for_exec_goes_on_inside_a_command)
 {
 	begin(2);
-	struct sync *s = lcore.sync;
+	struct primary_link *s = lcore.primary_link;
 	write_step((struct step){.action = BEGIN});
 	uint8_t *first_argument = story.text + story.len + strlen("*5\r\n");
 	write_words("RPUSH wide a b c");
@@ -606,7 +606,7 @@ START_TEST(stream_waits_at_a_busy_slot_and_then_takes_the_barrier)
 	write_words("RPUSH c 1");
 	receive_all();
 	hold_slot(reader, "b");
-	for (unsigned tries = 0; !lcore.sync->applier.needs_barrier; tries++) {
+	for (unsigned tries = 0; !lcore.primary_link->applier.needs_barrier; tries++) {
 		ck_assert_uint_le(tries, 10);
 		lcore.server->now_us = 1 + tries * 10000;
 		apply();

@@ -1,5 +1,5 @@
 /* tests/unit/app/node/cluster/test_publish.c - the view as words of the slot table, and
- * when data lcores must be fenced. */
+ * when data lcores must be quiesced. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -89,7 +89,7 @@ START_TEST(a_slot_is_local_only_when_that_is_on_disk)
 }
 END_TEST
 
-START_TEST(a_slot_that_is_taken_away_asks_for_a_fence)
+START_TEST(a_slot_that_is_taken_away_asks_for_a_quiesce)
 {
 	fresh();
 	own();
@@ -120,7 +120,7 @@ START_TEST(a_reader_of_a_new_word_sees_that_the_node_steps_down)
 }
 END_TEST
 
-START_TEST(only_the_end_of_a_migration_asks_for_a_fence)
+START_TEST(only_the_end_of_a_migration_asks_for_a_quiesce)
 {
 	fresh();
 	own();
@@ -249,7 +249,7 @@ START_TEST(a_directive_of_readers_is_seen_to_have_changed)
 }
 END_TEST
 
-START_TEST(a_cluster_that_stops_being_ok_asks_for_a_fence)
+START_TEST(a_cluster_that_stops_being_ok_asks_for_a_quiesce)
 {
 	fresh();
 	view->health.ok = true;
@@ -266,13 +266,13 @@ int
 main(void)
 {
 	return RUN_CASES("publish", a_slot_is_local_only_when_that_is_on_disk,
-			 a_slot_that_is_taken_away_asks_for_a_fence,
+			 a_slot_that_is_taken_away_asks_for_a_quiesce,
 			 a_reader_of_a_new_word_sees_that_the_node_steps_down,
-			 only_the_end_of_a_migration_asks_for_a_fence,
+			 only_the_end_of_a_migration_asks_for_a_quiesce,
 			 no_key_comes_into_a_slot_that_is_closed, an_importing_slot_names_its_owner,
 			 a_slot_that_is_won_keeps_its_word_until_that_is_on_disk,
 			 nobody_is_sent_to_the_dead_primary_whose_slot_is_won,
 			 endpoints_follow_the_preferred_type,
 			 a_directive_of_readers_is_seen_to_have_changed,
-			 a_cluster_that_stops_being_ok_asks_for_a_fence);
+			 a_cluster_that_stops_being_ok_asks_for_a_quiesce);
 }

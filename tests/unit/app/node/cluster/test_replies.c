@@ -138,11 +138,11 @@ START_TEST(offsets_and_times_are_a_tenth_of_a_second_old_at_most)
 }
 END_TEST
 
-START_TEST(what_was_replaced_is_kept_until_its_fence_is_answered)
+START_TEST(what_was_replaced_is_kept_until_its_quiesce_is_answered)
 {
 	fresh();
 	ask(REPLY_CACHE_SLOTS, 2);
-	ck_assert(!replies_unfenced(&replies));
+	ck_assert(!replies_unquiesced(&replies));
 	const struct cached_reply *text = reply_cache_get(&replies.reply_cache, REPLY_CACHE_SLOTS);
 	struct span old = {text->bytes, text->len[0]};
 	char before[256];
@@ -150,10 +150,10 @@ START_TEST(what_was_replaced_is_kept_until_its_fence_is_answered)
 	memcpy(before, old.at, old.len);
 	add(1);
 	ask(REPLY_CACHE_SLOTS, 2);
-	ck_assert(replies_unfenced(&replies));
-	replies_release(&replies, 9); /* of fences asked for earlier */
-	replies_fenced(&replies, 10);
-	ck_assert(!replies_unfenced(&replies));
+	ck_assert(replies_unquiesced(&replies));
+	replies_release(&replies, 9); /* of quiesce requests asked for earlier */
+	replies_quiesced(&replies, 10);
+	ck_assert(!replies_unquiesced(&replies));
 	replies_release(&replies, 9);
 	ck_assert_mem_eq(old.at, before, old.len);
 	ck_assert_uint_eq(replies.kept_count, 1);
@@ -176,7 +176,7 @@ START_TEST(a_data_lcore_that_stands_still_stops_the_posting_not_the_answers)
 	ck_assert(!replies_answer(&replies, REPLY_CACHE_SLOTS, view, &facts, &told.w));
 	ck_assert_str_eq(reply_text(&told), "");
 	ck_assert(!reply_cache_has(&replies.reply_cache, REPLY_CACHE_SLOTS));
-	replies_fenced(&replies, 1);
+	replies_quiesced(&replies, 1);
 	replies_release(&replies, 1);
 	ask(REPLY_CACHE_SLOTS, 2);
 	done();
@@ -203,7 +203,7 @@ main(void)
 	return RUN_CASES("replies", a_reply_is_made_once_for_both_protocols_until_something_changes,
 			 what_it_is_made_of_beside_the_view_counts_too,
 			 offsets_and_times_are_a_tenth_of_a_second_old_at_most,
-			 what_was_replaced_is_kept_until_its_fence_is_answered,
+			 what_was_replaced_is_kept_until_its_quiesce_is_answered,
 			 a_data_lcore_that_stands_still_stops_the_posting_not_the_answers,
 			 without_memory_nothing_is_written);
 }

@@ -23,7 +23,7 @@ ring_send(struct mailboxes *mailboxes, unsigned from, unsigned to, enum mail_kin
 	if (room == 0)
 		return false;
 	ASSERT(from == 0 && to == 1);
-	ASSERT(kind != MAIL_FENCE || a == sent);
+	ASSERT(kind != MAIL_QUIESCE || a == sent);
 	last = (struct mail){.kind = kind, .a = a, .b = b};
 	room--;
 	sent++;
@@ -45,14 +45,14 @@ no_memory(struct allocator *a, size_t size)
 	return NULL;
 }
 
-/* The ring is full, and so many fences wait for it. */
+/* The ring is full, and so many quiesce requests wait for it. */
 static void
-begin(uint64_t fences)
+begin(uint64_t quiesces)
 {
 	room = sent = naps = 0;
 	control_calls_init(&calls, NULL, NULL, 1);
-	for (uint64_t i = 0; i < fences; i++)
-		control_calls_hooks(&calls).fence(&calls, i);
+	for (uint64_t i = 0; i < quiesces; i++)
+		control_calls_hooks(&calls).quiesce(&calls, i);
 }
 
 START_TEST(control_waits_only_for_mail_beyond_the_limit)
@@ -60,7 +60,7 @@ START_TEST(control_waits_only_for_mail_beyond_the_limit)
 	const uint32_t most = CONTROL_UNSENT_MAX;
 	begin(most);
 	ck_assert_uint_eq(naps, 0);
-	control_calls_hooks(&calls).fence(&calls, most);
+	control_calls_hooks(&calls).quiesce(&calls, most);
 	ck_assert_uint_eq(sent, 1);
 	ck_assert_uint_eq(calls.unsent_count, most);
 	control_calls_close(&calls);
@@ -72,7 +72,7 @@ START_TEST(mail_keeps_its_order_without_memory)
 {
 	begin(3);
 	calls.allocator.alloc = no_memory;
-	control_calls_hooks(&calls).fence(&calls, 3);
+	control_calls_hooks(&calls).quiesce(&calls, 3);
 	ck_assert_uint_eq(sent, 4);
 	ck_assert(STAILQ_EMPTY(&calls.unsent));
 }

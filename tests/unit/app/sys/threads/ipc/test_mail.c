@@ -22,11 +22,11 @@ START_TEST(a_full_ring_refuses_until_some_mail_is_taken)
 	struct mailboxes *mailboxes = open_mailboxes(2);
 	struct mail mail;
 	for (uint64_t i = 0; i < MAIL_RING_SIZE - 1; i++)
-		ck_assert(mail_send(mailboxes, 0, 1, MAIL_FENCE, i, 0));
-	ck_assert(!mail_send(mailboxes, 0, 1, MAIL_FENCE, MAIL_RING_SIZE - 1, 0));
-	ck_assert(mail_send(mailboxes, 1, 0, MAIL_FENCED, 0, 0)); /* another ring */
+		ck_assert(mail_send(mailboxes, 0, 1, MAIL_QUIESCE, i, 0));
+	ck_assert(!mail_send(mailboxes, 0, 1, MAIL_QUIESCE, MAIL_RING_SIZE - 1, 0));
+	ck_assert(mail_send(mailboxes, 1, 0, MAIL_QUIESCED, 0, 0)); /* another ring */
 	ck_assert_uint_eq(mail_receive(mailboxes, 1, &mail, 1), 1);
-	ck_assert(mail_send(mailboxes, 0, 1, MAIL_FENCE, MAIL_RING_SIZE - 1, 0));
+	ck_assert(mail_send(mailboxes, 0, 1, MAIL_QUIESCE, MAIL_RING_SIZE - 1, 0));
 	for (uint64_t i = 1; i < MAIL_RING_SIZE; i++) {
 		ck_assert_uint_eq(mail_receive(mailboxes, 1, &mail, 1), 1);
 		ck_assert_uint_eq(mail.a, i);
@@ -43,7 +43,7 @@ START_TEST(sixteen_lcores_reach_each_other)
 	for (unsigned from = 0; from < MAIL_LCORES_MAX; from++)
 		for (unsigned to = 0; to < MAIL_LCORES_MAX; to++)
 			ck_assert(from == to ||
-				  mail_send(mailboxes, from, to, MAIL_FENCE, from, to));
+				  mail_send(mailboxes, from, to, MAIL_QUIESCE, from, to));
 	for (unsigned to = 0; to < MAIL_LCORES_MAX; to++)
 		for (unsigned count = 0; count < MAIL_LCORES_MAX - 1; count++) {
 			ck_assert_uint_eq(mail_receive(mailboxes, to, &mail, 1), 1);
@@ -59,14 +59,14 @@ START_TEST(who_always_has_mail_keeps_nobody_elses_waiting)
 	struct mail mails[8];
 	unsigned turns = 0, mine = 0;
 	for (unsigned i = 0; i < 8; i++)
-		ck_assert(mail_send(mailboxes, 1, 0, MAIL_FENCE, 0, 0));
-	ck_assert(mail_send(mailboxes, 3, 0, MAIL_FENCE, 0, 0));
+		ck_assert(mail_send(mailboxes, 1, 0, MAIL_QUIESCE, 0, 0));
+	ck_assert(mail_send(mailboxes, 3, 0, MAIL_QUIESCE, 0, 0));
 	for (; mine == 0 && turns < 10; turns++) {
 		unsigned count = mail_receive(mailboxes, 0, mails, 8);
 		for (unsigned i = 0; i < count; i++)
 			mine += mails[i].from == 3;
 		for (unsigned i = 0; i < 8; i++)
-			ck_assert(mail_send(mailboxes, 1, 0, MAIL_FENCE, 0, 0));
+			ck_assert(mail_send(mailboxes, 1, 0, MAIL_QUIESCE, 0, 0));
 	}
 	ck_assert_uint_eq(mine, 1);
 	ck_assert_uint_le(turns, 2);

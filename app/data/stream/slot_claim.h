@@ -1,7 +1,7 @@
-/* app/data/stream/handover.h - what data lcores and the control lcore tell each other when an
+/* app/data/stream/slot_claim.h - what data lcores and the control lcore tell each other when an
  * atomic migration changes the owner of slots.
  *
- *     data lcore:  FREE --handover_ask()--> ASKED          ANSWERED --handover_answer()--> FREE
+ *     data lcore:  FREE --slot_claim_ask()--> ASKED          ANSWERED --slot_claim_answer()--> FREE
  *     control:                                '--> UNDER_WAY --^
  *
  * One takeover runs at a time. A zeroed struct is ready for use.
@@ -15,26 +15,26 @@
 #include "app/sys/threads/idle.h"
 #include "cluster/takeover.h"
 
-enum handover_stage {
-	HANDOVER_FREE,
-	HANDOVER_FILLING,
-	HANDOVER_ASKED,
-	HANDOVER_UNDER_WAY,
-	HANDOVER_ANSWERED,
+enum slot_claim_stage {
+	SLOT_CLAIM_FREE,
+	SLOT_CLAIM_FILLING,
+	SLOT_CLAIM_ASKED,
+	SLOT_CLAIM_UNDER_WAY,
+	SLOT_CLAIM_ANSWERED,
 };
 
 /* Our shard's part in the handover of a slot, as its stream has it. */
-enum handover_side { HANDOVER_NO_SIDE, HANDOVER_GIVES, HANDOVER_TAKES };
+enum slot_claim_side { SLOT_CLAIM_NO_SIDE, SLOT_CLAIM_GIVES, SLOT_CLAIM_TAKES };
 
-struct handover {
-	_Atomic uint32_t stage; /* enum handover_stage; it says who may use the next three fields */
+struct slot_claim {
+	_Atomic uint32_t stage; /* enum slot_claim_stage: who may use the next three fields */
 	struct takeover_request request;
 	struct idle *asker; /* it is woken for the answer */
 	enum takeover_state answer;
 	/* The slot table shows all that the control lcore has decided: no slot and no role of ours
 	 * waits for nodes.conf. */
 	_Atomic bool table_is_current;
-	_Atomic uint8_t sides[SLOT_COUNT]; /* enum handover_side */
+	_Atomic uint8_t sides[SLOT_COUNT]; /* enum slot_claim_side */
 	/* A data lcore sets the flag of a node that is to be probed (cluster/agreement.h), and then
 	 * has_probes. The control lcore clears them in the opposite order. */
 	_Atomic bool probes[SLOT_TABLE_NODES], has_probes;
@@ -42,40 +42,40 @@ struct handover {
 
 /* Asks for a takeover. Returns false while another one runs. Then wake the control lcore. */
 static inline bool
-handover_ask(struct handover *h, const struct takeover_request *request, struct idle *asker)
+slot_claim_ask(struct slot_claim *h, const struct takeover_request *request, struct idle *asker)
 {
-	uint32_t stage = HANDOVER_FREE;
-	if (!atomic_compare_exchange_strong(&h->stage, &stage, HANDOVER_FILLING))
+	uint32_t stage = SLOT_CLAIM_FREE;
+	if (!atomic_compare_exchange_strong(&h->stage, &stage, SLOT_CLAIM_FILLING))
 		return false;
 	h->request = *request;
 	h->asker = asker;
-	atomic_store(&h->stage, HANDOVER_ASKED);
+	atomic_store(&h->stage, SLOT_CLAIM_ASKED);
 	return true;
 }
 
 /* Returns how the caller's takeover has ended, once; until then it returns TAKEOVER_WAITING. After
  * TAKEOVER_TAKEN the slot table shows the slots as ours. */
 static inline enum takeover_state
-handover_answer(struct handover *h)
+slot_claim_answer(struct slot_claim *h)
 {
-	if (atomic_load(&h->stage) != HANDOVER_ANSWERED)
+	if (atomic_load(&h->stage) != SLOT_CLAIM_ANSWERED)
 		return TAKEOVER_WAITING;
 	enum takeover_state answer = h->answer;
-	atomic_store(&h->stage, HANDOVER_FREE);
+	atomic_store(&h->stage, SLOT_CLAIM_FREE);
 	return answer;
 }
 
 /* These are cluster_facts.is_given and is_taken. */
 static inline bool
-handover_is_given(const void *handover, unsigned slot)
+slot_claim_is_given(const void *slot_claim, unsigned slot)
 {
-	const struct handover *h = handover;
-	return atomic_load(&h->sides[slot]) == HANDOVER_GIVES;
+	const struct slot_claim *h = slot_claim;
+	return atomic_load(&h->sides[slot]) == SLOT_CLAIM_GIVES;
 }
 
 static inline bool
-handover_is_taken(const void *handover, unsigned slot)
+slot_claim_is_taken(const void *slot_claim, unsigned slot)
 {
-	const struct handover *h = handover;
-	return atomic_load(&h->sides[slot]) == HANDOVER_TAKES;
+	const struct slot_claim *h = slot_claim;
+	return atomic_load(&h->sides[slot]) == SLOT_CLAIM_TAKES;
 }

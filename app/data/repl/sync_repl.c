@@ -1,5 +1,5 @@
-/* app/data/repl/lossless.c - obeys the gate's orders, and reports to it. */
-#include "app/data/repl/lossless.h"
+/* app/data/repl/sync_repl.c - obeys the gate's orders, and reports to it. */
+#include "app/data/repl/sync_repl.h"
 
 #include "app/data/repl/repl.h"
 #include "app/data/repl/repl_aof.h"
@@ -10,16 +10,16 @@
 static bool
 is_active(const struct repl_lcore *l)
 {
-	return l->node->lossless.on && l->self == 1;
+	return l->node->sync_repl.on && l->self == 1;
 }
 
 /* The lcores have not started, or are inside a barrier. */
 static void
 switch_to(struct repl *repl, bool on)
 {
-	struct lossless *s = &repl->lossless;
+	struct sync_repl *s = &repl->sync_repl;
 	s->on = repl->group->never_splits = on;
-	s->refusal = s->logged_refusal = LOSSLESS_SERVES;
+	s->refusal = s->logged_refusal = SYNC_REPL_SERVES;
 	s->unguarded = false;
 	s->offered_epoch = 0;
 	commit_stop(repl);
@@ -35,7 +35,7 @@ switch_to(struct repl *repl, bool on)
 }
 
 void
-lossless_init(struct repl_lcore *first)
+sync_repl_init(struct repl_lcore *first)
 {
 	struct repl *repl = first->node;
 	repl->facts->first_idle = &repl->idles[0];
@@ -43,7 +43,7 @@ lossless_init(struct repl_lcore *first)
 }
 
 struct node_id
-lossless_own_id(const struct repl *repl)
+sync_repl_own_id(const struct repl *repl)
 {
 	struct node_id id;
 	for (unsigned i = 0; i < NODE_ID_LEN; i++)
@@ -56,21 +56,21 @@ lossless_own_id(const struct repl *repl)
 static bool
 has_new_orders(const struct repl *repl)
 {
-	return atomic_load(&repl->facts->orders_version) != repl->lossless.orders_version;
+	return atomic_load(&repl->facts->orders_version) != repl->sync_repl.orders_version;
 }
 
 static void
 take_orders(const struct repl_lcore *l)
 {
 	struct repl *repl = l->node;
-	struct lossless *s = &repl->lossless;
+	struct sync_repl *s = &repl->sync_repl;
 	struct sync_orders orders;
 	uint32_t version;
 	if (!has_new_orders(repl) ||
 	    !shared_words_read(&repl->facts->orders_version, repl->facts->orders, &orders,
 			       REPL_FACTS_WORDS(orders), &version))
 		return;
-	if (s->orders_version == 0 && (orders.mark.exists || orders.promise != 0))
+	if (s->orders_version == 0 && (orders.saved_roster.exists || orders.promised_epoch != 0))
 		s->lease_until_us = /* we may have given one just before we ended */
 			clock_now_us(repl->clock) + SYNC_LEASE_MS_MAX * UINT64_C(1000);
 	s->orders = orders;
@@ -80,7 +80,7 @@ take_orders(const struct repl_lcore *l)
 }
 
 static bool
-stop_is_due(const struct lossless *s)
+stop_is_due(const struct sync_repl *s)
 {
 	return s->commit.leading && !s->orders.leads;
 }
@@ -88,8 +88,8 @@ stop_is_due(const struct lossless *s)
 static bool
 starves(const struct repl_lcore *l)
 {
-	enum lossless_refusal refusal = l->node->lossless.refusal;
-	return (refusal == LOSSLESS_NO_LEASE || refusal == LOSSLESS_TOO_FEW_REPLICAS) &&
+	enum sync_repl_refusal refusal = l->node->sync_repl.refusal;
+	return (refusal == SYNC_REPL_NO_LEASE || refusal == SYNC_REPL_TOO_FEW_REPLICAS) &&
 	       !repl_writes_paused(l) && !sync_wait_is_busy(l->server);
 }
 
@@ -97,9 +97,9 @@ starves(const struct repl_lcore *l)
 static bool
 report_is_stale(const struct repl_lcore *l)
 {
-	const struct lossless *s = &l->node->lossless;
+	const struct sync_repl *s = &l->node->sync_repl;
 	const struct sync_report *r = &s->report;
-	return r->refuses != (s->refusal != LOSSLESS_SERVES) || r->starves != starves(l) ||
+	return r->refuses != (s->refusal != SYNC_REPL_SERVES) || r->starves != starves(l) ||
 	       r->committed != commit_has_roster(l->node) ||
 	       r->disk_error != repl_aof_has_error(l->node, server_config(l->server));
 }
@@ -109,7 +109,7 @@ static void
 report(struct repl_lcore *l)
 {
 	struct repl *repl = l->node;
-	struct lossless *s = &repl->lossless;
+	struct sync_repl *s = &repl->sync_repl;
 	struct sync_report *r = &s->report;
 	uint64_t end = s->has_history ? stream_end(&repl->stream) : 0;
 	promise_obey(l);
@@ -128,7 +128,7 @@ report(struct repl_lcore *l)
 		.file_vouches = repl_aof_kept_offset(repl) != UINT64_MAX,
 		.roster_is_due = s->hold.is_due,
 		.committed = commit_has_roster(repl),
-		.refuses = s->refusal != LOSSLESS_SERVES,
+		.refuses = s->refusal != SYNC_REPL_SERVES,
 		.starves = starves(l),
 		.replica_is_late = s->commit.leading && s->commit.replica_is_late,
 		.disk_error = repl_aof_has_error(repl, server_config(l->server)),
@@ -144,7 +144,7 @@ report(struct repl_lcore *l)
 /* ---- roles ---- */
 
 static bool
-switch_is_due(const struct lossless *s)
+switch_is_due(const struct sync_repl *s)
 {
 	return s->orders_version != 0 && s->orders.on != s->on;
 }
@@ -154,7 +154,7 @@ switch_is_due(const struct lossless *s)
 static bool
 epoch_is_due(const struct repl *repl)
 {
-	const struct lossless *s = &repl->lossless;
+	const struct sync_repl *s = &repl->sync_repl;
 	if (!s->on || repl->role != REPL_PRIMARY || !s->orders.leads || repl->restored ||
 	    atomic_load(&repl->group->shutting_down))
 		return false;
@@ -166,7 +166,7 @@ epoch_is_due(const struct repl *repl)
 static void
 begin_epoch(struct repl_lcore *l)
 {
-	struct lossless *s = &l->node->lossless;
+	struct sync_repl *s = &l->node->sync_repl;
 	struct roster first = s->terms != s->orders.terms ? s->orders.first : s->record.roster;
 	if (first.since.epoch != s->orders.epoch)
 		first.since = (struct sync_position){s->orders.epoch, 0};
@@ -188,27 +188,27 @@ stop_leading(struct repl *repl)
 static void
 follow_switch(struct repl_lcore *first)
 {
-	if (!switch_is_due(&first->node->lossless))
+	if (!switch_is_due(&first->node->sync_repl))
 		return;
-	switch_to(first->node, first->node->lossless.orders.on);
+	switch_to(first->node, first->node->sync_repl.orders.on);
 	promise_on_switch(first);
 	repl_wake_senders(first);
 }
 
 bool
-lossless_delays_role(struct repl_lcore *first, bool to_replica)
+sync_repl_delays_role(struct repl_lcore *first, bool to_replica)
 {
 	struct repl *repl = first->node;
 	take_orders(first);
 	follow_switch(first);
-	return repl->lossless.on && !to_replica && !repl->lossless.orders.is_primary;
+	return repl->sync_repl.on && !to_replica && !repl->sync_repl.orders.is_primary;
 }
 
 void
-lossless_change_role(struct repl_lcore *first, bool other_shard)
+sync_repl_change_role(struct repl_lcore *first, bool other_shard)
 {
 	struct repl *repl = first->node;
-	struct lossless *s = &repl->lossless;
+	struct sync_repl *s = &repl->sync_repl;
 	if (!s->on)
 		return;
 	if (repl->role == REPL_REPLICA && s->commit.leading)
@@ -226,10 +226,10 @@ lossless_change_role(struct repl_lcore *first, bool other_shard)
 
 /* A mark that is ahead of a file shows that the file is not the one that vouched. */
 void
-lossless_restore(struct repl_lcore *first, int64_t epoch, bool vouched)
+sync_repl_restore(struct repl_lcore *first, int64_t epoch, bool vouched)
 {
 	struct repl *repl = first->node;
-	struct lossless *s = &repl->lossless;
+	struct sync_repl *s = &repl->sync_repl;
 	const struct sync_note *note = &repl->facts->note;
 	if (!s->on || s->whole)
 		return;
@@ -256,9 +256,9 @@ lossless_restore(struct repl_lcore *first, int64_t epoch, bool vouched)
 /* ---- turns ---- */
 
 void
-lossless_turn(struct repl_lcore *l)
+sync_repl_turn(struct repl_lcore *l)
 {
-	struct lossless *s = &l->node->lossless;
+	struct sync_repl *s = &l->node->sync_repl;
 	if (l->self != 1)
 		return;
 	take_orders(l);
@@ -275,10 +275,10 @@ lossless_turn(struct repl_lcore *l)
 }
 
 bool
-lossless_wants_barrier(const struct repl_lcore *l)
+sync_repl_wants_barrier(const struct repl_lcore *l)
 {
 	const struct repl *repl = l->node;
-	const struct lossless *s = &repl->lossless;
+	const struct sync_repl *s = &repl->sync_repl;
 	if (l->self != 1 || s->orders_version == 0 || (!s->on && !s->orders.on))
 		return false;
 	return repl_facts_role_is_settled(repl->facts) &&
@@ -287,10 +287,10 @@ lossless_wants_barrier(const struct repl_lcore *l)
 }
 
 void
-lossless_act(struct repl_lcore *l)
+sync_repl_act(struct repl_lcore *l)
 {
-	struct lossless *s = &l->node->lossless;
-	if (!lossless_wants_barrier(l))
+	struct sync_repl *s = &l->node->sync_repl;
+	if (!sync_repl_wants_barrier(l))
 		return;
 	follow_switch(l);
 	if (stop_is_due(s))
@@ -305,19 +305,19 @@ lossless_act(struct repl_lcore *l)
 }
 
 bool
-lossless_has_work(const struct repl_lcore *l)
+sync_repl_has_work(const struct repl_lcore *l)
 {
-	const struct lossless *s = &l->node->lossless;
+	const struct sync_repl *s = &l->node->sync_repl;
 	if (l->self != 1)
 		return false;
-	if (has_new_orders(l->node) || lossless_wants_barrier(l))
+	if (has_new_orders(l->node) || sync_repl_wants_barrier(l))
 		return true;
 	return s->on && (s->report_is_due || mark_has_work(l->node) || report_is_stale(l) ||
 			 (s->commit.leading && commit_has_work(l->node)));
 }
 
 uint64_t
-lossless_next_at(const struct repl_lcore *l)
+sync_repl_next_at(const struct repl_lcore *l)
 {
-	return is_active(l) && l->node->lossless.commit.leading ? commit_next_at(l) : UINT64_MAX;
+	return is_active(l) && l->node->sync_repl.commit.leading ? commit_next_at(l) : UINT64_MAX;
 }

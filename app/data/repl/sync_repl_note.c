@@ -1,6 +1,6 @@
-/* app/data/repl/lossless_note.c - what a node notes in nodes.conf when it ends in order (RULES.md
+/* app/data/repl/sync_repl_note.c - what a node notes in nodes.conf when it ends in order (RULES.md
  * "Whole node"). */
-#include "app/data/repl/lossless.h"
+#include "app/data/repl/sync_repl.h"
 
 #include <string.h>
 
@@ -9,7 +9,7 @@
 /* Returns whether we are about to lead with a roster that does not follow from our last one, as
  * after TAKEOVER or RESET. An election gives its first roster an epoch, even without members. */
 static bool
-starts_afresh(const struct lossless *s)
+starts_afresh(const struct sync_repl *s)
 {
 	const struct roster *first = &s->orders.first;
 	return s->orders.leads && s->terms != s->orders.terms && first->since.epoch == 0;
@@ -17,9 +17,9 @@ starts_afresh(const struct lossless *s)
 
 /* A winner that has not begun its epoch notes the old roster, and wins by it again. */
 struct sync_note
-lossless_note(const struct repl *repl)
+sync_repl_note(const struct repl *repl)
 {
-	const struct lossless *s = &repl->lossless;
+	const struct sync_repl *s = &repl->sync_repl;
 	struct sync_note note = {
 		.exists = s->whole && !starts_afresh(s),
 		.offset = stream_end(&repl->stream),

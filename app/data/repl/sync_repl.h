@@ -1,7 +1,7 @@
-/* app/data/repl/lossless.h - sync-replication on the data lcores (cluster/RULES.md
+/* app/data/repl/sync_repl.h - sync-replication on the data lcores (cluster/RULES.md
  * "Synchronous replication").
  *
- *     cluster/consent.h --orders--> lossless_turn() --report--> cluster/consent.h
+ *     cluster/consent.h --orders--> sync_repl_turn() --report--> cluster/consent.h
  *                                     |-- primary/commit.h    the roster, commits and the lease
  *                                     |-- mark.h              rosters that are not saved yet
  *                                     '-- replica/promise.h   whom to follow, records, being whole
@@ -23,7 +23,7 @@ struct repl;
 struct repl_lcore;
 struct text;
 
-struct lossless {
+struct sync_repl {
 	bool on;              /* it changes only inside a barrier */
 	bool has_history;     /* the stream's end is an offset of this shard */
 	bool whole;           /* no restart or full sync has cost us acknowledged writes */
@@ -35,9 +35,9 @@ struct lossless {
 	struct mark_hold hold;
 	struct sync_report report;
 	bool report_is_due; /* something in it may have changed */
-	enum lossless_refusal refusal, logged_refusal;
+	enum sync_repl_refusal refusal, logged_refusal;
 	uint64_t refusing_since_us;
-	_Atomic uint32_t psyncs_refused[LOSSLESS_REFUSAL_COUNT];
+	_Atomic uint32_t psyncs_refused[SYNC_REPL_REFUSAL_COUNT];
 	struct commit commit;
 	/* The rest is a replica's. */
 	struct roster offered;   /* as in the report */
@@ -47,31 +47,31 @@ struct lossless {
 };
 
 /* Switches the mode on if the configuration says so. Call it before the lcores run. */
-void lossless_init(struct repl_lcore *first);
+void sync_repl_init(struct repl_lcore *first);
 /* Call this once a turn, before the link to our primary is served. */
-void lossless_turn(struct repl_lcore *l);
-/* Returns whether lossless_turn() has work. The lcore asks before it sleeps. */
-bool lossless_has_work(const struct repl_lcore *l);
-uint64_t lossless_next_at(const struct repl_lcore *l);
-/* Returns whether lossless_act() has work, inside a barrier. */
-bool lossless_wants_barrier(const struct repl_lcore *l);
-void lossless_act(struct repl_lcore *l);
+void sync_repl_turn(struct repl_lcore *l);
+/* Returns whether sync_repl_turn() has work. The lcore asks before it sleeps. */
+bool sync_repl_has_work(const struct repl_lcore *l);
+uint64_t sync_repl_next_at(const struct repl_lcore *l);
+/* Returns whether sync_repl_act() has work, inside a barrier. */
+bool sync_repl_wants_barrier(const struct repl_lcore *l);
+void sync_repl_act(struct repl_lcore *l);
 /* Returns whether a promotion has to wait, because the orders do not name its epoch yet. */
-bool lossless_delays_role(struct repl_lcore *first, bool to_replica);
+bool sync_repl_delays_role(struct repl_lcore *first, bool to_replica);
 /* Call this when the role has been set, before anything is appended. It runs inside a barrier. */
-void lossless_change_role(struct repl_lcore *first, bool other_shard);
+void sync_repl_change_role(struct repl_lcore *first, bool other_shard);
 /* Returns whether this is a primary that must not append to its stream. Any lcore may call it. */
-bool lossless_is_silent(const struct repl *repl);
+bool sync_repl_is_silent(const struct repl *repl);
 /* Counts a refusal and returns its error if a PSYNC must be refused, or returns NULL. in_mode: the
  * replica has named our epoch. Any lcore may call it. */
-const char *lossless_refuse_psync(struct repl *repl, bool in_mode);
+const char *sync_repl_refuse_psync(struct repl *repl, bool in_mode);
 /* Returns the note for nodes.conf, when the data lcores have stopped. */
-struct sync_note lossless_note(const struct repl *repl);
+struct sync_note sync_repl_note(const struct repl *repl);
 /* Call this when a start has loaded a history, with the epoch in its file. The node is whole if the
  * note names that history. vouched: the node was whole, and the file has all that it has
  * acknowledged or shown. */
-void lossless_restore(struct repl_lcore *first, int64_t epoch, bool vouched);
+void sync_repl_restore(struct repl_lcore *first, int64_t epoch, bool vouched);
 /* Returns our id in the cluster. */
-struct node_id lossless_own_id(const struct repl *repl);
+struct node_id sync_repl_own_id(const struct repl *repl);
 /* Appends the lines of INFO replication. */
-void lossless_info(const struct repl_lcore *l, struct text *out);
+void sync_repl_info(const struct repl_lcore *l, struct text *out);
