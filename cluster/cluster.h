@@ -26,18 +26,18 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "cluster/commands/request_refusal.h"
+#include "cluster/detection/notice.h"
 #include "cluster/effect.h"
-#include "cluster/history_stamp.h"
-#include "cluster/location.h"
-#include "cluster/notice.h"
-#include "cluster/request_refusal.h"
-#include "cluster/sync_facts.h"
+#include "cluster/election/history_stamp.h"
+#include "cluster/membership/location.h"
+#include "cluster/sync/sync_facts.h"
 #include "proto/base/lcore_ports.h"
 #include "proto/base/prng.h"
 #include "proto/base/span.h"
 #include "proto/bus/msg.h"
 
-struct cluster; /* cluster/view.h */
+struct cluster; /* cluster/core/view.h */
 struct resp_writer;
 struct takeover_request;
 

@@ -116,9 +116,9 @@ enum bus_message_flag {
 	BUS_SYNC_REPLICATION = 64,
 	BUS_DATA_TOO_OLD = 128,
 	/* These are in the second byte. */
-	BUS_FAILBACK = 0x0800,   /* the sender announces a failback (cluster/failback.h) */
-	BUS_REVOCABLE = 0x1000,  /* the sender has a revocable claim (cluster/takeover.h) */
-	BUS_TERMS = 0x2000,      /* the sender goes by terms (cluster/term.h) */
+	BUS_FAILBACK = 0x0800,   /* the sender announces a failback (cluster/election/failback.h) */
+	BUS_REVOCABLE = 0x1000,  /* the sender has a revocable claim (cluster/slots/takeover.h) */
+	BUS_TERMS = 0x2000,      /* the sender goes by terms (cluster/sync/term.h) */
 	BUS_TWO_PHASES = 0x4000, /* the sender gives late votes, and accepts claims */
 	BUS_STANDS = 0x8000,     /* it may yet replace its primary */
 };                               /* first mflags byte */
@@ -134,9 +134,9 @@ struct bus_head {
 	uint64_t current_epoch;
 	uint64_t config_epoch; /* a replica sends its primary's */
 	uint64_t offset;       /* bytes of the replication stream */
-	uint64_t history;      /* ours, in bytes that stock leaves 0 (cluster/position.h) */
-	uint64_t term;         /* likewise (cluster/term.h); a replica sends its primary's */
-	uint32_t priority;     /* likewise: cluster-replica-priority */
+	uint64_t history;  /* ours, in bytes that stock leaves 0 (cluster/election/position.h) */
+	uint64_t term;     /* likewise (cluster/sync/term.h); a replica sends its primary's */
+	uint32_t priority; /* likewise: cluster-replica-priority */
 	struct node_id sender;
 	struct node_id replica_of; /* all zero: the sender is a primary */
 	char my_ip[BUS_IP_LEN];    /* empty: take the peer address of the connection */

@@ -17,7 +17,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cluster/nodes_file.h"
+#include "cluster/formats/nodes_file.h"
 #include "proto/resp/writer.h"
 
 #define NODES_MAX 64

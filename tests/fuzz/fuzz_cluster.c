@@ -27,8 +27,8 @@
 #include <string.h>
 
 #include "cluster/cluster.h"
-#include "cluster/nodes_file.h"
-#include "cluster/view.h"
+#include "cluster/core/view.h"
+#include "cluster/formats/nodes_file.h"
 #include "proto/base/assert.h"
 #include "proto/base/bytes.h"
 #include "proto/bus/codec.h"

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cluster/nodes_file.h"
+#include "cluster/formats/nodes_file.h"
 #include "proto/base/assert.h"
 #include "tests/fuzz/target.h"
 

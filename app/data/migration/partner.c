@@ -75,7 +75,7 @@ partner_has(const struct partner *p, uint32_t index)
 	       (node_id_equal(&root.id, &p->node) && !partner_is_ours(p, index));
 }
 
-/* Terms are drawn from the epochs (cluster/term.h). */
+/* Terms are drawn from the epochs (cluster/sync/term.h). */
 static uint64_t
 rank_of(const struct peer *primary)
 {

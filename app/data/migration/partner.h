@@ -23,8 +23,8 @@ struct partner {
 	uint64_t asked_us, ask_at_us, probe_at_us, seen_us;
 };
 
-/* Who has saved the owners that our view has (cluster/agreement.h). Nodes that have failed or been
- * replaced do not count, except for the latest primary while another can replace it. */
+/* Who has saved the owners that our view has (cluster/slots/agreement.h). Nodes that have failed or
+ * been replaced do not count, except for the latest primary while another can replace it. */
 enum agreement { AGREED_BY_NONE, AGREED_BY_PRIMARY, AGREED_BY_ALL };
 
 struct agreements {

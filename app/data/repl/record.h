@@ -3,7 +3,7 @@
  *     PING "shard <lease in ms> <roster>"
  *     PING "sync <epoch> <lease in ms> [<node id> [<node id>]]"    with a legacy roster
  *
- * A record repeats the roster (cluster/roster.h), and is a heartbeat. Any other reader of the
+ * A record repeats the roster (cluster/sync/roster.h), and is a heartbeat. Any other reader of the
  * stream runs it as an ordinary PING.
  */
 #pragma once
@@ -11,7 +11,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "cluster/sync_facts.h"
+#include "cluster/sync/sync_facts.h"
 #include "proto/base/span.h"
 
 #define RECORD_SIZE_MAX 320 /* of the whole command */

@@ -113,7 +113,7 @@ sync_repl_refuse_psync(struct repl *repl, bool in_mode)
 	return NULL;
 }
 
-/* ---- outsiders (cluster/outsider.h) ---- */
+/* ---- outsiders (cluster/sync/outsider.h) ---- */
 
 static bool
 is_at(const struct peer *peer, struct session *session)

@@ -1,7 +1,7 @@
 /* app/data/repl/sync_repl.h - sync-replication on the data lcores (cluster/RULES.md
  * "Synchronous replication").
  *
- *     cluster/consent.h --orders--> sync_repl_turn() --report--> cluster/consent.h
+ *     cluster/sync/consent.h --orders--> sync_repl_turn() --report--> cluster/sync/consent.h
  *                                     |-- primary/commit.h    the roster, commits and the lease
  *                                     |-- mark.h              rosters that are not saved yet
  *                                     '-- replica/promise.h   whom to follow, records, being whole

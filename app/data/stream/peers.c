@@ -1,7 +1,7 @@
 /* app/data/stream/peers.c - copies the nodes of the view into words that other lcores may read. */
 #include "app/data/stream/peers.h"
 
-#include "cluster/node_line.h"
+#include "cluster/formats/node_line.h"
 #include "proto/base/shared_words.h"
 
 #define SECRET_WORDS (PEER_SECRET_LEN / sizeof(uint64_t))

@@ -21,7 +21,7 @@ struct peer {
 	struct node_id shard; /* all zero: not known */
 	uint64_t config_epoch;
 	uint64_t term;       /* with sync-replication it orders the primaries of a shard */
-	uint64_t agreed_ms;  /* see cluster/agreement.h */
+	uint64_t agreed_ms;  /* see cluster/slots/agreement.h */
 	uint64_t rank;       /* as the successor at a planned stop; the lowest is preferred */
 	char ip[BUS_IP_LEN]; /* an address or a name; empty: not known */
 	uint16_t port;       /* for clients; the one for TLS if tls-replication is set */

@@ -15,7 +15,7 @@
 #include "app/data/stream/dataset.h"
 #include "app/data/stream/role_change.h"
 #include "app/data/stream/slot_claim.h"
-#include "cluster/sync_facts.h"
+#include "cluster/sync/sync_facts.h"
 #include "proto/base/shared_words.h"
 
 #define REPL_FACTS_ID_LEN 40
@@ -33,8 +33,9 @@ struct repl_facts {
 	_Atomic uint64_t role_taken_us; /* in cluster mode; it is written before roles_taken */
 	/* Writes wait until this monotonic time (manual failover); 0: no pause. */
 	_Atomic uint64_t paused_until_us;
-	/* A restarted primary does not know yet whether it keeps its slots (cluster/restart.h). The
-	 * control lcore sets this before the data lcores run, and clears it once. */
+	/* A restarted primary does not know yet whether it keeps its slots
+	 * (cluster/election/restart.h). The control lcore sets this before the data lcores run, and
+	 * clears it once. */
 	_Atomic bool undecided;
 	_Atomic bool expects_replicas; /* nodes.conf names some; set before that is cleared */
 	/* An operator has edited the files that were loaded, so a primary does not hand over. Data

@@ -9,7 +9,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "cluster/history_stamp.h"
+#include "cluster/election/history_stamp.h"
 #include "proto/bus/msg.h"
 
 #define ROLE_HOST_MAX 256

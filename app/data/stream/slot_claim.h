@@ -13,7 +13,7 @@
 
 #include "app/db/store/slot_table.h"
 #include "app/sys/threads/idle.h"
-#include "cluster/takeover.h"
+#include "cluster/slots/takeover.h"
 
 enum slot_claim_stage {
 	SLOT_CLAIM_FREE,
@@ -35,8 +35,8 @@ struct slot_claim {
 	 * waits for nodes.conf. */
 	_Atomic bool table_is_current;
 	_Atomic uint8_t sides[SLOT_COUNT]; /* enum slot_claim_side */
-	/* A data lcore sets the flag of a node that is to be probed (cluster/agreement.h), and then
-	 * has_probes. The control lcore clears them in the opposite order. */
+	/* A data lcore sets the flag of a node that is to be probed (cluster/slots/agreement.h),
+	 * and then has_probes. The control lcore clears them in the opposite order. */
 	_Atomic bool probes[SLOT_TABLE_NODES], has_probes;
 };
 

@@ -7,12 +7,12 @@
 #include "app/node/cluster/cluster_log.h"
 
 #include "app/sys/threads/log.h"
-#include "cluster/ballot.h"
-#include "cluster/election.h"
-#include "cluster/health.h"
-#include "cluster/manual.h"
-#include "cluster/step.h"
-#include "cluster/view.h"
+#include "cluster/core/step.h"
+#include "cluster/core/view.h"
+#include "cluster/detection/health.h"
+#include "cluster/election/ballot.h"
+#include "cluster/election/election.h"
+#include "cluster/election/manual.h"
 #include "proto/base/number.h"
 
 #define ID(c, i) NODE_ID_LEN, id_of(c, i)

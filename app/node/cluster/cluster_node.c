@@ -27,7 +27,7 @@
 #include "app/sys/memory/shared.h"
 #include "app/sys/threads/clock.h"
 #include "app/sys/threads/log.h"
-#include "cluster/persist.h"
+#include "cluster/core/persist.h"
 #include "proto/base/assert.h"
 #include "proto/base/counter.h"
 #include "proto/base/number.h"

@@ -10,10 +10,10 @@
 #include "app/node/cluster/timeline.h"
 #include "app/sys/threads/activity.h"
 #include "app/sys/threads/disk.h"
-#include "cluster/ballot.h"
-#include "cluster/election.h"
-#include "cluster/step.h"
-#include "cluster/view.h"
+#include "cluster/core/step.h"
+#include "cluster/core/view.h"
+#include "cluster/election/ballot.h"
+#include "cluster/election/election.h"
 #include "proto/base/counter.h"
 
 struct rte_memzone;

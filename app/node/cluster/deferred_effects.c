@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-#include "cluster/view.h"
+#include "cluster/core/view.h"
 #include "proto/base/assert.h"
 
 void

@@ -5,7 +5,7 @@
 #pragma once
 #include <stdint.h>
 
-#include "cluster/notice.h"
+#include "cluster/detection/notice.h"
 #include "proto/base/address.h"
 
 #define NOTICE_CALLS_MAX 64u /* further members get only the reset */

@@ -1,6 +1,6 @@
-/* app/node/cluster/notice_socket.h - the notice of a crash (cluster/notice.h) on a bus that the
- * kernel carries. The kernel neither sends nor shows the payload of a reset, so raw sockets do
- * that.
+/* app/node/cluster/notice_socket.h - the notice of a crash (cluster/detection/notice.h) on a bus
+ * that the kernel carries. The kernel neither sends nor shows the payload of a reset, so raw
+ * sockets do that.
  *
  * The segment is the one that a node with its own NIC sends: a reset of a bus link, with the right
  * sequence number. So both kinds of nodes mix, TLS makes no difference, and firewalls and NAT see
@@ -14,7 +14,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "cluster/notice.h"
+#include "cluster/detection/notice.h"
 #include "proto/base/address.h"
 
 /* Returns a socket that receives the resets from that address, or negative errno. */

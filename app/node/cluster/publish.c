@@ -6,7 +6,7 @@
 
 #include "app/db/config/config.h"
 #include "app/db/store/slot_table.h"
-#include "cluster/node_line.h"
+#include "cluster/formats/node_line.h"
 
 /* The word for a slot that is ours but not yet saved (slots.h "Lose at once, win on disk"): clients
  * get the same redirect as before, unless it leads to a failed node. */

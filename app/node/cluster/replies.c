@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "app/db/store/allocator.h"
-#include "cluster/render.h"
+#include "cluster/formats/render.h"
 #include "proto/base/assert.h"
 #include "proto/resp/writer.h"
 

@@ -20,7 +20,7 @@
 #include "app/node/cluster/cluster_node_state.h"
 #include "app/sys/threads/clock.h"
 #include "app/sys/threads/log.h"
-#include "cluster/nodes_file.h"
+#include "cluster/formats/nodes_file.h"
 #include "proto/base/assert.h"
 
 #define SAVE_JOIN_MS 100

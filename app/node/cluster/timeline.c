@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "app/db/exec/info_fields.h"
+#include "cluster/core/view.h"
 #include "cluster/effect.h"
-#include "cluster/view.h"
 #include "proto/base/counter.h"
 #include "proto/base/elapsed.h"
 

@@ -11,7 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "cluster/election.h"
+#include "cluster/election/election.h"
 
 struct text;
 

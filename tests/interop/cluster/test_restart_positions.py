@@ -1,4 +1,4 @@
-"""After restarts, a shard goes on with its newest copy (cluster/position.h, cluster/restart.h)."""
+"""After restarts, a shard goes on with its newest copy (cluster/election/position.h, cluster/election/restart.h)."""
 import contextlib
 import itertools
 import signal

@@ -4,8 +4,8 @@
  * old or not of this primary, and a manual failover loses nothing. With
  * cluster-replica-validity-factor 0 Redis accepts data of any age, and so must we.
  */
-#include "cluster/election.h"
-#include "cluster/persist.h"
+#include "cluster/core/persist.h"
+#include "cluster/election/election.h"
 #include "tests/sim/cluster/check.h"
 
 #define SECOND_MS 1000 /* Redis counts in seconds (RULES.md "Age of the data") */

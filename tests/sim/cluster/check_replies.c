@@ -4,7 +4,7 @@
  * Cached replies (app/node/cluster/replies.h) rely on this. The facts that the reply also depends
  * on are constant here.
  */
-#include "cluster/render.h"
+#include "cluster/formats/render.h"
 #include "proto/base/assert.h"
 #include "proto/resp/writer.h"
 #include "tests/sim/cluster/check.h"

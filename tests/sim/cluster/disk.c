@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cluster/node_line.h"
-#include "cluster/nodes_file.h"
+#include "cluster/formats/node_line.h"
+#include "cluster/formats/nodes_file.h"
 #include "proto/base/assert.h"
 #include "tests/sim/cluster/check.h"
 #include "tests/sim/cluster/world.h"

@@ -11,7 +11,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "cluster/history_stamp.h"
+#include "cluster/election/history_stamp.h"
 
 #define HISTORY_NONE 0u
 

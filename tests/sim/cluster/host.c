@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cluster/nodes_file.h"
+#include "cluster/formats/nodes_file.h"
 #include "proto/base/assert.h"
 #include "proto/resp/writer.h"
 #include "tests/sim/cluster/check.h"

@@ -63,8 +63,9 @@ struct held { /* an effect that waits for a state number, or behind one that doe
 };
 
 struct host {
-	bool reads_forgery;      /* its current step handles a frame that a stranger made up */
-	bool sends_for_detector; /* the frame that it is sending is one of cluster/detector.h */
+	bool reads_forgery; /* its current step handles a frame that a stranger made up */
+	/* The frame that it is sending is one of cluster/detection/detector.h. */
+	bool sends_for_detector;
 	uint32_t index, life;
 	uint32_t zone; /* a replica begins in the zone after that of its primary */
 	bool alive, paused, machine_down, data_dead, restarting;

@@ -1,5 +1,5 @@
-/* tests/sim/cluster/keeper.h - notices of crashes (cluster/notice.h). A notice travels beside the
- * connections, as a reset does: it is sent once, and may overtake frames. */
+/* tests/sim/cluster/keeper.h - notices of crashes (cluster/detection/notice.h). A notice travels
+ * beside the connections, as a reset does: it is sent once, and may overtake frames. */
 #pragma once
 #include "tests/sim/cluster/world.h"
 

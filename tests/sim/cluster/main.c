@@ -15,8 +15,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "cluster/ballot.h"
-#include "cluster/step.h"
+#include "cluster/core/step.h"
+#include "cluster/election/ballot.h"
 #include "tests/sim/cluster/check.h"
 #include "tests/sim/cluster/nemesis.h"
 #include "tests/sim/cluster/outage.h"

@@ -5,11 +5,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cluster/ballot.h"
-#include "cluster/election.h"
-#include "cluster/health.h"
-#include "cluster/manual.h"
-#include "cluster/step.h"
+#include "cluster/core/step.h"
+#include "cluster/detection/health.h"
+#include "cluster/election/ballot.h"
+#include "cluster/election/election.h"
+#include "cluster/election/manual.h"
 
 void
 say(struct world *w, const struct host *h, const char *format, ...)

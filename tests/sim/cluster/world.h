@@ -18,7 +18,7 @@
 #include <stdint.h>
 
 #include "cluster/cluster.h"
-#include "cluster/view.h"
+#include "cluster/core/view.h"
 #include "proto/base/prng.h"
 #include "proto/bus/codec.h"
 #include "tests/sim/cluster/exemption.h"

@@ -9,7 +9,7 @@
 #include "app/net/tcp/stack_internal.h"
 #include "app/node/cluster/cluster_node_state.h"
 #include "app/node/requests/migrate.h"
-#include "cluster/view.h"
+#include "cluster/core/view.h"
 #include "proto/base/assert.h"
 #include "tests/sim/node/lcores.h"
 

@@ -2,7 +2,7 @@
 #include "tests/sim/node/members.h"
 
 #include "app/node/cluster/cluster_node_state.h"
-#include "cluster/view.h"
+#include "cluster/core/view.h"
 #include "tests/sim/node/chaos/run.h"
 
 unsigned

@@ -10,7 +10,7 @@
 
 #include "app/net/port/port.h"
 #include "app/sys/threads/idle.h"
-#include "cluster/notice.h"
+#include "cluster/detection/notice.h"
 #include "proto/base/assert.h"
 #include "proto/base/bytes.h"
 #include "proto/inet/packet.h"

@@ -53,7 +53,8 @@ void net_hold(unsigned from, unsigned to, enum net_traffic traffic);
 /* Puts a firewall into one direction. It drops the segments of these kinds of traffic, and sends
  * bare resets to both ends. */
 void net_reject(unsigned from, unsigned to, enum net_traffic traffic);
-/* Delays the notices of a crash (cluster/notice.h) in one direction; NEVER: they are lost. */
+/* Delays the notices of a crash (cluster/detection/notice.h) in one direction; NEVER: they are
+ * lost. */
 void net_delay_notices(unsigned from, unsigned to, uint64_t us);
 /* Chooses for each receiver whether this host's notices pass, are late by up to us, or are lost. */
 void net_disturb_notices(unsigned from, uint64_t us);

@@ -5,10 +5,10 @@
 #include <check.h>
 #include <stdlib.h>
 
-#include "cluster/handshake.h"
-#include "cluster/role.h"
-#include "cluster/slots.h"
-#include "cluster/step.h"
+#include "cluster/core/step.h"
+#include "cluster/membership/handshake.h"
+#include "cluster/membership/role.h"
+#include "cluster/slots/slots.h"
 #include "tests/unit/cluster/settings.h"
 
 #define CONNS_MAX 100000

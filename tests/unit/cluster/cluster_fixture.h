@@ -12,7 +12,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "cluster/view.h"
+#include "cluster/core/view.h"
 
 #define CLUSTER_FIXTURE_MAX     12
 #define CLUSTER_FIXTURE_TIMEOUT 1000 /* node timeout, ms */

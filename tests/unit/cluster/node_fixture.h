@@ -13,9 +13,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cluster/failure.h"
-#include "cluster/step.h"
-#include "cluster/view.h"
+#include "cluster/core/step.h"
+#include "cluster/core/view.h"
+#include "cluster/detection/failure.h"
 #include "tests/unit/cluster/settings.h"
 
 #define HAND_T       1000 /* node timeout */

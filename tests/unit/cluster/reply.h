@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cluster/view.h"
+#include "cluster/core/view.h"
 #include "proto/resp/writer.h"
 
 #define REPLY_SIZE (1024ul * 1024)

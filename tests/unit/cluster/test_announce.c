@@ -2,7 +2,7 @@
  * "Announcements"). */
 #include "tests/unit/runner.h"
 
-#include "cluster/slots.h"
+#include "cluster/slots/slots.h"
 #include "tests/unit/cluster/node_fixture_ask.h"
 
 enum { OTHER = 1, VOTER, REPLACED }; /* indexes in the view, the least urgent first */

@@ -2,7 +2,7 @@
  * "Granting a vote"). */
 #include "tests/unit/runner.h"
 
-#include "cluster/ballot.h"
+#include "cluster/election/ballot.h"
 #include "tests/unit/cluster/node_fixture_ask.h"
 
 struct polling { /* we vote; b has failed, r is its replica; c is another primary */

@@ -2,13 +2,13 @@
  * changes, and each of its errors. That the words are Redis's is shown by
  * tests/diff/cluster_commands.py; here they are kept.
  */
-#include "cluster/command.h"
+#include "cluster/commands/command.h"
 
 #include <stdio.h>
 
-#include "cluster/epoch.h"
-#include "cluster/failure.h"
-#include "cluster/render.h"
+#include "cluster/core/epoch.h"
+#include "cluster/detection/failure.h"
+#include "cluster/formats/render.h"
 #include "tests/unit/cluster/reply.h"
 #include "tests/unit/runner.h"
 

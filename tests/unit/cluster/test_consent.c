@@ -2,9 +2,9 @@
  * to "Read lease"). */
 #include "tests/unit/runner.h"
 
-#include "cluster/forget.h"
-#include "cluster/migrate.h"
-#include "cluster/role.h"
+#include "cluster/membership/forget.h"
+#include "cluster/membership/migrate.h"
+#include "cluster/membership/role.h"
 #include "tests/unit/cluster/consent_fixture.h"
 
 START_TEST(a_winner_cuts_its_link_and_then_asks_until_its_sibling_consents)

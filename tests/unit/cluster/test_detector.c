@@ -2,7 +2,7 @@
  * (RULES.md "Beats", "Confirmed silence" and "Hold and disregard"). */
 #include "tests/unit/runner.h"
 
-#include "cluster/detector.h"
+#include "cluster/detection/detector.h"
 #include "tests/unit/cluster/node_fixture_quick.h"
 
 #define D       48

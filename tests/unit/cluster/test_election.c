@@ -2,8 +2,8 @@
  * (RULES.md "Failover"). */
 #include "tests/unit/runner.h"
 
-#include "cluster/ballot.h"
-#include "cluster/election.h"
+#include "cluster/election/ballot.h"
+#include "cluster/election/election.h"
 #include "tests/unit/cluster/node_fixture_command.h"
 
 struct bid { /* we replicate b, which failed; c, d, e vote */

@@ -2,7 +2,7 @@
  * "Failure detection"). */
 #include "tests/unit/runner.h"
 
-#include "cluster/emit.h"
+#include "cluster/core/emit.h"
 #include "tests/unit/cluster/node_fixture_ask.h"
 
 struct ward { /* we, c and d vote; b is watched */

@@ -3,8 +3,8 @@
  * "Gossip section"). */
 #include "tests/unit/runner.h"
 
-#include "cluster/forget.h"
-#include "cluster/gossip.h"
+#include "cluster/membership/forget.h"
+#include "cluster/membership/gossip.h"
 #include "tests/unit/cluster/node_fixture_ask.h"
 
 static struct node_fixture *

@@ -3,9 +3,9 @@
  * and "Joining"). */
 #include "tests/unit/runner.h"
 
-#include "cluster/forget.h"
-#include "cluster/handshake.h"
-#include "cluster/link.h"
+#include "cluster/membership/forget.h"
+#include "cluster/membership/handshake.h"
+#include "cluster/membership/link.h"
 #include "tests/unit/cluster/node_fixture_ask.h"
 
 static struct bus_head *

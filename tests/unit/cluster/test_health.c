@@ -2,7 +2,7 @@
  * "Self-fencing")? */
 #include "tests/unit/runner.h"
 
-#include "cluster/health.h"
+#include "cluster/detection/health.h"
 #include "tests/unit/cluster/node_fixture_ask.h"
 
 /* All slots owned: a third each by us, b and c. */

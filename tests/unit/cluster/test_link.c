@@ -2,7 +2,7 @@
  * "Two links per peer" to "Reconnect"). */
 #include "tests/unit/runner.h"
 
-#include "cluster/link.h"
+#include "cluster/membership/link.h"
 #include "tests/unit/cluster/node_fixture_ask.h"
 
 struct pair {

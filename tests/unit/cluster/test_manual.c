@@ -2,9 +2,9 @@
  * move (RULES.md "Manual failover" and "Replica migration"). */
 #include "tests/unit/runner.h"
 
-#include "cluster/manual.h"
-#include "cluster/migrate.h"
-#include "cluster/slots.h"
+#include "cluster/election/manual.h"
+#include "cluster/membership/migrate.h"
+#include "cluster/slots/slots.h"
 #include "tests/unit/cluster/node_fixture_ask.h"
 
 /* We replicate b; c votes as well. */

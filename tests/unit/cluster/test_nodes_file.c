@@ -1,10 +1,10 @@
 /* tests/unit/cluster/test_nodes_file.c - nodes.conf: golden files of four versions, the
  * round trip, damage of every kind. */
-#include "cluster/nodes_file.h"
+#include "cluster/formats/nodes_file.h"
 
 #include <stdio.h>
 
-#include "cluster/failure.h"
+#include "cluster/detection/failure.h"
 #include "tests/unit/cluster/reply.h"
 #include "tests/unit/runner.h"
 

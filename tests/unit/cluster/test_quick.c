@@ -2,7 +2,7 @@
  * "Token and notice" to "A notice ends the lease"). */
 #include "tests/unit/runner.h"
 
-#include "cluster/quick.h"
+#include "cluster/detection/quick.h"
 #include "tests/unit/cluster/node_fixture_quick.h"
 
 #define HISTORY 7

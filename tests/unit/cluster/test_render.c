@@ -2,12 +2,12 @@
  * expected texts were compared with those of a Redis 7.0.15 in the same state
  * (tests/diff/cluster_commands.py does that with a live one).
  */
-#include "cluster/render.h"
+#include "cluster/formats/render.h"
 
 #include <stdio.h>
 
-#include "cluster/failure.h"
-#include "cluster/node_line.h"
+#include "cluster/detection/failure.h"
+#include "cluster/formats/node_line.h"
 #include "tests/unit/cluster/reply.h"
 #include "tests/unit/runner.h"
 

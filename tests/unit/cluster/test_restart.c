@@ -2,8 +2,8 @@
  * silence of a node that cannot serve (emit.h "No false sign of life"). */
 #include "tests/unit/runner.h"
 
-#include "cluster/ballot.h"
-#include "cluster/module.h"
+#include "cluster/core/module.h"
+#include "cluster/election/ballot.h"
 #include "tests/unit/cluster/node_fixture_command.h"
 
 struct shard { /* we have restarted with offset 100; r is our replica, b and c are voters */

@@ -3,9 +3,9 @@
  * "Epoch without votes" and "Shard ids"). */
 #include "tests/unit/runner.h"
 
-#include "cluster/epoch.h"
-#include "cluster/role.h"
-#include "cluster/slots.h"
+#include "cluster/core/epoch.h"
+#include "cluster/membership/role.h"
+#include "cluster/slots/slots.h"
 #include "tests/unit/cluster/node_fixture_ask.h"
 
 struct cast {

@@ -6,7 +6,7 @@
 #include <ctype.h>
 #include <string.h>
 
-#include "cluster/roster.h"
+#include "cluster/sync/roster.h"
 
 static struct node_id
 id_of(char letter)

@@ -3,7 +3,7 @@
  * that come in the replication stream. */
 #include "tests/unit/runner.h"
 
-#include "cluster/slots.h"
+#include "cluster/slots/slots.h"
 #include "tests/unit/cluster/node_fixture_command.h"
 
 #define OK "+OK\r\n"

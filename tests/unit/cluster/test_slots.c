@@ -2,9 +2,9 @@
  * (RULES.md "Slot claims" to "Following the claimant"). */
 #include "tests/unit/runner.h"
 
-#include "cluster/link.h"
-#include "cluster/role.h"
-#include "cluster/slots.h"
+#include "cluster/membership/link.h"
+#include "cluster/membership/role.h"
+#include "cluster/slots/slots.h"
 #include "tests/unit/cluster/node_fixture_ask.h"
 
 struct land { /* we own 0-9; b 10-19, c 20-29; b's epoch is the smallest, ours the greatest */

@@ -2,13 +2,13 @@
  * replaced (RULES.md "Sequences"). */
 #include "tests/unit/runner.h"
 
-#include "cluster/emit.h"
-#include "cluster/forget.h"
-#include "cluster/lcore_ports.h"
-#include "cluster/manual.h"
-#include "cluster/role.h"
-#include "cluster/slots.h"
-#include "cluster/step.h"
+#include "cluster/core/emit.h"
+#include "cluster/core/step.h"
+#include "cluster/election/manual.h"
+#include "cluster/membership/forget.h"
+#include "cluster/membership/lcore_ports.h"
+#include "cluster/membership/role.h"
+#include "cluster/slots/slots.h"
 #include "tests/unit/cluster/cluster_fixture.h"
 
 START_TEST(strangers_meet_through_one_and_all_know_each_other)

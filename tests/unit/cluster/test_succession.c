@@ -2,7 +2,7 @@
  * successor. */
 #include "tests/unit/runner.h"
 
-#include "cluster/slots.h"
+#include "cluster/slots/slots.h"
 #include "tests/unit/cluster/node_fixture_command.h"
 
 #define OUR_EPOCH 'm'

@@ -2,8 +2,8 @@
  * (RULES.md "Atomic migration"). */
 #include "tests/unit/runner.h"
 
-#include "cluster/persist.h"
-#include "cluster/takeover.h"
+#include "cluster/core/persist.h"
+#include "cluster/slots/takeover.h"
 #include "tests/unit/cluster/node_fixture_command.h"
 
 #define KNOWN_EPOCH 200

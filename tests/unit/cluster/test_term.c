@@ -2,7 +2,7 @@
  * "Terms and config epochs"). */
 #include "tests/unit/runner.h"
 
-#include "cluster/nodes_file.h"
+#include "cluster/formats/nodes_file.h"
 #include "tests/unit/cluster/consent_fixture.h"
 
 #define ME (&h->c->nodes[0])

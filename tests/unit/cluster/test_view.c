@@ -2,10 +2,10 @@
  * frames that nobody should send. */
 #include "tests/unit/runner.h"
 
-#include "cluster/emit.h"
-#include "cluster/epoch.h"
-#include "cluster/persist.h"
-#include "cluster/slots.h"
+#include "cluster/core/emit.h"
+#include "cluster/core/epoch.h"
+#include "cluster/core/persist.h"
+#include "cluster/slots/slots.h"
 #include "tests/unit/cluster/node_fixture_ask.h"
 
 START_TEST(a_new_node_knows_itself_alone)

@@ -1,7 +1,7 @@
 /* tests/unit/cluster/test_zones.c - zones, priorities and failback: RULES.md "Zones and priorities"
  * and "Failback". */
-#include "cluster/migrate.h"
-#include "cluster/position.h"
+#include "cluster/election/position.h"
+#include "cluster/membership/migrate.h"
 #include "tests/unit/cluster/node_fixture_ask.h"
 #include "tests/unit/runner.h"
 

@@ -178,8 +178,8 @@ outbid_absent(struct migration_lcore *l, struct import *im)
 					    span_begins(span_of(line), SPAN("-NOPERM")));
 }
 
-/* A source that a quorum cannot reach takes nothing back (cluster/takeover.h "Taking slots back").
- * See rules "Clients wait for TAKEN" and "Both views must agree". */
+/* A source that a quorum cannot reach takes nothing back (cluster/slots/takeover.h
+ * "Taking slots back"). See rules "Clients wait for TAKEN" and "Both views must agree". */
 static void
 settle(struct migration_lcore *l, struct import *im)
 {

@@ -15,7 +15,7 @@
 #include <stdint.h>
 
 #include "app/data/stream/stream.h"
-#include "cluster/sync_facts.h"
+#include "cluster/sync/sync_facts.h"
 
 #define COMMIT_RENEWALS_MAX 4u /* records that are awaited for the lease; as many fit into one */
 

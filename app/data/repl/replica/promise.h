@@ -8,7 +8,7 @@
  *     PSYNC <id> <offset> MARKS|SPARE <epoch>  -->
  *
  * The roster is the first of the epoch. A legacy primary ends its answer after the offset, and a
- * replica says MEMBER instead of MARKS if either of them is legacy (cluster/roster.h).
+ * replica says MEMBER instead of MARKS if either of them is legacy (cluster/sync/roster.h).
  *
  * Only data lcore 1 calls these functions.
  */

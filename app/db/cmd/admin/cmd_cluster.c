@@ -2,7 +2,8 @@
  * themselves: keys of slots, what a session asks for, and the replies that the
  * control lcore has cached (reply_cache.h).
  *
- * All other subcommands of CLUSTER are the control lcore's (cluster/command.c), which has the view.
+ * All other subcommands of CLUSTER are the control lcore's (cluster/commands/command.c), which has
+ * the view.
  */
 #include <string.h>
 

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "app/node/cluster/cluster_node_state.h"
-#include "cluster/view.h"
+#include "cluster/core/view.h"
 #include "tests/sim/node/chaos/arbiters.h"
 #include "tests/sim/node/chaos/copies.h"
 #include "tests/sim/node/chaos/damage.h"

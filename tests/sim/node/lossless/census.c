@@ -6,7 +6,7 @@
 
 #include "app/db/cmd/command.h"
 #include "app/node/cluster/cluster_node_state.h"
-#include "cluster/view.h"
+#include "cluster/core/view.h"
 #include "tests/sim/node/book.h"
 #include "tests/sim/node/env.h"
 #include "tests/sim/node/excuses.h"

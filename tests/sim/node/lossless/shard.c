@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "app/node/cluster/cluster_node_state.h"
-#include "cluster/view.h"
+#include "cluster/core/view.h"
 #include "proto/base/assert.h"
 #include "tests/sim/node/book.h"
 #include "tests/sim/node/caller.h"

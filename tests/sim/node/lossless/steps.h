@@ -1,7 +1,7 @@
 /* tests/sim/node/lossless/steps.h - the steps of which schedules consist. P is the primary, R and Q
  * are the replicas of its set, and S is a spare. */
 #pragma once
-#include "cluster/sync_facts.h"
+#include "cluster/sync/sync_facts.h"
 #include "tests/sim/node/lossless/faults.h"
 
 #define LONG_LEASE_US (SYNC_LEASE_MS_MAX * UINT64_C(1000))

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "app/node/cluster/deferred_effects.h"
-#include "cluster/view.h"
+#include "cluster/core/view.h"
 #include "tests/unit/app/db/store/limited.h"
 #include "tests/unit/runner.h"
 

@@ -7,7 +7,7 @@
 #include "app/db/config/config.h"
 #include "app/db/store/slot_table.h"
 #include "app/node/cluster/publish.h"
-#include "cluster/view.h"
+#include "cluster/core/view.h"
 #include "proto/base/assert.h"
 #include "tests/unit/runner.h"
 

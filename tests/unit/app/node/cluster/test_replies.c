@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cluster/render.h"
-#include "cluster/view.h"
+#include "cluster/core/view.h"
+#include "cluster/formats/render.h"
 #include "tests/unit/app/db/store/limited.h"
 #include "tests/unit/cluster/reply.h"
 #include "tests/unit/runner.h"

@@ -5,7 +5,7 @@
 
 #include "app/db/exec/text.h"
 #include "app/node/cluster/timeline.h"
-#include "cluster/view.h"
+#include "cluster/core/view.h"
 #include "tests/unit/runner.h"
 
 #define NODES    16

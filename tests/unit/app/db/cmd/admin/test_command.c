@@ -23,7 +23,7 @@ container_of_row(const struct subcommand *s)
 	return command_lookup(session_fixture.server, (struct span){(const uint8_t *)s->name, len});
 }
 
-/* CLUSTER's are cluster/command.c's, and what is behind the node's hooks is not here. */
+/* CLUSTER's are cluster/commands/command.c's, and what is behind the node's hooks is not here. */
 START_TEST(every_subcommand_has_a_row_and_is_there)
 {
 	setup();

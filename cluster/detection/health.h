@@ -1,0 +1,55 @@
+/* cluster/detection/health.h - is the cluster ok, as far as this node can tell: may it serve
+ * (RULES.md "State of the cluster")?
+ *
+ * - Rule "Coverage and quorum". fail: a slot without owner or with a failed one
+ *   (require_full_coverage), or fewer than a quorum of voting primaries in reach. RULES.md
+ *   "Serving in a minority" has the exception for sync-replication.
+ * - Rule "Delay before serving". A primary is not ok for HEALTH_WRITABLE_MS after its start and
+ *   after loading its file, nor for clamp(T, 0.5 s, 5 s) after it was in a minority: it may have
+ *   been replaced and not know. A replica does not wait.
+ * - Rule "Fenced without answers". self_fencing: a primary is not ok while a majority of voters has
+ *   not answered a ping sent within 7/8 T. A peer counts that ping as a sign of life, so it
+ *   cannot hold us for PFAIL before T has passed from there (RULES.md "Marking PFAIL" and
+ *   "Self-fencing").
+ */
+#pragma once
+#include <stdbool.h>
+#include <stdint.h>
+
+struct cluster;
+struct effects;
+
+#define HEALTH_WRITABLE_MS   2000
+#define HEALTH_REJOIN_MS_MIN 500
+#define HEALTH_REJOIN_MS_MAX 5000
+
+enum health_reason {
+	HEALTH_OK,
+	HEALTH_SLOT_UNOWNED,
+	HEALTH_OWNER_FAILED,
+	HEALTH_MINORITY,
+	HEALTH_FENCED,    /* a majority of voters has not answered within 7/8 T */
+	HEALTH_STARTING,  /* we have just started, and may have been replaced */
+	HEALTH_REJOINING, /* we were in a minority, and may have been replaced */
+	HEALTH_HANDOVER,  /* we have restarted, and a replica may have more data */
+	HEALTH_REASON_COUNT,
+};
+
+struct health {
+	bool ok, was_ok;
+	uint8_t reason;      /* enum health_reason */
+	uint64_t started_ms, /* of this process */
+		loading_ms,  /* a primary last loaded, or had to put off a collision; 0: never */
+		minority_ms; /* last seen in a minority; 0: never */
+};
+
+const char *health_reason_name(enum health_reason reason);
+
+/* Derives the state from the view, with the delays before a primary serves, and changes nothing. */
+enum health_reason health_decide(const struct cluster *c);
+/* Returns how long a primary waits after it was in a minority (rule "Delay before serving"). */
+uint64_t health_rejoin_ms(const struct cluster *c);
+/* Applies the decision; a change is traced and published by EFFECT_SLOTS. */
+void health_run(struct cluster *c, struct effects *out);
+/* When self-fencing will stop us if nothing is heard; UINT64_MAX: never. */
+uint64_t health_fence_at(const struct cluster *c);

@@ -1,0 +1,166 @@
+/* cluster/election/claim.c - see claim.h. tests/model/election.pml has the rules without their
+ * timeouts. */
+#include "cluster/election/claim.h"
+
+#include "cluster/core/emit.h"
+#include "cluster/core/view.h"
+#include "cluster/detection/failure.h"
+#include "proto/base/bytes.h"
+#include "proto/base/elapsed.h"
+
+#define EPOCH_LEN 8u
+#define CLAIM_LEN (EPOCH_LEN + NODE_ID_LEN) /* the epoch, and the replaced node */
+
+/* ---- the voter ---- */
+
+/* A restart forgets for which shards we have voted, so any later vote then counts against it. */
+static void
+on_claim(struct cluster *c, struct node *winner, uint64_t epoch, const uint8_t *replaced_id)
+{
+	struct node_id id;
+	memcpy(id.bytes, replaced_id, NODE_ID_LEN);
+	uint32_t replaced = view_find(c, &id);
+	if (replaced == NODE_NONE || !node_votes(winner) || winner->config_epoch < epoch ||
+	    (c->nodes[replaced].voted_epoch != epoch && c->live.last_vote_epoch > epoch))
+		return;
+	if (winner->accept_epoch != epoch)
+		winner->accept_after = persist_covers(c);
+	winner->accept_epoch = epoch;
+	c->claim.owes_accept = true;
+}
+
+static void
+send_accepts(struct cluster *c, struct effects *out)
+{
+	c->claim.owes_accept = false;
+	for (uint32_t i = 1; i < c->high; i++) {
+		struct node *n = &c->nodes[i];
+		uint8_t payload[EPOCH_LEN];
+		if (!n->in_use || n->accept_epoch == 0 || !n->out_up)
+			continue;
+		store_be64(payload, n->accept_epoch);
+		if (c->durable_number >= n->accept_after &&
+		    emit_module(c, out, i, MODULE_ACCEPT, (struct span){payload, EPOCH_LEN}))
+			n->accept_epoch = 0;
+		else
+			c->claim.owes_accept = true;
+	}
+}
+
+void
+claim_on_message(struct cluster *c, uint32_t sender, const struct bus_module *module)
+{
+	struct own_claim *claim = &c->claim;
+	struct span payload = module->payload;
+	if (module->module_id != module_id())
+		return;
+	if (module->type == MODULE_CLAIM && payload.len == CLAIM_LEN)
+		on_claim(c, &c->nodes[sender], load_be64(payload.at), payload.at + EPOCH_LEN);
+	else if (module->type == MODULE_ACCEPT && payload.len == EPOCH_LEN &&
+		 load_be64(payload.at) == claim->epoch && node_votes(&c->nodes[sender]) &&
+		 !voter_set_has(&claim->accepted, sender))
+		voter_set_add(&claim->accepted, sender);
+}
+
+/* ---- the winner ---- */
+
+/* With sync-replication the siblings have consented already. */
+void
+claim_begin(struct cluster *c, uint64_t epoch, bool primary_has_ended)
+{
+	c->claim = (struct own_claim){
+		.epoch = c->config.quick_election && !c->consent.on ? epoch : 0,
+		.replaced = c->nodes[0].primary,
+		.was_failed = node_has(&c->nodes[c->nodes[0].primary], NODE_FAIL),
+		.is_early = primary_has_ended,
+		.owes_fail = primary_has_ended};
+}
+
+/* A sibling needs a cause too, and a stock one has none but FAIL. One of ours that has answered a
+ * PING after our claim follows us unless it still stands, so we need not wait for its disk. */
+static bool
+could_win(const struct cluster *c, const struct node *n)
+{
+	const struct own_claim *claim = &c->claim;
+	bool has_ended = claim->is_early || c->nodes[claim->replaced].crash.at_ms != 0;
+	if (n->two_phases && !n->stands && claim->saved_ms != 0 && n->acked_ms >= claim->saved_ms)
+		return false;
+	return n->in_use && n->primary == claim->replaced && n->crash.at_ms == 0 &&
+	       !node_has(n, NODE_NOFAILOVER | NODE_FAIL) &&
+	       (claim->was_failed || (n->quick_election && has_ended));
+}
+
+/* A sibling that answers will either follow us or show its own claim. One that has asked for a
+ * later epoch may have won it, so it is waited for until it fails. */
+static bool
+is_contested(const struct cluster *c)
+{
+	const struct own_claim *claim = &c->claim;
+	uint64_t saved_ms = claim->saved_ms != 0 ? claim->saved_ms : c->now_ms, heard_ms = 0;
+	uint32_t voters = 0;
+	for (const struct node *n = c->nodes + 1; n < c->nodes + c->high; n++) {
+		uint64_t at_ms = n->asked_epoch > claim->epoch ? c->now_ms : n->acked_ms;
+		voters += n->in_use && node_votes(n) && n->two_phases;
+		if (could_win(c, n))
+			heard_ms = greater(heard_ms, greater(at_ms, saved_ms));
+	}
+	uint64_t wait_ms = voters >= view_quorum(c) ? CLAIM_VOTERS_MS : CLAIM_SIBLING_MS;
+	return heard_ms != 0 && claim->accepted.count < view_quorum(c) &&
+	       c->now_ms < heard_ms + wait_ms + failure_stalled_ms(c, heard_ms) &&
+	       c->now_ms < saved_ms + election_timeout_ms(c);
+}
+
+static void
+ask(struct cluster *c, struct effects *out)
+{
+	struct own_claim *claim = &c->claim;
+	uint8_t payload[CLAIM_LEN];
+	store_be64(payload, claim->epoch);
+	memcpy(payload + EPOCH_LEN, c->nodes[claim->replaced].id.bytes, NODE_ID_LEN);
+	emit_may_be_lost(
+		emit_module_to_voters(c, out, MODULE_CLAIM, (struct span){payload, CLAIM_LEN}));
+	for (uint32_t i = 1; i < c->high; i++)
+		if (could_win(c, &c->nodes[i]) && emit_has_room(c, out, 1))
+			emit_may_be_lost(emit_ping(c, out, i, true));
+	claim->saved_ms = claim->saved_ms != 0 ? claim->saved_ms : c->now_ms;
+	claim->again_at_ms = c->now_ms + sooner(CLAIM_AGAIN_MS + c->now_ms - claim->saved_ms,
+						CLAIM_SIBLING_MS / 4);
+}
+
+void
+claim_declare(struct cluster *c, struct effects *out)
+{
+	uint32_t node = c->claim.replaced;
+	if (!c->claim.owes_fail || !persist_role_is_durable(c))
+		return;
+	c->claim.owes_fail = false;
+	if (node_is_primary(&c->nodes[0]) && view_has(c, node) &&
+	    node_is_primary(&c->nodes[node]) && c->nodes[node].slot_count == 0 &&
+	    view_same_shard(c, node, 0))
+		failure_declare(c, node, out);
+}
+
+void
+claim_run(struct cluster *c, struct effects *out)
+{
+	struct own_claim *claim = &c->claim;
+	if (claim->owes_accept)
+		send_accepts(c, out);
+	if (claim->epoch == 0)
+		return;
+	if (!node_votes(&c->nodes[0]) || !is_contested(c)) {
+		if (persist_role_is_durable(c)) /* until then the old primary may still crash */
+			claim->epoch = 0;
+		claim->again_at_ms = 0;
+		return;
+	}
+	c->detector.acknowledges_until_ms = 1;
+	if (persist_role_is_durable(c) && c->now_ms >= claim->again_at_ms)
+		ask(c, out);
+}
+
+uint64_t
+claim_next_at(const struct cluster *c)
+{
+	return c->claim.again_at_ms != 0 ? c->claim.again_at_ms : UINT64_MAX;
+}

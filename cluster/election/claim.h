@@ -1,0 +1,38 @@
+/* cluster/election/claim.h - the second phase of an election: the winner holds its replies until no
+ * sibling can win after it (RULES.md "Acceptance of a win").
+ *
+ *     winner --its claim, then CLAIM--> voter       winner --its claim--> sibling
+ *            <--ACCEPT, after a save--                     <--follows it--
+ *
+ * Either a quorum of voters or all siblings are enough. A voter that has saved the claim refuses
+ * the siblings, because their requests are stale. Stock voters never accept, so waits are bounded.
+ */
+#pragma once
+#include "cluster/election/electorate.h"
+
+#define CLAIM_AGAIN_MS 5 /* the first pause before the question is repeated; it doubles */
+/* How long a silent sibling is waited for, if the voters could accept, and if they could not. */
+#define CLAIM_VOTERS_MS  2000
+#define CLAIM_SIBLING_MS 200
+
+struct own_claim {
+	uint64_t epoch; /* that we have won; 0: the phase is over */
+	uint32_t replaced;
+	bool is_early;                  /* we had evidence of its end */
+	bool was_failed;                /* it was FAIL when we won */
+	uint64_t saved_ms, again_at_ms; /* 0: the win is not on disk yet */
+	struct voter_set accepted;
+	/* The replaced node has ended, and is not FAIL yet (RULES.md "FAIL after the win"). */
+	bool owes_fail;
+	bool owes_accept; /* as a voter, to some node */
+};
+
+/* Notes that we are about to take the slots of our primary by an election. */
+void claim_begin(struct cluster *c, uint64_t epoch, bool primary_has_ended);
+/* Handles a MODULE message. Any but CLAIM and ACCEPT is ignored. */
+void claim_on_message(struct cluster *c, uint32_t sender, const struct bus_module *module);
+/* Declares the replaced node FAIL if that is owed, and our claim is on disk. */
+void claim_declare(struct cluster *c, struct effects *out);
+/* Does what is due. Call it after the detector has run, and our state has been announced. */
+void claim_run(struct cluster *c, struct effects *out);
+uint64_t claim_next_at(const struct cluster *c);

@@ -1,0 +1,45 @@
+/* cluster/election/position.h - which of two members of a shard has the newer data.
+ *
+ * A position is a history and an offset in it. A primary begins a history whenever it begins to
+ * serve, after an election or a restart. It stamps the replication id with its shard and a term:
+ * its config epoch, followed by the number of its restarts. Every server copies that id into its
+ * files and to its replicas, so the stamp stays with the data.
+ *
+ * A later term is ahead whatever the offsets are, because what the earlier one has beyond it was
+ * given up. Other histories can only be told apart: those of another shard, of a stock primary, of
+ * release 0.2.0, and of a shard with sync-replication, whose records have their own positions.
+ */
+#pragma once
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "cluster/election/history_stamp.h"
+
+struct cluster;
+struct node;
+
+#define POSITION_RESTART_BITS 24
+#define POSITION_RESTARTS_MAX ((UINT64_C(1) << POSITION_RESTART_BITS) - 2)
+#define POSITION_NO_TERM      (UINT64_C(1) << 63)
+
+struct position {
+	uint64_t history; /* a term, or POSITION_NO_TERM with a digest; 0: the node does not tell */
+	uint64_t offset;  /* 0: it has no data */
+};
+
+/* Counts the restart of a primary. Returns whether the caller has to save nodes.conf for that. */
+bool position_note_restart(struct cluster *c);
+/* Returns the stamp for a history that we begin now. */
+struct history_stamp position_stamp(const struct cluster *c);
+
+struct position position_own(const struct cluster *c);
+struct position position_of(const struct node *n);
+bool position_has_term(struct position p);
+/* Returns whether the history is one that we have begun in our present config epoch. */
+bool position_is_of_our_epoch(const struct cluster *c, struct position p);
+/* Returns whether the histories prove the order. Otherwise it rests on the offsets alone. */
+bool position_is_comparable(struct position a, struct position b);
+/* Returns a value above 0 if a is ahead of b, 0 if they are level, and else below 0. */
+int position_order(struct position a, struct position b);
+/* Does the same for the member n and ourselves. */
+int position_compare(const struct cluster *c, const struct node *n);

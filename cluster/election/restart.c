@@ -1,0 +1,583 @@
+/* cluster/election/restart.c - the decision of a restarted primary, from the headers of its
+ * shard. */
+#include "cluster/election/restart.h"
+
+#include "cluster/core/emit.h"
+#include "cluster/core/view.h"
+#include "cluster/election/ballot.h"
+#include "cluster/membership/role.h"
+#include "cluster/slots/slots.h"
+#include "proto/base/bytes.h"
+#include "proto/base/elapsed.h"
+
+static bool
+is_ours(const struct node *n)
+{
+	return n->in_use && n->primary == 0;
+}
+
+static bool
+is_candidate(const struct node *n)
+{
+	return is_ours(n) && !node_has(n, NODE_NOFAILOVER);
+}
+
+/* Offsets are not in nodes.conf, so one that we know has come since our start. */
+static bool
+was_heard(const struct node *n)
+{
+	return n->offset_ms != 0;
+}
+
+static bool
+has_told_offset(const struct node *n)
+{
+	return was_heard(n) && !n->loading;
+}
+
+/* The primary that we have replaced, and its other replicas, may not follow us yet. */
+static bool
+is_member(const struct cluster *c, uint32_t node)
+{
+	const struct node *n = &c->nodes[node];
+	const struct node *leader = n->primary != NODE_NONE ? &c->nodes[n->primary] : n;
+	return is_ours(n) || (n->in_use && !node_votes(leader) && view_same_shard(c, 0, node));
+}
+
+/* A node that has never followed us cannot be ahead of a file from after our promotion. */
+static bool
+may_have_more(const struct cluster *c, const struct node *n)
+{
+	const struct restart *r = &c->restart;
+	return is_ours(n) || was_heard(n) || !position_has_term(r->loaded) ||
+	       r->loaded.history < r->term_after;
+}
+
+/* A term that our promotion has skipped is a rival's, and does not continue our file. But if we
+ * crashed after an early win, the shard may have gone on in it without hearing of us. Of the terms
+ * before it we know less, but one that continues our file has a greater offset. */
+static struct position
+credited(const struct cluster *c, const struct node *n)
+{
+	const struct restart *r = &c->restart;
+	struct position p = position_of(n);
+	bool is_skipped = p.history > r->term_before && p.history < r->term_after && !r->won_early;
+	bool is_short = p.history < r->term_before && p.offset <= r->loaded.offset;
+	if ((is_skipped || is_short) && p.history != 0 && p.history != r->loaded.history)
+		p.history |= POSITION_NO_TERM;
+	return p;
+}
+
+/* Returns whether the member has data beyond what we loaded, and that was not given up earlier. */
+static bool
+is_ahead(const struct cluster *c, const struct node *n)
+{
+	struct position its = credited(c, n), ours = c->restart.loaded;
+	if (position_order(its, ours) <= 0)
+		return false;
+	if (ours.offset == 0 && (n->data_too_old || n->history != 0))
+		return !n->data_too_old || !c->facts->lacks_offset;
+	if (n->data_too_old && n->history < c->restart.term_resumed)
+		return false;
+	return position_is_comparable(its, ours) || position_is_of_our_epoch(c, its) ||
+	       (!n->data_too_old && n->offset != n->foreign_offset);
+}
+
+/* Old data without a term may be that of another shard. */
+static bool
+is_better(const struct cluster *c, const struct node *a, const struct node *b)
+{
+	bool a_is_known = !a->data_too_old || position_has_term(credited(c, a));
+	bool b_is_known = !b->data_too_old || position_has_term(credited(c, b));
+	if (a_is_known != b_is_known && !position_is_comparable(credited(c, a), credited(c, b)))
+		return a_is_known;
+	return position_order(credited(c, a), credited(c, b)) > 0;
+}
+
+/* Returns the best of our replicas that are ahead, or NODE_NONE. */
+static uint32_t
+best_replica(const struct cluster *c)
+{
+	uint32_t best = NODE_NONE;
+	for (uint32_t i = 1; i < c->high; i++) {
+		const struct node *n = &c->nodes[i];
+		if (is_candidate(n) && has_told_offset(n) && is_ahead(c, n) &&
+		    (best == NODE_NONE || is_better(c, n, &c->nodes[best])))
+			best = i;
+	}
+	return best;
+}
+
+bool
+restart_excludes(const struct cluster *c, uint32_t node)
+{
+	const struct node *n = &c->nodes[node];
+	if (c->consent.lost_data || !is_ours(n))
+		return false;
+	if (!has_told_offset(n))
+		return !n->was_replica || n->foreign_offset != 0;
+	uint32_t best = best_replica(c);
+	return !is_ahead(c, n) || (n->data_too_old && best != NODE_NONE && best != node &&
+				   (n->history == 0 || n->history != c->nodes[best].history));
+}
+
+/* A voter that yields too has failed by its own word, but still votes. */
+static bool
+has_fallen_silent(const struct cluster *c, const struct node *n)
+{
+	return node_has(n, NODE_PFAIL | NODE_FAIL) &&
+	       c->now_ms - n->data_received_ms >= c->config.node_timeout_ms;
+}
+
+static uint32_t
+other_voters_heard(const struct cluster *c)
+{
+	uint32_t count = 0;
+	for (const struct node *n = c->nodes + 1; n < c->nodes + c->high; n++)
+		count += n->in_use && node_votes(n) && was_heard(n) && !has_fallen_silent(c, n);
+	return count;
+}
+
+/* Without voters no slot can be imported, and no replica elected. See rule
+ * "Primary without slots". */
+static bool
+may_have_keys(const struct cluster *c)
+{
+	bool has = node_votes(&c->nodes[0]) || c->restart.is_damaged;
+	if (!node_is_primary(&c->nodes[0]) || c->voter_count == 0)
+		return false;
+	for (unsigned slot = 0; slot < SLOT_COUNT && !has; slot++)
+		has = c->importing_from[slot] != NODE_NONE;
+	return has;
+}
+
+bool
+restart_has_replica(const struct cluster *c)
+{
+	for (uint32_t i = 1; i < c->high; i++)
+		if (is_ours(&c->nodes[i]))
+			return true;
+	return false;
+}
+
+void
+restart_begin(struct cluster *c)
+{
+	for (uint32_t i = 1; i < c->high; i++) {
+		c->nodes[i].was_replica = is_ours(&c->nodes[i]);
+		c->nodes[i].is_unheard = true;
+	}
+	/* Any node without slots may have joined our shard since nodes.conf was written. */
+	bool has_others = c->node_count - 1 > c->voter_count - node_votes(&c->nodes[0]);
+	if (!c->consent.lost_data && may_have_keys(c) && has_others)
+		c->restart.state = RESTART_LISTENING;
+}
+
+bool
+restart_may_get_copy(const struct cluster *c)
+{
+	if (!node_is_primary(&c->nodes[0]) || c->consent.lost_data)
+		return true;
+	return !c->consent.on && !c->restart.finds_no_copy &&
+	       (c->restart.state != RESTART_DECIDED ||
+		(!node_votes(&c->nodes[0]) && restart_has_replica(c)));
+}
+
+static void
+decide(struct cluster *c)
+{
+	c->restart.state = RESTART_DECIDED;
+	c->health_wanted = true;
+}
+
+/* We stay the primary, and give up whatever our file lacks. */
+static void
+resume(struct cluster *c)
+{
+	c->restart.term_resumed = c->restart.term_started;
+	persist_want(c);
+	decide(c);
+}
+
+/*
+ * A stock replica asks for votes once in 4T, so its request must not be lost. Voters that restarted
+ * together with us refuse at first. And the replica's link to us still leads to our old process,
+ * until its next PING, which may take T/2. We wait that long only if our own vote is needed.
+ * A running replica of ours asks again, so it need not wait once all members have been heard.
+ */
+static bool
+could_be_elected(const struct cluster *c, const struct node *replica, bool knows_all)
+{
+	uint64_t quorum_ms = c->restart.quorum_ms;
+	bool needed = other_voters_heard(c) < view_quorum(c);
+	bool is_ready = knows_all && !needed && replica->two_phases && !replica->data_too_old;
+	if (quorum_ms == 0 || (!is_ready && c->now_ms - c->health.started_ms < BALLOT_RESTART_MS))
+		return false;
+	return replica->in != 0 ||
+	       c->now_ms - quorum_ms >= (needed ? c->config.node_timeout_ms : RESTART_LINK_MS);
+}
+
+static void
+yield_to(struct cluster *c, uint32_t replica, bool knows_all, struct effects *out)
+{
+	struct restart *r = &c->restart;
+	if (!could_be_elected(c, &c->nodes[replica], knows_all) || !c->facts->data_alive ||
+	    !emit_fail_all(c, out, 0))
+		return;
+	for (uint32_t i = 1; i < c->high; i++)
+		c->nodes[i].was_replica |= is_ours(&c->nodes[i]);
+	r->state = RESTART_YIELDING;
+	r->lost_quorum = false;
+	r->failed_ms = c->now_ms;
+	r->until_ms = c->now_ms + greater(2 * c->config.node_timeout_ms, RESTART_YIELD_MS_MIN);
+	emit_trace(c, out, TRACE_HANDOVER_STARTED, replica,
+		   elapsed(r->loaded.offset, c->nodes[replica].offset));
+}
+
+/* A silent member gets T like any node. One that has failed gets only the time for which we do not
+ * serve anyway, unless it is the primary that we have declared failed before its T was over. */
+static bool
+is_awaited(const struct cluster *c, const struct node *n)
+{
+	bool has_failed = node_has(n, NODE_FAIL) && !(c->restart.won_early && node_is_primary(n));
+	uint64_t wait_ms = has_failed ? 0 : c->config.node_timeout_ms;
+	wait_ms = greater(wait_ms, HEALTH_WRITABLE_MS);
+	if (n->loading && c->now_ms - n->offset_ms < wait_ms)
+		wait_ms = greater(wait_ms, RESTART_LOAD_MS);
+	return c->restart.quorum_ms == 0 || c->now_ms - c->restart.quorum_ms < wait_ms;
+}
+
+/* A replica that has restarted may have less than one that is still loading. A node that may have
+ * joined us gets the time for which we do not serve anyway. */
+static void
+hear_members(struct cluster *c, struct effects *out)
+{
+	uint32_t silent = NODE_NONE, best = best_replica(c);
+	bool waits = false, has_fresh = false;
+	bool starts = c->now_ms - c->restart.loaded_ms < HEALTH_WRITABLE_MS;
+	for (uint32_t i = 1; i < c->high; i++) {
+		const struct node *n = &c->nodes[i];
+		if (!n->in_use || node_has(n, NODE_NOFAILOVER | NODE_HANDSHAKE))
+			continue;
+		if (!is_member(c, i) || !may_have_more(c, n)) {
+			waits |= starts && !was_heard(n) && !node_votes(n);
+		} else if (!has_told_offset(n) || (!is_ours(n) && is_ahead(c, n))) {
+			silent = i;
+			waits |= is_awaited(c, n);
+		} else {
+			has_fresh |= is_ahead(c, n) && !n->data_too_old;
+		}
+	}
+	if (waits && !has_fresh)
+		return;
+	if (best != NODE_NONE) {
+		yield_to(c, best, !waits, out);
+		return;
+	}
+	if (c->facts->damaged) {
+		c->restart.finds_no_copy = silent == NODE_NONE;
+		return;
+	}
+	if (silent != NODE_NONE)
+		emit_trace(c, out, TRACE_HANDOVER_EXPIRED, silent, 0);
+	resume(c);
+}
+
+static bool
+has_just_won(const struct cluster *c)
+{
+	return !c->consent.on && c->now_ms < c->restart.early_until_ms;
+}
+
+static bool
+has_won(const struct cluster *c, const struct node *n)
+{
+	const struct node *me = &c->nodes[0];
+	bool is_rival = n->promoted_ms != 0 && has_just_won(c);
+	return n->in_use && (n->was_replica || is_rival) && node_is_primary(n) &&
+	       n->config_epoch > me->config_epoch && node_id_equal(&n->shard_id, &me->shard_id);
+}
+
+/* A replica that was reset may look like a winner, but it does not connect to us. See rule
+ * "Primary without slots". */
+static void
+follow_winner(struct cluster *c, struct effects *out)
+{
+	const struct node *me = &c->nodes[0];
+	for (uint32_t i = 1; i < c->high && node_is_primary(me) && me->slot_count == 0; i++) {
+		if (!has_won(c, &c->nodes[i]) || c->nodes[i].in == 0)
+			continue;
+		emit_trace(c, out, TRACE_DEMOTED, i, 0);
+		role_follow(c, i, out);
+	}
+}
+
+static bool
+has_lost_data_too(const struct cluster *c, const struct node_id *member)
+{
+	const struct status *status = recovery_status_of(c, member);
+	return c->recovery.wait == SYNC_WAIT_MEMBER && !c->facts->sync.whole && status != NULL &&
+	       !status->witness.whole;
+}
+
+/* Members have followed our last slot, and the rest can never elect without them. See rule
+ * "Primary without slots". */
+static void
+follow_members(struct cluster *c, struct effects *out)
+{
+	const struct sync_set *members = &c->live.saved_roster.members;
+	uint32_t heir = NODE_NONE;
+	if (!c->consent.lost_data || !node_is_primary(&c->nodes[0]) || node_votes(&c->nodes[0]) ||
+	    !c->config.allow_replica_migration)
+		return;
+	for (uint32_t i = 0; i < members->count; i++) {
+		uint32_t node = view_find(c, &members->ids[i]);
+		uint32_t its = node != NODE_NONE ? c->nodes[node].primary : NODE_NONE;
+		if (its != NODE_NONE && node_votes(&c->nodes[its]) && !view_same_shard(c, 0, its))
+			heir = its;
+		else if (!has_lost_data_too(c, &members->ids[i]))
+			return;
+	}
+	if (heir == NODE_NONE)
+		return;
+	emit_trace(c, out, TRACE_DEMOTED, heir, 0);
+	role_follow(c, heir, out);
+}
+
+/* A primary without slots may go on if all replicas have answered, and none can stand or is
+ * ahead. */
+static bool
+has_best_copy(const struct cluster *c)
+{
+	for (uint32_t i = 1; i < c->high && c->voter_count > 0; i++) {
+		const struct node *n = &c->nodes[i];
+		if (has_won(c, n) ||
+		    (is_ours(n) && (!has_told_offset(n) || is_candidate(n) || is_ahead(c, n))))
+			return false;
+	}
+	return true;
+}
+
+/* A PONG that was under way ends the FAIL of a primary without slots at once (RULES.md
+ * "End of FAIL"). */
+static void
+repeat_fail(struct cluster *c, struct effects *out)
+{
+	struct restart *r = &c->restart;
+	if (r->state == RESTART_YIELDING && !node_votes(&c->nodes[0]) && c->facts->data_alive &&
+	    c->now_ms - r->failed_ms >= RESTART_FAIL_MS && emit_fail_all(c, out, 0))
+		r->failed_ms = c->now_ms;
+}
+
+/* With sync-replication, a primary that is not whole yields whenever a replica could stand. */
+static void
+yield_to_any(struct cluster *c, struct effects *out)
+{
+	struct restart *r = &c->restart;
+	if (r->state == RESTART_YIELDING && c->now_ms >= r->until_ms) {
+		r->asked = false;
+		decide(c);
+	}
+	for (uint32_t i = 1; i < c->high && r->state != RESTART_YIELDING; i++)
+		if (is_candidate(&c->nodes[i]) && was_heard(&c->nodes[i]) && !c->recovery.stands)
+			yield_to(c, i, false, out);
+}
+
+bool
+restart_is_heir(const struct cluster *c, const struct node *n)
+{
+	const struct node *me = &c->nodes[0];
+	if (me->primary == NODE_NONE || !c->nodes[me->primary].yields)
+		return false;
+	const struct node *primary = &c->nodes[me->primary];
+	if (n != me)
+		return position_order(position_of(n), position_of(primary)) > 0;
+	/* Release 0.2.0 grants no lease, but tells in each header that it does not serve yet. */
+	uint64_t until_ms = primary->history != 0 ? c->restart.lease_until_ms
+						  : primary->offset_ms + c->config.node_timeout_ms;
+	return position_compare(c, primary) < 0 && c->now_ms < until_ms;
+}
+
+static void
+ask_for_lease(struct cluster *c, struct effects *out)
+{
+	uint32_t primary = c->nodes[0].primary;
+	uint8_t now[sizeof(c->now_ms)];
+	if (primary == NODE_NONE || !c->nodes[primary].yields || c->consent.on ||
+	    c->now_ms - c->restart.lease_asked_ms < RESTART_RENEW_MS)
+		return;
+	store_be64(now, c->now_ms);
+	bool needs = election_data_is_too_old(c) || c->now_ms < c->restart.lease_until_ms;
+	if (needs &&
+	    emit_module(c, out, primary, MODULE_LEASE_ASK, (struct span){now, sizeof(now)}))
+		c->restart.lease_asked_ms = c->now_ms;
+}
+
+void
+restart_on_message(struct cluster *c, uint32_t sender, const struct bus_module *module,
+		   struct effects *out)
+{
+	struct restart *r = &c->restart;
+	if (module->module_id != module_id() || module->payload.len != sizeof(uint64_t))
+		return;
+	if (module->type == MODULE_LEASE_ASK && r->state == RESTART_YIELDING &&
+	    c->now_ms + RESTART_LEASE_MS <= r->until_ms && is_ours(&c->nodes[sender]) &&
+	    !restart_excludes(c, sender)) /* if this fails, the replica asks again */
+		(void)!emit_module(c, out, sender, MODULE_LEASE, module->payload);
+	uint64_t asked_ms = load_be64(module->payload.at);
+	if (module->type == MODULE_LEASE && sender == c->nodes[0].primary &&
+	    asked_ms <= r->lease_asked_ms) {
+		r->lease_until_ms = asked_ms + RESTART_LEASE_MS;
+		c->failover_wanted = true;
+	}
+}
+
+/* The new epoch is known only at the end of the step. The save of the role includes this. */
+static void
+note_promotion(struct cluster *c)
+{
+	struct restart *r = &c->restart;
+	if (!r->is_promoted)
+		return;
+	struct position own = position_own(c);
+	r->is_promoted = false;
+	r->term_before = position_has_term(own) ? own.history : 0;
+	r->term_after = position_stamp(c).term;
+	r->won_early = c->claim.owes_fail && !c->claim.was_failed && !c->consent.on;
+	r->won_offset = r->won_early ? own.offset : 0;
+	r->term_resumed = 0;
+	r->early_until_ms = c->now_ms + c->config.node_timeout_ms;
+}
+
+static void
+forget_early_win(struct cluster *c)
+{
+	struct restart *r = &c->restart;
+	if (!r->won_early || r->state != RESTART_DECIDED || c->now_ms < r->early_until_ms)
+		return;
+	r->won_early = false;
+	r->won_offset = 0;
+	persist_want(c);
+}
+
+/* A primary without slots has not listened so far. See rule "Damaged files". */
+static void
+note_damage(struct cluster *c)
+{
+	struct restart *r = &c->restart;
+	bool is_new = c->facts->damaged && !r->is_damaged;
+	r->is_damaged = c->facts->damaged;
+	if (!r->is_damaged || c->consent.on)
+		return;
+	if (is_new || (r->state == RESTART_YIELDING && c->now_ms >= r->until_ms)) {
+		r->state = RESTART_LISTENING;
+		r->asked = false;
+	}
+}
+
+/* We may learn of a voter that our file lacks, or lose one. No replica could win without a quorum,
+ * so we then yield once more instead of overwriting it. */
+static void
+note_quorum(struct cluster *c)
+{
+	struct restart *r = &c->restart;
+	bool is_heard = other_voters_heard(c) + node_votes(&c->nodes[0]) >= view_quorum(c);
+	r->lost_quorum |= !is_heard;
+	if (r->state == RESTART_YIELDING && r->lost_quorum && !c->consent.on &&
+	    c->now_ms >= r->until_ms) {
+		r->state = RESTART_LISTENING;
+		r->asked = false;
+	}
+	if (is_heard && r->quorum_ms == 0)
+		r->quorum_ms = c->now_ms;
+	else if (!is_heard && r->state == RESTART_LISTENING)
+		r->quorum_ms = 0;
+}
+
+void
+restart_run(struct cluster *c, struct effects *out)
+{
+	struct restart *r = &c->restart;
+	note_promotion(c);
+	forget_early_win(c);
+	ask_for_lease(c, out);
+	note_damage(c);
+	if (r->state != RESTART_DECIDED || c->consent.lost_data || has_just_won(c))
+		follow_winner(c, out);
+	follow_members(c, out);
+	slots_follow_after_load(c, out);
+	const struct sync_report *report = &c->facts->sync;
+	bool must_yield = c->consent.lost_data && (!report->whole || report->roster.legacy);
+	if (r->state != RESTART_DECIDED && !must_yield && (c->consent.on || !may_have_keys(c)))
+		decide(c);
+	if (c->facts->loading || (must_yield ? !report->is_current : r->state == RESTART_DECIDED))
+		return;
+	if (r->loaded_ms == 0) {
+		r->loaded_ms = c->now_ms;
+		r->loaded = position_own(c);
+	}
+	bool votes = node_votes(&c->nodes[0]);
+	note_quorum(c);
+	repeat_fail(c, out);
+	if (must_yield && !votes && r->state == RESTART_DECIDED && has_best_copy(c)) {
+		consent_start_afresh(c);
+	} else if (must_yield) {
+		yield_to_any(c, out);
+	} else if (!c->config.restart_handover && !r->is_damaged) {
+		/* An election that began while we were silent gets the time to end. */
+		if (c->now_ms - r->loaded_ms >= HEALTH_WRITABLE_MS)
+			resume(c);
+	} else if (r->state == RESTART_LISTENING) {
+		hear_members(c, out);
+	} else if (c->now_ms >= r->until_ms) {
+		emit_trace(c, out, TRACE_HANDOVER_EXPIRED, NODE_NONE, 0);
+		resume(c);
+	}
+}
+
+/* A replica of ours cannot be ahead of us while we serve. An unsynced one's offset stands still. */
+static uint64_t
+foreign_offset_of(const struct cluster *c, const struct node *n, bool is_unsynced)
+{
+	if (n->loading)
+		return n->foreign_offset;
+	bool serves = c->restart.state == RESTART_DECIDED && !c->facts->loading;
+	bool ahead = serves && !c->consent.lost_data && n->offset > c->facts->offset;
+	if (!is_unsynced && !ahead && n->offset != n->foreign_offset)
+		return 0;
+	return n->offset < INT64_MAX ? n->offset : INT64_MAX; /* the most that nodes.conf holds */
+}
+
+/* A stock primary that we have replaced does not stand before it has synced. */
+bool
+restart_is_newcomer(const struct cluster *c, uint32_t node)
+{
+	const struct node *n = &c->nodes[node];
+	if (view_same_shard(c, node, 0))
+		return node_is_primary(n) && n->history == 0 && c->restart.state != RESTART_DECIDED;
+	return node_votes(n) || n->primary != NODE_NONE;
+}
+
+void
+restart_note_offset(struct cluster *c, uint32_t node, bool is_newcomer)
+{
+	struct node *n = &c->nodes[node];
+	uint64_t foreign = is_ours(n) ? foreign_offset_of(c, n, is_newcomer) : 0;
+	if (foreign == n->foreign_offset)
+		return;
+	n->foreign_offset = foreign;
+	persist_want(c);
+}
+
+void
+restart_on_request(struct cluster *c)
+{
+	struct restart *r = &c->restart;
+	if (r->state != RESTART_YIELDING || r->asked)
+		return;
+	r->asked = true;
+	/* Redis begins the second attempt after twice the time of the first (RULES.md
+	 * "Election delay"). */
+	uint64_t attempt_ms = greater(2 * c->config.node_timeout_ms, ELECTION_TIMEOUT_MS);
+	r->until_ms = c->now_ms + 2 * attempt_ms + RESTART_YIELD_MS_MIN;
+}

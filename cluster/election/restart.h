@@ -1,0 +1,115 @@
+/* cluster/election/restart.h - a primary that restarts with less data than its replica holds lets
+ * that replica take over, instead of replacing the replica's data by its own (RULES.md
+ * "Restart handover").
+ *
+ *     LISTENING --no replica is ahead, or the wait is over-----------------> DECIDED
+ *         '--a replica is ahead--> YIELDING --replaced, or the wait is over--^
+ *
+ * - Rule "No service while undecided". Until it is decided, the node is not ok (health.h), and its
+ *   caller refuses PSYNC. It keeps the history of its files, so that a successor can continue it.
+ * - Rule "Hearing the members". The node hears all members of its shard that take part in
+ *   elections, also those that do not follow it yet. One is ahead if its position is beyond the one
+ *   that we loaded (position.h). One that says that it is loading is waited for. Old data from
+ *   before a restart after which we went on was given up then, as in a restore. It is ahead only of
+ *   an empty primary.
+ * - Rule "Yielding". To yield, the node sends a FAIL message about itself, which every version of
+ *   Redis and Valkey believes, and answers no PING, since a PONG would clear the FAIL. The
+ *   election that follows is an ordinary one. The node votes in it, so a cluster of one or two
+ *   shards has a quorum too.
+ * - Rule "Bounded waits". Waits are bounded, and begin when a quorum of voters has been heard.
+ *   Before that the node could not serve, and no replica could be elected. They begin anew if the
+ *   quorum is lost.
+ * - Rule "Unrelated histories". If the histories cannot be compared, a greater offset may be of one
+ *   that was given up. Old data is then ahead only of an empty primary. And until its first sync,
+ *   a Redis replica announces the offset that it had before. We note such an offset in
+ *   nodes.conf, and a replica that still has it is not ahead.
+ * - Rule "Yielding until whole". With sync-replication a restarted primary does not listen. If it
+ *   is not whole (RULES.md "Whole node"), it yields again and again, whenever one of its replicas
+ *   could stand.
+ * - Rule "Lease for old data". A replica with old data, as after its own restart, stands only while
+ *   it has a lease from the yielding primary. The lease counts from the replica's request, so no
+ *   delay extends it. It ends before the primary serves, even if that restarts again.
+ * - Rule "Primary without slots". A primary without slots has keys while it imports its first slot.
+ *   It then yields too, and with sync-replication it always does. It has no vote, and no slots
+ *   whose loss would make it a replica, so it follows the winner by itself. With sync-replication
+ *   it goes on with an empty set if all of its replicas have answered, and none can stand or is
+ *   ahead. If the members that it needs have joined another shard, it follows them. Of two
+ *   winners without slots, the one with the smaller epoch follows the other.
+ * - Rule "Damaged files". A primary whose files are damaged has no keys, and never goes on,
+ *   whatever is configured. It waits for silent members without a bound, and yields again and
+ *   again. If all have answered and none can take over, its process ends.
+ */
+#pragma once
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "cluster/detection/health.h"
+#include "cluster/election/position.h"
+
+struct bus_module;
+struct cluster;
+struct effects;
+
+/* A replica has 2T to ask for votes, which is as long as peers keep the FAIL anyway, but at least
+ * this long: Redis waits up to 1 s, and 1 s more for each rank. */
+#define RESTART_YIELD_MS_MIN 5000
+#define RESTART_LINK_MS      3000   /* the wait for a replica to connect, if other voters suffice */
+#define RESTART_LOAD_MS      600000 /* the wait for a replica that loads */
+#define RESTART_FAIL_MS      1000   /* between two FAIL messages of a primary without slots */
+#define RESTART_LEASE_MS     HEALTH_WRITABLE_MS
+#define RESTART_RENEW_MS     250 /* between two requests for the lease */
+
+enum restart_state { RESTART_DECIDED, RESTART_LISTENING, RESTART_YIELDING };
+
+struct restart {
+	enum restart_state state;
+	uint64_t count;     /* of our restarts as a primary; it is in nodes.conf */
+	uint64_t loaded_ms; /* when our file was loaded; 0: not yet */
+	struct position loaded;
+	/* This is the digest of the last shard that we left with data. It is in nodes.conf. */
+	uint64_t former_shard;
+	/* So are the terms of our data before and after our last promotion; 0: it had none. */
+	uint64_t term_before, term_after;
+	/* And so is this: 1 from a quick election until a stock replica would have won, too. */
+	uint64_t won_early;
+	uint64_t won_offset; /* our offset at that election, also in nodes.conf */
+	uint64_t early_until_ms;
+	/* These are the terms of this start, and of the last one after which we stayed the primary.
+	 * The latter is in nodes.conf until our next promotion. */
+	uint64_t term_started, term_resumed;
+	bool is_damaged, finds_no_copy; /* our files are damaged; no member can take over */
+	bool is_promoted;               /* in this step */
+	uint64_t quorum_ms;             /* when the bounded waits began; 0: not yet */
+	uint64_t until_ms;              /* YIELDING: when we give up */
+	uint64_t failed_ms;             /* YIELDING: when we sent our last FAIL message */
+	bool asked;                     /* YIELDING: one of our replicas has asked for votes */
+	bool lost_quorum;               /* YIELDING: too few voters were in reach at some time */
+	uint64_t lease_asked_ms, lease_until_ms; /* a replica's (rule "Lease for old data") */
+};
+
+/* Returns whether our view has a replica of ours. */
+bool restart_has_replica(const struct cluster *c);
+/* Begins to listen if nodes.conf, which has just been read, gives us slots or an import, and
+ * another node could have their keys. */
+void restart_begin(struct cluster *c);
+/* Returns whether a node without its files can still expect the keys from its shard (rule
+ * "Damaged files"). */
+bool restart_may_get_copy(const struct cluster *c);
+/* Takes the next step if it is due. */
+void restart_run(struct cluster *c, struct effects *out);
+/* Returns whether node would come with a foreign offset if it became our replica now (rule
+ * "Unrelated histories"). */
+bool restart_is_newcomer(const struct cluster *c, uint32_t node);
+/* Notes the offset of node if it is our replica and that offset is foreign. */
+void restart_note_offset(struct cluster *c, uint32_t node, bool is_newcomer);
+/* Returns whether our primary yields to n, which is a sibling or ourselves, so that the age of its
+ * data does not matter (rule "Lease for old data"). */
+bool restart_is_heir(const struct cluster *c, const struct node *n);
+/* Answers a request for the lease, or takes the answer. Other messages are ignored. */
+void restart_on_message(struct cluster *c, uint32_t sender, const struct bus_module *module,
+			struct effects *out);
+/* Returns whether node gets neither our FAIL message about ourselves nor a lease: it is a replica
+ * that is not ahead, or has old data of another history than the best one. */
+bool restart_excludes(const struct cluster *c, uint32_t node);
+/* Notes that one of our replicas asks for votes. It gets time for a second attempt. */
+void restart_on_request(struct cluster *c);

@@ -1,0 +1,584 @@
+/* cluster/slots/slots.c - each slot belongs to the node that claimed it with the greatest epoch. A
+ * claim is compared as a whole first (most headers change nothing), then byte by byte where it
+ * differs.
+ *
+ * Redis up to 7.2 passes over slots that we import; we follow Valkey 8: a failover on the
+ * source's side must reach the importer.
+ */
+#include "cluster/slots/slots.h"
+
+#include "cluster/core/emit.h"
+#include "cluster/core/epoch.h"
+#include "cluster/core/view.h"
+#include "cluster/membership/role.h"
+#include "cluster/slots/succession.h"
+#include "proto/base/assert.h"
+
+#define UPDATES_MAX 3 /* UPDATEs per stale frame; Redis sends one (RULES.md "Several UPDATEs") */
+
+uint32_t
+slots_key_count(const struct cluster *c, uint16_t slot)
+{
+	return c->facts->slot_keys != NULL ? c->facts->slot_keys[slot] : 0;
+}
+
+bool
+slots_have_keys(const struct cluster *c)
+{
+	for (unsigned slot = 0; c->facts->slot_keys != NULL && slot < SLOT_COUNT; slot++) {
+		if (c->facts->slot_keys[slot] != 0)
+			return true;
+	}
+	return false;
+}
+
+static bool
+claim_wins(const struct cluster *c, unsigned slot, uint64_t epoch)
+{
+	uint32_t owner = c->owner[slot];
+	return owner == NODE_NONE || slot_bitmap_has(&c->not_claiming, slot) ||
+	       c->nodes[owner].config_epoch < epoch;
+}
+
+struct taking { /* what one claim took */
+	uint32_t from_mine, claimed;
+	struct slot_bitmap dirty;
+	bool has_dirty;
+	bool is_failover; /* the marks of the claimant's predecessor now name the claimant */
+	bool imports;     /* an import was open before the claim, or the claim has reopened one */
+};
+
+static bool
+is_offered(const struct cluster *c, unsigned slot)
+{
+	const struct cluster_facts *facts = c->facts;
+	return facts->is_given != NULL && facts->is_given(facts->given_owner, slot);
+}
+
+static bool
+is_taken(const struct cluster *c, unsigned slot)
+{
+	const struct cluster_facts *facts = c->facts;
+	return facts->is_taken != NULL && facts->is_taken(facts->given_owner, slot);
+}
+
+bool
+slots_is_handed_over(const struct cluster *c, unsigned slot)
+{
+	return is_offered(c, slot) || is_taken(c, slot);
+}
+
+static bool
+takes_slots(const struct cluster *c)
+{
+	for (unsigned slot = 0; slot < SLOT_COUNT; slot++)
+		if (is_taken(c, slot))
+			return true;
+	return false;
+}
+
+static bool
+is_given_away(const struct cluster *c, uint16_t slot)
+{
+	return c->migrating_to[slot] != NODE_NONE || is_offered(c, slot);
+}
+
+/* An atomic migration sets no mark, and its source keeps a copy until it hears our claim. It counts
+ * only with sync-replication, where the source takes no write meanwhile. */
+void
+slots_note_import(struct cluster *c, uint16_t slot, uint32_t node)
+{
+	uint32_t old = c->owner[slot];
+	if (node == NODE_NONE || node != view_my_primary(c) || old == NODE_NONE ||
+	    (c->importing_from[slot] == NODE_NONE && !c->consent.on) || view_same_shard(c, 0, old))
+		return;
+	if (c->importing_from[slot] != NODE_NONE)
+		c->imported_ms = c->now_ms;
+	else if (node != 0 && c->nodes[old].term != 0)
+		return; /* our stream has that handover, and our view may be several moves behind */
+	slot_bitmap_set(&c->exported, slot, false);
+	slot_bitmap_set(&c->imported, slot, node == 0 && c->importing_from[slot] != NODE_NONE);
+	for (uint32_t i = 1; i < c->high; i++) {
+		struct node *n = &c->nodes[i];
+		if (!n->in_use || !view_same_shard(c, i, old))
+			continue;
+		if (n->unaware_end == 0 || slot < n->unaware_first)
+			n->unaware_first = slot;
+		if (slot >= n->unaware_end)
+			n->unaware_end = (uint16_t)(slot + 1);
+	}
+}
+
+static bool
+is_stale_claim(const struct cluster *c, unsigned slot, uint32_t node)
+{
+	const struct node *n = &c->nodes[node];
+	return slot >= n->unaware_first && slot < n->unaware_end && c->owner[slot] != NODE_NONE &&
+	       view_same_shard(c, 0, c->owner[slot]) && !view_same_shard(c, 0, node) &&
+	       !slot_bitmap_has(&c->exported, slot);
+}
+
+/* The slot may have passed through this node on its way to our source, while the bus was cut. */
+static bool
+may_precede_import(const struct cluster *c, uint16_t slot, uint32_t node)
+{
+	return c->owner[slot] == 0 && slot_bitmap_has(&c->imported, slot) &&
+	       c->nodes[node].acked_ms < c->imported_ms && !view_same_shard(c, 0, node) &&
+	       slots_key_count(c, slot) > 0;
+}
+
+/* A header that has waited in a stalled link may be from before the node had the slot at all. So
+ * only the answer to a PING that followed the import counts. */
+static void
+note_awareness(struct cluster *c, uint32_t node, const struct slot_bitmap *shown)
+{
+	struct node *n = &c->nodes[node];
+	if (n->unaware_end == 0 || n->acked_ms < c->imported_ms ||
+	    (c->imported_ms != 0 && n->pong_received_ms != c->now_ms))
+		return;
+	for (unsigned slot = n->unaware_first; slot < n->unaware_end; slot++) {
+		if (slot_bitmap_has(shown, slot) && is_stale_claim(c, slot, node))
+			return;
+	}
+	/* A save for this would slow a reshard. After a restart, the next header tells us again. */
+	n->unaware_end = 0;
+}
+
+static bool
+has_open_import(const struct cluster *c)
+{
+	for (unsigned slot = 0; slot < SLOT_COUNT; slot++) {
+		if (c->importing_from[slot] != NODE_NONE)
+			return true;
+	}
+	return false;
+}
+
+/* Only the target's own claim says that MIGRATE has moved all keys. */
+static bool
+ends_our_export(const struct cluster *c, uint16_t slot, uint32_t node, const struct taking *taking)
+{
+	return is_offered(c, slot) || (c->migrating_to[slot] == node && !taking->is_failover);
+}
+
+bool
+slots_served_unaware(const struct cluster *c, uint16_t slot, uint32_t node)
+{
+	return c->owner[slot] == 0 && c->health.was_ok && c->nodes[node].is_unheard &&
+	       !view_same_shard(c, 0, node) && !is_offered(c, slot) && slots_key_count(c, slot) > 0;
+}
+
+static void
+take_slot(struct cluster *c, uint16_t slot, uint32_t node, uint32_t mine, struct taking *taking)
+{
+	uint32_t old = c->owner[slot];
+	bool dirty = old == 0 && slots_key_count(c, slot) > 0;
+	/* With sync-replication the keys stay unless we were giving them away: they were
+	 * acknowledged, and the claimant may lack them. As for keys found at a start, an operator
+	 * decides. */
+	bool guarded = dirty && c->consent.on && !view_same_shard(c, 0, node);
+	bool reopens = (is_stale_claim(c, slot, node) || may_precede_import(c, slot, node)) &&
+		       !ends_our_export(c, slot, node, taking);
+	bool keeps = reopens || (guarded && !is_given_away(c, slot)) ||
+		     slots_served_unaware(c, slot, node);
+	taking->imports |= reopens;
+	slots_note_import(c, slot, node);
+	if (dirty && !keeps) {
+		slot_bitmap_set(&taking->dirty, slot, true);
+		taking->has_dirty = true;
+	}
+	/* A slot that leaves our shard is not migrating any more (Valkey 8.1; Redis leaves the
+	 * mark). After a failover within the shard it still is. */
+	if (!view_same_shard(c, 0, node))
+		c->migrating_to[slot] = NODE_NONE;
+	if (old != NODE_NONE && old == mine)
+		taking->from_mine++;
+	/* A claim of our own shard ends the import, also at a replica that has lost the record of
+	 * that end. Otherwise the importer goes on with the node that replaced its source. */
+	if (mine != 0 && view_same_shard(c, 0, node))
+		c->importing_from[slot] = NODE_NONE;
+	else if (old != NODE_NONE && c->importing_from[slot] == old)
+		c->importing_from[slot] = node;
+	if (keeps && !is_taken(c, slot))
+		c->importing_from[slot] = node;
+	view_set_owner(c, slot, node);
+	persist_slot(c, slot);
+	if (slots_is_handed_over(c, slot)) /* others rely on this save, so it is synced */
+		persist_number(c);
+	if (old != NODE_NONE && c->nodes[old].slot_count == 0 && view_same_shard(c, old, node)) {
+		slots_redirect(c, old, node);
+		taking->is_failover = true;
+	}
+}
+
+static void
+claim_slot(struct cluster *c, uint16_t slot, uint32_t node, uint64_t epoch, struct taking *taking)
+{
+	if (c->owner[slot] == node)
+		slot_bitmap_set(&c->not_claiming, slot, false);
+	else if (claim_wins(c, slot, epoch))
+		take_slot(c, slot, node, view_my_primary(c), taking);
+}
+
+/* Slots that the node owned and claims no more stay its own until somebody
+ * else claims them (RULES.md "Slot claims"). */
+static void
+note_unclaimed(struct cluster *c, uint32_t node, const struct slot_bitmap *claimed)
+{
+	uint8_t any = 0;
+	for (unsigned byte = 0; byte < SLOT_BITMAP_SIZE; byte++) {
+		uint8_t bits = (uint8_t)(c->nodes[node].slots.bytes[byte] & ~claimed->bytes[byte]);
+		c->not_claiming.bytes[byte] |= bits;
+		any |= bits;
+	}
+	c->any_not_claiming = c->any_not_claiming || any != 0;
+}
+
+/*
+ * Returns whether the node left one of its slots out of an earlier header. Then even an unchanged
+ * claim has to be processed.
+ */
+static bool
+has_unclaimed_slots(struct cluster *c, const struct node *n)
+{
+	uint8_t any = 0, its = 0;
+	for (unsigned byte = 0; c->any_not_claiming && byte < SLOT_BITMAP_SIZE; byte++) {
+		any |= c->not_claiming.bytes[byte];
+		its |= c->not_claiming.bytes[byte] & n->slots.bytes[byte];
+	}
+	c->any_not_claiming = any != 0;
+	return its != 0;
+}
+
+/* Returns the node to follow when this one has taken our shard's last slot. If a failover has come
+ * in the middle of a reshard, that is our successor, whichever claim we heard last. */
+static uint32_t
+heir_of(const struct cluster *c, uint32_t mine, uint32_t node)
+{
+	for (unsigned slot = 0; slot < SLOT_COUNT && !view_same_shard(c, mine, node); slot++) {
+		uint32_t owner = c->owner[slot];
+		if (owner != NODE_NONE && owner != 0 && node_is_primary(&c->nodes[owner]) &&
+		    view_same_shard(c, mine, owner))
+			return owner;
+	}
+	return node;
+}
+
+/* A member's files may say that its shard takes slots, and the shard cannot do so without it. */
+static bool
+may_have_unread_import(const struct cluster *c, uint32_t claimant)
+{
+	return c->consent.on && c->facts->loading && node_is_replica(&c->nodes[0]) &&
+	       !view_same_shard(c, 0, claimant);
+}
+
+void
+slots_follow_after_load(struct cluster *c, struct effects *out)
+{
+	if (c->facts->loading || node_id_is_nobody(&c->succession.leaves_for))
+		return;
+	uint32_t node = view_find(c, &c->succession.leaves_for), mine = c->nodes[0].primary;
+	c->succession.leaves_for = (struct node_id){0};
+	if (node == NODE_NONE || !node_votes(&c->nodes[node]) || mine == NODE_NONE ||
+	    node_votes(&c->nodes[mine]) || takes_slots(c) || has_open_import(c))
+		return;
+	emit_trace(c, out, TRACE_DEMOTED, node, 0);
+	role_follow(c, node, out);
+}
+
+static void
+settle_claim(struct cluster *c, uint32_t node, const struct taking *taking, struct effects *out)
+{
+	uint32_t mine = view_my_primary(c);
+	bool all_lost =
+		taking->from_mine > 0 && mine != NODE_NONE && c->nodes[mine].slot_count == 0;
+	if (all_lost)
+		node = heir_of(c, mine, node);
+	bool may_leave = c->config.allow_replica_migration || taking->claimed == taking->from_mine;
+	bool follow = (all_lost && may_leave && !taking->imports && !takes_slots(c)) ||
+		      (mine != NODE_NONE && view_same_shard(c, mine, node));
+	if (all_lost && follow && may_have_unread_import(c, node)) {
+		c->succession.leaves_for = c->nodes[node].id;
+		return;
+	}
+	if (all_lost && follow) {
+		emit_trace(c, out, TRACE_DEMOTED, node, taking->from_mine);
+		role_follow(c, node, out);
+		return;
+	}
+	if (all_lost && mine == 0)
+		emit_trace(c, out, TRACE_EMPTIED, node, 0);
+	for (unsigned slot = 0; taking->has_dirty && slot < SLOT_COUNT; slot++) {
+		if (slot_bitmap_has(&taking->dirty, slot))
+			emit_add(out, EFFECT_DROP_SLOT)->slot = (uint16_t)slot;
+	}
+}
+
+void
+slots_claimed(struct cluster *c, uint32_t node, uint64_t epoch, const struct slot_bitmap *claimed,
+	      struct effects *out)
+{
+	ASSERT(node != 0 && node_is_primary(&c->nodes[node]));
+	struct taking taking = {.imports = has_open_import(c)};
+	for (unsigned byte = 0; byte < SLOT_BITMAP_SIZE; byte++) {
+		unsigned bits = claimed->bytes[byte];
+		taking.claimed += (uint32_t)__builtin_popcount(bits);
+		for (unsigned slot = byte * 8; bits != 0; bits >>= 1, slot++) {
+			if ((bits & 1) != 0)
+				claim_slot(c, (uint16_t)slot, node, epoch, &taking);
+		}
+	}
+	note_unclaimed(c, node, claimed);
+	settle_claim(c, node, &taking, out);
+}
+
+/*
+ * Sends UPDATE if the sender claims a slot whose owner has a greater epoch (RULES.md
+ * "UPDATE to a stale node"). As in Redis 7.0, replicas get it too.
+ */
+static void
+send_updates(struct cluster *c, uint32_t sender, const struct bus_head *head, struct effects *out)
+{
+	uint32_t updated[UPDATES_MAX], count = 0;
+	for (unsigned slot = 0; slot < SLOT_COUNT && count < UPDATES_MAX; slot++) {
+		uint32_t owner = c->owner[slot];
+		if (!slot_bitmap_has(&head->slots, slot) || owner == NODE_NONE || owner == sender ||
+		    slot_bitmap_has(&c->not_claiming, slot) ||
+		    c->nodes[owner].config_epoch <= head->config_epoch)
+			continue;
+		bool again = false;
+		for (uint32_t i = 0; i < count; i++)
+			again = again || updated[i] == owner;
+		if (again)
+			continue;
+		updated[count++] = owner;
+		emit_update(c, out, sender, owner);
+	}
+}
+
+void
+slots_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head, struct effects *out)
+{
+	const struct node *n = &c->nodes[sender];
+	uint32_t primary = node_is_primary(n) ? sender : n->primary;
+	if (primary == NODE_NONE)
+		return;
+	note_awareness(c, sender, &head->slots);
+	const struct node *claimant = &c->nodes[primary];
+	if (memcmp(&claimant->slots, &head->slots, sizeof(head->slots)) == 0 &&
+	    !has_unclaimed_slots(c, claimant))
+		return;
+	if (primary == sender && node_id_is_nobody(&head->replica_of) &&
+	    !epoch_is_delayed(c, sender, head->config_epoch))
+		slots_claimed(c, sender, head->config_epoch, &head->slots, out);
+	send_updates(c, sender, head, out);
+}
+
+/* Takes the slots that we import from the sender, and that it says are ours (RULES.md
+ * "Open slots and failovers"). */
+static enum update_refusal
+take_imported(struct cluster *c, uint32_t sender, const struct slot_bitmap *ours,
+	      struct effects *out)
+{
+	enum update_refusal refusal = UPDATE_MYSELF;
+	if (succession_is_suspected(c))
+		return refusal;
+	for (unsigned slot = 0; slot < SLOT_COUNT && node_is_primary(&c->nodes[0]); slot++) {
+		if (c->importing_from[slot] == sender && c->owner[slot] == sender &&
+		    slot_bitmap_has(ours, slot)) {
+			slots_settle(c, (uint16_t)slot, 0, out);
+			refusal = UPDATE_TAKEN;
+		}
+	}
+	return refusal;
+}
+
+/* The claimant may have joined our shard while we were down. An UPDATE names no shard, so we would
+ * give up our history for a full sync. Its own header will tell, unless it has failed. */
+static bool
+may_be_unknown_successor(const struct cluster *c, uint32_t node, const struct slot_bitmap *claimed)
+{
+	const struct node *n = &c->nodes[node];
+	uint32_t primary = c->nodes[0].primary;
+	return primary != NODE_NONE && node_votes(&c->nodes[primary]) && n->offset_ms == 0 &&
+	       !node_has(n, NODE_PFAIL | NODE_FAIL) && !view_same_shard(c, 0, node) &&
+	       memcmp(claimed, &c->nodes[primary].slots, sizeof(*claimed)) == 0;
+}
+
+/* A target that has the greatest epoch takes its first slot without a new one. If we have restarted
+ * before we saved that, and the target is down, only other nodes can tell us of this voter. Of an
+ * older voter they may list slots that it has given to us. */
+static enum update_refusal
+recall_export(struct cluster *c, uint32_t node, const struct bus_update *update,
+	      struct effects *out)
+{
+	const struct node *n = &c->nodes[node], *me = &c->nodes[0];
+	if (c->restart.state == RESTART_DECIDED || n->offset_ms != 0 || !node_is_primary(n) ||
+	    n->slot_count > 0 || n->config_epoch <= me->config_epoch || view_same_shard(c, 0, node))
+		return UPDATE_NOTHING_NEW;
+	struct slot_bitmap claimed = update->slots;
+	for (unsigned byte = 0; byte < SLOT_BITMAP_SIZE; byte++)
+		claimed.bytes[byte] &= me->slots.bytes[byte];
+	emit_trace(c, out, TRACE_UPDATE_TAKEN, node, update->config_epoch);
+	slots_claimed(c, node, update->config_epoch, &claimed, out);
+	return UPDATE_TAKEN;
+}
+
+enum update_refusal
+slots_on_update(struct cluster *c, uint32_t sender, const struct bus_update *update,
+		struct effects *out)
+{
+	uint32_t node = view_find(c, &update->id);
+	if (node == NODE_NONE)
+		return UPDATE_UNKNOWN_NODE;
+	if (node == 0)
+		return take_imported(c, sender, &update->slots, out);
+	struct node *n = &c->nodes[node];
+	if (update->config_epoch < n->config_epoch || node_has(n, NODE_HANDSHAKE))
+		return UPDATE_NOTHING_NEW;
+	if (update->config_epoch == n->config_epoch)
+		return recall_export(c, node, update, out);
+	if (may_be_unknown_successor(c, node, &update->slots))
+		return UPDATE_SHARD_UNKNOWN;
+	epoch_raise_node(c, node, update->config_epoch);
+	if (node_is_replica(n))
+		role_set_primary(c, node, out);
+	emit_trace(c, out, TRACE_UPDATE_TAKEN, node, update->config_epoch);
+	slots_claimed(c, node, update->config_epoch, &update->slots, out);
+	return UPDATE_TAKEN;
+}
+
+void
+slots_assign(struct cluster *c, uint16_t slot, uint32_t node, struct effects *out)
+{
+	bool imports = c->importing_from[slot] != NODE_NONE;
+	(void)out;
+	if (c->owner[slot] == node && !(node == 0 && imports))
+		/* redis-cli tells every primary, but most know it from the new owner. */
+		return;
+	slots_note_import(c, slot, node);
+	view_set_owner(c, slot, node);
+	if (node == 0)
+		c->importing_from[slot] = NODE_NONE;
+	c->slots_changed = true;
+	persist_slot(c, slot);
+}
+
+static void
+note_end_of_import(struct cluster *c, uint16_t slot)
+{
+	uint32_t source = c->importing_from[slot];
+	slots_open(c, slot, NODE_NONE, c->migrating_to[slot]);
+	c->succession.ended_slot = slot;
+	c->succession.ended_from = source != NODE_NONE ? source : 0;
+}
+
+void
+slots_settle(struct cluster *c, uint16_t slot, uint32_t node, struct effects *out)
+{
+	ASSERT(node != NODE_NONE && node_is_primary(&c->nodes[node]));
+	ASSERT(node == 0 || c->owner[slot] != 0 || slots_key_count(c, slot) == 0);
+	uint32_t mine = view_my_primary(c);
+	bool was_mine = mine != NODE_NONE && c->owner[slot] == mine,
+	     imported = node == 0 && c->importing_from[slot] != NODE_NONE;
+	/* An older header of our primary can bring the slot back. That must not reopen an
+	 * import. */
+	if (mine != 0 && node != mine && c->migrating_to[slot] == node)
+		slot_bitmap_set(&c->exported, slot, true);
+	if (c->migrating_to[slot] != NODE_NONE && slots_key_count(c, slot) == 0)
+		slots_open(c, slot, c->importing_from[slot], NODE_NONE);
+	slots_assign(c, slot, node, out);
+	if (node != 0 && node == mine)
+		note_end_of_import(c, slot);
+	if (imported && !epoch_is_greatest(c))
+		epoch_take(c, c->live.current_epoch + 1, out);
+	if (node == 0) {
+		c->broadcast = PONG_TO_ALL;
+		persist_slot(c, slot);
+	}
+	if (!was_mine || c->nodes[mine].slot_count > 0)
+		return;
+	if (c->config.allow_replica_migration && !has_open_import(c) && !takes_slots(c)) {
+		emit_trace(c, out, TRACE_DEMOTED, node, 1);
+		role_follow(c, node, out);
+	} else if (mine == 0) {
+		emit_trace(c, out, TRACE_EMPTIED, node, 0);
+	}
+}
+
+void
+slots_open(struct cluster *c, uint16_t slot, uint32_t importing_from, uint32_t migrating_to)
+{
+	if (slot == c->succession.ended_slot)
+		c->succession.ended_from = 0;
+	c->importing_from[slot] = importing_from;
+	c->migrating_to[slot] = migrating_to;
+	c->slots_changed = true;
+	persist_slot(c, slot);
+}
+
+void
+slots_redirect(struct cluster *c, uint32_t old, uint32_t node)
+{
+	for (unsigned slot = 0; slot < SLOT_COUNT; slot++) {
+		if (c->migrating_to[slot] == old)
+			slots_open(c, (uint16_t)slot, NODE_NONE, node);
+		else if (c->importing_from[slot] == old)
+			slots_open(c, (uint16_t)slot, node, NODE_NONE);
+	}
+}
+
+void
+slots_on_resync(struct cluster *c)
+{
+	for (unsigned slot = 0; slot < SLOT_COUNT && node_is_replica(&c->nodes[0]); slot++) {
+		if (c->migrating_to[slot] != NODE_NONE || c->importing_from[slot] != NODE_NONE)
+			slots_open(c, (uint16_t)slot, NODE_NONE, NODE_NONE);
+	}
+}
+
+void
+slots_close_all(struct cluster *c)
+{
+	for (unsigned slot = 0; slot < SLOT_COUNT; slot++)
+		c->importing_from[slot] = c->migrating_to[slot] = NODE_NONE;
+}
+
+void
+slots_close(struct cluster *c, uint16_t slot, uint32_t node)
+{
+	ASSERT(c->owner[slot] == 0 && node != 0 && view_has(c, node));
+	c->closing_slot = slot;
+	c->closing_to = node;
+}
+
+void
+slots_reopen(struct cluster *c)
+{
+	c->slots_changed |= c->closing_to != NODE_NONE;
+	c->closing_to = NODE_NONE;
+}
+
+uint32_t
+slots_on_load(struct cluster *c, struct effects *out)
+{
+	uint32_t changed = 0;
+	for (unsigned slot = 0; node_is_primary(&c->nodes[0]) && slot < SLOT_COUNT; slot++) {
+		uint32_t owner = c->owner[slot];
+		/* The migration sees to the keys. A claim during the load may have left a mark. */
+		if (slots_is_handed_over(c, slot)) {
+			if (c->importing_from[slot] != NODE_NONE)
+				slots_open(c, (uint16_t)slot, NODE_NONE, NODE_NONE);
+			continue;
+		}
+		if (slots_key_count(c, (uint16_t)slot) == 0 || owner == 0 ||
+		    c->importing_from[slot] != NODE_NONE)
+			continue;
+		if (owner == NODE_NONE)
+			slots_assign(c, (uint16_t)slot, 0, out);
+		else
+			slots_open(c, (uint16_t)slot, owner, NODE_NONE);
+		changed++;
+	}
+	return changed;
+}

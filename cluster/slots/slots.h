@@ -1,0 +1,94 @@
+/* cluster/slots/slots.h - who owns which slot: claims in headers, UPDATE messages, and the keys of
+ * lost slots (RULES.md "Slot claims" to "Following the claimant").
+ *
+ * - Rule "Which claim wins". A claim wins if nobody owns the slot, if the owner stopped claiming
+ *   it, or if the owner's config epoch is smaller.
+ * - Rule "Lose at once, win on disk". A slot we lose is lost at once (slots_served_here()); one we
+ *   win counts when it is on disk.
+ * - Rule "Keys of lost slots". Keys of lost slots are dropped, unless we lost everything and become
+ *   a replica: then the sync replaces them.
+ * - Rule "Losing the last slot". If another node takes all our (or our primary's) slots, we follow
+ *   it. With an open import we stay in our shard, which has the only copy of the keys that have
+ *   arrived.
+ * - Rule "Replicas keep open slots". A replica has the marks that its primary's stream brings, and
+ *   keeps them when it takes over (RULES.md "Open slots and failovers").
+ * - Rule "Unaware source". After an import our shard has the only copy of the keys. A node of the
+ *   source's shard is unaware of that until it sends a header without the slot. If its claim wins
+ *   before then, the import is open again: we keep the keys, and do not follow it.
+ * - Rule "Staying during an import". While our shard takes slots by an atomic migration, no claim
+ *   makes it leave, or opens those slots. The migration keeps the keys, and claims the slots
+ *   again.
+ * - Rule "Served after a restart". A restarted primary that has served a slot before it hears of
+ *   the slot's new shard keeps the keys, and marks the slot as importing, as it would have at its
+ *   start (RULES.md "Keys found at a start").
+ */
+#pragma once
+#include <stdbool.h>
+#include <stdint.h>
+
+struct cluster;
+struct effects;
+struct bus_head;
+struct bus_update;
+struct slot_bitmap;
+
+enum update_refusal {
+	UPDATE_TAKEN,
+	UPDATE_UNKNOWN_NODE,
+	UPDATE_MYSELF,
+	UPDATE_NOTHING_NEW,
+	UPDATE_SHARD_UNKNOWN, /* the new owner may have joined our shard: we hear it first */
+	UPDATE_REFUSAL_COUNT
+};
+
+const char *update_refusal_name(enum update_refusal refusal);
+
+/* Applies the slot claims in a known node's PING, PONG or MEET, and corrects stale ones. */
+void slots_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head,
+		   struct effects *out);
+/* Applies another primary's claim to these slots at that config epoch, by the rules above. */
+void slots_claimed(struct cluster *c, uint32_t node, uint64_t epoch,
+		   const struct slot_bitmap *claimed, struct effects *out);
+/* Applies an UPDATE message, or returns why not (RULES.md "UPDATE received"). */
+enum update_refusal slots_on_update(struct cluster *c, uint32_t sender,
+				    const struct bus_update *update, struct effects *out);
+/* Call this before node becomes the slot's owner. If that ends an import of our shard, the nodes of
+ * the old owner's shard become unaware (rule "Unaware source"). */
+void slots_note_import(struct cluster *c, uint16_t slot, uint32_t node);
+/* Sets a slot's owner for ADDSLOTS, DELSLOTS or SETSLOT NODE. If that is us, the import ends. */
+void slots_assign(struct cluster *c, uint16_t slot, uint32_t node,
+		  struct effects *out); /* NODE_NONE: no owner */
+/* Carries out SETSLOT slot NODE. Besides slots_assign(), it ends the migration of an empty slot and
+ * bumps our epoch if we imported the slot. If that was our last slot, we become a replica of node,
+ * unless cluster-allow-replica-migration is off or an import is open. node must be a primary, and a
+ * slot that we give away must have no keys. */
+void slots_settle(struct cluster *c, uint16_t slot, uint32_t node, struct effects *out);
+/* Sets both marks of a slot, for SETSLOT IMPORTING, MIGRATING and STABLE. */
+void slots_open(struct cluster *c, uint16_t slot, uint32_t importing_from,
+		uint32_t migrating_to); /* NODE_NONE: no such mark */
+/* Makes the marks that name old name node, which has replaced it in a failover. */
+void slots_redirect(struct cluster *c, uint32_t old, uint32_t node);
+/* Removes a replica's marks after a full sync, which may have skipped the end of a move. */
+void slots_on_resync(struct cluster *c);
+/* Removes all marks. The caller requests the save. */
+void slots_close_all(struct cluster *c);
+/* Keeps new keys out of our slot, which must be empty to be given to node. Until slots_reopen(),
+ * clients get -ASK to node for keys that are not here. */
+void slots_close(struct cluster *c, uint16_t slot, uint32_t node);
+void slots_reopen(struct cluster *c);
+/* Checks the keys that were loaded at start (RULES.md "Keys found at a start", as Redis up to 7.2):
+ * a primary takes their slots if nobody has them, and opens them as imports from their owner
+ * otherwise. Returns how many slots changed.
+ */
+uint32_t slots_on_load(struct cluster *c, struct effects *out);
+/* Returns whether an atomic migration is handing the slot over, to our shard or from it. */
+bool slots_is_handed_over(const struct cluster *c, unsigned slot);
+/* These read facts.slot_keys of the current step. */
+uint32_t slots_key_count(const struct cluster *c, uint16_t slot);
+bool slots_have_keys(const struct cluster *c); /* in any slot */
+/* Returns whether our keys of the slot may be newer than this node's claim of it: we have served
+ * since our restart without having heard that node (rule "Served after a restart"). */
+bool slots_served_unaware(const struct cluster *c, uint16_t slot, uint32_t node);
+/* A replica with sync-replication leaves an emptied shard only when it has loaded its files, and
+ * these have no import (rule "Staying during an import"). */
+void slots_follow_after_load(struct cluster *c, struct effects *out);

@@ -1,0 +1,113 @@
+/* cluster/slots/succession.c - the signs that another node of our shard may have been elected. */
+#include "cluster/slots/succession.h"
+
+#include "cluster/core/view.h"
+#include "cluster/detection/failure.h"
+#include "cluster/slots/slots.h"
+#include "proto/base/elapsed.h"
+
+static bool
+was_out_of_touch(const struct cluster *c)
+{
+	uint64_t since_ms = elapsed(health_rejoin_ms(c), c->now_ms);
+	return c->health.minority_ms > since_ms || c->restart.state != RESTART_DECIDED ||
+	       !c->facts->data_alive ||
+	       failure_stalled_ms(c, since_ms) >= c->config.node_timeout_ms / 2;
+}
+
+static bool
+has_rival(const struct cluster *c, bool must_be_silent)
+{
+	if (c->consent.on || !node_votes(&c->nodes[0]))
+		return false;
+	bool was_away = was_out_of_touch(c);
+	for (uint32_t i = 1; i < c->high; i++) {
+		const struct node *n = &c->nodes[i];
+		if (!n->in_use || !view_same_shard(c, 0, i))
+			continue;
+		bool is_silent = c->now_ms - n->data_received_ms >= c->config.node_timeout_ms;
+		if (n->stands && n->primary == 0 && !is_silent)
+			return true;
+		if (was_away && (!must_be_silent || (is_silent && !node_has(n, NODE_FAIL))))
+			return true;
+	}
+	return false;
+}
+
+bool
+succession_is_possible(const struct cluster *c)
+{
+	return has_rival(c, false);
+}
+
+bool
+succession_is_suspected(const struct cluster *c)
+{
+	return has_rival(c, true);
+}
+
+static bool
+claims_our_slots(const struct cluster *c, const struct bus_head *head)
+{
+	for (unsigned byte = 0; byte < SLOT_BITMAP_SIZE; byte++)
+		if ((head->slots.bytes[byte] & c->nodes[0].slots.bytes[byte]) != 0)
+			return true;
+	return false;
+}
+
+/* Stock nodes and release 0.2.0 do not wait, so both sides would take the same epoch again. */
+bool
+succession_is_ours(const struct cluster *c, uint32_t sender, const struct bus_head *head)
+{
+	bool is_replaced = !head->state_ok || head->config_epoch == c->succession.won_epoch;
+	return !c->consent.on && c->health.ok && is_replaced && c->nodes[sender].two_phases &&
+	       view_same_shard(c, 0, sender) && claims_our_slots(c, head);
+}
+
+/* Stock settles a collision in the 2 s before it serves. We settle none until we know that we stay
+ * the primary, so those 2 s count from then if the other node claims our slots. */
+static void
+note_contest(struct cluster *c, uint32_t sender, const struct bus_head *head)
+{
+	if (c->restart.state != RESTART_LISTENING || !node_id_is_nobody(&head->replica_of) ||
+	    head->config_epoch != c->nodes[0].config_epoch || !claims_our_slots(c, head))
+		return;
+	c->health.loading_ms = c->now_ms;
+	c->nodes[sender].ping_pending = true;
+}
+
+/* The save under way must not reveal them either. An import from a stock source cannot be
+ * finished by our successor, so it keeps its claim. */
+void
+succession_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head)
+{
+	note_contest(c, sender, head);
+	if (c->consent.on || c->nodes[sender].primary != 0 ||
+	    !node_id_is_nobody(&head->replica_of) ||
+	    head->config_epoch <= c->durable.config_epoch || !persist_role_is_durable(c) ||
+	    (c->takeover.state == TAKEOVER_SAVING &&
+	     c->takeover.request.kind == TAKEOVER_GRANTED) ||
+	    !claims_our_slots(c, head))
+		return;
+	if (c->live.last_vote_epoch != c->durable.last_vote_epoch)
+		return; /* a vote that waits for the disk has the new epoch in its header */
+	view_myself(c)->config_epoch = c->in_flight.config_epoch = c->durable.config_epoch;
+	for (unsigned slot = 0; slot < SLOT_COUNT; slot++) {
+		if (c->owner[slot] != 0 || slot_bitmap_has(&c->durable.slots, slot))
+			continue;
+		view_set_owner(c, (uint16_t)slot, NODE_NONE);
+		slot_bitmap_set(&c->in_flight.slots, slot, false);
+	}
+	persist_want(c);
+}
+
+/* The source's heartbeats have reopened the import. All keys came before its end in the stream. */
+void
+succession_end_import(struct cluster *c, struct effects *out)
+{
+	uint32_t slot = c->succession.ended_slot, source = c->succession.ended_from;
+	c->succession.ended_from = 0;
+	if (!c->consent.on && source != 0 && c->owner[slot] == source &&
+	    c->importing_from[slot] == source)
+		slots_assign(c, (uint16_t)slot, 0, out);
+}

@@ -1,0 +1,253 @@
+/* cluster/slots/takeover.c - checks a takeover in every step until its epoch is there, because the
+ * owner or our role may change while other nodes are asked. */
+#include "cluster/slots/takeover.h"
+
+#include "cluster/core/emit.h"
+#include "cluster/core/epoch.h"
+#include "cluster/core/view.h"
+#include "cluster/slots/slots.h"
+#include "cluster/slots/succession.h"
+#include "proto/base/assert.h"
+#include "proto/base/elapsed.h"
+
+#define MEMBERS_MS    10    /* the voters are asked if our shard has not answered in this time */
+#define VOTER_ROUNDS  2     /* an UPDATE comes on another link than the first PONG */
+#define BACK_EPOCHS   16    /* so many for each voter, whose elections skip epochs */
+#define SPREAD_EPOCHS 4     /* a repeated claim draws one of so many */
+#define WRITEBACK_MS  60000 /* for the unsynced steps of a reshard to reach the source's disk */
+
+/* The shards of concurrent handovers would take equal epochs, and each collision lets a source win
+ * its slots back on the bus. They could go on in step for ever. */
+static void
+avoid_collision(struct cluster *c)
+{
+	uint64_t last_ms = c->takeover.asked_ms;
+	if (last_ms != 0 && elapsed(last_ms, c->now_ms) < c->config.node_timeout_ms)
+		epoch_raise_current(c, c->live.current_epoch + prng_below(&c->prng, SPREAD_EPOCHS));
+}
+
+void
+takeover_begin(struct cluster *c, const struct takeover_request *request)
+{
+	ASSERT(c->takeover.state == TAKEOVER_NONE || takeover_is_over(c->takeover.state));
+	epoch_raise_current(c, request->source_epoch);
+	if (request->kind == TAKEOVER_PREPARED)
+		avoid_collision(c);
+	c->takeover = (struct takeover){TAKEOVER_WAITING, c->live.current_epoch, *request,
+					.asked_ms = c->now_ms,
+					.revocable_end = c->takeover.revocable_end};
+}
+
+static bool
+may_take_from(const struct cluster *c, uint32_t owner, uint32_t source)
+{
+	enum takeover_kind kind = c->takeover.request.kind;
+	if (kind != TAKEOVER_GRANTED && (owner == NODE_NONE || view_same_shard(c, 0, owner)))
+		return true;
+	if (owner == NODE_NONE || source == NODE_NONE)
+		return false;
+	if (kind == TAKEOVER_BACK) /* only from a node that the target has replaced */
+		return owner != source && view_same_shard(c, owner, source);
+	return owner == source || (c->takeover.request.until_ms == UINT64_MAX &&
+				   (owner == 0 || view_same_shard(c, owner, source)));
+}
+
+/* A replaced primary stays one while it has a slot that its successor does not claim. */
+static bool
+has_successor(const struct cluster *c)
+{
+	for (uint32_t i = 1; i < c->high; i++) {
+		const struct node *n = &c->nodes[i];
+		if (n->in_use && node_votes(n) && n->config_epoch > c->nodes[0].config_epoch &&
+		    view_same_shard(c, 0, i) && !c->consent.on && !node_has(n, NODE_FAIL) &&
+		    n->slot_count >= c->nodes[0].slot_count)
+			return true;
+	}
+	return false;
+}
+
+static enum takeover_state
+judge(const struct cluster *c)
+{
+	const struct takeover_request *request = &c->takeover.request;
+	uint32_t source = view_find(c, &request->source), refused = 0, gained = 0;
+	if (!node_is_primary(&c->nodes[0]) || has_successor(c))
+		return TAKEOVER_NOT_A_PRIMARY;
+	for (unsigned slot = 0; slot < SLOT_COUNT; slot++) {
+		if (!slot_bitmap_has(&request->slots, slot))
+			continue;
+		bool may = may_take_from(c, c->owner[slot], source);
+		refused += !may;
+		gained += may && c->owner[slot] != 0;
+	}
+	if (refused > 0 && (request->kind != TAKEOVER_PREPARED || gained == 0))
+		return TAKEOVER_OTHER_OWNER;
+	return c->now_ms > request->until_ms ? TAKEOVER_TOO_LATE : TAKEOVER_WAITING;
+}
+
+/* Pings the voters, or the other nodes of our shard. Returns how many have yet to answer. */
+static uint32_t
+ask_round(struct cluster *c, bool voters, struct effects *out)
+{
+	uint32_t silent = 0;
+	for (uint32_t i = 1; i < c->high; i++) {
+		const struct node *n = &c->nodes[i];
+		if (!n->in_use || !(voters ? node_votes(n) : view_same_shard(c, 0, i)) ||
+		    (n->acked_ms >= c->takeover.asked_ms && !n->stands))
+			continue;
+		silent++;
+		if (n->ping_sent_ms == 0 && n->acked_ms < c->now_ms && emit_has_room(c, out, 1))
+			emit_may_be_lost(emit_ping(c, out, i, true));
+	}
+	return silent;
+}
+
+/* The PINGs spread the skip before we use it, so that a successor could still outbid us. See rule
+ * "Taking slots back". */
+static bool
+has_skipped_epochs(struct cluster *c)
+{
+	uint64_t least = c->takeover.known_epoch + (uint64_t)BACK_EPOCHS * (c->voter_count + 1);
+	if (c->takeover.request.kind != TAKEOVER_BACK)
+		return true;
+	epoch_raise_current(c, least);
+	return c->durable.current_epoch >= least;
+}
+
+/* Answers that have waited for us during a stall prove nothing. See rules "Check for a successor"
+ * and "Taking slots back". */
+static bool
+is_still_primary(struct cluster *c, struct effects *out)
+{
+	struct takeover *t = &c->takeover;
+	if (t->request.kind == TAKEOVER_GRANTED)
+		return true;
+	if (!term_may_take_epoch(c))
+		return false;
+	if (c->consent.on && t->request.kind == TAKEOVER_PREPARED)
+		return true;
+	if (!has_skipped_epochs(c) || c->last_stall_ms > t->asked_ms) {
+		t->asked_ms = c->now_ms;
+		t->rounds = 0;
+	}
+	if (ask_round(c, false, out) == 0 && t->request.kind == TAKEOVER_PREPARED)
+		return true;
+	if (c->now_ms < t->asked_ms + CLUSTER_TICK_MS)
+		c->tick_at_ms = sooner(c->tick_at_ms, c->now_ms + MEMBERS_MS);
+	if (c->now_ms < t->asked_ms + MEMBERS_MS || ask_round(c, true, out) >= view_quorum(c))
+		return false;
+	t->asked_ms = c->now_ms;
+	return ++t->rounds >= VOTER_ROUNDS;
+}
+
+/* The source's new epoch would also win back a reshard that it has forgotten. See rule
+ * "Revocable claim". */
+static bool
+is_revocable(const struct cluster *c)
+{
+	const struct takeover_request *request = &c->takeover.request;
+	return request->kind == TAKEOVER_PREPARED && request->until_ms != UINT64_MAX &&
+	       (c->imported_ms == 0 || c->now_ms - c->imported_ms > WRITEBACK_MS);
+}
+
+static void
+claim(struct cluster *c, struct effects *out)
+{
+	uint32_t source = view_find(c, &c->takeover.request.source);
+	if (c->nodes[0].config_epoch <= c->takeover.known_epoch || !epoch_is_greatest(c))
+		epoch_take(c, c->live.current_epoch + 1, out);
+	for (unsigned slot = 0; slot < SLOT_COUNT; slot++) {
+		if (!slot_bitmap_has(&c->takeover.request.slots, slot) ||
+		    !may_take_from(c, c->owner[slot], source))
+			continue;
+		slots_assign(c, (uint16_t)slot, 0, out);
+		if (is_revocable(c))
+			c->takeover.revocable_end = slot + 1;
+	}
+	c->broadcast = PONG_TO_ALL;
+	c->health_wanted = true;
+	c->takeover.state = TAKEOVER_SAVING;
+}
+
+static bool
+is_claimed(const struct cluster *c, unsigned slot)
+{
+	return slot_bitmap_has(&c->takeover.request.slots, slot) && c->owner[slot] == 0;
+}
+
+static bool
+is_saved(const struct cluster *c)
+{
+	for (unsigned slot = 0; slot < SLOT_COUNT; slot++)
+		if (is_claimed(c, slot) && !slots_served_here(c, (uint16_t)slot))
+			return false;
+	return !node_is_primary(&c->nodes[0]) ||
+	       c->durable.config_epoch >=
+		       sooner(c->nodes[0].config_epoch, c->takeover.known_epoch + 1);
+}
+
+/* The save has ended in this step, so no frame and no slot table has shown the claim yet. */
+static void
+withdraw(struct cluster *c, struct effects *out)
+{
+	uint32_t source = view_find(c, &c->takeover.request.source);
+	if (source != NODE_NONE && !node_is_primary(&c->nodes[source]))
+		source = NODE_NONE;
+	for (unsigned slot = 0; slot < SLOT_COUNT; slot++) {
+		if (!is_claimed(c, slot))
+			continue;
+		slots_assign(c, (uint16_t)slot, source, out);
+		slot_bitmap_set(&c->durable.slots, slot, false);
+	}
+	c->health_wanted = true;
+}
+
+void
+takeover_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head,
+		 struct effects *out)
+{
+	if ((head->message_flags & BUS_REVOCABLE) == 0 || !node_id_is_nobody(&head->replica_of) ||
+	    head->config_epoch < c->nodes[0].config_epoch || !term_may_take_epoch(c) ||
+	    succession_is_suspected(c))
+		return;
+	for (uint16_t slot = 0; slot < SLOT_COUNT; slot++) {
+		if (slot_bitmap_has(&head->slots, slot) && slots_served_unaware(c, slot, sender)) {
+			epoch_take(c, c->live.current_epoch + 1, out);
+			return;
+		}
+	}
+}
+
+/* We serve the slots without the source's agreement if it has failed. See rule
+ * "Revocable claim". */
+static bool
+is_final(const struct cluster *c)
+{
+	uint32_t source = view_find(c, &c->takeover.request.source);
+	if (source == NODE_NONE) /* we have restarted */
+		return c->health.ok;
+	return node_has(&c->nodes[source], NODE_FAIL) || !node_is_primary(&c->nodes[source]) ||
+	       !slots_is_handed_over(c, (c->takeover.revocable_end - 1) % SLOT_COUNT);
+}
+
+void
+takeover_run(struct cluster *c, struct effects *out)
+{
+	struct takeover *t = &c->takeover;
+	if (t->revocable_end != 0 && is_final(c)) {
+		t->revocable_end = 0;
+		persist_want(c);
+	}
+	if (t->state == TAKEOVER_SAVING && is_saved(c)) {
+		t->state = c->now_ms > t->request.until_ms ? TAKEOVER_TOO_LATE : TAKEOVER_TAKEN;
+		if (t->state == TAKEOVER_TOO_LATE)
+			withdraw(c, out);
+	}
+	if (t->state != TAKEOVER_WAITING)
+		return;
+	t->state = judge(c);
+	/* During a manual failover our replica is about to claim the slots that it knows of. */
+	if (t->state == TAKEOVER_WAITING && c->manual.state == MANUAL_IDLE &&
+	    c->facts->data_alive && !succession_is_suspected(c) && is_still_primary(c, out))
+		claim(c, out);
+}

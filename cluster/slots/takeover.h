@@ -1,0 +1,85 @@
+/* cluster/slots/takeover.h - the target of an atomic slot migration claims the slots (RULES.md
+ * "Atomic migration").
+ *
+ *     takeover_begin() --> WAITING for a new epoch --> SAVING nodes.conf --> TAKEN
+ *                             '--> refused <-------------'
+ *
+ * - Rule "All slots at once". All slots are claimed in one step, with an epoch that is greater than
+ *   any known before.
+ * - Rule "Save before serving". The slots are announced and served only when that is on disk
+ *   (slots.h "Lose at once, win on disk").
+ * - Rule "Deadline of a claim". Nothing is announced after the deadline, because the source may
+ *   accept writes again by then. If the save ends too late, the claim is withdrawn. No frame has
+ *   shown it by then.
+ * - Rule "Check for a successor". A claim that may come at any later time first makes sure that
+ *   this node has not been replaced. Its new epoch would otherwise take all slots from its
+ *   successor.
+ * - Rule "Taking slots back". A source takes slots back only if the voters that do not answer it
+ *   are no quorum, and with an epoch that exceeds that of a claim which it has not heard.
+ * - Rule "Revocable claim". A source can lose the record of a revocable grant in a restart. So the
+ *   target's headers say that its claim is revocable, until the import ends or the source fails.
+ *   A source that has served the slots since its restart outbids such a claim.
+ */
+#pragma once
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "proto/bus/msg.h"
+
+struct cluster;
+struct effects;
+
+enum takeover_kind {
+	TAKEOVER_GRANTED,  /* all slots or none, right after the grant of a stock source */
+	TAKEOVER_PREPARED, /* those that no third shard has (rule "Check for a successor") */
+	/* We are the source, and request.source is the target (rules "Check for a successor" and
+	 * "Taking slots back"). */
+	TAKEOVER_BACK,
+};
+
+struct takeover_request {
+	struct node_id source;
+	struct slot_bitmap slots;
+	/* Nothing is announced after this monotonic time. UINT64_MAX: the source's whole shard
+	 * waits for the outcome, so the slots may also be taken from a node that has replaced the
+	 * source. */
+	uint64_t until_ms;
+	uint64_t source_epoch; /* its config epoch, if it has told that with the grant; else 0 */
+	enum takeover_kind kind;
+};
+
+enum takeover_state {
+	TAKEOVER_NONE,
+	TAKEOVER_WAITING,
+	TAKEOVER_SAVING,
+	TAKEOVER_TAKEN,
+	/* The rest are refusals. */
+	TAKEOVER_NOT_A_PRIMARY,
+	TAKEOVER_OTHER_OWNER,
+	TAKEOVER_TOO_LATE,
+};
+
+struct takeover {
+	enum takeover_state state;
+	uint64_t known_epoch; /* the current epoch when it began */
+	struct takeover_request request;
+	uint64_t asked_ms; /* when the present round of PINGs began */
+	uint32_t rounds;   /* that the voters have answered */
+	/* The last slot of a revocable claim plus 1, or 0. It is in nodes.conf (rule
+	 * "Revocable claim"). */
+	uint64_t revocable_end;
+};
+
+static inline bool
+takeover_is_over(enum takeover_state state)
+{
+	return state >= TAKEOVER_TAKEN;
+}
+
+/* Begins a takeover, inside a step. No other one may be under way. */
+void takeover_begin(struct cluster *c, const struct takeover_request *request);
+/* Looks for a revocable claim in a heartbeat, before its claim is taken. */
+void takeover_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head,
+		      struct effects *out);
+/* Does what is due, after consent_run() of the same step. */
+void takeover_run(struct cluster *c, struct effects *out);
