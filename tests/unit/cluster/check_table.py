@@ -1,5 +1,6 @@
 #!/usr/bin/python3
-"""The table in cluster/README.md against the tree: every file, case and story it names is there, and no rule of "What a node does" is left out."""
+"""cluster/README.md against the tree: every function, file, case and story it names is there, and no rule of "What a node does" is left out."""
+import glob
 import os
 import re
 import sys
@@ -47,11 +48,23 @@ def wrong_rules(listed: set[str]) -> Iterator[str]:
     yield from (f'no rule "{name}"' for name in sorted(listed - set(RULE.findall(text))))
 
 
+def wrong_names(prose: str) -> Iterator[str]:
+    code = "".join(read(path) for path in glob.glob("cluster/*/*.c", root_dir=ROOT))
+    for name in re.findall(r"`([a-z]\w+)\(\)`", prose):
+        if f"\n{name}(" not in code:
+            yield f"no function {name}()"
+    for path in re.findall(r"`([\w/]+\.[ch])`", prose):
+        if not os.path.exists(os.path.join(ROOT, "cluster", path)):
+            yield f"no cluster/{path}"
+
+
 def main() -> None:
-    lines = [line for line in read("cluster/README.md").splitlines() if line.startswith("| ")]
+    prose, table = read("cluster/README.md").split("## Where is it")
+    lines = [line for line in table.splitlines() if line.startswith("| ")]
     rows = [[cell.strip() for cell in line.split("|")[1:-1]] for line in lines[1:]]
     faults = [f"row {row[0]}: {fault}" for row in rows for fault in wrong(row)]
     faults += wrong_rules({name for row in rows for name in row[0].split("; ")})
+    faults += wrong_names(prose)
     used = {story for row in rows for story in row[4].split(", ")}
     faults += [f"story {name} is of no row" for name in sorted(file[:-4] for file in os.listdir(os.path.join(ROOT, "tests/scenario"))
                                                                if file.endswith(".txt")) if name not in used]
