@@ -127,6 +127,10 @@ class Server:
             unpaid = self.unpaid_expiries_ns(run) if expires else 0
         return {**run, "unpaid": unpaid, "cost": run["server_ns_per_request"] + unpaid}
 
+    def counted_memory(self) -> int:
+        info = fields(self.admin.call("INFO", "memory"))
+        return int(info["used_memory"]) - int(info["mem_not_counted_for_evict"])
+
     def await_info(self, name: str, value: str) -> None:
         wait_until(lambda: fields(self.admin.call("INFO"))[name] == value, f"{name} is {value}",
                    PATIENCE_S)
@@ -255,8 +259,7 @@ def deploy(server: Server, mix: Mix) -> Iterator[Options]:
     yield load
     maxmemory = max(keys * (mix.key + mix.value), 64 << 20)
     call("CONFIG", "SET", "maxmemory-policy", "allkeys-lru", "maxmemory", maxmemory)
-    wait_until(lambda: int(fields(call("INFO", "memory"))["used_memory"]) < 1.01 * maxmemory,
-               "the excess is evicted", PATIENCE_S)
+    wait_until(lambda: server.counted_memory() < 1.01 * maxmemory, "the excess is evicted", PATIENCE_S)
     yield load
     call("CONFIG", "SET", "appendfsync", "everysec", "appendonly", "yes")
     server.await_info("aof_rewrite_scheduled", "0")
