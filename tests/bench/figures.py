@@ -485,8 +485,8 @@ def documents() -> dict[str, str]:
         files[page] = replace_block(files[page], name, "\n\n".join(parts))
         if page == PAGE:
             origins.setdefault(origin(text), []).append(name)
-            headlines |= {key: [*row, commit_of(text)] for key, row in section.headlines.items()}
-    table = [["Measurement", "Pollis", "Other servers", "Commit"],
+            headlines |= section.headlines
+    table = [["Measurement", "Pollis", "Other servers"],
              *(headlines[key] for key in HEADLINES if key in headlines)]
     files[README] = replace_block(files[README], "headlines", markdown(table))
     files[PAGE] = replace_block(files[PAGE], "run", runs(origins))
