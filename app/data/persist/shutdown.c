@@ -372,7 +372,7 @@ shutdown_turn(struct persist_lcore *first)
 {
 	struct persist *node = first->node;
 	struct shutdown *shutdown = &node->shutdown;
-	switch (shutdown->state) {
+	switch (atomic_load(&shutdown->state)) {
 	case SHUTDOWN_IDLE:
 		break;
 	case SHUTDOWN_DONE:
