@@ -76,7 +76,7 @@ struct cluster_config {
 	char ip[BUS_IP_LEN];
 	char hostname[BUS_NAME_MAX], nodename[BUS_NAME_MAX];
 	/* The rest make failover faster and stay compatible on the wire (RULES.md "Improvements").
-	 * With all of them off we behave as Redis 7.0. */
+	 * With all of them off we have the timing of Redis 7.0. */
 	bool fast_suspicion; /* tell all voting primaries of a PFAIL at once */
 	/* The best replica asks for votes without delay, and a lost election is retried sooner. */
 	bool fast_election;

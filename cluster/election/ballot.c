@@ -21,9 +21,9 @@ has_stale_slot(const struct cluster *c, const struct bus_head *request, uint16_t
 	return false;
 }
 
-/* This rule is not needed for safety; it keeps two replicas of one primary from winning one after
- * the other. Valkey 8.1 dropped it. We exempt manual failovers (BUS_FORCE_ACK); in Redis the second
- * one away from the same primary within two node timeouts gets no votes.
+/* This keeps siblings from winning different epochs within two node timeouts. One winner per epoch
+ * does not depend on it, and Valkey 8.1 dropped it. Unlike Redis, we skip it with fast elections,
+ * and for every forced request, also an automatic one.
  */
 static bool
 voted_just_now(const struct cluster *c, const struct node *primary, const struct bus_head *request)

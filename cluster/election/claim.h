@@ -1,5 +1,5 @@
 /* cluster/election/claim.h - the second phase of an election: the winner holds its replies until no
- * sibling can win after it (RULES.md "Acceptance of a win").
+ * sibling seems able to win after it, or the wait times out (RULES.md "Acceptance of a win").
  *
  *     winner --its claim, then CLAIM--> voter       winner --its claim--> sibling
  *            <--ACCEPT, after a save--                     <--follows it--
