@@ -194,7 +194,9 @@ recall_claim(unsigned node, unsigned slot)
 	if (m->kind == MOVE_CLASSIC || m->target != node)
 		return;
 	for (struct copies *c = copies[slot]; c < copies[slot] + slots[slot].write_count; c++)
-		if (HAS(m->sources, c->owner) && HAS(c->ended, node))
+		if (HAS(m->sources, c->owner) && HAS(c->ended, node) &&
+		    (!plan_has(SYNC_REPLICATION) ||
+		     count_of((c->holders | c->ended) & copies_members(node)) >= 2))
 			c->owner = node;
 }
 
