@@ -264,18 +264,20 @@ heir_of(const struct cluster *c, uint32_t mine, uint32_t node)
 	return node;
 }
 
-/* A member's files may say that its shard takes slots, and the shard cannot do so without it. */
+/* A member's files, or only its primary, may know that the shard takes slots, which it cannot do
+ * without that member. A primary that leaves takes its replicas along. */
 static bool
 may_have_unread_import(const struct cluster *c, uint32_t claimant)
 {
-	return c->consent.on && c->facts->loading && node_is_replica(&c->nodes[0]) &&
-	       !view_same_shard(c, 0, claimant);
+	return c->consent.on && (c->facts->loading || c->facts->primary_link_up) &&
+	       node_is_replica(&c->nodes[0]) && !view_same_shard(c, 0, claimant);
 }
 
 void
 slots_follow_after_load(struct cluster *c, struct effects *out)
 {
-	if (c->facts->loading || node_id_is_nobody(&c->succession.leaves_for))
+	if (c->facts->loading || c->facts->primary_link_up ||
+	    node_id_is_nobody(&c->succession.leaves_for))
 		return;
 	uint32_t node = view_find(c, &c->succession.leaves_for), mine = c->nodes[0].primary;
 	c->succession.leaves_for = (struct node_id){0};

@@ -90,5 +90,5 @@ bool slots_have_keys(const struct cluster *c); /* in any slot */
  * since our restart without having heard that node (rule "Served after a restart"). */
 bool slots_served_unaware(const struct cluster *c, uint16_t slot, uint32_t node);
 /* A replica with sync-replication leaves an emptied shard only when it has loaded its files, and
- * these have no import (rule "Staying during an import"). */
+ * these have no import (rule "Staying during an import"). While linked, it awaits its primary. */
 void slots_follow_after_load(struct cluster *c, struct effects *out);

@@ -18,7 +18,7 @@ struct succession {
 	uint64_t won_epoch; /* with which this process has last replaced a primary */
 	/* The last import that our primary has ended by its stream, and its source. 0: none. */
 	uint32_t ended_slot, ended_from;
-	struct node_id leaves_for; /* it took our last slot while we were loading */
+	struct node_id leaves_for; /* it took our last slot, and we could not follow yet */
 };
 
 /* Returns whether a node of our shard stands for election, or we have only just been out of touch

@@ -395,6 +395,22 @@ START_TEST(a_loading_member_leaves_only_if_its_files_have_no_import)
 }
 END_TEST
 
+START_TEST(a_linked_member_does_not_leave_before_its_primary)
+{
+	uint32_t primary = begin_as_replica();
+	h->c->consent.on = h->c->config.sync_replication = h->facts.primary_link_up = true;
+	h->c->config.allow_replica_migration = true;
+	struct bus_head *head = node_fixture_frame(h, BUS_PING, source);
+	memset(&head->slots, 0xff, sizeof(head->slots));
+	node_fixture_deliver(h, source);
+	node_fixture_tick(h, CLUSTER_TICK_MS);
+	ck_assert_uint_eq(h->c->nodes[0].primary, primary);
+	h->facts.primary_link_up = false;
+	node_fixture_tick(h, CLUSTER_TICK_MS);
+	ck_assert_uint_eq(h->c->nodes[0].primary, source);
+}
+END_TEST
+
 START_TEST(a_restarted_primary_without_slots_follows_members_that_have_all_left)
 {
 	for (unsigned one_stays = 0; one_stays < 2; one_stays++) {
@@ -468,6 +484,7 @@ main(void)
 			 a_restarted_source_learns_of_a_target_that_took_no_new_epoch,
 			 a_restarted_source_keeps_what_it_took_before_it_heard_the_target,
 			 a_loading_member_leaves_only_if_its_files_have_no_import,
+			 a_linked_member_does_not_leave_before_its_primary,
 			 a_restarted_primary_without_slots_follows_members_that_have_all_left,
 			 a_target_ends_a_collision_with_a_source_that_has_failed,
 			 of_two_winners_without_slots_the_earlier_follows_the_later,
