@@ -175,12 +175,14 @@ setslot_migrating(struct request *r, uint16_t slot)
 			    "ERR I'm not the owner of hash slot %u", (unsigned)slot);
 		return;
 	}
+	if (!take_other_primary(r, &node))
+		return;
 	/* The client would find no keys to move, and give away a slot whose keys a replica has. */
-	if (node_is_primary(view_myself(r->c)) && r->c->restart.state != RESTART_DECIDED) {
+	if (restart_lacks_writes(r->c)) {
 		refuse_while_replaced(r);
 		return;
 	}
-	if (!take_other_primary(r, &node) || r->facts->setslot == SETSLOT_CHECK)
+	if (r->facts->setslot == SETSLOT_CHECK)
 		return;
 	slots_open(r->c, slot, NODE_NONE, node);
 	reply_ok(r);

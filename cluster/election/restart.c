@@ -152,6 +152,13 @@ may_have_keys(const struct cluster *c)
 }
 
 bool
+restart_lacks_writes(const struct cluster *c)
+{
+	return node_is_primary(&c->nodes[0]) && c->restart.state != RESTART_DECIDED &&
+	       (c->restart.state == RESTART_YIELDING || best_replica(c) != NODE_NONE);
+}
+
+bool
 restart_has_replica(const struct cluster *c)
 {
 	for (uint32_t i = 1; i < c->high; i++)

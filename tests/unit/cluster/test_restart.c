@@ -326,11 +326,12 @@ START_TEST(a_primary_that_loses_the_quorum_yields_again)
 }
 END_TEST
 
-START_TEST(a_primary_that_may_lack_keys_begins_no_reshard)
+START_TEST(a_primary_that_lacks_keys_begins_no_reshard)
 {
 	struct shard s = restarted();
 	const char *setslot =
 		"CLUSTER SETSLOT 5 MIGRATING bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb";
+	hear(&s, s.r, 101, 0);
 	node_fixture_command(s.h, setslot);
 	ck_assert_uint_eq(s.h->c->migrating_to[5], NODE_NONE);
 	hear(&s, s.r, 100, 0);
@@ -521,7 +522,7 @@ main(void)
 			 the_wait_for_an_election_ends_after_twice_the_timeout,
 			 a_silent_replica_gets_the_timeout_once_a_quorum_is_heard,
 			 a_primary_that_loses_the_quorum_yields_again,
-			 a_primary_that_may_lack_keys_begins_no_reshard,
+			 a_primary_that_lacks_keys_begins_no_reshard,
 			 without_the_directive_a_primary_stays,
 			 a_contested_primary_leaves_time_for_the_collision,
 			 an_update_counts_after_a_former_primary_has_named_our_successor,

@@ -382,6 +382,7 @@ START_TEST(a_loading_member_leaves_only_if_its_files_have_no_import)
 	for (unsigned imports = 0; imports < 2; imports++) {
 		uint32_t primary = begin_as_replica();
 		h->c->consent.on = h->c->config.sync_replication = h->facts.loading = true;
+		h->facts.primary_link_up = false;
 		h->c->config.allow_replica_migration = true;
 		struct bus_head *head = node_fixture_frame(h, BUS_PING, source);
 		memset(&head->slots, 0xff, sizeof(head->slots));
