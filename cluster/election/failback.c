@@ -4,6 +4,7 @@
 #include "cluster/core/emit.h"
 #include "cluster/core/view.h"
 #include "cluster/detection/failure.h"
+#include "cluster/slots/slots.h"
 #include "proto/base/elapsed.h"
 
 #define DOUBLINGS_MAX 12 /* they take a delay of 1 s beyond FAILBACK_PROBATION_MS */
@@ -30,13 +31,11 @@ failback_is_announced_by(const struct cluster *c, const struct node *n)
 bool
 failback_would_disturb(const struct cluster *c)
 {
-	const struct cluster_facts *f = c->facts;
 	for (unsigned slot = 0; slot < SLOT_COUNT; slot++)
 		if (c->migrating_to[slot] != NODE_NONE || c->importing_from[slot] != NODE_NONE ||
-		    (f->is_given != NULL && f->is_given(f->given_owner, slot)) ||
-		    (f->is_taken != NULL && f->is_taken(f->given_owner, slot)))
+		    slots_is_handed_over(c, slot))
 			return true;
-	return f->is_busy || c->manual.state != MANUAL_IDLE;
+	return c->facts->is_busy || c->manual.state != MANUAL_IDLE;
 }
 
 static void
