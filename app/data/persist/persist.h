@@ -42,7 +42,7 @@ struct persist_hooks {
 	 * "Starting without keys"). */
 	bool (*await_copy)(void *replication);
 	/* Writes the records of slot migrations under way, and returns their size; with at NULL,
-	 * an upper bound. Called inside the barrier in which a snapshot begins. It may be NULL. */
+	 * an upper bound. Called inside the barrier in which a snapshot begins. */
 	size_t (*write_migrations)(void *replication, bool for_valkey, uint8_t *at, size_t size);
 	/* Returns whether a full sync has yet to bring keys that were deleted for it. */
 	bool (*dataset_is_partial)(const void *replication);

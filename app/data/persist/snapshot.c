@@ -384,22 +384,16 @@ write_deferred(struct snapshot_share *s)
 
 /* ---- shares ---- */
 
-static size_t
-write_migrations(struct persist_lcore *l, bool for_valkey, uint8_t *at, size_t size)
-{
-	const struct persist_hooks *hooks = l->node->hooks;
-	return hooks->write_migrations != NULL
-		       ? hooks->write_migrations(l->replication, for_valkey, at, size)
-		       : 0;
-}
-
 /* Function libraries and slot migrations go into the sender's share, in a part of their own. */
 static void
 take_functions(struct persist_lcore *l, bool with_migrations, bool for_valkey)
 {
 	struct snapshot_share *s = l->share;
-	size_t size = functions_records_max(l->node->group) +
-		      (with_migrations ? write_migrations(l, for_valkey, NULL, 0) : 0);
+	const struct persist_hooks *hooks = l->node->hooks;
+	size_t size =
+		functions_records_max(l->node->group) +
+		(with_migrations ? hooks->write_migrations(l->replication, for_valkey, NULL, 0)
+				 : 0);
 	if (s == NULL || size == 0)
 		return;
 	struct remote_part *part = remote_part_create(l->allocator, l->self, size);
@@ -410,7 +404,9 @@ take_functions(struct persist_lcore *l, bool with_migrations, bool for_valkey)
 	uint8_t *at = (uint8_t *)(part + 1);
 	size_t len = functions_write(l->node->group, at, size);
 	part->bytes.len =
-		len + (with_migrations ? write_migrations(l, for_valkey, at + len, size - len) : 0);
+		len + (with_migrations ? hooks->write_migrations(l->replication, for_valkey,
+								 at + len, size - len)
+				       : 0);
 	part->snapshot = s->number;
 	part->functions = true;
 	server_add_snapshot_bytes(l->server, part->size);

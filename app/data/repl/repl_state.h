@@ -90,7 +90,7 @@ struct repl {
 	struct barrier *barrier; /* of its data lcores */
 	struct slot_table *slots;
 	struct idle *idles;
-	struct idle *control_idle;       /* wakes the control lcore for log lines; may be NULL */
+	struct idle *control_idle;       /* wakes the control lcore for log lines */
 	_Atomic uint64_t config_applied; /* the config.version that the control lcore has applied */
 	_Atomic bool panics; /* propagation-error-behavior: the control lcore ends the process */
 	unsigned lcores;

@@ -194,7 +194,7 @@ static unsigned
 transmit(struct data_lcore *d, uint64_t now_us)
 {
 	d->congested = wire_congested(d->wire, d->index, now_us);
-	unsigned sent = d->repl.node != NULL ? transmit_stream(d, now_us) : 0;
+	unsigned sent = transmit_stream(d, now_us);
 	if (!d->congested)
 		return sent + transmit_frames(d, now_us);
 	wire_send(d->wire, d->index, NULL, 0);
@@ -240,8 +240,7 @@ start_draining(struct data_lcore *d, uint64_t now_us)
 		return;
 	set_phase(d, DATA_DRAINING);
 	d->drain_until_us = now_us + DATA_DRAIN_US;
-	if (d->repl.node != NULL)
-		repl_stop(&d->repl);
+	repl_stop(&d->repl);
 	migration_stop(&d->migration);
 	serve_drain(&d->serve, now_us);
 }
@@ -255,7 +254,7 @@ on_mail(struct data_lcore *d, const struct mail *mail, uint64_t now_us)
 		serve_mail(&d->serve, mail);
 	else if (control_requests_mail(d, mail, now_us))
 		return;
-	else if (d->repl.node != NULL && !persist_mail(&d->persist, mail))
+	else if (!persist_mail(&d->persist, mail))
 		repl_mail(&d->repl, mail);
 }
 
@@ -375,10 +374,9 @@ static bool
 run_barrier(struct data_lcore *d, uint64_t now_us)
 {
 	struct barrier *barrier = d->serve.of.barrier;
-	bool replicates = d->repl.node != NULL;
 	bool clients_wait = serve_wants_barrier(&d->serve);
 	if ((!clients_wait || barrier_is_owed_to_jobs(d)) && !control_requests_want_barrier(d) &&
-	    !(replicates && repl_wants_barrier(&d->repl)) &&
+	    !repl_wants_barrier(&d->repl) &&
 	    !(d->migration.sides != 0 && migration_wants_barrier(&d->migration))) {
 		barrier_withdraw(barrier, d->index);
 		return clients_wait;
@@ -396,31 +394,27 @@ run_barrier(struct data_lcore *d, uint64_t now_us)
 	mark_at(d, PHASE_BARRIER, d->stopped_others_at);
 	if (!entered)
 		return true;
-	if (replicates)
-		sync_settle(&d->repl);
+	sync_settle(&d->repl);
 	server_begin_barrier(d->server);
 	control_requests_act(d);
-	if (replicates) {
-		repl_act(&d->repl);
-		repl_settle_everywhere(&d->repl); /* a pause may be over */
-		turn_mark(d->server, PHASE_REPLICATION);
-		migration_act(&d->migration);
-		booked(d, PHASE_MIGRATION, d->migration.sides);
-	}
+	repl_act(&d->repl);
+	repl_settle_everywhere(&d->repl); /* a pause may be over */
+	turn_mark(d->server, PHASE_REPLICATION);
+	migration_act(&d->migration);
+	booked(d, PHASE_MIGRATION, d->migration.sides);
 	uint64_t config_version = server_config(d->server)->version;
 	act_for_clients(d);
 	server_end_barrier(d->server);
 	serve_post_messages(&d->serve); /* before another lcore can see the effects, and publish */
-	if (replicates && server_config(d->server)->version != config_version)
+	if (server_config(d->server)->version != config_version)
 		repl_config_changed(&d->repl);
-	if (replicates) { /* the stream needs these writes before any lcore makes later ones */
-		repl_flush_all(d->repl.node);
-		server_begin_barrier(d->server); /* a rewrite begins with a cut of all keys */
-		aof_act(&d->persist);
-		turn_mark(d->server, PHASE_PERSISTENCE);
-		server_end_barrier(d->server);
-		repl_settle_everywhere(&d->repl); /* a pause may have begun */
-	}
+	/* The stream needs these writes before any lcore makes later ones. */
+	repl_flush_all(d->repl.node);
+	server_begin_barrier(d->server); /* a rewrite begins with a cut of all keys */
+	aof_act(&d->persist);
+	turn_mark(d->server, PHASE_PERSISTENCE);
+	server_end_barrier(d->server);
+	repl_settle_everywhere(&d->repl); /* a pause may have begun */
 	leave_barrier(d);
 	serve_acted(&d->serve, now_us);
 	return true;
@@ -494,8 +488,7 @@ data_stop_others(void *data_lcore)
 		process_events(d, server_is_busy(d->server));
 	}
 	d->stopped_others_at = clock_ticks();
-	if (d->repl.node != NULL)
-		repl_flush_all(d->repl.node);
+	repl_flush_all(d->repl.node);
 }
 
 void
@@ -515,8 +508,7 @@ data_resume_others(void *data_lcore)
 {
 	struct data_lcore *d = data_lcore;
 	serve_post_messages(&d->serve); /* as in run_barrier() */
-	if (d->repl.node != NULL)
-		repl_flush_all(d->repl.node);
+	repl_flush_all(d->repl.node);
 	leave_barrier(d);
 }
 
@@ -525,8 +517,7 @@ data_resume_others(void *data_lcore)
 static unsigned
 boundary(struct data_lcore *d)
 {
-	if (d->repl.node != NULL)
-		repl_flush(&d->repl);
+	repl_flush(&d->repl);
 	bool pending = control_requests_answer(d, mail_waiting(d->mailboxes, d->index));
 	/* Messages leave before another lcore can act in the barrier: a client that subscribes
 	 * there must not get what was published before, and a long script sends our replies. */
@@ -593,8 +584,7 @@ wake_logger(struct data_lcore *d)
 		return;
 	d->notes_announced = written;
 	d->repl.wakes_control = d->persist.wakes_control = false;
-	if (d->repl.node != NULL && d->repl.node->control_idle != NULL)
-		idle_wake(d->repl.node->control_idle);
+	idle_wake(d->repl.node->control_idle);
 }
 
 static void
@@ -615,7 +605,7 @@ static void
 check_maxmemory(struct data_lcore *d)
 {
 	uint64_t maxmemory = server_config(d->server)->maxmemory;
-	if (d->index != 1 || d->repl.node == NULL || maxmemory == d->checked_maxmemory)
+	if (d->index != 1 || maxmemory == d->checked_maxmemory)
 		return;
 	uint64_t capacity = d->repl.node->capacity;
 	d->checked_maxmemory = maxmemory;
@@ -706,8 +696,8 @@ next_at(const struct data_lcore *d, uint64_t now_us)
 			 serve_next_at(&d->serve),
 			 migration_next_at(&d->migration),
 			 d->repl.hangs ? d->hang_watch.at_us : UINT64_MAX,
-			 d->persist.node != NULL ? persist_next_at(&d->persist) : UINT64_MAX,
-			 d->repl.node != NULL ? repl_next_at(&d->repl) : UINT64_MAX};
+			 persist_next_at(&d->persist),
+			 repl_next_at(&d->repl)};
 	uint64_t first = UINT64_MAX;
 	for (unsigned i = 0; i < sizeof(at) / sizeof(at[0]); i++)
 		if (at[i] < first)
@@ -726,8 +716,8 @@ work_is_waiting(void *data_lcore)
 	       replica_can_send(&d->repl) || serve_can_relay(&d->serve) ||
 	       control_requests_acked(d) || persist_has_work(&d->persist) ||
 	       stack_is_rung(d->stack) || server_next_at(d->server) < d->sleeps_until_us ||
-	       (d->repl.node != NULL && (sync_repl_has_work(&d->repl) ||
-					 sync_batch_waits(&d->repl) || repl_role_is_due(&d->repl)));
+	       sync_repl_has_work(&d->repl) || sync_batch_waits(&d->repl) ||
+	       repl_role_is_due(&d->repl);
 }
 
 static void
@@ -838,7 +828,7 @@ data_turn(struct data_lcore *d)
 	uint64_t started = clock_ticks(), in_driver = cycles_in_driver(d);
 	uint64_t now_us = clock_at_us(d->clock, started);
 	turn_begin(d->server, started);
-	if (unlikely(now_us >= d->hang_watch.at_us) && d->repl.node != NULL)
+	if (unlikely(now_us >= d->hang_watch.at_us))
 		hangs_watch(d, now_us);
 
 	bool was_rung = stack_is_rung(d->stack);
@@ -856,13 +846,11 @@ data_turn(struct data_lcore *d)
 	work += run_barrier(d, now_us);
 	work += boundary(d);
 	turn_end_commands(d->server);
-	if (d->repl.node != NULL) {
-		repl_begin_turn(&d->repl, now_us);
-		unsigned backlog = received >= DATA_BURST / 2 ? stack_conn_count(d->stack) : 0;
-		d->serve.defers_disk = aof_defer(&d->persist, received > 0, backlog,
-						 clock_at_us(d->clock, started));
-		work += copy_keys(d, &jobs, now_us);
-	}
+	repl_begin_turn(&d->repl, now_us);
+	unsigned backlog = received >= DATA_BURST / 2 ? stack_conn_count(d->stack) : 0;
+	d->serve.defers_disk =
+		aof_defer(&d->persist, received > 0, backlog, clock_at_us(d->clock, started));
+	work += copy_keys(d, &jobs, now_us);
 	serve_flush_listeners(&d->serve, now_us);
 	wake_logger(d);
 	if (work > 0) /* TCP's timestamps must not fall behind those sent during a long script */

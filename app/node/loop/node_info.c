@@ -82,9 +82,7 @@ lcore_lines(struct text *l, const struct data_lcore *asked, const struct node_fi
 	const struct info_field calls[] = {
 		INFO_NUMBER("turns_interrupted", s.interrupted),
 		INFO_NUMBER("interrupted_cycles", s.interrupted_cycles),
-		INFO_NUMBER("replica_batched_commands",
-			    repl != NULL ? sync_batched_commands(repl->link) : 0,
-			    .absent = repl == NULL),
+		INFO_NUMBER("replica_batched_commands", sync_batched_commands(repl->link)),
 		INFO_NUMBER("calls", s.calls),
 		INFO_NUMBER("calls_away", 0),
 		INFO_NUMBER("calls_parked", s.parked),

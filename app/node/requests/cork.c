@@ -74,8 +74,7 @@ writes_wait(const struct serve *serve)
 {
 	if (fence_holds_new_writes(serve))
 		return true;
-	return serve->of.repl != NULL && !serve->draining &&
-	       repl_sent(serve->of.repl->node) != REPL_NOBODY_FOLLOWS;
+	return !serve->draining && repl_sent(serve->of.repl->node) != REPL_NOBODY_FOLLOWS;
 }
 
 void

@@ -29,14 +29,13 @@ needs(const struct serve *serve, uint32_t any_of)
 bool
 fence_is_needed(const struct serve *serve)
 {
-	return serve->of.repl != NULL && needs(serve, FENCE_DURABLE | FENCE_COMMITTED);
+	return needs(serve, FENCE_DURABLE | FENCE_COMMITTED);
 }
 
 bool
 fence_holds_writes(const struct serve *serve)
 {
-	return serve->of.repl != NULL &&
-	       (needs(serve, FENCE_ANY_OFFSET | FENCE_CONFIRMED) || serve->of.repl->hangs);
+	return needs(serve, FENCE_ANY_OFFSET | FENCE_CONFIRMED) || serve->of.repl->hangs;
 }
 
 /* A replica begins its handshake with PING, which must not wait for that replica's commit. */
@@ -60,7 +59,7 @@ fence_holds_new_writes(const struct serve *serve)
 uint32_t
 fence_generation(const struct serve *serve)
 {
-	return serve->of.repl != NULL ? atomic_load(&fences_of(serve)->generation) : 0;
+	return atomic_load(&fences_of(serve)->generation);
 }
 
 bool

@@ -38,7 +38,7 @@ level_of(const struct serve *serve)
 {
 	const struct repl_lcore *repl = serve->of.repl;
 	enum pause_level level = server_pause_level(serve->of.server);
-	if (level == PAUSE_NONE && repl != NULL &&
+	if (level == PAUSE_NONE &&
 	    (fails_over(repl) || (repl->disk_is_behind && !server_is_replica(serve->of.server))))
 		level = PAUSE_WRITES;
 	return level;
@@ -47,7 +47,7 @@ level_of(const struct serve *serve)
 ALWAYS_INLINE void
 pause_settle(const struct serve *serve)
 {
-	if (server_writes_are_paused(serve->of.server) && serve->of.repl != NULL)
+	if (server_writes_are_paused(serve->of.server))
 		end_pause(serve);
 }
 
@@ -74,7 +74,7 @@ static NOINLINE bool
 read_is_paused(const struct serve *serve, const struct call *call)
 {
 	const struct repl_lcore *repl = serve->of.repl;
-	return repl != NULL && repl->node->sync_repl.on && fence_applies_to(call) &&
+	return repl->node->sync_repl.on && fence_applies_to(call) &&
 	       (fails_over(repl) || hands_over(repl->node));
 }
 
@@ -88,8 +88,7 @@ replica_refuses(const struct serve *serve, const struct call *call)
 	return server_now_us(server) < server_paused_until_us(server) &&
 	       node_role(group_mode(server_group(server))) == ROLE_REPLICA &&
 	       server_config(server)->replica_read_only && (call_flags(call) & COMMAND_WRITE) &&
-	       !call->session->follows_redirects &&
-	       !(serve->of.repl != NULL && fails_over(serve->of.repl));
+	       !call->session->follows_redirects && !fails_over(serve->of.repl);
 }
 
 ALWAYS_INLINE enum verdict
@@ -102,7 +101,7 @@ pause_verdict(const struct serve *serve, const struct call *call)
 		return VERDICT_RUN;
 	if (replica_refuses(serve, call))
 		return VERDICT_RUN;
-	bool is_ordered = server_pause_level(serve->of.server) != PAUSE_NONE || repl == NULL ||
+	bool is_ordered = server_pause_level(serve->of.server) != PAUSE_NONE ||
 			  repl_facts_paused(repl->node->facts, repl->now_us);
 	return is_ordered ? VERDICT_PAUSE : VERDICT_NODE;
 }
@@ -188,12 +187,9 @@ pause_ends_at(const struct serve *serve)
 		return 0; /* it has ended */
 	if (server_now_us(serve->of.server) < server_paused_until_us(serve->of.server))
 		at = server_paused_until_us(serve->of.server);
-	if (serve->of.repl != NULL) {
-		uint64_t failover = atomic_load_explicit(
-			&serve->of.repl->node->facts->paused_until_us, memory_order_relaxed);
-		at = failover != 0 && failover < at ? failover : at;
-	}
-	return at;
+	uint64_t failover = atomic_load_explicit(&serve->of.repl->node->facts->paused_until_us,
+						 memory_order_relaxed);
+	return failover != 0 && failover < at ? failover : at;
 }
 
 uint64_t

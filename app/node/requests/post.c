@@ -92,8 +92,7 @@ void
 serve_reveal(void *publisher)
 {
 	struct serve *serve = publisher;
-	if (serve->of.repl != NULL)
-		repl_flush(serve->of.repl);
+	repl_flush(serve->of.repl);
 	serve_post_messages(serve);
 }
 

@@ -157,7 +157,7 @@ serve_await_save(struct serve *serve, struct waiter *waiter)
 bool
 serve_await_config(struct serve *serve, struct waiter *waiter, uint64_t version)
 {
-	if (server_config(serve->of.server)->version == version || serve->of.repl == NULL)
+	if (server_config(serve->of.server)->version == version)
 		return false;
 	waiter->target = server_config(serve->of.server)->version;
 	queue_add(serve, QUEUE_OUTCOME, waiter);
