@@ -90,11 +90,9 @@ struct repl {
 	struct barrier *barrier; /* of its data lcores */
 	struct slot_table *slots;
 	struct idle *idles;
-	struct idle *control_idle;       /* wakes the control lcore for log lines */
-	_Atomic uint64_t config_applied; /* the config.version that the control lcore has applied */
+	struct idle *control_idle; /* wakes the control lcore for log lines */
 	_Atomic bool panics; /* propagation-error-behavior: the control lcore ends the process */
 	unsigned lcores;
-	_Atomic uint64_t capacity; /* for keys, with what the node can still get; 0: no limit */
 };
 
 struct repl_lcore {

@@ -160,6 +160,9 @@ struct server_group {
 	_Atomic uint32_t paused_members;  /* a bit for each that has calls which a pause stopped */
 	struct held_slots *held_slots;    /* held_slots.h; NULL: none */
 	struct sync_waits sync_waits;
+	/* The control lcore writes these two. */
+	_Atomic uint64_t config_applied; /* the config.version that it has applied */
+	_Atomic uint64_t capacity; /* for keys, with what the node can still get; 0: no limit */
 };
 
 #define GROUP_HOLDS_SLOTS (UINT32_C(1) << 31) /* in transfers, while held_slots is not NULL */

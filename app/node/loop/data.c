@@ -547,7 +547,7 @@ mail_config(struct data_lcore *d)
 void
 data_config_applied(struct data_lcore *const *data, unsigned count, const struct config *config)
 {
-	_Atomic uint64_t *applied = &data[0]->repl.node->config_applied;
+	_Atomic uint64_t *applied = &server_group(data[0]->server)->config_applied;
 	if (atomic_load_explicit(applied, memory_order_relaxed) == config->version)
 		return;
 	atomic_store(applied, config->version);
@@ -607,7 +607,7 @@ check_maxmemory(struct data_lcore *d)
 	uint64_t maxmemory = server_config(d->server)->maxmemory;
 	if (d->index != 1 || maxmemory == d->checked_maxmemory)
 		return;
-	uint64_t capacity = d->repl.node->capacity;
+	uint64_t capacity = server_group(d->server)->capacity;
 	d->checked_maxmemory = maxmemory;
 	if (capacity > 0 && maxmemory > capacity)
 		notes_add(&d->notes, NOTE_WARNING,

@@ -67,7 +67,7 @@ memory_watch_turn(struct local_node *node)
 		watch->measure_at_us = now_us + MEASURE_US;
 	}
 	if (mapping_is_chosen() && now_us >= watch->limits_at_us) {
-		atomic_store(&node->repl->capacity, arena_take_rest());
+		atomic_store(&node->group.capacity, arena_take_rest());
 		watch->limits_at_us = now_us + LIMITS_US;
 	}
 }

@@ -608,7 +608,7 @@ may_pin_keys(const struct port *port)
 
 /* Gives the rest of the memory to the keys, and tells the operator how much that is. */
 static void
-share_out_memory(const struct local_node *node)
+share_out_memory(struct local_node *node)
 {
 	const struct config *config = node->config;
 	size_t capacity = arena_take_rest(), overdraft = config->memory_overdraft;
@@ -617,7 +617,7 @@ share_out_memory(const struct local_node *node)
 		return;
 	}
 	size_t most = capacity + machine_free_hugepages();
-	node->repl->capacity = most;
+	node->group.capacity = most;
 	if (overdraft == 0) {
 		size_t affordable = RTE_MIN(machine_ordinary_memory(), mapping_allowance()) / 2;
 		affordable = RTE_MAX(OVERDRAFT_MIN, affordable);

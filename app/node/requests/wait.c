@@ -19,9 +19,8 @@ is_silent(const struct waiter *waiter)
 static bool
 config_is_applied(const struct serve *serve, const struct waiter *waiter)
 {
-	const struct repl *repl = serve->of.repl->node;
-	return waiter->target <= atomic_load(&repl->config_applied) &&
-	       !aof_is_settling(repl->persist);
+	return waiter->target <= atomic_load(&server_group(serve->of.server)->config_applied) &&
+	       !aof_is_settling(serve->of.repl->node->persist);
 }
 
 /* Takes the arguments of WAIT or WAITAOF. Returns false if the handler has an error for them. */

@@ -160,10 +160,11 @@ static bool
 is_too_large(const struct repl_lcore *l)
 {
 	const struct overdraft *o = server_data_allocator(l->server)->overdraft;
-	if (o == NULL || l->node->capacity == 0)
+	uint64_t capacity = server_group(l->server)->capacity;
+	if (o == NULL || capacity == 0)
 		return false;
-	uint64_t room = l->primary_link->lacked_memory ? atomic_load(&o->capacity)
-						       : l->node->capacity + o->size;
+	uint64_t room =
+		l->primary_link->lacked_memory ? atomic_load(&o->capacity) : capacity + o->size;
 	if (l->primary_link->keys.memory_needed <= room)
 		return false;
 	notes_add(

@@ -346,7 +346,7 @@ turn(unsigned lcore)
 	fake_stack_transmit(&l->stack);
 	turn_end(server);
 	if (!node.control_stalled)
-		shared.repl.config_applied = server_config(server)->version;
+		shared.group.config_applied = server_config(server)->version;
 	if (keyspace_locks_held(server_keys(server)) != 0)
 		ck_abort_msg("lcore %u holds a lock after its turn", lcore);
 }
