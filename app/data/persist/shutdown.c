@@ -153,8 +153,8 @@ static bool
 awaits_migrate(const struct persist_lcore *first)
 {
 	const struct persist *node = first->node;
-	return (atomic_load(&node->group->transfers) & ~GROUP_HOLDS_SLOTS) != 0 &&
-	       !is_urgent(node) && first->now_us < node->shutdown.until_us;
+	return group_runs_migrate(node->group) && !is_urgent(node) &&
+	       first->now_us < node->shutdown.until_us;
 }
 
 static void

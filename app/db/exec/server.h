@@ -167,6 +167,13 @@ struct server_group {
 
 #define GROUP_HOLDS_SLOTS (UINT32_C(1) << 31) /* in transfers, while held_slots is not NULL */
 
+/* Returns whether a MIGRATE command is under way on any member. */
+static inline bool
+group_runs_migrate(const struct server_group *group)
+{
+	return (atomic_load(&group->transfers) & ~GROUP_HOLDS_SLOTS) != 0;
+}
+
 /* The GROUP_NO_SYNC flags are set while sync-replication stops writes, or reads. */
 enum {
 	GROUP_LOADING = 1,

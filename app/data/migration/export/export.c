@@ -96,7 +96,7 @@ gather(struct migration_lcore *l, uint64_t now_us)
 	f->slots_arrive = r->state == EXPORT_AWAITING_SNAPSHOT && slots_arrive(l);
 	f->all_is_safe = is_committed(repl, r->pause_offset) &&
 			 reply_fences_in_file(&repl->fences) >= r->pause_offset;
-	f->transfers = (atomic_load(&repl->group->transfers) & ~GROUP_HOLDS_SLOTS) != 0;
+	f->transfers = group_runs_migrate(repl->group);
 	if (atomic_load(&repl->facts->slot_claim.stage) != SLOT_CLAIM_FREE)
 		r->grants_at_us = now_us + SPREAD_US;
 	f->claims = now_us < r->grants_at_us;
