@@ -96,8 +96,8 @@ note_node(struct aftermath *a, struct local_node *node)
 	for (unsigned i = 0; i < node->data_count; i++) {
 		struct data_lcore *d = node->data[i];
 		a->lcores[a->lcore_count++] = (struct lcore_remains){
-			remains_table_of(d->stack), sockets_of(node, i + 1), &d->serve.released,
-			server_feed(d->server), &d->repl};
+			remains_table_of(d->stack), sockets_of(node, i + 1),
+			&d->serve.cork.released, server_feed(d->server), &d->repl};
 	}
 }
 

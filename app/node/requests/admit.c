@@ -17,8 +17,8 @@
 static NOINLINE bool
 stays_closed(const struct serve *serve)
 {
-	return atomic_load(&serve->of.barrier->deadlines) != serve->closed_by ||
-	       elapsed(serve->closed_at_us, server_now_us(serve->of.server)) <
+	return atomic_load(&serve->of.barrier->deadlines) != serve->park.closed_by ||
+	       elapsed(serve->park.closed_at_us, server_now_us(serve->of.server)) <
 		       barrier_closed_us(serve->of.barrier);
 }
 
@@ -173,10 +173,10 @@ note_wait(struct serve *serve, struct call *call, enum verdict verdict)
 	unsigned deadline = atomic_load(&serve->of.barrier->deadlines);
 	if (verdict >= VERDICT_MIGRATE) {
 		pause_note(serve, call, verdict);
-	} else if (verdict == VERDICT_TURN && deadline != serve->closed_by &&
+	} else if (verdict == VERDICT_TURN && deadline != serve->park.closed_by &&
 		   !turn_is_full(serve->of.server)) {
-		serve->closed_by = deadline;
-		serve->closed_at_us = server_now_us(serve->of.server);
+		serve->park.closed_by = deadline;
+		serve->park.closed_at_us = server_now_us(serve->of.server);
 	}
 }
 

@@ -20,7 +20,7 @@ bus_messages_add(struct serve *serve, const struct message *message)
 {
 	struct buffer *batch = &serve->bus_unfenced;
 	struct allocator *a = serve->of.allocator;
-	bool waits = serve->corks == CORKS_ALL && !pubsub_is_plain(serve->of.server);
+	bool waits = serve->cork.holds == CORKS_ALL && !pubsub_is_plain(serve->of.server);
 	if (!waits && !bus_messages_wait(serve)) {
 		messages_add(&serve->messages, CONTROL_LCORE, message);
 	} else if (!buffer_reserve(batch, a,

@@ -44,10 +44,10 @@ static void
 move(struct serve *serve, struct client *client, enum client_cork to)
 {
 	if (client->cork != CORK_NONE)
-		TAILQ_REMOVE(&serve->corked[client->cork], client, cork_link);
+		TAILQ_REMOVE(&serve->cork.clients[client->cork], client, cork_link);
 	client->cork = (uint8_t)to;
 	if (to != CORK_NONE)
-		TAILQ_INSERT_TAIL(&serve->corked[to], client, cork_link);
+		TAILQ_INSERT_TAIL(&serve->cork.clients[to], client, cork_link);
 }
 
 static bool
@@ -81,15 +81,15 @@ void
 cork_choose(struct serve *serve)
 {
 	if (fence_is_needed(serve))
-		serve->corks = CORKS_ALL;
+		serve->cork.holds = CORKS_ALL;
 	else if (writes_wait(serve))
-		serve->corks = CORKS_WRITES;
+		serve->cork.holds = CORKS_WRITES;
 	else
-		serve->corks = CORKS_NOTHING;
-	if (serve->corks == CORKS_NOTHING)
-		serve->released = RELEASED_ALL;
-	else if (serve->released == RELEASED_ALL && server_feed(serve->of.server)->len == 0)
-		serve->released = stream_end(&serve->of.repl->node->stream);
+		serve->cork.holds = CORKS_NOTHING;
+	if (serve->cork.holds == CORKS_NOTHING)
+		serve->cork.released = RELEASED_ALL;
+	else if (serve->cork.released == RELEASED_ALL && server_feed(serve->of.server)->len == 0)
+		serve->cork.released = stream_end(&serve->of.repl->node->stream);
 }
 
 /* The row of CLUSTER has an effect, but clients must be able to ask who serves their slots. */
@@ -103,11 +103,11 @@ may_write(const struct call *call)
 static bool
 reply_waits(const struct serve *serve, const struct call *call)
 {
-	if (serve->corks != CORKS_NOTHING && fence_holds_probe(serve, call))
+	if (serve->cork.holds != CORKS_NOTHING && fence_holds_probe(serve, call))
 		return true;
-	if (serve->corks == CORKS_ALL)
+	if (serve->cork.holds == CORKS_ALL)
 		return fence_applies_to(call);
-	return serve->corks == CORKS_WRITES && call->command != NULL &&
+	return serve->cork.holds == CORKS_WRITES && call->command != NULL &&
 	       (may_write(call) || fence_holds_read(serve, call));
 }
 
@@ -116,14 +116,14 @@ void
 cork_execute(struct serve *serve, struct client *client, struct call *call)
 {
 	bool waits = reply_waits(serve, call), first = client->cork == CORK_NONE;
-	uint32_t pushes = serve->pushes_held;
+	uint32_t pushes = serve->cork.pushes_held;
 	if (waits)
 		hold(serve, client);
 	pubsub_set_plain(serve->of.server, !waits);
 	call_execute(serve->of.server, call, &client->writer);
 	pubsub_set_plain(serve->of.server, false);
 	if (first && waits && fence_is_waived(call, &client->writer) &&
-	    pushes == serve->pushes_held) {
+	    pushes == serve->cork.pushes_held) {
 		conn_uncork(client->conn);
 		move(serve, client, CORK_NONE);
 	}
@@ -149,9 +149,9 @@ serve_push_writer(struct session *session)
 		serve->discarded = (struct resp_writer){.sink = &call_nowhere};
 		return &serve->discarded;
 	}
-	if (serve->corks == CORKS_ALL && !pubsub_is_plain(serve->of.server)) {
+	if (serve->cork.holds == CORKS_ALL && !pubsub_is_plain(serve->of.server)) {
 		hold(serve, client);
-		serve->pushes_held++;
+		serve->cork.pushes_held++;
 	}
 	return client_writer(session);
 }
@@ -161,8 +161,8 @@ cork_ends_turn(struct serve *serve, const struct client *client)
 {
 	const struct feed *feed = server_feed(serve->of.server);
 	bool ends = client->cork == CORK_TURN &&
-		    feed->appended + feed->len - serve->fed_before_turn >= TURN_BYTES;
-	serve->cut_short |= ends;
+		    feed->appended + feed->len - serve->cork.fed_before_turn >= TURN_BYTES;
+	serve->cork.cut_short |= ends;
 	return ends || client->cork >= CORK_WAITS;
 }
 
@@ -180,7 +180,7 @@ void
 cork_forget(struct serve *serve, struct client *client)
 {
 	if (is_held(client))
-		serve->released = RELEASED_ALL;
+		serve->cork.released = RELEASED_ALL;
 	move(serve, client, CORK_NONE);
 }
 
@@ -189,7 +189,7 @@ cork_any_held(const struct serve *serve)
 {
 	struct client *client;
 	for (unsigned cork = CORK_TURN; cork <= CORK_OVER; cork++)
-		TAILQ_FOREACH (client, &serve->corked[cork], cork_link)
+		TAILQ_FOREACH (client, &serve->cork.clients[cork], cork_link)
 			if (is_held(client))
 				return client;
 	return NULL;
@@ -200,7 +200,7 @@ static uint64_t
 overdue_at(const struct serve *serve, const struct client *client)
 {
 	if (serve->draining)
-		return serve->abandon_at_us;
+		return serve->cork.abandon_at_us;
 	if (fence_is_committed(serve, client->cork_offset))
 		return UINT64_MAX;
 	return sync_wait_deadline(serve->of.server, client->corked_at_us);
@@ -209,7 +209,7 @@ overdue_at(const struct serve *serve, const struct client *client)
 struct client *
 cork_overdue(const struct serve *serve, uint64_t now_us)
 {
-	struct client *first = TAILQ_FIRST(&serve->corked[CORK_WAITS]);
+	struct client *first = TAILQ_FIRST(&serve->cork.clients[CORK_WAITS]);
 	return first != NULL && now_us >= overdue_at(serve, first) ? first : NULL;
 }
 
@@ -220,9 +220,9 @@ cork_begin_turn(struct serve *serve, void (*resume)(struct serve *, struct clien
 {
 	struct client *client;
 	unsigned count = 0;
-	serve->fed_before_turn = server_feed(serve->of.server)->appended;
+	serve->cork.fed_before_turn = server_feed(serve->of.server)->appended;
 	cork_choose(serve);
-	while ((client = TAILQ_FIRST(&serve->corked[CORK_OVER])) != NULL) {
+	while ((client = TAILQ_FIRST(&serve->cork.clients[CORK_OVER])) != NULL) {
 		move(serve, client, client->cork_again ? CORK_TURN : CORK_NONE);
 		client->cork_again = false;
 		if (!client->lingers)
@@ -240,7 +240,7 @@ static uint64_t
 counts_as_sent(const struct serve *serve)
 {
 	const struct repl *repl = serve->of.repl->node;
-	if (serve->uncorked || (atomic_load(&repl->fences.needs) & FENCE_COMMITTED))
+	if (serve->cork.uncorked || (atomic_load(&repl->fences.needs) & FENCE_COMMITTED))
 		return UINT64_MAX;
 	return repl_sent(repl);
 }
@@ -251,16 +251,16 @@ static void
 watch_sending(struct serve *serve, uint64_t now_us)
 {
 	const struct repl *repl = serve->of.repl->node;
-	const struct client *first = TAILQ_FIRST(&serve->corked[CORK_WAITS]);
+	const struct client *first = TAILQ_FIRST(&serve->cork.clients[CORK_WAITS]);
 	uint64_t end = stream_end(&repl->stream);
 	if (first != NULL && now_us >= first->corked_at_us + SEND_WAIT_US &&
 	    counts_as_sent(serve) < first->cork_offset) {
-		serve->uncorked_until_us = now_us + UNCORKED_US;
-		serve->uncorked_offset = end;
+		serve->cork.uncorked_until_us = now_us + UNCORKED_US;
+		serve->cork.uncorked_offset = end;
 	}
-	serve->uncorked =
-		now_us < serve->uncorked_until_us ||
-		(repl_sent(repl) < serve->uncorked_offset && end >= serve->uncorked_offset);
+	serve->cork.uncorked = now_us < serve->cork.uncorked_until_us ||
+			       (repl_sent(repl) < serve->cork.uncorked_offset &&
+				end >= serve->cork.uncorked_offset);
 }
 
 static bool
@@ -272,8 +272,8 @@ may_leave(const struct serve *serve, uint64_t fence)
 static void
 note_release(struct serve *serve, uint64_t fence)
 {
-	if (fence > serve->released)
-		serve->released = fence;
+	if (fence > serve->cork.released)
+		serve->cork.released = fence;
 }
 
 static unsigned
@@ -282,7 +282,7 @@ release_waiting(struct serve *serve)
 	struct client *client;
 	uint64_t safe = 0; /* the clients of one turn have the same fence */
 	unsigned count = 0;
-	while ((client = TAILQ_FIRST(&serve->corked[CORK_WAITS])) != NULL &&
+	while ((client = TAILQ_FIRST(&serve->cork.clients[CORK_WAITS])) != NULL &&
 	       ((count > 0 && client->cork_offset == safe) ||
 		may_leave(serve, client->cork_offset))) {
 		safe = client->cork_offset;
@@ -304,7 +304,7 @@ note_few(const struct serve *serve, const struct client *client)
 	_Atomic bool *few_wait = &serve->of.repl->node->fences.few_wait;
 	bool few = false;
 	for (unsigned i = 0; i < SERVE_FEW_CLIENTS; i++)
-		few |= serve->last_fenced[i] == (uintptr_t)client;
+		few |= serve->cork.last_fenced[i] == (uintptr_t)client;
 	if (few != atomic_load_explicit(few_wait, memory_order_relaxed))
 		atomic_store_explicit(few_wait, few, memory_order_relaxed);
 }
@@ -319,9 +319,10 @@ fence_turn(struct serve *serve, uint64_t now_us)
 	bool needs_file = !leaves && reply_fences_in_file(&serve->of.repl->node->fences) < fence;
 	if (leaves)
 		note_release(serve, fence);
-	while ((client = TAILQ_FIRST(&serve->corked[CORK_TURN])) != NULL) {
+	while ((client = TAILQ_FIRST(&serve->cork.clients[CORK_TURN])) != NULL) {
 		if (leaves) {
-			bool goes_on = client->half_closed || client->lingers || serve->cut_short;
+			bool goes_on =
+				client->half_closed || client->lingers || serve->cork.cut_short;
 			conn_uncork(client->conn);
 			move(serve, client, goes_on ? CORK_OVER : CORK_NONE);
 			continue;
@@ -330,13 +331,14 @@ fence_turn(struct serve *serve, uint64_t now_us)
 			conn_hold_ack(client->conn, now_us + ACK_HOLD_US);
 		if (TAILQ_NEXT(client, cork_link) == NULL)
 			note_few(serve, client);
-		serve->last_fenced[serve->fenced++ % SERVE_FEW_CLIENTS] = (uintptr_t)client;
+		serve->cork.last_fenced[serve->cork.fenced++ % SERVE_FEW_CLIENTS] =
+			(uintptr_t)client;
 		client->cork_offset = fence;
 		client->cork_position = conn_position(client->conn);
 		client->corked_at_us = now_us;
 		move(serve, client, CORK_WAITS);
 	}
-	serve->cut_short = false;
+	serve->cork.cut_short = false;
 }
 
 /* Tells those who make the stream safe whether to wake this lcore. */
@@ -345,7 +347,7 @@ announce(const struct serve *serve)
 {
 	_Atomic uint32_t *waiting = &serve->of.repl->node->fences.waiting;
 	uint32_t self = 1u << serve->of.self;
-	bool waits = !TAILQ_EMPTY(&serve->corked[CORK_WAITS]);
+	bool waits = !TAILQ_EMPTY(&serve->cork.clients[CORK_WAITS]);
 	if (waits == ((atomic_load_explicit(waiting, memory_order_relaxed) & self) != 0))
 		return;
 	if (waits)
@@ -357,10 +359,10 @@ announce(const struct serve *serve)
 unsigned
 cork_end_turn(struct serve *serve, uint64_t now_us)
 {
-	bool has_new = !TAILQ_EMPTY(&serve->corked[CORK_TURN]);
-	if (!has_new && TAILQ_EMPTY(&serve->corked[CORK_WAITS]))
+	bool has_new = !TAILQ_EMPTY(&serve->cork.clients[CORK_TURN]);
+	if (!has_new && TAILQ_EMPTY(&serve->cork.clients[CORK_WAITS]))
 		return 0;
-	if (serve->generation != fence_generation(serve))
+	if (serve->cork.generation != fence_generation(serve))
 		return 1; /* the next turn abandons what is held */
 	watch_sending(serve, now_us);
 	unsigned count = release_waiting(serve);
@@ -373,15 +375,15 @@ cork_end_turn(struct serve *serve, uint64_t now_us)
 bool
 serve_cork_is_over(const struct serve *serve)
 {
-	const struct client *first = TAILQ_FIRST(&serve->corked[CORK_WAITS]);
+	const struct client *first = TAILQ_FIRST(&serve->cork.clients[CORK_WAITS]);
 	return first != NULL && (may_leave(serve, first->cork_offset) ||
-				 serve->generation != fence_generation(serve));
+				 serve->cork.generation != fence_generation(serve));
 }
 
 bool
 serve_expects_file(const struct serve *serve, uint64_t since_us)
 {
-	const struct client *first = TAILQ_FIRST(&serve->corked[CORK_WAITS]);
+	const struct client *first = TAILQ_FIRST(&serve->cork.clients[CORK_WAITS]);
 	if (first == NULL || first->corked_at_us <= since_us)
 		return false;
 	const struct reply_fences *f = &serve->of.repl->node->fences;
@@ -392,8 +394,8 @@ serve_expects_file(const struct serve *serve, uint64_t since_us)
 uint64_t
 cork_next_at(const struct serve *serve)
 {
-	const struct client *first = TAILQ_FIRST(&serve->corked[CORK_WAITS]);
-	if (!TAILQ_EMPTY(&serve->corked[CORK_OVER]))
+	const struct client *first = TAILQ_FIRST(&serve->cork.clients[CORK_WAITS]);
+	if (!TAILQ_EMPTY(&serve->cork.clients[CORK_OVER]))
 		return 0;
 	if (first == NULL)
 		return UINT64_MAX;

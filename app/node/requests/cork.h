@@ -4,7 +4,7 @@
 #include "app/node/requests/serve.h"
 
 /* Runs a call of the group, and corks its reply if that has to wait. Call it in place of
- * call_execute() while serve->corks is set. */
+ * call_execute() while serve->cork.holds is set. */
 void cork_execute(struct serve *serve, struct client *client, struct call *call);
 /* Corks the replies of a waiter before they are queued. Returns false if they can never become
  * safe; the client must then be abandoned. */
@@ -15,7 +15,7 @@ bool cork_ends_turn(struct serve *serve, const struct client *client);
  * comes back to serve->closing then. */
 bool cork_lingers(struct serve *serve, struct client *client);
 void cork_forget(struct serve *serve, struct client *client); /* the client is closed */
-/* Sets serve->corks. */
+/* Sets serve->cork.holds. */
 void cork_choose(struct serve *serve);
 /* Begins a turn. resume() gets each client whose wait is over. Returns their number. */
 unsigned cork_begin_turn(struct serve *serve, void (*resume)(struct serve *, struct client *));

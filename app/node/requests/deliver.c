@@ -115,7 +115,7 @@ static NOINLINE void
 abandon_held_output(struct serve *serve, uint32_t generation)
 {
 	struct client *client;
-	serve->generation = generation;
+	serve->cork.generation = generation;
 	serve_receive_messages(serve);
 	pubsub_complete_all(serve->of.server);
 	while ((client = cork_any_held(serve)) != NULL)
@@ -127,7 +127,7 @@ ALWAYS_INLINE bool
 serve_follow_fences(struct serve *serve)
 {
 	uint32_t generation = fence_generation(serve);
-	if (serve->generation == generation)
+	if (serve->cork.generation == generation)
 		return false;
 	abandon_held_output(serve, generation);
 	return true;

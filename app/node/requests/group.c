@@ -38,7 +38,8 @@ serve_follow_verdict(struct serve *serve, struct client *client, struct call *ca
 		server_reply_busy(serve->of.server, call, &client->writer);
 	else if (verdict != VERDICT_RUN)
 		serve_take_back(serve, client, start, verdict);
-	else if (__builtin_expect(serve->corks != CORKS_NOTHING, false) && !serve->inside_script)
+	else if (__builtin_expect(serve->cork.holds != CORKS_NOTHING, false) &&
+		 !serve->inside_script)
 		cork_execute(serve, client, call);
 	else
 		call_execute(serve->of.server, call, &client->writer);

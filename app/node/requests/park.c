@@ -1,10 +1,10 @@
 /* app/node/requests/park.c - clients whose next command has to wait, for any reason (verdict.h).
  *
  * The command stays in the client's input, and is parsed and judged again later, so slots, pauses
- * and roles that have changed meanwhile count. Clients with a long wait are in serve->paused, which
- * costs a turn nothing. The others are retried together at the end of a turn, and one acquisition
- * of a lock serves all of a group that wait for it. Only the order among different connections
- * changes, which Redis does not promise.
+ * and roles that have changed meanwhile count. Clients with a long wait are in
+ * serve->pause.clients, which costs a turn nothing. The others are retried together at the end of a
+ * turn, and one acquisition of a lock serves all of a group that wait for it. Only the order among
+ * different connections changes, which Redis does not promise.
  *
  * Nobody wakes an lcore when a slot is unlocked, so that unlocking stays a plain store. An lcore
  * with parked clients sleeps for a part of the time that they have waited.
@@ -23,7 +23,7 @@
 static struct client_list *
 list_of(struct serve *serve, const struct client *client)
 {
-	return client->postponed == VERDICT_DEBT ? &serve->held : &serve->parked;
+	return client->postponed == VERDICT_DEBT ? &serve->park.held : &serve->park.clients;
 }
 
 static void
@@ -32,12 +32,12 @@ enqueue(struct serve *serve, struct client *client)
 	client->is_parked = true;
 	if (client->postponed < VERDICT_MIGRATE) {
 		TAILQ_INSERT_TAIL(list_of(serve, client), client, park_link);
-		serve->held_count += client->postponed == VERDICT_DEBT;
-		serve->parked_count++;
+		serve->park.held_count += client->postponed == VERDICT_DEBT;
+		serve->park.count++;
 		return;
 	}
-	TAILQ_INSERT_TAIL(&serve->paused, client, park_link);
-	serve->paused_count++;
+	TAILQ_INSERT_TAIL(&serve->pause.clients, client, park_link);
+	serve->pause.count++;
 	server_count_blocked(serve->of.server, 1);
 	session_set_wait(&client->session, WAIT_PAUSE);
 }
@@ -48,12 +48,12 @@ serve_unpark(struct serve *serve, struct client *client)
 	client->is_parked = false;
 	if (client->postponed < VERDICT_MIGRATE) {
 		TAILQ_REMOVE(list_of(serve, client), client, park_link);
-		serve->held_count -= client->postponed == VERDICT_DEBT;
-		serve->parked_count--;
+		serve->park.held_count -= client->postponed == VERDICT_DEBT;
+		serve->park.count--;
 		return;
 	}
-	TAILQ_REMOVE(&serve->paused, client, park_link);
-	serve->paused_count--;
+	TAILQ_REMOVE(&serve->pause.clients, client, park_link);
+	serve->pause.count--;
 	server_count_blocked(serve->of.server, -1);
 	session_set_wait(&client->session, WAIT_NONE);
 	client->postponed = VERDICT_RUN; /* a short wait that follows counts from its own start */
@@ -67,7 +67,7 @@ serve_park(struct serve *serve, struct client *client, enum verdict verdict)
 		client->parked_at_us = server_now_us(server);
 	client->postponed = (uint8_t)verdict;
 	client->parked_slot = server_busy_slot(server);
-	serve->parked_due_us = server_now_us(server) + SERVE_RETRY_US;
+	serve->park.due_us = server_now_us(server) + SERVE_RETRY_US;
 	counter_add(&serve->counters.calls_parked, verdict == VERDICT_SLOT);
 	enqueue(serve, client);
 }
@@ -110,11 +110,12 @@ serve_retry_parked(struct serve *serve, uint64_t now_us,
 	struct server *server = serve->of.server;
 	uint64_t sleep_us = SLEEP_MAX_US;
 	server_forget_busy_slot(server);
-	serve->parked_due_us = UINT64_MAX;
-	uint32_t freed = turn_is_held(server) && !serve->inside_script ? 0 : serve->held_count;
-	for (uint32_t i = 0, count = freed + serve->parked_count - serve->held_count; i < count;
+	serve->park.due_us = UINT64_MAX;
+	uint32_t freed = turn_is_held(server) && !serve->inside_script ? 0 : serve->park.held_count;
+	for (uint32_t i = 0, count = freed + serve->park.count - serve->park.held_count; i < count;
 	     i++) {
-		struct client *client = TAILQ_FIRST(i < freed ? &serve->held : &serve->parked);
+		struct client *client =
+			TAILQ_FIRST(i < freed ? &serve->park.held : &serve->park.clients);
 		if (client == NULL || (i > 0 && turn_is_spent(server) && !serve->inside_script))
 			break;
 		turn_spend(server, 1);
@@ -127,7 +128,7 @@ serve_retry_parked(struct serve *serve, uint64_t now_us,
 		enqueue(serve, client);
 		sleep_us = waited_us / SLEEP_SHARE < sleep_us ? waited_us / SLEEP_SHARE : sleep_us;
 	}
-	if (serve->parked_due_us == UINT64_MAX)
-		serve->parked_due_us =
+	if (serve->park.due_us == UINT64_MAX)
+		serve->park.due_us =
 			now_us + (sleep_us > SERVE_RETRY_US ? sleep_us : SERVE_RETRY_US);
 }

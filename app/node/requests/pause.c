@@ -124,7 +124,8 @@ serve_others_resume(const struct serve *serve)
 static bool
 shard_has_changed(const struct serve *serve)
 {
-	return serve->sync_state != 0 && serve->sync_state != sync_wait_state(serve->of.server);
+	return serve->pause.sync_state != 0 &&
+	       serve->pause.sync_state != sync_wait_state(serve->of.server);
 }
 
 /* The wait may have ended since the verdict. So a pause counts as one of writes at least, and the
@@ -133,20 +134,22 @@ void
 pause_note(struct serve *serve, struct call *call, enum verdict verdict)
 {
 	struct server *server = serve->of.server;
-	serve->has_paused = true;
+	serve->pause.has_new = true;
 	if (verdict == VERDICT_PAUSE || verdict == VERDICT_NODE) {
 		atomic_fetch_or(&server_group(server)->paused_members, own_bit(serve));
-		if (serve->paused_at != PAUSE_ALL)
-			serve->paused_at = level_of(serve) == PAUSE_ALL ? PAUSE_ALL : PAUSE_WRITES;
+		if (serve->pause.level != PAUSE_ALL)
+			serve->pause.level =
+				level_of(serve) == PAUSE_ALL ? PAUSE_ALL : PAUSE_WRITES;
 	} else if (verdict == VERDICT_SHARD) {
 		sync_wait_begin(server, call);
 		uint64_t state = sync_wait_state(server);
-		if ((serve->sync_state != 0 && serve->sync_state != state) ||
+		if ((serve->pause.sync_state != 0 && serve->pause.sync_state != state) ||
 		    !call_awaits_sync(server, call))
-			serve->retry_at_us = 0;
-		serve->sync_state = state;
+			serve->pause.retry_at_us = 0;
+		serve->pause.sync_state = state;
 	} else {
-		serve->retry_at_us = sooner(serve->retry_at_us, server_now_us(server) + POLL_US);
+		serve->pause.retry_at_us =
+			sooner(serve->pause.retry_at_us, server_now_us(server) + POLL_US);
 	}
 }
 
@@ -160,22 +163,22 @@ transfers_ended(const struct serve *serve)
 bool
 pause_begin_retry(struct serve *serve, uint64_t now_us)
 {
-	if (serve->paused_count > 0 && serve_pause_level(serve) >= serve->paused_at &&
-	    !shard_has_changed(serve) && transfers_ended(serve) == serve->transfers_ended &&
-	    now_us < serve->retry_at_us)
+	if (serve->pause.count > 0 && serve_pause_level(serve) >= serve->pause.level &&
+	    !shard_has_changed(serve) && transfers_ended(serve) == serve->pause.transfers_ended &&
+	    now_us < serve->pause.retry_at_us)
 		return false;
-	serve->has_paused = false;
-	serve->paused_at = PAUSE_NONE;
-	serve->transfers_ended = transfers_ended(serve);
-	serve->retry_at_us = UINT64_MAX;
-	serve->sync_state = 0;
+	serve->pause.has_new = false;
+	serve->pause.level = PAUSE_NONE;
+	serve->pause.transfers_ended = transfers_ended(serve);
+	serve->pause.retry_at_us = UINT64_MAX;
+	serve->pause.sync_state = 0;
 	return true;
 }
 
 void
 pause_end_retry(const struct serve *serve)
 {
-	if (serve->paused_at == PAUSE_NONE)
+	if (serve->pause.level == PAUSE_NONE)
 		atomic_fetch_and(&server_group(serve->of.server)->paused_members, ~own_bit(serve));
 }
 
@@ -195,8 +198,8 @@ pause_ends_at(const struct serve *serve)
 uint64_t
 serve_pause_next_at(const struct serve *serve)
 {
-	uint64_t at = serve->paused_at != PAUSE_NONE ? pause_ends_at(serve) : UINT64_MAX;
-	if (serve->sync_state == 0)
+	uint64_t at = serve->pause.level != PAUSE_NONE ? pause_ends_at(serve) : UINT64_MAX;
+	if (serve->pause.sync_state == 0)
 		return at;
 	return shard_has_changed(serve) ? 0 : sooner(at, server_now_us(serve->of.server) + POLL_US);
 }

@@ -176,7 +176,7 @@ set_apart(struct serve *serve, struct client *client, const struct call *call, u
 	waiter->client = client;
 	waiter->home = serve->of.self;
 	waiter->to = lent_to;
-	waiter->generation = serve->generation;
+	waiter->generation = serve->cork.generation;
 	session_stand_in(&waiter->session, &client->session);
 	atomic_init(&waiter->left, client->half_closed);
 	client->waiter = waiter;

@@ -31,12 +31,12 @@ serve_init(struct serve *serve, const struct serve_options *options)
 	STAILQ_INIT(&serve->closing);
 	for (unsigned i = 0; i < QUEUE_COUNT; i++)
 		STAILQ_INIT(&serve->queues[i]);
-	TAILQ_INIT(&serve->parked);
-	TAILQ_INIT(&serve->held);
-	TAILQ_INIT(&serve->paused);
-	serve->retry_at_us = UINT64_MAX;
+	TAILQ_INIT(&serve->park.clients);
+	TAILQ_INIT(&serve->park.held);
+	TAILQ_INIT(&serve->pause.clients);
+	serve->pause.retry_at_us = UINT64_MAX;
 	for (unsigned i = 0; i <= CORK_OVER; i++)
-		TAILQ_INIT(&serve->corked[i]);
+		TAILQ_INIT(&serve->cork.clients[i]);
 	migrate_init(&serve->migration);
 	messages_init(&serve->messages, options->allocator, options->mailboxes, options->self);
 }
@@ -87,7 +87,7 @@ unsigned
 serve_uncork(struct serve *serve, uint64_t now_us)
 {
 	struct client *client;
-	unsigned count = serve->corks == CORKS_ALL && serve_follow_fences(serve);
+	unsigned count = serve->cork.holds == CORKS_ALL && serve_follow_fences(serve);
 	count += cork_end_turn(serve, now_us);
 	if (bus_messages_wait(serve))
 		bus_messages_release(serve, now_us);
@@ -100,11 +100,11 @@ void
 serve_resume(struct serve *serve, uint64_t now_us)
 {
 	serve_follow_fences(serve);
-	if (!serve->has_paused || !pause_begin_retry(serve, now_us))
+	if (!serve->pause.has_new || !pause_begin_retry(serve, now_us))
 		return;
 	cork_choose(serve);
-	for (uint32_t left = serve->paused_count; left > 0 && serve->paused_count > 0; left--) {
-		struct client *client = TAILQ_FIRST(&serve->paused);
+	for (uint32_t left = serve->pause.count; left > 0 && serve->pause.count > 0; left--) {
+		struct client *client = TAILQ_FIRST(&serve->pause.clients);
 		serve_unpark(serve, client);
 		serve_retry_alone(serve, client);
 	}
@@ -139,7 +139,7 @@ serve_settle(struct serve *serve, uint64_t now_us)
 {
 	bool more = serve_check_limits(serve, now_us);
 	more |= migrate_turn(serve, now_us);
-	if (serve->parked_count > 0 && !turn_is_spent(serve->of.server)) {
+	if (serve->park.count > 0 && !turn_is_spent(serve->of.server)) {
 		serve_retry_parked(serve, now_us, try_again);
 		serve_run_group(serve);
 	}
@@ -157,7 +157,7 @@ serve_settle(struct serve *serve, uint64_t now_us)
 	serve_acted(serve, now_us);
 	serve_post_waiting(serve);
 	messages_reclaim(&serve->messages);
-	serve->has_backlog = serve->parked_count > 0 &&
+	serve->has_backlog = serve->park.count > 0 &&
 			     (turn_is_spent(serve->of.server) || turn_is_full(serve->of.server));
 	return more || serve->has_backlog || !queue_is_empty(serve, QUEUE_MAIL) ||
 	       serve->used_parts != NULL || serve->messages.waiting != 0;
@@ -173,19 +173,19 @@ slots_next_at(const struct serve *serve)
 		return 0;
 	if (!queue_is_empty(serve, QUEUE_SLOT))
 		return server_now_us(server) + SERVE_RETRY_US;
-	return serve->parked_count > 0 ? serve->parked_due_us : UINT64_MAX;
+	return serve->park.count > 0 ? serve->park.due_us : UINT64_MAX;
 }
 
 uint64_t
 serve_next_at(const struct serve *serve)
 {
 	struct server *server = serve->of.server;
-	uint64_t at = sooner(serve->retry_at_us, queue_next_deadline(serve, QUEUE_REPLICAS));
+	uint64_t at = sooner(serve->pause.retry_at_us, queue_next_deadline(serve, QUEUE_REPLICAS));
 	/* No mail tells how a save or a shutdown ends. */
 	if (!queue_is_empty(serve, QUEUE_OUTCOME) ||
 	    atomic_load_explicit(&server_group(server)->shutting_down, memory_order_relaxed))
 		at = sooner(at, server_now_us(server) + SERVE_POLL_US);
-	if (serve->has_paused)
+	if (serve->pause.has_new)
 		at = sooner(at, serve_pause_next_at(serve));
 	if (server_config(server)->client_output_soft != 0)
 		at = sooner(at, serve->limits_at_us);
@@ -205,7 +205,7 @@ serve_drain(struct serve *serve, uint64_t now_us)
 	pubsub_complete_all(serve->of.server);
 	serve_flush_listeners(serve, now_us);
 	serve->draining = true;
-	serve->abandon_at_us = now_us + SERVE_ABANDON_US;
+	serve->cork.abandon_at_us = now_us + SERVE_ABANDON_US;
 	bus_messages_abandon(serve);
 	migrate_stop(serve, now_us);
 	TAILQ_FOREACH (session, server_sessions(serve->of.server), link)

@@ -70,6 +70,48 @@ enum corks {
 	CORKS_ALL,    /* fences are needed: all that depends on the keys */
 };
 
+/* The clients whose next command waits for a slot or for a later turn (park.c). */
+struct parking {
+	struct client_list clients, held; /* the longest waiting first */
+	uint32_t count, held_count;       /* the first includes the second */
+	uint64_t due_us;                  /* when they are looked at again, at the latest */
+	unsigned closed_by;    /* barrier.deadlines, when a command was last put off for it */
+	uint64_t closed_at_us; /* when the first was put off for that deadline */
+};
+
+/* The clients whose next command waits for a pause, a MIGRATE or its shard (pause.c). */
+struct pausing {
+	struct client_list clients; /* the longest waiting first */
+	uint32_t count;
+	enum pause_level level;   /* the strictest pause that stopped one of them */
+	bool has_new;             /* a call was paused since they were last tried */
+	uint32_t transfers_ended; /* that of the group, when they were last tried */
+	uint64_t retry_at_us;     /* when to try those that wait for a MIGRATE; or UINT64_MAX */
+	uint64_t sync_state;      /* sync_wait_state() of those that wait for their shard; or 0 */
+};
+
+/* The output that waits for the replication stream (cork.c). */
+struct corking {
+	uint8_t holds; /* enum corks */
+	/* No reply of this lcore has depended on the stream beyond this offset. Only the keeper
+	 * reads it, after the process has ended. */
+	uint64_t released;
+	uint32_t pushes_held; /* counts the pushes that were corked, and wraps */
+	/* Of the fences that output waits for (reply_fences.h "Generations"). */
+	uint32_t generation;
+	/* There is a list for each enum client_cork, with the longest waiting first. */
+	struct client_list clients[CORK_OVER + 1];
+	uintptr_t last_fenced[SERVE_FEW_CLIENTS]; /* addresses of clients, for few_wait */
+	unsigned fenced;                          /* counts the entries made there, and wraps */
+	uint64_t fed_before_turn;                 /* feed.appended when the turn began */
+	bool cut_short;                           /* a client's turn ended at TURN_BYTES */
+	/* The replicas were too slow. No reply waits for the stream to be sent until that time has
+	 * come, and the stream has been sent up to that offset. */
+	bool uncorked;
+	uint64_t uncorked_until_us, uncorked_offset;
+	uint64_t abandon_at_us; /* at shutdown: when output that is still held is given up */
+};
+
 struct serve_options {
 	struct stack *stack;
 	struct server *server;
@@ -101,40 +143,15 @@ struct serve {
 	struct span args[SERVE_ARGS_MAX];
 	STAILQ_HEAD(, client) closing; /* clients that end when this turn's groups have run */
 	struct waiter_list queues[QUEUE_COUNT];
-	struct client_list parked, held, paused;         /* park.c; the longest waiting first */
-	uint32_t parked_count, held_count, paused_count; /* the first includes the second */
-	unsigned closed_by;         /* barrier.deadlines, when a command was last put off for it */
-	uint64_t closed_at_us;      /* when the first was put off for that deadline */
-	uint64_t parked_due_us;     /* when they are looked at again, at the latest */
-	bool has_paused;            /* a call was paused since the paused ones were last tried */
-	uint32_t transfers_ended;   /* that of the group, when the paused calls were last tried */
-	uint64_t retry_at_us;       /* when to try those that wait for a MIGRATE; or UINT64_MAX */
-	uint64_t sync_state;        /* sync_wait_state() of those that wait for their shard; or 0 */
-	uint64_t limits_at_us;      /* when the soft limits are checked next */
-	enum pause_level paused_at; /* the strictest pause that stopped one of them */
+	struct parking park;
+	struct pausing pause;
+	uint64_t limits_at_us;          /* when the soft limits are checked next */
 	struct remote_part *used_parts; /* other lcores' parts, sent and to be mailed back */
 	struct messages messages;       /* to other lcores */
-	uint8_t corks;                  /* enum corks */
-	/* No reply of this lcore has depended on the stream beyond this offset. Only the keeper
-	 * reads it, after the process has ended. */
-	uint64_t released;
-	bool relay_waits;     /* the next message from the bus has to wait */
-	unsigned relayed;     /* in this turn */
-	uint32_t pushes_held; /* counts the pushes that were corked, and wraps */
-	/* Of the fences that output waits for (reply_fences.h "Generations"). */
-	uint32_t generation;
-	struct client_list
-		corked[CORK_OVER + 1]; /* by enum client_cork; the longest waiting first */
-	uintptr_t last_fenced[SERVE_FEW_CLIENTS]; /* addresses of clients, for few_wait */
-	unsigned fenced;                          /* counts the entries made there, and wraps */
-	uint64_t fed_before_turn;                 /* feed.appended when the turn began */
-	bool cut_short;                           /* a client's turn ended at TURN_BYTES */
-	/* The replicas were too slow. No reply waits for the stream to be sent until that time has
-	 * come, and the stream has been sent up to that offset. */
-	bool uncorked;
-	uint64_t uncorked_until_us, uncorked_offset;
-	uint64_t abandon_at_us;       /* at shutdown: when output that is still held is given up */
-	struct resp_writer discarded; /* takes the pushes for a client that has ended */
+	bool relay_waits;               /* the next message from the bus has to wait */
+	unsigned relayed;               /* in this turn */
+	struct corking cork;
+	struct resp_writer discarded;           /* takes the pushes for a client that has ended */
 	struct buffer bus_fenced, bus_unfenced; /* bus_messages.h */
 	uint64_t bus_fence;
 	struct migrate migration;

@@ -44,8 +44,8 @@ static void
 expect_parked(const struct host *host, unsigned count)
 {
 	pass(QUICK_US);
-	expect(serve_of(host, HOME)->parked_count == count, "%u clients are parked, not %u",
-	       serve_of(host, HOME)->parked_count, count);
+	expect(serve_of(host, HOME)->park.count == count, "%u clients are parked, not %u",
+	       serve_of(host, HOME)->park.count, count);
 }
 
 /* Sends a command that finds its slot busy. Returns the client's id. */
@@ -53,7 +53,7 @@ static int64_t
 park(struct caller *c, struct host *host, enum form form, const char *command)
 {
 	struct answer id;
-	uint32_t parked = serve_of(host, HOME)->parked_count;
+	uint32_t parked = serve_of(host, HOME)->park.count;
 	caller_ask(c, &id, "CLIENT ID");
 	say(c, form, command);
 	expect_parked(host, parked + 1);

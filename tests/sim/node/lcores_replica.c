@@ -123,7 +123,7 @@ ok_of_a_pipeline_follows_the_stream(struct host *host)
 	pass(2 * QUICK_US); /* longer than lcore 2 waits for the barrier in one turn */
 	freeze(host, 3, false);
 	pass(QUICK_US);
-	const struct client *waits = TAILQ_FIRST(&serve->corked[CORK_WAITS]);
+	const struct client *waits = TAILQ_FIRST(&serve->cork.clients[CORK_WAITS]);
 	expect(serve->counters.barriers > barriers, "it needed no barrier");
 	expect(waits != NULL, "the replies do not wait for the stream");
 	expect(waits == NULL || waits->cork_again, "the replies wait for a part of the stream");
