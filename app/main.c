@@ -14,6 +14,7 @@
 #include <rte_errno.h>
 #include <rte_ethdev.h>
 #include <rte_malloc.h>
+#include <rte_pdump.h>
 
 #include "app/data/persist/rdb_file.h"
 #include "app/db/cmd/admin/debug_restart.h"
@@ -35,7 +36,6 @@
 #include "app/sys/process/crash_report.h"
 #include "app/sys/process/eal.h"
 #include "app/sys/process/eal_defaults.h"
-#include "app/sys/process/inspect.h"
 #include "app/sys/process/launch.h"
 #include "app/sys/process/libraries.h"
 #include "app/sys/process/relaunch.h"
@@ -228,6 +228,38 @@ wants_help(int argc, char **argv)
 	return false;
 }
 
+enum inspect { INSPECT_OPEN, INSPECT_PRIVATE, INSPECT_FAILED };
+
+#define PROBE "pollis_inspect"
+
+static int
+refuse_probe(const struct rte_mp_msg *message, const void *peer)
+{
+	(void)message, (void)peer;
+	return -ENOTSUP;
+}
+
+/* True: EAL has a socket for secondary processes. EAL has no function to ask that, but without the
+ * socket it registers no action for their messages. */
+static bool
+takes_messages(void)
+{
+	if (rte_mp_action_register(PROBE, refuse_probe) != 0)
+		return false;
+	rte_mp_action_unregister(PROBE);
+	return true;
+}
+
+/* Lets secondary processes such as dpdk-dumpcap attach. With --in-memory, --no-shconf or --no-huge,
+ * EAL is private. After a failure, rte_errno says why. */
+static enum inspect
+inspect_open(void)
+{
+	if (!rte_eal_has_hugepages() || !takes_messages())
+		return INSPECT_PRIVATE;
+	return rte_pdump_init() == 0 ? INSPECT_OPEN : INSPECT_FAILED;
+}
+
 /* Opens telemetry and packet capture, and logs whether they work. */
 static void
 open_to_inspection(struct local_node *node)
@@ -311,7 +343,7 @@ run_node(struct process *process, struct config *config, struct service *service
 		service_started(service);
 		status = node_run(node);
 		ending->words = node->persist->shutdown.words;
-		inspect_close();
+		rte_pdump_uninit();
 		telemetry_close();
 	}
 	bool exits = status == EXIT_SUCCESS && (ending->words & SHUTDOWN_RESTART) == 0;

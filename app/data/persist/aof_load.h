@@ -1,7 +1,7 @@
 /* app/data/persist/aof_load.h - loads the files that the manifest lists, in place of the RDB file.
  * rdb_load.h drives it, and its promises hold here too.
  *
- *     for each file: its RDB part, if it begins with one --> its commands (aof_replay.h)
+ *     for each file: its RDB part, if it begins with one --> its commands
  *     then: the writer repairs a torn tail and opens the last incr file --> the node serves
  *
  * - Only the last file that is not empty may be torn. No file is changed unless all have loaded.

@@ -1,6 +1,6 @@
 persist_lib = static_library('persist',
   files('aof.c', 'aof_claim.c', 'aof_commands.c', 'aof_folder.c', 'aof_load.c',
-    'aof_received.c', 'aof_replay.c', 'aof_steps.c', 'aof_whole.c',
+    'aof_received.c', 'aof_steps.c', 'aof_whole.c',
     'aof_rewrite.c', 'aof_writer.c', 'file_pieces.c', 'persist.c', 'rdb_file.c', 'rdb_keys.c',
     'rdb_compress.c', 'rdb_load.c', 'rdb_shares.c',
     'replaced_files.c', 'shutdown.c', 'snapshot.c', 'snapshot_file.c'),

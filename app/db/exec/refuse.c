@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 #include "app/db/exec/access.h"
 #include "app/db/exec/memory.h"
@@ -13,7 +14,6 @@
 #include "app/db/exec/subcommand.h"
 #include "app/db/exec/sync_wait.h"
 #include "app/db/exec/transaction.h"
-#include "app/db/exec/unsupported.h"
 #include "app/db/script/interpreter.h"
 #include "app/db/store/slot_table.h"
 #include "proto/base/compiler.h"
@@ -299,6 +299,33 @@ refusal_of(struct server *server, struct call *call, struct resp_writer *w)
 }
 
 /* ---- errors ---- */
+
+static const struct {
+	const char *name;
+	const char *commands; /* one that ends in a dot is a prefix */
+} features[] = {
+	{"arrays", "arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems "
+		   "arlen armget armset arnext arop arring arscan arseek arset"},
+	{"vector sets", "vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange "
+			"vrem vsetattr vsim"},
+	{"modules", "bf. cf. cms. ft. json. tdigest. topk. ts."},
+	{"the tracking of hot keys", "hotkeys"},
+};
+
+/* Returns the feature of Redis 8 that an unsupported command belongs to, or NULL. */
+static const char *
+unsupported_feature(struct span command)
+{
+	for (size_t i = 0; i < sizeof(features) / sizeof(features[0]); i++)
+		for (const char *name = features[i].commands; *name != '\0';) {
+			size_t len = strcspn(name, " ");
+			bool fits = name[len - 1] == '.' ? command.len > len : command.len == len;
+			if (fits && strncasecmp(name, (const char *)command.at, len) == 0)
+				return features[i].name;
+			name += len + (name[len] == ' ');
+		}
+	return NULL;
+}
 
 static void
 reply_unknown(struct call *call, struct resp_writer *w)

@@ -19,10 +19,13 @@
 #include <rte_errno.h>
 #include <rte_lcore.h>
 #include <rte_malloc.h>
+#include <rte_mempool.h>
 
 #include "app/data/stream/stream_memory.h"
 #include "app/db/config/proc_title.h"
 #include "app/db/exec/node_role.h"
+#include "app/net/port/port.h"
+#include "app/node/loop/data.h"
 #include "app/node/loop/node.h"
 #include "app/sys/process/service.h"
 #include "app/sys/process/stopping.h"
@@ -266,6 +269,43 @@ log_ipv6(struct local_node *node)
 			    text);
 }
 
+#define POOL_POLL_US     100000
+#define POOL_LOW_SHARE   4 /* of the most that was ever free */
+#define POOL_AGAIN_SHARE 2
+
+static void
+check_pool(const struct rte_mempool *pool, const char *name, const char *remedy,
+	   uint32_t *most_free, bool *low)
+{
+	uint32_t left = rte_mempool_avail_count(pool);
+	*most_free = left > *most_free ? left : *most_free;
+	if (!*low && left < *most_free / POOL_LOW_SHARE) {
+		*low = true;
+		log_warning("Packet buffers are running low: %u of %u %s mbufs are free. %s", left,
+			    pool->size, name, remedy);
+	} else if (*low && left > *most_free / POOL_AGAIN_SHARE) {
+		*low = false;
+		log_notice("Packet buffers: %u of %u %s mbufs are free again", left, pool->size,
+			   name);
+	}
+}
+
+/* Warns when packet buffers run short. From there on stacks give clients less, and drop what they
+ * can do without (app/net/tcp/pressure.c). */
+static void
+pool_watch_turn(struct pool_watch *watch, const struct port *port, uint64_t now_us)
+{
+	if (now_us < watch->at_us)
+		return;
+	watch->at_us = now_us + POOL_POLL_US;
+	check_pool(port->data_pool, "data",
+		   "They are held by clients that do not read their replies (see omem in CLIENT "
+		   "LIST). Raise rx-mbufs if there are many such clients",
+		   &watch->data.most_free, &watch->data.low);
+	check_pool(port->control_pool, "control", "The port is not transmitting its queued frames",
+		   &watch->control.most_free, &watch->control.low);
+}
+
 /* Writes the log lines of data lcores, and looks whether packet buffers run short. */
 static void
 write_logs(struct local_node *node, uint64_t now_us)
@@ -405,6 +445,30 @@ control_begin(struct local_node *node)
 {
 	if (node->control_stack != NULL)
 		stack_announce(node->control_stack);
+}
+
+/* Logs each data lcore that has been stalled for longer than watchdog-period. Unlike Redis, it logs
+ * no stack trace. */
+static void
+watchdog_turn(struct watchdog *watchdog, const struct config *config,
+	      struct data_lcore *const *data, unsigned count, uint64_t now_us)
+{
+	uint64_t period_us = (uint64_t)config->watchdog_period_ms * 1000;
+	for (unsigned i = 0; i < count; i++) {
+		struct watchdog_lcore *seen = &watchdog->lcores[i];
+		if (period_us == 0) {
+			seen->since_us = 0;
+			continue;
+		}
+		uint64_t turns = counter_read(&data[i]->counters.turns);
+		if (turns != seen->turns || seen->since_us == 0 || idle_asleep(data[i]->idle))
+			*seen = (struct watchdog_lcore){.turns = turns, .since_us = now_us};
+		if (seen->logged || now_us - seen->since_us <= period_us)
+			continue;
+		seen->logged = true;
+		log_warning("--- WATCHDOG TIMER EXPIRED --- Data lcore %u unresponsive for %lu ms",
+			    i + 1, (now_us - seen->since_us) / 1000);
+	}
 }
 
 void

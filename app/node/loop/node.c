@@ -20,9 +20,11 @@
 #include "app/data/stream/stream_memory.h"
 #include "app/db/cmd/commands.h"
 #include "app/db/config/ports.h"
+#include "app/db/exec/handler.h"
 #include "app/db/store/slot_table.h"
 #include "app/node/loop/control.h"
-#include "app/node/loop/inner_waits.h"
+#include "app/node/loop/data.h"
+#include "app/node/requests/post.h"
 #include "app/sys/memory/arena.h"
 #include "app/sys/memory/mapping.h"
 #include "app/sys/memory/shared.h"
@@ -30,6 +32,7 @@
 #include "app/sys/process/config_users.h"
 #include "app/sys/process/secret.h"
 #include "app/sys/process/service.h"
+#include "app/sys/threads/ipc/relax.h"
 #include "app/sys/threads/log.h"
 #include "app/sys/threads/tsan.h"
 #include "proto/inet/neighbour_feed.h"
@@ -251,6 +254,55 @@ sleep_us(uint64_t us)
 	for (; us > SLEEP_PIECE_US; us -= SLEEP_PIECE_US)
 		rte_delay_us_sleep(SLEEP_PIECE_US);
 	rte_delay_us_sleep((unsigned)us);
+}
+
+static uint64_t
+let_time_pass(void *data_lcore)
+{
+	struct data_lcore *d = data_lcore;
+	if (d->idle_mode == IDLE_ADAPTIVE)
+		relax_sleep_briefly();
+	else
+		relax(0);
+	data_process_events(d, false);
+	return clock_now_us(d->clock);
+}
+
+/* The next two wait in the middle of a transaction or script. The data lcore keeps its locks and
+ * serves no client meanwhile, but its connections go on. */
+static unsigned
+inner_migrate(void *data_lcore, struct transfer *transfer)
+{
+	struct data_lcore *d = data_lcore;
+	return migrate_inside(&d->serve, transfer, let_time_pass, d);
+}
+
+static void
+inner_ask_control(void *data_lcore, const struct call *call, struct resp_writer *w)
+{
+	struct data_lcore *d = data_lcore;
+	struct waiter *waiter = waiter_create(d->allocator, call->argc);
+	atomic_bool answered = false;
+	if (waiter == NULL) {
+		reply_out_of_memory(w);
+		return;
+	}
+	session_stand_in(&waiter->session, session_origin(call->session));
+	waiter->session.protocol = w->protocol;
+	waiter_add(waiter, call);
+	while (!mail_send(d->mailboxes, d->index, 0, MAIL_CALLS, (uintptr_t)waiter,
+			  (uintptr_t)&answered))
+		let_time_pass(d);
+	while (!atomic_load_explicit(&answered, memory_order_acquire))
+		let_time_pass(d);
+	resp_raw(w, (struct span){waiter->bytes, waiter->inline_len});
+	for (const struct remote_part *part = waiter->parts.first; part != NULL; part = part->next)
+		resp_raw(w, part->bytes);
+	w->failed |= waiter->writer.failed;
+	w->errors += waiter->writer.errors;
+	w->error = waiter->writer.errors > 0 ? waiter->writer.error : w->error;
+	serve_drop_parts(&d->serve, &waiter->parts);
+	waiter_free(d->allocator, waiter);
 }
 
 /* The hooks of slot migration follow in cluster mode. */

@@ -16,11 +16,9 @@
 #include "app/node/loop/data.h"
 #include "app/node/loop/listeners.h"
 #include "app/node/loop/memory_watch.h"
-#include "app/node/loop/pool_watch.h"
 #include "app/node/loop/port_recovery.h"
 #include "app/node/loop/repl_log.h"
 #include "app/node/loop/rewrite.h"
-#include "app/node/loop/watchdog.h"
 #include "app/node/loop/wire.h"
 #include "app/sys/process/eal.h"
 #include "app/sys/threads/clock.h"
@@ -30,6 +28,23 @@
 #define NODE_ERROR_MAX 256
 
 struct service; /* app/sys/process/service.h */
+
+/* What the control lcore last saw of each data lcore, for watchdog-period. */
+struct watchdog {
+	struct watchdog_lcore {
+		uint64_t turns, since_us; /* it has had this count of turns since then */
+		bool logged;
+	} lcores[SERVER_GROUP_MAX];
+};
+
+/* What it last saw of the pools of packet buffers. */
+struct pool_watch {
+	uint64_t at_us; /* when to look next */
+	struct {
+		uint32_t most_free;
+		bool low; /* and the log says so */
+	} data, control;
+};
 
 struct local_node {
 	struct config *config;

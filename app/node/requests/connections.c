@@ -6,7 +6,9 @@
 #include "app/db/cmd/session_text.h"
 #include "app/db/exec/client_memory.h"
 #include "app/db/exec/refuse.h"
-#include "app/node/requests/certificate_user.h"
+#include "app/db/exec/stats/acl_log.h"
+#include "app/db/exec/users.h"
+#include "app/net/tcp/conn_layer.h"
 #include "app/node/requests/cork.h"
 #include "app/node/requests/park.h"
 #include "app/node/requests/places.h"
@@ -94,6 +96,31 @@ reject(struct server *server, struct conn *conn, struct span error, uint64_t now
 	}
 	conn_consume(conn, conn_unread(conn)); /* as in end_client() */
 	conn_release(conn, now_us);
+}
+
+/* Authenticates a new session as the first enabled user that the certificate names. If it has only
+ * other names, the last one goes to the ACL log, and the session stays with the default user. */
+static void
+certificate_user_authenticate(struct server *server, struct session *session,
+			      const struct conn *conn)
+{
+	const struct tls_values *tls = &server_config(server)->tls;
+	enum tls_user field = tls->auth_clients_user;
+	if (!session_uses_tls(session) || field == TLS_USER_OFF)
+		return;
+	enum peer_name kind = field == TLS_USER_URI ? PEER_URI : PEER_COMMON_NAME;
+	struct acl_event event = {.reason = ACL_DENIED_CERTIFICATE, .object = SPAN("")};
+	struct span name;
+	for (unsigned cursor = 0; conn_next_peer_name(conn, kind, &cursor, &name);) {
+		const struct acl_user *user = users_find(server, name);
+		if (user != NULL && user->enabled) {
+			users_authenticate(session, user);
+			return;
+		}
+		event.user = name;
+	}
+	if (event.user.len > 0)
+		acl_log_note(server, session, &event);
 }
 
 /* Returns false if there is no place or no memory for another client. */

@@ -1,5 +1,5 @@
 requests_lib = static_library('requests',
-  files('admit.c', 'bus_messages.c', 'busy.c', 'certificate_user.c', 'connections.c',
+  files('admit.c', 'bus_messages.c', 'busy.c', 'connections.c',
     'cork.c', 'deliver.c',
     'fence.c', 'gather.c', 'group.c', 'input.c', 'migrate.c', 'park.c', 'pause.c', 'post.c',
     'publish.c', 'queues.c', 'route.c', 'serve.c', 'wait.c', 'waiter.c'),

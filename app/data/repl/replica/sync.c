@@ -9,18 +9,20 @@
  * (sync_apply.c).
  */
 #include "app/data/repl/repl_role.h"
-#include "app/data/repl/replica/identity.h"
 #include "app/data/repl/replica/sync_state.h"
 
 #include <stdio.h>
 #include <string.h>
 
+#include "app/data/repl/repl.h"
+#include "app/data/repl/replica/sync_end.h"
 #include "app/db/config/ports.h"
 #include "app/db/exec/memory.h"
 #include "app/db/store/slot_table.h"
 #include "app/sys/threads/resolver.h"
 #include "proto/base/address.h"
 #include "proto/base/elapsed.h"
+#include "proto/base/fields.h"
 #include "proto/base/number.h"
 #include "proto/inet/tcp.h"
 
@@ -361,6 +363,33 @@ say_promise(struct repl_lcore *l)
 	return say(l,
 		   (struct span[]){SPAN("REPLCONF"), SPAN("sync-promise"), {(uint8_t *)text, len}},
 		   3);
+}
+
+/* Judges the answer to CLUSTER MYID, because another node at our primary's address would replace
+ * our keys (cluster/RULES.md "The node at the primary's address"). After an error, PSYNC waits
+ * until the primary has answered a newer PING on the bus. */
+static enum sync_end
+identity_on_answer(struct repl_lcore *l, struct span answer)
+{
+	struct repl_facts *facts = l->node->facts;
+	struct node_id id;
+	if (span_begins(answer, SPAN("-NOAUTH")))
+		return SYNC_END_AUTH_NEEDED;
+	bool has_id = node_id_parse(field_next(&answer, " "), &id);
+	atomic_store(&facts->primary_doubted_ms, has_id ? 0 : l->now_us / 1000);
+	return !has_id || node_id_equal(&id, &l->node->applied.id) ? SYNC_END_NONE
+								   : SYNC_END_OTHER_NODE;
+}
+
+/* When this becomes true, the control lcore wakes us. While a change of role is on its way, the
+ * PONG may be that of our next primary. */
+static bool
+identity_allows_psync(const struct repl_lcore *l)
+{
+	const struct repl_facts *facts = l->node->facts;
+	uint64_t doubted_ms = atomic_load(&facts->primary_doubted_ms);
+	return doubted_ms == 0 || (atomic_load(&facts->primary_confirmed_ms) == doubted_ms &&
+				   repl_facts_role_is_settled(facts));
 }
 
 /* Sends the next command of the handshake. The primary may refuse those that it does not know. */

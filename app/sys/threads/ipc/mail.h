@@ -35,7 +35,7 @@ enum mail_kind {
 	 * which the receiver frees. */
 	MAIL_CONFIG_CHANGED,
 	/* Data -> any: a is a struct waiter, to be served and sent back. If b is not 0, control
-	 * sets the atomic_bool at b instead of sending it back (app/node/loop/inner_waits.h). */
+	 * sets the atomic_bool at b instead of sending it back (lcore_hooks.ask_control). */
 	MAIL_CALLS,
 	MAIL_REPLIES, /* data -> data: a: struct waiter *, served */
 	/* Any -> data: a is a struct remote_part that the receiver made and has to free. b is 1 if
