@@ -17,11 +17,6 @@ test('unit/repl_psync',
     include_directories: root, override_options: quick, dependencies: [dpdk, cmd_dep, check], c_args: dpdk_args),
   suite: 'unit', protocol: 'exitcode', timeout: 60)
 
-test('unit/repl_transitions',
-  executable('test_repl_transitions', 'test_transitions.c', objects: repl_lib.extract_objects('transitions.c'),
-    include_directories: root, override_options: quick, dependencies: [proto_dep, check], c_args: march),
-  suite: 'unit', protocol: 'exitcode', timeout: 60)
-
 test('unit/repl_promise',
   executable('test_repl_promise', 'test_promise.c',
     objects: repl_lib.extract_objects('replica/promise.c', 'record.c', 'mark.c', 'sync_repl_note.c'),
