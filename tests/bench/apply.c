@@ -23,6 +23,7 @@
 #include "app/sys/threads/ipc/mail.h"
 #include "proto/base/prng.h"
 #include "proto/resp/parser.h"
+#include "tests/unit/app/db/exec/default_hooks.h"
 
 #define KEYS       1000000u
 #define SLICES     10u
@@ -144,16 +145,17 @@ open_node(struct bench *b, unsigned lcores)
 	b->group = (struct server_group){.count = lcores};
 	for (unsigned i = 0; i < lcores; i++) {
 		allocator_init_libc(&b->allocators[i]);
-		struct server_options options = {
-			.commands = redis_commands(),
-			.config = &b->config,
-			.allocator = &b->allocators[i],
-			.hooks.process = {.ticks = ticks, .ticks_per_us = b->ticks_per_us},
-			.unix_ms = 1700000000000,
-			.now_us = 1000000,
-			.version = "bench",
-			.group = &b->group,
-			.member = i};
+		struct server_options options = {.commands = redis_commands(),
+						 .hooks = default_hooks(),
+						 .config = &b->config,
+						 .allocator = &b->allocators[i],
+						 .unix_ms = 1700000000000,
+						 .now_us = 1000000,
+						 .version = "bench",
+						 .group = &b->group,
+						 .member = i};
+		options.hooks.process.ticks = ticks;
+		options.hooks.process.ticks_per_us = b->ticks_per_us;
 		if (server_create(&options) == NULL)
 			return false;
 	}

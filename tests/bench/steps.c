@@ -26,6 +26,7 @@
 #include "app/sys/memory/arena.h"
 #include "proto/resp/parser.h"
 #include "proto/resp/writer.h"
+#include "tests/unit/app/db/exec/default_hooks.h"
 
 #define MEMBERS        10000000u
 #define ROUNDS         3u
@@ -291,6 +292,7 @@ static bool
 open_server(struct bench *b)
 {
 	struct server_options options = {.commands = redis_commands(),
+					 .hooks = default_hooks(),
 					 .config = &b->config,
 					 .allocator = &b->arena,
 					 .unix_ms = FIRST_MS,

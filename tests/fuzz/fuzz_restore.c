@@ -16,6 +16,7 @@
 #include "proto/base/crc64.h"
 #include "proto/rdb/dump.h"
 #include "tests/fuzz/target.h"
+#include "tests/unit/app/db/exec/default_hooks.h"
 
 #define REPLY_MAX            ((size_t)1 << 20)
 #define INPUT_MAX            ((size_t)64 << 10)
@@ -65,6 +66,7 @@ open_desk(void)
 	config.enable_debug_command = ENABLED_FOR_ALL;
 	allocator_init_libc(&desk->allocator);
 	struct server_options options = {.commands = redis_commands(),
+					 .hooks = default_hooks(),
 					 .config = &config,
 					 .allocator = &desk->allocator,
 					 .unix_ms = 1700000000000,

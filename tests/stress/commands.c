@@ -17,6 +17,7 @@
 #include "app/db/cmd/commands.h"
 #include "app/db/exec/memory.h"
 #include "tests/stress/threads.h"
+#include "tests/unit/app/db/exec/default_hooks.h"
 
 #define FORMS        800 /* of each lcore in a round */
 #define CHECK_FORMS  600 /* an lcore asks for a check after so many */
@@ -365,16 +366,14 @@ open_lcore(struct run *run, unsigned member, struct server_options options)
 	options.member = member;
 	options.seed = options.seed * LCORES + member;
 	options.shares_cores = member % 2 == 0;
-	options.hooks = (struct server_hooks){
-		.lcore = {.owner = lcore,
-			  .stop_others = stop_others,
-			  .resume_others = resume_others,
-			  .await_slot = await_slot},
-		.serve = {.owner = lcore,
-			  .writer = writer_of,
-			  .publish = publish,
-			  .reveal = check_append},
-	};
+	options.hooks.lcore.owner = lcore;
+	options.hooks.lcore.stop_others = stop_others;
+	options.hooks.lcore.resume_others = resume_others;
+	options.hooks.lcore.await_slot = await_slot;
+	options.hooks.serve.owner = lcore;
+	options.hooks.serve.writer = writer_of;
+	options.hooks.serve.publish = publish;
+	options.hooks.serve.reveal = check_append;
 	prng_seed(&lcore->prng, ~options.seed);
 	lcore->server = server_create(&options);
 	THREADS_CHECK(lcore->server != NULL);
@@ -408,6 +407,7 @@ open_servers(struct run *run, const struct setting *setting, uint64_t seed)
 {
 	struct config config;
 	struct server_options options = {.commands = redis_commands(),
+					 .hooks = default_hooks(),
 					 .config = &config,
 					 .seed = seed,
 					 .unix_ms = START_MS,

@@ -10,6 +10,7 @@
 #include "app/db/cmd/command.h"
 #include "app/db/cmd/commands.h"
 #include "tests/stress/threads.h"
+#include "tests/unit/app/db/exec/default_hooks.h"
 
 #define LCORES    4 /* the last one reads */
 #define KEYS      8
@@ -124,6 +125,7 @@ main(void)
 		allocator_init_libc(&lcore->allocator);
 		lcore->server =
 			server_create(&(struct server_options){.commands = redis_commands(),
+							       .hooks = default_hooks(),
 							       .config = &config,
 							       .allocator = &lcore->allocator,
 							       .group = &run.group,

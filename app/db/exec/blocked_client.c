@@ -216,8 +216,7 @@ claim(struct server *server, struct blocked_client *t)
 	if (atomic_exchange(&t->claimed, true))
 		return false;
 	atomic_fetch_sub_explicit(&t->server->blocked_clients.count, 1, memory_order_relaxed);
-	if (server->hooks.serve.open_reply != NULL)
-		server->hooks.serve.open_reply(server->hooks.serve.owner, t);
+	server->hooks.serve.open_reply(server->hooks.serve.owner, t);
 	STAILQ_INSERT_TAIL(&server->blocked_clients.answered, t, answered_link);
 	return true;
 }

@@ -171,7 +171,7 @@ largest_stalled(const struct server *server)
 static bool
 is_active(struct server *server, struct session *s)
 {
-	if (server->hooks.serve.moves == NULL || !server->hooks.serve.moves(s))
+	if (!server->hooks.serve.moves(s))
 		return false;
 	s->active_ms = server->now_us / 1000;
 	return true;

@@ -113,8 +113,7 @@ server_stop_others(struct server *server)
 {
 	if (server->acting || server->group->count == 1)
 		return;
-	if (server->hooks.lcore.stop_others != NULL)
-		server->hooks.lcore.stop_others(server->hooks.lcore.owner);
+	server->hooks.lcore.stop_others(server->hooks.lcore.owner);
 	pubsub_catch_up(server);
 	server->stopped_others = true;
 	server_begin_barrier(server);
@@ -125,8 +124,7 @@ resume_others(struct server *server)
 {
 	server_end_barrier(server);
 	server->stopped_others = false;
-	if (server->hooks.lcore.resume_others != NULL)
-		server->hooks.lcore.resume_others(server->hooks.lcore.owner);
+	server->hooks.lcore.resume_others(server->hooks.lcore.owner);
 }
 
 /* Counts the changes that our commands have made. Expired keys are left out, since their deletion

@@ -2,7 +2,6 @@
  * clocks.
  *
  * There is one table for each part of the node that answers. The hooks of a table get its owner.
- * A server without a node, as in a test, leaves out what it does not need.
  */
 #pragma once
 #include <stdbool.h>
@@ -98,14 +97,14 @@ struct serve_hooks {
 	/* Writes " name=value" for each figure of a session's connection, for CLIENT LIST. Returns
 	 * the length. */
 	size_t (*transport)(const struct session *session, char *at, size_t size);
-	/* Returns the writer of a session's output. Without this hook no message is delivered. */
+	/* Returns the writer of a session's output. */
 	struct resp_writer *(*writer)(struct session *session);
 	/* Returns whether a session's command may have run, while its reply is not yet in the
-	 * session's output. A NULL hook means no. */
+	 * session's output. */
 	bool (*owes_reply)(struct session *session);
 	/*
 	 * Returns whether a session that looks idle has a command under way elsewhere, or has sent
-	 * or received bytes since the last call. A NULL hook means no.
+	 * or received bytes since the last call.
 	 */
 	bool (*moves)(struct session *session);
 	/* Sends a copy of a published message. targets has a bit for each member that gets it, and
@@ -168,7 +167,7 @@ struct process_hooks {
 	/* Runs a CONFIG REWRITE inside EXEC, as Sentinel sends it. Returns NULL or the error. */
 	const char *(*rewrite)(const struct config *config);
 	/* These read config->users_text from the aclfile, and write it there inside EXEC. They
-	 * return NULL or the error. Either both are set or neither. */
+	 * return NULL or the error. */
 	const char *(*read_aclfile)(struct config *config);
 	const char *(*write_aclfile)(const struct config *config);
 	/* Makes the path of a directory absolute, in place. Returns NULL or the error. */
@@ -183,8 +182,9 @@ struct process_hooks {
 	bool supervised; /* by systemd */
 };
 
-/* Every hook may be NULL. The server's lcore calls them, or the actor inside a barrier. A span that
- * a hook gets is valid only during the call. */
+/* All hooks must be set, with two exceptions: those of migration are NULL outside cluster mode, and
+ * a test may leave out the clocks, ticks and wall_us. The server's lcore calls the hooks, or the
+ * actor inside a barrier. A span that a hook gets is valid only during the call. */
 struct server_hooks {
 	struct lcore_hooks lcore;
 	struct serve_hooks serve;

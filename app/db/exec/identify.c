@@ -103,7 +103,7 @@ choose_route(const struct server *server, struct call *call)
 		call->route = ROUTE_BARRIER;
 		return;
 	case SCOPE_REPLICAS:
-		call->route = server->hooks.repl.replicate != NULL ? ROUTE_WAIT : ROUTE_HERE;
+		call->route = ROUTE_WAIT;
 		return;
 	case SCOPE_MIGRATE:
 		/* A script that may use any key cannot wait halfway, so no transfer begins during

@@ -205,9 +205,8 @@ server_unlock(struct server *server)
 		return;
 	if (!TAILQ_EMPTY(&server->blocked_clients.ready))
 		blocked_clients_serve(server);
-	if ((server->locks.kept > 0 || server_effects(server) != server->locks.effects ||
-	     server->locks.published != server->locks.mailed) &&
-	    server->hooks.serve.reveal != NULL) {
+	if (server->locks.kept > 0 || server_effects(server) != server->locks.effects ||
+	    server->locks.published != server->locks.mailed) {
 		keyspace_interleave(server->keys, BEFORE_APPEND);
 		server->hooks.serve.reveal(server->hooks.serve.owner);
 	}

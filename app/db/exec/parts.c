@@ -60,8 +60,7 @@ server_process(const struct server *server)
 void
 server_process_events(struct server *server, bool busy)
 {
-	if (server->hooks.lcore.process_events != NULL)
-		server->hooks.lcore.process_events(server->hooks.lcore.owner, busy);
+	server->hooks.lcore.process_events(server->hooks.lcore.owner, busy);
 }
 
 void

@@ -20,7 +20,7 @@ unsigned server_member(const struct server *server); /* its index in the group *
 /* A part of the node uses only its own table here, to find its state from a server. */
 struct server_hooks *server_hooks(struct server *server);
 const struct process_hooks *server_process(const struct server *server);
-/* These call lcore_hooks.process_events and migration_hooks.flushed, if the server has them. */
+/* These call lcore_hooks.process_events and, in cluster mode, migration_hooks.flushed. */
 void server_process_events(struct server *server, bool busy);
 void server_note_flush(struct server *server);
 struct feed *server_feed(struct server *server);

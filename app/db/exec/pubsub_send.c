@@ -41,7 +41,7 @@ pubsub_is_plain(const struct server *server)
 static struct resp_writer *
 writer_of(struct server *server, struct listener *l)
 {
-	if (l->session == NULL || server->hooks.serve.writer == NULL)
+	if (l->session == NULL)
 		return NULL;
 	struct held_messages *held = server->pubsub.held;
 	if (held != NULL && held->session == l->session) {
@@ -314,7 +314,7 @@ pubsub_send(struct server *server, enum channel_kind kind, struct span channel, 
 		total += count;
 		others |= (uint32_t)(count > 0 && i != server->member) << i;
 	}
-	if (others != 0 && server->hooks.serve.publish != NULL) {
+	if (others != 0) {
 		server->hooks.serve.publish(server->hooks.serve.owner, others, kind, channel, text);
 		server->locks.published++;
 	}
@@ -334,6 +334,6 @@ void
 pubsub_catch_up(struct server *server)
 {
 	bool in_exec = server->feed.nested > (server->in_script ? 1 : 0);
-	if (keyspace_needs_locks(server->keys) && !in_exec && server->hooks.serve.receive != NULL)
+	if (keyspace_needs_locks(server->keys) && !in_exec)
 		server->hooks.serve.receive(server->hooks.serve.owner);
 }

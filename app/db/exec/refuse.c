@@ -365,8 +365,6 @@ close_replica_link(struct server *server, const struct call *call)
 	char text[REPLICA_LOG_MAX];
 	const char *name = call->command != NULL ? call_name(call) : NULL;
 	call->session->flags |= SESSION_CLOSE_AFTER_REPLY;
-	if (server->hooks.lcore.log == NULL)
-		return;
 	snprintf(text, sizeof(text),
 		 "Replica generated a reply to command '%s', disconnecting it: addr=%s",
 		 name != NULL ? name : "<unknown>", session_origin(call->session)->address);

@@ -37,7 +37,7 @@ sweep_idle_sessions(struct server *server)
 		    (session->flags & NEVER_IDLE) != 0 ||
 		    elapsed(session->active_ms, now_ms) <= limit_ms)
 			continue;
-		if (server->hooks.serve.moves != NULL && server->hooks.serve.moves(session)) {
+		if (server->hooks.serve.moves(session)) {
 			session->active_ms = now_ms;
 			continue;
 		}
@@ -50,8 +50,7 @@ sweep_idle_sessions(struct server *server)
 void
 server_count_traffic(struct server *server)
 {
-	if (server->hooks.lcore.count_traffic != NULL)
-		server->hooks.lcore.count_traffic(server->hooks.lcore.owner);
+	server->hooks.lcore.count_traffic(server->hooks.lcore.owner);
 }
 
 static void

@@ -158,7 +158,7 @@ disconnect(struct server *member, struct session *session, const struct session 
 		return;
 	session->flags |= session == caller ? SESSION_CLOSE_AFTER_REPLY : SESSION_CLOSE_NOW;
 	pubsub_leave(member, session);
-	if ((session->flags & SESSION_REPLICA) && member->hooks.repl.replica_killed != NULL)
+	if (session->flags & SESSION_REPLICA)
 		member->hooks.repl.replica_killed(member->hooks.repl.owner, session);
 	member->wants |= SERVER_WANT_SWEEP;
 }

@@ -162,8 +162,7 @@ static NOINLINE bool
 awaits_files(const struct serve *serve, const struct call *call)
 {
 	const struct lcore_hooks *hooks = &server_hooks(serve->of.server)->lcore;
-	return call->route == ROUTE_BARRIER && hooks->awaits_files != NULL &&
-	       hooks->awaits_files(hooks->owner, call);
+	return call->route == ROUTE_BARRIER && hooks->awaits_files(hooks->owner, call);
 }
 
 /* Records what will show that the wait is over. */

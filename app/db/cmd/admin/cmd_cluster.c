@@ -213,8 +213,7 @@ cmd_cluster(struct server *server, struct call *call, struct resp_writer *w)
 	if (server->group->slots == NULL)
 		resp_error(refuse_in_handler(server, REFUSAL_NO_CLUSTER_MODE, w),
 			   "ERR This instance has cluster support disabled");
-	else if (call_is_inside(call) && cluster_need_of(call) == CLUSTER_READS_VIEW && !is_fresh &&
-		 server->hooks.lcore.ask_control != NULL)
+	else if (call_is_inside(call) && cluster_need_of(call) == CLUSTER_READS_VIEW && !is_fresh)
 		server->hooks.lcore.ask_control(server->hooks.lcore.owner, call, w);
 	else if (cached != NULL)
 		cached_reply_write(cached, w);

@@ -195,10 +195,6 @@ sleep_time_us(struct span word)
 static void
 debug_sleep(struct server *server, struct call *call, struct resp_writer *w)
 {
-	if (server->hooks.process.sleep_us == NULL) {
-		resp_error(w, "ERR DEBUG SLEEP is not available in this context");
-		return;
-	}
 	server->hooks.process.sleep_us(sleep_time_us(call->argv[2]));
 	resp_simple(w, "OK");
 }
@@ -415,8 +411,7 @@ static void
 debug_load_aof(struct server *server, struct call *call, struct resp_writer *w)
 {
 	const char *error = "ERR DEBUG LOADAOF is not available in this context";
-	if (server->hooks.persist.load_aof != NULL && !server->in_script &&
-	    !(call->session->flags & SESSION_MULTI))
+	if (!server->in_script && !(call->session->flags & SESSION_MULTI))
 		error = server->hooks.persist.load_aof(server->hooks.persist.owner);
 	if (error != NULL)
 		resp_error(w, error);
@@ -495,8 +490,7 @@ debug_log(struct server *server, struct span message, struct resp_writer *w)
 	snprintf(text, sizeof(text), "DEBUG LOG: %.*s",
 		 message.len < sizeof(text) ? (int)message.len : (int)sizeof(text),
 		 (const char *)message.at);
-	if (server->hooks.lcore.log != NULL)
-		server->hooks.lcore.log(server->hooks.lcore.owner, SCRIPT_WARNING, span_of(text));
+	server->hooks.lcore.log(server->hooks.lcore.owner, SCRIPT_WARNING, span_of(text));
 	resp_simple(w, "OK");
 }
 
@@ -513,8 +507,7 @@ debug_delay_aof(struct server *server, struct span word, struct resp_writer *w)
 	int64_t us;
 	if (!take_count(word, &us, w))
 		return;
-	if (server->hooks.persist.delay_aof != NULL)
-		server->hooks.persist.delay_aof(server->hooks.persist.owner, (uint64_t)us);
+	server->hooks.persist.delay_aof(server->hooks.persist.owner, (uint64_t)us);
 	resp_simple(w, "OK");
 }
 
@@ -539,9 +532,8 @@ debug_restart(struct server *server, struct call *call, struct resp_writer *w)
 	}
 	unsigned words = SHUTDOWN_RESTART | SHUTDOWN_NOW | (graceful ? 0 : SHUTDOWN_NOSAVE) |
 			 (unsigned)(ms > 0 ? ms : 0) << RESTART_DELAY_SHIFT;
-	bool rewrites =
-		graceful && server->config.file[0] != '\0' && server->hooks.process.rewrite != NULL;
-	if (server->in_script || server->hooks.persist.shutdown == NULL ||
+	bool rewrites = graceful && server->config.file[0] != '\0';
+	if (server->in_script ||
 	    (rewrites && server->hooks.process.rewrite(&server->config) != NULL) ||
 	    server->hooks.persist.shutdown(server->hooks.persist.owner, words) != NULL)
 		resp_error(w, "ERR failed to restart the server. Check server logs.");

@@ -164,20 +164,6 @@ info_persistence(struct server *s, const struct info_sums *sums, struct text *t)
 }
 
 static void
-info_replication(struct server *s, const struct info_sums *sums, struct text *t)
-{
-	(void)sums;
-	if (s->hooks.lcore.info != NULL)
-		return; /* the node tells it */
-	const struct info_field fields[] = {
-		INFO_TEXT("role", "master"),
-		INFO_NUMBER("connected_slaves", 0),
-		INFO_NUMBER("master_repl_offset", 0),
-	};
-	INFO_ADD(t, fields);
-}
-
-static void
 info_cluster(struct server *s, const struct info_sums *sums, struct text *t)
 {
 	(void)sums;
@@ -228,7 +214,7 @@ static const struct {
 	{"memory",       "Memory",       info_memory,       false},
 	{"persistence",  "Persistence",  info_persistence,  false},
 	{"stats",        "Stats",        info_stats,        false},
-	{"replication",  "Replication",  info_replication,  false},
+	{"replication",  "Replication",  info_nothing,      false},
 	{"cpu",          "CPU",          info_nothing,      false},
 	{"modules",      "Modules",      info_nothing,      false},
 	{"commandstats", "Commandstats", info_commandstats, true},
@@ -264,9 +250,8 @@ write_all(struct server *server, const struct call *call, const struct info_sums
 			continue;
 		text_add(t, "%s# %s\r\n", t->len > 0 ? "\r\n" : "", sections[i].title);
 		sections[i].write(server, sums, t);
-		if (server->hooks.lcore.info != NULL)
-			server->hooks.lcore.info(server->hooks.lcore.owner, sections[i].name,
-						 &sums->node, t);
+		server->hooks.lcore.info(server->hooks.lcore.owner, sections[i].name, &sums->node,
+					 t);
 	}
 }
 

@@ -8,10 +8,7 @@
 static void
 cmd_replication(struct server *server, struct call *call, struct resp_writer *w)
 {
-	if (server->hooks.repl.replicate != NULL)
-		server->hooks.repl.replicate(server->hooks.repl.owner, call, w);
-	else
-		resp_error(w, "ERR replication is not available in this context");
+	server->hooks.repl.replicate(server->hooks.repl.owner, call, w);
 }
 
 static bool

@@ -147,8 +147,7 @@ apply_or_refuse(struct server *server, const struct config *changed, const struc
 		reply_out_of_memory(w);
 		return false;
 	}
-	const char *why =
-		hooks->reconfigure != NULL ? hooks->reconfigure(hooks->owner, call, changed) : NULL;
+	const char *why = hooks->reconfigure(hooks->owner, call, changed);
 	if (why != NULL) {
 		acl_user_free(users_context(server).allocator, user);
 		reply_config_set_failed(refuse_in_handler(server, REFUSAL_CONFIG_BAD_VALUE, w),
@@ -194,8 +193,7 @@ static bool
 folder_is_there(struct server *server, struct config *changed, struct resp_writer *w)
 {
 	const char *why = NULL;
-	if (server->hooks.process.find_folder != NULL &&
-	    strcmp(changed->dir, server->config.dir) != 0)
+	if (strcmp(changed->dir, server->config.dir) != 0)
 		why = server->hooks.process.find_folder(changed->dir);
 	/* Until a new base is written, neither directory would have all acknowledged writes. */
 	if (why == NULL && server->config.appendonly && changed->appendonly &&
@@ -271,8 +269,7 @@ config_resetstat(struct server *server, struct call *call, struct resp_writer *w
 	(void)call;
 	for (unsigned i = 0; i < server->group->count; i++)
 		forget_statistics(server->group->members[i]);
-	if (server->hooks.repl.reset_stats != NULL)
-		server->hooks.repl.reset_stats(server->hooks.repl.owner);
+	server->hooks.repl.reset_stats(server->hooks.repl.owner);
 	resp_simple(w, "OK");
 }
 
@@ -281,7 +278,7 @@ config_rewrite_file(struct server *server, struct call *call, struct resp_writer
 {
 	struct config copy;
 	(void)call;
-	if (server->config.file[0] == '\0' || server->hooks.process.rewrite == NULL) {
+	if (server->config.file[0] == '\0') {
 		resp_error(refuse_in_handler(server, REFUSAL_CONFIG_NO_FILE, w),
 			   "ERR The server is running without a config file");
 		return;
@@ -337,7 +334,7 @@ shut_down_while_busy(struct server *server, struct call *call, unsigned words,
 	if (words == SHUTDOWN_ABORT && !atomic_load(&group->shutting_down) &&
 	    !group_must_exit(group))
 		error = "ERR No shutdown in progress.";
-	else if (!(words & SHUTDOWN_NOSAVE) || server->hooks.persist.shutdown_while_busy == NULL)
+	else if (!(words & SHUTDOWN_NOSAVE))
 		error = server->commands.scripts.busy_error(group);
 	else
 		error = server->hooks.persist.shutdown_while_busy(server->hooks.persist.owner,
@@ -360,12 +357,8 @@ cmd_shutdown(struct server *server, struct call *call, struct resp_writer *w)
 	}
 	if (!valid)
 		error = ERROR_SYNTAX;
-	else if (server->hooks.persist.shutdown != NULL)
-		error = server->hooks.persist.shutdown(server->hooks.persist.owner, words);
-	else if (words & SHUTDOWN_ABORT)
-		error = "ERR No shutdown in progress.";
 	else
-		server->wants |= SERVER_WANT_SHUTDOWN;
+		error = server->hooks.persist.shutdown(server->hooks.persist.owner, words);
 	if (error != NULL)
 		resp_error(w, error);
 	else if (words & SHUTDOWN_ABORT)
@@ -378,10 +371,6 @@ cmd_shutdown(struct server *server, struct call *call, struct resp_writer *w)
 static bool
 save_file(struct server *server, enum save_how how, bool *later, struct resp_writer *w)
 {
-	if (server->hooks.persist.save == NULL) {
-		resp_error(w, "ERR persistence is not available in this context");
-		return false;
-	}
 	const char *error = server->hooks.persist.save(server->hooks.persist.owner, how, later);
 	if (error != NULL)
 		resp_error(refuse_in_handler(server, REFUSAL_SAVING, w), error);
@@ -407,10 +396,7 @@ static void
 cmd_bgrewriteaof(struct server *server, struct call *call, struct resp_writer *w)
 {
 	bool later = false;
-	const char *error =
-		server->hooks.persist.rewrite_aof != NULL
-			? server->hooks.persist.rewrite_aof(server->hooks.persist.owner, &later)
-			: "ERR persistence is not available in this context";
+	const char *error = server->hooks.persist.rewrite_aof(server->hooks.persist.owner, &later);
 	if (error != NULL)
 		resp_error(refuse_in_handler(server, REFUSAL_SAVING, w), error);
 	else if (later || (call->session->flags & SESSION_MULTI))
@@ -431,11 +417,7 @@ static void
 cmd_lastsave(struct server *server, struct call *call, struct resp_writer *w)
 {
 	(void)call;
-	uint64_t at_s = server->hooks.persist.saved_at_s != NULL
-				? server->hooks.persist.saved_at_s(server->hooks.persist.owner)
-				: (server->wall_ms -
-				   (server->now_us - server->identity.started_us) / 1000) /
-					  1000;
+	uint64_t at_s = server->hooks.persist.saved_at_s(server->hooks.persist.owner);
 	resp_integer(w, (int64_t)at_s);
 }
 

@@ -179,6 +179,5 @@ info_sums_add(struct server *m, const struct call *call, struct info_sums *sums)
 	add_errors(sums, m);
 	add_rows(sums, m);
 	sums->node.clients[m->member] = m->sessions.count;
-	if (m->hooks.lcore.figures != NULL)
-		m->hooks.lcore.figures(m->hooks.lcore.owner, &sums->node);
+	m->hooks.lcore.figures(m->hooks.lcore.owner, &sums->node);
 }

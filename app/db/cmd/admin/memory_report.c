@@ -56,8 +56,7 @@ memory_report_end(struct memory_report *r, struct server_group *group)
 	r->used += r->data;
 	r->moving = defrag_is_running(keys);
 	r->clients = above(r->used - r->data, r->startup);
-	if (hooks->memory != NULL)
-		hooks->memory(hooks->owner, &r->node);
+	hooks->memory(hooks->owner, &r->node);
 	uint64_t stream = r->node.backlog + r->node.replicas;
 	r->used += stream;
 	r->active += stream;

@@ -194,7 +194,7 @@ acl_deluser(struct server *server, struct call *call, struct resp_writer *w)
 static bool
 begin_with_file(struct server *server, struct config *copy, struct resp_writer *w)
 {
-	if (server->config.aclfile[0] == '\0' || server->hooks.process.read_aclfile == NULL) {
+	if (server->config.aclfile[0] == '\0') {
 		resp_error(refuse_in_handler(server, REFUSAL_CONFIG_NO_FILE, w),
 			   "ERR This Redis instance is not configured to use an ACL file. You may "
 			   "want "
@@ -345,8 +345,7 @@ acl_genpass(struct server *server, struct call *call, struct resp_writer *w)
 		return;
 	}
 	size_t len = (size_t)(bits + 3) / 4;
-	if (server->hooks.process.fill_secret == NULL ||
-	    server->hooks.process.fill_secret(digits, len) != 0) {
+	if (server->hooks.process.fill_secret(digits, len) != 0) {
 		resp_error(w, "ERR The kernel has not provided random bytes for the password");
 		return;
 	}

@@ -308,8 +308,7 @@ static size_t
 client_line(const struct server *server, const struct session *s, char *at, size_t size)
 {
 	size_t len = session_text(server, s, at, size - 1);
-	if (server->hooks.serve.transport != NULL && (s->flags & SESSION_PRIMARY) == 0 &&
-	    !session_is_local(s))
+	if ((s->flags & SESSION_PRIMARY) == 0 && !session_is_local(s))
 		len += server->hooks.serve.transport(s, at + len, size - 1 - len);
 	at[len] = '\n';
 	return len + 1;
@@ -441,7 +440,7 @@ kill_sessions_of(struct server *server, struct call *call, const struct client_f
 			continue;
 		s->flags |= s == call->session ? SESSION_CLOSE_AFTER_REPLY : SESSION_CLOSE_NOW;
 		killed++;
-		if ((s->flags & SESSION_REPLICA) && server->hooks.repl.replica_killed != NULL)
+		if (s->flags & SESSION_REPLICA)
 			server->hooks.repl.replica_killed(server->hooks.repl.owner, s);
 	}
 	if (killed > 0)
@@ -460,8 +459,7 @@ kill_sessions(struct server *server, struct call *call, const struct client_filt
 	    (primary->flags & SESSION_CLOSE_NOW) == 0) {
 		primary->flags |= SESSION_CLOSE_NOW;
 		killed++;
-		if (server->hooks.lcore.primary_killed != NULL &&
-		    !(call->session->flags & SESSION_PRIMARY))
+		if (!(call->session->flags & SESSION_PRIMARY))
 			server->hooks.lcore.primary_killed(server->hooks.lcore.owner);
 	}
 	/* Killed clients must not pop elements before their lcores get to close them. */

@@ -161,8 +161,7 @@ log_long_script(const struct scripting *s, uint64_t ms)
 		 "killing the script using the %s command. Script name is: %s.",
 		 ms, s->run.start->kind == SCRIPT_FUNCTION ? "FUNCTION KILL" : "SCRIPT KILL",
 		 s->run.start->name);
-	if (hooks->log != NULL)
-		hooks->log(hooks->owner, SCRIPT_WARNING, span_of(line));
+	hooks->log(hooks->owner, SCRIPT_WARNING, span_of(line));
 }
 
 enum script_verdict

@@ -27,8 +27,7 @@ log_line(void *owner, enum script_log_level level, struct span text)
 {
 	const struct scripting *s = owner;
 	const struct lcore_hooks *hooks = &s->server->hooks.lcore;
-	if (hooks->log != NULL)
-		hooks->log(hooks->owner, level, text);
+	hooks->log(hooks->owner, level, text);
 }
 
 static void

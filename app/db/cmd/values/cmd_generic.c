@@ -180,8 +180,7 @@ flush(struct server *server, struct call *call, void (*delete_keys)(struct serve
 	delete_keys(server);
 	server_note_flush(server);
 	feed_instead(server, call->argv, call->argc); /* as in Redis, even if there was no key */
-	bool saves = server->hooks.persist.save != NULL &&
-		     server->hooks.persist.save(server->hooks.persist.owner, how, &later) == NULL;
+	bool saves = server->hooks.persist.save(server->hooks.persist.owner, how, &later) == NULL;
 	if (saves && (call->session->flags & nobody_waits) == 0)
 		/* The lcore of the connection replies when the file is saved. */
 		session_set_wait(call->session, WAIT_SAVE);

@@ -105,11 +105,10 @@ cmd_migrate(struct server *server, struct call *call, struct resp_writer *w)
 	}
 	if (transfer_found(t) == 0) {
 		resp_simple(w, "NOKEY");
-	} else if (call_is_inside(call) && server->hooks.lcore.migrate_inside != NULL) {
+	} else if (call_is_inside(call)) {
 		transfer_reply(t, server->hooks.lcore.migrate_inside(server->hooks.lcore.owner, t),
 			       w);
-	} else if (call_is_inside(call) || server->hooks.serve.migrate == NULL ||
-		   !server->hooks.serve.migrate(server->hooks.serve.owner, call, t)) {
+	} else if (!server->hooks.serve.migrate(server->hooks.serve.owner, call, t)) {
 		resp_error(w, "ERR MIGRATE is not available in this context");
 	} else {
 		return; /* it is answered later */

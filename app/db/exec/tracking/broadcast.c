@@ -279,6 +279,5 @@ tracking_mail_broadcasts(struct server *server)
 	if (c == NULL || c->keys.len == 0 || server->group->count == 1)
 		return;
 	broadcast_send(server);
-	if (server->hooks.serve.reveal != NULL)
-		server->hooks.serve.reveal(server->hooks.serve.owner);
+	server->hooks.serve.reveal(server->hooks.serve.owner);
 }

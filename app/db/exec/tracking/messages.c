@@ -59,8 +59,6 @@ text_records_clear(struct buffer *r, struct allocator *a, size_t keep)
 static void
 enqueue(struct server *server, struct tracker *t, enum tracking_message kind, struct span text)
 {
-	if (server->hooks.serve.writer == NULL)
-		return;
 	server->hooks.serve.writer(t->session);
 	if (t->lost || t->messages.len > QUEUED_MAX ||
 	    !text_records_add(&t->messages, server->allocator, kind, text))
@@ -81,10 +79,8 @@ tracker_tell(struct server *server, struct tracker *t, enum tracking_message kin
 		to = tracker_find(server->group->tracking, (uint64_t)redirect);
 	unsigned member = to != NULL ? to->member : t->member;
 	if (member != server->member) {
-		if (server->hooks.serve.publish != NULL)
-			server->hooks.serve.publish(
-				server->hooks.serve.owner, UINT32_C(1) << member, kind,
-				(struct span){(const uint8_t *)&id, sizeof(id)}, text);
+		server->hooks.serve.publish(server->hooks.serve.owner, UINT32_C(1) << member, kind,
+					    (struct span){(const uint8_t *)&id, sizeof(id)}, text);
 		server->locks.published++;
 	} else if (to != NULL) {
 		enqueue(server, to, kind, text);
@@ -193,8 +189,7 @@ tracker_write(struct server *server, struct tracker *t)
 bool
 tracker_try_write(struct server *server, struct tracker *t)
 {
-	if (t->queued && server->hooks.serve.owes_reply != NULL &&
-	    server->hooks.serve.owes_reply(t->session))
+	if (t->queued && server->hooks.serve.owes_reply(t->session))
 		return false;
 	tracker_write(server, t);
 	return true;

@@ -3,13 +3,14 @@
  * assertions, so they abort if a handler uses a slot that was not locked (keyspace_lock.h
  * "Use under the lock").
  *
- * The members have no hooks, so no command reaches a file, a socket or a clock.
+ * The members have default hooks, so no command reaches a file, a socket or a clock.
  */
 #pragma once
 #include <stdlib.h>
 
 #include "app/db/cmd/commands.h"
 #include "tests/unit/app/db/cmd/dispatch.h"
+#include "tests/unit/app/db/exec/default_hooks.h"
 
 #define LOCKED_MEMBERS        2u
 #define LOCKED_WORDS_MAX      32u
@@ -108,6 +109,7 @@ locked_open(struct locked_group *g)
 	for (unsigned i = 0; i < LOCKED_MEMBERS; i++) {
 		struct server *server = server_create(&(struct server_options){
 			.commands = redis_commands(),
+			.hooks = default_hooks(),
 			.config = &config,
 			.allocator = &g->allocator,
 			.unix_ms = 1700000000000,

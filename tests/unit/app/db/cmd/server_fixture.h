@@ -17,6 +17,7 @@
 #include "app/db/cmd/scripts.h"
 #include "app/db/exec/feed.h"
 #include "tests/unit/app/db/cmd/dispatch.h"
+#include "tests/unit/app/db/exec/default_hooks.h"
 
 #define SERVER_FIXTURE_REPLY_MAX ((size_t)256 * 1024)
 #define SERVER_FIXTURE_WORDS_MAX 64
@@ -67,6 +68,7 @@ server_fixture_open_with(unsigned members, struct allocator *allocators)
 	d->now_us = 1000000;
 	for (unsigned i = 0; i < members; i++) {
 		struct server_options o = {.commands = redis_commands(),
+					   .hooks = default_hooks(),
 					   .config = &d->config,
 					   .allocator = allocators != NULL ? &allocators[i]
 									   : &d->allocator,

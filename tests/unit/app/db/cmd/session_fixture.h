@@ -13,6 +13,7 @@
 #include "app/db/cmd/commands.h"
 #include "app/db/exec/server.h"
 #include "tests/unit/app/db/cmd/dispatch.h"
+#include "tests/unit/app/db/exec/default_hooks.h"
 #include "tests/unit/app/db/store/limited.h"
 
 #define SESSION_FIXTURE_REPLY_MAX 131072
@@ -49,6 +50,7 @@ session_fixture_open(struct session_fixture *t, struct server_group *group, unsi
 	static struct config config;
 	struct server_options options = {
 		.commands = redis_commands(),
+		.hooks = default_hooks(),
 		.config = &config,
 		.allocator = &t->memory.table,
 		.unix_ms = SESSION_FIXTURE_UNIX_MS,

@@ -10,6 +10,7 @@
 #include "app/db/exec/handler.h"
 #include "app/sys/threads/resolver.h"
 #include "proto/base/number.h"
+#include "tests/unit/app/db/exec/default_hooks.h"
 
 #define ROUNDS         8 /* enough for a gather and the return of its parts */
 #define START_US       UINT64_C(1000000)
@@ -214,17 +215,17 @@ open_lcore(unsigned self)
 	fake_stack_init(&l->stack);
 	l->repl =
 		(struct repl_lcore){.node = &shared.repl, .persist = &shared.persist, .self = self};
-	const struct server_hooks hooks = {
-		.serve = {.owner = &l->serve,
-			  .writer = serve_push_writer,
-			  .owes_reply = serve_owes_reply,
-			  .moves = client_moves,
-			  .publish = serve_publish,
-			  .reveal = serve_reveal,
-			  .receive = serve_catch_up,
-			  .open_reply = serve_open_reply},
-		.repl = {.owner = &l->repl, .replicate = reply_to_wait},
-	};
+	struct server_hooks hooks = default_hooks();
+	hooks.serve.owner = &l->serve;
+	hooks.serve.writer = serve_push_writer;
+	hooks.serve.owes_reply = serve_owes_reply;
+	hooks.serve.moves = client_moves;
+	hooks.serve.publish = serve_publish;
+	hooks.serve.reveal = serve_reveal;
+	hooks.serve.receive = serve_catch_up;
+	hooks.serve.open_reply = serve_open_reply;
+	hooks.repl.owner = &l->repl;
+	hooks.repl.replicate = reply_to_wait;
 	const struct server_options server = {
 		.commands = redis_commands(),
 		.config = &shared.config,

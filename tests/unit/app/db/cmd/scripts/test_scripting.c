@@ -608,7 +608,7 @@ START_TEST(script_that_was_killed_unawares_does_not_write)
 	struct server *server = d->group.members[0];
 	session_open(server, &other, "127.0.0.1:3", "127.0.0.1:2", 1000);
 	make_scripts_long(d, "SCRIPT kill");
-	server->hooks.lcore.process_events = NULL;
+	server->hooks.lcore.process_events = default_events;
 	server->hooks.lcore.log = kill_when_told;
 	expect_refusal(d,
 		       "for i = 1, 1e6 do end redis.log(redis.LOG_WARNING, 'now') "

@@ -101,9 +101,6 @@ START_TEST(a_node_that_cannot_and_a_lack_of_memory_are_told)
 		ck_assert_str_eq(session_fixture_line(&members[0], "MIGRATE h 1 k 0 1"),
 				 "-OOM command not allowed when used memory > 'maxmemory'.\r\n");
 	}
-	members[0].server->hooks.serve.migrate = NULL;
-	ck_assert_str_eq(session_fixture_line(&members[0], "MIGRATE h 1 k 0 1"),
-			 "-ERR MIGRATE is not available in this context\r\n");
 	teardown();
 }
 END_TEST
