@@ -202,17 +202,6 @@ ballot_name(enum ballot ballot)
 }
 
 const char *
-mfstart_refusal_name(enum mfstart_refusal refusal)
-{
-	static const char *const names[MFSTART_REFUSAL_COUNT] = {
-		[MFSTART_PAUSED] = "paused",
-		[MFSTART_NOT_A_PRIMARY] = "not_a_primary",
-		[MFSTART_NOT_OUR_REPLICA] = "not_our_replica",
-	};
-	return NAME_OF(names, refusal);
-}
-
-const char *
 manual_end_name(enum manual_end end)
 {
 	static const char *const names[MANUAL_END_COUNT] = {
@@ -238,50 +227,6 @@ health_reason_name(enum health_reason reason)
 		[HEALTH_HANDOVER] = "handover",
 	};
 	return NAME_OF(names, reason);
-}
-
-const char *
-fail_refusal_name(enum fail_refusal refusal)
-{
-	static const char *const names[FAIL_REFUSAL_COUNT] = {
-		[FAIL_TAKEN] = "taken",
-		[FAIL_UNKNOWN_NODE] = "unknown_node",
-		[FAIL_MYSELF] = "myself",
-		[FAIL_ALREADY] = "already",
-	};
-	return NAME_OF(names, refusal);
-}
-
-const char *
-update_refusal_name(enum update_refusal refusal)
-{
-	static const char *const names[UPDATE_REFUSAL_COUNT] = {
-		[UPDATE_TAKEN] = "taken",
-		[UPDATE_UNKNOWN_NODE] = "unknown_node",
-		[UPDATE_MYSELF] = "myself",
-		[UPDATE_NOTHING_NEW] = "nothing_new",
-		[UPDATE_SHARD_UNKNOWN] = "shard_unknown",
-	};
-	return NAME_OF(names, refusal);
-}
-
-const char *
-migrate_refusal_name(enum migrate_refusal refusal)
-{
-	static const char *const names[MIGRATE_REFUSAL_COUNT] = {
-		[MIGRATE_ALLOWED] = "allowed",
-		[MIGRATE_SWITCHED_OFF] = "switched_off",
-		[MIGRATE_NOT_A_REPLICA] = "not_a_replica",
-		[MIGRATE_CLUSTER_FAILS] = "cluster_fails",
-		[MIGRATE_BARRIER] = "barrier",
-		[MIGRATE_NO_ORPHAN] = "no_orphan",
-		[MIGRATE_NOT_RICHEST] = "not_richest",
-		[MIGRATE_ANOTHER_GOES] = "another_goes",
-		[MIGRATE_TOO_SOON] = "too_soon",
-		[MIGRATE_IN_SET] = "in_set",
-		[MIGRATE_PRIMARY_SILENT] = "primary_silent",
-	};
-	return NAME_OF(names, refusal);
 }
 
 const char *

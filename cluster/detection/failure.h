@@ -36,8 +36,6 @@ struct cluster;
 
 enum fail_refusal { FAIL_TAKEN, FAIL_UNKNOWN_NODE, FAIL_MYSELF, FAIL_ALREADY, FAIL_REFUSAL_COUNT };
 
-const char *fail_refusal_name(enum fail_refusal refusal);
-
 /*
  * Marks the node PFAIL if it has been silent too long, and FAIL at once if we are the only voter
  * (RULES.md "Marking PFAIL").

@@ -75,7 +75,6 @@ struct manual { /* in MANUAL_PAUSED_FOR we are the primary, otherwise the replic
 	bool announced;   /* that frame has been sent */
 };
 
-const char *mfstart_refusal_name(enum mfstart_refusal refusal);
 const char *manual_end_name(enum manual_end end);
 
 /* Decides whether this form may start, and changes nothing. MANUAL_LOADING and MANUAL_NOT_IN_SET

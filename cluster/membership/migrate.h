@@ -27,10 +27,7 @@ enum migrate_refusal {
 	MIGRATE_TOO_SOON,
 	MIGRATE_IN_SET,         /* sync-replication: only spares move */
 	MIGRATE_PRIMARY_SILENT, /* ours may be the last copy of the shard */
-	MIGRATE_REFUSAL_COUNT,
 };
-
-const char *migrate_refusal_name(enum migrate_refusal refusal);
 
 /* Counts replicas and notes since when a primary is an orphan; part of a tick. */
 void migrate_count(struct cluster *c);

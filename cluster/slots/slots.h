@@ -41,8 +41,6 @@ enum update_refusal {
 	UPDATE_REFUSAL_COUNT
 };
 
-const char *update_refusal_name(enum update_refusal refusal);
-
 /* Applies the slot claims in a known node's PING, PONG or MEET, and corrects stale ones. */
 void slots_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head,
 		   struct effects *out);

@@ -492,9 +492,3 @@ rdb_write_footer(struct rdb_writer *w, unsigned version)
 	put_small(w, at, rdb_footer(at, version, crc));
 	return end(w);
 }
-
-bool
-rdb_write_end(struct rdb_writer *w)
-{
-	return rdb_write_footer(w, RDB_OF_FILE);
-}

@@ -95,8 +95,6 @@ bool rdb_write_number(struct rdb_writer *w, uint64_t number) RDB_UNUSED_RESULT; 
 bool rdb_write_score(struct rdb_writer *w, double score) RDB_UNUSED_RESULT;
 bool rdb_write_time(struct rdb_writer *w, int64_t ms) RDB_UNUSED_RESULT;
 bool rdb_write_id(struct rdb_writer *w, const uint8_t id[RDB_STREAM_ID_SIZE]) RDB_UNUSED_RESULT;
-/* Writes the end of a file, with its checksum. */
-bool rdb_write_end(struct rdb_writer *w) RDB_UNUSED_RESULT;
 /* These are for dump.c. They write a type byte, and the result of rdb_footer(). */
 bool rdb_write_type(struct rdb_writer *w, uint8_t type) RDB_UNUSED_RESULT;
 bool rdb_write_footer(struct rdb_writer *w, unsigned version) RDB_UNUSED_RESULT;

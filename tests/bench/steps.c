@@ -262,7 +262,7 @@ run_save(struct bench *b, unsigned phase)
 		begun = rte_rdtsc();
 	}
 	whole = whole && rdb_writer_window(&w, b->file + b->file_len, b->file_size - b->file_len) &&
-		rdb_write_end(&w);
+		rdb_write_footer(&w, RDB_OF_FILE);
 	b->file_len = w.total;
 	keyspace_unref(keys, held);
 	return whole;

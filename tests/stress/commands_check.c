@@ -201,7 +201,7 @@ begin_snapshot(struct lcore *actor)
 		run->lcores[i].in_snapshot = true;
 		run->lcores[i].server->watch.take = take;
 	}
-	THREADS_CHECK(keyspace_guard(keys));
+	THREADS_CHECK(keyspace_guard(keys, NULL));
 }
 
 void

@@ -22,12 +22,6 @@ ranges_first_in(struct slot_ranges ranges, const struct slot_bitmap *map)
 	return SLOT_COUNT;
 }
 
-bool
-ranges_equal(struct slot_ranges a, struct slot_ranges b)
-{
-	return a.count == b.count && memcmp(a.at, b.at, a.count * sizeof(*a.at)) == 0;
-}
-
 /* ---- text ---- */
 
 static size_t

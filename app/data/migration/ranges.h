@@ -33,7 +33,6 @@ struct slot_ranges { /* no two of them overlap */
 void ranges_mark(struct slot_ranges ranges, struct slot_bitmap *map, bool on);
 /* Returns the first of these slots that is in map, or SLOT_COUNT. */
 unsigned ranges_first_in(struct slot_ranges ranges, const struct slot_bitmap *map);
-bool ranges_equal(struct slot_ranges a, struct slot_ranges b);
 /* Writes "0-5 9-9" without a zero, and returns its length. text has RANGE_TEXT_MAX bytes for each
  * range. */
 size_t ranges_format(struct slot_ranges ranges, char *text);

@@ -431,7 +431,7 @@ begin_shares(struct persist_lcore *l, uint32_t ahead, enum snapshot_reader reade
 	enum rdb_version version = version_for(l, reader);
 	unsigned shares = 0;
 	warn_of_streams(l, version);
-	if (!keyspace_guard_slots(server_keys(l->server), slots))
+	if (!keyspace_guard(server_keys(l->server), slots))
 		return 0;
 	for (unsigned i = 0; i < r->lcores; i++) {
 		struct server *server = r->group->members[i];

@@ -408,13 +408,3 @@ stream_give_back(struct stream *s, unsigned most, void (*release)(void *at, size
 	}
 	return given;
 }
-
-uint64_t
-stream_memory_used(const struct stream *s)
-{
-	uint64_t blocks = 0;
-	for (uint32_t i = 0; i < STREAM_SEGMENTS_MAX / 64; i++)
-		blocks += (uint64_t)__builtin_popcountll(
-			atomic_load_explicit(&s->written[i], memory_order_relaxed));
-	return blocks << s->segment_bits;
-}

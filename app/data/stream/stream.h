@@ -125,5 +125,3 @@ void stream_need_position(struct stream *stream, unsigned reader, uint64_t posit
  * release(). Returns their number. Any thread may call it. */
 unsigned stream_give_back(struct stream *stream, unsigned most,
 			  void (*release)(void *at, size_t size));
-/* Returns the bytes of memory that the stream takes. */
-uint64_t stream_memory_used(const struct stream *stream);

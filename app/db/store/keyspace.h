@@ -114,10 +114,8 @@ void keyspace_keep_expired(struct keyspace *ks, bool keep);
 bool keyspace_keeps_expired(const struct keyspace *ks);
 /* Begins a snapshot (rule "Copy-on-write snapshot"): each present entry will go to watch->take of
  * some view, once. The keyspace must be exclusive. Returns false, with nothing guarded, if there is
- * no memory. */
-bool keyspace_guard(struct keyspace *ks);
-/* Does the same for the keys of these slots only. NULL stands for all slots. */
-bool keyspace_guard_slots(struct keyspace *ks, const struct slot_bitmap *slots);
+ * no memory. Only the keys of these slots are guarded; NULL stands for all slots. */
+bool keyspace_guard(struct keyspace *ks, const struct slot_bitmap *slots);
 enum step_result { STEP_DONE, STEP_MORE, STEP_BUSY };
 /* Passes the next guarded piece of this view's share of the slots to watch->take. The piece's slot
  * stays locked. */

@@ -177,13 +177,7 @@ limit_unfreed_snapshots(struct keyspace *ks)
 }
 
 bool
-keyspace_guard(struct keyspace *ks)
-{
-	return keyspace_guard_slots(ks, NULL);
-}
-
-bool
-keyspace_guard_slots(struct keyspace *ks, const struct slot_bitmap *slots)
+keyspace_guard(struct keyspace *ks, const struct slot_bitmap *slots)
 {
 	struct shared_keys *shared = ks->shared;
 	DASSERT(!ks->needs_locks);

@@ -395,13 +395,6 @@ START_TEST(fast_suspicion_tells_voters_at_once)
 }
 END_TEST
 
-START_TEST(every_word_has_a_name)
-{
-	for (unsigned i = 0; i < FAIL_REFUSAL_COUNT; i++)
-		ck_assert_ptr_nonnull(fail_refusal_name((enum fail_refusal)i));
-}
-END_TEST
-
 START_TEST(every_node_can_report_every_other)
 {
 	const uint32_t nodes = 300, reports = (nodes - 1) * (nodes - 2);
@@ -494,7 +487,7 @@ main(void)
 		a_pong_ends_suspicion_on_our_own_link_only,
 		a_failed_primary_with_slots_returns_only_after_twice_the_timeout,
 		many_fails_are_told_over_several_steps, fast_suspicion_tells_voters_at_once,
-		every_word_has_a_name, every_node_can_report_every_other,
+		every_node_can_report_every_other,
 		a_fail_waits_when_a_quarter_of_the_effects_is_used,
 		a_message_beyond_the_limit_of_a_step_is_not_sent,
 		in_a_large_cluster_a_fail_that_another_sent_is_not_repeated);

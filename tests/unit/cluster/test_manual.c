@@ -52,8 +52,6 @@ START_TEST(a_failover_is_refused_for_a_reason)
 	ck_assert_int_eq(manual_decide(h->c, MANUAL_TAKEOVER), MANUAL_PRIMARY_UNKNOWN);
 	view_set_role(h->c, 0, false, NODE_NONE);
 	ck_assert_int_eq(manual_decide(h->c, MANUAL_FORCE), MANUAL_NOT_A_REPLICA);
-	for (unsigned i = 0; i < MFSTART_REFUSAL_COUNT; i++)
-		ck_assert_ptr_nonnull(mfstart_refusal_name((enum mfstart_refusal)i));
 	for (unsigned i = 0; i < MANUAL_END_COUNT; i++)
 		ck_assert_ptr_nonnull(manual_end_name((enum manual_end)i));
 	node_fixture_free(h);
@@ -375,8 +373,6 @@ START_TEST(every_reason_to_stay)
 	ck_assert_int_eq(migrate_decide(h->c, &orphan), MIGRATE_ANOTHER_GOES);
 	view_set_role(h->c, 0, false, NODE_NONE);
 	ck_assert_int_eq(migrate_decide(h->c, &orphan), MIGRATE_NOT_A_REPLICA);
-	for (unsigned i = 0; i < MIGRATE_REFUSAL_COUNT; i++)
-		ck_assert_ptr_nonnull(migrate_refusal_name((enum migrate_refusal)i));
 	node_fixture_free(h);
 }
 END_TEST

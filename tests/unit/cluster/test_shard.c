@@ -78,12 +78,13 @@ START_TEST(a_replica_keeps_its_data_when_an_unknown_sibling_has_won)
 		node_fixture_frame(k.h, BUS_UPDATE, k.a);
 		k.h->msg.update = (struct bus_update){
 			.config_epoch = 200, .id = k.h->c->nodes[k.t].id, .slots = slots};
+		if (!failed)
+			ck_assert_int_eq(slots_on_update(k.h->c, k.a, &k.h->msg.update, k.h->out),
+					 UPDATE_SHARD_UNKNOWN);
 		node_fixture_deliver(k.h, k.a);
 		if (!failed) {
 			ck_assert_uint_eq(node_fixture_traced(k.h, TRACE_MESSAGE_REFUSED)->number,
 					  MESSAGE_UPDATE_SHARD_UNKNOWN);
-			ck_assert_str_eq(update_refusal_name(UPDATE_SHARD_UNKNOWN),
-					 "shard_unknown");
 			struct bus_head *head = node_fixture_frame(k.h, BUS_PONG, k.t);
 			head->replica_of = (struct node_id){{0}};
 			head->config_epoch = head->current_epoch = 200;

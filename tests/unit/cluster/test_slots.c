@@ -457,13 +457,6 @@ START_TEST(keys_of_a_slot_that_has_migrated_do_not_open_it)
 }
 END_TEST
 
-START_TEST(every_word_has_a_name)
-{
-	for (unsigned i = 0; i < UPDATE_REFUSAL_COUNT; i++)
-		ck_assert_ptr_nonnull(update_refusal_name((enum update_refusal)i));
-}
-END_TEST
-
 /* UPDATES_MAX (RULES.md "Several UPDATEs") */
 START_TEST(a_stale_frame_is_answered_by_three_updates_at_most)
 {
@@ -502,6 +495,6 @@ main(void)
 		settling_an_imported_slot_raises_our_epoch_and_is_told,
 		settling_our_last_slot_on_another_makes_us_its_replica,
 		keys_found_at_a_start_open_or_take_their_slot,
-		keys_of_a_slot_that_has_migrated_do_not_open_it, every_word_has_a_name,
+		keys_of_a_slot_that_has_migrated_do_not_open_it,
 		a_stale_frame_is_answered_by_three_updates_at_most);
 }

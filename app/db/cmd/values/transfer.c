@@ -68,22 +68,6 @@ struct transfer {
 	uint8_t states[]; /* enum key_state, order.count; then payload and scratch */
 };
 
-const char *
-transfer_end_name(enum transfer_end end)
-{
-	static const char *const names[TRANSFER_END_COUNT] = {
-		[TRANSFER_MOVED] = "moved",
-		[TRANSFER_TARGET_REFUSED] = "target_refused",
-		[TRANSFER_NOT_CONNECTED] = "not_connected",
-		[TRANSFER_NOT_WRITTEN] = "not_written",
-		[TRANSFER_NOT_ANSWERED] = "not_answered",
-		[TRANSFER_NO_MEMORY] = "no_memory",
-		[TRANSFER_ROLE_CHANGED] = "role_changed",
-		[TRANSFER_CANNOT_WAIT] = "cannot_wait",
-	};
-	return names[end];
-}
-
 /* ---- creating and freeing ---- */
 
 /* A key is deleted here only after its target has acknowledged it (rule "Delete after the ACK"). */

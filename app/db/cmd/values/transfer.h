@@ -69,8 +69,6 @@ enum transfer_end {
 	TRANSFER_END_COUNT,
 };
 
-const char *transfer_end_name(enum transfer_end end);
-
 /* Marks those of the keys that exist in the selected database as moving, until transfer_free().
  * Returns NULL without memory. */
 struct transfer *transfer_create(struct server *server, const struct transfer_order *order);

@@ -253,7 +253,7 @@ on_event(struct copy *c, const struct rdb_item *item, enum rdb_event event)
 	else if (event == RDB_VALUE_END)
 		end_value(c);
 	else if (event == RDB_FILE_END)
-		all(c, rdb_write_end(w));
+		all(c, rdb_write_footer(w, RDB_OF_FILE));
 	else
 		add_part(c, item, event);
 }

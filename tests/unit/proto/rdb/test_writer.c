@@ -127,7 +127,7 @@ write_all(struct out *out)
 	all(out, rdb_write_time(w, -5));
 	all(out, rdb_write_number(w, 1));
 	all(out, rdb_write_number(w, 0));
-	all(out, rdb_write_end(w));
+	all(out, rdb_write_footer(w, RDB_OF_FILE));
 }
 
 static const char expected_head[] = "version number=10\n"

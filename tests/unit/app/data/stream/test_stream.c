@@ -78,6 +78,16 @@ release(void *at, size_t size)
 	released++;
 }
 
+static uint64_t
+stream_memory_used(const struct stream *s)
+{
+	uint64_t blocks = 0;
+	for (uint32_t i = 0; i < STREAM_SEGMENTS_MAX / 64; i++)
+		blocks += (uint64_t)__builtin_popcountll(
+			atomic_load_explicit(&s->written[i], memory_order_relaxed));
+	return blocks << s->segment_bits;
+}
+
 START_TEST(what_was_appended_is_read_whatever_its_length)
 {
 	static const size_t lengths[] = {0, 1, 7, 8, 4095, 4096, 4097, 9001, 20 * SEGMENT + 5};

@@ -136,7 +136,7 @@ change_in_phases(bool snapshots, size_t bytes[PHASES])
 	const unsigned every[PHASES] = {ITEMS, ITEMS, 7, 3, 40};
 	run(kind->add, 1);
 	for (unsigned i = 0; i < PHASES; i++) {
-		ck_assert(!snapshots || keyspace_guard(t.server->keys));
+		ck_assert(!snapshots || keyspace_guard(t.server->keys, NULL));
 		run(lines[i], every[i]);
 		bytes[i] = counted();
 		if (i % 2 == 0)
@@ -173,7 +173,7 @@ flush_one_database(void)
 	size_t before = counted();
 	run("SET N v", 1);
 	run(kind->add, 1);
-	ck_assert(keyspace_guard(t.server->keys));
+	ck_assert(keyspace_guard(t.server->keys, NULL));
 	run(kind->change, 50);
 	run_line("FLUSHDB", 0);
 	run_line("SELECT 0", 0);
@@ -194,7 +194,7 @@ START_TEST(a_hand_over_takes_short_steps_and_the_snapshot_may_end_at_any)
 	item_size = 240; /* the tree gets three levels */
 	for (unsigned steps = 0; steps < 90; steps += 3) {
 		run("RPUSH K I I", 1);
-		ck_assert(keyspace_guard(t.server->keys));
+		ck_assert(keyspace_guard(t.server->keys, NULL));
 		run_line("DEL K", 0);
 		size_t kept = keyspace_kept(t.server->keys);
 		keyspace_release_bytes(t.server->keys, 1, 1);
@@ -218,7 +218,7 @@ START_TEST(snapshots_that_are_not_freed_do_not_overflow_a_count)
 	keyspace_key(t.server->keys, SPAN("key0"), &key);
 	struct tree *list = &entry_collection(keyspace_find(t.server->keys, &key, 0))->items;
 	for (unsigned n = 0; n < 2 * REFERENCES_SNAPSHOTS_MAX; n++) {
-		ck_assert(keyspace_guard(t.server->keys));
+		ck_assert(keyspace_guard(t.server->keys, NULL));
 		keyspace_edit(t.server->keys, &key);
 		tree_seek(list, ITEMS - 1, &first);
 		ck_assert(tree_own(t.server->data, list, &first));
@@ -261,7 +261,7 @@ move_everything(void)
 	run_pass();
 	ck_assert_msg(moved_bytes == bytes, "%s, %zu bytes: %zu of %zu have moved", kind->add,
 		      item_size, moved_bytes, bytes);
-	ck_assert(keyspace_guard(t.server->keys));
+	ck_assert(keyspace_guard(t.server->keys, NULL));
 	run(kind->change, 200);
 	run_pass();
 	for (unsigned i = 0; i < held_count; i++)

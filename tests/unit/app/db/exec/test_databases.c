@@ -235,7 +235,7 @@ START_TEST(a_snapshot_has_the_databases_as_they_were_at_its_cut)
 	for (unsigned db = 0; db < DATABASES - 1; db++)
 		fill(db, "");
 	server_begin_barrier(members[0].server);
-	ck_assert(keyspace_guard(members[0].server->keys));
+	ck_assert(keyspace_guard(members[0].server->keys, NULL));
 	server_end_barrier(members[0].server);
 	for (unsigned i = 0; i < MEMBERS; i++)
 		members[i].server->watch.take = take;

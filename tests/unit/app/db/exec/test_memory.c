@@ -260,7 +260,7 @@ START_TEST(what_is_flushed_under_a_snapshot_makes_room_and_eviction_goes_on)
 	uint64_t keys_bytes = memory_used(t->server);
 	limit(t, keys_bytes + SLACK);
 	t->server->watch.take = take_nothing;
-	ck_assert(keyspace_guard(t->server->keys));
+	ck_assert(keyspace_guard(t->server->keys, NULL));
 	ck_assert_str_eq(session_fixture_line(t, "FLUSHDB"), "+OK\r\n");
 	fill(t, 0, KEYS / 2, "");
 	while (!keyspace_release_some(t->server->keys, 100))

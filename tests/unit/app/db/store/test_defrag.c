@@ -170,7 +170,7 @@ END_TEST
 START_TEST(a_pass_during_a_snapshot_is_repeated_after_it)
 {
 	struct keyspace *ks = filled();
-	ck_assert(keyspace_guard(ks));
+	ck_assert(keyspace_guard(ks, NULL));
 	run_pass(ks, 100 * MB, false);
 	ck_assert_uint_eq(run_pass(ks, 100 * MB, false), 0);
 	keyspace_unguard(ks);

@@ -173,7 +173,7 @@ cut(void)
 {
 	for (unsigned slot = 0; slot < SLOT_COUNT; slot++)
 		keyspace_slot_visit(f.keys, (uint16_t)slot, remember, NULL);
-	ck_assert(keyspace_guard(f.keys));
+	ck_assert(keyspace_guard(f.keys, NULL));
 	f.cut = true;
 }
 
@@ -374,7 +374,7 @@ START_TEST(a_change_that_is_refused_is_none)
 	ck_assert_int_eq(keyspace_expire(f.keys, &key, f.now_ms + 1, f.now_ms), KEY_FULL);
 	ck_assert_int_eq(keyspace_expire(f.keys, &key, 0, f.now_ms), KEY_OK);
 	ck_assert_uint_eq(keyspace_counters(f.keys)->changes, before);
-	ck_assert(!keyspace_guard(f.keys));
+	ck_assert(!keyspace_guard(f.keys, NULL));
 	f.memory.refuse_all = false;
 	ck_assert(keyspace_delete(f.keys, &key, f.now_ms));
 	ck_assert_uint_eq(keyspace_counters(f.keys)->changes, before + 1);

@@ -97,7 +97,7 @@ START_TEST(a_snapshot_gets_each_key_once_while_its_table_shrinks_and_grows)
 {
 	for (unsigned empties = 0; empties < 2; empties++) {
 		setup();
-		ck_assert(keyspace_guard(ks));
+		ck_assert(keyspace_guard(ks, NULL));
 		for (uint32_t n = 0; n < KEYS; n++)
 			if (empties || n % LASTING != 0)
 				keyspace_delete(ks, key(n), 0);

@@ -229,7 +229,7 @@ fill_and_guard(void)
 	for (uint32_t n = 0; n < KEYS; n++)
 		put(a, n, "old", 0);
 	keyspace_set_exclusive(a, true);
-	ck_assert(keyspace_guard(a));
+	ck_assert(keyspace_guard(a, NULL));
 	keyspace_set_exclusive(a, false);
 }
 
@@ -323,7 +323,7 @@ START_TEST(a_view_that_gives_up_holds_back_nobody_and_the_next_snapshot_is_whole
 	ck_assert_uint_eq(views[1].taken, 0);
 	memset(times_taken, 0, sizeof(times_taken));
 	keyspace_set_exclusive(b, true);
-	ck_assert(keyspace_guard(b)); /* the others have not ended the last one */
+	ck_assert(keyspace_guard(b, NULL)); /* the others have not ended the last one */
 	keyspace_set_exclusive(b, false);
 	finish_snapshot();
 	teardown();

@@ -359,9 +359,6 @@ START_TEST(each_end_has_its_reply_and_is_counted)
 	for (unsigned end = 0; end < TRANSFER_END_COUNT; end++) {
 		struct transfer *t = create(&order);
 		ck_assert_str_eq(finish(t, (enum transfer_end)end), replies[end]);
-		for (unsigned other = 0; other < end; other++)
-			ck_assert_str_ne(transfer_end_name((enum transfer_end)end),
-					 transfer_end_name((enum transfer_end)other));
 	}
 	ck_assert_ptr_nonnull(
 		strstr(say(source, "INFO errorstats"), "errorstat_IOERR:count=3\r\n"));
