@@ -73,7 +73,6 @@ set_state(struct neighbour_cache *cache, struct neighbour *entry, enum neighbour
 #undef KNOWN
 #undef MAY
 	ASSERT((allowed[entry->state] >> state & 1) != 0);
-	ASSERT(!entry->is_static || state == NEIGHBOUR_REACHABLE);
 	if (entry->state == NEIGHBOUR_PENDING)
 		pending_remove(cache, entry);
 	entry->state = (uint8_t)state;
@@ -94,8 +93,8 @@ bucket_of(struct neighbour_cache *cache, struct address address)
 	return &cache->buckets[(mixed >> 16) % NEIGHBOURS_MAX];
 }
 
-static struct neighbour *
-find(struct neighbour_cache *cache, struct address address)
+struct neighbour *
+neighbour_find(struct neighbour_cache *cache, struct address address)
 {
 	for (uint16_t i = *bucket_of(cache, address); i != NEIGHBOUR_NONE;
 	     i = cache->entries[i].next)
@@ -119,7 +118,7 @@ forget(struct neighbour_cache *cache, struct neighbour *entry)
 static uint64_t
 worth(const struct neighbour *entry, bool spare_pending)
 {
-	if (entry->is_static || (spare_pending && entry->state == NEIGHBOUR_PENDING))
+	if (spare_pending && entry->state == NEIGHBOUR_PENDING)
 		return UINT64_MAX;
 	return entry->used_at_us + (neighbour_is_known(entry) ? KNOWN_BONUS_US : 0);
 }
@@ -243,11 +242,10 @@ struct neighbour_lookup
 neighbour_look_up(struct neighbour_cache *cache, struct address next_hop, uint64_t now_us)
 {
 	struct neighbour_lookup out = {.answer = NEIGHBOUR_NOBODY};
-	struct neighbour *entry = find(cache, next_hop);
+	struct neighbour *entry = neighbour_find(cache, next_hop);
 	if (entry == NULL)
 		entry = take(cache, next_hop, false);
-	if (entry == NULL)
-		return out;
+	ASSERT(entry != NULL); /* any entry may make room */
 	entry->used_at_us = now_us;
 	out.index = neighbour_index(cache, entry);
 	out.answer = use(cache, entry, now_us, &out);
@@ -259,8 +257,8 @@ neighbour_look_up(struct neighbour_cache *cache, struct address next_hop, uint64
 void
 neighbour_distrust(struct neighbour_cache *cache, struct address next_hop, uint64_t now_us)
 {
-	struct neighbour *entry = find(cache, next_hop);
-	if (entry == NULL || entry->state != NEIGHBOUR_REACHABLE || entry->is_static)
+	struct neighbour *entry = neighbour_find(cache, next_hop);
+	if (entry == NULL || entry->state != NEIGHBOUR_REACHABLE)
 		return;
 	become_stale(cache, entry, now_us);
 	entry->requests = 1; /* ARP skips its unicast request: the neighbour does not answer */
@@ -296,18 +294,12 @@ neighbour_cache_next_at(const struct neighbour_cache *cache)
 /* ---- learning ---- */
 
 struct neighbour *
-neighbour_find(struct neighbour_cache *cache, struct address address)
-{
-	struct neighbour *entry = find(cache, address);
-	return entry != NULL && !entry->is_static ? entry : NULL;
-}
-
-struct neighbour *
 neighbour_add(struct neighbour_cache *cache, struct address address, uint64_t now_us)
 {
-	if (find(cache, address) != NULL)
-		return neighbour_find(cache, address);
-	struct neighbour *entry = take(cache, address, true);
+	struct neighbour *entry = neighbour_find(cache, address);
+	if (entry != NULL)
+		return entry;
+	entry = take(cache, address, true);
 	if (entry != NULL)
 		entry->used_at_us = now_us;
 	return entry;
@@ -339,19 +331,4 @@ neighbour_may_have_moved(struct neighbour_cache *cache, struct neighbour *entry,
 	become_stale(cache, entry, now_us);
 	entry->requests = 1;
 	cache->generation++;
-}
-
-bool
-neighbour_add_static(struct neighbour_cache *cache, struct address address,
-		     const uint8_t mac[MAC_SIZE])
-{
-	struct neighbour *entry = find(cache, address);
-	if (entry == NULL)
-		entry = take(cache, address, true);
-	if (entry == NULL)
-		return false;
-	neighbour_learn(cache, entry, mac, true, 0);
-	entry->is_static = true;
-	entry->next_at_us = UINT64_MAX;
-	return true;
 }

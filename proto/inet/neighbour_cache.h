@@ -39,7 +39,6 @@ struct neighbour {
 	uint8_t mac[MAC_SIZE];
 	uint8_t state;    /* enum neighbour_state; written by set_state() only */
 	uint8_t requests; /* sent and unanswered */
-	bool is_static;   /* never ages, never learns, never makes room */
 	uint16_t next;    /* of the same bucket; NEIGHBOUR_NONE: last */
 	/* The PENDING entries before and behind it, in order of next_at_us, or NEIGHBOUR_NONE. */
 	uint16_t earlier, later;
@@ -92,14 +91,10 @@ void neighbour_distrust(struct neighbour_cache *cache, struct address next_hop, 
 bool neighbour_cache_tick(struct neighbour_cache *cache, uint64_t now_us,
 			  struct neighbour_request *request, uint32_t *index, bool *failed);
 uint64_t neighbour_cache_next_at(const struct neighbour_cache *cache); /* UINT64_MAX: never */
-/* At start, before any packet waits for address. A static entry never ages.
- * Returns false if every entry is static or PENDING. */
-bool neighbour_add_static(struct neighbour_cache *cache, struct address address,
-			  const uint8_t mac[MAC_SIZE]);
 
 /* ---- for ARP and neighbour discovery ---- */
 
-/* Returns the entry of an address, or NULL if it has none that may learn. */
+/* Returns the entry of an address, or NULL if it has none. */
 struct neighbour *neighbour_find(struct neighbour_cache *cache, struct address address);
 /* The same, but makes an entry if there is room. The caller must then call neighbour_learn(). */
 struct neighbour *neighbour_add(struct neighbour_cache *cache, struct address address,

@@ -16,6 +16,7 @@
 #include "app/net/tcp/stack_internal.h"
 #include "proto/base/assert.h"
 #include "tests/fuzz/target.h"
+#include "tests/unit/proto/inet/known_neighbour.h"
 
 #define OUR_ADDRESS  0x0a4d0002u
 #define PEER_ADDRESS 0x0a4d0001u
@@ -202,7 +203,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	uint64_t now_us = 1000000;
 	unsigned baseline = rte_mempool_avail_count(pool);
 	struct stack *stack = open_stack();
-	neighbour_add_static(&stack->neighbours, address_from_ipv4(PEER_ADDRESS), peer_mac);
+	know_neighbour(&stack->neighbours, address_from_ipv4(PEER_ADDRESS), peer_mac, now_us);
 	for (unsigned step = 0; in.len > 0 && step < STEPS_MAX; step++) {
 		uint32_t what = take(&in, 1) % 8;
 		switch (what) {

@@ -425,34 +425,6 @@ START_TEST(an_entry_that_packets_wait_for_is_not_given_to_a_stranger)
 }
 END_TEST
 
-START_TEST(a_static_entry_never_ages_learns_or_makes_room)
-{
-	start();
-	ck_assert(neighbour_add_static(&cache, address_from_ipv4(PEER), peer_mac));
-	hear(ARP_REQUEST, PEER, other_mac, OURS, START);
-	hear(ARP_REPLY, PEER, other_mac, OURS, START);
-	for (uint32_t i = 0; i < NEIGHBOURS_MAX + 1000; i++)
-		hear(ARP_REQUEST, 0x0a010000 + i, other_mac, OURS, START + i);
-	struct neighbour_lookup r = resolve(PEER, START + 100000 * SECOND);
-	ck_assert(r.answer == NEIGHBOUR_KNOWN && !r.refresh);
-	ck_assert_mem_eq(r.mac, peer_mac, 6);
-}
-END_TEST
-
-START_TEST(a_cache_full_of_static_entries_takes_no_more)
-{
-	start();
-	for (uint32_t i = 0; i < NEIGHBOURS_MAX; i++)
-		ck_assert(
-			neighbour_add_static(&cache, address_from_ipv4(0x0a000100 + i), peer_mac));
-	ck_assert(neighbour_add_static(&cache, address_from_ipv4(0x0a000100),
-				       other_mac)); /* changed, not added */
-	ck_assert(!neighbour_add_static(&cache, address_from_ipv4(0x0a020000), peer_mac));
-	ck_assert_int_eq(resolve(0x0a020000, START).answer, NEIGHBOUR_NOBODY);
-	ck_assert(hear(ARP_REQUEST, 0x0a020000, peer_mac, OURS, START).reply);
-}
-END_TEST
-
 /* The first one may be lost: a port of a switch or bridge forwards nothing
  * right after the link is up. */
 START_TEST(our_address_is_announced_twice)
@@ -534,7 +506,5 @@ main(void)
 			 senders_that_are_no_hosts_are_ignored, the_longest_unused_entry_makes_room,
 			 a_thousand_unanswered_addresses_do_not_drive_out_a_neighbour,
 			 an_entry_that_packets_wait_for_is_not_given_to_a_stranger,
-			 a_static_entry_never_ages_learns_or_makes_room,
-			 a_cache_full_of_static_entries_takes_no_more,
 			 our_address_is_announced_twice, random_events_keep_one_entry_per_address);
 }

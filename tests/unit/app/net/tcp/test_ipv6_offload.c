@@ -5,6 +5,7 @@
 #include <rte_tcp.h>
 
 #include "tests/unit/app/net/tcp/strangers.h"
+#include "tests/unit/proto/inet/known_neighbour.h"
 
 #define MSS 1440
 
@@ -44,7 +45,7 @@ next_frame(struct stack *stack)
 static struct conn *
 connect_by_ipv6(struct stack *stack)
 {
-	neighbour_add_static(&stack->neighbours, from_peer.source, from_peer.source_mac.bytes);
+	know_neighbour(&stack->neighbours, from_peer.source, from_peer.source_mac.bytes, NOW);
 	arrive(stack, syn(0));
 	struct rte_mbuf *m = next_frame(stack);
 	const uint8_t *tcp = rte_pktmbuf_mtod_offset(m, uint8_t *, ETHER_SIZE + IPV6_SIZE);

@@ -2,6 +2,7 @@
  * its frame must leave as it was written.
  */
 #include "tests/unit/app/net/tcp/strangers.h"
+#include "tests/unit/proto/inet/known_neighbour.h"
 
 #define BYTES 100u
 
@@ -17,8 +18,8 @@ START_TEST(frames_that_wait_for_one_neighbour_never_go_to_another)
 	memcpy(answer.sender_mac, conn->next_hop.bytes, 6);
 	neighbour_cache_init(&stack->neighbours);
 	for (uint32_t i = 1; i < NEIGHBOURS_MAX; i++)
-		ck_assert(neighbour_add_static(
-			&stack->neighbours, address_from_ipv4(PEERS + 256 + i), answer.sender_mac));
+		know_neighbour(&stack->neighbours, address_from_ipv4(PEERS + 256 + i),
+			       answer.sender_mac, NOW);
 	send_segment(stack, 2, syn(2), "", NOW);
 	ck_assert_uint_eq(collect(stack, 2, &sent, NOW), 0);
 	queue(conn, BYTES);
