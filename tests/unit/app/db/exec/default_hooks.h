@@ -8,6 +8,7 @@
 
 #define NO_NODE_ERROR "ERR not available without a node"
 
+/* NOLINTBEGIN(readability-non-const-parameter): the hooks fix the signatures. */
 static inline void
 default_nothing(void *owner)
 {
@@ -218,6 +219,7 @@ default_sleep(uint64_t us)
 {
 	(void)us;
 }
+/* NOLINTEND(readability-non-const-parameter) */
 
 static inline struct server_hooks
 default_hooks(void)
