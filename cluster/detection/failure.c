@@ -278,3 +278,10 @@ failure_forget(struct cluster *c, uint32_t node)
 			failure_unreport(c, i, node);
 	}
 }
+
+bool
+failure_is_silent(const struct cluster *c, const struct node *n)
+{
+	return node_has(n, NODE_PFAIL | NODE_FAIL) &&
+	       c->now_ms - n->data_received_ms >= c->config.node_timeout_ms;
+}

@@ -24,6 +24,7 @@
 #include "cluster/effect.h"
 
 struct cluster;
+struct node;
 
 #define FAILURE_REPORT_FACTOR 2 /* x T */
 #define FAILURE_UNDO_FACTOR   2 /* x T */
@@ -70,3 +71,6 @@ void failure_tell_voters(struct cluster *c, struct effects *out);
 void failure_forget(struct cluster *c, uint32_t node);
 /* Sets FAIL or PFAIL as in flags, which come from nodes.conf or from gossip. */
 void failure_set_flags(struct cluster *c, uint32_t node, uint16_t flags);
+/* Returns whether the node is suspected, and has sent nothing for the node timeout. A primary that
+ * yields has failed by its own word, but still runs. */
+bool failure_is_silent(const struct cluster *c, const struct node *n);

@@ -4,6 +4,7 @@
 
 #include "cluster/core/emit.h"
 #include "cluster/core/view.h"
+#include "cluster/detection/failure.h"
 #include "cluster/election/ballot.h"
 #include "cluster/membership/role.h"
 #include "cluster/slots/slots.h"
@@ -108,6 +109,15 @@ best_replica(const struct cluster *c)
 	return best;
 }
 
+/* Within one history the ranks decide. But they give a sibling without two phases only 1 s, after
+ * which both could win. */
+static bool
+must_give_way(const struct cluster *c, const struct node *n, const struct node *best)
+{
+	return n->history == 0 || n->history != best->history ||
+	       (!best->two_phases && n->offset < best->offset && !failure_is_silent(c, best));
+}
+
 bool
 restart_excludes(const struct cluster *c, uint32_t node)
 {
@@ -118,15 +128,7 @@ restart_excludes(const struct cluster *c, uint32_t node)
 		return !n->was_replica || n->foreign_offset != 0;
 	uint32_t best = best_replica(c);
 	return !is_ahead(c, n) || (n->data_too_old && best != NODE_NONE && best != node &&
-				   (n->history == 0 || n->history != c->nodes[best].history));
-}
-
-/* A voter that yields too has failed by its own word, but still votes. */
-static bool
-has_fallen_silent(const struct cluster *c, const struct node *n)
-{
-	return node_has(n, NODE_PFAIL | NODE_FAIL) &&
-	       c->now_ms - n->data_received_ms >= c->config.node_timeout_ms;
+				   must_give_way(c, n, &c->nodes[best]));
 }
 
 static uint32_t
@@ -134,7 +136,7 @@ other_voters_heard(const struct cluster *c)
 {
 	uint32_t count = 0;
 	for (const struct node *n = c->nodes + 1; n < c->nodes + c->high; n++)
-		count += n->in_use && node_votes(n) && was_heard(n) && !has_fallen_silent(c, n);
+		count += n->in_use && node_votes(n) && was_heard(n) && !failure_is_silent(c, n);
 	return count;
 }
 
@@ -143,12 +145,8 @@ other_voters_heard(const struct cluster *c)
 static bool
 may_have_keys(const struct cluster *c)
 {
-	bool has = node_votes(&c->nodes[0]) || c->restart.is_damaged;
-	if (!node_is_primary(&c->nodes[0]) || c->voter_count == 0)
-		return false;
-	for (unsigned slot = 0; slot < SLOT_COUNT && !has; slot++)
-		has = c->importing_from[slot] != NODE_NONE;
-	return has;
+	return node_is_primary(&c->nodes[0]) && c->voter_count > 0 &&
+	       (node_votes(&c->nodes[0]) || c->restart.is_damaged || slots_has_open_import(c));
 }
 
 bool
@@ -352,7 +350,7 @@ follow_members(struct cluster *c, struct effects *out)
 }
 
 /* A primary without slots may go on if all replicas have answered, and none can stand or is
- * ahead. */
+ * ahead. With an open import, its members may have lost acknowledged writes, so a census decides. */
 static bool
 has_best_copy(const struct cluster *c)
 {
@@ -362,7 +360,7 @@ has_best_copy(const struct cluster *c)
 		    (is_ours(n) && (!has_told_offset(n) || is_candidate(n) || is_ahead(c, n))))
 			return false;
 	}
-	return true;
+	return c->live.saved_roster.members.count == 0 || !slots_has_open_import(c);
 }
 
 /* A PONG that was under way ends the FAIL of a primary without slots at once (RULES.md
@@ -512,7 +510,7 @@ restart_run(struct cluster *c, struct effects *out)
 	if (r->state != RESTART_DECIDED || c->consent.lost_data || has_just_won(c))
 		follow_winner(c, out);
 	follow_members(c, out);
-	slots_follow_after_load(c, out);
+	slots_leave_empty_shard(c, out);
 	const struct sync_report *report = &c->facts->sync;
 	bool must_yield = c->consent.lost_data && (!report->whole || report->roster.legacy);
 	if (r->state != RESTART_DECIDED && !must_yield && (c->consent.on || !may_have_keys(c)))

@@ -33,8 +33,8 @@
  *   It then yields too, and with sync-replication it always does. It has no vote, and no slots
  *   whose loss would make it a replica, so it follows the winner by itself. With sync-replication
  *   it goes on with an empty set if all of its replicas have answered, and none can stand or is
- *   ahead. If the members that it needs have joined another shard, it follows them. Of two
- *   winners without slots, the one with the smaller epoch follows the other.
+ *   ahead, unless an import is open. If the members that it needs have joined another shard, it
+ *   follows them. Of two winners without slots, the one with the smaller epoch follows the other.
  * - Rule "Damaged files". A primary whose files are damaged has no keys, and never goes on,
  *   whatever is configured. It waits for silent members without a bound, and yields again and
  *   again. If all have answered and none can take over, its process ends.
@@ -111,7 +111,7 @@ bool restart_is_heir(const struct cluster *c, const struct node *n);
 void restart_on_message(struct cluster *c, uint32_t sender, const struct bus_module *module,
 			struct effects *out);
 /* Returns whether node gets neither our FAIL message about ourselves nor a lease: it is a replica
- * that is not ahead, or has old data of another history than the best one. */
+ * that is not ahead, or has old data and could overtake the best one. */
 bool restart_excludes(const struct cluster *c, uint32_t node);
 /* Notes that one of our replicas asks for votes. It gets time for a second attempt. */
 void restart_on_request(struct cluster *c);

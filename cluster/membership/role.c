@@ -75,6 +75,7 @@ reset_role_state(struct cluster *c)
 	detector_disarm(c);
 	consent_on_role(c);
 	c->restart.lease_until_ms = 0;
+	c->succession.leaves_for = (struct node_id){0};
 	c->broadcast = PONG_TO_ALL;
 	persist_want(c);
 }

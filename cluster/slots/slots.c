@@ -10,6 +10,7 @@
 #include "cluster/core/emit.h"
 #include "cluster/core/epoch.h"
 #include "cluster/core/view.h"
+#include "cluster/detection/failure.h"
 #include "cluster/membership/role.h"
 #include "cluster/slots/succession.h"
 #include "proto/base/assert.h"
@@ -144,8 +145,8 @@ note_awareness(struct cluster *c, uint32_t node, const struct slot_bitmap *shown
 	n->unaware_end = 0;
 }
 
-static bool
-has_open_import(const struct cluster *c)
+bool
+slots_has_open_import(const struct cluster *c)
 {
 	for (unsigned slot = 0; slot < SLOT_COUNT; slot++) {
 		if (c->importing_from[slot] != NODE_NONE)
@@ -154,11 +155,14 @@ has_open_import(const struct cluster *c)
 	return false;
 }
 
-/* Only the target's own claim says that MIGRATE has moved all keys. */
+/* Only the target's own claim says that MIGRATE has moved all keys. If we still have some, that
+ * claim is from before the slot came to us. */
 static bool
 ends_our_export(const struct cluster *c, uint16_t slot, uint32_t node, const struct taking *taking)
 {
-	return is_offered(c, slot) || (c->migrating_to[slot] == node && !taking->is_failover);
+	bool has_keys = c->owner[slot] == 0 && slots_key_count(c, slot) > 0;
+	return is_offered(c, slot) ||
+	       (c->migrating_to[slot] == node && !taking->is_failover && !has_keys);
 }
 
 bool
@@ -264,25 +268,39 @@ heir_of(const struct cluster *c, uint32_t mine, uint32_t node)
 	return node;
 }
 
-/* A member's files, or only its primary, may know that the shard takes slots, which it cannot do
- * without that member. A primary that leaves takes its replicas along. */
+/* Our primary may outbid the claim, or know of an import, and then needs our copy of the keys. So
+ * may a member's unread files. See rule "Leaving with the primary". */
 static bool
-may_have_unread_import(const struct cluster *c, uint32_t claimant)
+awaits_primary(const struct cluster *c)
 {
-	return c->consent.on && (c->facts->loading || c->facts->primary_link_up) &&
-	       node_is_replica(&c->nodes[0]) && !view_same_shard(c, 0, claimant);
+	const struct node *primary = &c->nodes[c->nodes[0].primary];
+	if (c->consent.on && (c->facts->loading || c->facts->primary_link_up))
+		return true;
+	return !c->succession.may_leave && node_is_primary(primary) &&
+	       !failure_is_silent(c, primary);
+}
+
+static void
+note_empty_primary(struct cluster *c, uint32_t sender, const struct bus_head *head)
+{
+	static const struct slot_bitmap none;
+	if (sender == c->nodes[0].primary && !c->consent.on &&
+	    memcmp(&head->slots, &none, sizeof(none)) == 0)
+		c->succession.may_leave = true;
 }
 
 void
-slots_follow_after_load(struct cluster *c, struct effects *out)
+slots_leave_empty_shard(struct cluster *c, struct effects *out)
 {
-	if (c->facts->loading || c->facts->primary_link_up ||
-	    node_id_is_nobody(&c->succession.leaves_for))
+	if (node_id_is_nobody(&c->succession.leaves_for))
 		return;
 	uint32_t node = view_find(c, &c->succession.leaves_for), mine = c->nodes[0].primary;
+	bool is_empty = mine != NODE_NONE && !node_votes(&c->nodes[mine]);
+	if (is_empty && awaits_primary(c))
+		return;
 	c->succession.leaves_for = (struct node_id){0};
-	if (node == NODE_NONE || !node_votes(&c->nodes[node]) || mine == NODE_NONE ||
-	    node_votes(&c->nodes[mine]) || takes_slots(c) || has_open_import(c))
+	if (!is_empty || node == NODE_NONE || !node_votes(&c->nodes[node]) || takes_slots(c) ||
+	    slots_has_open_import(c))
 		return;
 	emit_trace(c, out, TRACE_DEMOTED, node, 0);
 	role_follow(c, node, out);
@@ -299,9 +317,14 @@ settle_claim(struct cluster *c, uint32_t node, const struct taking *taking, stru
 	bool may_leave = c->config.allow_replica_migration || taking->claimed == taking->from_mine;
 	bool follow = (all_lost && may_leave && !taking->imports && !takes_slots(c)) ||
 		      (mine != NODE_NONE && view_same_shard(c, mine, node));
-	if (all_lost && follow && may_have_unread_import(c, node)) {
-		c->succession.leaves_for = c->nodes[node].id;
-		return;
+	if (all_lost && follow && mine != 0 && !view_same_shard(c, 0, node)) {
+		/* A node with exactly our slots may be a successor whose shard we do not know. */
+		c->succession.may_leave = taking->claimed == taking->from_mine;
+		if (awaits_primary(c)) {
+			c->succession.leaves_for = c->nodes[node].id;
+			c->nodes[mine].ping_pending = true;
+			return;
+		}
 	}
 	if (all_lost && follow) {
 		emit_trace(c, out, TRACE_DEMOTED, node, taking->from_mine);
@@ -321,7 +344,7 @@ slots_claimed(struct cluster *c, uint32_t node, uint64_t epoch, const struct slo
 	      struct effects *out)
 {
 	ASSERT(node != 0 && node_is_primary(&c->nodes[node]));
-	struct taking taking = {.imports = has_open_import(c)};
+	struct taking taking = {.imports = slots_has_open_import(c)};
 	for (unsigned byte = 0; byte < SLOT_BITMAP_SIZE; byte++) {
 		unsigned bits = claimed->bytes[byte];
 		taking.claimed += (uint32_t)__builtin_popcount(bits);
@@ -366,6 +389,7 @@ slots_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head, s
 	if (primary == NODE_NONE)
 		return;
 	note_awareness(c, sender, &head->slots);
+	note_empty_primary(c, sender, head);
 	const struct node *claimant = &c->nodes[primary];
 	if (memcmp(&claimant->slots, &head->slots, sizeof(head->slots)) == 0 &&
 	    !has_unclaimed_slots(c, claimant))
@@ -500,7 +524,7 @@ slots_settle(struct cluster *c, uint16_t slot, uint32_t node, struct effects *ou
 	}
 	if (!was_mine || c->nodes[mine].slot_count > 0)
 		return;
-	if (c->config.allow_replica_migration && !has_open_import(c) && !takes_slots(c)) {
+	if (c->config.allow_replica_migration && !slots_has_open_import(c) && !takes_slots(c)) {
 		emit_trace(c, out, TRACE_DEMOTED, node, 1);
 		role_follow(c, node, out);
 	} else if (mine == 0) {

@@ -10,6 +10,9 @@
  * - Rule "Losing the last slot". If another node takes all our (or our primary's) slots, we follow
  *   it. With an open import we stay in our shard, which has the only copy of the keys that have
  *   arrived.
+ * - Rule "Leaving with the primary". A replica does not leave for another shard before its primary
+ *   does, or has fallen silent. Without sync-replication, a header in which the primary claims no
+ *   slot is enough. With it, a member also loads its files first, which may have an import.
  * - Rule "Replicas keep open slots". A replica has the marks that its primary's stream brings, and
  *   keeps them when it takes over (RULES.md "Open slots and failovers").
  * - Rule "Unaware source". After an import our shard has the only copy of the keys. A node of the
@@ -87,6 +90,7 @@ bool slots_have_keys(const struct cluster *c); /* in any slot */
 /* Returns whether our keys of the slot may be newer than this node's claim of it: we have served
  * since our restart without having heard that node (rule "Served after a restart"). */
 bool slots_served_unaware(const struct cluster *c, uint16_t slot, uint32_t node);
-/* A replica with sync-replication leaves an emptied shard only when it has loaded its files, and
- * these have no import (rule "Staying during an import"). While linked, it awaits its primary. */
-void slots_follow_after_load(struct cluster *c, struct effects *out);
+bool slots_has_open_import(const struct cluster *c);
+/* Lets a replica follow the node that took its shard's last slot, once it need not wait any more
+ * (rule "Leaving with the primary"). */
+void slots_leave_empty_shard(struct cluster *c, struct effects *out);

@@ -19,6 +19,7 @@ struct succession {
 	/* The last import that our primary has ended by its stream, and its source. 0: none. */
 	uint32_t ended_slot, ended_from;
 	struct node_id leaves_for; /* it took our last slot, and we could not follow yet */
+	bool may_leave;            /* that need not wait for our primary */
 };
 
 /* Returns whether a node of our shard stands for election, or we have only just been out of touch

@@ -33,9 +33,12 @@ takeover_begin(struct cluster *c, const struct takeover_request *request)
 	epoch_raise_current(c, request->source_epoch);
 	if (request->kind == TAKEOVER_PREPARED)
 		avoid_collision(c);
-	c->takeover = (struct takeover){TAKEOVER_WAITING, c->live.current_epoch, *request,
+	c->takeover = (struct takeover){TAKEOVER_WAITING,
+					c->live.current_epoch,
+					*request,
 					.asked_ms = c->now_ms,
-					.revocable_end = c->takeover.revocable_end};
+					.revocable_end = c->takeover.revocable_end,
+					.revocable_by = c->takeover.revocable_by};
 }
 
 static bool
@@ -161,8 +164,10 @@ claim(struct cluster *c, struct effects *out)
 		    !may_take_from(c, c->owner[slot], source))
 			continue;
 		slots_assign(c, (uint16_t)slot, 0, out);
-		if (is_revocable(c))
+		if (is_revocable(c)) {
 			c->takeover.revocable_end = slot + 1;
+			c->takeover.revocable_by = c->takeover.request.source;
+		}
 	}
 	c->broadcast = PONG_TO_ALL;
 	c->health_wanted = true;
@@ -223,7 +228,7 @@ takeover_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head
 static bool
 is_final(const struct cluster *c)
 {
-	uint32_t source = view_find(c, &c->takeover.request.source);
+	uint32_t source = view_find(c, &c->takeover.revocable_by);
 	if (source == NODE_NONE) /* we have restarted */
 		return c->health.ok;
 	return node_has(&c->nodes[source], NODE_FAIL) || !node_is_primary(&c->nodes[source]) ||

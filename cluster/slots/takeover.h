@@ -68,6 +68,7 @@ struct takeover {
 	/* The last slot of a revocable claim plus 1, or 0. It is in nodes.conf (rule
 	 * "Revocable claim"). */
 	uint64_t revocable_end;
+	struct node_id revocable_by; /* its source; nobody after a restart */
 };
 
 static inline bool

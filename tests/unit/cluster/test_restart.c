@@ -297,6 +297,20 @@ START_TEST(a_primary_without_slots_starts_afresh_only_with_the_best_copy)
 }
 END_TEST
 
+START_TEST(members_that_have_lost_an_open_import_do_not_start_afresh)
+{
+	struct shard s = restarted_without_slots();
+	s.h->c->nodes[s.r].flags |= NODE_NOFAILOVER;
+	s.h->c->live.saved_roster.members =
+		(struct sync_set){.count = 1, .ids = {s.h->c->nodes[s.r].id}};
+	s.h->c->importing_from[SLOT_COUNT - 1] = s.b;
+	hear(&s, s.r, 100, 0);
+	node_fixture_settle(s.h);
+	ck_assert_uint_eq(s.h->c->consent.orders.terms, 0);
+	node_fixture_free(s.h);
+}
+END_TEST
+
 START_TEST(a_primary_that_lacks_writes_fails_itself_and_votes)
 {
 	struct shard s = yielding();
@@ -439,6 +453,23 @@ START_TEST(a_replica_of_an_earlier_term_is_told_only_if_no_other_is_ahead)
 }
 END_TEST
 
+START_TEST(old_data_gets_no_lease_beside_a_better_replica_without_two_phases)
+{
+	for (unsigned two_phases = 0; two_phases < 2; two_phases++) {
+		struct shard s = restarted();
+		uint32_t old = node_fixture_replica(s.h, 'o', 0);
+		s.h->c->restart.loaded.offset = 0;
+		s.h->c->nodes[old].history = s.h->c->nodes[s.r].history = 5;
+		hear(&s, s.r, 500, 0);
+		hear(&s, old, 200, BUS_DATA_TOO_OLD);
+		s.h->c->nodes[s.r].two_phases = two_phases;
+		s.h->c->facts = &s.h->facts;
+		ck_assert(restart_excludes(s.h->c, old) == !two_phases);
+		node_fixture_free(s.h);
+	}
+}
+END_TEST
+
 START_TEST(the_wait_for_an_election_ends_after_twice_the_timeout)
 {
 	struct shard s = yielding();
@@ -515,6 +546,8 @@ main(void)
 			 old_data_stands_only_if_it_is_ahead_of_a_yielding_primary,
 			 a_primary_without_slots_yields_and_follows_the_winner,
 			 a_primary_without_slots_starts_afresh_only_with_the_best_copy,
+			 members_that_have_lost_an_open_import_do_not_start_afresh,
+			 old_data_gets_no_lease_beside_a_better_replica_without_two_phases,
 			 an_offset_of_another_shard_is_no_reason_to_yield,
 			 a_replica_of_an_earlier_term_is_told_only_if_no_other_is_ahead,
 			 a_primary_that_lacks_writes_fails_itself_and_votes,

@@ -258,6 +258,9 @@ START_TEST(a_replica_follows_who_takes_its_primarys_slots)
 	for (unsigned slot = 20; slot < 30; slot++)
 		slot_bitmap_set(&l.h->msg.head.slots, slot, true);
 	node_fixture_deliver(l.h, l.b);
+	ck_assert_uint_eq(l.h->c->nodes[0].primary, l.c);
+	node_fixture_frame(l.h, BUS_PONG, l.c);
+	node_fixture_deliver(l.h, l.c);
 	ck_assert_uint_eq(l.h->c->nodes[0].primary, l.b);
 	node_fixture_free(l.h);
 }
@@ -308,9 +311,8 @@ START_TEST(only_a_stale_claim_leaves_the_imported_keys)
 		claim(&l, claimant, slot, 'z')->replica_of = (struct node_id){{0}};
 		node_fixture_deliver(l.h, claimant);
 		ck_assert_uint_eq(l.h->c->owner[slot], claimant);
-		ck_assert_uint_eq(node_fixture_count(l.h, EFFECT_DROP_SLOT), i >= GIVEN_BACK);
-		ck_assert_uint_eq(l.h->c->importing_from[slot],
-				  i < GIVEN_BACK ? claimant : NODE_NONE);
+		ck_assert_uint_eq(node_fixture_count(l.h, EFFECT_DROP_SLOT), i >= AWARE);
+		ck_assert_uint_eq(l.h->c->importing_from[slot], i < AWARE ? claimant : NODE_NONE);
 		node_fixture_free(l.h);
 	}
 }

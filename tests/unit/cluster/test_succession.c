@@ -201,18 +201,22 @@ END_TEST
 
 START_TEST(delayed_headers_of_the_source_delete_no_imported_key)
 {
-	begin();
-	node_fixture_command(h, "CLUSTER SETSLOT 10 IMPORTING $b");
-	node_fixture_command(h, "CLUSTER SETSLOT 10 NODE $m");
-	node_fixture_saved(h);
-	h->keys[10] = 1;
-	hear(source, 0); /* from before it had the slot */
-	struct bus_head *head = node_fixture_frame(h, BUS_PING, source);
-	head->config_epoch = ++head->current_epoch;
-	slot_bitmap_set(&head->slots, 10, true);
-	node_fixture_deliver(h, source);
-	ck_assert_ptr_null(node_fixture_find(h, EFFECT_DROP_SLOT, 0));
-	ck_assert_uint_eq(h->c->importing_from[10], source);
+	for (unsigned moves_back = 0; moves_back < 2; moves_back++) {
+		begin();
+		node_fixture_command(h, "CLUSTER SETSLOT 10 IMPORTING $b");
+		node_fixture_command(h, "CLUSTER SETSLOT 10 NODE $m");
+		if (moves_back)
+			node_fixture_command(h, "CLUSTER SETSLOT 10 MIGRATING $b");
+		node_fixture_saved(h);
+		h->keys[10] = 1;
+		hear(source, 0); /* from before it had the slot */
+		struct bus_head *head = node_fixture_frame(h, BUS_PING, source);
+		head->config_epoch = ++head->current_epoch;
+		slot_bitmap_set(&head->slots, 10, true);
+		node_fixture_deliver(h, source);
+		ck_assert_ptr_null(node_fixture_find(h, EFFECT_DROP_SLOT, 0));
+		ck_assert_uint_eq(h->c->importing_from[10], source);
+	}
 }
 END_TEST
 
@@ -348,7 +352,7 @@ START_TEST(a_claim_is_shown_as_revocable_until_its_source_fails)
 	for (unsigned fails = 0; fails < 2; fails++) {
 		begin();
 		h->facts.is_taken = is_slot_10;
-		h->c->takeover.request.source = node_fixture_id('b');
+		h->c->takeover.revocable_by = node_fixture_id('b');
 		h->c->takeover.revocable_end = 11;
 		node_fixture_frame(h, BUS_FAIL, other);
 		h->msg.failed = node_fixture_id(fails ? 'b' : 'a');
@@ -377,16 +381,27 @@ START_TEST(an_open_slot_keeps_an_owner_when_its_source_is_replaced)
 }
 END_TEST
 
+/* Returns our primary, whose slots the source has just claimed beside its own. */
+static uint32_t
+lose_all_slots(bool is_synchronous)
+{
+	uint32_t primary = begin_as_replica();
+	h->c->consent.on = h->c->config.sync_replication = is_synchronous;
+	h->c->config.allow_replica_migration = true;
+	h->facts.primary_link_up = false;
+	struct bus_head *head = node_fixture_frame(h, BUS_PING, source);
+	memset(&head->slots, 0xff, sizeof(head->slots));
+	node_fixture_deliver(h, source);
+	ck_assert_uint_eq(h->c->nodes[0].primary, primary);
+	return primary;
+}
+
 START_TEST(a_loading_member_leaves_only_if_its_files_have_no_import)
 {
 	for (unsigned imports = 0; imports < 2; imports++) {
-		uint32_t primary = begin_as_replica();
-		h->c->consent.on = h->c->config.sync_replication = h->facts.loading = true;
-		h->facts.primary_link_up = false;
-		h->c->config.allow_replica_migration = true;
-		struct bus_head *head = node_fixture_frame(h, BUS_PING, source);
-		memset(&head->slots, 0xff, sizeof(head->slots));
-		node_fixture_deliver(h, source);
+		uint32_t primary = lose_all_slots(true);
+		h->facts.loading = true;
+		be_cut_off();
 		ck_assert_uint_eq(h->c->nodes[0].primary, primary);
 		h->facts.loading = false;
 		h->facts.is_taken = imports ? is_slot_10 : NULL;
@@ -398,17 +413,27 @@ END_TEST
 
 START_TEST(a_linked_member_does_not_leave_before_its_primary)
 {
-	uint32_t primary = begin_as_replica();
-	h->c->consent.on = h->c->config.sync_replication = h->facts.primary_link_up = true;
-	h->c->config.allow_replica_migration = true;
-	struct bus_head *head = node_fixture_frame(h, BUS_PING, source);
-	memset(&head->slots, 0xff, sizeof(head->slots));
-	node_fixture_deliver(h, source);
-	node_fixture_tick(h, CLUSTER_TICK_MS);
+	uint32_t primary = lose_all_slots(true);
+	hear(primary, BUS_SYNC_REPLICATION);
+	h->facts.primary_link_up = true;
+	be_cut_off();
 	ck_assert_uint_eq(h->c->nodes[0].primary, primary);
 	h->facts.primary_link_up = false;
 	node_fixture_tick(h, CLUSTER_TICK_MS);
 	ck_assert_uint_eq(h->c->nodes[0].primary, source);
+}
+END_TEST
+
+START_TEST(a_replica_leaves_only_if_its_primary_gives_up_the_slots)
+{
+	for (unsigned outbids = 0; outbids < 2; outbids++) {
+		uint32_t primary = lose_all_slots(false);
+		struct bus_head *head = node_fixture_frame(h, BUS_PING, primary);
+		head->config_epoch = ++head->current_epoch;
+		slot_bitmap_set(&head->slots, 0, outbids);
+		node_fixture_deliver(h, primary);
+		ck_assert_uint_eq(h->c->nodes[0].primary, outbids ? primary : source);
+	}
 }
 END_TEST
 
@@ -485,6 +510,7 @@ main(void)
 			 a_restarted_source_learns_of_a_target_that_took_no_new_epoch,
 			 a_restarted_source_keeps_what_it_took_before_it_heard_the_target,
 			 a_loading_member_leaves_only_if_its_files_have_no_import,
+			 a_replica_leaves_only_if_its_primary_gives_up_the_slots,
 			 a_linked_member_does_not_leave_before_its_primary,
 			 a_restarted_primary_without_slots_follows_members_that_have_all_left,
 			 a_target_ends_a_collision_with_a_source_that_has_failed,
