@@ -350,7 +350,8 @@ follow_members(struct cluster *c, struct effects *out)
 }
 
 /* A primary without slots may go on if all replicas have answered, and none can stand or is
- * ahead. With an open import, its members may have lost acknowledged writes, so a census decides. */
+ * ahead. With an open import, its members may have lost acknowledged writes, so a census
+ * decides. */
 static bool
 has_best_copy(const struct cluster *c)
 {

@@ -178,11 +178,21 @@ inherit_import(struct cluster *c, uint16_t slot, struct effects *out)
 	c->broadcast = PONG_TO_ALL;
 }
 
-/*
- * The sender has become a replica of primary. Its slots go to that primary, as far as its header
- * lists them (rule "Slots stay in the shard"). If we have replaced it, we end the imports that it
- * has ended meanwhile.
- */
+/* A slot without an owner would stop all our other slots, so the successor holds it until any node
+ * claims it. Our own shard must not get it that way, and a handover finds the owner by itself. */
+static void
+leave_unclaimed(struct cluster *c, uint16_t slot, uint32_t successor)
+{
+	bool holds = successor != NODE_NONE && !view_same_shard(c, 0, successor) &&
+		     !slots_is_handed_over(c, slot);
+	view_set_owner(c, slot, holds ? successor : NODE_NONE);
+	slot_bitmap_set(&c->not_claiming, slot, holds);
+	c->any_not_claiming |= holds;
+}
+
+/* The sender has become a replica of primary, which gets its slots (rule
+ * "Slots stay in the shard"). If we have replaced it, we end the imports that it has ended
+ * meanwhile. */
 static void
 hand_over_slots(struct cluster *c, uint32_t sender, uint32_t primary, const struct bus_head *head,
 		struct effects *out)
@@ -201,13 +211,14 @@ hand_over_slots(struct cluster *c, uint32_t sender, uint32_t primary, const stru
 		slots_redirect(c, sender, primary);
 	}
 	for (unsigned slot = 0; slot < SLOT_COUNT && c->nodes[sender].slot_count > 0; slot++) {
-		/* An open slot without an owner would stop all our other slots. */
-		bool is_handed =
-			slot_bitmap_has(&head->slots, slot) || c->importing_from[slot] == primary;
-		if (c->owner[slot] == sender && is_heir && c->importing_from[slot] != NODE_NONE)
+		if (c->owner[slot] != sender)
+			continue;
+		if (is_heir && c->importing_from[slot] != NODE_NONE)
 			inherit_import(c, (uint16_t)slot, out);
-		else if (c->owner[slot] == sender)
-			view_set_owner(c, (uint16_t)slot, hand && is_handed ? primary : NODE_NONE);
+		else if (hand && slot_bitmap_has(&head->slots, slot))
+			view_set_owner(c, (uint16_t)slot, primary);
+		else
+			leave_unclaimed(c, (uint16_t)slot, hand ? primary : NODE_NONE);
 	}
 }
 

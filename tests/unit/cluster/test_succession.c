@@ -366,11 +366,10 @@ START_TEST(a_claim_is_shown_as_revocable_until_its_source_fails)
 }
 END_TEST
 
-START_TEST(an_open_slot_keeps_an_owner_when_its_source_is_replaced)
+START_TEST(a_slot_that_a_successor_omits_stays_with_it_until_any_claim)
 {
 	begin();
 	uint32_t heir = node_fixture_replica(h, 'c', source);
-	node_fixture_command(h, "CLUSTER SETSLOT 10 IMPORTING $b");
 	struct bus_head *head = node_fixture_frame(h, BUS_PING, source);
 	head->replica_of = node_fixture_id('c');
 	head->flags = NODE_REPLICA;
@@ -378,6 +377,9 @@ START_TEST(an_open_slot_keeps_an_owner_when_its_source_is_replaced)
 	slot_bitmap_set(&head->slots, 10, false);
 	node_fixture_deliver(h, source);
 	ck_assert_uint_eq(h->c->owner[10], heir);
+	slot_bitmap_set(&node_fixture_frame(h, BUS_PING, other)->slots, 10, true);
+	node_fixture_deliver(h, other);
+	ck_assert_uint_eq(h->c->owner[10], other);
 }
 END_TEST
 
@@ -517,7 +519,7 @@ main(void)
 			 of_two_winners_without_slots_the_earlier_follows_the_later,
 			 a_restarted_source_outbids_a_revocable_claim_unless_it_is_older,
 			 a_claim_is_shown_as_revocable_until_its_source_fails,
-			 an_open_slot_keeps_an_owner_when_its_source_is_replaced,
+			 a_slot_that_a_successor_omits_stays_with_it_until_any_claim,
 			 delayed_headers_of_the_source_delete_no_imported_key,
 			 a_demoted_primary_says_that_it_loads_before_its_role_is_saved,
 			 a_lagging_replica_opens_no_slot_that_was_handed_over_and_back,
