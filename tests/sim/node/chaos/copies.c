@@ -26,6 +26,8 @@ void
 copies_begin(void)
 {
 	memset(copies, 0, sizeof(copies));
+	for (unsigned i = 0; i < SLOTS * WRITES_MAX; i++)
+		copies[i / WRITES_MAX][i % WRITES_MAX].earlier_owner = NOBODY;
 	memset(seen, 0, sizeof(seen));
 	for (unsigned node = 0; node < WORLD_HOSTS_MAX; node++)
 		facts[node] = (struct node_facts){.primary = node, .synced_with = NOBODY};
@@ -44,6 +46,7 @@ copies_begin_round(void)
 		for (unsigned i = 0; i < slots[slot].write_count; i++) {
 			copies[slot][i].ended = copies[slot][i].discarded = 0;
 			copies[slot][i].owner = copies_owner(slot);
+			copies[slot][i].earlier_owner = NOBODY;
 		}
 }
 
@@ -65,8 +68,11 @@ follow_log(unsigned node, unsigned slot, bool is_new_owner)
 	bool is_elsewhere = !HAS(facts[node].siblings, copies_owner(slot));
 	for (unsigned i = 0; i < slots[slot].write_count; i++) {
 		struct copies *c = &copies[slot][i];
-		if (has[i] && serves && (is_new_owner || !HAS(c->holders | c->ended, node)))
+		if (has[i] && serves && (is_new_owner || !HAS(c->holders | c->ended, node))) {
+			if (c->owner != node)
+				c->earlier_owner = (c->holders | c->ended) != 0 ? c->owner : NOBODY;
 			c->owner = node;
+		}
 		bool is_reshard = moves[slot].kind == MOVE_CLASSIC;
 		bool has_left = c->got_us[node] != 0 &&
 				(is_reshard || (is_elsewhere && !HAS(c->discarded, node)));

@@ -15,6 +15,7 @@ struct copies {
 	unsigned outdated;  /* nodes that have it from a file of the time before the slot left */
 	unsigned reloaded;  /* nodes that have served with it after a restart, and ended again */
 	unsigned owner;     /* the last node that began to serve it */
+	unsigned earlier_owner; /* the one before that in this round, or NOBODY */
 	uint64_t got_us[WORLD_HOSTS_MAX];
 	/* The start of the first process that has led without it after a restart, or 0. */
 	uint64_t forgot_us[WORLD_HOSTS_MAX];

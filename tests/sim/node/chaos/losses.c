@@ -139,6 +139,12 @@ static enum excuse
 excuse_before_move(const struct loss *l)
 {
 	const struct copies *c = &l->copies;
+	uint64_t booted_us = run.hosts[c->owner].booted_us, got_us = c->got_us[c->owner];
+	/* A stock source serves 2 s after a restart, even if it is cut off from the new owner. */
+	if (HAS(plan.stock & faults_struck_during(CUTS, got_us, got_us), c->owner) &&
+	    facts[l->node].owned_us[l->slot] < got_us && booted_us < got_us &&
+	    HAS(faults_struck_during(CRASHES, 0, booted_us), c->owner))
+		return UNREPLICATED_WRITE;
 	FOR_EACH (heir, facts[c->owner].siblings & ~(c->holders | c->discarded | BIT(c->owner)))
 		if (facts[heir].replaced != NOBODY &&
 		    (!HAS(c->ended, heir) || may_be_unsaved(l, heir)))
@@ -198,14 +204,18 @@ excuse_for_two_owners(const struct loss *l)
 }
 
 /* A node can have a slot and its keys without ever serving them. Without sync-replication, the
- * source of an atomic move may take them back from such a target. And the source of a reshard may
- * load keys that it had moved, and be replaced before it serves. */
+ * source of an atomic move may take them back from such a target. And a restarted source may
+ * load keys that it had moved, and learn of the new owner before it serves. */
 static unsigned
 last_server(const struct loss *l)
 {
 	const struct move *m = l->move;
 	unsigned owner = l->copies.owner;
-	if (facts[owner].served_us[l->slot] >= l->copies.got_us[owner])
+	const struct node_facts *f = &facts[owner];
+	if (HAS(m->sources, owner) && !f->has_served && l->copies.earlier_owner == l->node &&
+	    HAS(m->targets, l->node) && f->owned_us[l->slot] > run.hosts[owner].booted_us)
+		return l->node;
+	if (f->served_us[l->slot] >= l->copies.got_us[owner])
 		return owner;
 	bool was_reloaded = HAS(m->sources & l->copies.discarded, owner) &&
 			    HAS(l->copies.ended, m->target) &&
