@@ -1,11 +1,16 @@
-/* proto/inet/checksum.c - 32 bytes at a time. 2^16 is 1 modulo 2^16 - 1, so words of 32 bits may be
- * added as they are and folded at the end (RFC 1071 2 (C)). In 64 bits they need no carry.
+/* proto/inet/checksum.c - a vector register at a time. 2^16 is 1 modulo 2^16 - 1, so words of 32
+ * bits may be added as they are and folded at the end (RFC 1071 2 (C)). In 64 bits they need no
+ * carry.
  */
 #include "proto/inet/checksum.h"
 
-/* The compiler uses the widest registers that the processor has. */
+/* gcc keeps a vector in memory if it is wider than the registers. */
+#ifdef __AVX2__
 typedef uint64_t lanes __attribute__((vector_size(32)));
-typedef uint64_t half_lanes __attribute__((vector_size(16)));
+#else
+typedef uint64_t lanes __attribute__((vector_size(16)));
+#endif
+typedef uint64_t two_lanes __attribute__((vector_size(16)));
 
 /* Sums an even number of bytes, at least one block. The last block overlaps the one before it, and
  * a mask clears what that has summed. */
@@ -17,7 +22,7 @@ sum_blocks(const uint8_t *at, size_t len)
 	lanes whole, mask; /* whole wraps, but its lower halves can be recovered */
 	size_t rest = len % sizeof(lanes);
 	memcpy(&whole, at + len - sizeof(lanes), sizeof(lanes));
-	memcpy(&mask, (const uint8_t *)masks + rest, sizeof(mask));
+	memcpy(&mask, (const uint8_t *)&masks[4] - sizeof(lanes) + rest, sizeof(mask));
 	whole &= mask;
 	lanes high = whole >> 32;
 	for (const uint8_t *end = at + len - rest; at < end; at += sizeof(lanes)) {
@@ -27,11 +32,12 @@ sum_blocks(const uint8_t *at, size_t len)
 		high += words >> 32;
 	}
 	lanes sums = whole - (high << 32) + high;
-	half_lanes lower, upper;
-	memcpy(&lower, &sums, sizeof(lower));
-	memcpy(&upper, (const uint8_t *)&sums + sizeof(lower), sizeof(upper));
-	lower += upper;
-	return lower[0] + lower[1];
+	two_lanes total = {0}, part;
+	for (size_t i = 0; i < sizeof(sums); i += sizeof(part)) {
+		memcpy(&part, (const uint8_t *)&sums + i, sizeof(part));
+		total += part;
+	}
+	return total[0] + total[1];
 }
 
 uint64_t
