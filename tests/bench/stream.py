@@ -4,7 +4,7 @@ A cost is the time for which the primary works on one request, with its driver, 
 production. A row has the median costs, and the median of the ratios within each round. The primary
 is at either end of a vhost-user link:
 
-  vhost   net_vhost offers no TSO, and copies every byte on the primary's core.
+  vhost   net_vhost has TSO, but copies every byte on the primary's core.
   virtio  net_virtio_user has TSO and zero-copy. The other end copies, as a NIC would.
 
 The two primaries take turns on one core. Each is a cluster of one shard, and they have the same

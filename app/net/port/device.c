@@ -94,6 +94,7 @@ describe_port(const char *name, struct port_device *device, struct port_options 
 			rte_version());
 		return -ENOTSUP;
 	}
+	vhost_describe(&device->info);
 	options->pci = port_is_card(&device->info);
 	options->members = bond.count;
 	rte_eth_dev_get_mtu(device->id, &options->port_mtu);

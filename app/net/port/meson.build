@@ -3,7 +3,7 @@ profiles = custom_target('profiles',
   depfile: 'profiles_built_in.d',
   command: [find_program('embed_profiles.py'), meson.project_source_root() / 'drivers-config', '@OUTPUT@', '@DEPFILE@'])
 port_lib = static_library('port', profiles,
-  files('bond.c', 'device.c', 'inherit.c', 'isolate.c', 'lazy_pool.c', 'port.c', 'port_kernel.c', 'port_plan.c', 'port_shared.c', 'port_watch.c', 'profile.c', 'rss.c', 'vlan.c',
+  files('bond.c', 'device.c', 'inherit.c', 'isolate.c', 'lazy_pool.c', 'port.c', 'port_kernel.c', 'port_plan.c', 'port_shared.c', 'port_watch.c', 'profile.c', 'rss.c', 'vhost.c', 'vlan.c',
     'xdp/claims.c', 'xdp/code.c', 'xdp/flows.c', 'xdp/neighbours.c', 'xdp/program.c', 'xdp/router.c', 'xdp/sender.c',
     'xdp/support.c', 'xdp/syns.c', 'xdp/tracking.c', 'xdp/xdp.c', 'xdp/xsk.c'),
   include_directories: root,

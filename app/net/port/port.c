@@ -189,6 +189,8 @@ configure(struct port *port, uint16_t card_mtu, struct rss *rss)
 	conf.rxmode.max_lro_pkt_size = plan->rx_coalesced_max;
 	conf.intr_conf = (struct rte_eth_intr_conf){
 		.lsc = plan->link_events, .rxq = plan->rx_interrupts, .rmv = plan->removal_events};
+	if (port->vhost.is_driver)
+		vhost_hide_offloads(&conf);
 	int rc = rss_configure(port->id, plan, &conf);
 	if (rc == 0 && card_mtu != plan->mtu && plan->pci) {
 		/* net_ena and net_gve tell their card only here; some drivers lack the function.
@@ -358,6 +360,8 @@ finish_start(struct port *port, int rc, char error[PORT_ERROR_MAX])
 					  ? rte_eth_dev_rx_intr_ctl_q_get_fd(port->id, q)
 					  : -1;
 	poll_without_signals(port);
+	if (port->vhost.is_driver)
+		vhost_started(port);
 	if (port->bond.lacp)
 		port->receive = receive_from_lacp;
 	return 0;
@@ -385,6 +389,7 @@ port_start(struct port *port, uint16_t port_id, const struct port_plan *plan, ui
 		rc = isolate_port(port_id, error);
 	if (rc < 0)
 		return rc;
+	vhost_init(port);
 	int configured = configure_what_it_takes(port);
 	if (configured == 0) /* device_find() has reported what can fail here */
 		bond_read(port_id, &port->bond);
@@ -481,6 +486,10 @@ port_prepare_long(void *port, struct rte_mbuf *frame)
 		frame->ol_flags |= RTE_MBUF_F_TX_IP_CKSUM;
 	if (p->xdp != NULL) {
 		sender_prepare_long(frame);
+		return true;
+	}
+	if (p->vhost.is_driver) {
+		vhost_prepare_long(frame);
 		return true;
 	}
 	/* Drivers read their queue here, and the caller holds no queue's lock. Sequentially

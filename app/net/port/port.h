@@ -14,6 +14,7 @@
 #include "app/net/port/port_plan.h"
 #include "app/net/port/port_watch.h"
 #include "app/net/port/rss.h"
+#include "app/net/port/vhost.h"
 #include "app/net/port/vlan.h"
 
 #define PORT_QUEUES_MAX 16
@@ -30,6 +31,7 @@ struct port_queue {
 	_Atomic uint64_t tx_lost;                    /* written by the same lcore */
 	_Atomic uint64_t offers, taken; /* attempts to send the backlog, and frames sent in them */
 	uint64_t lacp_at; /* TSC: when the bond's driver next gets a turn to send LACPDUs */
+	bool gets_long;   /* net_vhost: the last burst had mostly long frames */
 	struct rte_mbuf *backlog[PORT_BACKLOG_MAX];
 };
 
@@ -40,6 +42,7 @@ struct port {
 	uint16_t (*receive)(struct port *port, uint16_t queue, struct rte_mbuf **frames,
 			    uint16_t max);
 	struct xdp *xdp; /* NULL unless the port is an interface that is shared with the kernel */
+	struct vhost vhost;
 	struct port_plan plan; /* queues: as many as the device took in the end */
 	struct port_watch watch;
 	struct rss rss;
@@ -137,6 +140,8 @@ uint16_t port_shared_send(struct port *port, uint16_t queue, struct rte_mbuf **f
 static inline uint16_t
 port_offer(struct port *port, uint16_t queue, struct rte_mbuf **frames, uint16_t count)
 {
+	if (atomic_load_explicit(&port->vhost.refuses_long, memory_order_relaxed))
+		return vhost_offer_short(port, queue, frames, count);
 	return __builtin_expect(!port->uses_kernel, 1)
 		       ? rte_eth_tx_burst(port->id, queue, frames, count)
 		       : port_shared_send(port, queue, frames, count);

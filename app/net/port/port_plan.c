@@ -196,11 +196,12 @@ plan_offloads(const struct rte_eth_dev_info *info, const struct profile *profile
 	out->tx_tcp_checksum = out->tx_offloads != 0;
 	plan_segmentation(info, tx, out);
 	/* A value is contiguous only in virtual memory, so the device must take virtual addresses.
-	 * net_virtio_user does in either IOVA mode. mlx5 needs a piece of a value to lie in one
-	 * registered region, which is certain only if the heap cannot grow. */
+	 * net_virtio_user and net_vhost do in either IOVA mode. mlx5 needs a piece of a value to
+	 * lie in one registered region, which is certain only if the heap cannot grow. */
 	out->tx_zero_copy =
 		out->tx_mbufs_max > 0 && (profile->tx_offloads & PROFILE_TX_ZERO_COPY) != 0 &&
-		(options->iova_is_va || strcmp(profile->driver, "net_virtio_user") == 0) &&
+		(options->iova_is_va || strcmp(profile->driver, "net_virtio_user") == 0 ||
+		 strcmp(profile->driver, "net_vhost") == 0) &&
 		(options->memory_is_fixed || !is_mlx5(profile));
 	plan_coalescing(info, profile, rx, out);
 	uint64_t spread = RTE_ETH_RSS_NONFRAG_IPV4_TCP |

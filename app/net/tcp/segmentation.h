@@ -28,6 +28,7 @@ struct stack_segmentation {
 	 * it, and gets no other one until stack_link_came_up(). */
 	bool (*prepare)(void *device, struct rte_mbuf *frame);
 	void *device;
+	const _Atomic bool *is_paused; /* the device takes no such frames for now; may be NULL */
 };
 
 /* Returns whether the stack uses segmentation offload. */

@@ -724,7 +724,8 @@ stack_conn_max(const struct stack *stack)
 bool
 stack_segments(const struct stack *stack)
 {
-	return stack->config.segmentation.mbufs_max > 1;
+	const struct stack_segmentation *device = &stack->config.segmentation;
+	return device->mbufs_max > 1 && (device->is_paused == NULL || !*device->is_paused);
 }
 
 uint32_t

@@ -305,8 +305,8 @@ build_copy(struct conn *conn, struct tcp_emit *emit, struct rte_mbuf **out)
 {
 	const struct stack *stack = conn->stack;
 	uint16_t len = emit->head.payload_len;
-	if (stack->config.segmentation.mbufs_max > 1 && len == conn->tcp.snd_mss &&
-	    len >= LONG_MSS_MIN && !stack->scarce_mbufs)
+	if (stack_segments(stack) && len == conn->tcp.snd_mss && len >= LONG_MSS_MIN &&
+	    !stack->scarce_mbufs)
 		return build_long(conn, emit, out);
 	return build_segment(conn, emit, out);
 }

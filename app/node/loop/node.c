@@ -71,7 +71,8 @@ stack_settings(struct local_node *node, unsigned lcore, struct stack_config *out
 		.segmentation = {.mbufs_max = impaired ? 0 : port->plan.tx_mbufs_max,
 				 .zero_copy = zero_copy,
 				 .prepare = port_prepare_long,
-				 .device = node->port},
+				 .device = node->port,
+				 .is_paused = &port->vhost.refuses_long},
 		.allocator = lcore == 0 ? &node->listeners.bus_allocator
 					: node->data[lcore - 1]->allocator,
 		.sends_from_heap = lcore == 0,
@@ -654,7 +655,7 @@ node_create(struct local_node *node, struct config *config, struct port *port,
 static bool
 may_pin_keys(const struct port *port)
 {
-	return !port->uses_kernel &&
+	return !port->uses_kernel && !port->vhost.is_driver &&
 	       (port->plan.pci || port->bond.count > 0 || port->plan.tx_zero_copy);
 }
 

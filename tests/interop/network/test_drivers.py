@@ -5,7 +5,7 @@
     net_vhost        pollis-bench on net_virtio_user            } over shared hugepages
     net_virtio_user  pollis-bench on net_vhost                  }
 
-and once more net_virtio_user, for values of 100 KB, with a net_vhost that takes and sends long frames (TSO and LRO),
+and the last two once more, for values of 100 KB in long frames (TSO and LRO),
 and net_tap with the addresses of a cloud.
 """
 import json
@@ -123,6 +123,12 @@ def test_net_af_xdp_of_an_old_dpdk_is_refused_without_hugepages():
 @pytest.mark.alone
 def test_net_vhost_serves_a_virtio_peer():
     shared_memory_pair("net_vhost")
+
+
+@pytest.mark.alone
+def test_net_vhost_sends_and_receives_long_frames():
+    server = shared_memory_pair("net_vhost", keys=200, value=100000)["server_growth"]
+    check(all(server.get(name, 0) > 0 for name in ("tx_segmented", "tx_zero_copy", "rx_coalesced")), f"long frames both ways: {server}")
 
 
 @pytest.mark.alone

@@ -1,4 +1,4 @@
-foreach name : ['flows', 'lazy_pool', 'port_plan', 'port_watch', 'profile', 'vlan', 'xdp']
+foreach name : ['flows', 'lazy_pool', 'port_plan', 'port_watch', 'profile', 'vhost', 'vlan', 'xdp']
   test('unit/' + name,
     executable('test_' + name, 'test_' + name + '.c', include_directories: root, override_options: quick, dependencies: [port_dep, check],
       c_args: dpdk_args + ['-DDRIVERS_CONFIG="' + meson.project_source_root() / 'drivers-config"']),

@@ -129,6 +129,23 @@ START_TEST(a_long_reply_arrives_whole_in_few_frames)
 }
 END_TEST
 
+START_TEST(a_paused_device_gets_ordinary_segments_until_it_resumes)
+{
+	struct stack *stack = stack_that_cuts(segmenter_prepare);
+	struct received r[2] = {{0}};
+	_Atomic bool is_paused;
+	stack->config.segmentation.is_paused = &is_paused;
+	for (unsigned peer = 0; peer < 2; peer++) {
+		is_paused = peer == 0;
+		reply(connect_with(stack, peer, VALUE_SIZE), 4 * MSS);
+		turn(stack, BURST, r);
+		ck_assert_uint_eq(r[peer].segments, 4);
+		ck_assert_uint_eq(r[peer].frames, is_paused ? 4 : 1);
+	}
+	stack_destroy(stack);
+}
+END_TEST
+
 START_TEST(a_small_window_is_kept)
 {
 	static const uint32_t windows[] = {100, MSS, 5 * MSS, 20000};
@@ -417,6 +434,7 @@ main(void)
 	return RUN_CASES("segmentation", a_long_reply_arrives_whole_in_few_frames,
 			 a_small_window_is_kept, long_frames_share_as_ordinary_ones,
 			 a_small_reply_is_a_frame_as_ever,
+			 a_paused_device_gets_ordinary_segments_until_it_resumes,
 			 a_device_that_refuses_a_long_frame_gets_no_other,
 			 with_few_mbufs_left_ordinary_segments_leave,
 			 a_long_frame_is_one_ip_packet_however_large_mbufs_are,
