@@ -71,7 +71,7 @@ set_own(struct cluster *c, uint64_t epoch)
 {
 	epoch_raise_current(c, epoch);
 	view_myself(c)->config_epoch = epoch;
-	c->election.opened_ms = c->term.owes_epoch = 0;
+	c->election.opened_ms = c->term.owes_epoch = c->term.unheard_winner = 0;
 	c->broadcast = PONG_TO_ALL; /* Valkey 8.1 */
 	persist_want(c);
 }

@@ -3,6 +3,7 @@
 
 #include "cluster/core/emit.h"
 #include "cluster/core/view.h"
+#include "cluster/detection/failure.h"
 
 uint64_t
 health_rejoin_ms(const struct cluster *c)
@@ -13,13 +14,16 @@ health_rejoin_ms(const struct cluster *c)
 	return timeout < HEALTH_REJOIN_MS_MAX ? timeout : HEALTH_REJOIN_MS_MAX;
 }
 
+/* A primary that yields is marked as failed, but still votes. */
 static uint32_t
 reachable_count(const struct cluster *c)
 {
 	uint32_t count = 0;
 	for (uint32_t i = 0; i < c->high; i++) {
 		const struct node *n = &c->nodes[i];
-		count += n->in_use && node_votes(n) && !node_has(n, NODE_PFAIL | NODE_FAIL);
+		count += n->in_use && node_votes(n) &&
+			 !(n->yields ? failure_is_silent(c, n)
+				     : node_has(n, NODE_PFAIL | NODE_FAIL));
 	}
 	return count;
 }

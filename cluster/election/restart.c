@@ -252,6 +252,15 @@ is_awaited(const struct cluster *c, const struct node *n)
 	return c->restart.quorum_ms == 0 || c->now_ms - c->restart.quorum_ms < wait_ms;
 }
 
+static bool
+last_election_is_open(const struct cluster *c)
+{
+	for (const struct node *n = c->nodes; n < c->nodes + c->high; n++)
+		if (n->in_use && n->config_epoch == c->live.current_epoch)
+			return false;
+	return true;
+}
+
 /* A replica that has restarted may have less than one that is still loading. A node that may have
  * joined us gets the time for which we do not serve anyway. */
 static void
@@ -285,6 +294,8 @@ hear_members(struct cluster *c, struct effects *out)
 	}
 	if (silent != NODE_NONE)
 		emit_trace(c, out, TRACE_HANDOVER_EXPIRED, silent, 0);
+	if (silent != NODE_NONE && last_election_is_open(c))
+		c->term.unheard_winner = silent;
 	resume(c);
 }
 

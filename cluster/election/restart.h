@@ -19,6 +19,9 @@
  * - Rule "Bounded waits". Waits are bounded, and begin when a quorum of voters has been heard.
  *   Before that the node could not serve, and no replica could be elected. They begin anew if the
  *   quorum is lost.
+ * - Rule "Unheard winner". A silent replica may have won an election that it could not announce. It
+ *   would discard our writes when it returns. So if no known node has the current epoch, we take
+ *   a new one, once a quorum of voters has had the chance to name a successor (term_run()).
  * - Rule "Unrelated histories". If the histories cannot be compared, a greater offset may be of one
  *   that was given up. Old data is then ahead only of an empty primary. And until its first sync,
  *   a Redis replica announces the offset that it had before. We note such an offset in

@@ -178,18 +178,6 @@ inherit_import(struct cluster *c, uint16_t slot, struct effects *out)
 	c->broadcast = PONG_TO_ALL;
 }
 
-/* A slot without an owner would stop all our other slots, so the successor holds it until any node
- * claims it. Our own shard must not get it that way, and a handover finds the owner by itself. */
-static void
-leave_unclaimed(struct cluster *c, uint16_t slot, uint32_t successor)
-{
-	bool holds = successor != NODE_NONE && !view_same_shard(c, 0, successor) &&
-		     !slots_is_handed_over(c, slot);
-	view_set_owner(c, slot, holds ? successor : NODE_NONE);
-	slot_bitmap_set(&c->not_claiming, slot, holds);
-	c->any_not_claiming |= holds;
-}
-
 /* The sender has become a replica of primary, which gets its slots (rule
  * "Slots stay in the shard"). If we have replaced it, we end the imports that it has ended
  * meanwhile. */
@@ -217,8 +205,8 @@ hand_over_slots(struct cluster *c, uint32_t sender, uint32_t primary, const stru
 			inherit_import(c, (uint16_t)slot, out);
 		else if (hand && slot_bitmap_has(&head->slots, slot))
 			view_set_owner(c, (uint16_t)slot, primary);
-		else
-			leave_unclaimed(c, (uint16_t)slot, hand ? primary : NODE_NONE);
+		else if (!hand || !slots_pass_unclaimed(c, (uint16_t)slot, primary))
+			view_set_owner(c, (uint16_t)slot, NODE_NONE);
 	}
 }
 

@@ -238,6 +238,18 @@ note_unclaimed(struct cluster *c, uint32_t node, const struct slot_bitmap *claim
 	c->any_not_claiming = c->any_not_claiming || any != 0;
 }
 
+/* Our own shard must not get a slot this way, and a handover finds the owner by itself. */
+bool
+slots_pass_unclaimed(struct cluster *c, uint16_t slot, uint32_t successor)
+{
+	if (view_same_shard(c, 0, successor) || slots_is_handed_over(c, slot))
+		return false;
+	view_set_owner(c, slot, successor);
+	slot_bitmap_set(&c->not_claiming, slot, true);
+	c->any_not_claiming = true;
+	return true;
+}
+
 /*
  * Returns whether the node left one of its slots out of an earlier header. Then even an unchanged
  * claim has to be processed.
@@ -306,6 +318,17 @@ slots_leave_empty_shard(struct cluster *c, struct effects *out)
 	role_follow(c, node, out);
 }
 
+/* Our primary has failed while it imported its first slot, so its successor takes none from it. */
+static bool
+succeeds_empty_primary(const struct cluster *c, uint32_t mine, uint32_t node)
+{
+	if (mine == 0 || mine == NODE_NONE || c->consent.on)
+		return false;
+	const struct node *primary = &c->nodes[mine], *n = &c->nodes[node];
+	return primary->slot_count == 0 && node_has(primary, NODE_FAIL) && n->slot_count > 0 &&
+	       n->config_epoch > primary->config_epoch && view_same_shard(c, mine, node);
+}
+
 static void
 settle_claim(struct cluster *c, uint32_t node, const struct taking *taking, struct effects *out)
 {
@@ -326,7 +349,7 @@ settle_claim(struct cluster *c, uint32_t node, const struct taking *taking, stru
 			return;
 		}
 	}
-	if (all_lost && follow) {
+	if ((all_lost && follow) || succeeds_empty_primary(c, mine, node)) {
 		emit_trace(c, out, TRACE_DEMOTED, node, taking->from_mine);
 		role_follow(c, node, out);
 		return;

@@ -90,6 +90,9 @@ bool slots_have_keys(const struct cluster *c); /* in any slot */
 /* Returns whether our keys of the slot may be newer than this node's claim of it: we have served
  * since our restart without having heard that node (rule "Served after a restart"). */
 bool slots_served_unaware(const struct cluster *c, uint16_t slot, uint32_t node);
+/* Lets a successor hold a slot that it does not claim, until any node does. A slot without a live
+ * owner would stop all our other slots. Returns whether it has done so. */
+bool slots_pass_unclaimed(struct cluster *c, uint16_t slot, uint32_t successor);
 bool slots_has_open_import(const struct cluster *c);
 /* Lets a replica follow the node that took its shard's last slot, once it need not wait any more
  * (rule "Leaving with the primary"). */

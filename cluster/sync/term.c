@@ -7,6 +7,7 @@
 #include "cluster/membership/link.h"
 #include "cluster/membership/role.h"
 #include "cluster/slots/slots.h"
+#include "cluster/slots/succession.h"
 #include "cluster/sync/witness.h"
 #include "proto/base/elapsed.h"
 
@@ -161,7 +162,7 @@ rival_of(const struct cluster *c, uint32_t node, const struct slot_bitmap *claim
 	return NODE_NONE;
 }
 
-/* Gives node the slots of its predecessor that it claims. We keep none, because we will follow. */
+/* Gives node the slots of its predecessor. We keep none, because we will follow. */
 static void
 succeed(struct cluster *c, uint32_t old, uint32_t node, const struct slot_bitmap *claimed)
 {
@@ -171,6 +172,8 @@ succeed(struct cluster *c, uint32_t old, uint32_t node, const struct slot_bitmap
 		bool is_claimed = slot_bitmap_has(claimed, slot);
 		if (c->owner[slot] == old && (is_claimed || old == 0))
 			view_set_owner(c, (uint16_t)slot, is_claimed ? node : NODE_NONE);
+		else if (c->owner[slot] == old)
+			slots_pass_unclaimed(c, (uint16_t)slot, node);
 	}
 	slots_redirect(c, old, node);
 	persist_want(c);
@@ -382,7 +385,12 @@ term_run(struct cluster *c, struct effects *out)
 {
 	struct term *t = &c->term;
 	t->owes_epoch &= c->consent.on && node_is_primary(&c->nodes[0]);
-	if (!t->owes_epoch || !c->consent.leads || !persist_role_is_durable(c)) {
+	if (c->consent.on || !node_votes(&c->nodes[0]) || !view_has(c, t->unheard_winner) ||
+	    !c->nodes[t->unheard_winner].is_unheard || c->nodes[t->unheard_winner].primary != 0)
+		t->unheard_winner = 0;
+	bool outbids = t->unheard_winner != 0;
+	if (!(outbids ? c->health.ok : t->owes_epoch && c->consent.leads) ||
+	    !persist_role_is_durable(c)) {
 		t->asked_ms = t->answered_ms = 0;
 		return;
 	}
@@ -391,6 +399,8 @@ term_run(struct cluster *c, struct effects *out)
 		t->answered_ms = 0;
 	else if (t->answered_ms == 0)
 		t->answered_ms = c->now_ms;
-	else if (c->now_ms >= t->answered_ms + TERM_SETTLE_MS && still_leads(c))
+	else if (c->now_ms >= t->answered_ms + TERM_SETTLE_MS &&
+		 (outbids ? !succession_is_possible(c) && c->manual.state == MANUAL_IDLE
+			  : still_leads(c)))
 		epoch_take(c, c->live.current_epoch + 1, out);
 }

@@ -42,6 +42,11 @@ START_TEST(every_reason_not_to_serve)
 	c->config.require_full_coverage = false;
 	failure_set_flags(c, 2, NODE_PFAIL); /* 1 of 3 in reach */
 	ck_assert_int_eq(health_decide(c), HEALTH_MINORITY);
+	c->nodes[1].yields = true;
+	c->nodes[1].data_received_ms = c->now_ms;
+	ck_assert_int_eq(health_decide(c), HEALTH_OK);
+	c->now_ms += c->config.node_timeout_ms;
+	ck_assert_int_eq(health_decide(c), HEALTH_MINORITY);
 	for (unsigned i = 0; i < HEALTH_REASON_COUNT; i++)
 		ck_assert_ptr_nonnull(health_reason_name((enum health_reason)i));
 	node_fixture_free(h);

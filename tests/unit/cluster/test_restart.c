@@ -470,6 +470,28 @@ START_TEST(old_data_gets_no_lease_beside_a_better_replica_without_two_phases)
 }
 END_TEST
 
+START_TEST(a_silent_replica_is_outbid_only_if_it_may_have_won)
+{
+	for (unsigned has_asked = 0; has_asked < 2; has_asked++) {
+		struct shard s = restarted();
+		struct cluster *c = s.h->c;
+		uint64_t epoch = c->nodes[0].config_epoch = c->live.current_epoch;
+		c->live.current_epoch += has_asked;
+		persist_want(c);
+		node_fixture_settle(s.h);
+		for (unsigned second = 0; second < 30; second++) {
+			hear(&s, s.b, 0, 0);
+			hear(&s, s.c, 0, 0);
+			after(&s, 1000);
+			node_fixture_saved(s.h);
+		}
+		ck_assert(c->health.ok);
+		ck_assert_uint_eq(c->nodes[0].config_epoch, epoch + 2 * has_asked);
+		node_fixture_free(s.h);
+	}
+}
+END_TEST
+
 START_TEST(the_wait_for_an_election_ends_after_twice_the_timeout)
 {
 	struct shard s = yielding();
@@ -547,6 +569,7 @@ main(void)
 			 a_primary_without_slots_yields_and_follows_the_winner,
 			 a_primary_without_slots_starts_afresh_only_with_the_best_copy,
 			 members_that_have_lost_an_open_import_do_not_start_afresh,
+			 a_silent_replica_is_outbid_only_if_it_may_have_won,
 			 old_data_gets_no_lease_beside_a_better_replica_without_two_phases,
 			 an_offset_of_another_shard_is_no_reason_to_yield,
 			 a_replica_of_an_earlier_term_is_told_only_if_no_other_is_ahead,

@@ -498,6 +498,23 @@ START_TEST(of_two_winners_without_slots_the_earlier_follows_the_later)
 }
 END_TEST
 
+START_TEST(a_sibling_follows_the_successor_of_a_primary_without_slots)
+{
+	uint32_t primary = begin_as_replica();
+	uint32_t sibling = node_fixture_replica(h, 's', primary);
+	node_fixture_command(h, "CLUSTER DELSLOTSRANGE 0 9");
+	node_fixture_frame(h, BUS_FAIL, source);
+	h->msg.failed = node_fixture_id('a');
+	node_fixture_deliver(h, source);
+	struct bus_head *head = node_fixture_frame(h, BUS_PING, sibling);
+	head->replica_of = (struct node_id){0};
+	head->config_epoch = ++head->current_epoch;
+	slot_bitmap_set(&head->slots, 10, true);
+	node_fixture_deliver(h, sibling);
+	ck_assert_uint_eq(h->c->nodes[0].primary, sibling);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -513,6 +530,7 @@ main(void)
 			 a_restarted_source_keeps_what_it_took_before_it_heard_the_target,
 			 a_loading_member_leaves_only_if_its_files_have_no_import,
 			 a_replica_leaves_only_if_its_primary_gives_up_the_slots,
+			 a_sibling_follows_the_successor_of_a_primary_without_slots,
 			 a_linked_member_does_not_leave_before_its_primary,
 			 a_restarted_primary_without_slots_follows_members_that_have_all_left,
 			 a_target_ends_a_collision_with_a_source_that_has_failed,

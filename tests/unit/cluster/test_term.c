@@ -238,8 +238,10 @@ START_TEST(other_shards_go_by_the_term_too)
 	be_primary();
 	uint32_t winner = node_fixture_replica(h, 's', voters[0]);
 	struct slot_bitmap slots = h->c->nodes[voters[0]].slots;
+	slot_bitmap_set(&slots, 101, false); /* it must not stay with a node that may be dead */
 	claims(winner, 'c' + 1, 'c', slots);
 	ck_assert_uint_eq(h->c->owner[100], winner);
+	ck_assert(h->c->owner[101] == winner && slot_bitmap_has(&h->c->not_claiming, 101));
 	claims(voters[0], 'c', NEXT, slots);
 	ck_assert_uint_eq(h->c->owner[100], winner);
 }
