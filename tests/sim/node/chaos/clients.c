@@ -66,6 +66,7 @@ check_log(unsigned slot, unsigned node, uint64_t sent_us, const char *log)
 	bool has[WRITES_MAX];
 	run.world->clients.read++;
 	facts[node].has_served = true;
+	copies_note_epoch(node);
 	facts[node].served_us[slot] = scheduler_now_us();
 	if (!clients_parse(slot, (struct span){(const uint8_t *)log, strlen(log)}, has)) {
 		losses_judge_garbage(slot, node);

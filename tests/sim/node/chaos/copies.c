@@ -137,6 +137,15 @@ time_of_gain(unsigned node, unsigned slot)
 	return scheduler_now_us();
 }
 
+void
+copies_note_epoch(unsigned node)
+{
+	struct peer self;
+	if (HAS(copies_running(), node) &&
+	    peers_get(&run.hosts[node].node.migration->peers, 0, &self))
+		facts[node].epoch = self.config_epoch;
+}
+
 /* Returns the slots that the node has gained. */
 static unsigned
 follow_slots(const struct host *host)
@@ -155,6 +164,7 @@ follow_slots(const struct host *host)
 	FOR_EACH (slot, f->owned & ~before) {
 		env_say("---- %s owns slot %u", host->name, slots[slot].number);
 		f->owned_us[slot] = time_of_gain(host->id, slot);
+		copies_note_epoch(host->id);
 		run_note(EVENT_OWNER, host->id, slot);
 	}
 	return f->owned & ~before;

@@ -32,6 +32,7 @@ struct node_facts {
 	unsigned replaced;    /* the primary that it has replaced in this round, or NOBODY */
 	unsigned synced_with; /* the primary of its last link in this process, or NOBODY */
 	unsigned siblings;    /* its shard when the round began */
+	uint64_t epoch;       /* its config epoch when it last gained a slot or answered a client */
 	bool is_linked, has_slots;
 	bool has_served;                              /* this process has answered a client */
 	struct replica_link_facts link, earlier_link; /* of this process */
@@ -46,6 +47,7 @@ void copies_begin(void);
 void copies_begin_round(void);
 /* This is host.after_turn. */
 void copies_follow(struct host *host);
+void copies_note_epoch(unsigned node);
 /* Call this when the node's process has ended. */
 void copies_note_end(unsigned node);
 /* Looks at the slot now. A write to a primary without a stream is not noticed otherwise. */

@@ -234,7 +234,13 @@ losses_judge(unsigned slot, unsigned write, unsigned node)
 	struct loss l = {slot, node, w, &moves[slot], *copies_of(slot, write)};
 	l.copies.owner = last_server(&l);
 	const struct node_facts *owner = &facts[l.copies.owner];
-	w->is_lost = !HAS(owner->owned, slot) ||
+	/* The owner was replaced, has synced, and has been elected again before any client asked. */
+	if (l.copies.owner == node && HAS(l.copies.discarded, node) && owner->replaced != NOBODY &&
+	    facts[owner->replaced].replaced == node && !HAS(l.copies.discarded, owner->replaced))
+		l.node = owner->replaced;
+	w->is_lost = (owner->replaced == node && facts[node].epoch > owner->epoch &&
+		      !plan_has(SYNC_REPLICATION)) ||
+		     !HAS(owner->owned, slot) ||
 		     owner->owned_us[slot] <= facts[node].owned_us[slot] ||
 		     (is_forgotten(l.copies.owner, slot) && HAS(owner->siblings, node) &&
 		      !HAS(copies_running(), l.copies.owner));

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "app/data/persist/persist.h"
 #include "tests/sim/node/chaos/arbiters.h"
 #include "tests/sim/node/chaos/copies.h"
 #include "tests/sim/node/chaos/faults.h"
@@ -117,6 +118,8 @@ unrest_of(unsigned node)
 	const struct node_facts *f = &facts[node];
 	if (!HAS(copies_running(), node))
 		return "is down";
+	if (run.hosts[node].node.persist->shutdown.state != SHUTDOWN_IDLE)
+		return "is still stopping";
 	if (f->primary != node && (!f->is_linked || facts[f->primary].primary != f->primary))
 		return "is not in sync";
 	if (f->primary == node &&
@@ -199,15 +202,19 @@ judge_halt(unsigned stopped)
 static unsigned
 queued_behind_halt(void)
 {
-	unsigned stuck = reshard_undecided(run.halted), queued = 0;
+	unsigned stuck = reshard_undecided(run.halted), queued = 0, refused = 0;
 	FOR_EACH (slot, stuck) {
 		const struct node_facts *source = &facts[facts[moves[slot].source].primary];
-		if (HAS(source->moving, slot))
-			queued |= source->moving & source->owned & ~stuck;
+		if (!HAS(source->moving, slot))
+			continue;
+		queued |= source->moving & source->owned & ~stuck;
+		FOR_EACH (other,
+			  source->owned & ~source->moving) /* its target asks again and again */
+			refused |= moves[other].kind == MOVE_REDIS ? BIT(other) : 0;
 	}
 	FOR_EACH (node, copies_primaries()) /* a job that its target knows has begun */
 		queued &= ~facts[node].moving | facts[node].owned;
-	return queued;
+	return queued | refused;
 }
 
 static void
