@@ -54,7 +54,16 @@ may_have_more(const struct cluster *c, const struct node *n)
 	       r->loaded.history < r->term_after;
 }
 
-/* A term that our promotion has skipped is a rival's, and does not continue our file. But if we
+/* A sibling that was elected just before us had followed the same primary. */
+static bool
+is_earlier_winner(const struct restart *r, struct position p)
+{
+	return r->term_before != 0 && r->loaded.history <= r->term_before &&
+	       p.history >> POSITION_RESTART_BITS > r->term_before >> POSITION_RESTART_BITS &&
+	       p.offset > r->loaded.offset;
+}
+
+/* Any other term that our promotion has skipped does not continue our file. But if we
  * crashed after an early win, the shard may have gone on in it without hearing of us. Of the terms
  * before it we know less, but one that continues our file has a greater offset. */
 static struct position
@@ -64,7 +73,8 @@ credited(const struct cluster *c, const struct node *n)
 	struct position p = position_of(n);
 	bool is_skipped = p.history > r->term_before && p.history < r->term_after && !r->won_early;
 	bool is_short = p.history < r->term_before && p.offset <= r->loaded.offset;
-	if ((is_skipped || is_short) && p.history != 0 && p.history != r->loaded.history)
+	if (((is_skipped && !is_earlier_winner(r, p)) || is_short) && p.history != 0 &&
+	    p.history != r->loaded.history)
 		p.history |= POSITION_NO_TERM;
 	return p;
 }

@@ -492,6 +492,22 @@ START_TEST(a_silent_replica_is_outbid_only_if_it_may_have_won)
 }
 END_TEST
 
+START_TEST(a_skipped_term_counts_only_if_an_election_began_it)
+{
+	const uint64_t epoch = UINT64_C(1) << POSITION_RESTART_BITS;
+	for (unsigned was_elected = 0; was_elected < 2; was_elected++) {
+		struct shard s = restarted();
+		s.h->c->restart.loaded.history = s.h->c->restart.term_before = epoch + 1;
+		s.h->c->restart.term_after = 3 * epoch + 1;
+		s.h->c->nodes[s.r].history = was_elected ? 2 * epoch + 1 : epoch + 2;
+		hear(&s, s.r, 500, BUS_DATA_TOO_OLD);
+		ck_assert_int_eq(after(&s, BALLOT_RESTART_MS),
+				 was_elected ? RESTART_YIELDING : RESTART_DECIDED);
+		node_fixture_free(s.h);
+	}
+}
+END_TEST
+
 START_TEST(the_wait_for_an_election_ends_after_twice_the_timeout)
 {
 	struct shard s = yielding();
@@ -569,6 +585,7 @@ main(void)
 			 a_primary_without_slots_yields_and_follows_the_winner,
 			 a_primary_without_slots_starts_afresh_only_with_the_best_copy,
 			 members_that_have_lost_an_open_import_do_not_start_afresh,
+			 a_skipped_term_counts_only_if_an_election_began_it,
 			 a_silent_replica_is_outbid_only_if_it_may_have_won,
 			 old_data_gets_no_lease_beside_a_better_replica_without_two_phases,
 			 an_offset_of_another_shard_is_no_reason_to_yield,

@@ -234,7 +234,7 @@ losses_judge(unsigned slot, unsigned write, unsigned node)
 	struct loss l = {slot, node, w, &moves[slot], *copies_of(slot, write)};
 	l.copies.owner = last_server(&l);
 	const struct node_facts *owner = &facts[l.copies.owner];
-	/* The owner was replaced, has synced, and has been elected again before any client asked. */
+	/* The owner was replaced, has synced, and has won again before any client asked. */
 	if (l.copies.owner == node && HAS(l.copies.discarded, node) && owner->replaced != NOBODY &&
 	    facts[owner->replaced].replaced == node && !HAS(l.copies.discarded, owner->replaced))
 		l.node = owner->replaced;
