@@ -163,6 +163,23 @@ cmd_pfcount(struct server *server, struct call *call, struct resp_writer *w)
 		count_union(server, call, w);
 }
 
+/* Replaces the registers of a dense value in place, and replies. */
+static void
+overwrite_dense(struct server *server, struct span name, const uint8_t registers[HLL_REGISTERS],
+		struct resp_writer *w)
+{
+	struct key key;
+	keyspace_key(server->keys, name, &key);
+	uint8_t *bytes = keyspace_resize(server->keys, &key, HLL_DENSE_SIZE, server->unix_ms);
+	if (bytes == NULL) {
+		reply_out_of_memory(w);
+		return;
+	}
+	hll_pack(bytes + HLL_HEADER_SIZE, registers);
+	hll_invalidate_count(bytes);
+	resp_simple(w, "OK");
+}
+
 /* The destination's old value is merged too. The result is dense if any input is. */
 static void
 cmd_pfmerge(struct server *server, struct call *call, struct resp_writer *w)
@@ -173,6 +190,10 @@ cmd_pfmerge(struct server *server, struct call *call, struct resp_writer *w)
 	if (!merge_keys(server, call, registers, &dense, w))
 		return;
 	const struct entry *e = find_key(server, call->argv[1]);
+	if (e != NULL && !hll_is_sparse(entry_value(e))) {
+		overwrite_dense(server, call->argv[1], registers, w);
+		return;
+	}
 	hll_init(&h);
 	if (e != NULL && !hll_load(&h, entry_value(e))) {
 		resp_error(w, ERROR_CORRUPT);

@@ -214,17 +214,22 @@ merge_dense(uint8_t *registers, const uint8_t *dense)
 }
 
 void
-hll_set_dense(struct hll *h, const uint8_t registers[HLL_REGISTERS])
+hll_pack(uint8_t *dense, const uint8_t registers[HLL_REGISTERS])
 {
-	uint8_t *dense = h->bytes + HLL_HEADER_SIZE;
 	unsigned i = 0;
-	h->len = HLL_DENSE_SIZE;
-	h->bytes[4] = DENSE;
 #ifdef __x86_64__
 	i = has_avx2() ? pack_avx2(dense, registers) : 0;
 #endif
 	for (; i < HLL_REGISTERS; i += BLOCK)
 		pack_block(dense + (size_t)i / 4 * 3, registers + i);
+}
+
+void
+hll_set_dense(struct hll *h, const uint8_t registers[HLL_REGISTERS])
+{
+	h->len = HLL_DENSE_SIZE;
+	h->bytes[4] = DENSE;
+	hll_pack(h->bytes + HLL_HEADER_SIZE, registers);
 }
 
 /* ---- sparse ---- */

@@ -54,6 +54,8 @@ void hll_dense_set(uint8_t *registers, uint16_t index, uint8_t value);
 enum hll_result hll_add(struct hll *h, struct hll_mark mark, size_t sparse_max);
 /* Converts h to the dense encoding. Returns false, with h unchanged, if it is corrupt. */
 bool hll_make_dense(struct hll *h);
+/* Writes all registers of a dense value, whose header ends at dense. */
+void hll_pack(uint8_t *dense, const uint8_t registers[HLL_REGISTERS]);
 /* Makes h dense, with these registers, which are below 64. The rest of its header stays. */
 void hll_set_dense(struct hll *h, const uint8_t registers[HLL_REGISTERS]);
 /* Raises each register to that of value. value must have passed hll_is_one(). Returns false if it
