@@ -136,7 +136,7 @@ class Training:
             self.load(600000, "--value-size 8-200 --mix 2:1 --pipeline 12")
             self.load(100000, "--value-size 200-2000 --key-size 16 --load --mix 2:1 --pipeline 3")
             self.load(4000, "--value-size 5000-150000 --keys 200 --connections 12 --load --mix 1:1")
-            with self.second_node("source", "") as source:  # its driver has TSO
+            with self.second_node("source", "") as source:
                 source.run_application()
                 node.call(f"REPLICAOF {PEER_IP} 6379")
                 node.await_text("INFO replication", "master_link_status:up")
