@@ -5,12 +5,21 @@
 
 #define CACHE_LINE ((uintptr_t)64)
 
+/* gcc takes a function that does nothing but __builtin_prefetch() for pure, and deletes its calls.
+ * The empty statement counts as an effect. */
+static inline __attribute__((always_inline)) void
+prefetch_line(const void *at)
+{
+	__builtin_prefetch(at);
+	__asm__ volatile("");
+}
+
 static inline void
 prefetch_to_read(const void *from, const void *end)
 {
 	for (uintptr_t at = (uintptr_t)from & ~(CACHE_LINE - 1); at < (uintptr_t)end;
 	     at += CACHE_LINE)
-		__builtin_prefetch((const void *)at);
+		prefetch_line((const void *)at);
 }
 
 /* This takes the line from other cores at once. A shared copy would cost a second exchange. */
@@ -24,6 +33,7 @@ prefetch_line_to_write(const void *at)
 	__asm__("prefetchw %a0" : : "p"(at));
 #else
 	__builtin_prefetch(at, 1);
+	__asm__ volatile("");
 #endif
 }
 

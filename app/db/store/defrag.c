@@ -96,7 +96,7 @@ move_bucket(struct defrag *d, struct keyspace *ks, struct bucket *b, unsigned *s
 	struct allocator *a = ks->allocator;
 	for (uint32_t n = 0; b != NULL; b = next_in_chain(b)) {
 		for (unsigned i = 0; i < entries_in(b); i++)
-			__builtin_prefetch(b->at[i]);
+			prefetch_line(b->at[i]);
 		for (unsigned i = 0; i < entries_in(b); i++, n++) {
 			if (n < d->entry)
 				continue;

@@ -91,7 +91,7 @@ prefetch_entries(const struct table *t, uint32_t bucket)
 		return;
 	const struct bucket *b = bucket_at(t, bucket);
 	for (unsigned i = 0; i < entries_in(b); i++)
-		__builtin_prefetch(b->at[i]);
+		prefetch_line(b->at[i]);
 }
 
 /* Visits the table's next bucket, or skips the segment that begins there. A segment's time rises
@@ -142,7 +142,7 @@ prefetch_slots(struct keyspace *ks, uint64_t now_ms)
 	ks->visit_prefetched = end;
 	keyspace_select(ks, 0);
 	for (uint32_t slot = end; slot < end + PIECES_AHEAD && slot < SLOT_COUNT; slot++)
-		__builtin_prefetch(&ks->database->tables[slot]);
+		prefetch_line(&ks->database->tables[slot]);
 	pieces_prefetch(ks, pieces, count);
 }
 

@@ -37,7 +37,7 @@ ALWAYS_INLINE void
 keyspace_prefetch_table(struct keyspace *ks, uint16_t slot)
 {
 	if (!ks->needs_locks) {
-		__builtin_prefetch(&ks->database->tables[slot]);
+		prefetch_line(&ks->database->tables[slot]);
 	} else if (slot !=
 		   ks->prefetched_slot) { /* a hot slot is not taken from its holder again */
 		prefetch_line_to_write(lock_of(ks, slot));
@@ -92,7 +92,7 @@ keyspace_prefetch_bucket(const struct keyspace *ks, const struct key *key)
 {
 	struct wanted w = {0};
 	if (find_bucket(ks, key, &w, ks->needs_locks))
-		__builtin_prefetch(w.bucket);
+		prefetch_line(w.bucket);
 }
 
 static ALWAYS_INLINE void
@@ -102,8 +102,8 @@ prefetch_entry(const uint8_t *e, bool writes)
 		prefetch_line_to_write(e);
 		prefetch_line_to_write(e + CACHE_LINE);
 	} else {
-		__builtin_prefetch(e);
-		__builtin_prefetch(e + CACHE_LINE);
+		prefetch_line(e);
+		prefetch_line(e + CACHE_LINE);
 	}
 }
 
@@ -136,7 +136,7 @@ read_buckets(struct wanted *wanted, size_t count, const struct entry **entries, 
 			prefetch_entry(next, shared && w->writes);
 			entries[(*found)++] = next;
 		} else {
-			__builtin_prefetch(next);
+			prefetch_line(next);
 			wanted[left] = *w;
 			wanted[left++].bucket = next;
 		}
@@ -152,7 +152,7 @@ prefetch_value(const struct entry *e)
 	size_t size = sizeof(*e) + e->short_key_len + e->value_len;
 	for (size_t line = 2 * CACHE_LINE; line < size && line < VALUE_PREFETCH_MAX;
 	     line += CACHE_LINE)
-		__builtin_prefetch(at + line);
+		prefetch_line(at + line);
 }
 
 /* Returns NULL if the entry has none, or a long key. With several lcores the entry may have been
@@ -174,7 +174,7 @@ static ALWAYS_INLINE void
 prefetch_root(const struct tree_node *root)
 {
 	for (size_t line = 0; root != NULL && line < ROOT_PREFETCH; line += CACHE_LINE)
-		__builtin_prefetch((const uint8_t *)root + line);
+		prefetch_line((const uint8_t *)root + line);
 }
 
 /* Prefetches the headers of collections, and then their roots. No version tells whether another
@@ -187,7 +187,7 @@ prefetch_collections(const struct entry *const *entries, size_t count, bool shar
 	for (size_t i = 0; i < count; i++) {
 		collections[found] = collection_in(entries[i], shared);
 		if (collections[found] != NULL)
-			__builtin_prefetch(collections[found++]);
+			prefetch_line(collections[found++]);
 	}
 	for (size_t i = 0; i < found && !shared; i++) {
 		prefetch_root(collections[i]->items.root);
@@ -207,7 +207,7 @@ prefetch_group(struct keyspace *ks, const struct key *const *keys, size_t count,
 	for (size_t i = 0; i < count; i++) {
 		if (!find_bucket(ks, keys[i], &wanted[left], shared))
 			continue;
-		__builtin_prefetch(wanted[left].bucket);
+		prefetch_line(wanted[left].bucket);
 		if (shared)
 			wanted[left].writes = (writes >> i & 1) != 0;
 		left++;
@@ -233,10 +233,10 @@ prefetch_slot_figures(const struct keyspace *ks, const struct key *const *keys, 
 {
 	for (writes &= (UINT32_C(1) << count) - 1; writes != 0; writes &= writes - 1) {
 		uint16_t slot = keys[__builtin_ctz(writes)]->slot;
-		__builtin_prefetch(&ks->shared->expiry.due_ms[slot]);
-		__builtin_prefetch(&ks->database->expires_in[slot]);
-		__builtin_prefetch(&ks->database->expiring.weights[slot]);
-		__builtin_prefetch(&ks->database->all.weights[slot]);
+		prefetch_line(&ks->shared->expiry.due_ms[slot]);
+		prefetch_line(&ks->database->expires_in[slot]);
+		prefetch_line(&ks->database->expiring.weights[slot]);
+		prefetch_line(&ks->database->all.weights[slot]);
 	}
 }
 
@@ -272,7 +272,7 @@ find_buckets(const struct keyspace *ks, const struct piece *piece, struct wanted
 	for (; count < PIECE_BUCKETS && key.hash < (1u << t->level) + t->split &&
 	       find_bucket(ks, &key, &wanted[count], true);
 	     key.hash += piece->step)
-		__builtin_prefetch(wanted[count++].bucket);
+		prefetch_line(wanted[count++].bucket);
 	return count;
 }
 
@@ -311,7 +311,7 @@ pieces_prefetch(const struct keyspace *ks, const struct piece *pieces, size_t co
 	}
 	for (size_t i = 0; i < found; i++)
 		if ((collections[headers] = collection_in(entries[i], ks->needs_locks)) != NULL)
-			__builtin_prefetch(collections[headers++]);
+			prefetch_line(collections[headers++]);
 	for (size_t i = 0; i < headers && !ks->needs_locks; i++)
 		read_root(collections[i]);
 }

@@ -165,7 +165,7 @@ collect_run(const struct table *t, bool expiring, unsigned max, uint64_t random,
 	uint32_t buckets = used_buckets(t), at = bucket_index(t, random);
 	uint64_t in_chain = 0;
 	for (uint32_t i = at; i < at + RUN_PREFETCH && i < buckets; i++)
-		__builtin_prefetch(next_in_chain(bucket_at(t, i)));
+		prefetch_line(next_in_chain(bucket_at(t, i)));
 	for (const struct bucket *b = bucket_at(t, at); b != NULL; b = next_in_chain(b))
 		in_chain += entries_in(b);
 	unsigned count = 0, skip = (unsigned)((random >> 32) * in_chain >> 32);
@@ -176,7 +176,7 @@ collect_run(const struct table *t, bool expiring, unsigned max, uint64_t random,
 			skip -= first;
 			for (unsigned i = first; i < end && (expiring || count + i - first < max);
 			     i++)
-				__builtin_prefetch(b->at[i]);
+				prefetch_line(b->at[i]);
 			for (unsigned i = first; i < end && count < max; i++) {
 				out[count] = b->at[i];
 				count += !expiring || (out[count]->flags & ENTRY_HAS_EXPIRE) != 0;
@@ -201,7 +201,7 @@ next_start(struct keyspace *ks, const struct slot_tally *tally, struct prng *prn
 	drawn->random = prng_next(prng);
 	drawn->tally = drawn->slot < SLOT_COUNT ? tally : NULL;
 	if (drawn->tally != NULL)
-		__builtin_prefetch(&ks->database->tables[drawn->slot]);
+		prefetch_line(&ks->database->tables[drawn->slot]);
 	return start;
 }
 
