@@ -96,22 +96,25 @@ move_bucket(struct defrag *d, struct keyspace *ks, struct bucket *b, unsigned *s
 	struct allocator *a = ks->allocator;
 	for (uint32_t n = 0; b != NULL; b = next_in_chain(b)) {
 		for (unsigned i = 0; i < entries_in(b); i++)
-			prefetch_line(b->at[i]);
+			prefetch_line(entry_at(b, i));
 		for (unsigned i = 0; i < entries_in(b); i++, n++) {
 			if (n < d->entry)
 				continue;
-			uintptr_t before = (uintptr_t)b->at[i];
-			b->at[i] = a->move(a, b->at[i], entry_size_of(b->at[i]));
-			d->step.moved += (uintptr_t)b->at[i] != before;
-			d->step.kept += (uintptr_t)b->at[i] == before;
+			struct entry *e = entry_at(b, i);
+			uintptr_t before = (uintptr_t)e;
+			e = a->move(a, e, entry_size_of(e));
+			b->at[i] = link_to(ks, e);
+			d->step.moved += (uintptr_t)e != before;
+			d->step.kept += (uintptr_t)e == before;
 			*steps -= *steps > 0;
-			if (!move_value(d, ks, b->at[i], steps))
+			if (!move_value(d, ks, e, steps))
 				return false;
 			d->entry++;
 			d->rank = 0;
 		}
 		if (b->count == BUCKET_CHAINED)
-			b->at[BUCKET_ENTRIES - 1] = a->move(a, next_in_chain(b), sizeof(*b));
+			b->at[BUCKET_ENTRIES - 1] =
+				(uintptr_t)a->move(a, next_in_chain(b), sizeof(*b));
 	}
 	return true;
 }

@@ -93,15 +93,15 @@ table_reserve(struct keyspace *ks, struct table *t)
 }
 
 bool
-bucket_add(struct keyspace *ks, struct bucket *b, struct entry *e, uint8_t tag,
+bucket_add(struct keyspace *ks, struct bucket *b, uintptr_t link, uint8_t tag,
 	   struct bucket **spare)
 {
 	while (b->count == BUCKET_CHAINED)
-		b = b->at[BUCKET_ENTRIES - 1];
+		b = next_in_chain(b);
 	if (b->count == BUCKET_ENTRIES) {
 		struct bucket *chain = *spare;
 		if (chain != NULL)
-			*spare = chain->at[0];
+			*spare = link_target(chain->at[0]);
 		else
 			chain = ks->allocator->alloc(ks->allocator, sizeof(*chain));
 		if (chain == NULL)
@@ -109,12 +109,12 @@ bucket_add(struct keyspace *ks, struct bucket *b, struct entry *e, uint8_t tag,
 		chain->count = 1;
 		chain->tags[0] = b->tags[BUCKET_ENTRIES - 1];
 		chain->at[0] = b->at[BUCKET_ENTRIES - 1];
-		b->at[BUCKET_ENTRIES - 1] = chain;
+		b->at[BUCKET_ENTRIES - 1] = (uintptr_t)chain;
 		b->count = BUCKET_CHAINED;
 		b = chain;
 	}
 	b->tags[b->count] = tag;
-	b->at[b->count++] = e;
+	b->at[b->count++] = link;
 	return true;
 }
 
@@ -122,7 +122,7 @@ void
 spares_release(struct keyspace *ks, struct bucket *spare)
 {
 	while (spare != NULL) {
-		struct bucket *next = spare->at[0];
+		struct bucket *next = link_target(spare->at[0]);
 		ks->allocator->release(ks->allocator, spare, sizeof(*spare));
 		spare = next;
 	}
@@ -143,17 +143,18 @@ split_bucket(struct keyspace *ks, struct table *t)
 	for (;;) {
 		chain = next_in_chain(&copy);
 		for (unsigned i = 0; i < entries_in(&copy); i++) {
-			uint64_t hash = hash_of(ks, copy.at[i]);
+			uint64_t hash = hash_of(ks, entry_at(&copy, i));
 			bool added = bucket_add(ks, hash & bit ? young : old, copy.at[i],
 						tag_of(hash), &spare);
 			ASSERT(added);
 			if (hash & bit)
-				note_due_in_bucket(t, used_buckets(t), first_due_ms(copy.at[i]));
+				note_due_in_bucket(t, used_buckets(t),
+						   first_due_ms(entry_at(&copy, i)));
 		}
 		if (chain == NULL)
 			break;
 		copy = *chain;
-		chain->at[0] = spare;
+		chain->at[0] = (uintptr_t)spare;
 		spare = chain;
 	}
 	spares_release(ks, spare);
@@ -174,7 +175,7 @@ find(const struct keyspace *ks, const struct key *key, struct place *place)
 	for (struct bucket *b = bucket_at(t, bucket_index(t, key->hash)); b != NULL;
 	     parent = b, b = next_in_chain(b)) {
 		for (uint64_t left = places_of_tag(b, tag); left != 0; left &= left - 1) {
-			struct entry *e = b->at[first_place(left)];
+			struct entry *e = entry_at(b, first_place(left));
 			if (entry_key_len(e) != key->len ||
 			    !bytes_equal(entry_key_at(e), key->at, key->len))
 				continue;
@@ -320,10 +321,13 @@ entry_for(struct keyspace *ks, struct span key, size_t len, uint64_t expire_ms)
 
 /* Changes the expire time of an entry that has one. */
 static void
-change_expiry(struct keyspace *ks, const struct key *key, struct entry *e, uint64_t expire_ms)
+change_expiry(struct keyspace *ks, const struct key *key, struct place place, uint64_t expire_ms)
 {
+	struct entry *e = entry_at(place.bucket, place.index);
 	ks->figures->sums.expire_ms = ks->figures->sums.expire_ms - entry_expire_ms(e) + expire_ms;
 	memcpy(e->bytes, &expire_ms, sizeof(expire_ms));
+	if (place.bucket->at[place.index] != (uintptr_t)e) /* it has a stamp */
+		place.bucket->at[place.index] = link_to(ks, e);
 	note_key_due(ks, key, expire_ms);
 }
 
@@ -370,7 +374,7 @@ add(struct keyspace *ks, struct table *t, const struct key *key, struct entry *e
 		t->first[0].count = 0;
 	}
 	struct bucket *b = bucket_at(t, bucket_index(t, key->hash));
-	if (!bucket_add(ks, b, e, tag_of(key->hash), &none))
+	if (!bucket_add(ks, b, link_to(ks, e), tag_of(key->hash), &none))
 		return false;
 	count_keys(ks, 1);
 	slot_tally_note(&ks->database->all, key->slot, ++t->count);
@@ -388,7 +392,7 @@ install(struct keyspace *ks, const struct key *key, struct entry *e)
 	struct place place;
 	struct entry *old = find(ks, key, &place);
 	if (old != NULL) {
-		place.bucket->at[place.index] = e;
+		place.bucket->at[place.index] = link_to(ks, e);
 		if (e->flags & ENTRY_HAS_EXPIRE)
 			count_expiry(ks, key, entry_expire_ms(e));
 		uncount_entry(ks, key->slot, old);
@@ -577,7 +581,7 @@ keyspace_put(struct keyspace *ks, const struct key *key, struct span value, uint
 	announce_change(ks, key, false);
 	if (e != NULL && fits_in_place(e, value.len, expire_ms)) {
 		if (expire_ms != 0)
-			change_expiry(ks, key, e, expire_ms);
+			change_expiry(ks, key, place, expire_ms);
 		write_value(e, value);
 		keyspace_touch(ks, e);
 		return KEY_OK;
@@ -708,7 +712,7 @@ keyspace_expire(struct keyspace *ks, const struct key *key, uint64_t expire_ms, 
 		return KEY_OK; /* nothing changes */
 	about_to_change(ks, key);
 	if ((old->flags & ENTRY_HAS_EXPIRE) != 0 && expire_ms != 0) {
-		change_expiry(ks, key, old, expire_ms);
+		change_expiry(ks, key, place, expire_ms);
 		return KEY_OK;
 	}
 	unsigned outside = old->flags & ~(unsigned)(ENTRY_HAS_EXPIRE | ENTRY_HAS_LONG_KEY);
@@ -721,7 +725,7 @@ keyspace_expire(struct keyspace *ks, const struct key *key, uint64_t expire_ms, 
 	memcpy((uint8_t *)(uintptr_t)entry_key_at(e) + entry_key_len(e),
 	       entry_key_at(old) + entry_key_len(old),
 	       outside != 0 ? sizeof(void *) : old->value_len);
-	place.bucket->at[place.index] = e;
+	place.bucket->at[place.index] = link_to(ks, e);
 	if (expire_ms != 0)
 		count_expiry(ks, key, expire_ms);
 	uncount_expiry(ks, key->slot, old);

@@ -19,7 +19,7 @@ nth_entry(struct bucket *first, unsigned n, struct place *place)
 	for (struct bucket *b = first; b != NULL; parent = b, b = next_in_chain(b)) {
 		if (n < entries_in(b)) {
 			*place = (struct place){b, parent, n};
-			return b->at[n];
+			return entry_at(b, n);
 		}
 		n -= entries_in(b);
 	}
@@ -62,16 +62,27 @@ visit_bucket(struct keyspace *ks, uint16_t slot, uint32_t index, uint64_t now_ms
 	struct place place;
 	struct entry *e;
 	uint64_t due_ms = EXPIRY_NEVER;
+	/* A write may have added an earlier time since the visit began. */
+	uint64_t from_ms = sooner(ks->visit_due_ms, slot_expiry_of_slot(&ks->shared->expiry, slot));
 	/* The last entry of the chain takes the place of a deleted one, so that place is looked at
 	 * again. A table that loses its last entry has no buckets any more. */
 	for (unsigned n = 0; t->count > 0 && (e = nth_entry(first, n, &place)) != NULL;) {
+		uintptr_t *link = &place.bucket->at[place.index];
+		uint64_t stamp_ms = link_due_ms(*link, from_ms);
 		ks->counters.work++;
+		if (stamp_ms > now_ms) {
+			due_ms = sooner(due_ms, stamp_ms);
+			ks->counters.not_yet++;
+			n++;
+			continue;
+		}
 		if (entry_has_expired(e, now_ms)) {
 			delete_expired(ks, slot, e, &place);
 			continue;
 		}
 		if (e->flags & ENTRY_HAS_EXPIRE) {
 			due_ms = sooner(due_ms, entry_expire_ms(e));
+			*link = link_to(ks, e);
 			ks->counters.not_yet++;
 		}
 		if ((e->flags & ENTRY_HAS_TIMED_FIELDS) == 0 ||
@@ -85,13 +96,14 @@ visit_bucket(struct keyspace *ks, uint16_t slot, uint32_t index, uint64_t now_ms
 }
 
 static void
-prefetch_entries(const struct table *t, uint32_t bucket)
+prefetch_entries(const struct keyspace *ks, const struct table *t, uint32_t bucket, uint64_t now_ms)
 {
 	if (bucket >= used_buckets(t))
 		return;
 	const struct bucket *b = bucket_at(t, bucket);
 	for (unsigned i = 0; i < entries_in(b); i++)
-		prefetch_line(b->at[i]);
+		if (link_due_ms(b->at[i], ks->visit_due_ms) <= now_ms)
+			prefetch_line(entry_at(b, i));
 }
 
 /* Visits the table's next bucket, or skips the segment that begins there. A segment's time rises
@@ -109,7 +121,7 @@ visit_next(struct keyspace *ks, const struct table *t, uint64_t now_ms)
 		}
 		s->next_due_ms = EXPIRY_NEVER;
 	}
-	prefetch_entries(t, index + BUCKETS_AHEAD);
+	prefetch_entries(ks, t, index + BUCKETS_AHEAD, now_ms);
 	visit_bucket(ks, (uint16_t)ks->visit_slot, index, now_ms);
 	uint32_t next = ++ks->visit_bucket;
 	if (s != NULL && t->count > 0 && (next % ARRAY_MAX == 0 || next == used_buckets(t)))
@@ -143,7 +155,7 @@ prefetch_slots(struct keyspace *ks, uint64_t now_ms)
 	keyspace_select(ks, 0);
 	for (uint32_t slot = end; slot < end + PIECES_AHEAD && slot < SLOT_COUNT; slot++)
 		prefetch_line(&ks->database->tables[slot]);
-	pieces_prefetch(ks, pieces, count);
+	pieces_prefetch(ks, pieces, count, now_ms);
 }
 
 /* Visits up to *buckets buckets of the slot, which is locked, in one database after another. */
@@ -152,6 +164,7 @@ visit_slot(struct keyspace *ks, unsigned *buckets, uint64_t changes_max, uint64_
 {
 	if (!ks->visiting) {
 		prefetch_slots(ks, now_ms);
+		ks->visit_due_ms = slot_expiry_of_slot(&ks->shared->expiry, ks->visit_slot);
 		slot_expiry_begin(&ks->shared->expiry, ks->visit_slot, now_ms);
 		ks->visiting = true;
 		ks->visit_db = ks->visit_bucket = 0;
@@ -180,6 +193,7 @@ keyspace_expire_some(struct keyspace *ks, unsigned buckets, uint64_t now_ms)
 	uint64_t changes_max = ks->counters.changes + DELETIONS_PER_STEP;
 	if (ks->keep_expired)
 		return STEP_DONE;
+	ks->expired_at_ms = now_ms;
 	while (buckets > 0 && ks->counters.changes < changes_max) {
 		uint32_t held = ks->held_count;
 		uint64_t changes = ks->counters.changes;

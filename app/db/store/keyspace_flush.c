@@ -22,7 +22,7 @@ bucket_clear(struct keyspace *ks, struct bucket *first)
 		next = next_in_chain(b);
 		count += entries_in(b);
 		for (unsigned k = 0; k < entries_in(b); k++)
-			entry_free(ks, b->at[k]);
+			entry_free(ks, entry_at(b, k));
 		if (b != first)
 			ks->allocator->release(ks->allocator, b, sizeof(*b));
 	}
@@ -45,7 +45,7 @@ report_changes(struct keyspace *ks, uint32_t slot)
 	for (uint32_t i = 0; i < used_buckets(t); i++)
 		for (const struct bucket *b = bucket_at(t, i); b != NULL; b = next_in_chain(b))
 			for (unsigned k = 0; k < entries_in(b); k++) {
-				struct key key = key_of(ks, slot, b->at[k]);
+				struct key key = key_of(ks, slot, entry_at(b, k));
 				report_change(ks, &key, false);
 			}
 }
@@ -75,7 +75,7 @@ uncount_chain(struct keyspace_sums *sums, const struct bucket *b)
 {
 	for (; b != NULL; b = next_in_chain(b))
 		for (unsigned k = 0; k < entries_in(b); k++) {
-			const struct entry *e = b->at[k];
+			const struct entry *e = entry_at(b, k);
 			sums->expires -= (e->flags & ENTRY_HAS_EXPIRE) != 0;
 			sums->expire_ms -= entry_expire_ms(e);
 			sums->timed_hashes -= (e->flags & ENTRY_HAS_TIMED_FIELDS) != 0;
@@ -175,7 +175,7 @@ measure_chain(const struct allocator *a, struct flushed_tables *r, const struct 
 	for (const struct bucket *b = first; b != NULL; b = next_in_chain(b)) {
 		chained += b != first ? a->usable(a, sizeof(*b)) : 0;
 		for (unsigned k = 0; k < entries_in(b); k++, n++) {
-			const struct entry *e = b->at[k];
+			const struct entry *e = entry_at(b, k);
 			const struct collection *c = entry_collection(e);
 			if (n < r->entry)
 				continue;

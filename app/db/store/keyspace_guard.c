@@ -224,8 +224,8 @@ take_in_chain(struct keyspace *ks, const struct database_guard *g, const struct 
 	for (; b != NULL; b = next_in_chain(b), ks->counters.work++)
 		for (unsigned k = 0; k < entries_in(b); k++)
 			if ((class_of(b->tags[k]) & classes) &&
-			    (mask == 0 || (hash_of(ks, b->at[k]) & mask) == number))
-				ks->watch->take(ks->watch->owner, g->db_at_cut, b->at[k]);
+			    (mask == 0 || (hash_of(ks, entry_at(b, k)) & mask) == number))
+				ks->watch->take(ks->watch->owner, g->db_at_cut, entry_at(b, k));
 }
 
 /* Gives a piece's entries of these classes to watch->take, as far as they are guarded. Their guards
@@ -316,7 +316,7 @@ prefetch_next(struct keyspace *ks, const struct database_guard *g)
 			next[count++] = (struct piece){(uint16_t)slot, number, pieces};
 		ks->guard_prefetched = first_piece(g, slot) + number;
 	}
-	pieces_prefetch(ks, next, count);
+	pieces_prefetch(ks, next, count, EXPIRY_NEVER);
 }
 
 /* Returns false if writers have taken all of the piece already. */

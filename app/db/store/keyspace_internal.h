@@ -9,7 +9,12 @@
 #include "app/db/store/name_hash.h"
 #include "app/db/store/slot_tally.h"
 #include "proto/base/assert.h"
+#include "proto/base/compiler.h"
 #include "proto/base/prefetch.h"
+
+#ifdef __SANITIZE_ADDRESS__
+#include <sanitizer/lsan_interface.h>
+#endif
 
 #define BUCKET_ENTRIES 7u
 #define ARRAY_MAX      1024u /* buckets per segment, the first array included */
@@ -19,7 +24,7 @@ enum { BUCKET_CHAINED = BUCKET_ENTRIES + 1 };
 struct bucket {
 	uint8_t tags[BUCKET_ENTRIES]; /* tags and count are read as one word */
 	uint8_t count;                /* 0..7, or BUCKET_CHAINED: six entries and a chain */
-	void *at[BUCKET_ENTRIES];
+	uintptr_t at[BUCKET_ENTRIES]; /* see link_to() */
 };
 _Static_assert(sizeof(struct bucket) == 64, "one cache line");
 
@@ -168,6 +173,8 @@ struct keyspace {
 	uint32_t guard_prefetched; /* the pieces of guard_of before this one have been prefetched */
 	uint32_t visit_slot, visit_db, visit_bucket; /* keyspace_expire_some() goes on here */
 	uint32_t visit_prefetched; /* the end of the slots that it has last prefetched */
+	uint64_t visit_due_ms;     /* the time of visit_slot before its visit */
+	uint64_t expired_at_ms;    /* the time of the last keyspace_expire_some() */
 	bool visiting;             /* visit_slot has been begun */
 	uint16_t held[LOCK_COUNT]; /* the locks, in the order they were taken */
 	/* These list deleted data. The view takes a list out to work on it, and only the view puts
@@ -333,6 +340,49 @@ bucket_index(const struct table *t, uint64_t hash)
 	return index | ((uint32_t)hash & (uint32_t)(index < t->split) << t->level);
 }
 
+/*
+ * A link is the address of an entry or an overflow bucket. Linux maps nothing above 48 bits unless
+ * it is asked to. If a key expires within about a minute, the other 16 bits hold a stamp: the low
+ * bits of that time. Active expiry then need not read the entry until it is due. 0 is no stamp.
+ * A hash gets none, because its fields may expire earlier.
+ */
+#define STAMP_SHIFT 48
+
+static inline uintptr_t
+link_to(const struct keyspace *ks, const struct entry *e)
+{
+	uint64_t at_ms = entry_expire_ms(e);
+	DASSERT((uintptr_t)e >> STAMP_SHIFT == 0);
+	if (at_ms - ks->expired_at_ms > UINT16_MAX || e->type == VALUE_HASH)
+		return (uintptr_t)e;
+#ifdef __SANITIZE_ADDRESS__ /* it would not follow the link */
+	if ((uint16_t)at_ms != 0)
+		__lsan_ignore_object(e);
+#endif
+	return (uintptr_t)e | at_ms << STAMP_SHIFT;
+}
+
+static ALWAYS_INLINE void *
+link_target(uintptr_t link)
+{
+	return (void *)(link & ((UINT64_C(1) << STAMP_SHIFT) - 1));
+}
+
+/* Returns the earliest time at which the entry can be due, if that is not before from_ms. Without a
+ * stamp it returns 0. */
+static ALWAYS_INLINE uint64_t
+link_due_ms(uintptr_t link, uint64_t from_ms)
+{
+	uint64_t stamp = link >> STAMP_SHIFT;
+	return stamp == 0 ? 0 : from_ms + (uint16_t)(stamp - from_ms);
+}
+
+static inline struct entry *
+entry_at(const struct bucket *b, unsigned index)
+{
+	return link_target(b->at[index]);
+}
+
 static inline unsigned
 entries_in(const struct bucket *b)
 {
@@ -364,7 +414,7 @@ first_place(uint64_t places)
 static inline struct bucket *
 next_in_chain(const struct bucket *b)
 {
-	return b->count == BUCKET_CHAINED ? b->at[BUCKET_ENTRIES - 1] : NULL;
+	return b->count == BUCKET_CHAINED ? link_target(b->at[BUCKET_ENTRIES - 1]) : NULL;
 }
 
 /* Returns whether watch->changed hears of changes in the slot. */
@@ -402,7 +452,7 @@ void table_release(struct keyspace *ks, struct table *t);
 
 /* Adds an entry to the bucket's chain. An overflow bucket comes from the list *spare if it has one,
  * else from the allocator. */
-bool bucket_add(struct keyspace *ks, struct bucket *b, struct entry *e, uint8_t tag,
+bool bucket_add(struct keyspace *ks, struct bucket *b, uintptr_t link, uint8_t tag,
 		struct bucket **spare);
 void spares_release(struct keyspace *ks, struct bucket *spare);
 /* Merges a few buckets for each of so many deleted keys, if the slot's table is sparse. */
@@ -425,8 +475,10 @@ struct piece {
 
 #define PIECES_AHEAD 8u /* that are prefetched together */
 
-/* Prefetches the entries in so many pieces of the selected database. It needs no locks. */
-void pieces_prefetch(const struct keyspace *ks, const struct piece *pieces, size_t count);
+/* Prefetches the entries in so many pieces of the selected database. It needs no locks. It
+ * leaves out those whose stamps are after due_ms. */
+void pieces_prefetch(const struct keyspace *ks, const struct piece *pieces, size_t count,
+		     uint64_t due_ms);
 
 /* Takes the key with this hash for the snapshot (keyspace.h "Copy-on-write snapshot"). While
  * something is guarded, call it before an entry changes or is added. */

@@ -125,13 +125,15 @@ read_buckets(struct wanted *wanted, size_t count, const struct entry **entries, 
 		uint64_t places = places_of_tag(&head, w->tag);
 		if (places == 0 && head.count != BUCKET_CHAINED)
 			continue;
-		const void *next =
-			w->bucket->at[places != 0 ? first_place(places) : BUCKET_ENTRIES - 1];
+		const void *next = link_target(
+			w->bucket->at[places != 0 ? first_place(places) : BUCKET_ENTRIES - 1]);
 		if (!is_current(w, shared))
 			continue;
 		/* For about 1 key in 80, the first match is another key with the same tag. */
 		if (__builtin_expect((places & (places - 1)) != 0, false))
-			prefetch_entry(w->bucket->at[first_place(places & (places - 1))], false);
+			prefetch_entry(
+				link_target(w->bucket->at[first_place(places & (places - 1))]),
+				false);
 		if (places != 0) {
 			prefetch_entry(next, shared && w->writes);
 			entries[(*found)++] = next;
@@ -290,7 +292,8 @@ read_root(const struct collection *c)
 }
 
 UNLOCKED void
-pieces_prefetch(const struct keyspace *ks, const struct piece *pieces, size_t count)
+pieces_prefetch(const struct keyspace *ks, const struct piece *pieces, size_t count,
+		uint64_t due_ms)
 {
 	struct wanted wanted[PIECES_AHEAD * PIECE_BUCKETS];
 	const struct entry *entries[PIECES_AHEAD * PIECE_BUCKETS * BUCKET_ENTRIES];
@@ -303,13 +306,17 @@ pieces_prefetch(const struct keyspace *ks, const struct piece *pieces, size_t co
 		__builtin_memcpy(&b, wanted[i].bucket, sizeof(b));
 		if (!is_current(&wanted[i], true))
 			continue;
+		uint32_t slot = (uint32_t)(wanted[i].table - ks->database->tables);
+		uint64_t from_ms = slot_expiry_of_slot(&ks->shared->expiry, slot);
 		for (unsigned k = 0; k < b.count && k < BUCKET_ENTRIES; k++) {
-			prefetch_entry(b.at[k], false);
-			entries[found] = b.at[k];
+			if (link_due_ms(b.at[k], from_ms) > due_ms)
+				continue;
+			entries[found] = link_target(b.at[k]);
+			prefetch_entry(link_target(b.at[k]), false);
 			found += b.count != BUCKET_CHAINED || k < BUCKET_ENTRIES - 1;
 		}
 	}
-	for (size_t i = 0; i < found; i++)
+	for (size_t i = 0; i < found && (due_ms == EXPIRY_NEVER || ks->collection_groups > 1); i++)
 		if ((collections[headers] = collection_in(entries[i], ks->needs_locks)) != NULL)
 			prefetch_line(collections[headers++]);
 	for (size_t i = 0; i < headers && !ks->needs_locks; i++)

@@ -11,7 +11,7 @@
 static void
 add_spare(struct bucket **spare, struct bucket *b)
 {
-	b->at[0] = *spare;
+	b->at[0] = (uintptr_t)*spare;
 	*spare = b;
 }
 
@@ -38,8 +38,8 @@ move_entries(struct keyspace *ks, uint16_t slot, struct bucket from, uint32_t to
 			bool added =
 				bucket_add(ks, bucket_at(t, to), from.at[i], from.tags[i], spare);
 			ASSERT(added);
-			note_due(ks, slot, first_due_ms(from.at[i]));
-			note_due_in_bucket(t, to, first_due_ms(from.at[i]));
+			note_due(ks, slot, first_due_ms(entry_at(&from, i)));
+			note_due_in_bucket(t, to, first_due_ms(entry_at(&from, i)));
 		}
 		ks->counters.work++;
 		struct bucket *chain = next_in_chain(&from);

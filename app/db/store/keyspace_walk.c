@@ -47,7 +47,7 @@ keyspace_scan(const struct keyspace *ks, uint16_t slot, uint32_t cursor,
 	for (const struct bucket *b = bucket_at(t, bucket_index(t, cursor)); b != NULL;
 	     b = next_in_chain(b))
 		for (unsigned i = 0; i < entries_in(b); i++)
-			visit(owner, b->at[i]);
+			visit(owner, entry_at(b, i));
 	return next_pattern(t, cursor);
 }
 
@@ -80,7 +80,7 @@ keyspace_slot_visit_some(struct keyspace *ks, uint16_t slot, uint32_t max,
 	for (; left > 0; i = i + 1 < used_buckets(t) ? i + 1 : 0, ks->counters.work++)
 		for (const struct bucket *b = bucket_at(t, i); b != NULL; b = next_in_chain(b))
 			for (unsigned k = 0; k < entries_in(b) && left > 0; k++, left--)
-				visit(owner, b->at[k]);
+				visit(owner, entry_at(b, k));
 }
 
 /* Returns a random entry of a bucket or its overflow buckets, or NULL if there is none. */
@@ -91,7 +91,7 @@ random_in_chain(const struct bucket *b, bool expiring, struct prng *prng)
 	uint64_t seen = 0;
 	for (; b != NULL; b = next_in_chain(b))
 		for (unsigned i = 0; i < entries_in(b); i++) {
-			const struct entry *e = b->at[i];
+			const struct entry *e = entry_at(b, i);
 			if ((!expiring || (e->flags & ENTRY_HAS_EXPIRE)) &&
 			    prng_below(prng, ++seen) == 0)
 				chosen = e;
@@ -176,9 +176,9 @@ collect_run(const struct table *t, bool expiring, unsigned max, uint64_t random,
 			skip -= first;
 			for (unsigned i = first; i < end && (expiring || count + i - first < max);
 			     i++)
-				prefetch_line(b->at[i]);
+				prefetch_line(entry_at(b, i));
 			for (unsigned i = first; i < end && count < max; i++) {
-				out[count] = b->at[i];
+				out[count] = entry_at(b, i);
 				count += !expiring || (out[count]->flags & ENTRY_HAS_EXPIRE) != 0;
 			}
 		}
@@ -260,8 +260,8 @@ keyspace_find_hash(const struct keyspace *ks, uint16_t slot, uint64_t hash)
 	for (const struct bucket *b = bucket_at(t, bucket_index(t, hash)); b != NULL;
 	     b = next_in_chain(b))
 		for (uint64_t left = places_of_tag(b, tag_of(hash)); left != 0; left &= left - 1)
-			if (hash_of(ks, b->at[first_place(left)]) == hash)
-				return b->at[first_place(left)];
+			if (hash_of(ks, entry_at(b, first_place(left))) == hash)
+				return entry_at(b, first_place(left));
 	return NULL;
 }
 
@@ -270,8 +270,8 @@ live_in_chain(const struct bucket *b, uint64_t now_ms)
 {
 	for (; b != NULL; b = next_in_chain(b))
 		for (unsigned i = 0; i < entries_in(b); i++)
-			if (!entry_has_expired(b->at[i], now_ms))
-				return b->at[i];
+			if (!entry_has_expired(entry_at(b, i), now_ms))
+				return entry_at(b, i);
 	return NULL;
 }
 
@@ -337,9 +337,12 @@ check_slot(const struct keyspace *ks, const struct database *d, uint32_t slot,
 	for (uint32_t i = 0; i < used_buckets(t); i++)
 		for (const struct bucket *b = bucket_at(t, i); b != NULL; b = next_in_chain(b))
 			for (unsigned k = 0; k < entries_in(b); k++, count++) {
-				uint64_t hash = hash_of(ks, b->at[k]);
+				uint64_t hash = hash_of(ks, entry_at(b, k));
 				ASSERT(bucket_index(t, hash) == i && b->tags[k] == tag_of(hash));
-				check_entry(b->at[k], slot, later(due_ms, segment_of(t, i)), sums);
+				uint64_t at_ms = first_due_ms(entry_at(b, k));
+				ASSERT(link_due_ms(b->at[k], at_ms) <= at_ms);
+				check_entry(entry_at(b, k), slot, later(due_ms, segment_of(t, i)),
+					    sums);
 			}
 	ASSERT(count == t->count && (state_of(t) & STATE_CHANGING) == 0);
 	ASSERT(sums->expires - expires_before == d->expires_in[slot]);

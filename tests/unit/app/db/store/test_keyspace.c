@@ -739,6 +739,37 @@ START_TEST(a_long_value_grows_where_it_lies)
 }
 END_TEST
 
+/* Stamps wrap after 65,536 ms. Times change during visits, also to the past, and some visits come
+ * several wraps late. */
+START_TEST(active_expiry_deletes_exactly_what_is_due_whatever_the_stamps)
+{
+	enum { KEYS = 300 };
+	struct fixture *f = setup();
+	uint64_t now_ms = 1000000, at_ms[KEYS] = {0};
+	char name[NAME_SIZE];
+	struct key key;
+	struct prng prng;
+	prng_seed(&prng, 1);
+	for (unsigned round = 1; round <= 200; round++) {
+		uint64_t live = 0;
+		now_ms += prng_below(&prng, round % 50 == 0 ? 200000 : 5000);
+		for (unsigned i = 0; i < 30; i++) {
+			uint32_t n = (uint32_t)prng_below(&prng, KEYS);
+			at_ms[n] = now_ms - 10000 + prng_below(&prng, 150000);
+			key_for(f->keys, n, &key, name);
+			ck_assert_int_eq(keyspace_put(f->keys, &key, SPAN("v"), at_ms[n]), KEY_OK);
+			ck_assert_int_ne(keyspace_expire_some(f->keys, 1, now_ms), STEP_BUSY);
+		}
+		expire_all(f, now_ms);
+		for (uint32_t n = 0; n < KEYS; n++)
+			live += at_ms[n] > now_ms;
+		ck_assert_uint_eq(keyspace_count(f->keys), live);
+	}
+	keyspace_check(f->keys);
+	teardown(f);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -760,5 +791,6 @@ main(void)
 		a_value_that_a_reply_holds_is_not_written_over,
 		empty_keys_and_empty_values_are_keys_and_values,
 		a_long_key_has_its_length_behind_the_header,
-		a_group_is_prefetched_whatever_it_names, a_long_value_grows_where_it_lies);
+		a_group_is_prefetched_whatever_it_names, a_long_value_grows_where_it_lies,
+		active_expiry_deletes_exactly_what_is_due_whatever_the_stamps);
 }
