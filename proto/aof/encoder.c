@@ -147,10 +147,27 @@ aof_encoder_set_id(struct aof_encoder *e, const char id[AOF_ID_LEN])
 	e->miscounts = true;
 }
 
+/* Copies a run of ordinary commands at once, if nothing has to be added before them. */
+static void
+copy_commands(struct aof_encoder *e, struct span *in, struct aof_output *out, uint64_t now_s)
+{
+	if (e->select_due || e->miscounts || e->mark_due || now_s > e->stamped_s ||
+	    aof_scanner_in_command(&e->scanner))
+		return;
+	size_t room = out->size - out->len - AOF_ROOM_MIN;
+	struct span rest = {in->at, in->len < room ? in->len : room};
+	e->commands += aof_scan_commands(&e->scanner, &rest);
+	struct span run = {in->at, (size_t)(rest.at - in->at)};
+	put(out, run);
+	e->position.offset += run.len;
+	*in = (struct span){rest.at, in->len - run.len};
+}
+
 bool
 aof_encode(struct aof_encoder *e, struct span *in, struct aof_output *out, uint64_t now_s)
 {
-	while (out->size - out->len >= AOF_ROOM_MIN) {
+	while (in->len > 0 && out->size - out->len >= AOF_ROOM_MIN) {
+		copy_commands(e, in, out, now_s);
 		struct aof_scanner before = e->scanner;
 		size_t room = out->size - out->len - (size_t)2 * AOF_ADDED_MAX;
 		struct span rest = {in->at, in->len < room ? in->len : room};

@@ -205,3 +205,16 @@ aof_scan(struct aof_scanner *s, struct span *in)
 		return AOF_BAD;
 	return in->len < offered ? s->item : AOF_MORE;
 }
+
+__attribute__((flatten)) uint64_t
+aof_scan_commands(const struct aof_scanner *s, struct span *in)
+{
+	struct aof_scanner own = {.exec_alias = s->exec_alias};
+	struct span rest = *in;
+	uint64_t count = 0;
+	for (; begin_command(&own, &rest) == TAKEN && own.item == AOF_COMMAND &&
+	       take_arguments(&own, &rest) == TAKEN;
+	     count++)
+		*in = rest;
+	return count;
+}

@@ -45,6 +45,10 @@ struct aof_scanner {         /* all zero: before the first item, in database 0 *
 /* Consumes the next item, or as much of it as has arrived, from the front of *in. */
 enum aof_item aof_scan(struct aof_scanner *s, struct span *in) __attribute__((warn_unused_result));
 
+/* Consumes whole items of the kind AOF_COMMAND, which change nothing in a scanner that is between
+ * two commands. Returns their number. */
+uint64_t aof_scan_commands(const struct aof_scanner *s, struct span *in);
+
 /* Returns whether a command has been consumed in part. */
 static inline bool
 aof_scanner_in_command(const struct aof_scanner *s)

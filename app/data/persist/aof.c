@@ -503,7 +503,7 @@ aof_act(struct persist_lcore *l)
 		apply_settings(l);
 }
 
-static NOINLINE bool
+static NOINLINE __attribute__((flatten)) bool
 has_step_due(const struct persist_lcore *l)
 {
 	const struct aof_facts facts = facts_of(l);
