@@ -75,14 +75,26 @@ match_one(struct span *p, uint8_t byte, bool nocase)
 	return same(c, byte, nocase);
 }
 
+static bool
+is_plain(uint8_t byte)
+{
+	return byte != '*' && byte != '?' && byte != '[' && byte != '\\';
+}
+
 bool
 glob_match(struct span pattern, struct span text, bool nocase)
 {
 	if (text.len == 0)
 		return pattern.len == 0;
+	/* Most patterns begin with plain text, and most texts differ from it. */
+	size_t position = 0;
+	for (; !nocase && pattern.len > 0 && position < text.len && is_plain(*pattern.at);
+	     pattern.len--)
+		if (*pattern.at++ != text.at[position++])
+			return false;
 	bool starred = false;
-	struct span retry = pattern;   /* behind the latest star */
-	size_t position = 0, from = 0; /* from: where the latest attempt behind that star began */
+	struct span retry = pattern; /* behind the latest star */
+	size_t from = 0;             /* where the latest attempt behind that star began */
 	while (position < text.len) {
 		if (pattern.len > 0 && *pattern.at == '*') {
 			pattern.at++;

@@ -138,7 +138,7 @@ check_selector(const struct acl_selector *s, const struct acl_request *r)
 	return (struct acl_verdict){ACL_ALLOWED, 0};
 }
 
-struct acl_verdict
+__attribute__((flatten)) struct acl_verdict
 acl_check(const struct acl_user *user, const struct acl_request *request)
 {
 	struct acl_verdict furthest = {ACL_DENIED_DATABASE, 0};
