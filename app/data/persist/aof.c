@@ -20,9 +20,6 @@
 #include "proto/base/counter.h"
 #include "proto/base/elapsed.h"
 
-#define DEFER_US     200u
-#define DEFER_MAX_US 1000u
-
 bool
 aof_open(struct persist *node)
 {
@@ -503,7 +500,7 @@ aof_act(struct persist_lcore *l)
 		apply_settings(l);
 }
 
-static NOINLINE __attribute__((flatten)) bool
+static NOINLINE bool
 has_step_due(const struct persist_lcore *l)
 {
 	const struct aof_facts facts = facts_of(l);
@@ -563,27 +560,25 @@ aof_wake(void *persist)
 }
 
 bool
-aof_defer(struct persist_lcore *l, bool has_received, unsigned backlog, uint64_t turn_us)
+aof_defer(struct persist_lcore *l, unsigned frames, unsigned writers, uint64_t turn_us)
 {
 	const struct aof *aof = l->node->aof;
-	if (!has_received || !atomic_load_explicit(&aof->feeds, memory_order_relaxed) ||
+	if (frames == 0 && l->batch.until_us == 0)
+		return false;
+	if (!atomic_load_explicit(&aof->feeds, memory_order_relaxed) ||
 	    !atomic_load_explicit(&aof->writer.is_awaited, memory_order_relaxed)) {
-		l->defers_until_us = 0;
+		l->batch.until_us = 0;
 		return false;
 	}
-	if (l->defers_until_us == 0)
-		l->defers_until_us = turn_us + DEFER_US;
-	uint64_t extra_us = elapsed(DEFER_US, sooner(backlog, DEFER_MAX_US));
-	if (clock_now_us(l->node->clock) >= l->defers_until_us + extra_us)
-		l->defers_until_us = 0;
-	return l->defers_until_us != 0;
+	uint64_t now_us = frames > 0 ? clock_now_us(l->node->clock) : turn_us;
+	return aof_batch_goes_on(&l->batch, frames, writers, turn_us, now_us);
 }
 
 bool
 aof_turn(struct persist_lcore *l)
 {
 	struct aof *aof = l->node->aof;
-	if (atomic_load_explicit(&aof->feeds, memory_order_relaxed) && l->defers_until_us == 0 &&
+	if (atomic_load_explicit(&aof->feeds, memory_order_relaxed) && l->batch.until_us == 0 &&
 	    !server_feed(l->server)->failed)
 		aof_wake(l->node);
 	DASSERT(l->self != 1 || !aof->dormant || is_idle(l));

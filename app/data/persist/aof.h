@@ -77,10 +77,11 @@ bool aof_turn(struct persist_lcore *l);
 void aof_wake(void *persist);
 /* Waking the writer is a system call. So while replies wait for it, a turn that has received frames
  * leaves that to the next, unless 200 us have passed since the first such turn began (turn_us).
- * If requests are queuing up, backlog is the lcore's number of connections. The limit is then 1 us
- * for each, up to 1 ms, because the others keep the lcore busy, and larger batches cost less.
- * Call this before aof_turn(). Returns whether this turn does so; the next must follow at once. */
-bool aof_defer(struct persist_lcore *l, bool has_received, unsigned backlog, uint64_t turn_us);
+ * If more than 200 writers send in bursts, the limit is 1 us for each, up to 1 ms, because the
+ * others keep the lcore busy, and larger batches cost less. A gap of up to 150 us after a burst
+ * then does not end the batch.
+ * Call this before aof_turn(). Returns whether this turn defers; persist_next_at() has the next. */
+bool aof_defer(struct persist_lcore *l, unsigned frames, unsigned writers, uint64_t turn_us);
 /* Ten times a second, on data lcore 1: schedules an automatic rewrite if one is due. */
 void aof_watch(struct persist_lcore *first);
 /* These are for data lcore 1 before it sleeps: whether aof_turn() has work now, and whether

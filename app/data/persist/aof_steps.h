@@ -12,6 +12,7 @@
  */
 #pragma once
 #include <stdbool.h>
+#include <stdint.h>
 
 enum aof_state { AOF_OFF, AOF_LOADING, AOF_WAITING, AOF_STARTING, AOF_ON };
 enum aof_claim_state { AOF_CLAIM_NONE, AOF_CLAIM_MAKING, AOF_CLAIM_HELD, AOF_CLAIM_RETRACTING };
@@ -51,3 +52,13 @@ bool aof_wants_rewrite(const struct aof_facts *f);
 bool aof_can_rewrite(const struct aof_facts *f);
 /* Returns whether the file is off and nothing is left to do. Time alone does not change that. */
 bool aof_is_idle(const struct aof_facts *f);
+
+/* The writes that one lcore has not handed to the writer yet. */
+struct aof_batch {
+	uint64_t until_us;         /* its end, unless it is crowded; 0: none is open */
+	uint64_t crowded_until_us; /* the next burst is expected until then */
+};
+
+/* Makes the decision of aof_defer(). */
+bool aof_batch_goes_on(struct aof_batch *b, unsigned frames, unsigned writers, uint64_t turn_us,
+		       uint64_t now_us);

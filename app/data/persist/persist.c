@@ -77,6 +77,8 @@ persist_next_at(const struct persist_lcore *l)
 	uint64_t at = l->share != NULL ? l->watch_at_us : UINT64_MAX;
 	if (l->share != NULL && key_delay_waits(&l->snapshot_delay, l->now_us))
 		at = sooner(at, l->snapshot_delay.until_us);
+	if (l->batch.until_us != 0)
+		at = sooner(at, l->batch.crowded_until_us);
 	at = sooner(at, shutdown_next_at(l));
 	if (l->self != 1)
 		return at;

@@ -13,6 +13,7 @@
 #include <stdint.h>
 
 #include "app/data/persist/aof.h"
+#include "app/data/persist/aof_steps.h"
 #include "app/data/persist/file_pieces.h"
 #include "app/data/persist/key_delay.h"
 #include "app/data/persist/rdb_file.h"
@@ -89,7 +90,7 @@ struct persist_lcore {
 	struct remote_part *used;        /* used parts of other lcores, to be mailed back */
 	struct key_delay snapshot_delay; /* rdb-key-save-delay */
 	uint64_t watch_at_us;            /* next check of the save points */
-	uint64_t defers_until_us;        /* aof_defer(); 0: this turn wakes the writer */
+	struct aof_batch batch;          /* aof_defer() */
 	bool wakes_control;              /* there is something for the control lcore to log */
 	bool shutdown_asked;             /* SIGTERM or SIGINT has come */
 	unsigned shutdown_words;         /* its flags, as for SHUTDOWN */

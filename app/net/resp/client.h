@@ -74,11 +74,13 @@ struct client {
 	bool is_parked;       /* it is linked by park_link, and nothing is parsed */
 	bool is_reset;        /* the connection has ended, so its replies go nowhere */
 	bool has_backlog;     /* it reads on, or has yet to run what it received that way */
-	/* cork_link and the next five fields are used only while cork is not CORK_NONE. */
+	/* cork_link and the next six fields are used only while cork is not CORK_NONE. */
 	TAILQ_ENTRY(client) cork_link;
-	uint32_t cork_position;             /* CORK_WAITS: the end of the output that has a fence */
-	bool cork_again;                    /* later output needs a fence of its own */
-	bool lingers;                       /* it has ended, and stays until its output is safe */
+	uint32_t cork_position; /* CORK_WAITS: the end of the output that has a fence */
+	bool cork_again;        /* later output needs a fence of its own */
+	bool lingers;           /* it has ended, and stays until its output is safe */
+	uint16_t
+		fence_number; /* its last fence in the lcore's count; 0: none. It is always valid */
 	uint64_t cork_offset, corked_at_us; /* CORK_WAITS: the offset it waits for; since when */
 	struct session session;
 	struct allocator *allocator;

@@ -847,9 +847,8 @@ data_turn(struct data_lcore *d)
 	work += boundary(d);
 	turn_end_commands(d->server);
 	repl_begin_turn(&d->repl, now_us);
-	unsigned backlog = received >= DATA_BURST / 2 ? stack_conn_count(d->stack) : 0;
-	d->serve.defers_disk =
-		aof_defer(&d->persist, received > 0, backlog, clock_at_us(d->clock, started));
+	d->serve.defers_disk = aof_defer(&d->persist, received, d->serve.cork.writers,
+					 clock_at_us(d->clock, started));
 	work += copy_keys(d, &jobs, now_us);
 	serve_flush_listeners(&d->serve, now_us);
 	wake_logger(d);

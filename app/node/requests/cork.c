@@ -11,6 +11,8 @@
  *                                          --not yet: it gets a fence--> CORK_WAITS --safe-->
  *                                          CORK_OVER --next turn--> CORK_NONE
  *
+ * A client that has nothing more to do skips CORK_OVER.
+ *
  * - Rule "Bounded wait for the sender". No reply waits longer than SEND_WAIT_US for a busy lcore or
  *   port to send the stream. After such a timeout replies do not wait for that for UNCORKED_US, nor
  *   until the stream has been sent up to where it ended then.
@@ -32,6 +34,7 @@
 #include "app/db/exec/sync_wait.h"
 #include "app/db/exec/transaction.h"
 #include "app/node/requests/fence.h"
+#include "proto/base/elapsed.h"
 
 #define SEND_WAIT_US 100000
 #define UNCORKED_US  1000000
@@ -39,6 +42,9 @@
 /* The ACK of a request waits so long to travel with a reply that waits for the file. That outlasts
  * aof_defer(), and is well below a peer's retransmission timeout. */
 #define ACK_HOLD_US 2000
+/* The number of writers is a running average of so many samples, each at most so large. */
+#define WRITERS_WEIGHT 16u
+#define WRITERS_MAX    4096u
 
 static void
 move(struct serve *serve, struct client *client, enum client_cork to)
@@ -291,20 +297,29 @@ release_waiting(struct serve *serve)
 			conn_uncork_to(client->conn, client->cork_position);
 		else
 			conn_uncork(client->conn);
-		move(serve, client, CORK_OVER);
+		bool goes_on = client->cork_again || client->half_closed || client->lingers ||
+			       client->input != NULL || conn_unread(client->conn) > 0;
+		move(serve, client, goes_on ? CORK_OVER : CORK_NONE);
 		count++;
 	}
 	return count;
 }
 
-/* Publishes whether this client was among the last few whose output had to wait. */
+/* The fences between two of one client tell how many clients write. Idle connections do not count.
+ * The last client of a turn publishes whether they are few. */
 static void
-note_few(const struct serve *serve, const struct client *client)
+count_writer(struct serve *serve, struct client *client)
 {
+	uint16_t distance = (uint16_t)(++serve->cork.fenced - client->fence_number);
+	bool is_known = client->fence_number != 0, few = is_known && distance <= SERVE_FEW_CLIENTS;
+	client->fence_number = serve->cork.fenced;
+	if (TAILQ_NEXT(client, cork_link) != NULL)
+		return;
+	if (is_known)
+		serve->cork.writers = (uint32_t)(serve->cork.writers * (WRITERS_WEIGHT - 1) +
+						 sooner(distance, WRITERS_MAX)) /
+				      WRITERS_WEIGHT;
 	_Atomic bool *few_wait = &serve->of.repl->node->fences.few_wait;
-	bool few = false;
-	for (unsigned i = 0; i < SERVE_FEW_CLIENTS; i++)
-		few |= serve->cork.last_fenced[i] == (uintptr_t)client;
 	if (few != atomic_load_explicit(few_wait, memory_order_relaxed))
 		atomic_store_explicit(few_wait, few, memory_order_relaxed);
 }
@@ -329,10 +344,7 @@ fence_turn(struct serve *serve, uint64_t now_us)
 		}
 		if (needs_file)
 			conn_hold_ack(client->conn, now_us + ACK_HOLD_US);
-		if (TAILQ_NEXT(client, cork_link) == NULL)
-			note_few(serve, client);
-		serve->cork.last_fenced[serve->cork.fenced++ % SERVE_FEW_CLIENTS] =
-			(uintptr_t)client;
+		count_writer(serve, client);
 		client->cork_offset = fence;
 		client->cork_position = conn_position(client->conn);
 		client->corked_at_us = now_us;

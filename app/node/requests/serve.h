@@ -101,10 +101,10 @@ struct corking {
 	uint32_t generation;
 	/* There is a list for each enum client_cork, with the longest waiting first. */
 	struct client_list clients[CORK_OVER + 1];
-	uintptr_t last_fenced[SERVE_FEW_CLIENTS]; /* addresses of clients, for few_wait */
-	unsigned fenced;                          /* counts the entries made there, and wraps */
-	uint64_t fed_before_turn;                 /* feed.appended when the turn began */
-	bool cut_short;                           /* a client's turn ended at TURN_BYTES */
+	uint32_t writers;         /* estimates how many clients take turns at waiting for fences */
+	uint16_t fenced;          /* counts the fences that clients have got, and wraps */
+	uint64_t fed_before_turn; /* feed.appended when the turn began */
+	bool cut_short;           /* a client's turn ended at TURN_BYTES */
 	/* The replicas were too slow. No reply waits for the stream to be sent until that time has
 	 * come, and the stream has been sent up to that offset. */
 	bool uncorked;

@@ -139,6 +139,29 @@ START_TEST(the_rules_hold_for_all_facts)
 }
 END_TEST
 
+/* Returns how long a batch lasts if so many frames arrive at this interval. */
+static uint64_t
+batch_us(unsigned frames, unsigned every_us, unsigned writers)
+{
+	struct aof_batch batch = {0};
+	uint64_t us = 0;
+	while (aof_batch_goes_on(&batch, us % every_us == 0 ? frames : 0, writers, us, us))
+		ck_assert_uint_lt(us++, 2000);
+	return us;
+}
+
+START_TEST(only_bursts_of_many_writers_keep_a_batch_open_over_gaps)
+{
+	ck_assert_uint_eq(batch_us(1, 10, 4000), 1);
+	ck_assert_uint_eq(batch_us(32, 10, 200), 1);
+	ck_assert_uint_eq(batch_us(32, 1, 200), 200);
+	ck_assert_uint_eq(batch_us(1, 1, 4000), 200);
+	ck_assert_uint_eq(batch_us(8, 10, 500), 500);
+	ck_assert_uint_eq(batch_us(8, 40, 4000), 1000);
+	ck_assert_uint_eq(batch_us(8, 160, 4000), 150);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -148,5 +171,6 @@ main(void)
 			 a_received_snapshot_is_listed_only_when_it_is_synced,
 			 the_claim_follows_what_is_wanted_except_during_a_load,
 			 a_file_that_is_turned_off_is_idle_after_its_last_order,
-			 the_rules_hold_for_all_facts);
+			 the_rules_hold_for_all_facts,
+			 only_bursts_of_many_writers_keep_a_batch_open_over_gaps);
 }
