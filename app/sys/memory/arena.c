@@ -20,6 +20,8 @@
 /* A page that is up to 1/8 fuller than the average of its size class is emptied too, so that
  * evenly filled pages do not all stay. */
 #define MOVE_MARGIN 8u
+#define SMALL_MAX   1024u
+#define SIZE_STEP   8u                /* divides all size classes */
 #define TRIM_BYTES  ((size_t)8 << 20) /* freed since the cache was last emptied */
 /* The overdraft gets more addresses than its size, for gaps and for jemalloc's metadata. */
 #define OVERDRAFT_SPACE     2u
@@ -48,6 +50,7 @@ struct cache {
 	int flags; /* MALLOCX_ARENA and MALLOCX_TCACHE */
 	unsigned tcache;
 	size_t peak; /* of pages.taken, since the cache was last emptied */
+	uint16_t usable[SMALL_MAX / SIZE_STEP]; /* nallocx() of small sizes, which saves its call */
 };
 
 /* jemalloc still offers the free places of slabs in the closed area (pages.h). Each is kept on this
@@ -315,7 +318,9 @@ place_of_overdrawn(const struct allocator *a, size_t size)
 static size_t
 arena_usable(const struct allocator *a, size_t size)
 {
-	return nallocx(size, ((const struct cache *)a->state)->flags);
+	const struct cache *cache = a->state;
+	return size - 1 < SMALL_MAX ? cache->usable[(size - 1) / SIZE_STEP]
+				    : nallocx(size, cache->flags);
 }
 
 /* first is what jemalloc has returned: NULL, or a place in the closed area. */
@@ -346,7 +351,7 @@ arena_alloc(struct allocator *a, size_t size)
 	if (at == NULL || pages_are_in_area(at, size))
 		at = alloc_again(a, at, size);
 	if (at != NULL)
-		a->used += nallocx(size, cache->flags);
+		a->used += arena_usable(a, size);
 	return at;
 }
 
@@ -356,7 +361,7 @@ arena_release(struct allocator *a, void *at, size_t size)
 	const struct cache *cache = a->state;
 	if (at == NULL)
 		return;
-	a->used -= nallocx(size, cache->flags);
+	a->used -= arena_usable(a, size);
 	if (overdraft_contains(at))
 		repay(cache->arena, at, size);
 	else
@@ -496,6 +501,8 @@ open_cache(struct allocator *a, struct arena *arena, bool owns_arena, bool moves
 	cache->arena = arena;
 	cache->owns_arena = owns_arena;
 	cache->flags = with_cache(cache);
+	for (size_t i = 0; i < RTE_DIM(cache->usable); i++)
+		cache->usable[i] = (uint16_t)nallocx((i + 1) * SIZE_STEP, 0);
 	*a = (struct allocator){.alloc = arena_alloc,
 				.resize = arena_resize,
 				.release = arena_release,
