@@ -151,7 +151,7 @@ STATICS = {
     "app/sys/threads/resolver.c": "state",  # its threads cannot be interrupted, so they outlive any owner
     "app/sys/threads/thread.c": "cores",  # the affinity that the process had before EAL changed it
     "app/sys/threads/tsan.c": "ops lock",  # stands for DPDK's own globals, under ThreadSanitizer only
-    "app/net/tls/cipher.c": "manager once",  # intel-ipsec-mb's table of functions for this processor
+    "app/net/tls/cipher.c": "manager once pool",  # intel-ipsec-mb's table of functions; the memory of all keys
     "app/net/tls/memory.c": "spares",  # one for each thread: OpenSSL passes no owner to its allocator
     "app/net/tls/session.c": "method once",  # OpenSSL's table of our BIO functions outlives all sessions
     "app/db/exec/execute.c": "bin",  # written by each thread, read by nobody

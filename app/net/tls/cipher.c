@@ -4,12 +4,12 @@
 #include "app/net/tls/cipher.h"
 
 #include <pthread.h>
-#include <stdlib.h>
 
 #include <openssl/err.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
 
+#include "app/net/tls/key_pool.h"
 #include "proto/base/assert.h"
 
 #if defined(POLLIS_IPSEC_MB) && defined(__x86_64__)
@@ -246,12 +246,19 @@ cipher_best_library(void)
 
 /* ---- life ---- */
 
+static struct key_pool *
+shared_pool(void)
+{
+	/* NOLINTNEXTLINE(cppcoreguidelines-avoid-non-const-global-variables): it has a lock */
+	static struct key_pool pool = {PTHREAD_MUTEX_INITIALIZER, sizeof(struct key)};
+	return &pool;
+}
+
 static void
 key_free(struct key *key)
 {
 	EVP_CIPHER_CTX_free(key->evp); /* this wipes it */
-	explicit_bzero(key, sizeof(*key));
-	free(key);
+	key_pool_give(shared_pool(), key);
 }
 
 struct record_key *
@@ -262,7 +269,7 @@ cipher_key_create(enum cipher_library library, unsigned suite, struct span secre
 	ASSERT(library == CIPHER_EVP || library == best);
 	if ((!is_256 && suite != CIPHER_AES_128_GCM_SHA256) || secret.len != secret_size(is_256))
 		return NULL;
-	struct key *key = aligned_alloc(_Alignof(struct key), sizeof(*key));
+	struct key *key = key_pool_take(shared_pool());
 	if (key == NULL)
 		return NULL;
 	*key = (struct key){.is_256 = is_256};

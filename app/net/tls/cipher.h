@@ -1,6 +1,6 @@
 /* app/net/tls/cipher.h - AES-GCM keys for proto/tls/record.h, derived from TLS 1.3 traffic secrets.
  *
- * Keys are in libc's heap and not in EAL's memory, which other processes can map. Sealing and
+ * Keys are in a key_pool and not in EAL's memory, which other processes can map. Sealing and
  * opening allocate nothing. A key update does, inside OpenSSL's HMAC.
  */
 #pragma once

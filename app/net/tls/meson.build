@@ -4,7 +4,8 @@ ipsec_mb = cc.find_library('IPSec_MB', has_headers: 'intel-ipsec-mb.h', required
 
 # What needs no DPDK is a library of its own, for the load generator on kernel sockets.
 tls_session_lib = static_library('tls_session',
-  files('cipher.c', 'context.c', 'files.c', 'memory.c', 'own_records.c', 'records.c', 'session.c'),
+  files('cipher.c', 'context.c', 'files.c', 'key_pool.c', 'memory.c', 'own_records.c',
+    'records.c', 'session.c'),
   include_directories: root,
   dependencies: [openssl, ipsec_mb, proto_dep],
   c_args: march + whole + (ipsec_mb.found() ? ['-DPOLLIS_IPSEC_MB'] : []))

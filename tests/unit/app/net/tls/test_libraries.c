@@ -1,11 +1,13 @@
 /* tests/unit/app/net/tls/test_libraries.c - what the node does not leave to the TLS libraries. */
 #include <fcntl.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #include <openssl/crypto.h>
 
 #include "app/net/tls/cipher.h"
+#include "app/net/tls/key_pool.h"
 #include "app/net/tls/memory.h"
 #include "tests/unit/runner.h"
 
@@ -43,10 +45,35 @@ START_TEST(what_openssl_frees_is_wiped)
 }
 END_TEST
 
+START_TEST(keys_do_not_overlap_and_are_wiped_and_their_pages_are_returned)
+{
+	enum { KEYS = 100, SIZE = 65536, KEYS_PER_PAGE = 31 };
+	struct key_pool pool = {PTHREAD_MUTEX_INITIALIZER, SIZE};
+	uint8_t *keys[KEYS];
+	for (unsigned round = 0; round < 2; round++) {
+		unsigned mapped = 0;
+		for (int i = 0; i < KEYS; i++) {
+			keys[i] = key_pool_take(&pool);
+			ck_assert(keys[i] != NULL && (uintptr_t)keys[i] % CACHE_LINE == 0);
+			ck_assert(keys[i][sizeof(void *)] == 0 && keys[i][SIZE - 1] == 0);
+			memset(keys[i], i + 1, SIZE);
+		}
+		for (int i = 0; i < KEYS; i++) {
+			ck_assert(keys[i][0] == i + 1 && keys[i][SIZE - 1] == i + 1);
+			key_pool_give(&pool, keys[i]);
+		}
+		for (int i = 0; i < KEYS; i++)
+			mapped += msync(keys[i] - (uintptr_t)keys[i] % SIZE, 1, MS_ASYNC) == 0;
+		ck_assert(mapped > 0 && mapped <= KEYS_PER_PAGE);
+	}
+}
+END_TEST
+
 int
 main(void)
 {
 	tls_memory_install();
 	return RUN_CASES("tls_libraries", another_version_of_ipsec_mb_is_not_used,
-			 what_openssl_frees_is_wiped);
+			 what_openssl_frees_is_wiped,
+			 keys_do_not_overlap_and_are_wiped_and_their_pages_are_returned);
 }
