@@ -27,7 +27,9 @@ struct upper {
 	void *memory;         /* the allocator does not align to cache lines */
 };
 
-#define SEND_GROUP     16u              /* layers that are prefetched together */
+/* A layer is prefetched while the cipher works for those before it. The processor would drop
+ * many prefetches of a whole burst, and wait for the others. */
+#define LAYERS_AHEAD   2u
 #define LAYER_HOT_SIZE (3 * CACHE_LINE) /* a layer, and the state of its provider behind it */
 
 #define UPPER_SIZE (sizeof(struct upper) + _Alignof(struct upper))
@@ -636,34 +638,31 @@ layers_init(struct layers *layers)
 /* With many connections, nothing that a layer points at is in the cache when its segment arrives.
  * stack_input() has fetched the layer itself. */
 static void
-prefetch_ready(const struct stack *stack)
+prefetch_receiver(const struct stack *stack, unsigned place)
 {
-	const struct conn *lower;
-	TAILQ_FOREACH (lower, &stack->layers.ready, ready_link) {
-		const struct layer *layer = lower->head.user;
-		const struct upper *upper = (const struct upper *)layer->upper;
-		prefetch_to_read(upper, &upper->conn.tcp);
-		prefetch_to_read(&upper->conn.tcp.snd_mss, &upper->conn.tcp.snd_mss + 1);
-		layer->provider->prefetch(layer, false);
-	}
-	TAILQ_FOREACH (lower, &stack->layers.ready, ready_link) {
-		const struct conn *upper = ((const struct layer *)lower->head.user)->upper;
-		const char *user = upper->head.user;
-		if (upper->tx_first != NULL)
-			prefetch_to_read(upper->tx_first, chunk_of(upper->tx_first) + 1);
-		if (user != NULL)
-			prefetch_to_read(user,
-					 (const void *)((uintptr_t)user + stack->config.user_size));
-	}
+	const struct conn *lower = TAILQ_FIRST(&stack->layers.ready);
+	for (; lower != NULL && place > 0; place--)
+		lower = TAILQ_NEXT(lower, ready_link);
+	if (lower == NULL)
+		return;
+	const struct layer *layer = lower->head.user;
+	prefetch_to_read(layer->upper, &layer->upper->tcp);
+	prefetch_line(&layer->upper->tcp.snd_mss);
+	layer->provider->prefetch(layer, false);
 }
 
 void
 layers_receive(struct stack *stack)
 {
 	struct conn *lower;
-	prefetch_ready(stack);
+	for (unsigned place = 0; place < LAYERS_AHEAD; place++)
+		prefetch_receiver(stack, place);
 	while ((lower = TAILQ_FIRST(&stack->layers.ready)) != NULL) {
 		struct layer *layer = lower->head.user;
+		prefetch_receiver(stack, LAYERS_AHEAD);
+		const void *user = layer->upper->head.user;
+		if (user != NULL)
+			prefetch_to_read(user, RTE_PTR_ADD(user, stack->config.user_size));
 		uint8_t events = lower->head.events;
 		lower->head.events = 0;
 		leave_list(&stack->layers.ready, lower);
@@ -707,44 +706,49 @@ send_or_finish(struct layer *layer)
 	layer->provider->send(layer);
 }
 
-/* Replies that have waited for a disk or a replica find nothing of their connections in the cache.
- * Returns for how many layers it has prefetched, from that of first on. */
-static unsigned
-prefetch_dirty(const struct conn *first, uint16_t flags)
+/* Returns the dirty connection so many places behind upper, or NULL. */
+static const struct conn *
+dirty_after(const struct conn *upper, unsigned places)
 {
-	const struct layer *senders[SEND_GROUP];
-	unsigned seen = 0, count = 0;
-	for (const struct conn *upper = first;
-	     upper != NULL && (upper->flags & flags) == flags && seen < SEND_GROUP;
-	     upper = STAILQ_NEXT(upper, dirty_link), seen++) {
-		if (upper->tx_last == NULL || conn_is_kernel(upper) || conn_sendable(upper) == 0)
-			continue;
-		senders[count++] = upper->layer;
-		prefetch_to_read(upper->layer,
-				 (const void *)((uintptr_t)upper->layer + LAYER_HOT_SIZE));
-		prefetch_to_read(upper->tx_last, chunk_of(upper->tx_last) + 1);
-	}
-	for (unsigned i = 0; i < count; i++) {
-		const struct layer *layer = senders[i];
-		if (layer->lower == NULL)
-			continue;
+	for (; upper != NULL && places > 0; places--)
+		upper = STAILQ_NEXT(upper, dirty_link);
+	return upper;
+}
+
+static bool
+will_encrypt(const struct conn *upper)
+{
+	return upper != NULL && upper->tx_last != NULL && !conn_is_kernel(upper) &&
+	       conn_sendable(upper) > 0;
+}
+
+/* Replies that have waited for a disk or a replica find nothing of their connections in the cache.
+ * This prefetches what one layer points at, and a later layer itself. upper may be NULL. */
+static void
+prefetch_sender(const struct conn *upper)
+{
+	if (will_encrypt(upper) && upper->layer->lower != NULL) {
+		const struct layer *layer = upper->layer;
 		layer->provider->prefetch(layer, true);
 		prefetch_to_read(layer->lower, layer->lower + 1);
-		__builtin_prefetch(chunk_of(layer->upper->tx_last)->at);
+		prefetch_line(chunk_of(upper->tx_last)->at);
 	}
-	return seen;
+	upper = dirty_after(upper, LAYERS_AHEAD);
+	if (will_encrypt(upper)) {
+		prefetch_to_read(upper->layer, RTE_PTR_ADD(upper->layer, LAYER_HOT_SIZE));
+		prefetch_to_read(upper->tx_last, chunk_of(upper->tx_last) + 1);
+	}
 }
 
 void
 layers_send(struct stack *stack, uint16_t flags)
 {
 	struct conn *upper;
-	unsigned prefetched = 0;
+	for (unsigned place = 0; place < LAYERS_AHEAD; place++)
+		prefetch_sender(dirty_after(STAILQ_FIRST(&stack->layers.dirty), place));
 	while ((upper = STAILQ_FIRST(&stack->layers.dirty)) != NULL &&
 	       (upper->flags & flags) == flags) {
-		if (prefetched == 0)
-			prefetched = prefetch_dirty(upper, flags);
-		prefetched--;
+		prefetch_sender(dirty_after(upper, LAYERS_AHEAD));
 		STAILQ_REMOVE_HEAD(&stack->layers.dirty, dirty_link);
 		upper->flags &= (uint16_t)~CONN_ON_DIRTY;
 		send_or_finish(layer_of(upper));

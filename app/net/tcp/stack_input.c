@@ -19,6 +19,10 @@
 
 #define PREFETCH_AHEAD 4 /* frames: a header arrives while those before it are checked */
 
+#define CONNS_AHEAD 3u /* segments; the processor drops prefetches if they come all at once */
+#define CONN_FRONT  ((size_t)128) /* the bytes that prefetch_conn() reads */
+_Static_assert(offsetof(struct conn, tx_first) < CONN_FRONT, "it is prefetched first");
+
 struct burst {
 	uint16_t count; /* TCP segments */
 	struct rte_mbuf *mbufs[STACK_BURST_MAX];
@@ -414,26 +418,24 @@ burst_find(struct stack *stack, struct burst *b)
 		if (flow_is_time_wait(b->found[i]))
 			rte_prefetch0(flow_time_wait(b->found[i]));
 		else
-			prefetch_lines(b->found[i], sizeof(struct conn));
+			prefetch_lines(b->found[i], CONN_FRONT);
 	}
 }
 
-/* Fetches what connections point at, once they are in the cache: the oldest chunk, which this
+/* Fetches the rest of a connection, and what it points at: the oldest chunk, which this
  * segment most likely acknowledges, and the user's record. With a hundred thousand connections none
  * of that is in any cache when a segment arrives. */
-static void
-burst_find_behind(const struct stack *stack, const struct burst *b)
+static __rte_always_inline void
+prefetch_conn(const struct stack *stack, const void *found)
 {
-	for (unsigned i = 0; i < b->count; i++) {
-		if (b->found[i] == NULL || flow_is_time_wait(b->found[i]))
-			continue;
-		const struct conn *conn = b->found[i];
-		if (conn->tx_first != NULL)
-			prefetch_lines(conn->tx_first,
-				       sizeof(struct rte_mbuf) + CHUNK_PRIVATE_SIZE);
-		if (stack->config.user_size > 0 && conn->head.user != NULL)
-			prefetch_lines(conn->head.user, stack->config.user_size);
-	}
+	if (found == NULL || flow_is_time_wait(found))
+		return;
+	const struct conn *conn = found;
+	prefetch_lines(RTE_PTR_ADD(conn, CONN_FRONT), sizeof(*conn) - CONN_FRONT);
+	if (conn->tx_first != NULL)
+		prefetch_lines(conn->tx_first, sizeof(struct rte_mbuf) + CHUNK_PRIVATE_SIZE);
+	if (stack->config.user_size > 0 && conn->head.user != NULL)
+		prefetch_lines(conn->head.user, stack->config.user_size);
 }
 
 /* Fetches the headers and a small payload, since the checksum reads all of it. The hardware
@@ -482,9 +484,13 @@ input_burst(struct stack *stack, struct rte_mbuf **packets, uint16_t count)
 	}
 	burst_hash(stack, &b);
 	burst_find(stack, &b);
-	burst_find_behind(stack, &b);
-	for (size_t i = 0, segments = b.count; i < segments; i++)
+	for (size_t i = 0; i < CONNS_AHEAD && i < b.count; i++)
+		prefetch_conn(stack, b.found[i]);
+	for (size_t i = 0, segments = b.count; i < segments; i++) {
+		if (i + CONNS_AHEAD < segments)
+			prefetch_conn(stack, b.found[i + CONNS_AHEAD]);
 		input_segment(stack, b.mbufs[i], &b.packets[i], &b.keys[i], b.found[i]);
+	}
 }
 
 void
