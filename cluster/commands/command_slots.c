@@ -322,7 +322,8 @@ cluster_setslot_counts(const struct cluster *c, const struct span *argv, uint32_
 	if (argc_before_timeout(&r) != 5 || !request_is(&r, 1, "setslot") ||
 	    !request_is(&r, 3, "node") || !request_slot_read(&r, 2, slot))
 		return false;
-	return c->owner[*slot] == 0 || c->migrating_to[*slot] != NODE_NONE;
+	return c->owner[*slot] == 0 || c->migrating_to[*slot] != NODE_NONE ||
+	       slots_is_reopened(c, *slot);
 }
 
 bool

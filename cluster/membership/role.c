@@ -288,7 +288,8 @@ role_follow_chain(struct cluster *c, struct effects *out)
 	uint32_t next = c->nodes[me->primary].primary;
 	if (next == NODE_NONE || next == 0 || !node_is_primary(&c->nodes[next]))
 		return;
-	emit_trace(c, out, TRACE_SUB_REPLICA, next, me->primary);
+	if (!node_id_equal(&c->succession.leaves_for, &c->nodes[next].id))
+		emit_trace(c, out, TRACE_SUB_REPLICA, next, me->primary);
 	emit_trace(c, out, TRACE_DEMOTED, next, 0);
 	role_follow(c, next, out);
 }

@@ -156,7 +156,8 @@ slots_has_open_import(const struct cluster *c)
 }
 
 /* Only the target's own claim says that MIGRATE has moved all keys. If we still have some, that
- * claim is from before the slot came to us. */
+ * claim is from before the slot came to us. Keys are not counted for a message of the bus, so the
+ * SETSLOT that ends the move decides (slots_is_reopened()). */
 static bool
 ends_our_export(const struct cluster *c, uint16_t slot, uint32_t node, const struct taking *taking)
 {
@@ -186,6 +187,8 @@ take_slot(struct cluster *c, uint16_t slot, uint32_t node, uint32_t mine, struct
 	bool keeps = reopens || (guarded && !is_given_away(c, slot)) ||
 		     slots_served_unaware(c, slot, node);
 	taking->imports |= reopens;
+	if (old == 0)
+		slot_bitmap_set(&c->imported, slot, reopens);
 	slots_note_import(c, slot, node);
 	if (dirty && !keeps) {
 		slot_bitmap_set(&taking->dirty, slot, true);
@@ -522,6 +525,13 @@ note_end_of_import(struct cluster *c, uint16_t slot)
 	c->succession.ended_from = source != NODE_NONE ? source : 0;
 }
 
+bool
+slots_is_reopened(const struct cluster *c, uint16_t slot)
+{
+	return node_is_primary(&c->nodes[0]) && c->importing_from[slot] != NODE_NONE &&
+	       slot_bitmap_has(&c->imported, slot);
+}
+
 void
 slots_settle(struct cluster *c, uint16_t slot, uint32_t node, struct effects *out)
 {
@@ -530,6 +540,11 @@ slots_settle(struct cluster *c, uint16_t slot, uint32_t node, struct effects *ou
 	uint32_t mine = view_my_primary(c);
 	bool was_mine = mine != NODE_NONE && c->owner[slot] == mine,
 	     imported = node == 0 && c->importing_from[slot] != NODE_NONE;
+	if (slots_is_reopened(c, slot) && c->importing_from[slot] == node &&
+	    slots_key_count(c, slot) == 0) {
+		slots_open(c, slot, NODE_NONE, NODE_NONE);
+		was_mine = true;
+	}
 	/* An older header of our primary can bring the slot back. That must not reopen an
 	 * import. */
 	if (mine != 0 && node != mine && c->migrating_to[slot] == node)
@@ -560,6 +575,8 @@ slots_open(struct cluster *c, uint16_t slot, uint32_t importing_from, uint32_t m
 {
 	if (slot == c->succession.ended_slot)
 		c->succession.ended_from = 0;
+	if (c->owner[slot] != 0)
+		slot_bitmap_set(&c->imported, slot, false);
 	c->importing_from[slot] = importing_from;
 	c->migrating_to[slot] = migrating_to;
 	c->slots_changed = true;

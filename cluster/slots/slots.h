@@ -13,6 +13,7 @@
  * - Rule "Leaving with the primary". A replica does not leave for another shard before its primary
  *   does, or has fallen silent. Without sync-replication, a header in which the primary claims no
  *   slot is enough. With it, a member also loads its files first, which may have an import.
+ *   A claim of exactly our slots needs no word of the primary, because it may be a successor's.
  * - Rule "Replicas keep open slots". A replica has the marks that its primary's stream brings, and
  *   keeps them when it takes over (RULES.md "Open slots and failovers").
  * - Rule "Unaware source". After an import our shard has the only copy of the keys. A node of the
@@ -93,6 +94,9 @@ bool slots_served_unaware(const struct cluster *c, uint16_t slot, uint32_t node)
 /* Lets a successor hold a slot that it does not claim, until any node does. A slot without a live
  * owner would stop all our other slots. Returns whether it has done so. */
 bool slots_pass_unclaimed(struct cluster *c, uint16_t slot, uint32_t successor);
+/* Returns whether a claim that may be stale has opened our import again. If the slot has no keys
+ * here, SETSLOT NODE for the claimant closes it. */
+bool slots_is_reopened(const struct cluster *c, uint16_t slot);
 bool slots_has_open_import(const struct cluster *c);
 /* Lets a replica follow the node that took its shard's last slot, once it need not wait any more
  * (rule "Leaving with the primary"). */

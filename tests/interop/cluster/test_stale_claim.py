@@ -79,3 +79,29 @@ def test_the_target_keeps_the_only_copy(kind, case):
         wait(lambda: lab.ask(target, "CLUSTER", "SETSLOT", SLOT, "NODE", ids[target]), "the move is repeated")
         wait(lambda: lab.nodes(heir)[lab.endpoint(target)][3] == (str(SLOT),), "the target has the slot")
         wait(lambda: all(lab.ask(who, "DBSIZE") == len(KEYS) for who in (target, replica)), "both copies remain")
+
+
+@pytest.mark.parametrize("kind", [POLLIS, pytest.param(VALKEY, marks=pytest.mark.long)])
+def test_a_slot_that_moves_back_at_once_is_not_left_open(kind):
+    """The target's claim looks like a stale one until it has answered a PING."""
+    ours = 2 if kind == POLLIS else 0
+    with Cluster(ours, 2 - ours, ["--cluster-node-timeout", "60000"], version=VALKEY) as lab:
+        source, target = lab.everybody()
+        lab.form({source: (1, SLOTS - 1), target: (0, 0)})
+        ids = {who: lab.ask(who, "CLUSTER", "MYID") for who in (source, target)}
+        lab.ask(source, "SET", KEYS[0], "v")
+
+        def slots_of_source():
+            return lab.nodes(source)[lab.endpoint(source)][3]
+
+        for _ in range(10):
+            before = slots_of_source()
+            lab.ask(target, "CLUSTER", "SETSLOT", SLOT, "IMPORTING", ids[source])
+            lab.ask(source, "CLUSTER", "SETSLOT", SLOT, "MIGRATING", ids[target])
+            lab.ask(source, "MIGRATE", *lab.address(target), KEYS[0], 0, 20000)
+            lab.ask(target, "CLUSTER", "SETSLOT", SLOT, "NODE", ids[target])
+            wait_until(lambda: slots_of_source()[:len(before)] != before, "the claim arrives", WAIT_S, every=0.001)
+            lab.ask(source, "CLUSTER", "SETSLOT", SLOT, "NODE", ids[target])
+            assert not any(word.startswith("[") for word in slots_of_source())
+            source, target = target, source
+        assert lab.ask(source, "GET", KEYS[0]) == b"v"

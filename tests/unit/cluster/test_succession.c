@@ -215,7 +215,11 @@ START_TEST(delayed_headers_of_the_source_delete_no_imported_key)
 		slot_bitmap_set(&head->slots, 10, true);
 		node_fixture_deliver(h, source);
 		ck_assert_ptr_null(node_fixture_find(h, EFFECT_DROP_SLOT, 0));
+		node_fixture_command(h, "CLUSTER SETSLOT 10 NODE $b");
 		ck_assert_uint_eq(h->c->importing_from[10], source);
+		h->keys[10] = 0;
+		node_fixture_command(h, "CLUSTER SETSLOT 10 NODE $b");
+		ck_assert_uint_eq(h->c->importing_from[10], NODE_NONE);
 	}
 }
 END_TEST
@@ -439,6 +443,19 @@ START_TEST(a_replica_leaves_only_if_its_primary_gives_up_the_slots)
 }
 END_TEST
 
+START_TEST(a_replica_that_has_waited_for_its_primary_is_no_sub_replica)
+{
+	uint32_t primary = lose_all_slots(false);
+	struct bus_head *head = node_fixture_frame(h, BUS_PING, primary);
+	head->replica_of = h->c->nodes[source].id;
+	head->config_epoch = h->c->nodes[source].config_epoch;
+	node_fixture_deliver(h, primary);
+	ck_assert(node_is_replica(&h->c->nodes[primary]));
+	ck_assert_uint_eq(h->c->nodes[0].primary, source);
+	ck_assert_ptr_null(node_fixture_traced(h, TRACE_SUB_REPLICA));
+}
+END_TEST
+
 START_TEST(a_restarted_primary_without_slots_follows_members_that_have_all_left)
 {
 	for (unsigned one_stays = 0; one_stays < 2; one_stays++) {
@@ -531,6 +548,7 @@ main(void)
 			 a_loading_member_leaves_only_if_its_files_have_no_import,
 			 a_replica_leaves_only_if_its_primary_gives_up_the_slots,
 			 a_sibling_follows_the_successor_of_a_primary_without_slots,
+			 a_replica_that_has_waited_for_its_primary_is_no_sub_replica,
 			 a_linked_member_does_not_leave_before_its_primary,
 			 a_restarted_primary_without_slots_follows_members_that_have_all_left,
 			 a_target_ends_a_collision_with_a_source_that_has_failed,
