@@ -304,7 +304,8 @@ hear_members(struct cluster *c, struct effects *out)
 	}
 	if (silent != NODE_NONE)
 		emit_trace(c, out, TRACE_HANDOVER_EXPIRED, silent, 0);
-	if (silent != NODE_NONE && last_election_is_open(c))
+	bool has_data = c->restart.loaded.offset != 0 || c->facts->lacks_offset;
+	if (silent != NODE_NONE && has_data && last_election_is_open(c))
 		c->term.unheard_winner = silent;
 	resume(c);
 }

@@ -22,6 +22,7 @@
  * - Rule "Unheard winner". A silent replica may have won an election that it could not announce. It
  *   would discard our writes when it returns. So if no known node has the current epoch, we take
  *   a new one, once a quorum of voters has had the chance to name a successor (term_run()).
+ *   An empty primary does not, because the winner has the only copy of the keys.
  * - Rule "Unrelated histories". If the histories cannot be compared, a greater offset may be of one
  *   that was given up. Old data is then ahead only of an empty primary. And until its first sync,
  *   a Redis replica announces the offset that it had before. We note such an offset in

@@ -208,6 +208,17 @@ def test_a_primary_that_stops_in_order_and_returns_with_less(handover):
         assert count(lab, leads, "second") == (COUNT if handover == "yes" else 0)
 
 
+def test_a_handover_puts_neither_of_two_shards_into_a_minority():
+    with Cluster(3, 0, ["--cluster-node-timeout", "600000", "--repl-diskless-sync-delay", "0"]) as lab:
+        lab.form({3: (0, 0), 1: (1, SLOTS - 1)}, {2: 1})
+        write(lab, 1, "first")
+        logged = {who: len(lab.log(who)) for who in (2, 3)}
+        lab.recover("kill", 1)
+        assert count(lab, 2, "first") == COUNT
+        write(lab, 3, "other", replicas=0, slot=0)
+        assert not any("(rejoining)" in lab.log(who)[start:] for who, start in logged.items())
+
+
 @BOTH
 def test_a_restore_survives_a_restart_before_any_save(kind):
     with shard(kind, timeout_ms=2000) as (lab, primary, replica, _):

@@ -472,9 +472,11 @@ END_TEST
 
 START_TEST(a_silent_replica_is_outbid_only_if_it_may_have_won)
 {
-	for (unsigned has_asked = 0; has_asked < 2; has_asked++) {
+	for (unsigned i = 0; i < 3; i++) {
+		bool has_asked = i > 0, is_empty = i == 2;
 		struct shard s = restarted();
 		struct cluster *c = s.h->c;
+		c->restart.loaded.offset = is_empty ? 0 : 100;
 		uint64_t epoch = c->nodes[0].config_epoch = c->live.current_epoch;
 		c->live.current_epoch += has_asked;
 		persist_want(c);
@@ -486,7 +488,8 @@ START_TEST(a_silent_replica_is_outbid_only_if_it_may_have_won)
 			node_fixture_saved(s.h);
 		}
 		ck_assert(c->health.ok);
-		ck_assert_uint_eq(c->nodes[0].config_epoch, epoch + 2 * has_asked);
+		ck_assert_uint_eq(c->nodes[0].config_epoch,
+				  has_asked && !is_empty ? epoch + 2 : epoch);
 		node_fixture_free(s.h);
 	}
 }
