@@ -211,6 +211,7 @@ recall_claim(unsigned node, unsigned slot)
 		return;
 	for (struct copies *c = copies[slot]; c < copies[slot] + slots[slot].write_count; c++)
 		if (HAS(m->sources, c->owner) && HAS(c->ended, node) &&
+		    c->got_us[node] > c->got_us[c->owner] &&
 		    (!plan_has(SYNC_REPLICATION) ||
 		     count_of((c->holders | c->ended) & copies_members(node)) >= 2))
 			c->owner = node;
