@@ -291,8 +291,10 @@ awaits_primary(const struct cluster *c)
 	const struct node *primary = &c->nodes[c->nodes[0].primary];
 	if (c->consent.on && (c->facts->loading || c->facts->primary_link_up))
 		return true;
+	bool may_have_lost_import = c->consent.on && !c->facts->sync.whole &&
+				    roster_names(&c->live.saved_roster, &c->nodes[0].id);
 	return !c->succession.may_leave && node_is_primary(primary) &&
-	       !failure_is_silent(c, primary);
+	       (may_have_lost_import || !failure_is_silent(c, primary));
 }
 
 static void

@@ -13,6 +13,7 @@
  * - Rule "Leaving with the primary". A replica does not leave for another shard before its primary
  *   does, or has fallen silent. Without sync-replication, a header in which the primary claims no
  *   slot is enough. With it, a member also loads its files first, which may have an import.
+ *   One that has lost its data cannot know that, and waits even for a silent primary.
  *   A claim of exactly our slots needs no word of the primary, because it may be a successor's.
  * - Rule "Replicas keep open slots". A replica has the marks that its primary's stream brings, and
  *   keeps them when it takes over (RULES.md "Open slots and failovers").

@@ -18,12 +18,12 @@
 
 /* The shards of concurrent handovers would take equal epochs, and each collision lets a source win
  * its slots back on the bus. They could go on in step for ever. */
-static void
-avoid_collision(struct cluster *c)
+static uint64_t
+epochs_to_skip(struct cluster *c)
 {
 	uint64_t last_ms = c->takeover.asked_ms;
-	if (last_ms != 0 && elapsed(last_ms, c->now_ms) < c->config.node_timeout_ms)
-		epoch_raise_current(c, c->live.current_epoch + prng_below(&c->prng, SPREAD_EPOCHS));
+	bool is_repeated = last_ms != 0 && elapsed(last_ms, c->now_ms) < c->config.node_timeout_ms;
+	return is_repeated ? prng_below(&c->prng, SPREAD_EPOCHS) : 0;
 }
 
 void
@@ -31,11 +31,12 @@ takeover_begin(struct cluster *c, const struct takeover_request *request)
 {
 	ASSERT(c->takeover.state == TAKEOVER_NONE || takeover_is_over(c->takeover.state));
 	epoch_raise_current(c, request->source_epoch);
-	if (request->kind == TAKEOVER_PREPARED)
-		avoid_collision(c);
+	uint64_t skip = request->kind == TAKEOVER_PREPARED ? epochs_to_skip(c) : 0;
+	epoch_raise_current(c, c->live.current_epoch + skip);
 	c->takeover = (struct takeover){TAKEOVER_WAITING,
 					c->live.current_epoch,
 					*request,
+					.drawn_epoch = skip > 0 ? c->live.current_epoch : 0,
 					.asked_ms = c->now_ms,
 					.revocable_end = c->takeover.revocable_end,
 					.revocable_by = c->takeover.revocable_by};
@@ -112,7 +113,7 @@ has_skipped_epochs(struct cluster *c)
 {
 	uint64_t least = c->takeover.known_epoch + (uint64_t)BACK_EPOCHS * (c->voter_count + 1);
 	if (c->takeover.request.kind != TAKEOVER_BACK)
-		return true;
+		return c->durable.current_epoch >= c->takeover.drawn_epoch;
 	epoch_raise_current(c, least);
 	return c->durable.current_epoch >= least;
 }
@@ -130,7 +131,7 @@ is_still_primary(struct cluster *c, struct effects *out)
 	if (c->consent.on && t->request.kind == TAKEOVER_PREPARED)
 		return true;
 	if (!has_skipped_epochs(c) || c->last_stall_ms > t->asked_ms) {
-		t->asked_ms = c->now_ms;
+		t->asked_ms = c->now_ms + (t->drawn_epoch != 0); /* a PING of this ms may lack it */
 		t->rounds = 0;
 	}
 	if (ask_round(c, false, out) == 0 && t->request.kind == TAKEOVER_PREPARED)

@@ -63,8 +63,9 @@ struct takeover {
 	enum takeover_state state;
 	uint64_t known_epoch; /* the current epoch when it began */
 	struct takeover_request request;
-	uint64_t asked_ms; /* when the present round of PINGs began */
-	uint32_t rounds;   /* that the voters have answered */
+	uint64_t drawn_epoch; /* to which a repeated claim has skipped; 0: it has not */
+	uint64_t asked_ms;    /* when the present round of PINGs began */
+	uint32_t rounds;      /* that the voters have answered */
 	/* The last slot of a revocable claim plus 1, or 0. It is in nodes.conf (rule
 	 * "Revocable claim"). */
 	uint64_t revocable_end;

@@ -532,6 +532,20 @@ START_TEST(a_sibling_follows_the_successor_of_a_primary_without_slots)
 }
 END_TEST
 
+START_TEST(a_member_without_its_data_awaits_even_a_silent_primary)
+{
+	for (unsigned is_whole = 0; is_whole < 2; is_whole++) {
+		uint32_t primary = lose_all_slots(true);
+		h->facts.sync.whole = is_whole;
+		h->c->live.saved_roster = (struct roster){
+			.exists = true, .members = {.count = 1, .ids = {node_fixture_id('m')}}};
+		persist_want(h->c);
+		be_cut_off();
+		ck_assert_uint_eq(h->c->nodes[0].primary, is_whole ? source : primary);
+	}
+}
+END_TEST
+
 int
 main(void)
 {
@@ -549,6 +563,7 @@ main(void)
 			 a_replica_leaves_only_if_its_primary_gives_up_the_slots,
 			 a_sibling_follows_the_successor_of_a_primary_without_slots,
 			 a_replica_that_has_waited_for_its_primary_is_no_sub_replica,
+			 a_member_without_its_data_awaits_even_a_silent_primary,
 			 a_linked_member_does_not_leave_before_its_primary,
 			 a_restarted_primary_without_slots_follows_members_that_have_all_left,
 			 a_target_ends_a_collision_with_a_source_that_has_failed,

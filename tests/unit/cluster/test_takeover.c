@@ -216,6 +216,25 @@ START_TEST(a_late_claim_waits_for_the_replicas_and_spares_a_third_shard)
 }
 END_TEST
 
+START_TEST(a_replica_hears_of_skipped_epochs_before_they_are_used)
+{
+	begin();
+	uint32_t replica = node_fixture_replica(h, 'r', 0);
+	for (unsigned slot = 10; slot < 20; slot++) {
+		node_fixture_settle(h);
+		uint64_t known = h->c->durable.current_epoch;
+		ask_as(TAKEOVER_PREPARED, slot, slot, UINT64_MAX);
+		answer_later(replica);
+		ck_assert_uint_le(h->c->nodes[0].config_epoch, known + 1);
+		for (unsigned i = 0; i < 4; i++) {
+			node_fixture_saved(h);
+			answer_later(replica);
+		}
+		ck_assert_int_eq(h->c->takeover.state, TAKEOVER_TAKEN);
+	}
+}
+END_TEST
+
 START_TEST(slots_are_taken_back_only_with_the_voters_and_above_an_unheard_claim)
 {
 	begin();
@@ -321,6 +340,7 @@ main(void)
 		a_manual_failover_gets_its_offset_together_with_the_claimed_slots,
 		a_claim_that_is_saved_too_late_is_withdrawn, each_takeover_has_an_epoch_of_its_own,
 		repeated_claims_do_not_raise_the_epoch_in_equal_steps,
+		a_replica_hears_of_skipped_epochs_before_they_are_used,
 		the_new_epoch_is_above_one_that_the_source_has_told, a_refusal_claims_nothing,
 		a_member_that_asks_with_a_moved_slot_is_told_its_owner,
 		a_late_claim_waits_for_the_replicas_and_spares_a_third_shard,
