@@ -139,13 +139,6 @@ static enum excuse
 excuse_before_move(const struct loss *l)
 {
 	const struct copies *c = &l->copies;
-	uint64_t booted_us = run.hosts[c->owner].booted_us, got_us = c->got_us[c->owner];
-	/* A stock source serves 2 s after a restart, even if it is cut off from the new owner. */
-	if (HAS(plan.stock & faults_struck_during(CUTS, got_us, got_us), c->owner) &&
-	    facts[l->node].owned_us[l->slot] < got_us && booted_us < l->write->sent_us &&
-	    l->write->acked_by == c->owner &&
-	    HAS(faults_struck_during(CRASHES, 0, booted_us), c->owner))
-		return UNREPLICATED_WRITE;
 	FOR_EACH (heir, facts[c->owner].siblings & ~(c->holders | c->discarded | BIT(c->owner)))
 		if (facts[heir].replaced != NOBODY &&
 		    (!HAS(c->ended, heir) || may_be_unsaved(l, heir)))
@@ -214,9 +207,9 @@ last_server(const struct loss *l)
 	unsigned owner = l->copies.owner;
 	const struct node_facts *f = &facts[owner];
 	if (HAS(m->sources, owner) && !f->has_served &&
-	    f->served_us[l->slot] < f->owned_us[l->slot] && l->copies.earlier_owner == l->node &&
+	    f->served_us[l->slot] < f->owned_us[l->slot] && l->copies.earlier_owner == m->target &&
 	    HAS(m->targets, l->node) && f->owned_us[l->slot] > run.hosts[owner].booted_us)
-		return l->node;
+		return m->target;
 	if (f->served_us[l->slot] >= l->copies.got_us[owner])
 		return owner;
 	bool was_reloaded = HAS(m->sources & l->copies.discarded, owner) &&
