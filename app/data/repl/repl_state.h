@@ -110,6 +110,7 @@ struct repl_lcore {
 	uint64_t followed_us; /* when the node last had a replica, for repl-backlog-ttl */
 	bool backlog_expired;
 	bool disk_is_behind;  /* aof_is_behind() in this turn: writes wait */
+	bool batch_is_open;   /* many writers fill a batch of the append-only file (aof_defer()) */
 	bool hangs;           /* the node waits for a hung thread, and may be replaced */
 	bool wakes_control;   /* the control lcore has something to log or to act on */
 	uint64_t watch_at_us; /* next replica_watch() */

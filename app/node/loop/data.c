@@ -849,13 +849,14 @@ data_turn(struct data_lcore *d)
 	repl_begin_turn(&d->repl, now_us);
 	d->serve.defers_disk = aof_defer(&d->persist, received, d->serve.cork.writers,
 					 clock_at_us(d->clock, started));
+	d->repl.batch_is_open = d->serve.defers_disk && now_us < d->persist.batch.crowded_until_us;
 	work += copy_keys(d, &jobs, now_us);
 	serve_flush_listeners(&d->serve, now_us);
 	wake_logger(d);
 	if (work > 0) /* TCP's timestamps must not fall behind those sent during a long script */
 		now_us = clock_now_us(d->clock);
 	work += transmit(d, now_us);
-	d->serve.defers_disk = false;
+	d->serve.defers_disk = d->repl.batch_is_open = false;
 	if (unlikely(d->phase == DATA_DRAINING))
 		drain(d, now_us);
 	turn_settle(d->server, jobs);

@@ -131,6 +131,20 @@ def test_the_spare_finishes_the_stream_of_a_node_that_has_grown(options):
             crash_with_unsent_writes(lambda: kill_with_keeper(host), (HOST_IP, PORT), 200, 50000)
 
 
+def test_a_batch_of_many_writers_is_sent_before_its_replies():
+    with Node(*QUIET, "--appendonly", "yes", memory=512) as node, contextlib.ExitStack() as stack:
+        _, replica = map(stack.enter_context, follow((NODE_IP, PORT)))
+        writers = [stack.enter_context(Connection((NODE_IP, PORT), 20)) for _ in range(400)]
+        for turn in range(10):
+            node.process.send_signal(signal.SIGSTOP)  # so that the requests arrive in bursts
+            for i, writer in enumerate(writers):
+                writer.send(("SET", f"{turn}:{i}", 1))
+            node.process.send_signal(signal.SIGCONT)
+            assert all(writer.receive() == b"OK" for writer in writers)
+        node.kill()
+        assert len({replica.receive()[1] for _ in range(4000)}) == 4000
+
+
 @pytest.mark.long  # it needs a memory cgroup
 @pytest.mark.parametrize("options", ((), ("--interface", "eth0")), ids=("kernel", "xdp"))
 def test_the_stream_is_finished_when_the_keys_outgrow_a_cgroup(options):

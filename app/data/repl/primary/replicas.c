@@ -15,6 +15,7 @@
 #include "proto/base/elapsed.h"
 #include "proto/base/number.h"
 
+#define BATCH_BYTES            (48u << 10) /* at most so many wait for the end of a batch */
 #define NEWLINE_US             1000000
 #define VERSION_OF_FIELD_TIMES 9 /* of Valkey: it reads times of hash fields from a snapshot */
 /* Replicas that lost the same primary ask a new one at about the same time. The first one waits so
@@ -490,6 +491,14 @@ note_shift(struct replica *r)
 	r->has_shift = true;
 }
 
+/* The replies to a long batch of the append-only file wait for its end anyway. Its writes then
+ * share a few long frames, which costs both nodes less. */
+static bool
+awaits_batch(const struct repl_lcore *l, const struct replica *r, uint64_t sendable)
+{
+	return l->batch_is_open && sendable < r->sent + BATCH_BYTES && !r->terms.in_mode;
+}
+
 bool
 replica_turn(struct repl_lcore *l)
 {
@@ -500,7 +509,8 @@ replica_turn(struct repl_lcore *l)
 	uint64_t sendable = mark_limit(&l->node->sync_repl.hold, committed);
 	for (struct replica *r = l->replicas; r != NULL; r = r->next) {
 		note_shift(r);
-		if (state_of(r) == REPLICA_ONLINE && replica_send_stream(l, r, sendable)) {
+		if (state_of(r) == REPLICA_ONLINE && !awaits_batch(l, r, sendable) &&
+		    replica_send_stream(l, r, sendable)) {
 			busy = true;
 			if (state_of(r) != REPLICA_FREE && !r->without_stream)
 				need_stream(l, r, r->sent);
