@@ -6,7 +6,9 @@
 
 #include <rte_devargs.h>
 #include <rte_kvargs.h>
+#ifdef RTE_LIB_VHOST
 #include <rte_vhost.h>
+#endif
 
 #include "app/net/port/port.h"
 #include "app/net/port/xdp/sender.h"
@@ -122,6 +124,7 @@ vhost_init(struct port *port)
 		port->receive = receive;
 }
 
+#ifdef RTE_LIB_VHOST
 static bool
 client_takes_long(const struct port *port)
 {
@@ -176,3 +179,11 @@ vhost_started(struct port *port)
 	    rte_eth_dev_callback_register(port->id, RTE_ETH_EVENT_INTR_LSC, on_link, port) == 0)
 		follow_client(port); /* it may have connected before the start */
 }
+#else
+/* A DPDK that was built without the library has no net_vhost either. */
+void
+vhost_started(struct port *port)
+{
+	(void)port;
+}
+#endif
