@@ -47,7 +47,7 @@ take(void *repl_lcore, struct call *call, struct resp_writer *w)
 		sync_acknowledge(l, l->primary_link->reader.offset);
 	else if (call_is(call, "ping")) /* record.h */
 		promise_apply_record(l, call->argv[1], l->primary_link->reader.offset);
-	else if (server_hooks(l->server)->repl.replicate != NULL)
+	else
 		server_hooks(l->server)->repl.replicate(l, call, w);
 }
 
