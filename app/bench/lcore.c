@@ -58,6 +58,7 @@ bench_lcore_open(struct bench_lcore *b, char error[BENCH_ERROR_MAX])
 		.tx_tcp_checksum = port->plan.tx_tcp_checksum,
 		.segmentation = {.mbufs_max = port->plan.tx_mbufs_max,
 				 .zero_copy = port->plan.tx_zero_copy,
+				 .may_drop = port->vhost.is_driver,
 				 .prepare = port_prepare_long,
 				 .device = b->port,
 				 .is_paused = &port->vhost.refuses_long},

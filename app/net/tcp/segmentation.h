@@ -24,6 +24,7 @@ struct stack_segmentation {
 	/* The device reads all of EAL's memory by virtual addresses, so long references need not be
 	 * copied (pin.h). */
 	bool zero_copy;
+	bool may_drop; /* the device may begin to drop all such frames, without notice */
 	/* Called once for each such frame, when its headers are there. False: the device refuses
 	 * it, and gets no other one until stack_link_came_up(). */
 	bool (*prepare)(void *device, struct rte_mbuf *frame);

@@ -26,6 +26,8 @@
 #define LONG_MSS_MIN     500
 #define ATTACHED_MAX     (15u * 1024) /* in one mbuf: descriptors of some cards end below 16 KB */
 
+#define RECOVERED_SEGMENTS 64u /* a congestion window at which long frames are tried again */
+
 /* To whom a segment goes. The fields point into a connection or into a received packet. */
 struct peer {
 	const struct address *address;
@@ -299,6 +301,17 @@ build_long(struct conn *conn, struct tcp_emit *emit, struct rte_mbuf **out)
 	return finish_long(conn, emit, mbufs[0], out);
 }
 
+/* Retransmissions are ordinary segments, so they pass a device that drops long frames. New data
+ * follows them in that form until the window has grown again, or each frame would cost a timeout.
+ * ssthresh is at its maximum before the first loss. */
+static bool
+avoids_long(const struct conn *conn)
+{
+	const struct cc *cc = &conn->tcp.cc;
+	return conn->stack->config.segmentation.may_drop &&
+	       RTE_MAX(cc->cwnd, cc->ssthresh) < RECOVERED_SEGMENTS * cc->mss;
+}
+
 /* For a segment that does not lie in a chunk as it has to leave. */
 static enum built
 build_copy(struct conn *conn, struct tcp_emit *emit, struct rte_mbuf **out)
@@ -306,7 +319,7 @@ build_copy(struct conn *conn, struct tcp_emit *emit, struct rte_mbuf **out)
 	const struct stack *stack = conn->stack;
 	uint16_t len = emit->head.payload_len;
 	if (stack_segments(stack) && len == conn->tcp.snd_mss && len >= LONG_MSS_MIN &&
-	    !stack->scarce_mbufs)
+	    !stack->scarce_mbufs && !avoids_long(conn))
 		return build_long(conn, emit, out);
 	return build_segment(conn, emit, out);
 }

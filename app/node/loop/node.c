@@ -70,6 +70,7 @@ stack_settings(struct local_node *node, unsigned lcore, struct stack_config *out
 		.rx_checksums_ignored = port->plan.rx_checksums_ignored,
 		.segmentation = {.mbufs_max = impaired ? 0 : port->plan.tx_mbufs_max,
 				 .zero_copy = zero_copy,
+				 .may_drop = port->vhost.is_driver,
 				 .prepare = port_prepare_long,
 				 .device = node->port,
 				 .is_paused = &port->vhost.refuses_long},

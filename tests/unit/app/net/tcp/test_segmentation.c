@@ -146,6 +146,49 @@ START_TEST(a_paused_device_gets_ordinary_segments_until_it_resumes)
 }
 END_TEST
 
+/* One turn with a peer that drops long frames, and acknowledges every other one. */
+static uint16_t
+turn_without_long(struct stack *stack, struct tcp_segment *ack, uint64_t now_us)
+{
+	struct rte_mbuf *out[BURST];
+	uint16_t count = stack_output(stack, out, BURST, now_us);
+	for (uint16_t i = 0; i < count; i++) {
+		const uint8_t *tcp = rte_pktmbuf_mtod_offset(out[i], const uint8_t *, 34);
+		if (out[i]->ol_flags & RTE_MBUF_F_TX_TCP_SEG)
+			continue;
+		if (load_be32(tcp + 4) == ack->ack) {
+			ack->ack += out[i]->pkt_len - 34 - out[i]->l4_len;
+			ack->options.ts_echo = load_be32(tcp + 24);
+		}
+		send_segment(stack, 0, *ack, "", now_us);
+	}
+	rte_pktmbuf_free_bulk(out, count);
+	return count;
+}
+
+START_TEST(a_device_that_drops_long_frames_seldom_gets_one)
+{
+	struct stack *stack = stack_that_cuts(segmenter_prepare);
+	stack->config.segmentation.may_drop = true;
+	struct conn *conn = connect_from(stack, 0, NOW);
+	struct tcp_segment ack = ack_of(
+		&(struct tcp_segment){.seq = conn->tcp.snd_una - 1, .ack = conn->tcp.rcv_nxt});
+	ack.window = UINT16_MAX;
+	uint64_t now_us = NOW;
+	for (unsigned replies = 1; replies <= 4; replies++) {
+		reply(conn, VALUE_SIZE);
+		for (uint32_t end = ack.ack + VALUE_SIZE; ack.ack != end; now_us += 100) {
+			if (turn_without_long(stack, &ack, now_us) == 0)
+				now_us = RTE_MAX(now_us, stack_next_at(stack));
+			stack_tick(stack, now_us);
+		}
+		ck_assert_uint_le(stack_counters(stack)->tx_segmented, 2ul * replies);
+	}
+	ck_assert_uint_gt(stack_counters(stack)->tx_segmented, 1); /* it has tried again */
+	stack_destroy(stack);
+}
+END_TEST
+
 START_TEST(a_small_window_is_kept)
 {
 	static const uint32_t windows[] = {100, MSS, 5 * MSS, 20000};
@@ -435,6 +478,7 @@ main(void)
 			 a_small_window_is_kept, long_frames_share_as_ordinary_ones,
 			 a_small_reply_is_a_frame_as_ever,
 			 a_paused_device_gets_ordinary_segments_until_it_resumes,
+			 a_device_that_drops_long_frames_seldom_gets_one,
 			 a_device_that_refuses_a_long_frame_gets_no_other,
 			 with_few_mbufs_left_ordinary_segments_leave,
 			 a_long_frame_is_one_ip_packet_however_large_mbufs_are,
