@@ -123,8 +123,10 @@ repl_flush(struct repl_lcore *l)
 	mark_fed(l, end);
 	if (due)
 		atomic_store(&l->node->select_due, false);
-	if (l->node->lcores == 1)
+	if (l->node->lcores == 1) {
 		l->node->stream_db = server_feed(l->server)->db;
+		server_feed(l->server)->room = stream_room(&l->node->stream);
+	}
 	repl_wake_senders(l);
 }
 

@@ -265,6 +265,16 @@ stream_append(struct stream *s, unsigned self, struct span bytes)
 	return at + atomic_load_explicit(&s->shift, memory_order_relaxed);
 }
 
+struct span
+stream_room(const struct stream *s)
+{
+	uint64_t end = atomic_load_explicit(&s->end, memory_order_relaxed);
+	const uint8_t *memory = memory_of(s, end >> s->segment_bits);
+	size_t into = end & (s->memory.segment - 1);
+	return memory != NULL ? (struct span){memory + into, s->memory.segment - into}
+			      : (struct span){NULL, 0};
+}
+
 /* ---- reading ---- */
 
 /* A restart leaves the end where it is: a reader that loads the end first gets an offset

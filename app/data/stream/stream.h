@@ -87,6 +87,8 @@ void stream_mark(struct stream *stream, unsigned mark, uint64_t offset);
 /* Appends any number of bytes on lcore self, and returns the offset after them. It cannot fail:
  * when all memory is in use it overwrites the oldest bytes, even those that a reader needs. */
 uint64_t stream_append(struct stream *stream, unsigned self, struct span bytes);
+/* Returns the unwritten rest of the last segment, which is good only for prefetching. */
+struct span stream_room(const struct stream *stream);
 /* Returns the offset after the last byte that any lcore has reserved. Any thread may call this and
  * the next three functions. */
 uint64_t stream_end(const struct stream *stream);

@@ -21,6 +21,11 @@
 #define HEADER_SIZE (NUMBER_SIZE_MAX + 3)
 #define SELECT_SIZE ((size_t)32) /* at most */
 
+/* The stream's memory is cold. It is prefetched for commands of these sizes, so that the wait
+ * overlaps with the commands that follow. */
+#define PREFETCHED_MIN 256u
+#define PREFETCHED_MAX 4096u
+
 /* ---- bytes ---- */
 
 static bool
@@ -104,7 +109,10 @@ put_words(struct feed *f, const struct span *argv, uint32_t argc)
 		*at++ = '\r';
 		*at++ = '\n';
 	}
-	f->len = (size_t)(at - f->at);
+	size_t end = (size_t)(at - f->at), size = end - f->len;
+	if (size >= PREFETCHED_MIN && size <= PREFETCHED_MAX && end <= f->room.len)
+		prefetch_to_write(f->room.at + f->len, f->room.at + end);
+	f->len = end;
 }
 
 static NOINLINE void

@@ -49,6 +49,7 @@ struct feed {
 	unsigned nested;   /* feed_begin() without its feed_end() */
 	size_t begun;      /* where the transaction under way begins */
 	size_t taken;      /* bytes that feed_take() has given out in the middle of one */
+	struct span room;  /* where the bytes will probably be copied; it is only prefetched */
 };
 
 /* This records where a transaction began in the feed. */

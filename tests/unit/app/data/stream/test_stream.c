@@ -291,10 +291,22 @@ START_TEST(a_writer_that_waits_for_another_sleeps_at_every_200th_look)
 }
 END_TEST
 
+START_TEST(the_room_is_the_rest_of_the_last_segment)
+{
+	begin();
+	append(100);
+	ck_assert(stream_room(&stream).at == own + 100);
+	ck_assert_uint_eq(stream_room(&stream).len, SEGMENT - 100);
+	append(SEGMENT - 100);
+	ck_assert_uint_eq(stream_room(&stream).len, 0);
+}
+END_TEST
+
 int
 main(void)
 {
-	return RUN_CASES("stream", what_was_appended_is_read_whatever_its_length,
+	return RUN_CASES("stream", the_room_is_the_rest_of_the_last_segment,
+			 what_was_appended_is_read_whatever_its_length,
 			 the_backlog_is_kept_and_what_is_older_is_refused,
 			 a_replica_gets_all_it_needs_as_long_as_there_is_memory,
 			 memory_that_no_replica_needs_any_more_is_given_back,
