@@ -3,7 +3,8 @@
 A cost is the CPU time of all of the server's threads, for one request of a deep pipeline on a
 Unix socket. It includes the system calls for that socket.
 If the busy cycles of Pollis's data lcore are less, they count, so that polling is left out.
-For saves and loads a cost is that of one element.
+For saves and loads a cost is that of one element. A load leaves out Pollis's control lcore, which
+reads no keys. It maps the hugepages at the start, and that varies by more than a load costs.
 The machine's speed changes for seconds at a time, so the whole list is measured in several passes.
 Each server's lowest cost counts. A ratio is the better peer's cost divided by Pollis's.
 
@@ -12,13 +13,14 @@ Needs root, /dev/net/tun and hugepages, which it reserves. Exit status 2: a targ
 import argparse
 import contextlib
 import os
+import pathlib
 import random
 from collections.abc import Callable, Iterator
 
 from bench.shape_list import ARGUMENTS, COMMANDS, FILES, SIZES, File, Fill, Shape
 from lab import check, stock
 from lab.measure.header import print_header, say_verdict
-from lab.measure.local import POLLIS, LocalServer, encode, servers
+from lab.measure.local import POLLIS, LocalServer, cpu_seconds, encode, servers
 from lab.resp import LocalConnection
 
 RATIO_MIN = 0.9
@@ -80,7 +82,8 @@ def measure_shape(everyone: list[LocalServer], shape: Shape, rounds: int) -> Cos
 
 def seconds_of_start(server: LocalServer) -> float:
     server.restart()
-    return server.seconds()
+    control = pathlib.Path(f"/proc/{server.process.pid}/task/{server.process.pid}")
+    return server.seconds() - (cpu_seconds(control) if server.name == POLLIS else 0)
 
 
 def lowest(everyone: list[LocalServer], rounds: int, cost: Callable[[LocalServer], float]) -> Costs:
