@@ -316,8 +316,8 @@ count_writer(struct serve *serve, struct client *client)
 	if (TAILQ_NEXT(client, cork_link) != NULL)
 		return;
 	if (is_known)
-		serve->cork.writers = (uint32_t)(serve->cork.writers * (WRITERS_WEIGHT - 1) +
-						 sooner(distance, WRITERS_MAX)) /
+		serve->cork.writers = (serve->cork.writers * (WRITERS_WEIGHT - 1) +
+				       (uint32_t)sooner(distance, WRITERS_MAX)) /
 				      WRITERS_WEIGHT;
 	_Atomic bool *few_wait = &serve->of.repl->node->fences.few_wait;
 	if (few != atomic_load_explicit(few_wait, memory_order_relaxed))
