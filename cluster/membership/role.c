@@ -106,6 +106,9 @@ role_follow(struct cluster *c, uint32_t node, struct effects *out)
 	bool shares_marks = node_has(&c->nodes[node], NODE_LIGHT_PUBLISH) && !c->consent.on;
 	if (!same_shard || (node_is_primary(me) && !shares_marks))
 		slots_close_all(c);
+	for (unsigned slot = 0; slot < SLOT_COUNT && node_is_primary(me); slot++)
+		if (slot_bitmap_has(&c->found, slot) && !c->health.was_ok)
+			slots_open(c, (uint16_t)slot, NODE_NONE, NODE_NONE);
 	if (!same_shard && position_has_term(position_own(c)))
 		c->restart.former_shard = c->facts->stamp.shard;
 	view_set_role(c, 0, true, node);

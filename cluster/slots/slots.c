@@ -579,6 +579,7 @@ slots_open(struct cluster *c, uint16_t slot, uint32_t importing_from, uint32_t m
 		c->succession.ended_from = 0;
 	if (c->owner[slot] != 0)
 		slot_bitmap_set(&c->imported, slot, false);
+	slot_bitmap_set(&c->found, slot, false);
 	c->importing_from[slot] = importing_from;
 	c->migrating_to[slot] = migrating_to;
 	c->slots_changed = true;
@@ -646,6 +647,7 @@ slots_on_load(struct cluster *c, struct effects *out)
 			slots_assign(c, (uint16_t)slot, 0, out);
 		else
 			slots_open(c, (uint16_t)slot, owner, NODE_NONE);
+		slot_bitmap_set(&c->found, slot, owner != NODE_NONE);
 		changed++;
 	}
 	return changed;

@@ -546,6 +546,25 @@ START_TEST(a_member_without_its_data_awaits_even_a_silent_primary)
 }
 END_TEST
 
+START_TEST(a_replaced_primary_closes_the_slots_that_only_its_files_had_opened)
+{
+	begin();
+	node_fixture_command(h, "CLUSTER SETSLOT 11 IMPORTING $b");
+	h->keys[10] = h->keys[11] = 1;
+	node_fixture_step(h, &(struct cluster_event){.kind = CLUSTER_LOADED});
+	ck_assert_uint_eq(h->c->importing_from[10], source);
+	h->c->health.was_ok = false;
+	h->c->data_shard = h->c->nodes[0].shard_id;
+	struct bus_head *head = node_fixture_frame(h, BUS_PING, replica);
+	head->replica_of = (struct node_id){0};
+	head->flags = NODE_PRIMARY | NODE_LIGHT_PUBLISH;
+	head->config_epoch = ++head->current_epoch;
+	node_fixture_deliver(h, replica);
+	ck_assert_uint_eq(h->c->importing_from[10], NODE_NONE);
+	ck_assert_uint_eq(h->c->importing_from[11], source);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -564,6 +583,7 @@ main(void)
 			 a_sibling_follows_the_successor_of_a_primary_without_slots,
 			 a_replica_that_has_waited_for_its_primary_is_no_sub_replica,
 			 a_member_without_its_data_awaits_even_a_silent_primary,
+			 a_replaced_primary_closes_the_slots_that_only_its_files_had_opened,
 			 a_linked_member_does_not_leave_before_its_primary,
 			 a_restarted_primary_without_slots_follows_members_that_have_all_left,
 			 a_target_ends_a_collision_with_a_source_that_has_failed,
