@@ -417,6 +417,7 @@ ask(struct cluster *c, struct effects *out)
 	bool has_own_epochs = c->config.quick_election && !goes_one_at_a_time(c);
 	move_to(c, ELECTION_ASKING);
 	e->start_at_ms = is_eager(c) ? c->now_ms : e->start_at_ms;
+	succession_skip_epoch(c);
 	e->epoch = has_own_epochs ? electorate_shard_epoch(c) : c->live.current_epoch + 1;
 	ASSERT(e->epoch <= EPOCH_MAX);
 	c->live.current_epoch = e->epoch;

@@ -255,15 +255,6 @@ become_replica(struct cluster *c, uint32_t sender, const struct bus_head *head, 
 	emit_trace(c, out, TRACE_ROLE_CHANGED, sender, primary);
 }
 
-static bool
-claims_slots(const struct bus_head *head)
-{
-	uint8_t any = 0;
-	for (unsigned i = 0; i < SLOT_BITMAP_SIZE; i++)
-		any |= head->slots.bytes[i];
-	return any != 0;
-}
-
 void
 role_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head, struct effects *out)
 {
@@ -274,10 +265,10 @@ role_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head, st
 	}
 	/* A header that is older than what we know of the claim changes no role. */
 	if (node_is_primary(n) ||
-	    (epoch_is_delayed(c, sender, head->config_epoch) && claims_slots(head)))
+	    (epoch_is_delayed(c, sender, head->config_epoch) && !slots_are_none(&head->slots)))
 		return;
 	/* Without a claim, it may be from before the sender became a replica, so we ask again. */
-	n->ping_pending |= !claims_slots(head);
+	n->ping_pending |= slots_are_none(&head->slots);
 	role_set_primary(c, sender, out);
 }
 

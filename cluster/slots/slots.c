@@ -33,6 +33,13 @@ slots_have_keys(const struct cluster *c)
 	return false;
 }
 
+bool
+slots_are_none(const struct slot_bitmap *slots)
+{
+	static const struct slot_bitmap none;
+	return memcmp(slots, &none, sizeof(none)) == 0;
+}
+
 static bool
 claim_wins(const struct cluster *c, unsigned slot, uint64_t epoch)
 {
@@ -300,9 +307,7 @@ awaits_primary(const struct cluster *c)
 static void
 note_empty_primary(struct cluster *c, uint32_t sender, const struct bus_head *head)
 {
-	static const struct slot_bitmap none;
-	if (sender == c->nodes[0].primary && !c->consent.on &&
-	    memcmp(&head->slots, &none, sizeof(none)) == 0)
+	if (sender == c->nodes[0].primary && !c->consent.on && slots_are_none(&head->slots))
 		c->succession.may_leave = true;
 }
 
@@ -523,8 +528,8 @@ note_end_of_import(struct cluster *c, uint16_t slot)
 {
 	uint32_t source = c->importing_from[slot];
 	slots_open(c, slot, NODE_NONE, c->migrating_to[slot]);
-	c->succession.ended_slot = slot;
-	c->succession.ended_from = source != NODE_NONE ? source : 0;
+	slot_bitmap_set(&c->succession.ended, slot, source != NODE_NONE);
+	c->succession.ended_epoch = c->live.current_epoch;
 }
 
 bool
@@ -575,8 +580,7 @@ slots_settle(struct cluster *c, uint16_t slot, uint32_t node, struct effects *ou
 void
 slots_open(struct cluster *c, uint16_t slot, uint32_t importing_from, uint32_t migrating_to)
 {
-	if (slot == c->succession.ended_slot)
-		c->succession.ended_from = 0;
+	slot_bitmap_set(&c->succession.ended, slot, false);
 	if (c->owner[slot] != 0)
 		slot_bitmap_set(&c->imported, slot, false);
 	slot_bitmap_set(&c->found, slot, false);

@@ -99,6 +99,7 @@ bool slots_pass_unclaimed(struct cluster *c, uint16_t slot, uint32_t successor);
  * here, SETSLOT NODE for the claimant closes it. */
 bool slots_is_reopened(const struct cluster *c, uint16_t slot);
 bool slots_has_open_import(const struct cluster *c);
+bool slots_are_none(const struct slot_bitmap *slots);
 /* Lets a replica follow the node that took its shard's last slot, once it need not wait any more
  * (rule "Leaving with the primary"). */
 void slots_leave_empty_shard(struct cluster *c, struct effects *out);

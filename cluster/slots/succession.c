@@ -76,12 +76,22 @@ note_contest(struct cluster *c, uint32_t sender, const struct bus_head *head)
 	c->nodes[sender].ping_pending = true;
 }
 
+static void
+note_announced_imports(struct cluster *c, uint32_t sender, const struct bus_head *head)
+{
+	if (sender != c->nodes[0].primary || head->config_epoch < c->succession.ended_epoch)
+		return;
+	for (unsigned byte = 0; byte < SLOT_BITMAP_SIZE; byte++)
+		c->succession.ended.bytes[byte] &= (uint8_t)~head->slots.bytes[byte];
+}
+
 /* The save under way must not reveal them either. An import from a stock source cannot be
  * finished by our successor, so it keeps its claim. */
 void
 succession_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head)
 {
 	note_contest(c, sender, head);
+	note_announced_imports(c, sender, head);
 	if (c->consent.on || c->nodes[sender].primary != 0 ||
 	    !node_id_is_nobody(&head->replica_of) ||
 	    head->config_epoch <= c->durable.config_epoch || !persist_role_is_durable(c) ||
@@ -101,13 +111,25 @@ succession_on_head(struct cluster *c, uint32_t sender, const struct bus_head *he
 	persist_want(c);
 }
 
-/* The source's heartbeats have reopened the import. All keys came before its end in the stream. */
+void
+succession_skip_epoch(struct cluster *c)
+{
+	if (!c->consent.on && !slots_are_none(&c->succession.ended))
+		c->live.current_epoch =
+			greater(c->live.current_epoch, c->succession.ended_epoch + 1);
+}
+
+/* The source's heartbeats have reopened the import. All keys came before its end in the stream,
+ * but a successor of the source may have taken new ones. */
 void
 succession_end_import(struct cluster *c, struct effects *out)
 {
-	uint32_t slot = c->succession.ended_slot, source = c->succession.ended_from;
-	c->succession.ended_from = 0;
-	if (!c->consent.on && source != 0 && c->owner[slot] == source &&
-	    c->importing_from[slot] == source)
-		slots_assign(c, (uint16_t)slot, 0, out);
+	uint64_t ended_ms = c->imported_ms;
+	for (uint16_t slot = 0; slot < SLOT_COUNT && !c->consent.on; slot++) {
+		uint32_t source = c->importing_from[slot];
+		if (slot_bitmap_has(&c->succession.ended, slot) && source != NODE_NONE &&
+		    c->owner[slot] == source && c->nodes[source].promoted_ms <= ended_ms)
+			slots_assign(c, slot, 0, out);
+	}
+	c->succession.ended = (struct slot_bitmap){0};
 }

@@ -16,8 +16,9 @@ struct effects;
 
 struct succession {
 	uint64_t won_epoch; /* with which this process has last replaced a primary */
-	/* The last import that our primary has ended by its stream, and its source. 0: none. */
-	uint32_t ended_slot, ended_from;
+	/* The imports that our primary has ended in its stream, but has not announced. */
+	struct slot_bitmap ended;
+	uint64_t ended_epoch;      /* the current epoch at the last of them */
 	struct node_id leaves_for; /* it took our last slot, and we could not follow yet */
 	bool may_leave;            /* that need not wait for our primary */
 };
@@ -35,6 +36,9 @@ bool succession_is_ours(const struct cluster *c, uint32_t sender, const struct b
 /* If this header shows that our replica has replaced us, gives up the epoch and the slots that
  * still wait for our disk. Nobody has seen them. Call it before the sender's role changes. */
 void succession_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head);
-/* Makes a winner claim the slot whose import its primary had ended, but not announced. That primary
- * would otherwise return as the owner of this one slot, without the writes that we take for it. */
+/* Makes a candidate leave out the epoch that its primary may have taken for an import, unheard.
+ * A stock primary with the smaller id would win the collision when it returns. */
+void succession_skip_epoch(struct cluster *c);
+/* Makes a winner claim the slots whose imports its primary had ended, but not announced. That
+ * primary would otherwise return as their owner, without the writes that we take for them. */
 void succession_end_import(struct cluster *c, struct effects *out);

@@ -282,6 +282,49 @@ START_TEST(a_winner_ends_the_import_that_its_primary_had_ended)
 }
 END_TEST
 
+START_TEST(a_winner_ends_all_imports_that_were_not_announced)
+{
+	uint32_t primary = begin_as_replica();
+	replicate("CLUSTER SETSLOT 10 IMPORTING $b");
+	replicate("CLUSTER SETSLOT 10 NODE $a");
+	node_fixture_frame(h, BUS_PING, primary)->config_epoch = h->c->live.current_epoch + 1;
+	node_fixture_deliver(h, primary);
+	replicate("CLUSTER SETSLOT 11 IMPORTING $b");
+	replicate("CLUSTER SETSLOT 12 IMPORTING $b");
+	replicate("CLUSTER SETSLOT 11 NODE $a");
+	replicate("CLUSTER SETSLOT 12 NODE $a");
+	struct bus_head *head = node_fixture_frame(h, BUS_PING, source);
+	head->config_epoch = h->c->live.current_epoch + 1;
+	for (unsigned slot = 10; slot <= 12; slot++)
+		slot_bitmap_set(&head->slots, slot, true);
+	node_fixture_deliver(h, source);
+	ck_assert_uint_eq(h->c->owner[11], source);
+	node_fixture_command(h, "CLUSTER FAILOVER TAKEOVER");
+	ck_assert_uint_eq(h->c->owner[10], source);
+	ck_assert_uint_eq(h->c->owner[11], 0);
+	ck_assert_uint_eq(h->c->owner[12], 0);
+}
+END_TEST
+
+START_TEST(a_candidate_leaves_out_the_epoch_of_an_unannounced_import)
+{
+	for (unsigned has_ended = 0; has_ended < 2; has_ended++) {
+		uint32_t primary = begin_as_replica();
+		h->c->config.quick_election = false;
+		uint64_t epoch = h->c->live.current_epoch;
+		replicate("CLUSTER SETSLOT 10 IMPORTING $b");
+		if (has_ended)
+			replicate("CLUSTER SETSLOT 10 NODE $a");
+		node_fixture_frame(h, BUS_FAIL, source);
+		h->msg.failed = h->c->nodes[primary].id;
+		node_fixture_deliver(h, source);
+		for (unsigned tick = 0; tick < 20 && h->c->election.epoch == 0; tick++)
+			node_fixture_tick(h, CLUSTER_TICK_MS);
+		ck_assert_uint_eq(h->c->election.epoch, epoch + 1 + has_ended);
+	}
+}
+END_TEST
+
 START_TEST(a_winner_outbids_a_predecessor_that_wakes_up_with_the_same_epoch)
 {
 	uint32_t old = begin_as_replica();
@@ -575,6 +618,8 @@ main(void)
 			 within_a_shard_the_primary_that_serves_wins_a_collision,
 			 an_unsaved_import_gives_way_to_the_successor,
 			 a_winner_ends_the_import_that_its_primary_had_ended,
+			 a_winner_ends_all_imports_that_were_not_announced,
+			 a_candidate_leaves_out_the_epoch_of_an_unannounced_import,
 			 a_winner_outbids_a_predecessor_that_wakes_up_with_the_same_epoch,
 			 a_restarted_source_learns_of_a_target_that_took_no_new_epoch,
 			 a_restarted_source_keeps_what_it_took_before_it_heard_the_target,
