@@ -442,7 +442,7 @@ resume_replicated(struct control_calls *o, uint64_t now_us)
 {
 	struct control_call_list all = STAILQ_HEAD_INITIALIZER(all);
 	struct control_call *control_call;
-	bool paused = repl_facts_paused(o->facts, now_us); /* nothing reaches the replicas then */
+	bool paused = repl_stream_is_paused(o->repl, now_us);
 	STAILQ_CONCAT(&all, &o->replicating);
 	while ((control_call = STAILQ_FIRST(&all)) != NULL) {
 		struct setslot_wait *wait = &control_call->setslot;

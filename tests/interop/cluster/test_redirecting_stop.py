@@ -144,3 +144,20 @@ def test_a_node_that_is_elected_while_it_waits_hands_over():
         quiet.close()
         ends(lab)
         assert (role(lab, 2), lab.ask(2, "GET", KEY)) == (b"master", b"1")
+
+
+def test_a_stopping_primary_takes_no_slot_that_its_replica_would_not_hear_of():
+    with shard() as (lab, _):
+        me, source = (lab.ask(node, "CLUSTER", "MYID") for node in (1, 3))
+        wait_until(lambda: b"state=online" in lab.ask(1, "INFO", "replication"), "node 2 is online")
+        lab.ask(1, "CLUSTER", "SETSLOT", SLOT + 1, "IMPORTING", source, "TIMEOUT", 0)
+        lab.processes[2].send_signal(signal.SIGSTOP)
+        try:
+            lab.ask(1, "SET", KEY, "unacknowledged")
+            stop(lab, "Waiting for replicas")
+            with pytest.raises(Refusal, match="^NOREPLICAS"):
+                lab.ask(1, "CLUSTER", "SETSLOT", SLOT + 1, "NODE", me, "TIMEOUT", 200)
+            lab.ask(1, "SHUTDOWN", "ABORT")
+        finally:
+            lab.processes[2].send_signal(signal.SIGCONT)
+        lab.ask(1, "CLUSTER", "SETSLOT", SLOT + 1, "NODE", me, "TIMEOUT", 0)
