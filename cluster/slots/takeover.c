@@ -5,6 +5,7 @@
 #include "cluster/core/emit.h"
 #include "cluster/core/epoch.h"
 #include "cluster/core/view.h"
+#include "cluster/membership/role.h"
 #include "cluster/slots/slots.h"
 #include "cluster/slots/succession.h"
 #include "proto/base/assert.h"
@@ -57,17 +58,17 @@ may_take_from(const struct cluster *c, uint32_t owner, uint32_t source)
 }
 
 /* A replaced primary stays one while it has a slot that its successor does not claim. */
-static bool
-has_successor(const struct cluster *c)
+static uint32_t
+find_successor(const struct cluster *c)
 {
 	for (uint32_t i = 1; i < c->high; i++) {
 		const struct node *n = &c->nodes[i];
 		if (n->in_use && node_votes(n) && n->config_epoch > c->nodes[0].config_epoch &&
 		    view_same_shard(c, 0, i) && !c->consent.on && !node_has(n, NODE_FAIL) &&
 		    n->slot_count >= c->nodes[0].slot_count)
-			return true;
+			return i;
 	}
-	return false;
+	return NODE_NONE;
 }
 
 static enum takeover_state
@@ -75,7 +76,7 @@ judge(const struct cluster *c)
 {
 	const struct takeover_request *request = &c->takeover.request;
 	uint32_t source = view_find(c, &request->source), refused = 0, gained = 0;
-	if (!node_is_primary(&c->nodes[0]) || has_successor(c))
+	if (!node_is_primary(&c->nodes[0]) || find_successor(c) != NODE_NONE)
 		return TAKEOVER_NOT_A_PRIMARY;
 	for (unsigned slot = 0; slot < SLOT_COUNT; slot++) {
 		if (!slot_bitmap_has(&request->slots, slot))
@@ -192,7 +193,8 @@ is_saved(const struct cluster *c)
 		       sooner(c->nodes[0].config_epoch, c->takeover.known_epoch + 1);
 }
 
-/* The save has ended in this step, so no frame and no slot table has shown the claim yet. */
+/* The save has ended in this step, so no frame and no slot table has shown the claim yet. It
+ * may be all that kept us from following a successor. */
 static void
 withdraw(struct cluster *c, struct effects *out)
 {
@@ -206,6 +208,11 @@ withdraw(struct cluster *c, struct effects *out)
 		slot_bitmap_set(&c->durable.slots, slot, false);
 	}
 	c->health_wanted = true;
+	uint32_t successor = find_successor(c);
+	if (successor == NODE_NONE || !node_is_primary(&c->nodes[0]) || node_votes(&c->nodes[0]))
+		return;
+	emit_trace(c, out, TRACE_DEMOTED, successor, 0);
+	role_follow(c, successor, out);
 }
 
 void

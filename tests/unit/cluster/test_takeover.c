@@ -97,6 +97,25 @@ START_TEST(a_claim_that_is_saved_too_late_is_withdrawn)
 }
 END_TEST
 
+START_TEST(a_primary_follows_its_successor_when_its_last_slots_are_withdrawn)
+{
+	begin();
+	uint32_t replica = node_fixture_replica(h, 'r', 0);
+	node_fixture_settle(h);
+	struct slot_bitmap ours = h->c->nodes[0].slots;
+	ask(10, 12, h->facts.now_ms + 5);
+	struct bus_head *head = node_fixture_frame(h, BUS_PING, replica);
+	head->replica_of = (struct node_id){0};
+	head->config_epoch = head->current_epoch = KNOWN_EPOCH + 2;
+	head->slots = ours;
+	node_fixture_deliver(h, replica);
+	ck_assert_uint_eq(h->c->nodes[0].slot_count, 3);
+	h->facts.now_ms += 6;
+	node_fixture_saved(h);
+	ck_assert_uint_eq(h->c->nodes[0].primary, replica);
+}
+END_TEST
+
 START_TEST(a_manual_failover_gets_its_offset_together_with_the_claimed_slots)
 {
 	begin();
@@ -334,20 +353,22 @@ END_TEST
 int
 main(void)
 {
-	return RUN_CASES(
-		"takeover", slots_are_announced_and_served_only_after_the_save,
-		a_slot_that_returns_during_the_save_of_its_loss_waits_for_the_next_save,
-		a_manual_failover_gets_its_offset_together_with_the_claimed_slots,
-		a_claim_that_is_saved_too_late_is_withdrawn, each_takeover_has_an_epoch_of_its_own,
-		repeated_claims_do_not_raise_the_epoch_in_equal_steps,
-		a_replica_hears_of_skipped_epochs_before_they_are_used,
-		the_new_epoch_is_above_one_that_the_source_has_told, a_refusal_claims_nothing,
-		a_member_that_asks_with_a_moved_slot_is_told_its_owner,
-		a_late_claim_waits_for_the_replicas_and_spares_a_third_shard,
-		slots_are_taken_back_only_with_the_voters_and_above_an_unheard_claim,
-		a_taker_does_not_follow_a_stale_claim,
-		a_node_agrees_only_by_a_header_without_the_moved_slots,
-		a_takeover_waits_while_the_node_cannot_serve_but_not_beyond_its_deadline,
-		only_a_takeover_without_deadline_follows_a_failover_of_the_source,
-		the_least_secret_counts_until_its_node_tells_another);
+	return RUN_CASES("takeover", slots_are_announced_and_served_only_after_the_save,
+			 a_slot_that_returns_during_the_save_of_its_loss_waits_for_the_next_save,
+			 a_manual_failover_gets_its_offset_together_with_the_claimed_slots,
+			 a_claim_that_is_saved_too_late_is_withdrawn,
+			 a_primary_follows_its_successor_when_its_last_slots_are_withdrawn,
+			 each_takeover_has_an_epoch_of_its_own,
+			 repeated_claims_do_not_raise_the_epoch_in_equal_steps,
+			 a_replica_hears_of_skipped_epochs_before_they_are_used,
+			 the_new_epoch_is_above_one_that_the_source_has_told,
+			 a_refusal_claims_nothing,
+			 a_member_that_asks_with_a_moved_slot_is_told_its_owner,
+			 a_late_claim_waits_for_the_replicas_and_spares_a_third_shard,
+			 slots_are_taken_back_only_with_the_voters_and_above_an_unheard_claim,
+			 a_taker_does_not_follow_a_stale_claim,
+			 a_node_agrees_only_by_a_header_without_the_moved_slots,
+			 a_takeover_waits_while_the_node_cannot_serve_but_not_beyond_its_deadline,
+			 only_a_takeover_without_deadline_follows_a_failover_of_the_source,
+			 the_least_secret_counts_until_its_node_tells_another);
 }
