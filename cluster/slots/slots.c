@@ -554,7 +554,7 @@ slots_settle(struct cluster *c, uint16_t slot, uint32_t node, struct effects *ou
 	}
 	/* An older header of our primary can bring the slot back. That must not reopen an
 	 * import. */
-	if (mine != 0 && node != mine && c->migrating_to[slot] == node)
+	if (mine != 0 && node != mine)
 		slot_bitmap_set(&c->exported, slot, true);
 	if (c->migrating_to[slot] != NODE_NONE && slots_key_count(c, slot) == 0)
 		slots_open(c, slot, c->importing_from[slot], NODE_NONE);
@@ -594,10 +594,12 @@ void
 slots_redirect(struct cluster *c, uint32_t old, uint32_t node)
 {
 	for (unsigned slot = 0; slot < SLOT_COUNT; slot++) {
+		bool was_found = slot_bitmap_has(&c->found, slot);
 		if (c->migrating_to[slot] == old)
 			slots_open(c, (uint16_t)slot, NODE_NONE, node);
 		else if (c->importing_from[slot] == old)
 			slots_open(c, (uint16_t)slot, node, NODE_NONE);
+		slot_bitmap_set(&c->found, slot, was_found);
 	}
 }
 

@@ -354,6 +354,24 @@ START_TEST(a_lagging_replica_opens_no_slot_that_was_handed_over_and_back)
 }
 END_TEST
 
+START_TEST(an_export_whose_claim_overtakes_the_stream_opens_no_import_later)
+{
+	uint32_t primary = begin_as_replica();
+	struct slot_bitmap claimed = h->c->nodes[source].slots;
+	replicate("CLUSTER SETSLOT 10 IMPORTING $b");
+	replicate("CLUSTER SETSLOT 10 NODE $a");
+	replicate("CLUSTER SETSLOT 10 MIGRATING $b");
+	for (unsigned claims = 0; claims < 2; claims++) {
+		view_set_owner(h->c, 10, primary); /* by an old header */
+		node_fixture_frame(h, BUS_PING, source)->slots = claimed;
+		node_fixture_deliver(h, source);
+		ck_assert_uint_eq(h->c->owner[10], source);
+		ck_assert_uint_eq(h->c->importing_from[10], NODE_NONE);
+		replicate("CLUSTER SETSLOT 10 NODE $b");
+	}
+}
+END_TEST
+
 START_TEST(a_slot_that_the_predecessor_has_imported_is_not_left_without_an_owner)
 {
 	uint32_t old = begin_as_replica();
@@ -639,5 +657,6 @@ main(void)
 			 delayed_headers_of_the_source_delete_no_imported_key,
 			 a_demoted_primary_says_that_it_loads_before_its_role_is_saved,
 			 a_lagging_replica_opens_no_slot_that_was_handed_over_and_back,
+			 an_export_whose_claim_overtakes_the_stream_opens_no_import_later,
 			 a_slot_that_the_predecessor_has_imported_is_not_left_without_an_owner);
 }
