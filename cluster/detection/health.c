@@ -156,14 +156,14 @@ health_run(struct cluster *c, struct effects *out)
 	     !serves_in_minority(c)) ||
 	    reason == HEALTH_FENCED)
 		h->minority_ms = c->now_ms;
-	if (h->reason == reason && h->ok == (reason == HEALTH_OK))
+	bool ok = reason == HEALTH_OK;
+	if (ok && recovery_fails_state(c))
+		reason = HEALTH_SHARD_WAITS;
+	if (h->reason == reason && h->ok == ok)
 		return;
-	bool changed = h->ok != (reason == HEALTH_OK);
-	h->ok = reason == HEALTH_OK;
-	h->was_ok |= h->ok;
+	c->slots_changed |= h->ok != ok;
+	h->ok = ok;
+	h->was_ok |= ok;
 	h->reason = (uint8_t)reason;
-	if (changed)
-		c->slots_changed = true;
-	if (changed || !h->ok)
-		emit_trace(c, out, h->ok ? TRACE_STATE_OK : TRACE_STATE_FAIL, 0, reason);
+	emit_trace(c, out, reason == HEALTH_OK ? TRACE_STATE_OK : TRACE_STATE_FAIL, 0, reason);
 }

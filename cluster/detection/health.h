@@ -28,10 +28,11 @@ enum health_reason {
 	HEALTH_SLOT_UNOWNED,
 	HEALTH_OWNER_FAILED,
 	HEALTH_MINORITY,
-	HEALTH_FENCED,    /* a majority of voters has not answered within 7/8 T */
-	HEALTH_STARTING,  /* we have just started, and may have been replaced */
-	HEALTH_REJOINING, /* we were in a minority, and may have been replaced */
-	HEALTH_HANDOVER,  /* we have restarted, and a replica may have more data */
+	HEALTH_FENCED,      /* a majority of voters has not answered within 7/8 T */
+	HEALTH_STARTING,    /* we have just started, and may have been replaced */
+	HEALTH_REJOINING,   /* we were in a minority, and may have been replaced */
+	HEALTH_HANDOVER,    /* we have restarted, and a replica may have more data */
+	HEALTH_SHARD_WAITS, /* only reported: a synchronous shard refuses commands by itself */
 	HEALTH_REASON_COUNT,
 };
 

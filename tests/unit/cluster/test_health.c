@@ -158,10 +158,25 @@ START_TEST(a_fenced_primary_stops_before_its_peers_may_replace_it)
 }
 END_TEST
 
+START_TEST(the_log_follows_cluster_info_while_a_shard_waits)
+{
+	struct node_fixture *h = whole_new();
+	h->c->recovery.wait = SYNC_WAIT_CENSUS;
+	node_fixture_tick(h, 1);
+	ck_assert_uint_eq(node_fixture_traced(h, TRACE_STATE_FAIL)->number, HEALTH_SHARD_WAITS);
+	ck_assert(h->c->health.ok);
+	h->c->recovery.wait = SYNC_WAIT_NONE;
+	node_fixture_tick(h, 1);
+	ck_assert_ptr_nonnull(node_fixture_traced(h, TRACE_STATE_OK));
+	node_fixture_free(h);
+}
+END_TEST
+
 int
 main(void)
 {
 	return RUN_CASES("health", every_reason_not_to_serve,
+			 the_log_follows_cluster_info_while_a_shard_waits,
 			 a_new_node_that_gets_all_slots_serves_two_seconds_after_its_start,
 			 a_primary_waits_two_seconds_after_its_start,
 			 a_primary_that_was_in_a_minority_waits_before_it_serves_again,
