@@ -198,19 +198,22 @@ judge_halt(unsigned stopped)
 		violate("not served: slots %#x, beside a stopped shard", others);
 }
 
-/* A source runs one job at a time, and serves the slots of those that wait. */
+/* A source runs one job at a time, and serves the slots of those that wait. With the protocol of
+ * Redis only the target has such a job, and asks again and again. */
 static unsigned
-queued_behind_halt(void)
+queued_behind_halt(unsigned asker)
 {
 	unsigned stuck = reshard_undecided(run.halted), queued = 0, refused = 0;
 	FOR_EACH (slot, stuck) {
-		const struct node_facts *source = &facts[facts[moves[slot].source].primary];
+		unsigned busy = facts[moves[slot].source].primary;
+		const struct node_facts *source = &facts[busy];
 		if (!HAS(source->moving, slot))
 			continue;
 		queued |= source->moving & source->owned & ~stuck;
-		FOR_EACH (other,
-			  source->owned & ~source->moving) /* its target asks again and again */
-			refused |= moves[other].kind == MOVE_REDIS ? BIT(other) : 0;
+		FOR_EACH (other, source->owned & ~source->moving & ~facts[asker].owned)
+			if (moves[other].kind == MOVE_REDIS && HAS(moves[other].sources, busy) &&
+			    HAS(moves[other].targets, asker))
+				refused |= BIT(other);
 	}
 	FOR_EACH (node, copies_primaries()) /* a job that its target knows has begun */
 		queued &= ~facts[node].moving | facts[node].owned;
@@ -237,7 +240,7 @@ check_service(void)
 			return;
 		show_nodes();
 		FOR_EACH (node, run.nodes)
-			stopped |= facts[node].moving & ~queued_behind_halt();
+			stopped |= facts[node].moving & ~queued_behind_halt(node);
 		if (run.halted != 0)
 			judge_halt(stopped);
 		else
