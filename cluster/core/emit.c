@@ -259,8 +259,10 @@ emit_ping_on(struct cluster *c, struct effects *out, uint32_t node, bus_link lin
 bool
 emit_pong_on(struct cluster *c, struct effects *out, uint32_t node, bus_link link)
 {
-	/* A PONG would clear the FAIL that we have declared about ourselves. */
-	if (c->restart.state == RESTART_YIELDING && node != NODE_NONE)
+	/* A PONG would clear the FAIL that we have declared about ourselves, or that of a primary
+	 * whose damaged files will never let it serve. */
+	bool is_damaged = c->restart.state == RESTART_LISTENING && c->facts->damaged;
+	if ((c->restart.state == RESTART_YIELDING || is_damaged) && node != NODE_NONE)
 		return false;
 	return ping_family(c, out, BUS_PONG, node, link, false);
 }

@@ -115,6 +115,15 @@ epoch_is_greatest(const struct cluster *c)
 }
 
 bool
+epoch_is_taken(const struct cluster *c, uint64_t epoch)
+{
+	for (const struct node *n = c->nodes; n < c->nodes + c->high; n++)
+		if (n->in_use && n->config_epoch == epoch)
+			return true;
+	return false;
+}
+
+bool
 epoch_bump(struct cluster *c, struct effects *out)
 {
 	if (epoch_is_greatest(c))

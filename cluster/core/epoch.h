@@ -38,6 +38,8 @@ bool epoch_is_delayed(const struct cluster *c, uint32_t node, uint64_t config_ep
 void epoch_raise_current(struct cluster *c, uint64_t epoch);
 /* Returns whether our config epoch is the current epoch, and not 0. */
 bool epoch_is_greatest(const struct cluster *c);
+/* Returns whether a node that we know has this config epoch. */
+bool epoch_is_taken(const struct cluster *c, uint64_t epoch);
 /* Makes this our config epoch, without a vote. */
 void epoch_take(struct cluster *c, uint64_t epoch, struct effects *out);
 /* Raises the current epoch, and a primary's config epoch, to those in its header (rule

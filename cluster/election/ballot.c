@@ -3,6 +3,7 @@
 #include "cluster/election/ballot.h"
 
 #include "cluster/core/emit.h"
+#include "cluster/core/epoch.h"
 #include "cluster/core/view.h"
 #include "proto/base/elapsed.h"
 
@@ -65,10 +66,7 @@ may_be_late(const struct cluster *c, const struct node *n, uint64_t epoch)
 	    c->live.current_epoch - epoch >= BALLOT_LATE_EPOCHS ||
 	    epoch < c->nodes[n->primary].voted_epoch || epoch < c->nodes[n->primary].config_epoch)
 		return false;
-	for (uint32_t i = 0; i < c->high; i++)
-		if (c->nodes[i].in_use && c->nodes[i].config_epoch == epoch)
-			return false;
-	return true;
+	return !epoch_is_taken(c, epoch);
 }
 
 enum ballot

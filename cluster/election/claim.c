@@ -74,6 +74,50 @@ claim_begin(struct cluster *c, uint64_t epoch, bool primary_has_ended)
 		.was_failed = node_has(&c->nodes[c->nodes[0].primary], NODE_FAIL),
 		.is_early = primary_has_ended,
 		.owes_fail = primary_has_ended};
+	if (primary_has_ended)
+		c->claim.late_ms =
+			c->quick.until_ms + elapsed(QUICK_WINDOW_MS, c->config.node_timeout_ms);
+	else if (c->election.cause == FAILOVER_RESTART_HANDOVER)
+		c->claim.late_ms = c->now_ms + c->config.node_timeout_ms;
+}
+
+static bool
+has_answered(const struct cluster *c, const struct node *n)
+{
+	return c->claim.saved_ms != 0 && n->acked_ms >= c->claim.saved_ms;
+}
+
+/* Pings the voters that have not answered since our claim. Returns whether the replaced node cannot
+ * find a quorum among them. At last a majority with ourselves will do, as for any primary. */
+static bool
+poll_voters(struct cluster *c, struct effects *out)
+{
+	uint32_t unaware = 0, quorum = view_quorum(c);
+	for (uint32_t i = 1; i < c->high; i++) {
+		const struct node *n = &c->nodes[i];
+		if (!n->in_use || !node_votes(n) || has_answered(c, n))
+			continue;
+		unaware++;
+		if (n->ping_sent_ms == 0 && emit_has_room(c, out, 1))
+			emit_may_be_lost(emit_ping(c, out, i, true));
+	}
+	return unaware == 0 || unaware + 1 < quorum ||
+	       (c->health.ok && c->voter_count - unaware >= quorum &&
+		c->now_ms >= c->claim.saved_ms + election_timeout_ms(c));
+}
+
+/* After a late answer we may have been outbid already, and the UPDATE comes on another link. */
+static bool
+is_heard(struct cluster *c, struct effects *out)
+{
+	struct own_claim *claim = &c->claim;
+	if (claim->late_ms == 0 || !view_has(c, claim->replaced) ||
+	    c->nodes[claim->replaced].primary == 0)
+		return true;
+	if (claim->heard_ms == 0 && claim->saved_ms != 0 && poll_voters(c, out))
+		claim->heard_ms = c->now_ms;
+	return claim->heard_ms != 0 && (claim->heard_ms < claim->late_ms ||
+					c->now_ms >= claim->heard_ms + health_rejoin_ms(c));
 }
 
 /* A sibling needs a cause too, and a stock one has none but FAIL. One of ours that has answered a
@@ -83,7 +127,7 @@ could_win(const struct cluster *c, const struct node *n)
 {
 	const struct own_claim *claim = &c->claim;
 	bool has_ended = claim->is_early || c->nodes[claim->replaced].crash.at_ms != 0;
-	if (n->two_phases && !n->stands && claim->saved_ms != 0 && n->acked_ms >= claim->saved_ms)
+	if (n->two_phases && !n->stands && has_answered(c, n))
 		return false;
 	return n->in_use && n->primary == claim->replaced && n->crash.at_ms == 0 &&
 	       !node_has(n, NODE_NOFAILOVER | NODE_FAIL) &&
@@ -122,7 +166,6 @@ ask(struct cluster *c, struct effects *out)
 	for (uint32_t i = 1; i < c->high; i++)
 		if (could_win(c, &c->nodes[i]) && emit_has_room(c, out, 1))
 			emit_may_be_lost(emit_ping(c, out, i, true));
-	claim->saved_ms = claim->saved_ms != 0 ? claim->saved_ms : c->now_ms;
 	claim->again_at_ms = c->now_ms + sooner(CLAIM_AGAIN_MS + c->now_ms - claim->saved_ms,
 						CLAIM_SIBLING_MS / 4);
 }
@@ -148,15 +191,21 @@ claim_run(struct cluster *c, struct effects *out)
 		send_accepts(c, out);
 	if (claim->epoch == 0)
 		return;
-	if (!node_votes(&c->nodes[0]) || !is_contested(c)) {
-		if (persist_role_is_durable(c)) /* until then the old primary may still crash */
-			claim->epoch = 0;
-		claim->again_at_ms = 0;
-		return;
+	bool leads = node_votes(&c->nodes[0]), is_saved = persist_role_is_durable(c);
+	if (leads && is_saved && claim->saved_ms == 0) {
+		claim->saved_ms = c->now_ms;
+		if (claim->late_ms != 0)
+			emit_may_be_lost(emit_ping_voters(c, out));
 	}
-	c->detector.acknowledges_until_ms = 1;
-	if (persist_role_is_durable(c) && c->now_ms >= claim->again_at_ms)
+	bool has_rival = leads && is_contested(c);
+	if (!has_rival)
+		claim->again_at_ms = 0;
+	else if (is_saved && c->now_ms >= claim->again_at_ms)
 		ask(c, out);
+	if ((leads && !is_heard(c, out)) || has_rival)
+		c->detector.acknowledges_until_ms = 1;
+	else if (is_saved) /* until then the old primary may still crash */
+		claim->epoch = 0;
 }
 
 uint64_t

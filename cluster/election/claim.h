@@ -6,6 +6,9 @@
  *
  * Either a quorum of voters or all siblings are enough. A voter that has saved the claim refuses
  * the siblings, because their requests are stale. Stock voters never accept, so waits are bounded.
+ *
+ * Where stock nodes would have held no election, the winner also waits until its predecessor cannot
+ * return without learning of it (RULES.md "A win must be heard").
  */
 #pragma once
 #include "cluster/election/electorate.h"
@@ -22,6 +25,8 @@ struct own_claim {
 	bool was_failed;                /* it was FAIL when we won */
 	uint64_t saved_ms, again_at_ms; /* 0: the win is not on disk yet */
 	struct voter_set accepted;
+	uint64_t late_ms;  /* when the replaced node may serve again; 0: we need not be heard */
+	uint64_t heard_ms; /* since when enough nodes have answered; 0: they have not */
 	/* The replaced node has ended, and is not FAIL yet (RULES.md "FAIL after the win"). */
 	bool owes_fail;
 	bool owes_accept; /* as a voter, to some node */

@@ -3,6 +3,7 @@
 #include "cluster/election/restart.h"
 
 #include "cluster/core/emit.h"
+#include "cluster/core/epoch.h"
 #include "cluster/core/view.h"
 #include "cluster/detection/failure.h"
 #include "cluster/election/ballot.h"
@@ -205,10 +206,13 @@ decide(struct cluster *c)
 	c->health_wanted = true;
 }
 
-/* We stay the primary, and give up whatever our file lacks. */
+/* We stay the primary, and give up whatever our file lacks. See rule "Unheard winner". */
 static void
-resume(struct cluster *c)
+resume(struct cluster *c, bool has_waited_in_vain)
 {
+	bool has_data = c->restart.loaded.offset != 0 || c->facts->lacks_offset;
+	bool may_have_won = has_waited_in_vain && !epoch_is_taken(c, c->live.current_epoch);
+	c->term.unheard_winner = has_data && (may_have_won || c->term.unheard_winner);
 	c->restart.term_resumed = c->restart.term_started;
 	persist_want(c);
 	decide(c);
@@ -232,6 +236,14 @@ could_be_elected(const struct cluster *c, const struct node *replica, bool knows
 	       c->now_ms - quorum_ms >= (needed ? c->config.node_timeout_ms : RESTART_LINK_MS);
 }
 
+/* Redis begins the second attempt after twice the time of the first (RULES.md "Election delay"). */
+static void
+await_retry(struct cluster *c)
+{
+	uint64_t attempt_ms = greater(2 * c->config.node_timeout_ms, ELECTION_TIMEOUT_MS);
+	c->restart.until_ms = c->now_ms + 2 * attempt_ms + RESTART_YIELD_MS_MIN;
+}
+
 static void
 yield_to(struct cluster *c, uint32_t replica, bool knows_all, struct effects *out)
 {
@@ -245,6 +257,8 @@ yield_to(struct cluster *c, uint32_t replica, bool knows_all, struct effects *ou
 	r->lost_quorum = false;
 	r->failed_ms = c->now_ms;
 	r->until_ms = c->now_ms + greater(2 * c->config.node_timeout_ms, RESTART_YIELD_MS_MIN);
+	if (!c->consent.on && !epoch_is_taken(c, c->live.current_epoch))
+		await_retry(c); /* the replica may have asked before our start */
 	emit_trace(c, out, TRACE_HANDOVER_STARTED, replica,
 		   elapsed(r->loaded.offset, c->nodes[replica].offset));
 }
@@ -260,15 +274,6 @@ is_awaited(const struct cluster *c, const struct node *n)
 	if (n->loading && c->now_ms - n->offset_ms < wait_ms)
 		wait_ms = greater(wait_ms, RESTART_LOAD_MS);
 	return c->restart.quorum_ms == 0 || c->now_ms - c->restart.quorum_ms < wait_ms;
-}
-
-static bool
-last_election_is_open(const struct cluster *c)
-{
-	for (const struct node *n = c->nodes; n < c->nodes + c->high; n++)
-		if (n->in_use && n->config_epoch == c->live.current_epoch)
-			return false;
-	return true;
 }
 
 /* A replica that has restarted may have less than one that is still loading. A node that may have
@@ -304,10 +309,7 @@ hear_members(struct cluster *c, struct effects *out)
 	}
 	if (silent != NODE_NONE)
 		emit_trace(c, out, TRACE_HANDOVER_EXPIRED, silent, 0);
-	bool has_data = c->restart.loaded.offset != 0 || c->facts->lacks_offset;
-	if (silent != NODE_NONE && has_data && last_election_is_open(c))
-		c->term.unheard_winner = silent;
-	resume(c);
+	resume(c, silent != NODE_NONE);
 }
 
 static bool
@@ -554,12 +556,12 @@ restart_run(struct cluster *c, struct effects *out)
 	} else if (!c->config.restart_handover && !r->is_damaged) {
 		/* An election that began while we were silent gets the time to end. */
 		if (c->now_ms - r->loaded_ms >= HEALTH_WRITABLE_MS)
-			resume(c);
+			resume(c, false);
 	} else if (r->state == RESTART_LISTENING) {
 		hear_members(c, out);
 	} else if (c->now_ms >= r->until_ms) {
 		emit_trace(c, out, TRACE_HANDOVER_EXPIRED, NODE_NONE, 0);
-		resume(c);
+		resume(c, true);
 	}
 }
 
@@ -604,8 +606,5 @@ restart_on_request(struct cluster *c)
 	if (r->state != RESTART_YIELDING || r->asked)
 		return;
 	r->asked = true;
-	/* Redis begins the second attempt after twice the time of the first (RULES.md
-	 * "Election delay"). */
-	uint64_t attempt_ms = greater(2 * c->config.node_timeout_ms, ELECTION_TIMEOUT_MS);
-	r->until_ms = c->now_ms + 2 * attempt_ms + RESTART_YIELD_MS_MIN;
+	await_retry(c);
 }

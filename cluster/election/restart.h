@@ -41,7 +41,8 @@
  *   follows them. Of two winners without slots, the one with the smaller epoch follows the other.
  * - Rule "Damaged files". A primary whose files are damaged has no keys, and never goes on,
  *   whatever is configured. It waits for silent members without a bound, and yields again and
- *   again. If all have answered and none can take over, its process ends.
+ *   again. It answers no PING meanwhile. If all have answered and none can take over, its process
+ *   ends.
  */
 #pragma once
 #include <stdbool.h>

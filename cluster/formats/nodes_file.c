@@ -34,6 +34,7 @@
 #define VAR_WON_EARLY       "wonEarly"
 #define VAR_WON_OFFSET      "wonOffset"
 #define VAR_TERM_RESUMED    "termResumed"
+#define VAR_UNHEARD_WINNER  "unheardWinner"
 #define VAR_REVOCABLE       "revocableClaim"
 #define VAR_FAILBACKS       "failbacks"
 #define VAR_UNAWARE         "unaware:"
@@ -207,6 +208,7 @@ nodes_file_write(const struct cluster *c, const struct cluster_facts *facts, voi
 	put_number(&t, "vars " VAR_WON_EARLY " ", c->restart.won_early);
 	put_number(&t, "vars " VAR_WON_OFFSET " ", c->restart.won_offset);
 	put_number(&t, "vars " VAR_TERM_RESUMED " ", c->restart.term_resumed);
+	put_number(&t, "vars " VAR_UNHEARD_WINNER " ", c->term.unheard_winner);
 	put_number(&t, "vars " VAR_REVOCABLE " ", c->takeover.revocable_end);
 	put_number(&t, "vars " VAR_FAILBACKS " ", c->failback.attempts);
 	put_sync_vars(&t, c);
@@ -685,6 +687,8 @@ fill_var(struct reader *r, struct span name, struct span value)
 		return fill_number(value, &r->c->restart.won_offset);
 	if (word_is(name, VAR_TERM_RESUMED))
 		return fill_number(value, &r->c->restart.term_resumed);
+	if (word_is(name, VAR_UNHEARD_WINNER))
+		return fill_number(value, &r->c->term.unheard_winner);
 	if (word_is(name, VAR_REVOCABLE))
 		return fill_number(value, &r->c->takeover.revocable_end);
 	if (word_is(name, VAR_FAILBACKS))

@@ -8,7 +8,7 @@
  *     vars unaware:<id> <first slot>-<last slot>   ours (slots.h "Unaware source")
  *     vars restarts <n>               ours (position.h)
  *     vars formerShard <n>            ours (restart.h), as are termBefore, termAfter, wonEarly,
- *                                     wonOffset and termResumed
+ *                                     wonOffset, termResumed and unheardWinner
  *     vars failbacks <n>              ours (failback.h)
  *     vars syncPromise <n>            ours, once sync-replication has been on (consent.h)
  *     vars syncNote <replication id>,<offset>,<epoch>[,<id>[,<id>]]   ours (sync_facts.h)

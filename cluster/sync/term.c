@@ -4,6 +4,7 @@
 #include "cluster/core/emit.h"
 #include "cluster/core/epoch.h"
 #include "cluster/core/view.h"
+#include "cluster/detection/failure.h"
 #include "cluster/membership/link.h"
 #include "cluster/membership/role.h"
 #include "cluster/slots/slots.h"
@@ -380,14 +381,26 @@ poll_voters(struct cluster *c, struct effects *out)
 	return answered.count == others || answered.count > (others + 1) / 2;
 }
 
+static bool
+has_unheard_replica(const struct cluster *c)
+{
+	for (const struct node *n = c->nodes + 1; n < c->nodes + c->high; n++)
+		if (n->in_use && n->primary == 0 && (n->is_unheard || failure_is_silent(c, n)) &&
+		    !node_has(n, NODE_NOFAILOVER))
+			return true;
+	return false;
+}
+
 void
 term_run(struct cluster *c, struct effects *out)
 {
 	struct term *t = &c->term;
 	t->owes_epoch &= c->consent.on && node_is_primary(&c->nodes[0]);
-	if (c->consent.on || !node_votes(&c->nodes[0]) || !view_has(c, t->unheard_winner) ||
-	    !c->nodes[t->unheard_winner].is_unheard || c->nodes[t->unheard_winner].primary != 0)
+	if (t->unheard_winner &&
+	    (c->consent.on || !node_votes(&c->nodes[0]) || !has_unheard_replica(c))) {
 		t->unheard_winner = 0;
+		persist_want(c);
+	}
 	bool outbids = t->unheard_winner != 0;
 	if (!(outbids ? c->health.ok : t->owes_epoch && c->consent.leads) ||
 	    !persist_role_is_durable(c)) {

@@ -26,7 +26,7 @@ struct effects;
 
 struct term {
 	uint64_t owes_epoch;     /* 1 or 0; it is in nodes.conf */
-	uint32_t unheard_winner; /* see restart.h "Unheard winner"; 0: there is none */
+	uint64_t unheard_winner; /* the same; see restart.h "Unheard winner" */
 	uint64_t asked_ms;       /* when we began to ping the voters; 0: not yet */
 	uint64_t answered_ms;    /* since when a quorum has answered; 0: it has not */
 };

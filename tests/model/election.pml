@@ -21,6 +21,7 @@
 #define LAPSE         11 /* evidence that is not renewed lapses before P can serve */
 #define RENEW         12 /* only voters that have not heard P renew it */
 #define STANDS        13 /* P does not serve while a replica says that it stands */
+#define WIN_IS_HEARD  14 /* a winner serves only when P can find no quorum that is unaware of it */
 #define SEE_LATE_WIN  101
 #define SEE_FOLLOWED  102
 #define SEE_RETURN    103
@@ -40,7 +41,7 @@ byte last_vote[3], spent[3], shard_vote[3], claim[3], saved_claim[3]; /* of each
 byte won_epochs, served_epoch, restarts;
 byte knows_move, asked_after_move;              /* sets */
 byte evidence = 3, fresh = 3, heard_p, cleared = 2; /* sets too */
-bool p_runs, p_waited, p_serves;
+bool p_runs, p_waited, p_serves, p_outbids;
 
 #define MAY_STAND(c) (!IS_OURS(c) || (evidence & fresh & BIT(c)))
 #define STANDING(c)  (state[c] != following && (MAY_STAND(c) || state[c] != idle))
@@ -75,10 +76,11 @@ bool p_runs, p_waited, p_serves;
 		won_epochs = won_epochs | BIT(epoch[c]); state[c] = won; votes[c] = 0 }
 
 #define IS_PUBLIC(c) (state[c] == claimed || state[c] == serving)
+#define AWARE        ((claim[0] > 0) + 2 * (claim[1] > 0) + 4 * (claim[2] > 0))
 #define HAS_WON(c)   (state[c] == won || IS_PUBLIC(c))
 
 #define ACCEPT(v, c)                                                                               \
-	:: d_step { IS_PUBLIC(c) && claim[v] < epoch[c] -> claim[v] = epoch[c] }                   \
+	:: d_step { IS_PUBLIC(c) && claim[v] < epoch[c] && !p_outbids -> claim[v] = epoch[c] }     \
 	:: d_step { v >= STOCK && state[c] == claimed && claim[v] == epoch[c] &&                   \
 		    (!RULE(NO_LATER_VOTE) || shard_vote[v] == epoch[c] ||                          \
 		     last_vote[v] <= epoch[c] || (!RULE(NO_MEMORY) && shard_vote[v] == 0)) ->      \
@@ -92,7 +94,9 @@ bool p_runs, p_waited, p_serves;
 		    (!HAS_WON(c) || epoch[c] < epoch[1 - c]) -> state[c] = following;              \
 		epoch[c] = 0; votes[c] = 0; accepts[c] = 0 }                                       \
 	:: d_step { state[c] == claimed && (!RULE(SECOND_PHASE) || QUORUM(accepts[c]) ||           \
-					    state[1 - c] == following) ->                          \
+					    state[1 - c] == following) &&                          \
+		    (!RETURN || !RULE(WIN_IS_HEARD) || QUORUM(AWARE)) ->                           \
+		assert(!p_outbids);                                                                \
 		assert(served_epoch == 0 && (!HAS_WON(1 - c) || epoch[1 - c] < epoch[c]));         \
 		if :: !QUORUM(accepts[c]) -> SEE(SEE_FOLLOWED) :: else fi;                         \
 		state[c] = serving; served_epoch = epoch[c]; accepts[c] = 0 }                      \
@@ -123,6 +127,9 @@ active proctype world()
 	VOTER(0) VOTER(1) VOTER(2)
 	:: d_step { RETURN -> p_runs = true }
 	:: d_step { QUORUM(heard_p) -> p_waited = true; fresh = (RULE(LAPSE) -> 0 : fresh) }
+	:: d_step { p_waited && QUORUM(heard_p & ~AWARE) -> /* P gives a silent winner up */
+		assert(served_epoch == 0);
+		p_outbids = true }
 	:: d_step { cleared == 3 ->
 		assert(!HAS_WON(0) && !HAS_WON(1));
 		SEE(SEE_RETURN);

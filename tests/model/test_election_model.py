@@ -23,7 +23,8 @@ SEARCH_OF = {
     "STALE_SLOT": "a slot moves",
     "SEE_FOLLOWED": "stock voters",
     **dict.fromkeys(("ONE_VOTE", "FLOOR", "SEE_LATE_WIN"), "two shards"),
-    **dict.fromkeys(("HEARD", "LAPSE", "RENEW", "STANDS", "SEE_RETURN"), "the primary returns"),
+    **dict.fromkeys(("HEARD", "LAPSE", "RENEW", "STANDS", "WIN_IS_HEARD", "SEE_RETURN"),
+                    "the primary returns"),
 }
 
 

@@ -178,7 +178,8 @@ START_TEST(the_restarts_and_the_former_shard_are_kept)
 					   "vars termAfter 67108865\n"
 					   "vars wonEarly 1\n"
 					   "vars wonOffset 50\n"
-					   "vars termResumed 67108866\n"));
+					   "vars termResumed 67108866\n"
+					   "vars unheardWinner 1\n"));
 	free(c);
 }
 END_TEST

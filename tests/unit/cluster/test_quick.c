@@ -556,6 +556,16 @@ START_TEST(voters_that_lock_are_not_asked_while_another_election_is_open)
 }
 END_TEST
 
+/* The first PONG may answer an older PING. */
+static void
+answer_pings(struct shard *s, uint32_t node)
+{
+	for (unsigned i = 0; i < 2; i++) {
+		node_fixture_quick_frame(s->h, BUS_PONG, node);
+		node_fixture_receive(s->h, s->h->c->nodes[node].out);
+	}
+}
+
 START_TEST(among_stock_voters_a_winner_holds_its_replies_while_a_sibling_answers)
 {
 	struct shard s = shard_among_redis('r');
@@ -565,6 +575,8 @@ START_TEST(among_stock_voters_a_winner_holds_its_replies_while_a_sibling_answers
 	vote(&s, s.c);
 	vote(&s, s.d);
 	node_fixture_saved(s.h);
+	answer_pings(&s, s.c);
+	answer_pings(&s, s.d);
 	for (unsigned i = 0; i < 20; i++) {
 		node_fixture_tick(s.h, CLAIM_SIBLING_MS / 4);
 		node_fixture_quick_frame(s.h, BUS_PONG, s.sibling)->message_flags |= BUS_STANDS;
@@ -614,11 +626,60 @@ START_TEST(a_late_vote_is_given_once_and_never_below_one_for_the_same_shard)
 }
 END_TEST
 
+static struct shard
+winner_heard_by_one(void)
+{
+	struct shard s = shard_among_redis(0);
+	notify(&s, crash);
+	node_fixture_saved(s.h);
+	vote(&s, s.c);
+	vote(&s, s.d);
+	node_fixture_saved(s.h);
+	answer_pings(&s, s.c);
+	return s;
+}
+
+static bool
+holds_replies(const struct shard *s)
+{
+	return s->h->c->detector.acknowledges_until_ms < s->h->facts.now_ms;
+}
+
+START_TEST(a_winner_holds_its_replies_while_its_predecessor_could_find_a_quorum)
+{
+	for (unsigned is_late = 0; is_late < 2; is_late++) {
+		struct shard s = winner_heard_by_one();
+		node_fixture_tick(s.h, is_late ? s.h->c->config.node_timeout_ms : 1);
+		ck_assert(holds_replies(&s));
+		answer_pings(&s, s.d);
+		ck_assert(holds_replies(&s) == is_late);
+		node_fixture_tick(s.h, HEALTH_REJOIN_MS_MAX);
+		ck_assert(!holds_replies(&s));
+		node_fixture_free(s.h);
+	}
+}
+END_TEST
+
+START_TEST(a_winner_in_a_majority_does_not_hold_its_replies_for_ever)
+{
+	struct shard s = winner_heard_by_one();
+	for (uint64_t ms = 0; ms < election_timeout_ms(s.h->c) + HEALTH_REJOIN_MS_MAX; ms += 1000) {
+		ck_assert(holds_replies(&s));
+		node_fixture_tick(s.h, 1000);
+		answer_pings(&s, s.c);
+	}
+	ck_assert(!holds_replies(&s));
+	node_fixture_free(s.h);
+}
+END_TEST
+
 int
 main(void)
 {
 	return RUN_CASES("cluster_quick", only_members_get_the_token_and_again_in_time,
 			 a_notice_wins_at_once_and_fail_follows_the_saved_claim,
+			 a_winner_holds_its_replies_while_its_predecessor_could_find_a_quorum,
+			 a_winner_in_a_majority_does_not_hold_its_replies_for_ever,
 			 a_notice_hides_the_token_and_cannot_be_altered,
 			 a_notice_needs_the_token_of_the_current_process,
 			 the_directive_must_be_on_at_both_nodes,

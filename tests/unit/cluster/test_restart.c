@@ -573,11 +573,68 @@ START_TEST(a_loading_primary_is_silent_and_then_waits_like_a_new_one)
 }
 END_TEST
 
+START_TEST(any_silent_replica_is_outbid_also_after_another_restart)
+{
+	for (unsigned is_saved = 0; is_saved < 2; is_saved++) {
+		struct shard s = restarted();
+		struct cluster *c = s.h->c;
+		uint32_t second = node_fixture_replica(s.h, 's', 0);
+		restart_begin(c);
+		c->restart.loaded.offset = 100;
+		uint64_t epoch = c->nodes[0].config_epoch = c->live.current_epoch;
+		c->live.current_epoch += !is_saved;
+		c->term.unheard_winner = is_saved;
+		persist_want(c);
+		node_fixture_settle(s.h);
+		for (unsigned i = 0; i < 30; i++) {
+			hear(&s, s.b, 0, 0);
+			hear(&s, s.c, 0, 0);
+			if (after(&s, 1000) == RESTART_DECIDED)
+				hear(&s, second, 0, 0);
+			node_fixture_saved(s.h);
+		}
+		ck_assert_uint_gt(c->nodes[0].config_epoch, epoch);
+		node_fixture_free(s.h);
+	}
+}
+END_TEST
+
+START_TEST(a_replica_that_may_have_asked_before_the_start_gets_time_for_its_retry)
+{
+	struct shard s = restarted();
+	s.h->c->live.current_epoch++;
+	persist_want(s.h->c);
+	node_fixture_settle(s.h);
+	hear(&s, s.b, 0, 0);
+	hear(&s, s.r, 101, 0);
+	ck_assert_int_eq(after(&s, BALLOT_RESTART_MS), RESTART_YIELDING);
+	for (unsigned i = 0; i < 12; i++)
+		ck_assert_int_eq(after(&s, 5000), RESTART_YIELDING);
+	ck_assert_int_eq(after(&s, RESTART_YIELD_MS_MIN), RESTART_DECIDED);
+	node_fixture_free(s.h);
+}
+END_TEST
+
+START_TEST(a_primary_with_damaged_files_does_not_clear_its_fail)
+{
+	struct shard s = restarted();
+	hear(&s, s.b, 0, 0);
+	ck_assert_ptr_nonnull(node_fixture_sent(s.h, BUS_PONG));
+	s.h->facts.damaged = true;
+	hear(&s, s.b, 0, 0);
+	ck_assert_ptr_null(node_fixture_sent(s.h, BUS_PONG));
+	node_fixture_free(s.h);
+}
+END_TEST
+
 int
 main(void)
 {
 	return RUN_CASES("restart", a_primary_with_all_writes_decides_at_the_first_header,
 			 a_replica_that_would_not_stand_is_not_waited_for,
+			 any_silent_replica_is_outbid_also_after_another_restart,
+			 a_replica_that_may_have_asked_before_the_start_gets_time_for_its_retry,
+			 a_primary_with_damaged_files_does_not_clear_its_fail,
 			 a_restarted_replica_is_ahead_by_its_position,
 			 data_that_was_given_up_is_ahead_only_of_an_empty_primary,
 			 each_restart_and_each_epoch_has_a_later_term,

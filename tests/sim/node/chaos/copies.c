@@ -7,6 +7,8 @@
 #include "app/data/persist/persist.h"
 #include "app/db/cmd/command.h"
 #include "app/db/store/slot_table.h"
+#include "app/node/cluster/cluster_node_state.h"
+#include "cluster/core/view.h"
 #include "tests/sim/node/chaos/plan.h"
 #include "tests/sim/node/chaos/reshard.h"
 #include "tests/sim/node/env.h"
@@ -105,8 +107,13 @@ follow_role(const struct host *host)
 {
 	struct node_facts *f = &facts[host->id];
 	unsigned primary = host_is_replica(host) ? host_primary(host) : host->id;
-	if (primary == host->id && f->primary != host->id)
+	if (primary == host->id && f->primary != host->id) {
+		enum failover_cause cause = host->node.cluster->cluster->election.cause;
 		f->replaced = f->primary;
+		f->won_unlike_stock =
+			cause == FAILOVER_CRASH_NOTICE || cause == FAILOVER_CONFIRMED_SILENCE ||
+			(cause == FAILOVER_RESTART_HANDOVER && !HAS(plan.stock, host->id));
+	}
 	if (primary < WORLD_HOSTS_MAX)
 		f->primary = primary;
 	if (f->is_linked && !host_in_sync(host))

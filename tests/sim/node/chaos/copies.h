@@ -34,7 +34,8 @@ struct node_facts {
 	unsigned siblings;    /* its shard when the round began */
 	uint64_t epoch;       /* its config epoch when it last gained a slot or answered a client */
 	bool is_linked, has_slots;
-	bool has_served;                              /* this process has answered a client */
+	bool won_unlike_stock; /* it has replaced its primary for a cause that stock nodes lack */
+	bool has_served;       /* this process has answered a client */
 	struct replica_link_facts link, earlier_link; /* of this process */
 	unsigned owned, open, moving; /* sets of slots. The first outlasts the process. */
 	uint64_t served_us[SLOTS];    /* when it last answered a client */

@@ -222,6 +222,17 @@ last_server(const struct loss *l)
 		       : owner;
 }
 
+/* A winner is no second owner once its predecessor has outbid it. But if stock nodes would have
+ * held no election, it must never have answered a client. */
+static bool
+win_is_void(const struct node_facts *winner, unsigned slot, unsigned node)
+{
+	if (winner->replaced != node || plan_has(SYNC_REPLICATION))
+		return false;
+	return winner->won_unlike_stock ? winner->served_us[slot] < winner->owned_us[slot]
+					: facts[node].epoch > winner->epoch;
+}
+
 void
 losses_judge(unsigned slot, unsigned write, unsigned node)
 {
@@ -233,9 +244,7 @@ losses_judge(unsigned slot, unsigned write, unsigned node)
 	if (l.copies.owner == node && HAS(l.copies.discarded, node) && owner->replaced != NOBODY &&
 	    facts[owner->replaced].replaced == node && !HAS(l.copies.discarded, owner->replaced))
 		l.node = owner->replaced;
-	w->is_lost = (owner->replaced == node && facts[node].epoch > owner->epoch &&
-		      !plan_has(SYNC_REPLICATION)) ||
-		     !HAS(owner->owned, slot) ||
+	w->is_lost = win_is_void(owner, slot, node) || !HAS(owner->owned, slot) ||
 		     owner->owned_us[slot] <= facts[node].owned_us[slot] ||
 		     (is_forgotten(l.copies.owner, slot) && HAS(owner->siblings, node) &&
 		      !HAS(copies_running(), l.copies.owner));

@@ -192,15 +192,53 @@ first_sync_counts(void)
 		violate("n0 has restarted without a file, and has overwritten that of n1");
 }
 
+/* n0 crashes, and restarts after a second. This returns while n1 saves its win. */
+static void
+crash_until_win(enum fault_kind crash)
+{
+	slow_down(1, 20 * MS);
+	faults_begin(crash, 0, SECOND);
+	for (unsigned i = 0;
+	     i < 10000 && !node_is_primary(run.hosts[1].node.cluster->cluster->nodes); i++)
+		run_sleep(MS);
+}
+
+/* Only clients reach n1, until n0 has served again. Stock nodes would hold no election. */
+static void
+cut_off_winner(enum fault_kind crash)
+{
+	struct answer answer;
+	crash_until_win(crash);
+	uint64_t cut_us = scheduler_now_us();
+	faults_begin_between(BUS_CUT, 1, run.nodes & ~BIT(1), 4 * T + 15 * SECOND);
+	run_sleep(300 * MS);
+	clients_hurry(0, 1);
+	if (run_ask(1, 6 * T + 20 * SECOND, &answer, "DEL %sx", slots[0].log) ||
+	    facts[1].served_us[0] > cut_us)
+		violate("lost write: n1 has answered a client, although no voter had heard it");
+}
+
+static void
+winner_is_cut_off(void)
+{
+	cut_off_winner(CRASH);
+}
+
+/* n0 yields, because its file lacks the last writes. */
+static void
+heir_is_cut_off(void)
+{
+	tell(0, "SAVE");
+	clients_burst(0);
+	run_sleep(SECOND);
+	cut_off_winner(KILL);
+}
+
 /* n1 saves its win, but nobody hears it. n0 returns empty and serves, before n1 returns too. */
 static void
 unseen_winner_returns(void)
 {
-	slow_down(1, 20 * MS);
-	faults_begin(CRASH, 0, SECOND);
-	for (unsigned i = 0;
-	     i < 1000 && !node_is_primary(run.hosts[1].node.cluster->cluster->nodes); i++)
-		run_sleep(MS);
+	crash_until_win(CRASH);
 	faults_begin(FREEZE, 1, 500 * MS);
 	run_sleep(300 * MS);
 	faults_begin(KILL, 1, 4 * T + 5 * SECOND);
@@ -503,6 +541,22 @@ unserved_claim_returns(void)
 		violate("lost write: the source has lost a slot that only it has served");
 }
 
+/* The source restarts while its shard is cut off, and waits for nobody. Its file has the grant. */
+static void
+cut_off_source_restarts(void)
+{
+	faults_cut_shard(0, 2 * T);
+	move_until(MOVE_VALKEY, EVENT_OWNER);
+	faults_begin(KILL, 0, SECOND);
+	run_sleep(2 * SECOND);
+	tell(0, "CONFIG SET cluster-restart-handover no");
+	run_sleep(3 * SECOND);
+	clients_hurry(0, 0);
+	if (!run.hosts[0].node.cluster->cluster->health.ok)
+		violate("not served: the other slots of n0");
+	run_sleep(2 * T);
+}
+
 static void
 new_shard_does_not_elect(void)
 {
@@ -716,6 +770,9 @@ static const struct scenario scenarios[] = {
 	{"load_hangs",               load_hangs,               {SHORT | BIT(ALWAYS)}},
 	{"first_sync_counts",        first_sync_counts,        {BIT(DEFAULTS)}},
 	{"unseen_winner_returns",    unseen_winner_returns,    {SHORT}},
+	{"winner_is_cut_off",        winner_is_cut_off,        {SHORT | BIT(EVERYSEC)}},
+	{"heir_is_cut_off",          heir_is_cut_off,          {SHORT}},
+	{"cut_off_source_restarts",  cut_off_source_restarts,  {BIT(EVERYSEC)}},
 	{"disk_hangs",               disk_hangs,               {SHORT | BIT(EVERYSEC)}},
 	{"target_refuses_clients",   target_refuses_clients,   {SYNC}},
 	{"pairs_lose_machine",       pairs_lose_machine,       {PAIRS | SHORT}},
