@@ -386,7 +386,9 @@ bool
 recovery_fails_state(const struct cluster *c)
 {
 	const struct recovery *r = &c->recovery;
-	if (r->wait != SYNC_WAIT_REPLICA || c->live.saved_roster.members.count > 0)
+	/* The members of a primary without slots may all have followed its last one. */
+	bool is_empty = node_is_primary(&c->nodes[0]) && !node_votes(&c->nodes[0]);
+	if (r->wait != SYNC_WAIT_REPLICA || (c->live.saved_roster.members.count > 0 && !is_empty))
 		return r->wait != SYNC_WAIT_NONE;
 	for (uint32_t i = 1; i < c->high; i++)
 		if (is_of_our_shard(c, i))

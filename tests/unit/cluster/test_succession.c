@@ -540,6 +540,23 @@ START_TEST(a_restarted_primary_without_slots_follows_members_that_have_all_left)
 }
 END_TEST
 
+START_TEST(a_primary_without_slots_is_ok_once_its_members_have_left)
+{
+	begin();
+	h->c->data_shard = h->c->nodes[0].shard_id;
+	h->c->live.saved_roster.members.count = 1;
+	h->c->recovery.wait = SYNC_WAIT_REPLICA;
+	for (uint16_t slot = 0; slot < 10; slot++)
+		view_set_owner(h->c, slot, source);
+	ck_assert(recovery_fails_state(h->c));
+	view_set_role(h->c, replica, true, source);
+	h->c->nodes[replica].shard_id = h->c->nodes[source].shard_id;
+	ck_assert(!recovery_fails_state(h->c));
+	view_set_owner(h->c, 0, 0);
+	ck_assert(recovery_fails_state(h->c));
+}
+END_TEST
+
 START_TEST(a_target_ends_a_collision_with_a_source_that_has_failed)
 {
 	for (unsigned fails = 0; fails < 2; fails++) {
@@ -657,6 +674,7 @@ main(void)
 			 delayed_headers_of_the_source_delete_no_imported_key,
 			 a_demoted_primary_says_that_it_loads_before_its_role_is_saved,
 			 a_lagging_replica_opens_no_slot_that_was_handed_over_and_back,
+			 a_primary_without_slots_is_ok_once_its_members_have_left,
 			 an_export_whose_claim_overtakes_the_stream_opens_no_import_later,
 			 a_slot_that_the_predecessor_has_imported_is_not_left_without_an_owner);
 }
