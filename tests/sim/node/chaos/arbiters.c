@@ -41,7 +41,7 @@ arbiters_must_serve(unsigned node)
 {
 	unsigned shard = facts[node].siblings, arbiter = arbiters[node];
 	unsigned lasting = BIT(STAYS_DOWN) | BIT(HUNG_DISK), harmless = BIT(SNAPSHOT) | BIT(CANCEL);
-	return arbiter != NOBODY && (copies_shard(node) & ~shard) == 0 &&
+	return plan_has(ARBITERS) && arbiter != NOBODY && (copies_shard(node) & ~shard) == 0 &&
 	       (faults_struck(ANY_FAULT & ~harmless) & (BIT(node) | BIT(arbiter))) == 0 &&
 	       (faults_struck(ANY_FAULT & ~harmless & ~lasting) & shard) == 0;
 }

@@ -214,7 +214,7 @@ static void
 recall_claim(unsigned node, unsigned slot)
 {
 	const struct move *m = &moves[slot];
-	if (m->kind == MOVE_CLASSIC || m->target != node)
+	if (m->kind == MOVE_CLASSIC || (m->target != node && m->target != facts[node].replaced))
 		return;
 	for (struct copies *c = copies[slot]; c < copies[slot] + slots[slot].write_count; c++)
 		if (HAS(m->sources, c->owner) && HAS(c->ended, node) &&
