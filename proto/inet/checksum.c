@@ -4,6 +4,8 @@
  */
 #include "proto/inet/checksum.h"
 
+#include "proto/base/compiler.h"
+
 /* gcc keeps a vector in memory if it is wider than the registers. */
 #ifdef __AVX2__
 typedef uint64_t lanes __attribute__((vector_size(32)));
@@ -40,13 +42,13 @@ sum_blocks(const uint8_t *at, size_t len)
 	return total[0] + total[1];
 }
 
-uint64_t
+ALWAYS_INLINE uint64_t
 checksum_add(uint64_t sum, const void *bytes, size_t len)
 {
 	const uint8_t *at = bytes;
 	size_t even = len - len % 2;
 	if (len != even) /* it has a zero on its right (RFC 1071 4.1) */
-		sum += htobe16((uint16_t)(at[even] << 8));
+		sum += htole16(at[even]);
 	if (__builtin_expect(even >= sizeof(lanes), 1))
 		return sum + sum_blocks(at, even);
 	for (size_t i = 0; i < even; i += 2) {

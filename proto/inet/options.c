@@ -162,7 +162,7 @@ sack_blocks_fitting(const struct tcp_options *options, unsigned used)
 	return options->sack_count < fit ? options->sack_count : fit;
 }
 
-uint16_t
+ALWAYS_INLINE uint16_t
 tcp_options_size(const struct tcp_options *options)
 {
 	if (is_plain(options))
@@ -204,13 +204,10 @@ encode_sack(uint8_t *at, const struct tcp_options *options, unsigned blocks)
 	return at;
 }
 
-uint16_t
-tcp_options_encode(uint8_t *at, const struct tcp_options *options)
+static NOINLINE uint16_t
+encode_any(uint8_t *at, const struct tcp_options *options)
 {
 	uint8_t *start = at;
-	if (is_plain(options))
-		return options->has_timestamp ? (uint16_t)(encode_timestamp(at, options) - start)
-					      : 0;
 	unsigned blocks = sack_blocks_fitting(options, fixed_size(options));
 	if (options->mss != 0) {
 		at = put_head(at, 0, TCP_OPTION_MSS, MSS_SIZE);
@@ -228,4 +225,12 @@ tcp_options_encode(uint8_t *at, const struct tcp_options *options)
 	if (blocks > 0)
 		at = encode_sack(at, options, blocks);
 	return (uint16_t)(at - start);
+}
+
+ALWAYS_INLINE uint16_t
+tcp_options_encode(uint8_t *at, const struct tcp_options *options)
+{
+	if (!is_plain(options))
+		return encode_any(at, options);
+	return options->has_timestamp ? (uint16_t)(encode_timestamp(at, options) - at) : 0;
 }

@@ -33,6 +33,14 @@ struct input { /* the arguments of packet_parse(), in one piece */
 	struct packet_vouched vouched;
 };
 
+/* Marks a branch as rare. Otherwise gcc concludes from the many checks that hardly any frame passes
+ * them, and optimises the path of a good segment for size. */
+static NOINLINE __attribute__((cold)) enum packet_kind
+rare(enum packet_kind kind)
+{
+	return kind;
+}
+
 static bool
 is_multicast(uint32_t address)
 {
@@ -73,22 +81,22 @@ parse_tcp(const struct input *in, uint32_t l4_len, uint64_t pseudo, struct packe
 	uint32_t at = out->l4_offset;
 	const uint8_t *tcp = in->frame + at;
 	if (l4_len < TCP_SIZE || at + TCP_SIZE > in->len)
-		return PACKET_DROP_SHORT;
+		return rare(PACKET_DROP_SHORT);
 	uint32_t header = (uint32_t)(tcp[12] >> 4) * 4;
 	if (header < TCP_SIZE || header > l4_len)
-		return PACKET_DROP_TCP_HEADER;
+		return rare(PACKET_DROP_TCP_HEADER);
 	if (at + header > in->len)
-		return PACKET_DROP_SHORT;
+		return rare(PACKET_DROP_SHORT);
 	if (!in->vouched.l4_checksum) {
 		if (at + l4_len > in->len) /* the rest is elsewhere, and cannot be summed */
-			return PACKET_DROP_SHORT;
+			return rare(PACKET_DROP_SHORT);
 		if (!checksum_is_valid(checksum_add(pseudo, tcp, l4_len)))
-			return PACKET_DROP_TCP_CHECKSUM;
+			return rare(PACKET_DROP_TCP_CHECKSUM);
 	}
 	out->source_port = load_be16(tcp);
 	out->destination_port = load_be16(tcp + 2);
 	if (out->source_port == 0 || out->destination_port == 0)
-		return PACKET_DROP_TCP_PORT;
+		return rare(PACKET_DROP_TCP_PORT);
 	struct tcp_segment *s = &out->segment;
 	s->seq = load_be32(tcp + 4);
 	s->ack = load_be32(tcp + 8);
@@ -100,7 +108,7 @@ parse_tcp(const struct input *in, uint32_t l4_len, uint64_t pseudo, struct packe
 	if (header == TCP_SIZE)
 		tcp_options_none(&s->options);
 	else if (!tcp_options_decode(tcp + TCP_SIZE, (uint16_t)(header - TCP_SIZE), &s->options))
-		return PACKET_DROP_TCP_OPTIONS;
+		return rare(PACKET_DROP_TCP_OPTIONS);
 	return PACKET_TCP;
 }
 
@@ -124,14 +132,14 @@ check_addresses(const struct input *in, const struct packet *out, uint32_t sourc
 {
 	const struct packet_host *host = in->host;
 	if (source == host->address)
-		return PACKET_DROP_IP_LAND;
+		return rare(PACKET_DROP_IP_LAND);
 	if (is_martian(host, source))
-		return PACKET_DROP_IP_SOURCE;
+		return rare(PACKET_DROP_IP_SOURCE);
 	bool to_us = destination == host->address;
 	if (!to_us && !is_multicast(destination) && !is_broadcast(host, destination))
-		return PACKET_DROP_IP_DEST;
+		return rare(PACKET_DROP_IP_DEST);
 	if (protocol != PROTOCOL_TCP && protocol != PROTOCOL_ICMP)
-		return PACKET_DROP_IP_PROTOCOL;
+		return rare(PACKET_DROP_IP_PROTOCOL);
 	return to_us && !out->link_broadcast ? PACKET_TCP : PACKET_DROP_BROADCAST;
 }
 
@@ -152,19 +160,19 @@ static ALWAYS_INLINE enum packet_kind
 parse_ipv4(const struct input *in, struct packet *out)
 {
 	if (in->len < ETHER_SIZE + IP_SIZE)
-		return PACKET_DROP_SHORT;
+		return rare(PACKET_DROP_SHORT);
 	const uint8_t *ip = in->frame + ETHER_SIZE;
 	if (ip[0] >> 4 != IP_VERSION_4)
-		return PACKET_DROP_IP_VERSION;
+		return rare(PACKET_DROP_IP_VERSION);
 	uint32_t header = (ip[0] & 15u) * 4;
 	uint32_t length = load_be16(ip + 2);
 	if (header < IP_SIZE || length < header || ETHER_SIZE + length > in->total)
-		return PACKET_DROP_IP_HEADER;
+		return rare(PACKET_DROP_IP_HEADER);
 	if (ETHER_SIZE + header > in->len)
-		return PACKET_DROP_SHORT;
+		return rare(PACKET_DROP_SHORT);
 	uint64_t more = header > IP_SIZE ? checksum_add(0, ip + IP_SIZE, header - IP_SIZE) : 0;
 	if (!in->vouched.ip_checksum && !checksum_is_valid(checksum_ipv4_header(ip) + more))
-		return PACKET_DROP_IP_CHECKSUM;
+		return rare(PACKET_DROP_IP_CHECKSUM);
 	uint32_t source = load_be32(ip + 12), destination = load_be32(ip + 16);
 	uint8_t protocol = ip[9];
 	enum packet_kind kind = check_addresses(in, out, source, destination, protocol);
@@ -181,9 +189,9 @@ parse_ipv4(const struct input *in, struct packet *out)
 	out->l4_offset = (uint16_t)(ETHER_SIZE + header);
 	uint32_t l4_len = length - header;
 	if ((load_be16(ip + 6) & (IP_MORE_FRAGMENTS | IP_OFFSET)) != 0)
-		return parse_fragment(load_be16(ip + 6), header, l4_len, out);
+		return rare(parse_fragment(load_be16(ip + 6), header, l4_len, out));
 	if (protocol != PROTOCOL_TCP)
-		return parse_icmp(in, l4_len, 0, out);
+		return rare(parse_icmp(in, l4_len, 0, out));
 	return parse_tcp(in, l4_len,
 			 checksum_pseudo(source, destination, PROTOCOL_TCP, (uint16_t)l4_len), out);
 }
@@ -256,15 +264,15 @@ packet_parse(const struct packet_host *host, const uint8_t *frame, uint16_t len,
 {
 	DASSERT(total >= len);
 	if (len < ETHER_SIZE)
-		return PACKET_DROP_SHORT;
+		return rare(PACKET_DROP_SHORT);
 	out->link_broadcast = (frame[0] & 1) != 0;
 	if (!out->link_broadcast && !is_mac(frame, &host->mac))
-		return PACKET_DROP_ETHER_DEST;
+		return rare(PACKET_DROP_ETHER_DEST);
 	memcpy(out->source_mac.bytes, frame + 6, sizeof(out->source_mac.bytes));
 	const struct input in = {
 		.host = host, .frame = frame, .len = len, .total = total, .vouched = vouched};
 	uint16_t type = load_be16(frame + 12);
-	if (type == ETHERTYPE_IPV4 && host->address != 0)
+	if (__builtin_expect(type == ETHERTYPE_IPV4 && host->address != 0, true))
 		return parse_ipv4(&in, out);
 	if (type == ETHERTYPE_IPV6 && !address_is_none(host->ipv6))
 		return parse_ipv6(host, frame, len, total, vouched, out);
@@ -312,7 +320,7 @@ packet_kind_name(enum packet_kind kind)
 	return (unsigned)kind < PACKET_KIND_COUNT ? names[kind] : "unknown";
 }
 
-uint16_t
+ALWAYS_INLINE uint16_t
 packet_tcp_headers_size(const struct tcp_options *options)
 {
 	return (uint16_t)(ETHER_SIZE + IP_SIZE + TCP_SIZE + tcp_options_size(options));

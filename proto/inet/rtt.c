@@ -3,6 +3,7 @@
 #include "proto/inet/rtt.h"
 
 #include "proto/base/assert.h"
+#include "proto/base/compiler.h"
 #include "proto/base/elapsed.h"
 #include "proto/inet/bounds.h"
 
@@ -15,7 +16,7 @@ rtt_init(struct rtt *rtt, uint32_t rto_us)
 	*rtt = (struct rtt){.rto_us = rto_us};
 }
 
-void
+ALWAYS_INLINE void
 rtt_sample(struct rtt *rtt, uint64_t sample_us, uint32_t rto_min_us, uint32_t rto_max_us)
 {
 	DASSERT(rto_min_us <= rto_max_us);

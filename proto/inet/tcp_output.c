@@ -405,15 +405,9 @@ output_predicted(struct tcp *restrict t, uint32_t len, uint64_t now_us,
 	t->send_at = t->snd_nxt;
 }
 
-bool
-tcp_output(struct tcp *t, uint32_t queued, uint64_t now_us, struct tcp_emit *out, uint8_t *events)
+static NOINLINE bool
+output_any(struct tcp *t, uint32_t queued, uint64_t now_us, struct tcp_emit *out)
 {
-	if (__builtin_expect(tcp_is_due(t, now_us), 0))
-		tcp_on_timers(t, now_us, events);
-	if (is_predicted(t, queued)) {
-		output_predicted(t, queued, now_us, out);
-		return true;
-	}
 	if (__builtin_expect((t->pending & PENDING_RARELY) != 0, 0) &&
 	    output_rarely(t, queued, now_us, out))
 		return true;
@@ -439,6 +433,18 @@ tcp_output(struct tcp *t, uint32_t queued, uint64_t now_us, struct tcp_emit *out
 	}
 	fill_with_ack(t, out, seq_of_ack(t), 0, now_us);
 	return true;
+}
+
+ALWAYS_INLINE bool
+tcp_output(struct tcp *t, uint32_t queued, uint64_t now_us, struct tcp_emit *out, uint8_t *events)
+{
+	if (__builtin_expect(tcp_is_due(t, now_us), 0))
+		tcp_on_timers(t, now_us, events);
+	if (__builtin_expect(is_predicted(t, queued), 1)) {
+		output_predicted(t, queued, now_us, out);
+		return true;
+	}
+	return output_any(t, queued, now_us, out);
 }
 
 /* Afterwards the state is the same as if tcp_output() had given each segment separately. So there

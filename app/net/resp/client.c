@@ -141,7 +141,7 @@ output_limits(const struct client *client)
 				      config->client_output_soft_s};
 }
 
-static bool
+static ALWAYS_INLINE bool
 output_allowed(struct client *client)
 {
 	uint32_t queued = conn_queued(client->conn);
