@@ -14,6 +14,14 @@ prefetch_line(const void *at)
 	__asm__ volatile("");
 }
 
+/* This fills the second-level cache, and need not displace anything from the first. */
+static inline __attribute__((always_inline)) void
+prefetch_line_for_later(const void *at)
+{
+	__builtin_prefetch(at, 0, 2);
+	__asm__ volatile("");
+}
+
 static inline void
 prefetch_to_read(const void *from, const void *end)
 {

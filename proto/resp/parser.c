@@ -452,9 +452,11 @@ resp_parse(struct resp_parser *p, const struct resp_limits *limits, uint8_t *byt
 	struct span in = {bytes, len};
 	struct args to = {argv, argv_max};
 	bool at_start = p->position == 0 && p->scanned == 0;
-	if (at_start && !limits->unauthenticated && parse_whole(limits->bulk_max, in, to, out))
-		return RESP_OK;
-	return parse_any(p, limits, in, to, out);
+	bool is_plain =
+		at_start && !limits->unauthenticated && parse_whole(limits->bulk_max, in, to, out);
+	enum resp_status status = is_plain ? RESP_OK : parse_any(p, limits, in, to, out);
+	out->is_plain = is_plain;
+	return status;
 }
 /* NOLINTEND(readability-function-size,readability-non-const-parameter) */
 

@@ -59,6 +59,7 @@ struct resp_command {
 	/* With RESP_OK this is 0 for an empty line or "*0", which get no reply. With RESP_WIDE it
 	 * is the number of spans that argv needs. */
 	uint32_t argc;
+	bool is_plain; /* it is known to be an array in exactly the form that we would write */
 	size_t size; /* RESP_OK, RESP_WIDE: bytes of the command; the next one begins after them */
 	size_t want; /* RESP_MORE: at least this many bytes from the command's start; 0: unknown */
 };

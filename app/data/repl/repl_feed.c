@@ -106,17 +106,28 @@ mark_fed(struct repl_lcore *l, uint64_t end)
 		stream_mark(&l->node->stream, (unsigned)__builtin_ctz(f->unmarked), end);
 }
 
+/* The only data lcore knows where its next bytes belong, and writes them there at once. */
+static void
+lend_stream(struct stream *stream, struct feed *feed)
+{
+	size_t size;
+	uint8_t *at = stream_lend(stream, &size, feed_give_back, feed);
+	feed_borrow(feed, at, size);
+}
+
 void
 repl_flush(struct repl_lcore *l)
 {
 	persist_count_changes(l->persist, keyspace_counters(server_keys(l->server)));
 	if (server_feed(l->server)->len == 0)
 		return;
+	bool due = atomic_load_explicit(&l->node->select_due, memory_order_acquire);
+	if (due) /* the SELECT would overwrite bytes that were taken from the stream's memory */
+		feed_give_back(server_feed(l->server));
 	struct span bytes = feed_take(l->server);
 	if (bytes.len == 0)
 		return; /* a transaction is half done, and is appended whole */
 	DASSERT(!sync_repl_is_silent(l->node)); /* only a primary that leads has writes */
-	bool due = atomic_load_explicit(&l->node->select_due, memory_order_acquire);
 	if (due && !span_begins(bytes, SPAN(FED_SELECT)))
 		repl_feed_select(l);
 	uint64_t end = stream_append(&l->node->stream, l->self, bytes);
@@ -125,7 +136,7 @@ repl_flush(struct repl_lcore *l)
 		atomic_store(&l->node->select_due, false);
 	if (l->node->lcores == 1) {
 		l->node->stream_db = server_feed(l->server)->db;
-		server_feed(l->server)->room = stream_room(&l->node->stream);
+		lend_stream(&l->node->stream, server_feed(l->server));
 	}
 	repl_wake_senders(l);
 }

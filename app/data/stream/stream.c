@@ -237,6 +237,10 @@ uint64_t
 stream_append(struct stream *s, unsigned self, struct span bytes)
 {
 	_Atomic uint64_t *from = &s->writing[self].from;
+	if (s->borrower != NULL) {
+		s->recall(s->borrower);
+		s->borrower = NULL;
+	}
 	if ((atomic_load(&s->writers) & 1u << self) == 0)
 		atomic_fetch_or(&s->writers, 1u << self);
 	/*
@@ -256,7 +260,8 @@ stream_append(struct stream *s, unsigned self, struct span bytes)
 		uint8_t *memory = memory_of(s, segment);
 		if (__builtin_expect(memory == NULL, false))
 			memory = begin_segment(s, self, segment);
-		memcpy(memory + into, bytes.at, n);
+		if (bytes.at != memory + into) /* NOLINTNEXTLINE(*NonNullParamChecker) */
+			memcpy(memory + into, bytes.at, n);
 		bytes.at += n;
 		bytes.len -= n;
 		at += n;
@@ -265,14 +270,16 @@ stream_append(struct stream *s, unsigned self, struct span bytes)
 	return at + atomic_load_explicit(&s->shift, memory_order_relaxed);
 }
 
-struct span
-stream_room(const struct stream *s)
+uint8_t *
+stream_lend(struct stream *s, size_t *size, void (*recall)(void *borrower), void *borrower)
 {
 	uint64_t end = atomic_load_explicit(&s->end, memory_order_relaxed);
-	const uint8_t *memory = memory_of(s, end >> s->segment_bits);
+	uint8_t *memory = memory_of(s, end >> s->segment_bits);
 	size_t into = end & (s->memory.segment - 1);
-	return memory != NULL ? (struct span){memory + into, s->memory.segment - into}
-			      : (struct span){NULL, 0};
+	s->recall = recall;
+	s->borrower = borrower;
+	*size = memory != NULL ? s->memory.segment - into : 0;
+	return memory != NULL ? memory + into : NULL;
 }
 
 /* ---- reading ---- */

@@ -57,6 +57,8 @@ struct stream {
 	uint32_t segment_bits;
 	uint32_t most;            /* segments that may hold data at a time */
 	_Atomic uint64_t backlog; /* bytes kept though no replica needs them */
+	void (*recall)(void *borrower);
+	void *borrower; /* of stream_lend(), or NULL */
 	/* Positions count from the start of the process and never fall. An
 	 * offset is a position and shift. */
 	_Alignas(64) _Atomic uint64_t end;
@@ -87,8 +89,11 @@ void stream_mark(struct stream *stream, unsigned mark, uint64_t offset);
 /* Appends any number of bytes on lcore self, and returns the offset after them. It cannot fail:
  * when all memory is in use it overwrites the oldest bytes, even those that a reader needs. */
 uint64_t stream_append(struct stream *stream, unsigned self, struct span bytes);
-/* Returns the unwritten rest of the last segment, which is good only for prefetching. */
-struct span stream_room(const struct stream *stream);
+/* Lends the unwritten rest of the last segment, and sets *size to its length, which may be 0. Bytes
+ * that are appended from its start need no copy. The next append of any bytes first ends the loan
+ * with recall(borrower). This is only for a stream that a single lcore writes. */
+uint8_t *stream_lend(struct stream *stream, size_t *size, void (*recall)(void *borrower),
+		     void *borrower);
 /* Returns the offset after the last byte that any lcore has reserved. Any thread may call this and
  * the next three functions. */
 uint64_t stream_end(const struct stream *stream);

@@ -21,12 +21,29 @@
 #define HEADER_SIZE (NUMBER_SIZE_MAX + 3)
 #define SELECT_SIZE ((size_t)32) /* at most */
 
-/* The stream's memory is cold. It is prefetched for commands of these sizes, so that the wait
- * overlaps with the commands that follow. */
-#define PREFETCHED_MIN 256u
-#define PREFETCHED_MAX 4096u
+/* Borrowed memory is cold, so it is prefetched so many bytes ahead of the commands. */
+#define PREFETCH_AHEAD ((size_t)8192)
 
 /* ---- bytes ---- */
+
+void
+feed_borrow(struct feed *f, uint8_t *at, size_t size)
+{
+	if (f->len > 0 || size == 0)
+		return;
+	f->at = at;
+	f->size = size < f->buffer_size ? size : f->buffer_size;
+}
+
+void
+feed_give_back(void *feed)
+{
+	struct feed *f = feed;
+	if (f->len > 0 && f->at != f->buffer)
+		memcpy(f->buffer, f->at, f->len);
+	f->at = f->buffer;
+	f->size = f->buffer_size;
+}
 
 static bool
 resize(struct server *server, size_t size)
@@ -38,17 +55,16 @@ resize(struct server *server, size_t size)
 	allocator_allow(a, before);
 	if (larger == NULL)
 		return false;
-	f->at = larger;
-	f->size = size;
+	f->at = f->buffer = larger;
+	f->size = f->buffer_size = size;
 	return true;
 }
 
-/* Also leaves room for a SELECT before those bytes and one after them, which must not fail. */
-static bool
-reserve(struct server *server, size_t more)
+static NOINLINE bool
+grow(struct server *server, size_t least)
 {
 	struct feed *f = &server->feed;
-	size_t least = f->len + more + 2 * SELECT_SIZE;
+	feed_give_back(f);
 	if (least <= f->size)
 		return true;
 	size_t doubled = f->size > 0 ? f->size * 2 : FEED_MIN;
@@ -58,11 +74,29 @@ reserve(struct server *server, size_t more)
 	return false;
 }
 
-static void
+/* Also leaves room for a SELECT before those bytes and one after them, which must not fail. */
+static ALWAYS_INLINE bool
+reserve(struct server *server, size_t more)
+{
+	size_t least = server->feed.len + more + 2 * SELECT_SIZE;
+	return least <= server->feed.size || grow(server, least);
+}
+
+/* Counts bytes that have been written behind the others. */
+static ALWAYS_INLINE void
+advance(struct feed *f, size_t len)
+{
+	if (f->at != f->buffer && len <= PREFETCH_AHEAD)
+		for (size_t i = 0; i < len; i += CACHE_LINE)
+			prefetch_line_for_later(f->at + f->len + PREFETCH_AHEAD + i);
+	f->len += len;
+}
+
+static ALWAYS_INLINE void
 put(struct feed *f, const void *bytes, size_t len)
 {
 	memcpy(f->at + f->len, bytes, len);
-	f->len += len;
+	advance(f, len);
 }
 
 /* Returns the end of the header. */
@@ -82,7 +116,7 @@ write_header(uint8_t *at, char mark, size_t value)
 	return at + 2;
 }
 
-static void
+static ALWAYS_INLINE void
 put_header(struct feed *f, char mark, size_t value)
 {
 	f->len = (size_t)(write_header(f->at + f->len, mark, value) - f->at);
@@ -109,10 +143,7 @@ put_words(struct feed *f, const struct span *argv, uint32_t argc)
 		*at++ = '\r';
 		*at++ = '\n';
 	}
-	size_t end = (size_t)(at - f->at), size = end - f->len;
-	if (size >= PREFETCHED_MIN && size <= PREFETCHED_MAX && end <= f->room.len)
-		prefetch_to_write(f->room.at + f->len, f->room.at + end);
-	f->len = end;
+	advance(f, (size_t)(at - f->at) - f->len);
 }
 
 static NOINLINE void
@@ -127,7 +158,7 @@ put_select(struct feed *f, uint32_t db)
 
 /* Prepares the feed for so many bytes in the selected database. Returns false if the feed is off,
  * or if there is no memory. */
-static bool
+static ALWAYS_INLINE bool
 prepare(struct server *server, size_t size)
 {
 	struct feed *f = &server->feed;
@@ -373,6 +404,18 @@ feed_string(struct server *server, struct span key, const struct entry *e)
 	feed_command(server, argv, expire_ms == 0 ? 3 : 5);
 }
 
+static void
+feed_unchanged(struct server *server, const struct call *call)
+{
+	if (call->plain_size == 0) {
+		feed_command(server, call->argv, call->argc);
+	} else if (prepare(server, call->plain_size)) {
+		struct span last = call->argv[call->argc - 1];
+		server->feed.commands++;
+		put(&server->feed, last.at + last.len + 2 - call->plain_size, call->plain_size);
+	}
+}
+
 void
 feed_call(struct server *server, const struct call *call)
 {
@@ -382,7 +425,7 @@ feed_call(struct server *server, const struct call *call)
 	if (!server->feed.on || effect == EFFECT_LATER)
 		return;
 	if (!by_key) {
-		feed_command(server, call->argv, call->argc);
+		feed_unchanged(server, call);
 		return;
 	}
 	struct span key = call->argv[call->command->first_key];
@@ -415,16 +458,17 @@ void
 feed_shrink(struct server *server)
 {
 	struct feed *f = &server->feed;
-	if (f->len > 0 || f->size <= FEED_KEPT)
+	if (f->len > 0 || f->buffer_size <= FEED_KEPT)
 		return;
-	server->allocator->release(server->allocator, f->at, f->size);
-	f->at = NULL;
-	f->size = 0;
+	server->allocator->release(server->allocator, f->buffer, f->buffer_size);
+	f->at = f->buffer = NULL;
+	f->size = f->buffer_size = 0;
 }
 
 void
 feed_free(struct server *server)
 {
-	server->allocator->release(server->allocator, server->feed.at, server->feed.size);
+	server->allocator->release(server->allocator, server->feed.buffer,
+				   server->feed.buffer_size);
 	server->feed = (struct feed){0};
 }

@@ -42,14 +42,15 @@ struct feed {
 	uint8_t enclosed; /* the kinds that are inside it */
 	uint8_t unmarked; /* those inside ended ones; whoever takes the feed clears it */
 	uint32_t db;      /* the database that the bytes so far leave selected */
-	uint8_t *at;
+	uint8_t *at;      /* buffer, or the memory of feed_borrow() */
 	size_t len, size;
 	uint64_t commands; /* ever fed */
 	uint64_t appended; /* bytes that feed_take() has ever given out */
 	unsigned nested;   /* feed_begin() without its feed_end() */
 	size_t begun;      /* where the transaction under way begins */
 	size_t taken;      /* bytes that feed_take() has given out in the middle of one */
-	struct span room;  /* where the bytes will probably be copied; it is only prefetched */
+	uint8_t *buffer;
+	size_t buffer_size; /* at least size */
 };
 
 /* This records where a transaction began in the feed. */
@@ -112,4 +113,9 @@ void feed_after_newer(struct server *server, enum newer_kind kind);
  * it returns only what came before the transaction.
  */
 struct span feed_take(struct server *server);
+/* Lets an empty feed collect its next bytes in this memory, for as long as they fit. */
+void feed_borrow(struct feed *feed, uint8_t *at, size_t size);
+/* Moves the bytes from borrowed memory to the feed's own buffer, which cannot fail. This has the
+ * form of a callback of stream_lend(). */
+void feed_give_back(void *feed);
 void feed_free(struct server *server);

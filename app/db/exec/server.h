@@ -90,6 +90,8 @@ struct call {
 	bool refused;         /* set by call_execute(): it has not run */
 	bool grouped;         /* it runs in a group that call_end_group() ends */
 	bool mid_transaction; /* more of its transaction follows: nobody is served yet */
+	/* If not 0, argv lies in a plain RESP array of this size, which is fed as it is. */
+	uint16_t plain_size;
 	const struct command *command;         /* NULL: unknown */
 	struct key key;                        /* the first key; at NULL: the command has none */
 	struct blocked_client *blocked_client; /* NULL: it may not wait */

@@ -117,7 +117,6 @@ serve_frames(struct data_lcore *d, uint64_t *turn_us)
 		serve_ready(&d->serve, now_us);
 		done = (uint16_t)(done + part);
 	} while (done < left);
-	serve_finish(&d->serve, now_us);
 	return work;
 }
 

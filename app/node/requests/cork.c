@@ -34,6 +34,7 @@
 #include "app/db/exec/sync_wait.h"
 #include "app/db/exec/transaction.h"
 #include "app/node/requests/fence.h"
+#include "proto/base/compiler.h"
 #include "proto/base/elapsed.h"
 
 #define SEND_WAIT_US 100000
@@ -63,7 +64,7 @@ is_held(const struct client *client)
 }
 
 /* Holds the output that the client gets from now on. */
-static void
+static ALWAYS_INLINE void
 hold(struct serve *serve, struct client *client)
 {
 	if (!is_held(client))
@@ -106,7 +107,7 @@ may_write(const struct call *call)
 	       (call->command->scope != SCOPE_CLUSTER || (call_flags(call) & COMMAND_ADMIN) != 0);
 }
 
-static bool
+static ALWAYS_INLINE bool
 reply_waits(const struct serve *serve, const struct call *call)
 {
 	if (serve->cork.holds != CORKS_NOTHING && fence_holds_probe(serve, call))

@@ -2,6 +2,7 @@
  * parsed, prefetched and run together. */
 #include "app/node/requests/group.h"
 
+#include "app/db/exec/feed.h"
 #include "app/db/exec/locks.h"
 #include "app/node/requests/admit.h"
 #include "app/node/requests/connections.h"
@@ -10,13 +11,12 @@
 #include "proto/base/clear.h"
 #include "proto/base/compiler.h"
 
-void
+static void
 serve_prefetch(struct serve *serve)
 {
-	if (serve->count == 0 || serve->fetched)
+	if (serve->count == 0)
 		return;
 	call_prefetch(serve->of.server, serve->calls, serve->count);
-	serve->fetched = true;
 	counter_add(&serve->counters.batches, 1);
 	counter_add(&serve->counters.calls, serve->count);
 }
@@ -60,7 +60,6 @@ static NOINLINE void
 run_calls(struct serve *serve)
 {
 	serve_prefetch(serve);
-	serve->fetched = false;
 	for (uint32_t i = 0; i < serve->count; i++) {
 		struct client *client = serve->owners[i];
 		struct call *call = &serve->calls[i];
@@ -111,6 +110,9 @@ serve_add_call(struct serve *serve, struct client *client, const struct resp_com
 	serve->args_used += command->argc;
 	serve->owners[serve->count] = client;
 	serve->calls[serve->count].grouped = true;
+	if (server_feed(serve->of.server)->on && command->is_plain && command->size <= UINT16_MAX &&
+	    client->session.long_argument == NULL)
+		serve->calls[serve->count].plain_size = (uint16_t)command->size;
 	serve->count++;
 }
 

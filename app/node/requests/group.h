@@ -4,8 +4,6 @@
 #include "app/node/requests/serve.h"
 #include "app/node/requests/verdict.h"
 
-/* Prefetches the keys of a complete group. */
-void serve_prefetch(struct serve *serve);
 void serve_run_group(struct serve *serve);
 /* Takes a command's bytes from the client's source. serve_end_commands() releases all that were
  * taken, and sends the replies. */

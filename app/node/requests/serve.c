@@ -47,7 +47,7 @@ serve_ready(struct serve *serve, uint64_t now_us)
 	struct conn *conn;
 	while (!serve->time_is_old && (conn = stack_next_ready(serve->of.stack)) != NULL)
 		serve_conn(serve, conn, now_us);
-	serve_prefetch(serve);
+	serve_finish(serve, now_us);
 }
 
 void

@@ -131,7 +131,6 @@ struct serve {
 	bool time_is_old;   /* a script has received frames since the turn read the clock */
 	bool defers_disk;   /* a later turn wakes the writer of the append-only file */
 	bool draining;      /* shutting down: no new clients, no more commands */
-	bool fetched;       /* the group's keys have been prefetched */
 	bool inside_script; /* clients are being served in the middle of a script (busy.c) */
 	bool has_backlog;   /* the last turn had no time for all parked clients */
 	bool sweep_is_due;  /* some session has to be closed; serve_settle() looks for it */
@@ -160,10 +159,9 @@ struct serve {
 };
 
 void serve_init(struct serve *serve, const struct serve_options *options);
-/* Handles every connection with events: accepts, reads, executes, replies. The last
- * group of commands is left for serve_finish(), so that its keys come from memory while the stack
- * looks at the next frames: stack_input() is all that may be called between the two. */
+/* Handles every connection with events: accepts, reads, executes, replies. */
 void serve_ready(struct serve *serve, uint64_t now_us);
+/* Runs the commands that wait in the group, and ends the clients that are marked for that. */
 void serve_finish(struct serve *serve, uint64_t now_us);
 /* Delivers what other lcores have published. Call it after frames or mail were taken in,
  * and before their commands run. Returns the number of messages. */

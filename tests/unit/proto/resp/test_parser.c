@@ -557,6 +557,21 @@ START_TEST(limits_that_shrink_in_the_middle_of_a_command_refuse_it)
 }
 END_TEST
 
+/* Replicas get a plain command byte for byte. */
+START_TEST(only_an_array_with_proper_line_ends_is_plain)
+{
+	char texts[][16] = {"*1\r\n$1\r\na\r\n", "*1\r\n$1\r\naxx", "*1\rx$1\r\na\r\n",
+			    "*1\r\n$1\rxa\r\n", "a\r\n"};
+	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+		struct resp_command parsed;
+		struct span word;
+		resp_parse(&(struct resp_parser){0}, &(struct resp_limits){.bulk_max = 1},
+			   (uint8_t *)texts[i], strlen(texts[i]), &word, 1, &parsed);
+		ck_assert(parsed.is_plain == (i == 0));
+	}
+}
+END_TEST
+
 int
 main(void)
 {
@@ -571,5 +586,6 @@ main(void)
 		a_wide_command_leaves_an_inline_command_untouched, a_bulk_string_is_never_looked_at,
 		a_search_for_a_line_end_goes_on_where_it_stopped,
 		pipelined_commands_are_taken_one_by_one,
+		only_an_array_with_proper_line_ends_is_plain,
 		limits_that_shrink_in_the_middle_of_a_command_refuse_it);
 }

@@ -291,21 +291,34 @@ START_TEST(a_writer_that_waits_for_another_sleeps_at_every_200th_look)
 }
 END_TEST
 
-START_TEST(the_room_is_the_rest_of_the_last_segment)
+static void
+count_recall(void *recalls)
 {
+	++*(unsigned *)recalls;
+}
+
+START_TEST(the_rest_of_a_segment_is_lent_until_the_next_append)
+{
+	unsigned recalls = 0;
+	size_t size;
 	begin();
 	append(100);
-	ck_assert(stream_room(&stream).at == own + 100);
-	ck_assert_uint_eq(stream_room(&stream).len, SEGMENT - 100);
-	append(SEGMENT - 100);
-	ck_assert_uint_eq(stream_room(&stream).len, 0);
+	uint8_t *at = stream_lend(&stream, &size, count_recall, &recalls);
+	ck_assert(at == own + 100 && size == SEGMENT - 100);
+	*at = byte_at(100);
+	stream_append(&stream, 1, (struct span){at, 1});
+	ck_assert_uint_eq(recalls, 1);
+	append(SEGMENT - 101);
+	ck_assert(recalls == 1 && reads(0, SEGMENT));
+	stream_lend(&stream, &size, count_recall, &recalls);
+	ck_assert_uint_eq(size, 0);
 }
 END_TEST
 
 int
 main(void)
 {
-	return RUN_CASES("stream", the_room_is_the_rest_of_the_last_segment,
+	return RUN_CASES("stream", the_rest_of_a_segment_is_lent_until_the_next_append,
 			 what_was_appended_is_read_whatever_its_length,
 			 the_backlog_is_kept_and_what_is_older_is_refused,
 			 a_replica_gets_all_it_needs_as_long_as_there_is_memory,

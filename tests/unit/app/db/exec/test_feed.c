@@ -318,6 +318,30 @@ START_TEST(the_feed_gives_back_what_a_large_write_took)
 }
 END_TEST
 
+#define FED_INCR "*2\r\n$4\r\nINCR\r\n$1\r\nk\r\n"
+
+START_TEST(bytes_leave_borrowed_memory_when_it_is_full_or_recalled)
+{
+	uint8_t lent[256];
+	setup();
+	check_fed("INCR k", FED_INCR);
+	for (unsigned count = 1; count <= 20; count++) {
+		feed_borrow(server_feed(primary), lent, sizeof(lent));
+		for (unsigned i = 0; i < count; i++)
+			session_fixture_line(&talker, "INCR k");
+		ck_assert_mem_eq(lent, FED_INCR, strlen(FED_INCR));
+		feed_give_back(server_feed(primary));
+		memset(lent, 0, sizeof(lent));
+		struct span fed = feed_take(primary);
+		ck_assert_uint_eq(fed.len, count * strlen(FED_INCR));
+		for (size_t at = 0; at < fed.len; at += strlen(FED_INCR))
+			ck_assert_mem_eq(fed.at + at, FED_INCR, strlen(FED_INCR));
+	}
+	session_fixture_close(&talker);
+	session_fixture_close(&replica);
+}
+END_TEST
+
 START_TEST(times_are_fed_as_points_in_time)
 {
 	setup();
@@ -393,6 +417,7 @@ main(void)
 {
 	return RUN_CASES(
 		"feed", every_command_that_writes_is_drawn,
+		bytes_leave_borrowed_memory_when_it_is_full_or_recalled,
 		a_command_is_fed_whole_unless_a_replica_lacks_a_part,
 		what_chance_or_sums_did_is_fed_as_what_became_of_it,
 		times_are_fed_as_points_in_time, members_that_go_together_are_fed_in_one_command,
