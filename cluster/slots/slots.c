@@ -581,6 +581,7 @@ void
 slots_open(struct cluster *c, uint16_t slot, uint32_t importing_from, uint32_t migrating_to)
 {
 	slot_bitmap_set(&c->succession.ended, slot, false);
+	slot_bitmap_set(&c->succession.announced, slot, false);
 	if (c->owner[slot] != 0)
 		slot_bitmap_set(&c->imported, slot, false);
 	slot_bitmap_set(&c->found, slot, false);

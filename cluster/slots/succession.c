@@ -76,13 +76,18 @@ note_contest(struct cluster *c, uint32_t sender, const struct bus_head *head)
 	c->nodes[sender].ping_pending = true;
 }
 
+/* An announcement need not win: the source may have taken the same epoch. */
 static void
 note_announced_imports(struct cluster *c, uint32_t sender, const struct bus_head *head)
 {
-	if (sender != c->nodes[0].primary || head->config_epoch < c->succession.ended_epoch)
+	struct succession *s = &c->succession;
+	if (sender != c->nodes[0].primary || head->config_epoch < s->ended_epoch)
 		return;
-	for (unsigned byte = 0; byte < SLOT_BITMAP_SIZE; byte++)
-		c->succession.ended.bytes[byte] &= (uint8_t)~head->slots.bytes[byte];
+	for (unsigned byte = 0; byte < SLOT_BITMAP_SIZE; byte++) {
+		uint8_t shown = head->slots.bytes[byte];
+		s->ended.bytes[byte] &= (uint8_t)(shown | ~s->announced.bytes[byte]);
+		s->announced.bytes[byte] = s->ended.bytes[byte] & shown;
+	}
 }
 
 /* The save under way must not reveal them either. An import from a stock source cannot be
@@ -114,9 +119,9 @@ succession_on_head(struct cluster *c, uint32_t sender, const struct bus_head *he
 void
 succession_skip_epoch(struct cluster *c)
 {
-	if (!c->consent.on && !slots_are_none(&c->succession.ended))
-		c->live.current_epoch =
-			greater(c->live.current_epoch, c->succession.ended_epoch + 1);
+	const struct succession *s = &c->succession;
+	if (!c->consent.on && memcmp(&s->ended, &s->announced, sizeof(s->ended)) != 0)
+		c->live.current_epoch = greater(c->live.current_epoch, s->ended_epoch + 1);
 }
 
 /* The source's heartbeats have reopened the import. All keys came before its end in the stream,
@@ -131,5 +136,5 @@ succession_end_import(struct cluster *c, struct effects *out)
 		    c->owner[slot] == source && c->nodes[source].promoted_ms <= ended_ms)
 			slots_assign(c, slot, 0, out);
 	}
-	c->succession.ended = (struct slot_bitmap){0};
+	c->succession.ended = c->succession.announced = (struct slot_bitmap){0};
 }

@@ -16,11 +16,12 @@ struct effects;
 
 struct succession {
 	uint64_t won_epoch; /* with which this process has last replaced a primary */
-	/* The imports that our primary has ended in its stream, but has not announced. */
+	/* The imports that our primary has ended in its stream, and has not lost since. */
 	struct slot_bitmap ended;
-	uint64_t ended_epoch;      /* the current epoch at the last of them */
-	struct node_id leaves_for; /* it took our last slot, and we could not follow yet */
-	bool may_leave;            /* that need not wait for our primary */
+	struct slot_bitmap announced; /* those of them that its headers have shown */
+	uint64_t ended_epoch;         /* the current epoch at the last of them */
+	struct node_id leaves_for;    /* it took our last slot, and we could not follow yet */
+	bool may_leave;               /* that need not wait for our primary */
 };
 
 /* Returns whether a node of our shard stands for election, or we have only just been out of touch
@@ -39,6 +40,6 @@ void succession_on_head(struct cluster *c, uint32_t sender, const struct bus_hea
 /* Makes a candidate leave out the epoch that its primary may have taken for an import, unheard.
  * A stock primary with the smaller id would win the collision when it returns. */
 void succession_skip_epoch(struct cluster *c);
-/* Makes a winner claim the slots whose imports its primary had ended, but not announced. That
+/* Makes a winner claim the slots whose imports its primary had ended, whoever has them now. That
  * primary would otherwise return as their owner, without the writes that we take for them. */
 void succession_end_import(struct cluster *c, struct effects *out);

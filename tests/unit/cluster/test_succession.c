@@ -282,16 +282,18 @@ START_TEST(a_winner_ends_the_import_that_its_primary_had_ended)
 }
 END_TEST
 
-START_TEST(a_winner_ends_all_imports_that_were_not_announced)
+START_TEST(a_winner_ends_all_imports_that_its_primary_has_not_lost)
 {
 	uint32_t primary = begin_as_replica();
 	replicate("CLUSTER SETSLOT 10 IMPORTING $b");
 	replicate("CLUSTER SETSLOT 10 NODE $a");
-	node_fixture_frame(h, BUS_PING, primary)->config_epoch = h->c->live.current_epoch + 1;
-	node_fixture_deliver(h, primary);
 	replicate("CLUSTER SETSLOT 11 IMPORTING $b");
 	replicate("CLUSTER SETSLOT 12 IMPORTING $b");
 	replicate("CLUSTER SETSLOT 11 NODE $a");
+	node_fixture_frame(h, BUS_PING, primary)->config_epoch = h->c->live.current_epoch + 1;
+	node_fixture_deliver(h, primary);
+	slot_bitmap_set(&node_fixture_frame(h, BUS_PING, primary)->slots, 10, false);
+	node_fixture_deliver(h, primary);
 	replicate("CLUSTER SETSLOT 12 NODE $a");
 	struct bus_head *head = node_fixture_frame(h, BUS_PING, source);
 	head->config_epoch = h->c->live.current_epoch + 1;
@@ -653,7 +655,7 @@ main(void)
 			 within_a_shard_the_primary_that_serves_wins_a_collision,
 			 an_unsaved_import_gives_way_to_the_successor,
 			 a_winner_ends_the_import_that_its_primary_had_ended,
-			 a_winner_ends_all_imports_that_were_not_announced,
+			 a_winner_ends_all_imports_that_its_primary_has_not_lost,
 			 a_candidate_leaves_out_the_epoch_of_an_unannounced_import,
 			 a_winner_outbids_a_predecessor_that_wakes_up_with_the_same_epoch,
 			 a_restarted_source_learns_of_a_target_that_took_no_new_epoch,
