@@ -106,6 +106,7 @@ struct node {
 	 * when it has no healthy replica. 0 means that this does not apply. */
 	uint64_t fail_ms, voted_ms, orphaned_ms;
 	uint64_t foreign_offset; /* an offset of a history that was given up; 0: none */
+	uint64_t loading_ms;     /* when it last said that it loads; 0: never */
 	uint64_t history;        /* in which its offset counts (position.h) */
 	uint64_t epoch_ms;       /* when config_epoch last rose; 0: not since our start */
 	uint64_t met_ms;      /* when a handshake with it ended; 0: gossip or nodes.conf named it */

@@ -271,7 +271,8 @@ is_awaited(const struct cluster *c, const struct node *n)
 	bool has_failed = node_has(n, NODE_FAIL) && !(c->restart.won_early && node_is_primary(n));
 	uint64_t wait_ms = has_failed ? 0 : c->config.node_timeout_ms;
 	wait_ms = greater(wait_ms, HEALTH_WRITABLE_MS);
-	if (n->loading && c->now_ms - n->offset_ms < wait_ms)
+	/* A slow disk can silence one that loads, and can delay its new role beyond the load. */
+	if (n->loading_ms != 0 && c->now_ms - n->loading_ms < greater(wait_ms, RESTART_STALL_MS))
 		wait_ms = greater(wait_ms, RESTART_LOAD_MS);
 	return c->restart.quorum_ms == 0 || c->now_ms - c->restart.quorum_ms < wait_ms;
 }
@@ -389,12 +390,13 @@ has_best_copy(const struct cluster *c)
 }
 
 /* A PONG that was under way ends the FAIL of a primary without slots at once (RULES.md
- * "End of FAIL"). */
+ * "End of FAIL"). And a replica that has not asked for votes may have missed the message. */
 static void
 repeat_fail(struct cluster *c, struct effects *out)
 {
 	struct restart *r = &c->restart;
-	if (r->state == RESTART_YIELDING && !node_votes(&c->nodes[0]) && c->facts->data_alive &&
+	bool is_due = !node_votes(&c->nodes[0]) || (!r->asked && !c->consent.on);
+	if (r->state == RESTART_YIELDING && is_due && c->facts->data_alive &&
 	    c->now_ms - r->failed_ms >= RESTART_FAIL_MS && emit_fail_all(c, out, 0))
 		r->failed_ms = c->now_ms;
 }
@@ -592,6 +594,8 @@ void
 restart_note_offset(struct cluster *c, uint32_t node, bool is_newcomer)
 {
 	struct node *n = &c->nodes[node];
+	if (n->loading)
+		n->loading_ms = c->now_ms;
 	uint64_t foreign = is_ours(n) ? foreign_offset_of(c, n, is_newcomer) : 0;
 	if (foreign == n->foreign_offset)
 		return;

@@ -60,7 +60,8 @@ struct effects;
 #define RESTART_YIELD_MS_MIN 5000
 #define RESTART_LINK_MS      3000   /* the wait for a replica to connect, if other voters suffice */
 #define RESTART_LOAD_MS      600000 /* the wait for a replica that loads */
-#define RESTART_FAIL_MS      1000   /* between two FAIL messages of a primary without slots */
+#define RESTART_STALL_MS     5000   /* the least wait after it has last said so */
+#define RESTART_FAIL_MS      1000   /* between two FAIL messages about ourselves */
 #define RESTART_LEASE_MS     HEALTH_WRITABLE_MS
 #define RESTART_RENEW_MS     250 /* between two requests for the lease */
 

@@ -217,6 +217,33 @@ START_TEST(a_replica_that_loads_is_waited_for_while_it_answers)
 }
 END_TEST
 
+START_TEST(a_member_that_has_loaded_gets_the_time_to_follow)
+{
+	struct shard s = restarted();
+	view_set_role(s.h->c, s.r, false, NODE_NONE);
+	s.h->c->config.node_timeout_ms = 2000;
+	after(&s, 0);
+	hear(&s, s.r, 0, BUS_LOADING);
+	ck_assert_int_eq(after(&s, 3000), RESTART_LISTENING);
+	hear(&s, s.r, 101, 0);
+	ck_assert_int_eq(after(&s, 1000), RESTART_LISTENING);
+	ck_assert_int_eq(after(&s, 1000), RESTART_DECIDED);
+	node_fixture_free(s.h);
+}
+END_TEST
+
+START_TEST(the_fail_message_is_repeated_until_a_replica_asks)
+{
+	struct shard s = yielding();
+	after(&s, RESTART_FAIL_MS);
+	ck_assert_uint_eq(s.h->c->counters.sent[BUS_FAIL], 6);
+	restart_on_request(s.h->c);
+	after(&s, RESTART_FAIL_MS);
+	ck_assert_uint_eq(s.h->c->counters.sent[BUS_FAIL], 6);
+	node_fixture_free(s.h);
+}
+END_TEST
+
 START_TEST(old_data_stands_only_if_it_is_ahead_of_a_yielding_primary)
 {
 	for (uint64_t offset = 99; offset <= 100; offset++) {
@@ -641,6 +668,8 @@ main(void)
 			 a_member_that_does_not_follow_yet_gets_the_timeout,
 			 no_lease_outlasts_the_yield, the_term_of_a_rival_is_not_ahead,
 			 a_replica_that_loads_is_waited_for_while_it_answers,
+			 a_member_that_has_loaded_gets_the_time_to_follow,
+			 the_fail_message_is_repeated_until_a_replica_asks,
 			 old_data_stands_only_if_it_is_ahead_of_a_yielding_primary,
 			 a_primary_without_slots_yields_and_follows_the_winner,
 			 a_primary_without_slots_starts_afresh_only_with_the_best_copy,
