@@ -52,6 +52,17 @@ copies_begin_round(void)
 		}
 }
 
+/* A restarted source has taken the slot back from a target that had not served it. */
+static void
+recall_source(struct copies *c, unsigned node, unsigned slot)
+{
+	const struct move *m = &moves[slot];
+	if (c->owner == node && HAS(c->holders & m->targets, node) && m->kind != MOVE_CLASSIC &&
+	    !plan_has(SYNC_REPLICATION) && facts[node].served_us[slot] < c->got_us[node] &&
+	    !HAS(facts[node].owned, slot) && HAS(c->ended, m->source))
+		c->owner = m->source;
+}
+
 static void
 follow_log(unsigned node, unsigned slot, bool is_new_owner)
 {
@@ -94,6 +105,7 @@ follow_log(unsigned node, unsigned slot, bool is_new_owner)
 			c->ended &= ~BIT(node);
 			c->discarded &= ~BIT(node);
 		} else {
+			recall_source(c, node, slot);
 			c->discarded |= c->holders & ~c->outdated & BIT(node);
 			c->holders &= ~BIT(node);
 		}

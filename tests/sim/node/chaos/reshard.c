@@ -209,6 +209,10 @@ run_moves(void *move)
 	bool is_alone = m->left == 1 && (m->targets & ~copies_complete()) == 0, has_moved;
 	is_alone &=
 		!plan_has(SYNC_REPLICATION) || count_of(m->targets) > 1; /* or it takes no keys */
+	/* As with stock, a new primary serves only from the first tick after 2 s. */
+	while (m->kind == MOVE_CLASSIC && faults_struck(ANY_FAULT) == 0 &&
+	       scheduler_now_us() < run.hosts[m->target].booted_us + 2100 * MS)
+		run_sleep(10 * MS);
 	do
 		has_moved =
 			m->kind == MOVE_CLASSIC ? move_by_keys(m, slot) : move_atomically(m, slot);
