@@ -117,16 +117,10 @@ repl_lead_is_unsure(const struct repl *repl)
 
 /* During a manual failover and a shutdown, replicas wait for an offset that does not move. */
 bool
-repl_stream_is_paused(const struct repl *repl, uint64_t now_us)
-{
-	return repl_facts_paused(repl->facts, now_us) || repl_lead_is_unsure(repl) ||
-	       atomic_load_explicit(&repl->group->shutting_down, memory_order_relaxed);
-}
-
-bool
 repl_writes_paused(const struct repl_lcore *l)
 {
-	return repl_stream_is_paused(l->node, l->now_us);
+	return repl_facts_paused(l->node->facts, l->now_us) || repl_lead_is_unsure(l->node) ||
+	       atomic_load_explicit(&l->node->group->shutting_down, memory_order_relaxed);
 }
 
 /* A replica's keys expire when its primary says so. While the offset must not move, or writes are

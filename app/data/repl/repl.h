@@ -127,7 +127,6 @@ void repl_wake_senders(const struct repl_lcore *l);
  * election would take it for writes that the others lack. */
 bool repl_lead_is_unsure(const struct repl *repl);
 /* True: the offset must not move, for that reason, or for a manual failover or a shutdown. */
-bool repl_stream_is_paused(const struct repl *repl, uint64_t now_us);
 bool repl_writes_paused(const struct repl_lcore *l);
 /* These tell this lcore, or all of them, whether keys may expire. Call one after a change and
  * before the next command; the second inside a barrier, or before the lcores run. */

@@ -442,7 +442,7 @@ resume_replicated(struct control_calls *o, uint64_t now_us)
 {
 	struct control_call_list all = STAILQ_HEAD_INITIALIZER(all);
 	struct control_call *control_call;
-	bool paused = repl_stream_is_paused(o->repl, now_us);
+	bool paused = repl_facts_paused(o->facts, now_us); /* nothing reaches the replicas then */
 	STAILQ_CONCAT(&all, &o->replicating);
 	while ((control_call = STAILQ_FIRST(&all)) != NULL) {
 		struct setslot_wait *wait = &control_call->setslot;
@@ -606,6 +606,7 @@ control_calls_mail(struct control_calls *control_calls, const struct mail *mail)
 		take_words(control_calls, object);
 	} else if (mail->kind == MAIL_CLUSTER_ACKED) {
 		control_calls->setslots_acked = mail->a;
+		control_calls->repeats += mail->b != 0; /* end_setslot() then sends the result */
 	} else if (mail->kind == MAIL_QUIESCED) {
 		take_quiesced(control_calls, mail);
 	} else if (mail->kind == MAIL_COUNTED) {

@@ -46,7 +46,7 @@ struct setslot_wait {
 	uint64_t until_us;
 	uint32_t repeats; /* control_calls.repeats when it was sent */
 	uint16_t slot;
-	bool was_paused;          /* the stream was, so it may not have been sent */
+	bool was_paused;          /* by a manual failover, so it may not have been sent */
 	enum setslot_stage stage; /* when the wait is over */
 };
 

@@ -126,6 +126,7 @@ feed_setslot(struct data_lcore *d, struct cluster_words *words, uint64_t number)
 	if (number == 0)
 		return;
 	d->control_requests.setslot_number = number;
+	d->control_requests.setslot_unsent |= !fed && repl_setslot_is_understood(d->repl.node);
 	if (!fed)
 		return;
 	d->control_requests.setslot_offset = stream_end(&d->repl.node->stream);
@@ -136,7 +137,8 @@ bool
 control_requests_acked(const struct data_lcore *d)
 {
 	const struct control_requests *r = &d->control_requests;
-	return r->setslot_number != 0 && !repl_setslot_is_awaited(d->repl.node, r->setslot_offset);
+	return r->setslot_number != 0 && !repl_writes_paused(&d->repl) &&
+	       !repl_setslot_is_awaited(d->repl.node, r->setslot_offset);
 }
 
 bool
@@ -166,9 +168,11 @@ control_requests_answer(struct data_lcore *d, bool mail_left)
 		return true;
 	if (r->counts_pending > 0 && mail_send(d->mailboxes, d->index, 0, MAIL_COUNTED, 0, 0))
 		r->counts_pending--;
-	if (control_requests_acked(d) &&
-	    mail_send(d->mailboxes, d->index, 0, MAIL_CLUSTER_ACKED, r->setslot_number, 0))
+	if (control_requests_acked(d) && mail_send(d->mailboxes, d->index, 0, MAIL_CLUSTER_ACKED,
+						   r->setslot_number, r->setslot_unsent)) {
 		r->setslot_number = r->setslot_offset = 0;
+		r->setslot_unsent = false;
+	}
 	bool passed = !mail_left || r->quiesce_turns++ >= CONTROL_REQUESTS_QUIESCE_TURNS;
 	if (passed && r->quiesce_answered != r->quiesce_asked &&
 	    mail_send(d->mailboxes, d->index, 0, MAIL_QUIESCED, r->quiesce_asked, 0))

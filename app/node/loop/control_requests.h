@@ -41,6 +41,7 @@ struct control_requests {
 	/* The last SETSLOT that waits for the replicas: its number (0: none), and its end in the
 	 * replication stream. */
 	uint64_t setslot_number, setslot_offset;
+	bool setslot_unsent; /* one of those commands came while the stream was paused */
 };
 
 /* Handles a mail. Returns false if it is not a request of control. */

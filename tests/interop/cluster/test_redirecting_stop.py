@@ -161,3 +161,18 @@ def test_a_stopping_primary_takes_no_slot_that_its_replica_would_not_hear_of():
         finally:
             lab.processes[2].send_signal(signal.SIGCONT)
         lab.ask(1, "CLUSTER", "SETSLOT", SLOT + 1, "NODE", me, "TIMEOUT", 0)
+
+
+def test_the_replica_hears_of_a_setslot_that_has_waited_for_an_aborted_shutdown():
+    with shard() as (lab, connect):
+        source, client = lab.ask(3, "CLUSTER", "MYID"), connect()
+        wait_until(lambda: b"state=online" in lab.ask(1, "INFO", "replication"), "node 2 is online")
+        lab.strike("stop", 2)
+        lab.ask(1, "SET", KEY, "unacknowledged")
+        stop(lab, "Waiting for replicas")
+        client.send(("CLUSTER", "SETSLOT", SLOT + 1, "IMPORTING", source, "TIMEOUT", 0))
+        stays(lambda: "-<-" not in lab.text(1, "CLUSTER", "NODES"), "the slot stays closed", 0.1)
+        lab.ask(1, "SHUTDOWN", "ABORT")
+        lab.recover("stop", 2)
+        assert client.receive() == b"OK"
+        wait_until(lambda: "-<-" in lab.text(2, "CLUSTER", "NODES"), "node 2 knows of the import")

@@ -58,7 +58,9 @@ enum mail_kind {
 	 * replicas. a is a struct cluster_words, which the receiver frees. If b is not 0, it
 	 * numbers a command that waits for the replicas. */
 	MAIL_CLUSTER_WORDS,
-	MAIL_CLUSTER_ACKED, /* data 1 -> control: the replicas have all commands up to number a */
+	/* data 1 -> control: the stream is not paused, and the replicas have all commands up to
+	 * number a. If b is not 0, a pause has kept some from them. */
+	MAIL_CLUSTER_ACKED,
 	MAIL_KIND_COUNT,
 };
 
