@@ -196,8 +196,13 @@ transmit(struct data_lcore *d, uint64_t now_us)
 	unsigned sent = transmit_stream(d, now_us);
 	if (!d->congested)
 		return sent + transmit_frames(d, now_us);
-	wire_send(d->wire, d->index, NULL, 0);
-	return sent;
+	uint64_t before = clock_ticks();
+	if (!wire_retry(d->wire, d->index))
+		return sent; /* waiting for the driver is not work */
+	uint64_t after = clock_ticks();
+	counter_add(&d->counters.tx_cycles, after - before);
+	mark_at(d, PHASE_TRANSMIT, after);
+	return sent + 1;
 }
 
 /* Sends the replies of serve_frames() at once, so that clients do not wait for the rest of the

@@ -327,6 +327,14 @@ frames_pending(const struct wire *wire, unsigned self)
 }
 
 bool
+wire_retry(struct wire *wire, unsigned self)
+{
+	uint32_t before = frames_pending(wire, self);
+	wire_send(wire, self, NULL, 0);
+	return frames_pending(wire, self) < before;
+}
+
+bool
 wire_has_pending(const struct wire *wire, unsigned self)
 {
 	return frames_pending(wire, self) > 0;

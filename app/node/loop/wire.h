@@ -98,6 +98,8 @@ uint16_t wire_receive(struct wire *wire, unsigned self, struct rte_mbuf **frames
 void wire_hand_on(void *wire, unsigned self, unsigned to, struct rte_mbuf *frame);
 /* Takes ownership of all frames. count 0: only tries to empty the outbox. */
 void wire_send(struct wire *wire, unsigned self, struct rte_mbuf **frames, uint16_t count);
+/* Offers the waiting frames to the driver again, and returns whether fewer wait now. */
+bool wire_retry(struct wire *wire, unsigned self);
 /* Asked before each round of output; if true, the caller skips the round, and does not
  * sleep on its descriptors: where cores are shared it sleeps briefly. See rules
  * "No frames while congested" and "Locked out". */

@@ -198,8 +198,9 @@ START_TEST(the_backlog_of_a_port_takes_its_limit_and_keeps_the_order)
 	send_frames(PORT_BACKLOG_MAX, 1);
 	ck_assert_uint_eq(port_backlog_count(&port, 0), PORT_BACKLOG_MAX);
 	ck_assert_uint_eq(counter_read(&port.queues[0].tx_lost), 1);
+	ck_assert(!wire_retry(&wire, 1));
 	device.takes = 1;
-	wire_send(&wire, 1, NULL, 0);
+	ck_assert(wire_retry(&wire, 1));
 	ck_assert_uint_eq(port_backlog_count(&port, 0), PORT_BACKLOG_MAX - 1);
 	send_frames(PORT_BACKLOG_MAX, 1);
 	ck_assert_uint_eq(counter_read(&port.queues[0].tx_lost), 1);
