@@ -153,6 +153,7 @@ struct cluster_facts {    /* what the rest of the node knows, as of this step */
 	/* Returns whether our shard is prepared to take a slot, or has just taken it. Likewise. */
 	bool (*is_taken)(const void *given_owner, unsigned slot);
 	const void *given_owner;
+	uint32_t grantee; /* the node that an export wants in the note (grant_note.h); 0: none */
 };
 
 enum cluster_event_kind {

@@ -40,6 +40,7 @@ cluster_sources = files(
   'membership/role.c',
   'membership/zones.c',
   'slots/agreement.c',
+  'slots/grant_note.c',
   'slots/slots.c',
   'slots/succession.c',
   'slots/takeover.c',

@@ -113,6 +113,8 @@ fill_head(const struct cluster *c, struct bus_head *head, enum bus_type type,
 		head->message_flags |= BUS_SYNC_REPLICATION | BUS_TERMS;
 	if (c->takeover.revocable_end != 0)
 		head->message_flags |= BUS_REVOCABLE;
+	if (c->takeover.request.kind == TAKEOVER_PREPARED && !takeover_is_over(c->takeover.state))
+		head->message_flags |= BUS_CLAIMING;
 	if (c->config.quick_election)
 		head->message_flags |= BUS_QUICK_ELECTION | BUS_TWO_PHASES;
 	if (replica && c->config.quick_election && election_is_pending(c))

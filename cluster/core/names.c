@@ -225,6 +225,7 @@ health_reason_name(enum health_reason reason)
 		[HEALTH_STARTING] = "starting",
 		[HEALTH_REJOINING] = "rejoining",
 		[HEALTH_HANDOVER] = "handover",
+		[HEALTH_MIGRATION] = "migration",
 		[HEALTH_SHARD_WAITS] = "shard_waits",
 	};
 	return NAME_OF(names, reason);

@@ -113,6 +113,8 @@ save_kind(const struct cluster *c)
 {
 	if (c->disk_wanted || needs_fsync(c))
 		return SAVE_SYNCED;
+	if (c->grant_note.exists && c->changed.count > 0)
+		return SAVE_SYNCED;
 	if (!c->text_wanted)
 		return SAVE_SLOTS;
 	return c->changed.count > 0 ? SAVE_SYNCED : SAVE_LATER;

@@ -101,6 +101,7 @@ step_end(struct cluster *c, struct effects *out)
 	consent_run(c, out);
 	term_run(c, out);
 	takeover_run(c, out);
+	grant_note_run(c, out);
 	step_end_failover(c, out);
 	restart_run(c, out);
 	tiebreak_run(c, out);
@@ -278,6 +279,7 @@ take_heartbeat(struct cluster *c, uint32_t sender, const struct cluster_event *e
 	if (is_current)
 		term_on_claim(c, sender, msg, out);
 	n->is_unheard = false;
+	grant_note_on_head(c, sender, &msg->head);
 	epoch_on_collision(c, sender, &msg->head, out);
 	gossip_process(c, sender, msg, out);
 	zones_on_heartbeat(c, sender, &msg->ping);

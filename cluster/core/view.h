@@ -33,6 +33,7 @@
 #include "cluster/election/manual.h"
 #include "cluster/election/restart.h"
 #include "cluster/membership/zones.h"
+#include "cluster/slots/grant_note.h"
 #include "cluster/slots/succession.h"
 #include "cluster/slots/takeover.h"
 #include "cluster/sync/arbiter.h"
@@ -208,6 +209,7 @@ struct cluster {
 	struct tiebreaks tiebreaks;
 	struct arbiter arbiter;
 	struct takeover takeover;
+	struct grant_note grant_note;
 	uint64_t agreements; /* counts the changes of any node's agreed_ms */
 	/* The secret by which Redis 8 nodes know each other, and who has told it (RULES.md
 	 * "Atomic migration"). */

@@ -131,7 +131,7 @@ health_decide(const struct cluster *c)
 		return HEALTH_HANDOVER;
 	if (c->health.minority_ms != 0 && c->now_ms - c->health.minority_ms < health_rejoin_ms(c))
 		return HEALTH_REJOINING;
-	return HEALTH_OK;
+	return c->grant_note.is_in_doubt ? HEALTH_MIGRATION : HEALTH_OK;
 }
 
 /* A new node knows no voter, so it reaches none; but nobody can have replaced it (rule

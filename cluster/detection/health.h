@@ -33,6 +33,7 @@ enum health_reason {
 	HEALTH_REJOINING,   /* we were in a minority, and may have been replaced */
 	HEALTH_HANDOVER,    /* we have restarted, and a replica may have more data */
 	HEALTH_SHARD_WAITS, /* only reported: a synchronous shard refuses commands by itself */
+	HEALTH_MIGRATION,   /* we have restarted, and may have granted slots (grant_note.h) */
 	HEALTH_REASON_COUNT,
 };
 

@@ -249,6 +249,7 @@ yield_to(struct cluster *c, uint32_t replica, bool knows_all, struct effects *ou
 {
 	struct restart *r = &c->restart;
 	if (!could_be_elected(c, &c->nodes[replica], knows_all) || !c->facts->data_alive ||
+	    (c->nodes[replica].data_too_old && !grant_note_admit_heir(c)) ||
 	    !emit_fail_all(c, out, 0))
 		return;
 	for (uint32_t i = 1; i < c->high; i++)

@@ -36,6 +36,7 @@
 #define VAR_TERM_RESUMED    "termResumed"
 #define VAR_UNHEARD_WINNER  "unheardWinner"
 #define VAR_REVOCABLE       "revocableClaim"
+#define VAR_GRANTEE         "grantee"
 #define VAR_FAILBACKS       "failbacks"
 #define VAR_UNAWARE         "unaware:"
 #define VAR_SLOT            "slot:"
@@ -211,6 +212,11 @@ nodes_file_write(const struct cluster *c, const struct cluster_facts *facts, voi
 	put_number(&t, "vars " VAR_UNHEARD_WINNER " ", c->term.unheard_winner);
 	put_number(&t, "vars " VAR_REVOCABLE " ", c->takeover.revocable_end);
 	put_number(&t, "vars " VAR_FAILBACKS " ", c->failback.attempts);
+	if (c->grant_note.exists) {
+		text_word(&t, "vars " VAR_GRANTEE " ");
+		text_id(&t, &c->grant_note.target);
+		text_word(&t, "\n");
+	}
 	put_sync_vars(&t, c);
 	arbiter_write(c, &t);
 	text_word(&t, "vars ");
@@ -662,6 +668,13 @@ fill_term(struct cluster *c, uint32_t node, struct span value)
 }
 
 static enum nodes_file_status
+fill_grantee(struct grant_note *note, struct span value)
+{
+	note->exists = note->is_in_doubt = true;
+	return node_id_parse(value, &note->target) ? NODES_FILE_OK : NODES_FILE_BAD_VARS;
+}
+
+static enum nodes_file_status
 fill_var(struct reader *r, struct span name, struct span value)
 {
 	struct span of;
@@ -691,6 +704,8 @@ fill_var(struct reader *r, struct span name, struct span value)
 		return fill_number(value, &r->c->term.unheard_winner);
 	if (word_is(name, VAR_REVOCABLE))
 		return fill_number(value, &r->c->takeover.revocable_end);
+	if (word_is(name, VAR_GRANTEE))
+		return fill_grantee(&r->c->grant_note, value);
 	if (word_is(name, VAR_FAILBACKS))
 		return fill_number(value, &r->c->failback.attempts);
 	if (word_is(name, VAR_OWES_EPOCH))

@@ -10,6 +10,7 @@
  *     vars formerShard <n>            ours (restart.h), as are termBefore, termAfter, wonEarly,
  *                                     wonOffset, termResumed and unheardWinner
  *     vars failbacks <n>              ours (failback.h)
+ *     vars grantee <id>               ours (grant_note.h)
  *     vars syncPromise <n>            ours, once sync-replication has been on (consent.h)
  *     vars syncNote <replication id>,<offset>,<epoch>[,<id>[,<id>]]   ours (sync_facts.h)
  *     vars tiebreak:<n> <winner>      ours (arbiter.h)

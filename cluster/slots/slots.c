@@ -343,6 +343,8 @@ static void
 settle_claim(struct cluster *c, uint32_t node, const struct taking *taking, struct effects *out)
 {
 	uint32_t mine = view_my_primary(c);
+	if (taking->from_mine > 0)
+		grant_note_on_loss(c, node);
 	bool all_lost =
 		taking->from_mine > 0 && mine != NODE_NONE && c->nodes[mine].slot_count == 0;
 	if (all_lost)

@@ -107,12 +107,18 @@ ask_round(struct cluster *c, bool voters, struct effects *out)
 	return silent;
 }
 
+uint64_t
+takeover_back_epochs(const struct cluster *c)
+{
+	return (uint64_t)BACK_EPOCHS * (c->voter_count + 1);
+}
+
 /* The PINGs spread the skip before we use it, so that a successor could still outbid us. See rule
  * "Taking slots back". */
 static bool
 has_skipped_epochs(struct cluster *c)
 {
-	uint64_t least = c->takeover.known_epoch + (uint64_t)BACK_EPOCHS * (c->voter_count + 1);
+	uint64_t least = c->takeover.known_epoch + takeover_back_epochs(c);
 	if (c->takeover.request.kind != TAKEOVER_BACK)
 		return c->durable.current_epoch >= c->takeover.drawn_epoch;
 	epoch_raise_current(c, least);

@@ -18,7 +18,8 @@
  *   are no quorum, and with an epoch that exceeds that of a claim which it has not heard.
  * - Rule "Revocable claim". A source can lose the record of a revocable grant in a restart. So the
  *   target's headers say that its claim is revocable, until the import ends or the source fails.
- *   A source that has served the slots since its restart outbids such a claim.
+ *   A source that has served the slots since its restart outbids such a claim. This covers the
+ *   nodes that grant_note.h does not, such as a successor that has not saved a note yet.
  */
 #pragma once
 #include <stdbool.h>
@@ -78,6 +79,8 @@ takeover_is_over(enum takeover_state state)
 	return state >= TAKEOVER_TAKEN;
 }
 
+/* Returns how many epochs a source skips to exceed a claim that it has not heard. */
+uint64_t takeover_back_epochs(const struct cluster *c);
 /* Begins a takeover, inside a step. No other one may be under way. */
 void takeover_begin(struct cluster *c, const struct takeover_request *request);
 /* Looks for a revocable claim in a heartbeat, before its claim is taken. */

@@ -292,6 +292,7 @@ term_on_update(struct cluster *c, const struct bus_update *update, struct effect
 	if (disputes_our_slots(c, node, update)) {
 		c->term.asked_ms = c->now_ms + 1; /* its PING may be of this millisecond */
 		c->term.answered_ms = 0;
+		c->grant_note.rounds = 0;
 	}
 	if (node == NODE_NONE || node == 0 || !c->consent.on || !is_in_mode(c, node))
 		return false;
@@ -381,8 +382,8 @@ poll_voters(struct cluster *c, struct effects *out)
 	return answered.count == others || answered.count > (others + 1) / 2;
 }
 
-static bool
-has_unheard_replica(const struct cluster *c)
+bool
+term_has_unheard_replica(const struct cluster *c)
 {
 	for (const struct node *n = c->nodes + 1; n < c->nodes + c->high; n++)
 		if (n->in_use && n->primary == 0 && (n->is_unheard || failure_is_silent(c, n)) &&
@@ -397,7 +398,7 @@ term_run(struct cluster *c, struct effects *out)
 	struct term *t = &c->term;
 	t->owes_epoch &= c->consent.on && node_is_primary(&c->nodes[0]);
 	if (t->unheard_winner &&
-	    (c->consent.on || !node_votes(&c->nodes[0]) || !has_unheard_replica(c))) {
+	    (c->consent.on || !node_votes(&c->nodes[0]) || !term_has_unheard_replica(c))) {
 		t->unheard_winner = 0;
 		persist_want(c);
 	}

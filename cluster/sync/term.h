@@ -37,6 +37,8 @@ void term_take(struct cluster *c, uint64_t term);
 bool term_elects(const struct cluster *c);
 /* Returns whether this primary may take a config epoch that no command has asked for. */
 bool term_may_take_epoch(const struct cluster *c);
+/* Returns whether a replica of ours that could stand is silent. */
+bool term_has_unheard_replica(const struct cluster *c);
 
 /* Takes our role and slots from the header of our own replica, if our nodes.conf is older (RULES.md
  * "An old nodes.conf"). */

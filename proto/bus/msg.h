@@ -116,6 +116,7 @@ enum bus_message_flag {
 	BUS_SYNC_REPLICATION = 64,
 	BUS_DATA_TOO_OLD = 128,
 	/* These are in the second byte. */
+	BUS_CLAIMING = 0x0400,   /* the sender has a claim under way (cluster/slots/grant_note.h) */
 	BUS_FAILBACK = 0x0800,   /* the sender announces a failback (cluster/election/failback.h) */
 	BUS_REVOCABLE = 0x1000,  /* the sender has a revocable claim (cluster/slots/takeover.h) */
 	BUS_TERMS = 0x2000,      /* the sender goes by terms (cluster/sync/term.h) */

@@ -26,6 +26,8 @@ enum slot_claim_stage {
 /* Our shard's part in the handover of a slot, as its stream has it. */
 enum slot_claim_side { SLOT_CLAIM_NO_SIDE, SLOT_CLAIM_GIVES, SLOT_CLAIM_TAKES };
 
+#define SLOT_CLAIM_NOTED 0x80000000u
+
 struct slot_claim {
 	_Atomic uint32_t stage; /* enum slot_claim_stage: who may use the next three fields */
 	struct takeover_request request;
@@ -38,6 +40,9 @@ struct slot_claim {
 	/* A data lcore sets the flag of a node that is to be probed (cluster/slots/agreement.h),
 	 * and then has_probes. The control lcore clears them in the opposite order. */
 	_Atomic bool probes[SLOT_TABLE_NODES], has_probes;
+	/* The export sets this to cluster_facts.grantee. The control lcore adds SLOT_CLAIM_NOTED
+	 * when nodes.conf has the note. */
+	_Atomic uint32_t grantee;
 };
 
 /* Asks for a takeover. Returns false while another one runs. Then wake the control lcore. */

@@ -116,6 +116,7 @@ gather(const struct cluster_node *node, struct cluster_facts *facts)
 		.is_given = slot_claim_is_given,
 		.is_taken = slot_claim_is_taken,
 		.given_owner = &node->of.facts->slot_claim,
+		.grantee = node->grantee & ~SLOT_CLAIM_NOTED,
 	};
 	if (node->cluster->consent.on)
 		gather_report(node, &facts->sync);
@@ -368,6 +369,22 @@ turn_probes(struct cluster_node *node)
 			step(node, &(struct cluster_event){.kind = CLUSTER_PROBE, .number = i});
 }
 
+static void
+turn_grant_note(struct cluster_node *node)
+{
+	_Atomic uint32_t *shared = &node->of.facts->slot_claim.grantee;
+	uint32_t grantee = atomic_load(shared);
+	bool is_new = grantee != node->grantee;
+	node->grantee = grantee;
+	if (grantee == 0 || (grantee & SLOT_CLAIM_NOTED) != 0)
+		return;
+	if (is_new)
+		step(node, &(struct cluster_event){.kind = CLUSTER_TICK});
+	if (grant_note_is_saved(node->cluster, grantee) &&
+	    atomic_compare_exchange_strong(shared, &grantee, grantee | SLOT_CLAIM_NOTED))
+		node->grantee |= SLOT_CLAIM_NOTED;
+}
+
 /* Begins the takeover that a data lcore has asked for, and tells it the outcome. */
 static void
 turn_handover(struct cluster_node *node)
@@ -514,6 +531,7 @@ cluster_node_turn(struct cluster_node *node, uint64_t now_us)
 	node->paused_seen = node->paused_seen || paused;
 	if (paused || changed || node->now_ms >= cluster_next_at(node->cluster))
 		step(node, &tick);
+	turn_grant_note(node);
 	turn_handover(node);
 	turn_probes(node);
 	watch_restart(node);
@@ -545,6 +563,7 @@ cluster_node_waiting(const struct cluster_node *node)
 	return disk_waiting(node->disk) || save_is_over(node) || bus_has_work(node->bus) ||
 	       atomic_load(&node->of.facts->slot_claim.stage) == SLOT_CLAIM_ASKED ||
 	       atomic_load(&node->of.facts->slot_claim.has_probes) ||
+	       node->grantee != atomic_load(&node->of.facts->slot_claim.grantee) ||
 	       node->link_was_up != repl_facts_link_up(node->of.facts) ||
 	       node->report_version != atomic_load(&node->of.facts->report_version);
 }

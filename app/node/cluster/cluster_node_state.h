@@ -102,6 +102,7 @@ struct cluster_node {
 	struct timeline timeline;
 	uint64_t saved_offset;
 	bool link_was_up; /* to our primary, in the last turn */
+	uint32_t grantee; /* slot_claim.grantee in the last turn */
 	struct cluster_node_counters counters;
 };
 

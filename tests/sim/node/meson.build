@@ -67,6 +67,7 @@ if unsanitized
       'target_refuses_clients', 'restart_drops_slot',
       'census_awaits_target', 'unserved_claim_returns', 'successor_keeps_import',
       'winner_is_cut_off', 'heir_is_cut_off', 'cut_off_source_restarts',
+      'cut_off_source_forgets', 'update_reaches_source', 'update_reaches_heir', 'source_awaits_claim', 'heir_awaits_claim',
       'job_follows_expiry', 'crossing_grants_expire',
       'shard_stops', 'census_starts_shard', 'takeover_starts_shard',
       'replaced_primary_collides', 'best_replica_is_cut_off', 'stopped_replica_is_whole', 'import_is_saved_late', 'held_clients_leave',

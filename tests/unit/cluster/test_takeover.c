@@ -60,6 +60,35 @@ START_TEST(slots_are_announced_and_served_only_after_the_save)
 }
 END_TEST
 
+static bool
+takes_any(const void *unused, unsigned slot)
+{
+	(void)unused, (void)slot;
+	return true;
+}
+
+static unsigned
+claim_flags(void)
+{
+	node_fixture_frame(h, BUS_PING, other);
+	node_fixture_deliver(h, other);
+	const struct effect *pong = node_fixture_sent(h, BUS_PONG);
+	ck_assert_ptr_nonnull(pong);
+	return pong->msg->head.message_flags & (BUS_CLAIMING | BUS_REVOCABLE);
+}
+
+START_TEST(headers_show_the_stage_of_a_claim)
+{
+	begin();
+	h->facts.is_taken = takes_any;
+	ck_assert_uint_eq(claim_flags(), 0);
+	ask_as(TAKEOVER_PREPARED, 10, 12, h->facts.now_ms + HAND_T);
+	ck_assert_uint_ne(claim_flags() & BUS_CLAIMING, 0);
+	node_fixture_saved(h);
+	ck_assert_uint_eq(claim_flags(), BUS_REVOCABLE);
+}
+END_TEST
+
 /* The file on disk still has the slot, but the one that is being written has not. */
 START_TEST(a_slot_that_returns_during_the_save_of_its_loss_waits_for_the_next_save)
 {
@@ -354,6 +383,7 @@ int
 main(void)
 {
 	return RUN_CASES("takeover", slots_are_announced_and_served_only_after_the_save,
+			 headers_show_the_stage_of_a_claim,
 			 a_slot_that_returns_during_the_save_of_its_loss_waits_for_the_next_save,
 			 a_manual_failover_gets_its_offset_together_with_the_claimed_slots,
 			 a_claim_that_is_saved_too_late_is_withdrawn,

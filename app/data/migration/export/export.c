@@ -97,6 +97,7 @@ gather(struct migration_lcore *l, uint64_t now_us)
 	f->all_is_safe = is_committed(repl, r->pause_offset) &&
 			 reply_fences_in_file(&repl->fences) >= r->pause_offset;
 	f->transfers = group_runs_migrate(repl->group);
+	f->awaits_note = r->state < EXPORT_CLEANING && give_ask_for_note(r);
 	if (atomic_load(&repl->facts->slot_claim.stage) != SLOT_CLAIM_FREE)
 		r->grants_at_us = now_us + SPREAD_US;
 	f->claims = now_us < r->grants_at_us;
@@ -249,6 +250,7 @@ enter(struct migration_lcore *l, struct export_step step, uint64_t now_us)
 		give_begin(l, now_us);
 	} else if (r->state == EXPORT_CLEANING) {
 		r->end = step.end;
+		atomic_store(&l->repl->node->facts->slot_claim.grantee, 0);
 		r->job->pause_ms =
 			r->paused_us != 0
 				? elapsed(r->paused_us, r->left_us != 0 ? r->left_us : now_us) /

@@ -22,6 +22,26 @@ give_is_final(const struct export_run *r)
 		target.sync_replication);
 }
 
+/* A target that does not commit serves at once, so its claim must not be outbid. */
+bool
+give_ask_for_note(const struct export_run *r)
+{
+	struct repl *repl = r->lcore->repl->node;
+	_Atomic uint32_t *grantee = &repl->facts->slot_claim.grantee;
+	struct peer target;
+	if (!r->facts.commits || repl->sync_repl.on ||
+	    server_config(r->lcore->repl->server)->appendonly)
+		return false;
+	if (atomic_load(grantee) == 0) {
+		uint32_t index = partner_primary(&r->partner, &target);
+		if (index == PEER_NONE)
+			return false;
+		atomic_store(grantee, index);
+		idle_wake(repl->control_idle);
+	}
+	return (atomic_load(grantee) & SLOT_CLAIM_NOTED) == 0;
+}
+
 static void
 grant(struct export_run *r, uint64_t now_us)
 {

@@ -100,6 +100,9 @@ void target_grant(struct export_run *r);
 
 /* Returns whether a grant to the target's shard is final (states.h "Paused after the grant"). */
 bool give_is_final(const struct export_run *r);
+/* Asks for the note of cluster/slots/grant_note.h if the run needs it. Returns whether that has yet
+ * to reach the disk. */
+bool give_ask_for_note(const struct export_run *r);
 /* Does the work of entering EXPORT_GRANTED. With a target that commits, it needs a barrier. */
 void give_begin(struct migration_lcore *l, uint64_t now_us);
 /* Goes on in that state, and completes its facts. */

@@ -109,7 +109,7 @@ is_done_with(enum export_state state, const struct export_facts *f)
 	case EXPORT_STREAMING:
 		return f->pause_asked;
 	case EXPORT_AWAITING_PAUSE:
-		return f->lag_is_small && f->may_append && !f->transfers;
+		return f->lag_is_small && f->may_append && !f->transfers && !f->awaits_note;
 	/* The grant waits until all changes are sent and safe, and no new epoch of ours can undo
 	 * it. */
 	case EXPORT_PAUSED:

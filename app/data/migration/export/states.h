@@ -98,6 +98,7 @@ struct export_facts {
 	bool transfers;    /* a MIGRATE is under way, and may yet delete a key */
 	bool claims;       /* an import of this node is taking a new epoch, or has just done so */
 	bool slots_arrive; /* the import of some of the slots has not ended yet */
+	bool awaits_note;  /* nodes.conf does not say yet that a grant may be out */
 	/* The target records the handover; the grant never times out; the target lacks the
 	 * import. */
 	bool commits, is_final, declined;

@@ -59,7 +59,8 @@ recall_source(struct copies *c, unsigned node, unsigned slot)
 	const struct move *m = &moves[slot];
 	if (c->owner == node && HAS(c->holders & m->targets, node) && m->kind != MOVE_CLASSIC &&
 	    !plan_has(SYNC_REPLICATION) && facts[node].served_us[slot] < c->got_us[node] &&
-	    !HAS(facts[node].owned, slot) && HAS(c->ended, m->source))
+	    !HAS(facts[node].owned, slot) && HAS(c->ended, m->source) &&
+	    HAS(facts[m->source].owned, slot))
 		c->owner = m->source;
 }
 

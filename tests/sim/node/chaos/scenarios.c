@@ -557,6 +557,94 @@ cut_off_source_restarts(void)
 	run_sleep(2 * T);
 }
 
+/* The source's shard will restart from files without the grant, and this node has the newest. */
+static void
+prepare_leader(unsigned node)
+{
+	tell(0, "SET b 1");
+	run_sleep(100 * MS);
+	tell(node, "SAVE");
+}
+
+/* A client writes as soon as it can. */
+static void
+restart_sources(unsigned leader)
+{
+	FOR_EACH (node, moves[0].sources)
+		faults_begin(KILL, node, 200 * MS);
+	for (unsigned i = 0; i < 14; i++) {
+		run_sleep(500 * MS);
+		clients_hurry(0, leader);
+	}
+}
+
+static void
+cut_off_source_forgets(void)
+{
+	prepare_leader(0);
+	faults_cut_shard(0, 2 * T);
+	move_until(MOVE_VALKEY, EVENT_OWNER);
+	restart_sources(0);
+	run_sleep(2 * T);
+}
+
+/* The target returns with a claim that nobody has heard, and reaches only the third shard. */
+static void
+return_claim_by_update(unsigned leader)
+{
+	prepare_leader(leader);
+	faults_cut_shard(last_primary(), 8 * SECOND);
+	tell(last_primary(), "CLUSTER BUMPEPOCH"); /* the claim then exceeds a plain election */
+	move_until(MOVE_VALKEY, EVENT_OWNER);
+	FOR_EACH (node, moves[0].targets) {
+		faults_begin(KILL, node, 8 * SECOND);
+		faults_begin_between(BUS_CUT, node, moves[0].sources, 18 * SECOND);
+	}
+	restart_sources(leader);
+	if (!run.hosts[leader].node.cluster->cluster->health.ok)
+		violate("not served: the source waits for a target that is down");
+	run_sleep(13 * SECOND);
+	if (!HAS(moves[0].sources, copies_owner(0)))
+		violate("lost write: the source has lost a slot that only it has served");
+}
+
+/* The source restarts while the target's claim waits for the disk. */
+static void
+delay_claim(unsigned leader)
+{
+	prepare_leader(leader);
+	faults_begin(HUNG_DISK, last_primary(), 4 * SECOND);
+	move_until(MOVE_VALKEY, EVENT_GRANT);
+	run_sleep(100 * MS);
+	restart_sources(leader);
+	if (!HAS(moves[0].targets, copies_owner(0)))
+		violate("lost write: the target has lost the only copy");
+}
+
+static void
+update_reaches_source(void)
+{
+	return_claim_by_update(0);
+}
+
+static void
+update_reaches_heir(void)
+{
+	return_claim_by_update(1);
+}
+
+static void
+source_awaits_claim(void)
+{
+	delay_claim(0);
+}
+
+static void
+heir_awaits_claim(void)
+{
+	delay_claim(1);
+}
+
 static void
 new_shard_does_not_elect(void)
 {
@@ -773,6 +861,11 @@ static const struct scenario scenarios[] = {
 	{"winner_is_cut_off",        winner_is_cut_off,        {SHORT | BIT(EVERYSEC)}},
 	{"heir_is_cut_off",          heir_is_cut_off,          {SHORT}},
 	{"cut_off_source_restarts",  cut_off_source_restarts,  {BIT(EVERYSEC)}},
+	{"cut_off_source_forgets",   cut_off_source_forgets,   {BIT(DEFAULTS)}},
+	{"update_reaches_source",    update_reaches_source,    {BIT(DEFAULTS)}},
+	{"update_reaches_heir",      update_reaches_heir,      {BIT(DEFAULTS)}},
+	{"source_awaits_claim",      source_awaits_claim,      {BIT(DEFAULTS)}},
+	{"heir_awaits_claim",        heir_awaits_claim,        {BIT(DEFAULTS)}},
 	{"disk_hangs",               disk_hangs,               {SHORT | BIT(EVERYSEC)}},
 	{"target_refuses_clients",   target_refuses_clients,   {SYNC}},
 	{"pairs_lose_machine",       pairs_lose_machine,       {PAIRS | SHORT}},
