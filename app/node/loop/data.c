@@ -113,10 +113,10 @@ serve_frames(struct data_lcore *d, uint64_t *turn_us)
 	do {
 		uint16_t part = (uint16_t)RTE_MIN(left - done, DATA_PART);
 		stack_input(d->stack, frames + done, part, now_us);
-		serve_finish(&d->serve, now_us);
 		serve_ready(&d->serve, now_us);
 		done = (uint16_t)(done + part);
 	} while (done < left);
+	serve_finish(&d->serve, now_us);
 	return work;
 }
 

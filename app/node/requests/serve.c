@@ -45,9 +45,10 @@ void
 serve_ready(struct serve *serve, uint64_t now_us)
 {
 	struct conn *conn;
+	serve_run_group(serve);
 	while (!serve->time_is_old && (conn = stack_next_ready(serve->of.stack)) != NULL)
 		serve_conn(serve, conn, now_us);
-	serve_finish(serve, now_us);
+	serve_run_group(serve);
 }
 
 void

@@ -161,7 +161,8 @@ struct serve {
 void serve_init(struct serve *serve, const struct serve_options *options);
 /* Handles every connection with events: accepts, reads, executes, replies. */
 void serve_ready(struct serve *serve, uint64_t now_us);
-/* Runs the commands that wait in the group, and ends the clients that are marked for that. */
+/* Runs the commands that wait in the group, and ends the clients that are marked for that. Call it
+ * after the turn's last frame: more data would reset such a client before its reply has left. */
 void serve_finish(struct serve *serve, uint64_t now_us);
 /* Delivers what other lcores have published. Call it after frames or mail were taken in,
  * and before their commands run. Returns the number of messages. */

@@ -331,8 +331,8 @@ turn(unsigned lcore)
 	if (serve->has_backlog)
 		serve_backlog(serve, now_us);
 	serve_begin_corks(serve);
-	serve_finish(serve, now_us);
 	serve_ready(serve, now_us);
+	serve_finish(serve, now_us);
 	read_mail(l);
 	if (now_us >= server_next_at(server))
 		server_tick(server, TICK_BUDGET_US);
