@@ -128,8 +128,8 @@ def test_a_slot_that_is_back_before_its_keys_were_deleted_keeps_them():
     with Cluster(2, 1, ["--cluster-node-timeout", "10000", "--appendonly", "yes", "--appendfsync", "always"],
                  version="valkey-9.1") as lab:
         def take_slot(who, told):
+            lab.ask(who, "CLUSTER", "BUMPEPOCH")  # first, or a heartbeat could take the slot back
             lab.ask(who, "CLUSTER", "SETSLOT", 5061, "NODE", lab.ask(who, "CLUSTER", "MYID"))
-            lab.ask(who, "CLUSTER", "BUMPEPOCH")
             wait_until(lambda: "5061" not in lab.nodes(told)[lab.endpoint(told)][-1]
                        and "0-8191" not in lab.nodes(told)[lab.endpoint(told)][-1], f"{told} has lost the slot", 30)
 
