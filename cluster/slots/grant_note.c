@@ -68,10 +68,15 @@ grant_note_on_head(struct cluster *c, uint32_t sender, const struct bus_head *he
 	struct grant_note *g = &c->grant_note;
 	if (!g->is_in_doubt || !names(c, sender) || outbids(g, c->nodes[0].config_epoch))
 		return;
-	if ((head->message_flags & BUS_CLAIMING) != 0 && awaits_claim(c))
+	uint32_t successor = c->nodes[sender].primary;
+	if (successor != NODE_NONE && successor != 0) {
+		g->target = c->nodes[successor].id;
+		c->nodes[successor].ping_pending = true;
+	} else if ((head->message_flags & BUS_CLAIMING) != 0 && awaits_claim(c)) {
 		c->nodes[sender].ping_pending = true;
-	else
+	} else {
 		erase(c);
+	}
 }
 
 void

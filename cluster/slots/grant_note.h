@@ -6,7 +6,8 @@
  *   outlasts the job, so that a series of jobs needs one save. Changes of slots are synced
  *   meanwhile, because a new epoch would win back a reshard that the file lacks.
  * - Rule "Grant in doubt". A primary that starts with the note does not serve until it has heard
- *   the claim, or a header of the target that has no claim under way.
+ *   the claim, or a header of the target that has no claim under way. If the target has become a
+ *   replica, its primary takes its place.
  * - Rule "Silent target". When the time for a claim is over, and nothing else keeps the node from
  *   serving, it asks a majority of the voters, who would tell it of a claim or a successor. Then it
  *   outbids the claim that none has heard (takeover.h "Taking slots back"), unless a silent replica
@@ -24,7 +25,7 @@ struct cluster;
 struct effects;
 
 #define GRANT_NOTE_KEEP_MS  2000 /* after the end of a job */
-#define GRANT_NOTE_CLAIM_MS 5000 /* a target withdraws a claim that takes longer */
+#define GRANT_NOTE_CLAIM_MS 5000 /* by default, a target withdraws a claim that takes longer */
 
 struct grant_note {
 	struct node_id target; /* it is in nodes.conf */

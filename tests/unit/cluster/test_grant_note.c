@@ -92,6 +92,20 @@ START_TEST(a_target_that_answers_is_not_outbid)
 }
 END_TEST
 
+START_TEST(a_replaced_target_does_not_answer_for_its_successor)
+{
+	begin_in_doubt(HEALTH_WRITABLE_MS);
+	uint32_t successor = target;
+	target = node_fixture_replica(h, 'c', successor);
+	h->c->grant_note.target = node_fixture_id('c');
+	hear_target(0);
+	ck_assert(!h->c->health.ok);
+	target = successor;
+	hear_target(0);
+	ck_assert(h->c->health.ok);
+}
+END_TEST
+
 START_TEST(a_silent_target_is_outbid_once_a_majority_has_answered)
 {
 	begin_in_doubt(GRANT_NOTE_CLAIM_MS);
@@ -134,6 +148,7 @@ main(void)
 {
 	return RUN_CASES("grant_note", a_series_of_jobs_needs_one_save_and_syncs_its_slots,
 			 a_target_that_answers_is_not_outbid,
+			 a_replaced_target_does_not_answer_for_its_successor,
 			 a_silent_target_is_outbid_once_a_majority_has_answered,
 			 a_claim_that_a_voter_knows_is_not_outbid,
 			 a_silent_replica_that_may_have_won_is_not_outbid);
