@@ -19,7 +19,9 @@ def test_fresh_seeds_are_linearizable_with_sync_replication():
     run_script("sim-node", "--lossless", "--first", str(first), "--seeds", "300")
 
 
-@pytest.mark.parametrize("fault, seeds", [("aof", 100), ("migration", 100), ("single", 15)])
+@pytest.mark.parametrize("fault, seeds", [
+    ("aof", 100), ("migration", 100), ("single", 15), ("update_reaches_source", 3),
+    ("update_reaches_heir", 3), ("source_awaits_claim", 3), ("heir_awaits_claim", 3)])
 def test_fresh_seeds_lose_no_key(fault, seeds):
     first = 10_000 + secrets.randbelow(1_000_000_000)
     run_script("sim-node", "--fault", fault, "--first", str(first), "--seeds", str(seeds))

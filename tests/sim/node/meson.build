@@ -67,8 +67,7 @@ if unsanitized
       'target_refuses_clients', 'restart_drops_slot',
       'census_awaits_target', 'unserved_claim_returns', 'successor_keeps_import',
       'winner_is_cut_off', 'heir_is_cut_off', 'cut_off_source_restarts',
-      'cut_off_source_forgets', 'update_reaches_source', 'update_reaches_heir', 'source_awaits_claim', 'heir_awaits_claim',
-      'job_follows_expiry', 'crossing_grants_expire',
+      'cut_off_source_forgets', 'job_follows_expiry', 'crossing_grants_expire',
       'shard_stops', 'census_starts_shard', 'takeover_starts_shard',
       'replaced_primary_collides', 'best_replica_is_cut_off', 'stopped_replica_is_whole', 'import_is_saved_late', 'held_clients_leave',
       'crossing_moves_stop', 'source_returns_empty', 'moved_keys_are_synced', 'handover_loses_writes',
@@ -81,6 +80,9 @@ if unsanitized
   foreach scenario : ['flipped_bits', 'flipped_bits_sync', 'old_folders', 'old_epoch',
       'old_folders_sync', 'old_epoch_sync', 'damage_awaits_replica', 'only_copy_is_damaged']
     test('sim/node_' + scenario, sim_node, args: ['--fault', scenario, '--seeds', '2'], suite: ['sim', 'full'], timeout: 300)
+  endforeach
+  foreach scenario : ['update_reaches_source', 'update_reaches_heir', 'source_awaits_claim', 'heir_awaits_claim']
+    test('sim/node_' + scenario, sim_node, args: ['--fault', scenario, '--seeds', '1'], suite: ['sim', 'full'], timeout: 300)
   endforeach
   foreach schedule : ['legacy_member_is_silent', 'legacy_member_is_behind_files']
     test('sim/lossless_' + schedule, sim_lossless, args: ['--only', schedule, '--seeds', '1'], suite: 'sim', timeout: 300)
