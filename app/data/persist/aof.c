@@ -210,12 +210,19 @@ aof_durable(const struct persist *node, uint64_t *offset)
 	return known;
 }
 
+static bool
+awaits_sync(const struct persist *node, uint64_t offset)
+{
+	uint64_t durable;
+	return aof_durable(node, &durable) && durable < offset &&
+	       atomic_load(&node->aof->writer.error) == 0;
+}
+
 bool
 aof_sync_now(struct persist *node, uint64_t offset)
 {
 	struct aof_writer *w = &node->aof->writer;
-	uint64_t durable;
-	if (!aof_durable(node, &durable) || durable >= offset || atomic_load(&w->error) != 0)
+	if (!awaits_sync(node, offset))
 		return true;
 	if (atomic_load(&w->urgent) < offset)
 		atomic_store(&w->urgent, offset);
@@ -254,7 +261,9 @@ aof_stalled_us(struct persist *node, uint64_t offset, uint64_t now_us)
 				    loads || (lags && is_needed) || aof_is_behind(first), now_us);
 	uint64_t base_us =
 		activity_stalled_us(&aof->base_activity, aof->awaits_base && !is_replica, now_us);
-	return writer_us > base_us ? writer_us : base_us;
+	bool holds_slots = !is_replica && awaits_sync(node, atomic_load(&aof->writer.urgent));
+	uint64_t sync_us = activity_stalled_us(&aof->writer.sync_activity, holds_slots, now_us);
+	return greater(greater(writer_us, base_us), sync_us);
 }
 
 bool

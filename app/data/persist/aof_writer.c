@@ -262,6 +262,7 @@ static void
 publish_durable(struct aof_writer *w, uint64_t offset)
 {
 	struct reply_fences *fences = w->node->fences;
+	activity_step(&w->sync_activity);
 	if (atomic_load(&fences->durable) == offset)
 		return;
 	atomic_store(&fences->durable, offset);

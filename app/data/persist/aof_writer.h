@@ -105,7 +105,8 @@ struct aof_writer { /* job must be first */
 	_Atomic int error;                   /* errno of the last write or sync; 0: it worked */
 	_Atomic bool lost;                   /* it has given the file up */
 	_Atomic bool syncing;
-	struct activity activity; /* each write and each sync ends a step */
+	struct activity sync_activity; /* only a sync ends a step */
+	struct activity activity;      /* each write and each sync ends a step */
 	/* Only the writer uses these. */
 	_Alignas(64) int fd;         /* -1: none is open */
 	bool follows;                /* it appends the stream to fd */

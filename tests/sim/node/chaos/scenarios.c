@@ -435,6 +435,17 @@ claim_is_saved_late(void)
 	faults_begin(HUNG_DISK, last_primary(), 5 * T);
 }
 
+/* With everysec, nothing but the grant waits for this sync. */
+static void
+grant_awaits_its_sync(void)
+{
+	slow_down(0, 4 * T);
+	move_until(MOVE_VALKEY, EVENT_GRANT);
+	run_sleep(3 * T);
+	if (host_is_replica(&run.hosts[1]) && host_is_replica(&run.hosts[2]))
+		violate("not served: n0 holds its slot, and is not replaced");
+}
+
 /* A member of each shard misses the whole move, and that of the source may then be elected. */
 static void
 members_miss_move(void)
@@ -832,6 +843,7 @@ static const struct scenario scenarios[] = {
 	{"handover_stops",           claim_is_unheard,         {GROWS}},
 	{"moved_keys_are_synced",    moved_keys_are_synced,    {SHORT | BIT(EVERYSEC)}},
 	{"claim_is_saved_late",      claim_is_saved_late,      {SHORT}},
+	{"grant_awaits_its_sync",    grant_awaits_its_sync,    {SYNC | SHORT | BIT(EVERYSEC)}},
 	{"members_miss_move",        members_miss_move,        {SYNC | SHORT | BIT(ALWAYS)}},
 	{"source_wins_unheard",      source_wins_unheard,      {BIT(SYNC_REPLICATION) | SHORT}},
 	{"grant_expires",            grant_expires,            {BIT(EMPTY_SHARD)}},
