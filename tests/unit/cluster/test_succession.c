@@ -630,6 +630,7 @@ START_TEST(a_replaced_primary_closes_the_slots_that_only_its_files_had_opened)
 {
 	begin();
 	node_fixture_command(h, "CLUSTER SETSLOT 11 IMPORTING $b");
+	node_fixture_command(h, "CLUSTER SETSLOT 12 IMPORTING $b");
 	h->keys[10] = h->keys[11] = 1;
 	node_fixture_step(h, &(struct cluster_event){.kind = CLUSTER_LOADED});
 	ck_assert_uint_eq(h->c->importing_from[10], source);
@@ -639,9 +640,11 @@ START_TEST(a_replaced_primary_closes_the_slots_that_only_its_files_had_opened)
 	head->replica_of = (struct node_id){0};
 	head->flags = NODE_PRIMARY | NODE_LIGHT_PUBLISH;
 	head->config_epoch = ++head->current_epoch;
+	slot_bitmap_set(&head->slots, 12, true); /* the successor has ended this import */
 	node_fixture_deliver(h, replica);
 	ck_assert_uint_eq(h->c->importing_from[10], NODE_NONE);
 	ck_assert_uint_eq(h->c->importing_from[11], source);
+	ck_assert_uint_eq(h->c->importing_from[12], NODE_NONE);
 }
 END_TEST
 
