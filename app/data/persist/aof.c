@@ -230,6 +230,12 @@ aof_sync_now(struct persist *node, uint64_t offset)
 	return false;
 }
 
+void
+aof_require_sync(struct persist *node, uint64_t offset)
+{
+	atomic_store(&node->aof->writer.required, offset);
+}
+
 uint64_t
 aof_unwritten(const struct persist_lcore *l)
 {
@@ -261,7 +267,7 @@ aof_stalled_us(struct persist *node, uint64_t offset, uint64_t now_us)
 				    loads || (lags && is_needed) || aof_is_behind(first), now_us);
 	uint64_t base_us =
 		activity_stalled_us(&aof->base_activity, aof->awaits_base && !is_replica, now_us);
-	bool holds_slots = !is_replica && awaits_sync(node, atomic_load(&aof->writer.urgent));
+	bool holds_slots = !is_replica && awaits_sync(node, atomic_load(&aof->writer.required));
 	uint64_t sync_us = activity_stalled_us(&aof->writer.sync_activity, holds_slots, now_us);
 	return greater(greater(writer_us, base_us), sync_us);
 }

@@ -136,6 +136,8 @@ uint64_t aof_stalled_us(struct persist *node, uint64_t offset, uint64_t now_us);
 /* Returns whether the stream is synced up to offset, or there is no file that can be. Otherwise it
  * asks for a sync. Any data lcore may call it, again and again. */
 bool aof_sync_now(struct persist *node, uint64_t offset);
+/* Makes the wait for that sync count as a stall, because slots are paused without a limit. */
+void aof_require_sync(struct persist *node, uint64_t offset);
 /* Returns whether the files have yet to show the effect of a CONFIG SET. */
 bool aof_is_settling(const struct persist *node);
 

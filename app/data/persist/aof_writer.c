@@ -416,8 +416,10 @@ begin_following(struct aof_writer *w, const struct aof_order *order)
 	w->follows = true;
 	w->safe_size = w->size = (uint64_t)lseek(w->fd, 0, SEEK_END);
 	w->synced_commands = w->group = w->retry_at_us = 0;
-	if (order->kind != AOF_ORDER_ROTATE) /* the offsets may have fallen */
+	if (order->kind != AOF_ORDER_ROTATE) { /* the offsets may have fallen */
 		atomic_store(&w->urgent, 0);
+		atomic_store(&w->required, 0);
+	}
 	reply_fences_set_written(w->node->fences, w->encoder.position.offset);
 	publish_durable(w, w->encoder.position.offset);
 }

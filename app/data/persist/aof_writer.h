@@ -93,6 +93,7 @@ struct aof_writer { /* job must be first */
 	_Atomic bool stamps;       /* aof-timestamp-enabled */
 	_Atomic bool is_awaited;   /* replies wait for each batch */
 	_Atomic uint64_t urgent;   /* up to this offset it syncs at once, whatever the policy */
+	_Atomic uint64_t required; /* see aof_require_sync() */
 	_Atomic bool exits;        /* a disk error ends the process */
 	_Atomic uint64_t delay_us; /* DEBUG AOF-FLUSH-SLEEP */
 	_Alignas(64) _Atomic uint64_t limit;

@@ -74,6 +74,8 @@ static bool
 given_is_safe(const struct export_run *r, uint64_t now_us)
 {
 	const struct repl *repl = r->lcore->repl->node;
+	if (r->facts.is_final)
+		aof_require_sync(repl->persist, r->pause_offset);
 	return partner_record_is_synced(repl, r->pause_offset, elapsed(r->given_us, now_us)) &&
 	       r->facts.all_is_safe && r->facts.is_primary && !repl_lead_is_unsure(repl);
 }
