@@ -161,14 +161,10 @@ may_have_keys(const struct cluster *c)
 }
 
 bool
-restart_may_lack_writes(const struct cluster *c)
+restart_lacks_writes(const struct cluster *c)
 {
-	if (!node_is_primary(&c->nodes[0]) || c->restart.state == RESTART_DECIDED)
-		return false;
-	for (uint32_t i = 1; i < c->high; i++)
-		if (is_candidate(&c->nodes[i]) && !has_told_offset(&c->nodes[i]))
-			return true;
-	return c->restart.state == RESTART_YIELDING || best_replica(c) != NODE_NONE;
+	return node_is_primary(&c->nodes[0]) && c->restart.state != RESTART_DECIDED &&
+	       (c->restart.state == RESTART_YIELDING || best_replica(c) != NODE_NONE);
 }
 
 bool
