@@ -254,9 +254,11 @@ class Cluster:
         nodes = members or self.everybody()
         for earlier, later in itertools.combinations(nodes, 2):
             self.ask(later, "CLUSTER", "MEET", *self.address(earlier))
+        # Valkey shows the secret of a Redis 8 node as its address, so nodes are found by their IDs.
+        ids = {self.text(who, "CLUSTER", "MYID").strip() for who in nodes}
         for who in nodes:
-            others = set(nodes) - {who}  # a stock node that is alone does not know its address
-            wait_until(lambda: all(self.flags(who, other) & {"master", "slave"} for other in others),
+            wait_until(lambda: ids <= {row[0] for row in map(str.split, self.text(who, "CLUSTER", "NODES").splitlines())
+                                       if len(row) > 2 and {"master", "slave"} & set(row[2].split(","))},
                        f"{who} knows all nodes", FORM_S)
 
     def replicate(self, primary: Who, *replicas: Who) -> None:
