@@ -44,6 +44,9 @@ struct allocator {
 	/* Returns the memory to which move would copy an allocation, or NULL if that would stay. It
 	 * does not count as used until the caller adds it. The function may be NULL. */
 	void *(*place)(struct allocator *a, void *at, size_t size);
+	/* Returns whether resize would now lengthen a long allocation without copying it. It may be
+	 * NULL. */
+	bool (*grows_in_place)(const struct allocator *a, void *at, size_t old_size, size_t size);
 	/* Closes an area of the node's memory if long free ranges have run out, or a value needs
 	 * one to leave the overdraft: nothing is allocated there, and move empties it. holes are
 	 * the unused bytes of the pages in use. Returns false if it has changed nothing, as when

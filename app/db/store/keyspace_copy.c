@@ -70,7 +70,7 @@ string_copy_step(struct keyspace *ks, unsigned kb)
 }
 
 /* Returns memory that does not count as used until the old string is freed, so that no key is
- * evicted for it. Returns NULL if memory is short: the string may be able to grow where it is. */
+ * evicted for it. Returns NULL if memory is short: the write then resizes the string. */
 static struct blob *
 larger_place(struct allocator *a, size_t size)
 {
@@ -114,6 +114,16 @@ keyspace_long_string(struct keyspace *ks, const struct key *key)
 	return len >= LONG_STRING ? len : 0;
 }
 
+/* A needless copy lies behind the original and splits the free memory, so that a later size may fit
+ * on neither side. */
+static bool
+has_room_in_place(const struct allocator *a, struct blob *blob, uint32_t room)
+{
+	size_t old_size = blob_size(blob), size = sizeof(*blob) + blob->len + room;
+	return size == old_size || size <= a->usable(a, old_size) ||
+	       (a->grows_in_place != NULL && a->grows_in_place(a, blob, old_size, size));
+}
+
 bool
 keyspace_unshare(struct keyspace *ks, const struct key *key, uint32_t growth)
 {
@@ -123,9 +133,7 @@ keyspace_unshare(struct keyspace *ks, const struct key *key, uint32_t growth)
 	struct blob *blob = entry_blob(e);
 	uint32_t room =
 		growth > blob->room ? growth + blob_spare_room(blob->len + growth) : blob->room;
-	if (!references_are_shared(&blob->references) &&
-	    (room == blob->room ||
-	     sizeof(*blob) + blob->len + room <= a->usable(a, blob_size(blob))))
+	if (!references_are_shared(&blob->references) && has_room_in_place(a, blob, room))
 		return true;
 	uint32_t held = ks->held_count;
 	bool waits = !keyspace_lock(ks, LOCK_DEFRAG, 0) || ks->shared->copy.from != NULL ||

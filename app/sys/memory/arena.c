@@ -376,12 +376,18 @@ struct utilization {
 };
 
 static bool
+query_utilization(const struct arena *arena, void *at, struct utilization *u)
+{
+	size_t size = sizeof(*u);
+	return mallctlbymib(arena->query, RTE_DIM(arena->query), u, &size, &at, sizeof(at)) == 0;
+}
+
+static bool
 is_in_sparse_slab(const struct arena *arena, void *at)
 {
 	struct utilization u;
-	size_t size = sizeof(u);
-	if (mallctlbymib(arena->query, RTE_DIM(arena->query), &u, &size, &at, sizeof(at)) != 0 ||
-	    u.free == 0 || u.all_free < u.regions || (uintptr_t)at - (uintptr_t)u.current < u.size)
+	if (!query_utilization(arena, at, &u) || u.free == 0 || u.all_free < u.regions ||
+	    (uintptr_t)at - (uintptr_t)u.current < u.size)
 		return false;
 	size_t average = (u.all_regions - u.all_free) * u.regions;
 	return (u.regions - u.free) * u.all_regions <= average + average / MOVE_MARGIN;
@@ -412,6 +418,20 @@ arena_move(struct allocator *a, void *at, size_t size)
 	else
 		sdallocx(at, size, without_cache(cache));
 	return moved;
+}
+
+/* jemalloc may pad a long allocation with one of its pages, and begin it anywhere in the first. */
+static bool
+arena_grows_in_place(const struct allocator *a, void *at, size_t old_size, size_t size)
+{
+	const struct cache *cache = a->state;
+	struct utilization u;
+	if (overdraft_contains(at) || pages_are_in_area(at, size) ||
+	    !query_utilization(cache->arena, at, &u))
+		return false;
+	size_t usable = nallocx(old_size, 0), page = RTE_MAX(u.size - usable, EXTENT_PAGE);
+	uint8_t *first = RTE_PTR_ALIGN_FLOOR(at, page);
+	return pages_are_free(first + u.size, nallocx(size, 0) - usable);
 }
 
 static NOINLINE void *
@@ -510,6 +530,7 @@ open_cache(struct allocator *a, struct arena *arena, bool owns_arena, bool moves
 				.active = arena_active,
 				.move = moves ? arena_move : NULL,
 				.place = moves ? arena_place : NULL,
+				.grows_in_place = moves ? arena_grows_in_place : NULL,
 				.close_area = arena_close_area,
 				.open_area = arena_open_area,
 				.trim = arena_trim,

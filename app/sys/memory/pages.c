@@ -293,6 +293,16 @@ pages_give(struct page_user *user, void *at, size_t size)
 	pthread_mutex_unlock(&pool.lock);
 }
 
+bool
+pages_are_free(void *at, size_t size)
+{
+	pthread_mutex_lock(&pool.lock);
+	size_t found;
+	bool begins = extents_from(extents_of((uint8_t *)at - 1), at, &found) == at;
+	pthread_mutex_unlock(&pool.lock);
+	return begins && found >= size;
+}
+
 /* ---- the closed area ---- */
 
 /* Returns a random place for size bytes within one block, or NULL. */

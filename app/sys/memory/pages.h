@@ -37,6 +37,9 @@ bool pages_open(struct page_user *user, int socket_id, size_t reserve);
 /* Returns size bytes, or NULL. If at is not NULL they have to begin there. */
 void *pages_take(struct page_user *user, void *at, size_t size, size_t alignment);
 void pages_give(struct page_user *user, void *at, size_t size);
+/* Returns whether the pool has all of these bytes free, outside the closed area. at is the end of
+ * pages that were taken. */
+bool pages_are_free(void *at, size_t size);
 /* Takes most of what EAL has left in few blocks, because only pages of one block can merge.
  * Call it when all fixed structures have been allocated. A node that grows reads its limits
  * instead. */

@@ -123,6 +123,17 @@ def test_a_growing_bitmap_leaves_no_earlier_sizes_behind():
             assert r.setbit("bits", 8 * at, 1) == 0
 
 
+@pytest.mark.parametrize("memory", (330, 380, 450))
+def test_a_string_grows_to_more_than_half_of_the_capacity(memory):
+    """There is no room for a copy, so it has to grow in place, as with the realloc() of redis-server."""
+    with Node("--memory-overdraft", "1", memory=memory) as node:
+        r = node.redis()
+        offsets = range(0, r.info("memory")["mem_capacity"] * 6 // 10, MB)
+        for at in offsets:
+            assert r.setrange("string", at, "x") == at + 1
+        assert all(r.getrange("string", at, at) == b"x" for at in offsets)
+
+
 @pytest.mark.long
 def test_pages_of_deleted_small_values_are_used_for_large_ones():
     keys = 100000
