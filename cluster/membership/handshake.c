@@ -10,6 +10,9 @@
 #include "cluster/membership/role.h"
 #include "proto/base/assert.h"
 
+#define UNANSWERED_MS 500  /* a refusal would have come by then */
+#define THIRD_SYN_MS  3500 /* TCP repeats a SYN after 1 s and 3 s */
+
 static bool
 same_ip(const char *a, const char *b)
 {
@@ -160,6 +163,15 @@ handshake_on_wrong_id(struct cluster *c, uint32_t node, struct effects *out)
 	persist_want(c);
 }
 
+/* Nothing repeats an operator's MEET, so a short node timeout must not end it after a lost SYN. */
+static bool
+awaits_third_syn(const struct cluster *c, const struct node *n)
+{
+	return n->invited && !n->has_connected && n->out != 0 &&
+	       c->now_ms - n->out_created_ms >= UNANSWERED_MS &&
+	       c->now_ms - n->created_ms <= THIRD_SYN_MS;
+}
+
 bool
 handshake_expire(struct cluster *c, uint32_t node, struct effects *out)
 {
@@ -170,7 +182,7 @@ handshake_expire(struct cluster *c, uint32_t node, struct effects *out)
 	if (!c->facts->data_alive || (n->out_up && !n->has_connected))
 		n->created_ms = c->now_ms;
 	n->has_connected |= n->out_up;
-	if (c->now_ms - n->created_ms <= link_handshake_timeout_ms(c))
+	if (c->now_ms - n->created_ms <= link_handshake_timeout_ms(c) || awaits_third_syn(c, n))
 		return false;
 	view_remove(c, node, out);
 	return true;

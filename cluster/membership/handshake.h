@@ -7,6 +7,7 @@
  * - Rule "Joining needs MEET". An unknown peer joins only by MEET. Its PING is answered and changes
  *   nothing; its other frames are refused.
  * - Rule "Handshake deadline". A handshake completes within max(T, 1 s), or its node is removed.
+ *   CLUSTER MEET gets at least 3.5 s while its SYN is unanswered.
  * - Rule "Source of an address". An address in our table is what its node last said of itself on a
  *   link it opened, or one at which gossip reports it healthy (RULES.md "Address changes").
  */

@@ -101,6 +101,27 @@ START_TEST(a_late_link_gets_the_whole_time)
 }
 END_TEST
 
+START_TEST(meet_outlasts_two_lost_syns)
+{
+	static const struct {
+		enum cluster_event_kind after_third_syn;
+		uint32_t node_count;
+	} cases[] = {{CLUSTER_LINK_UP, 2}, {CLUSTER_LINK_DOWN, 1}, {CLUSTER_TICK, 1}};
+	for (size_t i = 0; i < 3; i++) {
+		struct node_fixture *h = node_fixture_new();
+		ck_assert_int_eq(handshake_start(h->c, "10.0.2.2", 7000, 17000), MEET_STARTED);
+		node_fixture_tick(h, 100);
+		node_fixture_tick(h, 3000);
+		ck_assert_uint_eq(h->c->node_count, 2);
+		node_fixture_step(h, &(struct cluster_event){.kind = cases[i].after_third_syn,
+							     .link = h->c->nodes[1].out});
+		node_fixture_tick(h, 500);
+		ck_assert_uint_eq(h->c->node_count, cases[i].node_count);
+		node_fixture_free(h);
+	}
+}
+END_TEST
+
 START_TEST(a_handshake_ends_in_time)
 {
 	static const struct {
@@ -432,19 +453,19 @@ END_TEST
 int
 main(void)
 {
-	return RUN_CASES("handshake", meet_is_refused_for_a_reason,
-			 the_first_frame_is_meet_and_the_first_answer_names_the_node,
-			 a_handshake_ends_in_time, a_late_link_gets_the_whole_time,
-			 a_handshake_does_not_expire_while_we_are_silent,
-			 an_answer_in_the_name_of_a_handshake_ends_that_handshake,
-			 whom_we_know_already_is_not_added_twice, we_do_not_meet_ourselves,
-			 only_meet_makes_a_stranger_known,
-			 who_does_not_know_its_address_is_where_its_frames_come_from,
-			 an_address_follows_what_its_node_says_on_its_own_link,
-			 another_id_behind_an_address_makes_it_unknown,
-			 our_own_address_is_learned_where_nobody_told_it,
-			 forget_is_refused_for_a_reason, a_forgotten_primary_leaves_nothing_behind,
-			 the_blacklist_gives_the_place_of_the_oldest,
-			 reset_soft_keeps_the_name_and_hard_does_not,
-			 a_primary_with_keys_is_not_reset);
+	return RUN_CASES(
+		"handshake", meet_is_refused_for_a_reason,
+		the_first_frame_is_meet_and_the_first_answer_names_the_node,
+		a_handshake_ends_in_time, a_late_link_gets_the_whole_time,
+		meet_outlasts_two_lost_syns, a_handshake_does_not_expire_while_we_are_silent,
+		an_answer_in_the_name_of_a_handshake_ends_that_handshake,
+		whom_we_know_already_is_not_added_twice, we_do_not_meet_ourselves,
+		only_meet_makes_a_stranger_known,
+		who_does_not_know_its_address_is_where_its_frames_come_from,
+		an_address_follows_what_its_node_says_on_its_own_link,
+		another_id_behind_an_address_makes_it_unknown,
+		our_own_address_is_learned_where_nobody_told_it, forget_is_refused_for_a_reason,
+		a_forgotten_primary_leaves_nothing_behind,
+		the_blacklist_gives_the_place_of_the_oldest,
+		reset_soft_keeps_the_name_and_hard_does_not, a_primary_with_keys_is_not_reset);
 }
