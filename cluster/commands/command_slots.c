@@ -178,7 +178,7 @@ setslot_migrating(struct request *r, uint16_t slot)
 	if (!take_other_primary(r, &node))
 		return;
 	/* The client would find no keys to move, and give away a slot whose keys a replica has. */
-	if (restart_lacks_writes(r->c)) {
+	if (restart_may_lack_writes(r->c)) {
 		refuse_while_replaced(r);
 		return;
 	}

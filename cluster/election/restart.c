@@ -161,10 +161,18 @@ may_have_keys(const struct cluster *c)
 }
 
 bool
-restart_lacks_writes(const struct cluster *c)
+restart_may_lack_writes(const struct cluster *c)
 {
-	return node_is_primary(&c->nodes[0]) && c->restart.state != RESTART_DECIDED &&
-	       (c->restart.state == RESTART_YIELDING || best_replica(c) != NODE_NONE);
+	if (!node_is_primary(&c->nodes[0]) || c->restart.state == RESTART_DECIDED)
+		return false;
+	for (uint32_t i = 1; i < c->high; i++) {
+		const struct node *n = &c->nodes[i];
+		if (n->in_use && !node_has(n, NODE_NOFAILOVER | NODE_HANDSHAKE) &&
+		    is_member(c, i) && may_have_more(c, n) &&
+		    (!has_told_offset(n) || is_ahead(c, n)))
+			return true;
+	}
+	return c->restart.state == RESTART_YIELDING;
 }
 
 bool

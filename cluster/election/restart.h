@@ -93,8 +93,8 @@ struct restart {
 	uint64_t lease_asked_ms, lease_until_ms; /* a replica's (rule "Lease for old data") */
 };
 
-/* Returns whether we are a restarted primary that knows of a replica with newer data. */
-bool restart_lacks_writes(const struct cluster *c);
+/* Returns whether we are a restarted primary whose shard may have newer data. */
+bool restart_may_lack_writes(const struct cluster *c);
 /* Returns whether our view has a replica of ours. */
 bool restart_has_replica(const struct cluster *c);
 /* Begins to listen if nodes.conf, which has just been read, gives us slots or an import, and

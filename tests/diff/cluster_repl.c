@@ -128,8 +128,11 @@ set_peers(struct repl *r, bool linked)
 		if (!linked)
 			c->nodes[i].offset = 1;
 	}
-	if (!linked)
+	if (!linked) {
 		r->facts.offset = 1;
+		/* !load looks like a restart, but no replica syncs before that is decided. */
+		c->restart.state = RESTART_DECIDED;
+	}
 	say("OK");
 }
 

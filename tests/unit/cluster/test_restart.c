@@ -372,6 +372,8 @@ START_TEST(a_primary_that_lacks_keys_begins_no_reshard)
 	struct shard s = restarted();
 	const char *setslot =
 		"CLUSTER SETSLOT 5 MIGRATING bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb";
+	node_fixture_command(s.h, setslot); /* the replica has not been heard */
+	ck_assert_uint_eq(s.h->c->migrating_to[5], NODE_NONE);
 	hear(&s, s.r, 101, 0);
 	node_fixture_command(s.h, setslot);
 	ck_assert_uint_eq(s.h->c->migrating_to[5], NODE_NONE);
