@@ -92,6 +92,17 @@ tail_open(struct tail *tail, const struct conn *carrier, uint64_t now_us)
 	return true;
 }
 
+void
+tail_hurry(struct tail *tail, uint64_t now_us)
+{
+	struct tcp *t = &tail->conn.tcp;
+	tail->config.rto_max_us = RTE_MAX(tail->config.rto_min_slow_us, t->rtt.rto_us);
+	if (t->backoff == 0 || !tail_is_open(tail))
+		return;
+	tcp_recovery_pool_init(&tail->pool, &tail->recovery, 1);
+	restart(t, now_us);
+}
+
 bool
 tail_input(struct tail *tail, const struct packet *packet, uint64_t now_us)
 {

@@ -39,6 +39,8 @@ bool tail_bytes_read(struct tail_bytes *bytes, uint32_t position, uint8_t *to, u
 /* Returns false unless carrier is an established connection of the stack's own TCP. now_us
  * continues the stack's time. The tail must not move afterwards. */
 bool tail_open(struct tail *tail, const struct conn *carrier, uint64_t now_us);
+/* Repeats overdue segments at once, and from now on without a long backoff. */
+void tail_hurry(struct tail *tail, uint64_t now_us);
 /* Returns false if the TCP segment belongs to another connection. */
 bool tail_input(struct tail *tail, const struct packet *packet, uint64_t now_us);
 /* Writes the next frame, or returns false if none is due. */

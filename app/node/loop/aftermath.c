@@ -375,6 +375,9 @@ aftermath_turn(struct aftermath *a)
 void
 aftermath_hurry(struct aftermath *a)
 {
+	if (a->stall_us == HURRIED_STALL_US)
+		return;
+	last_streams_hurry(&a->streams, a->now_us);
 	a->refuse_us = 0;
 	a->stall_us = HURRIED_STALL_US;
 	a->limit_us = RTE_MIN(a->limit_us, a->now_us - a->begun_us + HURRIED_US);

@@ -157,6 +157,16 @@ last_streams_turn(struct last_streams *all, uint64_t now_us, uint64_t stall_us)
 }
 
 void
+last_streams_hurry(struct last_streams *all, uint64_t now_us)
+{
+	for (struct last_stream *s = all->of; s < all->of + all->count; s++) {
+		s->moved_at_us = now_us;
+		if (s->is_open && s->fd == 0)
+			tail_hurry(&s->tail, now_us);
+	}
+}
+
+void
 last_streams_end(struct last_streams *all)
 {
 	for (struct last_stream *s = all->of; s < all->of + all->count; s++)

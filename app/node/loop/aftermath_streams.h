@@ -39,6 +39,8 @@ bool last_streams_input(struct last_streams *all, const struct packet *packet, u
 /* Sends a burst on each stream, and ends those that are complete or have stalled for stall_us.
  * Returns whether it has sent anything. */
 bool last_streams_turn(struct last_streams *all, uint64_t now_us, uint64_t stall_us);
+/* Gives each stream a last chance: its stall counts from now, and it retransmits quickly. */
+void last_streams_hurry(struct last_streams *all, uint64_t now_us);
 /* Ends them all, without reading the node's memory. */
 void last_streams_end(struct last_streams *all);
 /* Returns the connection with the current sequence numbers of a dead one, which is that itself

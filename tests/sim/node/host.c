@@ -180,12 +180,26 @@ configure(struct host *host)
 		cannot(host, problem.reason);
 }
 
+bool
+host_hurry_keeper(struct host *host)
+{
+	if (host->aftermath == NULL || aftermath_streams(host->aftermath)->open_count == 0)
+		return false;
+	if (host->hurried_us <= host->booted_us) {
+		host->hurried_us = scheduler_now_us();
+		aftermath_hurry(host->aftermath);
+	}
+	return true;
+}
+
 void
 host_boot(struct host *host)
 {
 	struct eal_lcores lcores = {.data_count = host->shape.data_lcores};
 	char error[NODE_ERROR_MAX];
 	ASSERT(!host->alive);
+	while (host_hurry_keeper(host))
+		scheduler_sleep(HOST_KEEPER_POLL_US);
 	host_switch_off(host);
 	host_pools(&host->port, host->id, host->shape.queues);
 	net_plug(&host->port);

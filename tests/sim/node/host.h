@@ -22,6 +22,8 @@
 #define HOST_PORT        NET_DATA_PORT
 #define HOST_LCORES_MAX  4
 
+#define HOST_KEEPER_POLL_US 1000
+
 struct aftermath;
 
 struct host_shape {
@@ -41,6 +43,7 @@ struct host {
 	bool alive, frozen;
 	unsigned boots;
 	uint64_t booted_us;
+	uint64_t hurried_us;   /* when a start last found the keeper with an unfinished stream */
 	uint64_t calls_parked; /* before the present boot */
 	char name[8], dir[128];
 	struct local_node node;
@@ -58,6 +61,9 @@ struct host {
 
 /* Prepares a host with an empty folder below root. Once per simulation. */
 void host_create(struct host *host, unsigned id, const struct host_shape *shape, const char *root);
+/* Tells the keeper that a node wants to start. Returns whether that node must still wait. */
+bool host_hurry_keeper(struct host *host);
+/* Hurries the keeper, waits for it, and starts the node. */
 void host_boot(struct host *host);
 /* Stops the lcores for good. This is the first half of host_kill(), which must follow. */
 void host_halt(struct host *host);

@@ -194,6 +194,15 @@ restart_ended(unsigned node)
 	told_to_stop &= ~BIT(node);
 }
 
+/* A node stays down until its keeper has left. Other faults must be able to end meanwhile. */
+static void
+await_keepers(struct fault *f)
+{
+	FOR_EACH (node, f->nodes & ~suffering(ENDS))
+		if (host_hurry_keeper(&run.hosts[node]))
+			f->until_us = scheduler_now_us() + HOST_KEEPER_POLL_US;
+}
+
 void
 faults_wait(uint64_t until_us)
 {
@@ -208,6 +217,9 @@ faults_wait(uint64_t until_us)
 		if (host->alive && (volume_has_exited(host) || host_has_ended(host)))
 			restart_ended(node);
 	}
+	for (struct fault *f = faults; f < end; f++)
+		if (!f->is_over && HAS(ENDS, f->kind))
+			await_keepers(f);
 	for (struct fault *f = faults; f < end; f++)
 		if (!f->is_over && f->until_us <= scheduler_now_us()) {
 			env_say("---- over: %s of n%u", kinds[f->kind].name, first_of(f->nodes));
@@ -389,7 +401,11 @@ faults_end_all(void)
 	for (struct fault *f = faults; f < end; f++)
 		if (!f->is_over)
 			f->until_us = scheduler_now_us();
+	const struct fault *ended = end;
 	faults_wait(scheduler_now_us());
+	for (const struct fault *f = faults; f < ended; f++)
+		while (!f->is_over) /* see await_keepers() */
+			faults_wait(NEVER);
 }
 
 void

@@ -73,6 +73,23 @@ keeper_finishes_stream(void)
 		violate("n1 has not taken over with the whole stream");
 }
 
+/* At the restart, the stream has stalled for over 250 ms, and its timer has backed off. */
+static void
+restart_awaits_stream(void)
+{
+	struct answer answer;
+	faults_begin(LOST_PACKETS, 0, 950 * MS);
+	if (!run_ask(0, T, &answer,
+		     "EVAL redis.call('SET',KEYS[1]..'p','x')redis.call('DEL',KEYS[1]..'p') 1 %s",
+		     slots[0].log))
+		violate("the scenario fails: n0 does not take the write");
+	uint64_t end = stream_committed(&run.hosts[0].node.repl->stream);
+	faults_begin(CRASH, 0, 850 * MS);
+	run_sleep(10 * SECOND);
+	if (run.hosts[1].node.repl->second_offset <= end)
+		violate("n1 has not taken over with the whole stream");
+}
+
 static void
 lose_first_notice(void *unused)
 {
@@ -853,6 +870,7 @@ static const struct scenario scenarios[] = {
 	{"replaced_target_claims",   replaced_target_claims,   {SHORT}},
 	{"keeper_repeats_notice",    keeper_repeats_notice,    {BIT(DEFAULTS)}},
 	{"keeper_finishes_stream",   keeper_finishes_stream,   {BIT(DEFAULTS)}},
+	{"restart_awaits_stream",    restart_awaits_stream,    {BIT(DEFAULTS)}},
 	{"stale_claim",              stale_claim,              {SHORT | BIT(EMPTY_SHARD)}},
 	{"slots_lost_while_loading", slots_lost_while_loading, {SYNC | SHORT | BIT(EVERYSEC)}},
 	{"target_loses_power",       target_loses_power,       {BIT(SYNC_REPLICATION) | SHORT | BIT(EVERYSEC)}},
