@@ -185,10 +185,7 @@ host_hurry_keeper(struct host *host)
 {
 	if (host->aftermath == NULL || aftermath_streams(host->aftermath)->open_count == 0)
 		return false;
-	if (host->hurried_us <= host->booted_us) {
-		host->hurried_us = scheduler_now_us();
-		aftermath_hurry(host->aftermath);
-	}
+	aftermath_hurry(host->aftermath);
 	return true;
 }
 

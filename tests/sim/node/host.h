@@ -43,7 +43,6 @@ struct host {
 	bool alive, frozen;
 	unsigned boots;
 	uint64_t booted_us;
-	uint64_t hurried_us;   /* when a start last found the keeper with an unfinished stream */
 	uint64_t calls_parked; /* before the present boot */
 	char name[8], dir[128];
 	struct local_node node;

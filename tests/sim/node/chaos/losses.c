@@ -10,7 +10,6 @@
 #include "tests/sim/node/excuses.h"
 
 #define RETRANSMIT_US SECOND        /* the longest pause of a keeper */
-#define LAST_TRY_US   (200 * MS)    /* a hurried keeper retransmits at least once after this */
 #define NEWS_US       (2 * SECOND)  /* for a node to learn of its successor, and to save that */
 #define SYNC_US       (2 * SECOND)  /* for a write to reach a replica, or a quick disk */
 #define WRITEBACK_US  (30 * SECOND) /* for the kernel to write a file that nobody syncs */
@@ -92,11 +91,6 @@ keeper_could_send(const struct loss *l, const struct replica_link_facts *link)
 	unsigned owner = l->copies.owner, both = BIT(owner) | BIT(l->node);
 	unsigned obstacles = SILENCES | POWER_FAILURES | BIT(FORCED_FAILOVER);
 	uint64_t got_us = l->copies.got_us[owner], down_us = link->down_us;
-	uint64_t hurried_us = run.hosts[owner].hurried_us, last_us = hurried_us + LAST_TRY_US;
-	/* The keeper's reset is lost too then, so the link can stay up much longer. */
-	if (hurried_us > got_us && last_us < down_us &&
-	    (both & ~faults_struck_during(BIT(LOST_PACKETS), last_us, last_us)) == 0)
-		return false;
 	return link->primary == owner && down_us > got_us &&
 	       HAS(faults_struck_during(KEPT_CRASHES, greater(got_us, link->up_us), down_us),
 		   owner) &&
