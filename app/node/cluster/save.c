@@ -186,12 +186,13 @@ cluster_node_leave_note(struct cluster_node *node, struct sync_note note)
 	node->save.dirty |= note.exists;
 }
 
+/* What was decided during the last save has not been handed to save_begin() yet. */
 void
 save_close(struct cluster_node *node)
 {
 	struct save *s = &node->save;
 	disk_destroy(node->disk);
-	if (node->disk != NULL && (s->dirty || s->fold_at_ms != 0)) {
+	if (node->disk != NULL && (s->dirty || s->fold_at_ms != 0 || node->cluster->save_wanted)) {
 		make_text(node);
 		disk_run_replace(&s->job.job);
 	}

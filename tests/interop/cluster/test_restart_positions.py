@@ -219,16 +219,25 @@ def test_a_handover_puts_neither_of_two_shards_into_a_minority():
         assert not any("(rejoining)" in lab.log(who)[start:] for who, start in logged.items())
 
 
-@BOTH
-def test_a_restore_survives_a_restart_before_any_save(kind):
-    with shard(kind, timeout_ms=2000) as (lab, primary, replica, _):
+@pytest.mark.parametrize("kind, is_saving",
+                         [(POLLIS, False), (POLLIS, True), pytest.param(VALKEY, False, marks=pytest.mark.long)])
+def test_a_restore_survives_a_restart_before_any_save(kind, is_saving):
+    """Only the primary has a short timeout, for its wait for the replica, so a stall causes no failover.
+    With is_saving, that wait ends during a slow save of nodes.conf."""
+    with shard(kind, of_primary=["--cluster-node-timeout", "2000"]) as (lab, primary, replica, _):
         lab.ask(primary, "SAVE")
         write(lab, primary, "unwanted")
         lab.ask(replica, "SAVE")
         kill_both(lab, primary, replica)
+        lab.environment["POLLIS_TEST_FSYNC_DELAY_MS"] = "1800" if is_saving else "0"
         lab.start(primary)
-        assert count(lab, primary, "unwanted") == 0
-        lab.kill(primary, signal.SIGTERM)
+        del lab.environment["POLLIS_TEST_FSYNC_DELAY_MS"]
+        wait(lambda: lab.ask(primary, "PING"), "the primary has loaded its file")
+        with Connection(lab.address(primary), WAIT_S) as admin:
+            if is_saving:
+                admin.send(*[("CLUSTER", "SAVECONFIG")] * 5)
+            assert count(lab, primary, "unwanted") == 0
+            lab.kill(primary, signal.SIGTERM)
         lab.start(replica, primary)
         assert count(lab, leader(lab, primary, replica), "unwanted") == 0
 
