@@ -226,11 +226,17 @@ is_just_won(const struct conditions *c)
 	       slot_word_state(c->word) == SLOT_REMOTE && slot_word_node(c->word) == c->primary;
 }
 
+static bool
+is_our_shards(const struct conditions *c)
+{
+	return is_our_primarys(c) || is_just_won(c);
+}
+
 /* A READONLY client reads from a replica of the slot's owner. */
 static bool
 replica_may_read(const struct call *call)
 {
-	return (is_our_primarys(&call->conditions) || is_just_won(&call->conditions)) &&
+	return is_our_shards(&call->conditions) &&
 	       (names_only_channels(call) || ((call->session->flags & SESSION_READONLY) &&
 					      (call_flags(call) & COMMAND_READONLY)));
 }
@@ -244,8 +250,8 @@ word_for_reader(const struct call *call)
 	if (goes_to == 0 || !(call->session->flags & SESSION_READONLY) ||
 	    !(call_flags(call) & COMMAND_READONLY))
 		return word;
-	return is_our_primarys(&call->conditions) ? slot_word(SLOT_MIGRATING, goes_to)
-						  : slot_word(SLOT_IMPORTING, slot_word_node(word));
+	return is_our_shards(&call->conditions) ? slot_word(SLOT_MIGRATING, goes_to)
+						: slot_word(SLOT_IMPORTING, slot_word_node(word));
 }
 
 bool
@@ -405,7 +411,7 @@ redirect_waiting(struct server *server, const struct call *call, bool must_leave
 	else if (state == SLOT_UNOWNED)
 		redirect = REDIRECT_UNOWNED;
 	else if (state == SLOT_REMOTE &&
-		 (must_leave || !is_our_primarys(&now) || group_has_handed_over(server->group)))
+		 (must_leave || !is_our_shards(&now) || group_has_handed_over(server->group)))
 		redirect = REDIRECT_MOVED;
 	if (redirect != REDIRECT_NONE)
 		write_error(server, call, redirect, word, w);

@@ -125,6 +125,20 @@ def test_a_winner_redirects_no_reader_while_it_saves_its_role():
                        "the replica takes over", WAIT_S, every=0.01)
 
 
+def test_a_blocked_reader_waits_on_while_a_winner_saves_its_role():
+    with shard((4,)) as lab:
+        slow_saves(lab, 300, 4)
+        await_calm(lab, 1, (4,))
+        with Connection(lab.address(4), WAIT_S) as reader:
+            reader.call("READONLY")
+            reader.send(("XREAD", "BLOCK", 0, "STREAMS", KEY, 0))
+            wait_until(lambda: b"blocked_clients:1" in lab.ask(4, "INFO", "clients"), "the reader waits")
+            lab.ask(4, "CLUSTER", "FAILOVER")
+            wait_until(lambda: "Failover complete" in lab.log(4), "the replica takes over", WAIT_S)
+            lab.ask(4, "XADD", KEY, "1-1", "f", "v")
+            assert reader.receive() == [[KEY.encode(), [[b"1-1", [b"f", b"v"]]]]]
+
+
 @pytest.mark.alone
 def test_a_winner_that_crashes_at_its_first_write_is_replaced():
     """Its own write may have reached no other node. The sibling then stands only if the notice comes

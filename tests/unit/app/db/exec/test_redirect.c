@@ -387,6 +387,18 @@ START_TEST(a_node_that_has_handed_over_serves_no_old_value)
 }
 END_TEST
 
+START_TEST(a_winner_serves_readers_of_a_migrating_slot_before_its_save)
+{
+	setup();
+	arrange(SLOT_REMOTE, OK, SESSION_READONLY);
+	slot_table_set(table, slot_of("{h}"), slot_word_open(OTHER, OTHER + 1));
+	slot_table_set_mode(table, OK, OTHER);
+	ck_assert_int_eq(check("GET {h}"), REDIRECT_NONE);
+	ck_assert_int_eq(check("GET {h}moved"), REDIRECT_ASK);
+	teardown();
+}
+END_TEST
+
 int
 main(void)
 {
@@ -396,6 +408,7 @@ main(void)
 			 a_migrating_slot_serves_the_keys_that_are_here,
 			 an_importing_slot_serves_who_was_asked_to_ask,
 			 a_readonly_client_reads_from_a_replica_of_the_owner,
+			 a_winner_serves_readers_of_a_migrating_slot_before_its_save,
 			 nothing_is_written_while_the_data_lcores_still_follow,
 			 asking_holds_for_one_command,
 			 a_client_of_our_slots_is_awaited_until_it_gets_moved,
