@@ -30,11 +30,10 @@ static void
 block(uint32_t h[5], const uint8_t *at)
 {
 	uint32_t w[ROUNDS], a = h[0], b = h[1], c = h[2], d = h[3], e = h[4];
-	for (unsigned i = 0; i < 16; i++)
-		w[i] = load_be32(at + 4 * (size_t)i);
-	for (unsigned i = 16; i < ROUNDS; i++)
-		w[i] = rotate(w[i - 3] ^ w[i - 8] ^ w[i - 14] ^ w[i - 16], 1);
+#pragma GCC unroll 80
 	for (unsigned i = 0; i < ROUNDS; i++) {
+		w[i] = i < 16 ? load_be32(at + 4 * (size_t)i)
+			      : rotate(w[i - 3] ^ w[i - 8] ^ w[i - 14] ^ w[i - 16], 1);
 		uint32_t next = rotate(a, 5) + mix(i, b, c, d) + e + w[i];
 		e = d;
 		d = c;
