@@ -99,11 +99,12 @@ class Routers(Wires):
                 "to", f"{ROUTED_NET}.{self.number(target)}.0/24", "blackhole"]
 
     def cut(self, directions: Iterable[tuple[Who, Who]]) -> None:
-        """Drops all packets from a to b, for each (a, b)."""
-        for direction in directions:
-            if direction not in self.cuts:
-                self.space.ip("rule", "add", *self.rule(*direction))
-                self.cuts.add(direction)
+        """Drops all packets from a to b, for each (a, b). One process adds all rules, so that the
+        nodes have no time to react to a part of the cut."""
+        added = [direction for direction in dict.fromkeys(directions) if direction not in self.cuts]
+        run("ip", "-n", self.space.name, "-batch", "-",
+            input="".join(f"rule add {' '.join(self.rule(*direction))}\n" for direction in added))
+        self.cuts.update(added)
 
     def heal(self) -> None:
         while self.cuts:
