@@ -100,6 +100,13 @@ struct client {
 
 /* Every command reads so many bytes at the start of the struct. */
 #define CLIENT_HOT_SIZE (offsetof(struct client, session) + SESSION_HOT_SIZE)
+
+/* Only collected input can have one, so most commands read nothing beyond CLIENT_HOT_SIZE. */
+static inline bool
+client_has_long_argument(const struct client *client)
+{
+	return client->input != NULL && client->session.long_argument != NULL;
+}
 _Static_assert(CLIENT_HOT_SIZE <= 256, "four lines are fetched for every segment");
 
 static inline struct client *
@@ -123,7 +130,7 @@ struct span client_source(struct client *client);
 static inline void
 client_place_argument(const struct client *client, struct span *argv)
 {
-	if (client->input == NULL || client->taken > 0 || client->session.long_argument == NULL)
+	if (!client_has_long_argument(client) || client->taken > 0)
 		return;
 	const struct blob *blob = client->session.long_argument;
 	argv[client->blob_index] = (struct span){blob->bytes, blob->len};

@@ -111,7 +111,7 @@ serve_add_call(struct serve *serve, struct client *client, const struct resp_com
 	serve->owners[serve->count] = client;
 	serve->calls[serve->count].grouped = true;
 	if (server_feed(serve->of.server)->on && command->is_plain && command->size <= UINT16_MAX &&
-	    client->session.long_argument == NULL)
+	    !client_has_long_argument(client))
 		serve->calls[serve->count].plain_size = (uint16_t)command->size;
 	serve->count++;
 }
