@@ -42,6 +42,9 @@ _Static_assert(sizeof(struct chunk) <= CHUNK_PRIVATE_SIZE, "a chunk fits the pri
 #define CHUNK_PAYLOAD_OFFSET 120
 _Static_assert(CHUNK_PAYLOAD_OFFSET <= RTE_PKTMBUF_HEADROOM, "headers fit in front of a chunk");
 
+/* The start of an mbuf that a short reply uses: its struct, its chunk, headers and payload. */
+#define CHUNK_HOT_SIZE (sizeof(struct rte_mbuf) + CHUNK_PRIVATE_SIZE + 256)
+
 static inline struct chunk *
 chunk_of(struct rte_mbuf *m)
 {

@@ -61,13 +61,16 @@ struct conn {
 	STAILQ_ENTRY(conn) dirty_link; /* also links the free list */
 	struct wheel_node timer;
 	uint64_t timer_at_us;          /* when the node is due; TCP_NEVER: not armed */
+	struct tcp tcp;
 	struct ether_address next_hop; /* all zero: not known yet */
 	uint32_t neighbour_generation;
 	uint64_t mac_until_us; /* the resolved MAC is used without asking the cache until then */
-	struct tcp tcp;
 };
 
 _Static_assert(sizeof(struct conn) == 448, "an idle connection, in whole lines");
+
+#define UPPER_HOT_SIZE 192u /* all that a request uses of a CONN_UPPER */
+_Static_assert(offsetof(struct conn, tcp.snd_mss) < UPPER_HOT_SIZE, "conn_room() reads it");
 
 _Static_assert(sizeof(struct chunk) <= sizeof(struct conn_label), "a label is a chunk");
 

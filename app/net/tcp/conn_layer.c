@@ -29,8 +29,7 @@ struct upper {
 
 /* A layer is prefetched while the cipher works for those before it. The processor would drop
  * many prefetches of a whole burst, and wait for the others. */
-#define LAYERS_AHEAD   2u
-#define LAYER_HOT_SIZE (3 * CACHE_LINE) /* a layer, and the state of its provider behind it */
+#define LAYERS_AHEAD 2u
 
 #define UPPER_SIZE (sizeof(struct upper) + _Alignof(struct upper))
 
@@ -646,9 +645,16 @@ prefetch_receiver(const struct stack *stack, unsigned place)
 	if (lower == NULL)
 		return;
 	const struct layer *layer = lower->head.user;
-	prefetch_to_read(layer->upper, &layer->upper->tcp);
-	prefetch_line(&layer->upper->tcp.snd_mss);
+	prefetch_to_read(layer->upper, RTE_PTR_ADD(layer->upper, UPPER_HOT_SIZE));
 	layer->provider->prefetch(layer, false);
+}
+
+void
+upper_prefetch_user(const struct conn *upper)
+{
+	const void *user = upper->head.user;
+	if (user != NULL)
+		prefetch_to_read(user, RTE_PTR_ADD(user, upper->stack->config.user_size));
 }
 
 void
@@ -660,9 +666,8 @@ layers_receive(struct stack *stack)
 	while ((lower = TAILQ_FIRST(&stack->layers.ready)) != NULL) {
 		struct layer *layer = lower->head.user;
 		prefetch_receiver(stack, LAYERS_AHEAD);
-		const void *user = layer->upper->head.user;
-		if (user != NULL)
-			prefetch_to_read(user, RTE_PTR_ADD(user, stack->config.user_size));
+		if (TAILQ_EMPTY(&stack->ready)) /* stack_next_ready() fetches the later ones */
+			upper_prefetch_user(layer->upper);
 		uint8_t events = lower->head.events;
 		lower->head.events = 0;
 		leave_list(&stack->layers.ready, lower);
@@ -731,7 +736,8 @@ prefetch_sender(const struct conn *upper)
 		const struct layer *layer = upper->layer;
 		layer->provider->prefetch(layer, true);
 		prefetch_to_read(layer->lower, layer->lower + 1);
-		prefetch_line(chunk_of(upper->tx_last)->at);
+		prefetch_to_read(chunk_of(upper->tx_last) + 1,
+				 RTE_PTR_ADD(upper->tx_last, CHUNK_HOT_SIZE));
 	}
 	upper = dirty_after(upper, LAYERS_AHEAD);
 	if (will_encrypt(upper)) {

@@ -4,6 +4,8 @@
 #include "app/net/tcp/conn.h"
 #include "app/net/tcp/conn_layer.h"
 
+#define LAYER_HOT_SIZE 192u /* a layer, and the state of its provider behind it */
+
 struct layers {
 	struct conn_ready_list ready; /* lower connections with events */
 	struct conn_dirty_list dirty; /* upper connections for send(); urgent ones first */
@@ -36,5 +38,7 @@ uint32_t upper_unsent(const struct conn *upper);
 bool upper_is_flushed(const struct conn *upper);
 /* Returns how many of the queued bytes the layer has passed on. */
 uint32_t upper_taken(const struct conn *upper);
+/* Prefetches the user's record. During decryption that would wait behind the keys' prefetches. */
+void upper_prefetch_user(const struct conn *upper);
 /* Returns the connection below; NULL if there is none. */
 const struct conn *upper_lower(const struct conn *upper);

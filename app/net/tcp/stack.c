@@ -12,6 +12,7 @@
 #include "app/net/tcp/stack_internal.h"
 #include "proto/base/assert.h"
 #include "proto/base/compiler.h"
+#include "proto/base/prefetch.h"
 #include "proto/inet/isn.h"
 #include "proto/inet/neighbour_feed.h"
 
@@ -113,11 +114,16 @@ stack_config_addresses(struct stack_config *config, const uint8_t mac[6],
 struct stack *
 stack_create(const char *name, const struct stack_config *config)
 {
+	ASSERT(config->conn_max > 0);
+	size_t recent = rte_align64pow2(
+		RTE_MIN((uint64_t)config->conn_max * STACK_RECENT_PER_CONN, STACK_RECENT_MAX));
 	struct stack *stack =
-		rte_zmalloc_socket("stack", sizeof(*stack), RTE_CACHE_LINE_SIZE, config->socket_id);
+		rte_zmalloc_socket("stack", sizeof(*stack) + recent * sizeof(stack->recent[0]),
+				   RTE_CACHE_LINE_SIZE, config->socket_id);
 	if (stack == NULL)
 		return NULL;
 	stack->config = *config;
+	stack->recent_mask = recent - 1;
 	if (config->half_open_max == 0)
 		stack->config.half_open_max = config->conn_max / 4;
 	size_t before = heap_used(config->socket_id);
@@ -293,6 +299,9 @@ stack_next_ready(struct stack *stack)
 	struct conn *conn = TAILQ_FIRST(&stack->ready);
 	if (conn == NULL)
 		return NULL;
+	const struct conn *next = TAILQ_NEXT(conn, ready_link);
+	if (next != NULL && unlikely(next->flags & CONN_UPPER))
+		upper_prefetch_user(next);
 	TAILQ_REMOVE(&stack->ready, conn, ready_link);
 	conn->flags &= (uint16_t)~CONN_ON_READY;
 	return conn;
@@ -426,7 +435,7 @@ stack_conn_end(struct conn *conn, uint8_t reason)
 	}
 	stack_flow_key(conn, &key);
 	uint32_t hash = flow_hash(stack, &key);
-	stack->recent[hash % STACK_RECENT_MAX].conn = 0;
+	stack->recent[hash & stack->recent_mask].conn = 0;
 	if (conn->tcp.state == TCP_TIME_WAIT)
 		stack_time_wait_add(stack, conn);
 	else
@@ -671,6 +680,7 @@ stack_tick(struct stack *stack, uint64_t now_us)
 	stack->now_us = now_us;
 	while ((node = wheel_advance(&stack->wheel, now_us)) != NULL) {
 		struct conn *conn = (struct conn *)((char *)node - offsetof(struct conn, timer));
+		prefetch_to_read(conn, conn + 1); /* for stack_output() */
 		conn->timer_at_us = TCP_NEVER;
 		stack_conn_dirty(conn);
 	}
@@ -761,7 +771,7 @@ recent_count(const struct stack *stack)
 {
 	uint32_t count = 0;
 #pragma GCC unroll 8 /* the simulators ask after every step */
-	for (unsigned i = 0; i < STACK_RECENT_MAX; i++)
+	for (unsigned i = 0; i <= stack->recent_mask; i++)
 		count += stack->recent[i].conn != 0;
 	return count;
 }
@@ -772,7 +782,7 @@ is_recent(const struct stack *stack, const struct conn *conn)
 {
 	struct flow key;
 	stack_flow_key(conn, &key);
-	const struct recent_flow *r = &stack->recent[flow_hash(stack, &key) % STACK_RECENT_MAX];
+	const struct recent_flow *r = &stack->recent[flow_hash(stack, &key) & stack->recent_mask];
 	return r->conn != 0 && r->conn == stack_conn_number(stack, conn) &&
 	       memcmp(&key, &r->key, sizeof(key)) == 0;
 }

@@ -379,7 +379,7 @@ look_up(struct stack *stack, struct burst *b, const uint8_t *which, uint32_t cou
 			continue;
 		b->found[which[i]] = found[i];
 		if (!flow_is_time_wait(found[i]))
-			stack->recent[hashes[i] % STACK_RECENT_MAX] =
+			stack->recent[hashes[i] & stack->recent_mask] =
 				(struct recent_flow){.key = b->keys[which[i]],
 						     .conn = stack_conn_number(stack, found[i])};
 	}
@@ -395,6 +395,7 @@ burst_hash(const struct stack *stack, struct burst *b)
 					   .remote_port = packet->source_port,
 					   .local_port = packet->destination_port};
 		b->hashes[i] = flow_hash(stack, &b->keys[i]);
+		rte_prefetch0(&stack->recent[b->hashes[i] & stack->recent_mask]);
 	}
 }
 
@@ -404,7 +405,7 @@ burst_find(struct stack *stack, struct burst *b)
 	uint8_t others[STACK_BURST_MAX];
 	uint32_t count = 0;
 	for (size_t i = 0, all = b->count; i < all; i++) {
-		const struct recent_flow *r = &stack->recent[b->hashes[i] % STACK_RECENT_MAX];
+		const struct recent_flow *r = &stack->recent[b->hashes[i] & stack->recent_mask];
 		bool known = r->conn != 0 && memcmp(&r->key, &b->keys[i], sizeof(r->key)) == 0;
 		b->found[i] = known ? &stack->conns[r->conn - 1] : NULL;
 		if (!known)
@@ -432,6 +433,12 @@ prefetch_conn(const struct stack *stack, const void *found)
 		return;
 	const struct conn *conn = found;
 	prefetch_lines(RTE_PTR_ADD(conn, CONN_FRONT), sizeof(*conn) - CONN_FRONT);
+	if (unlikely(conn->flags & CONN_LOWER)) {
+		prefetch_lines(conn->head.user, LAYER_HOT_SIZE);
+		if (conn->tx_first != NULL) /* a reply is soon written and encrypted in this mbuf */
+			prefetch_lines(conn->tx_first, CHUNK_HOT_SIZE);
+		return;
+	}
 	if (conn->tx_first != NULL)
 		prefetch_lines(conn->tx_first, sizeof(struct rte_mbuf) + CHUNK_PRIVATE_SIZE);
 	if (stack->config.user_size > 0 && conn->head.user != NULL)

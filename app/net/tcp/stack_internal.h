@@ -26,7 +26,9 @@
 /* ARP, ICMP, RST and released frames that wait for stack_output(). */
 #define STACK_CONTROL_MAX    512
 #define STACK_PORT_TRIES_MAX 256
-#define STACK_RECENT_MAX     1024 /* struct recent_flow: 24 KB, which the cache keeps */
+/* Places for struct recent_flow. Of 1,000 connections, 11 % then share theirs. */
+#define STACK_RECENT_MAX      8192u
+#define STACK_RECENT_PER_CONN 8u
 /* Connections that can recover from lost segments at the same time (tcp_recovery.h). */
 #define STACK_RECOVERIES_MIN   64
 #define STACK_RECOVERIES_SHARE 4 /* and 1/4 of conn_share */
@@ -80,7 +82,7 @@ struct stack {
 	struct stack_payload payload;
 	/* Struct flow_key -> struct conn *, or struct time_wait * with bit 0 set. */
 	struct rte_hash *flows;
-	struct recent_flow recent[STACK_RECENT_MAX]; /* by flow_hash() */
+	size_t recent_mask;
 	uint64_t now_us;
 	uint64_t upkeep_at_us; /* when link.c, neighbour.c or the reassembly has a timer due */
 	struct conn_ready_list ready;
@@ -138,6 +140,7 @@ struct stack {
 	uint8_t notices[STACK_BURST_MAX][STACK_NOTICE_LEN];
 	struct reassembly reassembly;
 	uint8_t whole_frame[UINT16_MAX]; /* a copy of the frame of several mbufs that is parsed */
+	struct recent_flow recent[];     /* by flow_hash() & recent_mask */
 };
 
 static inline const struct tcp_config *

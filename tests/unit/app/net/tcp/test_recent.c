@@ -19,7 +19,7 @@ place_of(const struct stack *stack, unsigned index)
 	struct flow key = {.remote = address_from_ipv4(address_of(index)),
 			   .remote_port = (uint16_t)(40000 + (index >> 8)),
 			   .local_port = PORT};
-	return flow_hash(stack, &key) % STACK_RECENT_MAX;
+	return flow_hash(stack, &key) & (uint32_t)stack->recent_mask;
 }
 
 /* A peer whose connection has the same place as that of peer 0. */
