@@ -17,7 +17,11 @@
  * that it asks at intervals, so that quiet sockets do not slow the clients of a port. */
 #define ACTIVE_US         200
 #define QUIET_POLL_US     100
-#define LISTENERS_POLL_US 1000 /* if it has no other sockets */
+/* It asks rarely if it has only listeners, or if its sockets have been unused for UNUSED_US and
+ * other work has made its last turn as long as BUSY_TURN_US. */
+#define RARE_POLL_US 1000
+#define UNUSED_US    100000
+#define BUSY_TURN_US 10
 
 _Static_assert(SOCKET_LISTENERS_MAX < 64, "each has a bit");
 
@@ -275,9 +279,11 @@ poll_is_due(const struct socket_table *table, uint64_t now_us)
 	bool has_places = atomic_load_explicit(&table->taken_count, memory_order_relaxed) > 0;
 	if (!has_places && atomic_load_explicit(&table->listener_count, memory_order_relaxed) == 0)
 		return false;
+	bool is_rare = !has_places || (now_us >= table->active_us + UNUSED_US &&
+				       now_us >= table->turn_us + BUSY_TURN_US);
 	bool sleeps_at_once = table->idle->skips > 0; /* the sleep then asks for events */
 	return (now_us < table->active_us + ACTIVE_US && !sleeps_at_once) ||
-	       now_us >= table->polled_us + (has_places ? QUIET_POLL_US : LISTENERS_POLL_US);
+	       now_us >= table->polled_us + (is_rare ? RARE_POLL_US : QUIET_POLL_US);
 }
 
 static unsigned
@@ -309,6 +315,7 @@ socket_table_poll(struct socket_table *table, uint64_t now_us)
 		table->waiting |= table->failing; /* no new edge follows an error such as EMFILE */
 		count = report_events(table);
 	}
+	table->turn_us = now_us;
 	for (uint64_t left = table->waiting; left != 0; left &= left - 1)
 		accept_some(table, (unsigned)__builtin_ctzll(left));
 	if (atomic_load(&table->arrivals) != NULL)

@@ -63,6 +63,7 @@ struct socket_table {
 	_Atomic uint32_t cursor;               /* where the search for a free place goes on */
 	struct socket_place *_Atomic arrivals; /* accepted and not yet reported, the newest first */
 	uint64_t polled_us, active_us; /* when epoll was last asked, and a socket was last used */
+	uint64_t turn_us;              /* of the last socket_table_poll() */
 	/* These have a bit for each listener: sockets may wait there; accept() has failed. */
 	uint64_t waiting, failing;
 	_Atomic uint64_t refused;
