@@ -232,6 +232,14 @@ is_our_shards(const struct conditions *c)
 	return is_our_primarys(c) || is_just_won(c);
 }
 
+/* A winner sends no client to the failed primary that it replaces. */
+static enum redirect
+to_owner(const struct conditions *c)
+{
+	return (c->mode & SLOT_MODE_FORMER_FAILED) && is_just_won(c) ? REDIRECT_UNOWNED
+								     : REDIRECT_MOVED;
+}
+
 /* A READONLY client reads from a replica of the slot's owner. */
 static bool
 replica_may_read(const struct call *call)
@@ -304,7 +312,7 @@ check_slot(struct server *server, const struct call *call, uint32_t word)
 	case SLOT_REMOTE:
 		return replica_may_read(call) && !group_has_handed_over(server->group)
 			       ? REDIRECT_NONE
-			       : REDIRECT_MOVED;
+			       : to_owner(&call->conditions);
 	case SLOT_UNOWNED:
 		break;
 	}
@@ -412,7 +420,7 @@ redirect_waiting(struct server *server, const struct call *call, bool must_leave
 		redirect = REDIRECT_UNOWNED;
 	else if (state == SLOT_REMOTE &&
 		 (must_leave || !is_our_shards(&now) || group_has_handed_over(server->group)))
-		redirect = REDIRECT_MOVED;
+		redirect = to_owner(&now);
 	if (redirect != REDIRECT_NONE)
 		write_error(server, call, redirect, word, w);
 	return redirect != REDIRECT_NONE;

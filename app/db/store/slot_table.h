@@ -47,6 +47,8 @@ enum slot_mode {
 	SLOT_MODE_FOLLOWS = 64,
 	/* The words are being changed to those of a replica. primary is set; REPLICA comes last. */
 	SLOT_MODE_STEPS_DOWN = 128,
+	/* A winner is saving its role. The words still name its former primary, which is FAIL. */
+	SLOT_MODE_FORMER_FAILED = 256,
 };
 
 struct slot_endpoint {

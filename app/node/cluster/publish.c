@@ -8,21 +8,28 @@
 #include "app/db/store/slot_table.h"
 #include "cluster/formats/node_line.h"
 
+static bool
+has_failed(const struct cluster *c, uint32_t node)
+{
+	return !view_has(c, node) || (c->nodes[node].flags & NODE_FAIL) != 0;
+}
+
 /* The word for a slot that is ours but not yet saved (slots.h "Lose at once, win on disk"): clients
- * get the same redirect as before, unless it leads to a failed node. */
+ * get the same redirect as before, unless it leads to a failed node. A word that names our former
+ * primary stays for readers and subscribers; SLOT_MODE_FORMER_FAILED then stops the redirect. */
 static uint32_t
-word_until_saved(const struct cluster *c, uint32_t old)
+word_until_saved(const struct cluster *c, uint32_t old, uint32_t former)
 {
 	enum slot_state state = slot_word_state(old);
 	uint32_t node = slot_word_node(old);
-	if ((state == SLOT_REMOTE || state == SLOT_IMPORTING) && view_has(c, node) &&
-	    (c->nodes[node].flags & NODE_FAIL) == 0)
+	if ((state == SLOT_REMOTE || state == SLOT_IMPORTING) &&
+	    (node == former || !has_failed(c, node)))
 		return old;
 	return slot_word(SLOT_UNOWNED, SLOT_NODE_NONE);
 }
 
 static uint32_t
-word_of(const struct cluster *c, uint16_t slot, uint32_t old)
+word_of(const struct cluster *c, uint16_t slot, uint32_t old, uint32_t former)
 {
 	uint32_t owner = c->owner[slot], target = c->migrating_to[slot];
 	if (target == NODE_NONE && slot == c->closing_slot)
@@ -33,7 +40,7 @@ word_of(const struct cluster *c, uint16_t slot, uint32_t old)
 	if (owner == NODE_NONE)
 		return slot_word(SLOT_UNOWNED, SLOT_NODE_NONE);
 	if (owner == 0)
-		return word_until_saved(c, old);
+		return word_until_saved(c, old, former);
 	if (c->importing_from[slot] != NODE_NONE && node_is_primary(&c->nodes[0]))
 		return slot_word(SLOT_IMPORTING, owner);
 	uint32_t primary = c->nodes[0].primary;
@@ -117,12 +124,15 @@ publish_slots(struct slot_table *t, const struct cluster *c, const struct config
 	const struct node *me = &c->nodes[0];
 	bool replica = node_is_replica(me), taken = false;
 	uint32_t before = slot_table_mode(t), mode = 0;
+	/* A winner serves READONLY clients as before, until its slots are saved. */
+	uint32_t former = node_votes(me) && !persist_role_is_durable(c) ? atomic_load(&t->primary)
+									: SLOT_NODE_NONE;
 	publish_endpoints(t, c, config);
 	if (replica && !(before & SLOT_MODE_REPLICA))
 		slot_table_set_mode(t, before | SLOT_MODE_STEPS_DOWN, me->primary);
 	for (unsigned slot = 0; slot < SLOT_COUNT; slot++) {
 		uint32_t old = slot_table_get(t, (uint16_t)slot);
-		uint32_t new = word_of(c, (uint16_t)slot, old);
+		uint32_t new = word_of(c, (uint16_t)slot, old, former);
 		if (new == old)
 			continue;
 		taken = taken || !keeps_all(old, new);
@@ -134,9 +144,7 @@ publish_slots(struct slot_table *t, const struct cluster *c, const struct config
 	mode |= c->health.ok ? SLOT_MODE_OK : 0;
 	mode |= replica ? SLOT_MODE_REPLICA : 0;
 	mode |= mode_of_config(config);
-	/* A winner serves READONLY clients as before, until its slots are saved. */
-	uint32_t former = node_votes(me) && !persist_role_is_durable(c) ? atomic_load(&t->primary)
-									: SLOT_NODE_NONE;
+	mode |= former != SLOT_NODE_NONE && has_failed(c, former) ? SLOT_MODE_FORMER_FAILED : 0;
 	slot_table_set_mode(t, mode, replica ? me->primary : former);
 	slot_table_publish(t);
 	return taken || ((before & SLOT_MODE_OK) && !c->health.ok);

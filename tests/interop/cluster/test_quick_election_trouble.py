@@ -139,6 +139,29 @@ def test_a_blocked_reader_waits_on_while_a_winner_saves_its_role():
             assert reader.receive() == [[KEY.encode(), [[b"1-1", [b"f", b"v"]]]]]
 
 
+def test_a_winner_keeps_the_readers_of_a_primary_that_has_timed_out():
+    """Only this election needs the node timeout, since it flags the primary as failed."""
+    def serves_all():
+        assert reader.call("GET", KEY) is None
+        try:
+            return lab.ask(4, "GET", KEY) is None
+        except Refusal as refusal:
+            refusals.append(str(refusal))
+            return False
+
+    refusals = []
+    with shard((4,), "--cluster-require-full-coverage", "no") as lab:
+        slow_saves(lab, 300, 4)
+        await_calm(lab, 1, (4,))
+        with Connection(lab.address(4), WAIT_S) as reader:
+            reader.call("READONLY")
+            lab.strike("stop", 1)
+            for who in (2, 3, 4):
+                lab.ask(who, "CONFIG", "SET", "cluster-node-timeout", 3000)
+            wait_until(serves_all, "the replica takes over", WAIT_S, every=0.01)
+        assert "CLUSTERDOWN Hash slot not served" in refusals, "others are not sent to the failed node"
+
+
 @pytest.mark.alone
 def test_a_winner_that_crashes_at_its_first_write_is_replaced():
     """Its own write may have reached no other node. The sibling then stands only if the notice comes
