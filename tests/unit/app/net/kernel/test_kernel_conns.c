@@ -489,6 +489,33 @@ START_TEST(an_lcore_without_sockets_does_not_ask_for_events)
 }
 END_TEST
 
+/* Returns how long a byte waits that arrives just after the lcore has asked for events. */
+static uint64_t
+input_delay_us(struct bench *b, uint64_t unused_us, uint64_t turn_us)
+{
+	uint64_t sent_us = b->now_us += unused_us;
+	stack_poll_kernel(b->stack, sent_us);
+	ck_assert_int_eq(write(b->fd, "x", 1), 1);
+	for (unsigned i = 0; i < TURNS_MAX && conn_unread(b->conn) == 0; i++) {
+		b->now_us += turn_us;
+		stack_poll_kernel(b->stack, b->now_us);
+	}
+	conn_consume(b->conn, 1);
+	return b->now_us - sent_us;
+}
+
+START_TEST(input_waits_1_ms_only_at_unused_sockets_of_a_busy_lcore)
+{
+	struct bench b;
+	bench_connect(&b);
+	ck_assert_uint_eq(input_delay_us(&b, 100000, 20), 1000);
+	ck_assert_uint_eq(input_delay_us(&b, 0, 20), 20);
+	ck_assert_uint_eq(input_delay_us(&b, 90000, 20), 100);
+	ck_assert_uint_eq(input_delay_us(&b, 100000, 2), 100);
+	bench_close(&b);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -508,5 +535,6 @@ main(void)
 			 an_attempt_without_a_descriptor_ends_by_an_event,
 			 the_event_of_a_sleep_is_served_unless_its_socket_has_been_closed,
 			 an_lcore_stops_polling_for_input_that_comes_only_in_its_sleep,
-			 an_lcore_without_sockets_does_not_ask_for_events);
+			 an_lcore_without_sockets_does_not_ask_for_events,
+			 input_waits_1_ms_only_at_unused_sockets_of_a_busy_lcore);
 }
