@@ -15,8 +15,8 @@
 #define FIRST_PLACE    (FIRST_LISTENER + SOCKET_LISTENERS_MAX)
 /* An lcore that is awake asks for events in each turn for ACTIVE_US after a socket was used. After
  * that it asks at intervals, so that quiet sockets do not slow the clients of a port. */
-#define ACTIVE_US         200
-#define QUIET_POLL_US     100
+#define ACTIVE_US     200
+#define QUIET_POLL_US 100
 /* It asks rarely if it has only listeners, or if its sockets have been unused for UNUSED_US and
  * other work has made its last turn as long as BUSY_TURN_US. */
 #define RARE_POLL_US 1000

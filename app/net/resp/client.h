@@ -100,6 +100,7 @@ struct client {
 
 /* Every command reads so many bytes at the start of the struct. */
 #define CLIENT_HOT_SIZE (offsetof(struct client, session) + SESSION_HOT_SIZE)
+_Static_assert(CLIENT_HOT_SIZE <= 256, "four lines are fetched for every segment");
 
 /* Only collected input can have one, so most commands read nothing beyond CLIENT_HOT_SIZE. */
 static inline bool
@@ -107,7 +108,6 @@ client_has_long_argument(const struct client *client)
 {
 	return client->input != NULL && client->session.long_argument != NULL;
 }
-_Static_assert(CLIENT_HOT_SIZE <= 256, "four lines are fetched for every segment");
 
 static inline struct client *
 client_of_session(const struct session *session)

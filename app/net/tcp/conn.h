@@ -60,7 +60,7 @@ struct conn {
 	TAILQ_ENTRY(conn) ready_link;  /* also links half-open ones and orphans */
 	STAILQ_ENTRY(conn) dirty_link; /* also links the free list */
 	struct wheel_node timer;
-	uint64_t timer_at_us;          /* when the node is due; TCP_NEVER: not armed */
+	uint64_t timer_at_us; /* when the node is due; TCP_NEVER: not armed */
 	struct tcp tcp;
 	struct ether_address next_hop; /* all zero: not known yet */
 	uint32_t neighbour_generation;
