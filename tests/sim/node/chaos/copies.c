@@ -12,6 +12,7 @@
 #include "tests/sim/node/chaos/plan.h"
 #include "tests/sim/node/chaos/reshard.h"
 #include "tests/sim/node/env.h"
+#include "tests/sim/node/members.h"
 
 struct node_facts facts[WORLD_HOSTS_MAX];
 
@@ -42,6 +43,8 @@ copies_begin_round(void)
 	FOR_EACH (node, run.nodes) {
 		facts[node].replaced = NOBODY;
 		facts[node].siblings = copies_shard(node);
+		facts[node].members =
+			members_among(run.hosts, copies_shard(node) & copies_running());
 		complete |= facts[node].is_linked ? BIT(node) : 0;
 	}
 	for (unsigned slot = 0; slot < SLOTS; slot++)
@@ -133,7 +136,8 @@ follow_role(const struct host *host)
 		f->link.down_us = scheduler_now_us();
 	if (!f->is_linked && host_in_sync(host)) {
 		f->earlier_link = f->link;
-		f->link = (struct replica_link_facts){f->primary, scheduler_now_us(), 0};
+		f->link = (struct replica_link_facts){f->primary, scheduler_now_us(), 0,
+						      run.hosts[f->primary].booted_us};
 	}
 	f->is_linked = host_in_sync(host);
 	if (f->is_linked)
@@ -271,6 +275,8 @@ copies_note_end(unsigned node)
 				c->forgot_us[node] = run.hosts[node].booted_us;
 			if (facts[node].has_served && c->got_us[node] < run.hosts[node].booted_us)
 				c->reloaded |= c->holders & BIT(node);
+			if (HAS(c->holders, node))
+				c->ended_us[node] = scheduler_now_us();
 			c->ended |= c->holders & BIT(node);
 			c->holders &= ~BIT(node);
 		}
@@ -361,6 +367,8 @@ copies_members(unsigned node)
 	FOR_EACH (sibling, HAS(siblings, facts[node].primary) ? siblings : 0)
 		if (HAS(siblings, facts[sibling].primary)) /* it may follow a winner already */
 			shard |= BIT(sibling);
+	if (count_of(siblings) > 3) /* a spare may have replaced a founder in an earlier round */
+		return shard & facts[node].members;
 	unsigned founders = (BIT(plan.members) - 1) << (node - node % plan.members);
 	return count_of(shard) > 3 ? shard & founders : shard;
 }

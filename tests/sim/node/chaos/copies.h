@@ -17,6 +17,7 @@ struct copies {
 	unsigned owner;     /* the last node that began to serve it */
 	unsigned earlier_owner; /* the one before that in this round, or NOBODY */
 	uint64_t got_us[WORLD_HOSTS_MAX];
+	uint64_t ended_us[WORLD_HOSTS_MAX]; /* when a process last ended with it */
 	/* The start of the first process that has led without it after a restart, or 0. */
 	uint64_t forgot_us[WORLD_HOSTS_MAX];
 };
@@ -25,6 +26,7 @@ struct copies {
 struct replica_link_facts {
 	unsigned primary;
 	uint64_t up_us, down_us; /* the latter is 0 while it is up */
+	uint64_t booted_us;      /* the start of the primary's process */
 };
 
 struct node_facts {
@@ -32,6 +34,7 @@ struct node_facts {
 	unsigned replaced;    /* the primary that it has replaced in this round, or NOBODY */
 	unsigned synced_with; /* the primary of its last link in this process, or NOBODY */
 	unsigned siblings;    /* its shard when the round began */
+	unsigned members;     /* the same without spares */
 	uint64_t epoch;       /* its config epoch when it last gained a slot or answered a client */
 	bool is_linked, has_slots;
 	bool won_unlike_stock; /* it has replaced its primary for a cause that stock nodes lack */

@@ -99,6 +99,14 @@ keeper_could_send(const struct loss *l, const struct replica_link_facts *link)
 	       (both & faults_struck_during(DELAYS, down_us - RETRANSMIT_US, down_us)) == 0;
 }
 
+/* The link led to a process that had restarted without the write, so its keeper lacked it too. */
+static bool
+follows_loss(const struct loss *l, const struct replica_link_facts *link)
+{
+	unsigned owner = l->copies.owner;
+	return HAS(l->copies.ended, owner) && link->booted_us >= l->copies.ended_us[owner];
+}
+
 /* All nodes have lost power before they had to have saved this node's election. */
 static bool
 is_forgotten(unsigned winner, unsigned slot)
@@ -123,9 +131,11 @@ excuse_by_lag(const struct loss *l)
 	    !HAS(faults_struck_after(ENDS, got_us), owner) && has_had(BIT(owner), ENDS) &&
 	    !has_had(both, BIT(FORCED_FAILOVER)))
 		return NO_EXCUSE;
-	if (keeper_could_send(l, &winner->link) ||
-	    (winner->synced_with == owner && keeper_could_send(l, &winner->earlier_link)))
-		return NO_EXCUSE;
+	const struct replica_link_facts *link = &winner->earlier_link;
+	if (winner->synced_with != owner || !keeper_could_send(l, link))
+		link = &winner->link;
+	if (keeper_could_send(l, link))
+		return follows_loss(l, link) ? excuse_by_restart(l, owner) : NO_EXCUSE;
 	/* After a fault, a replica can take some seconds to connect and to sync. */
 	unsigned hindered = faults_struck_during(CRASHES | SILENCES | DELAYS | BIT(FORCED_FAILOVER),
 						 0, got_us + SYNC_US);

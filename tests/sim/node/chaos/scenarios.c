@@ -90,6 +90,35 @@ restart_awaits_stream(void)
 		violate("n1 has not taken over with the whole stream");
 }
 
+/* n0 restarts with old data, syncs its replica, and crashes before it has answered a client. */
+static void
+keeper_lacks_write(void)
+{
+	faults_begin(LOST_PACKETS, 0, 400 * MS);
+	tell(0, "SAVE");
+	clients_wake();
+	run_sleep(300 * MS);
+	faults_begin(KILL, 0, 200 * MS);
+	run_sleep(2 * SECOND);
+	faults_begin(CRASH, 0, 5 * SECOND);
+}
+
+/* n1 returns as a spare, so n2 is the only member that is left in the end. */
+static void
+founder_becomes_spare(void)
+{
+	struct answer answer;
+	unsigned spare = last_primary() + 1;
+	if (!run_ask(spare, T, &answer, "CLUSTER REPLICATE %s", plan.ids[0]))
+		violate("the scenario fails: n%u does not follow n0", spare);
+	recovery_await_rest();
+	faults_begin(KILL, 1, 3 * T);
+	recovery_await_rest();
+	copies_begin_round();
+	faults_begin(STAYS_DOWN, spare, NEVER);
+	faults_begin(STAYS_DOWN, 0, NEVER);
+}
+
 static void
 lose_first_notice(void *unused)
 {
@@ -871,6 +900,8 @@ static const struct scenario scenarios[] = {
 	{"keeper_repeats_notice",    keeper_repeats_notice,    {BIT(DEFAULTS)}},
 	{"keeper_finishes_stream",   keeper_finishes_stream,   {BIT(DEFAULTS)}},
 	{"restart_awaits_stream",    restart_awaits_stream,    {BIT(DEFAULTS)}},
+	{"keeper_lacks_write",       keeper_lacks_write,       {BIT(DEFAULTS)}},
+	{"founder_becomes_spare",    founder_becomes_spare,    {GROWS | BIT(FEW_SHARDS)}},
 	{"stale_claim",              stale_claim,              {SHORT | BIT(EMPTY_SHARD)}},
 	{"slots_lost_while_loading", slots_lost_while_loading, {SYNC | SHORT | BIT(EVERYSEC)}},
 	{"target_loses_power",       target_loses_power,       {BIT(SYNC_REPLICATION) | SHORT | BIT(EVERYSEC)}},
