@@ -92,7 +92,7 @@ epoch_on_collision(struct cluster *c, uint32_t sender, const struct bus_head *he
 	    head->config_epoch != me->config_epoch)
 		return;
 	if (node_id_compare(&me->id, &c->nodes[sender].id) > 0 &&
-	    !succession_is_ours(c, sender, head))
+	    !succession_is_ours(c, sender, head) && !term_is_deposed_rival(c, sender, head))
 		return; /* the node with the greater id keeps its epoch */
 	if (succession_is_possible(c)) {
 		c->nodes[sender].ping_pending = true; /* its answer brings us here again */

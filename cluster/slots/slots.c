@@ -392,6 +392,23 @@ slots_claimed(struct cluster *c, uint32_t node, uint64_t epoch, const struct slo
 	settle_claim(c, node, &taking, out);
 }
 
+/* The claimant can end a collision with a failed owner only if it knows that owner's epoch. Before
+ * the failover, its new epoch could outbid the successor. See RULES.md "Collision of epochs". */
+static bool
+ties_with_replaced(const struct cluster *c, uint32_t owner, const struct bus_head *head)
+{
+	if (c->nodes[owner].config_epoch != head->config_epoch ||
+	    !node_has(&c->nodes[owner], NODE_FAIL) || !node_id_is_nobody(&head->replica_of))
+		return false;
+	for (uint32_t i = 0; i < c->high; i++) {
+		const struct node *n = &c->nodes[i];
+		if (n->in_use && node_votes(n) && n->config_epoch > head->config_epoch &&
+		    view_same_shard(c, i, owner))
+			return true;
+	}
+	return false;
+}
+
 /*
  * Sends UPDATE if the sender claims a slot whose owner has a greater epoch (RULES.md
  * "UPDATE to a stale node"). As in Redis 7.0, replicas get it too.
@@ -404,7 +421,8 @@ send_updates(struct cluster *c, uint32_t sender, const struct bus_head *head, st
 		uint32_t owner = c->owner[slot];
 		if (!slot_bitmap_has(&head->slots, slot) || owner == NODE_NONE || owner == sender ||
 		    slot_bitmap_has(&c->not_claiming, slot) ||
-		    c->nodes[owner].config_epoch <= head->config_epoch)
+		    (c->nodes[owner].config_epoch <= head->config_epoch &&
+		     !ties_with_replaced(c, owner, head)))
 			continue;
 		bool again = false;
 		for (uint32_t i = 0; i < count; i++)

@@ -192,6 +192,13 @@ follow(struct cluster *c, uint32_t node, const struct slot_bitmap *claimed, stru
 	role_follow(c, node, out);
 }
 
+/* Returns whether the source of our import has given up the slot. Its epoch is no obstacle then. */
+static bool
+is_released(const struct cluster *c, unsigned slot)
+{
+	return c->importing_from[slot] == c->owner[slot] && slot_bitmap_has(&c->not_claiming, slot);
+}
+
 /* Stock nodes believe a deposed primary's claim, so we have to outbid it. It may also have gained
  * slots for the shard of which we have not heard. We have their keys, as we have every write. */
 static void
@@ -205,7 +212,8 @@ answer_deposed(struct cluster *c, uint64_t epoch, const struct slot_bitmap *clai
 	bool may_know_more = epoch > me->config_epoch || me->slot_count == 0;
 	for (unsigned slot = 0; slot < SLOT_COUNT; slot++) {
 		bool is_news = may_know_more || c->importing_from[slot] != NODE_NONE;
-		if (!slot_bitmap_has(claimed, slot) || !shard_wins(c, slot, is_news ? epoch : 0))
+		if (!slot_bitmap_has(claimed, slot) ||
+		    !(shard_wins(c, slot, is_news ? epoch : 0) || is_released(c, slot)))
 			continue;
 		slots_assign(c, (uint16_t)slot, 0, out);
 		c->broadcast = PONG_TO_ALL;
@@ -328,6 +336,21 @@ bool
 term_may_take_epoch(const struct cluster *c)
 {
 	return !c->consent.on || (c->consent.leads && has_lease(c) && !c->term.owes_epoch);
+}
+
+bool
+term_is_deposed_rival(const struct cluster *c, uint32_t sender, const struct bus_head *head)
+{
+	if (head->term == 0 || view_same_shard(c, 0, sender) ||
+	    !overlap(&head->slots, &c->nodes[0].slots))
+		return false;
+	for (uint32_t i = 1; i < c->high; i++) {
+		const struct node *n = &c->nodes[i];
+		if (i != sender && n->in_use && node_is_primary(n) && n->term > head->term &&
+		    view_same_shard(c, i, sender))
+			return true;
+	}
+	return false;
 }
 
 /* A member of release 0.2.0 does not connect before we have the epoch, so its status counts too. */

@@ -37,6 +37,9 @@ void term_take(struct cluster *c, uint64_t term);
 bool term_elects(const struct cluster *c);
 /* Returns whether this primary may take a config epoch that no command has asked for. */
 bool term_may_take_epoch(const struct cluster *c);
+/* Returns whether a deposed primary of another shard claims a slot of ours. It takes no epoch any
+ * more, so it cannot end a collision. */
+bool term_is_deposed_rival(const struct cluster *c, uint32_t sender, const struct bus_head *head);
 /* Returns whether a replica of ours that could stand is silent. */
 bool term_has_unheard_replica(const struct cluster *c);
 

@@ -478,6 +478,27 @@ START_TEST(a_stale_frame_is_answered_by_three_updates_at_most)
 }
 END_TEST
 
+START_TEST(a_target_is_told_that_its_replaced_source_has_the_same_epoch)
+{
+	struct node_fixture *h = node_fixture_new();
+	uint32_t target = node_fixture_primary(h, 'b', 0, 9);
+	uint32_t source = node_fixture_primary(h, 'c', 10, 10);
+	uint32_t heir = node_fixture_primary(h, 'd', 11, 19);
+	node_fixture_settle(h);
+	failure_set_flags(h->c, source, NODE_FAIL);
+	for (unsigned is_replaced = 0; is_replaced < 2; is_replaced++) {
+		if (is_replaced)
+			h->c->nodes[heir].shard_id = h->c->nodes[source].shard_id;
+		struct bus_head *head = node_fixture_frame(h, BUS_PING, target);
+		head->config_epoch = 'c';
+		slot_bitmap_set(&head->slots, 10, true);
+		node_fixture_deliver(h, target);
+		ck_assert_uint_eq(h->c->counters.traced[TRACE_UPDATE_SENT], is_replaced);
+	}
+	node_fixture_free(h);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -498,5 +519,6 @@ main(void)
 		settling_our_last_slot_on_another_makes_us_its_replica,
 		keys_found_at_a_start_open_or_take_their_slot,
 		keys_of_a_slot_that_has_migrated_do_not_open_it,
-		a_stale_frame_is_answered_by_three_updates_at_most);
+		a_stale_frame_is_answered_by_three_updates_at_most,
+		a_target_is_told_that_its_replaced_source_has_the_same_epoch);
 }

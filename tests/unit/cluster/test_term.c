@@ -341,6 +341,37 @@ START_TEST(a_leader_takes_the_slot_whose_import_its_predecessor_has_ended)
 }
 END_TEST
 
+START_TEST(a_source_that_has_released_the_slot_does_not_outbid_our_predecessor)
+{
+	struct slot_bitmap slots = {{0}};
+	slot_bitmap_set(&slots, 100, true);
+	for (int imports = 0; imports < 2; imports++) {
+		be_primary();
+		if (imports)
+			node_fixture_command(h, "CLUSTER SETSLOT 100 IMPORTING $c");
+		claims(sibling, 1, 'c' - 1, slots);
+		ck_assert_uint_eq(h->c->owner[100], voters[0]);
+		slot_bitmap_set(&heartbeat(voters[0], 'c')->slots, 100, false);
+		node_fixture_deliver(h, voters[0]);
+		claims(sibling, 1, 'c' - 1, slots);
+		ck_assert_uint_eq(h->c->owner[100], imports ? 0 : voters[0]);
+	}
+}
+END_TEST
+
+START_TEST(the_greater_id_ends_a_collision_with_a_deposed_primary)
+{
+	be_primary();
+	uint32_t old = node_fixture_add(h, 'a', NODE_PRIMARY);
+	uint32_t winner = node_fixture_replica(h, 'z', old);
+	claims(old, 1, 'm', slots_below(1));
+	ck_assert_uint_eq(ME->config_epoch, 'm');
+	claims(winner, 2, 2, slots_below(0));
+	claims(old, 1, 'm', slots_below(1));
+	ck_assert(ME->config_epoch == NEXT && h->c->owner[0] == 0);
+}
+END_TEST
+
 START_TEST(a_primary_with_old_files_proves_nothing)
 {
 	be_replica();
@@ -375,6 +406,8 @@ main(void)
 			 a_replica_corrects_an_old_nodes_file,
 			 a_role_of_an_earlier_term_leaves_no_slot_unowned,
 			 a_primary_with_old_files_proves_nothing,
+			 a_source_that_has_released_the_slot_does_not_outbid_our_predecessor,
+			 the_greater_id_ends_a_collision_with_a_deposed_primary,
 			 a_primary_may_follow_an_earlier_term_of_another_shard,
 			 a_leader_takes_the_slot_whose_import_its_predecessor_has_ended);
 }
