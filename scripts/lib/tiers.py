@@ -115,11 +115,14 @@ class Run:
         if self.options.all and self.wants("stress") and self.build("tsan", "stress"):
             self.suites("tsan", ("stress",))
 
-    def in_background(self, kind: str, suites: Sequence[str]) -> None:
-        """The simulators, the builds and the suites of one build get the processor time that live
-        tests leave."""
+    def simulators(self) -> None:
+        """meson starts each in a session of its own, where nice has no effect if the kernel
+        schedules by autogroup. So they can take most of the processor time."""
         omitted = ("brief", "scripted") if self.options.all else ("full",)
         self.suites("release", ("sim",), IN_BACKGROUND, omitted)
+
+    def in_background(self, kind: str, suites: Sequence[str]) -> None:
+        """Makes one build and runs its suites, beside the live tests."""
         if self.options.all:
             self.build("tsan", "stress", prefix=IN_BACKGROUND)
         if self.build_without(kind, ("stress",), IN_BACKGROUND):
@@ -136,8 +139,10 @@ class Run:
 
     def default_tier(self) -> None:
         with ThreadPoolExecutor(max_workers=1) as background:
+            simulated = background.submit(self.simulators)
             rest = background.submit(self.in_background, "release", ())
             self.live("live", f"core and {ONE_OR_TWO} and not also_in_two")
+            simulated.result()
             rest.result()
         self.suites("release", ONLY_SANITIZED_SUITES)
         self.stress()
@@ -146,11 +151,13 @@ class Run:
         commit = long_record.git("rev-parse", "HEAD") or "0"
         with ThreadPoolExecutor(max_workers=1) as background:
             sanitized_node = background.submit(self.build_without, "asan", ALL_SUITES, IN_BACKGROUND)
+            simulated = background.submit(self.simulators)
             rest = background.submit(self.in_background, "asan", ("sim", *ONLY_SANITIZED_SUITES))
             counted = background.submit(self.instructions)
             self.live("live-alone", "not long and alone", jobs=1)  # it leaves the most time
             self.live("live", f"not long and not alone and not {ONLY_SANITIZED}",
                       "--rotation", str(int(commit[:8], 16)))
+            simulated.result()  # they would starve the sanitized nodes
             if sanitized_node.result():
                 self.live("live-asan", ONLY_SANITIZED, jobs=SANITIZED_JOBS, kind="asan")
             rest.result()
