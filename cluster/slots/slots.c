@@ -173,6 +173,17 @@ ends_our_export(const struct cluster *c, uint16_t slot, uint32_t node, const str
 	       (c->migrating_to[slot] == node && !taking->is_failover && !has_keys);
 }
 
+/* redis-cli --cluster fix gives a half-moved slot to the target first, and moves the other keys
+ * afterwards. Until we have served, our keys may be copies from an old file. */
+static bool
+has_unmoved_keys(const struct cluster *c, uint16_t slot, uint32_t node)
+{
+	const struct cluster_facts *facts = c->facts;
+	return c->owner[slot] == 0 && c->migrating_to[slot] != NODE_NONE && c->health.was_ok &&
+	       !view_same_shard(c, 0, node) && slots_key_count(c, slot) > 0 &&
+	       (facts->has_keys == NULL || facts->has_keys(facts->keys_owner, slot));
+}
+
 bool
 slots_served_unaware(const struct cluster *c, uint16_t slot, uint32_t node)
 {
@@ -191,6 +202,7 @@ take_slot(struct cluster *c, uint16_t slot, uint32_t node, uint32_t mine, struct
 	bool guarded = dirty && c->consent.on && !view_same_shard(c, 0, node);
 	bool reopens = (is_stale_claim(c, slot, node) || may_precede_import(c, slot, node)) &&
 		       !ends_our_export(c, slot, node, taking);
+	reopens |= has_unmoved_keys(c, slot, node);
 	bool keeps = reopens || (guarded && !is_given_away(c, slot)) ||
 		     slots_served_unaware(c, slot, node);
 	taking->imports |= reopens;

@@ -64,6 +64,18 @@ keyspace_has_keys(const struct keyspace *ks, bool expiring)
 	return false;
 }
 
+bool
+keyspace_slot_may_have_keys(const struct keyspace *ks, uint16_t slot)
+{
+	if (atomic_exchange(&ks->shared->databases_busy, true))
+		return true;
+	bool found = false;
+	DATABASE_FOREACH (db, ks)
+		found |= slot_tally_weight(&database_of(ks, db)->all, slot) > 0;
+	atomic_store(&ks->shared->databases_busy, false);
+	return found;
+}
+
 void
 keyspace_select_random(struct keyspace *ks, bool expiring, struct prng *prng)
 {
@@ -120,10 +132,12 @@ database_close(struct keyspace *ks)
 	struct shared_keys *shared = ks->shared;
 	struct database *d = ks->database;
 	DASSERT(!ks->needs_locks);
-	if (ks->selected == 0 || d == &absent || d->guard != NULL)
+	if (ks->selected == 0 || d == &absent || d->guard != NULL ||
+	    atomic_exchange(&shared->databases_busy, true))
 		return;
 	dropped_follow(ks, ks->selected, DATABASE_NONE);
 	atomic_store(&shared->databases[ks->selected], NULL);
+	atomic_store(&shared->databases_busy, false);
 	for (unsigned i = 0; i < shared->view_count; i++) {
 		keyspace_publish(shared->views[i]); /* so that no view lists d's figures */
 		database_select(shared->views[i], shared->views[i]->selected);

@@ -27,6 +27,9 @@ uint32_t keyspace_selected(const struct keyspace *ks);
 void keyspace_select_random(struct keyspace *ks, bool expiring, struct prng *prng);
 /* Returns the next database after db that has tables, or DATABASE_NONE. */
 uint32_t keyspace_next_database(const struct keyspace *ks, uint32_t db);
+/* Returns whether any database has a key in the slot. It needs no lock, and any thread may call it.
+ * It also returns true until an emptied slot is unlocked, and while a database is being closed. */
+bool keyspace_slot_may_have_keys(const struct keyspace *ks, uint16_t slot);
 /* Returns whether a database that has tables could do without them. */
 bool keyspace_database_is_unused(const struct keyspace *ks, uint32_t db);
 /* Frees the tables of one such database. The keyspace must be exclusive. */

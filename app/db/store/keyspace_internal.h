@@ -129,6 +129,8 @@ struct shared_keys {
 	struct string_copy copy; /* likewise */
 	uint8_t more_padding[CACHE_LINE];
 	_Atomic uint64_t census; /* calls of keyspace_count_exactly() so far */
+	/* A database is being closed, or is read by a thread that takes no part in barriers. */
+	_Atomic bool databases_busy;
 	uint8_t census_padding[CACHE_LINE];
 	uint32_t database_count;
 	_Atomic uint32_t last_database;         /* those with higher numbers have no tables */
@@ -229,8 +231,8 @@ database_of(const struct keyspace *ks, uint32_t db)
 void database_select(struct keyspace *ks, uint32_t db);
 /* Gives the selected database its tables, unless it has them. Returns false without memory. */
 bool database_open(struct keyspace *ks);
-/* Frees the tables of the selected database, which is empty, unless it is database 0 or a snapshot
- * refers to them. The keyspace must be exclusive. */
+/* Frees the tables of the selected database, which is empty, unless it is database 0, or a snapshot
+ * or keyspace_slot_may_have_keys() refers to them. The keyspace must be exclusive. */
 void database_close(struct keyspace *ks);
 /* Tells the tallies of an empty database which slots are hidden. */
 void database_hide_slots(const struct shared_keys *shared, struct database *d);

@@ -111,6 +111,8 @@ gather(const struct cluster_node *node, struct cluster_facts *facts)
 			node->pause_until_ms != 0 && node->quiesce_answered >= node->pause_quiesce,
 		.data_alive = can_serve(node),
 		.slot_keys = node->loaded_keys != NULL ? node->loaded_keys : maybe_keys(),
+		.has_keys = node->of.hooks.has_keys,
+		.keys_owner = node->of.hooks.owner,
 		.link = bus_link_facts,
 		.link_owner = node->bus,
 		.is_given = slot_claim_is_given,

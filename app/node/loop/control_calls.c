@@ -227,6 +227,13 @@ hook_is_busy(void *owner)
 	return atomic_load(&o->repl->persist->shutdown.state) != SHUTDOWN_IDLE;
 }
 
+static bool
+hook_has_keys(void *owner, uint16_t slot)
+{
+	const struct control_calls *o = owner;
+	return keyspace_slot_may_have_keys(server_keys(o->data[0]->server), slot);
+}
+
 struct cluster_hooks
 control_calls_hooks(struct control_calls *control_calls)
 {
@@ -245,6 +252,7 @@ control_calls_hooks(struct control_calls *control_calls)
 		.saved_offset = hook_saved_offset,
 		.refuses_writes = hook_refuses_writes,
 		.is_busy = hook_is_busy,
+		.has_keys = hook_has_keys,
 	};
 }
 

@@ -167,3 +167,33 @@ def test_a_restarted_primary_does_not_outbid_a_whole_replica_with_its_deletions(
         lab.start(primary)
         found = wait_until(lambda: shard.read("{b}last"), shard.describe, WAIT_S)
         check(found == [{1}], "the acknowledged write is there")
+
+
+@pytest.mark.parametrize("last, db", [(8191, 0), (8191, 3), (5061, 0)], ids=["db0", "db3", "last_slot"])
+def test_a_source_keeps_the_keys_that_it_has_not_moved_when_the_target_claims(last, db):
+    """The commands of redis-cli --cluster fix, with a heartbeat in between. Without that heartbeat,
+    Valkey ends with all keys at the target."""
+    slot, keys = 5061, [f"{{bar}}{i}" for i in range(5)]
+    with Cluster(2, 2, ["--cluster-databases", "4"], version="valkey-9.1") as lab:
+        lab.form({"r2": (0, slot - 1), 1: (slot, last), "r1": (last + 1, 16383)}, {2: 1})
+        ids = {who: lab.ask(who, "CLUSTER", "MYID") for who in (1, "r1")}
+        source, target = (redis.Redis(*lab.address(who), db=db, socket_timeout=10) for who in ids)
+        source.mset({key: key for key in keys})
+        lab.ask("r1", "CLUSTER", "SETSLOT", slot, "IMPORTING", ids[1])
+        lab.ask(1, "CLUSTER", "SETSLOT", slot, "MIGRATING", ids["r1"])
+        source.migrate(*lab.address("r1"), keys[:3], db, 5000)
+
+        lab.ask("r1", "CLUSTER", "SETSLOT", slot, "STABLE")
+        claim = target.pipeline()
+        for words in (("DELSLOTS", slot), ("ADDSLOTS", slot), ("BUMPEPOCH",)):
+            claim.execute_command("CLUSTER", *words)
+        claim.execute()
+        wait_until(lambda: str(slot) in " ".join(lab.nodes(1)[lab.endpoint("r1")][-1]), "1 hears the claim", 30)
+        check(source.execute_command("CLUSTER", "COUNTKEYSINSLOT", slot) == 2, "1 has the other keys")
+
+        lab.ask(1, "CLUSTER", "DELSLOTS", slot)
+        lab.ask(1, "CLUSTER", "SETSLOT", slot, "NODE", ids["r1"])
+        lab.ask(1, "CLUSTER", "SETSLOT", slot, "IMPORTING", ids["r1"])
+        source.migrate(*lab.address("r1"), keys[3:], db, 5000)
+        lab.ask(1, "CLUSTER", "SETSLOT", slot, "STABLE")
+        check(target.mget(keys) == [key.encode() for key in keys], "the target has all keys")
