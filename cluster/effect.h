@@ -44,6 +44,7 @@ enum effect_kind {
 	EFFECT_ROLE,
 	EFFECT_PAUSE_WRITES, /* number: until (monotonic ms); 0: end the pause */
 	EFFECT_DROP_SLOT,    /* slot: lost while it held keys: delete them */
+	EFFECT_SHARE_MARK,   /* slot: we opened or closed its import unasked: tell the replicas */
 	EFFECT_DROP_ALL,     /* RESET of a replica: the next EFFECT_ROLE empties the keyspace */
 	EFFECT_PUBLISHED,    /* msg: a received message for our subscribers */
 	/* trace, node, number: a decision, for the log, the counters and the simulator's checks. */

@@ -179,7 +179,7 @@ struct cluster {
 	struct slot_bitmap not_claiming;
 	struct slot_bitmap imported; /* SETSLOT has given them to this process */
 	struct slot_bitmap exported; /* SETSLOT has given them away since their last import */
-	struct slot_bitmap found;    /* they are open only because our files had keys of them */
+	struct slot_bitmap found;    /* they are open only because we had keys of them */
 	bool any_not_claiming;       /* a bit of not_claiming may be set */
 	uint32_t *reports;           /* see view_report() */
 	uint64_t reports_swept_ms;   /* see failure_sweep() */

@@ -107,7 +107,8 @@ role_follow(struct cluster *c, uint32_t node, struct effects *out)
 	if (!same_shard || (node_is_primary(me) && !shares_marks))
 		slots_close_all(c);
 	for (unsigned slot = 0; slot < SLOT_COUNT && node_is_primary(me); slot++)
-		if ((slot_bitmap_has(&c->found, slot) && !c->health.was_ok) ||
+		if ((slot_bitmap_has(&c->found, slot) &&
+		     (!c->health.was_ok || slots_is_reopened(c, (uint16_t)slot))) ||
 		    c->importing_from[slot] == node) /* our successor has ended this import */
 			slots_open(c, (uint16_t)slot, NODE_NONE, NODE_NONE);
 	if (!same_shard && position_has_term(position_own(c)))

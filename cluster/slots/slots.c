@@ -50,8 +50,8 @@ claim_wins(const struct cluster *c, unsigned slot, uint64_t epoch)
 
 struct taking { /* what one claim took */
 	uint32_t from_mine, claimed;
-	struct slot_bitmap dirty;
-	bool has_dirty;
+	struct slot_bitmap dirty, unmoved; /* we drop their keys; we keep them */
+	bool has_keys;                     /* a bit of those two is set */
 	bool is_failover; /* the marks of the claimant's predecessor now name the claimant */
 	bool imports;     /* an import was open before the claim, or the claim has reopened one */
 };
@@ -174,14 +174,15 @@ ends_our_export(const struct cluster *c, uint16_t slot, uint32_t node, const str
 }
 
 /* redis-cli --cluster fix gives a half-moved slot to the target first, and moves the other keys
- * afterwards. Until we have served, our keys may be copies from an old file. */
+ * afterwards. If we have not served, or have been away, our keys may be old copies. */
 static bool
 has_unmoved_keys(const struct cluster *c, uint16_t slot, uint32_t node)
 {
 	const struct cluster_facts *facts = c->facts;
 	return c->owner[slot] == 0 && c->migrating_to[slot] != NODE_NONE && c->health.was_ok &&
 	       !view_same_shard(c, 0, node) && slots_key_count(c, slot) > 0 &&
-	       (facts->has_keys == NULL || facts->has_keys(facts->keys_owner, slot));
+	       (facts->has_keys == NULL || facts->has_keys(facts->keys_owner, slot)) &&
+	       !succession_was_away(c);
 }
 
 bool
@@ -202,17 +203,19 @@ take_slot(struct cluster *c, uint16_t slot, uint32_t node, uint32_t mine, struct
 	bool guarded = dirty && c->consent.on && !view_same_shard(c, 0, node);
 	bool reopens = (is_stale_claim(c, slot, node) || may_precede_import(c, slot, node)) &&
 		       !ends_our_export(c, slot, node, taking);
-	reopens |= has_unmoved_keys(c, slot, node);
+	bool unmoved = has_unmoved_keys(c, slot, node);
+	reopens |= unmoved;
 	bool keeps = reopens || (guarded && !is_given_away(c, slot)) ||
 		     slots_served_unaware(c, slot, node);
 	taking->imports |= reopens;
 	if (old == 0)
 		slot_bitmap_set(&c->imported, slot, reopens);
 	slots_note_import(c, slot, node);
-	if (dirty && !keeps) {
-		slot_bitmap_set(&taking->dirty, slot, true);
-		taking->has_dirty = true;
-	}
+	slot_bitmap_set(&taking->dirty, slot, dirty && !keeps);
+	slot_bitmap_set(&taking->unmoved, slot, unmoved);
+	taking->has_keys |= dirty;
+	if (unmoved)
+		slot_bitmap_set(&c->found, slot, true);
 	/* A slot that leaves our shard is not migrating any more (Valkey 8.1; Redis leaves the
 	 * mark). After a failover within the shard it still is. */
 	if (!view_same_shard(c, 0, node))
@@ -380,9 +383,11 @@ settle_claim(struct cluster *c, uint32_t node, const struct taking *taking, stru
 	}
 	if (all_lost && mine == 0)
 		emit_trace(c, out, TRACE_EMPTIED, node, 0);
-	for (unsigned slot = 0; taking->has_dirty && slot < SLOT_COUNT; slot++) {
+	for (unsigned slot = 0; taking->has_keys && slot < SLOT_COUNT; slot++) {
 		if (slot_bitmap_has(&taking->dirty, slot))
 			emit_add(out, EFFECT_DROP_SLOT)->slot = (uint16_t)slot;
+		else if (slot_bitmap_has(&taking->unmoved, slot))
+			emit_add(out, EFFECT_SHARE_MARK)->slot = (uint16_t)slot;
 	}
 }
 
@@ -582,6 +587,7 @@ slots_settle(struct cluster *c, uint16_t slot, uint32_t node, struct effects *ou
 	if (slots_is_reopened(c, slot) && c->importing_from[slot] == node &&
 	    slots_key_count(c, slot) == 0) {
 		slots_open(c, slot, NODE_NONE, NODE_NONE);
+		emit_add(out, EFFECT_SHARE_MARK)->slot = slot;
 		was_mine = true;
 	}
 	/* An older header of our primary can bring the slot back. That must not reopen an

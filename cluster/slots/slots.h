@@ -20,6 +20,9 @@
  * - Rule "Unaware source". After an import our shard has the only copy of the keys. A node of the
  *   source's shard is unaware of that until it sends a header without the slot. If its claim wins
  *   before then, the import is open again: we keep the keys, and do not follow it.
+ * - Rule "Unmoved keys". If a migrating slot is claimed while it still has keys here, we keep them
+ *   and mark the slot as importing. Replicas get that mark by the stream. If we are replaced, we
+ *   remove it, because our successor may have finished the move.
  * - Rule "Staying during an import". While our shard takes slots by an atomic migration, no claim
  *   makes it leave, or opens those slots. The migration keeps the keys, and claims the slots
  *   again.

@@ -6,8 +6,8 @@
 #include "cluster/slots/slots.h"
 #include "proto/base/elapsed.h"
 
-static bool
-was_out_of_touch(const struct cluster *c)
+bool
+succession_was_away(const struct cluster *c)
 {
 	uint64_t since_ms = elapsed(health_rejoin_ms(c), c->now_ms);
 	return c->health.minority_ms > since_ms || c->restart.state != RESTART_DECIDED ||
@@ -20,7 +20,7 @@ has_rival(const struct cluster *c, bool must_be_silent)
 {
 	if (c->consent.on || !node_votes(&c->nodes[0]))
 		return false;
-	bool was_away = was_out_of_touch(c);
+	bool was_away = succession_was_away(c);
 	for (uint32_t i = 1; i < c->high; i++) {
 		const struct node *n = &c->nodes[i];
 		if (!n->in_use || !view_same_shard(c, 0, i))

@@ -24,6 +24,8 @@ struct succession {
 	bool may_leave;               /* that need not wait for our primary */
 };
 
+/* Returns whether we have only just been out of touch with the cluster, in either mode. */
+bool succession_was_away(const struct cluster *c);
 /* Returns whether a node of our shard stands for election, or we have only just been out of touch
  * with the cluster. A collision of epochs is not urgent, and waits for the end of this. */
 bool succession_is_possible(const struct cluster *c);

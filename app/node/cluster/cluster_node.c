@@ -255,6 +255,19 @@ cluster_node_replicate_slot(struct cluster_node *node, uint16_t slot)
 	replicate_mark(node, slot);
 }
 
+/* The mark goes first, or a replica would leave with our last slot. */
+void
+cluster_node_replicate_import(struct cluster_node *node, uint16_t slot)
+{
+	uint32_t owner = node->cluster->importing_from[slot];
+	if (!cluster_node_is_primary(node))
+		return;
+	replicate_setslot(node, slot, owner != NODE_NONE ? SPAN("IMPORTING") : SPAN("STABLE"),
+			  owner);
+	if (owner != NODE_NONE)
+		replicate_setslot(node, slot, SPAN("NODE"), owner);
+}
+
 void
 cluster_node_loaded(struct cluster_node *node, const uint32_t *slot_keys)
 {

@@ -167,6 +167,8 @@ void cluster_node_take_open_slots(struct cluster_node *node, struct span list,
 void cluster_node_replicate_open_slots(struct cluster_node *node);
 /* Passes the owner and the mark of one slot of this primary to hooks.replicate. */
 void cluster_node_replicate_slot(struct cluster_node *node, uint16_t slot);
+/* Does the same for an import that no command has opened or closed. */
+void cluster_node_replicate_import(struct cluster_node *node, uint16_t slot);
 bool cluster_node_is_primary(const struct cluster_node *node);
 /* This is restart_may_get_copy(). */
 bool cluster_node_may_get_copy(const struct cluster_node *node);

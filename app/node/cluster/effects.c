@@ -172,6 +172,9 @@ run(struct cluster_node *node, const struct effect *e)
 		slot_bitmap_set(&node->dropped, e->slot, true);
 		node->slots_dropped = true;
 		break;
+	case EFFECT_SHARE_MARK:
+		cluster_node_replicate_import(node, e->slot);
+		break;
 	case EFFECT_DROP_ALL:
 		node->role.resets++; /* this is part of the EFFECT_ROLE that follows */
 		break;

@@ -123,9 +123,11 @@ hook_abandon_replies(void *owner)
 static void
 hook_replicate(void *owner, const struct span *argv, uint32_t argc)
 {
+	struct control_calls *o = owner;
 	struct cluster_words *words = cluster_words_copy(argv, argc);
+	o->repeats++;
 	if (words != NULL)
-		post(owner, 1, MAIL_CLUSTER_WORDS, (uintptr_t)words, 0);
+		post(o, 1, MAIL_CLUSTER_WORDS, (uintptr_t)words, 0);
 }
 
 /* An lcore may just be asleep. So it is woken after half of stall_ms, and has the other half to
@@ -393,10 +395,8 @@ run_command(struct control_calls *o, struct control_call *control_call, const st
 static void
 end_setslot(struct control_calls *o, struct setslot_wait *wait, bool failed)
 {
-	if (wait->number != 0 && (failed || wait->was_paused || wait->repeats != o->repeats)) {
+	if (wait->number != 0 && (failed || wait->was_paused || wait->repeats != o->repeats))
 		cluster_node_replicate_slot(o->cluster, wait->slot);
-		o->repeats++;
-	}
 	*wait = (struct setslot_wait){0};
 }
 

@@ -197,3 +197,31 @@ def test_a_source_keeps_the_keys_that_it_has_not_moved_when_the_target_claims(la
         source.migrate(*lab.address("r1"), keys[3:], db, 5000)
         lab.ask(1, "CLUSTER", "SETSLOT", slot, "STABLE")
         check(target.mget(keys) == [key.encode() for key in keys], "the target has all keys")
+
+
+@pytest.mark.parametrize("state", ["half_moved", "claimed", "failed_over"])
+def test_the_tool_finds_the_unmoved_keys_and_leaves_no_mark(state):
+    """In the last two states, an earlier redis-cli --cluster fix has ended after the target's claim."""
+    slot, keys = 5061, [f"{{bar}}{i}" for i in range(5)]
+    with Cluster(2, 2, version="valkey-9.1") as lab:
+        lab.form({"r2": (0, slot - 1), 1: (slot, 8191), "r1": (8192, 16383)}, {2: 1})
+        ids = {who: lab.ask(who, "CLUSTER", "MYID") for who in (1, "r1")}
+        source, target = (redis.Redis(*lab.address(who), socket_timeout=10) for who in ids)
+        source.mset({key: key for key in keys})
+        check(source.wait(1, 10000) == 1, "2 has the keys")
+        lab.ask("r1", "CLUSTER", "SETSLOT", slot, "IMPORTING", ids[1])
+        lab.ask(1, "CLUSTER", "SETSLOT", slot, "MIGRATING", ids["r1"])
+        source.migrate(*lab.address("r1"), keys[:3], 0, 5000)
+        if state != "half_moved":
+            lab.ask("r1", "CLUSTER", "SETSLOT", slot, "NODE", ids["r1"])
+            wait_until(lambda: f"[{slot}-<-" in lab.cli(1, "CLUSTER", "NODES"), "1 hears the claim")
+        if state == "failed_over":
+            lab.ask(2, "CLUSTER", "FAILOVER")
+            wait_until(lambda: info(lab, 1).get("master_link_status") == "up", "1 follows 2")
+            check(f"[{slot}-<-" in lab.cli(2, "CLUSTER", "NODES"), "2 shows the slot as importing")
+
+        lab.tool("redis-cli", "--cluster", "fix", lab.endpoint(1), "--cluster-yes")
+        check(target.mget(keys) == [key.encode() for key in keys], "the target has all keys")
+        for who in (1, 2):
+            wait_until(lambda: "[" not in lab.cli(who, "CLUSTER", "NODES") and lab.ask(who, "DBSIZE") == 0,
+                       f"{who} has no mark and no key")

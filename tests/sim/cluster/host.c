@@ -245,6 +245,7 @@ host_do(struct world *w, struct host *h, const struct effect *effect)
 		break;
 	case EFFECT_SLOTS:
 	case EFFECT_DROP_SLOT:
+	case EFFECT_SHARE_MARK:
 	case EFFECT_PUBLISHED:
 		say_effect(w, h, effect);
 		break;

@@ -241,6 +241,8 @@ run_effect(struct cluster_fixture *t, unsigned node, const struct effect *effect
 		n->dropped_slots++;
 		n->keys[effect->slot] = 0;
 		break;
+	case EFFECT_SHARE_MARK:
+		break;
 	case EFFECT_DROP_ALL:
 		n->drop_alls++;
 		memset(n->keys, 0, SLOT_COUNT * sizeof(uint32_t));

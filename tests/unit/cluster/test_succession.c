@@ -648,6 +648,59 @@ START_TEST(a_replaced_primary_closes_the_slots_that_only_its_files_had_opened)
 }
 END_TEST
 
+static void
+hear_claim(uint32_t node, unsigned slot)
+{
+	struct bus_head *head = node_fixture_frame(h, BUS_PING, node);
+	head->replica_of = (struct node_id){0};
+	head->flags = NODE_PRIMARY | NODE_LIGHT_PUBLISH;
+	head->config_epoch = ++head->current_epoch;
+	slot_bitmap_set(&head->slots, slot, true);
+	node_fixture_deliver(h, node);
+}
+
+static void
+begin_export(void)
+{
+	begin();
+	h->c->data_shard = h->c->nodes[0].shard_id;
+	h->keys[9] = 1;
+	node_fixture_command(h, "CLUSTER SETSLOT 9 MIGRATING $x");
+}
+
+START_TEST(replicas_hear_when_unmoved_keys_open_and_close_a_slot)
+{
+	begin_export();
+	hear_claim(other, 9);
+	ck_assert_uint_eq(node_fixture_count(h, EFFECT_SHARE_MARK), 1);
+	h->keys[9] = 0;
+	node_fixture_command(h, "CLUSTER SETSLOT 9 NODE $x");
+	ck_assert_uint_eq(node_fixture_count(h, EFFECT_SHARE_MARK), 1);
+	ck_assert_uint_eq(h->c->importing_from[9], NODE_NONE);
+}
+END_TEST
+
+START_TEST(a_replaced_source_keeps_no_mark_for_its_unmoved_keys)
+{
+	begin_export();
+	hear_claim(other, 9);
+	ck_assert_uint_eq(h->c->importing_from[9], other);
+	hear_claim(replica, 0);
+	ck_assert_uint_eq(h->c->nodes[0].primary, replica);
+	ck_assert_uint_eq(h->c->importing_from[9], NODE_NONE);
+}
+END_TEST
+
+START_TEST(a_source_that_was_away_drops_keys_that_a_successor_may_have_moved)
+{
+	begin_export();
+	be_frozen();
+	hear_claim(other, 9);
+	ck_assert_uint_eq(node_fixture_count(h, EFFECT_DROP_SLOT), 1);
+	ck_assert_uint_eq(h->c->importing_from[9], NODE_NONE);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -656,6 +709,9 @@ main(void)
 			 an_update_ends_no_import_while_the_replica_stands,
 			 an_atomic_import_waits_while_the_replica_stands,
 			 within_a_shard_the_primary_that_serves_wins_a_collision,
+			 replicas_hear_when_unmoved_keys_open_and_close_a_slot,
+			 a_replaced_source_keeps_no_mark_for_its_unmoved_keys,
+			 a_source_that_was_away_drops_keys_that_a_successor_may_have_moved,
 			 an_unsaved_import_gives_way_to_the_successor,
 			 a_winner_ends_the_import_that_its_primary_had_ended,
 			 a_winner_ends_all_imports_that_its_primary_has_not_lost,
