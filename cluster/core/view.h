@@ -177,6 +177,8 @@ struct cluster {
 	/* These slots belong to a peer whose last header did not claim them (RULES.md
 	 * "Slot claims"). */
 	struct slot_bitmap not_claiming;
+	/* Another shard claimed these slots of ours in vain, in its first header since our start. */
+	struct slot_bitmap contested;
 	struct slot_bitmap imported; /* SETSLOT has given them to this process */
 	struct slot_bitmap exported; /* SETSLOT has given them away since their last import */
 	struct slot_bitmap found;    /* they are open only because we had keys of them */

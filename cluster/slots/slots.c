@@ -188,7 +188,8 @@ has_unmoved_keys(const struct cluster *c, uint16_t slot, uint32_t node)
 bool
 slots_served_unaware(const struct cluster *c, uint16_t slot, uint32_t node)
 {
-	return c->owner[slot] == 0 && c->health.was_ok && c->nodes[node].is_unheard &&
+	bool is_older = c->nodes[node].is_unheard || slot_bitmap_has(&c->contested, slot);
+	return c->owner[slot] == 0 && c->health.was_ok && is_older &&
 	       !view_same_shard(c, 0, node) && !is_offered(c, slot) && slots_key_count(c, slot) > 0;
 }
 
@@ -218,8 +219,10 @@ take_slot(struct cluster *c, uint16_t slot, uint32_t node, uint32_t mine, struct
 		slot_bitmap_set(&c->found, slot, true);
 	/* A slot that leaves our shard is not migrating any more (Valkey 8.1; Redis leaves the
 	 * mark). After a failover within the shard it still is. */
-	if (!view_same_shard(c, 0, node))
+	if (!view_same_shard(c, 0, node)) {
 		c->migrating_to[slot] = NODE_NONE;
+		slot_bitmap_set(&c->contested, slot, false);
+	}
 	if (old != NODE_NONE && old == mine)
 		taking->from_mine++;
 	/* A claim of our own shard ends the import, also at a replica that has lost the record of
@@ -247,6 +250,9 @@ claim_slot(struct cluster *c, uint16_t slot, uint32_t node, uint64_t epoch, stru
 		slot_bitmap_set(&c->not_claiming, slot, false);
 	else if (claim_wins(c, slot, epoch))
 		take_slot(c, slot, node, view_my_primary(c), taking);
+	else if (c->nodes[node].is_unheard && c->owner[slot] == view_my_primary(c) &&
+		 !view_same_shard(c, 0, node))
+		slot_bitmap_set(&c->contested, slot, true);
 }
 
 /* Slots that the node owned and claims no more stay its own until somebody
@@ -623,6 +629,7 @@ slots_open(struct cluster *c, uint16_t slot, uint32_t importing_from, uint32_t m
 	if (c->owner[slot] != 0)
 		slot_bitmap_set(&c->imported, slot, false);
 	slot_bitmap_set(&c->found, slot, false);
+	slot_bitmap_set(&c->contested, slot, false);
 	c->importing_from[slot] = importing_from;
 	c->migrating_to[slot] = migrating_to;
 	c->slots_changed = true;

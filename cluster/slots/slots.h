@@ -28,7 +28,8 @@
  *   again.
  * - Rule "Served after a restart". A restarted primary that has served a slot before it hears of
  *   the slot's new shard keeps the keys, and marks the slot as importing, as it would have at its
- *   start (RULES.md "Keys found at a start").
+ *   start (RULES.md "Keys found at a start"). That also holds if the shard's first claim loses, and
+ *   a later one wins, as after a collision of epochs or a failover.
  */
 #pragma once
 #include <stdbool.h>
@@ -93,7 +94,7 @@ bool slots_is_handed_over(const struct cluster *c, unsigned slot);
 uint32_t slots_key_count(const struct cluster *c, uint16_t slot);
 bool slots_have_keys(const struct cluster *c); /* in any slot */
 /* Returns whether our keys of the slot may be newer than this node's claim of it: we have served
- * since our restart without having heard that node (rule "Served after a restart"). */
+ * since our restart before that claim reached us or won (rule "Served after a restart"). */
 bool slots_served_unaware(const struct cluster *c, uint16_t slot, uint32_t node);
 /* Lets a successor hold a slot that it does not claim, until any node does. A slot without a live
  * owner would stop all our other slots. Returns whether it has done so. */

@@ -227,7 +227,7 @@ takeover_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head
 {
 	if ((head->message_flags & BUS_REVOCABLE) == 0 || !node_id_is_nobody(&head->replica_of) ||
 	    head->config_epoch < c->nodes[0].config_epoch || !term_may_take_epoch(c) ||
-	    succession_is_suspected(c))
+	    !c->nodes[sender].is_unheard || succession_is_suspected(c))
 		return;
 	for (uint16_t slot = 0; slot < SLOT_COUNT; slot++) {
 		if (slot_bitmap_has(&head->slots, slot) && slots_served_unaware(c, slot, sender)) {

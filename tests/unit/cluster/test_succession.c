@@ -701,6 +701,26 @@ START_TEST(a_source_that_was_away_drops_keys_that_a_successor_may_have_moved)
 }
 END_TEST
 
+START_TEST(a_restarted_source_keeps_its_keys_if_only_a_later_claim_wins)
+{
+	for (unsigned fails_over = 0; fails_over < 2; fails_over++) {
+		begin();
+		uint32_t heir = node_fixture_replica(h, 'c', source);
+		restart_begin(h->c);
+		h->keys[9] = 1;
+		struct bus_head *head = node_fixture_frame(h, BUS_PING, source);
+		head->config_epoch = OUR_EPOCH;
+		slot_bitmap_set(&head->slots, 9, true);
+		node_fixture_deliver(h, source);
+		hear(heir, 0);
+		ck_assert_uint_eq(h->c->owner[9], 0);
+		hear_claim(fails_over ? heir : source, 9);
+		ck_assert_uint_eq(node_fixture_count(h, EFFECT_DROP_SLOT), 0);
+		ck_assert_uint_eq(h->c->importing_from[9], fails_over ? heir : source);
+	}
+}
+END_TEST
+
 int
 main(void)
 {
@@ -719,6 +739,7 @@ main(void)
 			 a_winner_outbids_a_predecessor_that_wakes_up_with_the_same_epoch,
 			 a_restarted_source_learns_of_a_target_that_took_no_new_epoch,
 			 a_restarted_source_keeps_what_it_took_before_it_heard_the_target,
+			 a_restarted_source_keeps_its_keys_if_only_a_later_claim_wins,
 			 a_loading_member_leaves_only_if_its_files_have_no_import,
 			 a_replica_leaves_only_if_its_primary_gives_up_the_slots,
 			 a_sibling_follows_the_successor_of_a_primary_without_slots,
