@@ -177,7 +177,7 @@ struct cluster {
 	/* These slots belong to a peer whose last header did not claim them (RULES.md
 	 * "Slot claims"). */
 	struct slot_bitmap not_claiming;
-	/* Another shard claimed these slots of ours in vain, in its first header since our start. */
+	/* Slots of ours that another shard claimed in vain when we first heard it. */
 	struct slot_bitmap contested;
 	struct slot_bitmap imported; /* SETSLOT has given them to this process */
 	struct slot_bitmap exported; /* SETSLOT has given them away since their last import */
