@@ -74,7 +74,7 @@ if unsanitized
       'handover_leaves_keys', 'handover_stops', 'grant_expires', 'first_slot_returns', 'replaced_target_claims',
       'claim_is_saved_late', 'grant_awaits_its_sync',
       'members_miss_move', 'source_wins_unheard', 'restart_awaits_stream', 'keeper_lacks_write', 'founder_becomes_spare',
-      'winner_returns_empty', 'unsynced_replica_wins', 'restarted_replica_loses',
+      'winner_returns_empty', 'unsynced_replica_wins', 'restarted_replica_loses', 'newcomer_is_forced',
       'slots_lost_while_loading', 'two_winners', 'target_loses_power', 'keeper_finishes_stream', 'keeper_repeats_notice']
     test('sim/node_' + scenario, sim_node, args: ['--fault', scenario, '--seeds', '3'], suite: ['sim', 'full'], timeout: 300)
   endforeach

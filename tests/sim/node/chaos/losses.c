@@ -156,6 +156,14 @@ excuse_before_move(const struct loss *l)
 	return HAS(c->ended, c->owner) ? excuse_by_restart(l, c->owner) : NO_EXCUSE;
 }
 
+/* The node has joined the owner's shard in this round, and was entitled to replace it. */
+static bool
+is_new_heir(unsigned node, unsigned owner)
+{
+	return facts[node].replaced == owner &&
+	       (facts[node].synced_with == owner || has_had(BIT(node), BIT(FORCED_FAILOVER)));
+}
+
 /* Another node has taken the place of the one that served the write. */
 static enum excuse
 excuse_by_failover(const struct loss *l)
@@ -168,7 +176,7 @@ excuse_by_failover(const struct loss *l)
 		return NO_EXCUSE; /* two siblings have won */
 	if (!has_had(BIT(owner), ENDS | SILENCES | BIT(FORCED_FAILOVER)))
 		return NO_EXCUSE;
-	if (!HAS(facts[owner].siblings, l->node))
+	if (!HAS(facts[owner].siblings, l->node) && !is_new_heir(l->node, owner))
 		return excuse_before_move(l);
 	if (HAS(l->copies.ended, l->node))
 		return may_be_unsaved(l, l->node) ? UNSAVED_WRITE : NO_EXCUSE;

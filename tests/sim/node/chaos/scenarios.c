@@ -119,6 +119,22 @@ founder_becomes_spare(void)
 	faults_begin(STAYS_DOWN, 0, NEVER);
 }
 
+/* A replica of the empty shard replaces n1, and is promoted by force before it could sync. */
+static void
+newcomer_is_forced(void)
+{
+	struct answer answer;
+	unsigned newcomer = last_primary() + 1;
+	tell(newcomer, "CONFIG SET masterauth wrong");
+	run_ask(newcomer, T, &answer, "CLUSTER REPLICATE %s", plan.ids[0]);
+	run_ask(1, T, &answer, "CLUSTER REPLICATE %s", plan.ids[2]);
+	run_sleep(SECOND);
+	faults_begin(FORCED_FAILOVER, 0, 5 * SECOND);
+	run_sleep(5 * SECOND);
+	if (copies_owner(0) != newcomer)
+		violate("the scenario fails: n%u has not taken over", newcomer);
+}
+
 static void
 lose_first_notice(void *unused)
 {
@@ -902,6 +918,7 @@ static const struct scenario scenarios[] = {
 	{"restart_awaits_stream",    restart_awaits_stream,    {BIT(DEFAULTS)}},
 	{"keeper_lacks_write",       keeper_lacks_write,       {BIT(DEFAULTS)}},
 	{"founder_becomes_spare",    founder_becomes_spare,    {GROWS | BIT(FEW_SHARDS)}},
+	{"newcomer_is_forced",       newcomer_is_forced,       {BIT(EMPTY_SHARD)}},
 	{"stale_claim",              stale_claim,              {SHORT | BIT(EMPTY_SHARD)}},
 	{"slots_lost_while_loading", slots_lost_while_loading, {SYNC | SHORT | BIT(EVERYSEC)}},
 	{"target_loses_power",       target_loses_power,       {BIT(SYNC_REPLICATION) | SHORT | BIT(EVERYSEC)}},
