@@ -7,6 +7,8 @@
 #include <emmintrin.h>
 #endif
 
+#define PREFETCH_AHEAD 2048 /* bytes */
+
 static inline void
 stream_line(uint8_t *to, const uint8_t *from)
 {
@@ -27,14 +29,25 @@ write_pending(struct copy_stream *s)
 	s->pending = 0;
 }
 
+static void
+write_prefetched(struct copy_stream *s, const uint8_t *from, size_t len)
+{
+	uint8_t *to = s->to;
+	s->to += len;
+	for (; len >= CACHE_LINE; len -= CACHE_LINE, from += CACHE_LINE, to += CACHE_LINE) {
+		prefetch_line_for_later((const void *)((uintptr_t)to + PREFETCH_AHEAD));
+		memcpy(to, from, CACHE_LINE);
+	}
+	memcpy(to, from, len);
+}
+
 /* Whole lines only: a part of one would have to be read first, too. */
 void
 copy_stream_add(struct copy_stream *s, const uint8_t *from, size_t len)
 {
-	if (len < CACHE_LINE) {
+	if (len < CACHE_LINE || s->prefetches) {
 		write_pending(s);
-		memcpy(s->to, from, len);
-		s->to += len;
+		write_prefetched(s, from, len);
 		return;
 	}
 	uint8_t *to = s->to;
@@ -69,7 +82,7 @@ copy_streaming(void *to, const void *from, size_t len)
 		memmove(to, from, len);
 		return;
 	}
-	struct copy_stream s = {.to = to};
+	struct copy_stream s = {.to = to, .prefetches = copy_streams_slowly()};
 	copy_stream_add(&s, from, len);
 	copy_stream_end(&s);
 }

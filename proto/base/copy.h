@@ -1,6 +1,7 @@
 /* proto/base/copy.h - copies that memcpy() does slowly: very short ones, and long ones to memory
  * that is in no cache. */
 #pragma once
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
@@ -37,12 +38,25 @@ copy_short(uint8_t *to, const uint8_t *from, size_t len)
  * library does the same only for megabytes, since it cannot know that the target is cold. */
 void copy_streaming(void *to, const void *from, size_t len);
 
-/* This writes pieces one after the other past the caches. Begin with {.to = target}. */
+/* This writes pieces one after the other past the caches. Begin with
+ * {.to = target, .prefetches = copy_streams_slowly()}. */
 struct copy_stream {
 	uint8_t *to;                  /* the first byte that is not written yet */
 	size_t pending;               /* bytes that wait for the rest of their line */
 	uint8_t seam[2 * CACHE_LINE]; /* the end of the last piece, and the start of the next */
+	bool prefetches;              /* it prefetches the target, and uses ordinary stores */
 };
+
+/* On these Xeons, one core needs 20 us to write 100 KB past the caches, and 12 us through them. */
+static inline bool
+copy_streams_slowly(void)
+{
+#ifdef __x86_64__
+	return __builtin_cpu_is("skylake-avx512") || __builtin_cpu_is("cascadelake");
+#else
+	return false;
+#endif
+}
 
 void copy_stream_add(struct copy_stream *s, const uint8_t *from, size_t len);
 /* Writes what is pending. Only then may the target be read. */

@@ -343,7 +343,7 @@ conn_consume(struct conn *conn, uint32_t count)
 uint32_t
 conn_read(struct conn *conn, uint8_t *to, size_t room, bool streaming)
 {
-	struct copy_stream stream = {.to = to};
+	struct copy_stream stream = {.to = to, .prefetches = streaming && copy_streams_slowly()};
 	uint32_t done = 0;
 	while (conn->rx_first != NULL && done < room) {
 		struct rte_mbuf *m = conn->rx_first, *next = chunk_of(m)->next;

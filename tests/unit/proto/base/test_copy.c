@@ -50,9 +50,9 @@ START_TEST(pieces_may_have_any_length)
 {
 	static const size_t lens[] = {0, 1, 63, 64, 65, 127, 128, 1448, 64, 64, 5, 200};
 	const size_t count = sizeof(lens) / sizeof(lens[0]);
-	for (size_t to = 0; to < 64; to++)
+	for (size_t to = 0; to < 128; to++)
 		for (size_t pieces = 1; pieces <= count; pieces++) {
-			struct copy_stream s = {.to = ours + to};
+			struct copy_stream s = {.to = ours + to, .prefetches = to >= 64};
 			size_t done = 0;
 			memset(ours, 0, 4096);
 			memset(libc, 0, 4096);
