@@ -38,7 +38,7 @@ copy_short(uint8_t *to, const uint8_t *from, size_t len)
  * library does the same only for megabytes, since it cannot know that the target is cold. */
 void copy_streaming(void *to, const void *from, size_t len);
 
-/* This writes pieces one after the other past the caches. Begin with
+/* This writes pieces one after the other to cold memory. Begin with
  * {.to = target, .prefetches = copy_streams_slowly()}. */
 struct copy_stream {
 	uint8_t *to;                  /* the first byte that is not written yet */
