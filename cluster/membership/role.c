@@ -90,6 +90,20 @@ announce_role(struct cluster *c, struct effects *out, uint32_t node, bool same_s
 		manual_end(c, MANUAL_ROLE_CHANGED, out);
 }
 
+/* Returns whether our successor may lack this mark, so that its stream would never remove it. After
+ * a restart that can be any import. A Pollis successor repeats those that it has. */
+static bool
+may_import_alone(const struct cluster *c, uint16_t slot, uint32_t successor)
+{
+	bool is_found = slot_bitmap_has(&c->found, slot);
+	if (c->importing_from[slot] == NODE_NONE)
+		return false;
+	if (c->importing_from[slot] == successor) /* it has ended this import */
+		return true;
+	return c->health.was_ok ? is_found && slots_is_reopened(c, slot)
+				: is_found || c->nodes[successor].two_phases;
+}
+
 void
 role_follow(struct cluster *c, uint32_t node, struct effects *out)
 {
@@ -107,9 +121,7 @@ role_follow(struct cluster *c, uint32_t node, struct effects *out)
 	if (!same_shard || (node_is_primary(me) && !shares_marks))
 		slots_close_all(c);
 	for (unsigned slot = 0; slot < SLOT_COUNT && node_is_primary(me); slot++)
-		if ((slot_bitmap_has(&c->found, slot) &&
-		     (!c->health.was_ok || slots_is_reopened(c, (uint16_t)slot))) ||
-		    c->importing_from[slot] == node) /* our successor has ended this import */
+		if (may_import_alone(c, (uint16_t)slot, node))
 			slots_open(c, (uint16_t)slot, NODE_NONE, NODE_NONE);
 	if (!same_shard && position_has_term(position_own(c)))
 		c->restart.former_shard = c->facts->stamp.shard;

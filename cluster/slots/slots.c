@@ -162,15 +162,25 @@ slots_has_open_import(const struct cluster *c)
 	return false;
 }
 
+/* Until we have served, keys may still be loading. */
+static bool
+migrates_with_keys(const struct cluster *c, uint16_t slot)
+{
+	const struct cluster_facts *facts = c->facts;
+	return c->owner[slot] == 0 && c->migrating_to[slot] != NODE_NONE &&
+	       slots_key_count(c, slot) > 0 &&
+	       (facts->has_keys == NULL || !c->health.was_ok ||
+		facts->has_keys(facts->keys_owner, slot));
+}
+
 /* Only the target's own claim says that MIGRATE has moved all keys. If we still have some, that
- * claim is from before the slot came to us. Keys are not counted for a message of the bus, so the
- * SETSLOT that ends the move decides (slots_is_reopened()). */
+ * claim may be from before the slot came to us. The SETSLOT that ends the move then decides
+ * (slots_is_reopened()). */
 static bool
 ends_our_export(const struct cluster *c, uint16_t slot, uint32_t node, const struct taking *taking)
 {
-	bool has_keys = c->owner[slot] == 0 && slots_key_count(c, slot) > 0;
-	return is_offered(c, slot) ||
-	       (c->migrating_to[slot] == node && !taking->is_failover && !has_keys);
+	return is_offered(c, slot) || (c->migrating_to[slot] == node && !taking->is_failover &&
+				       !migrates_with_keys(c, slot));
 }
 
 /* redis-cli --cluster fix gives a half-moved slot to the target first, and moves the other keys
@@ -178,10 +188,7 @@ ends_our_export(const struct cluster *c, uint16_t slot, uint32_t node, const str
 static bool
 has_unmoved_keys(const struct cluster *c, uint16_t slot, uint32_t node)
 {
-	const struct cluster_facts *facts = c->facts;
-	return c->owner[slot] == 0 && c->migrating_to[slot] != NODE_NONE && c->health.was_ok &&
-	       !view_same_shard(c, 0, node) && slots_key_count(c, slot) > 0 &&
-	       (facts->has_keys == NULL || facts->has_keys(facts->keys_owner, slot)) &&
+	return migrates_with_keys(c, slot) && !view_same_shard(c, 0, node) && c->health.was_ok &&
 	       !succession_was_away(c);
 }
 

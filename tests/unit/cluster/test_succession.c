@@ -721,6 +721,46 @@ START_TEST(a_restarted_source_keeps_its_keys_if_only_a_later_claim_wins)
 }
 END_TEST
 
+static bool
+has_no_keys(void *owner, uint16_t slot)
+{
+	(void)owner;
+	(void)slot;
+	return false;
+}
+
+START_TEST(a_finished_move_back_opens_no_import)
+{
+	begin();
+	node_fixture_command(h, "CLUSTER SETSLOT 10 IMPORTING $b");
+	node_fixture_command(h, "CLUSTER SETSLOT 10 NODE $m");
+	node_fixture_command(h, "CLUSTER SETSLOT 10 MIGRATING $b");
+	h->keys[10] = 1; /* not counted */
+	h->facts.has_keys = has_no_keys;
+	hear_claim(source, 10);
+	ck_assert_uint_eq(h->c->owner[10], source);
+	ck_assert_uint_eq(h->c->importing_from[10], NODE_NONE);
+}
+END_TEST
+
+START_TEST(a_restarted_primary_leaves_its_imports_to_a_successor_that_repeats_them)
+{
+	for (unsigned has_served = 0; has_served < 2; has_served++) {
+		begin_export();
+		node_fixture_command(h, "CLUSTER SETSLOT 10 IMPORTING $b");
+		h->c->health.was_ok = has_served;
+		struct bus_head *head = node_fixture_frame(h, BUS_PING, replica);
+		head->replica_of = (struct node_id){0};
+		head->flags = NODE_PRIMARY | NODE_LIGHT_PUBLISH;
+		head->message_flags = BUS_TWO_PHASES;
+		head->config_epoch = ++head->current_epoch;
+		node_fixture_deliver(h, replica);
+		ck_assert_uint_eq(h->c->importing_from[10], has_served ? source : NODE_NONE);
+		ck_assert_uint_eq(h->c->migrating_to[9], other);
+	}
+}
+END_TEST
+
 int
 main(void)
 {
@@ -740,6 +780,8 @@ main(void)
 			 a_restarted_source_learns_of_a_target_that_took_no_new_epoch,
 			 a_restarted_source_keeps_what_it_took_before_it_heard_the_target,
 			 a_restarted_source_keeps_its_keys_if_only_a_later_claim_wins,
+			 a_finished_move_back_opens_no_import,
+			 a_restarted_primary_leaves_its_imports_to_a_successor_that_repeats_them,
 			 a_loading_member_leaves_only_if_its_files_have_no_import,
 			 a_replica_leaves_only_if_its_primary_gives_up_the_slots,
 			 a_sibling_follows_the_successor_of_a_primary_without_slots,
