@@ -192,6 +192,7 @@ inherit_import(struct cluster *c, uint16_t slot, struct effects *out)
 		slots_assign(c, slot, 0, out);
 	else
 		slots_settle(c, slot, 0, out);
+	emit_add(out, EFFECT_SHARE_MARK)->slot = slot;
 	c->broadcast = PONG_TO_ALL;
 }
 

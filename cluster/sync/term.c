@@ -215,6 +215,8 @@ answer_deposed(struct cluster *c, uint64_t epoch, const struct slot_bitmap *clai
 		if (!slot_bitmap_has(claimed, slot) ||
 		    !(shard_wins(c, slot, is_news ? epoch : 0) || is_released(c, slot)))
 			continue;
+		if (c->importing_from[slot] != NODE_NONE)
+			emit_add(out, EFFECT_SHARE_MARK)->slot = (uint16_t)slot;
 		slots_assign(c, (uint16_t)slot, 0, out);
 		c->broadcast = PONG_TO_ALL;
 	}

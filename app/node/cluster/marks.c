@@ -51,11 +51,10 @@ cluster_node_replicate_slot(struct cluster_node *node, uint16_t slot)
 void
 cluster_node_replicate_import(struct cluster_node *node, uint16_t slot)
 {
-	uint32_t owner = node->cluster->importing_from[slot];
+	const struct cluster *c = node->cluster;
+	uint32_t owner = c->owner[slot] == 0 ? 0 : c->importing_from[slot];
 	if (!cluster_node_is_primary(node))
 		return;
-	replicate_setslot(node, slot, owner != NODE_NONE ? SPAN("IMPORTING") : SPAN("STABLE"),
-			  owner);
-	if (owner != NODE_NONE)
-		replicate_setslot(node, slot, SPAN("NODE"), owner);
+	replicate_mark(node, slot);
+	replicate_setslot(node, slot, owner != NODE_NONE ? SPAN("NODE") : SPAN("STABLE"), owner);
 }

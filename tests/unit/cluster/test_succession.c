@@ -387,6 +387,7 @@ START_TEST(a_slot_that_the_predecessor_has_imported_is_not_left_without_an_owner
 	head->config_epoch = h->c->nodes[0].config_epoch;
 	node_fixture_deliver(h, old);
 	ck_assert_uint_eq(h->c->owner[10], 0);
+	ck_assert_uint_eq(node_fixture_count(h, EFFECT_SHARE_MARK), 1);
 }
 END_TEST
 

@@ -354,6 +354,7 @@ START_TEST(a_source_that_has_released_the_slot_does_not_outbid_our_predecessor)
 		slot_bitmap_set(&heartbeat(voters[0], 'c')->slots, 100, false);
 		node_fixture_deliver(h, voters[0]);
 		claims(sibling, 1, 'c' - 1, slots);
+		ck_assert_uint_eq(node_fixture_count(h, EFFECT_SHARE_MARK), imports ? 1 : 0);
 		ck_assert_uint_eq(h->c->owner[100], imports ? 0 : voters[0]);
 	}
 }
