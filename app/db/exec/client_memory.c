@@ -9,6 +9,7 @@
 
 #define LIMIT_MIN   (UINT64_C(128) << 10) /* as in Redis, so that the limit can be changed again */
 #define SHORT_SHARE 16u /* of the capacity: above it, stalled clients may be evicted */
+#define ROOM_SHARE  16u /* of the overdraft (rule "Room for others") */
 #define STALLED_US  500000u
 #define POLL_US     100000u
 
@@ -140,6 +141,26 @@ client_memory_buffers(const struct server *server)
 	return totals_of(server->group).buffers;
 }
 
+enum overdraw
+client_memory_allowance(const struct server *server, const struct session *session, uint64_t bytes,
+			uint64_t more, bool is_output)
+{
+	const struct allocator *a = server->allocator;
+	const struct overdraft *o = a->overdraft;
+	if (bytes < CLIENT_COUNTED_MIN || o == NULL || a->overdraws != OVERDRAW_HALF ||
+	    (session->flags & EXEMPT))
+		return a->overdraws;
+	uint64_t share = o->size / ROOM_SHARE;
+	uint64_t room = (bytes < share ? bytes : share) + (is_output ? share : 0);
+	if (atomic_load(&o->used) + more + room <= o->size / 2)
+		return OVERDRAW_HALF;
+	uint64_t others = elapsed(session->counted_buffers, client_memory_buffers(server));
+	uint64_t needed = more + (room < others ? room : others);
+	bool leaves_room = memory_overdrawn_by_buffers(server) + needed <= o->size / 2 &&
+			   atomic_load(&o->used) + needed <= o->size;
+	return leaves_room || others == 0 ? OVERDRAW_HALF : OVERDRAW_NONE;
+}
+
 /* Returns our client in the node's largest size class, which maxmemory-clients evicts first. */
 static struct session *
 largest(struct server *server)
@@ -151,12 +172,12 @@ largest(struct server *server)
 	return s;
 }
 
-/* Returns the stalled client to evict while pages are short and buffers hold many of them. */
+/* Returns the stalled client to evict while memory is short and buffers hold much of it. */
 static struct session *
-largest_stalled(const struct server *server)
+largest_stalled(struct server *server)
 {
 	const struct overdraft *o = server->data->overdraft;
-	if (o == NULL || allocator_lack(server->data) == 0 ||
+	if (o == NULL || !memory_is_short(server) ||
 	    client_memory_buffers(server) <= atomic_load(&o->capacity) / SHORT_SHARE)
 		return NULL;
 	for (unsigned i = CLIENT_SIZE_CLASSES; i-- > 0;) {

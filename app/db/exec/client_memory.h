@@ -6,14 +6,19 @@
  * - Rule "Largest clients first". While the sum over all members exceeds maxmemory-clients, the
  *   largest clients are evicted, and no key is until their memory has been freed. Sizes are
  *   compared by their powers of two.
- * - While the node is short of pages and buffers hold more than 1/16 of its capacity, their
- *   clients are evicted too if they have neither sent nor read for 0.5 to 1 s, the largest first.
+ * - While memory_is_short() and buffers hold more than 1/16 of the capacity, their clients are
+ *   evicted too if they have neither sent nor read for 0.5 to 1 s, the largest first.
+ * - Rule "Room for others". Until then, other clients need buffers too. So a buffer that counts
+ *   leaves its own size free in the buffers' half of the overdraft, up to 1/16 of the overdraft.
+ *   Output leaves a further 1/16. No client leaves more than the others hold.
  */
 #pragma once
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <sys/queue.h>
+
+#include "app/db/store/allocator.h"
 
 #define CLIENT_COUNTED_MIN  16384u
 #define CLIENT_SIZE_CLASSES 64u
@@ -42,6 +47,10 @@ bool client_memory_will_shrink(const struct server *server);
 void client_memory_settled(struct server *server);
 /* Returns the bytes of all members' client buffers, which no eviction of keys can free. */
 uint64_t client_memory_buffers(const struct server *server);
+/* Returns how far a session's buffer of so many bytes may overdraw when it grows by more (rule
+ * "Room for others"). */
+enum overdraw client_memory_allowance(const struct server *server, const struct session *session,
+				      uint64_t bytes, uint64_t more, bool is_output);
 /* Returns one of our sessions that the caller has to disconnect, or NULL. Call it each turn. */
 struct session *client_memory_evict(struct server *server);
 /* Returns when that may find one although none of ours changes, or UINT64_MAX. */

@@ -25,10 +25,11 @@
 
 #define HOLES_SHARE 8u /* with this share of the capacity free, a lack is fragmentation */
 /* A call is refused whole if it is too large, or if the overdraft is nearly used up. */
-#define LARGE_CALL      (UINT64_C(1) << 20) /* the size of smaller ones is not checked */
-#define EVICTED_SHARE   4u                  /* of the capacity: no more is evicted for one call */
-#define OVERDRAFT_SHARE 4u /* of the overdraft: with less left, a full node admits nothing */
-#define DEEP_SHARE      8u /* of the overdraft */
+#define LARGE_CALL       (UINT64_C(1) << 20) /* the size of smaller ones is not checked */
+#define EVICTED_SHARE    4u                  /* of the capacity: no more is evicted for one call */
+#define OVERDRAFT_SHARE  4u       /* of the overdraft: with less left, a full node admits nothing */
+#define DEEP_SHARE       8u       /* of the overdraft */
+#define REFUSAL_LASTS_US 2000000u /* long enough to find the stalled clients */
 /* The time between two passes doubles while the overdrawn bytes hardly change. Some values
  * cannot move (defrag.h). */
 #define REPAY_CHANGE      ((size_t)1 << 20)
@@ -174,6 +175,27 @@ is_over(struct server *server)
 {
 	uint64_t limit = memory_limit(server);
 	return limit != UINT64_MAX && used_by_all_about(server) > limit;
+}
+
+uint64_t
+memory_overdrawn_by_buffers(const struct server *server)
+{
+	uint64_t bytes = 0;
+	for (unsigned i = 0; i < server->group->count; i++)
+		bytes += allocator_overdrawn(server->group->members[i]->allocator);
+	return bytes;
+}
+
+bool
+memory_is_short(struct server *server)
+{
+	if (allocator_lack(server->data) > 0)
+		return true;
+	if (is_overdrawn(server) &&
+	    used_by_all_about(server) + memory_overdrawn_by_buffers(server) >
+		    atomic_load(&server->data->overdraft->capacity))
+		return true;
+	return server->now_us < atomic_load(&server->group->budget.short_until_us);
 }
 
 /* A replica does not evict, unless replica-ignore-maxmemory is no. */
@@ -451,11 +473,16 @@ fits(struct server *server, const struct call *call)
 	uint64_t with_feed = server->feed.on ? 2 * bytes : bytes;
 	if (has_range(server->data, with_feed))
 		return true;
-	if (o == NULL || atomic_load(&o->used) + with_feed > o->size)
+	if (o == NULL)
 		return false;
-	uint64_t capacity = atomic_load(&o->capacity);
-	return used_by_all_about(server) + bytes <= capacity ||
-	       (may_evict(server) && bytes <= capacity / EVICTED_SHARE);
+	uint64_t capacity = atomic_load(&o->capacity), after = used_by_all_about(server) + bytes;
+	if (atomic_load(&o->used) + with_feed <= o->size &&
+	    (after <= capacity || (may_evict(server) && bytes <= capacity / EVICTED_SHARE)))
+		return true;
+	if (after <= capacity + client_memory_buffers(server))
+		atomic_store(&server->group->budget.short_until_us,
+			     server->now_us + REFUSAL_LASTS_US);
+	return false;
 }
 
 static NOINLINE bool

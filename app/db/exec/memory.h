@@ -89,6 +89,11 @@ uint64_t memory_buffers_not_counted(const struct server *server);
 uint64_t memory_of_snapshots(const struct server *server);
 /* Returns the node's present limit (rule "Short of pages"), or UINT64_MAX if there is none. */
 uint64_t memory_limit(struct server *server);
+/* Returns the bytes that the buffers of all members have in the overdraft. */
+uint64_t memory_overdrawn_by_buffers(const struct server *server);
+/* Returns whether the node lacks pages, holds more than its capacity, or has just refused a write
+ * that would fit without the clients' buffers. maxmemory plays no part. */
+bool memory_is_short(struct server *server);
 /* Evicts keys for a call that needs memory. Returns false if the call must be refused. */
 bool memory_make_room(struct server *server, const struct call *call);
 /* Frees deleted data after a write (rule "Writes free deleted data"). used_before is the data

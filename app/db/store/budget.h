@@ -17,9 +17,10 @@
 struct budget {
 	uint8_t before[64]; /* padding, so that the counters share no cache line */
 	_Atomic int64_t taken;
-	_Atomic uint64_t peak;      /* of taken */
-	_Atomic uint64_t full_at;   /* taken when memory became short; 0: it is not short */
-	_Atomic uint64_t snapshots; /* bytes of their buffers, which taken does not count */
+	_Atomic uint64_t peak;           /* of taken */
+	_Atomic uint64_t full_at;        /* taken when memory became short; 0: it is not short */
+	_Atomic uint64_t short_until_us; /* after a refused write (memory_is_short()) */
+	_Atomic uint64_t snapshots;      /* bytes of their buffers, which taken does not count */
 	uint8_t behind[64];
 };
 

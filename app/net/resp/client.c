@@ -35,11 +35,16 @@ block_release(void *owner, void *object)
 	a->release(a, block, block->size);
 }
 
-static bool
+static NOINLINE bool
 block_open(struct client *client)
 {
 	struct allocator *a = client->allocator;
+	enum overdraw allowed =
+		client_memory_allowance(client->server, &client->session, conn_queued(client->conn),
+					CLIENT_BLOCK_SIZE, true);
+	enum overdraw before = allocator_allow(a, allowed);
 	struct block *block = a->alloc(a, CLIENT_BLOCK_SIZE);
+	allocator_allow(a, before);
 	if (block == NULL)
 		return false;
 	block->size = CLIENT_BLOCK_SIZE;
@@ -109,7 +114,9 @@ client_moves(struct session *session)
 	uint64_t before = client->moved;
 	uint32_t backlog = client->has_backlog ? conn_unread(client->conn) : 0;
 	bool waits = client->waiter != NULL || client->is_parked;
-	bool has_stalled = session->wait >= WAIT_KEY && backlog >= CLIENT_COUNTED_MIN;
+	bool has_stalled =
+		session->wait >= WAIT_KEY &&
+		(backlog >= CLIENT_COUNTED_MIN || conn_queued(client->conn) >= CLIENT_COUNTED_MIN);
 	client->moved = (uint64_t)(client->input_len + client->blob_filled + backlog) << 32 |
 			conn_queued(client->conn);
 	return (waits && !has_stalled) || client->moved != before;
@@ -314,7 +321,11 @@ static bool
 input_resize(struct client *client, size_t size)
 {
 	struct allocator *a = client->allocator;
+	enum overdraw allowed =
+		client_memory_allowance(client->server, &client->session, size, size, false);
+	enum overdraw before = allocator_allow(a, allowed);
 	uint8_t *resized = a->resize(a, client->input, client->input_size, size);
+	allocator_allow(a, before);
 	if (resized == NULL)
 		return false;
 	client->input = resized;

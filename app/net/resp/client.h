@@ -148,7 +148,7 @@ void client_read_on(struct client *client, bool reads_on);
 /* Counts that input. Beyond client-query-buffer-limit it sets beyond_limit, and returns false. */
 bool client_check_unread(struct client *client);
 /* Returns whether the client has a command under way, or its buffers have changed since the last
- * call. A blocked command with a large backlog does not count. This is serve_hooks.moves. */
+ * call. A blocked command with much input or output does not count. This is serve_hooks.moves. */
 bool client_moves(struct session *session);
 /* Returns the writer of the client's replies. This is serve_hooks.writer. */
 struct resp_writer *client_writer(struct session *session);

@@ -279,6 +279,42 @@ def test_clients_that_do_not_read_do_not_stop_writes():
                    "a write is accepted", tolerate=(redis.ResponseError,))
 
 
+def leave_unread(r, connections, elements, *more):
+    """Returns a new connection that has asked for so many elements of the list."""
+    r.config_resetstat()
+    link = connections.enter_context(Connection((NODE_IP, PORT), 20))
+    link.send(("LRANGE", "list", 1, elements), *more)
+    wait_until(lambda: "cmdstat_lrange" in r.info("commandstats"), "it asks", every=0.005)
+    return link
+
+
+@pytest.mark.parametrize("more", [(), (("BLPOP", "nothing", 0),)], ids=["idle", "blocked"])
+def test_unread_replies_make_room_for_a_large_write(more):
+    with small_node() as node, contextlib.ExitStack() as connections:
+        r = node.redis()
+        repeat(r, 3000, "'rpush', 'list', ('x'):rep(2000)")
+        capacity = r.info("memory")["mem_capacity"]
+        while r.info("memory")["used_memory"] < capacity * 0.7:
+            leave_unread(r, connections, 3000, *more)
+        assert r.info("stats")["evicted_clients"] == 0
+        wait_until(lambda: r.setrange("long", capacity * 6 // 10, "x"), "the write is accepted", 10,
+                   tolerate=(redis.ResponseError,))
+
+
+def test_unread_replies_leave_room_for_the_requests_of_others():
+    with small_node() as node, contextlib.ExitStack() as connections:
+        r, links = node.redis(), []
+        repeat(r, 6000, "'rpush', 'list', ('x'):rep(2000)")
+        for elements in [6000] * 25 + [1500] * 15 + [300] * 30:
+            links.append(leave_unread(r, connections, elements))
+            for link in links:
+                with contextlib.suppress(OSError):
+                    link.socket.send(b" ")  # it is active, and so is not evicted
+        assert overdrawn(r) > 0
+        with Connection((NODE_IP, PORT), 20) as other:
+            assert other.call("LPOS", "list", "x" * MB) is None
+
+
 def test_empty_databases_do_not_fill_a_cache():
     with small_node("--databases", "64", "--maxmemory", "20mb", "--maxmemory-policy", "allkeys-lru"), \
             Connection((NODE_IP, PORT), 20) as link:

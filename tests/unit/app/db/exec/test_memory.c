@@ -659,6 +659,33 @@ START_TEST(no_key_is_evicted_until_an_evicted_client_is_freed)
 }
 END_TEST
 
+static bool
+never_moves(struct session *session)
+{
+	(void)session;
+	return false;
+}
+
+/* The lcores' reserves let buffers exceed the capacity while the pool has free pages. */
+START_TEST(a_stalled_client_is_evicted_above_the_capacity_although_no_pages_lack)
+{
+	struct session_fixture *t = open_alone("noeviction");
+	struct server *server = t->server;
+	size_t used = memory_used(server);
+	struct overdraft overdraft = {.size = used, .used = 1, .capacity = 2 * used};
+	server->data->overdraft = &overdraft;
+	server->hooks.serve.moves = never_moves;
+	t->session.output_buffered = used / 2;
+	client_memory_count(server, &t->session);
+	server_set_time(server, SESSION_FIXTURE_UNIX_MS, server->now_us + 1000000);
+	ck_assert_ptr_null(client_memory_evict(server));
+	overdraft.capacity = used / 2;
+	ck_assert_str_eq(session_fixture_line(t, "SET a b"), OOM);
+	ck_assert_ptr_eq(client_memory_evict(server), &t->session);
+	session_fixture_close(t);
+}
+END_TEST
+
 START_TEST(what_another_lcore_still_releases_is_as_good_as_free)
 {
 	struct session_fixture *flusher = &talks[0], *other = &talks[1];
@@ -820,6 +847,7 @@ main(void)
 		a_lcore_evicts_any_key_whose_slot_is_not_busy,
 		what_another_lcore_still_releases_is_as_good_as_free,
 		no_key_is_evicted_until_an_evicted_client_is_freed,
+		a_stalled_client_is_evicted_above_the_capacity_although_no_pages_lack,
 		a_writer_frees_what_another_lcore_has_discarded,
 		one_long_value_frees_few_flushed_keys, the_budget_is_never_below_what_is_used,
 		object_and_restore_speak_of_what_the_policy_keeps);
