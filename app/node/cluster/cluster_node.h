@@ -73,7 +73,7 @@ struct cluster_hooks { /* towards the data lcores; they may queue, but neither w
 	uint64_t (*stream_end)(void *owner);   /* offset after the last write */
 	uint64_t (*saved_offset)(void *owner); /* that at which the latest save began */
 	bool (*refuses_writes)(void *owner, const struct config *config); /* with MISCONF */
-	bool (*is_busy)(void *owner); /* as in struct cluster_facts */
+	bool (*is_busy)(void *owner);                 /* as in struct cluster_facts */
 	bool (*has_keys)(void *owner, uint16_t slot); /* likewise */
 };
 
