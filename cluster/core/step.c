@@ -256,6 +256,15 @@ take_head(struct cluster *c, uint32_t sender, const struct cluster_event *event,
 		manual_on_paused(c, sender, head);
 }
 
+/* A shard id belongs to the role in the same header, which we may have rejected as old. */
+static bool
+names_current_shard(const struct node *n, const struct bus_msg *msg)
+{
+	return (msg->ping.extensions & BUS_EXT_SHARD_ID) != 0 &&
+	       node_id_is_valid(&msg->ping.shard_id) &&
+	       node_is_primary(n) == node_id_is_nobody(&msg->head.replica_of);
+}
+
 static void
 take_heartbeat(struct cluster *c, uint32_t sender, const struct cluster_event *event,
 	       struct effects *out)
@@ -274,7 +283,9 @@ take_heartbeat(struct cluster *c, uint32_t sender, const struct cluster_event *e
 	bool is_newcomer = restart_is_newcomer(c, sender);
 	bool is_current = term_on_role(c, sender, msg, out);
 	restart_note_offset(c, sender, is_newcomer);
-	role_on_shard_id(c, sender, &msg->ping);
+	bool has_shard_id = names_current_shard(n, msg);
+	if (has_shard_id)
+		role_on_shard_id(c, sender, &msg->ping);
 	takeover_on_head(c, sender, &msg->head, out);
 	if (is_current)
 		term_on_claim(c, sender, msg, out);
@@ -283,6 +294,8 @@ take_heartbeat(struct cluster *c, uint32_t sender, const struct cluster_event *e
 	epoch_on_collision(c, sender, &msg->head, out);
 	gossip_process(c, sender, msg, out);
 	zones_on_heartbeat(c, sender, &msg->ping);
+	if (has_shard_id)
+		role_set_shard(c, sender, &msg->ping.shard_id);
 	gossip_process_extensions(c, sender, &msg->ping, out);
 	if (msg->head.type == BUS_PONG && event->link == n->out)
 		agreement_on_pong(c, sender, &msg->head, out);

@@ -892,9 +892,12 @@ settle_shards(struct cluster *c)
 		c->nodes[primary].shard_id = c->nodes[0].shard_id;
 	for (uint32_t i = 0; i < c->high; i++) {
 		struct node *n = &c->nodes[i];
-		if (n->in_use && n->primary != NODE_NONE &&
-		    !node_id_is_nobody(&c->nodes[n->primary].shard_id))
-			n->shard_id = c->nodes[n->primary].shard_id;
+		if (!n->in_use || n->primary == NODE_NONE)
+			continue;
+		const struct node *its = &c->nodes[n->primary];
+		bool may_have_left = node_is_replica(its) && !node_id_is_nobody(&n->shard_id);
+		if (!may_have_left && !node_id_is_nobody(&its->shard_id))
+			n->shard_id = its->shard_id;
 	}
 	c->data_shard = c->nodes[0].shard_id;
 }

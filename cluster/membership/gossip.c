@@ -10,7 +10,6 @@
 #include "cluster/detection/failure.h"
 #include "cluster/membership/forget.h"
 #include "cluster/membership/link.h"
-#include "cluster/membership/role.h"
 #include "proto/base/assert.h"
 
 #define FETCH_AHEAD 16u /* prefetch distance: about the cache misses a core can overlap */
@@ -327,8 +326,6 @@ gossip_process_extensions(struct cluster *c, uint32_t sender, const struct bus_p
 	struct node *n = &c->nodes[sender];
 	take_name(c, n->hostname, ping->hostname, (ping->extensions & BUS_EXT_HOSTNAME) != 0);
 	take_name(c, n->nodename, ping->nodename, (ping->extensions & BUS_EXT_NODENAME) != 0);
-	if ((ping->extensions & BUS_EXT_SHARD_ID) != 0 && node_id_is_valid(&ping->shard_id))
-		role_set_shard(c, sender, &ping->shard_id);
 	if (ping->has_secret)
 		take_secret(c, sender, ping->secret);
 	if ((ping->extensions & BUS_EXT_FORGOTTEN) == 0)

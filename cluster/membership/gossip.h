@@ -38,6 +38,6 @@ void gossip_process(struct cluster *c, uint32_t sender, const struct bus_msg *ms
 /* Learns the nodes that the MEET of an unknown node names, as Valkey 8.1 does. If the handshake
  * fails they never hear of us, so they get a MEET of ours unless they connect. */
 void gossip_process_meet(struct cluster *c, const struct bus_ping *ping, struct effects *out);
-/* Applies the hostname, node name, shard id and forgotten nodes (RULES.md "Extensions"). */
+/* Applies the hostname, node name, secret and forgotten nodes (RULES.md "Extensions"). */
 void gossip_process_extensions(struct cluster *c, uint32_t sender, const struct bus_ping *ping,
 			       struct effects *out);

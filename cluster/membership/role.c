@@ -49,13 +49,12 @@ role_set_shard(struct cluster *c, uint32_t node, const struct node_id *shard_id)
 	c->slots_changed = true;
 	persist_want(c);
 	/* A replica must announce the same shard id as its primary (RULES.md
-	 * "Shard ids among versions"). */
-	if (!node_is_replica(&c->nodes[0]) || c->nodes[0].primary != node)
+	 * "Shard ids among versions"). But a primary that is a replica now has left our shard. */
+	if (c->nodes[0].primary != node || !node_is_primary(&c->nodes[node]))
 		return;
 	role_set_shard(c, 0, shard_id);
-	/* A primary has only renamed its shard. One that is a replica now has left it (rule
-	 * "Shard of our keys"), and so has one that names the shard of another primary. */
-	if (node_is_primary(&c->nodes[node]) && !is_shard_of_another(c, node))
+	/* An older release names its next shard before its new role (rule "Shard of our keys"). */
+	if (!is_shard_of_another(c, node))
 		c->data_shard = *shard_id;
 }
 
@@ -147,7 +146,7 @@ role_lead(struct cluster *c, struct effects *out)
 		return;
 	view_set_role(c, 0, false, NODE_NONE);
 	c->restart.is_promoted = true;
-	c->data_shard = c->nodes[0].shard_id;
+	view_myself(c)->shard_id = c->data_shard;
 	reset_role_state(c);
 	announce_role(c, out, NODE_NONE, true);
 }
@@ -171,10 +170,12 @@ role_set_primary(struct cluster *c, uint32_t node, struct effects *out)
 	if (node_is_replica(&c->nodes[node])) {
 		/* The node's shard has had replicas (RULES.md "Replica migration"). */
 		c->nodes[node].flags |= NODE_MIGRATE_TO;
-		/* Redis 7.0 names no shard: a replica that takes over stays in its primary's. */
+		/* Redis 7.0 names no shard: a replica that takes over stays in its primary's. But a
+		 * primary that has become a replica may be in another shard by now. */
 		if (c->nodes[node].primary != NODE_NONE) {
 			struct node *old = &c->nodes[c->nodes[node].primary];
-			role_set_shard(c, node, &old->shard_id);
+			if (node_is_primary(old) || node_id_is_nobody(&c->nodes[node].shard_id))
+				role_set_shard(c, node, &old->shard_id);
 			old->yields = false; /* no second replica must take its place */
 		}
 	}

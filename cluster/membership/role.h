@@ -56,7 +56,8 @@ void role_on_head(struct cluster *c, uint32_t sender, const struct bus_head *hea
 void role_set_primary(struct cluster *c, uint32_t node, struct effects *out);
 /* If our primary has become a replica, follows that node's primary. */
 void role_follow_chain(struct cluster *c, struct effects *out);
-/* Sets a node's shard id, and ours too if it is our primary. An empty id is ignored. */
+/* Sets a node's shard id, and ours too if it is our primary and still leads. An empty id is
+ * ignored. */
 void role_set_shard(struct cluster *c, uint32_t node, const struct node_id *shard_id);
 /* Notes that a heartbeat names our shard. Call it before the heartbeat's claim is applied, so that
  * we keep our history if the sender has replaced our primary. */

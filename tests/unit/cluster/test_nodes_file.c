@@ -513,6 +513,16 @@ START_TEST(the_greatest_epoch_lifts_the_current_one)
 }
 END_TEST
 
+START_TEST(a_replica_keeps_its_shard_id_if_its_primary_has_left)
+{
+	struct cluster *c = view_new(NODES_MAX, &config);
+	read_ok(c, span_of(A40 " :1@2,,shard-id=" S40 " myself,slave " B40 " 0 0 4 connected\n" B40
+			       " 1.2.3.4:1@2,,shard-id=" C40 " slave - 0 0 4 connected\n" VARS));
+	ck_assert_mem_eq(c->nodes[0].shard_id.bytes, S40, NODE_ID_LEN);
+	free(c);
+}
+END_TEST
+
 START_TEST(a_replica_without_a_shard_id_takes_its_primarys)
 {
 	struct cluster *c = view_new(NODES_MAX, &config);
@@ -837,7 +847,9 @@ main(void)
 		open_slots_names_and_failures_are_read, the_text_is_written_as_redis_7_0_would,
 		nodes_in_handshake_are_not_written, a_buffer_that_is_too_small_says_what_is_needed,
 		every_slot_owned_alone_survives, the_greatest_epoch_lifts_the_current_one,
-		a_replica_without_a_shard_id_takes_its_primarys, old_forms_and_padding_are_read,
+		a_replica_without_a_shard_id_takes_its_primarys,
+		a_replica_keeps_its_shard_id_if_its_primary_has_left,
+		old_forms_and_padding_are_read,
 		the_port_of_a_node_is_that_of_the_transport_of_our_bus,
 		whole_lines_behind_the_text_count, lines_may_follow_the_epochs,
 		a_file_cut_short_anywhere_is_refused, the_last_newline_may_be_missing,

@@ -278,6 +278,32 @@ START_TEST(a_primary_that_names_another_shard_has_not_renamed_ours)
 }
 END_TEST
 
+/* p leaves for the shard of a, and we cannot follow it. */
+START_TEST(no_replica_leads_under_the_id_of_its_primarys_next_shard)
+{
+	enum { SEEMS_OLD, FOLLOWS_A_REPLICA, SHOWS_OLD_ROLE, HEADERS };
+	for (int header = 0; header < HEADERS; header++) {
+		struct shard k = shard_new();
+		const struct node *nodes = k.h->c->nodes;
+		struct node_id ours = nodes[0].shard_id;
+		struct bus_head *head = node_fixture_frame(k.h, BUS_PONG, k.p);
+		if (header != SHOWS_OLD_ROLE)
+			head->replica_of = nodes[header == SEEMS_OLD ? k.a : k.t].id;
+		if (header == SEEMS_OLD)
+			head->config_epoch = nodes[k.a].config_epoch - 1;
+		k.h->msg.ping.extensions = BUS_EXT_SHARD_ID;
+		k.h->msg.ping.shard_id = nodes[k.a].shard_id;
+		node_fixture_deliver(k.h, k.p);
+		ck_assert(header == SHOWS_OLD_ROLE || !view_same_shard(k.h->c, 0, k.a));
+		ck_assert_str_eq(node_fixture_command(k.h, "CLUSTER FAILOVER TAKEOVER"), OK);
+		ck_assert(node_id_equal(&nodes[0].shard_id, &ours));
+		wins(&k, k.s);
+		ck_assert(header == SHOWS_OLD_ROLE || !view_same_shard(k.h->c, k.s, k.a));
+		node_fixture_free(k.h);
+	}
+}
+END_TEST
+
 START_TEST(a_new_shard_id_is_shown_together_with_the_new_role)
 {
 	struct shard k = shard_new();
@@ -340,6 +366,7 @@ main(void)
 
 			 a_claim_with_a_fallen_epoch_counts_after_the_timeout,
 			 a_primary_that_names_another_shard_has_not_renamed_ours,
+			 no_replica_leads_under_the_id_of_its_primarys_next_shard,
 			 a_new_shard_id_is_shown_together_with_the_new_role,
 			 a_failover_during_a_reshard_leaves_us_in_our_shard,
 			 an_importer_takes_a_slot_only_if_its_source_says_so);
