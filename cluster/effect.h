@@ -115,6 +115,7 @@ enum cluster_trace {
 	TRACE_DETECTOR_REFUSED,    /* number: enum detector_refusal */
 	TRACE_VOTES_WAIVED,        /* term.h; number: the term for which consent is enough */
 	TRACE_DEPOSED_CLAIM,       /* node still claims to lead; number: its term */
+	TRACE_SHARD_RENAMED,       /* node leads another shard that had the same id as ours */
 	TRACE_TERM_RECALLED,       /* node follows us in the term number, unknown to nodes.conf */
 	TRACE_TIEBREAK_GIVEN,      /* arbiter.h; to node; number: the tiebreak's */
 	TRACE_ARBITER_REFUSED,     /* number: enum arbiter_refusal */

@@ -38,6 +38,7 @@ cluster_sources = files(
   'membership/link.c',
   'membership/migrate.c',
   'membership/role.c',
+  'membership/twin.c',
   'membership/zones.c',
   'slots/agreement.c',
   'slots/grant_note.c',

@@ -25,6 +25,7 @@ enum request_refusal {
 	REQUEST_SLOT_UNASSIGNED,   /* DELSLOTS */
 	REQUEST_NOT_THE_OWNER,     /* SETSLOT MIGRATING */
 	REQUEST_ALREADY_THE_OWNER, /* SETSLOT IMPORTING */
+	REQUEST_SAME_SHARD,        /* SETSLOT between primaries with one shard id */
 	REQUEST_NO_REPLICAS,       /* SETSLOT was not acknowledged in time */
 	REQUEST_BAD_EPOCH,         /* SET-CONFIG-EPOCH */
 	REQUEST_KNOWS_NODES,       /* SET-CONFIG-EPOCH */

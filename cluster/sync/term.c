@@ -180,12 +180,33 @@ succeed(struct cluster *c, uint32_t old, uint32_t node, const struct slot_bitmap
 	persist_want(c);
 }
 
+/* A successor has no slots yet, or claims all of its predecessor's. A node that keeps its own, and
+ * leaves some to the other primary, leads another shard (RULES.md "Twins"). */
+static bool
+leads_beside(const struct node *n, const struct node *other, const struct slot_bitmap *claimed)
+{
+	uint8_t left = 0;
+	for (unsigned byte = 0; byte < SLOT_BITMAP_SIZE; byte++)
+		left |= (uint8_t)(other->slots.bytes[byte] & ~claimed->bytes[byte]);
+	return left != 0 && overlap(claimed, &n->slots);
+}
+
+/* Returns whether our shard is importing a slot from this node, which is none of its members. */
+static bool
+is_our_source(const struct cluster *c, uint32_t node)
+{
+	for (unsigned slot = 0; slot < SLOT_COUNT; slot++)
+		if (c->importing_from[slot] == node)
+			return !roster_names(&c->live.saved_roster, &c->nodes[node].id);
+	return false;
+}
+
 /* Primaries that share a shard id, but have different slots, leave each other alone. */
 static void
 follow(struct cluster *c, uint32_t node, const struct slot_bitmap *claimed, struct effects *out)
 {
 	uint32_t mine = view_my_primary(c), count = c->nodes[mine].slot_count;
-	if (count > 0 && !overlap(claimed, &c->nodes[mine].slots))
+	if (count > 0 ? !overlap(claimed, &c->nodes[mine].slots) : is_our_source(c, node))
 		return;
 	succeed(c, mine, node, claimed);
 	emit_trace(c, out, TRACE_DEMOTED, node, count);
@@ -268,6 +289,8 @@ term_on_claim(struct cluster *c, uint32_t sender, const struct bus_msg *msg, str
 			answer_deposed(c, head->config_epoch, &head->slots, out);
 		return;
 	}
+	if (rival != NODE_NONE && leads_beside(n, &c->nodes[rival], &head->slots))
+		mine = rival = NODE_NONE;
 	/* A winner of release 0.2.0 names no term. It needs the greater config epoch. */
 	if (mine != NODE_NONE && head->term > term_of(&c->nodes[mine]))
 		follow(c, sender, &head->slots, out);

@@ -107,3 +107,23 @@ check_owner_redis(const struct slot_table *slots, struct slot_ranges ranges, str
 		resp_error(w, "ERR slots belong to different source nodes");
 	return PEER_NONE;
 }
+
+bool
+check_shard_id(const struct peers *peers, uint32_t partner, struct resp_writer *w)
+{
+	struct peer me, peer;
+	if (!peers_get(peers, 0, &me) || node_id_is_nobody(&me.shard))
+		return true;
+	for (uint32_t i = 1; i < atomic_load(&peers->count); i++) {
+		if (!peers_get(peers, i, &peer) || !peer.is_primary ||
+		    !node_id_equal(&peer.shard, &me.shard) ||
+		    (i != partner && (!peer.has_slots || peer.has_failed)))
+			continue;
+		resp_errorf(w,
+			    "ERR Node %.40s has the same shard id as this node. Try again in a few "
+			    "seconds.",
+			    (const char *)peer.id.bytes);
+		return false;
+	}
+	return true;
+}

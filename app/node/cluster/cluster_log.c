@@ -348,6 +348,11 @@ log_consent(const struct cluster *c, const struct effect *e)
 	case TRACE_VOTES_WAIVED:
 		log_notice("Too few masters have voted. The shard elects by itself.");
 		break;
+	case TRACE_SHARD_RENAMED:
+		log_warning(
+			"Node %.*s leads another shard with the same shard id. Taking a new one.",
+			ID(c, e->node));
+		break;
 	case TRACE_TERM_RECALLED:
 		log_warning("The cluster config file is an old copy. Taking this node's role and "
 			    "slots from its replica %.*s.",

@@ -3,6 +3,7 @@
 #include "tests/unit/runner.h"
 
 #include "cluster/formats/nodes_file.h"
+#include "cluster/membership/twin.h"
 #include "tests/unit/cluster/consent_fixture.h"
 
 #define ME (&h->c->nodes[0])
@@ -261,6 +262,119 @@ START_TEST(a_winner_without_slots_is_followed_and_a_reset_replica_is_not)
 }
 END_TEST
 
+/* Gives c the shard id of another primary, and returns c. */
+static uint32_t
+make_twin_of(uint32_t node)
+{
+	h->c->nodes[voters[0]].shard_id = h->c->nodes[node].shard_id;
+	h->c->nodes[voters[0]].flags |= NODE_EXTENSIONS;
+	return voters[0];
+}
+
+START_TEST(a_twin_that_takes_one_slot_is_no_successor)
+{
+	enum { PRIMARY, REPLICA, THIRD, VIEWS };
+	for (int view = 0; view < VIEWS; view++) {
+		(view == REPLICA ? be_replica : be_primary)();
+		uint32_t source = view == THIRD ? voters[1] : primary, twin = make_twin_of(source);
+		unsigned slot = view == THIRD ? 200 : 0;
+		struct slot_bitmap slots = h->c->nodes[twin].slots;
+		slot_bitmap_set(&slots, slot, true);
+		claims(twin, NEXT, NEXT, slots);
+		ck_assert(h->c->owner[slot] == twin && h->c->owner[slot + 1] == source);
+		ck_assert_uint_eq(view_my_primary(h->c), primary);
+	}
+}
+END_TEST
+
+START_TEST(an_empty_importer_does_not_follow_its_twin)
+{
+	be_primary();
+	node_fixture_command(h, "CLUSTER DELSLOTSRANGE 0 99");
+	node_fixture_command(h, "CLUSTER SETSLOT 100 IMPORTING $c");
+	uint32_t twin = make_twin_of(0);
+	claims(twin, NEXT, NEXT, h->c->nodes[twin].slots);
+	ck_assert(is_primary());
+}
+END_TEST
+
+START_TEST(no_slot_moves_between_twins)
+{
+	static const char *const lines[] = {
+		"CLUSTER SETSLOT 0 MIGRATING $c", "CLUSTER SETSLOT 0 NODE $c",
+		"CLUSTER SETSLOT 100 IMPORTING $c", "CLUSTER SETSLOT 100 NODE $m"};
+	static struct reply reply;
+	be_primary();
+	const struct node *twin = &h->c->nodes[make_twin_of(0)];
+	for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++)
+		ck_assert_ptr_nonnull(strstr(node_fixture_command(h, lines[i]), "same shard id"));
+	struct span argv[] = {SPAN("CLUSTER"),
+			      SPAN("SETSLOT"),
+			      SPAN("0"),
+			      SPAN("NODE"),
+			      {twin->id.bytes, NODE_ID_LEN}};
+	reply_begin(&reply, 2);
+	ck_assert_int_eq(cluster_command(h->c, argv, 5, &h->facts, &reply.w, h->out),
+			 REQUEST_SAME_SHARD);
+}
+END_TEST
+
+/* Returns whether the answer has renamed our shard. */
+static bool
+twin_answers(uint32_t twin, bool claims_ours)
+{
+	struct bus_head *head = heartbeat(twin, 1);
+	head->type = BUS_PONG;
+	slot_bitmap_set(&head->slots, 0, claims_ours);
+	h->c->nodes[twin].ping_sent_ms = h->facts.now_ms;
+	node_fixture_deliver(h, twin);
+	return node_fixture_traced(h, TRACE_SHARD_RENAMED) != NULL;
+}
+
+START_TEST(a_twin_that_stays_makes_us_rename_our_shard)
+{
+	be_primary();
+	uint32_t twin = make_twin_of(0);
+	h->c->nodes[twin].promoted_ms = h->facts.now_ms;
+	ck_assert(!twin_answers(twin, false));
+	h->c->nodes[twin].promoted_ms -= TWIN_SETTLE_MS;
+	ck_assert(!twin_answers(twin, true));
+	ck_assert(twin_answers(twin, false) && !twin_is(h->c, twin));
+	for (int saved = 0; saved < 2; saved++) {
+		heartbeat(twin, 1)->message_flags |= BUS_EXT_DATA;
+		node_fixture_deliver(h, twin);
+		const struct bus_ping *pong = &node_fixture_sent(h, BUS_PONG)->msg->ping;
+		ck_assert(node_id_equal(&pong->shard_id, &ME->shard_id) == saved);
+		node_fixture_saved(h);
+	}
+}
+END_TEST
+
+START_TEST(a_predecessor_that_returns_is_no_reason_to_rename)
+{
+	for (int is_member = 0; is_member < 2; is_member++) {
+		be_primary();
+		node_fixture_command(h, "CLUSTER DELSLOTSRANGE 100 199");
+		uint32_t twin = make_twin_of(0);
+		if (is_member)
+			have_roster('m', 'm', "rc");
+		else
+			h->c->nodes[twin].linked_ms = h->facts.now_ms;
+		ck_assert(!twin_answers(twin, false));
+	}
+}
+END_TEST
+
+START_TEST(a_replica_learns_a_new_shard_id_from_its_sibling)
+{
+	be_replica();
+	heartbeat(sibling, EPOCH);
+	memcpy(h->msg.ping.shard_id.bytes, "456789abcdef0123456789abcdef0123456789ab", NODE_ID_LEN);
+	node_fixture_deliver(h, sibling);
+	ck_assert_int_eq(asks(sibling, NEXT, EPOCH, OFFSET), CONSENT_GIVEN);
+}
+END_TEST
+
 START_TEST(a_leader_takes_a_config_epoch_within_its_term)
 {
 	be_primary();
@@ -401,6 +515,11 @@ main(void)
 			 a_primary_follows_a_greater_term_whatever_its_epoch,
 			 an_update_deposes_us_only_by_an_epoch_from_after_its_node_followed,
 			 other_shards_go_by_the_term_too,
+			 a_twin_that_takes_one_slot_is_no_successor,
+			 an_empty_importer_does_not_follow_its_twin, no_slot_moves_between_twins,
+			 a_predecessor_that_returns_is_no_reason_to_rename,
+			 a_twin_that_stays_makes_us_rename_our_shard,
+			 a_replica_learns_a_new_shard_id_from_its_sibling,
 			 a_winner_without_slots_is_followed_and_a_reset_replica_is_not,
 			 a_leader_takes_a_config_epoch_within_its_term,
 			 a_minority_serves_unless_it_needs_full_coverage,

@@ -75,7 +75,7 @@ take_target(const struct migration_lcore *l, struct order *o, struct node_id *id
 		resp_error(w, "ERR Target node can not be this node.");
 	else
 		*id = peer.id;
-	return index != PEER_NONE && index != 0;
+	return index != PEER_NONE && index != 0 && check_shard_id(&l->node->peers, index, w);
 }
 
 /* Parses SLOTSRANGE first last ... NODE id, and adds its job. */
@@ -167,7 +167,7 @@ check_destination(const struct migration_lcore *l, const struct session *session
 		return false;
 	}
 	*id = peer.id;
-	return true;
+	return check_shard_id(&l->node->peers, index, w);
 }
 
 /* A target that asks again has given up its earlier attempt, because it runs one task at a time.

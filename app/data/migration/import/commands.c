@@ -116,7 +116,8 @@ establish(struct migration_lcore *l, struct call *call, struct resp_writer *w)
 	struct establish e = {.source = PEER_NONE,
 			      .owner = PEER_NONE,
 			      .model = {.protocol = JOB_VALKEY, .ranges.at = l->node->parsed}};
-	if (!check_node_valkey(l->node->slots, w) || !parse_establish(l, call, &e, w))
+	if (!check_node_valkey(l->node->slots, w) || !parse_establish(l, call, &e, w) ||
+	    !check_shard_id(&l->node->peers, e.source, w))
 		return;
 	const struct job *namesake = jobs_find(&l->node->jobs, e.name);
 	if (namesake != NULL && namesake->outcome == JOB_RUNNING) {
@@ -229,7 +230,7 @@ import_begin(struct migration_lcore *l, struct slot_ranges ranges, struct resp_w
 		return;
 	}
 	uint32_t owner = check_owner_redis(l->node->slots, ranges, w);
-	if (owner == PEER_NONE)
+	if (owner == PEER_NONE || !check_shard_id(&l->node->peers, owner, w))
 		return;
 	if (owner == 0) {
 		resp_error(w, "ERR this node is already the owner of the slot range");

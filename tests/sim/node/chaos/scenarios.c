@@ -12,6 +12,7 @@
 #include "tests/sim/node/chaos/recovery.h"
 #include "tests/sim/node/chaos/reshard.h"
 #include "tests/sim/node/chaos/stops.h"
+#include "tests/sim/node/chaos/twins.h"
 #include "tests/sim/node/net.h"
 #include "tests/sim/node/scheduler.h"
 #include "tests/sim/node/volume.h"
@@ -919,6 +920,8 @@ static const struct scenario scenarios[] = {
 	{"keeper_lacks_write",       keeper_lacks_write,       {BIT(DEFAULTS)}},
 	{"founder_becomes_spare",    founder_becomes_spare,    {GROWS | BIT(FEW_SHARDS)}},
 	{"newcomer_is_forced",       newcomer_is_forced,       {BIT(EMPTY_SHARD)}},
+	{"twins_move_slots",         twins_move_slots,         {BIT(DEFAULTS)}},
+	{"twins_move_slots_sync",    twins_move_slots,         {SYNC | SHORT}},
 	{"stale_claim",              stale_claim,              {SHORT | BIT(EMPTY_SHARD)}},
 	{"slots_lost_while_loading", slots_lost_while_loading, {SYNC | SHORT | BIT(EVERYSEC)}},
 	{"target_loses_power",       target_loses_power,       {BIT(SYNC_REPLICATION) | SHORT | BIT(EVERYSEC)}},
