@@ -60,6 +60,9 @@ static enum excuse
 excuse_by_absence(unsigned down, unsigned stopped)
 {
 	unsigned voters = copies_voters();
+	FOR_EACH (slot, stopped) /* a target may have ended before it showed its first slot */
+		if (moves[slot].kind == MOVE_CLASSIC && copies_owner(slot) == NOBODY)
+			voters |= BIT(moves[slot].target) & down & copies_primaries();
 	FOR_EACH (primary, copies_primaries()) {
 		unsigned shard = copies_shard(primary) | facts[primary].siblings;
 		bool is_sync = plan_has(SYNC_REPLICATION) && HAS(plan.serving, primary);
@@ -81,9 +84,6 @@ excuse_by_absence(unsigned down, unsigned stopped)
 		if (is_sync ? (shard & down) != 0 && count_of(left) < 2 : is_lost && left == 0)
 			return TOO_FEW_NODES;
 	}
-	FOR_EACH (slot, stopped) /* a target may have ended before it showed its first slot */
-		if (moves[slot].kind == MOVE_CLASSIC && copies_owner(slot) == NOBODY)
-			voters |= BIT(moves[slot].target) & down & copies_primaries();
 	unsigned need_votes = voters & down & (plan_has(SYNC_REPLICATION) ? ~plan.serving : ~0u);
 	return need_votes != 0 && 2 * count_of(voters & ~down) <= count_of(voters) ? TOO_FEW_NODES
 										   : NO_EXCUSE;
