@@ -96,7 +96,7 @@ follow_log(unsigned node, unsigned slot, bool is_new_owner)
 		/* The key has come back, so the replicas were right to delete it when it left. */
 		if (has[i] && is_reshard && HAS(c->discarded, node) && facts[node].has_served &&
 		    HAS(facts[node].open & ~facts[node].owned, slot))
-			c->discarded &= ~copies_shard(node);
+			c->discarded &= ~(copies_shard(node) | facts[node].siblings);
 		if (has[i] && is_from_old_file && has_left && !HAS(c->holders | c->ended, node))
 			c->outdated |= BIT(node);
 		if (has[i] && !HAS(c->holders | c->ended, node)) {
