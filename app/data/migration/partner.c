@@ -147,15 +147,10 @@ is_left_out(const struct partner *p, const struct peer *member, uint32_t leader)
 static bool
 is_deserted(const struct partner *p, uint32_t index, const struct peer *primary)
 {
-	struct peer peer;
 	if (!primary->has_failed || primary->has_slots)
 		return false;
-	if (!p->inquiry.lcore->repl->node->sync_repl.on)
-		return true;
-	for (uint32_t i = 1; i < atomic_load(&peers_of(p)->count); i++)
-		if (peers_get(peers_of(p), i, &peer) && peer.primary == index)
-			return false;
-	return true;
+	return !p->inquiry.lcore->repl->node->sync_repl.on ||
+	       peers_count_replicas(peers_of(p), index) == 0;
 }
 
 struct agreements

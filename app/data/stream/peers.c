@@ -84,6 +84,16 @@ peers_find(const struct peers *peers, struct span id, struct peer *out)
 	return PEER_NONE;
 }
 
+uint32_t
+peers_count_replicas(const struct peers *peers, uint32_t primary)
+{
+	struct peer peer;
+	uint32_t count = 0;
+	for (uint32_t i = 0; i < atomic_load(&peers->count); i++)
+		count += peers_get(peers, i, &peer) && peer.primary == primary;
+	return count;
+}
+
 bool
 peers_secret(const struct peers *peers, uint8_t secret[PEER_SECRET_LEN])
 {

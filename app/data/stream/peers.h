@@ -53,5 +53,7 @@ void peers_follow(struct peers *peers, const struct cluster *c, bool other_port)
 bool peers_get(const struct peers *peers, uint32_t index, struct peer *out);
 /* Copies the node with this ID and returns its index, or returns PEER_NONE. */
 uint32_t peers_find(const struct peers *peers, struct span id, struct peer *out);
+/* Returns how many nodes follow the one with this index, including those that have failed. */
+uint32_t peers_count_replicas(const struct peers *peers, uint32_t primary);
 /* Copies the secret. Returns false if there is none. */
 bool peers_secret(const struct peers *peers, uint8_t secret[PEER_SECRET_LEN]);

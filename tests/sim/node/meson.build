@@ -83,6 +83,7 @@ if unsanitized
     test('sim/node_' + scenario, sim_node, args: ['--fault', scenario, '--seeds', '2'], suite: ['sim', 'full'], timeout: 300)
   endforeach
   foreach scenario : ['update_reaches_source', 'update_reaches_heir', 'source_awaits_claim', 'heir_awaits_claim',
+      'target_lacks_replicas',
       'twins_move_slots', 'twins_move_slots_sync']
     test('sim/node_' + scenario, sim_node, args: ['--fault', scenario, '--seeds', '1'], suite: ['sim', 'full'], timeout: 300)
   endforeach

@@ -18,6 +18,8 @@
 #define CONFIRM_BYTES (UINT64_C(8) << 20)
 /* Without sync-replication a slow replica delays each piece, and each step, at most so long. */
 #define CONFIRM_US 2000000
+/* With it, a step waits so long for the operator to add replicas that the shard lacks. */
+#define JOIN_US 30000000
 
 /* What an action or a wait has achieved. */
 enum result { DONE, WAITS, WORKS, FAILED };
@@ -326,6 +328,16 @@ refuses_writes(const struct migration_lcore *l)
 		(GROUP_NO_SYNC_WRITES | GROUP_AOF_FAILED)) != 0;
 }
 
+/* Unlike a failure of a replica, this does not end by itself. It would hold up all other exports of
+ * the source. */
+static bool
+lacks_replicas(const struct migration_lcore *l)
+{
+	return l->repl->node->sync_repl.on && refuses_writes(l) &&
+	       peers_count_replicas(&l->node->peers, 0) <
+		       server_config(l->repl->server)->min_sync_replicas;
+}
+
 static enum result
 await_replicas(struct migration_lcore *l, struct import *im)
 {
@@ -539,6 +551,9 @@ watch(struct migration_lcore *l, struct import *im)
 				    : "Timed out after too long with no interaction");
 	if (progress_is_granted(&im->progress))
 		return DONE;
+	if (elapsed(im->progress.entered_us, l->repl->now_us) > JOIN_US && lacks_replicas(l))
+		return end(l, im, im->job->protocol == JOB_REDIS ? JOB_CANCELLED : JOB_FAILED,
+			   "The target has fewer replicas than min-sync-replicas");
 	if (changes->link.peer_done &&
 	    (changes->link.conn == NULL || step->channel != CHANNEL_MAIN))
 		return fail_lost(l, im);

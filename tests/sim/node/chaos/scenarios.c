@@ -792,6 +792,21 @@ target_refuses_clients(void)
 	clients_hurry(0, 0);
 }
 
+/* The new shard has one replica, and wants two. Both jobs have to end by themselves. */
+static void
+target_lacks_replicas(void)
+{
+	tell(last_primary(), "CONFIG SET min-sync-replicas 2");
+	run_sleep(SECOND);
+	reshard_start(0, last_primary(), MOVE_VALKEY, 2);
+	reshard_start(1, last_primary(), MOVE_REDIS, 2);
+	run_sleep(35 * SECOND);
+	FOR_EACH (node, run.nodes)
+		if (facts[node].moving != 0)
+			violate("n%u still has a job with a target that cannot write", node);
+	tell(last_primary(), "CONFIG SET min-sync-replicas 1");
+}
+
 /* The primary's file has many keys of a slot that has moved when it restarts. */
 static void
 restart_drops_slot(void)
@@ -948,6 +963,7 @@ static const struct scenario scenarios[] = {
 	{"source_awaits_claim",      source_awaits_claim,      {BIT(DEFAULTS)}},
 	{"heir_awaits_claim",        heir_awaits_claim,        {BIT(DEFAULTS)}},
 	{"disk_hangs",               disk_hangs,               {SHORT | BIT(EVERYSEC)}},
+	{"target_lacks_replicas",    target_lacks_replicas,    {GROWS & ~BIT(TWO_REPLICAS)}},
 	{"target_refuses_clients",   target_refuses_clients,   {SYNC}},
 	{"pairs_lose_machine",       pairs_lose_machine,       {PAIRS | SHORT}},
 	{"pair_notices_crash",       pair_notices_crash,       {PAIRS}},
