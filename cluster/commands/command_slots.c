@@ -5,7 +5,7 @@
  */
 #include "cluster/commands/command.h"
 #include "cluster/core/emit.h"
-#include "cluster/membership/twin.h"
+#include "cluster/membership/namesake.h"
 #include "cluster/slots/slots.h"
 #include "cluster/slots/succession.h"
 #include "proto/base/number.h"
@@ -153,9 +153,9 @@ take_primary(struct request *r, const char *unknown, uint32_t *node)
 /* With sync-replication, the claim that ends such a move would look like a failover. A failed node
  * may be our predecessor, whose slots an operator must be able to reassign. */
 static bool
-refuses_twin(struct request *r, uint32_t node)
+refuses_namesake(struct request *r, uint32_t node)
 {
-	if (!twin_is(r->c, node) || node_has(&r->c->nodes[node], NODE_FAIL) ||
+	if (!namesake_is(r->c, node) || node_has(&r->c->nodes[node], NODE_FAIL) ||
 	    !(r->c->consent.on || r->c->nodes[node].sync_replication))
 		return false;
 	resp_errorf(
@@ -172,7 +172,7 @@ take_other_primary(struct request *r, uint32_t *node)
 		return false;
 	if (*node == 0)
 		resp_error(request_refuse(r, REQUEST_MYSELF), "ERR Target node is myself");
-	return *node != 0 && !refuses_twin(r, *node);
+	return *node != 0 && !refuses_namesake(r, *node);
 }
 
 static void
@@ -226,7 +226,7 @@ setslot_node(struct request *r, uint16_t slot)
 	if (!take_primary(r, "Unknown node", &node))
 		return;
 	uint32_t owner = r->c->owner[slot];
-	if ((owner == 0 && refuses_twin(r, node)) || (node == 0 && refuses_twin(r, owner)))
+	if ((owner == 0 && refuses_namesake(r, node)) || (node == 0 && refuses_namesake(r, owner)))
 		return;
 	if (r->c->owner[slot] == 0 && node != 0 && slots_key_count(r->c, slot) != 0) {
 		resp_errorf(request_refuse(r, REQUEST_NOT_EMPTY),

@@ -17,8 +17,8 @@
 #include "cluster/membership/lcore_ports.h"
 #include "cluster/membership/link.h"
 #include "cluster/membership/migrate.h"
+#include "cluster/membership/namesake.h"
 #include "cluster/membership/role.h"
-#include "cluster/membership/twin.h"
 #include "cluster/slots/agreement.h"
 #include "cluster/slots/slots.h"
 #include "cluster/slots/succession.h"
@@ -179,7 +179,7 @@ on_tick(struct cluster *c, struct effects *out)
 	zones_count(c, out);
 	migrate_run(c, out);
 	failback_run(c, out);
-	twin_tick(c);
+	namesake_tick(c);
 	c->failover_wanted = true;
 	c->health_wanted = true;
 	schedule_tick(c);
@@ -281,7 +281,7 @@ take_heartbeat(struct cluster *c, uint32_t sender, const struct cluster_event *e
 		handshake_update_address(c, sender, event, out);
 	if (msg->head.type == BUS_PONG && event->link == n->out)
 		link_on_pong(c, sender, out);
-	twin_on_heartbeat(c, sender, &msg->ping);
+	namesake_on_heartbeat(c, sender, &msg->ping);
 	succession_on_head(c, sender, &msg->head);
 	bool is_newcomer = restart_is_newcomer(c, sender);
 	bool is_current = term_on_role(c, sender, msg, out);
@@ -304,7 +304,7 @@ take_heartbeat(struct cluster *c, uint32_t sender, const struct cluster_event *e
 		return;
 	agreement_on_pong(c, sender, &msg->head, out);
 	if (has_shard_id)
-		twin_on_pong(c, sender, &msg->head, out);
+		namesake_on_pong(c, sender, &msg->head, out);
 }
 
 /*

@@ -181,7 +181,7 @@ succeed(struct cluster *c, uint32_t old, uint32_t node, const struct slot_bitmap
 }
 
 /* A successor has no slots yet, or claims all of its predecessor's. A node that keeps its own, and
- * leaves some to the other primary, leads another shard (RULES.md "Twins"). */
+ * leaves some to the other primary, leads another shard (RULES.md "Namesakes"). */
 static bool
 leads_beside(const struct node *n, const struct node *other, const struct slot_bitmap *claimed)
 {

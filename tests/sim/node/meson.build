@@ -9,7 +9,7 @@ sim_node = executable('sim_node',
     'net.c', 'operator.c', 'pauses.c', 'restarts.c', 'shards.c', 'stock.c', 'syncs.c', 'scheduler.c',
     'volume.c', 'world.c', 'chaos/clients.c', 'chaos/copies.c', 'chaos/faults.c', 'chaos/losses.c',
     'chaos/pairs.c', 'chaos/plan.c', 'chaos/recovery.c', 'chaos/damage.c', 'chaos/files.c', 'chaos/reshard.c',
-    'chaos/arbiters.c', 'chaos/run.c', 'chaos/scenarios.c', 'chaos/stops.c', 'chaos/twins.c', 'members.c'),
+    'chaos/arbiters.c', 'chaos/run.c', 'chaos/scenarios.c', 'chaos/stops.c', 'chaos/namesakes.c', 'members.c'),
   link_args: volume_args,
   include_directories: root,
   dependencies: sim_env,
@@ -84,7 +84,7 @@ if unsanitized
   endforeach
   foreach scenario : ['update_reaches_source', 'update_reaches_heir', 'source_awaits_claim', 'heir_awaits_claim',
       'target_lacks_replicas',
-      'twins_move_slots', 'twins_move_slots_sync']
+      'namesakes_reshard', 'namesakes_reshard_sync']
     test('sim/node_' + scenario, sim_node, args: ['--fault', scenario, '--seeds', '1'], suite: ['sim', 'full'], timeout: 300)
   endforeach
   foreach schedule : ['legacy_member_is_silent', 'legacy_member_is_behind_files']

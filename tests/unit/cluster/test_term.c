@@ -3,7 +3,7 @@
 #include "tests/unit/runner.h"
 
 #include "cluster/formats/nodes_file.h"
-#include "cluster/membership/twin.h"
+#include "cluster/membership/namesake.h"
 #include "tests/unit/cluster/consent_fixture.h"
 
 #define ME (&h->c->nodes[0])
@@ -85,8 +85,8 @@ START_TEST(without_votes_a_winner_keeps_the_epoch_until_the_voters_answer)
 	ck_assert(orders->leads && orders->epoch == term && slots_served_here(h->c, 0));
 	ck_assert(ME->config_epoch == EPOCH);
 	voters_answer(1);
-	uint32_t twin = node_fixture_add(h, 'z', NODE_PRIMARY);
-	claims(twin, 1, EPOCH, slots_below(0));
+	uint32_t namesake = node_fixture_add(h, 'z', NODE_PRIMARY);
+	claims(namesake, 1, EPOCH, slots_below(0));
 	ck_assert(ME->config_epoch == EPOCH);
 	update_about(voters[1], 'd' + 1, slots_below(1));
 	voters_answer(2);
@@ -264,55 +264,56 @@ END_TEST
 
 /* Gives c the shard id of another primary, and returns c. */
 static uint32_t
-make_twin_of(uint32_t node)
+make_namesake_of(uint32_t node)
 {
 	h->c->nodes[voters[0]].shard_id = h->c->nodes[node].shard_id;
 	h->c->nodes[voters[0]].flags |= NODE_EXTENSIONS;
 	return voters[0];
 }
 
-START_TEST(a_twin_that_takes_one_slot_is_no_successor)
+START_TEST(a_namesake_that_takes_one_slot_is_no_successor)
 {
 	enum { PRIMARY, REPLICA, THIRD, VIEWS };
 	for (int view = 0; view < VIEWS; view++) {
 		(view == REPLICA ? be_replica : be_primary)();
-		uint32_t source = view == THIRD ? voters[1] : primary, twin = make_twin_of(source);
+		uint32_t source = view == THIRD ? voters[1] : primary,
+			 namesake = make_namesake_of(source);
 		unsigned slot = view == THIRD ? 200 : 0;
-		struct slot_bitmap slots = h->c->nodes[twin].slots;
+		struct slot_bitmap slots = h->c->nodes[namesake].slots;
 		slot_bitmap_set(&slots, slot, true);
-		claims(twin, NEXT, NEXT, slots);
-		ck_assert(h->c->owner[slot] == twin && h->c->owner[slot + 1] == source);
+		claims(namesake, NEXT, NEXT, slots);
+		ck_assert(h->c->owner[slot] == namesake && h->c->owner[slot + 1] == source);
 		ck_assert_uint_eq(view_my_primary(h->c), primary);
 	}
 }
 END_TEST
 
-START_TEST(an_empty_importer_does_not_follow_its_twin)
+START_TEST(an_empty_importer_does_not_follow_its_namesake)
 {
 	be_primary();
 	node_fixture_command(h, "CLUSTER DELSLOTSRANGE 0 99");
 	node_fixture_command(h, "CLUSTER SETSLOT 100 IMPORTING $c");
-	uint32_t twin = make_twin_of(0);
-	claims(twin, NEXT, NEXT, h->c->nodes[twin].slots);
+	uint32_t namesake = make_namesake_of(0);
+	claims(namesake, NEXT, NEXT, h->c->nodes[namesake].slots);
 	ck_assert(is_primary());
 }
 END_TEST
 
-START_TEST(no_slot_moves_between_twins)
+START_TEST(no_slot_moves_between_namesakes)
 {
 	static const char *const lines[] = {
 		"CLUSTER SETSLOT 0 MIGRATING $c", "CLUSTER SETSLOT 0 NODE $c",
 		"CLUSTER SETSLOT 100 IMPORTING $c", "CLUSTER SETSLOT 100 NODE $m"};
 	static struct reply reply;
 	be_primary();
-	const struct node *twin = &h->c->nodes[make_twin_of(0)];
+	const struct node *namesake = &h->c->nodes[make_namesake_of(0)];
 	for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++)
 		ck_assert_ptr_nonnull(strstr(node_fixture_command(h, lines[i]), "same shard id"));
 	struct span argv[] = {SPAN("CLUSTER"),
 			      SPAN("SETSLOT"),
 			      SPAN("0"),
 			      SPAN("NODE"),
-			      {twin->id.bytes, NODE_ID_LEN}};
+			      {namesake->id.bytes, NODE_ID_LEN}};
 	reply_begin(&reply, 2);
 	ck_assert_int_eq(cluster_command(h->c, argv, 5, &h->facts, &reply.w, h->out),
 			 REQUEST_SAME_SHARD);
@@ -321,28 +322,28 @@ END_TEST
 
 /* Returns whether the answer has renamed our shard. */
 static bool
-twin_answers(uint32_t twin, bool claims_ours)
+namesake_answers(uint32_t namesake, bool claims_ours)
 {
-	struct bus_head *head = heartbeat(twin, 1);
+	struct bus_head *head = heartbeat(namesake, 1);
 	head->type = BUS_PONG;
 	slot_bitmap_set(&head->slots, 0, claims_ours);
-	h->c->nodes[twin].ping_sent_ms = h->facts.now_ms;
-	node_fixture_deliver(h, twin);
+	h->c->nodes[namesake].ping_sent_ms = h->facts.now_ms;
+	node_fixture_deliver(h, namesake);
 	return node_fixture_traced(h, TRACE_SHARD_RENAMED) != NULL;
 }
 
-START_TEST(a_twin_that_stays_makes_us_rename_our_shard)
+START_TEST(a_namesake_that_stays_makes_us_rename_our_shard)
 {
 	be_primary();
-	uint32_t twin = make_twin_of(0);
-	h->c->nodes[twin].promoted_ms = h->facts.now_ms;
-	ck_assert(!twin_answers(twin, false));
-	h->c->nodes[twin].promoted_ms -= TWIN_SETTLE_MS;
-	ck_assert(!twin_answers(twin, true));
-	ck_assert(twin_answers(twin, false) && !twin_is(h->c, twin));
+	uint32_t namesake = make_namesake_of(0);
+	h->c->nodes[namesake].promoted_ms = h->facts.now_ms;
+	ck_assert(!namesake_answers(namesake, false));
+	h->c->nodes[namesake].promoted_ms -= NAMESAKE_SETTLE_MS;
+	ck_assert(!namesake_answers(namesake, true));
+	ck_assert(namesake_answers(namesake, false) && !namesake_is(h->c, namesake));
 	for (int saved = 0; saved < 2; saved++) {
-		heartbeat(twin, 1)->message_flags |= BUS_EXT_DATA;
-		node_fixture_deliver(h, twin);
+		heartbeat(namesake, 1)->message_flags |= BUS_EXT_DATA;
+		node_fixture_deliver(h, namesake);
 		const struct bus_ping *pong = &node_fixture_sent(h, BUS_PONG)->msg->ping;
 		ck_assert(node_id_equal(&pong->shard_id, &ME->shard_id) == saved);
 		node_fixture_saved(h);
@@ -355,12 +356,12 @@ START_TEST(a_predecessor_that_returns_is_no_reason_to_rename)
 	for (int is_member = 0; is_member < 2; is_member++) {
 		be_primary();
 		node_fixture_command(h, "CLUSTER DELSLOTSRANGE 100 199");
-		uint32_t twin = make_twin_of(0);
+		uint32_t namesake = make_namesake_of(0);
 		if (is_member)
 			have_roster('m', 'm', "rc");
 		else
-			h->c->nodes[twin].linked_ms = h->facts.now_ms;
-		ck_assert(!twin_answers(twin, false));
+			h->c->nodes[namesake].linked_ms = h->facts.now_ms;
+		ck_assert(!namesake_answers(namesake, false));
 	}
 }
 END_TEST
@@ -503,31 +504,31 @@ END_TEST
 int
 main(void)
 {
-	return RUN_CASES("term", without_votes_a_winner_keeps_the_epoch_until_the_voters_answer,
-			 a_disputed_slot_makes_the_winner_ask_again,
-			 a_link_from_before_a_cut_brings_no_update,
-			 a_takeover_outranks_wins_that_it_has_not_seen,
-			 a_restarted_primary_learns_of_its_successor_from_an_update,
-			 in_a_file_without_terms_our_config_epoch_is_our_term,
-			 a_member_of_the_last_release_makes_votes_necessary,
-			 terms_and_an_owed_epoch_survive_a_restart,
-			 a_deposed_primary_is_outbid_and_not_followed,
-			 a_primary_follows_a_greater_term_whatever_its_epoch,
-			 an_update_deposes_us_only_by_an_epoch_from_after_its_node_followed,
-			 other_shards_go_by_the_term_too,
-			 a_twin_that_takes_one_slot_is_no_successor,
-			 an_empty_importer_does_not_follow_its_twin, no_slot_moves_between_twins,
-			 a_predecessor_that_returns_is_no_reason_to_rename,
-			 a_twin_that_stays_makes_us_rename_our_shard,
-			 a_replica_learns_a_new_shard_id_from_its_sibling,
-			 a_winner_without_slots_is_followed_and_a_reset_replica_is_not,
-			 a_leader_takes_a_config_epoch_within_its_term,
-			 a_minority_serves_unless_it_needs_full_coverage,
-			 a_replica_corrects_an_old_nodes_file,
-			 a_role_of_an_earlier_term_leaves_no_slot_unowned,
-			 a_primary_with_old_files_proves_nothing,
-			 a_source_that_has_released_the_slot_does_not_outbid_our_predecessor,
-			 the_greater_id_ends_a_collision_with_a_deposed_primary,
-			 a_primary_may_follow_an_earlier_term_of_another_shard,
-			 a_leader_takes_the_slot_whose_import_its_predecessor_has_ended);
+	return RUN_CASES(
+		"term", without_votes_a_winner_keeps_the_epoch_until_the_voters_answer,
+		a_disputed_slot_makes_the_winner_ask_again,
+		a_link_from_before_a_cut_brings_no_update,
+		a_takeover_outranks_wins_that_it_has_not_seen,
+		a_restarted_primary_learns_of_its_successor_from_an_update,
+		in_a_file_without_terms_our_config_epoch_is_our_term,
+		a_member_of_the_last_release_makes_votes_necessary,
+		terms_and_an_owed_epoch_survive_a_restart,
+		a_deposed_primary_is_outbid_and_not_followed,
+		a_primary_follows_a_greater_term_whatever_its_epoch,
+		an_update_deposes_us_only_by_an_epoch_from_after_its_node_followed,
+		other_shards_go_by_the_term_too, a_namesake_that_takes_one_slot_is_no_successor,
+		an_empty_importer_does_not_follow_its_namesake, no_slot_moves_between_namesakes,
+		a_predecessor_that_returns_is_no_reason_to_rename,
+		a_namesake_that_stays_makes_us_rename_our_shard,
+		a_replica_learns_a_new_shard_id_from_its_sibling,
+		a_winner_without_slots_is_followed_and_a_reset_replica_is_not,
+		a_leader_takes_a_config_epoch_within_its_term,
+		a_minority_serves_unless_it_needs_full_coverage,
+		a_replica_corrects_an_old_nodes_file,
+		a_role_of_an_earlier_term_leaves_no_slot_unowned,
+		a_primary_with_old_files_proves_nothing,
+		a_source_that_has_released_the_slot_does_not_outbid_our_predecessor,
+		the_greater_id_ends_a_collision_with_a_deposed_primary,
+		a_primary_may_follow_an_earlier_term_of_another_shard,
+		a_leader_takes_the_slot_whose_import_its_predecessor_has_ended);
 }

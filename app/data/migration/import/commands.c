@@ -119,8 +119,8 @@ establish(struct migration_lcore *l, struct call *call, struct resp_writer *w)
 	if (!check_node_valkey(l->node->slots, w) || !parse_establish(l, call, &e, w) ||
 	    !check_shard_id(&l->node->peers, e.source, w))
 		return;
-	const struct job *namesake = jobs_find(&l->node->jobs, e.name);
-	if (namesake != NULL && namesake->outcome == JOB_RUNNING) {
+	const struct job *earlier = jobs_find(&l->node->jobs, e.name);
+	if (earlier != NULL && earlier->outcome == JOB_RUNNING) {
 		resp_error(w, "ERR A slot migration of this name is already running");
 		return;
 	}

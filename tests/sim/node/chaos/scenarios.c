@@ -9,10 +9,10 @@
 #include "tests/sim/node/chaos/copies.h"
 #include "tests/sim/node/chaos/damage.h"
 #include "tests/sim/node/chaos/faults.h"
+#include "tests/sim/node/chaos/namesakes.h"
 #include "tests/sim/node/chaos/recovery.h"
 #include "tests/sim/node/chaos/reshard.h"
 #include "tests/sim/node/chaos/stops.h"
-#include "tests/sim/node/chaos/twins.h"
 #include "tests/sim/node/net.h"
 #include "tests/sim/node/scheduler.h"
 #include "tests/sim/node/volume.h"
@@ -935,8 +935,8 @@ static const struct scenario scenarios[] = {
 	{"keeper_lacks_write",       keeper_lacks_write,       {BIT(DEFAULTS)}},
 	{"founder_becomes_spare",    founder_becomes_spare,    {GROWS | BIT(FEW_SHARDS)}},
 	{"newcomer_is_forced",       newcomer_is_forced,       {BIT(EMPTY_SHARD)}},
-	{"twins_move_slots",         twins_move_slots,         {BIT(DEFAULTS)}},
-	{"twins_move_slots_sync",    twins_move_slots,         {SYNC | SHORT}},
+	{"namesakes_reshard",        namesakes_reshard,        {BIT(DEFAULTS)}},
+	{"namesakes_reshard_sync",   namesakes_reshard,        {SYNC | SHORT}},
 	{"stale_claim",              stale_claim,              {SHORT | BIT(EMPTY_SHARD)}},
 	{"slots_lost_while_loading", slots_lost_while_loading, {SYNC | SHORT | BIT(EVERYSEC)}},
 	{"target_loses_power",       target_loses_power,       {BIT(SYNC_REPLICATION) | SHORT | BIT(EVERYSEC)}},

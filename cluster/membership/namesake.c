@@ -1,5 +1,5 @@
-/* cluster/membership/twin.c - see twin.h. */
-#include "cluster/membership/twin.h"
+/* cluster/membership/namesake.c - see namesake.h. */
+#include "cluster/membership/namesake.h"
 
 #include "cluster/core/emit.h"
 #include "cluster/core/view.h"
@@ -8,7 +8,7 @@
 #include "proto/base/elapsed.h"
 
 bool
-twin_is(const struct cluster *c, uint32_t node)
+namesake_is(const struct cluster *c, uint32_t node)
 {
 	return node != 0 && node != NODE_NONE && c->nodes[node].in_use &&
 	       node_is_primary(&c->nodes[0]) && node_is_primary(&c->nodes[node]) &&
@@ -54,7 +54,7 @@ static bool
 may_yet_follow(const struct cluster *c, const struct node *n, uint64_t asked_ms)
 {
 	uint64_t met_ms = greater(c->recovery.role_ms, greater(n->promoted_ms, n->linked_ms));
-	return asked_ms < met_ms + TWIN_SETTLE_MS ||
+	return asked_ms < met_ms + NAMESAKE_SETTLE_MS ||
 	       (!node_votes(n) && roster_names(&c->live.saved_roster, &n->id));
 }
 
@@ -70,13 +70,13 @@ static bool
 may_part_from(const struct cluster *c, uint32_t node, uint64_t asked_ms)
 {
 	const struct node *n = &c->nodes[node];
-	return twin_is(c, node) && !node_has(n, NODE_PFAIL | NODE_FAIL) && n->in != 0 &&
+	return namesake_is(c, node) && !node_has(n, NODE_PFAIL | NODE_FAIL) && n->in != 0 &&
 	       node_has(n, NODE_EXTENSIONS) && !may_yet_follow(c, n, asked_ms) && surely_leads(c) &&
 	       !hands_over_slots(c);
 }
 
 void
-twin_tick(struct cluster *c)
+namesake_tick(struct cluster *c)
 {
 	for (uint32_t i = 1; i < c->high; i++)
 		if (c->nodes[i].ping_sent_ms == 0 && may_part_from(c, i, c->now_ms))
@@ -84,7 +84,8 @@ twin_tick(struct cluster *c)
 }
 
 void
-twin_on_pong(struct cluster *c, uint32_t sender, const struct bus_head *head, struct effects *out)
+namesake_on_pong(struct cluster *c, uint32_t sender, const struct bus_head *head,
+		 struct effects *out)
 {
 	const struct node *n = &c->nodes[sender];
 	if (!may_part_from(c, sender, n->acked_ms) || !head->state_ok ||
@@ -95,7 +96,7 @@ twin_on_pong(struct cluster *c, uint32_t sender, const struct bus_head *head, st
 }
 
 void
-twin_on_heartbeat(struct cluster *c, uint32_t sender, const struct bus_ping *ping)
+namesake_on_heartbeat(struct cluster *c, uint32_t sender, const struct bus_ping *ping)
 {
 	uint32_t primary = c->nodes[0].primary;
 	if (primary == NODE_NONE || (ping->extensions & BUS_EXT_SHARD_ID) == 0 ||
