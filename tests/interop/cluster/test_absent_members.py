@@ -1,7 +1,7 @@
 """Atomic migrations while a node of either shard is down."""
 import pytest
 
-from lab.imports import POLLIS, SLOTS, VALKEY, Site, tag_of
+from lab.imports import POLLIS, REDIS, SLOTS, VALKEY, Site, tag_of
 from lab.sync_shard import MODE
 
 KEY = tag_of(0)
@@ -76,3 +76,17 @@ def test_an_old_snapshot_does_not_hold_a_slot_that_has_moved_back():
         site.lab.start(source)
         site.wait(lambda: ask(source, "SET", tag_of(1), "value"), "the slot that has returned is served")
         assert ask(target, "GET", KEY) == b"value"
+
+
+@pytest.mark.long
+def test_a_target_without_replicas_does_not_repeat_an_import_that_timed_out():
+    with Site([POLLIS] * 2, [POLLIS] * 2,
+              options=[*MODE, "--repl-timeout", "5", "--repl-ping-replica-period", "1"]) as site:
+        (source, _), (target, replica) = site.shards
+        site.wait(lambda: site.lab.ask(source, "SET", KEY, "value"), "the key is written")
+        site.lab.kill(replica)
+        site.lab.ask(target, "CLUSTER", "FORGET", site.ids[replica])
+        site.wait(lambda: site.state(target)["sync_refusal"] != "none", "writes are refused")
+        site.begin(REDIS, source, target, 0, 0)
+        assert site.reaches(target, "canceled", REDIS)["retries"] == 0
+        assert site.lab.ask(source, "GET", KEY) == b"value"

@@ -38,10 +38,29 @@ end(struct migration_lcore *l, struct import *im, enum job_outcome outcome, cons
 	return FAILED;
 }
 
+static bool
+refuses_writes(const struct migration_lcore *l)
+{
+	return (atomic_load(&l->repl->node->group->closed) &
+		(GROUP_NO_SYNC_WRITES | GROUP_AOF_FAILED)) != 0;
+}
+
+/* Unlike a failure of a replica, this does not end by itself. It would hold up all other exports of
+ * the source. */
+static bool
+lacks_replicas(const struct migration_lcore *l)
+{
+	return l->repl->node->sync_repl.on && refuses_writes(l) &&
+	       peers_count_replicas(&l->node->peers, 0) <
+		       server_config(l->repl->server)->min_sync_replicas;
+}
+
+/* A failed job with Redis's protocol is repeated, and a cancelled one is not. */
 static enum result
 fail(struct migration_lcore *l, struct import *im, const char *message)
 {
-	return end(l, im, JOB_FAILED, message);
+	bool gives_up = im->job->protocol == JOB_REDIS && lacks_replicas(l);
+	return end(l, im, gives_up ? JOB_CANCELLED : JOB_FAILED, message);
 }
 
 static enum result
@@ -321,23 +340,6 @@ is_confirmed(const struct migration_lcore *l, const struct import *im)
 	       elapsed(im->asked_us, l->repl->now_us) > CONFIRM_US;
 }
 
-static bool
-refuses_writes(const struct migration_lcore *l)
-{
-	return (atomic_load(&l->repl->node->group->closed) &
-		(GROUP_NO_SYNC_WRITES | GROUP_AOF_FAILED)) != 0;
-}
-
-/* Unlike a failure of a replica, this does not end by itself. It would hold up all other exports of
- * the source. */
-static bool
-lacks_replicas(const struct migration_lcore *l)
-{
-	return l->repl->node->sync_repl.on && refuses_writes(l) &&
-	       peers_count_replicas(&l->node->peers, 0) <
-		       server_config(l->repl->server)->min_sync_replicas;
-}
-
 static enum result
 await_replicas(struct migration_lcore *l, struct import *im)
 {
@@ -552,8 +554,7 @@ watch(struct migration_lcore *l, struct import *im)
 	if (progress_is_granted(&im->progress))
 		return DONE;
 	if (elapsed(im->progress.entered_us, l->repl->now_us) > JOIN_US && lacks_replicas(l))
-		return end(l, im, im->job->protocol == JOB_REDIS ? JOB_CANCELLED : JOB_FAILED,
-			   "The target has fewer replicas than min-sync-replicas");
+		return fail(l, im, "The target has fewer replicas than min-sync-replicas");
 	if (changes->link.peer_done &&
 	    (changes->link.conn == NULL || step->channel != CHANNEL_MAIN))
 		return fail_lost(l, im);
