@@ -176,7 +176,7 @@ fill_extensions(const struct cluster *c, struct bus_ping *ping)
 	ping->extensions |= BUS_EXT_SHARD_ID;
 	/* With our old role, a new shard id would tell our replicas that their shard has only been
 	 * renamed, and they would offer its keys as those of the new one (role.h
-	 * "Shard of our keys"). A primary that renames its shard saves the id first (namesake.h). */
+	 * "Shard of our keys"). A primary saves a new shard id first (namesake.h). */
 	bool shows_saved = !persist_role_is_durable(c) ||
 			   (node_is_primary(me) && !node_id_is_nobody(&c->durable.shard_id));
 	ping->shard_id = shows_saved ? c->durable.shard_id : me->shard_id;

@@ -49,6 +49,24 @@ hands_over_slots(const struct cluster *c)
 	return false;
 }
 
+/* Such a replica would keep the old id in the nodes.conf of older stock nodes, which then refuse to
+ * load that file. It could also be elected under the old id. */
+static bool
+has_absent_replica(const struct cluster *c)
+{
+	for (uint32_t i = 1; i < c->high; i++) {
+		const struct node *n = &c->nodes[i];
+		if (!n->in_use || n->primary == NODE_NONE)
+			continue;
+		/* One that has missed a failover still follows our predecessor. */
+		if (c->nodes[n->primary].primary == 0)
+			return true;
+		if (n->primary == 0 && (!n->out_up || node_has(n, NODE_PFAIL | NODE_FAIL)))
+			return true;
+	}
+	return false;
+}
+
 /* A predecessor that has just heard of us shows its old role until it has saved the new one. */
 static bool
 may_yet_follow(const struct cluster *c, const struct node *n, uint64_t asked_ms)
@@ -72,7 +90,7 @@ may_part_from(const struct cluster *c, uint32_t node, uint64_t asked_ms)
 	const struct node *n = &c->nodes[node];
 	return namesake_is(c, node) && !node_has(n, NODE_PFAIL | NODE_FAIL) && n->in != 0 &&
 	       node_has(n, NODE_EXTENSIONS) && !may_yet_follow(c, n, asked_ms) && surely_leads(c) &&
-	       !hands_over_slots(c);
+	       !has_absent_replica(c) && !hands_over_slots(c);
 }
 
 void

@@ -1,6 +1,6 @@
 /* cluster/membership/namesake.h - parts two shards that have one id (RULES.md "Namesakes").
  *
- * A namesake is another primary with our shard id. For a moment after a failover that is normal. One
+ * A namesake is another primary with our shard id. Just after a failover that is normal. One
  * that has heard us, and neither follows us nor claims our slots, leads a shard of its own. We then
  * give our shard a new id. It is derived from the old one and our node id, so that a replica that
  * has missed the change can recognize it in the message of a sibling.

@@ -24,5 +24,5 @@ uint32_t check_owner_valkey(const struct slot_table *slots, struct slot_ranges r
 uint32_t check_owner_redis(const struct slot_table *slots, struct slot_ranges ranges,
 			   struct resp_writer *w);
 /* Checks that neither the partner nor a live owner of slots is another primary with our shard id,
- * by which a handover tells its sides apart (cluster/RULES.md "Namesakes"). Stock has no such error. */
+ * by which a handover tells its sides apart (cluster/RULES.md "Namesakes"). */
 bool check_shard_id(const struct peers *peers, uint32_t partner, struct resp_writer *w);

@@ -340,6 +340,9 @@ START_TEST(a_namesake_that_stays_makes_us_rename_our_shard)
 	ck_assert(!namesake_answers(namesake, false));
 	h->c->nodes[namesake].promoted_ms -= NAMESAKE_SETTLE_MS;
 	ck_assert(!namesake_answers(namesake, true));
+	h->c->nodes[sibling].out_up = false;
+	ck_assert(!namesake_answers(namesake, false));
+	h->c->nodes[sibling].out_up = true;
 	ck_assert(namesake_answers(namesake, false) && !namesake_is(h->c, namesake));
 	for (int saved = 0; saved < 2; saved++) {
 		heartbeat(namesake, 1)->message_flags |= BUS_EXT_DATA;
