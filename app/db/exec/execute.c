@@ -201,6 +201,8 @@ run_handler(struct server *server, struct call *call, struct resp_writer *w)
 	allocator_allow(server->allocator, before);
 	if (call->command->effect != EFFECT_INNER) /* its commands have come here themselves */
 		memory_after_write(server, call, used);
+	else
+		memory_after_batch(server, used);
 }
 
 /* A replica would run all of a command that has exhausted the overdraft here. */

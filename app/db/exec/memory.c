@@ -9,7 +9,7 @@
 
 #define EXCESS_SHARE       16u   /* of maxmemory: the excess that is tolerated for a while */
 #define SHORT_EXCESS_SHARE 256u  /* the same while memory is short (rule "Short of pages") */
-#define SCRIPT_DEBT_SHARE  128u  /* of the limit: above this debt, scripts wait for eviction */
+#define SCRIPT_DEBT_SHARE  1024u /* of the limit: above this debt, scripts wait for eviction */
 #define URGENT_SHARE       256u  /* an excess above this share is worth a long search for a key */
 #define SMALL_WRITE        4096u /* bytes of arguments (rule "Eviction debt") */
 #define SMALL_DEBT         (INT64_C(256) << 10) /* no write waits for less */
@@ -39,6 +39,7 @@
  * slowly. */
 #define WASTE_LASTS_US UINT64_C(3000000)
 #define LEISURE_SHARE  20u
+#define OUTGROWN_SHARE 4u
 /* Writes free more than they add, since they miss what another lcore works on. See rule
  * "Writes free deleted data". */
 #define FREED_PER_ADDED 2u
@@ -403,6 +404,13 @@ memory_after_write(struct server *server, const struct call *call, size_t used_b
 		release_for_added(server, call);
 }
 
+NOINLINE void
+memory_after_batch(struct server *server, size_t used_before)
+{
+	if ((ptrdiff_t)(server->data->used - used_before) > SMALL_DEBT)
+		set_over(server, is_over(server) && eviction_helps(server));
+}
+
 /* Deleted data counts as free, whichever member holds it, since the call frees what it adds. */
 static bool
 release_for_call(struct server *server)
@@ -651,6 +659,14 @@ waste_has_lasted(struct server *server)
 	return elapsed(server->memory.waste_since_us, server->now_us) >= WASTE_LASTS_US;
 }
 
+/* A container is sized by maxmemory, so pages beyond that should return soon. */
+static bool
+has_outgrown_maxmemory(const struct server *server)
+{
+	uint64_t limit = server->config.maxmemory;
+	return server->data->overdraft->node_grows && limit > 0 && mapped_by_keys(server) > limit;
+}
+
 /* Without a shortage, defragments only waste that has lasted, in a small share of the time. */
 static void
 move_at_leisure(struct server *server)
@@ -663,7 +679,8 @@ move_at_leisure(struct server *server)
 	if (server->now_us < server->memory.defrag_at_us)
 		return;
 	move_some(server, false, TURN_MOVES);
-	uint64_t ticks = (server->turn.ticks - started) * LEISURE_SHARE;
+	unsigned share = has_outgrown_maxmemory(server) ? OUTGROWN_SHARE : LEISURE_SHARE;
+	uint64_t ticks = (server->turn.ticks - started) * share;
 	uint64_t per_us = server->hooks.process.ticks_per_us;
 	server->memory.defrag_at_us = server->now_us + (per_us > 0 ? ticks / per_us : 0);
 }

@@ -14,7 +14,7 @@
  *   first pays for a small key. What an lcore has added beyond the limit and not evicted is its
  *   *debt*. While there is one, large writes wait between turns, without locks. While it is above
  *   1/16 of the limit, all writes do, and one that cannot wait evicts it at once. In a node that
- *   grows, scripts wait above 1/128.
+ *   grows, scripts wait above 1/1024.
  * - A replica does not evict, unless replica-ignore-maxmemory is no. Its primary's commands are
  *   never refused.
  * - Rule "No eviction in a pause". While writes are paused, nothing is evicted and nothing is
@@ -38,7 +38,8 @@
  * - Rule "Keys go last". Before keys are evicted, empty databases lose their tables, and clients
  *   are evicted (client_memory.h). No key is evicted while client buffers alone exceed the limit.
  * - While more memory is free than a pass of defrag.h could win, the pass begins only when it has
- *   been due for 3 s, since new keys may fill the holes. It then takes 5 % of an lcore's time.
+ *   been due for 3 s, since new keys may fill the holes. It then takes 5 % of an lcore's time,
+ *   or 25 % while the keys of a node that grows have more pages than maxmemory.
  *   None begins if maxmemory ensures that so much of a fixed size stays free. A repeated pass
  *   does not wait.
  * - Rule "Writes free deleted data". While deleted data waits to be freed on any lcore, a write
@@ -99,6 +100,8 @@ bool memory_make_room(struct server *server, const struct call *call);
 /* Frees deleted data after a write (rule "Writes free deleted data"). used_before is the data
  * allocator's earlier count. */
 void memory_after_write(struct server *server, const struct call *call, size_t used_before);
+/* Notes the debt of a script or a transaction, since the next may arrive before a tick. */
+void memory_after_batch(struct server *server, size_t used_before);
 /* The first returns whether any write may have to wait (rule "Eviction debt"), and the second
  * whether this one has. */
 bool memory_is_behind(const struct server *server);

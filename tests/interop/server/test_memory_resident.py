@@ -88,10 +88,20 @@ def test_a_cache_takes_little_more_than_a_raised_maxmemory_and_returns_it(way, s
 @pytest.mark.long
 def test_a_cache_of_small_values_takes_little_more_than_maxmemory():
     with serving(POLLIS, "--maxmemory", "400mb", "--maxmemory-policy", "allkeys-lru") as server:
-        for _ in range(9):
-            run("redis-benchmark", "-h", HOST_IP, *"-t set -r 100000000 -d 100 -n 400000 -P 32 -q".split())
+        for turn in range(9):  # two runs may draw the same numbers: the seed is the time XOR the pid
+            run("redis-benchmark", "-h", HOST_IP, *"-r 100000000 -n 400000 -P 32 -q".split(),
+                "SET", f"{turn:03}:__rand_int__", "v" * 100)
         assert server.info("evicted_keys") > 0
         server.falls_to(460 * MB, "full")
+
+
+def test_a_script_waits_until_the_excess_of_the_one_before_is_evicted():
+    with serving(POLLIS, "--maxmemory", "200mb", "--maxmemory-policy", "allkeys-lru") as server, \
+            Connection(ADDRESS, 60) as client:
+        for turn in range(0, 120, 4):
+            client.send(*(("EVAL", WRITE, 0, 1024 * (turn + i), 1024, 4000) for i in range(4)))
+            assert [client.receive() for _ in range(4)] == [None] * 4
+        assert 200 * MB < server.info("used_memory_peak") < 200 * MB + 1.5 * BATCH
 
 
 @pytest.mark.parametrize("way", ("kernel", long("interface")))

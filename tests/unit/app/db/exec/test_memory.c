@@ -179,6 +179,41 @@ START_TEST(a_pass_rests_between_its_steps_unless_holes_exceed_the_free_memory)
 }
 END_TEST
 
+START_TEST(a_pass_rests_less_in_a_node_that_has_grown_beyond_maxmemory)
+{
+	struct overdraft overdraft = {.size = 64 << 20, .capacity = 1000 << 20, .node_grows = true};
+	struct session_fixture *t = open_alone("noeviction");
+	struct server *server = t->server;
+	fill(t, 0, KEYS, "");
+	limit(t, 200 << 20);
+	server->data->move = move_nowhere;
+	server->data->overdraft = &overdraft;
+	server->hooks.process.ticks = slow_ticks;
+	server->hooks.process.ticks_per_us = 1;
+	turn_mark(server, PHASE_OTHER);
+	ck_assert(!defragments_after(t, 1, 0) && defragments_after(t, 3000, 190));
+	ck_assert_uint_eq(server->memory.defrag_at_us, server->now_us + 2000);
+	ck_assert(defragments_after(t, 2, 200));
+	ck_assert_uint_eq(server->memory.defrag_at_us, server->now_us + 400);
+	session_fixture_close(t);
+}
+END_TEST
+
+START_TEST(the_debt_of_a_script_is_known_before_the_next_tick)
+{
+	struct session_fixture *t = open_alone("allkeys-lru");
+	fill(t, 0, KEYS, "");
+	limit(t, memory_used(t->server) + 500000);
+	memory_tick(t->server);
+	ck_assert(!memory_is_behind(t->server));
+	ck_assert_str_eq(
+		session_fixture_line(t, "EVAL return(redis.call('setrange','k',999999,'x')) 0"),
+		":1000000\r\n");
+	ck_assert(memory_is_behind(t->server));
+	session_fixture_close(t);
+}
+END_TEST
+
 /* Another lcore may have ended the pass for which this one's writes were waiting. */
 START_TEST(writes_wait_for_no_pass_once_memory_is_plentiful)
 {
@@ -825,6 +860,8 @@ main(void)
 		only_lasting_holes_are_removed_while_memory_is_plentiful,
 		holes_stay_if_maxmemory_never_needs_their_pages,
 		a_pass_rests_between_its_steps_unless_holes_exceed_the_free_memory,
+		a_pass_rests_less_in_a_node_that_has_grown_beyond_maxmemory,
+		the_debt_of_a_script_is_known_before_the_next_tick,
 		writes_wait_for_no_pass_once_memory_is_plentiful,
 		an_evicted_key_is_no_change_to_save, only_a_transaction_that_adds_data_needs_room,
 		what_a_snapshot_keeps_is_not_counted,
