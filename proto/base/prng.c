@@ -41,11 +41,11 @@ prng_next(struct prng *prng)
 uint64_t
 prng_below(struct prng *prng, uint64_t bound)
 {
-	/* Values below 2^64 mod bound would make small results more likely: draw again. */
-	uint64_t threshold = (0 - bound) % bound;
+	/* Values below 2^64 mod bound would make small results more likely: draw again. The first
+	 * comparison nearly always saves the division of the second. */
 	for (;;) {
 		uint64_t value = prng_next(prng);
-		if (value >= threshold)
+		if (value >= bound || value >= (0 - bound) % bound)
 			return value % bound;
 	}
 }

@@ -24,11 +24,6 @@
 #endif
 #define START_US 10000000u /* not 0, which means "never" */
 
-struct registers {
-	jmp_buf place; /* where a task waits */
-	ucontext_t context;
-};
-
 struct task {
 	bool used, frozen;
 	int name;       /* index in the table + TASKS_MAX * how often that place was used */
@@ -37,7 +32,8 @@ struct task {
 	void *owner;
 	void *stack; /* reused by the next task */
 	bool begun;
-	struct registers *registers; /* apart, because each switch reads the table of tasks */
+	jmp_buf place; /* where it waits */
+	ucontext_t context;
 };
 
 static struct {
@@ -48,8 +44,22 @@ static struct {
 	const void *stack; /* the scheduler's own, as AddressSanitizer reports it */
 	size_t stack_size;
 	struct task tasks[TASKS_MAX];
-	struct registers registers[TASKS_MAX];
+	uint64_t due_us[TASKS_MAX]; /* all that a switch reads of the other tasks */
 } turns = {.self = TASK_NONE};
+
+static void
+set_due(struct task *task, uint64_t at_us)
+{
+	task->at_us = at_us;
+	turns.due_us[task - turns.tasks] = task->frozen ? NEVER : at_us;
+}
+
+static void
+end(struct task *task)
+{
+	task->used = false;
+	set_due(task, NEVER);
+}
 
 #ifdef __SANITIZE_ADDRESS__
 /* AddressSanitizer asks for the signal stack twice in each switch, which took 1/4 of a run. */
@@ -90,7 +100,7 @@ void
 scheduler_begin(uint64_t seed)
 {
 	for (int i = 0; i < turns.count; i++)
-		turns.tasks[i].used = false;
+		end(&turns.tasks[i]);
 	turns.count = 0;
 	turns.now_us = START_US;
 	turns.fingerprint = seed;
@@ -145,7 +155,7 @@ scheduler_ended(int task)
 void
 scheduler_exit(void)
 {
-	turns.tasks[turns.self].used = false;
+	end(&turns.tasks[turns.self]);
 	begin_switch(NULL);
 	_longjmp(turns.scheduler, 1);
 }
@@ -171,18 +181,17 @@ scheduler_start(void (*run)(void *owner), void *owner)
 		task->stack = mmap(NULL, STACK_SIZE, PROT_READ | PROT_WRITE,
 				   MAP_PRIVATE | MAP_ANONYMOUS | MAP_STACK, -1, 0);
 	ASSERT(task->stack != MAP_FAILED);
-	task->registers = &turns.registers[i];
 	task->used = true;
 	task->begun = task->frozen = false;
 	task->name = task->name == 0 ? i + TASKS_MAX : task->name + TASKS_MAX;
-	task->at_us = turns.now_us;
+	set_due(task, turns.now_us);
 	task->run = run;
 	task->owner = owner;
-	getcontext(&task->registers->context);
-	task->registers->context.uc_stack.ss_sp = task->stack;
-	task->registers->context.uc_stack.ss_size = STACK_SIZE;
-	task->registers->context.uc_link = NULL;
-	makecontext(&task->registers->context, task_main, 0);
+	getcontext(&task->context);
+	task->context.uc_stack.ss_sp = task->stack;
+	task->context.uc_stack.ss_size = STACK_SIZE;
+	task->context.uc_link = NULL;
+	makecontext(&task->context, task_main, 0);
 	turns.count = i < turns.count ? turns.count : i + 1;
 	return task->name;
 }
@@ -193,7 +202,7 @@ scheduler_stop(int task)
 	struct task *found = find(task);
 	ASSERT(found == NULL || found != &turns.tasks[turns.self]);
 	if (found != NULL)
-		found->used = false;
+		end(found);
 }
 
 void
@@ -201,8 +210,8 @@ scheduler_wait(uint64_t until_us)
 {
 	ASSERT(turns.self != TASK_NONE);
 	struct task *task = &turns.tasks[turns.self];
-	task->at_us = until_us;
-	if (_setjmp(task->registers->place) == 0) {
+	set_due(task, until_us);
+	if (_setjmp(task->place) == 0) {
 		begin_switch(NULL);
 		_longjmp(turns.scheduler, 1);
 	}
@@ -214,31 +223,30 @@ scheduler_wake(int task, uint64_t at_us)
 {
 	struct task *found = find(task);
 	if (found != NULL && at_us < found->at_us)
-		found->at_us = at_us;
+		set_due(found, at_us);
 }
 
 void
 scheduler_freeze(int task, bool frozen)
 {
 	struct task *found = find(task);
-	if (found != NULL)
-		found->frozen = frozen;
+	if (found == NULL)
+		return;
+	found->frozen = frozen;
+	set_due(found, found->at_us);
 }
 
 /* Returns the task that is due first; one of them at random if there are several. */
 static int
 choose(void)
 {
-	uint64_t first = NEVER;
+	uint64_t first = NEVER - 1;
 	int chosen = TASK_NONE;
 	unsigned equal = 0;
 	for (int i = 0; i < turns.count; i++) {
-		const struct task *task = &turns.tasks[i];
-		if (!task->used || task->frozen || task->at_us == NEVER)
+		if (turns.due_us[i] > first)
 			continue;
-		uint64_t at_us = task->at_us > turns.now_us ? task->at_us : turns.now_us;
-		if (at_us > first)
-			continue;
+		uint64_t at_us = turns.due_us[i] > turns.now_us ? turns.due_us[i] : turns.now_us;
 		equal = at_us < first ? 1 : equal + 1;
 		first = at_us;
 		if (equal == 1 || prng_below(&turns.prng, equal) == 0)
@@ -259,9 +267,9 @@ resume(struct task *task)
 	}
 	begin_switch(task);
 	if (task->begun)
-		_longjmp(task->registers->place, 1);
+		_longjmp(task->place, 1);
 	task->begun = true;
-	setcontext(&task->registers->context);
+	setcontext(&task->context);
 }
 
 bool

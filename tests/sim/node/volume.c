@@ -438,7 +438,7 @@ crash(struct host *host, void (*kill)(struct host *host))
 	int sink_fd = memfd_create("sink", MFD_CLOEXEC);
 	ASSERT(sink_fd >= 0 && sink_fd < FDS_MAX / 2 && fstat(sink_fd, &sink) == 0);
 	for (int fd = 0; fd < FDS_MAX; fd++)
-		if (begin_call(&a, fd) && a.volume == v)
+		if (fcntl(fd, F_GETFD) >= 0 && begin_call(&a, fd) && a.volume == v)
 			ASSERT(dup2(sink_fd, fd) == fd);
 	snprintf(away, sizeof(away), "%s.away", host->dir);
 	ASSERT(rename(host->dir, away) == 0);
