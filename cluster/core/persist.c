@@ -120,6 +120,23 @@ save_kind(const struct cluster *c)
 	return c->changed.count > 0 ? SAVE_SYNCED : SAVE_LATER;
 }
 
+/* The end of the save under way must not reveal them either. */
+void
+persist_retract_epoch(struct cluster *c)
+{
+	if (c->live.last_vote_epoch != c->durable.last_vote_epoch)
+		return; /* a vote that waits for the disk has the new epoch in its header */
+	view_myself(c)->config_epoch = c->in_flight.config_epoch = c->durable.config_epoch;
+	c->in_flight.replica_of = c->durable.replica_of;
+	for (unsigned slot = 0; slot < SLOT_COUNT; slot++) {
+		if (c->owner[slot] != 0 || slot_bitmap_has(&c->durable.slots, slot))
+			continue;
+		view_set_owner(c, (uint16_t)slot, NODE_NONE);
+		slot_bitmap_set(&c->in_flight.slots, slot, false);
+	}
+	persist_want(c);
+}
+
 void
 persist_loaded(struct cluster *c)
 {

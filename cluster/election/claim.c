@@ -3,6 +3,7 @@
 #include "cluster/election/claim.h"
 
 #include "cluster/core/emit.h"
+#include "cluster/core/epoch.h"
 #include "cluster/core/view.h"
 #include "cluster/detection/failure.h"
 #include "proto/base/bytes.h"
@@ -79,6 +80,27 @@ claim_begin(struct cluster *c, uint64_t epoch, bool primary_has_ended)
 			c->quick.until_ms + elapsed(QUICK_WINDOW_MS, c->config.node_timeout_ms);
 	else if (c->election.cause == FAILOVER_RESTART_HANDOVER)
 		c->claim.late_ms = c->now_ms + c->config.node_timeout_ms;
+}
+
+/* It has won an earlier epoch, has all of our data, and has no second phase to hold its replies. */
+static bool
+serves_already(const struct cluster *c, uint32_t sender, const struct bus_head *head)
+{
+	return sender != c->claim.replaced && view_same_shard(c, 0, sender) &&
+	       !c->nodes[sender].two_phases && node_id_is_nobody(&head->replica_of) &&
+	       head->state_ok && head->offset >= c->facts->offset &&
+	       head->config_epoch > c->durable.config_epoch &&
+	       !epoch_is_delayed(c, sender, head->config_epoch) &&
+	       memcmp(&head->slots, &c->nodes[0].slots, sizeof(head->slots)) == 0;
+}
+
+/* With our old epoch we lose the slots to the sender, and follow it. */
+void
+claim_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head)
+{
+	if (c->claim.epoch != 0 && node_votes(&c->nodes[0]) && !persist_role_is_durable(c) &&
+	    serves_already(c, sender, head))
+		persist_retract_epoch(c);
 }
 
 static bool

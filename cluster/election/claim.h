@@ -34,6 +34,9 @@ struct own_claim {
 
 /* Notes that we are about to take the slots of our primary by an election. */
 void claim_begin(struct cluster *c, uint64_t epoch, bool primary_has_ended);
+/* Gives up a win that still waits for our disk, if the sender is a sibling that already serves.
+ * Call it before the sender's claim is applied. */
+void claim_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head);
 /* Handles a MODULE message. Any but CLAIM and ACCEPT is ignored. */
 void claim_on_message(struct cluster *c, uint32_t sender, const struct bus_module *module);
 /* Declares the replaced node FAIL if that is owed, and our claim is on disk. */

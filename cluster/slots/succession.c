@@ -90,8 +90,7 @@ note_announced_imports(struct cluster *c, uint32_t sender, const struct bus_head
 	}
 }
 
-/* The save under way must not reveal them either. An import from a stock source cannot be
- * finished by our successor, so it keeps its claim. */
+/* An import from a stock source cannot be finished by our successor, so it keeps its claim. */
 void
 succession_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head)
 {
@@ -104,16 +103,7 @@ succession_on_head(struct cluster *c, uint32_t sender, const struct bus_head *he
 	     c->takeover.request.kind == TAKEOVER_GRANTED) ||
 	    !claims_our_slots(c, head))
 		return;
-	if (c->live.last_vote_epoch != c->durable.last_vote_epoch)
-		return; /* a vote that waits for the disk has the new epoch in its header */
-	view_myself(c)->config_epoch = c->in_flight.config_epoch = c->durable.config_epoch;
-	for (unsigned slot = 0; slot < SLOT_COUNT; slot++) {
-		if (c->owner[slot] != 0 || slot_bitmap_has(&c->durable.slots, slot))
-			continue;
-		view_set_owner(c, (uint16_t)slot, NODE_NONE);
-		slot_bitmap_set(&c->in_flight.slots, slot, false);
-	}
-	persist_want(c);
+	persist_retract_epoch(c);
 }
 
 void

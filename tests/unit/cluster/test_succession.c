@@ -596,6 +596,42 @@ START_TEST(of_two_winners_without_slots_the_earlier_follows_the_later)
 }
 END_TEST
 
+START_TEST(an_unsaved_win_yields_to_a_stock_sibling_that_serves)
+{
+	enum { SERVES, HOLDS_REPLIES, IS_DOWN, IS_BEHIND, COMES_LATE, CASES };
+	for (int sibling_is = SERVES; sibling_is < CASES; sibling_is++) {
+		uint32_t primary = begin_as_replica();
+		uint32_t sibling = node_fixture_replica(h, 's', primary);
+		uint64_t earlier = ++h->c->live.current_epoch;
+		h->c->config.quick_election = true;
+		node_fixture_command(h, "CLUSTER FAILOVER FORCE");
+		node_fixture_settle(h);
+		for (uint32_t voter = 1; voter < sibling; voter++) {
+			node_fixture_frame(h, BUS_AUTH_ACK, voter);
+			node_fixture_deliver(h, voter);
+		}
+		ck_assert_uint_gt(h->c->nodes[0].config_epoch, earlier);
+		if (sibling_is == COMES_LATE)
+			node_fixture_saved(h);
+		struct bus_head *head = node_fixture_frame(h, BUS_PONG, sibling);
+		head->replica_of = (struct node_id){0};
+		head->flags = NODE_PRIMARY;
+		head->config_epoch = earlier;
+		head->slots = h->c->nodes[0].slots;
+		head->message_flags = sibling_is == HOLDS_REPLIES ? BUS_TWO_PHASES : 0;
+		head->state_ok = sibling_is != IS_DOWN;
+		head->offset -= sibling_is == IS_BEHIND;
+		node_fixture_deliver(h, sibling);
+		ck_assert_uint_eq(h->c->nodes[0].primary,
+				  sibling_is == SERVES ? sibling : NODE_NONE);
+		node_fixture_step(h, &(struct cluster_event){.kind = CLUSTER_PERSISTED,
+							     .number = h->c->in_flight_number});
+		ck_assert(node_id_is_nobody(&h->c->durable.replica_of) == (sibling_is != SERVES));
+		ck_assert((h->c->durable.config_epoch > earlier) == (sibling_is != SERVES));
+	}
+}
+END_TEST
+
 START_TEST(a_sibling_follows_the_successor_of_a_primary_without_slots)
 {
 	uint32_t primary = begin_as_replica();
@@ -793,6 +829,7 @@ main(void)
 			 a_restarted_primary_without_slots_follows_members_that_have_all_left,
 			 a_target_ends_a_collision_with_a_source_that_has_failed,
 			 of_two_winners_without_slots_the_earlier_follows_the_later,
+			 an_unsaved_win_yields_to_a_stock_sibling_that_serves,
 			 a_restarted_source_outbids_a_revocable_claim_unless_it_is_older,
 			 a_claim_is_shown_as_revocable_until_its_source_fails,
 			 a_slot_that_a_successor_omits_stays_with_it_until_any_claim,
