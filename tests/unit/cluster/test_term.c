@@ -85,8 +85,8 @@ START_TEST(without_votes_a_winner_keeps_the_epoch_until_the_voters_answer)
 	ck_assert(orders->leads && orders->epoch == term && slots_served_here(h->c, 0));
 	ck_assert(ME->config_epoch == EPOCH);
 	voters_answer(1);
-	uint32_t namesake = node_fixture_add(h, 'z', NODE_PRIMARY);
-	claims(namesake, 1, EPOCH, slots_below(0));
+	uint32_t claimant = node_fixture_add(h, 'z', NODE_PRIMARY);
+	claims(claimant, 1, EPOCH, slots_below(0));
 	ck_assert(ME->config_epoch == EPOCH);
 	update_about(voters[1], 'd' + 1, slots_below(1));
 	voters_answer(2);
