@@ -338,24 +338,6 @@ string_find(lua_State *L)
 	return lua_toboolean(L, 4) ? lua_tocfunction(L, lua_upvalueindex(1))(L) : string_matched(L);
 }
 
-/* Lua's own one copies single bytes, and hashes a long result again whenever it joins two parts. */
-static int
-string_rep(lua_State *L)
-{
-	char small[LUAL_BUFFERSIZE];
-	size_t len, total;
-	const char *piece = luaL_checklstring(L, 1, &len);
-	int count = luaL_checkint(L, 2);
-	if (__builtin_mul_overflow(len, count > 0 ? count : 0, &total))
-		return luaL_error(L, "string too long");
-	char *text = total <= sizeof(small) ? small : lua_newuserdata(L, total);
-	memcpy(text, piece, total > 0 ? len : 0);
-	for (size_t done = len; done < total; done *= 2)
-		memcpy(text + done, text, done < total - done ? done : total - done);
-	lua_pushlstring(L, text, total);
-	return 1;
-}
-
 /* ---- the globals ---- */
 
 /* __index of the globals. Valkey's scripts and libraries know the table redis as server, too, and a
@@ -446,8 +428,6 @@ open_libraries(lua_State *L, const char *version)
 	lua_getglobal(L, LUA_STRLIBNAME);
 	guard(L, string_matched, matches);
 	guard(L, string_find, finds);
-	lua_pushcfunction(L, string_rep);
-	lua_setfield(L, -2, "rep");
 	lua_getglobal(L, LUA_MATHLIBNAME);
 	script_replace_random(L);
 	lua_pop(L, 3);

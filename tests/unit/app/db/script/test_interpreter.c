@@ -413,18 +413,6 @@ START_TEST(long_fields_come_in_the_order_of_redis)
 }
 END_TEST
 
-START_TEST(a_repeated_string_equals_its_joined_copies)
-{
-	struct fixture *f = fixture_create(MEMORY);
-	ck_assert_str_eq(eval(f, "for _, s in ipairs{'', 'x', 'a\\0c', 12} do "
-				 "for _, n in ipairs{-1, 0, 1, 2.5, '3', 8191, 8192, 8193} do "
-				 "local t = {} for i = 1, n do t[i] = s end "
-				 "assert(string.rep(s, n) == table.concat(t)) end end return 1"),
-			 ":1\r\n");
-	fixture_free(f);
-}
-END_TEST
-
 /* Strings are created again while the collector is about to sweep their first copies. */
 START_TEST(equal_long_strings_stay_one_string)
 {
@@ -475,7 +463,7 @@ main(void)
 {
 	return RUN_CASES(
 		"interpreter", long_fields_come_in_the_order_of_redis,
-		a_repeated_string_equals_its_joined_copies, equal_long_strings_stay_one_string,
+		equal_long_strings_stay_one_string,
 		a_block_shrinks_without_memory_and_is_released_whole, replies_become_values,
 		errors_of_commands_are_counted_once, keys_and_arguments_are_new_for_each_run,
 		memory_is_bounded, json_of_a_long_text_takes_little_more_memory_than_the_text,
