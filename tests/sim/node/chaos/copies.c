@@ -67,6 +67,16 @@ recall_source(struct copies *c, unsigned node, unsigned slot)
 		c->owner = m->source;
 }
 
+/* Returns the nodes that have replaced this one, and their replicas. */
+static unsigned
+heirs_of(unsigned node)
+{
+	unsigned set = 0;
+	FOR_EACH (heir, facts[node].siblings & copies_primaries())
+		set |= facts[heir].replaced == node ? copies_shard(heir) : 0;
+	return set;
+}
+
 static void
 follow_log(unsigned node, unsigned slot, bool is_new_owner)
 {
@@ -96,7 +106,7 @@ follow_log(unsigned node, unsigned slot, bool is_new_owner)
 		/* The key has come back, so the replicas were right to delete it when it left. */
 		if (has[i] && is_reshard && HAS(c->discarded, node) && facts[node].has_served &&
 		    HAS(facts[node].open & ~facts[node].owned, slot))
-			c->discarded &= ~(copies_shard(node) | facts[node].siblings);
+			c->discarded &= ~(copies_shard(node) | heirs_of(node));
 		if (has[i] && is_from_old_file && has_left && !HAS(c->holders | c->ended, node))
 			c->outdated |= BIT(node);
 		if (has[i] && !HAS(c->holders | c->ended, node)) {
