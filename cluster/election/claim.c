@@ -82,7 +82,8 @@ claim_begin(struct cluster *c, uint64_t epoch, bool primary_has_ended)
 		c->claim.late_ms = c->now_ms + c->config.node_timeout_ms;
 }
 
-/* It has won an earlier epoch, has all of our data, and has no second phase to hold its replies. */
+/* It has won too, and has no second phase to hold its replies. If it is behind us, either choice
+ * loses writes. */
 static bool
 serves_already(const struct cluster *c, uint32_t sender, const struct bus_head *head)
 {

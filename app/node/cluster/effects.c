@@ -140,6 +140,14 @@ effects_count_trace(struct cluster_node_counters *c, const struct effect *e)
 		counter_add(&c->detector_refusals[e->number], 1);
 }
 
+/* A sibling has prevailed while our win waited for the disk. With a history of our own we would need
+ * a full sync, and could not replace that sibling until then. */
+static bool
+is_lost_promotion(const struct cluster *c, const struct effect *e)
+{
+	return e->node == NODE_NONE && node_is_replica(&c->nodes[0]) && c->claim.epoch != 0;
+}
+
 /* Carries out one effect. The state number that it waited for, if any, is on disk. */
 static void
 run(struct cluster_node *node, const struct effect *e)
@@ -162,6 +170,8 @@ run(struct cluster_node *node, const struct effect *e)
 		effects_publish(node);
 		break;
 	case EFFECT_ROLE:
+		if (is_lost_promotion(node->cluster, e))
+			return;
 		node->role.promotions += e->node == NODE_NONE;
 		change_role(node, e->node, e->node != NODE_NONE, e->number != ROLE_OTHER_SHARD);
 		break;

@@ -83,7 +83,7 @@ if unsanitized
     test('sim/node_' + scenario, sim_node, args: ['--fault', scenario, '--seeds', '2'], suite: ['sim', 'full'], timeout: 300)
   endforeach
   foreach scenario : ['update_reaches_source', 'update_reaches_heir', 'source_awaits_claim', 'heir_awaits_claim',
-      'target_lacks_replicas',
+      'target_lacks_replicas', 'stock_sibling_wins',
       'namesakes_reshard', 'namesakes_reshard_sync']
     test('sim/node_' + scenario, sim_node, args: ['--fault', scenario, '--seeds', '1'], suite: ['sim', 'full'], timeout: 300)
   endforeach

@@ -167,6 +167,25 @@ two_winners(void)
 	faults_begin(CRASH, 0, T);
 }
 
+/* n1 acts as a stock node. It serves while n2 saves a later win. */
+static void
+stock_sibling_wins(void)
+{
+	tell(1, "CONFIG SET cluster-quick-election no");
+	faults_begin(KILL, 0, T);
+	slow_down(1, 800 * MS);
+	slow_down(2, 300 * MS);
+	tell(1, "CLUSTER FAILOVER FORCE");
+	run_sleep(1800 * MS);
+	tell(2, "CLUSTER FAILOVER FORCE");
+	run_sleep(5 * SECOND);
+	const struct cluster_node *loser = run.hosts[2].node.cluster;
+	if (loser->cluster->counters.traced[TRACE_WON] != 1)
+		violate("the scenario fails: n2 has not won");
+	if (loser->role.promotions != 0)
+		violate("n2 has begun a history of its own");
+}
+
 static void
 winner_returns_empty(void)
 {
@@ -899,6 +918,7 @@ arbiter_restarts(void)
 /* clang-format off */
 static const struct scenario scenarios[] = {
 	{"two_winners",              two_winners,              {BIT(TWO_REPLICAS)}, NO_EXCUSE},
+	{"stock_sibling_wins",       stock_sibling_wins,       {BIT(TWO_REPLICAS)}},
 	{"winner_returns_empty",     winner_returns_empty,     {BIT(ALWAYS) | BIT(PRIMARY_FILES)}},
 	{"unsynced_replica_wins",    unsynced_replica_wins,    {SHORT}},
 	{"restarted_replica_loses",  restarted_replica_loses,  {SHORT}},
