@@ -337,14 +337,15 @@ has_won(const struct cluster *c, const struct node *n)
 	       n->config_epoch > me->config_epoch && node_id_equal(&n->shard_id, &me->shard_id);
 }
 
-/* A replica that was reset may look like a winner, but it does not connect to us. See rule
- * "Primary without slots". */
+/* A replica that was reset may look like a winner, but it has no slots, and does not connect to us.
+ * See rule "Primary without slots". */
 static void
 follow_winner(struct cluster *c, struct effects *out)
 {
 	const struct node *me = &c->nodes[0];
 	for (uint32_t i = 1; i < c->high && node_is_primary(me) && me->slot_count == 0; i++) {
-		if (!has_won(c, &c->nodes[i]) || c->nodes[i].in == 0)
+		const struct node *n = &c->nodes[i];
+		if (!has_won(c, n) || (n->in == 0 && !node_votes(n)))
 			continue;
 		emit_trace(c, out, TRACE_DEMOTED, i, 0);
 		role_follow(c, i, out);

@@ -311,6 +311,23 @@ START_TEST(a_primary_without_slots_yields_and_follows_the_winner)
 }
 END_TEST
 
+START_TEST(a_winner_with_slots_is_followed_before_it_connects)
+{
+	for (int has_slot = 0; has_slot <= 1; has_slot++) {
+		struct shard s = restarted_without_slots();
+		view_set_in(s.h->c, s.r, 0);
+		struct bus_head *head = node_fixture_frame(s.h, BUS_PONG, s.r);
+		head->replica_of = (struct node_id){0};
+		head->config_epoch = head->current_epoch = 200;
+		slot_bitmap_set(&head->slots, SLOT_COUNT - 1, has_slot);
+		node_fixture_deliver(s.h, s.r);
+		ck_assert_uint_eq(s.h->c->nodes[s.r].in, 0);
+		ck_assert_uint_eq(s.h->c->nodes[0].primary, has_slot ? s.r : NODE_NONE);
+		node_fixture_free(s.h);
+	}
+}
+END_TEST
+
 START_TEST(a_primary_without_slots_starts_afresh_only_with_the_best_copy)
 {
 	for (uint64_t offset = 100; offset <= 101; offset++) {
@@ -674,6 +691,7 @@ main(void)
 			 the_fail_message_is_repeated_until_a_replica_asks,
 			 old_data_stands_only_if_it_is_ahead_of_a_yielding_primary,
 			 a_primary_without_slots_yields_and_follows_the_winner,
+			 a_winner_with_slots_is_followed_before_it_connects,
 			 a_primary_without_slots_starts_afresh_only_with_the_best_copy,
 			 members_that_have_lost_an_open_import_do_not_start_afresh,
 			 a_skipped_term_counts_only_if_an_election_began_it,
