@@ -22,16 +22,31 @@ has_stale_slot(const struct cluster *c, const struct bus_head *request, uint16_t
 	return false;
 }
 
+/* Returns whether a sibling that has our last vote may be saving its win, and the two rely on the
+ * voters to keep both from winning. */
+static bool
+relies_on_lock(const struct cluster *c, uint32_t candidate)
+{
+	for (uint32_t i = 1; i < c->high; i++) {
+		const struct node *n = &c->nodes[i];
+		if (n->in_use && i != candidate && n->primary == c->nodes[candidate].primary &&
+		    n->asked_epoch == c->nodes[n->primary].voted_epoch &&
+		    !node_has(n, NODE_PFAIL | NODE_FAIL) && electorate_locks(c, i))
+			return electorate_locks(c, candidate);
+	}
+	return false;
+}
+
 /* This keeps siblings from winning different epochs within two node timeouts. One winner per epoch
- * does not depend on it, and Valkey 8.1 dropped it. Unlike Redis, we skip it with fast elections,
- * and for every forced request, also an automatic one.
+ * does not depend on it, and Valkey 8.1 dropped it. Unlike Redis, we skip it for every forced
+ * request, also an automatic one.
  */
 static bool
-voted_just_now(const struct cluster *c, const struct node *primary, const struct bus_head *request)
+voted_just_now(const struct cluster *c, uint32_t candidate, bool forced)
 {
-	return !c->config.fast_election && (request->message_flags & BUS_FORCE_ACK) == 0 &&
-	       primary->voted_ms != 0 &&
-	       c->now_ms - primary->voted_ms < 2 * c->config.node_timeout_ms;
+	uint64_t voted_ms = c->nodes[c->nodes[candidate].primary].voted_ms;
+	return !forced && voted_ms != 0 && c->now_ms - voted_ms < 2 * c->config.node_timeout_ms &&
+	       (!c->config.fast_election || relies_on_lock(c, candidate));
 }
 
 static bool
@@ -95,7 +110,7 @@ ballot_decide(const struct cluster *c, uint32_t node, const struct bus_head *req
 		return BALLOT_PRIMARY_ALIVE;
 	if (!forced && outsider_is_barred(c, node))
 		return BALLOT_OUTSIDER;
-	if (voted_just_now(c, primary, request))
+	if (voted_just_now(c, node, forced))
 		return BALLOT_TOO_SOON;
 	if (has_stale_slot(c, request, stale_slot))
 		return BALLOT_STALE_SLOTS;

@@ -59,6 +59,12 @@ electorate_can_elect_late(const struct cluster *c)
 }
 
 /* Valkey dropped the lock in 8.1, which also brought light MODULE messages. */
+bool
+electorate_locks(const struct cluster *c, uint32_t node)
+{
+	return !c->nodes[node].quick_election && !node_has(&c->nodes[node], NODE_LIGHT_MODULE);
+}
+
 uint32_t
 electorate_first_voter(const struct cluster *c)
 {
@@ -67,7 +73,7 @@ electorate_first_voter(const struct cluster *c)
 		const struct node *n = &c->nodes[i];
 		if (!could_vote(c, i) || node_has(n, NODE_PFAIL | NODE_FAIL))
 			continue;
-		if (n->quick_election || node_has(n, NODE_LIGHT_MODULE))
+		if (!electorate_locks(c, i))
 			others++;
 		else if (first == NODE_NONE || node_id_compare(&n->id, &c->nodes[first].id) < 0)
 			first = i;

@@ -27,6 +27,8 @@ void voter_set_drop(struct voter_set *votes, uint32_t voter);
 bool electorate_is_reachable(const struct cluster *c);
 /* Returns whether our votes and the late ones that we may still get are enough. */
 bool electorate_can_elect_late(const struct cluster *c);
+/* Returns whether the node is of a version whose voters refuse a shard for 2T after a vote. */
+bool electorate_locks(const struct cluster *c, uint32_t node);
 /* If we need voters that lock, returns the one that all candidates ask first; else NODE_NONE. */
 uint32_t electorate_first_voter(const struct cluster *c);
 /* Returns whether all voters but this one and our primary have answered a PING since then. */

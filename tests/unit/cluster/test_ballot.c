@@ -193,6 +193,27 @@ START_TEST(the_replicas_of_one_primary_wait_twice_the_timeout_for_one_another)
 }
 END_TEST
 
+START_TEST(two_redis_replicas_wait_for_one_another_with_fast_elections_too)
+{
+	enum { BOTH_REDIS, FIRST_IS_VALKEY, FIRST_HAS_FAILED, SECOND_IS_OURS, CASES };
+	for (int i = BOTH_REDIS; i < CASES; i++) {
+		struct polling p = polling_new();
+		cluster_config(p.h->c)->fast_election = true;
+		polling_request(&p);
+		ck_assert_int_eq(polling_answer(&p), BALLOT_GRANTED);
+		if (i == FIRST_IS_VALKEY)
+			p.h->c->nodes[p.r].flags |= NODE_LIGHT_MODULE;
+		if (i == FIRST_HAS_FAILED)
+			failure_set_flags(p.h->c, p.r, NODE_FAIL);
+		p.r = node_fixture_replica(p.h, 's', p.b);
+		polling_request(&p)->message_flags = i == SECOND_IS_OURS ? BUS_QUICK_ELECTION : 0;
+		ck_assert_int_eq(polling_answer(&p),
+				 i == BOTH_REDIS ? BALLOT_TOO_SOON : BALLOT_GRANTED);
+		node_fixture_free(p.h);
+	}
+}
+END_TEST
+
 START_TEST(a_stale_claim_is_refused_and_corrected)
 {
 	struct polling p = polling_new();
@@ -263,6 +284,7 @@ main(void)
 			 a_living_primary_keeps_its_place_unless_forced,
 			 the_replicas_of_one_primary_wait_twice_the_timeout_for_one_another,
 			 an_outsider_gets_no_vote_while_its_shard_has_another_replica,
+			 two_redis_replicas_wait_for_one_another_with_fast_elections_too,
 			 a_stale_claim_is_refused_and_corrected,
 			 a_vote_that_cannot_be_sent_is_not_spent, every_answer_has_a_name);
 }
