@@ -245,11 +245,11 @@ could_be_elected(const struct cluster *c, const struct node *replica, bool knows
 }
 
 /* Redis begins the second attempt after twice the time of the first (RULES.md "Election delay"). */
-static void
-await_retry(struct cluster *c)
+static uint64_t
+retry_ms(const struct cluster *c)
 {
 	uint64_t attempt_ms = greater(2 * c->config.node_timeout_ms, ELECTION_TIMEOUT_MS);
-	c->restart.until_ms = c->now_ms + 2 * attempt_ms + RESTART_YIELD_MS_MIN;
+	return 2 * attempt_ms + RESTART_YIELD_MS_MIN;
 }
 
 static void
@@ -267,7 +267,7 @@ yield_to(struct cluster *c, uint32_t replica, bool knows_all, struct effects *ou
 	r->failed_ms = c->now_ms;
 	r->until_ms = c->now_ms + greater(2 * c->config.node_timeout_ms, RESTART_YIELD_MS_MIN);
 	if (!c->consent.on && !epoch_is_taken(c, c->live.current_epoch))
-		await_retry(c); /* the replica may have asked before our start */
+		r->until_ms = c->now_ms + retry_ms(c); /* it may have asked before our start */
 	emit_trace(c, out, TRACE_HANDOVER_STARTED, replica,
 		   elapsed(r->loaded.offset, c->nodes[replica].offset));
 }
@@ -286,6 +286,30 @@ is_awaited(const struct cluster *c, const struct node *n)
 	return c->restart.quorum_ms == 0 || c->now_ms - c->restart.quorum_ms < wait_ms;
 }
 
+static bool
+has_just_won(const struct cluster *c)
+{
+	return !c->consent.on && c->now_ms < c->restart.early_until_ms;
+}
+
+static bool
+has_won(const struct cluster *c, const struct node *n)
+{
+	const struct node *me = &c->nodes[0];
+	bool is_rival = n->promoted_ms != 0 && has_just_won(c);
+	return n->in_use && (n->was_replica || is_rival) && node_is_primary(n) &&
+	       n->config_epoch > me->config_epoch && node_id_equal(&n->shard_id, &me->shard_id);
+}
+
+/* Our successor's shard has the keys of a claim that we could not announce, and may need another
+ * election before it takes the slots. See rule "Unannounced import". */
+static bool
+inherits_our_import(const struct cluster *c, const struct node *n)
+{
+	return c->takeover.revocable_end != 0 && node_votes(n) && has_won(c, n) &&
+	       (c->restart.quorum_ms == 0 || c->now_ms < c->restart.quorum_ms + retry_ms(c));
+}
+
 /* A replica that has restarted may have less than one that is still loading. A node that may have
  * joined us gets the time for which we do not serve anyway. */
 static void
@@ -300,6 +324,7 @@ hear_members(struct cluster *c, struct effects *out)
 			continue;
 		if (!is_member(c, i) || !may_have_more(c, n)) {
 			waits |= starts && !was_heard(n) && !node_votes(n);
+			waits |= inherits_our_import(c, n);
 		} else if (!has_told_offset(n) || (!is_ours(n) && is_ahead(c, n))) {
 			silent = i;
 			waits |= is_awaited(c, n);
@@ -320,21 +345,6 @@ hear_members(struct cluster *c, struct effects *out)
 	if (silent != NODE_NONE)
 		emit_trace(c, out, TRACE_HANDOVER_EXPIRED, silent, 0);
 	resume(c, silent != NODE_NONE);
-}
-
-static bool
-has_just_won(const struct cluster *c)
-{
-	return !c->consent.on && c->now_ms < c->restart.early_until_ms;
-}
-
-static bool
-has_won(const struct cluster *c, const struct node *n)
-{
-	const struct node *me = &c->nodes[0];
-	bool is_rival = n->promoted_ms != 0 && has_just_won(c);
-	return n->in_use && (n->was_replica || is_rival) && node_is_primary(n) &&
-	       n->config_epoch > me->config_epoch && node_id_equal(&n->shard_id, &me->shard_id);
 }
 
 /* A replica that was reset may look like a winner, but it has no slots, and does not connect to us.
@@ -620,5 +630,5 @@ restart_on_request(struct cluster *c)
 	if (r->state != RESTART_YIELDING || r->asked)
 		return;
 	r->asked = true;
-	await_retry(c);
+	r->until_ms = c->now_ms + retry_ms(c);
 }

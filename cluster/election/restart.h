@@ -39,6 +39,9 @@
  *   it goes on with an empty set if all of its replicas have answered, and none can stand or is
  *   ahead, unless an import is open. If the members that it needs have joined another shard, it
  *   follows them. Of two winners without slots, the one with the smaller epoch follows the other.
+ * - Rule "Unannounced import". A primary that was replaced during an atomic import may return with
+ *   a saved claim, and without the keys. It leaves those slots to its successor or to the source,
+ *   and serves them only if neither has taken them in the time of two elections.
  * - Rule "Damaged files". A primary whose files are damaged has no keys, and never goes on,
  *   whatever is configured. It waits for silent members without a bound, and yields again and
  *   again. It answers no PING meanwhile. If all have answered and none can take over, its process

@@ -76,6 +76,24 @@ START_TEST(a_primary_with_all_writes_decides_at_the_first_header)
 }
 END_TEST
 
+START_TEST(an_unannounced_import_is_left_to_the_successor_for_two_elections)
+{
+	for (int imported = 0; imported <= 1; imported++) {
+		struct shard s = restarted();
+		s.h->c->takeover.revocable_end = imported ? 100 : 0;
+		after(&s, 1);
+		struct bus_head *head = node_fixture_frame(s.h, BUS_PING, s.r);
+		head->replica_of = (struct node_id){0};
+		head->config_epoch = head->current_epoch = 200;
+		slot_bitmap_set(&head->slots, 99, false);
+		node_fixture_deliver(s.h, s.r);
+		ck_assert_int_eq(after(&s, 64000), imported ? RESTART_LISTENING : RESTART_DECIDED);
+		ck_assert_int_eq(after(&s, 1000), RESTART_DECIDED);
+		node_fixture_free(s.h);
+	}
+}
+END_TEST
+
 START_TEST(a_replica_that_would_not_stand_is_not_waited_for)
 {
 	struct shard s = restarted();
@@ -678,6 +696,7 @@ main(void)
 {
 	return RUN_CASES("restart", a_primary_with_all_writes_decides_at_the_first_header,
 			 a_replica_that_would_not_stand_is_not_waited_for,
+			 an_unannounced_import_is_left_to_the_successor_for_two_elections,
 			 any_silent_replica_is_outbid_also_after_another_restart,
 			 a_replica_that_may_have_asked_before_the_start_gets_time_for_its_retry,
 			 a_primary_with_damaged_files_does_not_clear_its_fail,
