@@ -251,6 +251,14 @@ win_is_void(const struct node_facts *winner, unsigned slot, unsigned node)
 					: facts[node].epoch > winner->epoch;
 }
 
+/* The node has replaced a target whose claim it never heard, and goes on with that import. */
+static bool
+continues_import(unsigned node, unsigned owner, unsigned slot)
+{
+	return facts[node].replaced == owner && facts[owner].replaced != node &&
+	       HAS(facts[node].open & ~facts[node].owned, slot);
+}
+
 void
 losses_judge(unsigned slot, unsigned write, unsigned node)
 {
@@ -264,6 +272,7 @@ losses_judge(unsigned slot, unsigned write, unsigned node)
 		l.node = owner->replaced;
 	w->is_lost = win_is_void(owner, slot, node) || !HAS(owner->owned, slot) ||
 		     owner->owned_us[slot] <= facts[node].owned_us[slot] ||
+		     continues_import(node, l.copies.owner, slot) ||
 		     (is_forgotten(l.copies.owner, slot) && HAS(owner->siblings, node) &&
 		      !HAS(copies_running(), l.copies.owner));
 	excuse(w->is_lost ? excuse_for_loss(&l) : excuse_for_two_owners(&l),
