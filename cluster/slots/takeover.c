@@ -125,6 +125,18 @@ has_skipped_epochs(struct cluster *c)
 	return c->durable.current_epoch >= least;
 }
 
+/* Returns how many silent voters could declare us failed. For those that have heard the claim, the
+ * target may have gained a vote, or we may have lost ours. Half of the voters are then enough. */
+static uint32_t
+silent_quorum(const struct cluster *c)
+{
+	const struct takeover_request *request = &c->takeover.request;
+	bool moves_vote = request->target_is_empty ||
+			  memcmp(&request->slots, &c->nodes[0].slots, sizeof(request->slots)) == 0;
+	return request->kind == TAKEOVER_BACK && moves_vote ? (c->voter_count + 1) / 2
+							    : view_quorum(c);
+}
+
 /* Answers that have waited for us during a stall prove nothing. See rules "Check for a successor"
  * and "Taking slots back". */
 static bool
@@ -145,7 +157,7 @@ is_still_primary(struct cluster *c, struct effects *out)
 		return true;
 	if (c->now_ms < t->asked_ms + CLUSTER_TICK_MS)
 		c->tick_at_ms = sooner(c->tick_at_ms, c->now_ms + MEMBERS_MS);
-	if (c->now_ms < t->asked_ms + MEMBERS_MS || ask_round(c, true, out) >= view_quorum(c))
+	if (c->now_ms < t->asked_ms + MEMBERS_MS || ask_round(c, true, out) >= silent_quorum(c))
 		return false;
 	t->asked_ms = c->now_ms;
 	return ++t->rounds >= VOTER_ROUNDS;

@@ -15,7 +15,8 @@
  *   this node has not been replaced. Its new epoch would otherwise take all slots from its
  *   successor.
  * - Rule "Taking slots back". A source takes slots back only if the voters that do not answer it
- *   are no quorum, and with an epoch that exceeds that of a claim which it has not heard.
+ *   are no quorum, and with an epoch that exceeds that of a claim which it has not heard. If they
+ *   are its last slots, or the target's first, it needs a majority.
  * - Rule "Revocable claim". A source can lose the record of a revocable grant in a restart. So the
  *   target's headers say that its claim is revocable, until the import ends or the source fails.
  *   A source that has served the slots since its restart outbids such a claim. This covers the
@@ -47,6 +48,7 @@ struct takeover_request {
 	uint64_t until_ms;
 	uint64_t source_epoch; /* its config epoch, if it has told that with the grant; else 0 */
 	enum takeover_kind kind;
+	bool target_is_empty; /* TAKEOVER_BACK: these would be its first slots */
 };
 
 enum takeover_state {

@@ -299,6 +299,25 @@ START_TEST(slots_are_taken_back_only_with_the_voters_and_above_an_unheard_claim)
 }
 END_TEST
 
+START_TEST(half_of_the_voters_do_not_suffice_if_the_claim_would_move_a_vote)
+{
+	enum { SOME_SLOTS, LAST_SLOTS, FIRST_SLOTS, CASES };
+	for (int moved = SOME_SLOTS; moved < CASES; moved++) {
+		begin();
+		node_fixture_primary(h, 'd', 30, 39);
+		node_fixture_settle(h);
+		ask_as(TAKEOVER_BACK, moved == LAST_SLOTS ? 0 : 9, 9, UINT64_MAX);
+		h->c->takeover.request.target_is_empty = moved == FIRST_SLOTS;
+		for (unsigned i = 0; i < 8; i++) {
+			node_fixture_saved(h);
+			answer_later(other);
+		}
+		ck_assert_int_eq(h->c->takeover.state,
+				 moved == SOME_SLOTS ? TAKEOVER_TAKEN : TAKEOVER_WAITING);
+	}
+}
+END_TEST
+
 static bool
 is_below_10(const void *owner, unsigned slot)
 {
@@ -396,6 +415,7 @@ main(void)
 			 a_member_that_asks_with_a_moved_slot_is_told_its_owner,
 			 a_late_claim_waits_for_the_replicas_and_spares_a_third_shard,
 			 slots_are_taken_back_only_with_the_voters_and_above_an_unheard_claim,
+			 half_of_the_voters_do_not_suffice_if_the_claim_would_move_a_vote,
 			 a_taker_does_not_follow_a_stale_claim,
 			 a_node_agrees_only_by_a_header_without_the_moved_slots,
 			 a_takeover_waits_while_the_node_cannot_serve_but_not_beyond_its_deadline,
