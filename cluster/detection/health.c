@@ -118,14 +118,20 @@ is_challenged(const struct cluster *c)
 	return false;
 }
 
+static bool
+is_starting(const struct cluster *c)
+{
+	uint64_t ready_ms = c->health.loading_ms != 0 ? c->health.loading_ms : c->health.started_ms;
+	return c->now_ms - ready_ms < HEALTH_WRITABLE_MS;
+}
+
 enum health_reason
 health_decide(const struct cluster *c)
 {
 	enum health_reason reason = reason_of_view(c);
 	if (reason != HEALTH_OK || c->health.ok || !node_is_primary(&c->nodes[0]))
 		return reason;
-	uint64_t ready_ms = c->health.loading_ms != 0 ? c->health.loading_ms : c->health.started_ms;
-	if (c->now_ms - ready_ms < HEALTH_WRITABLE_MS)
+	if (is_starting(c))
 		return HEALTH_STARTING;
 	if (c->restart.state != RESTART_DECIDED || is_challenged(c))
 		return HEALTH_HANDOVER;
@@ -139,7 +145,7 @@ health_decide(const struct cluster *c)
 static bool
 is_new(const struct cluster *c)
 {
-	return c->voter_count == 0 && c->now_ms - c->health.started_ms < HEALTH_WRITABLE_MS;
+	return c->voter_count == 0 && is_starting(c);
 }
 
 void

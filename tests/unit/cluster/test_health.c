@@ -110,6 +110,21 @@ START_TEST(a_new_node_that_gets_all_slots_serves_two_seconds_after_its_start)
 }
 END_TEST
 
+START_TEST(a_slow_load_does_not_put_a_new_node_in_a_minority)
+{
+	struct node_fixture *h = node_fixture_new();
+	h->c->config.node_timeout_ms = 15000;
+	h->c->health = (struct health){.started_ms = h->facts.now_ms};
+	h->facts.loading = true;
+	node_fixture_tick(h, 3000);
+	h->facts.loading = false;
+	node_fixture_primary(h, 'm', 0, SLOT_COUNT - 1);
+	node_fixture_tick(h, 2000);
+	ck_assert(h->c->health.ok);
+	node_fixture_free(h);
+}
+END_TEST
+
 START_TEST(a_change_is_told_and_published)
 {
 	struct node_fixture *h = whole_new();
@@ -180,6 +195,7 @@ main(void)
 			 a_new_node_that_gets_all_slots_serves_two_seconds_after_its_start,
 			 a_primary_waits_two_seconds_after_its_start,
 			 a_primary_that_was_in_a_minority_waits_before_it_serves_again,
+			 a_slow_load_does_not_put_a_new_node_in_a_minority,
 			 a_change_is_told_and_published,
 			 a_fenced_primary_stops_before_its_peers_may_replace_it);
 }
