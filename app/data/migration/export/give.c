@@ -118,8 +118,9 @@ ask_for_epoch(struct export_run *r)
 	struct repl *repl = r->lcore->repl->node;
 	struct takeover_request request = {.until_ms = UINT64_MAX, .kind = TAKEOVER_BACK};
 	struct peer target;
-	request.target_is_empty =
-		partner_primary(&r->partner, &target) != PEER_NONE && !target.has_slots;
+	request.target_is_empty = r->facts.owner < OWNER_TARGET &&
+				  partner_primary(&r->partner, &target) != PEER_NONE &&
+				  !target.has_slots;
 	if (r->facts.owner == OWNER_TARGET)
 		request.source = r->partner.asked;
 	RANGES_FOREACH (slot, r->job->ranges) {
