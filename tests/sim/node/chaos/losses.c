@@ -255,8 +255,8 @@ win_is_void(const struct node_facts *winner, unsigned slot, unsigned node)
 static bool
 continues_import(unsigned node, unsigned owner, unsigned slot)
 {
-	return facts[node].replaced == owner && facts[owner].replaced != node &&
-	       HAS(facts[node].open & ~facts[node].owned, slot);
+	return !plan_has(SYNC_REPLICATION) && facts[node].replaced == owner &&
+	       facts[owner].replaced != node && HAS(facts[node].open & ~facts[node].owned, slot);
 }
 
 void
