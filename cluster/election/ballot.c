@@ -22,7 +22,7 @@ has_stale_slot(const struct cluster *c, const struct bus_head *request, uint16_t
 	return false;
 }
 
-/* Returns whether a sibling that has our last vote may be saving its win, and the two rely on the
+/* Returns whether a sibling may be saving a win with our last vote, and the two rely on the
  * voters to keep both from winning. */
 static bool
 relies_on_lock(const struct cluster *c, uint32_t candidate)
