@@ -144,7 +144,7 @@ struct cluster_facts {    /* what the rest of the node knows, as of this step */
 	struct sync_report sync;   /* with sync_replication */
 	const uint32_t *slot_keys; /* [SLOT_COUNT] keys held per slot; NULL: none anywhere */
 	/* Where keys were not counted, slot_keys has 1. This function then tells whether a
-	 * migrating slot, which gets no new keys, still has any. It may be NULL. */
+	 * slot that gets no new keys, such as a migrating one, has any. It may be NULL. */
 	bool (*has_keys)(void *keys_owner, uint16_t slot);
 	void *keys_owner;
 	/* The offsets of the last PSYNCs of outsiders that named another history than ours. */

@@ -104,6 +104,7 @@ step_end(struct cluster *c, struct effects *out)
 	takeover_run(c, out);
 	grant_note_run(c, out);
 	step_end_failover(c, out);
+	succession_watch_link(c);
 	restart_run(c, out);
 	tiebreak_run(c, out);
 	arbiter_run(c, out);

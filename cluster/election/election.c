@@ -452,7 +452,7 @@ election_take_over(struct cluster *c, uint64_t epoch, struct effects *out)
 	}
 	ASSERT(c->nodes[old].slot_count == 0);
 	c->succession.won_epoch = epoch;
-	succession_end_import(c, out);
+	succession_end_import(c, old, out);
 	persist_want(c);
 }
 

@@ -40,12 +40,28 @@ slots_are_none(const struct slot_bitmap *slots)
 	return memcmp(slots, &none, sizeof(none)) == 0;
 }
 
+/* A primary that yields settles no collision, and would later outbid an owner that has served
+ * meanwhile. So once it is replaced, it loses a tie for a slot that its successor has left to it. */
+static bool
+loses_tie(const struct cluster *c)
+{
+	if (c->restart.state != RESTART_YIELDING || c->consent.on)
+		return false;
+	for (const struct node *n = c->nodes + 1; n < c->nodes + c->high; n++)
+		if (n->in_use && n->was_replica && node_votes(n) &&
+		    node_id_equal(&n->shard_id, &c->nodes[0].shard_id) &&
+		    n->config_epoch > c->nodes[0].config_epoch)
+			return true;
+	return false;
+}
+
 static bool
 claim_wins(const struct cluster *c, unsigned slot, uint64_t epoch)
 {
 	uint32_t owner = c->owner[slot];
 	return owner == NODE_NONE || slot_bitmap_has(&c->not_claiming, slot) ||
-	       c->nodes[owner].config_epoch < epoch;
+	       c->nodes[owner].config_epoch < epoch ||
+	       (owner == 0 && c->nodes[0].config_epoch == epoch && loses_tie(c));
 }
 
 struct taking { /* what one claim took */
@@ -163,14 +179,19 @@ slots_has_open_import(const struct cluster *c)
 }
 
 /* Until we have served, keys may still be loading. */
+bool
+slots_may_have_keys(const struct cluster *c, uint16_t slot)
+{
+	const struct cluster_facts *facts = c->facts;
+	return slots_key_count(c, slot) > 0 && (facts->has_keys == NULL || !c->health.was_ok ||
+						facts->has_keys(facts->keys_owner, slot));
+}
+
 static bool
 migrates_with_keys(const struct cluster *c, uint16_t slot)
 {
-	const struct cluster_facts *facts = c->facts;
 	return c->owner[slot] == 0 && c->migrating_to[slot] != NODE_NONE &&
-	       slots_key_count(c, slot) > 0 &&
-	       (facts->has_keys == NULL || !c->health.was_ok ||
-		facts->has_keys(facts->keys_owner, slot));
+	       slots_may_have_keys(c, slot);
 }
 
 /* Only the target's own claim says that MIGRATE has moved all keys. If we still have some, that
@@ -633,6 +654,7 @@ slots_open(struct cluster *c, uint16_t slot, uint32_t importing_from, uint32_t m
 {
 	slot_bitmap_set(&c->succession.ended, slot, false);
 	slot_bitmap_set(&c->succession.announced, slot, false);
+	slot_bitmap_set(&c->succession.replayed, slot, false);
 	if (c->owner[slot] != 0)
 		slot_bitmap_set(&c->imported, slot, false);
 	slot_bitmap_set(&c->found, slot, false);

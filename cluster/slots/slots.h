@@ -92,6 +92,8 @@ uint32_t slots_on_load(struct cluster *c, struct effects *out);
 bool slots_is_handed_over(const struct cluster *c, unsigned slot);
 /* These read facts.slot_keys of the current step. */
 uint32_t slots_key_count(const struct cluster *c, uint16_t slot);
+/* Returns false if the slot is known to be empty here. */
+bool slots_may_have_keys(const struct cluster *c, uint16_t slot);
 bool slots_have_keys(const struct cluster *c); /* in any slot */
 /* Returns whether our keys of the slot may be newer than this node's claim of it: we have served
  * since our restart before that claim reached us or won (rule "Served after a restart"). */

@@ -6,6 +6,9 @@
 #include "cluster/slots/slots.h"
 #include "proto/base/elapsed.h"
 
+#define CATCH_UP_MS 3000 /* for a replica to apply the backlog after it has connected */
+#define ANNOUNCE_MS 3000 /* SETSLOT waits up to 2 s for other replicas, and then for the disk */
+
 bool
 succession_was_away(const struct cluster *c)
 {
@@ -114,17 +117,39 @@ succession_skip_epoch(struct cluster *c)
 		c->live.current_epoch = greater(c->live.current_epoch, s->ended_epoch + 1);
 }
 
-/* The source's heartbeats have reopened the import. All keys came before its end in the stream,
- * but a successor of the source may have taken new ones. */
 void
-succession_end_import(struct cluster *c, struct effects *out)
+succession_watch_link(struct cluster *c)
 {
+	struct succession *s = &c->succession;
+	if (!c->facts->primary_link_up)
+		s->caught_up_ms = c->now_ms + CATCH_UP_MS;
+	else if (c->now_ms < s->caught_up_ms)
+		s->replayed = s->ended;
+}
+
+/* The source's heartbeats have reopened the import. All keys came before its end in the stream,
+ * but a successor of the source may have taken new ones.
+ *
+ * A primary records no SETSLOT while no replica is online. So after such a gap, a slot without keys
+ * may have moved on, and our claim would make its owner delete them. */
+void
+succession_end_import(struct cluster *c, uint32_t primary, struct effects *out)
+{
+	struct succession *s = &c->succession;
 	uint64_t ended_ms = c->imported_ms;
+	bool is_overdue = c->nodes[primary].data_received_ms > ended_ms + ANNOUNCE_MS;
 	for (uint16_t slot = 0; slot < SLOT_COUNT && !c->consent.on; slot++) {
 		uint32_t source = c->importing_from[slot];
-		if (slot_bitmap_has(&c->succession.ended, slot) && source != NODE_NONE &&
-		    c->owner[slot] == source && c->nodes[source].promoted_ms <= ended_ms)
+		if (!slot_bitmap_has(&s->ended, slot) || source == NODE_NONE)
+			continue;
+		bool may_have_left = slot_bitmap_has(&s->replayed, slot) &&
+				     !slot_bitmap_has(&s->announced, slot) &&
+				     !slots_may_have_keys(c, slot);
+		if (may_have_left && is_overdue)
+			slots_open(c, slot, NODE_NONE, NODE_NONE);
+		if (!may_have_left && c->owner[slot] == source &&
+		    c->nodes[source].promoted_ms <= ended_ms)
 			slots_assign(c, slot, 0, out);
 	}
-	c->succession.ended = c->succession.announced = (struct slot_bitmap){0};
+	s->ended = s->announced = (struct slot_bitmap){0};
 }

@@ -19,6 +19,8 @@ struct succession {
 	/* The imports that our primary has ended in its stream, and has not lost since. */
 	struct slot_bitmap ended;
 	struct slot_bitmap announced; /* those of them that its headers have shown */
+	struct slot_bitmap replayed;  /* those that may be older than our replication link */
+	uint64_t caught_up_ms;        /* from then on, the stream is taken to be current */
 	uint64_t ended_epoch;         /* the current epoch at the last of them */
 	struct node_id leaves_for;    /* it took our last slot, and we could not follow yet */
 	bool may_leave;               /* that need not wait for our primary */
@@ -42,6 +44,8 @@ void succession_on_head(struct cluster *c, uint32_t sender, const struct bus_hea
 /* Makes a candidate leave out the epoch that its primary may have taken for an import, unheard.
  * A stock primary with the smaller id would win the collision when it returns. */
 void succession_skip_epoch(struct cluster *c);
-/* Makes a winner claim the slots whose imports its primary had ended, whoever has them now. That
+/* Notes which ends of imports a gap in the stream may have followed. Call it in each step. */
+void succession_watch_link(struct cluster *c);
+/* Makes a winner claim the slots whose imports its primary had ended, unless they have left. That
  * primary would otherwise return as their owner, without the writes that we take for them. */
-void succession_end_import(struct cluster *c, struct effects *out);
+void succession_end_import(struct cluster *c, uint32_t primary, struct effects *out);

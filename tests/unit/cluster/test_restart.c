@@ -94,6 +94,27 @@ START_TEST(an_unannounced_import_is_left_to_the_successor_for_two_elections)
 }
 END_TEST
 
+START_TEST(a_primary_that_has_yielded_loses_a_tie_for_its_last_slot)
+{
+	for (int is_replaced = 0; is_replaced <= 1; is_replaced++) {
+		struct shard s = yielding();
+		struct bus_head *head = node_fixture_frame(s.h, BUS_PING, s.r);
+		head->replica_of = (struct node_id){0};
+		head->config_epoch = head->current_epoch = 200;
+		slot_bitmap_set(&head->slots, 99, false);
+		if (is_replaced)
+			node_fixture_deliver(s.h, s.r);
+		head = node_fixture_frame(s.h, BUS_PING, s.b);
+		head->config_epoch = s.h->c->nodes[0].config_epoch;
+		slot_bitmap_set(&head->slots, 99, true);
+		node_fixture_deliver(s.h, s.b);
+		ck_assert_uint_eq(s.h->c->owner[99], is_replaced ? s.b : 0);
+		ck_assert_uint_eq(s.h->c->nodes[0].primary, is_replaced ? s.r : NODE_NONE);
+		node_fixture_free(s.h);
+	}
+}
+END_TEST
+
 START_TEST(a_replica_that_would_not_stand_is_not_waited_for)
 {
 	struct shard s = restarted();
@@ -696,6 +717,7 @@ main(void)
 {
 	return RUN_CASES("restart", a_primary_with_all_writes_decides_at_the_first_header,
 			 a_replica_that_would_not_stand_is_not_waited_for,
+			 a_primary_that_has_yielded_loses_a_tie_for_its_last_slot,
 			 an_unannounced_import_is_left_to_the_successor_for_two_elections,
 			 any_silent_replica_is_outbid_also_after_another_restart,
 			 a_replica_that_may_have_asked_before_the_start_gets_time_for_its_retry,

@@ -282,6 +282,26 @@ START_TEST(a_winner_ends_the_import_that_its_primary_had_ended)
 }
 END_TEST
 
+START_TEST(a_winner_takes_no_imported_slot_whose_keys_have_left)
+{
+	for (unsigned is_old = 0; is_old < 2; is_old++) {
+		uint32_t primary = begin_as_replica();
+		h->facts.primary_link_up = false;
+		node_fixture_tick(h, 1);
+		h->facts.primary_link_up = true;
+		replicate("CLUSTER SETSLOT 10 IMPORTING $b");
+		replicate("CLUSTER SETSLOT 10 NODE $a");
+		slot_bitmap_set(&node_fixture_frame(h, BUS_PING, source)->slots, 10, true);
+		node_fixture_deliver(h, source);
+		h->facts.now_ms += is_old ? 4000 : 1;
+		hear(primary, 0);
+		node_fixture_command(h, "CLUSTER FAILOVER TAKEOVER");
+		ck_assert_uint_eq(h->c->owner[10], source);
+		ck_assert_uint_eq(h->c->importing_from[10], is_old ? NODE_NONE : source);
+	}
+}
+END_TEST
+
 START_TEST(a_winner_ends_all_imports_that_its_primary_has_not_lost)
 {
 	uint32_t primary = begin_as_replica();
@@ -812,6 +832,7 @@ main(void)
 			 an_unsaved_import_gives_way_to_the_successor,
 			 a_winner_ends_the_import_that_its_primary_had_ended,
 			 a_winner_ends_all_imports_that_its_primary_has_not_lost,
+			 a_winner_takes_no_imported_slot_whose_keys_have_left,
 			 a_candidate_leaves_out_the_epoch_of_an_unannounced_import,
 			 a_winner_outbids_a_predecessor_that_wakes_up_with_the_same_epoch,
 			 a_restarted_source_learns_of_a_target_that_took_no_new_epoch,
