@@ -41,7 +41,7 @@ slots_are_none(const struct slot_bitmap *slots)
 }
 
 /* A primary that yields settles no collision, and would later outbid an owner that has served
- * meanwhile. So once it is replaced, it loses a tie for a slot that its successor has left to it. */
+ * meanwhile. So once it is replaced, it loses a tie for a slot that its successor lacks. */
 static bool
 loses_tie(const struct cluster *c)
 {

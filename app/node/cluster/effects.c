@@ -140,8 +140,8 @@ effects_count_trace(struct cluster_node_counters *c, const struct effect *e)
 		counter_add(&c->detector_refusals[e->number], 1);
 }
 
-/* A sibling has prevailed while our win waited for the disk. With a history of our own we would need
- * a full sync, and could not replace that sibling until then. */
+/* A sibling has prevailed while our win waited for the disk. With a history of our own we would
+ * need a full sync, and could not replace that sibling until then. */
 static bool
 is_lost_promotion(const struct cluster *c, const struct effect *e)
 {
