@@ -301,6 +301,17 @@ has_won(const struct cluster *c, const struct node *n)
 	       n->config_epoch > me->config_epoch && node_id_equal(&n->shard_id, &me->shard_id);
 }
 
+bool
+restart_has_yielded(const struct cluster *c)
+{
+	if (c->restart.state != RESTART_YIELDING || c->consent.on)
+		return false;
+	for (const struct node *n = c->nodes + 1; n < c->nodes + c->high; n++)
+		if (has_won(c, n) && n->was_replica && node_votes(n))
+			return true;
+	return false;
+}
+
 /* Our successor's shard has the keys of a claim that we could not announce, and may need another
  * election before it takes the slots. See rule "Unannounced import". */
 static bool

@@ -43,25 +43,12 @@ slots_are_none(const struct slot_bitmap *slots)
 /* A primary that yields settles no collision, and would later outbid an owner that has served
  * meanwhile. So once it is replaced, it loses a tie for a slot that its successor lacks. */
 static bool
-loses_tie(const struct cluster *c)
-{
-	if (c->restart.state != RESTART_YIELDING || c->consent.on)
-		return false;
-	for (const struct node *n = c->nodes + 1; n < c->nodes + c->high; n++)
-		if (n->in_use && n->was_replica && node_votes(n) &&
-		    node_id_equal(&n->shard_id, &c->nodes[0].shard_id) &&
-		    n->config_epoch > c->nodes[0].config_epoch)
-			return true;
-	return false;
-}
-
-static bool
 claim_wins(const struct cluster *c, unsigned slot, uint64_t epoch)
 {
 	uint32_t owner = c->owner[slot];
 	return owner == NODE_NONE || slot_bitmap_has(&c->not_claiming, slot) ||
 	       c->nodes[owner].config_epoch < epoch ||
-	       (owner == 0 && c->nodes[0].config_epoch == epoch && loses_tie(c));
+	       (owner == 0 && c->nodes[0].config_epoch == epoch && restart_has_yielded(c));
 }
 
 struct taking { /* what one claim took */
