@@ -219,6 +219,12 @@ awaits_sync(const struct persist *node, uint64_t offset)
 }
 
 bool
+aof_has_failed(const struct persist *node)
+{
+	return node->aof->state == AOF_ON && atomic_load(&node->aof->writer.error) != 0;
+}
+
+bool
 aof_sync_now(struct persist *node, uint64_t offset)
 {
 	struct aof_writer *w = &node->aof->writer;

@@ -106,6 +106,8 @@ gather(struct migration_lcore *l, uint64_t now_us)
 		f->fault = END_SNAPSHOT_FAILED;
 	if (f->fault == END_NONE && r->main.out.failed)
 		f->fault = END_NO_MEMORY;
+	if (f->fault == END_NONE && r->state < EXPORT_GRANTED && aof_has_failed(repl->persist))
+		f->fault = END_FILE_FAILED;
 }
 
 /* ---- the beginning and the end of a run ---- */

@@ -77,7 +77,8 @@ given_is_safe(const struct export_run *r, uint64_t now_us)
 	if (r->facts.is_final)
 		aof_require_sync(repl->persist, r->pause_offset);
 	return partner_record_is_synced(repl, r->pause_offset, elapsed(r->given_us, now_us)) &&
-	       r->facts.all_is_safe && r->facts.is_primary && !repl_lead_is_unsure(repl);
+	       !aof_has_failed(repl->persist) && r->facts.all_is_safe && r->facts.is_primary &&
+	       !repl_lead_is_unsure(repl);
 }
 
 /* Returns whether the slots are with a node that the target's shard has replaced, and whose

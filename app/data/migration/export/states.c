@@ -41,6 +41,7 @@ static const char *const messages[END_COUNT][JOB_PROTOCOL_COUNT] = {
 	[END_SNAPSHOT_FAILED] = {"Failed to perform snapshot",
 				 "RDB channel - Failed to send slots snapshot"},
 	[END_NO_MEMORY] = {"Ran out of memory (OOM) during slot export"},
+	[END_FILE_FAILED] = {"The source cannot write its append-only file"},
 	[END_OUTPUT_LIMIT] = {"The unsent changes exceed client-output-buffer-limit for replicas"},
 	[END_STREAM_BROKEN] = {"A change is missing in the replication stream"},
 	[END_FLUSHED] = {"Data was flushed", "Cancelled due to flush"},

@@ -528,6 +528,21 @@ grant_awaits_its_sync(void)
 		violate("not served: n0 holds its slot, and is not replaced");
 }
 
+/* A file without the grant would bring the moved keys back. */
+static void
+source_disk_is_full(void)
+{
+	bool is_late = one_in(2);
+	if (is_late)
+		move_until(MOVE_VALKEY, EVENT_MOVE);
+	faults_begin(FULL_DISK, 0, 3 * SECOND);
+	if (!is_late)
+		reshard_start(0, last_primary(), MOVE_VALKEY, 1);
+	run_sleep(2 * SECOND);
+	FOR_EACH (node, moves[0].sources)
+		faults_begin(KILL, node, node == 0 ? 2 * SECOND : 20 * SECOND);
+}
+
 /* A member of each shard misses the whole move, and that of the source may then be elected. */
 static void
 members_miss_move(void)
@@ -870,6 +885,7 @@ static const struct scenario scenarios[] = {
 	{"handover_stops",           claim_is_unheard,         {GROWS}},
 	{"moved_keys_are_synced",    moved_keys_are_synced,    {SHORT | BIT(EVERYSEC)}},
 	{"claim_is_saved_late",      claim_is_saved_late,      {SHORT}},
+	{"source_disk_is_full",      source_disk_is_full,      {SHORT | BIT(EVERYSEC)}},
 	{"grant_awaits_its_sync",    grant_awaits_its_sync,    {SYNC | SHORT | BIT(EVERYSEC)}},
 	{"members_miss_move",        members_miss_move,        {SYNC | SHORT | BIT(ALWAYS)}},
 	{"source_wins_unheard",      source_wins_unheard,      {BIT(SYNC_REPLICATION) | SHORT}},
