@@ -246,6 +246,8 @@ take_slot(struct cluster *c, uint16_t slot, uint32_t node, uint32_t mine, struct
 		c->importing_from[slot] = NODE_NONE;
 	else if (old != NODE_NONE && c->importing_from[slot] == old)
 		c->importing_from[slot] = node;
+	if (old != NODE_NONE)
+		succession_on_claim(c, slot, old, node);
 	if (keeps && !is_taken(c, slot))
 		c->importing_from[slot] = node;
 	view_set_owner(c, slot, node);

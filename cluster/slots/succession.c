@@ -110,6 +110,17 @@ succession_on_head(struct cluster *c, uint32_t sender, const struct bus_head *he
 }
 
 void
+succession_on_claim(struct cluster *c, uint16_t slot, uint32_t old, uint32_t node)
+{
+	struct succession *s = &c->succession;
+	if (!slot_bitmap_has(&s->ended, slot) || view_same_shard(c, 0, old) ||
+	    view_same_shard(c, 0, node) || view_same_shard(c, old, node))
+		return;
+	slot_bitmap_set(&s->ended, slot, false);
+	slot_bitmap_set(&s->announced, slot, false);
+}
+
+void
 succession_skip_epoch(struct cluster *c)
 {
 	const struct succession *s = &c->succession;
@@ -131,7 +142,8 @@ succession_watch_link(struct cluster *c)
  * but a successor of the source may have taken new ones.
  *
  * A primary records no SETSLOT while no replica is online. So after such a gap, a slot without keys
- * may have moved on, and our claim would make its owner delete them. */
+ * may have moved on, and our claim would make its owner delete them. The slot may also have moved
+ * back if the source has a greater epoch than our primary took for it. */
 void
 succession_end_import(struct cluster *c, uint32_t primary, struct effects *out)
 {
@@ -148,7 +160,8 @@ succession_end_import(struct cluster *c, uint32_t primary, struct effects *out)
 		if (may_have_left && is_overdue)
 			slots_open(c, slot, NODE_NONE, NODE_NONE);
 		if (!may_have_left && c->owner[slot] == source &&
-		    c->nodes[source].promoted_ms <= ended_ms)
+		    c->nodes[source].promoted_ms <= ended_ms &&
+		    c->nodes[source].config_epoch <= s->ended_epoch + 1)
 			slots_assign(c, slot, 0, out);
 	}
 	s->ended = s->announced = (struct slot_bitmap){0};

@@ -302,6 +302,27 @@ START_TEST(a_winner_takes_no_imported_slot_whose_keys_have_left)
 }
 END_TEST
 
+START_TEST(a_winner_takes_no_imported_slot_that_has_moved_again)
+{
+	for (unsigned moves_back = 0; moves_back < 2; moves_back++) {
+		begin_as_replica();
+		uint32_t owner = moves_back ? source : node_fixture_primary(h, 'x', 20, 29);
+		node_fixture_settle(h);
+		replicate("CLUSTER SETSLOT 10 IMPORTING $b");
+		replicate("CLUSTER SETSLOT 10 NODE $a");
+		slot_bitmap_set(&node_fixture_frame(h, BUS_PING, source)->slots, 10, true);
+		node_fixture_deliver(h, source);
+		struct bus_head *head = node_fixture_frame(h, BUS_PING, owner);
+		head->config_epoch = h->c->live.current_epoch + 1 + moves_back;
+		slot_bitmap_set(&head->slots, 10, true);
+		node_fixture_deliver(h, owner);
+		node_fixture_command(h, "CLUSTER FAILOVER TAKEOVER");
+		ck_assert_uint_eq(h->c->owner[0], 0);
+		ck_assert_uint_eq(h->c->owner[10], owner);
+	}
+}
+END_TEST
+
 START_TEST(a_winner_ends_all_imports_that_its_primary_has_not_lost)
 {
 	uint32_t primary = begin_as_replica();
@@ -832,6 +853,7 @@ main(void)
 			 an_unsaved_import_gives_way_to_the_successor,
 			 a_winner_ends_the_import_that_its_primary_had_ended,
 			 a_winner_ends_all_imports_that_its_primary_has_not_lost,
+			 a_winner_takes_no_imported_slot_that_has_moved_again,
 			 a_winner_takes_no_imported_slot_whose_keys_have_left,
 			 a_candidate_leaves_out_the_epoch_of_an_unannounced_import,
 			 a_winner_outbids_a_predecessor_that_wakes_up_with_the_same_epoch,
