@@ -221,7 +221,14 @@ awaits_sync(const struct persist *node, uint64_t offset)
 bool
 aof_has_failed(const struct persist *node)
 {
-	return node->aof->state == AOF_ON && atomic_load(&node->aof->writer.error) != 0;
+	return (atomic_load(&node->group->closed) & GROUP_AOF_FAILED) != 0;
+}
+
+bool
+aof_lacks(const struct persist *node, uint64_t offset)
+{
+	uint64_t durable;
+	return aof_durable(node, &durable) ? durable < offset : aof_has_failed(node);
 }
 
 bool

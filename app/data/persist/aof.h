@@ -135,6 +135,8 @@ bool aof_is_behind(const struct persist_lcore *l);
 uint64_t aof_stalled_us(struct persist *node, uint64_t offset, uint64_t now_us);
 /* Returns whether a restart would load a file that cannot be written now. */
 bool aof_has_failed(const struct persist *node);
+/* Returns whether a restart may load a file that ends before offset. */
+bool aof_lacks(const struct persist *node, uint64_t offset);
 /* Returns whether the stream is synced up to offset, or there is no file that can be. Otherwise it
  * asks for a sync. Any data lcore may call it, again and again. */
 bool aof_sync_now(struct persist *node, uint64_t offset);

@@ -70,6 +70,14 @@ give_begin(struct migration_lcore *l, uint64_t now_us)
 	partner_flush_record(l, r->pause_offset);
 }
 
+/* A final grant cannot be taken back, so a file that has failed must not delay it for ever. */
+static bool
+awaits_file(const struct export_run *r)
+{
+	return aof_lacks(r->lcore->repl->node->persist, r->pause_offset) &&
+	       !(r->facts.is_final && r->facts.pause_is_over);
+}
+
 static bool
 given_is_safe(const struct export_run *r, uint64_t now_us)
 {
@@ -77,7 +85,7 @@ given_is_safe(const struct export_run *r, uint64_t now_us)
 	if (r->facts.is_final)
 		aof_require_sync(repl->persist, r->pause_offset);
 	return partner_record_is_synced(repl, r->pause_offset, elapsed(r->given_us, now_us)) &&
-	       !aof_has_failed(repl->persist) && r->facts.all_is_safe && r->facts.is_primary &&
+	       !awaits_file(r) && r->facts.all_is_safe && r->facts.is_primary &&
 	       !repl_lead_is_unsure(repl);
 }
 
