@@ -183,6 +183,19 @@ excuse_by_failover(const struct loss *l)
 	return HAS(l->copies.discarded, l->node) ? excuse_by_restart(l, owner) : excuse_by_lag(l);
 }
 
+/* Returns the nodes that have the write, or have deleted it. The nodes of an emptied source can
+ * join the target's shard, and were right to delete the copy that they had before the move. */
+static unsigned
+holders_and_deleters(const struct loss *l)
+{
+	const struct copies *c = &l->copies;
+	unsigned set = c->holders | c->discarded;
+	FOR_EACH (node, c->discarded & l->move->sources & ~facts[c->owner].siblings)
+		if (c->got_us[node] < c->got_us[c->owner])
+			set &= ~BIT(node);
+	return set;
+}
+
 static enum excuse
 excuse_for_loss(const struct loss *l)
 {
@@ -192,7 +205,7 @@ excuse_for_loss(const struct loss *l)
 	if (!plan_has(SYNC_REPLICATION))
 		return owner == l->node && HAS(l->copies.ended, owner) ? excuse_by_restart(l, owner)
 								       : excuse_by_failover(l);
-	bool has_no_copy = ((l->copies.holders | l->copies.discarded) & copies_members(owner)) == 0;
+	bool has_no_copy = (holders_and_deleters(l) & copies_members(owner)) == 0;
 	bool may_lose =
 		HAS(run.halted, owner) ||
 		(plan.has_census && count_of(copies_members(owner) & stops_intact_nodes()) < 2);
