@@ -43,6 +43,7 @@ cluster_sources = files(
   'slots/agreement.c',
   'slots/grant_note.c',
   'slots/slots.c',
+  'slots/stale_marks.c',
   'slots/succession.c',
   'slots/takeover.c',
   'sync/arbiter.c',

@@ -283,8 +283,8 @@ timeout_error(const struct request *r)
 	return ms < 0 ? "ERR timeout is negative" : NULL;
 }
 
-void
-command_setslot(struct request *r)
+static void
+run_setslot(struct request *r)
 {
 	uint16_t slot;
 	uint32_t argc = argc_before_timeout(r);
@@ -314,6 +314,13 @@ command_setslot(struct request *r)
 			   "ERR Invalid CLUSTER SETSLOT action or number of arguments. "
 			   "Try CLUSTER HELP");
 	}
+}
+
+void
+command_setslot(struct request *r)
+{
+	run_setslot(r);
+	stale_marks_on_setslot(r->c, r->refusal != REQUEST_DONE);
 }
 
 bool

@@ -277,9 +277,12 @@ emit_answer(struct cluster *c, struct effects *out, uint32_t node, bus_link link
 {
 	if (!emit_pong_on(c, out, node, link))
 		return false;
+	struct bus_msg *pong = &out->messages[out->message_count - 1];
+	if (stale_marks_may_close(c, node))
+		pong->head.message_flags |= BUS_NO_OPEN_SLOTS;
 	/* The view may not know yet what this PING says: its sender reads extensions. */
 	if ((ping->message_flags & BUS_EXT_DATA) != 0 && form_for(c, node) < EMIT_EXTENDED)
-		fill_extensions(c, &out->messages[out->message_count - 1].ping);
+		fill_extensions(c, &pong->ping);
 	return true;
 }
 

@@ -34,6 +34,7 @@
 #include "cluster/election/restart.h"
 #include "cluster/membership/zones.h"
 #include "cluster/slots/grant_note.h"
+#include "cluster/slots/stale_marks.h"
 #include "cluster/slots/succession.h"
 #include "cluster/slots/takeover.h"
 #include "cluster/sync/arbiter.h"
@@ -172,6 +173,7 @@ struct cluster {
 	uint32_t owner[SLOT_COUNT];
 	uint32_t migrating_to[SLOT_COUNT], importing_from[SLOT_COUNT]; /* NODE_NONE: no mark */
 	uint32_t closing_slot, closing_to; /* see slots_close(); closing_to NODE_NONE: none */
+	struct stale_marks stale_marks;
 	struct succession succession;
 	uint64_t imported_ms; /* when our shard has last ended an import by SETSLOT */
 	/* These slots belong to a peer whose last header did not claim them (RULES.md

@@ -116,6 +116,8 @@ enum bus_message_flag {
 	BUS_SYNC_REPLICATION = 64,
 	BUS_DATA_TOO_OLD = 128,
 	/* These are in the second byte. */
+	BUS_NO_OPEN_SLOTS = 0x0200, /* see cluster/slots/stale_marks.h */
+
 	BUS_CLAIMING = 0x0400,   /* the sender has a claim under way (cluster/slots/grant_note.h) */
 	BUS_FAILBACK = 0x0800,   /* the sender announces a failback (cluster/election/failback.h) */
 	BUS_REVOCABLE = 0x1000,  /* the sender has a revocable claim (cluster/slots/takeover.h) */

@@ -1,0 +1,51 @@
+/* cluster/slots/stale_marks.c - orders the primary's answer against its replication stream. */
+#include "cluster/slots/stale_marks.h"
+
+#include "cluster/core/view.h"
+#include "cluster/slots/slots.h"
+
+#define QUIET_MS 1000 /* after a SETSLOT, because a PONG may answer the PING before our last one */
+
+void
+stale_marks_on_setslot(struct cluster *c, bool was_refused)
+{
+	struct stale_marks *m = &c->stale_marks;
+	if (c->facts->from_primary)
+		m->setslot_ms = c->now_ms;
+	else if (c->facts->setslot == SETSLOT_CHECK)
+		m->pending += !was_refused;
+	else if (c->facts->setslot != SETSLOT_AT_ONCE && m->pending > 0)
+		m->pending--;
+}
+
+/* NODE_NONE has all bits set, so this loop needs no branch. */
+static bool
+has_marks(const struct cluster *c)
+{
+	uint32_t common = NODE_NONE;
+	for (unsigned slot = 0; slot < SLOT_COUNT; slot++)
+		common &= c->importing_from[slot] & c->migrating_to[slot];
+	return common != NODE_NONE;
+}
+
+bool
+stale_marks_may_close(const struct cluster *c, uint32_t node)
+{
+	return node != NODE_NONE && c->nodes[node].primary == 0 && node_is_primary(&c->nodes[0]) &&
+	       c->restart.state == RESTART_DECIDED && c->stale_marks.pending == 0 &&
+	       !persist_is_pending(c) && !has_marks(c);
+}
+
+/* While we differ with our primary about a slot's owner, the mark protects the slot's keys. */
+void
+stale_marks_on_pong(struct cluster *c, uint32_t sender, const struct bus_head *head)
+{
+	if ((head->message_flags & BUS_NO_OPEN_SLOTS) == 0 || sender != c->nodes[0].primary ||
+	    !c->facts->primary_link_up || c->facts->offset < head->offset ||
+	    c->nodes[sender].acked_ms <= c->stale_marks.setslot_ms + QUIET_MS || !has_marks(c))
+		return;
+	for (uint16_t slot = 0; slot < SLOT_COUNT; slot++)
+		if ((c->importing_from[slot] != NODE_NONE || c->migrating_to[slot] != NODE_NONE) &&
+		    (c->owner[slot] == sender) == slot_bitmap_has(&head->slots, slot))
+			slots_open(c, slot, NODE_NONE, NODE_NONE);
+}
