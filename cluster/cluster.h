@@ -119,7 +119,7 @@ struct cluster_facts {    /* what the rest of the node knows, as of this step */
 	bool lacks_offset;     /* the file that we loaded at our start had keys, but no offset */
 	bool primary_link_up;  /* replica: in sync, and receiving the stream */
 	bool refuses_writes;   /* as a primary we would answer MISCONF */
-	bool is_busy;          /* an atomic slot migration or a shutdown is under way */
+	bool is_busy;          /* a SETSLOT, an atomic migration or a shutdown is under way */
 	uint64_t files_offset; /* a restart would bring back no write beyond it */
 	/* When a replica last heard from its primary; it may be later than now_ms. It is 0 if that
 	 * has not happened since the start, or since we were a primary. */

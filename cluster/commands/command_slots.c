@@ -283,8 +283,8 @@ timeout_error(const struct request *r)
 	return ms < 0 ? "ERR timeout is negative" : NULL;
 }
 
-static void
-run_setslot(struct request *r)
+void
+command_setslot(struct request *r)
 {
 	uint16_t slot;
 	uint32_t argc = argc_before_timeout(r);
@@ -295,6 +295,7 @@ run_setslot(struct request *r)
 	}
 	if (!request_slot(r, 2, &slot))
 		return;
+	stale_marks_on_setslot(r->c);
 	const char *error = timeout_error(r);
 	if (error != NULL) {
 		resp_error(request_refuse(r, REQUEST_SYNTAX), error);
@@ -314,13 +315,6 @@ run_setslot(struct request *r)
 			   "ERR Invalid CLUSTER SETSLOT action or number of arguments. "
 			   "Try CLUSTER HELP");
 	}
-}
-
-void
-command_setslot(struct request *r)
-{
-	run_setslot(r);
-	stale_marks_on_setslot(r->c, r->refusal != REQUEST_DONE);
 }
 
 bool

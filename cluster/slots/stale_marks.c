@@ -4,18 +4,12 @@
 #include "cluster/core/view.h"
 #include "cluster/slots/slots.h"
 
-#define QUIET_MS 1000 /* after a SETSLOT, because a PONG may answer the PING before our last one */
+#define APPLY_MS 1000 /* for our offset to include a command that we have got */
 
 void
-stale_marks_on_setslot(struct cluster *c, bool was_refused)
+stale_marks_on_setslot(struct cluster *c)
 {
-	struct stale_marks *m = &c->stale_marks;
-	if (c->facts->from_primary)
-		m->setslot_ms = c->now_ms;
-	else if (c->facts->setslot == SETSLOT_CHECK)
-		m->pending += !was_refused;
-	else if (c->facts->setslot != SETSLOT_AT_ONCE && m->pending > 0)
-		m->pending--;
+	c->stale_marks = (struct stale_marks){c->now_ms, UINT64_MAX};
 }
 
 /* NODE_NONE has all bits set, so this loop needs no branch. */
@@ -32,7 +26,7 @@ bool
 stale_marks_may_close(const struct cluster *c, uint32_t node)
 {
 	return node != NODE_NONE && c->nodes[node].primary == 0 && node_is_primary(&c->nodes[0]) &&
-	       c->restart.state == RESTART_DECIDED && c->stale_marks.pending == 0 &&
+	       c->restart.state == RESTART_DECIDED && !c->facts->is_busy &&
 	       !persist_is_pending(c) && !has_marks(c);
 }
 
@@ -40,9 +34,13 @@ stale_marks_may_close(const struct cluster *c, uint32_t node)
 void
 stale_marks_on_pong(struct cluster *c, uint32_t sender, const struct bus_head *head)
 {
+	struct stale_marks *m = &c->stale_marks;
 	if ((head->message_flags & BUS_NO_OPEN_SLOTS) == 0 || sender != c->nodes[0].primary ||
-	    !c->facts->primary_link_up || c->facts->offset < head->offset ||
-	    c->nodes[sender].acked_ms <= c->stale_marks.setslot_ms + QUIET_MS || !has_marks(c))
+	    !c->facts->primary_link_up || c->now_ms <= m->setslot_ms + APPLY_MS)
+		return;
+	if (m->setslot_bound > c->facts->offset)
+		m->setslot_bound = c->facts->offset;
+	if (head->offset < m->setslot_bound || head->offset > c->facts->offset || !has_marks(c))
 		return;
 	for (uint16_t slot = 0; slot < SLOT_COUNT; slot++)
 		if ((c->importing_from[slot] != NODE_NONE || c->migrating_to[slot] != NODE_NONE) &&

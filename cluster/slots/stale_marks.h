@@ -13,12 +13,11 @@ struct bus_head;
 struct cluster;
 
 struct stale_marks {
-	uint32_t pending;    /* SETSLOTs that have gone to our replicas, and have not run here */
-	uint64_t setslot_ms; /* when the last one came from our primary */
+	uint64_t setslot_ms;    /* when the last SETSLOT came */
+	uint64_t setslot_bound; /* it ends at or before this offset of the stream */
 };
 
-/* Call this after each SETSLOT, and after each stage of one. */
-void stale_marks_on_setslot(struct cluster *c, bool was_refused);
+void stale_marks_on_setslot(struct cluster *c);
 /* Returns whether our answer to this node may say that no slot is open. */
 bool stale_marks_may_close(const struct cluster *c, uint32_t node);
 /* Takes the answer to our PING, after its claim. */

@@ -157,11 +157,12 @@ succession_end_import(struct cluster *c, uint32_t primary, struct effects *out)
 		bool may_have_left = slot_bitmap_has(&s->replayed, slot) &&
 				     !slot_bitmap_has(&s->announced, slot) &&
 				     !slots_may_have_keys(c, slot);
+		bool may_be_back = c->nodes[source].config_epoch > s->ended_epoch + 1 &&
+				   !slot_bitmap_has(&c->not_claiming, slot);
 		if (may_have_left && is_overdue)
 			slots_open(c, slot, NODE_NONE, NODE_NONE);
 		if (!may_have_left && c->owner[slot] == source &&
-		    c->nodes[source].promoted_ms <= ended_ms &&
-		    c->nodes[source].config_epoch <= s->ended_epoch + 1)
+		    c->nodes[source].promoted_ms <= ended_ms && !may_be_back)
 			slots_assign(c, slot, 0, out);
 	}
 	s->ended = s->announced = (struct slot_bitmap){0};

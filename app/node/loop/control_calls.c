@@ -226,7 +226,8 @@ hook_is_busy(void *owner)
 		if (atomic_load(&o->migration->jobs.running[i][JOB_IMPORT]) > 0 ||
 		    atomic_load(&o->migration->jobs.running[i][JOB_EXPORT]) > 0)
 			return true;
-	return atomic_load(&o->repl->persist->shutdown.state) != SHUTDOWN_IDLE;
+	return o->setslots_pending != 0 ||
+	       atomic_load(&o->repl->persist->shutdown.state) != SHUTDOWN_IDLE;
 }
 
 static bool
@@ -351,6 +352,7 @@ send_setslot(struct control_calls *o, struct setslot_wait *wait, const struct ca
 {
 	struct cluster_words *words = cluster_words_copy(call->argv, call->argc);
 	wait->repeats = o->repeats;
+	o->setslots_pending++;
 	if (words == NULL) {
 		wait->number = UINT64_MAX;
 		wait->until_us = 0;
@@ -397,6 +399,7 @@ end_setslot(struct control_calls *o, struct setslot_wait *wait, bool failed)
 {
 	if (wait->number != 0 && (failed || wait->was_paused || wait->repeats != o->repeats))
 		cluster_node_replicate_slot(o->cluster, wait->slot);
+	o->setslots_pending -= wait->number != 0;
 	*wait = (struct setslot_wait){0};
 }
 

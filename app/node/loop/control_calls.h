@@ -95,7 +95,7 @@ struct control_calls {
 	struct control_call_list settling;
 	/* Wait for the replicas (rule "SETSLOT goes to replicas first"). */
 	struct control_call_list replicating;
-	uint64_t setslots_sent, setslots_acked;
+	uint64_t setslots_sent, setslots_acked, setslots_pending;
 	struct unsent_list unsent;
 	uint32_t unsent_count;
 	struct messages messages; /* from the bus, for data lcore 1, which passes them on */

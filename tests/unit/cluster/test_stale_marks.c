@@ -18,15 +18,12 @@ START_TEST(a_slot_counts_as_open_from_when_the_replicas_are_told)
 	node_fixture_primary(h, 'b', 10, SLOT_COUNT - 1);
 	uint32_t replica = node_fixture_replica(h, 'a', 0);
 	node_fixture_settle(h);
-	h->facts.setslot = SETSLOT_CHECK;
-	node_fixture_command(h, "CLUSTER SETSLOT 10 MIGRATING $b"); /* refused */
 	ck_assert(says_no_slot_is_open(h, replica));
-	node_fixture_command(h, "CLUSTER SETSLOT 0 MIGRATING $b");
+	h->facts.is_busy = true;
 	ck_assert(!says_no_slot_is_open(h, replica));
-	h->facts.setslot = SETSLOT_REPLICATED;
 	node_fixture_command(h, "CLUSTER SETSLOT 0 MIGRATING $b");
+	h->facts.is_busy = false;
 	ck_assert(!says_no_slot_is_open(h, replica));
-	h->facts.setslot = SETSLOT_AT_ONCE;
 	node_fixture_command(h, "CLUSTER SETSLOT 0 STABLE");
 	ck_assert(says_no_slot_is_open(h, replica));
 	node_fixture_free(h);
@@ -35,7 +32,7 @@ END_TEST
 
 START_TEST(a_replica_closes_slots_only_by_a_current_answer)
 {
-	enum { CURRENT, NO_FLAG, OLD_PING, LAGS, NO_LINK, OWNERS_DIFFER, CASES };
+	enum { CURRENT, NO_FLAG, TOO_SOON, OLD_PONG, LAGS, NO_LINK, OWNERS_DIFFER, CASES };
 	for (int i = 0; i < CASES; i++) {
 		struct node_fixture *h = node_fixture_new();
 		uint32_t primary = node_fixture_primary(h, 'a', 0, 9);
@@ -46,12 +43,12 @@ START_TEST(a_replica_closes_slots_only_by_a_current_answer)
 		node_fixture_command(h, "CLUSTER SETSLOT 0 MIGRATING $b");
 		node_fixture_command(h, "CLUSTER SETSLOT 10 IMPORTING $b");
 		h->facts.from_primary = false;
-		h->c->nodes[primary].ping_sent_ms = h->facts.now_ms + (i == OLD_PING ? 0 : 2000);
-		h->facts.now_ms += 2000;
+		h->facts.now_ms += i == TOO_SOON ? 1 : 2000;
+		h->facts.offset = 100;
 		h->facts.primary_link_up = i != NO_LINK;
 		struct bus_head *head = node_fixture_frame(h, BUS_PONG, primary);
 		head->message_flags = i == NO_FLAG ? 0 : BUS_NO_OPEN_SLOTS;
-		head->offset = h->facts.offset + (i == LAGS);
+		head->offset = h->facts.offset + (i == LAGS) - (i == OLD_PONG);
 		slot_bitmap_set(&head->slots, 0, i != OWNERS_DIFFER);
 		slot_bitmap_set(&head->slots, 10, i == OWNERS_DIFFER);
 		node_fixture_deliver(h, primary);
