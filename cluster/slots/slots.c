@@ -342,6 +342,18 @@ awaits_primary(const struct cluster *c)
 	       (may_have_lost_import || !failure_is_silent(c, primary));
 }
 
+/* A successor may have taken other slots while we were down, and cannot serve them without us. */
+static bool
+awaits_members(const struct cluster *c)
+{
+	if (!c->consent.on || c->health.was_ok)
+		return false;
+	for (const struct node *n = c->nodes + 1; n < c->nodes + c->high; n++)
+		if (n->in_use && n->is_unheard && n->primary == 0)
+			return true;
+	return c->facts->loading;
+}
+
 static void
 note_empty_primary(struct cluster *c, uint32_t sender, const struct bus_head *head)
 {
@@ -354,14 +366,16 @@ slots_leave_empty_shard(struct cluster *c, struct effects *out)
 {
 	if (node_id_is_nobody(&c->succession.leaves_for))
 		return;
-	uint32_t node = view_find(c, &c->succession.leaves_for), mine = c->nodes[0].primary;
+	uint32_t node = view_find(c, &c->succession.leaves_for), mine = view_my_primary(c);
 	bool is_empty = mine != NODE_NONE && !node_votes(&c->nodes[mine]);
-	if (is_empty && awaits_primary(c))
+	if (is_empty && (mine == 0 ? awaits_members(c) : awaits_primary(c)))
 		return;
 	c->succession.leaves_for = (struct node_id){0};
 	if (!is_empty || node == NODE_NONE || !node_votes(&c->nodes[node]) || takes_slots(c) ||
-	    slots_has_open_import(c))
+	    (mine != 0 && slots_has_open_import(c)))
 		return;
+	if (mine == 0)
+		node = heir_of(c, mine, node);
 	emit_trace(c, out, TRACE_DEMOTED, node, 0);
 	role_follow(c, node, out);
 }
@@ -398,6 +412,10 @@ settle_claim(struct cluster *c, uint32_t node, const struct taking *taking, stru
 			c->nodes[mine].ping_pending = true;
 			return;
 		}
+	}
+	if (all_lost && follow && mine == 0 && !view_same_shard(c, 0, node) && awaits_members(c)) {
+		c->succession.leaves_for = c->nodes[node].id;
+		follow = false;
 	}
 	if ((all_lost && follow) || succeeds_empty_primary(c, mine, node)) {
 		emit_trace(c, out, TRACE_DEMOTED, node, taking->from_mine);

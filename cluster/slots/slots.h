@@ -15,6 +15,7 @@
  *   slot is enough. With it, a member also loads its files first, which may have an import.
  *   One that has lost its data cannot know that, and waits even for a silent primary.
  *   A claim of exactly our slots needs no word of the primary, because it may be a successor's.
+ *   A restarted primary with sync-replication first loads its files, and hears its replicas.
  * - Rule "Replicas keep open slots". A replica has the marks that its primary's stream brings, and
  *   keeps them when it takes over (RULES.md "Open slots and failovers").
  * - Rule "Unaware source". After an import our shard has the only copy of the keys. A node of the

@@ -522,6 +522,32 @@ START_TEST(a_loading_member_leaves_only_if_its_files_have_no_import)
 }
 END_TEST
 
+START_TEST(a_restarted_primary_hears_its_replica_before_it_leaves)
+{
+	for (unsigned is_replaced = 0; is_replaced < 2; is_replaced++) {
+		begin();
+		h->c->consent.on = h->c->config.sync_replication = true;
+		h->c->config.allow_replica_migration = true;
+		h->c->health = (struct health){.started_ms = h->facts.now_ms};
+		h->c->nodes[replica].is_unheard = true;
+		struct bus_head *head = node_fixture_frame(h, BUS_PING, source);
+		head->config_epoch = head->current_epoch = 200;
+		memset(&head->slots, 0xff, 2);
+		node_fixture_deliver(h, source);
+		ck_assert_uint_eq(h->c->nodes[0].slot_count, 0);
+		ck_assert_uint_eq(h->c->nodes[0].primary, NODE_NONE);
+		head = node_fixture_frame(h, BUS_PING, replica);
+		if (is_replaced) {
+			head->replica_of = (struct node_id){0};
+			head->config_epoch = 199;
+			slot_bitmap_set(&head->slots, 30, true);
+		}
+		node_fixture_deliver(h, replica);
+		ck_assert_uint_eq(h->c->nodes[0].primary, is_replaced ? replica : source);
+	}
+}
+END_TEST
+
 START_TEST(a_linked_member_does_not_leave_before_its_primary)
 {
 	uint32_t primary = lose_all_slots(true);
@@ -868,6 +894,7 @@ main(void)
 			 a_replica_that_has_waited_for_its_primary_is_no_sub_replica,
 			 a_member_without_its_data_awaits_even_a_silent_primary,
 			 a_replaced_primary_closes_the_slots_that_only_its_files_had_opened,
+			 a_restarted_primary_hears_its_replica_before_it_leaves,
 			 a_linked_member_does_not_leave_before_its_primary,
 			 a_restarted_primary_without_slots_follows_members_that_have_all_left,
 			 a_target_ends_a_collision_with_a_source_that_has_failed,
