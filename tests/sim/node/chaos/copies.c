@@ -266,6 +266,8 @@ copies_follow(struct host *host)
 		s->has_role = true;
 	}
 	follow_jobs(host);
+	if (host->node.persist->load.under_way)
+		facts[host->id].loading_us = scheduler_now_us();
 	if (host->node.persist->load.under_way && gained == 0) /* the files may yet be refused */
 		return;
 	FOR_EACH (slot, s->offset != host_offset(host) || s->keys != keys ? BIT(SLOTS) - 1 : gained)

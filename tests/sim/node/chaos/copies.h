@@ -36,6 +36,7 @@ struct node_facts {
 	unsigned siblings;    /* its shard when the round began */
 	unsigned members;     /* the same without spares */
 	uint64_t epoch;       /* its config epoch when it last gained a slot or answered a client */
+	uint64_t loading_us;  /* when it was last seen loading its files */
 	bool is_linked, has_slots;
 	bool won_unlike_stock; /* it has replaced its primary for a cause that stock nodes lack */
 	bool has_served;       /* this process has answered a client */

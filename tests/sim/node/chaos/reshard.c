@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "proto/base/elapsed.h"
 #include "tests/sim/node/chaos/copies.h"
 #include "tests/sim/node/chaos/faults.h"
 #include "tests/sim/node/chaos/plan.h"
@@ -209,9 +210,10 @@ run_moves(void *move)
 	bool is_alone = m->left == 1 && (m->targets & ~copies_complete()) == 0, has_moved;
 	is_alone &=
 		!plan_has(SYNC_REPLICATION) || count_of(m->targets) > 1; /* or it takes no keys */
-	/* As with stock, a new primary serves only from the first tick after 2 s. */
+	/* As with stock, a new primary serves only from the first tick 2 s after its load. */
+	uint64_t ready_us = greater(run.hosts[m->target].booted_us, facts[m->target].loading_us);
 	while (m->kind == MOVE_CLASSIC && faults_struck(ANY_FAULT) == 0 &&
-	       scheduler_now_us() < run.hosts[m->target].booted_us + 2100 * MS)
+	       scheduler_now_us() < ready_us + 2100 * MS)
 		run_sleep(10 * MS);
 	do
 		has_moved =
