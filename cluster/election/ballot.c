@@ -123,7 +123,7 @@ ballot_on_request(struct cluster *c, uint32_t node, const struct bus_head *reque
 {
 	uint16_t stale_slot = 0;
 	if (c->nodes[node].primary == 0)
-		restart_on_request(c);
+		restart_on_request(c, node);
 	enum ballot ballot = ballot_decide(c, node, request, &stale_slot);
 	if (ballot != BALLOT_GRANTED) {
 		unsigned at = out->count;

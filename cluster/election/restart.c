@@ -426,7 +426,7 @@ static void
 repeat_fail(struct cluster *c, struct effects *out)
 {
 	struct restart *r = &c->restart;
-	bool is_due = !node_votes(&c->nodes[0]) || (!r->asked && !c->consent.on);
+	bool is_due = !node_votes(&c->nodes[0]) || (r->asked_ms == 0 && !c->consent.on);
 	if (r->state == RESTART_YIELDING && is_due && c->facts->data_alive &&
 	    c->now_ms - r->failed_ms >= RESTART_FAIL_MS && emit_fail_all(c, out, 0))
 		r->failed_ms = c->now_ms;
@@ -438,7 +438,7 @@ yield_to_any(struct cluster *c, struct effects *out)
 {
 	struct restart *r = &c->restart;
 	if (r->state == RESTART_YIELDING && c->now_ms >= r->until_ms) {
-		r->asked = false;
+		r->asked_ms = 0;
 		decide(c);
 	}
 	for (uint32_t i = 1; i < c->high && r->state != RESTART_YIELDING; i++)
@@ -534,7 +534,7 @@ note_damage(struct cluster *c)
 		return;
 	if (is_new || (r->state == RESTART_YIELDING && c->now_ms >= r->until_ms)) {
 		r->state = RESTART_LISTENING;
-		r->asked = false;
+		r->asked_ms = 0;
 	}
 }
 
@@ -549,7 +549,7 @@ note_quorum(struct cluster *c)
 	if (r->state == RESTART_YIELDING && r->lost_quorum && !c->consent.on &&
 	    c->now_ms >= r->until_ms) {
 		r->state = RESTART_LISTENING;
-		r->asked = false;
+		r->asked_ms = 0;
 	}
 	if (is_heard && r->quorum_ms == 0)
 		r->quorum_ms = c->now_ms;
@@ -634,12 +634,16 @@ restart_note_offset(struct cluster *c, uint32_t node, bool is_newcomer)
 	persist_want(c);
 }
 
+/* Valkey begins its first attempt anew after each collision of epochs, and counts from then. */
 void
-restart_on_request(struct cluster *c)
+restart_on_request(struct cluster *c, uint32_t replica)
 {
 	struct restart *r = &c->restart;
-	if (r->state != RESTART_YIELDING || r->asked)
+	bool begins_anew = !c->nodes[replica].two_phases &&
+			   c->now_ms + RESTART_YIELD_MS_MIN < r->asked_ms + retry_ms(c);
+	if (r->state != RESTART_YIELDING || (r->asked_ms != 0 && !begins_anew))
 		return;
-	r->asked = true;
+	if (r->asked_ms == 0)
+		r->asked_ms = c->now_ms;
 	r->until_ms = c->now_ms + retry_ms(c);
 }

@@ -91,7 +91,7 @@ struct restart {
 	uint64_t quorum_ms;             /* when the bounded waits began; 0: not yet */
 	uint64_t until_ms;              /* YIELDING: when we give up */
 	uint64_t failed_ms;             /* YIELDING: when we sent our last FAIL message */
-	bool asked;                     /* YIELDING: one of our replicas has asked for votes */
+	uint64_t asked_ms;              /* YIELDING: when a replica first asked for votes, or 0 */
 	bool lost_quorum;               /* YIELDING: too few voters were in reach at some time */
 	uint64_t lease_asked_ms, lease_until_ms; /* a replica's (rule "Lease for old data") */
 };
@@ -125,4 +125,4 @@ void restart_on_message(struct cluster *c, uint32_t sender, const struct bus_mod
  * that is not ahead, or has old data and could overtake the best one. */
 bool restart_excludes(const struct cluster *c, uint32_t node);
 /* Notes that one of our replicas asks for votes. It gets time for a second attempt. */
-void restart_on_request(struct cluster *c);
+void restart_on_request(struct cluster *c, uint32_t replica);

@@ -276,7 +276,7 @@ START_TEST(the_fail_message_is_repeated_until_a_replica_asks)
 	struct shard s = yielding();
 	after(&s, RESTART_FAIL_MS);
 	ck_assert_uint_eq(s.h->c->counters.sent[BUS_FAIL], 6);
-	restart_on_request(s.h->c);
+	restart_on_request(s.h->c, s.r);
 	after(&s, RESTART_FAIL_MS);
 	ck_assert_uint_eq(s.h->c->counters.sent[BUS_FAIL], 6);
 	node_fixture_free(s.h);
@@ -406,6 +406,20 @@ START_TEST(a_primary_that_lacks_writes_fails_itself_and_votes)
 	/* Redis tries again after 4T. */
 	ck_assert_int_eq(after(&s, 62000), RESTART_YIELDING);
 	ck_assert_int_eq(after(&s, 3000), RESTART_DECIDED);
+	node_fixture_free(s.h);
+}
+END_TEST
+
+START_TEST(the_wait_for_a_second_attempt_counts_from_the_last_collision)
+{
+	struct shard s = yielding();
+	const uint64_t pauses_ms[] = {10000, 62000, 2000};
+	for (unsigned i = 0; i < 3; i++) {
+		node_fixture_frame(s.h, BUS_AUTH_REQUEST, s.r)->current_epoch++;
+		node_fixture_deliver(s.h, s.r);
+		ck_assert_int_eq(after(&s, pauses_ms[i]), RESTART_YIELDING);
+	}
+	ck_assert_int_eq(after(&s, 1000), RESTART_DECIDED);
 	node_fixture_free(s.h);
 }
 END_TEST
@@ -717,6 +731,7 @@ main(void)
 {
 	return RUN_CASES("restart", a_primary_with_all_writes_decides_at_the_first_header,
 			 a_replica_that_would_not_stand_is_not_waited_for,
+			 the_wait_for_a_second_attempt_counts_from_the_last_collision,
 			 a_primary_that_has_yielded_loses_a_tie_for_its_last_slot,
 			 an_unannounced_import_is_left_to_the_successor_for_two_elections,
 			 any_silent_replica_is_outbid_also_after_another_restart,
