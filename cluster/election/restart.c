@@ -272,12 +272,14 @@ yield_to(struct cluster *c, uint32_t replica, bool knows_all, struct effects *ou
 		   elapsed(r->loaded.offset, c->nodes[replica].offset));
 }
 
-/* A silent member gets T like any node. One that has failed gets only the time for which we do not
- * serve anyway, unless it is the primary that we have declared failed before its T was over. */
+/* A silent member gets T like any node. One that had failed before our start gets only the time for
+ * which we do not serve anyway, unless it is the primary that we have declared failed before its T
+ * was over. */
 static bool
 is_awaited(const struct cluster *c, const struct node *n)
 {
-	bool has_failed = node_has(n, NODE_FAIL) && !(c->restart.won_early && node_is_primary(n));
+	bool has_failed = node_has(n, NODE_FAIL) && n->fail_ms <= c->health.started_ms &&
+			  !(c->restart.won_early && node_is_primary(n));
 	uint64_t wait_ms = has_failed ? 0 : c->config.node_timeout_ms;
 	wait_ms = greater(wait_ms, HEALTH_WRITABLE_MS);
 	/* A slow disk can silence one that loads, and can delay its new role beyond the load. */

@@ -635,6 +635,15 @@ START_TEST(a_silent_replica_gets_the_timeout_once_a_quorum_is_heard)
 	ck_assert_int_eq(after(&s, 0), RESTART_LISTENING);
 	ck_assert_int_eq(after(&s, HEALTH_WRITABLE_MS), RESTART_DECIDED);
 	node_fixture_free(s.h);
+	s = restarted();
+	after(&s, 1);
+	node_fixture_frame(s.h, BUS_FAIL, s.b);
+	s.h->msg.failed = s.h->c->nodes[s.r].id;
+	node_fixture_deliver(s.h, s.b);
+	ck_assert(node_has(&s.h->c->nodes[s.r], NODE_FAIL));
+	ck_assert_int_eq(after(&s, 14000), RESTART_LISTENING);
+	ck_assert_int_eq(after(&s, 1000), RESTART_DECIDED);
+	node_fixture_free(s.h);
 }
 END_TEST
 
