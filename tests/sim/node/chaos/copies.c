@@ -120,6 +120,8 @@ follow_log(unsigned node, unsigned slot, bool is_new_owner)
 			c->discarded &= ~BIT(node);
 		} else {
 			recall_source(c, node, slot);
+			if (HAS(c->holders, node))
+				c->discarded_us[node] = scheduler_now_us();
 			c->discarded |= c->holders & ~c->outdated & BIT(node);
 			c->holders &= ~BIT(node);
 		}

@@ -66,14 +66,28 @@ may_be_unsaved(const struct loss *l, unsigned node)
 	return HAS(faults_struck_during(kinds, got_us, synced_us), node);
 }
 
+/* Returns the siblings that had the write when the node lost it. One that had migrated to another
+ * shard by then does not count. */
+static unsigned
+survivors_of(const struct copies *c, unsigned node)
+{
+	unsigned siblings = facts[node].siblings;
+	unsigned set = (c->holders | c->discarded) & siblings & ~BIT(node);
+	FOR_EACH (other, set & c->discarded)
+		if (c->discarded_us[other] < c->ended_us[node] &&
+		    !HAS(siblings, facts[other].primary) &&
+		    facts[other].primary != facts[node].primary)
+			set &= ~BIT(other);
+	return set;
+}
+
 /* The primary has restarted without the write, and has kept its role. */
 static enum excuse
 excuse_by_restart(const struct loss *l, unsigned node)
 {
 	uint64_t forgot_us = l->copies.forgot_us[node];
 	uint64_t booted_us = forgot_us != 0 ? forgot_us : run.hosts[node].booted_us;
-	unsigned survivors =
-		(l->copies.holders | l->copies.discarded) & facts[node].siblings & ~BIT(node);
+	unsigned survivors = survivors_of(&l->copies, node);
 	unsigned heard = survivors & ~faults_struck_after(ENDS, booted_us + plan.timeout_us / 2) &
 			 ~(plan.stock & faults_struck(ENDS));
 	if (!may_be_unsaved(l, node))
