@@ -632,6 +632,7 @@ START_TEST(a_silent_replica_gets_the_timeout_once_a_quorum_is_heard)
 	node_fixture_free(s.h);
 	s = restarted();
 	failure_set_flags(s.h->c, s.r, NODE_FAIL);
+	s.h->c->nodes[s.r].fail_ms = s.h->c->health.started_ms; /* as nodes.conf gives it */
 	ck_assert_int_eq(after(&s, 0), RESTART_LISTENING);
 	ck_assert_int_eq(after(&s, HEALTH_WRITABLE_MS), RESTART_DECIDED);
 	node_fixture_free(s.h);
