@@ -220,6 +220,16 @@ queued_behind_halt(unsigned asker)
 	return queued | refused;
 }
 
+/* A stopped shard cannot end the job of an earlier round that its old file has brought back. */
+static unsigned
+recalled_by_halted(unsigned node)
+{
+	unsigned set = 0;
+	FOR_EACH (slot, HAS(run.halted, node) ? facts[node].moving & ~facts[node].owned : 0)
+		set |= HAS(moves[slot].ends, node) ? 0 : BIT(slot);
+	return set;
+}
+
 static void
 check_service(void)
 {
@@ -240,7 +250,8 @@ check_service(void)
 			return;
 		show_nodes();
 		FOR_EACH (node, run.nodes)
-			stopped |= facts[node].moving & ~queued_behind_halt(node);
+			stopped |= facts[node].moving & ~queued_behind_halt(node) &
+				   ~recalled_by_halted(node);
 		if (run.halted != 0)
 			judge_halt(stopped);
 		else
