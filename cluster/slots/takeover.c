@@ -211,12 +211,33 @@ is_saved(const struct cluster *c)
 		       sooner(c->nodes[0].config_epoch, c->takeover.known_epoch + 1);
 }
 
+/* Returns the node that has replaced the source of a revocable grant during our claim, or
+ * NODE_NONE. See rule "Deadline of a claim". */
+static uint32_t
+find_new_source(const struct cluster *c)
+{
+	const struct takeover *t = &c->takeover;
+	uint32_t source = view_find(c, &t->request.source);
+	if (t->request.kind != TAKEOVER_PREPARED || t->request.until_ms == UINT64_MAX ||
+	    source == NODE_NONE)
+		return NODE_NONE;
+	for (uint32_t i = 1; i < c->high; i++) {
+		const struct node *n = &c->nodes[i];
+		if (n->in_use && i != source && node_is_primary(n) &&
+		    n->promoted_ms >= t->asked_ms && view_same_shard(c, i, source))
+			return i;
+	}
+	return NODE_NONE;
+}
+
 /* The save has ended in this step, so no frame and no slot table has shown the claim yet. It
  * may be all that kept us from following a successor. */
 static void
 withdraw(struct cluster *c, struct effects *out)
 {
-	uint32_t source = view_find(c, &c->takeover.request.source);
+	uint32_t source = find_new_source(c);
+	if (source == NODE_NONE)
+		source = view_find(c, &c->takeover.request.source);
 	if (source != NODE_NONE && !node_is_primary(&c->nodes[source]))
 		source = NODE_NONE;
 	for (unsigned slot = 0; slot < SLOT_COUNT; slot++) {
@@ -270,8 +291,9 @@ takeover_run(struct cluster *c, struct effects *out)
 		persist_want(c);
 	}
 	if (t->state == TAKEOVER_SAVING && is_saved(c)) {
-		t->state = c->now_ms > t->request.until_ms ? TAKEOVER_TOO_LATE : TAKEOVER_TAKEN;
-		if (t->state == TAKEOVER_TOO_LATE)
+		bool is_late = c->now_ms > t->request.until_ms || find_new_source(c) != NODE_NONE;
+		t->state = is_late ? TAKEOVER_TOO_LATE : TAKEOVER_TAKEN;
+		if (is_late)
 			withdraw(c, out);
 	}
 	if (t->state != TAKEOVER_WAITING)

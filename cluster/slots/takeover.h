@@ -10,7 +10,8 @@
  *   (slots.h "Lose at once, win on disk").
  * - Rule "Deadline of a claim". Nothing is announced after the deadline, because the source may
  *   accept writes again by then. If the save ends too late, the claim is withdrawn. No frame has
- *   shown it by then.
+ *   shown it by then. A failover of the source also ends a revocable grant, because the successor
+ *   may lack its record, and accept writes.
  * - Rule "Check for a successor". A claim that may come at any later time first makes sure that
  *   this node has not been replaced. Its new epoch would otherwise take all slots from its
  *   successor.

@@ -108,6 +108,23 @@ START_TEST(a_slot_that_returns_during_the_save_of_its_loss_waits_for_the_next_sa
 }
 END_TEST
 
+START_TEST(a_revocable_claim_is_withdrawn_if_the_source_is_replaced_during_its_save)
+{
+	for (int is_final = 0; is_final <= 1; is_final++) {
+		begin();
+		uint32_t heir = node_fixture_replica(h, 'r', source);
+		node_fixture_settle(h);
+		ask_as(TAKEOVER_PREPARED, 10, 12, is_final ? UINT64_MAX : h->facts.now_ms + HAND_T);
+		struct bus_head *head = node_fixture_frame(h, BUS_PING, heir);
+		head->replica_of = (struct node_id){0};
+		head->config_epoch = KNOWN_EPOCH;
+		node_fixture_deliver(h, heir);
+		node_fixture_saved(h);
+		ck_assert_uint_eq(h->c->owner[10], is_final ? 0 : heir);
+	}
+}
+END_TEST
+
 START_TEST(a_claim_that_is_saved_too_late_is_withdrawn)
 {
 	begin();
@@ -406,6 +423,7 @@ main(void)
 			 a_slot_that_returns_during_the_save_of_its_loss_waits_for_the_next_save,
 			 a_manual_failover_gets_its_offset_together_with_the_claimed_slots,
 			 a_claim_that_is_saved_too_late_is_withdrawn,
+			 a_revocable_claim_is_withdrawn_if_the_source_is_replaced_during_its_save,
 			 a_primary_follows_its_successor_when_its_last_slots_are_withdrawn,
 			 each_takeover_has_an_epoch_of_its_own,
 			 repeated_claims_do_not_raise_the_epoch_in_equal_steps,
