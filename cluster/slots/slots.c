@@ -371,6 +371,8 @@ slots_leave_empty_shard(struct cluster *c, struct effects *out)
 	if (is_empty && (mine == 0 ? awaits_members(c) : awaits_primary(c)))
 		return;
 	c->succession.leaves_for = (struct node_id){0};
+	if (mine == 0 && node != NODE_NONE && !node_votes(&c->nodes[node]))
+		node = heir_of(c, node, 0); /* it may have been replaced during our load */
 	if (!is_empty || node == NODE_NONE || !node_votes(&c->nodes[node]) || takes_slots(c) ||
 	    (mine != 0 && slots_has_open_import(c)))
 		return;

@@ -282,6 +282,31 @@ is_final(const struct cluster *c)
 	       !slots_is_handed_over(c, (c->takeover.revocable_end - 1) % SLOT_COUNT);
 }
 
+/* A source's successor does not outbid a claim that a restart brings back. So our caller must keep
+ * the keys until the withdrawal is on disk too. */
+static void
+await_save(struct cluster *c, struct effects *out)
+{
+	struct takeover *t = &c->takeover;
+	if (t->withdrawal_number != 0) {
+		if (c->durable_number >= t->withdrawal_number)
+			t->state = TAKEOVER_TOO_LATE;
+		return;
+	}
+	if (!is_saved(c))
+		return;
+	if (find_new_source(c) != NODE_NONE) {
+		withdraw(c, out);
+		persist_want(c);
+		t->withdrawal_number = persist_number(c);
+	} else if (c->now_ms > t->request.until_ms) {
+		t->state = TAKEOVER_TOO_LATE;
+		withdraw(c, out);
+	} else {
+		t->state = TAKEOVER_TAKEN;
+	}
+}
+
 void
 takeover_run(struct cluster *c, struct effects *out)
 {
@@ -290,12 +315,8 @@ takeover_run(struct cluster *c, struct effects *out)
 		t->revocable_end = 0;
 		persist_want(c);
 	}
-	if (t->state == TAKEOVER_SAVING && is_saved(c)) {
-		bool is_late = c->now_ms > t->request.until_ms || find_new_source(c) != NODE_NONE;
-		t->state = is_late ? TAKEOVER_TOO_LATE : TAKEOVER_TAKEN;
-		if (is_late)
-			withdraw(c, out);
-	}
+	if (t->state == TAKEOVER_SAVING)
+		await_save(c, out);
 	if (t->state != TAKEOVER_WAITING)
 		return;
 	t->state = judge(c);

@@ -74,6 +74,7 @@ struct takeover {
 	 * "Revocable claim"). */
 	uint64_t revocable_end;
 	struct node_id revocable_by; /* its source; nobody after a restart */
+	uint64_t withdrawal_number;  /* of the save that takes the claim back; 0: none */
 };
 
 static inline bool

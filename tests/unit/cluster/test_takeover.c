@@ -119,8 +119,13 @@ START_TEST(a_revocable_claim_is_withdrawn_if_the_source_is_replaced_during_its_s
 		head->replica_of = (struct node_id){0};
 		head->config_epoch = KNOWN_EPOCH;
 		node_fixture_deliver(h, heir);
-		node_fixture_saved(h);
+		node_fixture_step(h, &(struct cluster_event){.kind = CLUSTER_PERSISTED,
+							     .number = h->c->in_flight_number});
 		ck_assert_uint_eq(h->c->owner[10], is_final ? 0 : heir);
+		ck_assert_int_eq(h->c->takeover.state, is_final ? TAKEOVER_TAKEN : TAKEOVER_SAVING);
+		node_fixture_saved(h);
+		ck_assert_int_eq(h->c->takeover.state,
+				 is_final ? TAKEOVER_TAKEN : TAKEOVER_TOO_LATE);
 	}
 }
 END_TEST
