@@ -182,6 +182,7 @@ struct cluster {
 	/* Slots of ours that another shard claimed in vain when we first heard it. */
 	struct slot_bitmap contested;
 	struct slot_bitmap imported; /* SETSLOT has given them to this process */
+	struct slot_bitmap visited;  /* the same, but also if they have left again */
 	struct slot_bitmap exported; /* SETSLOT has given them away since their last import */
 	struct slot_bitmap found;    /* they are open only because we had keys of them */
 	bool any_not_claiming;       /* a bit of not_claiming may be set */

@@ -513,6 +513,15 @@ slots_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head, s
 	send_updates(c, sender, head, out);
 }
 
+/* An UPDATE that has stalled may be about an earlier import of the slot. A source that has sent
+ * no key yet may also lack its mark, and would then delete all keys at our claim. */
+static bool
+may_mean_earlier_import(const struct cluster *c, uint16_t slot)
+{
+	return slot_bitmap_has(&c->visited, slot) && !slots_is_reopened(c, slot) &&
+	       !slots_may_have_keys(c, slot);
+}
+
 /* Takes the slots that we import from the sender, and that it says are ours (RULES.md
  * "Open slots and failovers"). */
 static enum update_refusal
@@ -524,7 +533,7 @@ take_imported(struct cluster *c, uint32_t sender, const struct slot_bitmap *ours
 		return refusal;
 	for (unsigned slot = 0; slot < SLOT_COUNT && node_is_primary(&c->nodes[0]); slot++) {
 		if (c->importing_from[slot] == sender && c->owner[slot] == sender &&
-		    slot_bitmap_has(ours, slot)) {
+		    slot_bitmap_has(ours, slot) && !may_mean_earlier_import(c, (uint16_t)slot)) {
 			slots_settle(c, (uint16_t)slot, 0, out);
 			refusal = UPDATE_TAKEN;
 		}
@@ -645,6 +654,7 @@ slots_settle(struct cluster *c, uint16_t slot, uint32_t node, struct effects *ou
 	if (imported && !epoch_is_greatest(c))
 		epoch_take(c, c->live.current_epoch + 1, out);
 	if (node == 0) {
+		slot_bitmap_set(&c->visited, slot, true);
 		c->broadcast = PONG_TO_ALL;
 		persist_slot(c, slot);
 	}

@@ -347,6 +347,12 @@ START_TEST(an_importer_takes_a_slot_only_if_its_source_says_so)
 		ck_assert_uint_eq(k.h->c->owner[11], senders[i] == k.a ? 0 : k.a);
 		ck_assert_uint_eq(k.h->c->owner[12], k.a);
 	}
+	struct bus_msg stalled = k.h->msg;
+	ck_assert_str_eq(node_fixture_command(k.h, "CLUSTER SETSLOT 11 NODE $a"), OK);
+	ck_assert_str_eq(node_fixture_command(k.h, "CLUSTER SETSLOT 11 IMPORTING $a"), OK);
+	k.h->msg = stalled;
+	node_fixture_deliver(k.h, k.a);
+	ck_assert_uint_eq(k.h->c->owner[11], k.a);
 	node_fixture_free(k.h);
 }
 END_TEST
