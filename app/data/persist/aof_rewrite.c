@@ -108,7 +108,8 @@ aof_rewrite_note_base(struct persist_lcore *first, uint64_t size)
 	}
 }
 
-/* Without a base nothing is durable, and attempts add no files. They then wait 1 minute at most. */
+/* Without a base nothing is durable, and attempts add no files. They then wait 1 minute at most,
+ * or 1 s if writes wait for that base. */
 static void
 on_failure(struct persist_lcore *first)
 {
@@ -117,7 +118,7 @@ on_failure(struct persist_lcore *first)
 	unsigned minutes = 1;
 	r->last_failed = true;
 	r->retry_at_us = first->now_us + SECOND_US;
-	if (++r->failures < QUICK_RETRIES || aof->state == AOF_OFF)
+	if (++r->failures < QUICK_RETRIES || aof->state == AOF_OFF || aof->awaits_base)
 		return;
 	for (unsigned i = QUICK_RETRIES; aof->state == AOF_ON && i < r->failures; i++)
 		minutes = 2 * minutes < RETRY_MINUTES_MAX ? 2 * minutes : RETRY_MINUTES_MAX;

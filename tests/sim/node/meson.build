@@ -73,7 +73,7 @@ if unsanitized
       'replaced_primary_collides', 'best_replica_is_cut_off', 'stopped_replica_is_whole', 'import_is_saved_late', 'held_clients_leave',
       'crossing_moves_stop', 'source_returns_empty', 'moved_keys_are_synced', 'handover_loses_writes',
       'handover_leaves_keys', 'handover_stops', 'grant_expires', 'first_slot_returns', 'replaced_target_claims',
-      'claim_is_saved_late', 'grant_awaits_its_sync', 'source_disk_is_full',
+      'claim_is_saved_late', 'grant_awaits_its_sync', 'source_disk_is_full', 'base_awaits_disk_space',
       'members_miss_move', 'source_wins_unheard', 'restart_awaits_stream', 'keeper_lacks_write', 'founder_becomes_spare',
       'winner_returns_empty', 'unsynced_replica_wins', 'restarted_replica_loses', 'newcomer_is_forced',
       'slots_lost_while_loading', 'two_winners', 'target_loses_power', 'keeper_finishes_stream', 'keeper_repeats_notice']

@@ -263,6 +263,22 @@ disk_hangs(void)
 	faults_begin(HUNG_DISK, 0, NEVER);
 }
 
+/* The replica applies nothing until it has written the base of its full sync. */
+static void
+base_awaits_disk_space(void)
+{
+	faults_begin(KILL, 1, 2 * SECOND);
+	clients_burst(0);
+	run_sleep(1500 * MS);
+	faults_begin(KILL, 0, SECOND);
+	faults_begin(FULL_DISK, 1, 8 * SECOND);
+	run_sleep(8 * SECOND);
+	uint64_t offset = host_offset(&run.hosts[0]);
+	run_sleep(3 * SECOND);
+	if (host_offset(&run.hosts[1]) < offset)
+		violate("n1 has disk space again, and still applies nothing");
+}
+
 /* The replica's only file is that of its first full sync. It must count as data. */
 static void
 first_sync_counts(void)
@@ -885,6 +901,7 @@ static const struct scenario scenarios[] = {
 	{"handover_stops",           claim_is_unheard,         {GROWS}},
 	{"moved_keys_are_synced",    moved_keys_are_synced,    {SHORT | BIT(EVERYSEC)}},
 	{"claim_is_saved_late",      claim_is_saved_late,      {SHORT}},
+	{"base_awaits_disk_space",   base_awaits_disk_space,   {SHORT | BIT(ALWAYS)}},
 	{"source_disk_is_full",      source_disk_is_full,      {SHORT | BIT(EVERYSEC)}},
 	{"grant_awaits_its_sync",    grant_awaits_its_sync,    {SYNC | SHORT | BIT(EVERYSEC)}},
 	{"members_miss_move",        members_miss_move,        {SYNC | SHORT | BIT(ALWAYS)}},
