@@ -393,14 +393,27 @@ succeeds_empty_primary(const struct cluster *c, uint32_t mine, uint32_t node)
 	       n->config_epoch > primary->config_epoch && view_same_shard(c, mine, node);
 }
 
+/* A sibling has won all but slots whose keys our primary has moved away. An election for those
+ * would give the shard a second primary, which would serve them empty. */
+static bool
+leaves_only_exports(const struct cluster *c, uint32_t mine, uint32_t node)
+{
+	if (mine == 0 || !view_same_shard(c, mine, node))
+		return false;
+	for (unsigned byte = 0; byte < SLOT_BITMAP_SIZE; byte++)
+		if ((c->nodes[mine].slots.bytes[byte] & ~c->exported.bytes[byte]) != 0)
+			return false;
+	return true;
+}
+
 static void
 settle_claim(struct cluster *c, uint32_t node, const struct taking *taking, struct effects *out)
 {
 	uint32_t mine = view_my_primary(c);
 	if (taking->from_mine > 0)
 		grant_note_on_loss(c, node);
-	bool all_lost =
-		taking->from_mine > 0 && mine != NODE_NONE && c->nodes[mine].slot_count == 0;
+	bool all_lost = taking->from_mine > 0 && mine != NODE_NONE &&
+			(c->nodes[mine].slot_count == 0 || leaves_only_exports(c, mine, node));
 	if (all_lost)
 		node = heir_of(c, mine, node);
 	bool may_leave = c->config.allow_replica_migration || taking->claimed == taking->from_mine;
@@ -434,6 +447,21 @@ settle_claim(struct cluster *c, uint32_t node, const struct taking *taking, stru
 	}
 }
 
+/* The keys that we have migrated are with the target's successor, also if that lacks some of the
+ * target's slots. */
+static void
+follow_new_target(struct cluster *c, uint32_t node)
+{
+	const struct node *n = &c->nodes[node];
+	for (uint16_t slot = 0; slot < SLOT_COUNT && n->promoted_ms == c->now_ms; slot++) {
+		uint32_t target = c->migrating_to[slot];
+		if (target != NODE_NONE && node_votes(&c->nodes[target]) && node_votes(n) &&
+		    c->nodes[target].config_epoch < n->config_epoch &&
+		    view_same_shard(c, target, node))
+			slots_open(c, slot, NODE_NONE, node);
+	}
+}
+
 void
 slots_claimed(struct cluster *c, uint32_t node, uint64_t epoch, const struct slot_bitmap *claimed,
 	      struct effects *out)
@@ -449,6 +477,7 @@ slots_claimed(struct cluster *c, uint32_t node, uint64_t epoch, const struct slo
 		}
 	}
 	note_unclaimed(c, node, claimed);
+	follow_new_target(c, node);
 	settle_claim(c, node, &taking, out);
 }
 

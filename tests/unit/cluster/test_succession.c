@@ -323,6 +323,42 @@ START_TEST(a_winner_takes_no_imported_slot_that_has_moved_again)
 }
 END_TEST
 
+START_TEST(a_replica_does_not_stay_behind_for_a_slot_that_was_given_away)
+{
+	for (unsigned is_given = 0; is_given < 2; is_given++) {
+		uint32_t primary = begin_as_replica();
+		uint32_t sibling = node_fixture_replica(h, 's', primary);
+		if (is_given)
+			replicate("CLUSTER SETSLOT 9 NODE $b");
+		struct bus_head *head = node_fixture_frame(h, BUS_PING, primary);
+		head->config_epoch = 200;
+		slot_bitmap_set(&head->slots, 9, true);
+		node_fixture_deliver(h, primary);
+		head = node_fixture_frame(h, BUS_PING, sibling);
+		head->replica_of = (struct node_id){0};
+		head->config_epoch = 201;
+		slot_bitmap_set(&head->slots, 9, false);
+		node_fixture_deliver(h, sibling);
+		ck_assert_uint_eq(h->c->nodes[0].primary, is_given ? sibling : primary);
+	}
+}
+END_TEST
+
+START_TEST(a_source_turns_to_a_successor_that_lacks_a_slot_of_its_target)
+{
+	begin();
+	uint32_t heir = node_fixture_replica(h, 's', source);
+	node_fixture_command(h, "CLUSTER SETSLOT 0 MIGRATING $b");
+	struct bus_head *head = node_fixture_frame(h, BUS_PING, heir);
+	head->replica_of = (struct node_id){0};
+	head->config_epoch = 200;
+	slot_bitmap_set(&head->slots, 10, false);
+	node_fixture_deliver(h, heir);
+	ck_assert_uint_eq(h->c->owner[10], source);
+	ck_assert_uint_eq(h->c->migrating_to[0], heir);
+}
+END_TEST
+
 START_TEST(a_winner_ends_all_imports_that_its_primary_has_not_lost)
 {
 	uint32_t primary = begin_as_replica();
@@ -895,6 +931,8 @@ main(void)
 			 a_member_without_its_data_awaits_even_a_silent_primary,
 			 a_replaced_primary_closes_the_slots_that_only_its_files_had_opened,
 			 a_restarted_primary_hears_its_replica_before_it_leaves,
+			 a_replica_does_not_stay_behind_for_a_slot_that_was_given_away,
+			 a_source_turns_to_a_successor_that_lacks_a_slot_of_its_target,
 			 a_linked_member_does_not_leave_before_its_primary,
 			 a_restarted_primary_without_slots_follows_members_that_have_all_left,
 			 a_target_ends_a_collision_with_a_source_that_has_failed,

@@ -134,6 +134,10 @@ resume(unsigned slot)
 	unsigned unsettled = unsettled_nodes(slot), owner = copies_owner(slot);
 	unsigned source = facts[moves[slot].source].primary;
 	unsigned target = facts[moves[slot].target].primary;
+	/* A replaced target stays a primary if it has a slot that its successor lacks. */
+	FOR_EACH (heir, owner != target ? unsettled & ~BIT(source) & ~BIT(owner) : 0)
+		if (facts[heir].replaced == target)
+			target = heir;
 	if (unsettled != 0 || owner == NOBODY)
 		excuse(reshard_was_disturbed(slot) ? RESHARD_RESUMED : NO_EXCUSE,
 		       "slot %u is open at %#x, and owned by n%u", slots[slot].number, unsettled,
