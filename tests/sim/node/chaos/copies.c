@@ -78,6 +78,15 @@ heirs_of(unsigned node)
 }
 
 static void
+note_discard(struct copies *c, unsigned node)
+{
+	bool is_outsider =
+		c->owner != NOBODY && !HAS(facts[c->owner].siblings | copies_shard(c->owner), node);
+	c->discarded_us[node] = scheduler_now_us();
+	c->passed_on = is_outsider ? c->passed_on | BIT(node) : c->passed_on & ~BIT(node);
+}
+
+static void
 follow_log(unsigned node, unsigned slot, bool is_new_owner)
 {
 	struct span log = host_string(&run.hosts[node], slots[slot].log);
@@ -121,7 +130,7 @@ follow_log(unsigned node, unsigned slot, bool is_new_owner)
 		} else {
 			recall_source(c, node, slot);
 			if (HAS(c->holders, node))
-				c->discarded_us[node] = scheduler_now_us();
+				note_discard(c, node);
 			c->discarded |= c->holders & ~c->outdated & BIT(node);
 			c->holders &= ~BIT(node);
 		}

@@ -12,6 +12,7 @@ struct copies {
 	unsigned holders;   /* running nodes that have it */
 	unsigned ended;     /* nodes that ended with it, and have not got it again */
 	unsigned discarded; /* nodes that deleted it in this round, and have not got it again */
+	unsigned passed_on; /* those of them that belonged to another shard than the owner then */
 	unsigned outdated;  /* nodes that have it from a file of the time before the slot left */
 	unsigned reloaded;  /* nodes that have served with it after a restart, and ended again */
 	unsigned owner;     /* the last node that began to serve it */

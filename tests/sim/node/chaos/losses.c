@@ -203,11 +203,7 @@ static unsigned
 holders_and_deleters(const struct loss *l)
 {
 	const struct copies *c = &l->copies;
-	unsigned set = c->holders | c->discarded;
-	FOR_EACH (node, c->discarded & l->move->sources & ~facts[c->owner].siblings)
-		if (c->got_us[node] < sooner(c->got_us[c->owner], c->got_us[l->move->target]))
-			set &= ~BIT(node);
-	return set;
+	return c->holders | (c->discarded & (~c->passed_on | facts[c->owner].siblings));
 }
 
 static enum excuse
