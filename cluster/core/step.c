@@ -304,6 +304,7 @@ take_heartbeat(struct cluster *c, uint32_t sender, const struct cluster_event *e
 	gossip_process_extensions(c, sender, &msg->ping, out);
 	if (msg->head.type != BUS_PONG || event->link != n->out)
 		return;
+	slots_on_pong(c, sender, &msg->head, out);
 	stale_marks_on_pong(c, sender, &msg->head);
 	agreement_on_pong(c, sender, &msg->head, out);
 	if (has_shard_id)

@@ -400,8 +400,9 @@ leaves_only_exports(const struct cluster *c, uint32_t mine, uint32_t node)
 {
 	if (mine == 0 || !view_same_shard(c, mine, node))
 		return false;
-	for (unsigned byte = 0; byte < SLOT_BITMAP_SIZE; byte++)
-		if ((c->nodes[mine].slots.bytes[byte] & ~c->exported.bytes[byte]) != 0)
+	for (uint16_t slot = 0; slot < SLOT_COUNT; slot++)
+		if (c->owner[slot] == mine &&
+		    (!slot_bitmap_has(&c->exported, slot) || slots_may_have_keys(c, slot)))
 			return false;
 	return true;
 }
@@ -542,6 +543,12 @@ slots_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head, s
 	send_updates(c, sender, head, out);
 }
 
+static bool
+imports_from(const struct cluster *c, uint16_t slot, uint32_t owner)
+{
+	return c->importing_from[slot] == owner && c->owner[slot] == owner;
+}
+
 /* An UPDATE that has stalled may be about an earlier import of the slot. A source that has sent
  * no key yet may also lack its mark, and would then delete all keys at our claim. */
 static bool
@@ -560,14 +567,32 @@ take_imported(struct cluster *c, uint32_t sender, const struct slot_bitmap *ours
 	enum update_refusal refusal = UPDATE_MYSELF;
 	if (succession_is_suspected(c))
 		return refusal;
-	for (unsigned slot = 0; slot < SLOT_COUNT && node_is_primary(&c->nodes[0]); slot++) {
-		if (c->importing_from[slot] == sender && c->owner[slot] == sender &&
-		    slot_bitmap_has(ours, slot) && !may_mean_earlier_import(c, (uint16_t)slot)) {
-			slots_settle(c, (uint16_t)slot, 0, out);
-			refusal = UPDATE_TAKEN;
+	for (uint16_t slot = 0; slot < SLOT_COUNT && node_is_primary(&c->nodes[0]); slot++) {
+		if (!imports_from(c, slot, sender) || !slot_bitmap_has(ours, slot))
+			continue;
+		refusal = UPDATE_TAKEN;
+		if (may_mean_earlier_import(c, slot)) {
+			slot_bitmap_set(&c->doubted, slot, true);
+			c->doubted_ms = c->now_ms;
+			c->nodes[sender].ping_pending = true;
+		} else {
+			slots_settle(c, slot, 0, out);
 		}
 	}
 	return refusal;
+}
+
+void
+slots_on_pong(struct cluster *c, uint32_t sender, const struct bus_head *head, struct effects *out)
+{
+	if (c->doubted_ms == 0 || c->nodes[sender].acked_ms < c->doubted_ms ||
+	    slots_are_none(&c->doubted) || !node_is_primary(&c->nodes[0]) ||
+	    succession_is_suspected(c))
+		return;
+	for (uint16_t slot = 0; slot < SLOT_COUNT; slot++)
+		if (slot_bitmap_has(&c->doubted, slot) && imports_from(c, slot, sender) &&
+		    !slot_bitmap_has(&head->slots, slot))
+			slots_settle(c, slot, 0, out);
 }
 
 /* The claimant may have joined our shard while we were down. An UPDATE names no shard, so we would
@@ -684,6 +709,7 @@ slots_settle(struct cluster *c, uint16_t slot, uint32_t node, struct effects *ou
 		epoch_take(c, c->live.current_epoch + 1, out);
 	if (node == 0) {
 		slot_bitmap_set(&c->visited, slot, true);
+		slot_bitmap_set(&c->doubted, slot, false);
 		c->broadcast = PONG_TO_ALL;
 		persist_slot(c, slot);
 	}
@@ -706,6 +732,7 @@ slots_open(struct cluster *c, uint16_t slot, uint32_t importing_from, uint32_t m
 	if (c->owner[slot] != 0)
 		slot_bitmap_set(&c->imported, slot, false);
 	slot_bitmap_set(&c->found, slot, false);
+	slot_bitmap_set(&c->doubted, slot, false);
 	slot_bitmap_set(&c->contested, slot, false);
 	c->importing_from[slot] = importing_from;
 	c->migrating_to[slot] = migrating_to;

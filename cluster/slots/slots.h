@@ -76,6 +76,9 @@ void slots_open(struct cluster *c, uint16_t slot, uint32_t importing_from,
 		uint32_t migrating_to); /* NODE_NONE: no such mark */
 /* Makes the marks that name old name node, which has replaced it in a failover. */
 void slots_redirect(struct cluster *c, uint32_t old, uint32_t node);
+/* Ends the imports whose UPDATE may have been old, if this answer to our PING confirms it. */
+void slots_on_pong(struct cluster *c, uint32_t sender, const struct bus_head *head,
+		   struct effects *out);
 /* Removes a replica's marks after a full sync, which may have skipped the end of a move. */
 void slots_on_resync(struct cluster *c);
 /* Removes all marks. The caller requests the save. */

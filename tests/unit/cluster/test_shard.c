@@ -352,7 +352,12 @@ START_TEST(an_importer_takes_a_slot_only_if_its_source_says_so)
 	ck_assert_str_eq(node_fixture_command(k.h, "CLUSTER SETSLOT 11 IMPORTING $a"), OK);
 	k.h->msg = stalled;
 	node_fixture_deliver(k.h, k.a);
-	ck_assert_uint_eq(k.h->c->owner[11], k.a);
+	for (int has_left = 0; has_left <= 1; has_left++) {
+		k.h->c->nodes[k.a].ping_sent_ms = k.h->facts.now_ms;
+		slot_bitmap_set(&node_fixture_frame(k.h, BUS_PONG, k.a)->slots, 11, !has_left);
+		node_fixture_deliver(k.h, k.a);
+		ck_assert_uint_eq(k.h->c->owner[11], has_left ? 0 : k.a);
+	}
 	node_fixture_free(k.h);
 }
 END_TEST

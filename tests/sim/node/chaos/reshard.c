@@ -137,7 +137,7 @@ resume(unsigned slot)
 	/* A replaced target stays a primary if it has a slot that its successor lacks. */
 	FOR_EACH (heir, owner != target ? unsettled & ~BIT(source) & ~BIT(owner) : 0)
 		if (facts[heir].replaced == target)
-			target = heir;
+			moves[slot].target = target = heir;
 	if (unsettled != 0 || owner == NOBODY)
 		excuse(reshard_was_disturbed(slot) ? RESHARD_RESUMED : NO_EXCUSE,
 		       "slot %u is open at %#x, and owned by n%u", slots[slot].number, unsettled,
