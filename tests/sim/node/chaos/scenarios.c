@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "app/data/persist/aof_state.h"
 #include "app/node/cluster/cluster_node_state.h"
 #include "cluster/core/view.h"
 #include "tests/sim/node/chaos/arbiter_scenarios.h"
@@ -263,7 +264,7 @@ disk_hangs(void)
 	faults_begin(HUNG_DISK, 0, NEVER);
 }
 
-/* The replica applies nothing until it has written the base of its full sync. */
+/* The replica holds its stream back until it has written the base of its full sync. */
 static void
 base_awaits_disk_space(void)
 {
@@ -272,8 +273,10 @@ base_awaits_disk_space(void)
 	run_sleep(1500 * MS);
 	faults_begin(KILL, 0, SECOND);
 	faults_begin(FULL_DISK, 1, 8 * SECOND);
-	run_sleep(8 * SECOND);
+	run_sleep(7900 * MS);
 	uint64_t offset = host_offset(&run.hosts[0]);
+	if (!run.hosts[1].node.persist->aof->awaits_base)
+		violate("the scenario fails: n1 does not wait for its disk");
 	run_sleep(3 * SECOND);
 	if (host_offset(&run.hosts[1]) < offset)
 		violate("n1 has disk space again, and still applies nothing");
