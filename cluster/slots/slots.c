@@ -407,6 +407,17 @@ leaves_only_exports(const struct cluster *c, uint32_t mine, uint32_t node)
 	return true;
 }
 
+/* After a restart our view may have slots that have left. We cannot stand for those anyway, and a
+ * winner that has restarted too can yield only to its own replicas. */
+static bool
+has_missed_failover(const struct cluster *c, uint32_t mine, uint32_t node)
+{
+	const struct node *n = &c->nodes[node];
+	return mine != 0 && !c->consent.on && c->facts->data_fresh_ms == 0 && n->is_unheard &&
+	       n->promoted_ms != 0 && view_same_shard(c, mine, node) &&
+	       n->slot_count > c->nodes[mine].slot_count;
+}
+
 static void
 settle_claim(struct cluster *c, uint32_t node, const struct taking *taking, struct effects *out)
 {
@@ -414,7 +425,8 @@ settle_claim(struct cluster *c, uint32_t node, const struct taking *taking, stru
 	if (taking->from_mine > 0)
 		grant_note_on_loss(c, node);
 	bool all_lost = taking->from_mine > 0 && mine != NODE_NONE &&
-			(c->nodes[mine].slot_count == 0 || leaves_only_exports(c, mine, node));
+			(c->nodes[mine].slot_count == 0 || leaves_only_exports(c, mine, node) ||
+			 has_missed_failover(c, mine, node));
 	if (all_lost)
 		node = heir_of(c, mine, node);
 	bool may_leave = c->config.allow_replica_migration || taking->claimed == taking->from_mine;

@@ -325,10 +325,13 @@ END_TEST
 
 START_TEST(a_replica_does_not_stay_behind_for_a_slot_that_was_given_away)
 {
-	for (unsigned is_given = 0; is_given < 2; is_given++) {
+	enum { KEPT, GIVEN, RESTARTED, CASES };
+	for (int i = 0; i < CASES; i++) {
 		uint32_t primary = begin_as_replica();
 		uint32_t sibling = node_fixture_replica(h, 's', primary);
-		if (is_given)
+		h->c->nodes[sibling].is_unheard = i == RESTARTED;
+		h->facts.data_fresh_ms = i == RESTARTED ? 0 : h->facts.now_ms;
+		if (i == GIVEN)
 			replicate("CLUSTER SETSLOT 9 NODE $b");
 		struct bus_head *head = node_fixture_frame(h, BUS_PING, primary);
 		head->config_epoch = 200;
@@ -339,7 +342,7 @@ START_TEST(a_replica_does_not_stay_behind_for_a_slot_that_was_given_away)
 		head->config_epoch = 201;
 		slot_bitmap_set(&head->slots, 9, false);
 		node_fixture_deliver(h, sibling);
-		ck_assert_uint_eq(h->c->nodes[0].primary, is_given ? sibling : primary);
+		ck_assert_uint_eq(h->c->nodes[0].primary, i != KEPT ? sibling : primary);
 	}
 }
 END_TEST
