@@ -5,10 +5,12 @@
 #include <sys/resource.h>
 #include <time.h>
 
+#include "app/sys/threads/monotonic.h"
 #include "app/sys/threads/thread.h"
 #include "proto/base/assert.h"
 
 #define BACKGROUND_NICE 10
+#define YIELD_SPACING   4 /* the time between two yields, in multiples of what the first one took */
 
 /* Returns false after a signal, or when the next tick is due. */
 static bool
@@ -23,10 +25,24 @@ await_post(struct worker *worker)
 	return sem_clockwait(&worker->posted, CLOCK_MONOTONIC, &until) == 0;
 }
 
+/* Without a yield, a thread that needs this core waits for a 4 ms slice. But a thread that is
+ * always busy keeps the core for many slices, so a long yield postpones the next one. */
+static void
+let_others_run(uint64_t *due_us)
+{
+	uint64_t began_us = monotonic_us();
+	if (began_us < *due_us)
+		return;
+	sched_yield();
+	uint64_t now_us = monotonic_us();
+	*due_us = now_us + YIELD_SPACING * (now_us - began_us);
+}
+
 static void *
 work(void *argument)
 {
 	struct worker *worker = argument;
+	uint64_t yield_due_us = 0;
 	if (worker->background)
 		setpriority(PRIO_PROCESS, 0, BACKGROUND_NICE); /* a failure is harmless */
 	for (;;) {
@@ -40,9 +56,8 @@ work(void *argument)
 		atomic_store(&worker->finished, next + 1);
 		if (worker->notify != NULL)
 			worker->notify(worker->owner);
-		/* Otherwise a thread that needs this core waits for a 4 ms slice. */
 		if (worker->background)
-			sched_yield();
+			let_others_run(&yield_due_us);
 	}
 }
 

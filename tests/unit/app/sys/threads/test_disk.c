@@ -2,6 +2,8 @@
  * the lock of a configuration file. */
 #include <errno.h>
 #include <fcntl.h>
+#include <sched.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -220,6 +222,31 @@ START_TEST(a_file_of_more_than_64_megabytes_is_refused_and_not_cut)
 }
 END_TEST
 
+static atomic_uint yields;
+
+/* Stands for a busy thread on the helper's core. */
+int
+sched_yield(void)
+{
+	yields++;
+	return usleep(50000);
+}
+
+START_TEST(a_busy_core_does_not_delay_each_job_of_a_background_helper)
+{
+	struct disk *disk = start();
+	static struct disk_job jobs[DISK_JOBS_MAX - 1];
+	yields = 0;
+	for (unsigned i = 0; i < DISK_JOBS_MAX - 1; i++) {
+		jobs[i].run = run_note;
+		ck_assert(disk_submit(disk, &jobs[i]));
+	}
+	stop(disk);
+	ck_assert_uint_gt(yields, 0);
+	ck_assert_uint_lt(yields, DISK_JOBS_MAX / 4);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -230,5 +257,6 @@ main(void)
 			 lines_are_appended_to_a_file_that_was_opened_or_replaced,
 			 a_locked_file_is_held_and_the_lock_moves_to_what_replaces_it,
 			 a_file_that_cannot_be_opened_is_a_failure,
-			 a_file_of_more_than_64_megabytes_is_refused_and_not_cut);
+			 a_file_of_more_than_64_megabytes_is_refused_and_not_cut,
+			 a_busy_core_does_not_delay_each_job_of_a_background_helper);
 }
