@@ -13,7 +13,8 @@
  *   operator asks for, counts when it is on disk. Other owners of slots and their marks
  *   (importing, migrating) need only outlive the process: an operator moves thousands of slots,
  *   one after the other, and Redis does not fsync for those either. A power failure may take back
- *   the last second of them. What else changes, as a peer's address, may be written later.
+ *   the last second of them, except with appendfsync always. What else changes, as a peer's
+ *   address, may be written later.
  *
  * Redis writes and fsyncs at the end of an event loop turn, before it writes to any socket
  * (clusterBeforeSleep()). That gives the same order, but its heartbeats wait too.

@@ -231,14 +231,16 @@ write_if_due(struct cluster_node *node)
 /*
  * Appends the changed slots to nodes.conf, unless the helper thread is replacing the file or has
  * yet to write a change that the lines may depend on. Even such a write can wait for a busy disk,
- * which cluster-shard-timeout does not allow.
+ * which cluster-shard-timeout does not allow. With appendfsync always, a mark must be as durable as
+ * the keys that it protects.
  */
 static bool
 append_slots(struct cluster_node *node)
 {
 	struct save *s = &node->save;
-	if (!s->extensible || s->with_helper || s->dirty ||
-	    node->of.config->cluster_shard_timeout_ms != 0)
+	const struct config *config = node->of.config;
+	if (!s->extensible || s->with_helper || s->dirty || config->cluster_shard_timeout_ms != 0 ||
+	    (config->appendonly && config->appendfsync == AOF_SYNC_ALWAYS))
 		return false;
 	size_t len = nodes_file_write_slots(node->cluster, s->text, s->size);
 	ASSERT(len <= s->size);

@@ -49,3 +49,15 @@ def test_a_new_role_is_told_on_a_link_that_comes_up_during_its_save(counts):
             lab.ask(replica, "DEBUG", "DISABLE-CLUSTER-RECONNECTION", 0)
             check(admin.receive() == b"OK", "the role is saved")
         wait_until(lambda: lab.flags(primary, replica) == {"slave"}, "the primary knows its replica")
+
+
+def test_with_appendfsync_always_a_mark_is_synced_before_the_reply():
+    with Cluster(2, 0, ("--appendonly", "yes", "--appendfsync", "always")) as lab:
+        lab.cli(1, "CLUSTER", "ADDSLOTSRANGE", "0", "16383")
+        lab.cli(1, "CLUSTER", "MEET", "10.78.0.12", "6379")
+        wait_until(lambda: lab.info(2)["cluster_state"] == "ok", "the cluster is ok", 25)
+        source = lab.cli(1, "CLUSTER", "MYID")
+        for slot in range(10):
+            saves = lab.counters(2)["cluster_saves"]
+            assert lab.cli(2, "CLUSTER", "SETSLOT", str(slot), "IMPORTING", source) == "OK"
+            assert lab.counters(2)["cluster_saves"] > saves
