@@ -76,6 +76,13 @@ send_to(struct cluster *c, struct effects *out, bus_link link, const struct bus_
 	c->counters.sent[msg->head.type]++;
 }
 
+/* A demoted node shows itself as a primary until it has saved its role, but does not serve. */
+static bool
+shows_lost_role(const struct cluster *c)
+{
+	return node_is_replica(&c->nodes[0]) && node_id_is_nobody(&c->durable.replica_of);
+}
+
 static void
 fill_head(const struct cluster *c, struct bus_head *head, enum bus_type type,
 	  const struct public_state *state)
@@ -98,7 +105,7 @@ fill_head(const struct cluster *c, struct bus_head *head, enum bus_type type,
 				  .sender = me->id,
 				  .replica_of = state->replica_of,
 				  .slots = state->slots,
-				  .state_ok = c->health.ok};
+				  .state_ok = c->health.ok && !shows_lost_role(c)};
 	/* Light messages are for peers that say they read them (RULES.md "Light messages"); bit 12
 	 * promises more than that (RULES.md "Flags of a node"). */
 	flags |= NODE_LIGHT_PUBLISH;

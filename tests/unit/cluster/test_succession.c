@@ -904,6 +904,25 @@ START_TEST(a_restarted_primary_leaves_its_imports_to_a_successor_that_repeats_th
 }
 END_TEST
 
+START_TEST(a_demoted_primary_is_not_ok_until_it_shows_its_new_role)
+{
+	begin();
+	struct bus_head *head = node_fixture_frame(h, BUS_PING, replica);
+	head->replica_of = (struct node_id){0};
+	head->config_epoch = head->current_epoch = 200;
+	node_fixture_deliver(h, replica);
+	node_fixture_tick(h, 1);
+	for (unsigned is_saved = 0; is_saved < 2; is_saved++) {
+		node_fixture_frame(h, BUS_PING, replica);
+		node_fixture_deliver(h, replica);
+		const struct bus_head *shown = &node_fixture_sent(h, BUS_PONG)->msg->head;
+		ck_assert(h->c->health.ok && shown->state_ok == is_saved);
+		ck_assert(node_id_is_nobody(&shown->replica_of) == !is_saved);
+		node_fixture_saved(h);
+	}
+}
+END_TEST
+
 int
 main(void)
 {
@@ -949,5 +968,6 @@ main(void)
 			 a_lagging_replica_opens_no_slot_that_was_handed_over_and_back,
 			 a_primary_without_slots_is_ok_once_its_members_have_left,
 			 an_export_whose_claim_overtakes_the_stream_opens_no_import_later,
-			 a_slot_that_the_predecessor_has_imported_is_not_left_without_an_owner);
+			 a_slot_that_the_predecessor_has_imported_is_not_left_without_an_owner,
+			 a_demoted_primary_is_not_ok_until_it_shows_its_new_role);
 }
