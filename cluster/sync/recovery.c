@@ -340,8 +340,9 @@ wait_of(const struct cluster *c, const struct hearing *h, const struct status *c
 	const struct status *own = h->all[0];
 	uint32_t primary = view_my_primary(c);
 	uint64_t flags = own->flags | h->flags;
-	if (primary == NODE_NONE ||
-	    (!node_votes(&c->nodes[primary]) && own->witness.saved_roster.members.count == 0))
+	bool is_new = own->witness.saved_roster.members.count == 0 &&
+		      !(primary == 0 && c->consent.lost_data);
+	if (primary == NODE_NONE || (!node_votes(&c->nodes[primary]) && is_new))
 		return SYNC_WAIT_NONE;
 	if ((own->flags & STATUS_REFUSES) != 0 ||
 	    ((h->flags & STATUS_REFUSES) != 0 && chosen == NULL))

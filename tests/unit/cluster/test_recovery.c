@@ -228,6 +228,25 @@ START_TEST(a_primary_that_has_left_the_mode_is_replaced_only_if_it_yields)
 }
 END_TEST
 
+START_TEST(a_restarted_primary_without_slots_or_members_says_why_it_waits)
+{
+	be_primary();
+	for (uint16_t slot = 0; slot < SLOT_COUNT; slot++)
+		if (h->c->owner[slot] == 0)
+			view_set_owner(h->c, slot, voters[0]);
+	have_roster('m', 'm', "");
+	report->leads = report->whole = h->c->consent.leads = false;
+	h->c->consent.lost_data = true;
+	h->c->nodes[sibling].flags |= NODE_NOFAILOVER;
+	h->c->nodes[sibling].offset = h->facts.offset + 1;
+	h->c->nodes[sibling].offset_ms = h->facts.now_ms;
+	node_fixture_settle(h);
+	pass(1);
+	pass(sync_lease_ms(HAND_T));
+	ck_assert(!h->c->consent.leads && recovery_fails_state(h->c));
+}
+END_TEST
+
 int
 main(void)
 {
@@ -243,5 +262,6 @@ main(void)
 			 a_primary_switches_when_its_replicas_agree,
 			 a_replica_that_is_down_delays_the_switch_until_it_is_forgotten,
 			 a_replica_leaves_the_mode_after_its_primary,
-			 a_primary_that_has_left_the_mode_is_replaced_only_if_it_yields);
+			 a_primary_that_has_left_the_mode_is_replaced_only_if_it_yields,
+			 a_restarted_primary_without_slots_or_members_says_why_it_waits);
 }
