@@ -304,9 +304,9 @@ has_won(const struct cluster *c, const struct node *n)
 }
 
 bool
-restart_has_yielded(const struct cluster *c)
+restart_is_replaced(const struct cluster *c)
 {
-	if (c->restart.state != RESTART_YIELDING || c->consent.on)
+	if (c->health.was_ok || c->consent.on)
 		return false;
 	for (const struct node *n = c->nodes + 1; n < c->nodes + c->high; n++)
 		if (has_won(c, n) && n->was_replica && node_votes(n))

@@ -98,8 +98,8 @@ struct restart {
 
 /* Returns whether we are a restarted primary whose shard may have newer data. */
 bool restart_may_lack_writes(const struct cluster *c);
-/* Returns whether we still yield, without sync-replication, although our replica has won slots. */
-bool restart_has_yielded(const struct cluster *c);
+/* Returns whether our replica has won slots before we have served, without sync-replication. */
+bool restart_is_replaced(const struct cluster *c);
 /* Returns whether our view has a replica of ours. */
 bool restart_has_replica(const struct cluster *c);
 /* Begins to listen if nodes.conf, which has just been read, gives us slots or an import, and

@@ -40,15 +40,15 @@ slots_are_none(const struct slot_bitmap *slots)
 	return memcmp(slots, &none, sizeof(none)) == 0;
 }
 
-/* A primary that yields settles no collision, and would later outbid an owner that has served
- * meanwhile. So once it is replaced, it loses a tie for a slot that its successor lacks. */
+/* A restarted primary that settled a collision would outbid an owner that has served meanwhile. So
+ * once it is replaced, it loses a tie for a slot that its successor lacks. */
 static bool
 claim_wins(const struct cluster *c, unsigned slot, uint64_t epoch)
 {
 	uint32_t owner = c->owner[slot];
 	return owner == NODE_NONE || slot_bitmap_has(&c->not_claiming, slot) ||
 	       c->nodes[owner].config_epoch < epoch ||
-	       (owner == 0 && c->nodes[0].config_epoch == epoch && restart_has_yielded(c));
+	       (owner == 0 && c->nodes[0].config_epoch == epoch && restart_is_replaced(c));
 }
 
 struct taking { /* what one claim took */
@@ -151,8 +151,9 @@ note_awareness(struct cluster *c, uint32_t node, const struct slot_bitmap *shown
 		if (slot_bitmap_has(shown, slot) && is_stale_claim(c, slot, node))
 			return;
 	}
-	/* A save for this would slow a reshard. After a restart, the next header tells us again. */
 	n->unaware_end = 0;
+	/* A new text now would slow a reshard. One follows within 1 s of a changed slot. */
+	persist_slot(c, n->unaware_first);
 }
 
 bool

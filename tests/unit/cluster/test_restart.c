@@ -94,10 +94,11 @@ START_TEST(an_unannounced_import_is_left_to_the_successor_for_two_elections)
 }
 END_TEST
 
-START_TEST(a_primary_that_has_yielded_loses_a_tie_for_its_last_slot)
+START_TEST(a_replaced_primary_loses_a_tie_for_its_last_slot)
 {
-	for (int is_replaced = 0; is_replaced <= 1; is_replaced++) {
-		struct shard s = yielding();
+	for (int i = 0; i < 4; i++) {
+		bool is_replaced = i % 2 != 0;
+		struct shard s = i < 2 ? yielding() : restarted();
 		struct bus_head *head = node_fixture_frame(s.h, BUS_PING, s.r);
 		head->replica_of = (struct node_id){0};
 		head->config_epoch = head->current_epoch = 200;
@@ -742,7 +743,7 @@ main(void)
 	return RUN_CASES("restart", a_primary_with_all_writes_decides_at_the_first_header,
 			 a_replica_that_would_not_stand_is_not_waited_for,
 			 the_wait_for_a_second_attempt_counts_from_the_last_collision,
-			 a_primary_that_has_yielded_loses_a_tie_for_its_last_slot,
+			 a_replaced_primary_loses_a_tie_for_its_last_slot,
 			 an_unannounced_import_is_left_to_the_successor_for_two_elections,
 			 any_silent_replica_is_outbid_also_after_another_restart,
 			 a_replica_that_may_have_asked_before_the_start_gets_time_for_its_retry,

@@ -499,6 +499,22 @@ START_TEST(a_target_is_told_that_its_replaced_source_has_the_same_epoch)
 }
 END_TEST
 
+START_TEST(it_is_saved_that_the_source_knows_of_an_import)
+{
+	struct land l = land_new();
+	import_from_c(&l);
+	node_fixture_tick(l.h, 1);
+	node_fixture_saved(l.h);
+	l.h->c->nodes[l.c].acked_ms = l.h->facts.now_ms;
+	node_fixture_frame(l.h, BUS_PONG, l.c);
+	node_fixture_deliver(l.h, l.c);
+	ck_assert_uint_eq(l.h->c->nodes[l.c].unaware_end, 0);
+	const struct effect *persist = node_fixture_find(l.h, EFFECT_PERSIST, 0);
+	ck_assert(persist != NULL && persist->save == SAVE_SLOTS);
+	node_fixture_free(l.h);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -520,5 +536,6 @@ main(void)
 		keys_found_at_a_start_open_or_take_their_slot,
 		keys_of_a_slot_that_has_migrated_do_not_open_it,
 		a_stale_frame_is_answered_by_three_updates_at_most,
-		a_target_is_told_that_its_replaced_source_has_the_same_epoch);
+		a_target_is_told_that_its_replaced_source_has_the_same_epoch,
+		it_is_saved_that_the_source_knows_of_an_import);
 }
