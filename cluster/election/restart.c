@@ -478,6 +478,15 @@ ask_for_lease(struct cluster *c, struct effects *out)
 		c->restart.lease_asked_ms = c->now_ms;
 }
 
+/* The head start of the best replica must not run out while restarted voters still refuse. */
+static bool
+awaits_voters(const struct cluster *c, const struct node *n)
+{
+	uint32_t best = best_replica(c);
+	return best != NODE_NONE && is_better(c, &c->nodes[best], n) &&
+	       c->now_ms - c->restart.quorum_ms < BALLOT_RESTART_MS;
+}
+
 void
 restart_on_message(struct cluster *c, uint32_t sender, const struct bus_module *module,
 		   struct effects *out)
@@ -487,7 +496,8 @@ restart_on_message(struct cluster *c, uint32_t sender, const struct bus_module *
 		return;
 	if (module->type == MODULE_LEASE_ASK && r->state == RESTART_YIELDING &&
 	    c->now_ms + RESTART_LEASE_MS <= r->until_ms && is_ours(&c->nodes[sender]) &&
-	    !restart_excludes(c, sender)) /* if this fails, the replica asks again */
+	    !restart_excludes(c, sender) && !awaits_voters(c, &c->nodes[sender]))
+		/* If this fails, the replica asks again. */
 		(void)!emit_module(c, out, sender, MODULE_LEASE, module->payload);
 	uint64_t asked_ms = load_be64(module->payload.at);
 	if (module->type == MODULE_LEASE && sender == c->nodes[0].primary &&

@@ -32,7 +32,8 @@
  *   could stand.
  * - Rule "Lease for old data". A replica with old data, as after its own restart, stands only while
  *   it has a lease from the yielding primary. The lease counts from the replica's request, so no
- *   delay extends it. It ends before the primary serves, even if that restarts again.
+ *   delay extends it. It ends before the primary serves, even if that restarts again. Only the best
+ *   replica gets one in the first 2 s after the primary has heard a quorum.
  * - Rule "Primary without slots". A primary without slots has keys while it imports its first slot.
  *   It then yields too, and with sync-replication it always does. It has no vote, and no slots
  *   whose loss would make it a replica, so it follows the winner by itself. With sync-replication

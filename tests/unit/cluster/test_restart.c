@@ -28,7 +28,7 @@ restarted(void)
 }
 
 static void
-hear(struct shard *s, uint32_t node, uint64_t offset, uint8_t message_flags)
+hear(struct shard *s, uint32_t node, uint64_t offset, uint16_t message_flags)
 {
 	struct bus_head *head = node_fixture_frame(s->h, BUS_PING, node);
 	head->history = s->h->c->nodes[node].history;
@@ -737,6 +737,29 @@ START_TEST(a_primary_with_damaged_files_does_not_clear_its_fail)
 }
 END_TEST
 
+START_TEST(a_worse_replica_gets_no_lease_while_restarted_voters_refuse)
+{
+	static const uint8_t asked[sizeof(uint64_t)];
+	struct shard s = restarted();
+	uint32_t worse = node_fixture_replica(s.h, 'o', 0);
+	s.h->c->restart.loaded.offset = 0;
+	s.h->c->nodes[worse].history = s.h->c->nodes[s.r].history = 5;
+	hear(&s, s.r, 500, BUS_DATA_TOO_OLD | BUS_TWO_PHASES);
+	hear(&s, worse, 200, BUS_DATA_TOO_OLD | BUS_TWO_PHASES);
+	ck_assert_int_eq(after(&s, BALLOT_RESTART_MS), RESTART_YIELDING);
+	for (unsigned is_late = 0; is_late < 2; is_late++) {
+		s.h->c->restart.quorum_ms = s.h->facts.now_ms - (is_late ? BALLOT_RESTART_MS : 0);
+		hear(&s, s.r, 500, BUS_DATA_TOO_OLD | BUS_TWO_PHASES);
+		node_fixture_frame(s.h, BUS_MODULE, worse)->offset = 200;
+		s.h->msg.module =
+			(struct bus_module){module_id(), MODULE_LEASE_ASK, {asked, sizeof(asked)}};
+		node_fixture_deliver(s.h, worse);
+		ck_assert_uint_eq(node_fixture_sent_count(s.h, BUS_MODULE), is_late);
+	}
+	node_fixture_free(s.h);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -775,5 +798,6 @@ main(void)
 			 without_the_directive_a_primary_stays,
 			 a_contested_primary_leaves_time_for_the_collision,
 			 an_update_counts_after_a_former_primary_has_named_our_successor,
-			 a_loading_primary_is_silent_and_then_waits_like_a_new_one);
+			 a_loading_primary_is_silent_and_then_waits_like_a_new_one,
+			 a_worse_replica_gets_no_lease_while_restarted_voters_refuse);
 }
