@@ -341,7 +341,7 @@ wait_of(const struct cluster *c, const struct hearing *h, const struct status *c
 	uint32_t primary = view_my_primary(c);
 	uint64_t flags = own->flags | h->flags;
 	bool is_new = own->witness.saved_roster.members.count == 0 &&
-		      !(primary == 0 && c->consent.lost_data);
+		      !(primary == 0 && c->consent.lost_data && h->count > 1);
 	if (primary == NODE_NONE || (!node_votes(&c->nodes[primary]) && is_new))
 		return SYNC_WAIT_NONE;
 	if ((own->flags & STATUS_REFUSES) != 0 ||
