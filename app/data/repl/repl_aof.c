@@ -179,7 +179,7 @@ repl_aof_kept_offset(const struct repl *repl)
 bool
 repl_aof_has_error(const struct repl *repl, const struct config *config)
 {
-	return (atomic_load(&repl->group->closed) & GROUP_AOF_FAILED) != 0 ||
+	return aof_has_failed(repl->persist) ||
 	       (atomic_load(&repl->group->save_failed) && config->stop_writes_on_bgsave_error &&
 		config->save_points.count > 0);
 }
