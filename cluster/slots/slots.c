@@ -40,17 +40,6 @@ slots_are_none(const struct slot_bitmap *slots)
 	return memcmp(slots, &none, sizeof(none)) == 0;
 }
 
-/* A restarted primary that settled a collision would outbid an owner that has served meanwhile. So
- * once it is replaced, it loses a tie for a slot that its successor lacks. */
-static bool
-claim_wins(const struct cluster *c, unsigned slot, uint64_t epoch)
-{
-	uint32_t owner = c->owner[slot];
-	return owner == NODE_NONE || slot_bitmap_has(&c->not_claiming, slot) ||
-	       c->nodes[owner].config_epoch < epoch ||
-	       (owner == 0 && c->nodes[0].config_epoch == epoch && restart_is_replaced(c));
-}
-
 struct taking { /* what one claim took */
 	uint32_t from_mine, claimed;
 	struct slot_bitmap dirty, unmoved; /* we drop their keys; we keep them */
@@ -261,12 +250,26 @@ take_slot(struct cluster *c, uint16_t slot, uint32_t node, uint32_t mine, struct
 	}
 }
 
+/* A restarted primary that settled a collision would outbid an owner that has served meanwhile. So
+ * once it is replaced, it loses a tie for a slot that its successor lacks. It keeps a slot that it
+ * has just imported, unless it knows that it has lost data. */
+static bool
+claim_wins(const struct cluster *c, unsigned slot, uint32_t node, uint64_t epoch)
+{
+	uint32_t owner = c->owner[slot];
+	if (owner == NODE_NONE || slot_bitmap_has(&c->not_claiming, slot) ||
+	    c->nodes[owner].config_epoch < epoch)
+		return true;
+	return owner == 0 && c->nodes[0].config_epoch == epoch && restart_is_replaced(c) &&
+	       (c->restart.state == RESTART_YIELDING || !is_stale_claim(c, slot, node));
+}
+
 static void
 claim_slot(struct cluster *c, uint16_t slot, uint32_t node, uint64_t epoch, struct taking *taking)
 {
 	if (c->owner[slot] == node)
 		slot_bitmap_set(&c->not_claiming, slot, false);
-	else if (claim_wins(c, slot, epoch))
+	else if (claim_wins(c, slot, node, epoch))
 		take_slot(c, slot, node, view_my_primary(c), taking);
 	else if (c->nodes[node].is_unheard && c->owner[slot] == view_my_primary(c) &&
 		 !view_same_shard(c, 0, node))
@@ -408,8 +411,8 @@ leaves_only_exports(const struct cluster *c, uint32_t mine, uint32_t node)
 	return true;
 }
 
-/* After a restart our view may have slots that have left. We cannot stand for those anyway, and a
- * winner that has restarted too can yield only to its own replicas. */
+/* After a restart our view may have slots that have left. We do not stay behind for those,
+ * because a winner that has restarted too can yield only to its own replicas. */
 static bool
 has_missed_failover(const struct cluster *c, uint32_t mine, uint32_t node)
 {
@@ -598,14 +601,19 @@ take_imported(struct cluster *c, uint32_t sender, const struct slot_bitmap *ours
 void
 slots_on_pong(struct cluster *c, uint32_t sender, const struct bus_head *head, struct effects *out)
 {
-	if (c->doubted_ms == 0 || c->nodes[sender].acked_ms < c->doubted_ms ||
-	    slots_are_none(&c->doubted) || !node_is_primary(&c->nodes[0]) ||
+	if (c->doubted_ms == 0 || slots_are_none(&c->doubted) || !node_is_primary(&c->nodes[0]) ||
 	    succession_is_suspected(c))
 		return;
-	for (uint16_t slot = 0; slot < SLOT_COUNT; slot++)
-		if (slot_bitmap_has(&c->doubted, slot) && imports_from(c, slot, sender) &&
-		    !slot_bitmap_has(&head->slots, slot))
+	for (uint16_t slot = 0; slot < SLOT_COUNT; slot++) {
+		if (!slot_bitmap_has(&c->doubted, slot) || !imports_from(c, slot, sender))
+			continue;
+		if (c->nodes[sender].acked_ms < c->doubted_ms)
+			c->nodes[sender].ping_pending = true;
+		else if (slot_bitmap_has(&head->slots, slot))
+			slot_bitmap_set(&c->doubted, slot, false);
+		else
 			slots_settle(c, slot, 0, out);
+	}
 }
 
 /* The claimant may have joined our shard while we were down. An UPDATE names no shard, so we would
