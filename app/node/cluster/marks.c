@@ -36,12 +36,15 @@ cluster_node_replicate_open_slots(struct cluster_node *node)
 		replicate_mark(node, slot);
 }
 
+/* An import's mark goes first, or a replica would leave with what it takes for our last slot. */
 void
 cluster_node_replicate_slot(struct cluster_node *node, uint16_t slot)
 {
 	if (!cluster_node_is_primary(node))
 		return;
 	replicate_setslot(node, slot, SPAN("STABLE"), NODE_NONE);
+	if (node->cluster->importing_from[slot] != NODE_NONE)
+		replicate_mark(node, slot);
 	if (node->cluster->owner[slot] != NODE_NONE)
 		replicate_setslot(node, slot, SPAN("NODE"), node->cluster->owner[slot]);
 	replicate_mark(node, slot);
