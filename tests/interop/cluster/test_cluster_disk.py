@@ -53,9 +53,7 @@ def test_a_new_role_is_told_on_a_link_that_comes_up_during_its_save(counts):
 
 def test_with_appendfsync_always_a_mark_is_synced_before_the_reply():
     with Cluster(2, 0, ("--appendonly", "yes", "--appendfsync", "always")) as lab:
-        lab.cli(1, "CLUSTER", "ADDSLOTSRANGE", "0", "16383")
-        lab.cli(1, "CLUSTER", "MEET", "10.78.0.12", "6379")
-        wait_until(lambda: lab.info(2)["cluster_state"] == "ok", "the cluster is ok", 25)
+        lab.form({1: (0, 8191), 2: (8192, 16383)})
         source = lab.cli(1, "CLUSTER", "MYID")
         for slot in range(10):
             saves = lab.counters(2)["cluster_saves"]

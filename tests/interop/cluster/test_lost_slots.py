@@ -225,3 +225,20 @@ def test_the_tool_finds_the_unmoved_keys_and_leaves_no_mark(state):
         for who in (1, 2):
             wait_until(lambda: "[" not in lab.cli(who, "CLUSTER", "NODES") and lab.ask(who, "DBSIZE") == 0,
                        f"{who} has no mark and no key")
+
+
+def test_a_replica_stays_when_the_setslot_for_a_first_slot_times_out():
+    """A replica of Valkey 9.1 leaves for the source, with either kind of primary."""
+    target, replica = 2, 3
+    with Cluster(3) as lab:
+        lab.form({1: (0, 16383)}, {replica: target})
+        source_id, target_id = (lab.ask(who, "CLUSTER", "MYID") for who in (1, target))
+        wait_until(lambda: "state=online" in lab.text(target, "INFO", "replication"), "the replica is online")
+        lab.ask(target, "CLUSTER", "SETSLOT", 5, "IMPORTING", source_id)
+        lab.strike("stop", replica)
+        with pytest.raises(Refusal, match="^NOREPLICAS"):
+            lab.ask(target, "CLUSTER", "SETSLOT", 5, "NODE", target_id, "TIMEOUT", 200)
+        lab.recover("stop", replica)
+        lab.ask(target, "CLUSTER", "SETSLOT", 6, "IMPORTING", source_id, "TIMEOUT", 10000)
+        wait_until(lambda: "[6-<-" in lab.text(replica, "CLUSTER", "NODES"), "it has read the stream", 5)
+        assert lab.ask(replica, "CLUSTER", "MYSHARDID") == lab.ask(target, "CLUSTER", "MYSHARDID")
