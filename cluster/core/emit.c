@@ -403,6 +403,7 @@ emit_vote(struct cluster *c, struct effects *out, uint32_t node, uint64_t epoch)
 	if (msg == NULL)
 		return;
 	msg->head.current_epoch = epoch;
+	msg->head.config_epoch = c->durable.config_epoch; /* we may yet retract a newer one */
 	send_to(c, out, c->nodes[node].out, msg, persist_number(c));
 }
 
