@@ -88,6 +88,8 @@ hook_drop_slots(void *owner, const struct slot_bitmap *slots)
 	for (unsigned slot = 0; slot < SLOT_COUNT; slot++)
 		if (slot_bitmap_has(slots, slot))
 			post(o, 1, MAIL_DROP_SLOT, slot, 0);
+	/* A count under way may include these keys, and would open their slots. It is repeated. */
+	o->load_ended |= o->load_counts;
 }
 
 static void
@@ -623,7 +625,7 @@ control_calls_mail(struct control_calls *control_calls, const struct mail *mail)
 	} else if (mail->kind == MAIL_COUNTED) {
 		control_calls->counting = false;
 		control_calls->counts_known = !control_calls->load_counts;
-		if (control_calls->load_counts)
+		if (control_calls->load_counts && !control_calls->load_ended)
 			cluster_node_loaded(control_calls->cluster, control_calls->slot_keys);
 		control_calls->load_counts = false;
 	} else {
