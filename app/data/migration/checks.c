@@ -68,16 +68,29 @@ check_node_valkey(const struct slot_table *slots, struct resp_writer *w)
 	return false;
 }
 
-bool
-check_node_redis(const struct slot_table *slots, struct resp_writer *w)
+static bool
+check_stable_primary(const struct slot_table *slots, bool is_stable, struct resp_writer *w)
 {
 	if (is_replica(slots))
 		resp_error(w, "ERR slot migration not allowed on replica.");
-	else if (has_open_slot(slots))
+	else if (!is_stable)
 		resp_error(w, "ERR all slot states must be STABLE to start a slot migration task.");
 	else
 		return true;
 	return false;
+}
+
+bool
+check_target_redis(const struct slot_table *slots, struct resp_writer *w)
+{
+	return check_stable_primary(slots, !has_open_slot(slots), w);
+}
+
+/* A restart from an old file opens imports that nobody ends, and the target would ask for ever. */
+bool
+check_source_redis(const struct slot_table *slots, struct resp_writer *w)
+{
+	return check_stable_primary(slots, !has_slot_in(slots, SLOT_MIGRATING), w);
 }
 
 uint32_t

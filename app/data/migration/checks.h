@@ -17,7 +17,9 @@ bool has_open_slot(const struct slot_table *slots);
 
 /* Checks that this node is a primary, and that CLUSTER SETSLOT has opened no slot. */
 bool check_node_valkey(const struct slot_table *slots, struct resp_writer *w);
-bool check_node_redis(const struct slot_table *slots, struct resp_writer *w);
+bool check_target_redis(const struct slot_table *slots, struct resp_writer *w);
+/* Unlike in Redis, a source may be importing other slots. */
+bool check_source_redis(const struct slot_table *slots, struct resp_writer *w);
 /* These work as ranges_owner(), and fail with PEER_NONE. */
 uint32_t check_owner_valkey(const struct slot_table *slots, struct slot_ranges ranges,
 			    struct resp_writer *w);

@@ -242,3 +242,18 @@ def test_a_replica_stays_when_the_setslot_for_a_first_slot_times_out():
         lab.ask(target, "CLUSTER", "SETSLOT", 6, "IMPORTING", source_id, "TIMEOUT", 10000)
         wait_until(lambda: "[6-<-" in lab.text(replica, "CLUSTER", "NODES"), "it has read the stream", 5)
         assert lab.ask(replica, "CLUSTER", "MYSHARDID") == lab.ask(target, "CLUSTER", "MYSHARDID")
+
+
+def test_old_keys_at_the_source_do_not_hold_up_an_import_task():
+    with Cluster(2) as lab:
+        lab.form({1: (0, 8191), 2: (8192, 16383)})
+        lab.ask(1, "SET", "bar", "old")  # in slot 5061
+        lab.ask(1, "SET", "b", "moves")  # in slot 3300
+        lab.ask(1, "SAVE")
+        lab.ask(1, "DEL", "bar")
+        lab.give_slot(5061, 1, 2)
+        lab.kill(1)
+        lab.start(1)
+        wait_until(lambda: "[5061-<-" in lab.text(1, "CLUSTER", "NODES"), "the old key opens its slot")
+        lab.ask(2, "CLUSTER", "MIGRATION", "IMPORT", 3300, 3300)
+        wait_until(lambda: lab.text(2, "GET", "b") == "moves", "the slot has moved")

@@ -196,7 +196,7 @@ check_sync(struct migration_lcore *l, const struct call *call, struct job *model
 	   struct resp_writer *w)
 {
 	if (!ranges_parse_redis(call->argv + 4, call->argc - 4, &model->ranges, w) ||
-	    !check_node_redis(l->node->slots, w))
+	    !check_source_redis(l->node->slots, w))
 		return false;
 	uint32_t owner = check_owner_redis(l->node->slots, model->ranges, w);
 	if (owner == PEER_NONE)

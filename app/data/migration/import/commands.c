@@ -222,7 +222,7 @@ import_begin(struct migration_lcore *l, struct slot_ranges ranges, struct resp_w
 {
 	struct job model = {.protocol = JOB_REDIS, .ranges = ranges};
 	struct peer source;
-	if (!check_node_redis(l->node->slots, w))
+	if (!check_target_redis(l->node->slots, w))
 		return;
 	unsigned taken = first_imported(l->node, ranges, true);
 	if (taken != SLOT_COUNT) {
