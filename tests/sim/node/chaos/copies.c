@@ -105,8 +105,10 @@ follow_log(unsigned node, unsigned slot, bool is_new_owner)
 	for (unsigned i = 0; i < slots[slot].write_count; i++) {
 		struct copies *c = &copies[slot][i];
 		if (has[i] && serves && (is_new_owner || !HAS(c->holders | c->ended, node))) {
-			if (c->owner != node)
+			if (c->owner != node) {
 				c->earlier_owner = (c->holders | c->ended) != 0 ? c->owner : NOBODY;
+				c->owner_us = scheduler_now_us();
+			}
 			c->owner = node;
 		}
 		bool is_reshard = moves[slot].kind == MOVE_CLASSIC;

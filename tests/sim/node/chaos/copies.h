@@ -17,6 +17,7 @@ struct copies {
 	unsigned reloaded;  /* nodes that have served with it after a restart, and ended again */
 	unsigned owner;     /* the last node that began to serve it */
 	unsigned earlier_owner; /* the one before that in this round, or NOBODY */
+	uint64_t owner_us;      /* when the owner followed that one */
 	uint64_t got_us[WORLD_HOSTS_MAX];
 	uint64_t ended_us[WORLD_HOSTS_MAX]; /* when a process last ended with it */
 	uint64_t discarded_us[WORLD_HOSTS_MAX];

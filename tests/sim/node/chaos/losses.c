@@ -238,6 +238,17 @@ excuse_for_two_owners(const struct loss *l)
 	return l->move->kind == MOVE_CLASSIC ? OPEN_SLOT_LOSS : NO_EXCUSE;
 }
 
+/* The owner has got the slot and the write back from its files only, and has not served them. */
+static bool
+is_reloaded_source(const struct loss *l)
+{
+	const struct copies *c = &l->copies;
+	uint64_t booted_us = run.hosts[c->owner].booted_us;
+	return c->earlier_owner == l->node && !HAS(facts[c->owner].siblings, l->node) &&
+	       c->got_us[c->owner] < c->got_us[l->node] && c->got_us[l->node] < booted_us &&
+	       c->owner_us > booted_us && facts[c->owner].served_us[l->slot] < booted_us;
+}
+
 /* A node can have a slot and its keys without ever serving them. Without sync-replication, the
  * source of an atomic move may take them back from such a target. And a restarted source may
  * load keys that it had moved, and learn of the new owner before it serves. */
@@ -251,6 +262,8 @@ last_server(const struct loss *l)
 	    f->served_us[l->slot] < f->owned_us[l->slot] && l->copies.earlier_owner == m->target &&
 	    HAS(m->targets, l->node) && f->owned_us[l->slot] > run.hosts[owner].booted_us)
 		return m->target;
+	if (is_reloaded_source(l))
+		return l->node;
 	if (f->served_us[l->slot] >= l->copies.got_us[owner])
 		return owner;
 	bool was_reloaded = HAS(m->sources & l->copies.discarded, owner) &&
