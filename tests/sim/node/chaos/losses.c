@@ -238,16 +238,28 @@ excuse_for_two_owners(const struct loss *l)
 	return l->move->kind == MOVE_CLASSIC ? OPEN_SLOT_LOSS : NO_EXCUSE;
 }
 
-/* A restart or an election has made a node of the source the owner again, in its own view. It has
- * not served the slot since, and the target has lost the write in a restart. */
+/* The owner has got the slot and the write back from its files only, and has not served them. */
 static bool
-is_outdated_source(const struct loss *l)
+is_reloaded_source(const struct loss *l)
 {
 	const struct copies *c = &l->copies;
-	bool is_source =
-		HAS(l->move->sources, c->owner) || c->got_us[c->owner] < c->got_us[l->node];
-	return c->earlier_owner == l->node && HAS(c->ended & ~facts[c->owner].siblings, l->node) &&
-	       is_source && facts[c->owner].served_us[l->slot] < c->owner_us;
+	uint64_t booted_us = run.hosts[c->owner].booted_us;
+	return c->earlier_owner == l->node && !HAS(facts[c->owner].siblings, l->node) &&
+	       c->got_us[c->owner] < c->got_us[l->node] && c->got_us[l->node] < booted_us &&
+	       c->owner_us > booted_us && facts[c->owner].served_us[l->slot] < booted_us;
+}
+
+/* The owner has replaced a synchronous source after the target's claim. It has then given the slot
+ * up without serving it. */
+static bool
+has_inherited_grant(const struct loss *l)
+{
+	const struct copies *c = &l->copies;
+	const struct node_facts *f = &facts[c->owner];
+	return plan_has(SYNC_REPLICATION) && l->move->kind != MOVE_CLASSIC &&
+	       f->replaced == l->move->source && l->node == l->move->target &&
+	       c->earlier_owner == l->node && c->got_us[l->node] < c->owner_us &&
+	       f->served_us[l->slot] < c->owner_us && !HAS(f->owned, l->slot);
 }
 
 /* A node can have a slot and its keys without ever serving them. Without sync-replication, the
@@ -263,7 +275,7 @@ last_server(const struct loss *l)
 	    f->served_us[l->slot] < f->owned_us[l->slot] && l->copies.earlier_owner == m->target &&
 	    HAS(m->targets, l->node) && f->owned_us[l->slot] > run.hosts[owner].booted_us)
 		return m->target;
-	if (is_outdated_source(l))
+	if (is_reloaded_source(l) || has_inherited_grant(l))
 		return l->node;
 	if (f->served_us[l->slot] >= l->copies.got_us[owner])
 		return owner;
