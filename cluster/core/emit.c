@@ -426,8 +426,7 @@ emit_update(struct cluster *c, struct effects *out, uint32_t to, uint32_t about)
 	for (unsigned i = 0; i < SLOT_BITMAP_SIZE; i++)
 		/* Leave out the slots that their owner has stopped claiming. */
 		msg->update.slots.bytes[i] &= (uint8_t)~c->not_claiming.bytes[i];
-	/* A target may check the end of a move against our next header, which shows saved slots. */
-	send_to(c, out, c->nodes[to].out, msg, about == to ? persist_covers(c) : 0);
+	send_to(c, out, c->nodes[to].out, msg, 0);
 	emit_trace(c, out, TRACE_UPDATE_SENT, to, about);
 }
 

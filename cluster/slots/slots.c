@@ -598,6 +598,8 @@ take_imported(struct cluster *c, uint32_t sender, const struct slot_bitmap *ours
 	return refusal;
 }
 
+/* A source shows the slot until it has saved the end of the move. If it does so for a node timeout,
+ * its UPDATE was an old one, and the slot may later go to a third node. */
 void
 slots_on_pong(struct cluster *c, uint32_t sender, const struct bus_head *head, struct effects *out)
 {
@@ -607,12 +609,13 @@ slots_on_pong(struct cluster *c, uint32_t sender, const struct bus_head *head, s
 	for (uint16_t slot = 0; slot < SLOT_COUNT; slot++) {
 		if (!slot_bitmap_has(&c->doubted, slot) || !imports_from(c, slot, sender))
 			continue;
-		if (c->nodes[sender].acked_ms < c->doubted_ms)
-			c->nodes[sender].ping_pending = true;
-		else if (slot_bitmap_has(&head->slots, slot))
+		uint64_t acked_ms = c->nodes[sender].acked_ms;
+		if (acked_ms >= c->doubted_ms && !slot_bitmap_has(&head->slots, slot))
+			slots_settle(c, slot, 0, out);
+		else if (acked_ms > c->doubted_ms + c->config.node_timeout_ms)
 			slot_bitmap_set(&c->doubted, slot, false);
 		else
-			slots_settle(c, slot, 0, out);
+			c->nodes[sender].ping_pending = true;
 	}
 }
 

@@ -241,6 +241,9 @@ START_TEST(a_restarted_primary_without_slots_or_members_says_why_it_waits)
 	h->c->nodes[sibling].offset = h->facts.offset + 1;
 	h->c->nodes[sibling].offset_ms = h->facts.now_ms;
 	node_fixture_settle(h);
+	pass(1);
+	pass(sync_lease_ms(HAND_T));
+	ck_assert_int_eq(orders->wait, SYNC_WAIT_NONE);
 	says(sibling, MODULE_STATUS, STATUS_NEEDS_ANSWER | STATUS_KEEPS_MODE, OFFSET, false);
 	pass(sync_lease_ms(HAND_T));
 	ck_assert(!h->c->consent.leads && recovery_fails_state(h->c));

@@ -96,9 +96,12 @@ END_TEST
 
 START_TEST(a_replaced_primary_loses_a_tie_for_its_last_slot)
 {
-	for (int i = 0; i < 4; i++) {
-		bool is_replaced = i % 2 != 0;
-		struct shard s = i < 2 ? yielding() : restarted();
+	for (int i = 0; i < 8; i++) {
+		bool is_replaced = i & 1, yields = i & 2, is_imported = i & 4;
+		bool loses = is_replaced && (yields || !is_imported);
+		struct shard s = yields ? yielding() : restarted();
+		s.h->c->nodes[s.b].unaware_first = 99;
+		s.h->c->nodes[s.b].unaware_end = is_imported ? 100 : 0;
 		struct bus_head *head = node_fixture_frame(s.h, BUS_PING, s.r);
 		head->replica_of = (struct node_id){0};
 		head->config_epoch = head->current_epoch = 200;
@@ -109,8 +112,8 @@ START_TEST(a_replaced_primary_loses_a_tie_for_its_last_slot)
 		head->config_epoch = s.h->c->nodes[0].config_epoch;
 		slot_bitmap_set(&head->slots, 99, true);
 		node_fixture_deliver(s.h, s.b);
-		ck_assert_uint_eq(s.h->c->owner[99], is_replaced ? s.b : 0);
-		ck_assert_uint_eq(s.h->c->nodes[0].primary, is_replaced ? s.r : NODE_NONE);
+		ck_assert_uint_eq(s.h->c->owner[99], loses ? s.b : 0);
+		ck_assert_uint_eq(s.h->c->nodes[0].primary, loses ? s.r : NODE_NONE);
 		node_fixture_free(s.h);
 	}
 }

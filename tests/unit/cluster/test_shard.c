@@ -350,13 +350,15 @@ START_TEST(an_importer_takes_a_slot_only_if_its_source_says_so)
 	struct bus_msg stalled = k.h->msg;
 	ck_assert_str_eq(node_fixture_command(k.h, "CLUSTER SETSLOT 11 NODE $a"), OK);
 	ck_assert_str_eq(node_fixture_command(k.h, "CLUSTER SETSLOT 11 IMPORTING $a"), OK);
-	enum { REFUTED, LEFT_LATER, CONFIRMED, CASES };
+	enum { REFUTED, LEFT_LATER, UNSAVED, CONFIRMED, CASES };
 	for (int i = 0; i < CASES; i++) {
+		bool is_shown = i == REFUTED || i == UNSAVED;
 		k.h->msg = stalled;
-		if (i != LEFT_LATER)
+		if (is_shown)
 			node_fixture_deliver(k.h, k.a);
+		k.h->facts.now_ms += i == REFUTED ? HAND_T + 1 : 1;
 		k.h->c->nodes[k.a].ping_sent_ms = k.h->facts.now_ms;
-		slot_bitmap_set(&node_fixture_frame(k.h, BUS_PONG, k.a)->slots, 11, i == REFUTED);
+		slot_bitmap_set(&node_fixture_frame(k.h, BUS_PONG, k.a)->slots, 11, is_shown);
 		node_fixture_deliver(k.h, k.a);
 		ck_assert_uint_eq(k.h->c->owner[11], i == CONFIRMED ? 0 : k.a);
 	}
