@@ -136,6 +136,13 @@ persist_retract_epoch(struct cluster *c)
 }
 
 void
+persist_retract_slot(struct cluster *c, uint16_t slot)
+{
+	if (c->in_flight_number != 0 && c->in_flight.config_epoch > c->durable.config_epoch)
+		slot_bitmap_set(&c->in_flight.slots, slot, false);
+}
+
+void
 persist_loaded(struct cluster *c)
 {
 	ASSERT(c->in_flight_number == 0);

@@ -726,6 +726,8 @@ slots_settle(struct cluster *c, uint16_t slot, uint32_t node, struct effects *ou
 		slot_bitmap_set(&c->exported, slot, true);
 	if (c->migrating_to[slot] != NODE_NONE && slots_key_count(c, slot) == 0)
 		slots_open(c, slot, c->importing_from[slot], NODE_NONE);
+	if (c->owner[slot] == 0 && node != 0)
+		persist_retract_slot(c, slot);
 	slots_assign(c, slot, node, out);
 	if (node != 0 && node == mine)
 		note_end_of_import(c, slot);

@@ -5,7 +5,7 @@
 #include "cluster/membership/link.h"
 #include "cluster/membership/role.h"
 #include "cluster/slots/slots.h"
-#include "tests/unit/cluster/node_fixture_ask.h"
+#include "tests/unit/cluster/node_fixture_command.h"
 
 struct land { /* we own 0-9; b 10-19, c 20-29; b's epoch is the smallest, ours the greatest */
 	struct node_fixture *h;
@@ -515,6 +515,23 @@ START_TEST(it_is_saved_that_the_source_knows_of_an_import)
 }
 END_TEST
 
+START_TEST(a_new_epoch_does_not_claim_a_slot_that_has_left_during_its_save)
+{
+	struct land l = land_new();
+	l.h->c->live.current_epoch = 200;
+	node_fixture_command(l.h, "CLUSTER BUMPEPOCH");
+	node_fixture_command(l.h, "CLUSTER SETSLOT 5 NODE $b");
+	node_fixture_step(l.h, &(struct cluster_event){.kind = CLUSTER_PERSISTED,
+						       .number = l.h->c->in_flight_number});
+	node_fixture_frame(l.h, BUS_PING, l.b);
+	node_fixture_deliver(l.h, l.b);
+	const struct bus_head *shown = &node_fixture_sent(l.h, BUS_PONG)->msg->head;
+	ck_assert_uint_eq(shown->config_epoch, 201);
+	ck_assert(slot_bitmap_has(&shown->slots, 4) && !slot_bitmap_has(&shown->slots, 5));
+	node_fixture_free(l.h);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -537,5 +554,6 @@ main(void)
 		keys_of_a_slot_that_has_migrated_do_not_open_it,
 		a_stale_frame_is_answered_by_three_updates_at_most,
 		a_target_is_told_that_its_replaced_source_has_the_same_epoch,
-		it_is_saved_that_the_source_knows_of_an_import);
+		it_is_saved_that_the_source_knows_of_an_import,
+		a_new_epoch_does_not_claim_a_slot_that_has_left_during_its_save);
 }
