@@ -164,6 +164,15 @@ slots_may_have_keys(const struct cluster *c, uint16_t slot)
 						facts->has_keys(facts->keys_owner, slot));
 }
 
+bool
+slots_may_have_come(const struct cluster *c, uint16_t slot)
+{
+	const struct cluster_facts *facts = c->facts;
+	return c->importing_from[slot] != NODE_NONE || is_taken(c, slot) ||
+	       (!is_offered(c, slot) && slots_key_count(c, slot) > 0 &&
+		(facts->has_keys == NULL || facts->has_keys(facts->keys_owner, slot)));
+}
+
 static bool
 migrates_with_keys(const struct cluster *c, uint16_t slot)
 {

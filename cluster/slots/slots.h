@@ -108,6 +108,9 @@ bool slots_pass_unclaimed(struct cluster *c, uint16_t slot, uint32_t successor);
 /* Returns whether a claim that may be stale has opened our import again. If the slot has no keys
  * here, SETSLOT NODE for the claimant closes it. */
 bool slots_is_reopened(const struct cluster *c, uint16_t slot);
+/* Returns whether we import the slot, or have keys of it that we have not granted to another node.
+ * Our files must have been loaded. */
+bool slots_may_have_come(const struct cluster *c, uint16_t slot);
 bool slots_has_open_import(const struct cluster *c);
 bool slots_are_none(const struct slot_bitmap *slots);
 /* Lets a replica follow the node that took its shard's last slot, once it need not wait any more

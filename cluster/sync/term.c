@@ -220,6 +220,16 @@ is_released(const struct cluster *c, unsigned slot)
 	return c->importing_from[slot] == c->owner[slot] && slot_bitmap_has(&c->not_claiming, slot);
 }
 
+/* A slot that has come to our shard has left a mark, a job or keys here. Without those, the deposed
+ * primary has only missed its departure. An owner that knows terms ignores that claim. */
+static bool
+has_left_shard(const struct cluster *c, uint16_t slot)
+{
+	uint32_t owner = c->owner[slot];
+	return owner != NODE_NONE && c->nodes[owner].term != 0 &&
+	       !slot_bitmap_has(&c->not_claiming, slot) && !slots_may_have_come(c, slot);
+}
+
 /* Stock nodes believe a deposed primary's claim, so we have to outbid it. It may also have gained
  * slots for the shard of which we have not heard. We have their keys, as we have every write. */
 static void
@@ -234,7 +244,8 @@ answer_deposed(struct cluster *c, uint64_t epoch, const struct slot_bitmap *clai
 	for (unsigned slot = 0; slot < SLOT_COUNT; slot++) {
 		bool is_news = may_know_more || c->importing_from[slot] != NODE_NONE;
 		if (!slot_bitmap_has(claimed, slot) ||
-		    !(shard_wins(c, slot, is_news ? epoch : 0) || is_released(c, slot)))
+		    !(shard_wins(c, slot, is_news ? epoch : 0) || is_released(c, slot)) ||
+		    has_left_shard(c, (uint16_t)slot))
 			continue;
 		if (c->importing_from[slot] != NODE_NONE)
 			emit_add(out, EFFECT_SHARE_MARK)->slot = (uint16_t)slot;

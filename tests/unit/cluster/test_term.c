@@ -504,6 +504,22 @@ START_TEST(a_primary_with_old_files_proves_nothing)
 }
 END_TEST
 
+START_TEST(a_deposed_primary_brings_back_no_slot_that_has_left)
+{
+	enum { LEFT, HAS_KEYS, IS_OPEN, CASES };
+	for (int i = 0; i < CASES; i++) {
+		stand_without_votes(true);
+		voters_answer(2);
+		uint32_t owner = h->c->owner[100];
+		h->c->nodes[owner].term = 1;
+		h->keys[100] = i == HAS_KEYS;
+		h->c->importing_from[100] = i == IS_OPEN ? owner : NODE_NONE;
+		claims(primary, EPOCH, NEXT, slots_below(101));
+		ck_assert_uint_eq(h->c->owner[100], i == LEFT ? owner : 0);
+	}
+}
+END_TEST
+
 int
 main(void)
 {
@@ -533,5 +549,6 @@ main(void)
 		a_source_that_has_released_the_slot_does_not_outbid_our_predecessor,
 		the_greater_id_ends_a_collision_with_a_deposed_primary,
 		a_primary_may_follow_an_earlier_term_of_another_shard,
-		a_leader_takes_the_slot_whose_import_its_predecessor_has_ended);
+		a_leader_takes_the_slot_whose_import_its_predecessor_has_ended,
+		a_deposed_primary_brings_back_no_slot_that_has_left);
 }
