@@ -244,7 +244,7 @@ is_reloaded_source(const struct loss *l)
 {
 	const struct copies *c = &l->copies;
 	uint64_t booted_us = run.hosts[c->owner].booted_us;
-	return c->earlier_owner == l->node && !HAS(facts[c->owner].siblings, l->node) &&
+	return c->earlier_owner == l->node && HAS(c->ended & ~facts[c->owner].siblings, l->node) &&
 	       c->got_us[c->owner] < c->got_us[l->node] && c->got_us[l->node] < booted_us &&
 	       c->owner_us > booted_us && facts[c->owner].served_us[l->slot] < booted_us;
 }
