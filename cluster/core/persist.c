@@ -135,11 +135,12 @@ persist_retract_epoch(struct cluster *c)
 	persist_want(c);
 }
 
+/* A new role or a new slot needs its epoch at once. */
 void
-persist_retract_slot(struct cluster *c, uint16_t slot)
+persist_delay_epoch(struct cluster *c)
 {
-	if (c->in_flight_number != 0 && c->in_flight.config_epoch > c->durable.config_epoch)
-		slot_bitmap_set(&c->in_flight.slots, slot, false);
+	if (c->in_flight_number != 0 && !persist_is_pending(c))
+		c->in_flight.config_epoch = c->durable.config_epoch;
 }
 
 void

@@ -59,8 +59,9 @@ void persist_live(struct cluster *c);
 /* Gives up the config epoch and the new slots that still wait for our disk. Our frames show the
  * old role until a later save. */
 void persist_retract_epoch(struct cluster *c);
-/* Keeps a config epoch that is being saved from winning back a slot that we have given away. */
-void persist_retract_slot(struct cluster *c, uint16_t slot);
+/* Shows a config epoch that is being saved only after the next save, which the caller requests.
+ * It would otherwise win back a slot that we are giving away. */
+void persist_delay_epoch(struct cluster *c);
 /* Declares the live state durable, after the view was read from a file or newly made. */
 void persist_loaded(struct cluster *c);
 /* Returns whether a slot or role of ours is still waiting for its save to take effect. */

@@ -185,7 +185,7 @@ struct cluster {
 	struct slot_bitmap visited;  /* the same, but also if they have left again */
 	struct slot_bitmap doubted;  /* an UPDATE that may be old has given them to us */
 	uint64_t doubted_ms;         /* when the last of those came */
-	struct slot_bitmap exported; /* SETSLOT has given them away since their last import */
+	struct slot_bitmap exported; /* SETSLOT or a synchronous job has given them away */
 	struct slot_bitmap found;    /* they are open only because we had keys of them */
 	bool any_not_claiming;       /* a bit of not_claiming may be set */
 	uint32_t *reports;           /* see view_report() */

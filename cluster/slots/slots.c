@@ -236,6 +236,8 @@ take_slot(struct cluster *c, uint16_t slot, uint32_t node, uint32_t mine, struct
 	if (!view_same_shard(c, 0, node)) {
 		c->migrating_to[slot] = NODE_NONE;
 		slot_bitmap_set(&c->contested, slot, false);
+		if (c->consent.on && is_offered(c, slot))
+			slot_bitmap_set(&c->exported, slot, true);
 	}
 	if (old != NODE_NONE && old == mine)
 		taking->from_mine++;
@@ -736,7 +738,7 @@ slots_settle(struct cluster *c, uint16_t slot, uint32_t node, struct effects *ou
 	if (c->migrating_to[slot] != NODE_NONE && slots_key_count(c, slot) == 0)
 		slots_open(c, slot, c->importing_from[slot], NODE_NONE);
 	if (c->owner[slot] == 0 && node != 0)
-		persist_retract_slot(c, slot);
+		persist_delay_epoch(c);
 	slots_assign(c, slot, node, out);
 	if (node != 0 && node == mine)
 		note_end_of_import(c, slot);

@@ -221,13 +221,15 @@ is_released(const struct cluster *c, unsigned slot)
 }
 
 /* A slot that has come to our shard has left a mark, a job or keys here. Without those, the deposed
- * primary has only missed its departure. An owner that knows terms ignores that claim. */
+ * primary has only missed its departure. An owner that shows a term or a history ignores its claim. */
 static bool
 has_left_shard(const struct cluster *c, uint16_t slot)
 {
 	uint32_t owner = c->owner[slot];
-	return owner != NODE_NONE && c->nodes[owner].term != 0 &&
-	       !slot_bitmap_has(&c->not_claiming, slot) && !slots_may_have_come(c, slot);
+	if (owner == NODE_NONE || (c->nodes[owner].term == 0 && c->nodes[owner].history == 0))
+		return false;
+	return !slots_may_have_come(c, slot) &&
+	       (!slot_bitmap_has(&c->not_claiming, slot) || slot_bitmap_has(&c->exported, slot));
 }
 
 /* Stock nodes believe a deposed primary's claim, so we have to outbid it. It may also have gained

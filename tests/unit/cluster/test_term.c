@@ -506,16 +506,20 @@ END_TEST
 
 START_TEST(a_deposed_primary_brings_back_no_slot_that_has_left)
 {
-	enum { LEFT, HAS_KEYS, IS_OPEN, CASES };
+	enum { LEFT, ASYNCHRONOUS, MOVED_ON, HAS_KEYS, IS_OPEN, CASES };
 	for (int i = 0; i < CASES; i++) {
 		stand_without_votes(true);
 		voters_answer(2);
 		uint32_t owner = h->c->owner[100];
-		h->c->nodes[owner].term = 1;
+		h->c->nodes[owner].term = i != ASYNCHRONOUS;
+		h->c->nodes[owner].history = 1;
+		h->c->any_not_claiming = true;
+		slot_bitmap_set(&h->c->not_claiming, 100, i == MOVED_ON);
+		slot_bitmap_set(&h->c->exported, 100, i == MOVED_ON);
 		h->keys[100] = i == HAS_KEYS;
 		h->c->importing_from[100] = i == IS_OPEN ? owner : NODE_NONE;
 		claims(primary, EPOCH, NEXT, slots_below(101));
-		ck_assert_uint_eq(h->c->owner[100], i == LEFT ? owner : 0);
+		ck_assert_uint_eq(h->c->owner[100], i < HAS_KEYS ? owner : 0);
 	}
 }
 END_TEST
