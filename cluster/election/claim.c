@@ -177,6 +177,12 @@ is_contested(const struct cluster *c)
 	       c->now_ms < saved_ms + election_timeout_ms(c);
 }
 
+bool
+claim_has_rival(const struct cluster *c)
+{
+	return c->claim.epoch != 0 && node_votes(&c->nodes[0]) && is_contested(c);
+}
+
 static void
 ask(struct cluster *c, struct effects *out)
 {
@@ -220,7 +226,7 @@ claim_run(struct cluster *c, struct effects *out)
 		if (claim->late_ms != 0)
 			emit_may_be_lost(emit_ping_voters(c, out));
 	}
-	bool has_rival = leads && is_contested(c);
+	bool has_rival = claim_has_rival(c);
 	if (!has_rival)
 		claim->again_at_ms = 0;
 	else if (is_saved && c->now_ms >= claim->again_at_ms)

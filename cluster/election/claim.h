@@ -39,6 +39,9 @@ void claim_begin(struct cluster *c, uint64_t epoch, bool primary_has_ended);
 void claim_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head);
 /* Handles a MODULE message. Any but CLAIM and ACCEPT is ignored. */
 void claim_on_message(struct cluster *c, uint32_t sender, const struct bus_module *module);
+/* Returns whether a sibling may still win after us. Until then we take no other epoch: it could
+ * outbid a sibling that serves, because it has seen our first one lose. */
+bool claim_has_rival(const struct cluster *c);
 /* Declares the replaced node FAIL if that is owed, and our claim is on disk. */
 void claim_declare(struct cluster *c, struct effects *out);
 /* Does what is due. Call it after the detector has run, and our state has been announced. */

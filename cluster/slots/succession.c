@@ -23,6 +23,8 @@ has_rival(const struct cluster *c, bool must_be_silent)
 {
 	if (c->consent.on || !node_votes(&c->nodes[0]))
 		return false;
+	if (claim_has_rival(c))
+		return true;
 	bool was_away = succession_was_away(c);
 	for (uint32_t i = 1; i < c->high; i++) {
 		const struct node *n = &c->nodes[i];
