@@ -28,8 +28,8 @@ struct succession {
 
 /* Returns whether we have only just been out of touch with the cluster, in either mode. */
 bool succession_was_away(const struct cluster *c);
-/* Returns whether a node of our shard stands for election, or we have only just been out of touch
- * with the cluster. A collision of epochs is not urgent, and waits for the end of this. */
+/* Returns whether a node of our shard stands for election or may have won after us, or we have only
+ * just been out of touch with the cluster. A collision of epochs waits for the end of this. */
 bool succession_is_possible(const struct cluster *c);
 /* Returns whether one stands, or is still silent after we were out of touch. No import ends
  * meanwhile. */

@@ -673,6 +673,28 @@ START_TEST(a_winner_in_a_majority_does_not_hold_its_replies_for_ever)
 }
 END_TEST
 
+START_TEST(a_winner_takes_no_further_epoch_while_a_sibling_may_win)
+{
+	struct shard s = shard_among_redis('r');
+	notify(&s, crash);
+	hear_sibling(&s, OFFSET);
+	node_fixture_saved(s.h);
+	vote(&s, s.c);
+	vote(&s, s.d);
+	node_fixture_saved(s.h);
+	uint64_t won = s.h->c->nodes[0].config_epoch;
+	uint32_t other = node_fixture_add(s.h, 'z', NODE_PRIMARY);
+	s.h->c->health.minority_ms = 0;
+	for (int is_over = 0; is_over < 2; is_over++) {
+		node_fixture_tick(s.h, is_over ? CLAIM_SIBLING_MS : 1);
+		node_fixture_frame(s.h, BUS_PING, other)->config_epoch = won;
+		node_fixture_deliver(s.h, other);
+		ck_assert((s.h->c->nodes[0].config_epoch > won) == is_over);
+	}
+	node_fixture_free(s.h);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -705,5 +727,6 @@ main(void)
 			 a_replica_that_was_cut_off_does_not_trust_what_it_knows_of_files,
 			 a_fail_ends_an_early_attempt_whose_votes_were_lost,
 			 a_silent_first_voter_is_passed_over_if_all_others_answer,
-			 an_attempt_outlasts_the_lock_of_a_voter);
+			 an_attempt_outlasts_the_lock_of_a_voter,
+			 a_winner_takes_no_further_epoch_while_a_sibling_may_win);
 }
