@@ -221,7 +221,8 @@ is_released(const struct cluster *c, unsigned slot)
 }
 
 /* A slot that has come to our shard has left a mark, a job or keys here. Without those, the deposed
- * primary has only missed its departure. An owner that shows a term or a history ignores its claim. */
+ * primary has only missed its departure. An owner that shows a term or a history ignores its
+ * claim. */
 static bool
 has_left_shard(const struct cluster *c, uint16_t slot)
 {
