@@ -7,6 +7,7 @@
 #include "cluster/core/emit.h"
 #include "cluster/core/epoch.h"
 #include "cluster/core/view.h"
+#include "cluster/detection/failure.h"
 #include "cluster/slots/slots.h"
 #include "proto/base/assert.h"
 
@@ -263,6 +264,9 @@ become_replica(struct cluster *c, uint32_t sender, const struct bus_head *head, 
 		    n->config_epoch > head->config_epoch)
 			return;
 		hand_over_slots(c, sender, primary, head, out);
+		/* It may win again before our next PING, and would then stay FAIL as a voter. */
+		if (node_has(n, NODE_FAIL))
+			failure_on_pong(c, sender, out);
 	} else if (node_is_replica(n) && (n->primary == primary || primary == NODE_NONE)) {
 		return;
 	}

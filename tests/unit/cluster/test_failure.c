@@ -469,6 +469,24 @@ START_TEST(in_a_large_cluster_a_fail_that_another_sent_is_not_repeated)
 }
 END_TEST
 
+START_TEST(a_failed_primary_is_back_when_it_shows_its_new_role)
+{
+	struct ward w = ward_new();
+	w.h->c->nodes[w.b].flags |= NODE_FAIL;
+	w.h->c->nodes[w.b].fail_ms = w.h->facts.now_ms;
+	for (int follows = 0; follows < 2; follows++) {
+		struct bus_head *head = node_fixture_frame(w.h, BUS_PING, w.b);
+		if (follows) {
+			head->replica_of = w.h->c->nodes[w.c].id;
+			head->config_epoch = w.h->c->nodes[w.c].config_epoch;
+		}
+		node_fixture_deliver(w.h, w.b);
+		ck_assert(node_fixture_flagged(w.h, w.b, NODE_FAIL) == !follows);
+	}
+	node_fixture_free(w.h);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -490,5 +508,6 @@ main(void)
 		every_node_can_report_every_other,
 		a_fail_waits_when_a_quarter_of_the_effects_is_used,
 		a_message_beyond_the_limit_of_a_step_is_not_sent,
-		in_a_large_cluster_a_fail_that_another_sent_is_not_repeated);
+		in_a_large_cluster_a_fail_that_another_sent_is_not_repeated,
+		a_failed_primary_is_back_when_it_shows_its_new_role);
 }
