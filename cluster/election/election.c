@@ -224,7 +224,7 @@ is_best(const struct cluster *c)
 }
 
 /* After a FAIL we must be no later than Redis. But Redis has no handover by a restarted primary, so
- * a sibling with more data then gets the node timeout, however slow its disk is. */
+ * a sibling with more data then gets the node timeout, and as much again to save a win. */
 uint64_t
 election_yields_until(const struct cluster *c)
 {
@@ -237,8 +237,10 @@ election_yields_until(const struct cluster *c)
 			continue;
 		if (heeds_requests && n->asked_ms != 0)
 			until_ms = greater(until_ms, n->asked_ms + ELECTION_YIELD_MS);
+		unsigned timeouts = n->asked_ms >= e->began_ms ? 2 : 1;
 		if (is_handover && n->two_phases && position_compare(c, n) > 0)
-			until_ms = greater(until_ms, e->began_ms + c->config.node_timeout_ms);
+			until_ms = greater(until_ms,
+					   e->began_ms + timeouts * c->config.node_timeout_ms);
 	}
 	return until_ms;
 }

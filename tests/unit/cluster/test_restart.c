@@ -763,6 +763,24 @@ START_TEST(a_worse_replica_gets_no_lease_while_restarted_voters_refuse)
 }
 END_TEST
 
+START_TEST(a_better_sibling_that_has_asked_gets_time_to_save_its_win)
+{
+	struct node_fixture *h = node_fixture_new();
+	uint32_t primary = node_fixture_primary(h, 'b', 0, SLOT_COUNT - 1);
+	node_fixture_replica(h, 'm', primary);
+	struct node *better = &h->c->nodes[node_fixture_replica(h, 'r', primary)];
+	better->two_phases = true;
+	better->offset = h->facts.offset + 1;
+	h->c->facts = &h->facts;
+	h->c->election.cause = FAILOVER_RESTART_HANDOVER;
+	h->c->election.began_ms = h->facts.now_ms;
+	ck_assert_uint_eq(election_yields_until(h->c), h->facts.now_ms + HAND_T);
+	better->asked_ms = h->facts.now_ms + 1;
+	ck_assert_uint_eq(election_yields_until(h->c), h->facts.now_ms + 2 * HAND_T);
+	node_fixture_free(h);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -802,5 +820,6 @@ main(void)
 			 a_contested_primary_leaves_time_for_the_collision,
 			 an_update_counts_after_a_former_primary_has_named_our_successor,
 			 a_loading_primary_is_silent_and_then_waits_like_a_new_one,
-			 a_worse_replica_gets_no_lease_while_restarted_voters_refuse);
+			 a_worse_replica_gets_no_lease_while_restarted_voters_refuse,
+			 a_better_sibling_that_has_asked_gets_time_to_save_its_win);
 }
