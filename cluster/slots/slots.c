@@ -781,12 +781,13 @@ void
 slots_redirect(struct cluster *c, uint32_t old, uint32_t node)
 {
 	for (unsigned slot = 0; slot < SLOT_COUNT; slot++) {
-		bool was_found = slot_bitmap_has(&c->found, slot);
-		if (c->migrating_to[slot] == old)
+		if (c->migrating_to[slot] == old) {
 			slots_open(c, (uint16_t)slot, NODE_NONE, node);
-		else if (c->importing_from[slot] == old)
-			slots_open(c, (uint16_t)slot, node, NODE_NONE);
-		slot_bitmap_set(&c->found, slot, was_found);
+		} else if (c->importing_from[slot] == old) { /* it is still the same import */
+			c->importing_from[slot] = node;
+			c->slots_changed = true;
+			persist_slot(c, (uint16_t)slot);
+		}
 	}
 }
 

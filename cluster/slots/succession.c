@@ -141,7 +141,7 @@ succession_watch_link(struct cluster *c)
 }
 
 /* The source's heartbeats have reopened the import. All keys came before its end in the stream,
- * but a successor of the source may have taken new ones.
+ * but a successor of the source may have taken new ones, unless it does not claim the slot.
  *
  * A primary records no SETSLOT while no replica is online. So after such a gap, a slot without keys
  * may have moved on, and our claim would make its owner delete them. The slot may also have moved
@@ -163,8 +163,10 @@ succession_end_import(struct cluster *c, uint32_t primary, struct effects *out)
 				   !slot_bitmap_has(&c->not_claiming, slot);
 		if (may_have_left && is_overdue)
 			slots_open(c, slot, NODE_NONE, NODE_NONE);
-		if (!may_have_left && c->owner[slot] == source &&
-		    c->nodes[source].promoted_ms <= ended_ms && !may_be_back)
+		bool is_released =
+			slot_bitmap_has(&c->not_claiming, slot) && slots_may_have_keys(c, slot);
+		if (!may_have_left && c->owner[slot] == source && !may_be_back &&
+		    (c->nodes[source].promoted_ms <= ended_ms || is_released))
 			slots_assign(c, slot, 0, out);
 	}
 	s->ended = s->announced = (struct slot_bitmap){0};

@@ -534,6 +534,33 @@ START_TEST(a_new_epoch_does_not_claim_a_slot_that_has_left_during_its_save)
 }
 END_TEST
 
+START_TEST(a_winner_ends_an_import_that_the_successor_of_its_source_has_released)
+{
+	for (unsigned keys = 0; keys < 2; keys++) {
+		struct land l = {.h = node_fixture_new()};
+		node_fixture_replica(l.h, 'm', node_fixture_primary(l.h, 'a', 0, 9));
+		l.b = node_fixture_primary(l.h, 'b', 10, 19);
+		uint32_t successor = node_fixture_replica(l.h, 's', l.b);
+		node_fixture_settle(l.h);
+		l.h->keys[10] = keys;
+		l.h->facts.from_primary = true;
+		node_fixture_command(l.h, "CLUSTER SETSLOT 10 IMPORTING $b");
+		node_fixture_command(l.h, "CLUSTER SETSLOT 10 NODE $a");
+		l.h->facts.from_primary = false;
+		claim(&l, l.b, 10, 'b');
+		node_fixture_deliver(l.h, l.b);
+		node_fixture_tick(l.h, 1);
+		struct bus_head *head = claim(&l, l.b, 10, 200);
+		head->replica_of = node_fixture_id('s');
+		slot_bitmap_set(&head->slots, 10, false);
+		node_fixture_deliver(l.h, l.b);
+		node_fixture_command(l.h, "CLUSTER FAILOVER TAKEOVER");
+		ck_assert_uint_eq(l.h->c->owner[10], keys > 0 ? 0 : successor);
+		node_fixture_free(l.h);
+	}
+}
+END_TEST
+
 int
 main(void)
 {
@@ -557,5 +584,6 @@ main(void)
 		a_stale_frame_is_answered_by_three_updates_at_most,
 		a_target_is_told_that_its_replaced_source_has_the_same_epoch,
 		it_is_saved_that_the_source_knows_of_an_import,
-		a_new_epoch_does_not_claim_a_slot_that_has_left_during_its_save);
+		a_new_epoch_does_not_claim_a_slot_that_has_left_during_its_save,
+		a_winner_ends_an_import_that_the_successor_of_its_source_has_released);
 }
