@@ -139,8 +139,11 @@ persist_retract_epoch(struct cluster *c)
 void
 persist_delay_epoch(struct cluster *c)
 {
-	if (c->in_flight_number != 0 && !persist_is_pending(c))
-		c->in_flight.config_epoch = c->durable.config_epoch;
+	if (c->in_flight_number == 0 || c->in_flight.config_epoch == c->durable.config_epoch ||
+	    persist_is_pending(c))
+		return;
+	c->in_flight.config_epoch = c->durable.config_epoch;
+	c->broadcast = PONG_TO_ALL;
 }
 
 void

@@ -224,7 +224,8 @@ is_best(const struct cluster *c)
 }
 
 /* After a FAIL we must be no later than Redis. But Redis has no handover by a restarted primary, so
- * a sibling with more data then gets the node timeout, and as much again to save a win. */
+ * a sibling with more data then gets the node timeout, and half as much to save a win. We must still
+ * have our turn before the voters clear the FAIL. */
 uint64_t
 election_yields_until(const struct cluster *c)
 {
@@ -237,10 +238,12 @@ election_yields_until(const struct cluster *c)
 			continue;
 		if (heeds_requests && n->asked_ms != 0)
 			until_ms = greater(until_ms, n->asked_ms + ELECTION_YIELD_MS);
-		unsigned timeouts = n->asked_ms >= e->began_ms ? 2 : 1;
-		if (is_handover && n->two_phases && position_compare(c, n) > 0)
-			until_ms = greater(until_ms,
-					   e->began_ms + timeouts * c->config.node_timeout_ms);
+		if (!is_handover || !n->two_phases || position_compare(c, n) <= 0)
+			continue;
+		until_ms = greater(until_ms, e->began_ms + c->config.node_timeout_ms);
+		if (n->asked_ms >= e->began_ms)
+			until_ms = greater(until_ms, c->nodes[n->primary].fail_ms +
+							     c->config.node_timeout_ms * 3 / 2);
 	}
 	return until_ms;
 }

@@ -592,13 +592,14 @@ take_imported(struct cluster *c, uint32_t sender, const struct slot_bitmap *ours
 	      struct effects *out)
 {
 	enum update_refusal refusal = UPDATE_MYSELF;
-	if (succession_is_suspected(c))
+	bool has_just_won = claim_has_rival(c);
+	if (succession_is_suspected(c) && !has_just_won)
 		return refusal;
 	for (uint16_t slot = 0; slot < SLOT_COUNT && node_is_primary(&c->nodes[0]); slot++) {
 		if (!imports_from(c, slot, sender) || !slot_bitmap_has(ours, slot))
 			continue;
 		refusal = UPDATE_TAKEN;
-		if (may_mean_earlier_import(c, slot)) {
+		if (has_just_won || may_mean_earlier_import(c, slot)) {
 			slot_bitmap_set(&c->doubted, slot, true);
 			c->doubted_ms = c->now_ms;
 			c->nodes[sender].ping_pending = true;
@@ -614,14 +615,14 @@ take_imported(struct cluster *c, uint32_t sender, const struct slot_bitmap *ours
 void
 slots_on_pong(struct cluster *c, uint32_t sender, const struct bus_head *head, struct effects *out)
 {
-	if (c->doubted_ms == 0 || slots_are_none(&c->doubted) || !node_is_primary(&c->nodes[0]) ||
-	    succession_is_suspected(c))
+	if (c->doubted_ms == 0 || slots_are_none(&c->doubted) || !node_is_primary(&c->nodes[0]))
 		return;
 	for (uint16_t slot = 0; slot < SLOT_COUNT; slot++) {
 		if (!slot_bitmap_has(&c->doubted, slot) || !imports_from(c, slot, sender))
 			continue;
 		uint64_t acked_ms = c->nodes[sender].acked_ms;
-		if (acked_ms >= c->doubted_ms && !slot_bitmap_has(&head->slots, slot))
+		if (acked_ms >= c->doubted_ms && !slot_bitmap_has(&head->slots, slot) &&
+		    !succession_is_suspected(c))
 			slots_settle(c, slot, 0, out);
 		else if (acked_ms > c->doubted_ms + c->config.node_timeout_ms)
 			slot_bitmap_set(&c->doubted, slot, false);

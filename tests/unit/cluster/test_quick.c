@@ -695,6 +695,33 @@ START_TEST(a_winner_takes_no_further_epoch_while_a_sibling_may_win)
 }
 END_TEST
 
+START_TEST(a_winner_ends_an_import_when_no_sibling_can_win)
+{
+	struct shard s = shard_among_redis('r');
+	notify(&s, crash);
+	hear_sibling(&s, OFFSET);
+	node_fixture_saved(s.h);
+	vote(&s, s.c);
+	vote(&s, s.d);
+	node_fixture_saved(s.h);
+	s.h->c->health.minority_ms = 0;
+	view_set_owner(s.h->c, 5, s.c);
+	s.h->c->importing_from[5] = s.c;
+	node_fixture_frame(s.h, BUS_UPDATE, s.c);
+	s.h->msg.update.id = s.h->c->nodes[0].id;
+	slot_bitmap_set(&s.h->msg.update.slots, 5, true);
+	node_fixture_deliver(s.h, s.c);
+	for (int is_over = 0; is_over < 2; is_over++) {
+		node_fixture_tick(s.h, is_over ? CLAIM_SIBLING_MS : 1);
+		s.h->c->nodes[s.c].ping_sent_ms = s.h->facts.now_ms;
+		slot_bitmap_set(&node_fixture_frame(s.h, BUS_PONG, s.c)->slots, 5, false);
+		node_fixture_deliver(s.h, s.c);
+		ck_assert_uint_eq(s.h->c->owner[5], is_over ? 0 : s.c);
+	}
+	node_fixture_free(s.h);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -728,5 +755,6 @@ main(void)
 			 a_fail_ends_an_early_attempt_whose_votes_were_lost,
 			 a_silent_first_voter_is_passed_over_if_all_others_answer,
 			 an_attempt_outlasts_the_lock_of_a_voter,
-			 a_winner_takes_no_further_epoch_while_a_sibling_may_win);
+			 a_winner_takes_no_further_epoch_while_a_sibling_may_win,
+			 a_winner_ends_an_import_when_no_sibling_can_win);
 }

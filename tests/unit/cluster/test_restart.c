@@ -773,10 +773,10 @@ START_TEST(a_better_sibling_that_has_asked_gets_time_to_save_its_win)
 	better->offset = h->facts.offset + 1;
 	h->c->facts = &h->facts;
 	h->c->election.cause = FAILOVER_RESTART_HANDOVER;
-	h->c->election.began_ms = h->facts.now_ms;
+	h->c->election.began_ms = h->c->nodes[primary].fail_ms = h->facts.now_ms;
 	ck_assert_uint_eq(election_yields_until(h->c), h->facts.now_ms + HAND_T);
 	better->asked_ms = h->facts.now_ms + 1;
-	ck_assert_uint_eq(election_yields_until(h->c), h->facts.now_ms + 2 * HAND_T);
+	ck_assert_uint_eq(election_yields_until(h->c), h->facts.now_ms + HAND_T * 3 / 2);
 	node_fixture_free(h);
 }
 END_TEST
