@@ -153,8 +153,11 @@ excuse_by_lag(const struct loss *l)
 	/* After a fault, a replica can take some seconds to connect and to sync. */
 	unsigned hindered = faults_struck_during(CRASHES | SILENCES | DELAYS | BIT(FORCED_FAILOVER),
 						 0, got_us + SYNC_US);
-	return (both & hindered) != 0 || winner->synced_with != owner ? UNREPLICATED_WRITE
-								      : NO_EXCUSE;
+	/* A sync does not count if the owner has been replaced and elected again since. */
+	bool has_synced = winner->synced_with == owner &&
+			  !(facts[owner].replaced == l->write->acked_by &&
+			    HAS(hindered, l->write->acked_by) && winner->link.up_us < got_us);
+	return (both & hindered) != 0 || !has_synced ? UNREPLICATED_WRITE : NO_EXCUSE;
 }
 
 /* Another shard has the slot now. The write must have been lost before it moved: to a successor
