@@ -84,13 +84,23 @@ may_be_late(const struct cluster *c, const struct node *n, uint64_t epoch)
 	return !epoch_is_taken(c, epoch);
 }
 
+/* After a restart, an old claim may have taken our last slot while the others still count us as a
+ * voter. A handover that waited for our vote in vain would end with the loss of its data. */
+static bool
+may_still_count(const struct cluster *c, const struct node *candidate)
+{
+	return node_is_primary(&c->nodes[0]) && !c->consent.on && c->restart.was_voter &&
+	       c->restart.state != RESTART_DECIDED && !restart_is_replaced(c) &&
+	       candidate->primary != NODE_NONE && c->nodes[candidate->primary].yields;
+}
+
 enum ballot
 ballot_decide(const struct cluster *c, uint32_t node, const struct bus_head *request,
 	      uint16_t *stale_slot)
 {
 	const struct node *n = &c->nodes[node];
 	bool forced = (request->message_flags & BUS_FORCE_ACK) != 0;
-	if (!node_votes(&c->nodes[0]))
+	if (!node_votes(&c->nodes[0]) && !may_still_count(c, n))
 		return BALLOT_NOT_A_VOTER;
 	if (c->now_ms - c->health.started_ms < BALLOT_RESTART_MS && !forced)
 		return BALLOT_RESTARTING;

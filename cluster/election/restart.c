@@ -191,6 +191,7 @@ restart_begin(struct cluster *c)
 		c->nodes[i].was_replica = is_ours(&c->nodes[i]);
 		c->nodes[i].is_unheard = true;
 	}
+	c->restart.was_voter = node_votes(&c->nodes[0]);
 	/* Any node without slots may have joined our shard since nodes.conf was written. */
 	bool has_others = c->node_count - 1 > c->voter_count - node_votes(&c->nodes[0]);
 	if (!c->consent.lost_data && may_have_keys(c) && has_others)

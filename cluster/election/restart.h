@@ -76,6 +76,7 @@ struct restart {
 	uint64_t count;     /* of our restarts as a primary; it is in nodes.conf */
 	uint64_t loaded_ms; /* when our file was loaded; 0: not yet */
 	struct position loaded;
+	bool was_voter; /* at our start */
 	/* This is the digest of the last shard that we left with data. It is in nodes.conf. */
 	uint64_t former_shard;
 	/* So are the terms of our data before and after our last promotion; 0: it had none. */

@@ -781,6 +781,26 @@ START_TEST(a_better_sibling_that_has_asked_gets_time_to_save_its_win)
 }
 END_TEST
 
+START_TEST(a_primary_that_has_just_lost_its_slots_votes_in_a_handover)
+{
+	struct shard s = restarted();
+	uint32_t candidate = node_fixture_replica(s.h, 'k', s.b);
+	uint16_t stale_slot;
+	after(&s, BALLOT_RESTART_MS);
+	for (uint16_t slot = 0; slot < 100; slot++)
+		view_set_owner(s.h->c, slot, s.b);
+	s.h->c->nodes[s.b].flags |= NODE_FAIL;
+	struct bus_head *request = node_fixture_frame(s.h, BUS_AUTH_REQUEST, candidate);
+	request->current_epoch++;
+	for (int yields = 0; yields < 2; yields++) {
+		s.h->c->nodes[s.b].yields = yields;
+		ck_assert_int_eq(ballot_decide(s.h->c, candidate, request, &stale_slot),
+				 yields ? BALLOT_GRANTED : BALLOT_NOT_A_VOTER);
+	}
+	node_fixture_free(s.h);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -821,5 +841,6 @@ main(void)
 			 an_update_counts_after_a_former_primary_has_named_our_successor,
 			 a_loading_primary_is_silent_and_then_waits_like_a_new_one,
 			 a_worse_replica_gets_no_lease_while_restarted_voters_refuse,
-			 a_better_sibling_that_has_asked_gets_time_to_save_its_win);
+			 a_better_sibling_that_has_asked_gets_time_to_save_its_win,
+			 a_primary_that_has_just_lost_its_slots_votes_in_a_handover);
 }
