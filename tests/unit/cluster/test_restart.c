@@ -801,6 +801,20 @@ START_TEST(a_primary_that_has_just_lost_its_slots_votes_in_a_handover)
 }
 END_TEST
 
+START_TEST(a_replica_that_connects_again_is_told_of_the_handover_again)
+{
+	struct shard s = yielding();
+	s.h->c->restart.asked_ms = s.h->facts.now_ms;
+	after(&s, RESTART_FAIL_MS);
+	ck_assert_uint_eq(s.h->c->counters.sent[BUS_FAIL], 3);
+	s.h->c->nodes[s.r].linked_ms = s.h->facts.now_ms;
+	after(&s, 1);
+	after(&s, RESTART_FAIL_MS);
+	ck_assert_uint_eq(s.h->c->counters.sent[BUS_FAIL], 6);
+	node_fixture_free(s.h);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -842,5 +856,6 @@ main(void)
 			 a_loading_primary_is_silent_and_then_waits_like_a_new_one,
 			 a_worse_replica_gets_no_lease_while_restarted_voters_refuse,
 			 a_better_sibling_that_has_asked_gets_time_to_save_its_win,
-			 a_primary_that_has_just_lost_its_slots_votes_in_a_handover);
+			 a_primary_that_has_just_lost_its_slots_votes_in_a_handover,
+			 a_replica_that_connects_again_is_told_of_the_handover_again);
 }
