@@ -87,11 +87,9 @@ progress_advance(struct progress *p, uint64_t now_us)
 		p->step++;
 	while (p->step->needs_commits && !p->commits);
 	p->entered_us = p->heard_us = now_us;
-	if (p->protocol == JOB_REDIS)
-		return;
 	if (p->step->action == ACTION_REQUEST_PAUSE)
 		allow_claim_until(p, now_us + p->window_us);
-	else if (p->step->action == ACTION_REQUEST_FAILOVER)
+	else if (p->step->action == ACTION_REQUEST_FAILOVER && p->protocol == JOB_VALKEY)
 		allow_claim_until(p, now_us + GRANT_US);
 }
 
@@ -155,7 +153,8 @@ sends_acks(const struct progress *p)
 }
 
 /* An ACK makes Redis pause. The last one may have been sent after a stall, when its STREAM-EOF was
- * already waiting here, so the deadline follows the one before. */
+ * already waiting here, so the deadline follows the one before. But an ACK may also go into a cut
+ * link, so it does not count with a source that can be asked for the time that is left. */
 bool
 progress_acknowledges(struct progress *p, uint64_t now_us)
 {
@@ -165,7 +164,7 @@ progress_acknowledges(struct progress *p, uint64_t now_us)
 		every_us = p->window_us / WINDOW_ACKS;
 	if (!sends_acks(p) || (p->acked_us != 0 && now_us < p->acked_us + every_us))
 		return false;
-	if (for_redis)
+	if (for_redis && !p->commits)
 		allow_claim_until(p, (p->acked_us != 0 ? p->acked_us : now_us) + p->window_us);
 	p->acked_us = now_us;
 	return true;

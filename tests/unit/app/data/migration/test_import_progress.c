@@ -178,6 +178,17 @@ START_TEST(a_source_that_commits_is_asked_for_the_slots_only_when_prepared_is_sa
 }
 END_TEST
 
+START_TEST(acks_into_a_cut_link_do_not_prolong_a_grant)
+{
+	progress_begin(&p, JOB_REDIS, BEGUN);
+	p.commits = true;
+	go_to("stream-eof", BEGUN);
+	for (uint64_t s = 0; s <= 20; s++)
+		ck_assert(progress_acknowledges(&p, BEGUN + s * SECOND));
+	ck_assert_uint_eq(progress_claim_by_ms(&p), (BEGUN + 5 * SECOND) / 1000);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -190,5 +201,6 @@ main(void)
 		an_ack_after_a_stall_does_not_renew_the_claim_on_redis,
 		the_claim_ends_within_a_short_pause_of_the_source,
 		waiting_for_the_replicas_is_no_silence_of_the_source,
-		a_source_that_waits_for_the_outcome_lifts_the_deadline_with_sync_replication);
+		a_source_that_waits_for_the_outcome_lifts_the_deadline_with_sync_replication,
+		acks_into_a_cut_link_do_not_prolong_a_grant);
 }
