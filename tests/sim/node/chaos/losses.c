@@ -154,9 +154,13 @@ excuse_by_lag(const struct loss *l)
 	unsigned hindered = faults_struck_during(CRASHES | SILENCES | DELAYS | BIT(FORCED_FAILOVER),
 						 0, got_us + SYNC_US);
 	/* A sync does not count if the owner has been replaced and elected again since. */
-	bool has_synced = winner->synced_with == owner &&
-			  !(facts[owner].replaced == l->write->acked_by &&
-			    HAS(hindered, l->write->acked_by) && winner->link.up_us < got_us);
+	unsigned writer = l->write->acked_by;
+	bool is_inherited =
+		facts[owner].replaced == writer &&
+		HAS(faults_struck_during(CRASHES, l->write->sent_us, got_us + SYNC_US), writer) &&
+		facts[writer].synced_with != owner;
+	bool has_synced =
+		winner->synced_with == owner && !(is_inherited && winner->link.up_us < got_us);
 	return (both & hindered) != 0 || !has_synced ? UNREPLICATED_WRITE : NO_EXCUSE;
 }
 
