@@ -224,8 +224,8 @@ is_best(const struct cluster *c)
 }
 
 /* After a FAIL we must be no later than Redis. But Redis has no handover by a restarted primary, so
- * a sibling with more data then gets the node timeout, and half as much to save a win. We must still
- * have our turn before the voters clear the FAIL. */
+ * a sibling with more data then gets the node timeout, and half as much to save a win. We must
+ * still have our turn before the voters clear the FAIL. */
 uint64_t
 election_yields_until(const struct cluster *c)
 {

@@ -624,7 +624,8 @@ slots_on_pong(struct cluster *c, uint32_t sender, const struct bus_head *head, s
 		if (acked_ms >= c->doubted_ms && !slot_bitmap_has(&head->slots, slot) &&
 		    !succession_is_suspected(c))
 			slots_settle(c, slot, 0, out);
-		else if (acked_ms > c->doubted_ms + c->config.node_timeout_ms)
+		else if (acked_ms > c->doubted_ms + c->config.node_timeout_ms &&
+			 !claim_has_rival(c))
 			slot_bitmap_set(&c->doubted, slot, false);
 		else
 			c->nodes[sender].ping_pending = true;

@@ -804,7 +804,7 @@ END_TEST
 START_TEST(a_replica_that_connects_again_is_told_of_the_handover_again)
 {
 	struct shard s = yielding();
-	s.h->c->restart.asked_ms = s.h->facts.now_ms;
+	restart_on_request(s.h->c, s.r);
 	after(&s, RESTART_FAIL_MS);
 	ck_assert_uint_eq(s.h->c->counters.sent[BUS_FAIL], 3);
 	s.h->c->nodes[s.r].linked_ms = s.h->facts.now_ms;
