@@ -399,11 +399,12 @@ emit_auth_request(struct cluster *c, struct effects *out, const struct voter_set
 void
 emit_vote(struct cluster *c, struct effects *out, uint32_t node, uint64_t epoch)
 {
-	struct bus_msg *msg = new_message(c, out, BUS_AUTH_ACK, EMIT_LIVE);
+	/* A primary may yet retract what it has not saved. A new one must show its role. */
+	enum emit_state state = persist_role_is_durable(c) ? EMIT_DURABLE : EMIT_LIVE;
+	struct bus_msg *msg = new_message(c, out, BUS_AUTH_ACK, state);
 	if (msg == NULL)
 		return;
 	msg->head.current_epoch = epoch;
-	msg->head.config_epoch = c->durable.config_epoch; /* we may yet retract a newer one */
 	send_to(c, out, c->nodes[node].out, msg, persist_number(c));
 }
 

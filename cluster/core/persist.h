@@ -56,8 +56,8 @@ uint64_t persist_number(struct cluster *c);
 uint64_t persist_covers(const struct cluster *c);
 /* Copies config_epoch, replica_of and slots from the view into live. */
 void persist_live(struct cluster *c);
-/* Gives up the config epoch and the new slots that still wait for our disk. Our frames show the
- * old role until a later save. */
+/* Gives up the config epoch and the new slots that still wait for our disk, unless a frame will
+ * reveal them. Our frames show the old role until a later save. */
 void persist_retract_epoch(struct cluster *c);
 /* Shows a config epoch that is being saved only after the next save, which the caller requests.
  * It would otherwise win back a slot that we are giving away. */
