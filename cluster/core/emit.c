@@ -399,12 +399,11 @@ emit_auth_request(struct cluster *c, struct effects *out, const struct voter_set
 void
 emit_vote(struct cluster *c, struct effects *out, uint32_t node, uint64_t epoch)
 {
-	/* A primary may yet retract what it has not saved. A new one must show its role. */
-	enum emit_state state = persist_role_is_durable(c) ? EMIT_DURABLE : EMIT_LIVE;
-	struct bus_msg *msg = new_message(c, out, BUS_AUTH_ACK, state);
+	struct bus_msg *msg = new_message(c, out, BUS_AUTH_ACK, EMIT_LIVE);
 	if (msg == NULL)
 		return;
 	msg->head.current_epoch = epoch;
+	c->vote_config_epoch = msg->head.config_epoch;
 	send_to(c, out, c->nodes[node].out, msg, persist_number(c));
 }
 

@@ -124,7 +124,8 @@ save_kind(const struct cluster *c)
 void
 persist_retract_epoch(struct cluster *c)
 {
-	if (!persist_role_is_durable(c) && c->live.last_vote_epoch != c->durable.last_vote_epoch)
+	if (c->live.last_vote_epoch != c->durable.last_vote_epoch &&
+	    c->vote_config_epoch > c->durable.config_epoch)
 		return; /* a vote that waits for the disk has the new epoch in its header */
 	view_myself(c)->config_epoch = c->in_flight.config_epoch = c->durable.config_epoch;
 	c->in_flight.replica_of = c->durable.replica_of;

@@ -164,6 +164,7 @@ struct cluster {
 	struct public_state live, in_flight, durable; /* see persist.h and persist_live() */
 	uint64_t live_number, in_flight_number,
 		durable_number;               /* of saves; in_flight_number 0: none */
+	uint64_t vote_config_epoch;           /* that our last vote shows */
 	uint64_t next_link;                   /* view_new_link() makes ids from it */
 	uint32_t nodes_max, node_count, high; /* every index in use is below high */
 	uint32_t pfail_count, owned_count;    /* nodes in PFAIL; slots with an owner */

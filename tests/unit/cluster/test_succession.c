@@ -145,7 +145,6 @@ START_TEST(an_unsaved_import_gives_way_to_the_successor)
 		begin();
 		node_fixture_command(h, "CLUSTER SETSLOT 10 IMPORTING $b");
 		node_fixture_saved(h);
-		node_fixture_command(h, "CLUSTER SETSLOT 10 NODE $m");
 		if (lead > 0) {
 			uint32_t candidate = node_fixture_replica(h, 'c', other);
 			node_fixture_frame(h, BUS_AUTH_REQUEST, candidate)->message_flags =
@@ -155,6 +154,7 @@ START_TEST(an_unsaved_import_gives_way_to_the_successor)
 			const struct effect *vote = node_fixture_sent(h, BUS_AUTH_ACK);
 			ck_assert(vote != NULL && vote->msg->head.config_epoch == OUR_EPOCH);
 		}
+		node_fixture_command(h, "CLUSTER SETSLOT 10 NODE $m");
 		struct bus_head *head = node_fixture_frame(h, BUS_PONG, replica);
 		head->replica_of = (struct node_id){0};
 		head->flags = NODE_PRIMARY;
