@@ -118,7 +118,11 @@ on_trace(void *state, struct world *w, const struct host *h, const struct effect
 	const struct before *before = &epochs->before[h->index];
 	if (effect->trace != TRACE_EPOCH_COLLISION)
 		return;
-	if (node_id_compare(&h->id, &before->sender) > 0 && !before->serves_its_slots)
+	/* An import's target outbids its failed source (RULES.md "Collision of epochs"). */
+	const struct node *other = &h->cluster->nodes[effect->node];
+	bool is_failed_source = node_has(other, NODE_FAIL) && other->unaware_end != 0;
+	if (node_id_compare(&h->id, &before->sender) > 0 && !before->serves_its_slots &&
+	    !is_failed_source)
 		world_violate(w, VIOLATION_SAFETY,
 			      "K4: n%u gives way in a collision, though its id is the greater",
 			      h->index + 1);
