@@ -87,11 +87,13 @@ def test_a_refused_peer_gets_no_byte_except_denied(node, transport, tmp_path):
             "cmdstat_config|resetstat", "cmdstat_info"}
 
 
-def answers(client, opening, table):
+def answers(client, opening, table, pipelined=True):
     """The first word of each error. Later words name the server."""
+    calls, replies = [*opening, *table.values()], []
     with client:
-        client.send(*opening, *table.values())
-        replies = [client.receive() for _ in range(len(opening) + len(table))]
+        for batch in [calls] if pipelined else [[call] for call in calls]:
+            client.send(*batch)
+            replies += [client.receive() for _ in batch]
         assert all_that_arrives(client, []) == b""
     kinds = [reply.kind if isinstance(reply, Refusal) else reply for reply in replies]
     return kinds[:len(opening)], dict(zip(table, kinds[len(opening):]))
@@ -111,7 +113,10 @@ def test_a_client_without_the_password_gets_the_answers_of_valkey(tmp_path):
         theirs = {name: known.get(name, known["get"]) for name in ours}
         control.call("CONFIG", "SET", "requirepass", "secret")
         for opening in OPENINGS:
-            expected = answers(Connection(("127.0.0.1", valkey.port), 20), opening, theirs)
+            # Valkey closes an unauthenticated client whose replies overflow its buffer, and a
+            # timer can shrink that buffer to 1 KB at any moment.
+            expected = answers(Connection(("127.0.0.1", valkey.port), 20), opening, theirs,
+                               pipelined=False)
             assert answers(LocalConnection(path), opening, ours) == expected
             for address in addresses:
                 assert answers(Connection((address, PORT), 20), opening, ours) == expected
