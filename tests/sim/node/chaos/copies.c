@@ -86,12 +86,26 @@ note_discard(struct copies *c, unsigned node)
 	c->passed_on = is_outsider ? c->passed_on | BIT(node) : c->passed_on & ~BIT(node);
 }
 
+/* The node's keys are from an old file, which says that an earlier move has given them away. They
+ * are not those that MIGRATE has brought back since. */
+static bool
+has_exported_keys(unsigned node, unsigned slot)
+{
+	const struct moving_task *task =
+		moving_task_of(&run.hosts[node].node.repl->moving, slots[slot].number);
+	return task != NULL && !task->imports && !task->is_recent &&
+	       moves[slot].kind == MOVE_CLASSIC && HAS(moves[slot].targets, node) &&
+	       seen[node].lengths[slot] == 0;
+}
+
 static void
 follow_log(unsigned node, unsigned slot, bool is_new_owner)
 {
 	struct span log = host_string(&run.hosts[node], slots[slot].log);
 	bool has[WRITES_MAX], serves = HAS(facts[node].owned | facts[node].open, slot);
 	if (log.len == seen[node].lengths[slot] && !is_new_owner)
+		return;
+	if (!serves && has_exported_keys(node, slot))
 		return;
 	if (log.len < seen[node].lengths[slot]) {
 		env_say("---- n%u discards writes of slot %u", node, slots[slot].number);
