@@ -91,7 +91,9 @@ may_still_count(const struct cluster *c, const struct node *candidate)
 {
 	return node_is_primary(&c->nodes[0]) && !c->consent.on && c->restart.was_voter &&
 	       c->restart.state != RESTART_DECIDED && !restart_is_replaced(c) &&
-	       candidate->primary != NODE_NONE && c->nodes[candidate->primary].yields;
+	       candidate->primary != NODE_NONE &&
+	       (candidate->primary == 0 ? c->restart.state == RESTART_YIELDING
+					: c->nodes[candidate->primary].yields);
 }
 
 enum ballot

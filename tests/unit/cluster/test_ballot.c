@@ -272,6 +272,27 @@ START_TEST(every_answer_has_a_name)
 }
 END_TEST
 
+START_TEST(a_primary_that_lost_its_slots_at_its_start_votes_in_a_handover)
+{
+	for (unsigned i = 0; i < 4; i++) {
+		bool is_ours = i & 1, yields = i & 2;
+		struct polling p = polling_new();
+		struct cluster *c = p.h->c;
+		if (is_ours)
+			p.r = node_fixture_replica(p.h, 's', 0);
+		for (uint16_t slot = 0; slot <= 9; slot++)
+			view_set_owner(c, slot, p.c);
+		c->restart.was_voter = true;
+		c->restart.state = is_ours && yields ? RESTART_YIELDING : RESTART_LISTENING;
+		c->nodes[p.b].yields = yields;
+		uint16_t stale_slot;
+		ck_assert_int_eq(ballot_decide(c, p.r, polling_request(&p), &stale_slot),
+				 yields ? BALLOT_GRANTED : BALLOT_NOT_A_VOTER);
+		node_fixture_free(p.h);
+	}
+}
+END_TEST
+
 int
 main(void)
 {
@@ -286,5 +307,6 @@ main(void)
 			 an_outsider_gets_no_vote_while_its_shard_has_another_replica,
 			 two_redis_replicas_wait_for_one_another_with_fast_elections_too,
 			 a_stale_claim_is_refused_and_corrected,
-			 a_vote_that_cannot_be_sent_is_not_spent, every_answer_has_a_name);
+			 a_vote_that_cannot_be_sent_is_not_spent, every_answer_has_a_name,
+			 a_primary_that_lost_its_slots_at_its_start_votes_in_a_handover);
 }
