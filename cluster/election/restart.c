@@ -425,19 +425,28 @@ has_best_copy(const struct cluster *c)
 
 /* A PONG that was under way ends the FAIL of a primary without slots at once (RULES.md
  * "End of FAIL"). And a replica that has not asked for votes may have missed the message. One that
- * has connected again may have restarted, and forgotten it. It is told unless the new FAIL would
- * outlast the handover. */
+ * has connected again may have restarted, and forgotten it. Only it is told, because a new FAIL
+ * would keep the other shards down after the handover. */
 static void
 repeat_fail(struct cluster *c, struct effects *out)
 {
 	struct restart *r = &c->restart;
-	bool has_time = c->now_ms + FAILURE_UNDO_FACTOR * c->config.node_timeout_ms < r->until_ms;
-	bool is_due = !node_votes(&c->nodes[0]) || (r->asked_ms == 0 && !c->consent.on);
-	for (const struct node *n = c->nodes + 1; n < c->nodes + c->high; n++)
-		is_due |= has_time && !c->consent.on && is_ours(n) && n->linked_ms > r->failed_ms;
-	if (r->state == RESTART_YIELDING && is_due && c->facts->data_alive &&
-	    c->now_ms - r->failed_ms >= RESTART_FAIL_MS && emit_fail_all(c, out, 0))
-		r->failed_ms = c->now_ms;
+	if (r->state != RESTART_YIELDING || !c->facts->data_alive ||
+	    c->now_ms - r->failed_ms < RESTART_FAIL_MS)
+		return;
+	if (!node_votes(&c->nodes[0]) || (r->asked_ms == 0 && !c->consent.on)) {
+		if (emit_fail_all(c, out, 0))
+			r->failed_ms = c->now_ms;
+		return;
+	}
+	for (uint32_t i = 1; i < c->high && !c->consent.on; i++) {
+		const struct node *n = &c->nodes[i];
+		if (is_ours(n) && n->out_up && n->linked_ms > r->asked_ms &&
+		    !restart_excludes(c, i)) {
+			emit_own_fail(c, out, i);
+			r->failed_ms = c->now_ms;
+		}
+	}
 }
 
 /* With sync-replication, a primary that is not whole yields whenever a replica could stand. */
