@@ -403,7 +403,8 @@ emit_vote(struct cluster *c, struct effects *out, uint32_t node, uint64_t epoch)
 	if (msg == NULL)
 		return;
 	msg->head.current_epoch = epoch;
-	c->vote_config_epoch = msg->head.config_epoch;
+	if (msg->head.config_epoch > c->durable.config_epoch)
+		c->nodes[node].vote_after = persist_number(c);
 	send_to(c, out, c->nodes[node].out, msg, persist_number(c));
 }
 

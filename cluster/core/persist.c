@@ -6,6 +6,7 @@
 
 #include "cluster/core/emit.h"
 #include "cluster/core/view.h"
+#include "cluster/membership/link.h"
 #include "proto/base/assert.h"
 
 void
@@ -122,11 +123,12 @@ save_kind(const struct cluster *c)
 
 /* The end of the save under way must not reveal them either. */
 void
-persist_retract_epoch(struct cluster *c)
+persist_retract_epoch(struct cluster *c, struct effects *out)
 {
-	if (c->live.last_vote_epoch != c->durable.last_vote_epoch &&
-	    c->vote_config_epoch > c->durable.config_epoch)
-		return; /* a vote that waits for the disk has the new epoch in its header */
+	bool has_new_epoch = c->nodes[0].config_epoch > c->durable.config_epoch;
+	for (uint32_t i = 1; i < c->high && has_new_epoch; i++)
+		if (c->nodes[i].in_use && c->nodes[i].vote_after > c->durable_number)
+			link_close_out(c, i, out);
 	view_myself(c)->config_epoch = c->in_flight.config_epoch = c->durable.config_epoch;
 	c->in_flight.replica_of = c->durable.replica_of;
 	for (unsigned slot = 0; slot < SLOT_COUNT; slot++) {

@@ -56,9 +56,9 @@ uint64_t persist_number(struct cluster *c);
 uint64_t persist_covers(const struct cluster *c);
 /* Copies config_epoch, replica_of and slots from the view into live. */
 void persist_live(struct cluster *c);
-/* Gives up the config epoch and the new slots that still wait for our disk, unless a frame will
- * reveal them. Our frames show the old role until a later save. */
-void persist_retract_epoch(struct cluster *c);
+/* Gives up the config epoch and the new slots that still wait for our disk. A waiting vote would
+ * reveal them, so its link is closed. Our frames show the old role until a later save. */
+void persist_retract_epoch(struct cluster *c, struct effects *out);
 /* Shows a config epoch that is being saved only after the next save, which the caller requests.
  * It would otherwise win back a slot that we are giving away. */
 void persist_delay_epoch(struct cluster *c);

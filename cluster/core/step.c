@@ -283,8 +283,8 @@ take_heartbeat(struct cluster *c, uint32_t sender, const struct cluster_event *e
 	if (msg->head.type == BUS_PONG && event->link == n->out)
 		link_on_pong(c, sender, out);
 	namesake_on_heartbeat(c, sender, &msg->ping);
-	succession_on_head(c, sender, &msg->head);
-	claim_on_head(c, sender, &msg->head);
+	succession_on_head(c, sender, &msg->head, out);
+	claim_on_head(c, sender, &msg->head, out);
 	bool is_newcomer = restart_is_newcomer(c, sender);
 	bool is_current = term_on_role(c, sender, msg, out);
 	restart_note_offset(c, sender, is_newcomer);

@@ -93,9 +93,10 @@ struct node {
 	struct testimony testimony;
 	struct member_crash crash;
 	struct candidate candidate;
-	uint64_t files_sent;                 /* the end of our files, as we last told it */
-	uint64_t asked_ms, asked_epoch;      /* of its last request for votes */
-	uint64_t voted_epoch;                /* of our last vote for one of its replicas */
+	uint64_t files_sent;            /* the end of our files, as we last told it */
+	uint64_t asked_ms, asked_epoch; /* of its last request for votes */
+	uint64_t voted_epoch;           /* of our last vote for one of its replicas */
+	uint64_t vote_after; /* the save after which a vote shows it our new config epoch */
 	uint64_t accept_epoch, accept_after; /* we owe it ACCEPT after this save; epoch 0: no */
 	uint64_t created_ms;
 	uint64_t config_epoch;
@@ -164,7 +165,6 @@ struct cluster {
 	struct public_state live, in_flight, durable; /* see persist.h and persist_live() */
 	uint64_t live_number, in_flight_number,
 		durable_number;               /* of saves; in_flight_number 0: none */
-	uint64_t vote_config_epoch;           /* that our last vote shows */
 	uint64_t next_link;                   /* view_new_link() makes ids from it */
 	uint32_t nodes_max, node_count, high; /* every index in use is below high */
 	uint32_t pfail_count, owned_count;    /* nodes in PFAIL; slots with an owner */

@@ -97,11 +97,11 @@ serves_already(const struct cluster *c, uint32_t sender, const struct bus_head *
 
 /* With our old epoch we lose the slots to the sender, and follow it. */
 void
-claim_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head)
+claim_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head, struct effects *out)
 {
 	if (c->claim.epoch != 0 && node_votes(&c->nodes[0]) && !persist_role_is_durable(c) &&
 	    serves_already(c, sender, head))
-		persist_retract_epoch(c);
+		persist_retract_epoch(c, out);
 }
 
 static bool

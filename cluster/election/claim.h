@@ -36,7 +36,8 @@ struct own_claim {
 void claim_begin(struct cluster *c, uint64_t epoch, bool primary_has_ended);
 /* Gives up a win that still waits for our disk, if the sender is a sibling that already serves.
  * Call it before the sender's claim is applied. */
-void claim_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head);
+void claim_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head,
+		   struct effects *out);
 /* Handles a MODULE message. Any but CLAIM and ACCEPT is ignored. */
 void claim_on_message(struct cluster *c, uint32_t sender, const struct bus_module *module);
 /* Returns whether a sibling may still win after us. Until then we take no other epoch: it could

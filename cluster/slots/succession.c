@@ -97,7 +97,8 @@ note_announced_imports(struct cluster *c, uint32_t sender, const struct bus_head
 
 /* An import from a stock source cannot be finished by our successor, so it keeps its claim. */
 void
-succession_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head)
+succession_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head,
+		   struct effects *out)
 {
 	note_contest(c, sender, head);
 	note_announced_imports(c, sender, head);
@@ -108,7 +109,7 @@ succession_on_head(struct cluster *c, uint32_t sender, const struct bus_head *he
 	     c->takeover.request.kind == TAKEOVER_GRANTED) ||
 	    !claims_our_slots(c, head))
 		return;
-	persist_retract_epoch(c);
+	persist_retract_epoch(c, out);
 }
 
 void

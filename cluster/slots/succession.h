@@ -40,7 +40,8 @@ bool succession_is_suspected(const struct cluster *c);
 bool succession_is_ours(const struct cluster *c, uint32_t sender, const struct bus_head *head);
 /* If this header shows that our replica has replaced us, gives up the epoch and the slots that
  * still wait for our disk. Nobody has seen them. Call it before the sender's role changes. */
-void succession_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head);
+void succession_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head,
+			struct effects *out);
 /* Forgets the end of an import if the slot has passed from its source to a third shard. */
 void succession_on_claim(struct cluster *c, uint16_t slot, uint32_t old, uint32_t node);
 /* Makes a candidate leave out the epoch that its primary may have taken for an import, unheard.

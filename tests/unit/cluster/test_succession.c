@@ -139,22 +139,30 @@ START_TEST(within_a_shard_the_primary_that_serves_wins_a_collision)
 }
 END_TEST
 
+static void
+vote_for(uint32_t candidate)
+{
+	node_fixture_frame(h, BUS_AUTH_REQUEST, candidate)->message_flags = BUS_FORCE_ACK;
+	h->msg.head.current_epoch = h->c->live.current_epoch + 1;
+	node_fixture_deliver(h, candidate);
+	ck_assert_ptr_nonnull(node_fixture_sent(h, BUS_AUTH_ACK));
+}
+
 START_TEST(an_unsaved_import_gives_way_to_the_successor)
 {
-	for (int lead = -1; lead <= 1; lead++) {
+	enum { NO_VOTE, VOTE_BEFORE, VOTE_AFTER };
+	for (int i = 0; i < 9; i++) {
+		int lead = i % 3 - 1, vote = i / 3;
 		begin();
+		uint32_t candidate = node_fixture_replica(h, 'c', other);
 		node_fixture_command(h, "CLUSTER SETSLOT 10 IMPORTING $b");
 		node_fixture_saved(h);
-		if (lead > 0) {
-			uint32_t candidate = node_fixture_replica(h, 'c', other);
-			node_fixture_frame(h, BUS_AUTH_REQUEST, candidate)->message_flags =
-				BUS_FORCE_ACK;
-			h->msg.head.current_epoch = h->c->live.current_epoch + 1;
-			node_fixture_deliver(h, candidate);
-			const struct effect *vote = node_fixture_sent(h, BUS_AUTH_ACK);
-			ck_assert(vote != NULL && vote->msg->head.config_epoch == OUR_EPOCH);
-		}
+		if (vote == VOTE_BEFORE)
+			vote_for(candidate);
 		node_fixture_command(h, "CLUSTER SETSLOT 10 NODE $m");
+		bus_link link = h->c->nodes[candidate].out;
+		if (vote == VOTE_AFTER)
+			vote_for(candidate);
 		struct bus_head *head = node_fixture_frame(h, BUS_PONG, replica);
 		head->replica_of = (struct node_id){0};
 		head->flags = NODE_PRIMARY;
@@ -162,6 +170,7 @@ START_TEST(an_unsaved_import_gives_way_to_the_successor)
 		slot_bitmap_set(&head->slots, 10, false);
 		node_fixture_deliver(h, replica);
 		ck_assert_uint_eq(h->c->nodes[0].primary, replica);
+		ck_assert_int_eq(h->c->nodes[candidate].out != link, vote == VOTE_AFTER);
 		node_fixture_step(h, &(struct cluster_event){.kind = CLUSTER_PERSISTED,
 							     .number = h->c->in_flight_number});
 		ck_assert_uint_eq(h->c->durable.config_epoch, OUR_EPOCH);
