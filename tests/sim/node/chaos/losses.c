@@ -286,7 +286,10 @@ last_server(const struct loss *l)
 		return l->node;
 	if (f->served_us[l->slot] >= l->copies.got_us[owner])
 		return owner;
-	bool was_reloaded = HAS(m->sources & l->copies.discarded, owner) &&
+	uint64_t booted_us = run.hosts[owner].booted_us;
+	unsigned earlier_sources =
+		l->copies.got_us[m->target] < booted_us ? m->ends & ~m->targets : 0;
+	bool was_reloaded = HAS((m->sources | earlier_sources) & l->copies.discarded, owner) &&
 			    HAS(l->copies.ended, m->target) &&
 			    l->copies.got_us[m->target] < l->copies.got_us[owner];
 	if (m->kind == MOVE_CLASSIC)
