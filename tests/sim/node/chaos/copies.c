@@ -18,6 +18,7 @@ struct node_facts facts[WORLD_HOSTS_MAX];
 
 static struct copies copies[SLOTS][WRITES_MAX];
 static unsigned complete;
+static unsigned recorded; /* slots of which a node had a migration's record when the round began */
 static struct seen {
 	bool has_role;
 	uint64_t offset, keys;
@@ -36,9 +37,19 @@ copies_begin(void)
 		facts[node] = (struct node_facts){.primary = node, .synced_with = NOBODY};
 }
 
+static const struct moving_task *
+task_of(unsigned node, unsigned slot)
+{
+	return moving_task_of(&run.hosts[node].node.repl->moving, slots[slot].number);
+}
+
 void
 copies_begin_round(void)
 {
+	recorded = 0;
+	FOR_EACH (node, copies_running())
+		for (unsigned slot = 0; slot < SLOTS; slot++)
+			recorded |= task_of(node, slot) != NULL ? BIT(slot) : 0;
 	complete = copies_primaries();
 	FOR_EACH (node, run.nodes) {
 		facts[node].replaced = NOBODY;
@@ -91,9 +102,10 @@ note_discard(struct copies *c, unsigned node)
 static bool
 has_exported_keys(unsigned node, unsigned slot)
 {
-	const struct moving_task *task =
-		moving_task_of(&run.hosts[node].node.repl->moving, slots[slot].number);
-	return task != NULL && !task->imports && !task->is_recent &&
+	const struct moving_task *task = task_of(node, slot);
+	const struct node_facts *primary = &facts[facts[node].primary];
+	return task != NULL && !task->imports && task->decided && !task->is_recent &&
+	       !HAS(recorded | primary->owned | primary->open, slot) &&
 	       moves[slot].kind == MOVE_CLASSIC && HAS(moves[slot].targets, node) &&
 	       seen[node].lengths[slot] == 0;
 }
@@ -105,7 +117,7 @@ follow_log(unsigned node, unsigned slot, bool is_new_owner)
 	bool has[WRITES_MAX], serves = HAS(facts[node].owned | facts[node].open, slot);
 	if (log.len == seen[node].lengths[slot] && !is_new_owner)
 		return;
-	if (!serves && has_exported_keys(node, slot))
+	if (has_exported_keys(node, slot))
 		return;
 	if (log.len < seen[node].lengths[slot]) {
 		env_say("---- n%u discards writes of slot %u", node, slots[slot].number);
