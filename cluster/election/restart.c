@@ -432,7 +432,7 @@ repeat_fail(struct cluster *c, struct effects *out)
 {
 	struct restart *r = &c->restart;
 	if (r->state != RESTART_YIELDING || !c->facts->data_alive ||
-	    c->now_ms - r->failed_ms < RESTART_FAIL_MS)
+	    c->now_ms - greater(r->failed_ms, r->retold_ms) < RESTART_FAIL_MS)
 		return;
 	if (!node_votes(&c->nodes[0]) || (r->asked_ms == 0 && !c->consent.on)) {
 		if (emit_fail_all(c, out, 0))
@@ -441,10 +441,10 @@ repeat_fail(struct cluster *c, struct effects *out)
 	}
 	for (uint32_t i = 1; i < c->high && !c->consent.on; i++) {
 		const struct node *n = &c->nodes[i];
-		if (is_ours(n) && n->out_up && n->linked_ms > r->asked_ms &&
+		if (is_ours(n) && n->out_up && n->linked_ms > r->failed_ms &&
 		    !restart_excludes(c, i)) {
 			emit_own_fail(c, out, i);
-			r->failed_ms = c->now_ms;
+			r->retold_ms = c->now_ms;
 		}
 	}
 }

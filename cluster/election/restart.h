@@ -92,7 +92,8 @@ struct restart {
 	bool is_promoted;               /* in this step */
 	uint64_t quorum_ms;             /* when the bounded waits began; 0: not yet */
 	uint64_t until_ms;              /* YIELDING: when we give up */
-	uint64_t failed_ms;             /* YIELDING: when we sent our last FAIL message */
+	uint64_t failed_ms;             /* YIELDING: when we last sent FAIL to all nodes */
+	uint64_t retold_ms;             /* when we last repeated that to single replicas */
 	uint64_t asked_ms;              /* YIELDING: when a replica first asked for votes, or 0 */
 	bool lost_quorum;               /* YIELDING: too few voters were in reach at some time */
 	uint64_t lease_asked_ms, lease_until_ms; /* a replica's (rule "Lease for old data") */

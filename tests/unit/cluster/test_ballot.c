@@ -280,13 +280,16 @@ START_TEST(a_primary_that_lost_its_slots_at_its_start_votes_in_a_handover)
 		struct cluster *c = p.h->c;
 		if (is_ours)
 			p.r = node_fixture_replica(p.h, 's', 0);
-		for (uint16_t slot = 0; slot <= 9; slot++)
+		const struct bus_head *request = polling_request(&p);
+		for (uint16_t slot = 0; slot <= 9; slot++) { /* by a claim that has ended since */
 			view_set_owner(c, slot, p.c);
+			slot_bitmap_set(&c->not_claiming, slot, true);
+		}
 		c->restart.was_voter = true;
 		c->restart.state = is_ours && yields ? RESTART_YIELDING : RESTART_LISTENING;
 		c->nodes[p.b].yields = yields;
 		uint16_t stale_slot;
-		ck_assert_int_eq(ballot_decide(c, p.r, polling_request(&p), &stale_slot),
+		ck_assert_int_eq(ballot_decide(c, p.r, request, &stale_slot),
 				 yields ? BALLOT_GRANTED : BALLOT_NOT_A_VOTER);
 		node_fixture_free(p.h);
 	}

@@ -808,6 +808,7 @@ START_TEST(a_replica_that_connects_again_is_told_of_the_handover_again)
 	after(&s, RESTART_FAIL_MS);
 	ck_assert_uint_eq(s.h->c->counters.sent[BUS_FAIL], 3);
 	s.h->c->nodes[s.r].linked_ms = s.h->facts.now_ms;
+	s.h->c->restart.asked_ms = s.h->facts.now_ms; /* as if a sibling had asked since */
 	s.h->c->restart.until_ms = s.h->facts.now_ms + 2 * RESTART_FAIL_MS; /* also near the end */
 	after(&s, 1);
 	ck_assert_uint_eq(s.h->c->counters.sent[BUS_FAIL], 4);
