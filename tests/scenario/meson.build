@@ -15,6 +15,11 @@ foreach name : [
   'cut_off', 'deaf', 'lost_with_sibling', 'silence_outdated', 'silence_renewed',
   'second_winner',
   'keeper_finishes_stream',
+  'claim_before_fail', 'claim_on_new_link', 'fail_outdated', 'confirm_on_new_link',
+  'deaf_long_timeout', 'silence_after_restart', 'meet_late_link', 'stock_siblings', 'stock_winner',
+  'collision_replaced', 'collision_failed_source', 'collision_restarted_source',
+  'vote_retracted_epoch', 'handover_late_voters', 'demoted_slow_disk', 'slot_leaves_during_save',
+  'successor_omits_slot',
 ]
   test('scenario/' + name, scenario, args: files(name + '.txt'), suite: 'scenario', timeout: 60)
 endforeach

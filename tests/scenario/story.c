@@ -12,6 +12,7 @@
 #define WORDS_MAX    40u
 #define US_PER_SLICE 50000u
 #define LATENCY_US   1000u
+#define UNTIL_US     60000000u
 #define MILLION      1000000u
 
 struct words {
@@ -23,6 +24,8 @@ struct words {
 struct story {
 	struct world *world;
 	struct output *out, happened;
+	struct words only;           /* the last `only` command; empty: the trace is complete */
+	const struct words *awaited; /* the `until` command whose event is still to come */
 };
 
 void
@@ -41,10 +44,35 @@ output_line(struct output *out, const char *line)
 }
 
 static void
+split(struct words *words, const char *line)
+{
+	(void)snprintf(words->text, sizeof(words->text), "%s", line);
+	words->count = 0;
+	for (char *at = words->text; *at != '\0' && words->count < WORDS_MAX;) {
+		words->at[words->count++] = at;
+		at += strcspn(at, " ");
+		while (*at == ' ')
+			*at++ = '\0';
+	}
+}
+
+/* The line of an event begins with its time, its node and its name. */
+static void
 on_line(struct world *w, const char *line, void *to)
 {
 	(void)w;
-	output_line(&((struct story *)to)->happened, line);
+	struct story *story = to;
+	struct words event;
+	split(&event, line + strspn(line, " "));
+	bool is_event = event.count >= 3 && strchr(event.at[0], '.') != NULL;
+	if (is_event && story->awaited != NULL && strcmp(event.at[1], story->awaited->at[1]) == 0 &&
+	    strcmp(event.at[2], story->awaited->at[2]) == 0)
+		story->awaited = NULL;
+	if (!is_event || story->only.count == 0)
+		output_line(&story->happened, line);
+	for (unsigned i = 1; is_event && i < story->only.count; i++)
+		if (strcmp(event.at[2], story->only.at[i]) == 0)
+			output_line(&story->happened, strstr(line, event.at[1]));
 }
 
 struct story *
@@ -87,19 +115,6 @@ story_end(struct story *story, const char *path)
 		return true;
 	fprintf(stderr, "%s: %s\n", path, story->world->violation_text);
 	return false;
-}
-
-static void
-split(struct words *words, const char *line)
-{
-	(void)snprintf(words->text, sizeof(words->text), "%s", line);
-	words->count = 0;
-	for (char *at = words->text; *at != '\0' && words->count < WORDS_MAX;) {
-		words->at[words->count++] = at;
-		at += strcspn(at, " ");
-		while (*at == ' ')
-			*at++ = '\0';
-	}
 }
 
 static uint64_t
@@ -193,6 +208,35 @@ do_run(struct story *story, const struct words *words)
 	if (story->world == NULL)
 		return false;
 	world_run(story->world, story->world->now_us + number_of(words, 1) * US_PER_MS);
+	return true;
+}
+
+static bool
+has_happened(struct world *w)
+{
+	return ((struct story *)w->say_to)->awaited == NULL;
+}
+
+/* until n4 won: runs until the node traces this event. */
+static bool
+do_until(struct story *story, const struct words *words)
+{
+	if (story->world == NULL || words->count != 3)
+		return false;
+	story->awaited = words;
+	if (!world_run_until(story->world, UNTIL_US, LATENCY_US, has_happened))
+		world_say(story->world, "%s has no event %s", words->at[1], words->at[2]);
+	story->awaited = NULL;
+	return true;
+}
+
+/* only won demoted: the trace lists only these events from now on, and omits their times. */
+static bool
+do_only(struct story *story, const struct words *words)
+{
+	story->only = *words;
+	for (unsigned i = 0; i < words->count; i++)
+		story->only.at[i] = story->only.text + (words->at[i] - words->text);
 	return true;
 }
 
@@ -481,6 +525,36 @@ do_roles(struct story *story, const struct words *words)
 	return true;
 }
 
+/* serving: prints the nodes that acknowledge writes now. */
+static bool
+do_serving(struct story *story, const struct words *words)
+{
+	(void)words;
+	struct world *w = story->world;
+	if (w == NULL)
+		return false;
+	char text[WORLD_TEXT_MAX / 2] = "";
+	size_t len = 0;
+	for (uint32_t i = 0; i < w->host_count && len + 16 < sizeof(text); i++)
+		if (host_acknowledges(w, &w->hosts[i]))
+			len += (size_t)snprintf(text + len, sizeof(text) - len, " n%u", i + 1);
+	world_say(w, "serving:%s", text);
+	return true;
+}
+
+/* stock n4: switches off its quick and fast elections, so that it stands as Redis does. */
+static bool
+do_stock(struct story *story, const struct words *words)
+{
+	struct host *h = host_at(story, words, 1);
+	if (h == NULL)
+		return false;
+	struct cluster_config *config = cluster_config(h->cluster);
+	config->quick_election = config->fast_election = false;
+	h->config = *config;
+	return true;
+}
+
 /* set DIRECTIVE VALUE: sets it on every node. */
 static bool
 do_set(struct story *story, const struct words *words)
@@ -515,6 +589,8 @@ static const struct verb {
 	{"cluster", do_cluster},
 	{"alone", do_alone},
 	{"run", do_run},
+	{"until", do_until},
+	{"only", do_only},
 	{"agree", do_agree},
 	{"kill", do_kill},
 	{"power-off", do_kill},
@@ -536,6 +612,8 @@ static const struct verb {
 	{"saves", do_saves},
 	{"twice", do_twice},
 	{"set", do_set},
+	{"stock", do_stock},
+	{"serving", do_serving},
 	{"view", do_view},
 	{"roles", do_roles},
 };
