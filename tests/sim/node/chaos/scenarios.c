@@ -955,15 +955,18 @@ static const struct scenario scenarios[] = {
 	{"pair_notices_silence",     pair_notices_silence,     {PAIRS | BIT(SHARD_TIMEOUT)}},
 	{"arbiter_restarts",         arbiter_restarts,         {PAIRS | SHORT | BIT(ALWAYS)}},
 	{"restart_drops_slot",       restart_drops_slot,       {SYNC | SHORT}},
+	{NULL},
 };
 /* clang-format on */
 
 const struct scenario *
 scenario_named(const char *name)
 {
-	for (size_t i = 0; name != NULL && i < sizeof(scenarios) / sizeof(scenarios[0]); i++)
-		if (strcmp(scenarios[i].name, name) == 0)
-			return &scenarios[i];
+	const struct scenario *tables[] = {scenarios, claim_scenarios, term_scenarios};
+	for (size_t i = 0; name != NULL && i < sizeof(tables) / sizeof(tables[0]); i++)
+		for (const struct scenario *s = tables[i]; s->name != NULL; s++)
+			if (strcmp(s->name, name) == 0)
+				return s;
 	return NULL;
 }
 

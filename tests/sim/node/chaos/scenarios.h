@@ -11,6 +11,9 @@ struct scenario {
 	enum excuse failure; /* NO_EXCUSE: none is expected */
 };
 
+/* Each table ends with an entry without a name. */
+extern const struct scenario claim_scenarios[], term_scenarios[];
+
 /* name may be NULL. Returns NULL if there is no such scenario. */
 const struct scenario *scenario_named(const char *name);
 /* Returns the known failure that the scenario shows, or NO_EXCUSE. */
