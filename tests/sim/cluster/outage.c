@@ -6,6 +6,7 @@
 #include "tests/sim/cluster/check.h"
 
 #define LOOK_US 1000u
+#define NEWS_US 150000u /* for the result of a quick election to reach every node */
 
 struct traffic { /* of all hosts, since the start */
 	uint64_t at_us, frames, bytes;
@@ -64,6 +65,19 @@ has_recovered(struct world *w)
 	return true;
 }
 
+static bool
+all_know_the_failed(struct world *w)
+{
+	for (const struct host *h = w->hosts; h < w->hosts + w->host_count; h++)
+		for (uint32_t i = 0; h->alive && i < w->options.shards; i++) {
+			uint32_t node = w->hosts[i].alive ? NODE_NONE
+							  : view_find(h->cluster, &w->hosts[i].id);
+			if (node != NODE_NONE && !node_has(&h->cluster->nodes[node], NODE_FAIL))
+				return false;
+		}
+	return true;
+}
+
 void
 outage_run(struct world *w, enum outage_kind kind, uint32_t victims)
 {
@@ -96,4 +110,6 @@ outage_run(struct world *w, enum outage_kind kind, uint32_t victims)
 	printf("all shards take writes after %llu ms and %llu elections\n", serve_us / US_PER_MS,
 	       (unsigned long long)w->counts.elections);
 	print_traffic("meanwhile", w, from, running);
+	if (kind == OUTAGE_CRASH && !world_run_until(w, NEWS_US, LOOK_US, all_know_the_failed))
+		world_violate(w, VIOLATION_LIVENESS, "K10: a node has not heard of a crash");
 }
