@@ -18,14 +18,11 @@
 #include "tests/sim/node/scheduler.h"
 #include "tests/sim/node/volume.h"
 
-#define T        plan.timeout_us
-#define SHORT    BIT(SHORT_TIMEOUT)
-#define SYNC     (BIT(SYNC_REPLICATION) | BIT(TWO_REPLICAS))
 #define GROWS    (SYNC | SHORT | BIT(ALWAYS) | BIT(EMPTY_SHARD))
 #define PAIRS    (BIT(SYNC_REPLICATION) | BIT(ARBITERS) | BIT(SHARED_MACHINES))
 #define OLD_KEYS "local\tk={}for\ti=100,3000\tdo\tk[#k+1]=KEYS[1]..i\tend\t"
 
-static void
+void
 tell(unsigned node, const char *command)
 {
 	struct answer answer;
@@ -33,20 +30,19 @@ tell(unsigned node, const char *command)
 		violate("the scenario fails: n%u does not run %s", node, command);
 }
 
-static void
+void
 slow_down(unsigned node, uint64_t sync_us)
 {
 	volume_faults(&run.hosts[node])->sync_us = plan.sync_us[node] = sync_us;
 }
 
-static unsigned
+unsigned
 last_primary(void)
 {
 	return run.world->host_count - plan.members;
 }
 
-/* Slot 0 moves to the last shard. */
-static void
+void
 move_until(enum move_kind kind, enum event event)
 {
 	reshard_start(0, last_primary(), kind, 1);

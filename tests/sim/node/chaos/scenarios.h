@@ -2,7 +2,12 @@
  * failure has one, which fails when the failure no longer occurs. */
 #pragma once
 #include "tests/sim/node/chaos/plan.h"
+#include "tests/sim/node/chaos/reshard.h"
 #include "tests/sim/node/excuses.h"
+
+#define T     plan.timeout_us
+#define SHORT BIT(SHORT_TIMEOUT)
+#define SYNC  (BIT(SYNC_REPLICATION) | BIT(TWO_REPLICAS))
 
 struct scenario {
 	const char *name;
@@ -18,3 +23,13 @@ extern const struct scenario claim_scenarios[], term_scenarios[];
 const struct scenario *scenario_named(const char *name);
 /* Returns the known failure that the scenario shows, or NO_EXCUSE. */
 enum excuse scenario_failure(const char *name);
+
+/* ---- steps of scenarios ---- */
+
+/* Sends a command, which must succeed. */
+void tell(unsigned node, const char *command);
+void slow_down(unsigned node, uint64_t sync_us);
+/* Returns the first primary of the last shard. */
+unsigned last_primary(void);
+/* Begins to move slot 0 to the last shard, and waits for the event. */
+void move_until(enum move_kind kind, enum event event);
