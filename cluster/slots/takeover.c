@@ -264,7 +264,8 @@ takeover_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head
 		return;
 	for (uint16_t slot = 0; slot < SLOT_COUNT; slot++) {
 		if (slot_bitmap_has(&head->slots, slot) && slots_served_unaware(c, slot, sender)) {
-			epoch_take(c, c->live.current_epoch + 1, out);
+			/* The sender may be taking the next epoch, to settle a collision. */
+			epoch_take(c, c->live.current_epoch + 2, out);
 			return;
 		}
 	}
