@@ -85,7 +85,17 @@ if unsanitized
   endforeach
   foreach scenario : ['update_reaches_source', 'update_reaches_heir', 'source_awaits_claim', 'heir_awaits_claim',
       'target_lacks_replicas', 'stock_sibling_wins',
-      'namesakes_reshard', 'namesakes_reshard_sync']
+      'namesakes_reshard', 'namesakes_reshard_sync',
+      'replaced_primary_is_read', 'stop_awaits_quiet_client', 'source_revokes_claim',
+      'source_revokes_equal_claim', 'failed_source_returns', 'last_slot_is_taken_back',
+      'deposed_target_gets_grant', 'heir_hears_stale_claim', 'heir_ends_import',
+      'old_claim_meets_move_back', 'move_back_is_forgotten', 'first_winner_ends_import',
+      'arbiter_loses_claim', 'deaf_primary_is_replaced', 'winner_awaits_owner',
+      'winner_awaits_links', 'update_names_follower', 'takeover_outranks_wins',
+      'deposed_source_returns', 'backup_lacks_slot', 'backup_names_dead_primary',
+      'backup_proves_nothing', 'backup_repeats_term', 'empty_replica_is_reset',
+      'empty_shard_wins_twice', 'members_leave_primary', 'member_leaves_shard',
+      'lost_import_awaits_census', 'loading_member_stays']
     test('sim/node_' + scenario, sim_node, args: ['--fault', scenario, '--seeds', '1'], suite: ['sim', 'full'], timeout: 300)
   endforeach
   foreach schedule : ['legacy_member_is_silent', 'legacy_member_is_behind_files']

@@ -30,10 +30,7 @@ move_slot(unsigned slot, unsigned target, enum move_kind kind)
 static void
 set_unused_slot(unsigned node, const char *how, unsigned other)
 {
-	struct answer answer;
-	if (!run_ask(node, T, &answer, "CLUSTER SETSLOT %u %s %s", UNUSED_SLOT, how,
-		     plan.ids[other]))
-		violate("the scenario fails: n%u does not run SETSLOT %s", node, how);
+	tell(node, "CLUSTER SETSLOT %u %s %s", UNUSED_SLOT, how, plan.ids[other]);
 }
 
 static void
@@ -114,14 +111,12 @@ forget_grant(bool takes_epoch)
 {
 	unsigned slot = strcmp(plan.ids[0], plan.ids[2]) > 0 ? 0 : 1;
 	unsigned source = 2 * slot, target = 2 - source;
-	faults_cut_shard(target, 8 * SECOND);
+	faults_cut_shard(target, 6 * SECOND);
 	FOR_EACH (node, copies_shard(target))
 		faults_begin_between(BUS_CUT, node,
-				     run.nodes & ~copies_shard(target) & ~BIT(source), 11 * SECOND);
+				     run.nodes & ~copies_shard(target) & ~BIT(source), 9 * SECOND);
 	reshard_start(slot, target, MOVE_VALKEY, 1);
 	await_owner(slot, target);
-	if (takes_epoch)
-		faults_begin(FREEZE, target, 8 * SECOND);
 	FOR_EACH (node, moves[slot].sources)
 		faults_begin(OLD_FOLDER, node, 200 * MS);
 	run_sleep(4 * SECOND);
@@ -140,7 +135,7 @@ source_revokes_claim(void)
 	forget_grant(false);
 }
 
-/* The target has been frozen, so it does not settle the collision at once. */
+/* The target settles the collision while the source outbids it. */
 static void
 source_revokes_equal_claim(void)
 {

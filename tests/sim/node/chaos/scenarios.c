@@ -1,6 +1,8 @@
 /* tests/sim/node/chaos/scenarios.c - n0 is the primary of slot 0, and n1 is its replica. */
 #include "tests/sim/node/chaos/scenarios.h"
 
+#include <stdarg.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "app/data/persist/aof_state.h"
@@ -23,8 +25,13 @@
 #define OLD_KEYS "local\tk={}for\ti=100,3000\tdo\tk[#k+1]=KEYS[1]..i\tend\t"
 
 void
-tell(unsigned node, const char *command)
+tell(unsigned node, const char *format, ...)
 {
+	char command[256];
+	va_list args;
+	va_start(args, format);
+	vsnprintf(command, sizeof(command), format, args);
+	va_end(args);
 	struct answer answer;
 	if (!run_ask(node, 10 * SECOND, &answer, "%s", command))
 		violate("the scenario fails: n%u does not run %s", node, command);
@@ -426,7 +433,7 @@ stop_and_tell(unsigned nodes, const char *repair)
 	if (stops_find() != copies_shard(0))
 		violate("the shard of n0 does not ask for its operator");
 	FOR_EACH (node, nodes)
-		tell(node, repair);
+		tell(node, "%s", repair);
 	run_sleep(5 * T);
 	if (stops_find() != 0)
 		violate("not served: %s has not started the shard", repair);

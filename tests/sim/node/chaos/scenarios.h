@@ -27,7 +27,7 @@ enum excuse scenario_failure(const char *name);
 /* ---- steps of scenarios ---- */
 
 /* Sends a command, which must succeed. */
-void tell(unsigned node, const char *command);
+void tell(unsigned node, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void slow_down(unsigned node, uint64_t sync_us);
 /* Returns the first primary of the last shard. */
 unsigned last_primary(void);

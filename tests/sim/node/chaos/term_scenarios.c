@@ -14,9 +14,6 @@
 #include "tests/sim/node/net.h"
 #include "tests/sim/node/volume.h"
 
-#define T        plan.timeout_us
-#define SHORT    BIT(SHORT_TIMEOUT)
-#define SYNC     (BIT(SYNC_REPLICATION) | BIT(TWO_REPLICAS))
 #define PAIRS    (BIT(SYNC_REPLICATION) | BIT(ARBITERS) | BIT(SHARED_MACHINES))
 #define FEW      BIT(FEW_SHARDS)
 #define EMPTY    BIT(EMPTY_SHARD)
@@ -24,21 +21,11 @@
 #define KEY_SLOT "3300"
 #define ASK_US   (10 * SECOND)
 
-#define TELL(node, ...)                                                                            \
-	require(run_ask(node, ASK_US, &(struct answer){0}, __VA_ARGS__), node,                     \
-		"does not run " #__VA_ARGS__)
-
 static void
 require(bool holds, unsigned node, const char *complaint)
 {
 	if (!holds)
 		violate("the scenario fails: n%u %s", node, complaint);
-}
-
-static unsigned
-last_primary(void)
-{
-	return run.world->host_count - plan.members;
 }
 
 static void
@@ -51,7 +38,7 @@ separate(enum fault_kind cut, unsigned nodes, unsigned peers, uint64_t us)
 static void
 promote(unsigned node, const char *command)
 {
-	TELL(node, "%s", command);
+	tell(node, "%s", command);
 	for (unsigned i = 0; i < 50 && !HAS(copies_primaries(), node); i++)
 		run_sleep(100 * MS);
 	require(HAS(copies_primaries(), node), node, "does not take over");
@@ -79,7 +66,7 @@ static void
 arbiter_loses_claim(void)
 {
 	unsigned arbiter = arbiters_of(0);
-	TELL(arbiter, "CONFIG SET cluster-node-timeout 60000");
+	tell(arbiter, "CONFIG SET cluster-node-timeout 60000");
 	volume_set_trap(&run.hosts[arbiter], STEPS_OF_NODES_FILE, 0);
 	faults_begin(CUT_OFF, 1, 2 * T + 8 * SECOND);
 	run_sleep(3 * SECOND);
@@ -113,10 +100,10 @@ win_with_lost_slot(uint64_t cut_us)
 	unsigned shard = copies_shard(0), owner = last_primary();
 	separate(CUT_OFF, shard, run.nodes, cut_us);
 	separate(CUT_OFF, shard, copies_shard(owner), NEVER);
-	TELL(owner, "CLUSTER BUMPEPOCH");
-	TELL(owner, "CLUSTER SETSLOT " KEY_SLOT " NODE %s", plan.ids[owner]);
+	tell(owner, "CLUSTER BUMPEPOCH");
+	tell(owner, "CLUSTER SETSLOT " KEY_SLOT " NODE %s", plan.ids[owner]);
 	run_sleep(200 * MS);
-	TELL(owner, "SET " KEY " 1");
+	tell(owner, "SET " KEY " 1");
 	promote(1, "CLUSTER FAILOVER");
 }
 
@@ -124,7 +111,7 @@ win_with_lost_slot(uint64_t cut_us)
 static void
 winner_awaits_owner(void)
 {
-	TELL(last_primary(), "CLUSTER BUMPEPOCH");
+	tell(last_primary(), "CLUSTER BUMPEPOCH");
 	run_sleep(T);
 	win_with_lost_slot(2 * SECOND);
 	run_sleep(2 * T);
@@ -138,10 +125,10 @@ winner_awaits_links(void)
 	unsigned voters = run.nodes & ~copies_shard(0) & ~copies_shard(last_primary());
 	win_with_lost_slot(3 * T);
 	FOR_EACH (node, voters)
-		TELL(node, "DEBUG DISABLE-CLUSTER-RECONNECTION 1");
+		tell(node, "DEBUG DISABLE-CLUSTER-RECONNECTION 1");
 	run_sleep(5 * T);
 	FOR_EACH (node, voters)
-		TELL(node, "DEBUG DISABLE-CLUSTER-RECONNECTION 0");
+		tell(node, "DEBUG DISABLE-CLUSTER-RECONNECTION 0");
 	expect_key();
 }
 
@@ -155,7 +142,7 @@ update_names_follower(void)
 	separate(BUS_CUT, replicas, others, 10 * SECOND);
 	promote(1, "CLUSTER FAILOVER FORCE");
 	for (unsigned i = 0; i < 4; i++) {
-		TELL(i % 2 == 0 ? last_primary() : 0, "CLUSTER BUMPEPOCH");
+		tell(i % 2 == 0 ? last_primary() : 0, "CLUSTER BUMPEPOCH");
 		run_sleep(SECOND);
 	}
 	separate(BUS_CUT, BIT(0), others, 5 * SECOND);
@@ -174,9 +161,9 @@ takeover_outranks_wins(void)
 	separate(CUT_OFF, BIT(0) | BIT(1), run.nodes, NEVER);
 	promote(1, "CLUSTER FAILOVER");
 	promote(0, "CLUSTER FAILOVER");
-	TELL(2, "CONFIG SET min-sync-replicas 0");
+	tell(2, "CONFIG SET min-sync-replicas 0");
 	promote(2, "CLUSTER FAILOVER TAKEOVER");
-	TELL(2, "SET " KEY " 1");
+	tell(2, "SET " KEY " 1");
 	expect_key();
 	clients_resume();
 }
@@ -189,11 +176,11 @@ deposed_source_returns(void)
 	require(run_await(EVENT_GRANT, 20 * SECOND), 0, "does not grant its slot");
 	faults_begin(CUT_OFF, 0, 3 * T);
 	faults_begin_between(CUT_OFF, 0, run.nodes & ~BIT(0) & ~BIT(plan.members), 5 * T);
-	TELL(0, "DEBUG DROP-CLUSTER-PACKET-FILTER 7"); /* UPDATE */
+	tell(0, "DEBUG DROP-CLUSTER-PACKET-FILTER 7"); /* UPDATE */
 	run_sleep(5 * T - 500 * MS);
-	TELL(0, "CLUSTER BUMPEPOCH");
+	tell(0, "CLUSTER BUMPEPOCH");
 	run_sleep(2 * T);
-	TELL(0, "DEBUG DROP-CLUSTER-PACKET-FILTER -1");
+	tell(0, "DEBUG DROP-CLUSTER-PACKET-FILTER -1");
 }
 
 /* ---- old folders ---- */
@@ -216,18 +203,18 @@ backup_lacks_slot(void)
 	unsigned primary = last_primary(), shard = copies_shard(primary);
 	struct answer answer;
 	clients_pause();
-	TELL(primary, "SAVE");
+	tell(primary, "SAVE");
 	files_copy(primary, true);
-	TELL(0, "CLUSTER BUMPEPOCH"); /* the import then needs a new epoch */
+	tell(0, "CLUSTER BUMPEPOCH"); /* the import then needs a new epoch */
 	run_sleep(T);
-	TELL(0, "CLUSTER MIGRATESLOTS SLOTSRANGE " KEY_SLOT " " KEY_SLOT " NODE %s",
+	tell(0, "CLUSTER MIGRATESLOTS SLOTSRANGE " KEY_SLOT " " KEY_SLOT " NODE %s",
 	     plan.ids[primary]);
 	recovery_await_rest();
 	FOR_EACH (node, shard)
 		faults_begin(node == primary ? OLD_FOLDER : KILL, node, 200 * MS);
 	run_sleep(SECOND);
 	FOR_EACH (node, shard)
-		TELL(node, "CONFIG SET sync-census yes");
+		tell(node, "CONFIG SET sync-census yes");
 	recovery_await_rest();
 	if (!run_ask(primary, SECOND, &answer, "SET " KEY " 1"))
 		violate("not served: n%u has forgotten a slot of its shard", primary);
@@ -260,7 +247,7 @@ backup_proves_nothing(void)
 	promote(1, "CLUSTER FAILOVER");
 	recovery_await_rest();
 	faults_begin(CUT_OFF, 0, 500 * MS);
-	TELL(1, "SET " KEY " 1");
+	tell(1, "SET " KEY " 1");
 	faults_begin(CUT_OFF, 2, NEVER);
 	faults_begin(OLD_FOLDER, 1, 200 * MS);
 	run_sleep(5 * T);
@@ -276,7 +263,7 @@ backup_repeats_term(void)
 	run_sleep(2 * SECOND);
 	back_up_stopped(0);
 	recovery_await_rest();
-	TELL(0, "SET " KEY " 1");
+	tell(0, "SET " KEY " 1");
 	faults_begin(BUS_CUT, 0, NEVER);
 	faults_begin(OLD_FOLDER, 0, 200 * MS);
 	run_sleep(2 * T);
@@ -291,8 +278,8 @@ static void
 empty_replica_is_reset(void)
 {
 	unsigned primary = last_primary(), replica = primary + 1;
-	TELL(replica, "CLUSTER RESET SOFT");
-	TELL(replica, "CLUSTER MEET 10.0.0.%u %u", primary + 1, HOST_PORT);
+	tell(replica, "CLUSTER RESET SOFT");
+	tell(replica, "CLUSTER MEET 10.0.0.%u %u", primary + 1, HOST_PORT);
 	run_sleep(2 * T);
 	if (copies_shard(replica) != BIT(replica))
 		violate("the shard of n%u follows a node that was reset", primary);
@@ -306,7 +293,7 @@ empty_shard_wins_twice(void)
 	faults_begin(KILL, last_primary(), 2 * T);
 	faults_begin_between(BUS_CUT, first, BIT(second), 1500 * MS);
 	promote(first, "CLUSTER FAILOVER TAKEOVER");
-	TELL(second, "CLUSTER FAILOVER TAKEOVER");
+	tell(second, "CLUSTER FAILOVER TAKEOVER");
 	run_sleep(T);
 	if (HAS(copies_primaries(), first) && HAS(copies_primaries(), second))
 		violate("two primaries: n%u and n%u lead one shard", first, second);
@@ -318,8 +305,8 @@ members_leave_primary(void)
 {
 	unsigned primary = last_primary();
 	faults_begin(KILL, primary, SECOND);
-	TELL(primary + 1, "CLUSTER REPLICATE %s", plan.ids[0]);
-	TELL(primary + 2, "CLUSTER REPLICATE %s", plan.ids[0]);
+	tell(primary + 1, "CLUSTER REPLICATE %s", plan.ids[0]);
+	tell(primary + 2, "CLUSTER REPLICATE %s", plan.ids[0]);
 }
 
 /* One member leaves, and the others restart. The replica has the newer file, but is not whole. */
@@ -327,10 +314,10 @@ static void
 member_leaves_shard(void)
 {
 	unsigned primary = last_primary();
-	TELL(primary + 1, "SAVE");
+	tell(primary + 1, "SAVE");
 	faults_begin(KILL, primary, SECOND);
 	faults_begin(KILL, primary + 1, SECOND);
-	TELL(primary + 2, "CLUSTER REPLICATE %s", plan.ids[0]);
+	tell(primary + 2, "CLUSTER REPLICATE %s", plan.ids[0]);
 }
 
 /* All members of the target lose a key that MIGRATE has brought. Only a census may give it up. */
@@ -340,11 +327,11 @@ lost_import_awaits_census(void)
 	unsigned target = last_primary(), targets = copies_shard(target);
 	struct caller c = {.conn = NULL};
 	struct answer answer;
-	TELL(0, "SET " KEY " 1");
-	TELL(target, "SAVE"); /* no replica will be ahead of it */
-	TELL(target, "CLUSTER SETSLOT " KEY_SLOT " IMPORTING %s", plan.ids[0]);
-	TELL(0, "CLUSTER SETSLOT " KEY_SLOT " MIGRATING %s", plan.ids[target]);
-	TELL(0, "MIGRATE 10.0.0.%u %u " KEY " 0 8000", target + 1, HOST_PORT);
+	tell(0, "SET " KEY " 1");
+	tell(target, "SAVE"); /* no replica will be ahead of it */
+	tell(target, "CLUSTER SETSLOT " KEY_SLOT " IMPORTING %s", plan.ids[0]);
+	tell(0, "CLUSTER SETSLOT " KEY_SLOT " MIGRATING %s", plan.ids[target]);
+	tell(0, "MIGRATE 10.0.0.%u %u " KEY " 0 8000", target + 1, HOST_PORT);
 	run_sleep(2 * SECOND);
 	FOR_EACH (node, targets)
 		faults_begin(KILL, node, 200 * MS);
@@ -356,7 +343,7 @@ lost_import_awaits_census(void)
 	if (answer.kind == ANSWER_NUMBER && answer.number == 0)
 		violate("lost write: n%u serves its import without the key", target);
 	FOR_EACH (node, targets)
-		TELL(node, "CONFIG SET sync-census yes");
+		tell(node, "CONFIG SET sync-census yes");
 }
 
 /* The third shard ends just after an import, whose claim its replica has not heard, and the
@@ -381,9 +368,9 @@ loading_member_stays(void)
 	faults_begin(KILL, target, 4 * T);
 	faults_begin(KILL, target + 1, SECOND);
 	faults_begin(HUNG_DISK, target + 1, 2 * SECOND);
-	TELL(heir, "CLUSTER DELSLOTSRANGE %s", ranges);
-	TELL(heir, "CLUSTER BUMPEPOCH");
-	TELL(heir, "CLUSTER ADDSLOTSRANGE %s", ranges);
+	tell(heir, "CLUSTER DELSLOTSRANGE %s", ranges);
+	tell(heir, "CLUSTER BUMPEPOCH");
+	tell(heir, "CLUSTER ADDSLOTSRANGE %s", ranges);
 }
 
 const struct scenario term_scenarios[] = {
