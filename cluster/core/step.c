@@ -519,6 +519,7 @@ static void
 on_loaded(struct cluster *c, struct effects *out)
 {
 	uint32_t slots = slots_on_load(c, out);
+	c->restart.has_counted_keys = true;
 	if (slots > 0)
 		emit_trace(c, out, TRACE_SLOTS_LOADED, 0, slots);
 }

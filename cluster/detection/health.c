@@ -118,8 +118,8 @@ is_challenged(const struct cluster *c)
 	return false;
 }
 
-static bool
-is_starting(const struct cluster *c)
+bool
+health_is_starting(const struct cluster *c)
 {
 	uint64_t ready_ms = c->health.loading_ms != 0 ? c->health.loading_ms : c->health.started_ms;
 	return c->now_ms - ready_ms < HEALTH_WRITABLE_MS;
@@ -131,7 +131,7 @@ health_decide(const struct cluster *c)
 	enum health_reason reason = reason_of_view(c);
 	if (reason != HEALTH_OK || c->health.ok || !node_is_primary(&c->nodes[0]))
 		return reason;
-	if (is_starting(c))
+	if (health_is_starting(c))
 		return HEALTH_STARTING;
 	if (c->restart.state != RESTART_DECIDED || is_challenged(c))
 		return HEALTH_HANDOVER;
@@ -145,7 +145,7 @@ health_decide(const struct cluster *c)
 static bool
 is_new(const struct cluster *c)
 {
-	return c->voter_count == 0 && is_starting(c);
+	return c->voter_count == 0 && health_is_starting(c);
 }
 
 void

@@ -55,3 +55,5 @@ uint64_t health_rejoin_ms(const struct cluster *c);
 void health_run(struct cluster *c, struct effects *out);
 /* When self-fencing will stop us if nothing is heard; UINT64_MAX: never. */
 uint64_t health_fence_at(const struct cluster *c);
+/* Returns whether the start, or the end of the load, is less than HEALTH_WRITABLE_MS ago. */
+bool health_is_starting(const struct cluster *c);

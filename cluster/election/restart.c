@@ -160,6 +160,14 @@ may_have_keys(const struct cluster *c)
 	       (node_votes(&c->nodes[0]) || c->restart.is_damaged || slots_has_open_import(c));
 }
 
+/* A primary without slots may still load keys of slots that have left, which opens imports. */
+static bool
+may_find_keys(const struct cluster *c)
+{
+	return node_is_primary(&c->nodes[0]) && c->voter_count > 0 && !c->consent.on &&
+	       !c->restart.was_voter && !c->restart.has_counted_keys && restart_has_replica(c);
+}
+
 bool
 restart_may_lack_writes(const struct cluster *c)
 {
@@ -194,7 +202,7 @@ restart_begin(struct cluster *c)
 	c->restart.was_voter = node_votes(&c->nodes[0]);
 	/* Any node without slots may have joined our shard since nodes.conf was written. */
 	bool has_others = c->node_count - 1 > c->voter_count - node_votes(&c->nodes[0]);
-	if (!c->consent.lost_data && may_have_keys(c) && has_others)
+	if (!c->consent.lost_data && (may_have_keys(c) || may_find_keys(c)) && has_others)
 		c->restart.state = RESTART_LISTENING;
 }
 
@@ -598,8 +606,11 @@ restart_run(struct cluster *c, struct effects *out)
 	slots_leave_empty_shard(c, out);
 	const struct sync_report *report = &c->facts->sync;
 	bool must_yield = c->consent.lost_data && (!report->whole || report->roster.legacy);
-	if (r->state != RESTART_DECIDED && !must_yield && (c->consent.on || !may_have_keys(c)))
+	if (r->state != RESTART_DECIDED && !must_yield && (c->consent.on || !may_have_keys(c))) {
+		if (may_find_keys(c) && (c->facts->loading || health_is_starting(c)))
+			return;
 		decide(c);
+	}
 	if (c->facts->loading || (must_yield ? !report->is_current : r->state == RESTART_DECIDED))
 		return;
 	if (r->loaded_ms == 0) {

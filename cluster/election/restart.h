@@ -40,6 +40,7 @@
  *   it goes on with an empty set if all of its replicas have answered, and none can stand or is
  *   ahead, unless an import is open. If the members that it needs have joined another shard, it
  *   follows them. Of two winners without slots, the one with the smaller epoch follows the other.
+ *   Keys of an old file open imports too, so it decides only when they have been counted.
  * - Rule "Unannounced import". A primary that was replaced during an atomic import may return with
  *   a saved claim, and without the keys. It leaves those slots to its successor or to the source,
  *   and serves them only if neither has taken them in the time of two elections.
@@ -76,7 +77,8 @@ struct restart {
 	uint64_t count;     /* of our restarts as a primary; it is in nodes.conf */
 	uint64_t loaded_ms; /* when our file was loaded; 0: not yet */
 	struct position loaded;
-	bool was_voter; /* at our start */
+	bool was_voter;        /* at our start */
+	bool has_counted_keys; /* CLUSTER_LOADED has come */
 	/* This is the digest of the last shard that we left with data. It is in nodes.conf. */
 	uint64_t former_shard;
 	/* So are the terms of our data before and after our last promotion; 0: it had none. */

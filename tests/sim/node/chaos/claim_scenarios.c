@@ -223,6 +223,24 @@ heir_hears_stale_claim(void)
 	raise_epoch(10);
 }
 
+/* A primary has given away its last slot, and restarts from a file that still has the keys. */
+static void
+emptied_primary_restarts(void)
+{
+	unsigned primary = last_primary();
+	FOR_EACH (node, copies_shard(primary))
+		tell(node, "CONFIG SET cluster-allow-replica-migration no");
+	move_slot(0, primary, MOVE_VALKEY);
+	run_sleep(SECOND);
+	tell(primary, "SAVE");
+	move_slot(0, 0, MOVE_VALKEY);
+	run_sleep(3 * SECOND);
+	faults_begin(CRASH, primary, 100 * MS);
+	run_sleep(8 * SECOND);
+	if (count_keys(primary) + count_keys(primary + 1) != 0)
+		violate("wrong keys: the shard of n%u has keys of a slot that has left", primary);
+}
+
 /* ---- moves by MIGRATE ---- */
 
 /* Nobody hears the target's claim, and a header of the source reopens the import at its replica.
@@ -315,6 +333,7 @@ const struct scenario claim_scenarios[] = {
 	{"last_slot_is_taken_back",    last_slot_is_taken_back,    {BIT(EMPTY_SHARD)}},
 	{"deposed_target_gets_grant",  deposed_target_gets_grant,  {BIT(DEFAULTS)}},
 	{"heir_hears_stale_claim",     heir_hears_stale_claim,     {SYNC | BIT(EMPTY_SHARD)}},
+	{"emptied_primary_restarts",   emptied_primary_restarts,   {BIT(EMPTY_SHARD)}},
 	{"heir_ends_import",           heir_ends_import,           {SHORT}},
 	{"old_claim_meets_move_back",  old_claim_meets_move_back,  {BIT(DEFAULTS)}},
 	{"move_back_is_forgotten",     move_back_is_forgotten,     {BIT(EVERYSEC)}},
