@@ -606,7 +606,10 @@ restart_run(struct cluster *c, struct effects *out)
 	slots_leave_empty_shard(c, out);
 	const struct sync_report *report = &c->facts->sync;
 	bool must_yield = c->consent.lost_data && (!report->whole || report->roster.legacy);
-	if (r->state != RESTART_DECIDED && !must_yield && (c->consent.on || !may_have_keys(c))) {
+	/* An operator may close our last import while the replica is being elected. */
+	bool goes_on = may_have_keys(c) || (r->state == RESTART_YIELDING && !r->was_voter &&
+					    node_is_primary(&c->nodes[0]) && c->voter_count > 0);
+	if (r->state != RESTART_DECIDED && !must_yield && (c->consent.on || !goes_on)) {
 		if (may_find_keys(c) && (c->facts->loading || health_is_starting(c)))
 			return;
 		decide(c);

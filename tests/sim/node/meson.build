@@ -86,6 +86,7 @@ if unsanitized
   foreach scenario : ['update_reaches_source', 'update_reaches_heir', 'source_awaits_claim', 'heir_awaits_claim',
       'target_lacks_replicas', 'stock_sibling_wins',
       'namesakes_reshard', 'namesakes_reshard_sync', 'emptied_primary_restarts',
+      'import_ends_in_handover',
       'replaced_primary_is_read', 'stop_awaits_quiet_client', 'source_revokes_claim',
       'source_revokes_equal_claim', 'failed_source_returns', 'last_slot_is_taken_back',
       'deposed_target_gets_grant', 'heir_hears_stale_claim', 'heir_ends_import',

@@ -224,8 +224,8 @@ heir_hears_stale_claim(void)
 }
 
 /* A primary has given away its last slot, and restarts from a file that still has the keys. */
-static void
-emptied_primary_restarts(void)
+static unsigned
+restart_emptied_primary(void)
 {
 	unsigned primary = last_primary();
 	FOR_EACH (node, copies_shard(primary))
@@ -236,9 +236,30 @@ emptied_primary_restarts(void)
 	move_slot(0, 0, MOVE_VALKEY);
 	run_sleep(3 * SECOND);
 	faults_begin(CRASH, primary, 100 * MS);
+	return primary;
+}
+
+static void
+emptied_primary_restarts(void)
+{
+	unsigned primary = restart_emptied_primary();
 	run_sleep(8 * SECOND);
 	if (count_keys(primary) + count_keys(primary + 1) != 0)
 		violate("wrong keys: the shard of n%u has keys of a slot that has left", primary);
+}
+
+/* The operator closes the import of those keys while the replica saves its election. */
+static void
+import_ends_in_handover(void)
+{
+	struct answer answer;
+	unsigned primary = restart_emptied_primary();
+	slow_down(primary + 1, 400 * MS);
+	run_sleep(SECOND);
+	run_ask(primary, SECOND, &answer, "CLUSTER SETSLOT %u STABLE", slots[0].number);
+	run_sleep(8 * SECOND);
+	if (!HAS(copies_shard(primary), primary + 1))
+		violate("two primaries: n%u does not follow its successor", primary);
 }
 
 /* ---- moves by MIGRATE ---- */
@@ -334,6 +355,7 @@ const struct scenario claim_scenarios[] = {
 	{"deposed_target_gets_grant",  deposed_target_gets_grant,  {BIT(DEFAULTS)}},
 	{"heir_hears_stale_claim",     heir_hears_stale_claim,     {SYNC | BIT(EMPTY_SHARD)}},
 	{"emptied_primary_restarts",   emptied_primary_restarts,   {BIT(EMPTY_SHARD)}},
+	{"import_ends_in_handover",    import_ends_in_handover,    {BIT(EMPTY_SHARD)}},
 	{"heir_ends_import",           heir_ends_import,           {SHORT}},
 	{"old_claim_meets_move_back",  old_claim_meets_move_back,  {BIT(DEFAULTS)}},
 	{"move_back_is_forgotten",     move_back_is_forgotten,     {BIT(EVERYSEC)}},
