@@ -14,14 +14,14 @@ def test_slot_changes_in_nodes_conf_survive_a_kill():
         me, other = (lab.cli(i, "CLUSTER", "MYID") for i in (1, 2))
         lab.give_slot(0, 1, 2)  # a new epoch, so that what follows is no more than slots
         time.sleep(SETTLED_S)
-        saves = lab.counters(1)["cluster_saves"]
         check(lab.cli(1, "CLUSTER", "SETSLOT", str(MARKED), "MIGRATING", other) == "OK", "SETSLOT MIGRATING")
         lab.give_slot(GIVEN, 1, 2)
-        synced = lab.counters(1)["cluster_saves"] - saves
         lab.kill(1)
         with open(lab.path(1, "nodes.conf"), encoding="utf-8") as f:
-            lines = dict(line.split()[1:3] for line in f if line.startswith("vars slot:"))
-        check(lines == {f"slot:{MARKED}": f"{me},{other},-", f"slot:{GIVEN}": f"{other},-,-"} or synced > 0, f"lines {lines}, {synced} new texts")
+            text = f.read()
+        lines = dict(line.split()[1:3] for line in text.splitlines() if line.startswith("vars slot:"))
+        is_rewritten = f"[{MARKED}->-{other}]" in text
+        check(lines == {f"slot:{MARKED}": f"{me},{other},-", f"slot:{GIVEN}": f"{other},-,-"} or is_rewritten, text)
 
         lab.kill("r1")
         shutil.copy(lab.path(1, "nodes.conf"), lab.path("r1", "nodes.conf"))
