@@ -80,6 +80,7 @@ def write(path, value):
 def router():
     """The lab's namespace: it has the tap, and hides who is behind it."""
     write("ipv4/ip_forward", 1)
+    run("ip", "link", "set", "dtap0", "txqueuelen", "10000")  # for the burst after a stall
     rules = f"""table ip nat {{
         chain out {{
             type nat hook postrouting priority srcnat
