@@ -219,7 +219,7 @@ END_TEST
 
 START_TEST(delayed_headers_of_the_source_delete_no_imported_key)
 {
-	for (unsigned moves_back = 0; moves_back < 2; moves_back++) {
+	for (unsigned moves_back = 0; moves_back < 3; moves_back++) {
 		begin();
 		node_fixture_command(h, "CLUSTER SETSLOT 10 IMPORTING $b");
 		node_fixture_command(h, "CLUSTER SETSLOT 10 NODE $m");
@@ -227,7 +227,9 @@ START_TEST(delayed_headers_of_the_source_delete_no_imported_key)
 			node_fixture_command(h, "CLUSTER SETSLOT 10 MIGRATING $b");
 		node_fixture_saved(h);
 		h->keys[10] = 1;
-		hear(source, 0); /* from before it had the slot */
+		hear(source, 0);     /* from before it had the slot */
+		if (moves_back == 2) /* the rule for unmoved keys then does not apply */
+			h->c->health.was_ok = false;
 		struct bus_head *head = node_fixture_frame(h, BUS_PING, source);
 		head->config_epoch = ++head->current_epoch;
 		slot_bitmap_set(&head->slots, 10, true);
