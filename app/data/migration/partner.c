@@ -131,13 +131,22 @@ partner_may_have_revoked(const struct migration_lcore *l)
 
 /* ---- views ---- */
 
+/* The only member of our synchronous shard can win without asking anybody. */
+static bool
+can_win_alone(const struct repl *repl, const struct peer *member)
+{
+	const struct roster *roster = &repl->sync_repl.record.roster;
+	return repl->sync_repl.on && roster->members.count == 1 &&
+	       sync_set_has(&roster->set, &member->id);
+}
+
 /* A replaced primary will take its view from its successor, and a failed node from those that
  * it has to ask before it can lead. */
 static bool
 is_left_out(const struct partner *p, const struct peer *member, uint32_t leader)
 {
 	struct peer latest;
-	return member->has_failed ||
+	return (member->has_failed && !can_win_alone(p->inquiry.lcore->repl->node, member)) ||
 	       (member->is_primary && peers_get(peers_of(p), leader, &latest) &&
 		rank_of(member) < rank_of(&latest));
 }

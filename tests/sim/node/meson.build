@@ -86,7 +86,7 @@ if unsanitized
   foreach scenario : ['update_reaches_source', 'update_reaches_heir', 'source_awaits_claim', 'heir_awaits_claim',
       'target_lacks_replicas', 'stock_sibling_wins',
       'namesakes_reshard', 'namesakes_reshard_sync', 'emptied_primary_restarts',
-      'import_ends_in_handover',
+      'import_ends_in_handover', 'sole_member_misses_move', 'asker_has_missed_move',
       'replaced_primary_is_read', 'stop_awaits_quiet_client', 'source_revokes_claim',
       'source_revokes_equal_claim', 'failed_source_returns', 'last_slot_is_taken_back',
       'deposed_target_gets_grant', 'heir_hears_stale_claim', 'heir_ends_import',

@@ -262,6 +262,46 @@ import_ends_in_handover(void)
 		violate("two primaries: n%u does not follow its successor", primary);
 }
 
+/* n1 misses a move on the bus, and then asks n2 for its consent. n2 misses its PONG, and a cut
+ * then stops their heartbeats. */
+static void
+asker_has_missed_move(void)
+{
+	tell(1, "DEBUG DROP-CLUSTER-PACKET-FILTER 7"); /* UPDATE */
+	faults_begin_between(BUS_CUT, 1, run.nodes & ~BIT(1) & ~BIT(2), 3 * T);
+	run_sleep(2 * T);
+	move_slot(0, last_primary(), MOVE_VALKEY);
+	clients_pause();
+	run_sleep(SECOND);
+	faults_begin(FREEZE, 0, 8 * SECOND);
+	run_sleep(3 * SECOND);                         /* the lease ends */
+	tell(2, "DEBUG DROP-CLUSTER-PACKET-FILTER 1"); /* PONG */
+	tell(1, "DEBUG DROP-CLUSTER-PACKET-FILTER -1");
+	tell(1, "CLUSTER FAILOVER FORCE");
+	run_sleep(30 * MS);
+	faults_begin_between(BUS_CUT, 1, BIT(2), 8 * SECOND);
+	await_owner(3, 1);
+	if (HAS(facts[1].owned, 0))
+		violate("two owners: n1 has won a slot that has left its shard");
+	tell(2, "DEBUG DROP-CLUSTER-PACKET-FILTER -1");
+	clients_resume();
+}
+
+/* The only member misses a move on the bus, and wins without asking anybody. */
+static void
+sole_member_misses_move(void)
+{
+	tell(1, "CONFIG SET cluster-require-full-coverage no");
+	faults_begin(BUS_CUT, 1, 3 * T);
+	run_sleep(2 * T);
+	move_until(MOVE_VALKEY, EVENT_OWNER);
+	run_sleep(SECOND);
+	tell(1, "CLUSTER FAILOVER FORCE");
+	await_owner(3, 1);
+	clients_hurry(0, 1);
+	run_sleep(T);
+}
+
 /* ---- moves by MIGRATE ---- */
 
 /* Nobody hears the target's claim, and a header of the source reopens the import at its replica.
@@ -356,6 +396,8 @@ const struct scenario claim_scenarios[] = {
 	{"heir_hears_stale_claim",     heir_hears_stale_claim,     {SYNC | BIT(EMPTY_SHARD)}},
 	{"emptied_primary_restarts",   emptied_primary_restarts,   {BIT(EMPTY_SHARD)}},
 	{"import_ends_in_handover",    import_ends_in_handover,    {BIT(EMPTY_SHARD)}},
+	{"asker_has_missed_move",      asker_has_missed_move,      {SYNC}},
+	{"sole_member_misses_move",    sole_member_misses_move,    {BIT(SYNC_REPLICATION)}},
 	{"heir_ends_import",           heir_ends_import,           {SHORT}},
 	{"old_claim_meets_move_back",  old_claim_meets_move_back,  {BIT(DEFAULTS)}},
 	{"move_back_is_forgotten",     move_back_is_forgotten,     {BIT(EVERYSEC)}},
