@@ -136,7 +136,7 @@ static bool
 can_win_alone(const struct repl *repl, const struct peer *member)
 {
 	const struct roster *roster = &repl->sync_repl.record.roster;
-	return repl->sync_repl.on && roster->members.count == 1 &&
+	return repl->role == REPL_PRIMARY && repl->sync_repl.on && roster->members.count == 1 &&
 	       sync_set_has(&roster->set, &member->id);
 }
 
