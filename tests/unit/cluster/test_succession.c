@@ -139,13 +139,14 @@ START_TEST(within_a_shard_the_primary_that_serves_wins_a_collision)
 }
 END_TEST
 
-static void
+static const struct bus_head *
 vote_for(uint32_t candidate)
 {
 	node_fixture_frame(h, BUS_AUTH_REQUEST, candidate)->message_flags = BUS_FORCE_ACK;
 	h->msg.head.current_epoch = h->c->live.current_epoch + 1;
 	node_fixture_deliver(h, candidate);
 	ck_assert_ptr_nonnull(node_fixture_sent(h, BUS_AUTH_ACK));
+	return &node_fixture_sent(h, BUS_AUTH_ACK)->msg->head;
 }
 
 START_TEST(an_unsaved_import_gives_way_to_the_successor)
@@ -158,7 +159,7 @@ START_TEST(an_unsaved_import_gives_way_to_the_successor)
 		node_fixture_command(h, "CLUSTER SETSLOT 10 IMPORTING $b");
 		node_fixture_saved(h);
 		if (vote == VOTE_BEFORE)
-			vote_for(candidate);
+			ck_assert_uint_eq(vote_for(candidate)->config_epoch, OUR_EPOCH);
 		node_fixture_command(h, "CLUSTER SETSLOT 10 NODE $m");
 		bus_link link = h->c->nodes[candidate].out;
 		if (vote == VOTE_AFTER)
