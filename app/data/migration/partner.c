@@ -9,7 +9,7 @@
 #include "app/db/exec/users.h"
 #include "proto/base/elapsed.h"
 
-#define ASK_AGAIN_US 250000   /* between an answer and the next question */
+#define ASK_AGAIN_US 250000   /* after a question that got no answer */
 #define ASK_LIMIT_US 2000000  /* for one question */
 #define FORGOTTEN_US 10000000 /* by then, gossip has named a shard that we had not known */
 #define PROBE_US_MIN 900      /* between two probes, which become rarer with time */
@@ -19,6 +19,12 @@ static const struct peers *
 peers_of(const struct partner *p)
 {
 	return &p->inquiry.lcore->node->peers;
+}
+
+static uint64_t
+next_probe_us(uint64_t since_us, uint64_t now_us)
+{
+	return now_us + sooner(PROBE_US_MIN + elapsed(since_us, now_us) / 4, PROBE_US_MAX);
 }
 
 /* Redis 7.0 names no shard, so a replica counts by its primary. */
@@ -40,7 +46,8 @@ partner_begin(struct partner *p, struct migration_lcore *l, const struct node_id
 	      const struct node_id *shard)
 {
 	struct peer peer;
-	*p = (struct partner){.node = *node, .seen_us = server_now_us(l->repl->server)};
+	*p = (struct partner){
+		.node = *node, .asked = *node, .seen_us = server_now_us(l->repl->server)};
 	channel_init(&p->inquiry, l, NULL);
 	if (shard != NULL && !node_id_is_nobody(shard))
 		p->shard = *shard;
@@ -190,8 +197,7 @@ partner_agreements(struct partner *p, uint64_t since_us, uint64_t now_us)
 			atomic_store(&h->probes[i], true);
 	}
 	if (probes) {
-		p->probe_at_us =
-			now_us + sooner(PROBE_US_MIN + elapsed(since_us, now_us) / 4, PROBE_US_MAX);
+		p->probe_at_us = next_probe_us(since_us, now_us);
 		atomic_store(&h->has_probes, true);
 		idle_wake(repl->control_idle);
 	}
@@ -227,10 +233,12 @@ send_question(struct partner *p, const struct job *job, unsigned slot, uint64_t 
 	struct peer peer, me;
 	if (partner_primary(p, &peer) == PEER_NONE || !peers_get(peers_of(p), 0, &me))
 		return;
+	if (!node_id_equal(&p->asked, &peer.id))
+		p->replaced_us = now_us;
+	p->asked = peer.id;
 	channel_connect(c, &peer, now_us);
 	if (c->link.conn == NULL)
 		return;
-	p->asked = peer.id;
 	p->asked_us = now_us;
 	p->lines_to_skip = 0;
 	authenticate(p);
@@ -248,12 +256,21 @@ partner_hang_up(struct partner *p, uint64_t now_us)
 	p->ask_at_us = now_us + ASK_AGAIN_US;
 }
 
+static bool
+asked_is_replaced(const struct partner *p)
+{
+	struct peer primary;
+	return partner_primary(p, &primary) != PEER_NONE && !node_id_equal(&primary.id, &p->asked);
+}
+
 const char *
 partner_ask(struct partner *p, const struct job *job, unsigned slot, uint64_t now_us)
 {
 	struct channel *c = &p->inquiry;
 	const char *line = NULL;
-	if (now_us < p->ask_at_us)
+	if (asked_is_replaced(p))
+		channel_close(c, now_us); /* clients are waiting, so ask its successor at once */
+	else if (c->link.conn == NULL && now_us < p->ask_at_us)
 		return NULL;
 	if (c->link.conn == NULL)
 		send_question(p, job, slot, now_us);
@@ -265,6 +282,8 @@ partner_ask(struct partner *p, const struct job *job, unsigned slot, uint64_t no
 		snprintf(p->answer, sizeof(p->answer), "%s", line);
 	if (line != NULL || !is_open || c->link.peer_done)
 		partner_hang_up(p, now_us);
+	if (line != NULL) /* a node that has just won needs a few milliseconds to know more */
+		p->ask_at_us = next_probe_us(p->replaced_us, now_us);
 	return line != NULL ? p->answer : NULL;
 }
 

@@ -17,9 +17,10 @@ struct partner {
 	struct node_id node;  /* with which the job began */
 	struct node_id shard; /* all zero: not known yet */
 	struct channel inquiry;
-	struct node_id asked; /* the node that has got the last question, at asked_us */
+	struct node_id asked; /* has got the last question, at asked_us; at first, node */
 	unsigned lines_to_skip;
 	char answer[LINK_LINE_MAX];
+	uint64_t replaced_us; /* when a successor got its first question, or 0 */
 	uint64_t asked_us, ask_at_us, probe_at_us, seen_us;
 };
 
