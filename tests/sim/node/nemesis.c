@@ -203,6 +203,8 @@ choose(const char *name)
 	for (i = 0; name != NULL && i < sizeof(faults) / sizeof(faults[0]); i++)
 		if (strstr(faults[i].name, name) != NULL)
 			return &faults[i];
+	if (name != NULL)
+		violate("no fault or scenario is named '%s'", name);
 	for (i = 0; i < sizeof(faults) / sizeof(faults[0]); i++)
 		sum += faults[i].weight;
 	uint64_t drawn = scheduler_random(sum);
