@@ -179,8 +179,9 @@ def full_sync(scene: Scene) -> Outage:
     return kill(scene)
 
 
-def migration(states: set[bytes], scene: Scene) -> Outage:
-    """The source is killed as soon as it shows one of the states."""
+def migration(states: set[bytes], scene: Scene, moves_key: bool = True) -> Outage:
+    """The source is killed as soon as it shows one of the states. The key that is written is in the
+    slot that moves, or else in its neighbor."""
     def strike() -> float:
         source.call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot, slot, "NODE",
                     scene.lab.ask(target, "CLUSTER", "MYID"))
@@ -190,7 +191,7 @@ def migration(states: set[bytes], scene: Scene) -> Outage:
 
     address, target = scene.lab.address(scene.primary), scene.voters[0]
     with Connection(address, 20) as source:
-        slot = source.call("CLUSTER", "KEYSLOT", key_at(address))
+        slot = source.call("CLUSTER", "KEYSLOT", key_at(address)) + (0 if moves_key else 1)
         return scene.measure(strike, also_at=[target])
 
 
@@ -273,7 +274,9 @@ GROUPS = {
                           SHORT._replace(options=("--repl-backlog-size", "1mb")), fresh=True),
         "slot-claim": Case("kill -9 when an atomic migration's target may claim the slot",
                            functools.partial(migration, GRANTED), fresh=True),
-        "slot-pause": Case("the same when the source has paused, which lasts 10 s with any T",
+        "slot-stays": Case("the same, for a slot that stays with the source's shard",
+                           functools.partial(migration, GRANTED, moves_key=False), fresh=True),
+        "slot-pause": Case("slot-claim when the source has paused, which lasts 10 s with any T",
                            functools.partial(migration, {b"failover-paused", *GRANTED}), Layout(), fresh=True),
         "notice-lost": Case("the first crash notices are lost", notice_lost),
         "no-notices": Case("a firewall drops resets that have a payload", notices_filtered),
