@@ -141,7 +141,7 @@ def hunt(tree: Tree, bug: Bug, live: bool = False) -> bool:
             if passed:
                 verdict = "NOT FOUND"
             elif words is not None and words not in output:
-                verdict = f"NOT FOUND (failed, but not in \"{words}\")"
+                verdict = f"NOT FOUND (failed, but not in \"{words}\"):\n{output[:500]}"
             else:
                 verdict = "found"
             everywhere = everywhere and verdict == "found"

@@ -76,7 +76,8 @@ if unsanitized
       'claim_is_saved_late', 'grant_awaits_its_sync', 'source_disk_is_full', 'base_awaits_disk_space',
       'members_miss_move', 'source_wins_unheard', 'restart_awaits_stream', 'keeper_lacks_write', 'founder_becomes_spare',
       'winner_returns_empty', 'unsynced_replica_wins', 'restarted_replica_loses', 'newcomer_is_forced',
-      'slots_lost_while_loading', 'two_winners', 'target_loses_power', 'keeper_finishes_stream', 'keeper_repeats_notice']
+      'slots_lost_while_loading', 'heir_is_asked_at_once',
+      'two_winners', 'target_loses_power', 'keeper_finishes_stream', 'keeper_repeats_notice']
     test('sim/node_' + scenario, sim_node, args: ['--fault', scenario, '--seeds', '3'], suite: ['sim', 'full'], timeout: 300)
   endforeach
   foreach scenario : ['flipped_bits', 'flipped_bits_sync', 'old_folders', 'old_epoch',

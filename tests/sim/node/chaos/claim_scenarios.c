@@ -384,6 +384,22 @@ first_winner_ends_import(void)
 	run_ask(first, SECOND, &answer, "CLUSTER SETSLOT %u NODE %s", UNUSED_SLOT, plan.ids[first]);
 }
 
+/* The source crashes with its grant in the stream, before the target has got it. */
+static void
+heir_is_asked_at_once(void)
+{
+	move_until(MOVE_VALKEY, EVENT_GRANT);
+	faults_begin(CRASH, 0, T);
+	run_sleep(200 * MS);
+	if (copies_owner(0) != last_primary())
+		violate("not served: a moving slot still waits 200 ms after its source's crash");
+	uint64_t owned_us = scheduler_now_us();
+	clients_hurry(0, last_primary());
+	run_sleep(SECOND / 2);
+	if (slots[0].served_us < owned_us)
+		violate("not served: the target holds its new slot");
+}
+
 /* clang-format off */
 const struct scenario claim_scenarios[] = {
 	{"replaced_primary_is_read",   replaced_primary_is_read,   {BIT(SHARD_TIMEOUT)}},
@@ -402,6 +418,7 @@ const struct scenario claim_scenarios[] = {
 	{"old_claim_meets_move_back",  old_claim_meets_move_back,  {BIT(DEFAULTS)}},
 	{"move_back_is_forgotten",     move_back_is_forgotten,     {BIT(EVERYSEC)}},
 	{"first_winner_ends_import",   first_winner_ends_import,   {BIT(TWO_REPLICAS)}},
+	{"heir_is_asked_at_once",      heir_is_asked_at_once,      {BIT(DEFAULTS)}},
 	{NULL},
 };
 /* clang-format on */
