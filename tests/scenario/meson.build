@@ -13,7 +13,7 @@ foreach name : [
   'returns_during_save', 'best_without_voters', 'crash_together', 'manual_split',
   'later_winner_pauses', 'diverged_sibling', 'handover_slow_best',
   'cut_off', 'deaf', 'lost_with_sibling', 'silence_outdated', 'silence_renewed',
-  'second_winner',
+  'second_winner', 'renewal_late_answer',
   'keeper_finishes_stream',
   'claim_before_fail', 'claim_on_new_link', 'fail_outdated', 'confirm_on_new_link',
   'deaf_long_timeout', 'silence_after_restart', 'meet_late_link', 'stock_siblings', 'stock_winner',

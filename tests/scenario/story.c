@@ -281,6 +281,12 @@ do_pause(struct story *story, const struct words *words)
 		return false;
 	if (strcmp(words->at[0], "stop") == 0)
 		host_pause(story->world, h);
+	else if (words->count > 2)
+		world_push(story->world, (struct event){.due_us = story->world->now_us +
+								  number_of(words, 2) * US_PER_MS,
+							.kind = EVENT_RESUME,
+							.host = h->index,
+							.life = h->life});
 	else
 		host_resume(story->world, h);
 	return true;
