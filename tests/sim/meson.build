@@ -27,6 +27,11 @@ if dpdk.found()
   test('sim/stack_pair', sim_stack_pair, args: ['--seeds', seeds.to_string()] + other_seeds, suite: ['sim', 'full'], timeout: 300)
   test('sim/stack_pair_brief', sim_stack_pair, args: ['--seeds', unsanitized ? '14' : '3'] + other_seeds, suite: ['sim', 'brief'], timeout: 300)
   test('sim/stack_pair_segmentation', sim_stack_pair, args: ['--seeds', (seeds / 2).to_string(), '--segmentation'] + other_seeds, suite: 'sim', timeout: 300)
+  sim_wide_paths = executable('sim_wide_paths', files('wide_paths.c'),
+    include_directories: root,
+    dependencies: [dpdk, proto_dep, tcp_dep],
+    c_args: dpdk_args)
+  test('sim/wide_paths', sim_wide_paths, suite: 'sim', timeout: 60)
   subdir('node')
 endif
 
