@@ -58,11 +58,18 @@ segments_per_ack(const struct cc *cc)
 	return cc->cwnd < PROVED_SEGMENTS * cc->mss ? 2 : 8;
 }
 
+/* A small window has not caused the delay. No round trip is measured after a timeout. */
+static bool
+is_paused(const struct cc *cc)
+{
+	return cc->path_queues && cc->phase == CC_OPEN && cc->cwnd >= PROVED_SEGMENTS * cc->mss;
+}
+
 static void
 grow(struct cc *cc, uint32_t acked, uint32_t flight)
 {
 	/* A window that was not filled proves nothing about the path (RFC 5681 3.1, RFC 7661). */
-	bool slow_start = cc->cwnd < cc->ssthresh;
+	bool slow_start = cc->cwnd < cc->ssthresh && !is_paused(cc);
 	if (cc->cwnd >= CC_CWND_MAX || flight + cc->mss <= (slow_start ? cc->cwnd / 2 : cc->cwnd))
 		return;
 	if (slow_start) {

@@ -10,6 +10,9 @@
  * after idle: clients are bursty.
  *
  * - Rule "Least windows". cwnd is never below one segment, and ssthresh never below two.
+ * - Rule "Deep queues". Slow start pauses while round trips are CC_QUEUE_US above their minimum.
+ *   It would fill a deep queue with seconds of data, and heartbeats would wait behind those. Unlike
+ *   in RFC 9406, ssthresh stays: the delay may be a stall of the peer, whose TCP is in its process.
  * It only decides; the caller sends. Windows and amounts are bytes.
  */
 #pragma once
@@ -21,6 +24,7 @@
 #define CC_INITIAL_SEGMENTS 10
 #define CC_DUPLICATES       3 /* duplicate ACKs that mean a loss */
 #define CC_CWND_MAX         (1u << 30)
+#define CC_QUEUE_US         50000 /* above Linux's usual delay of an ACK, 40 ms */
 
 enum cc_phase { CC_OPEN, CC_RECOVERY, CC_LOSS };
 
@@ -33,6 +37,7 @@ struct cc {
 	uint8_t duplicates;
 	uint16_t mss;
 	uint32_t undo_cwnd, undo_ssthresh; /* before the loss was noticed; 0: no way back */
+	bool path_queues; /* rule "Deep queues"; the caller sets it with each round trip */
 };
 
 /* handshake_lost: the SYN or its answer had to be repeated more than once (RFC 6928 2). */

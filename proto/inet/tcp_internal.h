@@ -140,6 +140,7 @@ tcp_sample(struct tcp *t, uint64_t took_us)
 	if (t->delayed_ack_score > 0)
 		tcp_update_delayed_ack_score(t, took_us > t->rtt.min_us + t->config->peer_delay_us);
 	rtt_sample(&t->rtt, took_us, tcp_rto_min(t), (uint32_t)t->config->rto_max_us);
+	t->cc.path_queues = took_us > t->rtt.min_us + CC_QUEUE_US;
 }
 
 static inline void

@@ -262,6 +262,25 @@ START_TEST(taking_back_never_shrinks_the_window)
 }
 END_TEST
 
+START_TEST(slow_start_pauses_while_the_path_queues)
+{
+	struct cc cc = fresh(0);
+	cc.path_queues = true;
+	for (unsigned i = 0; i < 14 + 24; i++) /* up to 24 segments, then one more for a window */
+		cc_on_ack(&cc, 1, MSS, cc.cwnd, 1 + cc.cwnd);
+	ck_assert_uint_eq(cc.cwnd, 25000);
+	cc.path_queues = false;
+	cc_on_ack(&cc, 1, MSS, cc.cwnd, 1 + cc.cwnd);
+	ck_assert_uint_eq(cc.cwnd, 26000);
+
+	cc.path_queues = true;
+	cc_on_timeout(&cc, 1, 1 + 100 * MSS, false);
+	for (unsigned i = 1; i < 50; i++)
+		cc_on_ack(&cc, 1 + i * MSS, MSS, cc.cwnd, 1 + 100 * MSS);
+	ck_assert_uint_eq(cc.cwnd, 50000);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -278,5 +297,6 @@ main(void)
 			 the_window_is_bounded, a_loss_found_by_reports_halves_what_was_in_flight,
 			 a_loss_that_a_probe_repaired_halves_the_window_at_once,
 			 a_loss_that_was_none_is_taken_back_once,
-			 taking_back_never_shrinks_the_window);
+			 taking_back_never_shrinks_the_window,
+			 slow_start_pauses_while_the_path_queues);
 }
