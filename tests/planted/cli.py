@@ -46,6 +46,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 LEFT_OUT = shutil.ignore_patterns(".git", "build", "build-*", "__pycache__")
 # Reports need only line numbers. meson ignores CFLAGS if it is given c_args.
 QUICK_BUILD = ("-Dwhole=false", "-Ddebug=false", f"-Dc_args=-g1 {os.environ.get('CFLAGS', '')}")
+SHARED_CACHE = {"CCACHE_NOHASHDIR": "1"}  # each tree has another directory
 BUILD_SECONDS = 900
 TEST_SECONDS = 600
 LIVE = "live/"
@@ -86,6 +87,8 @@ class Tree:
         shutil.copytree(ROOT, self.source, ignore=LEFT_OUT, symlinks=True)
         command = ["meson", "setup", *QUICK_BUILD, str(self.build), str(self.source), *options]
         linker = {"CC_LD": os.environ.get("CC_LD", "mold")} if shutil.which("mold") else {}
+        if linker.get("CC_LD") == "mold":  # its child could still hold a program open when we start it
+            linker["LDFLAGS"] = f"-Wl,--no-fork {os.environ.get('LDFLAGS', '')}"
         code, output = run(command, directory, BUILD_SECONDS, linker)
         if code != 0:
             raise Planted("meson setup failed:\n" + output)
@@ -119,7 +122,7 @@ class Tree:
     def compile(self, names: Iterable[str], jobs: int = 1) -> None:
         programs = {str(self.build / "app" / "pollis") if name.startswith(LIVE) else self.command(name)[0] for name in names}
         targets = sorted(str(pathlib.Path(p).relative_to(self.build)) for p in programs)
-        code, output = run(["ninja", f"-j{jobs}", *targets], self.build, BUILD_SECONDS)
+        code, output = run(["ninja", f"-j{jobs}", *targets], self.build, BUILD_SECONDS, SHARED_CACHE)
         if code != 0:
             raise Planted("does not compile:\n" + output[-4000:])
 
