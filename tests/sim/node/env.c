@@ -29,7 +29,7 @@
 #define CLOCKS_MAX   16
 #define UNIX_US      1700000000000000ll /* the wall clock when a simulation begins */
 #define WAKE_US_MAX  20                 /* at most so long does a sleeping lcore take to wake up */
-#define LONG_US      5000               /* an lcore that sleeps longer waits for others */
+#define LONG_US      50000              /* no timer ends such a sleep while a test holds it back */
 #define NAP_US       100
 #define PREEMPT_US   1000
 #define TICKS_PER_US 10
