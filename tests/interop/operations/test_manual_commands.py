@@ -325,7 +325,7 @@ def test_sentinel():
         sentinels = [redis.Redis(machine.address, 26379, password=PASSWORD) for machine in machines]
 
         def primary():
-            return next(machine for machine in machines if machine.address == machines[2].run(ask).split()[0])
+            return {machine.address: machine for machine in machines}[machines[2].run(ask).split()[0]]
 
         def is_settled():
             return all(sentinel.sentinel_master("shop")["num-other-sentinels"] == 2 and
