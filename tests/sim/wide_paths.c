@@ -158,8 +158,8 @@ main(void)
 	if (!sim_eal_start("256"))
 		return 1;
 	other_pool = new_pool("other", OTHER_MBUFS);
-	for (uint8_t i = 0; i < HOSTS; i++)
-		open_host(i);
+	for (unsigned i = 0; i < HOSTS; i++)
+		open_host((uint8_t)i);
 	stack_listen(hosts[NODE].stack, PORT, NULL);
 	uint64_t wait_us = 0;
 	unsigned free_min = NODE_MBUFS;
