@@ -499,6 +499,15 @@ takes_light(const struct node *n)
 	return node_has(n, NODE_LIGHT_PUBLISH) && n->pong_on_out;
 }
 
+/* A message also waits for a link that is still connecting. That excludes a suspected node: its
+ * queue would fill again at each attempt, and publishers wait when memory is short. */
+static bool
+takes_messages(const struct node *n)
+{
+	return reachable(n) ||
+	       (n->in_use && n->out != 0 && !node_has(n, NODE_HANDSHAKE | NODE_PFAIL | NODE_FAIL));
+}
+
 static void
 publish_to(struct cluster *c, struct effects *out, enum bus_type type, bool light,
 	   const struct bus_publish *publish)
@@ -508,7 +517,7 @@ publish_to(struct cluster *c, struct effects *out, enum bus_type type, bool ligh
 		const struct node *n = &c->nodes[i];
 		bool meant =
 			type == BUS_PUBLISH || view_is_sibling(c, n) || i == c->nodes[0].primary;
-		if (!reachable(n) || !meant || takes_light(n) != light)
+		if (!takes_messages(n) || !meant || takes_light(n) != light)
 			continue;
 		if (msg == NULL)
 			msg = new_message(c, out, type, EMIT_DURABLE);

@@ -781,7 +781,7 @@ bool
 bus_publish(struct bus *bus, bus_link id, const struct bus_msg *msg)
 {
 	struct link *link = link_find(bus, id);
-	if (link == NULL || link->state != LINK_OPEN) {
+	if (link == NULL || !is_live(link)) {
 		counter_add(&bus->counters.send_forgotten, 1);
 		return true;
 	}

@@ -117,8 +117,8 @@ bool bus_describe_call(struct bus *bus, bus_link link, struct notice_call *out);
  * and counted. */
 void bus_send(struct bus *bus, bus_link link, struct span frame);
 /* Sends a published message, after others that wait for the same link. Returns false if it was
- * dropped (messages_dropped). A message for a link that is not open is only
- * counted. */
+ * dropped (messages_dropped). The link may still be connecting. A message for a link that has ended
+ * is only counted. */
 bool bus_publish(struct bus *bus, bus_link link, const struct bus_msg *msg);
 /* Returns whether the output takes more memory than is left, so that publishers must wait. */
 bool bus_is_short_of_memory(const struct bus *bus);

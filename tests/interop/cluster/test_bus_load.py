@@ -8,7 +8,7 @@ import time
 
 import pytest
 
-from lab import Cluster, Connection, stays, wait_until
+from lab import Cluster, Connection, Wires, stays, wait_until
 from lab.localhost import Localhost
 from lab.loss import dropping
 from lab.mock_peers import BUS_PORT_OFFSET, FAIL, MockPeers
@@ -243,3 +243,23 @@ def test_the_directive_limits_a_link():
         with dropping(f"tcp dport {mocks.peers[0].bus_port}"):
             publish_megabytes(lab.address(1), "plain", 3)
             wait_until(lambda: lab.info(1)["total_cluster_links_buffer_limit_exceeded"] == "1", "the link ends")
+
+
+@pytest.mark.parametrize("sender", [1, "r1"], ids=["pollis", "valkey"])
+def test_a_message_waits_for_a_link_that_is_connecting(sender):
+    def has_link_to_receiver():
+        return any(b"to" in link and receiver_id in link for link in lab.ask(sender, "CLUSTER", "LINKS"))
+
+    options = ["--cluster-node-timeout", "15000", "--enable-debug-command", "yes"]
+    with Cluster(2, 1, options, network=Wires, version="valkey-9.1") as lab:
+        lab.form({1: (0, 4999), 2: (5000, 9999), "r1": (10000, SLOTS - 1)})
+        receiver_id = lab.ask(2, "CLUSTER", "MYID")
+        with Connection(lab.address(2), 20) as subscriber:
+            subscriber.call("SUBSCRIBE", "news")
+            lab.strike("cut", 2)
+            lab.ask(sender, "DEBUG", "CLUSTERLINK", "KILL", "TO", receiver_id)
+            wait_until(has_link_to_receiver, "the sender connects again")
+            lab.ask(sender, "PUBLISH", "news", "first")
+            lab.recover("cut", 2)
+            lab.ask(sender, "PUBLISH", "news", "second")
+            assert [subscriber.receive()[2], subscriber.receive()[2]] == [b"first", b"second"]

@@ -291,6 +291,23 @@ START_TEST(a_message_is_light_for_a_peer_that_reads_such_and_has_answered)
 }
 END_TEST
 
+START_TEST(a_message_waits_for_a_new_link_unless_the_node_is_suspected)
+{
+	static const uint16_t flags[] = {0, NODE_PFAIL, NODE_FAIL};
+	struct bus_publish publish = {span_of("news"), span_of("text")};
+	struct node_fixture *h = node_fixture_new();
+	uint32_t b = node_fixture_primary(h, 'b', 0, 9);
+	node_fixture_settle(h);
+	h->c->nodes[b].out_up = false;
+	for (unsigned i = 0; i < 3; i++) {
+		h->c->nodes[b].flags = NODE_PRIMARY | flags[i];
+		cluster_publish(h->c, false, &publish, &h->facts, h->out);
+		ck_assert_uint_eq(node_fixture_count(h, EFFECT_SEND), flags[i] == 0);
+	}
+	node_fixture_free(h);
+}
+END_TEST
+
 START_TEST(a_light_frame_is_the_links_or_closes_it)
 {
 	struct node_fixture *h = node_fixture_new();
@@ -418,6 +435,7 @@ main(void)
 			 every_frame_that_is_refused_has_its_reason,
 			 epochs_can_be_counted_on_from_any_that_was_believed,
 			 a_message_is_light_for_a_peer_that_reads_such_and_has_answered,
+			 a_message_waits_for_a_new_link_unless_the_node_is_suspected,
 			 a_light_frame_is_the_links_or_closes_it,
 			 a_replica_says_that_its_primary_has_failed,
 			 what_heads_say_is_what_is_on_disk,
