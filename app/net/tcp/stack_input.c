@@ -72,30 +72,60 @@ answer_with_cookie(struct stack *stack, const struct packet *packet, const struc
 	stack_reply_segment(stack, packet, &answer);
 }
 
-/* An ACK without a connection may complete a SYN-cookie handshake, if a cookie was sent recently
- * (ATTACKS.md 2). NULL: it does not, or there is no room. */
-static struct conn *
-open_from_cookie(struct stack *stack, const struct packet *packet, const struct flow *key,
-		 void *user)
+/* An ACK may complete a SYN-cookie handshake, if a cookie was sent recently (ATTACKS.md 2). Then
+ * *syn is what the cookie says of the SYN. */
+static bool
+returns_cookie(struct stack *stack, const struct tcp_segment *s, const struct flow *key,
+	       struct tcp_segment *syn)
 {
-	const struct tcp_segment *s = &packet->segment;
-	struct tcp_segment syn;
 	if (stack->now_us >= stack->cookies_until_us ||
 	    (s->flags & (TCP_ACK | TCP_SYN | TCP_RST)) != TCP_ACK)
-		return NULL;
+		return false;
 	struct cookie_secret secret = secret_for(stack, key, s->options.has_timestamp);
-	if (cookie_check(&secret, key, s, stack->now_us, &syn) != COOKIE_GOOD) {
-		counter_add(&stack->counters.cookies_bad, 1);
+	bool is_good = cookie_check(&secret, key, s, stack->now_us, syn) == COOKIE_GOOD;
+	counter_add(&stack->counters.cookies_bad, !is_good);
+	return is_good;
+}
+
+static void
+open_passive(struct conn *conn, const struct flow *key, const struct tcp_segment *syn, tcp_seq iss)
+{
+	struct stack *stack = conn->stack;
+	conn->flags |= CONN_PASSIVE;
+	tcp_open_passive(&conn->tcp, stack_tcp_config(stack, key), syn, iss, stack->now_us);
+	tcp_set_ts_offset(&conn->tcp, isn_ts_offset(stack->config.secret, key));
+}
+
+/* For a segment without a connection. NULL: it has no cookie, or there is no room. */
+static struct conn *
+open_from_cookie(struct stack *stack, const struct tcp_segment *s, const struct flow *key,
+		 void *user)
+{
+	struct tcp_segment syn;
+	if (!returns_cookie(stack, s, key, &syn))
 		return NULL;
-	}
 	struct conn *conn = stack_conn_new(stack, key, user);
 	if (conn == NULL)
 		return NULL;
 	counter_add(&stack->counters.cookies_good, 1);
-	conn->flags |= CONN_PASSIVE;
-	tcp_open_passive(&conn->tcp, stack_tcp_config(stack, key), &syn, s->ack - 1, stack->now_us);
-	tcp_set_ts_offset(&conn->tcp, secret.ts_offset);
+	open_passive(conn, key, &syn, s->ack - 1);
 	return conn;
+}
+
+/* After a stall, a SYN and its repetition are both in the queue. If the first gets a cookie and the
+ * second a half-open connection, the peer acknowledges the cookie. Returns whether that has
+ * happened: the connection then has the cookie's numbers, and the segment must come in again. */
+static __rte_cold bool
+switch_to_cookie(struct conn *conn, const struct packet *packet)
+{
+	const struct flow key = {packet->source, packet->source_port, packet->destination_port};
+	struct tcp_segment syn;
+	if ((conn->flags & CONN_PASSIVE) == 0 || packet->segment.seq != conn->tcp.rcv_nxt ||
+	    !returns_cookie(conn->stack, &packet->segment, &key, &syn))
+		return false;
+	counter_add(&conn->stack->counters.cookies_good, 1);
+	open_passive(conn, &key, &syn, packet->segment.ack - 1);
+	return true;
 }
 
 /* RFC 9293 3.10.7.2 (LISTEN) and 3.10.7.1 (CLOSED). iss_floor: not 0 when TIME-WAIT is reopened. */
@@ -127,10 +157,8 @@ input_unknown(struct stack *stack, const struct packet *packet, const struct flo
 	tcp_seq iss = isn_generate(stack->config.secret, key, stack->now_us);
 	if (iss_floor != 0 && seq_lt(iss, iss_floor))
 		iss = iss_floor;
-	conn->flags |= CONN_PASSIVE;
 	stack_conn_half_open(conn);
-	tcp_open_passive(&conn->tcp, stack_tcp_config(stack, key), s, iss, stack->now_us);
-	tcp_set_ts_offset(&conn->tcp, isn_ts_offset(stack->config.secret, key));
+	open_passive(conn, key, s, iss);
 	stack_conn_dirty(conn);
 }
 
@@ -263,7 +291,7 @@ rest_of(struct conn *conn, struct rte_mbuf *m, struct packet *packet,
 	return rte_pktmbuf_copy(m, conn->stack->config.pool, from, packet->payload_len);
 }
 
-/* Takes ownership of m. Returns what has to come in after it (rest_of()); NULL: nothing. */
+/* Takes ownership of m. Returns what has to come in next: m again, its rest_of(), or NULL. */
 static struct rte_mbuf *
 input_conn(struct conn *conn, struct rte_mbuf *m, struct packet *packet)
 {
@@ -275,6 +303,8 @@ input_conn(struct conn *conn, struct rte_mbuf *m, struct packet *packet)
 		drop = tcp_input_no_room(&conn->tcp, &packet->segment, stack->now_us, &accept);
 	else
 		drop = tcp_input(&conn->tcp, &packet->segment, stack->now_us, &accept);
+	if (unlikely(drop == TCP_DROP_HANDSHAKE) && switch_to_cookie(conn, packet))
+		return m;
 	counter_add(&stack->counters.tcp[drop], 1);
 	count_payload(conn, &accept);
 	if (accept.acked > 0) {
@@ -307,7 +337,7 @@ input_segment(struct stack *stack, struct rte_mbuf *m, struct packet *packet,
 		rte_hash_lookup_with_hash_data(stack->flows, key, flow_hash(stack, key), &found);
 		const struct listener *l = stack_listener(stack, key->remote, key->local_port);
 		if (found == NULL && l != NULL)
-			found = open_from_cookie(stack, packet, key, l->user);
+			found = open_from_cookie(stack, &packet->segment, key, l->user);
 		if (found == NULL)
 			input_unknown(stack, packet, key, 0);
 		else if (flow_is_time_wait(found))
