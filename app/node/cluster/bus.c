@@ -692,13 +692,16 @@ bool
 bus_link_facts(void *bus_owner, bus_link id, struct link_facts *out)
 {
 	const struct link *link = link_find(bus_owner, id);
-	if (link == NULL || link->conn == NULL)
+	if (link == NULL)
 		return false;
 	*out = (struct link_facts){.created_ms = link->created_us / 1000,
-				   .waits_to_send = conn_unsent(link->conn) > 0,
-				   .buffer_used = conn_queued(link->conn) + link->messages.bytes,
-				   .buffer_allocated =
-					   conn_queue_memory(link->conn) + link->messages.bytes};
+				   .buffer_used = link->messages.bytes,
+				   .buffer_allocated = link->messages.bytes};
+	if (link->conn == NULL)
+		return link->resolves;
+	out->waits_to_send = conn_unsent(link->conn) > 0;
+	out->buffer_used += conn_queued(link->conn);
+	out->buffer_allocated += conn_queue_memory(link->conn);
 	return true;
 }
 
