@@ -148,7 +148,7 @@ static void
 ref_or_unref(void)
 {
 	struct allocator *a = &f.memory.table;
-	struct lazyfree g = {0};
+	struct lazyfree g = {NULL};
 	if (f.held == NULL) {
 		f.held = collection_ref(a, f.c);
 		memcpy(f.then, f.facts, sizeof(f.then));
