@@ -237,6 +237,10 @@ hand_over_slots(struct cluster *c, uint32_t sender, uint32_t primary, const stru
 static bool
 sent_before_it_won(const struct cluster *c, const struct node *n, const struct bus_head *head)
 {
+	/* Without slots, the frame that made it a primary may have been the old one. So we believe
+	 * the node once it has answered a later PING. */
+	if (n->slot_count == 0 && n->acked_ms > n->promoted_ms)
+		return false;
 	return n->promoted_ms != 0 && c->now_ms < n->promoted_ms + c->config.node_timeout_ms &&
 	       n->config_epoch > head->config_epoch;
 }

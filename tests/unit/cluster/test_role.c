@@ -144,6 +144,27 @@ START_TEST(a_winner_is_no_replica_by_what_it_sent_before)
 }
 END_TEST
 
+/* redis-cli --cluster create gives a future replica a greater epoch than its primary's. */
+START_TEST(a_replica_that_seemed_an_empty_primary_is_believed_when_asked)
+{
+	struct cast k = cast_new();
+	struct bus_head *head = node_fixture_frame(k.h, BUS_PING, k.r);
+	head->replica_of = (struct node_id){{0}};
+	head->slots = (struct slot_bitmap){0};
+	head->config_epoch = head->current_epoch = 'z';
+	node_fixture_deliver(k.h, k.r);
+	ck_assert(node_fixture_flagged(k.h, k.r, NODE_PRIMARY));
+	node_fixture_tick(k.h, CLUSTER_TICK_MS);
+	head = node_fixture_frame(k.h, BUS_PONG, k.r);
+	head->replica_of = k.h->c->nodes[k.b].id;
+	head->config_epoch = 'b';
+	head->slots = k.h->c->nodes[k.b].slots;
+	node_fixture_receive(k.h, k.h->c->nodes[k.r].out);
+	ck_assert_uint_eq(k.h->c->nodes[k.r].primary, k.b);
+	node_fixture_free(k.h);
+}
+END_TEST
+
 START_TEST(who_took_our_place_is_no_replica_of_ours_by_a_late_header)
 {
 	static const struct {
@@ -432,6 +453,7 @@ main(void)
 			 a_primary_that_leaves_its_shard_leaves_its_slots,
 			 a_header_of_yesterday_changes_no_role,
 			 a_winner_is_no_replica_by_what_it_sent_before,
+			 a_replica_that_seemed_an_empty_primary_is_believed_when_asked,
 			 who_took_our_place_is_no_replica_of_ours_by_a_late_header,
 			 a_replica_of_a_stranger_has_an_unknown_primary,
 			 a_node_without_role_learns_it, a_chain_is_followed_to_its_head,
