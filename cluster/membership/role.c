@@ -238,8 +238,9 @@ static bool
 sent_before_it_won(const struct cluster *c, const struct node *n, const struct bus_head *head)
 {
 	/* Without slots, the frame that made it a primary may have been the old one. So we believe
-	 * the node once it has answered a later PING. */
-	if (n->slot_count == 0 && n->acked_ms > n->promoted_ms)
+	 * the node's answer to a later PING. */
+	bool is_answer = head->type == BUS_PONG && n->pong_received_ms == c->now_ms;
+	if (n->slot_count == 0 && is_answer && n->acked_ms > n->promoted_ms)
 		return false;
 	return n->promoted_ms != 0 && c->now_ms < n->promoted_ms + c->config.node_timeout_ms &&
 	       n->config_epoch > head->config_epoch;

@@ -155,10 +155,14 @@ START_TEST(a_replica_that_seemed_an_empty_primary_is_believed_when_asked)
 	node_fixture_deliver(k.h, k.r);
 	ck_assert(node_fixture_flagged(k.h, k.r, NODE_PRIMARY));
 	node_fixture_tick(k.h, CLUSTER_TICK_MS);
+	k.h->c->nodes[k.r].acked_ms = k.h->facts.now_ms;
 	head = node_fixture_frame(k.h, BUS_PONG, k.r);
 	head->replica_of = k.h->c->nodes[k.b].id;
 	head->config_epoch = 'b';
 	head->slots = k.h->c->nodes[k.b].slots;
+	node_fixture_receive(k.h, k.h->c->nodes[k.r].in); /* on this link it may be old */
+	ck_assert(node_fixture_flagged(k.h, k.r, NODE_PRIMARY));
+	k.h->c->nodes[k.r].acked_ms = 0;
 	node_fixture_receive(k.h, k.h->c->nodes[k.r].out);
 	ck_assert_uint_eq(k.h->c->nodes[k.r].primary, k.b);
 	node_fixture_free(k.h);
