@@ -54,6 +54,7 @@ class Link:
     peer: Peer
     socket: socket.socket
     unread: bytes = b""
+    unanswered: int = 0  # PINGs and MEETs
 
 
 class MockPeers:
@@ -107,6 +108,10 @@ class MockPeers:
                 batch = group[first:first + JOIN_AT_ONCE]
                 wait_until(lambda: self.introduce(batch, lab.text(who, "CLUSTER", "NODES"), bus),
                            f"{who} knows the mock peers", 120, every=0.2)
+        # Unlike a real peer, a mock repeats MEET at each poll and sends no heartbeats. An answer
+        # that it read after a later change of role would never be corrected.
+        wait_until(lambda: all(link.unanswered <= 0 for peer in self.peers for link in peer.outbound.values()),
+                   "the mock peers have read all answers", 120)
 
     def introduce(self, peers: list[Peer], nodes: str, bus: tuple[str, int]) -> bool:
         """Sends MEET or PING for the peers that CLUSTER NODES lacks. True: there are none."""
@@ -126,6 +131,7 @@ class MockPeers:
             if bus not in peer.outbound:
                 sock = socket.create_connection(bus, 60, (self.ip, 0))
                 peer.outbound[bus] = self.add(peer, self.tls[1].wrap_socket(sock) if self.tls else sock)
+            peer.outbound[bus].unanswered += kind in (PING, MEET)
             with contextlib.suppress(OSError):  # the thread will find that the link has ended
                 peer.outbound[bus].socket.sendall(self.frame(peer, kind, body))
 
@@ -185,6 +191,7 @@ class MockPeers:
         *_, epoch, _, _, sender, slots, _, _, flags = HEADER.unpack(header)
         peer = link.peer
         self.epoch = max(self.epoch, epoch)
+        link.unanswered -= kind == PONG
         if kind in (PING, PONG, MEET):
             peer.claims[sender.decode()] = int.from_bytes(slots).bit_count() if flags & PRIMARY else 0
         if kind in (PING, MEET):
