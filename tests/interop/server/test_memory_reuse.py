@@ -102,6 +102,7 @@ HISTORIES = (large_value, hash_tags_in_turn, lists_in_turn, long_reply, reply_be
 
 
 @pytest.mark.long
+@pytest.mark.alone  # one of its scripts needs a core for seconds
 def test_a_used_node_takes_as_much_as_a_fresh_one():
     with Node("--maxclients", "100", memory=360) as node:
         r = node.redis()
