@@ -6,7 +6,6 @@
  */
 #include "app/sys/process/crash_report.h"
 
-#include <dlfcn.h>
 #include <fcntl.h>
 #include <link.h>
 #include <stdint.h>
@@ -51,16 +50,27 @@ function_at(struct span file, uintptr_t offset)
 	return "?";
 }
 
+/* Returns the file whose code is at this address, or NULL. Linkers put code before the dynamic
+ * section. _dl_find_object() would need glibc 2.35, and dl_iterate_phdr() takes a lock. */
+static const struct link_map *
+object_at(uintptr_t address)
+{
+	const struct link_map *object = _r_debug.r_map;
+	while (object != NULL && (address < object->l_addr || address >= (uintptr_t)object->l_ld))
+		object = object->l_next;
+	return object;
+}
+
 static void
 report_frame(pid_t pid, unsigned number, char *address)
 {
-	struct dl_find_object object;
-	if (_dl_find_object(address, &object) < 0) {
+	const struct link_map *object = object_at((uintptr_t)address);
+	if (object == NULL) {
 		log_crash(pid, "#%u %p", number, (void *)address);
 		return;
 	}
-	const char *library = object.dlfo_link_map->l_name;
-	uintptr_t offset = (uintptr_t)address - object.dlfo_link_map->l_addr;
+	const char *library = object->l_name;
+	uintptr_t offset = (uintptr_t)address - object->l_addr;
 	struct span file = map_file(library[0] != '\0' ? library : "/proc/self/exe");
 	log_crash(pid, "#%u %s (%s+0x%lx)", number, function_at(file, offset),
 		  library[0] != '\0' ? library : "pollis", offset);
