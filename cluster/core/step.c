@@ -280,13 +280,14 @@ take_heartbeat(struct cluster *c, uint32_t sender, const struct cluster_event *e
 		n->flags |= NODE_EXTENSIONS;
 	if (msg->head.type == BUS_PING)
 		handshake_update_address(c, sender, event, out);
-	if (msg->head.type == BUS_PONG && event->link == n->out)
+	bool is_answer = msg->head.type == BUS_PONG && event->link == n->out;
+	if (is_answer)
 		link_on_pong(c, sender, out);
 	namesake_on_heartbeat(c, sender, &msg->ping);
 	succession_on_head(c, sender, &msg->head, out);
 	claim_on_head(c, sender, &msg->head, out);
 	bool is_newcomer = restart_is_newcomer(c, sender);
-	bool is_current = term_on_role(c, sender, msg, out);
+	bool is_current = term_on_role(c, sender, msg, is_answer, out);
 	restart_note_offset(c, sender, is_newcomer);
 	bool has_shard_id = names_current_shard(n, msg);
 	if (has_shard_id)

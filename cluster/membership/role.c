@@ -235,11 +235,11 @@ hand_over_slots(struct cluster *c, uint32_t sender, uint32_t primary, const stru
  * that time a primary that calls itself a replica may really have given its slots away, and follow
  * a primary of any epoch (rule "Old headers change no role"). */
 static bool
-sent_before_it_won(const struct cluster *c, const struct node *n, const struct bus_head *head)
+sent_before_it_won(const struct cluster *c, const struct node *n, const struct bus_head *head,
+		   bool is_answer)
 {
 	/* Without slots, the frame that made it a primary may have been the old one. So we believe
 	 * the node's answer to a later PING. */
-	bool is_answer = head->type == BUS_PONG && n->pong_received_ms == c->now_ms;
 	if (n->slot_count == 0 && is_answer && n->acked_ms > n->promoted_ms)
 		return false;
 	return n->promoted_ms != 0 && c->now_ms < n->promoted_ms + c->config.node_timeout_ms &&
@@ -247,7 +247,8 @@ sent_before_it_won(const struct cluster *c, const struct node *n, const struct b
 }
 
 static void
-become_replica(struct cluster *c, uint32_t sender, const struct bus_head *head, struct effects *out)
+become_replica(struct cluster *c, uint32_t sender, const struct bus_head *head, bool is_answer,
+	       struct effects *out)
 {
 	uint32_t primary = view_find(c, &head->replica_of);
 	struct node *n = &c->nodes[sender];
@@ -256,7 +257,7 @@ become_replica(struct cluster *c, uint32_t sender, const struct bus_head *head, 
 		 * and gossip can postpone heartbeats for minutes, so we ask again (rule
 		 * "Old headers change no role"). */
 		if ((primary != NODE_NONE && c->nodes[primary].config_epoch > head->config_epoch) ||
-		    sent_before_it_won(c, n, head)) {
+		    sent_before_it_won(c, n, head, is_answer)) {
 			n->ping_pending = true;
 			return;
 		}
@@ -281,11 +282,12 @@ become_replica(struct cluster *c, uint32_t sender, const struct bus_head *head, 
 }
 
 void
-role_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head, struct effects *out)
+role_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head, bool is_answer,
+	     struct effects *out)
 {
 	struct node *n = &c->nodes[sender];
 	if (!node_id_is_nobody(&head->replica_of)) {
-		become_replica(c, sender, head, out);
+		become_replica(c, sender, head, is_answer, out);
 		return;
 	}
 	/* A header that is older than what we know of the claim changes no role. */

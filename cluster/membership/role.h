@@ -49,8 +49,9 @@ void role_follow(struct cluster *c, uint32_t node, struct effects *out);
 void role_lead(struct cluster *c, struct effects *out);
 /* Makes us, a replica, an empty primary of a new shard. */
 void role_leave_shard(struct cluster *c, struct effects *out);
-/* Updates the sender's role from its header, by the rules above. */
-void role_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head,
+/* Updates the sender's role from its header, by the rules above. is_answer: the frame is a PONG on
+ * our outbound link. */
+void role_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head, bool is_answer,
 		  struct effects *out);
 /* Records that another node has become a primary. */
 void role_set_primary(struct cluster *c, uint32_t node, struct effects *out);

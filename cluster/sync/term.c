@@ -112,7 +112,8 @@ names_other_shard(const struct node *n, const struct bus_ping *ping)
 /* The terms of two shards cannot be compared. We learn of a new shard id only after this heartbeat,
  * so we ask for another. */
 bool
-term_on_role(struct cluster *c, uint32_t sender, const struct bus_msg *msg, struct effects *out)
+term_on_role(struct cluster *c, uint32_t sender, const struct bus_msg *msg, bool is_answer,
+	     struct effects *out)
 {
 	const struct bus_head *head = &msg->head;
 	struct node *n = &c->nodes[sender];
@@ -125,7 +126,7 @@ term_on_role(struct cluster *c, uint32_t sender, const struct bus_msg *msg, stru
 	bool is_earlier = node_is_primary(n) && head->term != 0 && head->term < n->term;
 	if (is_earlier && primary != NODE_NONE && view_same_shard(c, sender, primary))
 		return false;
-	role_on_head(c, sender, head, out);
+	role_on_head(c, sender, head, is_answer, out);
 	if (follows != node_is_replica(n) || (is_earlier && !follows))
 		return true;
 	if (n->term != head->term || n->term_seen_in == 0)

@@ -48,8 +48,8 @@ bool term_has_unheard_replica(const struct cluster *c);
 void term_recall(struct cluster *c, uint32_t sender, const struct bus_head *head,
 		 struct effects *out);
 /* Takes the sender's role and term from a heartbeat. Returns false if that is of an earlier term,
- * so that its slots mean nothing. */
-bool term_on_role(struct cluster *c, uint32_t sender, const struct bus_msg *msg,
+ * so that its slots mean nothing. is_answer is for role_on_head(). */
+bool term_on_role(struct cluster *c, uint32_t sender, const struct bus_msg *msg, bool is_answer,
 		  struct effects *out);
 /* Applies the slots of a heartbeat: by terms within the sender's shard, and otherwise by epochs. */
 void term_on_claim(struct cluster *c, uint32_t sender, const struct bus_msg *msg,

@@ -155,7 +155,7 @@ START_TEST(a_replica_that_seemed_an_empty_primary_is_believed_when_asked)
 	node_fixture_deliver(k.h, k.r);
 	ck_assert(node_fixture_flagged(k.h, k.r, NODE_PRIMARY));
 	node_fixture_tick(k.h, CLUSTER_TICK_MS);
-	k.h->c->nodes[k.r].acked_ms = k.h->facts.now_ms;
+	k.h->c->nodes[k.r].acked_ms = k.h->c->nodes[k.r].pong_received_ms = k.h->facts.now_ms;
 	head = node_fixture_frame(k.h, BUS_PONG, k.r);
 	head->replica_of = k.h->c->nodes[k.b].id;
 	head->config_epoch = 'b';
