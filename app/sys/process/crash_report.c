@@ -51,7 +51,8 @@ function_at(struct span file, uintptr_t offset)
 }
 
 /* Returns the file whose code is at this address, or NULL. Linkers put code before the dynamic
- * section. _dl_find_object() would need glibc 2.35, and dl_iterate_phdr() takes a lock. */
+ * section, except in the vDSO, which has no file. _dl_find_object() would need glibc 2.35, and
+ * dl_iterate_phdr() takes a lock. */
 static const struct link_map *
 object_at(uintptr_t address)
 {
