@@ -47,6 +47,7 @@ class Run:
         self.ranges = [(i * SLOTS // len(pairs), (i + 1) * SLOTS // len(pairs) - 1) for i in range(len(pairs))]
         self.begun = self.told = time.monotonic()
         self.writers, self.readers, self.noise = [], [], []
+        self.replica_starts = 0
         self.count = {}
         self.doing = ""
         self.asked = {}  # who -> when it was last told to take over
@@ -258,11 +259,23 @@ def kill_replica(run, shard):
     replica = run.pairs[shard][1]
     run.lab.kill(replica, run.random.choice((signal.SIGKILL, signal.SIGTERM)))
     yield run.random.choice((0, 0.5, 5))
-    if run.count.get("kill_replica", 0) % 2:  # with its file it would need no full sync
-        pathlib.Path(run.lab.folder, f"{replica}.rdb").unlink(missing_ok=True)
-        with contextlib.suppress(Down):  # so that writes come during the snapshot
-            run.lab.ask(run.pairs[shard][0], "CONFIG", "SET", "rdb-key-save-delay", 200, seconds=ASK_S)
+    run.replica_starts += 1
+    if run.replica_starts % 2 == 0:
+        run.lab.start(replica)
+        return
+    pathlib.Path(run.lab.folder, f"{replica}.rdb").unlink(missing_ok=True)  # it needs a full sync
+    stretch_snapshots(run, shard, 0.6)
     run.lab.start(replica)
+    yield 1
+    stretch_snapshots(run, shard, 0)  # later ones have more keys
+
+
+def stretch_snapshots(run, shard, seconds):
+    """Lets writes come during a snapshot. They are rare while the writers wait for a replica."""
+    primary = run.pairs[shard][0]
+    with contextlib.suppress(Down, Refusal):
+        per_key_us = int(seconds * 1e6) // max(run.lab.ask(primary, "DBSIZE", seconds=ASK_S), 50)
+        run.lab.ask(primary, "CONFIG", "SET", "rdb-key-save-delay", max(per_key_us, 200), seconds=ASK_S)
 
 
 def pause_primary(run, shard):
