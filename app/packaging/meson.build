@@ -10,7 +10,7 @@ install_data('systemd/af_xdp.conf', 'systemd/net_af_xdp.conf', 'systemd/uio.conf
 install_data('systemd/grant-vfio', install_dir: data / 'pollis/systemd', install_mode: 'rwxr-xr-x')
 install_data('container/entrypoint', 'container/probe', install_dir: data / 'pollis/container', install_mode: 'rwxr-xr-x')
 install_data('container/statefulset.yaml', 'container/statefulset-shared.yaml', install_dir: data / 'pollis/container')
-install_data('pollis.conf', 'pollis_client.py', install_dir: data / 'pollis')
+install_data('pollis.conf', 'pollis_client.py', 'pollis_tool.py', install_dir: data / 'pollis')
 install_data('monitoring/alerts.yml', 'monitoring/info.lua', install_dir: data / 'pollis/monitoring')
 install_data('monitoring/pollis-status', install_dir: data / 'pollis/monitoring', install_mode: 'rwxr-xr-x')
 install_symlink('pollis-status', install_dir: get_option('bindir'),
