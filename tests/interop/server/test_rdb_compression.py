@@ -6,7 +6,8 @@ import struct
 
 import pytest
 
-from lab import Node, RedisServer, aof, say, stock, wait_until
+from lab import Cluster, Node, RedisServer, aof, say, stock, wait_until
+from lab import fields as fields_of
 
 GOLDEN = pathlib.Path(__file__).parents[2] / "golden"
 WORDS = ("the quick brown fox order customer shipped pending address street invoice total price "
@@ -66,6 +67,20 @@ def test_a_dump_of_text_is_about_as_small_as_that_of_redis(version, tmp_path):
             ours.config_set("rdbcompression", "no")
             assert saved_size(ours, node.folder) > 1.2 * size, kind
             ours.config_set("rdbcompression", "yes")
+
+
+@pytest.mark.parametrize("setting", ["yes", "no"])
+def test_migrate_compresses_a_string_only_with_rdbcompression(setting):
+    with Cluster(1, stock=2, options=["--cluster-enabled", "no", "--rdbcompression", setting]) as lab:
+        def received():
+            return int(fields_of(lab.text("r2", "INFO", "stats"))["total_net_input_bytes"])
+
+        for source in "r1", 1:
+            lab.ask(source, "SET", source, "x" * 10000)
+            before = received()
+            lab.ask(source, "MIGRATE", *lab.address("r2"), source, 0, 40000)
+            assert (received() - before < 10000) == (setting == "yes"), source
+            assert lab.ask("r2", "GET", source) == b"x" * 10000
 
 
 def scores():

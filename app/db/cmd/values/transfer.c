@@ -344,7 +344,8 @@ lay_out_payload(struct transfer *t, struct span payload, size_t from)
 static size_t
 lay_out_whole(struct transfer *t, const struct entry *e, size_t from)
 {
-	size_t len = rdb_dump_string(entry_value(e), t->payload, t->scratch, TRANSFER_WHOLE_MAX);
+	size_t packed_max = server_config(t->server)->rdb_compression ? TRANSFER_WHOLE_MAX : 0;
+	size_t len = rdb_dump_string(entry_value(e), t->payload, t->scratch, packed_max);
 	return lay_out_payload(t, (struct span){t->payload, len}, from);
 }
 
