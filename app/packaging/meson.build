@@ -15,7 +15,13 @@ install_data('monitoring/alerts.yml', 'monitoring/info.lua', install_dir: data /
 install_data('monitoring/pollis-status', install_dir: data / 'pollis/monitoring', install_mode: 'rwxr-xr-x')
 install_symlink('pollis-status', install_dir: get_option('bindir'),
   pointing_to: get_option('prefix') / data / 'pollis/monitoring/pollis-status')
-install_man('pollis.1', 'pollis-status.1', 'pollis-bench.1', 'pollis-hugepages.8', 'pollis-capture.8', 'pollis-report.8', 'pollis-slots.8')
+foreach module : ['__init__', 'files', 'loader', 'relay', 'report', 'restore', 'save', 'shards', 'snapshot', 'verify']
+  install_data('pollis_backup' / module + '.py', install_dir: data / 'pollis/pollis_backup')
+endforeach
+install_data('pollis_backup/pollis-backup', install_dir: data / 'pollis/pollis_backup', install_mode: 'rwxr-xr-x')
+install_symlink('pollis-backup', install_dir: get_option('bindir'),
+  pointing_to: get_option('prefix') / data / 'pollis/pollis_backup/pollis-backup')
+install_man('pollis.1', 'pollis-backup.1', 'pollis-status.1', 'pollis-bench.1', 'pollis-hugepages.8', 'pollis-capture.8', 'pollis-report.8', 'pollis-slots.8')
 foreach tool : ['hugepages', 'capture', 'report', 'slots']
   install_data('../../scripts' / tool, rename: 'pollis-' + tool, install_dir: get_option('sbindir'), install_mode: 'rwxr-xr-x')
 endforeach

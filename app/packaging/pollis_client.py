@@ -4,6 +4,7 @@ from __future__ import annotations
 import contextlib
 import os
 import socket
+from collections.abc import Sequence
 from typing import Any
 
 SERVICE_SOCKET = "/run/pollis/pollis.sock"
@@ -15,20 +16,27 @@ def password() -> str | None:
     return os.environ.get("POLLIS_PASSWORD") or os.environ.get("REDISCLI_AUTH")
 
 
+def encode(words: Sequence[str | bytes]) -> bytes:
+    arguments = [word if isinstance(word, bytes) else os.fsencode(word) for word in words]
+    return b"*%d\r\n" % len(words) + b"".join([b"$%d\r\n%s\r\n" % (len(word), word) for word in arguments])
+
+
 class Client:
     def __init__(self, connection: socket.socket) -> None:
         self.socket = connection
         self.replies = connection.makefile("rb")
 
-    def ask(self, *words: str) -> Any:
-        """Returns the content of a bulk reply, a list for an array, or the whole line of any other."""
-        request = b"".join(b"$%d\r\n%s\r\n" % (len(word), word) for word in map(os.fsencode, words))
-        # A node that refuses the client may have replied and closed already.
-        with contextlib.suppress(ConnectionError):
-            self.socket.sendall(b"*%d\r\n%s" % (len(words), request))
+    def ask(self, *words: str | bytes) -> Any:
+        self.send(encode(words))
         return self.read()
 
+    def send(self, requests: bytes) -> None:
+        # A node that refuses the client may have replied and closed already.
+        with contextlib.suppress(ConnectionError):
+            self.socket.sendall(requests)
+
     def read(self) -> Any:
+        """Returns the content of a bulk reply, a list for an array, or the whole line of any other."""
         line = self.replies.readline(LINE_MAX).strip()
         if not line:
             raise ConnectionError("the node closed the connection without a reply")

@@ -46,11 +46,13 @@ def seconds(text: str) -> float:
     return float(text)
 
 
-def add_connection_options(parser: argparse.ArgumentParser) -> None:
+def add_connection_options(parser: argparse.ArgumentParser, with_password: bool = True) -> None:
     """Each tool adds its own --timeout, and calls load_tls() with the result."""
     add = parser.add_argument
     add("--user", help="the ACL user")
-    add("-a", "--pass", dest="password", default=password(), help="the password; the variable REDISCLI_AUTH is safer")
+    parser.set_defaults(password=password())
+    if with_password:
+        add("-a", "--pass", dest="password", help="the password; the variable REDISCLI_AUTH is safer")
     add("--tls", action="store_true", help="use TLS; the options below imply it")
     add("--cacert", metavar="FILE", help="trust all certificates of this authority (default: the system's authorities, with a check of the name)")
     add("--cert", metavar="FILE", help="the client's certificate")
@@ -89,12 +91,15 @@ def decode(reply: bytes) -> str:
     return re.sub(r"[\0-\t\v-\x1f\x7f-\x9f]", "", reply.decode(errors="replace"))
 
 
-def ask(client: Client, *words: str, kind: type = bytes) -> Any:
-    reply = client.ask(*words)
+def ask(client: Client, command: str, *words: str | bytes, kind: type = bytes) -> Any:
+    return checked(client.ask(command, *words), command, kind)
+
+
+def checked(reply: Any, command: str, kind: type = bytes) -> Any:
     if isinstance(reply, bytes) and reply.startswith(b"-"):
         raise Refusal(decode(reply[1:]).partition(", with args")[0])  # those of AUTH have the password
     if not isinstance(reply, kind):
-        raise ConnectionError(f"unexpected reply to {words[0]}")
+        raise ConnectionError(f"unexpected reply to {command}")
     return decode(reply) if isinstance(reply, bytes) else reply
 
 
@@ -122,7 +127,7 @@ def explain(error: Exception, args: argparse.Namespace) -> str:
         return f"no reply within {args.timeout:g} s"
     text = re.sub(r" \(_ssl.*", "", getattr(error, "strerror", None) or str(error))
     if text.startswith("NOAUTH"):
-        return "it needs a password: set REDISCLI_AUTH, or use -a"
+        return "it needs a password: set REDISCLI_AUTH"
     if not args.tls and re.search("reset by peer|without a reply|not in the protocol", text):
         return f"{text}; does it need --tls?"
     return text

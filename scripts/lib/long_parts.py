@@ -64,7 +64,7 @@ GROUPS = (  # a test belongs to the first one that matches
       for name in ("installed", "debian-13", "newest-dpdk", "arm64")),
     Group("platform-clang", r"test_platforms.*-clang\]", f"{PLATFORM} {NODE}"),
     Group("platform-headers", r"test_platforms", f"{PLATFORM} {NODE} app/bench/ scripts/lib/compile_check.py"),
-    Group("live", r"", f"{LIVE} README.md scripts/ tests/history/"),
+    Group("live", r"", f"{LIVE} README.md scripts/ tests/history/ app/packaging/pollis_"),
 )
 OTHER_PARTS = {  # with their inputs; their tests are not marked long
     "lint": "*.clang-tidy scripts/check scripts/lib/clang_tidy.py *.h",  # scripts/check has the changed C files

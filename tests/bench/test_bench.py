@@ -123,6 +123,16 @@ def test_slot_migration_is_measured_beside_valkey():
 
 
 @pytest.mark.long
+def test_a_backup_is_measured_beside_valkey():
+    """Exit status 2 is a missed target, which is no failure here."""
+    stock.find("valkey-9.1")
+    done = subprocess.run([f"{ROOT}/scripts/bench", "backup", "--rounds", "1", "--megabytes", "20"],
+                          env={**os.environ, "POLLIS_BUILD": BUILD}, capture_output=True, text=True, check=False)
+    assert done.returncode in (0, 2), done.stdout + done.stderr
+    assert done.stdout.count("wanted: at most") == 5
+
+
+@pytest.mark.long
 def test_two_lcores_are_measured_beside_one():
     """A missed goal is no failure here. Only this test builds the program."""
     subprocess.run(["ninja", "-C", BUILD, "tests/bench/bench_lcores"], check=True)

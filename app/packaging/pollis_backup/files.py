@@ -1,0 +1,146 @@
+"""The files of a backup: a folder with a manifest, or plain RDB files."""
+from __future__ import annotations
+
+import errno
+import json
+import os
+import re
+import time
+import zlib
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from pollis_backup.report import Failure, Progress, ranges_of
+from pollis_backup.shards import slots_in
+from pollis_tool import size
+
+MANIFEST = "manifest.json"
+FORMAT = 1
+CHUNK = 1 << 20
+HEADER_MAX = 1024
+# The list of slots comes after the functions, and after the first keys of other data lcores.
+SLOT_LIST_WITHIN = 64 << 20
+SLOT_LIST = re.compile(rb"\xfa\x0bshard-slots.{1,5}?[0-9a-f]{40} \d+((?: \d{1,5}-\d{1,5})*)", re.DOTALL)
+
+
+@dataclass
+class RdbFile:
+    path: Path
+    slots: frozenset[int] | None  # those of its shard, if they are known
+    databases: list[int]  # of a plain file, these are known only once it has been loaded
+    size: int
+    crc32: int | None = None  # a plain file has none
+
+    @property
+    def is_plain(self) -> bool:
+        return self.crc32 is None
+
+
+def header_number(path: Path, name: str) -> int | None:
+    """Returns an aux field of the file's header. Redis stores a number in 1, 2 or 4 bytes if it fits, and else as text."""
+    with open(path, "rb") as file:
+        _, found, rest = file.read(HEADER_MAX).partition(b"\xfa%c%s" % (len(name), name.encode()))
+    if not found or not rest:
+        return None
+    if 0xc0 <= rest[0] <= 0xc2:
+        return int.from_bytes(rest[1:1 + (1 << rest[0] - 0xc0)], "little", signed=True)
+    digits = rest[1:1 + rest[0]]
+    return int(digits) if digits.isdigit() else None
+
+
+# ---- the manifest ----
+
+def checksum_of(manifest: dict[str, Any]) -> int:
+    return zlib.crc32(json.dumps({**manifest, "crc32": None}, sort_keys=True).encode())
+
+
+def unfinished(path: Path) -> Path:
+    """Returns the name that a file has until the whole backup is on the disk."""
+    return path.with_name(path.name + ".part")
+
+
+def sync_folder(folder: Path) -> None:
+    descriptor = os.open(folder, os.O_RDONLY)
+    try:
+        os.fsync(descriptor)
+    except OSError as error:
+        if error.errno != errno.EINVAL:  # some file systems cannot sync a folder
+            raise
+    finally:
+        os.close(descriptor)
+
+
+def finish_backup(folder: Path, files: dict[str, RdbFile], instant: float) -> None:
+    """Gives the files their names. The manifest comes last, and so marks a complete backup. files is by the node's address."""
+    manifest: dict[str, Any] = {
+        "format": FORMAT, "time": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(instant)),
+        "files": [{"name": file.path.name, "node": node, "size": file.size, "crc32": file.crc32, "databases": file.databases,
+                   "slots": " ".join(ranges_of(file.slots or frozenset()))} for node, file in files.items()]}
+    manifest["crc32"] = checksum_of(manifest)
+    with open(unfinished(folder / MANIFEST), "w", encoding="ascii") as out:
+        print(json.dumps(manifest, indent=2), file=out, flush=True)
+        os.fsync(out.fileno())
+    for file in files.values():
+        unfinished(file.path).rename(file.path)
+    sync_folder(folder)
+    unfinished(folder / MANIFEST).rename(folder / MANIFEST)
+    sync_folder(folder)
+
+
+def parse_slots(text: str) -> frozenset[int]:
+    return slots_in((int(first), int(last or first)) for first, last in re.findall(r"(\d{1,5})(?:-(\d{1,5}))?", text))
+
+
+def read_manifest(folder: Path) -> list[RdbFile]:
+    path = folder / MANIFEST
+    try:
+        manifest = json.loads(path.read_bytes())
+        if manifest["format"] != FORMAT:
+            raise Failure(f"{path} has the format {manifest['format']}, and this release reads only format {FORMAT}")
+        if manifest["crc32"] != checksum_of(manifest):
+            raise ValueError("its checksum is wrong")
+        return [RdbFile(folder / Path(entry["name"]).name, parse_slots(entry["slots"]), entry["databases"], entry["size"], entry["crc32"])
+                for entry in manifest["files"]]
+    except FileNotFoundError:
+        raise Failure(f"{folder} is not a complete backup: it has no {MANIFEST}") from None
+    except (ValueError, LookupError, TypeError) as error:
+        raise Failure(f"{path} is damaged: {error}") from error
+
+
+# ---- reading ----
+
+def check_checksum(file: RdbFile, progress: Progress) -> None:
+    if not file.path.exists():
+        raise Failure(f"{file.path} is missing")
+    if file.path.stat().st_size != file.size:
+        raise Failure(f"{file.path} is damaged: it has {file.path.stat().st_size} bytes instead of {file.size}")
+    crc32 = 0
+    with open(file.path, "rb") as source:
+        while chunk := source.read(CHUNK):
+            crc32 = zlib.crc32(chunk, crc32)
+            progress.show(f"Checking {file.path.name}: {size(source.tell())} of {size(file.size)}")
+    if crc32 != file.crc32:
+        raise Failure(f"{file.path} is damaged: its checksum is wrong")
+
+
+def read_plain(path: Path) -> RdbFile:
+    """A Pollis node in a cluster lists its shard's slots in the file (app/data/persist/shard_slots.h)."""
+    with open(path, "rb") as file:
+        start = file.read(SLOT_LIST_WITHIN)
+    if not start.startswith((b"REDIS", b"VALKEY")):
+        raise Failure(f"{path} is not an RDB file")
+    listed = SLOT_LIST.search(start)
+    return RdbFile(path, parse_slots(listed[1].decode()) if listed else None, [], path.stat().st_size)
+
+
+def open_backup(paths: list[Path], progress: Progress) -> list[RdbFile]:
+    """Returns the files of a folder once their checksums are right, or else the plain files, the oldest first."""
+    if not any(path.is_dir() for path in paths):
+        return sorted(map(read_plain, paths), key=lambda file: header_number(file.path, "ctime") or 0)
+    if len(paths) > 1:
+        raise Failure("name either one folder, or RDB files")
+    files = read_manifest(paths[0])
+    for file in files:
+        check_checksum(file, progress)
+    return files

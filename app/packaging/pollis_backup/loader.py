@@ -1,0 +1,114 @@
+"""A temporary Pollis node that has loaded one file. It reads every format that Pollis reads, and sends keys with MIGRATE.
+
+The node is in no cluster, so it serves all keys of the file, whatever that says about slots and migrations. It has no TCP port,
+and the kernel kills it when the tool ends.
+"""
+from __future__ import annotations
+
+import argparse
+import contextlib
+import ctypes
+import os
+import re
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Iterator
+from pathlib import Path
+
+from pollis_backup.report import Failure, Progress
+from pollis_backup.shards import Link, key_counts
+from pollis_tool import decode
+
+PR_SET_PDEATHSIG = 1
+POLL_S = 0.01
+BATCH = 1000  # keys
+SENDERS = 3  # connections for MIGRATE, so that the node has work while a target answers
+DIRECTIVES = {"port": "0", "unixsocket": "socket", "save": "", "databases": "65536", "keeper-timeout": "0", "rdbcompression": "no",
+              "loglevel": "warning"}
+LOCAL = argparse.Namespace(timeout=None, tls=None, user=None, password=None)
+
+
+class Loader:
+    def __init__(self, socket: str, cleanup: contextlib.ExitStack) -> None:
+        self.link, *self.senders = (cleanup.enter_context(Link(socket, LOCAL)) for _ in range(1 + SENDERS))
+        for link in self.link, *self.senders:
+            link.address = "the temporary node"
+        self.key_counts = key_counts(self.link.info("keyspace"))
+
+    def functions(self) -> bytes | None:
+        """Returns the payload for FUNCTION RESTORE, if there is a library."""
+        with self.link.blamed():
+            return self.link.client.ask("FUNCTION", "DUMP") if self.link.client.ask("FUNCTION", "LIST") else None
+
+    def keys(self, database: int) -> Iterator[list[bytes]]:
+        """Yields batches of keys. Client.read() would take longer for each key than the nodes take to copy it."""
+        self.link.ask("SELECT", str(database))
+        read, readline = self.link.client.replies.read, self.link.client.replies.readline
+        cursor = "0"
+        while True:
+            self.link.send(["SCAN", cursor, "COUNT", str(BATCH)])
+            with self.link.blamed():
+                readline()
+                cursor = self.link.receive()
+                keys = [read(int(readline()[1:]) + 2)[:-2] for _ in range(int(readline()[1:]))]
+            yield keys
+            if cursor == "0":
+                return
+
+
+def start_node(folder: Path, log: int) -> subprocess.Popen[bytes]:
+    """Prefers the program that was installed beside the tool."""
+    program = shutil.which("pollis", path=os.pathsep.join([os.path.dirname(sys.argv[0]), *os.get_exec_path()]))
+    if program is None:
+        raise Failure("the program pollis is needed to read the files, and is not in PATH")
+    prctl, tool = ctypes.CDLL(None).prctl, os.getpid()
+
+    def end_with_tool() -> None:
+        prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
+        if os.getppid() != tool:
+            os._exit(1)
+
+    return subprocess.Popen([os.path.abspath(program), *(word for name, value in DIRECTIVES.items() for word in (f"--{name}", value))],
+                            cwd=folder, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True, preexec_fn=end_with_tool)
+
+
+def percent_loaded(socket: str) -> float | None:
+    """Returns None once the node has loaded its file."""
+    try:
+        with Link(socket, LOCAL) as link:
+            info = link.info("persistence")
+    except Failure:
+        return 0
+    return None if info["loading"] == "0" else float(info.get("loading_loaded_perc", 0))
+
+
+def last_words(log: bytes, status: int) -> str:
+    if status < 0:
+        return f"the temporary node was ended by {signal.Signals(-status).name}. It needs memory for all keys of the file"
+    return "\n  ".join(["the temporary node says:", *(re.sub(r"^\d+:\w .*? # ", "", line) for line in decode(log).splitlines()[-3:])])
+
+
+@contextlib.contextmanager
+def load(path: Path, progress: Progress) -> Iterator[Loader]:
+    """The node's folder is removed as soon as the file is loaded, because a killed tool could not remove it later."""
+    with contextlib.ExitStack() as cleanup:
+        with tempfile.TemporaryDirectory(prefix="pollis-backup-") as name, tempfile.TemporaryFile() as log:
+            folder, descriptor = Path(name), os.open(name, os.O_PATH)
+            cleanup.callback(os.close, descriptor)
+            socket = f"/proc/self/fd/{descriptor}/socket"  # the folder's own path may be too long for a socket
+            (folder / "dump.rdb").symlink_to(path.resolve())
+            node = cleanup.enter_context(start_node(folder, log.fileno()))
+            cleanup.callback(node.kill)
+            while (percent := percent_loaded(socket)) is not None:
+                if node.poll() is not None:
+                    log.seek(0)
+                    raise Failure(f"{path} cannot be loaded: {last_words(log.read(), node.returncode)}")
+                progress.show(f"Loading {path.name}: {percent:.0f} %")
+                time.sleep(POLL_S)
+            path.stat()  # a node starts empty if its file has vanished
+            loader = Loader(socket, cleanup)
+        yield loader

@@ -1,0 +1,69 @@
+"""A local port through which MIGRATE reaches a node over TLS, or at a Unix socket.
+
+By itself, MIGRATE would need a client certificate even where the node asks for none, and would not check the node's name.
+"""
+from __future__ import annotations
+
+import argparse
+import contextlib
+import os
+import selectors
+import socket
+import socketserver
+import ssl
+import threading
+from collections.abc import Iterator
+
+from pollis_backup.files import CHUNK
+from pollis_tool import Refusal, connect
+
+POLL_S = 0.05
+
+
+def is_of_this_user(connection: socket.socket) -> bool:
+    """Other users of the machine must not get a connection that has our credentials."""
+    host = socket.htonl(socket.INADDR_LOOPBACK)
+    ends = [f"{host:08X}:{port:04X}" for _, port in (connection.getpeername(), connection.getsockname())]
+    with open("/proc/self/net/tcp", encoding="ascii") as table:  # a socket that was closed has no owner, and the inode 0
+        return any(row[1:3] == ends and row[7] == str(os.geteuid()) and row[9] != "0" for row in map(str.split, table))
+
+
+def forward(one: socket.socket, other: socket.socket, timeout: float) -> None:
+    """Returns when either end closes. A readable TLS socket may have no data yet, so reading must not block."""
+    with selectors.PollSelector() as selector:
+        selector.register(one, selectors.EVENT_READ)
+        selector.register(other, selectors.EVENT_READ)
+        while True:
+            for key, _ in selector.select():
+                source, sink = (one, other) if key.fileobj is one else (other, one)
+                source.setblocking(False)
+                try:
+                    data = source.recv(CHUNK)
+                except ssl.SSLWantReadError:
+                    continue
+                if not data:
+                    return
+                sink.settimeout(timeout)
+                sink.sendall(data)
+
+
+@contextlib.contextmanager
+def relay(address: str, args: argparse.Namespace) -> Iterator[tuple[str, int]]:
+    """Yields the local address. A connection that fails is closed, which MIGRATE reports."""
+    class Handler(socketserver.BaseRequestHandler):
+        def handle(self) -> None:
+            if not is_of_this_user(self.request):
+                return
+            with contextlib.suppress(OSError, Refusal), connect(address, args) as client:
+                for end in self.request, client.socket:
+                    if end.family != socket.AF_UNIX:
+                        end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+                forward(self.request, client.socket, args.timeout)
+
+    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Handler) as server:
+        server.daemon_threads = True
+        threading.Thread(target=server.serve_forever, args=[POLL_S], daemon=True).start()
+        try:
+            yield server.socket.getsockname()
+        finally:
+            server.shutdown()

@@ -1,0 +1,87 @@
+"""Runs pollis-backup, and interferes with it at chosen moments."""
+from __future__ import annotations
+
+import contextlib
+import os
+import select
+import socket
+import socketserver
+import subprocess
+import threading
+from collections.abc import Callable, Iterator, Sequence
+
+from lab.background import Background
+from lab.cluster import Cluster
+from lab.expect import check
+from lab.migration import WAIT_S, tag_in
+from lab.network import SLOTS, Who
+from lab.process import die_with_parent
+from lab.resp import Connection
+from lab.settings import BUILD, ROOT
+
+TOOL = f"{ROOT}/app/packaging/pollis_backup/pollis-backup"
+TOOL_S = 300
+
+
+def start_tool(*words: object, **environment: str) -> subprocess.Popen[str]:
+    """Its temporary nodes are those of the build under test, and have their folders in the current one."""
+    environment = {**os.environ, "PATH": f"{BUILD}/app:{os.environ['PATH']}", "TMPDIR": os.getcwd(), **environment}
+    return subprocess.Popen([TOOL, *map(str, words)], env=environment, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                            preexec_fn=die_with_parent)
+
+
+def outcome(process: subprocess.Popen[str], status: int = 0) -> str:
+    """Returns the output, once the tool has ended with this status."""
+    text = process.communicate(timeout=TOOL_S)[0]
+    check(process.returncode == status and "Traceback" not in text, f"status {process.returncode} of {process.args!r}:\n{text}")
+    return text
+
+
+def tool(*words: object, status: int = 0, **environment: str) -> str:
+    return outcome(start_tool(*words, **environment), status)
+
+
+def even_ranges(nodes: Sequence[Who]) -> dict[Who, tuple[int, int]]:
+    return {who: (SLOTS * i // len(nodes), SLOTS * (i + 1) // len(nodes) - 1) for i, who in enumerate(nodes)}
+
+
+class Counters(Background):
+    """Increments a counter on each shard in turn. So no counter is ever ahead of an earlier one, or 2 behind the first."""
+
+    def __init__(self, lab: Cluster, ranges: dict[Who, tuple[int, int]], pause_s: float = 0) -> None:
+        super().__init__("counters", pause_s)
+        self.keys = [f"{tag_in(*slots)}counter" for slots in ranges.values()]
+        self.nodes = [Connection(lab.address(who), WAIT_S, lab.tls) for who in ranges]
+
+    def turn(self) -> None:
+        for node, key in zip(self.nodes, self.keys):
+            with self.timed():
+                node.call("INCR", key)
+
+
+@contextlib.contextmanager
+def tripwire(address: tuple[str, int], word: bytes, action: Callable[[], object], skip: int = 0) -> Iterator[str]:
+    """Yields the endpoint of a proxy. It runs the action once, before it passes on the request that has word for the time skip + 1.
+
+    Given as the tool's NODE, it gets all connections to that member.
+    """
+    sightings = iter(range(skip, -1, -1))
+    acted = threading.Event()
+
+    class Handler(socketserver.BaseRequestHandler):
+        def handle(self) -> None:
+            with contextlib.suppress(OSError), socket.create_connection(address) as node:
+                while data := (end := select.select([self.request, node], [], [])[0][0]).recv(65536):
+                    if end is self.request and word in data and next(sightings, None) == 0:
+                        action()
+                        acted.set()
+                    (self.request if end is node else node).sendall(data)
+
+    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Handler) as server:
+        server.daemon_threads = True
+        threading.Thread(target=server.serve_forever, args=[0.05], daemon=True).start()
+        try:
+            yield "{}:{}".format(*server.socket.getsockname())
+        finally:
+            server.shutdown()
+    check(acted.wait(WAIT_S), f"the action at {word!r} has run")
