@@ -13,7 +13,7 @@ import urllib.request
 import pytest
 import redis
 
-from lab import BUILD, release, require, wait_until
+from lab import BUILD, release, require, stock, wait_until
 from lab.machines import Machines
 from lab.manual import MANUAL, code_blocks
 from lab.tls import Certificates
@@ -39,6 +39,7 @@ NOT_RUN = {
                             "Running one container": "test_image.py runs it with podman",
                             "Kubernetes": "needs a kubelet", "With SR-IOV": "needs a kubelet and virtual functions"},
     "operate/shared-interface.md": {"Cores and memory": "needs five cores and 8 GB of hugepages"},
+    "operate/backup.md": {"Users and TLS": "test_backup_restore.py defines these users"},
     "operate/failover.md": {"A crash": "a picture"},
     "operate/durability.md": {"Failover without loss": "a picture"},
     "operate/latency.md": {"Finding the cause of a stall": "a reply"},
@@ -230,9 +231,39 @@ def start_shard(kind, shard):
 SHARDS = pytest.mark.parametrize("kind, count", [("standalone", 2), ("cluster", 4), ("sync", 3)])
 
 
+def test_restoring_a_backup_after_a_rebalance():
+    (save,) = blocks("operate/backup.md", "Taking a backup")
+    (restore,) = blocks("operate/backup.md", "Restoring")
+    (restore_plain,) = blocks("operate/backup.md", "Plain RDB files")
+    (rebalance,) = blocks("operate/slot-migration.md", "Rebalancing")
+    values = {f"key{n}": str(n) for n in range(300)}
+
+    def cluster():
+        return redis.RedisCluster(machines[0].address, 6379, password=PASSWORD, decode_responses=True, socket_timeout=30)
+
+    with Machines(4) as (*machines, new):
+        first_cluster(machines)
+        cluster().mset_nonatomic(values)
+        new.run(f"{LOGIN}; ln -s {stock.find('valkey-9.1').cli} /usr/local/bin")
+        new.run(save)
+        start_cluster_node(new)
+        new.run(f"redis-cli --cluster add-node {new.address}:6379 {machines[0].address}:6379")
+        wait_until(lambda: all(client(machine).cluster("NODES").get(f"{new.address}:6379", {}).get("flags") == "master" for machine in machines)
+                   and client(new).cluster("INFO")["cluster_state"] == "ok", "all know the new node", 40)
+        new.run(rebalance)
+        wait_until(lambda: all(new.run(f"redis-cli --cluster check {machine.address}:6379").count("| 4096 slots") == 4 for machine in machines),
+                   "the slots are even", tolerate=(AssertionError,))
+        assert new.run("redis-cli CLUSTER GETSLOTMIGRATIONS").count("success") >= 3
+        cluster().mset_nonatomic({"key0": "changed", "later": 1})
+        assert "keys from 3 files into 4 shards" in new.run(restore)
+        assert cluster().mget_nonatomic([*values, "later"]) == [*values.values(), None]
+        assert f"Restored {client(machines[0]).dbsize()} keys from 1 file" in new.run(restore_plain)
+
+
 @SHARDS
-def test_restoring_a_backup(kind, count):
+def test_restoring_by_replacing_a_file(kind, count):
     (fetch,) = blocks("operate/backup.md", "Taking a backup")
+    (compare,) = blocks("operate/backup.md", "Comparing the slots")
     (replace,) = blocks("operate/backup.md", "Replacing the files")
     with Machines(count) as machines:
         shard = shard_of(kind, machines)
@@ -240,6 +271,9 @@ def test_restoring_a_backup(kind, count):
         shard[0].run(fetch)
         client(shard[0]).set("{b}later", 1)
         await_keys(shard, KEYS + 1)
+        if kind != "standalone":
+            name, slots, *_, present = shard[0].run(compare).splitlines()
+            assert "shard-1.rdb" in name and f'"{present}"' in slots
         stop_shard(shard)
         shard[0].run(replace)
         start_shard(kind, shard)
@@ -311,6 +345,71 @@ def test_a_rolling_upgrade(previous):
         assert old_version not in {client(machine).info()["pollis_version"] for machine in machines}
         await_keys([machines[0], machines[3]])
         assert "All 16384 slots covered" in machines[0].run(f"redis-cli --cluster check {machines[0].address}:6379")
+
+
+@pytest.mark.timeout(1500)  # the first run builds the release
+def test_going_back():
+    check_configuration, downgrade = blocks("operate/upgrading.md", "Going back")
+    (hand_over,) = blocks("operate/upgrading.md", "Handing over a primary")
+    old_build = release.node_build(PREVIOUS_RELEASES[-1])
+    with Machines(3) as machines:
+        sync_shard(machines)
+        primary, *replicas = machines
+        fill(primary)
+        new_version = client(primary).info()["pollis_version"]
+        for machine in (*replicas, primary):
+            if machine is primary:
+                replicas[0].run(hand_over)
+            shutil.copy(f"{old_build}/app/pollis", machine.path("/tmp/pollis_old.deb"))
+            client(machine).config_rewrite()
+            assert machine.run(check_configuration).endswith("The node would start.")
+            machine.run(downgrade)
+            wait_until(lambda: all(client(member).info()["sync_ready"] for member in machines), "the shard is ready", 40)
+        assert new_version not in {client(machine).info()["pollis_version"] for machine in machines}
+        await_keys(machines)
+        fill(replicas[0])
+
+
+def test_changing_the_password():
+    steps = add, switch, remove = blocks("operate/security.md", "Changing the password")
+    new = "another long password"
+    with Machines(2) as machines:
+        standalone_shard(machines)
+        primary, replica = machines
+        primary.run(f"NODES='{primary.address} {replica.address}' NEW='{new}'")
+        for step in steps:
+            primary.run(step)
+            for machine in machines:  # each step outlives a restart, and the replica can log in
+                machine.run("systemctl restart pollis")
+            primary.run(f"until redis-cli -h {replica.address} INFO replication | grep -q master_link_status:up; do sleep 1; done")
+            assert redis.Redis(primary.address, password=new).ping()
+            assert step is remove or client(primary).ping()
+        for machine in machines:
+            with pytest.raises((redis.AuthenticationError, redis.ResponseError), match="invalid username-password"):
+                client(machine).ping()
+            assert PASSWORD not in machine.path(CONFIG).read_text()
+
+
+def test_changing_the_ca():
+    (directives,) = blocks("operate/security.md", "TLS")
+    steps = trust_both, install, trust_new = blocks("operate/security.md", "Changing the CA")
+    old, new = Certificates(name="old"), Certificates(name="new")
+    files = {"node.crt": old.cert, "node.key": old.key, "ca.crt": old.ca, "new.crt": new.cert, "new.key": new.key, "new-ca.crt": new.ca}
+    with Machines(2) as machines:
+        primary, replica = machines
+        for machine in machines:
+            for name, source in files.items():
+                shutil.copyfile(source, machine.path(f"/etc/pollis/{name}"))
+            start_node(machine, directives.replace("tls-cluster yes", ""), f"replicaof {primary.address} 6379\n" * (machine is replica))
+        replica.run("CLI='redis-cli --tls --cacert /etc/pollis/ca.crt --cert /etc/pollis/node.crt --key /etc/pollis/node.key'")
+        for step in steps:
+            for machine in machines:
+                machine.run(step)
+                replica.run("cd /etc/pollis; $CLI CLIENT KILL TYPE master; until $CLI INFO | grep -q master_link_status:up; do sleep 0.2; done")
+        for machine in machines:
+            assert redis.Redis(machine.address, password=PASSWORD, **new.redis_options()).ping()
+            with pytest.raises((redis.ConnectionError, OSError)):
+                redis.Redis(machine.address, password=PASSWORD, **{**old.redis_options(), "ssl_ca_certs": new.ca}).ping()
 
 
 def test_sentinel():
