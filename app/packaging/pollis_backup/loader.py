@@ -28,7 +28,7 @@ POLL_S = 0.01
 BATCH = 1000  # keys
 SENDERS = 3  # connections for MIGRATE, so that the node has work while a target answers
 DIRECTIVES = {"port": "0", "unixsocket": "socket", "save": "", "databases": "65536", "keeper-timeout": "0", "rdbcompression": "no",
-              "loglevel": "warning"}
+              "protected-mode": "no", "loglevel": "warning"}
 LOCAL = argparse.Namespace(timeout=None, tls=None, user=None, password=None)
 
 
@@ -89,7 +89,9 @@ def percent_loaded(socket: str) -> float | None:
 def last_words(log: bytes, status: int) -> str:
     if status < 0:
         return f"the temporary node was ended by {signal.Signals(-status).name}. It needs memory for all keys of the file"
-    return "\n  ".join(["the temporary node says:", *(re.sub(r"^\d+:\w .*? # ", "", line) for line in decode(log).splitlines()[-3:])])
+    if reason := re.search(r"is not loaded: (.*?)(: repair or remove it)?$", decode(log), re.MULTILINE):
+        return reason[1]
+    return "\n  ".join(["the temporary node says:", *decode(log).splitlines()[-3:]])
 
 
 @contextlib.contextmanager

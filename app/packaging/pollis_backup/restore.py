@@ -61,7 +61,7 @@ class Target:
     def missing(self, database: int, keys: list[bytes]) -> list[bytes]:
         with self.connect() as link:
             link.ask("SELECT", str(database))
-            link.send(*(["EXISTS", key] for key in keys))
+            link.send(*(("EXISTS", key) for key in keys))
             return [key for key in keys if link.receive() == ":0"]
 
     def migrate_command(self, database: int, keys: list[bytes]) -> list[str | bytes]:

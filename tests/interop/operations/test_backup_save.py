@@ -221,10 +221,10 @@ def test_damage_is_found_before_anything_is_written():
                 (lambda: manifest.write_text("[]"), ["backup"], "manifest.json is damaged"),
                 (lambda: manifest.write_text('{"format": 2}'), ["backup"], "reads only format 1"),
                 (lambda: flip(file, -20), plain, "shard-2.rdb cannot be loaded"),
-                (lambda: os.truncate(file, 200), plain, "shard-2.rdb cannot be loaded"),
+                (lambda: os.truncate(file, 200), plain, "shard-2.rdb cannot be loaded: the file is truncated\n"),
                 (lambda: os.truncate(file, 0), plain, "shard-2.rdb is not an RDB file"),
                 (file.unlink, plain, "No such file"),
-                (lambda: shutil.copy(GOLDEN / "newer/redis-8.8.0-vector-set.rdb", file), plain, "shard-2.rdb cannot be loaded")):
+                (lambda: shutil.copy(GOLDEN / "newer/redis-8.8.0-vector-set.rdb", file), plain, "cannot be loaded: unsupported value type")):
             shutil.rmtree("backup", ignore_errors=True)
             shutil.copytree(GOLDEN / "backup", "backup")
             damage()
