@@ -16,6 +16,7 @@
 #define WAIT_ENDS   6 /* after 2 s it counts */
 #define NO_DISARM   7 /* a reset link does not end the suspicion */
 #define COMMITTED   8 /* a replica that has raised its promise does not give up */
+#define SPLIT       9 /* if both have raised it to one epoch, the first asks for the next */
 #define SEE_SIBLING 101
 #define SEE_ARBITER 102
 #define SEE_LATE    103
@@ -74,7 +75,8 @@ byte unbroken; /* the same: the replicas that have had no beat since they asked 
 		assert(missed & ~BIT(r));                                                          \
 		assert(unbroken & BIT(r));                                                         \
 		promised = promised | BIT(r) }                                                     \
-	:: d_step { IS_OPEN && (evidence & promised & BIT(r)) -> winner = r }                      \
+	:: d_step { IS_OPEN && (evidence & promised & BIT(r)) &&                                   \
+		    (promised != 3 || (r == 0 && RULE(SPLIT))) -> winner = r }                     \
 	:: d_step { faults && !PAIR && whole == 3 && !evidence && !unbroken ->                     \
 		faults--; whole = whole & ~BIT(r) }                                                \
 	:: d_step { !(whole & BIT(r)) && REACHES(r) -> whole = whole | BIT(r) }
