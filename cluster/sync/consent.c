@@ -421,14 +421,31 @@ refuse(struct cluster *c, uint32_t asker, uint64_t epoch, enum consent_refusal r
 	emit_trace(c, out, TRACE_CONSENT_REFUSED, asker, refusal);
 }
 
-/* The other replica of our set stands, and lacks writes. It waits for us in vain. */
+/* Asks for a greater epoch than the other replica of our set, which waits for us in vain. If that is
+ * our primary by now, it has won without us, and its ASK has waited in a link during our pause. */
+static void
+outbid(struct cluster *c, uint32_t asker, struct effects *out)
+{
+	if (asker != c->nodes[0].primary && consent_is_member(c) &&
+	    sync_set_has(&c->facts->sync.roster.set, &c->nodes[asker].id) &&
+	    manual_start(c, MANUAL_FORCE, out) == MANUAL_STARTED)
+		c->manual.cause = FAILOVER_RECOVERY;
+}
+
+/* The asker lacks writes. */
 static void
 stand_instead(struct cluster *c, uint32_t asker, uint64_t epoch, struct effects *out)
 {
-	if (epoch != c->consent.refused_epoch && c->election.epoch <= epoch &&
-	    consent_is_member(c) && sync_set_has(&c->facts->sync.roster.set, &c->nodes[asker].id) &&
-	    manual_start(c, MANUAL_FORCE, out) == MANUAL_STARTED)
-		c->manual.cause = FAILOVER_RECOVERY;
+	if (epoch != c->consent.refused_epoch && c->election.epoch <= epoch)
+		outbid(c, asker, out);
+}
+
+/* Without votes, both replicas can ask for the same epoch, and then neither can consent. */
+static bool
+must_end_split(const struct cluster *c, const struct consent_grant *asked)
+{
+	return asked->epoch == c->consent.attempt.epoch && asked->epoch == c->election.epoch &&
+	       node_id_compare(&c->nodes[0].id, &asked->asker) < 0;
 }
 
 static enum consent_refusal
@@ -472,6 +489,8 @@ on_ask(struct cluster *c, uint32_t sender, const uint8_t *payload, struct effect
 	if (refusal == CONSENT_AHEAD) {
 		epoch_raise_current(c, asked.epoch);
 		stand_instead(c, sender, asked.epoch, out);
+	} else if (refusal == CONSENT_PROMISED && must_end_split(c, &asked)) {
+		outbid(c, sender, out);
 	}
 	if (refusal != CONSENT_GIVEN) {
 		refuse(c, sender, asked.epoch, refusal, out);

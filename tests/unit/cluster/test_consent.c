@@ -128,6 +128,34 @@ START_TEST(a_write_that_arrives_before_the_cut_makes_us_stand_instead)
 }
 END_TEST
 
+/* We were the primary, and have more than b had when it won without us. */
+START_TEST(a_late_request_of_our_successor_does_not_make_us_stand)
+{
+	be_replica();
+	have_roster(EPOCH - 1, 'm', "b");
+	ck_assert_int_eq(asks(primary, NEXT, EPOCH, OFFSET - 1), CONSENT_AHEAD);
+	node_fixture_settle(h);
+	ck_assert(h->c->manual.state == MANUAL_IDLE && h->c->election.state == ELECTION_IDLE);
+}
+END_TEST
+
+START_TEST(if_both_replicas_ask_for_one_epoch_the_smaller_id_asks_again)
+{
+	for (const char *id = "ra"; *id != '\0'; id++) {
+		be_replica();
+		struct node_id renamed = node_fixture_id(*id);
+		if (*id != 'r')
+			view_rename(h->c, sibling, &renamed);
+		have_roster(EPOCH, 'b', (const char[]){'m', *id, '\0'});
+		uint64_t epoch = win_votes();
+		obey();
+		ck_assert_int_eq(asks(sibling, epoch, EPOCH, OFFSET), CONSENT_PROMISED);
+		node_fixture_settle(h);
+		ck_assert_uint_eq(h->c->election.epoch, *id > 'm' ? epoch + 1 : epoch);
+	}
+}
+END_TEST
+
 START_TEST(a_promise_to_another_node_ends_our_own_attempt)
 {
 	be_replica();
@@ -291,6 +319,8 @@ main(void)
 			 consent_waits_for_the_cut_the_disk_and_the_lease,
 			 our_own_primary_need_not_wait_for_its_lease, every_reason_not_to_consent,
 			 a_write_that_arrives_before_the_cut_makes_us_stand_instead,
+			 a_late_request_of_our_successor_does_not_make_us_stand,
+			 if_both_replicas_ask_for_one_epoch_the_smaller_id_asks_again,
 			 a_promise_to_another_node_ends_our_own_attempt,
 			 only_a_whole_replica_of_the_set_stands,
 			 a_replica_of_the_set_stays_in_its_shard,
