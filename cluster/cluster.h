@@ -60,7 +60,8 @@ struct cluster_config {
 	bool allow_reads_when_down;
 	bool sync_replication; /* the wish (sync_switch.h); consent.on is the state */
 	bool sync_census;
-	bool sync_alone; /* min-sync-replicas is 0 (tiebreak.h) */
+	bool sync_alone;      /* min-sync-replicas is 0 (tiebreak.h) */
+	bool sync_needs_both; /* min-sync-replicas 2 */
 	struct location location;
 	char zone[BUS_NAME_MAX];
 	uint32_t priority;     /* the lower one is preferred */

@@ -18,6 +18,7 @@ cluster_sources = files(
   'detection/health.c',
   'detection/notice.c',
   'detection/quick.c',
+  'detection/sync_silence.c',
   'election/ballot.c',
   'election/claim.c',
   'election/election.c',

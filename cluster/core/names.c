@@ -169,6 +169,7 @@ detector_refusal_name(enum detector_refusal refusal)
 		[DETECTOR_CONFIRMED] = "confirmed",
 		[DETECTOR_PRIMARY_ALIVE] = "primary_alive",
 		[DETECTOR_STALE] = "stale",
+		[DETECTOR_SIBLING_NOT_READY] = "sibling_not_ready",
 	};
 	return NAME_OF(names, refusal);
 }

@@ -9,6 +9,7 @@
 #include "cluster/core/emit.h"
 #include "cluster/core/view.h"
 #include "cluster/detection/failure.h"
+#include "cluster/detection/sync_silence.h"
 #include "proto/base/bytes.h"
 #include "proto/base/elapsed.h"
 
@@ -202,7 +203,7 @@ send_beats(struct cluster *c, struct effects *out)
 {
 	static const struct voter_set nobody;
 	c->detector.beat_at_ms = c->now_ms + c->config.shard_timeout_ms / DETECTOR_BEATS;
-	if (!could_be_replaced(c, &nobody)) {
+	if (!could_be_replaced(c, &nobody) && !term_elects(c)) {
 		memset(c->detector.watches, 0, sizeof(c->detector.watches));
 		return;
 	}
@@ -263,12 +264,13 @@ detector_disarm(struct cluster *c)
 }
 
 /* A node that stops as asked resets its links. A FIN may come from the kernel of one that has died
- * with its keeper. That is a silence, even if connections are then refused. */
+ * with its keeper. That is a silence, even if connections are then refused. That kernel may also
+ * send a reset, so a shard that confirms a silence by itself makes no such difference. */
 void
 detector_on_link_down(struct cluster *c, bool by_fin)
 {
 	c->detector.suspicion.has_seen_fin |= by_fin;
-	if (!c->detector.suspicion.has_seen_fin)
+	if (!c->detector.suspicion.has_seen_fin && sync_silence_confirmer(c) == NODE_NONE)
 		detector_disarm(c);
 }
 
@@ -320,6 +322,8 @@ question_of(struct cluster *c, const struct beat *answer)
 	return is_open ? &s->first : NULL;
 }
 
+/* An election by consent finds the replica that has all acknowledged writes, so it needs no offset
+ * from the beats. */
 static enum detector_refusal
 on_confirm(struct cluster *c, uint32_t voter, const struct beat *answer, struct effects *out)
 {
@@ -328,13 +332,30 @@ on_confirm(struct cluster *c, uint32_t voter, const struct beat *answer, struct 
 	if (q == NULL || voter_set_has(&q->confirmed, voter) ||
 	    q->confirmed.count >= view_quorum(c))
 		return DETECTOR_STALE;
-	if (!node_votes(&c->nodes[voter]))
+	bool is_silence = answer->term != 0;
+	bool is_enough = is_silence && voter == sync_silence_confirmer(c);
+	if (!is_enough && !node_votes(&c->nodes[voter]))
 		return DETECTOR_NOT_A_VOTER;
-	voter_set_add(&q->confirmed, voter);
-	if (q->confirmed.count == view_quorum(c))
+	if (is_silence && sync_silence_is_too_short(c, s->heard_ms))
+		return DETECTOR_SIBLING_NOT_READY;
+	if (!is_enough)
+		voter_set_add(&q->confirmed, voter);
+	if (is_enough || q->confirmed.count == view_quorum(c))
 		quick_on_silence(c, q == &s->first ? s->heard_ms : q->asked_ms,
-				 answer->term != 0 ? s->offsets[1] : 0, out);
+				 is_silence && !term_elects(c) ? s->offsets[1] : 0, out);
 	return DETECTOR_TAKEN;
+}
+
+/* Sends a SUSPECT or RENEW to all nodes that can confirm it. */
+EMIT_MUST_USE static bool
+ask(struct cluster *c, enum module_type type, struct span payload, struct effects *out)
+{
+	uint32_t node = c->detector.suspicion.term != 0 ? sync_silence_confirmer(c) : NODE_NONE;
+	if (!emit_module_to_voters(c, out, type, payload))
+		return false;
+	if (node != NODE_NONE && !node_votes(&c->nodes[node]))
+		emit_may_be_lost(emit_module(c, out, node, type, payload));
+	return true;
 }
 
 /* Asks the voters whether they have heard our primary since since_ms, if that is due. */
@@ -347,8 +368,7 @@ renew(struct cluster *c, const struct beat *question, uint64_t since_ms, struct 
 	struct span payload = encode(&m, question, NULL);
 	store_be64(m.bytes + payload.len, c->now_ms - since_ms);
 	payload.len += sizeof(uint64_t);
-	if (c->now_ms >= last_ms + DETECTOR_RENEW_MS &&
-	    emit_module_to_voters(c, out, MODULE_RENEW, payload)) {
+	if (c->now_ms >= last_ms + DETECTOR_RENEW_MS && ask(c, MODULE_RENEW, payload, out)) {
 		s->renewal = (struct question){.asked_ms = c->now_ms};
 		last_ms = c->now_ms;
 	}
@@ -371,8 +391,7 @@ suspect(struct cluster *c, struct effects *out)
 		detector_disarm(c);
 	} else if (c->now_ms >= at_ms && (is_old || s->first.asked_ms != 0)) {
 		renew(c, &question, s->heard_ms, out);
-	} else if (c->now_ms >= at_ms &&
-		   emit_module_to_voters(c, out, MODULE_SUSPECT, encode(&m, &question, NULL))) {
+	} else if (c->now_ms >= at_ms && ask(c, MODULE_SUSPECT, encode(&m, &question, NULL), out)) {
 		s->first = (struct question){.asked_ms = c->now_ms};
 		emit_trace(c, out, TRACE_SUSPECTED, c->nodes[0].primary, c->now_ms - s->heard_ms);
 	} else {
@@ -403,6 +422,14 @@ judge_voter(const struct cluster *c)
 								     : DETECTOR_TAKEN;
 }
 
+static bool
+has_answered_since(const struct node *primary, uint64_t term, uint64_t since_ms)
+{
+	uint64_t heard_ms = greater(primary->echoed_ms,
+				    term != 0 ? primary->acked_ms : primary->data_received_ms);
+	return heard_ms > since_ms + DETECTOR_OLD_FRAMES_MS;
+}
+
 /* A primary that has heard us since since_ms may have gone on without its replica. A new link may
  * be that of a new process. The question's delay makes since_ms too late, by at most the time for
  * which the replica takes answers. */
@@ -412,14 +439,14 @@ judge_past(const struct cluster *c, const struct node *primary, uint64_t term, u
 	if (c->health.started_ms + DETECTOR_RENEW_MS >= since_ms ||
 	    c->detector.no_voter_ms >= since_ms)
 		return DETECTOR_RESTARTING;
-	uint64_t heard_ms = greater(primary->echoed_ms,
-				    term != 0 ? primary->acked_ms : primary->data_received_ms);
-	if (heard_ms > since_ms + DETECTOR_OLD_FRAMES_MS)
+	if (has_answered_since(primary, term, since_ms))
 		return DETECTOR_PRIMARY_ALIVE;
 	return primary->linked_ms + DETECTOR_RENEW_MS >= since_ms ? DETECTOR_PRIMARY_ALIVE
 								  : DETECTOR_TAKEN;
 }
 
+/* A node without a vote answers as the other member or the arbiter of a synchronous shard. No write
+ * depends on that answer, so the node need not have witnessed the whole silence. */
 static enum detector_refusal
 judge_suspicion(const struct cluster *c, const struct node *replica, uint64_t term,
 		uint64_t since_ms)
@@ -429,9 +456,14 @@ judge_suspicion(const struct cluster *c, const struct node *replica, uint64_t te
 		return DETECTOR_OTHER_SHARD;
 	if (term != 0 && disregarded != 0 && disregarded - term < TERMS_OF_A_NODE)
 		return DETECTOR_DISREGARDED;
+	const struct node *primary = &c->nodes[replica->primary];
+	if (!node_votes(&c->nodes[0]) && replica->sync_replication && c->config.quick_election)
+		return since_ms != 0 && has_answered_since(primary, term, since_ms)
+			       ? DETECTOR_PRIMARY_ALIVE
+			       : DETECTOR_TAKEN;
 	if (since_ms == 0 || judge_voter(c) != DETECTOR_TAKEN)
 		return judge_voter(c);
-	return judge_past(c, &c->nodes[replica->primary], term, since_ms);
+	return judge_past(c, primary, term, since_ms);
 }
 
 /* A primary to which we have no link is silent without a probe. */

@@ -10,6 +10,9 @@
  *     primary --BEAT, after D/2 without an ECHO--> voter, and then --DISREGARD--> voter
  *             <---------------ECHO----------------                 <---AGREE-----
  *
+ * With sync-replication the other member or the arbiter is asked too, and acts as a voter does. Its
+ * CONFIRM alone is enough (sync_silence.h).
+ *
  * A replica may suspect only in a *term*, which the beats name. A voter that has agreed to
  * disregard a term confirms no suspicion of it or of an earlier one. The control lcore sends and
  * answers all of this, even while the node cannot serve, so these frames are no sign of life.
@@ -52,7 +55,8 @@ enum detector_refusal {
 	DETECTOR_DISREGARDED, /* we have agreed to disregard this replica */
 	DETECTOR_CONFIRMED,   /* we have confirmed its suspicion */
 	DETECTOR_PRIMARY_ALIVE,
-	DETECTOR_STALE, /* it answers a question that is no longer open */
+	DETECTOR_STALE,             /* it answers a question that is no longer open */
+	DETECTOR_SIBLING_NOT_READY, /* RULES.md "Wait for a syncing replica" */
 	DETECTOR_REFUSAL_COUNT,
 };
 

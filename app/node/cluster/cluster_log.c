@@ -473,8 +473,8 @@ log_quick(const struct cluster *c, const struct effect *e, uint64_t offset)
 			ID(c, e->node), e->number, offset);
 		break;
 	case TRACE_SILENCE_CONFIRMED:
-		log_warning("Primary %.*s has been silent for %lu ms, and a majority of the "
-			    "primaries confirms it (cluster-shard-timeout).",
+		log_warning("Primary %.*s has been silent for %lu ms, and other nodes "
+			    "confirm it (cluster-shard-timeout).",
 			    ID(c, e->node), e->number);
 		break;
 	case TRACE_QUICK_ENDED:

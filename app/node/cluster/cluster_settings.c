@@ -64,6 +64,7 @@ cluster_settings(const struct cluster_node_options *of, struct cluster_config *o
 		.allow_reads_when_down = config->cluster_allow_reads_when_down,
 		.preferred_endpoint = endpoint_type(config->cluster_preferred_endpoint_type),
 		.sync_alone = config->min_sync_replicas == 0,
+		.sync_needs_both = config->min_sync_replicas == SYNC_SET_MAX,
 		.location = {crc64(0, config->availability_zone, strlen(config->availability_zone)),
 			     of->machine},
 		.priority = config->cluster_replica_priority,
