@@ -10,6 +10,7 @@ sim_node = executable('sim_node',
     'volume.c', 'world.c', 'chaos/clients.c', 'chaos/copies.c', 'chaos/faults.c', 'chaos/losses.c',
     'chaos/pairs.c', 'chaos/plan.c', 'chaos/recovery.c', 'chaos/damage.c', 'chaos/files.c', 'chaos/reshard.c',
     'chaos/arbiter_scenarios.c', 'chaos/claim_scenarios.c', 'chaos/restart_scenarios.c', 'chaos/term_scenarios.c',
+    'chaos/silence_scenarios.c',
     'chaos/arbiters.c', 'chaos/run.c', 'chaos/scenarios.c', 'chaos/stops.c', 'chaos/namesakes.c', 'members.c',
     'batch.c', 'chaos/known.c', 'chaos/operators.c', 'chaos/promises.c', 'chaos/serial.c', 'chaos/unserved.c'),
   link_args: volume_args,
@@ -70,7 +71,7 @@ if unsanitized
     'update_reaches_source': 1, 'update_reaches_heir': 1, 'source_awaits_claim': 1, 'heir_awaits_claim': 1,
     'target_lacks_replicas': 1, 'stock_sibling_wins': 1, 'namesakes_reshard': 1, 'namesakes_reshard_sync': 1,
     'heir_is_asked_at_once': 3}
-  foreach table, table_seeds : {'scenarios.c': 3, 'claim_scenarios.c': 1, 'term_scenarios.c': 1, 'restart_scenarios.c': 1}
+  foreach table, table_seeds : {'scenarios.c': 3, 'claim_scenarios.c': 1, 'term_scenarios.c': 1, 'restart_scenarios.c': 1, 'silence_scenarios.c': 1}
     rows = run_command('sed', '-n', '/struct scenario [a-z_]*\\[] = {/,$s/^\t{"\\([a-z_]*\\)",.*/\\1/p', files('chaos' / table), check: true)
     foreach scenario : rows.stdout().split()
       test('sim/node_' + scenario, sim_node, args: ['--fault', scenario, '--seeds', scenario_seeds.get(scenario, table_seeds).to_string()], suite: ['sim', 'full'], timeout: 300)

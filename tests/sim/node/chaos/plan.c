@@ -53,6 +53,8 @@ draw_features(void)
 	unsigned set = 0;
 	for (unsigned feature = 0; feature < FEATURE_COUNT; feature++)
 		set |= run_random(100) < percent[feature][plan.theme] ? BIT(feature) : 0;
+	if (run_is_named("sync_silence"))
+		set = (set & ~BIT(DEFAULTS)) | BIT(SYNC_REPLICATION) | BIT(SHARD_TIMEOUT);
 	if (HAS(set, DEFAULTS))
 		set &= ~(BIT(STOCK_MEMBERS) - BIT(SHORT_TIMEOUT));
 	if (HAS(set, ALWAYS))

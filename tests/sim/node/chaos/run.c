@@ -210,7 +210,15 @@ draw_round(bool only_atomic)
 bool
 run_knows(const char *name)
 {
-	return name == NULL || strcmp(name, "migration") == 0 || scenario_named(name) != NULL;
+	return name == NULL || strcmp(name, "migration") == 0 ||
+	       strcmp(name, "sync_silence") == 0 || scenario_named(name) != NULL;
+}
+
+bool
+run_is_named(const char *name)
+{
+	const char *fault = run.world->options.fault;
+	return fault != NULL && strcmp(fault, name) == 0;
 }
 
 static void
@@ -268,7 +276,7 @@ run_tell(struct world *w)
 		if (scenario != NULL)
 			scenario->play();
 		else
-			draw_round(w->options.fault != NULL);
+			draw_round(run_is_named("migration"));
 		recovery_check();
 		unserved_end();
 		promises_check_time();

@@ -77,6 +77,8 @@ uint64_t any_time(uint64_t least_us, uint64_t most_us);
 
 /* Returns whether run_tell() is meant by this value of --fault, which may be NULL. */
 bool run_knows(const char *name);
+/* Returns whether this is the value of --fault. */
+bool run_is_named(const char *name);
 void run_tell(struct world *w);
 bool run_goes_on(void);
 /* Sends a command on a new connection, and returns whether it has succeeded in time. */

@@ -966,7 +966,7 @@ const struct scenario *
 scenario_named(const char *name)
 {
 	const struct scenario *tables[] = {scenarios, claim_scenarios, term_scenarios,
-					   restart_scenarios};
+					   restart_scenarios, silence_scenarios};
 	for (size_t i = 0; name != NULL && i < sizeof(tables) / sizeof(tables[0]); i++)
 		for (const struct scenario *s = tables[i]; s->name != NULL; s++)
 			if (strcmp(s->name, name) == 0)

@@ -16,7 +16,8 @@ struct scenario {
 };
 
 /* Each table ends with an entry without a name. */
-extern const struct scenario claim_scenarios[], term_scenarios[], restart_scenarios[];
+extern const struct scenario claim_scenarios[], term_scenarios[], restart_scenarios[],
+	silence_scenarios[];
 
 /* name may be NULL. Returns NULL if there is no such scenario. */
 const struct scenario *scenario_named(const char *name);
