@@ -19,6 +19,10 @@ then killed together.
 --off injects the same faults without sync-replication. That run must lose acknowledged writes, or
 else the faults would prove nothing.
 
+--silences runs other faults, with cluster-shard-timeout 100 and the default node timeout: primaries
+are frozen, cut off or killed with their keepers, or pause for about that time. The cluster is one
+shard of three, or two pairs with arbiters.
+
 Needs root, /dev/net/tun, build/release (scripts/build) and the stock servers (scripts/install-deps
 --all). It removes everything that it created.
 Exit status: 0 on success. Otherwise 1, and the logs and the history are kept in build/.
@@ -26,17 +30,21 @@ Exit status: 0 on success. Otherwise 1, and the logs and the history are kept in
 from __future__ import annotations
 
 import argparse
+import contextlib
 import os
 import pathlib
 import re
 import shutil
 import sys
 import time
+from collections.abc import Iterator
 
-from lab import Missing, check
+from lab import Down, Missing, check
 from lab.chaos.lossless import MEMBERS, NEW_MEMBERS, Shard, create_cluster
 from lab.chaos.new_shard import NewShard
+from lab.chaos.silences import LAYOUTS, TIMEOUT_MS, SilentShard
 from lab.chaos.workload import Workload
+from lab.silent_host import watched
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 CHECK_EVERY_S = 60
@@ -51,8 +59,11 @@ def arguments() -> argparse.Namespace:
     kind = parser.add_mutually_exclusive_group()
     kind.add_argument("--off", action="store_true", help="run without sync-replication")
     kind.add_argument("--always", action="store_true", help="run with appendfsync always")
+    kind.add_argument("--silences", choices=LAYOUTS, help="let the primaries of this cluster fall silent")
     parser.add_argument("--lcores", type=int, choices=(1, 2, 3), default=2,
                         help="data lcores of each member (2)")
+    parser.add_argument("--kernel", action="store_true",
+                        help="the members use the kernel's sockets instead of taps, and one data lcore")
     parser.add_argument("--pause", type=float, default=20, metavar="MS",
                         help="mean pause between two operations of a client (20)")
     parser.add_argument("--timeout", type=float, default=1, metavar="SECONDS",
@@ -60,15 +71,14 @@ def arguments() -> argparse.Namespace:
     return parser.parse_args()
 
 
-def judge(shard: Shard, groups: list[int]) -> str:
+def judge(shard: Shard | SilentShard, groups: list[int]) -> str:
     linearizable, output = shard.workload.judge(groups, shard.final_values(groups),
                                                 shard.lab.path("history", "log"))
     check(linearizable or not shard.mode, output)
     return output.splitlines()[-1]
 
 
-def run(shard: Shard, seconds: float) -> None:
-    shard.form()
+def run(shard: Shard | SilentShard, seconds: float) -> None:
     begun = time.monotonic()
     while (left := begun + seconds - time.monotonic()) > 0:
         until = time.monotonic() + min(left, CHECK_EVERY_S)
@@ -88,25 +98,26 @@ def run(shard: Shard, seconds: float) -> None:
           "no write was lost without the mode, so these faults prove nothing")
 
 
-def keep_logs(shard: Shard, seed: int) -> pathlib.Path:
+def keep_logs(shard: Shard | SilentShard, seed: int) -> pathlib.Path:
     kept = ROOT / "build" / f"chaos-lossless-{seed}"
     shutil.rmtree(kept, ignore_errors=True)
     kept.mkdir(parents=True)
     for path in pathlib.Path(shard.lab.folder).iterdir():
         if path.suffix in (".log", ".conf"):
             shutil.copy(path, kept)
-    for who in MEMBERS + NEW_MEMBERS:
-        lines = (f"{name}:{value}\n" for name, value in shard.replication(who).items())
-        (kept / f"{who}.info").write_text("".join(lines))
+    for who in shard.workload.members:
+        with contextlib.suppress(Down):
+            (kept / f"{who}.info").write_bytes(shard.lab.ask(who, "INFO", "replication", seconds=1))
     return kept
 
 
-def main() -> int:
-    options = arguments()
-    os.environ["POLLIS_SHAPE"] = ("one", "two", "three")[options.lcores - 1]
+@contextlib.contextmanager
+def shard_of(options: argparse.Namespace) -> Iterator[Shard | SilentShard]:
+    if options.silences:
+        with watched(LAYOUTS[options.silences], TIMEOUT_MS, "--idle-mode", "adaptive") as site:
+            yield SilentShard(site, options.pause / 1000, options.seed)
+        return
     mode = not options.off
-    print(f"chaos-lossless: seed {options.seed}, sync-replication {'yes' if mode else 'no'}, "
-          f"{options.lcores} data lcores", flush=True)
     with create_cluster(mode, options.always, options.timeout) as lab:
         workload = Workload(lab, MEMBERS + NEW_MEMBERS, options.pause / 1000)
         shard = Shard(lab, mode, workload, options.seed, options.timeout)
@@ -115,6 +126,17 @@ def main() -> int:
             shard.strikes += [new.add_by_keys, new.add_atomically]
         if options.always:
             shard.strikes.append(shard.power_failure)
+        shard.form()
+        yield shard
+
+
+def main() -> int:
+    options = arguments()
+    os.environ["POLLIS_SHAPE"] = "kernel" if options.kernel else ("one", "two", "three")[options.lcores - 1]
+    mode = not options.off
+    print(f"chaos-lossless: seed {options.seed}, sync-replication {'yes' if mode else 'no'}, "
+          f"shape {os.environ['POLLIS_SHAPE']}", flush=True)
+    with shard_of(options) as shard:
         try:
             run(shard, options.seconds)
         except AssertionError as error:

@@ -4,7 +4,8 @@
     outcome = probe(shard, lambda: os.kill(pid, signal.SIGKILL))
 
 One client increments a counter at the primary as fast as it can. From the fault on, another repeats
-that write at each replica, on a connection that is already open. A third reads in another shard.
+that write at each replica, on a connection that is already open. A third reads in another shard,
+if there is one.
 """
 from __future__ import annotations
 
@@ -177,15 +178,16 @@ class Outcome(NamedTuple):
 
 def probe(shard: Shard, strike: Callable[[], object],
           connect: Callable[[Address], Connection] = lambda to: Connection(to, GIVE_UP_S)) -> Outcome:
-    key, other_key = key_at(shard.primary), key_at(shard.voters[0])
+    key, other_keys = key_at(shard.primary), {voter: key_at(voter) for voter in shard.voters[:1]}
     before = {address: last_failover(address) for address in shard.replicas}
     struck, accepted = threading.Event(), threading.Event()
     with contextlib.ExitStack() as stack:
-        links = [stack.enter_context(connect(address))
-                 for address in (shard.primary, shard.voters[0], *shard.replicas)]
-        writer, reader = Writer(links[0], key, ends_at=(Down,)), Reader(links[1], other_key)
-        retriers = [Retrier(link, key, struck, accepted) for link in links[2:]]
-        with running(writer, reader, *retriers):
+        links = {address: stack.enter_context(connect(address))
+                 for address in (shard.primary, *other_keys, *shard.replicas)}
+        writer = Writer(links[shard.primary], key, ends_at=(Down,))
+        readers = [Reader(links[voter], other_key) for voter, other_key in other_keys.items()]
+        retriers = [Retrier(links[replica], key, struck, accepted) for replica in shard.replicas]
+        with running(writer, *readers, *retriers):
             wait_until(lambda: writer.writes > 0 or not writer.is_alive(), "the first write")
             time.sleep(random.uniform(*LOAD_S))
             check(writer.is_alive(), "the primary accepts writes until the fault")
@@ -201,7 +203,7 @@ def probe(shard: Shard, strike: Callable[[], object],
     return Outcome(winner, writer.writes, max(0, writer.value + 1 - first.value),
                    (first.acknowledged_s - struck_s) * 1000,
                    (first.acknowledged_s - writer.sent_at) * 1000,
-                   first.paused_s * 1000, reader.refused, last_failover(winner))
+                   first.paused_s * 1000, sum(reader.refused for reader in readers), last_failover(winner))
 
 
 def over_tls(context: ssl.SSLContext, port: int) -> Callable[[Address], Connection]:
