@@ -14,7 +14,7 @@ other_member(const struct cluster *c, const struct roster *roster)
 	return node != c->nodes[0].primary ? node : NODE_NONE;
 }
 
-/* A winner that needs both replicas takes no write without the old primary, so haste gains nothing. */
+/* A winner that needs both replicas could take no write without the old primary. */
 uint32_t
 sync_silence_confirmer(const struct cluster *c)
 {

@@ -421,8 +421,8 @@ refuse(struct cluster *c, uint32_t asker, uint64_t epoch, enum consent_refusal r
 	emit_trace(c, out, TRACE_CONSENT_REFUSED, asker, refusal);
 }
 
-/* Asks for a greater epoch than the other replica of our set, which waits for us in vain. If that is
- * our primary by now, it has won without us, and its ASK has waited in a link during our pause. */
+/* Asks for a greater epoch than the other replica of our set, which waits for us in vain. If that
+ * is our primary by now, it has won without us, and its ASK has waited during our pause. */
 static void
 outbid(struct cluster *c, uint32_t asker, struct effects *out)
 {
