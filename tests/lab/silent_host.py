@@ -96,8 +96,8 @@ def watched(layout: Layout, timeout_ms: int, *options: str, **arguments: Any) ->
 
     directives = [*OPTIONS, "--cluster-node-timeout", str(DEFAULT_TIMEOUT_MS),
                   "--cluster-shard-timeout", str(timeout_ms), *options]
-    with Cluster(sum(map(len, layout)), options=directives, own_options=own_options,
-                 **{"network": Wires, **arguments}) as lab:
+    with Cluster(sum(map(len, layout)), options=directives, own_options=own_options, network=Wires,
+                 **arguments) as lab:
         started = time.monotonic()
         site = Site(lab, layout)
         site.form()
