@@ -231,6 +231,15 @@ def start_shard(kind, shard):
 SHARDS = pytest.mark.parametrize("kind, count", [("standalone", 2), ("cluster", 4), ("sync", 3)])
 
 
+def test_an_ordinary_user_saves_and_restores():
+    as_nobody = "setpriv --reuid=nobody --regid=nogroup --clear-groups pollis-backup"
+    with Machines(1) as (machine,):
+        start_node(machine)
+        fill(machine)
+        machine.run(f"{as_nobody} save {machine.address} /tmp/backup; redis-cli FLUSHALL; {as_nobody} restore {machine.address} /tmp/backup")
+        await_keys([machine])
+
+
 def test_restoring_a_backup_after_a_rebalance():
     (save,) = blocks("operate/backup.md", "Taking a backup")
     (restore,) = blocks("operate/backup.md", "Restoring")
