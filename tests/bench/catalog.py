@@ -26,6 +26,7 @@ BENCHMARKS = {
     "limits": Benchmark("limits", "latency and CPU use against fixed limits", "release", "--test"),
     "local-failover": Benchmark("local_failover", "the gap after a crash, without privileges"),
     "lossless": Benchmark("lossless", "SET with sync-replication", "release"),
+    "lost-host": Benchmark("lost_host", "the gap of a synchronous shard, beside etcd", "release", "--long"),
     "lost-writes": Benchmark("lost_writes", "acknowledged writes that a failover loses"),
     "memory": Benchmark("memory", "bytes per key and per element"),
     "migration": Benchmark("migration", "the time to move slots atomically", "release"),

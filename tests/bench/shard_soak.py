@@ -5,6 +5,9 @@ fast as it can. These disturbances follow each other until the time is over, eac
 a snapshot on every node; a command of 1 s on the primary, the replica and a voter; a cut between
 the primary and its replica; the death of the replica, and its restart.
 
+With --one-shard the cluster is one shard of three with sync-replication, under the same load and
+without disturbances. POLLIS_SHAPE=kernel runs it on the kernel's sockets.
+
 Needs root, /dev/net/tun, redis-benchmark and an otherwise idle machine.
 Exit status: 2 if there was an election, 1 if a client met an error or a step failed.
 """
@@ -18,6 +21,7 @@ from collections.abc import Callable, Iterator
 from lab import Cluster, Who, check, die_with_parent, fields, require, wait_until
 from lab.detector import PRIMARY, REPLICA, TAG, VOTERS, await_watched, between, watched_shard
 from lab.network import isolate
+from lab.silent_host import ONE, watched
 
 TAGS: dict[Who, str] = {PRIMARY: TAG, VOTERS[0]: "{c}", VOTERS[1]: "{a}"}
 KEYS = 100000
@@ -92,11 +96,11 @@ class Soak:
 
 
 @contextlib.contextmanager
-def load(lab: Cluster) -> Iterator[Callable[[], bool]]:
+def load(lab: Cluster, tags: dict[Who, str]) -> Iterator[Callable[[], bool]]:
     """Yields a function that says whether all generators run. Each ends at its first error."""
     with contextlib.ExitStack() as stack:
         generators = []
-        for who, tag in TAGS.items():
+        for who, tag in tags.items():
             ip, port = lab.address(who)
             argv = ["redis-benchmark", "-h", ip, "-p", port, "-c", 16, "-P", 16, "-r", KEYS, "-q",
                     "-n", 2 * 10**9, "SET", f"{tag}:__rand_int__", "v" * 64]
@@ -106,19 +110,39 @@ def load(lab: Cluster) -> Iterator[Callable[[], bool]]:
         yield lambda: all(generator.poll() is None for generator in generators)
 
 
+def soak_one_shard(timeout_ms: int, seconds: float) -> int:
+    with watched(ONE, timeout_ms, memory=MEMORY_MB) as site:
+        lab, term, (primary, *replicas) = site.lab, site.term(), site.settle()
+        with load(lab, {primary: TAG}) as has_load:
+            time.sleep(seconds)
+            elections = site.term() - term
+            check(elections or has_load(), "redis-benchmark met an error")
+        requests = int(fields(lab.text(primary, "INFO", "stats"))["total_commands_processed"])
+        print(f"one shard, cluster-shard-timeout {timeout_ms} ms, {seconds:.0f} s")
+        print(f"requests: {requests} ({requests / seconds:.0f} per second)")
+        for name in MAXIMA:
+            print(f"{name}: {max(lab.counters(who)[name] for who in replicas)}")
+        print(f"cluster_suspected: {site.total('cluster_suspected')}")
+    print(f"{'NOT MET' if elections else 'ok'}: {elections} elections; wanted: none")
+    return 2 if elections else 0
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--seconds", type=float, default=600,
                         help="no round of disturbances begins after this time (600)")
     parser.add_argument("--timeout", type=int, default=100, help="cluster-shard-timeout, ms (100)")
+    parser.add_argument("--one-shard", action="store_true", help="load a synchronous shard instead")
     options = parser.parse_args()
     require("redis-benchmark")
     isolate()
+    if options.one_shard:
+        return soak_one_shard(options.timeout, options.seconds)
     with watched_shard(options.timeout, memory=MEMORY_MB) as lab:
         soak = Soak(lab)
         before, begun = soak.requests(), time.monotonic()
-        with load(lab) as has_load:
+        with load(lab, TAGS) as has_load:
             rounds = soak.run(options.seconds, has_load)
         took, requests = time.monotonic() - begun, soak.requests() - before
         elections = soak.elections()
