@@ -32,6 +32,7 @@ NOT_RUN = {
     "start/installing.md": {"The Debian package": "test_package.py builds and installs it",
                             "Other systems": "scripts/platforms does it"},
     "start/migrating.md": {"Checking for module data": "needs a Redis with all its modules, which is not packaged"},
+    "start/one-shard.md": {"Trying it on one machine": "test_quickstart.py runs them"},
     "start/hardware-report.md": {"Reporting on your hardware": "test_report.py runs the tool"},
     "operate/dedicated-nic.md": {"Setting it up": "scripts/test-cards has PCI cards and hugepages"},
     "start/containers.md": {"Building the image": "test_image.py builds it with podman",
@@ -151,6 +152,24 @@ def test_a_first_cluster():
         wait_until(lambda: role(replica) == "master" and role(primary) == "slave", "they have changed roles", 40,
                    tolerate=STARTING)
         await_keys([primary, replica])
+
+
+def test_one_shard():
+    directives, create = blocks("start/one-shard.md", "Setting up three machines")
+    with Machines(3) as machines:
+        primary, *replicas = machines
+        for machine in machines:
+            start_cluster_node(machine, directives)
+        primary.run(create)
+        fill(primary)
+        await_keys(replicas)
+        wait_until(lambda: all(client(replica).info("cluster")["cluster_longest_beat_gap_ms"] for replica in replicas),
+                   "the replicas get beats")
+        primary.run("kill -STOP $(systemctl show -p MainPID --value pollis)")
+        winner, = wait_until(lambda: [replica for replica in replicas if role(replica) == "master"], "a failover", 40)
+        fill(winner)
+        assert client(winner).info("cluster")["failover_last_cause"] == "confirmed_silence"
+        primary.run("kill -CONT $(systemctl show -p MainPID --value pollis)")
 
 
 def start_redis(machine, *directives):

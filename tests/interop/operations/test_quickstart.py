@@ -12,6 +12,7 @@ import pytest
 
 from lab import BUILD, PORT, ROOT, Connection, Down, Refusal, check, keeper, run, wait_until
 from lab.localhost import Localhost
+from lab.manual import code_blocks
 from lab.network import CLONE_NEWNS
 from lab.shared import HOST_IP, HOST_IP6, Host, inside
 
@@ -103,6 +104,17 @@ def test_the_readme_from_the_cluster_to_the_failover(host):
     output(host, *command_with("--stop"))
     check(set(os.listdir("/run/netns")) == {host.name, host.peer.name}, "the namespaces are gone")
     wait_until(lambda: not keeper.keepers_in(f"/run/netns/{host.name}"), "the keeper has left")
+
+
+@pytest.mark.long
+def test_one_shard_survives_a_frozen_primary(host):
+    blocks = code_blocks("start/one-shard.md")["Trying it on one machine"]
+    start, freeze, stop = (shlex.split(line, comments=True) for line in blocks[0].splitlines())
+    check("hello" in output(host, *start), "the shard serves")
+    text = output(host, *freeze)
+    check("cause confirmed_silence" in text and re.search(r"gap of [\d.]+ ms.*\n.*lost: 0 of [1-9]", text), text)
+    output(host, *stop)
+    check(set(os.listdir("/run/netns")) == {host.name, host.peer.name}, "the namespace is gone")
 
 
 @pytest.mark.long
