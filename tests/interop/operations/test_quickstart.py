@@ -107,6 +107,7 @@ def test_the_readme_from_the_cluster_to_the_failover(host):
 
 
 @pytest.mark.long
+@pytest.mark.alone  # on a busy machine, a timeout of 100 ms causes other failovers
 def test_one_shard_survives_a_frozen_primary(host):
     blocks = code_blocks("start/one-shard.md")["Trying it on one machine"]
     start, freeze, stop = (shlex.split(line, comments=True) for line in blocks[0].splitlines())
