@@ -1,4 +1,5 @@
 """What nodes tell one another, and what their logs tell operators."""
+import re
 import time
 
 from twin import check, same_data, story, wait_until
@@ -52,13 +53,14 @@ def the_log_has_the_lines_that_monitoring_looks_for(a, x, _b, _c):
            "after successful failover")
     a.take_over(x)
     same_data(a, x)
-    logged(x, f"Manual failover requested by replica {a.id()}.", f"Reconfiguring myself as a replica of {a.id()}",
+    logged(x, f"Manual failover requested by replica {a.id()}", f"Reconfiguring myself as a replica of {a.id()}",
            "Successful partial resynchronization with master.")
     failed = a.id()
     a.kill()
     wait_until(x.leads, "X leads")
     logged(x, "Connection with master lost.", "Start of election delayed for")
-    check(f"Marking node {failed} as failing (quorum reached)." in x.log() or f" about {failed}" in x.log(), "X logs who has failed, and who says so")
+    check(re.search(rf"Marking node {failed}( \(.*\))? as failing \(quorum reached\)\.| about {failed}", x.log()),  # a name since Redis 7.2
+          "X logs who has failed, and who says so")
 
 
 @story("A X, B, C", config="cluster-node-timeout 1000, cluster-replica-validity-factor 1, repl-ping-replica-period 1", seconds=60)

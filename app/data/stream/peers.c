@@ -1,6 +1,9 @@
 /* app/data/stream/peers.c - copies the nodes of the view into words that other lcores may read. */
 #include "app/data/stream/peers.h"
 
+#include <stdio.h>
+#include <string.h>
+
 #include "cluster/formats/node_line.h"
 #include "proto/base/shared_words.h"
 
@@ -102,4 +105,17 @@ peers_secret(const struct peers *peers, uint8_t secret[PEER_SECRET_LEN])
 				  &seen))
 		;
 	return seen != 0;
+}
+
+const char *
+peers_label(const struct peers *peers, const struct node_id *id, char text[PEER_LABEL_MAX])
+{
+	struct peer peer;
+	memcpy(text, id->bytes, NODE_ID_LEN);
+	text[NODE_ID_LEN] = '\0';
+	if (peers_find(peers, (struct span){id->bytes, NODE_ID_LEN}, &peer) != PEER_NONE)
+		snprintf(text + NODE_ID_LEN, PEER_LABEL_MAX - NODE_ID_LEN,
+			 strchr(peer.ip, ':') != NULL ? " ([%s]:%u)" : " (%s:%u)", peer.ip,
+			 peer.port);
+	return text;
 }

@@ -53,6 +53,10 @@ void peers_follow(struct peers *peers, const struct cluster *c, bool other_port)
 bool peers_get(const struct peers *peers, uint32_t index, struct peer *out);
 /* Copies the node with this ID and returns its index, or returns PEER_NONE. */
 uint32_t peers_find(const struct peers *peers, struct span id, struct peer *out);
+/* Writes "ID (address)" for the log, or only the ID of an unknown node. Returns text. */
+#define PEER_LABEL_MAX (NODE_ID_LEN + BUS_IP_LEN + sizeof(" ([]:65535)"))
+const char *peers_label(const struct peers *peers, const struct node_id *id,
+			char text[PEER_LABEL_MAX]);
 /* Returns how many nodes follow the one with this index, including those that have failed. */
 uint32_t peers_count_replicas(const struct peers *peers, uint32_t primary);
 /* Copies the secret. Returns false if there is none. */

@@ -6,6 +6,8 @@
  */
 #include "app/node/cluster/cluster_log.h"
 
+#include "app/db/exec/text.h"
+#include "app/node/cluster/node_label.h"
 #include "app/sys/threads/log.h"
 #include "cluster/core/step.h"
 #include "cluster/core/view.h"
@@ -15,14 +17,7 @@
 #include "cluster/election/manual.h"
 #include "proto/base/number.h"
 
-#define ID(c, i) NODE_ID_LEN, id_of(c, i)
-
-static const char *
-id_of(const struct cluster *c, uint32_t node)
-{
-	static const char nobody[NODE_ID_LEN + 1] = "----------------------------------------";
-	return view_has(c, node) ? (const char *)c->nodes[node].id.bytes : nobody;
-}
+#define ID(c, i) NODE_LABEL_MAX, node_label(c, i).text
 
 static const char *
 reachable_again(const struct cluster *c, uint32_t node)
@@ -334,7 +329,7 @@ log_members(const struct cluster *c, const struct effect *e)
 }
 
 static void
-log_wait(enum sync_wait wait)
+log_wait(const struct cluster *c, enum sync_wait wait)
 {
 	static const char *const texts[SYNC_WAIT_COUNT] = {
 		[SYNC_WAIT_REPLICA] = "its primary waits for a replica",
@@ -347,10 +342,14 @@ log_wait(enum sync_wait wait)
 			"no member can take over. Send CLUSTER FAILOVER TAKEOVER to the "
 			"node with the greatest sync_epoch and offset",
 	};
+	char names[3 * NODE_LABEL_MAX];
+	struct text silent = {.at = names, .size = sizeof(names)};
+	node_names_of_silent(c, " No answer from ", &silent);
 	if (wait == SYNC_WAIT_NONE)
 		log_notice("The shard accepts writes again.");
 	else
-		log_warning("The shard refuses writes: %s.", texts[wait]);
+		log_warning("The shard refuses writes: %s.%.*s", texts[wait], (int)silent.len,
+			    names);
 }
 
 static void
@@ -393,7 +392,7 @@ log_consent(const struct cluster *c, const struct effect *e)
 			e->number);
 		break;
 	case TRACE_SHARD_WAITS:
-		log_wait((enum sync_wait)e->number);
+		log_wait(c, (enum sync_wait)e->number);
 		break;
 	case TRACE_BAD_DISK:
 		log_warning("Primary %.*s cannot write to its disk. Taking over.", ID(c, e->node));

@@ -6,6 +6,7 @@
 #include "app/data/stream/peers.h"
 #include "app/node/cluster/cluster_log.h"
 #include "app/node/cluster/cluster_node_state.h"
+#include "app/node/cluster/node_label.h"
 #include "app/node/cluster/publish.h"
 #include "app/sys/threads/clock.h"
 #include "app/sys/threads/idle.h"
@@ -99,9 +100,9 @@ log_dropped(struct cluster_node *node, bus_link link)
 	if (node->now_ms < node->dropped_logged_ms + DROPPED_LOG_MS || to == NODE_NONE)
 		return;
 	node->dropped_logged_ms = node->now_ms;
-	log_warning("Dropping Pub/Sub messages for node %.*s because they are too long or memory "
+	log_warning("Dropping Pub/Sub messages for node %s because they are too long or memory "
 		    "has run out (%" PRIu64 " dropped in total, for all nodes)",
-		    NODE_ID_LEN, node->cluster->nodes[to].id.bytes,
+		    node_label(node->cluster, to).text,
 		    atomic_load_explicit(&bus_counters(node->bus)->messages_dropped,
 					 memory_order_relaxed));
 }

@@ -131,13 +131,14 @@ static void
 note(const struct migration_lcore *l, enum note_level level, const struct job *job,
      const char *event)
 {
-	char text[RANGES_LOGGED * RANGE_TEXT_MAX];
+	char text[RANGES_LOGGED * RANGE_TEXT_MAX], label[PEER_LABEL_MAX];
 	struct slot_ranges shown = job->ranges;
 	shown.count = shown.count < RANGES_LOGGED ? shown.count : RANGES_LOGGED;
-	notes_add(l->repl->notes, level, "Slot migration %.*s of slots %.*s%s to node %.*s: %s%s%s",
+	notes_add(l->repl->notes, level, "Slot migration %.*s of slots %.*s%s to node %s: %s%s%s",
 		  (int)JOB_NAME_LEN, job->name, (int)ranges_format(shown, text), text,
-		  shown.count < job->ranges.count ? " ..." : "", NODE_ID_LEN, job->target.bytes,
-		  event, job->message[0] != '\0' ? ". " : "", job->message);
+		  shown.count < job->ranges.count ? " ..." : "",
+		  peers_label(&l->node->peers, &job->target, label), event,
+		  job->message[0] != '\0' ? ". " : "", job->message);
 }
 
 static void

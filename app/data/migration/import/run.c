@@ -243,8 +243,10 @@ announce(struct migration_lcore *l, struct import *im)
 	im->unconfirmed = true;
 	im->offset = im->counted_from = 0;
 	partner_begin(&im->partner, l, &im->job->source, NULL);
-	notes_add(l->repl->notes, NOTE_NOTICE, "Slot import %.*s from node %.*s has begun",
-		  (int)JOB_NAME_LEN, im->job->name, NODE_ID_LEN, im->job->source.bytes);
+	char label[PEER_LABEL_MAX];
+	notes_add(l->repl->notes, NOTE_NOTICE, "Slot import %.*s from node %s has begun",
+		  (int)JOB_NAME_LEN, im->job->name,
+		  peers_label(&l->node->peers, &im->job->source, label));
 	return DONE;
 }
 

@@ -6,6 +6,7 @@
 
 #include "app/data/repl/primary/replicas_internal.h"
 #include "app/data/repl/repl.h"
+#include "app/data/stream/peers.h"
 #include "proto/base/elapsed.h"
 
 /* L. Replicas get this long to answer, also if the lease is shorter. */
@@ -525,10 +526,11 @@ static void
 log_missing(struct repl_lcore *l, const struct sync_set *some, const struct sync_set *others,
 	    enum note_level level, const char *what)
 {
+	char label[PEER_LABEL_MAX];
 	for (uint32_t i = 0; i < some->count; i++)
 		if (!sync_set_has(others, &some->ids[i]))
-			notes_add(l->notes, level, "Replica %.*s %s.", NODE_ID_LEN,
-				  (const char *)some->ids[i].bytes, what);
+			notes_add(l->notes, level, "Replica %s %s.",
+				  peers_label(l->node->peers, &some->ids[i], label), what);
 }
 
 bool

@@ -1,0 +1,20 @@
+/* app/node/cluster/node_label.h - how the log and INFO name a node to an operator: by its
+ * cluster-announce-human-nodename, or else by its address. */
+#pragma once
+#include <stdint.h>
+
+#define NODE_LABEL_MAX 128
+
+struct cluster;
+struct text;
+
+struct node_label {
+	char text[NODE_LABEL_MAX];
+};
+
+/* The first returns the name or address. The second returns "ID (name)", as Valkey logs it. Both
+ * accept an index that is not in use. */
+struct node_label node_name(const struct cluster *c, uint32_t node);
+struct node_label node_label(const struct cluster *c, uint32_t node);
+/* Appends intro and the names of the nodes of our shard that do not answer, if there are any. */
+void node_names_of_silent(const struct cluster *c, const char *intro, struct text *t);
