@@ -25,6 +25,7 @@ struct slot_migration {
 	struct exports *exports; /* export/export.h */
 	struct imports *imports; /* import/import.h */
 	struct migration_lcore *members[SERVER_GROUP_MAX];
+	_Atomic uint64_t waited_us; /* when a job last showed a wait (waits.h); 0: never */
 	/* Room for the ranges of the command that runs inside a barrier. */
 	struct slot_range parsed[SLOT_COUNT];
 };

@@ -76,6 +76,8 @@ waits_show(struct waits *waits, struct migration_lcore *l, struct job *job, uint
 		waits->last = waits->now;
 		waits->since_us = now_us;
 	}
+	if (waits->is_shown)
+		atomic_store_explicit(&l->node->waited_us, now_us, memory_order_relaxed);
 	if (waits->now.reason == JOB_WAIT_NONE || waits->is_shown ||
 	    elapsed(waits->since_us, now_us) < SHOWN_AFTER_US)
 		return;

@@ -1,4 +1,6 @@
 /* app/data/repl/sync_info.c - the fields of sync-replication in INFO replication. */
+#include "app/data/repl/sync_info.h"
+
 #include "app/data/repl/repl.h"
 #include "app/data/stream/peers.h"
 #include "app/db/exec/info_fields.h"
@@ -27,10 +29,8 @@ replica_is_ready(const struct repl_lcore *l)
 	       !config->sync_eligible || config->cluster_replica_no_failover;
 }
 
-/* Returns whether the shard is as complete as it can be, so that another node may be restarted.
- * That includes a new shard, and one of two nodes. */
-static bool
-is_ready(const struct repl_lcore *l)
+bool
+sync_repl_is_ready(const struct repl_lcore *l)
 {
 	const struct repl *repl = l->node;
 	const struct sync_repl *s = &repl->sync_repl;
@@ -84,7 +84,7 @@ sync_repl_info(const struct repl_lcore *l, struct text *out)
 	const struct info_field fields[] = {
 		INFO_NUMBER("sync_replication", 1),
 		INFO_NUMBER("sync_whole", s->whole),
-		INFO_NUMBER("sync_ready", is_ready(l)),
+		INFO_NUMBER("sync_ready", sync_repl_is_ready(l)),
 		INFO_TEXT("sync_members", join_ids(&roster->members, members)),
 		INFO_TEXT("sync_set", join_ids(&roster->set, set)),
 		INFO_NUMBER("sync_set_size", roster->set.count),

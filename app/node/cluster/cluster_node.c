@@ -145,6 +145,23 @@ cluster_node_leave_note(struct cluster_node *node, struct sync_note note)
 	node->save.dirty |= last_run_note_stop(node->cluster, &facts) || note.exists;
 }
 
+void
+cluster_node_inspect(struct cluster_node *node, cluster_inspector *inspector, void *owner)
+{
+	struct cluster_facts facts;
+	gather(node, &facts);
+	node->cluster->facts = &facts;
+	inspector(owner, node->cluster, counter_read(&node->counters.saves_failed));
+	node->cluster->facts = NULL;
+}
+
+uint64_t
+cluster_node_state_changes(const struct cluster_node *node)
+{
+	const uint64_t *traced = node->cluster->counters.traced;
+	return traced[TRACE_STATE_OK] + traced[TRACE_STATE_FAIL] + traced[TRACE_SHARD_WAITS];
+}
+
 /* CONFIG SET takes effect at the next step, also for replies that data lcores give directly. */
 static void
 follow_config(struct cluster_node *node)
@@ -930,6 +947,7 @@ cluster_node_info(const struct cluster_node *node, struct text *t)
 		/* Earlier names of the two fields above. */
 		INFO_NUMBER("control_naps", counter_read(&c->stalls)),
 		INFO_NUMBER("control_longest_nap_us", counter_read(&c->longest_stall_us)),
+		INFO_NUMBER("cluster_trend_control_stalls", counter_read(&c->stalls)),
 		INFO_NUMBER("cluster_saves", counter_read(&c->saves)),
 		INFO_NUMBER("cluster_saves_failed", counter_read(&c->saves_failed)),
 		INFO_NUMBER("cluster_fences", counter_read(&c->quiesces)),

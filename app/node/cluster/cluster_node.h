@@ -186,6 +186,13 @@ bool cluster_node_awaits_member(const struct cluster_node *node);
 /* Returns the number of the last state that is on disk. */
 uint64_t cluster_node_durable(const struct cluster_node *node);
 
+/* Calls the inspector with the view, whose facts are current during that call, and with the number
+ * of failed saves of nodes.conf. */
+typedef void cluster_inspector(void *owner, const struct cluster *c, uint64_t failed_saves);
+void cluster_node_inspect(struct cluster_node *node, cluster_inspector *inspector, void *owner);
+/* Returns how often cluster_state, or the reason why a shard waits, has changed. */
+uint64_t cluster_node_state_changes(const struct cluster_node *node);
+
 /* Returns for how long a decision has waited for one save of nodes.conf. Any lcore may call it. */
 uint64_t cluster_node_save_stalled_us(struct cluster_node *node, uint64_t now_us);
 /* These return the number of bus links and their memory. Any lcore may call them. */

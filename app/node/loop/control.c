@@ -541,6 +541,7 @@ control_run(struct local_node *node)
 	while (node->stopped_count < node->data_count) {
 		read_signals(node, node->signal_fd);
 		control_turn(node);
+		risks_turn(node);
 		memory_watch_turn(node);
 	}
 	control_end(node);

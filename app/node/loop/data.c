@@ -12,6 +12,7 @@
 #include "app/db/exec/stats/stalls.h"
 #include "app/db/exec/stats/timing.h"
 #include "app/db/exec/tracking/tracking.h"
+#include "app/node/loop/risks.h"
 #include "app/sys/memory/mapping.h"
 #include "app/sys/threads/crash.h"
 #include "app/sys/threads/ipc/relax.h"
@@ -832,8 +833,10 @@ data_turn(struct data_lcore *d)
 	uint64_t started = clock_ticks(), in_driver = cycles_in_driver(d);
 	uint64_t started_us = clock_now_us(d->clock), now_us = started_us;
 	turn_begin(d->server, started);
-	if (unlikely(now_us >= d->hang_watch.at_us))
+	if (unlikely(now_us >= d->hang_watch.at_us)) {
 		hangs_watch(d, now_us);
+		risks_report(d);
+	}
 
 	bool was_rung = stack_is_rung(d->stack);
 	unsigned work = d->serve.has_backlog;

@@ -19,6 +19,7 @@
 #include "app/node/loop/port_recovery.h"
 #include "app/node/loop/repl_log.h"
 #include "app/node/loop/rewrite.h"
+#include "app/node/loop/risks.h"
 #include "app/node/loop/wire.h"
 #include "app/sys/process/eal.h"
 #include "app/sys/threads/clock.h"
@@ -81,6 +82,7 @@ struct local_node {
 	struct repl_log repl_log;
 	struct watchdog watchdog;
 	struct hangs hangs;
+	struct risks risks;
 	struct machine machine;
 	struct memory_watch memory_watch;
 	struct pool_watch pools;

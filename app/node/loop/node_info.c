@@ -452,6 +452,37 @@ keeper_lines(struct text *t, const struct data_lcore *d)
 	INFO_ADD(t, fields);
 }
 
+/* The alert rules watch the rates of these counters. See risks_info() for the prefix. */
+static void
+trend_lines(struct text *t, const struct data_lcore *asked)
+{
+	const struct port *port = asked->wire->port;
+	const _Atomic uint32_t *cuts = asked->repl.node->cuts;
+	struct lcore_sums lcores = {0};
+	struct stack_counters stacks = {0};
+	uint64_t drops = port->watch.ring_full;
+	for (unsigned i = 0; i < asked->lcores; i++) {
+		const struct data_lcore *d = asked->node->data[i];
+		add_lcore(&lcores, d);
+		stack_counters_add(&stacks, stack_counters(d->stack));
+		drops += d->wire->at[d->index].counters.ring_full;
+	}
+	for (unsigned q = 0; q < port->plan.queues; q++)
+		drops += port->queues[q].tx_lost;
+	const struct info_field fields[] = {
+		INFO_NUMBER("cluster_trend_busy_cycles", lcores.busy),
+		INFO_NUMBER("cluster_trend_idle_cycles", lcores.idle),
+		INFO_NUMBER("cluster_trend_turns_interrupted", lcores.interrupted),
+		INFO_NUMBER("cluster_trend_tx_packets", stacks.tx_packets),
+		INFO_NUMBER("cluster_trend_retransmits", stacks.retransmits),
+		INFO_NUMBER("cluster_trend_arp_conflicts", stacks.arp_conflicts),
+		INFO_NUMBER("cluster_trend_drops", drops + stacks.no_mbuf),
+		INFO_NUMBER("cluster_trend_slow_replicas",
+			    (uint64_t)cuts[CUT_BACKLOG] + cuts[CUT_OUTPUT_LIMIT]),
+	};
+	INFO_ADD(t, fields);
+}
+
 void
 node_info(void *data_lcore, const char *section, const struct node_figures *figures, struct text *t)
 {
@@ -476,6 +507,9 @@ node_info(void *data_lcore, const char *section, const struct node_figures *figu
 		text_add(t, "migrate_cached_sockets:%lu\r\n", figures->migrate_links);
 	} else if (strcmp(section, "tls") == 0) {
 		certificate_lines(t, &d->node->listeners.tls_context);
+	} else if (strcmp(section, "risks") == 0) {
+		trend_lines(t, d);
+		risks_info(&d->node->risks, t);
 	} else if (strcmp(section, "dpdk") == 0) {
 		lcore_lines(t, d, figures);
 		keeper_lines(t, d);

@@ -197,6 +197,14 @@ info_keyspace(struct server *s, const struct info_sums *sums, struct text *t)
 	}
 }
 
+/* The node adds the risks, and the other counters for alert rules. */
+static void
+info_risks(struct server *s, const struct info_sums *sums, struct text *t)
+{
+	(void)s;
+	text_add(t, "cluster_trend_stalls:%lu\r\n", sums->counters.stalls);
+}
+
 static void
 info_nothing(struct server *s, const struct info_sums *sums, struct text *t)
 {
@@ -223,6 +231,7 @@ static const struct {
 	{"cluster",      "Cluster",      info_cluster,      false},
 	{"keyspace",     "Keyspace",     info_keyspace,     false},
 	{"tls",          "TLS",          info_nothing,      true},
+	{"risks",        "Risks",        info_risks,        false},
 	{"dpdk",         "Dpdk",         info_nothing,      false},
 	/* clang-format on */
 };

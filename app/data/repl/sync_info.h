@@ -1,0 +1,9 @@
+/* app/data/repl/sync_info.h - a field of sync-replication in INFO that others need too. */
+#pragma once
+#include <stdbool.h>
+
+struct repl_lcore;
+
+/* Returns whether the shard is as complete as it can be, so that another node may be restarted.
+ * That includes a new shard, and one of two nodes. Call it on data lcore 1, or inside a barrier. */
+bool sync_repl_is_ready(const struct repl_lcore *l);
