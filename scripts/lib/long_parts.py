@@ -60,6 +60,7 @@ GROUPS = (  # a test belongs to the first one that matches
     Group("package", r"interop/operations/test_(package|container|report|service_rights)", f"{INSTALLED} scripts/"),
     Group("containers", r"interop/operations/test_(image|systemd)", INSTALLED),
     Group("manual", r"interop/operations/test_manual", f"{LIVE} {INSTALLED} README.md app/doc/*.md tests/golden/releases/"),
+    Group("risks", r"interop/operations/test_risks", f"{LIVE} app/packaging/"),
     *(Group(f"platform-{name}", rf"test_platforms.*-{name}\]", PLATFORM)
       for name in ("installed", "debian-13", "newest-dpdk", "arm64")),
     Group("platform-clang", r"test_platforms.*-clang\]", f"{PLATFORM} {NODE}"),

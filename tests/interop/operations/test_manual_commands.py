@@ -524,6 +524,10 @@ def test_monitoring():
         certificates = Certificates(str(replica.path("/etc/pollis")))
         replica.run("chown pollis /etc/pollis/*; redis-cli CONFIG SET tls-port 6380 " + " ".join(
             word.removeprefix("--").replace(str(replica.path("/")), "") for word in certificates.directives()))
+        wait_until(lambda: "certificate_expires:1" in replica.run("redis-cli INFO risks"), "the node has noticed it")
+        check_alerts(primary, scrape(replica), ["PollisCertificateExpires"])
+        replica.run("echo REDIS_EXPORTER_SCRIPT=/usr/share/pollis/monitoring/info.lua >>/etc/default/prometheus-redis-exporter; "
+                    "systemctl restart prometheus-redis-exporter")  # as for a node before 0.4.0
         series = scrape(replica)
         check_alerts(primary, series, ["PollisCertificateExpires"])
         rules = primary.path("/etc/prometheus/alerts.yml").read_text()
@@ -534,7 +538,7 @@ def test_monitoring():
         check_alerts(primary, scrape(replica), ["PollisDown"])
         await_alerts(primary, ["PollisShardLacksMember"])
         other.run("systemctl stop pollis")
-        await_alerts(primary, ["PollisClusterDown", "PollisShardStopped"])
+        await_alerts(primary, ["PollisClusterDown", "PollisShardStopped", "PollisNoReplica"])
 
 
 def test_sharing_an_interface():

@@ -8,7 +8,7 @@ import time
 
 import pytest
 
-from lab import ROOT, Cluster, keeper, wait_until
+from lab import ROOT, Cluster, fields, keeper, wait_until
 from lab.network import Bridge6
 from lab.tls import Certificates
 
@@ -79,7 +79,9 @@ def test_zones_lag_memory_and_a_watch_that_outlives_its_node():
         await_report(0, "", seed)
         lab.ask("r3", "CLIENT", "PAUSE", 60000, "WRITE")
         lab.ask(1, "CONFIG", "SET", "availability-zone", "b")
-        lab.ask(2, "CONFIG", "SET", "maxmemory", "1")
+        lab.ask(2, "SETRANGE", "c", 10 << 20, "x")
+        memory = fields(lab.text(2, "INFO", "memory"))
+        lab.ask(2, "CONFIG", "SET", "maxmemory", (int(memory["used_memory"]) - int(memory["mem_not_counted_for_evict"])) * 105 // 100)
         lab.ask(3, "SET", "a", "x" * (17 << 20))
         report = await_report(1, "zone_quorum shard_needs_zone memory_low replica_behind", seed)
         assert report["shards"][2]["nodes"][1]["lag_bytes"] > 17 << 20
@@ -90,6 +92,15 @@ def test_zones_lag_memory_and_a_watch_that_outlives_its_node():
             lab.kill("r2")
             wait_until(lambda: json.loads(watch.stdout.readline())["asked"] != seed, "another node is asked")
         assert watch.returncode == 1
+
+
+def test_a_stock_primary_that_refuses_writes_or_has_an_open_slot():
+    with Cluster(0, stock=2, version="valkey-9.1", options=PATIENT) as lab:
+        lab.form({"r1": (0, 8000), "r2": (8001, 16383)})
+        lab.ask("r2", "CLUSTER", "SETSLOT", 9000, "MIGRATING", lab.ask("r1", "CLUSTER", "MYID"))
+        await_report(1, "few_primaries no_replica slots_open", lab.endpoint("r1"))
+        lab.ask("r2", "CONFIG", "SET", "maxmemory", 1, "min-replicas-to-write", 1)
+        await_report(2, "few_primaries no_replica slots_open memory_full memory_low too_few_replicas", lab.endpoint("r1"))
 
 
 def test_a_node_whose_keepers_have_ended_is_at_risk():
@@ -159,5 +170,5 @@ def test_a_shard_with_sync_replication_over_ipv6():
         lab.kill(3)
         await_report(1, "node_down member_missing shard_needs_zone", "--timeout", "1", seed)
         lab.kill(2)
-        await_report(2, "node_down no_replica shard_stopped", "--timeout", "1", seed)
+        await_report(2, "node_down no_replica shard_stopped shard_needs_zone", "--timeout", "1", seed)
         assert "waits for: " in shown("--timeout", "3", seed)
