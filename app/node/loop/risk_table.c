@@ -614,8 +614,9 @@ const struct risk risk_table[] = {
 	 "Run redis-cli --cluster create for a new cluster, or else redis-cli --cluster fix."},
 	{"keys_hidden", RISK_CRITICAL, keys_hidden, CLUSTER, 0, "PollisKeysHidden", 60,
 	 "A primary has keys in slots of another shard, where clients do not find them",
-	 "Run redis-cli --cluster fix to join them with the owner's keys. If they are outdated, "
-	 "run CLUSTER FLUSHSLOT and CLUSTER SETSLOT STABLE on this node for each slot instead."},
+	 "On this node, MIGRATE each slot's keys to its owner, or delete outdated ones with CLUSTER "
+	 "FLUSHSLOT. Then run CLUSTER SETSLOT STABLE. Avoid redis-cli --cluster fix, which can take "
+	 "the slot from its owner, and lose the keys there."},
 	{"majority_lost", RISK_CRITICAL, majority_lost, CLUSTER, 0, "PollisMajorityLost", 60,
 	 "A node reaches no majority of the primaries",
 	 "Start them, or repair the network. If they are lost, run CLUSTER FAILOVER TAKEOVER on "
@@ -694,7 +695,8 @@ const struct risk risk_table[] = {
 	 "report ends by itself."},
 	{"slots_open", RISK_WARNING, slots_open_long, CLUSTER, 5, "PollisSlotsOpen", 3600,
 	 "Slots are open for a move by MIGRATE",
-	 "Unless a reshard is running, run redis-cli --cluster fix."},
+	 "Wait if a reshard is running, and run redis-cli --cluster fix if one was interrupted. "
+	 "After a start from old files, follow the remedy of keys_hidden instead."},
 	{"migration_waits", RISK_WARNING, migration_waits, CLUSTER, 5, "PollisMigrationWaits", 60,
 	 "An atomic slot migration waits, and may hold the writes to its slots",
 	 "CLUSTER GETSLOTMIGRATIONS or CLUSTER MIGRATION STATUS ALL says for which node and why. "

@@ -96,9 +96,10 @@ groups:
         labels: {severity: critical, risk: keys_hidden}
         annotations:
           summary: >-
-            A primary has keys in slots of another shard, where clients do not find them. Run
-            redis-cli --cluster fix to join them with the owner's keys. If they are outdated, run
-            CLUSTER FLUSHSLOT and CLUSTER SETSLOT STABLE on this node for each slot instead.
+            A primary has keys in slots of another shard, where clients do not find them. On this
+            node, MIGRATE each slot's keys to its owner, or delete outdated ones with CLUSTER
+            FLUSHSLOT. Then run CLUSTER SETSLOT STABLE. Avoid redis-cli --cluster fix, which can
+            take the slot from its owner, and lose the keys there.
 
       - alert: PollisMajorityLost
         expr: redis_cluster_risk_majority_lost{job="pollis"} == 1
@@ -291,8 +292,9 @@ groups:
         labels: {severity: warning, risk: slots_open}
         annotations:
           summary: >-
-            Slots are open for a move by MIGRATE. Unless a reshard is running, run redis-cli
-            --cluster fix.
+            Slots are open for a move by MIGRATE. Wait if a reshard is running, and run redis-cli
+            --cluster fix if one was interrupted. After a start from old files, follow the remedy of
+            keys_hidden instead.
 
       - alert: PollisMigrationWaits
         expr: redis_cluster_risk_migration_waits{job="pollis"} == 1

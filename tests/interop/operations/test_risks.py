@@ -124,9 +124,6 @@ class Watched(Cluster):
             wait_until(lambda: not logged or any(re.search(line, self.log(who)) for who in self.everybody()), f"the log has {name}", WAIT_S, every=0.3)
         return {name: " ".join(risk["subjects"]) for name, risk in report.items()}
 
-    def fix(self):
-        self.tool("redis-cli", "--cluster", "fix", self.endpoint(1), "--cluster-yes", "--cluster-replace")
-
     def role(self, who):
         return fields(self.text(who, "INFO", "replication")).get("role")
 
@@ -367,7 +364,7 @@ def test_moves_of_slots():
         target = lab.ask(2, "CLUSTER", "MYID")
         lab.ask(1, "CLUSTER", "SETSLOT", 7, "MIGRATING", target)
         assert "slot 7" in lab.shows("slots_open")["slots_open"]
-        lab.fix()
+        lab.tool("redis-cli", "--cluster", "fix", lab.endpoint(1), "--cluster-yes")
         lab.shows()
 
         lab.ask(1, "SET", tag_of(100), "old")
@@ -391,9 +388,10 @@ def test_moves_of_slots():
             stock.save()
         restart_with("dump.rdb")
         assert "slot 100" in lab.shows("keys_hidden slots_open")["keys_hidden"]
-        lab.fix()
+        lab.ask(1, "MIGRATE", *lab.address(2), "", 0, 60000, "KEYS", *lab.ask(1, "CLUSTER", "GETKEYSINSLOT", 100, 10))
+        lab.ask(1, "CLUSTER", "SETSLOT", 100, "STABLE")
         lab.shows()
-        assert lab.cli(3, "-c", "MGET", tag_of(100), f"{tag_of(100)}hidden").split() == ["old", "value"]
+        assert lab.ask(2, "MGET", tag_of(100), f"{tag_of(100)}hidden") == [b"old", b"value"]
 
 
 @LONG
