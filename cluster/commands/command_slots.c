@@ -182,11 +182,14 @@ refuse_while_replaced(struct request *r)
 		   "NOREPLICAS A replica may be replacing this node. Try again later.");
 }
 
+/* A client that has just finished a move of the slot to us cannot know of the source's stale claim.
+ * Its next move confirms that end. */
 static void
 setslot_migrating(struct request *r, uint16_t slot)
 {
 	uint32_t node;
-	if (r->c->owner[slot] != 0 && node_is_primary(view_myself(r->c))) {
+	bool returns = slots_is_returning(r->c, slot);
+	if (r->c->owner[slot] != 0 && !returns && node_is_primary(view_myself(r->c))) {
 		resp_errorf(request_refuse(r, REQUEST_NOT_THE_OWNER),
 			    "ERR I'm not the owner of hash slot %u", (unsigned)slot);
 		return;
@@ -194,12 +197,14 @@ setslot_migrating(struct request *r, uint16_t slot)
 	if (!take_other_primary(r, &node))
 		return;
 	/* The client would find no keys to move, and give away a slot whose keys a replica has. */
-	if (restart_may_lack_writes(r->c)) {
+	if (restart_may_lack_writes(r->c) || (returns && succession_is_suspected(r->c))) {
 		refuse_while_replaced(r);
 		return;
 	}
 	if (r->facts->setslot == SETSLOT_CHECK)
 		return;
+	if (returns)
+		slots_settle(r->c, slot, 0, r->out);
 	slots_open(r->c, slot, NODE_NONE, node);
 	reply_ok(r);
 }

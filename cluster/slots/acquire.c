@@ -113,13 +113,30 @@ acquire_back_epochs(const struct cluster *c)
 	return (uint64_t)BACK_EPOCHS * (c->voter_count + 1);
 }
 
+/* See rule "No epoch over a TAKEOVER". */
+static bool
+keeps_epoch(const struct cluster *c)
+{
+	for (unsigned slot = 0; slot < SLOT_COUNT; slot++)
+		if (slot_bitmap_has(&c->acquire.request.slots, slot) && c->owner[slot] != 0)
+			return false;
+	return succession_lacks_replica(c, true);
+}
+
+static bool
+awaits_replica(const struct cluster *c)
+{
+	return succession_lacks_replica(c, c->acquire.request.until_ms != UINT64_MAX) &&
+	       c->acquire.request.kind != ACQUIRE_GRANTED && !keeps_epoch(c);
+}
+
 /* The PINGs spread the skip before we use it, so that a successor could still outbid us. See rule
  * "Taking slots back". */
 static bool
 has_skipped_epochs(struct cluster *c)
 {
 	uint64_t least = c->acquire.known_epoch + acquire_back_epochs(c);
-	if (c->acquire.request.kind != ACQUIRE_BACK)
+	if (c->acquire.request.kind != ACQUIRE_BACK || keeps_epoch(c))
 		return c->durable.current_epoch >= c->acquire.drawn_epoch;
 	epoch_raise_current(c, least);
 	return c->durable.current_epoch >= least;
@@ -178,7 +195,8 @@ static void
 claim(struct cluster *c, struct effects *out)
 {
 	uint32_t source = view_find(c, &c->acquire.request.source);
-	if (c->nodes[0].config_epoch <= c->acquire.known_epoch || !epoch_is_greatest(c))
+	if ((c->nodes[0].config_epoch <= c->acquire.known_epoch || !epoch_is_greatest(c)) &&
+	    !keeps_epoch(c))
 		epoch_take(c, 0, out);
 	for (unsigned slot = 0; slot < SLOT_COUNT; slot++) {
 		if (!slot_bitmap_has(&c->acquire.request.slots, slot) ||
@@ -324,6 +342,6 @@ acquire_run(struct cluster *c, struct effects *out)
 	t->state = judge(c);
 	/* During a manual failover our replica is about to claim the slots that it knows of. */
 	if (t->state == ACQUIRE_WAITING && c->manual.state == MANUAL_IDLE && c->facts->data_alive &&
-	    !succession_is_suspected(c) && is_still_primary(c, out))
+	    !succession_is_suspected(c) && !awaits_replica(c) && is_still_primary(c, out))
 		claim(c, out);
 }

@@ -18,6 +18,10 @@
  * - Rule "Taking slots back". A source takes slots back only if the voters that do not answer it
  *   are no quorum, and with an epoch that exceeds that of a claim which it has not heard. If they
  *   are its last slots, or the target's first, it needs a majority.
+ * - Rule "No epoch over a TAKEOVER". A restarted primary cannot know whether a replica that it has
+ *   not heard since has been given TAKEOVER, which a new epoch could outbid. So it takes none for
+ *   slots that it already has, and claims no revocable grant. It claims a final one when that
+ *   replica is marked as failed.
  * - Rule "Revocable claim". A source can lose the record of a revocable grant in a restart. So the
  *   target's headers say that its claim is revocable, until the import ends or the source fails.
  *   A source that has served the slots since its restart outbids such a claim. This covers the

@@ -92,7 +92,6 @@ skip_epochs(struct cluster *c)
 {
 	struct grant_note *g = &c->grant_note;
 	if (g->skipped_to == 0) {
-		g->hides_election = !epoch_is_taken(c, c->live.current_epoch);
 		g->skipped_to = c->live.current_epoch + acquire_back_epochs(c);
 		epoch_raise_current(c, g->skipped_to);
 	}
@@ -121,15 +120,6 @@ ask_voters(struct cluster *c)
 	return answered >= view_quorum(c);
 }
 
-static bool
-may_have_successor(const struct cluster *c)
-{
-	uint64_t epoch = c->live.current_epoch;
-	return term_has_unheard_replica(c) &&
-	       (c->grant_note.hides_election ||
-		(epoch != c->grant_note.skipped_to && !epoch_is_taken(c, epoch)));
-}
-
 /* The last round spreads the skip before we use it, so that a successor could still outbid us. */
 static void
 outbid_silent_target(struct cluster *c, struct effects *out)
@@ -139,15 +129,14 @@ outbid_silent_target(struct cluster *c, struct effects *out)
 	    c->manual.state != MANUAL_IDLE || c->last_stall_ms > g->asked_ms + STALL_MS) {
 		g->rounds = 0;
 		g->asked_ms = c->now_ms;
+	} else if (g->rounds == ROUNDS_BEFORE_SKIP &&
+		   (succession_lacks_replica(c, true) || term_has_unheard_replica(c))) {
+		erase(c);
 	} else if (g->rounds == ROUNDS_BEFORE_SKIP && !skip_epochs(c)) {
 		g->asked_ms = c->now_ms;
 	} else if (ask_voters(c)) {
 		g->asked_ms = c->now_ms;
-		if (++g->rounds <= ROUNDS_BEFORE_SKIP)
-			return;
-		if (may_have_successor(c))
-			erase(c);
-		else
+		if (++g->rounds > ROUNDS_BEFORE_SKIP)
 			epoch_take(c, 0, out);
 	}
 }

@@ -10,8 +10,8 @@
  *   replica, its primary takes its place.
  * - Rule "Silent target". When the time for a claim is over, and nothing else keeps the node from
  *   serving, it asks a majority of the voters, who would tell it of a claim or a successor. Then it
- *   outbids the claim that none has heard (acquire.h "Taking slots back"), unless a silent replica
- *   may have won an election.
+ *   outbids the claim that none has heard (acquire.h "Taking slots back"), unless a replica is
+ *   silent too, because that may have won an election or been given TAKEOVER.
  * - Rule "Restarted heir". A replica that has restarted too lacks both the grant and the note. We
  *   skip the same epochs before we yield to it, so that its election outbids that claim.
  */
@@ -36,7 +36,6 @@ struct grant_note {
 	uint64_t asked_ms;   /* when the present round of PINGs began */
 	uint32_t rounds;     /* that the voters have answered */
 	uint64_t skipped_to; /* the current epoch after the skip; 0: not yet */
-	bool hides_election; /* no known node had the current epoch before the skip */
 };
 
 /* Returns whether a grant to this node may go out. */

@@ -134,6 +134,13 @@ slots_is_reopened(const struct cluster *c, uint16_t slot)
 	       slot_bitmap_has(&c->slot_flags.imported, slot);
 }
 
+bool
+slots_is_returning(const struct cluster *c, uint16_t slot)
+{
+	return slots_is_reopened(c, slot) && slot_bitmap_has(&c->slot_flags.unconfirmed, slot) &&
+	       c->importing_from[slot] == c->owner[slot];
+}
+
 void
 slots_settle(struct cluster *c, uint16_t slot, uint32_t node, struct effects *out)
 {

@@ -119,6 +119,8 @@ bool slots_pass_unclaimed(struct cluster *c, uint16_t slot, uint32_t successor);
 /* Returns whether a claim that may be stale has opened our import again. If the slot has no keys
  * here, SETSLOT NODE for the claimant closes it. */
 bool slots_is_reopened(const struct cluster *c, uint16_t slot);
+/* Returns whether that claim was the source's own, so that the slot returns to us by itself. */
+bool slots_is_returning(const struct cluster *c, uint16_t slot);
 /* Returns whether we import the slot, or have keys of it that we have not granted to another node.
  * Our files must have been loaded. */
 bool slots_may_have_come(const struct cluster *c, uint16_t slot);

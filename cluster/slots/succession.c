@@ -9,15 +9,32 @@
 #define CATCH_UP_MS 3000 /* for a replica to apply the backlog after it has connected */
 #define ANNOUNCE_MS 3000 /* SETSLOT waits up to 2 s for other replicas, and then for the disk */
 
-bool
-succession_was_away(const struct cluster *c)
+static bool
+may_have_missed_news(const struct cluster *c)
 {
 	uint64_t since_ms = elapsed(health_rejoin_ms(c), c->now_ms);
 	return c->health.minority_ms > since_ms || c->restart.state != RESTART_DECIDED ||
-	       !c->facts->data_alive ||
 	       failure_stalled_ms(c, since_ms) >= c->config.node_timeout_ms / 2;
 }
 
+bool
+succession_was_away(const struct cluster *c)
+{
+	return may_have_missed_news(c) || !c->facts->data_alive;
+}
+
+bool
+succession_lacks_replica(const struct cluster *c, bool even_failed)
+{
+	for (const struct node *n = c->nodes + 1; n < c->nodes + c->high && !c->consent.on; n++)
+		if (n->in_use && n->primary == 0 && n->is_unheard &&
+		    (even_failed || !node_has(n, NODE_FAIL)))
+			return true;
+	return false;
+}
+
+/* During a slow save we send nothing, but still listen. Gossip can spare a healthy node its PINGs,
+ * so only an unanswered one counts then. */
 static bool
 has_rival(const struct cluster *c, bool must_be_silent)
 {
@@ -33,7 +50,8 @@ has_rival(const struct cluster *c, bool must_be_silent)
 		bool is_silent = c->now_ms - n->data_received_ms >= c->config.node_timeout_ms;
 		if (n->stands && n->primary == 0 && !is_silent)
 			return true;
-		if (was_away && (!must_be_silent || (is_silent && !node_has(n, NODE_FAIL))))
+		bool is_missed = is_silent && (may_have_missed_news(c) || failure_is_silent(c, n));
+		if (was_away && (!must_be_silent || (is_missed && !node_has(n, NODE_FAIL))))
 			return true;
 	}
 	return false;

@@ -28,6 +28,9 @@ struct succession {
 
 /* Returns whether we have only just been out of touch with the cluster, in either mode. */
 bool succession_was_away(const struct cluster *c);
+/* Returns whether we have not heard one of our replicas since our start. An operator may have given
+ * it TAKEOVER, of which no epoch or vote that we know need tell. */
+bool succession_lacks_replica(const struct cluster *c, bool even_failed);
 /* Returns whether a node of our shard stands for election or may have won after us, or we have only
  * just been out of touch with the cluster. A collision of epochs waits for the end of this. */
 bool succession_is_possible(const struct cluster *c);

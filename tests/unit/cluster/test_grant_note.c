@@ -138,7 +138,7 @@ START_TEST(a_silent_replica_that_may_have_won_is_not_outbid)
 		persist_want(h->c);
 		let_answer(voter);
 		ck_assert(h->c->health.ok);
-		ck_assert((h->c->nodes[0].config_epoch == OUR_EPOCH) == (elections > 0));
+		ck_assert_uint_eq(h->c->nodes[0].config_epoch, OUR_EPOCH); /* TAKEOVER needs none */
 	}
 }
 END_TEST

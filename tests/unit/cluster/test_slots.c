@@ -563,7 +563,7 @@ END_TEST
 
 /* Returns whether we end the import again when its source gives the slot up. */
 static bool
-retakes_after_claim(bool by_successor)
+retakes_after_claim(bool by_successor, const char *command)
 {
 	struct land l = land_new();
 	uint32_t claimant = by_successor ? node_fixture_replica(l.h, 's', l.b) : l.b;
@@ -576,7 +576,9 @@ retakes_after_claim(bool by_successor)
 	head->flags = NODE_PRIMARY;
 	node_fixture_deliver(l.h, claimant);
 	ck_assert_uint_eq(l.h->c->importing_from[10], claimant);
-	for (int round = 0; round < 2; round++) {
+	if (command != NULL)
+		node_fixture_command(l.h, command);
+	for (int round = 0; round < 2 && command == NULL; round++) {
 		node_fixture_tick(l.h, HAND_T / 2 + 1);
 		slot_bitmap_set(&node_fixture_frame(l.h, BUS_PONG, claimant)->slots, 10, false);
 		node_fixture_deliver(l.h, claimant);
@@ -588,8 +590,16 @@ retakes_after_claim(bool by_successor)
 
 START_TEST(an_import_that_its_source_has_reopened_ends_when_that_lets_go)
 {
-	ck_assert(retakes_after_claim(false));
-	ck_assert(!retakes_after_claim(true)); /* a successor may have given it to a third node */
+	ck_assert(retakes_after_claim(false, NULL));
+	/* A successor may have given it to a third node. */
+	ck_assert(!retakes_after_claim(true, NULL));
+}
+END_TEST
+
+START_TEST(the_next_move_of_a_slot_ends_an_import_that_its_source_has_reopened)
+{
+	ck_assert(retakes_after_claim(false, "CLUSTER SETSLOT 10 MIGRATING $b"));
+	ck_assert(!retakes_after_claim(true, "CLUSTER SETSLOT 10 MIGRATING $s"));
 }
 END_TEST
 
@@ -675,6 +685,7 @@ main(void)
 		a_new_epoch_does_not_claim_a_slot_that_has_left_during_its_save,
 		a_winner_ends_an_import_that_the_successor_of_its_source_has_released,
 		an_import_that_its_source_has_reopened_ends_when_that_lets_go,
+		the_next_move_of_a_slot_ends_an_import_that_its_source_has_reopened,
 		our_replica_is_told_of_a_departed_slot_whatever_the_epochs,
 		a_restarted_primary_does_not_correct_its_replica_from_nodes_conf,
 		a_replica_believes_its_primary_about_a_slot_that_it_has_stopped_claiming);

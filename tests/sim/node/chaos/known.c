@@ -8,8 +8,6 @@ static const struct known_failure {
 	const char *scenario;
 	const char *cause; /* words that a violation has only for this cause */
 } failures[] = {
-	/* A primary returns from a lost zone, takes back a grant, and so outbids a TAKEOVER. */
-	{"zone_returns_with_grant", "a source has taken back its grant after a TAKEOVER"},
 	{NULL},
 };
 /* clang-format on */

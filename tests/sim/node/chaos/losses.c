@@ -349,27 +349,13 @@ outbidders(unsigned node)
 	return set;
 }
 
-static bool
-has_exported(unsigned node)
-{
-	for (const struct move *m = moves; m < moves + SLOTS; m++)
-		if (m->kind > MOVE_CLASSIC &&
-		    (m->source == node || m->source == facts[node].replaced))
-			return true;
-	return false;
-}
-
 /* Returns the end of the violation's text, by which known.c recognises a cause. */
 static const char *
 cause_of(const struct loss *l)
 {
 	unsigned owner = l->copies.owner, node = l->node;
-	unsigned outbidder =
-		first_of(outbidders(node) & (facts[node].siblings | facts[owner].siblings));
-	if (outbidder != NOBODY)
-		return has_exported(outbidder) && !HAS(plan.stock, outbidder)
-			       ? "; a source has taken back its grant after a TAKEOVER"
-			       : "; it has outbid a TAKEOVER";
+	if ((outbidders(node) & (facts[node].siblings | facts[owner].siblings)) != 0)
+		return "; it has outbid a TAKEOVER";
 	if (owner == node && HAS(l->copies.ended, node) && has_had(BIT(node), BIT(NEW_ADDRESS)) &&
 	    has_had(survivors_of(&l->copies, node), BIT(NEW_ADDRESS)))
 		return "; it has not found its replica at a new address";

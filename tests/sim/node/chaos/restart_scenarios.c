@@ -37,16 +37,50 @@ zone_returns_late(void)
 	faults_lose_zone(4 * SECOND, 3 * T);
 }
 
-/* n0 has the current epoch, so it does not suspect an election that it has missed. It does not
- * reach its target. */
+/* The source's grant of slot 0 reaches its file, but for so long not the target. */
+static void
+lose_zone_after_grant(uint64_t apart_us, uint64_t cut_us)
+{
+	move_until(MOVE_VALKEY, EVENT_GRANT);
+	faults_begin_between(CUT_OFF, 0, BIT(last_primary()), apart_us);
+	run_sleep(200 * MS);
+	faults_lose_zone(4 * SECOND, cut_us);
+	run_sleep(cut_us + 8 * SECOND);
+	FOR_EACH (heir, run.taken_over)
+		if (facts[heir].primary != heir)
+			violate("lost write: n%u has outbid a TAKEOVER", facts[heir].primary);
+}
+
+/* n0 has the current epoch, so it does not suspect an election that it has missed. The operator
+ * may also promote a replica that never stands. */
 static void
 zone_returns_with_grant(void)
 {
+	tell(1, "CONFIG SET cluster-replica-no-failover yes");
 	tell(0, "CLUSTER BUMPEPOCH");
 	run_sleep(SECOND);
+	lose_zone_after_grant(3 * T + 15 * SECOND, 3 * T + 15 * SECOND);
+}
+
+/* Only the old primaries have the handover, and they can reach each other. */
+static void
+zone_returns_with_job(void)
+{
+	faults_begin_between(CUT_OFF, 0, BIT(1), 5 * SECOND);
+	faults_begin_between(CUT_OFF, last_primary(), BIT(last_primary() + 1), 5 * SECOND);
+	lose_zone_after_grant(SECOND, 3 * T + 15 * SECOND);
+}
+
+/* The target has no slot, so no voter tells it of its successor, which it hears last. */
+static void
+empty_target_returns(void)
+{
 	move_until(MOVE_VALKEY, EVENT_GRANT);
-	faults_begin_between(CUT_OFF, 0, BIT(last_primary()), 3 * T + 15 * SECOND);
-	faults_lose_zone(4 * SECOND, 3 * T + 15 * SECOND);
+	faults_begin_between(CUT_OFF, last_primary(), BIT(last_primary() + 1), 6 * SECOND);
+	faults_lose_zone(4 * SECOND, SECOND);
+	run_sleep(8 * SECOND);
+	if (copies_owner(0) != last_primary() + 1)
+		violate("lost write: n%u has outbid a TAKEOVER", copies_owner(0));
 }
 
 static void
@@ -146,6 +180,16 @@ reshards_cross(void)
 		reshard_start(slot, (slot + 1) % 3 * plan.members, MOVE_CLASSIC, 12);
 }
 
+/* Each slot moves on as soon as it has arrived, while the slow saves of the others bring stale
+ * claims of it. */
+static void
+slots_move_back(void)
+{
+	run.world->faults = NO_FAULT;
+	for (unsigned slot = 0; slot < SLOTS; slot++)
+		reshard_start(slot, NOBODY, MOVE_CLASSIC, 12);
+}
+
 static void
 move(unsigned slot, unsigned target, enum move_kind kind)
 {
@@ -197,6 +241,9 @@ replica_misses_job(void)
 const struct scenario restart_scenarios[] = {
 	{"zone_returns_late",             zone_returns_late,             {SHORT | BIT(EVERYSEC)}},
 	{"zone_returns_with_grant",       zone_returns_with_grant,       {SHORT}},
+	{"zone_returns_with_given",       zone_returns_with_grant,       {SHORT | BIT(ALWAYS)}},
+	{"zone_returns_with_job",         zone_returns_with_job,         {SHORT | BIT(ALWAYS)}},
+	{"empty_target_returns",          empty_target_returns,          {BIT(ALWAYS) | BIT(EMPTY_SHARD)}},
 	{"primary_returns_empty",         primary_returns_empty,         {SHORT}},
 	{"primary_returns_empty_sync",    primary_returns_empty,         {SYNC | SHORT}},
 	{"handover_cannot_succeed",       handover_cannot_succeed,       {BIT(DEFAULTS)}},
@@ -206,6 +253,7 @@ const struct scenario restart_scenarios[] = {
 	{"stopped_primary_lacks_replica", stopped_primary_lacks_replica, {BIT(EVERYSEC)}},
 	{"replica_crashes_in_load",       replica_crashes_in_load,       {BIT(EVERYSEC)}},
 	{"reshards_cross",                reshards_cross,                {SHORT, 20 * MS}},
+	{"slots_move_back",               slots_move_back,               {SHORT, 150 * MS}},
 	{"replica_misses_reshard",        replica_misses_reshard,        {SHORT}},
 	{"replica_misses_job",            replica_misses_job,            {SHORT}},
 	{NULL},
