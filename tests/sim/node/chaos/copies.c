@@ -194,6 +194,7 @@ follow_role(const struct host *host)
 	f->is_linked = host_in_sync(host);
 	if (f->is_linked)
 		f->synced_with = f->primary;
+	f->has_led = !f->is_linked && (f->has_led || primary == host->id);
 }
 
 static enum slot_state

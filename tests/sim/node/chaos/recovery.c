@@ -76,7 +76,8 @@ excuse_by_absence(unsigned down, unsigned stopped)
 			left &= facts[primary].siblings |
 				members_among(run.hosts, shard & copies_running());
 		FOR_EACH (node, is_sync ? 0 : left)
-			left &= facts[node].synced_with == primary ? ~0u : ~BIT(node);
+			if (facts[node].synced_with != primary || facts[node].has_led)
+				left &= ~BIT(node);
 		if (is_sync && left != 0 && arbiters_must_serve(first_of(left)))
 			continue;
 		bool is_damaged = files_are_refused(primary) &&
