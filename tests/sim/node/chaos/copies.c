@@ -54,6 +54,7 @@ copies_begin_round(void)
 	FOR_EACH (node, run.nodes) {
 		facts[node].replaced = NOBODY;
 		facts[node].siblings = copies_shard(node);
+		facts[node].has_begun_as_primary = facts[node].primary == node;
 		facts[node].members =
 			members_among(run.hosts, copies_shard(node) & copies_running());
 		complete |= facts[node].is_linked ? BIT(node) : 0;

@@ -41,7 +41,8 @@ struct node_facts {
 	uint64_t epoch;       /* its config epoch when it last gained a slot or answered a client */
 	uint64_t loading_us;  /* when it was last seen loading its files */
 	bool is_linked, has_slots;
-	bool has_led;          /* it has been a primary since that link */
+	bool has_begun_as_primary; /* this round */
+	bool has_led;              /* it has been a primary since that link */
 	bool won_unlike_stock; /* it has replaced its primary for a cause that stock nodes lack */
 	bool has_served;       /* this process has answered a client */
 	struct replica_link_facts link, earlier_link; /* of this process */

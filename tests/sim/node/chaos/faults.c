@@ -393,6 +393,12 @@ faults_began_us(void)
 	return faults[0].began_us;
 }
 
+uint64_t
+faults_lasted_us(void)
+{
+	return sooner(faults[0].until_us, scheduler_now_us()) - faults[0].began_us;
+}
+
 /* Nodes that have all changed their addresses could not find each other. TAKEOVER is outside the
  * guarantee of sync-replication. */
 static bool

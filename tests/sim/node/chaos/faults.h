@@ -59,8 +59,9 @@ void faults_cut_shard(unsigned node, uint64_t us);
 void faults_lose_zone(uint64_t off_us, uint64_t cut_us);
 /* Returns how many faults have begun in this round. */
 unsigned faults_count(void);
-/* Returns when the first of them began. */
+/* These return when the first of them began, and for how long it has lasted. */
 uint64_t faults_began_us(void);
+uint64_t faults_lasted_us(void);
 /* Returns a kind of fault that can affect the node now. */
 enum fault_kind faults_draw_kind(unsigned node);
 /* Begins a fault, whose duration and peers are random. */

@@ -315,11 +315,16 @@ recovery_check(void)
 	bool is_served = down == 0 || check_service_without(down);
 	faults_end_all();
 	/* A node without its folder never returns, so a shard that needs it stays down. */
-	if (run.strangers != 0 && run_goes_on() && !is_served)
+	if (run.strangers != 0 && run_goes_on() && !is_served) {
+		unsigned stopped = await_service();
+		clients_pause();
+		FOR_EACH (slot, stopped)
+			losses_judge_stopped(slot);
 		run.is_over = true;
-	else if (run.strangers != 0 && run_goes_on() && !operators_rejoin())
+	} else if (run.strangers != 0 && run_goes_on() && !operators_rejoin()) {
 		violate("not rejoined: the nodes %#x, which have lost their folders",
 			run.strangers);
+	}
 	check_service();
 	clients_pause();
 	if (run_goes_on())

@@ -14,7 +14,7 @@
 
 static struct probe {
 	unsigned shard; /* the nodes that had the slot when the round began */
-	uint64_t unserved_us;
+	uint64_t unserved_us, gap_us, longest_gap_us;
 	int task;
 	struct caller caller;
 } probes[SLOTS];
@@ -47,8 +47,12 @@ run_probe(void *probe)
 		uint64_t began_us = scheduler_now_us();
 		enum answer_kind kind = ask(&p->caller, (unsigned)(p - probes));
 		scheduler_wait(are_running ? began_us + PERIOD_US : 0);
-		if (kind == ANSWER_ERROR || (kind == ANSWER_NONE && before != ANSWER_NUMBER))
-			p->unserved_us += scheduler_now_us() - began_us;
+		bool fails =
+			kind == ANSWER_ERROR || (kind == ANSWER_NONE && before != ANSWER_NUMBER);
+		uint64_t us = fails ? scheduler_now_us() - began_us : 0;
+		p->unserved_us += us;
+		p->gap_us = fails ? p->gap_us + us : 0;
+		p->longest_gap_us = greater(p->longest_gap_us, p->gap_us);
 		before = kind;
 	}
 	caller_hang_up(&p->caller);
@@ -67,6 +71,12 @@ uint64_t
 unserved_us(unsigned slot)
 {
 	return probes[slot].unserved_us;
+}
+
+uint64_t
+unserved_longest_us(unsigned slot)
+{
+	return probes[slot].longest_gap_us;
 }
 
 /* A fault at the other end of a move touches the shard too. */

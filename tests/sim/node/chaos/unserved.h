@@ -12,5 +12,7 @@
 void unserved_begin(void);
 /* Returns the slot's time so far. */
 uint64_t unserved_us(unsigned slot);
+/* Returns the longest part of that without a break. */
+uint64_t unserved_longest_us(unsigned slot);
 /* Ends the probes if they run, and adds a sample for each shard to the world's. */
 void unserved_end(void);
