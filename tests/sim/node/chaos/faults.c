@@ -275,7 +275,9 @@ command(struct fault *f, unsigned node)
 	struct answer answer;
 	if (f->kind == PLANNED_STOP) {
 		told_to_stop |= BIT(node);
-		run_ask(node, ASK_US, &answer, one_in(2) ? "SHUTDOWN" : "SHUTDOWN FAILOVER");
+		run.stops_plainly = one_in(2);
+		run_ask(node, ASK_US, &answer,
+			run.stops_plainly ? "SHUTDOWN" : "SHUTDOWN FAILOVER");
 	} else if (f->kind == SNAPSHOT) {
 		run_ask(node, ASK_US, &answer,
 			HAS(plan.appending, node) ? "BGREWRITEAOF" : "BGSAVE");

@@ -25,6 +25,7 @@
 #define PROBES_US  SECOND       /* for the period of the probes, and a lost frame */
 #define RESTART_US (3 * SECOND) /* "about 3 s after the restart" */
 #define REJOIN_US  (5 * SECOND) /* for which a primary does not serve after a minority */
+#define LEASE_US   (2 * SECOND) /* of a synchronous primary */
 #define SAVES      8            /* of nodes.conf, one after another, in an election or a move */
 
 /* A cut or a pause is harmless if it "ends well before these timeouts". */
@@ -85,6 +86,10 @@ row_us(unsigned struck)
 		return 2 * faults_lasted_us();
 	if (faults_struck(CUTS) != 0)
 		return faults_lasted_us() + 2 * plan.timeout_us + REJOIN_US;
+	if (faults_struck(BIT(PLANNED_STOP)) != 0 && run.stops_plainly)
+		return about_t_us + RESTART_US;
+	if (faults_struck(BIT(FORCED_FAILOVER)) != 0 && is_sync)
+		return LEASE_US;
 	if (has_primary && plan.stock == 0 &&
 	    faults_struck(QUICK | (plan_has(SHARD_TIMEOUT) ? LOST_HOST : 0)) != 0)
 		return plan_has(SHARD_TIMEOUT) ? SECOND : 0;

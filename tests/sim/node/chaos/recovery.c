@@ -318,6 +318,7 @@ recovery_check(void)
 	if (run.strangers != 0 && run_goes_on() && !is_served) {
 		unsigned stopped = await_service();
 		clients_pause();
+		run.halted = stops_find();
 		FOR_EACH (slot, stopped)
 			losses_judge_stopped(slot);
 		run.is_over = true;

@@ -37,6 +37,7 @@ extern struct run {
 	struct host *hosts;
 	unsigned nodes;      /* that have joined the cluster */
 	bool is_over;        /* an excused failure has left the cluster unusable */
+	bool stops_plainly;  /* the last planned stop had no handover */
 	unsigned halted;     /* nodes of the shards that have stopped for good (stops.h) */
 	unsigned strangers;  /* nodes that have lost their folders, and have not joined again */
 	unsigned taken_over; /* nodes that have got TAKEOVER in this round */
