@@ -8,6 +8,7 @@
 #include "cluster/core/emit.h"
 #include "cluster/core/view.h"
 #include "proto/base/assert.h"
+#include "proto/base/elapsed.h"
 
 static void
 set_pfail(struct cluster *c, struct node *n, bool on)
@@ -42,7 +43,7 @@ failure_set_flags(struct cluster *c, uint32_t node, uint16_t flags)
 static uint64_t
 last_sign_ms(const struct node *n)
 {
-	return n->ping_sent_ms > n->data_received_ms ? n->ping_sent_ms : n->data_received_ms;
+	return greater(greater(n->ping_sent_ms, n->data_received_ms), n->promoted_ms);
 }
 
 void

@@ -169,6 +169,8 @@ role_set_primary(struct cluster *c, uint32_t node, struct effects *out)
 {
 	ASSERT(node != 0);
 	if (node_is_replica(&c->nodes[node])) {
+		/* Its FAIL would now count as a voter's, and start an election against it. */
+		failure_on_pong(c, node, out);
 		/* The node's shard has had replicas (RULES.md "Replica migration"). */
 		c->nodes[node].flags |= NODE_MIGRATE_TO;
 		/* Redis 7.0 names no shard: a replica that takes over stays in its primary's. But a

@@ -366,9 +366,9 @@ faults_cut_shard(unsigned node, uint64_t us)
 }
 
 void
-faults_lose_zone(uint64_t off_us, uint64_t cut_us)
+faults_lose_zone(unsigned replicas, uint64_t off_us, uint64_t cut_us)
 {
-	unsigned zone = copies_primaries();
+	unsigned zone = copies_primaries() | replicas;
 	env_say("---- fault: lost zone %#x, for %.3f s, and cut off for %.3f s more", zone,
 		(double)off_us / SECOND, (double)cut_us / SECOND);
 	begun++;
@@ -470,7 +470,7 @@ faults_draw(enum fault_kind kind, unsigned node)
 		FOR_EACH (member, copies_shard(node))
 			faults_begin(kind, member, any_time(200 * MS, 2 * SECOND));
 	else if (kind == LOST_ZONE)
-		faults_lose_zone(duration_of(kind), 1 + run_random(3 * plan.timeout_us));
+		faults_lose_zone(0, duration_of(kind), 1 + run_random(3 * plan.timeout_us));
 	else if (HAS(CUTS, kind) && one_in(3))
 		faults_begin_between(kind, node, BIT(any_of(run.nodes & ~BIT(node))),
 				     duration_of(kind));

@@ -54,9 +54,9 @@ void faults_begin(enum fault_kind kind, unsigned node, uint64_t us);
 void faults_begin_between(enum fault_kind kind, unsigned node, unsigned peers, uint64_t us);
 /* Cuts the bus between the node's shard and all others. */
 void faults_cut_shard(unsigned node, uint64_t us);
-/* Begins LOST_ZONE. The zone is off for the first time, and then cut off for the second, from
- * clients too. */
-void faults_lose_zone(uint64_t off_us, uint64_t cut_us);
+/* Begins LOST_ZONE, for all primaries and these replicas. The zone is off for the first time, and
+ * then cut off for the second, from clients too. */
+void faults_lose_zone(unsigned replicas, uint64_t off_us, uint64_t cut_us);
 /* Returns how many faults have begun in this round. */
 unsigned faults_count(void);
 /* These return when the first of them began, and for how long it has lasted. */

@@ -11,12 +11,12 @@
 #define ATTEMPTS 30
 
 void
-operators_take_over(unsigned primaries)
+operators_take_over(unsigned zone)
 {
 	struct answer answer;
-	FOR_EACH (primary, primaries) {
+	FOR_EACH (primary, zone & copies_primaries()) {
 		unsigned best = NOBODY;
-		FOR_EACH (node, copies_shard(primary) & copies_running() & ~primaries)
+		FOR_EACH (node, copies_shard(primary) & copies_running() & ~zone)
 			if (best == NOBODY ||
 			    host_offset(&run.hosts[node]) > host_offset(&run.hosts[best]))
 				best = node;

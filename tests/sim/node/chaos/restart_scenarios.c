@@ -34,7 +34,30 @@ save_replica_last(void)
 static void
 zone_returns_late(void)
 {
-	faults_lose_zone(4 * SECOND, 3 * T);
+	faults_lose_zone(0, 4 * SECOND, 3 * T);
+}
+
+static void
+expect_takeovers_to_hold(void)
+{
+	FOR_EACH (heir, run.taken_over)
+		if (facts[heir].primary != heir)
+			violate("lost write: n%u has outbid a TAKEOVER", facts[heir].primary);
+}
+
+/* The zone marks the survivors as failed. n1 then hears of its new primary before the old voters
+ * do. */
+static void
+zone_returns_with_replica(void)
+{
+	unsigned survivors = run.nodes & ~copies_primaries() & ~BIT(1);
+	uint64_t cut_us = 4 * T;
+	FOR_EACH (node, run.nodes & ~survivors)
+		faults_begin_between(CUT_OFF, node, survivors & ~(node == 1 ? BIT(2) : 0),
+				     cut_us + 9 * SECOND);
+	faults_lose_zone(BIT(1), 4 * SECOND, cut_us);
+	run_sleep(cut_us + 12 * SECOND);
+	expect_takeovers_to_hold();
 }
 
 /* The source's grant of slot 0 reaches its file, but for so long not the target. */
@@ -44,11 +67,9 @@ lose_zone_after_grant(uint64_t apart_us, uint64_t cut_us)
 	move_until(MOVE_VALKEY, EVENT_GRANT);
 	faults_begin_between(CUT_OFF, 0, BIT(last_primary()), apart_us);
 	run_sleep(200 * MS);
-	faults_lose_zone(4 * SECOND, cut_us);
+	faults_lose_zone(0, 4 * SECOND, cut_us);
 	run_sleep(cut_us + 8 * SECOND);
-	FOR_EACH (heir, run.taken_over)
-		if (facts[heir].primary != heir)
-			violate("lost write: n%u has outbid a TAKEOVER", facts[heir].primary);
+	expect_takeovers_to_hold();
 }
 
 /* n0 has the current epoch, so it does not suspect an election that it has missed. The operator
@@ -77,7 +98,7 @@ empty_target_returns(void)
 {
 	move_until(MOVE_VALKEY, EVENT_GRANT);
 	faults_begin_between(CUT_OFF, last_primary(), BIT(last_primary() + 1), 6 * SECOND);
-	faults_lose_zone(4 * SECOND, SECOND);
+	faults_lose_zone(0, 4 * SECOND, SECOND);
 	run_sleep(8 * SECOND);
 	if (copies_owner(0) != last_primary() + 1)
 		violate("lost write: n%u has outbid a TAKEOVER", copies_owner(0));
@@ -240,6 +261,7 @@ replica_misses_job(void)
 /* clang-format off */
 const struct scenario restart_scenarios[] = {
 	{"zone_returns_late",             zone_returns_late,             {SHORT | BIT(EVERYSEC)}},
+	{"zone_returns_with_replica",     zone_returns_with_replica,     {SHORT | BIT(TWO_REPLICAS) | BIT(EVERYSEC)}},
 	{"zone_returns_with_grant",       zone_returns_with_grant,       {SHORT}},
 	{"zone_returns_with_given",       zone_returns_with_grant,       {SHORT | BIT(ALWAYS)}},
 	{"zone_returns_with_job",         zone_returns_with_job,         {SHORT | BIT(ALWAYS)}},
