@@ -290,7 +290,7 @@ GROUPS = {
                         SHORT._replace(replicas=(2, 1), voters=3)),
         "behind": Case("kill -9 while the stream's packets are lost", behind),
         "full-sync": Case("kill -9 during a full sync", full_sync,
-                          SHORT._replace(options=("--repl-backlog-size", "1mb")), fresh=True),
+                          SHORT._replace(options=("--repl-backlog-size", "512kb")), fresh=True),
         "slot-claim": Case("kill -9 when an atomic migration's target may claim the slot",
                            functools.partial(migration, GRANTED), fresh=True),
         "slot-stays": Case("the same, for a slot that stays with the source's shard",

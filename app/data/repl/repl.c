@@ -93,6 +93,7 @@ repl_init(struct repl *repl, const struct stream_memory *memory, uint64_t backlo
 {
 	stream_init(&repl->stream, memory, backlog);
 	atomic_init(&repl->sync_repl.hold.from, MARK_NOT_HELD);
+	retention_init(repl);
 	repl_new_id(repl, prng);
 	memset(repl->id2, '0', REPL_ID_LEN);
 }
@@ -344,6 +345,7 @@ repl_config_changed(struct repl_lcore *l)
 			      memory_order_relaxed);
 	for (unsigned i = 0; i < repl->lcores; i++)
 		replica_count_good(repl_of(repl, i));
+	retention_watch(l);
 }
 
 static void
@@ -364,6 +366,7 @@ watch(struct repl_lcore *l)
 	if (l->now_us < l->watch_at_us)
 		return;
 	l->watch_at_us = l->now_us + REPL_WATCH_US;
+	retention_watch(l);
 	replica_watch(l);
 	if (l->self == 1)
 		watch_backlog(l);
@@ -374,6 +377,8 @@ repl_begin_turn(struct repl_lcore *l, uint64_t now_us)
 {
 	l->now_us = now_us;
 	l->disk_is_behind = aof_is_behind(l->persist);
+	l->awaits_role = now_us < l->node->facts->role_awaited_until_us &&
+			 !(group_mode(l->node->group) & SLOT_MODE_OK);
 	repl_settle(l);
 	sync_repl_turn(l);
 	keep_alive(l);

@@ -209,6 +209,7 @@ set_role(struct repl_lcore *l, const struct role_change *change, bool other_shar
 	sync_destroy(l);
 	repl->applied = *change;
 	if (change->is_replica) {
+		retention_forget_all(repl);
 		take_back_unused_id(repl);
 		repl->stamp = (struct history_stamp){0};
 		repl->owes_history = false;
@@ -259,6 +260,7 @@ repl_change_role(struct repl_lcore *l, const struct role_change *change)
 	if (change->promotions != applied->promotions) {
 		take_stamp(l->node, change->stamp);
 		shift_history(l);
+		retention_await_primary(l);
 	}
 	set_role(l, change, other_shard);
 	return true;

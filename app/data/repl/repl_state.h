@@ -13,6 +13,7 @@
 #include "app/data/repl/failover.h"
 #include "app/data/repl/primary/psync.h"
 #include "app/data/repl/primary/replicas.h"
+#include "app/data/repl/primary/retention.h"
 #include "app/data/repl/primary/shutdown_wait.h"
 #include "app/data/repl/replica/stream_refusal.h"
 #include "app/data/repl/stream_cluster.h"
@@ -73,6 +74,7 @@ struct repl {
 	const struct clock *clock; /* in cluster mode */
 	const struct peers *peers; /* likewise */
 	struct shutdown_wait shutdown_wait;
+	struct retention retention;
 	struct replica_entry replicas[REPL_REPLICAS_MAX];
 	_Atomic uint32_t replicas_taken;   /* replicas so far */
 	_Atomic uint32_t replicas_refused; /* because there were REPL_REPLICAS_MAX */
@@ -112,6 +114,7 @@ struct repl_lcore {
 	bool backlog_expired;
 	bool disk_is_behind;  /* aof_is_behind() in this turn: writes wait */
 	bool batch_is_open;   /* many writers fill a batch of the append-only file (aof_defer()) */
+	bool awaits_role;     /* in this turn; see repl_facts.role_awaited_until_us */
 	bool hangs;           /* the node waits for a hung thread, and may be replaced */
 	bool wakes_control;   /* the control lcore has something to log or to act on */
 	uint64_t watch_at_us; /* next replica_watch() */
@@ -119,6 +122,7 @@ struct repl_lcore {
 	/* One more than the stream offset up to which the most advanced of its replicas has been
 	 * sent. 0: none has caught up yet. */
 	_Atomic uint64_t sent;
+	_Atomic uint64_t memory_used; /* memory_used() at its last retention_watch() */
 	uint64_t now_us;      /* of the last repl_begin_turn(): the lcore may have slept since */
 	uint64_t wait_offset; /* the stream offset of the WAIT that is being answered */
 	struct file_sender *file_sender; /* send_file.c; NULL: not needed so far */

@@ -37,6 +37,9 @@ struct repl_facts {
 	 * (cluster/election/restart.h). The control lcore sets this before the data lcores run, and
 	 * clears it once. */
 	_Atomic bool undecided;
+	/* A restarted primary may have been replaced, so until this monotonic time it holds the
+	 * commands that it would refuse as CLUSTERDOWN. It is set before the data lcores run. */
+	uint64_t role_awaited_until_us;
 	_Atomic bool expects_replicas; /* nodes.conf names some; set before that is cleared */
 	/* An operator has edited the files that were loaded, so a primary does not hand over. Data
 	 * lcore 1 sets this before it reports the end of the load. */

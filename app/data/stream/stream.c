@@ -149,7 +149,7 @@ needed_position(const struct stream *s)
 {
 	uint64_t lowest = IDLE;
 	for (unsigned i = 0; i < STREAM_READERS_MAX; i++) {
-		uint64_t from = atomic_load_explicit(&s->needs[i].from, memory_order_relaxed);
+		uint64_t from = atomic_load_explicit(&s->needs[i].from, memory_order_acquire);
 		lowest = from < lowest ? from : lowest;
 	}
 	return lowest;
@@ -160,10 +160,13 @@ static bool
 is_kept(const struct stream *s, uint64_t oldest, uint64_t next)
 {
 	uint64_t end = (oldest + 1) << s->segment_bits;
-	bool is_backlog = end > atomic_load_explicit(&s->first, memory_order_relaxed) &&
-			  end + atomic_load_explicit(&s->backlog, memory_order_relaxed) >
-				  next << s->segment_bits;
-	return is_backlog || needed_position(s) < end;
+	if (needed_position(s) < end)
+		return true;
+	/* A need ends only after its reader is awaited, so the two are read in this order. */
+	uint64_t backlog = atomic_load_explicit(&s->backlog, memory_order_relaxed);
+	uint64_t extended = atomic_load(&s->awaited) != 0 ? atomic_load(&s->extended) : 0;
+	return end > atomic_load_explicit(&s->first, memory_order_relaxed) &&
+	       end + (extended > backlog ? extended : backlog) > next << s->segment_bits;
 }
 
 /* Ends the oldest segments that are of no use, so that next can be written. Returns false if memory
@@ -316,8 +319,8 @@ stream_committed(const struct stream *s)
 	return offset_of(s, written(s, NO_LCORE));
 }
 
-static uint64_t
-oldest_position(const struct stream *s)
+uint64_t
+stream_oldest_position(const struct stream *s)
 {
 	uint64_t kept = atomic_load_explicit(&s->oldest, memory_order_acquire) << s->segment_bits;
 	uint64_t first = atomic_load_explicit(&s->first, memory_order_acquire);
@@ -327,7 +330,7 @@ oldest_position(const struct stream *s)
 uint64_t
 stream_oldest(const struct stream *s)
 {
-	return offset_of(s, oldest_position(s));
+	return offset_of(s, stream_oldest_position(s));
 }
 
 bool
@@ -349,7 +352,7 @@ stream_read(struct stream *s, uint64_t from, uint8_t *to, size_t len)
 {
 	uint64_t position = from - atomic_load_explicit(&s->shift, memory_order_relaxed);
 	return from >= stream_oldest(s) && stream_read_position(s, position, to, len) &&
-	       position >= oldest_position(s);
+	       position >= stream_oldest_position(s);
 }
 
 /* s->referenced counts a block before its first reference and until after its last, so that lcores
@@ -382,7 +385,7 @@ stream_release(void *stream, void *stream_block)
 void
 stream_need_position(struct stream *s, unsigned reader, uint64_t position)
 {
-	atomic_store_explicit(&s->needs[reader].from, position, memory_order_relaxed);
+	atomic_store_explicit(&s->needs[reader].from, position, memory_order_release);
 }
 
 void
@@ -400,6 +403,22 @@ stream_needed(const struct stream *s)
 	uint64_t first = atomic_load_explicit(&s->first, memory_order_relaxed);
 	return position == IDLE ? STREAM_NEEDS_NOTHING
 				: offset_of(s, position > first ? position : first);
+}
+
+/* The oldest and the newest segment are used only in part. */
+uint64_t
+stream_capacity(const struct stream *s)
+{
+	return (uint64_t)(s->most - 2) << s->segment_bits;
+}
+
+uint64_t
+stream_on_demand_bytes(const struct stream *s)
+{
+	uint64_t blocks = 0;
+	for (uint32_t i = 0; i < STREAM_SEGMENTS_MAX / 64; i++)
+		blocks += (uint64_t)__builtin_popcountll(atomic_load(&s->written[i]));
+	return (blocks - s->memory.own_count) << s->segment_bits;
 }
 
 unsigned

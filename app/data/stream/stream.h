@@ -57,6 +57,9 @@ struct stream {
 	uint32_t segment_bits;
 	uint32_t most;            /* segments that may hold data at a time */
 	_Atomic uint64_t backlog; /* bytes kept though no replica needs them */
+	/* While any bit of awaited is set, so many bytes are kept if that is more. */
+	_Atomic uint64_t extended;
+	_Atomic uint32_t awaited;
 	void (*recall)(void *borrower);
 	void *borrower; /* of stream_lend(), or NULL */
 	/* Positions count from the start of the process and never fall. An
@@ -126,8 +129,13 @@ uint64_t stream_needed(const struct stream *stream);
  * during stream_restart(). It can also read what an earlier history has left. */
 uint64_t stream_end_position(const struct stream *stream);
 uint64_t stream_committed_position(const struct stream *stream);
+uint64_t stream_oldest_position(const struct stream *stream);
 bool stream_read_position(struct stream *stream, uint64_t position, uint8_t *at, size_t len);
 void stream_need_position(struct stream *stream, unsigned reader, uint64_t position);
+/* The first returns how many bytes the stream can keep. The second returns the memory that its
+ * on-demand segments take now. Any thread may call them. */
+uint64_t stream_capacity(const struct stream *stream);
+uint64_t stream_on_demand_bytes(const struct stream *stream);
 /* Drops bytes that no reader needs any more, and passes up to most unused on-demand segments to
  * release(). Returns their number. Any thread may call it. */
 unsigned stream_give_back(struct stream *stream, unsigned most,

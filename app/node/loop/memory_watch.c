@@ -7,16 +7,24 @@
 #include <string.h>
 #include <unistd.h>
 
+#include <rte_eal.h>
+
+#include "app/data/repl/repl.h"
 #include "app/net/port/lazy_pool.h"
 #include "app/node/loop/node.h"
 #include "app/sys/memory/arena.h"
 #include "app/sys/memory/mapping.h"
+#include "app/sys/memory/memory_limits.h"
 #include "app/sys/memory/purge.h"
+#include "proto/base/elapsed.h"
 
 #define MEASURE_US   100000u /* as in Redis */
 #define PASS_US      500000u
 #define LIMITS_US    5000000u
+#define CEILING_US   1000000u
 #define STATUS_BYTES 16384 /* the file lists the user's groups first */
+/* A cgroup also counts page tables, socket buffers and the spare keeper. */
+#define UNSEEN_BYTES (UINT64_C(16) << 20)
 
 static uint64_t
 bytes_after(const char *status, const char *label)
@@ -31,8 +39,30 @@ measure(struct memory_watch *watch)
 	char status[STATUS_BYTES];
 	ssize_t len = pread(watch->status_fd, status, sizeof(status) - 1, 0);
 	status[len > 0 ? len : 0] = '\0';
-	atomic_store(&watch->resident,
-		     bytes_after(status, "\nVmRSS:") + bytes_after(status, "\nHugetlbPages:"));
+	watch->ordinary = bytes_after(status, "\nVmRSS:");
+	atomic_store(&watch->resident, watch->ordinary + bytes_after(status, "\nHugetlbPages:"));
+}
+
+/* Without a free descriptor nothing seems to be available, and the last ceiling stays. */
+static void
+find_ceiling(struct memory_watch *watch)
+{
+	uint64_t available = limits_available();
+	if (available > 0)
+		watch->ceiling = RTE_MIN(limits_of_cgroups(), watch->ordinary + available);
+}
+
+static void
+tell_stream(const struct local_node *node)
+{
+	const struct memory_watch *watch = &node->memory_watch;
+	struct repl *repl = node->repl;
+	if (watch->ceiling == 0)
+		return;
+	uint64_t others = elapsed(stream_on_demand_bytes(&repl->stream), watch->ordinary);
+	uint64_t growth = elapsed(budget_taken(&node->group.budget), node->config->maxmemory);
+	atomic_store(&repl->retention.room, elapsed(others + UNSEEN_BYTES, watch->ceiling));
+	atomic_store(&repl->retention.keys_growth, rte_eal_has_hugepages() ? 0 : growth);
 }
 
 void
@@ -64,6 +94,11 @@ memory_watch_turn(struct local_node *node)
 	}
 	if (now_us >= watch->measure_at_us) {
 		measure(watch);
+		if (now_us >= watch->ceiling_at_us) {
+			find_ceiling(watch);
+			watch->ceiling_at_us = now_us + CEILING_US;
+		}
+		tell_stream(node);
 		watch->measure_at_us = now_us + MEASURE_US;
 	}
 	if (mapping_is_chosen() && now_us >= watch->limits_at_us) {

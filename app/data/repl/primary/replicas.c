@@ -87,13 +87,24 @@ replica_send(struct replica *r, const void *bytes, size_t len)
 	return true;
 }
 
+/* The stream is kept for a replica that has a whole snapshot, unless it is at a limit. */
+static void
+leave(struct repl_lcore *l, struct replica *r)
+{
+	enum replica_cut why = atomic_load(&r->entry->why);
+	if (state_of(r) >= REPLICA_LOADING && !r->without_stream &&
+	    (why == CUT_COUNT || why == CUT_SILENT || why == CUT_NO_ROOM))
+		retention_await_replica(l, r->entry, r->sent);
+	need_stream(l, r, STREAM_NEEDS_NOTHING);
+	set_state(r, REPLICA_FREE);
+}
+
 void
 replica_end(struct repl_lcore *l, struct replica *r)
 {
 	r->client->session.flags |= SESSION_CLOSE_NOW;
 	server_add_wants(l->server, SERVER_WANT_SWEEP);
-	need_stream(l, r, STREAM_NEEDS_NOTHING);
-	set_state(r, REPLICA_FREE);
+	leave(l, r);
 }
 
 void
@@ -174,7 +185,7 @@ replica_option(struct repl_lcore *l, struct client *client, struct span name, st
 	return true;
 }
 
-static void
+void
 replica_name(const struct replica *r, char name[REPLICA_NAME_MAX])
 {
 	char host[REPLICA_HOST_MAX];
@@ -348,13 +359,14 @@ begin_partial(struct repl_lcore *l, struct replica *r)
 		len = add(line, len, l->node->id, REPL_ID_LEN);
 	}
 	len = add(line, len, "\r\n", 2);
-	r->sent = (uint64_t)r->wanted - 1;
+	r->began = r->sent = (uint64_t)r->wanted - 1;
 	replica_name(r, name);
 	notes_add(l->notes, NOTE_NOTICE,
 		  "Partial resynchronization request from %s accepted. Sending %lu bytes of "
 		  "backlog starting from offset %ld.",
 		  name, stream_end(&l->node->stream) - r->sent, r->wanted);
 	need_stream(l, r, r->sent);
+	retention_welcome(l, r->entry);
 	atomic_fetch_add(&l->node->partial_syncs, 1);
 	r->heard = true;
 	atomic_store_explicit(&r->entry->acked, r->sent, memory_order_relaxed);
@@ -517,6 +529,20 @@ awaits_batch(const struct repl_lcore *l, const struct replica *r, uint64_t senda
 	return l->batch_is_open && sendable < r->sent + BATCH_BYTES && !r->terms.in_mode;
 }
 
+/* What is on its way to a stalled replica is lost if the link ends. So unacknowledged bytes are
+ * needed too, but fewer than the backlog has anyway for a replica that keeps up. */
+static void
+renew_need(const struct repl_lcore *l, const struct replica *r)
+{
+	if (state_of(r) != REPLICA_ONLINE || r->without_stream)
+		return;
+	uint64_t backlog = atomic_load_explicit(&l->node->stream.backlog, memory_order_relaxed);
+	uint64_t acked = atomic_load_explicit(&r->entry->acked, memory_order_relaxed);
+	uint64_t unacked = backlog >= REPL_BACKLOG_MIN ? elapsed(acked, r->sent) : 0;
+	uint64_t from = r->sent - sooner(unacked, REPL_BACKLOG_MIN / 4 * 3);
+	need_stream(l, r, greater(from, r->began));
+}
+
 bool
 replica_turn(struct repl_lcore *l)
 {
@@ -530,8 +556,7 @@ replica_turn(struct repl_lcore *l)
 		if (state_of(r) == REPLICA_ONLINE && !awaits_batch(l, r, sendable) &&
 		    replica_send_stream(l, r, sendable)) {
 			busy = true;
-			if (state_of(r) != REPLICA_FREE && !r->without_stream)
-				need_stream(l, r, r->sent);
+			renew_need(l, r);
 		}
 		if (r->without_stream)
 			busy |= end_if_served(l, r);
@@ -638,9 +663,8 @@ repl_client_gone(struct repl_lcore *l, const struct client *client)
 		}
 		send_file_forget(r);
 		*p = r->next;
-		need_stream(l, r, STREAM_NEEDS_NOTHING);
 		atomic_store_explicit(&r->entry->acked, 0, memory_order_relaxed);
-		set_state(r, REPLICA_FREE);
+		leave(l, r);
 		atomic_store(&r->entry->taken, false);
 		if (r->terms.in_mode) /* writes may have to be refused */
 			idle_wake(&l->node->idles[0]);

@@ -24,8 +24,8 @@ struct replica {
 	struct replica_entry *entry;
 	struct span id; /* the replication id it asked for */
 	char id_text[REPL_ID_LEN];
-	int64_t wanted; /* PSYNC's offset: the next byte */
-	uint64_t sent;  /* stream offset */
+	int64_t wanted;       /* PSYNC's offset: the next byte */
+	uint64_t began, sent; /* stream offsets */
 	/* For the keeper: a byte's position in the connection, minus its offset in the stream. */
 	uint32_t stream_shift;
 	_Atomic bool has_shift;
@@ -45,6 +45,7 @@ struct replica {
 	uint64_t moved_at_us;   /* when it last took bytes, or had none to take */
 	uint64_t newline_at_us; /* of the next newline, while it waits for a snapshot */
 	uint64_t soft_at_us;    /* beyond the soft output limit since; 0: it is not */
+	uint64_t soft_lag;      /* its unsent bytes at that time */
 	/* snapshot */
 	char mark[REPL_ID_LEN];
 	uint64_t crc, total;          /* checksum and number of its bytes so far */
@@ -106,6 +107,8 @@ void replica_end(struct repl_lcore *l, struct replica *r);
 /* Ends its connection, so that it comes back with PSYNC and begins anew. */
 void replica_cut_off(struct repl_lcore *l, struct replica *r, enum replica_cut why);
 
+/* Writes its host and port, for the log. */
+void replica_name(const struct replica *r, char name[REPLICA_NAME_MAX]);
 /* Counts why the replica needs a full sync, and logs it in redis-server's words. */
 void replica_log_full_sync(const struct repl_lcore *l, const struct replica *r);
 
@@ -124,5 +127,5 @@ void replica_send_part(struct repl_lcore *l, struct replica *r, struct remote_pa
 
 /* send_stream.c. Sends the stream up to committed, and returns true if anything was sent. */
 bool replica_send_stream(struct repl_lcore *l, struct replica *r, uint64_t committed);
-/* Disconnects the replica if it exceeds client-output-buffer-limit replica. */
+/* Disconnects the replica if it exceeds its output limit, or the stream's budget. */
 void replica_limit_output(struct repl_lcore *l, struct replica *r, uint64_t committed);

@@ -44,8 +44,9 @@ begin_full(struct repl_lcore *l, struct replica *r, uint64_t offset)
 	struct repl *repl = l->node;
 	char line[REPLICA_LINE_MAX];
 	replica_log_full_sync(l, r);
-	r->sent = offset;
+	r->began = r->sent = offset;
 	need_stream(l, r, r->without_stream ? STREAM_NEEDS_NOTHING : offset);
+	retention_welcome(l, r->entry);
 	atomic_fetch_add(&repl->full_syncs, 1);
 	atomic_fetch_add(&repl->partial_refused, r->id.len > 0); /* it had a history */
 	set_state(r, REPLICA_SNAPSHOT);

@@ -99,27 +99,54 @@ replica_send_stream(struct repl_lcore *l, struct replica *r, uint64_t committed)
 	return sent;
 }
 
+/* Under the default limit, a replica that syncs has time for as long as its lag falls. */
+static bool
+exceeds_soft_limit(const struct repl_lcore *l, struct replica *r, uint64_t unsent, bool syncs)
+{
+	const struct config *config = server_config(l->server);
+	if (config->replica_output_soft == 0 || unsent < config->replica_output_soft ||
+	    (syncs && state_of(r) != REPLICA_ONLINE)) {
+		r->soft_at_us = 0;
+		return false;
+	}
+	bool is_due = l->now_us - r->soft_at_us > config->replica_output_soft_s * UINT64_C(1000000);
+	if (r->soft_at_us != 0 && !(is_due && syncs && unsent < r->soft_lag))
+		return is_due;
+	r->soft_at_us = l->now_us;
+	r->soft_lag = unsent;
+	return false;
+}
+
+static void
+cut_off_beyond_budget(struct repl_lcore *l, struct replica *r, uint64_t unsent, uint64_t budget)
+{
+	char name[REPLICA_NAME_MAX];
+	replica_name(r, name);
+	notes_add(l->notes, NOTE_WARNING,
+		  "Replica %s lags by %lu MB. The stream's budget is %lu MB, and is set by %s",
+		  name, unsent >> 20, budget >> 20,
+		  stream_limit_text(atomic_load(&l->node->retention.limit)));
+	replica_cut_off(l, r, CUT_BACKLOG);
+}
+
 /* A replica has no output buffer of its own. The limits are for what the stream still keeps for it.
  * Neither its snapshot nor the bytes that its connection has taken count, as in Redis. The hard
- * limit is at least the backlog, as in Redis's checkClientOutputBufferLimits(). */
+ * limit is at least the backlog, as in Redis's checkClientOutputBufferLimits(). Until the replica
+ * has caught up, the budget takes the place of the default one. */
 void
 replica_limit_output(struct repl_lcore *l, struct replica *r, uint64_t committed)
 {
 	const struct config *config = server_config(l->server);
-	uint64_t hard = config->replica_output_limit, soft = config->replica_output_soft;
 	uint64_t unsent = committed > r->sent ? committed - r->sent : 0;
+	uint64_t budget = atomic_load_explicit(&l->node->retention.budget, memory_order_relaxed);
+	bool syncs = !r->caught_up && !retention_has_own_limit(l);
+	uint64_t hard = syncs ? 0 : config->replica_output_limit;
 	if (hard != 0 && hard < config->repl_backlog_size)
 		hard = config->repl_backlog_size;
-	if (soft == 0 || unsent < soft)
-		r->soft_at_us = 0;
-	else if (r->soft_at_us == 0)
-		r->soft_at_us = l->now_us;
-	uint64_t soft_us = (uint64_t)config->replica_output_soft_s * 1000000;
-	if (r->sent < stream_oldest(&l->node->stream))
-		replica_cut_off(l, r, CUT_BACKLOG);
-	else if ((hard != 0 && unsent >= hard) ||
-		 (r->soft_at_us != 0 && l->now_us - r->soft_at_us > soft_us))
+	if ((hard != 0 && unsent >= hard) || exceeds_soft_limit(l, r, unsent, syncs))
 		replica_cut_off(l, r, CUT_OUTPUT_LIMIT);
+	else if (unsent > budget || r->sent < stream_oldest(&l->node->stream))
+		cut_off_beyond_budget(l, r, unsent, budget);
 }
 
 /* Returns whether the rest of the send queue waits for the replica or the path, and would still be

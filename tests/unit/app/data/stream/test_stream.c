@@ -131,6 +131,25 @@ START_TEST(a_replica_gets_all_it_needs_as_long_as_there_is_memory)
 }
 END_TEST
 
+START_TEST(the_backlog_is_extended_while_a_replica_is_awaited)
+{
+	begin();
+	stream.extended = 20 * SEGMENT;
+	append(10 * SEGMENT);
+	uint64_t oldest = stream_oldest(&stream);
+	ck_assert_uint_gt(oldest, 0);
+	stream.awaited = 1;
+	append(15 * SEGMENT);
+	ck_assert(reads(oldest, 25 * SEGMENT - oldest));
+	append(15 * SEGMENT);
+	ck_assert(reads(20 * SEGMENT, 20 * SEGMENT));
+	ck_assert_uint_le(stream_on_demand_bytes(&stream), (22 - OWN) * SEGMENT);
+	stream.awaited = 0;
+	ck_assert_uint_gt(stream_give_back(&stream, 100, release), 10);
+	ck_assert_uint_le(stream_on_demand_bytes(&stream), 8 * SEGMENT);
+}
+END_TEST
+
 START_TEST(memory_that_no_replica_needs_any_more_is_given_back)
 {
 	begin();
@@ -323,6 +342,7 @@ main(void)
 			 the_backlog_is_kept_and_what_is_older_is_refused,
 			 a_replica_gets_all_it_needs_as_long_as_there_is_memory,
 			 memory_that_no_replica_needs_any_more_is_given_back,
+			 the_backlog_is_extended_while_a_replica_is_awaited,
 			 steady_writes_use_the_same_memory_again,
 			 a_new_history_counts_from_its_offset_and_holds_nothing_older,
 			 a_backlog_may_grow_and_shrink_while_it_is_written,
