@@ -38,6 +38,7 @@
 #include "app/sys/process/eal_defaults.h"
 #include "app/sys/process/launch.h"
 #include "app/sys/process/libraries.h"
+#include "app/sys/process/open_files.h"
 #include "app/sys/process/relaunch.h"
 #include "app/sys/process/service.h"
 #include "app/sys/process/stopping.h"
@@ -473,6 +474,14 @@ await_stopping_nodes(const struct footprint *own)
 	stopping_await_others(own, STOPPING_WAIT_MS - STOPPING_QUIET_MS);
 }
 
+static void
+take_place(const struct footprint *footprint, struct service *service)
+{
+	service->records = footprint_open_records();
+	keeper_relieve_others(footprint, service->records);
+	footprint_record(footprint, service->records, getpid());
+}
+
 static int
 run(struct config *config, const struct config_files *files, struct launch *launch,
     struct ending *ending)
@@ -496,14 +505,19 @@ run(struct config *config, const struct config_files *files, struct launch *laun
 		return fail("daemonize: cannot fork");
 	if (control_signals_install() < 0)
 		return fail("cannot block signals");
-	service.records = footprint_open_records();
-	keeper_relieve_others(&footprint, service.records);
-	footprint_record(&footprint, service.records, getpid());
+	/* Such an EAL needs nothing that a keeper holds, so the two can work at the same time. */
+	bool eal_is_private = config_is_portless(config) && launch->eal_count <= 1;
+	if (!eal_is_private)
+		take_place(&footprint, &service);
+	if (shared)
+		open_files_prepare(config->maxclients);
 	if (shared && !eal_defaults_add(launch, config))
 		return fail("out of memory");
 	if ((shared ? eal_start_without_port : eal_start)(launch->eal_count, launch->eal, &lcores,
 							  error) < 0)
 		return fail(error);
+	if (eal_is_private)
+		take_place(&footprint, &service);
 	if (mapping_is_chosen())
 		libraries_release_pages();
 	int status = EXIT_FAILURE;

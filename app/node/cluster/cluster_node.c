@@ -41,6 +41,8 @@
 /* A data lcore counts as stalled after a tenth of cluster-node-timeout, within these bounds. */
 #define DATA_STALL_MS_MIN UINT64_C(50)
 #define DATA_STALL_MS_MAX UINT64_C(500)
+/* This is less than HEALTH_WRITABLE_MS, so no command waits that would have been served. */
+#define ROLE_WAIT_US 1000000
 
 static const uint32_t *
 maybe_keys(void)
@@ -824,6 +826,8 @@ cluster_node_create(const struct cluster_node_options *options, char error[CLUST
 	}
 	forget_lost_address(node);
 	atomic_store(&options->facts->undecided, node->cluster->restart.state != RESTART_DECIDED);
+	if (node_votes(&node->cluster->nodes[0]) && restart_has_replica(node->cluster))
+		options->facts->role_awaited_until_us = options->now_us + ROLE_WAIT_US;
 	options->facts->may_get_copy = restart_may_get_copy(node->cluster);
 	return node;
 }

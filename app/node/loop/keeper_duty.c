@@ -12,8 +12,13 @@
 #include "app/node/loop/node.h"
 #include "app/sys/memory/arena.h"
 #include "app/sys/threads/log.h"
+#include "app/sys/threads/monotonic.h"
 
 #define MARGIN_S 10 /* beyond keeper-timeout: for the resets, and to close the port */
+/* After a crash, a new node has to wait so long for the repetitions of the notice and the resets,
+ * and for a replica that has not got its stream. */
+#define NOTICES_MS 100u
+#define STREAMS_MS 1000u
 
 /* Send queues may lie among the keys, so the streams come first. Returns whether more is left. */
 static bool
@@ -29,11 +34,19 @@ free_some_memory(struct keeper_duty *duty)
 	return false;
 }
 
+/* A supervisor may restart the node at once, which must not cost a write or the quick election. */
+static bool
+may_hurry(const struct keeper_duty *duty, uint64_t ms)
+{
+	return ms >= (aftermath_streams(duty->aftermath)->open_count > 0 ? STREAMS_MS : NOTICES_MS);
+}
+
 static void
 take_turns(void *keeper_duty)
 {
 	struct keeper_duty *duty = keeper_duty;
-	bool has_files = true;
+	uint64_t begun_ms = monotonic_ms();
+	bool has_files = true, is_wanted = false, has_crashed = duty->backlog != NULL;
 	for (uint32_t us; (us = aftermath_turn(duty->aftermath)) != AFTERMATH_OVER;) {
 		if (has_files && aftermath_has_reset_clients(duty->aftermath)) {
 			keeper_dismiss_spare(&duty->keeper);
@@ -42,7 +55,8 @@ take_turns(void *keeper_duty)
 		}
 		if (!has_files && free_some_memory(duty))
 			us = 0;
-		if (!keeper_rest(us))
+		is_wanted |= !keeper_rest(us);
+		if (is_wanted && (!has_crashed || may_hurry(duty, monotonic_ms() - begun_ms)))
 			aftermath_hurry(duty->aftermath);
 	}
 }

@@ -119,6 +119,9 @@ judge(const struct serve *serve, const struct client *client, struct call *call,
 		return paused;
 	if (call_awaits_sync(serve->of.server, call))
 		return VERDICT_SHARD;
+	if (__builtin_expect(serve->of.repl->awaits_role, false) && call->admitted &&
+	    call->key.at != NULL)
+		return VERDICT_ROLE;
 	if (c.inside_script)
 		return runs_inside_script(call) ? VERDICT_RUN : VERDICT_SCRIPT;
 	if (call->locks != 0 && serve_others_resume(serve) && c.runs_here)

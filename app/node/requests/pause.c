@@ -1,5 +1,6 @@
 /* app/node/requests/pause.c - commands that wait for the end of a pause (CLIENT PAUSE, a manual
- * failover, SHUTDOWN) or of a MIGRATE of their keys, or for their shard (app/db/exec/sync_wait.h).
+ * failover, SHUTDOWN) or of a MIGRATE of their keys, for their shard (app/db/exec/sync_wait.h),
+ * or for the role of a primary that has restarted.
  *
  * They run in the order in which they came. After a pause they also run before all that comes
  * later, on any lcore: the others hold their calls back meanwhile.

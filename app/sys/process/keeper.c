@@ -551,7 +551,7 @@ keeper_relieve_others(const struct footprint *own, int records)
 	DIR *processes = proc_has_our_numbers() ? opendir("/proc") : NULL;
 	if (processes == NULL)
 		return;
-	/* NOLINTNEXTLINE(concurrency-mt-unsafe): there is no other thread yet */
+	/* NOLINTNEXTLINE(concurrency-mt-unsafe): no other thread reads this folder */
 	for (const struct dirent *entry; (entry = readdir(processes)) != NULL;) {
 		pid_t pid = (pid_t)strtol(entry->d_name, NULL, 10);
 		if (pid > 0)

@@ -60,5 +60,6 @@ bool keeper_try(void (*step)(void *owner), void *owner);
 bool keeper_rest(uint32_t us);
 
 /* Tells the keepers of ended nodes in our network and PID namespaces to leave if their
- * footprints overlap ours, and waits until they have. Call it before EAL starts. */
+ * footprints overlap ours, and waits until they have. Call it before the node opens its port, its
+ * sockets or files of EAL. */
 void keeper_relieve_others(const struct footprint *own, int records);

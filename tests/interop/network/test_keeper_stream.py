@@ -6,6 +6,7 @@ import pathlib
 import random
 import re
 import signal
+import time
 
 import pytest
 
@@ -163,10 +164,12 @@ def test_a_replica_that_is_gone_does_not_keep_the_next_node_from_starting():
         client, replica = follow((NODE_IP, PORT))
         with client, replica, dropping(to_port_of(replica)):
             client.call("SET", "last", "write")
+            killed_at = time.monotonic()
             node.kill()
             old = node.process.pid
             node.start()
             assert not keeper.keepers_of(old)
+            assert time.monotonic() - killed_at > 1.25, "a prompt restart cuts the keeper's work short"
 
 
 def test_a_replica_is_elected_although_the_last_segment_and_the_notice_were_lost():

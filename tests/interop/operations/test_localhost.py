@@ -32,6 +32,12 @@ def readable_certificates(host):
     return certificates
 
 
+def test_the_table_of_descriptors_need_not_grow_for_new_clients():
+    with Localhost() as host:
+        status = pathlib.Path(f"/proc/{host.node(PORT).pid}/status").read_text()
+        assert int(re.search(r"FDSize:\s*(\d+)", status)[1]) > int(ask(HOME, "CONFIG", "GET", "maxclients")[1])
+
+
 def test_the_bare_command_serves_localhost_on_one_core_and_refuses_strangers(host):
     run("ip", "address", "add", OTHER_IP, "dev", "lo")
     one_core = ("taskset", "-c", max(os.sched_getaffinity(0)), host.program)
