@@ -12,19 +12,24 @@
 #include "app/sys/threads/folder.h"
 #include "app/sys/threads/log.h"
 #include "proto/base/assert.h"
+#include "proto/base/elapsed.h"
+
+#define WRITE_STEP (4 * FILE_PIECE_SIZE)
 
 /* ---- on the helper ---- */
 
-/* Starts the writeback of a piece, and waits for that of the one before. Otherwise an fsync() that
- * a vote waits for would have to flush all of them. */
-static void
+/* Starts the writeback of a step, and waits for that of the one before. Otherwise an fsync() that
+ * a vote waits for would have to flush all of them. The kernel reports a failed writeback only
+ * once, so the fsync() at the end would not. */
+static int
 write_out(const struct file_piece *piece)
 {
-	int fd = piece->file->fd;
-	sync_file_range(fd, (off_t)piece->offset, (off_t)piece->len, SYNC_FILE_RANGE_WRITE);
-	if (piece->offset >= FILE_PIECE_SIZE)
-		sync_file_range(fd, (off_t)(piece->offset - FILE_PIECE_SIZE), FILE_PIECE_SIZE,
-				SYNC_FILE_RANGE_WAIT_BEFORE);
+	uint64_t end = piece->offset + piece->len, from = elapsed(2 * WRITE_STEP, end);
+	if (end % WRITE_STEP != 0)
+		return 0;
+	int rc = sync_file_range(piece->file->fd, (off_t)from, (off_t)(end - from),
+				 SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE);
+	return rc < 0 && (errno == EIO || errno == ENOSPC) ? -errno : 0;
 }
 
 static void
@@ -41,9 +46,9 @@ run_write(struct disk_job *job)
 	}
 	if (job->result == 0)
 		job->result = disk_write_all(f->fd, piece->bytes, piece->len);
-	f->failed = job->result;
 	if (job->result == 0)
-		write_out(piece);
+		job->result = write_out(piece);
+	f->failed = job->result;
 }
 
 static void

@@ -40,6 +40,9 @@
 /* The only length within a block for which stock servers have two incompatible listpack forms
  * (listpack.c, format_back()). Such a string is kept out of listpacks. */
 #define UNPORTABLE_LEN 16378u
+/* After so many strings of a similar length that did not shrink, only one in so many is tried. The
+ * number is prime, so that a regular pattern of values does not hide those that would. */
+#define TRIES_IN_VAIN 31u
 
 enum form {
 	FORM_NONE,     /* between two keys */
@@ -81,6 +84,7 @@ struct rdb_compress {
 		uint64_t blank;     /* offset of that number; NO_BLANK: it is not compressed */
 		size_t block_len;
 	} string;
+	uint32_t unshrunk[32]; /* strings in a row, by the number of bits of their length */
 	uint8_t output[OUTPUT_SIZE], scratch[BLOCK];
 	struct sorted_item sorted[SORTED_MAX];
 	struct rdb_strings strings;
@@ -132,7 +136,17 @@ put_number(struct rdb_compress *c, uint64_t number)
 static void
 put_string(struct rdb_compress *c, struct span bytes)
 {
+	uint32_t *unshrunk = &c->unshrunk[__builtin_clz((uint32_t)bytes.len | 1)];
+	size_t before = c->len;
+	if (bytes.len >= RDB_PACK_MIN && ++*unshrunk > TRIES_IN_VAIN &&
+	    *unshrunk % TRIES_IN_VAIN != 0) {
+		put_number(c, bytes.len);
+		put_bytes(c, bytes.at, bytes.len);
+		return;
+	}
 	end_item(c, rdb_write_string(begin_item(c), bytes));
+	if (bytes.len >= RDB_PACK_MIN && c->len - before < bytes.len)
+		*unshrunk = 0;
 }
 
 static bool
@@ -612,14 +626,13 @@ take_records(struct rdb_compress *c, struct span *bytes)
 {
 	const struct rdb_item *item = &c->reader.item;
 	struct span rest = rdb_records_in(&c->reader, *bytes);
-	bool whole = true;
 	rest.len = rest.len < SLICE ? rest.len : SLICE;
 	if (rest.len == 0)
 		return false;
-	struct rdb_writer *w = begin_item(c);
-	while (whole && rdb_take_record(&c->reader, &rest))
-		whole = write_key(w, item, item->type) && rdb_write_string(w, item->bytes);
-	end_item(c, whole);
+	while (rdb_take_record(&c->reader, &rest)) {
+		end_item(c, write_key(begin_item(c), item, item->type));
+		put_string(c, item->bytes);
+	}
 	struct span used = {bytes->at, (size_t)(rest.at - bytes->at)};
 	rdb_reader_pass(&c->reader, used);
 	*bytes = (struct span){rest.at, bytes->len - used.len};

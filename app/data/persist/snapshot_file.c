@@ -8,7 +8,9 @@
 
 #include "app/data/persist/persist.h"
 #include "app/sys/threads/folder.h"
+#include "app/sys/threads/monotonic.h"
 #include "proto/base/crc64.h"
+#include "proto/base/elapsed.h"
 #include "proto/rdb/writer.h"
 
 /* Bytes after which the helper thread waits until the disk has them. Small steps make a save take
@@ -16,6 +18,10 @@
  * latency during a save is what scripts/bench-sync --only snapshot measures. */
 #define GENTLE_STEP ((uint64_t)64 << 10)
 #define URGENT_STEP ((uint64_t)4 << 20) /* as rdb-save-incremental-fsync of Redis */
+/* On a disk with a long latency, a step has so many bytes for each microsecond of the shortest
+ * wait. It then delays others about as much as that latency does anyway. */
+#define STEP_BYTES_PER_US 128u
+#define FIRST_STEPS       4u /* are gentle, so that one slow wait decides nothing */
 
 /* ---- on the helper ---- */
 
@@ -25,15 +31,21 @@
 static int
 write_out(struct snapshot_file *file)
 {
-	uint64_t begun = file->size - file->size % file->step;
-	if (begun <= file->written_out)
+	uint64_t step = file->step, begun = file->size - file->size % GENTLE_STEP;
+	if (file->waits >= FIRST_STEPS)
+		step = greater(step, sooner(file->least_wait_us * STEP_BYTES_PER_US, URGENT_STEP));
+	if (begun < file->written_out + step - step % GENTLE_STEP)
 		return 0;
+	uint64_t began_us = monotonic_us();
 	int rc = sync_file_range(file->fd, (off_t)file->written_out,
 				 (off_t)(begun - file->written_out),
 				 SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
-	file->written_out = begun;
 	/* The kernel reports a failed writeback only once, so fsync() would not. */
-	return rc < 0 && (errno == EIO || errno == ENOSPC) ? -errno : 0;
+	rc = rc < 0 && (errno == EIO || errno == ENOSPC) ? -errno : 0;
+	file->least_wait_us = sooner(file->least_wait_us, monotonic_us() - began_us);
+	file->waits++;
+	file->written_out = begun;
+	return rc;
 }
 
 int
@@ -195,7 +207,8 @@ snapshot_file_begin(struct persist_lcore *first, struct snapshot_file *file,
 		.fill_in = fill_in,
 		.owner = file};
 	file->error = 0;
-	file->crc = file->size = file->written_out = 0;
+	file->crc = file->size = file->written_out = file->waits = 0;
+	file->least_wait_us = UINT64_MAX;
 	file->step = urgent ? URGENT_STEP : GENTLE_STEP;
 	file->taking = true;
 	file->given_up = NULL;

@@ -70,6 +70,7 @@ struct snapshot_file {
 	struct rdb_compress *compress;
 	struct allocator heap;
 	uint64_t crc, size, written_out;
+	uint64_t waits, least_wait_us; /* for the disk, after each step */
 	_Atomic uint64_t step;         /* snapshot_file_hurry() may raise it at any time */
 	char temporary[DISK_PATH_MAX]; /* the owner sets it before snapshot_file_begin() */
 };

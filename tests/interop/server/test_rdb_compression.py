@@ -83,6 +83,19 @@ def test_migrate_compresses_a_string_only_with_rdbcompression(setting):
             assert lab.ask("r2", "GET", source) == b"x" * 10000
 
 
+def test_text_is_still_compressed_among_values_that_do_not_shrink(tmp_path):
+    """The noise has the length of the text, and comes first: it is in the lower database."""
+    chance = random.Random(1)
+    commands = [*(["SET", i, chance.randbytes(1500)] for i in range(300)), ["SELECT", 1],
+                *(["SET", i, chance.randbytes(1500) if i % 4 == 0 else html(chance, 200)[:1500]]
+                  for i in range(2000))]
+    with Node() as node, RedisServer(str(tmp_path)) as theirs:
+        ours = node.redis()
+        write(ours, commands)
+        write(theirs, commands)
+        assert saved_size(ours, node.folder) <= 1.1 * saved_size(theirs, tmp_path)
+
+
 def scores():
     doubles = struct.unpack("2000d", random.Random(1).randbytes(16000))
     return [["ZADD", f"scores:{i // 100}", repr(x), i] for i, x in enumerate(doubles) if x == x]
