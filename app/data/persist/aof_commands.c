@@ -10,6 +10,7 @@
 #include "app/db/store/allocator.h"
 #include "app/db/store/buffer.h"
 #include "app/db/store/entry.h"
+#include "proto/base/bytes.h"
 #include "proto/base/crc64.h"
 #include "proto/rdb/dump.h"
 #include "proto/rdb/reader.h"
@@ -19,6 +20,8 @@
 #define ITEMS_MAX    64u /* of one command; Redis: AOF_REWRITE_ITEMS_PER_CMD */
 #define OUTPUT_SIZE  ((size_t)64 << 10)
 #define SCRATCH_SIZE 4096u
+#define HEAD_SIZE    ((size_t)128 << 10) /* a head ends with the item that reaches this */
+#define COUNT_AT     2u                  /* in a head's payload, after the type and RDB_LEN_32 */
 /* Stands for RDB_KEYS_FORMAT_AUX. An annotation would be an error for redis-cli --pipe. */
 #define FROM_REDIS "*2\r\n$4\r\nECHO\r\n$22\r\n" RDB_KEYS_FORMAT_AUX " redis\r\n"
 
@@ -38,6 +41,13 @@ struct aof_commands {
 	struct buffer key, room;
 	struct buffer held; /* a name whose score or expiry follows, or the payload for RESTORE */
 	bool restores;      /* the current key's bytes are collected in held */
+	bool prefers_restore;
+	struct { /* the first items of a collection, while restores is set and form has a command */
+		uint32_t items;
+		size_t len;         /* of held, up to the end of the last of them */
+		bool has_name;      /* the first word of the next item has been read */
+		struct buffer name; /* that word, if it is the field of a hash */
+	} head;
 	struct form form;
 	uint64_t words_left, command_words_left; /* of the key, and of its current command */
 	int64_t expire_ms;
@@ -117,6 +127,12 @@ put_item_word(struct aof_commands *c, struct span word)
 
 /* ---- events ---- */
 
+static bool
+has_times(uint8_t type)
+{
+	return type == RDB_TYPE_HASH_TTL || type == RDB_TYPE_HASH_TTL_REDIS;
+}
+
 static void
 begin_key(struct aof_commands *c, const struct rdb_item *item)
 {
@@ -125,7 +141,9 @@ begin_key(struct aof_commands *c, const struct rdb_item *item)
 	c->expire_ms = item->expire_ms;
 	c->form = forms[item->type];
 	c->words_left = 1; /* a collection's count follows */
-	c->restores = c->form.command == NULL;
+	c->restores =
+		c->form.command == NULL ||
+		(c->prefers_restore && item->type != RDB_TYPE_STRING && !has_times(item->type));
 	if (c->restores)
 		append(c, &c->held, (struct span){&item->type, 1});
 }
@@ -142,10 +160,50 @@ put_restore(struct aof_commands *c)
 	resp_bulk(&c->w, bytes_of(&c->held));
 }
 
+/* Restores the whole items that have been collected. What follows becomes commands. */
+static void
+end_head(struct aof_commands *c)
+{
+	c->restores = false;
+	c->held.len = c->head.len;
+	c->words_left -= (uint64_t)c->head.items * c->form.words;
+	store_be32(c->held.at + COUNT_AT, c->head.items);
+	if (c->head.items > 0)
+		put_restore(c);
+	if (c->head.has_name)
+		put_item_word(c, bytes_of(&c->head.name));
+}
+
+static void
+take_head_part(struct aof_commands *c, enum rdb_event event, const struct rdb_item *item)
+{
+	static const uint8_t blank[1 + sizeof(uint32_t)] = {RDB_LEN_32};
+	if (event == RDB_COUNT) {
+		c->words_left = item->number * c->form.words;
+		c->held.len = 1;
+		append(c, &c->held, (struct span){blank, sizeof(blank)});
+		c->head.items = 0;
+	} else if (c->form.words == 2 && !c->head.has_name) {
+		c->head.has_name = true;
+		c->head.name.len = 0;
+		if (item->type == RDB_TYPE_HASH)
+			append(c, &c->head.name, item->bytes);
+		return;
+	} else {
+		c->head.items++;
+	}
+	c->head.has_name = false;
+	c->head.len = c->held.len;
+	if (c->held.len >= HEAD_SIZE)
+		end_head(c);
+}
+
 static void
 end_key(struct aof_commands *c)
 {
-	if (c->restores)
+	if (c->restores && c->form.command != NULL)
+		end_head(c);
+	else if (c->restores)
 		put_restore(c);
 	c->restores = false;
 	if (c->expire_ms == RDB_NO_EXPIRE)
@@ -196,7 +254,7 @@ static void
 take_part(struct aof_commands *c, enum rdb_event event, const struct rdb_item *item)
 {
 	char score[DOUBLE_TEXT_MAX];
-	if (item->type == RDB_TYPE_HASH_TTL || item->type == RDB_TYPE_HASH_TTL_REDIS) {
+	if (has_times(item->type)) {
 		take_timed_part(c, event, item);
 	} else if (event == RDB_COUNT) {
 		c->words_left = item->number * c->form.words;
@@ -216,7 +274,10 @@ static void
 take(struct aof_commands *c, enum rdb_event event)
 {
 	const struct rdb_item *item = &c->reader.item;
+	bool in_head = c->restores && c->form.command != NULL;
 	if (event == RDB_ROOM) {
+		if (in_head && item->number > HEAD_SIZE)
+			end_head(c);
 		if (buffer_reserve(&c->room, c->allocator, item->number + 1)) /* never NULL */
 			rdb_reader_room(&c->reader, c->room.at);
 		else
@@ -244,6 +305,8 @@ take(struct aof_commands *c, enum rdb_event event)
 		aof_commands_flush(c);
 	} else if (event > RDB_FILE_END) {
 		c->error = -EINVAL;
+	} else if (event > RDB_KEY && in_head) {
+		take_head_part(c, event, item);
 	} else if (event > RDB_KEY && !c->restores) {
 		take_part(c, event, item);
 	}
@@ -272,6 +335,12 @@ aof_commands_create(struct allocator *allocator, aof_commands_output output, voi
 	if (stamp_s != 0)
 		c->w.at += snprintf((char *)c->output, OUTPUT_SIZE, "#TS:%lu\r\n", stamp_s);
 	return c;
+}
+
+void
+aof_commands_prefer_restore(struct aof_commands *c)
+{
+	c->prefers_restore = true;
 }
 
 int
@@ -306,5 +375,6 @@ aof_commands_free(struct aof_commands *c)
 	buffer_free(&c->key, a);
 	buffer_free(&c->room, a);
 	buffer_free(&c->held, a);
+	buffer_free(&c->head.name, a);
 	a->release(a, c, sizeof(*c));
 }

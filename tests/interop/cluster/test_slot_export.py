@@ -43,6 +43,13 @@ def fill(address, db=0):
                 ["SET", f"{tag}long", bytes(range(256)) * 5000], ["SET", f"{tag}empty", ""],
                 ["RPUSH", f"{tag}list", *range(20000)], ["SADD", f"{tag}set", *range(700), "a"],
                 ["ZADD", f"{tag}zset", "-inf", "low", *range(600)],
+                # Only the first 128 KB of a collection are restored, and no longer item is.
+                ["HSET", f"{tag}long value", *range(40), "field", "v" * 200000, "z", 1],
+                ["HSET", f"{tag}only long", "f" * 5000, "v" * 200000],
+                ["RPUSH", f"{tag}long items", "a" * 200000, 1, "b" * 100000, "c" * 100000, 2],
+                ["SADD", f"{tag}long member", 1, "m" * 200000, "z"],
+                ["ZADD", f"{tag}many", *(word for i in range(3000) for word in (i / 7, f"{i:060}"))],
+                ["HSET", f"{tag}many fields", *(f"{i:060}" for i in range(6000))],
                 ["HSET", f"{tag}hash", *range(600)], ["HSET", f"{tag}timed", *range(600)],
                 ["HPEXPIREAT", f"{tag}timed", LATER_MS, "FIELDS", 2, 0, 2],
                 *(["XADD", f"{tag}stream", f"{i}-1", "f", i] for i in range(1, 250)),

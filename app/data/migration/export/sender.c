@@ -69,6 +69,7 @@ sender_begin(struct sender *s, struct channel *channel, const struct slot_bitmap
 		s->snapshot_ended = true;
 		return;
 	}
+	aof_commands_prefer_restore(s->converter);
 	convert(s, (struct span){header, snapshot_header(s->persist, NULL, reader, header)});
 	snapshot_begin_slots(s->persist, &to_target, s, slots, reader);
 }
