@@ -9,11 +9,8 @@
 #include "proto/base/crc64.h"
 #include "proto/rdb/packed.h"
 
-#define STREAM_ID_SIZE 16u
-
 struct skim {
 	const uint8_t *at, *end;
-	uint64_t gained; /* by decompression */
 };
 
 static inline bool
@@ -45,66 +42,6 @@ take_length(struct skim *s, uint64_t *length)
 }
 
 static inline bool
-skip_string(struct skim *s)
-{
-	uint64_t size, len;
-	if (s->at == s->end || s->at[0] < RDB_STRING_I8)
-		return take_length(s, &size) && skip(s, size);
-	uint8_t form = *s->at++;
-	if (form <= RDB_STRING_I32)
-		return skip(s, 1u << (form - RDB_STRING_I8));
-	if (form != RDB_STRING_LZF || !take_length(s, &size) || !take_length(s, &len) ||
-	    len > UINT32_MAX)
-		return false;
-	s->gained += len > size ? len - size : 0;
-	return skip(s, size);
-}
-
-static const char *
-end_of_loop(const char *step)
-{
-	for (int open = 1; open > 0; step++)
-		open += (*step == '(') - (*step == ')');
-	return step - 1;
-}
-
-/* Follows a program to its end, or to that of the loop in which step is. Each letter takes at least
- * one byte, so the input bounds the loops. */
-static bool
-follow(struct skim *s, const char *step)
-{
-	for (bool ok = true; ok; step++) {
-		uint64_t number;
-		switch (*step) {
-		case '.':
-		case ')':
-			return true;
-		case 'S':
-			ok = skip_string(s);
-			break;
-		case 'L':
-			ok = take_length(s, &number);
-			break;
-		case 'D':
-		case 'M':
-			ok = skip(s, sizeof(uint64_t));
-			break;
-		case 'I':
-			ok = skip(s, STREAM_ID_SIZE);
-			break;
-		case '(':
-			for (ok = take_length(s, &number); ok && number > 0; number--)
-				ok = follow(s, step + 1);
-			step = end_of_loop(step + 1);
-			break;
-		default:
-			return false;
-		}
-	}
-	return false;
-}
-
-static inline bool
 take_opcode(struct skim *s, struct rdb_item *item)
 {
 	const uint8_t *at = s->at;
@@ -132,21 +69,6 @@ take_head(struct skim *s, enum rdb_dialect dialect, struct rdb_item *item)
 		item->type = *s->at++;
 	} while (item->type >= RDB_OP_MIN && take_opcode(s, item));
 	return rdb_value_program(item->type, dialect);
-}
-
-bool
-rdb_skim(const struct rdb_reader *r, struct span in, struct rdb_record *record)
-{
-	struct skim s = {in.at, in.at + in.len, 0};
-	struct rdb_item item;
-	const char *program = take_head(&s, r->dialect, &item);
-	if (program == NULL || !skip_string(&s) || !follow(&s, program))
-		return false;
-	record->type = item.type;
-	record->expire_ms = item.expire_ms;
-	record->size = (size_t)(s.at - in.at);
-	record->expanded = record->size + s.gained;
-	return true;
 }
 
 /* An integer's digits go to text. */
@@ -188,7 +110,7 @@ take_value(struct skim *s, struct rdb_reader *r)
 bool
 rdb_take_record(struct rdb_reader *r, struct span *in)
 {
-	struct skim s = {in->at, in->at + in->len, 0};
+	struct skim s = {in->at, in->at + in->len};
 	r->ended = true; /* so rdb_read() forgets the item */
 	const char *program = take_head(&s, r->dialect, &r->item);
 	if (program == NULL || program[0] != 'S' || program[1] != '.' ||
@@ -222,13 +144,4 @@ rdb_reader_pass(struct rdb_reader *r, struct span records)
 	r->token.left -= records.len;
 	if (!r->limits.unsummed)
 		r->crc = crc64(r->crc, records.at, records.len);
-}
-
-void
-rdb_reader_init_part(struct rdb_reader *r, const struct rdb_reader *file)
-{
-	r->dialect = file->dialect;
-	r->version = file->version;
-	r->limits.unsummed = true;
-	r->step = NULL;
 }

@@ -24,8 +24,7 @@ program = executable('stress_scan', 'scan.c', include_directories: root,
   dependencies: [cmd_dep, dependency('threads')], c_args: march)
 test('stress/scan', program, suite: 'stress', protocol: 'exitcode', is_parallel: false, timeout: 60)
 stress_programs += program
-program = executable('stress_replica', 'replica.c', '../../app/data/persist/rdb_keys.c',
-  '../../app/data/persist/rdb_shares.c', stress['barrier'], include_directories: root,
+program = executable('stress_replica', 'replica.c', include_directories: root,
   dependencies: [cmd_dep, check, dependency('threads')], c_args: march)
 test('stress/replica', program, suite: 'stress', protocol: 'exitcode', is_parallel: false, timeout: 200)
 stress_programs += program

@@ -1,24 +1,18 @@
-/* tests/stress/replica.c - threads load one RDB file together (rdb_shares.h), and apply one stream
- * together while they read its keys (batch.h). */
+/* tests/stress/replica.c - threads apply one stream together while they read its keys (batch.h). */
 #include <pthread.h>
 #include <sched.h>
 
-#include "app/data/persist/rdb_shares.h"
 #include "app/db/exec/replay/batch.h"
-#include "app/sys/threads/ipc/barrier.h"
-#include "proto/base/bytes.h"
-#include "proto/base/crc64.h"
 #include "proto/base/number.h"
-#include "tests/unit/app/data/persist/rdb_files.h"
+#include "tests/unit/app/db/cmd/server_fixture.h"
+#include "tests/unit/runner.h"
 
 #define LCORES   3u
-#define KEYS     6000u /* of the file */
 #define COUNTERS 150u
 #define ROUNDS   150u
 
 static struct server_fixture *fixture;
 static struct allocator allocators[LCORES];
-static struct barrier barrier;
 static struct batch batch;
 static pthread_t threads[LCORES];
 static _Atomic bool stops;
@@ -31,7 +25,6 @@ begin(void *(*lcore)(void *member))
 	for (unsigned i = 0; i < LCORES; i++)
 		allocator_init_libc(&allocators[i]);
 	fixture = server_fixture_open_with(LCORES, allocators);
-	barrier_init(&barrier, LCORES, true);
 	stops = false;
 	for (unsigned i = 1; i < LCORES; i++)
 		ck_assert_int_eq(
@@ -55,121 +48,6 @@ end(void)
 		used += allocators[i].used;
 	ck_assert_uint_eq(used, 0);
 }
-
-/* ---- a file ---- */
-
-static void
-put(struct span bytes)
-{
-	memcpy(text + len, bytes.at, bytes.len);
-	len += bytes.len;
-}
-
-static void
-put_string(const char *prefix, unsigned number)
-{
-	text[len] = (uint8_t)sprintf((char *)text + len + 1, "%s%u", prefix, number);
-	len += 1u + text[len];
-}
-
-/* The keys of the second half share a slot. The set with the number broken has a member twice. */
-static void
-write_file(unsigned broken)
-{
-	len = 0;
-	put(SPAN("REDIS0010"));
-	for (unsigned i = 0; i < KEYS; i++) {
-		if (i % 2500 == 0)
-			put((struct span){(uint8_t[]){RDB_OP_SELECT, (uint8_t)(i / 2500)}, 2});
-		if (i % 7 == 0) {
-			text[len++] = RDB_OP_EXPIRE_MS;
-			store_le64(text + len, i % 1001 == 0 ? LOADED_MS : LOADED_MS + i);
-			len += sizeof(uint64_t);
-		}
-		text[len++] = i % 10 == 0 ? RDB_TYPE_SET : RDB_TYPE_STRING;
-		put_string(i < KEYS / 2 ? "key:" : "{tag}:", i);
-		if (i % 10 == 0)
-			text[len++] = 20;
-		for (unsigned k = 0; k < (i % 10 == 0 ? 20 : 1); k++)
-			put_string("value:", i == broken ? 0 : i + k);
-	}
-	text[len++] = RDB_OP_END;
-	store_le64(text + len, crc64(0, text, len));
-	len += sizeof(uint64_t);
-}
-
-static void *
-visit_barriers(void *server)
-{
-	while (!stops)
-		if (!barrier_visit(&barrier, server_member(server) + 1))
-			sched_yield();
-	return NULL;
-}
-
-static enum rdb_keys_refusal
-load_together(struct span file, struct rdb_keys *keys, size_t piece, bool in_steps)
-{
-	enum rdb_keys_refusal refusal = RDB_KEYS_TAKEN;
-	begin(visit_barriers);
-	struct server *server = fixture->group.members[0];
-	rdb_keys_init(keys, server, &allocators[0], file.len);
-	keys->dead_ms = fixture->unix_ms = LOADED_MS;
-	keys->in_steps = in_steps;
-	while (!barrier_enter(&barrier, 1))
-		sched_yield();
-	server_begin_barrier(server);
-	while (refusal == RDB_KEYS_TAKEN && !keys->done && file.len > 0) {
-		struct span in = {file.at, file.len < piece ? file.len : piece};
-		size_t offered = in.len;
-		refusal = rdb_shares_read(&barrier, keys, &in);
-		file = (struct span){in.at, file.len - offered + in.len};
-	}
-	rdb_keys_free(keys);
-	server_end_barrier(server);
-	barrier_leave(&barrier, 1);
-	stop();
-	return refusal;
-}
-
-static void
-check_same_keys(const struct rdb_keys *keys, const struct rdb_keys *alone, const char *digest)
-{
-	ck_assert(keys->done && keys->reader.item.checked == alone->reader.item.checked);
-	ck_assert(keys->count == alone->count && keys->expired == alone->expired);
-	ck_assert_str_eq(say(fixture, "DEBUG DIGEST"), digest);
-}
-
-/* test_rdb_keys.c compares the load by one lcore with that of redis-server. */
-static void
-loads_as_on_one_lcore(struct span file, enum rdb_keys_refusal wanted)
-{
-	static struct rdb_keys alone, keys;
-	static const size_t pieces[] = {30011, 256u << 10};
-	struct server_fixture *one = server_fixture_open(1);
-	ck_assert_int_eq(load(one, file, &alone, SIZE_MAX), wanted);
-	say(one, "DEBUG DIGEST");
-	for (unsigned i = 0; i < 2; i++) {
-		ck_assert_int_eq(load_together(file, &keys, pieces[i], i == 1), wanted);
-		if (wanted == RDB_KEYS_TAKEN)
-			check_same_keys(&keys, &alone, one->reply);
-		end();
-	}
-	server_fixture_close(one);
-}
-
-START_TEST(a_file_gives_the_same_keys_or_the_same_refusal)
-{
-	write_file(KEYS);
-	loads_as_on_one_lcore((struct span){text, len}, RDB_KEYS_TAKEN);
-	*(uint8_t *)memmem(text, len, "value:5555", 10) ^= 1;
-	loads_as_on_one_lcore((struct span){text, len}, RDB_KEYS_BAD);
-	write_file(5550);
-	loads_as_on_one_lcore((struct span){text, len}, RDB_KEYS_BAD_VALUE);
-}
-END_TEST
-
-/* ---- a stream ---- */
 
 static int64_t
 read_counter(struct server *server, unsigned number)
@@ -252,6 +130,5 @@ END_TEST
 int
 main(void)
 {
-	return RUN_CASES("replica", a_file_gives_the_same_keys_or_the_same_refusal,
-			 no_reader_sees_a_later_write_without_an_earlier_one);
+	return RUN_CASES("replica", no_reader_sees_a_later_write_without_an_earlier_one);
 }

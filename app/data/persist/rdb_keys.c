@@ -145,8 +145,6 @@ begin_key(struct rdb_keys *keys, struct key *key)
 	keyspace_select(server_keys(keys->server), keys->db);
 	keyspace_key(server_keys(keys->server), keys->reader.item.key, key);
 	keys->count++;
-	if (keys->lock_slot != NULL)
-		keys->lock_slot(keys->server, key->slot);
 }
 
 /* A long string is not copied: the node may have memory for it only once. */
@@ -188,8 +186,6 @@ begin_collection(struct rdb_keys *keys)
 	if (is_string || keys->only_reads)
 		return RDB_KEYS_TAKEN;
 	const struct server *server = keys->server;
-	if (keys->lock_slot != NULL) /* no lock is held while a value is built */
-		server_unlock(keys->server);
 	keys->building = rdb_value_begin(&keys->value, server_data_allocator(server),
 					 server_rules(server), item->type, keys->in_steps);
 	keys->value.hash.templates = keys->templates;
@@ -579,15 +575,12 @@ rdb_keys_read(struct rdb_keys *keys, struct span *in)
 {
 	enum rdb_keys_refusal refusal = RDB_KEYS_TAKEN;
 	const size_t offered = in->len, step = keys->in_steps ? STEP_BYTES : SIZE_MAX;
-	const size_t pause = keys->pauses_after > 0 ? keys->pauses_after : SIZE_MAX;
 	for (unsigned events = 0; refusal == RDB_KEYS_TAKEN && !keys->done;) {
 		size_t left = in->len, used = offered - left;
-		if (left > 0 && (used >= step || (keys->in_steps && events >= STEP_EVENTS) ||
-				 (used >= pause && rdb_is_between_keys(&keys->reader))))
+		if (left > 0 && (used >= step || (keys->in_steps && events >= STEP_EVENTS)))
 			break;
 		if (!keys->only_reads && left > 0 && rdb_is_between_keys(&keys->reader))
-			refusal = read_records(keys, in, (step < pause ? step : pause) - used,
-					       &events);
+			refusal = read_records(keys, in, step - used, &events);
 		if (in->len < left)
 			continue;
 		enum rdb_event event = rdb_read(&keys->reader, in);

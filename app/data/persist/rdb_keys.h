@@ -53,11 +53,6 @@ struct rdb_keys {
 	/* rdb_keys_read() returns after a step of less than a millisecond. That does not pay where
 	 * lcores share cores: they take as long to meet in the next barrier. */
 	bool in_steps;
-	/* These are for rdb_shares.c. The first, unless it is 0, makes rdb_keys_read() return
-	 * between two keys after so many bytes. The second, unless it is NULL, is called before
-	 * each key is stored. */
-	size_t pauses_after;
-	void (*lock_slot)(struct server *server, uint32_t slot);
 	/* For a primary: expired keys are left out of a file with a history, too, and their names
 	 * are kept, so that the caller can tell the replicas. It may take the list over. */
 	bool feeds_expired;

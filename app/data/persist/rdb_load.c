@@ -11,7 +11,6 @@
 
 #include "app/data/persist/aof_load.h"
 #include "app/data/persist/persist.h"
-#include "app/data/persist/rdb_shares.h"
 #include "app/db/exec/feed.h"
 #include "app/db/exec/info_fields.h"
 #include "app/sys/threads/folder.h"
@@ -41,15 +40,10 @@ rdb_load_delay(struct persist_lcore *first, uint64_t keys)
 		      server_now_us(first->server));
 }
 
-/* DEBUG LOADAOF is a command, in the middle of which no client may be served. */
 static enum rdb_keys_refusal
 read_keys(struct persist_lcore *first, struct rdb_keys *keys, struct span *in)
 {
-	struct barrier *barrier = first->node->barrier;
-	bool shares =
-		barrier->count > 1 && server_is_actor(keys->server) && !first->node->load.again;
-	enum rdb_keys_refusal refusal =
-		shares ? rdb_shares_read(barrier, keys, in) : rdb_keys_read(keys, in);
+	enum rdb_keys_refusal refusal = rdb_keys_read(keys, in);
 	if (keys->skipped_aux[0] != '\0')
 		notes_add(first->notes, NOTE_WARNING, "Skipped the aux data of modules:%s",
 			  keys->skipped_aux);

@@ -1,8 +1,7 @@
 /* app/data/persist/rdb_load.h - loads the RDB file at start: a helper reads it, data lcore 1 puts
  * its keys into the keyspaces. Meanwhile clients get -LOADING, and the cluster bus is served.
  *
- *     helper: pieces of the file, some ahead --> data lcore 1: a piece in each barrier, which the
- *                                                other lcores share (rdb_shares.h)
+ *     helper: pieces of the file, some ahead --> data lcore 1: a piece in each barrier
  *     the end: history and keys, or a reason --MAIL_LOADED--> control: log, serve or exit
  *
  * - If the file is damaged, or holds something that this node does not support, the node ends:

@@ -1,4 +1,4 @@
-"""A replica with several data lcores applies its stream on all of them, and loads files on all.
+"""A replica with several data lcores applies its stream on all of them.
 Its readers see the writes in the primary's order, and it ends with the primary's data."""
 import contextlib
 import random

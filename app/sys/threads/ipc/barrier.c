@@ -83,8 +83,6 @@ barrier_init(struct barrier *barrier, unsigned count, bool shares_cores)
 	atomic_init(&barrier->failures, 0);
 	atomic_init(&barrier->deadlines, 0);
 	atomic_init(&barrier->asked, 0);
-	atomic_init(&barrier->unclaimed, 0);
-	atomic_init(&barrier->unfinished, 0);
 	for (unsigned i = 0; i < BARRIER_LCORES_MAX; i++) {
 		atomic_init(&barrier->at[i].state, FREE);
 		atomic_init(&barrier->at[i].since, 0);
@@ -282,40 +280,6 @@ barrier_leave(struct barrier *barrier, unsigned self)
 	}
 }
 
-/* Returns false if no share is left. See rule "Shared jobs". */
-static bool
-run_share(struct barrier *barrier, unsigned self)
-{
-	unsigned left = atomic_load_explicit(&barrier->unclaimed, memory_order_relaxed);
-	while (left > 0 && !atomic_compare_exchange_weak(&barrier->unclaimed, &left, left - 1))
-		;
-	if (left == 0)
-		return false;
-	unsigned actor = atomic_load_explicit(&barrier->actor, memory_order_relaxed);
-	barrier->work(barrier->job, self, left - 1);
-	if (atomic_fetch_sub(&barrier->unfinished, 1) == 1 && self != actor)
-		wake(barrier, actor, &barrier->unfinished);
-	return true;
-}
-
-void
-barrier_share(struct barrier *barrier, void (*work)(void *job, unsigned lcore, unsigned share),
-	      void *job, unsigned shares)
-{
-	unsigned self = atomic_load_explicit(&barrier->actor, memory_order_relaxed), left;
-	ASSERT(self != 0);
-	barrier->work = work;
-	barrier->job = job;
-	atomic_store(&barrier->unfinished, shares);
-	atomic_store(&barrier->unclaimed, shares);
-	for (unsigned i = 1; i <= barrier->count; i++)
-		wake(barrier, i, &barrier->at[i].state);
-	while (run_share(barrier, self))
-		;
-	for (unsigned spins = 0; (left = atomic_load(&barrier->unfinished)) > 0;)
-		spins = wait_for(barrier, self, &barrier->unfinished, left, spins);
-}
-
 bool
 barrier_has_stopped(const struct barrier *barrier, unsigned lcore)
 {
@@ -354,9 +318,6 @@ barrier_visit(struct barrier *barrier, unsigned self)
 		    (!barrier_is_asked(barrier) || gives_up(barrier, self, spins)) &&
 		    move(barrier, self, WAITING, FREE))
 			return true;
-		if (now == STOPPED && run_share(barrier, self))
-			spins = 0;
-		else
-			spins = wait_for(barrier, self, state, now, spins);
+		spins = wait_for(barrier, self, state, now, spins);
 	}
 }

@@ -22,9 +22,6 @@
  *   needs everybody's data (a script that calls KEYS or FLUSHALL) goes before all that have only
  *   asked: barrier_take(). Its callers see to it that only one lcore at a time does so, so no actor
  *   ever finds another lcore in the middle of a command.
- * - Rule "Shared jobs". The actor may share a job with the lcores that stand still. Meanwhile its
- *   access is not exclusive: the job itself says who may touch what. The actor takes the shares
- *   that no other lcore begins.
  * Atomics on variables only, no fence, no lock; stressed under ThreadSanitizer by tests/stress.
  * Lcores are numbered from 1 to count.
  */
@@ -47,10 +44,6 @@ struct barrier {
 	_Atomic unsigned failures;           /* waits that have ended in vain for this actor */
 	_Atomic unsigned deadlines;          /* the same for all actors so far; it wraps */
 	_Atomic uint64_t asked;              /* requests so far */
-	/* Shares of the job (rule "Shared jobs"). */
-	_Alignas(64) _Atomic unsigned unclaimed, unfinished;
-	void (*work)(void *job, unsigned lcore, unsigned share);
-	void *job;
 	struct {
 		_Alignas(64) _Atomic unsigned state;
 		_Atomic unsigned asleep; /* 1: it sleeps while it waits, and must be woken */
@@ -69,11 +62,6 @@ bool barrier_ask(struct barrier *barrier, unsigned self);
 bool barrier_enter(struct barrier *barrier, unsigned self);
 /* Lets the others go on. Only the actor calls it, after barrier_enter() has returned true. */
 void barrier_leave(struct barrier *barrier, unsigned self);
-/* Calls work() once for each share, on any lcore and the last share first, and returns when all
- * are done. Only the actor calls it, after barrier_enter() has returned true. See rule
- * "Shared jobs". */
-void barrier_share(struct barrier *barrier, void (*work)(void *job, unsigned lcore, unsigned share),
-		   void *job, unsigned shares);
 /* Makes self the actor at once, in the middle of a command (rule "Barrier within a command"). Wake
  * the lcores that sleep, call barrier_enter(), and repeat all three steps until that returns
  * true. */
