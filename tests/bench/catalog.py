@@ -19,6 +19,7 @@ BENCHMARKS = {
     "failover": Benchmark("failover", "the phases of a failover; false suspicions"),
     "failures": Benchmark("failures", "the outage after each kind of failure", "release", "--all"),
     "growth": Benchmark("growth", "how the cost of an operation grows with its input", "release", "--test"),
+    "incident": Benchmark("incident", "after a crash or restart: the gap of each library, and the time without a copy", "release", "--long"),
     "instructions": Benchmark("instructions", "instructions per request, against the recorded counts", "count"),
     "interface": Benchmark("interface", "a node on a shared interface"),
     "latency": Benchmark("latency", "the latency of GET at fixed rates", "release", "--all"),
