@@ -539,7 +539,7 @@ renew_need(const struct repl_lcore *l, const struct replica *r)
 	uint64_t backlog = atomic_load_explicit(&l->node->stream.backlog, memory_order_relaxed);
 	uint64_t acked = atomic_load_explicit(&r->entry->acked, memory_order_relaxed);
 	uint64_t unacked = backlog >= REPL_BACKLOG_MIN ? elapsed(acked, r->sent) : 0;
-	uint64_t from = r->sent - sooner(unacked, REPL_BACKLOG_MIN / 4 * 3);
+	uint64_t from = r->sent - sooner(unacked, (uint64_t)REPL_BACKLOG_MIN / 4 * 3);
 	need_stream(l, r, greater(from, r->began));
 }
 
