@@ -274,6 +274,16 @@ detector_on_link_down(struct cluster *c, bool by_fin)
 		detector_disarm(c);
 }
 
+/* A primary's last beat can come after the end of its stream. A member that loses its link keeps
+ * every write that it has acknowledged, and consent finds out whether that is enough. */
+static bool
+may_suspect(const struct cluster *c)
+{
+	return c->config.quick_election &&
+	       (c->facts->primary_link_up ||
+		(consent_is_member(c) && sync_silence_confirmer(c) != NODE_NONE));
+}
+
 /* The stream up to a beat's offset may still be in the primary, so the one before counts. */
 static void
 arm(struct cluster *c, const struct beat *beat, uint64_t offset)
@@ -284,7 +294,7 @@ arm(struct cluster *c, const struct beat *beat, uint64_t offset)
 		d->longest_gap_ms = c->now_ms - s->heard_ms;
 	s->offsets[1] = s->term != 0 && s->offsets[0] < offset ? s->offsets[0] : offset;
 	s->offsets[0] = offset;
-	s->term = c->facts->primary_link_up && c->config.quick_election ? beat->term : 0;
+	s->term = may_suspect(c) ? beat->term : 0;
 	s->timeout_ms = beat->timeout_ms;
 	s->heard_ms = c->now_ms;
 	s->first.asked_ms = 0;

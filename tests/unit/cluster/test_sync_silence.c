@@ -143,6 +143,21 @@ START_TEST(a_reset_link_disarms_only_a_replica_that_needs_the_voters)
 }
 END_TEST
 
+START_TEST(a_beat_after_the_end_of_the_stream_arms_a_whole_member)
+{
+	enum { MEMBER, HAS_LOST_DATA, NEEDS_VOTERS, CASES };
+	for (int i = 0; i < CASES; i++) {
+		(i == NEEDS_VOTERS ? be_pair : be_watching)();
+		h->facts.primary_link_up = false;
+		report->whole = i != HAS_LOST_DATA;
+		say(primary, MODULE_BEAT, (struct beat){TERM, 2, D});
+		node_fixture_tick(h, SILENCE);
+		ck_assert((node_fixture_told(h, voters[0], MODULE_SUSPECT) != NULL) ==
+			  (i == MEMBER));
+	}
+}
+END_TEST
+
 START_TEST(a_stall_of_our_own_is_no_silence)
 {
 	be_watching();
@@ -243,6 +258,7 @@ main(void)
 			 the_arbiter_confirms_while_its_tiebreak_can_be_won,
 			 a_replica_that_could_not_take_writes_asks_only_the_voters,
 			 a_reset_link_disarms_only_a_replica_that_needs_the_voters,
+			 a_beat_after_the_end_of_the_stream_arms_a_whole_member,
 			 a_stall_of_our_own_is_no_silence,
 			 while_the_other_replica_is_not_ready_nobody_confirms_for_2_s,
 			 a_pair_does_not_wait_for_a_spare_that_has_its_data,
