@@ -8,6 +8,7 @@ static const struct known_failure {
 	const char *scenario;
 	const char *cause; /* words that a violation has only for this cause */
 } failures[] = {
+	{"stopped_pair_forgets_member", "ask for a forgotten member"},
 	{NULL},
 };
 /* clang-format on */

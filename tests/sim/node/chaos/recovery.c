@@ -205,6 +205,17 @@ judge_halt(unsigned stopped)
 		violate("not served: slots %#x, beside a stopped shard", others);
 }
 
+static void
+report_unserved(unsigned stopped, const char *unrest)
+{
+	unsigned waiting = stops_find_awaiting_forgotten();
+	if (waiting != 0 && (stopped & ~stops_slots(waiting) & ~reshard_undecided(waiting)) == 0)
+		violate("not served: the nodes %#x ask for a forgotten member", waiting);
+	else
+		violate("not served: slots %#x; %s", stopped,
+			unrest != NULL ? unrest : "all nodes are at rest");
+}
+
 /* A source runs one job at a time, and serves the slots of those that wait. With the protocol of
  * Redis only the target has such a job, and asks again and again. */
 static unsigned
@@ -262,8 +273,7 @@ check_service(void)
 		if (run.halted != 0)
 			judge_halt(stopped);
 		else
-			violate("not served: slots %#x; %s", stopped,
-				unrest != NULL ? unrest : "all nodes are at rest");
+			report_unserved(stopped, unrest);
 		FOR_EACH (slot, stopped)
 			losses_judge_stopped(slot);
 		run.is_over = true;

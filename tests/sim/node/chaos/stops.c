@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "app/node/cluster/cluster_node_state.h"
+#include "cluster/core/view.h"
 #include "tests/sim/node/chaos/copies.h"
 #include "tests/sim/node/chaos/faults.h"
 #include "tests/sim/node/chaos/files.h"
@@ -78,6 +80,33 @@ stops_find(void)
 				silent);
 	}
 	return halted;
+}
+
+static bool
+awaits_forgotten(unsigned node)
+{
+	const struct cluster *c = run.hosts[node].node.cluster->cluster;
+	const struct roster *saved = &c->live.saved_roster;
+	bool knows_all = view_find(c, &saved->primary) != NODE_NONE;
+	for (uint32_t i = 0; i < saved->members.count; i++)
+		knows_all = knows_all && view_find(c, &saved->members.ids[i]) != NODE_NONE;
+	return saved->exists && !knows_all && says(node, "CLUSTER INFO", "cluster_state:fail") &&
+	       says(node, "CLUSTER INFO", "sync_waits_for:member");
+}
+
+unsigned
+stops_find_awaiting_forgotten(void)
+{
+	unsigned found = 0;
+	FOR_EACH (primary, plan_has(SYNC_REPLICATION) ? copies_primaries() & plan.serving : 0) {
+		unsigned shard = copies_shard(primary);
+		unsigned members = members_among(run.hosts, shard & copies_running());
+		bool all_wait = may_stop(members);
+		FOR_EACH (node, members)
+			all_wait = all_wait && awaits_forgotten(node);
+		found |= all_wait ? shard : 0;
+	}
+	return found;
 }
 
 /* With cluster-require-full-coverage, a node serves nothing while an owner has failed. */

@@ -7,5 +7,7 @@
 unsigned stops_intact_nodes(void);
 /* Returns the nodes of the shards that may stop, and whose running members all say why. */
 unsigned stops_find(void);
+/* Returns the nodes of the shards that may stop, but ask for a member that was forgotten. */
+unsigned stops_find_awaiting_forgotten(void);
 /* Returns the slots that cannot be served while these nodes have stopped. */
 unsigned stops_slots(unsigned halted);

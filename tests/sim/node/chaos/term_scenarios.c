@@ -9,6 +9,7 @@
 #include "tests/sim/node/chaos/copies.h"
 #include "tests/sim/node/chaos/faults.h"
 #include "tests/sim/node/chaos/files.h"
+#include "tests/sim/node/chaos/operators.h"
 #include "tests/sim/node/chaos/recovery.h"
 #include "tests/sim/node/chaos/reshard.h"
 #include "tests/sim/node/net.h"
@@ -373,6 +374,17 @@ loading_member_stays(void)
 	tell(heir, "CLUSTER ADDSLOTSRANGE %s", ranges);
 }
 
+/* Neither member keeps its data, so the shard must stop. The operator then replaces n1 by the new
+ * node at its address, and only TAKEOVER can help. */
+static void
+stopped_pair_forgets_member(void)
+{
+	faults_begin(EMPTY_FOLDER, 1, SECOND);
+	faults_begin(KILL, 0, SECOND);
+	run_sleep(3 * T);
+	require(operators_rejoin(), 1, "does not join again");
+}
+
 const struct scenario term_scenarios[] = {
 	{"arbiter_loses_claim", arbiter_loses_claim, {PAIRS | SHORT | BIT(ALWAYS)}},
 	{"deaf_primary_is_replaced", deaf_primary_is_replaced, {PAIRS}},
@@ -390,6 +402,7 @@ const struct scenario term_scenarios[] = {
 	{"members_leave_primary", members_leave_primary, {SYNC | FEW | EMPTY | BIT(ALWAYS)}},
 	{"member_leaves_shard", member_leaves_shard, {SYNC | FEW | EMPTY}},
 	{"lost_import_awaits_census", lost_import_awaits_census, {SYNC | FEW | EMPTY}},
+	{"stopped_pair_forgets_member", stopped_pair_forgets_member, {PAIRS | SHORT}},
 	{"loading_member_stays",
 	 loading_member_stays,
 	 {BIT(SYNC_REPLICATION) | SHORT | EMPTY | BIT(ALWAYS)}},
