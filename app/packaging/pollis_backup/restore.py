@@ -20,7 +20,7 @@ from pollis_backup.relay import relay
 from pollis_backup.report import Failure, Progress, keys_text, slots_text
 from pollis_backup.shards import ALL_SLOTS, Link, Shard, check_unchanged, find_shards, key_counts
 from pollis_backup.verify import coverage_warnings, try_loading
-from pollis_tool import SLOT_COUNT, counted
+from pollis_tool import SLOT_COUNT, checked, counted
 
 
 def slot_of(key: bytes) -> int:
@@ -53,6 +53,14 @@ class Target:
                 link.ask("SELECT", str(max(databases, default=0)))
             except Failure as error:
                 raise Failure(f"the backup needs database {max(databases, default=0)}: {error}") from error
+
+    def check_rights(self) -> None:
+        """A node checks the user's rights before it refuses these arguments, so nothing is changed."""
+        with self.connect() as link:
+            for words in ("RESTORE", "", "0", ""), ("FUNCTION", "RESTORE", ""), ("FUNCTION", "FLUSH", "?"), ("FLUSHALL", "?"):
+                with link.blamed():
+                    if (reply := link.client.ask(*words)).startswith(b"-NOPERM"):
+                        checked(reply, words[0])
 
     def ask(self, *words: str | bytes) -> None:
         with self.connect() as link:
@@ -157,6 +165,8 @@ def restore(args: argparse.Namespace, progress: Progress) -> str:
         targets = [Target(shard, args, cleanup) for shard in shards]
         for target in targets:
             target.check_ready({database for file in files for database in file.databases})
+            if args.flush:
+                target.check_rights()
         job = Restore(targets, progress)
         try:
             for target in targets if args.flush else []:

@@ -19,6 +19,7 @@ from pollis_backup.files import MANIFEST, RdbFile, finish_backup, header_number,
 from pollis_backup.report import Failure, Progress, keys_text
 from pollis_backup.shards import Info, Link, Shard, check_unchanged, find_shards, key_counts, parse_info
 from pollis_backup.snapshot import Snapshot
+from pollis_backup.verify import coverage_warnings
 from pollis_tool import counted, size
 
 POLL_S = 0.1
@@ -39,7 +40,7 @@ class Source:
 def obstacle(info: Info) -> str | None:
     """A node makes one snapshot at a time, and ours would begin only after it. Our CLIENT UNPAUSE would end another's pause."""
     if info.get("paused_actions", "none") != "none":
-        return "is paused"
+        return "is paused" + (" for a failover" if info.get("paused_reason") == "failover_in_progress" else "")
     if any(info.get(f"{job}_in_progress") == "1" for job in ("rdb_bgsave", "aof_rewrite", "slot_migration_fork", "module_fork")):
         return "is making another snapshot"
     if any(name.startswith("slave") and "state=wait_bgsave" in value for name, value in info.items()):
@@ -173,4 +174,5 @@ def save(args: argparse.Namespace, progress: Progress) -> str:
                                                source.snapshot.size, source.snapshot.crc32) for source in sources}
         finish_backup(args.folder, files, instant)
     keys = sum(sum(key_counts(source.before).values()) for source in sources)
-    return f"Saved {keys_text(keys)} of {counted(len(files), 'shard')} in {args.folder} ({size(sum(file.size for file in files.values()))}). {note}"
+    saved = f"Saved {keys_text(keys)} of {counted(len(files), 'shard')} in {args.folder} ({size(sum(file.size for file in files.values()))}). {note}"
+    return "\n".join([*coverage_warnings(list(files.values())), saved])

@@ -117,7 +117,7 @@ def ask_member(member: Member, args: argparse.Namespace) -> Shard | None:
         return None
     if itself.open_slots:
         raise Failure(f"{member.address} is moving {slots_text(frozenset(itself.open_slots))} key by key. "
-                      "Wait for the reshard, or finish it with redis-cli --cluster fix")
+                      "Wait for the reshard. If none is running, follow the remedy of pollis-status")
     return Shard(member.address, slots_in(itself.slots), itself.epoch, run_id)
 
 

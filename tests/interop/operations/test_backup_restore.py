@@ -125,6 +125,20 @@ def test_keys_in_the_way_need_merge_or_flush():
 
 
 @pytest.mark.long
+def test_flush_deletes_nothing_if_a_right_is_missing_on_any_primary():
+    with Cluster(1, stock=1, version=VALKEY, options=OPTIONS) as lab:
+        lab.form(ranges := even_ranges([1, "r1"]))
+        for who, slots in ranges.items():
+            lab.ask(who, "SET", tag_in(*slots), "value")
+        for who in ranges:
+            for rule in "-restore", "-function|restore", "-function|flush", "-flushall", "resetkeys":
+                lab.ask(who, "ACL", "SETUSER", "default", rule)
+                text = tool("restore", "--flush", lab.endpoint(1), GOLDEN / "backup", status=1)
+                assert "NOPERM" in text and [lab.ask(each, "DBSIZE") for each in ranges] == [1, 1], rule
+                lab.ask(who, "ACL", "SETUSER", "default", "+@all", "allkeys")
+
+
+@pytest.mark.long
 def test_a_cluster_that_cannot_take_the_backup_is_named():
     saved_cluster()
     with Cluster(2, options=OPTIONS) as lab:

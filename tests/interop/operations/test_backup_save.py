@@ -83,7 +83,7 @@ def test_a_failover_or_a_move_spoils_a_backup():
             lab.ask(1, "CLUSTER", "SETSLOT", 50, "MIGRATING", node_id(lab, 2))
 
         assert "is moving 1 slot (50) key by key" in spoiled(lab, b"PAUSE", open_slot)
-        assert "--cluster fix" in tool("save", lab.endpoint(2), "backup", status=1)
+        assert "remedy of pollis-status" in tool("save", lab.endpoint(2), "backup", status=1)
         lab.ask(1, "CLUSTER", "SETSLOT", 50, "STABLE")
 
         def fail_over():
@@ -181,6 +181,25 @@ def test_a_killed_tool_leaves_no_lasting_pause_and_no_backup():
         assert all(name.endswith(".part") for name in os.listdir("backup"))
         assert "not a complete backup" in tool("verify", "backup", status=1)
         assert "not empty" in tool("save", lab.endpoint(1), "backup", status=1)
+
+
+@pytest.mark.long
+def test_a_primary_that_has_restarted_without_its_keys_is_not_saved():
+    with Cluster(2, options=[*OPTIONS, "--cluster-node-timeout", "600000"]) as lab:
+        lab.form(even_ranges([1]), {2: 1})
+        lab.ask(1, "SET", "key", "value")
+        lab.kill(2)
+        lab.kill(1)
+        lab.start(1)
+        assert "is paused for a failover" in tool("save", "--wait", 1, lab.endpoint(1), "backup", status=1) and not os.path.exists("backup")
+
+
+@pytest.mark.long
+def test_slots_without_an_owner_are_named():
+    with Cluster(1, options=OPTIONS) as lab:
+        lab.form(even_ranges([1]))
+        lab.ask(1, "CLUSTER", "DELSLOTSRANGE", 0, 9)
+        assert "Warning: no file covers 10 slots (0-9)" in tool("save", lab.endpoint(1), "backup")
 
 
 @pytest.mark.long
