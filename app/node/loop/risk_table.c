@@ -641,8 +641,9 @@ const struct risk risk_table[] = {
 	{"shard_stopped", RISK_CRITICAL, shard_stopped, CLUSTER, 0, "PollisShardStopped", 60,
 	 "A shard refuses writes",
 	 "If census_needed, takeover_needed or replica_outside is reported too, follow that. "
-	 "Otherwise start the members that do not answer, or add a replica. If they are lost, see "
-	 "\"When a shard stops\" in durability.md."},
+	 "Otherwise start the members that do not answer, add a replica, or lower "
+	 "min-sync-replicas from 2 to 1. If they are lost, see \"When a shard stops\" in "
+	 "durability.md."},
 	{"cluster_down", RISK_CRITICAL, cluster_down, CLUSTER, 0, "PollisClusterDown", 60,
 	 "A node reports cluster_state:fail",
 	 "Resolve the other risks, start the primaries that are down, or check the links between "
@@ -686,9 +687,6 @@ const struct risk risk_table[] = {
 	{"keeper_missing", RISK_WARNING, keeper_missing, ANY_NODE, 0, "PollisKeeperMissing", 300,
 	 "A node lacks a keeper, so a crash can cost cluster-node-timeout",
 	 "Its log has the reason. Restart the node."},
-	{"slow_failover", RISK_WARNING, slow_failover, CLUSTER, 0, "PollisSlowFailover", 900,
-	 "A setting makes the failover after a crash wait for cluster-node-timeout",
-	 "Run CONFIG SET cluster-quick-election yes, or restart the node without keeper-timeout 0."},
 	{"failovers_repeat", RISK_WARNING, failovers_repeat, CLUSTER, 0, "PollisFailoversRepeat", 0,
 	 "A shard keeps changing its primary",
 	 "Look in its nodes' logs for crashes, OOM kills and stalls, and remove their cause. The "
@@ -718,6 +716,9 @@ const struct risk risk_table[] = {
 	 "PollisCertificateExpires", 0,
 	 "A certificate expires within 14 days",
 	 "Renew it, and load the new files with CONFIG SET."},
+	{"slow_failover", RISK_INFO, slow_failover, CLUSTER, 0, "PollisSlowFailover", 900,
+	 "A setting makes the failover after a crash wait for cluster-node-timeout",
+	 "Run CONFIG SET cluster-quick-election yes, or restart the node without keeper-timeout 0."},
 };
 /* clang-format on */
 

@@ -15,6 +15,7 @@ struct risk_history;
 struct text;
 
 enum risk_severity {
+	RISK_INFO,     /* the operator has chosen it, so a health check passes */
 	RISK_WARNING,  /* the node serves, but a further event would do harm */
 	RISK_CRITICAL, /* clients are refused or wait, or files are not written */
 };

@@ -14,7 +14,8 @@
 #define LOG_AFTER_US 5000000 /* starts and failovers raise risks for a shorter time */
 #define READ_TRIES   100
 
-static const char *const severities[] = {[RISK_WARNING] = "warning", [RISK_CRITICAL] = "critical"};
+static const char *const severities[] = {
+	[RISK_INFO] = "info", [RISK_WARNING] = "warning", [RISK_CRITICAL] = "critical"};
 
 /* ---- data lcores ---- */
 

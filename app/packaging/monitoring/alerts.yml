@@ -11,7 +11,9 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: The node or its exporter does not answer. Read journalctl -u pollis.
+          summary: >-
+            The node or its exporter does not answer. Read journalctl -u pollis. If the exporter has
+            a script, it may be waiting for a shard that has stopped, so also run pollis-status.
 
       - alert: PollisRestarts
         expr: resets(redis_uptime_in_seconds{job="pollis"}[15m]) >= 3
@@ -155,8 +157,9 @@ groups:
         annotations:
           summary: >-
             A shard refuses writes. If census_needed, takeover_needed or replica_outside is reported
-            too, follow that. Otherwise start the members that do not answer, or add a replica. If
-            they are lost, see "When a shard stops" in durability.md.
+            too, follow that. Otherwise start the members that do not answer, add a replica, or
+            lower min-sync-replicas from 2 to 1. If they are lost, see "When a shard stops" in
+            durability.md.
 
       - alert: PollisClusterDown
         expr: redis_cluster_risk_cluster_down{job="pollis"} == 1
@@ -269,15 +272,6 @@ groups:
             A node lacks a keeper, so a crash can cost cluster-node-timeout. Its log has the reason.
             Restart the node.
 
-      - alert: PollisSlowFailover
-        expr: redis_cluster_risk_slow_failover{job="pollis"} == 1
-        for: 15m
-        labels: {severity: warning, risk: slow_failover}
-        annotations:
-          summary: >-
-            A setting makes the failover after a crash wait for cluster-node-timeout. Run CONFIG SET
-            cluster-quick-election yes, or restart the node without keeper-timeout 0.
-
       - alert: PollisFailoversRepeat
         expr: redis_cluster_risk_failovers_repeat{job="pollis"} == 1
         labels: {severity: warning, risk: failovers_repeat}
@@ -348,6 +342,15 @@ groups:
         annotations:
           summary: >-
             A certificate expires within 14 days. Renew it, and load the new files with CONFIG SET.
+
+      - alert: PollisSlowFailover
+        expr: redis_cluster_risk_slow_failover{job="pollis"} == 1
+        for: 15m
+        labels: {severity: info, risk: slow_failover}
+        annotations:
+          summary: >-
+            A setting makes the failover after a crash wait for cluster-node-timeout. Run CONFIG SET
+            cluster-quick-election yes, or restart the node without keeper-timeout 0.
 
       # end risks
 

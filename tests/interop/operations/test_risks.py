@@ -103,7 +103,9 @@ class Watched(Cluster):
         seeds = [self.path(who, "sock") for who in self.everybody() if self.alive(who)]
         done = subprocess.run([f"{MONITORING}/pollis-status", "--json", *seeds], capture_output=True, text=True, timeout=120, check=False)
         assert not done.stderr, done.stderr
-        return done.returncode, {risk["name"]: risk for risk in json.loads(done.stdout).get("risks", ())}
+        report = json.loads(done.stdout)
+        assert all(risk["severity"] != "info" for risk in report.get("risks", ()))
+        return done.returncode, {risk["name"]: risk for part in ("risks", "notes") for risk in report.get(part, ())}
 
     def shows(self, names="", compared="", logged=True):
         """Waits for exactly these risks, and returns their subjects. compared: those that only pollis-status has."""
@@ -116,7 +118,7 @@ class Watched(Cluster):
             self.prometheus.shows(risks, {("PollisDown", who) for who in self.everybody() if not self.alive(who)})
         wait_until(status, lambda: f"pollis-status has {risks} and {compared}, not {last}", WAIT_S, every=0.5)
         code, report = last
-        assert code == max((2 if risk["severity"] == "critical" else 1 for risk in report.values()), default=0)
+        assert code == max((("info", "warning", "critical").index(risk["severity"]) for risk in report.values()), default=0)
         for name in risks:
             risk = RISKS[name]
             assert [report[name][part] for part in ("severity", "problem", "remedy")] == [risk.severity, risk.problem, risk.remedy]
@@ -463,6 +465,25 @@ def test_a_shard_that_stops(prometheus):
         assert re.search(r"The shard refuses writes: .* No answer from .*third", lab.log(1))
         lab.start(2, 3)
         lab.shows()
+
+
+@LONG
+@pytest.mark.timeout(900)
+def test_settings_that_the_operator_has_chosen():
+    with sync_shard(prometheus=False) as lab:
+        lab.set(2, "cluster-quick-election", "no")
+        lab.shows("slow_failover", logged=False)
+        assert lab.status()[0] == 0, "as in 0.3.0"
+        lab.set(2, "cluster-quick-election", "yes")
+
+        for who in lab.everybody():
+            lab.set(who, "min-sync-replicas", 2)
+        lab.kill(3)
+        lab.shows("shard_stopped", "node_down", False)
+        for who in 1, 2:
+            lab.set(who, "min-sync-replicas", 1)
+        lab.write(1, "SET", "key", "value")
+        lab.shows("member_missing", "node_down", False)
 
 
 @LONG
