@@ -91,14 +91,10 @@ excuse_by_absence(unsigned down, unsigned stopped)
 										   : NO_EXCUSE;
 }
 
-/* Returns whether all slots are served. A shard that has stopped for good is judged when the absent
- * nodes are back. */
-static bool
-check_service_without(unsigned down)
+/* A shard that has stopped for good is judged when the absent nodes are back. */
+static void
+judge_service_without(unsigned down, unsigned stopped)
 {
-	unsigned stopped = await_service();
-	if (stopped == 0)
-		return true;
 	enum excuse why = excuse_by_absence(down, stopped);
 	FOR_EACH (slot, why == NO_EXCUSE ? stopped : 0)
 		if (moves[slot].kind == MOVE_CLASSIC && reshard_was_disturbed(slot))
@@ -107,10 +103,9 @@ check_service_without(unsigned down)
 		why = OPEN_SLOT_STOPS;
 	unsigned halted = why == NO_EXCUSE ? stops_find() : 0;
 	if (why == NO_EXCUSE && (stopped & ~stops_slots(halted) & ~reshard_undecided(halted)) == 0)
-		return false;
+		return;
 	show_nodes();
 	excuse(why, "not served: slots %#x, while the nodes %#x stay down or hang", stopped, down);
-	return false;
 }
 
 /* ---- rest ---- */
@@ -322,13 +317,14 @@ recovery_check(void)
 	while (reshard_running() != 0)
 		run_sleep(100 * MS);
 	unsigned down = faults_await_end();
-	bool is_served = down == 0 || check_service_without(down);
+	unsigned stopped = down != 0 ? await_service() : 0;
+	if (stopped != 0)
+		judge_service_without(down, stopped);
 	faults_end_all();
 	/* A node without its folder never returns, so a shard that needs it stays down. */
-	if (run.strangers != 0 && run_goes_on() && !is_served) {
-		unsigned stopped = await_service();
+	if (run.strangers != 0 && run_goes_on() && stopped != 0) {
 		clients_pause();
-		run.halted = stops_find();
+		run.halted = stops_find() | run.strangers;
 		FOR_EACH (slot, stopped)
 			losses_judge_stopped(slot);
 		run.is_over = true;
