@@ -106,9 +106,10 @@ keeper_could_send(const struct loss *l, const struct replica_link_facts *link)
 	unsigned owner = l->copies.owner, both = BIT(owner) | BIT(l->node);
 	unsigned obstacles = SILENCES | POWER_FAILURES | BIT(FORCED_FAILOVER);
 	uint64_t got_us = l->copies.got_us[owner], down_us = link->down_us;
-	return link->primary == owner && down_us > got_us &&
-	       HAS(faults_struck_during(KEPT_CRASHES, greater(got_us, link->up_us), down_us),
-		   owner) &&
+	uint64_t from_us = greater(got_us, link->up_us);
+	unsigned kept = faults_struck_during(KEPT_CRASHES, from_us, down_us) &
+			~faults_struck_during(CRASHES & ~KEPT_CRASHES, from_us, down_us);
+	return link->primary == owner && down_us > got_us && HAS(kept, owner) &&
 	       !HAS(faults_struck_during(ENDS, got_us, down_us), l->node) &&
 	       (both & faults_struck_during(obstacles, got_us, down_us)) == 0 &&
 	       (both & faults_struck_during(DELAYS, down_us - RETRANSMIT_US, down_us)) == 0;
