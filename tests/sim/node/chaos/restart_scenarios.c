@@ -135,6 +135,16 @@ quick_winner_is_lost(void)
 	expect_service(0, 3 * T, "the old primary does not replace a lost winner");
 }
 
+/* Only n1's file has the keys, but n0 gives a failed replica only 2 s. */
+static void
+failed_replica_returns_late(void)
+{
+	save_replica_last();
+	faults_begin(KILL, 1, 2 * T + 4 * SECOND);
+	run_sleep(2 * T);
+	faults_begin(KILL, 0, SECOND);
+}
+
 static void
 shard_changes_addresses(void)
 {
@@ -270,6 +280,7 @@ const struct scenario restart_scenarios[] = {
 	{"primary_returns_empty_sync",    primary_returns_empty,         {SYNC | SHORT}},
 	{"handover_cannot_succeed",       handover_cannot_succeed,       {BIT(DEFAULTS)}},
 	{"quick_winner_is_lost",          quick_winner_is_lost,          {BIT(EVERYSEC)}},
+	{"failed_replica_returns_late",   failed_replica_returns_late,   {BIT(DEFAULTS)}},
 	{"shard_changes_addresses",       shard_changes_addresses,       {BIT(DEFAULTS)}},
 	{"replica_keeps_old_address",     replica_keeps_old_address,     {BIT(ALWAYS)}},
 	{"stopped_primary_lacks_replica", stopped_primary_lacks_replica, {BIT(EVERYSEC)}},
