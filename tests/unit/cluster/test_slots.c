@@ -596,6 +596,24 @@ START_TEST(an_import_that_its_source_has_reopened_ends_when_that_lets_go)
 }
 END_TEST
 
+START_TEST(a_slow_save_refuses_setslot_only_if_the_replica_does_not_answer)
+{
+	for (unsigned is_suspected = 0; is_suspected < 2; is_suspected++) {
+		struct land l = land_new();
+		struct node *replica = &l.h->c->nodes[node_fixture_replica(l.h, 'r', 0)];
+		l.h->c->health.minority_ms = 0;
+		node_fixture_command(l.h, "CLUSTER SETSLOT 10 IMPORTING $b");
+		l.h->facts.data_alive = false;
+		replica->data_received_ms = l.h->facts.now_ms - HAND_T;
+		replica->flags |= is_suspected ? NODE_PFAIL : 0;
+		l.h->c->pfail_count += is_suspected;
+		node_fixture_command(l.h, "CLUSTER SETSLOT 10 NODE $m");
+		ck_assert((l.h->c->owner[10] == 0) == !is_suspected);
+		node_fixture_free(l.h);
+	}
+}
+END_TEST
+
 START_TEST(the_next_move_of_a_slot_ends_an_import_that_its_source_has_reopened)
 {
 	ck_assert(retakes_after_claim(false, "CLUSTER SETSLOT 10 MIGRATING $b"));
@@ -686,6 +704,7 @@ main(void)
 		a_winner_ends_an_import_that_the_successor_of_its_source_has_released,
 		an_import_that_its_source_has_reopened_ends_when_that_lets_go,
 		the_next_move_of_a_slot_ends_an_import_that_its_source_has_reopened,
+		a_slow_save_refuses_setslot_only_if_the_replica_does_not_answer,
 		our_replica_is_told_of_a_departed_slot_whatever_the_epochs,
 		a_restarted_primary_does_not_correct_its_replica_from_nodes_conf,
 		a_replica_believes_its_primary_about_a_slot_that_it_has_stopped_claiming);

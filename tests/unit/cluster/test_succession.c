@@ -95,21 +95,6 @@ START_TEST(setslot_ends_no_import_before_the_replica_is_heard)
 }
 END_TEST
 
-START_TEST(a_slow_save_refuses_setslot_only_if_the_replica_does_not_answer)
-{
-	for (unsigned is_suspected = 0; is_suspected < 2; is_suspected++) {
-		begin();
-		node_fixture_command(h, "CLUSTER SETSLOT 10 IMPORTING $b");
-		h->facts.data_alive = false;
-		h->c->nodes[replica].data_received_ms = h->facts.now_ms - HAND_T;
-		h->c->nodes[replica].flags |= is_suspected ? NODE_PFAIL : 0;
-		h->c->pfail_count += is_suspected;
-		node_fixture_command(h, "CLUSTER SETSLOT 10 NODE $m");
-		ck_assert((h->c->owner[10] == 0) == !is_suspected);
-	}
-}
-END_TEST
-
 START_TEST(an_update_ends_no_import_while_the_replica_stands)
 {
 	for (unsigned stands = 0; stands < 2; stands++) {
@@ -962,7 +947,6 @@ int
 main(void)
 {
 	return RUN_CASES("succession", a_collision_waits_until_a_successor_would_have_been_heard,
-			 a_slow_save_refuses_setslot_only_if_the_replica_does_not_answer,
 			 setslot_ends_no_import_before_the_replica_is_heard,
 			 an_update_ends_no_import_while_the_replica_stands,
 			 an_atomic_import_waits_while_the_replica_stands,

@@ -225,7 +225,7 @@ heir_hears_stale_claim(void)
 
 /* A primary has given away its last slot, and restarts from a file that still has the keys. */
 static unsigned
-restart_emptied_primary(void)
+restart_emptied_primary(bool imports)
 {
 	unsigned primary = last_primary();
 	FOR_EACH (node, copies_shard(primary))
@@ -235,6 +235,8 @@ restart_emptied_primary(void)
 	tell(primary, "SAVE");
 	move_slot(0, 0, MOVE_VALKEY);
 	run_sleep(3 * SECOND);
+	if (imports)
+		tell(primary, "CLUSTER SETSLOT %u IMPORTING %s", slots[0].number, plan.ids[0]);
 	faults_begin(CRASH, primary, 100 * MS);
 	return primary;
 }
@@ -242,18 +244,18 @@ restart_emptied_primary(void)
 static void
 emptied_primary_restarts(void)
 {
-	unsigned primary = restart_emptied_primary();
+	unsigned primary = restart_emptied_primary(false);
 	run_sleep(8 * SECOND);
 	if (count_keys(primary) + count_keys(primary + 1) != 0)
 		violate("wrong keys: the shard of n%u has keys of a slot that has left", primary);
 }
 
-/* The operator closes the import of those keys while the replica saves its election. */
+/* The operator closes an import of that slot while the replica saves its election. */
 static void
 import_ends_in_handover(void)
 {
 	struct answer answer;
-	unsigned primary = restart_emptied_primary();
+	unsigned primary = restart_emptied_primary(true);
 	slow_down(primary + 1, 400 * MS);
 	run_sleep(SECOND);
 	run_ask(primary, SECOND, &answer, "CLUSTER SETSLOT %u STABLE", slots[0].number);
