@@ -120,14 +120,15 @@ keeps_epoch(const struct cluster *c)
 	for (unsigned slot = 0; slot < SLOT_COUNT; slot++)
 		if (slot_bitmap_has(&c->acquire.request.slots, slot) && c->owner[slot] != 0)
 			return false;
-	return succession_lacks_replica(c, true);
+	return c->acquire.request.is_inherited && succession_lacks_replica(c, true);
 }
 
 static bool
 awaits_replica(const struct cluster *c)
 {
-	return succession_lacks_replica(c, c->acquire.request.until_ms != UINT64_MAX) &&
-	       c->acquire.request.kind != ACQUIRE_GRANTED && !keeps_epoch(c);
+	const struct acquire_request *request = &c->acquire.request;
+	return request->is_inherited &&
+	       succession_lacks_replica(c, request->until_ms != UINT64_MAX) && !keeps_epoch(c);
 }
 
 /* The PINGs spread the skip before we use it, so that a successor could still outbid us. See rule

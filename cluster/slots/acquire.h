@@ -19,9 +19,10 @@
  *   are no quorum, and with an epoch that exceeds that of a claim which it has not heard. If they
  *   are its last slots, or the target's first, it needs a majority.
  * - Rule "No epoch over a TAKEOVER". A restarted primary cannot know whether a replica that it has
- *   not heard since has been given TAKEOVER, which a new epoch could outbid. So it takes none for
- *   slots that it already has, and claims no revocable grant. It claims a final one when that
- *   replica is marked as failed.
+ *   not heard since has been given TAKEOVER, which a new epoch could outbid. So for an inherited
+ *   job it takes none for slots that it already has, and claims no revocable grant. It claims a
+ *   final one when that replica is marked as failed. A new job is not held back, because the
+ *   replica may never return.
  * - Rule "Revocable claim". A source can lose the record of a revocable grant in a restart. So the
  *   target's headers say that its claim is revocable, until the import ends or the source fails.
  *   A source that has served the slots since its restart outbids such a claim. This covers the
@@ -54,6 +55,7 @@ struct acquire_request {
 	uint64_t source_epoch; /* its config epoch, if it has told that with the grant; else 0 */
 	enum acquire_kind kind;
 	bool target_is_empty; /* ACQUIRE_BACK: these would be its first slots */
+	bool is_inherited;    /* another primary or an earlier process began the job */
 };
 
 enum acquire_state {

@@ -1,10 +1,11 @@
 """For which replicas an atomic migration waits, and what its message says meanwhile."""
+import signal
 import time
 
 import pytest
 
 from lab import Refusal
-from lab.imports import POLLIS, VALKEY, Site, tag_of
+from lab.imports import ENDED, POLLIS, VALKEY, Site, tag_of
 from lab.stock import DEBIAN
 from lab.sync_shard import MODE
 
@@ -92,6 +93,23 @@ def test_a_job_names_the_dead_replica_that_keeps_it_open():
         for who in (source, target):
             site.wait(lambda: [(job["state"], job["message"]) for job in site.jobs(who)] == [("success", "")] * 2,
                       lambda: f"both jobs end without a message: {site.jobs(who)}")
+
+
+@pytest.mark.parametrize("kind", [POLLIS, pytest.param(VALKEY, marks=LONG)])
+def test_a_restarted_primary_imports_although_its_replica_never_returns(kind):
+    with Site([kind], [kind, kind], [kind], options=["--cluster-node-timeout", "2000"]) as site:
+        (source,), (target, replica), _ = site.shards
+        lab = site.lab
+        lab.ask(source, "SET", tag_of(0), "value")
+        lab.kill(replica)
+        lab.kill(target, signal.SIGTERM)
+        lab.start(target)
+        site.wait(lambda: "fail" in lab.flags(target, replica)
+                  and all(lab.info(who)["cluster_state"] == "ok" for who in (source, target)), "the target serves")
+        site.begin(VALKEY, source, target, 0, 0)
+        site.wait(lambda: site.jobs(source)[0]["state"] in ENDED, "the job ends")
+        assert site.jobs(source)[0]["state"] == "success", site.jobs(source)
+        assert site.wait(lambda: lab.ask(target, "GET", tag_of(0)), "the target has the key") == b"value"
 
 
 def test_an_import_into_a_synchronous_pair_fails_when_its_replica_has_failed():

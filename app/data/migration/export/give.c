@@ -150,7 +150,8 @@ static bool
 ask_for_epoch(struct export_run *r)
 {
 	struct repl *repl = r->lcore->repl->node;
-	struct acquire_request request = {.until_ms = UINT64_MAX, .kind = ACQUIRE_BACK};
+	struct acquire_request request = {
+		.until_ms = UINT64_MAX, .kind = ACQUIRE_BACK, .is_inherited = r->inherited};
 	struct peer target;
 	request.target_is_empty = r->facts.owner < OWNER_TARGET &&
 				  partner_primary(&r->partner, &target) != PEER_NONE &&

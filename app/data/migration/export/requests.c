@@ -362,6 +362,7 @@ export_adopt(struct migration_lcore *l, struct moving_task *task)
 	partner_begin(&r->partner, l, &task->target, &task->other_shard);
 	r->facts.is_final = repl->sync_repl.on;
 	r->facts.commits = task->commits;
+	r->inherited = true;
 	hold_begin(l);
 	return true;
 }

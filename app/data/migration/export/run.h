@@ -44,6 +44,7 @@ struct export_run {
 	bool announced;                    /* our replicas know that the slots are offered */
 	bool grant_is_out;                 /* the target may know of it */
 	bool has_arrived;                  /* our view has had the slots in the target's shard */
+	bool inherited;                    /* another primary or process has made the grant */
 	uint64_t counted_from, checked_us; /* see own_replicas.h; when they were asked, or 0 */
 	struct held_slots held;
 	struct trim trim;

@@ -107,8 +107,10 @@ static void
 claim(struct migration_lcore *l, struct import *im, bool is_granted)
 {
 	struct repl *repl = l->repl->node;
-	struct acquire_request request = {
-		.slots = im->scope.slots, .until_ms = UINT64_MAX, .kind = ACQUIRE_PREPARED};
+	struct acquire_request request = {.slots = im->scope.slots,
+					  .until_ms = UINT64_MAX,
+					  .kind = ACQUIRE_PREPARED,
+					  .is_inherited = im->inherited};
 	struct peer source;
 	im->wants_barrier = !server_is_actor(l->repl->server);
 	if (im->wants_barrier)
