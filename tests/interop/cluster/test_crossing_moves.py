@@ -56,7 +56,7 @@ class Counters(Background):
 
 @pytest.mark.parametrize("runs", [3, pytest.param(20, marks=pytest.mark.long)])
 def test_three_reshards_at_once_leave_no_open_slot_and_lose_nothing(runs):
-    """Three groups of slots go around a ring. Valkey loses keys here."""
+    """Three groups of slots go around a ring. Valkey stops serving some of them here."""
     with Site([POLLIS], [POLLIS], [POLLIS], options=["--cluster-node-timeout", "15000"]) as site:
         groups = [range(i * SLOTS // 3, i * SLOTS // 3 + PER_RESHARD) for i in range(3)]
         counters = Counters(site.lab, [slot for group in groups for slot in group])
