@@ -257,7 +257,7 @@ import_ends_in_handover(void)
 	struct answer answer;
 	unsigned primary = restart_emptied_primary(true);
 	slow_down(primary + 1, 400 * MS);
-	run_sleep(SECOND);
+	run_sleep(2800 * MS); /* until it has the votes */
 	run_ask(primary, SECOND, &answer, "CLUSTER SETSLOT %u STABLE", slots[0].number);
 	run_sleep(8 * SECOND);
 	if (!HAS(copies_shard(primary), primary + 1))
