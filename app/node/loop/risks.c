@@ -157,7 +157,7 @@ risks_info(const struct risks *risks, struct text *t)
 	uint64_t raised = atomic_load(&risks->raised);
 	unsigned counts[RISK_CRITICAL + 1] = {0};
 	for (unsigned i = 0; i < risk_count; i++)
-		counts[risk_table[i].severity] += raised >> i & 1;
+		counts[risk_table[i].severity] += (raised >> i & 1) != 0;
 	text_add(t, "cluster_risks_critical:%u\r\n", counts[RISK_CRITICAL]);
 	text_add(t, "cluster_risks_warning:%u\r\n", counts[RISK_WARNING]);
 	for (unsigned i = 0; i < risk_count; i++)
