@@ -142,7 +142,10 @@ failed_replica_returns_late(void)
 	save_replica_last();
 	faults_begin(KILL, 1, 2 * T + 4 * SECOND);
 	run_sleep(2 * T);
+	clients_pause(); /* a loss that they see while n1 is down has an exemption */
 	faults_begin(KILL, 0, SECOND);
+	run_sleep(6 * SECOND);
+	clients_resume();
 }
 
 static void
