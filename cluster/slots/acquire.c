@@ -117,10 +117,12 @@ acquire_back_epochs(const struct cluster *c)
 static bool
 keeps_epoch(const struct cluster *c)
 {
+	if (!c->acquire.request.is_inherited || !succession_lacks_replica(c, true))
+		return false;
 	for (unsigned slot = 0; slot < SLOT_COUNT; slot++)
 		if (slot_bitmap_has(&c->acquire.request.slots, slot) && c->owner[slot] != 0)
 			return false;
-	return c->acquire.request.is_inherited && succession_lacks_replica(c, true);
+	return true;
 }
 
 static bool
