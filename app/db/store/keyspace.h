@@ -44,8 +44,8 @@ struct key {
 	uint64_t hash;
 };
 
-/* Keys that keyspace_prefetch() takes at once. tests/bench/results/parts.txt (bench_parts) has what
- * a cache miss costs alone, and among so many. */
+/* Keys that keyspace_prefetch() takes at once. Among so many, a cache miss costs less than a tenth
+ * of what it costs alone (tests/bench, bench_parts). */
 #define KEY_GROUP_MAX 16
 
 enum key_result { KEY_OK, KEY_ABSENT, KEY_FULL };
