@@ -25,7 +25,7 @@ def test_the_contents_list_every_page():
 
 
 def test_the_promises_name_checks_that_exist():
-    page = (MANUAL / "operate/promises.md").read_text()
+    page = "".join((MANUAL / "operate" / name).read_text() for name in ("promises.md", "limitations.md"))
     for mention, files, definition in ((r"`(test_\w+)`", "interop/*/test_*.py", r"def (\w+)\("),
                                        (r"`(\w+)\(\)`", "sim/node/chaos/*.h", r"(\w+)\("),
                                        (r"[Bb]ench `([\w-]+)`", "bench/**/*.py", r'"([\w-]+)": Case\(')):
@@ -47,7 +47,7 @@ def test_the_version_is_newer_than_every_release():
 
 def test_each_exemption_of_the_cluster_simulator_is_explained():
     summary = run(f"{BUILD}/tests/sim/cluster/sim_cluster", "--seeds", "0").stdout
-    _, known, others = (MANUAL / "develop/cluster-exemptions.md").read_text().split("\n## ", 2)
+    _, known, others = pathlib.Path(ROOT, "tests/sim/cluster/EXEMPTIONS.md").read_text().split("\n## ", 2)
     for kind, text in (("exemption", others), ("known failure", known)):
         names = re.findall(rf"^{kind} (\w+):", summary, re.M)
         assert sorted(names) == sorted(re.findall(r"^\| `(\w+)` \|", text, re.M))
@@ -57,5 +57,5 @@ def test_each_exemption_of_the_cluster_simulator_is_explained():
 
 def test_each_excuse_of_the_node_simulator_is_explained():
     names = re.findall(r"\tx\((\w+)\)", pathlib.Path(ROOT, "tests/sim/node/excuses.h").read_text().lower())
-    page = (MANUAL / "develop/node-exemptions.md").read_text()
+    page = pathlib.Path(ROOT, "tests/sim/node/EXEMPTIONS.md").read_text()
     assert sorted(names) == sorted(re.findall(r"^\| `(\w+)` \|", page, re.M))

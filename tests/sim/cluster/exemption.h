@@ -1,5 +1,5 @@
 /* tests/sim/cluster/exemption.h - what the checks let pass, and what the operator repairs.
- * app/doc/develop/cluster-exemptions.md explains each. */
+ * tests/sim/cluster/EXEMPTIONS.md explains each. */
 #pragma once
 #include <stdbool.h>
 

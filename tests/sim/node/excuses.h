@@ -1,5 +1,5 @@
 /* tests/sim/node/excuses.h - every reason for which an oracle accepts what it would otherwise
- * report. app/doc/develop/node-exemptions.md explains each.
+ * report. tests/sim/node/EXEMPTIONS.md explains each.
  *
  * An *exemption* is a limit of the design, most of which Redis has too. The faults of Pollis that
  * are not fixed yet are in chaos/known.c.
