@@ -34,7 +34,6 @@
 #define CONTROL_SIZE (RTE_PKTMBUF_HEADROOM + 256)              /* for ARP, RST and pure ACK */
 #define LINK_WAIT_MS 3000
 #define FLUSH_TRIES  100
-#define TX_UNFREED   4 /* DPDK wants tx_free_thresh below the ring size minus 3 */
 
 /* Writes the names of all ports, each behind a blank. */
 static void
@@ -143,16 +142,15 @@ create_pools(struct port *port, uint16_t private_size, char error[PORT_ERROR_MAX
 	return -ENOMEM;
 }
 
-/* A frame that is not freed pins the value that it points at. So with zero-copy the driver is asked
- * to free frames early. net_virtio_user does not tell the size of its ring: it refuses if that is
- * shorter than the plan's, and frees late if it is longer. */
+/* net_virtio_user does not tell the size of its ring: it refuses the threshold if that is shorter
+ * than the plan's, and frees late if it is longer. */
 static int
 set_up_tx_queue(const struct port *port, uint16_t queue, struct rte_eth_txconf conf)
 {
 	uint16_t size = port->plan.tx_descriptors;
 	unsigned socket_id = (unsigned)port->socket_id;
-	conf.tx_free_thresh = (uint16_t)(size - TX_UNFREED);
-	if (port->plan.tx_zero_copy &&
+	conf.tx_free_thresh = port->plan.tx_free_threshold;
+	if (conf.tx_free_thresh != 0 &&
 	    rte_eth_tx_queue_setup(port->id, queue, size, socket_id, &conf) == 0)
 		return 0;
 	return rte_eth_tx_queue_setup(port->id, queue, size, socket_id, NULL);

@@ -27,6 +27,7 @@
  * more pieces, so some take no more, whatever they report. */
 #define LONG_FRAME_MBUFS 17
 #define MLX5_FRAMES_MIN  512u /* that a receive ring must hold with LRO */
+#define TX_UNFREED       4    /* virtio wants tx_free_thresh below the ring size minus 3 */
 
 static uint16_t
 ring_size(const struct rte_eth_desc_lim *limit, uint16_t wanted)
@@ -215,6 +216,16 @@ plan_offloads(const struct rte_eth_dev_info *info, const struct profile *profile
 	out->pci = options->pci;
 }
 
+/* A frame that is not freed pins the value that it points at, so with zero-copy virtio is asked to
+ * free frames early. Other drivers keep their default. Intel's need room for tx_rs_thresh beside
+ * it, and iavf accepts a value without that room, and then stalls. */
+static void
+plan_freeing(const struct profile *profile, struct port_plan *out)
+{
+	if (out->tx_zero_copy && strncmp(profile->driver, "net_virtio", strlen("net_virtio")) == 0)
+		out->tx_free_threshold = (uint16_t)(out->tx_descriptors - TX_UNFREED);
+}
+
 /* Without link events, net_netvsc asks its host at each look at the link, and spins for 10 ms to a
  * minute until that answers. Other drivers read a register, and their events would need interrupts,
  * which not every kernel driver passes on. */
@@ -240,6 +251,7 @@ port_plan(const struct rte_eth_dev_info *info, const struct profile *profile,
 	if (refusal != PORT_PLANNED)
 		return refusal;
 	plan_offloads(info, profile, options, out);
+	plan_freeing(profile, out);
 	plan_events(info, out);
 	return out->rx_interrupts && options->pci ? PORT_REFUSED_INTERRUPTS : PORT_PLANNED;
 }

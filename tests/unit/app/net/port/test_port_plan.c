@@ -204,6 +204,33 @@ START_TEST(zero_copy_needs_segmentation_and_virtual_addresses)
 }
 END_TEST
 
+/* ice_tx_queue_setup(): tx_rs_thresh + tx_free_thresh must not exceed the ring. iavf has the same
+ * need, and does not check it. */
+START_TEST(only_virtio_gets_another_threshold_for_freeing_sent_frames)
+{
+	unsigned changed = 0;
+	for (size_t i = 0; i < DEVICE_COUNT; i++) {
+		const char *driver = devices[i].driver;
+		struct rte_eth_dev_info info = devices[i].info;
+		struct profile profile = profile_of(driver);
+		struct port_options options = usual;
+		struct port_plan plan;
+		options.iova_is_va = options.memory_is_fixed = true;
+		info.tx_offload_capa |= TSO;
+		profile.tx_offloads = TSO;
+		ck_assert_int_eq(port_plan(&info, &profile, &options, &plan), PORT_PLANNED);
+		ck_assert_uint_eq(plan.tx_free_threshold, 0);
+		profile.tx_offloads |= PROFILE_TX_ZERO_COPY;
+		ck_assert_int_eq(port_plan(&info, &profile, &options, &plan), PORT_PLANNED);
+		ck_assert_msg(plan.tx_free_threshold == 0 || strstr(driver, "virtio"), "%s",
+			      driver);
+		ck_assert_uint_lt(plan.tx_free_threshold, plan.tx_descriptors - 3u);
+		changed += plan.tx_free_threshold != 0;
+	}
+	ck_assert_uint_eq(changed, 2);
+}
+END_TEST
+
 /* The virtio specification, 5.1.3.1 and 5.1.6.3.1: long frames need the guest's checksum feature,
  * and mergeable buffers unless each buffer has 64 KB. */
 START_TEST(tcp_coalescing_is_asked_for_where_device_and_profile_have_it)
@@ -583,6 +610,7 @@ main(void)
 			 tcp_segmentation_is_asked_for_where_device_and_profile_have_it,
 			 tcp_coalescing_is_asked_for_where_device_and_profile_have_it,
 			 zero_copy_needs_segmentation_and_virtual_addresses,
+			 only_virtio_gets_another_threshold_for_freeing_sent_frames,
 			 a_ring_of_mlx5_holds_512_frames_with_coalescing,
 			 zero_copy_on_mlx5_needs_a_heap_that_cannot_grow,
 			 a_bond_has_mbufs_for_the_rings_of_all_members,
