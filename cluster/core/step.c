@@ -541,6 +541,7 @@ cluster_step(struct cluster *c, const struct cluster_event *event,
 		link_on_down(c, event->link, event->by_fin);
 		break;
 	case CLUSTER_LINK_ACCEPTED: /* the first frame will tell its node */
+		link_on_accept(c, out);
 		break;
 	case CLUSTER_MESSAGE:
 		on_message(c, event, out);

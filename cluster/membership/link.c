@@ -111,6 +111,13 @@ link_on_down(struct cluster *c, bus_link link, bool by_fin)
 	tick_by(c, n->connect_at_ms);
 }
 
+/* An attempt that began while the peer was down would wait seconds for its next SYN. */
+static bool
+needs_new_attempt(const struct cluster *c, const struct node *n)
+{
+	return n->out == 0 || (!n->out_up && c->now_ms - n->out_created_ms >= LINK_RETRY_MS_MIN);
+}
+
 void
 link_bind_in(struct cluster *c, uint32_t node, bus_link link, struct effects *out)
 {
@@ -125,13 +132,9 @@ link_bind_in(struct cluster *c, uint32_t node, bus_link link, struct effects *ou
 	view_set_in(c, node, link);
 	detector_on_new_link(c, node);
 	quick_on_new_link(c, node);
-	/*
-	 * The peer has just connected, so it is reachable. It may ask for a vote, and our answer
-	 * needs an outbound link. Reconnect now: an attempt that began while the peer was down
-	 * would wait seconds for its next SYN.
-	 */
-	bool hangs = !n->out_up && c->now_ms - n->out_created_ms >= LINK_RETRY_MS_MIN;
-	if (n->out == 0 || hangs) {
+	/* The peer has just connected, so it is reachable. It may ask for a vote, and our answer
+	 * needs an outbound link. */
+	if (needs_new_attempt(c, n)) {
 		link_close_out(c, node, out);
 		tick_by(c, c->now_ms);
 	}
@@ -176,6 +179,21 @@ connect_node(struct cluster *c, uint32_t node, struct effects *out)
 	struct effect *effect = emit_add(out, EFFECT_CONNECT);
 	effect->link = link;
 	effect->node = node;
+}
+
+void
+link_on_accept(struct cluster *c, struct effects *out)
+{
+	if (!node_is_primary(&c->nodes[0]) || c->debug.no_reconnection)
+		return;
+	for (uint32_t i = 1; i < c->high && emit_has_room(c, out, 2); i++) {
+		const struct node *n = &c->nodes[i];
+		if (!n->in_use || node_has(n, NODE_NOADDR | NODE_HANDSHAKE) ||
+		    !node_is_primary(n) || !needs_new_attempt(c, n) || !view_same_shard(c, i, 0))
+			continue;
+		link_close_out(c, i, out);
+		connect_node(c, i, out);
+	}
 }
 
 /* A link older than T is stuck after T/2 without an answer (RULES.md "Reconnect"). Stock nodes keep

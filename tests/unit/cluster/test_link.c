@@ -169,6 +169,24 @@ START_TEST(who_calls_again_ends_a_call_that_hangs)
 }
 END_TEST
 
+START_TEST(a_silent_caller_may_be_the_primary_that_we_have_replaced)
+{
+	for (unsigned is_ours = 0; is_ours < 2; is_ours++) {
+		struct pair p = pair_new();
+		if (is_ours)
+			p.n->shard_id = p.h->c->nodes[0].shard_id = node_fixture_id('d');
+		struct cluster_event call = {.kind = CLUSTER_LINK_ACCEPTED, .link = 777};
+		node_fixture_step(p.h, &call);
+		ck_assert_ptr_null(node_fixture_find(p.h, EFFECT_CONNECT, 0));
+		view_set_out(p.h->c, p.b, 0);
+		p.n->connect_at_ms = p.h->facts.now_ms + LINK_RETRY_MS_MAX;
+		node_fixture_step(p.h, &call);
+		ck_assert_uint_eq(node_fixture_find(p.h, EFFECT_CONNECT, 0) != NULL, is_ours);
+		node_fixture_free(p.h);
+	}
+}
+END_TEST
+
 START_TEST(a_ping_is_due_after_half_the_timeout)
 {
 	static const struct {
@@ -370,6 +388,7 @@ main(void)
 		a_link_that_ends_leaves_its_ping_waiting, events_of_forgotten_links_change_nothing,
 		the_first_frame_binds_a_link_and_a_second_replaces_it,
 		who_calls_again_is_called_at_once, who_calls_again_ends_a_call_that_hangs,
+		a_silent_caller_may_be_the_primary_that_we_have_replaced,
 		a_ping_is_due_after_half_the_timeout,
 		an_answer_brings_the_next_ping_after_our_interval,
 		a_ping_due_on_a_link_not_yet_up_begins_the_wait,
