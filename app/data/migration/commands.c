@@ -90,6 +90,17 @@ run_migration(struct migration_lcore *l, const struct call *call, struct resp_wr
 /* CLUSTER SYNCSLOTS. Valkey does not reply to CAPA. Pollis replies to "CAPA pollis", by which a
  * source learns that it may use all RDB types. */
 static void
+answer_capability(const struct server *server, struct span word, struct resp_writer *w)
+{
+	struct span restore = SPAN("restore");
+	if (span_is(word, MIGRATION_CAPA))
+		resp_simple(w, MIGRATION_CAPA);
+	else if (span_is(word, MIGRATION_CAPA_RESTORE) &&
+		 command_lookup(server, restore) == command_lookup_original(server, restore))
+		resp_simple(w, MIGRATION_CAPA_RESTORE);
+}
+
+static void
 run_syncslots(struct migration_lcore *l, struct call *call, struct resp_writer *w)
 {
 	uint32_t flags = call->session->flags;
@@ -101,8 +112,8 @@ run_syncslots(struct migration_lcore *l, struct call *call, struct resp_writer *
 		resp_error(refuse_in_handler(l->repl->server, REFUSAL_NO_PERMISSION, w),
 			   "NOPERM The cluster's secret gives no right to send keys to this node");
 	} else if (from_peer && span_is(call->argv[2], "capa")) {
-		if (call->argc == 4 && span_is(call->argv[3], MIGRATION_CAPA))
-			resp_simple(w, MIGRATION_CAPA);
+		if (call->argc == 4)
+			answer_capability(l->repl->server, call->argv[3], w);
 	} else if (!from_peer || !export_syncslots(l, call, w)) {
 		import_syncslots(l, call, w);
 	}

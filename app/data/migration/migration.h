@@ -12,7 +12,10 @@
 #include "app/data/repl/repl.h"
 #include "app/data/stream/peers.h"
 
-#define MIGRATION_CAPA "pollis" /* the word of CLUSTER SYNCSLOTS CAPA that Pollis answers */
+/* The words of CLUSTER SYNCSLOTS CAPA that a Pollis target answers. It answers the second only if
+ * rename-command has left RESTORE its name. */
+#define MIGRATION_CAPA         "pollis"
+#define MIGRATION_CAPA_RESTORE "pollis-restore"
 
 struct exports;
 struct imports;

@@ -127,6 +127,18 @@ def test_slots_move_there_and_back_under_a_writing_client(source, target, protoc
                         has(lab, who, share)
 
 
+@pytest.mark.shapes("one")
+@pytest.mark.parametrize("target, name", [(2, "restore"), (2, "hidden"), ("r1", "hidden")])
+def test_collections_move_whatever_the_name_of_restore(target, name):
+    """Between Valkey nodes they do, because Valkey sends the commands of an append-only file."""
+    renames = [] if name == "restore" else ["--rename-command", "restore", name]
+    with pair(1, target, options=renames) as lab:
+        lab.ask(1, "RPUSH", f"{MOVES}list", "a", "b")
+        move(lab, 1, target, MOVING, VALKEY)
+        assert lab.ask(target, "LRANGE", f"{MOVES}list", 0, -1) == [b"a", b"b"]
+        assert ("cmdstat_restore" in fields(lab.ask(target, "INFO", "commandstats"))) == (not renames)
+
+
 @LONG
 @pytest.mark.shapes("three")
 @pytest.mark.parametrize("target", [2, "r1"])

@@ -246,7 +246,7 @@ begin_snapshot(struct migration_lcore *l, uint64_t now_us)
 	r->snapshot_us = now_us;
 	changes_begin(l);
 	sender_begin(&l->node->exports->sender, redis ? &r->second : &r->main, &r->slots, reader,
-		     redis);
+		     redis, r->target_has_restore);
 }
 
 static void

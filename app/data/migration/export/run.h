@@ -29,7 +29,7 @@ struct export_run {
 	uint32_t table_generation; /* of the slot table when facts.owner was found */
 	/* The target. */
 	struct channel main, second;
-	bool target_is_pollis;
+	bool target_is_pollis, target_has_restore;
 	uint32_t lines_read, lines_left; /* of the message that is arriving */
 	char detail[LINK_LINE_MAX];      /* its error */
 	uint64_t acked;                  /* Redis: the bytes of changes that it has applied */

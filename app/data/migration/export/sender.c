@@ -52,7 +52,7 @@ convert(struct sender *s, struct span bytes)
 
 void
 sender_begin(struct sender *s, struct channel *channel, const struct slot_bitmap *slots,
-	     enum snapshot_reader reader, bool with_functions)
+	     enum snapshot_reader reader, bool with_functions, bool prefers_restore)
 {
 	const struct repl_lcore *repl = channel->lcore->repl;
 	uint8_t header[SNAPSHOT_HEADER_MAX];
@@ -69,7 +69,8 @@ sender_begin(struct sender *s, struct channel *channel, const struct slot_bitmap
 		s->snapshot_ended = true;
 		return;
 	}
-	aof_commands_prefer_restore(s->converter);
+	if (prefers_restore)
+		aof_commands_prefer_restore(s->converter);
 	convert(s, (struct span){header, snapshot_header(s->persist, NULL, reader, header)});
 	snapshot_begin_slots(s->persist, &to_target, s, slots, reader);
 }

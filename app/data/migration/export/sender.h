@@ -24,7 +24,7 @@ struct sender {
 /* Begins a snapshot, inside a barrier, while no other is under way. The struct must stay in place
  * until that has ended, also after sender_stop(). */
 void sender_begin(struct sender *s, struct channel *channel, const struct slot_bitmap *slots,
-		  enum snapshot_reader reader, bool with_functions);
+		  enum snapshot_reader reader, bool with_functions, bool prefers_restore);
 /* Converts and sends a few parts. Returns true if there was work. */
 bool sender_turn(struct sender *s, uint64_t now_us);
 /* Cancels the snapshot if it is still under way, and frees what the sender has. */

@@ -20,6 +20,8 @@ establish(struct export_run *r)
 	struct spool *out = &r->main.out;
 	spool_add_syncslots(out, "CAPA", 1);
 	spool_add_word(out, SPAN(MIGRATION_CAPA));
+	spool_add_syncslots(out, "CAPA", 1);
+	spool_add_word(out, SPAN(MIGRATION_CAPA_RESTORE));
 	spool_add_syncslots(out, "ESTABLISH", 5 + 2 * job->ranges.count);
 	spool_add_word(out, SPAN("SOURCE"));
 	spool_add_word(out, (struct span){job->source.bytes, NODE_ID_LEN});
@@ -99,6 +101,10 @@ take_reply(struct export_run *r, const char *line)
 {
 	if (strcmp(line, "+" MIGRATION_CAPA) == 0) {
 		r->target_is_pollis = true;
+		return;
+	}
+	if (strcmp(line, "+" MIGRATION_CAPA_RESTORE) == 0) {
+		r->target_has_restore = true;
 		return;
 	}
 	r->facts.reply = line[0] == '+' ? REPLY_OK : REPLY_ERROR;
