@@ -19,17 +19,15 @@
 /* ---- on the helper ---- */
 
 /* Starts the writeback of a step, and waits for that of the one before. Otherwise an fsync() that
- * a vote waits for would have to flush all of them. The kernel reports a failed writeback only
- * once, so the fsync() at the end would not. */
+ * a vote waits for would have to flush all of them. */
 static int
 write_out(const struct file_piece *piece)
 {
 	uint64_t end = piece->offset + piece->len, from = elapsed(2 * WRITE_STEP, end);
 	if (end % WRITE_STEP != 0)
 		return 0;
-	int rc = sync_file_range(piece->file->fd, (off_t)from, (off_t)(end - from),
-				 SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE);
-	return rc < 0 && (errno == EIO || errno == ENOSPC) ? -errno : 0;
+	return disk_write_out(piece->file->fd, from, end,
+			      SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE);
 }
 
 static void

@@ -37,11 +37,8 @@ write_out(struct snapshot_file *file)
 	if (begun < file->written_out + step - step % GENTLE_STEP)
 		return 0;
 	uint64_t began_us = monotonic_us();
-	int rc = sync_file_range(file->fd, (off_t)file->written_out,
-				 (off_t)(begun - file->written_out),
-				 SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
-	/* The kernel reports a failed writeback only once, so fsync() would not. */
-	rc = rc < 0 && (errno == EIO || errno == ENOSPC) ? -errno : 0;
+	int rc = disk_write_out(file->fd, file->written_out, begun,
+				SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
 	file->least_wait_us = sooner(file->least_wait_us, monotonic_us() - began_us);
 	file->waits++;
 	file->written_out = begun;

@@ -71,6 +71,9 @@ int disk_write_all(int fd, const uint8_t *at, size_t len);
 /* Begins to write a range of the file to the disk, and drops the pages that are there already from
  * the kernel's cache. It is only a hint: the next sync reports errors. */
 void disk_write_behind(int fd, uint64_t from, uint64_t to);
+/* Calls sync_file_range(), and returns only the errors of a failed writeback. The kernel reports
+ * those once, so a later sync would not. */
+int disk_write_out(int fd, uint64_t from, uint64_t to, unsigned flags);
 int disk_sync(int fd);
 int disk_sync_data(int fd); /* the bytes and the size, but not the times */
 /* These two succeed on a file system that cannot sync folders. */

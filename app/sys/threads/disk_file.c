@@ -75,6 +75,13 @@ disk_write_behind(int fd, uint64_t from, uint64_t to)
 	(void)posix_fadvise(fd, (off_t)from, (off_t)(to - from), POSIX_FADV_DONTNEED);
 }
 
+int
+disk_write_out(int fd, uint64_t from, uint64_t to, unsigned flags)
+{
+	int rc = sync_file_range(fd, (off_t)from, (off_t)(to - from), flags);
+	return rc < 0 && (errno == EIO || errno == ENOSPC) ? -errno : 0;
+}
+
 /* It is a single write(), so that readers see whole lines. */
 int
 disk_append(int fd, const void *text, size_t len)
