@@ -147,6 +147,15 @@ begin_key(struct rdb_keys *keys, struct key *key)
 	keys->count++;
 }
 
+static void
+end_key(struct rdb_keys *keys, const struct key *key)
+{
+	restore_access(keys, key);
+	if (key->slot != keys->slot)
+		keyspace_load_next(server_keys(keys->server), keys->slot, key->slot);
+	keys->slot = key->slot;
+}
+
 /* A long string is not copied: the node may have memory for it only once. */
 static enum key_result
 store_string(struct rdb_keys *keys, const struct key *key, uint64_t expire_ms)
@@ -170,7 +179,7 @@ put_string(struct rdb_keys *keys)
 	begin_key(keys, &key);
 	if (store_string(keys, &key, expire_ms) != KEY_OK)
 		return false;
-	restore_access(keys, &key);
+	end_key(keys, &key);
 	return true;
 }
 
@@ -233,7 +242,7 @@ end_collection(struct rdb_keys *keys)
 	begin_key(keys, &key);
 	if (keyspace_put_collection(server_keys(keys->server), &key, c, expire_ms) != KEY_OK)
 		return RDB_KEYS_NO_MEMORY;
-	restore_access(keys, &key);
+	end_key(keys, &key);
 	return RDB_KEYS_TAKEN;
 }
 
@@ -365,6 +374,10 @@ static void
 note_file(struct rdb_keys *keys, enum rdb_event event)
 {
 	const struct rdb_item *item = &keys->reader.item;
+	if ((event == RDB_SELECT || event == RDB_FILE_END) && keys->count > 0) {
+		keyspace_select(server_keys(keys->server), keys->db);
+		keyspace_load_next(server_keys(keys->server), keys->slot, keys->slot);
+	}
 	if (event == RDB_AUX) {
 		note_history(keys, item->key, item->bytes);
 		note_origin(keys, item->key, item->bytes);
@@ -523,6 +536,11 @@ rdb_keys_expected(const struct rdb_keys *keys, size_t len)
 static enum rdb_keys_refusal
 take_record(struct rdb_keys *keys)
 {
+	if (keys->only_reads) {
+		estimate_memory(keys, RDB_KEY);
+		estimate_memory(keys, RDB_STRING);
+		return RDB_KEYS_TAKEN;
+	}
 	if (keys->reader.item.type == RDB_TYPE_STRING)
 		return put_string(keys) ? RDB_KEYS_TAKEN : RDB_KEYS_NO_MEMORY;
 	enum rdb_keys_refusal refusal = begin_collection(keys);
@@ -579,7 +597,7 @@ rdb_keys_read(struct rdb_keys *keys, struct span *in)
 		size_t left = in->len, used = offered - left;
 		if (left > 0 && (used >= step || (keys->in_steps && events >= STEP_EVENTS)))
 			break;
-		if (!keys->only_reads && left > 0 && rdb_is_between_keys(&keys->reader))
+		if (left > 0 && rdb_is_between_keys(&keys->reader))
 			refusal = read_records(keys, in, step - used, &events);
 		if (in->len < left)
 			continue;

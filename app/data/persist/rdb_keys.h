@@ -42,6 +42,7 @@ struct rdb_keys {
 	struct server *server; /* any member of the group */
 	struct allocator *allocator;
 	uint32_t db;             /* that the file has selected */
+	uint16_t slot;           /* of the last key that was stored */
 	uint64_t dead_ms;        /* keys and fields that expired until then are left out; 0: none */
 	uint64_t count, expired; /* keys that were loaded, and left out as expired */
 	uint64_t empty;          /* collections without items, which are left out too */

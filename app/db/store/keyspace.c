@@ -385,6 +385,40 @@ add(struct keyspace *ks, struct table *t, const struct key *key, struct entry *e
 	return true;
 }
 
+/* Gives a table with one key so many buckets, at most ARRAY_MAX. Without memory it stays small. */
+static void
+spread(struct keyspace *ks, struct table *t, uint32_t used)
+{
+	struct allocator *a = ks->allocator;
+	uint32_t capacity = (used + ARRAY_STEP - 1) / ARRAY_STEP * ARRAY_STEP;
+	struct bucket *first = a->alloc(a, capacity * sizeof(*first)), only = t->first[0];
+	if (first == NULL)
+		return;
+	for (uint32_t i = 0; i < used; i++)
+		first[i].count = 0;
+	begin_change(t);
+	a->release(a, t->first, t->capacity * sizeof(*first));
+	t->first = first;
+	t->capacity = (uint16_t)capacity;
+	t->level = 0;
+	while (2u << t->level <= used)
+		t->level++;
+	t->split = used - (1u << t->level);
+	first[bucket_index(t, hash_of(ks, entry_at(&only, 0)))] = only;
+	end_change(t);
+}
+
+/* The estimate is 1/8 too low, so that the tables take no more memory than grown ones. */
+void
+keyspace_load_next(struct keyspace *ks, uint16_t previous, uint16_t slot)
+{
+	uint32_t keys = table_of(ks, previous)->count, used = (keys - keys / 8) / LOAD;
+	struct table *t = table_of(ks, slot);
+	table_shrink(ks, previous, ARRAY_MAX);
+	if (used > ARRAY_STEP && t->count == 1 && used_buckets(t) == 1)
+		spread(ks, t, used < ARRAY_MAX ? used : ARRAY_MAX);
+}
+
 /* Puts e in the place of the key's old entry, or in a new one. */
 static bool
 install(struct keyspace *ks, const struct key *key, struct entry *e)

@@ -155,6 +155,10 @@ enum key_result keyspace_put_blob(struct keyspace *ks, const struct key *key, st
  * on KEY_FULL. */
 enum key_result keyspace_put_collection(struct keyspace *ks, const struct key *key,
 					struct collection *c, uint64_t expire_ms);
+/* Call this when a load has stored a key in another slot than the key before, and at its end with
+ * the last slot twice. Files are mostly sorted by slot, so a new table gets the size of the
+ * previous one at once, and that one shrinks if it has got too much. */
+void keyspace_load_next(struct keyspace *ks, uint16_t previous, uint16_t slot);
 /* Returns the list of the collections that this view frees in steps. */
 struct lazyfree *keyspace_lazyfree(struct keyspace *ks);
 /* Call these before and after each change of a collection; elements counts what has changed. */

@@ -770,6 +770,38 @@ START_TEST(active_expiry_deletes_exactly_what_is_due_whatever_the_stamps)
 }
 END_TEST
 
+/* Stores runs of keys, each in a slot of its own. Returns the memory that they take. */
+static size_t
+load_runs(const uint32_t *runs, size_t count, bool hints)
+{
+	struct fixture *f = setup();
+	uint16_t previous = 0;
+	for (unsigned pass = 0; pass < 2; pass++)
+		for (size_t run = 0; run < count; run++)
+			for (uint32_t i = 0; i < runs[run]; i++) {
+				char name[32];
+				struct key key;
+				snprintf(name, sizeof(name), "{%zu}%u", run, i);
+				keyspace_key(f->keys, span_of(name), &key);
+				ck_assert_int_eq(keyspace_find(f->keys, &key, 0) != NULL, pass);
+				ck_assert_int_eq(keyspace_put(f->keys, &key, SPAN("v"), 0), KEY_OK);
+				if (hints && key.slot != previous)
+					keyspace_load_next(f->keys, previous, key.slot);
+				previous = key.slot;
+			}
+	size_t used = f->memory.table.used;
+	teardown(f);
+	return used;
+}
+
+START_TEST(a_load_that_sizes_tables_ahead_wastes_little)
+{
+	static const uint32_t runs[] = {300, 280, 320, 9000, 1, 6000, 5200, 30, 2, 700, 20000, 3};
+	const size_t count = sizeof(runs) / sizeof(runs[0]);
+	ck_assert_uint_le(load_runs(runs, count, true), load_runs(runs, count, false) + 8192);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -785,6 +817,7 @@ main(void)
 		keys_expire_after_growth_has_moved_them_to_other_segments,
 		a_visit_that_is_given_up_inside_a_segment_loses_no_time,
 		a_hash_is_asked_for_its_fields_until_it_is_empty,
+		a_load_that_sizes_tables_ahead_wastes_little,
 		a_scan_visits_what_stays_at_least_once,
 		a_scan_of_what_does_not_change_visits_everything_once, any_cursor_is_taken,
 		a_random_entry_is_any_of_them, a_random_entry_may_lie_in_an_overflow_bucket,
