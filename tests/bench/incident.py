@@ -12,7 +12,8 @@ One shard has a replica and nearly all slots, and two more primaries vote. All s
 default settings, but save only on command, and begin a full sync without delay. The copy is back when
 the replica has the offset that its primary had one poll earlier. Each library increments a key of
 its own every 2 ms, and its gap is the longest time between two successes. "Refused" counts the replies
-CLUSTERDOWN and LOADING of the node that has restarted. Lost writes are counted in batches of 10 ms.
+CLUSTERDOWN and LOADING of the node that has restarted, except those to PING: a library's own health
+check must see that a node loads. Lost writes are counted in batches of 10 ms.
 
 Targets, against the first stock server: after a crash, each library has at most 0.3 of its gap, and
 the node refuses nothing. A restart needs no full sync, and 0.25 of the time. A new replica needs one
@@ -131,6 +132,7 @@ def refusals(address: Address) -> int:
     stats = info(address, "errorstats", "commandstats")
     counts = {kind: int(stats.get(f"errorstat_{kind}", "=0").partition("=")[2])
               for kind in ("CLUSTERDOWN", "LOADING")}
+    counts["LOADING"] -= int(stats.get("cmdstat_ping", "").partition("rejected_calls=")[2].partition(",")[0] or 0)
     if any(counts.values()):
         print(counts, *(name.removeprefix("cmdstat_") for name, line in stats.items()
                         if name.startswith("cmdstat_") and "rejected_calls=0" not in line), file=sys.stderr)
