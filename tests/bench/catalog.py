@@ -13,6 +13,7 @@ VHOST = Benchmark("vhost.cli", "the main table, or those that --only names")
 TABLES = ("idle", "flood", "loss", "offload", "commands", "scripts", "aof", "bigkeys", "steps", "tls")
 BENCHMARKS = {
     "backup": Benchmark("backup", "the pause of pollis-backup, and the time and memory of a restore", "node", "--all"),
+    "bulk": Benchmark("bulk", "saves and rewrites on a slow disk, and a migration of mixed data", "release", "--all"),
     "cache": Benchmark("cache", "the cost of eviction and expiry", "release", "--long"),
     "distance": Benchmark("distance", "a replica that is far away or slow", "node", "--long"),
     "expiry": Benchmark("expiry", "the keys held for each live one, with a short TTL", "release", "--long"),

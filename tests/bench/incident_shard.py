@@ -68,9 +68,10 @@ class PortNodes(Nodes):
 
 
 @contextlib.contextmanager
-def running_nodes(server: str, options: Sequence[str], port_megabytes: int) -> Iterator[Nodes]:
+def running_nodes(server: str, options: Sequence[str], port_megabytes: int,
+                  preload: str | None = None) -> Iterator[Nodes]:
     """server is POLLIS, a stock version, or the path of another Pollis program. Pollis gets a DPDK
-    port and so much memory, unless that is 0."""
+    port and so much memory, unless that is 0. Without a port, the servers may preload a library."""
     if server == POLLIS and port_megabytes:
         with Cluster(len(MEMBERS + VOTERS), options=options, memory=port_megabytes) as lab:
             yield PortNodes(lab)
@@ -78,6 +79,8 @@ def running_nodes(server: str, options: Sequence[str], port_megabytes: int) -> I
     with Localhost(POLLIS if "/" in server else server) as host:
         if "/" in server:
             shutil.copy(server, host.program)
+        if preload is not None:
+            host.prefix += ["env", f"LD_PRELOAD={shutil.copy(preload, host.folder)}"]
         nodes = Nodes(host, options)
         for n in MEMBERS + VOTERS:
             nodes.start(n)

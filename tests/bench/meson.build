@@ -29,3 +29,4 @@ if cc.has_header('valgrind/callgrind.h')
     objects: pollis_bench.extract_objects(bench_lcore_sources),
     dependencies: [loop_dep, bench_dep, jemalloc], c_args: dpdk_args + whole, link_args: whole_link, build_by_default: false)
 endif
+shared_module('slow_disk', 'slow_disk.c', name_prefix: '', override_options: ['b_sanitize=none'])

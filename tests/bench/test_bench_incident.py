@@ -1,4 +1,4 @@
-"""scripts/bench incident runs, and fills its tables. No speed is judged."""
+"""scripts/bench incident and bulk run, and fill their tables. No speed is judged."""
 import os
 import subprocess
 
@@ -19,3 +19,11 @@ def test_each_case_is_measured():
     assert [row[-1] for row in rows if row[:2] == ["writes", "lost"]] == ["0"] * 3, done.stdout + done.stderr
     assert [row[-1] for row in rows if row[:2] == ["full", "syncs"]][1:] == ["0", "1"]
     assert "go-redis, s" in done.stdout
+
+
+@pytest.mark.long
+@pytest.mark.alone
+def test_each_bulk_job_is_measured():
+    done = subprocess.run([f"{ROOT}/scripts/bench", "bulk", "--stock", "--rounds", "1", "--megabytes", "5"],
+                          check=False, env={**os.environ, "POLLIS_BUILD": BUILD}, capture_output=True, text=True)
+    assert (done.returncode, done.stdout.count("time, s")) == (0, 4), done.stdout + done.stderr
