@@ -21,10 +21,11 @@ from collections.abc import Callable
 from bench.incident import Figures, print_table
 from bench.incident_shard import (LAST_SLOT, MEMBERS, PATIENCE_S, VOTERS, Nodes, fill, form, info,
                                   running_nodes)
-from lab import BUILD, Connection, check, wait_until
+from lab import BUILD, Connection, check, stock, wait_until
 from lab.background import Background, running
 from lab.localhost import POLLIS
 from lab.measure.failover_probe import Address, ask
+from lab.measure.header import print_header
 from lab.migration import ENDS, jobs, tag_in
 from lab.network import isolate, take_down_on_signals
 
@@ -110,10 +111,10 @@ def measure(server: str, case: str, args: argparse.Namespace) -> Figures:
 
 
 def limit(case: str, of: dict[str, Figures], against: str | None) -> float:
-    stock = [figures for name, figures in of.items() if name not in (POLLIS, against)]
+    theirs = [figures for name, figures in of.items() if name not in (POLLIS, against)]
     if case == "migration" and against:
         return MIGRATION_TARGET * of[against][TIME]
-    return SLOW_TARGET * stock[0][TIME] if CASES[case][2] and stock else math.inf
+    return SLOW_TARGET * theirs[0][TIME] if CASES[case][2] and theirs else math.inf
 
 
 def main() -> int:
@@ -126,6 +127,7 @@ def main() -> int:
     args = parser.parse_args()
     servers = [POLLIS, *args.stock, *([args.against] if args.against else [])]
     missed = []
+    print_header(*(stock.find(name).server for name in args.stock))
     isolate()
     take_down_on_signals()
     for case in args.cases:

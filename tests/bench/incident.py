@@ -13,7 +13,8 @@ default settings, but save only on command, and begin a full sync without delay.
 the replica has the offset that its primary had one poll earlier. Each library increments a key of
 its own every 2 ms, and its gap is the longest time between two successes. "Refused" counts the replies
 CLUSTERDOWN and LOADING of the node that has restarted, except those to PING: a library's own health
-check must see that a node loads. Lost writes are counted in batches of 10 ms.
+check must see that a node loads. The row "servers" is the gap of the load itself, which tries both
+members every 10 ms. Lost writes are counted in its batches.
 
 Targets, against the first stock server: after a crash, each library has at most 0.3 of its gap, and
 the node refuses nothing. A restart needs no full sync, and 0.25 of the time. A new replica needs one
@@ -33,11 +34,12 @@ import time
 
 from bench.incident_shard import (MEMBERS, PATIENCE_S, Load, Nodes, await_ready, fill, form, info,
                                   running_nodes)
-from lab import Down, Processes, Refusal, wait_until
+from lab import Down, Processes, Refusal, stock, wait_until
 from lab.background import running
 from lab.client_programs import go_program, node_program, python_program
 from lab.localhost import POLLIS
 from lab.measure.failover_probe import Address, ask
+from lab.measure.header import print_header
 from lab.network import isolate, take_down_on_signals
 
 Figures = dict[str, float]
@@ -46,6 +48,7 @@ CASES = ("crash", "restart", "new-replica", "down")
 LIBRARIES = ("node-redis", "go-redis", "ioredis", "redis-py", "valkey-glide")
 ADVISED = ("node-redis-advised", "go-redis-advised")  # with the options of the manual
 COPY, SYNCS, LOST, REFUSED, RATE = "copy back, s", "full syncs", "writes lost", "refused", "SETs a second"
+SERVER = "servers, s"
 GAP_TARGET, RESTART_TARGET, NEW_REPLICA_TARGET = 0.3, 0.25, 0.8
 WARM_S = 1.0
 POLL_S = 0.02
@@ -62,6 +65,10 @@ def library_programs(names: list[str], folder: str) -> dict[str, list[str]]:
             return [*node_program("incident.js"), options]
         return python_program("gaps.py") if name == "redis-py" else [*node_program("gaps.js"), name]
     return {name: program(name) for name in names}
+
+
+def longest_gap(successes: list[float], since: float) -> float:
+    return max(b - a for a, b in zip(successes, successes[1:]) if b > since)
 
 
 class Applications(Processes):
@@ -82,9 +89,7 @@ class Applications(Processes):
                    "each library writes", 120, every=0.2)
 
     def gaps(self, since: float) -> Figures:
-        times = {name: self.successes(name) for name in self.libraries}
-        return {f"{name}, s": max(b - a for a, b in zip(of, of[1:]) if b > since)
-                for name, of in times.items()}
+        return {f"{name}, s": longest_gap(self.successes(name), since) for name in self.libraries}
 
 
 def await_copy(nodes: Nodes) -> tuple[int, int]:
@@ -161,8 +166,9 @@ def play(case: str, nodes: Nodes, programs: dict[str, list[str]], args: argparse
         wait_until(lambda: load.written > written, "the load goes on", PATIENCE_S)
         applications.await_successes()
         syncs = sum(int(info(nodes.address(n), "stats")["sync_full"]) for n in MEMBERS) - syncs
-        return {**applications.gaps(struck), COPY: back - began, SYNCS: syncs, LOST: load.lost,
-                REFUSED: refusals(nodes.address(victim)), RATE: rate}
+        return {SERVER: longest_gap(load.successes, struck), **applications.gaps(struck),
+                COPY: back - began, SYNCS: syncs, LOST: load.lost, REFUSED: refusals(nodes.address(victim)),
+                RATE: rate}
 
 
 def measure(server: str, data: str, programs: dict[str, list[str]],
@@ -185,14 +191,14 @@ def measure(server: str, data: str, programs: dict[str, list[str]],
 
 def misses(case: str, of: dict[str, Figures], against: str | None) -> list[str]:
     ours = of.get(POLLIS, {})
-    stock: Figures = next((figures for name, figures in of.items() if name not in (POLLIS, against)), {})
+    theirs: Figures = next((figures for name, figures in of.items() if name not in (POLLIS, against)), {})
     limits: Figures = {LOST: 0}
     if case == "crash":
         limits[REFUSED] = 0
         for gap in (f"{name}, s" for name in LIBRARIES):
-            limits[gap] = GAP_TARGET * stock.get(gap, math.inf)
+            limits[gap] = GAP_TARGET * theirs.get(gap, math.inf)
     if case == "restart":
-        limits[SYNCS], limits[COPY] = 0, RESTART_TARGET * stock.get(COPY, math.inf)
+        limits[SYNCS], limits[COPY] = 0, RESTART_TARGET * theirs.get(COPY, math.inf)
     if case == "new-replica":
         limits[SYNCS] = 1
         limits[COPY] = NEW_REPLICA_TARGET * of[against][COPY] if against else math.inf
@@ -227,6 +233,7 @@ def main() -> int:
     args = parse_arguments()
     servers = [*args.servers, *([args.against] if args.against else [])]
     missed = []
+    print_header(*(stock.find(name).server for name in args.servers if name != POLLIS))
     isolate()
     take_down_on_signals()
     with Processes() as scratch:

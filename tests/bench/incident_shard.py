@@ -151,6 +151,7 @@ class Load(Background):
         self.client: Connection | None = None
         self.due = time.monotonic()
         self.value = self.lost = self.written = 0
+        self.successes: list[float] = []
 
     def turn(self) -> None:
         self.due = max(self.due + BEAT_S, time.monotonic() - 10 * BEAT_S)
@@ -172,3 +173,4 @@ class Load(Background):
         self.lost += max(0, self.value + 1 - value) * self.count
         self.value = value
         self.written += self.count
+        self.successes.append(time.monotonic())
