@@ -8,11 +8,12 @@
 
 #define PROVED_SEGMENTS 24u
 
-/* RFC 5681 3.1, equation (4). */
+/* Rule "Halve the window". During a loss the window is ssthresh: cwnd only meters the repair. */
 static uint32_t
-half_flight(const struct cc *cc, uint32_t flight)
+half_window(const struct cc *cc, uint32_t flight)
 {
-	return most(flight / 2, 2u * cc->mss);
+	uint32_t window = cc->phase == CC_OPEN ? cc->cwnd : cc->ssthresh;
+	return most(most(flight, window) / 2, 2u * cc->mss);
 }
 
 void
@@ -126,7 +127,7 @@ cc_on_duplicate(struct cc *cc, tcp_seq una, tcp_seq snd_nxt)
 	if (++cc->duplicates < CC_DUPLICATES)
 		return false;
 	remember(cc);
-	cc->ssthresh = half_flight(cc, snd_nxt - una);
+	cc->ssthresh = half_window(cc, snd_nxt - una);
 	cc->cwnd = cc->ssthresh + CC_DUPLICATES * cc->mss;
 	cc->recover = snd_nxt;
 	enter(cc, CC_RECOVERY);
@@ -139,7 +140,7 @@ cc_on_timeout(struct cc *cc, tcp_seq una, tcp_seq snd_nxt, bool again)
 	if (!again) {
 		/* Only this timeout can be undone, not what an earlier recovery has halved. */
 		remember(cc);
-		cc->ssthresh = half_flight(cc, snd_nxt - una);
+		cc->ssthresh = half_window(cc, snd_nxt - una);
 	}
 	cc->cwnd = cc->mss;
 	cc->recover = snd_nxt;
@@ -150,7 +151,7 @@ void
 cc_on_loss(struct cc *cc, uint32_t flight, tcp_seq snd_nxt)
 {
 	remember(cc);
-	cc->ssthresh = half_flight(cc, flight);
+	cc->ssthresh = half_window(cc, flight);
 	cc->recover = snd_nxt;
 	enter(cc, CC_RECOVERY);
 }
@@ -165,7 +166,7 @@ cc_on_recovered(struct cc *cc)
 void
 cc_on_probe_loss(struct cc *cc, uint32_t flight)
 {
-	cc->ssthresh = half_flight(cc, flight);
+	cc->ssthresh = half_window(cc, flight);
 	if (cc->cwnd > cc->ssthresh)
 		cc->cwnd = cc->ssthresh;
 	cc->credit = 0;

@@ -10,6 +10,9 @@
  * after idle: clients are bursty.
  *
  * - Rule "Least windows". cwnd is never below one segment, and ssthresh never below two.
+ * - Rule "Halve the window". A loss or an ECN mark halves the window, as in Linux, even if little
+ *   of it is in use. RFC 5681 halves the bytes in flight, so one loss in a short reply would leave
+ *   two segments for the next long one. The window has grown only while it was used.
  * - Rule "Deep queues". Slow start pauses while round trips are CC_QUEUE_US above their minimum.
  *   It would fill a deep queue with seconds of data, and heartbeats would wait behind those. Unlike
  *   in RFC 9406, ssthresh stays: the delay may be a stall of the peer, whose TCP is in its process.

@@ -15,7 +15,9 @@ import struct
 import time
 from collections.abc import Iterator
 
+from lab.expect import check
 from lab.faults import Routers
+from lab.needs import require
 from lab.network import Who
 from lab.process import run
 
@@ -62,3 +64,20 @@ class Distances(Routers):
         run(*tc, "add", *place, "tbf", "rate", f"{mbit}mbit", "burst", "16kb", "latency", "10ms")
         yield
         run(*tc, "del", *place)
+
+    @contextlib.contextmanager
+    def losing_one(self, source: Who) -> Iterator[None]:
+        """The second long packet that source sends to another node is lost."""
+        require("nft")
+        run("nft", "add table ip loss; add chain ip loss loss { type filter hook forward priority 0; }; "
+            f"add rule ip loss loss iif {self.wire(source)} ip length > 1000 numgen inc mod 1000000 1 counter drop")
+        try:
+            yield
+            check("packets 1 " in run("nft", "list table ip loss").stdout, "one packet was lost")
+        finally:
+            run("nft", "delete table ip loss")
+
+    def use_cubic_and_short_frames(self, who: Who) -> None:
+        """For a stock server's new connections. A veth would pass many segments as one packet."""
+        self.hosts[who].ip("link", "set", "wire", "gso_max_segs", "1")
+        self.hosts[who].ip("route", "change", "default", "via", self.gateway(who), "congctl", "cubic")

@@ -138,6 +138,7 @@ END_TEST
 START_TEST(timeout_leaves_one_segment_and_halves_the_threshold_once)
 {
 	struct cc cc = fresh(0);
+	cc.cwnd = 8 * MSS;
 	cc_on_timeout(&cc, 1, 1 + 8 * MSS, false);
 	ck_assert_uint_eq(cc.cwnd, MSS);
 	ck_assert_uint_eq(cc.ssthresh, 4 * MSS);
@@ -188,6 +189,7 @@ END_TEST
 START_TEST(a_loss_found_by_reports_halves_what_was_in_flight)
 {
 	struct cc cc = fresh(0);
+	cc.cwnd = 8 * MSS;
 	cc_on_duplicate(&cc, 1, 9 * MSS);
 	cc_on_loss(&cc, 8 * MSS, 9 * MSS);
 	ck_assert_int_eq(cc.phase, CC_RECOVERY);
@@ -207,6 +209,7 @@ END_TEST
 START_TEST(a_loss_that_a_probe_repaired_halves_the_window_at_once)
 {
 	struct cc cc = fresh(0);
+	cc.cwnd = 8 * MSS;
 	cc_on_probe_loss(&cc, 8 * MSS);
 	ck_assert_int_eq(cc.phase, CC_OPEN);
 	ck_assert_uint_eq(cc_window(&cc), 4 * MSS);
@@ -216,6 +219,38 @@ START_TEST(a_loss_that_a_probe_repaired_halves_the_window_at_once)
 	ck_assert_uint_eq(cc_window(&cc), 4 * MSS);
 	cc_on_probe_loss(&cc, 30 * MSS); /* half of what was in flight is more than the window */
 	ck_assert_uint_eq(cc_window(&cc), 4 * MSS);
+}
+END_TEST
+
+/* Linux: tcp_reno_ssthresh() is half of snd_cwnd, whatever is in flight. */
+START_TEST(each_signal_halves_the_window_although_little_is_in_flight)
+{
+	const tcp_seq nxt = 1 + 6 * MSS;
+	for (unsigned way = 0; way < 4; way++) {
+		struct cc cc = fresh(0);
+		cc.cwnd = 600 * MSS;
+		if (way == 0)
+			ck_assert(lose_one(&cc, 1, nxt));
+		else if (way == 1)
+			cc_on_timeout(&cc, 1, nxt, false);
+		else if (way == 2)
+			cc_on_loss(&cc, 6 * MSS, nxt);
+		else
+			cc_on_probe_loss(&cc, 6 * MSS);
+		ck_assert_uint_eq(cc.ssthresh, 300 * MSS);
+	}
+}
+END_TEST
+
+/* RFC 5681 4.3: a lost retransmission is a second indication of congestion. */
+START_TEST(a_timeout_during_a_recovery_halves_the_window_once_more)
+{
+	struct cc cc = fresh(0);
+	cc.cwnd = 600 * MSS;
+	cc_on_loss(&cc, 6 * MSS, 1 + 6 * MSS);
+	cc.cwnd = 2 * MSS; /* as RFC 6937 meters the repair */
+	cc_on_timeout(&cc, 1, 1 + 6 * MSS, false);
+	ck_assert_uint_eq(cc.ssthresh, 150 * MSS);
 }
 END_TEST
 
@@ -296,6 +331,8 @@ main(void)
 			 after_a_timeout_growth_is_one_segment_per_ack_and_duplicates_mean_nothing,
 			 the_window_is_bounded, a_loss_found_by_reports_halves_what_was_in_flight,
 			 a_loss_that_a_probe_repaired_halves_the_window_at_once,
+			 each_signal_halves_the_window_although_little_is_in_flight,
+			 a_timeout_during_a_recovery_halves_the_window_once_more,
 			 a_loss_that_was_none_is_taken_back_once,
 			 taking_back_never_shrinks_the_window,
 			 slow_start_pauses_while_the_path_queues);
