@@ -63,13 +63,14 @@ serve_older_commands(struct data_lcore *d, uint64_t *now_us)
 }
 
 /*
- * Receives a turn's frames, and returns how much there was to do. *left is how many the stack gets.
+ * Receives a turn's frames, and returns how much there was to do. feed_stack() takes them.
  * *now_us becomes the time after their arrival: the kernel may have run something else since the
  * turn began, and by the earlier time a key could be read that has expired.
  */
 static unsigned
-receive(struct data_lcore *d, struct rte_mbuf **frames, uint16_t *left, uint64_t *now_us)
+receive(struct data_lcore *d, uint64_t *now_us)
 {
+	struct rte_mbuf **frames = d->frames;
 	uint64_t before = clock_ticks();
 	uint16_t received = wire_receive(d->wire, d->index, frames, DATA_BURST, *now_us);
 	uint16_t n = received;
@@ -85,17 +86,25 @@ receive(struct data_lcore *d, struct rte_mbuf **frames, uint16_t *left, uint64_t
 		impair_push(d->rx_impair, frames, n, *now_us);
 		n = impair_pop(d->rx_impair, frames, DATA_BURST, *now_us);
 	}
-	*left = stack_shed(d->stack, frames, n);
+	d->frames_next = 0;
+	d->frames_count = stack_shed(d->stack, frames, n);
 	return received + n + sockets;
+}
+
+/* Gives the stack up to max of the frames that were received. */
+static void
+feed_stack(struct data_lcore *d, uint16_t max, uint64_t now_us)
+{
+	uint16_t first = d->frames_next, count = (uint16_t)RTE_MIN(d->frames_count - first, max);
+	d->frames_next = (uint16_t)(first + count);
+	stack_input(d->stack, d->frames + first, count, now_us);
 }
 
 /* Takes frames in, runs the commands in them, and queues the replies on their connections. */
 static unsigned
 serve_frames(struct data_lcore *d, uint64_t *turn_us)
 {
-	struct rte_mbuf *frames[DATA_BURST];
-	uint16_t left, done = 0;
-	unsigned work = receive(d, frames, &left, turn_us);
+	unsigned work = receive(d, turn_us);
 	uint64_t now_us = *turn_us;
 	set_time(d, now_us);
 	/* Published messages, requests for the barrier, and commands that a pause held back are
@@ -112,11 +121,9 @@ serve_frames(struct data_lcore *d, uint64_t *turn_us)
 		d->serve.time_is_old = false;
 	}
 	do {
-		uint16_t part = (uint16_t)RTE_MIN(left - done, DATA_PART);
-		stack_input(d->stack, frames + done, part, now_us);
+		feed_stack(d, DATA_PART, now_us);
 		serve_ready(&d->serve, now_us);
-		done = (uint16_t)(done + part);
-	} while (done < left);
+	} while (d->frames_next < d->frames_count);
 	serve_finish(&d->serve, now_us);
 	return work;
 }
@@ -450,12 +457,11 @@ refuse_calls(struct data_lcore *d)
 static void
 process_events(struct data_lcore *d, bool busy)
 {
-	struct rte_mbuf *frames[DATA_BURST];
 	uint64_t now_us = clock_now_us(d->clock);
-	uint16_t left;
-	receive(d, frames, &left, &now_us);
+	if (d->frames_next == d->frames_count) /* else those of the interrupted turn are older */
+		receive(d, &now_us);
 	d->serve.time_is_old = true;
-	stack_input(d->stack, frames, left, now_us);
+	feed_stack(d, DATA_BURST, now_us);
 	stack_tick(d->stack, now_us);
 	sync_tell_applying(&d->repl);
 	if (busy) {

@@ -86,6 +86,9 @@ struct data_lcore {
 	struct allocator *allocator, *data_allocator; /* for buffers; for keys and values */
 	struct impair *rx_impair, *tx_impair;         /* NULL: no net-impair */
 	struct serve serve;
+	/* frames[frames_next..frames_count) have been received, and the stack has not got them. */
+	struct rte_mbuf *frames[DATA_BURST];
+	uint16_t frames_next, frames_count;
 	/* burst[burst_next..burst_count) has been received, and is not handled yet. */
 	struct mail burst[DATA_MAIL_BURST];
 	unsigned burst_next, burst_count;

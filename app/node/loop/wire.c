@@ -17,15 +17,23 @@
 #define CONTROL_RING_MAX   16383u
 #define CONTROL_WAIT_US    1000
 
+/* Returns the number of an lcore's last ring, which is of no queue. */
+static unsigned
+last_ring(const struct wire *wire)
+{
+	return wire->port->plan.queues;
+}
+
 /* Thousands of nodes can answer one broadcast at the same moment. */
 static unsigned
-ring_room(const struct wire *wire, unsigned to, unsigned from)
+ring_room(const struct wire *wire, unsigned to, unsigned ring)
 {
 	const struct port_plan *plan = &wire->port->plan;
+	if (to != 0 || ring >= last_ring(wire))
+		return WIRE_RING_SIZE - 1;
 	unsigned room =
 		RTE_MIN(plan->data_mbufs / CONTROL_RING_SHARE, CONTROL_RING_MAX) / plan->queues;
-	return to == 0 && wire->at[from].has_queue && room >= WIRE_RING_SIZE ? room
-									     : WIRE_RING_SIZE - 1;
+	return room >= WIRE_RING_SIZE ? room : WIRE_RING_SIZE - 1;
 }
 
 int
@@ -46,16 +54,16 @@ wire_init(struct wire *wire, struct port *port, const struct owner_map *owners, 
 	for (unsigned q = 0; q < port->plan.queues; q++)
 		wire->queues[q].poller = q + 1;
 	for (unsigned to = wire->first; to < lcores; to++)
-		for (unsigned from = 0; from < lcores; from++) {
+		for (unsigned r = 0; r <= last_ring(wire); r++) {
 			char name[RTE_RING_NAMESIZE];
-			if (to == from)
-				continue;
-			snprintf(name, sizeof(name), "wire_%u_%u_%u", port->id, (uint8_t)from,
+			unsigned producers =
+				r < last_ring(wire) ? RING_F_SP_ENQ : RING_F_MP_RTS_ENQ;
+			snprintf(name, sizeof(name), "wire_%u_%u_%u", port->id, (uint8_t)r,
 				 (uint8_t)to);
-			wire->rings[to][from] =
-				rte_ring_create(name, ring_room(wire, to, from), port->socket_id,
-						RING_F_SP_ENQ | RING_F_SC_DEQ | RING_F_EXACT_SZ);
-			if (wire->rings[to][from] == NULL)
+			wire->rings[to][r] =
+				rte_ring_create(name, ring_room(wire, to, r), port->socket_id,
+						producers | RING_F_SC_DEQ | RING_F_EXACT_SZ);
+			if (wire->rings[to][r] == NULL)
 				return -rte_errno;
 		}
 	return 0;
@@ -67,9 +75,9 @@ wire_close(struct wire *wire)
 	for (unsigned to = 0; to < wire->lcores; to++) {
 		struct wire_lcore *at = &wire->at[to];
 		rte_pktmbuf_free_bulk(at->outbox, at->outbox_count);
-		for (unsigned from = 0; from < wire->lcores; from++) {
+		for (unsigned r = 0; r < RTE_DIM(wire->rings[to]); r++) {
 			struct rte_mbuf *m;
-			struct rte_ring *ring = wire->rings[to][from];
+			struct rte_ring *ring = wire->rings[to][r];
 			while (ring != NULL && rte_ring_sc_dequeue(ring, (void **)&m) == 0)
 				rte_pktmbuf_free(m);
 			rte_ring_free(ring);
@@ -114,24 +122,24 @@ wire_release(struct wire *wire)
 /* ---- receiving ---- */
 
 static bool
-enqueue(struct wire *wire, unsigned self, unsigned to, struct rte_mbuf *m)
+enqueue(struct wire *wire, unsigned to, unsigned ring, struct rte_mbuf *m)
 {
-	struct rte_ring *ring = wire->rings[to][self];
 	_Atomic uint32_t *waiting = &wire->at[to].long_mbufs;
 	uint32_t mbufs = m->nb_segs;
-	if (likely(mbufs == 1))
-		return rte_ring_sp_enqueue(ring, m) == 0;
-	if (atomic_fetch_add_explicit(waiting, mbufs, memory_order_relaxed) < WIRE_LONG_MBUFS_MAX &&
-	    rte_ring_sp_enqueue(ring, m) == 0)
+	bool fits = likely(mbufs == 1) ||
+		    atomic_fetch_add_explicit(waiting, mbufs, memory_order_relaxed) <
+			    WIRE_LONG_MBUFS_MAX;
+	if (fits && rte_ring_enqueue(wire->rings[to][ring], m) == 0)
 		return true;
-	atomic_fetch_sub_explicit(waiting, mbufs, memory_order_relaxed);
+	if (mbufs > 1)
+		atomic_fetch_sub_explicit(waiting, mbufs, memory_order_relaxed);
 	return false;
 }
 
 static void
-hand_on(struct wire *wire, unsigned self, unsigned to, struct rte_mbuf *m)
+hand_on(struct wire *wire, unsigned self, unsigned to, unsigned ring, struct rte_mbuf *m)
 {
-	if (!enqueue(wire, self, to, m)) {
+	if (!enqueue(wire, to, ring, m)) {
 		counter_add(&wire->at[self].counters.ring_full, 1);
 		rte_pktmbuf_free(m);
 	}
@@ -140,35 +148,35 @@ hand_on(struct wire *wire, unsigned self, unsigned to, struct rte_mbuf *m)
 void
 wire_hand_on(void *wire, unsigned self, unsigned to, struct rte_mbuf *frame)
 {
-	hand_on(wire, self, to, frame);
+	hand_on(wire, self, to, last_ring(wire), frame);
 	idle_wake(((struct wire *)wire)->idles[to]);
 }
 
-/* Lcores modify what they receive, so every other lcore gets a copy. */
-static void
-hand_to_others(struct wire *wire, unsigned self, const struct rte_mbuf *m)
+/* Lcores modify what they receive, so every other lcore gets a copy. Returns a bit for each. */
+static uint32_t
+hand_to_others(struct wire *wire, unsigned self, uint16_t queue, const struct rte_mbuf *m)
 {
+	uint32_t others = 0;
 	for (unsigned to = wire->first; to < wire->lcores; to++) {
 		if (to == self)
 			continue;
 		struct rte_mbuf *copy = rte_pktmbuf_copy(m, wire->port->data_pool, 0, UINT32_MAX);
 		if (copy != NULL)
-			wire_hand_on(wire, self, to, copy);
+			hand_on(wire, self, to, queue, copy);
 		else
 			counter_add(&wire->at[self].counters.ring_full, 1);
+		others |= UINT32_C(1) << to;
 	}
+	return others;
 }
 
-/* Moves self's frames to the front of the array and returns how many; hands on the others. Their
- * owners are woken last: one that took this core halfway would read newer frames before the
- * rest. */
+/* Moves self's frames to the front of the array and returns how many. Hands on the others, and sets
+ * the bits of their lcores in *owners. The caller has the queue's lock. */
 static uint16_t
-sort_out(struct wire *wire, unsigned self, struct rte_mbuf **frames, uint16_t count)
+sort_out(struct wire *wire, unsigned self, uint16_t queue, struct rte_mbuf **frames, uint16_t count,
+	 uint32_t *owners)
 {
 	uint16_t mine = 0, handed_on = 0;
-	uint32_t owners = 0;
-	if (wire->lcores - wire->first == 1)
-		return count; /* one data lcore, no cluster: all is its own */
 	for (uint16_t i = 0; i < count; i++)
 		rte_prefetch0(rte_pktmbuf_mtod(frames[i], const void *));
 	for (uint16_t i = 0; i < count; i++) {
@@ -176,39 +184,53 @@ sort_out(struct wire *wire, unsigned self, struct rte_mbuf **frames, uint16_t co
 		unsigned owner =
 			owner_of_frame(&wire->owners, rte_pktmbuf_mtod(m, uint8_t *), m->data_len);
 		if (owner == OWNER_EVERYBODY) {
-			hand_to_others(wire, self, m);
-			owner = self >= wire->first ? self : wire->first;
+			*owners |= hand_to_others(wire, self, queue, m);
+			owner = self;
 		}
 		if (owner == self) {
 			frames[mine++] = m;
 			continue;
 		}
-		hand_on(wire, self, owner, m);
-		owners |= UINT32_C(1) << owner;
+		hand_on(wire, self, owner, queue, m);
+		*owners |= UINT32_C(1) << owner;
 		handed_on++;
 	}
-	for (; owners != 0; owners &= owners - 1)
-		idle_wake(wire->idles[__builtin_ctz(owners)]);
 	counter_add(&wire->at[self].counters.handed_on, handed_on);
 	return mine;
 }
 
+/* False: there is one data lcore and no cluster, so all frames are its own. */
+static bool
+is_shared(const struct wire *wire)
+{
+	return wire->lcores - wire->first > 1;
+}
+
+/* See rule "One path for a flow". Owners are woken after the unlock, because one of them may take
+ * this core. */
 static uint16_t
 poll_queue(struct wire *wire, unsigned self, uint16_t queue, struct rte_mbuf **frames,
 	   uint64_t now_us)
 {
 	struct wire_lcore *at = &wire->at[self];
+	uint32_t owners = 0;
 	if (!queue_lock(wire, self, queue)) {
 		at->locked_out |= at->has_queue && queue == at->queue;
 		return 0;
 	}
+	if (is_shared(wire) && !rte_ring_empty(wire->rings[self][queue])) {
+		queue_unlock(wire, queue);
+		return 0;
+	}
 	uint16_t n = port_rx(wire->port, queue, frames, BURST);
+	counter_add(&at->counters.received, n);
+	if (n > 0 && is_shared(wire))
+		n = sort_out(wire, self, queue, frames, n, &owners);
 	queue_unlock(wire, queue);
 	atomic_store_explicit(&wire->queues[queue].polled_us, now_us, memory_order_relaxed);
-	if (n == 0)
-		return 0;
-	counter_add(&wire->at[self].counters.received, n);
-	return sort_out(wire, self, frames, n);
+	for (; owners != 0; owners &= owners - 1)
+		idle_wake(wire->idles[__builtin_ctz(owners)]);
+	return n;
 }
 
 /* The device wakes a poller that sleeps, but on a busy machine that may take a while. Each look
@@ -231,13 +253,13 @@ take_handed(struct wire *wire, unsigned self, struct rte_mbuf **frames, uint16_t
 {
 	struct wire_lcore *at = &wire->at[self];
 	uint16_t count = 0;
-	for (unsigned tried = 0; tried < wire->lcores && count < max; tried++) {
-		unsigned from = at->next_from;
-		at->next_from = (uint8_t)(from + 1 < wire->lcores ? from + 1 : 0);
-		if (from != self)
+	unsigned last = last_ring(wire);
+	for (unsigned tried = 0; tried <= last && count < max; tried++) {
+		struct rte_ring *ring = wire->rings[self][at->next_ring];
+		at->next_ring = (uint8_t)(at->next_ring < last ? at->next_ring + 1 : 0);
+		if (!rte_ring_empty(ring))
 			count = (uint16_t)(count + rte_ring_sc_dequeue_burst(
-							   wire->rings[self][from],
-							   (void **)&frames[count],
+							   ring, (void **)&frames[count],
 							   (unsigned)(max - count), NULL));
 	}
 	if (unlikely(atomic_load_explicit(&at->long_mbufs, memory_order_relaxed) > 0))
@@ -256,12 +278,9 @@ wire_receive(struct wire *wire, unsigned self, struct rte_mbuf **frames, uint16_
 	uint16_t count = 0;
 	ASSERT(max >= 2 * BURST && self >= wire->first);
 	at->locked_out = false;
-	if (wire->lcores - wire->first > 1)
+	if (is_shared(wire))
 		count = take_handed(wire, self, frames, BURST);
-	/* What others took from our queue, while we were busy, is older than what is in it now. If
-	 * more of it waits, they poll the queue a little longer (rule "Stale queues"), and the
-	 * order is kept. */
-	if (at->has_queue && count < BURST)
+	if (at->has_queue)
 		count = (uint16_t)(count +
 				   poll_queue(wire, self, at->queue, frames + count, now_us));
 	for (uint16_t q = 0; q < wire->port->plan.queues && count <= max - BURST; q++) {
@@ -276,9 +295,8 @@ wire_receive(struct wire *wire, unsigned self, struct rte_mbuf **frames, uint16_
 bool
 wire_waiting(const struct wire *wire, unsigned self)
 {
-	for (unsigned from = 0; from < wire->lcores; from++)
-		if (from != self && wire->rings[self][from] != NULL &&
-		    !rte_ring_empty(wire->rings[self][from]))
+	for (unsigned r = 0; r <= last_ring(wire); r++)
+		if (wire->rings[self][r] != NULL && !rte_ring_empty(wire->rings[self][r]))
 			return true;
 	/* A halted port takes nothing, perhaps for many seconds. */
 	return wire->at[self].outbox_count > 0 &&

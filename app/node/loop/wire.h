@@ -3,13 +3,17 @@
  *
  *     queue 0..Q-1 --try-lock--> rx_burst --owner_of_frame()--> its own: to the caller
  *                                                               another's: to that lcore's ring
- *                                                               (SPSC, one per ordered pair)
+ *                                                               for this queue
  *                                                               ARP, ND: a copy to each lcore
  *
  * - Rule "Stale queues". An lcore polls the queue it is assigned; it also polls any queue that has
  *   not been polled for WIRE_STALE_US while its lcore is awake, or for WIRE_ASLEEP_US: an lcore
  *   that is busy elsewhere, or gets no core when its device wakes it, delays its own frames, not
  *   its neighbours'.
+ * - Rule "One path for a flow". A flow arrives on one queue, and its owner gets its frames in that
+ *   order, whoever polls. The holder of a queue's lock is the only producer of that queue's rings,
+ *   and an lcore polls a queue only when its own ring for it is empty. A producer that is preempted
+ *   holds up no other queue.
  * - No lcore waits for a queue: if its lock is taken, the next turn tries again. Frames to
  *   send wait in the lcore's outbox.
  * - A frame that finds a ring or outbox full is dropped and counted.
@@ -35,7 +39,7 @@
 #include "app/sys/threads/ipc/mail.h"
 #include "proto/base/counter.h"
 
-#define WIRE_RING_SIZE 1024 /* one frame fewer may be under way to a data lcore */
+#define WIRE_RING_SIZE 1024 /* one frame fewer may wait in a ring to a data lcore */
 /* Coalesced frames that wait for a busy lcore must not take the whole pool. */
 #define WIRE_LONG_MBUFS_MAX 1024
 #define WIRE_OUTBOX_MAX     512
@@ -55,9 +59,9 @@ struct wire_lcore {
 	bool has_queue; /* it is this queue's regular poller */
 	/* And another lcore had the queue when it polled last (rule "Locked out"). */
 	bool locked_out;
-	/* The ring to read first, one further each time, so that busy lcores do not starve
+	/* The ring to read first, one further each time, so that busy queues do not starve
 	 * others. */
-	uint8_t next_from;
+	uint8_t next_ring;
 	uint32_t outbox_count;
 	struct congestion congestion;
 	struct wire_counters counters;
@@ -79,7 +83,8 @@ struct wire {
 	unsigned lcores; /* control (0) and data */
 	uint32_t seized; /* a bit for each queue whose lock control holds for a restart */
 	unsigned first;  /* lowest lcore that takes part: 0, or 1 where control has no stack */
-	struct rte_ring *rings[MAIL_LCORES_MAX][MAIL_LCORES_MAX]; /* [to][from] */
+	/* [lcore][queue]; behind an lcore's rings for the queues is that for wire_hand_on(). */
+	struct rte_ring *rings[MAIL_LCORES_MAX][PORT_QUEUES_MAX + 1];
 	struct idle *idles[MAIL_LCORES_MAX];
 	struct wire_queue queues[PORT_QUEUES_MAX];
 	struct wire_lcore at[MAIL_LCORES_MAX];
@@ -94,7 +99,7 @@ void wire_close(struct wire *wire);
  * caller owns them. Only lcore self, or an actor while it stands still, calls this and the rest. */
 uint16_t wire_receive(struct wire *wire, unsigned self, struct rte_mbuf **frames, uint16_t max,
 		      uint64_t now_us);
-/* Gives a frame to another lcore, for stack_config.hand_on. wire: struct wire *. */
+/* Gives a reassembled frame to another lcore, for stack_config.hand_on. wire: struct wire *. */
 void wire_hand_on(void *wire, unsigned self, unsigned to, struct rte_mbuf *frame);
 /* Takes ownership of all frames. count 0: only tries to empty the outbox. */
 void wire_send(struct wire *wire, unsigned self, struct rte_mbuf **frames, uint16_t count);

@@ -765,7 +765,7 @@ full_rings_do_not_keep_it(struct host *host)
 	expect_end(host, &c, 1);
 }
 
-/* Frames that other lcores received for this one: a busy sender must not keep out the others. */
+/* Frames that other lcores received for this one: a busy queue must not keep out other rings. */
 static void
 frames_come_from_all(struct host *host)
 {
@@ -774,19 +774,19 @@ frames_come_from_all(struct host *host)
 	bool came = false;
 	freeze(host, 1, true);
 	for (unsigned looks = 0; looks < 10 && !came; looks++) {
-		while (!rte_ring_full(wire->rings[1][2]) && looks < 8)
-			rte_ring_enqueue(wire->rings[1][2],
+		while (!rte_ring_full(wire->rings[1][0]) && looks < 8)
+			rte_ring_enqueue(wire->rings[1][0],
 					 rte_pktmbuf_alloc(host->port.data_pool));
 		if (looks == 0) {
 			m = rte_pktmbuf_alloc(host->port.data_pool);
-			rte_ring_enqueue(wire->rings[1][3], m);
+			rte_ring_enqueue(wire->rings[1][1], m);
 		}
 		uint16_t n = wire_receive(wire, 1, frames, 64, 0);
 		for (uint16_t i = 0; i < n; i++)
 			came |= frames[i] == m;
 		rte_pktmbuf_free_bulk(frames, n);
 	}
-	expect(came, "lcore 3's frame was never taken");
+	expect(came, "the frame in the other ring was never taken");
 	freeze(host, 1, false);
 }
 
@@ -801,7 +801,7 @@ older_frames_come_first(struct host *host)
 	for (unsigned i = 0; i <= LCORES; i++)
 		freeze(host, i, true);
 	for (unsigned i = 0; i < 40; i++)
-		rte_ring_enqueue(wire->rings[1][2], rte_pktmbuf_alloc(host->port.data_pool));
+		rte_ring_enqueue(wire->rings[1][0], rte_pktmbuf_alloc(host->port.data_pool));
 	caller_say(&c, "PING");
 	pass(QUICK_US);
 	uint16_t count = wire_receive(wire, 1, frames, 64, 0);

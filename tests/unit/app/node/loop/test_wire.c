@@ -72,45 +72,59 @@ arrive(uint32_t first, uint32_t count)
 		ck_assert_int_eq(rte_ring_enqueue(line, frame(first + i)), 0);
 }
 
-START_TEST(what_others_took_from_our_queue_comes_before_what_is_in_it)
+/* Lcore 1 takes a turn. Its frames must be the next ones. */
+static void
+take_in_order(uint32_t *next, uint64_t now_us)
 {
 	struct rte_mbuf *frames[MAX];
-	uint64_t now_us = 1000000;
-	uint32_t next = 0;
-	open_wire();
-	arrive(0, 90);
-	/* Lcore 1 is busy: lcore 2 looks at its queue, finds no frame of its own, and hands on. */
-	for (unsigned i = 0; i < 3; i++, now_us += WIRE_STALE_US + 1)
-		ck_assert_uint_eq(wire_receive(&wire, 2, frames, MAX, now_us), 0);
-	arrive(90, 30);
-	for (unsigned turn = 0; turn < 10; turn++) {
-		uint16_t count = wire_receive(&wire, 1, frames, MAX, now_us);
-		for (uint16_t i = 0; i < count; i++)
-			ck_assert_uint_eq(number_of(frames[i]), next++);
-		rte_pktmbuf_free_bulk(frames, count);
+	uint16_t count = wire_receive(&wire, 1, frames, MAX, now_us);
+	for (uint16_t i = 0; i < count; i++)
+		ck_assert_uint_eq(number_of(frames[i]), (*next)++);
+	rte_pktmbuf_free_bulk(frames, count);
+}
+
+/* Lcore 1 is busy: others look at its queue, find no frame of their own, and hand on. */
+START_TEST(frames_keep_their_order_whoever_polls)
+{
+	struct rte_mbuf *frames[MAX];
+	for (unsigned pollers = 0; pollers < 3 * 3 * 3 * 3; pollers++) {
+		uint64_t now_us = 1000000;
+		uint32_t next = 0;
+		open_wire();
+		arrive(0, 160);
+		for (unsigned i = 0, left = pollers; i < 4; i++, left /= 3) {
+			now_us += WIRE_STALE_US + 1;
+			if (left % 3 == 0)
+				take_in_order(&next, now_us);
+			else
+				ck_assert_uint_eq(
+					wire_receive(&wire, 1 + left % 3, frames, MAX, now_us), 0);
+		}
+		for (unsigned turn = 0; turn < 10; turn++)
+			take_in_order(&next, now_us);
+		ck_assert_uint_eq(next, 160);
+		wire_close(&wire);
 	}
-	ck_assert_uint_eq(next, 120);
-	wire_close(&wire);
 }
 END_TEST
 
-START_TEST(who_always_hands_frames_on_keeps_nobody_elses_waiting)
+START_TEST(a_busy_queue_keeps_no_other_ring_waiting)
 {
 	struct rte_mbuf *frames[MAX];
 	unsigned turns = 0;
 	bool found = false;
 	open_wire();
-	ck_assert_int_eq(rte_ring_enqueue(wire.rings[1][3], frame(7)), 0);
+	wire_hand_on(&wire, 3, 1, frame(7));
 	for (; !found && turns < 10; turns++) {
-		while (rte_ring_count(wire.rings[1][2]) < 64)
-			ck_assert_int_eq(rte_ring_enqueue(wire.rings[1][2], frame(1)), 0);
+		while (rte_ring_count(wire.rings[1][0]) < 64)
+			ck_assert_int_eq(rte_ring_enqueue(wire.rings[1][0], frame(1)), 0);
 		uint16_t count = wire_receive(&wire, 1, frames, MAX, 0);
 		for (uint16_t i = 0; i < count; i++)
 			found |= number_of(frames[i]) == 7;
 		rte_pktmbuf_free_bulk(frames, count);
 	}
 	ck_assert(found);
-	ck_assert_uint_le(turns, LCORES);
+	ck_assert_uint_le(turns, 2);
 	wire_close(&wire);
 }
 END_TEST
@@ -145,7 +159,7 @@ main(void)
 {
 	if (!open_port())
 		return 1;
-	return RUN_CASES("lcore_wire", what_others_took_from_our_queue_comes_before_what_is_in_it,
-			 who_always_hands_frames_on_keeps_nobody_elses_waiting,
+	return RUN_CASES("lcore_wire", frames_keep_their_order_whoever_polls,
+			 a_busy_queue_keeps_no_other_ring_waiting,
 			 an_lcore_whose_queue_another_has_does_not_wait_for_its_descriptor);
 }
