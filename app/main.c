@@ -312,6 +312,19 @@ log_far_lcores(const struct eal_lcores *lcores, const struct port *port)
 			    far, lcores->data_count, socket_id);
 }
 
+/* Without hugepages, EAL calls all memory that of node 0, and Linux places it near its user. */
+static void
+log_far_memory(const struct eal_lcores *lcores)
+{
+	size_t total, far = eal_far_memory(lcores, &total);
+	if (far > 0 && rte_eal_has_hugepages())
+		log_warning(
+			"%zu of %zu MB of hugepages are on a NUMA node without a data lcore, which "
+			"is slower: reserve them with 'pollis-hugepages reserve MB %u', and use "
+			"--socket-mem in place of -m",
+			far >> 20, total >> 20, rte_lcore_to_socket_id(lcores->data[0]));
+}
+
 /* Call it only when the node has its ports: until then, the file may be a running node's. */
 static void
 write_pid(const struct config *config, struct service *service)
@@ -354,6 +367,7 @@ run_node(struct process *process, struct config *config, struct service *service
 	    !ulimits_leave_room(error, sizeof(error))) {
 		fail(error);
 	} else {
+		log_far_memory(lcores);
 		write_pid(config, service);
 		open_to_inspection(node);
 		keeper_duty_begin(&process->duty, node);

@@ -18,6 +18,7 @@
 #include <rte_ethdev.h>
 #include <rte_lcore.h>
 #include <rte_log.h>
+#include <rte_malloc.h>
 
 #include "app/sys/process/card.h"
 #include "app/sys/process/eal_output.h"
@@ -108,6 +109,23 @@ eal_far_lcores(const struct eal_lcores *lcores, int socket_id)
 	unsigned far = 0;
 	for (unsigned i = 0; i < lcores->data_count; i++)
 		far += (int)rte_lcore_to_socket_id(lcores->data[i]) != socket_id;
+	return far;
+}
+
+size_t
+eal_far_memory(const struct eal_lcores *lcores, size_t *total)
+{
+	size_t far = 0;
+	*total = 0;
+	for (unsigned i = 0; i < rte_socket_count(); i++) {
+		int socket_id = rte_socket_id_by_idx(i);
+		struct rte_malloc_socket_stats stats;
+		if (rte_malloc_get_socket_stats(socket_id, &stats) != 0)
+			continue;
+		*total += stats.heap_totalsz_bytes;
+		if (eal_far_lcores(lcores, socket_id) == lcores->data_count)
+			far += stats.heap_totalsz_bytes;
+	}
 	return far;
 }
 

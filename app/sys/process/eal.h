@@ -1,5 +1,6 @@
 /* app/sys/process/eal.h - starts EAL, and explains a failure in one line. */
 #pragma once
+#include <stddef.h>
 
 #define EAL_DATA_LCORES_MAX 15
 #define EAL_ERROR_MAX       256
@@ -23,3 +24,5 @@ void eal_log_warnings(void);
 unsigned eal_data_cores(const struct eal_lcores *lcores);
 /* How many data lcores are on another NUMA node than socket_id. */
 unsigned eal_far_lcores(const struct eal_lcores *lcores, int socket_id);
+/* Returns the bytes of EAL's heaps on NUMA nodes without a data lcore; *total: on all nodes. */
+size_t eal_far_memory(const struct eal_lcores *lcores, size_t *total);

@@ -1,4 +1,4 @@
-foreach path : ['memory/extents', 'memory/obstacles', 'memory/purge', 'process/card', 'process/crash', 'process/eal_output',
+foreach path : ['memory/extents', 'memory/obstacles', 'memory/purge', 'process/card', 'process/crash', 'process/eal', 'process/eal_output',
   'process/host_check', 'process/keeper', 'process/launch', 'process/service', 'threads/clock', 'threads/disk',
   'threads/idle', 'threads/preempt', 'threads/resolver']
   name = fs.name(path)
