@@ -96,6 +96,7 @@ describe_port(const char *name, struct port_device *device, struct port_options 
 	}
 	vhost_describe(&device->info);
 	options->pci = port_is_card(&device->info);
+	options->has_nic = port_has_nic(device->id, &bond);
 	options->members = bond.count;
 	rte_eth_dev_get_mtu(device->id, &options->port_mtu);
 	return 0;

@@ -128,6 +128,7 @@ plan_pools(const struct port_options *options, struct port_plan *out)
 	if (mbufs < rings + MBUFS_SPARE / 4)
 		return PORT_REFUSED_MBUF_COUNT;
 	out->data_mbufs = mbufs;
+	out->sent_mbufs_kept = options->has_nic ? queues * out->tx_descriptors : 0;
 	out->control_mbufs = queues * out->tx_descriptors +
 			     (options->data_lcores + 1u) * CONTROL_MBUFS_LCORE +
 			     CONTROL_MBUFS_SPARE - 1;
@@ -214,6 +215,7 @@ plan_offloads(const struct rte_eth_dev_info *info, const struct profile *profile
 	out->mac_apart = profile->mac_apart;
 	out->isolated = profile->isolated;
 	out->pci = options->pci;
+	out->has_nic = options->has_nic;
 }
 
 /* A frame that is not freed pins the value that it points at, so with zero-copy virtio is asked to

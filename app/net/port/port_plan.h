@@ -39,6 +39,7 @@ struct port_options {
 	/* Use rx interrupts for adaptive mode, if the profile says that they work. */
 	bool interrupts;
 	bool pci;        /* a card, whose interrupts would have to be armed before each sleep */
+	bool has_nic;    /* a card, a bond of cards, or a device of VMBus */
 	bool iova_is_va; /* EAL's IOVA mode */
 	bool memory_is_fixed; /* EAL has taken all its memory at the start */
 	uint16_t members;     /* of a bond, each of which has all the rings; 0: it is none */
@@ -51,7 +52,7 @@ struct port_plan {
 	uint64_t rx_offloads, tx_offloads;
 	uint64_t rss_hf;     /* 0: no RSS; software passes packets to the right lcore */
 	struct address ipv6; /* as in the options */
-	bool pci;
+	bool pci, has_nic;
 	bool rx_interrupts;        /* lcores may sleep on the queues' descriptors */
 	bool mac_apart;            /* the node takes another MAC address than the port's */
 	bool isolated;             /* only frames for our MAC address are taken (isolate.h) */
@@ -67,8 +68,9 @@ struct port_plan {
 	 * setting, or does not. */
 	uint32_t rx_coalesced_max;
 	uint32_t data_mbufs,
-		control_mbufs;   /* sizes of the pools; control: frames without payload */
-	uint16_t mbuf_data_size; /* with headroom */
+		control_mbufs;    /* sizes of the pools; control: frames without payload */
+	uint32_t sent_mbufs_kept; /* at most, by the transmit rings of an idle NIC */
+	uint16_t mbuf_data_size;  /* with headroom */
 };
 
 /* *out is valid only if the result is PORT_PLANNED. */

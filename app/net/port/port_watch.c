@@ -44,11 +44,34 @@ on_card_event(const char *name, enum rte_dev_event_type type, void *watch)
 		port_watch_lose(watch, PORT_REMOVED);
 }
 
+static bool
+is_on_bus(const struct rte_eth_dev_info *info, const char *name)
+{
+	const struct rte_bus *bus = info->device != NULL ? rte_dev_bus(info->device) : NULL;
+	return bus != NULL && strcmp(rte_bus_name(bus), name) == 0;
+}
+
 bool
 port_is_card(const struct rte_eth_dev_info *info)
 {
-	const struct rte_bus *bus = info->device != NULL ? rte_dev_bus(info->device) : NULL;
-	return bus != NULL && strcmp(rte_bus_name(bus), "pci") == 0;
+	return is_on_bus(info, "pci");
+}
+
+static bool
+is_nic(uint16_t id)
+{
+	struct rte_eth_dev_info info;
+	return rte_eth_dev_info_get(id, &info) == 0 &&
+	       (port_is_card(&info) || is_on_bus(&info, "vmbus"));
+}
+
+bool
+port_has_nic(uint16_t id, const struct bond *bond)
+{
+	for (uint16_t i = 0; i < bond->count; i++)
+		if (is_nic(bond->members[i]))
+			return true;
+	return is_nic(id);
 }
 
 /* Returns the sum of the receive queues' error counters. */

@@ -75,6 +75,8 @@ struct port_watch {
 
 /* True: the port is a PCI card. */
 bool port_is_card(const struct rte_eth_dev_info *info);
+/* True: the port, or a member of its bond, is a PCI card or a device of Hyper-V's VMBus. */
+bool port_has_nic(uint16_t id, const struct bond *bond);
 /* Main lcore, after the port has started. The driver's callbacks keep the pointer to watch until
  * port_watch_stop(). Returns 0 or negative errno. */
 int port_watch_start(struct port_watch *watch, uint16_t id, const struct rte_eth_dev_info *info);

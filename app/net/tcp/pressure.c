@@ -132,8 +132,9 @@ stack_set_shares(struct stack *stack)
 	/* Mbufs in the caches of lcores do not count: the one that receives cannot take them. */
 	const struct rte_mempool *pool = stack->config.pool;
 	uint32_t left = rte_mempool_get_ops(pool->ops_index)->get_count(pool);
-	if (left > stack->mbufs_most)
-		stack->mbufs_most = left;
+	/* Those that will end up in the transmit rings are no sign of pressure. */
+	if (left > stack->mbufs_most + stack->config.sent_mbufs_kept)
+		stack->mbufs_most = left - stack->config.sent_mbufs_kept;
 	stack->scarce_mbufs = left < stack->mbufs_most / SCARCE_SHARE;
 	stack->short_of_mbufs = left < stack->mbufs_most / LOW_SHARE;
 	stack->share = stack->short_of_mbufs ? 0

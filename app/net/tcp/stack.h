@@ -49,6 +49,7 @@ struct stack_config {
 	/* Data; needs CHUNK_PRIVATE_SIZE bytes of private area (chunk.h). */
 	struct rte_mempool *pool;
 	struct rte_mempool *control; /* ARP, RST, ICMP, pure ACKs: never starved by data */
+	uint32_t sent_mbufs_kept;    /* of pool: an idle driver may keep so many */
 	bool tx_tcp_checksum;        /* the device completes it */
 	bool rx_checksums_ignored;   /* we verify them, whatever the device says */
 	struct stack_segmentation segmentation;

@@ -119,7 +119,7 @@ struct stack {
 	struct sources sources;
 	uint64_t checked_at_us;
 	uint64_t evict_at_us;   /* of stalled connections; 0: there are enough mbufs */
-	uint32_t mbufs_most;    /* that were ever free */
+	uint32_t mbufs_most;    /* that were ever free, without config.sent_mbufs_kept */
 	uint32_t mbufs_queued;  /* behind others, ever; it wraps */
 	uint32_t hand;          /* the connection looked at next */
 	uint32_t share;         /* bytes in mbufs, each way, that a client may have */

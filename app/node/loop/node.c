@@ -66,6 +66,7 @@ stack_settings(struct local_node *node, unsigned lcore, struct stack_config *out
 		.mtu = port->plan.mtu,
 		.pool = port->data_pool,
 		.control = port->control_pool,
+		.sent_mbufs_kept = port->plan.sent_mbufs_kept,
 		/* The device would give a deliberately corrupted frame a correct checksum. */
 		.tx_tcp_checksum = port->plan.tx_tcp_checksum && !impaired,
 		.rx_checksums_ignored = port->plan.rx_checksums_ignored,

@@ -11,13 +11,31 @@
 #define CHECK_US 1000000
 #define RETRY_US 250000
 
-/* Only a card can hang. The peer of a virtual device may pause, and a restart would not help. */
+static uint64_t
+frames_taken(const struct port *port)
+{
+	uint64_t taken = 0;
+	for (uint16_t q = 0; q < port->plan.queues; q++)
+		taken += port->queues[q].taken;
+	return taken;
+}
+
+/* Only a NIC can hang. The peer of a virtual device may pause, and a restart would not help. After
+ * each start, a bond with LACP keeps our announcement waiting until the switch has agreed. */
+static bool
+can_hang(const struct port_recovery *recovery, const struct port *port)
+{
+	return port->plan.has_nic && port->watch.up &&
+	       (!port->bond.lacp || frames_taken(port) != recovery->taken_at_start);
+}
+
 static void
 check_queues(struct port_recovery *recovery, struct port *port)
 {
+	bool is_watched = can_hang(recovery, port);
 	for (uint16_t q = 0; q < port->plan.queues; q++) {
 		struct queue_progress *progress = &recovery->queues[q];
-		if (!port->plan.pci || !port->watch.up)
+		if (!is_watched)
 			*progress = (struct queue_progress){0};
 		else if (port_watch_queue_hangs(progress, port->queues[q].offers,
 						port->queues[q].taken))
@@ -63,10 +81,11 @@ restart(struct port_recovery *recovery, struct wire *wire, uint64_t now_us)
 		recovery->next_at_us = now_us + RETRY_US;
 		return PORT_DOWN;
 	}
+	*recovery = (struct port_recovery){.next_at_us = now_us + CHECK_US,
+					   .taken_at_start = frames_taken(port)};
 	watch_descriptors(wire);
 	wire_release(wire);
 	log_notice("Port %u was restarted. Keys and connections were kept", port->id);
-	*recovery = (struct port_recovery){.next_at_us = now_us + CHECK_US};
 	return PORT_WORKS;
 }
 

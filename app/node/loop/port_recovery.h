@@ -27,7 +27,8 @@ struct port_recovery {
 	enum port_health health;
 	uint64_t next_at_us; /* of the next check, or of the next attempt to restart */
 	uint64_t give_up_at_us;
-	unsigned failures; /* of attempts since the port went down */
+	uint64_t taken_at_start; /* by all queues, of frames that had waited */
+	unsigned failures;       /* of attempts since the port went down */
 	struct queue_progress queues[PORT_QUEUES_MAX];
 };
 

@@ -306,6 +306,11 @@ START_TEST(a_bond_has_mbufs_for_the_rings_of_all_members)
 	options.members = 3;
 	ck_assert(port_plan(device_info("net_bonding"), &profile, &options, &plan) == PORT_PLANNED);
 	ck_assert_uint_gt(plan.data_mbufs, 3 * 4 * (2048 + 512));
+	ck_assert_uint_eq(plan.sent_mbufs_kept, 0);
+	options.has_nic = true;
+	ck_assert(port_plan(device_info("net_bonding"), &profile, &options, &plan) == PORT_PLANNED);
+	ck_assert(plan.has_nic);
+	ck_assert_uint_eq(plan.sent_mbufs_kept, 3ul * 4 * 512);
 }
 END_TEST
 

@@ -2,6 +2,8 @@
  * second, and what the log gets of it. */
 #include "app/net/port/port_watch.h"
 
+#include <rte_bus.h>
+#include <rte_dev.h>
 #include <rte_ethdev.h>
 
 #include "tests/unit/runner.h"
@@ -135,12 +137,45 @@ START_TEST(a_queue_hangs_if_it_takes_nothing_that_it_is_offered)
 }
 END_TEST
 
+/* These three replace DPDK's. A port's device and its bus are just the bus's name. */
+static char buses[][8] = {"vdev", "vdev", "pci", "vmbus"};
+
+int
+rte_eth_dev_info_get(uint16_t id, struct rte_eth_dev_info *info)
+{
+	*info = (struct rte_eth_dev_info){.device = (void *)buses[id]};
+	return 0;
+}
+
+const struct rte_bus *
+rte_dev_bus(const struct rte_device *device)
+{
+	return (const void *)device;
+}
+
+const char *
+rte_bus_name(const struct rte_bus *bus)
+{
+	return (const void *)bus;
+}
+
+START_TEST(cards_their_bonds_and_netvsc_are_nics)
+{
+	const struct bond none = {.count = 0};
+	for (uint16_t id = 0; id < 4; id++) {
+		const struct bond bond = {.count = 2, .members = {1, id}};
+		ck_assert_int_eq(port_has_nic(id, &none), id >= 2);
+		ck_assert_int_eq(port_has_nic(0, &bond), id >= 2);
+	}
+}
+END_TEST
+
 int
 main(void)
 {
 	return RUN_CASES("port_watch", each_change_of_the_link_is_told_once,
 			 a_start_without_link_is_told, drops_are_told_once_a_minute,
 			 drops_of_single_queues_count_where_the_driver_has_them_nowhere_else,
-			 a_removal_overrides_a_reset,
+			 a_removal_overrides_a_reset, cards_their_bonds_and_netvsc_are_nics,
 			 a_queue_hangs_if_it_takes_nothing_that_it_is_offered);
 }

@@ -3,6 +3,7 @@
 #include "tests/unit/app/net/tcp/strangers.h"
 
 #define AHEAD 8000u
+#define KEPT  800u
 #define WIDE  (8u << 20) /* more than the pool holds */
 
 static struct stack *
@@ -56,6 +57,24 @@ START_TEST(wide_paths_leave_mbufs_for_each_other_and_for_clients)
 }
 END_TEST
 
+/* ice frees a sent mbuf only when its place in the ring is used again. */
+START_TEST(mbufs_that_an_idle_driver_keeps_are_no_pressure)
+{
+	struct rte_mbuf *kept[KEPT];
+	struct stack_config config = ordinary_config();
+	config.sent_mbufs_kept = KEPT;
+	struct stack *stack = stack_with(&config);
+	stack_tick(stack, NOW);
+	ck_assert_int_eq(rte_pktmbuf_alloc_bulk(pool, kept, KEPT), 0);
+	stack_tick(stack, NOW + 2000);
+	ck_assert(!stack->scarce_mbufs);
+	ck_assert_uint_ge(stack->flight_budget, (MBUFS - KEPT) / 2 * UINTMAX_C(1400));
+	ck_assert_uint_le(stack->flight_budget, (MBUFS - KEPT) / 2 * UINTMAX_C(1500));
+	rte_pktmbuf_free_bulk(kept, KEPT);
+	stack_destroy(stack);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -63,5 +82,6 @@ main(void)
 	if (pool == NULL)
 		return 1;
 	return RUN_CASES("budget", a_sender_fills_the_window_and_short_writes_share_mbufs,
-			 wide_paths_leave_mbufs_for_each_other_and_for_clients);
+			 wide_paths_leave_mbufs_for_each_other_and_for_clients,
+			 mbufs_that_an_idle_driver_keeps_are_no_pressure);
 }

@@ -24,6 +24,11 @@ test('unit/lcore_wire_limits',
     dependencies: [loop_dep, dpdk, jemalloc, check], c_args: dpdk_args),
   suite: 'unit', protocol: 'exitcode', timeout: 60)
 
+test('unit/lcore_port_recovery',
+  executable('test_lcore_port_recovery', 'test_port_recovery.c', include_directories: root, override_options: quick,
+    dependencies: [loop_dep, dpdk, jemalloc, check], c_args: dpdk_args),
+  suite: 'unit', protocol: 'exitcode', timeout: 60)
+
 test('unit/lcore_control_calls',
   executable('test_lcore_control_calls', 'test_control_calls.c', include_directories: root, override_options: quick,
     dependencies: [loop_dep, dpdk, jemalloc, check], c_args: dpdk_args, link_args: '-Wl,--wrap=mail_send,--wrap=relax_sleep_briefly'),
