@@ -25,6 +25,9 @@
 #define WRITE_BUDGET (512 * 1024)
 #define WRITE_COST   8192
 
+/* Behind a long value, a read takes only enough for the parser to find the next one. */
+#define READ_HEAD 2048
+
 enum direction { READING, WRITING, DIRECTIONS };
 
 struct kernel_conn {
@@ -230,12 +233,29 @@ end_input(struct kernel_conn *c)
 		layer_raise(&c->layer, CONN_PEER_DONE);
 }
 
-/* Returns the number of bytes. The layer may end in here. */
+static ssize_t
+receive(int fd, struct iovec target, uint8_t *input, size_t room)
+{
+	if (target.iov_len == 0)
+		return recv(fd, input, room, 0);
+	struct iovec pieces[] = {target, {input, room}};
+	return recvmsg(fd, &(struct msghdr){.msg_iov = pieces, .msg_iovlen = RTE_DIM(pieces)}, 0);
+}
+
+/* Returns the number of bytes. The layer may end in here. After a read of READ_HEAD, the next one
+ * waits for on_send(), so that the user can name a target first. */
 static int
 read_socket(struct kernel_conns *kernel, struct kernel_conn *c)
 {
-	ssize_t n = c->is_open ? recv(c->place->fd, kernel->input, KERNEL_READ_MAX, 0) : 0;
-	c->has_input = n == KERNEL_READ_MAX || (n > 0 && c->reads_to_the_end);
+	struct layer *layer = &c->layer;
+	struct iovec target = layer_target(layer);
+	size_t room = target.iov_len > 0 || layer->had_target ? READ_HEAD : KERNEL_READ_MAX;
+	if (target.iov_len > KERNEL_READ_MAX) {
+		target.iov_len = KERNEL_READ_MAX;
+		room = 0;
+	}
+	ssize_t n = c->is_open ? receive(c->place->fd, target, kernel->input, room) : 0;
+	c->has_input = n == (ssize_t)(target.iov_len + room) || (n > 0 && c->reads_to_the_end);
 	if (n < 0 && errno == EAGAIN && c->error == 0)
 		return 0;
 	if (n <= 0) {
@@ -243,10 +263,13 @@ read_socket(struct kernel_conns *kernel, struct kernel_conn *c)
 		end_input(c);
 		return 0;
 	}
-	if (layer_deliver(&c->layer, (struct span){kernel->input, (size_t)n}))
+	size_t in_target = RTE_MIN((size_t)n, target.iov_len);
+	layer->had_target = in_target > 0;
+	if (!layer_deliver_behind(layer, in_target,
+				  (struct span){kernel->input, (size_t)n - in_target}))
+		layer_abort(layer);
+	else if (room != READ_HEAD)
 		consider_reading(kernel, c);
-	else
-		layer_abort(&c->layer);
 	return (int)n;
 }
 

@@ -277,6 +277,7 @@ long_argument_free(struct client *client)
 	struct session *session = &client->session;
 	if (session->long_argument == NULL)
 		return;
+	conn_set_target(client->conn, NULL, 0, NULL);
 	blob_release(session->blob_allocator, session->long_argument);
 	session->long_argument = NULL;
 	client->blob_filled = 0;
@@ -445,8 +446,13 @@ client_collect(struct client *client, size_t want, size_t limit)
 	if (client->beyond_limit)
 		return false;
 	if (client->session.long_argument == NULL && want >= COPY_STREAMING_MIN &&
-	    want <= trusted_size(arrived) && long_argument_begin(client, want))
+	    want <= trusted_size(arrived) && long_argument_begin(client, want)) {
+		struct blob *begun = client->session.long_argument;
+		if (want <= limit) /* else each arrival has to be compared with the limit */
+			conn_set_target(client->conn, begun->bytes, begun->len,
+					&client->blob_filled);
 		want = 0;
+	}
 	struct blob *blob = client->session.long_argument;
 	if (blob == NULL || client->blob_filled == blob->len)
 		return input_append(client, want, CLIENT_COLLECT_MAX);

@@ -251,6 +251,36 @@ layer_deliver(struct layer *layer, struct span bytes)
 	return conn_receive(layer->upper, bytes);
 }
 
+void
+conn_set_target(struct conn *conn, uint8_t *bytes, size_t size, size_t *filled)
+{
+	if ((conn->flags & CONN_UPPER) == 0)
+		return;
+	conn->layer->target = bytes;
+	conn->layer->target_size = size;
+	conn->layer->target_filled = filled;
+	conn->layer->had_target |= size > 0;
+}
+
+struct iovec
+layer_target(const struct layer *layer)
+{
+	if (layer->target_size == 0 || !layer->has_user || layer->upper->rx_bytes > 0)
+		return (struct iovec){NULL, 0};
+	size_t filled = *layer->target_filled;
+	return (struct iovec){layer->target + filled, layer->target_size - filled};
+}
+
+bool
+layer_deliver_behind(struct layer *layer, size_t in_target, struct span bytes)
+{
+	if (in_target > 0) {
+		*layer->target_filled += in_target;
+		layer->upper->stack->payload.in += in_target;
+	}
+	return layer_deliver(layer, bytes);
+}
+
 bool
 layer_pass(struct layer *layer, struct span bytes)
 {

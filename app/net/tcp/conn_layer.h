@@ -93,7 +93,10 @@ struct layer {
 	/* The provider may set this. Until a close, the deadline then applies only while more than
 	 * 3/4 of the stack's conn_share are in use. */
 	bool is_patient;
+	bool had_target; /* conn_set_target() sets it, and the provider may clear it */
 	uint64_t deadline_us;
+	uint8_t *target; /* conn_set_target() */
+	size_t target_size, *target_filled;
 	LIST_ENTRY(layer) link;
 };
 
@@ -135,6 +138,10 @@ uint32_t layer_unread(const struct layer *layer);
 bool layer_replicates(const struct layer *layer);
 /* Copies bytes to the user. Returns false without memory; some of them may have been delivered. */
 bool layer_deliver(struct layer *layer, struct span bytes);
+/* Returns the room at conn_set_target() that the next bytes may be written to; it may be empty. */
+struct iovec layer_target(const struct layer *layer);
+/* As layer_deliver(), after the first in_target bytes were written there. */
+bool layer_deliver_behind(struct layer *layer, size_t in_target, struct span bytes);
 /* Delivers bytes that lie inside conn_peek() of the lower connection, and consumes all of that. The
  * mbuf moves to the user if it can. Returns false without memory. */
 bool layer_pass(struct layer *layer, struct span bytes);

@@ -212,6 +212,10 @@ void conn_consume(struct conn *conn, uint32_t count);
 /* Copies as many unread bytes as there is room for, consumes them, and returns their number.
  * streaming writes them past the caches (proto/base/copy.h). */
 uint32_t conn_read(struct conn *conn, uint8_t *to, size_t room, bool streaming);
+/* Names the place of the next bytes: from bytes + *filled up to bytes + size. While nothing is
+ * unread, a socket of the kernel is read straight into it, which raises *filled and CONN_READABLE.
+ * Other connections ignore it. size 0 ends that. */
+void conn_set_target(struct conn *conn, uint8_t *bytes, size_t size, size_t *filled);
 /* How many received bytes the user keeps for this connection in buffers of its own: the window
  * shrinks by them. */
 void conn_set_buffered(struct conn *conn, uint32_t buffered);

@@ -199,6 +199,46 @@ client_read_when_quiet(struct bench *b)
 	return client_read(b);
 }
 
+static void
+client_write(const struct bench *b, const uint8_t *bytes, size_t len)
+{
+	ck_assert_int_eq(write(b->fd, bytes, len), (ssize_t)len);
+}
+
+START_TEST(a_socket_is_read_into_the_target_unless_older_bytes_are_unread)
+{
+	static uint8_t sent[30000], got[sizeof(sent)];
+	size_t filled = 0;
+	struct bench b;
+	for (size_t i = 0; i < sizeof(sent); i++)
+		sent[i] = (uint8_t)(i % 251);
+	bench_connect(&b);
+	client_write(&b, sent, 100);
+	AWAIT(&b, conn_unread(b.conn) == 100);
+	conn_set_target(b.conn, got, 20000, &filled);
+	client_write(&b, sent + 100, 5000);
+	AWAIT(&b, conn_unread(b.conn) == 5100);
+	ck_assert_uint_eq(filled, 0);
+	filled = conn_read(b.conn, got, 20000, false);
+	b.events = 0;
+	client_write(&b, sent + 5100, 900);
+	AWAIT(&b, b.events & CONN_READABLE);
+	ck_assert_uint_eq(filled, 6000);
+	ck_assert_uint_eq(conn_unread(b.conn), 0);
+	client_write(&b, sent + 6000, 24000);
+	AWAIT(&b, conn_unread(b.conn) == 10000);
+	ck_assert_uint_eq(filled, 20000);
+	ck_assert_uint_eq(conn_read(b.conn, got + filled, 10000, false), 10000);
+	ck_assert_mem_eq(got, sent, sizeof(sent));
+	ck_assert_uint_eq(stack_payload(b.stack)->in, sizeof(sent));
+	conn_set_target(b.conn, NULL, 0, NULL);
+	filled = 0;
+	client_write(&b, sent, 10);
+	AWAIT(&b, conn_unread(b.conn) == 10);
+	bench_close(&b);
+}
+END_TEST
+
 START_TEST(corked_bytes_leave_up_to_a_mark_and_never_after_an_abort)
 {
 	struct bench b;
@@ -526,6 +566,7 @@ main(void)
 	if (pool == NULL)
 		return 1;
 	return RUN_CASES("kernel_conns", corked_bytes_leave_up_to_a_mark_and_never_after_an_abort,
+			 a_socket_is_read_into_the_target_unless_older_bytes_are_unread,
 			 what_is_queued_at_a_release_reaches_a_slow_client,
 			 unread_input_is_bounded_and_outlives_its_client,
 			 the_file_has_its_mode_and_replaces_only_a_socket,

@@ -72,6 +72,12 @@ conn_read_on(struct conn *c, bool reads_on)
 	(void)reads_on;
 }
 
+void /* NOLINTNEXTLINE(readability-non-const-parameter): as in stack.h */
+conn_set_target(struct conn *c, uint8_t *bytes, size_t size, size_t *filled)
+{
+	(void)c, (void)bytes, (void)size, (void)filled;
+}
+
 uint32_t
 conn_read(struct conn *c, uint8_t *to, size_t room, bool streaming)
 {

@@ -269,6 +269,12 @@ conn_consume(struct conn *conn, uint32_t count)
 	take_bytes(conn, NULL, count);
 }
 
+void /* NOLINTNEXTLINE(readability-non-const-parameter): as in stack.h */
+conn_set_target(struct conn *conn, uint8_t *bytes, size_t size, size_t *filled)
+{
+	(void)conn, (void)bytes, (void)size, (void)filled;
+}
+
 uint32_t
 conn_read(struct conn *conn, uint8_t *to, size_t room, bool streaming)
 {
