@@ -24,21 +24,31 @@ stream_line(uint8_t *to, const uint8_t *from)
 static void
 write_pending(struct copy_stream *s)
 {
+	if (s->pending == 0)
+		return;
 	memcpy(s->to, s->seam + CACHE_LINE - s->pending, s->pending);
 	s->to += s->pending;
 	s->pending = 0;
 }
 
+/* The first and the last copy overlap the others, which are aligned to the lines of the target. */
 static void
 write_prefetched(struct copy_stream *s, const uint8_t *from, size_t len)
 {
 	uint8_t *to = s->to;
 	s->to += len;
-	for (; len >= CACHE_LINE; len -= CACHE_LINE, from += CACHE_LINE, to += CACHE_LINE) {
-		prefetch_line_for_later((const void *)((uintptr_t)to + PREFETCH_AHEAD));
-		memcpy(to, from, CACHE_LINE);
+	if (len < CACHE_LINE) {
+		memcpy(to, from, len);
+		return;
 	}
-	memcpy(to, from, len);
+	size_t at = -(uintptr_t)to % CACHE_LINE;
+	memcpy(to, from, CACHE_LINE);
+	for (; at + CACHE_LINE <= len; at += CACHE_LINE) {
+		prefetch_line_for_later((const void *)((uintptr_t)to + at + PREFETCH_AHEAD));
+		memcpy(to + at, from + at, CACHE_LINE);
+	}
+	prefetch_line_for_later((const void *)((uintptr_t)to + at + PREFETCH_AHEAD));
+	memcpy(to + len - CACHE_LINE, from + len - CACHE_LINE, CACHE_LINE);
 }
 
 /* Whole lines only: a part of one would have to be read first, too. */

@@ -162,6 +162,14 @@ tcp_default_mss(const struct tcp_config *config)
 	return config->ipv6 ? TCP_MSS_DEFAULT_IPV6 : TCP_MSS_DEFAULT;
 }
 
+/* Returns whether s has the next bytes of an established connection, and all fit its window. */
+static inline bool
+tcp_expects(const struct tcp *t, const struct tcp_segment *s)
+{
+	return t->state == TCP_ESTABLISHED && s->seq == t->rcv_nxt &&
+	       s->payload_len <= t->rcv_edge - t->rcv_nxt;
+}
+
 /* Called after a segment. False: another call of tcp_output() would return false, too. It saves
  * that call, since most connections have one segment to send in a turn. */
 static inline bool

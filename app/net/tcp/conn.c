@@ -350,7 +350,9 @@ conn_read(struct conn *conn, uint8_t *to, size_t room, bool streaming)
 		uint32_t len = (uint32_t)RTE_MIN(room - done, m->data_len);
 		if (next != NULL) {
 			const uint8_t *at = rte_pktmbuf_mtod(next, const uint8_t *);
-			prefetch_to_read(at, at + RTE_MIN(next->data_len, SEGMENT_PREFETCH_MAX));
+			uint32_t ahead = RTE_MIN(next->data_len, SEGMENT_PREFETCH_MAX);
+			for (uint32_t line = 0; line < ahead; line += RTE_CACHE_LINE_SIZE)
+				prefetch_line_for_later(at + line);
 		}
 		if (streaming)
 			copy_stream_add(&stream, rte_pktmbuf_mtod(m, const uint8_t *), len);
@@ -644,6 +646,23 @@ conn_copy_queued(struct conn *conn, uint32_t from, uint32_t len, uint8_t *at)
 		len -= part;
 		skip = 0;
 		m = c->next;
+	}
+}
+
+void
+conn_copy_segments(struct conn *conn, uint32_t from, struct rte_mbuf **mbufs, uint16_t count)
+{
+	const uint32_t mss = conn->tcp.snd_mss;
+	const struct chunk *c = conn_chunk_at(conn, from);
+	for (uint16_t i = 0; i < count; i++, from += mss) {
+		uint8_t *to = (uint8_t *)mbufs[i]->buf_addr + CHUNK_PAYLOAD_OFFSET;
+		uint32_t skip = conn->tx_front + from - c->position;
+		if (skip + mss <= c->len) {
+			copy_from_chunk(c, skip, mss, to);
+		} else {
+			conn_copy_queued(conn, from, mss, to);
+			c = conn_chunk_at(conn, from + mss - 1);
+		}
 	}
 }
 

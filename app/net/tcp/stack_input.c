@@ -3,6 +3,9 @@
  *     burst of <= STACK_BURST_MAX --> packet_parse() each --> flow lookup of all that were not
  *         here lately --> prefetch, twice --> tcp_input() each
  *
+ * Long segments that follow each other in the burst and in their flow, with equal headers, are a
+ * run. Their mbufs are chained as in a frame of LRO, so they share one lookup and one tcp_input().
+ *
  * The passes hide one another's cache misses. A connection is never freed in here, so what the
  * lookup found stays valid for the burst; a flow that was not found is looked up once more, because
  * an earlier segment of the burst may have opened it.
@@ -14,17 +17,22 @@
 #include "app/net/tcp/chunk.h"
 #include "app/net/tcp/stack_internal.h"
 #include "proto/base/assert.h"
+#include "proto/base/compiler.h"
 #include "proto/inet/cookie.h"
 #include "proto/inet/isn.h"
 
 #define PREFETCH_AHEAD 4 /* frames: a header arrives while those before it are checked */
+
+#define RUN_PAYLOAD_MIN 512 /* bytes of a segment that joins a run */
 
 #define CONNS_AHEAD 3u /* segments; the processor drops prefetches if they come all at once */
 #define CONN_FRONT  ((size_t)128) /* the bytes that prefetch_conn() reads */
 _Static_assert(offsetof(struct conn, tx_first) < CONN_FRONT, "it is prefetched first");
 
 struct burst {
-	uint16_t count; /* TCP segments */
+	uint16_t count;           /* TCP segments; a run counts as one */
+	uint64_t runs;            /* a bit for each of them that is a run */
+	struct rte_mbuf *run_end; /* the last mbuf of the last run */
 	struct rte_mbuf *mbufs[STACK_BURST_MAX];
 	struct packet packets[STACK_BURST_MAX];
 	struct flow keys[STACK_BURST_MAX];
@@ -351,6 +359,84 @@ input_segment(struct stack *stack, struct rte_mbuf *m, struct packet *packet,
 		m = input_conn(found, m, packet);
 }
 
+/* Returns whether the burst's run i comes in as one segment. Only the next bytes of a connection
+ * do: others are answered and counted singly. */
+static bool
+admit_run(struct stack *stack, const struct burst *b, size_t i)
+{
+	const struct conn *conn = b->found[i];
+	if (conn == NULL || flow_is_time_wait(conn) || stack->scarce_mbufs ||
+	    !tcp_expects(&conn->tcp, &b->packets[i].segment))
+		return false;
+	counter_add(&stack->counters.tcp[TCP_KEPT], b->mbufs[i]->nb_segs - 1u);
+	stack->payload.reads += b->mbufs[i]->nb_segs - 1u;
+	return true;
+}
+
+/* Leaves m and *packet with the first segment of their run. Returns the others, which *of_rest
+ * describes. */
+static struct rte_mbuf *
+cut_run(struct rte_mbuf *m, struct packet *packet, struct packet *of_rest)
+{
+	struct rte_mbuf *rest = m->next;
+	rest->nb_segs = (uint16_t)(m->nb_segs - 1);
+	rest->pkt_len = m->pkt_len - m->data_len;
+	m->next = NULL;
+	m->nb_segs = 1;
+	m->pkt_len = m->data_len;
+	packet->segment.payload_len = packet->payload_len =
+		(uint16_t)(m->data_len - packet->payload_offset);
+	*of_rest = *packet;
+	of_rest->payload_offset = 0;
+	of_rest->segment.payload_len = of_rest->payload_len = (uint16_t)rest->pkt_len;
+	of_rest->segment.seq += packet->payload_len;
+	return rest;
+}
+
+/* Returns whether the segment of b carries the bytes behind those of a, and says nothing else. */
+static inline bool
+continues(const struct packet *a, const struct packet *b)
+{
+	const struct tcp_segment *s = &a->segment, *t = &b->segment;
+	const struct tcp_options *o = &s->options, *p = &t->options;
+	return t->seq == s->seq + s->payload_len && a->source_port == b->source_port &&
+	       a->destination_port == b->destination_port && address_equal(a->source, b->source) &&
+	       (s->flags & ~TCP_PSH) == TCP_ACK && (t->flags & ~TCP_PSH) == TCP_ACK &&
+	       s->ack == t->ack && s->window == t->window && s->ecn == t->ecn &&
+	       (o->sack_count | p->sack_count) == 0 && o->has_timestamp == p->has_timestamp &&
+	       (!o->has_timestamp || (o->ts_value == p->ts_value && o->ts_echo == p->ts_echo));
+}
+
+/* Chains the payload of m to the burst's last segment. False: it does not continue that. */
+static NOINLINE bool
+join_run(struct burst *b, struct rte_mbuf *m, const struct packet *packet)
+{
+	if (b->count == 0 || m->nb_segs > 1)
+		return false;
+	struct packet *run = &b->packets[b->count - 1];
+	struct rte_mbuf *first = b->mbufs[b->count - 1];
+	uint64_t bit = UINT64_C(1) << (b->count - 1);
+	uint16_t len = packet->payload_len;
+	if (!continues(run, packet) || run->payload_len > UINT16_MAX - len)
+		return false;
+	if ((b->runs & bit) == 0) {
+		if (first->nb_segs > 1 || run->payload_len == 0)
+			return false;
+		first->pkt_len = first->data_len =
+			(uint16_t)(run->payload_offset + run->payload_len);
+		b->run_end = first;
+		b->runs |= bit;
+	}
+	m->data_off = (uint16_t)(m->data_off + packet->payload_offset);
+	m->data_len = len;
+	b->run_end->next = m;
+	b->run_end = m;
+	first->nb_segs++;
+	first->pkt_len += len;
+	run->segment.payload_len = run->payload_len = (uint16_t)(run->payload_len + len);
+	return true;
+}
+
 /* For a segment with RST or SYN. */
 static __rte_cold void
 prepare_control(struct stack *stack, const struct rte_mbuf *m, struct packet *packet)
@@ -380,6 +466,8 @@ burst_add(struct stack *stack, struct burst *b, struct rte_mbuf *m)
 		return;
 	if (unlikely(packet->segment.flags & (TCP_RST | TCP_SYN)))
 		prepare_control(stack, m, packet);
+	if (unlikely(packet->payload_len >= RUN_PAYLOAD_MIN) && join_run(b, m, packet))
+		return;
 	b->mbufs[b->count++] = m;
 }
 
@@ -507,11 +595,41 @@ stack_shed(struct stack *stack, struct rte_mbuf **packets, uint16_t count)
 	return left;
 }
 
+/* It is one copy for both callers, so that all that a small request needs is inlined here. */
+static NOINLINE void
+input_segments(struct stack *stack, struct burst *b, size_t first, size_t end)
+{
+	for (size_t i = first; i < end; i++) {
+		if (i + CONNS_AHEAD < end)
+			prefetch_conn(stack, b->found[i + CONNS_AHEAD]);
+		input_segment(stack, b->mbufs[i], &b->packets[i], &b->keys[i], b->found[i]);
+	}
+}
+
+static NOINLINE void
+input_runs(struct stack *stack, struct burst *b)
+{
+	for (size_t i = 0; i < b->count; i++) {
+		if (i + CONNS_AHEAD < b->count)
+			prefetch_conn(stack, b->found[i + CONNS_AHEAD]);
+		while ((b->runs >> i & 1) != 0 && b->mbufs[i]->nb_segs > 1 &&
+		       !admit_run(stack, b, i)) {
+			struct packet packet;
+			struct rte_mbuf *rest = cut_run(b->mbufs[i], &b->packets[i], &packet);
+			input_segments(stack, b, i, i + 1);
+			b->mbufs[i] = rest;
+			b->packets[i] = packet;
+		}
+		input_segments(stack, b, i, i + 1);
+	}
+}
+
 static void
 input_burst(struct stack *stack, struct rte_mbuf **packets, uint16_t count)
 {
 	struct burst b;
 	b.count = 0;
+	b.runs = 0;
 	for (unsigned i = 0; i < PREFETCH_AHEAD && i < count; i++)
 		prefetch_frame(packets[i]);
 	for (unsigned i = 0; i < count; i++) {
@@ -523,11 +641,10 @@ input_burst(struct stack *stack, struct rte_mbuf **packets, uint16_t count)
 	burst_find(stack, &b);
 	for (size_t i = 0; i < CONNS_AHEAD && i < b.count; i++)
 		prefetch_conn(stack, b.found[i]);
-	for (size_t i = 0, segments = b.count; i < segments; i++) {
-		if (i + CONNS_AHEAD < segments)
-			prefetch_conn(stack, b.found[i + CONNS_AHEAD]);
-		input_segment(stack, b.mbufs[i], &b.packets[i], &b.keys[i], b.found[i]);
-	}
+	if (likely(b.runs == 0))
+		input_segments(stack, &b, 0, b.count);
+	else
+		input_runs(stack, &b);
 }
 
 void

@@ -5,12 +5,14 @@
  * payload and the mbuf's reference count keeps it for retransmission. Any other segment (partly
  * acknowledged, across chunks, of a referenced value, or still in the driver's ring) is copied into
  * an mbuf of its own. If the device cuts segments, those behind it leave in the same frame:
- * copied, too, or attached where they lie (pin.h).
+ * copied, too, or attached where they lie (pin.h). If it does not, the full segments behind it are
+ * a run: TCP is asked once for all of them, and they get copies of one header.
  */
 #include "app/net/tcp/chunk.h"
 #include "app/net/tcp/stack_internal.h"
 #include "proto/base/assert.h"
 #include "proto/base/compiler.h"
+#include "proto/inet/checksum.h"
 
 /* Frames of one connection in a row while others wait. A driver may take fewer frames than the
  * connections have, so a long reply must not keep its place until it is sent. */
@@ -25,6 +27,11 @@
 #define LONG_PAYLOAD_MAX (UINT16_MAX - IPV6_SIZE - 60)
 #define LONG_MSS_MIN     500
 #define ATTACHED_MAX     (15u * 1024) /* in one mbuf: descriptors of some cards end below 16 KB */
+
+/* A run has no SACK blocks, so its headers fit. The size is one that is copied without a call. */
+#define RUN_HEADERS_MAX 96
+_Static_assert(ETHER_SIZE + IPV6_SIZE + TCP_SIZE + TCP_TS_SIZE <= RUN_HEADERS_MAX, "they fit");
+enum { TCP_SEQ_AT = 4, TCP_CHECKSUM_AT = 16 }; /* in the TCP header */
 
 #define RECOVERED_SEGMENTS 64u /* a congestion window at which long frames are tried again */
 
@@ -131,6 +138,7 @@ stack_reply_segment(struct stack *stack, const struct packet *packet,
 enum built {
 	BUILT_NOTHING = 0, /* it waits for its neighbour's MAC, or was dropped */
 	BUILT_FRAME = 1,
+	BUILT_FULL, /* a copy of a full segment, which a run may follow */
 	BUILT_LONG, /* a frame that the device cuts into segments */
 	BUILT_NO_MBUF,
 };
@@ -321,7 +329,67 @@ build_copy(struct conn *conn, struct tcp_emit *emit, struct rte_mbuf **out)
 	if (stack_segments(stack) && len == conn->tcp.snd_mss && len >= LONG_MSS_MIN &&
 	    !stack->scarce_mbufs && !avoids_long(conn))
 		return build_long(conn, emit, out);
-	return build_segment(conn, emit, out);
+	enum built built = build_segment(conn, emit, out);
+	return built == BUILT_FRAME && len == conn->tcp.snd_mss ? BUILT_FULL : built;
+}
+
+/* Gives m the headers of model, for the segment that begins at seq. */
+static inline void
+copy_headers(struct rte_mbuf *m, const struct rte_mbuf *model, tcp_seq seq)
+{
+	const size_t from = CHUNK_PAYLOAD_OFFSET - RUN_HEADERS_MAX;
+	memcpy((uint8_t *)m->buf_addr + from, (const uint8_t *)model->buf_addr + from,
+	       RUN_HEADERS_MAX);
+	m->data_off = model->data_off;
+	m->pkt_len = m->data_len = model->data_len;
+	m->tx_offload = model->tx_offload;
+	m->ol_flags = model->ol_flags;
+	m->packet_type = model->packet_type;
+	store_be32(rte_pktmbuf_mtod_offset(m, uint8_t *, ETHER_SIZE + model->l3_len + TCP_SEQ_AT),
+		   seq);
+}
+
+/* Does what a device with the offload would do. */
+static void
+complete_checksum(struct rte_mbuf *m)
+{
+	uint16_t l3_end = (uint16_t)(ETHER_SIZE + m->l3_len);
+	uint8_t *tcp = rte_pktmbuf_mtod_offset(m, uint8_t *, l3_end);
+	checksum_store(tcp + TCP_CHECKSUM_AT, checksum_add(0, tcp, m->data_len - l3_end));
+	m->ol_flags = 0;
+}
+
+/* Builds full segments behind that of emit, at most share and room, and returns how many. They
+ * differ only in their sequence number: the last one of the queue, with PSH, is not among them. */
+static NOINLINE uint16_t
+build_run(struct conn *conn, struct tcp_emit *emit, struct rte_mbuf **out, uint32_t share,
+	  uint32_t room)
+{
+	struct stack *stack = conn->stack;
+	const uint16_t mss = conn->tcp.snd_mss;
+	uint32_t from = emit->from + mss, queued = conn_sendable(conn);
+	if (queued <= from)
+		return 0;
+	uint32_t max = RTE_MIN(share, room);
+	max = RTE_MIN(max, RTE_MIN(queued - from - 1, (uint32_t)UINT16_MAX - mss) / mss);
+	if (max < 2 || rte_pktmbuf_alloc_bulk(stack->config.pool, out, max) != 0)
+		return 0;
+	struct tcp_segment head = emit->head;
+	uint16_t count =
+		(uint16_t)(tcp_lengthen(&conn->tcp, queued, max * mss, stack->now_us, emit) / mss);
+	rte_pktmbuf_free_bulk(out + count, max - count);
+	if (count == 0)
+		return 0;
+	head.seq += mss;
+	write_headers(stack, out[0], peer_of(conn), &head, PACKET_SUM_OFFLOADED);
+	conn_copy_segments(conn, from, out, count);
+	for (uint16_t i = 1; i < count; i++)
+		copy_headers(out[i], out[0], head.seq + (uint32_t)i * mss);
+	if (!stack->config.tx_tcp_checksum)
+		for (uint16_t i = 0; i < count; i++)
+			complete_checksum(out[i]);
+	stack->payload.writes += count;
+	return count;
 }
 
 static __rte_cold void
@@ -436,6 +504,12 @@ output_conns(struct stack *stack, struct rte_mbuf **out, uint16_t count, uint16_
 				max = places_left(conn, &emit, count, max);
 				left = 1;
 			}
+			if (unlikely(built == BUILT_FULL)) {
+				uint16_t run =
+					build_run(conn, &emit, out + count, left - 1, max - count);
+				count = (uint16_t)(count + run);
+				left -= run;
+			}
 			more = tcp_may_have_more(&conn->tcp, conn_sendable(conn));
 		}
 		if (more) {
@@ -451,9 +525,11 @@ output_conns(struct stack *stack, struct rte_mbuf **out, uint16_t count, uint16_
 static void
 count_sent(struct stack *stack, struct rte_mbuf *const *out, uint16_t count)
 {
+	uint64_t bytes = 0;
+	for (size_t i = 0; i < count; i++)
+		bytes += out[i]->pkt_len;
 	counter_add(&stack->counters.tx_packets, count);
-	for (uint16_t i = 0; i < count; i++)
-		counter_add(&stack->counters.tx_bytes, out[i]->pkt_len);
+	counter_add(&stack->counters.tx_bytes, bytes);
 }
 
 uint16_t
