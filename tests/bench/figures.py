@@ -25,7 +25,7 @@ from lab.measure.header import header
 ROOT = Path(__file__).resolve().parents[2]
 RESULTS, README, PAGE = "tests/bench/results", "README.md", "app/doc/reference/performance.md"
 TABLES = f"{RESULTS}/tables.md"
-IN_MANUAL = ("throughput", "interface", "latency", "localhost", "production", "loopback", "lcores", "aof",
+IN_MANUAL = ("throughput", "large", "interface", "latency", "localhost", "production", "loopback", "lcores", "aof",
              "lossless", "failover", "memory")
 HEADLINES = ("get", "pipeline", "interface", "localhost", "production", "writes", "loopback", "lcores", "failover", "memory")
 MISSED = ("NOT MET:", "aim missed:", "missed:")
@@ -112,13 +112,13 @@ class Shape(NamedTuple):
 
 
 def shapes_of(text: str) -> dict[str, Shape]:
-    rows_of(r"^(ok|NOT MET): ", text)
+    rows_of(r"^(ok|NOT MET|aim met|aim missed): ", text)
     shapes = {}
     for row in rows_of(r"^(get|set)-c(\d+)-p(\d+)-(\d+)B(\S*) +(\d.*?) +\d+ %( client)?$", text):
         command, connections, pipeline, size, variant, columns, client = row.groups()
         numbers = [float(column) for column in columns.split()]
         value = f"{size} B" if int(size) < 1000 else f"{int(size) // 1000} KB"
-        value += variant.replace("-jumbo", ", MTU 9000").replace("-copy", ", no zero-copy")
+        value += variant.replace("-jumbo", ", MTU 9000").replace("-copy", ", no zero-copy").replace("-card", ", as a card")
         rates = [numbers[0], *numbers[1:2 * len(peers(text)):2]]
         shapes[row[0].split()[0]] = Shape(command.upper(), connections, pipeline, value, rates, bool(client))
     return shapes
@@ -130,8 +130,8 @@ def shape_header(text: str) -> Row:
 
 def throughput(text: str) -> Section:
     shapes, names = shapes_of(text), peers(text)
-    rows_of(r"^set-c16-p1-100000B ", text)
-    shown = re.compile(r"(get-c1-p1-64B|-c64-p1-64B|-c64-p16-64B|get-c64-p1-1024B|-100000B)$")
+    rows_of(r"^get-c64-p1-1024B ", text)
+    shown = re.compile(r"(get-c1-p1-64B|-c64-p1-64B|-c64-p16-64B|get-c64-p1-1024B)$")
     table = [["Command, connections, pipeline", *shape_header(text)[3:]]]
     table += [[", ".join(shape.cells()[:3]), *shape.cells()[3:]]
               for name, shape in shapes.items() if shown.search(name)]
@@ -147,6 +147,12 @@ def throughput(text: str) -> Section:
         "get": headline("GETs per second on a DPDK port: one core, 64 connections", shapes["get-c64-p1-64B"]),
         "pipeline": headline("The same with pipelines of 16", shapes["get-c64-p16-64B"]),
     }, bar_chart(title, ["Pollis", *names], bars))
+
+
+def large(text: str) -> Section:
+    rows_of(r"^set-c16-p1-100000B-card ", text)
+    return Section([["Command", *shape_header(text)[3:]],
+                    *([shape.command, *shape.cells()[3:]] for shape in shapes_of(text).values())])
 
 
 def beside_peer(text: str, rates: dict[str, tuple[int, int]]) -> list[Row]:
@@ -378,7 +384,8 @@ class Benchmark(NamedTuple):
 
 BENCHMARKS = {
     "throughput": Benchmark("main.txt", throughput, "scripts/bench --seconds 0.5 --only "
-                            "get-c1-p1-64B,et-c64-p1-64B,et-c64-p16-64B,get-c64-p1-1024B,100000B$"),
+                            "get-c1-p1-64B,et-c64-p1-64B,et-c64-p16-64B,get-c64-p1-1024B"),
+    "large": Benchmark("large.txt", large, "scripts/bench --seconds 0.5 --only 100000B$,100000B-card"),
     "latency": Benchmark("latency.txt", latency, "scripts/bench latency"),
     "interface": Benchmark("interface.txt", interface, "scripts/bench-interface --seconds 1 --rounds 3"),
     "localhost": Benchmark("localhost.txt", localhost, "scripts/bench-interface --untuned --rounds 15"),

@@ -9,8 +9,8 @@ import time
 from collections.abc import Sequence
 from typing import Any
 
-from bench.vhost.servers import JUMBO_MBUFS, Pollis, check_run, fail, load
-from bench.vhost.shape_list import JUMBO, Shape
+from bench.vhost.servers import Pollis, check_run, fail, load, pollis_for
+from bench.vhost.shape_list import Shape
 from lab import Processes
 from lab.measure.generator import Run
 from lab.measure.header import say_verdict
@@ -54,16 +54,15 @@ def pairs_of_start(processes: Processes, binaries: Sequence[str], wanted: list[S
     nodes: list[Pollis] = []
     before: Shape | None = None
     for shape in wanted:
-        if before is None or before.mtu != shape.mtu:
+        if before is None or before.port != shape.port:
             for node in nodes:
                 node.rest(False)
                 processes.stop(node.node)
             nodes = []
             for i, binary in enumerate(binaries):
-                nodes.append(Pollis(processes, options=["--rx-mbufs", JUMBO_MBUFS if shape.mtu == JUMBO else 65535], mtu=shape.mtu, binary=binary,
-                                    name=f"node{i}"))
+                nodes.append(pollis_for(processes, shape, binary, f"node{i}"))
                 nodes[i].rest(True)
-        if before is None or (before.mtu, before.value) != (shape.mtu, shape.value):
+        if before is None or (before.port, before.value) != (shape.port, shape.value):
             load(processes, nodes, shape)
         before, runs[shape.name] = shape, take_turns(processes, nodes, shape, seconds)
     for node in nodes:

@@ -16,8 +16,9 @@ The server's data lcore has core 1 for itself; the client and everything else sh
            if it is not installed (scripts/install-deps --all)
 
 A shape is a command with a number of connections, a pipeline depth and a value size, such as
-get-c64-p16-64B. Each is run on one server after the other, --rounds times (3), and the best
-run counts. Pollis is stopped by SIGSTOP while a peer runs. Keys have 16 bytes and are drawn
+get-c64-p16-64B. With -card, the node has only checksum offloads, as a physical NIC's profile has.
+Each shape is run on one server after the other, --rounds times (3), and the best run counts.
+Pollis is stopped by SIGSTOP while a peer runs. Keys have 16 bytes and are drawn
 at random from a million that all exist (100,000 for the 1 KB values of --quick). A row is marked
 "client" if the server's lcore was busy for less than 95 % of the time: the client was the limit.
 tests/bench/README.md explains the columns.
@@ -55,8 +56,9 @@ Needs root, two cores, hugepages (reserved for the run), dpdk-testpmd and redis-
 (scripts/install-deps). Ends with status 1 if a reply was wrong or missing, or if GET at 64
 connections without pipelining is not more than 5 times as fast as on redis-server. The aims are
 reported, and do not change the status: GET at 64 connections 20 times Valkey without pipelining and
-7 times at pipeline 16; SET of 100 KB at MTU 1500 1.5 times redis-server. It builds build/release
-first, unless POLLIS_BUILD names the build to measure.
+7 times at pipeline 16; SET of 100 KB at MTU 1500 1.5 times redis-server; GET and SET of 100 KB
+with -card 1.5 times Valkey. It builds build/release first,
+unless POLLIS_BUILD names the build to measure.
 """
 import argparse
 import json

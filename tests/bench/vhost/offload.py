@@ -32,7 +32,7 @@ def offloaded_run(processes: Processes, shape: Shape, seconds: float, options: S
 
 def offload_table(processes: Processes, seconds: float, rounds: int, ceiling: int) -> bool:
     redis = Redis(processes)
-    wanted = [shape for shape in shapes(False) if shape.value == HUGE_VALUE]
+    wanted = [shape for shape in shapes(False) if shape.value == HUGE_VALUE and not shape.card]
     load(processes, [redis], wanted[0])
     print(f"\n{head()}", flush=True)
     ratios = []

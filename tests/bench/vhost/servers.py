@@ -1,5 +1,7 @@
 """The servers that the tables compare, and the runs of their load generators."""
 import json
+import pathlib
+import re
 import signal
 import statistics
 import sys
@@ -7,7 +9,7 @@ from collections.abc import Sequence
 from typing import Any, NoReturn, Protocol
 
 from bench.vhost.shape_list import MTU, Shape
-from lab import BUILD, NODE_IP, Missing, Processes, stock
+from lab import BUILD, NODE_IP, ROOT, Missing, Processes, stock
 from lab.measure.generator import Run
 from lab.vhost import CLIENT_CORE, CLIENT_IP, NODE, SERVER_CORE, Link, generator_command, node_command
 
@@ -36,6 +38,18 @@ class Pollis:
 
     def rest(self, resting: bool) -> None:
         self.node.send_signal(signal.SIGSTOP if resting else signal.SIGCONT)
+
+
+def card_profile(folder: str) -> list[object]:
+    """Writes the profile of net_vhost with only the checksum offloads, and returns the options for it."""
+    shipped = pathlib.Path(ROOT, "drivers-config/net_vhost.conf").read_text()
+    pathlib.Path(folder, "net_vhost.conf").write_text(re.sub(r"(?m)^([rt]x-offloads) .*", r"\1 tcp-checksum", shipped))
+    return ["--profile-dir", folder]
+
+
+def pollis_for(processes: Processes, shape: Shape, binary: str = NODE, name: str = "pollis") -> Pollis:
+    options = ["--rx-mbufs", 65535 if shape.mtu == MTU else JUMBO_MBUFS, *(card_profile(processes.folder) if shape.card else [])]
+    return Pollis(processes, options=options, mtu=shape.mtu, binary=binary, name=name)
 
 
 class Redis:

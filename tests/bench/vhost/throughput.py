@@ -2,8 +2,8 @@
 import itertools
 import time
 
-from bench.vhost.servers import JUMBO_MBUFS, VALKEY_PORT, Pollis, Redis, RestingServer, best, load, run_once
-from bench.vhost.shape_list import MTU, Shape
+from bench.vhost.servers import VALKEY_PORT, Redis, RestingServer, best, load, pollis_for, run_once
+from bench.vhost.shape_list import Shape
 from lab import Processes
 from lab.measure.generator import Run
 from lab.measure.header import say_verdict
@@ -13,7 +13,9 @@ RATIO_MIN = 5
 GATE = ("get", 64, 1, 64)
 AIMS = (("get-c64-p1-64B", "valkey_ratio", "Valkey", 20),
         ("get-c64-p16-64B", "valkey_ratio", "Valkey", 7),
-        ("set-c16-p1-100000B", "ratio", "redis-server", 1.5))
+        ("set-c16-p1-100000B", "ratio", "redis-server", 1.5),
+        ("get-c16-p1-100000B-card", "valkey_ratio", "Valkey", 1.5),
+        ("set-c16-p1-100000B-card", "valkey_ratio", "Valkey", 1.5))
 
 
 def row_of(shape: Shape, pollis: Run, redis: Run, ceiling: int) -> Run:
@@ -56,16 +58,16 @@ def main_table(processes: Processes, wanted: list[Shape], valkey: str | None, ro
     """
     print(f"\n{head(valkey is not None)}", flush=True)
     peers = [Redis(processes)] + ([Redis(processes, "valkey", valkey, VALKEY_PORT)] if valkey else [])
-    ours = Pollis(processes)
+    ours, port = pollis_for(processes, wanted[0]), wanted[0].port
     rows, loaded = [], None
     runs: dict[str, list[list[Run]]] = {}
     for _, shape in itertools.product(range(rounds), wanted):
         if time.monotonic() > until:
             break
-        if shape.mtu != ours.mtu:
+        if shape.port != port:
             ours.rest(False)
             processes.stop(ours.node)
-            ours = Pollis(processes, options=["--rx-mbufs", JUMBO_MBUFS], mtu=shape.mtu) if shape.mtu != MTU else Pollis(processes)
+            ours, port = pollis_for(processes, shape), shape.port
             loaded = None
         if shape.value != loaded:
             load(processes, (ours, *peers), shape)
