@@ -5,7 +5,8 @@
  *
  * Prints the nanoseconds per write of the primary and of the replica, the fastest of SLICES slices
  * each, and their ratio. One lcore applies the stream; if the replica has two, it takes slot locks
- * and runs all shares of each batch. scripts/bench-replica shows how two lcores divide the work.
+ * and runs all shares of each batch. The rest is the serial part, which no other lcore can take
+ * over. scripts/bench-replica shows how two lcores divide the work.
  * With GLIBC_TUNABLES=glibc.malloc.hugetlb=1 memory is as in the node.
  */
 #include <sched.h>
@@ -41,6 +42,7 @@ struct bench {
 	struct repl_lcore lcore;
 	struct idle idles[LCORES_MAX];
 	uint64_t ticks_per_us;
+	uint64_t serial_ticks, least_serial_ticks; /* of this slice, and of the fastest */
 	uint32_t keys, slices;
 	uint8_t *text; /* COMMANDS of them */
 	size_t len;
@@ -230,7 +232,9 @@ apply_as_replica(struct bench *b)
 	r->in = (struct buffer){b->text, b->len, b->len};
 	r->from = 0;
 	while (r->from < r->in.len) {
+		uint64_t begun = ticks();
 		sync_apply(&b->lcore);
+		b->serial_ticks += ticks() - begun;
 		sync_apply_shares(&b->lcore);
 	}
 }
@@ -242,16 +246,20 @@ run(struct bench *b, void (*write_all)(struct bench *b))
 	struct prng prng;
 	double best = 1e9;
 	prng_seed(&prng, 1);
+	b->least_serial_ticks = UINT64_MAX;
 	for (uint32_t key = 0; key < b->keys; key += COMMANDS) {
 		write_text(b, NULL, key);
 		write_all(b);
 	}
 	for (unsigned i = 0; i < b->slices; i++) {
 		write_text(b, &prng, 0);
+		b->serial_ticks = 0;
 		double begun = now_ns();
 		write_all(b);
 		double each = (now_ns() - begun) / COMMANDS;
 		best = each < best ? each : best;
+		if (b->serial_ticks < b->least_serial_ticks)
+			b->least_serial_ticks = b->serial_ticks;
 	}
 	return best;
 }
@@ -279,6 +287,9 @@ main(int argc, char **argv)
 		       lcores, replica, primary / replica);
 		close_node(&b);
 	}
+	double serial = (double)b.least_serial_ticks * 1e3 / (double)b.ticks_per_us / COMMANDS;
+	printf("its serial part: %.0f ns a write, so at most %.1f times the primary's rate\n",
+	       serial, primary / serial);
 	config_free(&b.config);
 	free(b.text);
 	return EXIT_SUCCESS;

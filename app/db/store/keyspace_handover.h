@@ -6,7 +6,7 @@
 
 struct keyspace;
 
-/* Reserves all locks that this view holds. It must have changed nothing under them. */
-void keyspace_hand_over(struct keyspace *ks);
+/* Reserves the first so many locks that this view holds. */
+void keyspace_hand_over(struct keyspace *ks, uint32_t count);
 /* Takes a lock that is reserved, unless this view has done so already. */
 void keyspace_take_over(struct keyspace *ks, uint32_t slot);

@@ -141,13 +141,18 @@ keyspace_unlock(struct keyspace *ks, uint32_t keep)
 }
 
 void
-keyspace_hand_over(struct keyspace *ks)
+keyspace_hand_over(struct keyspace *ks, uint32_t count)
 {
-	while (ks->held_count > 0) {
-		struct table *t = lock_of(ks, ks->held[--ks->held_count]);
+	keyspace_publish(ks);
+	if (ks->emptied_end != 0)
+		weigh_emptied(ks, 0);
+	for (uint32_t i = 0; i < count; i++) {
+		struct table *t = lock_of(ks, ks->held[i]);
 		atomic_store_explicit(&t->state, state_of(t) | STATE_RESERVED,
 				      memory_order_relaxed);
 	}
+	ks->held_count -= count;
+	memmove(ks->held, ks->held + count, ks->held_count * sizeof(ks->held[0]));
 }
 
 void

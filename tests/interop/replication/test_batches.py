@@ -12,6 +12,7 @@ from lab.fake_primary import PRIMARY_PORT, Primary, rdb
 from lab.lcores import one_connection_to_each_lcore
 from lab.measure.local import encode
 from lab.settings import drawn_from
+from lab.stock import CURRENT, DEBIAN
 
 OPTIONS = ("--enable-debug-command", "yes")
 KEYS, ROUNDS = 200, 150
@@ -97,3 +98,49 @@ def test_the_digest_is_the_primarys_after_a_full_sync_a_mixed_stream_and_a_resta
         node.kill()
         node.start()
         wait_until(lambda: node.cli("DEBUG", "DIGEST").strip() == digest, "the file is loaded")
+
+
+COMMON_WRITES = (
+    "MULTI;INCR n{k};EXPIRE n{k} 9000;EXEC", "PUBLISH channel{k} text", "MSET a{k} 1 b{k} 1",
+    "EVAL redis.call('incr',KEYS[1])redis.call('sadd',KEYS[2],1) 2 n{k} s{k}",
+    "LPUSH l{k} 1 2;LTRIM l{k} 0 0", "ZADD z{k} 1 m;ZREMRANGEBYSCORE z{k} 0 1", "SETBIT bits{k} 7 1",
+    "XADD x * f v;XREADGROUP GROUP g c STREAMS x >", "SET r{k} 1;RENAME r{k} t{k}",
+    "SELECT 1;SET other{k} 1;SELECT 0")
+
+
+@pytest.mark.shapes("two")
+@pytest.mark.parametrize("version", [DEBIAN, *CURRENT])
+def test_70_percent_of_a_stock_stream_with_10_percent_of_a_common_write_run_in_batches(version):
+    with Node(*OPTIONS, memory=256) as node, tempfile.TemporaryDirectory() as folder:
+        server = RedisServer(folder, "--bind", KERNEL_IP, "127.0.0.1", "--protected-mode", "no",
+                             "--repl-diskless-sync-delay", "0", version=version)
+        with server as primary, Connection((NODE_IP, PORT)) as other:
+            replica = node.redis()
+
+            def is_equal():
+                return other.call("DEBUG", "DIGEST") == primary.execute_command("DEBUG", "DIGEST")
+
+            def has_applied():
+                offset = primary.info("replication")["master_repl_offset"]
+                return replica.info("replication")["slave_repl_offset"] >= offset
+
+            def writes():
+                stats = replica.info("commandstats")
+                return sum(row["calls"] for name, row in stats.items() if name != "cmdstat_info")
+
+            primary.xgroup_create("x", "g", mkstream=True)
+            replica.execute_command("REPLICAOF", KERNEL_IP, server.port)
+            wait_until(is_equal, "the full sync is loaded")
+            for form in COMMON_WRITES:
+                pipe = primary.pipeline(transaction=False)
+                for k in range(1500):
+                    for words in (form if k % 10 == 0 else "SET key{k} 1").split(";"):
+                        pipe.execute_command(*words.format(k=k).split())
+                before = writes(), batched(replica)
+                pipe.execute()
+                wait_until(has_applied, "the stream is applied")
+                share = (batched(replica) - before[1]) / (writes() - before[0])
+                print(f"{share:.0%} with {form}")
+                check(share >= 0.7 or replica.info("dpdk")["data_lcores"] == 1,
+                      f"{share:.0%} ran in batches with {form}")
+            check(is_equal(), "the digests are equal")

@@ -853,6 +853,7 @@ static const struct story stories[] = {
 	ALONE(longest_auth_reaches_the_primary),
 	ALONE(link_ends_at_an_argument_of_4_gb),
 	ALONE(link_reads_a_part_at_a_time),
+	ALONE(batches_show_the_order_of_the_primary),
 	ALONE(refused_syncs_wait_a_minute_at_most),
 	ALONE(longest_timeouts_do_not_wrap),
 	ALONE(migrate_writes_a_part_in_each_turn),

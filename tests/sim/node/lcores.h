@@ -2,7 +2,8 @@
  * replica in lcores_replica.c, those with a primary in lcores_primary.c, those of commands that ask
  * all lcores in lcores_gather.c, those of pipelines in lcores_pipeline.c, those of busy slots in
  * lcores_park.c and lcores_locks.c, those inside transactions and scripts in lcores_atomic.c,
- * those of background jobs in lcores_shares.c, and those at limits in lcores_limits.c. */
+ * those of background jobs in lcores_shares.c, those of a replica's batches in lcores_batches.c,
+ * and those at limits in lcores_limits.c. */
 #pragma once
 #include <stdbool.h>
 
@@ -76,6 +77,7 @@ void longest_auth_reaches_the_primary(struct host *host);
 void link_ends_at_an_argument_of_4_gb(struct host *host);
 void link_reads_a_part_at_a_time(struct host *host);
 void refused_syncs_wait_a_minute_at_most(struct host *host);
+void batches_show_the_order_of_the_primary(struct host *host);
 
 void longest_timeouts_do_not_wrap(struct host *host);
 void migrate_writes_a_part_in_each_turn(struct host *host);

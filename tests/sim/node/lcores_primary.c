@@ -251,6 +251,7 @@ link_reads_a_part_at_a_time(struct host *host)
 	/* The calls are parsed again, after one read. */
 	r->parsed = l->primary_link->applier.count = l->primary_link->applier.next = 0;
 	l->primary_link->applier.end = REPLAY_STARVED;
+	plan_drop(&l->primary_link->plan, l->primary_link->plan.count);
 	bool (*may_use)(const struct allocator *a) = l->allocator->may_use;
 	l->allocator->may_use = NULL;
 	ASSERT(buffer_reserve(&r->in, l->allocator, 2 * SYNC_READ_MAX));

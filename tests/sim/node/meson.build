@@ -21,7 +21,7 @@ sim_machine = sim_node.extract_objects('arena.c', 'caller.c', 'disk.c', 'env.c',
   'interleave.c', 'net.c', 'scheduler.c')
 # Single stories of one node and its lcores, told by hand.
 sim_lcores = executable('sim_lcores',
-  files('lcores.c', 'lcores_atomic.c', 'lcores_gather.c', 'lcores_limits.c', 'lcores_locks.c',
+  files('lcores.c', 'lcores_atomic.c', 'lcores_batches.c', 'lcores_gather.c', 'lcores_limits.c', 'lcores_locks.c',
     'lcores_park.c', 'lcores_pipeline.c', 'lcores_primary.c', 'lcores_replica.c', 'lcores_shares.c'),
   objects: sim_machine,
   override_options: quick,

@@ -488,7 +488,7 @@ static void
 read_ahead(struct repl_lcore *l)
 {
 	struct primary_link *s = l->primary_link;
-	if (s->applier.end == REPLAY_STARVED && !collect(l))
+	if (applier_wants_bytes(&s->applier) && !collect(l))
 		s->applier.end = REPLAY_NO_MEMORY;
 	applier_parse(&s->applier, &s->reader);
 }

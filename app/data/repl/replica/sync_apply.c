@@ -92,25 +92,24 @@ keep_link_going(const struct repl_lcore *l)
 }
 
 static void
-note_part(void *repl_lcore, const struct call *call)
+note_part(void *repl_lcore, const struct command *command, uint64_t offset)
 {
 	const struct repl_lcore *l = repl_lcore;
-	repl_mark_received(l->node, call->command, l->primary_link->reader.offset);
-	if (l->primary_link->promise.in_mode)
+	repl_mark_received(l->node, command, offset);
+	if (l->primary_link->promise.in_mode && !batch_is_open(&l->primary_link->batch))
 		keep_link_going(l);
 }
 
 /* A wake-up is a system call, so it is spent only on an lcore for which shares are left. */
-static bool
+static uint32_t
 delegate(void *repl_lcore)
 {
 	const struct repl_lcore *l = repl_lcore;
-	struct batch *b = &l->primary_link->batch;
-	if (!batch_begin(b, &l->primary_link->applier, l->server))
-		return false;
-	for (unsigned i = 1; i < l->node->lcores && i < batch_shares_left(b); i++)
+	struct primary_link *s = l->primary_link;
+	uint32_t serial = batch_begin(&s->batch, &s->applier, &s->reader);
+	for (unsigned i = 1; i < l->node->lcores && i < batch_shares_unfinished(&s->batch); i++)
 		idle_wake(&l->node->idles[i]);
-	return true;
+	return serial;
 }
 
 /* A primary sends a CLUSTER SETSLOT for each open slot, faster than the control lcore runs them. */
@@ -124,13 +123,14 @@ is_busy(void *repl_lcore)
 void
 sync_apply_begin(struct repl_lcore *l)
 {
-	static const struct applier_rules alone = {judge, take, forgive, note_part, NULL, is_busy};
-	static const struct applier_rules shared = {judge,     take,     forgive,
-						    note_part, delegate, is_busy};
+	static const struct applier_rules rules = {judge,     take,     forgive,
+						   note_part, delegate, is_busy};
 	struct primary_link *s = l->primary_link;
 	reader_free(&s->reader);
 	s->reader = (struct reader){.server = l->server, .source = REPLAY_PRIMARY};
-	applier_begin(&s->applier, l->node->lcores > 1 ? &shared : &alone, l, &l->node->stream_db);
+	applier_begin(&s->applier, &rules, l, &l->node->stream_db);
+	if (l->node->lcores > 1)
+		applier_use_plan(&s->applier, &s->plan);
 	address_endpoint_text(l->node->primary_address, l->node->applied.port,
 			      s->applier.session.address);
 }
@@ -205,9 +205,9 @@ sync_finish_batch(struct repl_lcore *l)
 	struct primary_link *s = l->node->link;
 	if (!batch_is_open(&s->batch))
 		return SYNC_END_NONE;
-	while (batch_run_share(&s->batch, l->server))
-		;
 	for (unsigned polls = 0; !batch_is_done(&s->batch); polls++) {
+		if (batch_run_share(&s->batch, l->server))
+			continue;
 		if (polls < POLLS)
 			relax(polls);
 		else

@@ -74,6 +74,7 @@ struct primary_link {
 	uint64_t synced; /* FACK of the last ACK; 0: it had none */
 	unsigned lacks;  /* likewise its LACKS: what our replicas lack (feed.h "Atomic units") */
 	struct applier applier;
+	struct replay_plan plan;
 	struct batch batch;
 	enum sync_end failure; /* why the link ends after a command has failed */
 	/* The offset at which the stream began on this link, and how fresh our data was then. */

@@ -8,6 +8,7 @@
 #include "app/db/exec/handler.h"
 #include "app/db/exec/locks.h"
 #include "app/db/exec/memory.h"
+#include "app/db/exec/replay/plan.h"
 #include "app/db/exec/transaction.h"
 #include "proto/base/elapsed.h"
 #include "proto/base/number.h"
@@ -23,6 +24,13 @@ applier_begin(struct applier *a, const struct applier_rules *rules, void *owner,
 	a->db = db;
 	a->session.flags = SESSION_PRIMARY | SESSION_AUTHENTICATED;
 	a->session.protocol = 2;
+}
+
+void
+applier_use_plan(struct applier *a, struct replay_plan *plan)
+{
+	a->plan = plan;
+	plan_drop(plan, plan->count);
 }
 
 /* ---- parsing ---- */
@@ -55,20 +63,38 @@ add(struct applier *a, const struct reader *r, const struct reader_command *comm
 	return verdict == VERDICT_RUN ? !call_stands_alone(call) : verdict != VERDICT_STOP;
 }
 
-void
-applier_parse(struct applier *a, struct reader *r)
+/* Parses until there are so many calls, and on to the end of a transaction. */
+static void
+parse_calls(struct applier *a, struct reader *r, uint32_t most)
 {
 	struct reader_command command;
-	if (a->end >= REPLAY_FAILED || (a->end == REPLAY_FULL && applier_waits(a)))
-		return;
 	if (!applier_waits(a))
 		a->next = a->count = a->args_used = 0;
 	do {
 		a->end = reader_next(r, a->args + a->args_used, BURST_ARGS_MAX - a->args_used,
 				     &command);
-		if (a->end == REPLAY_MORE && (!add(a, r, &command) || a->count == BURST_CALLS_MAX))
+		if (a->end == REPLAY_MORE && (!add(a, r, &command) || a->count == BURST_CALLS_MAX ||
+					      (a->count >= most && r->whole == 0)))
 			a->end = REPLAY_FULL;
 	} while (a->end == REPLAY_MORE);
+}
+
+void
+applier_parse(struct applier *a, struct reader *r)
+{
+	if (a->end >= REPLAY_FAILED || (a->end == REPLAY_FULL && applier_waits(a)))
+		return;
+	if (a->plan == NULL || !plan_is_due(a->plan, r)) {
+		parse_calls(a, r, BURST_CALLS_MAX);
+		return;
+	}
+	plan_extend(a->plan, r);
+	if (a->plan->count > 0) {
+		a->end = a->plan->is_closed ? REPLAY_FULL : REPLAY_MORE;
+		return;
+	}
+	plan_drop(a->plan, 0);
+	parse_calls(a, r, 1); /* the commands behind it may join again */
 }
 
 /* ---- one call ---- */
@@ -155,7 +181,7 @@ run_next(struct applier *a, const struct reader *r)
 	switch ((enum verdict)a->places[a->next].verdict) {
 	case VERDICT_RUN:
 		if (call->mid_transaction && a->rules->note_part != NULL)
-			a->rules->note_part(a->owner, call);
+			a->rules->note_part(a->owner, call->command, r->offset);
 		execute(a, r, call, &w);
 		break;
 	case VERDICT_SKIP:
@@ -299,11 +325,20 @@ run_group(struct applier *a, struct reader *r, uint64_t until_ticks)
 	return status;
 }
 
+/* Offers the planned commands to the owner, and parses those that it leaves to us. */
 static bool
-delegates(const struct applier *a)
+delegates(struct applier *a, struct reader *r)
 {
-	return a->rules->delegate != NULL && applier_waits(a) && !a->in_transaction &&
-	       a->busy_since_us == 0 && a->rules->delegate(a->owner);
+	if (applier_waits(a) || a->plan == NULL || a->plan->count == 0)
+		return false;
+	uint32_t count = a->rules->delegate(a->owner);
+	if (count == 0) {
+		a->end = REPLAY_MORE;
+		return true;
+	}
+	parse_calls(a, r, count);
+	plan_drop(a->plan, a->count == count && r->whole == 0 ? count : a->plan->count);
+	return false;
 }
 
 enum replay_status
@@ -320,7 +355,7 @@ applier_run(struct applier *a, struct reader *r, uint64_t budget_us)
 	do {
 		if (!applier_waits(a))
 			applier_parse(a, r);
-		if (delegates(a))
+		if (delegates(a, r))
 			break;
 		status = applier_waits(a) ? run_group(a, r, until) : a->end;
 		if (status == REPLAY_MORE && !applier_waits(a) && a->end != REPLAY_FULL)

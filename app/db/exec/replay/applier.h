@@ -20,6 +20,8 @@
 #define APPLIER_TEXT_MAX       160u
 #define APPLIER_ERROR_DATABASE "ERR database %lld does not exist here: DB index is out of range"
 
+struct replay_plan;
+
 enum verdict {
 	VERDICT_RUN,
 	VERDICT_SKIP,
@@ -37,11 +39,13 @@ struct applier_rules {
 	/* Returns whether to go on after a call has failed. error is the format of its message.
 	 * NULL: never. */
 	bool (*forgive)(void *owner, const struct call *call, const char *error);
-	/* Is called before a call of a transaction runs. It may be NULL. */
-	void (*note_part)(void *owner, const struct call *call);
-	/* May take the next calls away, to run them elsewhere (batch.h). If it returns true,
-	 * applier_run() ends. It may be NULL. */
-	bool (*delegate)(void *owner);
+	/* Is called before a call of a transaction runs. offset is the reader's at that call, and
+	 * command is NULL if it is unknown. It may be NULL. */
+	void (*note_part)(void *owner, const struct command *command, uint64_t offset);
+	/* Returns 0 if it has taken planned commands away, to run them elsewhere (batch.h), and
+	 * applier_run() then ends. Otherwise it returns how many of them the applier has to run.
+	 * judge() is not asked about those that are taken. Only an applier with a plan needs it. */
+	uint32_t (*delegate)(void *owner);
 	/* Returns whether a call with VERDICT_TAKE_ALONE has to wait, unless its transaction has
 	 * begun. It may be NULL. */
 	bool (*is_busy)(void *owner);
@@ -56,11 +60,12 @@ struct burst_place {
 struct applier {
 	const struct applier_rules *rules;
 	void *owner;
-	int64_t *db; /* what the commands have selected */
+	int64_t *db;              /* what the commands have selected */
+	struct replay_plan *plan; /* of the commands behind the calls; NULL: none is made */
 	struct session session;
 	uint32_t next, count; /* calls[next ... count - 1] are to be run */
 	uint32_t args_used;
-	enum replay_status end;  /* of the reader, behind the calls */
+	enum replay_status end;  /* of the reader, behind the calls; REPLAY_MORE: see the plan */
 	bool in_transaction;     /* a part of one has run */
 	bool needs_barrier;      /* the next call does, or its slot was busy for too long */
 	uint64_t busy_since_us;  /* 0: its slot has not been busy */
@@ -73,7 +78,9 @@ struct applier {
 
 /* Forgets all calls, and begins a new session. */
 void applier_begin(struct applier *a, const struct applier_rules *rules, void *owner, int64_t *db);
-/* Adds the reader's commands to the calls that wait, as far as there is room. */
+/* From now on, commands that can join a batch go into this plan, and to applier_rules.delegate(). */
+void applier_use_plan(struct applier *a, struct replay_plan *plan);
+/* Adds the reader's commands to the plan or to the calls that wait, as far as there is room. */
 void applier_parse(struct applier *a, struct reader *r);
 /* Parses and runs groups of calls, and begins no further group or transaction after budget_us. No
  * lock is held afterwards. The reader may change only while no call waits. */
@@ -82,6 +89,13 @@ enum replay_status applier_run(struct applier *a, struct reader *r, uint64_t bud
  * first APPLIER_TEXT_MAX bytes of its reply. */
 bool applier_forgives(struct applier *a, const struct call *call, const uint8_t *reply,
 		      const char *error);
+
+/* Returns whether more bytes in the reader would let applier_parse() go on. */
+static inline bool
+applier_wants_bytes(const struct applier *a)
+{
+	return a->end == REPLAY_STARVED || a->end == REPLAY_MORE;
+}
 
 static inline bool
 applier_waits(const struct applier *a)

@@ -6,7 +6,6 @@
 
 #include "app/db/exec/handler.h"
 #include "app/db/exec/server.h"
-#include "proto/resp/parser.h"
 
 #define SIZE_KEPT ((size_t)1 << 20)
 
@@ -93,19 +92,6 @@ find_end(struct reader *r, struct span in)
 	return REPLAY_MORE;
 }
 
-/* Returns false if the command is not complete, or has more arguments than room has spans. */
-static bool
-parse(struct span in, struct span *room, uint32_t room_count, struct reader_command *out)
-{
-	static const struct resp_limits limits = {.bulk_max = STRING_LEN_MAX};
-	struct resp_parser parser = {0};
-	struct resp_command command = {0};
-	enum resp_status status = resp_parse(&parser, &limits, (uint8_t *)(uintptr_t)in.at, in.len,
-					     room, room_count, &command);
-	*out = (struct reader_command){room, command.argc, command.size};
-	return status == RESP_OK;
-}
-
 static enum replay_status
 parse_whole(struct reader *r, struct span in, struct span *room, uint32_t room_count,
 	    struct reader_command *out)
@@ -113,7 +99,7 @@ parse_whole(struct reader *r, struct span in, struct span *room, uint32_t room_c
 	if (in.at[0] != '*') {
 		const uint8_t *end = memchr(in.at, '\n', in.len);
 		*out = (struct reader_command){.size = (size_t)(end - in.at) + 1};
-	} else if (!parse(in, room, room_count, out)) {
+	} else if (!reader_parse(in, room, room_count, out)) {
 		if (out->argc == 0)
 			return REPLAY_TOO_LONG;
 		if (r->parsed > 0)
@@ -121,7 +107,7 @@ parse_whole(struct reader *r, struct span in, struct span *room, uint32_t room_c
 		if (!buffer_reserve(&r->wide, server_buffer_allocator(r->server),
 				    out->argc * sizeof(*room)))
 			return REPLAY_NO_MEMORY;
-		parse(in, (struct span *)(void *)r->wide.at, out->argc, out);
+		reader_parse(in, (struct span *)(void *)r->wide.at, out->argc, out);
 	}
 	r->whole -= out->size;
 	r->parsed += out->size;
@@ -137,8 +123,9 @@ reader_next(struct reader *r, struct span *room, uint32_t room_count, struct rea
 	if (at == r->in.len)
 		return REPLAY_STARVED;
 	struct span in = {r->in.at + at, r->in.len - at};
-	if (r->whole + r->scanned == 0 && in.at[0] == '*' && parse(in, room, room_count, out) &&
-	    out->argc > 0 && (room[0].len != strlen("multi") || !span_is(room[0], "multi"))) {
+	if (r->whole + r->scanned == 0 && in.at[0] == '*' &&
+	    reader_parse(in, room, room_count, out) && out->argc > 0 &&
+	    (room[0].len != strlen("multi") || !span_is(room[0], "multi"))) {
 		r->parsed += out->size;
 		return REPLAY_MORE;
 	}
@@ -154,7 +141,7 @@ reader_peek(const struct reader *r, size_t at, struct buffer *args, struct reade
 	while (in.at[0] == '*' &&
 	       buffer_reserve(args, server_buffer_allocator(r->server), out->argc * sizeof(in))) {
 		uint32_t room = (uint32_t)(args->size / sizeof(in));
-		if (parse(in, (struct span *)(void *)args->at, room, out))
+		if (reader_parse(in, (struct span *)(void *)args->at, room, out))
 			return true;
 		if (out->argc <= room)
 			break;

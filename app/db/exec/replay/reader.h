@@ -15,7 +15,9 @@
 #include <stdint.h>
 
 #include "app/db/store/buffer.h"
+#include "app/db/store/entry.h"
 #include "proto/aof/scanner.h"
+#include "proto/resp/parser.h"
 
 #define READER_SIZE_MIN ((size_t)256 << 10) /* of the buffer; it stays in the cache */
 
@@ -77,6 +79,20 @@ bool reader_peek(const struct reader *r, size_t at, struct buffer *args,
 		 struct reader_command *out);
 /* Drops all bytes. The reader may be used again. */
 void reader_free(struct reader *r);
+
+/* Parses the command at the front of in. Returns false if it is not complete, or has more arguments
+ * than room has spans. */
+static inline bool
+reader_parse(struct span in, struct span *room, uint32_t room_count, struct reader_command *out)
+{
+	static const struct resp_limits limits = {.bulk_max = STRING_LEN_MAX};
+	struct resp_parser parser = {0};
+	struct resp_command command = {0};
+	enum resp_status status = resp_parse(&parser, &limits, (uint8_t *)(uintptr_t)in.at, in.len,
+					     room, room_count, &command);
+	*out = (struct reader_command){room, command.argc, command.size};
+	return status == RESP_OK;
+}
 
 /* Marks the first parsed command, which has this size, as used. */
 static inline void

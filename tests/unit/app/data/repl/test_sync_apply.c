@@ -41,9 +41,10 @@ struct story {
 	struct list lists[KEYS];
 	uint8_t text[TEXT_MAX];
 	size_t len;
-	unsigned asked; /* how often our offset was asked for, and told */
-	bool open;      /* a transaction is being written */
-	bool in_runs;   /* it has long runs of commands that a batch can take */
+	uint64_t marked; /* the offset of the last part of a transaction */
+	unsigned asked;  /* how often our offset was asked for, and told */
+	bool open;       /* a transaction is being written */
+	bool in_runs;    /* it has long runs of commands that a batch can take */
 };
 
 static struct story story;
@@ -121,7 +122,8 @@ promise_apply_record(struct repl_lcore *l, struct span text, uint64_t offset)
 void
 repl_mark_received(struct repl *node, const struct command *command, uint64_t offset)
 {
-	(void)node, (void)command, (void)offset;
+	(void)node, (void)command;
+	story.marked = offset;
 }
 
 void
@@ -157,6 +159,19 @@ write_words(const char *words)
 	while ((word = strsep(&rest, " ")) != NULL)
 		story.len += (size_t)sprintf((char *)story.text + story.len, "$%zu\r\n%s\r\n",
 					     strlen(word), word);
+}
+
+/* The commands are separated by semicolons, and # stands for the number. */
+static void
+write_commands(const char *form, unsigned number)
+{
+	char text[256], *rest = text, *words;
+	size_t len = 0;
+	for (; *form != '\0'; form++)
+		len += (size_t)(*form == '#' ? sprintf(text + len, "%u", number)
+					     : sprintf(text + len, "%c", *form));
+	while ((words = strsep(&rest, ";")) != NULL)
+		write_words(words);
 }
 
 static void
@@ -381,7 +396,7 @@ START_TEST(batches_keep_the_order_of_each_key)
 }
 END_TEST
 
-#define WRITES 60u /* fit into the first batch */
+#define WRITES 60u /* fit into the first batch, with a short transaction */
 
 /* Writes SET k0 1, SET k1 1 and so on. other replaces the one in the middle, whose offset is
  * returned. */
@@ -393,7 +408,7 @@ write_sets(const char *other)
 	for (unsigned i = 0; i < WRITES; i++) {
 		snprintf(words, sizeof(words), "SET k%u 1", i);
 		middle = i == 2 * WRITES / 3 ? story.len : middle;
-		write_words(i == 2 * WRITES / 3 && other != NULL ? other : words);
+		write_commands(i == 2 * WRITES / 3 && other != NULL ? other : words, 0);
 	}
 	receive_all();
 	return middle;
@@ -467,24 +482,181 @@ START_TEST(the_actor_of_a_barrier_ends_a_batch)
 }
 END_TEST
 
-START_TEST(a_batch_ends_before_a_busy_or_watched_slot_and_a_command_of_two_slots)
+static bool
+is_locked(const char *key)
 {
-	for (unsigned kind = 0; kind < 3; kind++) {
-		begin(2);
-		size_t middle = write_sets(kind == 0 ? "MSET a 1 b 1" : "SET b 1");
-		if (kind == 1)
-			hold_slot(fixture->group.members[1], "b");
-		if (kind == 2)
-			say(fixture, "WATCH b");
+	bool locked = !server_lock(lcore.server, slot_of(key));
+	server_unlock(lcore.server);
+	return locked;
+}
+
+static void
+apply_all(void)
+{
+	while (stream_end(&repl.stream) < story.len) {
 		apply();
 		complete_batch();
-		ck_assert_uint_eq(stream_end(&repl.stream), middle);
+	}
+}
+
+START_TEST(a_batch_ends_before_the_command_or_transaction_of_a_busy_slot)
+{
+	static const char *const forms[] = {"SET b 1", "MSET a 1 b 1",
+					    "MULTI;SET a 1;SET b 1;EXEC"};
+	for (unsigned i = 0; i < sizeof(forms) / sizeof(forms[0]); i++) {
+		begin(2);
+		size_t middle = write_sets(forms[i]);
+		hold_slot(fixture->group.members[1], "b");
+		apply();
+		ck_assert(batch_is_open(&lcore.primary_link->batch) && !is_locked("a"));
 		server_unlock(fixture->group.members[1]);
-		say(fixture, "UNWATCH");
+		complete_batch();
+		ck_assert_uint_eq(stream_end(&repl.stream), middle);
 		apply();
 		ck_assert_uint_eq(stream_end(&repl.stream), story.len);
 		end();
 	}
+}
+END_TEST
+
+START_TEST(no_key_is_readable_before_listeners_have_been_told)
+{
+	static const char *const forms[][2] = {{"WATCH b", "SET b 1"},
+					       {"WATCH b", "MSET a 1 b 1"},
+					       {"SUBSCRIBE b", "PUBLISH b 1"},
+					       {"SSUBSCRIBE b", "SPUBLISH b 1"}};
+	for (unsigned i = 0; i < sizeof(forms) / sizeof(forms[0]); i++) {
+		begin(2);
+		struct batch *b = &lcore.primary_link->batch;
+		say(fixture, forms[i][0]);
+		write_sets(forms[i][1]);
+		apply();
+		ck_assert_uint_eq(batch_shares_left(b), 1);
+		ck_assert(batch_run_share(b, fixture->group.members[1]));
+		ck_assert(!is_locked("b") && is_locked("k0") && is_locked("k59"));
+		ck_assert_uint_gt(batch_shares_left(b), 1);
+		complete_batch();
+		ck_assert_uint_eq(stream_end(&repl.stream), story.len);
+		end();
+	}
+}
+END_TEST
+
+static uint64_t
+slow_ticks(void)
+{
+	static uint64_t now;
+	return now += 1000;
+}
+
+START_TEST(a_share_is_handed_over_after_each_slow_command_outside_a_transaction)
+{
+	begin(2);
+	struct batch *b = &lcore.primary_link->batch;
+	struct server *other = fixture->group.members[1];
+	other->hooks.process.ticks = slow_ticks;
+	other->hooks.process.ticks_per_us = 1;
+	write_commands("RPUSH {a}1 x;COPY {a}1 {a}2;MULTI;COPY {a}2 {a}3;COPY {a}3 {a}4;EXEC", 0);
+	for (unsigned i = 0; i < WRITES / 2; i++)
+		write_words("RPUSH a x");
+	receive_all();
+	apply();
+	for (unsigned turn = 0; turn < 3; turn++) {
+		ck_assert(is_locked("a") && !batch_is_done(b));
+		ck_assert(batch_run_share(b, other));
+		ck_assert_uint_eq(keyspace_locks_held(other->keys), 0);
+	}
+	ck_assert(batch_is_done(b));
+	complete_batch();
+	ck_assert_str_eq(say(fixture, "LLEN {a}4"), ":1\r\n");
+	ck_assert_str_eq(say(fixture, "LLEN a"), ":30\r\n");
+	end();
+}
+END_TEST
+
+START_TEST(a_batch_follows_select_and_marks_the_parts_of_transactions)
+{
+	begin(2);
+	size_t middle = write_sets("MULTI;SET k0 2;EXEC;SELECT 1");
+	apply();
+	complete_batch();
+	ck_assert_uint_eq(stream_end(&repl.stream), story.len);
+	ck_assert_uint_eq(story.marked, middle + strlen("*1\r\n$5\r\nMULTI\r\n"));
+	ck_assert_int_eq(repl.stream_db, 1);
+	ck_assert_str_eq(say(fixture, "DBSIZE"), ":40\r\n");
+	say(fixture, "SELECT 1");
+	ck_assert_str_eq(say(fixture, "DBSIZE"), ":19\r\n");
+	end();
+}
+END_TEST
+
+/* Writes as Redis 7.0 to 8.8 and Valkey replicate them. # is a number, and keys without a common
+ * tag are of a primary outside cluster mode. */
+static const char *const common_writes[] = {
+	"MULTI;INCR n#;PEXPIREAT n# 1800000000000;EXEC",
+	"MULTI;SADD queues q#;LPUSH q# job;EXEC",
+	"MULTI;XADD x# 1-0 f v;XGROUP CREATE x# g 0;EXEC",
+	"MULTI;XADD x# 1-0 f v;XTRIM x# MAXLEN = 0;EXEC",
+	"SELECT 1;SET other# 1;SELECT 0",
+	"PUBLISH channel# text",
+	"SPUBLISH channel# text",
+	"MSET a# 1 b# 2",
+	"UNLINK a# b# c#",
+	"RPUSH l# 1;LMOVE l# m# LEFT RIGHT",
+	"RPUSH l# 1;RPOPLPUSH l# m#",
+	"SADD s# 1;SMOVE s# t# 1",
+	"SET a# 1;RENAME a# b#",
+	"RPUSH l# 1;LSET l# 0 2",
+	"COPY a# b#",
+	"LTRIM l# 0 99",
+	"LREM l# 1 x",
+	"LINSERT l# BEFORE x y",
+	"ZREMRANGEBYSCORE z# 0 1",
+	"ZREMRANGEBYRANK z# 0 1",
+	"ZUNIONSTORE z# 2 a# b#",
+	"SINTERSTORE s# a# b#",
+	"SETBIT b# 7 1",
+	"SETRANGE r# 7 x",
+	"BITFIELD b# INCRBY u8 0 1",
+	"GEOADD g# 13.4 52.5 place",
+	"PFMERGE p# q#",
+	"PFCOUNT p#",
+};
+
+START_TEST(with_10_percent_of_any_common_write_70_percent_are_divided_among_lcores)
+{
+	for (unsigned i = 0; i < sizeof(common_writes) / sizeof(common_writes[0]); i++) {
+		struct prng prng;
+		prng_seed(&prng, i);
+		begin(4);
+		say(fixture, "SUBSCRIBE channel");
+		for (unsigned number = 0; number < 2000; number++)
+			write_commands(prng_below(&prng, 10) == 0 ? common_writes[i] : "SET key# 1",
+				       number);
+		receive_all();
+		apply_all();
+		uint64_t all = lcore.primary_link->applier.session.commands;
+		uint64_t batched = sync_batched_commands(lcore.primary_link);
+		ck_assert_msg(all >= 2000 && 10 * batched >= 7 * all, "%lu of %lu with %s", batched,
+			      all, common_writes[i]);
+		ck_assert_uint_eq(server_counters(lcore.server)->unexpected_errors, 0);
+		end();
+	}
+}
+END_TEST
+
+START_TEST(a_command_that_cannot_join_leaves_its_neighbours_in_batches)
+{
+	begin(2);
+	for (unsigned i = 0; i < 10; i++)
+		write_sets(i % 2 == 0 ? "PING" : "SORT list STORE sorted");
+	for (unsigned i = 0; i < 2 * WRITES / 3; i++)
+		write_words("SET last 1");
+	receive_all();
+	apply_all();
+	ck_assert_uint_eq(sync_batched_commands(lcore.primary_link),
+			  10 * (WRITES - 1) + 2 * WRITES / 3);
+	end();
 }
 END_TEST
 
@@ -668,7 +840,12 @@ main(void)
 			 offsets_are_told_rarely_or_all_the_time,
 			 batches_keep_the_order_of_each_key, a_key_of_a_batch_is_locked_or_written,
 			 any_lcore_completes_a_batch_alone, the_actor_of_a_barrier_ends_a_batch,
-			 a_batch_ends_before_a_busy_or_watched_slot_and_a_command_of_two_slots,
+			 a_batch_ends_before_the_command_or_transaction_of_a_busy_slot,
+			 no_key_is_readable_before_listeners_have_been_told,
+			 a_share_is_handed_over_after_each_slow_command_outside_a_transaction,
+			 a_batch_follows_select_and_marks_the_parts_of_transactions,
+			 with_10_percent_of_any_common_write_70_percent_are_divided_among_lcores,
+			 a_command_that_cannot_join_leaves_its_neighbours_in_batches,
 			 there_is_no_batch_while_a_client_tracks_keys,
 			 a_failure_in_a_batch_is_forgiven_or_ends_the_stream_before_it,
 			 transaction_is_applied_whole, command_with_many_arguments_is_applied,
