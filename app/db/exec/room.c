@@ -6,6 +6,9 @@
 #include "proto/base/number.h"
 
 #define STRINGS_MAX 64u /* of one transaction; those whose hashes collide count as one */
+/* Values that are still arriving must leave the overdraft to writes that have begun. */
+#define LENT_SHARE       4u  /* of the overdraft */
+#define LENT_VALUE_SHARE 16u /* of the capacity, for one value */
 
 /* Returns 0 for a number that the command will refuse. */
 static uint64_t
@@ -108,4 +111,13 @@ room_needed(struct server *server, const struct call *call)
 	for (const struct queued_call *q = t->first; q != NULL; q = q->next)
 		bytes += may_store(&q->call) ? size_of_call(server, &q->call, lengths) : 0;
 	return bytes;
+}
+
+bool
+room_is_lent(const struct server *server, const struct allocator *data, size_t len)
+{
+	const struct overdraft *o = data->overdraft;
+	return o != NULL && server->config.maxmemory_policy != EVICT_NOTHING &&
+	       len <= atomic_load(&o->capacity) / LENT_VALUE_SHARE &&
+	       atomic_load(&o->used) + len <= o->size / LENT_SHARE;
 }

@@ -5,14 +5,19 @@
  * What a command or a script computes from other values is left to the overdraft.
  */
 #pragma once
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
+struct allocator;
 struct call;
 struct server;
 
 /* Returns about how many bytes the call adds to the keys. Its slots must be locked. */
 uint64_t room_needed(struct server *server, const struct call *call);
+/* Returns whether a value may be received straight into the overdraft of this allocator, because
+ * eviction will make room for it. */
+bool room_is_lent(const struct server *server, const struct allocator *data, size_t len);
 
 /* Values of command.string_end. */
 uint64_t room_end_of_append(const struct call *call, size_t len);

@@ -7,6 +7,7 @@
 
 #include "app/db/exec/client_memory.h"
 #include "app/db/exec/feed.h"
+#include "app/db/exec/room.h"
 #include "app/db/store/blob.h"
 #include "proto/base/address.h"
 #include "proto/base/assert.h"
@@ -395,7 +396,8 @@ only_stores(const struct client *client, struct span source)
  * with the header of an empty argument, which the real one's line end completes.
  *
  * Keys have no reserve of memory, as buffers do. So while memory is short the argument stays in the
- * buffer, and its command can still be answered with -OOM.
+ * buffer, and its command can still be answered with -OOM. But a full cache would accept it, and
+ * then copy it in one turn.
  */
 static bool
 long_argument_begin(struct client *client, size_t want)
@@ -406,10 +408,12 @@ long_argument_begin(struct client *client, size_t want)
 	const uint8_t *cr = memchr(source.at + header_at, '\r', source.len - header_at);
 	size_t value_at = (size_t)(cr - source.at) + 2, len = want - 2 - value_at;
 	size_t arrived = source.len - value_at, size = header_at + CLIENT_INPUT_MIN;
-	if (len < COPY_STREAMING_MIN || arrived >= len || allocator_lack(a) > 0 ||
-	    !only_stores(client, source))
+	if (len < COPY_STREAMING_MIN || arrived >= len || !only_stores(client, source))
 		return false;
-	enum overdraw before = allocator_allow(a, OVERDRAW_NONE);
+	bool overdraws = room_is_lent(client->server, a, len);
+	if (allocator_lack(a) > 0 && !overdraws)
+		return false;
+	enum overdraw before = allocator_allow(a, overdraws ? OVERDRAW_ALL : OVERDRAW_NONE);
 	struct blob *blob = blob_create(a, len);
 	allocator_allow(a, before);
 	if (blob == NULL)

@@ -399,6 +399,39 @@ START_TEST(a_long_argument_stays_in_the_buffer_if_keys_have_no_memory)
 }
 END_TEST
 
+START_TEST(only_a_cache_receives_into_a_blob_while_memory_is_short)
+{
+	static const struct {
+		enum evict_policy policy;
+		size_t capacity, overdrawn;
+		bool blob;
+	} rows[] = {
+		{EVICT_ALL_LRU, 100 * LONG, 0, true},
+		{EVICT_NOTHING, 100 * LONG, 0, false},
+		{EVICT_ALL_LRU, 10 * LONG, 0, false},
+		{EVICT_ALL_LRU, 100 * LONG, 25 * LONG, false},
+	};
+	static const _Atomic size_t lack = 1;
+	size_t len = write_request("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n", "");
+	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+		struct overdraft overdraft = {100 * LONG, rows[i].overdrawn, rows[i].capacity};
+		struct resp_command command;
+		struct allocator keys;
+		open_client();
+		allocator_init_libc(&keys);
+		keys.lack = &lack;
+		keys.overdraft = &overdraft;
+		client->session.blob_allocator = &keys;
+		server_config(fixture->group.members[0])->maxmemory_policy = rows[i].policy;
+		ck_assert_int_eq(receive(len, 1448, 1448, &command), RESP_OK);
+		ck_assert((client->session.long_argument != NULL) == rows[i].blob);
+		assert_is_long_value(argv[2]);
+		close_client();
+		ck_assert_uint_eq(keys.used, 0);
+	}
+}
+END_TEST
+
 START_TEST(only_a_value_that_will_not_be_read_goes_to_a_blob)
 {
 	static const struct {
@@ -434,6 +467,7 @@ main(void)
 			 lack_of_memory_is_no_limit, set_stores_a_long_value_where_it_was_received,
 			 a_long_argument_may_be_cut_anywhere,
 			 only_a_value_that_will_not_be_read_goes_to_a_blob,
+			 only_a_cache_receives_into_a_blob_while_memory_is_short,
 			 a_long_argument_counts_for_the_limit_and_is_freed_with_its_client,
 			 a_long_argument_stays_in_the_buffer_if_keys_have_no_memory);
 }
