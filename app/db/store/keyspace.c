@@ -546,7 +546,9 @@ refused(struct keyspace *ks)
 void
 delete_expired(struct keyspace *ks, uint16_t slot, struct entry *e, const struct place *place)
 {
-	struct key key = key_of(ks, slot, e);
+	struct key key = {entry_key_at(e), entry_key_len(e), slot, 0};
+	if (ks->guard != NULL || is_listened(ks, slot)) /* else nobody needs it */
+		key.hash = hash_of(ks, e);
 	announce_change(ks, &key, true);
 	if (ks->watch != NULL && ks->watch->expired != NULL)
 		ks->watch->expired(ks->watch->owner, e);

@@ -6,22 +6,39 @@
 
 /* An entry costs a cache miss, so those of the next buckets are prefetched while one bucket is
  * visited. */
-#define BUCKETS_AHEAD 3u
+#define BUCKETS_AHEAD    3u
+#define BUCKETS_TOGETHER 16u /* are prefetched themselves */
 /* Approximate number of keys and fields that one step deletes, since deleting takes longer than
  * visiting. */
 #define DELETIONS_PER_STEP 64u
 
-/* Returns entry number n of a bucket and its chain; NULL behind the last one. */
-static struct entry *
-nth_entry(struct bucket *first, unsigned n, struct place *place)
+/* The visit of a bucket and its chain. */
+struct bucket_visit {
+	struct bucket *first;
+	uint64_t from_ms, now_ms; /* nothing in it is due before from_ms */
+	uint64_t due_ms;          /* the earliest time of the entries that stay */
+	unsigned kept;            /* those entries; the next one has this number in the chain */
+	unsigned skipped;         /* of those, how many were not read because of their stamps */
+};
+
+/* Skips the entries whose stamps show that they are not due. Returns the next other one, or NULL.
+ * A deletion may have freed a bucket of the chain, so each call begins at the first. */
+static ALWAYS_INLINE struct entry *
+next_due_entry(struct bucket_visit *v, struct place *place)
 {
 	struct bucket *parent = NULL;
-	for (struct bucket *b = first; b != NULL; parent = b, b = next_in_chain(b)) {
-		if (n < entries_in(b)) {
-			*place = (struct place){b, parent, n};
-			return entry_at(b, n);
+	unsigned before = 0;
+	for (struct bucket *b = v->first; b != NULL; parent = b, b = next_in_chain(b)) {
+		unsigned count = entries_in(b);
+		for (unsigned i = v->kept - before; i < count; i++, v->kept++, v->skipped++) {
+			uint64_t stamp_ms = link_due_ms(b->at[i], v->from_ms);
+			if (stamp_ms <= v->now_ms) {
+				*place = (struct place){b, parent, i};
+				return entry_at(b, i);
+			}
+			v->due_ms = sooner(v->due_ms, stamp_ms);
 		}
-		n -= entries_in(b);
+		before += count;
 	}
 	return NULL;
 }
@@ -58,41 +75,34 @@ static void
 visit_bucket(struct keyspace *ks, uint16_t slot, uint32_t index, uint64_t now_ms)
 {
 	const struct table *t = table_of(ks, slot);
-	struct bucket *first = bucket_at(t, index);
 	struct place place;
 	struct entry *e;
-	uint64_t due_ms = EXPIRY_NEVER;
 	/* A write may have added an earlier time since the visit began. */
 	uint64_t from_ms = sooner(ks->visit_due_ms, slot_expiry_of_slot(&ks->shared->expiry, slot));
+	struct bucket_visit v = {bucket_at(t, index), from_ms, now_ms, EXPIRY_NEVER};
 	/* The last entry of the chain takes the place of a deleted one, so that place is looked at
 	 * again. A table that loses its last entry has no buckets any more. */
-	for (unsigned n = 0; t->count > 0 && (e = nth_entry(first, n, &place)) != NULL;) {
-		uintptr_t *link = &place.bucket->at[place.index];
-		uint64_t stamp_ms = link_due_ms(*link, from_ms);
+	while (t->count > 0 && (e = next_due_entry(&v, &place)) != NULL) {
 		ks->counters.work++;
-		if (stamp_ms > now_ms) {
-			due_ms = sooner(due_ms, stamp_ms);
-			ks->counters.not_yet++;
-			n++;
-			continue;
-		}
 		if (entry_has_expired(e, now_ms)) {
 			delete_expired(ks, slot, e, &place);
 			continue;
 		}
 		if (e->flags & ENTRY_HAS_EXPIRE) {
-			due_ms = sooner(due_ms, entry_expire_ms(e));
-			*link = link_to(ks, e);
+			v.due_ms = sooner(v.due_ms, entry_expire_ms(e));
+			place.bucket->at[place.index] = link_to(ks, e);
 			ks->counters.not_yet++;
 		}
 		if ((e->flags & ENTRY_HAS_TIMED_FIELDS) == 0 ||
 		    !expire_fields(ks, slot, e, &place, now_ms))
-			n++;
+			v.kept++;
 	}
+	ks->counters.work += v.skipped;
+	ks->counters.not_yet += v.skipped;
 	if (t->count == 0)
 		return;
-	note_due(ks, slot, due_ms);
-	note_due_in_bucket(t, index, due_ms);
+	note_due(ks, slot, v.due_ms);
+	note_due_in_bucket(t, index, v.due_ms);
 }
 
 static void
@@ -101,9 +111,19 @@ prefetch_entries(const struct keyspace *ks, const struct table *t, uint32_t buck
 	if (bucket >= used_buckets(t))
 		return;
 	const struct bucket *b = bucket_at(t, bucket);
-	for (unsigned i = 0; i < entries_in(b); i++)
+	for (unsigned i = 0, count = entries_in(b); i < count; i++)
 		if (link_due_ms(b->at[i], ks->visit_due_ms) <= now_ms)
 			prefetch_line(entry_at(b, i));
+	if (b->count == BUCKET_CHAINED)
+		prefetch_line(next_in_chain(b));
+}
+
+/* A table is too short for the hardware prefetcher. */
+static void
+prefetch_buckets(const struct table *t, uint32_t first)
+{
+	for (uint32_t i = first; i < first + BUCKETS_TOGETHER && i < used_buckets(t); i++)
+		prefetch_line(bucket_at(t, i));
 }
 
 /* Visits the table's next bucket, or skips the segment that begins there. A segment's time rises
@@ -121,6 +141,8 @@ visit_next(struct keyspace *ks, const struct table *t, uint64_t now_ms)
 		}
 		s->next_due_ms = EXPIRY_NEVER;
 	}
+	if (index % BUCKETS_TOGETHER == 0)
+		prefetch_buckets(t, index + BUCKETS_AHEAD + 1);
 	prefetch_entries(ks, t, index + BUCKETS_AHEAD, now_ms);
 	visit_bucket(ks, (uint16_t)ks->visit_slot, index, now_ms);
 	uint32_t next = ++ks->visit_bucket;
