@@ -202,11 +202,32 @@ set_with_options(struct server *server, struct call *call, struct resp_writer *w
 		resp_ok(w);
 }
 
+/* Most SETs with options have only a TTL. */
+static NOINLINE void
+set_with_more(struct server *server, struct call *call, struct resp_writer *w)
+{
+	if (call->argc != 5 || !is_expiry_unit(call->argv[3])) {
+		set_with_options(server, call, w);
+		return;
+	}
+	struct set_options o;
+	o.flags = SET_EXPIRE;
+	o.unit = call->argv[3];
+	o.time = call->argv[4];
+	if (!set_take_expiry(server, call, &o, w))
+		return;
+	if (o.expire_ms <= server->unix_ms && !server_is_replica(server))
+		keyspace_delete(server->keys, &call->key, server->unix_ms);
+	else if (!put(server, call, &call->key, call->argv[2], o.expire_ms, w))
+		return;
+	resp_ok(w);
+}
+
 static void
 cmd_set(struct server *server, struct call *call, struct resp_writer *w)
 {
 	if (call->argc > 3)
-		set_with_options(server, call, w);
+		set_with_more(server, call, w);
 	else if (put(server, call, &call->key, call->argv[2], 0, w))
 		resp_ok(w);
 }

@@ -17,16 +17,14 @@ bool
 set_take_expiry(struct server *server, const struct call *call, struct set_options *o,
 		struct resp_writer *w)
 {
-	int64_t value;
 	if ((o->flags & SET_EXPIRE) == 0)
 		return true;
-	if (!take_integer(o->time, &value, w))
+	if (!take_expiry(server, call, o->time, set_expiry_form(o), &o->expire_ms, w))
 		return false;
-	if (value <= 0) {
-		resp_errorf(w, "ERR invalid expire time in '%s' command", call->command->name);
-		return false;
-	}
-	return take_expiry(server, call, o->time, set_expiry_form(o), &o->expire_ms, w);
+	if (o->time.at[0] != '-' && o->time.at[0] != '0') /* an integer has no leading zero */
+		return true;
+	resp_errorf(w, "ERR invalid expire time in '%s' command", call->command->name);
+	return false;
 }
 
 static bool
@@ -38,8 +36,11 @@ is_same_word(struct span a, struct span b)
 bool
 is_expiry_unit(struct span word)
 {
-	return span_is(word, "ex") || span_is(word, "px") || span_is(word, "exat") ||
-	       span_is(word, "pxat");
+	if (word.len != 2 &&
+	    (word.len != 4 || (word.at[2] | 0x20) != 'a' || (word.at[3] | 0x20) != 't'))
+		return false;
+	return ((word.at[0] | 0x20) == 'e' || (word.at[0] | 0x20) == 'p') &&
+	       (word.at[1] | 0x20) == 'x';
 }
 
 /* Parses an option that takes no argument. */

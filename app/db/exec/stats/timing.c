@@ -52,12 +52,24 @@ end_together(struct server *server)
 	t->count = 0;
 }
 
+/* Other options of SET read the old value. Only those for a TTL begin with E or P. */
+static ALWAYS_INLINE bool
+is_brief_with_ttl(const struct call *call)
+{
+	const struct span *argv = call->argv;
+	return call->argc == TIMING_BRIEF_WORDS + 2 && argv[3].len > 0 &&
+	       ((argv[3].at[0] | 0x20) == 'e' || (argv[3].at[0] | 0x20) == 'p') &&
+	       (argv[3].len | argv[4].len) < FRAME_MAX &&
+	       (argv[2].len | call->key.len) <= TIMING_BRIEF_BYTES;
+}
+
 static ALWAYS_INLINE bool
 is_brief(const struct timing *t, const struct call *call)
 {
 	return call->grouped && (call->command->traits & TRAIT_BRIEF) != 0 && !t->times_each_call &&
-	       call->argc <= TIMING_BRIEF_WORDS &&
-	       (call->argv[call->argc - 1].len | call->key.len) <= TIMING_BRIEF_BYTES;
+	       (__builtin_expect(call->argc <= TIMING_BRIEF_WORDS, true)
+			? (call->argv[call->argc - 1].len | call->key.len) <= TIMING_BRIEF_BYTES
+			: is_brief_with_ttl(call));
 }
 
 ALWAYS_INLINE struct timing_start

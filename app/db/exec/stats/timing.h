@@ -21,7 +21,7 @@
 #define TIMING_TOGETHER_US    1000
 #define TIMING_TOGETHER_BYTES 16384u
 #define TIMING_BRIEF_BYTES    4096u /* the longest key and value of a brief call */
-#define TIMING_BRIEF_WORDS    3u    /* SET with options is timed alone */
+#define TIMING_BRIEF_WORDS    3u    /* or SET with a TTL and no other option */
 
 struct call;
 struct resp_writer;

@@ -58,7 +58,7 @@ static void
 run_group(struct server_fixture *d, const struct costly *requests, unsigned count)
 {
 	static const struct resp_sink sink = {room, NULL};
-	struct span words[GROUP_MAX][3];
+	struct span words[GROUP_MAX][5];
 	struct call calls[GROUP_MAX];
 	ck_assert_uint_le(count, GROUP_MAX);
 	for (unsigned i = 0; i < count; i++) {
@@ -96,6 +96,22 @@ START_TEST(equal_calls_read_the_clock_twice_and_each_counts_with_its_share)
 	ck_assert_ptr_nonnull(strstr(info, "cmdstat_get:calls=6,usec=18,usec_per_call=3.00,"));
 	ck_assert_ptr_nonnull(strstr(info, "cmdstat_set:calls=2,usec=12,usec_per_call=6.00,"));
 	ck_assert_ptr_nonnull(strstr(info, "latency_percentiles_usec_get:p50=3."));
+	server_fixture_close(d);
+}
+END_TEST
+
+START_TEST(set_is_timed_with_its_neighbours_only_if_its_option_is_a_ttl)
+{
+	static const struct costly requests[] = {
+		{"SET key v", 1},        {"SET key v EX 10", 1},  {"SET key v px 10", 1},
+		{"SET key v XX GET", 1}, {"SET key v IFEQ v", 1},
+	};
+	struct server_fixture *d = open_with_clock("10000");
+	looks = 0;
+	run_group(d, requests, 3);
+	ck_assert_uint_eq(looks, 2);
+	run_group(d, requests + 3, 2);
+	ck_assert_uint_eq(looks, 2 + 3);
 	server_fixture_close(d);
 }
 END_TEST
@@ -170,6 +186,7 @@ int
 main(void)
 {
 	return RUN_CASES("timing", equal_calls_read_the_clock_twice_and_each_counts_with_its_share,
+			 set_is_timed_with_its_neighbours_only_if_its_option_is_a_ttl,
 			 a_slow_command_among_quick_ones_is_found_with_its_own_time,
 			 with_a_small_limit_each_call_is_timed_by_itself,
 			 a_pause_of_the_machine_is_told_of_a_call_that_it_met,
