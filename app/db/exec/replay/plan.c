@@ -27,7 +27,7 @@ bool
 plan_is_due(const struct replay_plan *p, const struct reader *r)
 {
 	size_t left = r->in.len - r->from - r->parsed;
-	return p->count > 0 || (left >= PLAN_WEIGHT_MIN * ARGUMENT_MIN && r->whole == 0 &&
+	return p->count > 0 || (left >= (size_t)PLAN_WEIGHT_MIN * ARGUMENT_MIN && r->whole == 0 &&
 				plan_is_allowed(r->server));
 }
 
@@ -139,7 +139,7 @@ plan_extend(struct replay_plan *p, const struct reader *r)
 		prefetch_line((const void *)((uintptr_t)in.at + BYTES_AHEAD + CACHE_LINE));
 		bool is_whole =
 			in.at[0] == '*' && reader_parse(in, p->args, PLAN_WEIGHT_MAX, &command);
-		if (!is_whole && in.len < PLAN_WEIGHT_MAX * WEIGHT_BYTES)
+		if (!is_whole && in.len < (size_t)PLAN_WEIGHT_MAX * WEIGHT_BYTES)
 			break;
 		p->is_closed = !is_whole || command.argc == 0 || !add(p, r->server, &command, open);
 		open = p->count > 0 && p->steps[p->count - 1].open;
