@@ -1,6 +1,7 @@
 """What pytest does around every live test. Each runs in a process of its own (pytest.ini)."""
 import gc
 import os
+import re
 import tempfile
 import threading
 import time
@@ -13,6 +14,9 @@ from lab.network import isolate
 
 STALL_S = 5
 ROTATIONS = 4
+CARD_ROTATIONS = 8  # for each of its two shapes
+CARD_SHAPES = [name for name, shape in SHAPES.items() if shape.on_card]
+ON_TAPS = re.compile(r"diff/|interop/(?!network/test_drivers|operations/test_startup_errors)")  # of the core tests
 
 
 def pytest_addoption(parser):
@@ -40,6 +44,9 @@ def pytest_generate_tests(metafunc):
             marks[name].append(pytest.mark.rotates)
         if metafunc.definition.get_closest_marker("rotates_kernel"):
             marks.setdefault("kernel", [pytest.mark.kernel, pytest.mark.rotates])
+    if not forced and metafunc.definition.get_closest_marker("core") and ON_TAPS.match(metafunc.definition.nodeid):
+        for name in CARD_SHAPES:
+            marks.setdefault(name, [getattr(pytest.mark, name), pytest.mark.rotates])
     shapes = [pytest.param(name, marks=own) for name, own in marks.items()]
     metafunc.parametrize("node_shape", shapes, indirect=True)
 
@@ -47,7 +54,8 @@ def pytest_generate_tests(metafunc):
 def is_selected(item, part, rotation):
     test_id = item.nodeid.partition("@")[0]  # without xdist's group
     if rotation is not None and item.get_closest_marker("rotates"):
-        return long_parts.dealt(test_id, ROTATIONS) == rotation % ROTATIONS
+        count = CARD_ROTATIONS if any(map(item.get_closest_marker, CARD_SHAPES)) else ROTATIONS
+        return long_parts.dealt(test_id, count) == rotation % count
     return part is None or long_parts.part_of(test_id) == part
 
 

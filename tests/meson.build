@@ -15,6 +15,10 @@ if dpdk.found() # preloaded by tests/interop/network/test_port_faults.py
   shared_module('faulty_port', 'lab/faulty_port.c', name_prefix: '', c_args: dpdk_args,
     dependencies: dpdk.partial_dependency(compile_args: true, includes: true),
     override_options: ['b_sanitize=none'])
+  # Preloaded by tests/lab/card.py.
+  shared_module('card_driver', 'lab/card_driver/receive.c', 'lab/card_driver/setup.c',
+    'lab/card_driver/steering.c', 'lab/card_driver/transmit.c', name_prefix: '', c_args: dpdk_args,
+    include_directories: root, dependencies: [dpdk, xxhash], override_options: ['b_sanitize=none'])
 endif
 # Preloaded by tests/lab/aof.py.
 shared_module('faulty_disk', 'lab/faulty_disk.c', name_prefix: '', override_options: ['b_sanitize=none'])

@@ -14,7 +14,8 @@ INSTALLED = f"{STARTUP} app/db/config/ app/packaging/ scripts/package tests/benc
 SIMULATORS = "tests/sim/ tests/history/ scripts/sim"
 PLANTED = "tests/planted/*.py scripts/planted"
 PLANTED_LIVE = (f"{PLANTED} tests/planted/live/ tests/lab/chaos/ tests/lab/stress/ scripts/chaos scripts/stress "
-                "app/data/repl/ app/db/exec/feed app/node/loop/control_calls app/node/requests/pause proto/base/counter")
+                "app/data/repl/ app/db/exec/feed app/node/loop/control_calls app/node/requests/pause proto/base/counter "
+                "tests/lab/card tests/interop/network/test_card.py app/net/tcp/ app/net/port/")
 PLATFORM = ("scripts/platforms scripts/package scripts/lib/platform_builds.py scripts/lib/debian_archive.py "
             "tests/interop/operations/test_platforms.py app/packaging/debian/ app/sys/ app/net/port/ app/net/tls/ "
             "proto/base/ app/db/cmd/values/bits app/db/cmd/values/hll app/db/cmd/values/vectors "
@@ -55,7 +56,7 @@ GROUPS = (  # a test belongs to the first one that matches
     Group("planted-failover", r"planted/.*-failover\]",
           f"{NODE} {SIMULATORS} tests/planted/ scripts/planted tests/scenario/ tests/unit/cluster/"),
     Group("planted", r"planted/", f"{NODE} {SIMULATORS} {PLANTED} tests/unit/ tests/pkt/ tests/fuzz/ tests/stress/"),
-    Group("cards", r"cards/", f"{STARTUP} app/net/tcp/ proto/inet/ app/node/loop/ scripts/test-cards"),
+    Group("cards", r"cards/", f"{STARTUP} app/net/tcp/ proto/inet/ app/node/loop/ scripts/test-cards tests/lab/measure/failover_probe.py"),
     Group("benchmarks", r"bench/", "app/bench/ app/net/tcp/ app/net/port/ scripts/bench tests/lab/"),
     Group("package", r"interop/operations/test_(package|container|report|service_rights)", f"{INSTALLED} scripts/"),
     Group("containers", r"interop/operations/test_(image|systemd)", INSTALLED),

@@ -250,7 +250,7 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--all", action="store_true")
     parser.add_argument("--long", action="store_true")
     parser.add_argument("--only", choices=(*ALL_SUITES, "live", "planted"))
-    parser.add_argument("--shape", choices=("one", "two", "three", "queues", "kernel"))
+    parser.add_argument("--shape", choices=("one", "two", "three", "queues", "kernel", "card", "offloads"))
     parser.add_argument("--match", default="")
     parser.add_argument("--part", choices=long_parts.PARTS, action="append")
     parser.add_argument("--changed", action="store_true")

@@ -33,8 +33,12 @@ def copy_needed(installed: pathlib.Path) -> pathlib.Path:
     return copy
 
 
+def devices_of(argv: Sequence[str]) -> list[str]:
+    return [argv[i + 1] for i, word in enumerate(argv[:-1]) if word == "--vdev"]
+
+
 def mounts_for(argv: Sequence[str]) -> list[Mount]:
-    devices = [argv[i + 1] for i, word in enumerate(argv[:-1]) if word == "--vdev"]
+    devices = devices_of(argv)
     if not (os.environ.get(SWITCH) and devices and all(d.startswith("net_tap") for d in devices)):
         return []
     return [(copy_needed(path), path) for path in pathlib.Path("/usr/lib").glob("*/dpdk/pmds-*")]

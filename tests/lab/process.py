@@ -9,7 +9,7 @@ import tempfile
 from collections.abc import Mapping, Sequence
 from typing import Any, Self
 
-from lab import keeper
+from lab import card, keeper
 from lab.drivers import mount_privately, mounts_for
 from lab.expect import check, wait_until
 from lab.needs import Missing
@@ -22,7 +22,8 @@ START_S = 40
 STOP_S = 15
 REALTIME = ("chrt", "-r", "5")
 READY = "Ready to accept"
-SANITIZER_REPORT = re.compile(r"==\d+==ERROR: \w+Sanitizer|WARNING: ThreadSanitizer|runtime error: ")
+SANITIZER_REPORT = re.compile(r"==\d+==ERROR: \w+Sanitizer|WARNING: ThreadSanitizer|runtime error: "
+                              r"|card fault: ")
 
 # In CI, undefined behaviour executes a trap (scripts/build): SIGILL on x86, and SIGTRAP on ARM.
 os.environ["ASAN_OPTIONS"] = f"handle_sigill=1:handle_sigtrap=1:{os.getenv('ASAN_OPTIONS', '')}"
@@ -60,6 +61,8 @@ def start_server(argv: Sequence[str], log_path: str,
         mount_privately(mounts)
 
     mounts = mounts_for(argv)
+    if card.gets_card(argv):
+        argv, environment = card.with_card(argv, environment, log_path)
     with open(log_path, "ab") as log:
         return subprocess.Popen(argv, stdout=log, stderr=log, stdin=subprocess.DEVNULL,
                                 preexec_fn=prepare, env=environment, cwd=folder)

@@ -15,6 +15,7 @@ class Shape(NamedTuple):
     data_lcores: int
     options: tuple[str, ...] = ()
     on_kernel: bool = False  # no EAL arguments: kernel sockets, and memory that grows
+    on_card: bool = False  # the driver of card_driver/, with the profile that has the shape's name
 
     def lcores(self, first_core: int = 0) -> str:
         """The argument of --lcores: control, then the data lcores, on the cores in turn."""
@@ -29,6 +30,8 @@ SHAPES = {shape.name: shape for shape in (
     Shape("queues", 4),
     Shape("two", 2),  # each data lcore has its own core, as in production, even on two cores
     Shape("kernel", 1, on_kernel=True),
+    Shape("card", 2, on_card=True),
+    Shape("offloads", 2, on_card=True),
 )}
 
 

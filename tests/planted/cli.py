@@ -6,6 +6,8 @@ Each tests/planted/NAME.bug plants one bug. Its header says which tests must fai
         One line for each test. OPTIONS replace the test's own.
     Must fail: live/SCRIPT OPTIONS[, case WORDS].
         In tests/planted/live: runs scripts/SCRIPT with the node that has the bug.
+    Must fail: live/FILE.py OPTIONS[, case WORDS].
+        The same for tests/FILE.py and pytest.
     Build: OPTION.
         A further option for meson setup, if the bug needs one (-Db_sanitize=thread).
 
@@ -50,6 +52,7 @@ SHARED_CACHE = {"CCACHE_NOHASHDIR": "1"}  # each tree has another directory
 BUILD_SECONDS = 900
 TEST_SECONDS = 600
 LIVE = "live/"
+LIVE_TARGETS = ("app/pollis", "tests/card_driver.so")
 FOLDER = ROOT / "tests" / "planted"
 CORES = os.cpu_count() or 1
 
@@ -112,6 +115,8 @@ class Tree:
     def command(self, name: str) -> list[str]:
         if name.startswith(LIVE):
             script, *options = name[len(LIVE):].split()
+            if script.endswith(".py"):
+                return [sys.executable, "-m", "pytest", "-x", "--tb=short", str(self.source / "tests" / script), *options]
             return [str(self.source / "scripts" / script), *options]
         name, *options = shlex.split(name)
         if name not in self.tests:
@@ -119,9 +124,11 @@ class Tree:
         command = self.tests[name]["cmd"]
         return [command[0], *options] if options else command
 
+    def targets(self, name: str) -> Iterable[str]:
+        return LIVE_TARGETS if name.startswith(LIVE) else [str(pathlib.Path(self.command(name)[0]).relative_to(self.build))]
+
     def compile(self, names: Iterable[str], jobs: int = 1) -> None:
-        programs = {str(self.build / "app" / "pollis") if name.startswith(LIVE) else self.command(name)[0] for name in names}
-        targets = sorted(str(pathlib.Path(p).relative_to(self.build)) for p in programs)
+        targets = sorted({target for name in names for target in self.targets(name)})
         code, output = run(["ninja", f"-j{jobs}", *targets], self.build, BUILD_SECONDS, SHARED_CACHE)
         if code != 0:
             raise Planted("does not compile:\n" + output[-4000:])

@@ -9,7 +9,7 @@ import time
 import pytest
 import redis
 
-from lab import Cluster, check, wait_until
+from lab import Cluster, Connection, check, shape, wait_until
 
 TAG = "{m}"
 LATE_S = 1.0  # how long a silent target is waited for
@@ -175,12 +175,21 @@ def idle_links_make_room(lab, ours, host):
         target.close()
 
 
+def socket_beside(lab, ours):
+    """A connection to the same data lcore, since each has its own connections to targets."""
+    for _ in range(200):
+        with Connection(lab.address(1), 10) as client:
+            if (client.call("CLIENT", "ID") - ours.client_id()) % shape().data_lcores == 0:
+                return client.socket.dup()
+    raise AssertionError("no connection reaches that lcore")
+
+
 def busy_links_are_waited_for(lab, ours, host):
     """As many targets as there are connections keep silent: one more MIGRATE waits until one of them answers, at most its timeout."""
     wait_until(lambda: cached_sockets(ours) == 0, "connections of earlier calls are closed", 15)
     targets = [Silent(host) for _ in range(LINKS)]
     last = Silent(host, b"+OK\r\n+OK\r\n")
-    clients = [socket.create_connection(lab.address(1), 10) for _ in targets]
+    clients = [socket_beside(lab, ours) for _ in targets]
     ours.mset({f"{TAG}{n}": n for n in range(LINKS + 1)})
     for n, (client, target) in enumerate(zip(clients, targets)):
         client.sendall(f"MIGRATE {host} {target.port} {TAG}{n} 0 8000\r\n".encode())

@@ -8,7 +8,7 @@ import signal
 
 import pytest
 
-from lab import NODE_IP, PORT, Connection, Down, Node, RedisServer, Refusal, stays, wait_until
+from lab import NODE_IP, PORT, Connection, Down, Node, RedisServer, Refusal, shape, stays, wait_until
 
 NODE = (NODE_IP, PORT)
 CRASHED, END = "crashed by signal: 11", "BUG REPORT END"
@@ -36,10 +36,11 @@ def test_valkey_reports_a_crash_by_default(enabled, tmp_path):
 def test_a_report_names_the_thread_and_the_command_but_no_data():
     with Node("--busy-reply-threshold", "10", memory=512) as node, \
             Connection(NODE, 30) as runner, Connection(NODE, 30) as other:
+        home = (runner.call("CLIENT", "ID") - 1) % shape().data_lcores + 1
         runner.send(("EVAL", "redis.call('set', KEYS[1], 'secret') while true do end", 1, "secret"))
         wait_until(lambda: other.send(("PING",)) or isinstance(other.receive(), Refusal), "BUSY")
         lcore, = (task for task in pathlib.Path(f"/proc/{node.process.pid}/task").iterdir()
-                  if re.match(r"(rte|dpdk)-worker", (task / "comm").read_text()))
+                  if re.match(rf"(rte|dpdk)-worker-?{home}$", (task / "comm").read_text()))
         name = (lcore / "comm").read_text().strip()
         crash(node.process, int(lcore.name))
         wait_until(lambda: END in node.log(), "the report is complete")
