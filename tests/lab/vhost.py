@@ -42,20 +42,21 @@ class Link:
         check(self.socket.exists(), f"{process.args!r} ended without creating {self.socket}")
 
 
-def eal(device: str, megabytes: int, core: int) -> list[object]:
+def eal(device: str, megabytes: int, core: int, huge: bool = True) -> list[object]:
     """EAL's arguments and "--". The working lcore is on core, and the other end can map the memory."""
-    return ["--lcores", f"0@{CLIENT_CORE},1@{core}", "--in-memory", "--single-file-segments",
+    pages = ["--in-memory", "--single-file-segments"] if huge else ["--no-huge", "--no-shconf"]
+    return ["--lcores", f"0@{CLIENT_CORE},1@{core}", *pages,
             "-m", megabytes, "--no-pci", "--no-telemetry", "--vdev", device, "--"]
 
 
 def node_command(device: str, megabytes: int, *options: object, ip: str = f"{NODE_IP}/24",
-                 core: int = SERVER_CORE, program: str = NODE) -> list[object]:
-    return [program, *eal(device, megabytes, core), "--ip", ip, "--save", "", *options]
+                 core: int = SERVER_CORE, program: str = NODE, huge: bool = True) -> list[object]:
+    return [program, *eal(device, megabytes, core, huge), "--ip", ip, "--save", "", *options]
 
 
 def generator_command(device: str, megabytes: int, *options: object, ip: str = f"{CLIENT_IP}/24",
-                      server: str = NODE_IP) -> list[object]:
-    return [f"{BUILD}/app/bench/pollis-bench", *eal(device, megabytes, CLIENT_CORE),
+                      server: str = NODE_IP, huge: bool = True) -> list[object]:
+    return [f"{BUILD}/app/bench/pollis-bench", *eal(device, megabytes, CLIENT_CORE, huge),
             "--ip", ip, "--server", server, *options]
 
 

@@ -59,17 +59,20 @@ def test_a_node_with_a_32_bit_prefix_answers_through_its_gateway():
         check(lab.redis().config_get("ip") == {"ip": f"{NODE_IP}/32"}, "the node has the /32")
 
 
-def shared_memory_pair(driver, vhost_options=(), keys=1000, value=64, options=()):
-    """pollis-bench asks the node five times for each key and checks every reply."""
+def shared_memory_pair(driver, vhost_options=(), keys=1000, value=64, options=(), modest=False):
+    """pollis-bench asks the node five times for each key and checks every reply.
+
+    modest: there are no hugepages, and the node sleeps when it is idle."""
     def start_node(device):
-        return processes.serve("node", node_command(device, PAIR_MB, "--maxclients", 100))
+        return processes.serve("node", node_command(device, PAIR_MB, "--maxclients", 100, *idle, huge=not modest))
 
     def start_bench(device):
         return processes.start("bench", generator_command(
             device, PAIR_MB, "--connections", 4, "--keys", keys, "--load", "--value-size", value, "--mix", "50:50", "--warm-up", 0,
-            "--requests", 5 * keys, "--json", "--quiet", *options), stdout=subprocess.PIPE, text=True)
+            "--requests", 5 * keys, "--json", "--quiet", *options, huge=not modest), stdout=subprocess.PIPE, text=True)
 
-    with Hugepages(HUGE_MB), Processes() as processes:
+    idle = ["--idle-mode", "adaptive"] if modest else []
+    with Hugepages(0 if modest else HUGE_MB), Processes() as processes:
         link = Link(processes.folder)
         if driver == "net_vhost":
             node, bench = start_node(link.vhost(*vhost_options)), start_bench(link.virtio())
@@ -79,7 +82,7 @@ def shared_memory_pair(driver, vhost_options=(), keys=1000, value=64, options=()
             node = start_node(link.virtio())
         text = bench.communicate(timeout=60)[0]
         check(bench.returncode == 0, f"pollis-bench against {driver}: {text} {processes.log(bench)} {processes.log(node)}")
-        check_log(processes.log(node), driver, "busy")
+        check_log(processes.log(node), driver, "adaptive" if modest else "busy")
         check(processes.stop(node) == 0, f"clean exit on {driver}")
         return json.loads(text[text.index("{"):])
 
@@ -118,6 +121,14 @@ def test_net_af_xdp_of_an_old_dpdk_is_refused_without_hugepages():
     else:
         with pytest.raises(AssertionError, match="net_af_xdp of DPDK .* needs hugepages"), node:
             pass
+
+
+@pytest.mark.core
+@pytest.mark.parametrize("driver", ["net_virtio_user", "net_vhost"])
+def test_long_frames_cross_virtio_without_hugepages(driver):
+    more = {"vhost_options": ["tso=1"], "options": ["--long-frames"]} if driver == "net_virtio_user" else {}
+    server = shared_memory_pair(driver, keys=20, value=100000, modest=True, **more)["server_growth"]
+    check(all(server.get(name, 0) > 0 for name in ("tx_segmented", "tx_zero_copy", "rx_coalesced")), f"long frames both ways: {server}")
 
 
 @pytest.mark.alone
