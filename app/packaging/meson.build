@@ -21,6 +21,9 @@ endforeach
 install_data('pollis_backup/pollis-backup', install_dir: data / 'pollis/pollis_backup', install_mode: 'rwxr-xr-x')
 install_symlink('pollis-backup', install_dir: get_option('bindir'),
   pointing_to: get_option('prefix') / data / 'pollis/pollis_backup/pollis-backup')
+foreach module : ['__init__', 'node', 'offloads', 'peer', 'report', 'series', 'shard']
+  install_data('pollis_report' / module + '.py', install_dir: data / 'pollis/pollis_report')
+endforeach
 install_man('pollis.1', 'pollis-backup.1', 'pollis-status.1', 'pollis-bench.1', 'pollis-hugepages.8', 'pollis-capture.8', 'pollis-report.8', 'pollis-slots.8')
 foreach tool : ['hugepages', 'capture', 'report', 'slots']
   install_data('../../scripts' / tool, rename: 'pollis-' + tool, install_dir: get_option('sbindir'), install_mode: 'rwxr-xr-x')

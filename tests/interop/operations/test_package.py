@@ -78,6 +78,7 @@ def test_keys_outlive_an_upgrade_and_a_removal_of_the_package():
         when_up(lab.redis().set, "key", "value")
         check("16384 of 16384 slots" in on_copy("pollis-slots"), "pollis-slots finds the service's node")
         check("1 shard, 1 node" in on_copy("sh", "-c", "pollis-status; test $? = 1"), "pollis-status finds it too")
+        check("--trials" in on_copy("pollis-report", "--help"), "pollis-report finds its modules")
         as_nobody = ("setpriv", "--reuid=nobody", "--regid=nogroup", "--clear-groups", "env", "-i", "/usr/bin/pollis-backup")
         on_copy(*as_nobody, "save", NODE_IP, "/tmp/backup")
         lab.redis().set("key", "changed")
