@@ -11,8 +11,15 @@ lcores, and prints a table. The tests:
   offload   values of 1 MB from eight clients at once, with TSO and LRO if the card offers them
   service   the node runs with the user and capabilities of the systemd unit and its drop-in.
             Without the drop-in it does not start, and --check names the drop-in
+  failover  kill -9 under writes. A replica outside the guest is elected on the keeper's notice, and
+            has every acknowledged write. The node returns as its replica
   removed   the NIC is removed; the node logs this and exits. When the NIC is back, the node
             explains how to bind it, and then starts again
+
+Only --story numa gives the guest two NUMA nodes, and runs this test:
+
+  numa      the node serves with memory on both, and the log names lcores that are far from the card.
+            With the card's own cores and memory it names nothing, and uses no page of the other node
 
 With --interface, the node shares virtio cards with Debian's Linux 6.1 and 6.12 instead, and Valkey
 9.1 runs each test first. The node must choose the right path, and the kernel must log no warning.
@@ -42,27 +49,27 @@ import time
 from cards import interface
 from cards.guest import CARDS, TAP, Guest, Image, check_tools, for_dpdk, kernel
 from cards.scenarios import OWN_IP, ROOT, STORIES, Node
-from lab import Missing
+from lab import Down, Missing, Refusal
 from lab.network import isolate
 
 
-def boot(stack: contextlib.ExitStack, image: Image, card: str, iommu: bool, folder: pathlib.Path) -> Guest:
+def boot(stack: contextlib.ExitStack, image: Image, hardware: tuple[list[str], str], folder: pathlib.Path) -> Guest:
     """Now and then an emulated processor gets no timer interrupts, and the kernel hangs before any node has run. It has one more try."""
     try:
-        return stack.enter_context(Guest(image, folder, *for_dpdk(card, iommu)))
+        return stack.enter_context(Guest(image, folder, *hardware))
     except TimeoutError:
-        return stack.enter_context(Guest(image, pathlib.Path(tempfile.mkdtemp(dir=folder)), *for_dpdk(card, iommu)))
+        return stack.enter_context(Guest(image, pathlib.Path(tempfile.mkdtemp(dir=folder)), *hardware))
 
 
 def try_card(image: Image, card: str, args: argparse.Namespace, folder: pathlib.Path) -> int:
     """Prints a row for each number of lcores. Returns how many stories failed."""
     failures = 0
     with contextlib.ExitStack() as stack:
-        guest = boot(stack, image, card, args.driver == "vfio-pci", folder)
+        guest = boot(stack, image, for_dpdk(card, args.driver == "vfio-pci", "numa" in args.story), folder)
         subprocess.run(["ip", "addr", "add", f"{OWN_IP}/24", "dev", TAP], check=True)
         subprocess.run(["ip", "link", "set", TAP, "up"], check=True)
         for lcores in args.lcores:
-            node = Node(guest, args.driver, lcores, args.options)
+            node = Node(guest, args.driver, lcores, args.options, args.node)
             row, reasons, began = [], [], time.monotonic()
             try:
                 node.bind()
@@ -74,7 +81,7 @@ def try_card(image: Image, card: str, args: argparse.Namespace, folder: pathlib.
                     if not reasons:
                         STORIES[name](node)
                     row.append("-" if reasons else "ok")
-                except (AssertionError, OSError, subprocess.SubprocessError) as error:
+                except (AssertionError, Down, Refusal, OSError, subprocess.SubprocessError) as error:
                     row.append("FAILED")
                     reasons.append(f"{name}: {error}")
             print(f"{card:<10}{lcores:>6}  " + "".join(f"{word:<9}" for word in row) + f"{time.monotonic() - began:5.0f} s", flush=True)
@@ -109,7 +116,7 @@ def arguments() -> argparse.Namespace:
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--card", action="append", choices=list(CARDS), help="default: all")
     parser.add_argument("--lcores", action="append", type=int, choices=(1, 2, 3), help="data lcores; default: 1 and 3")
-    parser.add_argument("--story", action="append", choices=list(STORIES), help="default: all")
+    parser.add_argument("--story", action="append", choices=list(STORIES), help="default: all but numa")
     parser.add_argument("--driver", default="vfio-pci", choices=("vfio-pci", "uio_pci_generic"), help="kernel driver to bind the NIC to")
     parser.add_argument("--node", type=pathlib.Path, help="a pollis for processors without AVX-512; default: built in build/cards")
     parser.add_argument("--options", default="", help="more directives for the node: '--mtu 9000'")
@@ -119,7 +126,7 @@ def arguments() -> argparse.Namespace:
     args = parser.parse_args()
     args.card = args.card or list(CARDS)
     args.lcores = args.lcores or [1, 3]
-    args.story = args.story or list(STORIES)
+    args.story = args.story or [name for name in STORIES if name != "numa"]
     return args
 
 
@@ -135,7 +142,8 @@ def main() -> int:
             check_tools()
             if args.interface:
                 return try_interface(args, folder)
-            image = Image(args.node or build_node(), pathlib.Path(folder), *kernel(ROOT / "build" / "cards" / "kernel"))
+            args.node = args.node or build_node()
+            image = Image(args.node, pathlib.Path(folder), *kernel(ROOT / "build" / "cards" / "kernel"))
             isolate()
             print(f"{'card':<10}{'lcores':>6}  " + "".join(f"{name:<9}" for name in args.story), flush=True)
             for card in args.card:

@@ -155,10 +155,17 @@ class Image:
 # ---- the machine ----
 
 
-def for_dpdk(card: str, iommu: bool) -> tuple[list[str], str]:
+def numa_options() -> list[str]:
+    """Two NUMA nodes, each with two processors and half of the memory."""
+    return [word for n in (0, 1) for word in ("-object", f"memory-backend-ram,id=ram{n},size={MEMORY_MB // 2}M",
+                                              "-numa", f"node,nodeid={n},cpus={2 * n}-{2 * n + 1},memdev=ram{n}")]
+
+
+def for_dpdk(card: str, iommu: bool, numa: bool = False) -> tuple[list[str], str]:
     """Returns the options of qemu and of the kernel for a machine with this card."""
     queues = ",queues=4" if card == "virtio" else ""
-    return (["-smp", "4", *(["-device", "intel-iommu,intremap=on"] if iommu else []),
+    return ([*(["-smp", "4,sockets=2", *numa_options()] if numa else ["-smp", "4"]),
+             *(["-device", "intel-iommu,intremap=on"] if iommu else []),
              "-netdev", f"tap,id=n0,ifname={TAP},script=no,downscript=no{queues}", "-device", f"{CARDS[card]},id=card,romfile=,addr=05.0"],
             f"intel_iommu={'on' if iommu else 'off'} hugepages={HUGEPAGES}")
 

@@ -2,15 +2,18 @@
 from __future__ import annotations
 
 import concurrent.futures
+import itertools
 import os
 import pathlib
 import shlex
 import subprocess
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
 from cards.guest import TAP, Guest
-from lab import Connection, Down, check, wait_until
+from lab import PORT, Connection, Down, Processes, Refusal, check, fields, wait_until
+from lab.measure.failover_probe import Address, Shard, ask, probe, ready_shard
+from lab.quick_election import NEVER
 from lab.systemd_unit import Unit
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -23,24 +26,25 @@ READY, START_S = "Ready to accept", 60
 class Node:
     """The node in the guest, and its clients here."""
 
-    def __init__(self, guest: Guest, driver: str, lcores: int, options: str) -> None:
+    def __init__(self, guest: Guest, driver: str, lcores: int, options: str, program: pathlib.Path) -> None:
         self.guest, self.driver, self.lcores, self.options = guest, driver, lcores, options
+        self.program = program  # the same, outside the guest
 
     def bind(self) -> None:
         self.guest.run(f"echo {self.driver} >{SYSFS}/driver_override; echo {ADDRESS} >/sys/bus/pci/drivers_probe")
         said = self.guest.run(f"readlink {SYSFS}/driver")
         check(said.endswith(self.driver), f"{ADDRESS} is not bound to {self.driver}: {said} {self.guest.run('dmesg | tail -5')}")
 
-    def command(self, more: str = "") -> str:
+    def command(self, more: str = "", eal: str = "") -> str:
         lcores = ",".join(str(i) for i in range(self.lcores + 1))
-        return (f"pollis -l {lcores} --in-memory -m 600 -a {ADDRESS} -- --ip {NODE_IP}/24 --maxclients 200 --save '' --idle-mode adaptive "
+        return (f"pollis {eal or f'-l {lcores} -m 600'} --in-memory -a {ADDRESS} -- --ip {NODE_IP}/24 --maxclients 200 --save '' --idle-mode adaptive "
                 f"--dir /tmp {self.options} {more}")
 
     def log(self) -> str:
         return self.guest.run("cat /tmp/log")
 
-    def start(self, more: str = "") -> None:
-        self.guest.run(f"{self.command(more)} >/tmp/log 2>&1 & echo $! >/tmp/pid")
+    def start(self, more: str = "", eal: str = "") -> None:
+        self.guest.run(f"{self.command(more, eal)} >/tmp/log 2>&1 & echo $! >/tmp/pid")
         self.guest.wait_for("cat /tmp/log; kill -0 $(cat /tmp/pid) || echo hopeless", READY, START_S, "start")
 
     def end(self, how: str, timeout: float = 20) -> None:
@@ -188,6 +192,53 @@ def service(node: Node) -> None:
     node.answers()
 
 
+def await_shard(primary: Address) -> Shard:
+    shard = wait_until(lambda: ready_shard(primary), f"{primary} has a replica", START_S, every=0.2, tolerate=(Down, Refusal))
+    assert shard is not None
+    return shard
+
+
+def form_cluster(primaries: Sequence[Address], replica: Address) -> None:
+    """The replica follows the first primary."""
+    for epoch, (primary, slots) in enumerate(zip(primaries, ((0, 5460), (5461, 10922), (10923, 16383))), 1):
+        ask(primary, "CLUSTER", "ADDSLOTSRANGE", *slots)
+        ask(primary, "CLUSTER", "SET-CONFIG-EPOCH", epoch)
+    for earlier, later in itertools.combinations((*primaries, replica), 2):
+        ask(later, "CLUSTER", "MEET", *earlier)
+    first = ask(primaries[0], "CLUSTER", "MYID")
+    wait_until(lambda: ask(replica, "CLUSTER", "REPLICATE", first), "the replica knows its primary", START_S, tolerate=(Refusal,))
+
+
+def failover(node: Node) -> None:
+    """With NEVER, only the keeper's notice can cause an election in time."""
+    options = ["--cluster-enabled", "yes", "--repl-diskless-sync-delay", "0", *NEVER]
+    primary, (replica, *voters) = (NODE_IP, PORT), [(OWN_IP, port) for port in (7001, 7002, 7003)]
+    value = os.urandom(1 << 20)
+    node.end("TERM")
+    node.guest.run("rm -f /tmp/nodes.conf")
+    node.start(shlex.join(options))
+    node.answers()
+    with Processes() as processes:
+        for ip, port in (replica, *voters):
+            processes.serve(str(port), [node.program, "--bind", ip, "--port", port, "--protected-mode", "no", "--save", "",
+                                        "--dir", processes.folder, "--cluster-config-file", f"{port}.conf", *options])
+        form_cluster([primary, *voters], replica)
+        shard = await_shard(primary)
+        ask(primary, "SET", "{b}value", value)
+        wait_until(lambda: fields(ask(replica, "INFO", "cluster"))["cluster_token_received"] != "0", "the replica has its token")
+        outcome = probe(shard, lambda: node.guest.run("kill -9 $(cat /tmp/pid)"))
+        check(outcome.timeline["cause"] == "crash_notice" and outcome.writes > 0 and outcome.lost == 0, f"the failover: {outcome}")
+        node.ended(20)
+        node.start(shlex.join(options))
+        node.answers()
+        check(await_shard(replica).replicas == [primary], "the node returns as a replica")
+        with Connection(primary, 20) as reader:
+            check(reader.call("READONLY") == b"OK" and reader.call("GET", "{b}value") == value, "it has the data again")
+        node.end("TERM")
+    node.start()
+    node.answers()
+
+
 def removed(node: Node) -> None:
     node.guest.run(f"(echo 1 >{SYSFS}/remove) >/dev/null 2>&1 &")
     node.ended(30)
@@ -201,5 +252,29 @@ def removed(node: Node) -> None:
     node.answers()
 
 
+def numa(node: Node) -> None:
+    """The card is on NUMA node 1, with the processors 2 and 3. The kernel counts the pages."""
+    def used_mb(number: int) -> int:
+        folder = f"/sys/devices/system/node/node{number}/hugepages/hugepages-2048kB"
+        total, free = map(int, node.guest.run(f"cat {folder}/nr_hugepages {folder}/free_hugepages").split())
+        return 2 * (total - free)
+
+    def restart_with(eal: str) -> str:
+        node.end("TERM")
+        node.start("--keeper-timeout 0", eal)  # a keeper would keep its pages for a while
+        node.answers()
+        return node.log()
+
+    node.guest.run(f"echo 1 >{SYSFS}/numa_node")
+    log = restart_with("-l 0,1 --socket-mem 200,300")
+    check("1 of 1 data lcores are on another NUMA node than the port: use cores of NUMA node 1" in log, f"far lcores: {log}")
+    serve(node)
+    check(used_mb(0) >= 200 and used_mb(1) >= 300, f"the NUMA nodes have {used_mb(0)} and {used_mb(1)} MB in use")
+    log = restart_with("-l 2,3 --socket-mem 0,380")
+    serve(node)
+    check("NUMA" not in log and used_mb(0) == 0, f"nothing is far, and {used_mb(0)} MB of node 0 are used: {log}")
+
+
 STORIES: dict[str, Callable[[Node], None]] = {"serve": serve, "link": link, "second": second, "restart": restart,
-                                              "jumbo": jumbo, "offload": offload, "service": service, "removed": removed}
+                                              "jumbo": jumbo, "offload": offload, "service": service, "failover": failover,
+                                              "removed": removed, "numa": numa}

@@ -33,6 +33,14 @@ def test_the_service_starts_on_a_card_without_an_iommu():
 @pytest.mark.alone
 @pytest.mark.downloads
 @pytest.mark.timeout(3000)
+def test_the_log_names_what_is_on_the_far_numa_node():
+    run_script("test-cards", "--card", "virtio", "--lcores", "1", "--story", "numa")
+
+
+@pytest.mark.long
+@pytest.mark.alone
+@pytest.mark.downloads
+@pytest.mark.timeout(3000)
 @pytest.mark.parametrize("kernel", ("6.1", "6.12"))
 def test_the_node_shares_an_emulated_card_with_the_kernel(kernel):
     run_script("test-cards", "--interface", "--kernel", kernel)
