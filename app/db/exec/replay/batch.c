@@ -269,7 +269,8 @@ run_call(struct batch *b, struct server *server, const struct batch_call *from, 
 	atomic_fetch_add_explicit(&b->failed, 1, memory_order_relaxed);
 }
 
-/* Runs the calls up to end, or up to a slow one that ends after until_ticks. Returns the next. */
+/* Runs the calls up to end, or up to a slow command or transaction that ends after until_ticks.
+ * Returns the next. */
 static const struct batch_call *
 run_calls(struct batch *b, struct server *server, const struct batch_call *next,
 	  const struct batch_call *end, uint64_t until_ticks)
@@ -281,7 +282,7 @@ run_calls(struct batch *b, struct server *server, const struct batch_call *next,
 				  .id = b->session->id};
 	struct call calls[CALL_GROUP_MAX];
 	struct span args[PLAN_WEIGHT_MAX];
-	for (bool is_late = false; next < end && !is_late;) {
+	for (bool is_slow = false, is_late = false; next < end && !is_late;) {
 		size_t count = end - next < CALL_GROUP_MAX ? (size_t)(end - next) : CALL_GROUP_MAX;
 		struct span *free_args = args;
 		for (size_t i = 0; i < count; i++) {
@@ -294,8 +295,11 @@ run_calls(struct batch *b, struct server *server, const struct batch_call *next,
 		call_prefetch(server, calls, count);
 		for (struct call *call = calls; call < calls + count && !is_late; call++) {
 			run_call(b, server, next++, call);
-			is_late = !command_is_short(call->command) && !call->mid_transaction &&
-				  server_ticks(server) > until_ticks;
+			is_slow |= !command_is_short(call->command);
+			if (is_slow && !call->mid_transaction) {
+				is_late = server_ticks(server) > until_ticks;
+				is_slow = false;
+			}
 		}
 		call_end_group(server);
 	}

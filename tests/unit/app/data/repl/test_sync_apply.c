@@ -574,6 +574,28 @@ START_TEST(a_share_is_handed_over_after_each_slow_command_outside_a_transaction)
 }
 END_TEST
 
+START_TEST(a_share_is_handed_over_after_each_transaction_with_a_slow_command)
+{
+	const unsigned transactions = 8;
+	begin(2);
+	struct batch *b = &lcore.primary_link->batch;
+	struct server *other = fixture->group.members[1];
+	other->hooks.process.ticks = slow_ticks;
+	other->hooks.process.ticks_per_us = 1;
+	for (unsigned i = 0; i < transactions; i++)
+		write_commands("MULTI;SUNIONSTORE {a}# a;PEXPIREAT {a}# 1800000000000;EXEC", i);
+	receive_all();
+	apply();
+	unsigned turns = 0;
+	while (batch_run_share(b, other))
+		turns++;
+	ck_assert_uint_eq(turns, transactions);
+	complete_batch();
+	ck_assert_uint_eq(stream_end(&repl.stream), story.len);
+	end();
+}
+END_TEST
+
 START_TEST(a_batch_follows_select_and_marks_the_parts_of_transactions)
 {
 	begin(2);
@@ -843,6 +865,7 @@ main(void)
 			 a_batch_ends_before_the_command_or_transaction_of_a_busy_slot,
 			 no_key_is_readable_before_listeners_have_been_told,
 			 a_share_is_handed_over_after_each_slow_command_outside_a_transaction,
+			 a_share_is_handed_over_after_each_transaction_with_a_slow_command,
 			 a_batch_follows_select_and_marks_the_parts_of_transactions,
 			 with_10_percent_of_any_common_write_70_percent_are_divided_among_lcores,
 			 a_command_that_cannot_join_leaves_its_neighbours_in_batches,
