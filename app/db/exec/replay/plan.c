@@ -45,6 +45,16 @@ add_more_slots(struct replay_plan *p, struct server *server, const struct call_k
 	}
 }
 
+/* Returns whether the open transaction has a command that is not short. */
+static NOINLINE bool
+has_slow_part(const struct replay_plan *p, const struct server *server)
+{
+	for (uint32_t i = p->count; i > 0 && p->steps[i - 1].open; i--)
+		if (!command_is_short(&server->commands.rows[p->steps[i - 1].row]))
+			return true;
+	return false;
+}
+
 static ALWAYS_INLINE bool
 describe_write(struct replay_plan *p, struct server *server, const struct command *c, uint32_t argc,
 	       struct plan_step *step)
@@ -56,8 +66,11 @@ describe_write(struct replay_plan *p, struct server *server, const struct comman
 		return false;
 	step->kind = PLAN_WRITE;
 	step->slot = key_slot(p->args[k.first].at, p->args[k.first].len);
-	if (!command_is_short(c))
+	if (!command_is_short(c)) {
+		if (server->group->never_splits && has_slow_part(p, server))
+			return false;
 		step->weight += WEIGHT_LONG;
+	}
 	if (k.next != 0)
 		add_more_slots(p, server, &k, step);
 	return true;

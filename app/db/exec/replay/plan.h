@@ -6,6 +6,8 @@
  * that runs a command parses it again, and hashes its key.
  *
  * - A plan has writes that name their keys, messages, SELECT, and whole transactions of those.
+ * - With sync-replication, a transaction of several slow commands is left to the applier, which
+ *   tells the primary between them that it is still at work (sync_wait.h "Busy shard").
  * - It changes nothing in the reader. Whoever takes planned commands from there calls plan_drop().
  */
 #pragma once

@@ -596,6 +596,26 @@ START_TEST(a_share_is_handed_over_after_each_transaction_with_a_slow_command)
 }
 END_TEST
 
+/* Only the applier tells the primary that it is still at work (sync_wait.h "Busy shard"). */
+START_TEST(with_sync_replication_a_transaction_of_several_slow_commands_joins_no_batch)
+{
+	static const char *const forms[] = {"MULTI;COPY a b;SET c 1;EXEC;COPY a c",
+					    "MULTI;COPY a b;SET c 1;COPY a c;EXEC"};
+	for (unsigned in_mode = 0; in_mode < 2; in_mode++)
+		for (unsigned several = 0; several < 2; several++) {
+			begin(2);
+			fixture->group.never_splits = in_mode;
+			size_t middle = write_sets(forms[several]);
+			apply();
+			complete_batch();
+			ck_assert_uint_eq(stream_end(&repl.stream) == middle, in_mode && several);
+			apply_all();
+			ck_assert_str_eq(say(fixture, "DBSIZE"), ":60\r\n");
+			end();
+		}
+}
+END_TEST
+
 START_TEST(a_batch_follows_select_and_marks_the_parts_of_transactions)
 {
 	begin(2);
@@ -858,22 +878,23 @@ END_TEST
 int
 main(void)
 {
-	return RUN_CASES("sync_apply", all_is_applied_in_order,
-			 offsets_are_told_rarely_or_all_the_time,
-			 batches_keep_the_order_of_each_key, a_key_of_a_batch_is_locked_or_written,
-			 any_lcore_completes_a_batch_alone, the_actor_of_a_barrier_ends_a_batch,
-			 a_batch_ends_before_the_command_or_transaction_of_a_busy_slot,
-			 no_key_is_readable_before_listeners_have_been_told,
-			 a_share_is_handed_over_after_each_slow_command_outside_a_transaction,
-			 a_share_is_handed_over_after_each_transaction_with_a_slow_command,
-			 a_batch_follows_select_and_marks_the_parts_of_transactions,
-			 with_10_percent_of_any_common_write_70_percent_are_divided_among_lcores,
-			 a_command_that_cannot_join_leaves_its_neighbours_in_batches,
-			 there_is_no_batch_while_a_client_tracks_keys,
-			 a_failure_in_a_batch_is_forgiven_or_ends_the_stream_before_it,
-			 transaction_is_applied_whole, command_with_many_arguments_is_applied,
-			 search_for_exec_goes_on_inside_a_command,
-			 stream_waits_at_a_busy_slot_and_then_takes_the_barrier,
-			 transaction_does_not_begin_while_one_of_its_slots_is_busy,
-			 transaction_with_a_flush_runs_whole_inside_a_barrier);
+	return RUN_CASES(
+		"sync_apply", all_is_applied_in_order, offsets_are_told_rarely_or_all_the_time,
+		batches_keep_the_order_of_each_key, a_key_of_a_batch_is_locked_or_written,
+		any_lcore_completes_a_batch_alone, the_actor_of_a_barrier_ends_a_batch,
+		a_batch_ends_before_the_command_or_transaction_of_a_busy_slot,
+		no_key_is_readable_before_listeners_have_been_told,
+		a_share_is_handed_over_after_each_slow_command_outside_a_transaction,
+		a_share_is_handed_over_after_each_transaction_with_a_slow_command,
+		with_sync_replication_a_transaction_of_several_slow_commands_joins_no_batch,
+		a_batch_follows_select_and_marks_the_parts_of_transactions,
+		with_10_percent_of_any_common_write_70_percent_are_divided_among_lcores,
+		a_command_that_cannot_join_leaves_its_neighbours_in_batches,
+		there_is_no_batch_while_a_client_tracks_keys,
+		a_failure_in_a_batch_is_forgiven_or_ends_the_stream_before_it,
+		transaction_is_applied_whole, command_with_many_arguments_is_applied,
+		search_for_exec_goes_on_inside_a_command,
+		stream_waits_at_a_busy_slot_and_then_takes_the_barrier,
+		transaction_does_not_begin_while_one_of_its_slots_is_busy,
+		transaction_with_a_flush_runs_whole_inside_a_barrier);
 }
