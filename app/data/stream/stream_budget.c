@@ -18,10 +18,19 @@ static const struct {
 };
 
 static void
-lower(struct stream_budget *budget, uint64_t bytes, enum stream_limit limit)
+lower(struct stream_bound *bound, uint64_t bytes, enum stream_limit limit)
 {
-	if (bytes < budget->bytes)
-		*budget = (struct stream_budget){.bytes = bytes, .limit = limit};
+	if (bytes < bound->bytes)
+		*bound = (struct stream_bound){bytes, limit};
+}
+
+static struct stream_bound
+with_backlog(struct stream_bound bound, uint64_t backlog)
+{
+	if (bound.bytes < backlog && bound.limit != STREAM_LIMIT_MEMORY)
+		bound.limit = STREAM_LIMIT_BACKLOG;
+	bound.bytes = RTE_MAX(bound.bytes, backlog);
+	return bound;
 }
 
 struct stream_budget
@@ -31,18 +40,16 @@ stream_budget_of(const struct stream_means *m)
 	uint64_t output_limit = m->output_limit != 0 ? m->output_limit : STREAM_BUDGET_BASE;
 	uint64_t of_now = RTE_MIN(output_limit, m->room / 4 * 3);
 	uint64_t of_later = m->room > m->keys_growth ? (m->room - m->keys_growth) / 2 : 0;
-	struct stream_budget budget = {.bytes = by_data, .limit = STREAM_LIMIT_DATA};
+	struct stream_bound all = {by_data, STREAM_LIMIT_DATA};
 	if (m->output_limit != 0)
-		budget =
-			(struct stream_budget){.bytes = output_limit, .limit = STREAM_LIMIT_OUTPUT};
-	lower(&budget, RTE_MAX(of_now, of_later), STREAM_LIMIT_MEMORY);
-	lower(&budget, m->addresses, STREAM_LIMIT_ADDRESSES);
-	uint64_t worthwhile = RTE_MAX(m->data, ABSENT_LEAST);
-	budget.for_absent = RTE_MIN(budget.bytes, worthwhile);
-	if (budget.bytes < m->backlog && budget.limit != STREAM_LIMIT_MEMORY)
-		budget.limit = STREAM_LIMIT_BACKLOG;
-	budget.bytes = RTE_MAX(budget.bytes, m->backlog);
-	return budget;
+		all = (struct stream_bound){output_limit, STREAM_LIMIT_OUTPUT};
+	lower(&all, RTE_MAX(of_now, of_later), STREAM_LIMIT_MEMORY);
+	lower(&all, m->addresses, STREAM_LIMIT_ADDRESSES);
+	struct stream_bound absent = all;
+	lower(&absent, RTE_MAX(m->data, ABSENT_LEAST), STREAM_LIMIT_DATA);
+	lower(&absent, of_later, STREAM_LIMIT_MEMORY);
+	return (struct stream_budget){with_backlog(all, m->backlog),
+				      with_backlog(absent, m->backlog)};
 }
 
 const char *

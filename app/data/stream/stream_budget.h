@@ -4,8 +4,8 @@
  *   least 512 MB, or 64 MB for absent replicas. An output limit other than the default replaces it.
  * - Rule "Room for the keys". The stream does not count towards maxmemory, so no key is evicted for
  *   it. It takes at most half of the memory that will be left when the keys have reached maxmemory.
- *   To reach the output limit, it may take 3/4 of what is left now. The budget falls as the keys
- *   or a snapshot grow.
+ *   For a connected replica to reach the output limit, as in Redis, it may take 3/4 of what is left
+ *   now. The budget falls as the keys or a snapshot grow.
  * - The backlog is always kept, because the operator has sized the node for it.
  */
 #pragma once
@@ -32,10 +32,14 @@ struct stream_means { /* in bytes */
 	uint64_t output_limit; /* the operator's; UINT64_MAX: unlimited; 0: the default applies */
 };
 
-struct stream_budget {
+struct stream_bound {
 	uint64_t bytes;
-	uint64_t for_absent;     /* an output limit lowers this, but does not raise it */
 	enum stream_limit limit; /* which has decided bytes */
+};
+
+struct stream_budget {
+	struct stream_bound connected;
+	struct stream_bound absent; /* an output limit lowers this, but does not raise it */
 };
 
 struct stream_budget stream_budget_of(const struct stream_means *means);

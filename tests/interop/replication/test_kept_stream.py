@@ -195,3 +195,25 @@ def test_a_full_node_stays_below_the_limit_of_its_container(how, limit):
             write_all()
         wait_until(lambda: "set by the free memory" in host.log(host.nodes[P[1]]), "the log names the limit")
         assert (group.kills(), info(P, "evicted_keys"), ask(P, "DBSIZE")) == (0, "0", 55000)
+
+
+@pytest.mark.long  # it needs a memory cgroup
+def test_the_stream_of_an_absent_replica_leaves_room_for_a_burst_of_keys():
+    """Stock keeps only its backlog for such a replica, and so survives."""
+    with MemoryGroup() as group, Localhost() as host:
+        group.file("limit_in_bytes", "max").write_text(str(320 * MB))
+        unprivileged, host.prefix = host.prefix, [*group.prefix, *host.prefix]
+        host.node(P[1], *options(host), "--maxmemory", "240mb", "--maxmemory-policy", "allkeys-lru")
+        host.prefix = unprivileged
+        follow(host, R, P)
+        await_copy(P, R)
+        host.nodes[R[1]].kill()
+        wait_until(lambda: info(P, "repl_absent_replicas") == "1", "the replica is awaited")
+        value = os.urandom(100000)
+        with Connection(P, 60) as client:
+            for n in range(1100):
+                client.call("SET", n, value)
+            client.send(*(("COPY", n % 1000, f"copy{n}") for n in range(1300)))
+            for _ in range(1300):
+                client.receive()
+        assert group.kills() == 0

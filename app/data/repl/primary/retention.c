@@ -60,9 +60,10 @@ renew_budget(struct repl_lcore *l)
 	if (retention_has_own_limit(l))
 		means.output_limit = hard != 0 ? hard : UINT64_MAX;
 	struct stream_budget budget = stream_budget_of(&means);
-	atomic_store(&repl->retention.limit, (uint8_t)budget.limit);
-	atomic_store(&repl->retention.budget, budget.bytes);
-	atomic_store(&repl->stream.extended, budget.for_absent);
+	atomic_store(&repl->retention.limit, (uint8_t)budget.connected.limit);
+	atomic_store(&repl->retention.budget, budget.connected.bytes);
+	atomic_store(&repl->retention.absent_limit, (uint8_t)budget.absent.limit);
+	atomic_store(&repl->stream.extended, budget.absent.bytes);
 }
 
 /* ---- absent members ---- */
@@ -176,19 +177,14 @@ give_up_if_due(struct repl_lcore *l, unsigned i)
 	struct repl *repl = l->node;
 	const struct absent_member *m = &repl->retention.absent[i];
 	uint64_t until_us = atomic_load(&m->until_us), position = atomic_load(&m->position);
-	uint64_t bytes = atomic_load(&repl->stream.extended);
-	enum stream_limit limit = bytes < atomic_load(&repl->retention.budget) &&
-						  bytes >= atomic_load(&repl->stream.backlog)
-					  ? STREAM_LIMIT_DATA
-					  : atomic_load(&repl->retention.limit);
 	if (!repl->backlog || position < atomic_load(&repl->stream.first))
 		forget(repl, i, until_us); /* its history has ended */
 	else if (position < stream_oldest_position(&repl->stream) && forget(repl, i, until_us))
 		notes_add(l->notes, NOTE_WARNING,
 			  "An absent replica will need a full sync: it has missed more than the "
 			  "stream's budget of %lu MB, which is set by %s",
-			  greater(bytes, atomic_load(&repl->stream.backlog)) >> 20,
-			  stream_limit_text(limit));
+			  atomic_load(&repl->stream.extended) >> 20,
+			  stream_limit_text(atomic_load(&repl->retention.absent_limit)));
 	else if (l->now_us >= until_us && forget(repl, i, until_us))
 		notes_add(l->notes, NOTE_NOTICE,
 			  "A replica has been absent for %u s, so only the backlog is kept for it",

@@ -17,13 +17,13 @@ static const struct {
 	{10000, 20000, 0, 0, 4000, 4000, "addresses"},
 	{3000, 2000, 0, 0, 1000, 1000, "memory"},
 	{3000, 2000, 1000, 0, 500, 500, "memory"},
-	{3000, 2000, 9000, 0, 256, 256, "memory"},
-	{400, 60, 0, 0, 45, 45, "memory"},
-	{400, 0, 0, 0, 16, 0, "memory"},
+	{3000, 2000, 9000, 0, 256, 16, "memory"},
+	{400, 60, 0, 0, 45, 30, "memory"},
+	{400, 0, 0, 0, 16, 16, "memory"},
 	{3000, 20000, 0, 100, 100, 100, "output_limit"},
 	{100, 20000, 0, 2000, 2000, 100, "output_limit"},
 	{100, 1000, 0, 2000, 750, 100, "memory"},
-	{100, 20000, 0, 2, 16, 2, "backlog"},
+	{100, 20000, 0, 2, 16, 16, "backlog"},
 };
 
 START_TEST(the_least_limit_decides)
@@ -36,9 +36,9 @@ START_TEST(the_least_limit_decides)
 					       .addresses = MB(4000),
 					       .backlog = MB(16),
 					       .output_limit = MB(rows[i].output_limit)});
-		ck_assert_uint_eq(budget.bytes, MB(rows[i].bytes));
-		ck_assert_uint_eq(budget.for_absent, MB(rows[i].for_absent));
-		ck_assert_str_eq(stream_limit_name(budget.limit), rows[i].limit);
+		ck_assert_uint_eq(budget.connected.bytes, MB(rows[i].bytes));
+		ck_assert_uint_eq(budget.absent.bytes, MB(rows[i].for_absent));
+		ck_assert_str_eq(stream_limit_name(budget.connected.limit), rows[i].limit);
 	}
 }
 END_TEST
