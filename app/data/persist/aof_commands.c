@@ -14,6 +14,7 @@
 #include "proto/base/crc64.h"
 #include "proto/rdb/dump.h"
 #include "proto/rdb/reader.h"
+#include "proto/rdb/short_strings.h"
 #include "proto/resp/double.h"
 #include "proto/resp/writer.h"
 
@@ -52,6 +53,7 @@ struct aof_commands {
 	uint64_t words_left, command_words_left; /* of the key, and of its current command */
 	int64_t expire_ms;
 	int64_t least_ms, field_ms; /* Redis's hash: the first expiry, and the current field's */
+	struct rdb_strings strings;
 	uint8_t output[OUTPUT_SIZE], scratch[SCRATCH_SIZE];
 };
 
@@ -196,6 +198,24 @@ take_head_part(struct aof_commands *c, enum rdb_event event, const struct rdb_it
 	c->head.len = c->held.len;
 	if (c->held.len >= HEAD_SIZE)
 		end_head(c);
+}
+
+/* Adds short items to the head without an event for each, as far as they stay within its size. */
+static void
+take_head_items(struct aof_commands *c, struct span *bytes)
+{
+	while (c->restores && c->form.command != NULL && c->held.len < HEAD_SIZE) {
+		size_t room = HEAD_SIZE - c->held.len;
+		struct span in = {bytes->at, bytes->len < room ? bytes->len : room};
+		rdb_read_strings(&c->reader, &in, SCRATCH_SIZE, &c->strings);
+		if (c->strings.count == 0)
+			return;
+		size_t len = (size_t)(in.at - bytes->at);
+		append(c, &c->held, (struct span){bytes->at, len});
+		*bytes = (struct span){in.at, bytes->len - len};
+		c->head.items += c->strings.count / c->form.words;
+		c->head.len = c->held.len;
+	}
 }
 
 static void
@@ -354,6 +374,7 @@ aof_commands_convert(struct aof_commands *c, struct span bytes)
 			append(c, &c->held, (struct span){from, (size_t)(bytes.at - from)});
 		if (c->error == 0)
 			take(c, event);
+		take_head_items(c, &bytes);
 	}
 	return c->error;
 }
