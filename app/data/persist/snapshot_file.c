@@ -18,6 +18,9 @@
  * latency during a save is what scripts/bench-sync --only snapshot measures. */
 #define GENTLE_STEP ((uint64_t)64 << 10)
 #define URGENT_STEP ((uint64_t)4 << 20) /* as rdb-save-incremental-fsync of Redis */
+/* After so many bytes, a gentle save also empties the disk's own cache. Otherwise the fsync() of a
+ * vote would have to. */
+#define FLUSH_STEP ((uint64_t)2 << 20)
 /* On a disk with a long latency, a step has so many bytes for each microsecond of the shortest
  * wait. It then delays others about as much as that latency does anyway. */
 #define STEP_BYTES_PER_US 128u
@@ -26,8 +29,8 @@
 /* ---- on the helper ---- */
 
 /* Sends pages to the disk as they are written: one fsync() of hundreds of megabytes would hold up
- * everything on this machine for tens of milliseconds. Only the fsync() at the end makes them
- * durable. */
+ * everything on this machine for tens of milliseconds. The file is durable only after the fsync()
+ * at the end. */
 static int
 write_out(struct snapshot_file *file)
 {
@@ -37,8 +40,11 @@ write_out(struct snapshot_file *file)
 	if (begun < file->written_out + step - step % GENTLE_STEP)
 		return 0;
 	uint64_t began_us = monotonic_us();
-	int rc = disk_write_out(file->fd, file->written_out, begun,
-				SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
+	bool flushes =
+		file->step == GENTLE_STEP && begun / FLUSH_STEP != file->written_out / FLUSH_STEP;
+	int rc = flushes ? disk_sync(file->fd)
+			 : disk_write_out(file->fd, file->written_out, begun,
+					  SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
 	file->least_wait_us = sooner(file->least_wait_us, monotonic_us() - began_us);
 	file->waits++;
 	file->written_out = begun;
