@@ -78,7 +78,7 @@ struct applier {
 
 /* Forgets all calls, and begins a new session. */
 void applier_begin(struct applier *a, const struct applier_rules *rules, void *owner, int64_t *db);
-/* From now on, commands that can join a batch go into this plan, and to applier_rules.delegate(). */
+/* From now on, calls that can join a batch go into this plan and to applier_rules.delegate(). */
 void applier_use_plan(struct applier *a, struct replay_plan *plan);
 /* Adds the reader's commands to the plan or to the calls that wait, as far as there is room. */
 void applier_parse(struct applier *a, struct reader *r);
