@@ -98,7 +98,10 @@ def try_offloads(report: Report, args: argparse.Namespace, count: int) -> None:
     rest = re.sub(r"(?m)^\s*[rt]x-offloads\b.*", "", read(str(profile)))
     passed: Offloads = {"rx-offloads": [], "tx-offloads": []}
     rows = [HEADING]
-    for trial in TRIALS:
+    # On a shared interface, the kernel or a hypervisor may leave checksums unfinished. A node then
+    # receives nothing without rx-tcp-checksum.
+    is_shared = re.search(r"(?m)^\s*driver\s+af_xdp\b", rest)
+    for trial in TRIALS[1:] if is_shared else TRIALS:
         offloads = {**passed, trial.directive: [*passed[trial.directive], *trial.words]}
         figures, result = "", f"needs {trial.needs}"
         if not trial.needs or trial.needs in passed[trial.directive]:

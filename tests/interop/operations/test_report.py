@@ -100,6 +100,7 @@ def test_the_trials_leave_another_server_on_their_port_alone():
     check(status == 1 and text.endswith("Failed: the replica or the failover\n"), "only that fails")
     check("no node starts on the other machine" in text and "in use" in text, "it says why")
     check(results(text)["zero-copy"] == "passed", "offloads are tried on a shared interface too")
+    check(re.search(r"rx-offloads .*tcp-checksum", text), "a veth leaves checksums unfinished")
 
 
 def test_quoted_lines_lose_addresses_and_names(capsys):
