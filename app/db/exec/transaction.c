@@ -122,7 +122,8 @@ call_flags_by_words(const struct call *call)
 	if (c->traits & TRAIT_RUNS_SCRIPT)
 		return script_call_flags(call);
 	const struct subcommand *sub = call_subcommand(call);
-	return c->flags | (sub != NULL ? sub->flags : 0);
+	/* As in Redis, an unknown subcommand gets its own error in any state of the data. */
+	return c->flags | (sub != NULL ? sub->flags : COMMAND_LOADING | COMMAND_STALE);
 }
 
 /* ---- the queue ---- */

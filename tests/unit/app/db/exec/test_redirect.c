@@ -322,6 +322,8 @@ START_TEST(a_replica_gives_the_first_reason_of_several)
 		{stale, 0, "SLOWLOG LEN", ":0\r\n"},
 		{stale | loading, 0, "CLIENT GETNAME", "$-1\r\n"},
 		{replica | loading, 0, "MEMORY STATS", LOADING},
+		{stale | loading, 0, "CLIENT MAINT_NOTIFICATIONS on",
+		 "-ERR unknown subcommand 'MAINT_NOTIFICATIONS'. Try CLIENT HELP.\r\n"},
 		{stale | loading, 0, "GET", "-ERR wrong number of arguments for 'get' command\r\n"},
 	};
 	setup();
