@@ -14,6 +14,7 @@
 #include "proto/inet/checksum.h"
 #include "proto/inet/ipv6.h"
 #include "proto/inet/options.h"
+#include "proto/inet/tcp_state.h"
 
 enum { ARP_SIZE = ARP_FRAME_SIZE - ETHER_SIZE };
 _Static_assert(PACKET_TCP_HEADERS_MAX == ETHER_SIZE + IPV6_SIZE + TCP_SIZE + OPTIONS_SIZE_MAX,
@@ -279,6 +280,53 @@ packet_parse(const struct packet_host *host, const uint8_t *frame, uint16_t len,
 	if (type == ETHERTYPE_ARP && host->address != 0)
 		return parse_arp(&in, out);
 	return type < ETHERTYPE_LEAST ? PACKET_DROP_LLC : PACKET_DROP_ETHERTYPE;
+}
+
+/* Compares two IPv4 headers without options, except for their identification and checksum. */
+static inline bool
+same_ipv4(const uint8_t *a, const uint8_t *b)
+{
+	return memcmp(a, b, 4) == 0 && memcmp(a + 6, b + 6, 4) == 0 &&
+	       memcmp(a + 12, b + 12, 8) == 0;
+}
+
+/* Compares two TCP headers, except for their sequence number, PSH and checksum. The urgent pointer
+ * is never used. */
+static inline bool
+same_tcp(const uint8_t *a, const uint8_t *b, uint32_t size)
+{
+	const uint32_t push = (uint32_t)TCP_PSH << 16;
+	return memcmp(a, b, 4) == 0 && memcmp(a + 8, b + 8, 4) == 0 &&
+	       (load_be32(a + 12) | push) == (load_be32(b + 12) | push) &&
+	       (size == TCP_SIZE || (size == TCP_SIZE + TCP_TS_SIZE &&
+				     memcmp(a + TCP_SIZE, b + TCP_SIZE, TCP_TS_SIZE) == 0));
+}
+
+ALWAYS_INLINE bool
+packet_follows(const struct packet *packet, const uint8_t *first, struct span frame,
+	       struct packet_vouched vouched, uint32_t distance)
+{
+	const uint8_t *ip = frame.at + ETHER_SIZE, *tcp = frame.at + packet->l4_offset;
+	const uint32_t header = (uint32_t)packet->payload_offset - packet->l4_offset;
+	const bool ipv6 = load_be16(first + 12) == ETHERTYPE_IPV6;
+	if (frame.len < (size_t)packet->payload_offset + packet->payload_len ||
+	    packet->l4_offset != ETHER_SIZE + (ipv6 ? IPV6_SIZE : IP_SIZE) ||
+	    load_be32(tcp + 4) != packet->segment.seq + distance ||
+	    memcmp(first, frame.at, ETHER_SIZE) != 0 ||
+	    !same_tcp(first + packet->l4_offset, tcp, header))
+		return false;
+	if (ipv6 ? memcmp(first + ETHER_SIZE, ip, IPV6_SIZE) != 0
+		 : !same_ipv4(first + ETHER_SIZE, ip))
+		return false;
+	if (!ipv6 && !vouched.ip_checksum && !checksum_is_valid(checksum_ipv4_header(ip)))
+		return false;
+	if (vouched.l4_checksum)
+		return true;
+	uint16_t len = (uint16_t)(header + packet->payload_len);
+	uint64_t pseudo =
+		ipv6 ? ipv6_pseudo_sum(ip, PROTOCOL_TCP, len)
+		     : checksum_pseudo(load_be32(ip + 12), load_be32(ip + 16), PROTOCOL_TCP, len);
+	return checksum_is_valid(checksum_add(pseudo, tcp, len));
 }
 
 const char *

@@ -14,6 +14,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "proto/base/span.h"
 #include "proto/inet/arp.h"
 #include "proto/inet/host.h"
 #include "proto/inet/tcp.h"
@@ -88,6 +89,11 @@ struct packet {
  * pointers, and is undefined after a drop other than PACKET_DROP_IPV6_PROBLEM. */
 enum packet_kind packet_parse(const struct packet_host *host, const uint8_t *frame, uint16_t len,
 			      uint32_t total, struct packet_vouched vouched, struct packet *out);
+/* first is a frame in one piece, which packet_parse() has found to be the TCP segment *packet.
+ * Returns whether frame is a valid segment of the same length, whose payload begins distance bytes
+ * later, and whose headers say nothing else. PSH may differ. Unusual headers never match. */
+bool packet_follows(const struct packet *packet, const uint8_t *first, struct span frame,
+		    struct packet_vouched vouched, uint32_t distance);
 /* Returns a static string, for counters and the log. */
 const char *packet_kind_name(enum packet_kind kind);
 /* Bytes of 802.1Q and 802.1ad tags with VLAN 0 behind the two MAC addresses. They name

@@ -4,7 +4,8 @@
  *         here lately --> prefetch, twice --> tcp_input() each
  *
  * Long segments that follow each other in the burst and in their flow, with equal headers, are a
- * run. Their mbufs are chained as in a frame of LRO, so they share one lookup and one tcp_input().
+ * run. Only the first is parsed, and the others are compared with it. Their mbufs are chained as in
+ * a frame of LRO, so they share one lookup and one tcp_input().
  *
  * The passes hide one another's cache misses. A connection is never freed in here, so what the
  * lookup found stays valid for the burst; a flow that was not found is looked up once more, because
@@ -30,9 +31,8 @@
 _Static_assert(offsetof(struct conn, tx_first) < CONN_FRONT, "it is prefetched first");
 
 struct burst {
-	uint16_t count;           /* TCP segments; a run counts as one */
-	uint64_t runs;            /* a bit for each of them that is a run */
-	struct rte_mbuf *run_end; /* the last mbuf of the last run */
+	uint16_t count; /* TCP segments; a run counts as one */
+	uint64_t runs;  /* a bit for each of them that is a run */
 	struct rte_mbuf *mbufs[STACK_BURST_MAX];
 	struct packet packets[STACK_BURST_MAX];
 	struct flow keys[STACK_BURST_MAX];
@@ -393,48 +393,54 @@ cut_run(struct rte_mbuf *m, struct packet *packet, struct packet *of_rest)
 	return rest;
 }
 
-/* Returns whether the segment of b carries the bytes behind those of a, and says nothing else. */
-static inline bool
-continues(const struct packet *a, const struct packet *b)
+/* Fetches the headers and a small payload, since the checksum reads all of it. The hardware
+ * prefetcher fetches the rest of a long one. */
+static inline void
+prefetch_frame(const struct rte_mbuf *m)
 {
-	const struct tcp_segment *s = &a->segment, *t = &b->segment;
-	const struct tcp_options *o = &s->options, *p = &t->options;
-	return t->seq == s->seq + s->payload_len && a->source_port == b->source_port &&
-	       a->destination_port == b->destination_port && address_equal(a->source, b->source) &&
-	       (s->flags & ~TCP_PSH) == TCP_ACK && (t->flags & ~TCP_PSH) == TCP_ACK &&
-	       s->ack == t->ack && s->window == t->window && s->ecn == t->ecn &&
-	       (o->sack_count | p->sack_count) == 0 && o->has_timestamp == p->has_timestamp &&
-	       (!o->has_timestamp || (o->ts_value == p->ts_value && o->ts_echo == p->ts_echo));
+	const char *at = rte_pktmbuf_mtod(m, const char *);
+	rte_prefetch0(at);
+	rte_prefetch0(at + RTE_CACHE_LINE_SIZE);
+	rte_prefetch0(at + (size_t)2 * RTE_CACHE_LINE_SIZE);
 }
 
-/* Chains the payload of m to the burst's last segment. False: it does not continue that. */
-static NOINLINE bool
-join_run(struct burst *b, struct rte_mbuf *m, const struct packet *packet)
+/* Chains to the burst's last segment the payloads of the next frames, as long as they follow it.
+ * Returns how many of the count frames it has taken. */
+static NOINLINE unsigned
+join_run(struct stack *stack, struct burst *b, struct rte_mbuf **frames, unsigned count)
 {
-	if (b->count == 0 || m->nb_segs > 1)
-		return false;
 	struct packet *run = &b->packets[b->count - 1];
-	struct rte_mbuf *first = b->mbufs[b->count - 1];
-	uint64_t bit = UINT64_C(1) << (b->count - 1);
-	uint16_t len = packet->payload_len;
-	if (!continues(run, packet) || run->payload_len > UINT16_MAX - len)
-		return false;
-	if ((b->runs & bit) == 0) {
-		if (first->nb_segs > 1 || run->payload_len == 0)
-			return false;
-		first->pkt_len = first->data_len =
-			(uint16_t)(run->payload_offset + run->payload_len);
-		b->run_end = first;
-		b->runs |= bit;
+	struct rte_mbuf *first = b->mbufs[b->count - 1], *last = first;
+	const uint8_t *model = rte_pktmbuf_mtod(first, const uint8_t *);
+	const uint16_t offset = run->payload_offset, len = run->payload_len;
+	uint32_t total = len, bytes = 0;
+	unsigned taken = 0;
+	if (first->nb_segs > 1 || (run->segment.flags & ~TCP_PSH) != TCP_ACK ||
+	    run->segment.options.sack_count > 0)
+		return 0;
+	for (; taken < count && total + len <= UINT16_MAX; taken++, total += len) {
+		struct rte_mbuf *m = frames[taken];
+		const struct span frame = {rte_pktmbuf_mtod(m, const uint8_t *), m->data_len};
+		if (m->nb_segs > 1 || !packet_follows(run, model, frame, stack_vouched(m), total))
+			break;
+		if (taken + PREFETCH_AHEAD < count)
+			prefetch_frame(frames[taken + PREFETCH_AHEAD]);
+		bytes += m->data_len;
+		m->data_off = (uint16_t)(m->data_off + offset);
+		m->data_len = len;
+		last->next = m;
+		last = m;
 	}
-	m->data_off = (uint16_t)(m->data_off + packet->payload_offset);
-	m->data_len = len;
-	b->run_end->next = m;
-	b->run_end = m;
-	first->nb_segs++;
-	first->pkt_len += len;
-	run->segment.payload_len = run->payload_len = (uint16_t)(run->payload_len + len);
-	return true;
+	if (taken == 0)
+		return 0;
+	first->nb_segs = (uint16_t)(1 + taken);
+	first->data_len = (uint16_t)(offset + len);
+	first->pkt_len = offset + total;
+	run->segment.payload_len = run->payload_len = (uint16_t)total;
+	b->runs |= UINT64_C(1) << (b->count - 1);
+	counter_add(&stack->counters.rx_bytes, bytes);
+	counter_add(&stack->counters.packet[PACKET_TCP], taken);
+	return taken;
 }
 
 /* For a segment with RST or SYN. */
@@ -449,8 +455,9 @@ prepare_control(struct stack *stack, const struct rte_mbuf *m, struct packet *pa
 		neighbour_limit_mss(stack, flow, &s->options.mss);
 }
 
-/* Handles everything but TCP at once; TCP segments are collected. */
-static void
+/* Handles everything but TCP at once; TCP segments are collected. Returns whether a run may
+ * begin with m. */
+static bool
 burst_add(struct stack *stack, struct burst *b, struct rte_mbuf *m)
 {
 	struct packet *packet = &b->packets[b->count];
@@ -463,12 +470,11 @@ burst_add(struct stack *stack, struct burst *b, struct rte_mbuf *m)
 	if (likely(kind == PACKET_TCP))
 		counter_add(&stack->counters.packet[PACKET_TCP], 1);
 	else if ((m = stack_input_other(stack, m, packet, kind)) == NULL)
-		return;
+		return false;
 	if (unlikely(packet->segment.flags & (TCP_RST | TCP_SYN)))
 		prepare_control(stack, m, packet);
-	if (unlikely(packet->payload_len >= RUN_PAYLOAD_MIN) && join_run(b, m, packet))
-		return;
 	b->mbufs[b->count++] = m;
+	return packet->payload_len >= RUN_PAYLOAD_MIN && kind == PACKET_TCP;
 }
 
 static inline void
@@ -563,17 +569,6 @@ prefetch_conn(const struct stack *stack, const void *found)
 		prefetch_lines(conn->head.user, stack->config.user_size);
 }
 
-/* Fetches the headers and a small payload, since the checksum reads all of it. The hardware
- * prefetcher fetches the rest of a long one. */
-static inline void
-prefetch_frame(const struct rte_mbuf *m)
-{
-	const char *at = rte_pktmbuf_mtod(m, const char *);
-	rte_prefetch0(at);
-	rte_prefetch0(at + RTE_CACHE_LINE_SIZE);
-	rte_prefetch0(at + (size_t)2 * RTE_CACHE_LINE_SIZE);
-}
-
 uint16_t
 stack_shed(struct stack *stack, struct rte_mbuf **packets, uint16_t count)
 {
@@ -635,7 +630,8 @@ input_burst(struct stack *stack, struct rte_mbuf **packets, uint16_t count)
 	for (unsigned i = 0; i < count; i++) {
 		if (i + PREFETCH_AHEAD < count)
 			prefetch_frame(packets[i + PREFETCH_AHEAD]);
-		burst_add(stack, &b, packets[i]);
+		if (unlikely(burst_add(stack, &b, packets[i])))
+			i += join_run(stack, &b, packets + i + 1, count - i - 1);
 	}
 	burst_hash(stack, &b);
 	burst_find(stack, &b);

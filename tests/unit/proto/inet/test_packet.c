@@ -686,6 +686,81 @@ START_TEST(a_written_checksum_equals_the_naive_one_at_every_length)
 }
 END_TEST
 
+#define RUN_LEN 100 /* bytes of payload */
+
+/* Writes a segment to host, and returns the length of its frame. */
+static uint16_t
+write_segment(uint8_t *at, const struct packet_host *host, bool ipv6, const struct tcp_segment *s)
+{
+	const struct packet_flow flow4 = {{{2}}, host->mac, 0x0a000002, host->address,
+					  51000, 6379,      64};
+	struct packet_flow6 flow6 = {{{2}}, host->mac, host->ipv6, host->ipv6, 51000, 6379};
+	uint16_t size =
+		ipv6 ? packet_tcp6_headers_size(&s->options) : packet_tcp_headers_size(&s->options);
+	flow6.source.bytes[15]++;
+	memset(at + size, 'x', RUN_LEN);
+	if (ipv6) {
+		packet_tcp6_headers(at, &flow6, s, PACKET_SUM_COMPLETE);
+	} else {
+		packet_tcp_headers(at, &flow4, s, false);
+		packet_tcp_checksum(at + 34, size + RUN_LEN - 34, flow4.source, flow4.destination);
+	}
+	return size + RUN_LEN;
+}
+
+/* Returns whether the parser finds in frame the segment behind that of first. */
+static bool
+is_parsed_as_next(const struct packet_host *host, const struct packet *first, struct span frame,
+		  struct packet_vouched vouched)
+{
+	struct packet p;
+	const struct tcp_segment *a = &first->segment, *b = &p.segment;
+	return packet_parse(host, frame.at, (uint16_t)frame.len, (uint32_t)frame.len, vouched,
+			    &p) == PACKET_TCP &&
+	       address_equal(p.source, first->source) && p.source_port == first->source_port &&
+	       p.destination_port == first->destination_port &&
+	       p.payload_offset == first->payload_offset && p.payload_len == RUN_LEN &&
+	       b->seq == a->seq + RUN_LEN && b->ack == a->ack && b->window == a->window &&
+	       (b->flags & ~TCP_PSH) == a->flags && b->ecn == a->ecn &&
+	       b->options.has_timestamp == a->options.has_timestamp &&
+	       b->options.ts_value == a->options.ts_value &&
+	       b->options.ts_echo == a->options.ts_echo;
+}
+
+START_TEST(a_frame_follows_another_only_if_the_parser_agrees)
+{
+	struct packet_host host = frames_host;
+	ck_assert(address_parse(SPAN("fd00::1"), &host.ipv6));
+	host.ipv6_assigned = true;
+	for (unsigned way = 0; way < 16; way++) {
+		const struct packet_vouched vouched = {way & 1, way & 2};
+		struct tcp_segment s = {
+			.seq = UINT32_MAX - 7, .flags = TCP_ACK, .payload_len = RUN_LEN};
+		uint8_t first[PACKET_TCP_HEADERS_MAX + RUN_LEN], next[sizeof(first)];
+		struct packet p;
+		s.options =
+			(struct tcp_options){.wscale = TCP_WSCALE_ABSENT, .has_timestamp = way & 4};
+		uint16_t len = write_segment(first, &host, way & 8, &s);
+		ck_assert_int_eq(packet_parse(&host, first, len, len, vouched, &p), PACKET_TCP);
+		s.seq += RUN_LEN;
+		s.flags |= TCP_PSH;
+		const struct span frame = {next, write_segment(next, &host, way & 8, &s)};
+		ck_assert(packet_follows(&p, first, frame, vouched, RUN_LEN));
+		ck_assert(!packet_follows(&p, first, (struct span){next, len - 1u}, vouched,
+					  RUN_LEN));
+		for (unsigned bit = 0; bit < 8u * len; bit++) {
+			next[bit / 8] ^= (uint8_t)(1 << bit % 8);
+			if (packet_follows(&p, first, frame, vouched, RUN_LEN))
+				ck_assert_msg(is_parsed_as_next(&host, &p, frame, vouched),
+					      "way %u, bit %u", way, bit);
+			next[bit / 8] ^= (uint8_t)(1 << bit % 8);
+		}
+		next[19]++; /* Linux counts in the identification of IPv4 */
+		ck_assert(way != 3 || packet_follows(&p, first, frame, vouched, RUN_LEN));
+	}
+}
+END_TEST
+
 int
 main(void)
 {
@@ -704,5 +779,6 @@ main(void)
 		written_headers_are_read_back_with_every_set_of_options,
 		the_ip_header_is_what_rfc_6864_and_the_flow_ask_for,
 		offload_leaves_the_pseudo_header_in_the_field,
-		a_written_checksum_equals_the_naive_one_at_every_length);
+		a_written_checksum_equals_the_naive_one_at_every_length,
+		a_frame_follows_another_only_if_the_parser_agrees);
 }
