@@ -7,7 +7,9 @@
 #include <emmintrin.h>
 #endif
 
-#define PREFETCH_AHEAD 2048 /* bytes */
+#define PREFETCH_AHEAD 1024 /* bytes */
+#define PAGE           4096
+#define PAGE_START     512 /* bytes */
 
 static inline void
 stream_line(uint8_t *to, const uint8_t *from)
@@ -31,6 +33,16 @@ write_pending(struct copy_stream *s)
 	s->pending = 0;
 }
 
+/* The processor's own prefetcher stops at the end of a page. Asking for the start of the next one
+ * sets it to work there, so that two pages are fetched at a time. */
+static inline void
+prefetch_target(uintptr_t line)
+{
+	prefetch_line_to_write((const void *)(line + PREFETCH_AHEAD));
+	if (line % PAGE < PAGE_START)
+		prefetch_line_for_later((const void *)(line + PAGE));
+}
+
 /* The first and the last copy overlap the others, which are aligned to the lines of the target. */
 static void
 write_prefetched(struct copy_stream *s, const uint8_t *from, size_t len)
@@ -44,10 +56,10 @@ write_prefetched(struct copy_stream *s, const uint8_t *from, size_t len)
 	size_t at = -(uintptr_t)to % CACHE_LINE;
 	memcpy(to, from, CACHE_LINE);
 	for (; at + CACHE_LINE <= len; at += CACHE_LINE) {
-		prefetch_line_for_later((const void *)((uintptr_t)to + at + PREFETCH_AHEAD));
+		prefetch_target((uintptr_t)to + at);
 		memcpy(to + at, from + at, CACHE_LINE);
 	}
-	prefetch_line_for_later((const void *)((uintptr_t)to + at + PREFETCH_AHEAD));
+	prefetch_target((uintptr_t)to + at);
 	memcpy(to + len - CACHE_LINE, from + len - CACHE_LINE, CACHE_LINE);
 }
 

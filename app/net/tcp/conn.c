@@ -352,7 +352,7 @@ conn_read(struct conn *conn, uint8_t *to, size_t room, bool streaming)
 			const uint8_t *at = rte_pktmbuf_mtod(next, const uint8_t *);
 			uint32_t ahead = RTE_MIN(next->data_len, SEGMENT_PREFETCH_MAX);
 			for (uint32_t line = 0; line < ahead; line += RTE_CACHE_LINE_SIZE)
-				prefetch_line_for_later(at + line);
+				prefetch_line(at + line);
 		}
 		if (streaming)
 			copy_stream_add(&stream, rte_pktmbuf_mtod(m, const uint8_t *), len);
