@@ -48,6 +48,7 @@ struct range {
 static struct {
 	pthread_mutex_t lock;
 	struct extents sockets[RTE_MAX_NUMA_NODES];
+	unsigned sockets_used; /* the others have no block */
 	size_t total;
 	size_t promised;      /* what total can reach, as pages_take_rest() has found */
 	struct range *blocks; /* BLOCKS_MAX, shared with the keepers; unused ones are empty */
@@ -104,7 +105,9 @@ add_block(size_t size, int socket_id)
 	void *at = mapping_is_chosen() ? mapping_grow(size) : take_near(size, socket_id);
 	if (at == NULL)
 		return false;
-	extents_give(extents_of(at), at, size);
+	struct extents *set = extents_of(at);
+	extents_give(set, at, size);
+	pool.sockets_used = RTE_MAX(pool.sockets_used, (unsigned)(set - pool.sockets) + 1);
 	pool.total += size;
 	list_block((struct range){.at = at, .size = size});
 	return true;
@@ -134,7 +137,7 @@ grow(size_t least, int socket_id)
 static size_t
 missing(size_t wanted)
 {
-	for (unsigned i = 0; i < RTE_MAX_NUMA_NODES; i++)
+	for (unsigned i = 0; i < pool.sockets_used; i++)
 		wanted -= RTE_MIN(wanted, pool.sockets[i].long_bytes);
 	return wanted;
 }
