@@ -466,6 +466,13 @@ client_collect(struct client *client, size_t want, size_t limit)
 	return input_append(client, want, CLIENT_INPUT_MIN / 2);
 }
 
+bool
+client_awaits_argument(const struct client *client)
+{
+	const struct blob *blob = client->session.long_argument;
+	return blob != NULL && client->blob_filled < blob->len;
+}
+
 void
 client_read_on(struct client *client, bool reads_on)
 {

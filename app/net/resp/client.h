@@ -147,6 +147,8 @@ void client_take(struct client *client);
  * that the first command needs, as the parser has just returned it, or 0. Returns false without
  * memory, or if the input exceeds limit; in that case it sets beyond_limit. */
 bool client_collect(struct client *client, size_t want, size_t limit);
+/* Returns whether a long argument is still arriving, so that there is nothing new to parse. */
+bool client_awaits_argument(const struct client *client);
 /* While a client waits for a key, all its input is received, as in Redis. Otherwise its FIN could
  * stay behind a closed window, and it would pop an element that nobody gets. */
 void client_read_on(struct client *client, bool reads_on);

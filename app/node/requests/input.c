@@ -175,7 +175,7 @@ pump_step(struct serve *serve, struct client *client, bool alone)
 		serve_end_broken(serve, client, status);
 	else if (!client_collect(client, command.want, client->config->client_query_buffer_limit))
 		serve_mark_end(serve, client, CLIENT_END_INPUT);
-	return true;
+	return !client_awaits_argument(client);
 }
 
 /*
