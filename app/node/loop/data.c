@@ -100,6 +100,14 @@ feed_stack(struct data_lcore *d, uint16_t max, uint64_t now_us)
 	stack_input(d->stack, d->frames + first, count, now_us);
 }
 
+/* Small parts would only cut the runs of segments of a long value. */
+static uint16_t
+next_part(const struct data_lcore *d)
+{
+	unsigned cut = d->frames_next + DATA_PART;
+	return cut < d->frames_count && wire_ends_in_bulk(d->frames, cut) ? DATA_BURST : DATA_PART;
+}
+
 /* Takes frames in, runs the commands in them, and queues the replies on their connections. */
 static unsigned
 serve_frames(struct data_lcore *d, uint64_t *turn_us)
@@ -121,7 +129,7 @@ serve_frames(struct data_lcore *d, uint64_t *turn_us)
 		d->serve.time_is_old = false;
 	}
 	do {
-		feed_stack(d, DATA_PART, now_us);
+		feed_stack(d, next_part(d), now_us);
 		serve_ready(&d->serve, now_us);
 	} while (d->frames_next < d->frames_count);
 	serve_finish(&d->serve, now_us);

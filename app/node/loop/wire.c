@@ -289,6 +289,9 @@ wire_receive(struct wire *wire, unsigned self, struct rte_mbuf **frames, uint16_
 		counter_add(&at->counters.stale_polls, 1);
 		count = (uint16_t)(count + poll_queue(wire, self, q, frames + count, now_us));
 	}
+	if (count == BURST && at->has_queue && wire_ends_in_bulk(frames, BURST))
+		count = (uint16_t)(count +
+				   poll_queue(wire, self, at->queue, frames + count, now_us));
 	return count;
 }
 

@@ -45,6 +45,8 @@
 #define WIRE_OUTBOX_MAX     512
 #define WIRE_STALE_US       100
 #define WIRE_ASLEEP_US      5000
+#define WIRE_FULL_FRAME     1400 /* bytes */
+#define WIRE_BULK_FRAMES    8
 
 struct wire_counters { /* written by its lcore */
 	/* received: from the port, for any lcore; ARP is not handed on, but copied. */
@@ -95,6 +97,17 @@ int wire_init(struct wire *wire, struct port *port, const struct owner_map *owne
 	      struct idle *const *idles);
 /* Frees the rings and the frames in them. The main lcore calls it when the others have stopped. */
 void wire_close(struct wire *wire);
+/* Returns whether the last WIRE_BULK_FRAMES of count frames are full. Then they mostly carry long
+ * values, and few commands, so a turn takes more of them at once. */
+static inline bool
+wire_ends_in_bulk(struct rte_mbuf *const *frames, unsigned count)
+{
+	for (unsigned i = 1; i <= WIRE_BULK_FRAMES; i++)
+		if (frames[count - i]->pkt_len < WIRE_FULL_FRAME || frames[count - i]->nb_segs > 1)
+			return false;
+	return true;
+}
+
 /* Returns the frames for lcore self, at most max, which is at least twice the port's burst. The
  * caller owns them. Only lcore self, or an actor while it stands still, calls this and the rest. */
 uint16_t wire_receive(struct wire *wire, unsigned self, struct rte_mbuf **frames, uint16_t max,

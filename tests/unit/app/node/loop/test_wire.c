@@ -108,6 +108,27 @@ START_TEST(frames_keep_their_order_whoever_polls)
 }
 END_TEST
 
+/* A pipeline has a few full frames, and then a short one. */
+START_TEST(a_turn_takes_two_bursts_only_of_full_frames)
+{
+	for (unsigned full = 0; full < 2; full++) {
+		uint32_t next = 0;
+		open_wire();
+		for (uint32_t i = 0; i < 96; i++) {
+			struct rte_mbuf *m = frame(i);
+			rte_pktmbuf_append(m, full || i % 5 != 0 ? WIRE_FULL_FRAME : 0);
+			ck_assert_int_eq(rte_ring_enqueue(line, m), 0);
+		}
+		take_in_order(&next, 0);
+		ck_assert_uint_eq(next, full ? 64 : 32);
+		take_in_order(&next, 0);
+		take_in_order(&next, 0);
+		ck_assert_uint_eq(next, 96);
+		wire_close(&wire);
+	}
+}
+END_TEST
+
 START_TEST(a_busy_queue_keeps_no_other_ring_waiting)
 {
 	struct rte_mbuf *frames[MAX];
@@ -160,6 +181,7 @@ main(void)
 	if (!open_port())
 		return 1;
 	return RUN_CASES("lcore_wire", frames_keep_their_order_whoever_polls,
+			 a_turn_takes_two_bursts_only_of_full_frames,
 			 a_busy_queue_keeps_no_other_ring_waiting,
 			 an_lcore_whose_queue_another_has_does_not_wait_for_its_descriptor);
 }
