@@ -7,9 +7,11 @@
 #include <emmintrin.h>
 #endif
 
-#define PREFETCH_AHEAD 1024 /* bytes */
-#define PAGE           4096
-#define PAGE_START     512 /* bytes */
+#include "proto/base/compiler.h"
+
+#define TARGET_AHEAD 1024 /* bytes */
+#define PAGE         4096
+#define PAGE_START   512 /* bytes */
 
 static inline void
 stream_line(uint8_t *to, const uint8_t *from)
@@ -35,20 +37,22 @@ write_pending(struct copy_stream *s)
 
 /* The processor's own prefetcher stops at the end of a page. Asking for the start of the next one
  * sets it to work there, so that two pages are fetched at a time. */
-static inline void
-prefetch_target(uintptr_t line)
+static ALWAYS_INLINE void
+prefetch_cold(uintptr_t at, bool is_target)
 {
-	prefetch_line_to_write((const void *)(line + PREFETCH_AHEAD));
-	if (line % PAGE < PAGE_START)
-		prefetch_line_for_later((const void *)(line + PAGE));
+	if (is_target)
+		prefetch_line_to_write((const void *)(at + TARGET_AHEAD));
+	else
+		prefetch_line((const void *)(at + COPY_FETCH_AHEAD));
+	if (at % PAGE < PAGE_START)
+		prefetch_line_for_later((const void *)(at + PAGE));
 }
 
 /* The first and the last copy overlap the others, which are aligned to the lines of the target. */
-static void
-write_prefetched(struct copy_stream *s, const uint8_t *from, size_t len)
+static ALWAYS_INLINE void
+copy_cold(uint8_t *to, const uint8_t *from, size_t len, bool target_is_cold)
 {
-	uint8_t *to = s->to;
-	s->to += len;
+	const uintptr_t cold = (uintptr_t)(target_is_cold ? to : from);
 	if (len < CACHE_LINE) {
 		memcpy(to, from, len);
 		return;
@@ -56,11 +60,17 @@ write_prefetched(struct copy_stream *s, const uint8_t *from, size_t len)
 	size_t at = -(uintptr_t)to % CACHE_LINE;
 	memcpy(to, from, CACHE_LINE);
 	for (; at + CACHE_LINE <= len; at += CACHE_LINE) {
-		prefetch_target((uintptr_t)to + at);
+		prefetch_cold(cold + at, target_is_cold);
 		memcpy(to + at, from + at, CACHE_LINE);
 	}
-	prefetch_target((uintptr_t)to + at);
+	prefetch_cold(cold + at, target_is_cold);
 	memcpy(to + len - CACHE_LINE, from + len - CACHE_LINE, CACHE_LINE);
+}
+
+void
+copy_fetching(uint8_t *to, const uint8_t *from, size_t len)
+{
+	copy_cold(to, from, len, false);
 }
 
 /* Whole lines only: a part of one would have to be read first, too. */
@@ -69,7 +79,8 @@ copy_stream_add(struct copy_stream *s, const uint8_t *from, size_t len)
 {
 	if (len < CACHE_LINE || s->prefetches) {
 		write_pending(s);
-		write_prefetched(s, from, len);
+		copy_cold(s->to, from, len, true);
+		s->to += len;
 		return;
 	}
 	uint8_t *to = s->to;

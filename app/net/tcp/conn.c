@@ -23,8 +23,6 @@
 #include "proto/resp/writer.h"
 
 #define SEGMENT_PREFETCH_MAX 2048 /* bytes; longer ones are jumbo frames */
-#define COPY_STEP            256u /* rte_mov256() */
-#define COPY_AHEAD           4096u
 #define HEAP_ROOM            3072 /* bytes: two full segments */
 #define CHECK_MBUFS          32
 /* Behind so many bytes in flight, the last chunk leaves as a copy, so that it can still be filled.
@@ -613,22 +611,14 @@ conn_chunk_exactly(struct conn *conn, uint32_t from, uint32_t len)
 }
 
 /* Copies len bytes of a chunk. A large value is rarely in the cache, and the processor's own
- * prefetcher stops after each segment. So each step prefetches the bytes of a later one
- * (scripts/bench --only get-c16-p1-100000B). */
+ * prefetcher stops after each segment (scripts/bench --only get-c16-p1-100000B). */
 static void
 copy_from_chunk(const struct chunk *c, uint32_t from, uint32_t len, uint8_t *to)
 {
-	uint32_t end = from + len;
-	while (from < end && from + COPY_AHEAD + COPY_STEP <= c->len) {
-		for (uint32_t line = 0; line < COPY_STEP; line += RTE_CACHE_LINE_SIZE)
-			rte_prefetch1(c->at + from + COPY_AHEAD + line);
-		if (end - from < COPY_STEP)
-			break;
-		rte_mov256(to, c->at + from);
-		to += COPY_STEP;
-		from += COPY_STEP;
-	}
-	rte_memcpy(to, c->at + from, end - from);
+	if (from + len + COPY_FETCH_AHEAD <= c->len)
+		copy_fetching(to, c->at + from, len);
+	else
+		rte_memcpy(to, c->at + from, len);
 }
 
 void
@@ -646,23 +636,6 @@ conn_copy_queued(struct conn *conn, uint32_t from, uint32_t len, uint8_t *at)
 		len -= part;
 		skip = 0;
 		m = c->next;
-	}
-}
-
-void
-conn_copy_segments(struct conn *conn, uint32_t from, struct rte_mbuf **mbufs, uint16_t count)
-{
-	const uint32_t mss = conn->tcp.snd_mss;
-	const struct chunk *c = conn_chunk_at(conn, from);
-	for (uint16_t i = 0; i < count; i++, from += mss) {
-		uint8_t *to = (uint8_t *)mbufs[i]->buf_addr + CHUNK_PAYLOAD_OFFSET;
-		uint32_t skip = conn->tx_front + from - c->position;
-		if (skip + mss <= c->len) {
-			copy_from_chunk(c, skip, mss, to);
-		} else {
-			conn_copy_queued(conn, from, mss, to);
-			c = conn_chunk_at(conn, from + mss - 1);
-		}
 	}
 }
 

@@ -120,8 +120,6 @@ struct rte_mbuf *conn_chunk_exactly(struct conn *conn, uint32_t from, uint32_t l
 struct chunk *conn_chunk_at(struct conn *conn, uint32_t from);
 /* Copies the bytes [from, from + len) to at. The caller knows that they are queued. */
 void conn_copy_queued(struct conn *conn, uint32_t from, uint32_t len, uint8_t *at);
-/* The same for count full segments, each to CHUNK_PAYLOAD_OFFSET of its mbuf. */
-void conn_copy_segments(struct conn *conn, uint32_t from, struct rte_mbuf **mbufs, uint16_t count);
 /* Frees what was received out of order. */
 void conn_drop_ahead(struct conn *conn);
 /* Frees both queues. */

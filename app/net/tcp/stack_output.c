@@ -382,9 +382,13 @@ build_run(struct conn *conn, struct tcp_emit *emit, struct rte_mbuf **out, uint3
 		return 0;
 	head.seq += mss;
 	write_headers(stack, out[0], peer_of(conn), &head, PACKET_SUM_OFFLOADED);
-	conn_copy_segments(conn, from, out, count);
-	for (uint16_t i = 1; i < count; i++)
-		copy_headers(out[i], out[0], head.seq + (uint32_t)i * mss);
+	/* Each header is written while the next payload arrives from memory. */
+	for (uint32_t i = 0; i < count; i++) {
+		if (i > 0)
+			copy_headers(out[i], out[0], head.seq + i * mss);
+		conn_copy_queued(conn, from + i * mss, mss,
+				 (uint8_t *)out[i]->buf_addr + CHUNK_PAYLOAD_OFFSET);
+	}
 	if (!stack->config.tx_tcp_checksum)
 		for (uint16_t i = 0; i < count; i++)
 			complete_checksum(out[i]);

@@ -71,9 +71,22 @@ START_TEST(pieces_may_have_any_length)
 }
 END_TEST
 
+START_TEST(a_fetching_copy_writes_only_its_bytes)
+{
+	fill();
+	for (size_t to = 0; to < 64; to++)
+		for (size_t len = 0; len < 200; len++) {
+			copy_fetching(ours + to, ours + 4096 + len, len);
+			memcpy(libc + to, libc + 4096 + len, len);
+			ck_assert_mem_eq(ours, libc, 512);
+		}
+}
+END_TEST
+
 int
 main(void)
 {
 	return RUN_CASES("copy", both_ends_may_lie_anywhere_in_a_line,
-			 source_and_target_may_overlap, pieces_may_have_any_length);
+			 source_and_target_may_overlap, pieces_may_have_any_length,
+			 a_fetching_copy_writes_only_its_bytes);
 }
