@@ -14,9 +14,7 @@
 #include "proto/base/assert.h"
 #include "proto/base/elapsed.h"
 
-/* At most two steps are on their way to the disk, which is what a replica of Redis writes between
- * two calls of fsync(). With less, each slow write of the disk holds up the load. */
-#define WRITE_STEP (16 * FILE_PIECE_SIZE)
+#define WRITE_STEP (4 * FILE_PIECE_SIZE)
 
 /* ---- on the helper ---- */
 
