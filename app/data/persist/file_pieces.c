@@ -9,12 +9,14 @@
 #include <unistd.h>
 
 #include "app/db/store/allocator.h"
+#include "app/sys/memory/pages.h"
 #include "app/sys/threads/folder.h"
 #include "app/sys/threads/log.h"
 #include "proto/base/assert.h"
 #include "proto/base/elapsed.h"
 
 #define WRITE_STEP (4 * FILE_PIECE_SIZE)
+#define LONG_FILE  ((uint64_t)16 << 20)
 
 /* ---- on the helper ---- */
 
@@ -28,6 +30,15 @@ write_out(const struct file_piece *piece)
 		return 0;
 	return disk_write_out(piece->file->fd, from, end,
 			      SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE);
+}
+
+/* Keys are being loaded meanwhile, and their page faults would take a quarter of the lcore's time.
+ * A small node gets no pages that it may never use. */
+static void
+prepare_memory(const struct file_piece *piece)
+{
+	if (piece->offset >= LONG_FILE)
+		pages_fault_ahead();
 }
 
 static void
@@ -47,6 +58,7 @@ run_write(struct disk_job *job)
 	if (job->result == 0)
 		job->result = write_out(piece);
 	f->failed = job->result;
+	prepare_memory(piece);
 }
 
 static void
@@ -68,6 +80,7 @@ run_read(struct disk_job *job)
 			return;
 		}
 	}
+	prepare_memory(piece);
 }
 
 static int

@@ -36,6 +36,7 @@
 #define AREA_CHOICES 8u   /* the best of so many places is closed */
 #define BLOCKS_MAX   256u /* later blocks get no areas */
 #define ABANDON_STEP ((size_t)16 << 20)
+#define FAULT_AHEAD  (2 * PURGE_WINDOW)
 
 struct range {
 	uint8_t *at;
@@ -494,6 +495,19 @@ pages_purge_eal(void)
 		pool.block_count > 0 ? rte_mem_virt2memseg_list(pool.blocks[0].at) : NULL;
 	if (list != NULL)
 		purge_pool(PURGE_SHARED, list->base_va, list->len);
+}
+
+void
+pages_fault_ahead(void)
+{
+	if (!mapping_is_chosen())
+		return;
+	pthread_mutex_lock(&pool.lock);
+	size_t from = pool.purge.noted_end * PURGE_WINDOW;
+	size_t to = RTE_MIN(from + FAULT_AHEAD, pool.total);
+	pthread_mutex_unlock(&pool.lock);
+	if (from < to) /* Linux before 5.14 refuses it, and the lcore then takes the faults */
+		madvise(pool.purge.base + from, to - from, MADV_POPULATE_WRITE);
 }
 
 size_t
