@@ -41,8 +41,9 @@
 /* A data lcore counts as stalled after a tenth of cluster-node-timeout, within these bounds. */
 #define DATA_STALL_MS_MIN UINT64_C(50)
 #define DATA_STALL_MS_MAX UINT64_C(500)
-/* This is less than HEALTH_WRITABLE_MS, so no write waits that would have been served. */
-#define ROLE_WAIT_US 1000000
+/* This is less than HEALTH_WRITABLE_MS, so no write waits that would have been served. It outlasts
+ * the second after which a new port repeats a lost ARP request or SYN. */
+#define ROLE_WAIT_US 1500000
 
 static const uint32_t *
 maybe_keys(void)

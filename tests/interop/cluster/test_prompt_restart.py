@@ -21,7 +21,7 @@ from lab.settings import ROOT
 from lab.systemd_unit import Unit
 
 P = ("127.0.0.1", PORTS[0])
-HOLD_S = 1
+HOLD_S = 1.5
 SLOW_LOAD = ("--key-load-delay", 100000)
 
 
