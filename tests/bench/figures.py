@@ -26,7 +26,7 @@ ROOT = Path(__file__).resolve().parents[2]
 RESULTS, README, PAGE = "tests/bench/results", "README.md", "app/doc/reference/performance.md"
 TABLES = f"{RESULTS}/tables.md"
 IN_MANUAL = ("throughput", "large", "interface", "latency", "localhost", "production", "loopback", "lcores", "aof",
-             "lossless", "failover", "memory")
+             "lossless", "failover", "incident", "memory")
 HEADLINES = ("get", "pipeline", "interface", "localhost", "production", "writes", "loopback", "lcores", "failover", "memory")
 MISSED = ("NOT MET:", "aim missed:", "missed:")
 PACKAGED = "build: the package"
@@ -325,6 +325,27 @@ def failover(text: str) -> Section:
                                         f"{peer} with a node timeout of 500 ms: {theirs}"]})
 
 
+def incident(text: str) -> Section:
+    rows_of(r"^The targets were ", text)
+    names = ["Pollis", *peers(text)]
+
+    def figures(case: str, name: str) -> list[float]:
+        row = rows_of(rf"^{case}, .*\n(?:  .*\n)*?  {name} +(\d.*)", text)[0]
+        return [float(column) for column in row[1].split()]
+
+    seconds = {"Crash: the shard takes writes": figures("crash", "servers, s"),
+               **{f"{name} writes": figures("crash", f"{name}, s")
+                  for name in ("valkey-glide", "redis-py", "ioredis", "go-redis", "node-redis")},
+               "The second copy is back": figures("crash", "copy back, s")}
+    others = {"A replica restarts: its copy is back": figures("restart", "copy back, s"),
+              "A new replica has its copy": figures("new-replica", "copy back, s")}
+    table = [["Seconds until", *names],
+             *([label, *(f"{value:.2f}" for value in values)] for label, values in (seconds | others).items())]
+    bars: Bars = {label.replace("Crash: t", "T"): values for label, values in seconds.items()}
+    return Section(table, chart=bar_chart("Seconds after kill -9 of a primary with 500 MB, which restarts at once",
+                                          names, bars))
+
+
 def aof(text: str) -> Section:
     rows_of(r"^(ok|NOT MET): always", text)
     table = [["`appendfsync`", "1 connection", "64 connections", "With pipelines of 16"]]
@@ -407,6 +428,7 @@ BENCHMARKS = {
     "flood": Benchmark("flood.txt", flood, "scripts/bench --only flood"),
     "tls": Benchmark("tls.txt", tls, "scripts/bench --only tls --seconds 1"),
     "failover": Benchmark("quick-failover.txt", failover, "scripts/bench-quick-failover"),
+    "incident": Benchmark("incident.txt", incident, "scripts/bench incident --servers pollis valkey-9.1 --data strings"),
 }
 
 
