@@ -3,6 +3,7 @@
 
 #include <pthread.h>
 #include <stdint.h>
+#include <sys/mman.h>
 
 #include <rte_common.h>
 #include <rte_cycles.h>
@@ -37,6 +38,9 @@
 #define BLOCKS_MAX   256u /* later blocks get no areas */
 #define ABANDON_STEP ((size_t)16 << 20)
 #define FAULT_AHEAD  (2 * PURGE_WINDOW)
+#ifndef MADV_POPULATE_WRITE /* glibc 2.34 lacks it */
+#define MADV_POPULATE_WRITE 23
+#endif
 
 struct range {
 	uint8_t *at;
@@ -500,7 +504,8 @@ pages_purge_eal(void)
 void
 pages_fault_ahead(void)
 {
-	if (!mapping_is_chosen())
+	/* A page lands on the NUMA node of the thread that takes its fault. */
+	if (!mapping_is_chosen() || rte_socket_count() > 1)
 		return;
 	pthread_mutex_lock(&pool.lock);
 	size_t from = pool.purge.noted_end * PURGE_WINDOW;
