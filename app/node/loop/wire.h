@@ -97,8 +97,9 @@ int wire_init(struct wire *wire, struct port *port, const struct owner_map *owne
 	      struct idle *const *idles);
 /* Frees the rings and the frames in them. The main lcore calls it when the others have stopped. */
 void wire_close(struct wire *wire);
-/* Returns whether the last WIRE_BULK_FRAMES of count frames are full. Then they mostly carry long
- * values, and few commands, so a turn takes more of them at once. */
+/* Returns whether the last WIRE_BULK_FRAMES of count frames are full. Then they carry long values,
+ * or a very long pipeline, and a turn takes more of them at once. Its budget still bounds the
+ * commands that it runs. */
 static inline bool
 wire_ends_in_bulk(struct rte_mbuf *const *frames, unsigned count)
 {
