@@ -78,6 +78,15 @@ class Run:
         return (self.build(kind, "build.ninja", prefix=prefix)
                 and self.build(kind, *targets_without(kind, suites), prefix=prefix))
 
+    def build_old_release(self) -> None:
+        """A test that compiled it would load the others, and could run out of time."""
+        step, log, began = "build/0.2.0", LOGS / "build.0.2.0.log", time.monotonic()
+        code = "from lab import release; release.node_build(release.V0_2_0)"
+        if run_logged([sys.executable, "-B", "-c", code], log, ROOT / "tests", {}) != 0:
+            self.record(step, began, [Result(step, "failed", detail=tail(log.read_text(errors="replace")))])
+        else:
+            self.record(step, began, [], "built")
+
     def wants(self, suite: str) -> bool:
         return self.options.only in (None, suite)
 
@@ -135,6 +144,7 @@ class Run:
 
     def all_tier(self) -> None:
         """Live tests get a quiet machine. Only a build, at the lowest priority, uses their waits."""
+        self.build_old_release()
         self.live("live-alone", "not long and alone", jobs=1)
         with ThreadPoolExecutor(max_workers=1) as background:
             sanitized = background.submit(self.build_without, "asan", ("stress",), IN_BACKGROUND)
