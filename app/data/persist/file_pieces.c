@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "app/db/store/allocator.h"
-#include "app/sys/memory/pages.h"
+#include "app/sys/memory/arena.h"
 #include "app/sys/threads/folder.h"
 #include "app/sys/threads/log.h"
 #include "proto/base/assert.h"
@@ -38,7 +38,7 @@ static void
 prepare_memory(const struct file_piece *piece)
 {
 	if (piece->offset >= LONG_FILE)
-		pages_fault_ahead();
+		arena_fault_ahead();
 }
 
 static void

@@ -595,6 +595,12 @@ arena_purge_eal(void)
 	pages_purge_eal();
 }
 
+void
+arena_fault_ahead(void)
+{
+	pages_fault_ahead();
+}
+
 int
 arena_open_overdraft(size_t size)
 {

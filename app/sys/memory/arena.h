@@ -24,6 +24,10 @@ size_t arena_take_rest(void);
 /* Lets purge.h return the free pages that came from EAL. They must be ordinary pages that no device
  * uses. Call it once, before the lcores start. */
 void arena_purge_eal(void);
+/* Makes the kernel supply the first 4 MB that a node that grows has never used, so that an lcore
+ * need not wait for them. It blocks, so it is for a helper thread. With several NUMA nodes it does
+ * nothing. */
+void arena_fault_ahead(void);
 /* Lets all allocators overdraw by size bytes together. Call it once, before the lcores start.
  * Returns 0 or negative errno. */
 int arena_open_overdraft(size_t size);

@@ -46,9 +46,7 @@ bool pages_are_free(void *at, size_t size);
 void pages_take_rest(void);
 /* Does the work of arena_purge_eal(). */
 void pages_purge_eal(void);
-/* Makes the kernel supply the first 4 MB that a node that grows has never used, so that an lcore
- * need not wait for them. It blocks, so it is for a helper thread. With several NUMA nodes it does
- * nothing. */
+/* Does the work of arena_fault_ahead(). */
 void pages_fault_ahead(void);
 /* Returns the bytes that the pool can have in use before it lacks pages. The figure grows if EAL
  * finds further hugepages. */
