@@ -3,11 +3,13 @@
  * "FAIL after the win" and "Hold and disregard"). */
 #include "proto/base/bytes.h"
 #include "tests/sim/cluster/check.h"
+#include "tests/sim/cluster/keeper.h"
 
 struct life {            /* of one host's process; times are the world's, 0: never */
-	struct noticed { /* the last notice from the keeper of each host */
+	struct noticed { /* the notice of each host's latest process that has crashed */
 		struct notice notice;
 		uint64_t at_us;
+		uint32_t signer;
 	} noticed[WORLD_HOSTS_MAX];
 	uint64_t confirmed
 		[WORLD_HOSTS_MAX]; /* the last question that each has confirmed, by sent_ms */
@@ -41,8 +43,11 @@ on_notice(void *state, struct world *w, const struct host *h, uint32_t from,
 	  const struct notice *notice)
 {
 	struct life *life = (struct life *)state + h->index;
-	if (from != HOST_NONE)
-		life->noticed[from] = (struct noticed){*notice, w->now_us};
+	if (from == HOST_NONE)
+		return;
+	uint32_t signer = keeper_signer(&w->hosts[from], notice);
+	if (signer >= life->noticed[from].signer) /* notices can overtake each other */
+		life->noticed[from] = (struct noticed){*notice, w->now_us, signer};
 }
 
 static void

@@ -15,13 +15,30 @@ fails(struct world *w)
 	return w->keepers_fail && prng_below(&w->fault_prng, FAILS_ONE_IN) == 0;
 }
 
-struct notice_token
-keeper_token(const struct host *h)
+static struct notice_token
+token_of(const struct host *h, uint32_t life)
 {
 	struct notice_token token;
 	store_be64(token.bytes, h->index);
-	store_be64(token.bytes + 8, h->life);
+	store_be64(token.bytes + 8, life);
 	return token;
+}
+
+struct notice_token
+keeper_token(const struct host *h)
+{
+	return token_of(h, h->life);
+}
+
+uint32_t
+keeper_signer(const struct host *h, const struct notice *notice)
+{
+	for (uint32_t life = h->life; life > 0; life--) {
+		struct notice_token token = token_of(h, life);
+		if (notice_is_signed_by(notice, &token))
+			return life;
+	}
+	return 0;
 }
 
 static void
