@@ -280,9 +280,8 @@ asker_has_missed_move(void)
 	tell(2, "DEBUG DROP-CLUSTER-PACKET-FILTER 1"); /* PONG */
 	tell(1, "DEBUG DROP-CLUSTER-PACKET-FILTER -1");
 	tell(1, "CLUSTER FAILOVER FORCE");
-	run_sleep(30 * MS);
-	faults_begin_between(BUS_CUT, 1, BIT(2), 8 * SECOND);
 	await_owner(3, 1);
+	faults_begin_between(BUS_CUT, 1, BIT(2), 8 * SECOND);
 	if (HAS(facts[1].owned, 0))
 		violate("two owners: n1 has won a slot that has left its shard");
 	tell(2, "DEBUG DROP-CLUSTER-PACKET-FILTER -1");
