@@ -172,6 +172,11 @@ arena_purge_eal(void)
 {
 }
 
+void
+arena_fault_ahead(void)
+{
+}
+
 int
 arena_open_overdraft(size_t size)
 {
