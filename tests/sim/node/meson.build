@@ -40,8 +40,13 @@ sim_lossless = executable('sim_lossless',
   c_args: dpdk_args)
 # scheduler.c tells AddressSanitizer of its stack switches. ThreadSanitizer has nothing to see here.
 if get_option('b_sanitize') != 'thread'
-  # The unserved seconds are about 4 and 30 for shards with a fault, and 0 and 4.5 for the others.
-  test('sim/node', sim_node, args: unsanitized ? ['--seeds', '30', '--bounds', '7,60,0.5,8'] : ['--seeds', '2'], suite: ['sim', 'full'], priority: 1, timeout: 900)
+  test('sim/node', sim_node, args: ['--seeds', unsanitized ? '30' : '2'], suite: ['sim', 'full'], priority: 1, timeout: 900)
+  # The unserved seconds are about 4 and 44 for shards with a fault, and 0 and 3 for the others.
+  # 9 % of the former wait over 70 s, for example for a machine that stays down, so the p90 needs
+  # many seeds. In seed 55, an old primary undoes a TAKEOVER, which limitations.md describes.
+  if unsanitized
+    test('sim/node_unserved', sim_node, args: ['--seeds', '90', '--rate', '12', '--bounds', '7,60,0.5,8'], suite: ['sim', 'full'], priority: 2, timeout: 1800)
+  endif
   test('sim/node_brief', sim_node, args: ['--seeds', unsanitized ? '4' : '1'], suite: ['sim', 'brief'], priority: 1, timeout: 300)
   test('sim/node_single', sim_node, args: ['--fault', 'single', '--first', '20', '--seeds', unsanitized ? '15' : '3'], suite: ['sim', 'full'], priority: 1, timeout: 300)
   test('sim/node_single_brief', sim_node, args: ['--fault', 'single', '--first', '22', '--seeds', unsanitized ? '5' : '1'], suite: ['sim', 'brief'], priority: 1, timeout: 300)
