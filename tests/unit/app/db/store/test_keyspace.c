@@ -779,7 +779,7 @@ load_runs(const uint32_t *runs, size_t count, bool hints)
 	for (unsigned pass = 0; pass < 2; pass++)
 		for (size_t run = 0; run < count; run++)
 			for (uint32_t i = 0; i < runs[run]; i++) {
-				char name[32];
+				char name[40];
 				struct key key;
 				snprintf(name, sizeof(name), "{%zu}%u", run, i);
 				keyspace_key(f->keys, span_of(name), &key);
