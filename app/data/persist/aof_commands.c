@@ -162,6 +162,12 @@ put_restore(struct aof_commands *c)
 	resp_bulk(&c->w, bytes_of(&c->held));
 }
 
+static bool
+collects_head(const struct aof_commands *c)
+{
+	return c->restores && c->form.command != NULL;
+}
+
 /* Restores the whole items that have been collected. What follows becomes commands. */
 static void
 end_head(struct aof_commands *c)
@@ -204,7 +210,7 @@ take_head_part(struct aof_commands *c, enum rdb_event event, const struct rdb_it
 static void
 take_head_items(struct aof_commands *c, struct span *bytes)
 {
-	while (c->restores && c->form.command != NULL && c->held.len < HEAD_SIZE) {
+	while (collects_head(c) && c->held.len < HEAD_SIZE) {
 		size_t room = HEAD_SIZE - c->held.len;
 		struct span in = {bytes->at, bytes->len < room ? bytes->len : room};
 		rdb_read_strings(&c->reader, &in, SCRATCH_SIZE, &c->strings);
@@ -221,7 +227,7 @@ take_head_items(struct aof_commands *c, struct span *bytes)
 static void
 end_key(struct aof_commands *c)
 {
-	if (c->restores && c->form.command != NULL)
+	if (collects_head(c))
 		end_head(c);
 	else if (c->restores)
 		put_restore(c);
@@ -294,7 +300,7 @@ static void
 take(struct aof_commands *c, enum rdb_event event)
 {
 	const struct rdb_item *item = &c->reader.item;
-	bool in_head = c->restores && c->form.command != NULL;
+	bool in_head = collects_head(c);
 	if (event == RDB_ROOM) {
 		if (in_head && item->number > HEAD_SIZE)
 			end_head(c);
