@@ -59,8 +59,11 @@ class Run:
         print("\n".join(lines), flush=True)
 
     def build(self, kind: str, *targets: str, prefix: Sequence[str] = ()) -> bool:
+        return self.build_by(kind, [*prefix, "scripts/build", kind, *targets], ROOT)
+
+    def build_by(self, kind: str, command: Sequence[str], folder: pathlib.Path) -> bool:
         step, log, began = f"build/{kind}", LOGS / f"build.{kind}.log", time.monotonic()
-        status = run_logged([*prefix, "scripts/build", kind, *targets], log, ROOT, {})
+        status = run_logged(command, log, folder, {})
         output = tail(log.read_text(errors="replace"))
         if status != 0:
             self.record(step, began, [Result(step, "failed", detail=output)])
@@ -80,12 +83,8 @@ class Run:
 
     def build_old_release(self) -> None:
         """A test that compiled it would load the others, and could run out of time."""
-        step, log, began = "build/0.2.0", LOGS / "build.0.2.0.log", time.monotonic()
         code = "from lab import release; release.node_build(release.V0_2_0)"
-        if run_logged([sys.executable, "-B", "-c", code], log, ROOT / "tests", {}) != 0:
-            self.record(step, began, [Result(step, "failed", detail=tail(log.read_text(errors="replace")))])
-        else:
-            self.record(step, began, [], "built")
+        self.build_by("0.2.0", [sys.executable, "-B", "-c", code], ROOT / "tests")
 
     def wants(self, suite: str) -> bool:
         return self.options.only in (None, suite)
