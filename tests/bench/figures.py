@@ -333,15 +333,14 @@ def incident(text: str) -> Section:
         row = rows_of(rf"^{case}, .*\n(?:  .*\n)*?  {name} +(\d.*)", text)[0]
         return [float(column) for column in row[1].split()]
 
-    seconds = {"Crash: the shard takes writes": figures("crash", "servers, s"),
-               **{f"{name} writes": figures("crash", f"{name}, s")
-                  for name in ("valkey-glide", "redis-py", "ioredis", "go-redis", "node-redis")},
-               "The second copy is back": figures("crash", "copy back, s")}
+    bars: Bars = {"Crash: the shard takes writes": figures("crash", "servers, s"),
+                  **{f"{name} writes": figures("crash", f"{name}, s")
+                     for name in ("valkey-glide", "redis-py", "ioredis", "go-redis", "node-redis")},
+                  "The second copy is back": figures("crash", "copy back, s")}
     others = {"A replica restarts: its copy is back": figures("restart", "copy back, s"),
               "A new replica has its copy": figures("new-replica", "copy back, s")}
     table = [["Seconds until", *names],
-             *([label, *(f"{value:.2f}" for value in values)] for label, values in (seconds | others).items())]
-    bars: Bars = {label.replace("Crash: t", "T"): values for label, values in seconds.items()}
+             *([label, *(f"{value:.2f}" for value in values)] for label, values in {**bars, **others}.items())]
     return Section(table, chart=bar_chart("Seconds after kill -9 of a primary with 500 MB, which restarts at once",
                                           names, bars))
 
