@@ -634,7 +634,7 @@ only_reads(const struct span *argv, uint32_t argc)
 bool
 cluster_node_changes_role(const struct cluster_node *node)
 {
-	return !persist_role_is_durable(node->cluster);
+	return deferred_effects_has(&node->deferred, EFFECT_ROLE);
 }
 
 uint64_t

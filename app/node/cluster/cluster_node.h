@@ -177,7 +177,8 @@ bool cluster_node_may_get_copy(const struct cluster_node *node);
 bool cluster_node_must_exit(const struct cluster_node *node);
 /* Reports that the RDB file was loaded at start, with the number of keys in each slot. */
 void cluster_node_loaded(struct cluster_node *node, const uint32_t *slot_keys);
-/* Returns whether we have decided on another role or primary, and that is not on disk yet. */
+/* Returns whether a change of our role or primary waits for the disk. It may be a change back to
+ * the role that is still on disk. */
 bool cluster_node_changes_role(const struct cluster_node *node);
 /* With sync-replication the reply to CLUSTER FORGET waits until a spare has replaced the member.
  * These return how often a member has been forgotten, and whether that reply should wait. */

@@ -102,6 +102,15 @@ deferred_effects_add_change(struct deferred *deferred, const struct effect *effe
 	append(deferred, item);
 }
 
+bool
+deferred_effects_has(const struct deferred *deferred, enum effect_kind kind)
+{
+	const struct deferred_effect *item = STAILQ_FIRST(&deferred->items);
+	while (item != NULL && item->effect.kind != kind)
+		item = STAILQ_NEXT(item, next);
+	return item != NULL;
+}
+
 struct deferred_effect *
 deferred_effects_take(struct deferred *deferred, uint64_t durable)
 {

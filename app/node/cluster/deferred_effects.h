@@ -50,6 +50,7 @@ bool deferred_effects_add_frame(struct deferred *deferred, const struct effect *
 				struct span frame);
 /* Adds any other effect (rule "Changes are never refused"). */
 void deferred_effects_add_change(struct deferred *deferred, const struct effect *effect);
+bool deferred_effects_has(const struct deferred *deferred, enum effect_kind kind);
 /* Removes and returns the first effect whose number is at most durable; NULL if there is none. The
  * caller frees it with deferred_effects_free(), before it adds another change. */
 struct deferred_effect *deferred_effects_take(struct deferred *deferred, uint64_t durable);
