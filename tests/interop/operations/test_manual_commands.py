@@ -155,13 +155,18 @@ def test_a_first_cluster():
 
 
 def test_one_shard():
-    directives, create = blocks("start/one-shard.md", "Setting up three machines")
-    with Machines(3) as machines:
+    directives, start, create = blocks("start/one-shard.md", "Setting up three machines")
+    (move,) = blocks("start/one-shard.md", "Moving the data from Sentinel")
+    with Machines(4) as (*machines, old):
         primary, *replicas = machines
         for machine in machines:
-            start_cluster_node(machine, directives)
+            machine.append(CONFIG, directives)
+            machine.run(start)
         primary.run(create)
-        fill(primary)
+        start_redis(old)
+        fill(old)
+        client(old).config_set("requirepass", "the-old-password")
+        assert primary.run(move).split()[-1] == str(KEYS)
         await_keys(replicas)
         wait_until(lambda: all(client(replica).info("cluster")["cluster_longest_beat_gap_ms"] for replica in replicas),
                    "the replicas get beats")
