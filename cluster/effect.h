@@ -30,9 +30,13 @@ typedef uint64_t bus_link;
 
 enum effect_kind {
 	EFFECT_PERSIST, /* number, save: write nodes.conf, then report CLUSTER_PERSISTED */
-	EFFECT_CONNECT, /* node, link: connect to the node's ip and cport */
-	EFFECT_CLOSE,   /* link */
-	EFFECT_SEND,    /* link, msg */
+	/*
+	 * node, link: connect to the node's ip and cport. number: 0, or an attempt that this step
+	 * has closed, whose published messages now wait for link.
+	 */
+	EFFECT_CONNECT,
+	EFFECT_CLOSE, /* link */
+	EFFECT_SEND,  /* link, msg */
 	/*
 	 * Slot owners or the cluster state have changed, and must be published
 	 * (slots_served_here()).

@@ -111,6 +111,31 @@ link_on_down(struct cluster *c, bus_link link, bool by_fin)
 	tick_by(c, n->connect_at_ms);
 }
 
+/* The new link takes over the published messages that wait for the old attempt, if there is one. */
+static void
+connect_node(struct cluster *c, uint32_t node, struct effects *out)
+{
+	struct node *n = &c->nodes[node];
+	bus_link attempt = n->out, link = view_new_link(c, node);
+	emit_close(out, attempt);
+	view_set_out(c, node, link);
+	n->connect_at_ms = c->now_ms + retry_ms(c);
+	struct effect *effect = emit_add(out, EFFECT_CONNECT);
+	effect->link = link;
+	effect->node = node;
+	effect->number = attempt;
+}
+
+static uint64_t
+queued_bytes(const struct cluster *c, bus_link link)
+{
+	const struct cluster_facts *facts = c->facts;
+	struct link_facts queue;
+	if (link == 0 || facts->link == NULL || !facts->link(facts->link_owner, link, &queue))
+		return 0;
+	return queue.buffer_used;
+}
+
 /* An attempt that began while the peer was down would wait seconds for its next SYN. */
 static bool
 needs_new_attempt(const struct cluster *c, const struct node *n)
@@ -134,7 +159,11 @@ link_bind_in(struct cluster *c, uint32_t node, bus_link link, struct effects *ou
 	quick_on_new_link(c, node);
 	/* The peer has just connected, so it is reachable. It may ask for a vote, and our answer
 	 * needs an outbound link. */
-	if (needs_new_attempt(c, n)) {
+	if (!needs_new_attempt(c, n))
+		return;
+	if (queued_bytes(c, n->out) > 0) {
+		connect_node(c, node, out);
+	} else {
 		link_close_out(c, node, out);
 		tick_by(c, c->now_ms);
 	}
@@ -159,26 +188,12 @@ link_close_in(struct cluster *c, uint32_t node, struct effects *out)
 static bool
 overflows(struct cluster *c, uint32_t node, bus_link link, struct effects *out)
 {
-	const struct cluster_facts *facts = c->facts;
-	struct link_facts queue;
-	if (c->config.link_sendbuf_limit == 0 || link == 0 || facts->link == NULL ||
-	    !facts->link(facts->link_owner, link, &queue) ||
-	    queue.buffer_used <= c->config.link_sendbuf_limit)
+	uint64_t limit = c->config.link_sendbuf_limit;
+	uint64_t queued = limit != 0 ? queued_bytes(c, link) : 0;
+	if (queued <= limit)
 		return false;
-	emit_trace(c, out, TRACE_LINK_OVERFLOW, node, queue.buffer_used);
+	emit_trace(c, out, TRACE_LINK_OVERFLOW, node, queued);
 	return true;
-}
-
-static void
-connect_node(struct cluster *c, uint32_t node, struct effects *out)
-{
-	struct node *n = &c->nodes[node];
-	bus_link link = view_new_link(c, node);
-	view_set_out(c, node, link);
-	n->connect_at_ms = c->now_ms + retry_ms(c);
-	struct effect *effect = emit_add(out, EFFECT_CONNECT);
-	effect->link = link;
-	effect->node = node;
 }
 
 void
@@ -191,7 +206,6 @@ link_on_accept(struct cluster *c, struct effects *out)
 		if (!n->in_use || node_has(n, NODE_NOADDR | NODE_HANDSHAKE) ||
 		    !node_is_primary(n) || !needs_new_attempt(c, n) || !view_same_shard(c, i, 0))
 			continue;
-		link_close_out(c, i, out);
 		connect_node(c, i, out);
 	}
 }

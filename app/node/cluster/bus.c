@@ -780,6 +780,14 @@ bus_forget_frame(struct bus *bus)
 	bus->encoded = bus->published = NULL;
 }
 
+static void
+begin_publishing(struct bus *bus, struct link *link)
+{
+	if (!link->publishes)
+		STAILQ_INSERT_TAIL(&bus->publishing, link, next_publishing);
+	link->publishes = true;
+}
+
 bool
 bus_publish(struct bus *bus, bus_link id, const struct bus_msg *msg)
 {
@@ -803,8 +811,18 @@ bus_publish(struct bus *bus, bus_link id, const struct bus_msg *msg)
 	counter_add(&bus->counters.frames_sent, 1);
 	counter_add(&bus->counters.bytes_sent, len);
 	bus->debt += len;
-	if (!link->publishes)
-		STAILQ_INSERT_TAIL(&bus->publishing, link, next_publishing);
-	link->publishes = true;
+	begin_publishing(bus, link);
 	return true;
+}
+
+void
+bus_pass_messages(struct bus *bus, bus_link attempt, bus_link id)
+{
+	struct link *from = STAILQ_FIRST(&bus->closed), *to = link_find(bus, id);
+	while (from != NULL && from->id != attempt)
+		from = STAILQ_NEXT(from, next);
+	if (from == NULL || to == NULL)
+		return;
+	outbox_take_over(&to->messages, &from->messages);
+	begin_publishing(bus, to);
 }

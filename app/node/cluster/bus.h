@@ -120,6 +120,8 @@ void bus_send(struct bus *bus, bus_link link, struct span frame);
  * dropped (messages_dropped). The link may still be connecting. A message for a link that has ended
  * is only counted. */
 bool bus_publish(struct bus *bus, bus_link link, const struct bus_msg *msg);
+/* Gives a new link the messages of an attempt that was closed since the last bus_ready(). */
+void bus_pass_messages(struct bus *bus, bus_link attempt, bus_link link);
 /* Returns whether the output takes more memory than is left, so that publishers must wait. */
 bool bus_is_short_of_memory(const struct bus *bus);
 /* Returns whether publishers must wait because this lcore could not have sent their messages yet.

@@ -30,6 +30,8 @@ connect_node(struct cluster_node *node, const struct effect *e)
 {
 	const struct node *n = &node->cluster->nodes[e->node];
 	bus_connect(node->bus, e->link, n->ip, n->cport, node->now_us);
+	if (e->number != 0)
+		bus_pass_messages(node->bus, e->number, e->link);
 }
 
 static uint16_t

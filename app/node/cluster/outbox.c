@@ -6,6 +6,7 @@
 
 #include "app/db/store/allocator.h"
 #include "app/net/tcp/stack.h"
+#include "proto/base/assert.h"
 #include "proto/base/counter.h"
 #include "proto/bus/codec.h"
 
@@ -237,6 +238,16 @@ outbox_move(struct outboxes *all, struct outbox *box, struct conn *conn)
 	while (more && box->bytes > 0 && before - box->bytes < BATCH_BYTES)
 		more = move_batch(all, box, conn);
 	return (uint32_t)(before - box->bytes);
+}
+
+void
+outbox_take_over(struct outbox *box, struct outbox *from)
+{
+	ASSERT(box->bytes == 0);
+	STAILQ_CONCAT(&box->blocks, &from->blocks);
+	box->last = from->last;
+	box->bytes = from->bytes;
+	from->bytes = 0;
 }
 
 void

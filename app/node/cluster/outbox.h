@@ -61,5 +61,7 @@ void publication_release(struct outboxes *all, struct publication *p);
 bool outbox_add(struct outboxes *all, struct outbox *box, struct publication *p);
 /* Passes some messages to the connection if that needs more, and returns their length. */
 uint32_t outbox_move(struct outboxes *all, struct outbox *box, struct conn *conn);
+/* Moves all messages of from into box, which must be empty. */
+void outbox_take_over(struct outbox *box, struct outbox *from);
 /* Leaves all waiting messages to outboxes_sweep(). */
 void outbox_discard(struct outboxes *all, struct outbox *box);

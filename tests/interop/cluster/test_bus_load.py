@@ -263,3 +263,27 @@ def test_a_message_waits_for_a_link_that_is_connecting(sender):
             lab.recover("cut", 2)
             lab.ask(sender, "PUBLISH", "news", "second")
             assert [subscriber.receive()[2], subscriber.receive()[2]] == [b"first", b"second"]
+
+
+@pytest.mark.parametrize("sender", [1, "r1"], ids=["pollis", "valkey"])
+def test_a_waiting_message_survives_when_the_receiver_connects_first(sender):
+    def created_ms(direction):
+        return next((link[link.index(b"create-time") + 1] for link in lab.ask(sender, "CLUSTER", "LINKS")
+                     if direction in link and receiver_id in link), 0)
+
+    options = ["--cluster-node-timeout", "15000", "--enable-debug-command", "yes"]
+    with Cluster(2, 1, options, network=Wires, version="valkey-9.1") as lab:
+        lab.form({1: (0, 4999), 2: (5000, 9999), "r1": (10000, SLOTS - 1)})
+        sender_id, receiver_id = (lab.ask(who, "CLUSTER", "MYID") for who in (sender, 2))
+        with Connection(lab.address(2), 20) as subscriber:
+            subscriber.call("SUBSCRIBE", "news")
+            with dropping(f"ip saddr {lab.address(sender)[0]} ip daddr {lab.address(2)[0]} "
+                          f"tcp dport {PORT + BUS_PORT_OFFSET}", bridged=True):
+                lab.ask(sender, "DEBUG", "CLUSTERLINK", "KILL", "TO", receiver_id)
+                attempt_ms = wait_until(lambda: created_ms(b"to"), "the sender connects again")
+                lab.ask(sender, "PUBLISH", "news", "first")
+                stays(lambda: created_ms(b"to"), "the sender keeps trying", 0.2)
+                lab.ask(2, "DEBUG", "CLUSTERLINK", "KILL", "TO", sender_id)
+                wait_until(lambda: created_ms(b"from") > attempt_ms, "the receiver has connected")
+            lab.ask(sender, "PUBLISH", "news", "second")
+            assert [subscriber.receive()[2], subscriber.receive()[2]] == [b"first", b"second"]
