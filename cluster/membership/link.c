@@ -111,7 +111,8 @@ link_on_down(struct cluster *c, bus_link link, bool by_fin)
 	tick_by(c, n->connect_at_ms);
 }
 
-/* The new link takes over the published messages that wait for the old attempt, if there is one. */
+/* The new link takes over the published messages that wait for the old attempt, if there is one.
+ * Those for a suspected node end with the attempt, or they could wait without a limit. */
 static void
 connect_node(struct cluster *c, uint32_t node, struct effects *out)
 {
@@ -123,7 +124,7 @@ connect_node(struct cluster *c, uint32_t node, struct effects *out)
 	struct effect *effect = emit_add(out, EFFECT_CONNECT);
 	effect->link = link;
 	effect->node = node;
-	effect->number = attempt;
+	effect->number = node_has(n, NODE_PFAIL | NODE_FAIL) ? 0 : attempt;
 }
 
 static uint64_t
@@ -161,7 +162,7 @@ link_bind_in(struct cluster *c, uint32_t node, bus_link link, struct effects *ou
 	 * needs an outbound link. */
 	if (!needs_new_attempt(c, n))
 		return;
-	if (queued_bytes(c, n->out) > 0) {
+	if (queued_bytes(c, n->out) > 0 && !c->debug.no_reconnection) {
 		connect_node(c, node, out);
 	} else {
 		link_close_out(c, node, out);
