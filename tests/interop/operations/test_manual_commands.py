@@ -167,7 +167,7 @@ def test_one_shard():
         start_redis(old)
         fill(old)
         client(old).config_set("requirepass", "the-old-password")
-        assert primary.run(move).split()[-1] == str(KEYS)
+        assert f"db0:keys={KEYS}," in primary.run(move)
         await_keys(replicas)
         wait_until(lambda: all(client(replica).info("cluster")["cluster_longest_beat_gap_ms"] for replica in replicas),
                    "the replicas get beats")
