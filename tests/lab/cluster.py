@@ -170,11 +170,11 @@ class Cluster:
         self.frozen.discard(who)
 
     def strike(self, how: str, who: Who) -> None:
-        """kill: SIGKILL. stop: SIGSTOP. cut: its wire leaves the network. Returns at once."""
+        """kill: SIGKILL. stop: SIGSTOP. cut: its wire leaves the network. A kill is not awaited."""
         if how == "cut":
             self.network.isolate(who)
         elif how == "stop":
-            self.processes[who].send_signal(signal.SIGSTOP)
+            process.freeze(self.processes[who])
             self.frozen.add(who)
         else:
             self.processes[who].send_signal(signal.SIGKILL)

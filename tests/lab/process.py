@@ -85,6 +85,16 @@ def end(process: subprocess.Popen[bytes], how: signal.Signals = signal.SIGKILL) 
         process.wait(timeout=20)
 
 
+def freeze(process: subprocess.Popen[bytes]) -> None:
+    """Returns when SIGSTOP has taken effect. Until one thread has handled it, the others go on."""
+    def has_stopped() -> bool:
+        return (process.poll() is not None
+                or os.waitid(os.P_PID, process.pid, os.WSTOPPED | os.WNOHANG | os.WNOWAIT) is not None)
+
+    process.send_signal(signal.SIGSTOP)
+    wait_until(has_stopped, "the process has stopped", every=0.001, tolerate=(ChildProcessError,))
+
+
 def check_no_sanitizer_report(log: str) -> None:
     """UBSan may let the process go on, and a test may not notice a crash: the log has both."""
     report = SANITIZER_REPORT.search(log)
