@@ -160,10 +160,10 @@ def test_all_databases_move_with_their_changes(target):
         await_state(lab, 1, "success")
         found = [contents(lab.address(target), db) for db in range(4)]
         key = lambda name: f"{MOVES}{name}".encode()  # noqa: E731
-        check([len(keys) for keys in found] == [608, 1, 1, 608], [len(keys) for keys in found])
+        check([len(keys) for keys in found] == [614, 1, 1, 614], [len(keys) for keys in found])
         check(found[3][key(1)][2] == b"2" and found[0][key(1)][2] == b"1", "INCR in database 3")
         check(key(2) in found[1] and key("list") in found[2], "MOVE and the script")
-        check([len(contents(lab.address(1), db)) for db in range(4)] == [609, 0, 0, 610], "the rest")
+        check([len(contents(lab.address(1), db)) for db in range(4)] == [615, 0, 0, 616], "the rest")
 
 
 # ---- the operator's commands ----
