@@ -153,11 +153,11 @@ def test_a_cluster_that_cannot_take_the_backup_is_named():
     with standalone() as (server, _, endpoint):
         server.config_set("maxmemory", 1)
         assert "OOM" in tool("restore", endpoint, GOLDEN / "backup", status=1)
-    with standalone("--maxmemory-policy", "allkeys-random") as (server, _, endpoint):
+    with standalone() as (server, _, endpoint):
         server.execute_command("DEBUG", "POPULATE", 20000, "key", 1000)
         assert "One shard needs no pause" in tool("save", endpoint, "large")
-        server.flushall()
-        server.config_set("maxmemory", "10mb")
+    # Another server, because the save has left a backlog that alone would grow to this limit.
+    with standalone("--maxmemory-policy", "allkeys-random", "--maxmemory", "10mb", "--dbfilename", "none.rdb") as (_, _, endpoint):
         assert "has evicted" in tool("restore", endpoint, "large", status=1)
 
 
