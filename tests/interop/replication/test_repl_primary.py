@@ -13,7 +13,8 @@ from lab import NODE_IP, PORT, Node, RedisServer, check, wait_until
 
 BACKLOG = 16 << 20
 VALUE = b"v" * 65536
-OWN = ("replica_cut_", "replicas_refused", "histories_broken", "sync_", "expires_", "master_link_end_")  # fields that only ours has in this section
+OWN = ("replica_cut_", "replicas_refused", "histories_broken", "sync_", "expires_", "master_link_end_",
+       "repl_absent_replicas", "repl_stream_")  # fields that only ours has in this section
 NOREPLICAS = "NOREPLICAS Not enough good replicas to write."
 
 
