@@ -826,8 +826,11 @@ cluster_node_create(const struct cluster_node_options *options, char error[CLUST
 		return NULL;
 	}
 	forget_lost_address(node);
-	atomic_store(&options->facts->undecided, node->cluster->restart.state != RESTART_DECIDED);
-	if (node_votes(&node->cluster->nodes[0]) && restart_has_replica(node->cluster))
+	bool undecided = node->cluster->restart.state != RESTART_DECIDED;
+	atomic_store(&options->facts->undecided, undecided);
+	/* A replica that joined just before the crash may be missing from nodes.conf. */
+	if (node_votes(&node->cluster->nodes[0]) &&
+	    (undecided || restart_has_replica(node->cluster)))
 		options->facts->role_awaited_until_us = options->now_us + ROLE_WAIT_US;
 	options->facts->may_get_copy = restart_may_get_copy(node->cluster);
 	return node;

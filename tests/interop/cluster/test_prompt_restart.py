@@ -5,6 +5,7 @@ answers CLUSTERDOWN."""
 import contextlib
 import os
 import pathlib
+import re
 import shlex
 import signal
 import subprocess
@@ -73,8 +74,19 @@ def test_it_redirects_while_it_loads():
             assert [P[0].encode(), P[1]] not in [shard[2][:2] for shard in client.call("CLUSTER", "SLOTS")]
 
 
-def test_a_node_that_hears_nobody_refuses_after_a_bounded_wait():
+def forget_replica(host):
+    """A peer's role is saved up to 100 ms late, so a crash can leave a new replica as a primary."""
+    path = pathlib.Path(host.folder, f"{P[1]}.conf")
+    text = path.read_text()
+    own_id = re.search(r"^(\w{40}) .* myself,", text, re.MULTILINE)[1]
+    path.write_text(text.replace(f" slave {own_id} ", " master - "))
+
+
+@pytest.mark.parametrize("knows_replica", (True, False))
+def test_a_node_that_hears_nobody_refuses_after_a_bounded_wait(knows_replica):
     with replaced_primary() as (host, key, _):
+        if not knows_replica:
+            forget_replica(host)
         signal_others(host, signal.SIGSTOP)
         began = time.monotonic()
         with restart(host) as client:
