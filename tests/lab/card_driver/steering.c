@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <linux/bpf.h>
 #include <linux/if_tun.h>
+#include <signal.h>
 #include <sys/ioctl.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -124,7 +125,12 @@ steering_load(int tap, const struct card_rss *rss)
 	request.insns = (uintptr_t)program.at;
 	request.insn_cnt = program.count;
 	request.license = (uintptr_t) "BSD";
+	/* The tap raises a signal for each frame, and a signal ends the verifier with EAGAIN. */
+	sigset_t all, before;
+	sigfillset(&all);
+	pthread_sigmask(SIG_BLOCK, &all, &before);
 	int fd = (int)syscall(SYS_bpf, BPF_PROG_LOAD, &request, sizeof(request));
+	pthread_sigmask(SIG_SETMASK, &before, NULL);
 	if (fd < 0 || ioctl(tap, TUNSETSTEERINGEBPF, &fd) < 0)
 		card_fault("the kernel refuses the steering program: errno %d", errno);
 	close(fd);
