@@ -195,8 +195,8 @@ def self_test(tree: Tree) -> bool:
     return honest
 
 
-def hunt_group(bugs: list[Bug], directory: pathlib.Path, options: list[str], live: bool, workers: int) -> list[bool]:
-    """Those with the same options, so many at a time: [found]."""
+def hunt_group(bugs: list[Bug], directory: pathlib.Path, options: list[str], live: bool, workers: int) -> dict[str, bool]:
+    """Those with the same options, so many at a time: {name: found}."""
     (directory / "0").mkdir(parents=True)
     named = {test for bug in bugs for test, _ in expectations(bug, live)}
     first = ready_tree(directory / "0", named, options, workers)
@@ -215,15 +215,15 @@ def hunt_group(bugs: list[Bug], directory: pathlib.Path, options: list[str], liv
             idle.put(tree)
 
     with ThreadPoolExecutor(workers) as pool:
-        return list(pool.map(hunt_in_idle_tree, bugs))
+        return dict(zip((bug.name for bug in bugs), pool.map(hunt_in_idle_tree, bugs)))
 
 
-def hunt_all(bugs: list[Bug], directory: pathlib.Path, options: list[str], live: bool) -> list[bool]:
-    """Those that need no build option are shared out among the cores. The others look for races, which need all cores: [found]."""
-    found = []
+def hunt_all(bugs: list[Bug], directory: pathlib.Path, options: list[str], live: bool) -> dict[str, bool]:
+    """Those that need no build option are shared out among the cores. The others look for races, which need all cores: {name: found}."""
+    found: dict[str, bool] = {}
     for number, option in enumerate(sorted({build_option(bug) or "" for bug in bugs})):
         alike = [bug for bug in bugs if (build_option(bug) or "") == option]
-        found += hunt_group(alike, directory / str(number), options + option.split(), live, 1 if live or option else CORES)
+        found |= hunt_group(alike, directory / str(number), options + option.split(), live, 1 if live or option else CORES)
     return found
 
 
@@ -291,8 +291,11 @@ def main() -> int:
         except (Planted, OSError) as error:
             print(f"planted: {error}", file=sys.stderr)
             return 1
-    print(f"{sum(found)} of {len(found)} planted bugs found")
-    return 0 if found and all(found) else 1
+    missed = [name for name in found if not found[name]]
+    if missed:
+        print("not found:", *missed)
+    print(f"{len(found) - len(missed)} of {len(found)} planted bugs found")
+    return 0 if found and not missed else 1
 
 
 if __name__ == "__main__":
