@@ -2,8 +2,11 @@
 #include <string.h>
 
 #include "app/db/store/slot_table.h"
+#include "app/node/cluster/cluster_node_state.h"
+#include "cluster/core/view.h"
 #include "tests/sim/node/chaos/copies.h"
 #include "tests/sim/node/chaos/faults.h"
+#include "tests/sim/node/chaos/files.h"
 #include "tests/sim/node/chaos/recovery.h"
 #include "tests/sim/node/chaos/scenarios.h"
 
@@ -225,7 +228,7 @@ heir_hears_stale_claim(void)
 
 /* A primary has given away its last slot, and restarts from a file that still has the keys. */
 static unsigned
-restart_emptied_primary(bool imports)
+restart_emptied_primary(void)
 {
 	unsigned primary = last_primary();
 	FOR_EACH (node, copies_shard(primary))
@@ -233,10 +236,9 @@ restart_emptied_primary(bool imports)
 	move_slot(0, primary, MOVE_VALKEY);
 	run_sleep(SECOND);
 	tell(primary, "SAVE");
+	files_hide_slot_list(primary);
 	move_slot(0, 0, MOVE_VALKEY);
 	run_sleep(3 * SECOND);
-	if (imports)
-		tell(primary, "CLUSTER SETSLOT %u IMPORTING %s", slots[0].number, plan.ids[0]);
 	faults_begin(CRASH, primary, 100 * MS);
 	return primary;
 }
@@ -244,21 +246,22 @@ restart_emptied_primary(bool imports)
 static void
 emptied_primary_restarts(void)
 {
-	unsigned primary = restart_emptied_primary(false);
+	unsigned primary = restart_emptied_primary();
 	run_sleep(8 * SECOND);
 	if (count_keys(primary) + count_keys(primary + 1) != 0)
 		violate("wrong keys: the shard of n%u has keys of a slot that has left", primary);
 }
 
-/* The operator closes an import of that slot while the replica saves its election. */
+/* The operator closes the import of those keys while the replica saves its election. */
 static void
 import_ends_in_handover(void)
 {
-	struct answer answer;
-	unsigned primary = restart_emptied_primary(true);
+	unsigned primary = restart_emptied_primary();
+	const struct node *heir = run.hosts[primary + 1].node.cluster->cluster->nodes;
 	slow_down(primary + 1, 400 * MS);
-	run_sleep(2800 * MS); /* until it has the votes */
-	run_ask(primary, SECOND, &answer, "CLUSTER SETSLOT %u STABLE", slots[0].number);
+	for (uint64_t us = 0; us < 5 * T && !node_is_primary(heir); us += MS)
+		run_sleep(MS);
+	tell(primary, "CLUSTER SETSLOT %u STABLE", slots[0].number);
 	run_sleep(8 * SECOND);
 	if (!HAS(copies_shard(primary), primary + 1))
 		violate("two primaries: n%u does not follow its successor", primary);

@@ -67,6 +67,23 @@ files_flip_bit(unsigned node)
 }
 
 void
+files_hide_slot_list(unsigned node)
+{
+	static const uint64_t no_checksum = 0;
+	glob_t found = find(node, "dump.rdb");
+	ASSERT(found.gl_pathc == 1);
+	int fd = open(found.gl_pathv[0], O_RDWR);
+	size_t len;
+	uint8_t *bytes = disk_read_file(fd, &len);
+	const uint8_t *name = memmem(bytes, len, SHARD_SLOTS_AUX, strlen(SHARD_SLOTS_AUX));
+	ASSERT(name != NULL && pwrite(fd, "-", 1, name - bytes) == 1);
+	ASSERT(pwrite(fd, &no_checksum, 8, (off_t)len - 8) == 8);
+	free(bytes);
+	close(fd);
+	globfree(&found);
+}
+
+void
 files_copy(unsigned node, bool with_nodes_file)
 {
 	struct copy *c = &copies[node];
