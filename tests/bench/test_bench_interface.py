@@ -22,4 +22,4 @@ def test_one_writer_is_measured_beside_valkey():
     done = subprocess.run([f"{ROOT}/scripts/bench", "one-writer", "--rounds", "1"], capture_output=True,
                           text=True, check=False)
     assert done.returncode in (0, 2), done.stdout + done.stderr
-    assert done.stdout.count("; wanted: ") == 4
+    assert done.stdout.count("; wanted: ") == 7
