@@ -75,7 +75,8 @@ def await_final_links(lab, who, receivers):
     def received(receiver):
         return lab.info(receiver).get("cluster_stats_messages_publish_received")
 
-    wait_until(lambda: "handshake" not in lab.text(who, "CLUSTER", "NODES"), "no handshake is left", WAIT_S)
+    # Valkey prints the secret of a Redis 8 node as its address, with stray bytes after it.
+    wait_until(lambda: b"handshake" not in lab.ask(who, "CLUSTER", "NODES"), "no handshake is left", WAIT_S)
     before = {receiver: received(receiver) for receiver in receivers}
 
     def reaches_all():
