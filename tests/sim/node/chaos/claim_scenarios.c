@@ -2,8 +2,6 @@
 #include <string.h>
 
 #include "app/db/store/slot_table.h"
-#include "app/node/cluster/cluster_node_state.h"
-#include "cluster/core/view.h"
 #include "tests/sim/node/chaos/copies.h"
 #include "tests/sim/node/chaos/faults.h"
 #include "tests/sim/node/chaos/files.h"
@@ -257,10 +255,8 @@ static void
 import_ends_in_handover(void)
 {
 	unsigned primary = restart_emptied_primary();
-	const struct node *heir = run.hosts[primary + 1].node.cluster->cluster->nodes;
 	slow_down(primary + 1, 400 * MS);
-	for (uint64_t us = 0; us < 5 * T && !node_is_primary(heir); us += MS)
-		run_sleep(MS);
+	await_win(primary + 1);
 	tell(primary, "CLUSTER SETSLOT %u STABLE", slots[0].number);
 	run_sleep(8 * SECOND);
 	if (!HAS(copies_shard(primary), primary + 1))

@@ -43,6 +43,14 @@ slow_down(unsigned node, uint64_t sync_us)
 	volume_faults(&run.hosts[node])->sync_us = plan.sync_us[node] = sync_us;
 }
 
+void
+await_win(unsigned node)
+{
+	for (uint64_t us = 0;
+	     us < 5 * T && !node_is_primary(run.hosts[node].node.cluster->cluster->nodes); us += MS)
+		run_sleep(MS);
+}
+
 unsigned
 last_primary(void)
 {
@@ -373,9 +381,7 @@ replaced_primary_collides(void)
 	tell(rival, "CLUSTER BUMPEPOCH");
 	slow_down(0, 300 * MS);
 	slow_down(1, 100 * MS);
-	for (uint64_t us = 0;
-	     us < 5 * T && !node_is_primary(run.hosts[1].node.cluster->cluster->nodes); us += MS)
-		run_sleep(MS);
+	await_win(1);
 	faults_end_all();
 	run_sleep(3 * T);
 	if (copies_owner(0) != 1)

@@ -29,6 +29,8 @@ enum excuse scenario_excuse(const char *name);
 /* Sends a command, which must succeed. */
 void tell(unsigned node, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void slow_down(unsigned node, uint64_t sync_us);
+/* Waits at most 5 T until the node has won its election, which it may not have saved yet. */
+void await_win(unsigned node);
 /* Returns the first primary of the last shard. */
 unsigned last_primary(void);
 /* Begins to move slot 0 to the last shard, and waits for the event. */
