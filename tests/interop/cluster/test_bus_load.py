@@ -8,7 +8,7 @@ import time
 
 import pytest
 
-from lab import Cluster, Connection, Wires, stays, wait_until
+from lab import Cluster, Connection, Wires, freeze, stays, wait_until
 from lab.localhost import Localhost
 from lab.loss import dropping
 from lab.mock_peers import BUS_PORT_OFFSET, FAIL, MockPeers
@@ -204,7 +204,7 @@ def test_publishers_wait_while_memory_is_short(how):
         (group.path / "cgroup.procs").write_text(str(host.nodes[7001].pid))
         group.file("limit_in_bytes", "max").write_text(str(memory(first, "used_memory_rss") + (160 << 20)))
         second.call("SUBSCRIBE", "news")
-        host.nodes[7002].send_signal(signal.SIGSTOP)
+        freeze(host.nodes[7002])
         publishing = pool.submit(publish_megabytes, (host.ip, 7001), how, 200)
         wait_until(lambda: memory(first, "mem_cluster_links") > 48 << 20, "messages wait")
         stays(lambda: first.call("INCR", "other") and not publishing.done(), "only the publisher waits", 3)

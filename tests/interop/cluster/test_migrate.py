@@ -1,7 +1,6 @@
 """MIGRATE with us as source: its replies against redis-server's, who waits meanwhile, and what becomes of keys when the target dies."""
 import contextlib
 import os
-import signal
 import socket
 import threading
 import time
@@ -9,7 +8,7 @@ import time
 import pytest
 import redis
 
-from lab import Cluster, Connection, check, shape, wait_until
+from lab import Cluster, Connection, check, freeze, shape, wait_until
 
 TAG = "{m}"
 LATE_S = 1.0  # how long a silent target is waited for
@@ -212,7 +211,7 @@ def dying_target(lab, ours, target):
     keys = [f"{TAG}{n}" for n in range(200)]
     for key in keys:
         ours.set(key, os.urandom(40000))
-    lab.processes[target].send_signal(signal.SIGSTOP)
+    freeze(lab.processes[target])
     reply = []
     thread = threading.Thread(target=lambda: reply.append(ask(connect(lab, 1), "MIGRATE", host, port, "", 0, 20000, "REPLACE", "KEYS", *keys)))
     thread.start()

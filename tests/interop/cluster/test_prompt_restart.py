@@ -14,7 +14,7 @@ import time
 import pytest
 from redis.crc import key_slot
 
-from lab import Connection, Down, wait_until
+from lab import Connection, Down, freeze, wait_until
 from lab.localhost import PORTS, Localhost
 from lab.measure.failover_probe import ask, key_at
 from lab.resp import fields
@@ -55,18 +55,19 @@ def restart(host):
     return wait_until(connect, "the node listens", every=0.002, tolerate=(Down,))
 
 
-def signal_others(host, number):
+def freeze_others(host):
     for port in PORTS[1:]:
-        host.nodes[port].send_signal(number)
+        freeze(host.nodes[port])
 
 
 def test_it_redirects_while_it_loads():
     with replaced_primary() as (host, key, moved):
-        signal_others(host, signal.SIGSTOP)
+        freeze_others(host)
         began = time.monotonic()
         with restart(host) as client:
             client.send(("INCR", key))
-            signal_others(host, signal.SIGCONT)
+            for port in PORTS[1:]:
+                host.nodes[port].send_signal(signal.SIGCONT)
             first = str(client.receive())
             assert first == moved or (first.startswith("CLUSTERDOWN") and time.monotonic() - began > HOLD_S)
             wait_until(lambda: client.send(("GET", key)) or str(client.receive()) == moved, "MOVED")
@@ -87,7 +88,7 @@ def test_a_node_that_hears_nobody_refuses_after_a_bounded_wait(knows_replica):
     with replaced_primary() as (host, key, _):
         if not knows_replica:
             forget_replica(host)
-        signal_others(host, signal.SIGSTOP)
+        freeze_others(host)
         began = time.monotonic()
         with restart(host) as client:
             client.send(("GET", key))

@@ -4,7 +4,7 @@ import signal
 
 import pytest
 
-from lab import SLOTS, Cluster, Connection, Refusal, stays, wait_until
+from lab import SLOTS, Cluster, Connection, Refusal, freeze, stays, wait_until
 from lab.quick_election import NEVER, role
 
 KEY, SLOT = "{06S}", 0
@@ -151,7 +151,7 @@ def test_a_stopping_primary_takes_no_slot_that_its_replica_would_not_hear_of():
         me, source = (lab.ask(node, "CLUSTER", "MYID") for node in (1, 3))
         wait_until(lambda: b"state=online" in lab.ask(1, "INFO", "replication"), "node 2 is online")
         lab.ask(1, "CLUSTER", "SETSLOT", SLOT + 1, "IMPORTING", source, "TIMEOUT", 0)
-        lab.processes[2].send_signal(signal.SIGSTOP)
+        freeze(lab.processes[2])
         try:
             lab.ask(1, "SET", KEY, "unacknowledged")
             stop(lab, "Waiting for replicas")

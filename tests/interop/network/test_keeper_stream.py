@@ -10,7 +10,7 @@ import time
 
 import pytest
 
-from lab import NODE_IP, PORT, Cluster, Connection, Down, Node, Processes, keeper, stock, wait_until
+from lab import NODE_IP, PORT, Cluster, Connection, Down, Node, Processes, freeze, keeper, stock, wait_until
 from lab.background import Repeating
 from lab.loss import dropping
 from lab.network import IPV6_READY
@@ -137,7 +137,7 @@ def test_a_batch_of_many_writers_is_sent_before_its_replies():
         _, replica = map(stack.enter_context, follow((NODE_IP, PORT)))
         writers = [stack.enter_context(Connection((NODE_IP, PORT), 20)) for _ in range(400)]
         for turn in range(10):
-            node.process.send_signal(signal.SIGSTOP)  # so that the requests arrive in bursts
+            freeze(node.process)  # so that the requests arrive in bursts
             for i, writer in enumerate(writers):
                 writer.send(("SET", f"{turn}:{i}", 1))
             node.process.send_signal(signal.SIGCONT)

@@ -13,7 +13,7 @@ import subprocess
 
 import pytest
 
-from lab import PORT, Connection, Down, Refusal, check, fields, process, require, run, shape, stock, wait_until
+from lab import PORT, Connection, Down, Refusal, check, fields, freeze, process, require, run, shape, stock, wait_until
 from lab.resp import LocalConnection
 from lab.shared import HOST_IP, HOST_IP6, Host, inside
 from lab.tls import TLS_PORT, Certificates
@@ -464,7 +464,7 @@ def test_a_stopped_local_replica_gets_every_acknowledged_write_after_a_crash(kee
         with stock_beside(host, "--replicaof", LOCAL, str(PORT)) as server, local(host, port=STOCK_PORT) as replica:
             writers[0].call("SET", "first", 1)
             check(writers[0].call("WAIT", 1, 20000) == 1, "the replica has caught up")
-            server.send_signal(signal.SIGSTOP)
+            freeze(server)
             for number in range(30):
                 writers[number % 2].call("SET", number, bytes(size))
             host.process.kill()

@@ -15,7 +15,7 @@ from typing import NamedTuple
 
 import pytest
 
-from lab import PORT, Connection, Down, check, fields, frames, process, require, run, stock, wait_until
+from lab import PORT, Connection, Down, check, fields, frames, freeze, process, require, run, stock, wait_until
 from lab.resp import LocalConnection
 from lab.shared import HOST_IP, HOST_IP6, PEER_IP, PEER_IP6, Host, Service
 
@@ -319,7 +319,7 @@ def test_open_connections_follow_routes_and_addresses():
     with Host() as host:
         site = Site(host, [*far_behind("peer"), FLUSH])
         site.start_pollis()
-        host.process.send_signal(signal.SIGSTOP)  # so that the kernel accepts the first connection
+        freeze(host.process)  # so that the kernel accepts the first connection
         site.run(f"{ADD_OWN}; ip route add default via {PEER_IP}")
         with site.on("far"):
             early = Connection((HOST_IP, PORT), 30)
@@ -393,7 +393,7 @@ def test_a_forged_syn_does_not_take_a_connection_that_waits_for_accept():
     with Host() as host, socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_RAW) as raw:
         site = Site(host, [*ETH1, f"peer: ip route add {HOST_IP} via 10.74.0.2 src {PEER_IP}"])
         start_either(site, "pollis")
-        host.process.send_signal(signal.SIGSTOP)
+        freeze(host.process)
         with Connection((HOST_IP, PORT), 30) as client:
             site.run(f"peer: ip route del {HOST_IP}")
             send_segment(raw, *client.socket.getsockname(), frames.SYN)
@@ -532,7 +532,7 @@ def test_a_syn_flood_from_many_sources_overflows_a_bounded_queue():
             return int(fields(client.call("INFO", "dpdk"))[name])
 
         with Connection((HOST_IP, PORT), 30) as client:
-            host.process.send_signal(signal.SIGSTOP)
+            freeze(host.process)
             flood(0, 8000)
             host.process.send_signal(signal.SIGCONT)
             wait_until(lambda: counter("drop_port_full") > 0, "the SYNs that found no room are counted")

@@ -10,7 +10,7 @@ import subprocess
 
 import pytest
 
-from lab import BUILD, PORT, Cluster, Connection, Down, Refusal, check, fields, frames, require, run, wait_until
+from lab import BUILD, PORT, Cluster, Connection, Down, Refusal, check, fields, frames, freeze, require, run, wait_until
 from lab.shared import HOST_IP, HOST_IP6, PEER_IP, PEER_IP6, SERVICE_PORT, Host, Interfaces, Service, inside
 
 BOTH = (HOST_IP, HOST_IP6)
@@ -312,7 +312,7 @@ def test_a_flood_of_large_replies_and_a_stopped_node_leave_the_kernel_alone():
         clients = [Connection((HOST_IP, PORT), 60) for _ in range(32)]
         for client in clients:
             client.send(*[("GET", "large")] * 4)
-        host.process.send_signal(signal.SIGSTOP)
+        freeze(host.process)
         with socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_TCP) as raw:
             for _ in range(5000):  # more than the sockets' rings hold
                 raw.sendto(frames.tcp(PEER_IP, HOST_IP, (clients[0].socket.getsockname()[1], PORT), 0), (HOST_IP, 0))

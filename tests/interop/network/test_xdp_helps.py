@@ -5,7 +5,8 @@ import signal
 
 import pytest
 
-from lab import PORT, Connection, Down, Processes, Refusal, check, fields, keeper, require, run, stock, wait_until
+from lab import (PORT, Connection, Down, Processes, Refusal, check, fields, freeze, keeper, require, run, stock,
+                 wait_until)
 from lab.network import ETHTOOL_STXCSUM, offload_off
 from lab.shared import HOST_IP, HOST_IP6, Host, inside
 
@@ -88,7 +89,7 @@ def test_behind_a_stateful_firewall_a_client_learns_that_all_processes_were_kill
         start(host, server)
         clients = [Connection((address, PORT), 20) for address in BOTH]
         check(all(client.call("ECHO", VALUE) == VALUE for client in clients), "the sequence numbers have advanced")
-        host.process.send_signal(signal.SIGSTOP)
+        freeze(host.process)
         keeper.end(keeper.keepers_of(host.process.pid), signal.SIGKILL)
         host.kill()
         for client in clients:

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from lab import NODE_IP, PORT, Connection, Down, Node, RedisServer, stays, wait_until
+from lab import NODE_IP, PORT, Connection, Down, Node, RedisServer, freeze, stays, wait_until
 
 HALF = ("EVAL", "redis.call('decrby', KEYS[1], 10) redis.call('lpush', KEYS[2], 'half') "
         "redis.call('pexpire', KEYS[1], 1) while true do end", 2, "{k}a", "{k}list")
@@ -127,7 +127,7 @@ def test_a_node_that_waits_for_its_replica_stays_busy_and_saves_nothing(tmp_path
         with stock as replica:
             client = server.connect()
             wait_until(lambda: replica.info()["master_link_status"] == "up", "the replica follows")
-            stock.process.send_signal(signal.SIGSTOP)
+            freeze(stock.process)
             client.call("SET", "{k}a", 100)
             runner = make_busy(server, HALF)
             server.connect().send(("SHUTDOWN", "NOSAVE"))
@@ -151,7 +151,7 @@ def test_a_signal_that_waits_for_the_script_does_not_cancel_now(kind, tmp_path_f
         with stock as replica, contextlib.ExitStack() as stack:
             client = server.connect()
             wait_until(lambda: replica.info()["master_link_status"] == "up", "the replica follows")
-            stock.process.send_signal(signal.SIGSTOP)
+            freeze(stock.process)
             stack.callback(stock.process.send_signal, signal.SIGCONT)
             client.call("SET", "{k}a", 100)
             make_busy(server, HALF)

@@ -6,7 +6,7 @@ import signal
 
 import pytest
 
-from lab import Connection, Down, wait_until
+from lab import Connection, Down, freeze, wait_until
 from lab.localhost import POLLIS, PORTS, Localhost
 from lab.measure.failover_probe import ask, key_at
 from lab.oom import MemoryGroup
@@ -84,7 +84,7 @@ def test_a_replica_that_restarts_needs_no_full_sync(name):
 def test_what_was_on_its_way_to_a_stalled_replica_is_kept(name):
     with pair(name) as host:
         ask(R, "SAVE")
-        host.nodes[R[1]].send_signal(signal.SIGSTOP)
+        freeze(host.nodes[R[1]])
         write(P, MISSED)
         host.nodes[R[1]].kill()
         host.nodes[R[1]].wait()

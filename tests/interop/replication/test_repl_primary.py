@@ -9,7 +9,7 @@ import time
 import pytest
 import redis
 
-from lab import NODE_IP, PORT, Node, RedisServer, check, wait_until
+from lab import NODE_IP, PORT, Node, RedisServer, check, freeze, wait_until
 
 BACKLOG = 16 << 20
 VALUE = b"v" * 65536
@@ -48,7 +48,7 @@ class Story:
                    and self.primary.role()[2], "the replica is online")
 
     def stop(self):
-        self.server.process.send_signal(signal.SIGSTOP)
+        freeze(self.server.process)
 
     def go_on(self):
         self.server.process.send_signal(signal.SIGCONT)

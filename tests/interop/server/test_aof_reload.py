@@ -5,7 +5,7 @@ import signal
 
 import pytest
 
-from lab import NODE_IP, PORT, Connection, Node, Refusal, aof, check, wait_until
+from lab import NODE_IP, PORT, Connection, Node, Refusal, aof, check, freeze
 from lab.aof import encode
 from lab.settings import ROOT
 
@@ -52,8 +52,7 @@ def test_a_command_that_arrives_with_loadaof_does_not_wait_for_its_script():
             Connection((NODE_IP, PORT), 20) as loader, Connection((NODE_IP, PORT), 20) as other:
         aof.last_incr(node.folder).write_bytes(encode("EVAL repeat--[[]]until(false) 0"))
         check(loader.call("PING") == other.call("PING") == b"PONG", "both are connected")
-        node.process.send_signal(signal.SIGSTOP)
-        wait_until(lambda: ") T " in pathlib.Path(f"/proc/{node.process.pid}/stat").read_text(), "it stands")
+        freeze(node.process)
         loader.send(["DEBUG", "LOADAOF"])
         other.send(["PING"])
         node.process.send_signal(signal.SIGCONT)

@@ -7,7 +7,7 @@ import signal
 
 import pytest
 
-from lab import KERNEL_IP, NODE_IP, PORT, Connection, Node, RedisServer, aof, fake_primary, shape, wait_until
+from lab import KERNEL_IP, NODE_IP, PORT, Connection, Node, RedisServer, aof, fake_primary, freeze, shape, wait_until
 from lab.imports import POLLIS, PlayedSource, Site, tag_of
 from lab.resp import Refusal, fields
 
@@ -290,7 +290,7 @@ def test_a_replica_catches_up_with_unions(tmp_path):
             link.call("REPLICAOF", KERNEL_IP, server.port)
             write_days(writer, 2000)
             aof.await_link(primary, node.redis())
-            node.process.send_signal(signal.SIGSTOP)
+            freeze(node.process)
             one_by_one(writer, [UNION] * 800)
             node.process.send_signal(signal.SIGCONT)
             aof.await_link(primary, node.redis())
