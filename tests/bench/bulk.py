@@ -7,12 +7,14 @@
 
 The cluster is that of scripts/bench incident. The files have strings, and the migration has mixed
 data. Beside each job one client sends a SET every millisecond. Another sends CLUSTER SAVECONFIG every
-50 ms, which writes and syncs nodes.conf as a vote does. Each figure is the median of the rounds.
+50 ms, which writes and syncs nodes.conf as a vote does. The servers take turns, and each figure is
+the median of the rounds.
 
 Targets: a save and a rewrite on the slow disk take at most 3 times as long as the first stock server's.
 A migration takes at most 0.6 of the time of --against, if that is release 0.3.0.
 """
 import argparse
+import contextlib
 import math
 import statistics
 import time
@@ -23,7 +25,7 @@ from bench.incident_shard import (LAST_SLOT, MEMBERS, PATIENCE_S, VOTERS, Nodes,
                                   running_nodes)
 from lab import BUILD, Connection, check, stock, wait_until
 from lab.background import Background, running
-from lab.localhost import POLLIS
+from lab.localhost import POLLIS, PORTS
 from lab.measure.failover_probe import Address, ask
 from lab.measure.header import print_header
 from lab.migration import ENDS, jobs, tag_in
@@ -97,17 +99,23 @@ def play(job: Callable[[Nodes], None], nodes: Nodes) -> Figures:
         job(nodes)
         seconds = time.monotonic() - began
     return {TIME: seconds, "SET: p99, us": client.quantile_us(0.99), "SET: longest, us": client.quantile_us(1),
+            "SETs over 1 ms": sum(wait > 0.001 for wait in client.waits),
             "nodes.conf: median, us": vote.quantile_us(0.5), "nodes.conf: p90, us": vote.quantile_us(0.9)}
 
 
-def measure(server: str, case: str, args: argparse.Namespace) -> Figures:
+def measure(servers: list[str], case: str, args: argparse.Namespace) -> dict[str, Figures]:
+    """All clusters run at once, because the machine's own delays change within seconds."""
     job, data, preload = CASES[case]
     options = ["--save", "", "--repl-diskless-sync-delay", "0", "--cluster-allow-replica-migration", "no"]
-    with running_nodes(server, options, 0, preload) as nodes:
-        form(nodes)
-        fill(nodes.address(MEMBERS[0]), data, args.megabytes)
-        rounds = [play(job, nodes) for _ in range(args.rounds)]
-    return {name: statistics.median(figures[name] for figures in rounds) for name in rounds[0]}
+    with contextlib.ExitStack() as stack:
+        clusters = [stack.enter_context(running_nodes(server, options, 0, preload, PORTS[0] + i * len(PORTS)))
+                    for i, server in enumerate(servers)]
+        for nodes in clusters:
+            form(nodes)
+            fill(nodes.address(MEMBERS[0]), data, args.megabytes)
+        turns = [[play(job, nodes) for nodes in clusters] for _ in range(args.rounds)]
+    return {server: {name: statistics.median(figures[name] for figures in rounds) for name in rounds[0]}
+            for server, rounds in zip(servers, zip(*turns))}
 
 
 def limit(case: str, of: dict[str, Figures], against: str | None) -> float:
@@ -131,7 +139,7 @@ def main() -> int:
     isolate()
     take_down_on_signals()
     for case in args.cases:
-        of = {server: measure(server, case, args) for server in servers}
+        of = measure(servers, case, args)
         print_table(f"{case}, {args.megabytes} MB of {CASES[case][1]}", of)
         missed += [case] if of[POLLIS][TIME] > limit(case, of, args.against) else []
     print(f"\nThe targets were missed: {', '.join(missed)}" if missed else "\nThe targets were met")

@@ -28,20 +28,21 @@ COLLECTIONS = (("HSET", 10, 2, 500), ("HSET", 1000, 2, 45000), ("ZADD", 50, 2, 2
 class Nodes:
     """Four nodes on the kernel's sockets. start() does not wait until the node is ready."""
 
-    def __init__(self, host: Localhost, options: Sequence[str]) -> None:
-        self.host, self.options = host, options
+    def __init__(self, host: Localhost, options: Sequence[str], first_port: int) -> None:
+        self.host, self.options, self.first_port = host, options, first_port
         self.processes: dict[int, Process] = {}
 
     def address(self, n: int) -> Address:
-        return self.host.ip, PORTS[n]
+        return self.host.ip, self.first_port + n
 
     def snapshot(self, n: int) -> pathlib.Path:
         return pathlib.Path(self.host.folder, f"{n}.rdb")
 
     def start(self, n: int) -> None:
         self.processes[n] = self.host.start(str(n), [
-            self.host.program, "--port", PORTS[n], "--dbfilename", f"{n}.rdb", "--cluster-enabled",
-            "yes", "--cluster-config-file", f"{n}.conf", *self.options], cwd=self.host.folder)
+            self.host.program, "--port", self.first_port + n, "--dbfilename", f"{n}.rdb",
+            "--cluster-enabled", "yes", "--cluster-config-file", f"{n}.conf", *self.options],
+            cwd=self.host.folder)
 
     def process(self, n: int) -> Process:
         return self.processes[n]
@@ -69,7 +70,7 @@ class PortNodes(Nodes):
 
 @contextlib.contextmanager
 def running_nodes(server: str, options: Sequence[str], port_megabytes: int,
-                  preload: str | None = None) -> Iterator[Nodes]:
+                  preload: str | None = None, first_port: int = PORTS[0]) -> Iterator[Nodes]:
     """server is POLLIS, a stock version, or the path of another Pollis program. Pollis gets a DPDK
     port and so much memory, unless that is 0. Without a port, the servers may preload a library."""
     if server == POLLIS and port_megabytes:
@@ -81,7 +82,7 @@ def running_nodes(server: str, options: Sequence[str], port_megabytes: int,
             shutil.copy(server, host.program)
         if preload is not None:
             host.prefix += ["env", f"LD_PRELOAD={shutil.copy(preload, host.folder)}"]
-        nodes = Nodes(host, options)
+        nodes = Nodes(host, options, first_port)
         for n in MEMBERS + VOTERS:
             nodes.start(n)
         yield nodes
