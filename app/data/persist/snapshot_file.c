@@ -22,8 +22,9 @@
  * vote would have to. */
 #define FLUSH_STEP ((uint64_t)2 << 20)
 /* On a disk with a long latency, a step has so many bytes for each microsecond of the shortest
- * wait. It then delays others about as much as that latency does anyway. */
-#define STEP_BYTES_PER_US 128u
+ * wait. Clients feel the kernel's work for a step: with 3 times as many bytes, a save takes 0.4 of
+ * the time, but their p99 doubles (scripts/bench bulk). */
+#define STEP_BYTES_PER_US 36u
 #define FIRST_STEPS       4u /* are gentle, so that one slow wait decides nothing */
 
 /* ---- on the helper ---- */

@@ -8,7 +8,8 @@
 #include "app/sys/threads/thread.h"
 #include "proto/base/assert.h"
 
-#define YIELD_SPACING 4 /* the time between two yields, in multiples of what the first one took */
+#define LONG_YIELD_US 500 /* more than an lcore's turn, and less than a time slice */
+#define YIELD_SPACING 4   /* the time after a long yield, in multiples of what it took */
 
 /* Returns false after a signal, or when the next tick is due. */
 static bool
@@ -36,7 +37,8 @@ let_others_run(uint64_t *due_us)
 		return;
 	sched_yield();
 	uint64_t now_us = monotonic_us();
-	*due_us = now_us + YIELD_SPACING * (now_us - began_us);
+	if (now_us - began_us > LONG_YIELD_US)
+		*due_us = now_us + YIELD_SPACING * (now_us - began_us);
 }
 
 static void *
