@@ -21,15 +21,19 @@
 /* ---- on the helper ---- */
 
 /* Starts the writeback of a step, and waits for that of the one before. Otherwise an fsync() that
- * a vote waits for would have to flush all of them. */
+ * a vote waits for would have to flush all of them. A file that is not read back reuses the same
+ * few pages of the kernel's cache, instead of competing with the keys for fresh memory. */
 static int
 write_out(const struct file_piece *piece)
 {
 	uint64_t end = piece->offset + piece->len, from = elapsed(2 * WRITE_STEP, end);
 	if (end % WRITE_STEP != 0)
 		return 0;
-	return disk_write_out(piece->file->fd, from, end,
-			      SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE);
+	int rc = disk_write_out(piece->file->fd, from, end,
+				SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE);
+	if (piece->file->only_written && from >= LONG_FILE)
+		disk_write_behind(piece->file->fd, from, from + WRITE_STEP);
+	return rc;
 }
 
 /* Keys are being loaded meanwhile, and their page faults would take a quarter of the lcore's time.
@@ -133,7 +137,7 @@ file_pieces_begin(struct file_pieces *f, struct allocator *allocator, int fd, co
 		return false;
 	f->allocator = allocator;
 	f->open = true;
-	f->ending = f->closed = false;
+	f->ending = f->closed = f->only_written = false;
 	f->kept_as[0] = '\0';
 	f->asked = f->done = f->used = f->taken = 0;
 	f->error = f->failed = 0;

@@ -44,6 +44,7 @@ struct file_pieces {
 	uint64_t asked, done, used;            /* pieces so far; used: of those that were read */
 	size_t taken;                          /* bytes of the next piece that have been used */
 	int error;                             /* 0, or the negative errno of a job that failed */
+	bool only_written; /* it is not read back; the owner may set it before the first piece */
 	/* The helper thread owns these fields while jobs are under way. */
 	int fd;     /* -1: none is open */
 	int failed; /* negative errno of the first write that failed */

@@ -126,13 +126,16 @@ fill(struct primary_link *s, struct file_piece *piece)
 static bool
 open_file(struct repl_lcore *l)
 {
+	struct primary_link *s = l->primary_link;
+	struct file_pieces *file = &l->node->persist->pieces;
 	char path[DISK_PATH_MAX] = "", name[FILE_NAME_SIZE];
 	snprintf(name, sizeof(name), FILE_NAME, (int)getpid());
-	if (l->primary_link->on_disk)
+	if (s->on_disk)
 		folder_path(path, server_config(l->server)->dir, name);
-	l->primary_link->file_begun =
-		file_pieces_begin(&l->node->persist->pieces, l->allocator, -1, path);
-	return l->primary_link->file_begun;
+	s->file_begun = file_pieces_begin(file, l->allocator, -1, path);
+	if (s->file_begun)
+		file->only_written = s->payload == PAYLOAD_DIRECT;
+	return s->file_begun;
 }
 
 static enum sync_end
