@@ -22,7 +22,11 @@ attempt, and 0.8 of the time of --against.
 
 A full sync of 5 GB beside 1 GB of writes:
   scripts/bench incident --servers pollis --cases new-replica --data strings --megabytes 5000 \\
-      --rate 20000 --value-size 1000 --libraries
+      --rate 20000 --value-size 3000 --libraries --settle 10
+
+Use --settle to compare sizes in a virtual machine that returns free memory to its host within seconds.
+The first use of such memory can take 30 times as long. A small sync otherwise avoids that cost, because
+it gets the memory that the killed replica has just freed.
 """
 import argparse
 import collections
@@ -153,6 +157,10 @@ def play(case: str, nodes: Nodes, programs: dict[str, list[str]], args: argparse
         ask(nodes.address(primary), "BGSAVE")
         wait_until(lambda: info(nodes.address(primary), "persistence")["rdb_bgsave_in_progress"] == "0",
                    "the file is saved", PATIENCE_S)
+    if case == "new-replica" and args.settle:
+        nodes.process(victim).kill()
+        nodes.process(victim).wait()
+        time.sleep(args.settle)
     load = Load([nodes.address(primary), nodes.address(replica)], args.rate, args.value_size)
     with Applications() as applications, running(load):
         applications.connect(programs if hits_primary else {}, nodes.address(primary), load.key)
@@ -224,6 +232,8 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--value-size", type=int, default=64, help="of those, in bytes (64)")
     parser.add_argument("--libraries", nargs="*", choices=LIBRARIES + ADVISED, default=LIBRARIES)
     parser.add_argument("--rounds", type=int, default=3, help="of each case (3)")
+    parser.add_argument("--settle", type=float, default=0, metavar="S",
+                        help="new-replica: the old replica ends so long before the writes begin (0)")
     parser.add_argument("--node-timeout", type=int, default=15000, metavar="MS", help="of all servers (15000)")
     parser.add_argument("--dpdk", action="store_true", help="Pollis has taps instead of the kernel's sockets")
     return parser.parse_args()
