@@ -44,7 +44,8 @@ def take_turns(processes: Processes, nodes: Sequence[Pollis], shape: Shape, seco
             fail(f"{shape.name}: the client of {node.binary} failed: {processes.log(its_client)[-1000:]}")
         run = json.loads(its_client.communicate()[0])
         check_run(f"{node.binary} {shape.name}", run)
-        runs.append({**run, "rps": run["rps"] * len(nodes)})
+        resting = run["server_growth"].get("interrupted_cycles", 0) / run["requests"]  # counted as busy by a stopped node
+        runs.append({**run, "rps": run["rps"] * len(nodes), "cycles_per_request": run["cycles_per_request"] - resting})
     return runs
 
 
@@ -78,16 +79,20 @@ def against_table(processes: Processes, other: str, wanted: list[Shape], rounds:
         runs = pairs_of_start(processes, (NODE, other)[::order], wanted, seconds)
         starts.append({name: pair[::order] for name, pair in runs.items()})
         print(f"start {i + 1} of {rounds}", file=sys.stderr, flush=True)
-    print(f"\n{'shape':<24} {'this/s':>9} {'other/s':>9} {'change':>7} {'range':>13} {'pkts/req':>8} {'other':>7}")
+    print(f"\n{'shape':<24} {'this/s':>9} {'other/s':>9} {'change':>7} {'range':>13} {'pkts/req':>8} {'other':>7} "
+          f"{'cycles/req':>10} {'ratio':>5} {'range':>9}")
     slower, ratios = [], []
     for shape in wanted:
         pairs = [start[shape.name] for start in starts]
-        rps, packets = ([statistics.median(run[field] for run in runs) for runs in zip(*pairs)] for field in ("rps", "packets_per_request"))
+        rps, packets, cycles = ([statistics.median(run[field] for run in runs) for runs in zip(*pairs)]
+                                for field in ("rps", "packets_per_request", "cycles_per_request"))
+        costs = [this["cycles_per_request"] / that["cycles_per_request"] for this, that in pairs]
         changes = [this["rps"] / that["rps"] - 1 for this, that in pairs]
         low, change, high = min(changes), statistics.median(changes), max(changes)
         ratios.append(1 + change)
         slower += [shape.name] if change < -SLOWER_MAX else []
         print(f"{shape.name:<24} {rps[0]:>9.0f} {rps[1]:>9.0f} {100 * change:>+6.1f}% {100 * low:>+6.1f} {100 * high:>+6.1f} "
-              f"{packets[0]:>8.2f} {packets[1]:>7.2f}")
+              f"{packets[0]:>8.2f} {packets[1]:>7.2f} "
+              f"{cycles[0]:>10.0f} {statistics.median(costs):>5.2f} {min(costs):>4.2f} {max(costs):>4.2f}")
     print(f"geometric mean of all shapes: {100 * (statistics.geometric_mean(ratios) - 1):+.1f} %")
     return say_verdict(not slower, f"slower than {other} by more than {100 * SLOWER_MAX:.0f} %: {', '.join(slower) or 'no shape'}; wanted: none")

@@ -43,7 +43,8 @@ tests/bench/README.md explains the columns.
                compares with another build of the node instead of redis-server. Both are started
                --rounds times, since results vary by up to 10 % between starts. They take
                turns of 10 ms until each has had --seconds, and the median ratio of the
-               starts counts. Status 1: a shape is slower by more than 5 %
+               starts counts. The last columns compare the cycles outside the driver.
+               Status 1: a shape is slower by more than 5 %
   --stock VERSION
                the baseline: valkey-9.1, redis-8.8, redis-7.4 or redis-7.0, instead of the
                redis-server in PATH. The tables call it "redis", and the line "peer:" names it
