@@ -36,7 +36,8 @@ write_pending(struct copy_stream *s)
 }
 
 /* The processor's own prefetcher stops at the end of a page. Asking for the start of the next one
- * sets it to work there, so that two pages are fetched at a time. */
+ * sets it to work there, so that two pages of a target are fetched at a time. A source is fetched a
+ * whole page ahead anyway. */
 static ALWAYS_INLINE void
 prefetch_cold(uintptr_t at, bool is_target)
 {
@@ -44,7 +45,7 @@ prefetch_cold(uintptr_t at, bool is_target)
 		prefetch_line_to_write((const void *)(at + TARGET_AHEAD));
 	else
 		prefetch_line((const void *)(at + COPY_FETCH_AHEAD));
-	if (at % PAGE < PAGE_START)
+	if (is_target && at % PAGE < PAGE_START)
 		prefetch_line_for_later((const void *)(at + PAGE));
 }
 

@@ -30,10 +30,10 @@ copy_short(uint8_t *to, const uint8_t *from, size_t len)
 	}
 }
 
-#define COPY_FETCH_AHEAD 2048 /* bytes */
+#define COPY_FETCH_AHEAD 4096 /* bytes */
 
 /* As memcpy(), for one of many pieces of a source that is in no cache. It prefetches the next
- * COPY_FETCH_AHEAD bytes, and some more. */
+ * COPY_FETCH_AHEAD bytes. */
 void copy_fetching(uint8_t *to, const uint8_t *from, size_t len);
 
 /* Shorter copies leave the cache as it is, and their bytes are likely to be read again soon. */
