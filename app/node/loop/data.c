@@ -18,6 +18,7 @@
 #include "app/sys/threads/ipc/relax.h"
 #include "app/sys/threads/preempt.h"
 #include "app/sys/threads/tsan.h"
+#include "app/sys/threads/yield.h"
 #include "proto/base/assert.h"
 #include "proto/base/elapsed.h"
 
@@ -840,6 +841,15 @@ copy_keys(struct data_lcore *d, struct turn_jobs *jobs, uint64_t now_us)
 	return jobs->worked;
 }
 
+/* A reply through the kernel may wake a local client on this core. It would wait there until the
+ * snapshot pauses. */
+static void
+let_client_run(struct data_lcore *d)
+{
+	if (!d->has_device && !snapshot_waits(&d->persist))
+		yield_if_due(&d->yield_due_us);
+}
+
 void
 data_turn(struct data_lcore *d)
 {
@@ -889,6 +899,8 @@ data_turn(struct data_lcore *d)
 		return;
 	}
 	idle_busy(d->idle);
+	if (unlikely(d->persist.share != NULL) && received > 0)
+		let_client_run(d);
 	if (work == 0 && d->serve.of.shares_cores)
 		relax_sleep_briefly(); /* the lcore with the queue's lock may need this core */
 }

@@ -80,6 +80,7 @@ struct data_lcore {
 	struct idle *idles; /* those of all data lcores */
 	unsigned lcores;    /* how many data lcores */
 	enum idle_mode idle_mode;
+	bool has_device; /* false: all connections are the kernel's */
 	struct mailboxes *mailboxes;
 	struct stack *stack;
 	struct server *server;
@@ -101,7 +102,7 @@ struct data_lcore {
 	struct hang_watch hang_watch;
 	const struct cluster_node *cluster;        /* for INFO; NULL: no cluster */
 	const struct stack_counters *bus_counters; /* likewise: of the control lcore's stack */
-	uint64_t tick_at_us, drain_until_us, sleeps_until_us, stall_log_at_us;
+	uint64_t tick_at_us, drain_until_us, sleeps_until_us, stall_log_at_us, yield_due_us;
 	bool drained;                /* it has no clients of its own left */
 	uint32_t reset;              /* connections that had to be reset at shutdown */
 	_Atomic unsigned *undrained; /* data lcores of the node that still have clients */

@@ -1,15 +1,11 @@
 /* app/sys/threads/worker.c - one ring of jobs, with three counters that follow one another. */
 #include "app/sys/threads/worker.h"
 
-#include <sched.h>
 #include <time.h>
 
-#include "app/sys/threads/monotonic.h"
 #include "app/sys/threads/thread.h"
+#include "app/sys/threads/yield.h"
 #include "proto/base/assert.h"
-
-#define LONG_YIELD_US 500 /* more than an lcore's turn, and less than a time slice */
-#define YIELD_SPACING 4   /* the time after a long yield, in multiples of what it took */
 
 /* Returns false after a signal, or when the next tick is due. */
 static bool
@@ -22,23 +18,6 @@ await_post(struct worker *worker)
 	clock_gettime(CLOCK_MONOTONIC, &until);
 	until.tv_sec++;
 	return sem_clockwait(&worker->posted, CLOCK_MONOTONIC, &until) == 0;
-}
-
-/* Without a yield, a thread that needs this core waits for a 4 ms slice. But a thread that is
- * always busy keeps the core for many slices, so a long yield postpones the next one.
- *
- * Rejected: a lower priority. Clients wait for some saves and loads, and a thread without
- * privileges cannot take its priority back. */
-static void
-let_others_run(uint64_t *due_us)
-{
-	uint64_t began_us = monotonic_us();
-	if (began_us < *due_us)
-		return;
-	sched_yield();
-	uint64_t now_us = monotonic_us();
-	if (now_us - began_us > LONG_YIELD_US)
-		*due_us = now_us + YIELD_SPACING * (now_us - began_us);
 }
 
 static void *
@@ -58,7 +37,7 @@ work(void *argument)
 		if (worker->notify != NULL)
 			worker->notify(worker->owner);
 		if (worker->background)
-			let_others_run(&yield_due_us);
+			yield_if_due(&yield_due_us);
 	}
 }
 
