@@ -1,6 +1,7 @@
 /* tests/unit/app/data/persist/test_file_pieces.c - a file written and read back by a helper thread:
  * whole, bounded, and gone afterwards. */
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,8 +13,9 @@
 #include "app/sys/threads/idle.h"
 #include "tests/unit/runner.h"
 
-#define WAIT_S 10
-#define SIZE   (FILE_PIECES * 3 * FILE_PIECE_SIZE + 12345)
+#define WAIT_S    10
+#define LONG_SIZE ((size_t)20 << 20)
+#define SIZE      (FILE_PIECES * 3 * FILE_PIECE_SIZE + 12345)
 
 static struct idle idle;
 static struct allocator allocator;
@@ -60,15 +62,15 @@ byte_at(size_t at)
 }
 
 static void
-write_all(struct file_pieces *f)
+write_all(struct file_pieces *f, size_t size)
 {
-	for (size_t at = 0; at < SIZE;) {
+	for (size_t at = 0; at < size;) {
 		struct file_piece *piece = file_pieces_room(f);
 		if (piece == NULL) {
 			turn(f);
 			continue;
 		}
-		while (piece->len < FILE_PIECE_SIZE && at < SIZE)
+		while (piece->len < FILE_PIECE_SIZE && at < size)
 			piece->bytes[piece->len++] = byte_at(at++);
 		file_pieces_write(f);
 	}
@@ -81,7 +83,7 @@ START_TEST(what_was_written_is_read_and_the_file_is_removed)
 	struct file_pieces *f = start();
 	ck_assert(file_pieces_begin(f, &allocator, -1, path));
 	ck_assert(!file_pieces_begin(f, &allocator, -1, path)); /* one at a time */
-	write_all(f);
+	write_all(f, SIZE);
 	ck_assert_int_eq(f->error, 0);
 	ck_assert_int_eq(access(path, F_OK), 0);
 	file_pieces_rewind(f);
@@ -138,10 +140,41 @@ START_TEST(a_node_that_ends_leaves_no_temporary_file)
 }
 END_TEST
 
+static size_t dropped; /* by the helper, and read when it has settled */
+
+int
+posix_fadvise(int fd, off_t offset, off_t len, int advise)
+{
+	(void)fd, (void)offset;
+	dropped += advise == POSIX_FADV_DONTNEED ? (size_t)len : 0;
+	return 0;
+}
+
+static size_t
+dropped_of_long_file(bool only_written)
+{
+	struct file_pieces *f = start();
+	dropped = 0;
+	ck_assert(file_pieces_begin(f, &allocator, -1, path));
+	f->only_written = only_written;
+	write_all(f, LONG_SIZE);
+	ck_assert_int_eq(f->error, 0);
+	stop(f);
+	return dropped;
+}
+
+START_TEST(a_long_file_stays_in_the_kernels_cache_only_to_be_read_back)
+{
+	ck_assert_uint_eq(dropped_of_long_file(false), 0);
+	ck_assert_uint_gt(dropped_of_long_file(true), 0);
+}
+END_TEST
+
 int
 main(void)
 {
 	return RUN_CASES("file_pieces", what_was_written_is_read_and_the_file_is_removed,
 			 a_disk_that_refuses_is_told_and_bounds_memory,
-			 a_node_that_ends_leaves_no_temporary_file);
+			 a_node_that_ends_leaves_no_temporary_file,
+			 a_long_file_stays_in_the_kernels_cache_only_to_be_read_back);
 }
