@@ -99,7 +99,6 @@ def play(job: Callable[[Nodes], None], nodes: Nodes) -> Figures:
         job(nodes)
         seconds = time.monotonic() - began
     return {TIME: seconds, "SET: p99, us": client.quantile_us(0.99), "SET: longest, us": client.quantile_us(1),
-            "SETs over 1 ms": sum(wait > 0.001 for wait in client.waits),
             "nodes.conf: median, us": vote.quantile_us(0.5), "nodes.conf: p90, us": vote.quantile_us(0.9)}
 
 
