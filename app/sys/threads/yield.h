@@ -1,7 +1,7 @@
 /* app/sys/threads/yield.h - lets other threads run between the steps of a long job.
  *
- * Without a yield, a thread that needs this core waits for a 4 ms slice. But a thread that is
- * always busy keeps the core for many slices, so a long yield postpones the next one.
+ * Without a yield, a thread that needs this core waits for a 4 ms slice. But a busy process or
+ * client would take the core after every step, so yields get only a share of the time.
  *
  * Rejected: a lower priority. Clients wait for some saves and loads, and a thread without
  * privileges cannot take its priority back.
@@ -11,9 +11,10 @@
 #include <stdint.h>
 
 #include "app/sys/threads/monotonic.h"
+#include "proto/base/elapsed.h"
 
-#define YIELD_LONG_US 500 /* more than an lcore's turn, and less than a time slice */
-#define YIELD_SPACING 4   /* the time after a long yield, in multiples of what it took */
+#define YIELD_SHARE    UINT64_C(5) /* yields take at most 1/5 of the time */
+#define YIELD_BURST_US 1000        /* of yields in a row, after a time without any */
 
 /* *due_us is the calling thread's own state, and begins as 0. */
 static inline void
@@ -23,7 +24,6 @@ yield_if_due(uint64_t *due_us)
 	if (began_us < *due_us)
 		return;
 	sched_yield();
-	uint64_t now_us = monotonic_us();
-	if (now_us - began_us > YIELD_LONG_US)
-		*due_us = now_us + YIELD_SPACING * (now_us - began_us);
+	*due_us = greater(*due_us, elapsed(YIELD_SHARE * YIELD_BURST_US, began_us)) +
+		  YIELD_SHARE * (monotonic_us() - began_us);
 }

@@ -13,6 +13,7 @@
 
 #include "app/sys/threads/disk.h"
 #include "app/sys/threads/idle.h"
+#include "app/sys/threads/yield.h"
 #include "tests/unit/runner.h"
 
 #define WAIT_MS 5000
@@ -222,14 +223,14 @@ START_TEST(a_file_of_more_than_64_megabytes_is_refused_and_not_cut)
 }
 END_TEST
 
-static atomic_uint yields;
+static atomic_uint yields, yield_us;
 
 /* Stands for a busy thread on the helper's core. */
 int
 sched_yield(void)
 {
 	yields++;
-	return usleep(50000);
+	return usleep(yield_us);
 }
 
 START_TEST(a_busy_core_does_not_delay_each_job_of_a_background_helper)
@@ -237,6 +238,7 @@ START_TEST(a_busy_core_does_not_delay_each_job_of_a_background_helper)
 	struct disk *disk = start();
 	static struct disk_job jobs[DISK_JOBS_MAX - 1];
 	yields = 0;
+	yield_us = 50000;
 	for (unsigned i = 0; i < DISK_JOBS_MAX - 1; i++) {
 		jobs[i].run = run_note;
 		ck_assert(disk_submit(disk, &jobs[i]));
@@ -244,6 +246,19 @@ START_TEST(a_busy_core_does_not_delay_each_job_of_a_background_helper)
 	stop(disk);
 	ck_assert_uint_gt(yields, 0);
 	ck_assert_uint_lt(yields, DISK_JOBS_MAX / 4);
+}
+END_TEST
+
+/* A busy local client gives the core back soon. A slow machine only adds to the time. */
+START_TEST(short_yields_get_only_their_share_of_the_time)
+{
+	uint64_t due_us = 0, began_us = monotonic_us();
+	yields = 0;
+	yield_us = 200;
+	while (yields < 20)
+		yield_if_due(&due_us);
+	ck_assert_uint_ge((monotonic_us() - began_us) / YIELD_SHARE + YIELD_BURST_US,
+			  (uint64_t)(yields - 1) * yield_us);
 }
 END_TEST
 
@@ -258,5 +273,6 @@ main(void)
 			 a_locked_file_is_held_and_the_lock_moves_to_what_replaces_it,
 			 a_file_that_cannot_be_opened_is_a_failure,
 			 a_file_of_more_than_64_megabytes_is_refused_and_not_cut,
-			 a_busy_core_does_not_delay_each_job_of_a_background_helper);
+			 a_busy_core_does_not_delay_each_job_of_a_background_helper,
+			 short_yields_get_only_their_share_of_the_time);
 }
