@@ -223,6 +223,7 @@ rdb_file_hurry_if_current(struct persist_lcore *first)
 	file->began_urgent = true;
 	file->began_unattended = false;
 	atomic_store(&node->snapshot.is_reused, true);
+	atomic_store(&node->snapshot.is_gentle, false);
 	snapshot_file_hurry(&file->out);
 	return true;
 }

@@ -470,6 +470,7 @@ begin_shares(struct persist_lcore *l, uint32_t ahead, enum snapshot_reader reade
 		shares++;
 	}
 	atomic_store(&r->snapshot.is_reused, false);
+	atomic_store(&r->snapshot.is_gentle, false);
 	r->snapshot.keys = keyspace_count(server_keys(l->server));
 	take_functions(l, slots == NULL,
 		       reader == SNAPSHOT_FOR_VALKEY_9 && version == RDB_VERSION_VALKEY);

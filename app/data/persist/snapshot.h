@@ -57,6 +57,7 @@ struct snapshot {
 	uint64_t keys;           /* at the cut; written inside its barrier */
 	/* It stands in for a new snapshot, so the present rdb-key-save-delay applies. */
 	_Atomic bool is_reused;
+	_Atomic bool is_gentle;     /* nobody waits for it, so local clients go first */
 	_Atomic uint32_t in_flight; /* parts of each share; see snapshot_set_in_flight() */
 	/* Only the sender uses the rest. */
 	const struct snapshot_sink *sink; /* NULL: there is no snapshot */

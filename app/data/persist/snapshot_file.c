@@ -219,6 +219,7 @@ snapshot_file_begin(struct persist_lcore *first, struct snapshot_file *file,
 	file->failed = !put_header(first, file, history);
 	snapshot_begin(first, file->compresses ? &to_compressor : &to_file, file, SNAPSHOT_AHEAD,
 		       file->reader);
+	atomic_store(&first->node->snapshot.is_gentle, !urgent);
 }
 
 void
