@@ -45,9 +45,10 @@ def a_lcore_that_stands_still(lab):
     check(lab.counters(2)["cluster_data_stopped"] == 0, "the watchdog was patient")
     with data_lcore_stands_still(lab.processes[2].pid):
         wait_until(lambda: "fail" in lab.flags(1, 2) and "fail" in lab.flags(3, 2), "a node whose data plane stands still is called failed", 12)
+        # The others count from their first unanswered ping, which can be from the stall before.
+        wait_until(lambda: "A data lcore has been unresponsive" in lab.log(2), "the watchdog says so", 12)
     wait_until(lambda: all(lab.info(i)["cluster_state"] == "ok" for i in (1, 2, 3)), "it returns", 12)
     check(lab.counters(2)["cluster_data_stopped"] == 1, "the watchdog counted one stop")
-    check("A data lcore has been unresponsive" in lab.log(2), "and said so")
 
 
 def a_command_that_sleeps(lab):
