@@ -846,7 +846,7 @@ copy_keys(struct data_lcore *d, struct turn_jobs *jobs, uint64_t now_us)
 static void
 let_client_run(struct data_lcore *d)
 {
-	if (!d->has_device && atomic_load(&d->persist.node->snapshot.is_gentle) &&
+	if (!port_has_device(d->wire->port) && atomic_load(&d->persist.node->snapshot.is_gentle) &&
 	    !snapshot_waits(&d->persist))
 		yield_if_due(&d->yield_due_us);
 }

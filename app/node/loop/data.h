@@ -80,7 +80,6 @@ struct data_lcore {
 	struct idle *idles; /* those of all data lcores */
 	unsigned lcores;    /* how many data lcores */
 	enum idle_mode idle_mode;
-	bool has_device; /* false: all connections are the kernel's */
 	struct mailboxes *mailboxes;
 	struct stack *stack;
 	struct server *server;

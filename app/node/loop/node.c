@@ -480,7 +480,6 @@ create_data_lcore(struct local_node *node, unsigned i, char error[NODE_ERROR_MAX
 	/* An idle lcore that polls would take the core from one that has work. */
 	d->idle_mode = node->shares_cores ? IDLE_ADAPTIVE : node->config->idle_mode;
 	d->idle->never_sleeps = d->idle_mode != IDLE_ADAPTIVE;
-	d->has_device = port_has_device(node->port);
 	d->mailboxes = node->mailboxes;
 	d->allocator = &node->allocators[i].buffers;
 	d->data_allocator = &node->allocators[i].data;
