@@ -419,20 +419,26 @@ keyspace_load_next(struct keyspace *ks, uint16_t previous, uint16_t slot)
 		spread(ks, t, used < ARRAY_MAX ? used : ARRAY_MAX);
 }
 
-/* Puts e in the place of the key's old entry, or in a new one. */
+/* Puts e in the place of the key's old entry. Returns false if there is none. */
 static bool
-install(struct keyspace *ks, const struct key *key, struct entry *e)
+replace(struct keyspace *ks, const struct key *key, struct entry *e)
 {
 	struct place place;
 	struct entry *old = find(ks, key, &place);
-	if (old != NULL) {
-		place.bucket->at[place.index] = link_to(ks, e);
-		if (e->flags & ENTRY_HAS_EXPIRE)
-			count_expiry(ks, key, entry_expire_ms(e));
-		uncount_entry(ks, key->slot, old);
-		entry_free(ks, old);
-		return true;
-	}
+	if (old == NULL)
+		return false;
+	place.bucket->at[place.index] = link_to(ks, e);
+	if (e->flags & ENTRY_HAS_EXPIRE)
+		count_expiry(ks, key, entry_expire_ms(e));
+	uncount_entry(ks, key->slot, old);
+	entry_free(ks, old);
+	return true;
+}
+
+static bool
+insert(struct keyspace *ks, const struct key *key, struct entry *e)
+{
+	DASSERT(find(ks, key, &(struct place){0}) == NULL);
 	if (ks->selected != 0 && !database_open(ks))
 		return false;
 	struct table *t = table_of(ks, key->slot);
@@ -576,10 +582,11 @@ keyspace_find(struct keyspace *ks, const struct key *key, uint64_t now_ms)
 	return find_live(ks, key, now_ms, &place);
 }
 
+/* A key that is known to be new is not looked up again. Frees e if there is no memory. */
 static bool
-install_or_free(struct keyspace *ks, const struct key *key, struct entry *e)
+install(struct keyspace *ks, const struct key *key, struct entry *e, bool is_new)
 {
-	bool installed = install(ks, key, e);
+	bool installed = (!is_new && replace(ks, key, e)) || insert(ks, key, e);
 	if (!installed)
 		entry_free(ks, e);
 	return installed;
@@ -606,7 +613,7 @@ put_new_entry(struct keyspace *ks, const struct key *key, struct span value, uin
 	if (value.len > 0)
 		write_value(e, value);
 	note_access(ks, e, old);
-	return install_or_free(ks, key, e) ? KEY_OK : refused(ks);
+	return install(ks, key, e, old == NULL) ? KEY_OK : refused(ks);
 }
 
 enum key_result
@@ -637,7 +644,7 @@ keyspace_put_blob(struct keyspace *ks, const struct key *key, struct blob *blob,
 		return refused(ks);
 	set_outside(e, blob_ref(blob));
 	note_access(ks, e, old);
-	return install_or_free(ks, key, e) ? KEY_OK : refused(ks);
+	return install(ks, key, e, old == NULL) ? KEY_OK : refused(ks);
 }
 
 enum key_result
@@ -657,7 +664,7 @@ keyspace_put_collection(struct keyspace *ks, const struct key *key, struct colle
 	e->type = c->type;
 	set_outside(e, c);
 	note_access(ks, e, old);
-	if (!install_or_free(ks, key, e))
+	if (!install(ks, key, e, old == NULL))
 		return refused(ks);
 	if (hash_has_times(c))
 		keyspace_note_fields(ks, key, e, field_times_first(c));
@@ -731,7 +738,7 @@ keyspace_resize(struct keyspace *ks, const struct key *key, size_t len, uint64_t
 		memcpy(at, value.at, kept);
 	memset(at + kept, 0, len - kept);
 	ks->counters.work += len >> 10;
-	if (install_or_free(ks, key, e))
+	if (install(ks, key, e, false)) /* a replica may have kept an expired entry */
 		return at;
 	refused(ks);
 	return NULL;
