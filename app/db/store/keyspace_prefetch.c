@@ -263,6 +263,7 @@ keyspace_prefetch(struct keyspace *ks, const struct key *const *keys, size_t cou
 
 #define ROOT_READ     384u /* bytes at each end of a collection's first node */
 #define PIECE_BUCKETS 4u   /* at most, unless the table has grown since the cut */
+#define ENTRIES_AHEAD (PIECES_AHEAD * PIECE_BUCKETS * BUCKET_ENTRIES)
 
 /* Prefetches the piece's buckets, and returns their number. */
 static ALWAYS_INLINE UNLOCKED size_t
@@ -291,31 +292,48 @@ read_root(const struct collection *c)
 	}
 }
 
+/* Prefetches the entries that may be due. Overflow buckets move to the front of wanted, and their
+ * number is returned. */
+static ALWAYS_INLINE UNLOCKED size_t
+read_whole_buckets(const struct keyspace *ks, struct wanted *wanted, size_t count, uint64_t due_ms,
+		   const struct entry **entries, size_t *found)
+{
+	size_t left = 0;
+	for (size_t i = 0; i < count && *found + BUCKET_ENTRIES <= ENTRIES_AHEAD; i++) {
+		struct bucket b;
+		__builtin_memcpy(&b, wanted[i].bucket, sizeof(b));
+		if (!is_current(&wanted[i], true))
+			continue;
+		bool is_chained = b.count == BUCKET_CHAINED;
+		uint32_t slot = (uint32_t)(wanted[i].table - ks->database->tables);
+		uint64_t from_ms = slot_expiry_of_slot(&ks->shared->expiry, slot);
+		for (unsigned k = 0; k < (is_chained ? BUCKET_ENTRIES - 1 : b.count); k++) {
+			if (link_due_ms(b.at[k], from_ms) > due_ms)
+				continue;
+			entries[(*found)++] = link_target(b.at[k]);
+			prefetch_entry(link_target(b.at[k]), false);
+		}
+		if (!is_chained)
+			continue;
+		wanted[left] = wanted[i];
+		wanted[left].bucket = link_target(b.at[BUCKET_ENTRIES - 1]);
+		prefetch_line(wanted[left++].bucket);
+	}
+	return left;
+}
+
 UNLOCKED void
 pieces_prefetch(const struct keyspace *ks, const struct piece *pieces, size_t count,
 		uint64_t due_ms)
 {
 	struct wanted wanted[PIECES_AHEAD * PIECE_BUCKETS];
-	const struct entry *entries[PIECES_AHEAD * PIECE_BUCKETS * BUCKET_ENTRIES];
-	const struct collection *collections[PIECES_AHEAD * PIECE_BUCKETS * BUCKET_ENTRIES];
+	const struct entry *entries[ENTRIES_AHEAD];
+	const struct collection *collections[ENTRIES_AHEAD];
 	size_t buckets = 0, found = 0, headers = 0;
 	for (size_t i = 0; i < count; i++)
 		buckets += find_buckets(ks, &pieces[i], wanted + buckets);
-	for (size_t i = 0; i < buckets; i++) {
-		struct bucket b;
-		__builtin_memcpy(&b, wanted[i].bucket, sizeof(b));
-		if (!is_current(&wanted[i], true))
-			continue;
-		uint32_t slot = (uint32_t)(wanted[i].table - ks->database->tables);
-		uint64_t from_ms = slot_expiry_of_slot(&ks->shared->expiry, slot);
-		for (unsigned k = 0; k < b.count && k < BUCKET_ENTRIES; k++) {
-			if (link_due_ms(b.at[k], from_ms) > due_ms)
-				continue;
-			entries[found] = link_target(b.at[k]);
-			prefetch_entry(link_target(b.at[k]), false);
-			found += b.count != BUCKET_CHAINED || k < BUCKET_ENTRIES - 1;
-		}
-	}
+	while (buckets > 0)
+		buckets = read_whole_buckets(ks, wanted, buckets, due_ms, entries, &found);
 	for (size_t i = 0; i < found && (due_ms == EXPIRY_NEVER || ks->collection_groups > 1); i++)
 		if ((collections[headers] = collection_in(entries[i], ks->needs_locks)) != NULL)
 			prefetch_line(collections[headers++]);
