@@ -164,7 +164,7 @@ store_string(struct rdb_keys *keys, const struct key *key, uint64_t expire_ms)
 	struct blob *room = keys->room;
 	if (value.len < ADOPTED_MIN || room == NULL || value.at != room->bytes ||
 	    value.len != room->len)
-		return keyspace_put(server_keys(keys->server), key, value, expire_ms);
+		return keyspace_load(server_keys(keys->server), key, value, expire_ms);
 	return keyspace_put_blob(server_keys(keys->server), key, room, expire_ms);
 }
 

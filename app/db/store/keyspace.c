@@ -32,8 +32,9 @@
 #include "proto/base/copy.h"
 #include "proto/base/crc16.h"
 
-#define LOAD       5u /* entries per bucket before one is split; scripts/bench-memory */
-#define ARRAY_STEP 4u /* the first array grows by so many buckets */
+#define LOAD       5u   /* entries per bucket before one is split; scripts/bench-memory */
+#define ARRAY_STEP 4u   /* the first array grows by so many buckets */
+#define LOAD_AHEAD 512u /* bytes behind a loaded entry, where later ones will probably lie */
 
 /* ---- hash ---- */
 
@@ -603,17 +604,18 @@ fits_in_place(const struct entry *e, size_t len, uint64_t expire_ms)
 	       (blob == NULL || !references_are_shared(&blob->references));
 }
 
-static NOINLINE enum key_result
+/* Returns NULL if there is no memory. */
+static NOINLINE const struct entry *
 put_new_entry(struct keyspace *ks, const struct key *key, struct span value, uint64_t expire_ms,
 	      const struct entry *old)
 {
 	struct entry *e = entry_for(ks, (struct span){key->at, key->len}, value.len, expire_ms);
 	if (e == NULL)
-		return refused(ks);
+		return NULL;
 	if (value.len > 0)
 		write_value(e, value);
 	note_access(ks, e, old);
-	return install(ks, key, e, old == NULL) ? KEY_OK : refused(ks);
+	return install(ks, key, e, old == NULL) ? e : NULL;
 }
 
 enum key_result
@@ -629,7 +631,23 @@ keyspace_put(struct keyspace *ks, const struct key *key, struct span value, uint
 		keyspace_touch(ks, e);
 		return KEY_OK;
 	}
-	return put_new_entry(ks, key, value, expire_ms, e);
+	return put_new_entry(ks, key, value, expire_ms, e) != NULL ? KEY_OK : refused(ks);
+}
+
+/* A load fills fresh memory in ascending order, and its stores would wait for each cache line.
+ * Other writes mostly fill gaps, where the prefetched lines would be of no use. */
+enum key_result
+keyspace_load(struct keyspace *ks, const struct key *key, struct span value, uint64_t expire_ms)
+{
+	struct place place;
+	const struct entry *old = find(ks, key, &place);
+	announce_change(ks, key, false);
+	const struct entry *e = put_new_entry(ks, key, value, expire_ms, old);
+	if (e == NULL)
+		return refused(ks);
+	prefetch_line_to_write((const void *)((uintptr_t)e + LOAD_AHEAD));
+	prefetch_line_to_write((const void *)((uintptr_t)e + LOAD_AHEAD + CACHE_LINE));
+	return KEY_OK;
 }
 
 enum key_result

@@ -148,6 +148,9 @@ struct entry *keyspace_find(struct keyspace *ks, const struct key *key, uint64_t
  * Returns KEY_OK or KEY_FULL. */
 enum key_result keyspace_put(struct keyspace *ks, const struct key *key, struct span value,
 			     uint64_t expire_ms);
+/* Works as keyspace_put(), and is faster for the many new keys of a file. */
+enum key_result keyspace_load(struct keyspace *ks, const struct key *key, struct span value,
+			      uint64_t expire_ms);
 /* Works as keyspace_put(), but shares a blob of the keyspace's allocator instead of copying it. */
 enum key_result keyspace_put_blob(struct keyspace *ks, const struct key *key, struct blob *blob,
 				  uint64_t expire_ms);

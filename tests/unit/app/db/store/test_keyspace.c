@@ -784,12 +784,14 @@ load_runs(const uint32_t *runs, size_t count, bool hints)
 				snprintf(name, sizeof(name), "{%zu}%u", run, i);
 				keyspace_key(f->keys, span_of(name), &key);
 				ck_assert_int_eq(keyspace_find(f->keys, &key, 0) != NULL, pass);
-				ck_assert_int_eq(keyspace_put(f->keys, &key, SPAN("v"), 0), KEY_OK);
+				ck_assert_int_eq(keyspace_load(f->keys, &key, SPAN("v"), 0),
+						 KEY_OK);
 				if (hints && key.slot != previous)
 					keyspace_load_next(f->keys, previous, key.slot);
 				previous = key.slot;
 			}
 	size_t used = f->memory.table.used;
+	keyspace_check(f->keys);
 	teardown(f);
 	return used;
 }
