@@ -85,6 +85,18 @@ def test_the_local_node_needs_no_root(host):
         check(stopped.returncode == 0 and user.run(["redis-cli", "PING"]).returncode != 0, str(stopped))
 
 
+def test_a_node_is_stopped_after_a_build_has_renamed_its_program(host, tmp_path):
+    (tmp_path / "app").mkdir()
+    program = shutil.copy(f"{BUILD}/app/pollis", tmp_path / "app")
+    output(host, "env", f"POLLIS_BUILD={tmp_path}", "scripts/quickstart", "--local")
+    pid = pathlib.Path("/run/pollis-local/pid").read_text().strip()
+    os.rename(program, tmp_path / "app" / "renamed")
+    output(host, "scripts/quickstart", "--stop")
+    if on(host, "redis-cli", "PING").returncode == 0:
+        run("kill", pid)
+        pytest.fail("the node still runs")
+
+
 @pytest.mark.long
 def test_a_server_that_has_the_port_is_left_alone(host):
     with inside(host.space), socket.create_server(("127.0.0.1", PORT)):
