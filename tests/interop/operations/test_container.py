@@ -147,6 +147,8 @@ def test_the_entry_script_runs_as_process_1_and_the_probes_follow_the_node():
         client.execute_command("REPLICAOF", "NO", "ONE")
         wait_until(lambda: passes("ready"), "it is ready again")
         os.kill(node, signal.SIGSTOP)
+        wait_until(lambda: set(run("ps", "-L", "-o", "state=", "-p", str(node)).stdout.split()) == {"T"},
+                   "all its threads have stopped")
         check(not passes("live"), "a node that hangs is not live")
         os.kill(node, signal.SIGCONT)
         client.set("key", "value")

@@ -2,7 +2,7 @@
 backlog that is large enough, so it plays each scenario with one."""
 import contextlib
 import os
-import signal
+import subprocess
 
 import pytest
 
@@ -172,7 +172,7 @@ def test_another_output_limit_ends_a_full_sync(name):
 
 @pytest.mark.long  # it needs a memory cgroup
 @pytest.mark.parametrize("limit", ("replica 256mb 64mb 60", "replica 0 0 0"))
-@pytest.mark.parametrize("how", (signal.SIGSTOP, signal.SIGKILL), ids=("frozen", "absent"))
+@pytest.mark.parametrize("how", (freeze, subprocess.Popen.kill), ids=("frozen", "absent"))
 def test_a_full_node_stays_below_the_limit_of_its_container(how, limit):
     with MemoryGroup() as group, Localhost() as host:
         group.file("limit_in_bytes", "max").write_text(str(320 * MB))
@@ -190,7 +190,7 @@ def test_a_full_node_stays_below_the_limit_of_its_container(how, limit):
             write_all()
             await_copy(P, R)
             assert info(P, "repl_stream_limited_by") == "memory"
-            host.nodes[R[1]].send_signal(how)
+            how(host.nodes[R[1]])
             write_all()
             write_all()
         wait_until(lambda: "set by the free memory" in host.log(host.nodes[P[1]]), "the log names the limit")
