@@ -307,7 +307,8 @@ read_whole_buckets(const struct keyspace *ks, struct wanted *wanted, size_t coun
 		bool is_chained = b.count == BUCKET_CHAINED;
 		uint32_t slot = (uint32_t)(wanted[i].table - ks->database->tables);
 		uint64_t from_ms = slot_expiry_of_slot(&ks->shared->expiry, slot);
-		for (unsigned k = 0; k < (is_chained ? BUCKET_ENTRIES - 1 : b.count); k++) {
+		unsigned used = is_chained ? BUCKET_ENTRIES - 1 : b.count;
+		for (unsigned k = 0; k < used && k < BUCKET_ENTRIES; k++) {
 			if (link_due_ms(b.at[k], from_ms) > due_ms)
 				continue;
 			entries[(*found)++] = link_target(b.at[k]);
