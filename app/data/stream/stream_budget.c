@@ -4,8 +4,9 @@
 #include <rte_common.h>
 
 /* Redis 8 buffers the default output limit on both sides of a full sync. */
-#define SYNC_LEAST   (2 * STREAM_BUDGET_BASE)
-#define ABSENT_LEAST (UINT64_C(64) << 20)
+#define SYNC_LEAST     (2 * STREAM_BUDGET_BASE)
+#define ABSENT_LEAST   (UINT64_C(64) << 20)
+#define SNAPSHOT_LEAST (UINT64_C(8) << 20) /* so that a node without room can still serve a sync */
 
 static const struct {
 	const char *name, *text;
@@ -50,6 +51,12 @@ stream_budget_of(const struct stream_means *m)
 	lower(&absent, of_later, STREAM_LIMIT_MEMORY);
 	return (struct stream_budget){with_backlog(all, m->backlog),
 				      with_backlog(absent, m->backlog)};
+}
+
+bool
+stream_snapshot_exceeds_room(uint64_t snapshot_bytes, uint64_t lag, uint64_t room)
+{
+	return snapshot_bytes > SNAPSHOT_LEAST && snapshot_bytes + lag > room;
 }
 
 const char *

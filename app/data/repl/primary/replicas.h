@@ -33,7 +33,7 @@ enum replica_state {
 /* Why we disconnected a replica; it comes back with PSYNC. INFO counts each reason. */
 enum replica_cut {
 	CUT_NO_ROOM,        /* no memory to send from */
-	CUT_BACKLOG,        /* it needs more of the stream than the budget allows */
+	CUT_BACKLOG,        /* it needs more memory than the budget allows */
 	CUT_OUTPUT_LIMIT,   /* client-output-buffer-limit replica */
 	CUT_SILENT,         /* repl-timeout without an ACK, or without taking a byte */
 	CUT_SNAPSHOT,       /* its snapshot could not be made */

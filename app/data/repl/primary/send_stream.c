@@ -2,6 +2,8 @@
  * takes it. */
 #include "app/data/repl/primary/replicas_internal.h"
 
+#include "app/db/exec/memory.h"
+
 #define SEND_AHEAD (1u << 20) /* bytes that are queued beside those in flight */
 /* Bytes of one reference. Fewer are copied, so that short writes share an mbuf. */
 #define REFERENCE_MIN 4096u
@@ -129,6 +131,22 @@ cut_off_beyond_budget(struct repl_lcore *l, struct replica *r, uint64_t unsent, 
 	replica_cut_off(l, r, CUT_BACKLOG);
 }
 
+static void
+limit_snapshot(struct repl_lcore *l, struct replica *r, uint64_t unsent)
+{
+	char name[REPLICA_NAME_MAX];
+	uint64_t kept = memory_of_snapshots(l->server);
+	if (!stream_snapshot_exceeds_room(kept, unsent,
+					  atomic_load(&l->node->retention.snapshot_room)))
+		return;
+	replica_name(r, name);
+	notes_add(l->notes, NOTE_WARNING,
+		  "Replica %s lags by %lu MB, and its snapshot keeps %lu MB. The limit for both is "
+		  "set by %s",
+		  name, unsent >> 20, kept >> 20, stream_limit_text(STREAM_LIMIT_MEMORY));
+	replica_cut_off(l, r, CUT_BACKLOG);
+}
+
 /* A replica has no output buffer of its own. The limits are for what the stream still keeps for it.
  * Neither its snapshot nor the bytes that its connection has taken count, as in Redis. The hard
  * limit is at least the backlog, as in Redis's checkClientOutputBufferLimits(). Until the replica
@@ -147,6 +165,8 @@ replica_limit_output(struct repl_lcore *l, struct replica *r, uint64_t committed
 		replica_cut_off(l, r, CUT_OUTPUT_LIMIT);
 	else if (unsent > budget || r->sent < stream_oldest(&l->node->stream))
 		cut_off_beyond_budget(l, r, unsent, budget);
+	else if (state_of(r) == REPLICA_SNAPSHOT)
+		limit_snapshot(l, r, unsent);
 }
 
 /* Returns whether the rest of the send queue waits for the replica or the path, and would still be

@@ -43,8 +43,18 @@ START_TEST(the_least_limit_decides)
 }
 END_TEST
 
+START_TEST(a_snapshot_and_its_stream_share_the_room)
+{
+	ck_assert(!stream_snapshot_exceeds_room(MB(30), MB(30), MB(60)));
+	ck_assert(stream_snapshot_exceeds_room(MB(31), MB(30), MB(60)));
+	ck_assert(stream_snapshot_exceeds_room(MB(61), 0, MB(60)));
+	ck_assert(!stream_snapshot_exceeds_room(MB(8), MB(16), 0));
+}
+END_TEST
+
 int
 main(void)
 {
-	return RUN_CASES("stream budget", the_least_limit_decides);
+	return RUN_CASES("stream budget", the_least_limit_decides,
+			 a_snapshot_and_its_stream_share_the_room);
 }
