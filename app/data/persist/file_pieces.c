@@ -84,6 +84,9 @@ run_read(struct disk_job *job)
 			return;
 		}
 	}
+	if (f->path[0] == '\0') /* the node need not have memory for both the file and its keys */
+		(void)!fallocate(f->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
+				 (off_t)piece->offset, FILE_PIECE_SIZE);
 	prepare_memory(piece);
 }
 

@@ -49,7 +49,7 @@ struct file_pieces {
 	int fd;     /* -1: none is open */
 	int failed; /* negative errno of the first write that failed */
 	bool temporary, closed;
-	char path[DISK_PATH_MAX];    /* empty: the file is in memory */
+	char path[DISK_PATH_MAX];    /* empty: the file is in memory, and can be read only once */
 	char kept_as[DISK_PATH_MAX]; /* the file that it replaces at the end; empty: none */
 	uint64_t kept_len;           /* its length then; 0: both files are removed */
 	struct disk_job end;
