@@ -24,6 +24,7 @@ static struct {
 	size_t size;
 	_Atomic size_t used;
 	_Atomic size_t ceiling; /* of used, as mapping_limit() has last found it */
+	_Atomic bool ends_by_kill;
 } mapping;
 /* NOLINTEND(cppcoreguidelines-avoid-non-const-global-variables) */
 
@@ -128,7 +129,15 @@ mapping_limit(void)
 	size_t ceiling = RTE_MIN(mapping.size, allowed - allowed / METADATA_SHARE);
 	ceiling = RTE_MAX(ceiling, used);
 	mapping.ceiling = ceiling;
-	return RTE_MIN(ceiling, limits_of_cgroups());
+	uint64_t resident_max = limits_of_cgroups();
+	mapping.ends_by_kill = resident_max < ceiling;
+	return RTE_MIN(ceiling, resident_max);
+}
+
+bool
+mapping_ends_by_kill(void)
+{
+	return mapping.ends_by_kill;
 }
 
 size_t

@@ -167,8 +167,9 @@ is_too_large(const struct repl_lcore *l)
 	uint64_t capacity = server_group(l->server)->capacity;
 	if (o == NULL || capacity == 0)
 		return false;
+	uint64_t overdraft = mapping_ends_by_kill() ? 0 : o->size;
 	uint64_t room =
-		l->primary_link->lacked_memory ? atomic_load(&o->capacity) : capacity + o->size;
+		l->primary_link->lacked_memory ? atomic_load(&o->capacity) : capacity + overdraft;
 	if (l->primary_link->keys.memory_needed <= room)
 		return false;
 	notes_add(
