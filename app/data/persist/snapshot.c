@@ -30,6 +30,7 @@
 #include "app/db/store/keyspace_hide.h"
 #include "proto/base/assert.h"
 #include "proto/base/counter.h"
+#include "proto/base/elapsed.h"
 #include "proto/base/prefetch.h"
 #include "proto/rdb/writer.h"
 
@@ -565,6 +566,13 @@ snapshot_set_in_flight(struct persist_lcore *l, uint32_t bytes)
 {
 	atomic_store(&l->node->snapshot.in_flight,
 		     (uint32_t)(bytes / SNAPSHOT_PART / l->node->lcores));
+}
+
+uint64_t
+snapshot_piled_bytes(const struct persist_lcore *l)
+{
+	uint64_t parts = SNAPSHOT_AHEAD + (uint64_t)atomic_load(&l->node->snapshot.in_flight);
+	return elapsed(parts * l->node->lcores * SNAPSHOT_PART, memory_of_snapshots(l->server));
 }
 
 static bool

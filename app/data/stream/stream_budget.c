@@ -4,9 +4,9 @@
 #include <rte_common.h>
 
 /* Redis 8 buffers the default output limit on both sides of a full sync. */
-#define SYNC_LEAST     (2 * STREAM_BUDGET_BASE)
-#define ABSENT_LEAST   (UINT64_C(64) << 20)
-#define SNAPSHOT_LEAST (UINT64_C(8) << 20) /* so that a node without room can still serve a sync */
+#define SYNC_LEAST   (2 * STREAM_BUDGET_BASE)
+#define ABSENT_LEAST (UINT64_C(64) << 20)
+#define PILED_LEAST  (UINT64_C(4) << 20) /* so that a node without room can still serve a sync */
 
 static const struct {
 	const char *name, *text;
@@ -54,9 +54,9 @@ stream_budget_of(const struct stream_means *m)
 }
 
 bool
-stream_snapshot_exceeds_room(uint64_t snapshot_bytes, uint64_t lag, uint64_t room)
+stream_snapshot_exceeds_room(uint64_t piled, uint64_t growth, uint64_t stream, uint64_t room)
 {
-	return snapshot_bytes > SNAPSHOT_LEAST && snapshot_bytes + lag > room;
+	return piled > PILED_LEAST && growth + stream > room;
 }
 
 const char *

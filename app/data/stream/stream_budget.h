@@ -8,7 +8,7 @@
  *   now. The budget falls as the keys or a snapshot grow.
  * - Rule "Room for old values". A snapshot keeps the old value of each key that is written, which
  *   can fill a container between two measurements. So a replica that delays a snapshot is cut off
- *   as soon as those values and its stream exceed the room.
+ *   as soon as those values and the stream exceed the room.
  * - The backlog is always kept, because the operator has sized the node for it.
  */
 #pragma once
@@ -46,9 +46,9 @@ struct stream_budget {
 };
 
 struct stream_budget stream_budget_of(const struct stream_means *means);
-/* Returns whether a replica that is being sent a snapshot needs too much memory. room is as in
- * struct stream_means, but also without the snapshot. */
-bool stream_snapshot_exceeds_room(uint64_t snapshot_bytes, uint64_t lag, uint64_t room);
+/* Returns whether a replica that is being sent a snapshot needs too much memory. piled is what
+ * writes have added to the snapshot. growth is that of keys and snapshot since room was measured. */
+bool stream_snapshot_exceeds_room(uint64_t piled, uint64_t growth, uint64_t stream, uint64_t room);
 /* These return the limit's name in INFO, and its description for the log. */
 const char *stream_limit_name(enum stream_limit limit);
 const char *stream_limit_text(enum stream_limit limit);

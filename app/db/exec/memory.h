@@ -86,8 +86,7 @@ void memory_settle(struct server *server);
 /* Returns how many bytes of this lcore's buffers maxmemory does not count (rule
  * "Uncounted memory"). */
 uint64_t memory_buffers_not_counted(const struct server *server);
-/* Returns the bytes of buffers and old values that the node keeps for snapshots. Any thread may
- * call it. */
+/* Returns the bytes of buffers and old values that the node keeps for snapshots. */
 uint64_t memory_of_snapshots(const struct server *server);
 /* Returns the node's present limit (rule "Short of pages"), or UINT64_MAX if there is none. */
 uint64_t memory_limit(struct server *server);

@@ -10,7 +10,6 @@
 #include <rte_eal.h>
 
 #include "app/data/repl/repl.h"
-#include "app/db/exec/memory.h"
 #include "app/net/port/lazy_pool.h"
 #include "app/node/loop/node.h"
 #include "app/sys/memory/arena.h"
@@ -53,9 +52,8 @@ find_ceiling(struct memory_watch *watch)
 		watch->ceiling = RTE_MIN(limits_of_cgroups(), watch->ordinary + available);
 }
 
-/* Keys and snapshots in reserved hugepages take none of the room. */
 static void
-tell_stream(const struct local_node *node, uint64_t snapshot_bytes)
+tell_stream(const struct local_node *node)
 {
 	const struct memory_watch *watch = &node->memory_watch;
 	struct repl *repl = node->repl;
@@ -63,12 +61,9 @@ tell_stream(const struct local_node *node, uint64_t snapshot_bytes)
 		return;
 	uint64_t others = elapsed(stream_on_demand_bytes(&repl->stream), watch->ordinary);
 	uint64_t growth = elapsed(budget_taken(&node->group.budget), node->config->maxmemory);
-	uint64_t room = elapsed(others + UNSEEN_BYTES, watch->ceiling);
-	uint64_t snapshot_room = elapsed(others + UNSEEN_BYTES, watch->ceiling + snapshot_bytes);
-	atomic_store(&repl->retention.room, room);
-	atomic_store(&repl->retention.snapshot_room,
-		     rte_eal_has_hugepages() ? UINT64_MAX : snapshot_room);
+	atomic_store(&repl->retention.room, elapsed(others + UNSEEN_BYTES, watch->ceiling));
 	atomic_store(&repl->retention.keys_growth, rte_eal_has_hugepages() ? 0 : growth);
+	atomic_fetch_add(&repl->retention.measurements, 1);
 }
 
 void
@@ -99,13 +94,12 @@ memory_watch_turn(struct local_node *node)
 				    (watch->pass != MEMORY_PASS_NONE ? MEMORY_STEP_US : PASS_US);
 	}
 	if (now_us >= watch->measure_at_us) {
-		uint64_t snapshot_bytes = memory_of_snapshots(node->group.members[0]);
 		measure(watch);
 		if (now_us >= watch->ceiling_at_us) {
 			find_ceiling(watch);
 			watch->ceiling_at_us = now_us + CEILING_US;
 		}
-		tell_stream(node, snapshot_bytes);
+		tell_stream(node);
 		watch->measure_at_us = now_us + MEASURE_US;
 	}
 	if (mapping_is_chosen() && now_us >= watch->limits_at_us) {

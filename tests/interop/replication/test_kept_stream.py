@@ -198,32 +198,6 @@ def test_a_full_node_stays_below_the_limit_of_its_container(how, limit):
 
 
 @pytest.mark.long  # it needs a memory cgroup
-@pytest.mark.parametrize("written", (1000, 1), ids=("whole values", "one byte"))
-def test_so_does_one_whose_replica_freezes_during_the_snapshot(written):
-    """The kernel kills Valkey 9.1 or its child here, whose copied pages nothing bounds."""
-    with MemoryGroup() as group, Localhost() as host:
-        group.file("limit_in_bytes", "max").write_text(str(320 * MB))
-        unprivileged, host.prefix = host.prefix, [*group.prefix, *host.prefix]
-        host.node(P[1], *options(host), "--maxmemory", "240mb", "--maxmemory-policy", "allkeys-lru",
-                  "--repl-diskless-sync-delay", "0")
-        host.prefix = unprivileged
-        ask(P, "DEBUG", "POPULATE", 200000, "key", 1000)
-        host.node(R[1], *options(host), "--replicaof", *P, "--key-load-delay", "1000")
-        wait_until(lambda: info(R, "master_sync_in_progress") == "1", "the snapshot is under way")
-        freeze(host.nodes[R[1]])
-        script = "for n = ARGV[1], ARGV[1] + 999 do redis.call('SETRANGE', 'key:' .. n, 0, ARGV[2]) end"
-        with Connection(P, 60) as client:
-            for first in range(0, 200000, 1000):
-                client.call("EVAL", script, 0, first, b"x" * written)
-        wait_until(lambda: "set by the free memory" in host.log(host.nodes[P[1]]), "the log names the limit")
-        assert (group.kills(), info(P, "evicted_keys"), ask(P, "DBSIZE")) == (0, "0", 200000)
-        host.nodes[R[1]].kill()
-        host.nodes[R[1]].wait()
-        follow(host, R, P)
-        await_copy(P, R)
-
-
-@pytest.mark.long  # it needs a memory cgroup
 def test_the_stream_of_an_absent_replica_leaves_room_for_a_burst_of_keys():
     """Stock keeps only its backlog for such a replica, and so survives."""
     with MemoryGroup() as group, Localhost() as host:

@@ -50,8 +50,10 @@ struct replica {
 	char mark[REPL_ID_LEN];
 	uint64_t crc, total;          /* checksum and number of its bytes so far */
 	struct remote_parts buffered; /* without capa eof: parts, until the length is known */
-	struct delivery *delivery;    /* send_file.c; NULL: it does not get a file */
-	bool announced;               /* the line that precedes the payload has been sent */
+	/* The last value of retention.measurements, and the bytes in use when that was new. */
+	uint64_t measurement, keys_then, buffers_then;
+	struct delivery *delivery; /* send_file.c; NULL: it does not get a file */
+	bool announced;            /* the line that precedes the payload has been sent */
 };
 
 static inline enum replica_state
@@ -127,5 +129,7 @@ void replica_send_part(struct repl_lcore *l, struct replica *r, struct remote_pa
 
 /* send_stream.c. Sends the stream up to committed, and returns true if anything was sent. */
 bool replica_send_stream(struct repl_lcore *l, struct replica *r, uint64_t committed);
+/* Disconnects the replica if it is being sent a snapshot, and that and the stream fill the memory. */
+void replica_limit_snapshot(struct repl_lcore *l, struct replica *r);
 /* Disconnects the replica if it exceeds its output limit, or the stream's budget. */
 void replica_limit_output(struct repl_lcore *l, struct replica *r, uint64_t committed);

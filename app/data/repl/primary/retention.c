@@ -22,7 +22,6 @@ void
 retention_init(struct repl *repl)
 {
 	atomic_init(&repl->retention.room, UINT64_MAX);
-	atomic_init(&repl->retention.snapshot_room, UINT64_MAX);
 	atomic_init(&repl->retention.budget, STREAM_BUDGET_BASE);
 }
 

@@ -45,10 +45,10 @@ END_TEST
 
 START_TEST(a_snapshot_and_its_stream_share_the_room)
 {
-	ck_assert(!stream_snapshot_exceeds_room(MB(30), MB(30), MB(60)));
-	ck_assert(stream_snapshot_exceeds_room(MB(31), MB(30), MB(60)));
-	ck_assert(stream_snapshot_exceeds_room(MB(61), 0, MB(60)));
-	ck_assert(!stream_snapshot_exceeds_room(MB(8), MB(16), 0));
+	ck_assert(!stream_snapshot_exceeds_room(MB(100), MB(30), MB(30), MB(60)));
+	ck_assert(stream_snapshot_exceeds_room(MB(100), MB(31), MB(30), MB(60)));
+	ck_assert(stream_snapshot_exceeds_room(MB(100), MB(61), 0, MB(60)));
+	ck_assert(!stream_snapshot_exceeds_room(MB(4), MB(4), MB(16), 0));
 }
 END_TEST
 

@@ -1,0 +1,128 @@
+"""Full syncs from and to a node whose container is little larger than the data, or smaller."""
+import contextlib
+import time
+
+import pytest
+
+from lab import Connection, Down, freeze, wait_until
+from lab.localhost import POLLIS, PORTS, Localhost
+from lab.measure.failover_probe import ask
+from lab.oom import MemoryGroup
+from lab.resp import fields
+
+pytestmark = pytest.mark.long  # each test needs a memory cgroup
+
+P, R = (("127.0.0.1", port) for port in PORTS[:2])
+OPTIONS = ("--save", "", "--enable-debug-command", "yes", "--repl-diskless-sync-delay", "0")
+SLOW = ("--key-load-delay", "1000")
+
+
+def info(address, name):
+    return fields(ask(address, "INFO"))[name]
+
+
+def await_copy():
+    wait_until(lambda: info(R, "master_link_status") == "up" and
+               info(R, "master_repl_offset") == info(P, "master_repl_offset"), "the replica has caught up",
+               tolerate=(Down,))
+    assert ask(R, "DEBUG", "DIGEST") == ask(P, "DEBUG", "DIGEST")
+
+
+@contextlib.contextmanager
+def primary_in_320_mb(size=1000, eal=()):
+    """It has 200 MB of values."""
+    with MemoryGroup() as group, Localhost() as host:
+        group.file("limit_in_bytes", "max").write_text(str(320 << 20))
+        unprivileged, host.prefix = host.prefix, [*group.prefix, *host.prefix]
+        host.node(P[1], *OPTIONS, "--maxmemory", "240mb", "--maxmemory-policy", "allkeys-lru", eal=eal)
+        host.prefix = unprivileged
+        ask(P, "DEBUG", "POPULATE", 200_000_000 // size, "key", size)
+        time.sleep(0.3)  # the manual allows 0.2 s for the node to notice new keys
+        yield host, group
+        assert (group.kills(), info(P, "evicted_keys")) == (0, "0")
+
+
+def overwrite_until_cut_off(host, length):
+    script = "for n = ARGV[1], ARGV[1] + 999 do redis.call('SETRANGE', 'key:' .. n, 0, ARGV[2]) end"
+    with Connection(P, 60) as client:
+        for first in range(0, 200000, 1000):
+            client.call("EVAL", script, 0, first, b"x" * length)
+    wait_until(lambda: "set by the free memory" in host.log(host.nodes[P[1]]), "the log names the limit")
+
+
+@pytest.mark.parametrize("length", (1000, 1), ids=("whole values", "one byte"))
+def test_a_replica_that_freezes_during_its_snapshot_does_not_end_the_primary(length):
+    """The kernel kills Valkey 9.1 or its child here, whose copied pages nothing bounds."""
+    with primary_in_320_mb() as (host, _):
+        replica = host.node(R[1], *OPTIONS, "--replicaof", *P, *SLOW)
+        wait_until(lambda: info(R, "master_sync_in_progress") == "1", "the snapshot is under way")
+        freeze(replica)
+        overwrite_until_cut_off(host, length)
+        replica.kill()
+        replica.wait()
+        host.node(R[1], *OPTIONS, "--replicaof", *P)
+        await_copy()
+
+
+def test_nor_does_a_backup_client_that_stalls():
+    with primary_in_320_mb() as (host, _), Connection(P, 60) as backup:
+        backup.call("REPLCONF", "capa", "eof", "rdb-only", "1")
+        backup.send(("SYNC",))
+        wait_until(lambda: info(P, "rdb_bgsave_in_progress") == "1", "the snapshot is under way")
+        overwrite_until_cut_off(host, 1000)
+
+
+def test_nor_do_deletions_of_short_values_which_the_snapshot_copies():
+    with primary_in_320_mb() as (host, _), Connection(P, 60) as client:
+        host.node(R[1], *OPTIONS, "--replicaof", *P, *SLOW)
+        wait_until(lambda: info(R, "master_sync_in_progress") == "1", "the snapshot is under way")
+        script = "for n = ARGV[1], ARGV[1] + 999, 2 do redis.call('DEL', 'key:' .. n) end"
+        for first in range(0, 200000, 1000):
+            client.call("EVAL", script, 0, first)
+        assert client.call("DBSIZE") == 100000
+
+
+def test_deleting_more_than_the_free_memory_does_not_end_a_sync():
+    with primary_in_320_mb(100000) as (host, _):
+        host.node(R[1], *OPTIONS, "--replicaof", *P, "--key-load-delay", "20000")
+        wait_until(lambda: info(R, "master_sync_in_progress") == "1", "the snapshot is under way")
+        ask(P, "DEL", *(f"key:{n}" for n in range(1500)))
+        ask(R, "CONFIG", "SET", "key-load-delay", 0)
+        await_copy()
+        assert info(P, "sync_full") == "1"
+
+
+def test_a_primary_with_two_lcores_and_hardly_any_room_serves_a_sync():
+    with primary_in_320_mb(eal=("--lcores", "0@0,1@0,2@0", "--")) as (host, group):
+        group.file("limit_in_bytes", "max").write_text(str(group.used() + (20 << 20)))
+        time.sleep(1.3)  # the node reads its limit once a second
+        host.node(R[1], *OPTIONS, "--replicaof", *P)
+        await_copy()
+        assert info(P, "sync_full") == "1"
+
+
+@contextlib.contextmanager
+def sync_into_150_mb(name, keys, *more):
+    with MemoryGroup() as group, Localhost(name) as host:
+        group.file("limit_in_bytes", "max").write_text(str(150 << 20))
+        host.node(P[1], *OPTIONS, "--rdbcompression", "no")
+        ask(P, "DEBUG", "POPULATE", keys, "key", 1000)
+        host.prefix = [*group.prefix, *host.prefix]
+        host.node(R[1], *OPTIONS, *more)
+        ask(R, "SET", "old", "value")
+        ask(R, "REPLICAOF", *P)
+        yield host
+        assert group.kills() == 0
+
+
+@pytest.mark.parametrize("name", (POLLIS, "valkey-9.1"))
+def test_swapdb_needs_room_for_the_data_only_once(name):
+    with sync_into_150_mb(name, 90000, "--repl-diskless-load", "swapdb"):
+        await_copy()
+
+
+def test_more_than_the_container_allows_is_refused():
+    """The kernel kills a stock replica here."""
+    with sync_into_150_mb(POLLIS, 160000) as host:
+        wait_until(lambda: "The old keys are kept" in host.log(host.nodes[R[1]]), "the sync is refused")
+        assert ask(R, "GET", "old") == b"value"
