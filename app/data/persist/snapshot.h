@@ -93,7 +93,7 @@ snapshot_cancel(struct snapshot *snapshot)
 
 /* Reports how many bytes the sink has in the network. So many more may be under way. */
 void snapshot_set_in_flight(struct persist_lcore *l, uint32_t bytes);
-/* Returns the node's memory for snapshots, beyond the parts that one has under way without writes. */
+/* Returns the node's memory for snapshots, beyond the parts that are normally under way. */
 uint64_t snapshot_piled_bytes(const struct persist_lcore *l);
 /* Writes about one part of this lcore's share. Returns true if there was work. */
 bool snapshot_turn(struct persist_lcore *l);

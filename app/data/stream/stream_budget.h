@@ -47,7 +47,8 @@ struct stream_budget {
 
 struct stream_budget stream_budget_of(const struct stream_means *means);
 /* Returns whether a replica that is being sent a snapshot needs too much memory. piled is what
- * writes have added to the snapshot. growth is that of keys and snapshot since room was measured. */
+ * writes have added to the snapshot. growth is that of keys and snapshot since room was
+ * measured. */
 bool stream_snapshot_exceeds_room(uint64_t piled, uint64_t growth, uint64_t stream, uint64_t room);
 /* These return the limit's name in INFO, and its description for the log. */
 const char *stream_limit_name(enum stream_limit limit);

@@ -263,7 +263,7 @@ keyspace_prefetch(struct keyspace *ks, const struct key *const *keys, size_t cou
 
 #define ROOT_READ     384u /* bytes at each end of a collection's first node */
 #define PIECE_BUCKETS 4u   /* at most, unless the table has grown since the cut */
-#define ENTRIES_AHEAD (PIECES_AHEAD * PIECE_BUCKETS * BUCKET_ENTRIES)
+#define ENTRIES_AHEAD ((size_t)PIECES_AHEAD * PIECE_BUCKETS * BUCKET_ENTRIES)
 
 /* Prefetches the piece's buckets, and returns their number. */
 static ALWAYS_INLINE UNLOCKED size_t

@@ -129,7 +129,7 @@ void replica_send_part(struct repl_lcore *l, struct replica *r, struct remote_pa
 
 /* send_stream.c. Sends the stream up to committed, and returns true if anything was sent. */
 bool replica_send_stream(struct repl_lcore *l, struct replica *r, uint64_t committed);
-/* Disconnects the replica if it is being sent a snapshot, and that and the stream fill the memory. */
+/* Disconnects the replica if its snapshot and the stream fill the memory. */
 void replica_limit_snapshot(struct repl_lcore *l, struct replica *r);
 /* Disconnects the replica if it exceeds its output limit, or the stream's budget. */
 void replica_limit_output(struct repl_lcore *l, struct replica *r, uint64_t committed);
