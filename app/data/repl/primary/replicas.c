@@ -558,12 +558,12 @@ replica_turn(struct repl_lcore *l)
 			busy = true;
 			renew_need(l, r);
 		}
-		if (r->without_stream) {
-			replica_limit_snapshot(l, r);
+		if (r->without_stream)
 			busy |= end_if_served(l, r);
-		} else if (state_of(r) >= REPLICA_SNAPSHOT) {
+		else if (state_of(r) >= REPLICA_SNAPSHOT)
 			replica_limit_output(l, r, committed);
-		}
+		if (state_of(r) == REPLICA_SNAPSHOT)
+			replica_limit_snapshot(l, r);
 	}
 	return busy;
 }

@@ -126,10 +126,10 @@ void replica_end_unwanted_snapshot(struct repl_lcore *l);
 /* Queues a part on its connection, which gives the part back when it has been sent. Without memory
  * the replica is cut off, and the part goes back at once. */
 void replica_send_part(struct repl_lcore *l, struct replica *r, struct remote_part *part);
+/* Disconnects the replica if its snapshot and the stream fill the memory. */
+void replica_limit_snapshot(struct repl_lcore *l, struct replica *r);
 
 /* send_stream.c. Sends the stream up to committed, and returns true if anything was sent. */
 bool replica_send_stream(struct repl_lcore *l, struct replica *r, uint64_t committed);
-/* Disconnects the replica if its snapshot and the stream fill the memory. */
-void replica_limit_snapshot(struct repl_lcore *l, struct replica *r);
 /* Disconnects the replica if it exceeds its output limit, or the stream's budget. */
 void replica_limit_output(struct repl_lcore *l, struct replica *r, uint64_t committed);

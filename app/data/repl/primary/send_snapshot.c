@@ -9,7 +9,12 @@
  * snapshot's bytes.
  */
 #include "app/data/repl/primary/replicas_internal.h"
+
+#include <rte_eal.h>
+
+#include "app/db/exec/memory.h"
 #include "proto/base/crc64.h"
+#include "proto/base/elapsed.h"
 #include "proto/base/number.h"
 #include "proto/rdb/writer.h"
 
@@ -240,4 +245,40 @@ replica_begin_full(struct repl_lcore *l, struct replica *first)
 		  server_process(l->server)->id);
 	snapshot_begin(l->persist, &to_replicas, l, first->capa_eof ? SNAPSHOT_AHEAD : UINT32_MAX,
 		       first->reader);
+}
+
+/* Returns how much keys and snapshot have grown since the room was measured. The holes that deleted
+ * keys leave are of no use to the snapshot's buffers, so the two are counted apart. */
+static uint64_t
+growth_unmeasured(const struct repl_lcore *l, struct replica *r)
+{
+	uint64_t measurement = atomic_load(&l->node->retention.measurements);
+	uint64_t keys = keyspace_used(server_keys(l->server));
+	uint64_t buffers = atomic_load(&l->node->group->budget.snapshots);
+	if (r->measurement != measurement) {
+		r->measurement = measurement;
+		r->keys_then = keys;
+		r->buffers_then = buffers;
+	}
+	return elapsed(r->keys_then, keys) + elapsed(r->buffers_then, buffers);
+}
+
+/* Keys and snapshots in reserved hugepages take none of the room. */
+void
+replica_limit_snapshot(struct repl_lcore *l, struct replica *r)
+{
+	char name[REPLICA_NAME_MAX];
+	if (rte_eal_has_hugepages())
+		return;
+	uint64_t growth = growth_unmeasured(l, r), room = atomic_load(&l->node->retention.room);
+	uint64_t stream = stream_on_demand_bytes(&l->node->stream);
+	if (!stream_snapshot_exceeds_room(snapshot_piled_bytes(l->persist), growth, stream, room))
+		return;
+	replica_name(r, name);
+	notes_add(l->notes, NOTE_WARNING,
+		  "The snapshot of replica %s keeps %lu MB, and the stream %lu MB. The limit for "
+		  "both is set by %s",
+		  name, memory_of_snapshots(l->server) >> 20, stream >> 20,
+		  stream_limit_text(STREAM_LIMIT_MEMORY));
+	replica_cut_off(l, r, CUT_BACKLOG);
 }

@@ -2,11 +2,6 @@
  * takes it. */
 #include "app/data/repl/primary/replicas_internal.h"
 
-#include <rte_eal.h>
-
-#include "app/db/exec/memory.h"
-#include "proto/base/elapsed.h"
-
 #define SEND_AHEAD (1u << 20) /* bytes that are queued beside those in flight */
 /* Bytes of one reference. Fewer are copied, so that short writes share an mbuf. */
 #define REFERENCE_MIN 4096u
@@ -134,43 +129,6 @@ cut_off_beyond_budget(struct repl_lcore *l, struct replica *r, uint64_t unsent, 
 	replica_cut_off(l, r, CUT_BACKLOG);
 }
 
-/* Returns how much keys and snapshot have grown since the room was measured. The holes that deleted
- * keys leave are of no use to the snapshot's buffers, so the two are counted apart. */
-static uint64_t
-growth_unmeasured(const struct repl_lcore *l, struct replica *r)
-{
-	uint64_t measurement = atomic_load(&l->node->retention.measurements);
-	uint64_t keys = keyspace_used(server_keys(l->server));
-	uint64_t buffers = atomic_load(&l->node->group->budget.snapshots);
-	if (r->measurement != measurement) {
-		r->measurement = measurement;
-		r->keys_then = keys;
-		r->buffers_then = buffers;
-	}
-	return elapsed(r->keys_then, keys) + elapsed(r->buffers_then, buffers);
-}
-
-/* Keys and snapshots in reserved hugepages take none of the room. */
-void
-replica_limit_snapshot(struct repl_lcore *l, struct replica *r)
-{
-	char name[REPLICA_NAME_MAX];
-	if (state_of(r) != REPLICA_SNAPSHOT || rte_eal_has_hugepages())
-		return;
-	uint64_t growth = growth_unmeasured(l, r), room = atomic_load(&l->node->retention.room);
-	uint64_t stream = stream_on_demand_bytes(&l->node->stream);
-	if (!stream_snapshot_exceeds_room(snapshot_piled_bytes(l->persist), growth, stream, room))
-		return;
-	replica_name(r, name);
-	notes_add(l->notes, NOTE_WARNING,
-		  "The snapshot of replica %s keeps %lu MB, and the stream %lu MB. The limit for "
-		  "both is "
-		  "set by %s",
-		  name, memory_of_snapshots(l->server) >> 20, stream >> 20,
-		  stream_limit_text(STREAM_LIMIT_MEMORY));
-	replica_cut_off(l, r, CUT_BACKLOG);
-}
-
 /* A replica has no output buffer of its own. The limits are for what the stream still keeps for it.
  * Neither its snapshot nor the bytes that its connection has taken count, as in Redis. The hard
  * limit is at least the backlog, as in Redis's checkClientOutputBufferLimits(). Until the replica
@@ -189,8 +147,6 @@ replica_limit_output(struct repl_lcore *l, struct replica *r, uint64_t committed
 		replica_cut_off(l, r, CUT_OUTPUT_LIMIT);
 	else if (unsent > budget || r->sent < stream_oldest(&l->node->stream))
 		cut_off_beyond_budget(l, r, unsent, budget);
-	else
-		replica_limit_snapshot(l, r);
 }
 
 /* Returns whether the rest of the send queue waits for the replica or the path, and would still be
