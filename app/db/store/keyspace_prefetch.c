@@ -304,20 +304,18 @@ read_whole_buckets(const struct keyspace *ks, struct wanted *wanted, size_t coun
 		__builtin_memcpy(&b, wanted[i].bucket, sizeof(b));
 		if (!is_current(&wanted[i], true))
 			continue;
-		bool is_chained = b.count == BUCKET_CHAINED;
 		uint32_t slot = (uint32_t)(wanted[i].table - ks->database->tables);
 		uint64_t from_ms = slot_expiry_of_slot(&ks->shared->expiry, slot);
-		unsigned used = is_chained ? BUCKET_ENTRIES - 1 : b.count;
-		for (unsigned k = 0; k < used && k < BUCKET_ENTRIES; k++) {
+		for (unsigned k = 0; k < entries_in(&b) && k < BUCKET_ENTRIES; k++) {
 			if (link_due_ms(b.at[k], from_ms) > due_ms)
 				continue;
 			entries[(*found)++] = link_target(b.at[k]);
 			prefetch_entry(link_target(b.at[k]), false);
 		}
-		if (!is_chained)
+		if (next_in_chain(&b) == NULL)
 			continue;
 		wanted[left] = wanted[i];
-		wanted[left].bucket = link_target(b.at[BUCKET_ENTRIES - 1]);
+		wanted[left].bucket = next_in_chain(&b);
 		prefetch_line(wanted[left++].bucket);
 	}
 	return left;
