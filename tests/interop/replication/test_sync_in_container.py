@@ -4,28 +4,16 @@ import time
 
 import pytest
 
-from lab import Connection, Down, freeze, wait_until
-from lab.localhost import POLLIS, PORTS, Localhost
+from interop.replication.test_kept_stream import P, R, await_copy, info
+from lab import Connection, freeze, wait_until
+from lab.localhost import POLLIS, Localhost
 from lab.measure.failover_probe import ask
 from lab.oom import MemoryGroup
-from lab.resp import fields
 
 pytestmark = pytest.mark.long  # each test needs a memory cgroup
 
-P, R = (("127.0.0.1", port) for port in PORTS[:2])
-OPTIONS = ("--save", "", "--enable-debug-command", "yes", "--repl-diskless-sync-delay", "0")
+OPTIONS = ("--save", "", "--enable-debug-command", "yes")
 SLOW = ("--key-load-delay", "1000")
-
-
-def info(address, name):
-    return fields(ask(address, "INFO"))[name]
-
-
-def await_copy():
-    wait_until(lambda: info(R, "master_link_status") == "up" and
-               info(R, "master_repl_offset") == info(P, "master_repl_offset"), "the replica has caught up",
-               tolerate=(Down,))
-    assert ask(R, "DEBUG", "DIGEST") == ask(P, "DEBUG", "DIGEST")
 
 
 @contextlib.contextmanager
@@ -37,7 +25,6 @@ def primary_in_320_mb(size=1000, eal=()):
         host.node(P[1], *OPTIONS, "--maxmemory", "240mb", "--maxmemory-policy", "allkeys-lru", eal=eal)
         host.prefix = unprivileged
         ask(P, "DEBUG", "POPULATE", 200_000_000 // size, "key", size)
-        time.sleep(0.3)  # the manual allows 0.2 s for the node to notice new keys
         yield host, group
         assert (group.kills(), info(P, "evicted_keys")) == (0, "0")
 
@@ -61,7 +48,7 @@ def test_a_replica_that_freezes_during_its_snapshot_does_not_end_the_primary(len
         replica.kill()
         replica.wait()
         host.node(R[1], *OPTIONS, "--replicaof", *P)
-        await_copy()
+        await_copy(P, R)
 
 
 def test_nor_does_a_backup_client_that_stalls():
@@ -88,7 +75,7 @@ def test_deleting_more_than_the_free_memory_does_not_end_a_sync():
         wait_until(lambda: info(R, "master_sync_in_progress") == "1", "the snapshot is under way")
         ask(P, "DEL", *(f"key:{n}" for n in range(1500)))
         ask(R, "CONFIG", "SET", "key-load-delay", 0)
-        await_copy()
+        await_copy(P, R)
         assert info(P, "sync_full") == "1"
 
 
@@ -97,7 +84,7 @@ def test_a_primary_with_two_lcores_and_hardly_any_room_serves_a_sync():
         group.file("limit_in_bytes", "max").write_text(str(group.used() + (20 << 20)))
         time.sleep(1.3)  # the node reads its limit once a second
         host.node(R[1], *OPTIONS, "--replicaof", *P)
-        await_copy()
+        await_copy(P, R)
         assert info(P, "sync_full") == "1"
 
 
@@ -118,7 +105,7 @@ def sync_into_150_mb(name, keys, *more):
 @pytest.mark.parametrize("name", (POLLIS, "valkey-9.1"))
 def test_swapdb_needs_room_for_the_data_only_once(name):
     with sync_into_150_mb(name, 90000, "--repl-diskless-load", "swapdb"):
-        await_copy()
+        await_copy(P, R)
 
 
 def test_more_than_the_container_allows_is_refused():
