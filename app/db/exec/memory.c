@@ -15,6 +15,7 @@
 #define SMALL_DEBT         (INT64_C(256) << 10) /* no write waits for less */
 #define VICTIMS_MIN        2u /* a call or a tick may evict so many although the share is spent */
 #define VICTIMS_PER_CLOCK  8u
+#define SHARE_VICTIMS      (SHARE_UNITS / EVICT_UNITS)
 #define HURRIED_US         30u  /* of eviction in a tick while frames wait */
 #define TURN_MOVES         128u /* steps of defrag_step() */
 #define CALL_MOVES_MAX     16384u
@@ -356,13 +357,14 @@ yields_to_frames(const struct server *server, uint64_t started)
 			       turn_job_ticks(server));
 }
 
-/* Evicts within the turn's share, while the node is over its limit. Returns false if it stays there
- * and nothing more can be freed. */
+/* Evicts within the turn's share, while the node is over its limit. A tick passes no call. Returns
+ * false if the node stays over its limit, and nothing more can be freed. */
 static bool
-evict_some(struct server *server, bool for_call)
+evict_some(struct server *server, const struct call *call)
 {
 	uint64_t started = server_ticks(server);
-	bool evicted = true, over = true;
+	bool evicted = true, over = true, for_call = call != NULL;
+	bool is_large = for_call && argument_bytes(call) >= SMALL_WRITE;
 	bool has_not_waited = for_call && is_deep_in_debt(server);
 	turn_mark_at(server, for_call ? PHASE_COMMAND : PHASE_OTHER, started);
 	for (unsigned n = 1; evicted && over; n++) {
@@ -371,8 +373,10 @@ evict_some(struct server *server, bool for_call)
 		if (n > VICTIMS_MIN && turn_is_spent(server) &&
 		    !(has_not_waited && is_deep_in_debt(server)))
 			break;
-		if (!for_call && yields_to_frames(server, started))
+		if (!for_call && (server->memory.early_victims + n > SHARE_VICTIMS ||
+				  yields_to_frames(server, started)))
 			break;
+		server->memory.early_victims += is_large;
 		evicted = evict_one(server, for_call && is_urgent(server));
 		if (!for_call)
 			server_unlock(server);
@@ -512,7 +516,7 @@ make_room(struct server *server, const struct call *call)
 		return true;
 	if (!made) {
 		timing_begin_early(server, call);
-		made = eviction_helps(server) ? evict_some(server, true) : release_for_call(server);
+		made = eviction_helps(server) ? evict_some(server, call) : release_for_call(server);
 	}
 	return (made && fits(server, call)) || (call->session->flags & SESSION_PRIMARY) != 0;
 }
@@ -704,5 +708,6 @@ memory_tick(struct server *server)
 		look_for_unused_database(server);
 	set_over(server, over && eviction_helps(server));
 	if (server->memory.over)
-		evict_some(server, false);
+		evict_some(server, NULL);
+	server->memory.early_victims = 0;
 }

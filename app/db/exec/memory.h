@@ -15,6 +15,9 @@
  *   *debt*. While there is one, large writes wait between turns, without locks. While it is above
  *   1/16 of the limit, all writes do, and one that cannot wait evicts it at once. In a node that
  *   grows, scripts wait above 1/1024.
+ * - Rule "One share of eviction". What large writes have evicted counts against the share of the
+ *   next tick, so other clients do not wait for both. That of small writes does not, since they
+ *   would not wait for the debt that a shorter tick leaves.
  * - A replica does not evict, unless replica-ignore-maxmemory is no. Its primary's commands are
  *   never refused.
  * - Rule "No eviction in a pause". While writes are paused, nothing is evicted and nothing is
@@ -68,6 +71,7 @@ struct memory_member {
 	uint64_t snapshot_bytes; /* bytes of a snapshot's buffers (rule "Uncounted memory") */
 	uint64_t moves_owed;     /* steps of defragmentation that writes have made necessary */
 	int64_t used_when_even;  /* bytes; what was added since is the eviction debt */
+	uint64_t early_victims;  /* of large writes since the last tick */
 	/* Bytes of writes that have yet to free deleted data (rule "Writes free deleted data"). */
 	size_t added;
 	uint64_t waste_since_us, defrag_at_us; /* these pace defragmentation without a shortage */

@@ -523,6 +523,34 @@ START_TEST(one_turn_evicts_as_much_as_its_commands_have_added)
 }
 END_TEST
 
+/* Returns how many keys a write and the tick of its turn evict from a cache that is too full. */
+static uint64_t
+evicted_in_turn_of(struct session_fixture *t, unsigned value_bytes)
+{
+	static const uint8_t value[4096];
+	uint64_t before = t->server->counters.evicted_keys;
+	turn_begin(t->server, 0);
+	session_fixture_identify(t, "SET k v");
+	t->argv[2] = (struct span){value, value_bytes};
+	session_fixture_writer(t);
+	dispatch(t->server, &t->call, &t->writer);
+	ck_assert_str_eq(session_fixture_reply(t), "+OK\r\n");
+	server_tick(t->server, SHARE_US);
+	return t->server->counters.evicted_keys - before;
+}
+
+/* See memory.h "One share of eviction". */
+START_TEST(a_large_write_and_its_tick_evict_for_one_share_together)
+{
+	struct session_fixture *t = open_alone("allkeys-random");
+	fill(t, 0, 10 * KEYS, "");
+	limit(t, memory_used(t->server) / 2);
+	ck_assert_uint_eq(evicted_in_turn_of(t, 4096), EVICT_TURN_MAX);
+	ck_assert_uint_eq(evicted_in_turn_of(t, 4000), 2 * EVICT_TURN_MAX);
+	session_fixture_close(t);
+}
+END_TEST
+
 static uint64_t
 tick_at_every_look(void)
 {
@@ -875,6 +903,7 @@ main(void)
 		a_reader_without_memory_for_its_name_gets_an_error,
 		a_volatile_policy_refuses_when_nothing_expires,
 		replicas_hear_of_an_eviction_before_its_cause, lowering_maxmemory_evicts_in_steps,
+		a_large_write_and_its_tick_evict_for_one_share_together,
 		one_turn_evicts_as_much_as_its_commands_have_added,
 		a_call_or_a_tick_stops_evicting_when_its_time_is_up,
 		eviction_yields_to_waiting_frames_but_keeps_its_share_beside_commands,
