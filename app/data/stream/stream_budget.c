@@ -39,7 +39,7 @@ stream_budget_of(const struct stream_means *m)
 {
 	uint64_t by_data = RTE_MAX(m->data, SYNC_LEAST);
 	uint64_t output_limit = m->output_limit != 0 ? m->output_limit : STREAM_BUDGET_BASE;
-	uint64_t of_now = RTE_MIN(output_limit, m->room / 4 * 3);
+	uint64_t of_now = RTE_MIN(output_limit, m->room_with_swap / 4 * 3);
 	uint64_t of_later = m->room > m->keys_growth ? (m->room - m->keys_growth) / 2 : 0;
 	struct stream_bound all = {by_data, STREAM_LIMIT_DATA};
 	if (m->output_limit != 0)

@@ -9,6 +9,8 @@
  * - Rule "Room for old values". A snapshot keeps the old value of each key that is written, which
  *   can fill a container between two measurements. So a replica that delays a snapshot is cut off
  *   as soon as those values and the stream exceed the room.
+ * - Free swap counts as room for the output limit and for old values, where Redis would use it too.
+ *   Nothing is swapped out for a longer stream, or for an absent replica.
  * - The backlog is always kept, because the operator has sized the node for it.
  */
 #pragma once
@@ -28,8 +30,9 @@ enum stream_limit {
 
 struct stream_means { /* in bytes */
 	uint64_t data;
-	uint64_t room;        /* below the limit of the container or machine, without the stream */
-	uint64_t keys_growth; /* the part of that which the keys may still take */
+	uint64_t room; /* below the limit of the container or machine, without the stream */
+	uint64_t room_with_swap;
+	uint64_t keys_growth; /* the part of room which the keys may still take */
 	uint64_t addresses;   /* stream_capacity() */
 	uint64_t backlog;
 	uint64_t output_limit; /* the operator's; UINT64_MAX: unlimited; 0: the default applies */

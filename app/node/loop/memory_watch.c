@@ -25,6 +25,7 @@
 #define STATUS_BYTES 16384 /* the file lists the user's groups first */
 /* A cgroup also counts page tables, socket buffers and the spare keeper. */
 #define UNSEEN_BYTES (UINT64_C(16) << 20)
+#define NEAR_BYTES   (UINT64_C(128) << 20)
 
 static uint64_t
 bytes_after(const char *status, const char *label)
@@ -50,6 +51,14 @@ find_ceiling(struct memory_watch *watch)
 	uint64_t available = limits_available();
 	if (available > 0)
 		watch->ceiling = RTE_MIN(limits_of_cgroups(), watch->ordinary + available);
+	watch->free_swap = limits_free_swap();
+}
+
+/* Near its ceiling a node uses up swap as fast as it grows, so each measurement looks at that. */
+static bool
+may_be_swapping(const struct memory_watch *watch)
+{
+	return watch->free_swap > 0 && watch->ordinary + NEAR_BYTES > watch->ceiling;
 }
 
 static void
@@ -62,6 +71,8 @@ tell_stream(const struct local_node *node)
 	uint64_t others = elapsed(stream_on_demand_bytes(&repl->stream), watch->ordinary);
 	uint64_t growth = elapsed(budget_taken(&node->group.budget), node->config->maxmemory);
 	atomic_store(&repl->retention.room, elapsed(others + UNSEEN_BYTES, watch->ceiling));
+	atomic_store(&repl->retention.room_with_swap,
+		     elapsed(others + UNSEEN_BYTES, watch->ceiling + watch->free_swap));
 	atomic_store(&repl->retention.keys_growth, rte_eal_has_hugepages() ? 0 : growth);
 	atomic_fetch_add(&repl->retention.measurements, 1);
 }
@@ -95,7 +106,7 @@ memory_watch_turn(struct local_node *node)
 	}
 	if (now_us >= watch->measure_at_us) {
 		measure(watch);
-		if (now_us >= watch->ceiling_at_us) {
+		if (now_us >= watch->ceiling_at_us || may_be_swapping(watch)) {
 			find_ceiling(watch);
 			watch->ceiling_at_us = now_us + CEILING_US;
 		}

@@ -18,6 +18,7 @@ struct memory_watch {
 	enum memory_pass pass;
 	uint64_t ordinary; /* the resident bytes outside reserved hugepages */
 	uint64_t ceiling;  /* what the container and the machine allow of those; 0: unknown */
+	uint64_t free_swap;
 	uint64_t step_at_us, measure_at_us, limits_at_us, ceiling_at_us;
 };
 

@@ -24,7 +24,7 @@ static struct {
 	size_t size;
 	_Atomic size_t used;
 	_Atomic size_t ceiling; /* of used, as mapping_limit() has last found it */
-	_Atomic bool ends_by_kill;
+	_Atomic size_t excess_max;
 } mapping;
 /* NOLINTEND(cppcoreguidelines-avoid-non-const-global-variables) */
 
@@ -130,14 +130,15 @@ mapping_limit(void)
 	ceiling = RTE_MAX(ceiling, used);
 	mapping.ceiling = ceiling;
 	uint64_t resident_max = limits_of_cgroups();
-	mapping.ends_by_kill = resident_max < ceiling;
+	mapping.excess_max =
+		resident_max < ceiling ? limits_used_swap() + limits_free_swap() : SIZE_MAX;
 	return RTE_MIN(ceiling, resident_max);
 }
 
-bool
-mapping_ends_by_kill(void)
+size_t
+mapping_excess_max(void)
 {
-	return mapping.ends_by_kill;
+	return mapping.is_chosen ? mapping.excess_max : SIZE_MAX;
 }
 
 size_t

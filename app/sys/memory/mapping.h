@@ -25,9 +25,9 @@ void *mapping_grow(size_t size);
  * the process. From now on, mapping_grow() leaves the heap its room under those limits
  * (reservation.h). It reads files. */
 size_t mapping_limit(void);
-/* Returns whether that limit was the machine's or the cgroup's. The kernel then refuses nothing,
- * but kills the node, so the overdraft adds no room. */
-bool mapping_ends_by_kill(void);
+/* Returns how far the overdraft can take the node beyond that limit. At the machine's or the
+ * cgroup's, that is the swap, after which the kernel kills the node. Otherwise it is SIZE_MAX. */
+size_t mapping_excess_max(void);
 /* Returns how large another mapping that is mostly unused may be. That is SIZE_MAX, unless the node
  * grows and unused pages count against a limit, which the keys would then reach earlier. */
 size_t mapping_allowance(void);

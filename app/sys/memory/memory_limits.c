@@ -1,6 +1,7 @@
 /* app/sys/memory/memory_limits.c - reads /proc and both versions of the cgroup file system. */
 #include "app/sys/memory/memory_limits.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,8 +10,12 @@
 
 #include <rte_common.h>
 
+#include "proto/base/elapsed.h"
+
 #define LINE_BYTES        512
 #define OVERCOMMIT_STRICT 2
+#define ROOT_V1           "/sys/fs/cgroup/memory"
+#define ROOT_V2           "/sys/fs/cgroup"
 
 /* Reads the first line that contains label. Returns what follows the label, or NULL. */
 static char *
@@ -35,24 +40,66 @@ number_in(const char *path, const char *label)
 	return number != NULL ? strtoull(number, NULL, 10) : 0;
 }
 
+/* Returns the number in a group's file, or UINT64_MAX if it says "max" or cannot be read. */
 static uint64_t
-within(uint64_t bytes, const char *limit_path)
+number_of(const char *group, const char *file)
 {
-	uint64_t limit = number_in(limit_path, "");
-	return limit > 0 ? RTE_MIN(bytes, limit) : bytes;
+	char line[LINE_BYTES], path[3 * LINE_BYTES];
+	snprintf(path, sizeof(path), "%s/%s", group, file);
+	const char *number = find_line(path, "", line);
+	return number != NULL && isdigit((unsigned char)*number) ? strtoull(number, NULL, 10)
+								 : UINT64_MAX;
+}
+
+/* These return what one group allows. */
+static uint64_t
+memory_of_v2(const char *group)
+{
+	return number_of(group, "memory.max");
+}
+
+static uint64_t
+memory_of_v1(const char *group)
+{
+	return number_of(group, "memory.limit_in_bytes");
+}
+
+static uint64_t
+free_swap_of_v2(const char *group)
+{
+	uint64_t limit = number_of(group, "memory.swap.max");
+	return limit == UINT64_MAX ? limit
+				   : elapsed(number_of(group, "memory.swap.current"), limit);
+}
+
+/* Version 1 limits memory and swap together. With a swappiness of 0, it swaps nothing at its
+ * limit. */
+static uint64_t
+free_swap_of_v1(const char *group)
+{
+	char path[3 * LINE_BYTES];
+	uint64_t memory = memory_of_v1(group);
+	if (memory >= limits_physical_memory())
+		return UINT64_MAX;
+	if (number_of(group, "memory.swappiness") == 0)
+		return 0;
+	snprintf(path, sizeof(path), "%s/memory.stat", group);
+	return elapsed(memory + number_in(path, "total_swap "),
+		       number_of(group, "memory.memsw.limit_in_bytes"));
 }
 
 /* Applies the limits of our control group, and of those above it. */
 static uint64_t
-within_hierarchy(uint64_t bytes, const char *label, const char *root, const char *file)
+within_hierarchy(uint64_t bytes, const char *label, const char *root,
+		 uint64_t (*limit_of)(const char *group))
 {
 	char line[LINE_BYTES], path[2 * LINE_BYTES], top[] = "";
 	char *group = find_line("/proc/self/cgroup", label, line);
 	group = group != NULL ? group : top;
 	for (char *end = strchrnul(group, '\n'); end != NULL; end = strrchr(group, '/')) {
 		*end = '\0';
-		snprintf(path, sizeof(path), "%s%s/%s", root, group, file);
-		bytes = within(bytes, path);
+		snprintf(path, sizeof(path), "%s%s", root, group);
+		bytes = RTE_MIN(bytes, limit_of(path));
 	}
 	return bytes;
 }
@@ -60,9 +107,8 @@ within_hierarchy(uint64_t bytes, const char *label, const char *root, const char
 static uint64_t
 within_cgroups(uint64_t bytes)
 {
-	bytes = within_hierarchy(bytes, "0::", "/sys/fs/cgroup", "memory.max");
-	return within_hierarchy(bytes, ":memory:", "/sys/fs/cgroup/memory",
-				"memory.limit_in_bytes");
+	bytes = within_hierarchy(bytes, "0::", ROOT_V2, memory_of_v2);
+	return within_hierarchy(bytes, ":memory:", ROOT_V1, memory_of_v1);
 }
 
 uint64_t
@@ -119,6 +165,27 @@ limits_unused(void)
 {
 	return RTE_MIN(number_in("/proc/meminfo", "MemAvailable:") * 1024,
 		       left_of(limits_of_cgroups(), "/proc/self/status", "VmRSS:"));
+}
+
+/* Version 2 has no swappiness of its own. With the machine's at 0, a group at its limit does not
+ * swap. */
+uint64_t
+limits_free_swap(void)
+{
+	uint64_t bytes = number_in("/proc/meminfo", "SwapFree:") * 1024;
+	if (bytes == 0)
+		return 0;
+	if (number_in("/proc/sys/vm/swappiness", "") == 0 &&
+	    within_hierarchy(UINT64_MAX, "0::", ROOT_V2, memory_of_v2) < limits_physical_memory())
+		return 0;
+	bytes = within_hierarchy(bytes, "0::", ROOT_V2, free_swap_of_v2);
+	return within_hierarchy(bytes, ":memory:", ROOT_V1, free_swap_of_v1);
+}
+
+uint64_t
+limits_used_swap(void)
+{
+	return number_in("/proc/self/status", "VmSwap:") * 1024;
 }
 
 uint64_t

@@ -14,4 +14,8 @@ uint64_t limits_free_commitment(void);
 uint64_t limits_available(void);
 /* The same, but without the part of that limit which this process has used. */
 uint64_t limits_unused(void);
+/* The first is how much more the kernel would swap out before it kills this process. The second is
+ * the private memory that it has swapped out. */
+uint64_t limits_free_swap(void);
+uint64_t limits_used_swap(void);
 uint64_t limits_free_hugepages(void);

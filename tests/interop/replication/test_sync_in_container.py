@@ -1,5 +1,6 @@
 """Full syncs from and to a node whose container is little larger than the data, or smaller."""
 import contextlib
+import signal
 import time
 
 import pytest
@@ -8,7 +9,7 @@ from interop.replication.test_kept_stream import P, R, await_copy, info
 from lab import Connection, freeze, wait_until
 from lab.localhost import POLLIS, Localhost
 from lab.measure.failover_probe import ask
-from lab.oom import MemoryGroup
+from lab.oom import MemoryGroup, swap_file
 
 pytestmark = pytest.mark.long  # each test needs a memory cgroup
 
@@ -17,10 +18,10 @@ SLOW = ("--key-load-delay", "1000")
 
 
 @contextlib.contextmanager
-def primary_in_320_mb(size=1000, eal=()):
+def primary_in_320_mb(size=1000, eal=(), name=POLLIS, swap_mb=0):
     """It has 200 MB of values."""
-    with MemoryGroup() as group, Localhost() as host:
-        group.file("limit_in_bytes", "max").write_text(str(320 << 20))
+    with MemoryGroup() as group, Localhost(name) as host:
+        group.limit(320 << 20, swap_mb << 20)
         unprivileged, host.prefix = host.prefix, [*group.prefix, *host.prefix]
         host.node(P[1], *OPTIONS, "--maxmemory", "240mb", "--maxmemory-policy", "allkeys-lru", eal=eal)
         host.prefix = unprivileged
@@ -29,11 +30,22 @@ def primary_in_320_mb(size=1000, eal=()):
         assert (group.kills(), info(P, "evicted_keys")) == (0, "0")
 
 
-def overwrite_until_cut_off(host, length):
+def freeze_in_sync(host):
+    replica = host.node(R[1], *OPTIONS, "--replicaof", *P, *SLOW)
+    wait_until(lambda: info(R, "master_sync_in_progress") == "1", "the snapshot is under way")
+    freeze(replica)
+    return replica
+
+
+def overwrite(length):
     script = "for n = ARGV[1], ARGV[1] + 999 do redis.call('SETRANGE', 'key:' .. n, 0, ARGV[2]) end"
     with Connection(P, 60) as client:
         for first in range(0, 200000, 1000):
             client.call("EVAL", script, 0, first, b"x" * length)
+
+
+def overwrite_until_cut_off(host, length):
+    overwrite(length)
     wait_until(lambda: "set by the free memory" in host.log(host.nodes[P[1]]), "the log names the limit")
 
 
@@ -41,9 +53,7 @@ def overwrite_until_cut_off(host, length):
 def test_a_replica_that_freezes_during_its_snapshot_does_not_end_the_primary(length):
     """The kernel kills Valkey 9.1 or its child here, whose copied pages nothing bounds."""
     with primary_in_320_mb() as (host, _):
-        replica = host.node(R[1], *OPTIONS, "--replicaof", *P, *SLOW)
-        wait_until(lambda: info(R, "master_sync_in_progress") == "1", "the snapshot is under way")
-        freeze(replica)
+        replica = freeze_in_sync(host)
         overwrite_until_cut_off(host, length)
         replica.kill()
         replica.wait()
@@ -81,7 +91,7 @@ def test_deleting_more_than_the_free_memory_does_not_end_a_sync():
 
 def test_a_primary_with_two_lcores_and_hardly_any_room_serves_a_sync():
     with primary_in_320_mb(eal=("--lcores", "0@0,1@0,2@0", "--")) as (host, group):
-        group.file("limit_in_bytes", "max").write_text(str(group.used() + (20 << 20)))
+        group.limit(group.used() + (20 << 20))
         time.sleep(1.3)  # the node reads its limit once a second
         host.node(R[1], *OPTIONS, "--replicaof", *P)
         await_copy(P, R)
@@ -89,9 +99,9 @@ def test_a_primary_with_two_lcores_and_hardly_any_room_serves_a_sync():
 
 
 @contextlib.contextmanager
-def sync_into_150_mb(name, keys, *more):
+def sync_into_150_mb(name, keys, *more, swap_mb=0):
     with MemoryGroup() as group, Localhost(name) as host:
-        group.file("limit_in_bytes", "max").write_text(str(150 << 20))
+        group.limit(150 << 20, swap_mb << 20)
         host.node(P[1], *OPTIONS, "--rdbcompression", "no")
         ask(P, "DEBUG", "POPULATE", keys, "key", 1000)
         host.prefix = [*group.prefix, *host.prefix]
@@ -113,3 +123,37 @@ def test_more_than_the_container_allows_is_refused():
     with sync_into_150_mb(POLLIS, 160000) as host:
         wait_until(lambda: "The old keys are kept" in host.log(host.nodes[R[1]]), "the sync is refused")
         assert ask(R, "GET", "old") == b"value"
+
+
+@pytest.mark.alone  # the swap is the whole machine's
+class TestWithSwap:
+    @pytest.fixture(autouse=True)
+    def swap(self):
+        with swap_file(1 << 30):
+            yield
+
+    def test_a_replica_loads_more_than_its_memory(self):
+        """So do 0.3.0 and Valkey 9.1, though the kernel kills Valkey in 1 of 3 runs with swap to spare."""
+        with sync_into_150_mb(POLLIS, 160000, swap_mb=150):
+            await_copy(P, R)
+
+    @pytest.mark.parametrize("swap_mb", (0, 1))
+    def test_a_replica_does_not_count_on_swap_that_its_container_lacks(self, swap_mb):
+        with sync_into_150_mb(POLLIS, 160000, swap_mb=swap_mb) as host:
+            wait_until(lambda: "The old keys are kept" in host.log(host.nodes[R[1]]), "the sync is refused")
+
+    @pytest.mark.parametrize("name", (POLLIS, "valkey-9.1"))
+    def test_a_primary_keeps_old_values_there(self, name):
+        with primary_in_320_mb(name=name, swap_mb=320) as (host, _):
+            replica = freeze_in_sync(host)
+            overwrite(1)
+            replica.send_signal(signal.SIGCONT)
+            ask(R, "CONFIG", "SET", "key-load-delay", 0)
+            await_copy(P, R)
+            assert info(P, "sync_full") == "1"
+
+    @pytest.mark.parametrize("swap_mb", (0, 100))
+    def test_a_frozen_replica_is_cut_off_before_the_swap_is_full(self, swap_mb):
+        with primary_in_320_mb(swap_mb=swap_mb) as (host, _):
+            freeze_in_sync(host)
+            overwrite_until_cut_off(host, 1000)

@@ -22,6 +22,7 @@ void
 retention_init(struct repl *repl)
 {
 	atomic_init(&repl->retention.room, UINT64_MAX);
+	atomic_init(&repl->retention.room_with_swap, UINT64_MAX);
 	atomic_init(&repl->retention.budget, STREAM_BUDGET_BASE);
 }
 
@@ -53,6 +54,7 @@ renew_budget(struct repl_lcore *l)
 	struct stream_means means = {
 		.data = size_of_data(repl),
 		.room = atomic_load(&repl->retention.room),
+		.room_with_swap = atomic_load(&repl->retention.room_with_swap),
 		.keys_growth = atomic_load(&repl->retention.keys_growth),
 		.addresses = stream_capacity(&repl->stream),
 		.backlog = atomic_load(&repl->stream.backlog),

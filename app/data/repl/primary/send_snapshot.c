@@ -270,7 +270,8 @@ replica_limit_snapshot(struct repl_lcore *l, struct replica *r)
 	char name[REPLICA_NAME_MAX];
 	if (rte_eal_has_hugepages())
 		return;
-	uint64_t growth = growth_unmeasured(l, r), room = atomic_load(&l->node->retention.room);
+	uint64_t growth = growth_unmeasured(l, r);
+	uint64_t room = atomic_load(&l->node->retention.room_with_swap);
 	uint64_t stream = stream_on_demand_bytes(&l->node->stream);
 	if (!stream_snapshot_exceeds_room(snapshot_piled_bytes(l->persist), growth, stream, room))
 		return;

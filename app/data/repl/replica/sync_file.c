@@ -23,6 +23,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <rte_common.h>
+
 #include "app/sys/memory/mapping.h"
 #include "app/sys/threads/folder.h"
 #include "app/sys/threads/log.h"
@@ -167,7 +169,7 @@ is_too_large(const struct repl_lcore *l)
 	uint64_t capacity = server_group(l->server)->capacity;
 	if (o == NULL || capacity == 0)
 		return false;
-	uint64_t overdraft = mapping_ends_by_kill() ? 0 : o->size;
+	uint64_t overdraft = RTE_MIN(o->size, mapping_excess_max());
 	uint64_t room =
 		l->primary_link->lacked_memory ? atomic_load(&o->capacity) : capacity + overdraft;
 	if (l->primary_link->keys.memory_needed <= room)

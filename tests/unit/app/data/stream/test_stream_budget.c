@@ -32,6 +32,7 @@ START_TEST(the_least_limit_decides)
 		struct stream_budget budget = stream_budget_of(
 			&(struct stream_means){.data = MB(rows[i].data),
 					       .room = MB(rows[i].room),
+					       .room_with_swap = MB(rows[i].room),
 					       .keys_growth = MB(rows[i].growth),
 					       .addresses = MB(4000),
 					       .backlog = MB(16),
@@ -40,6 +41,19 @@ START_TEST(the_least_limit_decides)
 		ck_assert_uint_eq(budget.absent.bytes, MB(rows[i].for_absent));
 		ck_assert_str_eq(stream_limit_name(budget.connected.limit), rows[i].limit);
 	}
+}
+END_TEST
+
+START_TEST(swap_is_used_only_up_to_the_output_limit)
+{
+	struct stream_budget budget =
+		stream_budget_of(&(struct stream_means){.data = MB(3000),
+							.room = MB(60),
+							.room_with_swap = MB(8000),
+							.addresses = MB(4000),
+							.backlog = MB(16)});
+	ck_assert_uint_eq(budget.connected.bytes, MB(256));
+	ck_assert_uint_eq(budget.absent.bytes, MB(30));
 }
 END_TEST
 
@@ -56,5 +70,6 @@ int
 main(void)
 {
 	return RUN_CASES("stream budget", the_least_limit_decides,
+			 swap_is_used_only_up_to_the_output_limit,
 			 a_snapshot_and_its_stream_share_the_room);
 }
