@@ -43,8 +43,12 @@ class MemoryGroup:
     The group uses no swap, unless limit() gives it some.
     """
 
+    def __init__(self, parent: "MemoryGroup | None" = None) -> None:
+        if parent and parent.is_v2:
+            (parent.path / "cgroup.subtree_control").write_text("+memory")
+        self.path: pathlib.Path = (parent.path if parent else own_group()) / f"pollis-oom{os.getpid()}"
+
     def __enter__(self) -> Self:
-        self.path = own_group() / f"pollis-oom{os.getpid()}"
         try:
             self.path.mkdir()
         except OSError as error:
@@ -52,7 +56,7 @@ class MemoryGroup:
         if not (self.path / "memory.stat").exists():
             self.path.rmdir()
             raise Missing(f"{self.path.parent} does not pass on the memory controller")
-        self.is_v2 = (self.path / "memory.max").exists()
+        self.is_v2: bool = (self.path / "memory.max").exists()
         if (swap := self.file("swappiness", "swap.max")).exists():
             swap.write_text("0")
         self.prefix = ["sh", "-c", 'echo $$ > "$0" && exec "$@"',

@@ -72,8 +72,13 @@ free_swap_of_v2(const char *group)
 				   : elapsed(number_of(group, "memory.swap.current"), limit);
 }
 
-/* Version 1 limits memory and swap together. With a swappiness of 0, it swaps nothing at its
- * limit. */
+static uint64_t
+swappiness_of_v1(const char *group)
+{
+	return number_of(group, "memory.swappiness");
+}
+
+/* Version 1 limits memory and swap together. */
 static uint64_t
 free_swap_of_v1(const char *group)
 {
@@ -81,8 +86,6 @@ free_swap_of_v1(const char *group)
 	uint64_t memory = memory_of_v1(group);
 	if (memory >= limits_physical_memory())
 		return UINT64_MAX;
-	if (number_of(group, "memory.swappiness") == 0)
-		return 0;
 	snprintf(path, sizeof(path), "%s/memory.stat", group);
 	return elapsed(memory + number_in(path, "total_swap "),
 		       number_of(group, "memory.memsw.limit_in_bytes"));
@@ -167,16 +170,16 @@ limits_unused(void)
 		       left_of(limits_of_cgroups(), "/proc/self/status", "VmRSS:"));
 }
 
-/* Version 2 has no swappiness of its own. With the machine's at 0, a group at its limit does not
- * swap. */
+/* With a swappiness of 0, the kernel swaps nothing out at the limit of a cgroup. */
 uint64_t
 limits_free_swap(void)
 {
 	uint64_t bytes = number_in("/proc/meminfo", "SwapFree:") * 1024;
 	if (bytes == 0)
 		return 0;
-	if (number_in("/proc/sys/vm/swappiness", "") == 0 &&
-	    within_hierarchy(UINT64_MAX, "0::", ROOT_V2, memory_of_v2) < limits_physical_memory())
+	uint64_t swappiness = number_in("/proc/sys/vm/swappiness", "");
+	if (within_hierarchy(swappiness, ":memory:", ROOT_V1, swappiness_of_v1) == 0 &&
+	    limits_of_cgroups() < limits_physical_memory())
 		return 0;
 	bytes = within_hierarchy(bytes, "0::", ROOT_V2, free_swap_of_v2);
 	return within_hierarchy(bytes, ":memory:", ROOT_V1, free_swap_of_v1);

@@ -99,9 +99,8 @@ def test_a_primary_with_two_lcores_and_hardly_any_room_serves_a_sync():
 
 
 @contextlib.contextmanager
-def sync_into_150_mb(name, keys, *more, swap_mb=0):
-    with MemoryGroup() as group, Localhost(name) as host:
-        group.limit(150 << 20, swap_mb << 20)
+def syncing_into(group, name, keys, *more):
+    with Localhost(name) as host:
         host.node(P[1], *OPTIONS, "--rdbcompression", "no")
         ask(P, "DEBUG", "POPULATE", keys, "key", 1000)
         host.prefix = [*group.prefix, *host.prefix]
@@ -110,6 +109,14 @@ def sync_into_150_mb(name, keys, *more, swap_mb=0):
         ask(R, "REPLICAOF", *P)
         yield host
         assert group.kills() == 0
+
+
+@contextlib.contextmanager
+def sync_into_150_mb(name, keys, *more, swap_mb=0):
+    with MemoryGroup() as group:
+        group.limit(150 << 20, swap_mb << 20)
+        with syncing_into(group, name, keys, *more) as host:
+            yield host
 
 
 @pytest.mark.parametrize("name", (POLLIS, "valkey-9.1"))
@@ -157,3 +164,9 @@ class TestWithSwap:
         with primary_in_320_mb(swap_mb=swap_mb) as (host, _):
             freeze_in_sync(host)
             overwrite_until_cut_off(host, 1000)
+
+    def test_swap_does_not_count_in_a_group_that_forbids_it_below_the_limit(self):
+        with MemoryGroup() as outer:
+            outer.limit(150 << 20, 150 << 20)
+            with MemoryGroup(outer) as inner, syncing_into(inner, POLLIS, 160000) as host:
+                wait_until(lambda: "The old keys are kept" in host.log(host.nodes[R[1]]), "the sync is refused")
