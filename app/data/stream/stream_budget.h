@@ -53,6 +53,9 @@ struct stream_budget stream_budget_of(const struct stream_means *means);
  * writes have added to the snapshot. growth is that of keys and snapshot since room was
  * measured. */
 bool stream_snapshot_exceeds_room(uint64_t piled, uint64_t growth, uint64_t stream, uint64_t room);
+/* Returns how much a stream of this size still grows into its backlog, before the memory of a
+ * snapshot that is ended now has returned. */
+uint64_t stream_growth_after_cut(uint64_t stream, uint64_t backlog);
 /* These return the limit's name in INFO, and its description for the log. */
 const char *stream_limit_name(enum stream_limit limit);
 const char *stream_limit_text(enum stream_limit limit);

@@ -436,8 +436,7 @@ rest(struct local_node *node, uint64_t now_us)
 		if (sleep_us > CONTROL_REST_US)
 			sleep_us = CONTROL_REST_US;
 	}
-	if (node->memory_watch.pass != MEMORY_PASS_NONE)
-		sleep_us = RTE_MIN(sleep_us, MEMORY_STEP_US);
+	sleep_us = RTE_MIN(sleep_us, memory_watch_rest_us(node));
 	idle_wait(&node->control_idle, sleep_us, work_is_waiting, node);
 }
 

@@ -19,7 +19,9 @@
 #include "proto/base/elapsed.h"
 
 #define MEASURE_US   100000u /* as in Redis */
+#define HURRIED_US   5000u   /* instead, while a snapshot can fill the memory */
 #define PASS_US      500000u
+#define STEP_US      250u /* between two steps of a pass, so that others get the locks */
 #define LIMITS_US    5000000u
 #define CEILING_US   1000000u
 #define STATUS_BYTES 16384 /* the file lists the user's groups first */
@@ -54,11 +56,26 @@ find_ceiling(struct memory_watch *watch)
 	watch->free_swap = limits_free_swap();
 }
 
+static bool
+is_near_ceiling(const struct memory_watch *watch)
+{
+	return watch->ceiling != 0 && watch->ordinary + NEAR_BYTES > watch->ceiling;
+}
+
 /* Near its ceiling a node uses up swap as fast as it grows, so each measurement looks at that. */
 static bool
 may_be_swapping(const struct memory_watch *watch)
 {
-	return watch->free_swap > 0 && watch->ordinary + NEAR_BYTES > watch->ceiling;
+	return watch->free_swap > 0 && is_near_ceiling(watch);
+}
+
+/* Between measurements, data lcores see the growth of keys, snapshot and stream, but not that of
+ * the clients' buffers (rule "Room for old values" in stream_budget.h). */
+static bool
+is_hurried(const struct local_node *node)
+{
+	return snapshot_is_under_way(&node->persist->snapshot) &&
+	       is_near_ceiling(&node->memory_watch);
 }
 
 static void
@@ -102,21 +119,29 @@ memory_watch_turn(struct local_node *node)
 	if (now_us >= watch->step_at_us) {
 		watch->pass = take_step(watch->pass, node->port);
 		watch->step_at_us = clock_now_us(&node->clock) +
-				    (watch->pass != MEMORY_PASS_NONE ? MEMORY_STEP_US : PASS_US);
+				    (watch->pass != MEMORY_PASS_NONE ? STEP_US : PASS_US);
 	}
-	if (now_us >= watch->measure_at_us) {
+	if (now_us >= watch->measured_us + (is_hurried(node) ? HURRIED_US : MEASURE_US)) {
 		measure(watch);
 		if (now_us >= watch->ceiling_at_us || may_be_swapping(watch)) {
 			find_ceiling(watch);
 			watch->ceiling_at_us = now_us + CEILING_US;
 		}
 		tell_stream(node);
-		watch->measure_at_us = now_us + MEASURE_US;
+		watch->measured_us = now_us;
 	}
 	if (mapping_is_chosen() && now_us >= watch->limits_at_us) {
 		atomic_store(&node->group.capacity, arena_take_rest());
 		watch->limits_at_us = now_us + LIMITS_US;
 	}
+}
+
+uint64_t
+memory_watch_rest_us(const struct local_node *node)
+{
+	if (node->memory_watch.pass != MEMORY_PASS_NONE)
+		return STEP_US;
+	return is_hurried(node) ? HURRIED_US : UINT64_MAX;
 }
 
 void

@@ -6,8 +6,6 @@
 #include <stdatomic.h>
 #include <stdint.h>
 
-#define MEMORY_STEP_US 250u /* between two steps of a pass, so that others get the locks */
-
 struct local_node;
 
 enum memory_pass { MEMORY_PASS_NONE, MEMORY_PASS_PAGES, MEMORY_PASS_MBUFS };
@@ -19,10 +17,12 @@ struct memory_watch {
 	uint64_t ordinary; /* the resident bytes outside reserved hugepages */
 	uint64_t ceiling;  /* what the container and the machine allow of those; 0: unknown */
 	uint64_t free_swap;
-	uint64_t step_at_us, measure_at_us, limits_at_us, ceiling_at_us;
+	uint64_t step_at_us, measured_us, limits_at_us, ceiling_at_us;
 };
 
 /* Call the first before the data lcores start. */
 void memory_watch_open(struct memory_watch *watch);
 void memory_watch_turn(struct local_node *node);
+/* Returns how long the control lcore may sleep at most. */
+uint64_t memory_watch_rest_us(const struct local_node *node);
 void memory_watch_close(struct memory_watch *watch);

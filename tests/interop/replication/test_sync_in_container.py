@@ -1,6 +1,7 @@
 """Full syncs from and to a node whose container is little larger than the data, or smaller."""
 import contextlib
 import signal
+import subprocess
 import time
 
 import pytest
@@ -17,21 +18,25 @@ OPTIONS = ("--save", "", "--enable-debug-command", "yes")
 SLOW = ("--key-load-delay", "1000")
 
 
+def start_primary(host, group, eal=(), swap_mb=0):
+    group.limit(320 << 20, swap_mb << 20)
+    unprivileged, host.prefix = host.prefix, [*group.prefix, *host.prefix]
+    host.node(P[1], *OPTIONS, "--maxmemory", "240mb", "--maxmemory-policy", "allkeys-lru", eal=eal)
+    host.prefix = unprivileged
+
+
 @contextlib.contextmanager
 def primary_in_320_mb(size=1000, eal=(), name=POLLIS, swap_mb=0):
     """It has 200 MB of values."""
     with MemoryGroup() as group, Localhost(name) as host:
-        group.limit(320 << 20, swap_mb << 20)
-        unprivileged, host.prefix = host.prefix, [*group.prefix, *host.prefix]
-        host.node(P[1], *OPTIONS, "--maxmemory", "240mb", "--maxmemory-policy", "allkeys-lru", eal=eal)
-        host.prefix = unprivileged
+        start_primary(host, group, eal, swap_mb)
         ask(P, "DEBUG", "POPULATE", 200_000_000 // size, "key", size)
         yield host, group
         assert (group.kills(), info(P, "evicted_keys")) == (0, "0")
 
 
-def freeze_in_sync(host):
-    replica = host.node(R[1], *OPTIONS, "--replicaof", *P, *SLOW)
+def freeze_in_sync(host, slow=SLOW):
+    replica = host.node(R[1], *OPTIONS, "--replicaof", *P, *slow)
     wait_until(lambda: info(R, "master_sync_in_progress") == "1", "the snapshot is under way")
     freeze(replica)
     return replica
@@ -59,6 +64,21 @@ def test_a_replica_that_freezes_during_its_snapshot_does_not_end_the_primary(len
         replica.wait()
         host.node(R[1], *OPTIONS, "--replicaof", *P)
         await_copy(P, R)
+
+
+@pytest.mark.alone
+def test_nor_does_it_end_a_full_cache_under_pipelines_of_large_values():
+    """The clients' buffers and the backlog grow too, and fill the room within 50 ms."""
+    writes = ["redis-benchmark", "-p", str(P[1]), *"-t set -r 100000000 -n 4000 -d 100000 -P 16 -c 8".split()]
+    with MemoryGroup() as group, Localhost() as host:
+        start_primary(host, group, eal=("--lcores", "0@0,1@0,2@1", "--"))
+        subprocess.run(writes, capture_output=True, check=True, timeout=60)
+        time.sleep(1.1)  # idle buffers return to the kernel
+        freeze_in_sync(host, ("--key-load-delay", "20000"))
+        subprocess.run(writes, capture_output=True, check=True, timeout=60)
+        wait_until(lambda: "set by the free memory" in host.log(host.nodes[P[1]]), "the log names the limit")
+        assert (ask(P, "PING"), group.kills()) == (b"PONG", 0)
+        assert int(group.file("max_usage_in_bytes", "peak").read_text()) < 317 << 20, "a hugepage more would kill it"
 
 
 def test_nor_does_a_backup_client_that_stalls():

@@ -273,7 +273,9 @@ replica_limit_snapshot(struct repl_lcore *l, struct replica *r)
 	uint64_t growth = growth_unmeasured(l, r);
 	uint64_t room = atomic_load(&l->node->retention.room_with_swap);
 	uint64_t stream = stream_on_demand_bytes(&l->node->stream);
-	if (!stream_snapshot_exceeds_room(snapshot_piled_bytes(l->persist), growth, stream, room))
+	uint64_t coming = stream_growth_after_cut(stream, atomic_load(&l->node->stream.backlog));
+	if (!stream_snapshot_exceeds_room(snapshot_piled_bytes(l->persist), growth + coming, stream,
+					  room))
 		return;
 	replica_name(r, name);
 	notes_add(l->notes, NOTE_WARNING,

@@ -66,10 +66,19 @@ START_TEST(a_snapshot_and_its_stream_share_the_room)
 }
 END_TEST
 
+START_TEST(only_the_next_part_of_an_unused_backlog_needs_room)
+{
+	ck_assert_uint_eq(stream_growth_after_cut(MB(10), MB(16)), MB(6));
+	ck_assert_uint_eq(stream_growth_after_cut(MB(10), MB(1000)), MB(16));
+	ck_assert_uint_eq(stream_growth_after_cut(MB(30), MB(16)), 0);
+}
+END_TEST
+
 int
 main(void)
 {
 	return RUN_CASES("stream budget", the_least_limit_decides,
 			 swap_is_used_only_up_to_the_output_limit,
-			 a_snapshot_and_its_stream_share_the_room);
+			 a_snapshot_and_its_stream_share_the_room,
+			 only_the_next_part_of_an_unused_backlog_needs_room);
 }
