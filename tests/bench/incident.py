@@ -32,6 +32,7 @@ import argparse
 import collections
 import contextlib
 import math
+import random
 import statistics
 import sys
 import time
@@ -55,6 +56,9 @@ COPY, SYNCS, LOST, REFUSED, RATE = "copy back, s", "full syncs", "writes lost", 
 SERVER = "servers, s"
 GAP_TARGET, RESTART_TARGET, NEW_REPLICA_TARGET = 0.3, 0.25, 0.8
 WARM_S = 1.0
+# A virtual machine may return free memory to its host every 2 s, and its next use is then slow. The
+# writes last up to so much longer, so that the rounds of one server do not fall in step with that.
+SPREAD_S = 2.0
 POLL_S = 0.02
 
 
@@ -164,7 +168,7 @@ def play(case: str, nodes: Nodes, programs: dict[str, list[str]], args: argparse
     load = Load([nodes.address(primary), nodes.address(replica)], args.rate, args.value_size)
     with Applications() as applications, running(load):
         applications.connect(programs if hits_primary else {}, nodes.address(primary), load.key)
-        time.sleep(WARM_S)
+        time.sleep(WARM_S + random.uniform(0, SPREAD_S))
         syncs = int(info(nodes.address(survivor), "stats")["sync_full"])
         struck, written = time.monotonic(), load.written
         began = strike(case, nodes, victim, applications)
