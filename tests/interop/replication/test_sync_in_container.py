@@ -60,6 +60,7 @@ def test_a_replica_that_freezes_during_its_snapshot_does_not_end_the_primary(len
     with primary_in_320_mb() as (host, _):
         replica = freeze_in_sync(host)
         overwrite_until_cut_off(host, length)
+        assert ask(P, "DBSIZE") == 200000
         replica.kill()
         replica.wait()
         host.node(R[1], *OPTIONS, "--replicaof", *P)
