@@ -202,7 +202,7 @@ def test_publishers_wait_while_memory_is_short(how):
         first.call("CLUSTER", "ADDSLOTSRANGE", 0, SLOTS - 1)
         wait_until(lambda: b"cluster_state:ok" in first.call("CLUSTER", "INFO"), "the node serves")
         (group.path / "cgroup.procs").write_text(str(host.nodes[7001].pid))
-        group.file("limit_in_bytes", "max").write_text(str(memory(first, "used_memory_rss") + (160 << 20)))
+        group.limit(memory(first, "used_memory_rss") + (160 << 20))
         second.call("SUBSCRIBE", "news")
         freeze(host.nodes[7002])
         publishing = pool.submit(publish_megabytes, (host.ip, 7001), how, 200)

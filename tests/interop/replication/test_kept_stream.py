@@ -175,7 +175,7 @@ def test_another_output_limit_ends_a_full_sync(name):
 @pytest.mark.parametrize("how", (freeze, subprocess.Popen.kill), ids=("frozen", "absent"))
 def test_a_full_node_stays_below_the_limit_of_its_container(how, limit):
     with MemoryGroup() as group, Localhost() as host:
-        group.file("limit_in_bytes", "max").write_text(str(320 * MB))
+        group.limit(320 * MB)
         unprivileged, host.prefix = host.prefix, [*group.prefix, *host.prefix]
         host.node(P[1], *options(host), "--maxmemory", "230mb", "--maxmemory-policy", "allkeys-lru",
                   "--client-output-buffer-limit", limit)
@@ -201,7 +201,7 @@ def test_a_full_node_stays_below_the_limit_of_its_container(how, limit):
 def test_the_stream_of_an_absent_replica_leaves_room_for_a_burst_of_keys():
     """Stock keeps only its backlog for such a replica, and so survives."""
     with MemoryGroup() as group, Localhost() as host:
-        group.file("limit_in_bytes", "max").write_text(str(320 * MB))
+        group.limit(320 * MB)
         unprivileged, host.prefix = host.prefix, [*group.prefix, *host.prefix]
         host.node(P[1], *options(host), "--maxmemory", "240mb", "--maxmemory-policy", "allkeys-lru")
         host.prefix = unprivileged

@@ -1,13 +1,12 @@
 """Full syncs from and to a node whose container is little larger than the data, or smaller."""
 import contextlib
 import signal
-import subprocess
 import time
 
 import pytest
 
 from interop.replication.test_kept_stream import P, R, await_copy, info
-from lab import Connection, freeze, wait_until
+from lab import Connection, freeze, run, wait_until
 from lab.localhost import POLLIS, Localhost
 from lab.measure.failover_probe import ask
 from lab.oom import MemoryGroup, swap_file
@@ -73,10 +72,10 @@ def test_nor_does_it_end_a_full_cache_under_pipelines_of_large_values():
     writes = ["redis-benchmark", "-p", str(P[1]), *"-t set -r 100000000 -n 4000 -d 100000 -P 16 -c 8".split()]
     with MemoryGroup() as group, Localhost() as host:
         start_primary(host, group, eal=("--lcores", "0@0,1@0,2@1", "--"))
-        subprocess.run(writes, capture_output=True, check=True, timeout=60)
+        run(*writes)
         time.sleep(1.1)  # idle buffers return to the kernel
         freeze_in_sync(host, ("--key-load-delay", "20000"))
-        subprocess.run(writes, capture_output=True, check=True, timeout=60)
+        run(*writes)
         wait_until(lambda: "set by the free memory" in host.log(host.nodes[P[1]]), "the log names the limit")
         assert (ask(P, "PING"), group.kills()) == (b"PONG", 0)
         assert int(group.file("max_usage_in_bytes", "peak").read_text()) < 317 << 20, "a hugepage more would kill it"

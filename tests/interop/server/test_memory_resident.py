@@ -178,7 +178,7 @@ def test_the_node_follows_a_limit_that_is_raised():
 @pytest.mark.long  # it needs a memory cgroup
 def test_a_cache_fits_a_container_that_is_sized_as_for_redis():
     with MemoryGroup() as group:
-        group.file("limit_in_bytes", "max").write_text(str(512 * MB))
+        group.limit(512 * MB)
         with serving(*group.prefix, POLLIS, "--maxmemory", "409mb", "--maxmemory-policy",
                      "allkeys-lru") as server:
             server.write(800 * MB, 1000)
