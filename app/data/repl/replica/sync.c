@@ -16,14 +16,11 @@
 
 #include "app/data/repl/repl.h"
 #include "app/data/repl/replica/sync_end.h"
-#include "app/db/config/ports.h"
 #include "app/db/exec/memory.h"
 #include "app/db/store/slot_table.h"
 #include "app/sys/threads/resolver.h"
 #include "proto/base/address.h"
 #include "proto/base/elapsed.h"
-#include "proto/base/fields.h"
-#include "proto/base/number.h"
 #include "proto/inet/tcp.h"
 
 #define LOG_INTERVAL_US  1000000  /* attempts to connect are logged so often, at most */
@@ -221,15 +218,6 @@ sync_payload(const struct primary_link *s)
 
 /* ---- sending ---- */
 
-/* Sends a command of the handshake. Returns false without an mbuf; the link must then end. After a
- * reset nothing is sent, and the link ends for that reason. */
-static bool
-say(struct repl_lcore *l, const struct span *words, uint32_t count)
-{
-	return l->primary_link->link.ended ||
-	       link_send_command(&l->primary_link->link, words, count, count);
-}
-
 /* With sync-replication there is one for each turn, so it is built without snprintf(). */
 void
 sync_acknowledge(struct repl_lcore *l, uint64_t offset)
@@ -284,193 +272,10 @@ show_life(struct repl_lcore *l)
 		l->primary_link->ack_at_us = l->now_us + REPL_ACK_US;
 }
 
-/* The steps follow in their order, from the first for each connection. */
-static void
-set_greeting(struct primary_link *s, enum greeting greeting)
-{
-	ASSERT(greeting == GREET_PING || greeting == s->greeting + 1);
-	s->greeting = greeting;
-}
-
-/* True: our keys are those of history id at the end of our stream. */
-static bool
-may_continue(const struct repl *repl)
+bool
+sync_may_continue(const struct repl *repl)
 {
 	return repl->backlog && dataset_is_whole(&repl->dataset);
-}
-
-/* An id under which nothing has been written, such as that of a restarted primary, may be unknown
- * to the member that has taken over. The id before it names the same data. */
-static struct span
-id_to_continue(const struct repl_lcore *l)
-{
-	const struct repl *repl = l->node;
-	const struct aof_ancestor *same =
-		aof_lineage_oldest(&repl->lineage, stream_end(&repl->stream));
-	const char *id = l->primary_link->promise.in_mode && same != NULL ? same->id : repl->id;
-	return (struct span){(const uint8_t *)id, REPL_ID_LEN};
-}
-
-static bool
-ask_sync(struct repl_lcore *l)
-{
-	const struct repl *repl = l->node;
-	char text[NUMBER_SIZE_MAX + 1];
-	size_t n = number_format_unsigned(stream_end(&repl->stream) + 1, text);
-	text[n] = '\0';
-	const struct link_promise *promise = &l->primary_link->promise;
-	char epoch[NUMBER_SIZE_MAX];
-	struct span words[] = {SPAN("PSYNC"),
-			       id_to_continue(l),
-			       span_of(text),
-			       SPAN("FAILOVER"),
-			       {(uint8_t *)epoch, number_format_unsigned(promise->epoch, epoch)}};
-	sync_set_state(l->primary_link, SYNC_ASKING);
-	if (!may_continue(repl)) {
-		notes_add(l->notes, NOTE_NOTICE,
-			  "Partial resynchronization not possible (no cached master)");
-		words[1] = SPAN("?");
-		words[2] = SPAN("-1");
-	} else {
-		notes_add(l->notes, NOTE_NOTICE,
-			  "Trying a partial resynchronization (request %.*s:%s).", REPL_ID_LEN,
-			  (const char *)words[1].at, text);
-	}
-	if (!promise->in_mode)
-		return say(l, words, repl->failover.state == FAILOVER_IN_PROGRESS ? 4 : 3);
-	words[3] = !promise->eligible ? SPAN("SPARE")
-		   : promise->legacy  ? SPAN("MEMBER")
-				      : SPAN("MARKS");
-	return say(l, words, 5);
-}
-
-/* Valkey names a replica by this id when it asks one to take over at its shutdown. */
-static bool
-say_node_id(struct repl_lcore *l)
-{
-	uint8_t id[REPL_FACTS_ID_LEN];
-	for (unsigned i = 0; i < sizeof(id); i++)
-		id[i] = atomic_load(&l->node->facts->node_id[i]);
-	struct span words[] = {SPAN("REPLCONF"), SPAN("SET-CLUSTER-NODE-ID"), {id, sizeof(id)}};
-	return say(l, words, 3);
-}
-
-static bool
-say_promise(struct repl_lcore *l)
-{
-	char text[NUMBER_SIZE_MAX];
-	size_t len = number_format_unsigned(l->node->sync_repl.orders.promised_epoch, text);
-	return say(l,
-		   (struct span[]){SPAN("REPLCONF"), SPAN("sync-promise"), {(uint8_t *)text, len}},
-		   3);
-}
-
-/* Judges the answer to CLUSTER MYID, because another node at our primary's address would replace
- * our keys (cluster/RULES.md "The node at the primary's address"). After an error, PSYNC waits
- * until the primary has answered a newer PING on the bus. */
-static enum sync_end
-identity_on_answer(struct repl_lcore *l, struct span answer)
-{
-	struct repl_facts *facts = l->node->facts;
-	struct node_id id;
-	if (span_begins(answer, SPAN("-NOAUTH")))
-		return SYNC_END_AUTH_NEEDED;
-	bool has_id = node_id_parse(field_next(&answer, " "), &id);
-	atomic_store(&facts->primary_doubted_ms, has_id ? 0 : l->now_us / 1000);
-	return !has_id || node_id_equal(&id, &l->node->applied.id) ? SYNC_END_NONE
-								   : SYNC_END_OTHER_NODE;
-}
-
-/* When this becomes true, the control lcore wakes us. While a change of role is on its way, the
- * PONG may be that of our next primary. */
-static bool
-identity_allows_psync(const struct repl_lcore *l)
-{
-	const struct repl_facts *facts = l->node->facts;
-	uint64_t doubted_ms = atomic_load(&facts->primary_doubted_ms);
-	return doubted_ms == 0 || (atomic_load(&facts->primary_confirmed_ms) == doubted_ms &&
-				   repl_facts_role_is_settled(facts));
-}
-
-/* Returns the address under which the primary shall list us, or "" for the link's source. On a
- * shared interface, the kernel may choose a source at which the node does not listen.
- * One outside our subnet stays if bind is set, since it may be the only way back, as in a VPN. */
-static const char *
-announced_ip(const struct config *config, const struct conn *conn, char text[ADDRESS_TEXT_MAX])
-{
-	if (config->replica_announce_ip[0] != '\0' || config->interface[0] == '\0' ||
-	    !config_is_given(config, "ip") || config->bind_source_addr[0] != '\0')
-		return config->replica_announce_ip;
-	struct address source = conn_local_address(conn);
-	const struct network *network = &config->networks.of[address_family(source)];
-	bool has_family = !address_is_none(network->own);
-	bool is_near = has_family && address_same_prefix(source, network->own, network->prefix);
-	if (address_is_loopback(source) || address_equal(source, network->own) ||
-	    (!is_near && config_is_given(config, "bind")))
-		return "";
-	return address_text(has_family ? network->own : networks_main(&config->networks), text);
-}
-
-/* Sends the next command of the handshake. The primary may refuse those that it does not know. */
-static bool
-greet(struct repl_lcore *l)
-{
-	struct primary_link *s = l->primary_link;
-	const struct config *config = server_config(l->server);
-	char port[NUMBER_SIZE_MAX], text[ADDRESS_TEXT_MAX];
-	struct span auth[3], ip;
-	uint32_t n;
-	switch (s->greeting) {
-	case GREET_PING:
-		return say(l, (struct span[]){SPAN("PING")}, 1);
-	case GREET_AUTH:
-		if (config->masterauth.len == 0)
-			break;
-		return say(l, auth, link_auth_words(config, auth));
-	case GREET_PORT:
-		n = (uint32_t)number_format_unsigned(config->replica_announce_port != 0
-							     ? config->replica_announce_port
-							     : config_replica_port(config),
-						     port);
-		return say(l,
-			   (struct span[]){
-				   SPAN("REPLCONF"), SPAN("listening-port"), {(uint8_t *)port, n}},
-			   3);
-	case GREET_IP:
-		ip = span_of(announced_ip(config, s->link.conn, text));
-		if (ip.len == 0)
-			break;
-		return say(l, (struct span[]){SPAN("REPLCONF"), SPAN("ip-address"), ip}, 3);
-	case GREET_CAPA:
-		return say(l,
-			   (struct span[]){SPAN("REPLCONF"), SPAN("capa"), SPAN("eof"),
-					   SPAN("capa"), SPAN("psync2"), SPAN("capa"),
-					   SPAN("any-rdb")},
-			   7);
-	case GREET_IDENTITY:
-		if (l->node->slots == NULL)
-			break;
-		return say(l, (struct span[]){SPAN("CLUSTER"), SPAN("MYID")}, 2);
-	case GREET_MODULES:
-		if (l->node->sync_repl.on) /* the shard's writes may be waiting for this link */
-			break;
-		return say(l, (struct span[]){SPAN("HELLO")}, 1);
-	case GREET_VERSION:
-		/* Valkey 9.1 puts fields with a time only into files for 9.0.0 and later. */
-		return say(l, (struct span[]){SPAN("REPLCONF"), SPAN("version"), SPAN("9.0.0")}, 3);
-	case GREET_NODE_ID:
-		if (l->node->slots == NULL)
-			break;
-		return say_node_id(l);
-	case GREET_PROMISE:
-		if (!l->node->sync_repl.on)
-			break;
-		return say_promise(l);
-	case GREET_DONE: /* sync_turn() tries again */
-		return !identity_allows_psync(l) || !promise_allows_psync(l) || ask_sync(l);
-	}
-	set_greeting(s, s->greeting + 1);
-	return greet(l);
 }
 
 /* ---- receiving ---- */
@@ -543,38 +348,6 @@ continue_history(struct repl_lcore *l, struct span id)
 	return SYNC_END_NONE;
 }
 
-/* As in Redis's syncWithMaster(), a primary that wants a password or rights first may refuse
- * PING. */
-static bool
-refuses_ping(struct span answer)
-{
-	return answer.len == 0 || (answer.at[0] != '+' && !span_begins(answer, SPAN("-NOAUTH")) &&
-				   !span_begins(answer, SPAN("-NOPERM")));
-}
-
-static enum sync_end
-on_greeting_answer(struct repl_lcore *l, enum primary_line line, struct span answer)
-{
-	struct primary_link *s = l->primary_link;
-	if (s->greeting == GREET_PING && refuses_ping(answer))
-		return SYNC_END_PING_REFUSED;
-	if (s->greeting == GREET_AUTH && line == PRIMARY_ERROR)
-		return SYNC_END_AUTH_REFUSED;
-	if (s->greeting == GREET_DONE) /* nothing has been asked */
-		return SYNC_END_PSYNC_REFUSED;
-	if (s->greeting == GREET_IDENTITY && line == PRIMARY_LENGTH) /* the id follows */
-		return SYNC_END_NONE;
-	if (s->greeting == GREET_CAPA)
-		atomic_store(&l->node->primary_splits, span_equal(answer, SPAN("+" REPL_SPLITS)));
-	enum sync_end reason = s->greeting == GREET_IDENTITY  ? identity_on_answer(l, answer)
-			       : s->greeting == GREET_PROMISE ? promise_on_answer(l, answer)
-							      : SYNC_END_NONE;
-	if (reason != SYNC_END_NONE)
-		return reason;
-	set_greeting(s, s->greeting + 1);
-	return greet(l) ? SYNC_END_NONE : SYNC_END_NO_MBUF;
-}
-
 static enum sync_end
 on_sync_answer(struct repl_lcore *l, enum primary_line line, const struct primary_values *values)
 {
@@ -588,7 +361,7 @@ on_sync_answer(struct repl_lcore *l, enum primary_line line, const struct primar
 		sync_begin_loading(l, values);
 		return SYNC_END_NONE;
 	case PRIMARY_CONTINUE:
-		if (!may_continue(l->node))
+		if (!sync_may_continue(l->node))
 			return SYNC_END_OTHER_HISTORY;
 		return continue_history(l, values->id);
 	case PRIMARY_BAD_HISTORY:
@@ -634,7 +407,7 @@ read_answers(struct repl_lcore *l)
 			return SYNC_END_NONE;
 		if (line == PRIMARY_BAD_SIZE)
 			return SYNC_END_LONG_LINE;
-		reason = s->state == SYNC_GREETING ? on_greeting_answer(l, line, values.text)
+		reason = s->state == SYNC_GREETING ? greeting_on_answer(l, line, values.text)
 						   : on_sync_answer(l, line, &values);
 	}
 	return reason;
@@ -795,8 +568,7 @@ on_event(struct link *link, uint8_t events, uint64_t now_us)
 	}
 	if ((events & CONN_CONNECTED) && s->state == SYNC_CONNECTING) {
 		sync_set_state(s, SYNC_GREETING);
-		set_greeting(s, GREET_PING);
-		if (!greet(l))
+		if (!greeting_begin(l))
 			sync_hang_up(l, SYNC_END_NO_MBUF);
 	}
 	if (s->link.conn != NULL && s->state == SYNC_STREAMING)
@@ -889,7 +661,7 @@ run_link(struct repl_lcore *l)
 	struct primary_link *s = l->primary_link;
 	enum sync_end reason = SYNC_END_NONE;
 	end_for_shutdown(l);
-	if (s->state == SYNC_GREETING && s->greeting == GREET_DONE && !greet(l))
+	if (s->state == SYNC_GREETING && !greeting_resume(l))
 		reason = SYNC_END_NO_MBUF;
 	if (s->state == SYNC_LOADING && s->payload == PAYLOAD_TO_FILE)
 		reason = sync_file_turn(l);

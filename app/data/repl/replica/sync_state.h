@@ -1,6 +1,6 @@
 /* app/data/repl/replica/sync_state.h - the state of the link to our primary, shared by sync.c
- * (connection and handshake), sync_load.c and sync_file.c (full sync), and sync_apply.c (the
- * stream of commands). Only data lcore 1 has one; the others use its batch. */
+ * (connection), greeting.c (handshake), sync_load.c and sync_file.c (full sync), and sync_apply.c
+ * (the stream of commands). Only data lcore 1 has one; the others use its batch. */
 #pragma once
 #include "app/data/persist/rdb_keys.h"
 #include "app/data/repl/repl.h"
@@ -105,6 +105,15 @@ void sync_hang_up(struct repl_lcore *l, enum sync_end reason);
 void sync_introduce(struct repl_lcore *l);
 /* Sends REPLCONF ACK at once, besides the one each second. */
 void sync_acknowledge(struct repl_lcore *l, uint64_t offset);
+/* Returns whether our keys are those of our history at the end of our stream. */
+bool sync_may_continue(const struct repl *repl);
+
+/* greeting.c. The first sends the first command of a new connection, and the second one that has
+ * had to wait. They return false without an mbuf; the link must then end. */
+bool greeting_begin(struct repl_lcore *l);
+bool greeting_resume(struct repl_lcore *l);
+/* Takes an answer, and sends the next command. Returns why the link must end, or SYNC_END_NONE. */
+enum sync_end greeting_on_answer(struct repl_lcore *l, enum primary_line line, struct span answer);
 
 /* sync_load.c. The functions that return enum sync_end say why the link must end, or SYNC_END_NONE.
  * sync_load() runs inside a barrier. */
