@@ -13,7 +13,7 @@ RELEASES = sorted(release.RELEASES.iterdir())
 
 
 def check_kept(there, *kinds):
-    assert {"a8c1ccd", "463d54ff", "a426d8bf", "3b2e5cea", "25b6b774"} <= {
+    assert {"a8c1ccd", "463d54ff", "a426d8bf", "3b2e5cea", "25b6b774", "8b6c63b5"} <= {
         folder.name for folder in RELEASES}
     for folder in RELEASES:
         released = {name for name in (folder / "names.txt").read_text().splitlines()
