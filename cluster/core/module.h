@@ -5,26 +5,27 @@
 #include <stdint.h>
 #include <string.h>
 
+/* These numbers are on the wire. A released one never gets another meaning. */
 enum module_type {
 	MODULE_PORTS = 1, /* lcore_ports.h */
-	MODULE_ASK,       /* consent.h */
-	MODULE_CONSENT,
-	MODULE_TOKEN, /* quick.h */
-	MODULE_BEAT,  /* detector.h, as all up to MODULE_AGREE */
-	MODULE_ECHO,
-	MODULE_SUSPECT,
-	MODULE_CONFIRM,
-	MODULE_DISREGARD,
-	MODULE_AGREE,
-	MODULE_STATUS, /* recovery.h */
-	MODULE_FILES,  /* quick.h */
-	MODULE_CLAIM,  /* claim.h */
-	MODULE_ACCEPT,
-	MODULE_RENEW,     /* detector.h */
-	MODULE_LEASE_ASK, /* restart.h */
-	MODULE_LEASE,
-	MODULE_ARBITER_REQUEST, /* arbiter.h */
-	MODULE_ARBITER_ANSWER,
+	MODULE_ASK = 2,   /* consent.h */
+	MODULE_CONSENT = 3,
+	MODULE_TOKEN = 4, /* quick.h */
+	MODULE_BEAT = 5,  /* detector.h, as all up to MODULE_AGREE */
+	MODULE_ECHO = 6,
+	MODULE_SUSPECT = 7,
+	MODULE_CONFIRM = 8,
+	MODULE_DISREGARD = 9,
+	MODULE_AGREE = 10,
+	MODULE_STATUS = 11, /* recovery.h */
+	MODULE_FILES = 12,  /* quick.h */
+	MODULE_CLAIM = 13,  /* claim.h */
+	MODULE_ACCEPT = 14,
+	MODULE_RENEW = 15,     /* detector.h */
+	MODULE_LEASE_ASK = 16, /* restart.h */
+	MODULE_LEASE = 17,
+	MODULE_ARBITER_REQUEST = 18, /* arbiter.h */
+	MODULE_ARBITER_ANSWER = 19,
 };
 
 #define MODULE_PAYLOAD_MAX 232

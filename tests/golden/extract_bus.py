@@ -19,7 +19,7 @@ import sys
 
 HEAD, GOSSIP = 2256, 104
 TYPES = ["ping", "pong", "meet", "fail", "publish", "auth-req", "auth-ack", "update", "mfstart", "module", "publishshard"]
-FIN, SYN = 1, 2
+FIN, SYN, RST = 1, 2, 4
 
 
 def packets(data):
@@ -83,7 +83,7 @@ def streams(data, first, last):
                 continue
             open_[key] = Stream(key, (seq + 1) % 2**32)
             all_.append(open_[key])
-        elif payload and key in open_:
+        elif payload and key in open_ and not flags & RST:  # that of a reset is a crash notice
             open_[key].add(seq, payload)
     return all_
 

@@ -6,6 +6,12 @@ foreach name : ['command', 'nodes_file', 'render']
     suite: 'unit', protocol: 'exitcode', timeout: 120)
 endforeach
 
+golden_bus = '-DGOLDEN_BUS="@0@"'.format(meson.project_source_root() / 'tests/golden/bus-pollis-0.4.0.bin')
+test('unit/cluster_released_bus',
+  executable('test_cluster_released_bus', 'test_released_bus.c',
+    override_options: quick, dependencies: [cluster_dep, check], c_args: march + [golden_bus], include_directories: root),
+  suite: 'unit', protocol: 'exitcode', timeout: 120)
+
 # Decisions: cluster_fixture.c is a few whole nodes in virtual time.
 cluster_fixture = static_library('cluster_fixture', 'cluster_fixture.c',
   dependencies: [cluster_dep, check], c_args: march, include_directories: root)
