@@ -83,8 +83,8 @@ class Run:
 
     def build_old_release(self) -> None:
         """A test that compiled it would load the others, and could run out of time."""
-        code = "from lab import release; release.node_build(release.V0_2_0)"
-        self.build_by("0.2.0", [sys.executable, "-B", "-c", code], ROOT / "tests")
+        code = "from lab import release; release.node_build(release.V0_4_0)"
+        self.build_by("0.4.0", [sys.executable, "-B", "-c", code], ROOT / "tests")
 
     def wants(self, suite: str) -> bool:
         return self.options.only in (None, suite)

@@ -20,7 +20,7 @@ from lab.resp import Connection, Down, Refusal, fields
 from lab.settings import CACHE, PORT, ROOT
 
 RELEASES = pathlib.Path(ROOT, "tests/golden/releases")
-V0_2_0 = "3b2e5cea"
+V0_4_0 = "8b6c63b5"  # the last release, from which a rolling upgrade starts
 PROGRAMS = ("app/pollis", "app/bench/pollis-bench")
 MODES = ((), ("--cluster-enabled", "yes"), ("--replicaof", KERNEL_IP, "1"), ("--appendonly", "yes"),
          ("--cluster-enabled", "yes", "--sync-replication", "yes"))

@@ -15,7 +15,6 @@ from lab.detector import PRIMARY, REPLICA, TAG, VOTER_START_S, VOTERS, await_wat
 
 TIMEOUT_MS = 750  # no pause of a loaded machine is that long
 TIMEOUT_S = TIMEOUT_MS / 1000
-RELEASE_0_2_0 = "3b2e5cea"
 PTRACE_DETACH, PTRACE_SEIZE, PTRACE_INTERRUPT = 17, 0x4206, 0x4207
 
 
@@ -148,7 +147,7 @@ def test_with_sync_replication_a_lost_host_loses_no_write(fault):
 @pytest.mark.timeout(900)
 def test_a_lost_host_is_replaced_at_each_stage_of_an_upgrade():
     """PRIMARY keeps the old release. The replica is upgraded first, and then the voters."""
-    with watched_shard(TIMEOUT_MS, build=release.node_build(RELEASE_0_2_0)) as lab:
+    with watched_shard(TIMEOUT_MS, build=release.node_build(release.V0_4_0)) as lab:
         lab.build = BUILD
         for upgraded in ((REPLICA,), VOTERS):
             for who in upgraded:

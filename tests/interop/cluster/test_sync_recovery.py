@@ -18,7 +18,6 @@ from lab.shards import Writer
 from lab.sync_shard import ALWAYS, EVERYSEC, WAIT_S, state, sync_shard
 
 CENSUS = ("--sync-census", "yes")
-OLD_RELEASE = "a426d8bf"
 PATIENT_MS = 60000  # a node timeout with which every failover is one that was asked for
 long = pytest.mark.long
 
@@ -334,7 +333,7 @@ def test_replicas_that_missed_the_switch_do_not_replace_their_primary():
 @pytest.mark.parametrize("before_failover", (1, 2))
 def test_a_shard_of_the_last_release_is_upgraded_one_node_at_a_time(before_failover):
     """The primary hands over when one replica is upgraded, or when both are."""
-    with sync_shard(*ALWAYS, timeout_ms=15000, build=release.node_build(OLD_RELEASE)) as shard:
+    with sync_shard(*ALWAYS, timeout_ms=15000, build=release.node_build(release.V0_4_0)) as shard:
         lab = shard.lab
         primary, *replicas = shard.settle()
         lab.build = BUILD

@@ -23,7 +23,6 @@ pytestmark = pytest.mark.long
 CONFIG = "/etc/pollis/pollis.conf"
 PASSWORD = "a-long-random-password"
 LOGIN = f"export REDISCLI_AUTH={PASSWORD}"
-PREVIOUS_RELEASES = ("a426d8bf", "3b2e5cea", "25b6b774")
 KEYS = 50
 STARTING = (redis.RedisError,)
 
@@ -354,17 +353,16 @@ def test_accepting_changed_files(kind, count):
 
 
 @pytest.mark.timeout(1500)  # the first run builds the release
-@pytest.mark.parametrize("previous", PREVIOUS_RELEASES)
-def test_a_rolling_upgrade(previous):
+def test_a_rolling_upgrade():
     (upgrade,) = blocks("operate/upgrading.md", "A rolling upgrade")
     (hand_over,) = blocks("operate/upgrading.md", "Handing over a primary")
-    old_build = release.node_build(previous)
+    old_build = release.node_build(release.V0_4_0)
     with Machines(7) as (*machines, desk):
         for machine in machines:
             shutil.copy(f"{old_build}/app/pollis", machine.path("/usr/bin/pollis"))
             shutil.copy(f"{BUILD}/app/pollis", machine.path("/tmp/pollis_new.deb"))
         desk.run(LOGIN)
-        first_cluster(machines, desk)  # 0.1.0 cannot be reached from its own machine
+        first_cluster(machines, desk)
         primaries, replicas = machines[:3], machines[3:]
         fill(primaries[0])
         old_version = client(primaries[0]).info()["pollis_version"]
@@ -385,7 +383,7 @@ def test_a_rolling_upgrade(previous):
 def test_going_back():
     check_configuration, downgrade = blocks("operate/upgrading.md", "Going back")
     (hand_over,) = blocks("operate/upgrading.md", "Handing over a primary")
-    old_build = release.node_build(PREVIOUS_RELEASES[-1])
+    old_build = release.node_build(release.V0_4_0)
     with Machines(3) as machines:
         sync_shard(machines)
         primary, *replicas = machines
@@ -585,7 +583,7 @@ def test_the_directives_of_the_examples_are_valid():
     with Machines(1) as (machine,):
         for example in examples:
             machine.path("/tmp/example.conf").write_text(
-                "eal-args -l 0,1 --no-huge -m 512 --no-pci --vdev net_tap0\nip 192.0.2.10/24\n" + example)
+                "eal-args -l 0,1 --no-huge -m 512 --no-pci --vdev net_tap0\nip 192.0.2.10/24\nprotected-mode yes\n" + example)
             assert machine.run("pollis --check /tmp/example.conf").endswith("The node would start.")
 
 
