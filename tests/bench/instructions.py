@@ -38,7 +38,7 @@ def command(build: str, loads: Sequence[str], directives: Sequence[str]) -> list
         f"{build}/tests/bench/bench_count", "--lcores", f"0@{core},1@{core}", "--no-huge", "-m", 512,
         "--no-pci", "--no-shconf", "--no-telemetry", *(f"--vdev=net_null{i},no-rx=1" for i in range(3)),
         "--", "--ip", f"{NODE_IP}/24", "--idle-mode", "busy", "--dbfilename", "none", "--save", "",
-        "--repl-diskless-sync-delay", 0, *directives]
+        "--protected-mode", "no", "--repl-diskless-sync-delay", 0, *directives]
     for number, load in enumerate(loads):
         argv += ["run", *(["replicated"] if load.startswith("replicated") else []),
                  "--ip", f"10.77.0.{10 + 2 * number}/24", "--server", NODE_IP, "--keys", KEYS,

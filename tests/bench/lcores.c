@@ -148,8 +148,9 @@ start_port(struct port *port, uint16_t id, uint16_t queues)
 static void
 start_node(struct bench *b)
 {
-	char *words[] = {"--ip",         "10.77.0.2/24", "--idle-mode", "busy",
-			 "--dbfilename", "none",         "--save",      ""};
+	char *words[] = {
+		"--ip", "10.77.0.2/24",     "--idle-mode", "busy", "--dbfilename", "none", "--save",
+		"",     "--protected-mode", "no"};
 	char error[CONFIG_LOAD_ERROR_MAX] = "no memory";
 	struct config_files files = {0};
 	need(config_init(&b->config) &&

@@ -22,6 +22,7 @@ from collections.abc import Iterator
 CORES = sorted(os.sched_getaffinity(0))
 PATIENCE_S = 300
 NODE_IP, PEER_IP, CLIENT_IP = "10.77.0.2", "10.77.0.3", "10.77.0.1"
+OPEN = "--protected-mode no"
 VHOST, VIRTIO = "net_vhost0,iface=wire", "net_virtio_user0,path=wire,mac=02:00:00:00:00:0"
 TLS = f"--server {NODE_IP}:6380 --tls --cert cert --key key --cacert cert"
 DEPLOYED = ("--cluster-enabled yes --appendonly yes --maxmemory 48mb --maxmemory-policy allkeys-lru "
@@ -115,10 +116,10 @@ class Training:
 
     def first_node(self, name: str, options: str, lcores: int = 1) -> contextlib.AbstractContextManager[Client]:
         pathlib.Path("wire").unlink(missing_ok=True)
-        return self.node(name, f"{eal(VHOST, 768, *[CORES[-1]] * lcores)} --ip {NODE_IP}/24 {options}")
+        return self.node(name, f"{eal(VHOST, 768, *[CORES[-1]] * lcores)} --ip {NODE_IP}/24 {OPEN} {options}")
 
     def second_node(self, name: str, options: str) -> contextlib.AbstractContextManager[Client]:
-        return self.node(name, f"{eal(VIRTIO + '3', 768, CORES[0])} --ip {PEER_IP}/24 {options}")
+        return self.node(name, f"{eal(VIRTIO + '3', 768, CORES[0])} --ip {PEER_IP}/24 {OPEN} {options}")
 
     def load(self, requests: int, options: str) -> None:
         """The generator shares objects with the node, so its own profile is discarded."""

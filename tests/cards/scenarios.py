@@ -38,7 +38,7 @@ class Node:
     def command(self, more: str = "", eal: str = "") -> str:
         lcores = ",".join(str(i) for i in range(self.lcores + 1))
         return (f"pollis {eal or f'-l {lcores} -m 600'} --in-memory -a {ADDRESS} -- --ip {NODE_IP}/24 --maxclients 200 --save '' --idle-mode adaptive "
-                f"--dir /tmp {self.options} {more}")
+                f"--protected-mode no --dir /tmp {self.options} {more}")
 
     def log(self) -> str:
         return self.guest.run("cat /tmp/log")

@@ -24,7 +24,7 @@ from lab.expect import check, wait_until
 from lab.network import Bridge, Namespace, Who, take_down_on_signals
 from lab.node import kernel_command, pollis_command
 from lab.resp import Connection, Down, Refusal, fields
-from lab.settings import BUILD, shape
+from lab.settings import BUILD, OPEN, shape
 from lab.stock import DEBIAN, find
 
 Seen = tuple[str, frozenset[str], str, tuple[str, ...]]  # id, flags, epoch and slots of a node
@@ -47,6 +47,7 @@ class Cluster:
     cli_options: for redis-cli, such as those for TLS.
     tls: for ask(), if the nodes accept only TLS.
     prepare: is called in the namespace before the first node starts.
+    admission: the directives with which Pollis nodes admit others; () leaves protected mode at its default.
     """
 
     def __init__(self, count: int, stock: int = 0, options: Sequence[str] = (),
@@ -58,7 +59,8 @@ class Cluster:
                  own_builds: Mapping[Who, str] | None = None,
                  own_prefix: Callable[[Who], Sequence[str]] = lambda who: (),
                  tls: ssl.SSLContext | None = None,
-                 prepare: Callable[[Cluster], None] | None = None) -> None:
+                 prepare: Callable[[Cluster], None] | None = None,
+                 admission: Sequence[str] = OPEN) -> None:
         self.name = f"pollis-c{os.getpid()}"
         self.count, self.stock = count, stock
         self.options = ["--cluster-node-timeout", "2000", *options]
@@ -71,6 +73,7 @@ class Cluster:
                          for who in self.everybody() if isinstance(who, str)}
         self.processes: dict[Who, subprocess.Popen[bytes]] = {}
         self.cli_options, self.tls = list(cli_options), tls
+        self.admission = admission
         self.frozen: set[Who] = set()
 
     def __enter__(self) -> Self:
@@ -135,12 +138,12 @@ class Cluster:
             program = [self.versions[who].server, "--port", str(port), "--bind", ip,
                        "--protected-mode", "no", "--repl-diskless-sync-delay", "0"]
         elif who in self.network.on_kernel:
-            program = kernel_command(self.own_builds.get(who, self.build))
+            program = [*kernel_command(self.own_builds.get(who, self.build)), *self.admission]
         else:
             device = self.network.device(who)
             program = [*pollis_command(f"{self.name}-{who}", device, self.lcores(who), self.memory,
                                        build=self.own_builds.get(who, self.build)), *self.network.options(who),
-                       "--maxclients", "64", "--rx-mbufs", "4096", *shape().options]
+                       *self.admission, "--maxclients", "64", "--rx-mbufs", "4096", *shape().options]
         return [*self.prefix_command, *self.own_prefix(who), *program, "--save", "", "--dir", self.folder,
                 "--dbfilename", f"{who}.rdb", "--appenddirname", f"{who}.appendonlydir",
                 "--cluster-enabled", "yes",

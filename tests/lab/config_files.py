@@ -11,7 +11,7 @@ from typing import Any
 import redis
 
 from lab.node import NODE_IP, Node, pollis_command
-from lab.settings import ROOT, shape
+from lab.settings import OPEN, ROOT, shape
 
 ADMIN = "user admin on >secret ~* &* +@all\n"
 Call = Callable[..., Any]
@@ -32,7 +32,7 @@ def node_command(folder: Path) -> Callable[[Node], list[str]]:
     """For the argument command of Node. The node starts in folder."""
     return lambda node: ["env", "-C", str(folder),
                          *pollis_command(node.name, node.device, shape().lcores(), node.memory),
-                         *file_options(folder), "--ip", f"{NODE_IP}/24", *shape().options]
+                         *OPEN, "--config", *file_options(folder), "--ip", f"{NODE_IP}/24", *shape().options]
 
 
 def admin(folder: Path) -> Call:

@@ -22,7 +22,7 @@ from lab import process
 from lab.expect import check
 from lab.network import Namespace, take_down_on_signals
 from lab.resp import fields
-from lab.settings import BUILD, PORT, shape
+from lab.settings import BUILD, OPEN, PORT, shape
 
 with contextlib.suppress(ImportError):  # scripts/bench works without it
     import redis
@@ -40,8 +40,8 @@ def pollis_command(name: str, device: str | None, lcores: str, memory: int, *,
 
 
 def kernel_command(build: str = BUILD) -> list[str]:
-    """The program as people start redis-server, for clients on another host."""
-    return [f"{build}/app/pollis", "--port", str(PORT), "--protected-mode", "no"]
+    """The program as people start redis-server."""
+    return [f"{build}/app/pollis", "--port", str(PORT)]
 
 
 def choose_congestion_control() -> None:
@@ -62,6 +62,7 @@ class Node:
     prefix_command: goes in front of the command line.
     command: returns the whole command line instead.
     prepare: is called in the namespace before the first start.
+    admission: the directives that admit the test; () leaves protected mode at its default.
 
     In the shape kernel, the node runs in a second namespace, behind a veth pair. One that has its own
     device, command or hugepages keeps its port.
@@ -71,9 +72,10 @@ class Node:
                  huge_dir: str | None = None, device: str = TAP,
                  prefix_command: Sequence[str] = (),
                  command: Callable[[Node], list[str]] | None = None,
-                 prepare: Callable[[Node], None] | None = None) -> None:
+                 prepare: Callable[[Node], None] | None = None,
+                 admission: Sequence[str] = OPEN) -> None:
         self.name = f"{name}{os.getpid()}"
-        self.options = list(options)
+        self.options, self.admission = list(options), admission
         self.memory, self.huge_dir, self.device = memory, huge_dir, device
         self.prefix_command = list(prefix_command)
         self.own_command, self.prepare = command, prepare
@@ -121,11 +123,11 @@ class Node:
             return self.own_command(self)
         if self.host:
             return ["nsenter", f"--net=/var/run/netns/{self.host.name}", *self.prefix_command,
-                    *kernel_command(), "--save", "", *self.options]
+                    *kernel_command(), *self.admission, "--save", "", *self.options]
         eal = pollis_command(self.name, self.device, shape().lcores(), self.memory,
                              huge_dir=self.huge_dir)
         return [*self.prefix_command, *eal, "--ip", f"{NODE_IP}/24", "--port", str(PORT),
-                "--save", "", *shape().options, *self.options]
+                *self.admission, "--save", "", *shape().options, *self.options]
 
     def start(self, ready: str = process.READY) -> None:
         """Starts the node with an empty log, and connects it once it has logged ready."""

@@ -6,6 +6,7 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)
 BUILD = os.path.join(ROOT, os.environ.get("POLLIS_BUILD", "build/release"))
 CACHE = os.path.join(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"), "pollis")
 PORT = 6379
+OPEN = ("--protected-mode", "no")  # a node without a password then admits other hosts
 
 
 class Shape(NamedTuple):

@@ -14,7 +14,7 @@ from collections.abc import Sequence
 from lab.expect import check, wait_until
 from lab.node import KERNEL_IP, NODE_IP
 from lab.process import START_S, Process
-from lab.settings import BUILD, PORT
+from lab.settings import BUILD, OPEN, PORT
 
 CLIENT_CORE = 0
 SERVER_CORE = 1 % (os.cpu_count() or 1)
@@ -51,7 +51,7 @@ def eal(device: str, megabytes: int, core: int, huge: bool = True) -> list[objec
 
 def node_command(device: str, megabytes: int, *options: object, ip: str = f"{NODE_IP}/24",
                  core: int = SERVER_CORE, program: str = NODE, huge: bool = True) -> list[object]:
-    return [program, *eal(device, megabytes, core, huge), "--ip", ip, "--save", "", *options]
+    return [program, *eal(device, megabytes, core, huge), "--ip", ip, *OPEN, "--save", "", *options]
 
 
 def generator_command(device: str, megabytes: int, *options: object, ip: str = f"{CLIENT_IP}/24",

@@ -84,8 +84,8 @@ def node_arguments(path: pathlib.Path, options: Sequence[str]) -> list[str]:
     port = int(value_of("port", lines, options)) or tls_port
     bus_port = int(value_of("cluster-port", lines, options) or 0) or port + BUS_PORT_OFFSET
     address, tap = f"10.99.{port >> 8}.{port & 255}", f"suite{port}"
-    ours = [*options, "--ip", f"{address}/16", "--bind", "*", "--pidfile", "", "--profile",
-            "net_tap", "--idle-mode", "adaptive", *os.environ["SUITE_OPTIONS"].split()]
+    ours = [*options, "--ip", f"{address}/16", "--bind", "*", "--protected-mode", "no", "--pidfile", "",
+            "--profile", "net_tap", "--idle-mode", "adaptive", *os.environ["SUITE_OPTIONS"].split()]
     for name, default in (("cluster-announce-ip", HOST), ("maxclients", "1000"),
                           ("eval-cache-size", "0")):
         if not value_of(name, lines, options):

@@ -6,7 +6,7 @@ import socket
 
 import pytest
 
-from lab import BUILD, NODE_IP, PORT, Connection, Down, Node, became, check, run, shape, wait_until
+from lab import BUILD, NODE_IP, OPEN, PORT, Connection, Down, Node, became, check, run, shape, wait_until
 from lab.lacp import Switch, open_raw
 from lab.network import ETHTOOL_STXCSUM, offload_off
 from lab.node import pollis_command
@@ -34,7 +34,7 @@ def bonded_node(*prefix):
                 "--file-prefix", node.name, "--vdev", "net_af_packet1,iface=node1",
                 "--vdev", "net_af_packet2,iface=node2",
                 "--vdev", ",".join(["net_bonding0,mode=4,xmit_policy=l34", *members]), "--",
-                "--ip", f"{NODE_IP}/24", "--save", "", "--maxclients", "100", "--idle-mode", "adaptive"]
+                "--ip", f"{NODE_IP}/24", *OPEN, "--save", "", "--maxclients", "100", "--idle-mode", "adaptive"]
 
     return Node(command=command, prepare=cables)
 
@@ -83,7 +83,7 @@ def test_an_idle_node_announces_itself_when_a_members_link_changes():
         bond = ",".join(["net_bonding0,mode=1,primary=net_tap0", *(f"{member_argument()}=net_tap{n}" for n in (0, 1))])
         return [*pollis_command(node.name, "net_tap0,iface=dtap0", shape().lcores(), 320)[:-1],
                 "--vdev", "net_tap1,iface=backup", "--vdev", bond, "--",
-                "--ip", f"{NODE_IP}/24", "--save", "", "--maxclients", "100", "--idle-mode", "adaptive"]
+                "--ip", f"{NODE_IP}/24", *OPEN, "--save", "", "--maxclients", "100", "--idle-mode", "adaptive"]
 
     def announced():
         frame = active.recv(2000) if select.select([active], [], [], 0)[0] else b""

@@ -9,7 +9,7 @@ import socket
 
 import pytest
 
-from lab import KERNEL_IP, NODE_IP, PORT, Connection, Down, Hugepages, Node, Processes, keeper
+from lab import KERNEL_IP, NODE_IP, OPEN, PORT, Connection, Down, Hugepages, Node, Processes, keeper
 from lab import run, stays, stock, wait_until
 from lab.needs import require
 from lab.network import IPV6_READY, veth_for_node
@@ -172,7 +172,7 @@ def test_a_start_leaves_the_keeper_of_a_running_container_alone():
         keepers = keeper.keepers_in("/proc/thread-self/ns/net")
         other = pollis_command(f"{node.name}b", "net_tap0,iface=dtap1", "(0-1)@0", 512)
         other.insert(1, "--no-shconf")
-        processes.serve("other", [*other, "--ip", "10.77.1.2/24", "--keeper-timeout", 0, "--save", ""])
+        processes.serve("other", [*other, "--ip", "10.77.1.2/24", *OPEN, "--keeper-timeout", 0, "--save", ""])
         assert keepers and keeper.keepers_in("/proc/thread-self/ns/net") == keepers
 
 
@@ -193,7 +193,7 @@ def test_a_program_with_file_capabilities_can_be_started_after_a_crash():
     def command(node):
         """setpriv still has its capabilities, and env does not, so the node gains them."""
         return ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups",
-                "env", f"XDG_RUNTIME_DIR={node.folder}", "./pollis", *eal, "--ip", f"{NODE_IP}/24"]
+                "env", f"XDG_RUNTIME_DIR={node.folder}", "./pollis", *eal, "--ip", f"{NODE_IP}/24", *OPEN]
 
     require("setpriv")
     require("setcap")

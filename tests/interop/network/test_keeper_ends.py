@@ -7,7 +7,7 @@ import time
 import pytest
 
 from interop.network.test_keeper_stream import QUIET, follow, to_port_of
-from lab import NODE_IP, PORT, Node, Processes, keeper, stock, wait_until
+from lab import NODE_IP, OPEN, PORT, Node, Processes, keeper, stock, wait_until
 from lab.loss import dropping
 from lab.node import pollis_command
 
@@ -29,7 +29,7 @@ def test_a_crash_frees_an_inherited_lock_and_a_nodes_conf_outside_dir(server, tm
     locks = tmp_path / "launcher.lock", tmp_path / "nodes.conf"
     program, *eal = pollis_command("locks", "net_tap0,iface=dtap0", "(0-1)@0", 512)
     argv = [stock.find(server).server] if server != "pollis" else [
-        program, "--no-shconf", "--no-telemetry", *eal, "--ip", f"{NODE_IP}/24", "--keeper-timeout", 60000]
+        program, "--no-shconf", "--no-telemetry", *eal, "--ip", f"{NODE_IP}/24", *OPEN, "--keeper-timeout", 60000]
     with Processes(("flock", "--no-fork", str(locks[0]))) as processes:
         process = processes.serve(server, [*argv, "--dir", processes.folder, "--cluster-enabled", "yes",
                                            "--cluster-config-file", locks[1]])

@@ -10,9 +10,8 @@ from lab.config_files import ADMIN, admin, node_command, settings, write_files
 def check(start, text, *options):
     """Runs --check in the folder start. A file that has been read shows by its bad line."""
     write_files(start, {"main.conf": text})
-    done = subprocess.run([f"{BUILD}/app/pollis", "--check", "main.conf", "--ip", "10.0.0.2/24",
-                           *options], cwd=start, capture_output=True, text=True, timeout=20,
-                          check=False)
+    done = subprocess.run([f"{BUILD}/app/pollis", "--check", "main.conf", *options],
+                          cwd=start, capture_output=True, text=True, timeout=20, check=False)
     return done.returncode, done.stdout
 
 

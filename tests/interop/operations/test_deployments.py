@@ -129,12 +129,11 @@ class Server:
         self.settings |= {name[2:]: value for name, value in zip(options, options[1:])
                           if name.startswith("--")}
         self.port, self.pid = int(self.settings.get("port", 6379)), None
-        # Protected mode is off by default in the container images, as in the node.
-        added = ["protected-mode no"] if is_stock else [
+        added = [] if is_stock else [
             f"ip {NODE_IP}/24", f"eal-args --lcores {shape().lcores()} --no-huge -m 1024 --no-pci "
             f"--file-prefix {self.space.name} --vdev net_tap0,iface=dtap0"]
-        file = folder / "server.conf"
-        file.write_text("\n".join([*added, *lines, ""]))
+        file = folder / "server.conf"  # protected mode is off by default in stock's container images
+        file.write_text("\n".join(["protected-mode no", *added, *lines, ""]))
         self.command = [*NO_SYSLOG, stock.find().server if is_stock else f"{BUILD}/app/pollis",
                         *options, *(["--include"] if options else []), str(file)]
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from lab import aof, keeper, stock, wait_until
+from lab import OPEN, aof, keeper, stock, wait_until
 from lab.localhost import POLLIS
 from lab.node import pollis_command
 from lab.process import READY, Processes, check_no_sanitizer_report, run
@@ -348,7 +348,7 @@ def test_the_paths_of_eal_and_profiles_begin_in_the_start_folder(server):
     """The driver removes its socket when the node ends."""
     shutil.copytree(f"{ROOT}/drivers-config", "profiles")
     eal = pollis_command("folder", "net_vhost0,iface=vhost", shape().lcores(), 512)
-    node = server.serve("node", [*eal, "--ip", "10.77.0.2/24", "--dir", DATA, "--unixsocket", "sock",
+    node = server.serve("node", [*eal, "--ip", "10.77.0.2/24", *OPEN, "--dir", DATA, "--unixsocket", "sock",
                                  "--profile-dir", "profiles", "--keeper-timeout", 0, "--save", ""],
                         env=os.environ | {"RUNTIME_DIRECTORY": server.folder})
     assert (names("."), names(DATA)) == ({"data", "profiles", "vhost"}, {"sock"})

@@ -35,7 +35,7 @@ def file_node(folder, *options):
     file = f"{folder}/pollis.conf"
     node = Node(command=lambda _: [f"{BUILD}/app/pollis", file, *shape().options, *options])
     with open(file, "w", encoding="utf-8") as f:
-        f.write(f"ip {NODE_IP}/24\nport {PORT}\ndir {folder}\nsave 3600 1\nlogfile {node.log_path}\npidfile pid\n"
+        f.write(f"ip {NODE_IP}/24\nprotected-mode no\nport {PORT}\ndir {folder}\nsave 3600 1\nlogfile {node.log_path}\npidfile pid\n"
                 f"eal-args --lcores {shape().lcores()} --no-huge -m 1024 --no-pci --file-prefix {node.name} --vdev net_tap0,iface=dtap0\n")
     return node
 

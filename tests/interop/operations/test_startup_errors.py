@@ -8,53 +8,54 @@ import tempfile
 
 import pytest
 
-from lab import BUILD, Hugepages, Node, became, check, die_with_parent, run, wait_until
+from lab import BUILD, OPEN, Hugepages, Node, became, check, die_with_parent, run, wait_until
 
 POLLIS = f"{BUILD}/app/pollis"
 EAL = ["--no-huge", "-m", "256", "--no-pci", "--file-prefix", f"pollis-e{os.getpid()}"]
-CLUSTER = ["-l", "0,1", "--vdev", "net_null0", "--", "--ip", "10.0.0.1/24", "--cluster-enabled", "yes", "--cluster-config-file"]
+IP = ["--ip", "10.0.0.1/24", *OPEN]
+CLUSTER = ["-l", "0,1", "--vdev", "net_null0", "--", *IP, "--cluster-enabled", "yes", "--cluster-config-file"]
 BROKEN, HELD = "broken.conf", "held.conf"  # in the working directory
 CASES = [
     (EAL + ["-l", "0,1", "--vdev", "net_null0", "--", "--port", "6379"], "ip is missing"),
     (EAL + ["-l", "0,1", "--", "--ip", "10.0.0.1"], "prefix"),
     (EAL + ["-l", "0,1", "--", "--ip", "10.0.0.1/32"], "set gateway"),
-    (EAL + ["-l", "0,1", "--", "--ip", "10.0.0.1/24", "--nosuch", "1"], "unknown directive 'nosuch'"),
-    (EAL + ["-l", "0,1", "--", "--ip", "10.0.0.1/24", "--port", "x"], "integer"),
-    (EAL + ["-l", "0,1", "--", "--ip", "10.0.0.1/24", "--lua-enable-deprecated-api", "yes"], "use lua-enable-deprecated-api no"),
-    (EAL + ["-l", "0,1", "--vdev", "net_null0", "--", "--ip", "10.0.0.1/24", "--tls-port", "7000"], "No tls-cert-file configured"),
-    (EAL + ["-l", "0,1", "--", "--ip", "10.0.0.1/24", "--config", "/nonexistent"], "No such file"),
-    (EAL + ["-l", "0,1", "--", "--ip", "10.0.0.1/24"], "no port"),
-    (EAL + ["-l", "0", "--vdev", "net_null0", "--", "--ip", "10.0.0.1/24"], "two lcores"),
+    (EAL + ["-l", "0,1", "--", *IP, "--nosuch", "1"], "unknown directive 'nosuch'"),
+    (EAL + ["-l", "0,1", "--", *IP, "--port", "x"], "integer"),
+    (EAL + ["-l", "0,1", "--", *IP, "--lua-enable-deprecated-api", "yes"], "use lua-enable-deprecated-api no"),
+    (EAL + ["-l", "0,1", "--vdev", "net_null0", "--", *IP, "--tls-port", "7000"], "No tls-cert-file configured"),
+    (EAL + ["-l", "0,1", "--", *IP, "--config", "/nonexistent"], "No such file"),
+    (EAL + ["-l", "0,1", "--", *IP], "no port"),
+    (EAL + ["-l", "0", "--vdev", "net_null0", "--", *IP], "two lcores"),
     # EAL_DATA_LCORES_MAX: with fifteen data lcores the start goes on to the next step.
-    (EAL + ["--lcores", "(0-15)@0", "--", "--ip", "10.0.0.1/24"], "no port"),
-    (EAL + ["--lcores", "(0-16)@0", "--", "--ip", "10.0.0.1/24"], "at most 15 data lcores"),
+    (EAL + ["--lcores", "(0-15)@0", "--", *IP], "no port"),
+    (EAL + ["--lcores", "(0-16)@0", "--", *IP], "at most 15 data lcores"),
     (EAL + CLUSTER + [BROKEN], "broken.conf: the file is truncated"),
     (EAL + CLUSTER + [HELD], "held.conf is used by another node"),
     (EAL + CLUSTER + ["no/nodes.conf"], "No such file"),
-    (EAL + ["-l", "0,77", "--", "--ip", "10.0.0.1/24"], "core"),
-    (EAL + ["-l", "0,1", "--vdev", "net_nosuch0", "--", "--ip", "10.0.0.1/24"], "unknown driver in --vdev"),
-    (EAL + ["-l", "0,1", "--vdev", "net_af_packet0,iface=nosuch", "--", "--ip", "10.0.0.1/24"], "interface in --vdev does not exist"),
-    (EAL + ["-l", "0,1", "--vdev", "net_virtio_user0,path=/nonexistent/s", "--", "--ip", "10.0.0.1/24"], "start the vhost backend first"),
-    (EAL + ["-l", "0,1", "--vdev", "net_vhost0,iface=/nonexistent/s", "--", "--ip", "10.0.0.1/24"], "failed to start"),
-    (EAL + ["-l", "0,1", "-a", "0000:99:00.0", "--", "--ip", "10.0.0.1/24"], "no port: no PCI device has the address 0000:99:00.0"),
-    (EAL + ["-l", "0,1", "-d", "/nonexistent.so", "--", "--ip", "10.0.0.1/24"], "/nonexistent.so: cannot open shared object file"),
-    (EAL + ["-l", "0,1", "--vdev", "net_null0", "--", "--ip", "10.0.0.1/24", "--device", "net_tap7"], "no port is named net_tap7: available ports: net_null0"),
-    (EAL + ["-l", "0,1", "--vdev", "net_null0", "--", "--ip", "10.0.0.1/24", "--profile", "nosuch"], "no profile nosuch.conf"),
-    (EAL + ["-l", "0,1", "--vdev", "net_null0", "--", "--ip", "10.0.0.1/24", "--profile", "net_tap"], "is for driver net_tap"),
-    (EAL + ["-l", "0,1", "--vdev", "net_null0", "--", "--ip", "10.0.0.1/24", "--profile-dir", "/nonexistent"], "/nonexistent"),
-    (EAL + ["-l", "0,1", "--vdev", "net_null0", "--", "--ip", "10.0.0.1/24", "--mtu", "100"], "mtu"),
-    (EAL + ["-l", "0,1", "--vdev", "net_null0", "--", "--ip", "10.0.0.1/24", "--rx-mbufs", "1000"], "rx-mbufs"),
-    (["-l", "0,1", "-m", "4000000", "--no-pci", "--in-memory", "--", "--ip", "10.0.0.1/24"], "pollis-hugepages reserve"),
-    (EAL + ["-l", "0,1", "--nosuch", "--", "--ip", "10.0.0.1/24"], "unknown EAL option"),
-    (EAL + ["-l", "0,1", "--vdev", "net_null0", "--", "--ip", "10.0.0.1/24", "--net-impair", "lots"], "net-impair"),
-    (EAL + ["-l", "0,1", "--vdev", "net_null0", "--", "--ip", "10.0.0.1/24", "--maxclients", "900000"], "memory"),
+    (EAL + ["-l", "0,77", "--", *IP], "core"),
+    (EAL + ["-l", "0,1", "--vdev", "net_nosuch0", "--", *IP], "unknown driver in --vdev"),
+    (EAL + ["-l", "0,1", "--vdev", "net_af_packet0,iface=nosuch", "--", *IP], "interface in --vdev does not exist"),
+    (EAL + ["-l", "0,1", "--vdev", "net_virtio_user0,path=/nonexistent/s", "--", *IP], "start the vhost backend first"),
+    (EAL + ["-l", "0,1", "--vdev", "net_vhost0,iface=/nonexistent/s", "--", *IP], "failed to start"),
+    (EAL + ["-l", "0,1", "-a", "0000:99:00.0", "--", *IP], "no port: no PCI device has the address 0000:99:00.0"),
+    (EAL + ["-l", "0,1", "-d", "/nonexistent.so", "--", *IP], "/nonexistent.so: cannot open shared object file"),
+    (EAL + ["-l", "0,1", "--vdev", "net_null0", "--", *IP, "--device", "net_tap7"], "no port is named net_tap7: available ports: net_null0"),
+    (EAL + ["-l", "0,1", "--vdev", "net_null0", "--", *IP, "--profile", "nosuch"], "no profile nosuch.conf"),
+    (EAL + ["-l", "0,1", "--vdev", "net_null0", "--", *IP, "--profile", "net_tap"], "is for driver net_tap"),
+    (EAL + ["-l", "0,1", "--vdev", "net_null0", "--", *IP, "--profile-dir", "/nonexistent"], "/nonexistent"),
+    (EAL + ["-l", "0,1", "--vdev", "net_null0", "--", *IP, "--mtu", "100"], "mtu"),
+    (EAL + ["-l", "0,1", "--vdev", "net_null0", "--", *IP, "--rx-mbufs", "1000"], "rx-mbufs"),
+    (["-l", "0,1", "-m", "4000000", "--no-pci", "--in-memory", "--", *IP], "pollis-hugepages reserve"),
+    (EAL + ["-l", "0,1", "--nosuch", "--", *IP], "unknown EAL option"),
+    (EAL + ["-l", "0,1", "--vdev", "net_null0", "--", *IP, "--net-impair", "lots"], "net-impair"),
+    (EAL + ["-l", "0,1", "--vdev", "net_null0", "--", *IP, "--maxclients", "900000"], "memory"),
 ]
 
 # Without root: what needs a capability says which.
 NOBODY = ["setpriv", "--reuid", "65534", "--regid", "65534", "--clear-groups"]
 NOBODY_CASES = [
-    (EAL + ["-l", "0,1", "--vdev", "net_tap0,iface=pollis-e0", "--", "--ip", "10.0.0.1/24"], "CAP_NET_ADMIN"),
-    (EAL + ["-l", "0,1", "--vdev", "net_af_packet0,iface=lo", "--", "--ip", "10.0.0.1/24"], "CAP_NET_RAW"),
+    (EAL + ["-l", "0,1", "--vdev", "net_tap0,iface=pollis-e0", "--", *IP], "CAP_NET_ADMIN"),
+    (EAL + ["-l", "0,1", "--vdev", "net_af_packet0,iface=lo", "--", *IP], "CAP_NET_RAW"),
 ]
 
 
@@ -91,7 +92,7 @@ def test_a_second_node_with_the_same_prefix_is_refused():
 def start_and_end(files, seconds=20, lcores="0@0,1@1,2@0", more=()):
     """A node that may open so many files: it ends by itself, or serves until SIGTERM. (what it said, exit status, files that it had open)"""
     argv = ["prlimit", f"--nofile={files}", POLLIS, *EAL, "--lcores", lcores, "--vdev", "net_null0", *more, "--",
-            "--ip", "10.0.0.1/24", "--save", "3600 1", "--dir", os.getcwd()]
+            *IP, "--save", "3600 1", "--dir", os.getcwd()]
     with tempfile.TemporaryFile("w+") as said:
         node = subprocess.Popen(argv, stdout=said, stderr=said, preexec_fn=die_with_parent)
         try:
@@ -169,7 +170,7 @@ def test_a_hugetlbfs_that_may_not_be_written_is_named():
         run("mount", "-t", "hugetlbfs", "-o", "mode=755", "none", point)
         try:
             check_case(as_nobody(), ["-l", "0,1", "-m", "128", "--no-pci", "--file-prefix", EAL[-1], "--huge-dir", point, "--",
-                                     "--ip", "10.0.0.1/24"], "no write permission on the hugetlbfs mount")
+                                     *IP], "no write permission on the hugetlbfs mount")
         finally:
             run("umount", point)
 
@@ -199,6 +200,6 @@ def test_check_names_what_the_machine_or_the_process_lacks():
             ([POLLIS], "--in-memory -m 4000000 --vdev net_null0", "pollis-hugepages reserve"),
             ([POLLIS], "--no-huge -a 0000:99:00.0", "no PCI device has the address")):
         with open("pollis.conf", "w", encoding="utf-8") as f:
-            f.write(f"ip 10.0.0.1/24\neal-args -l 0,1 {eal_args}\n")
+            f.write(f"ip 10.0.0.1/24\nprotected-mode no\neal-args -l 0,1 {eal_args}\n")
         done = subprocess.run([*command, "--check", "pollis.conf"], capture_output=True, text=True, timeout=60, check=False)
         check(expected in done.stdout and (done.returncode == 0) == ("would start" in expected), f"{eal_args}: {done}")

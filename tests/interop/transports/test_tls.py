@@ -13,7 +13,7 @@ import subprocess
 import pytest
 import redis
 
-from lab import (BUILD, KERNEL_IP, NODE_IP, PORT, Connection, Down, Node, RedisServer, Refusal,
+from lab import (BUILD, KERNEL_IP, NODE_IP, OPEN, PORT, Connection, Down, Node, RedisServer, Refusal,
                  check, fields, run, wait_until)
 from lab.tls import TLS_PORT, Certificates
 
@@ -220,7 +220,7 @@ def test_config_set_starts_tls_and_renews_certificates():
 
 def test_check_reads_the_certificates():
     good, other = Certificates(), Certificates(name="other")
-    argv = [f"{BUILD}/app/pollis", "--check", "--ip", "10.0.0.1/24", "--tls-port", str(TLS_PORT),
+    argv = [f"{BUILD}/app/pollis", "--check", "--ip", "10.0.0.1/24", *OPEN, "--tls-port", str(TLS_PORT),
             *good.directives()]
     check("would start" in run(*argv, "--tls-key-file", os.path.basename(good.key)).stdout, "dir")
     done = subprocess.run([*argv, "--tls-key-file", other.key], capture_output=True, text=True,
