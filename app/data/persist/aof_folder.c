@@ -20,7 +20,7 @@
 #define INCR_SUFFIX   ".incr.aof"
 #define NAME_SIZE     (CONFIG_TEXT_MAX + 32) /* of a name that may be too long for a file */
 #define ENTRIES_ADDED 2                      /* by one step, at most */
-#define FILE_MODE     0666
+#define FILE_MODE     (0666 & FOLDER_RIGHTS)
 #define COPY_STEP     ((size_t)4 << 20)
 #define RECORD_SIZE   64   /* of NAME.closed, at most */
 #define SAMPLE_SIZE   4096 /* of each end of a file, in which a checksum is looked for */

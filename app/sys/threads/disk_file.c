@@ -25,6 +25,8 @@
 #define SPARE_GROWTH_DIVISOR 4            /* the spare is a quarter longer than the text */
 #define SPARE_STAYS_BELOW    (64ul << 20) /* free bytes on the disk */
 #define SPARE_PATH           "%s.spare"
+#define FIRST_MODE           0640 /* of a file that replaces none */
+#define PRIVATE_MODE         0600 /* of any other, until it inherits its rights */
 
 /* ---- replacing a file ---- */
 
@@ -116,15 +118,34 @@ disk_sync_directory(const char *path)
 	return rc;
 }
 
+/* Gives a file the owner, group and mode of the one that it replaces, as far as we may. The rights
+ * of a group never pass to another one. */
+static void
+inherit_rights(int fd, const struct stat *old)
+{
+	struct stat ours;
+	if (fstat(fd, &ours) < 0)
+		return;
+	bool has_group = ours.st_gid == old->st_gid || fchown(fd, (uid_t)-1, old->st_gid) == 0;
+	(void)fchmod(fd, old->st_mode & (has_group ? FOLDER_RIGHTS : S_IRWXU));
+	if (ours.st_uid != old->st_uid)
+		(void)!fchown(fd, old->st_uid, (gid_t)-1);
+}
+
 /* Returns the descriptor of the new file at r->path, or negative errno. */
 static int
 replace_by_new(const struct disk_replace *r)
 {
 	char temporary[DISK_PATH_MAX + 32];
+	struct stat old;
 	snprintf(temporary, sizeof(temporary), "%s.tmp-%d", r->path, (int)gettid());
-	int fd = folder_open(temporary, O_RDWR | O_CREAT | O_TRUNC | O_APPEND | O_CLOEXEC, 0644);
+	bool exists = folder_stat(r->path, &old) == 0;
+	int fd = folder_open(temporary, O_RDWR | O_CREAT | O_TRUNC | O_APPEND | O_CLOEXEC,
+			     exists ? PRIVATE_MODE : FIRST_MODE);
 	if (fd < 0)
 		return -errno;
+	if (exists)
+		inherit_rights(fd, &old);
 	int rc = disk_write_all(fd, r->text, r->len);
 	if (rc == 0)
 		rc = disk_sync(fd);
@@ -144,9 +165,12 @@ replace_by_new(const struct disk_replace *r)
 static int
 replace_by_spare(const struct disk_replace *r, const char *spare)
 {
+	struct stat old;
 	int fd = folder_open(spare, O_RDWR | O_CLOEXEC, 0);
 	if (fd < 0)
 		return -ENOSPC;
+	if (fstat(r->lock_fd, &old) == 0)
+		inherit_rights(fd, &old);
 	int rc = disk_write_all(fd, r->text, r->len);
 	if (rc == 0 && (ftruncate(fd, (off_t)r->len) < 0 || fcntl(fd, F_SETFL, O_APPEND) < 0))
 		rc = -errno;
@@ -167,7 +191,7 @@ reserve_spare(const char *spare, size_t len)
 {
 	struct stat stat;
 	off_t size = (off_t)(len + len / SPARE_GROWTH_DIVISOR + 1);
-	int fd = folder_open(spare, O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
+	int fd = folder_open(spare, O_WRONLY | O_CREAT | O_CLOEXEC, PRIVATE_MODE);
 	if (fd < 0)
 		return;
 	if (fstat(fd, &stat) == 0 && stat.st_size < size)
@@ -234,7 +258,7 @@ enum disk_lock
 disk_lock_file(const char *path, int *fd)
 {
 	for (int i = 0; i < LOCK_ATTEMPTS; i++) {
-		*fd = folder_open(path, O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
+		*fd = folder_open(path, O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC, FIRST_MODE);
 		if (*fd < 0)
 			return DISK_LOCK_FAILED;
 		if (flock(*fd, LOCK_EX | LOCK_NB) < 0) {

@@ -268,11 +268,26 @@ folder_alias(const char *dir)
 	return name;
 }
 
+/* It is no error if that fails: some file systems have no modes, and the owner may be another user.
+ * A device or a shared folder such as /tmp, to which a link may lead, is not ours to change. */
+static void
+shut_others_out(const struct place *at)
+{
+	struct stat status;
+	if (fstatat(at->fd, at->name, &status, 0) < 0 || (status.st_mode & S_IRWXO) == 0)
+		return;
+	if (S_ISREG(status.st_mode) || (S_ISDIR(status.st_mode) && !(status.st_mode & S_ISVTX)))
+		(void)fchmodat(at->fd, at->name, status.st_mode & (S_ISGID | FOLDER_RIGHTS), 0);
+}
+
 int
 folder_open(const char *path, int flags, mode_t mode)
 {
 	const struct place at = acquire(path);
-	return release(at, openat(at.fd, at.name, flags, mode));
+	int fd = openat(at.fd, at.name, flags, mode & FOLDER_RIGHTS);
+	if (fd >= 0 && (flags & O_ACCMODE) != O_RDONLY)
+		shut_others_out(&at);
+	return release(at, fd);
 }
 
 DIR *
@@ -303,7 +318,8 @@ int
 folder_mkdir(const char *path, mode_t mode)
 {
 	const struct place at = acquire(path);
-	return release(at, mkdirat(at.fd, at.name, mode));
+	shut_others_out(&at); /* if it exists */
+	return release(at, mkdirat(at.fd, at.name, mode & FOLDER_RIGHTS));
 }
 
 int
@@ -317,6 +333,7 @@ int
 folder_link(const char *from, const char *to)
 {
 	const struct place a = acquire(from), b = acquire(to);
+	shut_others_out(&a);
 	return release(a, release(b, linkat(a.fd, a.name, b.fd, b.name, 0)));
 }
 
@@ -326,6 +343,7 @@ int
 folder_rename(const char *from, const char *to)
 {
 	const struct place a = acquire(from), b = acquire(to);
+	shut_others_out(&a);
 	int rc = renameat(a.fd, a.name, b.fd, b.name);
 	if (rc < 0 && errno == ENOENT && a.folder != NULL && a.folder == b.folder) {
 		const struct place earlier = acquire_below(from, a.order);

@@ -15,7 +15,8 @@
 
 #include "app/sys/threads/disk.h"
 
-#define FOLDERS_MAX 32 /* dir, and earlier ones that are still in use */
+#define FOLDERS_MAX   32                  /* dir, and earlier ones that are still in use */
+#define FOLDER_RIGHTS (S_IRWXU | S_IRWXG) /* other users have none, whatever the umask */
 
 /* ---- changing dir ---- */
 
@@ -51,7 +52,8 @@ int folder_pin(const char **path);
  * Without /proc it returns dir. */
 const char *folder_alias(const char *dir);
 
-/* These return what the C library's functions do. */
+/* These return what the C library's functions do. The node's files hold keys and passwords, so
+ * whatever they create, open for writing or give a name keeps only FOLDER_RIGHTS. */
 int folder_open(const char *path, int flags, mode_t mode);
 DIR *folder_opendir(const char *path);
 int folder_stat(const char *path, struct stat *status);
