@@ -63,6 +63,7 @@ static const char help[] =
 	"  two lcores (control and data)   -l 0,1, or --lcores 0@0,1@0 to share one core\n"
 	"  a port                          a bound NIC, or --vdev net_tap0,iface=dtap0\n"
 	"  memory                          hugepages (see pollis-hugepages), or --no-huge -m 512\n"
+	"A node on a DPDK port also needs --requirepass, or --protected-mode no.\n"
 	"FILE is a redis.conf. It can set the EAL arguments with a directive: eal-args -l 0,1 ...\n"
 	"\n"
 	"OPTIONS are redis.conf directives, such as --port 6379 or --maxmemory 1gb. Pollis adds:\n"
@@ -88,8 +89,8 @@ static const char help[] =
 	"\n"
 	"pollis --check FILE [OPTIONS] validates the configuration without starting the node.\n"
 	"\n"
-	"Example: pollis --no-huge -m 512 --no-pci -l 0,1 --vdev net_tap0,iface=dtap0 -- --ip "
-	"10.77.0.2/24\n";
+	"Example: pollis --no-huge -m 512 --no-pci -l 0,1 --vdev net_tap0,iface=dtap0 -- \\\n"
+	"                --ip 10.77.0.2/24 --requirepass SECRET\n";
 
 static int
 fail(const char *error)

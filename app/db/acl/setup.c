@@ -8,6 +8,7 @@
 
 #include "app/db/acl/describe.h"
 #include "app/db/config/config_lines.h"
+#include "app/db/config/passwords.h"
 #include "proto/base/assert.h"
 
 #define SHOWN_MAX 64 /* bytes of a name or rule in a problem's text */
@@ -65,19 +66,53 @@ put_user(struct setup *s, struct acl_user *user)
 	acl_user_free(s->context.allocator, unused);
 }
 
-/* A rule is shown only if it is certain not to be a password with a typing error. Any other
- * is named by its position. */
+static bool
+is_password_sign(uint8_t c)
+{
+	return c == '>' || c == '<' || c == '#' || c == '!';
+}
+
+/* Returns the part of a user's name that cannot be a password rule which has lost its space. */
+static struct span
+name_to_show(struct span name)
+{
+	size_t len = 0;
+	while (len < name.len && !is_password_sign(name.at[len]))
+		len++;
+	return (struct span){name.at, len};
+}
+
+/* Returns whether the rule is an unknown +name, -name or +@name, or a database's number. */
+static bool
+names_something(const struct acl_rules *rules)
+{
+	struct span rule = rules->rule;
+	if (rules->error != ACL_UNKNOWN_NAME)
+		return rules->error == ACL_DATABASE_RANGE;
+	size_t signs = rule.len > 1 && rule.at[1] == '@' ? 2 : 1;
+	return !password_may_be((struct span){rule.at + signs, rule.len - signs});
+}
+
+/* A rule that may be a password with a typing error is named by its position. So is one that
+ * follows a password, since that may have a space in it. */
 static void
-report_rule(struct setup *s, const struct acl_rules *rules, unsigned position)
+report_rule(struct setup *s, const struct acl_rules *rules, unsigned position, struct span before)
 {
 	const char *why = acl_error_text(rules->error);
-	struct span name = rules->user->name;
-	if (rules->error == ACL_UNKNOWN_NAME || rules->error == ACL_DATABASE_RANGE)
+	struct span name = name_to_show(rules->user->name);
+	if (names_something(rules) && !(before.len > 0 && is_password_sign(before.at[0])))
 		report(s, "Error in user declaration '%.*s', rule '%.*s': %s", SHOWN(name),
 		       SHOWN(rules->rule), why);
 	else
 		report(s, "Error in user declaration '%.*s', word %u after the name: %s",
 		       SHOWN(name), position, why);
+}
+
+static void
+report_duplicate(struct setup *s, struct span name)
+{
+	name = name_to_show(name);
+	report(s, "Duplicate user '%.*s' found", SHOWN(name));
 }
 
 /* Defines a user from its rules, which next_word() takes from words. */
@@ -94,10 +129,14 @@ define_user(struct setup *s, struct span name, struct span words,
 	if (user != NULL) {
 		acl_rules_begin(&rules, &s->context, user);
 		unsigned position = 0;
-		for (; words.len > 0 && rules.error == ACL_OK; position++)
-			acl_rules_add(&rules, next_word(&words));
+		struct span word = SPAN(""), before = word;
+		for (; words.len > 0 && rules.error == ACL_OK; position++) {
+			before = word;
+			word = next_word(&words);
+			acl_rules_add(&rules, word);
+		}
 		if (acl_rules_end(&rules) != ACL_OK)
-			report_rule(s, &rules, position);
+			report_rule(s, &rules, position, before);
 		acl_rules_free(&rules);
 	}
 	put_user(s, user);
@@ -112,7 +151,7 @@ read_aclfile_line(struct setup *s, struct span line)
 	if (!span_equal(keyword, SPAN("user")) || name.len == 0)
 		report(s, "The line should start with user keyword followed by the username");
 	else if (acl_users_find(s->users, name) != NULL)
-		report(s, "Duplicate user '%.*s' found", SHOWN(name));
+		report_duplicate(s, name);
 	else
 		define_user(s, name, line, acl_next_word);
 }
@@ -161,7 +200,7 @@ read_user_lines(struct setup *s, const struct config *config)
 				  "the ACL file");
 		else if (acl_users_find(s->users, name) != NULL &&
 			 has_user_line(config, name, &line))
-			report(s, "Duplicate user '%.*s' found", SHOWN(name));
+			report_duplicate(s, name);
 		else
 			define_user(s, name, line.words, config_line_word);
 	}
@@ -169,18 +208,33 @@ read_user_lines(struct setup *s, const struct config *config)
 
 /* Returns the default user of a configuration that has no line for it, or NULL without memory. */
 static struct acl_user *
-implicit_default_user(struct allocator *a, struct span password)
+implicit_default_user(struct allocator *a)
 {
 	struct acl_user *user = acl_user_create(a, ACL_DEFAULT_USER);
 	if (user == NULL)
 		return NULL;
-	user->enabled = true;
+	user->enabled = user->nopass = true;
 	user->root.all_keys = user->root.all_channels = user->root.from_all_commands = true;
 	memset(user->root.commands, 0xff, sizeof(user->root.commands));
-	if (acl_user_require(a, user, password))
-		return user;
-	acl_user_free(a, user);
-	return NULL;
+	return user;
+}
+
+/* Redis ignores requirepass beside an aclfile or a line for the default user, and may then need no
+ * password at all. We ignore it only if that user has other passwords, or can never log in. */
+static void
+apply_requirepass(struct setup *s, struct span password)
+{
+	struct allocator *a = s->context.allocator;
+	const struct acl_user *defined = acl_users_find(s->users, ACL_DEFAULT_USER);
+	if (defined != NULL && !defined->nopass)
+		return;
+	struct acl_user *user =
+		defined != NULL ? acl_user_copy(a, defined) : implicit_default_user(a);
+	if (user != NULL && !acl_user_require(a, user, password)) {
+		acl_user_free(a, user);
+		user = NULL;
+	}
+	put_user(s, user);
 }
 
 bool
@@ -190,14 +244,10 @@ acl_setup_users(struct acl_users *users, const struct config *config,
 	struct setup s = {.context = acl_context_of(config, catalog, users->allocator),
 			  .users = users,
 			  .reporter = reporter};
-	struct span password = config_secret_bytes(&config->requirepass);
-	if (config->aclfile[0] != '\0') {
+	if (config->aclfile[0] != '\0')
 		read_aclfile(&s, config->aclfile, config_secret_bytes(&config->users_text));
-		password = SPAN(""); /* as in Redis, an aclfile overrides requirepass */
-	}
 	read_user_lines(&s, config);
-	if (acl_users_find(users, ACL_DEFAULT_USER) == NULL)
-		put_user(&s, implicit_default_user(users->allocator, password));
+	apply_requirepass(&s, config_secret_bytes(&config->requirepass));
 	if (s.failed)
 		acl_users_free(users);
 	return !s.failed;

@@ -27,8 +27,8 @@ struct acl_reporter {
 struct acl_context acl_context_of(const struct config *config, const struct acl_catalog *catalog,
 				  struct allocator *allocator);
 
-/* Fills an empty table. It always has the user "default" then. If there is any problem, it returns
- * false and leaves the table empty. */
+/* Fills an empty table. It always has the user "default" then, which needs a password if
+ * requirepass is set. If there is any problem, it returns false and leaves the table empty. */
 bool acl_setup_users(struct acl_users *users, const struct config *config,
 		     const struct acl_catalog *catalog, struct acl_reporter reporter);
 /* Sets config->users_text. Without an aclfile the default user is left out if it has no "user" line

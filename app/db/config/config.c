@@ -7,6 +7,7 @@
 #include <strings.h>
 
 #include "app/db/config/config_table.h"
+#include "app/db/config/passwords.h"
 #include "app/db/config/ports.h"
 #include "proto/base/address.h"
 #include "proto/base/glob.h"
@@ -187,10 +188,9 @@ config_waits_for_load(struct span name)
 	return row != NULL && (row->flags & NOT_LOADING) != 0;
 }
 
-/* Handles names that occur in files but have no row. An error that repeats the name must stay one
- * line, although quotes allow any byte in it. */
+/* Handles names that have no row. A word without a value may be the password of the line before. */
 static enum config_result
-take_other(const char *name, char error[CONFIG_ERROR_MAX])
+take_other(const char *name, struct span value, char error[CONFIG_ERROR_MAX])
 {
 	for (size_t i = 0; i < config_absent_count; i++)
 		if (strcasecmp(name, config_absent[i].name) == 0) {
@@ -199,10 +199,18 @@ take_other(const char *name, char error[CONFIG_ERROR_MAX])
 			config_bad(error, config_absent[i].remedy);
 			return CONFIG_NO_FEATURE;
 		}
-	snprintf(error, CONFIG_ERROR_MAX, "unknown directive '%.64s'", name);
-	for (char *p = error; *p != '\0'; p++)
-		if ((unsigned char)*p < ' ' || *p == 0x7f)
-			*p = '?';
+	unsigned alias;
+	const struct span before_sign = {(const uint8_t *)name, strcspn(name, "=:")};
+	const struct directive *row = config_row_of(before_sign, &alias);
+	const char *known = row != NULL ? name_of(row, alias) : password_directive_at(before_sign);
+	bool is_alone = span_equal(value, SPAN(" ")) || span_begins(value, SPAN("#"));
+	if (known != NULL)
+		snprintf(error, CONFIG_ERROR_MAX,
+			 "unknown directive: put a space between %s and its value", known);
+	else if (is_alone || password_may_be(span_of(name)))
+		config_bad(error, "unknown directive, which is not shown as it may be a password");
+	else
+		snprintf(error, CONFIG_ERROR_MAX, "unknown directive '%.64s'", name);
 	return CONFIG_UNKNOWN;
 }
 
@@ -270,7 +278,7 @@ config_set_bytes(struct config *config, const char *name, struct span value, boo
 	const struct directive *row = config_row_of(span_of(name), &alias);
 	error[0] = '\0';
 	if (row == NULL)
-		return take_other(name, error);
+		return take_other(name, value, error);
 	if ((row->flags & FIXED) && !starting) {
 		config_bad(error, "can't set immutable config");
 		return CONFIG_IMMUTABLE;
@@ -284,6 +292,9 @@ config_set_bytes(struct config *config, const char *name, struct span value, boo
 	config->tls_version += (row->flags & RELOADS_TLS) != 0;
 	entry->written = true;
 	entry->place = config->place;
+	/* Otherwise a cluster with TLS would send masterauth and its keys to the plain port. */
+	if (!config_is_given(config, "tls-replication"))
+		config->tls_replication = config->cluster_enabled && config->tls_cluster;
 	return CONFIG_OK;
 }
 
@@ -384,26 +395,6 @@ config_place_of(const struct config *config, const char *name)
 	return config->entries[config_row_of(span_of(name), &alias) - config_table].place;
 }
 
-/* These warnings say whom the configuration as a whole admits. */
-enum { WARN_PROTECTED, WARN_OPEN, WARNINGS };
-
-static bool
-warn_of_clients(const struct config *config, size_t which, char *text, size_t size)
-{
-	if (which == WARN_PROTECTED) {
-		snprintf(text, size,
-			 "protected-mode is on and no password is set, so all clients are refused "
-			 "but local ones. "
-			 "Set requirepass or 'protected-mode no'");
-		return config_is_protected(config);
-	}
-	snprintf(text, size,
-		 "no password is set, so any client that can reach this node is accepted. Set "
-		 "requirepass, or set 'protected-mode no' if this is intended");
-	return !config->protected_mode && !config_has_password(config) &&
-	       !config_is_given(config, "protected-mode");
-}
-
 size_t
 config_warning(const struct config *config, size_t index, struct config_place *place,
 	       char text[CONFIG_WARNING_MAX])
@@ -422,10 +413,10 @@ config_warning(const struct config *config, size_t index, struct config_place *p
 		return index + 1;
 	}
 	*place = (struct config_place){0, 0};
-	for (; index < config_table_count + WARNINGS; index++)
-		if (warn_of_clients(config, index - config_table_count, text, CONFIG_WARNING_MAX))
-			return index + 1;
-	return 0;
+	snprintf(text, CONFIG_WARNING_MAX,
+		 "protected-mode is on and no password is set, so all clients are refused but "
+		 "local ones. Set requirepass or 'protected-mode no'");
+	return index == config_table_count && config_is_protected(config) ? index + 1 : 0;
 }
 
 /* ---- CONFIG GET ---- */

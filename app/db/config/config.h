@@ -59,7 +59,7 @@ bool config_has_password(const struct config *config);
 /* Turns protected-mode on, unless the directive is given. */
 void config_protect_by_default(struct config *config);
 /* Returns whether protected mode refuses clients. It refuses all but those of the Unix
- * socket and of the loopback interface. The cluster bus is not affected, as in Redis. */
+ * socket and of the loopback interface. */
 bool config_is_protected(const struct config *config);
 /* Returns where a known directive was written last. */
 struct config_place config_place_of(const struct config *config, const char *name);

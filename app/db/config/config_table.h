@@ -52,8 +52,9 @@ enum config_flag {
 	RELOADS_TLS = 64, /* CONFIG SET reads the certificates again */
 	/* The start chooses its default. CONFIG REWRITE writes it only if it was given. */
 	DERIVED = 128,
-	PERCENT = 256, /* a size may be given as 10%, which is stored as -10 */
-	OR_ZERO = 512, /* 0 switches it off, and is valid although it is below min */
+	PERCENT = 256,   /* a size may be given as 10%, which is stored as -10 */
+	OR_ZERO = 512,   /* 0 switches it off, and is valid although it is below min */
+	PASSWORD = 1024, /* passwords.h */
 };
 
 #define ALIASES_MAX 2

@@ -332,6 +332,18 @@ config_option_length(int argc, char *const *argv)
 	return len;
 }
 
+/* Only a known name is repeated here: any other may contain a password. */
+static void
+explain_option(const char *name, enum config_result result, const char *reason,
+	       char error[CONFIG_ERROR_MAX])
+{
+	unsigned alias;
+	if (config_row_of(span_of(name), &alias) != NULL || result == CONFIG_NO_FEATURE)
+		snprintf(error, CONFIG_ERROR_MAX, "--%.40s: %.110s", name, reason);
+	else
+		snprintf(error, CONFIG_ERROR_MAX, "on the command line: %.130s", reason);
+}
+
 static enum config_result
 read_arguments(struct config *config, int argc, char *const *argv, struct line *line,
 	       char error[CONFIG_ERROR_MAX])
@@ -341,8 +353,8 @@ read_arguments(struct config *config, int argc, char *const *argv, struct line *
 		int end = i + config_option_length(argc - i, argv + i);
 		const char *name = argv[i++];
 		if (!is_option(name)) {
-			snprintf(error, CONFIG_ERROR_MAX,
-				 "'%.64s': options are --name value, see pollis --help", name);
+			config_bad(error, "an argument stands before the first option: options are "
+					  "--name value, see pollis --help");
 			return CONFIG_UNKNOWN;
 		}
 		name += 2;
@@ -354,7 +366,7 @@ read_arguments(struct config *config, int argc, char *const *argv, struct line *
 		enum config_result result =
 			flaw != NULL ? config_bad(reason, flaw) : set_line(config, line, reason);
 		if (result != CONFIG_OK) {
-			snprintf(error, CONFIG_ERROR_MAX, "--%.40s: %.110s", name, reason);
+			explain_option(line->words, result, reason, error);
 			return result;
 		}
 	}

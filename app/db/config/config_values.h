@@ -134,7 +134,7 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	struct config_secret user_lines, renames; /* config_lines.h */
 	/* The users in the format of an ACL file, on their way from or to a file. */
 	struct config_secret users_text;
-	bool protected_mode; /* unlike in Redis, on by default only with interface */
+	bool protected_mode; /* config_protect_by_default() gives it its default */
 	enum enabled_for enable_debug_command, enable_protected_configs;
 	/* cluster; see cluster/RULES.md "Directives", and struct cluster_config for our own
 	 * directives */

@@ -1,6 +1,6 @@
 config_lib = static_library('config',
   files('config.c', 'config_lines.c', 'config_networks.c', 'config_rewrite.c', 'config_special.c', 'config_table.c',
-    'config_text.c', 'config_value.c', 'notify_classes.c', 'ports.c', 'proc_title.c',
+    'config_text.c', 'config_value.c', 'notify_classes.c', 'passwords.c', 'ports.c', 'proc_title.c',
     'save_points.c', 'slot_metrics.c'),
   include_directories: root,
   dependencies: [proto_dep, store_dep],

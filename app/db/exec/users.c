@@ -25,6 +25,9 @@ note_default_user(struct server *server)
 {
 	server->config.default_user =
 		users_find(server, ACL_DEFAULT_USER)->nopass ? DEFAULT_NOPASS : DEFAULT_PASSWORD;
+	/* ACL LOAD or a rewritten file must not undo a deliberate nopass. */
+	if (server->config.default_user == DEFAULT_NOPASS)
+		config_secret_set(&server->config.requirepass, SPAN(""));
 }
 
 static bool

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "app/db/config/config.h"
+#include "app/db/config/passwords.h"
 #include "app/db/config/ports.h"
 #include "app/sys/threads/resolver.h"
 #include "app/sys/threads/socket_address.h"
@@ -49,7 +50,7 @@ bind_resolve(const char *words, struct bind_list *list, char *error, size_t size
 			snprintf(error, size,
 				 "bind: '%.40s' is no wildcard, address or host name that "
 				 "resolves: %s",
-				 word, gai_strerror(rc));
+				 password_redact(word), gai_strerror(rc));
 			return false;
 		}
 		list->count++;

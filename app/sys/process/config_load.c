@@ -12,6 +12,7 @@
 
 #include "app/db/config/config_lines.h"
 #include "app/db/config/config_text.h"
+#include "app/db/config/passwords.h"
 #include "app/db/config/ports.h"
 #include "app/sys/process/config_path.h"
 #include "app/sys/process/config_users.h"
@@ -139,8 +140,8 @@ read_file(struct config *config, struct config_files *files, const char *path, c
 	char *bytes = read_bytes(path, &len);
 	char *name = bytes != NULL ? strdup(path) : NULL;
 	if (name == NULL) {
-		snprintf(error, CONFIG_LOAD_ERROR_MAX, CANNOT_OPEN " '%.150s': %s", path,
-			 rte_strerror(errno));
+		snprintf(error, CONFIG_LOAD_ERROR_MAX, CANNOT_OPEN " '%.150s': %s",
+			 password_redact(path), rte_strerror(errno));
 		free(bytes);
 		return false;
 	}
@@ -282,8 +283,6 @@ static bool
 take_interface(struct config *config, struct config_files *files, char *error)
 {
 	char reason[CONFIG_ERROR_MAX];
-	if (config_uses_kernel(config))
-		config_protect_by_default(config); /* the machine may face any network */
 	if (config->interface[0] == '\0')
 		return true;
 	return interface_choose_addresses(config->interface, &files->bind, &config->networks,
@@ -310,6 +309,22 @@ report_user_problem(void *owner, struct config_place place, const char *text)
 		load->stopped = !report(load->files, &place, heading, text, load->error);
 }
 
+/* A DPDK port has no local clients. In protected mode, an upgraded replica would seem well until it
+ * became a primary, and refused them all. */
+static bool
+take_protection(struct config *config, struct config_files *files, char *error)
+{
+	config_protect_by_default(config);
+	if (config_uses_kernel(config) || config->default_user != DEFAULT_NOPASS ||
+	    config_is_given(config, "protected-mode"))
+		return true;
+	return report(files, &(struct config_place){0, 0}, NULL,
+		      "a node on a DPDK port needs a password, because the host's firewall does "
+		      "not protect it: set requirepass and masterauth, or 'protected-mode no' to "
+		      "serve every machine that can reach it",
+		      error);
+}
+
 bool
 config_load(struct config *config, struct config_files *files, int argc, char **argv,
 	    char error[CONFIG_LOAD_ERROR_MAX])
@@ -326,7 +341,7 @@ config_load(struct config *config, struct config_files *files, int argc, char **
 	struct load load = {files, config->aclfile, error, false};
 	files->requirepass_is_unused = !config_check_users(
 		config, &files->commands, (struct acl_reporter){report_user_problem, &load});
-	return !load.stopped;
+	return !load.stopped && take_protection(config, files, error);
 }
 
 static void
@@ -355,8 +370,7 @@ config_log_warnings(const struct config *config, const struct config_files *file
 	if (files->requirepass_is_unused)
 		warn(files, &(struct config_place){0, 0},
 		     "requirepass has no effect, because aclfile or the line 'user default' "
-		     "overrides "
-		     "it. Set the password of the default user there");
+		     "gives that user other passwords, or disables it. Set its password there");
 }
 
 void

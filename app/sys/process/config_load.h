@@ -24,7 +24,7 @@ struct config_files {
 	unsigned errors;
 	struct config_secret warnings; /* config_lines.h: those that reading the files has caused */
 	struct acl_catalog commands;   /* the caller sets it, for user and rename-command */
-	bool requirepass_is_unused;    /* the default user has other passwords, or none */
+	bool requirepass_is_unused;    /* the default user has other passwords, or is disabled */
 	struct bind_list bind;
 };
 

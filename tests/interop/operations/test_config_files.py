@@ -10,7 +10,7 @@ import tempfile
 
 import pytest
 
-from lab import BUILD, NODE_IP, PORT, Missing, Node, check
+from lab import BUILD, NODE_IP, OPEN, PORT, Missing, Node, check
 
 POLLIS = f"{BUILD}/app/pollis"
 INSTALLED = ["/etc/redis/redis.conf", "/etc/valkey/valkey.conf"]
@@ -38,7 +38,7 @@ def write(folder, name, content):
 
 def checked(path, *options):
     """What --check says of a file: exit status, lines."""
-    done = subprocess.run([POLLIS, "--check", path, "--ip", "10.0.0.2/24", *options], capture_output=True, text=True, timeout=20, check=False)
+    done = subprocess.run([POLLIS, "--check", path, "--ip", "10.0.0.2/24", *OPEN, *options], capture_output=True, text=True, timeout=20, check=False)
     return done.returncode, done.stdout
 
 
@@ -110,16 +110,11 @@ def test_debians_file_serves_after_the_changes_that_the_log_names(folder):
         check(lab.cli("-a", "secret", "CONFIG", "GET", "dir").decode().split()[1] == os.path.realpath(folder), "its folder")
 
 
-def check_served(options, warned):
-    with Node(*options, memory=512) as lab:
-        check(lab.cli("PING") == b"PONG\n", f"{options}: served")
-        check(("no password is set" in lab.log()) == warned, f"{options}: {lab.log()}")
+def test_a_node_that_was_told_to_be_open_serves_without_a_warning():
+    with Node(*OPEN, "--bind", f"127.0.0.1 {NODE_IP}", memory=512) as lab:
+        check(lab.cli("PING") == b"PONG\n", "served")
+        check("no password is set" not in lab.log(), lab.log())
         check(b"protected-mode\nno\n" in lab.cli("CONFIG", "GET", "protected-mode"), "what is done is shown")
-
-
-def test_an_open_node_serves_and_warns_unless_that_was_asked_for():
-    check_served([], True)
-    check_served(["--protected-mode", "no", "--bind", f"127.0.0.1 {NODE_IP}"], False)
 
 
 def test_refused_clients_are_told_the_remedy():

@@ -140,6 +140,9 @@ def outcome(call):
 
 def both_outcomes(folder, rewrite=False):
     with valkey(folder) as call:
+        password = call("CONFIG", "GET", "requirepass")[1]
+        if password and b"nopass" in call("ACL", "GETUSER", "default")[1]:  # Pollis does not ignore it there
+            assert call("ACL", "SETUSER", "default", b">" + password) == b"OK"
         theirs = outcome(call)
     with Node(memory=512, command=node_command(folder)) as node:
         ours = outcome(admin(folder))

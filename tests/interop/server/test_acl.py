@@ -251,7 +251,7 @@ def test_check_names_each_bad_user_and_rename_but_no_password(tmp_path):
     assert "hunter2" not in output
     status, output = check(tmp_path, "aclfile absent.acl\nuser a")
     assert status == 1 and "No such file" in output and "exclude each other" in output
-    status, output = check(tmp_path, "requirepass x\nuser default on nopass +@all")
+    status, output = check(tmp_path, "requirepass x\nuser default on >y +@all")
     assert status == 0 and "requirepass has no effect" in output
 
 

@@ -4,6 +4,7 @@
 
 #include "app/db/cmd/command.h"
 #include "app/db/cmd/scripts/busy.h"
+#include "app/db/config/passwords.h"
 #include "app/db/exec/command_list.h"
 #include "app/db/exec/refuse.h"
 #include "app/db/exec/stats/private_words.h"
@@ -106,11 +107,15 @@ config_set_names_are_valid(struct server *server, struct call *call, struct resp
 		[REFUSAL_CONFIG_PROTECTED] = "can't set protected config",
 		[REFUSAL_CONFIG_DUPLICATE] = "duplicate parameter",
 	};
+	bool may_be_password = false; /* as in masterauth=WORD, or with an unquoted space */
 	for (uint32_t i = 2; i < call->argc; i += 2) {
 		struct span name = call->argv[i];
 		enum refusal refusal = refusal_of_name(server, call, i);
+		may_be_password |= password_directive_at(name) != NULL;
 		if (refusal == REFUSAL_NONE)
 			continue;
+		if (refusal == REFUSAL_CONFIG_UNKNOWN && may_be_password)
+			name = SPAN(PASSWORD_REDACTED);
 		if (refusal == REFUSAL_LOADING)
 			resp_error(refuse_in_handler(server, refusal, w),
 				   "LOADING Redis is loading the dataset in memory");

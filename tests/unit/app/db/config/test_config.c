@@ -489,6 +489,39 @@ START_TEST(dir_and_dbfilename_are_protected)
 }
 END_TEST
 
+START_TEST(tls_replication_follows_tls_cluster_unless_it_is_given)
+{
+	static const struct {
+		const char *text;
+		bool at_start, after_switch; /* of tls-cluster, by CONFIG SET */
+	} cases[] = {
+		{"cluster-enabled yes", false, true},
+		{"tls-cluster yes\ncluster-enabled yes", true, false},
+		{"tls-replication no\ncluster-enabled yes\ntls-cluster yes", false, false},
+		{"cluster-enabled yes\ntls-cluster yes\ntls-replication yes", true, true},
+		{"tls-cluster yes", false, false}, /* it is for MIGRATE alone */
+	};
+	for (size_t i = 0; i < COUNT(cases); i++) {
+		struct config config = fresh();
+		char text[256], error[ERROR_SIZE];
+		int line;
+		snprintf(text, sizeof(text), "tls-port 6380\n%s", cases[i].text);
+		ck_assert_int_eq(parse(&config, text, strlen(text), &line, error), CONFIG_OK);
+		ck_assert_msg(config.tls_replication == cases[i].at_start, "%s", text);
+		const char *other = config.tls_cluster ? "no" : "yes";
+		ck_assert_int_eq(config_set(&config, "tls-cluster", other, false, error),
+				 CONFIG_OK);
+		ck_assert_msg(config.tls_replication == cases[i].after_switch, "%s", text);
+		size_t len = config_rewrite(&config, "", 0, text, sizeof(text) - 1);
+		ck_assert_uint_lt(len, sizeof(text));
+		text[len] = '\0';
+		ck_assert((strstr(text, "tls-replication") != NULL) ==
+			  (strstr(cases[i].text, "tls-replication") != NULL));
+		config_free(&config);
+	}
+}
+END_TEST
+
 START_TEST(who_is_served_follows_from_protected_mode_and_the_password)
 {
 	static const struct {
@@ -496,7 +529,7 @@ START_TEST(who_is_served_follows_from_protected_mode_and_the_password)
 		bool is_protected;
 		const char *warning; /* NULL: none */
 	} cases[] = {
-		{"", false, "no password is set"},
+		{"", true, "Set requirepass"},
 		{"protected-mode no", false, NULL},
 		{"requirepass x", false, NULL},
 		{"protected-mode yes", true, "Set requirepass"},
@@ -511,6 +544,7 @@ START_TEST(who_is_served_follows_from_protected_mode_and_the_password)
 		int line;
 		snprintf(text, sizeof(text), "ip 10.0.0.2/24\n%s", cases[i].text);
 		ck_assert_int_eq(parse(&config, text, strlen(text), &line, error), CONFIG_OK);
+		config_protect_by_default(&config);
 		ck_assert_msg(config_is_protected(&config) == cases[i].is_protected, "%s", text);
 		size_t next = config_warning(&config, 0, &place, warning);
 		ck_assert_msg((next != 0) == (cases[i].warning != NULL), "%s", text);
@@ -798,7 +832,7 @@ START_TEST(arguments_are_names_and_the_words_behind_them)
 		 CONFIG_OK,
 		 "latency-tracking-info-percentiles",
 		 "1 2"},
-		{{"port", "7000"}, 2, CONFIG_UNKNOWN, NULL, "'port': options are --name value"},
+		{{"port", "7000"}, 2, CONFIG_UNKNOWN, NULL, "options are --name value"},
 		{{"--port"}, 1, CONFIG_BAD_VALUE, NULL, "--port: "},
 		{{"--nothing", "1"}, 2, CONFIG_UNKNOWN, NULL, "unknown directive 'nothing'"},
 		{{"--include", "a"},
@@ -837,6 +871,7 @@ main(void)
 		the_ports_of_both_transports_are_judged_together,
 		a_start_is_judged_on_the_final_values, an_alias_is_the_same_directive,
 		texts_with_a_form_are_checked, dir_and_dbfilename_are_protected,
+		tls_replication_follows_tls_cluster_unless_it_is_given,
 		who_is_served_follows_from_protected_mode_and_the_password,
 		an_ipv6_gateway_is_link_local_or_in_the_prefix,
 		a_value_that_has_no_effect_is_warned_of, what_is_fixed_at_start_cannot_be_set_later,

@@ -33,10 +33,10 @@ load(void)
 {
 	static struct config config;
 	struct config_files files = {.count = 0};
-	char name[16] = "0", option[] = "--ip", address[] = "10.0.0.1/24";
-	char *argv[] = {name, option, address};
+	char name[16] = "0";
+	char *argv[] = {name};
 	ck_assert(config_init(&config));
-	bool loaded = config_load(&config, &files, 3, argv, error);
+	bool loaded = config_load(&config, &files, 1, argv, error);
 	ck_assert(!loaded || config.maxclients == 77);
 	config_files_free(&files);
 	config_free(&config);
