@@ -27,7 +27,7 @@ spec:
   ports:
     - {name: redis, port: 6379}
 ---
-# The cluster bus has no password, so only the nodes may reach its port.
+# Only the nodes need to reach the cluster bus.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
