@@ -86,7 +86,7 @@ def silences(recording: Recording, build: str) -> None:
                           (PAIRS, (ARBITER_REQUEST, ARBITER_ANSWER))):
         with watched(layout, SHARD_TIMEOUT_MS, "--lcore-ports", "7100", "--cluster-replica-priority", "7",
                      build=build, prepare=recording.listen) as site, site.fault("stop", site.settle()[0]):
-            others = set(site.shard.members) - site.lab.frozen
+            others = [who for who in site.shard.members if who not in site.lab.frozen]
             wait_until(lambda: any(role(site.lab, who) == b"master" for who in others), "a replica takes over", WAIT_S)
             recording.expect(*types)
 
