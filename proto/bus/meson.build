@@ -1,3 +1,4 @@
 proto_bus_sources = files(
+  'admission.c',
   'codec.c',
 )

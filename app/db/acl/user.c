@@ -5,6 +5,7 @@
 
 #include "app/db/store/allocator.h"
 #include "proto/base/assert.h"
+#include "proto/base/hex.h"
 #include "proto/base/sha256.h"
 
 const struct acl_user acl_nobody = {
@@ -113,13 +114,9 @@ acl_user_free(struct allocator *a, struct acl_user *user)
 struct span
 acl_hash(struct span password, uint8_t text[ACL_HASH_LEN])
 {
-	static const uint8_t digits[] = "0123456789abcdef";
 	uint8_t hash[SHA256_SIZE];
 	sha256(password, hash);
-	for (size_t i = 0; i < SHA256_SIZE; i++) {
-		text[2 * i] = digits[hash[i] >> 4];
-		text[2 * i + 1] = digits[hash[i] & 15];
-	}
+	hex_encode((struct span){hash, SHA256_SIZE}, text);
 	return (struct span){text, ACL_HASH_LEN};
 }
 
@@ -133,12 +130,9 @@ acl_user_require(struct allocator *a, struct acl_user *user, struct span passwor
 }
 
 bool
-acl_user_accepts(const struct acl_user *user, struct span password)
+acl_user_has_hash(const struct acl_user *user, const uint8_t hash[ACL_HASH_LEN])
 {
-	uint8_t hash[ACL_HASH_LEN];
-	bool matches = user->nopass;
-	ASSERT(!user->nopass || user->passwords == NULL);
-	acl_hash(password, hash);
+	bool matches = false;
 	for (const struct acl_item *p = user->passwords; p != NULL; p = p->next) {
 		unsigned difference = 0;
 		ASSERT(p->len == ACL_HASH_LEN);
@@ -146,5 +140,14 @@ acl_user_accepts(const struct acl_user *user, struct span password)
 			difference |= (unsigned)(hash[i] ^ p->bytes[i]);
 		matches |= difference == 0;
 	}
-	return matches && user->enabled;
+	return matches;
+}
+
+bool
+acl_user_accepts(const struct acl_user *user, struct span password)
+{
+	uint8_t hash[ACL_HASH_LEN];
+	ASSERT(!user->nopass || user->passwords == NULL);
+	acl_hash(password, hash);
+	return (acl_user_has_hash(user, hash) || user->nopass) && user->enabled;
 }

@@ -62,8 +62,9 @@ struct span acl_hash(struct span password, uint8_t text[ACL_HASH_LEN]);
 /* Makes this the only password, as requirepass does. An empty one means nopass. Returns false
  * without memory. */
 bool acl_user_require(struct allocator *a, struct acl_user *user, struct span password);
-/* Returns whether the user may authenticate with this password. The time that it takes does not
- * depend on how much of a hash matches. */
+/* These return whether one of the user's passwords has this hash, and whether the user may
+ * authenticate with this password. Their time does not depend on how much of a hash matches. */
+bool acl_user_has_hash(const struct acl_user *user, const uint8_t hash[ACL_HASH_LEN]);
 bool acl_user_accepts(const struct acl_user *user, struct span password);
 
 static inline bool
