@@ -33,6 +33,7 @@ cluster_sources = files(
   'formats/render.c',
   'formats/render_slots.c',
   'formats/text.c',
+  'membership/credential.c',
   'membership/forget.c',
   'membership/gossip.c',
   'membership/handshake.c',

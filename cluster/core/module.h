@@ -26,6 +26,8 @@ enum module_type {
 	MODULE_LEASE = 17,
 	MODULE_ARBITER_REQUEST = 18, /* arbiter.h */
 	MODULE_ARBITER_ANSWER = 19,
+	MODULE_CHALLENGE = 20, /* proto/bus/admission.h; these two never reach cluster_step() */
+	MODULE_PROOF = 21,
 };
 
 #define MODULE_PAYLOAD_MAX 232

@@ -462,6 +462,15 @@ is_filtered(struct cluster *c, const struct cluster_event *event, struct effects
 }
 
 static void
+on_wrong_id(struct cluster *c, uint32_t expected, uint32_t found, struct effects *out)
+{
+	if (found != NODE_NONE)
+		handshake_pass_address(c, expected, found, out);
+	handshake_on_wrong_id(c, expected, out);
+	refuse(c, out, expected, MESSAGE_WRONG_ID);
+}
+
+static void
 on_message(struct cluster *c, const struct cluster_event *event, struct effects *out)
 {
 	const struct bus_head *head = &event->msg->head;
@@ -489,8 +498,7 @@ on_message(struct cluster *c, const struct cluster_event *event, struct effects 
 		return;
 	}
 	if (bound != NODE_NONE && bound != sender && !node_has(&c->nodes[bound], NODE_HANDSHAKE)) {
-		handshake_on_wrong_id(c, bound, out);
-		refuse(c, out, bound, MESSAGE_WRONG_ID);
+		on_wrong_id(c, bound, NODE_NONE, out);
 		return;
 	}
 	if (sender != NODE_NONE && node_has(&c->nodes[sender], NODE_HANDSHAKE))
@@ -566,6 +574,12 @@ cluster_step(struct cluster *c, const struct cluster_event *event,
 		break;
 	case CLUSTER_NOTICE:
 		quick_on_notice(c, event->notice);
+		break;
+	case CLUSTER_KEY:
+		credential_on_key(c, (uint32_t)event->number, event->key);
+		break;
+	case CLUSTER_WRONG_ID:
+		on_wrong_id(c, view_by_link(c, event->link), (uint32_t)event->number, out);
 		break;
 	}
 	step_end(c, out);

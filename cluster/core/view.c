@@ -250,6 +250,16 @@ remove_references(struct cluster *c, uint32_t node)
 }
 
 void
+view_drop_secret_of(struct cluster *c, uint32_t node)
+{
+	if (!c->has_secret || !node_id_equal(&c->secret_from, &c->nodes[node].id))
+		return;
+	c->has_secret = false;
+	memset(c->secret, 0, sizeof(c->secret));
+	c->version++;
+}
+
+void
 view_remove(struct cluster *c, uint32_t node, struct effects *out)
 {
 	ASSERT(node != 0 && view_has(c, node));
@@ -259,6 +269,7 @@ view_remove(struct cluster *c, uint32_t node, struct effects *out)
 	view_set_out(c, node, 0);
 	view_set_in(c, node, 0);
 	failure_forget(c, node);
+	view_drop_secret_of(c, node);
 	remove_references(c, node);
 	ASSERT(n->slot_count == 0);
 	table_take(c, &c->by_id, view_hash(c, &n->id), node);

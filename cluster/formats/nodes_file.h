@@ -6,6 +6,7 @@
  *     vars nodename:<id> <name>       ours
  *     vars foreign-offset:<id> <n>    ours (restart.h "Unrelated histories")
  *     vars unaware:<id> <first slot>-<last slot>   ours (slots.h "Unaware source")
+ *     vars key:<id> <public key>      ours (credential.h), or "unknown"; none: the node has no key
  *     vars restarts <n>               ours (position.h)
  *     vars formerShard <n>            ours (restart.h), as are termBefore, termAfter, wonEarly,
  *                                     wonOffset, termResumed and unheardWinner
@@ -14,6 +15,7 @@
  *     vars syncPromise <n>            ours, once sync-replication has been on (consent.h)
  *     vars syncNote <replication id>,<offset>,<epoch>[,<id>[,<id>]]   ours (sync_facts.h)
  *     vars tiebreak:<n> <winner>      ours (arbiter.h)
+ *     vars secretKey <key>            ours (credential.h)
  *     vars currentEpoch <n> lastVoteEpoch <n>
  *     vars slot:<n> <owner>,<migrating to>,<importing from> currentEpoch <n> lastVoteEpoch <n>
  *                                     ours, behind the text: what has become of the slot since; an
@@ -64,6 +66,7 @@ enum nodes_file_status {
 	NODES_FILE_BAD_VARS,
 	/* A "vars slot:" line does not name three valid nodes or "-". */
 	NODES_FILE_BAD_CHANGED_SLOT,
+	NODES_FILE_BAD_KEY,
 	NODES_FILE_STATUS_COUNT,
 };
 
@@ -71,14 +74,14 @@ enum nodes_file_status {
 const char *nodes_file_status_text(enum nodes_file_status status);
 
 /*
- * Returns the most that nodes_file_write() needs for a view of so many nodes. A node's five lines
- * have less than 1248 bytes without its slots. A slot takes at most 6 bytes at its owner
+ * Returns the most that nodes_file_write() needs for a view of so many nodes. A node's lines
+ * have less than 1376 bytes without its slots. A slot takes at most 6 bytes at its owner
  * (" 16383") and 51 as an open slot (" [16383->-<id>]"). A tiebreak takes at most 75 bytes.
  */
 static inline size_t
 nodes_file_size_max(uint32_t nodes_max)
 {
-	return ((size_t)nodes_max + 1) * 1248 + 128 + (size_t)SLOT_COUNT * (6 + 51) +
+	return ((size_t)nodes_max + 1) * 1376 + 256 + (size_t)SLOT_COUNT * (6 + 51) +
 	       (size_t)ARBITER_TIEBREAKS_MAX * 75;
 }
 

@@ -34,14 +34,15 @@ forget_is_banned(const struct cluster *c, const struct node_id *id)
 }
 
 static void
-ban(struct cluster *c, const struct node_id *id, uint64_t ttl_ms)
+ban(struct cluster *c, const struct node *n, uint64_t ttl_ms)
 {
 	struct banned *place = &c->blacklist[0];
 	for (unsigned i = 1; i < VIEW_BLACKLIST_MAX; i++) {
 		if (c->blacklist[i].until_ms < place->until_ms)
 			place = &c->blacklist[i];
 	}
-	*place = (struct banned){.id = *id, .until_ms = c->now_ms + ttl_ms};
+	*place = (struct banned){
+		.id = n->id, .until_ms = c->now_ms + ttl_ms, .credential = n->credential};
 	if (place->until_ms > c->banned_until_ms)
 		c->banned_until_ms = place->until_ms;
 }
@@ -69,7 +70,7 @@ forget_node(struct cluster *c, const struct node_id *id, uint64_t ttl_ms, struct
 		return FORGET_MYSELF;
 	if (node_is_replica(&c->nodes[0]) && c->nodes[0].primary == node)
 		return FORGET_MY_PRIMARY;
-	ban(c, id, ttl_ms);
+	ban(c, &c->nodes[node], ttl_ms);
 	emit_trace(c, out, TRACE_NODE_REMOVED, node, 0);
 	view_remove(c, node, out);
 	consent_on_forget(c, id);
@@ -103,6 +104,7 @@ take_new_identity(struct cluster *c)
 	struct node *me = view_myself(c);
 	struct node_id id = view_random_id(c);
 	view_rename(c, 0, &id);
+	c->own_key = (struct own_key){0};
 	c->data_shard = me->shard_id = view_random_id(c);
 	me->term = c->consent.on; /* the first */
 	c->live = (struct public_state){0};

@@ -164,6 +164,7 @@ learn(struct cluster *c, const struct bus_gossip *entry, struct effects *out)
 		return NODE_NONE;
 	}
 	copy_address(&c->nodes[node], entry);
+	c->nodes[node].credential.state = CREDENTIAL_UNKNOWN;
 	failure_set_flags(c, node, entry->flags & (NODE_PFAIL | NODE_FAIL));
 	emit_trace(c, out, TRACE_NODE_ADDED, node, 0);
 	persist_want(c);
@@ -313,7 +314,7 @@ take_name(struct cluster *c, char *to, const char *from, bool present)
 }
 
 /* Redis nodes agree on the least secret that they hear of. They forget it when all have restarted,
- * so a greater one replaces ours if the node that told us has changed its mind, or is gone. */
+ * so a greater one replaces ours if the node that told us has changed its mind, or is down. */
 static void
 take_secret(struct cluster *c, uint32_t sender, const uint8_t secret[BUS_SECRET_LEN])
 {
@@ -337,6 +338,8 @@ gossip_process_extensions(struct cluster *c, uint32_t sender, const struct bus_p
 	take_name(c, n->nodename, ping->nodename, (ping->extensions & BUS_EXT_NODENAME) != 0);
 	if (ping->has_secret)
 		take_secret(c, sender, ping->secret);
+	else if ((ping->extensions & BUS_EXT_SHARD_ID) != 0) /* it no longer runs Redis 8 */
+		view_drop_secret_of(c, sender);
 	if ((ping->extensions & BUS_EXT_FORGOTTEN) == 0)
 		return;
 	for (unsigned i = 0; i < ping->forgotten_count; i++) {

@@ -52,6 +52,7 @@ begin(struct cluster *c, const char *ip, const struct bus_head *address, uint16_
 		return MEET_FULL;
 	struct node *n = &c->nodes[node];
 	n->invited = (flags & NODE_MEET) != 0;
+	n->credential.state = CREDENTIAL_UNKNOWN;
 	copy_ip(n->ip, ip);
 	n->port = address->port;
 	n->pport = address->pport;
@@ -82,12 +83,10 @@ handshake_on_meet(struct cluster *c, const struct cluster_event *event)
 }
 
 static void
-set_address(struct cluster *c, uint32_t node, const struct cluster_event *event,
+set_address(struct cluster *c, uint32_t node, const char *ip, const struct bus_head *head,
 	    struct effects *out)
 {
 	struct node *n = &c->nodes[node];
-	const struct bus_head *head = &event->msg->head;
-	const char *ip = claimed_ip(event);
 	if (ip == NULL || ip[0] == 0)
 		ip = n->ip;
 	if (same_ip(n->ip, ip) && n->port == head->port && n->pport == head->pport &&
@@ -113,7 +112,7 @@ handshake_update_address(struct cluster *c, uint32_t node, const struct cluster_
 			 struct effects *out)
 {
 	if (event->link != c->nodes[node].out)
-		set_address(c, node, event, out);
+		set_address(c, node, claimed_ip(event), &event->msg->head, out);
 }
 
 uint32_t
@@ -123,7 +122,7 @@ handshake_on_answer(struct cluster *c, uint32_t temporary, uint32_t sender,
 	const struct bus_head *head = &event->msg->head;
 	if (sender != NODE_NONE) { /* the node is known already; only its address may be new */
 		if (sender != 0)
-			set_address(c, sender, event, out);
+			set_address(c, sender, claimed_ip(event), head, out);
 		view_remove(c, temporary, out);
 		return NODE_NONE;
 	}
@@ -146,6 +145,15 @@ handshake_on_answer(struct cluster *c, uint32_t temporary, uint32_t sender,
 	emit_trace(c, out, TRACE_NODE_ADDED, temporary, 0);
 	persist_want(c);
 	return temporary;
+}
+
+void
+handshake_pass_address(struct cluster *c, uint32_t from, uint32_t to, struct effects *out)
+{
+	const struct node *n = &c->nodes[from];
+	const struct bus_head ports = {.port = n->port, .pport = n->pport, .cport = n->cport};
+	if (!c->nodes[to].out_up)
+		set_address(c, to, n->ip, &ports, out);
 }
 
 void

@@ -346,6 +346,8 @@ link_on_pong(struct cluster *c, uint32_t node, struct effects *out)
 	n->ping_sent_ms = 0;
 	n->flags &= (uint16_t)~NODE_MEET;
 	failure_on_pong(c, node, out);
+	if (is_doubted(c, n)) /* this has answered an older PING */
+		emit_may_be_lost(emit_ping(c, out, node, true));
 	tick_by(c, link_next_at(c, node));
 }
 

@@ -14,6 +14,7 @@ fuzz_targets = [ # name, dependency by name of variable, changes of each seed in
   ['packet', 'proto_dep', '500'],
   ['bus', 'proto_dep', '100'],
   ['cluster', 'cluster_dep', '20'],
+  ['gate', 'node_cluster_dep', '20'],
   ['options', 'proto_dep', '500'],
   ['config', 'cmd_dep', '100'],
   ['acl', 'cmd_dep', '100'],
@@ -39,15 +40,18 @@ endif
 
 foreach target : fuzz_targets
   name = target[0]
-  if target[1] in ['tcp_dep', 'tls_session_dep'] and not dpdk.found()
+  if target[1] in ['tcp_dep', 'tls_session_dep', 'node_cluster_dep'] and not dpdk.found()
     continue
   endif
   sources = files('fuzz_' + name + '.c')
   deps = [get_variable(target[1])]
   args = march
-  if target[1] == 'tcp_dep'
+  if target[1] in ['tcp_dep', 'node_cluster_dep']
     deps += dpdk
     args = dpdk_args
+  endif
+  if name == 'gate'
+    deps += declare_dependency(dependencies: jemalloc, link_args: '-Wl,--wrap=log_warning')
   endif
   if get_option('fuzz')
     executable('fuzz_' + name, sources,

@@ -25,6 +25,7 @@ describe(const struct cluster *c, const struct node *n, bool other_port, struct 
 	/* Another successor would compete with a failback that is under way. */
 	out->rank = failback_is_announced_by(c, n) ? 0 : n->priority + UINT64_C(1);
 	out->sync_replication = n->sync_replication;
+	out->is_linked = n->out_up;
 	out->was_heard = n->offset_ms != 0;
 	memcpy(out->ip, n->ip, sizeof(out->ip));
 	out->port = node_client_port(n, other_port);
@@ -48,8 +49,7 @@ peers_follow(struct peers *peers, const struct cluster *c, bool other_port)
 	peers->view_version = version;
 	peers->made_ms = c->now_ms;
 	peers->other_port = other_port;
-	if (c->has_secret)
-		shared_words_write(&peers->secret_version, peers->secret, c->secret, SECRET_WORDS);
+	shared_words_write(&peers->secret_version, peers->secret, c->secret, SECRET_WORDS);
 	for (uint32_t i = 0; i < count; i++) {
 		uint64_t old[PEER_WORDS];
 		uint32_t seen;
@@ -104,7 +104,7 @@ peers_secret(const struct peers *peers, uint8_t secret[PEER_SECRET_LEN])
 	while (!shared_words_read(&peers->secret_version, peers->secret, secret, SECRET_WORDS,
 				  &seen))
 		;
-	return seen != 0;
+	return memcmp(secret, (uint8_t[PEER_SECRET_LEN]){0}, PEER_SECRET_LEN) != 0;
 }
 
 const char *

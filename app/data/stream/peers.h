@@ -27,6 +27,7 @@ struct peer {
 	uint16_t port;       /* for clients; the one for TLS if tls-replication is set */
 	uint32_t primary;    /* the index of its primary; PEER_NONE: none, or not known */
 	bool is_primary, has_slots, has_failed, no_failover, sync_replication;
+	bool is_linked; /* it has shown its id at this address, on a link that is still up */
 	bool was_heard; /* since our start; until then sync_replication is not known */
 };
 
@@ -38,7 +39,8 @@ struct peers { /* a zeroed struct is an empty table */
 		_Atomic uint32_t version;
 		_Atomic uint64_t words[PEER_WORDS];
 	} nodes[SLOT_TABLE_NODES];
-	/* This is the password of the user "internal connection", which Redis 8 gossips. */
+	/* This is the password of the user "internal connection", which Redis 8 gossips. All
+	 * zero: there is none. */
 	_Atomic uint32_t secret_version;
 	_Atomic uint64_t secret[PEER_SECRET_LEN / sizeof(uint64_t)];
 	/* These say what the table was made from. Only the control lcore uses them. */

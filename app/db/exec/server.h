@@ -24,6 +24,7 @@
 #include "app/db/exec/command_set.h"
 #include "app/db/exec/hooks.h"
 #include "app/db/exec/newer_kind.h"
+#include "app/db/exec/node_logins.h"
 #include "app/db/exec/parts.h"
 #include "app/db/exec/pubsub.h"
 #include "app/db/exec/session.h"
@@ -149,6 +150,7 @@ struct server_group {
 	_Atomic bool from_redis;    /* the keys came from Redis: rdb-field-ttl-format auto */
 	struct server *members[SERVER_GROUP_MAX];
 	struct acl_users users;                  /* users.h */
+	struct node_logins logins;               /* those users, for the control lcore */
 	struct acl_user *importing_node;         /* who has given Redis 8's secret; not in users */
 	_Atomic uint64_t acl_entries;            /* the id of the next entry of ACL LOG */
 	struct budget budget;                    /* the memory that the members use */

@@ -52,6 +52,7 @@ users_open(struct server *server)
 	struct acl_users *users = &server->group->users;
 	if (server->member == 0) {
 		*users = (struct acl_users){.allocator = server->allocator};
+		node_logins_init(&server->group->logins, users, &server->commands.catalog);
 		if (!acl_setup_users(users, &server->config, &server->commands.catalog,
 				     (struct acl_reporter){0}) ||
 		    !create_importing_node(server))
@@ -203,7 +204,10 @@ users_put(struct server *server, struct acl_user *user, const struct session *ca
 {
 	struct acl_users *users = &server->group->users;
 	struct acl_user *replaced;
-	if (!acl_users_put(users, user, &replaced)) {
+	node_logins_lock(&server->group->logins);
+	bool is_put = acl_users_put(users, user, &replaced);
+	node_logins_unlock(&server->group->logins);
+	if (!is_put) {
 		acl_user_free(users->allocator, user);
 		return false;
 	}
@@ -219,7 +223,9 @@ users_delete(struct server *server, struct span name, const struct session *call
 {
 	struct acl_users *users = &server->group->users;
 	ASSERT(!span_equal(name, ACL_DEFAULT_USER));
+	node_logins_lock(&server->group->logins);
 	struct acl_user *user = acl_users_take(users, name);
+	node_logins_unlock(&server->group->logins);
 	if (user == NULL)
 		return false;
 	update_sessions(server, caller);
@@ -234,7 +240,9 @@ users_load(struct server *server, const struct config *config, struct acl_report
 	struct acl_users old = server->group->users, loaded = {.allocator = old.allocator};
 	if (!acl_setup_users(&loaded, config, &server->commands.catalog, reporter))
 		return false;
+	node_logins_lock(&server->group->logins);
 	server->group->users = loaded;
+	node_logins_unlock(&server->group->logins);
 	update_sessions(server, caller);
 	acl_users_free(&old);
 	return true;

@@ -37,7 +37,7 @@ struct link {
 	uint16_t port;
 	bool has_fin;                                        /* the peer has closed it */
 	bool resolves;                                       /* it is in bus->resolving */
-	char ip[ADDRESS_TEXT_MAX], own_ip[ADDRESS_TEXT_MAX]; /* empty until the link is open */
+	char ip[ADDRESS_TEXT_MAX], own_ip[ADDRESS_TEXT_MAX]; /* empty until it is connected */
 	uint64_t created_us;
 	uint8_t *partial; /* the incomplete frame */
 	uint32_t partial_len, partial_size;
@@ -47,10 +47,13 @@ struct link {
 	uint32_t burst; /* bytes of messages that have left since the last PONG */
 	bool is_paused; /* it is in bus->paused */
 	bool publishes; /* it is in bus->publishing */
+	bool waits;     /* it is in bus->waiting */
+	struct gate_link gate;
 	STAILQ_ENTRY(link) next;
 	STAILQ_ENTRY(link) next_publishing;
 	STAILQ_ENTRY(link) next_resolving;
 	STAILQ_ENTRY(link) next_paused;
+	STAILQ_ENTRY(link) next_waiting;
 	SLIST_ENTRY(link) next_by_id;
 };
 
@@ -68,6 +71,7 @@ struct bus {
 	bool holds_messages;
 	struct link_list free, failed, closed, publishing; /* publishing: messages wait */
 	struct link_list resolving, paused; /* paused: not read while the inbox is full */
+	struct link_list waiting;           /* not read in this round: gate_must_wait() */
 	uint64_t resolve_at_us, unresolved_log_at_us;
 	struct outboxes outboxes;
 	uint64_t memory_max, measure_at_us;
@@ -85,10 +89,11 @@ const char *
 bus_end_name(enum bus_end end)
 {
 	static const char *const names[BUS_END_COUNT] = {
-		[BUS_END_PEER] = "peer",       [BUS_END_FRAMING] = "framing",
-		[BUS_END_COLLECT] = "collect", [BUS_END_QUEUE] = "queue",
-		[BUS_END_NO_MBUF] = "no_mbuf", [BUS_END_NO_ROUTE] = "no_route",
-		[BUS_END_EVICTED] = "evicted",
+		[BUS_END_PEER] = "peer",           [BUS_END_FRAMING] = "framing",
+		[BUS_END_COLLECT] = "collect",     [BUS_END_QUEUE] = "queue",
+		[BUS_END_NO_MBUF] = "no_mbuf",     [BUS_END_NO_ROUTE] = "no_route",
+		[BUS_END_EVICTED] = "evicted",     [BUS_END_REFUSED] = "refused",
+		[BUS_END_BAD_START] = "bad_start",
 	};
 	ASSERT(end < BUS_END_COUNT);
 	return names[end];
@@ -110,6 +115,7 @@ bus_create(const struct bus_options *options)
 	STAILQ_INIT(&bus->publishing);
 	STAILQ_INIT(&bus->resolving);
 	STAILQ_INIT(&bus->paused);
+	STAILQ_INIT(&bus->waiting);
 	outboxes_init(&bus->outboxes, options->allocator);
 	return bus;
 }
@@ -162,6 +168,7 @@ bool
 bus_has_work(const struct bus *bus)
 {
 	return bus_is_behind(bus) || !STAILQ_EMPTY(&bus->outboxes.discarded) ||
+	       !STAILQ_EMPTY(&bus->waiting) ||
 	       (!STAILQ_EMPTY(&bus->paused) && !bus->of.inbox_is_full(bus->of.owner));
 }
 
@@ -193,11 +200,15 @@ set_state(struct link *link, enum link_state state)
 }
 
 static void
-set_open(struct link *link)
+note_ends(struct link *link)
 {
-	set_state(link, LINK_OPEN);
-	address_text(conn_head(link->conn)->remote_address, link->ip);
-	address_text(conn_local_address(link->conn), link->own_ip);
+	const struct conn_head *head = conn_head(link->conn);
+	link->gate = (struct gate_link){.id = link->id,
+					.own = {conn_local_address(link->conn), head->local_port},
+					.peer = {head->remote_address, head->remote_port},
+					.conn = link->conn};
+	address_text(link->gate.peer.address, link->ip);
+	address_text(link->gate.own.address, link->own_ip);
 }
 
 static struct link *
@@ -252,6 +263,8 @@ link_free(struct bus *bus, struct link *link)
 		STAILQ_REMOVE(&bus->paused, link, link, next_paused);
 	if (link->publishes)
 		STAILQ_REMOVE(&bus->publishing, link, link, next_publishing);
+	if (link->waits)
+		STAILQ_REMOVE(&bus->waiting, link, link, next_waiting);
 	if (link->resolves)
 		STAILQ_REMOVE(&bus->resolving, link, link, next_resolving);
 	if (link->conn != NULL) {
@@ -285,11 +298,42 @@ report(struct bus *bus, const struct link *link, enum cluster_event_kind kind)
 }
 
 static void
+send_frame(struct bus *bus, struct link *link, struct span frame)
+{
+	if (!outboxes_send(&bus->outboxes, link->conn, frame)) {
+		link_fail(bus, link, BUS_END_NO_MBUF);
+		return;
+	}
+	counter_add(&bus->counters.frames_sent, 1);
+	counter_add(&bus->counters.bytes_sent, frame.len);
+}
+
+/* Does what the gate says. Returns whether the frame that it has seen is for the cluster. */
+static bool
+obey_gate(struct bus *bus, struct link *link, struct gate_answer answer)
+{
+	if (answer.verdict == GATE_REFUSED || answer.verdict == GATE_FAILED)
+		link_fail(bus, link,
+			  answer.verdict == GATE_REFUSED ? BUS_END_REFUSED : BUS_END_BAD_START);
+	if (is_live(link) && answer.reply.len > 0)
+		send_frame(bus, link, answer.reply);
+	if (is_live(link) && answer.verdict == GATE_CONNECTED) {
+		set_state(link, LINK_OPEN);
+		counter_add(&bus->counters.connected, 1);
+		report(bus, link, CLUSTER_LINK_UP);
+	}
+	return is_live(link) && answer.verdict == GATE_PASS;
+}
+
+static void
 deliver(struct bus *bus, struct link *link, struct span frame)
 {
 	bus->msg.head.type = BUS_TYPE_COUNT; /* if the frame is refused before its type is read */
 	enum bus_status status = bus_decode(frame, bus->gossip, &bus->msg);
 	counter_add(&bus->counters.frames[status], 1);
+	if (status == BUS_OK &&
+	    !obey_gate(bus, link, gate_on_frame(bus->of.gate, &link->gate, &bus->msg)))
+		return;
 	if (bus->msg.head.type == BUS_PONG)
 		link->burst = 0;
 	if (status == BUS_OK)
@@ -450,6 +494,12 @@ read_link(struct bus *bus, struct link *link, bool is_ending)
 		struct span at = conn_peek(link->conn);
 		if (at.len == 0)
 			return;
+		if (gate_must_wait(bus->of.gate, &link->gate)) {
+			if (!link->waits)
+				STAILQ_INSERT_TAIL(&bus->waiting, link, next_waiting);
+			link->waits = true;
+			return;
+		}
 		if (link->pass > 0) {
 			conn_consume(link->conn, pass_over(link, at));
 			continue;
@@ -471,6 +521,20 @@ resume_link(struct bus *bus)
 	link->is_paused = false;
 	if (is_live(link))
 		read_link(bus, link, false);
+}
+
+/* These links come before new ones, so none waits for longer than the links before it take. */
+static void
+read_waiting_links(struct bus *bus)
+{
+	struct link *link;
+	while ((link = STAILQ_FIRST(&bus->waiting)) != NULL &&
+	       !gate_must_wait(bus->of.gate, &link->gate)) {
+		STAILQ_REMOVE_HEAD(&bus->waiting, next_waiting);
+		link->waits = false;
+		if (is_live(link))
+			read_link(bus, link, false);
+	}
 }
 
 /* All places are taken: ends one link of an unknown node, so that a known one can connect. Looks at
@@ -508,7 +572,8 @@ accept_link(struct bus *bus, struct conn *conn)
 	bus->next_accepted += 2;
 	bus->accepted_now++;
 	link->conn = conn;
-	set_open(link);
+	set_state(link, LINK_OPEN);
+	note_ends(link);
 	conn_head(conn)->user = link;
 	counter_add(&bus->counters.accepted, 1);
 	report(bus, link, CLUSTER_LINK_ACCEPTED);
@@ -532,16 +597,17 @@ ready_conn(struct bus *bus, struct conn *conn)
 		return;
 	}
 	if ((events & CONN_CONNECTED) && link->state == LINK_CONNECTING) {
-		set_open(link);
-		counter_add(&bus->counters.connected, 1);
-		report(bus, link, CLUSTER_LINK_UP);
+		note_ends(link);
+		obey_gate(bus, link, gate_on_connect(bus->of.gate, &link->gate));
 	}
 	bool is_ending = (events & (CONN_PEER_DONE | CONN_END)) != 0;
 	if (link->is_paused ? is_ending : (events & CONN_READABLE) != 0)
 		read_link(bus, link, is_ending);
 	link->has_fin |= (events & CONN_PEER_DONE) != 0;
-	if (is_ending)
+	if (is_ending && is_live(link)) {
+		gate_on_end(bus->of.gate, &link->gate);
 		link_fail(bus, link, BUS_END_PEER);
+	}
 }
 
 static uint32_t
@@ -642,6 +708,8 @@ bus_ready(struct bus *bus, uint64_t now_us)
 {
 	struct conn *conn;
 	bus->now_us = now_us;
+	gate_begin_round(bus->of.gate, now_us / 1000);
+	read_waiting_links(bus);
 	while ((conn = stack_next_ready(bus->of.stack)) != NULL)
 		ready_conn(bus, conn);
 	resume_link(bus);
@@ -739,12 +807,7 @@ bus_send(struct bus *bus, bus_link id, struct span frame)
 		link_fail(bus, link, BUS_END_QUEUE);
 		return;
 	}
-	if (!outboxes_send(&bus->outboxes, link->conn, frame)) {
-		link_fail(bus, link, BUS_END_NO_MBUF);
-		return;
-	}
-	counter_add(&bus->counters.frames_sent, 1);
-	counter_add(&bus->counters.bytes_sent, frame.len);
+	send_frame(bus, link, frame);
 }
 
 struct span

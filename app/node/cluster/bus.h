@@ -13,7 +13,9 @@
  * - bus_connect(), bus_send() and bus_close() may be called from on_event and never call it: if
  *   they fail, bus_ready() reports LINK_DOWN later.
  * - Rule "No event after closing". After bus_close() no event of that link comes.
- * - Everything received before a link ended is reported before its LINK_DOWN.
+ * - The gate (gate.h) sees each frame first. LINK_UP comes when it has checked the peer, and a
+ *   MESSAGE only on a link that it has admitted.
+ * - Everything received on such a link before it ended is reported before its LINK_DOWN.
  * - Published messages wait for their link in an outbox of their own (outbox.h), so frames of
  *   bus_send() overtake them.
  * Published messages are not dropped for want of room. Our publishers wait while the bus is short
@@ -26,6 +28,7 @@
 #include <stdint.h>
 
 #include "app/net/tcp/stack.h"
+#include "app/node/cluster/gate.h"
 #include "cluster/cluster.h"
 #include "proto/bus/codec.h"
 
@@ -58,6 +61,8 @@ enum bus_end {
 	BUS_END_NO_ROUTE, /* the host has no address, or the stack has no connection left */
 	/* Accepted from an unknown node; closed because all places were taken. */
 	BUS_END_EVICTED,
+	BUS_END_REFUSED,   /* accepted from a node that the gate does not admit */
+	BUS_END_BAD_START, /* the answer to our KNOCK is unusable */
 	BUS_END_COUNT,
 };
 
@@ -81,6 +86,7 @@ struct bus_counters {
 struct bus_options {
 	struct stack *stack;
 	struct allocator *allocator;
+	struct gate *gate;
 	uint32_t nodes_max;   /* there is room for twice as many links in each direction */
 	const bool *uses_tls; /* read for each link that we open; NULL: never */
 	void (*on_event)(void *owner, const struct cluster_event *event);
@@ -91,7 +97,7 @@ struct bus_options {
 	void *owner;
 };
 
-/* Returns NULL if there is no memory. options is copied; its stack and allocator must
+/* Returns NULL if there is no memory. options is copied; its stack, allocator and gate must
  * outlive the bus. */
 struct bus *bus_create(const struct bus_options *options);
 /* Frees the bus, which may be NULL. It does not close connections: they end with the stack. */

@@ -98,6 +98,7 @@ cluster_node_info(const struct cluster_node *node, struct text *t)
 		INFO_NUMBER("bus_accepted", counter_read(&b->accepted)),
 		INFO_NUMBER("bus_connected", counter_read(&b->connected)),
 		INFO_NUMBER("bus_refused_full", counter_read(&b->refused_full)),
+		INFO_NUMBER("bus_logins_failed", counter_read(&c->logins_failed)),
 		INFO_NUMBER("bus_frames_sent", counter_read(&b->frames_sent)),
 		INFO_NUMBER("bus_bytes_sent", counter_read(&b->bytes_sent)),
 		INFO_NUMBER("bus_send_forgotten", counter_read(&b->send_forgotten)),

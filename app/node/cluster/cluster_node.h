@@ -38,6 +38,7 @@ struct reply_cache;
 struct clock;
 struct cluster_node;
 struct idle;
+struct node_logins;
 struct peers;
 struct text;
 
@@ -65,6 +66,9 @@ struct cluster_hooks { /* towards the data lcores; they may queue, but neither w
 	void (*abandon_replies)(void *owner); /* resets the clients whose replies are held */
 	/* Passes a SETSLOT to our replicas. argv is valid only during the call. */
 	void (*replicate)(void *owner, const struct span *argv, uint32_t argc);
+	/* Notes a failed login on the bus in ACL LOG. The texts are valid only during the call. */
+	void (*login_failed)(void *owner, struct span user, const char *address,
+			     const char *local_address);
 	/* Returns the set of enum outage. A data lcore is stalled after stall_ms without a turn. */
 	unsigned (*outages)(void *owner, uint64_t now_ms, uint64_t stall_ms);
 	/* Delivers a message to our subscribers. The texts are valid only during the call. */
@@ -90,6 +94,7 @@ struct cluster_node_options {
 	struct idle *idle;   /* the control lcore's */
 	struct repl_facts *facts;
 	struct peers *peers; /* is kept up to date; may be NULL */
+	struct node_logins *logins;
 	struct cluster_hooks hooks;
 	uint64_t seed;
 	struct notice_token token;
@@ -191,6 +196,8 @@ uint64_t cluster_node_durable(const struct cluster_node *node);
  * of failed saves of nodes.conf. */
 typedef void cluster_inspector(void *owner, const struct cluster *c, uint64_t failed_saves);
 void cluster_node_inspect(struct cluster_node *node, cluster_inspector *inspector, void *owner);
+/* Returns the gate of the bus (gate.h). */
+const struct gate *cluster_node_gate(const struct cluster_node *node);
 /* Returns how often cluster_state, or the reason why a shard waits, has changed. */
 uint64_t cluster_node_state_changes(const struct cluster_node *node);
 

@@ -46,7 +46,7 @@ struct cluster_node_counters {
 	_Atomic uint64_t quick_ends[QUICK_END_COUNT], detector_refusals[DETECTOR_REFUSAL_COUNT];
 	_Atomic uint64_t longest_step_us, longest_turn_us, longest_beat_gap_ms;
 	_Atomic uint64_t stalls, longest_stall_us;
-	_Atomic uint64_t replies_made;
+	_Atomic uint64_t replies_made, logins_failed;
 	_Atomic uint64_t promoted_at_s; /* the Unix time of the last promotion */
 };
 
@@ -65,6 +65,7 @@ struct cluster_node {
 	struct effects *effects;
 	const struct rte_memzone *slots_zone;
 	struct slot_table *slots;
+	struct gate *gate;
 	struct bus *bus;
 	int notice_fd;          /* notice_socket.h; negative: none */
 	bus_link notice_link;   /* whose peer it listens to */
@@ -101,8 +102,9 @@ struct cluster_node {
 	uint32_t report_version;   /* of the report that the last turn has seen */
 	struct timeline timeline;
 	uint64_t saved_offset;
-	bool link_was_up; /* to our primary, in the last turn */
-	uint32_t grantee; /* slot_claim.grantee in the last turn */
+	uint64_t doubted_ms; /* repl_facts.primary_doubted_ms in the last turn */
+	bool link_was_up;    /* to our primary, in the last turn */
+	uint32_t grantee;    /* slot_claim.grantee in the last turn */
 	struct cluster_node_counters counters;
 };
 

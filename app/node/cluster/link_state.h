@@ -1,6 +1,7 @@
 /* app/node/cluster/link_state.h - the states of a bus link (bus.c), and which may follow which.
  *
  *     FREE --> CONNECTING --> OPEN --> FAILED --> CLOSED --> FREE
+ *     CONNECTING --> OPEN: the gate has checked who answers
  *     FREE --> OPEN: the peer has connected to us
  *     CONNECTING --> FAILED: there is no answer, or no route
  *     CONNECTING, OPEN --> CLOSED: the cluster has closed it

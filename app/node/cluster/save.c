@@ -48,6 +48,19 @@ lock(struct cluster_node *node, char error[CLUSTER_NODE_ERROR_MAX])
 	return false;
 }
 
+/* A file of a stock server or of an earlier release has no key. A new node's is saved together with
+ * its id. */
+static bool
+take_key(struct cluster_node *node, bool is_new, char error[CLUSTER_NODE_ERROR_MAX])
+{
+	node->save.dirty |= !is_new && !node->cluster->own_key.exists;
+	if (gate_follow_identity(node->gate))
+		return true;
+	snprintf(error, CLUSTER_NODE_ERROR_MAX,
+		 "cannot make a key for the cluster bus: check that OpenSSL offers Ed25519");
+	return false;
+}
+
 static bool
 load(struct cluster_node *node, char error[CLUSTER_NODE_ERROR_MAX])
 {
@@ -78,7 +91,7 @@ load(struct cluster_node *node, char error[CLUSTER_NODE_ERROR_MAX])
 			 "%.110s, line %u: %s: restore it, or move it away to start as a new node",
 			 job->path, line, nodes_file_status_text(status));
 	if (status == NODES_FILE_OK || status == NODES_FILE_EMPTY)
-		return true;
+		return take_key(node, status == NODES_FILE_EMPTY, error);
 	log_warning("Unrecoverable error: corrupted cluster config file.");
 	return false;
 }
@@ -118,10 +131,10 @@ take_note(struct cluster_node *node, char error[CLUSTER_NODE_ERROR_MAX])
 	return job->job.result == 0;
 }
 
-/* No later process may serve in the term of this one. A full disk does not prevent the start: the
- * count then goes into the next save. */
+/* Saves the count of restarts, since no later process may serve in the term of this one, and a new
+ * key. A full disk does not prevent the start: both then go into the next save. */
 static void
-save_restart_count(struct cluster_node *node)
+save_start(struct cluster_node *node)
 {
 	struct save *s = &node->save;
 	if (!s->dirty)
@@ -165,7 +178,7 @@ save_open(struct cluster_node *node, char error[CLUSTER_NODE_ERROR_MAX])
 	}
 	if (!lock(node, error) || !load(node, error) || !take_note(node, error))
 		return false;
-	save_restart_count(node);
+	save_start(node);
 	disk_reserve_spare(job);
 	node->disk = disk_create(node->of.idle, false);
 	if (node->disk == NULL)

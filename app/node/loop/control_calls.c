@@ -132,6 +132,19 @@ hook_replicate(void *owner, const struct span *argv, uint32_t argc)
 		post(o, 1, MAIL_CLUSTER_WORDS, (uintptr_t)words, 0);
 }
 
+/* Strangers cause this mail, so it is dropped rather than kept, or let fill the ring. */
+static void
+hook_login_failed(void *owner, struct span user, const char *address, const char *local_address)
+{
+	struct control_calls *o = owner;
+	const struct span argv[] = {user, span_of(address), span_of(local_address)};
+	if (mail_is_backed_up(o->mailboxes, 0, 1))
+		return;
+	struct cluster_words *words = cluster_words_copy(argv, RTE_DIM(argv));
+	if (words != NULL && !mail_send(o->mailboxes, 0, 1, MAIL_LOGIN_FAILED, (uintptr_t)words, 0))
+		rte_free(words);
+}
+
 /* An lcore may just be asleep. So it is woken after half of stall_ms, and has the other half to
  * make a turn. */
 static bool
@@ -250,6 +263,7 @@ control_calls_hooks(struct control_calls *control_calls)
 		.limit_replies = hook_limit_replies,
 		.abandon_replies = hook_abandon_replies,
 		.replicate = hook_replicate,
+		.login_failed = hook_login_failed,
 		.outages = hook_outages,
 		.published = hook_published,
 		.inbox_is_full = hook_inbox_is_full,

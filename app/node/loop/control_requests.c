@@ -1,5 +1,6 @@
 /* app/node/loop/control_requests.c - control requests of the cluster on a data lcore. */
 #include "app/node/loop/control_requests.h"
+#include "app/db/exec/stats/acl_log.h"
 
 #include <rte_malloc.h>
 
@@ -167,6 +168,10 @@ control_requests_mail(struct data_lcore *d, const struct mail *mail, uint64_t no
 		try_drop(d, (uint16_t)mail->a);
 	} else if (mail->kind == MAIL_CLUSTER_WORDS) {
 		feed_setslot(d, (struct cluster_words *)(uintptr_t)mail->a, mail->b);
+	} else if (mail->kind == MAIL_LOGIN_FAILED) {
+		struct cluster_words *words = (struct cluster_words *)(uintptr_t)mail->a;
+		acl_log_note_node(d->server, words->argv[0], words->argv[1], words->argv[2]);
+		rte_free(words);
 	} else {
 		return false;
 	}

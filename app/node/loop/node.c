@@ -555,6 +555,7 @@ create_cluster(struct local_node *node, char error[NODE_ERROR_MAX])
 		.idle = &node->control_idle,
 		.facts = &node->repl_facts,
 		.peers = &node->migration->peers,
+		.logins = &node->group.logins,
 		.hooks = control_calls_hooks(&node->control_calls),
 		.machine = machine_boot_digest(),
 		.now_us = clock_now_us(&node->clock),

@@ -435,6 +435,30 @@ nodes_ignored(const struct risk_input *in, struct text *detail)
 	return c->counters.nodes_full > 0 && c->node_count == c->nodes_max;
 }
 
+static bool
+bus_refusals(const struct risk_input *in, struct text *detail)
+{
+	return gate_describe_refusals(cluster_node_gate(in->node->cluster), detail);
+}
+
+static bool
+members_without_key(const struct risk_input *in, struct text *detail)
+{
+	const struct cluster *c = in->cluster;
+	uint32_t count = 0;
+	for (uint32_t i = 1; i < c->high; i++) {
+		const struct node *n = &c->nodes[i];
+		if (!n->in_use || node_has(n, NODE_HANDSHAKE) ||
+		    n->credential.state != CREDENTIAL_PLAIN)
+			continue;
+		if (count++ == 0)
+			text_add(detail, "%s", node_label(c, i).text);
+	}
+	if (count > 1)
+		text_add(detail, " and %u more", count - 1);
+	return count > 0 && !gate_is_open(cluster_node_gate(in->node->cluster));
+}
+
 /* ---- slots ---- */
 
 static bool
@@ -706,6 +730,10 @@ const struct risk risk_table[] = {
 	{"nodes_ignored", RISK_WARNING, nodes_ignored, CLUSTER, 0, "PollisNodesIgnored", 300,
 	 "A node ignores members beyond cluster-nodes-max",
 	 "Restart it with a greater value, or remove nodes with CLUSTER FORGET."},
+	{"bus_refusals", RISK_WARNING, bus_refusals, CLUSTER, 0, "PollisBusRefusals", 300,
+	 "A node is refused on the cluster bus",
+	 "If it is your node and belongs to this cluster, run the CLUSTER MEET that the report "
+	 "names. Otherwise stop it, or block its address."},
 	{"many_clients", RISK_WARNING, many_clients, ANY_NODE, 0, "PollisManyClients", 300,
 	 "A node is close to maxclients",
 	 "Close unused connections with CLIENT KILL, or raise maxclients."},
@@ -719,6 +747,10 @@ const struct risk risk_table[] = {
 	{"slow_failover", RISK_INFO, slow_failover, CLUSTER, 0, "PollisSlowFailover", 900,
 	 "A setting makes the failover after a crash wait for cluster-node-timeout",
 	 "Run CONFIG SET cluster-quick-election yes, or restart the node without keeper-timeout 0."},
+	{"members_without_key", RISK_INFO, members_without_key, CLUSTER, 5, "PollisMembersWithoutKey", 3600,
+	 "Some members have no key, so the password does not protect the cluster bus",
+	 "Replace or upgrade the members that run Redis, Valkey or Pollis 0.4.0, and let only "
+	 "cluster nodes reach the bus ports until then. Remove dead ones with CLUSTER FORGET."},
 };
 /* clang-format on */
 

@@ -319,6 +319,15 @@ groups:
             A node ignores members beyond cluster-nodes-max. Restart it with a greater value, or
             remove nodes with CLUSTER FORGET.
 
+      - alert: PollisBusRefusals
+        expr: redis_cluster_risk_bus_refusals{job="pollis"} == 1
+        for: 5m
+        labels: {severity: warning, risk: bus_refusals}
+        annotations:
+          summary: >-
+            A node is refused on the cluster bus. If it is your node and belongs to this cluster,
+            run the CLUSTER MEET that the report names. Otherwise stop it, or block its address.
+
       - alert: PollisManyClients
         expr: redis_cluster_risk_many_clients{job="pollis"} == 1
         for: 5m
@@ -351,6 +360,16 @@ groups:
           summary: >-
             A setting makes the failover after a crash wait for cluster-node-timeout. Run CONFIG SET
             cluster-quick-election yes, or restart the node without keeper-timeout 0.
+
+      - alert: PollisMembersWithoutKey
+        expr: redis_cluster_risk_members_without_key{job="pollis"} == 1
+        for: 60m
+        labels: {severity: info, risk: members_without_key}
+        annotations:
+          summary: >-
+            Some members have no key, so the password does not protect the cluster bus. Replace or
+            upgrade the members that run Redis, Valkey or Pollis 0.4.0, and let only cluster nodes
+            reach the bus ports until then. Remove dead ones with CLUSTER FORGET.
 
       # end risks
 

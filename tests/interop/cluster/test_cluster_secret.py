@@ -63,3 +63,18 @@ def test_the_secret_is_enough_to_take_slots_and_for_nothing_else():
         admin.call("CONFIG", "SET", "cluster-secret-rights", "none")
         with pytest.raises(Refusal, match="^WRONGPASS"):
             logged_in(site, 1, secret)
+
+
+def test_the_secret_ends_with_the_last_member_that_has_told_it():
+    def refused():
+        try:
+            logged_in(site, 1, secret).close()
+        except Refusal as error:
+            return error.kind == "WRONGPASS"
+        return False
+
+    with Site([POLLIS], [REDIS]) as site:
+        secret = gossiped_secret(site)
+        site.wait(lambda: not refused(), "the node knows the secret")
+        site.lab.ask(1, "CLUSTER", "FORGET", site.ids["r1"])
+        site.wait(refused, "it has dropped the secret")

@@ -15,7 +15,7 @@ import urllib.request
 
 import pytest
 
-from lab import ROOT, Bridge, Cluster, Connection, Down, Node, Processes, RedisServer, Refusal, fields, keeper, require, run, stays, wait_until
+from lab import ROOT, Bridge, Cluster, Connection, Down, Node, Processes, RedisServer, Refusal, fields, keeper, release, require, run, stays, wait_until
 from lab.aof import Disk
 from lab.imports import tag_of
 from lab.node import NODE_IP
@@ -278,6 +278,23 @@ def test_a_primary_that_refuses_or_holds_writes():
         lab.refuses(1, "MISCONF")
         os.rmdir(lab.path(1, "rdb"))
         lab.write(1, "BGSAVE")
+        lab.shows()
+
+
+def test_the_guard_of_the_bus():
+    """A default user that may not run CLUSTER MEET guards the bus as a password does."""
+    with Watched(4, SYNC, prometheus=False, own_builds={4: release.node_build(release.V0_4_0)}) as lab:
+        lab.assign_slots({1: (0, 16383)})
+        lab.meet(1, 2, 3)
+        lab.replicate(1, 2, 3)
+        lab.shows()
+        lab.ask(1, "ACL", "SETUSER", "default", "-cluster|meet")
+        lab.ask(4, "CLUSTER", "MEET", *lab.address(1))
+        cure = re.search("the cure is (.*) on this node", lab.shows("bus_refusals")["bus_refusals"])[1]
+        lab.ask(2, *cure.split())
+        assert lab.endpoint(4) in lab.shows("members_without_key")["members_without_key"]
+        lab.own_builds.clear()
+        lab.recover("kill", 4)
         lab.shows()
 
 

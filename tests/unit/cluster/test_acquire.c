@@ -413,6 +413,10 @@ START_TEST(the_least_secret_counts_until_its_node_tells_another)
 	hear_secret(other, '9');
 	ck_assert_uint_eq(h->c->secret[0], '9');
 	ck_assert(!node_fixture_sent(h, BUS_PONG)->msg->ping.has_secret);
+	node_fixture_frame(h, BUS_PING, other);
+	h->msg.ping.extensions = BUS_EXT_SHARD_ID; /* it runs another server now */
+	node_fixture_deliver(h, other);
+	ck_assert(!h->c->has_secret);
 }
 END_TEST
 

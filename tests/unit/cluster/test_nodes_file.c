@@ -244,6 +244,20 @@ START_TEST(a_file_with_an_orderly_stop_loads)
 }
 END_TEST
 
+START_TEST(a_file_with_keys_loads)
+{
+	struct cluster *c = view_new(NODES_MAX, &config);
+	read_ok(c, golden("pollis-keys", 1));
+	ck_assert(c->own_key.exists);
+	ck_assert_mem_eq(c->own_key.secret.bytes, "\x72\xfd\xd0", 3);
+	ck_assert_int_eq(c->nodes[1].credential.state, CREDENTIAL_KEYED);
+	ck_assert_mem_eq(c->nodes[1].credential.key.bytes + BUS_KEY_SIZE - 3, "\x0c\x3e\xc3", 3);
+	ck_assert_int_eq(c->nodes[2].credential.state, CREDENTIAL_UNKNOWN);
+	ck_assert_int_eq(c->nodes[3].credential.state, CREDENTIAL_PLAIN);
+	free(c);
+}
+END_TEST
+
 START_TEST(a_file_with_failbacks_loads)
 {
 	struct cluster *c = view_new(NODES_MAX, &config);
@@ -474,6 +488,7 @@ longest_text(uint32_t nodes_max)
 {
 	struct cluster *c = view_new(nodes_max, &config);
 	c->high = nodes_max;
+	c->own_key.exists = true;
 	c->live.current_epoch = c->live.last_vote_epoch = UINT64_MAX;
 	for (uint32_t i = 0; i < nodes_max; i++) {
 		struct node *n = &c->nodes[i];
@@ -484,6 +499,7 @@ longest_text(uint32_t nodes_max)
 		n->config_epoch = n->foreign_offset = UINT64_MAX;
 		memset(&n->id, 'a', sizeof(n->id));
 		n->shard_id = n->id;
+		n->credential.state = CREDENTIAL_KEYED;
 		memset(n->ip, 'f', BUS_IP_LEN - 1);
 		memset(n->hostname, 'h', BUS_NAME_MAX - 1);
 		memset(n->nodename, 'n', BUS_NAME_MAX - 1);
@@ -790,6 +806,9 @@ static const struct {
 	{ME "\n" VARS "vars slot:5 " B40 ",-,-" EPOCHS, NODES_FILE_BAD_CHANGED_SLOT, 3},
 	{A40 " 1.2.3.4:1@2 myself,slave - 0 0 1 connected\n" VARS "vars slot:5 " A40 ",-,-" EPOCHS,
 	 NODES_FILE_BAD_CHANGED_SLOT, 3},
+	{ME "\nvars secretKey " A40 "\n" VARS, NODES_FILE_BAD_KEY, 2},
+	{ME "\nvars key:" A40 " " A40 "\n" VARS, NODES_FILE_BAD_KEY, 2},
+	{ME "\nvars key:" B40 " unknown\n" VARS, NODES_FILE_BAD_KEY, 2},
 };
 
 START_TEST(an_appended_import_leaves_its_source_unaware)
@@ -850,7 +869,7 @@ main(void)
 		a_note_without_a_mark_gives_a_legacy_mark_which_is_read_back,
 		a_file_with_a_promise_and_a_note_loads, a_file_with_a_revocable_claim_loads,
 		a_file_with_the_note_of_a_grant_loads, a_file_with_an_orderly_stop_loads,
-		a_file_with_failbacks_loads, a_file_with_terms_loads,
+		a_file_with_keys_loads, a_file_with_failbacks_loads, a_file_with_terms_loads,
 		tiebreaks_and_their_winners_outlast_a_restart, a_golden_file_says_who_owns_what,
 		a_replica_speaks_for_its_primary, what_is_written_reads_as_the_same,
 		our_ports_and_names_are_those_of_the_configuration,

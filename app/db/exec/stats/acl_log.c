@@ -1,6 +1,7 @@
 /* app/db/exec/stats/acl_log.c - keeps each member's entries, and merges them for ACL LOG. */
 #include "app/db/exec/stats/acl_log.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "app/db/exec/server_internal.h"
@@ -115,6 +116,23 @@ acl_log_note(struct server *server, const struct session *client, const struct a
 	log->noted_us = e->wall_us;
 	while (log->count > log->limit)
 		drop(server, TAILQ_LAST(&log->entries, acl_entries));
+}
+
+/* Clients parse the line of a session, so the link gets one. */
+void
+acl_log_note_node(struct server *server, struct span user, struct span address,
+		  struct span local_address)
+{
+	const struct acl_event event = {
+		.reason = ACL_DENIED_AUTH, .object = SPAN("cluster|meet"), .user = user};
+	struct session link = {.protocol = 2};
+	link.created_ms = link.active_ms = server->now_us / 1000;
+	link.user = acl_users_find(&server->group->users, ACL_DEFAULT_USER);
+	snprintf(link.address, sizeof(link.address), "%.*s", (int)address.len,
+		 (const char *)address.at);
+	snprintf(link.local_address, sizeof(link.local_address), "%.*s", (int)local_address.len,
+		 (const char *)local_address.at);
+	acl_log_note(server, &link, &event);
 }
 
 static void

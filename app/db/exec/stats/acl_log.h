@@ -47,6 +47,9 @@ void acl_log_init(struct acl_log *log);
 /* Counts and logs an event of that client. Its texts are copied. */
 void acl_log_note(struct server *server, const struct session *client,
 		  const struct acl_event *event);
+/* Does the same for a failed login on the cluster bus, with the two ends of its link. */
+void acl_log_note_node(struct server *server, struct span user, struct span address,
+		       struct span local_address);
 void acl_log_clear(struct server *server);
 /* Handles ACL LOG [count | RESET]. With several members, call it inside a barrier. */
 void acl_log(struct server *server, struct call *call, struct resp_writer *w);

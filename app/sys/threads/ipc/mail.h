@@ -61,6 +61,9 @@ enum mail_kind {
 	/* data 1 -> control: the stream is not paused, and the replicas have all commands up to
 	 * number a. If b is not 0, a pause has kept some from them. */
 	MAIL_CLUSTER_ACKED,
+	/* Control -> data 1: a login on the bus has failed. a is a struct cluster_words with the
+	 * user and the two ends of the link, which the receiver frees. */
+	MAIL_LOGIN_FAILED,
 	MAIL_KIND_COUNT,
 };
 

@@ -26,6 +26,9 @@ static struct allocator allocator;
 
 static struct {
 	struct stack *ours, *peers;
+	struct gate *gate;
+	enum gate_verdict verdict; /* of the gate, for each frame */
+	bool gate_waits;
 	struct bus *bus;
 	struct conn *conn; /* the peer's end */
 	uint64_t now_us;
@@ -42,6 +45,35 @@ static struct {
 	uint8_t *received; /* by the peer */
 	size_t received_len, received_size;
 } t;
+
+/* The test plays the gate too, which has its own in test_gate.c. */
+/* NOLINTBEGIN(bugprone-reserved-identifier,readability-identifier-naming) */
+struct gate_answer __wrap_gate_on_connect(struct gate *gate, struct gate_link *link);
+struct gate_answer __wrap_gate_on_frame(struct gate *gate, struct gate_link *link,
+					const struct bus_msg *msg);
+bool __wrap_gate_must_wait(const struct gate *gate, const struct gate_link *link);
+
+struct gate_answer
+__wrap_gate_on_connect(struct gate *gate, struct gate_link *link)
+{
+	(void)gate, (void)link;
+	return (struct gate_answer){.verdict = GATE_CONNECTED};
+}
+
+struct gate_answer
+__wrap_gate_on_frame(struct gate *gate, struct gate_link *link, const struct bus_msg *msg)
+{
+	(void)gate, (void)link, (void)msg;
+	return (struct gate_answer){.verdict = t.verdict};
+}
+
+bool
+__wrap_gate_must_wait(const struct gate *gate, const struct gate_link *link)
+{
+	(void)gate, (void)link;
+	return t.gate_waits;
+}
+/* NOLINTEND(bugprone-reserved-identifier,readability-identifier-naming) */
 
 static void
 on_event(void *owner, const struct cluster_event *event)
@@ -175,6 +207,17 @@ turn(unsigned turns, bool reads)
 	}
 }
 
+/* It has room for the node's own entry. */
+static struct cluster *
+empty_cluster(void)
+{
+	static union {
+		struct cluster cluster;
+		uint8_t bytes[sizeof(struct cluster) + sizeof(struct node)];
+	} memory;
+	return &memory.cluster;
+}
+
 /* The bus calls the peer. */
 static void
 connected(void)
@@ -187,7 +230,9 @@ connected(void)
 	t.ours = stack_of("ours", OURS);
 	t.peers = stack_of("peers", PEERS);
 	ck_assert(stack_listen(t.ours, PORT, NULL) && stack_listen(t.peers, PORT, NULL));
+	t.gate = gate_create(&(struct gate_options){.cluster = empty_cluster()});
 	struct bus_options options = {.stack = t.ours,
+				      .gate = t.gate,
 				      .allocator = &allocator,
 				      .nodes_max = NODES,
 				      .on_event = on_event,
@@ -208,6 +253,7 @@ ended(void)
 	stack_destroy(t.ours);
 	stack_destroy(t.peers);
 	bus_destroy(t.bus);
+	gate_destroy(t.gate);
 	free(t.received);
 	ck_assert_uint_eq(allocator.used, 0);
 }
@@ -587,16 +633,36 @@ START_TEST(incomplete_frames_have_a_limit_for_peers_and_one_for_strangers)
 }
 END_TEST
 
-/* It has room for the node's own entry. */
-static struct cluster *
-empty_cluster(void)
+START_TEST(a_frame_that_the_gate_refuses_ends_its_link_unseen)
 {
-	static union {
-		struct cluster cluster;
-		uint8_t bytes[sizeof(struct cluster) + sizeof(struct node)];
-	} memory;
-	return &memory.cluster;
+	static const enum bus_end ends[] = {
+		[GATE_REFUSED] = BUS_END_REFUSED, [GATE_FAILED] = BUS_END_BAD_START};
+	for (enum gate_verdict verdict = GATE_REFUSED; verdict <= GATE_FAILED; verdict++) {
+		connected();
+		t.verdict = verdict;
+		peer_sends_frame(&(struct bus_msg){.head.type = BUS_PING});
+		turn(10, true);
+		ck_assert_uint_eq(t.count, 2);
+		ck_assert_int_eq(t.events[1].kind, CLUSTER_LINK_DOWN);
+		ck_assert_uint_eq(bus_counters(t.bus)->ended[ends[verdict]], 1);
+		ended();
+	}
 }
+END_TEST
+
+START_TEST(a_link_that_waits_for_the_gate_is_read_without_a_further_event)
+{
+	connected();
+	t.gate_waits = true;
+	peer_sends_frame(&(struct bus_msg){.head.type = BUS_PING});
+	turn(10, true);
+	ck_assert(t.count == 1 && bus_has_work(t.bus));
+	t.gate_waits = false;
+	bus_ready(t.bus, t.now_us);
+	ck_assert(t.count == 2 && t.events[1].kind == CLUSTER_MESSAGE && !bus_has_work(t.bus));
+	ended();
+}
+END_TEST
 
 START_TEST(info_counts_a_frame_that_cannot_wait_for_the_disk)
 {
@@ -677,6 +743,8 @@ main(void)
 		a_heartbeat_that_finds_no_mbuf_is_sent_later,
 		a_link_that_finds_nobody_is_reported_down,
 		incomplete_frames_have_a_limit_for_peers_and_one_for_strangers,
+		a_frame_that_the_gate_refuses_ends_its_link_unseen,
+		a_link_that_waits_for_the_gate_is_read_without_a_further_event,
 		info_counts_a_frame_that_cannot_wait_for_the_disk,
 		info_counts_each_reason_of_a_refusal_and_keeps_their_sums);
 }
