@@ -20,6 +20,9 @@ struct channel {
 
 /* Gives a closed channel to an lcore, inside a barrier. client may be NULL. */
 void channel_init(struct channel *c, struct migration_lcore *l, struct client *client);
+/* Returns false while we would send a password, and the bus has no link to the node. Another server
+ * may have its address by now. */
+bool channel_may_dial(const struct migration_lcore *l, const struct peer *peer);
 /* Opens a connection to a node, with TLS if tls-replication is set. Call it in each turn until
  * there is a connection, or link.peer_done is set. */
 void channel_connect(struct channel *c, const struct peer *peer, uint64_t now_us);

@@ -4,6 +4,7 @@
 
 #include "app/data/repl/replica/sync_end.h"
 #include "app/db/config/ports.h"
+#include "app/sys/threads/idle.h"
 #include "proto/base/address.h"
 #include "proto/base/fields.h"
 #include "proto/base/number.h"
@@ -91,31 +92,51 @@ say_promise(struct repl_lcore *l)
 		   3);
 }
 
+/* Asks the control lcore to prove who is at our primary's address, once for each connection
+ * (cluster/RULES.md "The node at the primary's address"). A PING of this millisecond counts. */
+static void
+identity_doubt(struct repl_lcore *l)
+{
+	if (l->primary_link->is_doubted)
+		return;
+	l->primary_link->is_doubted = true;
+	atomic_store(&l->node->facts->primary_doubted_ms, l->now_us / 1000 - 1);
+	idle_wake(l->node->control_idle);
+}
+
+/* When this becomes false, the control lcore wakes us. While a change of role is on its way, the
+ * PONG may be that of our next primary. */
+static bool
+identity_is_in_doubt(const struct repl_lcore *l)
+{
+	const struct repl_facts *facts = l->node->facts;
+	return l->primary_link->is_doubted && (atomic_load(&facts->primary_confirmed_ms) !=
+						       atomic_load(&facts->primary_doubted_ms) ||
+					       !repl_facts_role_is_settled(facts));
+}
+
 /* Judges the answer to CLUSTER MYID, because another node at our primary's address would replace
- * our keys (cluster/RULES.md "The node at the primary's address"). After an error, PSYNC waits
- * until the primary has answered a newer PING on the bus. */
+ * our keys. After an error, PSYNC waits for the bus. */
 static enum sync_end
 identity_on_answer(struct repl_lcore *l, struct span answer)
 {
-	struct repl_facts *facts = l->node->facts;
 	struct node_id id;
 	if (span_begins(answer, SPAN("-NOAUTH")))
 		return SYNC_END_AUTH_NEEDED;
-	bool has_id = node_id_parse(field_next(&answer, " "), &id);
-	atomic_store(&facts->primary_doubted_ms, has_id ? 0 : l->now_us / 1000);
-	return !has_id || node_id_equal(&id, &l->node->applied.id) ? SYNC_END_NONE
-								   : SYNC_END_OTHER_NODE;
+	if (node_id_parse(field_next(&answer, " "), &id))
+		return node_id_equal(&id, &l->node->applied.id) ? SYNC_END_NONE
+								: SYNC_END_OTHER_NODE;
+	identity_doubt(l);
+	return SYNC_END_NONE;
 }
 
-/* When this becomes true, the control lcore wakes us. While a change of role is on its way, the
- * PONG may be that of our next primary. */
+/* Outside a cluster, the operator has named the address. */
 static bool
-identity_allows_psync(const struct repl_lcore *l)
+password_must_wait(struct repl_lcore *l)
 {
-	const struct repl_facts *facts = l->node->facts;
-	uint64_t doubted_ms = atomic_load(&facts->primary_doubted_ms);
-	return doubted_ms == 0 || (atomic_load(&facts->primary_confirmed_ms) == doubted_ms &&
-				   repl_facts_role_is_settled(facts));
+	if (l->node->slots != NULL && server_config(l->server)->masterauth.len > 0)
+		identity_doubt(l);
+	return identity_is_in_doubt(l);
 }
 
 /* Returns the address under which the primary shall list us, or "" for the link's source. On a
@@ -149,6 +170,10 @@ greet(struct repl_lcore *l)
 	switch (s->greeting) {
 	case GREET_PING:
 		return say(l, (struct span[]){SPAN("PING")}, 1);
+	case GREET_BUS: /* greeting_resume() tries again */
+		if (password_must_wait(l))
+			return true;
+		break;
 	case GREET_AUTH:
 		if (config->masterauth.len == 0)
 			break;
@@ -192,24 +217,32 @@ greet(struct repl_lcore *l)
 		if (!l->node->sync_repl.on)
 			break;
 		return say_promise(l);
-	case GREET_DONE: /* sync_turn() tries again */
-		return !identity_allows_psync(l) || !promise_allows_psync(l) || ask_sync(l);
+	case GREET_DONE: /* as GREET_BUS */
+		return identity_is_in_doubt(l) || !promise_allows_psync(l) || ask_sync(l);
 	}
 	set_greeting(s, s->greeting + 1);
 	return greet(l);
+}
+
+static bool
+only_waits(enum greeting greeting)
+{
+	return greeting == GREET_BUS || greeting == GREET_DONE;
 }
 
 bool
 greeting_begin(struct repl_lcore *l)
 {
 	set_greeting(l->primary_link, GREET_PING);
+	l->primary_link->is_doubted = false;
+	(void)password_must_wait(l); /* the bus asks while we wait for our own PING */
 	return greet(l);
 }
 
 bool
 greeting_resume(struct repl_lcore *l)
 {
-	return l->primary_link->greeting != GREET_DONE || greet(l);
+	return !only_waits(l->primary_link->greeting) || greet(l);
 }
 
 /* As in Redis's syncWithMaster(), a primary that wants a password or rights first may refuse
@@ -229,7 +262,7 @@ greeting_on_answer(struct repl_lcore *l, enum primary_line line, struct span ans
 		return SYNC_END_PING_REFUSED;
 	if (s->greeting == GREET_AUTH && line == PRIMARY_ERROR)
 		return SYNC_END_AUTH_REFUSED;
-	if (s->greeting == GREET_DONE) /* nothing has been asked */
+	if (only_waits(s->greeting)) /* nothing has been asked */
 		return SYNC_END_PSYNC_REFUSED;
 	if (s->greeting == GREET_IDENTITY && line == PRIMARY_LENGTH) /* the id follows */
 		return SYNC_END_NONE;

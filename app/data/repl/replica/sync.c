@@ -690,6 +690,9 @@ run_link(struct repl_lcore *l)
 	}
 	if (s->state == SYNC_CONNECTING && silence_us > CONNECT_US)
 		time_out(l, SYNC_END_NO_ANSWER);
+	if (s->state == SYNC_GREETING && s->greeting == GREET_BUS &&
+	    silence_us / 1000 > server_config(l->server)->cluster_node_timeout_ms)
+		time_out(l, SYNC_END_UNCONFIRMED);
 	if (s->state != SYNC_IDLE && silence_us > silence_limit_us(l))
 		time_out(l, SYNC_END_SILENT);
 	if (s->state == SYNC_LOADING && l->now_us >= s->ack_at_us)

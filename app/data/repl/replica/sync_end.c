@@ -27,6 +27,8 @@ static const struct {
 	[SYNC_END_NOT_IN_MODE] = {"not_in_mode",
 		"the primary does not use sync-replication, and may lack acknowledged writes"},
 	[SYNC_END_OTHER_NODE] = {"other_node", "another node answers at the primary's address"},
+	[SYNC_END_UNCONFIRMED] = {"unconfirmed",
+		"the primary does not answer on the cluster bus, so masterauth is not sent"},
 	[SYNC_END_PRIMARY_BEHIND] = {"primary_behind", "the primary has lost writes that this replica has"},
 	[SYNC_END_OLD_EPOCH] = {"old_epoch", "the primary's epoch is below this replica's promise"},
 	[SYNC_END_ELIGIBILITY] = {"eligibility", "cluster-replica-no-failover or sync-replication has changed"},

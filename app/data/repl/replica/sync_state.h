@@ -19,6 +19,7 @@ _Static_assert(PRIMARY_ID_LEN == REPL_ID_LEN, "ids and marks are copied from lin
 
 enum greeting {
 	GREET_PING,
+	GREET_BUS, /* masterauth waits until the bus has confirmed the address */
 	GREET_AUTH,
 	GREET_PORT,
 	GREET_IP,
@@ -39,6 +40,7 @@ struct primary_link {
 	 * not begun. */
 	uint64_t catch_up_offset;
 	enum greeting greeting; /* the step whose answer is awaited */
+	bool is_doubted;        /* we have asked the bus who is at the end of this connection */
 	uint64_t retry_at_us, ack_at_us, heard_at_us, shrink_at_us;
 	uint64_t events_ticks; /* when packets were last handled, while the stream is applied */
 	uint64_t log_at_us;    /* the next attempt to connect is logged from then on */
