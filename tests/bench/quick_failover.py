@@ -13,6 +13,10 @@ next. Clusters that wait for their turn have idle priority, and their shard's de
   sync          with sync-replication
   cut           the primary's link is cut, with cluster-shard-timeout 30
   cut-sync      the same with sync-replication
+  password, password-sync
+                kill and sync, with requirepass and masterauth
+  other, other-sync
+                the same with the build that --against names
   clients-valkey, clients
                 ioredis, valkey-glide and redis-py write at the same time, with default options
 
@@ -34,9 +38,10 @@ import time
 from multiprocessing.connection import Connection as Pipe
 from typing import Any, NamedTuple
 
-from lab import SLOTS, Cluster, Down, Missing, Processes, Refusal, Who, Wires
+from lab import BUILD, SLOTS, Cluster, Connection, Down, Missing, Processes, Refusal, Who, Wires
 from lab import became, check, drivers, fields, stock, wait_until
 from lab.client_programs import node_program, python_program
+from lab.guarded import PASSWORD
 from lab.measure.failover_probe import STEPS, Outcome, Shard, key_at, over_tls, probe, ready_shard
 from lab.measure.header import print_header
 from lab.network import isolate
@@ -62,6 +67,7 @@ class Row(NamedTuple):
     members: tuple[Who, ...] = (1, 2)  # of the shard that fails; more than two: sync-replication
     voters: tuple[Who, ...] = (3, 4)
     how: str = "kill"
+    has_password: bool = False
 
 
 VALKEY = Row(("r1", "r2"), ("r3", "r4"))
@@ -74,6 +80,10 @@ ROWS = {
     "sync": Row((1, 2, 5)),
     "cut": Row(how="cut"),
     "cut-sync": Row((1, 2, 5), how="cut"),
+    "password": Row(has_password=True),
+    "other": Row(has_password=True),
+    "password-sync": Row((1, 2, 5), has_password=True),
+    "other-sync": Row((1, 2, 5), has_password=True),
     "clients-valkey": VALKEY,
     "clients": Row(),
 }
@@ -87,12 +97,12 @@ def library_programs() -> dict[str, list[str]]:
 class Stage:
     """The cluster of one row."""
 
-    def __init__(self, name: str, folder: str) -> None:
+    def __init__(self, name: str, folder: str, build: str) -> None:
         self.name, self.row = name, ROWS[name]
         self.certificates = Certificates(folder) if name == "tls" else None
         nodes = self.row.members + self.row.voters
         ours = sum(isinstance(who, int) for who in nodes)
-        self.lab = Cluster(ours, len(nodes) - ours, own_options=self.options, memory=320,
+        self.lab = Cluster(ours, len(nodes) - ours, own_options=self.options, memory=320, build=build,
                            network=Interfaces if name == "shared" else Wires,
                            version=PEER if self.row == VALKEY else {"r1": PEER})
         self.free_at: dict[Who, float] = {}  # when each member may fail
@@ -104,6 +114,8 @@ class Stage:
                "--cluster-allow-replica-migration", "no"]
         if len(self.row.members) > 2 and who in self.row.members:
             out += ["--sync-replication", "yes"]
+        if self.row.has_password:
+            out += ["--requirepass", PASSWORD, "--masterauth", PASSWORD]
         if self.certificates:
             out += [*self.certificates.directives(), "--tls-port", str(TLS_PORT),
                     "--tls-cluster", "yes", "--tls-replication", "yes"]
@@ -221,12 +233,13 @@ class Stage:
                 if at[-1] > elected_s else float("inf") for name, at in seen.items()}
 
 
-def serve_rounds(name: str, pipe: Pipe) -> None:
+def serve_rounds(name: str, build: str, pipe: Pipe) -> None:
     """Each cluster has a process, because a thread is in only one network namespace."""
     gc.disable()
+    Connection.password = PASSWORD if ROWS[name].has_password else None
     try:
         with tempfile.TemporaryDirectory() as folder, contextlib.redirect_stdout(sys.stderr):
-            stage = Stage(name, folder)
+            stage = Stage(name, folder, build)
             with stage.lab:
                 stage.form()
                 stage.rest()
@@ -241,8 +254,8 @@ def serve_rounds(name: str, pipe: Pipe) -> None:
 class Runner:
     """The parent's end of serve_rounds(). After a failure the next round gets a new cluster."""
 
-    def __init__(self, name: str) -> None:
-        self.name = name
+    def __init__(self, name: str, build: str) -> None:
+        self.name, self.build = name, build
         self.results: list[Any] = []
         self.failures: list[str] = []
         self.process: multiprocessing.Process | None = None
@@ -260,7 +273,7 @@ class Runner:
 
     def start(self) -> None:
         self.pipe, theirs = multiprocessing.Pipe()
-        self.process = multiprocessing.Process(target=serve_rounds, args=(self.name, theirs), daemon=True)
+        self.process = multiprocessing.Process(target=serve_rounds, args=(self.name, self.build, theirs), daemon=True)
         self.process.start()
         theirs.close()
 
@@ -354,8 +367,10 @@ def main() -> int:
     parser.add_argument("--only", nargs="+", choices=ROWS, default=ROWS, metavar="ROW",
                         help="these rows; the ratios need valkey and clients-valkey")
     parser.add_argument("--seconds", type=int, default=3600, help="begin no round after this time")
+    parser.add_argument("--against", metavar="BUILD", help="the build folder of the rows other and other-sync")
     options = parser.parse_args()
-    runners = [Runner(name) for name in ROWS if name in options.only]
+    builds = {name: options.against if name.startswith("other") else BUILD for name in ROWS if name in options.only}
+    runners = [Runner(name, os.path.abspath(build)) for name, build in builds.items() if build]
     try:
         print_header(stock.find(PEER).server)
         if any(runner.name.startswith("clients") for runner in runners):

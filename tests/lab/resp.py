@@ -7,7 +7,7 @@ import socket
 import ssl
 import struct
 from collections.abc import Sequence
-from typing import Any, Self
+from typing import Any, ClassVar, Self
 
 with contextlib.suppress(ImportError):  # scripts/bench works without it
     import redis
@@ -38,6 +38,8 @@ def is_loading(error: Exception) -> bool:
 class Connection:
     """A RESP2 connection. Closing resets it, so that the kernel delivers no request later."""
 
+    password: ClassVar[str | None] = None  # with which all connections of this process log in
+
     def __init__(self, address: tuple[str, int], seconds: float = ANSWER_S,
                  tls: ssl.SSLContext | None = None) -> None:
         self.buffer = b""
@@ -52,6 +54,8 @@ class Connection:
             self.socket = tls.wrap_socket(self.socket) if tls else self.socket
         except OSError as e:
             raise Down(str(e)) from e
+        if self.password:
+            self.call("AUTH", self.password)
 
     def __enter__(self) -> Self:
         return self
