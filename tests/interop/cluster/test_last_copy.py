@@ -39,21 +39,24 @@ def meet(lab, *primaries):
     lab.meet()
 
 
-@pytest.mark.parametrize("user", [[], COPIER], ids=["by CLUSTER MYID", "by the bus"])
-def test_a_replica_does_not_sync_from_another_node_at_the_address_of_its_primary(user):
+@pytest.mark.parametrize("how", ["by CLUSTER MYID", "by the bus", "before masterauth"])
+def test_a_replica_does_not_sync_from_another_node_at_the_address_of_its_primary(how):
     """The primary returns without nodes.conf and without keys, as from a volume that is missing."""
-    options = ["--repl-diskless-sync-delay", "0", *user]
+    options = ["--repl-diskless-sync-delay", "0", *(COPIER if how == "before masterauth" else [])]
     with Cluster(2, 2, options, version="valkey-9.1") as lab:
         meet(lab, 1, "r1", "r2")
         fill(lab, 1, 2)
         lab.ask(2, "CONFIG", "SET", "cluster-replica-no-failover", "yes")
         lab.kill(1)
         os.remove(lab.path(1, "nodes.conf"))
+        if how == "by the bus":
+            lab.options += "--user default on nopass ~* &* +@all -cluster|myid".split()
         lab.start(1)
         lab.ask(2, "CLIENT", "KILL", "TYPE", "master")
 
         def stranger_was_asked():
-            asked = lab.ask(1, "ACL", "LOG") if user else state(lab, 2)["master_link_end_other_node"] != "0"
+            end = "master_link_end_other_node" if how == "by CLUSTER MYID" else "master_link_end_unconfirmed"
+            asked = lab.ask(1, "ACL", "LOG") if how == "by the bus" else state(lab, 2)[end] != "0"
             return asked or lab.ask(2, "DBSIZE") != KEYS
 
         wait_until(stranger_was_asked, "the replica has reached the new node", WAIT_S)

@@ -48,7 +48,7 @@ NOT_CAUSED = ("master_link_end_no_mbuf", "master_link_end_no_memory", "master_li
               "master_link_end_no_address")  # tests/twin/story_primary_names.py causes this one
 NOT_CAUSED += ("master_link_end_unreachable",)  # test_unreachable_primary.py causes this one
 # These need sync-replication. tests/unit/app/data/repl/test_promise.c causes them.
-NOT_CAUSED += ("master_link_end_not_in_mode", "master_link_end_other_node", "master_link_end_old_epoch",
+NOT_CAUSED += ("master_link_end_unconfirmed", "master_link_end_not_in_mode", "master_link_end_other_node", "master_link_end_old_epoch",
                "master_link_end_primary_behind",
                "master_link_end_eligibility")
 

@@ -1,6 +1,7 @@
 """Clusters of Pollis and stock nodes whose bus, replication and MIGRATE use TLS."""
 import logging
 import re
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from redis.cluster import RedisCluster
@@ -39,6 +40,16 @@ def manage(lab, *words):
     return out
 
 
+def create(lab, first, *others):
+    """A Pollis node with a password admits a stock node only by its own MEET."""
+    with ThreadPoolExecutor() as pool:
+        created = pool.submit(lab.create, first, *others)
+        wait_until(lambda: "Refused" in lab.log(first) or created.done(), "redis-cli has sent its MEETs")
+        for who in others:
+            lab.cli(first, "CLUSTER", "MEET", *map(str, lab.address(who)))
+        created.result()
+
+
 def reshard(lab, source, target, slots):
     before = int(lab.cli(target, "DBSIZE"))
     wait_until(lab.agree, "all nodes agree")
@@ -49,8 +60,8 @@ def reshard(lab, source, target, slots):
 
 
 def add_replica(lab, replica, primary):
-    ip, port = lab.address(primary)
-    lab.cli(replica, "CLUSTER", "MEET", ip, str(port))
+    asked, named = (replica, primary) if isinstance(replica, int) else (primary, replica)
+    lab.cli(asked, "CLUSTER", "MEET", *map(str, lab.address(named)))
     primary_id = lab.cli(primary, "CLUSTER", "MYID")
     wait_until(lambda: lab.cli(replica, "CLUSTER", "REPLICATE", primary_id) == "OK", "REPLICATE")
 
@@ -78,7 +89,7 @@ def check_keys(client):
 def test_a_tls_only_cluster_moves_slots_and_hands_over():
     good = Certificates()
     with tls_only(good, 2) as lab:
-        lab.create(1, "r1", "r2")
+        create(lab, 1, "r1", "r2")
         add_replica(lab, 2, "r1")
         client = python_client(lab, good, 1)
         for key, value in KEYS.items():
@@ -162,7 +173,7 @@ def test_a_tls_only_cluster_through_create_reshard_and_failover(version, network
     ioredis = ["env", f"TLS_FILES={good.cert},{good.key},{good.ca}", "LOGIN=shop,shop-secret",
                *node_program("clients.js"), "ioredis"]
     with tls_only(good, 3, version=version, network=network) as lab:
-        lab.create(1, "r1", 2)
+        create(lab, 1, "r1", 2)
         for replica, primary in (("r2", 1), (3, "r1"), ("r3", 2)):
             add_replica(lab, replica, primary)
         client = python_client(lab, good, 2)
