@@ -37,7 +37,8 @@ void repl_act(struct repl_lcore *l);
 /* Appends the effects that this lcore collected to the stream: at the end of a turn, before replies
  * leave, before a barrier. */
 void repl_flush(struct repl_lcore *l);
-/* The same for all lcores, inside a barrier. */
+/* The same for all lcores, inside a barrier. A restarted primary that has written under the id of
+ * its files gets a new one here, before a file or a PSYNC can name the old one. */
 void repl_flush_all(const struct repl *repl);
 /* Our answer to a Pollis replica's REPLCONF capa, if its LACKS will make transactions split. */
 #define REPL_SPLITS "OK SPLITS"

@@ -9,8 +9,8 @@
 
 _Static_assert(STREAM_MARKS == NEWER_KINDS, "a mark follows the last transaction with its kind");
 
-void
-repl_break_history(struct repl_lcore *l)
+static void
+forget_history(struct repl_lcore *l)
 {
 	struct repl *repl = l->node;
 	repl_new_id(repl, server_prng(l->server));
@@ -18,9 +18,16 @@ repl_break_history(struct repl_lcore *l)
 	repl->second_offset = 0;
 	repl->lineage = (struct aof_lineage){0};
 	stream_restart(&repl->stream, stream_end(&repl->stream));
-	for (unsigned i = 0; i < repl->lcores; i++)
-		server_feed(repl->group->members[i])->failed = false;
+	repl->owed_offset = stream_end(&repl->stream);
 	repl_drop_replicas(repl);
+}
+
+void
+repl_break_history(struct repl_lcore *l)
+{
+	forget_history(l);
+	for (unsigned i = 0; i < l->node->lcores; i++)
+		server_feed(l->node->group->members[i])->failed = false;
 }
 
 void
@@ -146,4 +153,6 @@ repl_flush_all(const struct repl *repl)
 {
 	for (unsigned i = 0; i < repl->lcores; i++)
 		repl_flush(repl_of(repl, i));
+	if (repl->owes_history && stream_end(&repl->stream) != repl->owed_offset)
+		forget_history(repl_of(repl, 0));
 }

@@ -51,6 +51,19 @@ take_stamp(struct repl *repl, struct history_stamp stamp)
 	repl->stamp = stamp;
 }
 
+/* A write under the id of our files would take offsets that a successor has used for others. So
+ * clients' writes are refused, and repl_flush_all() gives up the id if one runs nevertheless. */
+static void
+owe_history(struct repl *repl, bool owes)
+{
+	repl->owes_history = owes;
+	repl->owed_offset = stream_end(&repl->stream);
+	if (owes)
+		atomic_fetch_or(&repl->group->closed, GROUP_UNDECIDED);
+	else
+		atomic_fetch_and(&repl->group->closed, ~(uint32_t)GROUP_UNDECIDED);
+}
+
 /* What a primary wrote after the file was saved is lost, so it must not go on with the same
  * history. */
 void
@@ -62,7 +75,7 @@ repl_begin_history(struct repl_lcore *l)
 		shift_history(l);
 	else if (repl->slots != NULL)
 		repl_new_id(repl, server_prng(l->server));
-	repl->owes_history = false;
+	owe_history(repl, false);
 	repl_show_dataset(repl);
 	repl_settle_everywhere(l);
 }
@@ -212,14 +225,14 @@ set_role(struct repl_lcore *l, const struct role_change *change, bool other_shar
 		retention_forget_all(repl);
 		take_back_unused_id(repl);
 		repl->stamp = (struct history_stamp){0};
-		repl->owes_history = false;
+		owe_history(repl, false);
 	}
 	if (!address_parse(span_of(change->host), &repl->primary_address))
 		repl->primary_address = ADDRESS_NONE;
 	repl->role = change->is_replica ? REPL_REPLICA : REPL_PRIMARY;
 	if (atomic_load(&repl->facts->roles_taken) == 0) {
 		repl->facts->lacks_offset = dataset_is_whole(&repl->dataset) && !repl->restored;
-		repl->owes_history = repl->role == REPL_PRIMARY && repl->stamp.term == 0;
+		owe_history(repl, repl->role == REPL_PRIMARY && repl->stamp.term == 0);
 	}
 	if (repl->owes_history && (!repl_facts_undecided(repl->facts) || repl->sync_repl.on))
 		repl_begin_history(l);

@@ -56,6 +56,7 @@ struct repl {
 	bool restored;              /* the history is the file's; no role is known yet */
 	/* A restarted primary keeps the id of its files until it knows that it stays a primary. */
 	bool owes_history;
+	uint64_t owed_offset; /* meanwhile: where the stream ended when it got its id */
 	/* Keepers are configured, but this one has not started, or has ended. */
 	_Atomic bool lacks_keeper, lacks_spare;
 	struct history_stamp stamp; /* for new ids, while we lead */
@@ -114,7 +115,7 @@ struct repl_lcore {
 	bool backlog_expired;
 	bool disk_is_behind;  /* aof_is_behind() in this turn: writes wait */
 	bool batch_is_open;   /* many writers fill a batch of the append-only file (aof_defer()) */
-	bool awaits_role;     /* in this turn; see repl_facts.role_awaited_until_us */
+	bool awaits_role;     /* in this turn, commands may wait for the role after a restart */
 	bool hangs;           /* the node waits for a hung thread, and may be replaced */
 	bool wakes_control;   /* the control lcore has something to log or to act on */
 	uint64_t watch_at_us; /* next replica_watch() */

@@ -57,6 +57,7 @@ enum command_trait {
 	TRAIT_AT_ONCE = 16,   /* inside MULTI it runs instead of being queued */
 	TRAIT_ALL_SLOTS = 32, /* it reads slots that it does not lock beforehand */
 	TRAIT_RESETS = 64,    /* RESET: it ends the session's subscriptions */
+	TRAIT_EMPTIES = 128,  /* FLUSHALL and FLUSHDB */
 	/* It replaces the value of its last key, which always gives the event "new". */
 	TRAIT_REPLACES = 512,
 	TRAIT_PROBES = 2048,           /* PING: it tells whether the node can be used */

@@ -20,7 +20,8 @@ enum refusal {
 	REFUSAL_READ_ONLY,      /* a write on a replica */
 	REFUSAL_STALE,          /* replica-serve-stale-data no, and the link is down */
 	REFUSAL_LOADING,
-	REFUSAL_BUSY, /* a script has run for longer than busy-reply-threshold */
+	REFUSAL_UNDECIDED, /* a write on a restarted primary that may have been replaced */
+	REFUSAL_BUSY,      /* a script has run for longer than busy-reply-threshold */
 	REFUSAL_NO_MEMORY,
 	REFUSAL_SAVE_FAILED,      /* stop-writes-on-bgsave-error */
 	REFUSAL_AOF_FAILED,       /* the append-only file cannot be written */

@@ -43,6 +43,9 @@ static const struct {
 	[REFUSAL_STALE] = {"stale",
 		"MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'."},
 	[REFUSAL_LOADING] = {"loading", "LOADING Redis is loading the dataset in memory"},
+	[REFUSAL_UNDECIDED] = {"undecided",
+		"CLUSTERDOWN This node has restarted, and does not know yet whether it is still a "
+		"primary"},
 	[REFUSAL_BUSY] = {"busy", NULL},
 	[REFUSAL_NO_MEMORY] = {"no_memory", ERROR_OOM},
 	[REFUSAL_SAVE_FAILED] = {"save_failed",
@@ -135,6 +138,15 @@ refusal_of_role(struct server *server, struct call *call, unsigned flags, struct
 	return REFUSAL_NONE;
 }
 
+/* CLUSTER RESET needs an empty primary, so an operator may empty one that will never hear its
+ * shard. The commands of a transaction were checked when they were queued. */
+static bool
+needs_decision(const struct call *call, unsigned flags)
+{
+	return (flags & COMMAND_WRITE) &&
+	       !(call->command->traits & (TRAIT_EMPTIES | TRAIT_RUNS_QUEUE));
+}
+
 static enum refusal
 refusal_when_closed(const struct call *call, unsigned flags)
 {
@@ -143,6 +155,8 @@ refusal_when_closed(const struct call *call, unsigned flags)
 		return REFUSAL_NONE;
 	if ((closed & GROUP_LOADING) && !(flags & COMMAND_LOADING))
 		return REFUSAL_LOADING;
+	if ((closed & GROUP_UNDECIDED) && needs_decision(call, flags))
+		return REFUSAL_UNDECIDED;
 	if ((closed & GROUP_AOF_FAILED) &&
 	    ((flags & COMMAND_WRITE) || (call->command->traits & TRAIT_PROBES)))
 		return REFUSAL_AOF_FAILED;
@@ -493,6 +507,8 @@ refusal_of_script_write(struct server *server, const struct call *call)
 		return count(server, REFUSAL_READ_ONLY);
 	if (lacks_disk(server, call))
 		return count(server, REFUSAL_SAVE_FAILED);
+	if (call->conditions.closed & GROUP_UNDECIDED)
+		return count(server, REFUSAL_UNDECIDED);
 	if (call->conditions.closed & GROUP_AOF_FAILED)
 		return count(server, REFUSAL_AOF_FAILED);
 	if (sync_stops(call, COMMAND_WRITE, call->conditions.closed))

@@ -141,7 +141,7 @@ struct server_group {
 	_Atomic bool save_failed; /* the last save failed: stop-writes-on-bgsave-error */
 	/* Clients are refused unless this is 0. It has GROUP_LOADING while a file is loaded, and
 	 * GROUP_BUSY is added for each script that has exceeded busy-reply-threshold.
-	 * GROUP_AOF_FAILED refuses only writes. */
+	 * GROUP_AOF_FAILED and GROUP_UNDECIDED refuse only writes. */
 	_Atomic uint32_t closed;
 	_Atomic int aof_errno;      /* with GROUP_AOF_FAILED: why the file cannot be written */
 	_Atomic bool loads_async;   /* a snapshot arrives in memory while old keys are served */
@@ -185,7 +185,8 @@ enum {
 	GROUP_NO_SYNC_READS = 4,
 	GROUP_NO_SYNC = GROUP_NO_SYNC_WRITES | GROUP_NO_SYNC_READS,
 	GROUP_AOF_FAILED = 8,
-	GROUP_BUSY = 16,
+	GROUP_UNDECIDED = 16, /* a restarted primary does not know yet whether it was replaced */
+	GROUP_BUSY = 32,
 	GROUP_MUST_EXIT = 1 << 30, /* counts as a busy script that never ends */
 };
 

@@ -6,6 +6,7 @@
 #include "app/db/exec/memory.h"
 #include "app/db/exec/sync_wait.h"
 #include "app/db/exec/transaction.h"
+#include "app/db/store/slot_table.h"
 #include "app/node/requests/pause.h"
 #include "proto/base/compiler.h"
 #include "proto/base/elapsed.h"
@@ -88,6 +89,21 @@ runs_inside_script(const struct call *call)
 	       (!call->admitted || (call_flags(call) & COMMAND_ALLOW_BUSY) != 0);
 }
 
+/* A restarted primary briefly holds what it would refuse as CLUSTERDOWN, because it may be about to
+ * hear of its successor. Once the cluster is ok, a write waits only for the barrier in which the
+ * node takes its role. */
+static NOINLINE bool
+waits_for_role(const struct serve *serve, const struct call *call)
+{
+	const struct repl_lcore *l = serve->of.repl;
+	bool is_early_write = l->node->owes_history && call_is_paused(call, PAUSE_WRITES) &&
+			      !(call->command->flags & COMMAND_PUBSUB);
+	if (group_mode(l->node->group) & SLOT_MODE_OK)
+		return is_early_write;
+	return l->now_us < l->node->facts->role_awaited_until_us &&
+	       (is_early_write || (call->admitted && call->key.at != NULL));
+}
+
 /* This is worked out once for a call. In a group the first two are constants. */
 struct circumstances {
 	bool inside_script, runs_here;
@@ -119,8 +135,7 @@ judge(const struct serve *serve, const struct client *client, struct call *call,
 		return paused;
 	if (call_awaits_sync(serve->of.server, call))
 		return VERDICT_SHARD;
-	if (__builtin_expect(serve->of.repl->awaits_role, false) && call->admitted &&
-	    call->key.at != NULL)
+	if (__builtin_expect(serve->of.repl->awaits_role, false) && waits_for_role(serve, call))
 		return VERDICT_ROLE;
 	if (c.inside_script)
 		return runs_inside_script(call) ? VERDICT_RUN : VERDICT_SCRIPT;

@@ -113,11 +113,13 @@ merge_keys(struct server *server, const struct call *call, uint8_t registers[HLL
 }
 
 /* Caches the count in the value, as Redis does, so this read is replicated. A replica caches it
- * too, for itself. */
+ * too, for itself. Nothing is cached while the replication offset must not move. */
 static void
 keep_count(struct server *server, const struct call *call, const struct entry *e, uint64_t count)
 {
 	struct keyspace *ks = server->keys;
+	if (server->writes_paused)
+		return;
 	uint8_t *bytes = keyspace_resize(ks, &call->key, entry_value(e).len, server->unix_ms);
 	if (bytes == NULL)
 		return;

@@ -140,6 +140,11 @@ START_TEST(the_state_of_the_node_refuses_commands)
 	group.mode = 0;
 	group.closed = GROUP_LOADING;
 	expect("GET k", REFUSAL_LOADING, "loading", "-LOADING");
+	group.closed = GROUP_UNDECIDED;
+	expect("FUNCTION FLUSH", REFUSAL_UNDECIDED, "undecided", "-CLUSTERDOWN");
+	expect("SET k v", REFUSAL_UNDECIDED, "undecided", "-CLUSTERDOWN");
+	expect("FLUSHALL", REFUSAL_NONE, "none", "");
+	expect("GET k", REFUSAL_NONE, "none", "");
 	group.closed = GROUP_BUSY;
 	expect("GET k", REFUSAL_BUSY, "busy", "-BUSY");
 	group.closed = GROUP_NO_SYNC_WRITES;

@@ -2,6 +2,7 @@
  * a replica or another lcore. Replies are those of redis-server 7.0.15. */
 #include <string.h>
 
+#include "app/db/store/slot_table.h"
 #include "tests/unit/app/node/requests/fake_node.h"
 #include "tests/unit/runner.h"
 
@@ -383,6 +384,43 @@ START_TEST(a_stop_ends_all_waiting_clients_and_refuses_new_ones)
 }
 END_TEST
 
+static void
+set_undecided(bool undecided)
+{
+	struct repl *repl = node.lcores[1].repl.node;
+	repl->owes_history = undecided;
+	repl->group->closed = undecided ? GROUP_UNDECIDED : 0;
+	node.lcores[1].repl.awaits_role = node.lcores[2].repl.awaits_role = undecided;
+}
+
+START_TEST(a_write_without_keys_waits_briefly_for_the_role_after_a_restart)
+{
+	open_clients();
+	set_undecided(true);
+	node.lcores[1].repl.node->facts->role_awaited_until_us = node.now_us + 1500 * MS;
+	ck_assert_str_eq(ask(one, "PUBLISH c m;FUNCTION FLUSH"), ":0\r\n");
+	sleep_us(1499 * MS);
+	ck_assert_str_eq(ask(one, "PING"), "");
+	sleep_us(2 * MS);
+	ck_assert_ptr_nonnull(strstr(ask(one, "PING"), "-CLUSTERDOWN This node has restarted"));
+	close_with_nobody_blocked();
+}
+END_TEST
+
+/* The control lcore may declare the cluster ok before data lcore 1 has drawn a replication id. */
+START_TEST(a_write_waits_until_a_restarted_primary_has_its_own_history)
+{
+	open_clients();
+	set_undecided(true);
+	node.lcores[1].repl.node->group->mode = SLOT_MODE_OK;
+	ck_assert_str_eq(ask(two, "GET k;INCR k"), "$-1\r\n");
+	set_undecided(false);
+	sleep_us(2 * MS);
+	ck_assert_str_eq(ask(two, "GET k"), ":1\r\n$1\r\n1\r\n");
+	close_with_nobody_blocked();
+}
+END_TEST
+
 int
 main(void)
 {
@@ -394,6 +432,8 @@ main(void)
 			 a_pause_of_writes_lets_reads_pass_and_ends_in_time,
 			 paused_writes_run_before_later_ones_of_any_lcore,
 			 a_paused_write_is_dropped_when_its_client_leaves,
+			 a_write_without_keys_waits_briefly_for_the_role_after_a_restart,
+			 a_write_waits_until_a_restarted_primary_has_its_own_history,
 			 a_client_that_is_paused_and_then_blocks_counts_once,
 			 wait_ends_when_the_earlier_writes_are_acknowledged,
 			 wait_times_out_with_the_count_so_far,

@@ -1,0 +1,111 @@
+"""A replica has all the keys of its shard, or says that it has not."""
+import contextlib
+
+import pytest
+
+from lab import Cluster, Connection, Down, Refusal, fields, wait_until
+
+PRIMARY, REPLICA, VOTERS = 1, 4, (2, 3)
+KEYS = {f"{{b}}{n}": b"%d" % n for n in range(100)}  # of the first primary
+LIBRARY = "#!lua name=early\nredis.register_function('one', function() return 1 end)"
+# In the stream, this write is as long as SELECT 0 and FLUSHALL together.
+LATE = ("{b}x", b"hello world")
+WAIT_S = 30
+
+
+def state(lab, who):
+    return fields(lab.ask(who, "INFO", "replication"))
+
+
+def becomes(lab, who, **expected):
+    wait_until(lambda: expected.items() <= state(lab, who).items(),
+               lambda: f"{who} shows {expected}: {state(lab, who)}", WAIT_S, tolerate=(Down,))
+
+
+def read(lab, who, *names):
+    """Returns the values, or the error."""
+    with Connection(lab.address(who), WAIT_S) as client:
+        client.send(("READONLY",), ("MGET", *names))
+        client.receive()
+        return client.receive()
+
+
+def holds(lab, who, keys):
+    wait_until(lambda: read(lab, who, *keys) == list(keys.values()),
+               lambda: f"{who} has all keys: {read(lab, who, *keys)}", WAIT_S)
+
+
+@contextlib.contextmanager
+def shard(*options):
+    with Cluster(4, options=options) as lab:
+        lab.form({PRIMARY: (0, 5460), 2: (5461, 10922), 3: (10923, 16383)}, {REPLICA: PRIMARY})
+        lab.ask(PRIMARY, "MSET", *(word for pair in KEYS.items() for word in pair))
+        holds(lab, REPLICA, KEYS)
+        yield lab
+
+
+@contextlib.contextmanager
+def back_unheard(lab):
+    """Restarts the primary. It hears no other node during the block."""
+    for who in (REPLICA, *VOTERS):
+        lab.strike("stop", who)
+    lab.start(PRIMARY)
+    wait_until(lambda: lab.ask(PRIMARY, "DBSIZE") == len(KEYS), "the file is loaded", tolerate=(Down, Refusal))
+    yield
+    for who in (REPLICA, *VOTERS):
+        lab.recover("stop", who)
+
+
+def replace_primary(lab):
+    """The primary crashes one write after its last save."""
+    lab.ask(PRIMARY, "SAVE")
+    lab.ask(PRIMARY, "SET", *LATE)
+    holds(lab, REPLICA, dict([LATE]))
+    lab.kill(PRIMARY)
+    becomes(lab, REPLICA, role="master")
+
+
+def full_syncs(lab, who):
+    return int(fields(lab.ask(who, "INFO", "stats"))["sync_full"])
+
+
+@pytest.mark.shapes("two")
+def test_a_restarted_primary_takes_no_write_before_it_knows_its_role():
+    with shard("--cluster-allow-reads-when-down", "yes") as lab:
+        lab.ask(PRIMARY, "DEL", "{b}0")
+        lab.ask(PRIMARY, "PFADD", "{b}0", "member")  # PFCOUNT would store its result, and replicate that
+        replace_primary(lab)
+        with back_unheard(lab):
+            offset = state(lab, PRIMARY)["master_repl_offset"]
+            for words in (("FUNCTION", "LOAD", "REPLACE", LIBRARY), ("FUNCTION", "FLUSH"),
+                          ("EVAL", "return redis.call('FLUSHALL')", 0)):
+                with pytest.raises(Refusal, match="CLUSTERDOWN"):
+                    lab.ask(PRIMARY, *words)
+            assert lab.ask(PRIMARY, "PFCOUNT", "{b}0") == 1
+            assert state(lab, PRIMARY)["master_repl_offset"] == offset
+        becomes(lab, PRIMARY, role="slave", master_link_status="up")
+        holds(lab, PRIMARY, dict([*list(KEYS.items())[1:], LATE]))
+        assert full_syncs(lab, REPLICA) == 0
+
+
+@pytest.mark.shapes("two")
+@pytest.mark.parametrize("restarts_again", (False, True))
+def test_a_restarted_primary_that_was_emptied_gets_a_full_sync(restarts_again):
+    with shard() as lab:
+        replace_primary(lab)
+        with back_unheard(lab):
+            assert lab.ask(PRIMARY, "FLUSHALL") == b"OK"
+            if restarts_again:
+                lab.ask(PRIMARY, "SAVE")
+                lab.recover("kill", PRIMARY)
+        becomes(lab, PRIMARY, role="slave", master_link_status="up")
+        holds(lab, PRIMARY, dict([*KEYS.items(), LATE]))
+
+
+def test_a_restarted_primary_that_hears_nobody_can_be_reset():
+    with shard() as lab:
+        replace_primary(lab)
+        with back_unheard(lab):
+            assert lab.ask(PRIMARY, "FLUSHALL") == b"OK"
+            assert lab.ask(PRIMARY, "CLUSTER", "RESET", "HARD") == b"OK"
+            assert lab.ask(PRIMARY, "FUNCTION", "LOAD", LIBRARY) == b"early"
