@@ -1,9 +1,11 @@
 """A replica has all the keys of its shard, or says that it has not."""
 import contextlib
+import pathlib
 
 import pytest
 
-from lab import Cluster, Connection, Down, Refusal, fields, wait_until
+from lab import NODE_IP, PORT, Cluster, Connection, Down, Node, Refusal, fields, wait_until
+from lab.fake_primary import Primary, rdb, string, write_conf
 
 PRIMARY, REPLICA, VOTERS = 1, 4, (2, 3)
 KEYS = {f"{{b}}{n}": b"%d" % n for n in range(100)}  # of the first primary
@@ -109,3 +111,45 @@ def test_a_restarted_primary_that_hears_nobody_can_be_reset():
             assert lab.ask(PRIMARY, "FLUSHALL") == b"OK"
             assert lab.ask(PRIMARY, "CLUSTER", "RESET", "HARD") == b"OK"
             assert lab.ask(PRIMARY, "FUNCTION", "LOAD", LIBRARY) == b"early"
+
+
+def move_saved_offset(path, by):
+    """Changes repl-offset in an RDB file without a checksum. It is stored as a 16-bit integer."""
+    data = bytearray(path.read_bytes())
+    at = data.index(b"repl-offset\xc1") + len(b"repl-offset\xc1")
+    data[at:at + 2] = (int.from_bytes(data[at:at + 2], "little") + by).to_bytes(2, "little")
+    data[-8:] = bytes(8)
+    path.write_bytes(data)
+
+
+@pytest.mark.shapes("two")
+def test_a_replica_whose_offset_is_inside_a_command_gets_a_full_sync():
+    """Redis 7.0 and 8.8 do the same."""
+    with shard() as lab:
+        lab.ask(REPLICA, "SAVE")
+        lab.kill(REPLICA)
+        move_saved_offset(pathlib.Path(lab.path(REPLICA, "rdb")), 100)
+        long = {"{b}long": b"v" * 1000}
+        lab.ask(PRIMARY, "SET", "{b}long", long["{b}long"])
+        lab.start(REPLICA)
+        holds(lab, REPLICA, KEYS | long)
+        assert state(lab, REPLICA)["master_link_end_bad_stream"] == "1"
+        assert full_syncs(lab, PRIMARY) == 2
+
+
+@pytest.mark.parametrize("stream", (b"alue\r\n", b"*1\r\n$5000000000\r\n"), ids=("malformed", "too long"))
+def test_a_replica_with_a_broken_stream_claims_no_offset(tmp_path, stream):
+    """Other nodes rank a replica by the offset that CLUSTER SHARDS shows."""
+    def offset():
+        nodes = [dict(zip(n[::2], n[1::2])) for shard in client.call("CLUSTER", "SHARDS") for n in shard[3]]
+        return next(n[b"replication-offset"] for n in nodes if n[b"role"] == b"replica")
+
+    write_conf(tmp_path)
+    with Node("--cluster-enabled", "yes", "--dir", str(tmp_path)), Connection((NODE_IP, PORT)) as client:
+        primary = Primary()
+        primary.asked()
+        primary.whole(rdb(b"REDIS0010", string(b"key", b"value")), offset=1000)
+        wait_until(lambda: offset() == 1000, "the replica has synced", tolerate=(Refusal,))
+        primary.link.sendall(stream)
+        wait_until(lambda: offset() == 0, "it claims no offset")
+        assert primary.asked() == ("?", -1)

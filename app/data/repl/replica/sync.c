@@ -47,15 +47,15 @@ sync_create(struct repl_lcore *l)
 	sync_apply_begin(l);
 }
 
-/* Returns whether the link ends because the primary holds or sent something that this node does not
- * support. This node then knows that it lacks writes. */
+/* Returns whether the link ends because the primary holds or sent something that this node cannot
+ * read or does not support. This node then knows that it lacks writes. */
 static bool
 refuses_content(const struct primary_link *s, enum sync_end reason)
 {
 	if (reason == SYNC_END_NO_MEMORY)
 		return s->state == SYNC_STREAMING;
 	return (reason >= SYNC_END_BAD_SNAPSHOT && reason <= SYNC_END_BAD_LIBRARY) ||
-	       (reason >= SYNC_END_LONG_COMMAND && reason <= SYNC_END_SELECT);
+	       (reason >= SYNC_END_BAD_STREAM && reason <= SYNC_END_SELECT);
 }
 
 /* Returns how long to wait before the next attempt. A full sync costs the primary a snapshot, and
