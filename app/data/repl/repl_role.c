@@ -115,6 +115,9 @@ repl_show_dataset(struct repl *repl)
 	atomic_store(&repl->facts->stamp_shard, stamp.shard);
 	atomic_store_explicit(&repl->facts->dataset, dataset_pack(&repl->dataset),
 			      memory_order_release);
+	uint32_t no_copy = dataset_is_whole(&repl->dataset) ? 0 : SLOT_MODE_NO_COPY;
+	if (repl->slots != NULL && (slot_table_mode(repl->slots) & SLOT_MODE_NO_COPY) != no_copy)
+		repl_change_mode(repl, no_copy, no_copy ^ SLOT_MODE_NO_COPY);
 }
 
 void

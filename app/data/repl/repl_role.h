@@ -25,7 +25,7 @@ struct role_change repl_primary_shown(const struct repl *repl);
 void repl_change_mode(struct repl *repl, uint32_t set, uint32_t clear);
 /* Deletes the keys of all lcores and all function libraries. Call it inside a barrier. */
 void repl_delete_data(struct repl *repl);
-/* Copies repl->dataset to the facts, after each change of it. It needs no barrier. */
+/* Copies repl->dataset to the facts and the mode, after each change of it. It needs no barrier. */
 void repl_show_dataset(struct repl *repl);
 /* Makes our id the second one, before the caller sets a new one. */
 void repl_retire_id(struct repl *repl);

@@ -240,13 +240,23 @@ to_owner(const struct conditions *c)
 								     : REDIRECT_MOVED;
 }
 
-/* A READONLY client reads from a replica of the slot's owner. */
+/* A replica without a copy would answer that keys do not exist, so it redirects. LOADING and
+ * MASTERDOWN follow the redirections, and remain its answers where they apply. */
+static bool
+is_replica_read(const struct call *call)
+{
+	uint32_t mode = call->conditions.mode;
+	if ((mode & SLOT_MODE_NO_COPY) && !(mode & (SLOT_MODE_LOADING | SLOT_MODE_STALE_REFUSED)))
+		return false;
+	return (call->session->flags & SESSION_READONLY) && (call_flags(call) & COMMAND_READONLY);
+}
+
+/* A READONLY client reads from a replica of the slot's owner. Shard channels need no keys. */
 static bool
 replica_may_read(const struct call *call)
 {
 	return is_our_shards(&call->conditions) &&
-	       (names_only_channels(call) || ((call->session->flags & SESSION_READONLY) &&
-					      (call_flags(call) & COMMAND_READONLY)));
+	       (names_only_channels(call) || is_replica_read(call));
 }
 
 /* As in Valkey, a replica treats a READONLY client's reads of an open slot as its primary would.
@@ -255,8 +265,7 @@ static uint32_t
 word_for_reader(const struct call *call)
 {
 	uint32_t word = call->conditions.word, goes_to = slot_word_goes_to(word);
-	if (goes_to == 0 || !(call->session->flags & SESSION_READONLY) ||
-	    !(call_flags(call) & COMMAND_READONLY))
+	if (goes_to == 0 || !is_replica_read(call))
 		return word;
 	return is_our_shards(&call->conditions) ? slot_word(SLOT_MIGRATING, goes_to)
 						: slot_word(SLOT_IMPORTING, slot_word_node(word));

@@ -59,7 +59,7 @@ slot_table_set(struct slot_table *t, uint16_t slot, uint32_t word)
 void
 slot_table_set_mode(struct slot_table *t, uint32_t mode, uint32_t primary)
 {
-	const uint32_t others = SLOT_MODE_LINK_UP | SLOT_MODE_LOADING | SLOT_MODE_FOLLOWS;
+	const uint32_t others = SLOT_MODE_OF_REPLICATION;
 	atomic_store_explicit(&t->primary, primary, memory_order_relaxed);
 	slot_table_change_mode(t, mode & ~others, ~mode & ~others);
 }

@@ -49,7 +49,11 @@ enum slot_mode {
 	SLOT_MODE_STEPS_DOWN = 128,
 	/* A winner is saving its role. The words still name its former primary, which is FAIL. */
 	SLOT_MODE_FORMER_FAILED = 256,
+	SLOT_MODE_NO_COPY = 512, /* replica: it lacks the keys of its shard (dataset_is_whole()) */
 };
+/* The bits that data lcore 1 writes. The control lcore writes the others. */
+#define SLOT_MODE_OF_REPLICATION                                                                   \
+	(SLOT_MODE_LINK_UP | SLOT_MODE_LOADING | SLOT_MODE_FOLLOWS | SLOT_MODE_NO_COPY)
 
 struct slot_endpoint {
 	_Atomic uint64_t version; /* odd: being written */
@@ -122,9 +126,9 @@ bool slot_table_endpoint_of(const struct slot_table *t, uint32_t node, uint16_t 
 /* Only the control lcore may call the slot_table_set functions. Those that return a bool return
  * whether they changed the table. */
 bool slot_table_set(struct slot_table *t, uint16_t slot, uint32_t word);
-/* Sets primary, and all bits of mode except LINK_UP, LOADING and FOLLOWS. */
+/* Sets primary, and all bits of mode except SLOT_MODE_OF_REPLICATION. */
 void slot_table_set_mode(struct slot_table *t, uint32_t mode, uint32_t primary);
-/* These change single bits atomically. Data lcore 1 writes LINK_UP, LOADING and FOLLOWS. */
+/* These change single bits atomically. */
 void slot_mode_change(_Atomic uint32_t *mode, uint32_t set, uint32_t clear);
 void slot_table_change_mode(struct slot_table *t, uint32_t set, uint32_t clear);
 /* It also returns false, and changes nothing, for a node or a text that the table has no room

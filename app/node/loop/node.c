@@ -621,6 +621,8 @@ open_file(struct local_node *node, char error[NODE_ERROR_MAX])
 	}
 	if (persist->load.under_way)
 		repl_prepare_load(&node->data[0]->repl);
+	else
+		repl_show_dataset(node->repl);
 	return 0;
 }
 

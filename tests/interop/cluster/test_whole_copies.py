@@ -1,5 +1,6 @@
 """A replica has all the keys of its shard, or says that it has not."""
 import contextlib
+import os
 import pathlib
 
 import pytest
@@ -153,3 +154,59 @@ def test_a_replica_with_a_broken_stream_claims_no_offset(tmp_path, stream):
         primary.link.sendall(stream)
         wait_until(lambda: offset() == 0, "it claims no offset")
         assert primary.asked() == ("?", -1)
+
+
+def assert_redirects(lab, who, owner):
+    moved = f"MOVED 3300 {lab.endpoint(owner)}"
+    assert str(read(lab, who, *KEYS)) == moved
+    with Connection(lab.address(who), WAIT_S) as client:
+        client.call("READONLY")
+        with pytest.raises(Refusal, match="non local key"):
+            client.call("EVAL", "return redis.call('GET', '{b}1')", 0)
+        assert client.call("SSUBSCRIBE", "{b}news") == [b"ssubscribe", b"{b}news", 1]
+
+
+def delay_syncs(lab, seconds):
+    lab.ask(PRIMARY, "CONFIG", "SET", "repl-diskless-sync-delay", seconds)
+
+
+@pytest.mark.shapes("two")
+@pytest.mark.parametrize("file", ("missing", "damaged"))
+def test_a_replica_that_has_restarted_without_a_copy_redirects_its_readers(file):
+    with shard() as lab:
+        lab.ask(REPLICA, "SAVE")
+        lab.kill(REPLICA)
+        if file == "damaged":
+            os.truncate(lab.path(REPLICA, "rdb"), 300)
+        else:
+            os.remove(lab.path(REPLICA, "rdb"))
+        delay_syncs(lab, 1000)
+        lab.start(REPLICA)
+        wait_until(lambda: lab.info(REPLICA).get("cluster_state") == "ok" and lab.ask(REPLICA, "PING"),
+                   "it serves", WAIT_S, tolerate=(Down, Refusal))
+        assert_redirects(lab, REPLICA, PRIMARY)
+        delay_syncs(lab, 0)
+        holds(lab, REPLICA, KEYS)
+
+
+@pytest.mark.shapes("two")
+def test_a_replica_that_changes_its_shard_redirects_its_readers_until_it_has_synced():
+    with shard() as lab:
+        lab.replicate(VOTERS[0], REPLICA)
+        wait_until(lambda: lab.ask(REPLICA, "DBSIZE") == 0, "it has the other shard's keys", WAIT_S,
+                   tolerate=(Refusal,))
+        delay_syncs(lab, 1000)
+        lab.replicate(PRIMARY, REPLICA)
+        assert_redirects(lab, REPLICA, PRIMARY)
+        delay_syncs(lab, 0)
+        holds(lab, REPLICA, KEYS)
+
+
+def test_a_replica_with_an_old_copy_serves_it():
+    with shard() as lab:
+        lab.ask(REPLICA, "SAVE")
+        lab.ask(PRIMARY, "ACL", "SETUSER", "default", "-psync")
+        lab.recover("kill", REPLICA)
+        wait_until(lambda: state(lab, REPLICA)["master_link_end_psync_refused"] != "0", "it gets no sync",
+                   WAIT_S, tolerate=(Down, KeyError))
+        holds(lab, REPLICA, KEYS)

@@ -232,6 +232,29 @@ START_TEST(a_readonly_client_reads_from_a_replica_of_the_owner)
 }
 END_TEST
 
+START_TEST(a_replica_without_a_copy_redirects_reads_but_serves_shard_channels)
+{
+	const uint32_t replica = OK | SLOT_MODE_REPLICA;
+	setup();
+	arrange(SLOT_REMOTE, replica, SESSION_READONLY);
+	slot_table_change_mode(table, SLOT_MODE_FOLLOWS | SLOT_MODE_NO_COPY, 0);
+	arrange(SLOT_REMOTE, replica,
+		SESSION_READONLY); /* the control lcore leaves the bit alone */
+	ck_assert_int_eq(check("GET {h}gone"), REDIRECT_MOVED);
+	ck_assert_int_eq(check("SSUBSCRIBE {h}"), REDIRECT_NONE);
+	slot_table_set(table, slot_of("{h}"), slot_word_open(OTHER, OTHER + 1));
+	ck_assert_int_eq(check("GET {h}gone"), REDIRECT_MOVED); /* the key need not have moved */
+	arrange(SLOT_REMOTE, replica | SLOT_MODE_STALE_REFUSED, SESSION_READONLY);
+	ck_assert_ptr_nonnull(
+		strstr(session_fixture_line(&session_fixture, "GET {h}"), "-MASTERDOWN"));
+	arrange(SLOT_REMOTE, replica, SESSION_READONLY);
+	slot_table_change_mode(table, SLOT_MODE_LOADING, 0);
+	ck_assert_ptr_nonnull(
+		strstr(session_fixture_line(&session_fixture, "GET {h}"), "-LOADING"));
+	teardown();
+}
+END_TEST
+
 /* The view is ahead of the data lcores: a write would be in no replica's stream. Serving makes it
  * wait; what slips through is refused. */
 START_TEST(nothing_is_written_while_the_data_lcores_still_follow)
@@ -410,6 +433,7 @@ main(void)
 			 a_migrating_slot_serves_the_keys_that_are_here,
 			 an_importing_slot_serves_who_was_asked_to_ask,
 			 a_readonly_client_reads_from_a_replica_of_the_owner,
+			 a_replica_without_a_copy_redirects_reads_but_serves_shard_channels,
 			 a_winner_serves_readers_of_a_migrating_slot_before_its_save,
 			 nothing_is_written_while_the_data_lcores_still_follow,
 			 asking_holds_for_one_command,
