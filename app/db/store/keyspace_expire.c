@@ -1,5 +1,10 @@
 /* app/db/store/keyspace_expire.c - deletes expired keys and fields: visits the slots that are due
- * (slot_expiry.h), some buckets a step. */
+ * (slot_expiry.h), some buckets a step.
+ *
+ * A pass over all due slots takes seconds if millions of keys have a TTL. Expired keys are spread
+ * over the slots, so a pass that finds many hurries. Expired fields may all be in one hash. So
+ * slots with due fields have a pass of their own, which gets up to half of the steps, and a visit
+ * stays at a hash until its expired fields are deleted. */
 #include "app/db/store/keyspace_internal.h"
 
 #include "proto/base/elapsed.h"
@@ -19,6 +24,7 @@ struct bucket_visit {
 	uint64_t due_ms;          /* the earliest time of the entries that stay */
 	unsigned kept;            /* those entries; the next one has this number in the chain */
 	unsigned skipped;         /* of those, how many were not read because of their stamps */
+	uint64_t fields_due_ms;   /* the earliest time of the fields that stay */
 };
 
 /* Skips the entries whose stamps show that they are not due. Returns the next other one, or NULL.
@@ -43,6 +49,14 @@ next_due_entry(struct bucket_visit *v, struct place *place)
 	return NULL;
 }
 
+static void
+note_fields_due(struct keyspace *ks, uint32_t slot, uint64_t at_ms)
+{
+	struct slot_expiry *fields = &ks->shared->field_expiry;
+	if (at_ms < slot_expiry_of_slot(fields, slot))
+		slot_expiry_lower(fields, ks->index, slot, at_ms);
+}
+
 void
 keyspace_note_fields(struct keyspace *ks, const struct key *key, struct entry *entry,
 		     uint64_t due_ms)
@@ -53,25 +67,29 @@ keyspace_note_fields(struct keyspace *ks, const struct key *key, struct entry *e
 	entry->flags &= (uint8_t)~ENTRY_HAS_TIMED_FIELDS;
 	entry->flags |= timed ? ENTRY_HAS_TIMED_FIELDS : 0;
 	note_key_due(ks, key, due_ms);
+	note_fields_due(ks, key->slot, due_ms);
 }
 
 /* Expires fields of a hash. Returns true if it lost its last field and was deleted. */
 static bool
 expire_fields(struct keyspace *ks, uint16_t slot, struct entry *e, const struct place *place,
-	      uint64_t now_ms)
+	      struct bucket_visit *v)
 {
 	struct key key = key_of(ks, slot, e);
-	uint64_t next_ms = ks->watch->fields_due(ks->watch->owner, &key, e, now_ms);
+	uint64_t next_ms = ks->watch->fields_due(ks->watch->owner, &key, e, v->now_ms);
 	if (next_ms == FIELDS_GONE) {
 		about_to_change(ks, &key);
 		delete_at(ks, slot, e, place);
 		return true;
 	}
 	keyspace_note_fields(ks, &key, e, next_ms);
+	v->fields_due_ms = sooner(v->fields_due_ms, next_ms);
 	return false;
 }
 
-static void
+/* Returns false if the bucket needs another step. Fields that have expired since the visit began
+ * need none, so that a busy hash cannot hold it up for ever. */
+static bool
 visit_bucket(struct keyspace *ks, uint16_t slot, uint32_t index, uint64_t now_ms)
 {
 	const struct table *t = table_of(ks, slot);
@@ -79,7 +97,8 @@ visit_bucket(struct keyspace *ks, uint16_t slot, uint32_t index, uint64_t now_ms
 	struct entry *e;
 	/* A write may have added an earlier time since the visit began. */
 	uint64_t from_ms = sooner(ks->visit_due_ms, slot_expiry_of_slot(&ks->shared->expiry, slot));
-	struct bucket_visit v = {bucket_at(t, index), from_ms, now_ms, EXPIRY_NEVER};
+	struct bucket_visit v = {bucket_at(t, index), from_ms, now_ms, EXPIRY_NEVER,
+				 .fields_due_ms = EXPIRY_NEVER};
 	/* The last entry of the chain takes the place of a deleted one, so that place is looked at
 	 * again. A table that loses its last entry has no buckets any more. */
 	while (t->count > 0 && (e = next_due_entry(&v, &place)) != NULL) {
@@ -94,15 +113,16 @@ visit_bucket(struct keyspace *ks, uint16_t slot, uint32_t index, uint64_t now_ms
 			ks->counters.not_yet++;
 		}
 		if ((e->flags & ENTRY_HAS_TIMED_FIELDS) == 0 ||
-		    !expire_fields(ks, slot, e, &place, now_ms))
+		    !expire_fields(ks, slot, e, &place, &v))
 			v.kept++;
 	}
 	ks->counters.work += v.skipped;
 	ks->counters.not_yet += v.skipped;
 	if (t->count == 0)
-		return;
+		return true;
 	note_due(ks, slot, v.due_ms);
 	note_due_in_bucket(t, index, v.due_ms);
+	return v.fields_due_ms > sooner(ks->visit_began_ms, now_ms);
 }
 
 static void
@@ -136,6 +156,8 @@ visit_next(struct keyspace *ks, const struct table *t, uint64_t now_ms)
 	if (s != NULL && index % ARRAY_MAX == 0) {
 		if (s->due_ms > now_ms) {
 			note_due(ks, ks->visit_slot, s->due_ms);
+			if (ks->visit_had_fields) /* they may be in this segment */
+				note_fields_due(ks, ks->visit_slot, s->due_ms);
 			ks->visit_bucket += ARRAY_MAX;
 			return;
 		}
@@ -144,10 +166,11 @@ visit_next(struct keyspace *ks, const struct table *t, uint64_t now_ms)
 	if (index % BUCKETS_TOGETHER == 0)
 		prefetch_buckets(t, index + BUCKETS_AHEAD + 1);
 	prefetch_entries(ks, t, index + BUCKETS_AHEAD, now_ms);
-	visit_bucket(ks, (uint16_t)ks->visit_slot, index, now_ms);
-	uint32_t next = ++ks->visit_bucket;
-	if (s != NULL && t->count > 0 && (next % ARRAY_MAX == 0 || next == used_buckets(t)))
-		s->due_ms = s->next_due_ms;
+	if (visit_bucket(ks, (uint16_t)ks->visit_slot, index, now_ms)) {
+		uint32_t next = ++ks->visit_bucket;
+		if (s != NULL && t->count > 0 && (next % ARRAY_MAX == 0 || next == used_buckets(t)))
+			s->due_ms = s->next_due_ms;
+	}
 	table_shrink(ks, (uint16_t)ks->visit_slot, count - t->count);
 }
 
@@ -180,17 +203,45 @@ prefetch_slots(struct keyspace *ks, uint64_t now_ms)
 	pieces_prefetch(ks, pieces, count, now_ms);
 }
 
+/* Returns the slot for the next visit, or SLOT_COUNT if none is due. */
+static uint32_t
+choose_slot(struct keyspace *ks, uint64_t now_ms)
+{
+	const struct shared_keys *shared = ks->shared;
+	uint32_t slot = SLOT_COUNT;
+	if (ks->fields_lead == 0)
+		slot = slot_expiry_find(&shared->field_expiry, ks->index, ks->last_field_slot + 1,
+					now_ms);
+	ks->visit_is_for_fields = slot != SLOT_COUNT;
+	if (ks->visit_is_for_fields)
+		return ks->last_field_slot = slot;
+	return ks->last_key_slot =
+		       slot_expiry_find(&shared->expiry, ks->index, ks->last_key_slot + 1, now_ms);
+}
+
+static void
+begin_visit(struct keyspace *ks, uint64_t now_ms)
+{
+	struct shared_keys *shared = ks->shared;
+	uint32_t slot = ks->visit_slot;
+	if (!ks->visit_is_for_fields)
+		prefetch_slots(ks, now_ms);
+	ks->visit_due_ms = slot_expiry_of_slot(&shared->expiry, slot);
+	slot_expiry_begin(&shared->expiry, slot, now_ms);
+	ks->visit_had_fields = slot_expiry_of_slot(&shared->field_expiry, slot) != EXPIRY_NEVER;
+	if (ks->visit_had_fields)
+		slot_expiry_begin(&shared->field_expiry, slot, now_ms);
+	ks->visit_began_ms = now_ms;
+	ks->visiting = true;
+	ks->visit_db = ks->visit_bucket = 0;
+}
+
 /* Visits up to *buckets buckets of the slot, which is locked, in one database after another. */
 static void
 visit_slot(struct keyspace *ks, unsigned *buckets, uint64_t changes_max, uint64_t now_ms)
 {
-	if (!ks->visiting) {
-		prefetch_slots(ks, now_ms);
-		ks->visit_due_ms = slot_expiry_of_slot(&ks->shared->expiry, ks->visit_slot);
-		slot_expiry_begin(&ks->shared->expiry, ks->visit_slot, now_ms);
-		ks->visiting = true;
-		ks->visit_db = ks->visit_bucket = 0;
-	}
+	if (!ks->visiting)
+		begin_visit(ks, now_ms);
 	if (ks->shared->spared[ks->visit_slot]) {
 		ks->shared->visit_skipped[ks->visit_slot] = true;
 		ks->visiting = false;
@@ -199,6 +250,10 @@ visit_slot(struct keyspace *ks, unsigned *buckets, uint64_t changes_max, uint64_
 	while (ks->visiting && *buckets > 0 && ks->counters.changes < changes_max) {
 		--*buckets;
 		ks->counters.work++;
+		if (ks->visit_is_for_fields)
+			ks->fields_lead++;
+		else if (ks->fields_lead > 0)
+			ks->fields_lead--;
 		keyspace_select(ks, ks->visit_db);
 		const struct table *t = table_of(ks, ks->visit_slot);
 		if (t->count == 0 || ks->visit_bucket >= used_buckets(t)) {
@@ -220,8 +275,7 @@ keyspace_expire_some(struct keyspace *ks, unsigned buckets, uint64_t now_ms)
 		uint32_t held = ks->held_count;
 		uint64_t changes = ks->counters.changes;
 		if (!ks->visiting)
-			ks->visit_slot = slot_expiry_find(&ks->shared->expiry, ks->index,
-							  ks->visit_slot + 1, now_ms);
+			ks->visit_slot = choose_slot(ks, now_ms);
 		if (ks->visit_slot == SLOT_COUNT)
 			return STEP_DONE;
 		if (!keyspace_lock(ks, ks->visit_slot, LOCK_SPINS))

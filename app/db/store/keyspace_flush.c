@@ -291,6 +291,7 @@ keyspace_flush(struct keyspace *ks)
 {
 	uint32_t selected = ks->selected;
 	slot_expiry_clear(&ks->shared->expiry);
+	slot_expiry_clear(&ks->shared->field_expiry);
 	DATABASE_FOREACH (db, ks) {
 		keyspace_select(ks, db);
 		keyspace_flush_selected(ks);

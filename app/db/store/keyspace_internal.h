@@ -117,6 +117,8 @@ struct shared_keys {
 	struct database first; /* database 0 */
 	void *listeners[SLOT_COUNT];
 	struct slot_expiry expiry;
+	/* The times of hash fields alone. It only decides which slots are visited first. */
+	struct slot_expiry field_expiry;
 	uint32_t hidden_count, spared_count; /* keyspace_hide.h */
 	bool hidden[SLOT_COUNT], spared[SLOT_COUNT];
 	bool visit_skipped[SLOT_COUNT]; /* active expiry found the slot spared; under its lock */
@@ -176,6 +178,12 @@ struct keyspace {
 	uint32_t visit_slot, visit_db, visit_bucket; /* keyspace_expire_some() goes on here */
 	uint32_t visit_prefetched; /* the end of the slots that it has last prefetched */
 	uint64_t visit_due_ms;     /* the time of visit_slot before its visit */
+	uint64_t visit_began_ms;   /* the visit deletes at least what was due then */
+	uint32_t last_key_slot;    /* the last one that expiry has chosen */
+	uint32_t last_field_slot;  /* the same for field_expiry */
+	uint64_t fields_lead;      /* how many more buckets field_expiry's visits have had */
+	bool visit_is_for_fields;  /* field_expiry has chosen visit_slot */
+	bool visit_had_fields;     /* visit_slot had a time there */
 	uint64_t expired_at_ms;    /* the time of the last keyspace_expire_some() */
 	bool visiting;             /* visit_slot has been begun */
 	uint16_t held[LOCK_COUNT]; /* the locks, in the order they were taken */

@@ -24,7 +24,7 @@ add_view(struct shared_keys *shared, struct allocator *allocator, const struct n
 	ks->secret = *secret;
 	ks->index = shared->view_count++;
 	shared->views[ks->index] = ks;
-	shared->expiry.count = shared->view_count;
+	shared->expiry.count = shared->field_expiry.count = shared->view_count;
 	database_select(ks, 0);
 	keyspace_set_exclusive(ks, false);
 	return ks;
@@ -47,6 +47,7 @@ keyspace_create(struct allocator *allocator, const uint8_t secret[16], uint32_t 
 	shared->database_count = databases;
 	atomic_init(&shared->databases[0], &shared->first);
 	slot_expiry_clear(&shared->expiry);
+	slot_expiry_clear(&shared->field_expiry);
 	name_secret_init(&derived, secret);
 	struct keyspace *ks = add_view(shared, allocator, &derived);
 	if (ks == NULL)

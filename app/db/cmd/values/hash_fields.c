@@ -136,6 +136,7 @@ hash_fields_due(void *owner, const struct key *key, struct entry *entry, uint64_
 	feed_words_end(server, &words);
 	keyspace_edited(server->keys, key, removed);
 	count_expired(server, removed);
+	turn_spend(server, removed);
 	notify_fields_expired(server, NOTIFY_EXPIRED, name, collection_count(c) == 0);
 	if (collection_count(c) == 0)
 		return FIELDS_GONE;
