@@ -7,7 +7,7 @@
 #include "app/db/exec/server_internal.h"
 #include "proto/base/bytes.h"
 
-#define PER_TICK 64u /* keys that a tick looks at */
+#define PER_STEP 32u /* keys, between two checks of the turn's budget */
 #define DB_SIZE  2u
 
 static void
@@ -82,20 +82,21 @@ expire_key(struct server *server, struct tree_cursor *at)
 	return true;
 }
 
-void
-own_times_tick(struct server *server)
+enum step_result
+own_times_expire_some(struct server *server)
 {
 	struct tree_cursor at;
-	uint64_t next_ms = 0;
-	if (server->own_times == NULL)
-		return;
-	for (unsigned left = PER_TICK; left > 0 && server_is_replica(server); left--) {
-		next_ms = seek_first(server, &at);
-		if (next_ms > server->unix_ms || !expire_key(server, &at))
-			break;
+	for (unsigned i = 0; i < PER_STEP; i++) {
+		uint64_t next_ms = server_is_replica(server) ? seek_first(server, &at) : UINT64_MAX;
+		if (next_ms == UINT64_MAX)
+			own_times_free(server);
+		if (next_ms > server->unix_ms)
+			return STEP_DONE;
+		if (!expire_key(server, &at))
+			return STEP_BUSY;
+		turn_spend(server, 1);
 	}
-	if (next_ms == UINT64_MAX || !server_is_replica(server))
-		own_times_free(server);
+	return STEP_MORE;
 }
 
 void

@@ -5,6 +5,7 @@
  * expiries, so each member remembers the names, ordered by time. Redis: expireSlaveKeys().
  */
 #pragma once
+#include "app/db/store/keyspace.h"
 
 struct call;
 struct server;
@@ -12,7 +13,7 @@ struct server;
 /* Remembers the expiries that a client's write has set on a replica. Without memory a key stays
  * until this node becomes a primary. */
 void own_times_note(struct server *server, const struct call *call);
-/* Deletes a bounded number of the remembered keys that have expired. On a primary it forgets them
- * all. */
-void own_times_tick(struct server *server);
+/* Works as keyspace_expire_some(), for the remembered keys, of which there must be some. On a
+ * primary it forgets them all. */
+enum step_result own_times_expire_some(struct server *server);
 void own_times_free(struct server *server);

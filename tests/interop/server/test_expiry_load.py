@@ -2,7 +2,7 @@
 the same steps."""
 import pytest
 
-from lab import NODE_IP, PORT, Connection, Node, fields, wait_until
+from lab import KERNEL_IP, NODE_IP, PORT, Connection, Node, fields, wait_until
 
 KEYS, BATCH = 1000000, 10000
 # Their TTLs are spread over a minute, so that nearly every slot always has a key that is due.
@@ -46,3 +46,11 @@ def test_a_busy_cache_evicts_no_key_to_keep_expired_fields():
             add_fields(client, first, 100, "v" * 1000, 200)
             client.call("BLPOP", "nothing", 0.02)
         assert number(client, "evicted_keys") == 0
+
+
+@pytest.mark.shapes("two")
+def test_a_writable_replica_frees_the_keys_that_its_clients_gave_a_ttl():
+    with Node("--replica-read-only", "no", "--replicaof", f"{KERNEL_IP} 1"), Connection((NODE_IP, PORT), 60) as client:
+        for first in range(0, 100000, 1000):
+            client.call("MSETEX", 1000, *(word for n in range(first, first + 1000) for word in (n, "v")), "PX", 100)
+        wait_until(lambda: client.call("DBSIZE") == 0, lambda: f"no key is left, not {client.call('DBSIZE')}", 20)

@@ -72,9 +72,39 @@ START_TEST(the_last_time_that_a_key_got_counts)
 }
 END_TEST
 
+/* Names of keys that are gone must be forgotten as quickly. */
+START_TEST(a_replica_is_behind_until_all_expired_keys_are_deleted)
+{
+	struct server_fixture *d = open_replica();
+	char words[64];
+	for (unsigned i = 0; i < 40000; i++) {
+		snprintf(words, sizeof(words), "SET own:%u v PX %u", i, i < 20000 ? 10 : 20);
+		say(d, words);
+		snprintf(words, sizeof(words), "DEL own:%u", i);
+		if (i < 20000)
+			say(d, words);
+	}
+	for (unsigned i = 0; i < MEMBERS; i++) {
+		struct server *server = d->group.members[i];
+		server_set_time(server, d->unix_ms + TICK_US / 1000, d->now_us + TICK_US);
+		do {
+			turn_begin(server, 0);
+			server_tick(server, SHARE_US);
+			turn_end(server);
+			server_set_time(server, server->unix_ms + 1, server->now_us + 1000);
+		} while (server_is_behind(server));
+		ck_assert_ptr_null(server->own_times);
+		ck_assert_uint_le(server->turn.most_units, TURN_UNITS);
+	}
+	ck_assert_uint_eq(keyspace_count(d->group.members[0]->keys), 0);
+	server_fixture_close(d);
+}
+END_TEST
+
 int
 main(void)
 {
 	return RUN_CASES("own_times", a_replica_deletes_what_its_own_clients_gave_a_time,
-			 the_last_time_that_a_key_got_counts);
+			 the_last_time_that_a_key_got_counts,
+			 a_replica_is_behind_until_all_expired_keys_are_deleted);
 }
