@@ -40,7 +40,8 @@ void repl_flush(struct repl_lcore *l);
 /* The same for all lcores, inside a barrier. A restarted primary that has written under the id of
  * its files gets a new one here, before a file or a PSYNC can name the old one. */
 void repl_flush_all(const struct repl *repl);
-/* Our answer to a Pollis replica's REPLCONF capa, if its LACKS will make transactions split. */
+/* Our answer to a Pollis replica's REPLCONF capa, if the kinds that it names as LACKS will do its
+ * own replicas no harm. This release wraps such commands, and earlier ones split transactions. */
 #define REPL_SPLITS "OK SPLITS"
 bool repl_splits(const struct repl_lcore *l);
 /* Returns the kinds of commands that our ACK is to name as LACKS. */

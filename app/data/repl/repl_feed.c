@@ -82,8 +82,7 @@ repl_feed_select(struct repl_lcore *l)
 bool
 repl_splits(const struct repl_lcore *l)
 {
-	return l->node->role == REPL_PRIMARY ? !l->node->sync_repl.on
-					     : atomic_load(&l->node->primary_splits);
+	return l->node->role == REPL_PRIMARY || atomic_load(&l->node->primary_splits);
 }
 
 unsigned

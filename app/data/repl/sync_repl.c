@@ -18,7 +18,7 @@ static void
 switch_to(struct repl *repl, bool on)
 {
 	struct sync_repl *s = &repl->sync_repl;
-	s->on = repl->group->never_splits = on;
+	s->on = repl->group->is_synchronous = on;
 	s->refusal = s->logged_refusal = SYNC_REPL_SERVES;
 	s->unguarded = false;
 	s->offered_epoch = 0;

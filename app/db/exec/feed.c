@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "app/db/exec/server_internal.h"
+#include "app/db/exec/wrapper.h"
 #include "proto/base/assert.h"
 #include "proto/base/compiler.h"
 #include "proto/base/copy.h"
@@ -291,12 +292,6 @@ feed_kinds_lacked(const struct server_group *group)
 	return kinds;
 }
 
-static unsigned
-kinds_to_split(const struct server *server)
-{
-	return server->group->never_splits ? 0 : feed_kinds_lacked(server->group);
-}
-
 struct feed_mark
 feed_begin(struct server *server)
 {
@@ -304,7 +299,7 @@ feed_begin(struct server *server)
 	bool outer = f->nested++ == 0;
 	if (outer) {
 		return_to_first_database(server);
-		f->split = (uint8_t)kinds_to_split(server);
+		f->wrapped = (uint8_t)feed_kinds_lacked(server->group);
 		f->enclosed = 0;
 	}
 	struct feed_mark mark = {.len = f->len, .db = f->db, .commands = f->commands};
@@ -316,14 +311,6 @@ feed_begin(struct server *server)
 	mark.inside = f->len;
 	mark.db_inside = f->db;
 	return mark;
-}
-
-struct feed_mark
-feed_begin_newer(struct server *server, enum newer_kind kind)
-{
-	if (!server->feed.on || (kinds_to_split(server) & 1u << kind))
-		return FEED_NO_MARK;
-	return feed_begin(server);
 }
 
 void
@@ -359,25 +346,50 @@ feed_drop(struct server *server, struct feed_mark mark)
 }
 
 static bool
-splits(const struct feed *f, enum newer_kind kind)
+wraps(const struct feed *f, enum newer_kind kind)
 {
-	return f->nested > 0 && (f->split & 1u << kind) != 0;
+	return f->nested > 0 && (f->wrapped & 1u << kind) != 0;
+}
+
+uint32_t
+feed_words_max(const struct server *server, enum newer_kind kind)
+{
+	return wraps(&server->feed, kind) ? WRAPPED_ARGS_MAX : UINT32_MAX;
+}
+
+/* The wrapper is written behind the last command, and then moved in front of it. */
+static void
+wrap(struct server *server, const struct feed_words *words, struct span key)
+{
+	struct feed *f = &server->feed;
+	const struct span head[] = {SPAN("EVAL"), SPAN(WRAPPER_SCRIPT), SPAN("1"), key};
+	_Static_assert(sizeof(head) / sizeof(head[0]) == WRAPPER_ARGS - 1, "the header follows");
+	char count[NUMBER_SIZE_MAX];
+	size_t end = f->len;
+	if (!reserve(server, 2 * (size_of(head, WRAPPER_ARGS - 1) + 2 * (size_t)HEADER_SIZE)))
+		return;
+	put_header(f, '*', WRAPPER_ARGS + words->count);
+	put_words(f, head, WRAPPER_ARGS - 1);
+	put_header(f, '$', strlen("*") + number_format_unsigned(words->count, count));
+	size_t size = f->len - end;
+	memmove(f->at + words->at + size, f->at + words->at, f->len - words->at);
+	memcpy(f->at + words->at, f->at + f->len, size);
 }
 
 void
-feed_before_newer(struct server *server, enum newer_kind kind)
+feed_words_end_newer(struct server *server, const struct feed_words *words, enum newer_kind kind,
+		     struct span key)
 {
-	if (splits(&server->feed, kind))
-		feed_bracket(server, SPAN(FED_EXEC));
-	else if (server->feed.on)
-		server->feed.enclosed |= (uint8_t)(1u << kind);
-}
-
-void
-feed_after_newer(struct server *server, enum newer_kind kind)
-{
-	if (splits(&server->feed, kind))
-		feed_bracket(server, SPAN(FED_MULTI));
+	struct feed *f = &server->feed;
+	uint64_t before = f->commands;
+	DASSERT(words->count <= feed_words_max(server, kind));
+	feed_words_end(server, words);
+	if (f->commands == before)
+		return;
+	if (wraps(f, kind))
+		wrap(server, words, key);
+	else
+		f->enclosed |= (uint8_t)(1u << kind);
 }
 
 /* ---- effects ---- */

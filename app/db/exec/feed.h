@@ -14,8 +14,7 @@
  *   SELECT.
  * - Rule "Atomic units". What one command, transaction or script feeds is one command or one MULTI
  *   ... EXEC. But a replica discards a transaction with a command that it does not know. While such
- *   a replica is attached, those commands are fed between two transactions. With sync-replication
- *   they never are, because a failover must not keep a part of a transaction.
+ *   a replica is attached, those commands are wrapped in a script (wrapper.h).
  *
  * The feed is off on a primary that has never had a replica, and on any replica, which passes on
  * its primary's stream byte for byte.
@@ -38,8 +37,8 @@ struct feed {
 	bool on;
 	bool failed;      /* memory ran out and a write was lost or torn: a full sync follows */
 	bool by_handler;  /* the running command's handler has fed its own effect */
-	uint8_t split;    /* the kinds that stay outside the transaction under way */
-	uint8_t enclosed; /* the kinds that are inside it */
+	uint8_t wrapped;  /* the kinds that the transaction under way has to wrap */
+	uint8_t enclosed; /* the kinds that it has without a wrapper */
 	uint8_t unmarked; /* those inside ended ones; whoever takes the feed clears it */
 	uint32_t db;      /* the database that the bytes so far leave selected */
 	uint8_t *at;      /* buffer, or the memory of feed_borrow() */
@@ -95,6 +94,11 @@ struct feed_words {
 struct feed_words feed_words_begin(struct server *server, const struct span *argv, uint32_t argc);
 void feed_words_add(struct server *server, struct feed_words *words, struct span word);
 void feed_words_end(struct server *server, const struct feed_words *words);
+/* Ends a command of that kind instead (rule "Atomic units"). It has one key, and may have as many
+ * words as the second function returns. */
+void feed_words_end_newer(struct server *server, const struct feed_words *words,
+			  enum newer_kind kind, struct span key);
+uint32_t feed_words_max(const struct server *server, enum newer_kind kind);
 /* Frees the memory that a large write left in the feed. It is called periodically. */
 void feed_shrink(struct server *server);
 /* Several commands fed between these two are wrapped in MULTI and EXEC. The pairs may nest; only
@@ -103,11 +107,6 @@ struct feed_mark feed_begin(struct server *server);
 void feed_end(struct server *server, struct feed_mark mark);
 /* Discards what was fed since mark. Call it between feed_begin() and feed_end(). */
 void feed_drop(struct server *server, struct feed_mark mark);
-/* Works as feed_begin() for commands that include that kind, unless they would be split anyway. */
-struct feed_mark feed_begin_newer(struct server *server, enum newer_kind kind);
-/* Call these before and after feeding a command of that kind (rule "Atomic units"). */
-void feed_before_newer(struct server *server, enum newer_kind kind);
-void feed_after_newer(struct server *server, enum newer_kind kind);
 /*
  * Empties the feed and returns its bytes, valid until the next command runs. During a transaction
  * it returns only what came before the transaction.

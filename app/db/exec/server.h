@@ -131,7 +131,7 @@ struct server_group {
 	/* min-replicas-to-write: a bit for each, from app/data/repl */
 	_Atomic uint64_t good_replicas;
 	_Atomic uint64_t replicas_lacking[NEWER_KINDS]; /* likewise: feed.h "Atomic units" */
-	bool never_splits; /* sync-replication is in force; it changes inside a barrier */
+	bool is_synchronous; /* sync-replication is in force; it changes inside a barrier */
 	struct pubsub pubsub;
 	struct tracking *tracking; /* CLIENT TRACKING; NULL: not used so far */
 	/* This is our primary's session while its stream arrives, else NULL. Data lcore 1 writes

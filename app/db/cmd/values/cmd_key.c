@@ -472,8 +472,7 @@ feed_restored(struct server *server, const struct call *call, const struct resto
 		payload = (struct span){older->bytes, older->len};
 	struct span argv[] = {SPAN("RESTORE"), call->argv[1],   at,
 			      payload,         SPAN("REPLACE"), SPAN("ABSTTL")};
-	struct feed_mark mark =
-		older != NULL ? feed_begin_newer(server, NEWER_FIELD_TIMES) : FEED_NO_MARK;
+	struct feed_mark mark = older != NULL ? feed_begin(server) : FEED_NO_MARK;
 	feed_instead(server, argv, 6);
 	argv[3] = call->argv[3];
 	if (older != NULL && rdb_value_type(e, RDB_VERSION_NEWEST) == RDB_TYPE_STREAM_5)

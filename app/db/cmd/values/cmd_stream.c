@@ -125,8 +125,7 @@ cmd_xadd(struct server *server, struct call *call, struct resp_writer *w)
 	m.changed = 1;
 	if (!members_end(&m, w))
 		return;
-	struct feed_mark mark =
-		o.idmp_at != 0 ? feed_begin_newer(server, NEWER_STREAMS) : FEED_NO_MARK;
+	struct feed_mark mark = o.idmp_at != 0 ? feed_begin(server) : FEED_NO_MARK;
 	uint64_t trimmed = trim_and_feed(&m, call, &o, &full);
 	/* Replicas would refuse to record an entry that this command has also trimmed. */
 	if (o.idmp_at != 0)

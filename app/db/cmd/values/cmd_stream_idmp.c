@@ -103,7 +103,7 @@ idempotence_feed(struct members *m, const struct idempotence *i, struct stream_i
 	struct span key = {m->key.at, m->key.len};
 	struct span argv[] = {SPAN("XIDMPRECORD"), key, i->producer, i->iid,
 			      stream_id_text(id, text)};
-	struct feed_mark mark = feed_begin_newer(m->server, NEWER_STREAMS);
+	struct feed_mark mark = feed_begin(m->server);
 	if (stream_of(m->c)->idmp.added == 1)
 		feed_idmp_settings(m);
 	if (is_kept)

@@ -149,7 +149,7 @@ cmd_xnack(struct server *server, struct call *call, struct resp_writer *w)
 	}
 	if (!take_release(call, &r, w))
 		return;
-	struct feed_mark mark = feed_begin_newer(server, NEWER_STREAMS);
+	struct feed_mark mark = feed_begin(server);
 	for (uint32_t i = 0; i < r.count && !full; i++) {
 		struct stream_id id = {0, 0};
 		stream_id_parse(r.ids[i], 0, &id);

@@ -170,40 +170,57 @@ hash_set_time(struct members *m, struct span name, uint64_t at_ms)
 	return set;
 }
 
-/* Begins "HPEXPIREAT key time FIELDS count"; the caller adds the fields. */
-static struct feed_words
-begin_times(struct server *server, struct span key, uint64_t at_ms, uint64_t fields)
+/* Feeds "HPEXPIREAT key time FIELDS count field ...", or HPERSIST for FIELD_FOREVER. That takes
+ * several commands if the feed limits their length. */
+struct times_feed {
+	struct server *server;
+	struct span key;
+	uint64_t at_ms;
+	uint64_t left;    /* fields that are still to be added */
+	uint64_t missing; /* those of them that belong to the open command */
+	struct feed_words words;
+};
+
+static void
+begin_times(struct times_feed *t)
 {
 	char time[NUMBER_SIZE_MAX], count[NUMBER_SIZE_MAX];
-	struct span argv[] = {SPAN("HPEXPIREAT"),
-			      key,
-			      {(uint8_t *)time, number_format_unsigned(at_ms, time)},
-			      SPAN("FIELDS"),
-			      {(uint8_t *)count, number_format_unsigned(fields, count)}};
-	feed_before_newer(server, NEWER_FIELD_TIMES);
-	return feed_words_begin(server, argv, sizeof(argv) / sizeof(argv[0]));
+	bool persists = t->at_ms == FIELD_FOREVER;
+	t->words = feed_words_begin(
+		t->server,
+		(struct span[]){persists ? SPAN("HPERSIST") : SPAN("HPEXPIREAT"), t->key}, 2);
+	if (!persists)
+		feed_words_add(
+			t->server, &t->words,
+			(struct span){(uint8_t *)time, number_format_unsigned(t->at_ms, time)});
+	feed_words_add(t->server, &t->words, SPAN("FIELDS"));
+	uint64_t room = feed_words_max(t->server, NEWER_FIELD_TIMES) - t->words.count - 1;
+	t->missing = t->left < room ? t->left : room;
+	feed_words_add(t->server, &t->words,
+		       (struct span){(uint8_t *)count, number_format_unsigned(t->missing, count)});
 }
 
 static void
-end_times(struct server *server, const struct feed_words *words)
+add_timed_field(struct times_feed *t, struct span name)
 {
-	feed_words_end(server, words);
-	feed_after_newer(server, NEWER_FIELD_TIMES);
+	if (t->missing == 0)
+		begin_times(t);
+	feed_words_add(t->server, &t->words, name);
+	t->left--;
+	if (--t->missing == 0)
+		feed_words_end_newer(t->server, &t->words, NEWER_FIELD_TIMES, t->key);
 }
 
 /* Feeds the expiry of those fields in names[from ... end - 1] that expire at at_ms. */
 static void
 feed_time(struct members *m, struct field_names names, uint32_t from, uint32_t end, uint64_t at_ms)
 {
-	uint64_t count = 0;
+	struct times_feed t = {m->server, {m->key.at, m->key.len}, at_ms};
 	for (uint32_t i = from; i < end; i++)
-		count += field_time(members_rules(m), m->c, name_at(names, i)) == at_ms;
-	struct feed_words words =
-		begin_times(m->server, (struct span){m->key.at, m->key.len}, at_ms, count);
+		t.left += field_time(members_rules(m), m->c, name_at(names, i)) == at_ms;
 	for (uint32_t i = from; i < end; i++)
 		if (field_time(members_rules(m), m->c, name_at(names, i)) == at_ms)
-			feed_words_add(m->server, &words, name_at(names, i));
-	end_times(m->server, &words);
+			add_timed_field(&t, name_at(names, i));
 }
 
 void
@@ -234,21 +251,17 @@ hash_feed_all_times(struct server *server, const struct entry *e)
 {
 	const struct collection *c = e != NULL ? entry_collection(e) : NULL;
 	struct tree_cursor at, first;
-	uint64_t at_ms;
 	bool by_handler = server->feed.by_handler; /* this is not the running command's effect */
 	if (!server->feed.on || !hash_has_times(c))
 		return;
 	field_times_begin(c, &at);
 	while (!tree_at_end(&at)) {
-		uint64_t count = 0;
-		first = at;
-		for (at_ms = field_times_at(&at); !tree_at_end(&at) && field_times_at(&at) == at_ms;
+		struct times_feed t = {server, entry_key(e), field_times_at(&at)};
+		for (first = at; !tree_at_end(&at) && field_times_at(&at) == t.at_ms;
 		     tree_next(&at))
-			count++;
-		struct feed_words words = begin_times(server, entry_key(e), at_ms, count);
-		for (; count > 0; count--, tree_next(&first))
-			feed_words_add(server, &words, tree_item(&first).name);
-		end_times(server, &words);
+			t.left++;
+		for (; t.left > 0; tree_next(&first))
+			add_timed_field(&t, tree_item(&first).name);
 	}
 	server->feed.by_handler = by_handler;
 }
@@ -257,8 +270,7 @@ void
 hash_feed_set(struct members *m, struct field_names pairs)
 {
 	bool has_times = m->server->feed.on && hash_has_times(m->c);
-	struct feed_mark mark =
-		has_times ? feed_begin_newer(m->server, NEWER_FIELD_TIMES) : FEED_NO_MARK;
+	struct feed_mark mark = has_times ? feed_begin(m->server) : FEED_NO_MARK;
 	feed_joined(m->server, (struct span[]){SPAN("HSET"), {m->key.at, m->key.len}}, 2, pairs.at,
 		    pairs.count * pairs.step);
 	if (has_times)
@@ -269,14 +281,9 @@ hash_feed_set(struct members *m, struct field_names pairs)
 void
 hash_feed_persist(struct members *m, struct field_names names)
 {
-	char text[NUMBER_SIZE_MAX];
-	struct span count = {(uint8_t *)text, number_format_unsigned(names.count, text)};
-	feed_before_newer(m->server, NEWER_FIELD_TIMES);
-	feed_joined(
-		m->server,
-		(struct span[]){SPAN("HPERSIST"), {m->key.at, m->key.len}, SPAN("FIELDS"), count},
-		4, names.at, names.count);
-	feed_after_newer(m->server, NEWER_FIELD_TIMES);
+	struct times_feed t = {m->server, {m->key.at, m->key.len}, FIELD_FOREVER, names.count};
+	for (uint32_t i = 0; i < names.count && m->server->feed.on; i++)
+		add_timed_field(&t, name_at(names, i));
 }
 
 /* ---- words ---- */

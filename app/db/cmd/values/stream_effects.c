@@ -76,9 +76,10 @@ feed_ack(struct server *server, struct span key, struct span group, struct strea
 void
 feed_newer(struct server *server, const struct span *argv, uint32_t argc)
 {
-	feed_before_newer(server, NEWER_STREAMS);
-	feed_instead(server, argv, argc);
-	feed_after_newer(server, NEWER_STREAMS);
+	struct feed_words words = feed_words_begin(server, argv, 1);
+	for (uint32_t i = 1; i < argc; i++)
+		feed_words_add(server, &words, argv[i]);
+	feed_words_end_newer(server, &words, NEWER_STREAMS, argv[1]);
 }
 
 void

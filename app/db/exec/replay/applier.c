@@ -58,7 +58,8 @@ add(struct applier *a, const struct reader *r, const struct reader_command *comm
 {
 	struct call *call = &a->calls[a->count];
 	enum verdict verdict = identify(a, r, command, call);
-	a->places[a->count++] = (struct burst_place){command->size, (uint8_t)verdict, r->whole > 0};
+	a->places[a->count++] = (struct burst_place){command->size, (uint8_t)verdict, r->whole > 0,
+						     command->was_wrapped};
 	a->args_used += call->argv == a->args + a->args_used ? call->argc : 0;
 	return verdict == VERDICT_RUN ? !call_stands_alone(call) : verdict != VERDICT_STOP;
 }
@@ -181,7 +182,9 @@ run_next(struct applier *a, const struct reader *r)
 	switch ((enum verdict)a->places[a->next].verdict) {
 	case VERDICT_RUN:
 		if (call->mid_transaction && a->rules->note_part != NULL)
-			a->rules->note_part(a->owner, call->command, r->offset);
+			a->rules->note_part(a->owner,
+					    a->places[a->next].was_wrapped ? NULL : call->command,
+					    r->offset);
 		execute(a, r, call, &w);
 		break;
 	case VERDICT_SKIP:

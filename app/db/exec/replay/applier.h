@@ -40,7 +40,7 @@ struct applier_rules {
 	 * NULL: never. */
 	bool (*forgive)(void *owner, const struct call *call, const char *error);
 	/* Is called before a call of a transaction runs. offset is the reader's at that call, and
-	 * command is NULL if it is unknown. It may be NULL. */
+	 * command is NULL if it is unknown or was wrapped. It may be NULL. */
 	void (*note_part)(void *owner, const struct command *command, uint64_t offset);
 	/* Returns 0 if it has taken planned commands away, to run them elsewhere (batch.h), and
 	 * applier_run() then ends. Otherwise it returns how many of them the applier has to run.
@@ -55,6 +55,7 @@ struct burst_place {
 	size_t size;     /* of the command, in bytes */
 	uint8_t verdict; /* enum verdict */
 	bool open;       /* it belongs to a transaction that goes on behind it */
+	bool was_wrapped;
 };
 
 struct applier {

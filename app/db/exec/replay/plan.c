@@ -67,7 +67,7 @@ describe_write(struct replay_plan *p, struct server *server, const struct comman
 	step->kind = PLAN_WRITE;
 	step->slot = key_slot(p->args[k.first].at, p->args[k.first].len);
 	if (!command_is_short(c)) {
-		if (server->group->never_splits && has_slow_part(p, server))
+		if (server->group->is_synchronous && has_slow_part(p, server))
 			return false;
 		step->weight += WEIGHT_LONG;
 	}

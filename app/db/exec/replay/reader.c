@@ -6,6 +6,8 @@
 
 #include "app/db/exec/handler.h"
 #include "app/db/exec/server.h"
+#include "app/db/exec/wrapper.h"
+#include "proto/base/compiler.h"
 
 #define SIZE_KEPT ((size_t)1 << 20)
 
@@ -114,8 +116,8 @@ parse_whole(struct reader *r, struct span in, struct span *room, uint32_t room_c
 	return REPLAY_MORE;
 }
 
-enum replay_status
-reader_next(struct reader *r, struct span *room, uint32_t room_count, struct reader_command *out)
+static ALWAYS_INLINE enum replay_status
+parse_next(struct reader *r, struct span *room, uint32_t room_count, struct reader_command *out)
 {
 	size_t at = r->from + r->parsed;
 	if (r->wide.at != NULL && r->parsed == 0)
@@ -133,6 +135,35 @@ reader_next(struct reader *r, struct span *room, uint32_t room_count, struct rea
 	return status == REPLAY_MORE ? parse_whole(r, in, room, room_count, out) : status;
 }
 
+static void
+unwrap(struct reader_command *command)
+{
+	struct span *argv = (struct span *)(uintptr_t)command->argv;
+	command->argc -= WRAPPER_ARGS;
+	command->was_wrapped = true;
+	memmove(argv, argv + WRAPPER_ARGS, command->argc * sizeof(*argv));
+}
+
+static NOINLINE void
+drop_wrapper(struct reader *r, struct reader_command *command)
+{
+	if (r->source == REPLAY_MIGRATION && r->parsed == command->size) {
+		size_t size = (size_t)(command->argv[WRAPPER_ARGS - 1].at - (r->in.at + r->from));
+		reader_use(r, size);
+		command->size -= size;
+	}
+	unwrap(command);
+}
+
+enum replay_status
+reader_next(struct reader *r, struct span *room, uint32_t room_count, struct reader_command *out)
+{
+	enum replay_status status = parse_next(r, room, room_count, out);
+	if (status == REPLAY_MORE && __builtin_expect(wrapper_is_used(out->argv, out->argc), false))
+		drop_wrapper(r, out);
+	return status;
+}
+
 bool
 reader_peek(const struct reader *r, size_t at, struct buffer *args, struct reader_command *out)
 {
@@ -141,8 +172,11 @@ reader_peek(const struct reader *r, size_t at, struct buffer *args, struct reade
 	while (in.at[0] == '*' &&
 	       buffer_reserve(args, server_buffer_allocator(r->server), out->argc * sizeof(in))) {
 		uint32_t room = (uint32_t)(args->size / sizeof(in));
-		if (reader_parse(in, (struct span *)(void *)args->at, room, out))
+		if (reader_parse(in, (struct span *)(void *)args->at, room, out)) {
+			if (wrapper_is_used(out->argv, out->argc))
+				unwrap(out);
 			return true;
+		}
 		if (out->argc <= room)
 			break;
 	}

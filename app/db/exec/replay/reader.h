@@ -7,6 +7,8 @@
  * - A command is handed out only when all of it is there. A primary's or a file's transaction is
  *   handed out only when its EXEC is there, so a torn tail leaves no trace in the keys.
  * - Bytes do not move while commands are parsed and not yet used: arguments point into them.
+ * - A command is handed out without its wrapper (app/db/exec/wrapper.h). The bytes of a migration
+ *   lose it too, since they are passed on to a target, which runs no scripts.
  * - No limit for clients applies. There are only STRING_LEN_MAX and the node's memory.
  * - The time is linear in the number of bytes, however they are cut.
  */
@@ -61,6 +63,7 @@ struct reader { /* to begin, zero it and set server and source */
 struct reader_command {
 	const struct span *argv; /* valid until the next reader_next() after the command's use */
 	uint32_t argc;           /* 0: an empty line or an annotation */
+	bool was_wrapped;
 	size_t size;
 };
 
@@ -90,7 +93,7 @@ reader_parse(struct span in, struct span *room, uint32_t room_count, struct read
 	struct resp_command command = {0};
 	enum resp_status status = resp_parse(&parser, &limits, (uint8_t *)(uintptr_t)in.at, in.len,
 					     room, room_count, &command);
-	*out = (struct reader_command){room, command.argc, command.size};
+	*out = (struct reader_command){.argv = room, .argc = command.argc, .size = command.size};
 	return status == RESP_OK;
 }
 

@@ -103,6 +103,22 @@ START_TEST(every_write_to_the_slots_passes_and_no_other)
 }
 END_TEST
 
+/* A target runs no scripts. */
+START_TEST(a_command_passes_without_its_wrapper)
+{
+	begin();
+	primary->group->replicas_lacking[NEWER_FIELD_TIMES] = 1;
+	session_fixture_line(&source, "HSETEX {u} PXAT 4102444800000 FIELDS 1 f v");
+	session_fixture_line(&source, "HSETEX {t} PXAT 4102444800000 FIELDS 1 f v");
+	ck_assert_int_eq(put(feed_take(primary)), END_NONE);
+	ck_assert(span_equal(take_passed(),
+			     SPAN("*4\r\n$4\r\nHSET\r\n$3\r\n{t}\r\n$1\r\nf\r\n$1\r\nv\r\n"
+				  "*6\r\n$10\r\nHPEXPIREAT\r\n$3\r\n{t}\r\n$13\r\n4102444800000\r\n"
+				  "$6\r\nFIELDS\r\n$1\r\n1\r\n$1\r\nf\r\n")));
+	end();
+}
+END_TEST
+
 START_TEST(a_database_is_selected_only_for_a_write_that_passes)
 {
 	static const char *const lines[] = {"SELECT 1", "INCR {u}", "SELECT 2",
@@ -165,6 +181,7 @@ int
 main(void)
 {
 	return RUN_CASES("export_filter", every_write_to_the_slots_passes_and_no_other,
+			 a_command_passes_without_its_wrapper,
 			 a_database_is_selected_only_for_a_write_that_passes,
 			 a_command_may_be_longer_than_the_buffer,
 			 a_command_may_have_very_many_arguments,

@@ -604,7 +604,7 @@ START_TEST(with_sync_replication_a_transaction_of_several_slow_commands_joins_no
 	for (unsigned in_mode = 0; in_mode < 2; in_mode++)
 		for (unsigned several = 0; several < 2; several++) {
 			begin(2);
-			fixture->group.never_splits = in_mode;
+			fixture->group.is_synchronous = in_mode;
 			size_t middle = write_sets(forms[several]);
 			apply();
 			complete_batch();

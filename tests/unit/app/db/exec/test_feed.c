@@ -194,7 +194,7 @@ END_TEST
 /* Checks feed.h "Atomic units" for what one command has fed. The deletion of each expired key is a
  * step of its own. Returns how many commands were inside MULTI. */
 static unsigned
-check_whole(const char *line, bool splits, uint64_t expired)
+check_whole(const char *line, bool is_lacked, uint64_t expired)
 {
 	struct resp_parser parser = {0};
 	const struct resp_limits limits = {.bulk_max = 1u << 20};
@@ -206,26 +206,25 @@ check_whole(const char *line, bool splits, uint64_t expired)
 					    bytes.len, argv, FED_ARGS_MAX, &c),
 				 RESP_OK);
 		bool is_newer = strcmp(command_lookup(primary, argv[0])->since, "7.1") > 0;
-		ck_assert_msg(!(splits && open && is_newer), "'%s' is fed inside MULTI", line);
+		ck_assert_msg(!(is_lacked && open && is_newer), "'%s' is fed inside MULTI", line);
 		units += !open;
 		open = span_is(argv[0], "multi") || (open && !span_is(argv[0], "exec"));
 		inside += open;
 	}
-	ck_assert_msg(!open && (splits || units <= 1 + expired), "'%s' is fed in %u parts", line,
-		      units);
+	ck_assert_msg(!open && units <= 1 + expired, "'%s' is fed in %u parts", line, units);
 	return inside;
 }
 
-START_TEST(a_command_is_fed_whole_unless_a_replica_lacks_a_part)
+START_TEST(a_command_is_fed_whole_even_if_a_replica_lacks_a_part)
 {
 	char line[SESSION_FIXTURE_LINE_MAX];
 	struct prng prng;
 	prng_seed(&prng, 1);
-	for (unsigned splits = 0; splits < 2; splits++) {
+	for (unsigned lacks = 0; lacks < 2; lacks++) {
 		unsigned inside = 0;
 		setup();
 		for (unsigned kind = 0; kind < NEWER_KINDS; kind++)
-			primary->group->replicas_lacking[kind] = splits;
+			primary->group->replicas_lacking[kind] = lacks;
 		for (unsigned step = 0; step < SEEDS * STEPS; step++) {
 			bool in_multi = prng_below(&prng, 4) == 0;
 			uint64_t expired = primary->counters.expired_keys;
@@ -236,10 +235,10 @@ START_TEST(a_command_is_fed_whole_unless_a_replica_lacks_a_part)
 			if (in_multi)
 				session_fixture_line(&talker, "EXEC");
 			inside +=
-				check_whole(line, splits, primary->counters.expired_keys - expired);
+				check_whole(line, lacks, primary->counters.expired_keys - expired);
 		}
 		ck_assert_uint_gt(inside, 0);
-		ck_assert_uint_eq(primary->feed.unmarked, splits ? 0 : NEWER_ALL);
+		ck_assert_uint_eq(primary->feed.unmarked, lacks ? 0 : NEWER_ALL);
 		session_fixture_close(&talker);
 		session_fixture_close(&replica);
 	}
@@ -418,7 +417,7 @@ main(void)
 	return RUN_CASES(
 		"feed", every_command_that_writes_is_drawn,
 		bytes_leave_borrowed_memory_when_it_is_full_or_recalled,
-		a_command_is_fed_whole_unless_a_replica_lacks_a_part,
+		a_command_is_fed_whole_even_if_a_replica_lacks_a_part,
 		what_chance_or_sums_did_is_fed_as_what_became_of_it,
 		times_are_fed_as_points_in_time, members_that_go_together_are_fed_in_one_command,
 		the_feed_gives_back_what_a_large_write_took, what_changes_nothing_is_not_fed,

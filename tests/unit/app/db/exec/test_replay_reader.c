@@ -166,6 +166,37 @@ START_TEST(bytes_do_not_move_while_a_command_is_parsed)
 }
 END_TEST
 
+#define WRAPPER(script) "*7\r\n$4\r\nEVAL\r\n$26\r\n" script "\r\n$1\r\n1\r\n$1\r\nn\r\n$2\r\n"
+
+START_TEST(a_command_is_handed_out_without_its_wrapper)
+{
+	const struct span text = SPAN(MULTI WRAPPER("redis.call(unpack(ARGV,2))")
+					      INCR WRAPPER("redis.call(unpack(ARGV,3))") INCR EXEC);
+	struct span room[8];
+	struct reader_command command, peeked;
+	struct buffer args = {0};
+	for (enum replay_source source = REPLAY_PRIMARY; source <= REPLAY_MIGRATION; source++) {
+		begin(source);
+		ck_assert(reader_reserve(&reader, text.len));
+		memcpy(reader.in.at, text.at, reader.in.len = text.len);
+		for (unsigned i = 0; i < 4; i++) {
+			bool peeks = reader.whole > 0;
+			ck_assert(!peeks || reader_peek(&reader, 0, &args, &peeked));
+			ck_assert_int_eq(reader_next(&reader, room, 8, &command), REPLAY_MORE);
+			ck_assert_uint_eq(command.argc, ((uint32_t[]){1, 2, 7, 1})[i]);
+			ck_assert(command.was_wrapped == (i == 1));
+			ck_assert(i != 1 || span_equal(command.argv[0], SPAN("INCR")));
+			ck_assert(!peeks ||
+				  (peeked.argc == command.argc && peeked.size == command.size));
+			reader_use(&reader, command.size);
+		}
+		ck_assert_uint_eq(reader.offset, text.len);
+		buffer_free(&args, server_buffer_allocator(reader.server));
+		end();
+	}
+}
+END_TEST
+
 int
 main(void)
 {
@@ -173,5 +204,6 @@ main(void)
 			 each_source_has_its_own_syntax, all_sources_have_the_same_longest_argument,
 			 a_transaction_may_have_several_gigabytes,
 			 the_buffer_grows_at_once_to_the_end_of_a_long_argument_and_shrinks_again,
-			 bytes_do_not_move_while_a_command_is_parsed);
+			 bytes_do_not_move_while_a_command_is_parsed,
+			 a_command_is_handed_out_without_its_wrapper);
 }

@@ -185,18 +185,21 @@ END_TEST
 
 /* ---- replicas ---- */
 
+#define WRAPPED(key) "EVAL redis.call(unpack(ARGV,2)) 1 " key " "
+
 static const struct {
 	const char *words, *fed; /* a space for each end of a line, without lengths */
 } feeds[] = {
 	{"HSETEX h EX 100 FIELDS 2 a 1 b 2",
-	 "HSET h a 1 b 2 HPEXPIREAT h 1700000100000 FIELDS 2 a b"},
+	 "MULTI HSET h a 1 b 2 " WRAPPED("h") "HPEXPIREAT h 1700000100000 FIELDS 2 a b EXEC"},
 	{"HSETEX h FIELDS 1 c 3", "HSET h c 3"},
 	{"HSETEX h KEEPTTL FNX FIELDS 1 c 4", ""},
 	{"HSETEX h KEEPTTL FIELDS 2 c 4 a 4",
-	 "HSET h c 4 a 4 HPEXPIREAT h 1700000100000 FIELDS 1 a"},
+	 "MULTI HSET h c 4 a 4 " WRAPPED("h") "HPEXPIREAT h 1700000100000 FIELDS 1 a EXEC"},
 	{"HEXPIRE h 200 XX FIELDS 4 a nosuch c b", "HPEXPIREAT h 1700000200000 FIELDS 2 a b"},
 	{"HEXPIRE h 100 GT FIELDS 1 a", ""},
-	{"HINCRBY h a 1", "HSET h a 5 HPEXPIREAT h 1700000200000 FIELDS 1 a"},
+	{"HINCRBY h a 1",
+	 "MULTI HSET h a 5 " WRAPPED("h") "HPEXPIREAT h 1700000200000 FIELDS 1 a EXEC"},
 	{"HINCRBYFLOAT h c 0.5", "HSET h c 4.5"},
 	{"HPERSIST h FIELDS 1 a", "HPERSIST h FIELDS 1 a"},
 	{"HPERSIST h FIELDS 1 a", ""},
@@ -246,15 +249,12 @@ START_TEST(replicas_are_told_values_in_old_words_and_times_apart)
 	say(d, "SET {h}k v");
 	say(d, "HPERSIST h FIELDS 1 a");
 	check_fed(d, "EXEC",
-		  "MULTI HSET h a 1 EXEC HPEXPIREAT h 1700000100005 FIELDS 1 a MULTI SET {h}k v "
-		  "EXEC HPERSIST h FIELDS 1 a MULTI EXEC");
+		  "MULTI HSET h a 1 " WRAPPED("h") "HPEXPIREAT h 1700000100005 FIELDS 1 a SET {h}k "
+						   "v " WRAPPED("h") "HPERSIST h FIELDS 1 a EXEC");
 	check_fed(d, "RENAME h i", "RENAME h i");
-	for (unsigned lacks = 0; lacks < 2; lacks++) {
-		d->group.replicas_lacking[NEWER_FIELD_TIMES] = lacks;
-		d->group.never_splits = lacks;
-		check_fed(d, "HSETEX i EX 100 FIELDS 1 a 1",
-			  "MULTI HSET i a 1 HPEXPIREAT i 1700000100005 FIELDS 1 a EXEC");
-	}
+	d->group.replicas_lacking[NEWER_FIELD_TIMES] = 0;
+	check_fed(d, "HSETEX i EX 100 FIELDS 1 a 1",
+		  "MULTI HSET i a 1 HPEXPIREAT i 1700000100005 FIELDS 1 a EXEC");
 	server_fixture_close(d);
 }
 END_TEST
