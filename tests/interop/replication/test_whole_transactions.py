@@ -2,11 +2,12 @@
 discard them, the commands that it lacks are wrapped in a script."""
 import contextlib
 import re
+import shutil
 import tempfile
 
 import pytest
 
-from lab import NODE_IP, PORT, Cluster, Connection, Node, RedisServer, aof, check, release, say, wait_until
+from lab import NODE_IP, PORT, ROOT, Cluster, Connection, Node, RedisServer, aof, check, release, say, wait_until
 
 FAR = aof.FAR_MS
 OPTIONS = (*aof.OPTIONS, "--appendfsync", "always")
@@ -201,6 +202,16 @@ def test_each_replica_runs_the_wrapped_commands_that_it_knows(cluster):
                 info = read(who, "XINFO", "STREAM", "{t}s")
                 check(info[info.index(b"iids-tracked") + 1] == 1, f"{who} has the idempotent ID")
         check(b"sync_full:6\r" in lab.ask(primary, "INFO", "stats"), "no replica began anew")
+
+
+def test_the_recorded_file_with_wrapped_commands_loads_without_eval():
+    def prepare(node):
+        shutil.copy(f"{ROOT}/tests/golden/aof/pollis-wrapped.aof", f"{node.folder}/appendonly.aof")
+
+    with Node("--appendonly", "yes", "--rename-command", "EVAL", "", prepare=prepare) as node:
+        wait_until(lambda: "DB loaded from" in node.log(), "the node has loaded its file")
+        check(run((NODE_IP, PORT), "HPEXPIRETIME h FIELDS 2 f g") == [FAR, -1], "the TTLs")
+        check(run((NODE_IP, PORT), "GET a") == b"1" and run((NODE_IP, PORT), "XLEN s") == 1, "the other writes")
 
 
 def test_an_old_replica_behind_a_replica_loses_no_transaction():
