@@ -57,6 +57,7 @@ agreement_on_pong(struct cluster *c, uint32_t sender, const struct bus_head *hea
 	if (!n->is_probed)
 		return;
 	n->is_probed = false;
+	c->agreements++;
 	unsigned slot = first_difference(c, &head->slots, &c->nodes[primary].slots);
 	if (slot == SLOT_COUNT)
 		agree(c, n, n->acked_ms);

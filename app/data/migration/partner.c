@@ -290,9 +290,11 @@ partner_ask(struct partner *p, const struct job *job, unsigned slot, uint64_t no
 		return NULL;
 	if (c->link.conn == NULL)
 		send_question(p, job, slot, now_us);
-	channel_send(c, &c->out);
+	bool is_ready = channel_is_ready(c, now_us);
+	if (is_ready)
+		channel_send(c, &c->out);
 	bool is_open = c->link.conn != NULL && elapsed(p->asked_us, now_us) < ASK_LIMIT_US;
-	while (is_open && (line = channel_read_line(c)) != NULL && p->lines_to_skip > 0)
+	while (is_open && is_ready && (line = channel_read_line(c)) != NULL && p->lines_to_skip > 0)
 		p->lines_to_skip--;
 	if (line != NULL)
 		snprintf(p->answer, sizeof(p->answer), "%s", line);

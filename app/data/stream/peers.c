@@ -25,7 +25,7 @@ describe(const struct cluster *c, const struct node *n, bool other_port, struct 
 	/* Another successor would compete with a failback that is under way. */
 	out->rank = failback_is_announced_by(c, n) ? 0 : n->priority + UINT64_C(1);
 	out->sync_replication = n->sync_replication;
-	out->is_linked = n->out_up;
+	out->acked_ms = n->acked_ms;
 	out->was_heard = n->offset_ms != 0;
 	memcpy(out->ip, n->ip, sizeof(out->ip));
 	out->port = node_client_port(n, other_port);

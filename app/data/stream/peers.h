@@ -22,12 +22,12 @@ struct peer {
 	uint64_t config_epoch;
 	uint64_t term;       /* with sync-replication it orders the primaries of a shard */
 	uint64_t agreed_ms;  /* see cluster/slots/agreement.h */
+	uint64_t acked_ms;   /* when the last PING left that it has answered */
 	uint64_t rank;       /* as the successor at a planned stop; the lowest is preferred */
 	char ip[BUS_IP_LEN]; /* an address or a name; empty: not known */
 	uint16_t port;       /* for clients; the one for TLS if tls-replication is set */
 	uint32_t primary;    /* the index of its primary; PEER_NONE: none, or not known */
 	bool is_primary, has_slots, has_failed, no_failover, sync_replication;
-	bool is_linked; /* it has shown its id at this address, on a link that is still up */
 	bool was_heard; /* since our start; until then sync_replication is not known */
 };
 

@@ -11,26 +11,21 @@ channel_init(struct channel *c, struct migration_lcore *l, struct client *client
 		link_adopt(&c->link, client);
 }
 
-bool
-channel_may_dial(const struct migration_lcore *l, const struct peer *peer)
-{
-	uint8_t secret[PEER_SECRET_LEN];
-	return peer->is_linked || (server_config(l->repl->server)->masterauth.len == 0 &&
-				   !peers_secret(&l->node->peers, secret));
-}
-
 void
 channel_connect(struct channel *c, const struct peer *peer, uint64_t now_us)
 {
 	const struct repl_lcore *repl = c->lcore->repl;
-	if (!channel_may_dial(c->lcore, peer)) {
-		c->link.peer_done = peer->has_failed;
-		return;
-	}
 	struct link_peer target = {.host = span_of(peer->port != 0 ? peer->ip : ""),
 				   .port = peer->port,
 				   .tls = server_config(repl->server)->tls_replication};
 	link_connect(&c->link, repl->server, repl->stack, &target, now_us);
+	address_check_begin(&c->check, c->lcore, peer);
+}
+
+bool
+channel_is_ready(struct channel *c, uint64_t now_us)
+{
+	return address_check_passes(&c->check, c->lcore, &c->link, now_us);
 }
 
 void

@@ -6,6 +6,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "app/data/migration/address_check.h"
 #include "app/data/migration/export/spool.h"
 #include "app/data/migration/migration.h"
 #include "app/net/resp/link.h"
@@ -15,17 +16,17 @@
 struct channel {
 	struct migration_lcore *lcore; /* NULL: it is not in use */
 	struct link link;
+	struct address_check check;
 	struct spool out;
 };
 
 /* Gives a closed channel to an lcore, inside a barrier. client may be NULL. */
 void channel_init(struct channel *c, struct migration_lcore *l, struct client *client);
-/* Returns false while we would send a password, and the bus has no link to the node. Another server
- * may have its address by now. */
-bool channel_may_dial(const struct migration_lcore *l, const struct peer *peer);
 /* Opens a connection to a node, with TLS if tls-replication is set. Call it in each turn until
  * there is a connection, or link.peer_done is set. */
 void channel_connect(struct channel *c, const struct peer *peer, uint64_t now_us);
+/* Returns whether the channel is connected, and may carry a password. Poll it until then. */
+bool channel_is_ready(struct channel *c, uint64_t now_us);
 /* Queues AUTH with masteruser and masterauth. */
 void channel_authenticate(struct channel *c);
 /* Closes the connection and drops what waits. The channel may connect again. */

@@ -85,7 +85,7 @@ gather(struct migration_lcore *l, uint64_t now_us)
 	f->is_primary = repl->role == REPL_PRIMARY;
 	f->may_append = may_append(l);
 	f->has_password = config->masterauth.len > 0;
-	f->connected = r->main.link.connected;
+	f->connected = channel_is_ready(&r->main, now_us);
 	f->disconnected =
 		r->main.link.peer_done || (r->state < EXPORT_SNAPSHOT && r->second.link.peer_done);
 	f->silent = r->state < EXPORT_GRANTED && target_is_silent(r, now_us);

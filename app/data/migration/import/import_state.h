@@ -59,6 +59,7 @@ struct import {
 	/* These are the slot table's generations when trim and the source were last checked. */
 	uint32_t generation, owner_generation;
 	struct inbound channels[CHANNEL_COUNT];
+	struct address_check check; /* of the one that is being opened */
 	/* These belong to take.c, from the pause on. */
 	struct partner partner;
 	struct held_slots held;
