@@ -19,14 +19,20 @@ users_context(const struct server *server)
 			      server->group->users.allocator);
 }
 
+static bool
+needs_no_password(const struct acl_user *user)
+{
+	return user->enabled && user->nopass;
+}
+
 /* Tells config_has_password() whether the default user has a password. */
 static void
 note_default_user(struct server *server)
 {
-	server->config.default_user =
-		users_find(server, ACL_DEFAULT_USER)->nopass ? DEFAULT_NOPASS : DEFAULT_PASSWORD;
+	const struct acl_user *user = users_find(server, ACL_DEFAULT_USER);
+	server->config.default_user = needs_no_password(user) ? DEFAULT_NOPASS : DEFAULT_PASSWORD;
 	/* ACL LOAD or a rewritten file must not undo a deliberate nopass. */
-	if (server->config.default_user == DEFAULT_NOPASS)
+	if (user->nopass)
 		config_secret_set(&server->config.requirepass, SPAN(""));
 }
 
@@ -80,12 +86,6 @@ set_user(struct session *session, const struct acl_user *user)
 	session->flags &= ~(uint32_t)SESSION_RESTRICTED;
 	if (!acl_user_is_unrestricted(user))
 		session->flags |= SESSION_RESTRICTED;
-}
-
-static bool
-needs_no_password(const struct acl_user *user)
-{
-	return user->enabled && user->nopass;
 }
 
 void

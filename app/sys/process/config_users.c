@@ -57,7 +57,7 @@ config_check_users(struct config *config, const struct acl_catalog *commands,
 	const struct acl_user *user = acl_users_find(&users, ACL_DEFAULT_USER);
 	struct span password = config_secret_bytes(&config->requirepass);
 	bool applies = password.len == 0 || acl_user_accepts(user, password);
-	config->default_user = user->nopass ? DEFAULT_NOPASS : DEFAULT_PASSWORD;
+	config->default_user = user->nopass && user->enabled ? DEFAULT_NOPASS : DEFAULT_PASSWORD;
 	acl_users_free(&users);
 	return applies;
 }

@@ -57,6 +57,7 @@ START_TEST(every_lcore_is_protected_while_the_default_user_has_no_password)
 		{"CONFIG SET protected-mode yes", true},  {"ACL SETUSER other on >secret", true},
 		{"ACL SETUSER default >secret", false},   {"ACL SETUSER default nopass", true},
 		{"CONFIG SET requirepass secret", false}, {"ACL SETUSER default nopass", true},
+		{"ACL SETUSER default off", false}, /* Unlike Redis: nobody gets in without a login. */
 	};
 	struct server_fixture *d = server_fixture_open(2);
 	for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
