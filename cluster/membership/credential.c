@@ -38,18 +38,18 @@ is_forgotten(const struct cluster *c, const struct bus_head *head, const struct 
 	return false;
 }
 
-enum link_right
-credential_judge(const struct cluster *c, const struct bus_head *head, const struct bus_key *key)
+bool
+credential_admits(const struct cluster *c, const struct bus_head *head, const struct bus_key *key)
 {
 	for (uint32_t i = 1; i < c->high && key != NULL; i++)
 		if (c->nodes[i].in_use && has_key(&c->nodes[i].credential, key))
-			return RIGHT_OF_MEMBER;
+			return true;
 	if (head->light)
-		return RIGHT_NONE;
+		return false;
 	uint32_t sender = credential_find_member(c, &head->sender);
 	if (sender != NODE_NONE && c->nodes[sender].credential.state == CREDENTIAL_PLAIN)
-		return RIGHT_OF_MEMBER;
-	return is_forgotten(c, head, key) ? RIGHT_OF_FORGOTTEN : RIGHT_NONE;
+		return true;
+	return is_forgotten(c, head, key);
 }
 
 bool

@@ -34,16 +34,10 @@ struct own_key {
 	struct bus_key secret;
 };
 
-enum link_right {
-	RIGHT_NONE,
-	RIGHT_OF_FORGOTTEN, /* this frame may pass, and the next one must be judged again */
-	RIGHT_OF_MEMBER,
-};
-
-/* Returns what a link may do that has brought this frame. key is the one that it has proved, or
- * NULL. */
-enum link_right credential_judge(const struct cluster *c, const struct bus_head *head,
-				 const struct bus_key *key);
+/* Returns whether a frame may pass on a link that belongs to no node yet. key is the one that the
+ * link has proved, or NULL. */
+bool credential_admits(const struct cluster *c, const struct bus_head *head,
+		       const struct bus_key *key);
 /* Returns the node of this id, or NODE_NONE if that is unknown, ours, or that of a handshake. */
 uint32_t credential_find_member(const struct cluster *c, const struct node_id *id);
 /* Returns whether the node is known by this key, or as plain if key is NULL. */

@@ -70,12 +70,19 @@ gate_begin_round(struct gate *gate, uint64_t now_ms)
 	gate->signatures = 0;
 }
 
+static bool
+belongs_to_member(const struct gate *gate, const struct gate_link *accepted)
+{
+	return view_by_link(gate->of.cluster, accepted->id) != NODE_NONE;
+}
+
 bool
 gate_must_wait(const struct gate *gate, const struct gate_link *link)
 {
 	return gate->signatures >= GATE_SIGNATURES_MAX &&
 	       (link->stage == GATE_KNOCKED ||
-		(link->stage == GATE_PROVED && link->proof == PROOF_UNCHECKED));
+		(link->stage == GATE_PROVED && link->proof == PROOF_UNCHECKED &&
+		 !belongs_to_member(gate, link)));
 }
 
 /* ---- frames and events ---- */
@@ -321,7 +328,8 @@ check_logins(struct gate *gate, struct gate_link *link, const struct bus_proof *
 	node_logins_unlock(gate->of.logins);
 	if (link->has_login)
 		return;
-	refusals_note_failed_login(&gate->by_us, link->peer.address, gate->now_ms);
+	refusals_note_failed_logins(&gate->by_us, link->peer.address, proof->login_count,
+				    gate->now_ms);
 	counter_add(gate->of.logins_failed, 1);
 	gate->of.on_failed_login(gate->of.owner, proof->logins[0].user, link);
 }
@@ -353,34 +361,35 @@ has_proved_key(struct gate *gate, struct gate_link *link)
 	return link->proof == PROOF_VALID;
 }
 
-static enum link_right
-judge(struct gate *gate, struct gate_link *link, const struct bus_head *head)
+static bool
+admits(struct gate *gate, struct gate_link *link, const struct bus_head *head)
 {
 	const struct cluster *c = gate->of.cluster;
 	if (link->has_login && has_proved_key(gate, link)) {
 		uint32_t member = credential_find_member(c, &head->sender);
 		if (member != NODE_NONE)
 			tell_key(gate, member, &link->key);
-		return RIGHT_OF_MEMBER;
+		return true;
 	}
 	node_logins_lock(gate->of.logins);
 	bool is_certified = certificate_is_login(gate, link);
 	node_logins_unlock(gate->of.logins);
-	if (is_certified || needs_no_login(gate, address_is_loopback(link->peer.address)))
-		return RIGHT_OF_MEMBER;
-	enum link_right by_id = credential_judge(c, head, NULL);
-	enum link_right by_key =
-		link->proof != PROOF_NONE ? credential_judge(c, head, &link->key) : RIGHT_NONE;
-	return by_key > by_id && has_proved_key(gate, link) ? by_key : by_id;
+	return is_certified || needs_no_login(gate, address_is_loopback(link->peer.address)) ||
+	       credential_admits(c, head, NULL) ||
+	       (link->proof != PROOF_NONE && credential_admits(c, head, &link->key) &&
+		has_proved_key(gate, link));
 }
 
 static const char *
-cause_of_refusal(const struct gate *gate, const struct bus_head *head)
+cause_of_refusal(const struct gate *gate, const struct gate_link *link, const struct bus_head *head)
 {
 	if (credential_find_member(gate->of.cluster, &head->sender) != NODE_NONE)
 		return "it has the ID of a member, but has not proved that member's key";
 	if (needs_no_login(gate, true))
 		return "it is no member, and protected mode admits only this machine";
+	if (!bus_is_knock_sender(&link->exchange.knock))
+		return "it is no member, and sent no password, as Redis, Valkey and Pollis 0.4.0 "
+		       "never do";
 	return "it is no member, and gave no valid password";
 }
 
@@ -394,24 +403,23 @@ note_refusal(struct gate *gate, const struct gate_link *link, const struct bus_h
 						  patience_ms, gate->now_ms);
 	if (a == NULL)
 		return;
-	char peer[ADDRESS_TEXT_MAX];
 	refusals_write_cure(a, &node);
 	if (refusals_take_report(a, gate->now_ms))
 		log_warning("Refused %s on the cluster bus: %s. If it is your node, run %s here",
-			    address_text(link->peer.address, peer), cause_of_refusal(gate, head),
-			    a->cure);
+			    a->refused, cause_of_refusal(gate, link, head), a->cure);
 }
 
+/* A link that belongs to a member ends with that member. Any other one would outlast a new password
+ * or CLUSTER FORGET, so each of its frames is judged. */
 static struct gate_answer
 on_ordinary_frame(struct gate *gate, struct gate_link *link, const struct bus_head *head)
 {
-	enum link_right right = judge(gate, link, head);
-	if (right == RIGHT_NONE) {
+	link->stage = belongs_to_member(gate, link) ? GATE_OPEN : GATE_PROVED;
+	if (link->stage != GATE_OPEN && !admits(gate, link, head)) {
 		note_refusal(gate, link, head);
 		return only(GATE_REFUSED);
 	}
 	refusals_end(&gate->by_us, link->peer.address, head->cport);
-	link->stage = right == RIGHT_OF_MEMBER ? GATE_OPEN : GATE_PROVED;
 	return only(GATE_PASS);
 }
 
@@ -445,12 +453,16 @@ bool
 gate_describe_refusals(const struct gate *gate, struct text *t)
 {
 	char address[ADDRESS_TEXT_MAX];
-	const struct refused_address *a = refusals_lasting(&gate->by_us, gate->now_ms);
-	if (a != NULL)
-		text_add(t, "it refuses %s; the cure is %s on this node",
-			 address_text(a->address, address), a->cure);
-	else if ((a = refusals_lasting(&gate->of_us, gate->now_ms)) != NULL)
+	unsigned count = 0;
+	const struct refused_address *by_us = refusals_lasting(&gate->by_us, gate->now_ms, &count);
+	const struct refused_address *of_us = refusals_lasting(&gate->of_us, gate->now_ms, &count);
+	if (by_us != NULL)
+		text_add(t, "it refuses %s; the cure is %s on this node", by_us->refused,
+			 by_us->cure);
+	else if (of_us != NULL)
 		text_add(t, "%s refuses it; the cure is %s on that node",
-			 address_text(a->address, address), a->cure);
-	return a != NULL;
+			 address_text(of_us->address, address), of_us->cure);
+	if (count > 1)
+		text_add(t, "; its log has %u more", count - 1);
+	return count > 0;
 }

@@ -5,7 +5,7 @@
  *     KNOCKED    ------ KNOCK ------>  ACCEPTED      stock answers PONG, and gets no PROOF
  *                <--- CHALLENGE -----  CHALLENGED
  *     INTRODUCED ------ PROOF ------>  PROVED
- *                -- ordinary frame ->  OPEN, or the link is closed
+ *                -- ordinary frame ->  refused, or OPEN once the link belongs to a member
  *     OPEN       <- ordinary frame --
  *
  * Until it has checked the other end, neither reveals an id, and cluster/ sees no frame. The gate

@@ -61,16 +61,22 @@ refusals_note(struct refusals *r, struct address address, uint16_t port, uint64_
 void
 refusals_write_cure(struct refused_address *a, const struct refused_node *node)
 {
-	char host[ADDRESS_TEXT_MAX], cport[sizeof(" 65535")] = "";
+	char host[ADDRESS_TEXT_MAX], source[ADDRESS_TEXT_MAX], cport[sizeof(" 65535")] = "";
 	struct span announced = {(const uint8_t *)node->announced,
 				 strnlen(node->announced, BUS_IP_LEN)};
 	struct address address;
 	if (!address_parse(announced, &address))
 		address = node->source;
+	address_text(address, host);
+	address_text(node->source, source);
+	if (address_equal(address, node->source))
+		snprintf(a->refused, sizeof(a->refused), "%s", source);
+	else
+		snprintf(a->refused, sizeof(a->refused), "%s (which claims to be %s)", source,
+			 host);
 	if (node->cport != node->port + CONFIG_BUS_PORT_OFFSET)
 		snprintf(cport, sizeof(cport), " %u", node->cport);
-	snprintf(a->cure, sizeof(a->cure), "CLUSTER MEET %s %u%s", address_text(address, host),
-		 node->port, cport);
+	snprintf(a->cure, sizeof(a->cure), "CLUSTER MEET %s %u%s", host, node->port, cport);
 }
 
 bool
@@ -99,12 +105,16 @@ lasts(const struct refused_address *a, uint64_t now_ms)
 }
 
 const struct refused_address *
-refusals_lasting(const struct refusals *r, uint64_t now_ms)
+refusals_lasting(const struct refusals *r, uint64_t now_ms, unsigned *count)
 {
-	for (const struct refused_address *a = r->of; a < r->of + REFUSALS_ADDRESSES; a++)
-		if (lasts(a, now_ms))
-			return a;
-	return lasts(&r->others, now_ms) ? &r->others : NULL;
+	const struct refused_address *latest = lasts(&r->others, now_ms) ? &r->others : NULL;
+	*count += latest != NULL;
+	for (const struct refused_address *a = r->of; a < r->of + REFUSALS_ADDRESSES; a++) {
+		*count += lasts(a, now_ms);
+		if (lasts(a, now_ms) && (latest == NULL || a->since_ms > latest->since_ms))
+			latest = a;
+	}
+	return latest;
 }
 
 bool
@@ -115,10 +125,11 @@ refusals_allow_login(struct refusals *r, struct address address, uint64_t now_ms
 }
 
 void
-refusals_note_failed_login(struct refusals *r, struct address address, uint64_t now_ms)
+refusals_note_failed_logins(struct refusals *r, struct address address, unsigned count,
+			    uint64_t now_ms)
 {
 	struct refused_address *a = find_or_add(r, address, now_ms);
-	a->logins_failed = a->login_second == now_ms / 1000 ? a->logins_failed + 1 : 1;
+	a->logins_failed = a->login_second == now_ms / 1000 ? a->logins_failed + count : count;
 	a->login_second = now_ms / 1000;
 	a->last_ms = now_ms;
 }

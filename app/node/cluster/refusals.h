@@ -15,7 +15,7 @@
 #define REFUSALS_ADDRESSES    128   /* further ones share a single record */
 #define REFUSALS_REPORT_MS    60000 /* between two reports of an address */
 #define REFUSALS_GAP_MS       5000  /* a node that is refused tries again sooner */
-#define REFUSALS_LOGINS_PER_S 10    /* that fail, for each address */
+#define REFUSALS_LOGINS_PER_S 20    /* after so many wrong ones, an address gets no further try */
 
 #define REFUSALS_CURE_MAX (sizeof("CLUSTER MEET  65535 65535") + ADDRESS_TEXT_MAX)
 
@@ -27,8 +27,10 @@ struct refused_address {
 	uint64_t report_ms;     /* of the last report; 0: none */
 	bool is_reported;       /* the series has been worth a report */
 	uint64_t login_second;
-	unsigned logins_failed;       /* in that second */
-	char cure[REFUSALS_CURE_MAX]; /* with is_reported: the command that admits the node */
+	unsigned logins_failed; /* in that second */
+	/* With is_reported: the refused node's addresses, and the command that admits it. */
+	char refused[sizeof(" (which claims to be )") + (size_t)2 * ADDRESS_TEXT_MAX];
+	char cure[REFUSALS_CURE_MAX];
 };
 
 struct refusals { /* all zero at first */
@@ -50,9 +52,11 @@ void refusals_write_cure(struct refused_address *a, const struct refused_node *n
 bool refusals_take_report(struct refused_address *a, uint64_t now_ms);
 /* Ends the series with a node, because a link has been admitted. */
 void refusals_end(struct refusals *r, struct address address, uint16_t port);
-/* Returns a series that was worth a report, has not ended, and has had a refusal within
- * REFUSALS_REPORT_MS; or NULL. */
-const struct refused_address *refusals_lasting(const struct refusals *r, uint64_t now_ms);
+/* Returns the newest series that was worth a report, has not ended, and has had a refusal within
+ * REFUSALS_REPORT_MS; or NULL. It adds the number of such series to *count. */
+const struct refused_address *refusals_lasting(const struct refusals *r, uint64_t now_ms,
+					       unsigned *count);
 
 bool refusals_allow_login(struct refusals *r, struct address address, uint64_t now_ms);
-void refusals_note_failed_login(struct refusals *r, struct address address, uint64_t now_ms);
+void refusals_note_failed_logins(struct refusals *r, struct address address, unsigned count,
+				 uint64_t now_ms);

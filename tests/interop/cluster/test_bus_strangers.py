@@ -7,6 +7,7 @@ import os
 import pathlib
 import re
 import shutil
+import signal
 import socket
 import struct
 import time
@@ -92,8 +93,9 @@ def test_an_outsider_with_all_slots_takes_nothing(outsider):
         claim_all_and_meet(lab, outsider, 1)
         check_unharmed(lab, outsider)
         ip, port = lab.address(outsider)
+        cause = "gave no valid password" if outsider == 3 else "sent no password, as Redis, Valkey and Pollis 0.4.0 never do"
         assert re.findall("Refused .*", lab.log(1)) == [
-            f"Refused {ip} on the cluster bus: it is no member, and gave no valid password. If it is your node, run CLUSTER MEET {ip} {port} here"]
+            f"Refused {ip} on the cluster bus: it is no member, and {cause}. If it is your node, run CLUSTER MEET {ip} {port} here"]
 
 
 def test_an_outsider_neither_hears_nor_publishes_messages():
@@ -144,18 +146,27 @@ def test_a_server_at_the_address_of_a_stopped_primary_gets_no_password(cluster_e
 
 
 def test_a_migration_sends_no_password_to_the_next_owner_of_an_address():
+    """The target's host is lost, so its link seems up until the next PING."""
     with Guarded(2, stock=1, options=["--cluster-node-timeout", "60000"], outsiders=["r1"], spares=["r1"]) as lab:
         lab.found(1, 2)
-        target = lab.id_of(2)
+        move = ["CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 0, "NODE", lab.id_of(2)]
         lab.network.places["r1"] = lab.network.place(2)
-        lab.stop(2)
+        lab.strike("cut", 2)
+        lab.stop(2, how=signal.SIGKILL)
         lab.directives["r1"] = ["--cluster-enabled", "no"]
         lab.start("r1")
-        lab.ask(1, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 0, "NODE", target)
-        stays(lambda: not got_password(lab, "r1"), "the outsider gets no AUTH", 2)
-        lab.stop("r1")
-        lab.restart(2)
-        wait_until(lambda: lab.ask(2, "GET", tag_of(0)) == b"value", "the slot moves when its target is back", tolerate=(Refusal,))
+        lab.ask(1, *move)
+        wait_until(lambda: f" addr={lab.address(1)[0]}:" in lab.text("r1", "CLIENT", "LIST") or got_password(lab, "r1"), "the source dials")
+        stays(lambda: not got_password(lab, "r1"), "the outsider gets no AUTH", 1)
+
+
+def test_a_slot_moves_between_members_with_a_password():
+    with Guarded(2) as lab:
+        lab.found(1, 2)
+        lab.ask(1, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 0, "NODE", lab.id_of(2))
+        wait_until(lambda: lab.ask(2, "GET", tag_of(0)) == b"value", "the slot has moved", tolerate=(Refusal,))
+        wait_until(lambda: lab.ask(1, "CLUSTER", "MIGRATION", "IMPORT", 0, 0), "the next job begins", tolerate=(Refusal,))
+        wait_until(lambda: lab.ask(1, "GET", tag_of(0)) == b"value", "it has moved back by Redis's protocol", tolerate=(Refusal,))
 
 
 def test_protected_mode_covers_the_bus():
@@ -236,7 +247,7 @@ def test_failed_logins_are_logged_and_limited():
         for _ in range(100):
             assert answer_to(lab, 1, frame(MEET, "a" * 40), proof(bytes(32), (b"default", b"wrong"))) == b""
         failed = lab.counters(1)["bus_logins_failed"]
-        assert 10 <= failed <= 10 * (time.monotonic() - began + 2)
+        assert 20 <= failed <= 20 * (time.monotonic() - began + 2)
         entry, = wait_until(lambda: [entry for entry in lab.ask(1, "ACL", "LOG") if entry[1] == failed], "ACL LOG has them")
         entry = dict(zip(entry[::2], entry[1::2]))
         assert (entry[b"reason"], entry[b"object"], entry[b"username"]) == (b"auth", b"cluster|meet", b"default")

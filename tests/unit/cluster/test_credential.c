@@ -24,15 +24,15 @@ START_TEST(a_member_is_admitted_by_what_it_has_shown_last)
 	const struct cluster *c = cluster_fixture_view(t, 1);
 	uint32_t node = cluster_fixture_index(t, 1, 2);
 	const struct bus_head head = {.sender = c->nodes[node].id};
-	ck_assert_int_eq(credential_judge(c, &head, NULL), RIGHT_NONE);
+	ck_assert(!credential_admits(c, &head, NULL));
 	tell_key(t, node, NULL);
-	ck_assert_int_eq(credential_judge(c, &head, NULL), RIGHT_OF_MEMBER);
+	ck_assert(credential_admits(c, &head, NULL));
 	tell_key(t, node, &key);
-	ck_assert_int_eq(credential_judge(c, &head, NULL), RIGHT_NONE);
-	ck_assert_int_eq(credential_judge(c, &head, &other_key), RIGHT_NONE);
-	ck_assert_int_eq(credential_judge(c, &head, &key), RIGHT_OF_MEMBER);
+	ck_assert(!credential_admits(c, &head, NULL));
+	ck_assert(!credential_admits(c, &head, &other_key));
+	ck_assert(credential_admits(c, &head, &key));
 	const struct bus_head own = {.sender = c->nodes[0].id};
-	ck_assert_int_eq(credential_judge(c, &own, NULL), RIGHT_NONE);
+	ck_assert(!credential_admits(c, &own, NULL));
 	cluster_fixture_free(t);
 }
 END_TEST

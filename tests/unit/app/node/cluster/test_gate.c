@@ -241,6 +241,22 @@ START_TEST(a_forgotten_member_is_answered_during_its_ban_but_cannot_return_or_po
 }
 END_TEST
 
+START_TEST(a_link_of_no_member_does_not_outlast_what_has_admitted_it)
+{
+	open_all("protected-mode no\n", "");
+	struct call_pair call = {.d = &d, .a = &a, .at_a = {.id = 1, a.place, d.place}};
+	struct bus_msg meet = party_frame(&d, BUS_MEET);
+	ck_assert_int_eq(call_to_a(&call, party_frame(&d, BUS_PING)), GATE_PASS);
+	a.config.protected_mode = true;
+	strncpy(meet.head.my_ip, "10.0.0.99", BUS_IP_LEN);
+	ck_assert_int_eq(call_to_a(&call, meet), GATE_REFUSED);
+	ck_assert_ptr_nonnull(strstr(pair.line, "Refused 10.0.0.2 (which claims to be 10.0.0.99)"));
+	view_set_in(a.c, party_learn(&a, &d), call.at_a.id);
+	ck_assert_int_eq(call_to_a(&call, party_frame(&d, BUS_PING)), GATE_PASS);
+	close_all();
+}
+END_TEST
+
 START_TEST(a_round_checks_a_limited_number_of_signatures)
 {
 	struct call_pair calls[GATE_SIGNATURES_MAX + 1];
@@ -325,6 +341,7 @@ main(void)
 			 a_member_becomes_plain_only_by_a_pong_with_its_id,
 			 a_key_with_a_login_replaces_the_old_one,
 			 a_forgotten_member_is_answered_during_its_ban_but_cannot_return_or_pose,
+			 a_link_of_no_member_does_not_outlast_what_has_admitted_it,
 			 a_round_checks_a_limited_number_of_signatures,
 			 an_address_gets_few_guesses_and_blocks_no_other,
 			 a_refusal_is_logged_after_the_node_timeout_and_then_once_a_minute,
