@@ -28,8 +28,8 @@ send_buffered(struct repl_lcore *l, struct replica *r)
 
 /*
  * Our primary sends transactions whole until it has heard what our replicas lack. A replica that
- * would discard one of them needs a full sync instead, and the primary must go on splitting while
- * it is away. Behind a primary that never splits, those syncs would not end.
+ * would discard one of them needs a full sync instead, and the primary must go on wrapping while
+ * it is away. Behind a primary that never wraps, those syncs would not end.
  */
 static bool
 cut_off_if_lacking(struct repl_lcore *l, struct replica *r)
