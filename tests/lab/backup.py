@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import contextlib
+import itertools
 import os
 import select
 import socket
@@ -9,18 +10,21 @@ import socketserver
 import subprocess
 import threading
 from collections.abc import Callable, Iterator, Sequence
+from typing import Any
 
 from lab.background import Background
 from lab.cluster import Cluster
-from lab.expect import check
-from lab.migration import WAIT_S, tag_in
+from lab.expect import check, wait_until
+from lab.migration import VALKEY, WAIT_S, tag_in
 from lab.network import SLOTS, Who
 from lab.process import die_with_parent
 from lab.resp import Connection
 from lab.settings import BUILD, ROOT
+from lab.stock import RedisServer
 
 TOOL = f"{ROOT}/app/packaging/pollis_backup/pollis-backup"
 TOOL_S = 300
+SERVER_NUMBERS = itertools.count()  # a stock server writes a file for a backup, which the next must not load
 
 
 def start_tool(*words: object, **environment: str) -> subprocess.Popen[str]:
@@ -39,6 +43,15 @@ def outcome(process: subprocess.Popen[str], status: int = 0) -> str:
 
 def tool(*words: object, status: int = 0, **environment: str) -> str:
     return outcome(start_tool(*words, **environment), status)
+
+
+@contextlib.contextmanager
+def standalone(*options: str, version: str = VALKEY) -> Iterator[tuple[Any, tuple[str, int], str]]:
+    """Yields a client, the address and the endpoint of a stock server."""
+    server = RedisServer(".", "--dbfilename", f"{next(SERVER_NUMBERS)}.stock", *options, version=version)
+    with server as client:
+        wait_until(client.ping, "it has loaded its file")
+        yield client, ("127.0.0.1", server.port), f"127.0.0.1:{server.port}"
 
 
 def even_ranges(nodes: Sequence[Who]) -> dict[Who, tuple[int, int]]:

@@ -3,6 +3,8 @@
     save.py         pauses writes, and begins all snapshots at one instant
     snapshot.py     gets a node's snapshot, as a replica would
     restore.py      copies the keys of each file to their present owners
+    target.py       a primary that gets keys, and the trials before the first write
+    contents.py     what a file holds, slot by slot
     verify.py       checks files without a cluster
     loader.py       a temporary node, which reads a file and sends its keys
     relay.py        carries that node's connections over TLS or to a Unix socket

@@ -3,10 +3,12 @@ from __future__ import annotations
 
 import errno
 import json
+import mmap
 import os
 import re
 import time
 import zlib
+from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -22,6 +24,10 @@ HEADER_MAX = 1024
 # The list of slots comes after the functions, and after the first keys of other data lcores.
 SLOT_LIST_WITHIN = 64 << 20
 SLOT_LIST = re.compile(rb"\xfa\x0bshard-slots.{1,5}?[0-9a-f]{40} \d+((?: \d{1,5}-\d{1,5})*)", re.DOTALL)
+# A snapshot ends with the byte 255 and, since RDB version 5, a checksum. redis-cli --rdb - adds the mark of a diskless sync.
+END = re.compile(rb"\xff(.{8})?([0-9a-f]{40})?\Z", re.DOTALL)
+END_SIZE_MAX = 49
+CONVERSION = "start a server on a copy, run SAVE, and restore that dump.rdb"
 
 
 @dataclass
@@ -103,6 +109,8 @@ def read_manifest(folder: Path) -> list[RdbFile]:
         return [RdbFile(folder / Path(entry["name"]).name, parse_slots(entry["slots"]), entry["databases"], entry["size"], entry["crc32"])
                 for entry in manifest["files"]]
     except FileNotFoundError:
+        if any(folder.glob("*.aof.manifest")):
+            raise Failure(f"{folder} has append-only files, and is no backup: {CONVERSION}") from None
         raise Failure(f"{folder} is not a complete backup: it has no {MANIFEST}") from None
     except (ValueError, LookupError, TypeError) as error:
         raise Failure(f"{path} is damaged: {error}") from error
@@ -129,9 +137,33 @@ def read_plain(path: Path) -> RdbFile:
     with open(path, "rb") as file:
         start = file.read(SLOT_LIST_WITHIN)
     if not start.startswith((b"REDIS", b"VALKEY")):
-        raise Failure(f"{path} is not an RDB file")
+        raise Failure(f"{path} is not an RDB file" + (f". If it is an append-only file, {CONVERSION}" if start.startswith((b"*", b"#")) else ""))
     listed = SLOT_LIST.search(start)
     return RdbFile(path, parse_slots(listed[1].decode()) if listed else None, [], path.stat().st_size)
+
+
+def has_second_snapshot(content: mmap.mmap) -> bool:
+    for magic in b"REDIS00", b"VALKEY0":
+        at = 0
+        while (at := content.find(magic, at + 1)) > 0:
+            if content[at + 9:at + 10] == b"\xfa" and at > 9 and content[at - 9] == 0xff:
+                return True
+    return False
+
+
+def unread_input(file: RdbFile) -> Iterator[str]:
+    """The temporary node reads one snapshot, and ignores the rest. Call this once the file has been loaded."""
+    if not file.is_plain:
+        return
+    with open(file.path, "rb") as source, mmap.mmap(source.fileno(), 0, access=mmap.ACCESS_READ) as content:
+        tail = content[-END_SIZE_MAX:]
+        if header_number(file.path, "aof-preamble") == 1 and (tail.endswith(b"\r\n") or not END.search(tail)):
+            yield f"{file.path} is an append-only file, and the commands after its snapshot would be lost: {CONVERSION}."
+        elif not END.search(tail) or has_second_snapshot(content):
+            yield f"{file.path} has more data after the end of its snapshot, which would be lost."
+    name, is_base = re.subn(r"\.\d+\.base\.rdb$", "", file.path.name)
+    if is_base and any(other.name.startswith(name) and other.stat().st_size for other in file.path.parent.glob("*.incr.aof")):
+        yield f"{file.path} is only the base of append-only files, and the later commands would be lost: {CONVERSION}."
 
 
 def open_backup(paths: list[Path], progress: Progress) -> list[RdbFile]:

@@ -12,6 +12,7 @@ import os
 import re
 import shutil
 import signal
+import struct
 import subprocess
 import sys
 import tempfile
@@ -19,9 +20,10 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
+from pollis_backup.files import CONVERSION
 from pollis_backup.report import Failure, Progress
 from pollis_backup.shards import Link, key_counts
-from pollis_tool import decode
+from pollis_tool import checked, decode
 
 PR_SET_PDEATHSIG = 1
 POLL_S = 0.01
@@ -30,6 +32,15 @@ SENDERS = 3  # connections for MIGRATE, so that the node has work while a target
 DIRECTIVES = {"port": "0", "unixsocket": "socket", "save": "", "databases": "65536", "keeper-timeout": "0", "rdbcompression": "no",
               "protected-mode": "no", "loglevel": "warning"}
 LOCAL = argparse.Namespace(timeout=None, tls=None, user=None, password=None)
+MEASURES = struct.Struct("<QQH")  # the size of a key's DUMP, its memory, and the RDB version that it needs
+MEASURING_SCAN = """
+local page, measures = redis.call('SCAN', ARGV[1], 'COUNT', ARGV[2]), {}
+for i, key in ipairs(page[2]) do
+    local dump = redis.call('DUMP', key) or string.rep('\\0', 10)
+    measures[i] = struct.pack('<I8I8', #dump, redis.call('MEMORY', 'USAGE', key) or 0) .. dump:sub(-10, -9)
+end
+return {page[1], page[2], table.concat(measures)}
+"""
 
 
 class Loader:
@@ -44,20 +55,39 @@ class Loader:
         with self.link.blamed():
             return self.link.client.ask("FUNCTION", "DUMP") if self.link.client.ask("FUNCTION", "LIST") else None
 
-    def keys(self, database: int) -> Iterator[list[bytes]]:
-        """Yields batches of keys. Client.read() would take longer for each key than the nodes take to copy it."""
+    def scan(self, database: int, is_measuring: bool) -> Iterator[tuple[list[bytes], bytes]]:
+        """Client.read() would take longer for each key than the nodes take to copy it."""
         self.link.ask("SELECT", str(database))
         read, readline = self.link.client.replies.read, self.link.client.replies.readline
         cursor = "0"
         while True:
-            self.link.send(["SCAN", cursor, "COUNT", str(BATCH)])
+            self.link.send(["EVAL", MEASURING_SCAN, "0", cursor, str(BATCH)] if is_measuring else ["SCAN", cursor, "COUNT", str(BATCH)])
             with self.link.blamed():
-                readline()
+                checked(readline().strip(), "SCAN")
                 cursor = self.link.receive()
                 keys = [read(int(readline()[1:]) + 2)[:-2] for _ in range(int(readline()[1:]))]
-            yield keys
+                measures = self.link.client.read() if is_measuring else b""
+            yield keys, measures
             if cursor == "0":
                 return
+
+    def keys(self, database: int) -> Iterator[list[bytes]]:
+        """Yields batches of keys."""
+        return (keys for keys, _ in self.scan(database, False))
+
+    def measured_keys(self, database: int) -> Iterator[dict[bytes, tuple[int, ...]]]:
+        """Yields batches of keys with their MEASURES."""
+        return (dict(zip(keys, MEASURES.iter_unpack(measures))) for keys, measures in self.scan(database, True))
+
+    def payloads(self, database: int, key: bytes) -> list[bytes]:
+        """Returns the key's DUMP in each format for field TTLs, or nothing if it has expired."""
+        self.link.ask("SELECT", str(database))
+        payloads = set()
+        for dialect in "redis", "valkey":
+            self.link.ask("CONFIG", "SET", "rdb-field-ttl-format", dialect)
+            with self.link.blamed():
+                payloads.add(self.link.client.ask("DUMP", key))
+        return sorted(payloads - {b"$-1"})
 
 
 def start_node(folder: Path, log: int) -> subprocess.Popen[bytes]:
@@ -90,7 +120,7 @@ def last_words(log: bytes, status: int) -> str:
     if status < 0:
         return f"the temporary node was ended by {signal.Signals(-status).name}. It needs memory for all keys of the file"
     if reason := re.search(r"is not loaded: (.*?)(: repair or remove it)?$", decode(log), re.MULTILINE):
-        return reason[1]
+        return reason[1] + (f". Only a server can use that directive: {CONVERSION}" if "rdb-skip-module-aux" in reason[1] else "")
     return "\n  ".join(["the temporary node says:", *decode(log).splitlines()[-3:]])
 
 

@@ -9,10 +9,16 @@ from pollis_tool import counted
 TERMINAL_EVERY_S = 0.2
 LOG_EVERY_S = 5
 RANGES_SHOWN_MAX = 4
+KEY_SHOWN_MAX = 100  # bytes
 
 
 class Failure(Exception):
     """The command cannot go on. The text says why."""
+
+
+def refuse(objections: list[str], advice: str) -> None:
+    if objections:
+        raise Failure("\n".join([*dict.fromkeys(objections), advice]))
 
 
 class Progress:
@@ -39,6 +45,11 @@ class Progress:
 
 def keys_text(count: int) -> str:
     return f"{count:,} key" + ("" if count == 1 else "s")
+
+
+def key_text(key: bytes) -> str:
+    """Quotes a name, so that it sends no control characters to the terminal."""
+    return repr(key[:KEY_SHOWN_MAX])[1:] + "..." * (len(key) > KEY_SHOWN_MAX)
 
 
 def ranges_of(slots: frozenset[int]) -> list[str]:

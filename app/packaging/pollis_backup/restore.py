@@ -1,7 +1,8 @@
 """pollis-backup restore: loads one file at a time into a temporary node, which sends each key to its present owner.
 
-The keys arrive as ordinary writes, so replicas, append-only files and sync-replication need no further step. All that can be
-checked is checked before the first write. A key replaces the one of its name, so a restore can be repeated.
+The keys arrive as ordinary writes, so replicas, append-only files and sync-replication need no further step. Before the first
+write, each file is examined, and each primary is tried with what it will get. A key replaces the one of its name, so a restore
+can be repeated.
 
 A file can have keys of slots that its shard did not own. In a folder, the owner's file is of the same instant, so these are left
 out. In a plain file they can be the only copy, so they are restored unless the key exists.
@@ -9,88 +10,52 @@ out. In a plain file they can be the only copy, so they are restored unless the 
 from __future__ import annotations
 
 import argparse
-import binascii
 import collections
 import contextlib
 import itertools
+from collections.abc import Iterator
 
-from pollis_backup.files import RdbFile, open_backup
+from pollis_backup.contents import Contents, examine, slot_of
+from pollis_backup.files import RdbFile, open_backup, unread_input
 from pollis_backup.loader import Loader, load
-from pollis_backup.relay import relay
-from pollis_backup.report import Failure, Progress, keys_text, slots_text
-from pollis_backup.shards import ALL_SLOTS, Link, Shard, check_unchanged, find_shards, key_counts
-from pollis_backup.verify import coverage_warnings, try_loading
-from pollis_tool import SLOT_COUNT, checked, counted
+from pollis_backup.report import Failure, Progress, key_text, keys_text, refuse, slots_text
+from pollis_backup.shards import ALL_SLOTS, Link, check_unchanged, find_shards
+from pollis_backup.target import Target
+from pollis_backup.verify import coverage_warnings
+from pollis_tool import Refusal, counted
+
+REFUSED_SHOWN_MAX = 20
+BATCH_MEMORY_FACTOR = 3  # another server may need this much more memory for a value than the temporary node
+GAP_SLOTS_MIN = 1024  # shorter gaps can come from the pattern of the names
+GAP_CHANCE_MAX = 1e-9
+TARGET_SAYS = "ERR Target instance replied with error: "
 
 
-def slot_of(key: bytes) -> int:
-    tag, is_closed, _ = key.partition(b"{")[2].partition(b"}")
-    return binascii.crc_hqx(tag if tag and is_closed else key, 0) % SLOT_COUNT
+class Refused:
+    """The keys that their owners did not take."""
 
+    def __init__(self) -> None:
+        self.count = 0
+        self.lines: list[str] = []
 
-class Target:
-    """A primary that gets keys. The server may close an idle connection, so each step opens its own."""
+    def add(self, line: str) -> None:
+        self.count += 1
+        if self.count <= REFUSED_SHOWN_MAX:
+            self.lines.append(f"  {line}")
 
-    def __init__(self, shard: Shard, args: argparse.Namespace, cleanup: contextlib.ExitStack) -> None:
-        self.shard, self.args = shard, args
-        with self.connect() as link:
-            self.info = link.info()
-            is_direct = not args.tls and "/" not in shard.address
-            self.host, self.port, *_ = link.client.socket.getpeername() if is_direct else cleanup.enter_context(relay(shard.address, args))
-
-    def connect(self) -> Link:
-        return Link(self.shard.address, self.args)
-
-    def check_ready(self, databases: set[int]) -> None:
-        if self.info["role"] != "master":
-            raise Failure(f"{self.shard.address} is a replica")
-        if (count := sum(key_counts(self.info).values())) and not (self.args.merge or self.args.flush):
-            raise Failure(f"{self.shard.address} has {keys_text(count)}. Use --merge to keep those that the backup lacks, or --flush to delete all")
-        with self.connect() as link:
-            if self.info.get("cluster_enabled") == "1" and "cluster_state:ok" not in link.ask("CLUSTER", "INFO"):
-                raise Failure(f"{self.shard.address} reports that the cluster is down")
-            try:
-                link.ask("SELECT", str(max(databases, default=0)))
-            except Failure as error:
-                raise Failure(f"the backup needs database {max(databases, default=0)}: {error}") from error
-
-    def check_rights(self) -> None:
-        """A node checks the user's rights before it refuses these arguments, so nothing is changed."""
-        with self.connect() as link:
-            for words in ("RESTORE", "", "0", ""), ("FUNCTION", "RESTORE", ""), ("FUNCTION", "FLUSH", "?"), ("FLUSHALL", "?"):
-                with link.blamed():
-                    if (reply := link.client.ask(*words)).startswith(b"-NOPERM"):
-                        checked(reply, words[0])
-
-    def ask(self, *words: str | bytes) -> None:
-        with self.connect() as link:
-            link.ask(*words)
-
-    def missing(self, database: int, keys: list[bytes]) -> list[bytes]:
-        with self.connect() as link:
-            link.ask("SELECT", str(database))
-            link.send(*(("EXISTS", key) for key in keys))
-            return [key for key in keys if link.receive() == ":0"]
-
-    def migrate_command(self, database: int, keys: list[bytes]) -> list[str | bytes]:
-        user, password = self.args.user, self.args.password
-        login = ["AUTH2", user or "default", password or ""] if user or password else []
-        return ["MIGRATE", self.host, str(self.port), "", str(database), str(int(self.args.timeout * 1000) + 1), "COPY", "REPLACE", *login, "KEYS", *keys]
-
-    def check_kept_keys(self) -> None:
-        with self.connect() as link:
-            evicted = int(link.info("stats")["evicted_keys"]) - int(self.info["evicted_keys"])
-        if evicted > 0:
-            raise Failure(f"{self.shard.address} has evicted {keys_text(evicted)}: its maxmemory is too low")
+    def text(self) -> str:
+        rest = [f"  and {self.count - len(self.lines):,} more"] if self.count > len(self.lines) else []
+        return "\n".join([f"{keys_text(self.count)} could not be restored:", *self.lines, *rest])
 
 
 class Sender:
     """Runs MIGRATE on the loader's connections in turn, without waiting for one to end before the next begins."""
 
-    def __init__(self, loader: Loader, database: int) -> None:
-        self.database = database
+    def __init__(self, loader: Loader, database: int, refused: Refused) -> None:
+        self.database, self.refused = database, refused
         self.idle = list(loader.senders)
-        self.running: collections.deque[tuple[Link, Target]] = collections.deque()
+        self.running: collections.deque[tuple[Link, Target, list[bytes]]] = collections.deque()
+        self.rooms: dict[Target, int] = collections.defaultdict(int)  # what is left for certain since the last measurement
         for link in self.idle:
             link.ask("SELECT", str(database))
 
@@ -99,17 +64,46 @@ class Sender:
             self.await_oldest()
         link = self.idle.pop()
         link.send(target.migrate_command(self.database, keys))
-        self.running.append((link, target))
+        self.running.append((link, target, keys))
 
-    def await_oldest(self) -> None:
-        link, target = self.running.popleft()
+    def send_without_evicting(self, target: Target, keys: list[bytes], measures: dict[bytes, tuple[int, ...]]) -> None:
+        """The batches get smaller as the target fills up. A value needs memory both as a request and as a key."""
+        cost = BATCH_MEMORY_FACTOR * sum(measures[key][0] + measures[key][1] for key in keys)
+        if cost > self.rooms[target]:
+            self.finish()
+            self.rooms[target] = target.room()
+        if cost > self.rooms[target] and len(keys) > 1:
+            self.send_without_evicting(target, keys[:len(keys) // 2], measures)
+            self.send_without_evicting(target, keys[len(keys) // 2:], measures)
+        elif cost // BATCH_MEMORY_FACTOR > self.rooms[target]:
+            raise Failure(f"{target.shard.address} would have to evict keys for {key_text(keys[0])}: raise its maxmemory")
+        else:
+            self.rooms[target] -= cost
+            self.send(target, keys)
+
+    def failure_of(self, link: Link, target: Target, key: bytes) -> str | None:
+        """Awaits a MIGRATE, and returns why it has failed. Raises Failure if the target takes no other key either."""
         try:
             link.receive()
         except Failure as error:
-            reason = str(error).replace(f"{link.address}: ERR Target instance replied with error: ", "")
+            if not isinstance(error.__cause__, Refusal):
+                raise
+            reason = str(error.__cause__)
+            if not reason.startswith((f"{TARGET_SAYS}ERR", f"{TARGET_SAYS}NOPERM")):
+                target.try_writing(key)
             if "payload version" in reason:
-                reason = "it cannot store a value of the backup, such as a hash with field TTLs or a stream of Redis 8"
-            raise Failure(f"copying keys to {target.shard.address}: {reason}") from error
+                return "it cannot store such a value"
+            return "it closed the connection, as for a value above proto-max-bulk-len" if reason.startswith("IOERR") else reason.removeprefix(TARGET_SAYS)
+        return None
+
+    def await_oldest(self) -> None:
+        """The keys of a batch that has failed are sent singly, so that one of them does not cost the others."""
+        link, target, keys = self.running.popleft()
+        if self.failure_of(link, target, keys[0]):
+            for key in keys:
+                link.send(target.migrate_command(self.database, [key]))
+                if reason := self.failure_of(link, target, key):
+                    self.refused.add(f"{key_text(key)} of database {self.database}, at {target.shard.address}: {reason}")
         self.idle.append(link)
 
     def finish(self) -> None:
@@ -118,10 +112,12 @@ class Sender:
 
 
 class Restore:
-    def __init__(self, targets: list[Target], progress: Progress) -> None:
+    def __init__(self, targets: list[Target], args: argparse.Namespace, progress: Progress) -> None:
         self.targets, self.progress = targets, progress
         self.owners = {slot: target for target in targets for slot in target.shard.slots}
-        self.copied = self.left_out = 0
+        self.guarded = {target for target in targets if target.evicts and args.merge and not args.force}
+        self.sent = self.left_out = 0
+        self.refused = Refused()
 
     def copy_file(self, file: RdbFile, label: str) -> None:
         with load(file.path, self.progress) as loader:
@@ -130,55 +126,94 @@ class Restore:
                     target.ask("FUNCTION", "RESTORE", functions, "REPLACE")
             seen, total = 0, sum(loader.key_counts.values())
             for database in loader.key_counts:
-                sender = Sender(loader, database)
-                for keys in loader.keys(database):
+                sender = Sender(loader, database, self.refused)
+                for keys in loader.measured_keys(database) if self.guarded else loader.keys(database):
                     self.progress.show(f"Restoring {label}: {seen:,} of {keys_text(total)}")
-                    self.copy_keys(file, keys, sender)
+                    for target, batch in self.batches(file, list(keys), database).items():
+                        if target in self.guarded and isinstance(keys, dict):
+                            sender.send_without_evicting(target, batch, keys)
+                        else:
+                            sender.send(target, batch)
                     seen += len(keys)
                 sender.finish()
 
-    def copy_keys(self, file: RdbFile, keys: list[bytes], sender: Sender) -> None:
+    def batches(self, file: RdbFile, keys: list[bytes], database: int) -> dict[Target, list[bytes]]:
         batches: dict[Target, list[bytes]] = collections.defaultdict(list)
         strays: dict[Target, list[bytes]] = collections.defaultdict(list)
         owned = ALL_SLOTS if file.slots is None else file.slots
         for slot, run in itertools.groupby(keys, slot_of):
             (batches if slot in owned else strays)[self.owners[slot]] += run
         for target, batch in strays.items():
-            if file.is_plain and (missing := target.missing(sender.database, batch)):
+            if file.is_plain and (missing := target.missing(database, batch)):
                 batches[target] += missing
-        for target, batch in batches.items():
-            sender.send(target, batch)
-        copied = sum(map(len, batches.values()))
-        self.copied += copied
-        self.left_out += len(keys) - copied
+        sent = sum(map(len, batches.values()))
+        self.sent += sent
+        self.left_out += len(keys) - sent
+        return batches
+
+
+# ---- before the first write ----
+
+def uncovered_slots(backup: list[Contents]) -> frozenset[int]:
+    """A file of Redis or Valkey lists no slots. But names spread evenly over them, so a missing shard leaves a gap that chance cannot explain."""
+    listed = frozenset().union(*(contents.file.slots or () for contents in backup))
+    unlisted = [contents for contents in backup if contents.file.slots is None]
+    if not unlisted:
+        return ALL_SLOTS - listed
+    used = set().union(*(contents.largest for contents in unlisted)) - listed
+    free = sorted(ALL_SLOTS - listed)
+    gaps = [list(run) for is_used, run in itertools.groupby(free, used.__contains__) if not is_used]
+    return frozenset(slot for gap in gaps for slot in gap
+                     if len(gap) >= GAP_SLOTS_MIN and (len(used) + 1) * (1 - len(gap) / len(free)) ** len(used) < GAP_CHANCE_MAX)
+
+
+def objections(backup: list[Contents], targets: list[Target], args: argparse.Namespace) -> Iterator[str]:
+    """Yields why keys would be missing afterwards."""
+    for contents in backup:
+        yield from unread_input(contents.file)
+    if args.flush and any(target.key_count for target in targets) and (uncovered := uncovered_slots(backup)):
+        yield f"no file covers {slots_text(uncovered)}, whose keys --flush would delete. Name the files of all shards, or use --merge."
+    for target in targets:
+        yield from target.memory_objections(backup)
+
+
+def try_everything(backup: list[Contents], targets: list[Target], args: argparse.Namespace) -> None:
+    """The values come last, because a large request can make a full cache evict keys."""
+    advice = "Nothing was changed. --force restores what it can."
+    for target in targets:
+        target.check_ready()
+        target.try_commands(backup)
+    if not args.force:
+        refuse(list(objections(backup, targets, args)), advice)
+        refuse([objection for target in targets for objection in target.value_objections(backup)], advice)
 
 
 def restore(args: argparse.Namespace, progress: Progress) -> str:
     files = open_backup(args.paths, progress)
-    for file in files:
-        if file.is_plain or args.flush:  # only loading shows damage in a plain file, or that this machine has too little memory
-            try_loading(file, progress)
+    find_shards(args)  # a wrong address or password should not show only after the files have been examined
+    backup = [examine(file, progress) for file in files]
     shards = find_shards(args)
     if unowned := ALL_SLOTS.difference(*(shard.slots for shard in shards)):
         raise Failure(f"no node of the cluster owns {slots_text(unowned)}")
     with contextlib.ExitStack() as cleanup:
         targets = [Target(shard, args, cleanup) for shard in shards]
-        for target in targets:
-            target.check_ready({database for file in files for database in file.databases})
-            if args.flush:
-                target.check_rights()
-        job = Restore(targets, progress)
+        try_everything(backup, targets, args)
+        job = Restore(targets, args, progress)
         try:
             for target in targets if args.flush else []:
-                target.ask("FLUSHALL", "SYNC")
-                target.ask("FUNCTION", "FLUSH")
+                target.flush()
             for number, file in enumerate(files, 1):
                 job.copy_file(file, f"{file.path.name} (file {number} of {len(files)})")
             check_unchanged(shards, args)  # a failover can have lost keys that were acknowledged
             for target in targets:
                 target.check_kept_keys()
         except (Failure, OSError, KeyboardInterrupt) as error:
-            raise Failure(f"{str(error) or 'interrupted'}\nThe restore is incomplete. Repeat it with {'--flush' if args.flush else '--merge'}.") from error
+            raise Failure(f"{str(error) or 'interrupted'}\nThe restore is incomplete. "
+                          f"Repeat it with {'--flush' if args.flush else '--merge'} once the cause is removed.") from error
     notes = [f"Left out {keys_text(job.left_out)} of slots that their file's shard did not own."] if job.left_out else []
     owners = counted(sum(bool(shard.slots) for shard in shards), "shard")
-    return "\n".join([*coverage_warnings(files), *notes, f"Restored {keys_text(job.copied)} from {counted(len(files), 'file')} into {owners}."])
+    summary = "\n".join([*coverage_warnings(files), *notes,
+                         f"Restored {keys_text(job.sent - job.refused.count)} from {counted(len(files), 'file')} into {owners}."])
+    if job.refused.count:
+        raise Failure(f"{job.refused.text()}\n{summary}")
+    return summary

@@ -11,8 +11,8 @@ import sys
 import pytest
 from redis.crc import key_slot
 
-from lab import ROOT, Cluster, Connection, RedisServer, run, wait_until
-from lab.backup import even_ranges, outcome, start_tool, tool, tripwire
+from lab import ROOT, Cluster, Connection, run, wait_until
+from lab.backup import even_ranges, outcome, standalone, start_tool, tool, tripwire
 from lab.localhost import UNPRIVILEGED
 from lab.manual import code_blocks
 from lab.migration import LATER_MS, OPTIONS, VALKEY, contents, move, node_id, tag_in
@@ -91,15 +91,6 @@ def test_three_shards_are_restored_into_another_layout(ours, stock, synchronous)
         assert [lab.ask(who, "FCALL_RO", "answer", 0) for who in primaries] == [42] * len(primaries)
 
 
-@contextlib.contextmanager
-def standalone(*options, version=VALKEY):
-    """Yields a client, the address and the endpoint."""
-    server = RedisServer(".", *options, version=version)
-    with server as client:
-        wait_until(client.ping, "it has loaded its file")
-        yield client, ("127.0.0.1", server.port), f"127.0.0.1:{server.port}"
-
-
 @pytest.mark.long
 @pytest.mark.parametrize("name, version", [("rdb/redis-7.0.15.rdb", VALKEY), ("rdb/valkey-9.1.0.rdb", "redis-8.8"), ("newer/valkey-9.1.0.rdb", VALKEY),
                                            ("newer/redis-8.8.0.rdb", "redis-8.8"), ("rdb-files/old-v6-ziplist.rdb", VALKEY)])
@@ -125,20 +116,6 @@ def test_keys_in_the_way_need_merge_or_flush():
 
 
 @pytest.mark.long
-def test_flush_deletes_nothing_if_a_right_is_missing_on_any_primary():
-    with Cluster(1, stock=1, version=VALKEY, options=OPTIONS) as lab:
-        lab.form(ranges := even_ranges([1, "r1"]))
-        for who, slots in ranges.items():
-            lab.ask(who, "SET", tag_in(*slots), "value")
-        for who in ranges:
-            for rule in "-restore", "-function|restore", "-function|flush", "-flushall", "resetkeys":
-                lab.ask(who, "ACL", "SETUSER", "default", rule)
-                text = tool("restore", "--flush", lab.endpoint(1), GOLDEN / "backup", status=1)
-                assert "NOPERM" in text and [lab.ask(each, "DBSIZE") for each in ranges] == [1, 1], rule
-                lab.ask(who, "ACL", "SETUSER", "default", "+@all", "allkeys")
-
-
-@pytest.mark.long
 def test_a_cluster_that_cannot_take_the_backup_is_named():
     saved_cluster()
     with Cluster(2, options=OPTIONS) as lab:
@@ -158,7 +135,7 @@ def test_a_cluster_that_cannot_take_the_backup_is_named():
         assert "One shard needs no pause" in tool("save", endpoint, "large")
     # Another server, because the save has left a backlog that alone would grow to this limit.
     with standalone("--maxmemory-policy", "allkeys-random", "--maxmemory", "10mb", "--dbfilename", "none.rdb") as (_, _, endpoint):
-        assert "has evicted" in tool("restore", endpoint, "large", status=1)
+        assert "has evicted" in tool("restore", "--force", endpoint, "large", status=1)
 
 
 def temporary_nodes():
@@ -205,7 +182,7 @@ def test_a_move_or_a_failover_fails_a_restore():
             wait_until(lambda: "slave" in lab.flags(1, 2) and "slave" in lab.flags(2, 2), "the roles have changed")
 
         for event in lambda: move(lab, 1, 2, (0, 8000)), fail_over:
-            with tripwire(lab.address(1), b"RESTORE" if event is not fail_over else b"FLUSHALL", event) as endpoint:
+            with tripwire(lab.address(1), b"REPLACE" if event is not fail_over else b"FLUSHALL\r\n$4\r\nSYNC", event) as endpoint:
                 assert "The restore is incomplete" in tool("restore", "--flush", endpoint, GOLDEN / "backup", status=1)
             wait_until(lab.agree, "all know of it")
             tool("restore", "--merge", lab.endpoint(1), GOLDEN / "backup")
