@@ -1,4 +1,4 @@
-"""What the tools for a whole cluster share: their options, connections with TLS and credentials, and the list of members."""
+"""What the tools for a whole cluster share: their options, connections that check who answers, and the list of members."""
 from __future__ import annotations
 
 import argparse
@@ -20,6 +20,22 @@ class Refusal(Exception):
     """A node has replied with an error."""
 
 
+class Loading(ConnectionError):
+    """Redis does not tell its node ID while it loads its keys."""
+
+
+@dataclass(frozen=True)
+class Peer:
+    """One server. An address does not identify it: a name or a load balancer can lead to another one for each connection."""
+    addresses: tuple[str, ...]  # they are tried in this order
+    node_id: str | None = None
+    run_id: str | None = None  # outside a cluster; with neither ID, any server will do
+
+    @property
+    def name(self) -> str:
+        return self.addresses[-1]
+
+
 @dataclass
 class Member:
     """A node, as another node lists it."""
@@ -32,6 +48,13 @@ class Member:
     open_slots: list[int]  # those that it migrates or imports key by key; a node lists only its own
     zone: str | None
     needs_tls: bool  # the address is a TLS port, which must not get the password in clear
+
+    def peer(self, seed: str) -> Peer:
+        """The member that has answered at seed may be reachable only there, so that address comes first."""
+        if "myself" not in self.flags:
+            return Peer((self.address,), self.id)
+        is_usable = not self.needs_tls and not self.address.startswith(":") and self.address != seed
+        return Peer((seed, self.address) if is_usable else (seed,), self.id)
 
 
 # ---- options ----
@@ -104,7 +127,7 @@ def checked(reply: Any, command: str, kind: type = bytes) -> Any:
 
 
 @contextlib.contextmanager
-def connect(address: str, args: argparse.Namespace) -> Iterator[Client]:
+def dial(address: str, args: argparse.Namespace) -> Iterator[Client]:
     with contextlib.ExitStack() as stack:
         if "/" in address:
             connection = stack.enter_context(socket.socket(socket.AF_UNIX))
@@ -122,6 +145,48 @@ def connect(address: str, args: argparse.Namespace) -> Iterator[Client]:
         yield client
 
 
+def own_row(client: Client) -> list[str]:
+    """Returns the node's own line of CLUSTER NODES, without parsing those of the others."""
+    reply = client.ask("CLUSTER", "NODES")
+    if not isinstance(reply, bytes) or (at := reply.find(b" myself,")) < 0:
+        checked(reply, "CLUSTER NODES")
+        raise ConnectionError("unexpected reply to CLUSTER NODES")
+    return decode(reply[reply.rfind(b"\n", 0, at) + 1:].partition(b"\n")[0]).split()
+
+
+def is_peer(client: Client, peer: Peer) -> bool:
+    if peer.node_id is None:
+        return not peer.run_id or f"run_id:{peer.run_id}" in ask(client, "INFO", "server").split()
+    try:
+        return bool(ask(client, "CLUSTER", "MYID") == peer.node_id)
+    except Refusal as error:
+        if str(error).startswith("NOPERM"):
+            return own_row(client)[0] == peer.node_id
+        if str(error).startswith("LOADING"):
+            raise Loading("it is loading its keys") from error
+        if "cluster support disabled" in str(error):
+            return False
+        raise
+
+
+@contextlib.contextmanager
+def connect(peer: Peer, args: argparse.Namespace) -> Iterator[Client]:
+    """Yields a connection on which the peer itself has answered."""
+    for address in peer.addresses:
+        with contextlib.ExitStack() as stack:
+            try:
+                client = stack.enter_context(dial(address, args))
+                if not is_peer(client, peer):
+                    raise ConnectionError("another node answers at its address" if peer.node_id else
+                                          "another server answers at its address, or it has restarted")
+            except (OSError, Refusal):
+                if address == peer.addresses[-1]:
+                    raise
+                continue
+            yield client
+            return
+
+
 def explain(error: Exception, args: argparse.Namespace) -> str:
     if isinstance(error, socket.timeout):
         return f"no reply within {args.timeout:g} s"
@@ -133,6 +198,19 @@ def explain(error: Exception, args: argparse.Namespace) -> str:
     return text
 
 
+def member_of(row: list[str], details: dict[str, str], tls: bool) -> Member:
+    """row is of CLUSTER NODES, and details are of CLUSTER SHARDS."""
+    node_id, endpoint, flags, primary, _, _, epoch, _, *slots = row
+    host, _, port = endpoint.partition("@")[0].replace("/", "").rpartition(":")
+    port = details.get("tls-port" if tls or "port" not in details else "port", port).lstrip(":")
+    return Member(
+        node_id, f"[{host}]:{port}" if ":" in host else f"{host}:{port}", flags.split(","), None if primary == "-" else primary, int(epoch),
+        slots=[(int(text.split("-")[0]), int(text.split("-")[-1])) for text in slots if text[0] != "["],
+        open_slots=[int(text[1:].split("-")[0]) for text in slots if text[0] == "["],
+        zone=details.get("availability-zone") or None,
+        needs_tls=not tls and "tls-port" in details and "port" not in details)
+
+
 def read_members(client: Client, tls: bool) -> list[Member]:
     """CLUSTER NODES has the roles and flags. CLUSTER SHARDS adds the zones and both ports."""
     rows = [line.split() for line in ask(client, "CLUSTER", "NODES").splitlines()]
@@ -141,20 +219,7 @@ def read_members(client: Client, tls: bool) -> list[Member]:
         for member in entry[entry.index(b"nodes") + 1]:
             fields = {decode(name): decode(value) for name, value in zip(member[::2], member[1::2]) if isinstance(value, bytes)}
             details[fields["id"]] = fields
-    members = []
-    for node_id, endpoint, flags, primary, _, _, epoch, _, *slots in rows:
-        if "handshake" in flags:
-            continue
-        fields = details.get(node_id, {})
-        host, _, port = endpoint.partition("@")[0].replace("/", "").rpartition(":")
-        port = fields.get("tls-port" if tls or "port" not in fields else "port", port).lstrip(":")
-        members.append(Member(
-            node_id, f"[{host}]:{port}" if ":" in host else f"{host}:{port}", flags.split(","), None if primary == "-" else primary, int(epoch),
-            slots=[(int(text.split("-")[0]), int(text.split("-")[-1])) for text in slots if text[0] != "["],
-            open_slots=[int(text[1:].split("-")[0]) for text in slots if text[0] == "["],
-            zone=fields.get("availability-zone") or None,
-            needs_tls=not tls and "tls-port" in fields and "port" not in fields and "myself" not in flags))
-    return members
+    return [member_of(row, details.get(row[0], {}), tls) for row in rows if "handshake" not in row[2]]
 
 
 # ---- output ----

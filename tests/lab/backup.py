@@ -73,21 +73,14 @@ class Counters(Background):
 
 
 @contextlib.contextmanager
-def tripwire(address: tuple[str, int], word: bytes, action: Callable[[], object], skip: int = 0) -> Iterator[str]:
-    """Yields the endpoint of a proxy. It runs the action once, before it passes on the request that has word for the time skip + 1.
-
-    Given as the tool's NODE, it gets all connections to that member.
-    """
-    sightings = iter(range(skip, -1, -1))
-    acted = threading.Event()
-
+def proxy(pick: Callable[[], tuple[str, int]], on_request: Callable[[bytes], None] = lambda data: None) -> Iterator[str]:
+    """Yields the endpoint of a proxy, which asks pick for the server of each connection."""
     class Handler(socketserver.BaseRequestHandler):
         def handle(self) -> None:
-            with contextlib.suppress(OSError), socket.create_connection(address) as node:
+            with contextlib.suppress(OSError), socket.create_connection(pick()) as node:
                 while data := (end := select.select([self.request, node], [], [])[0][0]).recv(65536):
-                    if end is self.request and word in data and next(sightings, None) == 0:
-                        action()
-                        acted.set()
+                    if end is self.request:
+                        on_request(data)
                     (self.request if end is node else node).sendall(data)
 
     with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Handler) as server:
@@ -97,4 +90,22 @@ def tripwire(address: tuple[str, int], word: bytes, action: Callable[[], object]
             yield "{}:{}".format(*server.socket.getsockname())
         finally:
             server.shutdown()
+
+
+@contextlib.contextmanager
+def tripwire(address: tuple[str, int], word: bytes, action: Callable[[], object], skip: int = 0) -> Iterator[str]:
+    """Yields the endpoint of a proxy. It runs the action once, before it passes on the request that has word for the time skip + 1.
+
+    Given as the tool's NODE, it gets all connections to that member.
+    """
+    sightings = iter(range(skip, -1, -1))
+    acted = threading.Event()
+
+    def watch(data: bytes) -> None:
+        if word in data and next(sightings, None) == 0:
+            action()
+            acted.set()
+
+    with proxy(lambda: address, watch) as endpoint:
+        yield endpoint
     check(acted.wait(WAIT_S), f"the action at {word!r} has run")

@@ -132,14 +132,19 @@ def check_checksum(file: RdbFile, progress: Progress) -> None:
         raise Failure(f"{file.path} is damaged: its checksum is wrong")
 
 
-def read_plain(path: Path) -> RdbFile:
+def listed_slots(path: Path) -> frozenset[int] | None:
     """A Pollis node in a cluster lists its shard's slots in the file (app/data/persist/shard_slots.h)."""
     with open(path, "rb") as file:
-        start = file.read(SLOT_LIST_WITHIN)
+        listed = SLOT_LIST.search(file.read(SLOT_LIST_WITHIN))
+    return parse_slots(listed[1].decode()) if listed else None
+
+
+def read_plain(path: Path) -> RdbFile:
+    with open(path, "rb") as file:
+        start = file.read(HEADER_MAX)
     if not start.startswith((b"REDIS", b"VALKEY")):
         raise Failure(f"{path} is not an RDB file" + (f". If it is an append-only file, {CONVERSION}" if start.startswith((b"*", b"#")) else ""))
-    listed = SLOT_LIST.search(start)
-    return RdbFile(path, parse_slots(listed[1].decode()) if listed else None, [], path.stat().st_size)
+    return RdbFile(path, listed_slots(path), [], path.stat().st_size)
 
 
 def has_second_snapshot(content: mmap.mmap) -> bool:

@@ -23,7 +23,7 @@ from pathlib import Path
 from pollis_backup.files import CONVERSION
 from pollis_backup.report import Failure, Progress
 from pollis_backup.shards import Link, key_counts
-from pollis_tool import checked, decode
+from pollis_tool import Peer, checked, decode
 
 PR_SET_PDEATHSIG = 1
 POLL_S = 0.01
@@ -45,7 +45,7 @@ return {page[1], page[2], table.concat(measures)}
 
 class Loader:
     def __init__(self, socket: str, cleanup: contextlib.ExitStack) -> None:
-        self.link, *self.senders = (cleanup.enter_context(Link(socket, LOCAL)) for _ in range(1 + SENDERS))
+        self.link, *self.senders = (cleanup.enter_context(Link(Peer((socket,)), LOCAL)) for _ in range(1 + SENDERS))
         for link in self.link, *self.senders:
             link.address = "the temporary node"
         self.key_counts = key_counts(self.link.info("keyspace"))
@@ -109,7 +109,7 @@ def start_node(folder: Path, log: int) -> subprocess.Popen[bytes]:
 def percent_loaded(socket: str) -> float | None:
     """Returns None once the node has loaded its file."""
     try:
-        with Link(socket, LOCAL) as link:
+        with Link(Peer((socket,)), LOCAL) as link:
             info = link.info("persistence")
     except Failure:
         return 0

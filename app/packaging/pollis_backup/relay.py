@@ -1,6 +1,7 @@
-"""A local port through which MIGRATE reaches a node over TLS, or at a Unix socket.
+"""A local port through which MIGRATE reaches a node, on connections that the tool has opened.
 
-By itself, MIGRATE would need a client certificate even where the node asks for none, and would not check the node's name.
+By itself, MIGRATE would not check who answers, and could not use a Unix socket. With TLS, it would need a client certificate even
+where the node asks for none.
 """
 from __future__ import annotations
 
@@ -9,15 +10,12 @@ import contextlib
 import os
 import selectors
 import socket
-import socketserver
 import ssl
 import threading
 from collections.abc import Iterator
 
 from pollis_backup.files import CHUNK
-from pollis_tool import Refusal, connect
-
-POLL_S = 0.05
+from pollis_tool import Peer, Refusal, connect
 
 
 def is_of_this_user(connection: socket.socket) -> bool:
@@ -48,22 +46,26 @@ def forward(one: socket.socket, other: socket.socket, timeout: float) -> None:
 
 
 @contextlib.contextmanager
-def relay(address: str, args: argparse.Namespace) -> Iterator[tuple[str, int]]:
+def relay(peer: Peer, args: argparse.Namespace) -> Iterator[tuple[str, int]]:
     """Yields the local address. A connection that fails is closed, which MIGRATE reports."""
-    class Handler(socketserver.BaseRequestHandler):
-        def handle(self) -> None:
-            if not is_of_this_user(self.request):
+    def carry(connection: socket.socket) -> None:
+        with connection, contextlib.suppress(OSError, Refusal):
+            if not is_of_this_user(connection):
                 return
-            with contextlib.suppress(OSError, Refusal), connect(address, args) as client:
-                for end in self.request, client.socket:
+            with connect(peer, args) as client:
+                for end in connection, client.socket:
                     if end.family != socket.AF_UNIX:
                         end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-                forward(self.request, client.socket, args.timeout)
+                forward(connection, client.socket, args.timeout)
 
-    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Handler) as server:
-        server.daemon_threads = True
-        threading.Thread(target=server.serve_forever, args=[POLL_S], daemon=True).start()
+    def accept() -> None:
+        with contextlib.suppress(OSError):  # the shutdown ends it
+            while True:
+                threading.Thread(target=carry, args=[server.accept()[0]], daemon=True).start()
+
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        threading.Thread(target=accept, daemon=True).start()
         try:
-            yield server.socket.getsockname()
+            yield server.getsockname()
         finally:
-            server.shutdown()
+            server.shutdown(socket.SHUT_RDWR)

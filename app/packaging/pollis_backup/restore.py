@@ -16,12 +16,12 @@ import itertools
 from collections.abc import Iterator
 
 from pollis_backup.contents import Contents, examine, slot_of
-from pollis_backup.files import RdbFile, open_backup, unread_input
+from pollis_backup.files import RdbFile, open_backup
 from pollis_backup.loader import Loader, load
 from pollis_backup.report import Failure, Progress, key_text, keys_text, refuse, slots_text
-from pollis_backup.shards import ALL_SLOTS, Link, check_unchanged, find_shards
+from pollis_backup.shards import ALL_SLOTS, Link, check_unchanged, find_seed, find_shards
 from pollis_backup.target import Target
-from pollis_backup.verify import coverage_warnings
+from pollis_backup.verify import coverage_warnings, faults
 from pollis_tool import Refusal, counted
 
 REFUSED_SHOWN_MAX = 20
@@ -170,7 +170,7 @@ def uncovered_slots(backup: list[Contents]) -> frozenset[int]:
 def objections(backup: list[Contents], targets: list[Target], args: argparse.Namespace) -> Iterator[str]:
     """Yields why keys would be missing afterwards."""
     for contents in backup:
-        yield from unread_input(contents.file)
+        yield from faults(contents)
     if args.flush and any(target.key_count for target in targets) and (uncovered := uncovered_slots(backup)):
         yield f"no file covers {slots_text(uncovered)}, whose keys --flush would delete. Name the files of all shards, or use --merge."
     for target in targets:
@@ -190,9 +190,9 @@ def try_everything(backup: list[Contents], targets: list[Target], args: argparse
 
 def restore(args: argparse.Namespace, progress: Progress) -> str:
     files = open_backup(args.paths, progress)
-    find_shards(args)  # a wrong address or password should not show only after the files have been examined
+    seed = find_seed(args)
     backup = [examine(file, progress) for file in files]
-    shards = find_shards(args)
+    shards = find_shards(seed, args)
     if unowned := ALL_SLOTS.difference(*(shard.slots for shard in shards)):
         raise Failure(f"no node of the cluster owns {slots_text(unowned)}")
     with contextlib.ExitStack() as cleanup:
@@ -204,7 +204,7 @@ def restore(args: argparse.Namespace, progress: Progress) -> str:
                 target.flush()
             for number, file in enumerate(files, 1):
                 job.copy_file(file, f"{file.path.name} (file {number} of {len(files)})")
-            check_unchanged(shards, args)  # a failover can have lost keys that were acknowledged
+            check_unchanged(shards, seed, args)  # a failover can have lost keys that were acknowledged
             for target in targets:
                 target.check_kept_keys()
         except (Failure, OSError, KeyboardInterrupt) as error:

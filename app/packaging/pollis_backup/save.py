@@ -15,12 +15,13 @@ from collections.abc import Iterator
 from concurrent.futures import FIRST_EXCEPTION, ThreadPoolExecutor, wait
 from pathlib import Path
 
-from pollis_backup.files import MANIFEST, RdbFile, finish_backup, header_number, unfinished
-from pollis_backup.report import Failure, Progress, keys_text
-from pollis_backup.shards import Info, Link, Shard, check_unchanged, find_shards, key_counts, parse_info
+from pollis_backup.files import MANIFEST, RdbFile, finish_backup, header_number, listed_slots, unfinished
+from pollis_backup.report import Failure, Progress, keys_text, slots_text
+from pollis_backup.serving import check_serving
+from pollis_backup.shards import Info, Link, Shard, check_unchanged, find_seed, find_shards, key_counts, parse_info
 from pollis_backup.snapshot import Snapshot
 from pollis_backup.verify import coverage_warnings
-from pollis_tool import counted, size
+from pollis_tool import Peer, counted, size
 
 POLL_S = 0.1
 STATE = ("INFO", "clients", "persistence", "stats", "replication", "keyspace")
@@ -31,8 +32,8 @@ class Source:
 
     def __init__(self, shard: Shard, path: Path, args: argparse.Namespace, cleanup: contextlib.ExitStack) -> None:
         self.shard, self.path = shard, path
-        self.control = cleanup.enter_context(Link(shard.address, args))
-        self.snapshot = Snapshot(cleanup.enter_context(Link(shard.address, args)), self.control)
+        self.control = cleanup.enter_context(Link(shard.peer, args))
+        self.snapshot = Snapshot(cleanup.enter_context(Link(shard.peer, args)), self.control)
         self.before: Info = {}
         self.after: Info = {}
 
@@ -51,7 +52,7 @@ def obstacle(info: Info) -> str | None:
 def await_idle(shards: list[Shard], args: argparse.Namespace, progress: Progress) -> None:
     deadline = time.monotonic() + args.wait
     with contextlib.ExitStack() as cleanup:
-        links = [cleanup.enter_context(Link(shard.address, args)) for shard in shards]
+        links = [cleanup.enter_context(Link(shard.peer, args)) for shard in shards]
         while busy := next((f"{link.address} {reason}" for link in links if (reason := obstacle(link.info()))), None):
             if time.monotonic() > deadline:
                 raise Failure(f"{busy}, still after {args.wait:g} s")
@@ -108,7 +109,12 @@ def check_instant(source: Source) -> None:
         raise Failure(f"the snapshot of {source.shard.address} did not begin during the pause, because it was making another one. Try again")
 
 
-def download(sources: list[Source], args: argparse.Namespace, progress: Progress) -> None:
+def check_slots(source: Source) -> None:
+    if (listed := listed_slots(unfinished(source.path))) is not None and source.shard.peer.node_id and listed != source.shard.slots:
+        raise Failure(f"the snapshot of {source.shard.address} has {slots_text(listed)} instead of {slots_text(source.shard.slots)}")
+
+
+def download(sources: list[Source], seed: Peer, args: argparse.Namespace, progress: Progress) -> None:
     """All at once, because a node ends a snapshot that is not read. Only the moment of the pause must be free of failovers and moves."""
     def fetch(source: Source) -> None:
         with open(unfinished(source.path), "wb") as file:
@@ -117,7 +123,7 @@ def download(sources: list[Source], args: argparse.Namespace, progress: Progress
     with ThreadPoolExecutor(len(sources)) as pool:
         try:
             pending = {pool.submit(fetch, source) for source in sources}
-            check_unchanged([source.shard for source in sources], args)
+            check_unchanged([source.shard for source in sources], seed, args)
             while pending:
                 progress.show(f"Saving: {size(sum(source.snapshot.size for source in sources))}, {len(sources) - len(pending)} of {len(sources)} files done")
                 done, pending = wait(pending, POLL_S, FIRST_EXCEPTION)
@@ -153,26 +159,30 @@ def new_files(folder: Path, count: int) -> Iterator[list[Path]]:
 
 
 def save(args: argparse.Namespace, progress: Progress) -> str:
-    await_idle([shard for shard in find_shards(args) if shard.slots], args, progress)
-    shards = [shard for shard in find_shards(args) if shard.slots]  # the wait may have been long
+    seed = find_seed(args)
+    await_idle([shard for shard in find_shards(seed, args) if shard.slots], args, progress)
+    shards = [shard for shard in find_shards(seed, args) if shard.slots]  # the wait may have been long
     if not shards:
         raise Failure("no node has slots")
+    warnings = check_serving(shards, args)
     with new_files(args.folder, len(shards)) as paths, contextlib.ExitStack() as cleanup:
         sources = [Source(shard, path, args, cleanup) for shard, path in zip(shards, paths)]
         instant = time.time()
         if len(sources) > 1:
             note = f"Writes paused for {begin_at_one_instant(sources, args.max_pause) * 1000:.1f} ms."
-            download(sources, args, progress)
+            download(sources, seed, args, progress)
             for source in sources:
                 check_instant(source)
         else:
             note = "One shard needs no pause."
             sources[0].before = sources[0].control.info("keyspace")
             sources[0].snapshot.request()
-            download(sources, args, progress)
+            download(sources, seed, args, progress)
+        for source in sources:
+            check_slots(source)
         files = {source.shard.address: RdbFile(source.path, source.shard.slots, sorted(key_counts(source.before)),
                                                source.snapshot.size, source.snapshot.crc32) for source in sources}
         finish_backup(args.folder, files, instant)
     keys = sum(sum(key_counts(source.before).values()) for source in sources)
     saved = f"Saved {keys_text(keys)} of {counted(len(files), 'shard')} in {args.folder} ({size(sum(file.size for file in files.values()))}). {note}"
-    return "\n".join([*coverage_warnings(list(files.values())), saved])
+    return "\n".join([*warnings, *coverage_warnings(list(files.values())), saved])

@@ -2,16 +2,17 @@
 from __future__ import annotations
 
 import argparse
+import collections
 import contextlib
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 from pollis_backup.report import Failure, slots_text
 from pollis_client import encode
-from pollis_tool import SLOT_COUNT, Member, Refusal, checked, connect, explain, read_members
+from pollis_tool import SLOT_COUNT, Member, Peer, Refusal, checked, connect, explain, read_members
 
 ALL_SLOTS = frozenset(range(SLOT_COUNT))
 THREADS_MAX = 64
@@ -27,12 +28,12 @@ def parse_info(text: str) -> Info:
 class Link:
     """A connection whose failures name the node."""
 
-    def __init__(self, address: str, args: argparse.Namespace) -> None:
-        self.address, self.args = address, args
+    def __init__(self, peer: Peer, args: argparse.Namespace) -> None:
+        self.address, self.args = peer.name, args
         self.unanswered = 0
         self.cleanup = contextlib.ExitStack()
         with self.blamed():
-            self.client = self.cleanup.enter_context(connect(address, args))
+            self.client = self.cleanup.enter_context(connect(peer, args))
 
     def __enter__(self) -> Link:
         return self
@@ -75,10 +76,16 @@ class Link:
 @dataclass(frozen=True)
 class Shard:
     """A primary, as it describes itself. Outside a cluster, the server has all slots."""
-    address: str
+    peer: Peer
     slots: frozenset[int]
     epoch: int
     run_id: str
+    replicas: int = field(default=0, compare=False)  # as the seed lists them
+    followers: int = field(default=0, compare=False)  # the members that have answered, and call it their primary
+
+    @property
+    def address(self) -> str:
+        return self.peer.name
 
 
 def slots_in(ranges: Iterable[tuple[int, int]]) -> frozenset[int]:
@@ -95,55 +102,62 @@ def members_of(link: Link) -> list[Member]:
         return read_members(link.client, bool(link.args.tls))
 
 
-def ask_member(member: Member, args: argparse.Namespace) -> Shard | None:
-    """Returns None for a replica. A member without slots may be down, but one that answers may have just taken some."""
+def find_seed(args: argparse.Namespace) -> Peer:
+    """Returns the server that answers at args.node now. All later connections check that they have the same one."""
+    with Link(Peer((args.node,)), args) as link:
+        info = link.info()
+        if info.get("cluster_enabled") != "1":
+            return Peer((args.node,), run_id=info.get("run_id"))
+        return next(member for member in members_of(link) if "myself" in member.flags).peer(args.node)
+
+
+def ask_member(member: Member, peer: Peer, args: argparse.Namespace) -> tuple[Member, str] | None:
+    """Returns its own description and its run ID. A member without slots may be down, but one that answers may have just taken some."""
     if not member.slots:
-        if member.needs_tls or {"fail", "fail?"} & set(member.flags):
-            return None
         args = argparse.Namespace(**{**vars(args), "timeout": min(args.timeout, REPLICA_TIMEOUT_S)})
-    elif member.needs_tls:
-        raise Failure(f"{member.address} has only a TLS port: use --tls")
     try:
-        with Link(member.address, args) as link:
+        if member.needs_tls and "myself" not in member.flags:
+            raise Failure(f"{member.address} has only a TLS port: use --tls")
+        with Link(peer, args) as link:
             itself = next(other for other in members_of(link) if "myself" in other.flags)
             run_id = link.info("server")["run_id"]
-        if itself.id != member.id:
-            raise Failure(f"{member.address}: another node answers at this address")
     except Failure:
         if member.slots:
             raise
         return None
-    if "master" not in itself.flags:
-        return None
-    if itself.open_slots:
-        raise Failure(f"{member.address} is moving {slots_text(frozenset(itself.open_slots))} key by key. "
+    if itself.open_slots and "master" in itself.flags:
+        raise Failure(f"{peer.name} is moving {slots_text(frozenset(itself.open_slots))} key by key. "
                       "Wait for the reshard. If none is running, follow the remedy of pollis-status")
-    return Shard(member.address, slots_in(itself.slots), itself.epoch, run_id)
+    return itself, run_id
 
 
-def find_shards(args: argparse.Namespace) -> list[Shard]:
-    """Returns the primaries, also those without slots. Fails unless each claims the slots that args.node lists for it."""
-    with Link(args.node, args) as seed:
-        info = seed.info("server", "cluster")
-        if info.get("cluster_enabled") != "1":
-            return [Shard(args.node, ALL_SLOTS, 0, info.get("run_id", ""))]
-        members = members_of(seed)
-    for member in members:
-        if "myself" in member.flags:
-            member.address = args.node
+def find_shards(seed: Peer, args: argparse.Namespace) -> list[Shard]:
+    """Returns the primaries, also those without slots. Fails unless each claims the slots that the seed lists for it."""
+    with Link(seed, args) as link:
+        if seed.node_id is None:
+            return [Shard(seed, ALL_SLOTS, 0, seed.run_id or "")]
+        members = members_of(link)
+    peers = [seed if "myself" in member.flags else member.peer(args.node) for member in members]
     with ThreadPoolExecutor(THREADS_MAX) as pool:
-        answers = list(pool.map(lambda member: ask_member(member, args), members))
-    for member, shard in zip(members, answers):
-        if disputed := slots_in(member.slots) ^ (shard.slots if shard else frozenset()):
-            raise Failure(f"{args.node} and {member.address} disagree about {slots_text(disputed)}, as during a failover or a move")
-    return sorted(filter(None, answers), key=lambda shard: min(shard.slots, default=SLOT_COUNT))
+        answers = list(pool.map(lambda member, peer: ask_member(member, peer, args), members, peers))
+    replicas = collections.Counter(member.primary for member in members)
+    followers = collections.Counter(itself.primary for itself, _ in filter(None, answers))
+    shards = []
+    for member, peer, answer in zip(members, peers, answers):
+        slots: frozenset[int] = frozenset()
+        if answer and "master" in answer[0].flags:
+            slots = slots_in(answer[0].slots)
+            shards.append(Shard(peer, slots, answer[0].epoch, answer[1], replicas[member.id], followers[member.id]))
+        if disputed := slots_in(member.slots) ^ slots:
+            raise Failure(f"{seed.name} and {peer.name} disagree about {slots_text(disputed)}, as during a failover or a move")
+    return sorted(shards, key=lambda shard: min(shard.slots, default=SLOT_COUNT))
 
 
-def check_unchanged(shards: list[Shard], args: argparse.Namespace) -> None:
+def check_unchanged(shards: list[Shard], seed: Peer, args: argparse.Namespace) -> None:
     """Fails if a shard with slots has had a failover, a move or a restart since find_shards()."""
-    present = {shard.address: shard for shard in find_shards(args)}
+    present = {shard.peer: shard for shard in find_shards(seed, args)}
     for shard in shards:
-        now = present.get(shard.address)
+        now = present.get(shard.peer)
         if not shard.slots or now == shard:
             continue
         if now is None:

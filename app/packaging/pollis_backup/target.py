@@ -42,13 +42,12 @@ class Target:
         self.shard, self.args = shard, args
         with self.connect() as link:
             self.info = link.info()
-            is_direct = not args.tls and "/" not in shard.address
-            self.host, self.port, *_ = link.client.socket.getpeername() if is_direct else cleanup.enter_context(relay(shard.address, args))
+        self.host, self.port = cleanup.enter_context(relay(shard.peer, args))
         self.key_count = sum(key_counts(self.info).values())
         self.evicts = bool(int(self.info.get("maxmemory", 0))) and self.info["maxmemory_policy"] != "noeviction"
 
     def connect(self) -> Link:
-        return Link(self.shard.address, self.args)
+        return Link(self.shard.peer, self.args)
 
     def ask(self, *words: str | bytes) -> None:
         with self.connect() as link:
@@ -61,9 +60,7 @@ class Target:
             return [key for key in keys if link.receive() == ":0"]
 
     def migrate_command(self, database: int, keys: list[bytes]) -> list[str | bytes]:
-        user, password = self.args.user, self.args.password
-        login = ["AUTH2", user or "default", password or ""] if user or password else []
-        return ["MIGRATE", self.host, str(self.port), "", str(database), str(int(self.args.timeout * 1000) + 1), "COPY", "REPLACE", *login, "KEYS", *keys]
+        return ["MIGRATE", self.host, str(self.port), "", str(database), str(int(self.args.timeout * 1000) + 1), "COPY", "REPLACE", "KEYS", *keys]
 
     def room(self) -> int:
         """Returns the bytes that it can take now without evicting a key."""

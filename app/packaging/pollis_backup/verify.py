@@ -1,13 +1,26 @@
-"""pollis-backup verify: checks the checksums, and loads each file."""
+"""pollis-backup verify: checks the checksums, loads each file, and compares its slots with the manifest."""
 from __future__ import annotations
 
 import argparse
+from collections.abc import Iterator
 
-from pollis_backup.contents import examine
-from pollis_backup.files import RdbFile, open_backup, unread_input
+from pollis_backup.contents import Contents, examine
+from pollis_backup.files import RdbFile, listed_slots, open_backup, unread_input
 from pollis_backup.report import Progress, keys_text, refuse, slots_text
 from pollis_backup.shards import ALL_SLOTS
 from pollis_tool import counted, size
+
+
+def faults(contents: Contents) -> Iterator[str]:
+    """Yields why a file that loads is not what it stands for. One of Redis or Valkey shows its shard only by its keys."""
+    file = contents.file
+    yield from unread_input(file)
+    if file.is_plain or file.slots is None:
+        return
+    listed = listed_slots(file.path)
+    if listed not in (None, file.slots) or (listed is None and contents.key_counts and not contents.restored_slots()):
+        yield (f"{file.path} is of another shard: it has {slots_text(frozenset(contents.key_counts) if listed is None else listed)}, "
+               f"and the manifest names {slots_text(file.slots)}.")
 
 
 def coverage_warnings(files: list[RdbFile]) -> list[str]:
@@ -28,7 +41,7 @@ def verify(args: argparse.Namespace, progress: Progress) -> str:
     lines, objections = [], []
     for file in files:
         contents = examine(file, progress)
-        objections += list(unread_input(file))
+        objections += list(faults(contents))
         lines.append(f"{file.path}: {keys_text(sum(contents.key_counts.values()))}, {size(file.size)}, "
                      + ("no list of slots" if file.slots is None else slots_text(file.slots)))
     refuse(objections, "A restore would be incomplete.")

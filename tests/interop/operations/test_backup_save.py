@@ -93,7 +93,8 @@ def test_a_failover_or_a_move_spoils_a_backup():
         text = spoiled(lab, b"UNPAUSE", fail_over)
         assert "there was a failover" in text or f"{lab.endpoint(2)}: " in text or f"{lab.endpoint(2)} did not stay paused" in text
         lab.kill(2)
-        assert "of 2 shards" in tool("save", *PATIENT, lab.endpoint(1), "without-a-replica")
+        text = tool("save", *PATIENT, lab.endpoint(1), "without-a-replica")
+        assert "of 2 shards" in text and f"Warning: no replica of {lab.endpoint(3)} has answered" in text
         lab.kill(3)
         assert lab.endpoint(3) in tool("save", "--timeout", 2, lab.endpoint(1), "backup", status=1)
 
@@ -139,7 +140,7 @@ def test_another_snapshot_or_pause_is_awaited():
         lab.ask(2, "CLIENT", "UNPAUSE")
         lab.ask(1, "MSET", *(f"{tag_in(0, 99)}{n}" for n in range(2000)))
         lab.ask(1, "CONFIG", "SET", "rdb-key-save-delay", 500000)
-        assert "expired before the snapshot of 127.0.0.1" in spoiled(lab, b"PAUSE", lambda: lab.ask(1, "BGSAVE"), "--max-pause", "3")
+        assert f"expired before the snapshot of {lab.endpoint(1)}" in spoiled(lab, b"PAUSE", lambda: lab.ask(1, "BGSAVE"), "--max-pause", "3")
         process = start_tool("save", *PATIENT, lab.endpoint(1), "backup")
         assert process.stdout.readline() == f"Waiting: {lab.endpoint(1)} is making another snapshot\n"
         assert not is_paused(lab, 1)
