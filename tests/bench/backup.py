@@ -6,6 +6,8 @@
            is timed with a new replica for each shard: in turn, as the tool takes the files, and all at
            once. The memory is the peak of the tool or of a temporary node, beside the largest
            used_memory of a shard.
+  members  The time in which a backup finds and checks the shards of --members mock nodes, beside that
+           of pollis-status.
 
 The values are random strings of --value-size bytes. All servers use the kernel's sockets.
 
@@ -19,13 +21,14 @@ import os
 import re
 import shutil
 import statistics
+import subprocess
 import tempfile
 import time
 from typing import NamedTuple
 
-from lab import Cluster, Connection, Who, check, fields, stock, wait_until
+from lab import ROOT, Cluster, Connection, Who, check, fields, stock, wait_until
 from lab.background import running
-from lab.backup import TOOL_S, Counters, even_ranges, start_tool, tool
+from lab.backup import TOOL_S, Counters, MockMembers, even_ranges, start_tool, tool
 from lab.measure.header import print_header, say_verdict
 from lab.migration import OPTIONS, VALKEY, tag_in
 
@@ -36,6 +39,7 @@ PAUSE_GROWTH_MAX = 2
 LINEAR_SLACK = 1.25
 MEMORY_SLACK = 1.25
 SYNCS_MAX = 3
+STATUS_RUNS_MAX = 10
 
 
 class Restored(NamedTuple):
@@ -93,11 +97,22 @@ def measure_restore(keys: int) -> Restored:
         return Restored(seconds, in_turn, at_once, usage.ru_maxrss * 1024 / 1e6, shard / 1e6)
 
 
+def measure_members(count: int) -> tuple[float, float]:
+    """Returns the seconds of pollis-backup and of pollis-status. The backup stops at its folder, which is not empty."""
+    with MockMembers(count) as mocks, tempfile.TemporaryDirectory() as folder, tempfile.NamedTemporaryFile(dir=folder):
+        began = time.monotonic()
+        check("is not empty" in tool("save", mocks.endpoints[0], folder, status=1), "the backup has found its shards")
+        between = time.monotonic()
+        subprocess.run([f"{ROOT}/app/packaging/monitoring/pollis-status", "--timeout", "60", mocks.endpoints[0]], check=True, stdout=subprocess.DEVNULL)
+        return between - began, time.monotonic() - between
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--megabytes", type=int, default=1000, help="of the values (1000)")
     parser.add_argument("--value-size", type=int, default=1000, help="in bytes (1000)")
     parser.add_argument("--rounds", type=int, default=5, help="backups of each cluster (5)")
+    parser.add_argument("--members", type=int, default=1000, help="mock nodes (1000)")
     options = parser.parse_args()
     os.environ["POLLIS_SHAPE"] = "kernel"
     print_header(stock.find(VALKEY).server)
@@ -113,10 +128,12 @@ def main() -> int:
             print(f"{megabytes:6}{keys:10}{pause:11.1f}{valkey:8.1f}{run.seconds:12.2f}{run.sync_seconds:11.2f}"
                   f"{run.parallel_sync_seconds:9.2f}{run.peak_mb:12.0f}{run.shard_mb:9.0f}", flush=True)
     (small_pause, _, small), (pause, valkey, large) = rows
-    print()
+    finding, status = measure_members(options.members)
+    print(f"\n{options.members} mock nodes: the backup finds its shards in {finding:.2f} s, and pollis-status takes {status:.2f} s\n")
     ratios = [("the pause, to Valkey's", pause / valkey, 1), ("the pause, to that with a tenth", pause / small_pause, PAUSE_GROWTH_MAX),
               ("the restore, to that of a tenth", large.seconds / small.seconds, 10 * LINEAR_SLACK),
               ("its memory, to a shard's", large.peak_mb / large.shard_mb, MEMORY_SLACK),
-              ("the restore, to the full syncs in turn", large.seconds / large.sync_seconds, SYNCS_MAX)]
+              ("the restore, to the full syncs in turn", large.seconds / large.sync_seconds, SYNCS_MAX),
+              ("finding the shards, to pollis-status", finding / status, STATUS_RUNS_MAX)]
     verdicts = [say_verdict(ratio <= most, f"{what}: {ratio:.2f}; wanted: at most {most:g}") for what, ratio, most in ratios]
     return 0 if all(verdicts) else 2

@@ -1,16 +1,19 @@
 """Runs pollis-backup, and interferes with it at chosen moments."""
 from __future__ import annotations
 
+import collections
 import contextlib
 import itertools
 import os
+import resource
 import select
+import selectors
 import socket
 import socketserver
 import subprocess
 import threading
 from collections.abc import Callable, Iterator, Sequence
-from typing import Any
+from typing import Any, Self
 
 from lab.background import Background
 from lab.cluster import Cluster
@@ -109,3 +112,64 @@ def tripwire(address: tuple[str, int], word: bytes, action: Callable[[], object]
     with proxy(lambda: address, watch) as endpoint:
         yield endpoint
     check(acted.wait(WAIT_S), f"the action at {word!r} has run")
+
+
+class MockMembers:
+    """A healthy cluster of primaries with one replica each, on ports of 127.0.0.1. One thread answers what the tools ask about it."""
+
+    def __init__(self, count: int) -> None:
+        resource.setrlimit(resource.RLIMIT_NOFILE, resource.getrlimit(resource.RLIMIT_NOFILE)[1:] * 2)
+        self.selector = selectors.DefaultSelector()
+        self.listeners = [socket.create_server(("127.0.0.1", 0)) for _ in range(count)]
+        self.endpoints = ["{}:{}".format(*listener.getsockname()) for listener in self.listeners]
+        self.ids = [f"{number + 1:08x}" * 5 for number in range(count)]
+        self.requests: collections.Counter[str] = collections.Counter()
+        self.shard_count = shards = count // 2
+        rows = [f"master - 0 0 {number + 1} connected {first}-{last}" for number, (first, last) in enumerate(even_ranges(range(shards)).values())]
+        rows += [f"slave {self.ids[number]} 0 0 {number + 1} connected" for number in range(shards)]
+        self.nodes = "".join(f"{self.ids[number]} {self.endpoints[number]}@1 {row}\n" for number, row in enumerate(rows)).encode()
+        self.shards = self.encoded([["slots", [], "nodes", [["id", self.ids[number], "port", self.endpoints[number].split(":")[1], "ip", "127.0.0.1"]
+                                                            for number in (shard, shard + shards)]] for shard in range(shards)])
+        self.thread, self.is_running = threading.Thread(target=self.serve), True
+
+    def __enter__(self) -> Self:
+        for number, listener in enumerate(self.listeners):
+            self.selector.register(listener, selectors.EVENT_READ, (number, listener))
+        self.thread.start()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.is_running = False
+        self.thread.join()
+        for key in self.selector.get_map().values():
+            key.data[1].close()
+        self.selector.close()
+
+    def encoded(self, value: Any) -> bytes:
+        if isinstance(value, list):
+            return b"*%d\r\n" % len(value) + b"".join(map(self.encoded, value))
+        return b"$%d\r\n%s\r\n" % (len(value), os.fsencode(value))
+
+    def reply(self, number: int, command: str) -> bytes:
+        self.requests[command] += 1
+        start = f"{self.ids[number]} {self.endpoints[number]}@1 ".encode()
+        if command == "CLUSTER SHARDS":
+            return self.shards
+        if command == "CLUSTER NODES":
+            return self.encoded(self.nodes.replace(start, start + b"myself,", 1))
+        info = f"run_id:{self.ids[number]}\r\nrole:{'master' if number < self.shard_count else 'slave'}\r\ncluster_enabled:1\r\n"
+        return self.encoded({"CLUSTER MYID": self.ids[number], "CLUSTER INFO": "cluster_state:ok\r\n"}.get(command, info if "INFO" in command else []))
+
+    def serve(self) -> None:
+        """The tools send these requests one at a time, so each is one segment."""
+        while self.is_running:
+            for key, _ in self.selector.select(0.05):
+                number, end = key.data
+                if end is self.listeners[number]:
+                    connection = end.accept()[0]
+                    self.selector.register(connection, selectors.EVENT_READ, (number, connection))
+                elif request := end.recv(65536):
+                    end.sendall(self.reply(number, " ".join(request.decode().split("\r\n")[2:5:2])))
+                else:
+                    self.selector.unregister(end)
+                    end.close()

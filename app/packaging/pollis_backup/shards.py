@@ -12,7 +12,7 @@ from typing import Any
 
 from pollis_backup.report import Failure, slots_text
 from pollis_client import encode
-from pollis_tool import SLOT_COUNT, Member, Peer, Refusal, checked, connect, explain, read_members
+from pollis_tool import SLOT_COUNT, Member, Peer, Refusal, checked, connect, explain, member_of, own_row, read_members
 
 ALL_SLOTS = frozenset(range(SLOT_COUNT))
 THREADS_MAX = 64
@@ -118,8 +118,8 @@ def ask_member(member: Member, peer: Peer, args: argparse.Namespace) -> tuple[Me
     try:
         if member.needs_tls and "myself" not in member.flags:
             raise Failure(f"{member.address} has only a TLS port: use --tls")
-        with Link(peer, args) as link:
-            itself = next(other for other in members_of(link) if "myself" in other.flags)
+        with Link(peer, args) as link, link.blamed():
+            itself = member_of(own_row(link.client), {}, False)
             run_id = link.info("server")["run_id"]
     except Failure:
         if member.slots:

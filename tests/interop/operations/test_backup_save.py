@@ -9,7 +9,7 @@ import pytest
 
 from lab import ROOT, Cluster, Connection, RedisServer, fields, run, wait_until
 from lab.background import running
-from lab.backup import TOOL, Counters, even_ranges, outcome, start_tool, tool, tripwire
+from lab.backup import TOOL, Counters, MockMembers, even_ranges, outcome, start_tool, tool, tripwire
 from lab.migration import OPTIONS, VALKEY, move, node_id, tag_in
 
 PATIENT = ("--max-pause", "40")
@@ -211,6 +211,16 @@ def test_a_full_disk_fails_the_backup():
         lab.ask(1, "SET", tag_in(0, 99), os.urandom(1 << 20))
         script = f"mount -t tmpfs -o size=64k none small; {TOOL} save --max-pause 40 {lab.endpoint(1)} small/backup; echo status $?; ls small"
         assert lab.tool("unshare", "--mount", "sh", "-c", script).endswith("No space left on device\nstatus 1\n")
+
+
+def test_only_the_seed_is_asked_for_the_list_of_all_shards():
+    pathlib.Path("other").touch()
+    counts = []
+    for members in 6, 60:
+        with MockMembers(members) as mocks:
+            assert "is not empty" in tool("save", mocks.endpoints[0], ".", status=1), "it has found and checked the shards"
+            counts.append(mocks.requests["CLUSTER SHARDS"])
+    assert counts[0] == counts[1]
 
 
 def flip(path, at):
