@@ -8,7 +8,8 @@ import time
 
 import pytest
 
-from lab import ROOT, Cluster, fields, keeper, wait_until
+from lab import ROOT, Cluster, Connection, Refusal, fields, keeper, wait_until
+from lab.localhost import Localhost
 from lab.network import Bridge6
 from lab.tls import Certificates
 
@@ -83,7 +84,7 @@ def test_zones_lag_memory_and_a_watch_that_outlives_its_node():
         memory = fields(lab.text(2, "INFO", "memory"))
         lab.ask(2, "CONFIG", "SET", "maxmemory", (int(memory["used_memory"]) - int(memory["mem_not_counted_for_evict"])) * 105 // 100)
         lab.ask(3, "SET", "a", "x" * (17 << 20))
-        report = await_report(1, "zone_quorum shard_needs_zone memory_low replica_behind", seed)
+        report = await_report(1, "zone_quorum shard_needs_zone memory_low replica_behind replica_paused", seed)
         assert report["shards"][2]["nodes"][1]["lag_bytes"] > 17 << 20
         text = shown(seed)
         assert "Zone b: primary for 2 shards" in text and "slots 0-5460 need zone b" in text
@@ -101,6 +102,77 @@ def test_a_stock_primary_that_refuses_writes_or_has_an_open_slot():
         await_report(1, "few_primaries no_replica slots_open", lab.endpoint("r1"))
         lab.ask("r2", "CONFIG", "SET", "maxmemory", 1, "min-replicas-to-write", 1)
         await_report(2, "few_primaries no_replica slots_open memory_full memory_low too_few_replicas", lab.endpoint("r1"))
+
+
+def subjects(report):
+    return {risk["name"]: " ".join(risk["subjects"]) for risk in report["risks"]}
+
+
+def test_machines_count_without_zones():
+    """The stock servers share one IP address."""
+    with Cluster(3, stock=3, version="valkey-9.1", options=PATIENT) as lab:
+        lab.form(dict(zip((1, "r1", "r2"), THIRDS)), {"r3": 1, 2: "r1", 3: "r2"})
+        assert subjects(await_report(1, "host_quorum", lab.endpoint(1))) == {"host_quorum": f"{lab.address('r1')[0]} has 2 of 3"}
+        lab.ask(3, "CLUSTER", "FAILOVER", "TAKEOVER")
+        await_report(0, "", lab.endpoint(1))
+
+
+def test_a_node_is_judged_in_the_role_that_a_failover_would_give_it():
+    with Cluster(1, stock=1, version="valkey-9.1", options=PATIENT) as lab:
+        lab.form({"r1": (0, 16383)}, {1: "r1"})
+
+        def shows(risks, code=1):
+            return subjects(await_report(code, f"few_primaries {risks}", lab.endpoint(1)))
+
+        def on_both(*words):
+            for who in lab.everybody():
+                lab.ask(who, *words)
+
+        on_both("ACL", "SETUSER", "copier", "on", ">old", "+@all")
+        on_both("CONFIG", "SET", "masteruser", "copier", "masterauth", "old")
+        shows("")
+        lab.ask(1, "ACL", "SETUSER", "copier", "resetpass", ">new")
+        lab.ask("r1", "ACL", "SETUSER", "shop", "on", ">secret")
+        found = shows("users_differ login_would_fail")
+        assert found["users_differ"].endswith(": copier, shop") and found["login_would_fail"] == f"{lab.endpoint('r1')} at {lab.endpoint(1)}"
+        lab.ask(1, "ACL", "SETUSER", "shop", "on", ">secret")
+        on_both("ACL", "SETUSER", "copier", ">old", ">new")
+
+        lab.ask("r1", "SETRANGE", "large", 12 << 20, "x")
+        lab.ask(1, "CONFIG", "SET", "maxmemory", "6mb", "maxmemory-policy", "allkeys-lru")
+        assert shows("memory_low")["memory_low"].startswith(lab.endpoint(1))
+        lab.ask(1, "CONFIG", "SET", "maxmemory", 0)
+
+        on_both("CLIENT", "PAUSE", 600000, "WRITE")
+        shows("primary_paused replica_paused", 2)
+        on_both("CLIENT", "UNPAUSE")
+        shows("")
+
+
+def test_the_databases_of_a_shard_are_compared():
+    with Cluster(0, stock=2, version="valkey-9.1", options=PATIENT,
+                 own_options=lambda who: ["--cluster-databases", "16"] if who == "r1" else []) as lab:
+        lab.form({"r1": (0, 16383)}, {"r2": "r1"})
+        found = subjects(await_report(1, "few_primaries databases_differ", lab.endpoint("r1")))
+        assert found["databases_differ"] == f"{lab.endpoint('r1')} has 16, {lab.endpoint('r2')} has 1"
+
+
+@pytest.mark.long
+def test_a_synchronous_shard_with_one_replica_or_two_members_on_one_machine():
+    with Localhost() as one, Localhost(ip="127.0.0.2") as other:
+        members = {7001: one, 7002: other, 7003: other}
+        for port, host in members.items():
+            host.member(port, "--sync-replication", "yes", "--bind", host.ip, "--cluster-announce-ip", host.ip)
+
+        def ask(port, *words):
+            with Connection((members[port].ip, port), 30) as node:
+                return node.call(*words)
+
+        ask(7001, "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+        for port, risk in (7002, "no_arbiter"), (7003, "shard_needs_host"):
+            ask(port, "CLUSTER", "MEET", one.ip, 7001)
+            wait_until(lambda: ask(port, "CLUSTER", "REPLICATE", ask(7001, "CLUSTER", "MYID")), "it knows the primary", 60, tolerate=(Refusal,))
+            await_report(1, risk, f"{one.ip}:7001")
 
 
 def test_a_node_whose_keepers_have_ended_is_at_risk():
@@ -123,6 +195,7 @@ def test_passwords_tls_and_a_unix_socket():
         seed, usual = f"{lab.address(1)[0]}:6390", "few_primaries certificate_expires"
         for node in seed, path:
             report = await_report(1, usual, *tls, "--user", "viewer", node, REDISCLI_AUTH="view")
+            assert [note["name"] for note in report["notes"]] == ["not_compared"]
             assert [member["address"][-5:] for member in report["shards"][0]["nodes"]] == [":6390"] * 2
         await_report(1, f"{usual} not_inspected", *tls, "-a", "secret-1", seed)
         for words, reason in ((tls, "needs a password"), ([*tls, "-a", "wrong"], "WRONGPASS"), ([], "need --tls"),
