@@ -118,12 +118,22 @@ class Restore:
         self.guarded = {target for target in targets if target.evicts and args.merge and not args.force}
         self.sent = self.left_out = 0
         self.refused = Refused()
+        self.function_errors: list[str] = []
+
+    def copy_functions(self, payload: bytes) -> None:
+        """Only loading a library shows whether a server can run it. One that it cannot run must not cost the keys."""
+        for target in self.targets:
+            try:
+                target.ask("FUNCTION", "RESTORE", payload, "REPLACE")
+            except Failure as error:
+                if not isinstance(error.__cause__, Refusal):
+                    raise
+                self.function_errors.append(f"functions could not be restored: {error}")
 
     def copy_file(self, file: RdbFile, label: str) -> None:
         with load(file.path, self.progress) as loader:
             if functions := loader.functions():
-                for target in self.targets:
-                    target.ask("FUNCTION", "RESTORE", functions, "REPLACE")
+                self.copy_functions(functions)
             seen, total = 0, sum(loader.key_counts.values())
             for database in loader.key_counts:
                 sender = Sender(loader, database, self.refused)
@@ -214,6 +224,5 @@ def restore(args: argparse.Namespace, progress: Progress) -> str:
     owners = counted(sum(bool(shard.slots) for shard in shards), "shard")
     summary = "\n".join([*coverage_warnings(files), *notes,
                          f"Restored {keys_text(job.sent - job.refused.count)} from {counted(len(files), 'file')} into {owners}."])
-    if job.refused.count:
-        raise Failure(f"{job.refused.text()}\n{summary}")
+    refuse(job.function_errors + ([job.refused.text()] if job.refused.count else []), summary)
     return summary

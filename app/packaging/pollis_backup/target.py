@@ -43,6 +43,7 @@ class Target:
         with self.connect() as link:
             self.info = link.info()
         self.host, self.port = cleanup.enter_context(relay(shard.peer, args))
+        self.awaits_flush: bool = args.flush
         self.key_count = sum(key_counts(self.info).values())
         self.evicts = bool(int(self.info.get("maxmemory", 0))) and self.info["maxmemory_policy"] != "noeviction"
 
@@ -74,6 +75,7 @@ class Target:
             self.ask("FLUSHALL", "SYNC")
         if self.has_functions():
             self.ask("FUNCTION", "FLUSH")
+        self.awaits_flush = False
 
     def has_functions(self) -> bool:
         return self.info.get("number_of_libraries") != "0"
@@ -96,10 +98,10 @@ class Target:
                 raise Failure(f"{self.shard.address} reports that the cluster is down")
 
     def attempt(self, link: Link, name: str, *words: str | bytes, harmless: tuple[bytes, ...] = ()) -> None:
-        """harmless: the beginnings of errors that come only after all checks that matter. A flush will end a lack of memory."""
+        """harmless: the beginnings of errors that come only after all checks that matter. A coming flush will end a lack of memory."""
         with link.blamed():
             reply = link.client.ask(*name.split(), *words)
-            if not (isinstance(reply, bytes) and reply.startswith(harmless + (b"-OOM",) * self.args.flush)):
+            if not (isinstance(reply, bytes) and reply.startswith(harmless + (b"-OOM",) * self.awaits_flush)):
                 try:
                     checked(reply, name)
                 except Refusal as error:

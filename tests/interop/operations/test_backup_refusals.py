@@ -108,6 +108,12 @@ def test_a_merge_goes_on_after_a_key_that_the_user_may_not_write():
         assert r"'other\x1b' of database 0" in text and "NOPERM" in text and server.dbsize() == 3000
 
 
+def test_a_library_that_the_target_refuses_costs_no_key():
+    saved(["DEBUG", "POPULATE", 100], ["FUNCTION", "LOAD", LIBRARY.replace("redis.", "server.")])
+    with standalone(version="redis-7.0") as (server, _, endpoint):
+        assert "functions could not be restored" in tool("restore", "--flush", endpoint, "backup", status=1) and server.dbsize() == 100
+
+
 def test_a_value_that_the_target_cannot_store_is_found():
     saved(["DEBUG", "POPULATE", 100], ["HSET", "session", "a", 1], ["HPEXPIREAT", "session", LATER_MS, "FIELDS", 1, "a"])
     with standalone(version="redis-7.0") as (server, address, endpoint):
@@ -135,6 +141,9 @@ def test_a_full_node_can_be_flushed():
         server.config_set("maxmemory", "5mb")
         assert "OOM" in refused([address], "--merge", endpoint, BACKUP)
         assert "Restored 40 keys" in tool("restore", "--flush", endpoint, BACKUP)
+        saved(["DEBUG", "POPULATE", 10000, "key", 1000])
+        text = tool("restore", "--flush", "--force", endpoint, "backup", status=1)
+        assert "OOM" in text and "The restore is incomplete" in text, "it does not offer each further key singly"
 
 
 def test_a_merge_stops_before_it_evicts():
