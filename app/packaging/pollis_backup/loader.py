@@ -20,7 +20,7 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
-from pollis_backup.files import CONVERSION
+from pollis_backup.files import CHUNK, CONVERSION
 from pollis_backup.report import Failure, Progress
 from pollis_backup.shards import Link, key_counts
 from pollis_tool import Peer, checked, decode
@@ -33,11 +33,14 @@ DIRECTIVES = {"port": "0", "unixsocket": "socket", "save": "", "databases": "655
               "protected-mode": "no", "loglevel": "warning"}
 LOCAL = argparse.Namespace(timeout=None, tls=None, user=None, password=None)
 MEASURES = struct.Struct("<QQH")  # the size of a key's DUMP, its memory, and the RDB version that it needs
+SCRIPT_VALUE_MAX = 64 << 10  # a script has little memory, so it leaves larger values to measure_large()
+FOOTER_SIZE = 10  # of a DUMP: the version, and a checksum
 MEASURING_SCAN = """
 local page, measures = redis.call('SCAN', ARGV[1], 'COUNT', ARGV[2]), {}
 for i, key in ipairs(page[2]) do
-    local dump = redis.call('DUMP', key) or string.rep('\\0', 10)
-    measures[i] = struct.pack('<I8I8', #dump, redis.call('MEMORY', 'USAGE', key) or 0) .. dump:sub(-10, -9)
+    local usage = redis.call('MEMORY', 'USAGE', key) or 0
+    local dump = usage <= tonumber(ARGV[3]) and redis.call('DUMP', key)
+    measures[i] = struct.pack('<I8I8', dump and #dump or 0, usage) .. (dump and dump:sub(-10, -9) or '\\0\\0')
 end
 return {page[1], page[2], table.concat(measures)}
 """
@@ -61,7 +64,8 @@ class Loader:
         read, readline = self.link.client.replies.read, self.link.client.replies.readline
         cursor = "0"
         while True:
-            self.link.send(["EVAL", MEASURING_SCAN, "0", cursor, str(BATCH)] if is_measuring else ["SCAN", cursor, "COUNT", str(BATCH)])
+            self.link.send(["EVAL", MEASURING_SCAN, "0", cursor, str(BATCH), str(SCRIPT_VALUE_MAX)] if is_measuring
+                           else ["SCAN", cursor, "COUNT", str(BATCH)])
             with self.link.blamed():
                 checked(readline().strip(), "SCAN")
                 cursor = self.link.receive()
@@ -77,7 +81,20 @@ class Loader:
 
     def measured_keys(self, database: int) -> Iterator[dict[bytes, tuple[int, ...]]]:
         """Yields batches of keys with their MEASURES."""
-        return (dict(zip(keys, MEASURES.iter_unpack(measures))) for keys, measures in self.scan(database, True))
+        for keys, measures in self.scan(database, True):
+            yield {key: measured if measured[0] else self.measure_large(key, measured[1]) for key, measured in zip(keys, MEASURES.iter_unpack(measures))}
+
+    def measure_large(self, key: bytes, usage: int) -> tuple[int, int, int]:
+        """Reads the DUMP without keeping it."""
+        self.link.send(["DUMP", key])
+        replies = self.link.client.replies
+        with self.link.blamed():
+            size = int(checked(replies.readline().strip(), "DUMP")[1:])
+            if size < 0:  # it has expired
+                return 0, 0, 0
+            for left in range(size - FOOTER_SIZE, 0, -CHUNK):
+                replies.read(min(left, CHUNK))
+            return size, usage, int.from_bytes(replies.read(FOOTER_SIZE + 2)[:2], "little")
 
     def payloads(self, database: int, key: bytes) -> list[bytes]:
         """Returns the key's DUMP in each format for field TTLs, or nothing if it has expired."""

@@ -79,6 +79,17 @@ def test_a_primary_that_refuses_writes_or_large_values_is_found(lab, who):
     assert "Restored 3,001 keys" in tool("restore", "--flush", lab.endpoint(1), "backup")
 
 
+@pytest.mark.long
+def test_a_list_above_the_default_limit_of_an_argument():
+    with standalone("--rdbcompression", "no") as (server, address, endpoint):
+        server.execute_command("DEBUG", "POPULATE", 2000)
+        server.eval("for i = 1, 520 do redis.call('RPUSH', 'large', ARGV[1]) end", 0, bytes(1 << 20))
+        tool("save", endpoint, "backup")
+        assert "of 'large'. Raise its proto-max-bulk-len" in refused([address], "--flush", endpoint, "backup")
+        server.config_set("proto-max-bulk-len", "1gb")
+        assert "Restored 2,001 keys" in tool("restore", "--flush", endpoint, "backup") and server.llen("large") == 520
+
+
 @pytest.mark.parametrize("command, is_needed", [("RESTORE", True), ("FLUSHALL", True), ("FUNCTION", False)])
 def test_a_renamed_command_is_found_if_the_backup_needs_it(command, is_needed):
     with standalone("--rename-command", command, "") as (server, address, endpoint):
@@ -114,8 +125,9 @@ def test_a_library_that_the_target_refuses_costs_no_key():
         assert "functions could not be restored" in tool("restore", "--flush", endpoint, "backup", status=1) and server.dbsize() == 100
 
 
-def test_a_value_that_the_target_cannot_store_is_found():
-    saved(["DEBUG", "POPULATE", 100], ["HSET", "session", "a", 1], ["HPEXPIREAT", "session", LATER_MS, "FIELDS", 1, "a"])
+@pytest.mark.parametrize("size", [1, pytest.param(1 << 20, marks=pytest.mark.long)])
+def test_a_value_that_the_target_cannot_store_is_found(size):
+    saved(["DEBUG", "POPULATE", 100], ["HSET", "session", "a", "x" * size], ["HPEXPIREAT", "session", LATER_MS, "FIELDS", 1, "a"])
     with standalone(version="redis-7.0") as (server, address, endpoint):
         server.set("mine", "value")
         assert "cannot store values like that of 'session'" in refused([address], "--flush", endpoint, "backup")
