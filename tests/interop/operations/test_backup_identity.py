@@ -83,6 +83,7 @@ def test_a_replica_without_its_primary_is_not_saved():
         assert "has lost its primary" in tool("save", endpoint, "backup", status=1)
 
 
+@pytest.mark.long
 def test_a_replaced_primary_is_saved_only_by_force():
     """The tool runs on the old primary's machine, which reaches no other."""
     path = os.path.abspath("socket")
@@ -142,6 +143,7 @@ def swap_files(folder):
     path.write_text(json.dumps(manifest))
 
 
+@pytest.mark.long
 def test_a_file_of_another_shard_is_found():
     shutil.copytree(GOLDEN, "pollis")
     with Cluster(0, stock=2, version=VALKEY, options=OPTIONS) as lab:

@@ -135,6 +135,7 @@ def test_a_value_that_the_target_cannot_store_is_found(size):
         assert "Restored 101 keys" in tool("restore", endpoint, "backup")
 
 
+@pytest.mark.long
 def test_a_lack_of_memory_is_found(lab):
     saved(["DEBUG", "POPULATE", 1600, "key", 10000])
     for who in 1, "r1":
@@ -147,6 +148,7 @@ def test_a_lack_of_memory_is_found(lab):
         assert "Restored 1,600 keys" in tool("restore", option, lab.endpoint(1), "backup")
 
 
+@pytest.mark.long
 def test_a_full_node_can_be_flushed():
     with standalone() as (server, address, endpoint):
         server.execute_command("DEBUG", "POPULATE", 10000, "mine", 1000)
