@@ -97,7 +97,7 @@ def library_programs() -> dict[str, list[str]]:
 class Stage:
     """The cluster of one row."""
 
-    def __init__(self, name: str, folder: str, build: str) -> None:
+    def __init__(self, name: str, folder: str, build: str = BUILD) -> None:
         self.name, self.row = name, ROWS[name]
         self.certificates = Certificates(folder) if name == "tls" else None
         nodes = self.row.members + self.row.voters
@@ -254,7 +254,7 @@ def serve_rounds(name: str, build: str, pipe: Pipe) -> None:
 class Runner:
     """The parent's end of serve_rounds(). After a failure the next round gets a new cluster."""
 
-    def __init__(self, name: str, build: str) -> None:
+    def __init__(self, name: str, build: str = BUILD) -> None:
         self.name, self.build = name, build
         self.results: list[Any] = []
         self.failures: list[str] = []
