@@ -149,6 +149,18 @@ def test_a_node_is_judged_in_the_role_that_a_failover_would_give_it():
         shows("")
 
 
+def test_a_member_without_the_password_of_the_others():
+    with Cluster(2, options=PATIENT) as lab:
+        lab.form({1: (0, 99), 2: (100, 16383)}, {})
+        usual = "few_primaries no_replica"
+        await_report(1, usual, lab.endpoint(1))
+        for who in lab.everybody():
+            lab.ask(who, "ACL", "SETUSER", "admin", "on", ">secret", "+@all")
+        lab.ask(1, "ACL", "SETUSER", "default", "off")
+        report = await_report(1, f"{usual} password_missing", "--user", "admin", "-a", "secret", lab.endpoint(1))
+        assert subjects(report)["password_missing"] == lab.endpoint(2)
+
+
 def test_the_databases_of_a_shard_are_compared():
     with Cluster(0, stock=2, version="valkey-9.1", options=PATIENT,
                  own_options=lambda who: ["--cluster-databases", "16"] if who == "r1" else []) as lab:
