@@ -43,6 +43,7 @@ NOT_RUN = {
     "operate/backup.md": {"Users and TLS": "test_backup_restore.py defines these users"},
     "operate/failover.md": {"A crash": "a picture"},
     "operate/durability.md": {"Failover without loss": "a picture"},
+    "operate/security.md": {"Admitting a refused node": "a line of the log, whose command test_bus_members.py runs"},
     "operate/latency.md": {"Finding the cause of a stall": "a reply"},
     "operate/slot-migration.md": {"Recovering keys from a kept file": "test_old_snapshot.py runs them"},
 }

@@ -54,10 +54,14 @@ START_TEST(every_lcore_is_protected_while_the_default_user_has_no_password)
 		const char *command;
 		bool is_protected;
 	} steps[] = {
-		{"CONFIG SET protected-mode yes", true},  {"ACL SETUSER other on >secret", true},
-		{"ACL SETUSER default >secret", false},   {"ACL SETUSER default nopass", true},
-		{"CONFIG SET requirepass secret", false}, {"ACL SETUSER default nopass", true},
-		{"ACL SETUSER default off", false}, /* Unlike Redis: nobody gets in without a login. */
+		{"CONFIG SET protected-mode yes", true},
+		{"ACL SETUSER other on >secret", true},
+		{"ACL SETUSER default >secret", false},
+		{"ACL SETUSER default nopass", true},
+		{"CONFIG SET requirepass secret", false},
+		{"ACL SETUSER default nopass", true},
+		/* Unlike Redis: nobody gets in without a login. */
+		{"ACL SETUSER default off", false},
 	};
 	struct server_fixture *d = server_fixture_open(2);
 	for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
