@@ -77,7 +77,7 @@ count_valid_prefixes(size_t len)
 		if (bus_proof_decode((struct span){exact, n}, &read)) {
 			ck_assert_uint_eq(read.login_count, count++);
 			ck_assert_uint_eq(bus_proof_encode(&read, again), n);
-			ck_assert_mem_eq(again, bytes, n);
+			ck_assert(memcmp(again, bytes, n) == 0);
 		}
 		free(exact);
 	}

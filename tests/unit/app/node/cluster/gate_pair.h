@@ -46,11 +46,10 @@ static struct {
 	struct cluster_facts facts;
 } pair;
 
-/* NOLINTBEGIN(bugprone-reserved-identifier,readability-identifier-naming) */
-void __wrap_log_warning(const char *format, ...);
+void note_warning(const char *format, ...) __asm__("__wrap_log_warning");
 
 void
-__wrap_log_warning(const char *format, ...)
+note_warning(const char *format, ...)
 {
 	va_list arguments;
 	va_start(arguments, format);
@@ -59,7 +58,6 @@ __wrap_log_warning(const char *format, ...)
 	va_end(arguments);
 	pair.lines++;
 }
-/* NOLINTEND(bugprone-reserved-identifier,readability-identifier-naming) */
 
 static inline void
 pair_begin(void)

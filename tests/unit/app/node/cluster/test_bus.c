@@ -47,33 +47,33 @@ static struct {
 } t;
 
 /* The test plays the gate too, which has its own in test_gate.c. */
-/* NOLINTBEGIN(bugprone-reserved-identifier,readability-identifier-naming) */
-struct gate_answer __wrap_gate_on_connect(struct gate *gate, struct gate_link *link);
-struct gate_answer __wrap_gate_on_frame(struct gate *gate, struct gate_link *link,
-					const struct bus_msg *msg);
-bool __wrap_gate_must_wait(const struct gate *gate, const struct gate_link *link);
+struct gate_answer play_connect(struct gate *gate,
+				struct gate_link *link) __asm__("__wrap_gate_on_connect");
+struct gate_answer play_frame(struct gate *gate, struct gate_link *link,
+			      const struct bus_msg *msg) __asm__("__wrap_gate_on_frame");
+bool play_must_wait(const struct gate *gate,
+		    const struct gate_link *link) __asm__("__wrap_gate_must_wait");
 
 struct gate_answer
-__wrap_gate_on_connect(struct gate *gate, struct gate_link *link)
+play_connect(struct gate *gate, struct gate_link *link)
 {
 	(void)gate, (void)link;
 	return (struct gate_answer){.verdict = GATE_CONNECTED};
 }
 
 struct gate_answer
-__wrap_gate_on_frame(struct gate *gate, struct gate_link *link, const struct bus_msg *msg)
+play_frame(struct gate *gate, struct gate_link *link, const struct bus_msg *msg)
 {
 	(void)gate, (void)link, (void)msg;
 	return (struct gate_answer){.verdict = t.verdict};
 }
 
 bool
-__wrap_gate_must_wait(const struct gate *gate, const struct gate_link *link)
+play_must_wait(const struct gate *gate, const struct gate_link *link)
 {
 	(void)gate, (void)link;
 	return t.gate_waits;
 }
-/* NOLINTEND(bugprone-reserved-identifier,readability-identifier-naming) */
 
 static void
 on_event(void *owner, const struct cluster_event *event)
