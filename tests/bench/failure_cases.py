@@ -264,8 +264,6 @@ GROUPS = {
                              of_stock=math.inf, keeps_keys=True),
         "no-handover": Case("a primary returns empty, and its replica reaches no voter; ms of another shard",
                             restarts.futile_handover, restarts.CUT_OFF, fresh=True),
-        "lost-winner": Case("the replica is lost 0.5 s after its primary, which returns with an append-only file",
-                            restarts.lost_winner, restarts.WITH_FILE, fresh=True, timeouts=2, keeps_keys=True),
         "new-addresses": Case("a shard restarts at new addresses, and the replica has the newer file",
                               restarts.new_addresses, restarts.WITH_SPARES, fresh=True, scene=restarts.Movable,
                               of_stock=1.5, keeps_keys=True),

@@ -21,8 +21,8 @@ foreach name : [
   'vote_retracted_epoch', 'handover_late_voters', 'demoted_slow_disk', 'slot_leaves_during_save',
   'successor_omits_slot',
   'takeover_zone_returns', 'takeover_after_failed_election', 'winner_cut_during_save', 'handover_stops_one_shard',
-  'handover_primary_lost', 'handover_new_addresses', 'lost_winner', 'lost_winner_old_file', 'lost_winner_late_failure',
-  'lost_winner_gained_slot', 'lost_winner_sibling', 'orderly_stop', 'orderly_stop_undecided', 'orderly_stop_loading',
+  'handover_primary_lost', 'handover_new_addresses', 'lost_winner', 'winner_reboots',
+  'orderly_stop', 'orderly_stop_undecided', 'orderly_stop_loading',
   'orderly_stop_winner_reboots',
 ]
   test('scenario/' + name, scenario, args: files(name + '.txt'), suite: 'scenario', timeout: 60)

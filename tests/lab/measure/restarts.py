@@ -22,7 +22,6 @@ APPENDS = ("--appendonly", "yes")
 
 ZONES = Layout((1, 1, 1), 0, timeout_ms=3000, options=APPENDS)
 CUT_OFF = Layout(timeout_ms=3000, patience=12)
-WITH_FILE = Layout(options=APPENDS)
 WITH_SPARES = Layout((1, 1))
 
 
@@ -123,14 +122,6 @@ def replace_primary(scene: Scene) -> None:
     lab.kill(scene.primary)
     if isinstance(scene.primary, int):
         wait_until(lambda: all("master" in lab.flags(who, scene.replica) for who in scene.voters), "the election")
-
-
-def lost_winner(scene: Scene) -> Outage:
-    keys = write(scene, scene.primary, "old")
-    replace_primary(scene)
-    time.sleep(0.5)
-    scene.kill_with_keeper(scene.replica)
-    return outage(scene, [scene.primary], keys)
 
 
 def new_addresses(scene: Scene) -> Outage:

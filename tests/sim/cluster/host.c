@@ -98,7 +98,6 @@ host_facts(struct world *w, struct host *h)
 	uint64_t now_ms = host_now_ms(w, h);
 	const struct node *myself = &h->cluster->nodes[0];
 	bool loads = repl_loads_file(w, h);
-	uint64_t written_us = h->repl.loaded_written_us;
 	return (struct cluster_facts){
 		.now_ms = now_ms,
 		.unix_ms = w->now_us / US_PER_MS + h->unix_skew_ms,
@@ -110,8 +109,6 @@ host_facts(struct world *w, struct host *h)
 		.primary_link_up = belief->state == DATASET_STREAMING,
 		.data_fresh_ms = (belief->fresh_us + US_PER_MS - 1) / US_PER_MS,
 		.files_offset = UINT64_MAX, /* a restart may bring back any part of the copy */
-		.appends = h->repl.appends,
-		.loaded_age_ms = written_us != 0 ? (w->now_us - written_us) / US_PER_MS : 0,
 		.data_alive = host_can_serve(w, h),
 		.writes_paused = now_ms<h->repl.pause_until_ms, .slot_keys = myself->slot_count> 0
 					 ? w->keys

@@ -44,7 +44,6 @@ struct replication {      /* repl.c */
 	bool saves;              /* RDB files, now and then */
 	bool appends;            /* an append-only file, which has its whole copy */
 	uint64_t save_us;
-	uint64_t written_us, loaded_written_us; /* the last write to that file; that at its start */
 	struct copy saved;
 	uint32_t saved_shard, loaded_shard; /* of its file now, and at its start */
 	uint64_t load_us;                   /* how long it takes to load its RDB file */

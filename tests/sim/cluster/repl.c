@@ -292,7 +292,6 @@ repl_update(struct world *w, struct host *h)
 	if (r->appends && r->copy.end != r->saved.end) {
 		r->saved = r->copy;
 		r->saved_shard = r->copy_shard;
-		r->written_us = w->now_us;
 	}
 	if (r->saves && r->copy.history != HISTORY_NONE && w->now_us >= r->save_us) {
 		r->saved = r->copy;
@@ -381,8 +380,6 @@ repl_boot(struct world *w, struct host *h)
 		.shard = r->shard,
 		.saves = r->saves,
 		.appends = r->appends,
-		.written_us = r->written_us,
-		.loaded_written_us = r->written_us,
 		.saved = r->saved,
 		.copy = r->saved,
 		.saved_shard = r->saved_shard,

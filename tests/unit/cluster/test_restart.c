@@ -839,47 +839,11 @@ START_TEST(a_stop_is_noted_only_after_service_and_for_one_start)
 }
 END_TEST
 
-START_TEST(a_replaced_primary_stands_only_with_a_recent_file)
-{
-	static const struct {
-		uint64_t serves, age_ms, silent_ms;
-		enum election_refusal refusal;
-	} cases[] = {
-		{1, 44999, 15000, ELECTION_ALLOWED},     {1, 45000, 15000, ELECTION_DATA_TOO_OLD},
-		{1, 0, 15000, ELECTION_DATA_TOO_OLD},    {0, 1000, 15000, ELECTION_DATA_TOO_OLD},
-		{1, 1000, 14999, ELECTION_DATA_TOO_OLD},
-	};
-	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-		struct node_fixture *h = node_fixture_new();
-		struct cluster *c = h->c;
-		uint32_t winner = node_fixture_primary(h, 'b', 0, 99);
-		node_fixture_primary(h, 'c', 100, SLOT_COUNT - 1);
-		node_fixture_replica(h, 'r', winner);
-		node_fixture_replica(h, 'm', winner);
-		c->config.node_timeout_ms = 15000;
-		c->restart.was_voter = true;
-		c->last_run.found.serves = cases[i].serves;
-		c->last_run.slots = c->nodes[winner].slots;
-		h->facts.data_fresh_ms = 0;
-		h->facts.loaded_age_ms = cases[i].age_ms;
-		node_fixture_settle(h);
-		c->nodes[winner].data_received_ms = h->facts.now_ms;
-		failure_set_flags(c, winner, NODE_FAIL);
-		node_fixture_tick(h, cases[i].silent_ms);
-		ck_assert_int_eq(c->election.refused, cases[i].refusal);
-		/* Its sibling has no data at all, and still goes first. */
-		ck_assert_uint_eq(c->election.rank, cases[i].refusal == ELECTION_ALLOWED ? 2 : 0);
-		node_fixture_free(h);
-	}
-}
-END_TEST
-
 int
 main(void)
 {
 	return RUN_CASES("restart", a_primary_with_all_writes_decides_at_the_first_header,
 			 a_stop_is_noted_only_after_service_and_for_one_start,
-			 a_replaced_primary_stands_only_with_a_recent_file,
 			 a_replica_that_would_not_stand_is_not_waited_for,
 			 the_wait_for_a_second_attempt_counts_from_the_last_collision,
 			 a_replaced_primary_loses_a_tie_for_its_last_slot,

@@ -121,18 +121,19 @@ handover_cannot_succeed(void)
 	expect_service(1, SECOND, "a handover in another shard has stopped it");
 }
 
-/* n0 has every write in its file, except those of the half second in which n1 has served. */
+/* n0 has every write in its file, except those of the half second in which n1 has served. Only the
+ * disk of n1 has those, so n0 must wait for it. */
 static void
-quick_winner_is_lost(void)
+quick_winner_reboots(void)
 {
-	unserved_begin();
 	faults_begin(CRASH, 0, 2 * SECOND);
 	run_sleep(500 * MS);
 	if (copies_owner(0) != 1 && !HAS(plan.stock, 1))
 		violate("the scenario fails: n1 has not taken over");
 	faults_begin(MACHINE_POWER, 1, 5 * T);
 	run_sleep(5 * T - SECOND);
-	expect_service(0, 3 * T, "the old primary does not replace a lost winner");
+	if (facts[0].primary == 0 && !HAS(plan.stock, 1))
+		violate("lost write: n0 has replaced its successor without a sync");
 }
 
 /* Only n1's file has the keys, but n0 gives a failed replica only 2 s. */
@@ -282,7 +283,7 @@ const struct scenario restart_scenarios[] = {
 	{"primary_returns_empty",         primary_returns_empty,         {SHORT}},
 	{"primary_returns_empty_sync",    primary_returns_empty,         {SYNC | SHORT}},
 	{"handover_cannot_succeed",       handover_cannot_succeed,       {BIT(DEFAULTS)}},
-	{"quick_winner_is_lost",          quick_winner_is_lost,          {BIT(EVERYSEC)}},
+	{"quick_winner_reboots",          quick_winner_reboots,          {BIT(ALWAYS)}},
 	{"failed_replica_returns_late",   failed_replica_returns_late,   {BIT(DEFAULTS)}},
 	{"shard_changes_addresses",       shard_changes_addresses,       {BIT(DEFAULTS)}},
 	{"replica_keeps_old_address",     replica_keeps_old_address,     {BIT(ALWAYS)}},
