@@ -130,8 +130,7 @@ fill_head(const struct cluster *c, struct bus_head *head, enum bus_type type,
 		head->message_flags |= BUS_FAILBACK;
 	if (manual_is_paused(c))
 		head->message_flags |= BUS_PAUSED;
-	/* A demoted primary answers before its new role is on disk. */
-	if ((replica || node_is_replica(&c->nodes[0])) && c->facts->loading)
+	if (c->facts->loading)
 		head->message_flags |= BUS_LOADING;
 	if (replica && election_data_is_too_old(c))
 		head->message_flags |= BUS_DATA_TOO_OLD;

@@ -40,10 +40,12 @@ failure_set_flags(struct cluster *c, uint32_t node, uint16_t flags)
 		set_pfail(c, &c->nodes[node], true);
 }
 
+/* A PING that nodes.conf shows as unanswered cannot be sent again during a silent load. */
 static uint64_t
-last_sign_ms(const struct node *n)
+last_sign_ms(const struct cluster *c, const struct node *n)
 {
-	return greater(greater(n->ping_sent_ms, n->data_received_ms), n->promoted_ms);
+	uint64_t asked_ms = greater(n->ping_sent_ms, c->restart.silent_ms);
+	return greater(greater(asked_ms, n->data_received_ms), n->promoted_ms);
 }
 
 void
@@ -80,7 +82,7 @@ failure_suspect_at(const struct cluster *c, uint32_t node)
 	const struct node *n = &c->nodes[node];
 	if (n->ping_sent_ms == 0)
 		return UINT64_MAX;
-	uint64_t sign_ms = last_sign_ms(n);
+	uint64_t sign_ms = last_sign_ms(c, n);
 	return sign_ms + c->config.node_timeout_ms + failure_stalled_ms(c, sign_ms) + 1;
 }
 

@@ -22,7 +22,7 @@ foreach name : [
   'successor_omits_slot',
   'takeover_zone_returns', 'takeover_after_failed_election', 'winner_cut_during_save', 'handover_stops_one_shard',
   'handover_primary_lost', 'handover_new_addresses', 'lost_winner', 'winner_reboots',
-  'orderly_stop', 'orderly_stop_undecided', 'orderly_stop_loading',
+  'load_alone', 'load_beside_replica',  'orderly_stop', 'orderly_stop_undecided', 'orderly_stop_loading',
   'orderly_stop_winner_reboots',
 ]
   test('scenario/' + name, scenario, args: files(name + '.txt'), suite: 'scenario', timeout: 60)

@@ -1,11 +1,11 @@
 """A restarted primary waits only for a copy that can be newer, and stops no other shard
 (cluster/election/restart.h, cluster/election/last_run.h)."""
+import re
 import shutil
-import time
 
 import pytest
 
-from lab import stays, wait_until
+from lab import fields, stays, wait_until
 from lab.measure import restarts
 from lab.measure.outage import WAIT_S, Layout, Scene
 from lab.quick_election import role
@@ -14,10 +14,48 @@ pytestmark = [pytest.mark.rotates_kernel, pytest.mark.timeout(240)]
 BOTH = pytest.mark.parametrize("ours", [pytest.param(False, marks=pytest.mark.long, id="valkey"), pytest.param(True, id="pollis")])
 NO_TIMEOUT = {"timeout_ms": 120000, "patience": 1}  # an outage that waits for it counts as endless
 DIFFER = "not those of this node's last shutdown"
+SAVES = ("--save", "3600 1")  # the lab turns the default save points off
+ALWAYS = (*restarts.APPENDS, "--appendfsync", "always")
+SLOW_LOAD = ("--key-load-delay", "50000")  # 10 s for 200 keys
+LOADS = "Node configuration loaded"
 
 
 def is_brief(outage):
     return outage.ms < NO_TIMEOUT["timeout_ms"] / 2
+
+
+def is_loading(scene, who):
+    return "loading:1" in scene.lab.text(who, "INFO", "persistence").split()
+
+
+def kept(scene, keys, *nodes):
+    """Waits until one of the nodes takes writes, and counts these keys there."""
+    return wait_until(lambda: [scene.lab.ask(who, "EXISTS", *keys) for who in nodes if restarts.accepts(scene, who, keys[0])],
+                      f"one of {nodes} serves", tolerate=restarts.ENDS, seconds=WAIT_S)[0]
+
+
+def await_risk(scene, who, name):
+    """Returns its detail and its remedy."""
+    def reported():
+        info = fields(scene.lab.text(who, "INFO", "risks"))
+        return f"risk_detail_{name}" in info and f"{info[f'risk_detail_{name}']}. {info[f'risk_remedy_{name}']}"
+
+    return wait_until(reported, f"{who} reports {name}", WAIT_S)
+
+
+def rewrite(scene, who):
+    scene.lab.ask(who, "BGREWRITEAOF")
+    wait_until(lambda: {"aof_rewrite_in_progress:0", "aof_rewrite_scheduled:0"} <= set(scene.lab.text(who, "INFO", "persistence").split()),
+               "the rewrite ends")
+
+
+def assert_load_stops_no_other_shard(scene, who):
+    lab = scene.lab
+    lab.start(who, ready=LOADS)
+    wait_until(lambda: is_loading(scene, who), "it loads")
+    stays(lambda: all(lab.info(voter)["cluster_state"] == "ok" for voter in scene.voters), "the others serve",
+          2 * scene.layout.timeout_ms / 1000)
+    assert is_loading(scene, who)
 
 
 @BOTH
@@ -33,36 +71,64 @@ def test_a_handover_that_cannot_succeed_stops_no_other_shard(ours):
         assert not ours or "No replica has taken over in time" in scene.lab.log(scene.primary)
 
 
-@BOTH
-def test_a_primary_with_a_recent_file_replaces_its_lost_successor(ours):
-    with Scene(restarts.WITH_FILE._replace(timeout_ms=5000), ours) as scene:
-        outage = restarts.lost_winner(scene)
-        assert outage.ms < float("inf") and outage.lost == 0
+def test_an_old_primary_waits_for_its_successor_until_it_is_forced():
+    with Scene(Layout(timeout_ms=2000, options=ALWAYS), True) as scene:
+        lab, old, new = scene.lab, scene.primary, scene.replica
+        keys = restarts.write(scene, old, "old")
+        restarts.replace_primary(scene)
+        scene.kill_with_keeper(new)
+        lab.start(old)
+        risk = await_risk(scene, old, "failover_blocked")
+        assert lab.endpoint(new) in risk and role(lab, old) == b"slave"
+        lab.ask(old, *re.search("CLUSTER FAILOVER [A-Z]+", risk)[0].split())
+        assert kept(scene, keys, old) == len(keys)
 
 
-@pytest.mark.parametrize("restarts_alone", [False, True])
-def test_a_primary_with_an_old_file_does_not_replace_its_successor(restarts_alone):
-    """A start and a shutdown behind a cut give the file a new time, although the node has not served."""
-    with Scene(restarts.WITH_FILE._replace(timeout_ms=2000), True) as scene:
+def test_an_old_primary_does_not_erase_a_successor_that_reboots():
+    with Scene(Layout(timeout_ms=2000, options=ALWAYS), True) as scene:
         lab, old, new = scene.lab, scene.primary, scene.replica
         restarts.write(scene, old, "old")
         restarts.replace_primary(scene)
         keys = restarts.write(scene, new, "new", 0)
-        time.sleep(3 * scene.layout.timeout_ms / 1000)
-        if restarts_alone:
-            lab.network.cut(pair for who in (new, *scene.voters) for pair in ((who, old), (old, who)))
-            lab.start(old)
-            wait_until(lambda: lab.ask(old, "BGREWRITEAOF"), "a rewrite begins", tolerate=restarts.ENDS)
-            wait_until(lambda: "aof_rewrite_in_progress:0" in lab.text(old, "INFO", "persistence"), "it ends")
-            restarts.shut_down(scene, old)
-            lab.network.heal()
-        lab.strike("stop", new)
+        scene.kill_with_keeper(new)
         lab.start(old)
         wait_until(lambda: all("fail" in lab.flags(who, new) for who in (old, *scene.voters)), "the winner fails", WAIT_S)
-        stays(lambda: role(lab, old) == b"slave", "the old primary does not stand", 2)
-        lab.recover("stop", new)
-        scene.settle()
-        assert lab.ask(scene.primary, "EXISTS", *keys) == len(keys)
+        stays(lambda: role(lab, old) == b"slave", "the old primary does not stand", 3)
+        lab.start(new)
+        assert kept(scene, keys, new, old) == len(keys)
+
+
+def test_a_successor_that_loads_is_not_marked_as_failed():
+    with Scene(Layout(timeout_ms=3000, options=(*ALWAYS, *SLOW_LOAD)), True) as scene:
+        lab, old, new = scene.lab, scene.primary, scene.replica
+        restarts.write(scene, old, "old")
+        restarts.replace_primary(scene)
+        keys = restarts.write(scene, new, "new", 0)
+        rewrite(scene, new)
+        lab.start(old, ready=LOADS)
+        wait_until(lambda: "slave" in lab.flags(new, old), "the old primary follows")
+        lab.kill(new)
+        assert_load_stops_no_other_shard(scene, new)
+        assert kept(scene, keys, new) == len(keys)
+
+
+def test_a_primary_without_a_replica_stops_no_other_shard_while_it_loads():
+    with Scene(Layout((0,), timeout_ms=3000, options=(*ALWAYS, *SLOW_LOAD)), True) as scene:
+        keys = restarts.write(scene, scene.primary, "old", 0) + restarts.write(scene, scene.primary, "new", 0)
+        rewrite(scene, scene.primary)
+        scene.lab.kill(scene.primary)
+        assert_load_stops_no_other_shard(scene, scene.primary)
+        assert kept(scene, keys, scene.primary) == len(keys)
+
+
+def test_a_running_replica_replaces_a_primary_that_loads():
+    with Scene(Layout(timeout_ms=3000, options=(*SAVES, "--key-load-delay", "1000000")), True) as scene:
+        lab, old, new = scene.lab, scene.primary, scene.replica
+        keys = restarts.write(scene, old, "old")
+        lab.ask(old, "SAVE")
+        scene.kill_with_keeper(old)
+        lab.start(old, ready=LOADS)
+        assert kept(scene, keys, new) == len(keys) and is_loading(scene, old)
 
 
 @BOTH

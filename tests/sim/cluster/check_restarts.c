@@ -39,7 +39,7 @@ on_send(void *state, struct world *w, const struct host *h, const struct bus_hea
 	uint64_t after, uint32_t to)
 {
 	const struct life *life = (struct life *)state + h->index;
-	if (host_can_serve(w, h) || after != 0 || to == HOST_NONE || head->type == BUS_AUTH_ACK ||
+	if (!h->is_silent || after != 0 || to == HOST_NONE || head->type == BUS_AUTH_ACK ||
 	    head->type == BUS_MFSTART || h->sends_for_detector)
 		return;
 	bool stranger = head->type == BUS_PONG && (life->heard_stranger || h->reads_forgery);

@@ -84,12 +84,6 @@ host_now_ms(const struct world *w, const struct host *h)
 	return h->clock_ms + w->now_us / US_PER_MS;
 }
 
-bool
-host_can_serve(const struct world *w, const struct host *h)
-{
-	return !h->data_dead && !(repl_loads_file(w, h) && node_is_primary(&h->cluster->nodes[0]));
-}
-
 static struct cluster_facts
 host_facts(struct world *w, struct host *h)
 {
@@ -98,6 +92,7 @@ host_facts(struct world *w, struct host *h)
 	uint64_t now_ms = host_now_ms(w, h);
 	const struct node *myself = &h->cluster->nodes[0];
 	bool loads = repl_loads_file(w, h);
+	h->is_silent = h->data_dead || (loads && restart_hides_load(h->cluster, now_ms));
 	return (struct cluster_facts){
 		.now_ms = now_ms,
 		.unix_ms = w->now_us / US_PER_MS + h->unix_skew_ms,
@@ -109,7 +104,7 @@ host_facts(struct world *w, struct host *h)
 		.primary_link_up = belief->state == DATASET_STREAMING,
 		.data_fresh_ms = (belief->fresh_us + US_PER_MS - 1) / US_PER_MS,
 		.files_offset = UINT64_MAX, /* a restart may bring back any part of the copy */
-		.data_alive = host_can_serve(w, h),
+		.data_alive = !h->is_silent,
 		.writes_paused = now_ms<h->repl.pause_until_ms, .slot_keys = myself->slot_count> 0
 					 ? w->keys
 					 : NULL};

@@ -70,6 +70,7 @@ struct host {
 	uint32_t index, life;
 	uint32_t zone; /* a replica begins in the zone after that of its primary */
 	bool alive, paused, machine_down, data_dead, restarting;
+	bool is_silent;              /* its current step must give no sign of life */
 	bool repl_cut, repl_refuses; /* repl_refuses: its replicas get -NOAUTH */
 	uint32_t address;            /* generation: part of the ip, changes when the host moves */
 	char ip[BUS_IP_LEN];
@@ -121,11 +122,10 @@ void repl_follow(struct world *w, struct host *h, const struct node_id *primary,
 void repl_finish(struct world *w, struct host *primary, uint64_t delay_us);
 struct history_stamp repl_stamp(const struct world *w, const struct host *h);
 void repl_boot(struct world *w, struct host *h);
-/* Returns whether it is loading its RDB file, and whether it can serve clients. */
+/* Returns whether it is loading its RDB file. */
 bool repl_loads_file(const struct world *w, const struct host *h);
 /* True: the node is a primary with slots, or one with a replica that imports a slot. */
 bool repl_takes_writes(const struct cluster *c);
-bool host_can_serve(const struct world *w, const struct host *h);
 void repl_drop(struct world *w, struct host *h); /* deletes its keys: CLUSTER RESET */
 /* Returns how old its data is by Redis's rules; UINT64_MAX: too old for any election. */
 uint64_t repl_age_ms(const struct world *w, const struct host *h);

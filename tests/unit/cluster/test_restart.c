@@ -687,6 +687,56 @@ START_TEST(a_loading_primary_is_silent_and_then_waits_like_a_new_one)
 }
 END_TEST
 
+START_TEST(a_load_is_silent_only_beside_a_replica_that_could_stand)
+{
+	static const struct {
+		uint64_t offset;
+		uint16_t flags;
+		bool is_silent;
+	} heads[] = {{100, 0, true},
+		     {0, 0, false},
+		     {100, BUS_LOADING, false},
+		     {100, BUS_DATA_TOO_OLD, false}};
+	struct shard s = restarted();
+	struct cluster *c = s.h->c;
+	uint64_t began_ms = c->health.started_ms, late_ms = began_ms + 7500 + RESTART_HEAR_MS;
+	s.h->facts.loading = true;
+	ck_assert(restart_hides_load(c, late_ms - 1)); /* it is connected, but not heard yet */
+	ck_assert(!restart_hides_load(c, late_ms));
+	for (size_t i = 0; i < sizeof(heads) / sizeof(heads[0]); i++) {
+		hear(&s, s.r, heads[i].offset, heads[i].flags);
+		ck_assert(restart_hides_load(c, began_ms + RESTART_HEAR_MS - 1));
+		ck_assert(restart_hides_load(c, late_ms) == heads[i].is_silent);
+		ck_assert(node_fixture_sent(s.h, BUS_PONG)->msg->head.message_flags & BUS_LOADING);
+	}
+	hear(&s, s.r, 100, 0);
+	view_set_in(c, s.r, 0);
+	view_set_out(c, s.r, 0);
+	ck_assert(!restart_hides_load(c, late_ms));
+	c->consent.on = true;
+	ck_assert(restart_hides_load(c, late_ms));
+	node_fixture_free(s.h);
+}
+END_TEST
+
+START_TEST(a_silent_load_suspects_nobody)
+{
+	struct shard s = restarted();
+	s.h->c->nodes[s.b].ping_sent_ms = s.h->facts.now_ms; /* as nodes.conf gives it */
+	s.h->facts.loading = true;
+	s.h->facts.data_alive = false;
+	for (unsigned i = 0; i < 20; i++)
+		node_fixture_tick(s.h, 1000);
+	s.h->facts.loading = false;
+	s.h->facts.data_alive = true;
+	node_fixture_tick(s.h, 15000);
+	ck_assert(!node_has(&s.h->c->nodes[s.b], NODE_PFAIL));
+	node_fixture_tick(s.h, 1);
+	ck_assert(node_has(&s.h->c->nodes[s.b], NODE_PFAIL));
+	node_fixture_free(s.h);
+}
+END_TEST
+
 START_TEST(any_silent_replica_is_outbid_also_after_another_restart)
 {
 	for (unsigned is_saved = 0; is_saved < 2; is_saved++) {
@@ -879,6 +929,8 @@ main(void)
 			 a_contested_primary_leaves_time_for_the_collision,
 			 an_update_counts_after_a_former_primary_has_named_our_successor,
 			 a_loading_primary_is_silent_and_then_waits_like_a_new_one,
+			 a_load_is_silent_only_beside_a_replica_that_could_stand,
+			 a_silent_load_suspects_nobody,
 			 a_worse_replica_gets_no_lease_while_restarted_voters_refuse,
 			 a_better_sibling_that_has_asked_gets_time_to_save_its_win,
 			 a_primary_that_has_just_lost_its_slots_votes_in_a_handover,
