@@ -17,6 +17,7 @@
 	X(RESHARD_RESUMED)                                                                         \
 	X(OLD_KEYS_LOADED)                                                                         \
 	X(TOO_FEW_NODES)                                                                           \
+	X(MEMBER_AWAITED)                                                                          \
 	X(CENSUS_ALLOWED)                                                                          \
 	X(SHARD_STOPS)                                                                             \
 	X(NO_COPY_LEFT)                                                                            \

@@ -104,6 +104,9 @@ judge_service_without(unsigned down, unsigned stopped)
 	unsigned halted = why == NO_EXCUSE ? stops_find() : 0;
 	if (why == NO_EXCUSE && (stopped & ~stops_slots(halted) & ~reshard_undecided(halted)) == 0)
 		return;
+	halted |= why == NO_EXCUSE ? stops_find_awaiting(down) : 0;
+	if (why == NO_EXCUSE && (stopped & ~stops_slots(halted) & ~reshard_undecided(halted)) == 0)
+		why = run.world->faults == ONE_FAULT ? NO_EXCUSE : MEMBER_AWAITED;
 	show_nodes();
 	excuse(why, "not served: slots %#x, while the nodes %#x stay down or hang", stopped, down);
 }

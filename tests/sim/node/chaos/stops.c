@@ -109,6 +109,20 @@ stops_find_awaiting_forgotten(void)
 	return found;
 }
 
+unsigned
+stops_find_awaiting(unsigned down)
+{
+	unsigned found = 0;
+	FOR_EACH (primary, copies_primaries() & copies_running() & faults_struck(ENDS) & ~down) {
+		unsigned shard = copies_shard(primary) | facts[primary].siblings;
+		const struct cluster *c = run.hosts[primary].node.cluster->cluster;
+		if ((shard & down) != 0 && c->restart.state == RESTART_LISTENING &&
+		    says(primary, "CLUSTER INFO", "cluster_state:fail"))
+			found |= shard;
+	}
+	return found;
+}
+
 /* With cluster-require-full-coverage, a node serves nothing while an owner has failed. */
 static bool
 lacks_coverage(unsigned node, unsigned halted)

@@ -9,5 +9,8 @@ unsigned stops_intact_nodes(void);
 unsigned stops_find(void);
 /* Returns the nodes of the shards that may stop, but ask for a member that was forgotten. */
 unsigned stops_find_awaiting_forgotten(void);
+/* Returns the nodes of the asynchronous shards that lack one of these members, and whose
+ * restarted primary has not decided yet. */
+unsigned stops_find_awaiting(unsigned down);
 /* Returns the slots that cannot be served while these nodes have stopped. */
 unsigned stops_slots(unsigned halted);
