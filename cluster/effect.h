@@ -98,6 +98,7 @@ enum cluster_trace {
 	TRACE_ELECTION_RESET,
 	TRACE_HANDOVER_STARTED,    /* restart.h; number: by how many bytes node is ahead of us */
 	TRACE_HANDOVER_EXPIRED,    /* node did not answer; NODE_NONE: no replica took over */
+	TRACE_HANDOVER_OVERDUE,    /* we still wait for node; number: enum restart_wait */
 	TRACE_FILES_DIFFER,        /* last_run.h; number: the offset of our orderly stop */
 	TRACE_CONSENT_ASKED,       /* consent.h; number: the epoch */
 	TRACE_CONSENT_OVERDUE,     /* a primary has asked in vain; number: the epoch */

@@ -59,6 +59,7 @@ static const char *const trace_names[TRACE_COUNT] = {
 	[TRACE_ELECTION_RESET] = "election_reset",
 	[TRACE_HANDOVER_STARTED] = "handover_started",
 	[TRACE_HANDOVER_EXPIRED] = "handover_expired",
+	[TRACE_HANDOVER_OVERDUE] = "handover_overdue",
 	[TRACE_FILES_DIFFER] = "files_differ",
 	[TRACE_CONSENT_ASKED] = "consent_asked",
 	[TRACE_VOTES_WAIVED] = "votes_waived",

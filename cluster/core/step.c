@@ -77,6 +77,7 @@ step_begin(struct cluster *c, const struct cluster_facts *facts, struct effects 
 	if (facts->now_ms > c->now_ms)
 		c->now_ms = facts->now_ms;
 	follow_config(c);
+	last_run_watch_keys(c);
 }
 
 static void
@@ -181,6 +182,7 @@ on_tick(struct cluster *c, struct effects *out)
 	migrate_run(c, out);
 	failback_run(c, out);
 	namesake_tick(c);
+	last_run_tick(c);
 	c->failover_wanted = true;
 	c->health_wanted = true;
 	schedule_tick(c);

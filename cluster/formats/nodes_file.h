@@ -5,11 +5,12 @@
  *     vars shard-id:<id> <shard id>   ours: what a line of Redis 7.0 has no place for
  *     vars nodename:<id> <name>       ours
  *     vars foreign-offset:<id> <n>    ours (restart.h "Unrelated histories")
+ *     vars absent:<id> <term>,<offset>   ours (last_run.h "Absent member")
  *     vars unaware:<id> <first slot>-<last slot>   ours (slots.h "Unaware source")
  *     vars key:<id> <public key>      ours (credential.h), or "unknown"; none: the node has no key
  *     vars restarts <n>               ours (position.h)
  *     vars formerShard <n>            ours (restart.h), as are termBefore, termAfter, wonEarly,
- *                                     wonOffset, termResumed and unheardWinner
+ *                                     wonOffset and termResumed
  *     vars failbacks <n>              ours (failback.h)
  *     vars grantee <id>               ours (grant_note.h)
  *     vars syncPromise <n>            ours, once sync-replication has been on (consent.h)
@@ -75,13 +76,13 @@ const char *nodes_file_status_text(enum nodes_file_status status);
 
 /*
  * Returns the most that nodes_file_write() needs for a view of so many nodes. A node's lines
- * have less than 1376 bytes without its slots. A slot takes at most 6 bytes at its owner
+ * have less than 1472 bytes without its slots. A slot takes at most 6 bytes at its owner
  * (" 16383") and 51 as an open slot (" [16383->-<id>]"). A tiebreak takes at most 75 bytes.
  */
 static inline size_t
 nodes_file_size_max(uint32_t nodes_max)
 {
-	return ((size_t)nodes_max + 1) * 1376 + 256 + (size_t)SLOT_COUNT * (6 + 51) +
+	return ((size_t)nodes_max + 1) * 1472 + 256 + (size_t)SLOT_COUNT * (6 + 51) +
 	       (size_t)ARBITER_TIEBREAKS_MAX * 75;
 }
 

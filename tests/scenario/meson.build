@@ -4,7 +4,7 @@ foreach name : [
   'address', 'collision', 'failover', 'failure', 'fast', 'fast_again', 'forget', 'half_heard', 'handover', 'handover_alone',
   'handover_expired', 'handover_former_shard', 'handover_later_term', 'handover_predecessor', 'handover_rival',
   'handover_late_predecessor', 'handover_lost_predecessor', 'handover_own_file', 'handover_unseen_win',
-  'handover_restored', 'handover_unused_term', 'handover_outbids_winner', 'handover_deposed_rival',
+  'handover_restored', 'handover_unused_term', 'handover_awaits_winner', 'handover_deposed_rival',
   'handover_abandoned', 'handover_importing', 'handover_restarted', 'manual',
   'manual_timeout', 'many_fail', 'meet', 'migration', 'minority', 'old_data', 'partition', 'rank',
   'refusals', 'replicate', 'role_on_disk', 'slot_conflict', 'stands_still', 'stopped', 'update', 'vote_crash', 'vote_on_disk',
@@ -22,6 +22,7 @@ foreach name : [
   'successor_omits_slot',
   'takeover_zone_returns', 'takeover_after_failed_election', 'winner_cut_during_save', 'handover_stops_one_shard',
   'handover_primary_lost', 'handover_new_addresses', 'lost_winner', 'winner_reboots',
+  'absent_replica', 'absent_with_more', 'absent_returns', 'absent_sibling', 'absent_cache',
   'load_alone', 'load_beside_replica',  'orderly_stop', 'orderly_stop_undecided', 'orderly_stop_loading',
   'orderly_stop_winner_reboots',
 ]

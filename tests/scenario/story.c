@@ -440,6 +440,16 @@ do_appends(struct story *story, const struct words *words)
 	return h != NULL;
 }
 
+/* cache n1: it has neither save points nor an append-only file. */
+static bool
+do_cache(struct story *story, const struct words *words)
+{
+	struct host *h = host_at(story, words, 1);
+	if (h != NULL)
+		h->repl.is_cache = true;
+	return h != NULL;
+}
+
 /* save n1: it writes one RDB file now. */
 static bool
 do_save(struct story *story, const struct words *words)
@@ -652,6 +662,7 @@ static const struct verb {
 	{"save", do_save},
 	{"saves", do_saves},
 	{"appends", do_appends},
+	{"cache", do_cache},
 	{"twice", do_twice},
 	{"set", do_set},
 	{"stock", do_stock},

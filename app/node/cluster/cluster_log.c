@@ -200,6 +200,16 @@ log_manual(const struct cluster *c, const struct effect *e)
 }
 
 static void
+log_overdue(const struct cluster *c, const struct effect *e)
+{
+	char bytes[NODE_WAIT_MAX];
+	struct text text = {.at = bytes, .size = sizeof(bytes)};
+	node_describe_wait(c, (enum restart_wait)e->number, e->node, &text);
+	log_warning("No replica has taken over yet, and this node goes on waiting: %.*s",
+		    (int)text.len, bytes);
+}
+
+static void
 log_restart(const struct cluster *c, const struct effect *e)
 {
 	switch (e->trace) {
@@ -222,11 +232,15 @@ log_restart(const struct cluster *c, const struct effect *e)
 				"No replica has taken over in time. This node stays the primary, "
 				"and its data replaces that of its replicas.");
 		break;
+	case TRACE_HANDOVER_OVERDUE:
+		log_overdue(c, e);
+		break;
 	case TRACE_FILES_DIFFER:
 		log_warning(
 			"The loaded files are not those of this node's last shutdown: they were "
 			"replaced, or not saved. A replica with newer data will take over. To "
-			"restore a backup, keep the replicas stopped until cluster_state is ok.");
+			"restore a backup, keep the replicas stopped, and set "
+			"cluster-restart-handover no.");
 		break;
 	default:
 		break;

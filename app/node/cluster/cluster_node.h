@@ -76,6 +76,9 @@ struct cluster_hooks { /* towards the data lcores; they may queue, but neither w
 	bool (*inbox_is_full)(void *owner);    /* too many of those messages wait */
 	uint64_t (*stream_end)(void *owner);   /* offset after the last write */
 	uint64_t (*saved_offset)(void *owner); /* that at which the latest save began */
+	uint64_t (*changes)(void *owner);      /* of keys, since the start */
+	/* Returns whether the node takes our snapshot, or has sent an ACK since that time. */
+	bool (*feeds)(void *owner, uint32_t node, uint64_t since_us);
 	bool (*refuses_writes)(void *owner, const struct config *config); /* with MISCONF */
 	bool (*is_busy)(void *owner);                 /* as in struct cluster_facts */
 	bool (*has_keys)(void *owner, uint16_t slot); /* likewise */

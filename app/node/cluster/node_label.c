@@ -8,6 +8,7 @@
 #include "cluster/core/view.h"
 
 #define NAME_SHOWN_MAX 80
+#define NAME_BRIEF_MAX 53 /* an IPv6 address and its port; a whole command must fit behind it */
 
 /* A peer chooses its name, which must not be able to begin a new line. */
 struct node_label
@@ -51,4 +52,27 @@ node_names_of_silent(const struct cluster *c, const char *intro, struct text *t)
 		text_add(t, "%s%s", intro, node_name(c, i).text);
 		intro = ", ";
 	}
+}
+
+void
+node_describe_wait(const struct cluster *c, enum restart_wait wait, uint32_t node, struct text *t)
+{
+	static const char *const states[] = {
+		[RESTART_WAIT_ANSWER] = "does not answer. If it is lost",
+		[RESTART_WAIT_LOAD] = "is loading. To give up its data",
+		[RESTART_WAIT_ELECTION] = "has newer data, but has not won. To give that up",
+	};
+	if (wait == RESTART_WAIT_NONE) {
+		text_add(t, "it is comparing the copies");
+		return;
+	}
+	const struct node *n = &c->nodes[node];
+	bool has_name = n->ip[0] != '\0' || n->nodename[0] != '\0';
+	text_add(t, "%.*s ", NAME_BRIEF_MAX,
+		 has_name ? node_name(c, node).text : "a member whose address another node has");
+	if (wait == RESTART_WAIT_STOCK)
+		text_add(t, "has newer data, but has not won. Run CLUSTER FAILOVER FORCE on it");
+	else
+		text_add(t, "%s, run CLUSTER FORGET %.*s on this node", states[wait], NODE_ID_LEN,
+			 (const char *)n->id.bytes);
 }

@@ -226,6 +226,27 @@ hook_saved_offset(void *owner)
 	return o->repl->persist->file.position_at_cut;
 }
 
+static uint64_t
+hook_changes(void *owner)
+{
+	const struct control_calls *o = owner;
+	return rdb_file_changes(o->repl->persist);
+}
+
+static bool
+hook_feeds(void *owner, uint32_t node, uint64_t since_us)
+{
+	const struct control_calls *o = owner;
+	for (unsigned i = 0; i < REPL_REPLICAS_MAX; i++) {
+		const struct replica_entry *e = &o->repl->replicas[i];
+		uint8_t state = atomic_load(&e->state);
+		if (state != REPLICA_FREE && atomic_load(&e->peer) == node &&
+		    (state != REPLICA_ONLINE || atomic_load(&e->acked_at_us) >= since_us))
+			return true;
+	}
+	return false;
+}
+
 static bool
 hook_refuses_writes(void *owner, const struct config *config)
 {
@@ -269,6 +290,8 @@ control_calls_hooks(struct control_calls *control_calls)
 		.inbox_is_full = hook_inbox_is_full,
 		.stream_end = hook_stream_end,
 		.saved_offset = hook_saved_offset,
+		.changes = hook_changes,
+		.feeds = hook_feeds,
 		.refuses_writes = hook_refuses_writes,
 		.is_busy = hook_is_busy,
 		.has_keys = hook_has_keys,

@@ -342,10 +342,9 @@ handover_waits(const struct risk_input *in, struct text *detail)
 	if (c->consent.on || c->facts->loading || !node_is_primary(&c->nodes[0]) ||
 	    c->restart.state == RESTART_DECIDED)
 		return false;
-	text_add(detail, c->restart.is_damaged                  ? "its own files are damaged"
-			 : c->restart.state == RESTART_YIELDING ? "a replica has newer data"
-								: "it is comparing the copies");
-	node_names_of_silent(c, SILENT, detail);
+	uint32_t node;
+	enum restart_wait wait = restart_waits_for(c, &node);
+	node_describe_wait(c, wait, node, detail);
 	return true;
 }
 
@@ -652,8 +651,8 @@ const struct risk risk_table[] = {
 	 "FORCE there, which gives up the writes that it lacks."},
 	{"handover_waits", RISK_CRITICAL, handover_waits, CLUSTER, 5, "PollisHandoverWaits", 0,
 	 "A restarted primary waits for a replica that may have newer data",
-	 "Start its replicas. To serve the primary's intact files and erase newer copies, as for "
-	 "a restore, run CONFIG SET cluster-restart-handover no on it."},
+	 "Start that replica, or repair its links. If that is impossible, run the command that the "
+	 "detail names. For a restore, run CONFIG SET cluster-restart-handover no on the primary."},
 	{"census_needed", RISK_CRITICAL, census_needed, CLUSTER, 0, "PollisCensusNeeded", 0,
 	 "All members of a shard run, but none can prove that it has every write",
 	 "Run CONFIG SET sync-census yes on each, so that the best copy goes on. Writes that no "

@@ -128,9 +128,9 @@ groups:
         labels: {severity: critical, risk: handover_waits}
         annotations:
           summary: >-
-            A restarted primary waits for a replica that may have newer data. Start its replicas. To
-            serve the primary's intact files and erase newer copies, as for a restore, run CONFIG
-            SET cluster-restart-handover no on it.
+            A restarted primary waits for a replica that may have newer data. Start that replica, or
+            repair its links. If that is impossible, run the command that the detail names. For a
+            restore, run CONFIG SET cluster-restart-handover no on the primary.
 
       - alert: PollisCensusNeeded
         expr: redis_cluster_risk_census_needed{job="pollis"} == 1

@@ -124,7 +124,7 @@ def test_deleting_a_lost_slot_does_not_hide_that_a_replica_is_ahead():
 
 
 def test_a_slot_that_is_back_before_its_keys_were_deleted_keeps_them():
-    """The replica is dead, so node 1 stays unsure of its role for a while after its restart. A
+    """The replica is dead, so node 1 stays unsure of its role until it forgets that. A
     deletion at the end of that time could hit writes that it has just acknowledged."""
     with Cluster(2, 1, ["--cluster-node-timeout", "10000", "--appendonly", "yes", "--appendfsync", "always"],
                  version="valkey-9.1") as lab:
@@ -136,12 +136,14 @@ def test_a_slot_that_is_back_before_its_keys_were_deleted_keeps_them():
 
         lab.form({1: (0, 8191), "r1": (8192, 16383)}, {2: 1})
         lab.ask(1, "SET", "{bar}old", 1)
+        replica_id = lab.ask(2, "CLUSTER", "MYID")
         lab.kill(2)
         lab.kill(1)
         lab.start(1)
         take_slot("r1", told=1)
         take_slot(1, told="r1")
         check(lab.info(1)["cluster_state"] == "fail", "1 still waits for its replica")
+        lab.ask(1, "CLUSTER", "FORGET", replica_id)
         wait_until(lambda: lab.ask(1, "SET", "{bar}new", 1), "1 accepts a write", 30, tolerate=(Refusal,))
         lab.ask(1, "CONFIG", "SET", "hz", 10)  # a barrier, in which deletions would run
         check(lab.ask(1, "MGET", "{bar}old", "{bar}new") == [b"1", b"1"], "a deletion came late")

@@ -21,7 +21,7 @@ POLL_S = 0.01
 APPENDS = ("--appendonly", "yes")
 
 ZONES = Layout((1, 1, 1), 0, timeout_ms=3000, options=APPENDS)
-CUT_OFF = Layout(timeout_ms=3000, patience=12)
+CUT_OFF = Layout(timeout_ms=3000, patience=7)
 WITH_SPARES = Layout((1, 1))
 
 
@@ -88,8 +88,7 @@ def zone_returns(scene: Scene) -> Outage:
         wait_until(lambda: all("master" in lab.flags(other, who) for other in new), f"all know that {who} leads")
     keys = {who: write(scene, who, "new", 0) for who in new}
     lab.start(*old)
-    wait_until(lambda: all(lab.info(who)["cluster_state"] == "ok" for who in old), "the zone serves", WAIT_S)
-    time.sleep(scene.layout.timeout_ms / 1000)
+    time.sleep(3 * scene.layout.timeout_ms / 1000)  # stock serves meanwhile, and Pollis waits for its replicas
     lab.network.heal()
     healed_s = time.monotonic()
     wait_until(lambda: all({role(lab, who) for who in shard} == {b"master", b"slave"} for shard in scene.shards),
@@ -100,7 +99,7 @@ def zone_returns(scene: Scene) -> Outage:
 
 
 def futile_handover(scene: Scene) -> Outage:
-    """The time is that for which another shard refuses writes, until the restarted primary serves."""
+    """The time is that for which another shard refuses writes, while the restarted primary waits."""
     def watch() -> None:
         refused_s.append(time.monotonic() - last_s[0] if not accepts(scene, voter, key) else 0)
         last_s[0] = time.monotonic()
@@ -113,7 +112,7 @@ def futile_handover(scene: Scene) -> Outage:
     last_s = [time.monotonic()]
     own = outage(scene, [scene.primary], keys, watch)
     watch()
-    return own._replace(ms=sum(refused_s) * 1000 if own.ms < math.inf else math.inf)
+    return own._replace(ms=sum(refused_s) * 1000)
 
 
 def replace_primary(scene: Scene) -> None:

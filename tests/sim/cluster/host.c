@@ -37,6 +37,7 @@ void
 host_init(struct world *w, uint32_t index)
 {
 	struct host *h = &w->hosts[index];
+	h->world = w;
 	h->index = index;
 	h->zone = (index % w->options.shards + index / w->options.shards) % WORLD_ZONES;
 	h->address = 1;
@@ -48,6 +49,7 @@ host_init(struct world *w, uint32_t index)
 	h->held_tail = &h->held;
 	h->repl.shard = index;
 	h->repl.saves = !w->options.steady && prng_below(&w->disk_prng, 2) == 0;
+	h->repl.is_cache = !w->options.steady && !h->repl.saves;
 	h->repl.rate = w->options.steady ? RATE_STEADY : prng_below(&w->disk_prng, RATE_MAX);
 	h->cluster = (struct cluster *)(w->views + index * w->view_size);
 	net_init_host(h, w->options.hosts);
@@ -84,6 +86,14 @@ host_now_ms(const struct world *w, const struct host *h)
 	return h->clock_ms + w->now_us / US_PER_MS;
 }
 
+static bool
+host_feeds(const void *host, uint32_t node)
+{
+	const struct host *h = host;
+	uint32_t index = world_find(h->world, &h->cluster->nodes[node].id);
+	return index != HOST_NONE && repl_is_fed(h->world, &h->world->hosts[index], h);
+}
+
 static struct cluster_facts
 host_facts(struct world *w, struct host *h)
 {
@@ -104,6 +114,10 @@ host_facts(struct world *w, struct host *h)
 		.primary_link_up = belief->state == DATASET_STREAMING,
 		.data_fresh_ms = (belief->fresh_us + US_PER_MS - 1) / US_PER_MS,
 		.files_offset = UINT64_MAX, /* a restart may bring back any part of the copy */
+		.is_cache = h->repl.is_cache,
+		.changes = h->repl.copy.end,
+		.feeds = host_feeds,
+		.feeds_owner = h,
 		.data_alive = !h->is_silent,
 		.writes_paused = now_ms<h->repl.pause_until_ms, .slot_keys = myself->slot_count> 0
 					 ? w->keys

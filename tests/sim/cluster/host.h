@@ -42,6 +42,7 @@ struct replication {      /* repl.c */
 	uint64_t updated_us;
 	uint64_t pause_until_ms; /* of our own clock */
 	bool saves;              /* RDB files, now and then */
+	bool is_cache;           /* it is configured to write no files */
 	bool appends;            /* an append-only file, which has its whole copy */
 	uint64_t save_us;
 	struct copy saved;
@@ -50,7 +51,7 @@ struct replication {      /* repl.c */
 	uint64_t loaded_us;                 /* when the load of this process ends */
 	uint64_t booted_us;
 	uint32_t led_history; /* the history that it began as a primary at its start; else none */
-	/* This process has stopped waiting for a replica (restart.h "Bounded waits"). */
+	/* This process has stopped waiting for a replica (restart.h "No bound"). */
 	bool gave_up;
 	bool owes_stamp;       /* it is a primary whose history has no term of its own yet */
 	struct dataset belief; /* what the node itself believes of its copy */
@@ -64,6 +65,7 @@ struct held { /* an effect that waits for a state number, or behind one that doe
 };
 
 struct host {
+	const struct world *world;
 	bool reads_forgery; /* its current step handles a frame that a stranger made up */
 	/* The frame that it is sending is one of cluster/detection/detector.h. */
 	bool sends_for_detector;
@@ -120,6 +122,8 @@ void repl_update(struct world *w, struct host *h);
 void repl_follow(struct world *w, struct host *h, const struct node_id *primary, bool same_shard);
 /* The keeper sends the rest of the stream. It arrives after delay_us, or when a cut has ended. */
 void repl_finish(struct world *w, struct host *primary, uint64_t delay_us);
+/* Returns whether h takes the stream or the snapshot of that primary now. */
+bool repl_is_fed(const struct world *w, const struct host *h, const struct host *primary);
 struct history_stamp repl_stamp(const struct world *w, const struct host *h);
 void repl_boot(struct world *w, struct host *h);
 /* Returns whether it is loading its RDB file. */

@@ -65,6 +65,13 @@ reachable(const struct world *w, const struct host *h, const struct host *primar
 	return host_running(primary) && !primary->data_dead && has_path(w, h, primary);
 }
 
+bool
+repl_is_fed(const struct world *w, const struct host *h, const struct host *primary)
+{
+	return host_running(h) && h->repl.primary == primary->index && h->repl.link != REPL_DOWN &&
+	       has_path(w, h, primary);
+}
+
 static void
 go_down(const struct world *w, struct host *h)
 {
@@ -379,6 +386,7 @@ repl_boot(struct world *w, struct host *h)
 		.rate = r->rate,
 		.shard = r->shard,
 		.saves = r->saves,
+		.is_cache = r->is_cache,
 		.appends = r->appends,
 		.saved = r->saved,
 		.copy = r->saved,

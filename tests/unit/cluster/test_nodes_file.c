@@ -178,8 +178,8 @@ START_TEST(the_restarts_and_the_former_shard_are_kept)
 					   "vars termAfter 67108865\n"
 					   "vars wonEarly 1\n"
 					   "vars wonOffset 50\n"
-					   "vars termResumed 67108866\n"
-					   "vars unheardWinner 1\n"));
+					   "vars termResumed 67108866\n"));
+	ck_assert_ptr_null(strstr(text, "unheardWinner")); /* a note of release 0.4.0 */
 	free(c);
 }
 END_TEST
@@ -230,6 +230,20 @@ START_TEST(a_file_with_the_note_of_a_grant_loads)
 	read_ok(c, golden("pollis-grantee", 1));
 	ck_assert(c->grant_note.is_in_doubt);
 	ck_assert_uint_eq(view_find(c, &c->grant_note.target), c->owner[SLOT_COUNT - 1]);
+	free(c);
+}
+END_TEST
+
+START_TEST(the_note_about_an_absent_member_is_kept)
+{
+	char text[2048] = "";
+	struct cluster *c = view_new(NODES_MAX, &config);
+	read_ok(c, golden("pollis-absent", 1));
+	ck_assert(c->nodes[1].is_absent && !c->nodes[2].is_absent);
+	ck_assert(c->nodes[1].absent_at.history == 1 && c->nodes[1].absent_at.offset == 3789);
+	ck_assert_uint_lt(nodes_file_write(c, &facts, text, sizeof(text)), sizeof(text));
+	ck_assert_ptr_nonnull(
+		strstr(text, "vars absent:f1357ca89b5f659bfd26786b91f6e4ad1383a0c5 1,3789\n"));
 	free(c);
 }
 END_TEST
@@ -497,6 +511,8 @@ longest_text(uint32_t nodes_max)
 		n->port = n->cport = UINT16_MAX;
 		n->ping_sent_ms = n->pong_received_ms = NOW;
 		n->config_epoch = n->foreign_offset = UINT64_MAX;
+		n->is_absent = true;
+		n->absent_at = (struct position){UINT64_MAX, UINT64_MAX};
 		memset(&n->id, 'a', sizeof(n->id));
 		n->shard_id = n->id;
 		n->credential.state = CREDENTIAL_KEYED;
@@ -869,7 +885,8 @@ main(void)
 		a_note_without_a_mark_gives_a_legacy_mark_which_is_read_back,
 		a_file_with_a_promise_and_a_note_loads, a_file_with_a_revocable_claim_loads,
 		a_file_with_the_note_of_a_grant_loads, a_file_with_an_orderly_stop_loads,
-		a_file_with_keys_loads, a_file_with_failbacks_loads, a_file_with_terms_loads,
+		the_note_about_an_absent_member_is_kept, a_file_with_keys_loads,
+		a_file_with_failbacks_loads, a_file_with_terms_loads,
 		tiebreaks_and_their_winners_outlast_a_restart, a_golden_file_says_who_owns_what,
 		a_replica_speaks_for_its_primary, what_is_written_reads_as_the_same,
 		our_ports_and_names_are_those_of_the_configuration,

@@ -4,66 +4,7 @@
 
 #include "cluster/core/module.h"
 #include "cluster/detection/failure.h"
-#include "cluster/election/ballot.h"
-#include "tests/unit/cluster/node_fixture_command.h"
-
-struct shard { /* we have restarted with offset 100; r is our replica, b and c are voters */
-	struct node_fixture *h;
-	uint32_t r, b, c;
-};
-
-static struct shard
-restarted(void)
-{
-	struct shard s = {.h = node_fixture_new()};
-	node_fixture_primary(s.h, 'm', 0, 99);
-	s.b = node_fixture_primary(s.h, 'b', 100, 199);
-	s.c = node_fixture_primary(s.h, 'c', 200, SLOT_COUNT - 1);
-	s.r = node_fixture_replica(s.h, 'r', 0);
-	s.h->c->config.restart_handover = true;
-	s.h->c->config.node_timeout_ms = 15000;
-	s.h->c->health = (struct health){.started_ms = s.h->facts.now_ms};
-	restart_begin(s.h->c);
-	node_fixture_settle(s.h);
-	return s;
-}
-
-static void
-hear(struct shard *s, uint32_t node, uint64_t offset, uint16_t message_flags)
-{
-	struct bus_head *head = node_fixture_frame(s->h, BUS_PING, node);
-	head->history = s->h->c->nodes[node].history;
-	head->offset = offset;
-	head->message_flags = message_flags;
-	node_fixture_deliver(s->h, node);
-}
-
-/* Lets time pass, in which the other voters answer. Returns the state afterwards. */
-static enum restart_state
-after(struct shard *s, uint64_t ms)
-{
-	s->h->facts.now_ms += ms;
-	for (uint32_t node = s->b; node <= s->c; node++) {
-		node_fixture_frame(s->h, BUS_PONG, node);
-		node_fixture_deliver(s->h, node);
-	}
-	node_fixture_tick(s->h, 0);
-	return s->h->c->restart.state;
-}
-
-static struct shard
-yielding(void)
-{
-	struct shard s = restarted();
-	hear(&s, s.b, 0, 0);
-	hear(&s, s.r, 101, 0);
-	ck_assert_uint_eq(s.h->c->counters.sent[BUS_FAIL], 0);
-	node_fixture_tick(s.h, BALLOT_RESTART_MS);
-	ck_assert_uint_eq(node_fixture_sent_count(s.h, BUS_FAIL), 3);
-	ck_assert(node_id_equal(&node_fixture_sent(s.h, BUS_FAIL)->msg->failed,
-				&s.h->c->nodes[0].id));
-	return s;
-}
+#include "tests/unit/cluster/restart_fixture.h"
 
 START_TEST(a_primary_with_all_writes_decides_at_the_first_header)
 {
@@ -211,23 +152,6 @@ START_TEST(each_restart_and_each_epoch_has_a_later_term)
 }
 END_TEST
 
-START_TEST(a_member_that_does_not_follow_yet_gets_the_timeout)
-{
-	for (unsigned is_member = 0; is_member <= 1; is_member++) {
-		struct shard s = restarted();
-		uint32_t other = node_fixture_add(s.h, 'o', NODE_PRIMARY);
-		s.h->c->nodes[0].shard_id = s.h->c->nodes[0].id;
-		s.h->c->nodes[other].shard_id = s.h->c->nodes[is_member ? 0 : other].id;
-		hear(&s, s.r, 100, 0);
-		ck_assert_int_eq(after(&s, 0), RESTART_LISTENING);
-		ck_assert_int_eq(after(&s, HEALTH_WRITABLE_MS),
-				 is_member ? RESTART_LISTENING : RESTART_DECIDED);
-		ck_assert_int_eq(after(&s, 13000), RESTART_DECIDED);
-		node_fixture_free(s.h);
-	}
-}
-END_TEST
-
 START_TEST(no_lease_outlasts_the_yield)
 {
 	struct shard s = yielding();
@@ -239,39 +163,6 @@ START_TEST(no_lease_outlasts_the_yield)
 		node_fixture_deliver(s.h, s.r);
 		ck_assert_uint_eq(node_fixture_sent_count(s.h, BUS_MODULE), late_ms == 0);
 	}
-	node_fixture_free(s.h);
-}
-END_TEST
-
-START_TEST(a_replica_that_loads_is_waited_for_while_it_answers)
-{
-	struct shard s = restarted();
-	for (uint64_t ms = 0; ms < RESTART_LOAD_MS; ms += 10000) {
-		hear(&s, s.r, 0, BUS_LOADING);
-		ck_assert_int_eq(after(&s, ms > 0 ? 10000 : 0), RESTART_LISTENING);
-	}
-	hear(&s, s.r, 0, BUS_LOADING);
-	ck_assert_int_eq(after(&s, 10000), RESTART_DECIDED);
-	node_fixture_free(s.h);
-	s = restarted();
-	after(&s, 0);
-	hear(&s, s.r, 0, BUS_LOADING);
-	ck_assert_int_eq(after(&s, 15000), RESTART_DECIDED);
-	node_fixture_free(s.h);
-}
-END_TEST
-
-START_TEST(a_member_that_has_loaded_gets_the_time_to_follow)
-{
-	struct shard s = restarted();
-	view_set_role(s.h->c, s.r, false, NODE_NONE);
-	s.h->c->config.node_timeout_ms = 2000;
-	after(&s, 0);
-	hear(&s, s.r, 0, BUS_LOADING);
-	ck_assert_int_eq(after(&s, 3000), RESTART_LISTENING);
-	hear(&s, s.r, 101, 0);
-	ck_assert_int_eq(after(&s, 1000), RESTART_LISTENING);
-	ck_assert_int_eq(after(&s, 1000), RESTART_DECIDED);
 	node_fixture_free(s.h);
 }
 END_TEST
@@ -410,7 +301,9 @@ START_TEST(a_primary_that_lacks_writes_fails_itself_and_votes)
 	ck_assert_ptr_nonnull(node_fixture_sent(s.h, BUS_AUTH_ACK));
 	/* Redis tries again after 4T. */
 	ck_assert_int_eq(after(&s, 62000), RESTART_YIELDING);
-	ck_assert_int_eq(after(&s, 3000), RESTART_DECIDED);
+	ck_assert_uint_eq(rounds(&s), 1);
+	ck_assert_int_eq(after(&s, 3000), RESTART_YIELDING);
+	ck_assert_uint_eq(rounds(&s), 2);
 	node_fixture_free(s.h);
 }
 END_TEST
@@ -424,7 +317,9 @@ START_TEST(the_wait_for_a_second_attempt_counts_from_the_last_collision)
 		node_fixture_deliver(s.h, s.r);
 		ck_assert_int_eq(after(&s, pauses_ms[i]), RESTART_YIELDING);
 	}
-	ck_assert_int_eq(after(&s, 1000), RESTART_DECIDED);
+	ck_assert_uint_eq(rounds(&s), 1);
+	after(&s, 1000);
+	ck_assert_uint_eq(rounds(&s), 2);
 	node_fixture_free(s.h);
 }
 END_TEST
@@ -435,9 +330,9 @@ START_TEST(a_primary_that_loses_the_quorum_yields_again)
 	failure_set_flags(s.h->c, s.b, NODE_PFAIL);
 	failure_set_flags(s.h->c, s.c, NODE_PFAIL);
 	node_fixture_tick(s.h, 100000);
-	ck_assert_int_eq(s.h->c->restart.state, RESTART_LISTENING);
 	hear(&s, s.r, 101, 0);
 	ck_assert_int_eq(after(&s, 0), RESTART_YIELDING);
+	ck_assert_uint_eq(rounds(&s), 2);
 	node_fixture_free(s.h);
 }
 END_TEST
@@ -574,31 +469,6 @@ START_TEST(old_data_gets_no_lease_beside_a_better_replica_without_two_phases)
 }
 END_TEST
 
-START_TEST(a_silent_replica_is_outbid_only_if_it_may_have_won)
-{
-	for (unsigned i = 0; i < 3; i++) {
-		bool has_asked = i > 0, is_empty = i == 2;
-		struct shard s = restarted();
-		struct cluster *c = s.h->c;
-		c->position.loaded.offset = is_empty ? 0 : 100;
-		uint64_t epoch = c->nodes[0].config_epoch = c->live.current_epoch;
-		c->live.current_epoch += has_asked;
-		persist_want(c);
-		node_fixture_settle(s.h);
-		for (unsigned second = 0; second < 30; second++) {
-			hear(&s, s.b, 0, 0);
-			hear(&s, s.c, 0, 0);
-			after(&s, 1000);
-			node_fixture_saved(s.h);
-		}
-		ck_assert(c->health.ok);
-		ck_assert_uint_eq(c->nodes[0].config_epoch,
-				  has_asked && !is_empty ? epoch + 2 : epoch);
-		node_fixture_free(s.h);
-	}
-}
-END_TEST
-
 START_TEST(a_skipped_term_counts_only_if_an_election_began_it)
 {
 	const uint64_t epoch = UINT64_C(1) << POSITION_RESTART_BITS;
@@ -612,44 +482,6 @@ START_TEST(a_skipped_term_counts_only_if_an_election_began_it)
 				 was_elected ? RESTART_YIELDING : RESTART_DECIDED);
 		node_fixture_free(s.h);
 	}
-}
-END_TEST
-
-START_TEST(the_wait_for_an_election_ends_after_twice_the_timeout)
-{
-	struct shard s = yielding();
-	ck_assert_int_eq(after(&s, 29999), RESTART_YIELDING);
-	ck_assert_int_eq(after(&s, 1), RESTART_DECIDED);
-	ck_assert(s.h->c->health.ok);
-	ck_assert_uint_eq(s.h->c->counters.traced[TRACE_HANDOVER_EXPIRED], 1);
-	node_fixture_free(s.h);
-}
-END_TEST
-
-START_TEST(a_silent_replica_gets_the_timeout_once_a_quorum_is_heard)
-{
-	struct shard s = restarted();
-	node_fixture_tick(s.h, 100);
-	ck_assert_uint_eq(s.h->c->restart.quorum_ms, 0);
-	ck_assert_int_eq(after(&s, 60000), RESTART_LISTENING);
-	ck_assert_int_eq(after(&s, 14999), RESTART_LISTENING);
-	ck_assert_int_eq(after(&s, 1), RESTART_DECIDED);
-	node_fixture_free(s.h);
-	s = restarted();
-	failure_set_flags(s.h->c, s.r, NODE_FAIL);
-	s.h->c->nodes[s.r].fail_ms = s.h->c->health.started_ms; /* as nodes.conf gives it */
-	ck_assert_int_eq(after(&s, 0), RESTART_LISTENING);
-	ck_assert_int_eq(after(&s, HEALTH_WRITABLE_MS), RESTART_DECIDED);
-	node_fixture_free(s.h);
-	s = restarted();
-	after(&s, 1);
-	node_fixture_frame(s.h, BUS_FAIL, s.b);
-	s.h->msg.failed = s.h->c->nodes[s.r].id;
-	node_fixture_deliver(s.h, s.b);
-	ck_assert(node_has(&s.h->c->nodes[s.r], NODE_FAIL));
-	ck_assert_int_eq(after(&s, 14000), RESTART_LISTENING);
-	ck_assert_int_eq(after(&s, 1000), RESTART_DECIDED);
-	node_fixture_free(s.h);
 }
 END_TEST
 
@@ -737,32 +569,6 @@ START_TEST(a_silent_load_suspects_nobody)
 }
 END_TEST
 
-START_TEST(any_silent_replica_is_outbid_also_after_another_restart)
-{
-	for (unsigned is_saved = 0; is_saved < 2; is_saved++) {
-		struct shard s = restarted();
-		struct cluster *c = s.h->c;
-		uint32_t second = node_fixture_replica(s.h, 's', 0);
-		restart_begin(c);
-		c->position.loaded.offset = 100;
-		uint64_t epoch = c->nodes[0].config_epoch = c->live.current_epoch;
-		c->live.current_epoch += !is_saved;
-		c->term.unheard_winner = is_saved;
-		persist_want(c);
-		node_fixture_settle(s.h);
-		for (unsigned i = 0; i < 30; i++) {
-			hear(&s, s.b, 0, 0);
-			hear(&s, s.c, 0, 0);
-			if (after(&s, 1000) == RESTART_DECIDED)
-				hear(&s, second, 0, 0);
-			node_fixture_saved(s.h);
-		}
-		ck_assert_uint_gt(c->nodes[0].config_epoch, epoch);
-		node_fixture_free(s.h);
-	}
-}
-END_TEST
-
 START_TEST(a_replica_that_may_have_asked_before_the_start_gets_time_for_its_retry)
 {
 	struct shard s = restarted();
@@ -772,8 +578,10 @@ START_TEST(a_replica_that_may_have_asked_before_the_start_gets_time_for_its_retr
 	hear(&s, s.b, 0, 0);
 	hear(&s, s.r, 101, 0);
 	ck_assert_int_eq(after(&s, BALLOT_RESTART_MS), RESTART_YIELDING);
-	for (unsigned i = 0; i < 12; i++)
+	for (unsigned i = 0; i < 12; i++) {
+		pong(&s, s.r, 101);
 		ck_assert_int_eq(after(&s, 5000), RESTART_YIELDING);
+	}
 	ck_assert_int_eq(after(&s, RESTART_YIELD_MS_MIN), RESTART_DECIDED);
 	node_fixture_free(s.h);
 }
@@ -892,47 +700,39 @@ END_TEST
 int
 main(void)
 {
-	return RUN_CASES("restart", a_primary_with_all_writes_decides_at_the_first_header,
-			 a_stop_is_noted_only_after_service_and_for_one_start,
-			 a_replica_that_would_not_stand_is_not_waited_for,
-			 the_wait_for_a_second_attempt_counts_from_the_last_collision,
-			 a_replaced_primary_loses_a_tie_for_its_last_slot,
-			 an_unannounced_import_is_left_to_the_successor_for_two_elections,
-			 any_silent_replica_is_outbid_also_after_another_restart,
-			 a_replica_that_may_have_asked_before_the_start_gets_time_for_its_retry,
-			 a_primary_with_damaged_files_does_not_clear_its_fail,
-			 a_restarted_replica_is_ahead_by_its_position,
-			 data_that_was_given_up_is_ahead_only_of_an_empty_primary,
-			 each_restart_and_each_epoch_has_a_later_term,
-			 a_member_that_does_not_follow_yet_gets_the_timeout,
-			 no_lease_outlasts_the_yield, the_term_of_a_rival_is_not_ahead,
-			 a_replica_that_loads_is_waited_for_while_it_answers,
-			 a_member_that_has_loaded_gets_the_time_to_follow,
-			 the_fail_message_is_repeated_until_a_replica_asks,
-			 old_data_stands_only_if_it_is_ahead_of_a_yielding_primary,
-			 a_primary_without_slots_yields_and_follows_the_winner,
-			 a_winner_with_slots_is_followed_before_it_connects,
-			 a_primary_without_slots_starts_afresh_only_with_the_best_copy,
-			 members_that_have_lost_an_open_import_do_not_start_afresh,
-			 a_skipped_term_counts_only_if_an_election_began_it,
-			 a_silent_replica_is_outbid_only_if_it_may_have_won,
-			 old_data_gets_no_lease_beside_a_better_replica_without_two_phases,
-			 an_offset_of_another_shard_is_no_reason_to_yield,
-			 a_replica_of_an_earlier_term_is_told_only_if_no_other_is_ahead,
-			 a_primary_that_lacks_writes_fails_itself_and_votes,
-			 a_primary_whose_vote_is_needed_waits_for_its_replica_to_connect,
-			 the_wait_for_an_election_ends_after_twice_the_timeout,
-			 a_silent_replica_gets_the_timeout_once_a_quorum_is_heard,
-			 a_primary_that_loses_the_quorum_yields_again,
-			 a_primary_that_lacks_keys_begins_no_reshard,
-			 without_the_directive_a_primary_stays,
-			 a_contested_primary_leaves_time_for_the_collision,
-			 an_update_counts_after_a_former_primary_has_named_our_successor,
-			 a_loading_primary_is_silent_and_then_waits_like_a_new_one,
-			 a_load_is_silent_only_beside_a_replica_that_could_stand,
-			 a_silent_load_suspects_nobody,
-			 a_worse_replica_gets_no_lease_while_restarted_voters_refuse,
-			 a_better_sibling_that_has_asked_gets_time_to_save_its_win,
-			 a_primary_that_has_just_lost_its_slots_votes_in_a_handover,
-			 a_replica_that_connects_again_is_told_of_the_handover_again);
+	return RUN_CASES(
+		"restart", a_primary_with_all_writes_decides_at_the_first_header,
+		a_stop_is_noted_only_after_service_and_for_one_start,
+		a_replica_that_would_not_stand_is_not_waited_for,
+		the_wait_for_a_second_attempt_counts_from_the_last_collision,
+		a_replaced_primary_loses_a_tie_for_its_last_slot,
+		an_unannounced_import_is_left_to_the_successor_for_two_elections,
+		a_replica_that_may_have_asked_before_the_start_gets_time_for_its_retry,
+		a_primary_with_damaged_files_does_not_clear_its_fail,
+		a_restarted_replica_is_ahead_by_its_position,
+		data_that_was_given_up_is_ahead_only_of_an_empty_primary,
+		each_restart_and_each_epoch_has_a_later_term, no_lease_outlasts_the_yield,
+		the_term_of_a_rival_is_not_ahead, the_fail_message_is_repeated_until_a_replica_asks,
+		old_data_stands_only_if_it_is_ahead_of_a_yielding_primary,
+		a_primary_without_slots_yields_and_follows_the_winner,
+		a_winner_with_slots_is_followed_before_it_connects,
+		a_primary_without_slots_starts_afresh_only_with_the_best_copy,
+		members_that_have_lost_an_open_import_do_not_start_afresh,
+		a_skipped_term_counts_only_if_an_election_began_it,
+		old_data_gets_no_lease_beside_a_better_replica_without_two_phases,
+		an_offset_of_another_shard_is_no_reason_to_yield,
+		a_replica_of_an_earlier_term_is_told_only_if_no_other_is_ahead,
+		a_primary_that_lacks_writes_fails_itself_and_votes,
+		a_primary_whose_vote_is_needed_waits_for_its_replica_to_connect,
+		a_primary_that_loses_the_quorum_yields_again,
+		a_primary_that_lacks_keys_begins_no_reshard, without_the_directive_a_primary_stays,
+		a_contested_primary_leaves_time_for_the_collision,
+		an_update_counts_after_a_former_primary_has_named_our_successor,
+		a_loading_primary_is_silent_and_then_waits_like_a_new_one,
+		a_load_is_silent_only_beside_a_replica_that_could_stand,
+		a_silent_load_suspects_nobody,
+		a_worse_replica_gets_no_lease_while_restarted_voters_refuse,
+		a_better_sibling_that_has_asked_gets_time_to_save_its_win,
+		a_primary_that_has_just_lost_its_slots_votes_in_a_handover,
+		a_replica_that_connects_again_is_told_of_the_handover_again);
 }

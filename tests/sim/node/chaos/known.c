@@ -9,9 +9,6 @@ static const struct known_failure {
 	const char *cause; /* words that a violation has only for this cause */
 } failures[] = {
 	{"stopped_pair_forgets_member", "ask for a forgotten member"},
-	/* A primary restarts without its data, and erases a replica that it had marked as failed.
-	 * Stock erases it too. */
-	{"failed_replica_returns_late", "its replica had failed before"},
 	{NULL},
 };
 /* clang-format on */

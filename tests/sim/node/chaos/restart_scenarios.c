@@ -136,17 +136,15 @@ quick_winner_reboots(void)
 		violate("lost write: n0 has replaced its successor without a sync");
 }
 
-/* Only n1's file has the keys, but n0 gives a failed replica only 2 s. */
+/* Only n1's file has the keys, so n0 must wait for it although it has failed. */
 static void
 failed_replica_returns_late(void)
 {
 	save_replica_last();
 	faults_begin(KILL, 1, 2 * T + 4 * SECOND);
 	run_sleep(2 * T);
-	clients_pause(); /* a loss that they see while n1 is down has an exemption */
 	faults_begin(KILL, 0, SECOND);
 	run_sleep(6 * SECOND);
-	clients_resume();
 }
 
 static void

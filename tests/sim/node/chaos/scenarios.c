@@ -346,7 +346,7 @@ heir_is_cut_off(void)
 	cut_off_winner(KILL);
 }
 
-/* n1 saves its win, but nobody hears it. n0 returns empty and serves, before n1 returns too. */
+/* n1 saves its win, but nobody hears it. n0 returns empty and is told to serve. n1 returns. */
 static void
 unseen_winner_returns(void)
 {
@@ -354,12 +354,16 @@ unseen_winner_returns(void)
 	faults_begin(FREEZE, 1, 500 * MS);
 	run_sleep(300 * MS);
 	faults_begin(KILL, 1, 4 * T + 5 * SECOND);
-	run_sleep(4 * T + 15 * SECOND);
+	run_sleep(T + 2 * SECOND);
+	tell(0, "CONFIG SET cluster-restart-handover no");
+	run_sleep(SECOND);
+	tell(0, "CONFIG SET cluster-restart-handover yes");
+	run_sleep(3 * T + 12 * SECOND);
 	if (host_is_replica(&run.hosts[0]))
 		violate("n1 has overwritten what n0 has served since");
 }
 
-/* A restarted primary waits for minutes for a replica that loads, but not for one that is stuck. */
+/* A restarted primary waits for a replica that is stuck in its load, and stops no other shard. */
 static void
 load_hangs(void)
 {
@@ -405,8 +409,8 @@ stopped_replica_is_whole(void)
 	faults_begin(STAYS_DOWN, 0, NEVER);
 }
 
-/* Only n2 has the last writes, and it is cut off for longer than the restarted primary waits. The
- * shard must go on, and with the file of n1. */
+/* Only n2 has the last writes, and it is cut off for long. The shard must wait for it, instead of
+ * going on with the file of n1. */
 static void
 best_replica_is_cut_off(void)
 {
@@ -414,8 +418,8 @@ best_replica_is_cut_off(void)
 	faults_begin(CUT_OFF, 2, 10 * T);
 	faults_begin(CRASH, 0, 2 * SECOND);
 	run_sleep(8 * T);
-	if (copies_owner(0) != 1)
-		violate("n1 has not taken over");
+	if (copies_owner(0) == 1)
+		violate("n1 has taken over without the last writes");
 }
 
 /* ---- shards that stop, and the repairs of the manual ---- */
@@ -945,7 +949,7 @@ static const struct scenario scenarios[] = {
 	{"stopped_replica_is_whole", stopped_replica_is_whole, {SYNC | SHORT}},
 	{"import_is_saved_late",     import_is_saved_late,     {SHORT}},
 	{"held_clients_leave",       held_clients_leave,       {BIT(DEFAULTS)}},
-	{"load_hangs",               load_hangs,               {SHORT | BIT(ALWAYS)}},
+	{"load_hangs",               load_hangs,               {SHORT | BIT(ALWAYS)}, MEMBER_AWAITED},
 	{"first_sync_counts",        first_sync_counts,        {BIT(DEFAULTS)}},
 	{"unseen_winner_returns",    unseen_winner_returns,    {SHORT}},
 	{"winner_is_cut_off",        winner_is_cut_off,        {SHORT | BIT(EVERYSEC)}},
