@@ -22,7 +22,6 @@ struct bid {
 struct bidder {
 	struct bid bid;
 	uint32_t served; /* the last history in which this host took writes, in any of its lives */
-	uint64_t served_us; /* when it last did so */
 };
 
 /* True: Redis would start an election with data of this age, too. */
@@ -65,9 +64,6 @@ exemption_of(const struct bidder *bidders, const struct world *w, const struct h
 		return is_awaited(w, h, primary) ? EXEMPT_NONE : EXEMPT_FORCED_FAILOVER;
 	if (stock_bids(w, h))
 		return EXEMPT_ASYNCHRONOUS_LOSS;
-	if (h->repl.appends && bidders[h->index].served_us != 0 &&
-	    w->now_us - bidders[h->index].served_us < 3 * h->config.node_timeout_ms * US_PER_MS)
-		return EXEMPT_LOST_WINNER;
 	if (!c->nodes[c->nodes[0].primary].yields)
 		return EXEMPT_NONE;
 	/* It gave up the writes of such a file when it left their shard. */
@@ -173,10 +169,8 @@ on_stepped(void *state, struct world *w, const struct host *h)
 		bid->has_served = true;
 		check_rivals(state, w, bid);
 	}
-	if (h->repl.primary == HOST_NONE && h->cluster->health.ok) {
+	if (h->repl.primary == HOST_NONE && h->cluster->health.ok)
 		((struct bidder *)state)[h->index].served = h->repl.copy.history;
-		((struct bidder *)state)[h->index].served_us = w->now_us;
-	}
 }
 
 const struct checker check_bids = {.name = "bids",

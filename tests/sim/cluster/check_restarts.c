@@ -1,8 +1,8 @@
 /* tests/sim/cluster/check_restarts.c - K12: a node that cannot serve gives no sign of life to the
  * nodes that it knows. K13: a restarted primary does not replace the data of a node that has
- * more of the history that it led last, unless it has waited for that node in vain. This holds too
- * if that node has restarted, is loading or did not follow it yet, and if the primary only imports
- * a slot.
+ * more of the history that it led last, unless it keeps no files and has waited in vain. This
+ * holds too if that node has restarted, is loading or did not follow it yet, and if the primary
+ * only imports a slot.
  */
 #include "tests/sim/cluster/check.h"
 
@@ -76,7 +76,7 @@ exemption_of(const struct life *life, const struct host *h, const struct host *p
 		return EXEMPT_SLOTS_HAVE_LEFT;
 	if (h->repl.copy_shard != primary->repl.shard || !life->knows[h->index])
 		return EXEMPT_FOREIGN_REPLICA;
-	if (primary->repl.gave_up)
+	if ((primary->repl.gave_up && primary->repl.is_cache) || !primary->config.restart_handover)
 		return EXEMPT_EXPIRED_WAIT;
 	if (!could_take_over(h, &primary->repl, life->undecided_us))
 		return EXEMPT_REPLICA_CANNOT_STAND;

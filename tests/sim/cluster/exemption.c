@@ -11,7 +11,6 @@ static const char *const names[EXEMPT_COUNT] = {
 	[EXEMPT_ASYNCHRONOUS_LOSS] = "asynchronous_loss",
 	[EXEMPT_FORCED_FAILOVER] = "forced_failover",
 	[EXEMPT_ABANDONED_FILE] = "abandoned_file",
-	[EXEMPT_LOST_WINNER] = "lost_winner",
 	[EXEMPT_EXPIRED_WAIT] = "expired_wait",
 	[EXEMPT_FOREIGN_REPLICA] = "foreign_replica",
 	[EXEMPT_REPLICA_CANNOT_STAND] = "replica_cannot_stand",

@@ -43,9 +43,9 @@ if get_option('b_sanitize') != 'thread'
   test('sim/node', sim_node, args: ['--seeds', unsanitized ? '30' : '2'], suite: ['sim', 'full'], priority: 1, timeout: 900)
   # The unserved seconds are about 4 and 44 for shards with a fault, and 0 and 3 for the others.
   # 9 % of the former wait over 70 s, for example for a machine that stays down, so the p90 needs
-  # many seeds. In seed 55, an old primary undoes a TAKEOVER, which limitations.md describes.
+  # many seeds.
   if unsanitized
-    test('sim/node_unserved', sim_node, args: ['--seeds', '90', '--rate', '12', '--bounds', '7,60,0.5,8'], suite: ['sim', 'full'], priority: 2, timeout: 1800)
+    test('sim/node_unserved', sim_node, args: ['--seeds', '90', '--bounds', '7,60,0.5,8'], suite: ['sim', 'full'], priority: 2, timeout: 1800)
   endif
   test('sim/node_brief', sim_node, args: ['--seeds', unsanitized ? '4' : '1'], suite: ['sim', 'brief'], priority: 1, timeout: 300)
   test('sim/node_single', sim_node, args: ['--fault', 'single', '--first', '20', '--seeds', unsanitized ? '15' : '3'], suite: ['sim', 'full'], priority: 1, timeout: 300)

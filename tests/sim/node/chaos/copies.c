@@ -153,7 +153,6 @@ follow_log(unsigned node, unsigned slot, bool is_new_owner)
 		}
 		if (has[i]) {
 			c->holders |= BIT(node);
-			c->forgot_us[node] = 0;
 			c->ended &= ~BIT(node);
 			c->discarded &= ~BIT(node);
 		} else {
@@ -326,9 +325,6 @@ copies_note_end(unsigned node)
 	for (unsigned slot = 0; slot < SLOTS; slot++)
 		for (struct copies *c = copies[slot]; c < copies[slot] + slots[slot].write_count;
 		     c++) {
-			if (facts[node].has_served && HAS(c->ended, node) &&
-			    c->forgot_us[node] == 0)
-				c->forgot_us[node] = run.hosts[node].booted_us;
 			if (facts[node].has_served && c->got_us[node] < run.hosts[node].booted_us)
 				c->reloaded |= c->holders & BIT(node);
 			if (HAS(c->holders, node))

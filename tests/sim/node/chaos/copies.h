@@ -21,8 +21,6 @@ struct copies {
 	uint64_t got_us[WORLD_HOSTS_MAX];
 	uint64_t ended_us[WORLD_HOSTS_MAX]; /* when a process last ended with it */
 	uint64_t discarded_us[WORLD_HOSTS_MAX];
-	/* The start of the first process that has led without it after a restart, or 0. */
-	uint64_t forgot_us[WORLD_HOSTS_MAX];
 };
 
 /* A replica's link, from the end of its sync. */

@@ -86,18 +86,11 @@ survivors_of(const struct copies *c, unsigned node)
 static enum excuse
 excuse_by_restart(const struct loss *l, unsigned node)
 {
-	uint64_t forgot_us = l->copies.forgot_us[node];
-	uint64_t booted_us = forgot_us != 0 ? forgot_us : run.hosts[node].booted_us;
-	unsigned survivors = survivors_of(&l->copies, node);
-	unsigned heard = survivors & ~faults_struck_after(ENDS, booted_us + plan.timeout_us / 2) &
-			 ~(plan.stock & faults_struck(ENDS));
 	if (!may_be_unsaved(l, node))
 		return NO_EXCUSE;
-	if (survivors == 0)
+	if (survivors_of(&l->copies, node) == 0)
 		return UNSAVED_WRITE;
-	if (heard == 0 || HAS(plan.stock, node) || faults_struck_after(SILENCES, booted_us) != 0)
-		return REPLICA_OVERWRITTEN;
-	return NO_EXCUSE;
+	return HAS(plan.stock, node) ? REPLICA_OVERWRITTEN : NO_EXCUSE;
 }
 
 static bool
@@ -350,18 +343,6 @@ outbidders(unsigned node)
 	return set;
 }
 
-/* Returns whether all other nodes with the write were down from T before the node's start until it
- * could serve. */
-static bool
-have_failed_before(const struct loss *l, unsigned node)
-{
-	uint64_t booted_us = run.hosts[node].booted_us;
-	uint64_t failed_us = elapsed(plan.timeout_us, booted_us);
-	unsigned survivors = survivors_of(&l->copies, node);
-	unsigned down = faults_struck_during(ENDS, booted_us + 2 * SECOND, failed_us);
-	return survivors != 0 && (survivors & ~down) == 0 && may_be_unsaved(l, node);
-}
-
 /* Returns the end of the violation's text, by which known.c recognises a cause. */
 static const char *
 cause_of(const struct loss *l)
@@ -372,8 +353,6 @@ cause_of(const struct loss *l)
 	if (owner == node && HAS(l->copies.ended, node) && has_had(BIT(node), BIT(NEW_ADDRESS)) &&
 	    has_had(survivors_of(&l->copies, node), BIT(NEW_ADDRESS)))
 		return "; it has not found its replica at a new address";
-	if (owner == node && HAS(l->copies.ended, node) && have_failed_before(l, node))
-		return "; its replica had failed before, and has returned over 2 s later";
 	if (l->move->kind != MOVE_CLASSIC && HAS(l->move->targets, owner) &&
 	    HAS(l->move->sources, node) && facts[node].replaced == l->move->source &&
 	    facts[node].owned_us[l->slot] > facts[owner].owned_us[l->slot] &&
