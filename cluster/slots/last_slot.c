@@ -120,7 +120,8 @@ last_slot_settle(struct cluster *c, uint32_t node, const struct taking *taking, 
 	if (all_lost)
 		node = successor_of(c, mine, node);
 	bool may_leave = c->config.allow_replica_migration || taking->claimed == taking->from_mine;
-	bool follow = (all_lost && may_leave && !taking->imports && !slots_are_arriving(c)) ||
+	bool has_keys = taking->imports || taking->guards;
+	bool follow = (all_lost && may_leave && !has_keys && !slots_are_arriving(c)) ||
 		      (mine != NODE_NONE && view_same_shard(c, mine, node));
 	if (all_lost && follow && mine != 0 && !view_same_shard(c, 0, node)) {
 		/* A node with exactly our slots may be a successor whose shard we do not know. */

@@ -122,6 +122,16 @@ is_renewed_claim(const struct cluster *c, uint16_t slot, uint32_t node)
 	       c->nodes[node].promoted_ms <= c->slot_flags.imported_ms;
 }
 
+/* A replica would erase its copy as well if it followed the claimant. A node that has not served
+ * yet may only have missed the move. */
+static bool
+guards_keys(const struct cluster *c, uint16_t slot, uint32_t node)
+{
+	return c->consent.on && c->health.was_ok && !view_same_shard(c, 0, node) &&
+	       !is_given_away(c, slot) && !slots_was_exported(c, slot) &&
+	       slots_may_have_keys(c, slot);
+}
+
 void
 ownership_take(struct cluster *c, uint16_t slot, uint32_t node, uint32_t mine,
 	       struct taking *taking)
@@ -141,13 +151,15 @@ ownership_take(struct cluster *c, uint16_t slot, uint32_t node, uint32_t mine,
 	bool keeps = reopens || (guarded && !is_given_away(c, slot)) ||
 		     slots_served_unaware(c, slot, node);
 	taking->imports |= reopens;
+	bool hides = old == mine && old != NODE_NONE && guards_keys(c, slot, node);
+	taking->guards |= hides;
 	if (old == 0)
 		slot_bitmap_set(&c->slot_flags.imported, slot, reopens);
 	slots_note_import(c, slot, node);
 	slot_bitmap_set(&taking->dirty, slot, dirty && !keeps);
 	slot_bitmap_set(&taking->unmoved, slot, unmoved);
 	taking->has_keys |= dirty;
-	if (unmoved)
+	if (unmoved || (hides && old == 0 && !reopens))
 		slot_bitmap_set(&c->slot_flags.leftover, slot, true);
 	/* A slot that leaves our shard is not migrating any more (Valkey 8.1; Redis leaves the
 	 * mark). After a failover within the shard it still is. */

@@ -289,6 +289,25 @@ START_TEST(a_namesake_that_takes_one_slot_is_no_successor)
 }
 END_TEST
 
+START_TEST(a_shard_with_keys_does_not_follow_another_that_takes_all_its_slots)
+{
+	static const uint32_t keys[SLOT_COUNT] = {[7] = 1};
+	for (int i = 0; i < 4; i++) {
+		bool is_replica = i & 1, has_keys = i & 2;
+		(is_replica ? be_replica : be_primary)();
+		h->c->health.was_ok = true;
+		h->facts.primary_link_up = false;
+		h->facts.slot_keys = has_keys ? keys : NULL;
+		uint32_t stranger = node_fixture_add(h, 'x', NODE_PRIMARY);
+		claims(stranger, NEXT, NEXT, slots_below(100));
+		failure_set_flags(h->c, is_replica ? primary : sibling, NODE_FAIL);
+		node_fixture_tick(h, HAND_T);
+		ck_assert_uint_eq(h->c->owner[7], stranger);
+		ck_assert_uint_eq(view_my_primary(h->c), has_keys ? primary : stranger);
+	}
+}
+END_TEST
+
 START_TEST(an_empty_importer_does_not_follow_its_namesake)
 {
 	be_primary();
@@ -541,6 +560,7 @@ main(void)
 		a_primary_follows_a_greater_term_whatever_its_epoch,
 		an_update_deposes_us_only_by_an_epoch_from_after_its_node_followed,
 		other_shards_go_by_the_term_too, a_namesake_that_takes_one_slot_is_no_successor,
+		a_shard_with_keys_does_not_follow_another_that_takes_all_its_slots,
 		an_empty_importer_does_not_follow_its_namesake, no_slot_moves_between_namesakes,
 		a_predecessor_that_returns_is_no_reason_to_rename,
 		a_namesake_that_stays_makes_us_rename_our_shard,
