@@ -153,9 +153,6 @@ schedule_tick(struct cluster *c)
 	uint64_t gap_ms = c->high / TICK_NODES_PER_MS;
 	if (at_ms < c->now_ms + gap_ms)
 		at_ms = c->now_ms + (gap_ms < CLUSTER_TICK_MS ? gap_ms : CLUSTER_TICK_MS);
-	uint64_t fence_ms = health_fence_at(c);
-	if (fence_ms < at_ms)
-		at_ms = fence_ms;
 	c->tick_at_ms = at_ms > c->now_ms ? at_ms : c->now_ms + 1;
 }
 
@@ -198,6 +195,7 @@ cluster_next_at(const struct cluster *c)
 		     (c->manual.state == MANUAL_PAUSED_FOR && !c->manual.announced);
 	if (waits && c->now_ms + MANUAL_OFFSET_POLL_MS < at_ms)
 		at_ms = c->now_ms + MANUAL_OFFSET_POLL_MS;
+	at_ms = sooner(at_ms, health_next_at(c));
 	at_ms = sooner(at_ms, sooner(quick_next_at(c), c->detector.next_at_ms));
 	return sooner(at_ms, sooner(consent_next_at(c), announce_next_at(c)));
 }

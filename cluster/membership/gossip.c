@@ -187,17 +187,13 @@ gossip_process_meet(struct cluster *c, const struct bus_ping *ping, struct effec
 
 /*
  * Adopts a newer PONG time from gossip, which saves a ping (RULES.md "Learning from gossip"). This
- * is off with a configured ping interval, which promises that each node checks its peers itself. It
- * is also off for voters with self-fencing, since only our own pings renew the lease (health.h
- * "Fenced without answers").
+ * is off with a configured ping interval, which promises that each node checks its peers itself.
  */
 static void
 adopt_pong(struct cluster *c, struct node *n, const struct bus_gossip *entry)
 {
 	uint64_t at_ms = (uint64_t)entry->pong_received_s * 1000, unix_ms = c->facts->unix_ms;
 	if (n->ping_sent_ms != 0 || n->report_count != 0 || c->config.ping_interval_ms != 0)
-		return;
-	if (c->config.self_fencing && node_votes(n))
 		return;
 	if (at_ms > unix_ms + GOSSIP_PONG_TOLERANCE_MS)
 		return;

@@ -11,6 +11,7 @@
 #include "cluster/membership/handshake.h"
 #include "cluster/membership/lcore_ports.h"
 #include "proto/base/assert.h"
+#include "proto/base/elapsed.h"
 
 static uint64_t
 retry_ms(const struct cluster *c)
@@ -236,6 +237,18 @@ is_doubted(const struct cluster *c, const struct node *n)
 	       (uint32_t)(n - c->nodes) == c->nodes[0].primary;
 }
 
+/* Only an answer to our own PING renews the lease (health.h "Fenced without answers"). The usual
+ * PING goes first, unless gossip or a late answer has put that off. */
+static uint64_t
+renewal_at(const struct cluster *c, const struct node *n)
+{
+	uint64_t timeout_ms = c->config.node_timeout_ms;
+	if (c->health.lease_until_ms == 0 || !node_votes(n))
+		return UINT64_MAX;
+	return n->acked_ms + sooner(link_ping_interval_ms(c, n), timeout_ms / 2) +
+	       timeout_ms / LINK_RENEWAL_PARTS + 1;
+}
+
 /* While a node counts as unaware of an import, a deliberate claim of it is taken for a stale one
  * (slots.h "Unaware source"). So we keep that time short. */
 static bool
@@ -273,7 +286,14 @@ tick_ping(struct cluster *c, uint32_t node, struct effects *out)
 	}
 	if (c->manual.state == MANUAL_PAUSED_FOR && c->manual.replica == node && n->out_up)
 		return emit_ping(c, out, node, brief);
-	return !ping_is_due(c, n) || emit_ping(c, out, node, brief);
+	if (ping_is_due(c, n))
+		return emit_ping(c, out, node, brief);
+	if (n->out == 0 || n->ping_sent_ms != 0 || c->now_ms < renewal_at(c, n))
+		return true;
+	/* It takes the place of a usual PING that is almost due, and then needs the gossip. */
+	return emit_ping(c, out, node,
+			 brief ||
+				 c->now_ms - n->pong_received_ms < link_ping_interval_ms(c, n) / 2);
 }
 
 bool
@@ -348,6 +368,7 @@ link_on_pong(struct cluster *c, uint32_t node, struct effects *out)
 	failure_on_pong(c, node, out);
 	if (is_doubted(c, n)) /* this has answered an older PING */
 		emit_may_be_lost(emit_ping(c, out, node, true));
+	health_on_answer(c, n);
 	tick_by(c, link_next_at(c, node));
 }
 
@@ -360,6 +381,7 @@ link_next_at(const struct cluster *c, uint32_t node)
 	if (n->out == 0)
 		return c->debug.no_reconnection ? UINT64_MAX : n->connect_at_ms;
 	if (n->ping_sent_ms == 0)
-		return n->pong_received_ms + link_ping_interval_ms(c, n) + 1;
+		return sooner(n->pong_received_ms + link_ping_interval_ms(c, n) + 1,
+			      renewal_at(c, n));
 	return node_has(n, NODE_PFAIL | NODE_FAIL) ? UINT64_MAX : failure_suspect_at(c, node);
 }

@@ -23,6 +23,7 @@ struct node;
 /* With fast_suspicion a voter pings each other voter 8 times in T, but at most one in 25 ms. */
 #define LINK_VOTER_PINGS   8
 #define LINK_VOTER_PING_MS 25
+#define LINK_RENEWAL_PARTS 128 /* a PING for the lease leaves 1/128 T later than the usual one */
 #define LINK_RANDOM_PICKS  5
 /* Attempts to connect are T/10 apart, within these bounds, as in Valkey 9.0 (RULES.md
  * "Periodic work"). */

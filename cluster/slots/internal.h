@@ -8,7 +8,7 @@ struct taking { /* what one claim took */
 	bool has_keys;                     /* a bit of those two is set */
 	bool is_failover; /* the marks of the claimant's predecessor now name the claimant */
 	bool imports;     /* an import was open before the claim, or the claim has reopened one */
-	bool guards; /* our synchronous shard keeps keys that it was not giving away */
+	bool guards;      /* our synchronous shard keeps keys that it was not giving away */
 };
 
 static inline bool

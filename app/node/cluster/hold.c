@@ -1,7 +1,7 @@
 /* app/node/cluster/hold.c - tells the data lcores until when they may acknowledge writes (RULES.md
- * "Hold and disregard").
+ * "Hold and disregard" and "Self-fencing").
  *
- *     OPEN --the slots are lost after that time--> DEPOSED --quiesce: abandon held replies-->
+ *     OPEN --fenced or replaced after that time--> DEPOSED --quiesce: abandon held replies-->
  *       ^                                                                               |
  *       '--------------------------quiesce: lift the limit-- ABANDONED <----------------'
  *
@@ -11,6 +11,7 @@
  */
 #include "app/node/cluster/cluster_node_state.h"
 #include "app/sys/threads/clock.h"
+#include "proto/base/elapsed.h"
 
 static void
 set_limit(struct cluster_node *node, uint64_t until_ms)
@@ -31,6 +32,7 @@ enter(struct cluster_node *node, enum hold_state state)
 void
 hold_turn(struct cluster_node *node)
 {
+	const struct cluster *c = node->cluster;
 	struct hold *hold = &node->hold;
 	if (node->quiesce_answered < hold->quiesce)
 		return;
@@ -40,8 +42,10 @@ hold_turn(struct cluster_node *node)
 	} else if (hold->state == HOLD_ABANDONED) {
 		set_limit(node, UINT64_MAX);
 		hold->state = HOLD_OPEN;
-	} else if (node_votes(view_myself(node->cluster))) {
-		set_limit(node, node->cluster->detector.acknowledges_until_ms);
+	} else if (node_votes(&c->nodes[0]) && !c->health.is_fenced) {
+		uint64_t lease_ms =
+			c->health.lease_until_ms != 0 ? c->health.lease_until_ms : UINT64_MAX;
+		set_limit(node, sooner(c->detector.acknowledges_until_ms, lease_ms));
 	} else if (hold->until_us != 0 && clock_now_us(node->of.clock) >= hold->until_us) {
 		enter(node, HOLD_DEPOSED);
 	} else {

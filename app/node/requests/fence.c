@@ -80,11 +80,14 @@ is_confirmed(const struct serve *serve)
 }
 
 /* A read that has arrived before the limit precedes every write of a successor, so its reply may
- * leave at any time. */
+ * leave at any time. The turn reads the clock after each receive, so no command has to. */
 bool
 fence_holds_read(const struct serve *serve, const struct call *call)
 {
-	return needs(serve, FENCE_CONFIRMED) && fence_applies_to(call) && !is_confirmed(serve);
+	return needs(serve, FENCE_CONFIRMED) &&
+	       server_now_us(serve->of.server) >=
+		       atomic_load(&fences_of(serve)->confirmed_until_us) &&
+	       fence_applies_to(call);
 }
 
 /* -ASK and -TRYAGAIN tell that a key is missing. */

@@ -127,8 +127,9 @@ host_facts(struct world *w, struct host *h)
 bool
 host_acknowledges(const struct world *w, const struct host *h)
 {
+	uint64_t lease_ms = h->cluster->health.lease_until_ms;
 	return h->alive && h->repl.primary == HOST_NONE && node_votes(&h->cluster->nodes[0]) &&
-	       h->cluster->health.ok &&
+	       h->cluster->health.ok && (lease_ms == 0 || host_now_ms(w, h) < lease_ms) &&
 	       host_now_ms(w, h) < h->cluster->detector.acknowledges_until_ms;
 }
 

@@ -76,8 +76,7 @@ setup_use_defaults(struct world *w)
 {
 	for (uint32_t i = 0; i < w->host_count; i++) {
 		struct cluster_config *config = &w->hosts[i].config;
-		config->fast_suspicion = config->fast_election = true;
-		config->self_fencing = false;
+		config->fast_suspicion = config->fast_election = config->self_fencing = true;
 		config->ping_interval_ms = 0;
 		config->blacklist_ttl_s = 5;
 	}

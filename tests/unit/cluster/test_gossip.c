@@ -398,26 +398,6 @@ START_TEST(a_ban_from_before_a_meet_is_ignored)
 }
 END_TEST
 
-START_TEST(with_self_fencing_a_voter_is_pinged_whatever_gossip_says)
-{
-	for (unsigned fences = 0; fences < 2; fences++) {
-		struct node_fixture *h = crowd_new(1);
-		struct node *x = &h->c->nodes[node_fixture_primary(h, 'x', 16000, 16000)];
-		h->c->config.self_fencing = fences;
-		uint64_t pong_ms = x->pong_received_ms = h->facts.now_ms - 5000;
-		node_fixture_frame(h, BUS_PING, 1);
-		h->gossip[0] =
-			(struct bus_gossip){.id = x->id,
-					    .flags = NODE_PRIMARY,
-					    .pong_received_s = (uint32_t)(h->facts.unix_ms / 1000)};
-		h->msg.ping.gossip_count = 1;
-		node_fixture_deliver(h, 1);
-		ck_assert_uint_eq(x->pong_received_ms == pong_ms, fences);
-		node_fixture_free(h);
-	}
-}
-END_TEST
-
 START_TEST(with_fast_suspicion_an_unanswered_ping_of_a_peer_brings_ours)
 {
 	for (unsigned waited_s = 0; waited_s <= 2; waited_s += 2) {
@@ -487,6 +467,5 @@ main(void)
 			 what_others_forgot_is_forgotten, extensions_go_to_those_who_showed_the_bit,
 			 a_ban_from_before_a_meet_is_ignored,
 			 with_fast_suspicion_an_unanswered_ping_of_a_peer_brings_ours,
-			 with_self_fencing_a_voter_is_pinged_whatever_gossip_says,
 			 a_section_draws_three_nodes_for_each_entry_and_no_more);
 }

@@ -3,6 +3,7 @@
 #include "tests/unit/runner.h"
 
 #include "cluster/detection/health.h"
+#include "cluster/membership/link.h"
 #include "tests/unit/cluster/node_fixture_ask.h"
 
 /* All slots owned: a third each by us, b and c. */
@@ -144,31 +145,97 @@ START_TEST(a_change_is_told_and_published)
 }
 END_TEST
 
-START_TEST(a_fenced_primary_stops_before_its_peers_may_replace_it)
+/* We have a replica. The voters answer PINGs up to *sent_ms, and then fall silent. */
+static struct node_fixture *
+leased_new(uint64_t *sent_ms)
 {
 	struct node_fixture *h = whole_new();
 	struct cluster *c = h->c;
+	node_fixture_replica(h, 'r', 0);
 	c->config.self_fencing = true;
-	uint64_t sent_ms = h->facts.now_ms - 10, lease_ms = HAND_T - HAND_T / 8;
-	c->nodes[1].acked_ms = sent_ms;
-	c->nodes[2].acked_ms = sent_ms - 100;
-	c->nodes[1].ping_sent_ms = c->nodes[2].ping_sent_ms =
-		h->facts.now_ms; /* nobody answers from here on */
 	node_fixture_tick(h, 0);
-	ck_assert(c->health.ok);
-	ck_assert_uint_eq(health_fence_at(c),
-			  sent_ms + lease_ms); /* one of two is enough: 2 of 3 with us */
-	h->facts.now_ms = sent_ms + lease_ms - 1;
+	h->facts.now_ms += 200;
+	*sent_ms = h->facts.now_ms - 10;
+	c->nodes[1].acked_ms = *sent_ms;
+	c->nodes[2].acked_ms = *sent_ms - 100;
+	c->nodes[1].ping_sent_ms = c->nodes[2].ping_sent_ms = *sent_ms + HAND_T / 4;
 	node_fixture_tick(h, 0);
-	ck_assert(c->health.ok);
-	ck_assert_uint_eq(cluster_next_at(c), sent_ms + lease_ms);
+	return h;
+}
+
+static void
+voter_answers(struct node_fixture *h)
+{
+	node_fixture_frame(h, BUS_PONG, 1);
+	node_fixture_deliver(h, 1);
+}
+
+START_TEST(a_fenced_primary_stops_before_its_peers_may_replace_it)
+{
+	uint64_t sent_ms;
+	struct node_fixture *h = leased_new(&sent_ms);
+	struct cluster *c = h->c;
+	/* One answer is enough, because the other voter is no quorum. */
+	ck_assert_uint_eq(c->health.lease_until_ms, sent_ms + HAND_T - HAND_T / 8);
+	h->facts.now_ms = sent_ms + HAND_T - 1;
+	node_fixture_tick(h, 0);
+	ck_assert(c->health.ok && !c->health.is_fenced);
+	ck_assert_uint_eq(cluster_next_at(c), sent_ms + HAND_T);
 	node_fixture_tick(h, 1);
 	ck_assert_uint_eq(node_fixture_traced(h, TRACE_STATE_FAIL)->number, HEALTH_FENCED);
 	ck_assert_uint_eq(c->pfail_count, 0); /* sooner than any suspicion */
-	node_fixture_frame(h, BUS_PONG, 1);
-	node_fixture_deliver(h, 1);
+	voter_answers(h);
 	node_fixture_tick(h, 1);
-	ck_assert_uint_eq(c->health.reason, HEALTH_REJOINING);
+	ck_assert(c->health.reason == HEALTH_REJOINING && c->health.is_fenced);
+	node_fixture_free(h);
+}
+END_TEST
+
+START_TEST(only_an_answer_within_the_node_timeout_avoids_the_fence)
+{
+	for (uint64_t is_late = 0; is_late <= 1; is_late++) {
+		uint64_t sent_ms;
+		struct node_fixture *h = leased_new(&sent_ms);
+		h->facts.now_ms =
+			sent_ms + HAND_T - 1 + is_late; /* without a tick, as in a freeze */
+		voter_answers(h);
+		ck_assert_uint_gt(h->c->health.lease_until_ms, h->facts.now_ms);
+		ck_assert(h->c->health.ok == !is_late && h->c->health.is_fenced == is_late);
+		node_fixture_free(h);
+	}
+}
+END_TEST
+
+START_TEST(a_primary_that_nobody_can_replace_needs_no_lease)
+{
+	enum { NO_FAILOVER, TWO_SHARDS, SWITCHED_OFF, CASES };
+	for (int i = 0; i < CASES; i++) {
+		uint64_t sent_ms;
+		struct node_fixture *h = leased_new(&sent_ms);
+		h->c->nodes[3].flags |= i == NO_FAILOVER ? NODE_NOFAILOVER : 0;
+		for (uint16_t slot = 10001; i == TWO_SHARDS && slot < SLOT_COUNT; slot++)
+			view_set_owner(h->c, slot, 1);
+		h->c->config.self_fencing = i != SWITCHED_OFF;
+		node_fixture_tick(h, 0);
+		node_fixture_tick(h, HAND_T);
+		ck_assert(h->c->health.ok && h->c->health.lease_until_ms == 0);
+		node_fixture_free(h);
+	}
+}
+END_TEST
+
+START_TEST(a_ping_renews_the_lease_whatever_gossip_says)
+{
+	uint64_t sent_ms;
+	struct node_fixture *h = leased_new(&sent_ms);
+	struct node *voter = &h->c->nodes[1];
+	voter->ping_sent_ms = 0;
+	h->c->debug.no_random_ping = true;
+	h->facts.now_ms = voter->pong_received_ms = sent_ms + HAND_T / 2;
+	node_fixture_tick(h, 0);
+	ck_assert_uint_eq(voter->ping_sent_ms, 0);
+	node_fixture_tick(h, HAND_T / LINK_RENEWAL_PARTS + 1);
+	ck_assert_uint_eq(voter->ping_sent_ms, h->facts.now_ms);
 	node_fixture_free(h);
 }
 END_TEST
@@ -197,5 +264,8 @@ main(void)
 			 a_primary_that_was_in_a_minority_waits_before_it_serves_again,
 			 a_slow_load_does_not_put_a_new_node_in_a_minority,
 			 a_change_is_told_and_published,
-			 a_fenced_primary_stops_before_its_peers_may_replace_it);
+			 a_fenced_primary_stops_before_its_peers_may_replace_it,
+			 only_an_answer_within_the_node_timeout_avoids_the_fence,
+			 a_primary_that_nobody_can_replace_needs_no_lease,
+			 a_ping_renews_the_lease_whatever_gossip_says);
 }

@@ -110,6 +110,7 @@ directives_of(unsigned node)
 		at = add(at, "cluster-fast-election", "no");
 		at = add(at, "cluster-fast-suspicion", "no");
 		at = add(at, "cluster-restart-handover", "no");
+		at = add(at, "cluster-self-fencing", "no");
 	}
 	if (!HAS(plan.serving, node)) /* the manual requires this beside synchronous shards */
 		add(at, "cluster-allow-replica-migration", "no");

@@ -332,7 +332,10 @@ START_TEST(reads_wait_only_from_the_deadline_until_it_is_lifted)
 		node.stream_end = 100;
 		ck_assert_str_eq(ask(two, cases[i][0]), cases[i][1]);
 		node.replica_sent = 100;
-		node.paused_us = MS;
+		node.paused_us = MS; /* the read was received before that */
+		ck_assert_str_eq(ask(two, cases[i][0]), cases[i][1]);
+		node.paused_us = 0;
+		sleep_us(MS);
 		ck_assert_str_eq(ask(two, cases[i][0]), "");
 		ck_assert_str_ne(ask(one, "INFO clients"), "");
 		ck_assert_uint_eq(node.fences->waiting, 1u << 2);
