@@ -175,6 +175,8 @@ follow_role(const struct host *host)
 	if (primary == host->id && f->primary != host->id) {
 		enum failover_cause cause = host->node.cluster->cluster->election.cause;
 		f->replaced = f->primary;
+		f->won_by_timeout =
+			cause == FAILOVER_NODE_TIMEOUT && !HAS(run.taken_over, host->id);
 		f->won_unlike_stock =
 			cause == FAILOVER_CRASH_NOTICE || cause == FAILOVER_CONFIRMED_SILENCE ||
 			(cause == FAILOVER_RESTART_HANDOVER && !HAS(plan.stock, host->id));

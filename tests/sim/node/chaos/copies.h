@@ -42,6 +42,7 @@ struct node_facts {
 	bool has_begun_as_primary; /* this round */
 	bool has_led;              /* it has been a primary since that link */
 	bool won_unlike_stock; /* it has replaced its primary for a cause that stock nodes lack */
+	bool won_by_timeout;   /* it has done so after the node timeout */
 	bool has_served;       /* this process has answered a client */
 	struct replica_link_facts link, earlier_link; /* of this process */
 	unsigned owned, open, moving; /* sets of slots. The first outlasts the process. */

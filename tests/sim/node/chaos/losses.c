@@ -125,6 +125,17 @@ is_forgotten(unsigned winner, unsigned slot)
 	       faults_struck_during(POWER_FAILURES, won_us, won_us + NEWS_US) == run.nodes;
 }
 
+/* The old primary was replaced for a freeze, after which it must answer nothing. */
+static bool
+is_fenced(unsigned old, unsigned winner, unsigned slot)
+{
+	uint64_t won_us = facts[winner].owned_us[slot];
+	unsigned frozen =
+		faults_struck_during(BIT(FREEZE), won_us, elapsed(plan.timeout_us, won_us));
+	return facts[winner].replaced == old && facts[winner].won_by_timeout &&
+	       HAS(frozen & ~plan.stock, old);
+}
+
 /* The write has never reached the winner. */
 static enum excuse
 excuse_by_lag(const struct loss *l)
@@ -132,6 +143,9 @@ excuse_by_lag(const struct loss *l)
 	unsigned owner = l->copies.owner, both = BIT(owner) | BIT(l->node);
 	const struct node_facts *winner = &facts[l->node];
 	uint64_t got_us = l->copies.got_us[owner];
+	if (is_fenced(owner, l->node, l->slot) && l->write->sent_us > winner->owned_us[l->slot] &&
+	    facts[owner].replaced != l->node)
+		return NO_EXCUSE;
 	/* A stock primary does not wait for its shard after a restart. */
 	bool has_missed_win = winner->owned_us[l->slot] <= got_us &&
 			      (HAS(plan.stock, owner) || is_forgotten(l->node, l->slot));
@@ -241,7 +255,7 @@ excuse_for_two_owners(const struct loss *l)
 									 plan.timeout_us),
 			       l->node) &&
 			   facts[l->node].epoch < facts[owner].epoch;
-	if (!plan_has(SYNC_REPLICATION) &&
+	if (!plan_has(SYNC_REPLICATION) && !is_fenced(l->node, owner, l->slot) &&
 	    (was_in_zone || overlap_us < NEWS_US + (is_hindered ? 2 * plan.timeout_us : 0)))
 		return STALE_PRIMARY;
 	if (HAS(facts[owner].siblings, l->node) || !reshard_was_disturbed(l->slot))
