@@ -75,7 +75,7 @@ if unsanitized
     'old_epoch': 2, 'old_epoch_sync': 2, 'damage_awaits_replica': 2, 'only_copy_is_damaged': 2,
     'update_reaches_source': 1, 'update_reaches_heir': 1, 'source_awaits_claim': 1, 'heir_awaits_claim': 1,
     'target_lacks_replicas': 1, 'stock_sibling_wins': 1, 'namesakes_reshard': 1, 'namesakes_reshard_sync': 1,
-    'heir_is_asked_at_once': 3}
+    'heir_is_asked_at_once': 3, 'jobs_cross_on_slow_disks': 24}
   foreach table, table_seeds : {'scenarios.c': 3, 'claim_scenarios.c': 1, 'term_scenarios.c': 1, 'restart_scenarios.c': 1, 'silence_scenarios.c': 1}
     rows = run_command('sed', '-n', '/struct scenario [a-z_]*\\[] = {/,$s/^\t{"\\([a-z_]*\\)",.*/\\1/p', files('chaos' / table), check: true)
     foreach scenario : rows.stdout().split()

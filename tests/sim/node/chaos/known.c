@@ -9,6 +9,8 @@ static const struct known_failure {
 	const char *cause; /* words that a violation has only for this cause */
 } failures[] = {
 	{"stopped_pair_forgets_member", "ask for a forgotten member"},
+	/* The targets of simultaneous atomic moves outbid each other's claims again and again. */
+	{"jobs_cross_on_slow_disks", "claims have crossed"},
 	{NULL},
 };
 /* clang-format on */

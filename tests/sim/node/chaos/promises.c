@@ -22,11 +22,12 @@
 /* The rows give these no time: the shard waits for the operator, or for nodes to return. */
 #define UNBOUNDED (BIT(ALL_POWER) | BIT(LOST_ZONE) | BIT(SECOND_CRASH))
 
-#define PROBES_US  SECOND       /* for the period of the probes, and a lost frame */
-#define RESTART_US (3 * SECOND) /* "about 3 s after the restart" */
-#define REJOIN_US  (5 * SECOND) /* for which a primary does not serve after a minority */
-#define LEASE_US   (2 * SECOND) /* of a synchronous primary */
-#define SAVES      8            /* of nodes.conf, one after another, in an election or a move */
+#define PROBES_US    SECOND       /* for the period of the probes, and a lost frame */
+#define RESTART_US   (3 * SECOND) /* "about 3 s after the restart" */
+#define REJOIN_US    (5 * SECOND) /* for which a primary does not serve after a minority */
+#define LEASE_US     (2 * SECOND) /* of a synchronous primary */
+#define SLOW_DISK_US (100 * MS)
+#define SAVES        8 /* of nodes.conf, one after another, in an election or a move */
 
 /* A cut or a pause is harmless if it "ends well before these timeouts". */
 static bool
@@ -105,6 +106,18 @@ has_row(unsigned struck)
 	       (!plan_has(SYNC_REPLICATION) || plan_has(TWO_REPLICAS) || plan_has(ARBITERS));
 }
 
+/* Another atomic move has involved this one's shards, and each new claim took a slow save. */
+static bool
+claims_cross(unsigned slot, uint64_t disk_us)
+{
+	unsigned atomic = BIT(MOVE_VALKEY) | BIT(MOVE_REDIS), others = 0;
+	for (unsigned other = 0; other < SLOTS; other++)
+		if (other != slot && HAS(atomic, moves[other].kind))
+			others |= moves[other].ends;
+	return HAS(atomic, moves[slot].kind) && (others & moves[slot].ends) != 0 &&
+	       disk_us >= SLOW_DISK_US;
+}
+
 /* Without a fault many slots move in a row, so each stop counts alone. One may last as long as a
  * new primary waits before it serves. */
 void
@@ -121,7 +134,9 @@ promises_check_time(void)
 	for (unsigned slot = 0; slot < SLOTS; slot++) {
 		uint64_t us = is_calm ? unserved_longest_us(slot) : unserved_us(slot);
 		if (us > most_us)
-			violate("slow recovery: slot %u is unserved for %.2f s of at most %.2f",
-				slots[slot].number, (double)us / SECOND, (double)most_us / SECOND);
+			violate("slow recovery: slot %u is unserved for %.2f s of at most %.2f%s",
+				slots[slot].number, (double)us / SECOND, (double)most_us / SECOND,
+				is_calm && claims_cross(slot, disk_us) ? "; claims have crossed"
+								       : "");
 	}
 }

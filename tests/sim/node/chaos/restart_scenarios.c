@@ -213,6 +213,17 @@ reshards_cross(void)
 		reshard_start(slot, (slot + 1) % 3 * plan.members, MOVE_CLASSIC, 12);
 }
 
+/* The same with atomic moves. */
+static void
+jobs_cross(void)
+{
+	run.world->faults = NO_FAULT;
+	unserved_begin();
+	for (unsigned slot = 0; slot < SLOTS; slot++)
+		reshard_start(slot, (slot + 1) % 3 * plan.members,
+			      slot % 2 ? MOVE_VALKEY : MOVE_REDIS, 12);
+}
+
 /* Each slot moves on as soon as it has arrived, while the slow saves of the others bring stale
  * claims of it. */
 static void
@@ -288,6 +299,7 @@ const struct scenario restart_scenarios[] = {
 	{"stopped_primary_lacks_replica", stopped_primary_lacks_replica, {BIT(EVERYSEC)}},
 	{"replica_crashes_in_load",       replica_crashes_in_load,       {BIT(EVERYSEC)}},
 	{"reshards_cross",                reshards_cross,                {SHORT, 20 * MS}},
+	{"jobs_cross_on_slow_disks",      jobs_cross,                    {BIT(DEFAULTS), 270 * MS}},
 	{"slots_move_back",               slots_move_back,               {SHORT, 150 * MS}},
 	{"replica_misses_reshard",        replica_misses_reshard,        {SHORT}},
 	{"replica_misses_job",            replica_misses_job,            {SHORT}},
