@@ -530,7 +530,7 @@ const struct directive config_table[] = {
 		  READ(cluster_shard_timeout_ms)),
 	DIRECTIVE("keeper-timeout", FLAGS(FIXED), NUMBER(0, 60000, "60000"),
 		  READ(keeper_timeout_ms)),
-	DIRECTIVE("cluster-self-fencing", YES_NO("no"), READ(cluster_self_fencing)),
+	DIRECTIVE("cluster-self-fencing", YES_NO("yes"), READ(cluster_self_fencing)),
 	DIRECTIVE("sync-replication", YES_NO("no"), READ(sync_replication)),
 	DIRECTIVE("sync-census", YES_NO("no"), READ(sync_census)),
 	DIRECTIVE("min-sync-replicas", NUMBER(0, 2, "1"), READ(min_sync_replicas)),
