@@ -129,6 +129,12 @@ last_of(const struct manifest *manifest, enum manifest_type type)
 	return NULL;
 }
 
+bool
+aof_folder_lists_keys(const struct manifest *manifest)
+{
+	return last_of(manifest, MANIFEST_BASE) != NULL || last_of(manifest, MANIFEST_INCR) != NULL;
+}
+
 /* Names the next base or incr file. History files count too, because they still exist. */
 static int
 name_next(const struct visit *v, enum manifest_type type, const char *suffix,
@@ -526,6 +532,26 @@ aof_folder_clean(const struct aof_folder *folder)
 		return 0;
 	int rc = enter(&v, folder);
 	return leave(&v, rc == 0 ? delete_history(&v) : rc);
+}
+
+int
+aof_folder_retire(const struct aof_folder *folder)
+{
+	char name[NAME_SIZE];
+	struct visit v;
+	int rc = enter(&v, folder);
+	if (rc == 0)
+		rc = remove_record(&v);
+	if (rc < 0)
+		return leave(&v, rc);
+	retire(&v.manifest, MANIFEST_BASE);
+	retire(&v.manifest, MANIFEST_INCR);
+	rc = store_manifest(&v);
+	/* Without a manifest, an incr file that a power failure brings back would be damage. */
+	if (rc == 0 && delete_history(&v) == 0 && sync_names(&v) == 0 &&
+	    !aof_folder_has_commands(folder))
+		unlinkat(v.dir, manifest_name(folder, name), 0);
+	return leave(&v, rc);
 }
 
 /* Creates the next incr file and lists it. occasion is for the log. */

@@ -80,6 +80,8 @@ void aof_folder_received_base(const struct aof_folder *folder, char path[DISK_PA
  * free(). Nothing is logged: after a failure, error has the reason. */
 int aof_folder_read(const struct aof_folder *folder, struct manifest *manifest,
 		    char error[AOF_ERROR_MAX]);
+/* Returns whether the manifest lists a base or an incr file. */
+bool aof_folder_lists_keys(const struct manifest *manifest);
 /* Returns whether the folder has an incr file that is not empty, listed or not. */
 bool aof_folder_has_commands(const struct aof_folder *folder);
 /* Moves a single file of Redis 6 or earlier from dir into the folder, and lists it as the base. It
@@ -114,6 +116,8 @@ int aof_folder_extend_base(const struct aof_folder *folder, struct span bytes);
 int aof_folder_install(const struct aof_folder *folder, const struct aof_base *base);
 /* Deletes the files that rewrites have replaced. */
 int aof_folder_clean(const struct aof_folder *folder);
+/* Takes all files off the list in one step, and then deletes them and the manifest. */
+int aof_folder_retire(const struct aof_folder *folder);
 /* Makes the folder at path have the manifest and the listed files, and nothing else. They are hard
  * links if possible. The caller logs a failure. */
 int aof_folder_keep(const struct aof_folder *folder, const char *path);

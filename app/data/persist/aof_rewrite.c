@@ -136,6 +136,8 @@ on_end(struct persist_lcore *first, int result)
 	struct aof *aof = first->node->aof;
 	struct aof_rewrite *r = &aof->rewrite;
 	r->last_took_s = (int64_t)(elapsed(r->began_us, first->now_us) / SECOND_US);
+	if (result == 0 && r->base.sequel == AOF_SEQUEL_NONE)
+		outdated_aof_note_written(first, &r->folder, r->changes_at_cut);
 	if (result == 0) {
 		aof_rewrite_note_base(first, r->file.size);
 		return;
@@ -160,6 +162,7 @@ aof_rewrite_begin(struct persist_lcore *l)
 	r->began_us = server_now_us(l->server);
 	r->stamp_s = config->aof_timestamp_enabled ? server_unix_ms(l->server) / 1000 : 0;
 	r->bytes_at_cut = atomic_load(&aof->writer.bytes);
+	r->changes_at_cut = rdb_file_changes(l->node);
 	r->base = (struct aof_base){.as_commands = !config->aof_use_rdb_preamble,
 				    .keeps_history = config->aof_disable_auto_gc};
 	r->file.uncompressed = r->base.as_commands;

@@ -23,7 +23,7 @@ struct aof_facts {
 	bool broken;        /* the stream does not continue the files, or the writer has lost it */
 	bool has_error;     /* writes are refused, or are about to be */
 	bool error_changed; /* the servers do not know that yet */
-	bool ordering;      /* the writer's last order has not been collected */
+	bool ordering;      /* the writer has an order, or a save is moving the files aside */
 	bool stop_due, relabel_due, clean_due;
 	bool adopts, received_is_synced; /* the snapshot of a full sync */
 	bool claim_is_wanted, claim_may_retry;

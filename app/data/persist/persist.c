@@ -11,7 +11,7 @@ bool
 persist_open(struct persist *node)
 {
 	node->pieces.fd = -1;
-	if (!rdb_file_open(&node->file, &node->idles[0]))
+	if (!rdb_file_open(node))
 		return false;
 	node->pieces.disk = disk_create(&node->idles[0], true);
 	return node->pieces.disk != NULL && aof_open(node);

@@ -17,6 +17,7 @@
 #include "app/data/persist/departed_slots.h"
 #include "app/data/persist/file_pieces.h"
 #include "app/data/persist/key_delay.h"
+#include "app/data/persist/outdated_aof.h"
 #include "app/data/persist/rdb_file.h"
 #include "app/data/persist/rdb_load.h"
 #include "app/data/persist/replaced_files.h"
@@ -71,6 +72,7 @@ struct persist {
 	struct file_pieces pieces; /* of the file that data lcore 1 reads, or writes for a sync */
 	struct replaced_files replaced;
 	struct departed_slots departed;
+	struct outdated_aof outdated;
 	struct shutdown shutdown;
 	const struct persist_hooks *hooks;
 	struct server_group *group;

@@ -23,17 +23,18 @@
 /* ---- on the helper ---- */
 
 static int
-log_begin(void *rdb_file)
+log_begin(void *persist)
 {
-	const struct rdb_file *file = rdb_file;
-	log_notice("%s", file->began);
+	const struct persist *node = persist;
+	log_notice("%s", node->file.began);
 	return 0;
 }
 
 static int
-give_name(void *rdb_file, int rc, const char *given_up)
+give_name(void *persist, int rc, const char *given_up)
 {
-	const struct rdb_file *file = rdb_file;
+	const struct persist *node = persist;
+	const struct rdb_file *file = &node->file;
 	if (rc == 0)
 		rc = folder_rename(file->out.temporary, file->path) < 0
 			     ? -errno
@@ -43,6 +44,7 @@ give_name(void *rdb_file, int rc, const char *given_up)
 	} else if (rc < 0) {
 		log_warning("Background saving error: %s: %s", file->path, strerrordesc_np(-rc));
 	} else {
+		outdated_aof_move(&node->outdated);
 		log_notice("DB saved on disk: %s, %lu bytes", file->path, file->out.size);
 		log_notice("Background saving terminated with success");
 	}
@@ -93,6 +95,7 @@ begin(struct persist_lcore *first)
 	bool has_history = node->hooks->save_begins(first->replication, &history);
 	file->changes_at_cut = rdb_file_changes(node);
 	file->position_at_cut = node->hooks->aof->end(first->replication);
+	outdated_aof_begin_save(first);
 	snapshot_file_begin(first, &file->out, has_history ? &history : NULL, urgent);
 }
 
@@ -274,6 +277,7 @@ static void
 on_saved(struct persist_lcore *l, int result)
 {
 	struct rdb_file *file = &l->node->file;
+	l->node->outdated.is_moving = false;
 	file->last_took_s = elapsed(file->cut_at_us, l->now_us) / 1000000;
 	if (result == 0) {
 		file->saves++;
@@ -292,13 +296,13 @@ on_saved(struct persist_lcore *l, int result)
 }
 
 bool
-rdb_file_open(struct rdb_file *file, struct idle *waker)
+rdb_file_open(struct persist *node)
 {
 	static const struct snapshot_file_use use = {
 		.begin = log_begin, .end = give_name, .ended = on_saved};
-	file->out = (struct snapshot_file){
-		.disk = disk_create(waker, true), .use = &use, .owner = file, .fd = -1};
-	return file->out.disk != NULL;
+	node->file.out = (struct snapshot_file){
+		.disk = disk_create(&node->idles[0], true), .use = &use, .owner = node, .fd = -1};
+	return node->file.out.disk != NULL;
 }
 
 bool

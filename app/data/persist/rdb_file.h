@@ -52,8 +52,8 @@ struct rdb_file {
 	char path[DISK_PATH_MAX], began[RDB_FILE_WHY_MAX];
 };
 
-/* Starts the helper thread, which wakes waker. Returns false and sets errno on failure. */
-bool rdb_file_open(struct rdb_file *file, struct idle *waker);
+/* Starts the helper thread, which wakes data lcore 1. Returns false and sets errno on failure. */
+bool rdb_file_open(struct persist *node);
 /* Begins a save; call it inside a barrier. Returns the error for the client, or NULL. *later is set
  * if it begins only when another snapshot has ended. first is data lcore 1. */
 const char *rdb_file_save(struct persist_lcore *first, enum save_how how, bool *later);

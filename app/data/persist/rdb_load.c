@@ -116,6 +116,7 @@ rdb_load_open(struct persist_lcore *first)
 			refuse(load, strerrordesc_np(errno));
 			return false;
 		}
+		load->written_ms = file_written_ms(&stat);
 		load->found =
 			file_pieces_begin(&first->node->pieces, first->allocator, fd, load->path) &&
 			rdb_load_begin(first, (uint64_t)stat.st_size);
@@ -181,6 +182,8 @@ hand_over(struct persist_lcore *l)
 	if (!load->again) {
 		node->hooks->loaded(l->replication, load->keys);
 		departed_slots_note_load(l, load->keys);
+		if (!load->from_aof)
+			outdated_aof_note_load(l, load->keys);
 	}
 	for (unsigned i = 0; i < node->group->count; i++)
 		persist_count_changes(node->members[i],

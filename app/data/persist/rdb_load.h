@@ -40,6 +40,7 @@ struct rdb_load {
 	struct aof_load *aof; /* while such files are loaded; else NULL */
 	struct rdb_keys *keys;
 	uint64_t size, started_us, started_s, took_us;
+	uint64_t written_ms;       /* the Unix time of the last write to the RDB file */
 	_Atomic uint64_t taken_in; /* bytes that were read, of size */
 	uint64_t loaded, expired;  /* keys */
 	/* Keys without items, which were skipped: in this file and in full syncs. */

@@ -1,0 +1,127 @@
+/* app/data/persist/outdated_aof.c - the lcore decides what it knows of the files, and the helper
+ * checks the rest on the disk. */
+#include "app/data/persist/outdated_aof.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "app/data/persist/aof_state.h"
+#include "app/sys/threads/folder.h"
+#include "app/sys/threads/log.h"
+#include "proto/base/elapsed.h"
+
+#define SUFFIX ".outdated"
+
+/* ---- on the helper ---- */
+
+/* The kernel refuses a read lease with EAGAIN while any process has the file open for writing, also
+ * a stock server. A lease that is broken sends a signal, and SIGURG is ignored. */
+static int
+lease_error(int fd)
+{
+	return fcntl(fd, F_SETSIG, SIGURG) < 0 || fcntl(fd, F_SETLEASE, F_RDLCK) < 0 ? errno : 0;
+}
+
+static bool
+is_outdated_file(const struct outdated_files *files, const char *name)
+{
+	char path[DISK_PATH_MAX];
+	struct stat status;
+	aof_folder_path(&files->folder, name, path);
+	int fd = folder_open(path, O_RDONLY | O_CLOEXEC, 0);
+	if (fd < 0)
+		return false;
+	int error = fstat(fd, &status) < 0 ? errno : lease_error(fd);
+	close(fd);
+	if (files->origin == AOF_ORIGIN_WRITTEN) /* some file systems have no leases */
+		return error != EAGAIN;
+	return error == 0 && file_written_ms(&status) <= files->saved_ms;
+}
+
+static bool
+are_outdated(const struct outdated_files *files)
+{
+	char error[AOF_ERROR_MAX];
+	struct manifest manifest;
+	bool are = aof_folder_read(&files->folder, &manifest, error) == 0 &&
+		   aof_folder_lists_keys(&manifest);
+	for (size_t i = 0; are && i < manifest.count; i++)
+		are = manifest.entries[i].type == MANIFEST_HISTORY ||
+		      is_outdated_file(files, manifest.entries[i].name);
+	free(manifest.entries);
+	return are;
+}
+
+void
+outdated_aof_move(const struct outdated_aof *o)
+{
+	const struct outdated_files *files = &o->moving;
+	char kept[sizeof(files->folder.path) + sizeof(SUFFIX)];
+	if (!o->is_moving || !are_outdated(files))
+		return;
+	snprintf(kept, sizeof(kept), "%s" SUFFIX, files->folder.path);
+	int rc = aof_folder_keep(&files->folder, kept);
+	if (rc == 0)
+		rc = aof_folder_retire(&files->folder);
+	if (rc == 0)
+		log_notice("%s is newer than the append-only files, so they are moved to %s",
+			   files->rdb_path, kept);
+	else
+		log_warning("%s is newer than the append-only files, which could not be moved to "
+			    "%s: %s. Remove %s before a start with appendonly yes",
+			    files->rdb_path, kept, strerrordesc_np(-rc), files->folder.path);
+}
+
+/* ---- data lcore 1 ---- */
+
+static void
+note_files(struct persist_lcore *l, enum aof_origin origin, uint64_t changes)
+{
+	const struct config *config = server_config(l->server);
+	struct outdated_aof *o = &l->node->outdated;
+	o->files.origin = origin;
+	aof_folder_init(&o->files.folder, config);
+	folder_path(o->files.rdb_path, config->dir, config->dbfilename);
+	o->changes = changes;
+}
+
+/* A copy of a file has a new time, and its header has the second of the cut. */
+void
+outdated_aof_note_load(struct persist_lcore *l, const struct rdb_keys *keys)
+{
+	if (keys->count == 0 || keys->made_s <= 0)
+		return;
+	note_files(l, AOF_ORIGIN_EARLIER, UINT64_MAX);
+	l->node->outdated.files.saved_ms =
+		sooner(l->node->load.written_ms, (uint64_t)keys->made_s * 1000 + 999);
+}
+
+void
+outdated_aof_note_written(struct persist_lcore *l, const struct aof_folder *folder,
+			  uint64_t changes)
+{
+	struct outdated_files *files = &l->node->outdated.files;
+	note_files(l, AOF_ORIGIN_WRITTEN, changes);
+	if (strcmp(files->folder.path, folder->path) != 0)
+		files->origin = AOF_ORIGIN_UNKNOWN;
+}
+
+void
+outdated_aof_begin_save(struct persist_lcore *first)
+{
+	struct persist *node = first->node;
+	struct aof *aof = node->aof;
+	struct outdated_aof *o = &node->outdated;
+	bool is_closed = aof->state == AOF_OFF && !aof->stop_due && !aof->ordering &&
+			 !snapshot_file_is_busy(&aof->rewrite.file);
+	o->is_moving = is_closed && o->files.origin != AOF_ORIGIN_UNKNOWN &&
+		       o->changes != node->file.changes_at_cut && !rdb_file_is_loading(first) &&
+		       strcmp(o->files.rdb_path, node->file.path) == 0;
+	o->moving = o->files;
+	aof->dormant &= !o->is_moving;
+}

@@ -1,0 +1,54 @@
+/* app/data/persist/outdated_aof.h - moves the append-only files aside when a save has overtaken
+ * them. A start with appendonly yes would otherwise prefer them to the newer RDB file.
+ *
+ *     appenddirname --a save without appendonly succeeds--> appenddirname.outdated
+ *
+ * - Rule "Only files of these keys". The files move only if this process has written them, or has
+ *   loaded keys from an RDB file that is no older than their last write. So a start that lacks
+ *   appendonly by mistake leaves them alone.
+ * - They stay if another process writes to them, as in a shared dir, or if dir or dbfilename has
+ *   changed.
+ * - The files that were moved before are removed, so there is one such copy at most.
+ * Data lcore 1 calls the functions, or the actor of a barrier.
+ */
+#pragma once
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "app/data/persist/aof_folder.h"
+#include "app/sys/threads/disk.h"
+
+struct persist_lcore;
+struct rdb_keys;
+
+enum aof_origin {
+	AOF_ORIGIN_UNKNOWN, /* the files may have keys that this process never had */
+	AOF_ORIGIN_WRITTEN, /* by this process */
+	AOF_ORIGIN_EARLIER, /* their age decides */
+};
+
+struct outdated_files {
+	enum aof_origin origin;
+	struct aof_folder folder;
+	char rdb_path[DISK_PATH_MAX];
+	/* With AOF_ORIGIN_EARLIER, the Unix time of the RDB file that was loaded. */
+	uint64_t saved_ms;
+};
+
+struct outdated_aof { /* all zero at first */
+	struct outdated_files files;
+	uint64_t changes; /* the rdb_file_changes() that the files have; UINT64_MAX: not known */
+	/* The save under way moves these, and the append-only file takes no step meanwhile. */
+	bool is_moving;
+	struct outdated_files moving;
+};
+
+/* Notes that these keys have been loaded from the RDB file. */
+void outdated_aof_note_load(struct persist_lcore *l, const struct rdb_keys *keys);
+/* Notes that this process has listed files in the folder. changes is as in struct outdated_aof. */
+void outdated_aof_note_written(struct persist_lcore *l, const struct aof_folder *folder,
+			       uint64_t changes);
+/* A save calls the first at its cut, and the second on its helper thread, once the RDB file has its
+ * name. It clears is_moving when it has ended. */
+void outdated_aof_begin_save(struct persist_lcore *first);
+void outdated_aof_move(const struct outdated_aof *o);
