@@ -30,7 +30,7 @@ write_commands(void *aof_rewrite, struct span bytes)
 	return snapshot_file_write(&r->file, bytes);
 }
 
-/* A base of commands ends with its position, which an RDB file has in its header. */
+/* A base of commands ends with its position, if it has one, and a checksum. */
 static int
 mark_base(struct aof_rewrite *r)
 {
@@ -73,7 +73,7 @@ end_base(void *aof_rewrite, int result, const char *given_up)
 	struct aof_rewrite *r = aof_rewrite;
 	aof_commands_free(r->commands);
 	r->commands = NULL;
-	if (result == 0 && r->base.as_commands && r->history.id[0] != '\0')
+	if (result == 0 && r->base.as_commands)
 		result = mark_base(r);
 	if (result == 0) {
 		log_notice("Background AOF rewrite terminated with success");

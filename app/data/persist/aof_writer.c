@@ -162,9 +162,8 @@ drop_marks(struct aof_writer *w, const struct aof_encoder *before)
 static void
 sum_up(struct aof_writer *w, struct aof_output *out, bool ends_batch)
 {
-	bool has_checksums = w->encoder.position.id[0] != '\0' || w->checksum.has_lines;
 	aof_checksum_add(&w->checksum, (struct span){out->at, out->len});
-	if (ends_batch && has_checksums && w->checksum.is_due && !w->encoder.scanner.in_transaction)
+	if (ends_batch && w->checksum.is_due && !w->encoder.scanner.in_transaction)
 		out->len += aof_checksum_lines(&w->checksum, out->at + out->len);
 }
 

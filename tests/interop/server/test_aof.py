@@ -119,6 +119,20 @@ def test_it_is_switched_on_and_off_while_the_node_runs():
         check(contents(restart(node, signal.SIGKILL)) == before, "the file ends at CONFIG SET")
 
 
+@pytest.mark.parametrize("file", ("incr", "base"))
+def test_a_node_without_replicas_refuses_a_changed_byte(file):
+    """Redis and Valkey serve amount=9000."""
+    with Node(*aof.OPTIONS, "--aof-use-rdb-preamble", "no", memory=256) as node:
+        client = node.redis()
+        client.set("order", "amount=1000")
+        if file == "base":
+            aof.rewrite(client)
+        node.kill()
+        path, = pathlib.Path(node.folder, aof.FOLDER).glob(f"*.{file}.aof")
+        path.write_bytes(path.read_bytes().replace(b"amount=1000", b"amount=9000"))
+        check_refuses(node, "a checksum is wrong")
+
+
 def test_growth_starts_a_rewrite_and_history_can_be_kept():
     with Node(*aof.OPTIONS, "--auto-aof-rewrite-min-size", "100kb", "--aof-disable-auto-gc", "yes",
               "--aof-timestamp-enabled", "yes", memory=256) as node:

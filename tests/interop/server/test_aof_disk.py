@@ -3,6 +3,7 @@ import concurrent.futures
 import contextlib
 import os
 import random
+import re
 import resource
 import select
 import socket
@@ -52,7 +53,7 @@ def test_always_answers_nobody_before_the_sync(disk):
         check(node.process.wait(20) == 1 and "policy is 'always'" in node.log(), "the node ends")
         with pytest.raises(Down, match="reset"):
             writer.receive()
-        check(aof.last_incr(disk.directory).read_bytes().endswith(b"new\r\n"),
+        check(re.search(rb"new\r\n#LEN:\d+\r\n#SUM:\w+\r\n\Z", aof.last_incr(disk.directory).read_bytes()),
               "the file ends with the last byte that was synced")
 
 
