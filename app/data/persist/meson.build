@@ -1,7 +1,7 @@
 persist_lib = static_library('persist',
   files('aof.c', 'aof_claim.c', 'aof_commands.c', 'aof_folder.c', 'aof_load.c',
     'aof_received.c', 'aof_steps.c', 'aof_whole.c',
-    'aof_rewrite.c', 'aof_writer.c', 'departed_slots.c', 'file_pieces.c',
+    'aof_rewrite.c', 'aof_writer.c', 'arrived_slots.c', 'departed_slots.c', 'file_pieces.c',
     'outdated_aof.c', 'persist.c',
     'rdb_file.c', 'rdb_keys.c', 'rdb_compress.c', 'rdb_load.c',
     'replaced_files.c', 'shard_slots.c', 'shutdown.c', 'snapshot.c', 'snapshot_file.c'),

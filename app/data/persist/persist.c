@@ -49,6 +49,7 @@ persist_turn(struct persist_lcore *l, uint64_t now_us)
 		l->watch_at_us = now_us + WATCH_US;
 		if (l->self == 1) {
 			rdb_file_watch(l);
+			arrived_slots_watch(l);
 			aof_watch(l);
 		}
 	}

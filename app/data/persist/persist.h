@@ -14,6 +14,7 @@
 
 #include "app/data/persist/aof.h"
 #include "app/data/persist/aof_steps.h"
+#include "app/data/persist/arrived_slots.h"
 #include "app/data/persist/departed_slots.h"
 #include "app/data/persist/file_pieces.h"
 #include "app/data/persist/key_delay.h"
@@ -71,6 +72,7 @@ struct persist {
 	struct rdb_load load;
 	struct file_pieces pieces; /* of the file that data lcore 1 reads, or writes for a sync */
 	struct replaced_files replaced;
+	struct arrived_slots arrived;
 	struct departed_slots departed;
 	struct outdated_aof outdated;
 	struct shutdown shutdown;
