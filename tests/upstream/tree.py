@@ -27,6 +27,9 @@ STREAM_EDITS = (
 # A data lcore does not write its log lines itself, so a line can appear after the reply.
 LOG_EDIT = Edit(r"^proc verify_log_message .*", r"\g<0>\n    "
                 "catch {wait_for_log_messages $srv_idx [list $pattern] $from_line 100 20}")
+# The node puts checksums into its append-only file as annotations, which a server skips.
+ANNOTATIONS_EDIT = Edit(r"^proc read_from_aof .*", r"\g<0>\n    while {[set at [tell $fp]] >= 0 && "
+                        '[read $fp 1] eq "#"} {gets $fp}; seek $fp $at')
 # The cluster harness learns to skip a test, and prints each name on a line of its own. At the end
 # it stops all instances at once, because they would otherwise fail over to each other.
 INSTANCES_EDITS = (
@@ -90,7 +93,7 @@ def prepare(home: pathlib.Path, source: Source, file: TestFile, stand_ins: bool,
         apply(tests / "support/server.tcl", *SERVER_EDITS)
     if file.standalone and not file.one_database:
         apply(tests / "test_helper.tcl", *STREAM_EDITS)
-    apply(tests / "support/util.tcl", LOG_EDIT)
+    apply(tests / "support/util.tcl", LOG_EDIT, ANNOTATIONS_EDIT)
     apply(home / file.path, *file.edits)
     if file.tls:
         make_certificates(home, source)
