@@ -217,8 +217,8 @@ def ttls_of_flushed_hashes_do_not_reach_new_ones(x1, x2, a):
 
 
 @story("X", spare="A", cluster=False, peers="redis-7.4")
-def many_field_ttls_do_not_prevent_a_sync(x, a):
-    """As commands, the field TTLs of X would exceed the output limit of replicas."""
+def many_field_ttls_are_not_lost_in_a_sync(x, a):
+    """As commands, the field TTLs of X would exceed the output limit of replicas. The log names the remedy."""
     keys = [f"{n:01000}" for n in range(100)]  # each command repeats the long key: 3 MB in all
     for field in range(30):
         x.pipeline([command for key in keys for command in (
@@ -226,10 +226,12 @@ def many_field_ttls_do_not_prevent_a_sync(x, a):
     queries = [("HPEXPIRETIME", key, "FIELDS", 1, 29) for key in keys]
     x.ask("CONFIG", "SET", "client-output-buffer-limit", "replica 2mb 0 0",
           "repl-backlog-size", "16kb", "rdb-key-save-delay", 10000)
-    a.replicate(x)
-    check(x.info("sync_full") == "1", "A has needed another full sync")
-    complete = a.pipeline(queries) == x.pipeline(queries)
-    check(complete or "omits the field TTLs" in x.log(), "TTLs are lost without a warning")
+    a.ask("REPLICAOF", *x.address)
+    wait_until(lambda: a.follows(x) or "set rdb-field-ttl-format to redis" in x.log(), "the sync ends")
+    if not a.follows(x):
+        x.ask("CONFIG", "SET", "rdb-field-ttl-format", "redis")
+    wait_until(lambda: a.follows(x), "A follows X")
+    check(a.pipeline(queries) == x.pipeline(queries), "TTLs are lost")
 
 
 @story("A X", cluster=False, peers=tuple(NEW_COMMANDS), quick=True)

@@ -16,7 +16,7 @@ struct persist_lcore;
 struct slot_bitmap;
 
 /* Who reads the snapshot. It is written in RDB version 10, unless the data needs a later version
- * that the reader supports. Data that the reader cannot load is left out, with a warning. */
+ * that the reader supports. The state of streams is left out if the reader cannot load it. */
 enum snapshot_reader {
 	/* These get everything: a file, and a backup tool or another Pollis node. */
 	SNAPSHOT_FOR_FILE,
@@ -59,6 +59,8 @@ struct snapshot {
 	_Atomic bool is_reused;
 	_Atomic bool is_gentle;     /* nobody waits for it, so local clients go first */
 	_Atomic uint32_t in_flight; /* parts of each share; see snapshot_set_in_flight() */
+	/* When one last failed because it had too many field TTLs to feed; 0: never. */
+	_Atomic uint64_t ttls_exceeded_us;
 	/* Only the sender uses the rest. */
 	const struct snapshot_sink *sink; /* NULL: there is no snapshot */
 	void *owner;
@@ -67,6 +69,10 @@ struct snapshot {
 	struct remote_parts joining; /* other lcores' parts, kept until it is complete */
 };
 
+/* These say whether a snapshot for this reader would have to feed field TTLs into the stream, and
+ * whether it would lack the XNACK or IDMP state of a stream. Call them inside a barrier. */
+bool snapshot_feeds_field_ttls(const struct persist_lcore *l, enum snapshot_reader reader);
+bool snapshot_omits_stream_state(const struct persist_lcore *l, enum snapshot_reader reader);
 /* Writes the magic and the aux fields, and returns their length. history may be NULL. */
 size_t snapshot_header(const struct persist_lcore *l, const struct snapshot_history *history,
 		       enum snapshot_reader reader, uint8_t at[SNAPSHOT_HEADER_MAX]);

@@ -218,6 +218,7 @@ entry_publish(struct replica *r)
 	char host[REPLICA_HOST_MAX] = "";
 	atomic_store(&e->why, CUT_COUNT);
 	atomic_store(&e->synced, 0);
+	atomic_store(&e->lacks_stream_state, false);
 	atomic_store(&e->version, client->session.replica_version);
 	atomic_store(&e->port, client->session.replica_port);
 	if (client->session.replica_host != NULL)
@@ -452,10 +453,15 @@ replica_act(struct repl_lcore *l)
 		if (state_of(r) == REPLICA_ASKED && names_another_epoch(l->node, r))
 			replica_cut_off(l, r, CUT_HISTORY);
 	for (struct replica *r = l->replicas; r != NULL; r = r->next)
+		if (state_of(r) == REPLICA_ASKED)
+			r->entry->lacks_stream_state =
+				snapshot_omits_stream_state(l->persist, r->reader);
+	for (struct replica *r = l->replicas; r != NULL; r = r->next)
 		if (state_of(r) == REPLICA_ASKED && can_continue(l->node, r))
 			begin_partial(l, r);
 	for (struct replica *r = l->replicas; r != NULL; r = r->next)
-		if (state_of(r) == REPLICA_ASKED && can_begin_full(l, r))
+		if (state_of(r) == REPLICA_ASKED && can_begin_full(l, r) &&
+		    !replica_refuse_full(l, r))
 			replica_begin_full(l, r);
 }
 

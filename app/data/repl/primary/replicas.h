@@ -50,11 +50,12 @@ struct replica_entry {
 	_Atomic bool taken; /* some lcore has this place, though the state may be free already */
 	/* If it is free: enum replica_cut; CUT_COUNT: the replica has disconnected. */
 	_Atomic uint8_t why;
-	_Atomic uint8_t version; /* REPLCONF version: its major number; 0: not sent */
-	_Atomic bool in_mode;    /* its ACKs may commit (commit.h) */
-	_Atomic uint16_t port;   /* REPLCONF listening-port */
-	_Atomic uint32_t number; /* how many replicas have had this entry */
-	_Atomic uint32_t peer;   /* its index in peers.h; PEER_NONE: not known */
+	_Atomic uint8_t version;         /* REPLCONF version: its major number; 0: not sent */
+	_Atomic bool in_mode;            /* its ACKs may commit (commit.h) */
+	_Atomic bool lacks_stream_state; /* snapshot_omits_stream_state() when its sync began */
+	_Atomic uint16_t port;           /* REPLCONF listening-port */
+	_Atomic uint32_t number;         /* how many replicas have had this entry */
+	_Atomic uint32_t peer;           /* its index in peers.h; PEER_NONE: not known */
 	_Atomic uint64_t acked, acked_at_us;
 	_Atomic uint64_t synced; /* FACK of its last ACK: what its append-only file has; or 0 */
 	/* REPLCONF ip-address, or else the address of its connection. See shared_words.h. */

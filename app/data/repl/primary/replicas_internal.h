@@ -117,6 +117,9 @@ void replica_log_full_sync(const struct repl_lcore *l, const struct replica *r);
 /* send_snapshot.c. Inside a barrier: begins a snapshot for a replica that cannot go on where it
  * was, and for those behind it that can share it. */
 void replica_begin_full(struct repl_lcore *l, struct replica *first);
+/* Inside a barrier: ends the link with an error if the replica could not get the field TTLs.
+ * Returns whether it did. */
+bool replica_refuse_full(struct repl_lcore *l, struct replica *r);
 /* These send what precedes the snapshot's bytes, and what follows them. len is needed only without
  * capa eof. Without memory the replica is cut off. */
 void replica_announce_payload(struct repl_lcore *l, struct replica *r, uint64_t len);

@@ -10,6 +10,8 @@
  */
 #include "app/data/repl/primary/replicas_internal.h"
 
+#include <stdio.h>
+
 #include <rte_eal.h>
 
 #include "app/db/exec/memory.h"
@@ -17,6 +19,9 @@
 #include "proto/base/elapsed.h"
 #include "proto/base/number.h"
 #include "proto/rdb/writer.h"
+
+/* After a snapshot has had too many field TTLs, the next ones would only delay saves. */
+#define TTLS_RETRY_US UINT64_C(60000000)
 
 void
 replica_announce_payload(struct repl_lcore *l, struct replica *r, uint64_t len)
@@ -201,6 +206,36 @@ static bool
 get_the_same(const struct replica *a, const struct replica *b)
 {
 	return replica_can_share(a) && replica_can_share(b) && a->reader == b->reader;
+}
+
+/* Returns NULL if this node can feed the field TTLs. */
+static const char *
+obstacle_to_ttls(const struct repl_lcore *l)
+{
+	uint64_t exceeded_us = atomic_load(&l->node->persist->snapshot.ttls_exceeded_us);
+	if (l->node->role == REPL_REPLICA)
+		return "a replica cannot send them as commands: sync from the primary";
+	if (exceeded_us != 0 && elapsed(exceeded_us, l->now_us) < TTLS_RETRY_US)
+		return "as commands they exceed 75% of the replicas' output limit: raise "
+		       "client-output-buffer-limit";
+	return NULL;
+}
+
+/* After any other error than NOMASTERLINK or LOADING, a stock replica would try SYNC. */
+bool
+replica_refuse_full(struct repl_lcore *l, struct replica *r)
+{
+	char line[REPLICA_LINE_MAX];
+	const char *obstacle = obstacle_to_ttls(l);
+	if (obstacle == NULL || !snapshot_feeds_field_ttls(l->persist, r->reader))
+		return false;
+	int len = snprintf(line, sizeof(line),
+			   "-NOMASTERLINK Hash fields have TTLs, and %s. If all replicas run Redis "
+			   "7.4 or later, set rdb-field-ttl-format to redis\r\n",
+			   obstacle);
+	replica_send(r, line, (size_t)len);
+	replica_cut_off(l, r, CUT_SNAPSHOT);
+	return true;
 }
 
 void
