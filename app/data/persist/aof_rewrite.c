@@ -201,6 +201,12 @@ aof_takes_snapshot(const struct persist *node)
 }
 
 void
+aof_hurry_rewrite(struct persist *node)
+{
+	snapshot_file_hurry(&node->aof->rewrite.file);
+}
+
+void
 aof_restart_rewrite(struct persist *node, const char *why)
 {
 	struct aof_rewrite *r = &node->aof->rewrite;

@@ -17,7 +17,6 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
-#include <sys/stat.h>
 
 #include "app/sys/threads/disk.h"
 #include "proto/base/span.h"
@@ -55,13 +54,6 @@ struct file_pieces {
 	uint64_t kept_len;           /* its length then; 0: both files are removed */
 	struct disk_job end;
 };
-
-/* Returns the Unix time of a file's last write. */
-static inline uint64_t
-file_written_ms(const struct stat *file)
-{
-	return (uint64_t)file->st_mtim.tv_sec * 1000 + (uint64_t)file->st_mtim.tv_nsec / 1000000;
-}
 
 /* Begins to read fd, which is open already and is closed at the end. If fd is -1, the first job
  * creates the temporary file at path, or in memory if path is empty. Returns false if there is no

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "app/data/persist/aof_state.h"
+#include "app/data/persist/file_facts.h"
 #include "app/sys/threads/folder.h"
 #include "app/sys/threads/log.h"
 #include "proto/base/elapsed.h"

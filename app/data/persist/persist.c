@@ -23,6 +23,7 @@ persist_close(struct persist *node)
 	aof_close(node);
 	aof_load_free(node->load.aof);
 	rdb_file_close(&node->file);
+	kept_file_close(&node->kept);
 	file_pieces_close(&node->pieces);
 }
 
@@ -62,6 +63,7 @@ persist_turn(struct persist_lcore *l, uint64_t now_us)
 		busy |= replaced_files_turn(l->node);
 		busy |= file_pieces_turn(&l->node->pieces);
 		busy |= rdb_file_turn(l);
+		busy |= kept_file_turn(l);
 		busy |= rdb_load_turn(l);
 		shutdown_turn(l);
 	}
@@ -92,8 +94,9 @@ bool
 persist_has_work(const struct persist_lcore *l)
 {
 	return !snapshot_waits(l) ||
-	       (l->self == 1 && (rdb_file_waiting(&l->node->file) ||
-				 disk_waiting(l->node->pieces.disk) || aof_has_work(l->node)));
+	       (l->self == 1 &&
+		(rdb_file_waiting(&l->node->file) || kept_file_has_work(&l->node->kept) ||
+		 disk_waiting(l->node->pieces.disk) || aof_has_work(l->node)));
 }
 
 bool

@@ -17,6 +17,7 @@
 #include "app/data/persist/arrived_slots.h"
 #include "app/data/persist/departed_slots.h"
 #include "app/data/persist/file_pieces.h"
+#include "app/data/persist/kept_file.h"
 #include "app/data/persist/key_delay.h"
 #include "app/data/persist/outdated_aof.h"
 #include "app/data/persist/rdb_file.h"
@@ -72,6 +73,7 @@ struct persist {
 	struct rdb_load load;
 	struct file_pieces pieces; /* of the file that data lcore 1 reads, or writes for a sync */
 	struct replaced_files replaced;
+	struct kept_file kept;
 	struct arrived_slots arrived;
 	struct departed_slots departed;
 	struct outdated_aof outdated;

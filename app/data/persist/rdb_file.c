@@ -129,6 +129,7 @@ save_flushed(struct persist_lcore *first)
 	struct persist *node = first->node;
 	struct rdb_file *file = &node->file;
 	aof_restart_rewrite(node, FLUSHED);
+	snapshot_file_give_up(node, &node->kept.out, FLUSHED);
 	if (snapshot_is_under_way(&node->snapshot))
 		snapshot_cancel(&node->snapshot);
 	rdb_file_give_up(node, FLUSHED);

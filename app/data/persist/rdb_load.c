@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "app/data/persist/aof_load.h"
+#include "app/data/persist/file_facts.h"
 #include "app/data/persist/persist.h"
 #include "app/db/exec/feed.h"
 #include "app/db/exec/info_fields.h"

@@ -324,7 +324,8 @@ static void
 end_full_sync(struct persist *node)
 {
 	aof_restart_rewrite(node, "the node is shutting down");
-	if (snapshot_is_under_way(&node->snapshot) && !node->file.out.taking)
+	if (snapshot_is_under_way(&node->snapshot) && !node->file.out.taking &&
+	    !node->kept.out.taking)
 		snapshot_cancel(&node->snapshot);
 }
 
@@ -334,6 +335,7 @@ shutdown_end_snapshots(struct persist *node)
 	node->file.scheduled = false;
 	if (node->file.out.taking)
 		rdb_file_give_up(node, "the node is shutting down");
+	snapshot_file_give_up(node, &node->kept.out, "the node is shutting down");
 	end_full_sync(node);
 }
 

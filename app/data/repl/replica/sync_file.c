@@ -4,6 +4,8 @@
  * or has something that this node does not support, is refused while it arrives, and replaces
  * nothing either.
  *
+ * If the old keys may be the last copy, they go to a kept file before the payload is loaded.
+ *
  * This needs no barrier, since no key is touched. If the disk is slower, bytes wait in the
  * connection, whose window closes.
  *
@@ -193,6 +195,16 @@ check_piece(struct primary_link *s, const struct file_piece *piece)
 	return reason;
 }
 
+/* A primary that we have followed on this link has lost our history, as after a crash. With
+ * sync-replication it has been checked for the acknowledged writes (promise.h). */
+static bool
+may_have_last_copy(const struct repl_lcore *l)
+{
+	const struct primary_link *s = l->primary_link;
+	return s->streams_since_us != 0 && memcmp(s->id, l->node->id, REPL_ID_LEN) != 0 &&
+	       !l->node->sync_repl.on && keyspace_count(server_keys(l->server)) > 0;
+}
+
 enum sync_end
 sync_file_turn(struct repl_lcore *l)
 {
@@ -219,8 +231,12 @@ sync_file_turn(struct repl_lcore *l)
 		if (is_too_large(l))
 			return SYNC_END_NO_MEMORY;
 		file_pieces_write(file);
+		if (s->file_complete && may_have_last_copy(l))
+			kept_file_ask(l->persist);
 	}
-	if (s->file_complete && file_pieces_settled(file))
+	if (s->file_complete && kept_file_is_pending(&l->node->persist->kept))
+		s->heard_at_us = l->now_us; /* the primary waits for us */
+	else if (s->file_complete && file_pieces_settled(file))
 		sync_set_payload(s, PAYLOAD_IN_FILE);
 	return SYNC_END_NONE;
 }

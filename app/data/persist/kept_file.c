@@ -1,0 +1,144 @@
+/* app/data/persist/kept_file.c - an urgent snapshot file. Most nodes never write one, so its helper
+ * thread starts with the first. */
+#include "app/data/persist/kept_file.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "app/data/persist/file_facts.h"
+#include "app/data/persist/persist.h"
+#include "app/sys/threads/folder.h"
+#include "app/sys/threads/log.h"
+#include "proto/base/elapsed.h"
+
+#define REPLACED_MAX  2u
+#define REPLACED      "The primary has a new history, and a full sync replaces this node's keys"
+#define RESERVE_LEAST (UINT64_C(4) << 20)
+#define PATH_SIZE     (DISK_PATH_MAX + sizeof(".replaced-2"))
+
+/* ---- on the helper ---- */
+
+static int
+measure_room(void *kept_file)
+{
+	struct kept_file *k = kept_file;
+	k->size_max = elapsed(k->reserve, file_system_room(k->rdb_path));
+	return k->size_max > 0 ? 0 : -ENOSPC;
+}
+
+static int
+write_if_room(void *kept_file, struct span bytes)
+{
+	struct kept_file *k = kept_file;
+	return k->out.size + bytes.len > k->size_max ? -ENOSPC
+						     : snapshot_file_write(&k->out, bytes);
+}
+
+static int
+give_name(void *kept_file, int result, const char *given_up)
+{
+	const struct kept_file *k = kept_file;
+	char path[PATH_SIZE];
+	unsigned number = 0;
+	do
+		snprintf(path, sizeof(path), "%s.replaced-%u", k->rdb_path, ++number);
+	while (number < REPLACED_MAX && folder_access(path, F_OK) == 0);
+	if (result == 0)
+		result = folder_rename(k->out.temporary, path) < 0 ? -errno
+								   : disk_sync_directory(path);
+	if (result == 0)
+		log_warning("%s. They are kept in %s: remove that when it is no longer needed",
+			    REPLACED, path);
+	else
+		log_warning("%s. They could not be kept in %s: %s", REPLACED, path,
+			    result == -ECANCELED ? given_up
+			    : result == -ENOSPC
+				    ? "that would leave too little disk space for a save"
+				    : strerrordesc_np(-result));
+	return result;
+}
+
+/* ---- data lcore 1 ---- */
+
+static void
+on_end(struct persist_lcore *first, int result)
+{
+	first->node->kept.count += result == 0;
+}
+
+static bool
+start_helper(struct persist *node)
+{
+	static const struct snapshot_file_use use = {
+		.begin = measure_room, .convert = write_if_room, .end = give_name, .ended = on_end};
+	struct kept_file *k = &node->kept;
+	if (k->out.disk == NULL)
+		k->out = (struct snapshot_file){.disk = disk_create(&node->idles[0], true),
+						.use = &use,
+						.owner = k,
+						.fd = -1};
+	return k->out.disk != NULL;
+}
+
+/* The file has to wait for a save or rewrite that is under way. */
+void
+kept_file_ask(struct persist_lcore *l)
+{
+	const struct config *config = server_config(l->server);
+	if (config->save_points.count == 0 && !config->appendonly)
+		return;
+	l->node->kept.is_wanted = true;
+	snapshot_file_hurry(&l->node->file.out);
+	aof_hurry_rewrite(l->node);
+}
+
+bool
+kept_file_wants_barrier(const struct persist_lcore *l)
+{
+	const struct persist *node = l->node;
+	return l->self == 1 && node->kept.is_wanted && !snapshot_file_is_busy(&node->kept.out) &&
+	       !snapshot_is_under_way(&node->snapshot);
+}
+
+/* The temporary name is always the same, so crashes leave one such file at most. */
+void
+kept_file_act(struct persist_lcore *l)
+{
+	const struct config *config = server_config(l->server);
+	struct kept_file *k = &l->node->kept;
+	char name[DISK_PATH_MAX];
+	if (!kept_file_wants_barrier(l))
+		return;
+	k->is_wanted = false;
+	if (!start_helper(l->node)) {
+		notes_add(l->notes, NOTE_WARNING, "%s. No thread could be started to keep them: %s",
+			  REPLACED, strerrordesc_np(errno));
+		return;
+	}
+	folder_path(k->rdb_path, config->dir, config->dbfilename);
+	snprintf(name, sizeof(name), "temp-%s.kept", config->dbfilename);
+	folder_path(k->out.temporary, config->dir, name);
+	k->reserve = RESERVE_LEAST + keyspace_used(server_keys(l->server));
+	snapshot_file_begin(l, &k->out, NULL, true);
+}
+
+bool
+kept_file_turn(struct persist_lcore *first)
+{
+	return snapshot_file_turn(first, &first->node->kept.out, true);
+}
+
+bool
+kept_file_has_work(const struct kept_file *k)
+{
+	return k->out.disk != NULL && disk_waiting(k->out.disk);
+}
+
+void
+kept_file_close(struct kept_file *k)
+{
+	if (k->out.disk != NULL)
+		snapshot_file_close(&k->out);
+}
