@@ -144,6 +144,8 @@ on_end(struct persist_lcore *first, int result)
 	}
 	if (result != -ECANCELED || r->sequel_failed)
 		on_failure(first);
+	r->scheduled |=
+		snapshot_file_lacked_memory(&r->file, result) && r->failures < QUICK_RETRIES;
 	if (aof->state == AOF_STARTING)
 		aof_break(first->node, 0);
 }

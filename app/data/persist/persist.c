@@ -85,7 +85,8 @@ persist_next_at(const struct persist_lcore *l)
 	at = sooner(at, shutdown_next_at(l));
 	if (l->self != 1)
 		return at;
-	if (server_config(l->server)->save_points.count > 0 || aof_is_watched(l->node))
+	if (server_config(l->server)->save_points.count > 0 || aof_is_watched(l->node) ||
+	    l->node->file.lacked_memory)
 		at = sooner(at, l->watch_at_us + SAVE_POLL_US);
 	return sooner(at, rdb_load_next_at(l));
 }

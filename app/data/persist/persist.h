@@ -20,6 +20,7 @@
 #include "app/data/persist/kept_file.h"
 #include "app/data/persist/key_delay.h"
 #include "app/data/persist/outdated_aof.h"
+#include "app/data/persist/pile.h"
 #include "app/data/persist/rdb_file.h"
 #include "app/data/persist/rdb_load.h"
 #include "app/data/persist/replaced_files.h"
@@ -56,6 +57,8 @@ struct persist_hooks {
 	bool (*narrow_to_departed)(const void *replication, struct shard_slots *saved);
 	/* Returns whether a full sync has yet to bring keys that were deleted for it. */
 	bool (*dataset_is_partial)(const void *replication);
+	/* Fills in the stream and the room. */
+	void (*describe_room)(const void *replication, struct memory_use *use);
 	/* Returns whether the replication offset must not move. */
 	bool (*writes_paused)(const void *replication);
 	/* Called inside a barrier when a shutdown begins, before and after writes are paused. */
@@ -68,6 +71,7 @@ struct persist_hooks {
 
 struct persist {
 	struct snapshot snapshot;
+	struct pile pile;
 	struct aof *aof;
 	struct rdb_file file;
 	struct rdb_load load;
@@ -126,6 +130,14 @@ uint64_t persist_next_at(const struct persist_lcore *l);
 bool persist_has_work(const struct persist_lcore *l);
 /* Handles a part of a snapshot or a signal. Returns false for any other mail. */
 bool persist_mail(struct persist_lcore *l, const struct mail *mail);
+
+/* Call this each turn. Returns whether writes have to wait for a snapshot or an export (pile.h). */
+static inline bool
+persist_delays_writes(struct persist_lcore *l)
+{
+	return (snapshot_is_under_way(&l->node->snapshot) || l->node->pile.has_export) &&
+	       pile_limit(l);
+}
 
 /* Publishes this lcore's number of changes for the save points. As in Redis, expired keys do not
  * count, because the file has their TTLs. */

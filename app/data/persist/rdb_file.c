@@ -74,6 +74,12 @@ rdb_file_is_saving(const struct rdb_file *file)
 	return under_way(file);
 }
 
+static bool
+last_has_failed(const struct persist *node)
+{
+	return node->file.lacked_memory || atomic_load(&node->group->save_failed);
+}
+
 static void
 begin(struct persist_lcore *first)
 {
@@ -84,7 +90,8 @@ begin(struct persist_lcore *first)
 	char name[64];
 	snprintf(name, sizeof(name), "temp-%d.rdb", (int)getpid());
 	folder_path(file->out.temporary, config->dir, name);
-	bool urgent = file->began_urgent = file->urgent;
+	bool urgent = file->urgent || last_has_failed(node);
+	file->began_urgent = file->urgent;
 	memcpy(file->began, file->why, sizeof(file->began));
 	file->began_unattended = file->unattended;
 	file->scheduled = file->urgent = file->unattended = false;
@@ -252,7 +259,7 @@ rdb_file_watch(struct persist_lcore *first)
 	struct rdb_file *file = &first->node->file;
 	char why[RDB_FILE_WHY_MAX];
 	uint64_t now_s = server_unix_ms(first->server) / 1000;
-	bool failed = atomic_load_explicit(&first->node->group->save_failed, memory_order_relaxed);
+	bool failed = last_has_failed(first->node);
 	if (!under_way(file) && !snapshot_is_under_way(&first->node->snapshot) &&
 	    !first->node->pieces.open)
 		folder_close_earlier();
@@ -263,8 +270,9 @@ rdb_file_watch(struct persist_lcore *first)
 		save_points_due(&server_config(first->server)->save_points,
 				now_s > file->saved_at_s ? now_s - file->saved_at_s : 0,
 				rdb_file_changes(first->node) - file->changes_saved);
-	/* Writes are refused, so no save point may ever become due. */
-	if (point == NULL && failed && server_config(first->server)->save_points.count > 0)
+	/* If writes are refused, no save point may ever become due. */
+	if (point == NULL && failed &&
+	    (file->lacked_memory || server_config(first->server)->save_points.count > 0))
 		rdb_file_schedule(file, "The last background save has failed. Saving...",
 				  RDB_SAVE_BACKGROUND);
 	if (point == NULL)
@@ -286,7 +294,9 @@ on_saved(struct persist_lcore *l, int result)
 		file->changes_saved = file->changes_at_cut;
 	}
 	bool failed = result < 0 && result != -ECANCELED;
-	if (result == 0 || (failed && file->began_unattended))
+	if (result == 0 || file->began_unattended)
+		file->lacked_memory = snapshot_file_lacked_memory(&file->out, result);
+	if (result == 0 || (failed && file->began_unattended && !file->lacked_memory))
 		atomic_store(&l->node->group->save_failed, failed);
 	/* If a save was given up, its clients wait for the one that takes its place. */
 	if (result == -ECANCELED && file->scheduled)
@@ -331,7 +341,7 @@ rdb_file_info(const struct persist_lcore *l, struct text *out)
 {
 	const struct persist *node = l->node;
 	const struct rdb_file *file = &node->file;
-	bool failed = atomic_load(&node->group->save_failed), busy = under_way(file);
+	bool failed = last_has_failed(node), busy = under_way(file);
 	bool walks = snapshot_is_under_way(&node->snapshot);
 	uint64_t taken = 0;
 	for (unsigned i = 0; walks && i < node->lcores; i++)
@@ -347,6 +357,7 @@ rdb_file_info(const struct persist_lcore *l, struct text *out)
 		INFO_SIGNED("rdb_last_bgsave_time_sec", took_s),
 		INFO_SIGNED("rdb_current_bgsave_time_sec", runs_s),
 		INFO_NUMBER("rdb_saves", file->saves),
+		INFO_NUMBER("snapshots_given_up", atomic_load(&node->pile.given_up)),
 		INFO_NUMBER("current_save_keys_processed", taken),
 		INFO_NUMBER("current_save_keys_total", walks ? node->snapshot.keys : 0),
 	};

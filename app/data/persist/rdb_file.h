@@ -22,13 +22,14 @@
 #include "app/sys/threads/disk.h"
 
 #define RDB_FILE_WHY_MAX 64
-/* With save points, a failed background save is repeated this long after its start. */
+/* A failed background save is repeated this long after its start. */
 #define RDB_FILE_RETRY_US 5000000 /* Redis: CONFIG_BGSAVE_RETRY_DELAY */
 
 struct persist;
 struct persist_lcore;
 
-/* Only the failure of a save without a waiter sets group->save_failed, which stops writes. */
+/* Only the failure of a save without a waiter sets group->save_failed, which stops writes. A lack
+ * of memory does not. */
 enum rdb_save_kind {
 	RDB_SAVE_BACKGROUND,
 	RDB_SAVE_URGENT,  /* does not yield the disk to others */
@@ -41,6 +42,7 @@ struct rdb_file {
 	bool urgent;                         /* it does not yield the disk */
 	bool unattended;                     /* it was asked for without a waiter */
 	bool began_urgent, began_unattended; /* the same for the save that began last */
+	bool lacked_memory;                  /* the last background save did, so it is repeated */
 	uint64_t number;                     /* of the save that began last */
 	_Atomic uint64_t ended;              /* number of the last that ended */
 	_Atomic uint64_t settled;            /* number of the last that ended without an error */

@@ -47,6 +47,7 @@ struct snapshot_sink {
 	void (*fail)(void *owner);
 	/* Called last, also after fail(). The next snapshot may begin. */
 	void (*end)(void *owner);
+	bool delays_writes;     /* they may wait for it, when memory is short (pile.h) */
 	bool prefers_listpacks; /* rdb_value_prefer_listpack() */
 };
 

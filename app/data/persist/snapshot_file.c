@@ -191,9 +191,12 @@ note_end(void *snapshot_file)
 }
 
 static const struct snapshot_sink to_file = {
-	.part = take_part, .fail = note_failure, .end = note_end};
-static const struct snapshot_sink to_compressor = {
-	.part = take_part, .fail = note_failure, .end = note_end, .prefers_listpacks = true};
+	.part = take_part, .fail = note_failure, .end = note_end, .delays_writes = true};
+static const struct snapshot_sink to_compressor = {.part = take_part,
+						   .fail = note_failure,
+						   .end = note_end,
+						   .delays_writes = true,
+						   .prefers_listpacks = true};
 
 void
 snapshot_file_begin(struct persist_lcore *first, struct snapshot_file *file,
@@ -269,6 +272,15 @@ submit(struct snapshot_file *file, struct remote_part *part)
 	return true;
 }
 
+static void
+release(struct persist_lcore *first, struct remote_part *part)
+{
+	if (part->lcore == 0)
+		remote_part_free(part);
+	else
+		snapshot_part_used(first, part);
+}
+
 bool
 snapshot_file_turn(struct persist_lcore *first, struct snapshot_file *file, bool may_end)
 {
@@ -276,21 +288,27 @@ snapshot_file_turn(struct persist_lcore *first, struct snapshot_file *file, bool
 	bool busy = false;
 	if (!snapshot_file_is_busy(file))
 		return false;
+	if (file->taking && snapshot_piled_bytes(first) > ALLOWANCE_LEAST) {
+		snapshot_file_hurry(file);
+		atomic_store_explicit(&first->node->snapshot.is_gentle, false,
+				      memory_order_relaxed);
+	}
 	while ((j = (struct snapshot_file_job *)disk_done(file->disk)) != NULL) {
 		busy = true;
 		j->in_use = false;
 		file->jobs_under_way--;
-		if (j->part != NULL && j->part->lcore == 0)
-			remote_part_free(j->part);
-		else if (j->part != NULL)
-			snapshot_part_used(first, j->part);
+		if (j->part != NULL)
+			release(first, j->part);
 		else
 			file->use->ended(first, j->job.result);
 	}
 	while (file->parts.first != NULL) {
 		struct remote_part *part = file->parts.first, *next = part->next;
-		if (!submit(file, part))
+		bool is_submitted = submit(file, part);
+		if (!is_submitted && !file->failed)
 			return busy;
+		if (!is_submitted) /* its memory must not wait for a disk that hangs */
+			release(first, part);
 		file->parts.first = next;
 		busy = true;
 	}

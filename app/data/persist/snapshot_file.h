@@ -8,6 +8,7 @@
  * is data lcore 1 for all files with a name.
  */
 #pragma once
+#include <errno.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -79,7 +80,7 @@ struct snapshot_file {
  * file is not busy. history may be NULL. An urgent file does not yield the disk to others. */
 void snapshot_file_begin(struct persist_lcore *first, struct snapshot_file *file,
 			 const struct snapshot_history *history, bool urgent);
-/* Makes a file urgent that is under way. */
+/* Makes a file urgent that is under way. It also becomes so when old values pile up (pile.h). */
 void snapshot_file_hurry(struct snapshot_file *file);
 /* Stops the file if it is busy. Once its end has been submitted, this comes too late. */
 void snapshot_file_give_up(struct persist *node, struct snapshot_file *file, const char *why);
@@ -96,6 +97,14 @@ static inline bool
 snapshot_file_is_busy(const struct snapshot_file *file)
 {
 	return file->taking || file->ending || file->jobs_under_way > 0;
+}
+
+/* Returns whether this result of ended() means that the snapshot lacked memory. The disk may be
+ * sound then. */
+static inline bool
+snapshot_file_lacked_memory(const struct snapshot_file *file, int result)
+{
+	return result == -ENOMEM && file->error == 0;
 }
 
 /* Returns whether its end has been submitted, and ended() has not been called yet. */

@@ -4,10 +4,8 @@
 #include <rte_common.h>
 
 /* Redis 8 buffers the default output limit on both sides of a full sync. */
-#define SYNC_LEAST    (2 * STREAM_BUDGET_BASE)
-#define ABSENT_LEAST  (UINT64_C(64) << 20)
-#define AFTER_CUT_MAX (UINT64_C(16) << 20)
-#define PILED_LEAST   (UINT64_C(4) << 20) /* so that a node without room can still serve a sync */
+#define SYNC_LEAST   (2 * STREAM_BUDGET_BASE)
+#define ABSENT_LEAST (UINT64_C(64) << 20)
 
 static const struct {
 	const char *name, *text;
@@ -52,18 +50,6 @@ stream_budget_of(const struct stream_means *m)
 	lower(&absent, of_later, STREAM_LIMIT_MEMORY);
 	return (struct stream_budget){with_backlog(all, m->backlog),
 				      with_backlog(absent, m->backlog)};
-}
-
-bool
-stream_snapshot_exceeds_room(uint64_t piled, uint64_t growth, uint64_t stream, uint64_t room)
-{
-	return piled > PILED_LEAST && growth + stream > room;
-}
-
-uint64_t
-stream_growth_after_cut(uint64_t stream, uint64_t backlog)
-{
-	return stream < backlog ? RTE_MIN(backlog - stream, AFTER_CUT_MAX) : 0;
 }
 
 const char *

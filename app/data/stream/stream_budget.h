@@ -6,15 +6,11 @@
  *   it. It takes at most half of the memory that will be left when the keys have reached maxmemory.
  *   For a connected replica to reach the output limit, as in Redis, it may take 3/4 of what is left
  *   now. The budget falls as the keys or a snapshot grow.
- * - Rule "Room for old values". A snapshot keeps the old value of each key that is written, which
- *   can fill a container between two measurements. So a replica that delays a snapshot is cut off
- *   as soon as those values and the stream exceed the room.
- * - Free swap counts as room for the output limit and for old values, where Redis would use it too.
- *   Nothing is swapped out for a longer stream, or for an absent replica.
+ * - Free swap counts as room for the output limit, where Redis would use it too. Nothing is
+ *   swapped out for a longer stream, or for an absent replica.
  * - The backlog is always kept, because the operator has sized the node for it.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #define STREAM_BUDGET_BASE (UINT64_C(256) << 20) /* the hard output limit of stock's redis.conf */
@@ -49,13 +45,6 @@ struct stream_budget {
 };
 
 struct stream_budget stream_budget_of(const struct stream_means *means);
-/* Returns whether a replica that is being sent a snapshot needs too much memory. piled is what
- * writes have added to the snapshot. growth is that of keys and snapshot since room was
- * measured. */
-bool stream_snapshot_exceeds_room(uint64_t piled, uint64_t growth, uint64_t stream, uint64_t room);
-/* Returns how much a stream of this size still grows into its backlog, before the memory of a
- * snapshot that is ended now has returned. */
-uint64_t stream_growth_after_cut(uint64_t stream, uint64_t backlog);
 /* These return the limit's name in INFO, and its description for the log. */
 const char *stream_limit_name(enum stream_limit limit);
 const char *stream_limit_text(enum stream_limit limit);

@@ -19,7 +19,6 @@
 #include "proto/base/elapsed.h"
 
 #define MEASURE_US   100000u /* as in Redis */
-#define HURRIED_US   5000u   /* instead, while a snapshot can fill the memory */
 #define PASS_US      500000u
 #define STEP_US      250u /* between two steps of a pass, so that others get the locks */
 #define LIMITS_US    5000000u
@@ -56,26 +55,12 @@ find_ceiling(struct memory_watch *watch)
 	watch->free_swap = limits_free_swap();
 }
 
-static bool
-is_near_ceiling(const struct memory_watch *watch)
-{
-	return watch->ceiling != 0 && watch->ordinary + NEAR_BYTES > watch->ceiling;
-}
-
 /* Near its ceiling a node uses up swap as fast as it grows, so each measurement looks at that. */
 static bool
 may_be_swapping(const struct memory_watch *watch)
 {
-	return watch->free_swap > 0 && is_near_ceiling(watch);
-}
-
-/* Between measurements, data lcores see the growth of keys, snapshot and stream, but not that of
- * the clients' buffers (rule "Room for old values" in stream_budget.h). */
-static bool
-is_hurried(const struct local_node *node)
-{
-	return snapshot_is_under_way(&node->persist->snapshot) &&
-	       is_near_ceiling(&node->memory_watch);
+	return watch->free_swap > 0 && watch->ceiling != 0 &&
+	       watch->ordinary + NEAR_BYTES > watch->ceiling;
 }
 
 static void
@@ -91,7 +76,6 @@ tell_stream(const struct local_node *node)
 	atomic_store(&repl->retention.room_with_swap,
 		     elapsed(others + UNSEEN_BYTES, watch->ceiling + watch->free_swap));
 	atomic_store(&repl->retention.keys_growth, rte_eal_has_hugepages() ? 0 : growth);
-	atomic_fetch_add(&repl->retention.measurements, 1);
 }
 
 void
@@ -121,7 +105,7 @@ memory_watch_turn(struct local_node *node)
 		watch->step_at_us = clock_now_us(&node->clock) +
 				    (watch->pass != MEMORY_PASS_NONE ? STEP_US : PASS_US);
 	}
-	if (now_us >= watch->measured_us + (is_hurried(node) ? HURRIED_US : MEASURE_US)) {
+	if (now_us >= watch->measured_us + MEASURE_US) {
 		measure(watch);
 		if (now_us >= watch->ceiling_at_us || may_be_swapping(watch)) {
 			find_ceiling(watch);
@@ -139,9 +123,7 @@ memory_watch_turn(struct local_node *node)
 uint64_t
 memory_watch_rest_us(const struct local_node *node)
 {
-	if (node->memory_watch.pass != MEMORY_PASS_NONE)
-		return STEP_US;
-	return is_hurried(node) ? HURRIED_US : UINT64_MAX;
+	return node->memory_watch.pass != MEMORY_PASS_NONE ? STEP_US : UINT64_MAX;
 }
 
 void

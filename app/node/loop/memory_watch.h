@@ -1,7 +1,7 @@
 /* app/node/loop/memory_watch.h - the system calls about memory, which the control lcore makes for
  * the data lcores. It returns free pages to the kernel, measures the resident size, and follows the
- * limits of a node that grows (app/sys/memory/mapping.h). It also tells the replication stream
- * how much memory is left (app/data/stream/stream_budget.h). */
+ * limits of a node that grows (app/sys/memory/mapping.h). It also tells the replication stream and
+ * snapshots how much memory is left (app/data/stream/stream_budget.h). */
 #pragma once
 #include <stdatomic.h>
 #include <stdint.h>

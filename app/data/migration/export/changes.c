@@ -33,6 +33,7 @@ changes_begin(struct migration_lcore *l)
 		.out.server = r->lcore->repl->server,
 	};
 	r->reads_stream = true;
+	atomic_store(&repl->persist->pile.has_export, true);
 	r->read_offset = stream_end(&repl->stream);
 	memcpy(r->history, repl->id, REPL_ID_LEN);
 	stream_need(&repl->stream, EXPORT_READER, r->read_offset);
@@ -42,6 +43,7 @@ void
 changes_end(struct export_run *r)
 {
 	r->reads_stream = false;
+	atomic_store(&r->lcore->repl->node->persist->pile.has_export, false);
 	stream_need(&r->lcore->repl->node->stream, EXPORT_READER, STREAM_NEEDS_NOTHING);
 }
 
@@ -103,7 +105,10 @@ send_changes(struct export_run *r)
 {
 	if (r->job->protocol == JOB_VALKEY && r->state <= EXPORT_SNAPSHOT)
 		return false;
-	return r->main.out.bytes == 0 && channel_send(&r->main, &r->filter.out);
+	if (r->main.out.bytes > 0 || !channel_send(&r->main, &r->filter.out))
+		return false;
+	pile_note_progress(r->lcore->repl->persist);
+	return true;
 }
 
 /* The lag is measured before more changes are added. Under constant writes it would otherwise never
@@ -136,7 +141,7 @@ changes_turn(struct export_run *r)
 		if (r->job->protocol == JOB_VALKEY || r->facts.commits)
 			spool_add_syncslots(&r->filter.out, "PAUSED", 0);
 	}
-	if (r->filter.out.failed)
+	if (r->filter.out.failed || !atomic_load(&r->lcore->repl->node->persist->pile.has_export))
 		r->facts.fault = END_NO_MEMORY;
 	return send_changes(r) || busy;
 }

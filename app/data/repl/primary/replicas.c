@@ -568,8 +568,6 @@ replica_turn(struct repl_lcore *l)
 			busy |= end_if_served(l, r);
 		else if (state_of(r) >= REPLICA_SNAPSHOT)
 			replica_limit_output(l, r, committed);
-		if (state_of(r) == REPLICA_SNAPSHOT)
-			replica_limit_snapshot(l, r);
 	}
 	return busy;
 }

@@ -50,10 +50,8 @@ struct replica {
 	char mark[REPL_ID_LEN];
 	uint64_t crc, total;          /* checksum and number of its bytes so far */
 	struct remote_parts buffered; /* without capa eof: parts, until the length is known */
-	/* The last value of retention.measurements, and the bytes in use when that was new. */
-	uint64_t measurement, keys_then, buffers_then;
-	struct delivery *delivery; /* send_file.c; NULL: it does not get a file */
-	bool announced;            /* the line that precedes the payload has been sent */
+	struct delivery *delivery;    /* send_file.c; NULL: it does not get a file */
+	bool announced;               /* the line that precedes the payload has been sent */
 };
 
 static inline enum replica_state
@@ -129,8 +127,6 @@ void replica_end_unwanted_snapshot(struct repl_lcore *l);
 /* Queues a part on its connection, which gives the part back when it has been sent. Without memory
  * the replica is cut off, and the part goes back at once. */
 void replica_send_part(struct repl_lcore *l, struct replica *r, struct remote_part *part);
-/* Disconnects the replica if its snapshot and the stream fill the memory. */
-void replica_limit_snapshot(struct repl_lcore *l, struct replica *r);
 
 /* send_stream.c. Sends the stream up to committed, and returns true if anything was sent. */
 bool replica_send_stream(struct repl_lcore *l, struct replica *r, uint64_t committed);

@@ -36,7 +36,6 @@ struct absent_member {
 struct retention {
 	/* The control lcore writes these fields of struct stream_means. */
 	_Atomic uint64_t room, room_with_swap, keys_growth;
-	_Atomic uint64_t measurements;       /* how often it has done so */
 	_Atomic uint64_t budget;             /* bytes */
 	_Atomic uint8_t limit, absent_limit; /* enum stream_limit */
 	struct absent_member absent[RETENTION_ABSENT_MAX];

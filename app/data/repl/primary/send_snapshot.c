@@ -12,9 +12,6 @@
 
 #include <stdio.h>
 
-#include <rte_eal.h>
-
-#include "app/db/exec/memory.h"
 #include "proto/base/crc64.h"
 #include "proto/base/elapsed.h"
 #include "proto/base/number.h"
@@ -115,8 +112,9 @@ static void
 cut_off_all(void *repl_lcore)
 {
 	struct repl_lcore *l = repl_lcore;
+	enum replica_cut why = l->node->persist->pile.is_given_up ? CUT_BACKLOG : CUT_SNAPSHOT;
 	for (struct replica *r = in_snapshot(l->replicas); r != NULL; r = in_snapshot(r->next))
-		replica_cut_off(l, r, CUT_SNAPSHOT);
+		replica_cut_off(l, r, why);
 }
 
 void
@@ -280,43 +278,4 @@ replica_begin_full(struct repl_lcore *l, struct replica *first)
 		  server_process(l->server)->id);
 	snapshot_begin(l->persist, &to_replicas, l, first->capa_eof ? SNAPSHOT_AHEAD : UINT32_MAX,
 		       first->reader);
-}
-
-/* Returns how much keys and snapshot have grown since the room was measured. The holes that deleted
- * keys leave are of no use to the snapshot's buffers, so the two are counted apart. */
-static uint64_t
-growth_unmeasured(const struct repl_lcore *l, struct replica *r)
-{
-	uint64_t measurement = atomic_load(&l->node->retention.measurements);
-	uint64_t keys = keyspace_used(server_keys(l->server));
-	uint64_t buffers = atomic_load(&l->node->group->budget.snapshots);
-	if (r->measurement != measurement) {
-		r->measurement = measurement;
-		r->keys_then = keys;
-		r->buffers_then = buffers;
-	}
-	return elapsed(r->keys_then, keys) + elapsed(r->buffers_then, buffers);
-}
-
-/* Keys and snapshots in reserved hugepages take none of the room. */
-void
-replica_limit_snapshot(struct repl_lcore *l, struct replica *r)
-{
-	char name[REPLICA_NAME_MAX];
-	if (rte_eal_has_hugepages())
-		return;
-	uint64_t growth = growth_unmeasured(l, r);
-	uint64_t room = atomic_load(&l->node->retention.room_with_swap);
-	uint64_t stream = stream_on_demand_bytes(&l->node->stream);
-	uint64_t coming = stream_growth_after_cut(stream, atomic_load(&l->node->stream.backlog));
-	if (!stream_snapshot_exceeds_room(snapshot_piled_bytes(l->persist), growth + coming, stream,
-					  room))
-		return;
-	replica_name(r, name);
-	notes_add(l->notes, NOTE_WARNING,
-		  "The snapshot of replica %s keeps %lu MB, and the stream %lu MB. The limit for "
-		  "both is set by %s",
-		  name, memory_of_snapshots(l->server) >> 20, stream >> 20,
-		  stream_limit_text(STREAM_LIMIT_MEMORY));
-	replica_cut_off(l, r, CUT_BACKLOG);
 }

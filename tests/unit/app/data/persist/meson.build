@@ -26,3 +26,8 @@ test('unit/persist_aof_steps',
   executable('test_persist_aof_steps', 'test_aof_steps.c', objects: persist_lib.extract_objects('aof_steps.c'),
     include_directories: root, override_options: quick, dependencies: [proto_dep, check], c_args: march),
   suite: 'unit', protocol: 'exitcode', timeout: 60)
+
+test('unit/persist_allowance',
+  executable('test_persist_allowance', 'test_allowance.c', objects: persist_lib.extract_objects('allowance.c'),
+    include_directories: root, override_options: quick, dependencies: [proto_dep, check], c_args: march),
+  suite: 'unit', protocol: 'exitcode', timeout: 60)

@@ -57,28 +57,9 @@ START_TEST(swap_is_used_only_up_to_the_output_limit)
 }
 END_TEST
 
-START_TEST(a_snapshot_and_its_stream_share_the_room)
-{
-	ck_assert(!stream_snapshot_exceeds_room(MB(100), MB(30), MB(30), MB(60)));
-	ck_assert(stream_snapshot_exceeds_room(MB(100), MB(31), MB(30), MB(60)));
-	ck_assert(stream_snapshot_exceeds_room(MB(100), MB(61), 0, MB(60)));
-	ck_assert(!stream_snapshot_exceeds_room(MB(4), MB(4), MB(16), 0));
-}
-END_TEST
-
-START_TEST(only_the_next_part_of_an_unused_backlog_needs_room)
-{
-	ck_assert_uint_eq(stream_growth_after_cut(MB(10), MB(16)), MB(6));
-	ck_assert_uint_eq(stream_growth_after_cut(MB(10), MB(1000)), MB(16));
-	ck_assert_uint_eq(stream_growth_after_cut(MB(30), MB(16)), 0);
-}
-END_TEST
-
 int
 main(void)
 {
 	return RUN_CASES("stream budget", the_least_limit_decides,
-			 swap_is_used_only_up_to_the_output_limit,
-			 a_snapshot_and_its_stream_share_the_room,
-			 only_the_next_part_of_an_unused_backlog_needs_room);
+			 swap_is_used_only_up_to_the_output_limit);
 }
