@@ -4,15 +4,15 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "app/data/persist/file_facts.h"
 #include "app/data/persist/persist.h"
 #include "app/db/exec/databases.h"
 #include "app/sys/threads/folder.h"
 #include "app/sys/threads/log.h"
 
-#define KEPT_MAX      1000u /* files of one dbfilename */
-#define KEPT_PATH_MAX (DISK_PATH_MAX + sizeof(".moved-1000"))
-#define LOGGED_MAX    200u /* bytes of slot ranges */
+#define KEPT_PATH_MAX (DISK_PATH_MAX + 32)
 
 /* ---- on the helper ---- */
 
@@ -24,12 +24,22 @@ is_same_file(const char *path, const char *other_path)
 	       one.st_dev == other.st_dev && one.st_ino == other.st_ino;
 }
 
+/* The link takes no room now. But it will beside the next file, and the one that replaces that. */
+static bool
+leaves_room(const char *path)
+{
+	struct stat file;
+	return folder_stat(path, &file) < 0 || file_system_room(path) / 2 >= (uint64_t)file.st_size;
+}
+
 /* An earlier start may have kept this very file. */
 static int
 keep_file(const char *path, char kept[KEPT_PATH_MAX])
 {
-	for (unsigned number = 1; number <= KEPT_MAX; number++) {
+	for (unsigned number = 1; number <= KEPT_FILES_MAX; number++) {
 		snprintf(kept, KEPT_PATH_MAX, "%s.moved-%u", path, number);
+		if (folder_access(kept, F_OK) < 0 && !leaves_room(path))
+			return -ENOSPC;
 		int error = folder_link(path, kept) < 0 ? errno : 0;
 		if (error == 0 || is_same_file(path, kept))
 			return disk_sync_directory(kept);
@@ -43,20 +53,18 @@ static void
 run(struct disk_job *job)
 {
 	const struct departed_slots *d = (struct departed_slots *)job;
-	char kept[KEPT_PATH_MAX], slots[LOGGED_MAX];
-	bool is_cut = shard_slots_ranges(&d->saved.slots, slots, sizeof(slots)) >= sizeof(slots);
-	if (is_cut)
-		*strrchr(slots, ' ') = '\0';
+	char kept[KEPT_PATH_MAX], slots[SHARD_SLOTS_LOGGED_MAX];
+	shard_slots_for_log(&d->saved.slots, slots);
 	job->result = keep_file(d->path, kept);
 	if (job->result == 0)
-		log_warning("Slots%s%s have moved to other shards since the RDB file was saved, so "
+		log_warning("Slots%s have moved to other shards since the RDB file was saved, so "
 			    "their keys are not used. The file is kept as %s: remove that if the "
 			    "new owners have the keys",
-			    slots, is_cut ? " ..." : "", kept);
+			    slots, kept);
 	else
-		log_warning("Slots%s%s have moved to other shards since the RDB file was saved. "
+		log_warning("Slots%s have moved to other shards since the RDB file was saved. "
 			    "Their old keys stay, because the file could not be kept as %s: %s",
-			    slots, is_cut ? " ..." : "", kept, strerrordesc_np(-job->result));
+			    slots, kept, strerrordesc_np(-job->result));
 }
 
 /* ---- data lcore 1 ---- */

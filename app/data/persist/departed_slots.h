@@ -11,6 +11,7 @@
  *   one that an atomic migration hands over.
  * - Rule "The file is kept". The new owner may have lost the keys, so they are deleted only after
  *   the file has got a second name, dbfilename.moved-N. No such file is ever replaced or removed.
+ *   The keys stay if there are KEPT_FILES_MAX of them, or the disk lacks room for two more saves.
  * - Until the keys are deleted, each snapshot lists their slots as the loaded file did.
  * - Append-only files record the deletion of moved keys, and with sync-replication no acknowledged
  *   key is given up. Nothing departs in these cases.

@@ -13,10 +13,26 @@
 #include "app/sys/threads/log.h"
 #include "proto/base/elapsed.h"
 
-#define REPLACED_MAX  2u
-#define REPLACED      "The primary has a new history, and a full sync replaces this node's keys"
+#define GATHER_US     10000 /* the slots of one claim arrive in many mails */
 #define RESERVE_LEAST (UINT64_C(4) << 20)
-#define PATH_SIZE     (DISK_PATH_MAX + sizeof(".replaced-2"))
+#define PATH_SIZE     (DISK_PATH_MAX + 32)
+#define CAUSE_SIZE    (SHARD_SLOTS_LOGGED_MAX + 100)
+
+static const struct {
+	const char *suffix;
+	unsigned files_max;
+} kinds[] = {[KEPT_SLOTS] = {"lost", KEPT_FILES_MAX}, [KEPT_ALL] = {"replaced", 2}};
+
+static const char *
+cause_of(const struct kept_keys *keys, char text[CAUSE_SIZE])
+{
+	char slots[SHARD_SLOTS_LOGGED_MAX];
+	if (keys->kind == KEPT_ALL)
+		return "The primary has a new history, and a full sync replaces this node's keys";
+	snprintf(text, CAUSE_SIZE, "Slots%s went to another shard without their keys",
+		 shard_slots_for_log(&keys->slots, slots));
+	return text;
+}
 
 /* ---- on the helper ---- */
 
@@ -40,19 +56,21 @@ static int
 give_name(void *kept_file, int result, const char *given_up)
 {
 	const struct kept_file *k = kept_file;
-	char path[PATH_SIZE];
+	char path[PATH_SIZE], text[CAUSE_SIZE];
+	const char *cause = cause_of(&k->taken, text);
 	unsigned number = 0;
 	do
-		snprintf(path, sizeof(path), "%s.replaced-%u", k->rdb_path, ++number);
-	while (number < REPLACED_MAX && folder_access(path, F_OK) == 0);
+		snprintf(path, sizeof(path), "%s.%s-%u", k->rdb_path, kinds[k->taken.kind].suffix,
+			 ++number);
+	while (number < kinds[k->taken.kind].files_max && folder_access(path, F_OK) == 0);
 	if (result == 0)
 		result = folder_rename(k->out.temporary, path) < 0 ? -errno
 								   : disk_sync_directory(path);
 	if (result == 0)
 		log_warning("%s. They are kept in %s: remove that when it is no longer needed",
-			    REPLACED, path);
+			    cause, path);
 	else
-		log_warning("%s. They could not be kept in %s: %s", REPLACED, path,
+		log_warning("%s. They could not be kept in %s: %s", cause, path,
 			    result == -ECANCELED ? given_up
 			    : result == -ENOSPC
 				    ? "that would leave too little disk space for a save"
@@ -83,23 +101,54 @@ start_helper(struct persist *node)
 }
 
 /* The file has to wait for a save or rewrite that is under way. */
-void
-kept_file_ask(struct persist_lcore *l)
+static bool
+ask(struct persist_lcore *l, enum kept_kind kind)
 {
+	struct kept_file *k = &l->node->kept;
 	const struct config *config = server_config(l->server);
 	if (config->save_points.count == 0 && !config->appendonly)
-		return;
-	l->node->kept.is_wanted = true;
+		return false;
+	k->wanted.kind = kind > k->wanted.kind ? kind : k->wanted.kind;
+	k->begin_at_us = server_now_us(l->server) + GATHER_US;
 	snapshot_file_hurry(&l->node->file.out);
 	aof_hurry_rewrite(l->node);
+	return true;
+}
+
+void
+kept_file_ask_all(struct persist_lcore *l)
+{
+	ask(l, KEPT_ALL);
+}
+
+void
+kept_file_ask_slot(struct persist_lcore *l, uint16_t slot)
+{
+	if (ask(l, KEPT_SLOTS))
+		slot_bitmap_set(&l->node->kept.wanted.slots, slot, true);
+}
+
+void
+kept_file_withdraw(struct kept_file *k)
+{
+	k->wanted = (struct kept_keys){KEPT_NOTHING};
+}
+
+/* Another lcore may end the snapshot that is under way, and wakes nobody. */
+uint64_t
+kept_file_next_at(const struct persist_lcore *first)
+{
+	return first->node->kept.wanted.kind != KEPT_NOTHING ? first->now_us + GATHER_US
+							     : UINT64_MAX;
 }
 
 bool
 kept_file_wants_barrier(const struct persist_lcore *l)
 {
 	const struct persist *node = l->node;
-	return l->self == 1 && node->kept.is_wanted && !snapshot_file_is_busy(&node->kept.out) &&
-	       !snapshot_is_under_way(&node->snapshot);
+	return l->self == 1 && node->kept.wanted.kind != KEPT_NOTHING &&
+	       server_now_us(l->server) >= node->kept.begin_at_us &&
+	       !snapshot_file_is_busy(&node->kept.out) && !snapshot_is_under_way(&node->snapshot);
 }
 
 /* The temporary name is always the same, so crashes leave one such file at most. */
@@ -108,19 +157,21 @@ kept_file_act(struct persist_lcore *l)
 {
 	const struct config *config = server_config(l->server);
 	struct kept_file *k = &l->node->kept;
-	char name[DISK_PATH_MAX];
+	char name[DISK_PATH_MAX], text[CAUSE_SIZE];
 	if (!kept_file_wants_barrier(l))
 		return;
-	k->is_wanted = false;
+	k->taken = k->wanted;
+	kept_file_withdraw(k);
 	if (!start_helper(l->node)) {
 		notes_add(l->notes, NOTE_WARNING, "%s. No thread could be started to keep them: %s",
-			  REPLACED, strerrordesc_np(errno));
+			  cause_of(&k->taken, text), strerrordesc_np(errno));
 		return;
 	}
 	folder_path(k->rdb_path, config->dir, config->dbfilename);
 	snprintf(name, sizeof(name), "temp-%s.kept", config->dbfilename);
 	folder_path(k->out.temporary, config->dir, name);
 	k->reserve = RESERVE_LEAST + keyspace_used(server_keys(l->server));
+	k->out.slots = k->taken.kind == KEPT_SLOTS ? &k->taken.slots : NULL;
 	snapshot_file_begin(l, &k->out, NULL, true);
 }
 

@@ -1,7 +1,8 @@
 /* app/data/persist/kept_file.h - saves keys under a name of their own before the node deletes what
  * may be their last copy.
  *
- *     kept_file_ask() --barrier--> cut --> temporary file --> dbfilename.replaced-N
+ *     kept_file_ask_all()  --barrier--> cut --> temporary file --> dbfilename.replaced-N
+ *     kept_file_ask_slot() --barrier--> cut --> temporary file --> dbfilename.lost-N
  *
  * - The caller deletes the keys when kept_file_is_pending() has become false, also after a failure,
  *   which is logged.
@@ -18,14 +19,26 @@
 #include <stdint.h>
 
 #include "app/data/persist/snapshot_file.h"
+#include "proto/bus/msg.h"
+
+#define KEPT_FILES_MAX 16u /* with the keys of slots; departed_slots.h has as many */
 
 struct persist_lcore;
 
+enum kept_kind { KEPT_NOTHING, KEPT_SLOTS, KEPT_ALL }; /* each includes those before it */
+
+struct kept_keys {
+	enum kept_kind kind;
+	struct slot_bitmap slots; /* with KEPT_SLOTS */
+};
+
 struct kept_file { /* all zero at first */
 	struct snapshot_file out;
-	bool is_wanted;
+	struct kept_keys wanted; /* for the next file */
+	uint64_t begin_at_us;
 	_Atomic unsigned count; /* of the files that this process has kept; any lcore may read it */
 	/* The helper thread owns these fields while the file is busy. */
+	struct kept_keys taken;
 	char rdb_path[DISK_PATH_MAX];
 	uint64_t reserve, size_max; /* bytes of the disk that must stay free; what that leaves */
 };
@@ -33,11 +46,17 @@ struct kept_file { /* all zero at first */
 static inline bool
 kept_file_is_pending(const struct kept_file *k)
 {
-	return k->is_wanted || snapshot_file_is_busy(&k->out);
+	return k->wanted.kind != KEPT_NOTHING || snapshot_file_is_busy(&k->out);
 }
 
-/* Asks for a file with all keys. */
-void kept_file_ask(struct persist_lcore *l);
+/* These ask for a file with all keys, and for one with those of a slot that another shard has
+ * taken. Slots that are named in quick succession share a file. */
+void kept_file_ask_all(struct persist_lcore *l);
+void kept_file_ask_slot(struct persist_lcore *l, uint16_t slot);
+/* Drops a request whose keys are deleted although its file has not begun. */
+void kept_file_withdraw(struct kept_file *k);
+/* Returns when to look again whether the file can begin, or UINT64_MAX. */
+uint64_t kept_file_next_at(const struct persist_lcore *first);
 /* The first returns whether the file can begin, and the second begins it, inside a barrier. */
 bool kept_file_wants_barrier(const struct persist_lcore *l);
 void kept_file_act(struct persist_lcore *l);

@@ -88,7 +88,7 @@ persist_next_at(const struct persist_lcore *l)
 	if (server_config(l->server)->save_points.count > 0 || aof_is_watched(l->node) ||
 	    l->node->file.lacked_memory)
 		at = sooner(at, l->watch_at_us + SAVE_POLL_US);
-	return sooner(at, rdb_load_next_at(l));
+	return sooner(sooner(at, kept_file_next_at(l)), rdb_load_next_at(l));
 }
 
 bool

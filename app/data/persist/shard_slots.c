@@ -29,6 +29,15 @@ shard_slots_ranges(const struct slot_bitmap *slots, char *text, size_t size)
 	return len;
 }
 
+const char *
+shard_slots_for_log(const struct slot_bitmap *slots, char text[SHARD_SLOTS_LOGGED_MAX])
+{
+	const size_t size = SHARD_SLOTS_LOGGED_MAX - strlen(" ...");
+	if (shard_slots_ranges(slots, text, size) >= size)
+		memcpy(strrchr(text, ' '), " ...", sizeof(" ..."));
+	return text;
+}
+
 static size_t
 value_max(const struct shard_slots *s)
 {

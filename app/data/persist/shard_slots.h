@@ -14,7 +14,8 @@
 #include "proto/base/span.h"
 #include "proto/bus/msg.h"
 
-#define SHARD_SLOTS_AUX "shard-slots"
+#define SHARD_SLOTS_AUX        "shard-slots"
+#define SHARD_SLOTS_LOGGED_MAX 204u
 
 struct shard_slots {
 	struct node_id shard;
@@ -30,3 +31,5 @@ size_t shard_slots_write(const struct shard_slots *s, uint8_t *at);
 bool shard_slots_parse(struct span value, struct shard_slots *out);
 /* Writes " 0-5 9-9" as snprintf() does, and returns the length of the whole text. */
 size_t shard_slots_ranges(const struct slot_bitmap *slots, char *text, size_t size);
+/* Does the same, but ends a long list with " ...". Returns text. */
+const char *shard_slots_for_log(const struct slot_bitmap *slots, char text[SHARD_SLOTS_LOGGED_MAX]);

@@ -81,7 +81,7 @@ size_t snapshot_header(const struct persist_lcore *l, const struct snapshot_hist
  * while no other snapshot is under way. l becomes the sender, which calls sink with owner. */
 void snapshot_begin(struct persist_lcore *l, const struct snapshot_sink *sink, void *owner,
 		    uint32_t ahead, enum snapshot_reader reader);
-/* Does the same for the keys of these slots only, with SNAPSHOT_AHEAD. */
+/* Does the same for the keys of these slots, or of all with NULL, and with SNAPSHOT_AHEAD. */
 void snapshot_begin_slots(struct persist_lcore *l, const struct snapshot_sink *sink, void *owner,
 			  const struct slot_bitmap *slots, enum snapshot_reader reader);
 

@@ -220,8 +220,8 @@ snapshot_file_begin(struct persist_lcore *first, struct snapshot_file *file,
 	file->taking = true;
 	file->given_up = NULL;
 	file->failed = !put_header(first, file, history);
-	snapshot_begin(first, file->compresses ? &to_compressor : &to_file, file, SNAPSHOT_AHEAD,
-		       file->reader);
+	snapshot_begin_slots(first, file->compresses ? &to_compressor : &to_file, file, file->slots,
+			     file->reader);
 	atomic_store(&first->node->snapshot.is_gentle, !urgent);
 }
 

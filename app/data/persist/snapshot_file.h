@@ -55,6 +55,7 @@ struct snapshot_file {
 	void *owner;
 	/* The owner may set these before snapshot_file_begin(). */
 	enum snapshot_reader reader;
+	const struct slot_bitmap *slots; /* whose keys it has; NULL: all */
 	bool uncompressed;    /* regardless of rdbcompression, because convert() makes commands */
 	bool taking;          /* the snapshot's shares are not complete */
 	bool ending;          /* they are; the end has not been submitted yet */

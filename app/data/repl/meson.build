@@ -7,7 +7,7 @@ repl_lib = static_library('repl',
     'primary/commit.c', 'primary/retention.c',
     'primary/send_file.c', 'primary/shutdown_wait.c', 'replica/greeting.c', 'replica/promise.c',
     'replica/primary_modules.c', 'replica/stream_refusal.c', 'replica/sync.c', 'replica/sync_apply.c',
-    'replica/sync_end.c', 'replica/sync_file.c', 'replica/sync_load.c'),
+    'replica/sync_end.c', 'replica/sync_file.c', 'replica/sync_load.c', 'lost_slots.c'),
   include_directories: root,
   dependencies: [dpdk, proto_dep, store_dep, cmd_dep, sys_dep, tcp_dep, stream_dep, resp_dep, persist_dep],
   c_args: dpdk_args + whole)

@@ -5,6 +5,7 @@
 #include <rte_malloc.h>
 
 #include "app/data/migration/checks.h"
+#include "app/data/repl/lost_slots.h"
 #include "app/data/repl/stream_cluster.h"
 #include "app/db/exec/databases.h"
 #include "app/db/exec/locks.h"
@@ -30,7 +31,7 @@ count_keys(struct data_lcore *d)
 }
 
 /* Deletes the keys of a slot that this node has lost. Replicas get a DEL for each, as from Redis
- * 7.2. It is done at once, because the slot may come back, and late deletions would hit its new
+ * 7.2. It is done in one step, because the slot may come back, and late deletions would hit its new
  * keys. */
 static uint64_t
 drop_slot(struct data_lcore *d, uint16_t slot)
@@ -53,11 +54,23 @@ is_replica(const struct data_lcore *d)
 /* A manual failover or a shutdown does not delay the deletions, as in Valkey: our successor would
  * keep the keys for ever. */
 static bool
-drops_wait(const struct data_lcore *d)
+lead_is_unsure(const struct data_lcore *d)
 {
 	const struct repl *repl = d->repl.node;
 	return !is_replica(d) && (repl->persist->load.under_way || repl_lead_is_unsure(repl) ||
 				  !repl_facts_role_is_settled(repl->facts));
+}
+
+static bool
+awaits_file(const struct data_lcore *d)
+{
+	return !is_replica(d) && kept_file_is_pending(&d->repl.node->persist->kept);
+}
+
+static bool
+drops_wait(const struct data_lcore *d)
+{
+	return lead_is_unsure(d) || awaits_file(d);
 }
 
 static bool
@@ -72,11 +85,15 @@ static uint64_t
 try_drop(struct data_lcore *d, uint16_t slot)
 {
 	struct control_requests *r = &d->control_requests;
-	bool waits = drops_wait(d), locked = !waits && server_lock(d->server, slot);
+	bool is_unsure = lead_is_unsure(d), locked = !is_unsure && server_lock(d->server, slot);
+	if (locked && !is_replica(d) && slot_bitmap_has(&r->to_keep, slot))
+		repl_keep_lost_slot(&d->repl, slot);
+	bool waits = is_unsure || awaits_file(d), is_done = locked && !waits;
 	r->drops_waited |= waits;
-	slot_bitmap_set(&r->to_drop, slot, !locked);
-	r->drops |= !locked;
-	uint64_t keys = locked && !is_replica(d) ? drop_slot(d, slot) : 0;
+	slot_bitmap_set(&r->to_keep, slot, slot_bitmap_has(&r->to_keep, slot) && !locked);
+	slot_bitmap_set(&r->to_drop, slot, !is_done);
+	r->drops |= !is_done;
+	uint64_t keys = is_done && !is_replica(d) ? drop_slot(d, slot) : 0;
 	server_unlock(d->server);
 	return keys;
 }
@@ -165,6 +182,7 @@ control_requests_mail(struct data_lcore *d, const struct mail *mail, uint64_t no
 	} else if (mail->kind == MAIL_COUNT_KEYS) {
 		begin_count(d, mail);
 	} else if (mail->kind == MAIL_DROP_SLOT) {
+		slot_bitmap_set(&d->control_requests.to_keep, (uint16_t)mail->a, true);
 		try_drop(d, (uint16_t)mail->a);
 	} else if (mail->kind == MAIL_CLUSTER_WORDS) {
 		feed_setslot(d, (struct cluster_words *)(uintptr_t)mail->a, mail->b);

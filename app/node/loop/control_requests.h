@@ -16,6 +16,7 @@
  *   sync could succeed without those keys, or the deletions could hide that a replica is ahead.
  *   A slot that is back by then keeps its keys, because clients may have written to it. After a
  *   crash during the wait, the keys are found again at the start (departed_slots.h).
+ * - They also wait until a kept file has them (app/data/repl/lost_slots.h).
  * - Many slots can gather during that wait. A turn begins with no further one of them once it has
  *   deleted CONTROL_REQUESTS_DROPS_PER_TURN keys.
  * One per data lcore, which alone calls it.
@@ -39,8 +40,9 @@ struct control_requests {
 	uint32_t *slot_keys;     /* the counts go here */
 	uint32_t count_slot, count_end; /* the slots that are still to be counted */
 	bool drops;                     /* some slots wait to be deleted */
-	bool drops_waited;              /* their deletion had to wait until we were sure to lead */
+	bool drops_waited;              /* their deletion had to wait, for our role or a file */
 	struct slot_bitmap to_drop;
+	struct slot_bitmap to_keep; /* no kept file has been asked for these yet */
 	/* The last SETSLOT that waits for the replicas: its number (0: none), and its end in the
 	 * replication stream. */
 	uint64_t setslot_number, setslot_offset;

@@ -232,7 +232,7 @@ sync_file_turn(struct repl_lcore *l)
 			return SYNC_END_NO_MEMORY;
 		file_pieces_write(file);
 		if (s->file_complete && may_have_last_copy(l))
-			kept_file_ask(l->persist);
+			kept_file_ask_all(l->persist);
 	}
 	if (s->file_complete && kept_file_is_pending(&l->node->persist->kept))
 		s->heard_at_us = l->now_us; /* the primary waits for us */

@@ -58,6 +58,7 @@ replace_keys(struct repl_lcore *l, enum payload payload)
 	dataset_clear(&repl->dataset);
 	repl_show_dataset(repl);
 	repl->backlog = false;
+	kept_file_withdraw(&repl->persist->kept);
 	repl_delete_data(repl);
 }
 
