@@ -22,11 +22,6 @@
 /* Nearly every key takes more bytes of a file, together with its value. */
 #define RECORD_LEN_MIN 8u
 #define ADOPTED_MIN    65536u /* such a string keeps the blob into which it was read */
-/* The memory of a key besides its name and its contents. */
-#define KEY_BYTES_MIN        20u
-#define COLLECTION_BYTES_MIN 60u
-#define SCORE_BYTES_MIN      4u
-#define INTEGER_BYTES_MIN    1u /* of a member of an intset */
 
 void
 rdb_keys_init(struct rdb_keys *keys, struct server *server, struct allocator *allocator,
@@ -63,6 +58,7 @@ rdb_keys_free(struct rdb_keys *keys)
 {
 	free_aux(keys, &keys->open_slots);
 	free_aux(keys, &keys->shard_slots);
+	rdb_estimate_free(&keys->estimate);
 	rdb_templates_free(&keys->own_templates, keys->allocator);
 	free_room(keys, &keys->room);
 	free_room(keys, &keys->key_room);
@@ -390,40 +386,10 @@ note_file(struct rdb_keys *keys, enum rdb_event event)
 	}
 }
 
-/* A large sorted set has each short member in two trees. A packed one has its scores as text. */
-static uint64_t
-memory_of_string(const struct rdb_keys *keys)
-{
-	const struct rdb_item *item = &keys->reader.item;
-	size_t len = item->bytes.len;
-	int64_t number;
-	if (item->type == RDB_TYPE_ZSET)
-		return keys->is_large && len <= ITEM_INLINE_MAX ? 2 * (len + SCORE_BYTES_MIN)
-								: len + SCORE_BYTES_MIN;
-	if (item->type == RDB_TYPE_ZSET_LISTPACK || item->type == RDB_TYPE_ZSET_ZIPLIST)
-		return len / 2;
-	if (item->type == RDB_TYPE_SET && item->bytes.at != NULL &&
-	    number_parse(item->bytes.at, len, &number))
-		return INTEGER_BYTES_MIN;
-	return len + 1;
-}
-
 static void
 estimate_memory(struct rdb_keys *keys, enum rdb_event event)
 {
-	const struct rdb_item *item = &keys->reader.item;
-	if (rdb_type_has_template(item->type))
-		keys->memory_needed += rdb_templates_name_bytes(keys->templates, event, item);
-	if (event == RDB_KEY)
-		keys->memory_needed +=
-			item->key.len +
-			(item->type == RDB_TYPE_STRING ? KEY_BYTES_MIN : COLLECTION_BYTES_MIN);
-	else if (event == RDB_COUNT)
-		keys->is_large = item->number > SMALL_MAX;
-	else if (event == RDB_STRING)
-		keys->memory_needed += memory_of_string(keys);
-	else if (event == RDB_ID)
-		keys->memory_needed += item->bytes.len;
+	rdb_estimate_add(&keys->estimate, keys->server, keys->templates, event, &keys->reader.item);
 }
 
 static enum rdb_keys_refusal
@@ -444,6 +410,10 @@ take_long_string(struct rdb_keys *keys)
 	uint8_t type = keys->reader.item.type;
 	bool is_needed = type == RDB_OP_TEMPLATE ||
 			 (rdb_type_has_template(type) && type != RDB_TYPE_TEMPLATE_ARRAY_REF);
+	if (!is_needed && rdb_estimate_needs_string(&keys->estimate, &keys->reader.item)) {
+		give_room(keys); /* without memory, the string is skipped */
+		return RDB_KEYS_TAKEN;
+	}
 	if ((keys->only_reads && !is_needed) || type == RDB_OP_MODULE_AUX) {
 		rdb_reader_room(&keys->reader, NULL); /* skips the string */
 		return RDB_KEYS_TAKEN;
@@ -539,6 +509,7 @@ take_record(struct rdb_keys *keys)
 	if (keys->only_reads) {
 		estimate_memory(keys, RDB_KEY);
 		estimate_memory(keys, RDB_STRING);
+		estimate_memory(keys, RDB_VALUE_END);
 		return RDB_KEYS_TAKEN;
 	}
 	if (keys->reader.item.type == RDB_TYPE_STRING)

@@ -11,6 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "app/data/persist/rdb_estimate.h"
 #include "app/db/cmd/values/rdb_value.h"
 #include "app/db/store/allocator.h"
 #include "proto/rdb/reader.h"
@@ -49,8 +50,6 @@ struct rdb_keys {
 	/* Only checks whether the file would be refused. Touches no keyspace, so it needs no
 	 * barrier. */
 	bool only_reads;
-	uint64_t memory_needed; /* with only_reads: a low estimate for the keys so far, in bytes */
-	bool is_large;          /* with only_reads: the collection has more than SMALL_MAX items */
 	/* rdb_keys_read() returns after a step of less than a millisecond. That does not pay where
 	 * lcores share cores: they take as long to meet in the next barrier. */
 	bool in_steps;
@@ -92,6 +91,7 @@ struct rdb_keys {
 	/* Modules whose aux data was skipped, each after a blank. The caller may clear it. */
 	char skipped_aux[RDB_KEYS_DETAIL_SIZE];
 	enum rdb_event bad;
+	struct rdb_estimate estimate; /* with only_reads */
 	uint8_t scratch[RDB_KEYS_SCRATCH];
 };
 

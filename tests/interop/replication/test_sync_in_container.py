@@ -145,9 +145,10 @@ def test_swapdb_needs_room_for_the_data_only_once(name):
         await_copy(P, R)
 
 
-def test_more_than_the_container_allows_is_refused():
+@pytest.mark.parametrize("keys", (160000, 135000), ids=("more than the limit", "more than the node leaves of it"))
+def test_more_than_the_container_allows_is_refused(keys):
     """The kernel kills a stock replica here."""
-    with sync_into_150_mb(POLLIS, 160000) as host:
+    with sync_into_150_mb(POLLIS, keys) as host:
         wait_until(lambda: "The old keys are kept" in host.log(host.nodes[R[1]]), "the sync is refused")
         assert ask(R, "GET", "old") == b"value"
 

@@ -34,6 +34,7 @@
 #define FILE_PREFIX    "temp-sync-"
 #define FILE_NAME      FILE_PREFIX "%d.rdb" /* by process id */
 #define FILE_NAME_SIZE 32
+#define MARGIN_SHARE   16u /* of the estimated memory: for its error, and for partly used pages */
 
 /* True: the name has exactly this form, and its process has ended. The id may also be our own, as
  * process ids of containers repeat: this process has not made its file yet. */
@@ -163,18 +164,33 @@ reason_of(int error)
 	return SYNC_END_WRITE_FAILED;
 }
 
-/* The estimate is low, so the overdraft does not count once memory has run out. */
+/* Returns what the container or machine has for keys, once the old ones and a file in memory are
+ * gone. */
+static uint64_t
+room_of_kernel(const struct repl_lcore *l)
+{
+	uint64_t room = atomic_load(&l->node->retention.room_with_swap);
+	uint64_t old = RTE_MAX(allocator_mapped(server_data_allocator(l->server)),
+			       keyspace_used(server_keys(l->server)));
+	uint64_t file = l->primary_link->on_disk ? 0 : (uint64_t)l->primary_link->payload_read;
+	return room == UINT64_MAX ? room : room + old + file;
+}
+
+/* The estimate can err, so the overdraft does not count once memory has run out. */
 static bool
 is_too_large(const struct repl_lcore *l)
 {
 	const struct overdraft *o = server_data_allocator(l->server)->overdraft;
 	uint64_t capacity = server_group(l->server)->capacity;
+	uint64_t needed = l->primary_link->keys.estimate.bytes;
 	if (o == NULL || capacity == 0)
 		return false;
 	uint64_t overdraft = RTE_MIN(o->size, mapping_excess_max());
 	uint64_t room =
 		l->primary_link->lacked_memory ? atomic_load(&o->capacity) : capacity + overdraft;
-	if (l->primary_link->keys.memory_needed <= room)
+	if (o->node_grows)
+		room = RTE_MIN(room, room_of_kernel(l));
+	if (needed + needed / MARGIN_SHARE <= room)
 		return false;
 	notes_add(
 		l->notes, NOTE_WARNING,

@@ -227,44 +227,64 @@ START_TEST(a_primary_keeps_the_names_of_expired_keys)
 }
 END_TEST
 
-/* Returns a file with one collection, whose members are formatted from their numbers. */
+static size_t
+put_length(uint8_t *at, unsigned n)
+{
+	const uint8_t bytes[] = {0x80, 0, (uint8_t)(n >> 16), (uint8_t)(n >> 8), (uint8_t)n};
+	memcpy(at, bytes, sizeof(bytes));
+	return sizeof(bytes);
+}
+
+static size_t
+put_formatted(uint8_t *at, const char *format, unsigned n)
+{
+	unsigned len = (unsigned)sprintf((char *)at + 5, format, n);
+	return put_length(at, len) + len;
+}
+
+/* Returns about 200 KB of keys in one slot. Each has up to count members, which are formatted from
+ * their numbers. */
 static struct span
 file_with(enum rdb_type type, unsigned count, const char *format)
 {
-	static uint8_t file[65536] = "REDIS0004?\x01k";
-	size_t len = 14;
-	file[9] = (uint8_t)type;
-	file[12] = (uint8_t)(0x40 | count >> 8);
-	file[13] = (uint8_t)count;
-	for (unsigned i = 0; i < count * (type == RDB_TYPE_HASH ? 2 : 1); i++) {
-		const double score = i;
-		file[len] = (uint8_t)snprintf((char *)file + len + 1, 32, format, i);
-		len += 1u + file[len];
-		memcpy(file + len, &score, sizeof(score));
-		len += type == RDB_TYPE_ZSET ? sizeof(score) : 0;
+	static uint8_t file[16 << 20] = "REDIS0004";
+	size_t len = 9;
+	for (unsigned key = 0; len < 200000; key++) {
+		unsigned members =
+			type == RDB_TYPE_STRING ? 1 : count - key * 7919 % (count / 2 + 1);
+		file[len++] = (uint8_t)type;
+		len += put_formatted(file + len, "{k}%u", key);
+		len += type == RDB_TYPE_STRING ? 0 : put_length(file + len, members);
+		for (unsigned i = 0; i < members * (type == RDB_TYPE_HASH ? 2 : 1); i++) {
+			const double score = i;
+			len += put_formatted(file + len, format, i);
+			memcpy(file + len, &score, sizeof(score));
+			len += type == RDB_TYPE_ZSET ? sizeof(score) : 0;
+		}
 	}
 	file[len++] = 0xff;
 	return (struct span){file, len};
 }
 
-/* A replica refuses a full sync by this estimate. */
-START_TEST(the_estimate_of_memory_is_below_what_a_load_takes)
+/* A replica refuses a full sync by this estimate, or else deletes its keys. */
+START_TEST(the_estimate_of_memory_is_close_to_what_a_load_takes)
 {
-	static const enum rdb_type types[] = {RDB_TYPE_LIST, RDB_TYPE_SET, RDB_TYPE_HASH,
-					      RDB_TYPE_ZSET};
-	static const char *const formats[] = {"%u", "1%09u", "1%018u", "u%03u", "u%030u"};
-	static const unsigned counts[] = {1, 100, 500, 600};
+	static const enum rdb_type types[] = {RDB_TYPE_STRING, RDB_TYPE_LIST, RDB_TYPE_SET,
+					      RDB_TYPE_HASH, RDB_TYPE_ZSET};
+	static const char *const formats[] = {"%u", "1%018u", "u%03u", "u%0100u", "u%05000u"};
+	static const unsigned counts[] = {1, 100, 600, 30000};
 	static struct rdb_keys reads = {.only_reads = true}, loads;
-	for (unsigned i = 0; i < 4 * 5 * 4; i++) {
-		struct span file = file_with(types[i % 4], counts[i / 20], formats[i / 4 % 5]);
+	for (unsigned i = 0; i < 5 * 5 * 4 - 5; i++) { /* the last five would not fit in the file */
+		struct span file = file_with(types[i % 5], counts[i / 25], formats[i / 5 % 5]);
 		struct server_fixture *d = server_fixture_open(1);
-		ck_assert_int_eq(load(d, file, &reads, file.len), RDB_KEYS_TAKEN);
 		size_t before = keyspace_used(d->group.members[0]->keys);
+		ck_assert_int_eq(load(d, file, &reads, 3000), RDB_KEYS_TAKEN);
+		ck_assert_uint_eq(keyspace_used(d->group.members[0]->keys), before);
 		ck_assert_int_eq(load(d, file, &loads, file.len), RDB_KEYS_TAKEN);
 		size_t used = keyspace_used(d->group.members[0]->keys) - before;
-		ck_assert_msg(loads.count == 1 && reads.memory_needed > 0 &&
-				      reads.memory_needed <= used,
-			      "case %u: %lu bytes for %zu", i, reads.memory_needed, used);
+		double ratio = (double)reads.estimate.bytes / (double)used;
+		ck_assert_msg(ratio > 0.88 && ratio < 1.12, "case %u: %.2f of %zu bytes", i, ratio,
+			      used);
 		server_fixture_close(d);
 	}
 }
@@ -280,5 +300,5 @@ main(void)
 			 what_stands_between_keys_makes_none, fields_have_the_times_of_a_file,
 			 long_keys_keep_their_names_beside_long_values,
 			 keys_with_an_expiry_up_to_zero_have_expired,
-			 the_estimate_of_memory_is_below_what_a_load_takes);
+			 the_estimate_of_memory_is_close_to_what_a_load_takes);
 }

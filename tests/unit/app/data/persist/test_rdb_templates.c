@@ -66,8 +66,8 @@ START_TEST(the_estimate_of_memory_has_the_names_of_each_hash)
 	size_t before = keyspace_used(d->group.members[0]->keys);
 	ck_assert_int_eq(load(d, file, &reads, 7), RDB_KEYS_TAKEN);
 	ck_assert_int_eq(load(d, file, &keys, 7), RDB_KEYS_TAKEN);
-	ck_assert_uint_ge(reads.memory_needed, (size_t)HASHES * NAME_LEN);
-	ck_assert_uint_le(reads.memory_needed, keyspace_used(d->group.members[0]->keys) - before);
+	ck_assert_uint_ge(reads.estimate.bytes, (size_t)HASHES * NAME_LEN);
+	ck_assert_uint_le(reads.estimate.bytes, keyspace_used(d->group.members[0]->keys) - before);
 	server_fixture_close(d);
 }
 END_TEST
