@@ -347,6 +347,22 @@ leave(struct visit *v, int result)
 }
 
 bool
+aof_folder_test_files(const struct aof_folder *folder,
+		      bool (*test)(const void *owner, const char *path), const void *owner)
+{
+	char error[AOF_ERROR_MAX], path[DISK_PATH_MAX];
+	struct manifest manifest;
+	bool pass =
+		aof_folder_read(folder, &manifest, error) == 0 && aof_folder_lists_keys(&manifest);
+	for (size_t i = 0; pass && i < manifest.count; i++) {
+		aof_folder_path(folder, manifest.entries[i].name, path);
+		pass = manifest.entries[i].type == MANIFEST_HISTORY || test(owner, path);
+	}
+	free(manifest.entries);
+	return pass;
+}
+
+bool
 aof_folder_has_commands(const struct aof_folder *folder)
 {
 	DIR *dir = folder_opendir(folder->path);

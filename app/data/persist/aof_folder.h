@@ -82,6 +82,10 @@ int aof_folder_read(const struct aof_folder *folder, struct manifest *manifest,
 		    char error[AOF_ERROR_MAX]);
 /* Returns whether the manifest lists a base or an incr file. */
 bool aof_folder_lists_keys(const struct manifest *manifest);
+/* Returns whether it does on the disk, and each of these files passes the test. Nothing is
+ * logged. */
+bool aof_folder_test_files(const struct aof_folder *folder,
+			   bool (*test)(const void *owner, const char *path), const void *owner);
 /* Returns whether the folder has an incr file that is not empty, listed or not. */
 bool aof_folder_has_commands(const struct aof_folder *folder);
 /* Moves a single file of Redis 6 or earlier from dir into the folder, and lists it as the base. It

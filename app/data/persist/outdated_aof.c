@@ -6,7 +6,6 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -29,11 +28,10 @@ lease_error(int fd)
 }
 
 static bool
-is_outdated_file(const struct outdated_files *files, const char *name)
+is_outdated(const void *outdated_files, const char *path)
 {
-	char path[DISK_PATH_MAX];
+	const struct outdated_files *files = outdated_files;
 	struct stat status;
-	aof_folder_path(&files->folder, name, path);
 	int fd = folder_open(path, O_RDONLY | O_CLOEXEC, 0);
 	if (fd < 0)
 		return false;
@@ -44,26 +42,12 @@ is_outdated_file(const struct outdated_files *files, const char *name)
 	return error == 0 && file_written_ms(&status) <= files->saved_ms;
 }
 
-static bool
-are_outdated(const struct outdated_files *files)
-{
-	char error[AOF_ERROR_MAX];
-	struct manifest manifest;
-	bool are = aof_folder_read(&files->folder, &manifest, error) == 0 &&
-		   aof_folder_lists_keys(&manifest);
-	for (size_t i = 0; are && i < manifest.count; i++)
-		are = manifest.entries[i].type == MANIFEST_HISTORY ||
-		      is_outdated_file(files, manifest.entries[i].name);
-	free(manifest.entries);
-	return are;
-}
-
 void
 outdated_aof_move(const struct outdated_aof *o)
 {
 	const struct outdated_files *files = &o->moving;
 	char kept[sizeof(files->folder.path) + sizeof(SUFFIX)];
-	if (!o->is_moving || !are_outdated(files))
+	if (!o->is_moving || !aof_folder_test_files(&files->folder, is_outdated, files))
 		return;
 	snprintf(kept, sizeof(kept), "%s" SUFFIX, files->folder.path);
 	int rc = aof_folder_keep(&files->folder, kept);
