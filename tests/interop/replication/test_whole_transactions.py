@@ -105,6 +105,7 @@ def scripts_since(node, size):
 
 
 FIELD_TTL = "HEXPIRE h 9000 FIELDS 1 f"
+REMOVE_TTL = ("DEL h", "HSET h f v")  # a replica refuses a full sync that would lack it
 NEWER_STREAM = "XCFGSET s IDMP-MAXSIZE 8"
 
 
@@ -231,6 +232,7 @@ def test_an_old_replica_behind_a_replica_loses_no_transaction():
             wait_until(lambda: b"connected_slaves:0" in run(middle, "INFO replication"), "it has left")
             run(primary, "SET a 200", "WAIT 1 0")
             transfer(primary, FIELD_TTL)
+            run(primary, *REMOVE_TTL)
             has_all(middle, primary)
         check(b"sync_full_newer_commands:1" in run(middle, "INFO replication"), "it began anew once")
 
@@ -252,6 +254,7 @@ def test_an_old_replica_loses_no_transaction_that_was_sent_before_the_primary_he
         run(middle, "CONFIG SET masterauth wrong", "CLIENT KILL TYPE master")
         wait_until(lambda: b"connected_slaves:0" in run(primary, "INFO replication"), "it has left")
         transfer(primary, FIELD_TTL)
+        run(primary, *REMOVE_TTL)
         run(middle, ["CONFIG", "SET", "masterauth", ""])
         has_all(old, primary)
         for _ in range(3):
