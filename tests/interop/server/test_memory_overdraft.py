@@ -170,14 +170,16 @@ def test_a_stalled_full_sync_takes_no_memory_from_overwrites():
         limit = r.info("memory")["mem_capacity"] * 9 // 10
         r.config_set("maxmemory", limit)
         batches = limit * 8 // 10 // (500 * 1024)
+        has_overdrawn = False
         for letter in "ab":
             for batch in range(batches):
                 repeat(r, 500, f"'set', '{batch}:' .. i, ('{letter}'):rep(960)")
+                has_overdrawn |= overdrawn(r) > 0 and r.info("persistence")["rdb_bgsave_in_progress"] == 1
             if letter == "a":
                 replica.call("REPLCONF", "capa", "eof")
                 replica.send(("PSYNC", "?", "-1"))  # it never reads
                 await_snapshot(r)
-        assert overdrawn(r) > 0 and r.info("persistence")["rdb_bgsave_in_progress"]
+        assert has_overdrawn and r.info("persistence")["snapshots_given_up"] == 1
 
 
 @pytest.mark.long
@@ -337,7 +339,7 @@ def keys_lost_by_cache(syncs):
                 replica.call("REPLCONF", "capa", "eof")
                 replica.send(("PSYNC", "?", "-1"))  # it never reads
                 await_snapshot(r)
-        assert r.info("persistence")["rdb_bgsave_in_progress"] == syncs
+        assert r.info("persistence")["snapshots_given_up"] == syncs  # it has used its whole allowance
         return r.info("stats")["evicted_keys"]
 
 
