@@ -1,6 +1,7 @@
 /* app/data/repl/repl_role.c - the node becomes a primary or a replica, and what that does to its
  * replication history. Control asks, a barrier does it. */
 #include "app/data/repl/repl_role.h"
+#include "app/data/repl/lost_slots.h"
 #include "app/data/repl/replica/sync.h"
 
 #include <stdio.h>
@@ -273,6 +274,8 @@ repl_change_role(struct repl_lcore *l, const struct role_change *change)
 		return false;
 	if (resets)
 		drop_all(l);
+	if (other_shard && change->is_replica && l->node->role == REPL_PRIMARY)
+		repl_keep_lost_slots(l);
 	if (change->promotions != applied->promotions) {
 		take_stamp(l->node, change->stamp);
 		shift_history(l);
