@@ -189,12 +189,14 @@ suffix_after(const char *name, const char *prefix)
 	return strncmp(name, prefix, strlen(prefix)) == 0 ? name + strlen(prefix) : "";
 }
 
-/* These are the names of departed_slots.h and replaced_files.h. */
+/* These are the names of departed_slots.h, kept_file.h and replaced_files.h. */
 static bool
 is_kept_file(const struct config *config, const char *name)
 {
 	const char *suffix = suffix_after(name, config->dbfilename);
 	return strncmp(suffix, ".moved-", strlen(".moved-")) == 0 ||
+	       strncmp(suffix, ".replaced-", strlen(".replaced-")) == 0 ||
+	       strncmp(suffix, ".lost-", strlen(".lost-")) == 0 ||
 	       strcmp(suffix, ".damaged") == 0 ||
 	       strcmp(suffix_after(name, config->appenddirname), ".damaged") == 0;
 }
@@ -226,7 +228,8 @@ files_kept(const struct risk_input *in, struct text *detail)
 {
 	struct risk_history *h = in->history;
 	unsigned occasion = 1 + 2 * atomic_load(&in->node->repl->facts->files_damaged) +
-			    4 * ((in->flags & RISK_FLAG_SLOTS_CHECKED) != 0);
+			    4 * ((in->flags & RISK_FLAG_SLOTS_CHECKED) != 0) +
+			    8 * atomic_load(&in->node->persist->kept.count);
 	bool looks = occasion != h->files_occasion;
 	h->files_occasion = occasion;
 	if (h->kept_file[0] != '\0' && in->now_us >= h->file_check_at_us) {
@@ -277,6 +280,19 @@ replica_behind(const struct risk_input *in, struct text *detail)
 	const char *error = repl_link_error(in->node->repl, text);
 	text_add(detail, "%.*s", RISK_DETAIL_MAX - 2, error != NULL ? error : "it is syncing");
 	return true;
+}
+
+static bool
+replica_lacks_state(const struct risk_input *in, struct text *detail)
+{
+	char host[REPLICA_HOST_MAX];
+	for (unsigned i = 0; i < REPL_REPLICAS_MAX && detail->len == 0; i++) {
+		const struct replica_entry *e = &in->node->repl->replicas[i];
+		if (atomic_load(&e->state) == REPLICA_ONLINE && atomic_load(&e->lacks_stream_state))
+			text_add(detail, "%.100s:%u", replica_entry_host(e, host),
+				 atomic_load(&e->port));
+	}
+	return detail->len > 0;
 }
 
 /* The bus needs the node timeout to notice a replica that is gone, and replication does not. */
@@ -675,6 +691,10 @@ const struct risk risk_table[] = {
 	 "A replica is not up to date",
 	 "Remove the cause that master_link_error names in its INFO, such as a wrong masterauth. "
 	 "If there is none, wait for its sync."},
+	{"replica_lacks_state", RISK_WARNING, replica_lacks_state, ANY_NODE, 0, "PollisReplicaLacksState", 900,
+	 "A replica cannot store the XNACK and IDMP state of streams",
+	 "Replace it with Pollis or Redis 8.8, or keep it from taking over. After a failover to it, "
+	 "a repeated XADD adds its entry again."},
 	{"no_replica", RISK_WARNING, no_replica, CLUSTER, 0, "PollisNoReplica", 900,
 	 "A shard has no replica that is ready to take over",
 	 "Restore its replica, or add one with CLUSTER REPLICATE. One with "

@@ -179,6 +179,16 @@ groups:
             A replica is not up to date. Remove the cause that master_link_error names in its INFO,
             such as a wrong masterauth. If there is none, wait for its sync.
 
+      - alert: PollisReplicaLacksState
+        expr: redis_cluster_risk_replica_lacks_state{job="pollis"} == 1
+        for: 15m
+        labels: {severity: warning, risk: replica_lacks_state}
+        annotations:
+          summary: >-
+            A replica cannot store the XNACK and IDMP state of streams. Replace it with Pollis or
+            Redis 8.8, or keep it from taking over. After a failover to it, a repeated XADD adds its
+            entry again.
+
       - alert: PollisNoReplica
         expr: redis_cluster_risk_no_replica{job="pollis"} == 1
         for: 15m

@@ -201,6 +201,15 @@ def test_info_and_the_log_name_a_risk_outside_cluster_mode():
         assert node.log().count("Risk memory_full") == 2
 
 
+@LONG
+def test_a_replica_that_cannot_store_the_state_of_a_stream():
+    with Watched(1, stock=1, prometheus=False) as lab:
+        lab.form({1: (0, 16383)})
+        lab.ask(1, "XADD", "orders", "IDMP", "producer", "order-1", "*", "field", "value")
+        lab.replicate(1, "r1")
+        assert lab.endpoint("r1") in lab.shows("replica_lacks_state", "few_primaries")["replica_lacks_state"]
+
+
 # ---- asynchronous shards ----
 
 @LONG
