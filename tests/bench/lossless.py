@@ -20,9 +20,10 @@ run one after the other, --rounds times, and the run with the highest rate count
 The targets are at least 4 times Valkey's rate at 64 connections, and at most 1/3 of its median
 latency at one connection. The aims are 8 times its rate, and 0.8 of the asynchronous rate.
 
---against BUILD compares sync and always with another build folder instead, which needs app/pollis
-and tests/bench/bench_lossless, compiled with the same options. The builds alternate, and the median
-of the changes of all rounds counts. The target is that no shape is more than 5 % slower.
+--against BUILD compares sync, always, async and get, which is async with GET, with another build
+folder instead. That needs app/pollis and tests/bench/bench_lossless, compiled with the same
+options. The builds alternate, and the median of the changes of all rounds counts. The target is
+that no shape is more than 5 % slower.
 
 Needs root, two cores, hugepages (reserved for the run), Valkey 9.1, etcd and h2load
 (scripts/install-deps --long).
@@ -48,14 +49,15 @@ REPLICA_IP = "10.77.0.3"
 VALKEY_PORTS = (7380, 7381)
 NODE_MB = 768
 ALWAYS = ("--appendonly", "yes", "--appendfsync", "always")
+COMPARED = {"sync": (True, ()), "always": (True, ALWAYS), "async": (False, ()), "get": (False, ())}
 ETCD_S_MIN = 1  # 1,024 calls at a time may take longer than a short run
 SET_BYTES_MIN = 16 + 64
 RATE_MIN, RATE_AIM, LATENCY_MAX, SHARE_AIM = 4, 8, 1 / 3, 0.8
 
 
-def loads(options: argparse.Namespace) -> list[list[object]]:
+def loads(options: argparse.Namespace, reads: bool = False) -> list[list[object]]:
     """The generator's options for loading the keys, and then for each shape."""
-    common: list[object] = ["--json", "--quiet", "--keys", options.keys, "--mix", "0:100"]
+    common: list[object] = ["--json", "--quiet", "--keys", options.keys, "--mix", "100:0" if reads else "0:100"]
     return [[*common, "--load-only", "--connections", 16],
             *([*common, "--connections", connections, "--pipeline", pipeline, "--seconds",
                options.seconds] for connections, pipeline in SHAPES)]
@@ -68,13 +70,13 @@ def directives(folder: str, ip: str, mode: bool) -> list[object]:
             "--profile-dir", f"{ROOT}/drivers-config", "--sync-replication", "yes" if mode else "no"]
 
 
-def measure_pollis(options: argparse.Namespace, mode: bool, *further: str, build: str = BUILD) -> list[Run]:
+def measure_pollis(options: argparse.Namespace, mode: bool, *further: str, build: str = BUILD, reads: bool = False) -> list[Run]:
     with Processes() as processes:
         folder, link = processes.folder, Link(processes.folder)
         argv = node_command(link.virtio(), NODE_MB, *directives(folder, REPLICA_IP, mode), *further,
                             ip=f"{REPLICA_IP}/24", core=CLIENT_CORE,
                             program=f"{build}/tests/bench/bench_lossless")
-        for load in loads(options):
+        for load in loads(options, reads):
             argv += ["run", "--ip", f"{CLIENT_IP}/24", "--server", NODE_IP, *load]
         primary = processes.serve("primary", node_command(link.vhost(), NODE_MB,
                                                           *directives(folder, NODE_IP, mode), *further,
@@ -82,7 +84,7 @@ def measure_pollis(options: argparse.Namespace, mode: bool, *further: str, build
         found = reports(processes, argv)[2:]
         primary.kill()  # an orderly stop would wait for the replica
     for report, replica in zip(found[::2], found[1::2]):
-        check(replica["replicated_bytes"] >= report["requests"] * SET_BYTES_MIN,
+        check(reads or replica["replicated_bytes"] >= report["requests"] * SET_BYTES_MIN,
               f"the replica did not keep up: {replica}, {report['requests']} requests")
     return found[::2]
 
@@ -138,11 +140,12 @@ def compare_builds(options: argparse.Namespace) -> bool:
     """Returns whether the target is met."""
     print(f"\n{'shape':<24} {'this/s':>9} {'other/s':>9} {'change':>7} {'range':>13}")
     slower = []
-    for name, further in (("sync", ()), ("always", ALWAYS)):
+    for name in options.only:
+        mode, further = COMPARED[name]
         rounds = []
         for i in range(options.rounds):
             order = -1 if i % 2 else 1
-            rounds.append([measure_pollis(options, True, *further, build=build)
+            rounds.append([measure_pollis(options, mode, *further, build=build, reads=name == "get")
                            for build in (BUILD, options.against)[::order]][::order])
         for i, (connections, pipeline) in enumerate(SHAPES):
             shape = f"{name}-c{connections}-p{pipeline}-64B"
@@ -163,6 +166,7 @@ def main() -> int:
     parser.add_argument("--rounds", type=int, default=3, help="runs of each shape and server (3)")
     parser.add_argument("--keys", type=int, default=1000000, help="number of keys (1000000)")
     parser.add_argument("--against", metavar="BUILD", help="compare with the build in this folder")
+    parser.add_argument("--only", nargs="+", choices=COMPARED, default=COMPARED, help="these rows of --against")
     options = parser.parse_args()
     if (os.cpu_count() or 1) < 2:
         raise Missing("needs two cores")
