@@ -85,9 +85,9 @@ on_send(void *state, struct world *w, const struct host *h, const struct bus_hea
 	struct epochs *epochs = state;
 	uint64_t current = head->current_epoch;
 	/* These two name the epoch of their election, which may be late (RULES.md
-	 * "Epochs of a shard"). */
-	if (h->config.quick_election &&
-	    (head->type == BUS_AUTH_REQUEST || head->type == BUS_AUTH_ACK))
+	 * "Epochs of a shard"). Any candidate repeats a request; not every voter grants it. */
+	if (head->type == BUS_AUTH_REQUEST ||
+	    (head->type == BUS_AUTH_ACK && h->config.quick_election))
 		current = greater(current,
 				  book_at(&epochs->shown, &head->sender, SHOWN_CURRENT)->value);
 	not_below(epochs, w, h, &head->sender, SHOWN_CURRENT, current);
