@@ -256,8 +256,11 @@ send_question(struct partner *p, const struct job *job, unsigned slot, uint64_t 
 	if (c->link.conn == NULL)
 		return;
 	p->asked_us = now_us;
-	p->lines_to_skip = 0;
+	p->lines_to_skip = 1;
 	authenticate(p);
+	spool_add_header(&c->out, '*', 2);
+	spool_add_word(&c->out, SPAN("CLUSTER"));
+	spool_add_word(&c->out, SPAN("MYID"));
 	spool_add_syncslots(&c->out, imports ? "READY" : "OUTCOME", 2u + imports);
 	spool_add_word(&c->out, (struct span){(const uint8_t *)job->name, JOB_NAME_LEN});
 	spool_add_number(&c->out, slot);
@@ -279,11 +282,27 @@ asked_is_replaced(const struct partner *p)
 	return partner_primary(p, &primary) != PEER_NONE && !node_id_equal(&primary.id, &p->asked);
 }
 
+/* A node that has lost its folder returns with another id, and must not answer for the old one.
+ * If it refuses CLUSTER MYID to our login, channel_is_ready() has checked its address. */
+static const char *
+read_answer(struct partner *p, uint64_t now_us)
+{
+	const char *line;
+	while ((line = channel_read_line(&p->inquiry)) != NULL && p->lines_to_skip > 0) {
+		if (line[0] == '$' || --p->lines_to_skip > 0 || line[0] == '-')
+			continue;
+		if (!span_equal(span_of(line), (struct span){p->asked.bytes, NODE_ID_LEN})) {
+			partner_hang_up(p, now_us);
+			return NULL;
+		}
+	}
+	return line;
+}
+
 const char *
 partner_ask(struct partner *p, const struct job *job, unsigned slot, uint64_t now_us)
 {
 	struct channel *c = &p->inquiry;
-	const char *line = NULL;
 	if (asked_is_replaced(p))
 		channel_close(c, now_us); /* clients are waiting, so ask its successor at once */
 	else if (c->link.conn == NULL && now_us < p->ask_at_us)
@@ -294,8 +313,7 @@ partner_ask(struct partner *p, const struct job *job, unsigned slot, uint64_t no
 	if (is_ready)
 		channel_send(c, &c->out);
 	bool is_open = c->link.conn != NULL && elapsed(p->asked_us, now_us) < ASK_LIMIT_US;
-	while (is_open && is_ready && (line = channel_read_line(c)) != NULL && p->lines_to_skip > 0)
-		p->lines_to_skip--;
+	const char *line = is_open && is_ready ? read_answer(p, now_us) : NULL;
 	if (line != NULL)
 		snprintf(p->answer, sizeof(p->answer), "%s", line);
 	if (line != NULL || !is_open || c->link.peer_done)

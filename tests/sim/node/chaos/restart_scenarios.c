@@ -104,6 +104,20 @@ empty_target_returns(void)
 		violate("lost write: n%u has outbid a TAKEOVER", copies_owner(0));
 }
 
+/* The new node at the target's address knows no import, but the target's members may. */
+static void
+stranger_answers_for_target(void)
+{
+	move_until(MOVE_VALKEY, EVENT_GRANT);
+	FOR_EACH (member, copies_shard(last_primary()) & ~BIT(last_primary()))
+		faults_begin(FREEZE, member, 8 * SECOND);
+	unserved_begin();
+	faults_begin(EMPTY_FOLDER, last_primary(), SECOND);
+	run_sleep(7 * SECOND);
+	if (unserved_us(0) < 6 * SECOND)
+		violate("two owners: the source has taken slot 0 back at the word of a stranger");
+}
+
 static void
 primary_returns_empty(void)
 {
@@ -289,6 +303,7 @@ const struct scenario restart_scenarios[] = {
 	{"zone_returns_with_given",       zone_returns_with_grant,       {SHORT | BIT(ALWAYS)}},
 	{"zone_returns_with_job",         zone_returns_with_job,         {SHORT | BIT(ALWAYS)}},
 	{"empty_target_returns",          empty_target_returns,          {BIT(ALWAYS) | BIT(EMPTY_SHARD)}},
+	{"stranger_answers_for_target",   stranger_answers_for_target,   {SYNC}},
 	{"primary_returns_empty",         primary_returns_empty,         {SHORT}},
 	{"primary_returns_empty_sync",    primary_returns_empty,         {SYNC | SHORT}},
 	{"handover_cannot_succeed",       handover_cannot_succeed,       {BIT(DEFAULTS)}},
