@@ -212,6 +212,16 @@ link_on_accept(struct cluster *c, struct effects *out)
 	}
 }
 
+/* A new connection must have time to renew the lease, as when a firewall has lost the old one. */
+static bool
+endangers_lease(const struct cluster *c, const struct node *n)
+{
+	uint64_t part_ms = c->config.node_timeout_ms / HEALTH_HOLD_PARTS;
+	return c->health.lease_until_ms != 0 && node_votes(n) &&
+	       c->now_ms + part_ms >= c->health.lease_until_ms &&
+	       c->now_ms - n->ping_sent_ms > part_ms + failure_stalled_ms(c, n->ping_sent_ms);
+}
+
 /* A link older than T is stuck after T/2 without an answer (RULES.md "Reconnect"). Stock nodes keep
  * it as long as the peer's own frames arrive, so a PONG lost on a half-open connection never comes,
  * and a FAIL is never cleared. We close such a link after 2T. */
@@ -224,7 +234,7 @@ is_stuck(const struct cluster *c, const struct node *n)
 	uint64_t sign_ms =
 		n->ping_sent_ms > n->data_received_ms ? n->ping_sent_ms : n->data_received_ms;
 	bool silent = now - sign_ms > timeout / 2 + failure_stalled_ms(c, sign_ms);
-	return silent ||
+	return silent || endangers_lease(c, n) ||
 	       (now - n->ping_sent_ms > 2 * timeout && now - n->out_created_ms > 2 * timeout);
 }
 

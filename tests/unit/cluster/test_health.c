@@ -240,6 +240,24 @@ START_TEST(a_ping_renews_the_lease_whatever_gossip_says)
 }
 END_TEST
 
+START_TEST(a_link_without_answers_is_replaced_before_the_lease_ends)
+{
+	uint64_t sent_ms;
+	struct node_fixture *h = leased_new(&sent_ms);
+	struct node *voter = &h->c->nodes[1];
+	bus_link old = view_new_link(h->c, 1);
+	view_set_out(h->c, 1, old);
+	voter->out_up = true;
+	h->facts.now_ms = voter->data_received_ms = sent_ms + HAND_T * 3 / 4 - 1;
+	voter->out_created_ms = h->facts.now_ms - HAND_T - 1;
+	node_fixture_tick(h, 0);
+	ck_assert_uint_eq(voter->out, old);
+	node_fixture_tick(h, 1);
+	ck_assert_uint_ne(voter->out, old);
+	node_fixture_free(h);
+}
+END_TEST
+
 START_TEST(the_log_follows_cluster_info_while_a_shard_waits)
 {
 	struct node_fixture *h = whole_new();
@@ -267,5 +285,6 @@ main(void)
 			 a_fenced_primary_stops_before_its_peers_may_replace_it,
 			 only_an_answer_within_the_node_timeout_avoids_the_fence,
 			 a_primary_that_nobody_can_replace_needs_no_lease,
+			 a_link_without_answers_is_replaced_before_the_lease_ends,
 			 a_ping_renews_the_lease_whatever_gossip_says);
 }
