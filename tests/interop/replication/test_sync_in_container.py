@@ -153,6 +153,21 @@ def test_more_than_the_container_allows_is_refused(keys):
         assert ask(R, "GET", "old") == b"value"
 
 
+def test_a_replica_that_is_nearly_full_can_repeat_its_sync():
+    with MemoryGroup() as group, Localhost(POLLIS) as host:
+        group.limit(300 << 20)
+        host.node(P[1], *OPTIONS)
+        ask(P, "DEBUG", "POPULATE", 240000, "key", 1000)
+        host.prefix = [*group.prefix, *host.prefix]
+        host.node(R[1], *OPTIONS, "--replicaof", *P)
+        wait_until(lambda: info(R, "master_link_status") == "up", "the first sync ends", 60)
+        ask(R, "REPLICAOF", "NO", "ONE")
+        ask(R, "SET", "diverged", 1)
+        ask(R, "REPLICAOF", *P)
+        await_copy(P, R)
+        assert (info(P, "sync_full"), group.kills()) == ("2", 0)
+
+
 @pytest.mark.alone  # the swap is the whole machine's
 class TestWithSwap:
     @pytest.fixture(autouse=True)

@@ -34,6 +34,7 @@
 #define FILE_PREFIX    "temp-sync-"
 #define FILE_NAME      FILE_PREFIX "%d.rdb" /* by process id */
 #define FILE_NAME_SIZE 32
+#define SAME_SHARE     64u /* by so much of its size, a dataset differs between two nodes */
 #define MARGIN_SHARE   16u /* of the estimated memory: for its error, and for partly used pages */
 
 /* True: the name has exactly this form, and its process has ended. The id may also be our own, as
@@ -176,14 +177,16 @@ room_of_kernel(const struct repl_lcore *l)
 	return room == UINT64_MAX ? room : room + old + file;
 }
 
-/* The estimate can err, so the overdraft does not count once memory has run out. */
+/* The estimate can err, so the overdraft does not count once memory has run out. The node has room
+ * for about as much as it holds, or it could never repeat a sync. */
 static bool
 is_too_large(const struct repl_lcore *l)
 {
 	const struct overdraft *o = server_data_allocator(l->server)->overdraft;
 	uint64_t capacity = server_group(l->server)->capacity;
 	uint64_t needed = l->primary_link->keys.estimate.bytes;
-	if (o == NULL || capacity == 0)
+	uint64_t held = keyspace_used(server_keys(l->server));
+	if (o == NULL || capacity == 0 || needed <= held + held / SAME_SHARE)
 		return false;
 	uint64_t overdraft = RTE_MIN(o->size, mapping_excess_max());
 	uint64_t room =
