@@ -5,7 +5,6 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "app/data/persist/file_facts.h"
 #include "app/data/persist/persist.h"
@@ -52,17 +51,32 @@ write_if_room(void *kept_file, struct span bytes)
 						     : snapshot_file_write(&k->out, bytes);
 }
 
+/* Rule "First and latest". A free name has the size -1, which beats every name before it. */
+static void
+choose_path(const struct kept_file *k, char path[PATH_SIZE])
+{
+	const char *suffix = kinds[k->taken.kind].suffix;
+	unsigned chosen = 0;
+	off_t least = 0;
+	for (unsigned number = kinds[k->taken.kind].files_max; number > 0; number--) {
+		struct stat file;
+		snprintf(path, PATH_SIZE, "%s.%s-%u", k->rdb_path, suffix, number);
+		off_t size = folder_stat(path, &file) == 0 ? file.st_size : -1;
+		if (chosen == 0 || size < least / 2) {
+			chosen = number;
+			least = size;
+		}
+	}
+	snprintf(path, PATH_SIZE, "%s.%s-%u", k->rdb_path, suffix, chosen);
+}
+
 static int
 give_name(void *kept_file, int result, const char *given_up)
 {
 	const struct kept_file *k = kept_file;
 	char path[PATH_SIZE], text[CAUSE_SIZE];
 	const char *cause = cause_of(&k->taken, text);
-	unsigned number = 0;
-	do
-		snprintf(path, sizeof(path), "%s.%s-%u", k->rdb_path, kinds[k->taken.kind].suffix,
-			 ++number);
-	while (number < kinds[k->taken.kind].files_max && folder_access(path, F_OK) == 0);
+	choose_path(k, path);
 	if (result == 0)
 		result = folder_rename(k->out.temporary, path) < 0 ? -errno
 								   : disk_sync_directory(path);
@@ -151,6 +165,15 @@ kept_file_wants_barrier(const struct persist_lcore *l)
 	       !snapshot_file_is_busy(&node->kept.out) && !snapshot_is_under_way(&node->snapshot);
 }
 
+/* Rule "Room for the next save". */
+static uint64_t
+room_to_leave(const struct config *config, uint64_t keys)
+{
+	uint64_t growth = greater((uint64_t)config->auto_aof_rewrite_min_size,
+				  keys / 100 * (uint64_t)config->auto_aof_rewrite_percentage);
+	return RESERVE_LEAST + keys + (config->appendonly ? growth : 0);
+}
+
 /* The temporary name is always the same, so crashes leave one such file at most. */
 void
 kept_file_act(struct persist_lcore *l)
@@ -170,7 +193,7 @@ kept_file_act(struct persist_lcore *l)
 	folder_path(k->rdb_path, config->dir, config->dbfilename);
 	snprintf(name, sizeof(name), "temp-%s.kept", config->dbfilename);
 	folder_path(k->out.temporary, config->dir, name);
-	k->reserve = RESERVE_LEAST + keyspace_used(server_keys(l->server));
+	k->reserve = room_to_leave(config, keyspace_used(server_keys(l->server)));
 	k->out.slots = k->taken.kind == KEPT_SLOTS ? &k->taken.slots : NULL;
 	snapshot_file_begin(l, &k->out, NULL, true);
 }

@@ -7,9 +7,10 @@
  * - The caller deletes the keys when kept_file_is_pending() has become false, also after a failure,
  *   which is logged.
  * - Rule "First and latest". A file gets the first free number. If there is none, it replaces the
- *   file with the last number: in a crash loop, the first ones have the keys.
+ *   file with the last number: in a crash loop, the first ones have the keys. A file of less
+ *   than half its size goes instead, since that is from an earlier incident.
  * - Rule "Room for the next save". A file is given up before it leaves less free space than the
- *   keys take in memory, because a failed save would stop writes.
+ *   keys take in memory, and the append-only file until its rewrite. A full disk stops writes.
  * - A node without save points and without an append-only file keeps nothing.
  * Data lcore 1 calls the functions, or the actor of a barrier.
  */

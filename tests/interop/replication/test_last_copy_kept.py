@@ -78,6 +78,15 @@ def test_the_first_and_the_latest_copy_survive_a_crash_loop(files):
         wait_until(lambda: b"dump.rdb.replaced-" in pair.node.cli("INFO", "risks"), "files_kept names a file")
 
 
+def test_the_small_file_of_an_earlier_incident_is_replaced_first():
+    with pair_with(*SAVE_POINTS, "--rdbcompression", "no") as pair:
+        for key, size in (("earlier", 1), ("large", 10000), ("latest", 1)):
+            pair.write(key, "x" * size)
+            pair.crash()
+            pair.await_sync()
+        assert kept(pair.node.folder) == {".replaced-1": [b"latest"], ".replaced-2": [b"large"]}
+
+
 def test_the_keys_stay_until_the_file_is_on_the_disk(tmp_path):
     disk = aof.Disk(tmp_path)
     with pair_with(*SAVE_POINTS, *disk.options, "--repl-timeout", "2", prefix_command=disk.prefix) as pair:
@@ -124,5 +133,17 @@ def test_the_file_leaves_room_for_a_save(tmp_path):
             assert "too little disk space" in pair.node.log()
             pair.write("key", "x" * (20 << 20))
             assert pair.replica.save() and [path.name for path in tmp_path.iterdir()] == ["dump.rdb"]
+    finally:
+        run("umount", "-l", tmp_path)
+
+
+def test_the_file_leaves_room_for_the_append_only_file_to_grow(tmp_path):
+    run("mount", "-t", "tmpfs", "-o", "size=76m", "none", tmp_path)
+    try:
+        with pair_with("--appendonly", "yes", "--dir", str(tmp_path), "--rdbcompression", "no") as pair:
+            pair.write("key", "x" * (20 << 20))
+            pair.crash()
+            pair.await_sync()
+            assert "too little disk space" in pair.node.log()
     finally:
         run("umount", "-l", tmp_path)
