@@ -14,7 +14,7 @@
 #include "tests/sim/node/volume.h"
 
 #define MACHINES       3
-#define DIRECTIVES_MAX 12
+#define DIRECTIVES_MAX 13
 #define ASK_US         (10 * SECOND)
 #define MEET_US        (30 * SECOND)
 #define BUSY_TURN_US   10
