@@ -29,7 +29,7 @@
 
 struct result {
 	char check[CHECK_MAX]; /* that has failed; empty: none */
-	bool is_known;
+	bool is_known, has_waited;
 	enum fault_count faults;
 	unsigned unserved_count;
 	struct unserved unserved[WORLD_SAMPLES_MAX];
@@ -146,6 +146,7 @@ run_seed(struct runner *w, uint64_t index)
 	}
 	if (violated())
 		note_violation(w->result);
+	w->result->has_waited = excuses_show_a_wait();
 	const struct clients *c = &world->clients;
 	batch->rounds += world->rounds;
 	batch->virtual_us += world->virtual_us;
@@ -235,22 +236,23 @@ compare_times(const void *a, const void *b)
 }
 
 static struct percentiles
-print_unserved(uint64_t seeds, bool is_touched)
+print_unserved(uint64_t seeds, bool is_touched, bool omits_waits)
 {
 	uint32_t *ms = calloc(seeds * WORLD_SAMPLES_MAX + 1, sizeof(*ms));
 	size_t count = 0;
 	ASSERT(ms != NULL);
 	for (const struct result *r = batch->results; r < batch->results + seeds; r++)
-		for (unsigned i = 0; i < r->unserved_count; i++)
+		for (unsigned i = 0; i < r->unserved_count && !(omits_waits && r->has_waited); i++)
 			if (r->unserved[i].is_touched == is_touched)
 				ms[count++] = r->unserved[i].ms;
 	qsort(ms, count, sizeof(*ms), compare_times);
 	uint32_t median_ms = ms[count / 2], p90_ms = ms[count * 9 / 10];
 	struct percentiles p = {median_ms / 1e3, p90_ms / 1e3, count};
 	if (count > 0)
-		printf("unserved s of %5zu shards %s: median %.2f, p90 %.2f, max %.2f\n", count,
+		printf("unserved s of %5zu shards %s: median %.2f, p90 %.2f, max %.2f%s\n", count,
 		       is_touched ? "with a fault   " : "without a fault", p.median, p.p90,
-		       ms[count - 1] / 1e3);
+		       ms[count - 1] / 1e3,
+		       omits_waits ? ", in seeds that needed no operator" : "");
 	free(ms);
 	return p;
 }
@@ -286,8 +288,10 @@ sum_up(void)
 	s.crashed = b->crashed;
 	s.has_all_pairs = pairs_print();
 	excuses_print();
-	s.touched = print_unserved(s.seeds, true);
-	s.untouched = print_unserved(s.seeds, false);
+	s.touched = print_unserved(s.seeds, true, false);
+	s.untouched = print_unserved(s.seeds, false, false);
+	print_unserved(s.seeds, true, true);
+	print_unserved(s.seeds, false, true);
 	print_failures(&s);
 	if (b->rounds > 0)
 		printf("%lu rounds of moves and faults\n", b->rounds);

@@ -57,6 +57,13 @@ excuse(enum excuse why, const char *format, ...)
 	used |= 1ull << why;
 }
 
+bool
+excuses_show_a_wait(void)
+{
+	return (used & (1ull << TOO_FEW_NODES | 1ull << MEMBER_AWAITED | 1ull << SHARD_STOPS |
+			1ull << OPEN_SLOT_STOPS)) != 0;
+}
+
 uint64_t
 excuse_seeds(enum excuse why)
 {

@@ -5,6 +5,7 @@
  * are not fixed yet are in chaos/known.c.
  */
 #pragma once
+#include <stdbool.h>
 #include <stdint.h>
 
 #define EXEMPTIONS(X)                                                                              \
@@ -35,6 +36,8 @@ void excuses_reset(void);
 void excuses_begin(uint64_t seed);
 /* Counts the excuse for what the text describes. With NO_EXCUSE, the seed fails. */
 void excuse(enum excuse why, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Returns whether a shard of the current seed has stopped, and waited for its operator. */
+bool excuses_show_a_wait(void);
 /* Returns how many seeds have needed it. */
 uint64_t excuse_seeds(enum excuse why);
 void excuses_print(void);
