@@ -715,6 +715,8 @@ share_out_memory(struct local_node *node)
 	while (overdraft > 0 && arena_open_overdraft(overdraft) < 0)
 		overdraft /= 2;
 	if (mapping_is_chosen()) {
+		/* Under ulimit -v, the overdraft has just taken a part of the addresses. */
+		node->group.capacity = capacity = arena_take_rest();
 		log_notice(
 			"memory: the node grows as needed, and has room for %zu MB: maxmemory %lu",
 			capacity >> 20, config->maxmemory);

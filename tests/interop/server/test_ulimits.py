@@ -3,6 +3,7 @@ import contextlib
 import os
 import pathlib
 import re
+import re
 
 import pytest
 
@@ -131,6 +132,9 @@ def test_background_jobs_run_for_the_first_time_on_a_full_node(server, option, v
         with Connection(ADDRESS, 120) as client:
             keys = fill(client, size)
             assert keys * size > 16 * MB
+            if server == POLLIS:  # a client can fill the node before it looks at its limits again
+                room = int(re.search(r"has room for (\d+) MB", processes.log(process))[1]) * MB
+                assert room < 1.1 * int(info(client)["mem_capacity"])
             if jobs == "all":
                 run_every_job(processes, client)
         process.terminate()
