@@ -57,6 +57,7 @@ def test_moved_keys_do_not_come_back(kind):
         lab.ask(target, "SET", KEYS[1], "new")
         restart(lab, source)
         is_clean(site, source)
+        site.wait(lambda: lab.info(target)["cluster_state"] == "ok", "the target serves, even if the restart was slow")
         lab.tool("redis-cli", "--cluster", "fix", lab.endpoint(source), "--cluster-yes", "--cluster-replace")
         assert lab.ask(target, "MGET", *KEYS[:3]) == [None, b"new", b"old"]
         site.begin(VALKEY, source, target, 1, 1)
