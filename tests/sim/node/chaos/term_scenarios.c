@@ -197,7 +197,7 @@ back_up_stopped(unsigned node)
 }
 
 /* The primary's backup is from before its shard got the slot of KEY. It is still the best copy,
- * because the replicas restart too, so it wins the census. */
+ * because the replicas restart without what they saved after the move, so it wins the census. */
 static void
 backup_lacks_slot(void)
 {
@@ -212,7 +212,7 @@ backup_lacks_slot(void)
 	     plan.ids[primary]);
 	recovery_await_rest();
 	FOR_EACH (node, shard)
-		faults_begin(node == primary ? OLD_FOLDER : KILL, node, 200 * MS);
+		faults_begin(OLD_FOLDER, node, 200 * MS);
 	run_sleep(SECOND);
 	FOR_EACH (node, shard)
 		tell(node, "CONFIG SET sync-census yes");
