@@ -306,7 +306,7 @@ copies_follow(struct host *host)
 	if (scheduler_now_us() > host->booted_us + 10 * MS) {
 		follow_role(host);
 		gained = follow_slots(host);
-		FOR_EACH (slot, s->has_role ? 0 : gained)
+		FOR_EACH (slot, s->has_role && facts[host->id].replaced == NOBODY ? 0 : gained)
 			recall_claim(host->id, slot);
 		s->has_role = true;
 	}
