@@ -25,6 +25,7 @@ static struct seen {
 	size_t lengths[SLOTS];
 	const char *states[SLOTS];
 } seen[WORLD_HOSTS_MAX];
+static uint64_t round_began_ms; /* Unix time */
 
 void
 copies_begin(void)
@@ -46,6 +47,7 @@ task_of(unsigned node, unsigned slot)
 void
 copies_begin_round(void)
 {
+	round_began_ms = env_unix_us() / 1000;
 	recorded = 0;
 	FOR_EACH (node, copies_running())
 		for (unsigned slot = 0; slot < SLOTS; slot++)
@@ -128,6 +130,9 @@ follow_log(unsigned node, unsigned slot, bool is_new_owner)
 	clients_parse(slot, log, has);
 	bool is_from_old_file = seen[node].keys == 0 && facts[node].synced_with == NOBODY &&
 				host_is_replica(&run.hosts[node]);
+	const struct rdb_load *load = &run.hosts[node].node.persist->load;
+	bool predates_import = is_from_old_file && HAS(moves[slot].targets, node) &&
+			       !load->from_aof && load->written_ms < round_began_ms;
 	bool is_elsewhere = !HAS(facts[node].siblings, copies_owner(slot));
 	for (unsigned i = 0; i < slots[slot].write_count; i++) {
 		struct copies *c = &copies[slot][i];
@@ -146,6 +151,8 @@ follow_log(unsigned node, unsigned slot, bool is_new_owner)
 		    HAS(facts[node].open & ~facts[node].owned, slot))
 			c->discarded &= ~(copies_shard(node) | heirs_of(node));
 		if (has[i] && is_from_old_file && has_left && !HAS(c->holders | c->ended, node))
+			c->outdated |= BIT(node);
+		if (has[i] && predates_import && !HAS(c->holders, node))
 			c->outdated |= BIT(node);
 		if (has[i] && !HAS(c->holders | c->ended, node)) {
 			c->got_us[node] = scheduler_now_us();
