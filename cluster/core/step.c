@@ -283,6 +283,8 @@ take_heartbeat(struct cluster *c, uint32_t sender, const struct cluster_event *e
 	bool is_answer = msg->head.type == BUS_PONG && event->link == n->out;
 	if (is_answer)
 		link_on_pong(c, sender, out);
+	else if (msg->head.type == BUS_PONG && event->link == n->in)
+		link_on_inbound_pong(c, sender);
 	namesake_on_heartbeat(c, sender, &msg->ping);
 	succession_on_head(c, sender, &msg->head, out);
 	claim_on_head(c, sender, &msg->head, out);

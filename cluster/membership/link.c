@@ -212,14 +212,33 @@ link_on_accept(struct cluster *c, struct effects *out)
 	}
 }
 
+static bool
+withholds_lease(const struct cluster *c, const struct node *n)
+{
+	uint64_t part_ms = c->config.node_timeout_ms / HEALTH_HOLD_PARTS;
+	return c->health.lease_until_ms != 0 && node_votes(n) && n->ping_sent_ms != 0 &&
+	       elapsed(n->ping_sent_ms, c->now_ms) >
+		       part_ms + failure_stalled_ms(c, n->ping_sent_ms);
+}
+
 /* A new connection must have time to renew the lease, as when a firewall has lost the old one. */
 static bool
 endangers_lease(const struct cluster *c, const struct node *n)
 {
 	uint64_t part_ms = c->config.node_timeout_ms / HEALTH_HOLD_PARTS;
-	return c->health.lease_until_ms != 0 && node_votes(n) &&
-	       c->now_ms + part_ms >= c->health.lease_until_ms &&
-	       c->now_ms - n->ping_sent_ms > part_ms + failure_stalled_ms(c, n->ping_sent_ms);
+	return withholds_lease(c, n) && c->now_ms + part_ms >= c->health.lease_until_ms;
+}
+
+/* A voter that we cannot dial may still dial us. It then never suspects us, so nobody would replace
+ * us after our lease. Every node answers a PING on the link on which it came. */
+static void
+ask_on_inbound(struct cluster *c, uint32_t node, struct effects *out)
+{
+	struct node *n = &c->nodes[node];
+	if (n->in != 0 && withholds_lease(c, n) &&
+	    c->now_ms - n->in_asked_ms >= c->config.node_timeout_ms / LINK_INBOUND_PINGS &&
+	    emit_ping_on(c, out, node, n->in))
+		n->in_asked_ms = c->now_ms;
 }
 
 /* A link older than T is stuck after T/2 without an answer (RULES.md "Reconnect"). Stock nodes keep
@@ -333,6 +352,7 @@ link_tick_node(struct cluster *c, uint32_t node, struct effects *out)
 		link_close_out(c, node, out);
 	if (c->facts->data_alive)
 		tick_ping(c, node, out);
+	ask_on_inbound(c, node, out);
 	lcore_ports_announce(c, node, out);
 	quick_send_token(c, node, out);
 	epoch_outbid_failed(c, node, out);
@@ -380,6 +400,14 @@ link_on_pong(struct cluster *c, uint32_t node, struct effects *out)
 		emit_may_be_lost(emit_ping(c, out, node, true));
 	health_on_answer(c, n);
 	tick_by(c, link_next_at(c, node));
+}
+
+void
+link_on_inbound_pong(struct cluster *c, uint32_t node)
+{
+	struct node *n = &c->nodes[node];
+	n->in_acked_ms = n->in_asked_ms;
+	health_on_answer(c, n);
 }
 
 uint64_t

@@ -4,7 +4,8 @@
  *     ours (outbound):  we PING, they PONG     theirs (inbound):  they PING, we PONG on it
  *
  * - Rule "Choice of the link". Messages that we initiate go on the outbound link; a PONG goes on
- *   the link of its PING.
+ *   the link of its PING. A PING for the lease also goes on the inbound link, if the outbound one
+ *   brings no answer.
  * - Rule "Silence outlives a link". ping_sent_ms outlives a reconnect: silence on the old
  *   connection still counts.
  * - Rule "Closed links are forgotten". A link that was closed by us is forgotten: CLUSTER_LINK_DOWN
@@ -24,6 +25,7 @@ struct node;
 #define LINK_VOTER_PINGS   8
 #define LINK_VOTER_PING_MS 25
 #define LINK_RENEWAL_PARTS 128 /* a PING for the lease leaves 1/128 T later than the usual one */
+#define LINK_INBOUND_PINGS 4   /* in T, to a voter that leaves our own link unanswered */
 #define LINK_RANDOM_PICKS  5
 /* Attempts to connect are T/10 apart, within these bounds, as in Valkey 9.0 (RULES.md
  * "Periodic work"). */
@@ -57,6 +59,8 @@ void link_tick_random(struct cluster *c, struct effects *out);
 void link_on_burst(struct cluster *c, bus_link link, struct effects *out);
 /* Handles a PONG on our outbound link. */
 void link_on_pong(struct cluster *c, uint32_t node, struct effects *out);
+/* Handles a PONG on the node's own link. That renews only the lease: it proves no address. */
+void link_on_inbound_pong(struct cluster *c, uint32_t node);
 /* Returns when this node's next ping is due, or when it becomes PFAIL, or when to connect to it.
  * UINT64_MAX means that nothing is due. */
 uint64_t link_next_at(const struct cluster *c, uint32_t node);

@@ -258,6 +258,31 @@ START_TEST(a_link_without_answers_is_replaced_before_the_lease_ends)
 }
 END_TEST
 
+START_TEST(a_voter_that_cannot_be_dialled_renews_the_lease_on_its_own_link)
+{
+	uint64_t sent_ms;
+	struct node_fixture *h = leased_new(&sent_ms);
+	struct node *voter = &h->c->nodes[1];
+	uint64_t until_ms = h->c->health.lease_until_ms;
+	h->facts.now_ms = voter->ping_sent_ms + HAND_T / 8;
+	node_fixture_frame(h, BUS_PONG, 1); /* a broadcast */
+	node_fixture_receive(h, voter->in);
+	node_fixture_tick(h, 0);
+	ck_assert_uint_eq(h->c->health.lease_until_ms, until_ms);
+
+	node_fixture_tick(h, 1);
+	uint64_t asked_ms = h->facts.now_ms;
+	ck_assert_uint_eq(node_fixture_sent(h, BUS_PING)->link, voter->in);
+	h->facts.now_ms += 10;
+	node_fixture_frame(h, BUS_PONG, 1);
+	node_fixture_receive(h, voter->in);
+	node_fixture_tick(h, 0);
+	ck_assert_uint_eq(h->c->health.lease_until_ms, asked_ms + HAND_T - HAND_T / 8);
+	ck_assert_uint_eq(voter->acked_ms, sent_ms); /* its address is not proved */
+	node_fixture_free(h);
+}
+END_TEST
+
 START_TEST(the_log_follows_cluster_info_while_a_shard_waits)
 {
 	struct node_fixture *h = whole_new();
@@ -286,5 +311,6 @@ main(void)
 			 only_an_answer_within_the_node_timeout_avoids_the_fence,
 			 a_primary_that_nobody_can_replace_needs_no_lease,
 			 a_link_without_answers_is_replaced_before_the_lease_ends,
+			 a_voter_that_cannot_be_dialled_renews_the_lease_on_its_own_link,
 			 a_ping_renews_the_lease_whatever_gossip_says);
 }
