@@ -40,7 +40,13 @@ def translate(*rules):
 # ---- what must not split a cluster ----
 
 def test_links_may_come_from_another_address():
-    with Guarded(3, network=Routers, prepare=lambda _: translate(("postrouting", "masquerade"))) as lab:
+    """A node on the kernel's sockets must announce its address, as a stock node must."""
+    def prepare(lab):
+        translate(("postrouting", "masquerade"))
+        for who in lab.everybody():
+            lab.directives[who] = ["--requirepass", PASSWORD, "--masterauth", PASSWORD, "--cluster-announce-ip", lab.address(who)[0]]
+
+    with Guarded(3, network=Routers, prepare=prepare) as lab:
         lab.found(1, 2, replicas=[3])
         lab.recover("kill", 2)
         lab.await_whole()
