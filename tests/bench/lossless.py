@@ -34,10 +34,11 @@ from __future__ import annotations
 
 import argparse
 import os
+import signal
 import statistics
 
 from bench.vhost.against import SLOWER_MAX
-from lab import BUILD, NODE_IP, ROOT, Hugepages, Missing, Processes, check, require, stock
+from lab import BUILD, NODE_IP, ROOT, Hugepages, Missing, Processes, check, keeper, require, stock
 from lab.measure import etcd
 from lab.measure.generator import Run, reports
 from lab.measure.header import print_header, say_verdict
@@ -82,7 +83,8 @@ def measure_pollis(options: argparse.Namespace, mode: bool, *further: str, build
                                                           *directives(folder, NODE_IP, mode), *further,
                                                           program=f"{build}/app/pollis"))
         found = reports(processes, argv)[2:]
-        primary.kill()  # an orderly stop would wait for the replica
+        keeper.end(keeper.keepers_of(primary.pid), signal.SIGKILL)  # they would wait for the replica
+        primary.kill()  # and so would an orderly stop
     for report, replica in zip(found[::2], found[1::2]):
         check(reads or replica["replicated_bytes"] >= report["requests"] * SET_BYTES_MIN,
               f"the replica did not keep up: {replica}, {report['requests']} requests")
