@@ -126,8 +126,10 @@ START_TEST(a_claim_renewed_ends_the_doubt)
 	struct bus_head *head = node_fixture_frame(l.h, BUS_PING, l.c);
 	slot_bitmap_set(&head->slots, 25, false);
 	node_fixture_deliver(l.h, l.c);
+	ck_assert(slot_bitmap_has(&l.h->c->slot_flags.not_claiming, 25));
 	node_fixture_frame(l.h, BUS_PING, l.c);
 	node_fixture_deliver(l.h, l.c);
+	ck_assert_uint_eq(l.h->c->owner[25], l.c);
 	ck_assert(!slot_bitmap_has(&l.h->c->slot_flags.not_claiming, 25));
 	node_fixture_free(l.h);
 }
