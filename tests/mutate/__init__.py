@@ -1,1 +1,0 @@
-"""scripts/mutate: mutation testing of proto/inet."""
