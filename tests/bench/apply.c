@@ -6,7 +6,7 @@
  * Prints the nanoseconds per write of the primary and of the replica, the fastest of SLICES slices
  * each, and their ratio. One lcore applies the stream; if the replica has two, it takes slot locks
  * and runs all shares of each batch. The rest is the serial part, which no other lcore can take
- * over. scripts/bench-replica shows how two lcores divide the work.
+ * over.
  * With GLIBC_TUNABLES=glibc.malloc.hugetlb=1 memory is as in the node.
  */
 #include <sched.h>

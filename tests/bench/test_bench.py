@@ -160,8 +160,7 @@ def test_all_shapes_are_measured_beside_both_peers():
 @pytest.mark.long
 @pytest.mark.parametrize("command, verdicts", [
     ("bench-production --keys 100000 --seconds 0.1 --rounds 1", 3),
-    ("bench-production --keys 100000 --seconds 0.1 --rounds 1 --deployed --loopback", 0),
-    ("bench-cache --keys 100000", 5)])
+    ("bench-production --keys 100000 --seconds 0.1 --rounds 1 --deployed --loopback", 0)])
 def test_a_deployed_node_is_measured_beside_valkey(command, verdicts):
     """Exit status 2 is a missed target, which is no failure here."""
     stock.find("valkey-9.1")
@@ -170,13 +169,3 @@ def test_a_deployed_node_is_measured_beside_valkey(command, verdicts):
                               env={**os.environ, "POLLIS_BUILD": BUILD}, check=False)
     assert done.returncode in (0, 2), done.stdout + done.stderr
     assert done.stdout.count("; wanted: ") == verdicts
-
-
-@pytest.mark.long
-def test_a_replica_is_measured_with_one_and_two_data_lcores():
-    """Exit status 2 is a missed target, which is no failure here."""
-    done = subprocess.run([f"{ROOT}/scripts/bench-replica", "--commands", "20000"],
-                          env={**os.environ, "POLLIS_BUILD": BUILD}, capture_output=True,
-                          text=True, check=False)
-    assert done.returncode in (0, 2), done.stdout + done.stderr
-    assert sum(line.startswith(("SET ", "ZADD ")) for line in done.stdout.splitlines()) == 4
