@@ -1,8 +1,7 @@
 """Writes the benchmark results in tests/bench/results into the documentation.
 
-It rewrites the marked blocks of README.md, app/doc/reference/performance.md and
-tests/bench/results/tables.md, and draws the charts beside those pages. Each page names the commits,
-the machine and the commands of its result files.
+It rewrites the marked blocks of README.md and app/doc/reference/performance.md, and draws the charts
+of that page. The page names the commits and the machine of its result files.
 
 --measure first runs the named benchmarks and replaces their result files. They measure the node of
 the last commit's Debian package (scripts/build shipped). That needs root, two idle cores and about
@@ -11,7 +10,6 @@ the last commit's Debian package (scripts/build shipped). That needs root, two i
 import argparse
 import os
 import re
-import statistics
 import subprocess
 import sys
 import textwrap
@@ -24,11 +22,7 @@ from lab.measure.header import header
 
 ROOT = Path(__file__).resolve().parents[2]
 RESULTS, README, PAGE = "tests/bench/results", "README.md", "app/doc/reference/performance.md"
-TABLES = f"{RESULTS}/tables.md"
-IN_MANUAL = ("throughput", "large", "interface", "latency", "localhost", "production", "loopback", "lcores", "aof",
-             "lossless", "failover", "incident", "memory")
 HEADLINES = ("get", "pipeline", "interface", "localhost", "production", "writes", "loopback", "lcores", "failover", "memory")
-MISSED = ("NOT MET:", "aim missed:", "missed:")
 PACKAGED = "build: the package"
 COLOURS = ("#0072b2", "#e69f00", "#999999")
 
@@ -192,37 +186,17 @@ def loopback(text: str) -> Section:
                                         ours, f"{peers(text)[0]}: {theirs}"]})
 
 
-def offload(text: str) -> Section:
-    return Section([shape_header(text), *(shape.cells() for shape in shapes_of(text).values())])
-
-
-def all_lcores(text: str) -> Section:
-    rows_of(r"^(ok|missed): ", text)
-    table = [["Load", "Pipeline", "Speedup by cycles", "Speedup by rate", "Target", "Cores"]]
-    speedups: dict[str, list[float]] = {}
-    for row in rows_of(r"^(\S.*?) +(\d+) +([\d.]+) +([\d.]+) +(yes|NO) +([\d.]+) .* (far|near) ",
-                       text):
-        load, pipeline, by_cycles, goal, met, by_rate, cores = row.groups()
-        table.append([load, pipeline, by_cycles, by_rate,
-                      goal + ("" if met == "yes" else ", **missed**"), cores])
-        speedups.setdefault(load, []).append(float(by_cycles))
-    bars: Bars = {load: values for load, values in speedups.items() if len(values) == 2}
-    plain, pipelined = bars["uniform GET"]
-    headline = ["GET speedup from a second core (modelled)",
-                f"{plain:.1f}×; pipelined {pipelined:.1f}×", ""]
-    title = "Speedup of two data lcores over one, computed from cycles per request"
-    return Section(table, {"lcores": headline},
-                   bar_chart(title, ["no pipelining", "pipeline 16"], bars))
-
-
 def lcores(text: str) -> Section:
-    every = all_lcores(text)
-    speedups = {(row[0], row[1]): row[2] for row in every.table}
+    rows_of(r"^(ok|missed): ", text)
+    speedups = {(row[1], row[2]): row[3]
+                for row in rows_of(r"^(\S.*?) +(\d+) +([\d.]+) +[\d.]+ +(?:yes|NO) ", text)}
     loads = ("uniform GET", "uniform SET", "Zipf, 10 % SET", "EXEC of two slots", "one key, SET",
              "SET of new keys, eviction")
+    plain, pipelined = (float(speedups["uniform GET", depth]) for depth in ("1", "16"))
     return Section([["Load", "No pipelining", "Pipeline 16"],
                     *([load, speedups[load, "1"], speedups[load, "16"]] for load in loads)],
-                   every.headlines)
+                   {"lcores": ["GET speedup from a second core (modelled)",
+                               f"{plain:.1f}×; pipelined {pipelined:.1f}×", ""]})
 
 
 def production(text: str) -> Section:
@@ -248,28 +222,6 @@ def production(text: str) -> Section:
         "writes": headline("The same with 98 % writes", rows("writes")[-1])})
 
 
-def shapes(text: str) -> Section:
-    rows_of(r"^(ok|NOT MET): \d+ of \d+ shapes", text)
-    rows = rows_of(r"^(\S+) +([\d.]+) +([\d.]+) +([\d.]+) +([\d.]+)$", text)
-    return Section([["Shape", "Pollis", *peers(text), "Lead over the better one"],
-                    *([f"`{r[1]}`", *(rounded(float(r[i])) for i in (2, 3, 4)), r[5]] for r in rows)])
-
-
-def scripts(text: str) -> Section:
-    rows_of(r"^(ok|NOT MET): ", text)
-    rows = rows_of(r"^([A-Z]+) +(\d+) +\d+ +(\d+) +(\d+) +([\d.]+) ", text)
-    return Section([["Script", "Pipeline", "Pollis", peers(text)[0]],
-                    *([r[1].lower(), r[2], rounded(int(r[3])), f"{rounded(int(r[4]))} ({r[5]}×)"]
-                      for r in rows)])
-
-
-def apply(text: str) -> Section:
-    rows = rows_of(r"^(primary|replica), (\d+) lcores?: (\d+) ns a write", text)
-    rows_of(r"^replica", text)
-    return Section([["Role", "Data lcores", "Million writes per second"],
-                    *([r[1], r[2], f"{1000 / int(r[3]):.1f}"] for r in rows)])
-
-
 def lossless(text: str) -> Section:
     rows_of(r"^(ok|NOT MET): one connection", text)
     on_disk = ["With `appendfsync always`", "etcd"] if " etcd/s " in text else []
@@ -281,20 +233,6 @@ def lossless(text: str) -> Section:
         table.append([row[1], row[2], rounded(rate),
                       *(f"{rounded(other)} ({rate / other:.2f}×)" for other in others[:2]),
                       *map(rounded, others[2:])])
-    return Section(table)
-
-
-def migration(text: str) -> Section:
-    rows_of(r"^(ok|NOT MET): Pollis moves", text)
-    table = [["Server", "Seconds", "MB/s", "Longest write to a moving slot in ms",
-              "To another slot"]]
-    for name, kind in (("Pollis", "pollis"), (peers(text)[0], "valkey"),
-                       (f"{peers(text)[0]}, with offloads", r"valkey\+tso")):
-        runs = [[float(column) for column in row[1].split()]
-                for row in rows_of(rf"^{kind} +(.*)", text)]
-        seconds, rate, *_ = min(runs)
-        pauses = (max(run[column] for run in runs) for column in (2, 3))
-        table.append([name, f"{seconds:.2f}", rounded(rate), *map(rounded, pauses)])
     return Section(table)
 
 
@@ -355,47 +293,6 @@ def aof(text: str) -> Section:
     return Section(table)
 
 
-def stalls(text: str) -> Section:
-    rows_of(r"^(ok|NOT MET): each wait", text)
-    rows = rows_of(r"^([a-z0-9_]+) +(\d+) +([\d.]+) +([\d.]+)", text)
-    return Section([["Scenario", "Size", "Pollis in ms", f"{peers(text)[0]} in ms"],
-                    *([f"`{r[1]}`", f"{int(r[2]):,}", r[3], r[4]] for r in rows)])
-
-
-def loss(text: str) -> Section:
-    rows_of(r"^(ok|NOT MET): 5 % lost", text)
-    rows = rows_of(r"^(pollis|kernel) +([\d.]+) +(\d+) +\d+ +\d+ +(\d+) +([\d.]+)$", text)
-    return Section([["Loss", "TCP stack", "Small requests per second", "Their p99.9 in ms",
-                     "MB/s of 100 KB values"],
-                    *([f"{r[2]} %", r[1].capitalize(), rounded(int(r[3])),
-                       rounded(int(r[4]) / 1000), rounded(float(r[5]))] for r in rows)])
-
-
-def flood(text: str) -> Section:
-    rows_of(r"^(ok|NOT MET): left afterwards", text)
-    loads = {"SYN flood": "SYN flood", "half-open": "half-open connections",
-             "hostile": "malformed packets"}
-    table = [["Background load", "Packets per second, median", "p99 in µs", "p99 without the load"]]
-    for row in rows_of(r"p99 ([\d.]+) us beside (.*?), [\d.]+ times the ([\d.]+) us", text):
-        rate = statistics.median(int(run[1]) for run in rows_of(rf"^{row[2]} +(\d+) ", text))
-        table.append([loads[row[2]], rounded(rate) if rate else "", rounded(float(row[1])),
-                      rounded(float(row[3]))])
-    return Section(table)
-
-
-def tls(text: str) -> Section:
-    table = [["Over TLS", "Pollis", peers(text)[-1]]]
-    for row in rows_of(r"^get-c64-p(\d+)-64B +(\d+) +(\d+)", text):
-        table.append([f"GET per second, 64 connections, pipeline {row[1]}",
-                      rounded(int(row[2])), rounded(int(row[3]))])
-    servers = rows_of(r"^(?:pollis|valkey) +(\d+) +([\d.]+) +([\d.]+) ", text)
-    for title, column in (("p99 in µs, 4 connections, no handshakes", 3),
-                          ("p99 in µs during handshakes", 2), ("Handshakes per second", 1)):
-        table.append([title, *(rounded(float(server[column])) for server in servers)])
-    rows_of(r"^(ok|NOT MET): \d+ handshakes", text)
-    return Section(table)
-
-
 class Benchmark(NamedTuple):
     file: str
     read: Callable[[str], Section]
@@ -411,21 +308,10 @@ BENCHMARKS = {
     "localhost": Benchmark("localhost.txt", localhost, "scripts/bench-interface --untuned --rounds 15"),
     "production": Benchmark("production.txt", production, "scripts/bench-production"),
     "loopback": Benchmark("loopback.txt", loopback, "scripts/bench-production --loopback --deployed --keys 1000000"),
-    "shapes": Benchmark("shapes.txt", shapes, "scripts/bench-shapes"),
     "lcores": Benchmark("lcores.txt", lcores, "scripts/bench-lcores"),
-    "all-lcores": Benchmark("lcores.txt", all_lcores, "scripts/bench-lcores"),
     "memory": Benchmark("memory.txt", memory, "scripts/bench-memory --stock valkey-9.1"),
-    "apply": Benchmark("apply.txt", apply, "GLIBC_TUNABLES=glibc.malloc.hugetlb=1 "
-                       "build/release/tests/bench/bench_apply"),
     "lossless": Benchmark("lossless.txt", lossless, "scripts/bench-lossless"),
-    "migration": Benchmark("migration.txt", migration, "scripts/bench-migration"),
-    "scripts": Benchmark("scripts.txt", scripts, "scripts/bench --only scripts"),
     "aof": Benchmark("aof.txt", aof, "scripts/bench --only aof"),
-    "offload": Benchmark("offload.txt", offload, "scripts/bench --only offload --seconds 1"),
-    "stalls": Benchmark("stalls.txt", stalls, "scripts/bench-stalls"),
-    "loss": Benchmark("loss.txt", loss, "scripts/bench --only loss"),
-    "flood": Benchmark("flood.txt", flood, "scripts/bench --only flood"),
-    "tls": Benchmark("tls.txt", tls, "scripts/bench --only tls --seconds 1"),
     "failover": Benchmark("quick-failover.txt", failover, "scripts/bench-quick-failover"),
     "incident": Benchmark("incident.txt", incident, "scripts/bench incident --servers pollis valkey-9.1 --data strings"),
 }
@@ -440,7 +326,7 @@ def measure(benchmark: Benchmark) -> bool:
     print(text, flush=True)
     if not re.search(r"^commit: ", text, re.M):
         text = f"{header()}\n\n{text}"
-    if benchmark.read not in (lcores, all_lcores, apply):  # these have programs of their own
+    if benchmark.read is not lcores:  # which has a program of its own
         text = text.replace("\ndate: ", f"\n{PACKAGED}\ndate: ", 1)
     try:
         benchmark.read(text)
@@ -465,15 +351,6 @@ def origin(text: str) -> str:
     return f"{'with the package of' if PACKAGED in text else 'at'} commit {commit_of(text)} on {date} ({machine})"
 
 
-def method(benchmark: Benchmark, text: str) -> list[str]:
-    """The paragraphs that say how a result was measured, and which targets it missed."""
-    command = rows_of(r"^(.*(?:scripts|build)/.*?)(, .*)?$", text)[-1][1]
-    parts = [textwrap.fill(f"[Measured]({benchmark.file}) {origin(text)}:", 100), f"    {command}"]
-    if missed := [f"    {line}" for line in text.splitlines() if line.startswith(MISSED)]:
-        parts += ["**This run missed targets:**", "\n".join(missed)]
-    return parts
-
-
 def runs(origins: dict[str, list[str]]) -> str:
     """Says which tables of the manual come from which run."""
     if len(origins) == 1:
@@ -492,28 +369,22 @@ def replace_block(page: str, name: str, body: str) -> str:
 
 def documents() -> dict[str, str]:
     """Returns the contents of each generated file, by its path."""
-    files = {path: (ROOT / path).read_text() for path in (README, PAGE, TABLES)}
+    files = {path: (ROOT / path).read_text() for path in (README, PAGE)}
     headlines: dict[str, Row] = {}
     origins: dict[str, list[str]] = {}
     for name, benchmark in BENCHMARKS.items():
-        page, path = PAGE if name in IN_MANUAL else TABLES, ROOT / RESULTS / benchmark.file
-        if not path.exists():
-            files[page] = replace_block(files[page], name,
-                                        f"No result yet. Run:\n\n    {benchmark.command}")
-            continue
-        text = path.read_text()
+        text = (ROOT / RESULTS / benchmark.file).read_text()
         try:
             section = benchmark.read(text)
-            parts = [markdown(section.table), *(method(benchmark, text) if page == TABLES else ())]
         except (Incomplete, KeyError) as error:
             sys.exit(f"figures: cannot read {RESULTS}/{benchmark.file}: {error}")
+        parts = [markdown(section.table)]
         if section.chart:
-            files[f"{Path(page).parent}/{name}.svg"] = section.chart
+            files[f"{Path(PAGE).parent}/{name}.svg"] = section.chart
             parts.insert(0, f"![Bar chart of the table below]({name}.svg)")
-        files[page] = replace_block(files[page], name, "\n\n".join(parts))
-        if page == PAGE:
-            origins.setdefault(origin(text), []).append(name)
-            headlines |= section.headlines
+        files[PAGE] = replace_block(files[PAGE], name, "\n\n".join(parts))
+        origins.setdefault(origin(text), []).append(name)
+        headlines |= section.headlines
     table = [["Measurement", "Pollis", "Other servers"],
              *(headlines[key] for key in HEADLINES if key in headlines)]
     files[README] = replace_block(files[README], "headlines", markdown(table))
