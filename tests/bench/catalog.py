@@ -10,7 +10,7 @@ class Benchmark(NamedTuple):
 
 
 VHOST = Benchmark("vhost.cli", "the main table, or those that --only names")
-TABLES = ("idle", "flood", "loss", "offload", "commands", "scripts", "aof", "bigkeys", "steps", "tls")
+TABLES = ("scripts", "aof")
 BENCHMARKS = {
     "backup": Benchmark("backup", "the pause of pollis-backup, and the time and memory of a restore", "node", "--all"),
     "bulk": Benchmark("bulk", "saves and rewrites on a slow disk, and a migration of mixed data", "release", "--all"),

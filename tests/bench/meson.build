@@ -2,15 +2,9 @@
 if not dpdk.found()
   subdir_done()
 endif
-executable('bench_shim', 'shim.c', include_directories: root, dependencies: [dpdk, proto_dep, tcp_dep], c_args: dpdk_args)
-
 bench_parts = executable('bench_parts', 'parts.c', include_directories: root, dependencies: [loop_dep, jemalloc], c_args: dpdk_args)
 test('bench/parts', bench_parts, args: ['--no-huge', '-m', '128', '--no-pci', '--no-shconf', '--no-telemetry', '--log-level', 'error',
   '-l', '0', '--', '1600'], suite: 'unit', protocol: 'exitcode', timeout: 60)
-
-bench_steps = executable('bench_steps', 'steps.c', include_directories: root, dependencies: [loop_dep, cmd_dep, jemalloc], c_args: dpdk_args)
-test('bench/steps', bench_steps, args: ['--no-huge', '-m', '128', '--no-pci', '--no-shconf', '--no-telemetry', '--log-level', 'error',
-  '-l', '0', '--', '16000'], suite: 'unit', protocol: 'exitcode', timeout: 60)
 
 bench_apply = executable('bench_apply', 'apply.c', include_directories: root,
   objects: [sync_objects, sys_lib.extract_objects('threads/preempt.c'), ipc_lib.extract_objects('barrier.c')],

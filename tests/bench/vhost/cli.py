@@ -29,16 +29,8 @@ tests/bench/README.md explains the columns.
   --only TEXT  only shapes whose name contains TEXT, or one of several: get-c64,set-c64
                $ stands for the end of a name.
                These names make other tables instead:
-                 idle      100,000 connections of which 10,000 send requests, beside 10,000 in all
-                 flood     p99 of 64 clients under SYNs, half-open connections and hostile frames
-                 loss      our stack beside the kernel's, over wires that lose frames
-                 offload   values of 100 KB with TSO and LRO, and the two drivers swapped
-                 commands  redis-benchmark's commands, ZRANGE and HGETALL, each with its target
                  scripts   rate limiters, whose three calls are one EVALSHA
                  aof       SET with the append-only file, beside Valkey; the files are in $TMPDIR
-                 bigkeys   latency while keys of millions of members change (needs 4 GB)
-                 steps     duration of each step of those changes (5 min, needs 7 GB)
-                 tls       GET over TLS beside Valkey, and p99 during 500 handshakes a second
   --against BINARY
                compares with another build of the node instead of redis-server. Both are started
                --rounds times, since results vary by up to 10 % between starts. They take
@@ -73,18 +65,11 @@ import time
 from bench.catalog import TABLES, listing
 from bench.vhost.against import against_table
 from bench.vhost.aof import aof_table
-from bench.vhost.big_keys import big_key_table, step_table
 from bench.vhost.ceiling import macswap
-from bench.vhost.command_list import COMMAND_SECONDS, PIPELINED, SCRIPT_RATIOS_MIN, commands, script_commands
-from bench.vhost.commands import command_table
-from bench.vhost.flood import flood_table
-from bench.vhost.idle import idle_table
-from bench.vhost.loss import loss_table
-from bench.vhost.offload import offload_table
-from bench.vhost.servers import CLIENT_MB, SERVER_MB, WIDE_CLIENT_MB, Redis, baseline_of, fail, find_valkey
+from bench.vhost.scripts import SECONDS as SCRIPT_SECONDS, script_table
+from bench.vhost.servers import CLIENT_MB, SERVER_MB, Redis, baseline_of, fail, find_valkey
 from bench.vhost.shape_list import Shape, shapes
 from bench.vhost.throughput import main_table, print_aims, verdict
-from bench.vhost.tls import tls_table
 from lab import ROOT, Hugepages, Processes
 from lab.measure.header import print_header
 from lab.network import take_down_on_signals
@@ -124,37 +109,19 @@ def run_tables(processes: Processes, options: argparse.Namespace, wanted: list[S
     begun = time.monotonic()
     rounds = options.rounds or (1 if options.quick else 3)
     seconds = options.seconds or (0.5 if options.quick else 2)
-    valkey = find_valkey() if (wanted or {"aof", "tls"} & set(tables)) and not options.stock and not options.against else None
+    valkey = find_valkey() if (wanted or "aof" in tables) and not options.stock and not options.against else None
     print_header(Redis.baseline, *([valkey] if valkey else []))
     if options.against:
         sys.exit(not against_table(processes, options.against, wanted, rounds, seconds))
-    ceiling = 0
-    if wanted or set(tables) - {"commands", "aof", "bigkeys", "steps", "tls"}:
-        ceiling = max(macswap(processes, seconds) for _ in range(rounds))
-        print(f"ceiling: testpmd macswap on the same port pair, {ceiling} packets/s each way", flush=True)
     good = True
-    if "idle" in tables:
-        good &= idle_table(processes, seconds)
-    if "flood" in tables:
-        good &= flood_table(processes, seconds, rounds, ceiling)
-    if "loss" in tables:
-        good &= loss_table(processes, seconds)
-    if "offload" in tables:
-        good &= offload_table(processes, seconds, rounds, ceiling)
-    if "commands" in tables:
-        good &= command_table(processes, commands(), (1, PIPELINED), options.seconds or COMMAND_SECONDS, rounds)
     if "scripts" in tables:
-        good &= command_table(processes, script_commands(), tuple(SCRIPT_RATIOS_MIN), options.seconds or COMMAND_SECONDS, rounds)
+        good &= script_table(processes, options.seconds or SCRIPT_SECONDS, rounds)
     if "aof" in tables:
         good &= aof_table(processes, options.seconds or 1, rounds)
-    if "bigkeys" in tables:
-        good &= big_key_table(processes, options.quick)
-    if "steps" in tables:
-        good &= step_table(processes, options.quick)
-    if "tls" in tables:
-        good &= tls_table(processes, valkey or fail("the table tls needs Valkey"), seconds, rounds)
     if not wanted:
         sys.exit(not good)
+    ceiling = max(macswap(processes, seconds) for _ in range(rounds))
+    print(f"ceiling: testpmd macswap on the same port pair, {ceiling} packets/s each way", flush=True)
     until = begun + QUICK_SECONDS if options.quick else math.inf
     rows = main_table(processes, wanted, valkey, rounds, seconds, ceiling, until)
     text = json.dumps(rows, indent=1) + "\n"
@@ -184,6 +151,6 @@ def main() -> None:
         Redis.baseline = baseline_of(options.stock)
     check_machine(Redis.baseline)
     take_down_on_signals()
-    megabytes = (2 if options.against else 1) * (SERVER_MB + (WIDE_CLIENT_MB if tables else CLIENT_MB))
+    megabytes = (2 if options.against else 1) * (SERVER_MB + CLIENT_MB)
     with Hugepages(megabytes), Processes(REALTIME if options.realtime else ()) as processes:
         run_tables(processes, options, wanted, tables)

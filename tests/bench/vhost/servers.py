@@ -3,20 +3,17 @@ import json
 import pathlib
 import re
 import signal
-import statistics
 import sys
 from collections.abc import Sequence
 from typing import Any, NoReturn, Protocol
 
 from bench.vhost.shape_list import MTU, Shape
-from lab import BUILD, NODE_IP, ROOT, Missing, Processes, stock
+from lab import BUILD, ROOT, Missing, Processes, stock
 from lab.measure.generator import Run
-from lab.vhost import CLIENT_CORE, CLIENT_IP, NODE, SERVER_CORE, Link, generator_command, node_command
+from lab.vhost import CLIENT_CORE, NODE, SERVER_CORE, Link, generator_command, node_command
 
 REDIS_PORT, VALKEY_PORT, VALKEY = 7379, 7380, "valkey-9.1"
 SERVER_MB, CLIENT_MB = 2048, 256
-WIDE_IP, WIDE_CLIENT_IP = "10.77.0.2/16", "10.77.1.1/16"  # room for many addresses of the client
-WIDE_CLIENT_MB = 1024
 JUMBO_MBUFS = 16383
 
 
@@ -27,14 +24,14 @@ def fail(what: str) -> NoReturn:
 class Pollis:
     name = "pollis"
 
-    def __init__(self, processes: Processes, ip: str = f"{NODE_IP}/24", client_ip: str = f"{CLIENT_IP}/24", client_mb: int = CLIENT_MB,
-                 options: Sequence[object] = ("--rx-mbufs", "65535"), mtu: int = MTU, binary: str = NODE, name: str = "pollis") -> None:
-        self.client_ip, self.client_mb, self.mtu, self.binary = client_ip, client_mb, mtu, binary
+    def __init__(self, processes: Processes, options: Sequence[object] = ("--rx-mbufs", "65535"), mtu: int = MTU, binary: str = NODE,
+                 name: str = "pollis") -> None:
+        self.mtu, self.binary = mtu, binary
         self.link = Link(processes.folder, name)
-        self.node = processes.serve(name, node_command(self.link.vhost(), SERVER_MB, "--mtu", mtu, "--idle-mode", "busy", *options, ip=ip, program=binary))
+        self.node = processes.serve(name, node_command(self.link.vhost(), SERVER_MB, "--mtu", mtu, "--idle-mode", "busy", *options, program=binary))
 
     def command(self) -> list[Any]:
-        return generator_command(self.link.virtio(), self.client_mb, "--mtu", self.mtu, ip=self.client_ip)
+        return generator_command(self.link.virtio(), CLIENT_MB, "--mtu", self.mtu)
 
     def rest(self, resting: bool) -> None:
         self.node.send_signal(signal.SIGSTOP if resting else signal.SIGCONT)
@@ -126,10 +123,6 @@ def checked(processes: Processes, server: Server, name: str, options: Sequence[o
     run = client(processes, server, options)
     check_run(name, run)
     return run
-
-
-def median_p99(runs: list[Run]) -> float:
-    return statistics.median(run["p99_us"] for run in runs)
 
 
 def baseline_of(version: str) -> str:
