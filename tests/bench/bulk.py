@@ -11,7 +11,6 @@ data. Beside each job one client sends a SET every millisecond. Another sends CL
 the median of the rounds.
 
 Targets: a save and a rewrite on the slow disk take at most 3 times as long as the first stock server's.
-A migration takes at most 0.6 of the time of --against, if that is release 0.3.0.
 """
 import argparse
 import contextlib
