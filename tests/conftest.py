@@ -5,6 +5,7 @@ import re
 import tempfile
 import threading
 import time
+import zlib
 
 import pytest
 
@@ -55,7 +56,7 @@ def is_selected(item, part, rotation):
     test_id = item.nodeid.partition("@")[0]  # without xdist's group
     if rotation is not None and item.get_closest_marker("rotates"):
         count = CARD_ROTATIONS if any(map(item.get_closest_marker, CARD_SHAPES)) else ROTATIONS
-        return long_parts.dealt(test_id, count) == rotation % count
+        return zlib.crc32(test_id.encode()) % count == rotation % count
     return part is None or long_parts.part_of(test_id) == part
 
 

@@ -4,7 +4,7 @@
 usage: scripts/lib/clang_tidy.py BUILD [--changed | FILE...]
 
 A file is looked at again when it, a header of ours that it includes (at any depth), a .clang-tidy or clang-tidy itself has changed.
---changed chooses the files that differ from the commit at which all were last clean, and for a changed header one file that includes it.
+--changed chooses the files that differ from the commit in .ci/linted, at which all were clean, and for a changed header one file that includes it.
 Files that are named are looked at more closely: name those that you change.
 Prints clang-tidy's own lines "file:line:column: error: what"; exits 1 if there are any.
 """
@@ -16,8 +16,6 @@ import pathlib
 import re
 import subprocess
 import sys
-
-import long_record
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 FILE_SECONDS_MAX = 300
@@ -65,8 +63,17 @@ def lint(build: pathlib.Path, path: str, steps: int) -> str:
     return "\n".join(re.sub(r"^(?:\.\./)+|^" + re.escape(str(ROOT)) + "/", "", line) for line in lines)
 
 
+def changed_since(commit: str) -> list[str] | None:
+    """All changed files, committed or not. Returns None if git does not know the commit."""
+    try:
+        return [name for words in (["diff", "--name-only", "--no-renames", commit, "--"], ["ls-files", "--others", "--exclude-standard"])
+                for name in subprocess.check_output(["git", *words], cwd=ROOT, text=True, stderr=subprocess.DEVNULL).splitlines()]
+    except (FileNotFoundError, subprocess.CalledProcessError):
+        return None
+
+
 def changed(compiled: set[str]) -> set[str]:
-    names = long_record.changed_since_pass("lint")
+    names = changed_since((ROOT / ".ci" / "linted").read_text().strip())
     if names is None or any(name.endswith(".clang-tidy") for name in names):
         return compiled
     files = set(names)

@@ -13,7 +13,6 @@ from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 
 import long_parts
-import long_record
 from results import Result, Verdict, meson_suite, pytest_run, run_logged, tail
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
@@ -42,8 +41,6 @@ class Run:
         self.options = options
         self.results: list[Result] = []
         self.began = time.monotonic()
-        self.tree = long_record.tree()
-        self.part: str | None = None  # of --long; "": its tests run without regard to their parts
 
     def record(self, step: str, began: float, results: list[Result], note: str = "") -> None:
         self.results += results
@@ -54,8 +51,6 @@ class Run:
         for result in results:
             if result.verdict != "passed":
                 lines.append(f"{result.verdict.upper()} {result.name}: {result.detail.strip()}")
-            if self.part is not None and result.verdict in ("failed", "flaky"):
-                long_record.make_due(self.part or long_parts.part_of(result.name))
         print("\n".join(lines), flush=True)
 
     def build(self, kind: str, *targets: str, prefix: Sequence[str] = ()) -> bool:
@@ -189,40 +184,21 @@ class Run:
         elif self.build_without("asan", ONLY_SANITIZED_SUITES):
             self.suites("asan", ("sim",), omitted=("brief", "scripted"))
             self.live(part, f"{SANITIZED} and also_in_two", jobs=SANITIZED_JOBS, kind="asan")
-        verdicts = {result.verdict for result in self.results[first:]}
-        if not verdicts:
+        if len(self.results) == first:
             self.record(part, began, [Result(part, "failed", detail="no test was reported")])
-        elif verdicts == {"passed"}:
-            long_record.record_pass(part, self.tree, time.monotonic() - began)
 
     def long_tier(self) -> None:
         if self.options.only:
-            self.part = ""
             self.long_tests("long")
             return
         for part in self.options.part:
-            self.part = part
-            long_record.make_due(part)  # until it has passed
             self.long_part(part)
-
-
-def changed_parts(parts: Sequence[str]) -> list[str]:
-    reasons = {part: long_record.reason_to_run(part) for part in parts}
-    for part, reason in reasons.items():
-        print(f"{part}: {reason or 'left out, because its inputs are as when it passed'}", flush=True)
-    return [part for part in parts if reasons[part]]
 
 
 def rotation() -> int:
     """Picks the rotating tests. Only the node's sources count, so a change of the manual picks the same."""
     sources = sorted(path for top in ("app", "cluster", "proto") for path in (ROOT / top).rglob("*.[ch]"))
     return zlib.crc32(b"".join(path.read_bytes() for path in sources))
-
-
-def report_known_failures(parts: Sequence[str]) -> None:
-    for row in long_record.read(long_record.FAILURES):
-        if row["part"] in parts:
-            print(f"known to fail at times: {row['test']}: {row['cause']}")
 
 
 def targets_without(kind: str, suites: Sequence[str]) -> list[str]:
@@ -262,11 +238,10 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--shape", choices=("one", "two", "three", "queues", "kernel", "card", "offloads"))
     parser.add_argument("--match", default="")
     parser.add_argument("--part", choices=long_parts.PARTS, action="append")
-    parser.add_argument("--changed", action="store_true")
     options = parser.parse_args()
-    if (options.part or options.changed) and (options.only or options.match or options.shape):
-        parser.error("--part and --changed cannot be combined with --only, --match or --shape")
-    options.long |= bool(options.part or options.changed)
+    if options.part and (options.only or options.match or options.shape):
+        parser.error("--part cannot be combined with --only, --match or --shape")
+    options.long |= bool(options.part)
     options.part = options.part or long_parts.PARTS
     if options.only == "planted":
         options.match = "test_planted"
@@ -283,11 +258,6 @@ def arguments() -> argparse.Namespace:
 
 def main() -> int:
     options = arguments()
-    if options.changed:
-        options.part = changed_parts(options.part)
-    if not options.part and not options.all:
-        print(summary([]))
-        return 0
     shutil.rmtree(LOGS, ignore_errors=True)
     LOGS.mkdir(parents=True)
     run = Run(options)
@@ -300,8 +270,6 @@ def main() -> int:
             run.long_tier()
         if not options.all and not options.long:
             run.default_tier()
-    if options.long:
-        report_known_failures(options.part)
     return report(run.results)
 
 
