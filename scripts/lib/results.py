@@ -2,13 +2,14 @@
 import json
 import os
 import pathlib
+import re
 import subprocess
 import sys
 from collections.abc import Mapping, Sequence
 from typing import Literal, NamedTuple
 from xml.etree import ElementTree
 
-Verdict = Literal["passed", "failed", "skipped", "flaky"]
+Verdict = Literal["passed", "failed", "skipped", "flaky", "known"]
 
 NO_TESTS_SELECTED = 5  # pytest's exit status
 RETRIED = "failed attempt: "  # begins a line of a test's output, if the test has repeated something
@@ -20,6 +21,7 @@ class Result(NamedTuple):
     seconds: float = 0
     detail: str = ""  # why it failed, or was skipped
     stalled: bool = False  # it failed, and a pause of the whole machine may be the reason
+    sanitizer: bool = False  # it failed with a sanitizer's report, which nothing excuses
 
 
 def run_logged(argv: Sequence[str], log: pathlib.Path, folder: pathlib.Path,
@@ -80,8 +82,8 @@ def pytest_result(case: ElementTree.Element) -> Result:
         if trouble.tag in ("failure", "error"):
             output = tail(case.findtext("system-out", ""), 25)
             detail = "\n".join([*retried, tail(trouble.text or "", 25), output])
-            excused = stalled and "sanitizer report" not in (trouble.text or "")
-            return Result(name, "failed", seconds, detail, excused)
+            sanitizer = "sanitizer report" in (trouble.text or "")
+            return Result(name, "failed", seconds, detail, stalled and not sanitizer, sanitizer)
         if trouble.tag == "skipped":
             return Result(name, "skipped", seconds, trouble.get("message", ""))
     return Result(name, "flaky" if retried else "passed", seconds, "\n".join(retried))
@@ -99,3 +101,21 @@ def pytest_run(folder: pathlib.Path, arguments: Sequence[str], log: pathlib.Path
         return []
     cases = ElementTree.parse(report).iter("testcase") if report.exists() else ()
     return vouched([pytest_result(case) for case in cases], log.stem, status, log)
+
+
+def known_failures(table: pathlib.Path) -> dict[str, str]:
+    """The cause for each FILE::NAME. NAME is a test, or a twin scenario, which is a test's parameter."""
+    _, *rows = (line.split("\t") for line in table.read_text().splitlines())
+    return {test: cause for test, cause in rows}
+
+
+def excuse(result: Result, known: Mapping[str, str]) -> Result:
+    """Gives the failure of a listed test the verdict "known"."""
+    if result.verdict != "failed" or result.sanitizer:
+        return result
+    file, _, test = result.name.partition("::")
+    for row, cause in known.items():
+        path, _, name = row.partition("::")
+        if file == ("twin/test_twin.py" if path.startswith("twin/") else path) and name in re.findall(r"\w+", test):
+            return result._replace(verdict="known", detail=f"{cause}\n{result.detail}")
+    return result

@@ -13,12 +13,13 @@ from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 
 import long_parts
-from results import Result, Verdict, meson_suite, pytest_run, run_logged, tail
+from results import Result, Verdict, excuse, known_failures, meson_suite, pytest_run, run_logged, tail
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 LOGS = ROOT / "build" / "results"
 SUITES = ("unit", "pkt", "sim", "scenario", "fuzz-smoke")
 ALL_SUITES = (*SUITES, "stress")
+KNOWN_FAILURES = ROOT / "tests" / "long-failures.tsv"
 TIMES = LOGS / "times.txt"
 ONLY_SANITIZED_SUITES = ("unit", "pkt", "scenario", "fuzz-smoke")  # in the tier --all
 LIVE_JOBS = 4 * (os.cpu_count() or 1)  # live tests mostly wait
@@ -41,6 +42,7 @@ class Run:
         self.options = options
         self.results: list[Result] = []
         self.began = time.monotonic()
+        self.known: dict[str, str] = {}  # only the tier --long has known failures
 
     def record(self, step: str, began: float, results: list[Result], note: str = "") -> None:
         self.results += results
@@ -107,6 +109,7 @@ class Run:
                 if all(result.verdict == "passed" for result in again):
                     detail = f"failed while the machine stalled, then passed\n{first.detail}"
                     results[i] = first._replace(verdict="flaky", detail=detail)
+        results = [excuse(result, self.known) for result in results]
         if environment:
             results = [result._replace(name=f"{result.name} (asan)") for result in results]
         if results or not may_be_empty:
@@ -188,6 +191,7 @@ class Run:
             self.record(part, began, [Result(part, "failed", detail="no test was reported")])
 
     def long_tier(self) -> None:
+        self.known = known_failures(KNOWN_FAILURES)
         if self.options.only:
             self.long_tests("long")
             return
@@ -215,7 +219,7 @@ def targets_without(kind: str, suites: Sequence[str]) -> list[str]:
 
 def summary(results: Sequence[Result]) -> str:
     counts: dict[str, int] = collections.Counter(result.verdict for result in results)
-    rest = "".join(f", {counts[kind]} {kind}" for kind in ("skipped", "flaky") if counts[kind])
+    rest = "".join(f", {counts[kind]} {kind}" for kind in ("skipped", "flaky", "known") if counts[kind])
     return f"{counts['passed']} passed, {counts['failed']} failed{rest}"
 
 
@@ -223,9 +227,10 @@ def report(results: Sequence[Result]) -> int:
     print("slowest tests:")
     for result in sorted(results, key=lambda result: -result.seconds)[:SLOWEST_SHOWN]:
         print(f"{result.seconds:7.1f} s  {result.name}")
-    failed = [result.name for result in results if result.verdict == "failed"]
-    for name in failed:
-        print(f"failed: {name}")
+    failed = any(result.verdict == "failed" for result in results)
+    for result in results:
+        if result.verdict in ("failed", "known"):
+            print(f"{result.verdict}: {result.name}")
     print(summary(results))
     return 1 if failed or not any(result.verdict in ("passed", "flaky") for result in results) else 0
 

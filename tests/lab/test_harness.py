@@ -69,6 +69,33 @@ def test_a_run_needs_a_passed_test_and_no_failed_one():
     assert [status(), status("skipped"), status("passed", "failed")] == [1, 1, 1]
 
 
+@pytest.mark.parametrize("options, name, sanitizer, status", [
+    ("--part live", "a/test_a.py::test_listed[one]", False, 0),
+    ("--part twin", "twin/test_twin.py::test_scenario[three-a_story-valkey-9.1]", False, 0),
+    ("--part live", "a/test_a.py::test_listed_too[one]", False, 1),
+    ("--part live", "a/test_b.py::test_listed[one]", False, 1),
+    ("--part live", "a/test_a.py::test_listed[one]", True, 1),
+    ("--only live", "a/test_a.py::test_listed[one]", False, 1),
+], ids=["listed", "scenario", "longer_name", "other_file", "sanitizer", "ci"])
+def test_only_the_long_tier_passes_with_a_known_failure(tmp_path, monkeypatch, options, name, sanitizer, status):
+    table = tmp_path / "failures.tsv"
+    table.write_text("test\tcause\na/test_a.py::test_listed\tA slow disk.\ntwin/story_a.py::a_story\tOverload.\n")
+    found = [results.Result("other", "passed"), results.Result(name, "failed", sanitizer=sanitizer)]
+    monkeypatch.setattr(tiers, "KNOWN_FAILURES", table)
+    monkeypatch.setattr(tiers, "LOGS", tmp_path / "logs")
+    monkeypatch.setattr(tiers, "TIMES", tmp_path / "times.txt")
+    monkeypatch.setattr(tiers, "pytest_run", lambda *_, **__: list(found))
+    monkeypatch.setattr(tiers.Run, "build_release", lambda _: True)
+    monkeypatch.setattr("sys.argv", ["scripts/test", *options.split()])
+    assert tiers.main() == status
+
+
+def test_each_known_failure_names_a_test():
+    for row in results.known_failures(tiers.KNOWN_FAILURES):
+        path, name = row.split("::")
+        assert f"def {name}(" in pathlib.Path(ROOT, "tests", path).read_text(), row
+
+
 def test_wait_until_fails_when_its_time_is_over():
     with pytest.raises(AssertionError, match=r"never \(division by zero\)"):
         wait_until(lambda: 1 / 0, "never", 0.1, tolerate=(ZeroDivisionError,))
