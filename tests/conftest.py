@@ -14,8 +14,7 @@ from lab import SHAPES, Missing, drawn_from, drivers
 from lab.network import isolate
 
 STALL_S = 5
-ROTATIONS = 4
-CARD_ROTATIONS = 8  # for each of its two shapes
+REPEATS, CARD_REPEATS = 4, 8  # --all runs 1 in so many repeats; on the card, of each of its two shapes
 CARD_SHAPES = [name for name, shape in SHAPES.items() if shape.on_card]
 ON_TAPS = re.compile(r"diff/|interop/(?!network/test_drivers|operations/test_startup_errors)")  # of the core tests
 
@@ -24,8 +23,6 @@ def pytest_addoption(parser):
     parser.addoption("--shape", choices=SHAPES, default=os.environ.get("POLLIS_SHAPE"),
                      help="run every test in this shape, and in no other")
     parser.addoption("--part", choices=long_parts.PARTS, help="run only tests of this long part")
-    parser.addoption("--rotation", type=int,
-                     help=f"run only the 1 in {ROTATIONS} of the rotating tests that this number picks")
 
 
 def pytest_report_header():
@@ -42,22 +39,25 @@ def pytest_generate_tests(metafunc):
     if not (forced or metafunc.definition.nodeid.startswith("interop/lcores/")
             or any(map(metafunc.definition.get_closest_marker, ("long", "alone")))):
         for name in marks.keys() & {"three", "queues"}:
-            marks[name].append(pytest.mark.rotates)
-        if metafunc.definition.get_closest_marker("rotates_kernel"):
-            marks.setdefault("kernel", [pytest.mark.kernel, pytest.mark.rotates])
+            marks[name].append(pytest.mark.repeat)
+        if metafunc.definition.get_closest_marker("repeats_on_kernel"):
+            marks.setdefault("kernel", [pytest.mark.kernel, pytest.mark.repeat])
     if not forced and metafunc.definition.get_closest_marker("core") and ON_TAPS.match(metafunc.definition.nodeid):
         for name in CARD_SHAPES:
-            marks.setdefault(name, [getattr(pytest.mark, name), pytest.mark.rotates])
+            marks.setdefault(name, [getattr(pytest.mark, name), pytest.mark.repeat])
     shapes = [pytest.param(name, marks=own) for name, own in marks.items()]
     metafunc.parametrize("node_shape", shapes, indirect=True)
 
 
-def is_selected(item, part, rotation):
-    test_id = item.nodeid.partition("@")[0]  # without xdist's group
-    if rotation is not None and item.get_closest_marker("rotates"):
-        count = CARD_ROTATIONS if any(map(item.get_closest_marker, CARD_SHAPES)) else ROTATIONS
-        return zlib.crc32(test_id.encode()) % count == rotation % count
-    return part is None or long_parts.part_of(test_id) == part
+def id_of(item):
+    return item.nodeid.partition("@")[0]  # without xdist's group
+
+
+def pytest_itemcollected(item):
+    """Leaves most repeats to --long. The test's name alone decides, so --all always runs the same ones."""
+    count = CARD_REPEATS if any(map(item.get_closest_marker, CARD_SHAPES)) else REPEATS
+    if item.get_closest_marker("repeat") and zlib.crc32(id_of(item).encode()) % count != 1:
+        item.add_marker("long_shape")
 
 
 def pytest_collection_modifyitems(config, items):
@@ -66,10 +66,9 @@ def pytest_collection_modifyitems(config, items):
         marker = item.get_closest_marker("timeout")
         return marker.args[0] if marker else float(item.config.getini("timeout"))
 
-    part, rotation = config.getoption("part"), config.getoption("rotation")
-    config.hook.pytest_deselected(
-        items=[item for item in items if not is_selected(item, part, rotation)])
-    items[:] = [item for item in items if is_selected(item, part, rotation)]
+    if part := config.getoption("part"):
+        config.hook.pytest_deselected(items=[item for item in items if long_parts.part_of(id_of(item)) != part])
+        items[:] = [item for item in items if long_parts.part_of(id_of(item)) == part]
     items.sort(key=lambda item: (limit(item), bool(item.get_closest_marker("starts_first"))),
                reverse=True)
 

@@ -8,7 +8,6 @@ import shutil
 import subprocess
 import sys
 import time
-import zlib
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 
@@ -145,7 +144,7 @@ class Run:
         self.live("live-alone", "not long and alone", jobs=1)
         with ThreadPoolExecutor(max_workers=1) as background:
             sanitized = background.submit(self.build_without, "asan", ("stress",), IN_BACKGROUND)
-            self.live("live", f"not long and not alone and not {ONLY_SANITIZED}", "--rotation", str(rotation()))
+            self.live("live", f"not long and not alone and not {ONLY_SANITIZED} and not long_shape")
         if sanitized.result():
             self.live("live-asan", ONLY_SANITIZED, jobs=SANITIZED_JOBS, kind="asan")
             self.suites("asan", ("sim", *ONLY_SANITIZED_SUITES), omitted=("full",))
@@ -177,7 +176,7 @@ class Run:
         if part == "lint":
             self.lint()
         elif part == "shapes":
-            self.live(part, "rotates and not long")
+            self.live(part, "long_shape and not long")
         elif part == "unsanitized":
             if self.build("release"):
                 self.suites("release", SUITES, omitted=("brief", "full"))
@@ -197,12 +196,6 @@ class Run:
             return
         for part in self.options.part:
             self.long_part(part)
-
-
-def rotation() -> int:
-    """Picks the rotating tests. Only the node's sources count, so a change of the manual picks the same."""
-    sources = sorted(path for top in ("app", "cluster", "proto") for path in (ROOT / top).rglob("*.[ch]"))
-    return zlib.crc32(b"".join(path.read_bytes() for path in sources))
 
 
 def targets_without(kind: str, suites: Sequence[str]) -> list[str]:

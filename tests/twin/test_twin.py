@@ -24,7 +24,7 @@ def parameters(cases):
         for tell, version in cases])
 
 
-@pytest.mark.rotates_kernel
+@pytest.mark.repeats_on_kernel
 @parameters(runner.cases(QUICK))
 def test_quick_scenario(tell, version):
     runner.verify(tell, shape().name, version)

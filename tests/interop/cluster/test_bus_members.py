@@ -9,7 +9,7 @@ import pytest
 from lab import NET, PORT, Routers, release, require, run, wait_until
 from lab.guarded import BUS_PORT, PASSWORD, Guarded
 
-pytestmark = pytest.mark.rotates_kernel
+pytestmark = pytest.mark.repeats_on_kernel
 CRASH = signal.SIGKILL
 
 

@@ -13,7 +13,7 @@ from lab.measure import restarts
 from lab.measure.outage import PEER, WAIT_S, Layout, Scene
 from lab.quick_election import role
 
-pytestmark = [pytest.mark.rotates_kernel, pytest.mark.timeout(240)]
+pytestmark = [pytest.mark.repeats_on_kernel, pytest.mark.timeout(240)]
 BOTH = pytest.mark.parametrize("ours", [pytest.param(False, marks=pytest.mark.long, id="valkey"), pytest.param(True, id="pollis")])
 NO_TIMEOUT = {"timeout_ms": 120000, "patience": 1}  # an outage that waits for it counts as endless
 DIFFER = "not those of this node's last shutdown"

@@ -10,7 +10,7 @@ from lab import PORT, SLOTS, Cluster, Connection, Down, Refusal, aof, run, stays
 from lab.measure import restarts
 from lab.measure.outage import OURS, PEER, WAIT_S, Layout, Scene
 
-pytestmark = [pytest.mark.rotates_kernel, pytest.mark.timeout(240)]
+pytestmark = [pytest.mark.repeats_on_kernel, pytest.mark.timeout(240)]
 REQUESTS = 10
 BUS_PORT = PORT + 10000
 TIMEOUT_S = 6

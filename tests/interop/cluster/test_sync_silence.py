@@ -38,7 +38,7 @@ def settle(site):
     return roles
 
 
-@pytest.mark.rotates_kernel
+@pytest.mark.repeats_on_kernel
 @pytest.mark.parametrize("layout", [ONE, pytest.param(PAIRS, marks=long)], ids=["one", "pairs"])
 def test_a_silent_primary_is_replaced_without_a_majority_of_primaries(layout):
     with watched(layout, TIMEOUT_MS, *NEVER) as site, site.shard.load():
