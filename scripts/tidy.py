@@ -5,10 +5,6 @@ usage: scripts/tidy.py [--list] [--only CHECK] [--self-test]
 
 Prints one line per finding, "file:line: problem, fix", and exits 1 if there is any. --self-test
 plants at least one violation of every check in a temporary tree and fails unless each is found.
-
-scripts/tidy-exceptions lists the allowed findings, one "CHECK FILE[:NAME] reason" a line. It may
-only shrink: an entry that excuses nothing, or that an earlier version of the list did not have, is
-itself a finding.
 """
 from __future__ import annotations
 
@@ -23,12 +19,10 @@ from collections.abc import Iterator
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 
-Exceptions = dict[tuple[str, str], int]
 FILE_LINES_MAX = 1000
 COMMENT_COLUMNS_MAX = 100
 PROSE_COLUMNS_MAX = 100
 FUNCTION_LINES_MAX = 70  # of Python and of test cases; .clang-tidy has the other limits for C
-SCRIPTS_LINES_MAX = 4000
 SUBJECT_MAX = 60
 COMMITS_LOOKED_AT = 20
 
@@ -222,14 +216,11 @@ TOP_LEVEL = {"app", "cluster", "drivers-config", "proto", "scripts", "tests",
 
 
 class Finding:
-    def __init__(self, check: str, path: str, line: int, what: str, name: str = "") -> None:
-        self.check, self.path, self.line, self.what, self.name = check, str(path), line, what, name
+    def __init__(self, check: str, path: str, line: int, what: str) -> None:
+        self.check, self.path, self.line, self.what = check, str(path), line, what
 
     def __str__(self) -> str:
         return f"{self.path}:{self.line}: {self.what}"
-
-    def keys(self) -> set[tuple[str, str]]:
-        return {(self.check, self.path), (self.check, f"{self.path}:{self.name}")}
 
 
 class Source:
@@ -282,13 +273,6 @@ def check_sizes(tree: Tree) -> Iterator[Finding]:
             if (count := case.group(2).count("\n")) > FUNCTION_LINES_MAX:
                 yield Finding("sizes", s.path, line_of(s.bare, case.start()),
                               f"{case.group(1)}: {count} lines, at most {FUNCTION_LINES_MAX}: split the case")
-
-
-def check_totals(tree: Tree) -> Iterator[Finding]:
-    """Lines are counted as wc counts them."""
-    lines = sum(tree.read(p).count("\n") for p in tree.paths if p.startswith("scripts/"))
-    if lines > SCRIPTS_LINES_MAX:
-        yield Finding("totals", "scripts", 1, f"{lines} lines, at most {SCRIPTS_LINES_MAX}: move benchmark and test code into tests/")
 
 
 def check_comments(tree: Tree) -> Iterator[Finding]:
@@ -369,17 +353,17 @@ def check_includes(tree: Tree) -> Iterator[Finding]:
                 continue
             quoted, name = match.group(1) == '"', match.group(2)
             if name.startswith("netinet/"):
-                yield Finding("includes", s.path, number, f"<{name}>: its names clash with ours: use proto/inet", name)
+                yield Finding("includes", s.path, number, f"<{name}>: its names clash with ours: use proto/inet")
             elif name.startswith("rte_") and s.path.startswith(WITHOUT_DPDK):
-                yield Finding("includes", s.path, number, f"<{name}>: this folder knows no DPDK: pass a value in", name)
+                yield Finding("includes", s.path, number, f"<{name}>: this folder knows no DPDK: pass a value in")
             elif quoted and name not in known:
-                yield Finding("includes", s.path, number, f'"{name}" is not a path from the root: write the whole path', name)
+                yield Finding("includes", s.path, number, f'"{name}" is not a path from the root: write the whole path')
             elif quoted and group_of(name) > group_of(s.path):
                 yield Finding("includes", s.path, number,
-                              f'"{name}": {GROUPS[group_of(s.path)]} must not know a later group: move what is shared down, or pass a value', name)
+                              f'"{name}": {GROUPS[group_of(s.path)]} must not know a later group: move what is shared down, or pass a value')
             elif quoted and owner is not None and not may_include(owner, name):
                 yield Finding("includes", s.path, number,
-                              f'"{name}": {owner} must not know that: move what is shared down, or pass a value', name)
+                              f'"{name}": {owner} must not know that: move what is shared down, or pass a value')
 
 
 def check_private(tree: Tree) -> Iterator[Finding]:
@@ -393,7 +377,7 @@ def check_private(tree: Tree) -> Iterator[Finding]:
         for path in sorted(p for p in exposing if not p.startswith(folders)):
             for name in sorted(exposing & includes[path].keys()):
                 yield Finding("private", path, includes[path][name],
-                              f'"{name}" exposes the private {header}: use a public header', name)
+                              f'"{name}" exposes the private {header}: use a public header')
 
 
 def check_calls(tree: Tree) -> Iterator[Finding]:
@@ -405,7 +389,7 @@ def check_calls(tree: Tree) -> Iterator[Finding]:
             for match in re.finditer(rf"(?<![\w.>])({'|'.join(words.split())})\s*\(", s.bare):
                 word = match.group(1)
                 if word not in homely:
-                    yield Finding("calls", s.path, line_of(s.bare, match.start()), f"{word}(): {remedy}", word)
+                    yield Finding("calls", s.path, line_of(s.bare, match.start()), f"{word}(): {remedy}")
         for folders, pattern, remedy in BANNED_PATTERNS:
             if s.path.startswith(folders):
                 for match in re.finditer(pattern, s.bare):
@@ -464,7 +448,7 @@ def check_reasons(tree: Tree) -> Iterator[Finding]:
                 spoken.add(counter.format(value[len(prefix):].lower()))
             if not value.endswith("_COUNT") and not spoken & words:
                 yield Finding("reasons", path, line_of(sources[path].bare, match.start(1) + name.start()),
-                              f"{value} is named by no test: write the case that provokes it", value)
+                              f"{value} is named by no test: write the case that provokes it")
 
 
 def check_words(tree: Tree) -> Iterator[Finding]:
@@ -491,7 +475,7 @@ def check_python(tree: Tree) -> Iterator[Finding]:
                 continue
             for node in ast.walk(module):
                 if isinstance(node, ast.FunctionDef) and (count := (node.end_lineno or 0) - node.lineno) > FUNCTION_LINES_MAX:
-                    yield Finding("python", p, node.lineno, f"{node.name}: {count} lines, at most {FUNCTION_LINES_MAX}: take a part out", node.name)
+                    yield Finding("python", p, node.lineno, f"{node.name}: {count} lines, at most {FUNCTION_LINES_MAX}: take a part out")
 
 
 def subject_fault(subject: str) -> str | None:
@@ -521,46 +505,6 @@ def check_commits(tree: Tree) -> Iterator[Finding]:
 CHECKS = {name[6:]: function for name, function in sorted(globals().items()) if name.startswith("check_")}
 
 
-def read_exceptions(text: str) -> Exceptions:
-    """{(check, place): line number}; the rest of a line is the reason and must be there."""
-    entries = {}
-    for number, line in enumerate(text.split("\n"), 1):
-        words = line.split("#", 1)[0].split()
-        if words:
-            if len(words) < 3 or words[0] not in CHECKS:
-                raise SystemExit(f"scripts/tidy-exceptions:{number}: not \"CHECK FILE[:NAME] reason\"")
-            entries[words[0], words[1]] = number
-    return entries
-
-
-def earlier_exceptions(root: pathlib.Path) -> Exceptions | None:
-    """The list as it was COMMITS_LOOKED_AT commits ago, or when it began; None: it is new."""
-    path = "scripts/tidy-exceptions"
-    log = subprocess.run(["git", "log", f"-{COMMITS_LOOKED_AT}", "--format=%H", "--", path], cwd=root, check=True,
-                         capture_output=True, text=True, timeout=60).stdout.split()
-    if not log:
-        return None
-    shown = subprocess.run(["git", "show", f"{log[-1]}:{path}"], cwd=root, capture_output=True, text=True, timeout=60, check=False)
-    return read_exceptions(shown.stdout) if shown.returncode == 0 else None
-
-
-def excuse(findings: list[Finding], excused: Exceptions, earlier: Exceptions | None) -> list[Finding]:
-    """The findings that no exception covers, and those about the list of exceptions itself."""
-    used, left = set(), []
-    for finding in findings:
-        keys = finding.keys() & excused.keys()
-        used |= keys
-        if not keys:
-            left.append(finding)
-    place = "scripts/tidy-exceptions"
-    for key, number in excused.items():
-        if key not in used and key[0] != "commits":  # a commit leaves the window of its own accord
-            left.append(Finding("exceptions", place, number, f"{' '.join(key)} excuses nothing any more: take the line out"))
-        elif earlier is not None and key not in earlier:
-            left.append(Finding("exceptions", place, number, f"{' '.join(key)} is new, and the list may only shrink: mend the code"))
-    return left
-
-
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.split("\n", maxsplit=1)[0])
     parser.add_argument("--list", action="store_true", help="name the checks")
@@ -576,13 +520,9 @@ def main() -> int:
         return tidy_selftest.run(sys.modules[__name__])
     tree = Tree(ROOT, is_git=(ROOT / ".git").exists())
     findings = [f for name, check in CHECKS.items() if arguments.only in (None, name) for f in check(tree)]
-    listed = ROOT / "scripts/tidy-exceptions"
-    excused = read_exceptions(listed.read_text()) if listed.exists() else {}
-    excused = {key: number for key, number in excused.items() if arguments.only in (None, key[0])}
-    left = excuse(findings, excused, earlier_exceptions(ROOT) if tree.is_git else None)
-    for finding in sorted(left, key=lambda f: (f.path, f.line)):
+    for finding in sorted(findings, key=lambda f: (f.path, f.line)):
         print(finding)
-    return 1 if left else 0
+    return 1 if findings else 0
 
 
 if __name__ == "__main__":

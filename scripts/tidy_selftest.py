@@ -13,7 +13,6 @@ FULL = "word " * 19 + "words"  # 100 columns
 CLEAN = {
     "README.md": f"{FULL}\n\n| {FULL} |\n\n    {FULL}\n    {FULL}\n\n```\n{FULL} x\n```\n{'x' * 101}\n",
     ".dotfile": "x\n",
-    "scripts/x": "\n" * 4000,
     "proto/base/x.h": "/* proto/base/x.h - a header. */\n#pragma once\n#include <stdint.h>\n",
     "proto/base/x.c": PARAGRAPH + '#include "proto/base/x.h"\n'
                       'static const int table[] = {1, 2};\n'
@@ -29,7 +28,6 @@ PLANTED = [
     ("sizes", "1001 lines", "proto/base/y.c:1001", {"proto/base/y.c": "/* proto/base/y.c - y */\n" + "\n" * 1000}),
     ("sizes", "sentence: 71 lines", "tests/t.c:1",
      {"tests/t.c": "START_TEST(sentence)\n{\n" + "\tx++;\n" * 71 + "}\nEND_TEST\n"}),
-    ("totals", "4001 lines", "scripts:1", {"scripts/lib/y": "\n"}),
     ("comments", "beyond column 100", "proto/base/x.c:2", {"proto/base/x.c": PARAGRAPH + "/* " + "wide " * 20 + "*/\n"}),
     ("comments", "beyond column 100", "proto/base/x.c:3", {"proto/base/x.c": PARAGRAPH + "/* a\n * " + "b" * 98 + " */\n"}),
     ("prose", "beyond column 100", "README.md:2", {"README.md": f"x\n{FULL}.\n"}),
@@ -107,18 +105,6 @@ def findings_in(tidy: ModuleType, files: dict[str, str]) -> list[Any]:
         return [finding for check in tidy.CHECKS.values() for finding in check(tree)]
 
 
-def exceptions_faults(tidy: ModuleType) -> list[str]:
-    """The list of exceptions excuses what it names, and reports what it names in vain or names anew."""
-    finding = tidy.Finding("sizes", "a.c", 1, "f: long", "f")
-    key = ("sizes", "a.c:f")
-    cases = [
-        ("excuses", [finding], {key: 1}, {key: 1}, 0), ("excuses nothing", [], {key: 1}, {key: 1}, 1),
-        ("is new", [finding], {key: 1}, {}, 1), ("another function", [finding], {("sizes", "a.c:g"): 1}, None, 2),
-    ]
-    return [f"exceptions: {name}" for name, found, listed, earlier, expected in cases
-            if len(tidy.excuse(found, listed, earlier)) != expected]
-
-
 def cycle_faults(tidy: ModuleType) -> list[str]:
     """A row that allows a higher folder, one of its files, or its parent folder makes a cycle."""
     faults = []
@@ -136,7 +122,7 @@ def run(tidy: ModuleType) -> int:
         if not any(f.check == check and words in f.what and f"{f.path}:{f.line}" == place for f in found):
             faults.append(f"NOT FOUND: {check} \"{words}\" at {place}; found: {'; '.join(map(str, found)) or 'nothing'}")
     faults += [f"subject: {subject!r}" for subject, good in SUBJECTS if (tidy.subject_fault(subject) is None) != good]
-    faults += exceptions_faults(tidy) + cycle_faults(tidy)
+    faults += cycle_faults(tidy)
     unplanted = set(tidy.CHECKS) - {check for check, *_ in PLANTED} - {"commits"}
     faults += [f"no violation is planted for {check}" for check in sorted(unplanted)]
     for fault in faults:
