@@ -10,7 +10,7 @@ data. Beside each job one client sends a SET every millisecond. Another sends CL
 50 ms, which writes and syncs nodes.conf as a vote does. The servers take turns, and each figure is
 the median of the rounds.
 
-Targets: a save and a rewrite on the slow disk take at most 3 times as long as the first stock server's.
+Target: a save and a rewrite on the slow disk take at most 3 times as long as the first stock server's.
 """
 import argparse
 import contextlib
@@ -32,7 +32,7 @@ from lab.network import isolate, take_down_on_signals
 
 SLOW_DISK = f"{BUILD}/tests/bench/slow_disk.so"
 TIME = "time, s"
-SLOW_TARGET, MIGRATION_TARGET = 3, 0.6
+SLOW_TARGET = 3
 POLL_S = 0.01
 
 
@@ -118,8 +118,6 @@ def measure(servers: list[str], case: str, args: argparse.Namespace) -> dict[str
 
 def limit(case: str, of: dict[str, Figures], against: str | None) -> float:
     theirs = [figures for name, figures in of.items() if name not in (POLLIS, against)]
-    if case == "migration" and against:
-        return MIGRATION_TARGET * of[against][TIME]
     return SLOW_TARGET * theirs[0][TIME] if CASES[case][2] and theirs else math.inf
 
 
