@@ -1,6 +1,6 @@
 """Compares pollis --interface with Valkey 9.1 on the same veth pair.
 
-usage: scripts/bench-interface [--seconds S] [--rounds N] [--stock VERSION] [--loopback]
+usage: scripts/bench interface [--seconds S] [--rounds N] [--stock VERSION] [--loopback]
                                [--against BINARY] [--untuned]
 
 Both servers run on core 1 in one network namespace, and use the same address. The client,

@@ -10,7 +10,7 @@
  * generator, as with RSS.
  *
  * Each line of standard input is a request, with '|' between its arguments. It is answered by one
- * line of JSON. Between requests no lcore polls, so that scripts/bench-lcores can let several nodes
+ * line of JSON. Between requests no lcore polls, so that scripts/bench lcores can let several nodes
  * take turns.
  *
  *     run|OPTIONS|run|OPTIONS   runs a generator on each of the first lcores, with these options of

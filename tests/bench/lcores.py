@@ -115,7 +115,7 @@ class Node:
         assert self.process.stdout is not None
         line = self.process.stdout.readline()
         if not line.endswith("}\n"):
-            raise SystemExit(f"bench-lcores: a node ended with status {self.process.wait()}")
+            raise SystemExit(f"bench lcores: a node ended with status {self.process.wait()}")
         return dict(json.loads(line))
 
     def ask(self, *arguments: str) -> Answer:
@@ -148,9 +148,9 @@ def run(nodes: Sequence[Node], row: Row, options: Options) -> Figures:
     answers = [node.answer() for node in nodes]
     for answer in answers:
         if (answer["stream_bytes"] > 0) != row.stream:
-            raise SystemExit(f"bench-lcores: {row.title}: {answer['stream_bytes']} bytes of stream")
+            raise SystemExit(f"bench lcores: {row.title}: {answer['stream_bytes']} bytes of stream")
         if (answer["evicted_keys"] > 0) != (row.dataset.maxmemory != "0"):
-            raise SystemExit(f"bench-lcores: {row.title}: {answer['evicted_keys']} keys evicted")
+            raise SystemExit(f"bench lcores: {row.title}: {answer['evicted_keys']} keys evicted")
     generators = [generator for answer in answers for generator in answer["generators"]]
     return Figures(sum(a["cycles"] for a in answers) / sum(g["replies"] for g in generators),
                    sum(g["replies"] / g["seconds"] for g in generators) / len(nodes),

@@ -1,5 +1,5 @@
 /* tests/bench/lossless.c - a replica and a load generator that share one core and one port, so that
- * their primary can have the other core. scripts/bench-lossless and bench-production run it.
+ * their primary can have the other core. scripts/bench lossless and production run it.
  *
  *     bench_lossless EAL-ARGS -- DIRECTIVES run OPTIONS [run OPTIONS ...]
  *

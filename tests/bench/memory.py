@@ -64,10 +64,10 @@ def fill(address: Address, begin: int, end: int) -> None:
             while len(got) < want:
                 more = s.recv(65536)
                 if not more:
-                    sys.exit("bench-memory: the connection was closed")
+                    sys.exit("bench memory: the connection was closed")
                 got += more
             if got != b"+OK\r\n" * (last - first):
-                sys.exit(f"bench-memory: {got[:80]!r}")
+                sys.exit(f"bench memory: {got[:80]!r}")
 
 
 def used(address: Address) -> int:
@@ -223,7 +223,7 @@ def time_of_sessions(address: Address, lasting: int) -> float:
                     pipe.set(f"session:{n}", VALUE, pxat=end_ms)
                 pipe.execute()
         if client.dbsize() != lasting + SESSIONS:
-            sys.exit("bench-memory: filling took longer than the sessions last")
+            sys.exit("bench memory: filling took longer than the sessions last")
         time.sleep(max(0, end_ms / 1000 - time.time()))
         while client.dbsize() > lasting:
             time.sleep(0.01)

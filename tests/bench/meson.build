@@ -11,7 +11,7 @@ bench_apply = executable('bench_apply', 'apply.c', include_directories: root,
   dependencies: [dpdk, cmd_dep, dependency('threads')], c_args: dpdk_args)
 test('bench/apply', bench_apply, args: ['1000', '1'], suite: 'unit', protocol: 'exitcode', timeout: 60)
 
-# Linked as the node is, which takes long: scripts/bench-lcores builds it.
+# Linked as the node is, which takes long: scripts/bench lcores builds it.
 executable('bench_lcores', 'lcores.c', bench_lcore_sources, include_directories: root,
   dependencies: [loop_dep, bench_dep, jemalloc], c_args: dpdk_args + whole, link_args: whole_link, build_by_default: false)
 executable('bench_lossless', 'lossless.c', include_directories: root,

@@ -377,7 +377,7 @@ def main() -> int:
             library_programs()
         isolate()
     except Missing as missing:
-        print(f"bench-quick-failover: {missing}", file=sys.stderr)
+        print(f"bench quick-failover: {missing}", file=sys.stderr)
         return Missing.EXIT_STATUS
     os.environ[drivers.SWITCH] = "1"
     measure(runners, options.rounds, options.seconds)

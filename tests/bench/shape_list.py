@@ -1,4 +1,4 @@
-"""The shapes of scripts/bench-shapes.
+"""The shapes of scripts/bench shapes.
 
 A request is a line of commands, separated by " ; ". In it, {i} counts the requests, {k} is a random
 one of the shape's keys, {r} a random number below 100, and {v} the shape's value. A word that

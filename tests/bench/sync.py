@@ -1,7 +1,7 @@
 """Compares the cost of replication in Pollis and redis-server: the rate of a full
 sync, and client latency during a snapshot.
 
-usage: scripts/bench-sync [--keys N] [--seconds S] [--rounds N] [--realtime]
+usage: scripts/bench sync [--keys N] [--seconds S] [--rounds N] [--realtime]
                           [--only rate|snapshot|slow|reshard|keep-up] [--stock VERSION]
 
   rate      keys per second of a full sync of --keys keys with 64 B values (1 M): two Pollis nodes

@@ -89,7 +89,7 @@ def test_sync_replication_is_measured_beside_valkey():
     """Exit status 2 is a missed target, which is no failure here."""
     stock.find("valkey-9.1")
     with Hugepages(SCRIPT_MB):
-        done = subprocess.run([f"{ROOT}/scripts/bench-lossless", "--rounds", "1",
+        done = subprocess.run([f"{ROOT}/scripts/bench", "lossless", "--rounds", "1",
                                "--seconds", "0.1", "--keys", "10000"],
                               env={**os.environ, "POLLIS_BUILD": BUILD}, capture_output=True,
                               text=True, check=False)
@@ -114,7 +114,7 @@ def test_the_cost_of_a_replica_is_measured():
 def test_slot_migration_is_measured_beside_valkey():
     """Exit status 2 is a missed target, which is no failure here."""
     stock.find("valkey-9.1")
-    done = subprocess.run([f"{ROOT}/scripts/bench-migration", "--rounds", "1",
+    done = subprocess.run([f"{ROOT}/scripts/bench", "migration", "--rounds", "1",
                            "--megabytes", "20"], env={**os.environ, "POLLIS_BUILD": BUILD},
                           capture_output=True, text=True, check=False)
     assert done.returncode in (0, 2), done.stdout + done.stderr
@@ -137,7 +137,7 @@ def test_two_lcores_are_measured_beside_one():
     """A missed goal is no failure here. Only this test builds the program."""
     subprocess.run(["ninja", "-C", BUILD, "tests/bench/bench_lcores"], check=True)
     with Hugepages(SCRIPT_MB):
-        done = subprocess.run([f"{ROOT}/scripts/bench-lcores", "--build", BUILD,
+        done = subprocess.run([f"{ROOT}/scripts/bench", "lcores", "--build", BUILD,
                                "--rounds", "1", "--only", "get"],
                               capture_output=True, text=True, check=False)
     rows = [line.split() for line in done.stdout.splitlines() if line.startswith("uniform GET")]
@@ -149,7 +149,7 @@ def test_all_shapes_are_measured_beside_both_peers():
     """Exit status 2 is a missed target, which is no failure here."""
     for version in stock.CURRENT:
         stock.find(version)
-    done = subprocess.run([f"{ROOT}/scripts/bench-shapes", "--rounds", "1"],
+    done = subprocess.run([f"{ROOT}/scripts/bench", "shapes", "--rounds", "1"],
                           env={**os.environ, "POLLIS_BUILD": BUILD}, capture_output=True,
                           text=True, check=False)
     assert done.returncode in (0, 2), done.stdout + done.stderr
@@ -159,8 +159,8 @@ def test_all_shapes_are_measured_beside_both_peers():
 
 @pytest.mark.long
 @pytest.mark.parametrize("command, verdicts", [
-    ("bench-production --keys 100000 --seconds 0.1 --rounds 1", 3),
-    ("bench-production --keys 100000 --seconds 0.1 --rounds 1 --deployed --loopback", 0)])
+    ("bench production --keys 100000 --seconds 0.1 --rounds 1", 3),
+    ("bench production --keys 100000 --seconds 0.1 --rounds 1 --deployed --loopback", 0)])
 def test_a_deployed_node_is_measured_beside_valkey(command, verdicts):
     """Exit status 2 is a missed target, which is no failure here."""
     stock.find("valkey-9.1")

@@ -1,4 +1,4 @@
-"""scripts/bench-quick-failover runs, and fills its tables. No speed is judged."""
+"""scripts/bench quick-failover runs, and fills its tables. No speed is judged."""
 import os
 import subprocess
 
@@ -11,7 +11,7 @@ from lab import BUILD, ROOT, Missing
 @pytest.mark.long
 @pytest.mark.alone
 def test_each_row_is_measured():
-    done = subprocess.run([f"{ROOT}/scripts/bench-quick-failover", "--rounds", "1", "--against", BUILD], check=False,
+    done = subprocess.run([f"{ROOT}/scripts/bench", "quick-failover", "--rounds", "1", "--against", BUILD], check=False,
                           env={**os.environ, "POLLIS_BUILD": BUILD}, capture_output=True, text=True)
     if done.returncode == Missing.EXIT_STATUS:
         raise Missing(done.stderr)

@@ -1,4 +1,4 @@
-"""How long redis-cli --cluster reshard takes for many slots that hold few keys or none: for scripts/bench-sync.
+"""How long redis-cli --cluster reshard takes for many slots that hold few keys or none: for scripts/bench sync.
 
     measure("stock", 3, on_disk=False, prefix=[], version="redis-7.0")  # three stock servers; "one", "three": Pollis in that shape
 """
