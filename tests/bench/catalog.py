@@ -16,6 +16,7 @@ BENCHMARKS = {
     "bulk": Benchmark("bulk", "saves and rewrites on a slow disk, and a migration of mixed data", "release", "--all"),
     "distance": Benchmark("distance", "a replica that is far away or slow", "node", "--long"),
     "failures": Benchmark("failures", "the outage after each kind of failure", "release", "--all"),
+    "figures": Benchmark("figures", "no benchmark: copies the results into the README and the manual"),
     "incident": Benchmark("incident", "after a crash or restart: the gap of each library, and the time without a copy", "release", "--long"),
     "instructions": Benchmark("instructions", "instructions per request, against the recorded counts", "count"),
     "interface": Benchmark("interface", "a node on a shared interface"),

@@ -361,10 +361,10 @@ def runs(origins: dict[str, list[str]]) -> str:
 
 
 def replace_block(page: str, name: str, body: str) -> str:
-    begin, end = f"<!-- begin {name}: written by scripts/figures -->\n", f"<!-- end {name} -->"
-    if begin not in page or end not in page:
+    block = re.search(rf"(?s)<!-- begin {name}: .*? -->\n(.*?)<!-- end {name} -->", page)
+    if block is None:
         sys.exit(f"figures: the markers of the block '{name}' are missing")
-    return f"{page[:page.index(begin)]}{begin}\n{body}\n\n{page[page.index(end):]}"
+    return f"{page[:block.start(1)]}\n{body}\n\n{page[block.end(1):]}"
 
 
 def documents() -> dict[str, str]:
@@ -393,7 +393,7 @@ def documents() -> dict[str, str]:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(prog="scripts/figures", description=__doc__,
+    parser = argparse.ArgumentParser(prog="scripts/bench figures", description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     mode = parser.add_mutually_exclusive_group()
     mode.add_argument("--check", action="store_true",
@@ -407,7 +407,7 @@ def main() -> int:
     stale = {path: text for path, text in documents().items()
              if not (ROOT / path).exists() or (ROOT / path).read_text() != text}
     if options.check and stale:
-        print(f"figures: out of date: {', '.join(stale)}; run scripts/figures")
+        print(f"figures: out of date: {', '.join(stale)}; run scripts/bench figures")
         return 1
     for path, text in stale.items():
         (ROOT / path).write_text(text)
@@ -415,7 +415,3 @@ def main() -> int:
     if failed:
         print(f"figures: not measured: {', '.join(failed)}")
     return 1 if failed else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())
