@@ -1,5 +1,5 @@
 # Each target is fuzz_<name>.c with its seeds in corpus/<name>. Without -Dfuzz=true a driver replays the seeds and changes of them
-# (suite fuzz-smoke); with it (scripts/fuzz, clang) the targets are libFuzzer's.
+# (suite fuzz-smoke); with it (scripts/sim fuzz, clang) the targets are libFuzzer's.
 
 moving_slots_dep = declare_dependency(sources: files('../../app/data/repl/moving_slots.c'),
   dependencies: cmd_dep)

@@ -66,7 +66,7 @@ def simulate(name: str, options: argparse.Namespace) -> bool:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(prog="scripts/sim-tcp", description=__doc__,
+    parser = argparse.ArgumentParser(prog="scripts/sim tcp", description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--seeds", type=int, default=1000, help="default 1000")
     parser.add_argument("--first", type=int, default=1)

@@ -1,7 +1,7 @@
 /* tests/sim/cluster/main.c - runs seeds: each is a cluster of its own shape, trouble
  * for a while, then it must agree.
  *
- * scripts/sim --help lists the options.
+ * scripts/sim cluster --help lists the options.
  *
  * Exit status: 0 clean; 10 crash (an assertion or a signal), 11 safety, 12 liveness: the seed is
  * printed. 13: a refusal that never was. 1: usage.
@@ -416,7 +416,7 @@ one_seed(const struct arguments *arguments, uint64_t seed, struct totals *totals
 static int
 usage(void)
 {
-	fprintf(stderr, "sim: see scripts/sim --help\n");
+	fprintf(stderr, "sim: see scripts/sim cluster --help\n");
 	return EXIT_USAGE;
 }
 

@@ -60,7 +60,7 @@ static void
 set_replay(uint64_t seed)
 {
 	const struct world_options *o = &batch->options.world;
-	char *at = replay + sprintf(replay, "scripts/sim-node --first %lu --seeds 1", seed);
+	char *at = replay + sprintf(replay, "scripts/sim node --first %lu --seeds 1", seed);
 	if (o->fault != NULL)
 		at += sprintf(at, " --fault '%.80s'", o->fault);
 	if (o->lcores != 0)

@@ -1,5 +1,5 @@
 /* tests/sim/node/main.c - whole nodes in virtual time, from seeds;
- * scripts/sim-node --help says what it takes.
+ * scripts/sim node --help says what it takes.
  *
  * Exit status: 0 clean, 1 a violation (its seed is printed), 2 it could not run.
  */
@@ -148,7 +148,7 @@ main(int argc, char **argv)
 	/* So that output is not lost if an assertion ends the run. */
 	setvbuf(stdout, NULL, _IOLBF, 0);
 	if (!take_options(argc, argv, &o)) {
-		fputs("Invalid options; see scripts/sim-node --help.\n", stderr);
+		fputs("Invalid options; see scripts/sim node --help.\n", stderr);
 		return 2;
 	}
 	if (o.compares)

@@ -1,5 +1,5 @@
 /* tests/sim/node/lossless/main.c - runs seeds of one shard with sync-replication. The options are
- * described by scripts/sim-node --help.
+ * described by scripts/sim node --help.
  *
  * Exit status: 0 clean, 1 a violation (its seed is printed), 2 it could not run.
  */
@@ -203,7 +203,7 @@ run_seed(uint64_t seed)
 		.loss = 20, .duplicate = 5, .reorder = 20, .delay_us = 30, .jitter_us = 40};
 	const struct options *o = &run.options;
 	snprintf(run.replay, sizeof(run.replay),
-		 "seed %lu failed: scripts/sim-node --lossless --first %lu --seeds 1 "
+		 "seed %lu failed: scripts/sim node --lossless --first %lu --seeds 1 "
 		 "--verbose%s%s%s%s%s%s\n",
 		 seed, seed, o->off ? " --off" : "", o->fences ? " --fences" : "",
 		 o->only != NULL ? " --only " : "", o->only != NULL ? o->only : "",

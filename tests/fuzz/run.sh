@@ -1,10 +1,10 @@
 #!/bin/sh
-# scripts/fuzz - run the libFuzzer targets of tests/fuzz for a while.
+# scripts/sim fuzz - run the libFuzzer targets of tests/fuzz for a while.
 set -eu
 
 usage() {
 	cat <<'EOF'
-usage: scripts/fuzz [--seconds N] [--build DIR] [TARGET...]
+usage: scripts/sim fuzz [--seconds N] [--build DIR] [TARGET...]
 
 Builds the fuzz targets with clang, AddressSanitizer and UndefinedBehaviorSanitizer in a build
 folder of its own (build-fuzz) and runs each for N seconds (60), one after the other, from the seeds
@@ -17,7 +17,7 @@ EOF
 }
 
 seconds=60
-root=$(cd "$(dirname "$(realpath "$0")")/.." && pwd)
+root=$(cd "$(dirname "$(realpath "$0")")/../.." && pwd)
 build=$root/build-fuzz
 targets=
 while [ $# -gt 0 ]; do
@@ -25,7 +25,7 @@ while [ $# -gt 0 ]; do
 	--help | -h) usage; exit 0 ;;
 	--seconds) seconds=${2:?--seconds needs a number}; shift ;;
 	--build) build=${2:?--build needs a folder}; shift ;;
-	-*) echo "scripts/fuzz: unknown option $1 (see --help)" >&2; exit 2 ;;
+	-*) echo "scripts/sim fuzz: unknown option $1 (see --help)" >&2; exit 2 ;;
 	*) targets="$targets $1" ;;
 	esac
 	shift
@@ -38,11 +38,11 @@ if [ -z "$targets" ]; then
 fi
 for name in $targets; do
 	if [ ! -f "$root/tests/fuzz/fuzz_$name.c" ]; then
-		echo "scripts/fuzz: no target '$name' in tests/fuzz" >&2
+		echo "scripts/sim fuzz: no target '$name' in tests/fuzz" >&2
 		exit 2
 	fi
 done
-command -v clang >/dev/null || { echo "scripts/fuzz: needs clang (apt-get install clang)" >&2; exit 2; }
+command -v clang >/dev/null || { echo "scripts/sim fuzz: needs clang (apt-get install clang)" >&2; exit 2; }
 
 if [ ! -f "$build/build.ninja" ]; then
 	CC=clang meson setup "$build" "$root" -Dfuzz=true -Ddebug_assertions=true -Db_sanitize=address,undefined \
@@ -62,7 +62,7 @@ for name in $targets; do
 		-max_total_time="$seconds" -timeout=10 -rss_limit_mb=2048 -verbosity=0 -print_final_stats=1 \
 		-artifact_prefix="$build/findings/$name-" "$learnt" "$seeds" >"$build/fuzz_$name.log" 2>&1; then
 		cat "$build/fuzz_$name.log" >&2
-		echo "scripts/fuzz: FINDING in fuzz_$name; its input is the last one in $build/findings" >&2
+		echo "scripts/sim fuzz: FINDING in fuzz_$name; its input is the last one in $build/findings" >&2
 		echo "again: $build/tests/fuzz/fuzz_$name $build/findings/$name-<...>" >&2
 		exit 1
 	fi
