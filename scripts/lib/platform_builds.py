@@ -1,4 +1,4 @@
-"""Builds the node for each platform of scripts/platforms.
+"""Builds the node for each platform of scripts/lab platforms.
 
 Each build function returns a folder that the live tests accept as POLLIS_BUILD. If the node needs
 another system's libraries, app/pollis in that folder is a script that executes it with them.

@@ -1,1 +1,1 @@
-"""scripts/test-cards: the node on emulated PCI NICs."""
+"""scripts/lab cards: the node on emulated PCI NICs."""

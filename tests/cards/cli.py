@@ -112,7 +112,7 @@ def try_interface(args: argparse.Namespace, folder: str) -> int:
 
 
 def arguments() -> argparse.Namespace:
-    parser = argparse.ArgumentParser(prog="scripts/test-cards", description=__doc__,
+    parser = argparse.ArgumentParser(prog="scripts/lab cards", description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--card", action="append", choices=list(CARDS), help="default: all")
     parser.add_argument("--lcores", action="append", type=int, choices=(1, 2, 3), help="data lcores; default: 1 and 3")

@@ -1,4 +1,4 @@
-"""A small virtual machine for scripts/test-cards: Debian's kernel, busybox, the node, and PCI cards.
+"""A small virtual machine for scripts/lab cards: Debian's kernel, busybox, the node, and PCI cards.
 
     with Guest(image, folder, *for_dpdk("e1000e", True)) as guest:   # a tap of this namespace is the other end of the card's wire
         guest.run("ls /sys/bus/pci/devices")           # in the guest

@@ -1,4 +1,4 @@
-"""scripts/test-cards --interface: the node shares virtio cards with Debian's kernels, and Valkey is the control.
+"""scripts/lab cards --interface: the node shares virtio cards with Debian's kernels, and Valkey is the control.
 
 The guest has three cards: an ordinary one, one whose offloads are fixed, and one with a slow wire.
 """

@@ -1,4 +1,4 @@
-"""The scenarios of scripts/test-cards, and the node in the guest that they use."""
+"""The scenarios of scripts/lab cards, and the node in the guest that they use."""
 from __future__ import annotations
 
 import concurrent.futures

@@ -1,4 +1,4 @@
-"""scripts/test-cards: all its scenarios on each emulated card."""
+"""scripts/lab cards: all its scenarios on each emulated card."""
 import subprocess
 
 import pytest
@@ -12,13 +12,13 @@ from lab import ROOT, Missing, check, die_with_parent, run_script
 @pytest.mark.timeout(3000)  # the first one builds a node
 @pytest.mark.parametrize("card, lcores", [("virtio", 3), ("e1000", 1), ("e1000e", 1), ("vmxnet3", 1)])
 def test_the_node_serves_on_an_emulated_card(card, lcores):
-    done = subprocess.run([f"{ROOT}/scripts/test-cards", "--card", card, "--lcores", str(lcores)],
+    done = subprocess.run([f"{ROOT}/scripts/lab", "cards", "--card", card, "--lcores", str(lcores)],
                           check=False, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                           preexec_fn=die_with_parent)
     print(done.stdout)
     if done.returncode == Missing.EXIT_STATUS:
         raise Missing(done.stdout.splitlines()[-1])
-    check(done.returncode == 0, f"scripts/test-cards: exit status {done.returncode}")
+    check(done.returncode == 0, f"scripts/lab cards: exit status {done.returncode}")
 
 
 @pytest.mark.long
@@ -26,7 +26,7 @@ def test_the_node_serves_on_an_emulated_card(card, lcores):
 @pytest.mark.downloads
 @pytest.mark.timeout(3000)
 def test_the_service_starts_on_a_card_without_an_iommu():
-    run_script("test-cards", "--card", "e1000", "--lcores", "1", "--driver", "uio_pci_generic", "--story", "service")
+    run_script("lab", "cards", "--card", "e1000", "--lcores", "1", "--driver", "uio_pci_generic", "--story", "service")
 
 
 @pytest.mark.long
@@ -34,7 +34,7 @@ def test_the_service_starts_on_a_card_without_an_iommu():
 @pytest.mark.downloads
 @pytest.mark.timeout(3000)
 def test_the_log_names_what_is_on_the_far_numa_node():
-    run_script("test-cards", "--card", "virtio", "--lcores", "1", "--story", "numa")
+    run_script("lab", "cards", "--card", "virtio", "--lcores", "1", "--story", "numa")
 
 
 @pytest.mark.long
@@ -43,4 +43,4 @@ def test_the_log_names_what_is_on_the_far_numa_node():
 @pytest.mark.timeout(3000)
 @pytest.mark.parametrize("kernel", ("6.1", "6.12"))
 def test_the_node_shares_an_emulated_card_with_the_kernel(kernel):
-    run_script("test-cards", "--interface", "--kernel", kernel)
+    run_script("lab", "cards", "--interface", "--kernel", kernel)

@@ -584,7 +584,7 @@ class Generator:
         self.known = sorted(known)
         self.forms = [parse_form(line) for line in forms if line.split()[0] in known]
         self.forms_inside = [parse_form(line) for line in forms if line.split()[0] in inside - RUNNING]
-        self.missing = sorted(known - {"quit", "multi"} - {line.split()[0] for line in forms})  # broken_requests() has QUIT, scripts/diff MULTI
+        self.missing = sorted(known - {"quit", "multi"} - {line.split()[0] for line in forms})  # broken_requests() has QUIT, scripts/lab diff MULTI
 
     def change_tag(self) -> None:
         """Until the next change most keys share a slot, as those of a command or transaction must."""

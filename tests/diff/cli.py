@@ -80,7 +80,7 @@ def compare(options: argparse.Namespace, stocks: dict[str, Address], node: Addre
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(prog="scripts/diff", description=__doc__,
+    parser = argparse.ArgumentParser(prog="scripts/lab diff", description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--calls", type=int, default=20000, help="number of calls (default 20000)")

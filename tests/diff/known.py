@@ -3,7 +3,7 @@
 KNOWN lists where the node differs from them, and must stay empty. STOCK_BUGS lists bugs that both
 have, which the node must not copy. RELEASED lists where following them would break a program that
 was written for a release. FIXED lists where the node follows them and so differs from Redis 7.0.
-`scripts/diff --known` replays every example, and fails for an entry that is in the wrong list.
+`scripts/lab diff --known` replays every example, and fails for an entry that is in the wrong list.
 
 An example is a list of commands, split as a shell would, and the last reply is the one that
 differs. If the first character of a command is "&", it blocks: the remaining commands go over a

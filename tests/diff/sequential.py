@@ -1,4 +1,4 @@
-"""The default mode of scripts/diff: one client at a time, whose replies are compared in order."""
+"""The default mode of scripts/lab diff: one client at a time, whose replies are compared in order."""
 from __future__ import annotations
 
 import argparse

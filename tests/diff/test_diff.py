@@ -23,7 +23,7 @@ def run(*argv):
 
 
 def diff(*options):
-    return run(f"{ROOT}/scripts/diff", "--no-progress", *options)[0]
+    return run(f"{ROOT}/scripts/lab", "diff", "--no-progress", *options)[0]
 
 
 def seed():
@@ -126,7 +126,7 @@ def test_known_differences_exist_and_fixed_ones_do_not(current_servers):
 
 def test_a_difference_that_is_not_left_out_fails(current_servers):
     """LSET with a huge index is a bug of both current servers, so this difference will stay."""
-    status, output = run(f"{ROOT}/scripts/diff", "--stock", "all", "--send-known",
+    status, output = run(f"{ROOT}/scripts/lab", "diff", "--stock", "all", "--send-known",
                          "--only", "lset|rpush", "--calls", 5000, "--differences", 1)
     assert status == 1 and "stopped at so many differences" in output
 

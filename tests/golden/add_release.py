@@ -18,7 +18,7 @@ from lab.network import isolate
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(prog="scripts/add-release", description=__doc__,
+    parser = argparse.ArgumentParser(prog="scripts/lab add-release", description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("commit", help="as it is to be named in tests/golden/releases")
     commit = parser.parse_args().commit

@@ -1,1 +1,1 @@
-"""Deliberate bugs, and scripts/planted, which checks that the tests find them."""
+"""Deliberate bugs, and scripts/lab planted, which checks that the tests find them."""

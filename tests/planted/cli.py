@@ -4,8 +4,8 @@ Each tests/planted/NAME.bug plants one bug. Its header says which tests must fai
 
     Must fail: SUITE/TEST [OPTIONS][, case WORDS].
         One line for each test. OPTIONS replace the test's own.
-    Must fail: live/SCRIPT OPTIONS[, case WORDS].
-        In tests/planted/live: runs scripts/SCRIPT with the node that has the bug.
+    Must fail: live/NAME OPTIONS[, case WORDS].
+        In tests/planted/live: runs scripts/lab NAME with the node that has the bug.
     Must fail: live/FILE.py OPTIONS[, case WORDS].
         The same for tests/FILE.py and pytest.
     Build: OPTION.
@@ -117,7 +117,7 @@ class Tree:
             script, *options = name[len(LIVE):].split()
             if script.endswith(".py"):
                 return [sys.executable, "-m", "pytest", "-x", "--tb=short", str(self.source / "tests" / script), *options]
-            return [str(self.source / "scripts" / script), *options]
+            return [str(self.source / "scripts" / "lab"), script, *options]
         name, *options = shlex.split(name)
         if name not in self.tests:
             raise Planted(f"there is no test {name}")
@@ -267,7 +267,7 @@ def all_apply() -> bool:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(prog="scripts/planted", description=__doc__,
+    parser = argparse.ArgumentParser(prog="scripts/lab planted", description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("names", nargs="*", help="bugs to try, without .bug (default: all)")
     parser.add_argument("--setup", action="append", default=[], metavar="OPTION",

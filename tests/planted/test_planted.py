@@ -1,4 +1,4 @@
-"""scripts/planted: every planted bug is found by the tests that its file names."""
+"""scripts/lab planted: every planted bug is found by the tests that its file names."""
 import pathlib
 
 import pytest
@@ -8,7 +8,7 @@ from planted.bug import read_bugs
 
 
 def test_planted_bugs_apply():
-    run_script("planted", "--check")
+    run_script("lab", "planted", "--check")
 
 
 @pytest.mark.long
@@ -18,13 +18,13 @@ def test_planted_bugs_are_found(area):
     bugs = [bug.name for bug in read_bugs(pathlib.Path(__file__).parent)
             if bug.name.startswith(("cluster_", "lossless_")) == (area == "failover")]
     assert bugs
-    run_script("planted", *bugs)
+    run_script("lab", "planted", *bugs)
 
 
 @pytest.mark.long
 @pytest.mark.timeout(3000)
 def test_planted_runner_tells_a_bug_from_none():
-    run_script("planted", "--self-test")
+    run_script("lab", "planted", "--self-test")
 
 
 @pytest.mark.long
@@ -35,4 +35,4 @@ def test_planted_bugs_are_found_by_live_clusters(kind):
     bugs = [bug.name for bug in read_bugs(pathlib.Path(__file__).parent)
             if "Must fail: live/" in bug.header and ("=thread" in bug.header) == (kind == "races")]
     assert bugs
-    run_script("planted", "--live", *bugs)
+    run_script("lab", "planted", "--live", *bugs)

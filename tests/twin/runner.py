@@ -1,6 +1,6 @@
 """Runs scenarios, each in a process of its own, with stock or Pollis in the roles X.
 
-    main(argv)                                  # scripts/twin: a table
+    main(argv)                                  # scripts/lab twin: a table
     outcome = run_story(tell, "one", version)   # one cell of that table
     verify(tell, "one", version)                # a test: raises unless Pollis passes
 """
@@ -172,7 +172,8 @@ def summarize(rows):
 
 
 def arguments(argv):
-    parser = argparse.ArgumentParser(prog="twin", description="Runs operators' scenarios with a stock server in the roles X, then with Pollis. "
+    parser = argparse.ArgumentParser(prog="scripts/lab twin",
+                                     description="Runs operators' scenarios with a stock server in the roles X, then with Pollis. "
                                      "Both must pass. Needs root. The logs of failures are kept in build/twin.")
     parser.add_argument("--list", action="store_true", help="name the stories")
     parser.add_argument("--only", metavar="TEXT", action="append", help="stories whose name or file contains it; may be given several times")

@@ -46,7 +46,7 @@ def positive(text: str) -> int:
 
 
 def parse_options() -> argparse.Namespace:
-    parser = argparse.ArgumentParser(description=__doc__,
+    parser = argparse.ArgumentParser(prog="scripts/lab redis-suite", description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     add = parser.add_argument
     add("--suite", action="append", default=[], choices=[*catalog.SUITES["redis"], "others"],
@@ -159,3 +159,7 @@ def main() -> int:
         return Missing.EXIT_STATUS if isinstance(error, Missing) else 1
     except KeyboardInterrupt:
         return 130
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -13,5 +13,5 @@ JOBS = {"cluster": 3, "integration": 2}  # their files mostly wait
                                    "tls", "aof"])
 def test_only_known_tests_fail(suite, monkeypatch):
     monkeypatch.delenv("POLLIS_SHAPE")  # each suite has its own default
-    run_script("redis-suite", "--suite", suite, "--retry", "--jobs", str(JOBS.get(suite, 1)),
+    run_script("lab", "redis-suite", "--suite", suite, "--retry", "--jobs", str(JOBS.get(suite, 1)),
                "--logs", f"{ROOT}/build/results/{suite}")

@@ -1,4 +1,4 @@
-"""A little of scripts/chaos: faults on six nodes of ours, then manual failovers to and fro in a cluster with stock members."""
+"""A little of scripts/lab chaos: faults on six nodes of ours, then manual failovers to and fro in a cluster with stock members."""
 import os
 import subprocess
 
@@ -8,10 +8,10 @@ from lab import ROOT, check, stock
 
 
 def chaos(*options):
-    done = subprocess.run([os.path.join(ROOT, "scripts", "chaos"), *options], check=False, timeout=140, text=True,
+    done = subprocess.run([os.path.join(ROOT, "scripts", "lab"), "chaos", *options], check=False, timeout=140, text=True,
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
     print(done.stdout, flush=True)
-    check(done.returncode == 0, f"scripts/chaos {' '.join(options)}: exit status {done.returncode}")
+    check(done.returncode == 0, f"scripts/lab chaos {' '.join(options)}: exit status {done.returncode}")
 
 
 def test_random_faults_lose_no_acknowledged_write():

@@ -1,4 +1,4 @@
-"""scripts/chaos-lossless, with and without sync-replication. The faults depend on timing, so these
+"""scripts/lab chaos-lossless, with and without sync-replication. The faults depend on timing, so these
 tests are in the long tier. CI runs the same checker in the simulator."""
 import pytest
 
@@ -8,12 +8,12 @@ pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
 
 
 def test_a_shard_with_sync_replication_is_linearizable():
-    run_script("chaos-lossless", "--seconds", "180", "--seed", str(drawn_from()))
+    run_script("lab", "chaos-lossless", "--seconds", "180", "--seed", str(drawn_from()))
 
 
 def test_it_stays_linearizable_when_all_members_crash_with_always():
-    run_script("chaos-lossless", "--seconds", "120", "--seed", str(drawn_from()), "--always")
+    run_script("lab", "chaos-lossless", "--seconds", "120", "--seed", str(drawn_from()), "--always")
 
 
 def test_the_same_faults_lose_writes_without_the_mode():
-    run_script("chaos-lossless", "--seconds", "180", "--seed", str(drawn_from()), "--off")
+    run_script("lab", "chaos-lossless", "--seconds", "180", "--seed", str(drawn_from()), "--off")

@@ -1,5 +1,5 @@
 """Random writes of all kinds reach the target of an atomic slot migration, both in the snapshot and
-as changes. The commands come from the grammar of scripts/diff."""
+as changes. The commands come from the grammar of scripts/lab diff."""
 import os
 import random
 import sys

@@ -137,4 +137,4 @@ def test_a_shard_with_a_member_of_0_3_0_fails_over_as_that_release_does(layout, 
 @pytest.mark.alone
 @pytest.mark.parametrize("layout", ["one", "pairs"])
 def test_the_history_is_strictly_serializable_with_pauses_near_the_timeout(layout):
-    run_script("chaos-lossless", "--silences", layout, "--seconds", "60", "--seed", "1")
+    run_script("lab", "chaos-lossless", "--silences", layout, "--seconds", "60", "--seed", "1")

@@ -29,12 +29,12 @@ STARTING = (redis.RedisError,)
 # The headings whose blocks do not run here, and why.
 NOT_RUN = {
     "start/installing.md": {"The Debian package": "test_package.py builds and installs it",
-                            "Other systems": "scripts/platforms does it"},
+                            "Other systems": "scripts/lab platforms does it"},
     "start/migrating.md": {"Checking for module data": "needs a Redis with all its modules, which is not packaged"},
     "start/one-shard.md": {"Trying it on one machine": "test_quickstart.py runs them"},
     "start/hardware-report.md": {"Reporting on your hardware": "test_report.py runs the tool",
                                  "Offloads, a replica and a failover": "test_report.py runs the trials"},
-    "operate/dedicated-nic.md": {"Setting it up": "scripts/test-cards has PCI cards and hugepages"},
+    "operate/dedicated-nic.md": {"Setting it up": "scripts/lab cards has PCI cards and hugepages"},
     "start/containers.md": {"Building the image": "test_image.py builds it with podman",
                             "With XDP": "test_image.py starts a container with these rights",
                             "Running one container": "test_image.py runs it with podman",

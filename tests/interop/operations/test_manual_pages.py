@@ -35,7 +35,7 @@ def test_the_promises_name_checks_that_exist():
 
 
 def test_the_version_is_newer_than_every_release():
-    """After scripts/add-release, name the commit in its section, and begin a section for the next version."""
+    """After scripts/lab add-release, name the commit in its section, and begin a section for the next version."""
     _, *parts = re.split(r"^## (.*)$", (MANUAL / "reference/release-notes.md").read_text(), flags=re.M)
     versions, (_, *released) = parts[::2], parts[1::2]
     numbers = [tuple(map(int, version.split("."))) for version in versions]

@@ -1,4 +1,4 @@
-"""The drop-ins for XDP grant what the node needs, and --check asks for them. scripts/test-cards
+"""The drop-ins for XDP grant what the node needs, and --check asks for them. scripts/lab cards
 tests the drop-ins for PCI cards."""
 import os
 import pathlib

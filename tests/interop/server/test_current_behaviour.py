@@ -1,4 +1,4 @@
-"""Behaviour that is newer than Redis 7.0 and that scripts/diff cannot compare, because it involves
+"""Behaviour that is newer than Redis 7.0 and that scripts/lab diff cannot compare, because it involves
 INFO, several clients or a replica. Each scenario runs on a stock server and on the node, and
 returns what both must agree on."""
 import contextlib

@@ -129,7 +129,7 @@ def test_hash_commands_are_answered_as_by_valkey():
     # Options after the fields are answered as by Redis 8.8.
     judges = ["--stock", "valkey-9.1", "--stock", "redis-8.8"]
     # Not HSCAN: Valkey 9 judges its options before its cursor, Redis 7.0 the other way round.
-    replies = subprocess.run([f"{ROOT}/scripts/diff", *judges, "--only", "h(?!ello|scan).*", "--seed", str(drawn_from()), "--calls", "1000000",
+    replies = subprocess.run([f"{ROOT}/scripts/lab", "diff", *judges, "--only", "h(?!ello|scan).*", "--seed", str(drawn_from()), "--calls", "1000000",
                               "--seconds", str(REPLIES_SECONDS), "--no-progress"], check=False, timeout=120, capture_output=True, text=True)
     check(replies.returncode == 0, replies.stdout[-3000:] + replies.stderr[-1000:])
 

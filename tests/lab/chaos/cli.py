@@ -35,7 +35,7 @@ SHOWN = 3
 
 
 def arguments() -> argparse.Namespace:
-    parser = argparse.ArgumentParser(prog="scripts/chaos", description=__doc__,
+    parser = argparse.ArgumentParser(prog="scripts/lab chaos", description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--seconds", type=float, default=60)
     parser.add_argument("--seed", type=int, default=None, help="default: from the clock; it is printed")

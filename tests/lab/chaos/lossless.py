@@ -1,4 +1,4 @@
-"""A shard of three Pollis nodes with two stock voters, and the faults of scripts/chaos-lossless.
+"""A shard of three Pollis nodes with two stock voters, and the faults of scripts/lab chaos-lossless.
 
 The voters are a quorum only together, so an election without the primary needs the votes of both.
 An episode begins with a settled shard, and ends when that has recovered without an operator. Without

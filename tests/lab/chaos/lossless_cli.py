@@ -51,7 +51,7 @@ CHECK_EVERY_S = 60
 
 
 def arguments() -> argparse.Namespace:
-    parser = argparse.ArgumentParser(prog="scripts/chaos-lossless", description=__doc__,
+    parser = argparse.ArgumentParser(prog="scripts/lab chaos-lossless", description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--seconds", type=float, default=60, help="duration of the faults (60)")
     parser.add_argument("--seed", type=int, default=int(time.time()) & 0xffffff,

@@ -1,4 +1,4 @@
-"""Episodes of scripts/chaos-lossless in which a shard without slots gets its first ones.
+"""Episodes of scripts/lab chaos-lossless in which a shard without slots gets its first ones.
 
 A primary is killed during the move. At the end the slots return to the old shard by atomic
 migration, where the final reads find what was lost. Every step looks up the primaries anew and can

@@ -1,4 +1,4 @@
-"""The faults of scripts/chaos-lossless --silences: primaries that fall silent, and then return.
+"""The faults of scripts/lab chaos-lossless --silences: primaries that fall silent, and then return.
 
 The shard has cluster-shard-timeout 100, the default node timeout, no files and no census. An episode
 begins with a settled shard, and ends when that has recovered without an operator.

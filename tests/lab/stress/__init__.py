@@ -1,1 +1,1 @@
-"""scripts/stress: one node under all kinds of clients at once."""
+"""scripts/lab stress: one node under all kinds of clients at once."""

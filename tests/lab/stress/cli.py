@@ -7,7 +7,7 @@ again. Rounds alternate between a node alone and one that has a redis-server as 
 between a queue for each lcore and one for all. The invariants are listed in
 tests/lab/stress/run.py.
 
-    scripts/build tsan && scripts/stress --build build/tsan --minutes 30
+    scripts/build tsan && scripts/lab stress --build build/tsan --minutes 30
 
 Needs root, /dev/net/tun and redis-server. It removes everything that it created.
 POLLIS_PATIENCE multiplies the time limits of waits; the default here is 3.
@@ -27,7 +27,7 @@ PATIENCE = "3"  # a node with a sanitizer on a busy machine is slow, also to sta
 
 
 def arguments() -> argparse.Namespace:
-    parser = argparse.ArgumentParser(prog="scripts/stress", description=__doc__,
+    parser = argparse.ArgumentParser(prog="scripts/lab stress", description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--minutes", type=float, default=5)
     parser.add_argument("--lcores", type=int, default=4, help="data lcores")

@@ -1,4 +1,4 @@
-"""One node with several data lcores under everything that clients do at once, for as long as one likes: what scripts/stress runs.
+"""One node with several data lcores under everything that clients do at once, for as long as one likes: what scripts/lab stress runs.
 
     with stress_lab(lcores, cluster=False, queues=4, build=..., kept=...) as lab:
         Run(lab, seed).round(20)

@@ -119,7 +119,7 @@ START_TEST(a_header_of_yesterday_changes_no_role)
 END_TEST
 
 /* What a winner sent before it won may come after, on its other link: found by
- * scripts/chaos with stock members. */
+ * scripts/lab chaos with stock members. */
 START_TEST(a_winner_is_no_replica_by_what_it_sent_before)
 {
 	for (unsigned late = 0; late < 2; late++) {

@@ -1,5 +1,4 @@
-#!/usr/bin/python3
-"""platforms - builds and tests the node for other DPDK releases, compilers and processors.
+"""Builds and tests the node for other DPDK releases, compilers and processors.
 
 For each platform it builds the node without warnings, runs the core live tests with one data lcore,
 and prints a row. "installed" and "debian-13" use the last commit, and the others the working tree.
@@ -23,8 +22,6 @@ import subprocess
 import sys
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
-
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent / "lib"))
 
 from compile_check import ROOT, Source, dpdk_options, findings, sources_of
 from debian_archive import Archive, Unavailable
@@ -128,7 +125,7 @@ def test(name: str, build: pathlib.Path, match: str) -> tuple[str, list[str]]:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__,
+    parser = argparse.ArgumentParser(prog="scripts/lab platforms", description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("names", nargs="*", metavar="PLATFORM",
                         help=f"default: {', '.join(PLATFORMS)}")
