@@ -3,7 +3,7 @@
 
 usage: test_call_cycles.py BUILD
 
-scripts/tidy.py checks the includes, but a header of a lower folder can declare a function that a
+scripts/lib/tidy.py checks the includes, but a header of a lower folder can declare a function that a
 higher folder defines. This test therefore reads the symbols of the node's object files. A folder
 is one of a group, such as app/net/tcp, with its subfolders. Calls through function pointers, such
 as hooks, are allowed.

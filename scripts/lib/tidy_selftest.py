@@ -1,4 +1,4 @@
-"""What scripts/tidy.py --self-test plants, and where it must be found. CLEAN must give no finding at all."""
+"""What scripts/lib/tidy.py --self-test plants, and where it must be found. CLEAN must give no finding at all."""
 from __future__ import annotations
 
 import pathlib

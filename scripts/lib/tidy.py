@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """tidy - checks the project rules that compilers do not enforce.
 
-usage: scripts/tidy.py [--list] [--only CHECK] [--self-test]
+usage: scripts/lib/tidy.py [--list] [--only CHECK] [--self-test]
 
 Prints one line per finding, "file:line: problem, fix", and exits 1 if there is any. --self-test
 plants at least one violation of every check in a temporary tree and fails unless each is found.
@@ -17,7 +17,7 @@ import subprocess
 import sys
 from collections.abc import Iterator
 
-ROOT = pathlib.Path(__file__).resolve().parent.parent
+ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 
 FILE_LINES_MAX = 1000
 COMMENT_COLUMNS_MAX = 100
@@ -341,7 +341,7 @@ def include_cycle() -> list[str]:
 def check_includes(tree: Tree) -> Iterator[Finding]:
     known = set(tree.paths)
     if cycle := include_cycle():
-        yield Finding("includes", "scripts/tidy.py", 1,
+        yield Finding("includes", "scripts/lib/tidy.py", 1,
                       f"INCLUDES allows the cycle {' -> '.join(cycle)}: move what is shared down")
     for s in tree.sources:
         owner = owner_of(s.path)
@@ -439,7 +439,7 @@ def check_reasons(tree: Tree) -> Iterator[Finding]:
             continue
         match = re.search(rf"enum\s+{enum}\s*\{{(.*?)\}}", sources[path].bare, re.S)
         if match is None:
-            yield Finding("reasons", path, 1, f"enum {enum} is not here: correct NAMED_IN_TESTS in scripts/tidy.py")
+            yield Finding("reasons", path, 1, f"enum {enum} is not here: correct NAMED_IN_TESTS in scripts/lib/tidy.py")
             continue
         for name in re.finditer(r"\b([A-Z][A-Z0-9_]+)\b(?=\s*(?:=[^,}]*)?(?:,|$|\s*\Z))", match.group(1)):
             value = name.group(1)
@@ -455,7 +455,7 @@ def check_words(tree: Tree) -> Iterator[Finding]:
     for p in tree.paths:
         if not p.endswith((".c", ".h", ".py", ".md", ".build", ".sh", ".pkt")) and not p.startswith(("scripts/", ".ci/")):
             continue
-        if p in ("scripts/tidy.py", "scripts/tidy_selftest.py"):
+        if p in ("scripts/lib/tidy.py", "scripts/lib/tidy_selftest.py"):
             continue
         for number, line in enumerate(tree.read(p).split("\n"), 1):
             if re.search(r"\b(?:TODO|FIXME|XXX)\b(?!\s*\(?#\d+)", line):
@@ -515,7 +515,6 @@ def main() -> int:
         print(" ".join(CHECKS))
         return 0
     if arguments.self_test:
-        sys.path.insert(0, str(ROOT / "scripts"))
         import tidy_selftest
         return tidy_selftest.run(sys.modules[__name__])
     tree = Tree(ROOT, is_git=(ROOT / ".git").exists())
