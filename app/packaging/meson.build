@@ -25,7 +25,7 @@ foreach module : ['__init__', 'node', 'offloads', 'peer', 'report', 'series', 's
   install_data('pollis_report' / module + '.py', install_dir: data / 'pollis/pollis_report')
 endforeach
 install_man('pollis.1', 'pollis-backup.1', 'pollis-status.1', 'pollis-bench.1', 'pollis-hugepages.8', 'pollis-capture.8', 'pollis-report.8', 'pollis-slots.8')
-foreach tool : ['hugepages', 'capture', 'report', 'slots']
-  install_data('../../scripts' / tool, rename: 'pollis-' + tool, install_dir: get_option('sbindir'), install_mode: 'rwxr-xr-x')
+foreach tool : ['../tools/hugepages', '../tools/capture', '../tools/slots', '../../scripts/report']
+  install_data(tool, rename: 'pollis-' + tool.split('/')[-1], install_dir: get_option('sbindir'), install_mode: 'rwxr-xr-x')
 endforeach
 run_target('package', command: files('../../scripts/package'))

@@ -453,7 +453,7 @@ def check_reasons(tree: Tree) -> Iterator[Finding]:
 
 def check_words(tree: Tree) -> Iterator[Finding]:
     for p in tree.paths:
-        if not p.endswith((".c", ".h", ".py", ".md", ".build", ".sh", ".pkt")) and not p.startswith(("scripts/", ".ci/")):
+        if not p.endswith((".c", ".h", ".py", ".md", ".build", ".sh", ".pkt")) and not p.startswith(("scripts/", "app/tools/", ".ci/")):
             continue
         if p in ("scripts/lib/tidy.py", "scripts/lib/tidy_selftest.py"):
             continue
@@ -466,7 +466,7 @@ def check_words(tree: Tree) -> Iterator[Finding]:
 
 def check_python(tree: Tree) -> Iterator[Finding]:
     for p in tree.paths:
-        text = tree.read(p) if p.endswith(".py") or p.startswith("scripts/") else ""
+        text = tree.read(p) if p.endswith(".py") or p.startswith(("scripts/", "app/tools/")) else ""
         if p.endswith(".py") or re.match(r"#!\S*python", text):
             try:
                 module = ast.parse(text)

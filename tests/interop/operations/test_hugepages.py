@@ -1,4 +1,4 @@
-"""scripts/hugepages on a machine with two NUMA nodes, whose files a mount namespace stands in for."""
+"""app/tools/hugepages on a machine with two NUMA nodes, whose files a mount namespace stands in for."""
 import subprocess
 
 import pytest
@@ -23,7 +23,7 @@ def machine(tmp_path):
 
     def script(*words):
         done = subprocess.run(["unshare", "--mount", "sh", "-c", f'{mounts} && exec "$@"', "sh",
-                               f"{ROOT}/scripts/hugepages", *words], capture_output=True, text=True, check=False)
+                               f"{ROOT}/app/tools/hugepages", *words], capture_output=True, text=True, check=False)
         return done.stdout + done.stderr, [int((tmp_path / name).read_text()) for name in counters]
 
     return script

@@ -1,7 +1,7 @@
-"""A node as DPDK's own tools see it: dpdk-telemetry.py reads /pollis/..., scripts/slots the ownership table, scripts/capture packets.
+"""A node as DPDK's own tools see it: dpdk-telemetry.py reads /pollis/..., app/tools/slots the ownership table, app/tools/capture packets.
 
 Capturing needs memory that processes share: hugepages and a hugetlbfs, mounted for the test.
-A node that shares none says so in its log, and scripts/capture in its error.
+A node that shares none says so in its log, and app/tools/capture in its error.
 """
 import json
 import os
@@ -49,7 +49,7 @@ def check_telemetry(lab):
 
 
 def slots(lab):
-    return subprocess.run([f"{ROOT}/scripts/slots", "--file-prefix", lab.name], capture_output=True, text=True, check=False, timeout=20)
+    return subprocess.run([f"{ROOT}/app/tools/slots", "--file-prefix", lab.name], capture_output=True, text=True, check=False, timeout=20)
 
 
 def check_slots(lab):
@@ -60,17 +60,17 @@ def check_slots(lab):
     out = slots(lab).stdout
     check(re.search(r"^ +0-99 +local", out, re.M) and re.search(r"^ +200-200 +local", out, re.M), out)
     check(f"601 of {SLOT_COUNT} slots" in out, out[-200:])
-    check(slots(lab).returncode == 0, "scripts/slots fails")
+    check(slots(lab).returncode == 0, "app/tools/slots fails")
 
 
 def check_capture(lab, folder):
     path = f"{folder}/packets.pcapng"
-    capture = subprocess.Popen([f"{ROOT}/scripts/capture", "--file-prefix", lab.name, "--seconds", "3", path],
+    capture = subprocess.Popen([f"{ROOT}/app/tools/capture", "--file-prefix", lab.name, "--seconds", "3", path],
                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     wait_until(lambda: lab.cli("SET", "captured-key", "captured-value") and capture.poll() is not None,
-               "scripts/capture ends", 30)
+               "app/tools/capture ends", 30)
     out = capture.communicate(timeout=30)[0]
-    check(capture.returncode == 0 and "captured to" in out, f"scripts/capture: {out}")
+    check(capture.returncode == 0 and "captured to" in out, f"app/tools/capture: {out}")
     with open(path, "rb") as f:
         data = f.read()
     check(data[:4] == b"\x0a\x0d\x0d\x0a", "not a pcapng file")
@@ -90,7 +90,7 @@ def test_a_node_without_shared_memory_says_that_it_cannot_be_captured():
     require("dpdk-dumpcap")
     with Node() as lab:
         check("packets cannot be captured: EAL shares no memory" in lab.log(), lab.log())
-        capture = subprocess.run([f"{ROOT}/scripts/capture", "--file-prefix", "nosuch", "/dev/null"], capture_output=True, text=True,
+        capture = subprocess.run([f"{ROOT}/app/tools/capture", "--file-prefix", "nosuch", "/dev/null"], capture_output=True, text=True,
                                  check=False, timeout=20)
         check(capture.returncode == 1 and "cannot attach to a node" in capture.stderr, capture.stderr)
 
