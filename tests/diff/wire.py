@@ -2,8 +2,9 @@
 from __future__ import annotations
 
 import socket
-from collections.abc import Sequence
 from typing import Any
+
+from lab.resp import request
 
 Address = tuple[str, int]
 Reply = tuple[str, Any]  # kind and value
@@ -11,11 +12,6 @@ Reply = tuple[str, Any]  # kind and value
 
 class Closed(Exception):
     """The server closed the connection."""
-
-
-def request(args: Sequence[bytes]) -> bytes:
-    """One command as an array of bulk strings."""
-    return b"*%d\r\n" % len(args) + b"".join(b"$%d\r\n%s\r\n" % (len(a), a) for a in args)
 
 
 class Wire:

@@ -19,6 +19,10 @@ import tempfile
 import time
 from typing import BinaryIO
 
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
+
+from lab.resp import request
+
 FOLDER = pathlib.Path(__file__).resolve().parent / "newer"
 LATER = 4102444800000  # the year 2100
 
@@ -172,8 +176,7 @@ def transcript(link: socket.socket, commands: list[str]) -> str:
     text = ""
     with link.makefile("rb") as replies:
         for command in commands:
-            words = [f"${len(word)}\r\n{word}\r\n" for word in command.split(" ")]
-            link.sendall(f"*{len(words)}\r\n{''.join(words)}".encode())
+            link.sendall(request(command.split(" ")))
             text += command + "\t" + read_reply(replies).decode().replace("\r\n", "|") + "\n"
     return text
 

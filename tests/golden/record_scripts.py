@@ -13,6 +13,10 @@ import sys
 import tempfile
 import time
 
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
+
+from lab.resp import request
+
 
 class Connection:
     def __init__(self, path: pathlib.Path) -> None:
@@ -30,7 +34,7 @@ class Connection:
         return line
 
     def call(self, *words: bytes) -> bytes:
-        self.socket.sendall(b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(w), w) for w in words))
+        self.socket.sendall(request(words))
         return self.reply()
 
 

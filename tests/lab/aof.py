@@ -12,7 +12,7 @@ import redis
 from lab import process
 from lab.expect import check, wait_until
 from lab.node import Node
-from lab.resp import say
+from lab.resp import request, say
 from lab.settings import BUILD
 
 FOLDER = "appendonlydir"
@@ -24,8 +24,7 @@ LIBRARY = "#!lua name=lib{0}\nredis.register_function('f{0}', function() return 
 
 def encode(*commands: str) -> bytes:
     """Commands as a file has them. Each string is split into arguments at blanks."""
-    return b"".join(b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(w), w) for w in words)
-                    for words in (command.encode().split() for command in commands))
+    return b"".join(request(command.encode().split()) for command in commands)
 
 
 def persistence(client: redis.Redis) -> dict[str, Any]:

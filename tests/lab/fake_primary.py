@@ -13,6 +13,7 @@ import re
 import socket
 
 from lab import KERNEL_IP, NODE_IP, PORT, check, wait_until
+from lab.resp import request
 
 PRIMARY, REPLICA = "a" * 40, "b" * 40
 PRIMARY_PORT = 7001
@@ -102,8 +103,7 @@ class Primary:
 
     def say(self, *words):
         """One command of the stream."""
-        words = [word if isinstance(word, bytes) else str(word).encode() for word in words]
-        self.link.sendall(b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(word), word) for word in words))
+        self.link.sendall(request(words))
 
 
 def write_conf(folder):

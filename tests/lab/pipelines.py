@@ -2,7 +2,6 @@
 import re
 import socket
 import threading
-from collections.abc import Sequence
 
 from lab import check
 
@@ -12,10 +11,6 @@ exists K K|mget K K K|mset K V K V
 rpush K V V|lpop K|lrange K 0 -1|llen K|lindex K 0|hset K f V g V|hget K f|hlen K|hincrby K n 2|sadd K V|scard K|zadd K 1 V|zscore K V|zrange K 0 -1
 expire K 1000|persist K|type K|set K V nx|set K V get|getdel K|setex K 1000 V|rename K K|msetnx K V K V|ping|echo V|nonsense V|get|set K|lpush K V|dbsize
 multi & set K V & incr K & get K & exec|multi & get K & discard|sismember K V|unlink K K""")
-
-
-def encoded(words: Sequence[str]) -> bytes:
-    return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(w), w) for w in map(str.encode, words))
 
 
 def answers(address: tuple[str, int], data: bytes) -> bytes:

@@ -35,6 +35,12 @@ def is_loading(error: Exception) -> bool:
     return isinstance(error, redis.BusyLoadingError)
 
 
+def request(words: Sequence[object]) -> bytes:
+    """One command as an array of bulk strings."""
+    arguments = [word if isinstance(word, bytes | bytearray) else str(word).encode() for word in words]
+    return b"*%d\r\n" % len(words) + b"".join([b"$%d\r\n%s\r\n" % (len(word), word) for word in arguments])
+
+
 class Connection:
     """A RESP2 connection. Closing resets it, so that the kernel delivers no request later."""
 
@@ -67,14 +73,8 @@ class Connection:
         self.socket.close()
 
     def send(self, *commands: Sequence[object]) -> None:
-        out = []
-        for words in commands:
-            out.append(b"*%d\r\n" % len(words))
-            for word in words:
-                word = word if isinstance(word, bytes) else str(word).encode()
-                out.append(b"$%d\r\n%s\r\n" % (len(word), word))
         try:
-            self.socket.sendall(b"".join(out))
+            self.socket.sendall(b"".join(map(request, commands)))
         except OSError as e:
             raise Down(str(e)) from e
 

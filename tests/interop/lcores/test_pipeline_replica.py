@@ -5,7 +5,8 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 from lab import NODE_IP, PORT, Node, RedisServer, check, drawn_from, wait_until
-from lab.pipelines import FORMS, answers, check_same, encoded
+from lab.pipelines import FORMS, answers, check_same
+from lab.resp import request
 
 CLIENTS, COMMANDS, KEYS = 4, 6000, 60
 SIZES = [1] * 20 + [30] * 20 + [300] * 5 + [3000, 20000, 70000]  # the longest replies are sent by reference
@@ -21,7 +22,7 @@ def pipeline(client):
             return f"{client}:{draw.randrange(KEYS)}"
         return str(draw.choice([draw.randrange(100), chr(97 + draw.randrange(26)) * draw.choice(SIZES)])) if w == "V" else w
 
-    return b"".join(encoded([word(w) for w in command.split()]) for _ in range(COMMANDS) for command in draw.choice(OWN_FORMS).split(" & "))
+    return b"".join(request([word(w) for w in command.split()]) for _ in range(COMMANDS) for command in draw.choice(OWN_FORMS).split(" & "))
 
 
 def pause_often(client, stop):

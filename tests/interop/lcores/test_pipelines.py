@@ -10,7 +10,8 @@ import redis
 
 from lab import KERNEL_IP, NODE_IP, PORT, Node, RedisServer, became, check, drawn_from, say
 from lab.background import Repeating, running
-from lab.pipelines import FORMS, answers, check_same, encoded
+from lab.pipelines import FORMS, answers, check_same
+from lab.resp import request
 
 pytestmark = [pytest.mark.core, pytest.mark.asan, pytest.mark.shapes("two", "three", "queues")]
 
@@ -26,11 +27,11 @@ def stream(seed):
             return f"key:{draw.randrange(KEYS)}"
         return str(draw.choice([draw.randrange(100), "v" * draw.choice([1, 30, 30, 300])])) if w == "V" else w
 
-    return b"".join(encoded([word(w) for w in command]) for _ in range(COMMANDS) for command in draw.choice(forms))
+    return b"".join(request([word(w) for w in command]) for _ in range(COMMANDS) for command in draw.choice(forms))
 
 
 def many(*commands):
-    return b"".join(encoded(command.split()) if isinstance(command, str) else encoded(command) for command in commands)
+    return b"".join(request(command.split()) if isinstance(command, str) else request(command) for command in commands)
 
 
 def check_replies(redis_server):
@@ -79,7 +80,7 @@ def moved_meanwhile(address, target_address):
 
 def check_wide(redis_server):
     """Around 1024 arguments (SERVE_ARGS_MAX), which is what a group of commands has room for, alone and behind others."""
-    data = b"".join(encoded(["set", "key:1", "v"]) * before + encoded(["exists", *(f"key:{i}" for i in range(size - 1))]) + encoded(["ping"])
+    data = b"".join(request(["set", "key:1", "v"]) * before + request(["exists", *(f"key:{i}" for i in range(size - 1))]) + request(["ping"])
                     for size in range(1020, 1028) for before in range(3))
     ours, stock = answers((NODE_IP, PORT), data), answers(("127.0.0.1", redis_server.port), data)
     check(ours == stock, f"commands of many arguments: {ours!r}, redis-server {stock!r}")

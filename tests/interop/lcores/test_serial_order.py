@@ -13,6 +13,7 @@ import pytest
 
 import serial
 from lab import NODE_IP, PORT, Node, RedisServer, check, drawn_from
+from lab.resp import request
 
 CONNECTIONS, KEYS, SECONDS, DEPTH_MAX = 50, 150, 4, 3
 PAIR = (b"pair:1", b"pair:2", b"pair:3", b"pair:4")
@@ -85,7 +86,7 @@ class Client:
         calls = [self.call() for _ in range(self.rng.randint(1, DEPTH_MAX))]
         begin = time.monotonic()
         self.waiting += [(call, begin) for call in calls]
-        self.sock.sendall(b"".join(b"*%d\r\n" % len(c) + b"".join(b"$%d\r\n%s\r\n" % (len(w), w) for w in c) for c in calls))
+        self.sock.sendall(b"".join(map(request, calls)))
 
     def receive(self, record):
         data = self.sock.recv(65536)

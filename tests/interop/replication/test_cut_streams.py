@@ -9,14 +9,14 @@ import pytest
 from lab import KERNEL_IP, NODE_IP, PORT, Node, check, wait_until
 from lab.aof import persistence
 from lab.fake_primary import PRIMARY_PORT, Primary, rdb
+from lab.resp import request
 from lab.stock import RedisServer
 
 START, UNITS, CUTS = 1000, 150, 25
 
 
 def encode(*words):
-    words = [word if isinstance(word, bytes) else str(word).encode() for word in words]
-    return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(word), word) for word in words)
+    return request(words)
 
 
 def command(rng):

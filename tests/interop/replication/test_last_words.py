@@ -10,12 +10,9 @@ import redis
 
 from lab import Node, check
 from lab.fake_primary import HISTORY, Primary, rdb, string, write_conf
+from lab.resp import request
 
 COUNTS = (1, 100, 50000, 1, 20000)
-
-
-def command(*words):
-    return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(word), word) for word in words)
 
 
 @pytest.mark.core
@@ -32,7 +29,7 @@ def test_the_stream_before_a_fin_is_applied_to_its_end():
                 pass
             offset = 1000
             for life, count in enumerate(COUNTS):
-                stream = b"".join(command(b"SET", b"k%d" % i, b"%d" % life) for i in range(count)) + command(b"SET", b"last", b"%d" % life)
+                stream = b"".join(request(["SET", f"k{i}", life]) for i in range(count)) + request(["SET", "last", life])
                 player.link.sendall(stream)
                 player.link.shutdown(1)  # SHUT_WR: the FIN is right behind the last byte
                 with contextlib.suppress(ConnectionResetError):

@@ -9,7 +9,7 @@ import pytest
 
 from lab import KERNEL_IP, NODE_IP, PORT, Connection, Node, RedisServer, aof, fake_primary, freeze, shape, wait_until
 from lab.imports import POLLIS, PlayedSource, Site, tag_of
-from lab.resp import Refusal, fields
+from lab.resp import Refusal, fields, request
 
 pytestmark = pytest.mark.shapes("three")
 
@@ -201,9 +201,7 @@ def check_stream(link, send, rounds):
 
 
 def encode(*commands):
-    return b"".join(b"*%d\r\n" % len(command) +
-                    b"".join(b"$%d\r\n%s\r\n" % (len(word), word if isinstance(word, bytes) else word.encode())
-                             for word in command) for command in commands)
+    return b"".join(map(request, commands))
 
 
 def play_primary():

@@ -20,7 +20,7 @@ from lab.expect import check, wait_until
 from lab.needs import Hugepages
 from lab.network import isolate, take_down_on_signals
 from lab.process import Processes
-from lab.resp import Down, LocalConnection, fields
+from lab.resp import Down, LocalConnection, fields, request
 from lab.vhost import CLIENT_CORE, NODE, SERVER_CORE, node_command
 
 POLLIS = "pollis"
@@ -31,8 +31,7 @@ LAST_REPLY = b"end of the pipeline\r\n"
 
 
 def encode(commands: Iterable[Sequence[bytes]]) -> bytes:
-    return b"".join([b"*%d\r\n" % len(words) + b"".join([b"$%d\r\n%s\r\n" % (len(w), w) for w in words])
-                     for words in commands])
+    return b"".join(map(request, commands))
 
 
 def threads_of(pid: int) -> list[pathlib.Path]:
