@@ -287,7 +287,7 @@ open_to_inspection(struct local_node *node)
 			    rte_strerror(-rc));
 	switch (inspect_open()) {
 	case INSPECT_OPEN:
-		log_notice("packets can be captured: pollis-capture (scripts/capture)");
+		log_notice("packets can be captured: pollis-capture (app/tools/capture)");
 		break;
 	case INSPECT_PRIVATE:
 		if (port_has_device(node->port))

@@ -1,6 +1,6 @@
 """What a release promises: the names that programs use, and the files that it has stored.
 
-scripts/add-release records both from a release's own build, in tests/golden/releases/COMMIT.
+scripts/lab add-release records both from a release's own build, in tests/golden/releases/COMMIT.
 """
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ PARSERS = {  # the sources that read a program's options, if the program is not 
     "app/bench/pollis-bench": ("app/bench/options.c",),
     "scripts/bench-growth": ("tests/bench/growth.py",),
     "scripts/sim": ("tests/sim/cluster/main.c",),
-    "scripts/sim-node": ("tests/sim/node/main.c", "tests/sim/node/lossless/main.c"),
+    "scripts/sim node": ("tests/sim/node/main.c", "tests/sim/node/lossless/main.c"),
     "scripts/test": ("scripts/lib/tiers.py",),
 }
 IN_2100_MS = 4102444800000

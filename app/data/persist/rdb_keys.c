@@ -15,7 +15,7 @@
 #include "proto/base/number.h"
 #include "proto/rdb/skim.h"
 
-/* A step ends at either limit; scripts/bench --only steps shows how long that takes. */
+/* A step ends at either limit. */
 #define STEP_EVENTS   512
 #define STEP_BYTES    32768
 #define RECORD_EVENTS 3 /* key, string and end */

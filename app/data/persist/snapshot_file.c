@@ -15,7 +15,7 @@
 
 /* Bytes after which the helper thread waits until the disk has them. Small steps make a save take
  * longer, and leave time for others who use the disk or share the helper's core. The clients'
- * latency during a save is what scripts/bench-sync --only snapshot measures. */
+ * latency during a save is what scripts/bench sync --only snapshot measures. */
 #define GENTLE_STEP ((uint64_t)64 << 10)
 #define URGENT_STEP ((uint64_t)4 << 20) /* as rdb-save-incremental-fsync of Redis */
 /* After so many bytes, a gentle save also empties the disk's own cache. Otherwise the fsync() of a

@@ -32,7 +32,7 @@
 #include "proto/base/copy.h"
 #include "proto/base/crc16.h"
 
-#define LOAD       5u   /* entries per bucket before one is split; scripts/bench-memory */
+#define LOAD       5u   /* entries per bucket before one is split; scripts/bench memory */
 #define ARRAY_STEP 4u   /* the first array grows by so many buckets */
 #define LOAD_AHEAD 512u /* bytes behind a loaded entry, where later ones will probably lie */
 

@@ -7,7 +7,7 @@
  *     lcore_ports[node] first:16 count:8   of a node whose data lcores have ports
  *     tls_ports[node]   the port for TLS clients; 0: that of the endpoint
  *
- * It holds no pointers, so another process may map it at any address (scripts/slots). The caller
+ * It holds no pointers, so another process may map it at any address (app/tools/slots). The caller
  * provides the memory: a memzone in the node, aligned_alloc() in a test. Giving a slot away is
  * complete when its lcore has answered the fence that control mails it.
  */

@@ -38,17 +38,18 @@ static const struct {
 	const char *means;
 } causes[] = {
 	{.said = "Cannot get hugepage information",
-	 .means = "no hugepages: run pollis-hugepages reserve 1024 (scripts/hugepages), or start "
+	 .means = "no hugepages: run pollis-hugepages reserve 1024 (app/tools/hugepages), or start "
 		  "with --no-huge -m 512"},
 	{.said = "No free hugepages",
-	 .means = "no free hugepages: run pollis-hugepages reserve 1024 (scripts/hugepages), or "
+	 .means = "no free hugepages: run pollis-hugepages reserve 1024 (app/tools/hugepages), or "
 		  "start with --no-huge -m 512"},
 	{.said = "fd on hugepage file",
 	 .means = "no write permission on the hugetlbfs mount: add --in-memory, which needs no "
 		  "mount, or chown the mount point"},
 	{.said = "Cannot init memory",
-	 .means = "cannot allocate memory: run pollis-hugepages reserve 1024 (scripts/hugepages), "
-		  "or start with --no-huge -m 512"},
+	 .means =
+		 "cannot allocate memory: run pollis-hugepages reserve 1024 (app/tools/hugepages), "
+		 "or start with --no-huge -m 512"},
 	{.said = "Cannot create lock on",
 	 .means = "another process uses this --file-prefix: stop it, or choose another "
 		  "--file-prefix"},
