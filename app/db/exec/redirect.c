@@ -413,6 +413,25 @@ redirect_is_certain(const struct server *server, const struct call *call)
 }
 
 bool
+redirect_is_for_primary(const struct call *call)
+{
+	return call->key.at != NULL && slot_word_state(call->conditions.word) == SLOT_REMOTE &&
+	       is_our_primarys(&call->conditions);
+}
+
+void
+redirect_write(struct server *server, const struct call *call, uint16_t slot, struct resp_writer *w)
+{
+	const struct conditions *c = &call->conditions;
+	const struct call write = {.session = call->session, .key.slot = slot};
+	enum redirect redirect = REDIRECT_MOVED;
+	if (!(c->mode & SLOT_MODE_OK))
+		redirect = c->mode & SLOT_MODE_READS_WHEN_DOWN ? REDIRECT_DOWN_READS_ONLY
+							       : REDIRECT_DOWN;
+	write_error(server, &write, redirect, slot_word(SLOT_REMOTE, c->primary), w);
+}
+
+bool
 redirect_waiting(struct server *server, const struct call *call, bool must_leave,
 		 struct resp_writer *w)
 {

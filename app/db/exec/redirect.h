@@ -32,6 +32,11 @@ bool redirect_waiting(struct server *server, const struct call *call, bool must_
 		      struct resp_writer *w);
 /* Returns whether a primary redirects the call, by call->conditions, whichever keys it has. */
 bool redirect_is_certain(const struct server *server, const struct call *call);
+/* Returns whether the call has a key that is our primary's, by call->conditions. */
+bool redirect_is_for_primary(const struct call *call);
+/* Replies to the call as to a write to that slot of our primary. */
+void redirect_write(struct server *server, const struct call *call, uint16_t slot,
+		    struct resp_writer *w);
 
 /* For a node that has lost its slots. The first begins a sweep of the server's sessions. The second
  * takes a step, and returns true when each that had used our slots has had a MOVED or has ended. */

@@ -64,6 +64,9 @@ struct script_host {
 	void (*set_targets)(void *owner, unsigned targets);
 	/* This is called periodically while a script runs. */
 	enum script_verdict (*poll)(void *owner);
+	/* This is called when a script has failed, or returns an error. Returns true if it has
+	 * written a redirection in place of that error. It may be NULL. */
+	bool (*redirect)(void *owner, struct resp_writer *w);
 	/* Returns a monotonic time for os.clock(). NULL: it is always 0. */
 	uint64_t (*clock_us)(void *owner);
 	void *owner;

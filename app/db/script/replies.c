@@ -364,6 +364,14 @@ write_array(struct target *t, int length)
 	}
 }
 
+static bool
+write_redirection(lua_State *L, struct resp_writer *w)
+{
+	const struct interpreter *in = interpreter_of(L);
+	return in->verdict == SCRIPT_GOES_ON && in->host.redirect != NULL &&
+	       in->host.redirect(in->host.owner, w);
+}
+
 /* Writes the table on top. It may leave more values on the stack; write_top() removes them. */
 static void
 write_table(struct target *t)
@@ -373,6 +381,8 @@ write_table(struct target *t)
 	if (length >= 0) {
 		write_array(t, length);
 	} else if (has_field(L, "err", LUA_TSTRING)) {
+		if (t->values == 1 && write_redirection(L, t->w)) /* not inside an array */
+			return;
 		write_error(L, t->w);
 		lua_pop(L, 1);
 		*t->counted = was_counted(L);
@@ -479,6 +489,8 @@ void
 write_failure(lua_State *L, struct resp_writer *w, const char *name, bool *counted)
 {
 	*counted = false;
+	if (write_redirection(L, w))
+		return;
 	if (!lua_istable(L, -1)) { /* no memory, or an error in the handler of errors */
 		const char *text = lua_isstring(L, -1) ? lua_tostring(L, -1) : "execution failure";
 		lua_pushfstring(L, "ERR Error running script %s, %s", name, text);

@@ -132,6 +132,38 @@ refusal_of_slot(struct scripting *s, const struct call *call)
 					  "hash to the same slot");
 }
 
+/* ---- redirection (scripting.h "Scripts at a replica") ---- */
+
+static bool
+has_effects(unsigned flags)
+{
+	const unsigned publishes = COMMAND_PUBSUB | COMMAND_MAY_REPLICATE;
+	return (flags & COMMAND_WRITE) || (flags & publishes) == publishes;
+}
+
+/* Clients route a script by its declared keys, so these count if it has any. */
+static void
+note_refused_write(struct script_run *run, const struct server *server, const struct call *write)
+{
+	const struct call *routed = run->call->key.at != NULL ? run->call : write;
+	if (server->group->slots == NULL || run->read_only || !redirect_is_for_primary(routed))
+		return;
+	run->needs_primary = true;
+	run->refused_slot = routed->key.slot;
+}
+
+bool
+script_redirect(void *scripting, struct resp_writer *w)
+{
+	struct scripting *s = scripting;
+	const struct script_run *run = &s->run;
+	if (!run->needs_primary || run->has_effects ||
+	    (run->call->session->flags & (SESSION_MULTI | SESSION_PRIMARY)))
+		return false;
+	redirect_write(s->server, run->call, run->refused_slot, w);
+	return true;
+}
+
 /* ---- the command ---- */
 
 static const char *
@@ -161,6 +193,7 @@ refusal_of(struct scripting *s, struct call *call)
 	if (why == NULL && call_writes_moving_key(server, call))
 		why = refuse_in_script(s->server, REFUSAL_SCRIPT_KEY_MOVING,
 				       "TRYAGAIN The key is being moved to another node");
+	s->run.has_effects |= why == NULL && has_effects(flags);
 	return why;
 }
 
@@ -196,8 +229,11 @@ script_command(void *scripting, const struct span *argv, uint32_t argc, unsigned
 		resp_error(&to.w, why);
 	else
 		run_command(s, &call, &to.w);
-	if (why != NULL && call.command != NULL)
+	if (why != NULL && call.command != NULL) {
 		server->stats.commands[call_row(server, &call)].rejected++;
+		if (call.admitted && (call_flags(&call) & COMMAND_WRITE))
+			note_refused_write(&s->run, server, &call);
+	}
 	if (to.w.errors > 0)
 		server_count_error(server, to.w.error);
 	if (to.w.failed)

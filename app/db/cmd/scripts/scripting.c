@@ -67,6 +67,7 @@ open_interpreter(struct scripting *s, bool functions)
 		.log = log_line,
 		.set_targets = set_targets,
 		.poll = script_poll,
+		.redirect = script_redirect,
 		.clock_us = clock_us,
 		.owner = s,
 		.uses_declared_keys = server->group->count > 1 ? script_uses_declared_keys : NULL,

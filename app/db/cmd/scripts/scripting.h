@@ -11,6 +11,10 @@
  * - Rule "Admitted once". Its commands are checked against the conditions under which it, or its
  *   transaction, was admitted (struct conditions). Once one that writes has been called, none is
  *   refused for the state of the node.
+ * - Rule "Scripts at a replica". A script without flags runs at a cluster replica, because it may
+ *   only read. If a write is refused there and the script ends with an error, it gets the
+ *   redirection of a script that is known to write. The client then repeats it, so this applies
+ *   only if it has neither written nor published, and is not part of a transaction.
  * - Rule "Locks of a script". A script begins with the locks of its declared keys. It locks further
  *   slots as it meets them, and keeps all to its end. For a command that needs a barrier, it stops
  *   the other members from then on. So it is as if it had run alone.
@@ -48,9 +52,12 @@ struct script_run {              /* the one that runs */
 	const struct script_start *start;
 	struct resp_writer *writer; /* of its reply */
 	bool read_only;             /* it may not write */
-	bool wrote;        /* from then on, the node's state refuses none of its commands */
-	bool oom_at_start; /* memory was short when it began, and it may not take more */
-	unsigned targets;  /* enum script_target */
+	bool wrote;            /* from then on, the node's state refuses none of its commands */
+	bool oom_at_start;     /* memory was short when it began, and it may not take more */
+	bool has_effects;      /* it has written or published */
+	bool needs_primary;    /* a write to our primary's slot was refused */
+	uint16_t refused_slot; /* that slot */
+	unsigned targets;      /* enum script_target */
 	uint64_t began, events_at_us; /* ticks; since then: when others are looked after */
 	uint64_t time_us;             /* script_time_us(); 0: not asked yet */
 	bool time_is_stale;           /* it has run so long that later commands need a new time */
@@ -105,7 +112,8 @@ void script_run(struct scripting *s, struct call *call, const struct script_star
 /* script_command.c: struct script_host.call. */
 struct span script_command(void *scripting, const struct span *argv, uint32_t argc,
 			   unsigned protocol);
-/* script_command.c: struct script_host.knows and permits. */
+/* script_command.c: struct script_host.redirect, knows and permits. */
+bool script_redirect(void *scripting, struct resp_writer *w);
 bool script_knows(void *scripting, const struct span *argv, uint32_t argc);
 bool script_permits(void *scripting, const struct span *argv, uint32_t argc);
 /* script_route.c: struct script_host.uses_declared_keys. */

@@ -312,6 +312,55 @@ START_TEST(a_replica_takes_writes_from_its_primary_alone)
 }
 END_TEST
 
+#define INCR    "redis.call('INCR','{h}n')"
+#define TRY     "redis.pcall('INCR','{h}n')"
+#define TO_THEM "-MOVED 11694 10.0.0.9:6379\r\n"
+
+/* scripting.h "Scripts at a replica" */
+START_TEST(a_script_that_writes_at_a_replica_is_redirected_if_it_can_be_repeated)
+{
+	static const struct {
+		const char *words, *reply;
+	} rows[] = {
+		{"EVAL return(redis.call('GET',KEYS[1])) 1 {h}", "$4\r\nhere"},
+		{"EVAL " INCR " 1 {h}", TO_THEM},
+		{"EVAL " INCR " 1 {h}", TO_THEM}, /* as a short script */
+		{"EVAL redis.call('PFCOUNT','{h}p');" INCR " 1 {h}", TO_THEM},
+		{"EVAL return(" TRY ") 1 {h}", TO_THEM},
+		{"EVAL return(" TRY "+1) 1 {h}", TO_THEM},
+		{"EVAL redis.call('FLUSHALL') 1 {h}", TO_THEM},
+		{"EVAL " INCR " 0", TO_THEM},
+		{"EVAL redis.call('FLUSHALL') 0", "-READONLY"},
+		{"EVAL " TRY ";return(7) 1 {h}", ":7"},
+		{"EVAL return{" TRY "} 1 {h}", "*1\r\n-READONLY"},
+		{"EVAL error('mine') 1 {h}", "-ERR user_script:1: mine"},
+		{"EVAL_RO " INCR " 1 {h}", "-ERR Write commands are not allowed"},
+		{"EVAL redis.call('PUBLISH','c','m');" INCR " 1 {h}", "-READONLY"},
+		{"EVAL redis.call('SPUBLISH','{h}','m');" INCR " 1 {h}", "-READONLY"},
+		{"EVAL " TRY ";redis.call('PUBLISH','c','m');error() 1 {h}", "-ERR"},
+		{"MULTI", "+OK"},
+		{"EVAL " INCR " 1 {h}", "+QUEUED"},
+		{"EXEC", "*1\r\n-READONLY"},
+		{"CONFIG SET replica-read-only no", "+OK"},
+		{"EVAL " INCR " 1 {h}", TO_THEM},
+		{"EVAL redis.call('FLUSHALL');" INCR " 1 {h}",
+		 "-ERR Script attempted to access a non"},
+	};
+	setup();
+	arrange(SLOT_REMOTE, OK | SLOT_MODE_REPLICA | SLOT_MODE_READS_WHEN_DOWN, SESSION_READONLY);
+	slot_table_change_mode(table, 0, SLOT_MODE_OK);
+	ck_assert_str_eq(session_fixture_line(&session_fixture, "EVAL " INCR " 1 {h}"),
+			 text_of(REDIRECT_DOWN_READS_ONLY));
+	slot_table_change_mode(table, SLOT_MODE_OK, 0);
+	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+		const char *reply = session_fixture_line(&session_fixture, rows[i].words);
+		ck_assert_msg(strncmp(reply, rows[i].reply, strlen(rows[i].reply)) == 0, "%s: %s",
+			      rows[i].words, reply);
+	}
+	teardown();
+}
+END_TEST
+
 /* As by redis-server 7.0: a redirection before all, then READONLY, MASTERDOWN, LOADING. */
 START_TEST(a_replica_gives_the_first_reason_of_several)
 {
@@ -440,6 +489,7 @@ main(void)
 			 a_client_of_our_slots_is_awaited_until_it_gets_moved,
 			 a_node_that_has_handed_over_serves_no_old_value,
 			 a_replica_takes_writes_from_its_primary_alone,
+			 a_script_that_writes_at_a_replica_is_redirected_if_it_can_be_repeated,
 			 a_replica_gives_the_first_reason_of_several,
 			 a_node_without_an_address_is_named_by_slot_only);
 }
