@@ -80,3 +80,6 @@ unsigned call_row(const struct server *server, const struct call *call);
 const char *call_row_name(const struct server *server, unsigned row); /* NULL for the last row */
 /* Returns the name of the row of a call whose command is known. */
 const char *call_name(const struct call *call);
+/* Lets CLIENT LIST show a call that has arrived, but does not run at once in its session. */
+void call_note_waiting(const struct server *server, const struct call *call,
+		       struct session *session);

@@ -75,6 +75,13 @@ call_name(const struct call *call)
 	return sub != NULL ? sub->name : NULL;
 }
 
+void
+call_note_waiting(const struct server *server, const struct call *call, struct session *session)
+{
+	session->last_command = call->command != NULL ? call_name(call) : NULL;
+	session->active_ms = server->now_us / 1000;
+}
+
 #define COMMAND_UPPER_MAX 32
 #define HELP_LINE_MAX     1024
 

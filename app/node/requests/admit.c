@@ -4,6 +4,7 @@
 #include "app/db/config/notify_classes.h"
 #include "app/db/exec/locks.h"
 #include "app/db/exec/memory.h"
+#include "app/db/exec/subcommand.h"
 #include "app/db/exec/sync_wait.h"
 #include "app/db/exec/transaction.h"
 #include "app/db/store/slot_table.h"
@@ -185,9 +186,11 @@ awaits_files(const struct serve *serve, const struct call *call)
 
 /* Records what will show that the wait is over. */
 static NOINLINE void
-note_wait(struct serve *serve, struct call *call, enum verdict verdict)
+note_wait(struct serve *serve, struct client *client, struct call *call, enum verdict verdict)
 {
 	unsigned deadline = atomic_load(&serve->of.barrier->deadlines);
+	if (client->postponed == VERDICT_RUN)
+		call_note_waiting(serve->of.server, call, &client->session);
 	if (verdict >= VERDICT_MIGRATE) {
 		pause_note(serve, call, verdict);
 	} else if (verdict == VERDICT_TURN && deadline != serve->park.closed_by &&
@@ -206,7 +209,7 @@ admit(struct serve *serve, struct client *client, struct call *call, struct circ
 	else if (verdict == VERDICT_RUN && awaits_files(serve, call))
 		verdict = VERDICT_ROOM;
 	if (__builtin_expect(verdict != VERDICT_RUN, false)) {
-		note_wait(serve, call, verdict);
+		note_wait(serve, client, call, verdict);
 		return verdict;
 	}
 	if (c.is_long)

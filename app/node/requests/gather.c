@@ -39,9 +39,6 @@ serve_begin_gather(struct serve *serve, struct waiter *waiter)
 	waiter->gathers = true;
 	waiter->to = server_group(server)->count;
 	session_set_wait(session, WAIT_CALL);
-	/* CLIENT LIST shows its own client, too. */
-	session->last_command = call_name(call);
-	session->active_ms = server_now_us(server) / 1000;
 	if (waiter->to == serve->of.self)
 		serve_gather(serve, waiter);
 	else

@@ -3,6 +3,7 @@
 #include "app/node/requests/route.h"
 
 #include "app/db/exec/locks.h"
+#include "app/db/exec/subcommand.h"
 #include "app/db/exec/tracking/tracking.h"
 #include "app/db/exec/transaction.h"
 #include "app/db/exec/users.h"
@@ -177,6 +178,7 @@ set_apart(struct serve *serve, struct client *client, const struct call *call, u
 	waiter->home = serve->of.self;
 	waiter->to = lent_to;
 	waiter->generation = serve->cork.generation;
+	call_note_waiting(serve->of.server, call, &client->session);
 	session_stand_in(&waiter->session, &client->session);
 	atomic_init(&waiter->left, client->half_closed);
 	client->waiter = waiter;

@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 import redis
 
-from lab import Node, check, wait_until
+from lab import NODE_IP, PORT, Connection, Node, RedisServer, check, wait_until
 
 pytestmark = pytest.mark.shapes("three")
 
@@ -181,3 +181,30 @@ def test_config_rewrite_keeps_comments_and_writes_what_was_set(tmp_path):
     with Node("--config", path) as second:
         os.rmdir(lab.folder)
         check(second.redis().config_get("hz") == {"hz": "50"}, "the node does not read what it wrote")
+
+
+def check_waiting_commands(address):
+    def waits_in(*words):
+        with Connection(address, 20) as client:
+            number = client.call("CLIENT", "ID")
+            client.send(words)
+            wait_until(lambda: b" flags=b " in admin.call("CLIENT", "LIST", "ID", number), f"{words[0]} waits")
+            assert f" cmd={words[0].lower()} ".encode() in admin.call("CLIENT", "LIST", "ID", number)
+            admin.call("CLIENT", "KILL", "ID", number)
+
+    with Connection(address, 20) as admin:
+        waits_in("BLPOP", "jobs", 0)
+        waits_in("XREAD", "BLOCK", 0, "STREAMS", "events", "$")
+        waits_in("WAIT", 1, 0)
+        admin.call("CLIENT", "PAUSE", ENDLESS_MS, "WRITE")
+        waits_in("SET", "key", "value")
+        waits_in("FLUSHALL")
+        admin.call("CLIENT", "UNPAUSE")
+
+
+def test_client_list_names_the_command_that_a_client_waits_in(tmp_path):
+    stock = RedisServer(str(tmp_path))
+    with stock:
+        check_waiting_commands(("127.0.0.1", stock.port))
+    with Node():
+        check_waiting_commands((NODE_IP, PORT))
