@@ -4,6 +4,7 @@
 #include "app/db/exec/node_logins.h"
 
 #include "app/db/acl/users.h"
+#include "app/db/config/config.h"
 #include "proto/base/assert.h"
 
 void
@@ -67,6 +68,22 @@ node_logins_accept(const struct node_logins *logins, const struct bus_login *log
 	struct span hash = login->is_hash ? login->secret : acl_hash(login->secret, text);
 	const struct acl_user *user = acl_users_find(logins->users, login->user);
 	return counts(logins, user) && hash.len == ACL_HASH_LEN && acl_user_has_hash(user, hash.at);
+}
+
+/* A replica without masterauth sends no AUTH. One without masteruser sends only the password, which
+ * is an error if the default user has none. */
+bool
+node_logins_admit_replica(const struct node_logins *logins, const struct config *config)
+{
+	struct span password = config_secret_bytes(&config->masterauth);
+	bool names_user = password.len > 0 && config->masteruser[0] != '\0';
+	const struct acl_user *user = acl_users_find(
+		logins->users, names_user ? span_of(config->masteruser) : ACL_DEFAULT_USER);
+	if (user == NULL || !may_run(user, logins->psync_row))
+		return false;
+	if (user->nopass)
+		return names_user || password.len == 0;
+	return password.len > 0 && acl_user_accepts(user, password);
 }
 
 void

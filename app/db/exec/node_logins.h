@@ -14,6 +14,7 @@
 
 struct acl_catalog;
 struct acl_users;
+struct config;
 
 struct node_logins {
 	const struct acl_users *users;
@@ -34,5 +35,7 @@ bool node_logins_need_none(const struct node_logins *logins);
 bool node_logins_user_counts(const struct node_logins *logins, struct span name);
 /* Returns whether the login has a password, or the hash of one, of a user that counts. */
 bool node_logins_accept(const struct node_logins *logins, const struct bus_login *login);
+/* Returns whether a replica could sync from this node if it had the login of this configuration. */
+bool node_logins_admit_replica(const struct node_logins *logins, const struct config *config);
 /* Adds the hashes of the users that count, as many as fit. They are valid until the unlock. */
 void node_logins_add_hashes(const struct node_logins *logins, struct bus_proof *proof);

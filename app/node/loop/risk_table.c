@@ -121,10 +121,15 @@ memory_is_low(const struct risk_input *in, bool heeds_maxmemory, struct text *de
 	return detail->len > 0;
 }
 
+/* A replica does not evict, so a failover would cost it the excess at once. That of a full cache is
+ * always near its maxmemory. */
 static bool
 memory_low(const struct risk_input *in, struct text *detail)
 {
-	return memory_is_low(in, in->config->maxmemory_policy == EVICT_NOTHING, detail);
+	uint64_t limit = in->config->maxmemory;
+	bool would_evict = is_replica(in) && in->counted > limit + limit / 10;
+	return memory_is_low(in, in->config->maxmemory_policy == EVICT_NOTHING || would_evict,
+			     detail);
 }
 
 /* Only a refusal shows that a policy finds no key to evict, or that pages are lacking. */
@@ -259,6 +264,34 @@ writes_paused(const struct risk_input *in, struct text *detail)
 {
 	(void)detail;
 	return (in->flags & RISK_FLAG_PAUSED) != 0 && takes_writes(in);
+}
+
+static bool
+replica_paused(const struct risk_input *in, struct text *detail)
+{
+	(void)detail;
+	return (in->flags & RISK_FLAG_CLIENT_PAUSE) != 0 && is_replica(in);
+}
+
+/* The nodes of a shard normally have the same users, so ours stand for those of a future primary.
+ * A replica whose link is down is replica_behind, with the real answer of its primary. */
+static bool
+own_login_refused(const struct risk_input *in, struct text *detail)
+{
+	const struct cluster *c = in->cluster;
+	const struct config *config = in->config;
+	struct node_logins *logins = &in->node->group.logins;
+	bool replicates = is_replica(in) && repl_facts_link_up(in->node->repl->facts);
+	for (const struct node *n = c->nodes + 1; n < c->nodes + c->high; n++)
+		replicates |= n->in_use && n->primary == 0 && !node_has(n, NODE_NOFAILOVER);
+	if (!replicates || config->tls.auth_clients_user != TLS_USER_OFF)
+		return false;
+	node_logins_lock(logins);
+	bool is_admitted = node_logins_admit_replica(logins, config);
+	node_logins_unlock(logins);
+	if (config->masterauth.len == 0)
+		text_add(detail, "masterauth is not set");
+	return !is_admitted;
 }
 
 static bool
@@ -695,6 +728,13 @@ const struct risk risk_table[] = {
 	 "A replica cannot store the XNACK and IDMP state of streams",
 	 "Replace it with Pollis or Redis 8.8, or keep it from taking over. After a failover to it, "
 	 "a repeated XADD adds its entry again."},
+	{"replica_paused", RISK_WARNING, replica_paused, ANY_NODE, 5, "PollisReplicaPaused", 60,
+	 "A replica is paused, and would hold writes after a failover",
+	 "Unless that is intended, run CLIENT UNPAUSE on it."},
+	{"own_login_refused", RISK_WARNING, own_login_refused, CLUSTER, 5, "PollisOwnLoginRefused", 300,
+	 "A node's own users refuse its masteruser and masterauth, so a failover can end replication",
+	 "Set masterauth and masteruser on all nodes of the shard, also on the primary, to a login "
+	 "that each of them accepts, and that may run PSYNC."},
 	{"no_replica", RISK_WARNING, no_replica, CLUSTER, 0, "PollisNoReplica", 900,
 	 "A shard has no replica that is ready to take over",
 	 "Restore its replica, or add one with CLUSTER REPLICATE. One with "

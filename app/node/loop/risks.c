@@ -28,6 +28,8 @@ flags_of(const struct data_lcore *first)
 	if (server_pause_level(first->server) != PAUSE_NONE ||
 	    repl->failover.state != FAILOVER_NONE)
 		flags |= RISK_FLAG_PAUSED;
+	if (server_now_us(first->server) < server_paused_until_us(first->server))
+		flags |= RISK_FLAG_CLIENT_PAUSE;
 	if (persist->aof->rewrite.last_failed)
 		flags |= RISK_FLAG_REWRITE_FAILED;
 	if (repl->sync_repl.on && !sync_repl_is_ready(&first->repl))

@@ -29,6 +29,7 @@ enum risk_flag {
 	RISK_FLAG_REWRITE_FAILED = 2, /* of the append-only file */
 	RISK_FLAG_LACKS_MEMBER = 4,   /* sync_ready is 0 */
 	RISK_FLAG_SLOTS_CHECKED = 8,  /* departed_slots.h has decided about the loaded file */
+	RISK_FLAG_CLIENT_PAUSE = 16,
 };
 
 struct risk_report { /* of a data lcore. Only the sums of the figures have a meaning. */

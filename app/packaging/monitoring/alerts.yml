@@ -189,6 +189,25 @@ groups:
             Redis 8.8, or keep it from taking over. After a failover to it, a repeated XADD adds its
             entry again.
 
+      - alert: PollisReplicaPaused
+        expr: redis_cluster_risk_replica_paused{job="pollis"} == 1
+        for: 1m
+        labels: {severity: warning, risk: replica_paused}
+        annotations:
+          summary: >-
+            A replica is paused, and would hold writes after a failover. Unless that is intended,
+            run CLIENT UNPAUSE on it.
+
+      - alert: PollisOwnLoginRefused
+        expr: redis_cluster_risk_own_login_refused{job="pollis"} == 1
+        for: 5m
+        labels: {severity: warning, risk: own_login_refused}
+        annotations:
+          summary: >-
+            A node's own users refuse its masteruser and masterauth, so a failover can end
+            replication. Set masterauth and masteruser on all nodes of the shard, also on the
+            primary, to a login that each of them accepts, and that may run PSYNC.
+
       - alert: PollisNoReplica
         expr: redis_cluster_risk_no_replica{job="pollis"} == 1
         for: 15m

@@ -493,6 +493,38 @@ def test_a_shard_that_stops(prometheus):
         lab.shows()
 
 
+def test_a_node_is_judged_in_the_role_that_a_failover_would_give_it():
+    """pollis-status finds some of these by itself, so the node is asked too."""
+    def raised(who, *names):
+        def now():
+            info = fields(lab.text(who, "INFO", "risks"))
+            return {name for name in RISKS if info[f"cluster_risk_{name}"] == "1"} - {"no_arbiter"}
+
+        wait_until(lambda: now() == set(names), lambda: f"{who} has {names}, not {now()}", WAIT_S)
+
+    with Watched(2, [*SYNC, *PATIENT], prometheus=False) as lab:
+        lab.form({1: (0, 16383)}, {2: 1})
+        lab.write(1, "SETRANGE", "large", 12 << 20, "x")
+        memory = fields(lab.text(2, "INFO", "memory"))
+        used = int(memory["used_memory"]) - int(memory["mem_not_counted_for_evict"])
+        lab.set(2, "maxmemory-policy", "allkeys-lru", "maxmemory", used * 100 // 120)
+        lab.ask(2, "CLIENT", "PAUSE", 600000, "WRITE")
+        lab.ask(2, "ACL", "SETUSER", "default", "-psync")
+        lab.shows("no_arbiter replica_paused own_login_refused memory_low")
+        raised(2, "replica_paused", "own_login_refused", "memory_low")
+        raised(1)
+
+        lab.set(2, "maxmemory", used * 100 // 103)
+        lab.ask(2, "CLIENT", "UNPAUSE")
+        lab.ask(2, "ACL", "SETUSER", "default", "+psync")
+        raised(2)
+        lab.set(1, "masterauth", "stale")
+        raised(1, "own_login_refused")
+        lab.shows("no_arbiter", "login_would_fail")
+        lab.set(1, "masterauth", "")
+        lab.shows("no_arbiter")
+
+
 @LONG
 @pytest.mark.timeout(900)
 def test_settings_that_the_operator_has_chosen():
