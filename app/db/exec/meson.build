@@ -1,6 +1,6 @@
 exec_lib = static_library('exec',
   files('access.c', 'node_logins.c', 'users.c'),
-  files('blocked_client.c', 'chain_table.c', 'client_memory.c',
+  files('blocked_client.c', 'client_memory.c',
     'command_index.c', 'command_keys.c', 'databases.c', 'execute.c', 'feed.c',
     'gather.c', 'handler.c', 'held_messages.c', 'held_slots.c', 'identify.c', 'import_mode.c',
     'info_fields.c', 'locks.c', 'memory.c', 'notify.c', 'own_times.c', 'parts.c', 'pubsub.c',

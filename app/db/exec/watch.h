@@ -23,7 +23,7 @@
 #include <stdint.h>
 #include <sys/queue.h>
 
-#include "app/db/exec/chain_table.h"
+#include "app/db/store/chain_table.h"
 #include "proto/base/counter.h"
 #include "proto/base/span.h"
 

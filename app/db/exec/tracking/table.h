@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "app/db/exec/chain_table.h"
+#include "app/db/store/chain_table.h"
 #include "app/db/store/keyspace.h"
 
 struct tracked_key {

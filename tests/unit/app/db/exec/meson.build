@@ -1,6 +1,6 @@
 # A server is tested with the real commands, through the fixtures of ../cmd.
 foreach name : [
-  'blocked_client', 'chain_table', 'counted_memory',
+  'blocked_client', 'counted_memory',
   'databases', 'expiry', 'feed', 'feed_group', 'group', 'latency', 'locks', 'memory',
   'notify', 'own_times', 'pause', 'pubsub', 'redirect', 'refuse', 'replay_reader', 'server', 'session_wait',
   'text', 'timing', 'transaction']

@@ -1,6 +1,6 @@
-/* app/db/exec/chain_table.c - a table doubles or halves. A new bucket is first written when its
+/* app/db/store/chain_table.c - a table doubles or halves. A new bucket is first written when its
  * nodes arrive, so not even clearing the array is done at once. */
-#include "app/db/exec/chain_table.h"
+#include "app/db/store/chain_table.h"
 
 #define MOVES_PER_CHANGE 16u /* buckets; a resize ends before the next one is due */
 #define SPARSE           8u  /* buckets per node at which the table halves */

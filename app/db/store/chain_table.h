@@ -1,4 +1,4 @@
-/* app/db/exec/chain_table.h - a chained hash table whose nodes are embedded in the caller's
+/* app/db/store/chain_table.h - a chained hash table whose nodes are embedded in the caller's
  * structs.
  *
  * The number of buckets follows the number of nodes. Each addition and removal moves the nodes of a

@@ -1,6 +1,6 @@
-/* tests/unit/app/db/exec/test_chain_table.c - every node is found while the table is resized, and
+/* tests/unit/app/db/store/test_chain_table.c - every node is found while the table is resized, and
  * few move at once. */
-#include "app/db/exec/chain_table.h"
+#include "app/db/store/chain_table.h"
 
 #include "proto/base/prng.h"
 #include "tests/unit/app/db/store/limited.h"
