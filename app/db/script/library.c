@@ -1,4 +1,4 @@
-/* app/db/script/library.c - libraries in a list, functions in chains by the hash of their names. */
+/* app/db/script/library.c - libraries are in a list, and they and their functions in hash tables. */
 #include "app/db/script/library.h"
 
 #include <ctype.h>
@@ -18,6 +18,42 @@ is_name(const char *text, size_t len)
 		if (!isalnum((unsigned char)text[i]) && text[i] != '_')
 			return false;
 	return len > 0;
+}
+
+/* ---- names ---- */
+
+/* This is FNV-1a. It needs no secret, because only who may run any code can choose these names. */
+static uint64_t
+hash_of(struct span name, bool ignores_case)
+{
+	uint64_t hash = UINT64_C(0xcbf29ce484222325);
+	for (size_t i = 0; i < name.len; i++)
+		hash = (hash ^ (uint8_t)(ignores_case ? tolower(name.at[i]) : name.at[i])) *
+		       UINT64_C(0x100000001b3);
+	return hash ^ hash >> 32;
+}
+
+static struct library *
+find_library(const struct chain_table *libraries, struct span name)
+{
+	struct chain_node *n;
+	LIST_FOREACH (n, chain_table_bucket(libraries, hash_of(name, false)), link)
+		if (span_equal(span_of(((struct library *)n)->name), name))
+			return (struct library *)n;
+	return NULL;
+}
+
+static struct function *
+find_function(const struct chain_table *functions, struct span name)
+{
+	struct chain_node *n;
+	LIST_FOREACH (n, chain_table_bucket(functions, hash_of(name, true)), link) {
+		struct function *f = (struct function *)n;
+		if (strlen(f->name) == name.len &&
+		    strncasecmp(f->name, (const char *)name.at, name.len) == 0)
+			return f;
+	}
+	return NULL;
 }
 
 /* ---- the first line ---- */
@@ -88,6 +124,8 @@ library_create(struct allocator *allocator, struct span text, uint32_t number,
 		return NULL;
 	}
 	*library = (struct library){.allocator = allocator, .size = size};
+	library->named.hash = hash_of(span_of(name), false);
+	chain_table_init(&library->functions);
 	memcpy(library->name, name, name_size);
 	uint8_t *copy = (uint8_t *)library->name + name_size;
 	memcpy(copy, text.at, text.len);
@@ -101,6 +139,7 @@ void
 library_free(struct library *library)
 {
 	struct allocator *a = library->allocator;
+	chain_table_clear(&library->functions, a);
 	while (library->first != NULL) {
 		struct function *f = library->first;
 		library->first = f->next;
@@ -118,9 +157,8 @@ library_add_function(struct library *library, struct span name, const char *desc
 	if (!is_name(text, name.len))
 		return BAD_NAME;
 	/* Redis accepts names that differ only in case, and crashes when it deletes them. */
-	for (const struct function *f = library->first; f != NULL; f = f->next)
-		if (strlen(f->name) == name.len && strncasecmp(f->name, text, name.len) == 0)
-			return "Function already exists in the library";
+	if (find_function(&library->functions, name) != NULL)
+		return "Function already exists in the library";
 	size_t described = description != NULL ? strlen(description) + 1 : 0;
 	size_t size = sizeof(struct function) + name.len + 1 + described;
 	struct function *f = a->alloc(a, size);
@@ -137,110 +175,101 @@ library_add_function(struct library *library, struct span name, const char *desc
 		library->first = f;
 	library->last = f;
 	library->function_count++;
+	f->named.hash = hash_of(name, true);
+	chain_table_add(&library->functions, a, &f->named);
 	return NULL;
 }
 
 /* ---- the registry ---- */
 
-static unsigned
-bucket_of(const char *name, size_t len)
+static void
+names_init(struct registry_names *names)
 {
-	uint32_t hash = 0;
-	for (size_t i = 0; i < len; i++)
-		hash = hash * 31 + (uint32_t)tolower((unsigned char)name[i]);
-	return hash % REGISTRY_BUCKETS;
+	chain_table_init(&names->libraries);
+	chain_table_init(&names->functions);
+}
+
+void
+registry_init(struct registry *registry, struct allocator *allocator)
+{
+	*registry = (struct registry){.end = &registry->first, .allocator = allocator};
+	names_init(&registry->names);
 }
 
 struct library *
 registry_find(const struct registry *registry, struct span name)
 {
-	for (struct library *l = registry->first; l != NULL; l = l->next)
-		if (strlen(l->name) == name.len && memcmp(l->name, name.at, name.len) == 0)
-			return l;
-	return NULL;
+	return find_library(&registry->names.libraries, name);
 }
 
 struct function *
 registry_find_function(const struct registry *registry, struct span name)
 {
-	const char *text = (const char *)name.at;
-	for (struct function *f = registry->buckets[bucket_of(text, name.len)]; f != NULL;
-	     f = f->beside)
-		if (strlen(f->name) == name.len && strncasecmp(f->name, text, name.len) == 0)
-			return f;
-	return NULL;
+	return find_function(&registry->names.functions, name);
 }
 
 static bool
-has_function(const struct library *library, const char *name)
+libraries_collide(const struct registry *registry, struct library *added,
+		  enum registry_policy policy, struct registry_names *seen, struct resp_writer *w)
 {
-	for (const struct function *f = library->first; f != NULL; f = f->next)
-		if (strcasecmp(f->name, name) == 0)
+	for (struct library *l = added; l != NULL; l = l->next) {
+		if (find_library(&seen->libraries, span_of(l->name)) != NULL ||
+		    (policy == REGISTRY_APPEND && registry_find(registry, span_of(l->name)))) {
+			resp_errorf(w, "ERR Library %s already exists", l->name);
 			return true;
+		}
+		chain_table_add(&seen->libraries, registry->allocator, &l->named);
+	}
 	return false;
 }
 
-/* Returns whether a library of that name is among those that are added. */
+/* seen has all libraries that are added, which replace those of the same name. */
 static bool
-is_replaced(const struct library *added, const char *name)
+functions_collide(const struct registry *registry, struct library *library,
+		  enum registry_policy policy, struct registry_names *seen, struct resp_writer *w)
 {
-	for (; added != NULL; added = added->next)
-		if (strcmp(added->name, name) == 0)
-			return true;
-	return false;
-}
-
-static bool
-functions_collide(const struct registry *registry, const struct library *added,
-		  const struct library *one, enum registry_policy policy, struct resp_writer *w)
-{
-	for (const struct function *f = one->first; f != NULL; f = f->next) {
-		const struct function *other = registry_find_function(registry, span_of(f->name));
-		bool taken =
-			other != NULL && policy != REGISTRY_FLUSH &&
-			!(policy == REGISTRY_REPLACE && is_replaced(added, other->library->name));
-		for (const struct library *l = added; l != one && !taken; l = l->next)
-			taken = has_function(l, f->name);
-		if (taken) {
+	chain_table_clear(&library->functions, library->allocator);
+	for (struct function *f = library->first; f != NULL; f = f->next) {
+		const struct function *old = registry_find_function(registry, span_of(f->name));
+		bool stays = old != NULL && policy != REGISTRY_FLUSH &&
+			     find_library(&seen->libraries, span_of(old->library->name)) == NULL;
+		if (stays || find_function(&seen->functions, span_of(f->name)) != NULL) {
 			resp_errorf(w, "ERR Function %s already exists", f->name);
 			return true;
 		}
+		chain_table_add(&seen->functions, registry->allocator, &f->named);
 	}
 	return false;
 }
 
 /* Checks for name collisions before anything is added (rule "Adding is atomic"). */
 static bool
-collides(const struct registry *registry, const struct library *added, enum registry_policy policy,
+collides(const struct registry *registry, struct library *added, enum registry_policy policy,
 	 struct resp_writer *w)
 {
-	for (const struct library *l = added; l != NULL; l = l->next)
-		if (is_replaced(l->next, l->name) ||
-		    (policy == REGISTRY_APPEND && registry_find(registry, span_of(l->name)))) {
-			resp_errorf(w, "ERR Library %s already exists", l->name);
-			return true;
-		}
-	for (const struct library *l = added; l != NULL; l = l->next)
-		if (functions_collide(registry, added, l, policy, w))
-			return true;
-	return false;
+	struct registry_names seen;
+	names_init(&seen);
+	bool found = libraries_collide(registry, added, policy, &seen, w);
+	for (struct library *l = added; l != NULL && !found; l = l->next)
+		found = functions_collide(registry, l, policy, &seen, w);
+	chain_table_clear(&seen.libraries, registry->allocator);
+	chain_table_clear(&seen.functions, registry->allocator);
+	return found;
 }
 
 static void
 take_in(struct registry *registry, struct library *library)
 {
-	struct library **end = &registry->first;
-	while (*end != NULL)
-		end = &(*end)->next;
-	*end = library;
 	library->next = NULL;
+	library->link = registry->end;
+	*registry->end = library;
+	registry->end = &library->next;
 	registry->libraries++;
 	registry->functions += library->function_count;
 	registry->bytes += library->size;
+	chain_table_add(&registry->names.libraries, registry->allocator, &library->named);
 	for (struct function *f = library->first; f != NULL; f = f->next) {
-		struct function **bucket = &registry->buckets[bucket_of(f->name, strlen(f->name))];
-		f->beside = *bucket;
-		*bucket = f;
+		chain_table_add(&registry->names.functions, registry->allocator, &f->named);
 		registry->bytes += f->size;
 	}
 }
@@ -267,18 +296,17 @@ registry_add(struct registry *registry, struct library *added, enum registry_pol
 void
 registry_remove(struct registry *registry, struct library *library)
 {
-	struct library **at = &registry->first;
-	while (*at != library)
-		at = &(*at)->next;
-	*at = library->next;
+	*library->link = library->next;
+	if (library->next != NULL)
+		library->next->link = library->link;
+	else
+		registry->end = library->link;
 	registry->libraries--;
 	registry->functions -= library->function_count;
 	registry->bytes -= library->size;
+	chain_table_remove(&registry->names.libraries, registry->allocator, &library->named);
 	for (struct function *f = library->first; f != NULL; f = f->next) {
-		struct function **place = &registry->buckets[bucket_of(f->name, strlen(f->name))];
-		while (*place != f)
-			place = &(*place)->beside;
-		*place = f->beside;
+		chain_table_remove(&registry->names.functions, registry->allocator, &f->named);
 		registry->bytes -= f->size;
 	}
 	library->next = registry->removed;

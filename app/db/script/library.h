@@ -15,14 +15,13 @@
 
 #include "app/db/script/interpreter.h"
 #include "app/db/store/allocator.h"
+#include "app/db/store/chain_table.h"
 #include "proto/base/span.h"
 #include "proto/resp/writer.h"
 
-#define REGISTRY_BUCKETS 256u
-
 struct function {
+	struct chain_node named; /* first; in the table of its library, later of the registry */
 	struct function *next;   /* in its library, in the order of registration */
-	struct function *beside; /* the next one in its bucket */
 	struct library *library;
 	const char *description; /* NULL: none */
 	size_t size;
@@ -32,8 +31,11 @@ struct function {
 };
 
 struct library {
+	struct chain_node named; /* first */
 	struct library *next;
+	struct library **link; /* in the registry: what points to it */
 	struct function *first, *last;
+	struct chain_table functions; /* until registry_add() */
 	struct allocator *allocator;
 	size_t size;
 	struct script_source source;
@@ -42,14 +44,18 @@ struct library {
 	char name[]; /* the text lies behind it */
 };
 
+struct registry_names {
+	struct chain_table libraries, functions;
+};
+
 struct registry {
-	struct library *first;
+	struct library *first, **end;
 	struct library *removed; /* to be freed once no interpreter has their functions */
-	struct function *buckets[REGISTRY_BUCKETS];
+	struct registry_names names;
 	uint32_t libraries, functions;
 	uint64_t bytes;
 	uint32_t numbers;            /* the last number that a library was given */
-	struct allocator *allocator; /* the allocator of this struct itself */
+	struct allocator *allocator; /* the allocator of this struct and its tables */
 };
 
 /* These say what happens to existing libraries when others are added. */
@@ -70,6 +76,8 @@ void library_free(struct library *library);
 const char *library_add_function(struct library *library, struct span name, const char *description,
 				 unsigned flags);
 
+/* The registry must stay in place. It owns no memory once it is empty. */
+void registry_init(struct registry *registry, struct allocator *allocator);
 /* These return the library or function of that name, or NULL. */
 struct library *registry_find(const struct registry *registry, struct span name);
 struct function *registry_find_function(const struct registry *registry, struct span name);

@@ -20,7 +20,7 @@ open_registry(struct server *server)
 	if (group->functions == NULL) {
 		group->functions = a->alloc(a, sizeof(*group->functions));
 		if (group->functions != NULL)
-			*group->functions = (struct registry){.allocator = a};
+			registry_init(group->functions, a);
 	}
 	return group->functions;
 }

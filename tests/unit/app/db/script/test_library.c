@@ -214,7 +214,8 @@ end_registry(struct registry *r)
 START_TEST(collision_leaves_the_registry_as_it_was)
 {
 	struct fixture *f = fixture_create_kind(MEMORY, true);
-	struct registry r = {0};
+	struct registry r;
+	registry_init(&r, &f->allocator);
 	ck_assert(add(f, &r, with_function(f, "a", "f"), REGISTRY_APPEND));
 	ck_assert(add(f, &r, with_function(f, "b", "g"), REGISTRY_APPEND));
 	ck_assert(!add(f, &r, with_function(f, "a", "h"), REGISTRY_APPEND));
@@ -236,7 +237,8 @@ END_TEST
 START_TEST(replaced_library_gives_its_names_free)
 {
 	struct fixture *f = fixture_create_kind(MEMORY, true);
-	struct registry r = {0};
+	struct registry r;
+	registry_init(&r, &f->allocator);
 	ck_assert(add(f, &r, with_function(f, "a", "f"), REGISTRY_APPEND));
 	ck_assert(add(f, &r, with_function(f, "a", "f"), REGISTRY_REPLACE));
 	ck_assert(add(f, &r, with_function(f, "b", "f"), REGISTRY_FLUSH));
