@@ -29,6 +29,8 @@ struct sort_order {
 	uint32_t gets;         /* how many GET there are */
 	uint32_t stored_at;    /* argument that names the destination; 0: none */
 	size_t longest_get;    /* bytes of the longest pattern of GET */
+	uint16_t slot;         /* of the sorted key */
+	bool reads_keys;       /* a pattern needs the right to read any key, and the user has it */
 };
 
 struct element {
@@ -78,19 +80,20 @@ finds_keys(struct span pattern)
 	return pattern.len > 0 && memchr(pattern.at, '*', pattern.len) != NULL;
 }
 
-static bool
-leaves_slot(const struct call *call, struct span pattern)
+static uint16_t
+sorted_slot(const struct call *call)
 {
-	return pattern_slot(pattern) != key_slot(call->argv[1].at, call->argv[1].len);
+	return key_slot(call->argv[1].at, call->argv[1].len);
 }
 
 /* Returns whether the patterns of a SORT can name keys outside the slot of its key. */
 static bool
 sort_reads_other_slots(const struct call *call)
 {
+	uint16_t slot = sorted_slot(call);
 	for (uint32_t i = 2; i + 1 < call->argc; i += 1 + operands(call->argv[i]))
 		if ((span_is(call->argv[i], "by") || span_is(call->argv[i], "get")) &&
-		    finds_keys(call->argv[i + 1]) && leaves_slot(call, call->argv[i + 1]))
+		    finds_keys(call->argv[i + 1]) && pattern_slot(call->argv[i + 1]) != slot)
 			return true;
 	return false;
 }
@@ -105,18 +108,19 @@ take_pattern(const struct server *server, const struct call *call, uint32_t i, s
 	bool finds = finds_keys(pattern);
 	bool names_keys = by ? finds : !span_equal(pattern, SPAN("#"));
 	if (server->group->slots != NULL && !(call->session->flags & SESSION_PRIMARY) &&
-	    names_keys && leaves_slot(call, pattern)) {
+	    names_keys && pattern_slot(pattern) != o->slot) {
 		resp_errorf(w,
 			    "ERR %s option of SORT denied in Cluster mode when keys formed by the "
 			    "pattern may be in different slots.",
 			    by ? "BY" : "GET");
 		return false;
 	}
-	if ((finds || !by) && !access_allows_any_key(server, call)) {
+	if ((finds || !by) && !o->reads_keys && !access_allows_any_key(server, call)) {
 		resp_errorf(w, "ERR %s option of SORT denied due to insufficient ACL permissions.",
 			    by ? "BY" : "GET");
 		return false;
 	}
+	o->reads_keys |= finds || !by;
 	if (by) {
 		o->unsorted |= !finds;
 		o->by = finds ? pattern : o->by;
@@ -132,7 +136,7 @@ static bool
 take_order(const struct server *server, const struct call *call, bool stores, struct sort_order *o,
 	   struct resp_writer *w)
 {
-	*o = (struct sort_order){.count = -1};
+	*o = (struct sort_order){.count = -1, .slot = sorted_slot(call)};
 	for (uint32_t i = 2; i < call->argc; i += 1 + operands(call->argv[i])) {
 		struct span word = call->argv[i];
 		bool whole = operands(word) < call->argc - i;
