@@ -41,11 +41,13 @@ keyspace_selected(const struct keyspace *ks)
 uint32_t
 keyspace_next_database(const struct keyspace *ks, uint32_t db)
 {
-	uint32_t last = atomic_load_explicit(&ks->shared->last_database, memory_order_relaxed);
-	while (db < last)
-		if (database_of(ks, ++db) != NULL)
-			return db;
-	return DATABASE_NONE;
+	const struct shared_keys *shared = ks->shared;
+	if (db >= shared->database_count)
+		return DATABASE_NONE;
+	do
+		db = atomic_load_explicit(&shared->next_database[db], memory_order_relaxed);
+	while (db != 0 && database_of(ks, db) == NULL);
+	return db != 0 ? db : DATABASE_NONE;
 }
 
 static uint64_t
@@ -90,6 +92,27 @@ keyspace_select_random(struct keyspace *ks, bool expiring, struct prng *prng)
 	keyspace_select(ks, chosen);
 }
 
+/* Another lcore may be halfway through adding a lower number, so no entry can be left out. */
+static void
+list_database(struct shared_keys *shared, uint32_t db)
+{
+	for (uint32_t i = 0; i < db; i++) {
+		uint16_t next = atomic_load(&shared->next_database[i]);
+		while ((next == 0 || next > db) &&
+		       !atomic_compare_exchange_weak(&shared->next_database[i], &next,
+						     (uint16_t)db))
+			;
+	}
+}
+
+static void
+unlist_database(struct shared_keys *shared, uint32_t db)
+{
+	uint16_t next = atomic_load(&shared->next_database[db]);
+	for (uint32_t i = db; i-- > 0 && atomic_load(&shared->next_database[i]) == db;)
+		atomic_store_explicit(&shared->next_database[i], next, memory_order_relaxed);
+}
+
 /* Lcores that hold different slots may create the same database at once. The first one wins. */
 static struct database *
 create(struct keyspace *ks, uint32_t db)
@@ -100,9 +123,7 @@ create(struct keyspace *ks, uint32_t db)
 		return NULL;
 	memset(d, 0, sizeof(*d));
 	database_hide_slots(shared, d);
-	uint32_t last = atomic_load(&shared->last_database);
-	while (last < db && !atomic_compare_exchange_weak(&shared->last_database, &last, db))
-		;
+	list_database(shared, db);
 	if (atomic_compare_exchange_strong(&shared->databases[db], &other, d))
 		return d;
 	ks->allocator->release(ks->allocator, d, sizeof(*d));
@@ -137,6 +158,7 @@ database_close(struct keyspace *ks)
 		return;
 	dropped_follow(ks, ks->selected, DATABASE_NONE);
 	atomic_store(&shared->databases[ks->selected], NULL);
+	unlist_database(shared, ks->selected);
 	atomic_store(&shared->databases_busy, false);
 	for (unsigned i = 0; i < shared->view_count; i++) {
 		keyspace_publish(shared->views[i]); /* so that no view lists d's figures */

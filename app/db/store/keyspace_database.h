@@ -3,7 +3,7 @@
  * - Each view has one database selected. Expiry, eviction and snapshots select others as they go,
  *   so code that uses keys selects its database first, after it has locked their slots.
  * - A slot's lock, its listeners and its expiry time are shared by all databases.
- * - A database other than 0 costs one pointer until it gets its first key. It then gets about
+ * - A database other than 0 costs 10 bytes until it gets its first key. It then gets about
  *   700 KB of tables, and keeps them until it is flushed or closed. Without memory for them, that
  *   write gets KEY_FULL.
  *

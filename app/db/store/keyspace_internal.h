@@ -135,7 +135,9 @@ struct shared_keys {
 	_Atomic bool databases_busy;
 	uint8_t census_padding[CACHE_LINE];
 	uint32_t database_count;
-	_Atomic uint32_t last_database;         /* those with higher numbers have no tables */
+	/* For each number, the next database that has tables or is getting them; 0: none. The array
+	 * lies behind databases. */
+	_Atomic uint16_t *next_database;
 	_Atomic(struct database *) databases[]; /* NULL: it has no tables */
 };
 

@@ -33,7 +33,8 @@ add_view(struct shared_keys *shared, struct allocator *allocator, const struct n
 static size_t
 shared_size(uint32_t databases)
 {
-	return sizeof(struct shared_keys) + databases * sizeof(struct database *);
+	return sizeof(struct shared_keys) +
+	       databases * (sizeof(struct database *) + sizeof(uint16_t));
 }
 
 struct keyspace *
@@ -44,7 +45,9 @@ keyspace_create(struct allocator *allocator, const uint8_t secret[16], uint32_t 
 	if (shared == NULL)
 		return NULL;
 	memset(shared, 0, shared_size(databases));
+	ASSERT(databases <= UINT16_MAX + 1);
 	shared->database_count = databases;
+	shared->next_database = (_Atomic uint16_t *)&shared->databases[databases];
 	atomic_init(&shared->databases[0], &shared->first);
 	slot_expiry_clear(&shared->expiry);
 	slot_expiry_clear(&shared->field_expiry);
@@ -78,9 +81,8 @@ keyspace_destroy(struct keyspace *ks)
 	a->release(a, ks, sizeof(*ks));
 	if (++shared->destroyed < shared->view_count)
 		return;
-	for (uint32_t db = 1; db <= shared->last_database; db++)
-		if (shared->databases[db] != NULL)
-			a->release(a, shared->databases[db], sizeof(struct database));
+	for (uint32_t db = shared->next_database[0]; db != 0; db = shared->next_database[db])
+		a->release(a, shared->databases[db], sizeof(struct database));
 	a->release(a, shared, shared_size(shared->database_count));
 }
 
