@@ -173,37 +173,29 @@ read_aclfile(struct setup *s, const char *path, struct span text)
 	s->place.line = 0;
 }
 
-/* Returns whether one of the lines before end defines the user in that file, or in any file. */
-static bool
-has_user_line(const struct config *config, struct span name, const struct config_line *end)
-{
-	struct config_line line = {0};
-	while (config_lines_next(&config->user_lines, &line) &&
-	       (end == NULL || line.next < end->next))
-		if ((end == NULL || line.place.file == end->place.file) &&
-		    span_equal(config_line_word(&line.words), name))
-			return true;
-	return false;
-}
-
 /* A line may replace one of another file, because CONFIG REWRITE repeats the users of included
  * files in the main file. */
 static void
 read_user_lines(struct setup *s, const struct config *config)
 {
-	struct config_line line = {0};
-	while (config_lines_next(&config->user_lines, &line)) {
-		struct span name = config_line_word(&line.words);
+	struct config_index index;
+	if (!config_index_create(&index, &config->user_lines)) {
+		report(s, "%s", acl_error_text(ACL_NO_MEMORY));
+		return;
+	}
+	for (struct config_line line = {0}; config_lines_next(&config->user_lines, &line);) {
+		struct span rules = line.words, name = config_line_word(&rules);
 		s->place = line.place;
 		if (config->aclfile[0] != '\0')
 			report(s, "user lines and aclfile exclude each other: move this line to "
 				  "the ACL file");
 		else if (acl_users_find(s->users, name) != NULL &&
-			 has_user_line(config, name, &line))
+			 config_index_has_earlier(&index, &line))
 			report_duplicate(s, name);
 		else
-			define_user(s, name, line.words, config_line_word);
+			define_user(s, name, rules, config_line_word);
 	}
+	config_index_free(&index);
 }
 
 /* Returns the default user of a configuration that has no line for it, or NULL without memory. */
@@ -254,11 +246,20 @@ acl_setup_users(struct acl_users *users, const struct config *config,
 }
 
 static bool
+has_user_line(const struct config *config, struct span name)
+{
+	for (struct config_line line = {0}; config_lines_next(&config->user_lines, &line);)
+		if (span_equal(config_line_word(&line.words), name))
+			return true;
+	return false;
+}
+
+static bool
 is_implicit(const struct acl_user *user, const struct config *config)
 {
 	struct span password = config_secret_bytes(&config->requirepass);
 	if (!span_equal(user->name, ACL_DEFAULT_USER) || config->aclfile[0] != '\0' ||
-	    has_user_line(config, user->name, NULL))
+	    has_user_line(config, user->name))
 		return false;
 	return acl_user_is_unrestricted(user) && user->root.next == NULL &&
 	       acl_user_accepts(user, password) && user->nopass == (password.len == 0) &&

@@ -4,6 +4,9 @@
 
 #include <string.h>
 
+#include "app/db/config/config_table.h"
+#include "proto/base/sort.h"
+
 struct header {
 	struct config_place place;
 	size_t len; /* of the words, with their last zero */
@@ -35,6 +38,12 @@ config_lines_next(const struct config_secret *lines, struct config_line *line)
 	return true;
 }
 
+const char *
+config_line_name(const struct config_line *line)
+{
+	return (const char *)line->words.at;
+}
+
 struct span
 config_line_word(struct span *words)
 {
@@ -43,4 +52,54 @@ config_line_word(struct span *words)
 	struct span word = span_of((const char *)words->at);
 	*words = (struct span){word.at + word.len + 1, words->len - word.len - 1};
 	return word;
+}
+
+/* ---- the index ---- */
+
+static int
+compare_lines(const void *first, const void *second, const void *unused)
+{
+	const struct config_line *a = first, *b = second;
+	int order = strcmp(config_line_name(a), config_line_name(b));
+	(void)unused;
+	return order != 0 ? order : a->place.file - b->place.file;
+}
+
+bool
+config_index_create(struct config_index *index, const struct config_secret *lines)
+{
+	size_t count = 0;
+	*index = (struct config_index){0};
+	for (struct config_line line = {0}; config_lines_next(lines, &line);)
+		count++;
+	if (count == 0)
+		return true;
+	index->lines = (void *)config_buffer_create(2 * count * sizeof(*index->lines));
+	if (index->lines == NULL)
+		return false;
+	for (struct config_line line = {0}; config_lines_next(lines, &line);)
+		index->lines[index->count++] = line;
+	sort(index->lines, count, sizeof(*index->lines), compare_lines, NULL);
+	return true;
+}
+
+void
+config_index_free(struct config_index *index)
+{
+	config_buffer_free(index->lines);
+	*index = (struct config_index){0};
+}
+
+bool
+config_index_has_earlier(const struct config_index *index, const struct config_line *line)
+{
+	size_t low = 0, high = index->count;
+	while (low < high) {
+		size_t middle = low + (high - low) / 2;
+		if (compare_lines(&index->lines[middle], line, NULL) < 0)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	return index->lines[low].next < line->next;
 }

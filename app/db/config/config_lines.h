@@ -19,5 +19,19 @@ struct config_line {
 bool config_lines_add(struct config_secret *lines, struct config_place place, struct span words);
 /* Advances to the next line. Returns false if there is none. */
 bool config_lines_next(const struct config_secret *lines, struct config_line *line);
+/* Returns a line's first word, such as the user's name. */
+const char *config_line_name(const struct config_line *line);
 /* Removes the next word from a line's words. It is empty at the end, and a C string otherwise. */
 struct span config_line_word(struct span *words);
+
+/* Lines, sorted by name, then by file, and then in their own order. */
+struct config_index {
+	struct config_line *lines;
+	size_t count;
+};
+
+/* The index is valid while the lines do not change. Returns false without memory. */
+bool config_index_create(struct config_index *index, const struct config_secret *lines);
+void config_index_free(struct config_index *index);
+/* Returns whether an earlier line of the same file has the name of this line of the index. */
+bool config_index_has_earlier(const struct config_index *index, const struct config_line *line);

@@ -115,39 +115,35 @@ put_word(struct output *o, struct span word)
 		put_quoted(o, word);
 }
 
-/* Returns whether config->users_text has a line for the user. */
+/* Returns whether rest has a line for the user, and removes those of the users before it. rest is
+ * of config->users_text, which is sorted by name. */
 static bool
-user_exists(const struct config *config, struct span name)
+seek_user(struct span *rest, struct span name)
 {
-	struct span text = config_secret_bytes(&config->users_text);
-	const size_t name_at = strlen("user ");
-	for (size_t i = 0; i + name_at + name.len < text.len; i++)
-		if ((i == 0 || text.at[i - 1] == '\n') && text.at[i + name_at + name.len] == ' ' &&
-		    memcmp(text.at + i + name_at, name.at, name.len) == 0)
-			return true;
-	return false;
-}
-
-/* Returns whether a later line of an included file defines the user again. */
-static bool
-is_included_again(const struct config *config, struct config_line line, struct span name)
-{
-	while (config_lines_next(&config->user_lines, &line))
-		if (config_is_included(config, line.place) &&
-		    span_equal(config_line_word(&line.words), name))
-			return true;
+	while (rest->len > 0) {
+		const uint8_t *end = memchr(rest->at, '\n', rest->len);
+		const uint8_t *at = rest->at + strlen("user ");
+		size_t len = (size_t)((const uint8_t *)memchr(at, ' ', (size_t)(end - at)) - at);
+		int order = memcmp(at, name.at, len < name.len ? len : name.len);
+		if (order > 0 || (order == 0 && len >= name.len))
+			return order == 0 && len == name.len;
+		*rest = (struct span){end + 1, rest->len - (size_t)(end + 1 - rest->at)};
+	}
 	return false;
 }
 
 /* An included file would bring a deleted user back, so a line takes all its rights. */
 static void
-put_deleted_users(struct output *o, const struct config *config, struct span newline)
+put_deleted_users(struct output *o, const struct config *config, const struct config_index *users,
+		  struct span newline)
 {
-	for (struct config_line line = {0}; config_lines_next(&config->user_lines, &line);) {
-		struct span name = config_line_word(&line.words);
-		if (!config_is_included(config, line.place) || user_exists(config, name) ||
-		    is_included_again(config, line, name))
+	struct span rest = config_secret_bytes(&config->users_text), previous = {0};
+	for (size_t i = 0; i < users->count; i++) {
+		struct span name = span_of(config_line_name(&users->lines[i]));
+		if (!config_is_included(config, users->lines[i].place) ||
+		    span_equal(name, previous) || seek_user(&rest, name))
 			continue;
+		previous = name;
 		put(o, "user ", strlen("user "));
 		put_word(o, name);
 		put(o, " off", strlen(" off"));
@@ -157,7 +153,8 @@ put_deleted_users(struct output *o, const struct config *config, struct span new
 
 /* Writes the lines of config->users_text. Unlike an ACL file, this file gives quotes a meaning. */
 static void
-put_users(struct output *o, const struct config *config, struct span newline)
+put_users(struct output *o, const struct config *config, const struct config_index *users,
+	  struct span newline)
 {
 	struct span text = config_secret_bytes(&config->users_text);
 	for (size_t from = 0, i = 0; i < text.len; i++) {
@@ -168,7 +165,7 @@ put_users(struct output *o, const struct config *config, struct span newline)
 		put(o, (const char *)gap.at, gap.len);
 		from = i + 1;
 	}
-	put_deleted_users(o, config, newline);
+	put_deleted_users(o, config, users, newline);
 }
 
 static bool
@@ -225,7 +222,8 @@ struct rewriting {
 	char *words;              /* room for config_split_line() */
 	const char *last_include; /* its line in the old text; NULL: there is none */
 	bool seen[SEEN_MAX];      /* the new text gives the directive its value */
-	bool is_signed, users_due;
+	struct config_index user_lines;
+	bool is_signed, users_due, includes_users;
 };
 
 /* Returns whether an included file gives the directive another value than it has now. */
@@ -283,7 +281,7 @@ append_missing(struct rewriting *r)
 	}
 	if (r->users_due) {
 		sign(r);
-		put_users(&r->out, r->config, SPAN("\n"));
+		put_users(&r->out, r->config, &r->user_lines, SPAN("\n"));
 	}
 }
 
@@ -317,8 +315,8 @@ rewrite_line(struct rewriting *r, const char *line, const char *stop, struct spa
 	bool before_include = r->last_include != NULL && line < r->last_include;
 	r->is_signed |= len + 1 == strlen(SIGNATURE) && memcmp(line, SIGNATURE, len) == 0;
 	if (strcasecmp(name, "user") == 0) {
-		if (r->users_due && !(before_include && has_included_users(r->config))) {
-			put_users(&r->out, r->config, newline);
+		if (r->users_due && !(before_include && r->includes_users)) {
+			put_users(&r->out, r->config, &r->user_lines, newline);
 			r->users_due = false;
 		}
 	} else if (row == NULL || (before_include && strcasecmp(name, "dir") == 0)) {
@@ -356,13 +354,16 @@ config_rewrite(const struct config *config, const char *old, size_t old_len, cha
 		.config = config,
 		.out = {at, size, 0},
 		.words = config_buffer_create(old_len + CONFIG_LINE_EXTRA),
-		.users_due = config->aclfile[0] == '\0' &&
-			     (config->users_text.len > 0 || has_included_users(config)),
+		.includes_users = has_included_users(config),
 	};
+	r.users_due =
+		config->aclfile[0] == '\0' && (config->users_text.len > 0 || r.includes_users);
 	ASSERT(config_table_count <= SEEN_MAX);
-	bool has_memory = r.words != NULL && config_init(&r.defaults);
+	bool has_memory = r.words != NULL && config_init(&r.defaults) &&
+			  config_index_create(&r.user_lines, &config->user_lines);
 	if (has_memory)
 		rewrite_text(&r, old, old + old_len);
+	config_index_free(&r.user_lines);
 	config_free(&r.defaults);
 	config_buffer_free(r.words);
 	return has_memory ? r.out.len : SIZE_MAX;
