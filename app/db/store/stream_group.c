@@ -211,7 +211,30 @@ stream_range_next(struct stream_range *r, struct item *item)
 static bool
 is_indexed(const struct stream_value *s)
 {
-	return s->by_time.count > 0;
+	return s->by_time.count + s->unindexed > 0;
+}
+
+void
+pending_drop_index(struct allocator *a, struct stream_value *s)
+{
+	tree_release(a, &s->by_time);
+	s->unindexed = 0;
+}
+
+/* Returns a group's items in pending or by_time. */
+static struct stream_range
+range_of_group(const struct tree *t, const struct stream_group *g)
+{
+	struct tree_cursor first;
+	tree_find(t, (uint64_t)g->number << 32, no_text, &first);
+	return range_to(t, &first, (uint64_t)(g->number + 1) << 32);
+}
+
+static struct stream_id
+indexed_id(struct item item)
+{
+	item.name.at += sizeof(int64_t);
+	return owned_of(&item);
 }
 
 static struct item
@@ -232,10 +255,15 @@ edit_index(struct allocator *a, struct stream_value *s, uint32_t group,
 	struct tree_cursor at;
 	struct item item = time_item(group, p, name);
 	bool there = tree_find(&s->by_time, item.key, item.name, &at);
+	if (!adds && !there) {
+		ASSERT(s->unindexed > 0);
+		s->unindexed--;
+		return true;
+	}
 	ASSERT(there != adds);
 	if (adds ? tree_insert(a, &s->by_time, &at, &item) : tree_remove(a, &s->by_time, &at))
 		return true;
-	tree_release(a, &s->by_time);
+	pending_drop_index(a, s);
 	return false;
 }
 
@@ -265,20 +293,32 @@ pending_index(struct allocator *a, struct stream_value *s)
 	return true;
 }
 
+/* The entries that are left at the start are claimed next, which moves them to the end. So a search
+ * passes each deleted entry only a few times. */
+void
+pending_prune(struct allocator *a, struct stream_value *s, const struct stream_group *g)
+{
+	struct tree_cursor at;
+	for (uint64_t left = range_of_group(&s->by_time, g).left; left > 0; left--) {
+		tree_find(&s->by_time, (uint64_t)g->number << 32, no_text, &at);
+		struct stream_id id = indexed_id(tree_item(&at));
+		bool may_return = stream_id_compare(id, s->last) > 0; /* after XSETID */
+		if (may_return || stream_has(s, id) || !tree_remove(a, &s->by_time, &at))
+			return;
+		s->unindexed++;
+	}
+}
+
 uint64_t
 pending_idle(const struct stream_value *s, const struct stream_group *g, int64_t until_ms,
 	     uint64_t max, struct stream_pending *out)
 {
-	const struct tree *t = is_indexed(s) ? &s->by_time : &s->pending;
-	struct tree_cursor first;
+	struct stream_range r = range_of_group(is_indexed(s) ? &s->by_time : &s->pending, g);
 	struct item item;
 	uint64_t count = 0;
-	tree_find(t, (uint64_t)g->number << 32, no_text, &first);
-	struct stream_range r = range_to(t, &first, (uint64_t)(g->number + 1) << 32);
 	while (count < max && stream_range_next(&r, &item)) {
 		struct stream_pending p = {.delivered_ms = 0};
-		item.name.at += is_indexed(s) ? sizeof(int64_t) : 0;
-		pending_find(s, g, owned_of(&item), &p);
+		pending_find(s, g, is_indexed(s) ? indexed_id(item) : owned_of(&item), &p);
 		bool is_idle = p.delivered_ms <= until_ms;
 		if (!is_idle && is_indexed(s))
 			break;
@@ -390,9 +430,11 @@ remove_group(struct allocator *a, struct stream_value *s, struct span name,
 			return false;
 	struct stream_range released = consumer_pending(s, g->number);
 	s->released -= released.left;
-	tree_release(a, &s->by_time); /* the caller's reference frees it in steps */
+	struct stream_range indexed = range_of_group(&s->by_time, g);
+	if (is_indexed(s))
+		s->unindexed -= group_pending(s, g).left - indexed.left;
 	tree_find(&s->groups, 0, name, &at);
-	return remove_range(a, &s->owned, released) &&
+	return remove_range(a, &s->owned, released) && remove_range(a, &s->by_time, indexed) &&
 	       remove_range(a, &s->consumers, group_consumers(s, g)) &&
 	       remove_range(a, &s->pending, group_pending(s, g)) && tree_remove(a, &s->groups, &at);
 }
@@ -729,6 +771,6 @@ stream_groups_check(const struct stream_value *s)
 	}
 	ASSERT(consumers == s->consumers.count && consumers == s->consumer_names.count);
 	ASSERT(released == s->released);
-	ASSERT(!is_indexed(s) || s->by_time.count == s->pending.count);
+	ASSERT(!is_indexed(s) || s->by_time.count + s->unindexed == s->pending.count);
 	ASSERT(pending + released == s->pending.count && s->pending.count == s->owned.count);
 }

@@ -16,8 +16,9 @@
  * - Rule "One consumer per entry". Each pending entry has exactly one consumer, of the same group,
  *   or has been released by XNACK. The group's own number then stands for the consumer.
  * - When memory is refused nothing has changed.
- * - Rule "Index by time". by_time has all pending entries, or none. It is built when XREADGROUP
- *   CLAIM needs it, and is dropped instead of letting an edit fail.
+ * - Rule "Index by time". by_time has all pending entries that are still in the stream, or none.
+ *   It is built when XREADGROUP CLAIM needs it, and is dropped instead of letting an edit fail.
+ *   Deleted entries cannot be claimed, and leave it when a search would have to pass them.
  * An entry may be deleted from the stream while it is pending.
  *
  * The structs below are copies: a change of one takes effect when it is stored. Times are in ms
@@ -137,6 +138,11 @@ struct stream_id owned_of(const struct item *item);        /* item: of s->owned 
 
 /* Builds by_time if it is missing (rule "Index by time"). False: no memory. */
 bool pending_index(struct allocator *a, struct stream_value *s);
+/* Takes the deleted entries at the start of a group's index out of it. The stream's contents do not
+ * change, so this needs only the lock of its slot. */
+void pending_prune(struct allocator *a, struct stream_value *s, const struct stream_group *g);
+/* Drops by_time. Call it if the IDs of deleted entries can be used again. */
+void pending_drop_index(struct allocator *a, struct stream_value *s);
 /* Finds up to max pending entries that were delivered at or before until_ms, and are still in the
  * stream. Returns their number, and writes them to out unless that is NULL. The oldest come first
  * if pending_index() has succeeded; otherwise all pending entries are searched. */

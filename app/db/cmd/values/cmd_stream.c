@@ -328,6 +328,8 @@ cmd_xsetid(struct server *server, struct call *call, struct resp_writer *w)
 	}
 	if (!check_numbers(s, &n, w))
 		return;
+	if (stream_id_compare(n.last, s->last) < 0 && s->unindexed > 0)
+		pending_drop_index(members_allocator(&m), s);
 	s->last = n.last;
 	if (n.added >= 0)
 		s->added = (uint64_t)n.added;

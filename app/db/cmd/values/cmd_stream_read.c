@@ -250,12 +250,13 @@ is_history(const struct call *call, const struct reading *r, uint32_t i)
 
 /* Finds up to max entries for CLAIM. out may be NULL. */
 static uint64_t
-find_claimable(const struct reading *r, const struct stream_value *s, uint64_t max,
+find_claimable(const struct reading *r, struct stream_value *s, uint64_t max,
 	       struct stream_pending *out)
 {
 	struct stream_group g;
 	if (!r->claims || !group_find(s, r->group, &g))
 		return 0;
+	pending_prune(r->server->data, s, &g);
 	/* A primary's clock may have been ahead of ours. */
 	int64_t until_ms = r->idle_ms == 0 ? INT64_MAX : (int64_t)r->server->wall_ms - r->idle_ms;
 	return pending_idle(s, &g, until_ms, max, out);
@@ -264,7 +265,7 @@ find_claimable(const struct reading *r, const struct stream_value *s, uint64_t m
 static bool
 has_answer(struct server *server, const struct call *call, const struct reading *r, uint32_t i)
 {
-	const struct stream_value *s = stream_at(find_key(server, call->argv[r->first + i]));
+	struct stream_value *s = stream_at(find_key(server, call->argv[r->first + i]));
 	return is_history(call, r, i) || has_above(s, wanted_after(call, r, i, s)) ||
 	       find_claimable(r, s, 1, NULL) > 0;
 }

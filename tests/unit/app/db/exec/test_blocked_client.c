@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "app/db/store/slot_table.h"
+#include "app/db/store/stream.h"
 #include "tests/unit/app/db/cmd/server_fixture.h"
 #include "tests/unit/runner.h"
 
@@ -611,6 +612,28 @@ START_TEST(a_server_can_end_while_clients_wait)
 }
 END_TEST
 
+/* Otherwise each poll would search all of them. */
+START_TEST(a_reader_that_waits_to_claim_passes_trimmed_entries_once)
+{
+	setup(2);
+	say(d, "XGROUP CREATE s g 0 MKSTREAM");
+	for (unsigned i = 0; i < 20; i++)
+		say(d, "XADD s * f v");
+	say(d, "XREADGROUP GROUP g c STREAMS s >");
+	ck_assert(wait_for(0, "XREADGROUP GROUP g c BLOCK 0 CLAIM 1000 STREAMS s >"));
+	SAY("XTRIM s MAXLEN 1", ":19\r\n");
+	pass_ms(200);
+	ck_assert(server_lock(home, slot_of("s")));
+	ck_assert_uint_eq(stream_of(entry_collection(find_key(home, SPAN("s"))))->by_time.count, 1);
+	server_unlock(home);
+	for (unsigned i = 0; i < 10; i++)
+		pass_ms(200);
+	ck_assert_uint_eq(answered(1), 1);
+	ck_assert_ptr_nonnull(strstr(heard(&waiters[0]), "1700000000000-19"));
+	teardown();
+}
+END_TEST
+
 int
 main(void)
 {
@@ -631,5 +654,6 @@ main(void)
 			 replicas_are_told_what_was_popped_after_what_was_pushed,
 			 who_waits_for_a_slot_that_left_is_sent_after_it,
 			 a_node_that_has_handed_over_redirects_instead_of_pausing,
+			 a_reader_that_waits_to_claim_passes_trimmed_entries_once,
 			 a_server_can_end_while_clients_wait);
 }
