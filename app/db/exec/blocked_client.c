@@ -135,6 +135,13 @@ leave_places(struct blocked_client *t)
 	return true;
 }
 
+/* The call has only a stand-in for the client's session. */
+static struct session *
+client_of(const struct blocked_client *t)
+{
+	return (struct session *)(uintptr_t)session_origin(t->call->session);
+}
+
 /* Blocks a client after its call has run. It has no alarm yet and is on no list. */
 static void
 begin_waiting(struct blocked_client *t, uint64_t timeout_ms)
@@ -142,6 +149,7 @@ begin_waiting(struct blocked_client *t, uint64_t timeout_ms)
 	struct server *server = t->server;
 	struct blocked_clients *all = &server->blocked_clients;
 	t->waits = true;
+	client_of(t)->blocked = t;
 	t->silent = (t->call->session->flags & (SESSION_REPLY_OFF | SESSION_REPLY_SKIP)) != 0;
 	atomic_fetch_add_explicit(&all->count, 1, memory_order_relaxed);
 	if (LIST_EMPTY(&all->waiting)) /* the wheel was not advanced while it was empty */
@@ -240,6 +248,7 @@ blocked_client_leave(struct blocked_client *t)
 		t->server->blocked_clients.swept = LIST_NEXT(t, link);
 	LIST_REMOVE(t, link);
 	t->waits = false;
+	client_of(t)->blocked = NULL;
 	return true;
 }
 
@@ -462,25 +471,17 @@ blocked_clients_next_at(const struct server *server)
 }
 
 bool
-blocked_clients_unblock(struct server *server, uint64_t session_id, enum unblock_reason reason)
+blocked_client_unblock(struct server *server, const struct session *session,
+		       enum unblock_reason reason)
 {
-	struct blocked_client *t;
-	for (unsigned i = 0; i < server->group->count; i++)
-		LIST_FOREACH (t, &server->group->members[i]->blocked_clients.waiting, link)
-			if (t->call->session->id == session_id)
-				return blocked_client_end(server, t, reason);
-	return false;
+	return session->blocked != NULL && blocked_client_end(server, session->blocked, reason);
 }
 
 void
-blocked_clients_drop(struct server *server, bool (*belongs)(const struct session *, const void *),
-		     const void *owner)
+blocked_client_drop(struct server *server, const struct session *session)
 {
-	struct blocked_client *t;
-	for (unsigned i = 0; i < server->group->count; i++)
-		LIST_FOREACH (t, &server->group->members[i]->blocked_clients.waiting, link)
-			if (belongs(t->call->session, owner))
-				blocked_client_end(server, t, UNBLOCK_GONE);
+	if (session->flags & SESSION_CLOSE_NOW)
+		blocked_client_unblock(server, session, UNBLOCK_GONE);
 }
 
 /* A replica would serve a new read of a READONLY client, and so does not redirect it. Failbacks are

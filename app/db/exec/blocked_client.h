@@ -143,12 +143,11 @@ void blocked_clients_serve(struct server *server);
 bool blocked_client_end(struct server *server, struct blocked_client *blocked_client,
 			enum unblock_reason reason);
 /* The next three are for clients of any member. With several, call them inside a barrier. The first
- * returns false if no such client is blocked. The second ends the waits of the sessions for which
- * belongs() returns true, because their connections are closed. */
-bool blocked_clients_unblock(struct server *server, uint64_t session_id,
-			     enum unblock_reason reason);
-void blocked_clients_drop(struct server *server,
-			  bool (*belongs)(const struct session *, const void *), const void *owner);
+ * returns false if the client is not blocked. The second ends its wait if it has SESSION_CLOSE_NOW,
+ * so that it takes no element before its lcore gets to close it. */
+bool blocked_client_unblock(struct server *server, const struct session *session,
+			    enum unblock_reason reason);
+void blocked_client_drop(struct server *server, const struct session *session);
 /* Clients are redirected instead, wherever their commands would be now. */
 void blocked_clients_end_all(struct server *server, enum unblock_reason reason);
 /* Serves the deferred keys, and ends the waits that have timed out. If rounds is true, it also

@@ -100,7 +100,7 @@ server_create(const struct server_options *options)
 	server->stats.histograms =
 		a->alloc(a, call_rows(server) * sizeof(server->stats.histograms[0]));
 	server->scripting = server->commands.scripts.create(server);
-	TAILQ_INIT(&server->sessions.list);
+	sessions_init(&server->sessions);
 	slowlog_init(server);
 	acl_log_init(&server->stats.acl_log);
 	if (server->stats.commands == NULL || server->stats.histograms == NULL ||
@@ -153,6 +153,7 @@ server_destroy(struct server *server)
 	}
 	tracking_free(server);
 	blocked_clients_free(server);
+	sessions_free(server);
 	if (server->keys != NULL)
 		keyspace_destroy(server->keys);
 	config_free(&server->config);

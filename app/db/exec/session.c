@@ -8,6 +8,21 @@
 #include "app/db/exec/transaction.h"
 #include "app/db/exec/users.h"
 
+void
+sessions_init(struct sessions *sessions)
+{
+	TAILQ_INIT(&sessions->list);
+	chain_table_init(&sessions->by_id);
+	chain_table_init(&sessions->by_user);
+}
+
+void
+sessions_free(struct server *server)
+{
+	chain_table_clear(&server->sessions.by_id, server->allocator);
+	chain_table_clear(&server->sessions.by_user, server->allocator);
+}
+
 static void
 begin(struct server *server, struct session *session, const char *address,
       const char *local_address, uint64_t now_ms)
@@ -15,12 +30,14 @@ begin(struct server *server, struct session *session, const char *address,
 	session->id = server_new_session_id(server);
 	session->created_ms = session->active_ms = now_ms;
 	session->protocol = 2;
+	TAILQ_INSERT_TAIL(&server->sessions.list, session, link);
+	session->by_id.hash = chain_hash_number(session->id);
+	chain_table_add(&server->sessions.by_id, server->allocator, &session->by_id);
 	users_begin_session(server, session);
 	if ((session->flags & SESSION_AUTHENTICATED) == 0)
 		session->flags |= SESSION_NO_LOGIN;
 	snprintf(session->address, sizeof(session->address), "%s", address);
 	snprintf(session->local_address, sizeof(session->local_address), "%s", local_address);
-	TAILQ_INSERT_TAIL(&server->sessions.list, session, link);
 	server->sessions.count++;
 	server->counters.connections++;
 }
@@ -95,12 +112,13 @@ session_close(struct server *server, struct session *session)
 	transaction_close(server, session);
 	pubsub_close(server, session);
 	tracking_close(server, session);
-	session->user = &acl_nobody;
+	users_end_session(server, session);
 	client_memory_forget(server, session);
 	for (enum sweep kind = 0; kind < SWEEP_KINDS; kind++)
 		if (server->sessions.sweeps[kind] == session)
 			sweep_next(server, kind);
 	TAILQ_REMOVE(&server->sessions.list, session, link);
+	chain_table_remove(&server->sessions.by_id, server->allocator, &session->by_id);
 	server->sessions.count--;
 	server->sessions.replicas -= (session->flags & SESSION_REPLICA) != 0;
 }
@@ -108,11 +126,12 @@ session_close(struct server *server, struct session *session)
 struct session *
 session_find(const struct server_group *group, uint64_t id, unsigned *member)
 {
-	struct session *session;
-	for (*member = 0; *member < group->count; ++*member)
-		TAILQ_FOREACH (session, &group->members[*member]->sessions.list, link)
-			if (session->id == id)
-				return session;
+	for (*member = 0; *member < group->count; ++*member) {
+		struct chain_node *n =
+			chain_table_find_number(&group->members[*member]->sessions.by_id, id);
+		if (n != NULL)
+			return (void *)((char *)n - offsetof(struct session, by_id));
+	}
 	return NULL;
 }
 

@@ -2,6 +2,7 @@
  * it.
  *
  * The sessions of an lcore are linked in order of arrival, so that CLIENT LIST can walk them.
+ * They are also found by their ID, and by their user (users.c).
  */
 #pragma once
 #include <stdbool.h>
@@ -10,11 +11,13 @@
 #include <sys/queue.h>
 
 #include "app/db/config/choices.h"
+#include "app/db/store/chain_table.h"
 #include "proto/base/address.h"
 #include "proto/base/span.h"
 #include "proto/base/transport.h"
 
 struct acl_user;
+struct blocked_client;
 struct server;
 struct server_group;
 struct tracker;
@@ -109,7 +112,10 @@ struct session {
 	 * (app/net/resp/client.h); NULL: none. The blob is of blob_allocator. */
 	struct blob *long_argument;
 	struct allocator *blob_allocator;
+	struct blocked_client *blocked; /* from the start of its wait for a key until it leaves */
 	TAILQ_ENTRY(session) link;
+	struct chain_node by_id, by_user;
+	struct session *next_of_user, *prev_of_user; /* a ring; NULL: it is in none */
 	TAILQ_ENTRY(session) of_size; /* client_memory.h; only while counted_bytes is not 0 */
 	uint64_t counted_bytes, counted_buffers, counted_at_us;
 	uint64_t watched_bytes, subscribed_bytes;
@@ -139,10 +145,16 @@ enum sweep { SWEEP_IDLE, SWEEP_CLOSING, SWEEP_REDIRECTED, SWEEP_KINDS };
 
 struct sessions { /* of one server */
 	struct session_list list;
-	uint64_t count, replicas; /* all; those with SESSION_REPLICA */
+	struct chain_table by_id;
+	struct chain_table by_user; /* one session of each user's ring */
+	uint64_t count, replicas;   /* all; those with SESSION_REPLICA */
 	uint64_t next_id;
 	struct session *sweeps[SWEEP_KINDS]; /* the next session of each; NULL: none is under way */
 };
+
+void sessions_init(struct sessions *sessions);
+/* Frees the tables, which own memory only while sessions are open. */
+void sessions_free(struct server *server);
 
 /* Returns false if a sweep of that kind is still under way. */
 bool sweep_begin(struct server *server, enum sweep kind);

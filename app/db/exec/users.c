@@ -1,8 +1,12 @@
-/* app/db/exec/users.c - after any change, every session looks its user up again by name. That costs
- * one pass over the clients, and saves reference counts on the path of every command. */
+/* app/db/exec/users.c - when a user is replaced, its sessions get the new one. That saves reference
+ * counts on the path of every command.
+ *
+ * Each member links its sessions of one user in a ring, and has one of them in a table. Rejected: a
+ * list in the user, which would need a lock or a head for every member. */
 #include "app/db/exec/users.h"
 
 #include "app/db/acl/check.h"
+#include "app/db/exec/blocked_client.h"
 #include "app/db/exec/server_internal.h"
 #include "proto/base/assert.h"
 
@@ -79,46 +83,91 @@ users_close(struct server *server)
 
 /* ---- sessions ---- */
 
-static void
-set_user(struct session *session, const struct acl_user *user)
+/* Returns one of the member's sessions of that user, or NULL. */
+static struct session *
+any_session_of(const struct server *member, const struct acl_user *user)
 {
+	struct chain_node *n = chain_table_find_number(&member->sessions.by_user, (uintptr_t)user);
+	return n != NULL ? (void *)((char *)n - offsetof(struct session, by_user)) : NULL;
+}
+
+static void
+join_ring(struct server *member, struct session *session)
+{
+	struct session *first = any_session_of(member, session->user);
+	session->by_user.hash = chain_hash_number((uintptr_t)session->user);
+	if (first == NULL)
+		chain_table_add(&member->sessions.by_user, member->allocator, &session->by_user);
+	session->next_of_user = first != NULL ? first : session;
+	session->prev_of_user = first != NULL ? first->prev_of_user : session;
+	session->next_of_user->prev_of_user = session->prev_of_user->next_of_user = session;
+}
+
+static void
+leave_ring(struct server *member, struct session *session)
+{
+	struct session *next = session->next_of_user;
+	if (any_session_of(member, session->user) == session) {
+		if (next != session)
+			chain_table_add(&member->sessions.by_user, member->allocator,
+					&next->by_user);
+		chain_table_remove(&member->sessions.by_user, member->allocator, &session->by_user);
+	}
+	next->prev_of_user = session->prev_of_user;
+	session->prev_of_user->next_of_user = next;
+	session->next_of_user = session->prev_of_user = NULL;
+}
+
+/* user is NULL if no rule applies. Only a client is in a ring, and not our primary or a script. */
+static void
+set_user(struct server *member, struct session *session, const struct acl_user *user)
+{
+	bool is_client = session->link.tqe_prev != NULL && session->origin == NULL;
+	if (is_client && session->next_of_user != NULL)
+		leave_ring(member, session);
 	session->user = user;
+	if (is_client && user != NULL && user != &acl_nobody)
+		join_ring(member, session);
 	session->flags &= ~(uint32_t)SESSION_RESTRICTED;
-	if (!acl_user_is_unrestricted(user))
+	if (user != NULL && !acl_user_is_unrestricted(user))
 		session->flags |= SESSION_RESTRICTED;
 }
 
 void
-users_begin_session(const struct server *server, struct session *session)
+users_end_session(struct server *server, struct session *session)
 {
-	set_user(session, users_find(server, ACL_DEFAULT_USER));
+	set_user(server, session, &acl_nobody);
+}
+
+void
+users_begin_session(struct server *server, struct session *session)
+{
+	set_user(server, session, users_find(server, ACL_DEFAULT_USER));
 	session->flags &= ~(uint32_t)(SESSION_AUTHENTICATED | SESSION_NO_PASSWORD);
 	if (needs_no_password(session->user))
 		session->flags |= SESSION_AUTHENTICATED;
 }
 
 void
-users_authenticate(struct session *session, const struct acl_user *user)
+users_authenticate(struct server *server, struct session *session, const struct acl_user *user)
 {
 	ASSERT(user != &acl_nobody);
-	set_user(session, user);
+	set_user(server, session, user);
 	session->flags |= SESSION_AUTHENTICATED;
 	session->flags &= ~(uint32_t)(SESSION_NO_PASSWORD | SESSION_NO_LOGIN);
 }
 
 bool
-users_authenticate_node(const struct server *server, struct session *session, struct span secret)
+users_authenticate_node(struct server *server, struct session *session, struct span secret)
 {
 	enum secret_rights rights = server->config.cluster_secret_rights;
 	if (rights == SECRET_RIGHTS_NONE || server->hooks.migration.knows_secret == NULL ||
 	    !server->hooks.migration.knows_secret(server->hooks.migration.owner, secret))
 		return false;
-	users_authenticate(session, server->group->importing_node);
+	users_authenticate(server, session, server->group->importing_node);
 	ASSERT(session->flags & SESSION_RESTRICTED);
-	if (rights == SECRET_RIGHTS_ALL) {
-		session->user = NULL;
-		session->flags &= ~(uint32_t)SESSION_RESTRICTED;
-	}
+	if (rights == SECRET_RIGHTS_ALL)
+		set_user(server, session, NULL);
 	return true;
 }
 
@@ -148,13 +197,6 @@ may_listen(const void *user, enum channel_kind kind, struct span name)
 	return kind == CHANNEL_MONITOR || acl_allows_channel(user, name, kind == CHANNEL_PATTERN);
 }
 
-static bool
-is_closing(const struct session *session, const void *unused)
-{
-	(void)unused;
-	return (session_origin(session)->flags & SESSION_CLOSE_NOW) != 0;
-}
-
 static void
 disconnect(struct server *member, struct session *session, const struct session *caller)
 {
@@ -167,34 +209,25 @@ disconnect(struct server *member, struct session *session, const struct session 
 	member->wants |= SERVER_WANT_SWEEP;
 }
 
+/* Passes the sessions of a user that has left the table to its successor, or closes them. Call it
+ * before that user is freed (rule "Users are replaced"). */
 static void
-update_session(struct server *member, struct session *session, const struct session *caller)
+update_sessions(struct server *server, const struct acl_user *old, const struct session *caller)
 {
-	if (session->user == NULL || session->user == &acl_nobody ||
-	    users_is_importing_node(member, session))
-		return;
-	const struct acl_user *user = users_find(member, session->user->name);
-	if (user == session->user)
-		return;
-	set_user(session, user != NULL ? user : &acl_nobody);
-	follow_password(session);
-	if (user == NULL || !pubsub_all(session, may_listen, user))
-		disconnect(member, session, caller);
-}
-
-/* Call it after the table has changed, while the old users still exist (rule
- * "Users are replaced"). */
-static void
-update_sessions(struct server *server, const struct session *caller)
-{
+	const struct acl_user *user = users_find(server, old->name);
 	struct session *session;
 	for (unsigned i = 0; i < server->group->count; i++) {
 		struct server *member = server->group->members[i];
-		note_default_user(member);
-		TAILQ_FOREACH (session, &member->sessions.list, link)
-			update_session(member, session, caller);
+		if (span_equal(old->name, ACL_DEFAULT_USER))
+			note_default_user(member);
+		while ((session = any_session_of(member, old)) != NULL) {
+			set_user(member, session, user != NULL ? user : &acl_nobody);
+			follow_password(session);
+			if (user == NULL || !pubsub_all(session, may_listen, user))
+				disconnect(member, session, caller);
+			blocked_client_drop(server, session);
+		}
 	}
-	blocked_clients_drop(server, is_closing, NULL);
 }
 
 /* ---- changes ---- */
@@ -213,7 +246,7 @@ users_put(struct server *server, struct acl_user *user, const struct session *ca
 	}
 	ASSERT(replaced != user); /* a user is replaced, never changed in place */
 	if (replaced != NULL)
-		update_sessions(server, caller);
+		update_sessions(server, replaced, caller);
 	acl_user_free(users->allocator, replaced);
 	return true;
 }
@@ -228,7 +261,7 @@ users_delete(struct server *server, struct span name, const struct session *call
 	node_logins_unlock(&server->group->logins);
 	if (user == NULL)
 		return false;
-	update_sessions(server, caller);
+	update_sessions(server, user, caller);
 	acl_user_free(users->allocator, user);
 	return true;
 }
@@ -243,7 +276,8 @@ users_load(struct server *server, const struct config *config, struct acl_report
 	node_logins_lock(&server->group->logins);
 	server->group->users = loaded;
 	node_logins_unlock(&server->group->logins);
-	update_sessions(server, caller);
+	for (size_t i = 0; i < old.count; i++)
+		update_sessions(server, old.all[i], caller);
 	acl_users_free(&old);
 	return true;
 }

@@ -31,15 +31,18 @@ struct acl_context users_context(const struct server *server);
 /* Returns a copy of the default user with this value of requirepass; NULL without memory. */
 struct acl_user *users_default_with(const struct server *server, struct span password);
 
+/* In the next four, server is the member that has opened the session. */
+
 /* Makes the default user that of a new or reset session, and authenticates the session if that user
  * needs no password. */
-void users_begin_session(const struct server *server, struct session *session);
+void users_begin_session(struct server *server, struct session *session);
+void users_end_session(struct server *server, struct session *session);
 /* Authenticates a session as a user of the table. */
-void users_authenticate(struct session *session, const struct acl_user *user);
+void users_authenticate(struct server *server, struct session *session,
+			const struct acl_user *user);
 /* Authenticates a session by the secret that Redis 8 nodes gossip, with the rights that
  * cluster-secret-rights names. Returns false if it names none, or if the secret is another. */
-bool users_authenticate_node(const struct server *server, struct session *session,
-			     struct span secret);
+bool users_authenticate_node(struct server *server, struct session *session, struct span secret);
 /* Returns whether the session has given that secret, and may only take slots from this node. */
 bool users_is_importing_node(const struct server *server, const struct session *session);
 

@@ -30,6 +30,24 @@ chain_table_bucket(const struct chain_table *t, uint64_t hash)
 	return &array->buckets[hash & (array->size - 1)];
 }
 
+/* Both steps can be undone. */
+uint64_t
+chain_hash_number(uint64_t number)
+{
+	uint64_t product = number * UINT64_C(0x9e3779b97f4a7c15);
+	return product ^ product >> 32;
+}
+
+struct chain_node *
+chain_table_find_number(const struct chain_table *t, uint64_t number)
+{
+	uint64_t hash = chain_hash_number(number);
+	struct chain_node *n = LIST_FIRST(chain_table_bucket(t, hash));
+	while (n != NULL && n->hash != hash)
+		n = LIST_NEXT(n, link);
+	return n;
+}
+
 static void
 release_array(const struct chain_table *t, struct allocator *a, struct chain_array *array)
 {

@@ -35,6 +35,10 @@ struct chain_table {
 void chain_table_init(struct chain_table *t);
 /* Returns the list that contains all nodes with this hash, among others. */
 struct chain_bucket *chain_table_bucket(const struct chain_table *t, uint64_t hash);
+/* For nodes whose key is a number or an address. No two numbers have the same hash. The second
+ * returns the node with that number's hash, or NULL. */
+uint64_t chain_hash_number(uint64_t number);
+struct chain_node *chain_table_find_number(const struct chain_table *t, uint64_t number);
 /* Adds a node whose hash is set. */
 void chain_table_add(struct chain_table *t, struct allocator *a, struct chain_node *n);
 void chain_table_remove(struct chain_table *t, struct allocator *a, struct chain_node *n);

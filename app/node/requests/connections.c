@@ -128,7 +128,7 @@ certificate_user_authenticate(struct server *server, struct session *session,
 	for (unsigned cursor = 0; conn_next_peer_name(conn, kind, &cursor, &name);) {
 		const struct acl_user *user = users_find(server, name);
 		if (user != NULL && user->enabled) {
-			users_authenticate(session, user);
+			users_authenticate(server, session, user);
 			return;
 		}
 		event.user = name;

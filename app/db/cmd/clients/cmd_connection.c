@@ -60,7 +60,7 @@ authenticate(struct server *server, struct call *call, struct span name, struct 
 	/* The password is hashed for an unknown user too, so that timing does not tell. */
 	const struct acl_user *user = users_find(server, name);
 	if (acl_user_accepts(user != NULL ? user : &acl_nobody, password)) {
-		users_authenticate(call->session, user);
+		users_authenticate(server, call->session, user);
 		return true;
 	}
 	const struct acl_event event = {
@@ -422,30 +422,25 @@ client_list(struct server *server, struct call *call, struct resp_writer *w)
 	server->allocator->release(server->allocator, text, size);
 }
 
-static bool
-is_killed(const struct session *s, const void *unused)
-{
-	(void)unused;
-	return (session_origin(s)->flags & SESSION_CLOSE_NOW) != 0;
-}
-
 /* Marks one member's matching sessions for closing, and returns their number. */
 static int64_t
-kill_sessions_of(struct server *server, struct call *call, const struct client_filter *f)
+kill_sessions_of(struct server *server, struct server *member, struct call *call,
+		 const struct client_filter *f)
 {
 	int64_t killed = 0;
 	struct session *s;
-	TAILQ_FOREACH (s, &server->sessions.list, link) {
+	TAILQ_FOREACH (s, &member->sessions.list, link) {
 		if (!client_filter_matches(f, s) ||
 		    (s->flags & SESSION_CLOSE_NOW) != 0) /* already killed */
 			continue;
 		s->flags |= s == call->session ? SESSION_CLOSE_AFTER_REPLY : SESSION_CLOSE_NOW;
 		killed++;
+		blocked_client_drop(server, s);
 		if (s->flags & SESSION_REPLICA)
-			server->hooks.repl.replica_killed(server->hooks.repl.owner, s);
+			member->hooks.repl.replica_killed(member->hooks.repl.owner, s);
 	}
 	if (killed > 0)
-		server->wants |= SERVER_WANT_SWEEP;
+		member->wants |= SERVER_WANT_SWEEP;
 	return killed;
 }
 
@@ -455,7 +450,7 @@ kill_sessions(struct server *server, struct call *call, const struct client_filt
 	int64_t killed = 0;
 	struct session *primary = server->group->primary;
 	for (unsigned i = 0; i < server->group->count; i++)
-		killed += kill_sessions_of(server->group->members[i], call, f);
+		killed += kill_sessions_of(server, server->group->members[i], call, f);
 	if (primary != NULL && client_filter_matches(f, primary) &&
 	    (primary->flags & SESSION_CLOSE_NOW) == 0) {
 		primary->flags |= SESSION_CLOSE_NOW;
@@ -463,9 +458,6 @@ kill_sessions(struct server *server, struct call *call, const struct client_filt
 		if (!(call->session->flags & SESSION_PRIMARY))
 			server->hooks.lcore.primary_killed(server->hooks.lcore.owner);
 	}
-	/* Killed clients must not pop elements before their lcores get to close them. */
-	if (killed > 0)
-		blocked_clients_drop(server, is_killed, NULL);
 	return killed;
 }
 
@@ -636,13 +628,13 @@ client_unpause(struct server *server, struct call *call, struct resp_writer *w)
 static void
 unblock(struct server *server, int64_t id, bool error, struct resp_writer *w)
 {
-	if (blocked_clients_unblock(server, (uint64_t)id,
-				    error ? UNBLOCK_COMMAND : UNBLOCK_TIMEOUT)) {
+	unsigned member;
+	struct session *s = session_find(server->group, (uint64_t)id, &member);
+	if (s != NULL &&
+	    blocked_client_unblock(server, s, error ? UNBLOCK_COMMAND : UNBLOCK_TIMEOUT)) {
 		resp_integer(w, 1);
 		return;
 	}
-	unsigned member;
-	struct session *s = session_find(server->group, (uint64_t)id, &member);
 	bool waits = s != NULL && s->wait == WAIT_REPLICAS;
 	if (waits)
 		session_set_wait(s, error ? WAIT_UNBLOCKED_ERROR : WAIT_UNBLOCKED);

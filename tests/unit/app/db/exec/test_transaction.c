@@ -417,12 +417,12 @@ START_TEST(client_list_tells_how_many_are_queued)
 	say(d, "WATCH a");
 	say(d, "MULTI");
 	say(d, "SET a 1");
-	struct session asks = other, waits = d->session;
-	TAILQ_REMOVE(&d->group.members[0]->sessions.list, &d->session, link);
-	TAILQ_REMOVE(&d->group.members[0]->sessions.list, &other, link);
-	other = waits, d->session = asks;
-	TAILQ_INSERT_TAIL(&d->group.members[0]->sessions.list, &d->session, link);
-	TAILQ_INSERT_TAIL(&d->group.members[0]->sessions.list, &other, link);
+	other.flags = d->session.flags;
+	other.transaction = d->session.transaction;
+	other.watches = d->session.watches;
+	d->session.flags &= ~(uint32_t)SESSION_MULTI;
+	d->session.transaction = NULL;
+	d->session.watches = NULL;
 	say(d, "SET a 2");
 	say(d, "CLIENT LIST");
 	ck_assert_ptr_nonnull(strstr(d->reply, " flags=xd "));

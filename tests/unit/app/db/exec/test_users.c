@@ -4,6 +4,8 @@
 
 #include <stdio.h>
 
+#include "proto/base/assert.h"
+#include "proto/base/prng.h"
 #include "tests/unit/app/db/cmd/session_fixture.h"
 #include "tests/unit/runner.h"
 
@@ -217,6 +219,74 @@ START_TEST(the_recorded_acl_file_loads_and_is_saved_unchanged)
 }
 END_TEST
 
+/* The model is the number of each session's user, or -1 after that user was deleted. */
+START_TEST(each_session_follows_its_user_through_any_changes)
+{
+	static struct session sessions[60];
+	int model[60];
+	char name[8], line[32];
+	struct prng prng;
+	prng_seed(&prng, 1);
+	setup();
+	struct server *home = members[1].server;
+	for (unsigned step = 0; step < 4000; step++) {
+		unsigned i = step < 60 ? step : (unsigned)prng_below(&prng, 60);
+		int number = (int)prng_below(&prng, 20);
+		bool deletes = step >= 60 && prng_below(&prng, 4) == 0;
+		snprintf(name, sizeof(name), "u%d", number);
+		snprintf(line, sizeof(line), "ACL %s %s", deletes ? "DELUSER" : "SETUSER", name);
+		ADMIN(line);
+		for (unsigned k = 0; k < 60 && k < step; k++) {
+			model[k] = deletes && model[k] == number ? -1 : model[k];
+			snprintf(line, sizeof(line), "u%d", model[k]);
+			ASSERT(sessions[k].user ==
+			       (model[k] < 0 ? &acl_nobody : users_find(home, span_of(line))));
+		}
+		if (deletes)
+			continue;
+		if (step >= 60 && step % 2 == 0)
+			session_close(home, &sessions[i]);
+		if (step < 60 || step % 2 == 0)
+			session_open(home, &sessions[i], "c", "l", 0);
+		users_authenticate(home, &sessions[i], users_find(home, span_of(name)));
+		model[i] = number;
+	}
+	for (unsigned i = 0; i < 60; i++)
+		session_close(home, &sessions[i]);
+	teardown();
+}
+END_TEST
+
+/* A replica of Valkey 9.1 syncs in the same cases, and also with SYNC if PSYNC is forbidden. */
+START_TEST(the_login_of_a_replica_is_judged_as_a_primary_would)
+{
+	static const struct {
+		const char *change;
+		bool is_admitted;
+	} steps[] = {
+		{"CONFIG SET masteruser nobody", true}, /* it sends no AUTH */
+		{"CONFIG SET masterauth pw", false},
+		{"CONFIG SET masteruser default", true},
+		{"CONFIG SET masteruser  masterauth pw", false},
+		{"CONFIG SET requirepass pw", true},
+		{"CONFIG SET masterauth  hz 10", false},
+		{"CONFIG SET masteruser app masterauth old", false},
+		{"ACL SETUSER app >old", true},
+		{"ACL SETUSER app -psync", false},
+		{"ACL SETUSER app +psync off", false},
+	};
+	setup();
+	for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
+		BEGINS(ADMIN(steps[i].change), "+OK");
+		ck_assert_msg(
+			node_logins_admit_replica(&group.logins, &members[0].server->config) ==
+				steps[i].is_admitted,
+			"after %s", steps[i].change);
+	}
+	teardown();
+}
+END_TEST
+
 int
 main(void)
 {
@@ -230,5 +300,7 @@ main(void)
 			 only_the_select_of_a_restricted_user_stands_alone,
 			 a_key_cannot_leave_or_enter_a_forbidden_database,
 			 a_change_without_memory_changes_nothing,
+			 each_session_follows_its_user_through_any_changes,
+			 the_login_of_a_replica_is_judged_as_a_primary_would,
 			 the_recorded_acl_file_loads_and_is_saved_unchanged);
 }
