@@ -4,7 +4,7 @@ golden_commands = '-DGOLDEN_COMMANDS="@0@"'.format(
 # One program for each, named without its folder.
 foreach path : [
   'admin/command', 'admin/command_docs',
-  'admin/info', 'admin/reply_cache', 'command_table', 'limits', 'newer_commands',
+  'admin/info', 'admin/reply_cache', 'command_table', 'growth', 'limits', 'newer_commands',
   'replies', 'reply_memory', 'scripts/function', 'scripts/scripting', 'values/bits', 'values/geo',
   'values/hash_times', 'values/hll', 'values/key', 'values/large_values', 'values/migrate',
   'values/rdb_value', 'values/stream', 'values/transfer']
