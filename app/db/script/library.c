@@ -1,4 +1,4 @@
-/* app/db/script/library.c - libraries are in a list, and they and their functions in hash tables. */
+/* app/db/script/library.c - libraries in a list; they and their functions also in hash tables. */
 #include "app/db/script/library.h"
 
 #include <ctype.h>
