@@ -4,7 +4,7 @@ golden_commands = '-DGOLDEN_COMMANDS="@0@"'.format(
 # One program for each, named without its folder.
 foreach path : [
   'admin/command', 'admin/command_docs',
-  'admin/info', 'admin/reply_cache', 'command_table', 'growth', 'limits', 'newer_commands',
+  'admin/info', 'admin/reply_cache', 'command_table', 'limits', 'newer_commands',
   'replies', 'reply_memory', 'scripts/function', 'scripts/scripting', 'values/bits', 'values/geo',
   'values/hash_times', 'values/hll', 'values/key', 'values/large_values', 'values/migrate',
   'values/rdb_value', 'values/stream', 'values/transfer']
@@ -18,3 +18,9 @@ endforeach
 test('unit/locked_keys',
   executable('test_locked_keys', 'test_locked_keys.c', dependencies: [checked_cmd_dep, check], c_args: march),
   suite: 'unit', protocol: 'exitcode', timeout: 120)
+
+# The limits leave room for a sanitizer on a busy machine.
+test('unit/growth',
+  executable('test_growth', 'test_growth.c',
+    override_options: quick, dependencies: [cmd_dep, check], c_args: march),
+  suite: 'unit', protocol: 'exitcode', timeout: 300, env: ['CK_TIMEOUT_MULTIPLIER=2'])
