@@ -303,7 +303,7 @@ BENCHMARKS = {
     "throughput": Benchmark("main.txt", throughput, "scripts/bench --seconds 0.5 --only "
                             "get-c1-p1-64B,et-c64-p1-64B,et-c64-p16-64B,get-c64-p1-1024B"),
     "large": Benchmark("large.txt", large, "scripts/bench --seconds 0.5 --only 100000B$,100000B-card"),
-    "latency": Benchmark("latency.txt", latency, "scripts/bench latency"),
+    "latency": Benchmark("latency.txt", latency, "scripts/bench fixed-rates"),
     "interface": Benchmark("interface.txt", interface, "scripts/bench interface --seconds 1 --rounds 3"),
     "localhost": Benchmark("localhost.txt", localhost, "scripts/bench interface --untuned --rounds 15"),
     "production": Benchmark("production.txt", production, "scripts/bench production"),

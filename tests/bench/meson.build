@@ -24,3 +24,4 @@ if cc.has_header('valgrind/callgrind.h')
     dependencies: [loop_dep, bench_dep, jemalloc], c_args: dpdk_args + whole, link_args: whole_link, build_by_default: false)
 endif
 shared_module('slow_disk', 'slow_disk.c', name_prefix: '', override_options: ['b_sanitize=none'])
+subdir('tail')

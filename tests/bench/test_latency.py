@@ -1,4 +1,4 @@
-"""Which runs of scripts/bench latency count."""
+"""Which runs of scripts/bench fixed-rates count."""
 import pytest
 
 from bench import latency

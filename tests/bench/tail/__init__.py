@@ -1,0 +1,1 @@
+"""The latency of a small GET beside other work: scripts/bench latency."""
