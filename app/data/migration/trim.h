@@ -6,8 +6,6 @@
 
 #include "proto/bus/msg.h"
 
-#define TRIM_STEP_KEYS 512u /* a step deletes about so many */
-
 struct server;
 
 /* To begin, zero the struct and set the bits. Nobody may add keys to those slots. */
@@ -17,8 +15,8 @@ struct trim {
 	uint64_t deleted;
 };
 
-/* Does one step, and releases all locks. Returns true when all slots are empty. Call it only on a
- * primary that may append to its stream. */
+/* Works for a job's share (turn.h), and releases all locks. Returns true when all slots are empty.
+ * Call it only on a primary that may append to its stream. */
 bool trim_step(struct trim *t, struct server *server);
 /* Deletes all that is left, inside a barrier. */
 void trim_finish(struct trim *t, struct server *server);

@@ -27,21 +27,6 @@ persist_close(struct persist *node)
 	file_pieces_close(&node->pieces);
 }
 
-/* Takes one step, and more for the time that commands owe. */
-static bool
-write_snapshot(struct persist_lcore *l)
-{
-	struct turn_share outer = turn_begin_job(l->server);
-	bool busy = false;
-	while ((!busy || !turn_is_spent(l->server)) && snapshot_turn(l)) {
-		busy = true;
-		turn_spend(l->server, 1);
-		turn_mark(l->server, PHASE_PERSISTENCE);
-	}
-	turn_end_share(l->server, outer);
-	return busy;
-}
-
 bool
 persist_turn(struct persist_lcore *l, uint64_t now_us)
 {
@@ -56,7 +41,7 @@ persist_turn(struct persist_lcore *l, uint64_t now_us)
 	}
 	if (l->self == 1 && group_must_exit(l->node->group))
 		shutdown_end_snapshots(l->node);
-	bool busy = l->share != NULL && write_snapshot(l);
+	bool busy = l->share != NULL && snapshot_turn(l);
 	busy |= aof_turn(l);
 	shutdown_watch_clients(l);
 	if (l->self == 1) {

@@ -102,7 +102,8 @@ snapshot_cancel(struct snapshot *snapshot)
 void snapshot_set_in_flight(struct persist_lcore *l, uint32_t bytes);
 /* Returns the node's memory for snapshots, beyond the parts that are normally under way. */
 uint64_t snapshot_piled_bytes(const struct persist_lcore *l);
-/* Writes about one part of this lcore's share. Returns true if there was work. */
+/* Writes this lcore's keys for a job's share of the turn (turn.h).
+ * Returns true if there was work. */
 bool snapshot_turn(struct persist_lcore *l);
 /* Returns true if the lcore has no share, or must wait for parts to come back. */
 bool snapshot_waits(const struct persist_lcore *l);

@@ -14,10 +14,9 @@
 #define SMALL_WRITE        4096u /* bytes of arguments (rule "Eviction debt") */
 #define SMALL_DEBT         (INT64_C(256) << 10) /* no write waits for less */
 #define VICTIMS_MIN        2u /* a call or a tick may evict so many although the share is spent */
-#define VICTIMS_PER_CLOCK  8u
+#define VICTIMS_PER_CLOCK  4u
 #define SHARE_VICTIMS      (SHARE_UNITS / EVICT_UNITS)
-#define HURRIED_US         30u  /* of eviction in a tick while frames wait */
-#define TURN_MOVES         128u /* steps of defrag_step() */
+#define STEP_MOVES         64u /* steps of defrag_step() between two looks at the clock */
 #define CALL_MOVES_MAX     16384u
 #define MOVES_OWED_MAX     (UINT64_C(1) << 18) /* beyond it small writes wait too */
 #define PASS_SHARE         128u /* a pass ends before writes have brought 1/128 of the memory */
@@ -346,17 +345,6 @@ is_urgent(struct server *server)
 	return limit != UINT64_MAX && used_by_all_about(server) > limit + limit / URGENT_SHARE;
 }
 
-/* A request behind the frames of a large value waits for many turns. So while frames wait, a tick
- * evicts only briefly, or for as long as commands have run. */
-static bool
-yields_to_frames(const struct server *server, uint64_t started)
-{
-	return server->turn.wire_is_behind &&
-	       elapsed(started, server->turn.ticks) >
-		       greater(HURRIED_US * server->hooks.process.ticks_per_us,
-			       turn_job_ticks(server));
-}
-
 /* Evicts within the turn's share, while the node is over its limit. A tick passes no call. Returns
  * false if the node stays over its limit, and nothing more can be freed. */
 static bool
@@ -373,8 +361,7 @@ evict_some(struct server *server, const struct call *call)
 		if (n > VICTIMS_MIN && turn_is_spent(server) &&
 		    !(has_not_waited && is_deep_in_debt(server)))
 			break;
-		if (!for_call && (server->memory.early_victims + n > SHARE_VICTIMS ||
-				  yields_to_frames(server, started)))
+		if (!for_call && server->memory.early_victims + n > SHARE_VICTIMS)
 			break;
 		server->memory.early_victims += is_large;
 		evicted = evict_one(server, for_call && is_urgent(server));
@@ -446,10 +433,10 @@ move_for_call(struct server *server, const struct call *call)
 	uint64_t steps =
 		argument_bytes(call) * (keyspace_count(server->keys) + SLOT_COUNT) / pass_bytes;
 	server->memory.moves_owed += steps < CALL_MOVES_MAX ? steps : CALL_MOVES_MAX;
-	for (unsigned i = 0; i < CALL_MOVES_MAX / TURN_MOVES &&
-			     server->memory.moves_owed >= TURN_MOVES && !turn_is_spent(server);
+	for (unsigned i = 0; i < CALL_MOVES_MAX / STEP_MOVES &&
+			     server->memory.moves_owed >= STEP_MOVES && !turn_is_spent(server);
 	     i++)
-		move_some(server, true, TURN_MOVES);
+		move_some(server, true, STEP_MOVES);
 }
 
 /* Returns false for most small calls, and costs less than room_needed(). */
@@ -682,7 +669,7 @@ move_at_leisure(struct server *server)
 	server->memory.waste_since_us = server->now_us;
 	if (server->now_us < server->memory.defrag_at_us)
 		return;
-	move_some(server, false, TURN_MOVES);
+	move_some(server, false, STEP_MOVES);
 	unsigned share = has_outgrown_maxmemory(server) ? OUTGROWN_SHARE : LEISURE_SHARE;
 	uint64_t ticks = (server->turn.ticks - started) * share;
 	uint64_t per_us = server->hooks.process.ticks_per_us;
@@ -698,7 +685,7 @@ memory_tick(struct server *server)
 		move_at_leisure(server);
 	} else {
 		server->memory.defrag_at_us = 0;
-		move_some(server, allocator_lack(server->data) > 0, TURN_MOVES);
+		move_some(server, allocator_lack(server->data) > 0, STEP_MOVES);
 	}
 	used_by_all_about(server); /* for the peak, and for the lcore that finds memory short */
 	client_memory_settled(server);

@@ -319,8 +319,8 @@ void server_act(struct server *server);
 /* Runs a call without checking for refusals, counts it and feeds it to replicas. */
 void call_run(struct server *server, struct call *call, struct resp_writer *w);
 
-/* Does the housekeeping in a share of budget_us (turn.h): eviction, active expiry and timeouts.
- * Idle sessions get SESSION_CLOSE_NOW. */
+/* Does the housekeeping in a job's share (turn.h), or in budget_us if that is longer: eviction,
+ * active expiry and timeouts. Idle sessions get SESSION_CLOSE_NOW. */
 void server_tick(struct server *server, uint64_t budget_us);
 uint64_t server_next_at(const struct server *server); /* us, when server_tick() next has work */
 /* Returns whether housekeeping could go on at once, and so is owed time (turn.h

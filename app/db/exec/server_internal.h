@@ -43,6 +43,11 @@ struct client_pause { /* CLIENT PAUSE */
 };
 
 /* This is the state of one member (server.h). */
+/* What the round of active expiry that is under way has done. It may take several turns. */
+struct expiry_round {
+	uint64_t ticks, work, changes, expired, not_yet; /* as in struct keyspace_counters */
+};
+
 struct server {
 	/* What every part and handler uses. */
 	struct config config;
@@ -75,6 +80,7 @@ struct server {
 
 	/* Housekeeping (tick.c). */
 	uint64_t active_expire_at_us;
+	struct expiry_round expiry_round;
 	uint64_t retry_at_us; /* server_retry_soon(); UINT64_MAX: nothing is left over */
 	bool active_expire, rounds_paused; /* DEBUG SET-ACTIVE-EXPIRE and PAUSE-CRON */
 	bool expiring;                     /* active expiry is running */

@@ -19,8 +19,9 @@
 #include "app/node/requests/route.h"
 #include "proto/base/compiler.h"
 
-#define STEPS_MIN   2u /* of a client in a turn; the first may only run other clients' commands */
-#define LOCAL_SPANS 64 /* a command that runs alone and needs more room is parsed into the heap */
+#define STEPS_MIN   2u  /* of a client in a turn; the first may only run other clients' commands */
+#define GROUP_ARGS  96u /* a group ends with so many, since it runs without a break */
+#define LOCAL_SPANS 64  /* a command that runs alone and needs more room is parsed into the heap */
 
 /* Runs what came before the call, which is then identified again, as the first of the next
  * group. Its bytes stay where they are. */
@@ -71,7 +72,8 @@ fill_group(struct serve *serve, struct client *client, struct resp_command *comm
 {
 	struct span source = client_source(client);
 	while (client->taken != source.len) {
-		if (serve->count == CALL_GROUP_MAX || serve->source_count == CALL_GROUP_MAX)
+		if (serve->count == CALL_GROUP_MAX || serve->source_count == CALL_GROUP_MAX ||
+		    serve->args_used >= GROUP_ARGS)
 			return RESP_OK;
 		struct call *call = &serve->calls[serve->count];
 		enum resp_status status = serve_parse(serve, client, source, call, command);

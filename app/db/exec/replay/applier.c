@@ -13,7 +13,8 @@
 #include "proto/base/elapsed.h"
 #include "proto/base/number.h"
 
-#define BUSY_US 100000u /* a command that has not got its slots by then runs inside a barrier */
+#define PARSED_AT_ONCE (2 * CALL_GROUP_MAX) /* calls, unless a transaction has more */
+#define BUSY_US        100000u /* a command that has not got its slots by then runs inside a barrier */
 
 void
 applier_begin(struct applier *a, const struct applier_rules *rules, void *owner, int64_t *db)
@@ -86,7 +87,7 @@ applier_parse(struct applier *a, struct reader *r)
 	if (a->end >= REPLAY_FAILED || (a->end == REPLAY_FULL && applier_waits(a)))
 		return;
 	if (a->plan == NULL || !plan_is_due(a->plan, r)) {
-		parse_calls(a, r, BURST_CALLS_MAX);
+		parse_calls(a, r, PARSED_AT_ONCE);
 		return;
 	}
 	plan_extend(a->plan, r);
@@ -345,12 +346,10 @@ delegates(struct applier *a, struct reader *r)
 }
 
 enum replay_status
-applier_run(struct applier *a, struct reader *r, uint64_t budget_us)
+applier_run(struct applier *a, struct reader *r, uint64_t budget_ticks)
 {
 	struct server *server = r->server;
-	uint64_t least = budget_us * server_process(server)->ticks_per_us,
-		 owed = turn_job_ticks(server);
-	uint64_t until = server_ticks(server) + greater(owed, least);
+	uint64_t until = server_ticks(server) + budget_ticks;
 	uint64_t unix_ms = server_unix_ms(server);
 	enum replay_status status = REPLAY_MORE;
 	a->needs_barrier = false;

@@ -83,9 +83,9 @@ void applier_begin(struct applier *a, const struct applier_rules *rules, void *o
 void applier_use_plan(struct applier *a, struct replay_plan *plan);
 /* Adds the reader's commands to the plan or to the calls that wait, as far as there is room. */
 void applier_parse(struct applier *a, struct reader *r);
-/* Parses and runs groups of calls, and begins no further group or transaction after budget_us. No
- * lock is held afterwards. The reader may change only while no call waits. */
-enum replay_status applier_run(struct applier *a, struct reader *r, uint64_t budget_us);
+/* Parses and runs groups of calls, and begins no further group or transaction after budget_ticks.
+ * No lock is held afterwards. The reader may change only while no call waits. */
+enum replay_status applier_run(struct applier *a, struct reader *r, uint64_t budget_ticks);
 /* Records that a call has failed, and returns the answer of applier_rules.forgive(). reply has the
  * first APPLIER_TEXT_MAX bytes of its reply. */
 bool applier_forgives(struct applier *a, const struct call *call, const uint8_t *reply,

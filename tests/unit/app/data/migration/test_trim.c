@@ -6,11 +6,20 @@
 #include "tests/unit/app/db/cmd/session_fixture.h"
 #include "tests/unit/runner.h"
 
-#define KEYS 3000u /* of each database, in the large slot */
+#define KEYS          3000u /* of each database, in the large slot */
+#define STEP_KEYS_MAX 64u
 
 static struct session_fixture members[2];
 static struct server_group group;
 static struct trim trim;
+
+/* With this clock, each step uses up a share. */
+static uint64_t
+quantum_at_every_look(void)
+{
+	static uint64_t ticks;
+	return ticks += QUANTUM_US + 1;
+}
 
 static struct server *
 begin(void)
@@ -28,6 +37,8 @@ begin(void)
 	slot_bitmap_set(&trim.slots, slot_of("{large}"), true);
 	slot_bitmap_set(&trim.slots, slot_of("{small}"), true);
 	members[0].server->feed.on = true;
+	members[0].server->hooks.process.ticks = quantum_at_every_look;
+	members[0].server->hooks.process.ticks_per_us = 1;
 	return members[0].server;
 }
 
@@ -50,8 +61,9 @@ START_TEST(a_step_is_bounded_and_waits_for_a_busy_slot)
 	server_unlock(members[1].server);
 	for (bool done = false; !done;) {
 		uint64_t before = trim.deleted;
+		turn_begin(server, server_ticks(server));
 		done = trim_step(&trim, server);
-		ck_assert_uint_le(trim.deleted - before, 2 * TRIM_STEP_KEYS);
+		ck_assert_uint_le(trim.deleted - before, STEP_KEYS_MAX);
 		ck_assert_uint_eq(keyspace_locks_held(server->keys), 0);
 	}
 	end(server);

@@ -98,7 +98,7 @@ START_TEST(expired_fields_put_the_server_behind)
 	for (unsigned turns = 0; server()->counters.expired_fields < 10000; turns++) {
 		ck_assert(turns == 0 || server_is_behind(server()));
 		turn_begin(server(), 0);
-		server_tick(server(), SHARE_US);
+		server_tick(server(), 0);
 		turn_end(server());
 		pass_ms(1);
 	}

@@ -535,7 +535,7 @@ evicted_in_turn_of(struct session_fixture *t, unsigned value_bytes)
 	session_fixture_writer(t);
 	dispatch(t->server, &t->call, &t->writer);
 	ck_assert_str_eq(session_fixture_reply(t), "+OK\r\n");
-	server_tick(t->server, SHARE_US);
+	server_tick(t->server, 0);
 	return t->server->counters.evicted_keys - before;
 }
 
@@ -558,7 +558,7 @@ tick_at_every_look(void)
 	return ticks += 10;
 }
 
-/* With this clock, eight victims take at least 10 us. See memory.h "Eviction debt". */
+/* With this clock, four victims take at least 10 us. See memory.h "Eviction debt". */
 START_TEST(a_call_or_a_tick_stops_evicting_when_its_time_is_up)
 {
 	struct session_fixture *t = open_alone("allkeys-random");
@@ -571,10 +571,10 @@ START_TEST(a_call_or_a_tick_stops_evicting_when_its_time_is_up)
 	turn_begin(t->server, tick_at_every_look());
 	ck_assert_str_eq(session_fixture_line(t, "SET k v"), "+OK\r\n");
 	uint64_t by_call = *evicted;
-	ck_assert(by_call > 0 && by_call <= 8 * (SHARE_US / 10 + 1));
+	ck_assert(by_call > 0 && by_call <= 4 * (QUANTUM_US / 10 + 1));
 	next_turn(t);
-	server_tick(t->server, SHARE_US);
-	ck_assert(*evicted > by_call && *evicted - by_call <= 8 * (SHARE_US / 10 + 1));
+	server_tick(t->server, 0);
+	ck_assert(*evicted > by_call && *evicted - by_call <= 4 * (QUANTUM_US / 10 + 1));
 	session_fixture_close(t);
 }
 END_TEST
@@ -585,12 +585,12 @@ evicted_after_commands(struct server *server, uint64_t commands_us)
 	uint64_t before = server->counters.evicted_keys, now = tick_at_every_look();
 	turn_begin(server, now - commands_us);
 	turn_mark_at(server, PHASE_COMMAND, now);
-	server_tick(server, SHARE_US);
+	server_tick(server, 0);
 	turn_settle(server, (struct turn_jobs){.behind = server_is_behind(server)});
 	return server->counters.evicted_keys - before;
 }
 
-START_TEST(eviction_yields_to_waiting_frames_but_keeps_its_share_beside_commands)
+START_TEST(eviction_takes_a_quantum_or_as_long_as_the_commands)
 {
 	struct session_fixture *t = open_alone("allkeys-random");
 	fill(t, 0, 10 * KEYS, "");
@@ -598,11 +598,11 @@ START_TEST(eviction_yields_to_waiting_frames_but_keeps_its_share_beside_commands
 	t->server->hooks.process.ticks = tick_at_every_look;
 	t->server->hooks.process.ticks_per_us = 1;
 	ck_assert_int_eq(session_fixture_line(t, "SETRANGE long 200000 x")[0], ':');
-	uint64_t usual = evicted_after_commands(t->server, 0);
-	turn_note_wire(t->server, true);
-	uint64_t hurried = evicted_after_commands(t->server, 0);
-	ck_assert(hurried > 0 && hurried < usual / 2);
-	ck_assert_uint_ge(evicted_after_commands(t->server, SHARE_US), usual);
+	evicted_after_commands(t->server, 0);
+	uint64_t alone = evicted_after_commands(t->server, 0);
+	ck_assert(alone > 0 && alone <= 4 * (QUANTUM_US / 10 + 1));
+	ck_assert_uint_ge(evicted_after_commands(t->server, QUANTUM_MAX_US),
+			  4 * (QUANTUM_MAX_US / 10 - 2));
 	session_fixture_close(t);
 }
 END_TEST
@@ -906,7 +906,7 @@ main(void)
 		a_large_write_and_its_tick_evict_for_one_share_together,
 		one_turn_evicts_as_much_as_its_commands_have_added,
 		a_call_or_a_tick_stops_evicting_when_its_time_is_up,
-		eviction_yields_to_waiting_frames_but_keeps_its_share_beside_commands,
+		eviction_takes_a_quantum_or_as_long_as_the_commands,
 		few_keys_with_a_ttl_in_a_large_slot_do_not_let_memory_grow,
 		the_idle_keys_of_a_small_database_go_first,
 		nothing_is_evicted_while_the_offset_must_stand_still,

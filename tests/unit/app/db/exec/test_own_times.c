@@ -89,7 +89,7 @@ START_TEST(a_replica_is_behind_until_all_expired_keys_are_deleted)
 		server_set_time(server, d->unix_ms + TICK_US / 1000, d->now_us + TICK_US);
 		do {
 			turn_begin(server, 0);
-			server_tick(server, SHARE_US);
+			server_tick(server, 0);
 			turn_end(server);
 			server_set_time(server, server->unix_ms + 1, server->now_us + 1000);
 		} while (server_is_behind(server));

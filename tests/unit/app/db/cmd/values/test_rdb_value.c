@@ -36,7 +36,7 @@ write_whole(const struct entry *e, uint8_t *at)
 }
 
 static size_t
-write_pieces(const struct entry *e, uint8_t *at, size_t window)
+write_pieces(const struct entry *e, uint8_t *at, size_t window, uint64_t items)
 {
 	struct rdb_value_out out = rdb_value_out(e, rules, RDB_VERSION_VALKEY);
 	struct rdb_writer w;
@@ -44,7 +44,8 @@ write_pieces(const struct entry *e, uint8_t *at, size_t window)
 	bool done = false;
 	rdb_writer_init(&w, &(struct rdb_writer_options){0});
 	while (!done) {
-		done = rdb_writer_window(&w, at + len, window) && rdb_value_write(&w, &out);
+		done = rdb_writer_window(&w, at + len, window) &&
+		       rdb_value_write_some(&w, &out, items) && out.left == 0;
 		len += rdb_writer_take(&w);
 		ck_assert_uint_le(len, WHOLE_MAX);
 	}
@@ -61,7 +62,9 @@ check_value(const struct server_fixture *d, const char *name)
 	ck_assert_uint_le(len, most);
 	ck_assert_uint_gt(rdb_value_size_max(e, most / 2), most / 2);
 	for (size_t window = 1; window <= WINDOW_MAX; window++) {
-		ck_assert_uint_eq(write_pieces(e, pieces, window), len);
+		ck_assert_uint_eq(write_pieces(e, pieces, window, UINT64_MAX), len);
+		ck_assert_int_eq(memcmp(whole, pieces, len), 0);
+		ck_assert_uint_eq(write_pieces(e, pieces, window, 1 + window % 7), len);
 		ck_assert_int_eq(memcmp(whole, pieces, len), 0);
 	}
 }
