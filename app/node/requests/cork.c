@@ -386,6 +386,12 @@ cork_end_turn(struct serve *serve, uint64_t now_us)
 }
 
 bool
+serve_holds_new_replies(const struct serve *serve)
+{
+	return !TAILQ_EMPTY(&serve->cork.clients[CORK_TURN]);
+}
+
+bool
 serve_cork_is_over(const struct serve *serve)
 {
 	const struct client *first = TAILQ_FIRST(&serve->cork.clients[CORK_WAITS]);

@@ -210,6 +210,8 @@ unsigned serve_begin_corks(struct serve *serve);
 /* Releases the output whose part of the stream is safe. Call it after the stream was sent.
  * Returns how many clients go on in the next turn. */
 unsigned serve_uncork(struct serve *serve, uint64_t now_us);
+/* Returns whether output of this turn is held until serve_uncork() has judged it. */
+bool serve_holds_new_replies(const struct serve *serve);
 /* Returns whether a waiting reply may leave now. The lcore asks before it sleeps. */
 bool serve_cork_is_over(const struct serve *serve);
 /* Returns whether one of few clients has begun to wait for the append-only file after since_us. */

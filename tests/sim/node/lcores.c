@@ -27,8 +27,7 @@
 #include "tests/sim/node/net.h"
 #include "tests/sim/node/scheduler.h"
 
-#define NODE      0 /* hosts on the switch */
-#define CALLERS   1
+#define NODE      0    /* hosts on the switch */
 #define PROMPT_US 1000 /* for an lcore that has been woken */
 
 #define MESSAGES     300 /* each in a turn of its own */
@@ -840,6 +839,7 @@ static const struct story stories[] = {
 	ALONE(who_has_left_is_served_nothing),
 	ALONE(last_configuration_wins),
 	IN_CLUSTER(ok_follows_the_stream),
+	IN_CLUSTER(a_read_waits_only_for_the_writes_of_its_turn),
 	NO_KEEPER(ok_of_a_pipeline_follows_the_stream),
 	IN_CLUSTER(schedules_5_and_7_no_reply_waits_for_a_replica),
 	IN_CLUSTER(replicas_share_a_snapshot),

@@ -13,6 +13,7 @@
 #define LCORES    3
 #define HOME      2 /* the lcore of the client that a case is about */
 #define HOLDER    3 /* the lcore that stalls with a lock */
+#define CALLERS   1
 #define KEY_NAMES 3
 #define SOON_US   200000 /* enough for anything that does not have to wait */
 #define CLOSE_US  2000000
@@ -62,6 +63,7 @@ enum leaving { HANGS_UP, CLOSES, IS_KILLED, LEAVINGS };
 void leave(struct caller *c, struct caller *admin, enum leaving how, int64_t id);
 
 void ok_follows_the_stream(struct host *host);
+void a_read_waits_only_for_the_writes_of_its_turn(struct host *host);
 void ok_of_a_pipeline_follows_the_stream(struct host *host);
 void schedules_5_and_7_no_reply_waits_for_a_replica(struct host *host);
 void replicas_share_a_snapshot(struct host *host);

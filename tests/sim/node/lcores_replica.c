@@ -5,6 +5,7 @@
 #include "app/data/repl/primary/replicas.h"
 #include "app/net/tcp/stack.h"
 #include "tests/sim/node/lcores.h"
+#include "tests/sim/node/net.h"
 #include "tests/sim/node/scheduler.h"
 
 static void
@@ -69,6 +70,47 @@ ok_follows_the_stream(struct host *host)
 	caller_hang_up(&replica);
 	caller_hang_up(&writes);
 	caller_hang_up(&reads);
+}
+
+static void
+note_first_byte(void *first, unsigned from, struct span payload)
+{
+	(void)from;
+	if (*(char *)first == '\0' && payload.len > 0)
+		*(char *)first = (char)payload.at[0];
+}
+
+/* Lcore 1 sends the stream, and gets a GET in the turn in which it has a SET to send. Returns the
+ * first byte that leaves: '*' of the stream, or '$' of the reply. */
+static char
+first_to_leave(struct host *host, unsigned writing_lcore)
+{
+	struct caller writes, reads;
+	char first = '\0';
+	dial(&writes, host, writing_lcore);
+	dial(&reads, host, 1);
+	freeze(host, 1, true);
+	caller_say(&writes, "SET %s 1", key_name(1));
+	caller_say(&reads, "GET %s", key_name(2));
+	pass(QUICK_US);
+	net_watch(CALLERS, note_first_byte, &first);
+	freeze(host, 1, false);
+	expect_reply(&reads, NULL);
+	expect_reply(&writes, "OK");
+	net_watch(CALLERS, NULL, NULL);
+	caller_hang_up(&writes);
+	caller_hang_up(&reads);
+	return first;
+}
+
+void
+a_read_waits_only_for_the_writes_of_its_turn(struct host *host)
+{
+	struct caller replica;
+	follow(&replica, host, 1);
+	expect(first_to_leave(host, 2) == '$', "a read waits for the end of its turn");
+	expect(first_to_leave(host, 1) == '*', "a read leaves before a write of its turn");
+	caller_hang_up(&replica);
 }
 
 /* Neither a replica that stops reading nor its loss delays a reply. The writes first fill its
