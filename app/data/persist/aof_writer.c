@@ -14,6 +14,7 @@
 #include "app/sys/threads/clock.h"
 #include "app/sys/threads/ipc/relax.h"
 #include "app/sys/threads/log.h"
+#include "app/sys/threads/thread.h"
 #include "proto/base/assert.h"
 #include "proto/base/counter.h"
 #include "proto/base/elapsed.h"
@@ -26,8 +27,9 @@
 /* Unless replies wait for it, the writer rests so long between two batches. Lcores then need no
  * system call to wake it. */
 #define BATCH_US      1000u
-#define POLL_US       150u            /* outlasts the round trip of a near client */
-#define GATHER_MAX_US 2000u           /* see sync_due_at() */
+#define POLL_US       150u  /* outlasts the round trip of a near client */
+#define SPARE_POLL_US 1000u /* the same on a spare core; below a time slice of the kernel */
+#define GATHER_MAX_US 2000u /* see sync_due_at() */
 #define SLOW_SYNC_US  (2 * SECOND_US) /* as in Redis */
 #define LOG_EVERY_US  (30 * SECOND_US)
 /* With more unwritten bytes than this, a file that cannot be written is given up. Only a replica
@@ -578,13 +580,16 @@ has_work(void *aof_writer)
 	       atomic_load(&w->limit) != w->seen_limit || atomic_load(&w->policy) != w->seen_policy;
 }
 
+/* Beside lcores that poll, a writer with a core of its own polls for any number of clients. */
 static void
 sleep_until(struct aof_writer *w, uint64_t at_us)
 {
 	uint64_t now = now_us(w);
-	bool expects = atomic_load(&w->is_awaited) && atomic_load(&w->node->fences->few_wait);
+	bool has_core = w->has_spare_core && w->node->idles[0].never_sleeps;
+	bool expects = atomic_load(&w->is_awaited) &&
+		       (has_core || atomic_load(&w->node->fences->few_wait));
 	activity_rest(&w->activity);
-	if (!expects || !idle_poll(&w->idle, w->node->clock, POLL_US))
+	if (!expects || !idle_poll(&w->idle, w->node->clock, has_core ? SPARE_POLL_US : POLL_US))
 		idle_wait(&w->idle, at_us > now ? at_us - now : 0, has_work, w);
 }
 
@@ -656,6 +661,7 @@ aof_writer_open(struct aof_writer *w, struct persist *node)
 	w->job.run = run;
 	w->node = node;
 	w->fd = -1;
+	w->has_spare_core = thread_has_spare_core();
 	w->input = malloc(INPUT_SIZE);
 	w->output = malloc(OUTPUT_SIZE);
 	if (w->input == NULL || w->output == NULL || idle_init(&w->idle) < 0)

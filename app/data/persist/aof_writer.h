@@ -83,7 +83,8 @@ struct aof_writer { /* job must be first */
 	struct disk_job job;
 	struct persist *node;
 	struct disk *disk;
-	bool running; /* its job has been submitted */
+	bool running;        /* its job has been submitted */
+	bool has_spare_core; /* thread.h */
 	struct idle idle;
 	struct aof_order order; /* the writer's while ordered is 1 */
 	_Atomic unsigned ordered;

@@ -25,7 +25,7 @@ note_allowed_cores(void)
 }
 
 static cpu_set_t
-helper_cores(void)
+spare_cores(void)
 {
 	cpu_set_t spare = *allowed_cores();
 	unsigned id;
@@ -35,7 +35,14 @@ helper_cores(void)
 		CPU_AND(&taken, &taken, &spare);
 		CPU_XOR(&spare, &spare, &taken);
 	}
-	return CPU_COUNT(&spare) > 0 ? spare : rte_lcore_cpuset(rte_get_main_lcore());
+	return spare;
+}
+
+bool
+thread_has_spare_core(void)
+{
+	cpu_set_t spare = spare_cores();
+	return CPU_COUNT(&spare) > 0;
 }
 
 struct thread_entry {
@@ -55,7 +62,8 @@ enter(void *thread_entry)
 int
 thread_start(pthread_t *thread, const char *name, void *(*run)(void *), void *argument)
 {
-	cpu_set_t cores = helper_cores();
+	cpu_set_t cores =
+		thread_has_spare_core() ? spare_cores() : rte_lcore_cpuset(rte_get_main_lcore());
 	struct thread_entry *entry = malloc(sizeof(*entry));
 	if (entry == NULL)
 		return -ENOMEM;

@@ -2,6 +2,7 @@
  * lcores. */
 #pragma once
 #include <pthread.h>
+#include <stdbool.h>
 
 #define THREAD_STACK_BYTES ((size_t)2 << 20) /* whatever ulimit -s is */
 
@@ -9,3 +10,5 @@
  * it runs on the control lcore's core. name has at most 15 characters. Returns 0 or negative
  * errno. */
 int thread_start(pthread_t *thread, const char *name, void *(*run)(void *), void *argument);
+/* Returns whether helper threads have a core without an lcore. */
+bool thread_has_spare_core(void);
