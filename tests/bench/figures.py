@@ -22,7 +22,7 @@ from lab.measure.header import header
 
 ROOT = Path(__file__).resolve().parents[2]
 RESULTS, README, PAGE = "tests/bench/results", "README.md", "app/doc/reference/performance.md"
-HEADLINES = ("get", "pipeline", "interface", "localhost", "production", "writes", "loopback", "lcores", "failover", "memory")
+HEADLINES = ("get", "pipeline", "neighbours", "interface", "localhost", "production", "writes", "loopback", "lcores", "failover", "memory")
 PACKAGED = "build: the package"
 COLOURS = ("#0072b2", "#e69f00", "#999999")
 
@@ -178,6 +178,30 @@ def latency(text: str) -> Section:
                     *([r[1], f"{int(r[2]):,}", r[3], r[4] or ""] for r in rows)])
 
 
+NEIGHBOURS = {"nothing": "nothing", "1x1000-gets": "pipelines of 1,000 GETs", "full-sync": "a full sync",
+              "migration-source": "a migration, at its source"}
+
+
+def neighbours(text: str) -> Section:
+    def cells(name: str) -> list[str]:
+        builds = rows_of(rf"^{name} +(.*?)\|(.*?)\|", text)[0].groups()
+        return [" / ".join(figures.split()[0:3:2]) for figures in builds]
+    other = rows_of(r"ratios to (\S+)$", text)[0][1]
+    return Section([["Beside the GETs", "Pollis", f"Commit {other}"], *([title, *cells(name)] for name, title in NEIGHBOURS.items())],
+                   {"neighbours": ["p50 / p99 of a GET inside the node, in µs: alone; beside a pipeline, a full sync and a migration",
+                                   "; ".join(cells(name)[0] for name in NEIGHBOURS), ""]})
+
+
+def links(text: str) -> Section:
+    table = [["Link", "Beside the GETs", "Pollis", "Valkey 9.1"]]
+    for link in rows_of(r"^(\S+) +\|(.*)\nin us.*\n((?:\S+ +\|.*\n)+)", text):
+        for line in link[3].splitlines():
+            name, *servers = (cell.split() for cell in line.split("|"))
+            table.append([link[1], NEIGHBOURS[name[0]], " / ".join(servers[0][:2]),
+                          " / ".join(servers[-1][:2]) if "Valkey" in link[2] else ""])
+    return Section(table)
+
+
 def loopback(text: str) -> Section:
     rows = {mix: rows_of(rf"(?s)^{mix} .*?^Pollis: (\d+) .*?^Valkey: (\d+) ", text)[0] for mix in ("reads", "writes")}
     table = beside_peer(text, {mix.capitalize(): (int(r[1]), int(r[2])) for mix, r in rows.items()})
@@ -311,6 +335,8 @@ BENCHMARKS = {
     "lcores": Benchmark("lcores.txt", lcores, "scripts/bench lcores"),
     "memory": Benchmark("memory.txt", memory, "scripts/bench memory --stock valkey-9.1"),
     "lossless": Benchmark("lossless.txt", lossless, "scripts/bench lossless"),
+    "neighbours": Benchmark("neighbours.txt", neighbours, "scripts/bench latency --against 8b6c63b5"),
+    "links": Benchmark("links.txt", links, "scripts/bench latency --links vhost tap tap-2-lcores veth"),
     "aof": Benchmark("aof.txt", aof, "scripts/bench --only aof"),
     "failover": Benchmark("quick-failover.txt", failover, "scripts/bench quick-failover"),
     "incident": Benchmark("incident.txt", incident, "scripts/bench incident --servers pollis valkey-9.1 --data strings"),
@@ -326,7 +352,7 @@ def measure(benchmark: Benchmark) -> bool:
     print(text, flush=True)
     if not re.search(r"^commit: ", text, re.M):
         text = f"{header()}\n\n{text}"
-    if benchmark.read is not lcores:  # which has a program of its own
+    if benchmark.read not in (lcores, neighbours):  # these have programs of their own
         text = text.replace("\ndate: ", f"\n{PACKAGED}\ndate: ", 1)
     try:
         benchmark.read(text)
