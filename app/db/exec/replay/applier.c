@@ -14,7 +14,8 @@
 #include "proto/base/number.h"
 
 #define PARSED_AT_ONCE (2 * CALL_GROUP_MAX) /* calls, unless a transaction has more */
-#define BUSY_US        100000u /* a command that has not got its slots by then runs inside a barrier */
+/* A command that has not got its slots by then runs inside a barrier. */
+#define BUSY_US 100000u
 
 void
 applier_begin(struct applier *a, const struct applier_rules *rules, void *owner, int64_t *db)

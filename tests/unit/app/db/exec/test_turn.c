@@ -115,7 +115,7 @@ fill(const char *options)
 	}
 }
 
-/* Runs turns until no housekeeping is behind. A unit takes 0.1 us, which is about what a key does. */
+/* Runs turns until no housekeeping is behind. A unit takes 0.1 us, about as a key does. */
 static void
 expect_short_turns(void)
 {
