@@ -4,6 +4,7 @@ The real node runs with one data lcore on a simulated card, and has 1 million ke
 second arrive at random times (SETs in everysec-set). The clients run inside the lcore's poll, and
 its clock stands still meanwhile. It also stands still while the lcore is preempted, so the machine
 may be busy. Interrupts and cold caches remain: on a busy machine they decide any p99 below 25 us.
+A preempted command also leaves a debt to the jobs, so the cases with a job need a quieter machine.
 Replicas, other cluster nodes and TLS clients are processes behind a tap.
 
 Each figure is the median of the rounds. "load/s" is the rate of the neighbours' commands, and
