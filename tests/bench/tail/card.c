@@ -49,9 +49,10 @@ static struct {
 	_Atomic bool has_order;
 } card;
 
-void __real_turn_end(struct server *server), __wrap_turn_end(struct server *server);
-int __real_port_start(struct port *, uint16_t, const struct port_plan *, uint16_t, char *);
-int __wrap_port_start(struct port *, uint16_t, const struct port_plan *, uint16_t, char *);
+/* NOLINTBEGIN(*-reserved-identifier,cert-dcl*,readability-identifier-naming): the linker's names */
+__typeof__(turn_end) __real_turn_end, __wrap_turn_end;
+__typeof__(port_start) __real_port_start, __wrap_port_start;
+/* NOLINTEND(*-reserved-identifier,cert-dcl*,readability-identifier-naming) */
 
 /* A step as long as a stall has most likely been preempted. */
 void

@@ -17,7 +17,9 @@ static struct {
 } t;
 static _Thread_local uint64_t paused;
 
-uint64_t __real_clock_ticks(void), __wrap_clock_ticks(void);
+/* NOLINTBEGIN(*-reserved-identifier,cert-dcl*,readability-identifier-naming): the linker's names */
+__typeof__(clock_ticks) __real_clock_ticks, __wrap_clock_ticks;
+/* NOLINTEND(*-reserved-identifier,cert-dcl*,readability-identifier-naming) */
 
 uint64_t
 __wrap_clock_ticks(void)

@@ -27,7 +27,7 @@ class Server(Connection):
         def connect() -> bool:
             Connection.__init__(self, (host, port))
             return True
-        wait_until(connect, f"{host}:{port} listens", PATIENCE_S, tolerate=Down)
+        wait_until(connect, f"{host}:{port} listens", PATIENCE_S, tolerate=(Down,))
         self.socket.settimeout(PATIENCE_S)
         self.address = (host, port)
 
