@@ -13,3 +13,4 @@ proto_base_sources = files(
   'sort.c',
   'wheel.c',
 )
+libmd = dependency('libmd')
