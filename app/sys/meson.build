@@ -1,3 +1,4 @@
+libmnl = dependency('libmnl')
 sys_lib = static_library('sys',
   files(get_option('b_sanitize') == 'none' ? ['memory/arena.c', 'memory/pages.c'] : 'memory/arena_malloc.c'),
   files('memory/extents.c', 'memory/mapping.c', 'memory/memory_limits.c',
@@ -13,7 +14,7 @@ sys_lib = static_library('sys',
     'process/launch.c', 'process/machine.c', 'process/netlink.c', 'process/relaunch.c',
     'process/footprint.c', 'process/routing.c', 'process/secret.c', 'process/service.c', 'process/stopping.c'),
   include_directories: root,
-  dependencies: [dpdk, jemalloc, proto_dep, dependency('libbsd')],
+  dependencies: [dpdk, jemalloc, proto_dep, libmnl, dependency('libbsd')],
   c_args: dpdk_args + whole)
 heap_calls = []
 if get_option('b_sanitize') == 'thread' # tsan.c
@@ -21,6 +22,6 @@ if get_option('b_sanitize') == 'thread' # tsan.c
     heap_calls += '-Wl,--wrap=' + name
   endforeach
 endif
-sys_dep = declare_dependency(link_with: sys_lib, link_args: heap_calls, dependencies: [dpdk, jemalloc, acl_dep])
+sys_dep = declare_dependency(link_with: sys_lib, link_args: heap_calls, dependencies: [dpdk, jemalloc, libmnl, acl_dep])
 
 subdir('threads/ipc')

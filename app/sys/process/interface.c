@@ -105,6 +105,8 @@ interface_ipv6_mtu(const struct interface *interface)
 
 /* ---- addresses ---- */
 
+#define DUMPS_MAX 100
+
 struct choice {
 	unsigned index;
 	const struct bind_list *bind; /* NULL: nothing is chosen */
@@ -114,8 +116,8 @@ struct choice {
 	struct networks named; /* the first addresses that bind names */
 };
 
-static void
-consider_address(void *owner, const struct netlink_message *message)
+static int
+consider_address(const struct nlmsghdr *message, void *owner)
 {
 	/* IFA_F_TEMPORARY is also IFA_F_SECONDARY of IPv4. An address that is still tentative is
 	 * taken: no SYN reaches the node until the kernel uses it. */
@@ -123,24 +125,25 @@ consider_address(void *owner, const struct netlink_message *message)
 	struct choice *choice = owner;
 	struct ifaddrmsg header;
 	struct span attributes;
-	if (!netlink_split(message->body, &header, sizeof(header), &attributes) ||
+	if (!netlink_split(message, &header, sizeof(header), &attributes) ||
 	    header.ifa_index != choice->index)
-		return;
+		return MNL_CB_OK;
 	struct span local = netlink_attribute(attributes, IFA_LOCAL);
 	struct address address =
 		netlink_address(local.len > 0 ? local : netlink_attribute(attributes, IFA_ADDRESS));
 	enum address_family family = address_family(address);
 	const struct network network = {.own = address, .prefix = header.ifa_prefixlen};
 	if (!address_is_unicast(address))
-		return;
+		return MNL_CB_OK;
 	if (address_equal(address, choice->own->of[family].own))
 		choice->present |= 1u << family;
 	if (choice->bind == NULL || header.ifa_scope >= RT_SCOPE_LINK)
-		return;
+		return MNL_CB_OK;
 	if (!networks_have(&choice->named, family) && bind_names(choice->bind, address))
 		choice->named.of[family] = network;
 	if (!networks_have(&choice->found, family) && (header.ifa_flags & unfit) == 0)
 		choice->found.of[family] = network;
+	return MNL_CB_OK;
 }
 
 /* An IP version that bind omits keeps its address, for the connections that the node opens. */
@@ -157,16 +160,18 @@ int
 interface_follow_addresses(unsigned index, const struct bind_list *bind, struct networks *networks)
 {
 	const struct ifaddrmsg all = {.ifa_family = AF_UNSPEC};
-	const struct netlink_request request = {.type = RTM_GETADDR,
-						.flags = NLM_F_DUMP,
-						.header = &all,
-						.header_size = sizeof(all)};
-	struct choice choice = {.index = index, .bind = bind, .own = networks};
-	int fd = netlink_open(NETLINK_ROUTE, 0);
-	if (fd < 0)
-		return fd;
-	int rc = netlink_ask(fd, &request, consider_address, &choice);
-	close(fd);
+	union netlink_request room;
+	struct nlmsghdr *request = netlink_begin(&room, RTM_GETADDR, NLM_F_DUMP, &all, sizeof(all));
+	struct choice choice;
+	int rc = -EINTR; /* an address has changed during the dump */
+	for (unsigned i = 0; i < DUMPS_MAX && rc == -EINTR; i++) {
+		choice = (struct choice){.index = index, .bind = bind, .own = networks};
+		int fd = netlink_open(NETLINK_ROUTE, 0);
+		if (fd < 0)
+			return fd;
+		rc = netlink_ask(fd, request, consider_address, &choice);
+		close(fd);
+	}
 	if (rc < 0)
 		return rc;
 	if (bind != NULL)

@@ -1,5 +1,4 @@
-/* app/sys/process/netlink.c - headers are copied out of the datagrams, so alignment does not
- * matter. */
+/* app/sys/process/netlink.c - one request at a time on a socket, so sequence numbers stay 0. */
 #include "app/sys/process/netlink.h"
 
 #include <errno.h>
@@ -7,11 +6,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "proto/base/assert.h"
-
 #define DATAGRAM_MAX 32768 /* the kernel's largest for a dump */
 #define IPV4_SIZE    4u
-#define GOES_ON      1
 
 int
 netlink_open(int protocol, uint32_t groups)
@@ -27,103 +23,73 @@ netlink_open(int protocol, uint32_t groups)
 	return rc;
 }
 
-static struct span
-skip(struct span bytes, size_t count)
+struct nlmsghdr *
+netlink_begin(union netlink_request *request, uint16_t type, uint16_t flags, const void *header,
+	      size_t size)
 {
-	count = NLMSG_ALIGN(count) < bytes.len ? NLMSG_ALIGN(count) : bytes.len;
-	return (struct span){bytes.at + count, bytes.len - count};
+	bool is_dump = (flags & NLM_F_DUMP) == NLM_F_DUMP; /* it ends with NLMSG_DONE */
+	struct nlmsghdr *message = mnl_nlmsg_put_header(request);
+	message->nlmsg_type = type;
+	message->nlmsg_flags = NLM_F_REQUEST | flags | (is_dump ? 0 : NLM_F_ACK);
+	memcpy(mnl_nlmsg_put_extra_header(message, size), header, size);
+	return message;
 }
 
-bool
-netlink_split(struct span body, void *header, size_t size, struct span *attributes)
+void
+netlink_put_address(struct nlmsghdr *request, uint16_t type, struct address address)
 {
-	if (body.len < size)
-		return false;
-	memcpy(header, body.at, size);
-	*attributes = skip(body, size);
-	return true;
+	size_t size = address_is_ipv4(address) ? IPV4_SIZE : sizeof(address.bytes);
+	if (!address_is_none(address))
+		mnl_attr_put(request, type, size, address.bytes + sizeof(address.bytes) - size);
 }
 
-/* Returns GOES_ON, or the result of the request if the datagram ends it. */
+/* Returns MNL_CB_OK if more may follow, MNL_CB_STOP at the end of an answer, or negative errno. */
 static int
-read_datagram(int fd, int flags, netlink_reader *reader, void *owner)
+read_datagram(int fd, int flags, mnl_cb_t reader, void *owner)
 {
-	uint8_t bytes[DATAGRAM_MAX];
-	struct nlmsghdr header;
-	struct netlink_message message;
-	ssize_t len = recv(fd, bytes, sizeof(bytes), flags);
-	if (len < 0)
-		return errno == EINTR ? GOES_ON : -errno;
-	for (struct span rest = {bytes, (size_t)len};
-	     netlink_split(rest, &header, sizeof(header), &message.body);
-	     rest = skip(rest, header.nlmsg_len)) {
-		int result = 0;
-		if (header.nlmsg_len < sizeof(header) || header.nlmsg_len > rest.len)
-			return -EBADMSG;
-		message.type = header.nlmsg_type;
-		message.body.len = header.nlmsg_len - sizeof(header);
-		if (message.type == NLMSG_DONE || message.type == NLMSG_ERROR) {
-			netlink_split(message.body, &result, sizeof(result), &rest);
-			return result < 0 ? result : 0;
-		}
-		if (reader != NULL)
-			reader(owner, &message);
-	}
-	return GOES_ON;
-}
-
-size_t
-netlink_put(uint8_t *at, size_t room, uint16_t type, struct span value)
-{
-	struct rtattr attribute = {.rta_len = (uint16_t)RTA_LENGTH(value.len), .rta_type = type};
-	if (value.len == 0)
-		return 0;
-	ASSERT(RTA_SPACE(value.len) <= room);
-	memcpy(at, &attribute, sizeof(attribute));
-	memcpy(at + sizeof(attribute), value.at, value.len);
-	return RTA_SPACE(value.len);
+	_Alignas(struct nlmsghdr) uint8_t bytes[DATAGRAM_MAX];
+	ssize_t len = TEMP_FAILURE_RETRY(recv(fd, bytes, sizeof(bytes), flags));
+	int rc = len < 0 ? MNL_CB_ERROR : mnl_cb_run(bytes, (size_t)len, 0, 0, reader, owner);
+	return rc == MNL_CB_ERROR ? -errno : rc;
 }
 
 int
-netlink_ask(int fd, const struct netlink_request *request, netlink_reader *reader, void *owner)
+netlink_ask(int fd, const struct nlmsghdr *request, mnl_cb_t reader, void *owner)
 {
-	uint8_t bytes[NLMSG_HDRLEN + NETLINK_BODY_MAX] = {0};
-	struct nlmsghdr header = {.nlmsg_type = request->type,
-				  .nlmsg_flags = NLM_F_REQUEST | request->flags};
-	size_t len = NLMSG_SPACE(request->header_size);
-	ASSERT(len <= sizeof(bytes));
-	if ((request->flags & NLM_F_DUMP) != NLM_F_DUMP) /* a dump ends with NLMSG_DONE */
-		header.nlmsg_flags |= NLM_F_ACK;
-	memcpy(bytes + NLMSG_HDRLEN, request->header, request->header_size);
-	for (unsigned i = 0; i < NETLINK_FIELDS_MAX; i++)
-		len += netlink_put(bytes + len, sizeof(bytes) - len, request->attributes[i].type,
-				   request->attributes[i].value);
-	header.nlmsg_len = (uint32_t)len;
-	memcpy(bytes, &header, sizeof(header));
-	int rc = send(fd, bytes, len, 0) < 0 ? -errno : GOES_ON;
-	while (rc == GOES_ON)
+	int rc = send(fd, request, request->nlmsg_len, 0) < 0 ? -errno : MNL_CB_OK;
+	while (rc == MNL_CB_OK)
 		rc = read_datagram(fd, 0, reader, owner);
 	return rc;
 }
 
 int
-netlink_receive(int fd, netlink_reader *reader, void *owner)
+netlink_receive(int fd, mnl_cb_t reader, void *owner)
 {
 	int rc = read_datagram(fd, MSG_DONTWAIT, reader, owner);
 	return rc < 0 ? rc : 0;
 }
 
+bool
+netlink_split(const struct nlmsghdr *message, void *header, size_t size, struct span *attributes)
+{
+	size_t len = mnl_nlmsg_get_payload_len(message);
+	if (len < MNL_ALIGN(size))
+		return false;
+	memcpy(header, mnl_nlmsg_get_payload(message), size);
+	*attributes =
+		(struct span){mnl_nlmsg_get_payload_offset(message, size), len - MNL_ALIGN(size)};
+	return true;
+}
+
 struct span
 netlink_attribute(struct span attributes, uint16_t type)
 {
-	struct rtattr header;
-	struct span value;
-	while (netlink_split(attributes, &header, sizeof(header), &value) &&
-	       header.rta_len >= sizeof(header) && header.rta_len <= attributes.len) {
-		if ((header.rta_type & NLA_TYPE_MASK) == type)
-			return (struct span){value.at, header.rta_len - sizeof(header)};
-		attributes = skip(attributes, header.rta_len);
-	}
+	const uint8_t *end = attributes.at + attributes.len;
+	for (const void *at = attributes.at; mnl_attr_ok(at, (int)(end - (const uint8_t *)at));
+	     at = mnl_attr_next(at))
+		if (mnl_attr_get_type(at) == type)
+			return (struct span){mnl_attr_get_payload(at),
+					     mnl_attr_get_payload_len(at)};
 	return (struct span){attributes.at, 0};
 }
 
@@ -145,14 +111,4 @@ netlink_address(struct span value)
 	if (value.len == sizeof(address.bytes))
 		memcpy(address.bytes, value.at, value.len);
 	return address;
-}
-
-struct span
-netlink_value_of(const struct address *address)
-{
-	if (address_is_ipv4(*address))
-		return (struct span){address->bytes + sizeof(address->bytes) - IPV4_SIZE,
-				     IPV4_SIZE};
-	return (struct span){address->bytes,
-			     address_is_none(*address) ? 0 : sizeof(address->bytes)};
 }

@@ -29,19 +29,20 @@ struct entry {
 	struct feed_item item;
 };
 
-static void
-read_entry(void *result, const struct netlink_message *message)
+static int
+read_entry(const struct nlmsghdr *message, void *result)
 {
 	struct entry *entry = result;
 	struct span attributes;
-	if (!netlink_split(message->body, &entry->header, sizeof(entry->header), &attributes))
-		return;
+	if (!netlink_split(message, &entry->header, sizeof(entry->header), &attributes))
+		return MNL_CB_OK;
 	struct span mac = netlink_attribute(attributes, NDA_LLADDR);
 	entry->item.address = netlink_address(netlink_attribute(attributes, NDA_DST));
-	entry->item.has_mac = message->type == RTM_NEWNEIGH && mac.len == MAC_SIZE &&
+	entry->item.has_mac = message->nlmsg_type == RTM_NEWNEIGH && mac.len == MAC_SIZE &&
 			      (entry->header.ndm_state & NUD_HAS_MAC) != 0;
 	if (entry->item.has_mac)
 		memcpy(entry->item.mac, mac.at, MAC_SIZE);
+	return MNL_CB_OK;
 }
 
 /* NTF_USE acts as if the kernel had a packet for the neighbour. It would also make a permanent or
@@ -51,28 +52,27 @@ answer(const struct neighbours *n, struct neighbour_feed *feed, struct address a
 {
 	struct ndmsg key = {.ndm_family = address_is_ipv4(address) ? AF_INET : AF_INET6,
 			    .ndm_ifindex = (int)n->interface};
-	struct netlink_request request = {.type = RTM_GETNEIGH,
-					  .header = &key,
-					  .header_size = sizeof(key),
-					  .attributes = {{NDA_DST, netlink_value_of(&address)}}};
+	union netlink_request room;
+	struct nlmsghdr *request = netlink_begin(&room, RTM_GETNEIGH, 0, &key, sizeof(key));
+	netlink_put_address(request, NDA_DST, address);
 	struct entry entry = {.header = {.ndm_state = NUD_NONE}};
-	int rc = netlink_ask(n->requests, &request, read_entry, &entry);
+	int rc = netlink_ask(n->requests, request, read_entry, &entry);
 	if (entry.item.has_mac)
 		feed_put(&feed->answers, &entry.item);
 	if ((rc < 0 && rc != -ENOENT) || (entry.header.ndm_state & NUD_SETTLED) != 0 ||
 	    (entry.header.ndm_flags & NTF_EXT_LEARNED) != 0)
 		return;
 	key.ndm_flags = NTF_USE;
-	request.type = RTM_NEWNEIGH;
-	request.flags = NLM_F_CREATE;
-	netlink_ask(n->requests, &request, NULL, NULL);
+	request = netlink_begin(&room, RTM_NEWNEIGH, NLM_F_CREATE, &key, sizeof(key));
+	netlink_put_address(request, NDA_DST, address);
+	netlink_ask(n->requests, request, NULL, NULL);
 }
 
 static void
-pass_on_change(const struct neighbours *n, const struct netlink_message *message)
+pass_on_change(const struct neighbours *n, const struct nlmsghdr *message)
 {
 	struct entry entry = {.header = {.ndm_state = NUD_NONE}};
-	read_entry(&entry, message);
+	read_entry(message, &entry);
 	if ((unsigned)entry.header.ndm_ifindex != n->interface ||
 	    entry.header.ndm_family == AF_BRIDGE || (entry.header.ndm_flags & NTF_PROXY) != 0)
 		return;
@@ -110,14 +110,15 @@ pass_on_syns(struct neighbours *n)
 	}
 }
 
-static void
-on_event(void *neighbours, const struct netlink_message *message)
+static int
+on_event(const struct nlmsghdr *message, void *neighbours)
 {
 	struct neighbours *n = neighbours;
-	if (message->type == RTM_NEWNEIGH || message->type == RTM_DELNEIGH)
+	if (message->nlmsg_type == RTM_NEWNEIGH || message->nlmsg_type == RTM_DELNEIGH)
 		pass_on_change(n, message);
-	else if (message->type != RTM_GETNEIGH)
+	else if (message->nlmsg_type != RTM_GETNEIGH)
 		router_note_change(&n->router);
+	return MNL_CB_OK;
 }
 
 static void

@@ -24,37 +24,37 @@ struct answer {
 	size_t size;
 };
 
-static void
-read_answer(void *wanted, const struct netlink_message *message)
+static int
+read_answer(const struct nlmsghdr *message, void *wanted)
 {
 	const struct answer *answer = wanted;
 	struct genlmsghdr header;
 	struct span attributes;
-	if (!netlink_split(message->body, &header, sizeof(header), &attributes))
-		return;
+	if (!netlink_split(message, &header, sizeof(header), &attributes))
+		return MNL_CB_OK;
 	struct span value = netlink_attribute(attributes, answer->attribute);
 	if (value.len == answer->size)
 		memcpy(answer->value, value.at, value.len);
+	return MNL_CB_OK;
 }
 
 static enum xdp_redirect
 read_redirect(int fd, uint32_t index)
 {
-	static const uint8_t name[] = "netdev";
+	struct genlmsghdr header = {.cmd = CTRL_CMD_GETFAMILY, .version = 1};
+	uint16_t family = 0;
 	uint64_t features = 0;
-	const struct netlink_request family = {
-		.type = GENL_ID_CTRL,
-		.header = &(struct genlmsghdr){.cmd = CTRL_CMD_GETFAMILY, .version = 1},
-		.header_size = sizeof(struct genlmsghdr),
-		.attributes = {{CTRL_ATTR_FAMILY_NAME, {name, sizeof(name)}}}};
-	struct netlink_request device = {
-		.header = &(struct genlmsghdr){.cmd = NETDEV_GET, .version = 1},
-		.header_size = sizeof(struct genlmsghdr),
-		.attributes = {{NETDEV_INDEX, {(const uint8_t *)&index, sizeof(index)}}}};
-	struct answer number = {CTRL_ATTR_FAMILY_ID, &device.type, sizeof(device.type)};
+	struct answer number = {CTRL_ATTR_FAMILY_ID, &family, sizeof(family)};
 	struct answer bits = {NETDEV_XDP_FEATURES, &features, sizeof(features)};
-	if (netlink_ask(fd, &family, read_answer, &number) < 0 ||
-	    netlink_ask(fd, &device, read_answer, &bits) < 0)
+	union netlink_request room;
+	struct nlmsghdr *request = netlink_begin(&room, GENL_ID_CTRL, 0, &header, sizeof(header));
+	mnl_attr_put_strz(request, CTRL_ATTR_FAMILY_NAME, "netdev");
+	if (netlink_ask(fd, request, read_answer, &number) < 0)
+		return REDIRECT_UNKNOWN;
+	header.cmd = NETDEV_GET;
+	request = netlink_begin(&room, family, 0, &header, sizeof(header));
+	mnl_attr_put_u32(request, NETDEV_INDEX, index);
+	if (netlink_ask(fd, request, read_answer, &bits) < 0)
 		return REDIRECT_UNKNOWN;
 	return (features & NETDEV_REDIRECTS) != 0 ? REDIRECT_YES : REDIRECT_NO;
 }
