@@ -11,6 +11,8 @@
 
 #include <rte_pci.h>
 
+#include "app/sys/process/eal_option.h"
+
 #define PATH_SIZE     512
 #define LOCK_SIZE     128
 #define BINDING_SIZE  128
@@ -103,20 +105,6 @@ add(struct cards *cards, const char *address, const char *sysfs)
 	read_sysfs(card, sysfs);
 }
 
-/* The word of option -x or --name that begins at argv[*at], if it is there: "-a X", "-aX",
- * "--allow X", "--allow=X". */
-static const char *
-option(int argc, char *const *argv, int *at, const char *letter, const char *name)
-{
-	const char *word = argv[*at];
-	size_t len = strlen(name);
-	if (strcmp(word, letter) == 0 || strcmp(word, name) == 0)
-		return *at + 1 < argc ? argv[++*at] : NULL;
-	if (strncmp(word, name, len) == 0 && word[len] == '=')
-		return word + len + 1;
-	return strncmp(word, letter, 2) == 0 ? word + 2 : NULL;
-}
-
 /* "18:00.0,argument=1" and "pci:0000:18:00.0" become "0000:18:00.0". False: not a PCI address. */
 static bool
 read_address(const char *word, char out[CARD_ADDRESS_MAX])
@@ -147,11 +135,9 @@ find_bound(struct cards *cards, int argc, char *const *argv, const char *sysfs)
 		const char *name = found[n]->d_name;
 		char blocked[CARD_ADDRESS_MAX];
 		bool skip = !is_network(sysfs, name);
-		for (int i = 1; i < argc && !skip; i++) {
-			const char *word = option(argc, argv, &i, "-b", "--block");
-			skip = word != NULL && read_address(word, blocked) &&
-			       strcmp(blocked, name) == 0;
-		}
+		const char *word;
+		for (unsigned i = 0; (word = eal_option(argc, argv, EAL_BLOCK, i)) != NULL; i++)
+			skip |= read_address(word, blocked) && strcmp(blocked, name) == 0;
 		if (!skip) {
 			add(cards, name, sysfs);
 			cards->count -= cards->at[cards->count - 1].state != CARD_BOUND;
@@ -165,22 +151,16 @@ find_bound(struct cards *cards, int argc, char *const *argv, const char *sysfs)
 void
 cards_find(struct cards *cards, int argc, char *const *argv, const char *sysfs)
 {
-	bool pci = true;
-	*cards = (struct cards){.huge = true};
-	for (int i = 1; i < argc; i++)
-		if (strcmp(argv[i], "--") == 0)
-			argc = i;
-	for (int i = 1; i < argc; i++) {
+	const char *word;
+	*cards = (struct cards){.huge = eal_option(argc, argv, EAL_NO_HUGE, 0) == NULL};
+	for (unsigned i = 0; (word = eal_option(argc, argv, EAL_ALLOW, i)) != NULL; i++) {
 		char address[CARD_ADDRESS_MAX];
-		pci &= strcmp(argv[i], "--no-pci") != 0;
-		cards->huge &= strcmp(argv[i], "--no-huge") != 0;
-		const char *word = option(argc, argv, &i, "-a", "--allow");
-		if (word == NULL || !read_address(word, address))
+		if (!read_address(word, address))
 			continue;
 		cards->named = true;
 		add(cards, address, sysfs);
 	}
-	if (pci && !cards->named)
+	if (!cards->named && eal_option(argc, argv, EAL_NO_PCI, 0) == NULL)
 		find_bound(cards, argc, argv, sysfs);
 }
 

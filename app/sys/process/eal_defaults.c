@@ -11,6 +11,7 @@
 
 #include "app/db/config/config.h"
 #include "app/sys/process/eal.h"
+#include "app/sys/process/eal_option.h"
 
 #define ADDED_MAX 8
 
@@ -24,18 +25,11 @@
 #define CORE_TEXT_MAX   sizeof("1023,")
 #define LCORES_TEXT_MAX (CPU_SETSIZE * CORE_TEXT_MAX)
 
-/* An option may be followed by its value in the same word. */
 static bool
-has_option(const struct launch *launch, const char *const *options)
+has(const struct launch *launch, enum eal_option option)
 {
-	for (; *options != NULL; options++)
-		for (int i = 1; i < launch->eal_count; i++)
-			if (strncmp(launch->eal[i], *options, strlen(*options)) == 0)
-				return true;
-	return false;
+	return eal_option(launch->eal_count, launch->eal, option, 0) != NULL;
 }
-
-#define HAS(launch, ...) has_option(launch, (const char *const[]){__VA_ARGS__, NULL})
 
 /* Uses the first two cores on which the process may run. */
 static void
@@ -74,14 +68,20 @@ choose_megabytes(const struct config *config, unsigned data_lcores)
 static bool
 has_size(const struct launch *launch)
 {
-	return HAS(launch, "-m", "--socket-mem", "--numa-mem", "--memory-size");
+	return has(launch, EAL_MEMORY) || has(launch, EAL_SOCKET_MEMORY);
+}
+
+static bool
+asks_for_hugepages(const struct launch *launch)
+{
+	return has(launch, EAL_IN_MEMORY) || has(launch, EAL_HUGE_DIR) ||
+	       has(launch, EAL_HUGE_OTHER);
 }
 
 bool
 eal_defaults_let_grow(const struct launch *launch)
 {
-	return !has_size(launch) &&
-	       (HAS(launch, "--no-huge") || !HAS(launch, "--in-memory", "--huge-"));
+	return !has_size(launch) && (has(launch, EAL_NO_HUGE) || !asks_for_hugepages(launch));
 }
 
 static const char *
@@ -121,7 +121,7 @@ eal_defaults_add(struct launch *launch, const struct config *config)
 	const char *added[ADDED_MAX] = {NULL};
 	int count = 0;
 	bool is_portless = interface[0] == '\0';
-	bool has_lcores = HAS(launch, "-l", "-c", "--lcores");
+	bool has_lcores = has(launch, EAL_LCORES) || has(launch, EAL_CORE_MASK);
 	choose_lcores(lcores, sizeof(lcores));
 	if (is_portless)
 		float_lcores(lcores);
@@ -129,24 +129,24 @@ eal_defaults_add(struct launch *launch, const struct config *config)
 		 choose_megabytes(config, has_lcores ? EAL_DATA_LCORES_MAX : 1));
 	snprintf(prefix, sizeof(prefix), "--file-prefix=pollis-%.15s",
 		 is_portless ? "kernel" : interface);
-	if (!HAS(launch, "--no-pci"))
+	if (!has(launch, EAL_NO_PCI))
 		added[count++] = "--no-pci";
 	if (!has_lcores)
 		added[count++] = lcores;
-	bool chosen = has_size(launch) || HAS(launch, "--in-memory", "--huge-", "--no-huge");
+	bool chosen = has_size(launch) || asks_for_hugepages(launch) || has(launch, EAL_NO_HUGE);
 	if (!chosen)
 		added[count++] = "--no-huge";
 	if (eal_defaults_let_grow(launch))
 		added[count++] = memory;
 	/* Without EAL's lock file, several nodes can share a prefix. */
-	bool shares_prefix = !chosen || (is_portless && HAS(launch, "--no-huge"));
-	if (shares_prefix && !HAS(launch, "--no-shconf"))
+	bool shares_prefix = !chosen || (is_portless && has(launch, EAL_NO_HUGE));
+	if (shares_prefix && !has(launch, EAL_NO_SHCONF))
 		added[count++] = "--no-shconf";
-	if (!HAS(launch, "--file-prefix"))
+	if (!has(launch, EAL_FILE_PREFIX))
 		added[count++] = prefix;
 	/* Its socket would lie in a folder that all users share, unless systemd provides one. */
 	if (is_portless && secure_getenv("RUNTIME_DIRECTORY") == NULL &&
-	    !HAS(launch, "--file-prefix", "--telemetry", "--no-telemetry"))
+	    !has(launch, EAL_FILE_PREFIX) && !has(launch, EAL_TELEMETRY))
 		added[count++] = "--no-telemetry";
 	return append(launch, added, count);
 }
@@ -154,5 +154,5 @@ eal_defaults_add(struct launch *launch, const struct config *config)
 bool
 eal_names_device(const struct launch *launch)
 {
-	return HAS(launch, "--vdev", "-a", "--allow", "-b", "--block");
+	return has(launch, EAL_VDEV) || has(launch, EAL_ALLOW) || has(launch, EAL_BLOCK);
 }

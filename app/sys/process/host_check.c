@@ -17,6 +17,7 @@
 #include "app/sys/process/card.h"
 #include "app/sys/process/dpdk_compat.h"
 #include "app/sys/process/eal_defaults.h"
+#include "app/sys/process/eal_option.h"
 #include "app/sys/process/launch.h"
 
 #define SERVICE_USER     "pollis"
@@ -94,46 +95,17 @@ host_probe(struct host *host)
 
 /* ---- arguments and files ---- */
 
-/* Returns the value of the next "-x V", "-xV", "--name V" or "--name=V" from *at on, or NULL. */
 static const char *
-next_value(const struct check *c, int *at, const char *option)
+value_of(const struct check *c, enum eal_option option)
 {
-	size_t len = strlen(option);
-	while (c->argv[*at] != NULL) {
-		const char *word = c->argv[(*at)++];
-		if (strncmp(word, option, len) != 0)
-			continue;
-		if (word[len] == '\0')
-			return c->argv[*at] != NULL ? c->argv[(*at)++] : NULL;
-		if (option[1] != '-')
-			return word + len;
-		if (word[len] == '=')
-			return word + len + 1;
-	}
-	return NULL;
-}
-
-static const char *
-value_of(const struct check *c, const char *option)
-{
-	int at = 1;
-	return next_value(c, &at, option);
-}
-
-static bool
-has_flag(const struct check *c, const char *flag)
-{
-	for (int i = 1; i < c->argc; i++)
-		if (strcmp(c->argv[i], flag) == 0)
-			return true;
-	return false;
+	return eal_option(c->argc, c->argv, option, 0);
 }
 
 /* Returns 0 if the arguments ask for no particular amount. */
 static uint64_t
 wanted_mb(const struct check *c)
 {
-	static const char *const options[] = {"-m", "--socket-mem", "--numa-mem"};
+	static const enum eal_option options[] = {EAL_MEMORY, EAL_SOCKET_MEMORY};
 	uint64_t sum = 0;
 	for (size_t i = 0; i < sizeof(options) / sizeof(options[0]); i++)
 		for (const char *at = value_of(c, options[i]); at != NULL; at = strchr(at, ',')) {
@@ -305,7 +277,7 @@ check_virtual_device(struct check *c, const char *name)
 		if (binding == TAP && !accessible(c, "/dev/net/tun", F_OK))
 			fprintf(error_line(c), "net_tap needs /dev/net/tun. Run: modprobe tun\n");
 		if (binding == AF_XDP_DRIVER && DPDK_AF_XDP_NEEDS_HUGEPAGES &&
-		    has_flag(c, "--no-huge"))
+		    value_of(c, EAL_NO_HUGE) != NULL)
 			fputs("net_af_xdp of this DPDK needs hugepages. Remove --no-huge\n",
 			      error_line(c));
 		check_rights(c, binding);
@@ -323,8 +295,8 @@ static void
 check_devices(struct check *c, const struct cards *cards)
 {
 	bool has_virtual_port = false, wants_vmbus = false;
-	int at = 1;
-	for (const char *name; (name = next_value(c, &at, "--vdev")) != NULL;) {
+	const char *name;
+	for (unsigned i = 0; (name = eal_option(c->argc, c->argv, EAL_VDEV, i)) != NULL; i++) {
 		check_virtual_device(c, name);
 		wants_vmbus |= makes_no_port(name);
 		has_virtual_port |= !makes_no_port(name);
@@ -340,7 +312,7 @@ check_devices(struct check *c, const struct cards *cards)
 			"No NIC is bound to uio_hv_generic. With the UUID of a second NIC, run: "
 			"modprobe uio_hv_generic; driverctl -b vmbus set-override UUID "
 			"uio_hv_generic\n");
-	else if (!has_flag(c, "--no-pci") && exists(c, "/dev/infiniband/uverbs*"))
+	else if (value_of(c, EAL_NO_PCI) == NULL && exists(c, "/dev/infiniband/uverbs*"))
 		check_rights(c, MLX);
 	else
 		fprintf(error_line(c),
@@ -377,8 +349,8 @@ has_writable_hugetlbfs(const struct check *c)
 	char path[PATH_SIZE], strings[4096];
 	struct mntent mount;
 	bool found = false;
-	if (value_of(c, "--huge-dir") != NULL)
-		return accessible(c, value_of(c, "--huge-dir"), W_OK);
+	if (value_of(c, EAL_HUGE_DIR) != NULL)
+		return accessible(c, value_of(c, EAL_HUGE_DIR), W_OK);
 	snprintf(path, sizeof(path), "%s/proc/mounts", c->host->root);
 	FILE *mounts = setmntent(path, "r");
 	if (mounts == NULL)
@@ -405,7 +377,7 @@ check_hugepages(struct check *c)
 			"warning: only %" PRIu64 " MB of hugepages are free. Unless this node is "
 			"running now, run: pollis-hugepages reserve %" PRIu64 "\n",
 			unused, wanted - unused);
-	if (has_flag(c, "--in-memory") || has_writable_hugetlbfs(c))
+	if (value_of(c, EAL_IN_MEMORY) != NULL || has_writable_hugetlbfs(c))
 		return;
 	fprintf(c->host->for_service ? c->out : error_line(c),
 		"%sThis user cannot write to a hugetlbfs mount. Add --in-memory to eal-args\n",
@@ -427,7 +399,7 @@ check_all(struct check *c, enum host_path path)
 		check_devices(c, &cards);
 	/* Without a DPDK port, hugepages are used only on request (eal_defaults.h). */
 	if (cards.huge &&
-	    (path == HOST_DPDK_PORT || wanted_mb(c) > 0 || has_flag(c, "--in-memory")))
+	    (path == HOST_DPDK_PORT || wanted_mb(c) > 0 || value_of(c, EAL_IN_MEMORY) != NULL))
 		check_hugepages(c);
 }
 

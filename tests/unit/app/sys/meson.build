@@ -1,5 +1,5 @@
 foreach path : ['memory/extents', 'memory/obstacles', 'memory/purge', 'process/card', 'process/crash', 'process/eal', 'process/eal_output',
-  'process/host_check', 'process/keeper', 'process/launch', 'process/service', 'threads/clock', 'threads/disk',
+  'process/eal_option', 'process/host_check', 'process/keeper', 'process/launch', 'process/service', 'threads/clock', 'threads/disk',
   'threads/idle', 'threads/preempt', 'threads/resolver']
   name = fs.name(path)
   test('unit/' + name,
