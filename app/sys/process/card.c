@@ -12,6 +12,7 @@
 #include <rte_pci.h>
 
 #include "app/sys/process/eal_option.h"
+#include "app/sys/process/kernel_file.h"
 
 #define PATH_SIZE     512
 #define LOCK_SIZE     128
@@ -42,27 +43,13 @@ read_link(const char *sysfs, const char *address, const char *name, char *out, s
 	out[last_len] = '\0';
 }
 
-/* The hexadecimal number in a file of the card's folder; 0: there is no such file. */
-static unsigned long
-read_number(const char *sysfs, const char *address, const char *name)
-{
-	char path[PATH_SIZE], text[16] = "";
-	snprintf(path, sizeof(path), "%s/%.32s/%s", sysfs, address, name);
-	FILE *file = fopen(path, "r");
-	if (file == NULL)
-		return 0;
-	bool read = fgets(text, sizeof(text), file) != NULL;
-	fclose(file);
-	return read ? strtoul(text, NULL, 16) : 0;
-}
-
 /* DPDK's drivers of gve and of Intel's virtual functions do not name uio_pci_generic among their
  * kernel modules (RTE_PMD_REGISTER_KMOD_DEP). ena needs the write combining that igb_uio has. */
 static bool
 needs_igb_uio(const struct card *card, const char *sysfs)
 {
 	static const char *const functions[] = {"iavf", "ixgbevf", "igbvf", NULL};
-	unsigned long vendor = read_number(sysfs, card->address, "vendor");
+	uint64_t vendor = kernel_file_number("%s/%s/vendor", sysfs, card->address);
 	return vendor == VENDOR_AMAZON || vendor == VENDOR_GOOGLE ||
 	       one_of(card->driver, functions);
 }
@@ -122,7 +109,7 @@ read_address(const char *word, char out[CARD_ADDRESS_MAX])
 static bool
 is_network(const char *sysfs, const char *address)
 {
-	return read_number(sysfs, address, "class") >> 16 == CLASS_NETWORK;
+	return kernel_file_number("%s/%s/class", sysfs, address) >> 16 == CLASS_NETWORK;
 }
 
 /* Without -a, EAL probes every card that is bound for it, except those that -b names. */

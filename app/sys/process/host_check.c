@@ -18,6 +18,7 @@
 #include "app/sys/process/dpdk_compat.h"
 #include "app/sys/process/eal_defaults.h"
 #include "app/sys/process/eal_option.h"
+#include "app/sys/process/kernel_file.h"
 #include "app/sys/process/launch.h"
 
 #define SERVICE_USER     "pollis"
@@ -326,19 +327,13 @@ check_devices(struct check *c, const struct cards *cards)
 static uint64_t
 hugepages_mb(const struct check *c, const char *counter)
 {
-	char pattern[HOST_PATH_MAX], text[32];
+	char pattern[HOST_PATH_MAX];
 	uint64_t kb = 0;
 	snprintf(pattern, sizeof(pattern), "/sys/kernel/mm/hugepages/hugepages-*kB/%s", counter);
 	glob_t found = matches(c, pattern);
-	for (size_t i = 0; i < found.gl_pathc; i++) {
-		FILE *file = fopen(found.gl_pathv[i], "r");
-		if (file == NULL)
-			continue;
-		if (fgets(text, sizeof(text), file) != NULL)
-			kb += strtoul(text, NULL, 10) *
-			      strtoul(strrchr(found.gl_pathv[i], '-') + 1, NULL, 10);
-		fclose(file);
-	}
+	for (size_t i = 0; i < found.gl_pathc; i++)
+		kb += kernel_file_number("%s", found.gl_pathv[i]) *
+		      strtoul(strrchr(found.gl_pathv[i], '-') + 1, NULL, 10);
 	globfree(&found);
 	return kb / 1024;
 }

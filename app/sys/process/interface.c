@@ -8,7 +8,6 @@
 #include <net/if.h>
 #include <net/if_arp.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
@@ -16,6 +15,7 @@
 
 #include <rte_errno.h>
 
+#include "app/sys/process/kernel_file.h"
 #include "app/sys/process/netlink.h"
 
 static bool
@@ -91,15 +91,7 @@ interface_find(const char *name, struct interface *interface)
 uint16_t
 interface_ipv6_mtu(const struct interface *interface)
 {
-	char text[64];
-	unsigned long mtu = 0;
-	snprintf(text, sizeof(text), "/proc/sys/net/ipv6/conf/%.15s/mtu", interface->name);
-	FILE *file = fopen(text, "re");
-	if (file == NULL)
-		return interface->mtu;
-	if (fgets(text, sizeof(text), file) != NULL)
-		mtu = strtoul(text, NULL, 10);
-	fclose(file);
+	uint64_t mtu = kernel_file_number("/proc/sys/net/ipv6/conf/%s/mtu", interface->name);
 	return mtu != 0 && mtu < interface->mtu ? (uint16_t)mtu : interface->mtu;
 }
 

@@ -30,6 +30,7 @@
 #include <unistd.h>
 
 #include "app/sys/process/card.h"
+#include "app/sys/process/kernel_file.h"
 #include "app/sys/threads/crash.h"
 #include "app/sys/threads/libc_clone.h"
 #include "app/sys/threads/thread.h"
@@ -63,19 +64,6 @@ static bool
 has_ended(int pidfd, int wait_ms)
 {
 	return poll(&(struct pollfd){.fd = pidfd, .events = POLLIN}, 1, wait_ms) == 1;
-}
-
-/* Reads /proc/PID/NAME as text, which is empty if that fails. */
-static void
-read_proc(pid_t pid, const char *name, char *text, size_t size)
-{
-	char path[64];
-	snprintf(path, sizeof(path), "/proc/%d/%s", (int)pid, name);
-	int fd = open(path, O_RDONLY | O_CLOEXEC);
-	ssize_t len = fd < 0 ? 0 : read(fd, text, size - 1);
-	text[len > 0 ? len : 0] = '\0';
-	if (fd >= 0)
-		close(fd);
 }
 
 /* It does not after "unshare --pid" without a new mount. */
@@ -150,7 +138,7 @@ static bool
 dumps_core(pid_t pid)
 {
 	char status[4096];
-	read_proc(pid, "status", status, sizeof(status));
+	kernel_file_text(status, sizeof(status), "/proc/%d/status", (int)pid);
 	return strstr(status, "CoreDumping:\t1") != NULL;
 }
 
@@ -308,7 +296,7 @@ static unsigned long
 read_stat(pid_t thread, enum stat_field field)
 {
 	char text[512];
-	read_proc(thread, "stat", text, sizeof(text));
+	kernel_file_text(text, sizeof(text), "/proc/%d/stat", (int)thread);
 	const char *at = strrchr(text, ')');
 	for (unsigned i = STAT_NAME; at != NULL && i < field; i++)
 		at = strchr(at + 1, ' ');
@@ -509,7 +497,7 @@ static bool
 shares_pid_namespace(pid_t pid)
 {
 	char status[STATUS_BYTES], line[32];
-	read_proc(pid, "status", status, sizeof(status));
+	kernel_file_text(status, sizeof(status), "/proc/%d/status", (int)pid);
 	snprintf(line, sizeof(line), "\nNSpid:\t%d\n", (int)pid);
 	return strstr(status, line) != NULL;
 }
@@ -521,7 +509,8 @@ is_in_the_way(pid_t pid, const struct footprint *own, int records)
 {
 	static const char name[] = "(" NAME_PREFIX;
 	char text[128], *at;
-	read_proc(pid, "stat", text, sizeof(text)); /* PID (keeper/NODE) S PARENT ... */
+	/* PID (keeper/NODE) S PARENT ... */
+	kernel_file_text(text, sizeof(text), "/proc/%d/stat", (int)pid);
 	at = strchr(text, '(');
 	if (at == NULL || strncmp(at, name, strlen(name)) != 0)
 		return false;

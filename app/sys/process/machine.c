@@ -11,6 +11,7 @@
 #include <rte_memory.h>
 
 #include "app/sys/memory/memory_limits.h"
+#include "app/sys/process/kernel_file.h"
 #include "proto/base/crc64.h"
 
 void
@@ -40,12 +41,8 @@ uint64_t
 machine_boot_digest(void)
 {
 	char id[MACHINE_PATH_MAX];
-	FILE *file = fopen("/proc/sys/kernel/random/boot_id", "re");
-	if (file == NULL)
-		return 0;
-	bool found = fgets(id, sizeof(id), file) != NULL;
-	fclose(file);
-	return found ? crc64(0, id, strlen(id)) : 0;
+	kernel_file_text(id, sizeof(id), "/proc/sys/kernel/random/boot_id");
+	return crc64(0, id, strlen(id));
 }
 
 uint64_t

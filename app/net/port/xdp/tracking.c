@@ -3,13 +3,12 @@
 
 #include <endian.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 #include <linux/netfilter/nf_conntrack_tcp.h>
 #include <linux/netfilter/nfnetlink_conntrack.h>
 
+#include "app/sys/process/kernel_file.h"
 #include "app/sys/process/netlink.h"
 #include "app/sys/threads/monotonic.h"
 #include "proto/inet/headers.h"
@@ -52,13 +51,7 @@ put_established(struct nlmsghdr *request)
 static bool
 has_entries(void)
 {
-	char digit = '0';
-	int fd = open("/proc/sys/net/netfilter/nf_conntrack_count", O_RDONLY | O_CLOEXEC);
-	if (fd < 0)
-		return false;
-	bool has = read(fd, &digit, 1) == 1 && digit != '0';
-	close(fd);
-	return has;
+	return kernel_file_number("/proc/sys/net/netfilter/nf_conntrack_count") != 0;
 }
 
 void
