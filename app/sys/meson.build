@@ -14,7 +14,7 @@ sys_lib = static_library('sys',
     'process/kernel_file.c', 'process/launch.c', 'process/machine.c', 'process/netlink.c', 'process/relaunch.c',
     'process/footprint.c', 'process/routing.c', 'process/secret.c', 'process/service.c', 'process/stopping.c'),
   include_directories: root,
-  dependencies: [dpdk, jemalloc, proto_dep, libmnl, dependency('libbsd')],
+  dependencies: [dpdk, jemalloc, proto_dep, libmnl, dependency('libbsd'), dependency('libsystemd')],
   c_args: dpdk_args + whole)
 heap_calls = []
 if get_option('b_sanitize') == 'thread' # tsan.c

@@ -1,5 +1,4 @@
-/* app/sys/process/service.c - sends the datagrams of sd_notify(3) itself, so libsystemd is not
- * needed. */
+/* app/sys/process/service.c - libsystemd sends the notifications, and libbsd sets the title. */
 #include "app/sys/process/service.h"
 
 #include <bsd/unistd.h>
@@ -8,65 +7,30 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/time.h>
+#include <systemd/sd-daemon.h>
 #include <unistd.h>
 
 #include "app/sys/threads/folder.h"
 
-#define NOTIFY_WAIT_US 200000 /* how long to wait at most if the supervisor's queue is full */
-
-/* systemd gives a path or, with a leading '@', an abstract address. */
-static bool
-take_address(struct service *service, const char *name)
-{
-	size_t len = strlen(name);
-	if ((name[0] != '/' && name[0] != '@') || len >= sizeof(service->manager.sun_path))
-		return false;
-	service->manager.sun_family = AF_UNIX;
-	memcpy(service->manager.sun_path, name, len + 1);
-	if (name[0] == '@')
-		service->manager.sun_path[0] = '\0';
-	service->manager_len = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + len);
-	return true;
-}
-
-static bool
-notify(const struct service *service, const char *state)
-{
-	return sendto(service->fd, state, strlen(state), MSG_NOSIGNAL,
-		      (const struct sockaddr *)&service->manager, service->manager_len) >= 0;
-}
-
 enum supervision
 service_supervise(struct service *service, enum supervised mode)
 {
-	struct timeval wait = {.tv_usec = NOTIFY_WAIT_US};
 	const char *name = secure_getenv("NOTIFY_SOCKET");
 	bool asked = mode == SUPERVISED_SYSTEMD;
-	*service = (struct service){.fd = -1, .records = -1};
+	*service = (struct service){.records = -1};
 	if (!asked && (mode != SUPERVISED_AUTO || name == NULL))
 		return SUPERVISION_NONE;
 	if (name == NULL)
 		return SUPERVISION_NO_SOCKET;
-	if (!take_address(service, name))
-		return SUPERVISION_NO_ANSWER;
-	service->fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-	if (service->fd < 0)
-		return SUPERVISION_NO_ANSWER;
-	if (setsockopt(service->fd, SOL_SOCKET, SO_SNDTIMEO, &wait, sizeof(wait)) < 0 ||
-	    !notify(service, "STATUS=Pollis is loading...\n")) {
-		close(service->fd);
-		service->fd = -1;
-		return SUPERVISION_NO_ANSWER;
-	}
-	return SUPERVISION_SYSTEMD;
+	service->is_supervised = sd_notify(0, "STATUS=Pollis is loading...\n") > 0;
+	return service->is_supervised ? SUPERVISION_SYSTEMD : SUPERVISION_NO_ANSWER;
 }
 
 void
 service_notify(const struct service *service, const char *state)
 {
-	if (service != NULL && service->fd >= 0)
-		(void)notify(service, state);
+	if (service != NULL && service->is_supervised)
+		(void)sd_notify(0, state);
 }
 
 int
@@ -129,9 +93,7 @@ service_close(struct service *service)
 	if (service->pid_file[0] != '\0')
 		unlinkat(service->pid_folder, service->pid_file, 0);
 	service->pid_file[0] = '\0';
-	if (service->fd >= 0)
-		close(service->fd);
-	service->fd = -1;
+	service->is_supervised = false;
 }
 
 void

@@ -8,8 +8,6 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
-#include <sys/socket.h>
-#include <sys/un.h>
 
 #include "app/db/config/choices.h"
 
@@ -24,9 +22,7 @@ enum supervision {
 };
 
 struct service {
-	int fd; /* -1: no supervisor */
-	struct sockaddr_un manager;
-	socklen_t manager_len;
+	bool is_supervised;
 	int pid_folder;                  /* in which a relative pid_file begins */
 	char pid_file[SERVICE_PATH_MAX]; /* empty: none was written */
 	bool background;                 /* daemonize yes */
@@ -46,7 +42,7 @@ int service_detach(struct service *service);
 void service_started(struct service *service);
 /* Writes the pid file, which service_close() removes. Returns 0 or negative errno. */
 int service_write_pid(struct service *service, const char *path);
-/* Removes the pid file and closes the supervisor's socket. */
+/* Removes the pid file, and ends the notifications. */
 void service_close(struct service *service);
 
 /* To be called first in main(): moves the environment, to make room for a title in place of the

@@ -6,7 +6,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include "app/sys/threads/log.h"
@@ -114,7 +116,7 @@ START_TEST(without_a_supervisor_nothing_is_sent)
 		{NULL, SUPERVISED_SYSTEMD, SUPERVISION_NO_SOCKET},
 		{"/nonexistent/notify", SUPERVISED_SYSTEMD, SUPERVISION_NO_ANSWER},
 		{"relative", SUPERVISED_SYSTEMD, SUPERVISION_NO_ANSWER},
-		{"vsock:2:1234", SUPERVISED_AUTO, SUPERVISION_NO_ANSWER},
+		{"/nonexistent/notify", SUPERVISED_AUTO, SUPERVISION_NO_ANSWER},
 	};
 	struct service service;
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
@@ -122,7 +124,7 @@ START_TEST(without_a_supervisor_nothing_is_sent)
 		if (cases[i].socket != NULL)
 			setenv("NOTIFY_SOCKET", cases[i].socket, 1);
 		ck_assert_int_eq(service_supervise(&service, cases[i].mode), cases[i].expected);
-		ck_assert_int_eq(service.fd, -1);
+		ck_assert(!service.is_supervised);
 		service_notify(&service, "READY=1\n");
 		service_notify(NULL, "READY=1\n");
 		service_close(&service);
