@@ -6,7 +6,6 @@
 #include <sched.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
-#include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -66,14 +65,10 @@ idle_sleep_at_once(struct idle *idle)
 	idle->spins_max = idle->spins_now = 0;
 }
 
-/* glibc 2.34 has no epoll_pwait2(). Kernels before 5.11 lack the system call, and a container's
- * seccomp filter may refuse it. */
+/* epoll_wait() counts whole milliseconds, and epoll_pwait2() needs Linux 5.11. */
 static int
 wait_for_events(int epoll_fd, struct epoll_event *events, const struct timespec *timeout)
 {
-	long n = syscall(SYS_epoll_pwait2, epoll_fd, events, IDLE_EVENTS_MAX, timeout, NULL, 0);
-	if (n >= 0 || (errno != ENOSYS && errno != EPERM))
-		return (int)n;
 	struct pollfd set = {.fd = epoll_fd, .events = POLLIN};
 	return ppoll(&set, 1, timeout, NULL) > 0 ? epoll_wait(epoll_fd, events, IDLE_EVENTS_MAX, 0)
 						 : 0;
