@@ -179,6 +179,7 @@ commit_on_ack(const struct repl_lcore *l)
 static void
 await_renewal(struct commit *c, struct commit_renewal renewal)
 {
+	ASSERT(c->renewal_count == 0 || c->renewals[c->renewal_count - 1].end < renewal.end);
 	c->renewal_count += c->renewal_count < COMMIT_RENEWALS_MAX;
 	c->renewals[c->renewal_count - 1] = renewal;
 }
@@ -386,6 +387,7 @@ append_roster(struct repl_lcore *l, const struct roster *roster)
 	count_set(repl);
 	append_record(l);
 	s->commit.first_end = s->commit.last_end;
+	ASSERT(begin < s->commit.first_end);
 	mark_on_record(repl, begin, s->commit.first_end);
 }
 

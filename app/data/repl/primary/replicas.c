@@ -361,6 +361,7 @@ begin_partial(struct repl_lcore *l, struct replica *r)
 	}
 	len = add(line, len, "\r\n", 2);
 	r->began = r->sent = (uint64_t)r->wanted - 1;
+	ASSERT(r->sent <= stream_end(&l->node->stream));
 	replica_name(r, name);
 	notes_add(l->notes, NOTE_NOTICE,
 		  "Partial resynchronization request from %s accepted. Sending %lu bytes of "

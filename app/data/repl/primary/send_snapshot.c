@@ -51,6 +51,7 @@ begin_full(struct repl_lcore *l, struct replica *r, uint64_t offset)
 	struct repl *repl = l->node;
 	char line[REPLICA_LINE_MAX];
 	replica_log_full_sync(l, r);
+	ASSERT(offset <= stream_end(&repl->stream));
 	r->began = r->sent = offset;
 	need_stream(l, r, r->without_stream ? STREAM_NEEDS_NOTHING : offset);
 	retention_welcome(l, r->entry);

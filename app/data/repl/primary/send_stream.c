@@ -84,6 +84,11 @@ replica_send_stream(struct repl_lcore *l, struct replica *r, uint64_t committed)
 	bool sent = send_buffered(l, r);
 	if (r->buffered.first != NULL || r->without_stream || state_of(r) != REPLICA_ONLINE)
 		return sent;
+	/* committed may be below sent: it can fall for a moment, and a mark may hold the stream. */
+	uint64_t end = stream_end(&l->node->stream);
+	ASSERT(r->began <= r->sent);
+	ASSERT(r->sent <= end);
+	ASSERT(committed <= end);
 	if (r->sent < committed && cut_off_if_lacking(l, r))
 		return true;
 	while (r->sent < committed && has_room(r)) {
@@ -93,6 +98,7 @@ replica_send_stream(struct repl_lcore *l, struct replica *r, uint64_t committed)
 			n = queue_copy(l, r, left);
 		if (n == 0)
 			return sent || state_of(r) == REPLICA_FREE;
+		ASSERT(n <= left);
 		r->sent += n;
 		sent = true;
 	}
