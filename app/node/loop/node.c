@@ -740,7 +740,7 @@ node_run(struct local_node *node)
 	memory_watch_open(&node->memory_watch);
 	for (unsigned i = 0; i < node->data_count; i++) {
 		server_hooks(node->data[i]->server)->process.supervised =
-			node->service != NULL && node->service->fd >= 0;
+			node->service != NULL && node->service->is_supervised;
 		rte_eal_remote_launch(data_main, node->data[i], node->data_lcore_ids[i]);
 	}
 	if (!loads)
