@@ -1,4 +1,4 @@
-/* app/net/port/xdp/flows.c - the hash is multilinear, which takes few BPF instructions. */
+/* app/net/port/xdp/flows.c - buckets of hashes, which lcores change with compare-and-swap. */
 #include "app/net/port/xdp/flows.h"
 
 #include <endian.h>
@@ -15,18 +15,13 @@ flows_buckets_for(uint32_t count)
 	return buckets;
 }
 
-/* The last step spreads consecutive ports, whose sums have equal distances. */
 uint64_t
 flows_hash(const struct flows *flows, const struct flow *flow)
 {
-	const struct flow as_sent = {flow->remote, htobe16(flow->remote_port),
-				     htobe16(flow->local_port)};
-	uint32_t words[FLOWS_KEY_WORDS];
-	uint64_t sum = 0;
-	memcpy(words, &as_sent, sizeof(words));
-	for (size_t i = 0; i < FLOWS_KEY_WORDS; i++)
-		sum += words[i] * flows->secret[i];
-	return (sum ^ sum >> 32) * FLOWS_MIXER | 1;
+	union xdp_key key = {.remote_port = htobe16(flow->remote_port),
+			     .local_port = htobe16(flow->local_port)};
+	memcpy(key.remote, flow->remote.bytes, sizeof(key.remote));
+	return xdp_hash(flows->secret, &key);
 }
 
 static bool

@@ -8,15 +8,8 @@
 #include <stdatomic.h>
 #include <stdbool.h>
 
+#include "app/net/port/xdp/maps.h"
 #include "proto/inet/flow.h"
-
-#define FLOWS_BUCKET_SIZE 16
-#define FLOWS_KEY_WORDS   (FLOW_SIZE / sizeof(uint32_t))
-#define FLOWS_MIXER       UINT64_C(0x9e3779b97f4a7c15)
-
-struct flows_bucket {
-	_Atomic uint64_t hashes[FLOWS_BUCKET_SIZE]; /* 0: free */
-};
 
 struct flows {
 	uint64_t secret[FLOWS_KEY_WORDS];
@@ -26,7 +19,7 @@ struct flows {
 
 /* Returns so many buckets that with count connections, at most 1 in 200,000 is full. */
 uint32_t flows_buckets_for(uint32_t count);
-/* The result is odd, and its upper half selects the bucket. code.c computes the same. */
+/* The result is odd, and its upper half selects the bucket. */
 uint64_t flows_hash(const struct flows *flows, const struct flow *flow);
 /* Returns false if the connection's bucket is full. */
 bool flows_add(const struct flows *flows, const struct flow *flow);

@@ -26,29 +26,32 @@
 
 #include "app/net/port/xdp/flows.h"
 
-#define XDP_QUEUES_MAX 512
-#define XDP_SYN_MAX    134 /* bytes of a frame with all options; a longer SYN is the kernel's */
-
 struct xdp_syn {
 	struct address local;
-	struct flow flow; /* on the programs' stack, its ports are in network byte order */
+	struct flow flow;
 	uint32_t seq;
 	uint16_t len;
 	uint8_t frame[XDP_SYN_MAX];
 };
 
-struct xdp_table;
+struct bpf_object;
+struct ring_buffer;
 
-struct xdp_program {                 /* descriptors; -1: none */
-	int table, sockets, buckets; /* maps */
-	int syns;                    /* a ring; readable while it has a SYN */
+struct xdp_program {
+	struct bpf_object *object; /* or NULL; it owns these three descriptors */
 	int code;
 	int filter; /* for SO_ATTACH_BPF */
+	int syns;   /* a ring; readable while it has a SYN */
 	int link;   /* the kernel detaches the program when this is closed, so also after SIGKILL */
-	struct xdp_table *mapped;                   /* the table's memory, or NULL */
-	_Atomic unsigned long *consumer, *producer; /* the ring's */
+	struct xdp_table *mapped; /* the table's memory, or NULL */
+	struct ring_buffer *ring;
+	struct xdp_syn taken; /* from the ring */
 	struct flows flows;
 };
+
+/* sort.bpf.c as an object file. */
+extern const unsigned char xdp_object[];
+extern const size_t xdp_object_size;
 
 /* These make no system call, and are for any thread. This one lets the segments that follow a SYN
  * reach the node, until another SYN takes its place in a table. */
