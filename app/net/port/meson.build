@@ -3,6 +3,7 @@ profiles = custom_target('profiles',
   depfile: 'profiles_built_in.d',
   command: [find_program('embed_profiles.py'), meson.project_source_root() / 'drivers-config', '@OUTPUT@', '@DEPFILE@'])
 libbpf = dependency('libbpf', version: '>=1.0')
+libxdp = dependency('libxdp')
 # libbpf reads the maps' definitions from the debug information. The instructions of v2 are those
 # that Linux 5.9 has. Debian keeps <asm/types.h> in a folder for each architecture.
 xdp_bpf = custom_target('xdp_bpf', input: 'xdp/sort.bpf.c', output: 'sort.bpf.o', depfile: 'sort.bpf.d',
@@ -18,9 +19,10 @@ port_lib = static_library('port', profiles, xdp_object,
     'xdp/claims.c', 'xdp/flows.c', 'xdp/neighbours.c', 'xdp/program.c', 'xdp/router.c', 'xdp/sender.c',
     'xdp/support.c', 'xdp/syns.c', 'xdp/tracking.c', 'xdp/xdp.c', 'xdp/xsk.c'),
   include_directories: root,
-  dependencies: [dpdk, libbpf, proto_dep, sys_dep],
+  implicit_include_directories: false, # <xdp/xsk.h> is libxdp's
+  dependencies: [dpdk, libbpf, libxdp, proto_dep, sys_dep],
   c_args: dpdk_args + whole + ['-DPROFILE_DIR="' + get_option('prefix') / get_option('datadir') / 'pollis/drivers-config"'])
-port_dep = declare_dependency(link_with: port_lib, dependencies: [sys_dep])
+port_dep = declare_dependency(link_with: port_lib, dependencies: [libxdp, sys_dep])
 install_subdir(meson.project_source_root() / 'drivers-config', install_dir: get_option('datadir') / 'pollis')
 
 # A program finds its profiles in ../share/pollis of its own folder: those of the build folder find the source's.

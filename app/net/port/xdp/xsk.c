@@ -1,8 +1,9 @@
-/* app/net/port/xdp/xsk.c - the rings of the kernel's Documentation/networking/af_xdp.rst. */
+/* app/net/port/xdp/xsk.c - libxdp has the socket and its rings, but loads no program. */
 #include "app/net/port/xdp/xsk.h"
 
 #include <errno.h>
-#include <linux/if_xdp.h>
+#include <fcntl.h>
+#include <net/if.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -24,31 +25,6 @@
 #define USE_SEGMENTS    (1u << 4) /* XDP_USE_SG of Linux 6.6 */
 #define FRAME_GOES_ON   (1u << 0) /* XDP_PKT_CONTD */
 
-static uint32_t
-position(const _Atomic uint32_t *word)
-{
-	return atomic_load_explicit(word, memory_order_acquire);
-}
-
-static void
-advance(_Atomic uint32_t *own, uint32_t count)
-{
-	atomic_store_explicit(own, atomic_load_explicit(own, memory_order_relaxed) + count,
-			      memory_order_release);
-}
-
-static uint64_t *
-address_at(const struct xsk_ring *ring, uint32_t index)
-{
-	return (uint64_t *)ring->entries + (index & ring->mask);
-}
-
-static struct xdp_desc *
-descriptor_at(const struct xsk_ring *ring, uint32_t index)
-{
-	return (struct xdp_desc *)ring->entries + (index & ring->mask);
-}
-
 /* ---- opening ---- */
 
 static size_t
@@ -57,79 +33,28 @@ buffers_size(const struct xsk *xsk)
 	return (size_t)xsk->options.rx_frames * xsk->buffer_size;
 }
 
+/* The kernel may show a frame before it shows that it has taken that frame's buffer. With twice as
+ * many places as buffers, the fill ring has room for it nevertheless. */
 static int
 register_buffers(struct xsk *xsk)
 {
-	struct xdp_umem_reg region;
-	void *at = shared_map(buffers_size(xsk));
-	if (at == NULL)
+	const uint32_t count = xsk->options.rx_frames;
+	const struct xsk_umem_config config = {
+		.fill_size = 2 * count, .comp_size = 1, .frame_size = xsk->buffer_size};
+	uint32_t first = 0;
+	xsk->buffers = shared_map(buffers_size(xsk));
+	if (xsk->buffers == NULL)
 		return -errno;
-	xsk->buffers = at;
-	memset(&region, 0, sizeof(region)); /* newer kernels read its padding */
-	region.addr = (uintptr_t)at;
-	region.len = buffers_size(xsk);
-	region.chunk_size = xsk->buffer_size;
-	return setsockopt(xsk->fd, SOL_XDP, XDP_UMEM_REG, &region, sizeof(region)) < 0 ? -errno : 0;
-}
-
-struct ring_kind {
-	int option;
-	off_t map_offset;
-	size_t entry_size;
-	size_t layout; /* its place in struct xdp_mmap_offsets */
-};
-
-static int
-map_ring(int fd, struct xsk_ring *ring, const struct ring_kind *kind, uint32_t size)
-{
-	struct xdp_mmap_offsets all;
-	struct xdp_ring_offset layout;
-	socklen_t len = sizeof(all);
-	if (setsockopt(fd, SOL_XDP, kind->option, &size, sizeof(size)) < 0 ||
-	    getsockopt(fd, SOL_XDP, XDP_MMAP_OFFSETS, &all, &len) < 0)
-		return -errno;
-	memcpy(&layout, (const char *)&all + kind->layout, sizeof(layout));
-	size_t bytes = layout.desc + size * kind->entry_size;
-	char *at = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_POPULATE, fd,
-			kind->map_offset);
-	if (at == MAP_FAILED)
-		return -errno;
-	*ring = (struct xsk_ring){.producer = (void *)(at + layout.producer),
-				  .consumer = (void *)(at + layout.consumer),
-				  .entries = at + layout.desc,
-				  .mask = size - 1,
-				  .map = at,
-				  .map_size = bytes};
-	return 0;
-}
-
-static int
-map_rings(struct xsk *xsk)
-{
-#define KIND(option, offset, entry, field)                                                         \
-	(&(struct ring_kind){option, offset, sizeof(entry),                                        \
-			     offsetof(struct xdp_mmap_offsets, field)})
-	uint32_t rx = xsk->options.rx_frames, one = 1;
-	int rc = map_ring(xsk->fd, &xsk->rx,
-			  KIND(XDP_RX_RING, XDP_PGOFF_RX_RING, struct xdp_desc, rx), rx);
-	if (rc == 0)
-		rc = map_ring(xsk->fd, &xsk->fill,
-			      KIND(XDP_UMEM_FILL_RING, XDP_UMEM_PGOFF_FILL_RING, uint64_t, fr), rx);
-	/* The kernel wants this ring although nothing is sent. */
-	if (rc == 0 &&
-	    setsockopt(xsk->fd, SOL_XDP, XDP_UMEM_COMPLETION_RING, &one, sizeof(one)) < 0)
-		rc = -errno;
-	return rc;
-#undef KIND
-}
-
-static void
-hand_out_buffers(struct xsk *xsk)
-{
-	const struct xsk_options *o = &xsk->options;
-	for (uint32_t i = 0; i < o->rx_frames; i++)
-		*address_at(&xsk->fill, i) = (uint64_t)i * xsk->buffer_size;
-	advance(xsk->fill.producer, o->rx_frames);
+	int rc = xsk_umem__create(&xsk->memory, xsk->buffers, buffers_size(xsk), &xsk->fill,
+				  &xsk->completed, &config);
+	if (rc < 0)
+		return rc;
+	xsk->fd = xsk_umem__fd(xsk->memory);
+	xsk_ring_prod__reserve(&xsk->fill, count, &first);
+	for (uint32_t i = 0; i < count; i++)
+		*xsk_ring_prod__fill_addr(&xsk->fill, first + i) = (uint64_t)i * xsk->buffer_size;
+	xsk_ring_prod__submit(&xsk->fill, count);
+	return fcntl(xsk->fd, F_SETFD, FD_CLOEXEC) < 0 ? -errno : 0;
 }
 
 /* The kernel checks the flags before it looks for the interface. */
@@ -148,32 +73,27 @@ xsk_takes_long_frames(void)
 static int
 bind_queue(struct xsk *xsk)
 {
-	struct sockaddr_xdp address = {.sxdp_family = AF_XDP,
-				       .sxdp_flags = XDP_COPY |
-						     (xsk_takes_long_frames() ? USE_SEGMENTS : 0),
-				       .sxdp_ifindex = xsk->options.interface,
-				       .sxdp_queue_id = xsk->options.queue};
-	if (bind(xsk->fd, (struct sockaddr *)&address, sizeof(address)) == 0)
-		return 0;
-	return errno == EINVAL ? -ENXIO : -errno;
+	const struct xsk_socket_config config = {
+		.rx_size = xsk->options.rx_frames,
+		.libxdp_flags = XSK_LIBXDP_FLAGS__INHIBIT_PROG_LOAD,
+		.bind_flags = XDP_COPY | (xsk_takes_long_frames() ? USE_SEGMENTS : 0)};
+	char name[IF_NAMESIZE];
+	if (if_indextoname(xsk->options.interface, name) == NULL)
+		return -ENODEV;
+	int rc = xsk_socket__create(&xsk->socket, name, xsk->options.queue, xsk->memory, &xsk->rx,
+				    NULL, &config);
+	return rc == -EINVAL ? -ENXIO : rc;
 }
 
 int
 xsk_open(struct xsk *xsk, const struct xsk_options *options)
 {
 	*xsk = (struct xsk){.options = *options,
-			    .fd = socket(AF_XDP, SOCK_RAW | SOCK_CLOEXEC, 0),
 			    .buffer_size =
 				    options->mtu <= SMALL_MTU_MAX ? SMALL_BUFFER : LARGE_BUFFER};
-	if (xsk->fd < 0)
-		return -errno;
 	int rc = register_buffers(xsk);
 	if (rc == 0)
-		rc = map_rings(xsk);
-	if (rc == 0) {
-		hand_out_buffers(xsk);
 		rc = bind_queue(xsk);
-	}
 	if (rc < 0)
 		xsk_close(xsk);
 	return rc;
@@ -182,11 +102,8 @@ xsk_open(struct xsk *xsk, const struct xsk_options *options)
 void
 xsk_close(struct xsk *xsk)
 {
-	const struct xsk_ring *rings[] = {&xsk->rx, &xsk->fill};
-	for (size_t i = 0; i < RTE_DIM(rings); i++)
-		if (rings[i]->map != NULL)
-			munmap(rings[i]->map, rings[i]->map_size);
-	close(xsk->fd);
+	xsk_socket__delete(xsk->socket);
+	xsk_umem__delete(xsk->memory);
 	if (xsk->buffers != NULL)
 		munmap(xsk->buffers, buffers_size(xsk));
 }
@@ -252,7 +169,7 @@ copy_in(struct xsk *xsk, uint32_t *at, uint32_t end)
 	struct rte_mbuf *m = rte_pktmbuf_alloc(xsk->options.pool), *last = m;
 	const struct xdp_desc *from;
 	do {
-		from = descriptor_at(&xsk->rx, (*at)++);
+		from = xsk_ring_cons__rx_desc(&xsk->rx, (*at)++);
 		if (last != NULL)
 			last = append(m, last, xsk->buffers + from->addr, from->len);
 	} while ((from->options & FRAME_GOES_ON) != 0 && *at != end);
@@ -270,21 +187,24 @@ copy_in(struct xsk *xsk, uint32_t *at, uint32_t end)
 uint16_t
 xsk_receive(struct xsk *xsk, struct rte_mbuf **frames, uint16_t max)
 {
-	uint32_t first = position(xsk->rx.consumer), end = position(xsk->rx.producer), at = first;
+	uint32_t first = 0, refill = 0;
+	uint32_t waiting = xsk_ring_cons__peek(&xsk->rx, xsk->options.rx_frames, &first);
+	uint32_t at = first, end = first + waiting;
 	uint16_t count = 0;
-	if (first == end)
+	if (waiting == 0)
 		return 0;
 	for (uint16_t i = 0; i < max && at != end; i++) {
 		struct rte_mbuf *m = copy_in(xsk, &at, end);
 		if (m != NULL)
 			frames[count++] = m;
 	}
-	/* The fill ring has a place for every buffer, so it cannot be full. */
-	uint32_t refill = position(xsk->fill.producer);
-	for (uint32_t i = 0; i < at - first; i++)
-		*address_at(&xsk->fill, refill + i) = descriptor_at(&xsk->rx, first + i)->addr;
-	advance(xsk->rx.consumer, at - first);
-	advance(xsk->fill.producer, at - first);
+	uint32_t used = xsk_ring_prod__reserve(&xsk->fill, at - first, &refill);
+	for (uint32_t i = 0; i < used; i++)
+		*xsk_ring_prod__fill_addr(&xsk->fill, refill + i) =
+			xsk_ring_cons__rx_desc(&xsk->rx, first + i)->addr;
+	xsk_ring_cons__cancel(&xsk->rx, end - at);
+	xsk_ring_cons__release(&xsk->rx, at - first);
+	xsk_ring_prod__submit(&xsk->fill, used);
 	return count;
 }
 

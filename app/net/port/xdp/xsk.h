@@ -13,18 +13,12 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include <xdp/xsk.h>
+
 #define XSK_MTU_MAX 3498 /* a frame, and what the kernel keeps around it, must fit 4 KB */
 
 struct rte_mbuf;
 struct rte_mempool;
-
-struct xsk_ring { /* shared with the kernel */
-	_Atomic uint32_t *producer, *consumer;
-	void *entries;
-	uint32_t mask;
-	void *map;
-	size_t map_size;
-};
 
 struct xsk_options {
 	unsigned interface;
@@ -38,10 +32,14 @@ struct xsk_options {
 
 struct xsk {
 	struct xsk_options options;
+	struct xsk_umem *memory;
+	struct xsk_socket *socket;
 	int fd;
 	uint8_t *buffers;
 	uint32_t buffer_size;
-	struct xsk_ring rx, fill;
+	struct xsk_ring_cons rx;
+	struct xsk_ring_prod fill;
+	struct xsk_ring_cons completed; /* the kernel wants it although nothing is sent */
 	_Atomic uint64_t no_mbuf;
 };
 
