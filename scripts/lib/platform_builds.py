@@ -20,7 +20,7 @@ from debian_archive import CACHE, Archive, Unavailable, mirror
 BUILDS = ROOT / "build" / "platforms"
 NEWEST_SUITE = "forky"  # the Debian release that has DPDK 25.11
 LIBRARIES = ("libc6-dev", "libdpdk-dev", "libjemalloc-dev", "libxxhash-dev", "liblzf-dev",
-             "libssl-dev", "liblua5.1-0-dev", "lua-bitop-dev", "libbsd-dev")
+             "libssl-dev", "liblua5.1-0-dev", "lua-bitop-dev", "libbsd-dev", "libsystemd-dev")
 OPTIONS = ("-Dtests=false", "-Dwhole=false", "-Ddebug=false", "-Dwerror=true", "-Dmarch=")
 Argument = str | pathlib.Path
 
@@ -135,14 +135,14 @@ def debian_13() -> pathlib.Path:
 
 
 def newest_dpdk() -> pathlib.Path:
-    packages = (*LIBRARIES, "gcc", "meson", "pkgconf", "dash", "coreutils")
+    packages = (*LIBRARIES, "gcc", "clang", "meson", "pkgconf", "dash", "coreutils")
     root = Archive(NEWEST_SUITE, "amd64").unpacked("newest", packages, dependencies=True)
     build = compile_node("newest-dpdk", [*with_usr_of(root), "env", "PATH=/usr/bin", "CC=gcc"])
     return launcher("newest-dpdk", *with_usr_of(root), build / "app" / "pollis")
 
 
 def arm64() -> pathlib.Path:
-    require("aarch64-linux-gnu-gcc", "qemu-aarch64")
+    require("aarch64-linux-gnu-gcc", "clang", "qemu-aarch64")
     root = Archive("bookworm", "arm64").unpacked("arm64", LIBRARIES, dependencies=True)
     libraries = root / "usr/lib/aarch64-linux-gnu"
     cross = BUILDS / "arm64.ini"
