@@ -40,6 +40,6 @@ eal_option(int argc, char *const *argv, enum eal_option option, unsigned skipped
 	const char *value = optarg != NULL ? optarg : "";
 	/* EAL sets optind to 1, which would leave "-" in force for it. */
 	optind = 0;
-	getopt(1, argv, ""); /* NOLINT(*-mt-unsafe) */
+	(void)getopt(1, argv, ""); /* NOLINT(*-mt-unsafe) */
 	return found != -1 ? value : NULL;
 }
