@@ -124,7 +124,6 @@ consent_refusal_name(enum consent_refusal refusal)
 		[CONSENT_GIVEN] = "given",
 		[CONSENT_MALFORMED] = "malformed",
 		[CONSENT_NOT_IN_MODE] = "not_in_mode",
-		[CONSENT_NOT_A_REPLICA] = "not_a_replica",
 		[CONSENT_OTHER_SHARD] = "other_shard",
 		[CONSENT_NOT_WHOLE] = "not_whole",
 		[CONSENT_PROMISED] = "promised",

@@ -62,18 +62,31 @@ save_roster_early(struct cluster *c, const struct roster *first)
 
 /* ---- roles ---- */
 
-/* A primary without slots acknowledges writes too, such as the keys of a slot that it imports. A
- * note of release a426d8bf comes without a saved roster. */
+/* A file of an earlier release may have its roster only in the note, and without the primary. That
+ * is the one that the file shows as ours, unless a member has taken over since. The roster is then
+ * dropped, so we count in no election until we have synced. */
+static void
+complete_saved_roster(struct cluster *c)
+{
+	struct roster *saved = &c->live.saved_roster;
+	uint32_t primary = view_my_primary(c);
+	if (c->consent.note.exists && !saved->exists)
+		*saved = c->consent.note.roster;
+	if (!saved->exists || !node_id_is_nobody(&saved->primary))
+		return;
+	if (primary != NODE_NONE && !roster_names(saved, &c->nodes[primary].id))
+		saved->primary = c->nodes[primary].id;
+	else
+		*saved = (struct roster){0};
+}
+
+/* A primary without slots acknowledges writes too, such as the keys of a slot that it imports. */
 void
 consent_on_restart(struct cluster *c)
 {
 	struct consent *s = &c->consent;
 	const struct node *me = &c->nodes[0];
-	if (s->note.exists && !c->live.saved_roster.exists) {
-		c->live.saved_roster = s->note.roster;
-		if (node_is_primary(me))
-			c->live.saved_roster.primary = me->id;
-	}
+	complete_saved_roster(c);
 	s->on = c->config.sync_replication;
 	if (!s->on)
 		c->live.saved_roster = (struct roster){0};
@@ -183,8 +196,7 @@ static bool
 is_asked(const struct cluster *c, const struct witness *self, const struct node_id *id)
 {
 	const struct consent_attempt *attempt = &c->consent.attempt;
-	if (has_consented(attempt, id) ||
-	    (self->saved_roster.legacy && !sync_set_has(&self->saved_roster.set, id)))
+	if (has_consented(attempt, id))
 		return false;
 	if (attempt->ask_at_ms == 0 && !c->recovery.stands &&
 	    sync_set_without(&self->saved_roster.set, &self->id).count > 0)
@@ -453,8 +465,6 @@ judge(const struct cluster *c, const struct consent_grant *asked, const uint8_t 
 {
 	if (!c->consent.on)
 		return CONSENT_NOT_IN_MODE;
-	if (witness_roster(c)->legacy && !node_is_replica(&c->nodes[0]))
-		return CONSENT_NOT_A_REPLICA;
 	if (memcmp(shard, c->data_shard.bytes, NODE_ID_LEN) != 0)
 		return CONSENT_OTHER_SHARD;
 	if (!witness_is_ready(c) || !witness_counts(c))
@@ -514,17 +524,6 @@ is_our_primarys(const struct cluster *c, const struct consent_grant *grant)
 	       grant->position.epoch == c->facts->sync.position.epoch;
 }
 
-static bool
-send_consent(struct cluster *c, uint32_t asker, uint64_t epoch, struct effects *out)
-{
-	uint8_t payload[CONSENT_GRANT_LEN];
-	if (!witness_roster(c)->legacy)
-		return witness_tell(c, asker, MODULE_CONSENT, epoch, out);
-	store_be64(payload, epoch);
-	return emit_module(c, out, asker, MODULE_CONSENT,
-			   (struct span){payload, CONSENT_GRANT_LEN});
-}
-
 static void
 answer(struct cluster *c, struct effects *out)
 {
@@ -543,7 +542,7 @@ answer(struct cluster *c, struct effects *out)
 	    !(is_our_primarys(c, grant) || lease_is_over(c)))
 		return;
 	grant->due = false;
-	if (send_consent(c, asker, grant->epoch, out))
+	if (witness_tell(c, asker, MODULE_CONSENT, grant->epoch, out))
 		emit_trace(c, out, TRACE_CONSENT_GIVEN, asker, grant->epoch);
 }
 
@@ -552,7 +551,7 @@ take_message(struct cluster *c, uint32_t sender, const struct bus_module *module
 	     struct effects *out)
 {
 	struct span payload = module->payload;
-	struct witness witness = {.id = c->nodes[sender].id, .whole = true};
+	struct witness witness;
 	uint64_t epoch;
 	if (module->type == MODULE_STATUS)
 		return recovery_on_status(c, sender, payload);
@@ -561,9 +560,7 @@ take_message(struct cluster *c, uint32_t sender, const struct bus_module *module
 			on_ask(c, sender, payload.at, out);
 		return payload.len == CONSENT_ASK_LEN;
 	}
-	if (payload.len == CONSENT_GRANT_LEN)
-		epoch = load_be64(payload.at);
-	else if (!witness_read(c, sender, payload, &epoch, &witness))
+	if (!witness_read(c, sender, payload, &epoch, &witness))
 		return false;
 	on_consent(c, sender, epoch, &witness, out);
 	return true;

@@ -24,18 +24,16 @@ struct bus_module;
 struct cluster;
 struct effects;
 
-#define CONSENT_AGAIN_MS  50 /* between two ASKs of one attempt */
-#define CONSENT_ASK_LEN   (3 * 8 + NODE_ID_LEN)
-#define CONSENT_GRANT_LEN 8    /* of a legacy CONSENT, which has only the epoch */
-#define CONSENT_RETRY_MS  1000 /* with a lease: the first attempt of a primary that does not lead */
-#define CONSENTS_MAX      4    /* the members of two rosters, but for the asker */
+#define CONSENT_AGAIN_MS 50 /* between two ASKs of one attempt */
+#define CONSENT_ASK_LEN  (3 * 8 + NODE_ID_LEN)
+#define CONSENT_RETRY_MS 1000 /* with a lease: the first attempt of a primary that does not lead */
+#define CONSENTS_MAX     4    /* the members of two rosters, but for the asker */
 
 /* Why an ASK gets no CONSENT. */
 enum consent_refusal {
 	CONSENT_GIVEN,
 	CONSENT_MALFORMED,
 	CONSENT_NOT_IN_MODE,
-	CONSENT_NOT_A_REPLICA,
 	CONSENT_OTHER_SHARD,
 	CONSENT_NOT_WHOLE,
 	CONSENT_PROMISED, /* the epoch is not above our promise */

@@ -253,7 +253,7 @@ decide(struct cluster *c, const struct hearing *h, const struct status *chosen)
 		chosen == h->all[0] && ((h->all[0]->flags | h->flags) & STATUS_SERVED) == 0 &&
 		(node_is_primary(me) || (me->primary != NODE_NONE && may_replace_primary(c, h)));
 	bool is_informed = chosen != NULL || h->all[0]->witness.saved_roster.tiebreak.number != 0 ||
-			   (h->count > 1 && !h->all[0]->witness.saved_roster.legacy);
+			   h->count > 1;
 	r->gives_way = is_informed && forecast(h, h->all[0], false) == ROSTER_DENIED &&
 		       (h->all[0]->flags & STATUS_STANDS) != 0;
 	stands = stands || (r->stands && asking && !r->gives_way && !has_working_leader(h));
@@ -334,7 +334,6 @@ all_would_stand(const struct hearing *h)
 	return (flags & STATUS_STANDS) != 0;
 }
 
-/* Nodes of a legacy roster send no status, so a replica cannot tell what they do. */
 static enum sync_wait
 wait_of(const struct cluster *c, const struct hearing *h, const struct status *chosen)
 {
@@ -349,8 +348,7 @@ wait_of(const struct cluster *c, const struct hearing *h, const struct status *c
 	    ((h->flags & STATUS_REFUSES) != 0 && chosen == NULL))
 		return SYNC_WAIT_REPLICA;
 	if (is_served(c) || has_working_leader(h) ||
-	    (primary != 0 && h->count == 1 &&
-	     (own->witness.saved_roster.legacy || !own->witness.saved_roster.exists)))
+	    (primary != 0 && h->count == 1 && !own->witness.saved_roster.exists))
 		return SYNC_WAIT_NONE;
 	if (is_left_behind(c))
 		return node_has(&c->nodes[primary], NODE_FAIL) ? SYNC_WAIT_OPERATOR

@@ -51,7 +51,7 @@ roster_equal(const struct roster *a, const struct roster *b)
 {
 	return a->exists == b->exists && a->since.epoch == b->since.epoch &&
 	       a->since.offset == b->since.offset && a->pending == b->pending &&
-	       a->legacy == b->legacy && a->tiebreak.number == b->tiebreak.number &&
+	       a->tiebreak.number == b->tiebreak.number &&
 	       node_id_equal(&a->primary, &b->primary) &&
 	       sync_set_equal(&a->members, &b->members) && sync_set_equal(&a->set, &b->set);
 }
@@ -160,8 +160,7 @@ judge(struct group group, const struct roster *roster)
 	if (has_record && is_quorum(group, roster) && has_all_commits(group, roster))
 		return ROSTER_PROOF;
 	bool all = votes(group, roster) == roster->members.count + 1;
-	return all && !roster->legacy && (roster->members.count > 0 || has_record) ? ROSTER_CENSUS
-										   : ROSTER_DENIED;
+	return all && (roster->members.count > 0 || has_record) ? ROSTER_CENSUS : ROSTER_DENIED;
 }
 
 /* A winner keeps the old members, and adds those that consented to the set. One that wins alone has
@@ -174,9 +173,8 @@ first_roster(struct group group, const struct roster *old)
 	if (votes(group, old) < 2)
 		return first;
 	first.members = sync_set_without(&old->members, asker);
-	if (!node_id_equal(&old->primary, asker) && !node_id_is_nobody(&old->primary))
+	if (!node_id_equal(&old->primary, asker))
 		sync_set_add(&first.members, &old->primary);
-	first.legacy = old->legacy;
 	first.tiebreak = old->tiebreak;
 	first.pending = old->pending && !sync_set_has(&old->set, asker);
 	for (uint32_t i = 0; i < first.members.count; i++) {
@@ -228,10 +226,10 @@ change_set(struct roster *roster, const struct roster_links *links)
 }
 
 static bool
-must_go(const struct roster *roster, const struct roster_links *links, const struct node_id *id)
+must_go(const struct roster_links *links, const struct node_id *id)
 {
 	return sync_set_has(&links->leave, id) ||
-	       (sync_set_has(&links->lag, id) && (roster->legacy || links->spare != NULL));
+	       (sync_set_has(&links->lag, id) && links->spare != NULL);
 }
 
 static bool
@@ -240,7 +238,7 @@ drop_member(struct roster *roster, const struct roster_links *links)
 	for (uint32_t i = 0; i < SYNC_SET_MAX; i++) {
 		const struct node_id *id = &roster->members.ids[i];
 		const struct node_id *other = &roster->members.ids[1 - i];
-		if (must_go(roster, links, id) && sync_set_has(&links->keep_up, other) &&
+		if (must_go(links, id) && sync_set_has(&links->keep_up, other) &&
 		    (links->spare != NULL || !sync_set_has(&links->leave, other))) {
 			roster->members = roster->set = sync_set_without(&roster->members, id);
 			return true;
@@ -256,9 +254,7 @@ add_member(struct roster *roster, const struct roster_links *links)
 	    (roster->members.count == 0 && links->tiebreaks.is_coming))
 		return false;
 	roster->pending = roster->members.count > 0;
-	roster->legacy = links->spare_is_legacy || (roster->legacy && roster->pending);
-	roster->tiebreak =
-		roster->pending || roster->legacy ? (struct tiebreak){0} : links->tiebreaks.wanted;
+	roster->tiebreak = roster->pending ? (struct tiebreak){0} : links->tiebreaks.wanted;
 	sync_set_add(&roster->members, links->spare);
 	if (!roster->pending)
 		roster->set = roster->members;
@@ -269,7 +265,7 @@ static bool
 change_tiebreak(struct roster *roster, const struct roster_links *links)
 {
 	const struct tiebreak_orders *orders = &links->tiebreaks;
-	if (links->keep_up.count == 0 || roster->legacy || orders->is_coming ||
+	if (links->keep_up.count == 0 || orders->is_coming ||
 	    orders->wanted.number == roster->tiebreak.number)
 		return false;
 	roster->tiebreak = orders->wanted;
@@ -287,19 +283,15 @@ roster_change(struct roster *roster, const struct roster_links *links)
 		return true;
 	}
 	if (!links->committed)
-		return !roster->pending && !roster->legacy && change_set(roster, links);
+		return !roster->pending && change_set(roster, links);
 	if (roster->pending) {
 		roster->pending = false;
 		roster->set = roster->members;
 		return true;
 	}
-	if (roster->legacy && links->all_keep_marks) {
-		roster->legacy = false;
-		return true;
-	}
 	if (roster->members.count < SYNC_SET_MAX)
 		return add_member(roster, links) || change_tiebreak(roster, links);
-	return drop_member(roster, links) || (!roster->legacy && change_set(roster, links));
+	return drop_member(roster, links) || change_set(roster, links);
 }
 
 /* ---- text ---- */
@@ -308,15 +300,12 @@ size_t
 roster_format(const struct roster *roster, uint8_t text[ROSTER_TEXT_MAX])
 {
 	struct text_writer t = text_buffer(text, ROSTER_TEXT_MAX);
-	text_word(&t, roster->legacy ? "1," : "2,");
+	text_word(&t, "2,");
 	text_number(&t, roster->since.epoch);
 	text_word(&t, ",");
 	text_number(&t, roster->since.offset);
 	text_word(&t, ",");
-	if (node_id_is_nobody(&roster->primary))
-		text_word(&t, "*");
-	else
-		text_id(&t, &roster->primary);
+	text_id(&t, &roster->primary);
 	for (uint32_t i = 0; i < roster->members.count; i++) {
 		const struct node_id *id = &roster->members.ids[i];
 		text_word(&t, sync_set_has(&roster->set, id) ? ",+"
@@ -354,22 +343,23 @@ take_tiebreak(struct span text, struct roster *roster)
 	struct tiebreak *tiebreak = &roster->tiebreak;
 	struct span rest = {text.at + 1, text.len - 1};
 	roster->pending = text.at[0] == '!';
-	return roster->members.count == 1 && !roster->legacy &&
+	return roster->members.count == 1 &&
 	       node_id_parse(field_next(&rest, ":"), &tiebreak->arbiter) &&
 	       field_number(rest, INT64_MAX, &tiebreak->number) && tiebreak->number != 0;
 }
 
-bool
-roster_parse(struct span text, struct roster *roster)
+static bool
+parse(struct span text, bool is_stored, struct roster *roster)
 {
 	struct span version = field_next(&text, ",");
-	struct roster read = {.exists = true, .legacy = span_equal(version, SPAN("1"))};
-	if ((!read.legacy && !span_equal(version, SPAN("2"))) ||
+	struct roster read = {.exists = true};
+	bool is_first_form = is_stored && span_equal(version, SPAN("1"));
+	if ((!is_first_form && !span_equal(version, SPAN("2"))) ||
 	    !field_number(field_next(&text, ","), INT64_MAX, &read.since.epoch) ||
 	    !field_number(field_next(&text, ","), INT64_MAX, &read.since.offset))
 		return false;
 	struct span primary = field_next(&text, ",");
-	if (!(read.legacy && span_equal(primary, SPAN("*"))) &&
+	if (!(is_first_form && span_equal(primary, SPAN("*"))) &&
 	    !node_id_parse(primary, &read.primary))
 		return false;
 	while (text.len > 0 && text.at[0] != '@' && text.at[0] != '!')
@@ -381,4 +371,16 @@ roster_parse(struct span text, struct roster *roster)
 		return false;
 	*roster = read;
 	return true;
+}
+
+bool
+roster_parse(struct span text, struct roster *roster)
+{
+	return parse(text, false, roster);
+}
+
+bool
+roster_parse_stored(struct span text, struct roster *roster)
+{
+	return parse(text, true, roster);
 }

@@ -40,15 +40,12 @@ struct roster {
 	/* A node has the roster's first record if its position is at least this. The first roster
 	 * of an epoch has offset 0. */
 	struct sync_position since;
-	struct node_id primary;   /* nobody, if the roster comes from a legacy record */
+	struct node_id primary;
 	struct sync_set members;  /* the replicas among them */
 	struct sync_set set;      /* the members whose ACK commits */
 	struct tiebreak tiebreak; /* only with one replica */
 	bool exists;
 	bool pending; /* a member or a tiebreak is being added; the set is the one that stays */
-	/* A member keeps no saved roster (release a426d8bf). So only whole replicas consent, the
-	 * set leaves no member out, and there is no census. */
-	bool legacy;
 };
 
 /* What a node says of itself when it consents. */
@@ -78,10 +75,8 @@ struct tiebreak_orders {
 struct roster_links {
 	struct sync_set keep_up, lag; /* members; those that lag have done so for T */
 	struct sync_set leave;        /* members that were forgotten, or are not eligible */
-	bool all_keep_marks;          /* every member has a link, and has said so on it */
 	const struct node_id *spare;  /* one that could join, or NULL */
-	bool spare_is_legacy;
-	bool committed; /* the roster's first record is */
+	bool committed;               /* the roster's first record is */
 	struct tiebreak_orders tiebreaks;
 };
 
@@ -106,10 +101,13 @@ bool roster_change(struct roster *roster, const struct roster_links *links);
 
 /* The text is one word, for records, nodes.conf and the bus:
  *
- *     <1 if legacy, else 2>,<epoch>,<offset>,<primary, or *>[,<sign><member>]...[,<tiebreak>]
+ *     2,<epoch>,<offset>,<primary>[,<sign><member>]...[,<tiebreak>]
  *
  * The sign is + in the set, - outside it, and ? for the member that is being added. A tiebreak
  * is @<arbiter>:<number>, with ! for @ while it is being added. */
 size_t roster_format(const struct roster *roster, uint8_t text[ROSTER_TEXT_MAX]);
 /* Returns false, and leaves *roster alone, if the text is no roster. */
 bool roster_parse(struct span text, struct roster *roster);
+/* Likewise for nodes.conf, where an earlier release may have written 1 for 2. Such a text may have
+ * an asterisk for the primary, which is then nobody. */
+bool roster_parse_stored(struct span text, struct roster *roster);

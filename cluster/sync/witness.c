@@ -35,10 +35,7 @@ witness_roster(const struct cluster *c)
 bool
 witness_counts(const struct cluster *c)
 {
-	const struct roster *roster = witness_roster(c);
-	return roster->legacy ? witness_is_whole(c) && (node_is_replica(&c->nodes[0]) ||
-							roster->members.count == 0)
-			      : roster->exists;
+	return witness_roster(c)->exists;
 }
 
 /* We have followed no epoch above our promise, so a file of such an epoch is not of this shard. */

@@ -10,7 +10,7 @@
  * - Rule "Retract first". A retraction comes before any other order to the writer, so before the
  *   files are replaced.
  * - A start that cannot use the claim retracts it before the lcores run. So does one whose
- *   nodes.conf has no roster: the node has left its shard, or an earlier release has run meanwhile.
+ *   nodes.conf has no roster: the node has left its shard.
  * - After each sync the claim gets the new offset, without a sync of its own. Files that end
  *   before that offset, or in another history, have been replaced or shortened.
  * - A copy of the claim is void, if the file system tells when a file was created.

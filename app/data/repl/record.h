@@ -1,7 +1,6 @@
 /* app/data/repl/record.h - the records that a primary with sync-replication writes into its stream.
  *
  *     PING "shard <lease in ms> <roster>"
- *     PING "sync <epoch> <lease in ms> [<node id> [<node id>]]"    with a legacy roster
  *
  * A record repeats the roster (cluster/sync/roster.h), and is a heartbeat. Any other reader of the
  * stream runs it as an ordinary PING.
@@ -18,8 +17,8 @@
 
 struct record {
 	uint64_t epoch;
-	uint64_t lease_ms;    /* 0: the primary has given up its lease */
-	struct roster roster; /* a legacy record does not say since when, nor name the primary */
+	uint64_t lease_ms; /* 0: the primary has given up its lease */
+	struct roster roster;
 };
 
 /* Writes the command in RESP, and returns its size. */

@@ -92,14 +92,11 @@ rebuilt(void *repl_lcore, uint64_t offset, struct span bytes)
 		stream_mark(stream, kind, end_offset);
 }
 
-/* Release a426d8bf drops the mark, but its shutdown note brings a legacy roster. */
 static bool
 is_member(const void *repl_lcore)
 {
 	const struct repl_lcore *l = repl_lcore;
-	const struct sync_note *note = &l->node->facts->note;
-	return l->node->sync_repl.on && note->roster.exists &&
-	       !(note->exists && note->roster.legacy);
+	return l->node->sync_repl.on && l->node->facts->note.roster.exists;
 }
 
 static bool

@@ -88,8 +88,7 @@ terms_of(const struct repl *repl, const struct call *call)
 	if (!repl->sync_repl.on || call->argc != 5 || call->session->replica_node_id == NULL)
 		return terms;
 	struct span epoch = call->argv[4], id = span_of(call->session->replica_node_id);
-	terms.legacy = span_is(call->argv[3], "member");
-	terms.eligible = terms.legacy || span_is(call->argv[3], "marks");
+	terms.eligible = span_is(call->argv[3], "marks");
 	terms.in_mode = field_number(field_next(&epoch, " "), INT64_MAX, &terms.epoch) &&
 			node_id_parse(field_next(&id, " "), &terms.id);
 	return terms;

@@ -238,7 +238,6 @@ sync_repl_restore(struct repl_lcore *first, int64_t epoch, bool vouched)
 	bool noted = note->exists && note->offset == position.offset &&
 		     memcmp(note->history.bytes, repl->id, NODE_ID_LEN) == 0;
 	s->has_history = true;
-	s->loaded_end = position.offset;
 	s->whole = noted ||
 		   (vouched && note->roster.exists && !sync_is_ahead(note->roster.since, position));
 	s->record = (struct record){.epoch = noted ? note->epoch : position.epoch};

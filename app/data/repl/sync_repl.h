@@ -30,8 +30,7 @@ struct sync_repl {
 	struct record record; /* the last one; of one in a file or snapshot, only the epoch */
 	struct sync_orders orders;
 	uint32_t orders_version;
-	uint64_t terms;      /* the count of the orders that has been acted on */
-	uint64_t loaded_end; /* the stream up to here has come from our files */
+	uint64_t terms; /* the count of the orders that has been acted on */
 	struct mark_hold hold;
 	struct sync_report report;
 	bool report_is_due; /* something in it may have changed */

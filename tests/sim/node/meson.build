@@ -30,7 +30,7 @@ sim_lcores = executable('sim_lcores',
   c_args: dpdk_args)
 # One shard with sync-replication.
 sim_lossless = executable('sim_lossless',
-  files('lossless/census.c', 'lossless/faults.c', 'lossless/fences.c', 'lossless/legacy.c',
+  files('lossless/census.c', 'lossless/faults.c', 'lossless/fences.c',
     'lossless/main.c', 'lossless/outages.c', 'lossless/recovery.c', 'lossless/rosters.c',
     'lossless/schedules.c', 'lossless/shard.c', 'lossless/steps.c', 'lossless/workload.c'),
   objects: [sim_machine, sim_node.extract_objects('book.c', 'excuses.c', 'members.c', 'volume.c')],
@@ -81,9 +81,6 @@ if unsanitized
     foreach scenario : rows.stdout().split()
       test('sim/node_' + scenario, sim_node, args: ['--fault', scenario, '--seeds', scenario_seeds.get(scenario, table_seeds).to_string()], suite: ['sim', 'full'], timeout: 300)
     endforeach
-  endforeach
-  foreach schedule : ['legacy_member_is_silent', 'legacy_member_is_behind_files']
-    test('sim/lossless_' + schedule, sim_lossless, args: ['--only', schedule, '--seeds', '1'], suite: 'sim', timeout: 300)
   endforeach
   test('sim/node_twice', sim_node, args: ['--seeds', '2', '--first', '1000001', '--twice'], suite: ['sim', 'full'], timeout: 300)
   foreach fault : ['aof', 'migration', 'single']

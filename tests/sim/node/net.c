@@ -64,7 +64,6 @@ struct place { /* the port of one host */
 	struct frame *last_notice[NET_HOSTS_MAX];
 	net_watcher *watch; /* of the frames to this host */
 	void *watch_owner;
-	net_editor *edit;
 	void *queue_data[NET_QUEUES_MAX], *no_callbacks[NET_QUEUES_MAX];
 };
 
@@ -276,23 +275,6 @@ carry(unsigned from, unsigned to, const uint8_t *bytes, uint32_t len)
 	}
 }
 
-static void
-edit_and_carry(unsigned from, unsigned to, const uint8_t *bytes, uint32_t len)
-{
-	uint8_t copy[RTE_MBUF_DEFAULT_DATAROOM];
-	if (net.places[to].edit == NULL || traffic_of(bytes) != NET_DATA) {
-		carry(from, to, bytes, len);
-		return;
-	}
-	struct span payload = payload_of(bytes);
-	size_t at = (size_t)(payload.at - bytes);
-	memcpy(copy, bytes, len);
-	net.places[to].edit(copy + at, payload.len);
-	packet_tcp_checksum(copy + TCP_AT, (uint16_t)(at + payload.len - TCP_AT),
-			    load_be32(copy + IP_SOURCE), load_be32(copy + IP_TARGET));
-	carry(from, to, copy, len);
-}
-
 /* ---- a port's burst functions ---- */
 
 static uint16_t
@@ -308,7 +290,7 @@ transmit(void *queue, struct rte_mbuf **frames, uint16_t count)
 		bool to_all = memcmp(bytes, everybody, sizeof(everybody)) == 0;
 		for (unsigned to = 0; to < NET_HOSTS_MAX; to++)
 			if (to != from && (to_all || bytes[5] == to))
-				edit_and_carry(from, to, bytes, len);
+				carry(from, to, bytes, len);
 		rte_pktmbuf_free(frames[i]);
 	}
 	return count;
@@ -456,12 +438,6 @@ net_watch(unsigned to, net_watcher *watch, void *owner)
 {
 	net.places[to].watch = watch;
 	net.places[to].watch_owner = owner;
-}
-
-void
-net_edit(unsigned to, net_editor *edit)
-{
-	net.places[to].edit = edit;
 }
 
 void

@@ -33,7 +33,6 @@ enum net_traffic {
 };
 
 typedef void net_watcher(void *owner, unsigned from, struct span payload);
-typedef void net_editor(uint8_t *payload, size_t len);
 
 void net_begin(const struct net_faults *faults);
 /* Connects a port whose id is the host's number. plan.queues and the pools must be set. */
@@ -66,8 +65,6 @@ uint32_t net_lose(uint32_t loss);
 void net_heal(void);
 /* Calls watch with the payload of each TCP segment that is sent to this host. */
 void net_watch(unsigned to, net_watcher *watch, void *owner);
-/* Lets edit change the payload of each segment of NET_DATA to this host; NULL ends that. */
-void net_edit(unsigned to, net_editor *edit);
 
 /* Ethernet address of a host, whose last byte is its number. */
 void net_mac(unsigned host, uint8_t mac[6]);

@@ -105,12 +105,16 @@ asks(uint32_t from, uint64_t epoch, uint64_t position_epoch, uint64_t offset)
 	return refusal();
 }
 
+/* The sender is whole, and has our position and our saved roster. */
 static inline void
 consents(uint32_t from, uint64_t epoch)
 {
-	uint8_t payload[CONSENT_GRANT_LEN];
+	uint8_t payload[MODULE_PAYLOAD_MAX] = {[24] = true};
 	store_be64(payload, epoch);
-	deliver(from, MODULE_CONSENT, payload, sizeof(payload));
+	store_be64(payload + 8, report->position.epoch);
+	store_be64(payload + 16, report->position.offset);
+	deliver(from, MODULE_CONSENT, payload,
+		25 + roster_format(&h->c->live.saved_roster, payload + 25));
 }
 
 /* Returns the epoch of the message of this type that the last step sent, or 0. */

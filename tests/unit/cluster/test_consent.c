@@ -108,9 +108,6 @@ START_TEST(every_reason_not_to_consent)
 	h->c->config.sync_replication = h->c->consent.on = false;
 	ck_assert_int_eq(asks(sibling, NEXT + 2, EPOCH, OFFSET), CONSENT_NOT_IN_MODE);
 	ck_assert_uint_eq(h->c->live.promised_epoch, EPOCH);
-	be_primary();
-	report->roster.legacy = true;
-	ck_assert_int_eq(asks(sibling, NEXT, EPOCH, OFFSET), CONSENT_NOT_A_REPLICA);
 }
 END_TEST
 

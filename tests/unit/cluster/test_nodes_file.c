@@ -291,18 +291,43 @@ START_TEST(a_file_with_terms_loads)
 }
 END_TEST
 
-START_TEST(a_note_without_a_mark_gives_a_legacy_mark_which_is_read_back)
+START_TEST(a_note_without_a_mark_gives_a_roster_which_is_read_back)
 {
 	struct cluster_config in_mode = config;
 	in_mode.sync_replication = true;
 	struct cluster *c = view_new(NODES_MAX, &in_mode), *again = view_new(NODES_MAX, &in_mode);
 	read_ok(c, golden("pollis-sync", 1));
-	ck_assert(c->durable.saved_roster.legacy && c->durable.saved_roster.since.epoch == 3);
+	ck_assert_uint_eq(c->durable.saved_roster.since.epoch, 3);
+	ck_assert_uint_eq(c->durable.saved_roster.set.count, 2);
+	ck_assert(node_id_equal(&c->durable.saved_roster.primary, &c->durable.replica_of));
 	c->consent.note.exists = false;
 	read_ok(again, write_text(c));
 	ck_assert(roster_equal(&again->durable.saved_roster, &c->durable.saved_roster));
 	free(c);
 	free(again);
+}
+END_TEST
+
+START_TEST(a_roster_of_the_first_form_gets_our_primary)
+{
+#define OF_B                                                                                       \
+	A40 " 1.2.3.4:1@2 myself,slave " B40 " 0 0 1 connected\n" B40                              \
+	    " 1.2.3.5:1@2 master - 0 0 1 connected 0\n" VARS "vars syncMark "
+	static const char *const cases[][2] = {
+		{OF_B "1,7,1,*,+" A40 ",+" C40 "\n", "2,7,1," B40 ",+" A40 ",+" C40},
+		{OF_B "1,7,1," C40 ",+" A40 "\n", "2,7,1," C40 ",+" A40},
+		{OF_B "1,7,1,*,+" A40 ",+" B40 "\n", NULL}, /* B has taken over since */
+	};
+	struct cluster_config in_mode = config;
+	in_mode.sync_replication = true;
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		struct cluster *c = view_new(NODES_MAX, &in_mode);
+		struct roster expected = {0};
+		ck_assert(cases[i][1] == NULL || roster_parse(span_of(cases[i][1]), &expected));
+		read_ok(c, span_of(cases[i][0]));
+		ck_assert(roster_equal(&c->durable.saved_roster, &expected));
+		free(c);
+	}
 }
 END_TEST
 
@@ -882,11 +907,11 @@ main(void)
 		a_file_with_a_foreign_offset_loads, a_file_with_an_unsynced_offset_loads,
 		the_restarts_and_the_former_shard_are_kept,
 		an_appended_import_leaves_its_source_unaware, the_unaware_nodes_are_kept,
-		a_note_without_a_mark_gives_a_legacy_mark_which_is_read_back,
-		a_file_with_a_promise_and_a_note_loads, a_file_with_a_revocable_claim_loads,
-		a_file_with_the_note_of_a_grant_loads, a_file_with_an_orderly_stop_loads,
-		the_note_about_an_absent_member_is_kept, a_file_with_keys_loads,
-		a_file_with_failbacks_loads, a_file_with_terms_loads,
+		a_note_without_a_mark_gives_a_roster_which_is_read_back,
+		a_roster_of_the_first_form_gets_our_primary, a_file_with_a_promise_and_a_note_loads,
+		a_file_with_a_revocable_claim_loads, a_file_with_the_note_of_a_grant_loads,
+		a_file_with_an_orderly_stop_loads, the_note_about_an_absent_member_is_kept,
+		a_file_with_keys_loads, a_file_with_failbacks_loads, a_file_with_terms_loads,
 		tiebreaks_and_their_winners_outlast_a_restart, a_golden_file_says_who_owns_what,
 		a_replica_speaks_for_its_primary, what_is_written_reads_as_the_same,
 		our_ports_and_names_are_those_of_the_configuration,

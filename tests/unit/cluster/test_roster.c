@@ -49,12 +49,20 @@ set_of(const char *letters)
 START_TEST(a_roster_is_read_back_or_not_at_all)
 {
 	static const char *const good[] = {"2,0,0,a", "2,7,90,a,+b,-c", "2,7,90,a,+b,?c",
-					   "1,7,1,*,+b,+c",
 					   "2,9223372036854775807,9223372036854775807,a,+b,+c"};
-	static const char *const bad[] = {
-		"",           "3,7,0,a",          "2,7,a",         "2,-7,0,a",
-		"2,7,0,*",    "2,7,0,a,b",        "2,7,0,a,+a",    "2,7,0,a,+b,+b",
-		"2,7,0,a,-b", "2,7,0,a,+b,+c,+d", "2,7,0,a,+b,!c", "2,7,0,!"};
+	static const char *const bad[] = {"",
+					  "3,7,0,a",
+					  "2,7,a",
+					  "2,-7,0,a",
+					  "2,7,0,*",
+					  "2,7,0,a,b",
+					  "2,7,0,a,+a",
+					  "2,7,0,a,+b,+b",
+					  "2,7,0,a,-b",
+					  "2,7,0,a,+b,+c,+d",
+					  "2,7,0,a,+b,!c",
+					  "2,7,0,!",
+					  "1,7,1,a,+b,+c"};
 	uint8_t text[ROSTER_TEXT_MAX];
 	for (size_t i = 0; i < sizeof(good) / sizeof(good[0]); i++) {
 		struct roster roster = roster_of(good[i]), again;
@@ -181,29 +189,11 @@ START_TEST(the_set_keeps_the_order_in_which_replicas_read_it)
 }
 END_TEST
 
-START_TEST(a_roster_is_legacy_while_a_member_is)
-{
-	struct node_id spare = id_of('c');
-	struct roster roster = roster_of("2,7,0,a,+b");
-	struct roster_links links = {.keep_up = set_of("b"),
-				     .spare = &spare,
-				     .spare_is_legacy = true,
-				     .committed = true};
-	ck_assert(roster_change(&roster, &links) && roster.legacy && roster.pending);
-	links = (struct roster_links){.keep_up = set_of("bc"), .committed = true};
-	ck_assert(roster_change(&roster, &links) && roster.legacy && !roster.pending);
-	ck_assert(!roster_change(&roster, &links));
-	links.all_keep_marks = true;
-	ck_assert(roster_change(&roster, &links) && !roster.legacy);
-}
-END_TEST
-
 int
 main(void)
 {
 	return RUN_CASES("roster", a_roster_is_read_back_or_not_at_all,
 			 an_asker_leads_by_proof_or_by_census,
 			 the_set_changes_at_once_and_the_members_one_at_a_time,
-			 the_set_keeps_the_order_in_which_replicas_read_it,
-			 a_roster_is_legacy_while_a_member_is);
+			 the_set_keeps_the_order_in_which_replicas_read_it);
 }

@@ -60,21 +60,12 @@ link_of(const struct repl *repl, const struct node_id *id)
 	return -1;
 }
 
-/* A legacy replica cannot read the records of another roster. */
-static int
-member_link(const struct repl *repl, const struct node_id *id)
-{
-	const struct sync_repl *s = &repl->sync_repl;
-	int link = link_of(repl, id);
-	return link >= 0 && s->commit.links[link].legacy && !s->record.roster.legacy ? -1 : link;
-}
-
 static void
 count_set(struct repl *repl)
 {
 	const struct sync_set *set = &repl->sync_repl.record.roster.set;
 	for (uint32_t i = 0; i < set->count; i++) {
-		int link = member_link(repl, &set->ids[i]);
+		int link = link_of(repl, &set->ids[i]);
 		repl->sync_repl.commit.counted_links[i] = link >= 0 ? &repl->replicas[link] : NULL;
 	}
 }
@@ -93,7 +84,7 @@ commit_greet(struct repl_lcore *l, uint64_t promise, struct resp_writer *w)
 	struct node_id me = sync_repl_own_id(repl);
 	uint8_t first[ROSTER_TEXT_MAX];
 	bool is_saved = atomic_load(&repl->sync_repl.hold.from) == MARK_NOT_HELD;
-	size_t len = is_saved && !c->first.legacy ? roster_format(&c->first, first) : 0;
+	size_t len = is_saved ? roster_format(&c->first, first) : 0;
 	snprintf(line, sizeof(line), "EPOCH %.*s %lu %lu MARKS%s%.*s", NODE_ID_LEN,
 		 (const char *)me.bytes, repl->sync_repl.record.epoch, stream_end(&repl->stream),
 		 len > 0 ? " " : "", (int)len, (const char *)first);
@@ -125,8 +116,8 @@ commit_accept(struct repl *repl, struct replica_entry *entry, const struct repli
 	if (earlier >= 0 && earlier != (int)index)
 		end_link(repl, earlier);
 	c->linked |= UINT64_C(1) << index;
-	c->links[index] = (struct commit_link){terms->id, terms->eligible, terms->legacy,
-					       stream_end(&repl->stream)};
+	c->links[index] =
+		(struct commit_link){terms->id, terms->eligible, stream_end(&repl->stream)};
 	atomic_store(&entry->in_mode, true);
 	count_set(repl);
 	c->record_at_us = 0; /* that record makes it whole (RULES.md "Whole node") */
@@ -300,7 +291,7 @@ heartbeat(struct repl_lcore *l)
 	struct sync_repl *s = &repl->sync_repl;
 	const struct sync_set *members = &s->record.roster.members;
 	for (uint32_t i = 0; i < members->count; i++)
-		if (keeps_up(repl, member_link(repl, &members->ids[i])))
+		if (keeps_up(repl, link_of(repl, &members->ids[i])))
 			s->commit.kept_up_us[i] = l->now_us;
 	s->commit.looks_at_roster = true;
 	watch_stall(l);
@@ -455,7 +446,7 @@ adds_a_zone(const struct sync_repl *s, const struct node_id *id)
 static void
 spread_members(const struct sync_repl *s, struct roster_links *links)
 {
-	if (links->spare == NULL || links->spare_is_legacy || links->keep_up.count < SYNC_SET_MAX ||
+	if (links->spare == NULL || links->keep_up.count < SYNC_SET_MAX ||
 	    !adds_a_zone(s, links->spare))
 		return;
 	for (uint32_t i = 0; i < SYNC_SET_MAX && links->leave.count == 0; i++) {
@@ -478,7 +469,6 @@ find_spare(const struct repl *repl, struct roster_links *links)
 		    (adds_a_zone(s, links->spare) || !adds_a_zone(s, &link->id)))
 			continue;
 		links->spare = &link->id;
-		links->spare_is_legacy = link->legacy;
 	}
 }
 
@@ -489,18 +479,16 @@ links_of(const struct repl_lcore *l)
 	const struct sync_repl *s = &repl->sync_repl;
 	const struct sync_set *members = &s->record.roster.members;
 	uint64_t timeout_us = server_config(l->server)->cluster_node_timeout_ms * UINT64_C(1000);
-	struct roster_links links = {.committed = commit_has_roster(repl), .all_keep_marks = true};
+	struct roster_links links = {.committed = commit_has_roster(repl)};
 	for (uint32_t i = 0; i < members->count; i++) {
 		const struct node_id *id = &members->ids[i];
-		int link = link_of(repl, id), usable = member_link(repl, id);
-		bool eligible = link >= 0 && s->commit.links[link].eligible;
-		if (keeps_up(repl, usable))
+		int link = link_of(repl, id);
+		if (keeps_up(repl, link))
 			sync_set_add(&links.keep_up, id);
 		else if (elapsed(s->commit.kept_up_us[i], l->now_us) > timeout_us)
 			sync_set_add(&links.lag, id);
-		if (!is_follower(&s->orders, id) || (link >= 0 && (!eligible || usable < 0)))
+		if (!is_follower(&s->orders, id) || (link >= 0 && !s->commit.links[link].eligible))
 			sync_set_add(&links.leave, id);
-		links.all_keep_marks &= eligible && !s->commit.links[link].legacy;
 	}
 	find_spare(repl, &links);
 	if (server_config(l->server)->min_sync_replicas < SYNC_SET_MAX) /* else writes would stop */

@@ -27,7 +27,7 @@ struct resp_writer;
 
 struct commit_link { /* a replica whose link was made in this epoch */
 	struct node_id id;
-	bool eligible, legacy;
+	bool eligible;
 	uint64_t began_at; /* the stream's end when it was accepted */
 };
 

@@ -64,11 +64,3 @@ psync_answer(const struct repl *repl, struct span id, int64_t offset, unsigned l
 		return PSYNC_NO_BACKLOG;
 	return psync_would_discard(repl, from, lacks) ? PSYNC_NEWER_COMMANDS : PSYNC_CONTINUES;
 }
-
-enum psync_answer
-psync_answer_legacy(const struct repl *repl, struct span id, int64_t offset, unsigned lacks)
-{
-	enum psync_answer answer = psync_answer(repl, id, offset, lacks);
-	bool was_loaded = (uint64_t)offset <= repl->sync_repl.loaded_end;
-	return answer == PSYNC_CONTINUES && was_loaded ? PSYNC_NO_BACKLOG : answer;
-}

@@ -23,11 +23,6 @@ enum psync_answer {
  * has the kinds of commands that it lacks. Any data lcore may call it. */
 enum psync_answer psync_answer(const struct repl *repl, struct span id, int64_t offset,
 			       unsigned lacks);
-/* Likewise for a replica with sync-replication that keeps no mark. It would adopt a roster in our
- * file that we had never saved (cluster/RULES.md "First record"), so it gets nothing that we have
- * loaded. */
-enum psync_answer psync_answer_legacy(const struct repl *repl, struct span id, int64_t offset,
-				      unsigned lacks);
 /* Returns whether the stream from this offset on has a transaction with one of those kinds. */
 bool psync_would_discard(const struct repl *repl, uint64_t from, unsigned lacks);
 /* Returns the lowest stream offset from which a replica may go on. */

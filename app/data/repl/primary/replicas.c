@@ -294,17 +294,10 @@ replica_ask(struct repl_lcore *l, struct client *client, struct span id, int64_t
 	return NULL;
 }
 
-static enum psync_answer
-answer_to(const struct repl *repl, const struct replica *r)
-{
-	return r->terms.legacy ? psync_answer_legacy(repl, r->id, r->wanted, r->lacks)
-			       : psync_answer(repl, r->id, r->wanted, r->lacks);
-}
-
 static bool
 can_continue(const struct repl *repl, const struct replica *r)
 {
-	return answer_to(repl, r) == PSYNC_CONTINUES;
+	return psync_answer(repl, r->id, r->wanted, r->lacks) == PSYNC_CONTINUES;
 }
 
 void
@@ -313,7 +306,7 @@ replica_log_full_sync(const struct repl_lcore *l, const struct replica *r)
 	const struct repl *repl = l->node;
 	char name[REPLICA_NAME_MAX];
 	replica_name(r, name);
-	enum psync_answer answer = answer_to(repl, r);
+	enum psync_answer answer = psync_answer(repl, r->id, r->wanted, r->lacks);
 	atomic_fetch_add_explicit(&l->node->psyncs[answer], 1, memory_order_relaxed);
 	switch (answer) {
 	case PSYNC_CONTINUES:
@@ -606,8 +599,7 @@ replica_set_lacks(struct repl_lcore *l, const struct client *client, unsigned ki
 }
 
 /* A replica obeys FORCE in spite of cluster-replica-no-failover. Valkey names any, and we name such
- * a one last. With sync-replication its link tells sooner than the bus whether it may stand. If the
- * other replica of a legacy set is down, an attempt would only stop the shard. */
+ * a one last. With sync-replication its link tells sooner than the bus whether it may stand. */
 static bool
 may_succeed(const struct repl *repl, const struct replica *r)
 {
@@ -616,8 +608,7 @@ may_succeed(const struct repl *repl, const struct replica *r)
 	struct peer peer;
 	if (repl->sync_repl.on)
 		return r->terms.in_mode && r->terms.eligible &&
-		       sync_set_has(&roster->set, &r->terms.id) &&
-		       (!roster->legacy || commit_linked(repl) >= roster->set.count);
+		       sync_set_has(&roster->set, &r->terms.id);
 	return id != NULL &&
 	       (repl->shutdown_wait.takes_any ||
 		peers_find(repl->peers, span_of(id), &peer) == PEER_NONE || !peer.no_failover);

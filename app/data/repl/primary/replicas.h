@@ -87,7 +87,6 @@ struct replica_terms {   /* what follows the offset in PSYNC */
 	bool takes_over; /* this node becomes a primary first (failover.h) */
 	/* With in_mode, the replica uses sync-replication, and has promised this epoch. */
 	bool in_mode, eligible;
-	bool legacy; /* it keeps no mark (cluster/sync/roster.h) */
 	uint64_t epoch;
 	struct node_id id;
 };

@@ -65,9 +65,7 @@ ask_sync(struct repl_lcore *l)
 	}
 	if (!promise->in_mode)
 		return say(l, words, repl->failover.state == FAILOVER_IN_PROGRESS ? 4 : 3);
-	words[3] = !promise->eligible ? SPAN("SPARE")
-		   : promise->legacy  ? SPAN("MEMBER")
-				      : SPAN("MARKS");
+	words[3] = promise->eligible ? SPAN("MARKS") : SPAN("SPARE");
 	return say(l, words, 5);
 }
 

@@ -40,6 +40,8 @@ promise_on_answer(struct repl_lcore *l, struct span answer)
 	    !field_number(field_next(&rest, " "), INT64_MAX, &link.whole_at) ||
 	    !node_id_equal(&id, &s->orders.primary))
 		return SYNC_END_OTHER_NODE;
+	if (!span_equal(field_next(&rest, " "), SPAN("MARKS")))
+		return SYNC_END_NOT_IN_MODE;
 	if (link.epoch < s->orders.floor)
 		return SYNC_END_OLD_EPOCH;
 	/* A primary's stream only grows within a term, so this one has started from old files. */
@@ -47,7 +49,6 @@ promise_on_answer(struct repl_lcore *l, struct span answer)
 	    node_id_equal(&id, &s->record.roster.primary) &&
 	    link.whole_at < stream_end(&l->node->stream))
 		return SYNC_END_PRIMARY_BEHIND;
-	link.legacy = !span_equal(field_next(&rest, " "), SPAN("MARKS"));
 	if (!roster_parse(rest, &s->offered) || s->offered.since.epoch != link.epoch)
 		s->offered.exists = false;
 	l->primary_link->promise = link;
@@ -99,7 +100,6 @@ promise_lose_data(struct repl *repl)
 	struct sync_repl *s = &repl->sync_repl;
 	s->whole = s->has_history = false;
 	s->record = (struct record){0};
-	s->loaded_end = 0;
 	s->report_is_due = true;
 	if (s->on)
 		mark_await_record(repl);
@@ -111,15 +111,6 @@ promise_load_data(struct repl_lcore *l)
 	struct sync_repl *s = &l->node->sync_repl;
 	s->record.epoch = l->primary_link->promise.epoch;
 	s->has_history = l->primary_link->promise.in_mode;
-}
-
-/* A legacy record does not say since when it has held, so the first one that we see stands in. */
-static void
-date_legacy(struct roster *roster, const struct roster *before, uint64_t offset)
-{
-	bool same = before->legacy && before->since.epoch == roster->since.epoch &&
-		    sync_set_equal(&before->members, &roster->members);
-	roster->since.offset = same ? before->since.offset : offset + 1;
 }
 
 void
@@ -139,8 +130,6 @@ promise_apply_record(struct repl_lcore *l, struct span text, uint64_t offset)
 		s->report_is_due = true;
 		return;
 	}
-	if (record.roster.legacy)
-		date_legacy(&record.roster, &s->record.roster, offset);
 	bool is_new =
 		!s->whole || s->hold.end == 0 || !roster_equal(&record.roster, &s->record.roster);
 	s->record = record;

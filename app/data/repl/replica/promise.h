@@ -7,8 +7,7 @@
  *     the epoch becomes our promise, on disk
  *     PSYNC <id> <offset> MARKS|SPARE <epoch>  -->
  *
- * The roster is the first of the epoch. A legacy primary ends its answer after the offset, and a
- * replica says MEMBER instead of MARKS if either of them is legacy (cluster/sync/roster.h).
+ * The roster is the first of the epoch.
  *
  * Only data lcore 1 calls these functions.
  */
@@ -25,7 +24,6 @@ struct repl_lcore;
 struct link_promise {      /* of one connection to our primary */
 	bool in_mode;      /* the primary has named its epoch */
 	bool is_outdated;  /* it has not, but sends records: it has entered the mode since */
-	bool legacy;       /* the primary keeps no mark */
 	bool eligible;     /* we offer to join its set */
 	uint64_t epoch;    /* the primary's */
 	uint64_t whole_at; /* a record behind this offset makes us whole */

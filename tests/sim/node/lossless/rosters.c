@@ -8,7 +8,6 @@
 #include "cluster/core/view.h"
 #include "tests/sim/node/book.h"
 #include "tests/sim/node/env.h"
-#include "tests/sim/node/lossless/legacy.h"
 #include "tests/sim/node/lossless/recovery.h"
 #include "tests/sim/node/lossless/steps.h"
 #include "tests/sim/node/scheduler.h"
@@ -462,67 +461,6 @@ earlier_epoch_is_replayed(struct episode *e)
 		violate("broken rule: n%u adopts a roster of an earlier epoch", e->q);
 }
 
-/* ---- Q is of release a426d8bf ---- */
-
-/* LEGACY_WHOLE: Q lags, and asks R, which has forgotten the writes. */
-static void
-legacy_asks_empty_replica(struct episode *e)
-{
-	if (!legacy_join(e))
-		return;
-	step_let_lag(e, e->q);
-	step_await_write(e, e->p, e->shard->lease_us);
-	isolate(BIT(e->p));
-	restart(e, e->r, DATA_NONE);
-	take_over_slowly(e, e->q);
-	legacy_end(e);
-}
-
-/* LEGACY_MARK: R lags and restarts. In its last roster before the legacy one it was alone. */
-static void
-legacy_roster_is_forgotten(struct episode *e)
-{
-	if (!legacy_join(e))
-		return;
-	step_let_lag(e, e->r);
-	step_await_write(e, e->p, e->shard->lease_us);
-	isolate(BIT(e->p));
-	isolate(BIT(e->q));
-	restart(e, e->r, DATA_LAST_FILE);
-	take_over_slowly(e, e->r);
-	legacy_end(e);
-}
-
-/* ALL_UPGRADED: Q first has a link, and then none in P's next epoch. */
-static void
-legacy_member_is_silent(struct episode *e)
-{
-	if (!legacy_join(e))
-		return;
-	shard_hold(BIT(e->p), BIT(e->q), NET_DATA);
-	bump_epoch(e);
-	legacy_watch_roster(e, 3 * e->shard->timeout_us);
-	legacy_end(e);
-}
-
-/* BACKLOG: Q lacks writes that the next primary has loaded from its files. */
-static void
-legacy_member_is_behind_files(struct episode *e)
-{
-	struct shard *s = e->shard;
-	if (!recovery_await_calm(e))
-		return;
-	shard_cut(BIT(e->p), BIT(e->q));
-	scheduler_sleep(MESSAGE_US);
-	bool is_behind = step_await_write(e, e->p, s->lease_us);
-	shard_lose_power(s, BIT(e->p) | BIT(e->r));
-	legacy_begin(e->q);
-	if (is_behind)
-		legacy_expect_full_sync();
-	e->workload->think_us = THINK_US;
-	legacy_end(e);
-}
-
 #define RULE(function)    SCHEDULE(function), .needs_mode = true
 #define BY_NAME(function) RULE(function), .by_name = true
 
@@ -549,10 +487,6 @@ const struct schedule rosters[] = {
 	{RULE(lessor_restarts), .files = BIT(FILES_ALWAYS)},
 	{BY_NAME(lag_while_asking), .voters = BIT(2)},
 	{BY_NAME(earlier_epoch_is_replayed), .voters = BIT(2)},
-	{BY_NAME(legacy_asks_empty_replica), .files = BIT(FILES_RDB), .voters = BIT(2)},
-	{BY_NAME(legacy_roster_is_forgotten), .files = BIT(FILES_ALWAYS), .voters = BIT(2)},
-	{BY_NAME(legacy_member_is_silent), .voters = BIT(2)},
-	{BY_NAME(legacy_member_is_behind_files), .files = BIT(FILES_ALWAYS)},
 	{.name = NULL},
 	/* clang-format on */
 };

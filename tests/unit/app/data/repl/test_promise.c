@@ -65,23 +65,17 @@ greeted(const char *answer)
 START_TEST(a_record_is_a_ping_that_is_read_back_or_not_at_all)
 {
 	static const char *const others[] = {"",
-					     "sync",
-					     "sync 7",
-					     "sync -7 500",
-					     "sync 7 2001",
-					     "sync 7 500 a",
-					     "Sync 7 500",
+					     "shard",
 					     "shard 500",
+					     "shard -500 2,7,0," ID_A,
+					     "Shard 500 2,7,0," ID_A,
 					     "shard 2001 2,7,0," ID_A,
 					     "shard 500 1,7,0," ID_A,
-					     "sync 7 500 " ID_A " " ID_B " " ID_A};
+					     "sync 7 500 " ID_A " " ID_B};
 	struct record record;
 	char command[RECORD_SIZE_MAX];
-	ck_assert(record_parse(SPAN("sync 7 500 " ID_A " " ID_B), &record));
 	for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++)
 		ck_assert_msg(!record_parse(span_of(others[i]), &record), "%s", others[i]);
-	record_format(&record, command);
-	ck_assert_str_eq(command, "*2\r\n$4\r\nPING\r\n$92\r\nsync 7 500 " ID_A " " ID_B "\r\n");
 	struct span text = SPAN("shard 500 2,7,90," ID_A ",+" ID_B ",-" ID_C);
 	ck_assert(record_parse(text, &record) && record.epoch == 7);
 	ck_assert_uint_eq(record_format(&record, command), record_size(text));
@@ -92,7 +86,7 @@ END_TEST
 START_TEST(psync_waits_until_the_primarys_epoch_is_our_promise)
 {
 	state->orders.floor = state->orders.promised_epoch = 5;
-	ck_assert_int_eq(greeted("+EPOCH " ID_A " 7 900"), SYNC_END_NONE);
+	ck_assert_int_eq(greeted("+EPOCH " ID_A " 7 900 MARKS"), SYNC_END_NONE);
 	ck_assert_uint_eq(state->offered_epoch, 7);
 	ck_assert(!promise_allows_psync(&lcore));
 	state->orders.floor = state->orders.promised_epoch = 7;
@@ -111,9 +105,10 @@ START_TEST(every_reason_not_to_follow)
 	ck_assert_int_eq(greeted("-ERR Unrecognized REPLCONF option"), SYNC_END_NOT_IN_MODE);
 	ck_assert_int_eq(greeted("-NOAUTH Authentication required."), SYNC_END_AUTH_NEEDED);
 	ck_assert_int_eq(greeted("-NOMASTERLINK"), SYNC_END_PSYNC_REFUSED);
-	ck_assert_int_eq(greeted("+EPOCH " ID_B " 5 900"), SYNC_END_OTHER_NODE);
-	ck_assert_int_eq(greeted("+EPOCH " ID_A " 4 900"), SYNC_END_OLD_EPOCH);
-	ck_assert_int_eq(greeted("+EPOCH " ID_A " 5 900"), SYNC_END_NONE);
+	ck_assert_int_eq(greeted("+EPOCH " ID_B " 5 900 MARKS"), SYNC_END_OTHER_NODE);
+	ck_assert_int_eq(greeted("+EPOCH " ID_A " 5 900"), SYNC_END_NOT_IN_MODE);
+	ck_assert_int_eq(greeted("+EPOCH " ID_A " 4 900 MARKS"), SYNC_END_OLD_EPOCH);
+	ck_assert_int_eq(greeted("+EPOCH " ID_A " 5 900 MARKS"), SYNC_END_NONE);
 	config.cluster_replica_no_failover = true;
 	promise_turn(&lcore);
 	ck_assert_int_eq(ended, SYNC_END_ELIGIBILITY);
@@ -124,14 +119,14 @@ START_TEST(a_record_that_was_written_after_the_greeting_makes_a_replica_whole)
 {
 	memset(&state->orders, 0, sizeof(state->orders));
 	config.cluster_replica_no_failover = false;
-	greeted("+EPOCH " ID_A " 7 900");
-	promise_apply_record(&lcore, SPAN("sync 7 500 " ID_B), 899);
+	greeted("+EPOCH " ID_A " 7 900 MARKS");
+	promise_apply_record(&lcore, SPAN("shard 500 2,7,0," ID_A ",+" ID_B), 899);
 	ck_assert(!state->whole);
-	promise_apply_record(&lcore, SPAN("sync 7 500 " ID_B), 900);
+	promise_apply_record(&lcore, SPAN("shard 500 2,7,0," ID_A ",+" ID_B), 900);
 	ck_assert(state->whole);
 	promise_obey(&lcore);
 	ck_assert_uint_eq(state->lease_until_us, CLOCK_START_US + 500000);
-	promise_apply_record(&lcore, SPAN("sync 7 0 " ID_B), 1000);
+	promise_apply_record(&lcore, SPAN("shard 0 2,7,0," ID_A ",+" ID_B), 1000);
 	ck_assert_uint_eq(state->lease_until_us, 0);
 	promise_lose_data(&repl);
 	ck_assert(!state->whole && state->record.epoch == 0);
@@ -143,19 +138,19 @@ END_TEST
 START_TEST(a_replica_keeps_the_longest_lease_that_it_was_asked_for)
 {
 	memset(state, 0, sizeof(*state));
-	greeted("+EPOCH " ID_A " 7 900");
-	promise_apply_record(&lcore, SPAN("sync 7 30 " ID_B), 900);
+	greeted("+EPOCH " ID_A " 7 900 MARKS");
+	promise_apply_record(&lcore, SPAN("shard 30 2,7,0," ID_A ",+" ID_B), 900);
 	promise_obey(&lcore);
 	ck_assert_uint_eq(state->lease_until_us, CLOCK_START_US + 30000);
-	promise_apply_record(&lcore, SPAN("sync 7 2000 " ID_B), 1000);
-	promise_apply_record(&lcore, SPAN("sync 7 30 " ID_B), 1100);
+	promise_apply_record(&lcore, SPAN("shard 2000 2,7,0," ID_A ",+" ID_B), 1000);
+	promise_apply_record(&lcore, SPAN("shard 30 2,7,0," ID_A ",+" ID_B), 1100);
 	promise_obey(&lcore);
 	ck_assert_uint_eq(state->lease_until_us, CLOCK_START_US + 2000000);
-	promise_apply_record(&lcore, SPAN("sync 7 30 " ID_B), 1200);
+	promise_apply_record(&lcore, SPAN("shard 30 2,7,0," ID_A ",+" ID_B), 1200);
 	promise_obey(&lcore);
 	ck_assert_uint_eq(state->lease_until_us, CLOCK_START_US + 2000000);
-	promise_apply_record(&lcore, SPAN("sync 7 2000 " ID_B), 1300);
-	promise_apply_record(&lcore, SPAN("sync 7 0 " ID_B), 1400);
+	promise_apply_record(&lcore, SPAN("shard 2000 2,7,0," ID_A ",+" ID_B), 1300);
+	promise_apply_record(&lcore, SPAN("shard 0 2,7,0," ID_A ",+" ID_B), 1400);
 	promise_obey(&lcore);
 	ck_assert_uint_eq(state->lease_until_us, 0);
 }
@@ -169,7 +164,7 @@ START_TEST(a_record_on_a_link_outside_the_mode_ends_that_link)
 	ended = SYNC_END_NONE;
 	promise_turn(&lcore);
 	ck_assert_int_eq(ended, SYNC_END_NONE);
-	promise_apply_record(&lcore, SPAN("sync 7 30 " ID_B), 900);
+	promise_apply_record(&lcore, SPAN("shard 30 2,7,0," ID_A ",+" ID_B), 900);
 	promise_turn(&lcore);
 	ck_assert(ended == SYNC_END_ELIGIBILITY && !state->whole);
 }
@@ -188,7 +183,7 @@ START_TEST(a_new_roster_is_acknowledged_when_the_file_and_then_the_mark_have_it)
 {
 	memset(state, 0, sizeof(*state));
 	greeted("+EPOCH " ID_A " 7 900 MARKS 2,7,0," ID_A ",+" ID_B);
-	ck_assert(state->offered.exists && !to_primary.promise.legacy);
+	ck_assert(state->offered.exists);
 	ck_assert_uint_eq(promise_limit_ack(&lcore, 900), 0); /* the data may have any roster */
 	promise_apply_record(&lcore, SPAN("shard 500 2,7,0," ID_A ",+" ID_B), 900);
 	save_mark();

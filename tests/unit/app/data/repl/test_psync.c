@@ -62,16 +62,6 @@ START_TEST(with_sync_replication_earlier_histories_go_on_too)
 }
 END_TEST
 
-START_TEST(a_legacy_replica_gets_nothing_that_was_loaded)
-{
-	begin();
-	repl.sync_repl.loaded_end = WRITTEN;
-	ck_assert_int_eq(ask(OLD_ID, WRITTEN), PSYNC_CONTINUES);
-	ck_assert_int_eq(psync_answer_legacy(&repl, SPAN(OLD_ID), WRITTEN, 0), PSYNC_NO_BACKLOG);
-	ck_assert_int_eq(psync_answer_legacy(&repl, SPAN(OLD_ID), WRITTEN + 1, 0), PSYNC_CONTINUES);
-}
-END_TEST
-
 START_TEST(the_history_before_goes_on_up_to_the_takeover)
 {
 	begin();
@@ -113,7 +103,6 @@ main(void)
 {
 	return RUN_CASES("psync", our_history_goes_on_from_any_byte_that_is_held,
 			 with_sync_replication_earlier_histories_go_on_too,
-			 a_legacy_replica_gets_nothing_that_was_loaded,
 			 the_history_before_goes_on_up_to_the_takeover, others_begin_anew,
 			 a_replica_goes_on_only_behind_the_last_transaction_that_it_would_discard);
 }
