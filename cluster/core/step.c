@@ -244,7 +244,6 @@ take_head(struct cluster *c, uint32_t sender, const struct cluster_event *event,
 	n->sync_replication = (head->message_flags & BUS_SYNC_REPLICATION) != 0;
 	n->quick_election = (head->message_flags & BUS_QUICK_ELECTION) != 0;
 	n->two_phases = (head->message_flags & BUS_TWO_PHASES) != 0;
-	n->knows_terms = (head->message_flags & BUS_TERMS) != 0;
 	n->stands = (head->message_flags & BUS_STANDS) != 0;
 	n->ping_pending |= n->stands && n->primary == 0; /* we wait for its end */
 	n->lost_primary = (head->flags & NODE_PRIMARY_FAIL) != 0;

@@ -2,7 +2,7 @@
  * them.
  *
  * Voters are of three kinds. Ours give a vote in any epoch in which they have not voted yet
- * (ballot.h). Valkey's and those of release 0.2.0 vote only in the greatest epoch that they know.
+ * (ballot.h). Valkey's vote only in the greatest epoch that they know.
  * Redis's also refuse a shard for two node timeouts after a vote for it, so split votes lock it.
  */
 #pragma once

@@ -6,8 +6,8 @@
  * files and to its replicas, so the stamp stays with the data.
  *
  * A later term is ahead whatever the offsets are, because what the earlier one has beyond it was
- * given up. Other histories can only be told apart: those of another shard, of a stock primary, of
- * release 0.2.0, and of a shard with sync-replication, whose records have their own positions.
+ * given up. Other histories can only be told apart: those of another shard, of a stock primary, and
+ * of a shard with sync-replication, whose records have their own positions.
  */
 #pragma once
 #include <stdbool.h>

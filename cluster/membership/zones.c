@@ -41,7 +41,7 @@ zones_on_heartbeat(struct cluster *c, uint32_t sender, const struct bus_ping *pi
 		n->ping_pending |= zones_are_sent_to(c, n);
 }
 
-/* Stock nodes and release 0.2.0 leave that field of the header 0. */
+/* Stock nodes leave that field of the header 0. */
 bool
 zones_are_heeded_by(const struct node *n)
 {

@@ -78,7 +78,7 @@ claims_our_slots(const struct cluster *c, const struct bus_head *head)
 	return false;
 }
 
-/* Stock nodes and release 0.2.0 do not wait, so both sides would take the same epoch again. */
+/* Stock nodes do not wait, so both sides would take the same epoch again. */
 bool
 succession_is_ours(const struct cluster *c, uint32_t sender, const struct bus_head *head)
 {

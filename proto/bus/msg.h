@@ -121,7 +121,7 @@ enum bus_message_flag {
 	BUS_CLAIMING = 0x0400,   /* the sender has a claim under way (cluster/slots/grant_note.h) */
 	BUS_FAILBACK = 0x0800,   /* the sender announces a failback (cluster/election/failback.h) */
 	BUS_REVOCABLE = 0x1000,  /* the sender has a revocable claim (cluster/slots/acquire.h) */
-	BUS_TERMS = 0x2000,      /* the sender goes by terms (cluster/sync/term.h) */
+	BUS_TERMS = 0x2000,      /* with BUS_SYNC_REPLICATION; only 0.4.0 reads it */
 	BUS_TWO_PHASES = 0x4000, /* the sender gives late votes, and accepts claims */
 	BUS_STANDS = 0x8000,     /* it may yet replace its primary */
 };                               /* first mflags byte */

@@ -15,7 +15,6 @@
 #define PEER_BY_TERM  6 /* so does the view of another shard's node */
 #define DOUBT_UPDATE  7 /* an UPDATE about a deposed primary deposes nobody */
 #define OUTBID        8 /* the leader outbids that node instead */
-#define OLD_MEMBER    9 /* beside a member that follows only config epochs, a win needs votes */
 #define SEE_NO_VOTERS 101
 #define SEE_OUTBID    102
 
@@ -27,7 +26,6 @@
 byte current = 1, wins = 2, bumps = 1, leader;
 byte moved; /* the epoch of the slot's new owner */
 bool voters_run = true;
-bool has_old; /* member 0 runs release 0.2.0, which is not safe against a deposed primary's epoch */
 /* A replica has the term and the epoch of its primary. */
 byte term[3] = 1, epoch[3] = 1;
 bool primary[3], down[3], owes[3], claims[3] = true;
@@ -49,7 +47,7 @@ inline win() { wins--; leader = n; primary[n] = true; current++; term[n] = curre
 inline hear(m) {
 	d_step {
 		!down[n] && !down[m] && primary[m] &&
-		(RULE(TERM_DECIDES) && !(has_old && n == 0) -> term[m] > term[n] : epoch[m] > epoch[n]) ->
+		(RULE(TERM_DECIDES) -> term[m] > term[n] : epoch[m] > epoch[n]) ->
 		step_down(); term[n] = term[m]; epoch[n] = epoch[m]; claims[n] = claims[m]
 	}
 }
@@ -59,7 +57,7 @@ proctype member(byte n)
 end:	do
 	:: d_step { wins && !down[n] && !primary[n] && voters_run -> win(); hear_voters(); take_epoch() }
 	:: d_step { /* a replica without votes, or a primary that has restarted */
-		wins && !down[n] && (!has_old || n != 0 && !RULE(OLD_MEMBER)) ->
+		wins && !down[n] ->
 		owes[n] = RULE(OWE) && (owes[n] || !primary[n] || n != leader);
 		win();
 		WHEN(!RULE(INHERIT), take_epoch())
@@ -92,7 +90,6 @@ end:	do
 #define FOLLOWS(n) (down[n] || LEADS(n) && primary[n] == (n == leader))
 init
 {
-	if :: has_old = true; bumps = 0 :: skip fi;
 	atomic { primary[0] = true; run member(0); run member(1); run member(2) };
 	do
 	:: d_step { !moved -> current++; moved = current }

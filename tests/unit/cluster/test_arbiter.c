@@ -224,7 +224,7 @@ END_TEST
 static void
 locate(uint32_t node, struct location at)
 {
-	h->c->nodes[node].knows_terms = true;
+	h->c->nodes[node].sync_replication = true;
 	h->c->nodes[node].candidate = (struct candidate){at, h->facts.now_ms, h->facts.now_ms, 0};
 }
 
@@ -270,20 +270,6 @@ START_TEST(an_arbiter_in_the_zone_of_only_one_member_is_not_apart)
 }
 END_TEST
 
-START_TEST(a_shard_with_an_older_replica_has_no_arbiter)
-{
-	be_primary();
-	h->c->config.sync_alone = true;
-	h->c->nodes[sibling].knows_terms = false;
-	locate(voters[0], (struct location){3, 3});
-	node_fixture_tick(h, CLUSTER_TICK_MS);
-	ck_assert(!is_asked(voters[0], ARBITER_CREATE));
-	h->c->nodes[sibling].knows_terms = true;
-	node_fixture_tick(h, CLUSTER_TICK_MS);
-	ck_assert(is_asked(voters[0], ARBITER_CREATE));
-}
-END_TEST
-
 int
 main(void)
 {
@@ -294,6 +280,5 @@ main(void)
 		a_primary_uses_only_a_tiebreak_that_its_replica_has_saved,
 		a_primary_that_hears_nothing_does_not_claim, the_arbiter_is_far_from_both_members,
 		a_successor_does_not_wait_for_a_primary_that_shuts_down,
-		an_arbiter_in_the_zone_of_only_one_member_is_not_apart,
-		a_shard_with_an_older_replica_has_no_arbiter);
+		an_arbiter_in_the_zone_of_only_one_member_is_not_apart);
 }

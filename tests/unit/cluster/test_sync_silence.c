@@ -17,17 +17,10 @@ say(uint32_t from, enum module_type type, struct beat beat)
 }
 
 static void
-make_quick(void)
-{
-	h->c->nodes[sibling].knows_terms = true;
-	node_fixture_make_quick(h);
-}
-
-static void
 be_watching(void)
 {
 	be_replica();
-	make_quick();
+	node_fixture_make_quick(h);
 	say(primary, MODULE_BEAT, (struct beat){TERM, 1, D});
 }
 
@@ -70,15 +63,12 @@ voters_confirm(struct beat question)
 
 START_TEST(a_primary_sends_beats_although_no_voter_could_confirm)
 {
-	for (int has_terms = 0; has_terms < 2; has_terms++) {
-		be_primary();
-		make_quick();
-		h->c->nodes[voters[0]].quick_election = false;
-		h->c->nodes[sibling].knows_terms = has_terms;
-		h->c->config.shard_timeout_ms = D;
-		node_fixture_tick(h, 1);
-		ck_assert((node_fixture_told(h, sibling, MODULE_BEAT) != NULL) == has_terms);
-	}
+	be_primary();
+	node_fixture_make_quick(h);
+	h->c->nodes[voters[0]].quick_election = false;
+	h->c->config.shard_timeout_ms = D;
+	node_fixture_tick(h, 1);
+	ck_assert_ptr_nonnull(node_fixture_told(h, sibling, MODULE_BEAT));
 }
 END_TEST
 
@@ -239,7 +229,7 @@ confirms(uint64_t age_ms, bool primary_answers)
 START_TEST(a_node_without_a_vote_probes_for_a_synchronous_replica)
 {
 	be_replica();
-	make_quick();
+	node_fixture_make_quick(h);
 	h->c->health.started_ms = h->facts.now_ms;
 	ck_assert(confirms(0, false) && confirms(DETECTOR_RENEW_MS, false));
 	ck_assert(!confirms(0, true));

@@ -63,10 +63,9 @@ voters_answer(unsigned count)
 
 /* Returns the term. */
 static uint64_t
-stand_without_votes(bool sibling_knows_terms)
+stand_without_votes(void)
 {
 	be_replica();
-	h->c->nodes[sibling].knows_terms = sibling_knows_terms;
 	node_fixture_command(h, "CLUSTER FAILOVER FORCE");
 	node_fixture_settle(h);
 	uint64_t term = h->c->election.epoch;
@@ -81,7 +80,7 @@ stand_without_votes(bool sibling_knows_terms)
 
 START_TEST(without_votes_a_winner_keeps_the_epoch_until_the_voters_answer)
 {
-	uint64_t term = stand_without_votes(true);
+	uint64_t term = stand_without_votes();
 	ck_assert(orders->leads && orders->epoch == term && slots_served_here(h->c, 0));
 	ck_assert(ME->config_epoch == EPOCH);
 	voters_answer(1);
@@ -99,7 +98,7 @@ START_TEST(a_disputed_slot_makes_the_winner_ask_again)
 {
 	enum { UNKNOWN_OWNER, NEW_EPOCH, SILENT_OWNER, DISPUTES };
 	for (int dispute = 0; dispute < DISPUTES; dispute++) {
-		stand_without_votes(true);
+		stand_without_votes();
 		struct node *owner = &h->c->nodes[node_fixture_add(h, 'z', NODE_PRIMARY)];
 		owner->config_epoch = dispute == SILENT_OWNER ? 'd' : 0;
 		owner->data_received_ms = dispute == SILENT_OWNER ? 0 : h->facts.now_ms;
@@ -125,7 +124,7 @@ END_TEST
 
 START_TEST(a_link_from_before_a_cut_brings_no_update)
 {
-	stand_without_votes(true);
+	stand_without_votes();
 	failure_set_flags(h->c, voters[0], NODE_PFAIL);
 	h->c->nodes[voters[0]].data_received_ms = 0;
 	voters_answer(2);
@@ -178,16 +177,9 @@ START_TEST(in_a_file_without_terms_our_config_epoch_is_our_term)
 }
 END_TEST
 
-START_TEST(a_member_of_the_last_release_makes_votes_necessary)
-{
-	stand_without_votes(false);
-	ck_assert(!is_primary() && !orders->asks);
-}
-END_TEST
-
 START_TEST(terms_and_an_owed_epoch_survive_a_restart)
 {
-	uint64_t term = stand_without_votes(true);
+	uint64_t term = stand_without_votes();
 	restart();
 	ck_assert(ME->term == term && h->c->nodes[primary].term == EPOCH && h->c->term.owes_epoch);
 	ck_assert(!h->c->consent.leads);
@@ -197,7 +189,7 @@ END_TEST
 START_TEST(a_deposed_primary_is_outbid_and_not_followed)
 {
 	for (int by_update = 0; by_update < 2; by_update++) {
-		stand_without_votes(true);
+		stand_without_votes();
 		voters_answer(2);
 		h->keys[0] = 1;
 		if (by_update)
@@ -528,7 +520,7 @@ START_TEST(a_deposed_primary_brings_back_no_slot_that_has_left)
 {
 	enum { LEFT, ASYNCHRONOUS, MOVED_ON, HAS_KEYS, IS_OPEN, CASES };
 	for (int i = 0; i < CASES; i++) {
-		stand_without_votes(true);
+		stand_without_votes();
 		voters_answer(2);
 		uint32_t owner = h->c->owner[100];
 		h->c->nodes[owner].term = i != ASYNCHRONOUS;
@@ -554,7 +546,6 @@ main(void)
 		a_takeover_outranks_wins_that_it_has_not_seen,
 		a_restarted_primary_learns_of_its_successor_from_an_update,
 		in_a_file_without_terms_our_config_epoch_is_our_term,
-		a_member_of_the_last_release_makes_votes_necessary,
 		terms_and_an_owed_epoch_survive_a_restart,
 		a_deposed_primary_is_outbid_and_not_followed,
 		a_primary_follows_a_greater_term_whatever_its_epoch,
