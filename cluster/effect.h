@@ -10,7 +10,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "cluster/core/module.h"
+#include "proto/bus/module.h"
 #include "proto/bus/msg.h"
 
 /* No step reaches EFFECTS_MAX, so emit_add() asserts it. The work on links, FAILs and traces stop

@@ -7,6 +7,7 @@ cluster_sources = files(
   'commands/command_slots.c',
   'core/announce.c',
   'core/check.c',
+  'core/dispatch.c',
   'core/emit.c',
   'core/epoch.c',
   'core/names.c',

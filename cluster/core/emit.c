@@ -3,6 +3,7 @@
  */
 #include "cluster/core/emit.h"
 
+#include "cluster/core/dispatch.h"
 #include "cluster/core/view.h"
 #include "cluster/election/election.h"
 #include "cluster/membership/forget.h"
@@ -437,47 +438,43 @@ emit_mfstart(struct cluster *c, struct effects *out, uint32_t node)
 }
 
 static const struct bus_msg *
-new_module(struct cluster *c, struct effects *out, enum module_type type, struct span payload)
+new_module(struct cluster *c, struct effects *out, const struct module_msg *body)
 {
-	ASSERT(payload.len <= MODULE_PAYLOAD_MAX);
-	if ((!c->facts->data_alive && !module_is_of_detector(type)) ||
+	if ((!c->facts->data_alive && !dispatch_is_of_detector(body->type)) ||
 	    out->message_count + EFFECT_ROOM > EFFECT_MESSAGES_MAX ||
 	    out->count + c->high > EFFECTS_MAX / 4)
 		return NULL;
-	uint8_t *copy = memcpy(out->payloads[out->message_count], payload.at, payload.len);
+	uint8_t *payload = out->payloads[out->message_count];
 	struct bus_msg *msg = new_message(c, out, BUS_MODULE, EMIT_DURABLE);
 	ASSERT(msg != NULL);
-	msg->module = (struct bus_module){.module_id = module_id(), .type = (uint8_t)type};
-	msg->module.payload = (struct span){copy, payload.len};
+	msg->module = module_encode(body, payload);
 	return msg;
 }
 
 bool
-emit_module(struct cluster *c, struct effects *out, uint32_t node, enum module_type type,
-	    struct span payload)
+emit_module(struct cluster *c, struct effects *out, uint32_t node, const struct module_msg *body)
 {
 	const struct node *n = &c->nodes[node];
-	const struct bus_msg *msg = reachable(n) ? new_module(c, out, type, payload) : NULL;
+	const struct bus_msg *msg = reachable(n) ? new_module(c, out, body) : NULL;
 	if (msg != NULL)
 		send_to(c, out, n->out, msg, 0);
 	return msg != NULL;
 }
 
 bool
-emit_beat(struct cluster *c, struct effects *out, uint32_t node, struct span payload,
+emit_beat(struct cluster *c, struct effects *out, uint32_t node, const struct beat *beat,
 	  uint64_t offset)
 {
-	if (!emit_module(c, out, node, MODULE_BEAT, payload))
+	if (!emit_module(c, out, node, &(struct module_msg){MODULE_BEAT, .beat = *beat}))
 		return false;
 	out->messages[out->message_count - 1].head.offset = offset;
 	return true;
 }
 
 bool
-emit_module_to_voters(struct cluster *c, struct effects *out, enum module_type type,
-		      struct span payload)
+emit_module_to_voters(struct cluster *c, struct effects *out, const struct module_msg *body)
 {
-	const struct bus_msg *msg = new_module(c, out, type, payload);
+	const struct bus_msg *msg = new_module(c, out, body);
 	for (uint32_t i = 1; msg != NULL && i < c->high; i++) {
 		const struct node *n = &c->nodes[i];
 		if (reachable(n) && node_votes(n) && n->quick_election && i != c->nodes[0].primary)

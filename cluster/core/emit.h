@@ -79,15 +79,15 @@ EMIT_MUST_USE bool emit_fail_on(struct cluster *c, struct effects *out, struct e
  * copied. */
 void emit_publish(struct cluster *c, struct effects *out, bool shard,
 		  const struct bus_publish *publish);
-/* Sends a MODULE message with a copy of the payload, or returns false. */
+/* Sends one of our own messages, or returns false. */
 EMIT_MUST_USE bool emit_module(struct cluster *c, struct effects *out, uint32_t node,
-			       enum module_type type, struct span payload);
+			       const struct module_msg *body);
 /* The same, to the voters that have cluster-quick-election, except our primary. */
 EMIT_MUST_USE bool emit_module_to_voters(struct cluster *c, struct effects *out,
-					 enum module_type type, struct span payload);
+					 const struct module_msg *body);
 /* Sends MODULE_BEAT with this replication offset in its header. */
 EMIT_MUST_USE bool emit_beat(struct cluster *c, struct effects *out, uint32_t node,
-			     struct span payload, uint64_t offset);
+			     const struct beat *beat, uint64_t offset);
 /* Pings the voters and our siblings, so that they learn of a PFAIL at once (fast_suspicion). */
 EMIT_MUST_USE bool emit_ping_voters(struct cluster *c, struct effects *out);
 /* Broadcasts a FAIL message; restart.h has the exception. Returns false if there is no room for

@@ -250,6 +250,7 @@ message_refusal_name(enum message_refusal refusal)
 		[MESSAGE_LIGHT_UNBOUND] = "light_unbound",
 		[MESSAGE_BAD_GOSSIP] = "bad_gossip",
 		[MESSAGE_UNKNOWN_TYPE] = "unknown_type",
+		[MESSAGE_BAD_PAYLOAD] = "bad_payload",
 		[MESSAGE_NODES_FULL] = "nodes_full",
 		[MESSAGE_FAIL_UNKNOWN_NODE] = "fail_unknown_node",
 		[MESSAGE_FAIL_MYSELF] = "fail_myself",

@@ -7,6 +7,7 @@
  */
 #include "cluster/core/step.h"
 
+#include "cluster/core/dispatch.h"
 #include "cluster/core/emit.h"
 #include "cluster/core/epoch.h"
 #include "cluster/core/view.h"
@@ -14,7 +15,6 @@
 #include "cluster/election/ballot.h"
 #include "cluster/membership/gossip.h"
 #include "cluster/membership/handshake.h"
-#include "cluster/membership/lcore_ports.h"
 #include "cluster/membership/link.h"
 #include "cluster/membership/migrate.h"
 #include "cluster/membership/namesake.h"
@@ -407,14 +407,7 @@ on_other(struct cluster *c, uint32_t sender, const struct cluster_event *event, 
 		emit_add(out, EFFECT_PUBLISHED)->msg = msg;
 		break;
 	case BUS_MODULE:
-		restart_on_message(c, sender, &msg->module, out);
-		lcore_ports_on_message(c, sender, &msg->module);
-		agreement_on_message(c, sender, msg, out);
-		consent_on_message(c, sender, &msg->module, out);
-		quick_on_message(c, sender, &msg->module);
-		claim_on_message(c, sender, &msg->module);
-		arbiter_on_message(c, sender, &msg->module, out);
-		tiebreak_on_message(c, sender, &msg->module, out);
+		refusal = dispatch_module(c, sender, msg, out);
 		break;
 	default:
 		refusal = MESSAGE_UNKNOWN_TYPE;
@@ -504,11 +497,7 @@ on_message(struct cluster *c, const struct cluster_event *event, struct effects 
 	}
 	if (sender != NODE_NONE && node_has(&c->nodes[sender], NODE_HANDSHAKE))
 		sender = NODE_NONE;
-	if (sender != NODE_NONE && detector_takes(event->msg)) {
-		detector_on_message(c, sender, event->msg, out);
-		return;
-	}
-	if (sender != NODE_NONE)
+	if (sender != NODE_NONE && !dispatch_is_detector_frame(event->msg))
 		take_head(c, sender, event, out);
 	if (head->type == BUS_PING || head->type == BUS_PONG || head->type == BUS_MEET)
 		on_heartbeat(c, sender, bound, event, out);

@@ -25,7 +25,7 @@ enum message_refusal {
 	MESSAGE_BAD_GOSSIP,    /* the gossip has an invalid id; the header is still used */
 	MESSAGE_UNKNOWN_TYPE,  /* the header is still used */
 	MESSAGE_NODES_FULL,    /* no place for one more node */
-	/* The rest are the values of enum fail_refusal, update_refusal and mfstart_refusal. */
+	/* The next are the values of enum fail_refusal, update_refusal and mfstart_refusal. */
 	MESSAGE_FAIL_UNKNOWN_NODE,
 	MESSAGE_FAIL_MYSELF,
 	MESSAGE_FAIL_ALREADY,
@@ -36,6 +36,7 @@ enum message_refusal {
 	MESSAGE_FAILBACK_BUSY,
 	MESSAGE_MFSTART_NOT_A_PRIMARY,
 	MESSAGE_MFSTART_NOT_OUR_REPLICA,
+	MESSAGE_BAD_PAYLOAD, /* one of our own messages has a wrong length */
 	MESSAGE_REFUSAL_COUNT,
 };
 

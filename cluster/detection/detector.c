@@ -6,11 +6,11 @@
  */
 #include "cluster/detection/detector.h"
 
+#include "cluster/core/dispatch.h"
 #include "cluster/core/emit.h"
 #include "cluster/core/view.h"
 #include "cluster/detection/failure.h"
 #include "cluster/detection/sync_silence.h"
-#include "proto/base/bytes.h"
 #include "proto/base/elapsed.h"
 
 #define TERMS_OF_A_NODE (UINT64_C(1) << 32) /* each process counts up from a random number */
@@ -42,27 +42,11 @@ run_again_at(struct cluster *c, uint64_t at_ms)
 
 /* ---- messages ---- */
 
-struct message {
-	uint8_t bytes[DETECTOR_BEAT_LEN + NODE_ID_LEN];
-};
-
-static struct span
-encode(struct message *m, const struct beat *beat, const struct node_id *about)
-{
-	store_be64(m->bytes, beat->term);
-	store_be64(m->bytes + 8, beat->sent_ms);
-	store_be64(m->bytes + 16, beat->timeout_ms);
-	if (about != NULL)
-		memcpy(m->bytes + DETECTOR_BEAT_LEN, about->bytes, NODE_ID_LEN);
-	return (struct span){m->bytes, about != NULL ? sizeof(m->bytes) : DETECTOR_BEAT_LEN};
-}
-
 EMIT_MUST_USE static bool
 tell(struct cluster *c, uint32_t node, enum module_type type, const struct beat *beat,
      struct effects *out)
 {
-	struct message m;
-	return emit_module(c, out, node, type, encode(&m, beat, NULL));
+	return emit_module(c, out, node, &(struct module_msg){type, .beat = *beat});
 }
 
 /* A voter that has not been heard since our start may be one of ours. */
@@ -126,10 +110,10 @@ ask_to_disregard(struct cluster *c, uint32_t voter, const struct beat *echo, str
 		if (w->replica == 0 || w->asked_ms == 0 || echo->sent_ms <= w->echoed.sent_ms ||
 		    voter_set_has(&w->agreed, voter))
 			continue;
-		struct message m;
-		struct beat question = {w->echoed.term, c->now_ms, timeout_of(c, w)};
-		struct span payload = encode(&m, &question, &c->nodes[w->replica].id);
-		emit_may_be_lost(emit_module(c, out, voter, MODULE_DISREGARD, payload));
+		struct module_msg question = {MODULE_DISREGARD,
+					      .beat = {w->echoed.term, c->now_ms, timeout_of(c, w)},
+					      .replica = c->nodes[w->replica].id};
+		emit_may_be_lost(emit_module(c, out, voter, &question));
 	}
 }
 
@@ -186,7 +170,6 @@ send_beat(struct cluster *c, uint32_t replica, struct effects *out)
 		*w = (struct replica_watch){.replica = replica, .offsets = {c->facts->offset}};
 	if (w == NULL || !n->pong_on_out || withholds_beat(c, w))
 		return;
-	struct message m;
 	struct beat beat = {w->echoed.term, c->now_ms, c->config.shard_timeout_ms};
 	uint64_t offset = w->offsets[2];
 	if (w->unanswered == 0 || beat.term == 0) {
@@ -194,7 +177,7 @@ send_beat(struct cluster *c, uint32_t replica, struct effects *out)
 		w->offsets[1] = w->offsets[0];
 		offset = w->offsets[0] = c->facts->offset;
 	}
-	w->unanswered += emit_beat(c, out, replica, encode(&m, &beat, NULL), offset);
+	w->unanswered += emit_beat(c, out, replica, &beat, offset);
 	w->beat_ms = c->now_ms;
 }
 
@@ -228,9 +211,8 @@ limit_acknowledgements(struct cluster *c, struct replica_watch *w, struct effect
 		run_again_at(c, ask_at_ms);
 		return;
 	}
-	struct message m;
-	struct beat probe = {0, c->now_ms, timeout_ms};
-	if (emit_module_to_voters(c, out, MODULE_BEAT, encode(&m, &probe, NULL)))
+	struct module_msg probe = {MODULE_BEAT, .beat = {0, c->now_ms, timeout_ms}};
+	if (emit_module_to_voters(c, out, &probe))
 		w->asked_ms = c->now_ms;
 }
 
@@ -358,13 +340,13 @@ on_confirm(struct cluster *c, uint32_t voter, const struct beat *answer, struct 
 
 /* Sends a SUSPECT or RENEW to all nodes that can confirm it. */
 EMIT_MUST_USE static bool
-ask(struct cluster *c, enum module_type type, struct span payload, struct effects *out)
+ask(struct cluster *c, const struct module_msg *question, struct effects *out)
 {
 	uint32_t node = c->detector.suspicion.term != 0 ? sync_silence_confirmer(c) : NODE_NONE;
-	if (!emit_module_to_voters(c, out, type, payload))
+	if (!emit_module_to_voters(c, out, question))
 		return false;
 	if (node != NODE_NONE && !node_votes(&c->nodes[node]))
-		emit_may_be_lost(emit_module(c, out, node, type, payload));
+		emit_may_be_lost(emit_module(c, out, node, question));
 	return true;
 }
 
@@ -374,11 +356,9 @@ renew(struct cluster *c, const struct beat *question, uint64_t since_ms, struct 
 {
 	struct suspicion *s = &c->detector.suspicion;
 	uint64_t last_ms = greater(since_ms, greater(s->first.asked_ms, s->renewal.asked_ms));
-	struct message m;
-	struct span payload = encode(&m, question, NULL);
-	store_be64(m.bytes + payload.len, c->now_ms - since_ms);
-	payload.len += sizeof(uint64_t);
-	if (c->now_ms >= last_ms + DETECTOR_RENEW_MS && ask(c, MODULE_RENEW, payload, out)) {
+	struct module_msg renewal = {MODULE_RENEW, .beat = *question,
+				     .age_ms = c->now_ms - since_ms};
+	if (c->now_ms >= last_ms + DETECTOR_RENEW_MS && ask(c, &renewal, out)) {
 		s->renewal = (struct question){.asked_ms = c->now_ms};
 		last_ms = c->now_ms;
 	}
@@ -395,13 +375,12 @@ suspect(struct cluster *c, struct effects *out)
 	uint64_t at_ms =
 		s->heard_ms + silence_ms(s->timeout_ms) + failure_stalled_ms(c, s->heard_ms);
 	bool is_old = c->now_ms >= s->heard_ms + QUICK_WINDOW_MS;
-	struct message m;
-	struct beat question = {s->term, c->now_ms, s->timeout_ms};
+	struct module_msg question = {MODULE_SUSPECT, .beat = {s->term, c->now_ms, s->timeout_ms}};
 	if (is_old && (primary->acked_ms > at_ms || node_has(primary, NODE_PFAIL | NODE_FAIL))) {
 		detector_disarm(c);
 	} else if (c->now_ms >= at_ms && (is_old || s->first.asked_ms != 0)) {
-		renew(c, &question, s->heard_ms, out);
-	} else if (c->now_ms >= at_ms && ask(c, MODULE_SUSPECT, encode(&m, &question, NULL), out)) {
+		renew(c, &question.beat, s->heard_ms, out);
+	} else if (c->now_ms >= at_ms && ask(c, &question, out)) {
 		s->first = (struct question){.asked_ms = c->now_ms};
 		emit_trace(c, out, TRACE_SUSPECTED, c->nodes[0].primary, c->now_ms - s->heard_ms);
 	} else {
@@ -478,16 +457,14 @@ judge_suspicion(const struct cluster *c, const struct node *replica, uint64_t te
 
 /* A primary to which we have no link is silent without a probe. */
 static enum detector_refusal
-on_suspect(struct cluster *c, uint32_t sender, const struct beat *question,
-	   const struct bus_msg *msg, struct effects *out)
+on_suspect(struct cluster *c, const struct received *m, struct effects *out)
 {
-	struct node *replica = &c->nodes[sender];
+	const struct beat *question = &m->body.beat;
+	struct node *replica = &c->nodes[m->sender];
 	uint64_t since_ms = 0;
-	if (msg->module.type == MODULE_RENEW) {
-		uint64_t age_ms = load_be64(msg->module.payload.at + DETECTOR_BEAT_LEN);
-		since_ms = greater(elapsed(age_ms, c->now_ms), 1);
-	}
-	if (replica->primary != view_find(c, &msg->head.replica_of))
+	if (m->body.type == MODULE_RENEW)
+		since_ms = greater(elapsed(m->body.age_ms, c->now_ms), 1);
+	if (replica->primary != view_find(c, &m->head->replica_of))
 		return DETECTOR_OTHER_SHARD;
 	enum detector_refusal refusal = judge_suspicion(c, replica, question->term, since_ms);
 	if (refusal != DETECTOR_TAKEN)
@@ -566,7 +543,6 @@ on_disregard(struct cluster *c, uint32_t sender, uint32_t replica, const struct 
 	     struct effects *out)
 {
 	struct testimony *t = &c->nodes[replica].testimony;
-	struct message m;
 	if (judge_voter(c) != DETECTOR_TAKEN)
 		return judge_voter(c);
 	if (c->now_ms - c->detector.no_voter_ms < DETECTOR_MEMORY_MS)
@@ -577,59 +553,45 @@ on_disregard(struct cluster *c, uint32_t sender, uint32_t replica, const struct 
 		return DETECTOR_CONFIRMED;
 	if (t->disregarded_term - question->term >= TERMS_OF_A_NODE)
 		t->disregarded_term = question->term;
-	struct span payload = encode(&m, question, &c->nodes[replica].id);
-	emit_may_be_lost(emit_module(c, out, sender, MODULE_AGREE, payload));
+	struct module_msg answer = {MODULE_AGREE, .beat = *question,
+				    .replica = c->nodes[replica].id};
+	emit_may_be_lost(emit_module(c, out, sender, &answer));
 	return DETECTOR_TAKEN;
 }
 
 /* ---- steps ---- */
 
-bool
-detector_takes(const struct bus_msg *msg)
-{
-	return msg->head.type == BUS_MODULE && msg->module.module_id == module_id() &&
-	       module_is_of_detector(msg->module.type);
-}
-
 static enum detector_refusal
-dispatch(struct cluster *c, uint32_t sender, const struct bus_msg *msg, struct effects *out)
+take_message(struct cluster *c, const struct received *m, struct effects *out)
 {
-	uint8_t type = msg->module.type;
-	struct span payload = msg->module.payload;
-	bool names_replica = type == MODULE_DISREGARD || type == MODULE_AGREE;
-	size_t added = names_replica ? NODE_ID_LEN : type == MODULE_RENEW ? sizeof(uint64_t) : 0;
-	if (payload.len != DETECTOR_BEAT_LEN + added)
+	enum module_type type = m->body.type;
+	const struct beat *beat = &m->body.beat;
+	if (beat->timeout_ms < DETECTOR_TIMEOUT_MS_MIN ||
+	    beat->timeout_ms > DETECTOR_TIMEOUT_MS_MAX)
 		return DETECTOR_MALFORMED;
-	struct beat beat = {load_be64(payload.at), load_be64(payload.at + 8),
-			    load_be64(payload.at + 16)};
-	if (beat.timeout_ms < DETECTOR_TIMEOUT_MS_MIN || beat.timeout_ms > DETECTOR_TIMEOUT_MS_MAX)
-		return DETECTOR_MALFORMED;
-	if (names_replica) {
-		struct node_id id;
-		memcpy(id.bytes, payload.at + DETECTOR_BEAT_LEN, NODE_ID_LEN);
-		uint32_t replica = view_find(c, &id);
+	if (type == MODULE_DISREGARD || type == MODULE_AGREE) {
+		uint32_t replica = view_find(c, &m->body.replica);
 		if (replica == NODE_NONE || replica == 0)
 			return DETECTOR_OTHER_SHARD;
-		return type == MODULE_AGREE ? on_agree(c, sender, replica, &beat, out)
-					    : on_disregard(c, sender, replica, &beat, out);
+		return type == MODULE_AGREE ? on_agree(c, m->sender, replica, beat, out)
+					    : on_disregard(c, m->sender, replica, beat, out);
 	}
 	if (type == MODULE_BEAT)
-		return on_beat(c, sender, &beat, msg->head.offset, out);
+		return on_beat(c, m->sender, beat, m->head->offset, out);
 	if (type == MODULE_SUSPECT || type == MODULE_RENEW)
-		return on_suspect(c, sender, &beat, msg, out);
+		return on_suspect(c, m, out);
 	if (type == MODULE_CONFIRM)
-		return on_confirm(c, sender, &beat, out);
-	on_echo(c, sender, &beat, out);
+		return on_confirm(c, m->sender, beat, out);
+	on_echo(c, m->sender, beat, out);
 	return DETECTOR_TAKEN;
 }
 
 void
-detector_on_message(struct cluster *c, uint32_t sender, const struct bus_msg *msg,
-		    struct effects *out)
+detector_on_message(struct cluster *c, const struct received *m, struct effects *out)
 {
-	enum detector_refusal refusal = dispatch(c, sender, msg, out);
+	enum detector_refusal refusal = take_message(c, m, out);
 	if (refusal != DETECTOR_TAKEN)
-		emit_trace(c, out, TRACE_DETECTOR_REFUSED, sender, refusal);
+		emit_trace(c, out, TRACE_DETECTOR_REFUSED, m->sender, refusal);
 }
 
 void

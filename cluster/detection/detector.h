@@ -24,11 +24,11 @@
 #include "cluster/detection/quick.h"
 #include "cluster/election/election.h"
 #include "proto/base/shard_timeout.h"
+#include "proto/bus/module.h"
 
-struct bus_module;
-struct bus_msg;
 struct cluster;
 struct effects;
+struct received;
 
 #define DETECTOR_BEATS        6  /* in one timeout */
 #define DETECTOR_REPLICAS_MAX 16 /* further replicas get no beats, and so never suspect */
@@ -39,7 +39,6 @@ struct effects;
 /* A voter stands by a confirmation for so long. After its start it has forgotten its answers, so it
  * gives none for as long. One that has replaced another voter agrees to nothing for as long. */
 #define DETECTOR_MEMORY_MS (UINT64_C(2) * QUICK_WINDOW_MS)
-#define DETECTOR_BEAT_LEN  (3 * sizeof(uint64_t))
 /* A replica repeats its question at this interval, and takes no answer that needs longer. */
 #define DETECTOR_RENEW_MS         500
 #define DETECTOR_OLD_FRAMES_MS    200 /* a primary's last frames may arrive so long after its end */
@@ -58,14 +57,6 @@ enum detector_refusal {
 	DETECTOR_STALE,             /* it answers a question that is no longer open */
 	DETECTOR_SIBLING_NOT_READY, /* RULES.md "Wait for a syncing replica" */
 	DETECTOR_REFUSAL_COUNT,
-};
-
-/* The payload of all these messages. An answer repeats it. DISREGARD and AGREE add a node id.
- * RENEW adds the age of the silence in ms, and has term 0 after a crash. */
-struct beat {
-	uint64_t term;    /* 0: the receiver must not suspect the sender */
-	uint64_t sent_ms; /* by the clock of the node that asks */
-	uint64_t timeout_ms;
 };
 
 struct replica_watch {       /* a primary's, of one replica */
@@ -115,10 +106,8 @@ struct detector {
 
 const char *detector_refusal_name(enum detector_refusal refusal);
 
-bool detector_takes(const struct bus_msg *msg);
-/* Handles such a message of a known node. */
-void detector_on_message(struct cluster *c, uint32_t sender, const struct bus_msg *msg,
-			 struct effects *out);
+/* Handles all messages of this file. A RENEW has term 0 after a crash. */
+void detector_on_message(struct cluster *c, const struct received *m, struct effects *out);
 /* This replica suspects nothing until the next beat: its primary has ended or reset a link. */
 void detector_disarm(struct cluster *c);
 /* A link with the node has been established, in either direction. */

@@ -11,7 +11,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define NOTICE_TOKEN_LEN     16
+#include "proto/bus/module.h"
+
+#define NOTICE_TOKEN_LEN     MODULE_TOKEN_LEN
 #define NOTICE_SIGNATURE_LEN 16
 #define NOTICE_LEN           (NOTICE_SIGNATURE_LEN + 8 + 8)
 

@@ -6,11 +6,11 @@
  */
 #include "cluster/detection/quick.h"
 
+#include "cluster/core/dispatch.h"
 #include "cluster/core/emit.h"
 #include "cluster/core/view.h"
 #include "cluster/detection/failure.h"
 #include "cluster/election/position.h"
-#include "proto/base/bytes.h"
 #include "proto/base/elapsed.h"
 
 #define CONTACT_MS 100 /* a replica that had heard nothing for longer may have been cut off */
@@ -28,35 +28,36 @@ quick_send_token(struct cluster *c, uint32_t node, struct effects *out)
 	bool knows_us = n->pong_on_out && n->in != 0;
 	bool is_due = n->token_sent_ms == 0 || c->now_ms - n->token_sent_ms >= QUICK_TOKEN_MS ||
 		      n->files_sent != c->facts->files_offset;
-	struct span token = {c->config.token.bytes, NOTICE_TOKEN_LEN};
-	uint8_t files[sizeof(uint64_t)];
-	store_be64(files, c->facts->files_offset);
+	struct module_msg token = {.type = MODULE_TOKEN};
+	struct module_msg files = {MODULE_FILES, .files_offset = c->facts->files_offset};
+	memcpy(token.token, c->config.token.bytes, NOTICE_TOKEN_LEN);
 	if (!n->quick_election || !knows_us || !is_due || !view_same_shard(c, 0, node) ||
-	    !emit_module(c, out, node, MODULE_TOKEN, token) ||
-	    (n->two_phases &&
-	     !emit_module(c, out, node, MODULE_FILES, (struct span){files, sizeof(files)})))
+	    !emit_module(c, out, node, &token) ||
+	    (n->two_phases && !emit_module(c, out, node, &files)))
 		return;
 	n->token_sent_ms = c->now_ms;
 	n->files_sent = c->facts->files_offset;
 }
 
 void
-quick_on_message(struct cluster *c, uint32_t sender, const struct bus_module *module)
+quick_on_token(struct cluster *c, const struct received *m, struct effects *out)
 {
-	struct node *n = &c->nodes[sender];
-	if (module->module_id != module_id())
-		return;
-	if (module->type == MODULE_FILES && module->payload.len == sizeof(uint64_t)) {
-		n->crash.knows_files = true;
-		n->crash.files_offset = load_be64(module->payload.at);
-	} else if (module->type == MODULE_TOKEN && module->payload.len == NOTICE_TOKEN_LEN) {
-		static const struct notice_token none;
-		n->has_restarted |=
-			memcmp(n->token.bytes, none.bytes, NOTICE_TOKEN_LEN) != 0 &&
-			memcmp(n->token.bytes, module->payload.at, NOTICE_TOKEN_LEN) != 0;
-		memcpy(n->token.bytes, module->payload.at, NOTICE_TOKEN_LEN);
-		n->has_token = true;
-	}
+	static const struct notice_token none;
+	struct node *n = &c->nodes[m->sender];
+	(void)out;
+	n->has_restarted |= memcmp(n->token.bytes, none.bytes, NOTICE_TOKEN_LEN) != 0 &&
+			    memcmp(n->token.bytes, m->body.token, NOTICE_TOKEN_LEN) != 0;
+	memcpy(n->token.bytes, m->body.token, NOTICE_TOKEN_LEN);
+	n->has_token = true;
+}
+
+void
+quick_on_files(struct cluster *c, const struct received *m, struct effects *out)
+{
+	struct member_crash *crash = &c->nodes[m->sender].crash;
+	(void)out;
+	crash->knows_files = true;
+	crash->files_offset = m->body.files_offset;
 }
 
 /* A late notice must not depose a process that has started since. */

@@ -12,6 +12,8 @@
 #include "cluster/detection/notice.h"
 #include "cluster/election/election.h"
 
+struct received;
+
 /* Evidence is fresh for so long. A primary that has restarted serves no earlier (health.h
  * "Delay before serving"). */
 #define QUICK_WINDOW_MS 2000
@@ -60,8 +62,9 @@ const char *quick_end_name(enum quick_end end);
 
 /* Gives a member of our shard our token and the end of our files, if that is due. */
 void quick_send_token(struct cluster *c, uint32_t node, struct effects *out);
-/* Handles a MODULE message. Any but TOKEN and FILES is ignored. */
-void quick_on_message(struct cluster *c, uint32_t sender, const struct bus_module *module);
+/* These handle TOKEN and FILES. */
+void quick_on_token(struct cluster *c, const struct received *m, struct effects *out);
+void quick_on_files(struct cluster *c, const struct received *m, struct effects *out);
 /* The node has connected anew, and may be another process. It repeats its token. */
 void quick_on_new_link(struct cluster *c, uint32_t node);
 /* A frame of the node has come. */

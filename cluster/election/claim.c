@@ -2,25 +2,23 @@
  * timeouts. */
 #include "cluster/election/claim.h"
 
+#include "cluster/core/dispatch.h"
 #include "cluster/core/emit.h"
 #include "cluster/core/epoch.h"
 #include "cluster/core/view.h"
 #include "cluster/detection/failure.h"
-#include "proto/base/bytes.h"
 #include "proto/base/elapsed.h"
-
-#define EPOCH_LEN 8u
-#define CLAIM_LEN (EPOCH_LEN + NODE_ID_LEN) /* the epoch, and the replaced node */
 
 /* ---- the voter ---- */
 
 /* A restart forgets for which shards we have voted, so any later vote then counts against it. */
-static void
-on_claim(struct cluster *c, struct node *winner, uint64_t epoch, const uint8_t *replaced_id)
+void
+claim_on_claim(struct cluster *c, const struct received *m, struct effects *out)
 {
-	struct node_id id;
-	memcpy(id.bytes, replaced_id, NODE_ID_LEN);
-	uint32_t replaced = view_find(c, &id);
+	struct node *winner = &c->nodes[m->sender];
+	uint64_t epoch = m->body.claim.epoch;
+	uint32_t replaced = view_find(c, &m->body.claim.replaced);
+	(void)out;
 	if (replaced == NODE_NONE || !node_votes(winner) || winner->config_epoch < epoch ||
 	    (c->nodes[replaced].voted_epoch != epoch && c->live.last_vote_epoch > epoch))
 		return;
@@ -36,34 +34,27 @@ send_accepts(struct cluster *c, struct effects *out)
 	c->claim.owes_accept = false;
 	for (uint32_t i = 1; i < c->high; i++) {
 		struct node *n = &c->nodes[i];
-		uint8_t payload[EPOCH_LEN];
 		if (!n->in_use || n->accept_epoch == 0 || !n->out_up)
 			continue;
-		store_be64(payload, n->accept_epoch);
-		if (c->durable_number >= n->accept_after &&
-		    emit_module(c, out, i, MODULE_ACCEPT, (struct span){payload, EPOCH_LEN}))
+		struct module_msg accept = {MODULE_ACCEPT, .claim.epoch = n->accept_epoch};
+		if (c->durable_number >= n->accept_after && emit_module(c, out, i, &accept))
 			n->accept_epoch = 0;
 		else
 			c->claim.owes_accept = true;
 	}
 }
 
+/* ---- the winner ---- */
+
 void
-claim_on_message(struct cluster *c, uint32_t sender, const struct bus_module *module)
+claim_on_accept(struct cluster *c, const struct received *m, struct effects *out)
 {
 	struct own_claim *claim = &c->claim;
-	struct span payload = module->payload;
-	if (module->module_id != module_id())
-		return;
-	if (module->type == MODULE_CLAIM && payload.len == CLAIM_LEN)
-		on_claim(c, &c->nodes[sender], load_be64(payload.at), payload.at + EPOCH_LEN);
-	else if (module->type == MODULE_ACCEPT && payload.len == EPOCH_LEN &&
-		 load_be64(payload.at) == claim->epoch && node_votes(&c->nodes[sender]) &&
-		 !voter_set_has(&claim->accepted, sender))
-		voter_set_add(&claim->accepted, sender);
+	(void)out;
+	if (m->body.claim.epoch == claim->epoch && node_votes(&c->nodes[m->sender]) &&
+	    !voter_set_has(&claim->accepted, m->sender))
+		voter_set_add(&claim->accepted, m->sender);
 }
-
-/* ---- the winner ---- */
 
 /* With sync-replication the siblings have consented already. */
 void
@@ -187,11 +178,9 @@ static void
 ask(struct cluster *c, struct effects *out)
 {
 	struct own_claim *claim = &c->claim;
-	uint8_t payload[CLAIM_LEN];
-	store_be64(payload, claim->epoch);
-	memcpy(payload + EPOCH_LEN, c->nodes[claim->replaced].id.bytes, NODE_ID_LEN);
-	emit_may_be_lost(
-		emit_module_to_voters(c, out, MODULE_CLAIM, (struct span){payload, CLAIM_LEN}));
+	struct module_msg question = {MODULE_CLAIM,
+				      .claim = {claim->epoch, c->nodes[claim->replaced].id}};
+	emit_may_be_lost(emit_module_to_voters(c, out, &question));
 	for (uint32_t i = 1; i < c->high; i++)
 		if (could_win(c, &c->nodes[i]) && emit_has_room(c, out, 1))
 			emit_may_be_lost(emit_ping(c, out, i, true));

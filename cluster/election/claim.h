@@ -13,6 +13,8 @@
 #pragma once
 #include "cluster/election/electorate.h"
 
+struct received;
+
 #define CLAIM_AGAIN_MS 5 /* the first pause before the question is repeated; it doubles */
 /* How long a silent sibling is waited for, if the voters could accept, and if they could not. */
 #define CLAIM_VOTERS_MS  2000
@@ -38,8 +40,9 @@ void claim_begin(struct cluster *c, uint64_t epoch, bool primary_has_ended);
  * Call it before the sender's claim is applied. */
 void claim_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head,
 		   struct effects *out);
-/* Handles a MODULE message. Any but CLAIM and ACCEPT is ignored. */
-void claim_on_message(struct cluster *c, uint32_t sender, const struct bus_module *module);
+/* These handle CLAIM and ACCEPT. */
+void claim_on_claim(struct cluster *c, const struct received *m, struct effects *out);
+void claim_on_accept(struct cluster *c, const struct received *m, struct effects *out);
 /* Returns whether a sibling may still win after us. Until then we take no other epoch: it could
  * outbid a sibling that serves, because it has seen our first one lose. */
 bool claim_has_rival(const struct cluster *c);

@@ -1,12 +1,9 @@
-/* cluster/membership/lcore_ports.c - encodes and decodes the three bytes of the announcement. */
+/* cluster/membership/lcore_ports.c - sends and takes the message PORTS. */
 #include "cluster/membership/lcore_ports.h"
 
+#include "cluster/core/dispatch.h"
 #include "cluster/core/emit.h"
-#include "cluster/core/module.h"
 #include "cluster/core/view.h"
-#include "proto/base/bytes.h"
-
-#define PAYLOAD_LEN 3u
 
 void
 lcore_ports_announce(struct cluster *c, uint32_t node, struct effects *out)
@@ -17,9 +14,7 @@ lcore_ports_announce(struct cluster *c, uint32_t node, struct effects *out)
 	if (ports.first == 0 || !knows_us ||
 	    (n->ports_sent_ms != 0 && c->now_ms - n->ports_sent_ms < LCORE_PORTS_SEND_MS))
 		return;
-	uint8_t payload[PAYLOAD_LEN] = {[2] = ports.count};
-	store_be16(payload, ports.first);
-	if (emit_module(c, out, node, MODULE_PORTS, (struct span){payload, PAYLOAD_LEN}))
+	if (emit_module(c, out, node, &(struct module_msg){MODULE_PORTS, .ports = ports}))
 		n->ports_sent_ms = c->now_ms;
 }
 
@@ -34,14 +29,12 @@ learn(struct cluster *c, uint32_t node, struct lcore_ports ports)
 }
 
 void
-lcore_ports_on_message(struct cluster *c, uint32_t sender, const struct bus_module *module)
+lcore_ports_on_message(struct cluster *c, const struct received *m, struct effects *out)
 {
-	if (module->module_id != module_id() || module->type != MODULE_PORTS ||
-	    module->payload.len != PAYLOAD_LEN)
-		return; /* the message is for another module */
-	struct lcore_ports ports = {load_be16(module->payload.at), module->payload.at[2]};
+	struct lcore_ports ports = m->body.ports;
+	(void)out;
 	if (ports.first != 0 && ports.count > 0 && ports.first <= UINT16_MAX - ports.count)
-		learn(c, sender, ports);
+		learn(c, m->sender, ports);
 }
 
 void

@@ -1,11 +1,7 @@
 /* cluster/membership/lcore_ports.h - nodes tell each other at which ports their data lcores listen,
  * so that CLUSTER SLOTS of any of them sends clients to the lcore that owns a slot.
  *
- *     MODULE message: module id "pollis01", type 1, first port (two bytes), how many (one byte)
- *
- * Redis and Valkey hand a MODULE message to the module that it names, and drop it without a word if
- * they have none: the bus has this type for what only some nodes understand. Nothing is sent unless
- * the directive is set.
+ * Nothing is sent unless the directive is set.
  *
  * - Rule "Ports end with their link". An announcement is valid until the connection that carried it
  *   ends, since the node may restart without such ports.
@@ -14,17 +10,17 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-struct bus_module;
 struct cluster;
 struct effects;
+struct received;
 
 /* The ports are announced repeatedly, since a node that does not know us yet ignores them. */
 #define LCORE_PORTS_SEND_MS 10000
 
 /* Announces our ports to the node if that is due. Call it once per tick. */
 void lcore_ports_announce(struct cluster *c, uint32_t node, struct effects *out);
-/* Handles a MODULE message. One for another module, or with invalid ports, is ignored. */
-void lcore_ports_on_message(struct cluster *c, uint32_t sender, const struct bus_module *module);
+/* Handles PORTS. Invalid ports are ignored. */
+void lcore_ports_on_message(struct cluster *c, const struct received *m, struct effects *out);
 /* Forgets the node's ports when the connection that announced them ends (rule
  * "Ports end with their link"). */
 void lcore_ports_forget(struct cluster *c, uint32_t node);

@@ -1,6 +1,7 @@
 /* cluster/slots/agreement.c - compares a header with our view. */
 #include "cluster/slots/agreement.h"
 
+#include "cluster/core/dispatch.h"
 #include "cluster/core/emit.h"
 #include "cluster/core/view.h"
 #include "cluster/slots/slots.h"
@@ -66,17 +67,16 @@ agreement_on_pong(struct cluster *c, uint32_t sender, const struct bus_head *hea
 }
 
 void
-agreement_on_message(struct cluster *c, uint32_t sender, const struct bus_msg *msg,
-		     struct effects *out)
+agreement_on_ask(struct cluster *c, const struct received *m, struct effects *out)
 {
-	bool is_ask = msg->module.module_id == module_id() && msg->module.type == MODULE_ASK;
+	uint32_t sender = m->sender;
 	uint32_t mine = view_my_primary(c);
 	struct voter_set told = {0};
-	if (!is_ask || mine == NODE_NONE || !view_same_shard(c, 0, sender))
+	if (mine == NODE_NONE || !view_same_shard(c, 0, sender))
 		return;
 	for (unsigned slot = 0; slot < SLOT_COUNT && told.count < UPDATES_MAX; slot++) {
 		uint32_t owner = c->owner[slot];
-		if (slot_bitmap_has(&msg->head.slots, slot) == (owner == mine) ||
+		if (slot_bitmap_has(&m->head->slots, slot) == (owner == mine) ||
 		    owner == NODE_NONE || owner == sender || voter_set_has(&told, owner))
 			continue;
 		voter_set_add(&told, owner);

@@ -9,9 +9,9 @@
 #include <stdint.h>
 
 struct bus_head;
-struct bus_msg;
 struct cluster;
 struct effects;
+struct received;
 
 /* Asks a node, which may be ourselves. If it agrees, its agreed_ms becomes the time of asking. */
 void agreement_probe(struct cluster *c, uint32_t node, struct effects *out);
@@ -20,6 +20,5 @@ void agreement_probe(struct cluster *c, uint32_t node, struct effects *out);
 void agreement_on_pong(struct cluster *c, uint32_t sender, const struct bus_head *head,
 		       struct effects *out);
 /* A member that asks for consent may have missed a whole migration, and needs no voter. So it is
- * told the owners that its header contradicts, ahead of our consent. Other messages are ignored. */
-void agreement_on_message(struct cluster *c, uint32_t sender, const struct bus_msg *msg,
-			  struct effects *out);
+ * told the owners that its header contradicts, ahead of our consent. */
+void agreement_on_ask(struct cluster *c, const struct received *m, struct effects *out);

@@ -1,10 +1,10 @@
 /* cluster/sync/arbiter.c - creates tiebreaks, and gives each to one node. */
 #include "cluster/sync/arbiter.h"
 
+#include "cluster/core/dispatch.h"
 #include "cluster/core/emit.h"
 #include "cluster/core/view.h"
 #include "cluster/formats/text.h"
-#include "proto/base/bytes.h"
 #include "proto/base/fields.h"
 
 static struct arbiter_entry *
@@ -31,16 +31,15 @@ answer(struct cluster *c, const struct arbiter_request *request, const struct ar
        struct effects *out)
 {
 	uint32_t node = view_find(c, &request->sender);
-	uint8_t payload[ARBITER_ANSWER_LEN] = {(uint8_t)request->verb};
-	uint8_t *rest = payload + ARBITER_REQUEST_LEN;
-	store_be64(payload + 1, request->number);
-	rest[0] = (uint8_t)state_for(entry, &request->sender);
-	store_be64(rest + 1, entry != NULL ? entry->number : 0);
-	store_be64(rest + 9, c->config.location.zone);
-	store_be64(rest + 17, c->config.location.machine);
+	struct module_msg told = {MODULE_ARBITER_ANSWER,
+				  .arbiter = {.verb = (uint8_t)request->verb,
+					      .number = request->number,
+					      .state = (uint8_t)state_for(entry, &request->sender),
+					      .tiebreak = entry != NULL ? entry->number : 0,
+					      .zone = c->config.location.zone,
+					      .machine = c->config.location.machine}};
 	if (node != NODE_NONE)
-		emit_may_be_lost(emit_module(c, out, node, MODULE_ARBITER_ANSWER,
-					     (struct span){payload, sizeof(payload)}));
+		emit_may_be_lost(emit_module(c, out, node, &told));
 }
 
 static void
@@ -104,17 +103,15 @@ release(struct cluster *c, struct arbiter_entry *entry)
 }
 
 void
-arbiter_on_message(struct cluster *c, uint32_t sender, const struct bus_module *module,
-		   struct effects *out)
+arbiter_on_request(struct cluster *c, const struct received *m, struct effects *out)
 {
-	const uint8_t *at = module->payload.at;
-	if (module->module_id != module_id() || module->type != MODULE_ARBITER_REQUEST)
-		return;
-	if (module->payload.len != ARBITER_REQUEST_LEN || at[0] >= ARBITER_VERB_COUNT) {
+	const struct module_arbiter *asked = &m->body.arbiter;
+	uint32_t sender = m->sender;
+	if (asked->verb >= ARBITER_VERB_COUNT) {
 		emit_trace(c, out, TRACE_ARBITER_REFUSED, sender, ARBITER_MALFORMED);
 		return;
 	}
-	struct arbiter_request request = {c->nodes[sender].id, at[0], load_be64(at + 1)};
+	struct arbiter_request request = {c->nodes[sender].id, asked->verb, asked->number};
 	struct arbiter_entry *entry = find(&c->arbiter, request.verb, request.number);
 	if (request.verb == ARBITER_RELEASE) {
 		release(c, entry);

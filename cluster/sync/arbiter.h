@@ -4,9 +4,6 @@
  * An arbiter keeps *tiebreaks* in nodes.conf. Each is a random number, and goes to the first node
  * that claims it, for good. A number is never made twice, so an arbiter may forget a tiebreak at
  * any time: nobody can win it then.
- *
- *     request:  verb (1 byte), number (8)
- *     answer:   the request, state (1), the tiebreak's number (8), zone (8), machine (8)
  */
 #pragma once
 #include <stdbool.h>
@@ -17,12 +14,11 @@
 
 struct cluster;
 struct effects;
+struct received;
 struct text_writer;
 
 #define ARBITER_TIEBREAKS_MAX 64
-#define ARBITER_IDLE_MS       60000 /* one that nobody has named for so long may make room */
-#define ARBITER_REQUEST_LEN   9
-#define ARBITER_ANSWER_LEN    (ARBITER_REQUEST_LEN + 25)
+#define ARBITER_IDLE_MS       60000       /* one that nobody has named for so long may make room */
 #define ARBITER_VAR           "tiebreak:" /* in nodes.conf, before the number */
 
 enum arbiter_verb {
@@ -73,9 +69,7 @@ struct arbiter {
 
 const char *arbiter_refusal_name(enum arbiter_refusal refusal);
 
-/* Handles a MODULE message. Any but ARBITER_REQUEST is ignored. */
-void arbiter_on_message(struct cluster *c, uint32_t sender, const struct bus_module *module,
-			struct effects *out);
+void arbiter_on_request(struct cluster *c, const struct received *m, struct effects *out);
 /* Sends the answers that have waited for a save. */
 void arbiter_run(struct cluster *c, struct effects *out);
 

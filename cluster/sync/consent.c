@@ -8,12 +8,11 @@
  */
 #include "cluster/sync/consent.h"
 
+#include "cluster/core/dispatch.h"
 #include "cluster/core/emit.h"
 #include "cluster/core/epoch.h"
-#include "cluster/core/module.h"
 #include "cluster/core/view.h"
 #include "cluster/sync/witness.h"
-#include "proto/base/bytes.h"
 #include "proto/base/elapsed.h"
 
 #define LEASE_POLL_MS 5
@@ -213,15 +212,11 @@ static void
 ask(struct cluster *c, const struct witness *self, struct effects *out)
 {
 	struct consent *s = &c->consent;
-	uint8_t payload[CONSENT_ASK_LEN];
-	store_be64(payload, s->attempt.epoch);
-	store_be64(payload + 8, self->position.epoch);
-	store_be64(payload + 16, self->position.offset);
-	memcpy(payload + 24, c->data_shard.bytes, NODE_ID_LEN);
+	struct module_msg question = {MODULE_ASK, .ask = {s->attempt.epoch, self->position.epoch,
+							  self->position.offset, c->data_shard}};
 	for (uint32_t i = 1; i < c->high; i++)
 		if (c->nodes[i].in_use && is_asked(c, self, &c->nodes[i].id))
-			emit_may_be_lost(emit_module(c, out, i, MODULE_ASK,
-						     (struct span){payload, CONSENT_ASK_LEN}));
+			emit_may_be_lost(emit_module(c, out, i, &question));
 	s->attempt.ask_at_ms = c->now_ms + CONSENT_AGAIN_MS;
 }
 
@@ -282,17 +277,20 @@ consent_take_over(struct cluster *c, uint64_t epoch, struct effects *out)
 	return true;
 }
 
-static void
-on_consent(struct cluster *c, uint32_t sender, uint64_t epoch, const struct witness *witness,
-	   struct effects *out)
+void
+consent_on_consent(struct cluster *c, const struct received *m, struct effects *out)
 {
 	struct consent_attempt *attempt = &c->consent.attempt;
-	if (epoch == 0 || epoch != attempt->epoch || attempt->consent_count == CONSENTS_MAX ||
-	    has_consented(attempt, &witness->id))
+	uint64_t epoch = m->body.witness.number;
+	struct witness witness;
+	if (!witness_read(c, m, &witness, out))
 		return;
-	attempt->consents[attempt->consent_count++] = *witness;
+	if (epoch == 0 || epoch != attempt->epoch || attempt->consent_count == CONSENTS_MAX ||
+	    has_consented(attempt, &witness.id))
+		return;
+	attempt->consents[attempt->consent_count++] = witness;
 	c->failover_wanted = true;
-	emit_trace(c, out, TRACE_CONSENT_RECEIVED, sender, epoch);
+	emit_trace(c, out, TRACE_CONSENT_RECEIVED, m->sender, epoch);
 }
 
 /* ---- a primary ---- */
@@ -461,11 +459,11 @@ must_end_split(const struct cluster *c, const struct consent_grant *asked)
 }
 
 static enum consent_refusal
-judge(const struct cluster *c, const struct consent_grant *asked, const uint8_t *shard)
+judge(const struct cluster *c, const struct consent_grant *asked, const struct node_id *shard)
 {
 	if (!c->consent.on)
 		return CONSENT_NOT_IN_MODE;
-	if (memcmp(shard, c->data_shard.bytes, NODE_ID_LEN) != 0)
+	if (!node_id_equal(shard, &c->data_shard))
 		return CONSENT_OTHER_SHARD;
 	if (!witness_is_ready(c) || !witness_counts(c))
 		return CONSENT_NOT_WHOLE;
@@ -477,14 +475,15 @@ judge(const struct cluster *c, const struct consent_grant *asked, const uint8_t 
 	return sync_is_ahead(now, asked->position) ? CONSENT_AHEAD : CONSENT_GIVEN;
 }
 
-static void
-on_ask(struct cluster *c, uint32_t sender, const uint8_t *payload, struct effects *out)
+void
+consent_on_ask(struct cluster *c, const struct received *m, struct effects *out)
 {
 	struct consent *s = &c->consent;
+	uint32_t sender = m->sender;
 	struct consent_grant asked = {
-		.epoch = load_be64(payload),
+		.epoch = m->body.ask.epoch,
 		.asker = c->nodes[sender].id,
-		.position = {load_be64(payload + 8), load_be64(payload + 16)},
+		.position = {m->body.ask.position_epoch, m->body.ask.position_offset},
 		.due = true,
 	};
 	if (asked.epoch == 0 || !epoch_is_credible(c, asked.epoch)) {
@@ -495,7 +494,7 @@ on_ask(struct cluster *c, uint32_t sender, const uint8_t *payload, struct effect
 		s->grant.due = true; /* the answer may have been lost */
 		return;
 	}
-	enum consent_refusal refusal = judge(c, &asked, payload + 24);
+	enum consent_refusal refusal = judge(c, &asked, &m->body.ask.shard);
 	if (refusal == CONSENT_AHEAD) {
 		epoch_raise_current(c, asked.epoch);
 		stand_instead(c, sender, asked.epoch, out);
@@ -544,36 +543,6 @@ answer(struct cluster *c, struct effects *out)
 	grant->due = false;
 	if (witness_tell(c, asker, MODULE_CONSENT, grant->epoch, out))
 		emit_trace(c, out, TRACE_CONSENT_GIVEN, asker, grant->epoch);
-}
-
-static bool
-take_message(struct cluster *c, uint32_t sender, const struct bus_module *module,
-	     struct effects *out)
-{
-	struct span payload = module->payload;
-	struct witness witness;
-	uint64_t epoch;
-	if (module->type == MODULE_STATUS)
-		return recovery_on_status(c, sender, payload);
-	if (module->type == MODULE_ASK) {
-		if (payload.len == CONSENT_ASK_LEN)
-			on_ask(c, sender, payload.at, out);
-		return payload.len == CONSENT_ASK_LEN;
-	}
-	if (!witness_read(c, sender, payload, &epoch, &witness))
-		return false;
-	on_consent(c, sender, epoch, &witness, out);
-	return true;
-}
-
-void
-consent_on_message(struct cluster *c, uint32_t sender, const struct bus_module *module,
-		   struct effects *out)
-{
-	bool is_ours = module->type == MODULE_ASK || module->type == MODULE_CONSENT ||
-		       module->type == MODULE_STATUS;
-	if (module->module_id == module_id() && is_ours && !take_message(c, sender, module, out))
-		refuse(c, sender, 0, CONSENT_MALFORMED, out);
 }
 
 /* ---- steps ---- */

@@ -20,12 +20,11 @@
 #include "cluster/election/election.h"
 #include "cluster/sync/sync_facts.h"
 
-struct bus_module;
 struct cluster;
 struct effects;
+struct received;
 
-#define CONSENT_AGAIN_MS 50 /* between two ASKs of one attempt */
-#define CONSENT_ASK_LEN  (3 * 8 + NODE_ID_LEN)
+#define CONSENT_AGAIN_MS 50   /* between two ASKs of one attempt */
 #define CONSENT_RETRY_MS 1000 /* with a lease: the first attempt of a primary that does not lead */
 #define CONSENTS_MAX     4    /* the members of two rosters, but for the asker */
 
@@ -100,9 +99,9 @@ void consent_on_forget(struct cluster *c, const struct node_id *id);
 /* Returns whether a forgotten member may still be replaced soon, so that a reply should wait. */
 bool consent_awaits_member(const struct cluster *c);
 
-/* Handles a MODULE message. One that is not ASK, CONSENT or STATUS is ignored. */
-void consent_on_message(struct cluster *c, uint32_t sender, const struct bus_module *module,
-			struct effects *out);
+/* These handle ASK and CONSENT. */
+void consent_on_ask(struct cluster *c, const struct received *m, struct effects *out);
+void consent_on_consent(struct cluster *c, const struct received *m, struct effects *out);
 /* Does what is due, before the election of this step. */
 void consent_run(struct cluster *c, struct effects *out);
 /* Updates the orders, after all decisions of this step. */

@@ -1,6 +1,7 @@
 /* cluster/sync/recovery.c - statuses, and the choice of the member that asks. */
 #include "cluster/sync/recovery.h"
 
+#include "cluster/core/dispatch.h"
 #include "cluster/core/emit.h"
 #include "cluster/core/view.h"
 #include "cluster/membership/role.h"
@@ -71,16 +72,15 @@ place_for(struct cluster *c, const struct node_id *id)
 	return place;
 }
 
-bool
-recovery_on_status(struct cluster *c, uint32_t sender, struct span payload)
+void
+recovery_on_status(struct cluster *c, const struct received *m, struct effects *out)
 {
-	struct status status = {.heard_ms = c->now_ms};
-	if (!witness_read(c, sender, payload, &status.flags, &status.witness))
-		return false;
+	struct status status = {.heard_ms = c->now_ms, .flags = m->body.witness.number};
+	if (!witness_read(c, m, &status.witness, out))
+		return;
 	struct status *place = place_for(c, &status.witness.id);
-	if (place != NULL && is_of_our_shard(c, sender))
+	if (place != NULL && is_of_our_shard(c, m->sender))
 		*place = status;
-	return true;
 }
 
 /* ---- our own status ---- */

@@ -15,6 +15,7 @@
 
 struct cluster;
 struct effects;
+struct received;
 
 #define RECOVERY_STATUS_MS 100  /* between two statuses */
 #define RECOVERY_FRESH_MS  1000 /* an older status is ignored */
@@ -54,8 +55,7 @@ struct recovery {
 };
 
 void recovery_on_role(struct cluster *c);
-/* Returns false if the payload of this STATUS is malformed. */
-bool recovery_on_status(struct cluster *c, uint32_t sender, struct span payload);
+void recovery_on_status(struct cluster *c, const struct received *m, struct effects *out);
 /* Returns the fresh status of a node, or NULL. */
 const struct status *recovery_status_of(const struct cluster *c, const struct node_id *id);
 /* Returns whether CLUSTER INFO says fail for the shard's sake. That spares a primary that is the

@@ -2,10 +2,10 @@
  * arbiter. Neither decision can lose a write: roster.c has the rules that safety depends on. */
 #include "cluster/sync/tiebreak.h"
 
+#include "cluster/core/dispatch.h"
 #include "cluster/core/emit.h"
 #include "cluster/core/view.h"
 #include "cluster/sync/witness.h"
-#include "proto/base/bytes.h"
 #include "proto/base/elapsed.h"
 
 EMIT_MUST_USE static bool
@@ -13,10 +13,9 @@ request(struct cluster *c, const struct node_id *to, enum arbiter_verb verb, uin
 	struct effects *out)
 {
 	uint32_t node = view_find(c, to);
-	uint8_t payload[ARBITER_REQUEST_LEN] = {(uint8_t)verb};
-	store_be64(payload + 1, number);
-	return node != NODE_NONE && emit_module(c, out, node, MODULE_ARBITER_REQUEST,
-						(struct span){payload, sizeof(payload)});
+	struct module_msg asked = {MODULE_ARBITER_REQUEST,
+				   .arbiter = {.verb = (uint8_t)verb, .number = number}};
+	return node != NODE_NONE && emit_module(c, out, node, &asked);
 }
 
 static void
@@ -379,33 +378,27 @@ take_state(struct cluster *c, uint32_t sender, struct tiebreak_watch *w, enum ti
 }
 
 void
-tiebreak_on_message(struct cluster *c, uint32_t sender, const struct bus_module *module,
-		    struct effects *out)
+tiebreak_on_answer(struct cluster *c, const struct received *m, struct effects *out)
 {
 	struct tiebreaks *t = &c->tiebreaks;
-	struct node *n = &c->nodes[sender];
-	const uint8_t *at = module->payload.at;
-	if (module->module_id != module_id() || module->type != MODULE_ARBITER_ANSWER)
-		return;
-	if (module->payload.len != ARBITER_ANSWER_LEN ||
-	    at[ARBITER_REQUEST_LEN] >= TIEBREAK_STATE_COUNT ||
-	    load_be64(at + ARBITER_REQUEST_LEN + 1) > INT64_MAX) {
-		emit_trace(c, out, TRACE_ARBITER_REFUSED, sender, ARBITER_MALFORMED);
+	struct node *n = &c->nodes[m->sender];
+	const struct module_arbiter *answer = &m->body.arbiter;
+	if (answer->state >= TIEBREAK_STATE_COUNT || answer->tiebreak > INT64_MAX) {
+		emit_trace(c, out, TRACE_ARBITER_REFUSED, m->sender, ARBITER_MALFORMED);
 		return;
 	}
-	const uint8_t *rest = at + ARBITER_REQUEST_LEN;
-	uint64_t number = load_be64(at + 1);
-	n->candidate.location = (struct location){load_be64(rest + 9), load_be64(rest + 17)};
+	uint64_t number = answer->number;
+	n->candidate.location = (struct location){answer->zone, answer->machine};
 	n->candidate.heard_ms = c->now_ms;
 	struct tiebreak_watch *w = number == t->current.tiebreak.number ? &t->current : &t->next;
 	if (number == 0 || !node_id_equal(&w->tiebreak.arbiter, &n->id))
 		return;
-	if (at[0] == ARBITER_CREATE && number == t->request && w->tiebreak.number == 0) {
-		number = w->tiebreak.number = load_be64(rest + 1);
+	if (answer->verb == ARBITER_CREATE && number == t->request && w->tiebreak.number == 0) {
+		number = w->tiebreak.number = answer->tiebreak;
 		t->survey_at_ms = 0;
 	}
 	if (number == w->tiebreak.number)
-		take_state(c, sender, w, rest[0], out);
+		take_state(c, m->sender, w, answer->state, out);
 }
 
 void

@@ -18,6 +18,8 @@
 #include "cluster/sync/arbiter.h"
 #include "cluster/sync/sync_facts.h"
 
+struct received;
+
 #define TIEBREAK_AGAIN_MS   50    /* between two requests for which the shard waits */
 #define TIEBREAK_CHECK_MS   500   /* between other requests to one node */
 #define TIEBREAK_LOCATE_MS  10000 /* a known location is asked for again after this time */
@@ -56,8 +58,6 @@ uint64_t tiebreak_won(const struct cluster *c);
 /* The same if an attempt of ours would claim it at once, and probably win it. */
 uint64_t tiebreak_in_reach(const struct cluster *c);
 
-/* Handles a MODULE message. Any but ARBITER_ANSWER is ignored. */
-void tiebreak_on_message(struct cluster *c, uint32_t sender, const struct bus_module *module,
-			 struct effects *out);
+void tiebreak_on_answer(struct cluster *c, const struct received *m, struct effects *out);
 /* Does what is due, after the election of this step, and updates the orders. */
 void tiebreak_run(struct cluster *c, struct effects *out);

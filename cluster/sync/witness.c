@@ -1,13 +1,12 @@
 /* cluster/sync/witness.c - this node as a witness, and witnesses on the bus. */
 #include "cluster/sync/witness.h"
 
+#include "cluster/core/dispatch.h"
 #include "cluster/core/emit.h"
 #include "cluster/core/view.h"
-#include "proto/base/bytes.h"
 
-#define FIXED_LEN (3 * 8 + 1)
-
-_Static_assert(FIXED_LEN + ROSTER_TEXT_MAX <= MODULE_PAYLOAD_MAX, "a witness fits into a message");
+_Static_assert(offsetof(struct module_witness, roster) + ROSTER_TEXT_MAX <= MODULE_PAYLOAD_MAX,
+	       "a witness fits into a message");
 
 bool
 witness_is_ready(const struct cluster *c)
@@ -57,29 +56,25 @@ witness_tell(struct cluster *c, uint32_t node, enum module_type type, uint64_t n
 	     struct effects *out)
 {
 	struct witness self = witness_of_self(c);
-	uint8_t payload[FIXED_LEN + ROSTER_TEXT_MAX];
-	store_be64(payload, number);
-	store_be64(payload + 8, self.position.epoch);
-	store_be64(payload + 16, self.position.offset);
-	payload[24] = self.whole;
-	size_t len =
-		FIXED_LEN +
-		(self.saved_roster.exists ? roster_format(&self.saved_roster, payload + 25) : 0);
-	return emit_module(c, out, node, type, (struct span){payload, len});
+	uint8_t roster[ROSTER_TEXT_MAX];
+	size_t len = self.saved_roster.exists ? roster_format(&self.saved_roster, roster) : 0;
+	struct module_witness said = {
+		number, self.position.epoch, self.position.offset, self.whole, {roster, len}};
+	return emit_module(c, out, node, &(struct module_msg){type, .witness = said});
 }
 
 bool
-witness_read(const struct cluster *c, uint32_t sender, struct span payload, uint64_t *number,
-	     struct witness *witness)
+witness_read(struct cluster *c, const struct received *m, struct witness *witness,
+	     struct effects *out)
 {
-	if (payload.len < FIXED_LEN)
-		return false;
-	*number = load_be64(payload.at);
+	const struct module_witness *said = &m->body.witness;
 	*witness = (struct witness){
-		.id = c->nodes[sender].id,
-		.position = {load_be64(payload.at + 8), load_be64(payload.at + 16)},
-		.whole = payload.at[24] != 0,
+		.id = c->nodes[m->sender].id,
+		.position = {said->position_epoch, said->position_offset},
+		.whole = said->whole != 0,
 	};
-	struct span saved = {payload.at + FIXED_LEN, payload.len - FIXED_LEN};
-	return saved.len == 0 || roster_parse(saved, &witness->saved_roster);
+	if (said->roster.len == 0 || roster_parse(said->roster, &witness->saved_roster))
+		return true;
+	emit_trace(c, out, TRACE_CONSENT_REFUSED, m->sender, CONSENT_MALFORMED);
+	return false;
 }

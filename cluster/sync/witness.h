@@ -1,17 +1,16 @@
 /* cluster/sync/witness.h - what this node says of its data to the other members of its shard, and
- * what it has heard from them. CONSENT (consent.h) and STATUS (recovery.h) have the same payload:
- *
- *     a number (8 bytes), epoch and offset of the position (8 each), whole (1), the roster as text
+ * what it has heard from them. CONSENT (consent.h) and STATUS (recovery.h) carry the same fields.
  */
 #pragma once
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "cluster/core/module.h"
 #include "cluster/sync/roster.h"
+#include "proto/bus/module.h"
 
 struct cluster;
 struct effects;
+struct received;
 
 /* Returns whether our report describes our data, in our current role. */
 bool witness_is_ready(const struct cluster *c);
@@ -26,6 +25,6 @@ struct witness witness_of_self(const struct cluster *c);
 /* Returns false if the message could not be sent. */
 bool witness_tell(struct cluster *c, uint32_t node, enum module_type type, uint64_t number,
 		  struct effects *out);
-/* Returns false if the payload is malformed. */
-bool witness_read(const struct cluster *c, uint32_t sender, struct span payload, uint64_t *number,
-		  struct witness *witness);
+/* Reads a CONSENT or STATUS. If its roster is malformed, counts a refusal and returns false. */
+bool witness_read(struct cluster *c, const struct received *m, struct witness *witness,
+		  struct effects *out);

@@ -1,4 +1,5 @@
 proto_bus_sources = files(
   'admission.c',
   'codec.c',
+  'module.c',
 )

@@ -8,7 +8,7 @@
  *
  * and sends the last frame of the start to one end, with those bytes in it or in its place.
  */
-#include "cluster/core/module.h"
+#include "proto/bus/module.h"
 #include "tests/fuzz/target.h"
 #include "tests/unit/app/node/cluster/gate_pair.h"
 

@@ -11,8 +11,8 @@
 #include "app/sys/threads/clock.h"
 #include "app/sys/threads/idle.h"
 #include "app/sys/threads/log.h"
-#include "cluster/core/module.h"
 #include "cluster/formats/node_line.h"
+#include "proto/bus/module.h"
 
 #define DROPPED_LOG_MS 1000
 

@@ -14,11 +14,11 @@
 #include "app/net/tcp/conn_layer.h"
 #include "app/node/cluster/refusals.h"
 #include "app/sys/threads/log.h"
-#include "cluster/core/module.h"
 #include "cluster/core/view.h"
 #include "proto/base/assert.h"
 #include "proto/base/counter.h"
 #include "proto/bus/codec.h"
+#include "proto/bus/module.h"
 
 #define MODULE_HEAD_SIZE 13u
 #define DEFAULT_USER     SPAN("default")

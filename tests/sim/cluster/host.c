@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/core/dispatch.h"
 #include "cluster/formats/nodes_file.h"
 #include "proto/base/assert.h"
 #include "proto/resp/writer.h"
@@ -232,7 +233,7 @@ host_do(struct world *w, struct host *h, const struct effect *effect)
 		net_close(w, h, effect->link);
 		break;
 	case EFFECT_SEND:
-		h->sends_for_detector = detector_takes(effect->msg);
+		h->sends_for_detector = dispatch_is_detector_frame(effect->msg);
 		host_release(w, h, &effect->msg->head, effect, host_frame(w, effect->msg));
 		h->sends_for_detector = false;
 		break;

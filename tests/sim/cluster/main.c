@@ -342,6 +342,7 @@ unit_test_of(enum cluster_trace trace, unsigned number)
 		[MESSAGE_FAIL_UNKNOWN_NODE] = "test_failure.c",
 		[MESSAGE_UPDATE_MYSELF] = "test_slots.c",
 		[MESSAGE_UPDATE_SHARD_UNKNOWN] = "test_shard.c",
+		[MESSAGE_BAD_PAYLOAD] = "test_dispatch.c",
 		[MESSAGE_FAILBACK_BUSY] = "test_zones.c",
 		[MESSAGE_MFSTART_NOT_A_PRIMARY] = "test_manual.c",
 	};

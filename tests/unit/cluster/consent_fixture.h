@@ -1,9 +1,9 @@
 /* tests/unit/cluster/consent_fixture.h - a node with sync-replication, in a cluster of three
  * shards. The test plays the node's replication: it writes the report and reads the orders. */
 #pragma once
-#include "cluster/core/module.h"
 #include "cluster/sync/consent.h"
 #include "proto/base/bytes.h"
+#include "proto/bus/module.h"
 #include "tests/unit/cluster/node_fixture_command.h"
 #include "tests/unit/cluster/node_fixture_quick.h"
 

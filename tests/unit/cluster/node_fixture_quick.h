@@ -4,6 +4,12 @@
 #include "proto/base/bytes.h"
 #include "tests/unit/cluster/node_fixture_ask.h"
 
+/* The tests write payloads without the codec, so they have their own lengths. */
+#define DETECTOR_BEAT_LEN   (3 * sizeof(uint64_t))
+#define CONSENT_ASK_LEN     (3 * 8 + NODE_ID_LEN)
+#define ARBITER_REQUEST_LEN 9
+#define ARBITER_ANSWER_LEN  (ARBITER_REQUEST_LEN + 25)
+
 /* Switches the directive on here and at all peers, whose links have carried a PONG. The node
  * timeout becomes so long that it plays no part. */
 static inline void

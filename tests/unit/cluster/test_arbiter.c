@@ -97,9 +97,12 @@ START_TEST(malformed_messages_are_refused)
 	ck_assert_int_eq(requests(voters[0], ARBITER_VERB_COUNT, 1), NO_ANSWER);
 	ck_assert(has_refused(ARBITER_MALFORMED));
 	deliver(voters[0], MODULE_ARBITER_REQUEST, zeros, ARBITER_REQUEST_LEN - 1);
+	ck_assert_int_eq(node_fixture_refused(h), MESSAGE_BAD_PAYLOAD);
+	zeros[ARBITER_REQUEST_LEN] = TIEBREAK_STATE_COUNT;
+	deliver(voters[0], MODULE_ARBITER_ANSWER, zeros, ARBITER_ANSWER_LEN);
 	ck_assert(has_refused(ARBITER_MALFORMED));
 	deliver(voters[0], MODULE_ARBITER_ANSWER, zeros, ARBITER_ANSWER_LEN - 1);
-	ck_assert(has_refused(ARBITER_MALFORMED));
+	ck_assert_int_eq(node_fixture_refused(h), MESSAGE_BAD_PAYLOAD);
 }
 END_TEST
 

@@ -96,7 +96,7 @@ END_TEST
 START_TEST(every_reason_not_to_consent)
 {
 	be_replica();
-	deliver(sibling, MODULE_ASK, (const uint8_t *)"short", 5);
+	deliver(sibling, MODULE_CONSENT, (const uint8_t[26]){[25] = '?'}, 26); /* no roster */
 	ck_assert_int_eq(refusal(), CONSENT_MALFORMED);
 	ck_assert_int_eq(asks(sibling, UINT64_MAX, EPOCH, OFFSET), CONSENT_MALFORMED);
 	ck_assert_int_eq(asks(voters[0], NEXT, EPOCH, OFFSET), CONSENT_OTHER_SHARD);

@@ -374,9 +374,8 @@ START_TEST(malformed_messages_and_those_of_other_shards_are_refused)
 	ck_assert_int_eq(say(&s, s.d, MODULE_DISREGARD, of_term(TERM)), DETECTOR_OTHER_SHARD);
 	ck_assert_int_eq(node_fixture_detector(s.h, s.p, MODULE_DISREGARD, of_term(TERM), 0),
 			 DETECTOR_OTHER_SHARD);
-	ck_assert_int_eq(
-		node_fixture_detector(s.h, s.p, MODULE_DISREGARD, of_term(TERM), NODE_NONE),
-		DETECTOR_MALFORMED);
+	node_fixture_detector(s.h, s.p, MODULE_DISREGARD, of_term(TERM), NODE_NONE);
+	ck_assert_int_eq(node_fixture_refused(s.h), MESSAGE_BAD_PAYLOAD);
 	ck_assert_int_eq(
 		say(&s, s.r, MODULE_SUSPECT, (struct beat){TERM, 1, DETECTOR_TIMEOUT_MS_MIN - 1}),
 		DETECTOR_MALFORMED);

@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#include "cluster/sync/witness.h"
+#include "cluster/sync/roster.h"
 #include "proto/bus/codec.h"
 #include "tests/unit/cluster/node_fixture_quick.h"
 
@@ -54,6 +54,14 @@ recorded(enum module_type type)
 	return NULL;
 }
 
+static struct module_msg
+decoded(enum module_type type)
+{
+	struct module_msg body;
+	ck_assert_int_eq(module_decode(&recorded(type)->module, &body), MODULE_OK);
+	return body;
+}
+
 START_TEST(every_frame_is_written_again_byte_by_byte)
 {
 	struct recording *r = recording();
@@ -61,6 +69,12 @@ START_TEST(every_frame_is_written_again_byte_by_byte)
 		struct bus_msg msg;
 		uint8_t again[2 * BUS_HEAD_SIZE];
 		ck_assert_int_eq(bus_decode(r->frames[i], r->gossip, &msg), BUS_OK);
+		struct module_msg body;
+		uint8_t payload[MODULE_PAYLOAD_MAX];
+		if (msg.head.type == BUS_MODULE) {
+			ck_assert_int_eq(module_decode(&msg.module, &body), MODULE_OK);
+			msg.module = module_encode(&body, payload);
+		}
 		ck_assert_uint_eq(bus_encoded_len(&msg), r->frames[i].len);
 		ck_assert_uint_le(r->frames[i].len, sizeof(again));
 		bus_encode(&msg, again);
@@ -241,17 +255,13 @@ END_TEST
 
 START_TEST(a_consent_has_the_epoch_of_its_request_and_the_roster)
 {
-	struct scene s = scene_new();
-	struct witness witness;
-	uint64_t number;
-	ck_assert(witness_read(s.h->c, s.r, recorded(MODULE_CONSENT)->module.payload, &number,
-			       &witness));
-	ck_assert_uint_eq(number, load_be64(recorded(MODULE_ASK)->module.payload.at));
-	ck_assert(witness.whole);
-	ck_assert_uint_eq(witness.saved_roster.members.count, 2);
-	ck_assert(witness_read(s.h->c, s.r, recorded(MODULE_STATUS)->module.payload, &number,
-			       &witness));
-	node_fixture_free(s.h);
+	struct module_witness consent = decoded(MODULE_CONSENT).witness;
+	struct roster roster;
+	ck_assert_uint_eq(consent.number, decoded(MODULE_ASK).ask.epoch);
+	ck_assert(consent.whole && roster_parse(consent.roster, &roster));
+	ck_assert_uint_eq(roster.members.count, 2);
+	struct span text = decoded(MODULE_STATUS).witness.roster;
+	ck_assert(text.len == 0 || roster_parse(text, &roster));
 }
 END_TEST
 

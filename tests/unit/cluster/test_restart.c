@@ -2,8 +2,8 @@
  * silence of a node that cannot serve (emit.h "No false sign of life"). */
 #include "tests/unit/runner.h"
 
-#include "cluster/core/module.h"
 #include "cluster/detection/failure.h"
+#include "proto/bus/module.h"
 #include "tests/unit/cluster/restart_fixture.h"
 
 START_TEST(a_primary_with_all_writes_decides_at_the_first_header)

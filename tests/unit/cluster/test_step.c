@@ -2,6 +2,7 @@
  * replaced (RULES.md "Sequences"). */
 #include "tests/unit/runner.h"
 
+#include "cluster/core/dispatch.h"
 #include "cluster/core/emit.h"
 #include "cluster/core/step.h"
 #include "cluster/election/manual.h"
@@ -145,7 +146,8 @@ START_TEST(other_modules_messages_say_nothing_of_ports)
 					    .type = rows[i].type,
 					    .payload = {bytes + rows[i].at, rows[i].len}};
 		uint32_t sender = cluster_fixture_index(t, 0, 1);
-		lcore_ports_on_message(t->nodes[0].c, sender, &module);
+		static struct effects out;
+		dispatch_module(t->nodes[0].c, sender, &(struct bus_msg){.module = module}, &out);
 		ck_assert_uint_eq(ports_seen(t, 0, 1).first, rows[i].taken ? 7001 : 0);
 	}
 	cluster_fixture_free(t);
