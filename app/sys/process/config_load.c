@@ -251,7 +251,7 @@ set_folder(struct config *config, const char *path, char *error)
 /* Opens dir, and makes its name absolute. An error also ends --check, because all later checks
  * depend on dir. */
 static bool
-take_folder(struct config *config, struct config_files *files, char *error)
+take_folder(struct config *config, char *error)
 {
 	const struct config_name name = {"dir", config->dir, config->dir_before, false};
 	char text[CONFIG_WARNING_MAX];
@@ -261,8 +261,7 @@ take_folder(struct config *config, struct config_files *files, char *error)
 		snprintf(error, CONFIG_LOAD_ERROR_MAX, "%s", text);
 	bool done = result != CONFIG_PATH_ERROR && set_folder(config, found.gl_pathv[0], error);
 	globfree(&found);
-	return done && (result == CONFIG_PATH_CLEAR ||
-			keep_warning(files, &(struct config_place){0, 0}, text, error));
+	return done;
 }
 
 /* On a shared interface, ip keeps the machine's other addresses closed unless bind opens them. */
@@ -336,7 +335,7 @@ config_load(struct config *config, struct config_files *files, int argc, char **
 		if (!report(files, &problem.place, problem.directive, problem.reason, error))
 			return false;
 	if (!take_bind(config, files, error) || !take_interface(config, files, error) ||
-	    !take_folder(config, files, error))
+	    !take_folder(config, error))
 		return false;
 	struct load load = {files, config->aclfile, error, false};
 	files->requirepass_is_unused = !config_check_users(

@@ -1,15 +1,8 @@
 /* app/sys/process/config_path.h - finds the files that include and dir name, at start.
  *
  * Redis changes its working folder at each dir line, so a relative name is in the dir that has been
- * read so far. Earlier releases of Pollis looked in the folder in which the node was started. An
- * included file may hold the password, and dir holds the data, so neither meaning is dropped
- * silently:
- *
- *     in dir   in the start folder
- *     found    nothing, or the same   dir
- *     nothing  found                  the start folder, with a warning
- *     found    something else         an error
- *     nothing  nothing                an error; for a pattern, a warning
+ * read so far. A name that is not there is an error, and a pattern that matches nothing gets a
+ * warning.
  */
 #pragma once
 #include <glob.h>

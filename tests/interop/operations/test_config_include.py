@@ -25,29 +25,16 @@ def test_a_relative_include_is_in_the_dir_read_so_far(name, tmp_path):
         assert status == 1 and "e[t]c/sub/conf.d/a.conf:1: hz" in out, out
 
 
-@pytest.mark.parametrize("name", ["conf.d/*.conf", "conf.d/a.conf"])
-def test_an_include_in_the_start_folder_is_never_dropped_silently(name, tmp_path):
-    write_files(tmp_path, {"conf.d/a.conf": "requirepass x\n", "data/other": ""})
-    text = f"dir data\ninclude {name}\n"
-    status, out = check(tmp_path, text)
-    assert status == 0 and "no password" not in out, out
-    assert f"main.conf:2: warning: include {name} is not in dir data" in out
-
-    write_files(tmp_path, {"data/conf.d/a.conf": ""})
-    status, out = check(tmp_path, text)
-    assert status == 1 and f"main.conf:2: include {name} is ambiguous" in out, out
-
-    status, out = check(tmp_path, f"dir {tmp_path}\ninclude {name}\n")
-    assert status == 0 and "include" not in out and "no password" not in out, out
-
-
-def test_a_second_relative_dir_never_changes_the_data_folder_silently(tmp_path):
-    write_files(tmp_path, {"first/file": "", "second/file": ""})
+def test_a_name_in_the_start_folder_is_reported_as_absent_from_dir(tmp_path):
+    write_files(tmp_path, {"a.conf": "hz x\n", "first/file": "", "second/file": ""})
+    status, out = check(tmp_path, "dir first\ninclude a.conf\n")
+    assert status == 1 and "main.conf:2: include first/a.conf: No such file" in out, out
+    status, out = check(tmp_path, "dir first\ninclude a*.conf\n")
+    assert status == 0 and "warning: include first/a*.conf matches no file" in out, out
     status, out = check(tmp_path, "dir first\n", "--dir", "second")
-    assert status == 0 and "dir second is not in dir first" in out, out
+    assert status == 1 and "dir first/second: No such file" in out, out
     write_files(tmp_path, {"first/second/file": ""})
-    status, out = check(tmp_path, "dir first\n", "--dir", "second")
-    assert status == 1 and "dir second is ambiguous" in out, out
+    assert check(tmp_path, "dir first\n", "--dir", "second")[0] == 0
     assert check(tmp_path, "dir absent\n", "--dir", str(tmp_path))[0] == 0
 
 
