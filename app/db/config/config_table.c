@@ -100,8 +100,6 @@ const struct directive config_table[] = {
 	DIRECTIVE("rx-mbufs", FLAGS(FIXED), NUMBER(0, 1 << 24, "0"), READ(rx_mbufs)),
 	DIRECTIVE("queues", FLAGS(FIXED), NUMBER(0, 16, "0"), READ(queues)),
 	/* protocol */
-	DIRECTIVE("pipeline-order", WORD("auto, strict, slot", "auto"),
-		  ANY("a pipeline always runs in order")),
 	DIRECTIVE("proto-max-bulk-len", MEMORY(1 << 20, "536870912"), READ(proto_max_bulk_len)),
 	DIRECTIVE("client-query-buffer-limit", MEMORY(1 << 20, "1073741824"),
 		  READ(client_query_buffer_limit)),
@@ -547,6 +545,7 @@ const struct config_absent config_absent[] = {
 	{"events-per-io-thread", NULL},
 	{"include", "include takes one file name, or one pattern"},
 	{"loadmodule", "modules are not supported: remove loadmodule"},
+	{"pipeline-order", "a pipeline always runs in order: remove pipeline-order"},
 	{"sentinel", "Sentinel mode is not supported: remove the sentinel line"},
 };
 

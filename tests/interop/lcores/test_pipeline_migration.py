@@ -5,7 +5,6 @@ import re
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
-import pytest
 import redis
 from redis.crc import key_slot
 
@@ -64,7 +63,6 @@ def test_counts_stay_in_order_while_slots_move(monkeypatch):
     monkeypatch.setenv("POLLIS_SHAPE", "two")
     counts = [{b"{%d}%d:%d" % (tag, client, n): 1 for tag in range(TAGS) for n in range(KEYS)} for client in range(CLIENTS)]
     with Cluster(1, stock=1, options=("--cluster-node-timeout", "30000")) as lab:
-        check(lab.cli(1, "CONFIG", "SET", "pipeline-order", "slot") == "OK", "pipeline-order")
         lab.form({1: (0, 16383)})
         node, stop = connect(lab, 1), threading.Event()
         for own in counts:
@@ -82,14 +80,11 @@ def test_counts_stay_in_order_while_slots_move(monkeypatch):
     print(f"{sum(sum(own.values()) for own in counts)} counts, {redirected} of them redirected")
 
 
-@pytest.mark.parametrize("order", ["auto", "slot"])
-def test_every_pipeline_order_keeps_the_order_of_a_pipeline(monkeypatch, order):
+def test_a_pipeline_keeps_its_order_across_lcores(monkeypatch):
     """As with redis-server, a replica gets the writes of a pipeline in the client's order."""
     monkeypatch.setenv("POLLIS_SHAPE", "two")
     keys = [f"key:{n}" for n in range(2000)]
     with Cluster(1, stock=1) as lab:
-        check(lab.cli(1, "CONFIG", "SET", "pipeline-order", order) == "OK", "CONFIG SET")
-        check(lab.cli(1, "CONFIG", "GET", "pipeline-order").split()[-1] == order, "CONFIG GET")
         lab.form({1: (0, 16383)}, {"r1": 1})
         wait_until(lambda: "state=online" in lab.cli(1, "INFO") and lab.info(1)["cluster_state"] == "ok", "the shard is up")
         with Connection(lab.address("r1"), 20) as monitor, Connection(lab.address(1), 20) as client:

@@ -33,7 +33,7 @@ def pause_often(client, stop):
 def test_pipelines_are_answered_and_replicated_as_by_redis_server(tmp_path, monkeypatch):
     monkeypatch.setenv("POLLIS_SHAPE", "two")
     pipelines = [pipeline(client) for client in range(CLIENTS)]
-    options = ("--pipeline-order", "slot", "--enable-debug-command", "yes", "--repl-diskless-sync-delay", "0")
+    options = ("--enable-debug-command", "yes", "--repl-diskless-sync-delay", "0")
     with Node(*options) as lab, RedisServer(str(tmp_path)) as stock:
         wanted = [answers(("127.0.0.1", stock.connection_pool.connection_kwargs["port"]), data) for data in pipelines]
         stock.replicaof(NODE_IP, PORT)

@@ -62,27 +62,23 @@ park(struct caller *c, struct host *host, enum form form, const char *command)
 
 /* ---- order ---- */
 
-/* The pipeline's second command is parked. Every value of pipeline-order gives Redis's order. */
+/* The pipeline's second command is parked, so those after it wait, as in Redis. */
 void
 pipeline_stops_at_a_busy_slot(struct host *host)
 {
-	static const char *const orders[] = {"strict", "slot", "auto"};
 	const unsigned rounds = 4 * CALL_GROUP_MAX;
 	struct caller c, looks, holder;
 	struct answer answer;
 	dial(&c, host, HOME);
 	dial(&looks, host, HOME);
-	for (unsigned i = 0; i < 3; i++) {
-		caller_ask(&c, &answer, "FLUSHALL");
-		caller_ask(&c, &answer, "CONFIG SET pipeline-order %s", orders[i]);
-		hold_key(&holder, host, BUSY);
-		send_increments(&c, rounds);
-		expect_parked(host, 1);
-		expect_value(&looks, key_name(1), "1");
-		expect_value(&looks, key_name(3), NULL);
-		release_key(&holder, host);
-		hear_increments(&c, 0, rounds);
-	}
+	caller_ask(&c, &answer, "FLUSHALL");
+	hold_key(&holder, host, BUSY);
+	send_increments(&c, rounds);
+	expect_parked(host, 1);
+	expect_value(&looks, key_name(1), "1");
+	expect_value(&looks, key_name(3), NULL);
+	release_key(&holder, host);
+	hear_increments(&c, 0, rounds);
 }
 
 void
