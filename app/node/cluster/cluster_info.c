@@ -77,8 +77,6 @@ cluster_node_info(const struct cluster_node *node, struct text *t)
 		INFO_NUMBER("control_stalls", counter_read(&c->stalls)),
 		INFO_NUMBER("control_longest_stall_us", counter_read(&c->longest_stall_us)),
 		/* Earlier names of the two fields above. */
-		INFO_NUMBER("control_naps", counter_read(&c->stalls)),
-		INFO_NUMBER("control_longest_nap_us", counter_read(&c->longest_stall_us)),
 		INFO_NUMBER("cluster_trend_control_stalls", counter_read(&c->stalls)),
 		INFO_NUMBER("cluster_saves", counter_read(&c->saves)),
 		INFO_NUMBER("cluster_saves_failed", counter_read(&c->saves_failed)),

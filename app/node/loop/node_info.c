@@ -84,7 +84,6 @@ lcore_lines(struct text *l, const struct data_lcore *asked, const struct node_fi
 		INFO_NUMBER("interrupted_cycles", s.interrupted_cycles),
 		INFO_NUMBER("replica_batched_commands", sync_batched_commands(repl->link)),
 		INFO_NUMBER("calls", s.calls),
-		INFO_NUMBER("calls_away", 0),
 		INFO_NUMBER("calls_parked", s.parked),
 		INFO_NUMBER("batches", s.batches),
 	};
@@ -122,7 +121,6 @@ stack_drops_each(const struct stack_counters *s, stack_drop_visitor *visit, void
 		snprintf(name, sizeof(name), "tcp_%s", tcp_drop_name((enum tcp_drop)k));
 		visit(to, name, s->tcp[k]);
 	}
-	visit(to, "tcp_no_timestamp", 0); /* an older release had this field */
 }
 
 static void
@@ -188,7 +186,6 @@ stack_lines(struct text *l, const struct data_lcore *asked, const struct node_fi
 		INFO_NUMBER("cookies_bad", sum.cookies_bad),
 		INFO_NUMBER("syns_shed", sum.syns_shed),
 		INFO_NUMBER("evicted_half_open", sum.evicted_strangers),
-		INFO_NUMBER("evicted_strangers", sum.evicted_strangers),
 		INFO_NUMBER("evicted_orphans", sum.evicted_orphans),
 		INFO_NUMBER("evicted_stalled", sum.evicted_stalled),
 		INFO_NUMBER("dropped_ahead", sum.dropped_ahead),
@@ -250,12 +247,9 @@ ring_lines(struct text *l, const struct data_lcore *asked)
 		INFO_NUMBER("tx_held_turns", v.congested_turns),
 		INFO_NUMBER("drop_vlan", atomic_load_explicit(&port->alien, memory_order_relaxed)),
 		INFO_NUMBER("remote_calls_sent", v.remote_calls),
-		INFO_NUMBER("parcels_sent", v.remote_calls),
 		INFO_NUMBER("mail_full", v.mail_full),
 		INFO_NUMBER("barriers", v.barriers),
 		/* These are kept for programs that read them. */
-		INFO_NUMBER("scatters", 0),
-		INFO_NUMBER("remote_batches", 0),
 	};
 	INFO_ADD(l, fields);
 }

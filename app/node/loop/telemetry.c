@@ -122,7 +122,6 @@ lcore_dict(const struct local_node *node, unsigned i, struct rte_tel_data *out)
 	rte_tel_data_add_dict_uint(out, "calls", d->serve.counters.calls);
 	rte_tel_data_add_dict_uint(out, "batches", d->serve.counters.batches);
 	rte_tel_data_add_dict_uint(out, "remote_calls_sent", d->serve.counters.remote_calls_sent);
-	rte_tel_data_add_dict_uint(out, "parcels_sent", d->serve.counters.remote_calls_sent);
 	rte_tel_data_add_dict_uint(out, "barriers", d->serve.counters.barriers);
 	rte_tel_data_add_dict_uint(out, "mail_full", d->serve.counters.mail_full);
 }

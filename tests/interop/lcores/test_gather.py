@@ -18,7 +18,7 @@ NEWCOMERS = 48
 ASKED = ["INFO", "KEYS *", "CLIENT LIST", "RANDOMKEY", "KEYS key:1*", "INFO everything"]
 GATHERED = ["INFO", "CLIENT LIST", "INFO everything"]
 GROWS = ["total_commands_processed", "total_connections_received", "total_net_input_bytes", "total_net_output_bytes", "total_reads_processed",
-         "total_writes_processed", "keyspace_hits", "keyspace_misses", "used_memory_peak", "calls", "busy_cycles", "rx_packets", "parcels_sent"]
+         "total_writes_processed", "keyspace_hits", "keyspace_misses", "used_memory_peak", "calls", "busy_cycles", "rx_packets", "remote_calls_sent"]
 TALK = [  # replies that have one order, whatever a server's tables look like
     "KEYS none*", "KEYS key:7", "KEYS", "KEYS a b", "RANDOMKEY x", "CLIENT LIST x", "CLIENT LIST TYPE x", "CLIENT LIST ID", "CLIENT LIST ID x",
     "CLIENT LIST TYPE replica", "CLIENT LIST ID 1000000", "INFO nosuch", "INFO cluster", "INFO modules",

@@ -5,7 +5,7 @@ The node has every name of Redis 7.0. Each further name is one of Redis 8.8 or V
 import pathlib
 import re
 
-from lab import NODE_IP, PORT, Cluster, Node, RedisServer, check
+from lab import NODE_IP, PORT, Node, RedisServer, check
 from lab.resp import Connection
 from lab.settings import ROOT
 from lab.stock import DEBIAN
@@ -38,18 +38,6 @@ def described_commands():
     """Those in the text of the compatibility page. Its table by version is generated, and does not count."""
     text = re.sub(r"(?m)^\| (Redis|Valkey) .*", "", pathlib.Path(ROOT, "app/doc/reference/compatibility.md").read_text())
     return {name.lower().replace(" ", "|") for name in re.findall(r"`([A-Z][A-Z_ -]*)`", text)}
-
-
-def test_renamed_fields_keep_their_earlier_names():
-    aliases = {"remote_calls_sent": "parcels_sent", "evicted_half_open": "evicted_strangers",
-               "control_stalls": "control_naps",
-               "control_longest_stall_us": "control_longest_nap_us"}
-    with Cluster(1) as lab:
-        lines = lab.cli(1, "INFO", "cluster", "dpdk").splitlines()
-    fields = dict(line.split(":", 1) for line in lines if ":" in line)
-    for name, alias in aliases.items():
-        check(name in fields and alias in fields, f"{name} or {alias} is missing")
-    check(fields["remote_calls_sent"] == fields["parcels_sent"], fields)
 
 
 def test_every_reason_to_cut_off_a_replica_has_a_field():
