@@ -5,9 +5,7 @@ groups:
   - name: pollis
     rules:
       - alert: PollisDown
-        expr: >
-          (redis_up{job="pollis"} == 0 or up{job="pollis"} == 0) unless ignoring(err)
-          redis_exporter_last_scrape_error{job="pollis", err=~".*NOSYNCREPLICAS.*"}
+        expr: redis_up{job="pollis"} == 0 or up{job="pollis"} == 0
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -402,14 +400,11 @@ groups:
 
       # end risks
 
-  # Nodes before 0.4.0 have these counters only through info.lua, as redis_script_values.
   - name: pollis-trends
     rules:
       - alert: PollisReplicaTooSlow
         expr: >
-          delta(redis_cluster_trend_slow_replicas{job="pollis"}[15m]) > 0 or ignoring(key)
-          delta(redis_script_values{job="pollis", key="replica_cut_backlog"}[15m]) > 0 or ignoring(key)
-          delta(redis_script_values{job="pollis", key="replica_cut_output_limit"}[15m]) > 0
+          delta(redis_cluster_trend_slow_replicas{job="pollis"}[15m]) > 0
         labels: {severity: warning}
         annotations:
           summary: A replica fell behind. Raise repl-backlog-size or client-output-buffer-limit.
@@ -417,9 +412,7 @@ groups:
       - alert: PollisOverloaded
         expr: >
           rate(redis_cluster_trend_busy_cycles{job="pollis"}[5m])
-          > 9 * rate(redis_cluster_trend_idle_cycles{job="pollis"}[5m]) or ignoring(key)
-          rate(redis_script_values{job="pollis", key="busy_cycles"}[5m])
-          > ignoring(key) 9 * rate(redis_script_values{job="pollis", key="idle_cycles"}[5m])
+          > 9 * rate(redis_cluster_trend_idle_cycles{job="pollis"}[5m])
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -427,8 +420,7 @@ groups:
 
       - alert: PollisStalls
         expr: >
-          rate(redis_cluster_trend_stalls{job="pollis"}[5m]) > 1 or ignoring(key)
-          rate(redis_script_values{job="pollis", key="stalls"}[5m]) > 1
+          rate(redis_cluster_trend_stalls{job="pollis"}[5m]) > 1
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -437,9 +429,7 @@ groups:
       - alert: PollisCoresShared
         expr: >
           rate(redis_cluster_trend_turns_interrupted{job="pollis"}[5m]) > 1 or
-          rate(redis_cluster_trend_control_stalls{job="pollis"}[5m]) > 0.1 or ignoring(key)
-          rate(redis_script_values{job="pollis", key="turns_interrupted"}[5m]) > 1 or ignoring(key)
-          rate(redis_script_values{job="pollis", key="control_stalls"}[5m]) > 0.1
+          rate(redis_cluster_trend_control_stalls{job="pollis"}[5m]) > 0.1
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -447,9 +437,7 @@ groups:
 
       - alert: PollisDropsPackets
         expr: >
-          rate(redis_cluster_trend_drops{job="pollis"}[5m]) > 0 or ignoring(key)
-          rate(redis_script_values{job="pollis",
-            key=~"no_mbuf|drop_ring_full|drop_port_full|drop_tx_full"}[5m]) > 0
+          rate(redis_cluster_trend_drops{job="pollis"}[5m]) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -461,9 +449,7 @@ groups:
         expr: >
           rate(redis_cluster_trend_retransmits{job="pollis"}[5m])
           > 0.001 * rate(redis_cluster_trend_tx_packets{job="pollis"}[5m]) or
-          delta(redis_cluster_pfail{job="pollis"}[30m]) > 3 or ignoring(key)
-          rate(redis_script_values{job="pollis", key="retransmits"}[5m])
-          > ignoring(key) 0.001 * rate(redis_script_values{job="pollis", key="tx_packets"}[5m])
+          delta(redis_cluster_pfail{job="pollis"}[30m]) > 3
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -471,13 +457,12 @@ groups:
 
       - alert: PollisAddressConflict
         expr: >
-          delta(redis_cluster_trend_arp_conflicts{job="pollis"}[15m]) > 0 or ignoring(key)
-          delta(redis_script_values{job="pollis", key="arp_conflicts"}[15m]) > 0
+          delta(redis_cluster_trend_arp_conflicts{job="pollis"}[15m]) > 0
         labels: {severity: critical}
         annotations:
           summary: Another machine uses the node's address. Find it, or change ip.
 
-  # For Redis, Valkey, and Pollis before 0.4.0, which name no risks.
+  # For Redis and Valkey, which name no risks.
   - name: pollis-other-servers
     rules:
       # This also fires beside PollisShardStopped.
@@ -489,36 +474,6 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The node reports cluster_state:fail. Its log has the reason.
-
-      # A primary that refuses reads also refuses the exporter's script.
-      - alert: PollisShardStopped
-        expr: >
-          (redis_script_values{job="pollis", key="sync_stopped"} == 1 or
-          redis_exporter_last_scrape_error{job="pollis", err=~".*NOSYNCREPLICAS.*"})
-          unless on(job, instance) redis_cluster_risks_critical
-        for: 1m
-        labels: {severity: critical}
-        annotations:
-          summary: The shard refuses writes. Read sync_waits_for in INFO replication.
-
-      - alert: PollisShardLacksMember
-        expr: >
-          redis_script_values{job="pollis", key="sync_set_size"} < 2
-          unless on(job, instance) redis_cluster_risks_critical
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: One more failure stops the shard. Start the missing member, or replace it.
-
-      - alert: PollisZoneRisk
-        expr: >
-          (redis_cluster_zones_critical{job="pollis"} > 0 or
-          redis_cluster_zone_dependent_shards{job="pollis"} > 0)
-          unless on(job, instance) redis_cluster_risks_critical
-        for: 15m
-        labels: {severity: warning}
-        annotations:
-          summary: The loss of one zone would stop a shard. Set cluster-failback, or add replicas elsewhere.
 
       - alert: PollisReplicaDisconnected
         expr: >
@@ -533,28 +488,8 @@ groups:
         expr: >
           (redis_aof_last_write_status{job="pollis"} == 0 or
           redis_aof_last_bgrewrite_status{job="pollis"} == 0 or
-          redis_rdb_last_bgsave_status{job="pollis"} == 0 or
-          delta(redis_cluster_saves_failed{job="pollis"}[5m]) > 0)
+          redis_rdb_last_bgsave_status{job="pollis"} == 0)
           unless on(job, instance) redis_cluster_risks_critical
         labels: {severity: critical}
         annotations:
           summary: The node cannot write its files. Free space in dir, or fix the disk.
-
-      - alert: PollisMemoryLow
-        expr: >
-          (redis_memory_used_bytes{job="pollis"}
-          > ignoring(key) 0.9 * redis_script_values{job="pollis", key="mem_capacity"} or
-          redis_script_values{job="pollis", key="mem_overdraft_used"} > 0)
-          unless on(job, instance) redis_cluster_risks_critical
-        for: 10m
-        labels: {severity: warning}
-        annotations:
-          summary: The memory is nearly full. Raise -m or the memory limit, or lower maxmemory.
-
-      - alert: PollisCertificateExpires
-        expr: >
-          redis_script_values{job="pollis", key="tls_server_cert_expires_in_seconds"} < 14 * 86400
-          unless on(job, instance) redis_cluster_risks_critical
-        labels: {severity: warning}
-        annotations:
-          summary: The node's certificate expires within 14 days. Renew it.

@@ -2,7 +2,7 @@
 -- For the option -script of Redis's Prometheus exporter, which ignores the INFO fields that Redis
 -- lacks. Each pair in the reply becomes redis_script_values{key="FIELD"}. Add any numeric field to
 -- the list; one that the node does not show is left out. Like any script it waits while a shard with
--- sync-replication has stopped, so the alert rules use it only for nodes before 0.4.0.
+-- sync-replication has stopped, so the alert rules do not use it.
 local FIELDS = {
 	"busy_cycles", "idle_cycles", "turns_interrupted", "stalls",
 	"mem_capacity", "mem_overdraft_used",

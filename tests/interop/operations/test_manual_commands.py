@@ -532,11 +532,12 @@ def test_monitoring():
         wait_until(lambda: "certificate_expires:1" in replica.run("redis-cli INFO risks"), "the node has noticed it")
         check_alerts(primary, scrape(replica), ["PollisCertificateExpires"])
         replica.run("echo REDIS_EXPORTER_SCRIPT=/usr/share/pollis/monitoring/info.lua >>/etc/default/prometheus-redis-exporter; "
-                    "systemctl restart prometheus-redis-exporter")  # as for a node before 0.4.0
+                    "systemctl restart prometheus-redis-exporter")  # as for dashboards
         series = scrape(replica)
         check_alerts(primary, series, ["PollisCertificateExpires"])
         rules = primary.path("/etc/prometheus/alerts.yml").read_text()
-        used = {*re.findall(r"redis_\w+", rules), *(key for keys in re.findall(r'key=~?"(.*?)"', rules) for key in keys.split("|"))}
+        assert any('key="busy_cycles"' in line for line in series)
+        used = set(re.findall(r"redis_\w+", rules))
         assert used - set(re.findall(r"\w+", " ".join([*series, *zoned]))) == set()
 
         replica.run("systemctl stop pollis")

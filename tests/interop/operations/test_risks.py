@@ -617,17 +617,15 @@ def test_a_standalone_pair_raises_nothing_and_a_stock_server_keeps_its_alerts(tm
 
 
 @LONG
-@pytest.mark.parametrize("series", [['redis_cluster_trend_{}{{job="pollis"}}'], ['redis_script_values{{job="pollis",key="{}"}}'],
-                                    ['redis_cluster_trend_{}{{job="pollis"}}', 'redis_script_values{{job="pollis",key="{}"}}']],
-                         ids=["info", "script", "both"])
-def test_each_trend_raises_its_alert_once(series):
+def test_each_trend_raises_its_alert_once():
     require("promtool")
     per_minute = {"busy_cycles": 100, "idle_cycles": 1, "stalls": 600, "turns_interrupted": 600, "control_stalls": 600, "arp_conflicts": 1,
-                  "tx_packets": 100, "retransmits": 1, "drops": 1, "no_mbuf": 1, "slow_replicas": 1, "replica_cut_backlog": 1}
+                  "tx_packets": 100, "retransmits": 1, "drops": 1, "slow_replicas": 1}
     alerts = "ReplicaTooSlow", "Overloaded", "Stalls", "CoresShared", "DropsPackets", "NetworkLoses", "AddressConflict"
     pathlib.Path("test.yml").write_text(json.dumps({"rule_files": [f"{MONITORING}/alerts.yml"], "tests": [{
         "interval": "1m",
-        "input_series": [{"series": form.format(name), "values": f"0+{step}x60"} for form in series for name, step in per_minute.items()],
+        "input_series": [{"series": f'redis_cluster_trend_{name}{{job="pollis"}}', "values": f"0+{step}x60"}
+                         for name, step in per_minute.items()],
         "promql_expr_test": [{"expr": 'count by (alertname) (ALERTS{alertstate="firing"})', "eval_time": "1h", "exp_samples": [
             {"labels": f'{{alertname="Pollis{alert}"}}', "value": 1} for alert in alerts]}]}]}))
     run("promtool", "test", "rules", "test.yml")
