@@ -1,8 +1,7 @@
-"""Records what a release promises, so that tests hold later versions to it.
+"""Records the files of a release, so that tests open them with later versions.
 
-Builds the commit in a temporary folder, and writes tests/golden/releases/COMMIT: its commands,
-directives, INFO fields, scripts with their options and interpreters, and one file of each kind that
-it stores. Needs root.
+Builds the commit in a temporary folder, and writes tests/golden/releases/COMMIT: one file of each
+kind that it stores, and its answers about their contents. Needs root.
 """
 import argparse
 import json
@@ -31,21 +30,17 @@ def main() -> None:
         sys.exit(f"add-release: {folder} exists, and a recording never changes")
     with tempfile.TemporaryDirectory() as tree:
         try:
-            build = release.build_commit(commit, tree, release.PROGRAMS)
+            build = release.build_commit(commit, tree)
         except AssertionError as error:
             sys.exit(f"add-release: {error}")
         isolate()
-        names = release.names_of_node(build) | release.names_of_programs(tree, build)
-        names = release.with_sources(names, tree)
         files = pathlib.Path(tree) / "stored-files"
         answers = release.store_files(build, files)
         shutil.copytree(files, folder / "files")
-        (folder / "interpreters.txt").write_text(release.interpreters(tree))
     for leftover in (*folder.glob("files/*.lock"), *folder.glob("files/*.spare")):
         leftover.unlink()
-    (folder / "names.txt").write_text("".join(f"{name}\n" for name in sorted(names)))
     (folder / "answers.json").write_text(json.dumps(answers, indent=1) + "\n")
-    print(f"{folder}: {len(names)} names, and files that give {len(answers)} answers")
+    print(f"{folder}: files that give {len(answers)} answers")
 
 
 if __name__ == "__main__":
