@@ -151,7 +151,6 @@ aof_checksum_follow(struct aof_checksum *c, enum aof_item item, struct span byte
 	c->has_later_mark |= span_begins(bytes, SPAN(AOF_MARK_PREFIX));
 	c->has_later_command |= item != AOF_ANNOTATION;
 	if (has_sum) {
-		c->at_last_line = c->file.crc;
 		c->has_lines = true;
 		c->has_lengths = c->follows_length;
 		c->has_later_mark = c->has_later_command = false;

@@ -46,7 +46,6 @@ struct aof_checksum { /* all zero: before the first file, or for a new file that
 	/* The others describe files that are loaded. */
 	enum aof_verdict verdict, earlier_verdict;
 	bool has_lines, has_lengths; /* there was a checksum, and the last one had a length */
-	uint64_t at_last_line;       /* the CRC up to and including that checksum */
 	bool has_later_mark;         /* a position mark follows the last checksum */
 	bool has_later_command;
 	bool follows_length, has_moved; /* the last item was a length, and that of another place */

@@ -1,4 +1,4 @@
-"""Append-only files that are loaded again: after a run of an earlier release, and by DEBUG LOADAOF."""
+"""Append-only files that are loaded again: after an edit, and by DEBUG LOADAOF."""
 import pathlib
 import shutil
 import signal
@@ -22,28 +22,22 @@ def is_taken_as_edited(folder):
         return edited
 
 
-@pytest.mark.parametrize("added, edited", ((encode("SELECT 0") + MARK + encode("SET new 1"), False),
-                                           (encode("SET new 1"), True)), ids=("a release", "an operator"))
-def test_an_earlier_release_may_append_after_an_orderly_shutdown(tmp_path, added, edited):
+@pytest.mark.parametrize("added", (encode("SELECT 0") + MARK + encode("SET new 1"), encode("SET new 1")),
+                         ids=("with a mark", "without"))
+def test_what_is_appended_after_an_orderly_shutdown_is_an_edit(tmp_path, added):
     shutil.copytree(GOLDEN / "checksums", tmp_path / aof.FOLDER)
     incr = aof.last_incr(tmp_path)
     incr.write_bytes(incr.read_bytes() + added)
-    check(is_taken_as_edited(tmp_path) == edited, f"the files count as edited: {edited}")
+    check(is_taken_as_edited(tmp_path), "the files count as edited")
 
 
-@pytest.mark.parametrize("rewritten", (True, False))
-def test_an_earlier_release_may_rewrite_after_an_orderly_shutdown(tmp_path, rewritten):
-    """Without a rewrite, a file with a mark and no checksum has been cut."""
+def test_a_file_that_is_cut_after_an_orderly_shutdown_is_edited(tmp_path):
     shutil.copytree(GOLDEN / "checksums", tmp_path / aof.FOLDER)
     with Node(*aof.OPTIONS, "--dir", str(tmp_path), memory=256) as node:
         node.kill(signal.SIGTERM)
     incr = aof.last_incr(tmp_path)
     incr.write_bytes(encode("SELECT 0") + MARK)
-    if rewritten:
-        incr.rename(incr.with_name("appendonly.aof.3.incr.aof"))
-        manifest = incr.with_name(aof.MANIFEST)
-        manifest.write_text(manifest.read_text().replace("2.incr.aof seq 2", "3.incr.aof seq 3"))
-    check(is_taken_as_edited(tmp_path) != rewritten, "only a cut counts as an edit")
+    check(is_taken_as_edited(tmp_path), "the files count as edited")
 
 
 def test_a_command_that_arrives_with_loadaof_does_not_wait_for_its_script():
