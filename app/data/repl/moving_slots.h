@@ -93,8 +93,8 @@ bool moving_next_range(const struct moving_slots *m, const struct moving_task *t
  * "One task per slot"). */
 void moving_remove(struct moving_slots *m, struct moving_task *task, bool leaves_keys);
 /* Describes a task as Redis does: "name:source:target:import|migrate:state:0-5 9-9". A NULL state
- * is that of a running task. With commits, ":handover:shard" follows, which Redis and
- * release 0.2.0 ignore. The text is valid until the next call. */
+ * is that of a running task. With commits, ":handover:shard" follows, which Redis ignores.
+ * The text is valid until the next call. */
 struct span moving_text(struct moving_slots *m, const struct moving_task *task, const char *state);
 
 /* The following functions are for streams and files, and tell the observer. */

@@ -8,11 +8,10 @@ import signal
 
 import pytest
 
-from lab import BUILD, Cluster, Down, Refusal, Wires, check, release, stays, wait_until
+from lab import Cluster, Down, Refusal, Wires, check, stays, wait_until
 from lab.network import SLOTS
 from lab.sync_shard import ALWAYS, MODE, OPTIONS, WAIT_S, SyncShard, state
 
-RELEASE_0_2_0 = "3b2e5cea"
 long = pytest.mark.long
 
 
@@ -205,28 +204,14 @@ def test_config_set_works_in_both_directions():
 
 
 @long
-@pytest.mark.timeout(900)
-def test_stock_and_older_nodes_take_no_part():
+def test_a_stock_node_is_no_arbiter():
     with pair(stock=1, timeout_ms=3000) as shard:
-        lab, ours = shard.lab, shard.lab.own_options
-
-        def restart(who, build):
-            lab.kill(who)
-            lab.build, lab.own_options = build, ours if build == BUILD else lambda who: MODE
-            lab.start(who)
-
-        def has_no_arbiter():
-            for who in shard.members:
-                wait_until(lambda: not state(lab, who).get("sync_arbiter"), "no arbiter", WAIT_S)
-            stays(lambda: state(lab, 1)["sync_arbiter"] == "", "none is chosen", 3)
-
-        old = release.node_build(RELEASE_0_2_0)
-        restart(3, old)  # its nodes.conf has a tiebreak
-        has_no_arbiter()
-        restart(2, old)
-        shard.settle()
-        restart(3, BUILD)
-        has_no_arbiter()
-        restart(2, BUILD)
-        protected(shard)
+        lab = shard.lab
+        arbiter = lab.text(3, "CLUSTER", "MYID")
+        lab.kill(3)
+        for who in shard.members:
+            lab.ask(who, "CLUSTER", "FORGET", arbiter)
+        for who in shard.members:
+            await_field(lab, who, "sync_arbiter", "")
+        stays(lambda: state(lab, 1)["sync_arbiter"] == "", "none is chosen", 3)
         shard.recovers()

@@ -5,14 +5,13 @@ import time
 
 import pytest
 
-from lab import check, release, run_script, wait_until
+from lab import check, run_script, wait_until
 from lab.silent_host import FAULTS, ONE, PAIRS, THREE, watched
 from lab.sync_shard import WAIT_S, state
 
 TIMEOUT_MS = 750  # no pause of a loaded machine is that long
 TIMEOUT_S = TIMEOUT_MS / 1000
 NEVER = ("--cluster-node-timeout", "600000")  # so only the beats can cause a failover
-RELEASE_0_3_0 = "25b6b774"
 BUSY = "local n = 0 for i = 1, tonumber(ARGV[1]) do n = n + i % 7 end return n"
 long = pytest.mark.long
 
@@ -109,25 +108,6 @@ def test_a_pause_during_a_sync_starts_no_election_but_a_loss_does(layout):
         with site.fault("stop", primary):
             await_successor(site, [replica])
             lab.ask(replica, "CONFIG", "SET", "repl-diskless-sync-delay", 0)
-            site.shard.takes_writes()
-        site.settle()
-        site.shard.recovers()
-
-
-@long
-@pytest.mark.timeout(900)
-@pytest.mark.parametrize("old", [1, 2], ids=["primary", "replica"])
-@pytest.mark.parametrize("layout", [ONE, THREE], ids=["one", "three"])
-def test_a_shard_with_a_member_of_0_3_0_fails_over_as_that_release_does(layout, old):
-    """That is after the node timeout with one shard, and without it with three."""
-    timeout = ("--cluster-node-timeout", "3000") if layout == ONE else NEVER
-    with watched(layout, TIMEOUT_MS, *timeout, own_builds={old: release.node_build(RELEASE_0_3_0)}) as site, \
-            site.shard.load():
-        primary, *replicas = site.settle()
-        if layout == THREE:
-            await_armed(site, primary)
-        with site.fault("stop", primary):
-            await_successor(site, replicas)
             site.shard.takes_writes()
         site.settle()
         site.shard.recovers()
