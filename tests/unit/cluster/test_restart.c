@@ -199,6 +199,14 @@ START_TEST(old_data_stands_only_if_it_is_ahead_of_a_yielding_primary)
 			node_fixture_deliver(h, sender);
 			node_fixture_tick(h, 1);
 		}
+		ck_assert_int_eq(h->c->election.state, ELECTION_IDLE);
+		struct module_msg lease = {MODULE_LEASE, .asked_ms = h->c->restart.lease_asked_ms};
+		uint8_t payload[MODULE_PAYLOAD_MAX];
+		node_fixture_frame(h, BUS_MODULE, primary)->offset = offset;
+		h->msg.head.state_ok = false;
+		h->msg.module = module_encode(&lease, payload);
+		node_fixture_deliver(h, primary);
+		node_fixture_tick(h, 1);
 		ck_assert_int_eq(h->c->election.state,
 				 offset < 100 ? ELECTION_WAITING : ELECTION_IDLE);
 		ck_assert_uint_eq(h->c->election.rank, offset < 100);

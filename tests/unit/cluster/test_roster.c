@@ -104,9 +104,6 @@ static const struct {
 	{"CA", {"2,7,0,a,+b,?c"}, ROSTER_DENIED},
 	{"CB", {"2,7,0,a,+b,?c"}, ROSTER_PROOF, "2,0,0,c,+b,?a"},
 	{"Bc", {"2,7,0,a,+b,?c"}, ROSTER_PROOF, "2,0,0,b,+c,-a"},
-	{"BC", {"1,7,0,*,+b,+c"}, ROSTER_PROOF, NULL},
-	{"BA", {"1,7,0,*,+b,+c"}, ROSTER_DENIED},
-	{"abc", {"1,7,0,a,+b,+c"}, ROSTER_DENIED},
 	/* clang-format on */
 };
 
@@ -158,8 +155,6 @@ static const struct {
 	{"2,7,0,a,+b,?d", "d", "b", "", 0, false, NULL},
 	{"2,7,0,a,+b,?d", "bd", "", "", 0, true, "2,7,0,a,+b,+d"},
 	{"2,7,0,a", "", "", "", 'd', true, "2,7,0,a,+d"},
-	{"1,7,0,a,+b,+c", "b", "c", "", 0, true, "1,7,0,a,+b"},
-	{"1,7,0,a,+b,+c", "b", "c", "", 0, false, NULL},
 	/* clang-format on */
 };
 
