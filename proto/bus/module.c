@@ -5,7 +5,7 @@
 #include "proto/base/bytes.h"
 
 /* clang-format off */
-#define SIZE_OF(member) sizeof(((struct module_msg *)NULL)->member)
+#define SIZE_OF(member) sizeof((struct module_msg){0}.member)
 #define NUMBER(member)  {MODULE_FIELD_NUMBER, SIZE_OF(member), offsetof(struct module_msg, member)}
 #define BYTES(member)   {MODULE_FIELD_BYTES, SIZE_OF(member), offsetof(struct module_msg, member)}
 #define TEXT(member)    {MODULE_FIELD_TEXT, 0, offsetof(struct module_msg, member)}
@@ -53,7 +53,7 @@ static void
 read_field(enum module_field_kind kind, struct span bytes, void *member)
 {
 	if (kind == MODULE_FIELD_TEXT)
-		*(struct span *)member = bytes;
+		memcpy(member, &bytes, sizeof(bytes));
 	else if (kind == MODULE_FIELD_NUMBER && bytes.len == sizeof(uint64_t))
 		*(uint64_t *)member = load_be64(bytes.at);
 	else if (kind == MODULE_FIELD_NUMBER && bytes.len == sizeof(uint16_t))
@@ -91,7 +91,7 @@ write_field(const struct module_field *field, const void *member, uint8_t *at, s
 {
 	struct span bytes = {member, field->len};
 	if (field->kind == MODULE_FIELD_TEXT)
-		bytes = *(const struct span *)member;
+		memcpy(&bytes, member, sizeof(bytes));
 	ASSERT(bytes.len <= room);
 	if (field->kind == MODULE_FIELD_NUMBER && bytes.len == sizeof(uint64_t))
 		store_be64(at, *(const uint64_t *)member);

@@ -383,7 +383,8 @@ START_TEST(a_member_that_asks_with_a_moved_slot_is_told_its_owner)
 	uint32_t replica = node_fixture_replica(h, 'r', 0);
 	node_fixture_settle(h);
 	node_fixture_frame(h, BUS_MODULE, replica);
-	h->msg.module = (struct bus_module){.module_id = module_id(), .type = MODULE_ASK};
+	uint8_t payload[MODULE_PAYLOAD_MAX];
+	h->msg.module = module_encode(&(struct module_msg){.type = MODULE_ASK}, payload);
 	slot_bitmap_set(&h->msg.head.slots, 20, true);
 	node_fixture_deliver(h, replica);
 	const struct effect *update = node_fixture_sent(h, BUS_UPDATE);

@@ -1,5 +1,5 @@
-/* tests/unit/cluster/test_dispatch.c - each of our own messages reaches a handler, or is refused and
- * counted. */
+/* tests/unit/cluster/test_dispatch.c - each of our own messages reaches a handler, or is refused
+ * and counted. */
 #include "tests/unit/runner.h"
 
 #include "cluster/core/dispatch.h"
