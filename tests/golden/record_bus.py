@@ -3,6 +3,8 @@
 
 Clusters of that release go through the steps below, until they have sent each of their own
 messages and flags. bus-pollis-VERSION.bin gets one frame of each kind, as a stream would have them.
+notice-pollis-VERSION.bin gets the token of a primary, the notice of its crash, and the offset that
+INFO showed before, in 8 bytes. A file that exists is kept.
 """
 import contextlib
 import pathlib
@@ -14,7 +16,7 @@ import extract_bus
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent))
-from lab import Cluster, release, wait_until  # noqa: E402
+from lab import Cluster, fields, release, wait_until  # noqa: E402
 from lab.network import isolate  # noqa: E402
 from lab.quick_election import SAVE_DELAY, SYNC_AT_ONCE, THIRDS, await_calm, role  # noqa: E402
 from lab.silent_host import ONE, PAIRS, watched  # noqa: E402
@@ -125,13 +127,43 @@ def failovers(recording: Recording, build: str) -> None:
         recording.expect(LEASE_ASK, LEASE, RENEW)
 
 
+def crash(build: str) -> bytes:
+    recording = Recording()
+    with Cluster(4, options=[*SYNC_AT_ONCE, "--repl-ping-replica-period", "3600"], build=build,
+                 prepare=recording.listen) as lab:
+        lab.form(THIRDS, {4: 1})
+        await_calm(lab, 1, (4,))
+        lab.ask(1, "SET", "{b}", "value")
+        offset = int(fields(lab.ask(1, "INFO", "replication"))["master_repl_offset"])
+        sender = lab.ask(1, "CLUSTER", "MYID")
+
+        def tokens() -> list[bytes]:
+            recording.collect()
+            return [frame[extract_bus.HEAD + 13:]
+                    for stream in extract_bus.streams(bytes(recording.pcap), BUS_PORT, BUS_PORT)
+                    for frame in stream.frames() if module_type_of(frame) == TOKEN and frame[40:80] == sender]
+
+        def notices() -> list[bytes]:
+            recording.collect()
+            return [payload for _, _, flags, payload in extract_bus.segments(bytes(recording.pcap), BUS_PORT, BUS_PORT)
+                    if flags & extract_bus.RST and payload]
+
+        token = wait_until(tokens, "the primary sends its token", WAIT_S)[0]
+        lab.kill(1)
+        return token + wait_until(notices, "its keeper sends the notice", WAIT_S)[0] + offset.to_bytes(8, "big")
+
+
 def main() -> None:
     commit, version = sys.argv[1:]
     build, recording = release.node_build(commit), Recording()
     isolate()
-    silences(recording, build)
-    failovers(recording, build)
-    (HERE / f"bus-pollis-{version}.bin").write_bytes(b"".join(dict.fromkeys(recording.kept.values())))
+    frames, notice = (HERE / f"{kind}-pollis-{version}.bin" for kind in ("bus", "notice"))
+    if not frames.exists():
+        silences(recording, build)
+        failovers(recording, build)
+        frames.write_bytes(b"".join(dict.fromkeys(recording.kept.values())))
+    if not notice.exists():
+        notice.write_bytes(crash(build))
 
 
 if __name__ == "__main__":

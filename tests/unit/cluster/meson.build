@@ -7,9 +7,10 @@ foreach name : ['command', 'nodes_file', 'render']
 endforeach
 
 golden_bus = '-DGOLDEN_BUS="@0@"'.format(meson.project_source_root() / 'tests/golden/bus-pollis-0.4.0.bin')
+golden_notice = '-DGOLDEN_NOTICE="@0@"'.format(meson.project_source_root() / 'tests/golden/notice-pollis-0.4.0.bin')
 test('unit/cluster_released_bus',
   executable('test_cluster_released_bus', 'test_released_bus.c',
-    override_options: quick, dependencies: [cluster_dep, check], c_args: march + [golden_bus], include_directories: root),
+    override_options: quick, dependencies: [cluster_dep, check], c_args: march + [golden_bus, golden_notice], include_directories: root),
   suite: 'unit', protocol: 'exitcode', timeout: 120)
 
 # Decisions: cluster_fixture.c is a few whole nodes in virtual time.

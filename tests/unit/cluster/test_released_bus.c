@@ -153,6 +153,25 @@ START_TEST(heads_and_heartbeats_have_the_term_history_priority_and_zone)
 }
 END_TEST
 
+START_TEST(a_notice_keeps_its_bytes_and_its_signature)
+{
+	struct {
+		struct notice_token token;
+		uint8_t notice[NOTICE_LEN], offset[sizeof(uint64_t)];
+	} crash;
+	uint8_t again[NOTICE_LEN];
+	FILE *file = fopen(GOLDEN_NOTICE, "rb");
+	ck_assert_ptr_nonnull(file);
+	ck_assert(fread(&crash, sizeof(crash), 1, file) == 1 && fgetc(file) == EOF);
+	fclose(file);
+	struct notice notice = notice_decode(crash.notice);
+	ck_assert(notice_is_signed_by(&notice, &crash.token));
+	notice = notice_sign(&crash.token, notice.history, load_be64(crash.offset));
+	notice_encode(&notice, again);
+	ck_assert_mem_eq(again, crash.notice, NOTICE_LEN);
+}
+END_TEST
+
 /* ---- a node of today gets the payloads ---- */
 
 struct scene { /* we vote; r replicates p */
@@ -271,6 +290,7 @@ main(void)
 	return RUN_CASES("released_bus", every_frame_is_written_again_byte_by_byte,
 			 every_message_keeps_its_number_and_length, every_flag_keeps_its_bit,
 			 heads_and_heartbeats_have_the_term_history_priority_and_zone,
+			 a_notice_keeps_its_bytes_and_its_signature,
 			 ports_tokens_and_the_end_of_files_are_learned,
 			 a_voter_answers_the_detector_as_the_release_did,
 			 a_voter_accepts_a_claim_as_the_release_did,
