@@ -4,7 +4,8 @@
  * The node is one of six (3 primaries, 3 replicas) and comes from a nodes.conf. The bytes are a
  * script, one step after another:
  *
- *     byte 0       which of the six we are, and the settings
+ *     byte 0       which of the six we are, and the settings of the detection
+ *     byte 1       the modes (fuzz_cluster.h)
  *     TICK         ms in tens
  *     ACCEPT       -: a new inbound link, the one that is used from now on
  *     LINK         which of the links that were opened or accepted is used from now on
@@ -15,19 +16,28 @@
  *                  highest bit of where is set
  *     COMMAND      which one, about whom
  *     NOTICE       whose token, history, offset
- *     MODULE       type, sender, term, timeout, about whom: one of our own MODULE messages
+ *     MODULE       type, sender, and a byte for each field that proto/bus/module.c lists
  *     MOMENT       ms: a tick for the detector
+ *     GREET        which peers connect, and send a PING and a PONG
+ *     FACT         which fact of the rest of the node changes
+ *     MODES        the modes, as CONFIG SET would change them
+ *     EVENT        which of the rarer events, about whom
+ *     RESTART      -: a new process reads the nodes.conf that this one would write
+ *     SHOW         the offset and the flags in the headers from now on
  *
  * A frame is one that the named node could send, with some bytes changed, and passes through the
  * codec like every frame. The invariants of the view are checked now and then and at the end; every
  * frame that the node wants to send is encoded.
  */
+#include "tests/fuzz/fuzz_cluster.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "cluster/cluster.h"
 #include "cluster/core/view.h"
+#include "cluster/election/position.h"
 #include "cluster/formats/nodes_file.h"
 #include "proto/base/assert.h"
 #include "proto/base/bytes.h"
@@ -44,10 +54,14 @@
 #define STEPS_MAX   400u
 #define REPLY_SIZE  65536
 #define FROM_END    0x8000u
-#define TEXT_MAX    2048
+#define TEXT_MAX    32768
 #define STRANGER    PEERS /* a sender that the node does not know */
 #define SENDERS     (PEERS + 2)
 #define TIMEOUT_MS  1000
+#define OFFSET      1000
+#define TIEBREAK    77
+#define LITERALS    192u /* a byte below this is a number itself; the others name one */
+#define MISSHAPEN   224u /* a type from here on is followed by the length of its payload */
 
 enum step {
 	TICK,
@@ -61,6 +75,12 @@ enum step {
 	NOTICE,
 	MODULE,
 	MOMENT,
+	GREET,
+	FACT,
+	MODES,
+	EVENT,
+	RESTART,
+	SHOW,
 	STEP_COUNT
 };
 
@@ -70,6 +90,12 @@ struct run {
 	struct cluster_facts facts;
 	bus_link links[LINKS_MAX], used, accepted;
 	unsigned link_count, looks;
+	unsigned starts;        /* each process has its own random numbers */
+	unsigned choice, modes; /* the first two bytes */
+	uint64_t terms;         /* of the orders that replication has obeyed */
+	uint64_t shown_offset;  /* in the headers of peers */
+	unsigned shown_flags;   /* these differ from the usual ones there */
+	bool has_loaded;
 	uint32_t keys[SLOT_COUNT];
 };
 
@@ -77,6 +103,19 @@ static struct effects effects;
 static struct bus_msg message;
 static struct bus_gossip gossip[BUS_GOSSIP_MAX];
 static uint8_t reply[REPLY_SIZE];
+static struct reach reach;
+
+const struct reach *
+fuzz_cluster_reach(void)
+{
+	return &reach;
+}
+
+static bool
+has_mode(const struct run *run, enum mode mode)
+{
+	return (run->modes >> mode & 1) != 0;
+}
 
 static unsigned
 take(struct run *run)
@@ -109,6 +148,29 @@ write_frame(const struct bus_msg *msg)
 	ASSERT(bytes != NULL);
 	bus_encode(msg, bytes);
 	free(bytes);
+	if (msg->head.type != BUS_MODULE)
+		return;
+	struct module_msg body;
+	enum module_status status = module_decode(&msg->module, &body);
+	ASSERT(status == MODULE_OK);
+	reach.sent[body.type] = true;
+}
+
+/* Plays the node's replication, which obeys each order before the next step. */
+static void
+obey(struct run *run)
+{
+	const struct sync_orders *orders = &run->c->consent.orders;
+	struct sync_report *report = &run->facts.sync;
+	report->obeyed = orders->number;
+	report->leads = orders->leads;
+	if (orders->terms != run->terms)
+		report->roster = orders->first;
+	run->terms = orders->terms;
+	if (orders->leads)
+		report->position = (struct sync_position){orders->epoch, SYNC_OFFSET_ALL};
+	else
+		report->position.offset = run->facts.offset;
 }
 
 static void
@@ -124,6 +186,7 @@ look_at_effects(struct run *run)
 		if (effect->kind == EFFECT_SEND)
 			last = effect->msg;
 	}
+	obey(run);
 	/* Counting sixteen thousand slots takes longer than most steps. */
 	if (++run->looks % CHECK_EVERY == 0)
 		cluster_check(run->c);
@@ -161,6 +224,15 @@ fill_gossip(const struct run *run, unsigned sender)
 	message.ping.gossip_count = (uint16_t)count;
 }
 
+static uint16_t
+flags_of_peers(const struct run *run)
+{
+	unsigned flags = run->c->config.quick_election ? BUS_QUICK_ELECTION | BUS_TWO_PHASES : 0;
+	if (has_mode(run, MODE_SYNC))
+		flags |= BUS_SYNC_REPLICATION | BUS_TERMS;
+	return (uint16_t)(flags ^ run->shown_flags);
+}
+
 /* Makes a message that the sender could send. */
 static void
 make_message(const struct run *run, unsigned type, unsigned sender)
@@ -173,11 +245,12 @@ make_message(const struct run *run, unsigned type, unsigned sender)
 				  .flags = sender % PEERS < PEERS / 2 ? NODE_PRIMARY : NODE_REPLICA,
 				  .current_epoch = run->c->live.current_epoch,
 				  .config_epoch = sender % (PEERS / 2) + 1,
-				  .offset = 1000,
-				  .message_flags =
-					  run->c->config.quick_election ? BUS_QUICK_ELECTION : 0,
+				  .offset = run->shown_offset,
+				  .priority =
+					  has_mode(run, MODE_PLACED) ? PEERS - sender % PEERS : 0,
+				  .message_flags = flags_of_peers(run),
 				  .sender = id_of(sender),
-				  .state_ok = true};
+				  .state_ok = (run->shown_flags & BUS_LOADING) == 0};
 	if (sender == SENDERS - 1)
 		head->sender = run->c->nodes[0].id;
 	uint32_t node = view_find(run->c, &head->sender);
@@ -186,14 +259,21 @@ make_message(const struct run *run, unsigned type, unsigned sender)
 				 : node;
 	if (shown != NODE_NONE) {
 		head->config_epoch = run->c->nodes[shown].config_epoch;
+		head->term = run->c->nodes[shown].term;
+		head->history = has_mode(run, MODE_SYNC)
+					? 0
+					: (head->config_epoch << POSITION_RESTART_BITS) + 1;
 		head->slots = run->c->nodes[shown].slots;
 		if (shown != node)
 			head->replica_of = run->c->nodes[shown].id;
 	}
+	if (type <= BUS_MEET && has_mode(run, MODE_PLACED)) {
+		head->message_flags |= BUS_EXT_DATA;
+		message.ping.extensions = BUS_EXT_ZONE;
+		message.ping.zone[0] = (char)('x' + sender % 2);
+	}
 	if (type <= BUS_MEET)
 		fill_gossip(run, sender);
-	else if (type == BUS_FAIL)
-		message.failed = id_of((sender + 1) % PEERS);
 	else if (type == BUS_UPDATE)
 		message.update = (struct bus_update){.id = id_of((sender + 1) % PEERS),
 						     .config_epoch = head->current_epoch,
@@ -201,20 +281,30 @@ make_message(const struct run *run, unsigned type, unsigned sender)
 }
 
 static void
-receive(struct run *run)
+receive_on(struct run *run, bus_link link)
 {
 	step(run, &(struct cluster_event){.kind = CLUSTER_MESSAGE,
-					  .link = run->used,
+					  .link = link,
 					  .msg = &message,
 					  .ip = "10.0.0.7",
 					  .own_ip = "10.0.0.8"});
 }
 
+/* While no link is chosen, a message comes on its sender's own. */
+static void
+receive(struct run *run)
+{
+	uint32_t node = view_find(run->c, &message.head.sender);
+	receive_on(run, run->used == 0 && node != NODE_NONE ? run->c->nodes[node].in : run->used);
+}
+
 static void
 step_frame(struct run *run)
 {
-	unsigned type = take(run) % BUS_TYPE_COUNT, sender = take(run) % SENDERS;
-	make_message(run, type, sender);
+	unsigned type = take(run) % BUS_TYPE_COUNT, choice = take(run);
+	make_message(run, type, choice % SENDERS);
+	if (type == BUS_FAIL) /* it may be about any node, as that of a primary that yields */
+		message.failed = id_of((choice % SENDERS + 1 + choice / SENDERS) % PEERS);
 	size_t len = bus_encoded_len(&message);
 	uint8_t *bytes = malloc(len);
 	ASSERT(bytes != NULL);
@@ -230,53 +320,117 @@ step_frame(struct run *run)
 	free(bytes);
 }
 
-/* Term 255 stands for an answer to what the node has asked. */
+/* ---- our own messages ---- */
+
+/* An answer counts only if it repeats a number of the node's, which chance would not hit. */
+static uint64_t
+take_number(struct run *run)
+{
+	const struct cluster *c = run->c;
+	const struct suspicion *s = &c->detector.suspicion;
+	const uint64_t named[] = {run->facts.now_ms,
+				  s->term,
+				  s->first.asked_ms,
+				  s->renewal.asked_ms,
+				  c->detector.watches[0].echoed.term,
+				  c->detector.watches[0].beat_ms,
+				  c->live.current_epoch,
+				  c->live.current_epoch + 1,
+				  c->claim.epoch,
+				  c->consent.attempt.epoch,
+				  c->restart.lease_asked_ms,
+				  c->arbiter.entries[0].number,
+				  c->tiebreaks.request,
+				  c->tiebreaks.current.tiebreak.number,
+				  c->tiebreaks.next.tiebreak.number,
+				  run->facts.offset,
+				  run->facts.offset + 1,
+				  INT64_MAX,
+				  UINT64_MAX};
+	unsigned choice = take(run);
+	if (choice < LITERALS)
+		return choice;
+	if (choice - LITERALS < sizeof(named) / sizeof(named[0]))
+		return named[choice - LITERALS];
+	uint64_t number = 0;
+	for (unsigned i = choice % sizeof(number); i < sizeof(number); i++)
+		number = number << 8 | take(run);
+	return number;
+}
+
+/* The text is none, the node's own roster, or any that the bytes describe. It need not be valid. */
+static size_t
+take_roster(struct run *run, uint8_t text[ROSTER_TEXT_MAX])
+{
+	struct roster roster = run->c->live.saved_roster;
+	unsigned choice = take(run);
+	if (choice > 1) {
+		roster = (struct roster){.exists = true, .pending = (choice & 1) != 0};
+		roster.since.epoch = take(run);
+		roster.since.offset = take(run) * UINT64_C(10);
+		roster.primary = id_of(take(run) % SENDERS);
+		for (unsigned i = 0; i < (choice >> 4) % (SYNC_SET_MAX + 1); i++) {
+			struct node_id id = id_of(take(run) % SENDERS);
+			sync_set_add(&roster.members, &id);
+			if ((choice >> (1 + i) & 1) != 0)
+				sync_set_add(&roster.set, &id);
+		}
+		if ((choice & 8) != 0)
+			roster.tiebreak = (struct tiebreak){id_of(take(run) % SENDERS), TIEBREAK};
+	}
+	return choice > 0 && roster.exists ? roster_format(&roster, text) : 0;
+}
+
+/* Bytes are a node's id or its token, or else the id of our shard. Returns the field's length. */
+static size_t
+take_field(struct run *run, const struct module_field *field, uint8_t *at)
+{
+	uint8_t number[sizeof(uint64_t)];
+	if (field->kind == MODULE_FIELD_TEXT)
+		return take_roster(run, at);
+	if (field->kind == MODULE_FIELD_NUMBER) {
+		store_be64(number, take_number(run));
+		memcpy(at, number + sizeof(number) - field->len, field->len);
+		return field->len;
+	}
+	unsigned who = take(run);
+	struct node_id id = who < LITERALS ? id_of(who % SENDERS) : run->c->data_shard;
+	ASSERT(field->len <= sizeof(id.bytes));
+	memcpy(at, id.bytes, field->len);
+	return field->len;
+}
+
 static void
 step_module(struct run *run)
 {
-	const struct detector *d = &run->c->detector;
-	unsigned type = take(run) % (MODULE_ARBITER_ANSWER + 1), sender = take(run) % SENDERS;
-	uint64_t term = take(run), sent_ms = run->facts.now_ms;
-	if (term == UINT8_MAX && type == MODULE_CONFIRM) {
-		term = d->suspicion.term;
-		sent_ms = d->suspicion.first.asked_ms;
-	} else if (term == UINT8_MAX) {
-		term = d->watches[0].echoed.term;
-	}
-	uint8_t payload[DETECTOR_BEAT_LEN + NODE_ID_LEN];
-	store_be64(payload, term);
-	store_be64(payload + 8, sent_ms);
-	store_be64(payload + 16, take(run));
-	memcpy(payload + DETECTOR_BEAT_LEN, id_of(take(run) % SENDERS).bytes, NODE_ID_LEN);
-	size_t len = type >= MODULE_DISREGARD ? sizeof(payload) : DETECTOR_BEAT_LEN;
-	if (type == MODULE_RENEW) {
-		store_be64(payload + DETECTOR_BEAT_LEN, take(run) * UINT64_C(16));
-		len = DETECTOR_BEAT_LEN + sizeof(uint64_t);
-	}
-	if (type == MODULE_FILES || type == MODULE_ACCEPT)
-		len = sizeof(uint64_t);
-	if (type == MODULE_CLAIM) {
-		memmove(payload + sizeof(uint64_t), payload + DETECTOR_BEAT_LEN, NODE_ID_LEN);
-		len = sizeof(uint64_t) + NODE_ID_LEN;
-	}
-	if (type == MODULE_ARBITER_REQUEST || type == MODULE_ARBITER_ANSWER) {
-		payload[0] = (uint8_t)(term % (ARBITER_VERB_COUNT + 1));
-		if (term > UINT8_MAX / 2)
-			store_be64(payload + 1, run->c->arbiter.entries[0].number);
-		len = type == MODULE_ARBITER_REQUEST ? ARBITER_REQUEST_LEN : ARBITER_ANSWER_LEN;
-	}
-	if (type == MODULE_TOKEN)
-		memset(payload, (int)sender, len = NOTICE_TOKEN_LEN);
+	unsigned choice = take(run), type = choice % MISSHAPEN % (MODULE_TYPE_COUNT + 1);
+	unsigned sender = take(run) % SENDERS;
+	uint8_t bytes[UINT8_MAX + 1] = {0};
+	size_t len = 0;
+	for (const struct module_field *field = module_fields(type);
+	     field != NULL && field->kind != MODULE_FIELD_NONE; field++)
+		len += take_field(run, field, bytes + len);
+	if (choice >= MISSHAPEN)
+		len = take(run);
+	uint8_t *payload = malloc(len + 1); /* the sanitizer guards its end */
+	ASSERT(payload != NULL);
+	memcpy(payload + 1, bytes, len);
 	make_message(run, BUS_MODULE, sender);
-	message.module = (struct bus_module){module_id(), (uint8_t)type, {payload, len}};
+	message.module = (struct bus_module){module_id(), (uint8_t)type, {payload + 1, len}};
+	uint64_t before = type < MODULE_TYPE_COUNT ? run->c->counters.handled[type] : 0;
 	receive(run);
+	free(payload);
+	if (type >= MODULE_TYPE_COUNT || run->c->counters.handled[type] == before)
+		return;
+	for (unsigned mode = 0; mode < MODE_COUNT; mode++)
+		reach.handled[mode][has_mode(run, mode)][type] = true;
 }
 
 static void
 step_notice(struct run *run)
 {
 	struct notice_token token;
-	memset(token.bytes, (int)(take(run) % SENDERS), NOTICE_TOKEN_LEN);
+	memcpy(token.bytes, id_of(take(run) % SENDERS).bytes, NOTICE_TOKEN_LEN);
 	uint64_t history = take(run) % 4;
 	struct notice notice = notice_sign(&token, history, take(run) * 5ull);
 	step(run, &(struct cluster_event){.kind = CLUSTER_NOTICE, .notice = &notice});
@@ -314,63 +468,189 @@ step_command(struct run *run)
 }
 
 static void
-step_any(struct run *run)
+step_greet(struct run *run)
 {
-	struct cluster_event event = {.link = run->used, .ip = "10.0.0.7", .own_ip = "10.0.0.8"};
-	enum step kind = (enum step)(take(run) % STEP_COUNT);
-	switch (kind) {
-	case TICK:
-	case MOMENT:
-		run->facts.now_ms += take(run) * (kind == TICK ? 10ull : 1);
-		run->facts.unix_ms = 1700000000000 + run->facts.now_ms;
-		event = (struct cluster_event){.kind = CLUSTER_TICK};
-		break;
-	case ACCEPT:
-		keep_link(run, run->used = run->accepted += 2);
-		event.kind = CLUSTER_LINK_ACCEPTED;
-		event.link = run->used;
-		break;
-	case LINK:
-		run->used = run->links[take(run) % LINKS_MAX];
-		return;
-	case UP:
-		if (run->used == 0 || (run->used & 1) != 0)
-			return;
-		event.kind = CLUSTER_LINK_UP;
-		break;
-	case DOWN:
-		event.kind = CLUSTER_LINK_DOWN;
-		break;
-	case SAVED:
-		event.kind = CLUSTER_PERSISTED;
-		event.number = run->c->in_flight_number;
-		break;
-	case FRAME:
-		step_frame(run);
-		return;
-	case COMMAND:
-		step_command(run);
-		return;
-	case NOTICE:
-		step_notice(run);
-		return;
-	case MODULE:
-		step_module(run);
-		return;
-	case STEP_COUNT:
-		return;
+	unsigned peers = take(run);
+	run->used = 0;
+	for (unsigned who = 0; who < PEERS; who++) {
+		struct node_id id = id_of(who);
+		uint32_t node = view_find(run->c, &id);
+		if ((peers >> who & 1) == 0 || node == NODE_NONE || node == 0)
+			continue;
+		const struct node *n = &run->c->nodes[node];
+		if (n->out != 0 && !n->out_up)
+			step(run, &(struct cluster_event){.kind = CLUSTER_LINK_UP,
+							  .link = n->out,
+							  .ip = "10.0.0.8"});
+		if (n->in == 0)
+			keep_link(run, run->accepted += 2);
+		make_message(run, BUS_PING, who);
+		receive_on(run, n->in != 0 ? n->in : run->accepted);
+		make_message(run, BUS_PONG, who);
+		if (n->in_use && n->out != 0)
+			receive_on(run, n->out);
 	}
-	step(run, &event);
 }
 
 static void
-load(struct run *run, unsigned myself)
+step_fact(struct run *run)
 {
-	char text[TEXT_MAX];
+	struct cluster_facts *f = &run->facts;
+	bool *const switches[] = {&f->has_data,
+				  &f->loading,
+				  &f->damaged,
+				  &f->lacks_offset,
+				  &f->primary_link_up,
+				  &f->refuses_writes,
+				  &f->is_busy,
+				  &f->is_cache,
+				  &f->writes_paused,
+				  &f->data_alive,
+				  &f->sync.is_current,
+				  &f->sync.whole,
+				  &f->sync.file_vouches,
+				  &f->sync.roster_is_due,
+				  &f->sync.committed,
+				  &f->sync.refuses,
+				  &f->sync.starves,
+				  &f->sync.disk_error,
+				  &f->sync.replica_is_late,
+				  &f->sync.unguarded,
+				  &f->sync.holds_lease};
+	uint64_t *const numbers[] = {&f->data_fresh_ms,
+				     &f->sync.record_ms,
+				     &f->sync.lease_until_ms,
+				     &f->sync.offered_epoch,
+				     &f->sync.outbid_by,
+				     &f->files_offset,
+				     &f->changes};
+	size_t switch_count = sizeof(switches) / sizeof(switches[0]);
+	size_t choice = take(run) % (switch_count + sizeof(numbers) / sizeof(numbers[0]));
+	if (choice < switch_count)
+		*switches[choice] = !*switches[choice];
+	else
+		*numbers[choice - switch_count] = take_number(run);
+}
+
+static void
+step_event(struct run *run)
+{
+	static const enum cluster_event_kind kinds[] = {CLUSTER_LOADED, CLUSTER_RESYNCED,
+							CLUSTER_PROBE,  CLUSTER_BURST,
+							CLUSTER_KEY,    CLUSTER_ACQUIRE};
+	static const struct bus_key key = {{1}};
+	static struct acquire_request request;
+	enum cluster_event_kind kind = kinds[take(run) % (sizeof(kinds) / sizeof(kinds[0]))];
+	unsigned choice = take(run);
+	struct node_id id = id_of(choice % PEERS);
+	uint32_t node = view_find(run->c, &id);
+	enum acquire_state state = run->c->acquire.state;
+	bool may_acquire = node_is_primary(&run->c->nodes[0]) &&
+			   (state == ACQUIRE_NONE || acquire_is_over(state));
+	if (node == NODE_NONE || node == 0 || (kind == CLUSTER_LOADED && run->has_loaded) ||
+	    (kind == CLUSTER_ACQUIRE && !may_acquire))
+		return;
+	run->has_loaded |= kind == CLUSTER_LOADED;
+	request = (struct acquire_request){
+		.source = id,
+		.until_ms = (choice & 128) != 0 ? UINT64_MAX : run->facts.now_ms + TIMEOUT_MS,
+		.kind = (choice >> 4 & 3) % (ACQUIRE_BACK + 1)};
+	slot_bitmap_set(&request.slots, choice % PEERS * SHARD_SLOTS, true);
+	step(run, &(struct cluster_event){.kind = kind,
+					  .link = run->c->nodes[node].out,
+					  .number = node,
+					  .acquire = &request,
+					  .key = (choice & 128) != 0 ? &key : NULL});
+}
+
+/* ---- starts ---- */
+
+static struct cluster_config
+config_of(const struct run *run)
+{
+	struct cluster_config config = settings_of_tests(TIMEOUT_MS);
+	config.require_full_coverage = false;
+	config.fast_election = config.fast_suspicion = config.self_fencing =
+		(run->choice & 64) != 0;
+	config.quick_election = (run->choice & 32) != 0;
+	config.shard_timeout_ms = (run->choice & 16) != 0 ? 30 : 0;
+	config.sync_replication = has_mode(run, MODE_SYNC);
+	config.sync_census = has_mode(run, MODE_CENSUS);
+	config.sync_alone = has_mode(run, MODE_ALONE);
+	config.sync_needs_both = has_mode(run, MODE_NEEDS_BOTH) && !config.sync_alone;
+	config.restart_handover = has_mode(run, MODE_HANDOVER);
+	if (has_mode(run, MODE_PORTS))
+		config.lcore_ports = (struct lcore_ports){7100, 2};
+	if (has_mode(run, MODE_PLACED)) {
+		config.zone[0] = 'x';
+		config.location = (struct location){1, 1};
+		config.priority = 2;
+		config.failback_ms = TIMEOUT_MS;
+		config.failed_primary_rank = true;
+	}
+	return config;
+}
+
+/* run->c is the memory of the node. */
+static void
+start(struct run *run, const char *text, size_t len)
+{
+	struct cluster_config config = config_of(run);
+	uint32_t line;
+	run->c = cluster_format(run->c, NODES_MAX, &config, ++run->starts, run->facts.now_ms);
+	enum nodes_file_status status =
+		nodes_file_read(run->c, (struct span){(const uint8_t *)text, len}, &line);
+	ASSERT(status == NODES_FILE_OK);
+	const struct roster *saved = &run->c->live.saved_roster;
+	run->facts.sync.roster = *saved;
+	run->facts.sync.position.epoch = saved->since.epoch;
+	run->terms = run->used = run->link_count = 0;
+	run->has_loaded = false;
+	memset(run->links, 0, sizeof(run->links));
+	obey(run);
+}
+
+static void
+step_restart(struct run *run)
+{
+	static char text[TEXT_MAX];
+	size_t len = nodes_file_write(run->c, &run->facts, text, sizeof(text));
+	ASSERT(len <= sizeof(text));
+	start(run, text, len);
+	position_note_restart(run->c);
+}
+
+static unsigned
+primary_of(const struct run *run, unsigned who)
+{
+	return who == 4 && has_mode(run, MODE_SIBLINGS) ? 0 : who % (PEERS / 2);
+}
+
+static size_t
+write_roster(const struct run *run, unsigned primary, char *text)
+{
+	struct roster roster = {
+		.exists = true, .since = {primary + 1, 0}, .primary = id_of(primary)};
+	uint8_t word[ROSTER_TEXT_MAX];
+	for (unsigned who = PEERS / 2; who < PEERS; who++)
+		if (primary_of(run, who) == primary)
+			roster.members.ids[roster.members.count++] = id_of(who);
+	roster.set = roster.members;
+	if (has_mode(run, MODE_ALONE) && roster.members.count == 1)
+		roster.tiebreak = (struct tiebreak){id_of((primary + 1) % (PEERS / 2)), TIEBREAK};
+	return (size_t)sprintf(text, "vars syncPromise %u\nvars syncMark %.*s\n", primary + 1,
+			       (int)roster_format(&roster, word), (const char *)word);
+}
+
+static void
+start_first(struct run *run)
+{
+	static char text[TEXT_MAX];
+	unsigned myself = run->choice % PEERS;
 	size_t len = 0;
 	for (unsigned who = 0; who < PEERS; who++) {
-		unsigned shard = who % (PEERS / 2);
-		bool primary = who < PEERS / 2;
+		unsigned shard = primary_of(run, who);
+		bool primary = who == shard;
 		struct node_id id = id_of(who), of = id_of(shard);
 		len += (size_t)snprintf(text + len, sizeof(text) - len,
 					"%.40s 10.0.0.1:%u@%u %s%s %.*s 0 0 %u connected",
@@ -384,45 +664,93 @@ load(struct run *run, unsigned myself)
 						shard * SHARD_SLOTS + SHARD_SLOTS - 1);
 		text[len++] = '\n';
 	}
+	if (has_mode(run, MODE_SYNC))
+		len += write_roster(run, primary_of(run, myself), text + len);
 	len += (size_t)snprintf(text + len, sizeof(text) - len,
 				"vars currentEpoch 3 lastVoteEpoch 0\n");
-	uint32_t line;
-	enum nodes_file_status status =
-		nodes_file_read(run->c, (struct span){(const uint8_t *)text, len}, &line);
-	ASSERT(status == NODES_FILE_OK);
+	start(run, text, len);
+}
+
+/* ---- the script ---- */
+
+static void
+step_link(struct run *run, enum step kind)
+{
+	struct cluster_event event = {.link = run->used, .ip = "10.0.0.7", .own_ip = "10.0.0.8"};
+	if (kind == UP && (run->used == 0 || (run->used & 1) != 0))
+		return;
+	if (kind == ACCEPT)
+		keep_link(run, event.link = run->used = run->accepted += 2);
+	event.kind = kind == ACCEPT ? CLUSTER_LINK_ACCEPTED
+		     : kind == UP   ? CLUSTER_LINK_UP
+				    : CLUSTER_LINK_DOWN;
+	step(run, &event);
+}
+
+static void
+step_tick(struct run *run, uint64_t ms)
+{
+	run->facts.now_ms += ms;
+	run->facts.unix_ms = 1700000000000 + run->facts.now_ms;
+	step(run, &(struct cluster_event){.kind = CLUSTER_TICK});
+}
+
+static void
+step_any(struct run *run)
+{
+	static void (*const with_own_bytes[STEP_COUNT])(struct run *) = {
+		[FRAME] = step_frame,   [COMMAND] = step_command, [NOTICE] = step_notice,
+		[MODULE] = step_module, [GREET] = step_greet,     [FACT] = step_fact,
+		[EVENT] = step_event,   [RESTART] = step_restart};
+	enum step kind = (enum step)(take(run) % STEP_COUNT);
+	if (with_own_bytes[kind] != NULL) {
+		with_own_bytes[kind](run);
+	} else if (kind == TICK || kind == MOMENT) {
+		step_tick(run, take(run) * (kind == TICK ? 10ull : 1));
+	} else if (kind == LINK) {
+		run->used = run->links[take(run) % LINKS_MAX];
+	} else if (kind == SAVED) {
+		step(run, &(struct cluster_event){.kind = CLUSTER_PERSISTED,
+						  .number = run->c->in_flight_number});
+	} else if (kind == MODES) {
+		run->modes = take(run);
+		*cluster_config(run->c) = config_of(run);
+	} else if (kind == SHOW) {
+		run->shown_offset = take_number(run);
+		run->shown_flags = take(run) << 8;
+		run->shown_flags |= take(run) & ~(unsigned)BUS_EXT_DATA;
+	} else {
+		step_link(run, kind);
+	}
 }
 
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	static struct run run;
-	struct cluster_config config = settings_of_tests(TIMEOUT_MS);
-	config.require_full_coverage = false;
-	run = (struct run){.at = data, .end = data + size, .accepted = 1};
-	void *memory = malloc(cluster_size(NODES_MAX));
-	ASSERT(memory != NULL);
-	run.c = cluster_format(memory, NODES_MAX, &config, 1, 100000);
-	unsigned choice = take(&run);
-	load(&run, choice % PEERS);
-	config.fast_election = config.fast_suspicion = config.self_fencing = (choice & 64) != 0;
-	config.quick_election = (choice & 32) != 0;
-	config.shard_timeout_ms = (choice & 16) != 0 ? 30 : 0;
-	*cluster_config(run.c) = config;
-	run.facts = (struct cluster_facts){.now_ms = 110000,
-					   .unix_ms = 1700000110000,
-					   .offset = 1000,
-					   .history = 1,
-					   .primary_link_up = true,
-					   .has_data = true,
-					   .data_fresh_ms = 110000,
-					   .data_alive = true,
-					   .slot_keys = run.keys};
+	run = (struct run){.at = data, .end = data + size, .accepted = 1, .shown_offset = OFFSET};
+	run.choice = take(&run);
+	run.modes = take(&run);
+	run.facts = (struct cluster_facts){
+		.now_ms = 100000,
+		.offset = OFFSET,
+		.history = 1,
+		.primary_link_up = true,
+		.has_data = true,
+		.data_fresh_ms = 110000,
+		.data_alive = true,
+		.sync = {.is_current = true, .whole = true, .committed = true},
+		.slot_keys = run.keys};
 	for (unsigned slot = 0; slot < SLOT_COUNT; slot += 64)
-		run.keys[slot] = (choice & 128) != 0;
-	step(&run, &(struct cluster_event){.kind = CLUSTER_TICK});
+		run.keys[slot] = (run.choice & 128) != 0;
+	run.c = malloc(cluster_size(NODES_MAX));
+	ASSERT(run.c != NULL);
+	start_first(&run);
+	run.facts.stamp = position_stamp(run.c);
+	step_tick(&run, 10000);
 	for (unsigned i = 0; run.at < run.end && i < STEPS_MAX; i++)
 		step_any(&run);
 	cluster_check(run.c);
-	free(memory);
+	free(run.c);
 	return 0;
 }

@@ -29,6 +29,8 @@ struct held { /* the last frame that a gate has made */
 	uint8_t payload[BUS_PROOF_MAX];
 };
 
+static bool has_admitted;
+
 static void
 check_round_trips(struct span payload)
 {
@@ -80,6 +82,7 @@ check_admitted(const struct call_pair *call, unsigned setup, const struct bus_ke
 	ASSERT(call->at_d.stage == GATE_INTRODUCED || call->at_d.stage == GATE_OPEN);
 	ASSERT(memcmp(&link->exchange, &call->at_d.exchange, sizeof(link->exchange)) == 0);
 	ASSERT(link->has_login || bus_key_equal(&link->key, key_of_d));
+	has_admitted = true;
 }
 
 static void
@@ -126,5 +129,21 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	signer_free(&of_d);
 	party_close(&a);
 	party_close(&d);
+	return 0;
+}
+
+/* NOLINTNEXTLINE(readability-identifier-naming) */
+int LLVMFuzzerInitialize(int *argc, char ***argv);
+
+/* Unchanged steps must get through the handlers of KNOCK, CHALLENGE and PROOF, or no input does. */
+int /* NOLINTNEXTLINE(readability-non-const-parameter): libFuzzer's signature */
+LLVMFuzzerInitialize(int *argc, char ***argv)
+{
+	static const uint8_t honest[] = {A_KNOWS_D, 0, 0, 0,        TO_D,     0, 0,
+					 0,         0, 0, ORDINARY, BUS_PING, 0};
+	(void)argc;
+	(void)argv;
+	LLVMFuzzerTestOneInput(honest, sizeof(honest));
+	ASSERT(has_admitted);
 	return 0;
 }

@@ -13,6 +13,12 @@ test('unit/cluster_released_bus',
     override_options: quick, dependencies: [cluster_dep, check], c_args: march + [golden_bus, golden_notice], include_directories: root),
   suite: 'unit', protocol: 'exitcode', timeout: 120)
 
+seeds = '-DSEEDS="@0@"'.format(meson.project_source_root() / 'tests/fuzz/corpus/cluster')
+test('unit/cluster_fuzz_reach',
+  executable('test_cluster_fuzz_reach', 'test_fuzz_reach.c', '../../fuzz/fuzz_cluster.c',
+    override_options: quick, dependencies: [cluster_dep, check], c_args: march + [seeds], include_directories: root),
+  suite: 'unit', protocol: 'exitcode', timeout: 120)
+
 # Decisions: cluster_fixture.c is a few whole nodes in virtual time.
 cluster_fixture = static_library('cluster_fixture', 'cluster_fixture.c',
   dependencies: [cluster_dep, check], c_args: march, include_directories: root)
