@@ -58,11 +58,7 @@
 #define STOP_READING    37
 #define NOTICE          38
 #define SAME_PROCESS    39
-#define LEGACY_WHOLE    40
-#define LEGACY_MARK     41
-#define ALL_UPGRADED    42
 #define MARK_ALONE      43
-#define BACKLOG         44
 #define LAST_RECORD     45
 #define TIEBREAK        46
 #define ONE_WINNER      47
@@ -77,7 +73,6 @@
 #define SEE_TWO_ON_DISK   106
 #define SEE_NOTICE        107
 #define SEE_HANDOVER      108
-#define SEE_UPGRADED      109
 #define SEE_NEW_ARBITER   110
 
 #define RULE(r)     (off != r)
@@ -96,26 +91,25 @@
 hidden byte off, entries_max, epoch_max, lags_max, census, notices;
 hidden byte always;  /* nodes with appendfsync always */
 hidden byte arbiters; /* min-sync-replicas 0 */
-hidden byte i, k, g, s, y, z, w, t;
+hidden byte i, k, g, s, y, z, t;
 byte restarts, shutdowns, changes, lags, resets; /* how many are left */
 byte up;  /* nodes that exist, and have not crashed for good */
-byte old; /* nodes of the release that has no rosters */
 
 /* Entries. path: the entry and each one before it. since: the first entry of its roster.
  * nodes: the primary and the members. set: whose ACK commits; with pending, that is the pivot. */
 byte entries, path[8], offset[8], epoch[8], since[8], nodes[8], set[8];
-byte pending, legacy;
+byte pending;
 byte tiebreak[8];        /* of the roster, as a set with one entry; 0: none */
 byte won[4];             /* by node: the tiebreaks that the arbiters have given to it */
 byte leaseless;          /* entries with which a primary has given up its lease */
 byte primary[6], tip[6]; /* by epoch: who has claimed it, and the end of its stream */
-byte sent[6], base[6];   /* by epoch: how far replicas can get, and what it has loaded */
+byte sent[6];            /* by epoch: how far replicas can get */
 byte top = 1; /* the greatest epoch claimed: in the end every node follows it (term.pml) */
 byte shown;   /* entries that a client was told of, by OK or by a read */
 byte gone;    /* shown entries that at some moment no member had; only a census may lose them */
 byte aged;
 
-/* Nodes, in nodes.conf. An old node saves no mark. */
+/* Nodes, in nodes.conf. */
 byte promise[4], mark[4], unmarked;
 /* In memory. leads: the epoch in which it serves. link: the epoch of the stream that it takes.
  * need: it is whole with this entry. done: its last commit. gave: the lease that it must wait for. */
@@ -126,8 +120,8 @@ byte source[4]; /* the node whose process has sent it its data, plus CRASHED wit
 byte asks[4], consents[4], wholes[4], greatest[4];
 
 #define AHEAD(a, b)  (RULE(EPOCH_FIRST) && epoch[a] != epoch[b] -> epoch[a] > epoch[b] : offset[a] > offset[b])
-#define EPOCH_OF(n)  epoch[(IN(n, old) -> known[n] : last[n])]
-#define PRESENTED(n) (IN(n, whole | old) || AHEAD(known[n], mark[n]) && RULE(LAST_RECORD) -> known[n] : mark[n])
+#define EPOCH_OF(n)  epoch[last[n]]
+#define PRESENTED(n) (IN(n, whole) || AHEAD(known[n], mark[n]) && RULE(LAST_RECORD) -> known[n] : mark[n])
 #define SETTLED(n)   (done[n] >= since[last[n]])
 #define MEMBERS(n)   (nodes[last[n]] & ~BIT(n))
 #define FROZEN(n)    (asks[n] && RULE(BUMP))
@@ -191,22 +185,22 @@ inline commit(p, e) {
 
 /* A whole node has all that it has acknowledged, so its mark may go back within an epoch. */
 #define REPLACES(n, e) (AHEAD(e, mark[n]) || IN(n, whole) && epoch[e] == epoch[mark[n]] && e == known[n] || !RULE(MARK_RISES))
-inline save_mark(n, e) { WHEN(!IN(n, old) && REPLACES(n, e) && (!IN(e, legacy) || RULE(LEGACY_MARK)), mark[n] = e) }
+inline save_mark(n, e) { WHEN(REPLACES(n, e), mark[n] = e) }
 
-#define SAME_ROSTER(e) (epoch[e] == leads[n] && set[e] == s && nodes[e] == y && IN(e, pending) == z && IN(e, legacy) == w && tiebreak[e] == t)
-/* With the set s, the nodes y, pending z, legacy w and the tiebreak t. lag: the mark is not saved yet. */
+#define SAME_ROSTER(e) (epoch[e] == leads[n] && set[e] == s && nodes[e] == y && IN(e, pending) == z && tiebreak[e] == t)
+/* With the set s, the nodes y, pending z and the tiebreak t. lag: the mark is not saved yet. */
 inline append(n, lag) {
 	entries++;
 	path[entries] = path[last[n]] | BIT(entries);
 	offset[entries] = offset[last[n]] + 1;
 	since[entries] = (SAME_ROSTER(last[n]) -> since[last[n]] : entries);
 	epoch[entries] = leads[n]; set[entries] = s; nodes[entries] = y; tiebreak[entries] = t;
-	pending = pending | z << entries; legacy = legacy | w << entries;
+	pending = pending | z << entries;
 	last[n] = entries; known[n] = since[entries];
 	tip[leads[n]] = entries;
-	printf("node %d appends entry %d: epoch %d, nodes %d, set %d, pending %d, legacy %d\n", n, entries, leads[n], y, s, z, w);
+	printf("node %d appends entry %d: epoch %d, nodes %d, set %d, pending %d\n", n, entries, leads[n], y, s, z);
 	if
-	:: lag && since[entries] != mark[n] && !IN(n, old) -> lags--; printf("node %d has not saved its mark\n", n)
+	:: lag && since[entries] != mark[n] -> lags--; printf("node %d has not saved its mark\n", n)
 	:: else -> WHEN(RULE(MARK_OF_PRIMARY), save_mark(n, since[entries])); sent[leads[n]] = entries
 	fi;
 	WHEN(s == 0 && (sent[leads[n]] == entries || !RULE(MARK_ALONE)) || !RULE(HOLD),
@@ -214,18 +208,13 @@ inline append(n, lag) {
 	check()
 }
 
-/* Any set of members, at once. A pivot stays until it has committed the roster that adds a member.
- * A legacy set is all members, until each has said on a link of this epoch that it keeps marks. */
+/* Any set of members, at once. A pivot stays until it has committed the roster that adds a member. */
 #define STAYS_PENDING(n) (IN(last[n], pending) && (FROZEN(n) || !SETTLED(n)))
-#define GREETED(n, m)    (!IN(m, MEMBERS(n)) || link[m] == leads[n] && (!IN(m, old) || !RULE(ALL_UPGRADED)))
-#define IS_LEGACY(n)     (IN(last[n], legacy) && (FROZEN(n) || IN(n, old) || \
-			  !(GREETED(n, 0) && GREETED(n, 1) && GREETED(n, 2) && GREETED(n, 3))))
-#define MAY_NAME(n, x)   (FROZEN(n) || STAYS_PENDING(n) -> (x) == set[last[n]] : \
-			  (IS_LEGACY(n) -> (x) == MEMBERS(n) : ALL(x, MEMBERS(n))))
+#define MAY_NAME(n, x)   (FROZEN(n) || STAYS_PENDING(n) -> (x) == set[last[n]] : ALL(x, MEMBERS(n)))
 inline write(n, x, lag) {
 	d_step {
 		leads[n] && ROOM && lags >= lag && (x -> MAY_NAME(n, x) : arbiters && !MEMBERS(n)) ->
-		s = x; y = nodes[last[n]]; z = STAYS_PENDING(n); w = IS_LEGACY(n); t = tiebreak[last[n]];
+		s = x; y = nodes[last[n]]; z = STAYS_PENDING(n); t = tiebreak[last[n]];
 		append(n, lag)
 	}
 }
@@ -236,7 +225,7 @@ inline hand_over(n) { /* if nobody takes over, its next entry asks for a lease a
 		shutdowns--;
 		printf("node %d gives up its lease\n", n);
 		ADD(leaseless, entries + 1);
-		s = set[last[n]]; y = nodes[last[n]]; z = IN(last[n], pending); w = IN(last[n], legacy); t = tiebreak[last[n]];
+		s = set[last[n]]; y = nodes[last[n]]; z = IN(last[n], pending); t = tiebreak[last[n]];
 		append(n, 0)
 	}
 }
@@ -250,7 +239,6 @@ inline change(n, m, lag) { /* it drops one of two members, or adds one */
 		y = nodes[last[n]] ^ BIT(m);
 		s = (MEMBERS(n) == 0 -> BIT(m) : MEMBERS(n) & ~BIT(m));
 		z = IN(m, y) && MEMBERS(n) != 0;
-		w = (y & old) || IN(last[n], legacy) && MEMBERS(n);
 		t = (arbiters && !MEMBERS(n) -> BIT(entries + 1) : 0);
 		append(n, lag)
 	}
@@ -265,7 +253,7 @@ inline set_arbiter(n, has_one, lag) { /* it adds, replaces or removes the arbite
 		arbiters && leads[n] && ROOM && changes > 0 && lags >= lag && !FROZEN(n) && SETTLED(n) &&
 		!IN(last[n], pending) && MEMBERS(n) && SINGLE(MEMBERS(n)) && (has_one || tiebreak[last[n]]) ->
 		changes--;
-		s = MEMBERS(n); y = nodes[last[n]]; z = has_one && RULE(TIEBREAK_KNOWN); w = 0;
+		s = MEMBERS(n); y = nodes[last[n]]; z = has_one && RULE(TIEBREAK_KNOWN);
 		t = (has_one -> BIT(entries + 1) : 0);
 		append(n, lag)
 	}
@@ -278,21 +266,20 @@ inline go_alone(n, lag) {
 		printf("node %d wins the tiebreak, and drops its replica\n", n);
 		SEE(SEE_NEW_ARBITER, pending & tiebreak[last[n]]);
 		won[n] = won[n] | tiebreak[last[n]];
-		s = 0; y = BIT(n); z = 0; w = 0; t = 0;
+		s = 0; y = BIT(n); z = 0; t = 0;
 		append(n, lag)
 	}
 }
 
 /* ---- a replica ---- */
 
-#define LACKS_BASE(n, e) (IN(n, old) && last[n] < base[e])
-#define ADOPTS(n, e) (IN(n, old) -> IN(e, legacy) : epoch[e] == link[n] || !RULE(LAST_RECORD))
+#define ADOPTS(n, e) (epoch[e] == link[n] || !RULE(LAST_RECORD))
 #define COUNTS(n, p, e) (epoch[e] == leads[p] && (IN(n, set[e]) || !RULE(MEMBERS_ACK) || \
 	IN(n, nodes[e]) && (IN(e, pending) -> !RULE(OLD_SET) : !RULE(NEW_SET))) || \
 	!RULE(ROSTER_FIRST) && IN(n, set[last[p]]))
 inline apply(n, lag) { /* the next entry of its link; lag: its mark is not saved yet, so it sends no ACK */
 	d_step {
-		link[n] && !LACKS_BASE(n, link[n]) && last[n] < sent[link[n]] && lags >= lag ->
+		link[n] && last[n] < sent[link[n]] && lags >= lag ->
 		i = last[n] + 1;
 		do :: IN(i, path[sent[link[n]]]) -> break :: else -> i++ od;
 		last[n] = i;
@@ -306,7 +293,7 @@ inline apply(n, lag) { /* the next entry of its link; lag: its mark is not saved
 		fi;
 		k = primary[link[n]];
 		if
-		:: lag && ADOPTS(n, i) && AHEAD(since[i], mark[n]) && !IN(n, old) -> lags--; printf("node %d has not saved its mark\n", n)
+		:: lag && ADOPTS(n, i) && AHEAD(since[i], mark[n]) -> lags--; printf("node %d has not saved its mark\n", n)
 		:: else ->
 			WHEN(ADOPTS(n, i) && RULE(MARK_OF_REPLICA), save_mark(n, since[i]));
 			WHEN(IN(n, whole), DEL(unmarked, n)); /* its first real record comes after a snapshot */
@@ -318,20 +305,11 @@ inline apply(n, lag) { /* the next entry of its link; lag: its mark is not saved
 				SEE(SEE_BUMP, k == 0 && epoch[i] == 2 && epoch[done[k]] == 1 && done[k]);
 				SEE(SEE_NOTICE, k == 1 && aged == 0 && offset[i] == 2 && epoch[1] == 1 && !UP(0));
 				SEE(SEE_HANDOVER, k == 1 && aged == 0 && offset[i] == 2 && leaseless == 2 && leads[0]);
-				SEE(SEE_UPGRADED, IN(0, legacy) && !IN(i, legacy) && nodes[i] == 7 && k != 0);
 				commit(k, i)
 			:: else
 			fi
 		fi;
 		check()
-	}
-}
-
-inline load(n) { /* an old node gets a snapshot, which has no records, for what its primary has loaded */
-	d_step {
-		link[n] && LACKS_BASE(n, link[n]) && sent[link[n]] ->
-		last[n] = base[link[n]];
-		printf("node %d loads entry %d\n", n, last[n])
 	}
 }
 
@@ -344,10 +322,10 @@ inline follow(n, m) { /* PSYNC; a primary first steps down */
 		source[n] = (!notices || !RULE(SAME_PROCESS) && source[n] == m + CRASHED -> source[n] : m);
 		i = 0;
 		do :: epoch[i] == leads[m] -> break :: else -> i++ od;
-		WHEN(leads[m] > promise[n] && !IN(n, always | old) && !IN(i, legacy) && i <= sent[leads[m]],
+		WHEN(leads[m] > promise[n] && !IN(n, always) && i <= sent[leads[m]],
 		     mark[n] = i; DEL(unmarked, n)); /* the early mark */
 		promise[n] = (leads[m] > promise[n] -> leads[m] : promise[n]);
-		WHEN(!IN(last[n], path[last[m]]) || LACKS_BASE(n, leads[m]), /* full sync */
+		WHEN(!IN(last[n], path[last[m]]), /* full sync */
 		     last[n] = 0; loaded[n] = 0; known[n] = 0; DEL(whole, n));
 		if
 		:: last[n] == last[m] && ADOPTS(n, last[n]) && !IN(n, unmarked) -> /* a heartbeat follows */
@@ -375,12 +353,9 @@ inline ask(n, step) { /* a primary goes on leading */
 #define OUTRUNS(n, m) (RULE(EPOCH_FIRST) && (leads[m] || EPOCH_OF(n) != EPOCH_OF(m)) -> \
 	EPOCH_OF(n) > EPOCH_OF(m) : offset[last[n]] > offset[last[m]])
 #define OWN_PRIMARY(n, m) (leads[m] && EPOCH_OF(n) == leads[m])
-/* Under a legacy roster, a node's CONSENT has the old form: it has no mark, and implies a whole replica. */
-#define OLD_FORM(n)   (IN(n, old) || IN(PRESENTED(n), legacy))
-#define ANSWERS(n, m) (OLD_FORM(n) -> !leads[n] && (IN(n, whole) || !RULE(LEGACY_WHOLE)) : !IN(m, old))
 inline consent(n, m, reset) {
 	d_step {
-		asks[m] > promise[n] && IN(n, up & ~unmarked) && ANSWERS(n, m) &&
+		asks[m] > promise[n] && IN(n, up & ~unmarked) &&
 		(!OUTRUNS(n, m) || !RULE(POSITION)) &&
 		(!reset || MAY_RESET(n) && source[n] != m && !OWN_PRIMARY(n, m)) ->
 		printf("node %d consents to node %d for epoch %d\n", n, m, asks[m]);
@@ -390,9 +365,9 @@ inline consent(n, m, reset) {
 		WHEN(RULE(STOP_LEADING), stop_leading(n));
 		WHEN(RULE(GIVE_UP), end_attempt(n));
 		ADD(consents[m], n);
-		WHEN(IN(n, whole) || OLD_FORM(n), ADD(wholes[m], n));
+		WHEN(IN(n, whole), ADD(wholes[m], n));
 		g = PRESENTED(n);
-		WHEN(!OLD_FORM(n) && AHEAD(g, greatest[m]) && RULE(GREATEST_MARK), greatest[m] = g);
+		WHEN(AHEAD(g, greatest[m]) && RULE(GREATEST_MARK), greatest[m] = g);
 		check()
 	}
 }
@@ -406,10 +381,8 @@ inline consent(n, m, reset) {
 #define QUORUM    (!SINGLE(AMONG) || ALONE || !RULE(CONSENT))
 #define HAS_PIVOT (!IN(G, pending) || ALL(set[G], AMONG) || !RULE(PIVOT))
 #define PROVEN    ((wholes[n] & G_PRIMARY) || set[G] && ALL(set[G], wholes[n]) || !RULE(PROOF))
-/* A legacy record names neither the primary nor a pivot. */
-#define BY_PROOF  (HAS_G && (IN(G, legacy) && BIT(n) != G_PRIMARY -> ALL(nodes[G] & ~G_PRIMARY, wholes[n]) : \
-		   QUORUM && HAS_PIVOT && PROVEN) && (!IN(n, old) || IN(n, whole) && IN(G, legacy)))
-#define BY_CENSUS ((census || !RULE(CENSUS_SWITCH)) && !IN(G, legacy) && (HAS_G || !SINGLE(nodes[G])) && \
+#define BY_PROOF  (HAS_G && QUORUM && HAS_PIVOT && PROVEN)
+#define BY_CENSUS ((census || !RULE(CENSUS_SWITCH)) && (HAS_G || !SINGLE(nodes[G])) && \
 		   (AMONG == nodes[G] || !SINGLE(AMONG) && !RULE(CENSUS_OF_ALL)))
 inline claim(n, reset, lag) { /* the first mark is saved early, unless the node has `always` or leads */
 	d_step {
@@ -420,21 +393,18 @@ inline claim(n, reset, lag) { /* the first mark is saved early, unless the node 
 		assert(tip[asks[n]] == 0);
 		SEE(SEE_CENSUS, whole == 0 && shown > 1 && !gone);
 		SEE(SEE_TWO_ON_DISK, loaded[0] && loaded[1] && wholes[n] == 3 && shown > 1);
-		w = IN(G, legacy);
-		y = (w && BIT(n) != G_PRIMARY -> nodes[G] & ~G_PRIMARY : (AMONG == BIT(n) && RULE(CONSENT) -> BIT(n) : nodes[G]));
-		z = IN(G, pending) && (w -> BIT(n) == G_PRIMARY : !IN(n, set[G]) && RULE(KEEP_PENDING));
-		s = (z -> set[G] : (w -> y : set[G] | AMONG) & ~BIT(n));
+		y = (AMONG == BIT(n) && RULE(CONSENT) -> BIT(n) : nodes[G]);
+		z = IN(G, pending) && !IN(n, set[G]) && RULE(KEEP_PENDING);
+		s = (z -> set[G] : (set[G] | AMONG) & ~BIT(n));
 		t = tiebreak[G];
 		WHEN(t && SINGLE(y), won[n] = won[n] | t; s = 0; t = 0);
-		w = w && (!SINGLE(y) || IN(n, old));
-		WHEN(leads[n] && RULE(BUMP), s = set[last[n]]; y = nodes[last[n]]; z = IN(last[n], pending); w = IN(last[n], legacy);
+		WHEN(leads[n] && RULE(BUMP), s = set[last[n]]; y = nodes[last[n]]; z = IN(last[n], pending);
 		     t = tiebreak[last[n]]);
 		WHEN(!RULE(FIRST_SET) && n != 3, y = BIT(n) | BIT(3); s = BIT(3));
 		WHEN(!BY_PROOF, shown = shown & ~(gone & ~path[last[n]]));
 		WHEN(!leads[n], end_lease(n, reset));
 		leads[n] = asks[n];
 		primary[leads[n]] = n;
-		base[leads[n]] = (RULE(BACKLOG) -> loaded[n] : 0);
 		top = (leads[n] > top -> leads[n] : top);
 		source[n] = (notices -> n : source[n]);
 		gave[n] = 0;
@@ -456,7 +426,7 @@ inline restart(n, how, loses) {
 	d_step {
 		(how == RESET -> resets > 0 && !leads[n] : restarts > 0) && UP(n) &&
 		(how != OLDER || offset[last[n]] > 1) && (how != UNSURE || last[n]) &&
-		(how != SYNCED || IN(n, always & ~old) && (!loses || last[n] && UNSYNCED(n))) ->
+		(how != SYNCED || IN(n, always) && (!loses || last[n] && UNSYNCED(n))) ->
 		if
 		:: how == RESET -> resets--; mark[n] = 0; WHEN(RULE(NO_MARK), ADD(unmarked, n))
 		:: else -> restarts--
@@ -464,7 +434,7 @@ inline restart(n, how, loses) {
 		g = 0;
 		for (i : 1 .. last[n] - 1) { g = (IN(i, path[last[n]]) -> i : g) }
 		last[n] = (how == EMPTY || how == RESET -> 0 : (loses -> g : last[n]));
-		loaded[n] = (lags_max && (old || off == SEE_TWO_ON_DISK) -> last[n] : 0); /* else it does not matter */
+		loaded[n] = (lags_max && off == SEE_TWO_ON_DISK -> last[n] : 0); /* else it does not matter */
 		printf("node %d restarts in way %d with entry %d\n", n, how, last[n]);
 		send_notices(n);
 		source[n] = (notices -> n : source[n]);
@@ -500,17 +470,6 @@ inline resume(n) {
 	}
 }
 
-inline upgrade(n) { /* its note has the last record that it could parse */
-	d_step {
-		IN(n, old & up) && ROOM ->
-		printf("node %d is upgraded\n", n);
-		DEL(old, n);
-		mark[n] = (IN(n, whole) -> known[n] : 0);
-		WHEN(!IN(n, whole), known[n] = 0; ADD(unmarked, n));
-		cut_link(n); end_attempt(n)
-	}
-}
-
 #define BOTH(step, n, x) :: step(n, x, 0) :: step(n, x, 1)
 #define PAIR(n, m, a, b) :: follow(n, m) BOTH(consent, n, m) BOTH(change, n, m) \
 	BOTH(write, n, BIT(m)) BOTH(write, n, (BIT(a) | BIT(b)))
@@ -519,9 +478,9 @@ inline upgrade(n) { /* its note has the last record that it could parse */
 proctype node(byte n)
 {
 end:	do
-	:: apply(n, 0) :: apply(n, 1) :: load(n) :: ask(n, 1) :: ask(n, 2) BOTH(claim, n, 0) :: claim(n, 1, 0)
+	:: apply(n, 0) :: apply(n, 1) :: ask(n, 1) :: ask(n, 2) BOTH(claim, n, 0) :: claim(n, 1, 0)
 	:: restart(n, EMPTY, 0) :: restart(n, OLDER, 1) :: restart(n, UNSURE, 0) BOTH(restart, n, SYNCED)
-	:: restart(n, RESET, 0) :: hand_over(n) :: resume(n) :: upgrade(n)
+	:: restart(n, RESET, 0) :: hand_over(n) :: resume(n)
 	BOTH(set_arbiter, n, 0) BOTH(set_arbiter, n, 1) :: go_alone(n, 0) :: go_alone(n, 1) :: write(n, 0, 0)
 	PAIR(n, NEXT(1), NEXT(2), NEXT(3))
 	PAIR(n, NEXT(2), NEXT(1), NEXT(3))
@@ -545,14 +504,13 @@ init
 			now.changes = atoi(getenv("CHANGES"));
 			now.lags = lags_max = atoi(getenv("LAGS"));
 			now.resets = atoi(getenv("RESETS"));
-			now.old = atoi(getenv("OLD"));
 			always = atoi(getenv("ALWAYS"));
 			arbiters = atoi(getenv("ARBITERS"));
 			census = atoi(getenv("CENSUS"));
 			notices = atoi(getenv("NOTICES"));
 		};
 		d_step { /* node 0 leads in epoch 1, and all have its data */
-			path[0] = 1; epoch[0] = 1; legacy = (nodes[0] & old) != 0;
+			path[0] = 1; epoch[0] = 1;
 			for (i : 0 .. 3) { promise[i] = UP(i); link[i] = UP(i) && i != 0 }
 			whole = whole & up; tiebreak[0] = arbiters && nodes[0] == 3; leads[0] = 1
 		};

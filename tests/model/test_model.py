@@ -25,7 +25,6 @@ class Bounds(NamedTuple):
     set: int = 6  # its set, as far as they are among its nodes
     whole: int = 15
     always: int = 0  # nodes with appendfsync always
-    old: int = 0  # nodes of the release that has no rosters
     arbiters: int = 0  # min-sync-replicas 0; a first roster of two nodes has a tiebreak
     census: int = 0  # sync-census
     notices: int = 0  # whether a crash sends a notice
@@ -58,12 +57,6 @@ SEARCHES = {
     "reset": Bounds(resets=1, changes=1),
     "notices": Bounds(notices=1, shutdowns=1),
     "notices-and-restart": Bounds(notices=1, shutdowns=1, restarts=1, always=7, epochs=2),
-    "all-old": Bounds(old=7, restarts=1, changes=1, epochs=2),
-    "old-primary": Bounds(old=1, restarts=1),
-    "old-replica": Bounds(old=4, restarts=1, changes=1),
-    "old-spare": Bounds(old=4, nodes=3, changes=2, restarts=1, always=3, lags=1, epochs=2),
-    "old-first-set": Bounds(old=2, nodes=1, changes=2, restarts=1, always=5, lags=1),
-    "old-replaced": Bounds(old=4, up=15, changes=2, entries=4, epochs=2),
     "arbiter": PAIR._replace(changes=2, entries=6, lags=1, notices=1),
     "arbiter-and-restarts": PAIR._replace(restarts=2, always=3, lags=1, census=1),
     "arbiter-and-spare": PAIR._replace(up=7, changes=2, restarts=1, epochs=2),
@@ -83,7 +76,6 @@ BOUNDS_OF = {
     "BUMP": Bounds(changes=1),
     "NO_MARK": Bounds(resets=1),
     "MARK_ALONE": Bounds(nodes=3, restarts=1, always=7, lags=1, entries=2),
-    "BACKLOG": Bounds(nodes=1, old=2, changes=1, restarts=1, always=1, lags=1),
     "LAST_RECORD": SEARCHES["not-whole"],
     "CENSUS_OF_ALL": Bounds(census=1, restarts=1),
     "CENSUS_SWITCH": Bounds(restarts=2, epochs=2),
@@ -91,13 +83,9 @@ BOUNDS_OF = {
     "WHOLE_FILE": Bounds(always=7, restarts=2, epochs=2),
     "NEW_EPOCH": Bounds(always=7, restarts=1, entries=4, epochs=2),
     "SAME_PROCESS": Bounds(notices=1, shutdowns=1, epochs=2),
-    "LEGACY_WHOLE": Bounds(old=1, restarts=1),
-    "LEGACY_MARK": Bounds(old=4, nodes=3, changes=1, restarts=1, epochs=2, always=3),
-    "ALL_UPGRADED": Bounds(old=4, restarts=1),
     "SEE_REPLACED": Bounds(up=15, changes=2, epochs=1),
     "SEE_CENSUS": Bounds(census=1, restarts=3, epochs=2, entries=2),
     "SEE_TWO_ON_DISK": Bounds(always=7, restarts=2, lags=1, epochs=2, entries=2),
-    "SEE_UPGRADED": Bounds(old=1),
     **dict.fromkeys(("TIEBREAK", "ONE_WINNER", "SAME_TIEBREAK", "TIEBREAK_KNOWN", "SEE_NEW_ARBITER"),
                     PAIR),
 }
@@ -137,7 +125,7 @@ def test_all_rules_together_lose_nothing():
 
 def test_each_omitted_rule_is_found_and_each_goal_is_reached():
     build()
-    assert len(NUMBERS) == 49 + 10
+    assert len(NUMBERS) == 45 + 9
     for name, off in NUMBERS.items():
         bounds = BOUNDS_OF.get(name, Bounds())
         output = verify(off, bounds, "-E", "-n", "-w22")
