@@ -1,6 +1,6 @@
 """Builds of releases, and the files that they have stored.
 
-scripts/add-release records them from a release's own build, in tests/golden/releases/COMMIT.
+scripts/lab add-release records them from a release's own build, in tests/golden/releases/COMMIT.
 """
 from __future__ import annotations
 
