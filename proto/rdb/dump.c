@@ -9,18 +9,24 @@
 #define VERSION_SIZE         2u
 #define UNSUMMED_VERSION_MIN 12u
 
+uint16_t
+rdb_dump_footer_version(struct span payload)
+{
+	ASSERT(payload.len >= RDB_DUMP_FOOTER_SIZE);
+	return load_le16(payload.at + payload.len - RDB_DUMP_FOOTER_SIZE);
+}
+
 enum rdb_dump_status
 rdb_dump_check(struct span payload)
 {
 	if (payload.len < RDB_DUMP_FOOTER_SIZE)
 		return DUMP_BAD_SIZE;
-	size_t body_end = payload.len - RDB_DUMP_FOOTER_SIZE;
-	size_t summed = body_end + VERSION_SIZE;
-	uint16_t version = load_le16(payload.at + body_end);
-	if (!rdb_dump_version_known(version))
+	size_t summed = payload.len - RDB_DUMP_FOOTER_SIZE + VERSION_SIZE;
+	uint16_t version = rdb_dump_footer_version(payload);
+	if (version == 0)
 		return DUMP_BAD_VERSION;
 	uint64_t crc = load_le64(payload.at + summed);
-	if (crc == 0 && version >= UNSUMMED_VERSION_MIN && version != RDB_VERSION_VALKEY)
+	if (crc == 0 && version >= UNSUMMED_VERSION_MIN && version < RDB_VERSION_VALKEY)
 		return DUMP_OK;
 	return crc == crc64(0, payload.at, summed) ? DUMP_OK : DUMP_BAD_CHECKSUM;
 }
@@ -34,10 +40,10 @@ rdb_dump_open(struct span payload, struct rdb_dump *out)
 	if (status != DUMP_OK)
 		return status;
 	size_t body_end = payload.len - RDB_DUMP_FOOTER_SIZE;
-	uint16_t version = load_le16(payload.at + body_end);
+	uint16_t version = rdb_dump_footer_version(payload);
 	*out = (struct rdb_dump){
 		.type = payload.at[0],
-		.dialect = rdb_dump_dialect(version),
+		.dialect = rdb_version_dialect(version),
 		.version = version,
 		.body = {payload.at + 1, body_end - 1},
 	};

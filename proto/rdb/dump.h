@@ -27,19 +27,8 @@ struct rdb_dump {
 	struct span body; /* the value; it points into the payload */
 };
 
-/* The version tells who wrote a payload: Valkey's begin at 80, which Redis has not reached. */
-static inline enum rdb_dialect
-rdb_dump_dialect(uint16_t version)
-{
-	return version == RDB_VERSION_VALKEY ? RDB_DIALECT_VALKEY : RDB_DIALECT_REDIS;
-}
-
-static inline bool
-rdb_dump_version_known(uint16_t version)
-{
-	return rdb_version_known(rdb_dump_dialect(version), version);
-}
-
+/* Returns the version in a footer. The payload must have at least RDB_DUMP_FOOTER_SIZE bytes. */
+uint16_t rdb_dump_footer_version(struct span payload);
 /* Checks only the footer: version and checksum. Redis 8 leaves the checksum 0 in atomic slot
  * migrations, so that is accepted in Redis's versions from 12 on, which older servers refuse. */
 enum rdb_dump_status rdb_dump_check(struct span payload) __attribute__((warn_unused_result));

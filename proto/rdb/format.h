@@ -4,8 +4,10 @@
  *         | { [expire] [idle or freq] type key value } ... ] ... | end | crc64
  *
  * Redis writes REDIS0010 (7.0), 0011 (7.2; Valkey to 8.1), 0012 (7.4), 0013 (8.6), 0014 (8.8) and
- * 0015 (8.10). Valkey 9 writes VALKEY080, in which some numbers mean other things than in Redis
- * since 7.4. So types and opcodes belong to a dialect. Redis: rdbLoadRioWithLoadingCtx().
+ * 0015 (8.10). Valkey writes VALKEY080 (9.0) and 081 (9.2), in which some numbers mean other things
+ * than in Redis since 7.4. So types and opcodes belong to a dialect. Within a dialect they keep
+ * their meaning, so a newer version is read up to its first unknown type or opcode.
+ * Redis: rdbLoadRioWithLoadingCtx().
  */
 #pragma once
 #include <stdbool.h>
@@ -24,9 +26,11 @@ enum rdb_version {
 	RDB_VERSION_VALKEY = 80, /* adds hash field TTLs, for Valkey 9 and later */
 };
 
-#define RDB_VERSION_REDIS_MAX 15u
+#define RDB_VERSION_REDIS_MAX 15u /* of those whose files have been compared with this reader */
 #define RDB_VERSION_CHECKSUM  5u /* files of older versions end without a checksum */
 #define RDB_MAGIC_SIZE        9u
+/* Valkey 9.2 begins a file with this if it compresses all of it (rdbcompression lz4). */
+#define RDB_MAGIC_COMPRESSED "VCS"
 
 /* An opcode takes the place of the type byte that begins a key. */
 enum rdb_opcode {
@@ -44,7 +48,7 @@ enum rdb_opcode {
 	RDB_OP_SELECT = 254,
 	RDB_OP_END = 255,
 };
-#define RDB_OP_MIN 242u
+#define RDB_OP_MIN 224u /* new opcodes get ever lower numbers, so these have room */
 
 /* Each comment shows what follows the key. (...) is a count, then that many groups. */
 enum rdb_type {
@@ -70,6 +74,7 @@ enum rdb_type {
 	RDB_TYPE_SET_LISTPACK = 20,     /* listpack, Redis 7.2 */
 	RDB_TYPE_STREAM_3 = 21,         /* see reader.c, Redis 7.2 */
 	RDB_TYPE_HASH_TTL = 22,         /* (string, string, expiry in ms or -1), Valkey 9 */
+	RDB_TYPE_PATH_HASH = 23,        /* refused, Valkey 9.2 */
 	/* The remaining types exist only in Redis's dialect. A field's expiry of 0 means none. */
 	RDB_TYPE_HASH_TTL_RC = 22, /* (expiry, string, string), release candidates of Redis 7.4 */
 	RDB_TYPE_HASH_TTL_LISTPACK_RC = 23, /* listpack: field, value, expiry ..., likewise */
@@ -113,11 +118,16 @@ enum rdb_node { RDB_NODE_PLAIN = 1, RDB_NODE_PACKED = 2 };
 #define RDB_STRING_LZF   0xc3u /* compressed length, length, bytes */
 #define RDB_LEN_SIZE_MAX 9u
 
-/* Returns whether we can read files and payloads of this version. */
-static inline bool
-rdb_version_known(enum rdb_dialect dialect, uint32_t version)
+/* Valkey leaves the versions below 80 to Redis. */
+static inline enum rdb_dialect
+rdb_version_dialect(uint32_t version)
 {
-	if (dialect == RDB_DIALECT_VALKEY)
-		return version == RDB_VERSION_VALKEY;
-	return version >= 1 && version <= RDB_VERSION_REDIS_MAX;
+	return version >= RDB_VERSION_VALKEY ? RDB_DIALECT_VALKEY : RDB_DIALECT_REDIS;
+}
+
+/* Returns whether the version may have types and opcodes that are not listed here. */
+static inline bool
+rdb_version_is_newer(uint32_t version)
+{
+	return version > RDB_VERSION_REDIS_MAX && version != RDB_VERSION_VALKEY;
 }

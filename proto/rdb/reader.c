@@ -304,7 +304,9 @@ step_version(struct rdb_reader *r, struct span *in)
 		r->dialect = RDB_DIALECT_VALKEY;
 		at += sizeof(valkey) - 1;
 	} else {
-		return RDB_BAD_MAGIC;
+		return span_begins((struct span){at, RDB_MAGIC_SIZE}, SPAN(RDB_MAGIC_COMPRESSED))
+			       ? RDB_BAD_ENVELOPE
+			       : RDB_BAD_MAGIC;
 	}
 	r->version = 0;
 	for (; at < end; at++) {
@@ -313,7 +315,10 @@ step_version(struct rdb_reader *r, struct span *in)
 		r->version = r->version * 10 + (*at - '0');
 	}
 	r->item.number = r->version;
-	return rdb_version_known(r->dialect, r->version) ? RDB_VERSION : RDB_BAD_VERSION;
+	if (r->version == 0 || rdb_version_dialect(r->version) != r->dialect ||
+	    (r->limits.refuses_newer && rdb_version_is_newer(r->version)))
+		return RDB_BAD_VERSION;
+	return RDB_VERSION;
 }
 
 static enum rdb_event
@@ -764,6 +769,7 @@ rdb_event_name(enum rdb_event event)
 		[RDB_VALUE_END] = "value_end",
 		[RDB_FILE_END] = "file_end",
 		[RDB_BAD_MAGIC] = "bad_magic",
+		[RDB_BAD_ENVELOPE] = "bad_envelope",
 		[RDB_BAD_VERSION] = "bad_version",
 		[RDB_BAD_OPCODE] = "bad_opcode",
 		[RDB_BAD_TYPE] = "bad_type",

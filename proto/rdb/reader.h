@@ -56,7 +56,8 @@ enum rdb_event {
 	RDB_VALUE_END,
 	RDB_FILE_END,       /* checked: there was a checksum, and it is right */
 	RDB_BAD_MAGIC,      /* not an RDB file */
-	RDB_BAD_VERSION,    /* item.number: one that is not known */
+	RDB_BAD_ENVELOPE,   /* the file is compressed as a whole: RDB_MAGIC_COMPRESSED */
+	RDB_BAD_VERSION,    /* item.number: not one of its dialect, or see limits.refuses_newer */
 	RDB_BAD_OPCODE,     /* item.type: one that is not known, or has been withdrawn (246) */
 	RDB_BAD_TYPE,       /* item.type, of item.key */
 	RDB_BAD_LENGTH,     /* a string longer than limits.string_max */
@@ -75,6 +76,7 @@ struct rdb_limits {
 	uint64_t count_max;  /* most items in a collection */
 	uint64_t size;       /* bytes there will be in all; UINT64_MAX: unknown */
 	bool unsummed;       /* the bytes have not left this process: their checksum is ignored */
+	bool refuses_newer;  /* a file whose version is rdb_version_is_newer() */
 };
 
 struct rdb_item {

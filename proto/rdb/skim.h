@@ -18,5 +18,5 @@ bool rdb_take_record(struct rdb_reader *r, struct span *in);
 /* Counts whole records as read, and adds them to the checksum. */
 void rdb_reader_pass(struct rdb_reader *r, struct span records);
 
-/* For skim.c: the program of a type (reader.c), or NULL. */
+/* Returns the program of a type (reader.c), or NULL if the dialect has no such type. */
 const char *rdb_value_program(uint8_t type, enum rdb_dialect dialect);

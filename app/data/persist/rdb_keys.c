@@ -28,7 +28,11 @@ rdb_keys_init(struct rdb_keys *keys, struct server *server, struct allocator *al
 	      uint64_t size)
 {
 	struct rdb_limits limits = {
-		.string_max = STRING_LEN_MAX, .count_max = UINT32_MAX, .size = size};
+		.string_max = STRING_LEN_MAX,
+		.count_max = UINT32_MAX,
+		.size = size,
+		.refuses_newer = server_config(server)->rdb_version_check == VERSION_CHECK_STRICT,
+	};
 	memset(keys, 0, sizeof(*keys));
 	keys->server = server;
 	keys->allocator = allocator;
@@ -352,8 +356,7 @@ is_unsupported(const struct rdb_keys *keys, enum rdb_event event)
 	if (event == RDB_MODULE_AUX)
 		return !server_config(keys->server)->rdb_skip_module_aux;
 	return (event == RDB_NUMBER && type == RDB_TYPE_MODULE) ||
-	       (event == RDB_BAD_TYPE && type == RDB_TYPE_ARRAY &&
-		keys->reader.dialect == RDB_DIALECT_REDIS);
+	       (event == RDB_BAD_TYPE && rdb_foreign_type(type, keys->reader.dialect) != NULL);
 }
 
 static void

@@ -30,7 +30,7 @@ enum rdb_keys_refusal {
 	RDB_KEYS_TAKEN,      /* nothing was refused */
 	RDB_KEYS_NO_ROOM,    /* for a string while it is read */
 	RDB_KEYS_NO_MEMORY,  /* for a key or its value */
-	RDB_KEYS_OTHER_TYPE, /* an array, or data of a module */
+	RDB_KEYS_OTHER_TYPE, /* an array, a path hash, or data of a module */
 	/* A malformed collection: an item twice, a packed blob that is broken. */
 	RDB_KEYS_BAD_VALUE,
 	RDB_KEYS_OTHER_DATABASE, /* a database that the configuration does not have */

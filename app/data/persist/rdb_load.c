@@ -12,6 +12,7 @@
 #include "app/data/persist/aof_load.h"
 #include "app/data/persist/file_facts.h"
 #include "app/data/persist/persist.h"
+#include "app/db/cmd/values/rdb_version.h"
 #include "app/db/exec/feed.h"
 #include "app/db/exec/info_fields.h"
 #include "app/sys/threads/folder.h"
@@ -44,7 +45,11 @@ rdb_load_delay(struct persist_lcore *first, uint64_t keys)
 static enum rdb_keys_refusal
 read_keys(struct persist_lcore *first, struct rdb_keys *keys, struct span *in)
 {
+	uint32_t version_before = keys->reader.version;
 	enum rdb_keys_refusal refusal = rdb_keys_read(keys, in);
+	if (version_before == 0 && rdb_version_is_newer(keys->reader.version) &&
+	    keys->bad != RDB_BAD_VERSION)
+		notes_add(first->notes, NOTE_WARNING, RDB_NEWER_VERSION_LOG, keys->reader.version);
 	if (keys->skipped_aux[0] != '\0')
 		notes_add(first->notes, NOTE_WARNING, "Skipped the aux data of modules:%s",
 			  keys->skipped_aux);
@@ -71,12 +76,12 @@ rdb_load_read(struct persist_lcore *first, struct rdb_keys *keys, struct span *i
 
 static const char no_memory[] = "out of memory: increase EAL memory (-m)";
 
-/* A file that does not fit is sound, and must not be removed. */
+/* A file that is refused may be intact, and the only copy. So no reason advises removing it. */
 static void
 refuse(struct rdb_load *load, const char *reason)
 {
-	snprintf(load->error, sizeof(load->error), "%.110s is not loaded: %.103s%s", load->path,
-		 reason, reason == no_memory ? "" : ": repair or remove it");
+	snprintf(load->error, sizeof(load->error), "%.110s is not loaded: %.*s", load->path,
+		 RDB_LOAD_REASON_MAX, reason);
 }
 
 bool
@@ -127,12 +132,32 @@ rdb_load_open(struct persist_lcore *first)
 	return load->found;
 }
 
+static const char *
+reason_of_unsupported(const struct rdb_keys *keys, char text[RDB_LOAD_REASON_MAX])
+{
+	char detail[RDB_KEYS_DETAIL_SIZE];
+	rdb_keys_refusal_detail(keys, detail);
+	snprintf(text, RDB_LOAD_REASON_MAX, "unsupported %s: %s%s",
+		 keys->bad == RDB_BAD_OPCODE ? "record" : "value type", detail,
+		 keys->bad == RDB_MODULE_AUX ? " (see rdb-skip-module-aux)" : "");
+	return text;
+}
+
+static const char *
+reason_of_version(const struct rdb_reader *r, char text[RDB_LOAD_REASON_MAX])
+{
+	bool is_newer =
+		rdb_version_is_newer(r->version) && rdb_version_dialect(r->version) == r->dialect;
+	snprintf(text, RDB_LOAD_REASON_MAX, "unsupported RDB version %u%s", r->version,
+		 is_newer ? ": to read it, set rdb-version-check relaxed" : "");
+	return text;
+}
+
 /* Returns NULL, or why the file is refused. A reason with details is written to text. */
 static const char *
 reason_of(const struct rdb_keys *keys, enum rdb_keys_refusal refusal,
 	  char text[RDB_LOAD_REASON_MAX])
 {
-	char detail[RDB_KEYS_DETAIL_SIZE];
 	switch (refusal) {
 	case RDB_KEYS_TAKEN:
 		return NULL;
@@ -140,10 +165,7 @@ reason_of(const struct rdb_keys *keys, enum rdb_keys_refusal refusal,
 	case RDB_KEYS_NO_MEMORY:
 		return no_memory;
 	case RDB_KEYS_OTHER_TYPE:
-		snprintf(text, RDB_LOAD_REASON_MAX, "unsupported value type%s%s%s",
-			 rdb_keys_refusal_detail(keys, detail) ? ": " : "", detail,
-			 keys->bad == RDB_MODULE_AUX ? " (see rdb-skip-module-aux)" : "");
-		return text;
+		return reason_of_unsupported(keys, text);
 	case RDB_KEYS_BAD_VALUE:
 		return "malformed collection, the file may be damaged";
 	case RDB_KEYS_OTHER_DATABASE:
@@ -160,14 +182,18 @@ reason_of(const struct rdb_keys *keys, enum rdb_keys_refusal refusal,
 	switch ((unsigned)keys->bad) {
 	case RDB_BAD_MAGIC:
 		return "not an RDB file";
+	case RDB_BAD_ENVELOPE:
+		return "it is compressed as a whole: save it again in Valkey, with rdbcompression "
+		       "yes";
 	case RDB_BAD_VERSION:
-		snprintf(text, RDB_LOAD_REASON_MAX, "unsupported RDB version %u",
-			 keys->reader.version);
-		return text;
+		return reason_of_version(&keys->reader, text);
+	case RDB_BAD_TYPE:
+	case RDB_BAD_OPCODE:
+		return reason_of_unsupported(keys, text);
 	case RDB_BAD_SHORT:
 		return "the file is truncated";
 	case RDB_BAD_CHECKSUM:
-		return "wrong checksum, the file is damaged";
+		return "wrong checksum, the file is damaged: restore it from a backup";
 	default:
 		return rdb_event_name(keys->bad);
 	}

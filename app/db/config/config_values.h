@@ -67,6 +67,8 @@ bool config_secret_set(struct config_secret *secret, struct span value);
 uint8_t *config_secret_extend(struct config_secret *secret, size_t more);
 
 /* Whether the default user has a password. Until the users are set up, requirepass tells. */
+enum version_check { VERSION_CHECK_STRICT, VERSION_CHECK_RELAXED };
+enum no_failover { NO_FAILOVER_NO, NO_FAILOVER_YES, NO_FAILOVER_IF_EMPTY };
 enum default_user { DEFAULT_BY_REQUIREPASS, DEFAULT_NOPASS, DEFAULT_PASSWORD };
 
 struct config { /* directives that no code reads are only kept as texts, in entries */
@@ -122,6 +124,7 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	uint64_t set_max_listpack_entries, set_max_listpack_value; /* files and OBJECT ENCODING */
 	int64_t list_max_listpack_size;                            /* only OBJECT ENCODING */
 	bool rdb_set_listpacks;
+	enum version_check rdb_version_check;
 	uint64_t hll_sparse_max_bytes;
 	uint64_t stream_node_max_bytes, stream_node_max_entries; /* 0: no limit */
 	uint32_t stream_idmp_duration, stream_idmp_maxsize;

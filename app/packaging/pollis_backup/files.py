@@ -142,6 +142,8 @@ def listed_slots(path: Path) -> frozenset[int] | None:
 def read_plain(path: Path) -> RdbFile:
     with open(path, "rb") as file:
         start = file.read(HEADER_MAX)
+    if start.startswith(b"VCS"):
+        raise Failure(f"{path} is compressed as a whole: save it again in Valkey, with rdbcompression yes")
     if not start.startswith((b"REDIS", b"VALKEY")):
         raise Failure(f"{path} is not an RDB file" + (f". If it is an append-only file, {CONVERSION}" if start.startswith((b"*", b"#")) else ""))
     return RdbFile(path, listed_slots(path), [], path.stat().st_size)

@@ -136,7 +136,7 @@ def percent_loaded(socket: str) -> float | None:
 def last_words(log: bytes, status: int) -> str:
     if status < 0:
         return f"the temporary node was ended by {signal.Signals(-status).name}. It needs memory for all keys of the file"
-    if reason := re.search(r"is not loaded: (.*?)(: repair or remove it)?$", decode(log), re.MULTILINE):
+    if reason := re.search(r"is not loaded: (.*)$", decode(log), re.MULTILINE):
         return reason[1] + (f". Only a server can use that directive: {CONVERSION}" if "rdb-skip-module-aux" in reason[1] else "")
     return "\n  ".join(["the temporary node says:", *decode(log).splitlines()[-3:]])
 

@@ -5,6 +5,7 @@
 
 #include "app/db/cmd/scripts/busy.h"
 #include "app/db/cmd/scripts/functions.h"
+#include "app/db/cmd/values/rdb_version.h"
 #include "app/db/exec/command_list.h"
 #include "proto/base/crc64.h"
 #include "proto/base/glob.h"
@@ -148,22 +149,12 @@ take_policy(const struct call *call, enum registry_policy *policy, struct resp_w
 	return call->argc == 3;
 }
 
+/* Replicas get this payload in place of the call's. */
 static void
-function_restore(struct server *server, struct call *call, struct resp_writer *w)
+restore_records(struct server *server, const struct call *call, struct span payload,
+		enum registry_policy policy, struct resp_writer *w)
 {
-	enum registry_policy policy;
-	struct span records = call->argv[2];
-	if (call->argc > 4) {
-		reply_subcommand_syntax(w, call);
-		return;
-	}
-	if (!take_policy(call, &policy, w))
-		return;
-	if (rdb_dump_check(records) != DUMP_OK) {
-		resp_error(w, "ERR DUMP payload version or checksum are wrong");
-		return;
-	}
-	records.len -= RDB_DUMP_FOOTER_SIZE;
+	struct span records = {payload.at, payload.len - RDB_DUMP_FOOTER_SIZE};
 	uint32_t errors = w->errors;
 	struct library *added = records.len > 0 ? functions_read_records(server, records, w) : NULL;
 	if (w->errors != errors)
@@ -172,8 +163,41 @@ function_restore(struct server *server, struct call *call, struct resp_writer *w
 		functions_clear(server->group);
 	if (added != NULL && !functions_add(server, added, policy, w))
 		return;
-	record_change(server, call);
+	const struct span argv[] = {call->argv[0], call->argv[1], payload,
+				    call->argv[call->argc - 1]};
+	keyspace_count_changes(server->keys, 1);
+	feed_instead(server, argv, call->argc);
 	resp_simple(w, "OK");
+}
+
+static void
+function_restore(struct server *server, struct call *call, struct resp_writer *w)
+{
+	enum registry_policy policy;
+	struct allocator *a = server->allocator;
+	struct span payload = call->argv[2];
+	if (call->argc > 4) {
+		reply_subcommand_syntax(w, call);
+		return;
+	}
+	if (!take_policy(call, &policy, w))
+		return;
+	if (rdb_dump_check(payload) != DUMP_OK ||
+	    !rdb_version_accept(server, rdb_dump_footer_version(payload))) {
+		resp_error(w, "ERR DUMP payload version or checksum are wrong");
+		return;
+	}
+	/* The records are the same in all versions, so they get one that all replicas read. */
+	size_t len = payload.len - RDB_DUMP_FOOTER_SIZE;
+	uint8_t *copy = a->alloc(a, payload.len);
+	if (copy == NULL) {
+		reply_out_of_memory(w);
+		return;
+	}
+	memcpy(copy, payload.at, len);
+	rdb_footer(copy + len, RDB_VERSION_WRITTEN, crc64(0, copy, len));
+	restore_records(server, call, (struct span){copy, payload.len}, policy, w);
+	a->release(a, copy, payload.len);
 }
 
 /* ---- LIST, STATS, KILL ---- */

@@ -6,12 +6,14 @@
 #include "app/db/cmd/values/hash_fields.h"
 #include "app/db/cmd/values/rdb_names.h"
 #include "app/db/cmd/values/rdb_value.h"
+#include "app/db/cmd/values/rdb_version.h"
 #include "app/db/exec/command_list.h"
 #include "app/db/store/blob.h"
 #include "proto/base/number.h"
 #include "proto/rdb/dump.h"
 #include "proto/rdb/listpack.h"
 #include "proto/rdb/reader.h"
+#include "proto/rdb/skim.h"
 
 #define EMBEDDED_MAX       44u   /* longest string that Redis keeps within its object */
 #define SHARED_INTEGER_MAX 10000 /* Redis shares the objects of smaller integers */
@@ -455,32 +457,44 @@ decode_collection(struct server *server, const struct call *call, const struct r
 	return c;
 }
 
-/* Replicas get the absolute time, whatever the call's options were, and a payload of the version
- * that all of them read. What that version leaves out follows, for the replicas that support it. */
+/* Feeds the absolute time, whatever the call's options were. Releases the payload; if that is NULL,
+ * the call's own is fed. */
+static void
+feed_payload(struct server *server, const struct call *call, const struct restore *r,
+	     struct blob *payload)
+{
+	char text[NUMBER_SIZE_MAX];
+	const struct span argv[] = {
+		SPAN("RESTORE"),
+		call->argv[1],
+		{(uint8_t *)text, number_format_unsigned(r->expire_ms, text)},
+		payload != NULL ? (struct span){payload->bytes, payload->len} : call->argv[3],
+		SPAN("REPLACE"),
+		SPAN("ABSTTL"),
+	};
+	feed_instead(server, argv, sizeof(argv) / sizeof(argv[0]));
+	if (payload != NULL)
+		blob_release(server->data, payload);
+}
+
+/* Replicas get a payload of the version that all of them read. What that version leaves out follows, for the replicas that support it. */
 static void
 feed_restored(struct server *server, const struct call *call, const struct restore *r,
 	      const struct rdb_dump *dump)
 {
-	char text[NUMBER_SIZE_MAX];
-	struct span at = {(uint8_t *)text, number_format_unsigned(r->expire_ms, text)};
-	struct span payload = call->argv[3];
 	const struct entry *e = find_key_as_left(server, call->argv[1]);
 	struct blob *older = NULL;
 	if (server->feed.on && dump->version > RDB_VERSION_WRITTEN)
 		older = rdb_value_dump(server->data, e, &server->rules, RDB_VERSION_WRITTEN);
-	if (older != NULL)
-		payload = (struct span){older->bytes, older->len};
-	struct span argv[] = {SPAN("RESTORE"), call->argv[1],   at,
-			      payload,         SPAN("REPLACE"), SPAN("ABSTTL")};
+	bool is_extended =
+		older != NULL && rdb_value_type(e, RDB_VERSION_NEWEST) == RDB_TYPE_STREAM_5;
 	struct feed_mark mark = older != NULL ? feed_begin(server) : FEED_NO_MARK;
-	feed_instead(server, argv, 6);
-	argv[3] = call->argv[3];
-	if (older != NULL && rdb_value_type(e, RDB_VERSION_NEWEST) == RDB_TYPE_STREAM_5)
-		feed_instead(server, argv, 6);
+	feed_payload(server, call, r, older);
+	if (is_extended)
+		feed_payload(server, call, r,
+			     rdb_value_dump(server->data, e, &server->rules, RDB_VERSION_NEWEST));
 	hash_feed_all_times(server, e);
 	feed_end(server, mark);
-	if (older != NULL)
-		blob_release(server->data, older);
 }
 
 static void
@@ -537,11 +551,11 @@ cmd_restore(struct server *server, struct call *call, struct resp_writer *w)
 	}
 	if (!take_restore_ttl(server, call, &r, w))
 		return;
-	if (rdb_dump_open(call->argv[3], &dump) != DUMP_OK)
+	if (rdb_dump_open(call->argv[3], &dump) != DUMP_OK || !rdb_version_accept(server, dump.version))
 		resp_error(w, "ERR DUMP payload version or checksum are wrong");
 	else if (dump.type == RDB_TYPE_STRING)
 		restore_string(server, call, &r, &dump, w);
-	else if (rdb_value_known(dump.type))
+	else if (rdb_value_known(dump.type) && rdb_value_program(dump.type, dump.dialect) != NULL)
 		restore_collection(server, call, &r, &dump, w);
 	else
 		refuse_type(&dump, w);

@@ -17,14 +17,22 @@ rdb_module_name(uint64_t module_id, char name[RDB_MODULE_NAME_SIZE])
 	name[RDB_MODULE_NAME_SIZE - 1] = '\0';
 }
 
+const char *
+rdb_foreign_type(uint8_t type, enum rdb_dialect dialect)
+{
+	if (dialect == RDB_DIALECT_VALKEY)
+		return type == RDB_TYPE_PATH_HASH ? "path hash" : NULL;
+	return type == RDB_TYPE_ARRAY ? "array" : NULL;
+}
+
 void
 rdb_type_name(uint8_t type, enum rdb_dialect dialect, uint64_t module_id,
 	      char name[RDB_TYPE_NAME_SIZE])
 {
 	char module[RDB_MODULE_NAME_SIZE] = "";
 	const char *kind = "unknown";
-	if (type == RDB_TYPE_ARRAY && dialect == RDB_DIALECT_REDIS) {
-		kind = "array";
+	if (rdb_foreign_type(type, dialect) != NULL) {
+		kind = rdb_foreign_type(type, dialect);
 	} else if (type == RDB_TYPE_MODULE_1) {
 		kind = "module";
 	} else if (type == RDB_TYPE_MODULE) {
