@@ -330,10 +330,8 @@ take_restore_ttl(struct server *server, struct call *call, struct restore *r, st
 		resp_error(w, "ERR Invalid TTL value, must be >= 0");
 		return false;
 	}
-	r->expire_ms = (uint64_t)r->ttl;
-	if (r->ttl > 0 && !r->absolute)
-		r->expire_ms += server->wall_ms;
-	return true;
+	return r->ttl == 0 || take_expiry(server, call, call->argv[2],
+					  r->absolute ? EXPIRY_ABSOLUTE : 0, &r->expire_ms, w);
 }
 
 /* Decodes a payload's string, which ends up in the payload, the reader or *room. Returns false if
@@ -374,11 +372,10 @@ restore_access(struct server *server, const struct call *call, const struct rest
 		e->access = access_with_frequency(&server->access, (unsigned)r->frequency);
 }
 
-/* An expiry that overflowed lies in the past, as in Redis. */
 static bool
 restores_to_nothing(const struct server *server, const struct restore *r)
 {
-	return r->ttl > 0 && (int64_t)r->expire_ms <= (int64_t)server->unix_ms;
+	return r->ttl > 0 && r->expire_ms <= server->unix_ms;
 }
 
 /* Finishes a RESTORE; put is the result of storing the key. */
