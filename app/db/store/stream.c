@@ -265,6 +265,14 @@ stream_has(const struct stream_value *s, struct stream_id id)
 	return stream_walk_next(&w);
 }
 
+bool
+stream_begins_with_empty_node(const struct stream_value *s)
+{
+	struct tree_cursor at;
+	tree_seek(&s->base.items, 0, &at);
+	return !tree_at_end(&at) && stream_node_live(tree_item(&at).value) == 0;
+}
+
 /* ---- adding ---- */
 
 static void
@@ -378,6 +386,8 @@ stream_add_node(struct allocator *a, struct stream_value *s, struct stream_id id
 	}
 	if (!stream_node_check(pack, id, &last))
 		return PUT_OLD;
+	if (t->count > 0 && stream_node_live(pack) == 0)
+		return PUT_NEW;
 	if (!append_copy(a, s, id, pack))
 		return PUT_FULL;
 	uint64_t before = s->length;
@@ -652,6 +662,7 @@ stream_check(const struct stream_value *s)
 		struct stream_id id = stream_node_id(&item);
 		ASSERT(item.value_blob != NULL && stream_id_compare(id, node) > 0);
 		ASSERT(stream_node_check(item.value, id, &last));
+		ASSERT(tree_rank(&at) == 0 || stream_node_live(item.value) > 0);
 		node = id;
 		live += stream_node_open(item.value, id).live;
 	}

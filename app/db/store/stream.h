@@ -10,6 +10,7 @@
  *   redis-server: XTRIM with ~ removes whole nodes, and RDB files hold them. The exception is an
  *   entry that XSETID has let in below the last node's ID: nodes stay in order here, and do not in
  *   Redis 7.0.
+ * - Only the first node can be without live entries, after a trim that ended at a deleted one.
  * - A stream without entries still exists and keeps its last ID, unlike other collections.
  * - When memory is refused nothing has changed. Only stream_trim() may have done a part, and
  *   returns how much.
@@ -71,7 +72,7 @@ bool stream_add(struct allocator *a, const struct collection_rules *rules, struc
 		struct stream_id id, const struct stream_fields *fields);
 /* Appends a node that was read from a file, and adds its entries to s->length. The caller sets the
  * other numbers. PUT_OLD: the bytes are no node, or its ID is not above those of all nodes and
- * live entries before it. */
+ * live entries before it. A later node without live entries is left out. */
 enum put_result stream_add_node(struct allocator *a, struct stream_value *s, struct stream_id id,
 				struct span pack);
 /* PUT_OLD: the entry existed and is deleted. PUT_NEW: there was none. PUT_FULL: no memory. */
@@ -112,6 +113,8 @@ bool stream_first_from(const struct stream_value *s, struct stream_id from, stru
 /* The number of entries in a range, or max if there are more. */
 uint64_t stream_count(const struct stream_value *s, struct stream_id from, struct stream_id to,
 		      uint64_t max);
+/* Whether there is a node without live entries. */
+bool stream_begins_with_empty_node(const struct stream_value *s);
 /* Whether the entry exists and is not deleted. */
 bool stream_has(const struct stream_value *s, struct stream_id id);
 struct stream_id stream_node_id(const struct item *item); /* item: of s->base.items */

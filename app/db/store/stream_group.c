@@ -401,6 +401,26 @@ group_store(struct allocator *a, struct stream_value *s, struct span name,
 	return tree_set_value(a, &s->groups, &at, RECORD(&record));
 }
 
+bool
+groups_limit_read(struct allocator *a, struct lazyfree *lazyfree, struct stream_value *s,
+		  int64_t limit)
+{
+	struct stream_value *before = stream_ref(a, s);
+	struct tree_cursor at;
+	bool done = true;
+	if (before == NULL)
+		return false;
+	for (tree_seek(&before->groups, 0, &at); done && !tree_at_end(&at); tree_next(&at)) {
+		struct item item = tree_item(&at);
+		struct stream_group g = group_of(&item);
+		if (g.read <= limit)
+			continue;
+		g.read = limit;
+		done = group_store(a, s, item.name, &g);
+	}
+	return end_edits(a, lazyfree, s, before, done);
+}
+
 static bool
 remove_range(struct allocator *a, struct tree *t, struct stream_range r)
 {

@@ -70,6 +70,9 @@ enum put_result group_create(struct allocator *a, struct stream_value *s, struct
  * until the next stream_ref(). */
 bool group_store(struct allocator *a, struct stream_value *s, struct span name,
 		 const struct stream_group *g);
+/* Lowers the entries-read of all groups to at most limit. False: no memory. */
+bool groups_limit_read(struct allocator *a, struct lazyfree *lazyfree, struct stream_value *s,
+		       int64_t limit);
 /* Removes an existing group with its consumers and pending entries. False: no memory. */
 bool group_destroy(struct allocator *a, struct lazyfree *lazyfree, struct stream_value *s,
 		   struct span name);

@@ -474,14 +474,17 @@ feed_payload(struct server *server, const struct call *call, const struct restor
 		blob_release(server->data, payload);
 }
 
-/* Replicas get a payload of the version that all of them read. What that version leaves out follows, for the replicas that support it. */
+/* Replicas get a payload of the version that all of them read, and a stream in a form that all of
+ * them load (rdb_stream.h). What that version leaves out follows, for the replicas that support
+ * it. */
 static void
 feed_restored(struct server *server, const struct call *call, const struct restore *r,
 	      const struct rdb_dump *dump)
 {
 	const struct entry *e = find_key_as_left(server, call->argv[1]);
 	struct blob *older = NULL;
-	if (server->feed.on && dump->version > RDB_VERSION_WRITTEN)
+	bool is_stream = dump->type == RDB_TYPE_STREAM_1 || dump->type == RDB_TYPE_STREAM_2;
+	if (server->feed.on && (dump->version > RDB_VERSION_WRITTEN || is_stream))
 		older = rdb_value_dump(server->data, e, &server->rules, RDB_VERSION_WRITTEN);
 	bool is_extended =
 		older != NULL && rdb_value_type(e, RDB_VERSION_NEWEST) == RDB_TYPE_STREAM_5;

@@ -328,6 +328,11 @@ cmd_xsetid(struct server *server, struct call *call, struct resp_writer *w)
 	}
 	if (!check_numbers(s, &n, w))
 		return;
+	if (n.added >= 0 && (uint64_t)n.added < s->added &&
+	    !groups_limit_read(members_allocator(&m), keyspace_lazyfree(server->keys), s, n.added)) {
+		reply_out_of_memory(w);
+		return;
+	}
 	if (stream_id_compare(n.last, s->last) < 0 && s->unindexed > 0)
 		pending_drop_index(members_allocator(&m), s);
 	s->last = n.last;

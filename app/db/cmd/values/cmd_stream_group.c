@@ -40,6 +40,14 @@ take_group_options(struct call *call, bool creates, struct group_options *o, str
 	return true;
 }
 
+/* No group has read more than was added. s is NULL for a stream that is still to be made. */
+static int64_t
+limit_read(const struct stream_value *s, int64_t read)
+{
+	uint64_t added = s != NULL ? s->added : 0;
+	return read != READ_UNKNOWN && (uint64_t)read > added ? (int64_t)added : read;
+}
+
 /* Redis accepts repeated options, but checks the number of words afterwards. */
 static bool
 check_words(struct call *call, uint32_t most, struct resp_writer *w)
@@ -96,7 +104,7 @@ create_group(struct server *server, struct call *call, struct resp_writer *w)
 	    !check_words(call, CREATE_WORDS_MAX, w))
 		return;
 	const struct stream_value *there = stream_of(m.c);
-	struct stream_group g = {.read = o.read};
+	struct stream_group g = {.read = limit_read(there, o.read)};
 	if (span_equal(call->argv[4], SPAN("$")))
 		g.last = there != NULL ? there->last : g.last;
 	else if (!take_stream_id(call->argv[4], &g.last, w))
@@ -134,7 +142,7 @@ set_group_id(struct server *server, struct call *call, struct resp_writer *w)
 		g.last = word.at[0] == '-' ? (struct stream_id){0, 0} : STREAM_ID_MAX;
 	else if (!take_stream_id(word, &g.last, w))
 		return;
-	g.read = o.read;
+	g.read = limit_read(s, o.read);
 	if (group_store(members_allocator(&m), s, call->argv[3], &g))
 		end(&m, DONE_XGROUP_SETID, w);
 	else

@@ -61,9 +61,10 @@ write_nodes(struct rdb_writer *w, struct rdb_stream_out *o, struct tree_cursor *
 	    const struct stream_value *s)
 {
 	if (o->part == PART_NODES) {
-		tree_seek(&s->base.items, 0, at);
+		uint64_t first = stream_begins_with_empty_node(s);
+		tree_seek(&s->base.items, first, at);
 		o->part = tree_at_end(at) ? PART_NUMBERS : PART_NODE_ID_SIZE;
-		return rdb_write_number(w, s->base.items.count);
+		return rdb_write_number(w, s->base.items.count - first);
 	}
 	struct item item = tree_item(at);
 	if (o->part++ == PART_NODE_ID_SIZE)
@@ -75,12 +76,25 @@ write_nodes(struct rdb_writer *w, struct rdb_stream_out *o, struct tree_cursor *
 	return rdb_write_string(w, item.value);
 }
 
+static uint64_t
+entries_added(const struct stream_value *s)
+{
+	return s->added < INT64_MAX ? s->added : INT64_MAX;
+}
+
+static uint64_t
+entries_read(const struct stream_value *s, const struct stream_group *g)
+{
+	uint64_t read = (uint64_t)g->read;
+	return g->read == READ_UNKNOWN || read < entries_added(s) ? read : entries_added(s);
+}
+
 static bool
 write_numbers(struct rdb_writer *w, struct rdb_stream_out *o, const struct stream_value *s)
 {
 	const uint64_t numbers[RDB_STREAM_NUMBERS] = {
 		s->length,    s->last.ms,        s->last.seq,        s->first.ms,
-		s->first.seq, s->max_deleted.ms, s->max_deleted.seq, s->added};
+		s->first.seq, s->max_deleted.ms, s->max_deleted.seq, entries_added(s)};
 	uint64_t number = numbers[o->number++];
 	if (o->number == RDB_STREAM_NUMBERS)
 		o->part = PART_GROUPS;
@@ -97,7 +111,8 @@ next_group(struct rdb_stream_out *o, const struct stream_value *s)
 }
 
 static bool
-write_group(struct rdb_writer *w, struct rdb_stream_out *o, const struct item *item)
+write_group(struct rdb_writer *w, struct rdb_stream_out *o, const struct stream_value *s,
+	    const struct item *item)
 {
 	struct stream_group g = group_of(item);
 	switch (o->part++) {
@@ -108,7 +123,7 @@ write_group(struct rdb_writer *w, struct rdb_stream_out *o, const struct item *i
 	case PART_GROUP_SEQ:
 		return rdb_write_number(w, g.last.seq);
 	default:
-		return rdb_write_number(w, (uint64_t)g.read);
+		return rdb_write_number(w, entries_read(s, &g));
 	}
 }
 
@@ -251,7 +266,7 @@ write_groups(struct rdb_writer *w, struct rdb_stream_out *o, struct tree_cursor 
 	struct item item = tree_item(&group);
 	struct stream_group g = group_of(&item);
 	if (o->part < PART_PENDING)
-		return write_group(w, o, &item);
+		return write_group(w, o, s, &item);
 	if (o->part == PART_PENDING)
 		return begin_pending(w, o, at, s, &g);
 	return begin_consumers(w, o, s, &g);

@@ -7,6 +7,9 @@
  * later versions read, or as type 27, which also has the parts in brackets. In type 19 every
  * pending entry needs a consumer, so released entries go to their group's first one. They keep the
  * delivery time 0, which lets any consumer claim them at once.
+ *
+ * Redis 8 refuses a whole file for some states that commands can make. So a node without live
+ * entries is left out, entries-added is at most INT64_MAX, and entries-read at most entries-added.
  */
 #pragma once
 #include <stdbool.h>
