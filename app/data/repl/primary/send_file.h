@@ -1,4 +1,5 @@
-/* app/data/repl/primary/send_file.h - a full sync by way of the disk, for repl-diskless-sync no.
+/* app/data/repl/primary/send_file.h - a full sync by way of the disk: for repl-diskless-sync no,
+ * and for a replica without capa eof, which must be told the length first.
  *
  *     snapshot --> snapshot_file.h --> a file without a name --> each replica, at its own speed
  *

@@ -3,10 +3,10 @@
  *
  * The snapshot goes out in the $EOF form where the replica knows it. A Redis replica then finds the
  * end by the last forty bytes (readSyncBulkPayload()), so nothing may follow them before its first
- * ACK. Without it the snapshot is kept until its length is known. The node makes one snapshot at a
- * time. Replicas of one lcore that wait when it begins share it, if they are to get the same bytes;
- * those that ask later wait for the next one. With repl-diskless-sync no, send_file.c provides the
- * snapshot's bytes.
+ * ACK. Otherwise, and with repl-diskless-sync no, send_file.c provides the snapshot's bytes. If the
+ * disk has failed, the snapshot is kept in memory until its length is known. The node makes one
+ * snapshot at a time. Replicas of one lcore that wait when it begins share it, if they are to get
+ * the same bytes; those that ask later wait for the next one.
  */
 #include "app/data/repl/primary/replicas_internal.h"
 
