@@ -83,6 +83,7 @@ sync_refusal_update(struct repl_lcore *l)
 	bool leads = repl->role != REPL_REPLICA && s->orders.is_primary;
 	sync_wait_restart(repl->group, !leads && s->refusal != SYNC_REPL_SERVES ? GROUP_NO_SYNC
 										: flags ^ before);
+	atomic_store(&repl->group->lacks_only_sync_set, refusal == SYNC_REPL_EMPTY_SET);
 	if (flags != before)
 		atomic_fetch_xor(&repl->group->closed, flags ^ before);
 	if (s->refusal == SYNC_REPL_SERVES)

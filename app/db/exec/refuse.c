@@ -148,7 +148,7 @@ needs_decision(const struct call *call, unsigned flags)
 }
 
 static enum refusal
-refusal_when_closed(const struct call *call, unsigned flags)
+refusal_when_closed(const struct server *server, const struct call *call, unsigned flags)
 {
 	uint32_t closed = call->conditions.closed;
 	if (call->session->flags & SESSION_PRIMARY) /* or the file that is being loaded */
@@ -160,7 +160,7 @@ refusal_when_closed(const struct call *call, unsigned flags)
 	if ((closed & GROUP_AOF_FAILED) &&
 	    ((flags & COMMAND_WRITE) || (call->command->traits & TRAIT_PROBES)))
 		return REFUSAL_AOF_FAILED;
-	if (sync_stops(call, flags, closed))
+	if (sync_stops(server, call, flags, closed))
 		return REFUSAL_NO_SYNC_REPLICAS;
 	if (closed < GROUP_BUSY || (flags & COMMAND_ALLOW_BUSY))
 		return REFUSAL_NONE;
@@ -303,7 +303,7 @@ refusal_of(struct server *server, struct call *call, struct resp_writer *w)
 	call->conditions.closed = atomic_load_explicit(&group->closed, memory_order_acquire) &
 				  ~(uint32_t)call->passed;
 	if (__builtin_expect(call->conditions.closed != 0, false))
-		refusal = refusal_when_closed(call, flags);
+		refusal = refusal_when_closed(server, call, flags);
 	if (refusal == REFUSAL_NONE)
 		refusal = refusal_of_write(server, call, flags);
 	if (refusal == REFUSAL_NONE &&
@@ -511,7 +511,7 @@ refusal_of_script_write(struct server *server, const struct call *call)
 		return count(server, REFUSAL_UNDECIDED);
 	if (call->conditions.closed & GROUP_AOF_FAILED)
 		return count(server, REFUSAL_AOF_FAILED);
-	if (sync_stops(call, COMMAND_WRITE, call->conditions.closed))
+	if (sync_stops(server, call, COMMAND_WRITE, call->conditions.closed))
 		return count(server, REFUSAL_NO_SYNC_REPLICAS);
 	return lacks_replicas(server, call) ? count(server, REFUSAL_NO_REPLICAS) : NULL;
 }

@@ -164,6 +164,7 @@ struct server_group {
 	_Atomic uint32_t paused_members;  /* a bit for each that has calls which a pause stopped */
 	struct held_slots *held_slots;    /* held_slots.h; NULL: none */
 	struct sync_waits sync_waits;
+	_Atomic bool lacks_only_sync_set; /* writes stop because no replica has joined it yet */
 	/* The control lcore writes these two. */
 	_Atomic uint64_t config_applied; /* the config.version that it has applied */
 	_Atomic uint64_t capacity; /* for keys, with what the node can still get; 0: no limit */

@@ -10,14 +10,32 @@
 
 #define BUSY_SHARE 4u /* a script is long after this part of cluster-node-timeout */
 
+/* redis-cli --cluster add-node copies the libraries before the node has slots or replicas. No other
+ * node can take over from it then, and its replicas get them by their first sync. */
+static bool
+prepares_new_primary(const struct server_group *group, const struct call *call)
+{
+	if (!(call->command->traits & TRAIT_HAS_LIBRARIES) ||
+	    !atomic_load(&group->lacks_only_sync_set))
+		return false;
+	for (unsigned slot = 0; slot < SLOT_COUNT; slot++) {
+		enum slot_state state =
+			slot_word_state(slot_table_get(group->slots, (uint16_t)slot));
+		if (state != SLOT_UNOWNED && state != SLOT_REMOTE)
+			return false;
+	}
+	return true;
+}
+
 /* A replica's reads are not stopped, except in the slots that it is just taking over. */
 bool
-sync_stops(const struct call *call, unsigned flags, uint32_t closed)
+sync_stops(const struct server *server, const struct call *call, unsigned flags, uint32_t closed)
 {
 	const struct conditions *c = &call->conditions;
 	unsigned stopped = (closed & GROUP_NO_SYNC_WRITES ? COMMAND_WRITE : 0) |
 			   (closed & GROUP_NO_SYNC_READS ? COMMAND_READONLY : 0);
-	if ((flags & stopped) == 0 || (call->session->flags & SESSION_PRIMARY))
+	if ((flags & stopped) == 0 || (call->session->flags & SESSION_PRIMARY) ||
+	    prepares_new_primary(server->group, call))
 		return false;
 	return !node_acts_as_replica(c->mode) ||
 	       (call->key.at != NULL && slot_word_state(c->word) == SLOT_LOCAL);
@@ -87,7 +105,8 @@ sync_wait_state(const struct server *server)
 	uint32_t closed = atomic_load(&group->closed) & (GROUP_NO_SYNC | GROUP_LOADING);
 	return generation << 32 | group_mode(group) << 16 | closed << 8 |
 	       phase_of(server, &group->sync_waits.writes_since_us) << 4 |
-	       phase_of(server, &group->sync_waits.reads_since_us) << 2 | 1;
+	       phase_of(server, &group->sync_waits.reads_since_us) << 2 |
+	       (unsigned)atomic_load(&group->lacks_only_sync_set) << 1 | 1;
 }
 
 /* ---- calls ---- */
@@ -125,7 +144,7 @@ awaits_sync(struct server *server, struct call *call, uint32_t closed)
 		return false;
 	unsigned flags = flags_of(call);
 	redirect_read_conditions(server, call);
-	return sync_stops(call, flags, closed) && !redirect_is_certain(server, call) &&
+	return sync_stops(server, call, flags, closed) && !redirect_is_certain(server, call) &&
 	       phase_of(server, since_of(server, flags)) != TIMED_OUT;
 }
 

@@ -12,7 +12,8 @@
 
 /* Returns whether the flags in closed stop a call with these command flags. It decides by the mode
  * and the slot in call->conditions. */
-bool sync_stops(const struct call *call, unsigned flags, uint32_t closed);
+bool sync_stops(const struct server *server, const struct call *call, unsigned flags,
+		uint32_t closed);
 /* Returns whether an identified call has to wait. Otherwise call_execute() ignores a flag that is
  * set after this check, so check again if a barrier may have come in between. */
 bool call_awaits_sync(struct server *server, struct call *call);
