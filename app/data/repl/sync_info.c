@@ -26,7 +26,7 @@ replica_is_ready(const struct repl_lcore *l)
 		if (has_failed(repl, &members->ids[i]))
 			return false;
 	return sync_set_has(members, &me) || members->count == SYNC_SET_MAX ||
-	       !config->sync_eligible || config->cluster_replica_no_failover;
+	       !config->sync_eligible || config->cluster_replica_no_failover == NO_FAILOVER_YES;
 }
 
 bool

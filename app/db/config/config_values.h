@@ -161,7 +161,8 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	enum preferred_endpoint cluster_preferred_endpoint_type;
 	uint32_t cluster_replica_validity_factor, cluster_migration_barrier;
 	bool cluster_allow_replica_migration, cluster_require_full_coverage;
-	bool cluster_replica_no_failover, cluster_allow_reads_when_down;
+	enum no_failover cluster_replica_no_failover;
+	bool cluster_bus_protected, cluster_allow_reads_when_down;
 	bool cluster_allow_pubsubshard_when_down;
 	bool sync_replication, sync_census, sync_eligible;
 	uint32_t min_sync_replicas;

@@ -307,7 +307,10 @@ needs_no_login(const struct gate *gate, bool is_loopback)
 	node_logins_lock(gate->of.logins);
 	bool needs_none = node_logins_need_none(gate->of.logins);
 	node_logins_unlock(gate->of.logins);
-	return needs_none && (is_loopback || !gate->of.config->protected_mode);
+	const struct config *config = gate->of.config;
+	bool is_protected =
+		config->protected_mode || (config->cluster_bus_protected && !config->tls_cluster);
+	return needs_none && (is_loopback || !is_protected);
 }
 
 bool

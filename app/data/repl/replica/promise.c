@@ -10,7 +10,7 @@ static bool
 is_eligible(const struct repl_lcore *l)
 {
 	const struct config *config = server_config(l->server);
-	return config->sync_eligible && !config->cluster_replica_no_failover;
+	return config->sync_eligible && config->cluster_replica_no_failover != NO_FAILOVER_YES;
 }
 
 /* A primary outside the mode ignores the option, or does not know it. It is followed only while the
