@@ -388,6 +388,13 @@ config_protect_by_default(struct config *config)
 	config->protected_mode |= !config_is_given(config, "protected-mode");
 }
 
+bool
+config_lacks_protected_mode(const struct config *config)
+{
+	return !config_uses_kernel(config) && config->default_user == DEFAULT_NOPASS &&
+	       !config_is_given(config, "protected-mode");
+}
+
 struct config_place
 config_place_of(const struct config *config, const char *name)
 {

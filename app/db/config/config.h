@@ -58,6 +58,8 @@ enum config_result config_set_bytes(struct config *config, const char *name, str
 bool config_has_password(const struct config *config);
 /* Turns protected-mode on, unless the directive is given. */
 void config_protect_by_default(struct config *config);
+/* Returns whether a start needs that directive: on a DPDK port, without a password. */
+bool config_lacks_protected_mode(const struct config *config);
 /* Returns whether protected mode refuses clients. It refuses all but those of the Unix
  * socket and of the loopback interface. */
 bool config_is_protected(const struct config *config);

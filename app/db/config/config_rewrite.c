@@ -241,6 +241,8 @@ needs_line(const struct rewriting *r, const struct directive *row)
 {
 	if (overrides_include(r, row))
 		return true;
+	if (strcmp(row->name, "protected-mode") == 0 && config_lacks_protected_mode(r->config))
+		return true;
 	if (row->flags & DERIVED)
 		return r->config->entries[row - config_table].written;
 	return config_digest(r->config, row) != config_digest(&r->defaults, row);

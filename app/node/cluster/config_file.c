@@ -5,9 +5,9 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
-#include "app/db/config/config.h"
 #include "app/sys/process/config_users.h"
 #include "app/sys/threads/folder.h"
 
@@ -26,38 +26,66 @@ read_old(const char *path, size_t *len)
 	return text;
 }
 
+static void
+end_job(struct config_file_job *job, int result)
+{
+	job->job.result = result;
+	snprintf(job->error, sizeof(job->error), "%s",
+		 result == -EFBIG ? DISK_FILE_TOO_LARGE : strerrordesc_np(-result));
+}
+
+static int
+replace_file(struct disk_replace *replace)
+{
+	if (replace->len > DISK_FILE_MAX)
+		return -EFBIG;
+	disk_run_replace(&replace->job);
+	return replace->job.result;
+}
+
+static int
+rewrite_file(const struct config *config)
+{
+	struct disk_replace replace = {.lock_fd = -1};
+	size_t old_len;
+	folder_path(replace.path, config->dir, config->file);
+	char *old = read_old(replace.path, &old_len);
+	if (old == NULL)
+		return -errno;
+	int result = -ENOMEM;
+	size_t len = config_rewrite(config, old, old_len, NULL, 0);
+	char *text = len != SIZE_MAX ? malloc(len + 1) : NULL;
+	if (text != NULL && config_rewrite(config, old, old_len, text, len) == len) {
+		replace.text = text;
+		replace.len = len;
+		result = replace_file(&replace);
+	}
+	free(text);
+	free(old);
+	return result;
+}
+
 void
 config_file_run(struct disk_job *disk_job)
 {
 	struct config_file_job *job = (struct config_file_job *)disk_job;
-	struct disk_replace replace = {.lock_fd = -1};
-	size_t old_len;
-	folder_path(replace.path, job->config->dir, job->config->file);
-	char *old = read_old(replace.path, &old_len);
-	disk_job->result = -ENOMEM;
-	if (old == NULL) {
-		disk_job->result = -errno;
+	struct config_problem problem = {0};
+	if (!config_next_problem(job->config, &problem)) {
+		end_job(job, rewrite_file(job->config));
 		return;
 	}
-	size_t len = config_rewrite(job->config, old, old_len, NULL, 0);
-	char *text = len != SIZE_MAX ? malloc(len + 1) : NULL;
-	if (text != NULL && config_rewrite(job->config, old, old_len, text, len) == len) {
-		replace.text = text;
-		replace.len = len;
-		disk_run_replace(&replace.job);
-		disk_job->result = replace.job.result;
-	}
-	free(text);
-	free(old);
+	disk_job->result = -EINVAL;
+	snprintf(job->error, sizeof(job->error), "the node would not start from it: %s",
+		 problem.reason);
 }
 
 void
 config_file_save_users(struct disk_job *disk_job)
 {
-	const struct config *config = ((struct config_file_job *)disk_job)->config;
+	struct config_file_job *job = (struct config_file_job *)disk_job;
+	const struct config *config = job->config;
 	struct disk_replace replace = {
 		.text = config->users_text.at, .len = config->users_text.len, .lock_fd = -1};
 	config_aclfile_path(config, replace.path);
-	disk_run_replace(&replace.job);
-	disk_job->result = replace.job.result;
+	end_job(job, replace_file(&replace));
 }

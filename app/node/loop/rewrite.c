@@ -18,7 +18,7 @@ saves_users(const struct waiter *p)
 /* CONFIG REWRITE does not pass through call_execute() here, so this does what it does around a
  * command. */
 static void
-answer(struct rewrite *r, struct waiter *p, int result)
+answer(struct rewrite *r, struct waiter *p, const char *error)
 {
 	struct session *session = p->calls[0].session;
 	bool silent = (session->flags & (SESSION_REPLY_OFF | SESSION_REPLY_SKIP_NEXT)) != 0;
@@ -28,26 +28,26 @@ answer(struct rewrite *r, struct waiter *p, int result)
 	session->commands++;
 	session->last_command = call_name(&p->calls[0]);
 	session->flags &= ~(uint32_t)(SESSION_REPLY_SKIP_NEXT | SESSION_ASKING);
-	if (result == 0)
+	if (error == NULL)
 		resp_simple(w, "OK");
 	else if (saves_users(p))
 		resp_error(w, ERROR_ACL_SAVE);
 	else
-		resp_errorf(w, "ERR Rewriting config file: %s", rte_strerror(-result));
-	p->failed = result != 0;
+		resp_errorf(w, "ERR Rewriting config file: %s", error);
+	p->failed = error != NULL;
 	waiter_close(p);
 	p->to = p->home;
 	STAILQ_INSERT_TAIL(&r->answered, p, link);
 }
 
 static void
-log_result(bool users, int result)
+log_result(bool users, const char *error)
 {
 	const char *command = users ? "ACL SAVE" : "CONFIG REWRITE";
-	if (result == 0)
+	if (error == NULL)
 		log_warning("%s executed with success.", command);
 	else
-		log_warning("%s failed: %s", command, rte_strerror(-result));
+		log_warning("%s failed: %s", command, error);
 }
 
 static struct config_file_job
@@ -58,12 +58,19 @@ job_for(bool users, const struct config *config)
 }
 
 static const char *
+error_of(const struct config_file_job *job)
+{
+	return job->job.result == 0 ? NULL : job->error;
+}
+
+static const char *
 run_now(bool users, const struct config *config)
 {
-	struct config_file_job job = job_for(users, config);
+	static struct config_file_job job; /* its error is used until the barrier ends */
+	job = job_for(users, config);
 	job.job.run(&job.job);
-	log_result(users, job.job.result);
-	return job.job.result == 0 ? NULL : rte_strerror(-job.job.result);
+	log_result(users, error_of(&job));
+	return error_of(&job);
 }
 
 const char *
@@ -79,13 +86,13 @@ rewrite_aclfile_now(const struct config *config)
 }
 
 static void
-finish(struct rewrite *r, int result)
+finish(struct rewrite *r, const char *error)
 {
 	struct waiter *p = STAILQ_FIRST(&r->waiting);
 	STAILQ_REMOVE_HEAD(&r->waiting, link);
 	r->under_way = false;
-	log_result(saves_users(p), result);
-	answer(r, p, result);
+	log_result(saves_users(p), error);
+	answer(r, p, error);
 }
 
 static void
@@ -97,7 +104,7 @@ begin(struct rewrite *r)
 	r->job = job_for(saves_users(p), p->config);
 	r->under_way = p->config != NULL && disk_submit(r->disk, &r->job.job);
 	if (p->config == NULL) /* the asking lcore had no memory for its copy */
-		finish(r, -ENOMEM);
+		finish(r, rte_strerror(ENOMEM));
 }
 
 bool
@@ -113,12 +120,11 @@ rewrite_mail(struct rewrite *rewrite, const struct mail *mail)
 void
 rewrite_turn(struct rewrite *rewrite)
 {
-	struct disk_job *done;
 	struct waiter *p;
 	if (rewrite->disk == NULL)
 		return;
-	while ((done = disk_done(rewrite->disk)) != NULL)
-		finish(rewrite, done->result);
+	if (disk_done(rewrite->disk) != NULL)
+		finish(rewrite, error_of(&rewrite->job));
 	begin(rewrite);
 	while ((p = STAILQ_FIRST(&rewrite->answered)) != NULL) {
 		STAILQ_REMOVE_HEAD(&rewrite->answered, link); /* once sent, home may free it */

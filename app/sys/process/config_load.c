@@ -21,7 +21,7 @@
 #include "app/sys/threads/folder.h"
 #include "app/sys/threads/log.h"
 
-#define FILE_SIZE_MAX  (1u << 20)
+#define READ_STEP      (1u << 16)
 #define STANDARD_INPUT "-"
 #define CANNOT_OPEN    "Fatal error, can't open config file" /* the words of redis-server */
 #define PLACE_MAX      128
@@ -104,22 +104,38 @@ read_text(struct config *config, struct config_files *files, const char *bytes, 
 	return true;
 }
 
-/* Returns NULL on errors (errno). Reads one byte more than the limit to notice longer files. */
+/* Reads to the end, because the file may be a pipe. Returns 0 or an errno. */
+static int
+read_all(FILE *file, char **bytes, size_t *len)
+{
+	for (size_t size = READ_STEP;; size *= 2) {
+		char *larger = realloc(*bytes, size + 1);
+		if (larger == NULL)
+			return ENOMEM;
+		*bytes = larger;
+		*len += fread(*bytes + *len, 1, size + 1 - *len, file);
+		if (ferror(file))
+			return errno;
+		if (*len > DISK_FILE_MAX)
+			return EFBIG;
+		if (*len <= size)
+			return 0;
+	}
+}
+
+/* Returns NULL on errors (errno). */
 static char *
 read_bytes(const char *path, size_t *len)
 {
 	FILE *file = strcmp(path, STANDARD_INPUT) == 0 ? fdopen(dup(STDIN_FILENO), "r")
 						       : fopen(path, "r");
-	char *bytes = file != NULL ? malloc(FILE_SIZE_MAX + 1) : NULL;
-	int code = errno;
-	if (bytes != NULL) {
-		errno = 0;
-		*len = fread(bytes, 1, FILE_SIZE_MAX + 1, file);
-		code = ferror(file) ? errno : *len > FILE_SIZE_MAX ? EFBIG : 0;
-	}
-	if (file != NULL)
-		fclose(file);
-	if (bytes != NULL && code != 0) {
+	char *bytes = NULL;
+	if (file == NULL)
+		return NULL;
+	*len = 0;
+	int code = read_all(file, &bytes, len);
+	fclose(file);
+	if (code != 0) {
 		free(bytes);
 		bytes = NULL;
 	}
@@ -141,7 +157,8 @@ read_file(struct config *config, struct config_files *files, const char *path, c
 	char *name = bytes != NULL ? strdup(path) : NULL;
 	if (name == NULL) {
 		snprintf(error, CONFIG_LOAD_ERROR_MAX, CANNOT_OPEN " '%.150s': %s",
-			 password_redact(path), rte_strerror(errno));
+			 password_redact(path),
+			 errno == EFBIG ? DISK_FILE_TOO_LARGE : rte_strerror(errno));
 		free(bytes);
 		return false;
 	}
@@ -314,8 +331,7 @@ static bool
 take_protection(struct config *config, struct config_files *files, char *error)
 {
 	config_protect_by_default(config);
-	if (config_uses_kernel(config) || config->default_user != DEFAULT_NOPASS ||
-	    config_is_given(config, "protected-mode"))
+	if (!config_lacks_protected_mode(config))
 		return true;
 	return report(files, &(struct config_place){0, 0}, NULL,
 		      "a node on a DPDK port needs a password, because the host's firewall does "

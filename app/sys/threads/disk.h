@@ -26,6 +26,9 @@ struct idle;
 
 #define DISK_JOBS_MAX 64 /* a power of two; one job less than this may be under way */
 #define DISK_PATH_MAX 600
+/* The size limit of a file that is read whole, and the same in words. */
+#define DISK_FILE_MAX       ((size_t)64 << 20)
+#define DISK_FILE_TOO_LARGE "the file exceeds the limit of 64 MB"
 
 struct disk_job {
 	void (*run)(struct disk_job *job); /* on the helper; sets result */
@@ -84,6 +87,6 @@ enum disk_lock { DISK_LOCKED, DISK_LOCK_HELD, DISK_LOCK_FAILED };
 /* Opens or creates path, and locks it for as long as *fd is open. It blocks, so it is for start-up
  * only. *fd is open only with DISK_LOCKED. With DISK_LOCK_FAILED, errno has the reason. */
 enum disk_lock disk_lock_file(const char *path, int *fd);
-/* Reads the whole file, of at most 64 MB, into memory that the caller passes to free(). It blocks,
- * so it is for start-up and for jobs. On failure it returns NULL and sets errno. */
+/* Reads the whole file, up to DISK_FILE_MAX, into memory that the caller passes to free(). It
+ * blocks, so it is for start-up and for jobs. On failure it returns NULL and sets errno. */
 void *disk_read_file(int fd, size_t *len);

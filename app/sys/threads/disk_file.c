@@ -21,7 +21,6 @@
 /* Tests set this variable to make every fsync take so many ms longer. */
 #define DELAY_VARIABLE       "POLLIS_TEST_FSYNC_DELAY_MS"
 #define LOCK_ATTEMPTS        10
-#define NODES_FILE_MAX       (64ul << 20)
 #define SPARE_GROWTH_DIVISOR 4            /* the spare is a quarter longer than the text */
 #define SPARE_STAYS_BELOW    (64ul << 20) /* free bytes on the disk */
 #define SPARE_PATH           "%s.spare"
@@ -281,7 +280,7 @@ disk_read_file(int fd, size_t *len)
 	struct stat stat;
 	if (fstat(fd, &stat) < 0)
 		return NULL;
-	if (stat.st_size < 0 || (size_t)stat.st_size > NODES_FILE_MAX) {
+	if (stat.st_size < 0 || (size_t)stat.st_size > DISK_FILE_MAX) {
 		errno = EFBIG;
 		return NULL;
 	}
