@@ -27,7 +27,7 @@ enum rdb_version {
 };
 
 #define RDB_VERSION_REDIS_MAX 15u /* of those whose files have been compared with this reader */
-#define RDB_VERSION_CHECKSUM  5u /* files of older versions end without a checksum */
+#define RDB_VERSION_CHECKSUM  5u  /* files of older versions end without a checksum */
 #define RDB_MAGIC_SIZE        9u
 /* Valkey 9.2 begins a file with this if it compresses all of it (rdbcompression lz4). */
 #define RDB_MAGIC_COMPRESSED "VCS"

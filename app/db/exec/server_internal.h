@@ -108,7 +108,7 @@ struct server {
 	struct client_memory client_memory;
 	struct evict_pool victims;
 	struct refusal_counters refusals;
-	char aof_error[128]; /* the text of REFUSAL_AOF_FAILED */
+	char aof_error[128];             /* the text of REFUSAL_AOF_FAILED */
 	uint16_t rdb_versions_logged[2]; /* rdb_version.h, by enum rdb_dialect */
 	struct server_identity identity;
 	struct server_group alone; /* the group of a server that was given none */

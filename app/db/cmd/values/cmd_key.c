@@ -551,7 +551,8 @@ cmd_restore(struct server *server, struct call *call, struct resp_writer *w)
 	}
 	if (!take_restore_ttl(server, call, &r, w))
 		return;
-	if (rdb_dump_open(call->argv[3], &dump) != DUMP_OK || !rdb_version_accept(server, dump.version))
+	if (rdb_dump_open(call->argv[3], &dump) != DUMP_OK ||
+	    !rdb_version_accept(server, dump.version))
 		resp_error(w, "ERR DUMP payload version or checksum are wrong");
 	else if (dump.type == RDB_TYPE_STRING)
 		restore_string(server, call, &r, &dump, w);

@@ -329,7 +329,8 @@ cmd_xsetid(struct server *server, struct call *call, struct resp_writer *w)
 	if (!check_numbers(s, &n, w))
 		return;
 	if (n.added >= 0 && (uint64_t)n.added < s->added &&
-	    !groups_limit_read(members_allocator(&m), keyspace_lazyfree(server->keys), s, n.added)) {
+	    !groups_limit_read(members_allocator(&m), keyspace_lazyfree(server->keys), s,
+			       n.added)) {
 		reply_out_of_memory(w);
 		return;
 	}
