@@ -115,8 +115,12 @@ class StreamParts:
                 del self.parts[before:]
 
     def all(self) -> tuple[list[bytes | int], bytes]:
-        for _ in range(2 * self.number()):
+        for _ in range(self.length()):
             self.string()
+            self.string()
+            node = self.parts[-1]
+            if isinstance(node, bytes) and node[6] == 0:  # without live entries, which Redis 8 refuses
+                del self.parts[-2:]
         for _ in range(8):
             self.number()
         for _ in range(self.number()):

@@ -11,7 +11,7 @@ second connection, and the blocked command's reply is the one that differs.
 
 A difference often changes the data, after which other replies differ too. So runs against a current
 server do not send the calls that a `pattern` of the first three lists matches, and runs against
-Redis 7.0 alone do not send those of FIXED.
+Redis 7.0 alone do not send those of FIXED, or of a bug that it shares.
 A pattern is matched without regard to case against one call, or against a scenario of --together
 with one call per line; white space inside an argument becomes "_".
 An entry has no pattern if the random runs cannot produce the difference.
@@ -31,6 +31,7 @@ class Known(NamedTuple):
     example: Sequence[str] = ()
     pattern: str = ""
     cluster: str = ""
+    in_debian: bool = False  # a bug of stock that Redis 7.0 has too
 
 
 GROUP = "XGROUP CREATE s g 0 MKSTREAM"
@@ -45,6 +46,13 @@ STOCK_BUGS = [
           r"^lset \S* -?\d{10}"),
     Known("SORT takes the word after a destination called store for its key",
           ["COMMAND GETKEYS SORT k STORE store DESC"], r"^sort .* store store "),
+    Known("RESTORE deletes the key if its TTL overflows",
+          ["SET k v", """EVAL "return redis.call('restore', 'k', ARGV[1], redis.call('dump', 'k'), 'replace')" 0 9223372036854775807"""],
+          r"^restore \S* 9223372\d{12} (?!.* absttl)", in_debian=True),
+    Known("a group can have read more entries than were added",
+          ["XADD s 1-0 f v", "XADD s 2-0 f v", "XGROUP CREATE s g $ ENTRIESREAD 2", "XTRIM s MAXLEN 1",
+           "XSETID s 2-0 ENTRIESADDED 1", "XINFO GROUPS s"],
+          r"^xgroup .* entriesread [1-9]|^xsetid .* entriesadded (?!10000\b)\d", in_debian=True),
 ]
 
 RELEASED = [

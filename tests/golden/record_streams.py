@@ -47,7 +47,8 @@ STORIES = {
     "never had an entry": ["XGROUP CREATE s g 5-5 MKSTREAM", "XGROUP DESTROY s g"],
     "numbers set by hand": ["XADD s 1-1 a 1", "XSETID s 18446744073709551615-9 ENTRIESADDED 9223372036854775807 MAXDELETEDID 70000-1"],
     "greatest IDs": ["XADD s 18446744073709551615-18446744073709551614 a 1", "XADD s 18446744073709551615-* a 2"],
-    "groups without readers": ["XADD s 1-1 a 1", "XGROUP CREATE s b 0", "XGROUP CREATE s a $", "XGROUP CREATE s c 9-9 ENTRIESREAD 70000"],
+    "groups without readers": ["XADD s 1-1 a 1", "XSETID s 1-1 ENTRIESADDED 70001", "XGROUP CREATE s b 0", "XGROUP CREATE s a $",
+                               "XGROUP CREATE s c 9-9 ENTRIESREAD 70000"],
     "groups, consumers, pending ones": [
         *(f"XADD s {i}-0 f {i}" for i in range(1, 11)), "XGROUP CREATE s g1 0", "XGROUP CREATE s g2 3", "XREADGROUP GROUP g1 zoe COUNT 4 STREAMS s >",
         "XREADGROUP GROUP g1 amy COUNT 2 STREAMS s >", "XREADGROUP GROUP g2 amy STREAMS s >", "XGROUP CREATECONSUMER s g1 idle", "XACK s g1 2 5",
