@@ -4,7 +4,7 @@ Tests reach them through FOLDER/socket as the user of ADMIN, which works whateve
 requirepass say.
 """
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -28,11 +28,11 @@ def file_options(folder: Path) -> list[str]:
     return [str(folder / "main.conf"), "--unixsocket", str(folder / "socket")]
 
 
-def node_command(folder: Path) -> Callable[[Node], list[str]]:
+def node_command(folder: Path, admission: Sequence[str] = OPEN) -> Callable[[Node], list[str]]:
     """For the argument command of Node. The node starts in folder."""
     return lambda node: ["env", "-C", str(folder),
                          *pollis_command(node.name, node.device, shape().lcores(), node.memory),
-                         *OPEN, "--config", *file_options(folder), "--ip", f"{NODE_IP}/24", *shape().options]
+                         *admission, "--config", *file_options(folder), "--ip", f"{NODE_IP}/24", *shape().options]
 
 
 def admin(folder: Path) -> Call:

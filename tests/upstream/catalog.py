@@ -288,9 +288,15 @@ FIXED_AFTER_VALKEY_9_1_0 = {
     "protocol": ("Partial command after blocking command is completed on unblock",),
 }
 
+NOT_STRICT = "rdb-version-check strict is set, which is Valkey's default"
+VALKEY_STAND_INS = {
+    "dump": (Edit(r"^ *test \{RESTORE key with future RDB version, strict.*",
+                  r"\g<0>\nr config set rdb-version-check strict", NOT_STRICT),),
+}
+
 VALKEY_COMMANDS = [
     TestFile(f"unit/{name}", memory_mb=1024, standalone=True, one_database=True,
-             edits=VALKEY_RACES.get(name, ()),
+             edits=VALKEY_RACES.get(name, ()), stand_ins=VALKEY_STAND_INS.get(name, ()),
              crash_valkey_9_1_0=FIXED_AFTER_VALKEY_9_1_0.get(name, ()))
     for name in """
         type/string type/incr type/list type/list-3 type/set type/zset type/hash type/stream

@@ -185,6 +185,19 @@ def test_protected_mode_covers_the_bus():
             assert client.call("GET", "key") == b"value" and len(client.call("CLUSTER", "NODES").splitlines()) == 1
 
 
+@pytest.mark.parametrize("directives", [
+    ["--requirepass", PASSWORD, "--protected-mode", "no", "--cluster-bus-port-protected-mode", "no"],
+    ["--protected-mode", "no", "--cluster-bus-port-protected-mode", "yes"]], ids=["no", "yes"])
+def test_the_directive_of_redis_can_close_the_bus_but_not_open_it(directives):
+    with Guarded(1, stock=1, outsiders=["r1"] if PASSWORD in directives else [1, "r1"], spares=[1]) as lab:
+        lab.directives[1] = directives
+        lab.start(1)
+        lab.found(1)
+        claim_all_and_meet(lab, "r1", 1)
+        lab.printed_cure(1)
+        assert lab.ask(1, "GET", tag_of(0)) == b"value" and len(lab.text(1, "CLUSTER", "NODES").splitlines()) == 1
+
+
 def tls_cluster(certificates, count, *options, **more):
     return Guarded(count, options=[*certificates.directives(), "--port", "0", "--tls-port", "6379", "--tls-cluster", "yes",
                                    "--tls-replication", "yes", *options], tls=certificates.context(certificates), **more)

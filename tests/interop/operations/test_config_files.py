@@ -68,7 +68,7 @@ def test_the_limits_on_files_are_exact(folder):
             write(folder, f"deep{i}", f"include {folder}/deep{i + 1}\n")
         write(folder, f"deep{deep}", "port 7000\n")
         check(checked(f"{folder}/deep1")[0] == status, f"{deep} files within each other")
-    for size, status in ((1 << 20, 0), ((1 << 20) + 1, 1)):
+    for size, status in ((64 << 20, 0), ((64 << 20) + 1, 1)):
         check(checked(write(folder, "large", "#" * (size - 1) + "\n"))[0] == status, f"a file of {size} bytes")
 
 

@@ -109,3 +109,41 @@ def test_every_settable_directive_survives_a_rewrite_and_a_restart(started, tmp_
         write_files(tmp_path, {"all.conf": all_changed, "main.conf": f"include {tmp_path}/all.conf"})
         restart()
         rewrite_and_restart(restore_defaults(admin(tmp_path)))
+
+
+def test_thousands_of_users_survive_a_rewrite_and_a_restart(tmp_path):
+    write_files(tmp_path, {"main.conf": BASE})
+    with on_a_tap(tmp_path) as (_, restart):
+        call = admin(tmp_path)
+        for n in range(2000):
+            assert call("ACL", "SETUSER", f"user-{n}", "on", f">{n}", f"~{n:0600}:*") == b"OK"
+        users = call("ACL", "LIST")
+        assert call("CONFIG", "REWRITE") == b"OK" and (tmp_path / "main.conf").stat().st_size > 1 << 20
+        restart()
+        assert admin(tmp_path)("ACL", "LIST") == users
+
+
+def test_a_file_that_would_not_start_the_node_is_not_written(tmp_path):
+    path = tmp_path / "main.conf"
+    write_files(tmp_path, {"main.conf": f"{BASE}cluster-enabled yes\n"})
+    with on_a_tap(tmp_path):
+        call = admin(tmp_path)
+        before = path.read_bytes()
+        assert call("CONFIG", "SET", "port", 55536) == b"OK"
+        assert "would not start from it: the cluster bus uses port + 10000" in call("CONFIG", "REWRITE")
+        assert path.read_bytes() == before
+        assert call("CONFIG", "SET", "port", 6379, "hz", 11) == b"OK"
+        path.write_bytes(before := before.ljust((64 << 20) - 1, b"#") + b"\n")
+        assert "exceeds the limit of 64 MB" in call("CONFIG", "REWRITE")
+        assert path.stat().st_size == len(before)
+
+
+def test_a_rewrite_keeps_protected_mode_when_the_password_is_gone(tmp_path):
+    """A node on a DPDK port starts without a password only if the directive is given."""
+    write_files(tmp_path, {"main.conf": f"{BASE}requirepass word\n"})
+    with Node(memory=512, command=node_command(tmp_path, admission=())) as node:
+        call = admin(tmp_path)
+        assert call("CONFIG", "SET", "requirepass", "") == call("CONFIG", "REWRITE") == b"OK"
+        node.kill()
+        node.start()
+        assert admin(tmp_path)("CONFIG", "GET", "protected-mode") == [b"protected-mode", b"yes"]

@@ -1,4 +1,4 @@
-"""repl-diskless-sync no: a full sync by way of the primary's disk."""
+"""A full sync by way of the primary's disk: with repl-diskless-sync no, or without capa eof."""
 import contextlib
 import os
 import pathlib
@@ -101,6 +101,20 @@ def test_a_slow_replica_blocks_neither_a_save_nor_another_replica(knows_eof, tmp
         assert os.listdir(node.folder) == ["dump.rdb"]
 
 
+def test_a_copy_tool_that_needs_the_length_is_served_from_a_file(tmp_path):
+    """As RedisShake does by default."""
+    with Node("--enable-debug-command", "yes") as node:
+        client = node.redis()
+        fill(client, 4 * MEGABYTES)
+        before = client.info("memory")["used_memory"]
+        with stalled_replica((NODE_IP, PORT), False) as link:
+            wait_until(lambda: not client.info("persistence")["rdb_bgsave_in_progress"], "its snapshot ends")
+            assert open_files(node) and client.info("memory")["used_memory"] < before + (MEGABYTES << 20)
+            (tmp_path / "dump.rdb").write_bytes(read_payload(link))
+        with RedisServer(str(tmp_path), version=VALKEY) as loaded:
+            assert digest(loaded) == digest(client)
+
+
 @pytest.mark.shapes("three")
 def test_a_file_ends_with_its_replicas():
     with Node(*OPTIONS) as node:
@@ -134,6 +148,21 @@ def test_replicas_that_ask_together_share_a_file_that_each_can_read(tmp_path_fac
                     assert replica.dbsize() == client.dbsize()
                     assert replica.execute_command("HPEXPIRETIME", "hash", "FIELDS", 1, "field") == [4102444800000]
             wait_until(lambda: node.log().count("for SYNC with target: disk") == syncs, "there was one file")
+
+
+def test_a_copy_tool_is_served_from_memory_after_the_disk_has_failed(tmp_path_factory):
+    with Node(*OPTIONS[2:]) as node:
+        client, gone, folder = node.redis(), tmp_path_factory.mktemp("gone"), tmp_path_factory.mktemp("copy")
+        fill(client, MEGABYTES)
+        client.config_set("dir", str(gone))
+        gone.rmdir()
+        with socket.create_connection((NODE_IP, PORT)) as first:
+            first.sendall(encode("PSYNC ? -1"))
+            wait_until(lambda: "The file for a full sync has failed" in node.log(), "the first sync fails")
+        with stalled_replica((NODE_IP, PORT), False) as link:
+            (folder / "dump.rdb").write_bytes(read_payload(link))
+        with RedisServer(str(folder), version=VALKEY) as loaded:
+            assert digest(loaded) == digest(client)
 
 
 def test_a_sync_is_diskless_after_the_disk_has_failed(tmp_path_factory):

@@ -16,7 +16,7 @@ KEYS = 250_000
 BAD = {  # the file -> what the line says of it
     "empty": (b"", "truncated"),
     "text": (b"this is no dump\n" * 9, "not an RDB file"),
-    "of the future": (b"REDIS0099" + b"\xff" + bytes(8), "unsupported RDB version 99"),
+    "of no dialect": (b"REDIS0099" + b"\xff" + bytes(8), "unsupported RDB version 99"),
     "without an end": (b"REDIS0010", "truncated"),
     "with another checksum": (b"REDIS0010\xff" + b"12345678", "wrong checksum"),
 }

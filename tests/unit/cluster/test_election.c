@@ -358,6 +358,12 @@ START_TEST(data_that_no_stream_has_kept_fresh_is_offered_with_factor_0_alone)
 	b.h->facts.has_data = false;
 	ck_assert_int_eq(election_decide(b.h->c, false), ELECTION_ALLOWED);
 	ck_assert_uint_eq(election_rank(b.h->c), 1);
+	/* if-empty stops only that, and not an operator. */
+	b.h->c->config.no_failover_if_empty = true;
+	ck_assert_int_eq(election_decide(b.h->c, false), ELECTION_NEVER_SYNCED);
+	ck_assert_int_eq(election_decide(b.h->c, true), ELECTION_ALLOWED);
+	b.h->facts.has_data = true;
+	ck_assert_int_eq(election_decide(b.h->c, false), ELECTION_ALLOWED);
 	b.h->c->facts = NULL;
 	node_fixture_free(b.h);
 }

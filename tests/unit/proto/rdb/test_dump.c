@@ -186,16 +186,14 @@ START_TEST(footer_alone_is_good_but_no_value)
 }
 END_TEST
 
-START_TEST(versions_that_are_not_known_are_refused)
+START_TEST(the_version_tells_the_dialect)
 {
 	static const struct {
 		uint16_t version;
 		enum rdb_dump_status expected;
 	} cases[] = {
-		{0, DUMP_BAD_VERSION},  {1, DUMP_OK},           {10, DUMP_OK},
-		{11, DUMP_OK},          {12, DUMP_OK},          {15, DUMP_OK},
-		{16, DUMP_BAD_VERSION}, {79, DUMP_BAD_VERSION}, {80, DUMP_OK},
-		{81, DUMP_BAD_VERSION},
+		{0, DUMP_BAD_VERSION}, {1, DUMP_OK},  {10, DUMP_OK}, {11, DUMP_OK}, {12, DUMP_OK},
+		{15, DUMP_OK},         {16, DUMP_OK}, {79, DUMP_OK}, {80, DUMP_OK}, {81, DUMP_OK},
 	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		uint8_t out[64];
@@ -205,7 +203,7 @@ START_TEST(versions_that_are_not_known_are_refused)
 		store_le64(out + size - 8, crc64(0, out, size - 8));
 		ck_assert_int_eq(rdb_dump_open((struct span){out, size}, &dump), cases[i].expected);
 		if (cases[i].expected == DUMP_OK)
-			ck_assert_int_eq(dump.dialect, cases[i].version == 80 ? RDB_DIALECT_VALKEY
+			ck_assert_int_eq(dump.dialect, cases[i].version >= 80 ? RDB_DIALECT_VALKEY
 									      : RDB_DIALECT_REDIS);
 	}
 }
@@ -224,9 +222,9 @@ main(void)
 	srunner_run_all(runner, CK_NORMAL);
 	int failed = srunner_ntests_failed(runner);
 	srunner_free(runner);
-	int rest = RUN_CASES(
-		"dump", our_payload_of_a_string_is_the_stock_one, strings_of_every_length_come_back,
-		any_flipped_bit_and_any_lost_byte_is_refused, footer_alone_is_good_but_no_value,
-		versions_that_are_not_known_are_refused);
+	int rest = RUN_CASES("dump", our_payload_of_a_string_is_the_stock_one,
+			     strings_of_every_length_come_back,
+			     any_flipped_bit_and_any_lost_byte_is_refused,
+			     footer_alone_is_good_but_no_value, the_version_tells_the_dialect);
 	return failed == 0 && rest == 0 ? 0 : 1;
 }

@@ -423,16 +423,17 @@ START_TEST(values_of_every_type)
 }
 END_TEST
 
-START_TEST(what_is_no_rdb_file_or_of_an_unknown_version_is_refused)
+START_TEST(what_is_no_rdb_file_or_of_a_foreign_version_is_refused)
 {
 	static const struct {
 		const char *magic;
 		enum rdb_event expected;
 	} cases[] = {
 		{"REDIS0000", RDB_BAD_VERSION}, {"REDIS0001", RDB_MORE},
-		{"REDIS0015", RDB_MORE},        {"REDIS0016", RDB_BAD_VERSION},
+		{"REDIS0015", RDB_MORE},        {"REDIS0016", RDB_MORE},
 		{"REDIS0080", RDB_BAD_VERSION}, {"VALKEY080", RDB_MORE},
-		{"VALKEY011", RDB_BAD_VERSION}, {"VALKEY081", RDB_BAD_VERSION},
+		{"VALKEY011", RDB_BAD_VERSION}, {"VALKEY081", RDB_MORE},
+		{"REDIS0079", RDB_MORE},        {"VCS\1\1\0\1\4\"", RDB_BAD_ENVELOPE},
 		{"REDIS00x1", RDB_BAD_MAGIC},   {"redis0010", RDB_BAD_MAGIC},
 		{"REDIS-010", RDB_BAD_MAGIC},   {"SQLite 3 ", RDB_BAD_MAGIC},
 	};
@@ -570,7 +571,7 @@ main(void)
 	srunner_free(runner);
 	int rest = RUN_CASES("reader", strings_in_all_their_forms, items_of_every_kind,
 			     what_is_wrong_in_an_item_has_a_name, values_of_every_type,
-			     what_is_no_rdb_file_or_of_an_unknown_version_is_refused,
+			     what_is_no_rdb_file_or_of_a_foreign_version_is_refused,
 			     hostile_lengths_are_refused_before_room_is_asked_for,
 			     nothing_longer_than_the_rest_of_the_file_is_believed,
 			     a_large_value_over_segments_is_asked_for_once_and_copied_once);

@@ -194,7 +194,9 @@ START_TEST(unsupported_data_is_refused_by_name)
 		      "RDB version 12, type 7 (module ReJSON-RL), key \"k\" in database 0");
 	check_refusal(SPAN("REDIS0012\xf7\x81\x45\xe2\x52\x38\xdf\x91\x2c\x03"),
 		      RDB_KEYS_OTHER_TYPE, "RDB version 12, aux data of module ReJSON-RL");
-	check_refusal(SPAN("REDIS0016"), RDB_KEYS_BAD, "RDB version 16");
+	check_refusal(SPAN("VALKEY081\x17\x01k"), RDB_KEYS_OTHER_TYPE,
+		      "RDB version 81, type 23 (path hash), key \"k\" in database 0");
+	check_refusal(SPAN("REDIS0080"), RDB_KEYS_BAD, "RDB version 80");
 	check_refusal(SPAN("REDIS0014\xf3"), RDB_KEYS_BAD, "RDB version 14, opcode 243");
 	check_refusal(SPAN("VALKEY080\x18\x01k"), RDB_KEYS_BAD,
 		      "RDB version 80, type 24 (unknown), key \"k\" in database 0");
@@ -228,8 +230,9 @@ START_TEST(payloads_are_validated_as_in_redis)
 		      "\x10\x10\0\0\0\x03\0\x81g\x02\x81v\x02\x81x\x02\xff" UNSUMMED("\x0e")),
 		 bad},
 		{SPAN("\x04\x01\x01g\x01v" UNSUMMED("\x0a")), footer},
-		{SPAN("\x04\x01\x01g\x01v" UNSUMMED("\x10")), footer},
 		{SPAN("\x04\x01\x01g\x01v" UNSUMMED("\x50")), footer},
+		{SPAN("\x04\x01\x01g\x01v" UNSUMMED("\x51")), footer},
+		{SPAN("\x18" LATER "\x01\x01\x01g\x01v" UNSUMMED("\x10")), ttl},
 	};
 	struct server_fixture *d = server_fixture_open(1);
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {

@@ -53,9 +53,7 @@ static bool
 load_bytes(size_t size)
 {
 	FILE *file = next_file();
-	for (size_t i = strlen(LAST_LINE); i < size; i++)
-		fputc('\n', file);
-	fputs(LAST_LINE, file);
+	fprintf(file, "%-*s\n" LAST_LINE, (int)(size - 1 - strlen(LAST_LINE)), "#");
 	fclose(file);
 	return load();
 }
@@ -76,12 +74,12 @@ load_files(unsigned count, bool nested)
 	return load();
 }
 
-/* FILE_SIZE_MAX */
-START_TEST(file_of_more_than_a_megabyte_is_refused_and_not_cut)
+/* DISK_FILE_MAX */
+START_TEST(file_of_more_than_64_megabytes_is_refused_and_not_cut)
 {
-	ck_assert_msg(load_bytes(1 << 20), "%s", error);
-	ck_assert(!load_bytes((1 << 20) + 1));
-	ck_assert_ptr_nonnull(strstr(error, "File too large"));
+	ck_assert_msg(load_bytes(64 << 20), "%s", error);
+	ck_assert(!load_bytes((64 << 20) + 1));
+	ck_assert_ptr_nonnull(strstr(error, "limit of 64 MB"));
 }
 END_TEST
 
@@ -99,6 +97,6 @@ END_TEST
 int
 main(void)
 {
-	return RUN_CASES("config_load", file_of_more_than_a_megabyte_is_refused_and_not_cut,
+	return RUN_CASES("config_load", file_of_more_than_64_megabytes_is_refused_and_not_cut,
 			 includes_are_bounded_in_number_and_depth);
 }

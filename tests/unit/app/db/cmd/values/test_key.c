@@ -175,11 +175,33 @@ START_TEST(replicas_are_told_what_changed_and_nothing_else)
 }
 END_TEST
 
+START_TEST(restore_with_a_ttl_that_overflows_keeps_the_key)
+{
+	static const char *const writes[] = {"SET k v", "RPUSH k v"};
+	for (size_t i = 0; i < sizeof(writes) / sizeof(writes[0]); i++) {
+		struct server_fixture *d = server_fixture_open(1);
+		uint8_t bytes[64];
+		say(d, writes[i]);
+		say(d, "DUMP k");
+		const struct span restore[] = {
+			SPAN("RESTORE"),      SPAN("k"),       SPAN("9223372036854775807"),
+			payload_of(d, bytes), SPAN("REPLACE"), SPAN("ABSTTL")};
+		ck_assert_str_eq(say_words(d, restore, 5),
+				 "-ERR invalid expire time in 'restore' command\r\n");
+		ck_assert_str_eq(say(d, "PEXPIRETIME k"), ":-1\r\n");
+		ck_assert_str_eq(say_words(d, restore, 6), "+OK\r\n");
+		ck_assert_str_eq(say(d, "PEXPIRETIME k"), ":9223372036854775807\r\n");
+		server_fixture_close(d);
+	}
+}
+END_TEST
+
 int
 main(void)
 {
 	return RUN_CASES("key", a_key_moves_with_its_time_to_any_lcore,
 			 what_was_dumped_is_restored_and_nothing_cut_or_bent_is,
 			 the_longest_common_subsequence_is_one_and_is_longest,
-			 replicas_are_told_what_changed_and_nothing_else);
+			 replicas_are_told_what_changed_and_nothing_else,
+			 restore_with_a_ttl_that_overflows_keeps_the_key);
 }

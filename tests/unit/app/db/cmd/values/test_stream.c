@@ -397,6 +397,44 @@ START_TEST(entries_stay_in_order_after_xsetid_below_deleted_ones)
 }
 END_TEST
 
+static void
+check_read(struct server_fixture *d, const char *line, const char *entries_read)
+{
+	ck_assert_msg(say(d, line)[0] != '-', "%s: %s", line, d->reply);
+	ck_assert_msg(strstr(say(d, "XINFO GROUPS s"), entries_read) != NULL, "%s: %s", line,
+		      d->reply);
+}
+
+/* The values after XGROUP are those of Redis 8.8, and after XSETID those of redis/redis#15489. */
+START_TEST(no_command_lets_a_group_have_read_more_than_was_added)
+{
+	struct server_fixture *d = server_fixture_open(1);
+	check_read(d, "XGROUP CREATE s g 0 MKSTREAM ENTRIESREAD 5", "entries-read\r\n:0\r\n");
+	for (unsigned i = 0; i < 3; i++)
+		say(d, "XADD s 1-* f v");
+	check_read(d, "XGROUP SETID s g $ ENTRIESREAD 5", "entries-read\r\n:3\r\n");
+	say(d, "XTRIM s MAXLEN 1");
+	check_read(d, "XSETID s 1-2 ENTRIESADDED 2", "entries-read\r\n:2\r\n$3\r\nlag\r\n:0\r\n");
+	check_read(d, "XGROUP SETID s g 0 ENTRIESREAD -1", "entries-read\r\n$-1\r\n");
+	server_fixture_close(d);
+}
+END_TEST
+
+START_TEST(entries_added_is_not_written_above_the_signed_range)
+{
+	static struct payload p;
+	struct server_fixture *d = server_fixture_open(1);
+	say(d, "XADD s 1-0 f v");
+	say(d, "XSETID s 1-0 ENTRIESADDED 9223372036854775807");
+	say(d, "XADD s 2-0 f v");
+	struct span ours = dump(d);
+	memcpy(p.at, ours.at, p.len = ours.len);
+	ck_assert_str_eq(restore(d, &p), "+OK\r\n");
+	ck_assert_ptr_nonnull(strstr(say(d, "XINFO STREAM s"), ":9223372036854775807\r\n"));
+	server_fixture_close(d);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -407,5 +445,7 @@ main(void)
 			 replica_stays_equal_when_a_consumer_is_refused_memory,
 			 trimming_of_many_nodes_counts_their_live_entries,
 			 a_step_frees_a_small_part_of_a_deleted_stream,
-			 entries_stay_in_order_after_xsetid_below_deleted_ones);
+			 entries_stay_in_order_after_xsetid_below_deleted_ones,
+			 no_command_lets_a_group_have_read_more_than_was_added,
+			 entries_added_is_not_written_above_the_signed_range);
 }
