@@ -42,9 +42,11 @@ SETTINGS = {file.name: file for file in (
     as_for_redis("integration/psync2-reg"),
     TestFile("integration/rdb", 60, bad_starts=True, stand_ins=(
         Edit(r'(?<="encodings-rdb987.rdb")\]', " rdb-version-check strict]", catalog.NOT_STRICT),
-        wording(r"Unknown type or opcode when loading DB. Unrecoverable error, aborting now.", "is not loaded: unsupported"),
-        wording("Can't handle foreign type or opcode 150 in RDB with version 75", "RDB version 75, type 150"),
-        Edit(r"exec tail -1 <", "exec tail -3 <", "the error need not be the log's last line"),
+        wording(r"Unknown type or opcode when loading DB. Unrecoverable error, aborting now.",
+                "is not loaded: unsupported"),
+        wording("Can't handle foreign type or opcode 150 in RDB with version 75",
+                "RDB version 75, type 150"),
+        Edit(r"exec tail -[12] <", "exec tail -3 <", "the error need not be the log's last line"),
         wording("CRC error", "wrong checksum"))),
     TestFile("integration/rdb-slot-import", bad_starts=True, crash_valkey_9_1_0=(
         "valkey-check-rdb rejects short slot-import job_name",

@@ -66,11 +66,10 @@ error_of(const struct config_file_job *job)
 static const char *
 run_now(bool users, const struct config *config)
 {
-	static struct config_file_job job; /* its error is used until the barrier ends */
-	job = job_for(users, config);
+	struct config_file_job job = job_for(users, config);
 	job.job.run(&job.job);
 	log_result(users, error_of(&job));
-	return error_of(&job);
+	return job.job.result == 0 ? NULL : rte_strerror(-job.job.result);
 }
 
 const char *

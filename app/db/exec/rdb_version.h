@@ -1,5 +1,4 @@
-/* app/db/cmd/values/rdb_version.h - rdb-version-check for the payloads of RESTORE and FUNCTION
- * RESTORE. */
+/* app/db/exec/rdb_version.h - rdb-version-check for RESTORE and FUNCTION RESTORE. */
 #pragma once
 #include <stdbool.h>
 #include <stdint.h>

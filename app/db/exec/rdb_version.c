@@ -1,10 +1,10 @@
-/* app/db/cmd/values/rdb_version.c - only a version above all earlier ones is logged, so a reshard
- * writes one line on each lcore. */
-#include "app/db/cmd/values/rdb_version.h"
+/* app/db/exec/rdb_version.c - only a version above all earlier ones is logged, so a reshard writes
+ * one line on each lcore. */
+#include "app/db/exec/rdb_version.h"
 
 #include <stdio.h>
 
-#include "app/db/cmd/command.h"
+#include "app/db/exec/server_internal.h"
 #include "app/db/script/interpreter.h"
 #include "proto/rdb/format.h"
 
