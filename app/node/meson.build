@@ -1,3 +1,4 @@
 subdir('requests')
 subdir('cluster')
+subdir('wire')
 subdir('loop')

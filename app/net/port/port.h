@@ -148,7 +148,7 @@ port_offer(struct port *port, uint16_t queue, struct rte_mbuf **frames, uint16_t
 }
 
 /* Takes ownership of all frames. Only one lcore at a time may use a queue
- * (app/node/loop/wire.h). */
+ * (app/node/wire/wire.h). */
 static inline void
 port_tx(struct port *port, uint16_t queue, struct rte_mbuf **frames, uint16_t count)
 {

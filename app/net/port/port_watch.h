@@ -3,7 +3,7 @@
  *
  * Drivers report a removal or a reset from EAL's interrupt thread. A helper thread polls link and
  * counters once a second, because some drivers wait for their device there, for up to 3 s.
- * app/node/loop/port_recovery.h says what the node does about a loss.
+ * app/node/wire/port_recovery.h says what the node does about a loss.
  */
 #pragma once
 #include <pthread.h>

@@ -1,6 +1,3 @@
-test('unit/lcore_congestion', executable('test_lcore_congestion', 'test_congestion.c', include_directories: root, override_options: quick, dependencies: check),
-  suite: 'unit', protocol: 'exitcode', timeout: 60)
-
 test('unit/lcore_telemetry',
   executable('test_lcore_telemetry', 'test_telemetry.c', include_directories: root, override_options: quick,
     dependencies: [loop_dep, dpdk, jemalloc, check, dependency('threads')], c_args: dpdk_args),
@@ -9,24 +6,6 @@ test('unit/lcore_telemetry',
 test('unit/lcore_repl_log',
   executable('test_lcore_repl_log', 'test_repl_log.c', objects: loop_lib.extract_objects('repl_log.c'), include_directories: root,
     override_options: quick, dependencies: [node_cluster_dep, dpdk, check], c_args: dpdk_args),
-  suite: 'unit', protocol: 'exitcode', timeout: 60)
-
-net_ring = meson.get_compiler('c').find_library('rte_net_ring', required: false)
-if net_ring.found()
-  test('unit/lcore_wire',
-    executable('test_lcore_wire', 'test_wire.c', include_directories: root, override_options: quick,
-      dependencies: [loop_dep, dpdk, net_ring, jemalloc, check, dependency('threads')], c_args: dpdk_args),
-    suite: 'unit', protocol: 'exitcode', timeout: 60)
-endif
-
-test('unit/lcore_wire_limits',
-  executable('test_lcore_wire_limits', 'test_wire_limits.c', include_directories: root, override_options: quick,
-    dependencies: [loop_dep, dpdk, jemalloc, check], c_args: dpdk_args),
-  suite: 'unit', protocol: 'exitcode', timeout: 60)
-
-test('unit/lcore_port_recovery',
-  executable('test_lcore_port_recovery', 'test_port_recovery.c', include_directories: root, override_options: quick,
-    dependencies: [loop_dep, dpdk, jemalloc, check], c_args: dpdk_args),
   suite: 'unit', protocol: 'exitcode', timeout: 60)
 
 test('unit/lcore_control_calls',

@@ -1,4 +1,4 @@
-/* app/node/loop/congestion.h - tells a driver that is slower than what is sent to it from one that
+/* app/node/wire/congestion.h - tells a driver that is slower than what is sent to it from one that
  * takes nothing any more.
  *
  *     frames that it has not taken    state

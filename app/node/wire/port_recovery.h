@@ -1,4 +1,4 @@
-/* app/node/loop/port_recovery.h - restarts a port that was reset or hangs, while the node keeps its
+/* app/node/wire/port_recovery.h - restarts a port that was reset or hangs, while the node keeps its
  * keys and connections.
  *
  *     WORKS --reset, or a hung queue--> DOWN --restart succeeds--> WORKS
@@ -16,7 +16,7 @@
 #pragma once
 #include <stdint.h>
 
-#include "app/node/loop/wire.h"
+#include "app/node/wire/wire.h"
 
 #define PORT_RECOVERY_US 60000000 /* the host may need many seconds to reset its own card */
 

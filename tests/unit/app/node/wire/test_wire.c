@@ -1,6 +1,6 @@
-/* tests/unit/app/node/loop/test_wire.c - frames that others hand to a lcore: their order, and whose
+/* tests/unit/app/node/wire/test_wire.c - frames that others hand to a lcore: their order, and whose
  * turn it is. The port is one of net_ring, whose queue the test fills. */
-#include "app/node/loop/wire.h"
+#include "app/node/wire/wire.h"
 
 #include <string.h>
 

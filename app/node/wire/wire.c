@@ -1,5 +1,5 @@
-/* app/node/loop/wire.c - sharing queues, and handing frames to their owners. */
-#include "app/node/loop/wire.h"
+/* app/node/wire/wire.c - sharing queues, and handing frames to their owners. */
+#include "app/node/wire/wire.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,6 +1,6 @@
-/* tests/unit/app/node/loop/test_congestion.c - when an lcore waits for its driver,
+/* tests/unit/app/node/wire/test_congestion.c - when an lcore waits for its driver,
  * and when it gives up waiting. */
-#include "app/node/loop/congestion.h"
+#include "app/node/wire/congestion.h"
 #include "tests/unit/runner.h"
 
 #define START 1000000ull

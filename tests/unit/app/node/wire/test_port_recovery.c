@@ -1,6 +1,6 @@
-/* tests/unit/app/node/loop/test_port_recovery.c - which ports are restarted when a transmit queue
+/* tests/unit/app/node/wire/test_port_recovery.c - which ports are restarted when a transmit queue
  * takes no frames. */
-#include "app/node/loop/port_recovery.h"
+#include "app/node/wire/port_recovery.h"
 
 #include "tests/unit/runner.h"
 

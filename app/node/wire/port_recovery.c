@@ -1,5 +1,5 @@
-/* app/node/loop/port_recovery.c - the states of port_recovery.h. */
-#include "app/node/loop/port_recovery.h"
+/* app/node/wire/port_recovery.c - the states of port_recovery.h. */
+#include "app/node/wire/port_recovery.h"
 
 #include <errno.h>
 

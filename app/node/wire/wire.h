@@ -1,4 +1,4 @@
-/* app/node/loop/wire.h - the port as all lcores of a node share it: the lcore that polls a queue
+/* app/node/wire/wire.h - the port as all lcores of a node share it: the lcore that polls a queue
  * hands each frame to its owner.
  *
  *     queue 0..Q-1 --try-lock--> rx_burst --owner_of_frame()--> its own: to the caller
@@ -34,7 +34,7 @@
 
 #include "app/net/port/port.h"
 #include "app/net/tcp/owner.h"
-#include "app/node/loop/congestion.h"
+#include "app/node/wire/congestion.h"
 #include "app/sys/threads/idle.h"
 #include "app/sys/threads/ipc/mail.h"
 #include "proto/base/counter.h"

@@ -1,6 +1,6 @@
-/* tests/unit/app/node/loop/test_wire_limits.c - queues of frames at their limits: between lcores,
+/* tests/unit/app/node/wire/test_wire_limits.c - queues of frames at their limits: between lcores,
  * and towards a device that takes as many as the test says. */
-#include "app/node/loop/wire.h"
+#include "app/node/wire/wire.h"
 
 #include <rte_ethdev.h>
 
