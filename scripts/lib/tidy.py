@@ -78,6 +78,7 @@ INCLUDES = {
     "app/node/cluster/": PROTO + ("cluster/",) + DB + SYS + ("app/net/tcp/", "app/net/kernel/tcp_socket.h", "app/data/stream/"),
     "app/node/wire/": PROTO + ("app/sys/threads/", "app/net/port/", "app/net/tcp/"),
     "app/node/loop/": PROTO + ("cluster/",) + DB + ("app/sys/", "app/net/", "app/data/", "app/node/requests/", "app/node/cluster/", "app/node/wire/"),
+    "app/node/keeper/": PROTO + ("app/db/exec/", "app/sys/", "app/net/", "app/data/", "app/node/cluster/", "app/node/loop/"),
 
     "app/bench/": PROTO + ("app/db/store/",) + SYS + ("app/net/port/", "app/net/tcp/", "app/net/tls/"),
     "app/main.c": PROTO + ("cluster/", "app/"),
@@ -102,7 +103,7 @@ BANNED_CALLS = [
     (WITHOUT_DPDK, "clock_gettime gettimeofday time localtime gmtime", CLOCK),
     (WITHOUT_DPDK, "rand random srand drand48 getrandom", CHANCE),
     (WITHOUT_DPDK, "malloc calloc realloc free strdup asprintf alloca", HEAP),
-    (("app/net/tcp/", "app/node/wire/", "app/node/loop/", "app/sys/threads/ipc/", "app/net/resp/", "app/data/",
+    (("app/net/tcp/", "app/node/wire/", "app/node/loop/", "app/node/keeper/", "app/sys/threads/ipc/", "app/net/resp/", "app/data/",
       "app/node/requests/", "app/net/tls/tls.c", "app/net/tls/records.c", "app/net/kernel/"),
      "malloc calloc realloc free strdup asprintf alloca",
      "the packet path does not touch the libc heap: rte_malloc at start, pools later"),

@@ -1,6 +1,6 @@
 /* app/sys/process/keeper.h - a second process that outlives the node. It shares the node's memory
  * and descriptors, so the port and the connection tables still exist when the node has ended. It
- * then does what a kernel does for a dead process (app/node/loop/keeper_duty.h).
+ * then does what a kernel does for a dead process (app/node/keeper/keeper_duty.h).
  *
  * The OOM killer ends all processes that share a memory. So a third one, the spare, takes the place
  * of a keeper that has ended with the node. It shares the descriptors, EAL's memory and that of

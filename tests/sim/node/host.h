@@ -74,7 +74,7 @@ void host_halt(struct host *host);
 /* The loss of the machine: nothing more is sent. Asserts that every mbuf is back in its pool. */
 void host_kill(struct host *host);
 /* kill -9, or the exit of a node that has ended. The keeper does its duty
- * (app/node/loop/keeper_duty.h) until its time is over, or host_boot() or host_switch_off() is
+ * (app/node/keeper/keeper_duty.h) until its time is over, or host_boot() or host_switch_off() is
  * called. */
 void host_kill_process(struct host *host);
 /* Chooses one of these two. The network may lose or delay the notice. */

@@ -1,5 +1,5 @@
 # Whole nodes in virtual time. env.c, arena.c and disk.c stand before the archives that have functions of the same names.
-sim_env = declare_dependency(dependencies: [loop_dep, jemalloc], link_args: [
+sim_env = declare_dependency(dependencies: [keeper_dep, jemalloc], link_args: [
   '-Wl,--wrap=lzf_compress,--wrap=rte_eth_dev_info_get', # env.c, net.c
   '-Wl,--wrap=timeline_on_effect,--wrap=deferred_effects_free']) # interleave.c
 volume_args = '-Wl,--wrap=write,--wrap=fsync,--wrap=fdatasync,--wrap=_exit' # volume.h

@@ -1,4 +1,4 @@
-/* app/node/loop/keeper_duty.h - what the keeper (app/sys/process/keeper.h) does when the node has
+/* app/node/keeper/keeper_duty.h - what the keeper (app/sys/process/keeper.h) does when the node has
  * ended: it runs aftermath.h, and gives up the node's files and keys. After an orderly stop it
  * closes a virtual port and ends EAL in the node's place. The main lcore calls these functions.
  */

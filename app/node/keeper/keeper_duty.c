@@ -1,5 +1,5 @@
-/* app/node/loop/keeper_duty.c - the keeper's loop, its start, and its part in an orderly stop. */
-#include "app/node/loop/keeper_duty.h"
+/* app/node/keeper/keeper_duty.c - the keeper's loop, its start, and its part in an orderly stop. */
+#include "app/node/keeper/keeper_duty.h"
 
 #include <stdio.h>
 
@@ -7,8 +7,8 @@
 #include <rte_errno.h>
 
 #include "app/data/stream/stream_memory.h"
-#include "app/node/loop/aftermath.h"
-#include "app/node/loop/aftermath_streams.h"
+#include "app/node/keeper/aftermath.h"
+#include "app/node/keeper/aftermath_streams.h"
 #include "app/node/loop/node.h"
 #include "app/sys/memory/arena.h"
 #include "app/sys/threads/log.h"

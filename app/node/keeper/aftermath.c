@@ -1,5 +1,5 @@
-/* app/node/loop/aftermath.c - the steps after a node's end, their timing, and the notice. */
-#include "app/node/loop/aftermath.h"
+/* app/node/keeper/aftermath.c - the steps after a node's end, their timing, and the notice. */
+#include "app/node/keeper/aftermath.h"
 
 #include <stdio.h>
 #include <sys/socket.h>
@@ -13,7 +13,7 @@
 #include "app/net/tcp/remains.h"
 #include "app/node/cluster/notice_calls.h"
 #include "app/node/cluster/notice_socket.h"
-#include "app/node/loop/aftermath_streams.h"
+#include "app/node/keeper/aftermath_streams.h"
 #include "app/node/loop/node.h"
 
 #define BURST 32

@@ -1,4 +1,4 @@
-/* app/node/loop/aftermath.h - what is sent for a node after its lcores have stopped, at whatever
+/* app/node/keeper/aftermath.h - what is sent for a node after its lcores have stopped, at whatever
  * instruction. The keeper calls these functions (keeper_duty.h), and so does the simulator.
  *
  *     a crash --> resets of the bus, with the notice --20 ms--> resets to clients --> refusals

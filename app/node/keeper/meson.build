@@ -1,0 +1,6 @@
+keeper_lib = static_library('keeper',
+  files('aftermath.c', 'aftermath_streams.c', 'keeper_duty.c'),
+  include_directories: root,
+  dependencies: [dpdk, loop_dep],
+  c_args: dpdk_args + whole)
+keeper_dep = declare_dependency(link_with: keeper_lib, dependencies: [dpdk, loop_dep])
