@@ -7,8 +7,8 @@
 #include <rte_errno.h>
 
 #include "app/data/stream/stream_memory.h"
-#include "app/node/keeper/aftermath.h"
-#include "app/node/keeper/aftermath_streams.h"
+#include "app/node/keeper/keeper_steps.h"
+#include "app/node/keeper/last_streams.h"
 #include "app/node/loop/node.h"
 #include "app/sys/memory/arena.h"
 #include "app/sys/threads/log.h"
@@ -24,7 +24,7 @@
 static bool
 free_some_memory(struct keeper_duty *duty)
 {
-	if (duty->backlog == NULL || aftermath_streams(duty->aftermath)->open_count > 0 ||
+	if (duty->backlog == NULL || keeper_steps_streams(duty->steps)->open_count > 0 ||
 	    keeper_awaits_dump(&duty->keeper))
 		return false;
 	if (arena_abandon_some())
@@ -38,7 +38,7 @@ free_some_memory(struct keeper_duty *duty)
 static bool
 may_hurry(const struct keeper_duty *duty, uint64_t ms)
 {
-	return ms >= (aftermath_streams(duty->aftermath)->open_count > 0 ? STREAMS_MS : NOTICES_MS);
+	return ms >= (keeper_steps_streams(duty->steps)->open_count > 0 ? STREAMS_MS : NOTICES_MS);
 }
 
 static void
@@ -47,8 +47,8 @@ take_turns(void *keeper_duty)
 	struct keeper_duty *duty = keeper_duty;
 	uint64_t begun_ms = monotonic_ms();
 	bool has_files = true, is_wanted = false, has_crashed = duty->backlog != NULL;
-	for (uint32_t us; (us = aftermath_turn(duty->aftermath)) != AFTERMATH_OVER;) {
-		if (has_files && aftermath_has_reset_clients(duty->aftermath)) {
+	for (uint32_t us; (us = keeper_steps_turn(duty->steps)) != KEEPER_STEPS_OVER;) {
+		if (has_files && keeper_steps_has_reset_clients(duty->steps)) {
 			keeper_dismiss_spare(&duty->keeper);
 			keeper_close_files(&duty->keeper);
 			has_files = false;
@@ -57,7 +57,7 @@ take_turns(void *keeper_duty)
 			us = 0;
 		is_wanted |= !keeper_rest(us);
 		if (is_wanted && (!has_crashed || may_hurry(duty, monotonic_ms() - begun_ms)))
-			aftermath_hurry(duty->aftermath);
+			keeper_steps_hurry(duty->steps);
 	}
 }
 
@@ -71,7 +71,7 @@ run(void *keeper_duty)
 	if (keeper_is_spare(&duty->keeper) && duty->port->restarts > 0)
 		duty->port->halted = true;
 	if (!keeper_try(take_turns, duty)) {
-		last_streams_end(aftermath_streams(duty->aftermath));
+		last_streams_end(keeper_steps_streams(duty->steps));
 		take_turns(duty);
 	}
 	keeper_dismiss_spare(&duty->keeper);
@@ -108,14 +108,14 @@ keeper_duty_begin(struct keeper_duty *duty, struct local_node *node)
 	duty->port = node->port;
 	duty->repl = node->repl;
 	duty->backlog = &node->repl->stream.memory;
-	duty->aftermath = aftermath_prepare(node);
+	duty->steps = keeper_steps_prepare(node);
 	keeper->run = run;
 	keeper->ended = note_end;
 	keeper->owner = duty;
 	keeper->seconds = config->keeper_timeout_ms / 1000 + MARGIN_S;
 	snprintf(keeper->socket_path, sizeof(keeper->socket_path), "%s",
 		 node->listeners.kernel.file.address.sun_path);
-	int rc = duty->aftermath != NULL ? keeper_start(keeper) : -ENOMEM;
+	int rc = duty->steps != NULL ? keeper_start(keeper) : -ENOMEM;
 	if (rc < 0 || !keeper_will_survive(keeper))
 		node->repl->lacks_keeper = node->repl->lacks_spare = true;
 	else if (keeper->spare_pid < 0)
@@ -124,8 +124,8 @@ keeper_duty_begin(struct keeper_duty *duty, struct local_node *node)
 		log_warning("cannot start the keeper: %s. After a crash, clients and replicas will "
 			    "have to wait for their timeouts",
 			    rte_strerror(-rc));
-		aftermath_free(duty->aftermath);
-		duty->aftermath = NULL;
+		keeper_steps_free(duty->steps);
+		duty->steps = NULL;
 	} else if (!keeper_will_survive(keeper)) {
 		log_warning("the node is process 1, so its keeper ends with it and cannot report a "
 			    "crash: start the node from an init process that waits for both");
@@ -151,17 +151,17 @@ port_has_card(const struct port *port)
 bool
 keeper_duty_hand_over(struct keeper_duty *duty, bool exits)
 {
-	if (duty->aftermath == NULL)
+	if (duty->steps == NULL)
 		return false;
 	keeper_stop_watching(&duty->keeper);
 	if (!exits || duty->port->uses_kernel || !keeper_will_survive(&duty->keeper)) {
 		keeper_dismiss(&duty->keeper);
-		aftermath_free(duty->aftermath); /* it has sent nothing */
+		keeper_steps_free(duty->steps); /* it has sent nothing */
 		return false;
 	}
 	keeper_dismiss_spare(&duty->keeper);
 	duty->backlog = NULL;
-	aftermath_forget_node(duty->aftermath);
+	keeper_steps_forget_node(duty->steps);
 	port_watch_stop(&duty->port->watch);
 	duty->closes_port = !port_has_card(duty->port);
 	return true;

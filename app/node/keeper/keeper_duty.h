@@ -1,5 +1,5 @@
 /* app/node/keeper/keeper_duty.h - what the keeper (app/sys/process/keeper.h) does when the node has
- * ended: it runs aftermath.h, and gives up the node's files and keys. After an orderly stop it
+ * ended: it runs keeper_steps.h, and gives up the node's files and keys. After an orderly stop it
  * closes a virtual port and ends EAL in the node's place. The main lcore calls these functions.
  */
 #pragma once
@@ -11,7 +11,7 @@ struct local_node;
 
 struct keeper_duty { /* all zero at first; it must not move */
 	struct keeper keeper;
-	struct aftermath *aftermath; /* NULL: there is no keeper */
+	struct keeper_steps *steps; /* NULL: there is no keeper */
 	struct port *port;
 	struct repl *repl;
 	const struct stream_memory *backlog; /* NULL: neither it nor the keys are to be freed */

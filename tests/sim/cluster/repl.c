@@ -19,7 +19,7 @@
 #define LAG_US          20000u
 #define QUICK_LAG_US    2000u /* less than the time between two beats, or no replica would stand */
 #define SILENCE_US      60000000ull /* repl-timeout */
-#define STALL_US        10000000u   /* as in app/node/keeper/aftermath.c */
+#define STALL_US        10000000u   /* as in app/node/keeper/keeper_steps.c */
 #define BACKLOG         1000000u    /* bytes; a replica that lacks more needs a full sync */
 #define PAYLOAD_US      500000u
 #define SLOW_PAYLOAD_US 15000000u /* one in SLOW_ONE: repl-diskless-sync-delay, or much data */

@@ -14,8 +14,8 @@
 #include "app/db/cmd/command.h"
 #include "app/db/store/slot_table.h"
 #include "app/net/tcp/chunk.h"
-#include "app/node/keeper/aftermath.h"
-#include "app/node/keeper/aftermath_streams.h"
+#include "app/node/keeper/keeper_steps.h"
+#include "app/node/keeper/last_streams.h"
 #include "app/node/loop/control.h"
 #include "proto/base/assert.h"
 #include "proto/base/crc16.h"
@@ -196,9 +196,9 @@ configure(struct host *host)
 bool
 host_hurry_keeper(struct host *host)
 {
-	if (host->aftermath == NULL || aftermath_streams(host->aftermath)->open_count == 0)
+	if (host->steps == NULL || keeper_steps_streams(host->steps)->open_count == 0)
 		return false;
-	aftermath_hurry(host->aftermath);
+	keeper_steps_hurry(host->steps);
 	return true;
 }
 
@@ -283,11 +283,11 @@ copy_streams(struct last_streams *all)
 static void
 free_keeper(struct host *host)
 {
-	const struct last_streams *all = aftermath_streams(host->aftermath);
+	const struct last_streams *all = keeper_steps_streams(host->steps);
 	for (unsigned i = 0; i < all->count; i++)
 		free(all->of[i].bytes.owner);
-	aftermath_free(host->aftermath);
-	host->aftermath = NULL;
+	keeper_steps_free(host->steps);
+	host->steps = NULL;
 	net_unplug(host->id);
 }
 
@@ -295,30 +295,30 @@ static void
 run_keeper(void *of)
 {
 	struct host *host = of;
-	for (uint32_t us; (us = aftermath_turn(host->aftermath)) != AFTERMATH_OVER;)
+	for (uint32_t us; (us = keeper_steps_turn(host->steps)) != KEEPER_STEPS_OVER;)
 		scheduler_sleep(us + 1);
 	free_keeper(host);
 }
 
-/* The aftermath is prepared only now, because its pool takes time and memory. That makes no
+/* The steps are prepared only now, because their pool takes time and memory. That makes no
  * difference here: lcores stop where all tables are whole. */
 void
 host_kill_process(struct host *host)
 {
 	bool has_ended = host_has_ended(host);
 	host_halt(host);
-	struct aftermath *aftermath = aftermath_prepare(&host->node);
-	ASSERT(aftermath != NULL);
+	struct keeper_steps *steps = keeper_steps_prepare(&host->node);
+	ASSERT(steps != NULL);
 	if (has_ended)
-		aftermath_forget_node(aftermath);
-	for (uint32_t us = aftermath_turn(aftermath); !aftermath_has_reset_clients(aftermath);
-	     us = aftermath_turn(aftermath))
+		keeper_steps_forget_node(steps);
+	for (uint32_t us = keeper_steps_turn(steps); !keeper_steps_has_reset_clients(steps);
+	     us = keeper_steps_turn(steps))
 		scheduler_sleep(us + 1);
-	copy_streams(aftermath_streams(aftermath));
+	copy_streams(keeper_steps_streams(steps));
 	if (!has_ended)
-		aftermath_forget_node(aftermath);
+		keeper_steps_forget_node(steps);
 	destroy_node(host);
-	host->aftermath = aftermath;
+	host->steps = steps;
 	host->keeper = scheduler_start(run_keeper, host);
 }
 
@@ -339,7 +339,7 @@ host_switch_off(struct host *host)
 {
 	if (host->alive) {
 		host_kill(host);
-	} else if (host->aftermath != NULL) {
+	} else if (host->steps != NULL) {
 		scheduler_stop(host->keeper);
 		free_keeper(host);
 	}

@@ -25,7 +25,7 @@
 
 #define HOST_KEEPER_POLL_US 1000
 
-struct aftermath;
+struct keeper_steps;
 
 struct host_shape {
 	unsigned data_lcores, queues;
@@ -51,8 +51,8 @@ struct host {
 	struct port port;
 	int tasks[HOST_LCORES_MAX + 1];
 	struct lcore_stall stalls[HOST_LCORES_MAX];
-	unsigned switch_one;         /* as in shape, from which it is set at each boot */
-	struct aftermath *aftermath; /* while its keeper runs, which is this task */
+	unsigned switch_one;        /* as in shape, from which it is set at each boot */
+	struct keeper_steps *steps; /* while its keeper runs, which is this task */
 	int keeper;
 	unsigned switched; /* lcores that are stopped at a switch point */
 	struct control_stop control_stop;

@@ -1,7 +1,7 @@
-/* app/node/keeper/aftermath_streams.c - a kernel's socket is kept open to the end, too. A closed
+/* app/node/keeper/last_streams.c - a kernel's socket is kept open to the end, too. A closed
  * one would answer the replica's next REPLCONF ACK with a reset, and discard what it has not
  * sent. */
-#include "app/node/keeper/aftermath_streams.h"
+#include "app/node/keeper/last_streams.h"
 
 #include <errno.h>
 #include <unistd.h>

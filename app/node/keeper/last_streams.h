@@ -1,5 +1,5 @@
-/* app/node/keeper/aftermath_streams.h - finishes the replication streams of a node that has
- * crashed. It is a part of aftermath.h.
+/* app/node/keeper/last_streams.h - finishes the replication streams of a node that has
+ * crashed. It is a part of keeper_steps.h.
  *
  * Each online replica gets the rest of its connection's send queue. Without TLS, the replica of a
  * primary then gets the rest of the stream. Its connection is ended when it has acknowledged all of

@@ -1,5 +1,5 @@
-/* app/node/keeper/aftermath.c - the steps after a node's end, their timing, and the notice. */
-#include "app/node/keeper/aftermath.h"
+/* app/node/keeper/keeper_steps.c - the steps after a node's end, their timing, and the notice. */
+#include "app/node/keeper/keeper_steps.h"
 
 #include <stdio.h>
 #include <sys/socket.h>
@@ -13,7 +13,7 @@
 #include "app/net/tcp/remains.h"
 #include "app/node/cluster/notice_calls.h"
 #include "app/node/cluster/notice_socket.h"
-#include "app/node/keeper/aftermath_streams.h"
+#include "app/node/keeper/last_streams.h"
 #include "app/node/loop/node.h"
 
 #define BURST 32
@@ -44,7 +44,7 @@ struct lcore_remains {
 	const struct repl_lcore *repl;
 };
 
-struct aftermath {
+struct keeper_steps {
 	struct port *port;
 	struct wire *wire;         /* NULL: the node is forgotten */
 	const struct stack *stack; /* any one */
@@ -77,7 +77,7 @@ sockets_of(const struct local_node *node, unsigned lcore)
 }
 
 static void
-note_node(struct aftermath *a, struct local_node *node)
+note_node(struct keeper_steps *a, struct local_node *node)
 {
 	a->port = node->port;
 	a->clock = &node->clock;
@@ -102,16 +102,16 @@ note_node(struct aftermath *a, struct local_node *node)
 }
 
 /* A driver may free a sent mbuf only when its ring is full, and each member of a bond has one. */
-struct aftermath *
-aftermath_prepare(struct local_node *node)
+struct keeper_steps *
+keeper_steps_prepare(struct local_node *node)
 {
 	const struct port *port = node->port;
 	unsigned rings = RTE_MAX(port->bond.count, 1u);
 	char name[RTE_MEMPOOL_NAMESIZE];
-	struct aftermath *a = rte_zmalloc("aftermath", sizeof(*a), RTE_CACHE_LINE_SIZE);
+	struct keeper_steps *a = rte_zmalloc("keeper", sizeof(*a), RTE_CACHE_LINE_SIZE);
 	if (a == NULL)
 		return NULL;
-	snprintf(name, sizeof(name), "aftermath_%u", port->id);
+	snprintf(name, sizeof(name), "keeper_%u", port->id);
 	a->pool =
 		rte_pktmbuf_pool_create(name, rings * port->plan.tx_descriptors + 2u * BURST, 0, 0,
 					RTE_PKTMBUF_HEADROOM + REMAINS_FRAME_MAX, port->socket_id);
@@ -128,7 +128,7 @@ aftermath_prepare(struct local_node *node)
 }
 
 void
-aftermath_forget_node(struct aftermath *a)
+keeper_steps_forget_node(struct keeper_steps *a)
 {
 	remains_follow(&a->remains, a->stack);
 	if (a->begun_us == 0)
@@ -141,7 +141,7 @@ aftermath_forget_node(struct aftermath *a)
 }
 
 void
-aftermath_free(struct aftermath *a)
+keeper_steps_free(struct keeper_steps *a)
 {
 	if (a != NULL)
 		rte_mempool_free(a->pool);
@@ -152,7 +152,7 @@ aftermath_free(struct aftermath *a)
 
 /* Prefers a queue that no lcore was using. */
 static void
-take_port(struct aftermath *a)
+take_port(struct keeper_steps *a)
 {
 	bool was_in_use = a->wire != NULL;
 	uint16_t queue = 0;
@@ -164,7 +164,7 @@ take_port(struct aftermath *a)
 }
 
 static void
-flush(struct aftermath *a)
+flush(struct keeper_steps *a)
 {
 	if (a->count > 0)
 		inherit_send(&a->inherited, a->frames, a->count);
@@ -173,9 +173,9 @@ flush(struct aftermath *a)
 }
 
 static void
-send_frame(void *aftermath, const struct remains_frame *frame)
+send_frame(void *steps, const struct remains_frame *frame)
 {
-	struct aftermath *a = aftermath;
+	struct keeper_steps *a = steps;
 	struct rte_mbuf *m = a->is_ready ? rte_pktmbuf_alloc(a->pool) : NULL;
 	if (m == NULL)
 		return;
@@ -188,7 +188,7 @@ send_frame(void *aftermath, const struct remains_frame *frame)
 /* ---- resets ---- */
 
 static void
-reset_table(struct aftermath *a, const struct remains_table *table, bool peers)
+reset_table(struct keeper_steps *a, const struct remains_table *table, bool peers)
 {
 	struct remains_frame resets[REMAINS_RESETS_MAX];
 	flush(a);
@@ -210,7 +210,7 @@ reset_table(struct aftermath *a, const struct remains_table *table, bool peers)
 
 /* A socket that has sent the notice stays open, so that it can repeat it. */
 static void
-reset_kernel_bus(const struct aftermath *a, const struct socket_table *bus)
+reset_kernel_bus(const struct keeper_steps *a, const struct socket_table *bus)
 {
 	for (uint32_t i = 0; i < bus->place_count; i++) {
 		int fd = bus->places[i].fd;
@@ -220,7 +220,7 @@ reset_kernel_bus(const struct aftermath *a, const struct socket_table *bus)
 }
 
 static void
-reset_lcore(struct aftermath *a, const struct lcore_remains *l, bool peers)
+reset_lcore(struct keeper_steps *a, const struct lcore_remains *l, bool peers)
 {
 	reset_table(a, &l->table, peers);
 	if (l->sockets == NULL)
@@ -233,7 +233,7 @@ reset_lcore(struct aftermath *a, const struct lcore_remains *l, bool peers)
 }
 
 static void
-reset(struct aftermath *a, bool peers)
+reset(struct keeper_steps *a, bool peers)
 {
 	for (unsigned i = 0; i < a->lcore_count; i++)
 		reset_lcore(a, &a->lcores[i], peers);
@@ -244,7 +244,7 @@ reset(struct aftermath *a, bool peers)
 /* Returns the offset that a replica needs to have every write that a client was told of. Those of
  * earlier primaries lie before the start of our history. */
 static uint64_t
-acknowledged_offset(const struct aftermath *a)
+acknowledged_offset(const struct keeper_steps *a)
 {
 	uint64_t end = stream_end(&a->repl->stream);
 	if (a->repl->owes_history)
@@ -262,7 +262,7 @@ acknowledged_offset(const struct aftermath *a)
 /* A replica has a notice too, because others may know of its election before its data lcores do.
  * It has acknowledged no write. */
 static void
-write_notice(struct aftermath *a)
+write_notice(struct keeper_steps *a)
 {
 	bool is_primary = a->repl->role == REPL_PRIMARY;
 	struct notice notice = notice_sign(&a->token, repl_id_digest(a->repl),
@@ -276,9 +276,9 @@ write_notice(struct aftermath *a)
 
 /* Until the clients are reset, a refusal would reset those that send. */
 static bool
-takes_segment(void *aftermath, const struct packet *packet)
+takes_segment(void *steps, const struct packet *packet)
 {
-	struct aftermath *a = aftermath;
+	struct keeper_steps *a = steps;
 	return last_streams_input(&a->streams, packet, a->now_us) ||
 	       (!a->has_reset_clients && packet->destination_port != a->bus_port &&
 		(packet->segment.flags & TCP_SYN) == 0);
@@ -286,7 +286,7 @@ takes_segment(void *aftermath, const struct packet *packet)
 
 /* The bus comes first, so that a fault in a stream cannot keep the notice back. */
 static void
-begin(struct aftermath *a)
+begin(struct keeper_steps *a)
 {
 	a->begun_us = a->now_us;
 	a->peers_at_us = PEERS_AGAIN_US;
@@ -314,7 +314,7 @@ begin(struct aftermath *a)
 
 /* Polls each queue once, and returns whether anything had arrived. */
 static bool
-receive(struct aftermath *a)
+receive(struct keeper_steps *a)
 {
 	struct rte_mbuf *received[BURST];
 	struct remains_frame answer;
@@ -332,7 +332,7 @@ receive(struct aftermath *a)
 }
 
 static void
-reset_if_due(struct aftermath *a, uint64_t us)
+reset_if_due(struct keeper_steps *a, uint64_t us)
 {
 	if (us >= a->peers_at_us) {
 		a->peers_at_us = 2 * us + PEERS_AGAIN_US;
@@ -346,7 +346,7 @@ reset_if_due(struct aftermath *a, uint64_t us)
 }
 
 uint32_t
-aftermath_turn(struct aftermath *a)
+keeper_steps_turn(struct keeper_steps *a)
 {
 	a->now_us = clock_now_us(a->clock);
 	if (a->begun_us == 0)
@@ -360,9 +360,9 @@ aftermath_turn(struct aftermath *a)
 		last_streams_turn(&a->streams, a->now_us, us < a->limit_us ? a->stall_us : 0);
 	flush(a);
 	if (a->remains.is_replaced)
-		aftermath_hurry(a);
+		keeper_steps_hurry(a);
 	if (us >= a->refuse_us && a->has_reset_clients && a->streams.open_count == 0)
-		return AFTERMATH_OVER;
+		return KEEPER_STEPS_OVER;
 	if (has_sent)
 		a->sent_at_us = us;
 	if (has_received || has_sent)
@@ -373,7 +373,7 @@ aftermath_turn(struct aftermath *a)
 }
 
 void
-aftermath_hurry(struct aftermath *a)
+keeper_steps_hurry(struct keeper_steps *a)
 {
 	if (a->stall_us == HURRIED_STALL_US)
 		return;
@@ -384,13 +384,13 @@ aftermath_hurry(struct aftermath *a)
 }
 
 struct last_streams *
-aftermath_streams(struct aftermath *a)
+keeper_steps_streams(struct keeper_steps *a)
 {
 	return &a->streams;
 }
 
 bool
-aftermath_has_reset_clients(const struct aftermath *a)
+keeper_steps_has_reset_clients(const struct keeper_steps *a)
 {
 	return a->has_reset_clients;
 }
