@@ -131,8 +131,8 @@ void stack_link_came_up(struct stack *stack, const uint8_t mac[6]);
  * to the front, and returns their number. */
 uint16_t stack_shed(struct stack *stack, struct rte_mbuf **packets, uint16_t count);
 void stack_input(struct stack *stack, struct rte_mbuf **packets, uint16_t count, uint64_t now_us);
-/* Takes the payload of a reset that has come with a notice (remains.h), or returns false. It need
- * not belong to a connection, and anybody may have sent it. Those of one burst are kept. */
+/* Takes the payload of a reset that has come with a notice (final_resets.h), or returns false. It
+ * need not belong to a connection, and anybody may have sent it. Those of one burst are kept. */
 bool stack_take_notice(struct stack *stack, uint8_t notice[STACK_NOTICE_LEN]);
 /* Keepalive as in Redis: after so many seconds of silence, then three times after a third of that;
  * 0: off. For new connections, and for those that had it before. */

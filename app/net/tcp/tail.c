@@ -69,7 +69,7 @@ restart(struct tcp *t, uint64_t now_us)
 	t->marks &= KEPT_MARKS;
 	t->pending = t->dup_acks = t->retries = t->backoff = t->unmeasured = 0;
 	t->send_at = t->snd_nxt;
-	t->snd_mss = (uint16_t)RTE_MIN(t->snd_mss, REMAINS_PAYLOAD_MAX);
+	t->snd_mss = (uint16_t)RTE_MIN(t->snd_mss, FINAL_PAYLOAD_MAX);
 	t->ack_at_us = t->life_at_us = t->user_timeout_at_us = TCP_NEVER;
 	t->retransmit_at_us = t->snd_una != t->snd_nxt ? now_us : TCP_NEVER;
 	cc_init(&t->cc, t->snd_mss, t->snd_una - 1, false);
@@ -117,12 +117,12 @@ tail_input(struct tail *tail, const struct packet *packet, uint64_t now_us)
 }
 
 bool
-tail_output(struct tail *tail, struct tail_bytes *bytes, const struct remains *remains,
-	    uint64_t now_us, struct remains_frame *out)
+tail_output(struct tail *tail, struct tail_bytes *bytes, const struct final_resets *final,
+	    uint64_t now_us, struct final_frame *out)
 {
 	struct tcp *t = &tail->conn.tcp;
 	struct tcp_emit emit;
-	uint8_t events = 0, payload[REMAINS_PAYLOAD_MAX];
+	uint8_t events = 0, payload[FINAL_PAYLOAD_MAX];
 	uint32_t front = tail_acknowledged(tail);
 	if (!tail_is_open(tail) || seq_le(bytes->end, front))
 		return false;
@@ -135,7 +135,7 @@ tail_output(struct tail *tail, struct tail_bytes *bytes, const struct remains *r
 		tcp_forget(t);
 		return false;
 	}
-	remains_write(remains, &tail->conn, &emit.head, payload, out);
+	final_resets_write(final, &tail->conn, &emit.head, payload, out);
 	return true;
 }
 

@@ -3,12 +3,12 @@
  *     SND.UNA ....... the dead send queue ....... | ....... bytes that were not queued yet .......
  *
  * A copy of the connection's TCP machine does the sending, and drops what it receives. Nothing is
- * allocated, and nothing of the dead stack is changed. Unlike remains.h, these functions follow its
- * pointers, so they can fault if its memory is damaged.
+ * allocated, and nothing of the dead stack is changed. Unlike final_resets.h, these functions
+ * follow its pointers, so they can fault if its memory is damaged.
  */
 #pragma once
 #include "app/net/tcp/conn.h"
-#include "app/net/tcp/remains.h"
+#include "app/net/tcp/final_resets.h"
 
 #define TAIL_MORE_MAX (1u << 30) /* bytes behind the queue, so that positions can be compared */
 
@@ -44,8 +44,8 @@ void tail_hurry(struct tail *tail, uint64_t now_us);
 /* Returns false if the TCP segment belongs to another connection. */
 bool tail_input(struct tail *tail, const struct packet *packet, uint64_t now_us);
 /* Writes the next frame, or returns false if none is due. */
-bool tail_output(struct tail *tail, struct tail_bytes *bytes, const struct remains *remains,
-		 uint64_t now_us, struct remains_frame *out);
+bool tail_output(struct tail *tail, struct tail_bytes *bytes, const struct final_resets *final,
+		 uint64_t now_us, struct final_frame *out);
 /* Returns false once the peer has closed or reset the connection, or bytes were missing. */
 bool tail_is_open(const struct tail *tail);
 /* Returns the position of the first byte that the peer has not acknowledged. */

@@ -10,7 +10,7 @@
 #include "app/data/repl/repl.h"
 #include "app/db/exec/feed.h"
 #include "app/net/port/inherit.h"
-#include "app/net/tcp/remains.h"
+#include "app/net/tcp/final_resets.h"
 #include "app/node/cluster/notice_calls.h"
 #include "app/node/cluster/notice_socket.h"
 #include "app/node/keeper/last_streams.h"
@@ -36,8 +36,8 @@
 
 _Static_assert(NOTICE_LEN == STACK_NOTICE_LEN, "the stack carries the cluster's notice");
 
-struct lcore_remains {
-	struct remains_table table;
+struct lcore_conns {
+	struct final_resets_table table;
 	struct socket_table *sockets; /* NULL unless the kernel carries TCP */
 	const uint64_t *released;     /* these three are NULL for the control lcore */
 	const struct feed *feed;
@@ -53,13 +53,13 @@ struct keeper_steps {
 	struct notice_calls *calls; /* NULL unless the kernel carries a bus */
 	uint16_t bus_port;
 	unsigned lcore_count;
-	struct lcore_remains lcores[MAIL_LCORES_MAX];
+	struct lcore_conns lcores[MAIL_LCORES_MAX];
 	struct rte_mempool *pool;
 	struct inherited_port inherited;
 	bool is_ready; /* as of the last flush() */
 	uint16_t count;
 	struct rte_mbuf *frames[BURST];
-	struct remains remains;
+	struct final_resets final;
 	const struct clock *clock;
 	uint64_t begun_us, now_us; /* of the clock */
 	/* These count from begun_us. Streams may outlast the refusals. */
@@ -83,20 +83,20 @@ note_node(struct keeper_steps *a, struct local_node *node)
 	a->clock = &node->clock;
 	a->wire = &node->wire;
 	a->stack = node->data[0]->stack;
-	remains_init(&a->remains, a->stack);
+	final_resets_init(&a->final, a->stack);
 	if (node->cluster != NULL) {
 		a->repl = node->repl;
 		a->token = node->token;
 		a->calls = node->port->uses_kernel ? notice_calls_of(node->cluster) : NULL;
 		a->bus_port = node->wire.owners.bus_port;
 		a->lcores[a->lcore_count++] =
-			(struct lcore_remains){.table = remains_table_of(node->control_stack),
-					       .sockets = sockets_of(node, 0)};
+			(struct lcore_conns){.table = final_resets_table_of(node->control_stack),
+					     .sockets = sockets_of(node, 0)};
 	}
 	for (unsigned i = 0; i < node->data_count; i++) {
 		struct data_lcore *d = node->data[i];
-		a->lcores[a->lcore_count++] = (struct lcore_remains){
-			remains_table_of(d->stack), sockets_of(node, i + 1),
+		a->lcores[a->lcore_count++] = (struct lcore_conns){
+			final_resets_table_of(d->stack), sockets_of(node, i + 1),
 			&d->serve.cork.released, server_feed(d->server), &d->repl};
 	}
 }
@@ -114,7 +114,7 @@ keeper_steps_prepare(struct local_node *node)
 	snprintf(name, sizeof(name), "keeper_%u", port->id);
 	a->pool =
 		rte_pktmbuf_pool_create(name, rings * port->plan.tx_descriptors + 2u * BURST, 0, 0,
-					RTE_PKTMBUF_HEADROOM + REMAINS_FRAME_MAX, port->socket_id);
+					RTE_PKTMBUF_HEADROOM + FINAL_FRAME_MAX, port->socket_id);
 	if (a->pool == NULL) {
 		rte_free(a);
 		return NULL;
@@ -130,7 +130,7 @@ keeper_steps_prepare(struct local_node *node)
 void
 keeper_steps_forget_node(struct keeper_steps *a)
 {
-	remains_follow(&a->remains, a->stack);
+	final_resets_follow(&a->final, a->stack);
 	if (a->begun_us == 0)
 		a->refuse_us = a->brief_us;
 	a->lcore_count = 0;
@@ -173,7 +173,7 @@ flush(struct keeper_steps *a)
 }
 
 static void
-send_frame(void *steps, const struct remains_frame *frame)
+send_frame(void *steps, const struct final_frame *frame)
 {
 	struct keeper_steps *a = steps;
 	struct rte_mbuf *m = a->is_ready ? rte_pktmbuf_alloc(a->pool) : NULL;
@@ -188,20 +188,20 @@ send_frame(void *steps, const struct remains_frame *frame)
 /* ---- resets ---- */
 
 static void
-reset_table(struct keeper_steps *a, const struct remains_table *table, bool peers)
+reset_table(struct keeper_steps *a, const struct final_resets_table *table, bool peers)
 {
-	struct remains_frame resets[REMAINS_RESETS_MAX];
+	struct final_frame resets[FINAL_RESETS_MAX];
 	flush(a);
 	uint32_t used = RTE_MIN(table->count + table->more_count, *table->touched);
 	for (uint32_t i = 0; i < used && a->is_ready; i++) {
-		if (remains_is_peer(table, i) != peers)
+		if (final_resets_is_peer(table, i) != peers)
 			continue;
-		const struct remains_table one = {
-			.conns = last_streams_current(&a->streams, remains_conn(table, i)),
+		const struct final_resets_table one = {
+			.conns = last_streams_current(&a->streams, final_resets_conn(table, i)),
 			.count = 1,
 			.is_bus = table->is_bus};
 		unsigned count =
-			one.conns != NULL ? remains_reset(&a->remains, &one, 0, resets) : 0;
+			one.conns != NULL ? final_resets_of(&a->final, &one, 0, resets) : 0;
 		for (unsigned r = 0; r < count; r++)
 			send_frame(a, &resets[r]);
 	}
@@ -214,13 +214,13 @@ reset_kernel_bus(const struct keeper_steps *a, const struct socket_table *bus)
 {
 	for (uint32_t i = 0; i < bus->place_count; i++) {
 		int fd = bus->places[i].fd;
-		if (fd > 0 && !notice_socket_send(fd, a->remains.notice))
+		if (fd > 0 && !notice_socket_send(fd, a->final.notice))
 			shutdown(fd, SHUT_RDWR);
 	}
 }
 
 static void
-reset_lcore(struct keeper_steps *a, const struct lcore_remains *l, bool peers)
+reset_lcore(struct keeper_steps *a, const struct lcore_conns *l, bool peers)
 {
 	reset_table(a, &l->table, peers);
 	if (l->sockets == NULL)
@@ -250,7 +250,7 @@ acknowledged_offset(const struct keeper_steps *a)
 	if (a->repl->owes_history)
 		return end;
 	uint64_t offset = a->repl->second_offset > 0 ? a->repl->second_offset - 1 : 0;
-	for (const struct lcore_remains *l = a->lcores; l < a->lcores + a->lcore_count; l++) {
+	for (const struct lcore_conns *l = a->lcores; l < a->lcores + a->lcore_count; l++) {
 		if (l->released == NULL)
 			continue;
 		bool has_more = l->feed->len > 0 || l->feed->failed;
@@ -267,8 +267,8 @@ write_notice(struct keeper_steps *a)
 	bool is_primary = a->repl->role == REPL_PRIMARY;
 	struct notice notice = notice_sign(&a->token, repl_id_digest(a->repl),
 					   is_primary ? acknowledged_offset(a) : 0);
-	notice_encode(&notice, a->remains.notice);
-	a->remains.notice_port = a->bus_port;
+	notice_encode(&notice, a->final.notice);
+	a->final.notice_port = a->bus_port;
 	a->clients_at_us = is_primary ? ELECTION_US : 0;
 }
 
@@ -290,21 +290,21 @@ begin(struct keeper_steps *a)
 {
 	a->begun_us = a->now_us;
 	a->peers_at_us = PEERS_AGAIN_US;
-	a->remains.takes = takes_segment;
-	a->remains.owner = a->streams.owner = a;
-	a->streams.remains = &a->remains;
+	a->final.takes = takes_segment;
+	a->final.owner = a->streams.owner = a;
+	a->streams.final = &a->final;
 	a->streams.send = send_frame;
 	if (a->stack != NULL)
-		remains_follow(&a->remains, a->stack);
+		final_resets_follow(&a->final, a->stack);
 	if (a->repl != NULL)
 		write_notice(a);
 	if (a->calls != NULL) {
 		notice_calls_connect(a->calls);
-		notice_calls_send(a->calls, a->remains.notice);
+		notice_calls_send(a->calls, a->final.notice);
 	}
 	take_port(a);
 	flush(a);
-	for (const struct lcore_remains *l = a->lcores; l < a->lcores + a->lcore_count; l++) {
+	for (const struct lcore_conns *l = a->lcores; l < a->lcores + a->lcore_count; l++) {
 		if (l->repl != NULL)
 			last_streams_add(&a->streams, l->repl, l->sockets, a->now_us);
 		last_streams_turn(&a->streams, a->now_us, a->stall_us);
@@ -317,12 +317,12 @@ static bool
 receive(struct keeper_steps *a)
 {
 	struct rte_mbuf *received[BURST];
-	struct remains_frame answer;
+	struct final_frame answer;
 	bool any = false;
 	for (uint16_t q = 0; q < a->port->plan.queues && a->is_ready; q++) {
 		uint16_t count = port_rx(a->port, q, received, BURST);
 		for (uint16_t i = 0; i < count; i++)
-			if (remains_answer(&a->remains, received[i], &answer))
+			if (final_resets_answer(&a->final, received[i], &answer))
 				send_frame(a, &answer);
 		flush(a);
 		rte_pktmbuf_free_bulk(received, count);
@@ -353,13 +353,13 @@ keeper_steps_turn(struct keeper_steps *a)
 		begin(a);
 	uint64_t us = a->now_us - a->begun_us;
 	if (a->calls != NULL)
-		notice_calls_send(a->calls, a->remains.notice);
+		notice_calls_send(a->calls, a->final.notice);
 	reset_if_due(a, us);
 	bool has_received = receive(a);
 	bool has_sent =
 		last_streams_turn(&a->streams, a->now_us, us < a->limit_us ? a->stall_us : 0);
 	flush(a);
-	if (a->remains.is_replaced)
+	if (a->final.is_replaced)
 		keeper_steps_hurry(a);
 	if (us >= a->refuse_us && a->has_reset_clients && a->streams.open_count == 0)
 		return KEEPER_STEPS_OVER;

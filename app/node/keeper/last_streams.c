@@ -84,9 +84,9 @@ last_streams_add(struct last_streams *all, const struct repl_lcore *lcore,
 static bool
 send_frames(const struct last_streams *all, struct last_stream *s, uint64_t now_us, bool *has_sent)
 {
-	struct remains_frame frame;
+	struct final_frame frame;
 	for (unsigned i = 0;
-	     i < FRAMES_A_TURN && tail_output(&s->tail, &s->bytes, all->remains, now_us, &frame);
+	     i < FRAMES_A_TURN && tail_output(&s->tail, &s->bytes, all->final, now_us, &frame);
 	     i++) {
 		all->send(all->owner, &frame);
 		*has_sent = true;
@@ -115,7 +115,7 @@ send_to_socket(struct last_stream *s, bool *has_sent)
 static void
 end_stream(struct last_streams *all, struct last_stream *s)
 {
-	struct remains_frame resets[REMAINS_RESETS_MAX];
+	struct final_frame resets[FINAL_RESETS_MAX];
 	s->is_open = false;
 	all->open_count--;
 	if (s->fd != 0) {
@@ -123,8 +123,8 @@ end_stream(struct last_streams *all, struct last_stream *s)
 		close(s->fd);
 		return;
 	}
-	const struct remains_table one = {.conns = &s->tail.conn, .count = 1};
-	unsigned count = remains_reset(all->remains, &one, 0, resets);
+	const struct final_resets_table one = {.conns = &s->tail.conn, .count = 1};
+	unsigned count = final_resets_of(all->final, &one, 0, resets);
 	for (unsigned i = 0; i < count; i++)
 		all->send(all->owner, &resets[i]);
 }

@@ -23,8 +23,8 @@ struct last_stream {
 
 struct last_streams {
 	/* The owner zeroes the struct, and sets these three. */
-	const struct remains *remains;
-	void (*send)(void *owner, const struct remains_frame *frame);
+	const struct final_resets *final;
+	void (*send)(void *owner, const struct final_frame *frame);
 	void *owner;
 
 	unsigned count, open_count;

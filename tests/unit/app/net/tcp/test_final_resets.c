@@ -1,24 +1,24 @@
-/* tests/unit/app/net/tcp/test_remains.c - resets and refusals for a stack that has stopped. The
- * numbers are those of RFC 9293 3.10.7.1 and RFC 5961 3.2. */
-#include "app/net/tcp/remains.h"
+/* tests/unit/app/net/tcp/test_final_resets.c - resets and refusals for a stack that has stopped.
+ * The numbers are those of RFC 9293 3.10.7.1 and RFC 5961 3.2. */
+#include "app/net/tcp/final_resets.h"
 #include "tests/unit/app/net/tcp/strangers.h"
 
 static const uint8_t notice[STACK_NOTICE_LEN] = "a token, a history and an offset";
-static struct remains remains;
+static struct final_resets final;
 
 static struct stack *
 begin(void)
 {
 	struct stack_config config = ordinary_config(); /* of lcore 0, which has the bus */
 	struct stack *stack = stack_with(&config);
-	remains_init(&remains, stack);
-	memcpy(remains.notice, notice, sizeof(notice));
+	final_resets_init(&final, stack);
+	memcpy(final.notice, notice, sizeof(notice));
 	return stack;
 }
 
 /* Checks the frame as peer 0 would, with both checksums. */
 static struct packet
-parsed(const struct remains_frame *frame)
+parsed(const struct final_frame *frame)
 {
 	struct packet_host peer = {
 		.mac = {{2, 0, 0, 0, 1, 1}}, .address = address_of(0), .netmask = 0xffff0000u};
@@ -31,10 +31,10 @@ parsed(const struct remains_frame *frame)
 }
 
 static bool
-answer(struct tcp_segment segment, struct remains_frame *out)
+answer(struct tcp_segment segment, struct final_frame *out)
 {
 	struct rte_mbuf *m = frame_from(0, segment, "");
-	bool answers = remains_answer(&remains, m, out);
+	bool answers = final_resets_answer(&final, m, out);
 	rte_pktmbuf_free(m);
 	return answers;
 }
@@ -42,18 +42,18 @@ answer(struct tcp_segment segment, struct remains_frame *out)
 START_TEST(a_reset_fits_whether_or_not_the_last_bytes_have_arrived)
 {
 	struct stack *stack = begin();
-	struct remains_table table = remains_table_of(stack);
-	struct remains_frame out[REMAINS_RESETS_MAX];
+	struct final_resets_table table = final_resets_table_of(stack);
+	struct final_frame out[FINAL_RESETS_MAX];
 	struct tcp_segment sent = {0};
 	struct conn *conn = connect_from(stack, 0, NOW);
 	uint32_t index = (uint32_t)(conn - table.conns);
 	queue(conn, 100);
 	collect(stack, 0, &sent, NOW);
-	ck_assert_uint_eq(remains_reset(&remains, &table, index, out), 2);
+	ck_assert_uint_eq(final_resets_of(&final, &table, index, out), 2);
 	ck_assert_uint_eq(parsed(&out[0]).segment.seq, sent.seq + 100);
 	ck_assert_uint_eq(parsed(&out[1]).segment.seq, sent.seq);
 	ck_assert_uint_eq(parsed(&out[0]).payload_len, 0);
-	ck_assert_uint_eq(remains_reset(&remains, &table, index + 1, out), 0);
+	ck_assert_uint_eq(final_resets_of(&final, &table, index + 1, out), 0);
 	stack_destroy(stack);
 }
 END_TEST
@@ -61,7 +61,7 @@ END_TEST
 START_TEST(every_segment_but_a_reset_is_refused)
 {
 	struct stack *stack = begin();
-	struct remains_frame out;
+	struct final_frame out;
 	struct tcp_segment ack = syn(0);
 	ck_assert(answer(syn(0), &out));
 	ck_assert_uint_eq(parsed(&out).segment.ack, syn(0).seq + 1);
@@ -78,17 +78,17 @@ END_TEST
 START_TEST(only_the_bus_gets_the_notice)
 {
 	struct stack *stack = begin();
-	struct remains_table table = remains_table_of(stack);
-	struct remains_frame out[REMAINS_RESETS_MAX];
+	struct final_resets_table table = final_resets_table_of(stack);
+	struct final_frame out[FINAL_RESETS_MAX];
 	uint32_t index = (uint32_t)(connect_from(stack, 0, NOW) - table.conns);
-	remains.notice_port = PORT;
-	ck_assert_uint_eq(remains_reset(&remains, &table, index, out), 1);
+	final.notice_port = PORT;
+	ck_assert_uint_eq(final_resets_of(&final, &table, index, out), 1);
 	ck_assert_mem_eq(out[0].bytes + parsed(&out[0]).payload_offset, notice, sizeof(notice));
 	ck_assert(answer(syn(0), out));
 	ck_assert_uint_eq(parsed(&out[0]).payload_len, sizeof(notice));
-	remains.notice_port = PORT + 10000;
+	final.notice_port = PORT + 10000;
 	table.is_bus = false;
-	ck_assert_uint_eq(remains_reset(&remains, &table, index, out), 1);
+	ck_assert_uint_eq(final_resets_of(&final, &table, index, out), 1);
 	ck_assert_uint_eq(parsed(&out[0]).payload_len, 0);
 	ck_assert(answer(syn(0), out));
 	ck_assert_uint_eq(parsed(&out[0]).payload_len, 0);
@@ -129,26 +129,26 @@ START_TEST(the_walk_survives_random_memory)
 {
 	static struct conn conns[512];
 	static struct stack damaged;
-	struct remains_table table = {.conns = conns, .count = RTE_DIM(conns), .is_bus = true};
-	struct remains_frame out[REMAINS_RESETS_MAX];
+	struct final_resets_table table = {.conns = conns, .count = RTE_DIM(conns), .is_bus = true};
+	struct final_frame out[FINAL_RESETS_MAX];
 	struct prng prng;
 	unsigned frames = 0;
 	stack_destroy(begin());
 	prng_seed(&prng, 1);
-	remains.host.ipv6 = (struct address){{0xfd, [15] = 2}};
-	remains.notice_port = PORT;
+	final.host.ipv6 = (struct address){{0xfd, [15] = 2}};
+	final.notice_port = PORT;
 	for (unsigned round = 0; round < 40; round++) {
 		scramble(&prng, conns, sizeof(conns));
 		scramble(&prng, &damaged, sizeof(damaged));
-		remains_follow(&remains, &damaged);
+		final_resets_follow(&final, &damaged);
 		table.is_bus = round % 2 == 0;
 		for (uint32_t i = 0; i < table.count; i++) {
 			if (i % 2 == 0)
 				conns[i].head.remote_address = address_from_ipv4(conns[i].buffered);
-			unsigned count = remains_reset(&remains, &table, i, out);
-			frames += remains_is_peer(&table, i) ? count : 0;
+			unsigned count = final_resets_of(&final, &table, i, out);
+			frames += final_resets_is_peer(&table, i) ? count : 0;
 			while (count-- > 0)
-				ck_assert_uint_le(out[count].len, REMAINS_FRAME_MAX);
+				ck_assert_uint_le(out[count].len, FINAL_FRAME_MAX);
 		}
 	}
 	ck_assert_uint_gt(frames, 1000);
@@ -161,7 +161,7 @@ main(void)
 	pool = eal_pool(MBUFS);
 	if (pool == NULL)
 		return 1;
-	return RUN_CASES("remains", a_reset_fits_whether_or_not_the_last_bytes_have_arrived,
+	return RUN_CASES("final_resets", a_reset_fits_whether_or_not_the_last_bytes_have_arrived,
 			 every_segment_but_a_reset_is_refused, only_the_bus_gets_the_notice,
 			 a_stack_keeps_the_notices_of_one_burst, the_walk_survives_random_memory);
 }
