@@ -97,8 +97,8 @@ gather(struct migration_lcore *l, uint64_t now_us)
 	f->all_is_safe = is_committed(repl, r->pause_offset) &&
 			 reply_fences_in_file(&repl->fences) >= r->pause_offset;
 	f->transfers = group_runs_migrate(repl->group);
-	f->awaits_note = r->state < EXPORT_CLEANING && give_ask_for_note(r);
-	f->checks_replicas = r->state == EXPORT_AWAITING_PAUSE && give_check_replicas(r, now_us);
+	f->awaits_note = r->state < EXPORT_CLEANING && grant_ask_for_note(r);
+	f->checks_replicas = r->state == EXPORT_AWAITING_PAUSE && grant_check_replicas(r, now_us);
 	if (atomic_load(&repl->facts->slot_claim.stage) != SLOT_CLAIM_FREE)
 		r->grants_at_us = now_us + SPREAD_US;
 	f->claims = now_us < r->grants_at_us;
@@ -111,7 +111,7 @@ gather(struct migration_lcore *l, uint64_t now_us)
 		f->fault = END_FILE_FAILED;
 }
 
-/* From the grant on, give_turn() knows more. */
+/* From the grant on, grant_turn() knows more. */
 static enum job_wait_reason
 own_wait(const struct export_run *r)
 {
@@ -176,7 +176,7 @@ export_begin_run(struct migration_lcore *l, struct job *job, enum export_state s
 	r->facts.grant_asked = job->protocol == JOB_REDIS;
 	r->facts.owner = OWNER_UNCLEAR;
 	partner_begin(&r->partner, l, &job->target, NULL);
-	r->facts.is_final = give_is_final(r);
+	r->facts.is_final = grant_is_final(r);
 	ranges_mark(job->ranges, &r->slots, true);
 	channel_init(&r->main, l, client);
 	l->sides |= SIDE_EXPORT;
@@ -269,7 +269,7 @@ enter(struct migration_lcore *l, struct export_step step, uint64_t now_us)
 	} else if (r->state == EXPORT_PAUSED) {
 		hold_begin(l);
 	} else if (r->state == EXPORT_GRANTED) {
-		give_begin(l, now_us);
+		grant_begin(l, now_us);
 	} else if (r->state == EXPORT_CLEANING) {
 		r->end = step.end;
 		atomic_store(&l->repl->node->facts->slot_claim.grantee, 0);
@@ -295,7 +295,7 @@ advance(struct migration_lcore *l, bool in_barrier, uint64_t now_us)
 		gather(l, now_us);
 		r->waits.now = (struct job_wait){own_wait(r)};
 		if (r->state == EXPORT_GRANTED)
-			give_turn(r, now_us);
+			grant_turn(r, now_us);
 		waits_show(&r->waits, l, r->job, now_us);
 		if (in_barrier && hold_is_outdated(r))
 			hold_follow_owner(l);

@@ -308,8 +308,8 @@ answer_partner(struct migration_lcore *l, const struct call *call, struct resp_w
 	else if (call->argc == 5)
 		resp_simple(w, outcome_of(l, call->argv[3], (unsigned)slot));
 	else
-		give_answer(l, call->argv[3], (unsigned)slot,
-			    peers_find(&l->node->peers, call->argv[5], &asker), w);
+		grant_answer(l, call->argv[3], (unsigned)slot,
+			     peers_find(&l->node->peers, call->argv[5], &asker), w);
 }
 
 bool

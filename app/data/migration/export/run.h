@@ -100,22 +100,22 @@ bool target_is_silent(const struct export_run *r, uint64_t now_us);
 /* Queues the grant. */
 void target_grant(struct export_run *r);
 
-/* ---- give.c: from the grant until the slots have a new owner, or are ours again ---- */
+/* ---- grant.c: from the grant until the slots have a new owner, or are ours again ---- */
 
 /* Returns whether a grant to the target's shard is final (states.h "Paused after the grant"). */
-bool give_is_final(const struct export_run *r);
+bool grant_is_final(const struct export_run *r);
 /* Asks for the note of cluster/slots/grant_note.h if the run needs it. Returns whether that has yet
  * to reach the disk. */
-bool give_ask_for_note(const struct export_run *r);
+bool grant_ask_for_note(const struct export_run *r);
 /* Finds out which replicas the grant will wait for. Returns whether that is still under way. */
-bool give_check_replicas(struct export_run *r, uint64_t now_us);
+bool grant_check_replicas(struct export_run *r, uint64_t now_us);
 /* Does the work of entering EXPORT_GRANTED. With a target that commits, it needs a barrier. */
-void give_begin(struct migration_lcore *l, uint64_t now_us);
+void grant_begin(struct migration_lcore *l, uint64_t now_us);
 /* Goes on in that state, and completes its facts. */
-void give_turn(struct export_run *r, uint64_t now_us);
+void grant_turn(struct export_run *r, uint64_t now_us);
 /* Answers CLUSTER SYNCSLOTS READY of the node with this index, inside a barrier. */
-void give_answer(struct migration_lcore *l, struct span name, unsigned slot, uint32_t asker,
-		 struct resp_writer *w);
+void grant_answer(struct migration_lcore *l, struct span name, unsigned slot, uint32_t asker,
+		  struct resp_writer *w);
 
 /* ---- changes.c: from the replication stream to the target ---- */
 

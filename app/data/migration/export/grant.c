@@ -1,4 +1,4 @@
-/* app/data/migration/export/give.c - the source's side of a handover (states.h
+/* app/data/migration/export/grant.c - the source's side of a handover (states.h
  * "Conditions of the grant", "Paused after the grant" and "Cleaning comes last"). */
 #include <stdio.h>
 #include <string.h>
@@ -15,7 +15,7 @@
 
 /* Only the node itself can show on the bus that it has no sync-replication. */
 bool
-give_is_final(const struct export_run *r)
+grant_is_final(const struct export_run *r)
 {
 	struct peer target;
 	return r->lcore->repl->node->sync_repl.on &&
@@ -25,7 +25,7 @@ give_is_final(const struct export_run *r)
 
 /* A target that does not commit serves at once, so its claim must not be outbid. */
 bool
-give_ask_for_note(const struct export_run *r)
+grant_ask_for_note(const struct export_run *r)
 {
 	struct repl *repl = r->lcore->repl->node;
 	_Atomic uint32_t *grantee = &repl->facts->slot_claim.grantee;
@@ -46,7 +46,7 @@ give_ask_for_note(const struct export_run *r)
 /* A replica that has hung since the last write lacks nothing. So the stream gets one request that
  * only a live replica can have, and another to which that answers. */
 bool
-give_check_replicas(struct export_run *r, uint64_t now_us)
+grant_check_replicas(struct export_run *r, uint64_t now_us)
 {
 	struct repl *repl = r->lcore->repl->node;
 	if (!r->facts.commits || own_replicas_lagging(repl, UINT64_MAX, 0) == NULL)
@@ -77,7 +77,7 @@ grant(struct export_run *r, uint64_t now_us)
 }
 
 void
-give_begin(struct migration_lcore *l, uint64_t now_us)
+grant_begin(struct migration_lcore *l, uint64_t now_us)
 {
 	struct export_run *r = run_of(l);
 	changes_end(r);
@@ -200,7 +200,7 @@ slot_in_question(const struct export_run *r)
 }
 
 void
-give_turn(struct export_run *r, uint64_t now_us)
+grant_turn(struct export_run *r, uint64_t now_us)
 {
 	struct export_facts *f = &r->facts;
 	/* After a stall, the control lcore may not have read the target's claim yet. */
@@ -208,7 +208,7 @@ give_turn(struct export_run *r, uint64_t now_us)
 		r->pause_until_us = greater(r->pause_until_us, now_us + CLAIM_US);
 	r->gathered_us = now_us;
 	f->pause_is_over = now_us >= r->pause_until_us;
-	f->is_final = f->is_final && give_is_final(r);
+	f->is_final = f->is_final && grant_is_final(r);
 	if (!r->grant_is_out && !export_grant_is_void(f) && given_is_safe(r, now_us))
 		grant(r, now_us);
 	struct peer target;
@@ -243,8 +243,8 @@ answer_by_run(const struct export_run *r, uint64_t now_us, struct resp_writer *w
 
 /* GIVEN stays until the views of our shard name the new owner. So without it, our view tells. */
 void
-give_answer(struct migration_lcore *l, struct span name, unsigned slot, uint32_t asker,
-	    struct resp_writer *w)
+grant_answer(struct migration_lcore *l, struct span name, unsigned slot, uint32_t asker,
+	     struct resp_writer *w)
 {
 	const struct export_run *r = run_of(l);
 	const struct peers *peers = &l->node->peers;
