@@ -4,7 +4,8 @@
  * An outsider asks nobody for consent, so it could take over without acknowledged writes. The usual
  * one is a stock primary that has given us its last slot.
  *
- * - Rule "No sync for an outsider". Its PSYNC is refused (app/data/repl/sync_refusal.c). A former
+ * - Rule "No sync for an outsider". Its PSYNC is refused
+ * (app/data/repl/synchronous/sync_refusal.c). A former
  *   primary that has never been synced counts its data as too old, and does not stand unless
  *   cluster-replica-validity-factor is 0.
  * - Rule "No writes past an outsider". Writes are refused while an outsider may have our data, so

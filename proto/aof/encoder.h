@@ -9,7 +9,8 @@
  *
  *     #REPL:<replication id>:<offset>[:<epoch>]
  *
- * The epoch is that of the stream's last record of sync-replication (app/data/repl/record.h).
+ * The epoch is that of the stream's last record of sync-replication
+ * (app/data/repl/synchronous/record.h).
  *
  * - A mark gives the stream's position at its place. Each command after it adds its length.
  * - A SELECT makes the position unknown until the next mark. Redis and Valkey write SELECT before

@@ -17,8 +17,8 @@
 
 #include <rte_cycles.h>
 
-#include "app/data/repl/replica/promise.h"
 #include "app/data/repl/replica/sync_state.h"
+#include "app/data/repl/synchronous/promise.h"
 #include "app/db/cmd/command.h"
 #include "app/db/cmd/commands.h"
 #include "app/sys/threads/ipc/mail.h"

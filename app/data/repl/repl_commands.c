@@ -80,7 +80,7 @@ refusal_of_takeover(const struct repl *repl, struct span id)
 	return repl->failover.state != FAILOVER_NONE ? refusal_of_sync(repl) : NULL;
 }
 
-/* Parses what a replica with sync-replication adds to PSYNC (replica/promise.h). */
+/* Parses what a replica with sync-replication adds to PSYNC (synchronous/promise.h). */
 static struct replica_terms
 terms_of(const struct repl *repl, const struct call *call)
 {

@@ -17,7 +17,7 @@
 #include "app/data/repl/primary/shutdown_wait.h"
 #include "app/data/repl/replica/stream_refusal.h"
 #include "app/data/repl/stream_cluster.h"
-#include "app/data/repl/sync_repl.h"
+#include "app/data/repl/synchronous/sync_repl.h"
 #include "app/data/stream/repl_facts.h"
 #include "app/data/stream/reply_fences.h"
 #include "app/data/stream/stream.h"

@@ -2,7 +2,7 @@
 #include "app/node/loop/risks.h"
 
 #include "app/data/persist/aof_state.h"
-#include "app/data/repl/sync_info.h"
+#include "app/data/repl/synchronous/sync_info.h"
 #include "app/db/exec/memory.h"
 #include "app/db/exec/text.h"
 #include "app/node/loop/node.h"

@@ -19,7 +19,7 @@ test('unit/repl_psync',
 
 test('unit/repl_promise',
   executable('test_repl_promise', 'test_promise.c',
-    objects: repl_lib.extract_objects('replica/promise.c', 'record.c', 'mark.c', 'sync_repl_note.c'),
+    objects: repl_lib.extract_objects('synchronous/promise.c', 'synchronous/record.c', 'synchronous/mark.c', 'synchronous/sync_repl_note.c'),
     include_directories: root, override_options: quick, dependencies: [dpdk, cluster_dep, check], c_args: dpdk_args),
   suite: 'unit', protocol: 'exitcode', timeout: 60)
 

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "app/data/repl/repl_aof.h"
-#include "app/data/repl/replica/promise.h"
 #include "app/data/repl/replica/sync_state.h"
+#include "app/data/repl/synchronous/promise.h"
 #include "app/sys/threads/clock.h"
 
 #define ID_A "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"

@@ -9,8 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "app/data/repl/replica/promise.h"
 #include "app/data/repl/replica/sync_state.h"
+#include "app/data/repl/synchronous/promise.h"
 #include "app/sys/threads/ipc/mail.h"
 #include "proto/base/prng.h"
 #include "tests/unit/app/db/cmd/server_fixture.h"

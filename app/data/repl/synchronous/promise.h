@@ -1,5 +1,5 @@
-/* app/data/repl/replica/promise.h - a replica with sync-replication: which primary it may follow,
- * the records that it applies, and when it is whole (cluster/RULES.md "Promised epoch",
+/* app/data/repl/synchronous/promise.h - a replica with sync-replication: which primary it may
+ * follow, the records that it applies, and when it is whole (cluster/RULES.md "Promised epoch",
  * "Whole node" and "Read lease").
  *
  *     REPLCONF sync-promise <promise>  -->

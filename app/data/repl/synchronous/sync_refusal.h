@@ -1,4 +1,5 @@
-/* app/data/repl/sync_refusal.h - when a primary with sync-replication does not serve. */
+/* app/data/repl/synchronous/sync_refusal.h - when a primary with sync-replication does not
+ * serve. */
 #pragma once
 
 #include <stdint.h>

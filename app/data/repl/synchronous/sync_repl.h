@@ -1,10 +1,11 @@
-/* app/data/repl/sync_repl.h - sync-replication on the data lcores (cluster/RULES.md
+/* app/data/repl/synchronous/sync_repl.h - sync-replication on the data lcores (cluster/RULES.md
  * "Synchronous replication").
  *
  *     cluster/sync/consent.h --orders--> sync_repl_turn() --report--> cluster/sync/consent.h
- *                                     |-- primary/commit.h    the roster, commits and the lease
+ *                                     |-- synchronous/commit.h    the roster, commits and the lease
  *                                     |-- mark.h              rosters that are not saved yet
- *                                     '-- replica/promise.h   whom to follow, records, being whole
+ *                                     '-- synchronous/promise.h   whom to follow, records, being
+ * whole
  *
  * Data lcore 1 owns this state. Other lcores read it inside a barrier, and at any time the fields
  * that only a barrier changes. Without the directive the functions do nothing.
@@ -14,10 +15,10 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "app/data/repl/mark.h"
-#include "app/data/repl/primary/commit.h"
-#include "app/data/repl/record.h"
-#include "app/data/repl/sync_refusal.h"
+#include "app/data/repl/synchronous/commit.h"
+#include "app/data/repl/synchronous/mark.h"
+#include "app/data/repl/synchronous/record.h"
+#include "app/data/repl/synchronous/sync_refusal.h"
 
 struct repl;
 struct repl_lcore;

@@ -1,4 +1,4 @@
-/* app/data/repl/primary/commit.h - a primary with sync-replication: its roster, the committed
+/* app/data/repl/synchronous/commit.h - a primary with sync-replication: its roster, the committed
  * offset and its lease (cluster/RULES.md "Commit", "Roster change", "Read lease" and
  * "Short lease").
  *

@@ -1,4 +1,5 @@
-/* app/data/repl/record.h - the records that a primary with sync-replication writes into its stream.
+/* app/data/repl/synchronous/record.h - the records that a primary with sync-replication writes into
+ * its stream.
  *
  *     PING "shard <lease in ms> <roster>"
  *

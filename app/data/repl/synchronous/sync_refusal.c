@@ -1,5 +1,6 @@
-/* app/data/repl/sync_refusal.c - decides which commands a primary with sync-replication refuses. */
-#include "app/data/repl/sync_refusal.h"
+/* app/data/repl/synchronous/sync_refusal.c - decides which commands a primary with sync-replication
+ * refuses. */
+#include "app/data/repl/synchronous/sync_refusal.h"
 
 #include <string.h>
 

@@ -1,5 +1,5 @@
-/* app/data/repl/primary/commit.c - commits, heartbeats, and changes of the roster. */
-#include "app/data/repl/primary/commit.h"
+/* app/data/repl/synchronous/commit.c - commits, heartbeats, and changes of the roster. */
+#include "app/data/repl/synchronous/commit.h"
 
 #include <stdio.h>
 #include <string.h>

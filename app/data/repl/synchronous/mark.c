@@ -1,5 +1,5 @@
-/* app/data/repl/mark.c - holds the stream at a roster that is not saved yet. */
-#include "app/data/repl/mark.h"
+/* app/data/repl/synchronous/mark.c - holds the stream at a roster that is not saved yet. */
+#include "app/data/repl/synchronous/mark.h"
 
 #include "app/data/repl/repl.h"
 #include "app/data/repl/repl_aof.h"

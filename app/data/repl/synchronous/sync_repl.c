@@ -1,9 +1,9 @@
-/* app/data/repl/sync_repl.c - obeys the gate's orders, and reports to it. */
-#include "app/data/repl/sync_repl.h"
+/* app/data/repl/synchronous/sync_repl.c - obeys the gate's orders, and reports to it. */
+#include "app/data/repl/synchronous/sync_repl.h"
 
 #include "app/data/repl/repl.h"
 #include "app/data/repl/repl_aof.h"
-#include "app/data/repl/replica/promise.h"
+#include "app/data/repl/synchronous/promise.h"
 #include "app/db/exec/sync_wait.h"
 #include "app/sys/threads/clock.h"
 

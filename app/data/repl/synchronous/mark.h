@@ -1,6 +1,6 @@
-/* app/data/repl/mark.h - no other node learns that we have a new roster before it is our mark in
- * nodes.conf (cluster/RULES.md "Saved roster"). Until then a primary does not send its record, and
- * a replica does not acknowledge it.
+/* app/data/repl/synchronous/mark.h - no other node learns that we have a new roster before it is
+ * our mark in nodes.conf (cluster/RULES.md "Saved roster"). Until then a primary does not send its
+ * record, and a replica does not acknowledge it.
  *
  *     record --> [in a file that vouches] --report--> the gate saves it --orders--> released
  *

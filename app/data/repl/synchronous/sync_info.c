@@ -1,5 +1,5 @@
-/* app/data/repl/sync_info.c - the fields of sync-replication in INFO replication. */
-#include "app/data/repl/sync_info.h"
+/* app/data/repl/synchronous/sync_info.c - the fields of sync-replication in INFO replication. */
+#include "app/data/repl/synchronous/sync_info.h"
 
 #include "app/data/repl/repl.h"
 #include "app/data/stream/peers.h"

@@ -1,4 +1,5 @@
-/* app/data/repl/sync_info.h - a field of sync-replication in INFO that others need too. */
+/* app/data/repl/synchronous/sync_info.h - a field of sync-replication in INFO that others need
+ * too. */
 #pragma once
 #include <stdbool.h>
 

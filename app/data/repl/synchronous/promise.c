@@ -1,5 +1,5 @@
-/* app/data/repl/replica/promise.c - the checks of a replica's link. */
-#include "app/data/repl/replica/promise.h"
+/* app/data/repl/synchronous/promise.c - the checks of a replica's link. */
+#include "app/data/repl/synchronous/promise.h"
 
 #include "app/data/repl/repl_aof.h"
 #include "app/data/repl/replica/sync_state.h"

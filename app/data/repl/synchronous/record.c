@@ -1,5 +1,5 @@
-/* app/data/repl/record.c - formats and parses records. */
-#include "app/data/repl/record.h"
+/* app/data/repl/synchronous/record.c - formats and parses records. */
+#include "app/data/repl/synchronous/record.h"
 
 #include <stdio.h>
 #include <string.h>

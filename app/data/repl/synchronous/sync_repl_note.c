@@ -1,6 +1,6 @@
-/* app/data/repl/sync_repl_note.c - what a node notes in nodes.conf when it ends in order (RULES.md
- * "Whole node"). */
-#include "app/data/repl/sync_repl.h"
+/* app/data/repl/synchronous/sync_repl_note.c - what a node notes in nodes.conf when it ends in
+ * order (RULES.md "Whole node"). */
+#include "app/data/repl/synchronous/sync_repl.h"
 
 #include <string.h>
 
