@@ -124,7 +124,7 @@ BANNED_PATTERNS = [
      "memcpy of a whole struct to or from the wire: encode field by field"),
     (("proto/", "cluster/", "app/", "tests/"), r"\btypedef\s+(?:struct|enum|union)\b", "typedef of a struct or enum: write its name out"),
     (("proto/", "cluster/", "app/", "tests/"), r"\b(?:volatile)\b(?!\s*\()", "volatile orders nothing: use <stdatomic.h>"),
-    (("app/",), r"[!=]=\s*&?cmd_\w+|\bcmd_\w+\s*[!=]=", "a handler is compared: ask the command's row (app/db/exec/command_row.h), or give it a trait"),
+    (("app/",), r"[!=]=\s*&?cmd_\w+|\bcmd_\w+\s*[!=]=", "a handler is compared: ask the command's row (app/db/exec/table/command_row.h), or give it a trait"),
 ]
 # Calls that are what the file is for.
 HOMES = {
@@ -187,8 +187,8 @@ NAMED_IN_TESTS = {  # enum: (header, words that tests may write instead, with {}
     "rdb_dump_status": ("proto/rdb/dump.h", "DUMP_", None),
     "port_refusal": ("app/net/port/port_plan.h", "PORT_", None),
     "bus_end": ("app/node/cluster/bus.h", "BUS_END_", "bus_end_{}"),
-    "refusal": ("app/db/exec/refusal.h", "REFUSAL_", None),
-    "redirect": ("app/db/exec/refusal.h", "REDIRECT_", None),
+    "refusal": ("app/db/exec/admit/refusal.h", "REFUSAL_", None),
+    "redirect": ("app/db/exec/admit/refusal.h", "REDIRECT_", None),
     "client_end": ("app/net/resp/client.h", "CLIENT_END_", "client_end_{}"),
     "record_status": ("proto/tls/record.h", "RECORD_", None),
     "tls_failure": ("app/net/tls/session.h", "TLS_FAILED_", "tls_failed_{}"),

@@ -2,9 +2,9 @@
 #include "app/data/migration/export/export.h"
 #include "app/data/migration/import/import.h"
 #include "app/data/migration/migration.h"
+#include "app/db/exec/admit/refuse.h"
+#include "app/db/exec/clients/users.h"
 #include "app/db/exec/handler.h"
-#include "app/db/exec/refuse.h"
-#include "app/db/exec/users.h"
 #include "proto/base/number.h"
 
 static void

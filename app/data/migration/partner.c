@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "app/data/migration/checks.h"
+#include "app/db/exec/clients/users.h"
 #include "app/db/exec/node_role.h"
-#include "app/db/exec/users.h"
 #include "proto/base/elapsed.h"
 
 #define ASK_AGAIN_US 250000   /* after a question that got no answer */

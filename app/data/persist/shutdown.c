@@ -2,10 +2,10 @@
 #include "app/data/persist/shutdown.h"
 
 #include "app/data/persist/persist.h"
+#include "app/db/exec/admit/redirect.h"
+#include "app/db/exec/admit/refusal.h"
 #include "app/db/exec/node_role.h"
 #include "app/db/exec/parts.h"
-#include "app/db/exec/redirect.h"
-#include "app/db/exec/refusal.h"
 #include "app/db/exec/text.h"
 #include "app/db/exec/tracking/tracking.h"
 #include "app/db/store/slot_table.h"

@@ -7,7 +7,7 @@
 #include <strings.h>
 
 #include "app/data/repl/repl_role.h"
-#include "app/db/exec/blocked_client.h"
+#include "app/db/exec/clients/blocked_client.h"
 #include "app/db/exec/handler.h"
 
 struct request {

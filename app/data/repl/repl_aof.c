@@ -4,10 +4,10 @@
 #include <string.h>
 
 #include "app/data/repl/repl_role.h"
+#include "app/db/exec/clients/transaction.h"
 #include "app/db/exec/handler.h"
 #include "app/db/exec/node_role.h"
 #include "app/db/exec/replay/applier.h"
-#include "app/db/exec/transaction.h"
 #include "proto/base/number.h"
 
 #define FILE_READER REPL_REPLICAS_MAX /* the stream's reader after those of the replicas */

@@ -9,8 +9,8 @@
 #include <strings.h>
 
 #include "app/db/cmd/session_text.h"
+#include "app/db/exec/admit/sync_wait.h"
 #include "app/db/exec/handler.h"
-#include "app/db/exec/sync_wait.h"
 #include "app/net/resp/client.h"
 #include "proto/base/fields.h"
 #include "proto/base/number.h"

@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#include "app/db/exec/command_row.h"
 #include "app/db/exec/feed.h"
+#include "app/db/exec/table/command_row.h"
 #include "proto/base/assert.h"
 
 _Static_assert(STREAM_MARKS == NEWER_KINDS, "a mark follows the last transaction with its kind");

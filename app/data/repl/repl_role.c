@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "app/db/cmd/scripts/functions.h"
-#include "app/db/exec/blocked_client.h"
+#include "app/db/exec/clients/blocked_client.h"
 #include "app/db/exec/memory.h"
 #include "app/db/exec/node_role.h"
 #include "app/db/store/slot_table.h"

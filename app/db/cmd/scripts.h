@@ -2,7 +2,7 @@
  * script_support name.
  */
 #pragma once
-#include "app/db/exec/command_row.h"
+#include "app/db/exec/table/command_row.h"
 
 struct scripting;
 struct server_group;

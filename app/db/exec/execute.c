@@ -2,15 +2,15 @@
  * write. */
 #include <string.h>
 
-#include "app/db/exec/held_messages.h"
+#include "app/db/exec/admit/refuse.h"
+#include "app/db/exec/clients/transaction.h"
 #include "app/db/exec/import_mode.h"
 #include "app/db/exec/memory.h"
 #include "app/db/exec/own_times.h"
-#include "app/db/exec/refuse.h"
+#include "app/db/exec/pubsub/held_messages.h"
 #include "app/db/exec/server_internal.h"
 #include "app/db/exec/stats/monitor.h"
 #include "app/db/exec/stats/slot_stats.h"
-#include "app/db/exec/transaction.h"
 #include "proto/base/compiler.h"
 
 #define SILENT (SESSION_REPLY_OFF | SESSION_REPLY_SKIP | SESSION_REPLY_SKIP_NEXT)

@@ -1,9 +1,9 @@
 /* app/db/exec/locks.c - walks the slots of a call, and decides when their locks are released. */
 #include "app/db/exec/locks.h"
 
+#include "app/db/exec/clients/transaction.h"
 #include "app/db/exec/memory.h"
 #include "app/db/exec/server_internal.h"
-#include "app/db/exec/transaction.h"
 #include "proto/base/compiler.h"
 #include "proto/base/crc16.h"
 

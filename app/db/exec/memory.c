@@ -1,8 +1,8 @@
 /* app/db/exec/memory.c - counts memory, and evicts until it is below the limit. */
 #include "app/db/exec/memory.h"
 
+#include "app/db/exec/admit/room.h"
 #include "app/db/exec/import_mode.h"
-#include "app/db/exec/room.h"
 #include "app/db/exec/server_internal.h"
 #include "proto/base/compiler.h"
 #include "proto/base/elapsed.h"

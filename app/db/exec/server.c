@@ -3,13 +3,13 @@
 
 #include <string.h>
 
+#include "app/db/exec/admit/redirect.h"
+#include "app/db/exec/clients/users.h"
 #include "app/db/exec/memory.h"
 #include "app/db/exec/node_role.h"
 #include "app/db/exec/own_times.h"
-#include "app/db/exec/redirect.h"
 #include "app/db/exec/server_internal.h"
 #include "app/db/exec/stats/slot_stats.h"
-#include "app/db/exec/users.h"
 #include "app/db/store/slot_table.h"
 #include "proto/base/compiler.h"
 

@@ -5,9 +5,9 @@
 #include <string.h>
 #include <strings.h>
 
-#include "app/db/exec/client_memory.h"
+#include "app/db/exec/admit/room.h"
+#include "app/db/exec/clients/client_memory.h"
 #include "app/db/exec/feed.h"
-#include "app/db/exec/room.h"
 #include "app/db/store/blob.h"
 #include "proto/base/address.h"
 #include "proto/base/assert.h"

@@ -44,7 +44,7 @@ enum client_end {
 	CLIENT_END_INPUT,       /* client-query-buffer-limit */
 	CLIENT_END_NO_MEMORY,   /* for its replies, or for a command */
 	CLIENT_END_UNCONFIRMED, /* its output could not be made safe (app/node/requests/cork.c) */
-	CLIENT_END_EVICTED,     /* app/db/exec/client_memory.h */
+	CLIENT_END_EVICTED,     /* app/db/exec/clients/client_memory.h */
 	CLIENT_END_COUNT,
 };
 

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 
 #include "app/db/config/config.h"
-#include "app/db/exec/node_logins.h"
+#include "app/db/exec/clients/node_logins.h"
 #include "app/db/exec/text.h"
 #include "app/net/tcp/conn_layer.h"
 #include "app/node/cluster/refusals.h"

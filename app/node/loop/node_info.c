@@ -10,8 +10,8 @@
 
 #include "app/data/persist/aof.h"
 #include "app/data/repl/replica/sync.h"
+#include "app/db/exec/admit/refusal.h"
 #include "app/db/exec/info_fields.h"
-#include "app/db/exec/refusal.h"
 #include "app/node/loop/node.h"
 #include "app/sys/memory/mapping.h"
 #include "proto/inet/icmp.h"

@@ -6,7 +6,7 @@
 
 #include <rte_errno.h>
 
-#include "app/db/exec/users.h"
+#include "app/db/exec/clients/users.h"
 #include "app/sys/threads/log.h"
 
 static bool

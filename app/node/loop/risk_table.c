@@ -6,8 +6,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "app/db/exec/admit/refusal.h"
 #include "app/db/exec/node_role.h"
-#include "app/db/exec/refusal.h"
 #include "app/db/exec/text.h"
 #include "app/node/cluster/node_label.h"
 #include "app/node/loop/node.h"

@@ -10,10 +10,10 @@
 #include <string.h>
 
 #include "app/db/cmd/session_text.h"
-#include "app/db/exec/client_memory.h"
-#include "app/db/exec/refuse.h"
+#include "app/db/exec/admit/refuse.h"
+#include "app/db/exec/clients/client_memory.h"
+#include "app/db/exec/clients/users.h"
 #include "app/db/exec/stats/acl_log.h"
-#include "app/db/exec/users.h"
 #include "app/net/tcp/conn_layer.h"
 #include "app/node/requests/cork.h"
 #include "app/node/requests/park.h"

@@ -30,9 +30,9 @@
  */
 #include "app/node/requests/cork.h"
 
+#include "app/db/exec/admit/sync_wait.h"
+#include "app/db/exec/clients/transaction.h"
 #include "app/db/exec/feed.h"
-#include "app/db/exec/sync_wait.h"
-#include "app/db/exec/transaction.h"
 #include "app/node/requests/fence.h"
 #include "app/node/requests/queues.h"
 #include "proto/base/compiler.h"

@@ -1,9 +1,9 @@
 /* app/node/requests/deliver.c - copies a waiter's reply to its client, and resumes the client. */
 #include "app/node/requests/deliver.h"
 
-#include "app/db/exec/blocked_client.h"
+#include "app/db/exec/clients/blocked_client.h"
+#include "app/db/exec/clients/transaction.h"
 #include "app/db/exec/gather.h"
-#include "app/db/exec/transaction.h"
 #include "app/node/requests/bus_messages.h"
 #include "app/node/requests/connections.h"
 #include "app/node/requests/cork.h"

@@ -9,8 +9,8 @@
 
 #include <string.h>
 
+#include "app/db/exec/clients/transaction.h"
 #include "app/db/exec/feed.h"
-#include "app/db/exec/transaction.h"
 
 #define FENCE_NEVER UINT64_MAX
 

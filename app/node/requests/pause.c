@@ -1,15 +1,15 @@
 /* app/node/requests/pause.c - commands that wait for the end of a pause (CLIENT PAUSE, a manual
- * failover, SHUTDOWN) or of a MIGRATE of their keys, for their shard (app/db/exec/sync_wait.h),
- * or for the role of a primary that has restarted.
+ * failover, SHUTDOWN) or of a MIGRATE of their keys, for their shard
+ * (app/db/exec/admit/sync_wait.h), or for the role of a primary that has restarted.
  *
  * They run in the order in which they came. After a pause they also run before all that comes
  * later, on any lcore: the others hold their calls back meanwhile.
  */
 #include "app/node/requests/pause.h"
 
+#include "app/db/exec/admit/sync_wait.h"
+#include "app/db/exec/clients/transaction.h"
 #include "app/db/exec/node_role.h"
-#include "app/db/exec/sync_wait.h"
-#include "app/db/exec/transaction.h"
 #include "app/node/requests/fence.h"
 #include "proto/base/compiler.h"
 #include "proto/base/elapsed.h"

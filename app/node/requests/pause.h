@@ -1,6 +1,6 @@
 /* app/node/requests/pause.h - commands that wait for the end of a pause (CLIENT PAUSE, a manual
  * failover, SHUTDOWN) or of a MIGRATE of their keys, or for their shard
- * (app/db/exec/sync_wait.h). */
+ * (app/db/exec/admit/sync_wait.h). */
 #pragma once
 #include "app/node/requests/serve.h"
 #include "app/node/requests/verdict.h"

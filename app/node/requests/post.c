@@ -2,7 +2,7 @@
  * lcores. */
 #include "app/node/requests/post.h"
 
-#include "app/db/exec/pubsub.h"
+#include "app/db/exec/pubsub/pubsub.h"
 #include "app/node/requests/bus_messages.h"
 #include "app/node/requests/queues.h"
 

@@ -1,7 +1,7 @@
 /* app/node/requests/publish.c - delivers the messages that other lcores and the cluster bus have
  * sent to our subscribers, and to clients that track keys. */
 #include "app/db/exec/locks.h"
-#include "app/db/exec/pubsub.h"
+#include "app/db/exec/pubsub/pubsub.h"
 #include "app/db/exec/tracking/tracking.h"
 #include "app/node/requests/connections.h"
 #include "app/node/requests/post.h"

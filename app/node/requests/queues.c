@@ -4,7 +4,7 @@
 
 #include <stddef.h>
 
-#include "app/db/exec/blocked_client.h"
+#include "app/db/exec/clients/blocked_client.h"
 #include "app/db/exec/tracking/tracking.h"
 #include "app/node/requests/fence.h"
 #include "app/node/requests/post.h"

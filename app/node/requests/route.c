@@ -2,11 +2,11 @@
  * or parked at once, it becomes a waiter, and runs here, inside the barrier or on another lcore. */
 #include "app/node/requests/route.h"
 
+#include "app/db/exec/clients/transaction.h"
+#include "app/db/exec/clients/users.h"
 #include "app/db/exec/locks.h"
-#include "app/db/exec/subcommand.h"
+#include "app/db/exec/table/subcommand.h"
 #include "app/db/exec/tracking/tracking.h"
-#include "app/db/exec/transaction.h"
-#include "app/db/exec/users.h"
 #include "app/node/requests/admit.h"
 #include "app/node/requests/connections.h"
 #include "app/node/requests/cork.h"

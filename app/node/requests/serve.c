@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#include "app/db/exec/blocked_client.h"
-#include "app/db/exec/client_memory.h"
+#include "app/db/exec/clients/blocked_client.h"
+#include "app/db/exec/clients/client_memory.h"
 #include "app/node/requests/bus_messages.h"
 #include "app/node/requests/connections.h"
 #include "app/node/requests/cork.h"

@@ -14,10 +14,11 @@ enum verdict {
 	/* From here on the client counts as blocked, and pause.c says when it is tried again. */
 	VERDICT_MIGRATE, /* MIGRATE is moving its key */
 	VERDICT_NODE,    /* the disk is behind, or the node is taking over */
-	/* app/db/exec/sync_wait.h. A stock server would refuse the command, so a reset drops it. */
+	/* app/db/exec/admit/sync_wait.h. A stock server would refuse the command, so a reset drops
+	 * it. */
 	VERDICT_SHARD,
 	VERDICT_ROLE, /* the node has restarted, and may be about to learn of its successor */
 	/* From here on stock servers block too, and so drop the command if its client leaves. */
-	VERDICT_HANDOVER, /* app/db/exec/held_slots.h */
+	VERDICT_HANDOVER, /* app/db/exec/admit/held_slots.h */
 	VERDICT_PAUSE,    /* CLIENT PAUSE, a manual failover or a shutdown */
 };

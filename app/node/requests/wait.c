@@ -3,7 +3,7 @@
 #include "app/node/requests/wait.h"
 
 #include "app/data/repl/repl_aof.h"
-#include "app/db/exec/blocked_client.h"
+#include "app/db/exec/clients/blocked_client.h"
 #include "app/node/requests/queues.h"
 
 #define WAIT_MS_MAX (INT64_MAX / 2000)

@@ -24,7 +24,7 @@
 #include <stdint.h>
 #include <sys/queue.h>
 
-#include "app/db/exec/blocked_client.h"
+#include "app/db/exec/clients/blocked_client.h"
 #include "app/db/exec/gather.h"
 #include "app/db/exec/server.h"
 #include "app/db/store/allocator.h"

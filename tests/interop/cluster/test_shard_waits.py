@@ -1,5 +1,5 @@
 """With sync-replication, commands wait for their shard instead of being refused
-(app/db/exec/sync_wait.h), and neither scripts nor outsiders stop it (cluster/sync/outsider.h)."""
+(app/db/exec/admit/sync_wait.h), and neither scripts nor outsiders stop it (cluster/sync/outsider.h)."""
 import contextlib
 
 import pytest

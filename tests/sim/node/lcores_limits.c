@@ -5,7 +5,7 @@
 
 #include "app/data/persist/rdb_file.h"
 #include "app/db/cmd/command.h"
-#include "app/db/exec/blocked_client.h"
+#include "app/db/exec/clients/blocked_client.h"
 #include "app/net/tcp/stack_internal.h"
 #include "app/node/cluster/cluster_node_state.h"
 #include "app/node/requests/migrate.h"

@@ -5,9 +5,9 @@
  */
 #include "app/data/migration/export/filter.h"
 
-#include "app/db/exec/command_keys.h"
-#include "app/db/exec/command_row.h"
 #include "app/db/exec/server.h"
+#include "app/db/exec/table/command_keys.h"
+#include "app/db/exec/table/command_row.h"
 #include "proto/base/crc16.h"
 #include "proto/base/number.h"
 

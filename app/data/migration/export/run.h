@@ -14,7 +14,7 @@
 #include "app/data/migration/partner.h"
 #include "app/data/migration/trim.h"
 #include "app/data/migration/waits.h"
-#include "app/db/exec/held_slots.h"
+#include "app/db/exec/admit/held_slots.h"
 
 struct export_run {
 	struct job *job; /* NULL: there is no run */

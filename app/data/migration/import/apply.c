@@ -3,9 +3,9 @@
 
 #include <string.h>
 
-#include "app/db/exec/command_keys.h"
+#include "app/db/exec/clients/transaction.h"
 #include "app/db/exec/handler.h"
-#include "app/db/exec/transaction.h"
+#include "app/db/exec/table/command_keys.h"
 #include "proto/base/crc16.h"
 #include "proto/rdb/dump.h"
 

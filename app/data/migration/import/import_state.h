@@ -23,7 +23,7 @@
 #include "app/data/migration/partner.h"
 #include "app/data/migration/trim.h"
 #include "app/data/migration/waits.h"
-#include "app/db/exec/held_slots.h"
+#include "app/db/exec/admit/held_slots.h"
 #include "app/net/resp/link.h"
 
 #define IMPORT_REST_US UINT64_C(10000) /* between two looks at what wakes no lcore */

@@ -6,7 +6,7 @@
 
 #include "app/data/repl/repl.h"
 #include "app/data/stream/peers.h"
-#include "app/db/exec/sync_wait.h"
+#include "app/db/exec/admit/sync_wait.h"
 #include "app/net/resp/client.h"
 #include "proto/base/address.h"
 #include "proto/base/elapsed.h"

@@ -4,7 +4,7 @@
 #include "app/data/repl/repl.h"
 #include "app/data/repl/repl_aof.h"
 #include "app/data/repl/synchronous/promise.h"
-#include "app/db/exec/sync_wait.h"
+#include "app/db/exec/admit/sync_wait.h"
 #include "app/sys/threads/clock.h"
 
 static bool

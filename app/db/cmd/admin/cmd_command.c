@@ -5,8 +5,8 @@
 
 #include "app/db/cmd/admin/command_docs.h"
 #include "app/db/cmd/command.h"
-#include "app/db/exec/command_list.h"
-#include "app/db/exec/subcommand.h"
+#include "app/db/exec/table/command_list.h"
+#include "app/db/exec/table/subcommand.h"
 #include "proto/base/glob.h"
 #include "proto/base/number.h"
 

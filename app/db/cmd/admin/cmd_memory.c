@@ -4,8 +4,8 @@
 
 #include "app/db/cmd/admin/memory_report.h"
 #include "app/db/cmd/command.h"
-#include "app/db/exec/command_list.h"
 #include "app/db/exec/memory.h"
+#include "app/db/exec/table/command_list.h"
 
 #define SMALL_INSTANCE     ((uint64_t)5 << 20) /* below it DOCTOR says nothing, as Redis */
 #define HIGH_FRAGMENTATION 1.4

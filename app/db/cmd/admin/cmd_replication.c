@@ -1,8 +1,8 @@
 /* app/db/cmd/admin/cmd_replication.c - the commands of replication, and WAIT. app/data/repl answers
  * them, through struct server_hooks. */
 #include "app/db/cmd/command.h"
-#include "app/db/exec/command_list.h"
-#include "app/db/exec/refuse.h"
+#include "app/db/exec/admit/refuse.h"
+#include "app/db/exec/table/command_list.h"
 
 /* A server without a node around it has no history that anybody could follow. */
 static void

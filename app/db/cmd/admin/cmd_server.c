@@ -5,11 +5,11 @@
 #include "app/db/cmd/command.h"
 #include "app/db/cmd/scripts/busy.h"
 #include "app/db/config/passwords.h"
-#include "app/db/exec/command_list.h"
-#include "app/db/exec/refuse.h"
+#include "app/db/exec/admit/refuse.h"
+#include "app/db/exec/clients/users.h"
 #include "app/db/exec/stats/private_words.h"
 #include "app/db/exec/stats/slot_stats.h"
-#include "app/db/exec/users.h"
+#include "app/db/exec/table/command_list.h"
 #include "app/db/store/slot_table.h"
 
 #define SECOND_US 1000000u

@@ -3,7 +3,7 @@
 #include "app/db/cmd/admin/cmd_slot_stats.h"
 
 #include "app/db/cmd/command.h"
-#include "app/db/exec/redirect.h"
+#include "app/db/exec/admit/redirect.h"
 #include "app/db/exec/stats/slot_stats.h"
 #include "app/db/store/slot_table.h"
 #include "proto/base/number.h"

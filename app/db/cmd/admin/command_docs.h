@@ -1,4 +1,4 @@
-/* app/db/cmd/admin/command_docs.h - COMMAND DOCS. app/db/exec/command_list.h describes the
+/* app/db/cmd/admin/command_docs.h - COMMAND DOCS. app/db/exec/table/command_list.h describes the
  * syntax. */
 #pragma once
 

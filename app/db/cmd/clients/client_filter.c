@@ -5,7 +5,7 @@
 
 #include "app/db/cmd/command.h"
 #include "app/db/cmd/session_text.h"
-#include "app/db/exec/users.h"
+#include "app/db/exec/clients/users.h"
 #include "proto/base/elapsed.h"
 #include "proto/base/number.h"
 

@@ -1,14 +1,14 @@
 /* app/db/cmd/clients/cmd_acl.c - the subcommands of ACL. Those that change users run inside a
- * barrier (app/db/exec/users.h), and ACL LOG is in app/db/exec/stats/acl_log.c. */
+ * barrier (app/db/exec/clients/users.h), and ACL LOG is in app/db/exec/stats/acl_log.c. */
 #include <string.h>
 
 #include "app/db/acl/describe.h"
 #include "app/db/cmd/command.h"
-#include "app/db/exec/access.h"
-#include "app/db/exec/command_list.h"
-#include "app/db/exec/refuse.h"
+#include "app/db/exec/admit/access.h"
+#include "app/db/exec/admit/refuse.h"
+#include "app/db/exec/clients/users.h"
 #include "app/db/exec/stats/private_words.h"
-#include "app/db/exec/users.h"
+#include "app/db/exec/table/command_list.h"
 
 #define SHOWN_MAX 128 /* bytes of a name or rule in an error */
 #define SHOWN(s)  (int)((s).len < SHOWN_MAX ? (s).len : SHOWN_MAX), (const char *)(s).at

@@ -1,6 +1,6 @@
 /* app/db/cmd/clients/cmd_pubsub.c - SUBSCRIBE and its like, PUBLISH, PUBSUB. */
 #include "app/db/cmd/command.h"
-#include "app/db/exec/command_list.h"
+#include "app/db/exec/table/command_list.h"
 #include "proto/base/glob.h"
 
 static uint32_t

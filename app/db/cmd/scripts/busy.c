@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#include "app/db/exec/sync_wait.h"
+#include "app/db/exec/admit/sync_wait.h"
 #include "proto/base/shared_words.h"
 
 #define EVENTS_US      1000   /* packets wait so long at most while a script runs */

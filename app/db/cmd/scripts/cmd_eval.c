@@ -1,7 +1,7 @@
 /* app/db/cmd/scripts/cmd_eval.c - EVAL, EVALSHA, FCALL, their _RO forms, and SCRIPT. */
 #include "app/db/cmd/scripts.h"
 #include "app/db/cmd/scripts/busy.h"
-#include "app/db/exec/command_list.h"
+#include "app/db/exec/table/command_list.h"
 #include "proto/base/number.h"
 
 /* False: the error has been written. */

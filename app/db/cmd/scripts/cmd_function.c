@@ -5,8 +5,8 @@
 
 #include "app/db/cmd/scripts/busy.h"
 #include "app/db/cmd/scripts/functions.h"
-#include "app/db/exec/command_list.h"
 #include "app/db/exec/rdb_version.h"
+#include "app/db/exec/table/command_list.h"
 #include "proto/base/crc64.h"
 #include "proto/base/glob.h"
 #include "proto/rdb/dump.h"

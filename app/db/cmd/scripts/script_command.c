@@ -2,12 +2,12 @@
  * then the command as any client's. */
 #include "app/db/cmd/command.h"
 #include "app/db/cmd/scripts/busy.h"
-#include "app/db/exec/access.h"
+#include "app/db/exec/admit/access.h"
+#include "app/db/exec/admit/redirect.h"
+#include "app/db/exec/admit/refuse.h"
+#include "app/db/exec/clients/transaction.h"
 #include "app/db/exec/memory.h"
-#include "app/db/exec/redirect.h"
-#include "app/db/exec/refuse.h"
-#include "app/db/exec/subcommand.h"
-#include "app/db/exec/transaction.h"
+#include "app/db/exec/table/subcommand.h"
 #include "app/db/store/slot_table.h"
 
 /* ---- the reply, in one piece ---- */

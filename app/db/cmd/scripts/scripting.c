@@ -7,9 +7,9 @@
 #include "app/db/cmd/scripts/busy.h"
 #include "app/db/cmd/scripts/functions.h"
 #include "app/db/cmd/version.h"
+#include "app/db/exec/clients/transaction.h"
 #include "app/db/exec/memory.h"
 #include "app/db/exec/tracking/tracking.h"
-#include "app/db/exec/transaction.h"
 #include "proto/base/bytes.h"
 
 #define MAXMEMORY_SHARE 32 /* the scripts of EVAL may take one in so many bytes */

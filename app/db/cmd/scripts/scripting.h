@@ -31,7 +31,7 @@
 #pragma once
 #include "app/db/cmd/command.h"
 #include "app/db/cmd/scripts.h"
-#include "app/db/exec/access.h"
+#include "app/db/exec/admit/access.h"
 #include "app/db/script/library.h"
 #include "app/db/script/script_cache.h"
 #include "app/db/store/buffer.h"

@@ -4,8 +4,8 @@
 
 #include "app/db/cmd/command.h"
 #include "app/db/cmd/values/bits.h"
-#include "app/db/exec/command_list.h"
-#include "app/db/exec/room.h"
+#include "app/db/exec/admit/room.h"
+#include "app/db/exec/table/command_list.h"
 #include "proto/base/number.h"
 
 #define ERROR_BIT_OFFSET "ERR bit offset is not an integer or out of range"

@@ -9,8 +9,8 @@
 #include <string.h>
 
 #include "app/db/cmd/values/key_scan.h"
-#include "app/db/exec/command_list.h"
-#include "app/db/exec/refuse.h"
+#include "app/db/exec/admit/refuse.h"
+#include "app/db/exec/table/command_list.h"
 #include "app/db/store/slot_table.h"
 #include "proto/base/crc16.h"
 #include "proto/base/number.h"

@@ -3,8 +3,8 @@
 #include <limits.h>
 
 #include "app/db/cmd/command.h"
-#include "app/db/exec/command_list.h"
-#include "app/db/exec/refuse.h"
+#include "app/db/exec/admit/refuse.h"
+#include "app/db/exec/table/command_list.h"
 #include "proto/base/number.h"
 
 /* ---- numbers of databases ---- */

@@ -4,8 +4,8 @@
 
 #include "app/db/cmd/command.h"
 #include "app/db/cmd/values/set_options.h"
-#include "app/db/exec/command_list.h"
 #include "app/db/exec/memory.h"
+#include "app/db/exec/table/command_list.h"
 #include "proto/base/elapsed.h"
 #include "proto/base/number.h"
 

@@ -5,7 +5,7 @@
 
 #include "app/db/cmd/values/geo.h"
 #include "app/db/cmd/values/members.h"
-#include "app/db/exec/command_list.h"
+#include "app/db/exec/table/command_list.h"
 #include "app/db/exec/text.h"
 #include "proto/base/number.h"
 #include "proto/base/sort.h"

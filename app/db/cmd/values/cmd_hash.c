@@ -2,7 +2,7 @@
 #include <math.h>
 
 #include "app/db/cmd/values/hash_fields.h"
-#include "app/db/exec/command_list.h"
+#include "app/db/exec/table/command_list.h"
 #include "app/db/exec/text.h"
 #include "proto/base/number.h"
 

@@ -4,7 +4,7 @@
 
 #include "app/db/cmd/values/hash_fields.h"
 #include "app/db/cmd/values/set_options.h"
-#include "app/db/exec/command_list.h"
+#include "app/db/exec/table/command_list.h"
 #include "app/db/store/blob.h"
 
 enum field_answer {

@@ -5,7 +5,7 @@
 
 #include "app/db/cmd/command.h"
 #include "app/db/cmd/values/hll.h"
-#include "app/db/exec/command_list.h"
+#include "app/db/exec/table/command_list.h"
 #include "app/db/exec/text.h"
 
 #define ERROR_NOT_ONE "WRONGTYPE Key is not a valid HyperLogLog string value."

@@ -11,7 +11,7 @@
 
 #include "app/db/cmd/command.h"
 #include "app/db/cmd/values/set_options.h"
-#include "app/db/exec/command_list.h"
+#include "app/db/exec/table/command_list.h"
 #include "app/db/exec/text.h"
 #include "proto/base/number.h"
 

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "app/db/cmd/command.h"
-#include "app/db/exec/command_list.h"
+#include "app/db/exec/table/command_list.h"
 #include "proto/base/number.h"
 
 struct lcs {

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "app/db/cmd/values/members.h"
-#include "app/db/exec/command_list.h"
+#include "app/db/exec/table/command_list.h"
 
 #define ERROR_NO_KEY       "ERR no such key"
 #define ERROR_OUT_OF_RANGE "ERR index out of range"

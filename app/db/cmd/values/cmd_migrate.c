@@ -2,8 +2,8 @@
  * moves the keys, and app/node/requests has the connection. */
 #include "app/db/cmd/command.h"
 #include "app/db/cmd/values/transfer.h"
-#include "app/db/exec/command_list.h"
 #include "app/db/exec/stats/private_words.h"
+#include "app/db/exec/table/command_list.h"
 
 #define OPTIONS_FROM       6u
 #define TIMEOUT_DEFAULT_MS 1000

@@ -13,8 +13,8 @@
 #include <string.h>
 
 #include "app/db/cmd/values/hash_fields.h"
-#include "app/db/exec/access.h"
-#include "app/db/exec/command_list.h"
+#include "app/db/exec/admit/access.h"
+#include "app/db/exec/table/command_list.h"
 #include "app/db/exec/text.h"
 #include "proto/base/crc16.h"
 #include "proto/base/sort.h"

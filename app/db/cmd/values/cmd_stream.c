@@ -1,7 +1,7 @@
 /* app/db/cmd/values/cmd_stream.c - XADD, XTRIM, XDEL, XLEN, XRANGE, XREVRANGE and XSETID. */
 #include "app/db/cmd/values/stream_delete.h"
 #include "app/db/cmd/values/stream_idempotence.h"
-#include "app/db/exec/command_list.h"
+#include "app/db/exec/table/command_list.h"
 
 #include "proto/base/number.h"
 

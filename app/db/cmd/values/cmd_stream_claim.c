@@ -4,7 +4,7 @@
  * is nothing. */
 #include "app/db/cmd/values/stream_effects.h"
 #include "app/db/cmd/values/stream_words.h"
-#include "app/db/exec/command_list.h"
+#include "app/db/exec/table/command_list.h"
 
 #include <string.h>
 

@@ -3,7 +3,7 @@
  * versions have. */
 #include "app/db/cmd/values/stream_delete.h"
 #include "app/db/cmd/values/stream_effects.h"
-#include "app/db/exec/command_list.h"
+#include "app/db/exec/table/command_list.h"
 
 enum deletion {
 	DELETION_NO_MEMORY = -2,

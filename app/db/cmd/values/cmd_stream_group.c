@@ -1,7 +1,7 @@
 /* app/db/cmd/values/cmd_stream_group.c - XGROUP, XACK and XPENDING. As in Redis, changes of groups
  * do not make EXEC fail for clients that watch the key. */
 #include "app/db/cmd/values/stream_words.h"
-#include "app/db/exec/command_list.h"
+#include "app/db/exec/table/command_list.h"
 
 #define ERROR_NO_STREAM                                                                            \
 	"ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want "  \

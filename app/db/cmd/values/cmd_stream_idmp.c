@@ -6,7 +6,7 @@
 #define XXH_INLINE_ALL /* for a hash state on the stack */
 #include <xxhash.h>
 
-#include "app/db/exec/command_list.h"
+#include "app/db/exec/table/command_list.h"
 #include "app/db/store/stream_idmp.h"
 
 /* ---- XADD ---- */

@@ -2,7 +2,7 @@
  * in streams that have such state. */
 #include "app/db/cmd/values/stream_words.h"
 
-#include "app/db/exec/command_list.h"
+#include "app/db/exec/table/command_list.h"
 #include "app/db/store/stream_idmp.h"
 
 #define ENTRIES_SHOWN 10 /* entries of each list that FULL shows without COUNT */

@@ -2,7 +2,7 @@
  * entries, so that any consumer can claim them at once. */
 #include "app/db/cmd/values/stream_effects.h"
 #include "app/db/cmd/values/stream_words.h"
-#include "app/db/exec/command_list.h"
+#include "app/db/exec/table/command_list.h"
 
 #include "proto/base/number.h"
 

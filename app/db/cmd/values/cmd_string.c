@@ -9,8 +9,8 @@
 
 #include "app/db/cmd/command.h"
 #include "app/db/cmd/values/set_options.h"
-#include "app/db/exec/command_list.h"
-#include "app/db/exec/room.h"
+#include "app/db/exec/admit/room.h"
+#include "app/db/exec/table/command_list.h"
 #include "app/db/exec/text.h"
 #include "app/db/store/blob.h"
 #include "proto/base/compiler.h"

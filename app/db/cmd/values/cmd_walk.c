@@ -1,7 +1,7 @@
 /* app/db/cmd/values/cmd_walk.c - commands about all keys: KEYS, SCAN, RANDOMKEY and DBSIZE. At an
  * lcore's own port they see only the slots that are announced for that port. */
 #include "app/db/cmd/values/key_scan.h"
-#include "app/db/exec/command_list.h"
+#include "app/db/exec/table/command_list.h"
 #include "app/db/store/keyspace_hide.h"
 #include "proto/base/crc16.h"
 #include "proto/base/glob.h"

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "app/db/cmd/values/members.h"
-#include "app/db/exec/command_list.h"
+#include "app/db/exec/table/command_list.h"
 #include "app/db/exec/text.h"
 #include "proto/base/number.h"
 #include "proto/resp/double.h"

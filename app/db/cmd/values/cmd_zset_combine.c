@@ -7,7 +7,7 @@
 #include <math.h>
 
 #include "app/db/cmd/values/members.h"
-#include "app/db/exec/command_list.h"
+#include "app/db/exec/table/command_list.h"
 #include "app/db/exec/text.h"
 #include "proto/base/sort.h"
 

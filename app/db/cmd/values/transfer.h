@@ -2,7 +2,7 @@
  * replies mean, what is deleted.
  *
  *     transfer_create()              finds which of the keys are here, and marks them as moving
- *                                    (app/db/exec/watch.h)
+ *                                    (app/db/exec/clients/watch.h)
  *     transfer_write()  --> bytes    [AUTH] [SELECT] RESTORE key ttl payload ..., as far as there
  *                                    is room
  *     transfer_read()   <-- bytes    one reply for each, in order

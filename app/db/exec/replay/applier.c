@@ -4,12 +4,12 @@
 
 #include <string.h>
 
-#include "app/db/exec/blocked_client.h"
+#include "app/db/exec/clients/blocked_client.h"
+#include "app/db/exec/clients/transaction.h"
 #include "app/db/exec/handler.h"
 #include "app/db/exec/locks.h"
 #include "app/db/exec/memory.h"
 #include "app/db/exec/replay/plan.h"
-#include "app/db/exec/transaction.h"
 #include "proto/base/elapsed.h"
 #include "proto/base/number.h"
 

@@ -5,8 +5,8 @@
 #include <string.h>
 #include <strings.h>
 
-#include "app/db/exec/command_list.h"
 #include "app/db/exec/server_internal.h"
+#include "app/db/exec/table/command_list.h"
 #include "app/db/exec/text.h"
 #include "proto/base/elapsed.h"
 

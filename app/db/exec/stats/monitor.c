@@ -5,10 +5,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "app/db/exec/command_list.h"
 #include "app/db/exec/server_internal.h"
 #include "app/db/exec/stats/private_words.h"
-#include "app/db/exec/subcommand.h"
+#include "app/db/exec/table/command_list.h"
+#include "app/db/exec/table/subcommand.h"
 
 #define HEAD_MAX (48u + SESSION_PATH_MAX) /* time, database, address */
 

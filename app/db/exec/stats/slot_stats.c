@@ -7,9 +7,9 @@
 
 #include <string.h>
 
-#include "app/db/exec/redirect.h"
+#include "app/db/exec/admit/redirect.h"
+#include "app/db/exec/clients/transaction.h"
 #include "app/db/exec/server_internal.h"
-#include "app/db/exec/transaction.h"
 #include "app/db/store/slot_table.h"
 #include "proto/base/number.h"
 

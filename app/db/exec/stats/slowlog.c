@@ -5,9 +5,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "app/db/exec/command_list.h"
 #include "app/db/exec/server_internal.h"
 #include "app/db/exec/stats/private_words.h"
+#include "app/db/exec/table/command_list.h"
 #include "app/db/store/references.h"
 #include "proto/base/number.h"
 

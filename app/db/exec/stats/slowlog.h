@@ -12,8 +12,8 @@
 #include <stdint.h>
 #include <sys/queue.h>
 
-#include "app/db/exec/command_row.h"
 #include "app/db/exec/stats/log_kind.h"
+#include "app/db/exec/table/command_row.h"
 #include "proto/base/span.h"
 
 #define SLOWLOG_ARGS_MAX 32u

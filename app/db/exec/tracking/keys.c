@@ -1,7 +1,7 @@
 /* app/db/exec/tracking/keys.c - records the keys that commands read, and invalidates them when they
  * change or the table is full. */
+#include "app/db/exec/clients/transaction.h"
 #include "app/db/exec/tracking/tracking_internal.h"
-#include "app/db/exec/transaction.h"
 
 #define KEYS_PER_TICK 256u /* that are freed, or evicted on top of the table's growth */
 #define VISIT_SHARE   16u  /* an eviction takes this fraction of a slot's keys, and one more */

@@ -26,7 +26,7 @@
 #include <stdint.h>
 #include <sys/queue.h>
 
-#include "app/db/exec/pubsub.h"
+#include "app/db/exec/pubsub/pubsub.h"
 #include "proto/base/span.h"
 
 struct key;

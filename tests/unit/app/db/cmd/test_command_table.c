@@ -2,7 +2,7 @@
  * stock servers do: tests/golden/commands. */
 #include <stdio.h>
 
-#include "app/db/exec/subcommand.h"
+#include "app/db/exec/table/subcommand.h"
 #include "tests/unit/app/db/cmd/session_fixture.h"
 #include "tests/unit/runner.h"
 

@@ -4,7 +4,7 @@
 
 #include "app/db/acl/setup.h"
 #include "app/db/config/config_lines.h"
-#include "app/db/exec/users.h"
+#include "app/db/exec/clients/users.h"
 #include "app/db/script/library.h"
 #include "app/db/store/keyspace_database.h"
 #include "proto/base/assert.h"

@@ -10,7 +10,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "app/db/exec/subcommand.h"
+#include "app/db/exec/table/subcommand.h"
 #include "app/db/store/slot_table.h"
 #include "tests/unit/app/db/cmd/feed_forms.h"
 #include "tests/unit/app/db/cmd/keyed_forms.h"

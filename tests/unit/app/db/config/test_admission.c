@@ -1,6 +1,6 @@
 /* tests/unit/app/db/config/test_admission.c - who is served when the password changes, and what the
  * cluster's secret allows. */
-#include "app/db/exec/users.h"
+#include "app/db/exec/clients/users.h"
 #include "tests/unit/app/db/cmd/server_fixture.h"
 #include "tests/unit/runner.h"
 

@@ -5,7 +5,7 @@
  * key into every argument of every form in turn, and watches the effects: the key must not change,
  * and the user must see the same whether or not the key exists.
  */
-#include "app/db/exec/subcommand.h"
+#include "app/db/exec/table/subcommand.h"
 #include "tests/unit/app/db/cmd/feed_forms.h"
 #include "tests/unit/app/db/cmd/keyed_forms.h"
 #include "tests/unit/runner.h"

@@ -3,7 +3,7 @@
  *
  * The fixture's client pushes on member 0. The waiters belong to the last member.
  */
-#include "app/db/exec/blocked_client.h"
+#include "app/db/exec/clients/blocked_client.h"
 
 #include <stdio.h>
 

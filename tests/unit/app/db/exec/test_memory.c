@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "app/db/exec/client_memory.h"
+#include "app/db/exec/clients/client_memory.h"
 #include "app/db/exec/memory.h"
 #include "app/db/store/defrag.h"
 #include "app/db/store/slot_table.h"

@@ -4,7 +4,7 @@
  * Which event a command makes is compared with redis-server's by
  * tests/interop/server/test_notifications.py.
  */
-#include "app/db/exec/notify.h"
+#include "app/db/exec/pubsub/notify.h"
 
 #include <stdio.h>
 

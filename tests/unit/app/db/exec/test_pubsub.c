@@ -4,7 +4,7 @@
  * The desk's client and two more are sessions of the first member, one is the second's; an ear
  * collects what was pushed to one.
  */
-#include "app/db/exec/pubsub.h"
+#include "app/db/exec/pubsub/pubsub.h"
 
 #include <stdio.h>
 

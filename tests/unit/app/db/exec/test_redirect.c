@@ -1,6 +1,6 @@
 /* tests/unit/app/db/exec/test_redirect.c - who is served, and where the others are sent; the
  * order of questions is Redis 7.0's. */
-#include "app/db/exec/redirect.h"
+#include "app/db/exec/admit/redirect.h"
 
 #include <stdlib.h>
 

@@ -1,6 +1,6 @@
 /* tests/unit/app/db/exec/test_refuse.c - each reason not to run a command has its value, its
  * counter and the error that redis-server 7.0 gives (processCommand()). */
-#include "app/db/exec/refuse.h"
+#include "app/db/exec/admit/refuse.h"
 
 #include <errno.h>
 #include <stdio.h>

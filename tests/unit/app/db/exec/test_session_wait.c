@@ -1,5 +1,5 @@
 /* tests/unit/app/db/exec/test_session_wait.c - which waits count as blocked. */
-#include "app/db/exec/session.h"
+#include "app/db/exec/clients/session.h"
 
 #include "tests/unit/runner.h"
 

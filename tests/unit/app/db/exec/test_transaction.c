@@ -1,6 +1,6 @@
 /* tests/unit/app/db/exec/test_transaction.c - MULTI, EXEC and WATCH on one or two members, and what
  * replicas are told of them. */
-#include "app/db/exec/transaction.h"
+#include "app/db/exec/clients/transaction.h"
 
 #include <stdio.h>
 

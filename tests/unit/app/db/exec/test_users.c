@@ -1,6 +1,6 @@
 /* tests/unit/app/db/exec/test_users.c - changes of users while clients of two members use them, and
  * without memory. The live test test_acl.py compares rules and replies with stock servers. */
-#include "app/db/exec/users.h"
+#include "app/db/exec/clients/users.h"
 
 #include <stdio.h>
 

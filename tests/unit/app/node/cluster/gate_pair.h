@@ -7,7 +7,7 @@
 
 #include "app/db/acl/setup.h"
 #include "app/db/cmd/commands.h"
-#include "app/db/exec/node_logins.h"
+#include "app/db/exec/clients/node_logins.h"
 #include "app/db/store/allocator.h"
 #include "app/node/cluster/gate.h"
 #include "cluster/core/step.h"

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "app/db/exec/refusal.h"
+#include "app/db/exec/admit/refusal.h"
 #include "tests/unit/app/node/requests/fake_node.h"
 #include "tests/unit/runner.h"
 

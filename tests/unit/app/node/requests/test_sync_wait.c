@@ -1,7 +1,8 @@
 /* tests/unit/app/node/requests/test_sync_wait.c - commands that wait until a shard with
- * sync-replication serves again (app/db/exec/sync_wait.h). The test sets the flags by hand. */
+ * sync-replication serves again (app/db/exec/admit/sync_wait.h). The test sets the flags by
+ * hand. */
+#include "app/db/exec/admit/sync_wait.h"
 #include "app/db/exec/locks.h"
-#include "app/db/exec/sync_wait.h"
 #include "app/node/requests/admit.h"
 #include "tests/unit/app/node/requests/fake_node.h"
 #include "tests/unit/runner.h"

@@ -2,7 +2,7 @@
  * subcommand of the table is there. */
 #include <stdio.h>
 
-#include "app/db/exec/subcommand.h"
+#include "app/db/exec/table/subcommand.h"
 #include "tests/unit/app/db/cmd/session_fixture.h"
 #include "tests/unit/runner.h"
 

@@ -1,0 +1,43 @@
+/* app/db/exec/admit/sync_wait.h - calls that wait until a shard with sync-replication serves again.
+ *
+ * - A call that the GROUP_NO_SYNC flags would refuse waits, unless it is redirected.
+ * - Rule "Shared deadlines". All writes share one deadline, and all reads another:
+ *   cluster-node-timeout after the first of them began to wait. Later ones are refused at once,
+ *   until the shard has served again. So a pipeline waits for one timeout, however long it is.
+ * - Rule "Busy shard". A long script stops heartbeats and ACKs, and so does a replica that applies
+ *   a long transaction. The shard is then busy, and no timeout begins before that ends.
+ */
+#pragma once
+#include "app/db/exec/server.h"
+
+/* Returns whether the flags in closed stop a call with these command flags. It decides by the mode
+ * and the slot in call->conditions. */
+bool sync_stops(const struct server *server, const struct call *call, unsigned flags,
+		uint32_t closed);
+/* Returns whether an identified call has to wait. Otherwise call_execute() ignores a flag that is
+ * set after this check, so check again if a barrier may have come in between. */
+bool call_awaits_sync(struct server *server, struct call *call);
+/* Starts the deadline of such a call, unless an earlier one has (rule "Shared deadlines"). */
+void sync_wait_begin(struct server *server, const struct call *call);
+/* Returns a value that changes when waiting calls may go on. It is never 0. */
+uint64_t sync_wait_state(const struct server *server);
+/* Returns when a wait for the replicas that began at since_us has lasted too long (rule
+ * "Busy shard"). */
+uint64_t sync_wait_deadline(const struct server *server, uint64_t since_us);
+/* A script calls the first repeatedly, with the time that it has run. The second is for a
+ * replica that says that it is still applying a transaction. See rule "Busy shard". */
+void sync_wait_note_script(struct server *server, uint64_t ran_us);
+void sync_wait_note_replica(struct server *server);
+/* Returns whether the shard is busy, or was a moment ago (rule "Busy shard"). */
+bool sync_wait_is_busy(const struct server *server);
+
+/* Gives the calls that these GROUP_NO_SYNC flags stop a new deadline. See rule
+ * "Shared deadlines". */
+static inline void
+sync_wait_restart(struct server_group *group, uint32_t flags)
+{
+	if (flags & GROUP_NO_SYNC_WRITES)
+		atomic_store(&group->sync_waits.writes_since_us, 0);
+	if (flags & GROUP_NO_SYNC_READS)
+		atomic_store(&group->sync_waits.reads_since_us, 0);
+}
