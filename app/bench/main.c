@@ -21,7 +21,7 @@
 #include "app/net/port/profile.h"
 #include "app/net/tcp/chunk.h"
 #include "app/net/tls/memory.h"
-#include "app/sys/process/eal.h"
+#include "app/sys/start/eal.h"
 
 #define MBUFS_BASE    8192
 #define MBUFS_MAX     ((1u << 18) - 1)

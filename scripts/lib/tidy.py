@@ -61,7 +61,8 @@ INCLUDES = {
     "app/sys/memory/": PROTO + ("app/db/store/",),
     "app/sys/threads/": PROTO + ("app/db/store/", "app/db/config/"),
     "app/sys/threads/ipc/": PROTO + ("app/db/store/allocator.h", "app/sys/threads/*"),
-    "app/sys/process/": PROTO + ("app/db/store/", "app/db/config/", "app/db/acl/", "app/sys/memory/", "app/sys/threads/*"),
+    "app/sys/process/": PROTO + ("app/db/store/", "app/db/config/", "app/sys/memory/", "app/sys/threads/*"),
+    "app/sys/start/": PROTO + ("app/db/store/", "app/db/config/", "app/db/acl/", "app/sys/memory/", "app/sys/threads/*", "app/sys/process/"),
 
     "app/net/port/": PROTO + ("app/db/config/choices.h",) + SYS,
     "app/net/tcp/": PROTO + ("app/db/store/",),
@@ -75,12 +76,12 @@ INCLUDES = {
     "app/data/migration/": PROTO + ("cluster/",) + DB + ("app/sys/",) + CLIENTS + ("app/data/stream/", "app/data/persist/", "app/data/repl/"),
 
     "app/node/requests/": PROTO + DB + IPC + ("app/sys/threads/resolver.h",) + CLIENTS + ("app/data/",),
-    "app/node/cluster/": PROTO + ("cluster/",) + DB + SYS + ("app/net/tcp/", "app/net/kernel/tcp_socket.h", "app/data/stream/"),
+    "app/node/cluster/": PROTO + ("cluster/",) + DB + SYS + ("app/sys/start/config_users.h", "app/net/tcp/", "app/net/kernel/tcp_socket.h", "app/data/stream/"),
     "app/node/wire/": PROTO + ("app/sys/threads/", "app/net/port/", "app/net/tcp/"),
     "app/node/loop/": PROTO + ("cluster/",) + DB + ("app/sys/", "app/net/", "app/data/", "app/node/requests/", "app/node/cluster/", "app/node/wire/"),
     "app/node/keeper/": PROTO + ("app/db/exec/", "app/sys/", "app/net/", "app/data/", "app/node/cluster/", "app/node/loop/"),
 
-    "app/bench/": PROTO + ("app/db/store/",) + SYS + ("app/net/port/", "app/net/tcp/", "app/net/tls/"),
+    "app/bench/": PROTO + ("app/db/store/",) + SYS + ("app/sys/start/eal.h", "app/net/port/", "app/net/tcp/", "app/net/tls/"),
     "app/main.c": PROTO + ("cluster/", "app/"),
     "tests/": PROTO + ("cluster/", "app/", "tests/"),
 }
@@ -138,7 +139,7 @@ HOMES = {
 # Static data of functions that can change, and why it cannot be an owner's.
 STATICS = {
     "app/db/cmd/commands.c": "table once",  # filled once, and shared by all servers
-    "app/sys/process/eal.c": "at",  # a signal's handler has no owner
+    "app/sys/start/eal.c": "at",  # a signal's handler has no owner
     "app/sys/threads/crash.c": "state thread",  # likewise
     "app/sys/process/keeper.c": "place",  # likewise
     "proto/base/assert.c": "report",  # nor has a failed assertion

@@ -27,8 +27,8 @@
 #include "app/net/tcp/chunk.h"
 #include "app/net/tls/memory.h"
 #include "app/node/loop/node.h"
-#include "app/sys/process/config_load.h"
 #include "app/sys/process/secret.h"
+#include "app/sys/start/config_load.h"
 
 #define MBUFS        8191
 #define RING_FRAMES  4096

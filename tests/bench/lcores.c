@@ -33,7 +33,7 @@
 #include "app/net/port/profile.h"
 #include "app/net/tcp/chunk.h"
 #include "app/node/loop/node.h"
-#include "app/sys/process/config_load.h"
+#include "app/sys/start/config_load.h"
 
 #define FIRST_PORT  7001
 #define RING_FRAMES 4096

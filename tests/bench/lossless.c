@@ -33,7 +33,7 @@
 #include "app/net/tcp/chunk.h"
 #include "app/node/loop/control.h"
 #include "app/node/loop/node.h"
-#include "app/sys/process/config_load.h"
+#include "app/sys/start/config_load.h"
 #include "proto/base/bytes.h"
 
 #define MBUFS       16383

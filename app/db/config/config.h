@@ -6,7 +6,7 @@
  *     CONFIG SET --------------------------------+
  *
  * Each data lcore has a struct config of its own; CONFIG SET changes them all in a barrier. The
- * caller reads and writes files (app/sys/process/config_load.h). Names, defaults, ranges and error
+ * caller reads and writes files (app/sys/start/config_load.h). Names, defaults, ranges and error
  * texts are those of Redis 7.0 where it has the directive.
  *
  * - A directive without effect here accepts only values that promise nothing. Others are refused,

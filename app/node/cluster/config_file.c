@@ -8,7 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "app/sys/process/config_users.h"
+#include "app/sys/start/config_users.h"
 #include "app/sys/threads/folder.h"
 
 /* Returns the file's text, empty if it does not exist; NULL on other errors (errno). */

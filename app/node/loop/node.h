@@ -21,7 +21,7 @@
 #include "app/node/loop/risks.h"
 #include "app/node/wire/port_recovery.h"
 #include "app/node/wire/wire.h"
-#include "app/sys/process/eal.h"
+#include "app/sys/start/eal.h"
 #include "app/sys/threads/clock.h"
 #include "app/sys/threads/idle.h"
 #include "app/sys/threads/ipc/mail.h"

@@ -1,5 +1,6 @@
-foreach path : ['memory/extents', 'memory/obstacles', 'memory/purge', 'process/card', 'process/crash', 'process/eal', 'process/eal_output',
-  'process/eal_option', 'process/host_check', 'process/keeper', 'process/launch', 'process/service', 'threads/clock', 'threads/disk',
+foreach path : ['memory/extents', 'memory/obstacles', 'memory/purge', 'process/card',
+  'process/crash', 'process/eal_option', 'process/keeper', 'process/service', 'start/eal',
+  'start/eal_output', 'start/host_check', 'start/launch', 'threads/clock', 'threads/disk',
   'threads/idle', 'threads/preempt', 'threads/resolver']
   name = fs.name(path)
   test('unit/' + name,
@@ -9,7 +10,7 @@ foreach path : ['memory/extents', 'memory/obstacles', 'memory/purge', 'process/c
 endforeach
 
 test('unit/config_load',
-  executable('test_config_load', 'process/test_config_load.c', include_directories: root, override_options: quick,
+  executable('test_config_load', 'start/test_config_load.c', include_directories: root, override_options: quick,
     dependencies: [sys_dep, config_dep, check], c_args: dpdk_args),
   suite: 'unit', protocol: 'exitcode', timeout: 60)
 

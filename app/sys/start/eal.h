@@ -1,4 +1,4 @@
-/* app/sys/process/eal.h - starts EAL, and explains a failure in one line. */
+/* app/sys/start/eal.h - starts EAL, and explains a failure in one line. */
 #pragma once
 #include <stddef.h>
 

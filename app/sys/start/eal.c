@@ -1,7 +1,7 @@
-/* app/sys/process/eal.c - rte_eal_init() prints many lines when it fails. They are captured here,
+/* app/sys/start/eal.c - rte_eal_init() prints many lines when it fails. They are captured here,
  * and eal_output.h makes one line of them.
  */
-#include "app/sys/process/eal.h"
+#include "app/sys/start/eal.h"
 
 #include <errno.h>
 #include <sched.h>
@@ -21,7 +21,7 @@
 #include <rte_malloc.h>
 
 #include "app/sys/process/card.h"
-#include "app/sys/process/eal_output.h"
+#include "app/sys/start/eal_output.h"
 #include "app/sys/threads/log.h"
 
 #define EAL_NOISE_MAX 8192

@@ -1,6 +1,6 @@
-/* tests/unit/app/sys/process/test_eal_output.c - messages as DPDK 22.11's drivers and its PCI bus
+/* tests/unit/app/sys/start/test_eal_output.c - messages as DPDK 22.11's drivers and its PCI bus
  * print them, and what the operator is told. */
-#include "app/sys/process/eal_output.h"
+#include "app/sys/start/eal_output.h"
 
 #include <string.h>
 #include <unistd.h>

@@ -1,4 +1,4 @@
-/* app/sys/process/config_load.h - reads configuration files from the disk: --config FILE, include,
+/* app/sys/start/config_load.h - reads configuration files from the disk: --config FILE, include,
  * and --check.
  *
  *     [FILE] [--config FILE] --name value ...  --config_load()--> struct config, judged as a whole

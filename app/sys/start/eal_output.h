@@ -1,4 +1,4 @@
-/* app/sys/process/eal_output.h - what EAL and its drivers print while they start, and the one line
+/* app/sys/start/eal_output.h - what EAL and its drivers print while they start, and the one line
  * that an operator gets of it if they fail.
  *
  *     rte_log --> eal_output_open()'s stream --> a file: all of it --> eal_explain_*()
@@ -7,7 +7,7 @@
 #pragma once
 #include <stdio.h>
 
-#include "app/sys/process/eal.h"
+#include "app/sys/start/eal.h"
 
 #define EAL_WARNINGS_MAX 1024
 

@@ -1,5 +1,5 @@
-/* app/sys/process/ulimits.c - a table of needs, in the units of the shell's ulimit. */
-#include "app/sys/process/ulimits.h"
+/* app/sys/start/ulimits.c - a table of needs, in the units of the shell's ulimit. */
+#include "app/sys/start/ulimits.h"
 
 #include <pthread.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
-/* app/sys/process/config_users.c - the check sets the users up on libc's heap, and discards
+/* app/sys/start/config_users.c - the check sets the users up on libc's heap, and discards
  * them. */
-#include "app/sys/process/config_users.h"
+#include "app/sys/start/config_users.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,6 +1,6 @@
-/* tests/unit/app/sys/process/test_host_check.c - what --check says on a machine whose /sys, /proc
+/* tests/unit/app/sys/start/test_host_check.c - what --check says on a machine whose /sys, /proc
  * and /dev are folders of the test. */
-#include "app/sys/process/host_check.h"
+#include "app/sys/start/host_check.h"
 
 #include <linux/capability.h>
 #include <stdlib.h>

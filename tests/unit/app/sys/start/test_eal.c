@@ -1,6 +1,6 @@
-/* tests/unit/app/sys/process/test_eal.c - what lies far from the data lcores, on a machine with two
+/* tests/unit/app/sys/start/test_eal.c - what lies far from the data lcores, on a machine with two
  * NUMA nodes. The test's functions replace DPDK's. */
-#include "app/sys/process/eal.h"
+#include "app/sys/start/eal.h"
 
 #include <rte_lcore.h>
 #include <rte_malloc.h>

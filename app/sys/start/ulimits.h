@@ -1,4 +1,4 @@
-/* app/sys/process/ulimits.h - what a node needs of the process's resource limits. Below that, EAL
+/* app/sys/start/ulimits.h - what a node needs of the process's resource limits. Below that, EAL
  * and the libraries would crash, or fail with messages that name no limit.
  *
  * A program that uses this module also checks ulimit -s before main(), and exits if it is too low.

@@ -1,5 +1,5 @@
-/* app/sys/process/eal_output.c - a table of DPDK's messages, each with what to do about it. */
-#include "app/sys/process/eal_output.h"
+/* app/sys/start/eal_output.c - a table of DPDK's messages, each with what to do about it. */
+#include "app/sys/start/eal_output.h"
 
 #include <string.h>
 #include <unistd.h>

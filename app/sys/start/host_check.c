@@ -1,6 +1,6 @@
-/* app/sys/process/host_check.c - a table of the rights that each kind of device needs. The drop-ins
+/* app/sys/start/host_check.c - a table of the rights that each kind of device needs. The drop-ins
  * in app/packaging/systemd grant the same rights. */
-#include "app/sys/process/host_check.h"
+#include "app/sys/start/host_check.h"
 
 #include <fcntl.h>
 #include <glob.h>
@@ -16,10 +16,10 @@
 
 #include "app/sys/process/card.h"
 #include "app/sys/process/dpdk_compat.h"
-#include "app/sys/process/eal_defaults.h"
 #include "app/sys/process/eal_option.h"
 #include "app/sys/process/kernel_file.h"
-#include "app/sys/process/launch.h"
+#include "app/sys/start/eal_defaults.h"
+#include "app/sys/start/launch.h"
 
 #define SERVICE_USER     "pollis"
 #define SERVICE_DROP_INS "/etc/systemd/system/pollis.service.d"

@@ -1,7 +1,7 @@
-/* app/sys/process/eal_defaults.c - hugepages are not taken unasked, because they may be another
+/* app/sys/start/eal_defaults.c - hugepages are not taken unasked, because they may be another
  * program's.
  */
-#include "app/sys/process/eal_defaults.h"
+#include "app/sys/start/eal_defaults.h"
 
 #include <inttypes.h>
 #include <sched.h>
@@ -10,8 +10,8 @@
 #include <string.h>
 
 #include "app/db/config/config.h"
-#include "app/sys/process/eal.h"
 #include "app/sys/process/eal_option.h"
+#include "app/sys/start/eal.h"
 
 #define ADDED_MAX 8
 

@@ -1,4 +1,4 @@
-/* app/sys/process/launch.h - splits the command line into EAL's arguments and ours. The words are
+/* app/sys/start/launch.h - splits the command line into EAL's arguments and ours. The words are
  * copied, because the title in ps overwrites the original ones.
  *
  *     pollis FILE [EAL-ARGS --] [--name value ...]

@@ -1,6 +1,6 @@
-/* app/sys/process/config_path.c - plain names go through glob() too, with their wildcards
+/* app/sys/start/config_path.c - plain names go through glob() too, with their wildcards
  * escaped. */
-#include "app/sys/process/config_path.h"
+#include "app/sys/start/config_path.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,11 +1,11 @@
-/* tests/unit/app/sys/process/test_config_load.c - configuration files at their limits, and one
+/* tests/unit/app/sys/start/test_config_load.c - configuration files at their limits, and one
  * past. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "app/sys/process/config_load.h"
+#include "app/sys/start/config_load.h"
 #include "tests/unit/runner.h"
 
 #define LAST_LINE "maxclients 77\n"

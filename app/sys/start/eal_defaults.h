@@ -1,10 +1,10 @@
-/* app/sys/process/eal_defaults.h - the EAL arguments that a node without a DPDK port needs not be
+/* app/sys/start/eal_defaults.h - the EAL arguments that a node without a DPDK port needs not be
  * given.
  */
 #pragma once
 #include <stdbool.h>
 
-#include "app/sys/process/launch.h"
+#include "app/sys/start/launch.h"
 
 #define EAL_DEVICE_NEEDS_IP "ip is missing: set the node's IP address, e.g. --ip 10.77.0.2/24"
 

@@ -1,5 +1,5 @@
-/* app/sys/process/config_load.c - runs before EAL starts, so it may block and use malloc(). */
-#include "app/sys/process/config_load.h"
+/* app/sys/start/config_load.c - runs before EAL starts, so it may block and use malloc(). */
+#include "app/sys/start/config_load.h"
 
 #include <errno.h>
 #include <glob.h>
@@ -14,10 +14,10 @@
 #include "app/db/config/config_text.h"
 #include "app/db/config/passwords.h"
 #include "app/db/config/ports.h"
-#include "app/sys/process/config_path.h"
-#include "app/sys/process/config_users.h"
-#include "app/sys/process/host_check.h"
 #include "app/sys/process/interface.h"
+#include "app/sys/start/config_path.h"
+#include "app/sys/start/config_users.h"
+#include "app/sys/start/host_check.h"
 #include "app/sys/threads/folder.h"
 #include "app/sys/threads/log.h"
 

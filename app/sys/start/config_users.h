@@ -1,4 +1,4 @@
-/* app/sys/process/config_users.h - reads the aclfile, and checks users and renamed commands at
+/* app/sys/start/config_users.h - reads the aclfile, and checks users and renamed commands at
  * start. */
 #pragma once
 #include <stdbool.h>

@@ -1,6 +1,6 @@
-/* tests/unit/app/sys/process/test_launch.c - each form of the command line, and what it comes
+/* tests/unit/app/sys/start/test_launch.c - each form of the command line, and what it comes
  * to. */
-#include "app/sys/process/launch.h"
+#include "app/sys/start/launch.h"
 
 #include <string.h>
 

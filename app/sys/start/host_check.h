@@ -1,4 +1,4 @@
-/* app/sys/process/host_check.h - the part of --check that compares the EAL arguments with the
+/* app/sys/start/host_check.h - the part of --check that compares the EAL arguments with the
  * machine: is the NIC bound, are there hugepages, and has the process the rights that its device
  * needs?
  *

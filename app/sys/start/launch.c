@@ -1,5 +1,5 @@
-/* app/sys/process/launch.c - copies the words and builds two arrays that point to them. */
-#include "app/sys/process/launch.h"
+/* app/sys/start/launch.c - copies the words and builds two arrays that point to them. */
+#include "app/sys/start/launch.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-/* app/sys/process/config_path.h - finds the files that include and dir name, at start.
+/* app/sys/start/config_path.h - finds the files that include and dir name, at start.
  *
  * Redis changes its working folder at each dir line, so a relative name is in the dir that has been
  * read so far. A name that is not there is an error, and a pattern that matches nothing gets a
