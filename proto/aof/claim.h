@@ -1,5 +1,5 @@
 /* proto/aof/claim.h - the text by which a node with sync-replication states that its append-only
- * files have all that it has acknowledged (app/data/persist/aof_claim.h).
+ * files have all that it has acknowledged (app/data/persist/aof/aof_claim.h).
  *
  *     pollis-claim-1
  *     born <creation time of the file that has this text, in ns>

@@ -133,7 +133,7 @@ HOMES = {
     "app/db/store/allocator.c": {"malloc", "realloc", "free"},
     "app/db/config/config.c": {"calloc", "realloc", "free"},  # it is read before there is any other memory
     # The append-only file: at start, at the end, and on its helper threads.
-    **{f"app/data/persist/{name}.c": {"malloc", "calloc", "realloc", "free"}
+    **{f"app/data/persist/aof/{name}.c": {"malloc", "calloc", "realloc", "free"}
        for name in ("aof", "aof_folder", "aof_load", "aof_writer")},
 }
 # Static data of functions that can change, and why it cannot be an owner's.
@@ -194,7 +194,7 @@ NAMED_IN_TESTS = {  # enum: (header, words that tests may write instead, with {}
     "record_status": ("proto/tls/record.h", "RECORD_", None),
     "tls_failure": ("app/net/tls/session.h", "TLS_FAILED_", "tls_failed_{}"),
     "replica_cut": ("app/data/repl/primary/replicas.h", "CUT_", "replica_cut_{}"),
-    "rdb_keys_refusal": ("app/data/persist/rdb_keys.h", "RDB_KEYS_", None),
+    "rdb_keys_refusal": ("app/data/persist/rdb/rdb_keys.h", "RDB_KEYS_", None),
     "stream_refusal": ("app/data/repl/replica/stream_refusal.h", "STREAM_", None),
     "psync_answer": ("app/data/repl/primary/psync.h", "PSYNC_", None),
     "sync_end": ("app/data/repl/replica/sync_end.h", "SYNC_END_", "master_link_end_{}"),

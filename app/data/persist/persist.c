@@ -1,7 +1,7 @@
 /* app/data/persist/persist.c - runs snapshots, files and the shutdown from a data lcore's loop. */
 #include "app/data/persist/persist.h"
 
-#include "app/data/persist/aof_load.h"
+#include "app/data/persist/aof/aof_load.h"
 #include "proto/base/elapsed.h"
 
 #define WATCH_US     100000 /* between two checks of the save points */

@@ -12,17 +12,17 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "app/data/persist/aof.h"
-#include "app/data/persist/aof_steps.h"
+#include "app/data/persist/aof/aof.h"
+#include "app/data/persist/aof/aof_steps.h"
+#include "app/data/persist/aof/outdated_aof.h"
 #include "app/data/persist/arrived_slots.h"
 #include "app/data/persist/departed_slots.h"
 #include "app/data/persist/file_pieces.h"
 #include "app/data/persist/kept_file.h"
 #include "app/data/persist/key_delay.h"
-#include "app/data/persist/outdated_aof.h"
 #include "app/data/persist/pile.h"
-#include "app/data/persist/rdb_file.h"
-#include "app/data/persist/rdb_load.h"
+#include "app/data/persist/rdb/rdb_file.h"
+#include "app/data/persist/rdb/rdb_load.h"
 #include "app/data/persist/replaced_files.h"
 #include "app/data/persist/shutdown.h"
 #include "app/data/persist/snapshot.h"

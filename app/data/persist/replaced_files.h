@@ -14,7 +14,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "app/data/persist/aof_folder.h"
+#include "app/data/persist/aof/aof_folder.h"
 #include "app/sys/threads/disk.h"
 
 #define REPLACED_FILES_WINDOW_US UINT64_C(60000000)

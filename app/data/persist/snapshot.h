@@ -6,7 +6,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "app/data/persist/rdb_keys.h"
+#include "app/data/persist/rdb/rdb_keys.h"
 #include "app/sys/threads/ipc/part.h"
 
 #define SNAPSHOT_HEADER_MAX 512

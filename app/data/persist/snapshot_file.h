@@ -12,7 +12,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "app/data/persist/rdb_compress.h"
+#include "app/data/persist/rdb/rdb_compress.h"
 #include "app/data/persist/snapshot.h"
 #include "app/sys/threads/disk.h"
 #include "app/sys/threads/ipc/part.h"

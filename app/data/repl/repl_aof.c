@@ -1,4 +1,4 @@
-/* app/data/repl/repl_aof.c - the hooks of app/data/persist/aof.h, and WAITAOF. */
+/* app/data/repl/repl_aof.c - the hooks of app/data/persist/aof/aof.h, and WAITAOF. */
 #include "app/data/repl/repl_aof.h"
 
 #include <string.h>

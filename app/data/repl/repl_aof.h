@@ -1,10 +1,11 @@
-/* app/data/repl/repl_aof.h - replication's side of the append-only file (app/data/persist/aof.h):
- * the stream for its writer, the commands of its files, and WAITAOF. */
+/* app/data/repl/repl_aof.h - replication's side of the append-only file
+ * (app/data/persist/aof/aof.h): the stream for its writer, the commands of its files, and
+ * WAITAOF. */
 #pragma once
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "app/data/persist/aof.h"
+#include "app/data/persist/aof/aof.h"
 
 struct config;
 struct repl;

@@ -13,7 +13,7 @@
 #include <rte_lcore.h>
 #include <rte_malloc.h>
 
-#include "app/data/persist/aof_load.h"
+#include "app/data/persist/aof/aof_load.h"
 #include "app/data/repl/primary/send_file.h"
 #include "app/data/repl/repl_role.h"
 #include "app/data/repl/replica/sync.h"

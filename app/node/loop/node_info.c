@@ -8,7 +8,7 @@
 #include <rte_cycles.h>
 #include <rte_mempool.h>
 
-#include "app/data/persist/aof.h"
+#include "app/data/persist/aof/aof.h"
 #include "app/data/repl/replica/sync.h"
 #include "app/db/exec/admit/refusal.h"
 #include "app/db/exec/info_fields.h"

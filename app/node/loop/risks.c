@@ -1,7 +1,7 @@
 /* app/node/loop/risks.c - runs the tests of the table, and publishes what they find. */
 #include "app/node/loop/risks.h"
 
-#include "app/data/persist/aof_state.h"
+#include "app/data/persist/aof/aof_state.h"
 #include "app/data/repl/synchronous/sync_info.h"
 #include "app/db/exec/memory.h"
 #include "app/db/exec/text.h"

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "app/data/persist/rdb_file.h"
+#include "app/data/persist/rdb/rdb_file.h"
 #include "app/db/cmd/command.h"
 #include "app/db/exec/clients/blocked_client.h"
 #include "app/net/tcp/stack_internal.h"

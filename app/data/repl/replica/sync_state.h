@@ -2,7 +2,7 @@
  * (connection), greeting.c (handshake), sync_load.c and sync_file.c (full sync), and sync_apply.c
  * (the stream of commands). Only data lcore 1 has one; the others use its batch. */
 #pragma once
-#include "app/data/persist/rdb_keys.h"
+#include "app/data/persist/rdb/rdb_keys.h"
 #include "app/data/repl/repl.h"
 #include "app/data/repl/replica/primary_modules.h"
 #include "app/data/repl/replica/sync.h"

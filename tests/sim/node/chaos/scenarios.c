@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "app/data/persist/aof_state.h"
+#include "app/data/persist/aof/aof_state.h"
 #include "app/node/cluster/cluster_node_state.h"
 #include "cluster/core/view.h"
 #include "tests/sim/node/chaos/arbiter_scenarios.h"

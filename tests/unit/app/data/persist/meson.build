@@ -6,7 +6,7 @@ rdb_folders = [
 ]
 foreach name : ['keys', 'newer', 'templates'] + (get_option('rdb_files') == '' ? [] : ['external'])
   test('unit/persist_rdb_' + name,
-    executable('test_persist_rdb_' + name, 'test_rdb_' + name + '.c', objects: persist_lib.extract_objects('rdb_keys.c', 'rdb_estimate.c'),
+    executable('test_persist_rdb_' + name, 'test_rdb_' + name + '.c', objects: persist_lib.extract_objects('rdb/rdb_keys.c', 'rdb/rdb_estimate.c'),
       include_directories: root, override_options: quick, dependencies: [cmd_dep, check],
       c_args: [march, rdb_folders]),
     suite: 'unit', protocol: 'exitcode', timeout: 60)
@@ -23,7 +23,7 @@ test('unit/persist_shard_slots',
   suite: 'unit', protocol: 'exitcode', timeout: 60)
 
 test('unit/persist_aof_steps',
-  executable('test_persist_aof_steps', 'test_aof_steps.c', objects: persist_lib.extract_objects('aof_steps.c'),
+  executable('test_persist_aof_steps', 'test_aof_steps.c', objects: persist_lib.extract_objects('aof/aof_steps.c'),
     include_directories: root, override_options: quick, dependencies: [proto_dep, check], c_args: march),
   suite: 'unit', protocol: 'exitcode', timeout: 60)
 

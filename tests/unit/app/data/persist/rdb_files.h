@@ -3,7 +3,7 @@
 #pragma once
 #include <stdio.h>
 
-#include "app/data/persist/rdb_keys.h"
+#include "app/data/persist/rdb/rdb_keys.h"
 #include "tests/unit/app/db/cmd/server_fixture.h"
 #include "tests/unit/runner.h"
 

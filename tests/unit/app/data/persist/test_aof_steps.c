@@ -1,5 +1,5 @@
 /* tests/unit/app/data/persist/test_aof_steps.c - the decisions of the append-only file. */
-#include "app/data/persist/aof_steps.h"
+#include "app/data/persist/aof/aof_steps.h"
 
 #include "tests/unit/runner.h"
 

@@ -1,6 +1,6 @@
 /* tests/unit/app/data/persist/test_rdb_keys.c - RDB files of all versions load with the keys that a
  * stock server finds in them. */
-#include "app/data/persist/rdb_keys.h"
+#include "app/data/persist/rdb/rdb_keys.h"
 
 #include "proto/base/bytes.h"
 #include "tests/unit/app/data/persist/rdb_files.h"

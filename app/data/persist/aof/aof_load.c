@@ -1,6 +1,6 @@
-/* app/data/persist/aof_load.c - one file after the other, a piece in each barrier. The messages are
- * Redis's where it has one. */
-#include "app/data/persist/aof_load.h"
+/* app/data/persist/aof/aof_load.c - one file after the other, a piece in each barrier. The messages
+ * are Redis's where it has one. */
+#include "app/data/persist/aof/aof_load.h"
 
 #include <errno.h>
 #include <stdarg.h>
@@ -9,9 +9,9 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "app/data/persist/aof.h"
-#include "app/data/persist/aof_commands.h"
-#include "app/data/persist/aof_state.h"
+#include "app/data/persist/aof/aof.h"
+#include "app/data/persist/aof/aof_commands.h"
+#include "app/data/persist/aof/aof_state.h"
 #include "app/data/persist/file_facts.h"
 #include "app/data/persist/persist.h"
 #include "app/db/cmd/scripts/functions.h"

@@ -1,4 +1,4 @@
-/* app/data/persist/outdated_aof.h - moves the append-only files aside when a save has overtaken
+/* app/data/persist/aof/outdated_aof.h - moves the append-only files aside when a save has overtaken
  * them. A start with appendonly yes would otherwise prefer them to the newer RDB file.
  *
  *     appenddirname --a save without appendonly succeeds--> appenddirname.outdated
@@ -15,7 +15,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "app/data/persist/aof_folder.h"
+#include "app/data/persist/aof/aof_folder.h"
 #include "app/sys/threads/disk.h"
 
 struct persist_lcore;

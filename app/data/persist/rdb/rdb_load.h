@@ -1,5 +1,5 @@
-/* app/data/persist/rdb_load.h - loads the RDB file at start: a helper reads it, data lcore 1 puts
- * its keys into the keyspaces. Meanwhile clients get -LOADING, and the cluster bus is served.
+/* app/data/persist/rdb/rdb_load.h - loads the RDB file at start: a helper reads it, data lcore 1
+ * puts its keys into the keyspaces. Meanwhile clients get -LOADING, and the cluster bus is served.
  *
  *     helper: pieces of the file, some ahead --> data lcore 1: a piece in each barrier
  *     the end: history and keys, or a reason --MAIL_LOADED--> control: log, serve or exit
@@ -22,7 +22,7 @@
 #include <stdint.h>
 
 #include "app/data/persist/key_delay.h"
-#include "app/data/persist/rdb_keys.h"
+#include "app/data/persist/rdb/rdb_keys.h"
 #include "app/sys/threads/disk.h"
 
 #define RDB_LOAD_ERROR_MAX  700

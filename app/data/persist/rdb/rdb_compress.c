@@ -1,11 +1,11 @@
-/* app/data/persist/rdb_compress.c - copies the input to an output buffer while it reads it as
+/* app/data/persist/rdb/rdb_compress.c - copies the input to an output buffer while it reads it as
  * events. An event that has a shorter form takes its bytes back from the buffer, and writes that
  * form.
  *
  * A string that is longer than a block is compressed block by block. An LZF reference is relative
  * to its own position, so the results can be joined.
  */
-#include "app/data/persist/rdb_compress.h"
+#include "app/data/persist/rdb/rdb_compress.h"
 
 #include <errno.h>
 #include <stdlib.h>

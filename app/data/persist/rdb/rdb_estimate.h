@@ -1,5 +1,5 @@
-/* app/data/persist/rdb_estimate.h - estimates the memory that the keys of an RDB file will take,
- * from the events of its reader. A replica needs that before it deletes its old keys.
+/* app/data/persist/rdb/rdb_estimate.h - estimates the memory that the keys of an RDB file will
+ * take, from the events of its reader. A replica needs that before it deletes its old keys.
  *
  * - The memory of a string follows from its length.
  * - That of a collection depends on its encoding and its items. So a sample of each RDB type is

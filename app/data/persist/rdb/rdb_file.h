@@ -1,5 +1,5 @@
-/* app/data/persist/rdb_file.h - saves the keys of a node to an RDB file, while it serves. Reading
- * the file at start: rdb_load.h.
+/* app/data/persist/rdb/rdb_file.h - saves the keys of a node to an RDB file, while it serves.
+ * Reading the file at start: rdb_load.h.
  *
  *     BGSAVE --barrier--> cut (snapshot.h) --parts of all lcores--> data lcore 1 --jobs-->
  *         helper: write ... fsync, rename, fsync directory

@@ -1,11 +1,12 @@
-/* app/data/persist/aof_received.c - makes the snapshot of a full sync the base, without a rewrite.
+/* app/data/persist/aof/aof_received.c - makes the snapshot of a full sync the base, without a
+ * rewrite.
  *
  *     aof_adopt() --WAITING--> writer: begins an incr file at the snapshot's offset --STARTING-->
  *     the received file is synced --> writer: lists both --> ON
  *
  * After any failure the node falls back to a rewrite. Valkey: restartAOFWithSyncRdb().
  */
-#include "app/data/persist/aof_state.h"
+#include "app/data/persist/aof/aof_state.h"
 
 bool
 aof_received_path(const struct persist *node, char path[DISK_PATH_MAX])

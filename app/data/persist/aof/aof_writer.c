@@ -1,9 +1,9 @@
-/* app/data/persist/aof_writer.c - one job of a helper thread, which runs until the node ends.
+/* app/data/persist/aof/aof_writer.c - one job of a helper thread, which runs until the node ends.
  *
  * The writer reads the stream itself. With a job for each batch, every sync would have to wait for
  * a turn of data lcore 1, which may be running a long command.
  */
-#include "app/data/persist/aof_writer.h"
+#include "app/data/persist/aof/aof_writer.h"
 
 #include <errno.h>
 #include <stdlib.h>

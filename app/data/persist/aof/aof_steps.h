@@ -1,5 +1,5 @@
-/* app/data/persist/aof_steps.h - what the append-only file does next. It is pure: it takes facts,
- * and returns a step. aof.h draws the states.
+/* app/data/persist/aof/aof_steps.h - what the append-only file does next. It is pure: it takes
+ * facts, and returns a step. aof.h draws the states.
  *
  * The writer takes one order at a time. If several steps are possible, the first in enum aof_step
  * is taken:

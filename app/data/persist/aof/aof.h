@@ -1,5 +1,5 @@
-/* app/data/persist/aof.h - the append-only file: a snapshot as its base, and the replication stream
- * since the snapshot's cut in incr files.
+/* app/data/persist/aof/aof.h - the append-only file: a snapshot as its base, and the replication
+ * stream since the snapshot's cut in incr files.
  *
  *     OFF --appendonly yes--> WAITING --cut--> STARTING --the base is listed--> ON
  *                                ^-- the stream no longer continues the files --'

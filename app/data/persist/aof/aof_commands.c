@@ -1,12 +1,12 @@
-/* app/data/persist/aof_commands.c - reads the snapshot's bytes back as events, and writes a command
- * for each. The data lcores so need only one way to serialize a key. */
-#include "app/data/persist/aof_commands.h"
+/* app/data/persist/aof/aof_commands.c - reads the snapshot's bytes back as events, and writes a
+ * command for each. The data lcores so need only one way to serialize a key. */
+#include "app/data/persist/aof/aof_commands.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "app/data/persist/rdb_keys.h"
+#include "app/data/persist/rdb/rdb_keys.h"
 #include "app/db/store/allocator.h"
 #include "app/db/store/buffer.h"
 #include "app/db/store/entry.h"

@@ -1,4 +1,4 @@
-/* app/data/persist/aof_rewrite.c - replaces the files by a new base, without a fork.
+/* app/data/persist/aof/aof_rewrite.c - replaces the files by a new base, without a fork.
  *
  *     barrier: cut --+--> writer: syncs the incr file at the cut, and begins the next one
  *                    '--> snapshot --> temporary base --> listed with that next file
@@ -8,8 +8,8 @@
 #include <errno.h>
 #include <string.h>
 
-#include "app/data/persist/aof_commands.h"
-#include "app/data/persist/aof_state.h"
+#include "app/data/persist/aof/aof_commands.h"
+#include "app/data/persist/aof/aof_state.h"
 #include "app/db/exec/stats/latency.h"
 #include "app/sys/threads/log.h"
 #include "proto/base/elapsed.h"

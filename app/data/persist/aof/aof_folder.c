@@ -1,6 +1,6 @@
-/* app/data/persist/aof_folder.c - each step opens the folder, reads the manifest, changes files and
- * writes the manifest back. The names and the order of lines are those of Redis's aof.c. */
-#include "app/data/persist/aof_folder.h"
+/* app/data/persist/aof/aof_folder.c - each step opens the folder, reads the manifest, changes files
+ * and writes the manifest back. The names and the order of lines are those of Redis's aof.c. */
+#include "app/data/persist/aof/aof_folder.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -12,7 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "app/data/persist/rdb_file.h"
+#include "app/data/persist/rdb/rdb_file.h"
 #include "app/sys/threads/folder.h"
 #include "app/sys/threads/log.h"
 #include "proto/aof/checksum.h"

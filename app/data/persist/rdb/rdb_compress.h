@@ -1,5 +1,5 @@
-/* app/data/persist/rdb_compress.h - compresses the RDB bytes of one of our snapshots, on the helper
- * thread that writes its file.
+/* app/data/persist/rdb/rdb_compress.h - compresses the RDB bytes of one of our snapshots, on the
+ * helper thread that writes its file.
  *
  * The result has only encodings that its RDB version allows. Strings are compressed with LZF. Lists
  * and other small collections become listpacks or intsets first, unless they are already, so that

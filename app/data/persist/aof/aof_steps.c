@@ -1,5 +1,5 @@
-/* app/data/persist/aof_steps.c - the decisions of the append-only file. */
-#include "app/data/persist/aof_steps.h"
+/* app/data/persist/aof/aof_steps.c - the decisions of the append-only file. */
+#include "app/data/persist/aof/aof_steps.h"
 
 #include "proto/base/elapsed.h"
 

@@ -1,6 +1,6 @@
-/* app/data/persist/rdb_keys.c - puts values into the keyspaces, with their expiry, and refuses what
- * this node does not support. */
-#include "app/data/persist/rdb_keys.h"
+/* app/data/persist/rdb/rdb_keys.c - puts values into the keyspaces, with their expiry, and refuses
+ * what this node does not support. */
+#include "app/data/persist/rdb/rdb_keys.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,8 +1,9 @@
-/* app/data/persist/aof_whole.c - when the claim is made, retracted and believed (aof_claim.h). */
+/* app/data/persist/aof/aof_whole.c - when the claim is made, retracted and believed
+ * (aof_claim.h). */
 #include <stdio.h>
 #include <string.h>
 
-#include "app/data/persist/aof_state.h"
+#include "app/data/persist/aof/aof_state.h"
 
 #define RETRY_US 1000000
 

@@ -1,12 +1,12 @@
-/* app/data/persist/aof_state.h - the state behind aof.h, shared by aof.c (states and orders),
+/* app/data/persist/aof/aof_state.h - the state behind aof.h, shared by aof.c (states and orders),
  * aof_rewrite.c and aof_received.c (the base), aof_whole.c (the claim), and aof_load.c.
  *
  * Data lcore 1 or the actor of a barrier writes it. Other lcores read only the atomic fields.
  */
 #pragma once
-#include "app/data/persist/aof.h"
-#include "app/data/persist/aof_steps.h"
-#include "app/data/persist/aof_writer.h"
+#include "app/data/persist/aof/aof.h"
+#include "app/data/persist/aof/aof_steps.h"
+#include "app/data/persist/aof/aof_writer.h"
 #include "app/data/persist/persist.h"
 #include "app/data/persist/snapshot_file.h"
 

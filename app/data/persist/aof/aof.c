@@ -1,14 +1,14 @@
-/* app/data/persist/aof.c - brings the state of the append-only file in line with the configuration
- * and the replication history, one order to the writer at a time. */
-#include "app/data/persist/aof.h"
+/* app/data/persist/aof/aof.c - brings the state of the append-only file in line with the
+ * configuration and the replication history, one order to the writer at a time. */
+#include "app/data/persist/aof/aof.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "app/data/persist/aof_commands.h"
-#include "app/data/persist/aof_state.h"
+#include "app/data/persist/aof/aof_commands.h"
+#include "app/data/persist/aof/aof_state.h"
 #include "app/db/exec/feed.h"
 #include "app/db/exec/info_fields.h"
 #include "app/db/exec/node_role.h"

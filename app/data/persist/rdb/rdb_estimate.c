@@ -1,6 +1,6 @@
-/* app/data/persist/rdb_estimate.c - a formula for each encoding would repeat the store, and drift
- * from it. Building every value would double the work of a full sync. */
-#include "app/data/persist/rdb_estimate.h"
+/* app/data/persist/rdb/rdb_estimate.c - a formula for each encoding would repeat the store, and
+ * drift from it. Building every value would double the work of a full sync. */
+#include "app/data/persist/rdb/rdb_estimate.h"
 
 #include "app/db/exec/server.h"
 #include "app/db/store/entry.h"

@@ -1,4 +1,4 @@
-/* app/data/persist/aof_folder.h - the files in appenddirname, and the steps that change them.
+/* app/data/persist/aof/aof_folder.h - the files in appenddirname, and the steps that change them.
  *
  *     NAME.manifest        lists the files that count (proto/aof/manifest.h)
  *     NAME.n.base.rdb      the keys at some moment; NAME.n.base.aof if they are commands

@@ -1,6 +1,6 @@
-/* app/data/persist/rdb_load.c - loads the pieces of the file in order, and tells an operator what a
- * refusal means. */
-#include "app/data/persist/rdb_load.h"
+/* app/data/persist/rdb/rdb_load.c - loads the pieces of the file in order, and tells an operator
+ * what a refusal means. */
+#include "app/data/persist/rdb/rdb_load.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "app/data/persist/aof_load.h"
+#include "app/data/persist/aof/aof_load.h"
 #include "app/data/persist/file_facts.h"
 #include "app/data/persist/persist.h"
 #include "app/db/exec/feed.h"

@@ -1,6 +1,6 @@
-/* app/data/persist/outdated_aof.c - the lcore decides what it knows of the files, and the helper
- * checks the rest on the disk. */
-#include "app/data/persist/outdated_aof.h"
+/* app/data/persist/aof/outdated_aof.c - the lcore decides what it knows of the files, and the
+ * helper checks the rest on the disk. */
+#include "app/data/persist/aof/outdated_aof.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -9,7 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "app/data/persist/aof_state.h"
+#include "app/data/persist/aof/aof_state.h"
 #include "app/data/persist/file_facts.h"
 #include "app/sys/threads/folder.h"
 #include "app/sys/threads/log.h"

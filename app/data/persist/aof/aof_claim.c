@@ -1,6 +1,6 @@
-/* app/data/persist/aof_claim.c - the claim's file. It is written in place, because it fits into a
- * sector and a damaged one is void. */
-#include "app/data/persist/aof_claim.h"
+/* app/data/persist/aof/aof_claim.c - the claim's file. It is written in place, because it fits into
+ * a sector and a damaged one is void. */
+#include "app/data/persist/aof/aof_claim.h"
 
 #include <errno.h>
 #include <fcntl.h>

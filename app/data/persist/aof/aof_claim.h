@@ -1,5 +1,5 @@
-/* app/data/persist/aof_claim.h - the claim, by which a member of a shard with sync-replication is
- * whole after a crash. It is a file beside nodes.conf (proto/aof/claim.h), and says that the
+/* app/data/persist/aof/aof_claim.h - the claim, by which a member of a shard with sync-replication
+ * is whole after a crash. It is a file beside nodes.conf (proto/aof/claim.h), and says that the
  * append-only files have all that this node has acknowledged or shown.
  *
  *     NONE --whole, state ON and always--> MAKING --> HELD --any of these ends--> RETRACTING

@@ -1,5 +1,5 @@
-/* app/data/persist/aof_commands.h - turns the RDB bytes of one of our snapshots into commands, for
- * a base file with aof-use-rdb-preamble no, and for the target of a slot migration.
+/* app/data/persist/aof/aof_commands.h - turns the RDB bytes of one of our snapshots into commands,
+ * for a base file with aof-use-rdb-preamble no, and for the target of a slot migration.
  *
  * Strings, lists, sets, sorted sets and hashes become SET, RPUSH, SADD, ZADD and HMSET, as in
  * Redis. A field with a TTL becomes HSET and HPEXPIREAT, which both Redis and Valkey read. Streams

@@ -1,5 +1,5 @@
-/* app/data/persist/rdb_keys.h - loads an RDB file into the keyspace: for a full sync, and for the
- * file at start.
+/* app/data/persist/rdb/rdb_keys.h - loads an RDB file into the keyspace: for a full sync, and for
+ * the file at start.
  *
  *     bytes, in any pieces --> rdb_keys_read() --> keyspace
  *
@@ -11,7 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "app/data/persist/rdb_estimate.h"
+#include "app/data/persist/rdb/rdb_estimate.h"
 #include "app/db/cmd/values/rdb_value.h"
 #include "app/db/store/allocator.h"
 #include "proto/rdb/reader.h"

@@ -1,4 +1,4 @@
-/* app/data/persist/aof_writer.h - the helper thread that copies the replication stream into the
+/* app/data/persist/aof/aof_writer.h - the helper thread that copies the replication stream into the
  * incr file, and syncs that as appendfsync says.
  *
  *     data lcores --limit--> writer: stream --> proto/aof/encoder.h --> write(), fdatasync()
@@ -26,8 +26,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "app/data/persist/aof_claim.h"
-#include "app/data/persist/aof_folder.h"
+#include "app/data/persist/aof/aof_claim.h"
+#include "app/data/persist/aof/aof_folder.h"
 #include "app/data/persist/snapshot.h"
 #include "app/db/config/choices.h"
 #include "app/sys/threads/activity.h"

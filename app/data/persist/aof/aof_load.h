@@ -1,5 +1,5 @@
-/* app/data/persist/aof_load.h - loads the files that the manifest lists, in place of the RDB file.
- * rdb_load.h drives it, and its promises hold here too.
+/* app/data/persist/aof/aof_load.h - loads the files that the manifest lists, in place of the RDB
+ * file. rdb_load.h drives it, and its promises hold here too.
  *
  *     for each file: its RDB part, if it begins with one --> its commands
  *     then: the writer repairs a torn tail and opens the last incr file --> the node serves

@@ -1,12 +1,12 @@
-/* app/data/persist/rdb_file.c - when a save begins, and what becomes of its file. */
-#include "app/data/persist/rdb_file.h"
+/* app/data/persist/rdb/rdb_file.c - when a save begins, and what becomes of its file. */
+#include "app/data/persist/rdb/rdb_file.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "app/data/persist/aof.h"
+#include "app/data/persist/aof/aof.h"
 #include "app/data/persist/persist.h"
 #include "app/data/persist/snapshot.h"
 #include "app/db/exec/info_fields.h"
