@@ -103,7 +103,7 @@ def measure_members(count: int) -> tuple[float, float]:
         began = time.monotonic()
         check("is not empty" in tool("save", mocks.endpoints[0], folder, status=1), "the backup has found its shards")
         between = time.monotonic()
-        subprocess.run([f"{ROOT}/app/packaging/monitoring/pollis-status", "--timeout", "60", mocks.endpoints[0]], check=True, stdout=subprocess.DEVNULL)
+        subprocess.run([f"{ROOT}/app/tools/monitoring/pollis-status", "--timeout", "60", mocks.endpoints[0]], check=True, stdout=subprocess.DEVNULL)
         return between - began, time.monotonic() - between
 
 

@@ -25,7 +25,7 @@ from lab.resp import Connection
 from lab.settings import BUILD, ROOT
 from lab.stock import RedisServer
 
-TOOL = f"{ROOT}/app/packaging/pollis_backup/pollis-backup"
+TOOL = f"{ROOT}/app/tools/pollis_backup/pollis-backup"
 TOOL_S = 300
 SERVER_NUMBERS = itertools.count()  # a stock server writes a file for a backup, which the next must not load
 

@@ -59,8 +59,8 @@ def status_texts(before: str) -> Iterator[str]:
 
 
 WRITERS: dict[str, Callable[[str], Iterator[str]]] = {
-    "app/packaging/monitoring/alerts.yml": alert_rules,
-    "app/packaging/monitoring/pollis-status": status_texts,
+    "app/tools/monitoring/alerts.yml": alert_rules,
+    "app/tools/monitoring/pollis-status": status_texts,
     "app/doc/reference/info.md": manual_rows,
 }
 

@@ -21,7 +21,7 @@ SAVER_OF_0_4_0 = "saver on >password +info +cluster|nodes +cluster|shards +clien
 
 
 def verdict(endpoint):
-    done = subprocess.run([f"{ROOT}/app/packaging/monitoring/pollis-status", "--json", "--timeout", "30", endpoint], capture_output=True, check=False)
+    done = subprocess.run([f"{ROOT}/app/tools/monitoring/pollis-status", "--json", "--timeout", "30", endpoint], capture_output=True, check=False)
     report = json.loads(done.stdout)
     return (done.returncode, [(risk["name"], risk["subjects"]) for risk in report["risks"]],
             [(node["address"], node["state"], node["keys"]) for shard in report["shards"] for node in shard["nodes"]])

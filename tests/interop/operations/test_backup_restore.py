@@ -277,7 +277,7 @@ def test_tls_and_the_users_of_the_manual(client_certificate):
 
 
 def test_other_users_cannot_use_the_relay():
-    sys.path.insert(0, f"{ROOT}/app/packaging")
+    sys.path.insert(0, f"{ROOT}/app/tools")
     from pollis_backup.relay import is_of_this_user
     with socket.create_server(("127.0.0.1", 0)) as server:
         script = f"exec 3<>/dev/tcp/127.0.0.1/{server.getsockname()[1]}; read -u 3"

@@ -93,7 +93,7 @@ def test_what_is_missing_is_named_in_one_line():
 def make_image():
     copy_machine()
     shutil.copytree(SOURCE, f"{COPY}{INSTALLED}", dirs_exist_ok=True)
-    shutil.copy(f"{SOURCE}/../pollis_client.py", f"{COPY}{INSTALLED}/..")
+    shutil.copy(f"{ROOT}/app/tools/pollis_client.py", f"{COPY}{INSTALLED}/..")
     shutil.copy(f"{BUILD}/app/pollis", f"{COPY}/usr/bin")
     for folder in ("etc/pollis", "etc/podinfo", "var/lib/pollis"):
         shutil.rmtree(f"{COPY}/{folder}", ignore_errors=True)

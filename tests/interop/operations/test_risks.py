@@ -22,7 +22,7 @@ from lab.node import NODE_IP
 from lab.risk_table import RISKS, WRITERS, rewritten
 from lab.tls import EC_KEY, Certificates
 
-MONITORING = f"{ROOT}/app/packaging/monitoring"
+MONITORING = f"{ROOT}/app/tools/monitoring"
 THIRDS = {1: (0, 5460), 2: (5461, 10922), 3: (10923, 16383)}
 PATIENT = ["--cluster-node-timeout", "600000"]
 SYNC = ["--sync-replication", "yes"]

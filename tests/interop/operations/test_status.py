@@ -13,7 +13,7 @@ from lab.localhost import Localhost
 from lab.network import Bridge6
 from lab.tls import Certificates
 
-TOOL = f"{ROOT}/app/packaging/monitoring/pollis-status"
+TOOL = f"{ROOT}/app/tools/monitoring/pollis-status"
 THIRDS = (0, 5460), (5461, 10922), (10923, 16383)
 PATIENT = ("--cluster-node-timeout", "60000")
 
