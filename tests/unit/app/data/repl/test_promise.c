@@ -109,7 +109,7 @@ START_TEST(every_reason_not_to_follow)
 	ck_assert_int_eq(greeted("+EPOCH " ID_A " 5 900"), SYNC_END_NOT_IN_MODE);
 	ck_assert_int_eq(greeted("+EPOCH " ID_A " 4 900 MARKS"), SYNC_END_OLD_EPOCH);
 	ck_assert_int_eq(greeted("+EPOCH " ID_A " 5 900 MARKS"), SYNC_END_NONE);
-	config.cluster_replica_no_failover = true;
+	config.cluster_replica_no_failover = NO_FAILOVER_YES;
 	promise_turn(&lcore);
 	ck_assert_int_eq(ended, SYNC_END_ELIGIBILITY);
 }
@@ -118,7 +118,7 @@ END_TEST
 START_TEST(a_record_that_was_written_after_the_greeting_makes_a_replica_whole)
 {
 	memset(&state->orders, 0, sizeof(state->orders));
-	config.cluster_replica_no_failover = false;
+	config.cluster_replica_no_failover = NO_FAILOVER_NO;
 	greeted("+EPOCH " ID_A " 7 900 MARKS");
 	promise_apply_record(&lcore, SPAN("shard 500 2,7,0," ID_A ",+" ID_B), 899);
 	ck_assert(!state->whole);
