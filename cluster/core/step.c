@@ -283,7 +283,7 @@ take_heartbeat(struct cluster *c, uint32_t sender, const struct cluster_event *e
 	if (is_answer)
 		link_on_pong(c, sender, out);
 	else if (msg->head.type == BUS_PONG && event->link == n->in)
-		link_on_inbound_pong(c, sender);
+		link_on_inbound_pong(c, sender, &msg->ping);
 	namesake_on_heartbeat(c, sender, &msg->ping);
 	succession_on_head(c, sender, &msg->head, out);
 	claim_on_head(c, sender, &msg->head, out);

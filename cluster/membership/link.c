@@ -402,10 +402,14 @@ link_on_pong(struct cluster *c, uint32_t node, struct effects *out)
 	tick_by(c, link_next_at(c, node));
 }
 
+/* Broadcasts come on this link too. Those of Pollis have no gossip. Stock's look like an answer,
+ * except to a port, which knows whether TCP has delivered our PING. */
 void
-link_on_inbound_pong(struct cluster *c, uint32_t node)
+link_on_inbound_pong(struct cluster *c, uint32_t node, const struct bus_ping *pong)
 {
 	struct node *n = &c->nodes[node];
+	if (pong->gossip_count == 0 || queued_bytes(c, n->in) > 0)
+		return;
 	n->in_acked_ms = n->in_asked_ms;
 	health_on_answer(c, n);
 }

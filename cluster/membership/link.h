@@ -17,6 +17,7 @@
 
 #include "cluster/effect.h"
 
+struct bus_ping;
 struct cluster;
 struct node;
 
@@ -60,7 +61,7 @@ void link_on_burst(struct cluster *c, bus_link link, struct effects *out);
 /* Handles a PONG on our outbound link. */
 void link_on_pong(struct cluster *c, uint32_t node, struct effects *out);
 /* Handles a PONG on the node's own link. That renews only the lease: it proves no address. */
-void link_on_inbound_pong(struct cluster *c, uint32_t node);
+void link_on_inbound_pong(struct cluster *c, uint32_t node, const struct bus_ping *pong);
 /* Returns when this node's next ping is due, or when it becomes PFAIL, or when to connect to it.
  * UINT64_MAX means that nothing is due. */
 uint64_t link_next_at(const struct cluster *c, uint32_t node);

@@ -92,6 +92,19 @@ def test_a_primary_that_cannot_dial_the_voters_serves_while_they_dial_it(ours, v
         serves_on(scene.lab, scene.primary, key)
 
 
+def test_broadcasts_of_a_voter_that_hears_nothing_renew_no_lease():
+    def is_fenced():
+        lab.ask(voter, "CLUSTER", "SETSLOT", SLOTS - 1, "NODE", voter_id)
+        return "fail (fenced)" in lab.log(scene.primary)
+
+    with Scene(Layout(timeout_ms=TIMEOUT_S * 1000), True) as scene:
+        lab, voter = scene.lab, scene.voters[-1]
+        voter_id = lab.ask(voter, "CLUSTER", "MYID")
+        restarts.write(scene, scene.primary, "key")
+        scene.drop(f"ip saddr {scene.addresses(scene.primary)} ip daddr {scene.addresses(*scene.voters)} ip length > 200")
+        wait_until(is_fenced, "it fences itself", WAIT_S, every=0.3)
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("ours", SERVERS)
 def test_a_firewall_that_forgets_its_connections_causes_no_refusal(ours):

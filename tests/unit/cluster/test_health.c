@@ -258,6 +258,27 @@ START_TEST(a_link_without_answers_is_replaced_before_the_lease_ends)
 }
 END_TEST
 
+static bool
+has_unacknowledged_bytes(void *owner, bus_link link, struct link_facts *out)
+{
+	(void)owner;
+	(void)link;
+	*out = (struct link_facts){.buffer_used = 1};
+	return true;
+}
+
+static uint64_t
+lease_after_inbound_pong(struct node_fixture *h, bool with_gossip)
+{
+	struct bus_gossip gossip = {.id = h->c->nodes[2].id, .flags = NODE_PRIMARY};
+	node_fixture_frame(h, BUS_PONG, 1);
+	h->msg.ping.gossip = &gossip;
+	h->msg.ping.gossip_count = with_gossip;
+	node_fixture_receive(h, h->c->nodes[1].in);
+	node_fixture_tick(h, 0);
+	return h->c->health.lease_until_ms;
+}
+
 START_TEST(a_voter_that_cannot_be_dialled_renews_the_lease_on_its_own_link)
 {
 	uint64_t sent_ms;
@@ -265,19 +286,17 @@ START_TEST(a_voter_that_cannot_be_dialled_renews_the_lease_on_its_own_link)
 	struct node *voter = &h->c->nodes[1];
 	uint64_t until_ms = h->c->health.lease_until_ms;
 	h->facts.now_ms = voter->ping_sent_ms + HAND_T / 8;
-	node_fixture_frame(h, BUS_PONG, 1); /* a broadcast */
-	node_fixture_receive(h, voter->in);
-	node_fixture_tick(h, 0);
-	ck_assert_uint_eq(h->c->health.lease_until_ms, until_ms);
+	ck_assert_uint_eq(lease_after_inbound_pong(h, true), until_ms); /* nothing was asked */
 
 	node_fixture_tick(h, 1);
 	uint64_t asked_ms = h->facts.now_ms;
 	ck_assert_uint_eq(node_fixture_sent(h, BUS_PING)->link, voter->in);
 	h->facts.now_ms += 10;
-	node_fixture_frame(h, BUS_PONG, 1);
-	node_fixture_receive(h, voter->in);
-	node_fixture_tick(h, 0);
-	ck_assert_uint_eq(h->c->health.lease_until_ms, asked_ms + HAND_T - HAND_T / 8);
+	ck_assert_uint_eq(lease_after_inbound_pong(h, false), until_ms);
+	h->facts.link = has_unacknowledged_bytes;
+	ck_assert_uint_eq(lease_after_inbound_pong(h, true), until_ms);
+	h->facts.link = NULL;
+	ck_assert_uint_eq(lease_after_inbound_pong(h, true), asked_ms + HAND_T - HAND_T / 8);
 	ck_assert_uint_eq(voter->acked_ms, sent_ms); /* its address is not proved */
 	node_fixture_free(h);
 }
