@@ -67,6 +67,8 @@ choose_path(const struct kept_file *k, char path[PATH_SIZE])
 			least = size;
 		}
 	}
+	if ((off_t)k->out.size < least / 2)
+		chosen = kinds[k->taken.kind].files_max + 1;
 	snprintf(path, PATH_SIZE, "%s.%s-%u", k->rdb_path, suffix, chosen);
 }
 

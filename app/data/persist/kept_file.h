@@ -8,7 +8,8 @@
  *   which is logged.
  * - Rule "First and latest". A file gets the first free number. If there is none, it replaces the
  *   file with the last number: in a crash loop, the first ones have the keys. A file of less
- *   than half its size goes instead, since that is from an earlier incident.
+ *   than half its size goes instead, since that is from an earlier incident. A new file of less
+ *   than half the size of the one that it would replace gets one more number instead.
  * - Rule "Room for the next save". A file is given up before it leaves less free space than the
  *   keys take in memory, and the append-only file until its rewrite. A full disk stops writes.
  * - A node without save points and without an append-only file keeps nothing.

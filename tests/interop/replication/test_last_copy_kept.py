@@ -87,6 +87,15 @@ def test_the_small_file_of_an_earlier_incident_is_replaced_first():
         assert kept(pair.node.folder) == {".replaced-1": [b"latest"], ".replaced-2": [b"large"]}
 
 
+def test_a_small_copy_replaces_no_large_one():
+    with pair_with(*SAVE_POINTS, "--rdbcompression", "no") as pair:
+        for key, size in (("earlier", 6000), ("large", 10000), ("small", 1), ("latest", 1)):
+            pair.write(key, "x" * size)
+            pair.crash()
+            pair.await_sync()
+        assert kept(pair.node.folder) == {".replaced-1": [b"earlier"], ".replaced-2": [b"large"], ".replaced-3": [b"latest"]}
+
+
 def test_the_keys_stay_until_the_file_is_on_the_disk(tmp_path):
     disk = aof.Disk(tmp_path)
     with pair_with(*SAVE_POINTS, *disk.options, "--repl-timeout", "2", prefix_command=disk.prefix) as pair:
