@@ -1,8 +1,8 @@
 """The shapes of scripts/bench shapes.
 
 A request is a line of commands, separated by " ; ". In it, {i} counts the requests, {k} is a random
-one of the shape's keys, {r} a random number below 100, and {v} the shape's value. A word that
-begins with @ stands for an argument in ARGUMENTS.
+one of the shape's keys, {n} is {k} + 1, {r} a random number below 100, and {v} the shape's value. A
+word that begins with @ stands for an argument in ARGUMENTS. shape_work.py has further shapes.
 """
 from typing import NamedTuple
 
@@ -18,6 +18,7 @@ class Shape(NamedTuple):
     value: int = 16  # bytes
     refills: bool = False  # the requests change the data for good, so each round starts afresh
     subscribers: int = 0  # of the channel "news"
+    events: str = ""  # notify-keyspace-events
 
 
 class File(NamedTuple):

@@ -7,31 +7,44 @@ For saves and loads a cost is that of one element. A load leaves out Pollis's co
 reads no keys. It maps the hugepages at the start, and that varies by more than a load costs.
 The machine's speed changes for seconds at a time, so the whole list is measured in several passes.
 Each server's lowest cost counts. A ratio is the better peer's cost divided by Pollis's.
+The shapes that do work for each element belong to families, whose geometric means end the table.
 
 Needs root, /dev/net/tun and hugepages, which it reserves. Exit status 2: a target was missed.
 """
 import argparse
 import contextlib
+import functools
 import os
 import pathlib
 import random
+import statistics
 from collections.abc import Callable, Iterator
 
+from bench.shape_inputs import fields
 from bench.shape_list import ARGUMENTS, COMMANDS, FILES, SIZES, File, Fill, Shape
+from bench.shape_scripts import SCRIPT_ARGUMENTS
+from bench.shape_work import FAMILIES, HELD_OUT
 from lab import check, stock
 from lab.measure.header import print_header, say_verdict
 from lab.measure.local import POLLIS, LocalServer, cpu_seconds, encode, servers
 from lab.resp import LocalConnection
 
 RATIO_MIN = 0.9
+MANY_MEMBERS_MIN = 0.7  # a tree costs more than a hash table
+MANY_MEMBERS = ("sadd-30-srem-30-of-500K", "zremrangebyrank-200-of-1M", "zpopmin-20-zadd-20-of-10K")
+WORK = tuple(shape for shapes in FAMILIES.values() for shape in shapes)
+GROUPS = {**FAMILIES, "all families": WORK, "held out": HELD_OUT}
+MEANS_MIN = {"all families": 2.0, "held out": 1.7, "scripts": 1.6}
+SHARED_FILL_MIN = 10_000_000  # bytes; shapes that follow each other with such a fill share it
 BEHIND_MAX = 5 / 90  # share of the shapes
 Costs = list[float]  # nanoseconds, for each server
 
 
-def render(shape: Shape, request: str, count: int, arguments: dict[bytes, bytes]) -> bytes:
-    draw, value = random.Random(1).random, "v" * shape.value
-    lines = (request.format(i=i, k=int(draw() * shape.keys), r=int(draw() * 100), v=value).encode()
-             for i in range(count))
+def render(shape: Shape, request: str, count: int, arguments: dict[bytes, bytes],
+           seed: int = 0) -> bytes:
+    draw, inputs = random.Random(1).random, {"v": "v" * shape.value, **fields(seed)}
+    lines = (request.format(i=i, k=k, n=k + 1, r=int(draw() * 100), **inputs).encode()
+             for i in range(count) for k in [int(draw() * shape.keys)])
     commands = (command.split() for line in lines for command in line.split(b" ; "))
     if "@" in request:
         return encode([arguments.get(word, word) for word in words] for words in commands)
@@ -39,11 +52,14 @@ def render(shape: Shape, request: str, count: int, arguments: dict[bytes, bytes]
 
 
 def named_arguments() -> dict[bytes, bytes]:
-    return {name.encode(): text.encode() for name, text in ARGUMENTS.items()}
+    return {name.encode(): text.encode() for name, text in (ARGUMENTS | SCRIPT_ARGUMENTS).items()}
 
 
-def render_fill(shape: Shape, fill: Fill) -> bytes:
-    return b"".join(render(shape, request, count, named_arguments()) for count, request in fill)
+@functools.cache
+def render_fill(fill: Fill, keys: int, value: int) -> bytes:
+    shape = Shape("", "", keys=keys, value=value)
+    return b"".join(render(shape, request, count, named_arguments(), seed)
+                    for seed, (count, request) in enumerate(fill, 1))
 
 
 def refill(server: LocalServer, requests: bytes) -> None:
@@ -61,17 +77,23 @@ def subscribers(server: LocalServer, shape: Shape) -> Iterator[None]:
         yield
 
 
-def measure_shape(everyone: list[LocalServer], shape: Shape, rounds: int) -> Costs:
-    fill = render_fill(shape, shape.fill)
+def measure_shape(everyone: list[LocalServer], shape: Shape, rounds: int, before: Fill) -> Costs:
+    """The shapes of the families draw other inputs in each round, since ZADD with the same scores
+    would change nothing, and the same members of a large set would be in the cache."""
+    is_work = shape in WORK + HELD_OUT
+    fill = render_fill(shape.fill, 0, 0) if is_work else render_fill(shape.fill, shape.keys, shape.value)
     for server in everyone:
-        refill(server, fill)
-    if "@dump" in shape.request:  # each server restores its own format
-        batches = [render(shape, shape.request, shape.requests, {b"@dump": server.call("DUMP", "key:0")})
-                   for server in everyone]
-    else:
-        batches = [render(shape, shape.request, shape.requests, named_arguments())] * len(everyone)
+        if not is_work or shape.fill != before or len(fill) < SHARED_FILL_MIN or shape.refills:
+            refill(server, fill)
+        server.call("CONFIG", "SET", "notify-keyspace-events", shape.events)
     seconds: list[list[float]] = [[] for _ in everyone]
     for number in range(rounds):
+        seed = -number if is_work else 0
+        if "@dump" in shape.request:  # each server restores its own format
+            batches = [render(shape, shape.request, shape.requests, {b"@dump": server.call("DUMP", "key:0")})
+                       for server in everyone]
+        elif number == 0 or is_work:
+            batches = [render(shape, shape.request, shape.requests, named_arguments(), seed)] * len(everyone)
         for server, batch, its_seconds in zip(everyone, batches, seconds):
             if shape.refills and number > 0:
                 refill(server, fill)
@@ -108,25 +130,42 @@ def measure_loads(everyone: list[LocalServer], rounds: int) -> Costs:
 
 
 def measure_file(everyone: list[LocalServer], name: str, file: File, rounds: int) -> Costs:
-    fill = render_fill(Shape(name, ""), file.fill)
+    fill = render_fill(file.fill, Shape(name, "").keys, Shape(name, "").value)
     timed = measure_saves if name.startswith("save") else measure_loads
     for server in everyone:
         refill(server, fill)
     return [seconds * 1e9 / file.elements for seconds in timed(everyone, rounds)]
 
 
-def measure(everyone: list[LocalServer], name: str, shape: Shape | File, rounds: int) -> Costs:
-    if isinstance(shape, Shape):
-        return measure_shape(everyone, shape, rounds)
-    return measure_file(everyone, name, shape, rounds)
+def measure_pass(everyone: list[LocalServer], shapes: dict[str, Shape | File], rounds: int) -> list[Costs]:
+    fills = [(), *(shape.fill for shape in shapes.values())]
+    return [measure_shape(everyone, shape, rounds, before) if isinstance(shape, Shape)
+            else measure_file(everyone, name, shape, rounds)
+            for (name, shape), before in zip(shapes.items(), fills)]
+
+
+def print_means(ratios: dict[str, float]) -> bool:
+    """Prints the groups that were measured completely, and judges those that have a target."""
+    means = {}
+    print()
+    for name, shapes in GROUPS.items():
+        if all(shape.name in ratios for shape in shapes):
+            its = [ratios[shape.name] for shape in shapes]
+            means[name] = statistics.geometric_mean(its)
+            print(f"{name}: {len(its)} shapes, mean {means[name]:.2f}, from {min(its):.2f} to {max(its):.2f}")
+    verdicts = [say_verdict(means[name] >= least, f"{name}: a mean of {means[name]:.2f}; wanted: {least}")
+                for name, least in MEANS_MIN.items() if name in means]
+    return all(verdicts)
 
 
 def print_verdict(ratios: dict[str, float]) -> bool:
-    slow = [name for name, ratio in ratios.items() if ratio < RATIO_MIN]
+    slow = [name for name, ratio in ratios.items()
+            if ratio < (MANY_MEMBERS_MIN if name in MANY_MEMBERS else RATIO_MIN)]
     behind = [name for name, ratio in ratios.items() if ratio < 1]
     allowed = int(len(ratios) * BEHIND_MAX)
-    good = say_verdict(not slow, f"below {RATIO_MIN} of the better peer: "
-                       f"{', '.join(slow) or 'no shape'}; wanted: none")
+    good = print_means(ratios)
+    good &= say_verdict(not slow, f"below {RATIO_MIN} of the better peer, or {MANY_MEMBERS_MIN} where many "
+                        f"members come and go: {', '.join(slow) or 'no shape'}; wanted: none")
     return good & say_verdict(len(behind) <= allowed,
                               f"{len(ratios) - len(behind)} of {len(ratios)} shapes are level or "
                               f"ahead; wanted: at least {len(ratios) - allowed}")
@@ -137,15 +176,20 @@ def main() -> int:
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("names", nargs="*", metavar="NAME",
                         help="only this shape, or else those whose names contain NAME")
+    parser.add_argument("--group", action="append", default=[], choices=GROUPS, metavar="GROUP",
+                        help=f"the shapes of this group; may be repeated: {'; '.join(GROUPS)}")
+    parser.add_argument("--median", action="store_true",
+                        help="the pass with the median ratio counts, instead of the lowest costs")
     parser.add_argument("--list", action="store_true", help="print the names of the shapes")
     parser.add_argument("--rounds", type=int, default=2, help="of each shape in a pass (2)")
     parser.add_argument("--passes", type=int, default=4, help="through the list (4)")
     parser.add_argument("--ours-only", action="store_true", help="no peers, as for a profile")
     options = parser.parse_args()
-    known: dict[str, Shape | File] = {shape.name: shape for shape in COMMANDS + SIZES}
+    known: dict[str, Shape | File] = {shape.name: shape for shape in COMMANDS + SIZES + WORK + HELD_OUT}
     known |= {f"{verb}-{file.name}": file for file in FILES for verb in ("save", "load")}
-    wanted = [name for name in known if not options.names or any(
-        text == name if text in known else text in name for text in options.names)]
+    texts = options.names + [shape.name for group in options.group for shape in GROUPS[group]]
+    wanted = {name: shape for name, shape in known.items() if not texts or any(
+        text == name if text in known else text in name for text in texts)}
     if not wanted:
         parser.error("no shape has such a name: see --list")
     if options.list:
@@ -153,15 +197,16 @@ def main() -> int:
         return 0
     names = [POLLIS, *(() if options.ours_only else stock.CURRENT)]
     print_header(*(stock.find(name).server for name in names[1:]))
-    print(f"\n{'shape, ns':<22}", *(f"{name:>11}" for name in names), f"{'ratio':>6}")
+    print(f"\n{'shape, ns':<28}", *(f"{name:>11}" for name in names), f"{'ratio':>6}")
     with servers(names) as everyone:
-        passes = [[measure(everyone, name, known[name], options.rounds) for name in wanted]
-                  for _ in range(options.passes)]
+        passes = [measure_pass(everyone, wanted, options.rounds) for _ in range(options.passes)]
     ratios = {}
     for name, results in zip(wanted, zip(*passes)):
         costs = [min(its) for its in zip(*results)]
+        if options.median:
+            costs = sorted(results, key=lambda its: min(its[1:], default=1) / its[0])[(len(results) - 1) // 2]
         if costs[1:]:
             ratios[name] = min(costs[1:]) / costs[0]
-        print(f"{name:<22}", *(f"{cost:11.1f}" for cost in costs),
+        print(f"{name:<28}", *(f"{cost:11.1f}" for cost in costs),
               f"{ratios[name]:6.2f}" if ratios else "")
     return 0 if not ratios or print_verdict(ratios) else 2

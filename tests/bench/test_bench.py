@@ -149,12 +149,12 @@ def test_all_shapes_are_measured_beside_both_peers():
     """Exit status 2 is a missed target, which is no failure here."""
     for version in stock.CURRENT:
         stock.find(version)
-    done = subprocess.run([f"{ROOT}/scripts/bench", "shapes", "--rounds", "1"],
+    done = subprocess.run([f"{ROOT}/scripts/bench", "shapes", "--rounds", "1", "--passes", "1"],
                           env={**os.environ, "POLLIS_BUILD": BUILD}, capture_output=True,
                           text=True, check=False)
     assert done.returncode in (0, 2), done.stdout + done.stderr
-    rows = [line.split() for line in done.stdout.partition("ratio\n")[2].splitlines()[:-2]]
-    assert len(rows) >= 90 and all(len(row) == 5 for row in rows)
+    rows = [line.split() for line in done.stdout.partition("ratio\n")[2].partition("\n\n")[0].splitlines()]
+    assert len(rows) >= 170 and all(len(row) == 5 for row in rows)
 
 
 @pytest.mark.long
