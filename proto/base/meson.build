@@ -4,6 +4,7 @@ proto_base_sources = files(
   'copy.c',
   'crc16.c',
   'crc64.c',
+  'decimal.c',
   'glob.c',
   'number.c',
   'prng.c',

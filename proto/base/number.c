@@ -41,6 +41,13 @@ put_digits(uint64_t value, char *at)
 	return size;
 }
 
+void
+number_format_four(unsigned value, char at[4])
+{
+	memcpy(at, &pairs[(size_t)value / 100 * 2], 2);
+	memcpy(at + 2, &pairs[(size_t)value % 100 * 2], 2);
+}
+
 size_t
 number_format_unsigned(uint64_t value, char at[NUMBER_SIZE_MAX])
 {

@@ -9,6 +9,8 @@
 /* These write no terminating zero, and return the length: 1 to NUMBER_SIZE_MAX. */
 size_t number_format(int64_t value, char at[NUMBER_SIZE_MAX]);
 size_t number_format_unsigned(uint64_t value, char at[NUMBER_SIZE_MAX]);
+/* Writes a value below 10,000 with leading zeros. */
+void number_format_four(unsigned value, char at[4]);
 
 /* Accepts only what number_format() can have written: no plus sign, no space, no leading zero, no
  * "-0", no overflow. Otherwise returns false and leaves *out alone. Redis: string2ll(). */

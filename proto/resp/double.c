@@ -22,8 +22,7 @@
 #define HIDDEN_BIT          (UINT64_C(1) << MANTISSA_BITS)
 #define EXPONENT_BIAS       1075   /* of the mantissa taken as a whole number */
 #define WHOLE_MAX           0x1p62 /* larger whole numbers are not written as integers */
-#define DIGITS_MAX          18
-#define SCALED_EXPONENT_MIN (-60) /* a product's fraction times 10 must fit in 64 bits */
+#define SCALED_EXPONENT_MIN (-60)  /* a product's fraction times 10 must fit in 64 bits */
 #define POWER_FIRST         (-348)
 #define POWER_STEP          8
 
@@ -32,8 +31,8 @@ struct binary { /* mantissa * 2^exponent */
 	int exponent;
 };
 
-struct decimal { /* digits * 10^exponent */
-	char digits[DIGITS_MAX];
+struct decimal {                      /* digits * 10^exponent */
+	char digits[NUMBER_SIZE_MAX]; /* at most 18 are used */
 	int count, exponent;
 };
 
@@ -128,7 +127,7 @@ generate(struct decimal *d, uint64_t upper, int point, struct interval in)
 {
 	const uint64_t one = UINT64_C(1) << point;
 	uint64_t whole = upper >> point, fraction = upper & (one - 1), unit = 1000000000;
-	for (int places = 9; places >= 0; places--, unit /= 10) {
+	for (int places = 9; places >= 0 && fraction <= in.width; places--, unit /= 10) {
 		add_digit(d, whole / unit);
 		whole %= unit;
 		uint64_t rest = (whole << point) + fraction;
@@ -137,6 +136,20 @@ generate(struct decimal *d, uint64_t upper, int point, struct interval in)
 			approach(d, in, rest, unit << point);
 			return;
 		}
+	}
+	/* No digit of the whole part is the last one, so they are written at once. Neither is one of
+	 * the next four, if the rest behind those is still too large. */
+	d->count = (int)number_format_unsigned(whole, d->digits);
+	while (in.width < one / 10000) {
+		unsigned __int128 product = (unsigned __int128)fraction * 10000;
+		if (((uint64_t)product & (one - 1)) < in.width * 10000)
+			break;
+		number_format_four((unsigned)(product >> point), d->digits + d->count);
+		d->count += 4;
+		d->exponent -= 4;
+		fraction = (uint64_t)product & (one - 1);
+		in.width *= 10000;
+		in.to_value *= 10000;
 	}
 	do {
 		fraction *= 10;
@@ -175,6 +188,16 @@ decimal_from(uint64_t mantissa, int exponent)
 static char *
 write_digits(const struct decimal *d, int whole, char *to)
 {
+	if (whole > 0 && whole < d->count) {
+		to = mempcpy(to, d->digits, (size_t)whole);
+		*to++ = '.';
+		return mempcpy(to, d->digits + whole, (size_t)(d->count - whole));
+	}
+	if (whole == 0) {
+		*to++ = '0';
+		*to++ = '.';
+		return mempcpy(to, d->digits, (size_t)d->count);
+	}
 	for (int i = whole > 0 ? 0 : whole - 1; i < whole || i < d->count; i++) {
 		if (i == whole)
 			*to++ = '.';

@@ -11,9 +11,9 @@
 #include <string.h>
 
 #include "app/db/store/buffer.h"
+#include "proto/base/decimal.h"
 
-#define DECIMAL_DIGITS_MAX 19u                 /* so many fit in 64 bits */
-#define EXACT_MAX          (UINT64_C(1) << 53) /* a double holds all integers up to this */
+#define FLOAT_DECIMALS 17
 
 bool
 text_open(struct text *t, struct allocator *allocator, size_t size)
@@ -67,39 +67,10 @@ copy_word(struct span word, char text[FLOAT_TEXT_MAX])
 	return true;
 }
 
-/* Parses "[-]digits[.digits]" with at most DECIMAL_DIGITS_MAX digits, several times as fast as
- * strtod() and with its result. Returns false for any other text. */
 static bool
 parse_decimal(struct span word, double *value)
 {
-	bool negative = word.len > 0 && word.at[0] == '-', has_point = false;
-	uint64_t digits = 0, scale = 1;
-	unsigned count = 0;
-	for (size_t i = negative; i < word.len; i++) {
-		unsigned digit = (unsigned)word.at[i] - '0';
-		if (word.at[i] == '.' && !has_point) {
-			has_point = true;
-			continue;
-		}
-		if (digit > 9 || ++count > DECIMAL_DIGITS_MAX)
-			return false;
-		digits = digits * 10 + digit;
-		scale *= has_point ? 10 : 1;
-	}
-	*value = (double)digits;
-	if (digits <= EXACT_MAX) {
-		*value /= (double)scale; /* both are exact, so only the quotient is rounded */
-	} else if (scale > 1) {
-		/* The quotient has at least 63 bits, and its last one also stands for the
-		 * remainder. So it is rounded only once, by the conversion. */
-		int up = __builtin_clzll(digits), down = __builtin_clzll(scale);
-		__uint128_t dividend = (__uint128_t)(digits << up) << 63;
-		uint64_t divisor = scale << down, quotient = (uint64_t)(dividend / divisor);
-		quotient |= (__uint128_t)quotient * divisor != dividend;
-		*value = ldexp((double)quotient, down - up - 63);
-	}
-	*value = negative ? -*value : *value;
-	return count > 0;
+	return word.len > 0 && decimal_read((const char *)word.at, word.len, value) == word.len;
 }
 
 bool
@@ -121,6 +92,8 @@ bool
 double_parse_edge(struct span word, double *value)
 {
 	char text[FLOAT_TEXT_MAX], *end;
+	if (parse_decimal(word, value))
+		return true;
 	if (!copy_word(word, text))
 		return false;
 	*value = strtod(text, &end);
@@ -138,6 +111,8 @@ bool
 float_parse(struct span word, long double *value)
 {
 	char text[FLOAT_TEXT_MAX], *end;
+	if (word.len > 0 && decimal_read_long((const char *)word.at, word.len, value) == word.len)
+		return true;
 	if (word.len == 0 || word.at[0] == ' ' || !copy_word(word, text))
 		return false;
 	errno = 0;
@@ -150,7 +125,9 @@ float_parse(struct span word, long double *value)
 size_t
 float_format(long double value, char *at, size_t size)
 {
-	int n = snprintf(at, size, "%.17Lf", value);
+	int n = size >= DECIMAL_TEXT_MAX ? (int)decimal_fixed(value, FLOAT_DECIMALS, at) : 0;
+	if (n == 0)
+		n = snprintf(at, size, "%.*Lf", FLOAT_DECIMALS, value);
 	if (n < 0 || (size_t)n >= size)
 		return 0;
 	size_t len = (size_t)n;

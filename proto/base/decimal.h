@@ -1,0 +1,20 @@
+/* proto/base/decimal.h - floating-point numbers to and from text, with exactly the results of libc.
+ *
+ * Numbers of usual size take a fraction of libc's time, because integers of 128 bits suffice for
+ * them. Functions that read leave other texts to the caller, whose rules for them differ.
+ */
+#pragma once
+#include <stddef.h>
+
+#define DECIMAL_TEXT_MAX 48
+
+/* These write as "%.*Lf" and "%.*g" do, without a terminating zero, and return the length.
+ * decimal_fixed() returns 0 for a number that it does not handle. decimal_general() handles all,
+ * with a precision from 1 to 17. */
+size_t decimal_fixed(long double value, unsigned decimals, char at[DECIMAL_TEXT_MAX]);
+size_t decimal_general(double value, unsigned precision, char at[DECIMAL_TEXT_MAX]);
+/* These read "[-]digits[.digits]" as strtod() and strtold() do, from at most len bytes. They stop
+ * at any other byte, such as a zero. They return the length of the number, or 0 if it has another
+ * form or too many digits. */
+size_t decimal_read(const char *at, size_t len, double *value);
+size_t decimal_read_long(const char *at, size_t len, long double *value);
