@@ -15,9 +15,10 @@
 
 #include "app/db/script/libraries.h"
 #include "app/db/script/lua_bytes.h"
+#include "proto/base/bytes.h"
+#include "proto/base/decimal.h"
 
-#define NUMBER_TEXT_MAX 32
-#define SHORT_TEXT_MAX  4096u
+#define SHORT_TEXT_MAX 4096u
 
 enum { INVALID_REFUSED, INVALID_ALLOWED, INVALID_AS_NULL };
 
@@ -156,6 +157,33 @@ room_for_text(const char *text, size_t len)
 	return len + 5 * escaped + 2 + len / 16;
 }
 
+/* Returns whether none of these eight bytes needs an escape. The top bit of a sum is set unless its
+ * byte is the one that it tests for. */
+static inline bool
+are_plain(const char *text)
+{
+	const uint64_t ones = UINT64_MAX / 255, word = load_le64((const uint8_t *)text);
+	uint64_t low = word & ones * 127;
+	uint64_t plain = (low + ones * (128 - ' ')) & ((low ^ ones * '"') + ones * 127) &
+			 ((low ^ ones * '\\') + ones * 127) & ((low ^ ones * '/') + ones * 127) &
+			 ~(low + ones);
+	return (~(plain | word) & ones * 128) == 0;
+}
+
+/* Copies a beginning of the text that needs no escapes, and returns its length. */
+static inline size_t
+copy_plain(char *to, const char *text, size_t len)
+{
+	const size_t word = sizeof(uint64_t);
+	size_t done = 0;
+	for (; done + word <= len && are_plain(text + done); done += word)
+		memcpy(to + done, text + done, word);
+	if (done == 0 || done + word <= len || !are_plain(text + len - word))
+		return done;
+	memcpy(to + len - word, text + len - word, word);
+	return len;
+}
+
 static void
 encode_text(struct lua_bytes *b, int index)
 {
@@ -165,7 +193,9 @@ encode_text(struct lua_bytes *b, int index)
 	const char *text = lua_tolstring(b->L, index, &len);
 	char *at = lua_bytes_room(b, room_for_text(text, len)), *start = at;
 	*at++ = '"';
-	for (size_t i = 0; i < len; i++) {
+	size_t plain = copy_plain(at, text, len);
+	at += plain;
+	for (size_t i = plain; i < len; i++) {
 		unsigned char c = (unsigned char)text[i];
 		if (c == '"' || c == '\\' || c == '/') {
 			*at++ = '\\';
@@ -198,8 +228,8 @@ encode_number(struct lua_bytes *b, const struct settings *s, int index)
 	} else if (isnan(number)) {
 		lua_bytes_add(b, "nan", 3);
 	} else {
-		char *at = lua_bytes_room(b, NUMBER_TEXT_MAX);
-		b->len += (size_t)snprintf(at, NUMBER_TEXT_MAX, "%.*g", s->precision, number);
+		char *at = lua_bytes_room(b, DECIMAL_TEXT_MAX);
+		b->len += decimal_general(number, (unsigned)s->precision, at);
 	}
 }
 
@@ -347,8 +377,10 @@ struct reader {
 	const char *start, *at; /* ends with a zero */
 	const char *token_at;   /* where the last token begins, or where it is wrong */
 	const char *wrong;      /* why it is T_ERROR */
-	struct lua_bytes text;  /* of a T_STRING */
-	lua_Number number;      /* of a T_NUMBER; of a T_BOOLEAN 0 or 1 */
+	const char *string;     /* of a T_STRING: in the JSON text, or with escapes in text */
+	size_t string_len;
+	struct lua_bytes text;
+	lua_Number number; /* of a T_NUMBER; of a T_BOOLEAN 0 or 1 */
 	int depth;
 };
 
@@ -415,8 +447,14 @@ static enum token
 take_string(struct reader *r)
 {
 	static const char escapes[] = "\"\\/btnfr", meant[] = "\"\\/\b\t\n\f\r";
+	r->string = ++r->at;
+	r->string_len = strcspn(r->at, "\"\\");
+	if (r->at[r->string_len] == '"') {
+		r->at += r->string_len + 1;
+		return T_STRING;
+	}
 	r->text.len = 0;
-	for (r->at++; *r->at != '"';) {
+	while (*r->at != '"') {
 		size_t plain = strcspn(r->at, "\"\\");
 		lua_bytes_add(&r->text, r->at, plain);
 		r->at += plain;
@@ -435,6 +473,8 @@ take_string(struct reader *r)
 		}
 	}
 	r->at++;
+	r->string = r->text.at;
+	r->string_len = r->text.len;
 	return T_STRING;
 }
 
@@ -454,6 +494,10 @@ static enum token
 take_number(struct reader *r)
 {
 	char *end;
+	size_t len = decimal_read(r->at, SIZE_MAX, &r->number);
+	r->at += len;
+	if (len > 0)
+		return T_NUMBER;
 	r->number = strtod(r->at, &end);
 	if (end == r->at)
 		return wrong(r, "invalid number");
@@ -474,18 +518,19 @@ take_word(struct reader *r, const char *word)
 static enum token
 next_token(struct reader *r)
 {
-	static const char signs[] = "{}[]:,";
-	static const enum token meant[] = {T_OBJ_BEGIN, T_OBJ_END, T_ARR_BEGIN,
-					   T_ARR_END,   T_COLON,   T_COMMA};
-	r->at += strspn(r->at, " \t\n\r");
+	static const uint8_t signs[UINT8_MAX + 1] = {
+		/* the token + 1 */
+		['{'] = T_OBJ_BEGIN + 1, ['}'] = T_OBJ_END + 1, ['['] = T_ARR_BEGIN + 1,
+		[']'] = T_ARR_END + 1,   [':'] = T_COLON + 1,   [','] = T_COMMA + 1};
+	while (*r->at == ' ' || *r->at == '\t' || *r->at == '\n' || *r->at == '\r')
+		r->at++;
 	r->token_at = r->at;
 	char c = *r->at;
 	if (c == '\0')
 		return T_END;
-	const char *sign = strchr(signs, c);
-	if (sign != NULL) {
+	if (signs[(uint8_t)c] != 0) {
 		r->at++;
-		return meant[sign - signs];
+		return (enum token)(signs[(uint8_t)c] - 1);
 	}
 	if (c == '"')
 		return take_string(r);
@@ -532,7 +577,7 @@ push_object(struct reader *r)
 	while (token != T_OBJ_END) {
 		if (token != T_STRING)
 			expected(r, "object key string", token);
-		lua_pushlstring(r->L, r->text.at, r->text.len);
+		lua_pushlstring(r->L, r->string, r->string_len);
 		token = next_token(r);
 		if (token != T_COLON)
 			expected(r, "colon", token);
@@ -574,7 +619,7 @@ static void
 push_value(struct reader *r, enum token token)
 {
 	if (token == T_STRING)
-		lua_pushlstring(r->L, r->text.at, r->text.len);
+		lua_pushlstring(r->L, r->string, r->string_len);
 	else if (token == T_NUMBER)
 		lua_pushnumber(r->L, r->number);
 	else if (token == T_BOOLEAN)

@@ -4,14 +4,15 @@
 #include <lua5.1/lauxlib.h>
 #include <stdint.h>
 
-#define FIRST_SIZE 256u
-
 void
 lua_bytes_begin(struct lua_bytes *b, lua_State *L)
 {
 	luaL_checkstack(L, 2, "out of memory for a string");
-	*b = (struct lua_bytes){.L = L, .size = FIRST_SIZE};
-	b->at = lua_newuserdata(L, FIRST_SIZE);
+	b->L = L;
+	b->at = b->first;
+	b->len = 0;
+	b->size = sizeof(b->first);
+	lua_pushnil(L);
 	b->slot = lua_gettop(L);
 }
 

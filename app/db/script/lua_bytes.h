@@ -1,7 +1,8 @@
 /* app/db/script/lua_bytes.h - a text that grows, for what libraries encode.
  *
- * Its memory is a value on the Lua stack, so that the interpreter's bound holds for it and an error
- * raised halfway leaks nothing. Lua's own luaL_Buffer keeps pieces on top of the stack, where they
+ * The memory of a long one is a value on the Lua stack, so that the interpreter's bound holds for
+ * it and an error raised halfway leaks nothing.
+ * Lua's own luaL_Buffer keeps pieces on top of the stack, where they
  * would lie between a table and the key that lua_next() goes on from.
  */
 #pragma once
@@ -9,11 +10,14 @@
 #include <stddef.h>
 #include <string.h>
 
+#define LUA_BYTES_FIRST 1024u /* most texts need no more, and leave nothing to the collector */
+
 struct lua_bytes {
 	lua_State *L;
 	int slot; /* of the stack: holds the memory */
 	char *at;
 	size_t len, size;
+	char first[LUA_BYTES_FIRST];
 };
 
 /* Takes one slot of the stack until its user returns. */

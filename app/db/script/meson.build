@@ -1,8 +1,9 @@
 # Debian's Lua 5.1: README.md says why this one, and what it lacks.
-# It is linked statically, so that lua_stack.c and lua_strings.c can replace two of its functions.
+# It is linked statically, so that lua_numbers.c, lua_stack.c and lua_strings.c can replace functions.
 lua = declare_dependency(
-  link_with: static_library('lua_strings', 'lua_stack.c', 'lua_strings.c', c_args: march),
-  link_args: '-Wl,--wrap=luaS_newlstr,--wrap=lua_checkstack',
+  link_with: static_library('lua_strings', 'lua_numbers.c', 'lua_stack.c', 'lua_strings.c',
+    include_directories: root, dependencies: proto_dep, c_args: march),
+  link_args: '-Wl,--wrap=luaS_newlstr,--wrap=lua_checkstack,--wrap=luaO_str2d,--wrap=luaV_tostring',
   dependencies: [
     dependency('lua5.1', include_type: 'system').partial_dependency(compile_args: true),
     cc.find_library('lua5.1', static: true)])
