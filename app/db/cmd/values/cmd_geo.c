@@ -7,11 +7,11 @@
 #include "app/db/cmd/values/members.h"
 #include "app/db/exec/table/command_list.h"
 #include "app/db/exec/text.h"
+#include "proto/base/decimal.h"
 #include "proto/base/number.h"
 #include "proto/base/sort.h"
 
 #define ERROR_MEMBER       "ERR could not decode requested zset member"
-#define COORDINATE_MAX     40u /* text of one */
 #define FOUND_AT_ONCE      32u
 #define VERTICES_MIN       3
 #define DISTANCE_FRACTIONS 10000
@@ -62,7 +62,7 @@ take_unit(struct span word, double *unit, struct resp_writer *w)
 static void
 reply_coordinate(double value, struct resp_writer *w)
 {
-	char text[COORDINATE_MAX];
+	char text[DECIMAL_TEXT_MAX];
 	size_t len = float_format(value, text, sizeof(text));
 	struct span bytes = {(uint8_t *)text, len};
 	if (w->protocol < 3) {
@@ -86,11 +86,12 @@ reply_point(struct geo_point p, struct resp_writer *w)
 static void
 reply_distance(double distance, struct resp_writer *w)
 {
-	char text[COORDINATE_MAX];
+	char text[DECIMAL_TEXT_MAX];
 	long long scaled = llrint(distance * DISTANCE_FRACTIONS);
-	int len = snprintf(text, sizeof(text), "%lld.%04lld", scaled / DISTANCE_FRACTIONS,
-			   scaled % DISTANCE_FRACTIONS);
-	resp_bulk(w, (struct span){(uint8_t *)text, (size_t)len});
+	size_t len = number_format(scaled / DISTANCE_FRACTIONS, text);
+	text[len] = '.';
+	number_format_four((unsigned)(scaled % DISTANCE_FRACTIONS), text + len + 1);
+	resp_bulk(w, (struct span){(uint8_t *)text, len + sizeof(".0000") - 1});
 }
 
 /* ---- members ---- */
@@ -454,6 +455,43 @@ add_found(struct search *s, const struct found *found)
 	return true;
 }
 
+static inline int
+compare_distances(const void *a, const void *b, const void *context)
+{
+	const struct found *x = a, *y = b;
+	int order = (x->distance > y->distance) - (x->distance < y->distance);
+	return *(const bool *)context ? -order : order;
+}
+
+/* Sorts the members that were found, and drops those beyond COUNT. */
+static void
+keep_first(struct search *s)
+{
+	uint64_t wanted =
+		s->count > 0 && (uint64_t)s->count < s->used ? (uint64_t)s->count : s->used;
+	sort_first(s->found, s->used, wanted, sizeof(*s->found), compare_distances, &s->descending);
+	s->used = wanted;
+}
+
+/* Adds a member if it is inside the shape. A search for the nearest members narrows the filter to
+ * the farthest one that it still wants. Returns false without memory. */
+static bool
+consider(struct search *s, struct geo_filter *filter, const struct item *item)
+{
+	struct found found = {.member = item->name, .score = item_score(item)};
+	found.point = geo_point_of(found.score);
+	if (geo_is_too_far(filter, found.point) ||
+	    !geo_is_inside(&s->shape, found.point, &found.distance))
+		return true;
+	if (!add_found(s, &found))
+		return false;
+	if (s->count > 0 && !s->any && !s->descending && s->used / 2 > (uint64_t)s->count) {
+		keep_first(s);
+		*filter = geo_filter_of(s->shape.centre, s->found[s->used - 1].distance);
+	}
+	return true;
+}
+
 /* Collects the members inside the shape. Returns false without memory. */
 static bool
 collect_members(struct search *s)
@@ -461,31 +499,22 @@ collect_members(struct search *s)
 	struct geo_range ranges[GEO_CELLS_MAX];
 	struct tree_cursor at;
 	unsigned count = geo_cover(&s->shape, ranges);
+	bool is_circle = !s->shape.box && s->shape.vertices == NULL;
+	struct geo_filter filter =
+		geo_filter_of(s->shape.centre, is_circle ? s->shape.radius : INFINITY);
 	for (unsigned i = 0; i < count; i++) {
 		zset_seek_score(s->c, (double)ranges[i].first, false, &at);
 		for (; !tree_at_end(&at); tree_next(&at)) {
 			struct item item = tree_item(&at);
-			struct found found = {.member = item.name, .score = item_score(&item)};
-			if (found.score >= (double)ranges[i].end)
+			if (item_score(&item) >= (double)ranges[i].end)
 				break;
-			found.point = geo_point_of(found.score);
-			if (!geo_is_inside(&s->shape, found.point, &found.distance))
-				continue;
-			if (!add_found(s, &found))
+			if (!consider(s, &filter, &item))
 				return false;
 			if (s->any && s->used == (uint64_t)s->count)
 				return true;
 		}
 	}
 	return true;
-}
-
-static int
-compare_distances(const void *a, const void *b, const void *context)
-{
-	const struct found *x = a, *y = b;
-	int order = (x->distance > y->distance) - (x->distance < y->distance);
-	return *(const bool *)context ? -order : order;
 }
 
 static void
@@ -536,14 +565,11 @@ search(struct search *s, struct resp_writer *w)
 	} else {
 		/* COUNT without ANY asks for the nearest members. */
 		if (s->sorted || (s->count > 0 && !s->any))
-			sort(s->found, s->used, sizeof(*s->found), compare_distances,
-			     &s->descending);
-		uint64_t count =
-			s->count > 0 && (uint64_t)s->count < s->used ? (uint64_t)s->count : s->used;
+			keep_first(s);
 		if (s->stored_at != 0)
-			store_found(s, count, w);
+			store_found(s, s->used, w);
 		else
-			reply_found(s, count, w);
+			reply_found(s, s->used, w);
 	}
 	if (s->found != NULL)
 		a->release(a, s->found, s->room * sizeof(*s->found));

@@ -19,7 +19,8 @@
 #include "proto/base/crc16.h"
 #include "proto/base/sort.h"
 
-#define FED_AT_ONCE 64u /* elements in one RPUSH */
+#define FED_AT_ONCE      64u  /* elements in one RPUSH */
+#define GROUPED_NAME_MAX 256u /* bytes; longer keys are looked up one by one */
 
 struct sort_order {
 	struct span by; /* a pattern with "*"; at NULL: sort by the elements */
@@ -163,42 +164,95 @@ take_order(const struct server *server, const struct call *call, bool stores, st
 
 /* ---- what patterns name ---- */
 
-/* Looks up "prefix*suffix" or "prefix*suffix->field" for an element. The result's at is NULL if
- * there is no such string. */
+/* "prefix*suffix" or "prefix*suffix->field". */
+struct pattern {
+	struct span prefix, suffix, field; /* field.at NULL: the keys are strings */
+	bool is_element;                   /* "#" */
+	bool names_keys;
+};
+
+static struct pattern
+pattern_of(struct span text)
+{
+	struct pattern p = {.is_element = text.len == 1 && text.at[0] == '#'};
+	const uint8_t *star = text.len > 0 ? memchr(text.at, '*', text.len) : NULL;
+	if (star == NULL)
+		return p;
+	const uint8_t *end = text.at + text.len;
+	const uint8_t *arrow = memmem(star + 1, (size_t)(end - star - 1), "->", 2);
+	if (arrow != NULL && arrow + 2 < end) {
+		p.field = (struct span){arrow + 2, (size_t)(end - arrow - 2)};
+		end = arrow;
+	}
+	p.names_keys = true;
+	p.prefix = (struct span){text.at, (size_t)(star - text.at)};
+	p.suffix = (struct span){star + 1, (size_t)(end - star - 1)};
+	return p;
+}
+
+/* Writes the name of an element's key to room. */
+static void
+name_key_of(const struct sorting *s, const struct pattern *p, struct span element, uint8_t *room,
+	    struct key *key)
+{
+	uint8_t *end = mempcpy(room, p->prefix.at, p->prefix.len);
+	if (element.at != NULL)
+		end = mempcpy(end, element.at, element.len);
+	end = mempcpy(end, p->suffix.at, p->suffix.len);
+	keyspace_key(s->server->keys, (struct span){room, (size_t)(end - room)}, key);
+}
+
+/* The result's at is NULL if there is no such string. */
 static struct span
-look_up(struct sorting *s, struct span pattern, struct span element)
+read_string(struct sorting *s, const struct pattern *p, const struct key *key)
 {
 	static const struct span nothing = {NULL, 0};
 	struct server *server = s->server;
-	uint8_t *key = s->key;
 	struct tree_cursor at;
-	if (pattern.len == 1 && pattern.at[0] == '#')
-		return element;
-	const uint8_t *star = pattern.len > 0 ? memchr(pattern.at, '*', pattern.len) : NULL;
-	if (star == NULL)
+	const struct entry *e = use_key(server, key);
+	count_lookup(server, e, (struct span){key->at, key->len});
+	if (e == NULL || e->type != (p->field.at != NULL ? VALUE_HASH : VALUE_STRING))
 		return nothing;
-	struct span suffix = {star + 1, pattern.len - (size_t)(star + 1 - pattern.at)};
-	struct span field = nothing;
-	const uint8_t *arrow = memmem(suffix.at, suffix.len, "->", 2);
-	if (arrow != NULL && arrow + 2 < suffix.at + suffix.len) {
-		field = (struct span){arrow + 2, (size_t)(suffix.at + suffix.len - arrow - 2)};
-		suffix.len = (size_t)(arrow - suffix.at);
-	}
-	size_t prefix = (size_t)(star - pattern.at);
-	memcpy(key, pattern.at, prefix);
-	if (element.at != NULL)
-		memcpy(key + prefix, element.at, element.len);
-	memcpy(key + prefix + element.len, suffix.at, suffix.len);
-	const struct entry *e =
-		read_key(server, (struct span){key, prefix + element.len + suffix.len});
-	if (e == NULL || e->type != (field.at != NULL ? VALUE_HASH : VALUE_STRING))
-		return nothing;
-	if (field.at == NULL)
+	if (p->field.at == NULL)
 		return entry_value(e);
 	s->met_field_ttl |= entry_collection(e)->timed;
-	return field_find(&server->rules, entry_collection(e), field, server->unix_ms, &at)
+	return field_find(&server->rules, entry_collection(e), p->field, server->unix_ms, &at)
 		       ? tree_item(&at).value
 		       : nothing;
+}
+
+/* Looks up what a pattern names for an element. */
+static struct span
+look_up(struct sorting *s, struct span pattern, struct span element)
+{
+	struct pattern p = pattern_of(pattern);
+	struct key key;
+	if (!p.names_keys)
+		return p.is_element ? element : (struct span){NULL, 0};
+	name_key_of(s, &p, element, s->key, &key);
+	return read_string(s, &p, &key);
+}
+
+/* Looks up the weights of all elements, with their keys prefetched in groups. */
+static void
+look_up_weights(struct sorting *s)
+{
+	struct pattern p = pattern_of(s->order.by);
+	uint8_t names[KEY_GROUP_MAX][GROUPED_NAME_MAX];
+	struct key keys[KEY_GROUP_MAX];
+	const struct key *wanted[KEY_GROUP_MAX];
+	size_t most = s->key_size <= GROUPED_NAME_MAX ? KEY_GROUP_MAX : 1;
+	for (uint64_t first = 0; first < s->count; first += most) {
+		struct element *group = &s->elements[first];
+		size_t count = s->count - first < most ? s->count - first : most;
+		for (size_t i = 0; i < count; i++) {
+			name_key_of(s, &p, group[i].text, most > 1 ? names[i] : s->key, &keys[i]);
+			wanted[i] = &keys[i];
+		}
+		server_prefetch_keys(s->server, wanted, count);
+		for (size_t i = 0; i < count; i++)
+			group[i].weight = read_string(s, &p, &keys[i]);
+	}
 }
 
 /* ---- sorting ---- */
@@ -221,7 +275,7 @@ compare_weights(const struct sort_order *o, const struct element *a, const struc
 	return compare_texts(a->weight, b->weight);
 }
 
-static int
+static inline int
 compare_elements(const void *a, const void *b, const void *context)
 {
 	const struct sort_order *o = context;
@@ -274,9 +328,12 @@ weigh(struct sorting *s)
 {
 	const struct sort_order *o = &s->order;
 	bool numbers = true;
+	if (o->by.at != NULL)
+		look_up_weights(s);
 	for (uint64_t i = 0; i < s->count; i++) {
 		struct element *e = &s->elements[i];
-		e->weight = o->by.at != NULL ? look_up(s, o->by, e->text) : e->text;
+		if (o->by.at == NULL)
+			e->weight = e->text;
 		if (!o->alpha && e->weight.at != NULL)
 			numbers &= double_parse_weight(e->weight, &e->score);
 	}
@@ -416,7 +473,8 @@ run_sort(struct server *server, struct call *call, bool stores, struct resp_writ
 		resp_error(w, "ERR One or more scores can't be converted into double");
 	} else {
 		if (!s.order.unsorted)
-			sort(s.elements, s.count, sizeof(*s.elements), compare_elements, &s.order);
+			sort_first(s.elements, s.count, s.first + s.length, sizeof(*s.elements),
+				   compare_elements, &s.order);
 		finish(&s, w);
 	}
 	if (s.key != NULL)

@@ -139,6 +139,35 @@ geo_distance(struct geo_point a, struct geo_point b)
 	return 2 * EARTH_RADIUS_M * asin(sqrt(u * u + cos(from) * cos(to) * v * v));
 }
 
+/* The margins exceed all rounding errors. They add about 13 cm to the radius. */
+struct geo_filter
+geo_filter_of(struct geo_point centre, double radius)
+{
+	double sine = sin(fmin(radius / (2 * EARTH_RADIUS_M), M_PI / 2));
+	return (struct geo_filter){radians(centre.longitude), radians(centre.latitude),
+				   cos(radians(centre.latitude)), sine * sine * (1 + 1e-6) + 1e-16};
+}
+
+/* Returns at most sin(x), for x from 0 to pi / 2. */
+static double
+below_sine(double x)
+{
+	return x - x * x * x * (1.0 / 6);
+}
+
+/* This is the formula of geo_distance() with a lower bound for each factor. A cosine changes by no
+ * more than its angle does. */
+bool
+geo_is_too_far(const struct geo_filter *f, struct geo_point p)
+{
+	double north = fabs(radians(p.latitude) - f->latitude);
+	double half_east = fabs(radians(p.longitude) - f->longitude) / 2;
+	double u = below_sine(north / 2);
+	double v = below_sine(half_east > M_PI / 2 ? M_PI - half_east : half_east);
+	double cosine = f->cosine > north ? f->cosine - north : 0;
+	return u * u + f->cosine * cosine * v * v > f->limit;
+}
+
 struct geo_point
 geo_centre_of(const struct geo_point *vertices, uint32_t count)
 {

@@ -45,6 +45,18 @@ struct geo_point geo_centre_of(const struct geo_point *vertices, uint32_t count)
 /* Returns whether p is inside the shape, and if so sets its distance from the centre, in metres. */
 bool geo_is_inside(const struct geo_shape *s, struct geo_point p, double *distance);
 
+/* Rules out points that are too far from a centre, without a sine for each. */
+struct geo_filter {
+	double longitude, latitude; /* of the centre, in radians */
+	double cosine;              /* of that latitude */
+	double limit;               /* of the haversine */
+};
+
+/* radius is in metres, and may be infinite. */
+struct geo_filter geo_filter_of(struct geo_point centre, double radius);
+/* True means that geo_distance() is more than the radius. False means nothing. */
+bool geo_is_too_far(const struct geo_filter *f, struct geo_point p);
+
 /* These are the scores in [first, end). */
 struct geo_range {
 	uint64_t first, end;

@@ -47,8 +47,30 @@ START_TEST(any_number_of_items_comes_in_order_and_equal_ones_stay)
 }
 END_TEST
 
+START_TEST(the_first_items_are_those_of_a_whole_sort)
+{
+	struct item all[2 * ITEMS_MAX], some[2 * ITEMS_MAX];
+	struct prng prng;
+	prng_seed(&prng, 2);
+	for (unsigned round = 0; round < 5000; round++) {
+		size_t count = prng_below(&prng, ITEMS_MAX + 1);
+		size_t wanted = prng_below(&prng, 1 + prng_below(&prng, count + 1));
+		unsigned keys = 1 + (unsigned)prng_below(&prng, 200);
+		int direction = round % 2 == 0 ? 1 : -1;
+		for (unsigned i = 0; i < count; i++) {
+			unsigned key = round % 5 == 0 ? i : (unsigned)prng_below(&prng, keys);
+			all[i] = some[i] = (struct item){key, i};
+		}
+		sort(all, count, sizeof(all[0]), compare_keys, &direction);
+		sort_first(some, count, wanted, sizeof(some[0]), compare_keys, &direction);
+		ck_assert(memcmp(all, some, wanted * sizeof(all[0])) == 0);
+	}
+}
+END_TEST
+
 int
 main(void)
 {
-	return RUN_CASES("sort", any_number_of_items_comes_in_order_and_equal_ones_stay);
+	return RUN_CASES("sort", any_number_of_items_comes_in_order_and_equal_ones_stay,
+			 the_first_items_are_those_of_a_whole_sort);
 }

@@ -103,11 +103,42 @@ START_TEST(ranges_hold_every_place_inside)
 }
 END_TEST
 
+static double
+draw_between(struct prng *prng, double middle, double spread, double max)
+{
+	double value = middle + spread * (ldexp((double)prng_next(prng), -63) - 1);
+	return fmax(-max, fmin(max, value));
+}
+
+START_TEST(a_filter_keeps_every_place_within_its_radius)
+{
+	struct prng prng;
+	unsigned ruled_out = 0, rounds = 100000;
+	prng_seed(&prng, 105);
+	for (unsigned i = 0; i < rounds; i++) {
+		double spread = ldexp(360, -(int)prng_below(&prng, 32));
+		struct geo_point centre = {draw_between(&prng, 0, 190, GEO_LONGITUDE_MAX),
+					   draw_between(&prng, 0, 90, GEO_LATITUDE_MAX)};
+		double longitude = i % 8 == 0 ? -centre.longitude : centre.longitude;
+		struct geo_point p = {
+			draw_between(&prng, longitude, spread, GEO_LONGITUDE_MAX),
+			draw_between(&prng, centre.latitude, spread, GEO_LATITUDE_MAX)};
+		double distance = geo_distance(centre, p);
+		struct geo_filter exact = geo_filter_of(centre, distance);
+		struct geo_filter narrow = geo_filter_of(centre, distance * 0.9);
+		if (geo_is_too_far(&exact, p))
+			ck_abort_msg("round %u rules out a place at %f m", i, distance);
+		ruled_out += geo_is_too_far(&narrow, p);
+	}
+	ck_assert_uint_gt(ruled_out, rounds / 2);
+}
+END_TEST
+
 int
 main(void)
 {
-	return RUN_CASES("geo", scores_and_hashes_are_those_of_redis,
-			 a_score_leads_back_to_within_a_metre,
-			 the_ends_of_the_map_are_valid_places_and_beyond_is_none,
-			 ranges_hold_every_place_inside);
+	return RUN_CASES(
+		"geo", scores_and_hashes_are_those_of_redis, a_score_leads_back_to_within_a_metre,
+		the_ends_of_the_map_are_valid_places_and_beyond_is_none,
+		ranges_hold_every_place_inside, a_filter_keeps_every_place_within_its_radius);
 }
