@@ -227,23 +227,22 @@ widen(const struct bit_field *field, uint64_t low)
 int64_t
 bits_read(struct span bytes, const struct bit_field *field)
 {
-	uint64_t value = 0;
-	for (uint64_t bit = field->offset; bit < field->offset + field->width; bit++)
-		value = value << 1 | (bit / 8 < bytes.len ? bit_at(bytes.at, bit) : 0);
-	return widen(field, value);
+	uint64_t end = (field->offset + field->width + 7) / 8;
+	__uint128_t window = 0; /* a field lies in up to nine bytes */
+	for (uint64_t i = field->offset / 8; i < end; i++)
+		window = window << 8 | (i < bytes.len ? bytes.at[i] : 0u);
+	return widen(field, (uint64_t)(window >> (8 * end - field->offset - field->width)));
 }
 
 void
 bits_write(uint8_t *bytes, const struct bit_field *field, int64_t value)
 {
-	for (unsigned i = 0; i < field->width; i++) {
-		uint64_t bit = field->offset + i;
-		uint8_t mask = (uint8_t)(0x80u >> bit % 8);
-		if ((uint64_t)value >> (field->width - 1 - i) & 1)
-			bytes[bit / 8] |= mask;
-		else
-			bytes[bit / 8] &= (uint8_t)~mask;
-	}
+	uint64_t end = (field->offset + field->width + 7) / 8;
+	uint64_t behind = 8 * end - field->offset - field->width;
+	__uint128_t mask = (__uint128_t)(UINT64_MAX >> (64 - field->width)) << behind;
+	__uint128_t window = (__uint128_t)(uint64_t)value << behind & mask;
+	for (uint64_t i = end; i-- > field->offset / 8; mask >>= 8, window >>= 8)
+		bytes[i] = (uint8_t)((bytes[i] & ~mask) | window);
 }
 
 bool

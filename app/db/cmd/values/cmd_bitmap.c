@@ -197,8 +197,10 @@ cmd_bitpos(struct server *server, struct call *call, struct resp_writer *w)
 
 /* ---- BITOP ---- */
 
-#define ADOPTED_MIN 65536u /* such a result is stored without a copy */
-#define ONE_PIECE   4096u  /* bytes that BITOP ONE combines at a time */
+#define ADOPTED_MIN  65536u /* such a result is stored without a copy */
+#define ONE_PIECE    4096u  /* bytes that BITOP ONE combines at a time */
+#define FOLDED_MAX   16u    /* sources of BITOP that are combined in one pass */
+#define FOLDED_PIECE 4096u  /* bytes */
 
 /* In DIFF, DIFF1 and ANDOR, X is the first source and Y the OR of the others. */
 enum bit_operation {
@@ -230,15 +232,34 @@ source(struct server *server, const struct call *call, uint32_t i)
 	return value_of(i < call->argc ? find_key(server, call->argv[i]) : NULL);
 }
 
-/* Combines the sources from argv[first] on. Returns the result, which a single source is itself. */
+static struct span
+piece_of(struct span all, size_t from, size_t len)
+{
+	if (from >= all.len)
+		return (struct span){all.at, 0};
+	return (struct span){all.at + from, all.len - from < len ? all.len - from : len};
+}
+
+/* Combines the sources from argv[first] on. Returns the result, which a single source is itself. A
+ * piece of the result stays in the first-level cache while several sources are added to it. */
 static struct span
 fold(struct server *server, const struct call *call, uint32_t first, enum bit_gate gate,
      struct span room)
 {
-	struct span result = source(server, call, first);
-	for (uint32_t i = first + 1; i < call->argc; i++, result = room)
-		bits_combine((uint8_t *)(uintptr_t)room.at, room.len, gate, result,
-			     source(server, call, i));
+	struct span result = source(server, call, first), sources[FOLDED_MAX];
+	for (uint32_t next = first + 1; next < call->argc; result = room) {
+		unsigned count = 0;
+		while (count < FOLDED_MAX && next < call->argc)
+			sources[count++] = source(server, call, next++);
+		size_t most = count > 1 ? FOLDED_PIECE : room.len;
+		for (size_t done = 0; done < room.len; done += most) {
+			struct span to = piece_of(room, done, most),
+				    so_far = piece_of(result, done, most);
+			for (unsigned i = 0; i < count; i++, so_far = to)
+				bits_combine((uint8_t *)(uintptr_t)to.at, to.len, gate, so_far,
+					     piece_of(sources[i], done, most));
+		}
+	}
 	return result;
 }
 
@@ -276,9 +297,12 @@ compute(struct server *server, const struct call *call, enum bit_operation opera
 		compute_one(server, call, at, len);
 		return;
 	}
+	if (operation < BITOP_NOT && call->argc > 4) {
+		fold(server, call, 3, gate, (struct span){at, len});
+		return;
+	}
 	struct span x = source(server, call, 3);
-	struct span y = fold(server, call, 4, operation < BITOP_NOT ? gate : BIT_OR,
-			     (struct span){at, len});
+	struct span y = fold(server, call, 4, BIT_OR, (struct span){at, len});
 	if (operation == BITOP_DIFF1)
 		bits_combine(at, len, gate, y, x);
 	else /* a single source is combined with itself or with zeros */

@@ -4,19 +4,26 @@
  *
  * Backtracking from the far corner gives its bytes, last first, and the ranges that match. The path
  * is not stored, but walked twice: to count, then to write. That needs only one bit per cell, which
- * says whether the path goes up, and one row of lengths.
+ * says whether longest() is the same as to its left. A row of those bits follows from the one above
+ * it by an addition (H. Hyyro, "Bit-parallel LCS-length computation revisited", 2004).
  */
 #include <string.h>
 
 #include "app/db/cmd/command.h"
 #include "app/db/exec/table/command_list.h"
+#include "proto/base/bytes.h"
 #include "proto/base/number.h"
 
 struct lcs {
 	struct span a, b;
-	uint32_t *row; /* of longest(): b.len + 1 */
-	uint8_t *ups;  /* behind it: a.len * b.len bits */
-	size_t size;   /* bytes of both */
+	uint16_t kind_of[UINT8_MAX +
+			 1]; /* numbers the bytes of a from 1 on; 0: a has no such byte */
+	size_t kinds;
+	size_t words, stride; /* of a row: as it is computed, and its bytes as it is stored */
+	uint64_t *row;
+	uint64_t *places; /* behind it: for each kind, a row with the bits of its places in b */
+	uint8_t *rows;    /* behind them: a.len rows, and a spare word */
+	size_t size;      /* bytes of all three */
 	size_t longest;
 	bool length, ranges, with_length;
 	int64_t range_min;
@@ -25,29 +32,28 @@ struct lcs {
 static void
 fill(struct lcs *l)
 {
-	memset(l->row, 0, l->size);
-	size_t bit = 0;
+	uint64_t *row = l->row;
+	memset(row, UINT8_MAX, l->words * sizeof(*row));
+	memset(l->places, 0, l->kinds * l->words * sizeof(*row));
+	for (size_t j = 0; j < l->b.len; j++)
+		l->places[l->kind_of[l->b.at[j]] * l->words + j / 64] |= UINT64_C(1) << j % 64;
 	for (size_t i = 0; i < l->a.len; i++) {
-		uint32_t before = 0; /* up and left */
-		for (size_t j = 0; j < l->b.len; j++, bit++) {
-			uint32_t up = l->row[j + 1], left = l->row[j];
-			if (l->a.at[i] == l->b.at[j])
-				l->row[j + 1] = before + 1;
-			else if (up > left)
-				l->ups[bit / 8] |= (uint8_t)(1u << bit % 8);
-			else
-				l->row[j + 1] = left;
-			before = up;
+		const uint64_t *equal = l->places + l->kind_of[l->a.at[i]] * l->words;
+		__uint128_t sum = 0;
+		for (size_t k = 0; k < l->words; k++) {
+			sum = (sum >> 64) + row[k] + (row[k] & equal[k]);
+			row[k] = (uint64_t)sum | (row[k] & ~equal[k]);
+			store_le64(l->rows + i * l->stride + k * sizeof(*row), row[k]);
 		}
 	}
-	l->longest = l->row[l->b.len];
+	for (size_t k = 0; k < l->words; k++)
+		l->longest += (size_t)__builtin_popcountll(~row[k]);
 }
 
 static bool
 goes_up(const struct lcs *l, size_t i, size_t j)
 {
-	size_t bit = (i - 1) * l->b.len + j - 1;
-	return l->ups[bit / 8] >> bit % 8 & 1;
+	return (l->rows[(i - 1) * l->stride + (j - 1) / 8] >> (j - 1) % 8 & 1) == 0;
 }
 
 struct lcs_walk {
@@ -154,21 +160,28 @@ static bool
 take_table(struct server *server, const struct call *call, struct lcs *l, struct resp_writer *w)
 {
 	struct allocator *a = server->allocator;
-	size_t cells, row = (l->b.len + 1) * sizeof(*l->row);
+	size_t cells;
 	if (__builtin_mul_overflow(l->a.len + 1, l->b.len + 1, &cells) ||
-	    cells > string_limit(server, call->session) / sizeof(*l->row)) {
+	    cells > string_limit(server, call->session) / sizeof(uint32_t)) {
 		resp_error(w, "ERR Insufficient memory, transient memory for LCS exceeds "
 			      "proto-max-bulk-len");
 		return false;
 	}
-	l->size = row + l->a.len * l->b.len / 8 + 1;
+	l->kinds = 1;
+	for (size_t i = 0; i < l->a.len; i++)
+		if (l->kind_of[l->a.at[i]] == 0)
+			l->kind_of[l->a.at[i]] = (uint16_t)l->kinds++;
+	l->words = (l->b.len + 63) / 64;
+	l->stride = (l->b.len + 7) / 8;
+	l->size = ((1 + l->kinds) * l->words + 1) * sizeof(*l->row) + l->a.len * l->stride;
 	l->row = a->alloc(a, l->size);
 	if (l->row == NULL) {
 		resp_error(w, "ERR Insufficient memory, failed allocating transient memory for "
 			      "LCS");
 		return false;
 	}
-	l->ups = (uint8_t *)l->row + row;
+	l->places = l->row + l->words;
+	l->rows = (uint8_t *)(l->places + l->kinds * l->words);
 	return true;
 }
 

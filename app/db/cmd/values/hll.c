@@ -268,6 +268,35 @@ hll_run_fits(const uint8_t *at, const uint8_t *end)
 	return at < end && ((at[0] & 0xc0) != 0x40 || end - at > 1);
 }
 
+/* What one byte of the sparse encoding stands for. A wide run is taken as two runs of zeros. */
+struct sparse_byte {
+	uint16_t count;
+	uint8_t value;
+	uint8_t more; /* count - 1, unless value is 0 */
+};
+
+#define FIRST_BYTE(b)                                                                              \
+	{                                                                                          \
+		(b) >= 0x80   ? ((b)&3) + 1                                                        \
+		: (b) >= 0x40 ? ((b)&63) << 8                                                      \
+			      : (b) + 1,                                                           \
+			(b) >= 0x80 ? ((b) >> 2 & 31) + 1 : 0, (b) >= 0x80 ? (b)&3 : 0             \
+	}
+#define SECOND_BYTE(b)                                                                             \
+	{                                                                                          \
+		(b) + 1, 0, 0                                                                      \
+	}
+#define BYTES_4(of, b) of(b), of((b) + 1), of((b) + 2), of((b) + 3)
+#define BYTES_16(of, b)                                                                            \
+	BYTES_4(of, b), BYTES_4(of, (b) + 4), BYTES_4(of, (b) + 8), BYTES_4(of, (b) + 12)
+#define BYTES_64(of, b)                                                                            \
+	BYTES_16(of, b), BYTES_16(of, (b) + 16), BYTES_16(of, (b) + 32), BYTES_16(of, (b) + 48)
+#define ALL_BYTES(of) BYTES_64(of, 0), BYTES_64(of, 64), BYTES_64(of, 128), BYTES_64(of, 192)
+
+/* The kinds of runs alternate at random, so a table takes the place of branches. */
+static const struct sparse_byte sparse_bytes[2 * 256] = {ALL_BYTES(FIRST_BYTE),
+							 ALL_BYTES(SECOND_BYTE)};
+
 bool
 hll_merge(uint8_t registers[HLL_REGISTERS], struct span value)
 {
@@ -277,16 +306,18 @@ hll_merge(uint8_t registers[HLL_REGISTERS], struct span value)
 		merge_dense(registers, at);
 		return true;
 	}
-	while (hll_run_fits(at, end)) {
-		struct hll_run run = hll_run_at(at);
-		if (run.count > HLL_REGISTERS - index)
+	size_t second = 0; /* 256 behind the first byte of a wide run */
+	for (; at < end; at++) {
+		const struct sparse_byte *b = &sparse_bytes[second + *at];
+		if (index + b->more >= HLL_REGISTERS)
 			return false;
-		for (uint32_t i = index; run.value > 0 && i < index + run.count; i++)
-			registers[i] = run.value > registers[i] ? run.value : registers[i];
-		index += run.count;
-		at += 1 + run.wide;
+		registers[index] = larger(registers[index], b->value);
+		for (uint32_t i = b->more; __builtin_expect(i > 0, 0); i--)
+			registers[index + i] = larger(registers[index + i], b->value);
+		index += b->count;
+		second = (size_t)(*at >> 6 == 1) << 8 & ~second;
 	}
-	return index == HLL_REGISTERS && at == end;
+	return index == HLL_REGISTERS && second == 0;
 }
 
 bool
