@@ -273,6 +273,27 @@ stream_begins_with_empty_node(const struct stream_value *s)
 	return !tree_at_end(&at) && stream_node_live(tree_item(&at).value) == 0;
 }
 
+static bool
+is_ahead_in_node(const struct stream_value *s, const struct stream_walk *w, struct stream_id id)
+{
+	struct tree_cursor at;
+	if (!w->open || stream_id_compare(w->entry.id, id) >= 0)
+		return false;
+	seek_node(&s->base.items, id, &at);
+	struct item node = tree_item(&at);
+	return stream_id_compare(stream_node_id(&node), w->node.id) == 0;
+}
+
+bool
+stream_seek(const struct stream_value *s, struct stream_id id, struct stream_walk *w)
+{
+	if (is_ahead_in_node(s, w, id))
+		w->from = w->to = id;
+	else
+		*w = stream_walk(s, id, id, false);
+	return stream_walk_next(w);
+}
+
 /* ---- adding ---- */
 
 static void
@@ -587,44 +608,52 @@ drop_oldest(struct allocator *a, struct lazyfree *lazyfree, struct stream_value 
 	return true;
 }
 
-/* Returns how many live entries of a node are to be removed, and marks them as deleted if pack is
- * not NULL. */
+/* Returns how many live entries are to be removed from e on, which is live. Marks them as deleted if
+ * pack is not NULL. e is then the first one that it has not passed, or the last of the node. */
 static uint64_t
-mark_oldest(const struct stream_node *n, const struct stream_trim *trim, uint64_t too_many,
-	    uint8_t *pack)
+mark_oldest(const struct stream_node *n, struct stream_entry *e, const struct stream_trim *trim,
+	    uint64_t too_many, uint8_t *pack)
 {
-	struct stream_entry e;
 	uint64_t marked = 0;
-	stream_node_begin(n, &e);
-	while (stream_node_next(n, &e)) {
-		if (trim->by_id ? stream_id_compare(e.id, trim->id) >= 0 : marked == too_many)
+	do {
+		if (trim->by_id ? stream_id_compare(e->id, trim->id) >= 0 : marked == too_many)
 			break;
-		if (e.deleted)
-			continue;
-		marked++;
+		marked += !e->deleted;
 		if (pack != NULL)
-			stream_node_mark(pack, &e);
-	}
+			stream_node_mark(pack, e);
+	} while (stream_node_next(n, e));
 	return marked;
 }
 
-/* Trims single entries of the first node. *full: no memory. */
-static void
+/* Trims single entries of the first node, and passes those that were deleted before only once.
+ * Returns whether it has set s->first. *full: no memory. */
+static bool
 trim_within(struct allocator *a, struct stream_value *s, const struct stream_trim *trim,
 	    struct tree_cursor *at, bool *full)
 {
 	struct stream_node n = node_at(at);
+	struct stream_entry e;
 	uint64_t too_many = trim->by_id ? 0 : s->length - trim->length;
-	uint64_t gone = mark_oldest(&n, trim, too_many, NULL);
-	if (gone == 0)
-		return;
+	stream_node_begin(&n, &e);
+	do {
+		if (!stream_node_next(&n, &e) ||
+		    (trim->by_id && stream_id_compare(e.id, trim->id) >= 0))
+			return false;
+	} while (e.deleted);
+	size_t before_end = n.pack.len - e.at; /* longer counts move the entries */
+	uint64_t gone = mark_oldest(&n, &e, trim, too_many, NULL);
 	uint8_t *pack = count_deleted(a, &s->base.items, at, gone);
 	*full = pack == NULL;
 	if (*full)
-		return;
+		return false;
 	n = node_at(at);
-	mark_oldest(&n, trim, too_many, pack);
+	stream_node_entry_at(&n, n.pack.len - before_end, &e);
+	mark_oldest(&n, &e, trim, too_many, pack);
 	s->length -= gone;
+	if (n.live == 0 || e.deleted)
+		return false;
+	s->first = e.id;
+	return true;
 }
 
 uint64_t
@@ -634,6 +663,7 @@ stream_trim(struct allocator *a, struct lazyfree *lazyfree, struct stream_value 
 	struct tree *t = &s->base.items;
 	struct tree_cursor at;
 	uint64_t before = s->length;
+	bool knows_first = false;
 	*full = false;
 	if (!trim->by_id && s->length <= trim->length)
 		return 0;
@@ -642,9 +672,9 @@ stream_trim(struct allocator *a, struct lazyfree *lazyfree, struct stream_value 
 	if (goes_on && (trim->by_id || s->length > trim->length)) {
 		tree_seek(t, 0, &at);
 		if (trim->limit == 0 || before - s->length + live_at(&at) <= trim->limit)
-			trim_within(a, s, trim, &at, full);
+			knows_first = trim_within(a, s, trim, &at, full);
 	}
-	if (s->length < before)
+	if (s->length < before && !knows_first)
 		settle_first(s);
 	return before - s->length;
 }

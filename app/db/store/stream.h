@@ -117,4 +117,7 @@ uint64_t stream_count(const struct stream_value *s, struct stream_id from, struc
 bool stream_begins_with_empty_node(const struct stream_value *s);
 /* Whether the entry exists and is not deleted. */
 bool stream_has(const struct stream_value *s, struct stream_id id);
+/* Does the same, and sets w->entry to it. w is zeroed, or left by an earlier call: ascending IDs in
+ * one node then take one walk together. */
+bool stream_seek(const struct stream_value *s, struct stream_id id, struct stream_walk *w);
 struct stream_id stream_node_id(const struct item *item); /* item: of s->base.items */

@@ -65,9 +65,8 @@ stream_node_end(const struct stream_node *n, struct stream_entry *e)
 	*e = (struct stream_entry){.at = n->pack.len - 1};
 }
 
-/* Reads the entry whose flags are at offset at. */
-static void
-read_entry(const struct stream_node *n, size_t at, struct stream_entry *e)
+void
+stream_node_entry_at(const struct stream_node *n, size_t at, struct stream_entry *e)
 {
 	*e = (struct stream_entry){.at = at};
 	int64_t flags = take_number(n->pack, &at);
@@ -87,7 +86,7 @@ stream_node_next(const struct stream_node *n, struct stream_entry *e)
 	skip(n->pack, &at, (e->own_names ? 2 * e->fields : e->fields) + 1);
 	if (at == n->pack.len - 1)
 		return false;
-	read_entry(n, at, e);
+	stream_node_entry_at(n, at, e);
 	return true;
 }
 
@@ -104,7 +103,7 @@ stream_node_prev(const struct stream_node *n, struct stream_entry *e)
 		there = listpack_prev(n->pack, &at, &element);
 		ASSERT(there);
 	}
-	read_entry(n, at, e);
+	stream_node_entry_at(n, at, e);
 	return true;
 }
 

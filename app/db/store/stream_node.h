@@ -105,6 +105,8 @@ bool stream_node_check(struct span pack, struct stream_id id, struct stream_id *
 /* Place e before the first entry, or behind the last one. */
 void stream_node_begin(const struct stream_node *n, struct stream_entry *e);
 void stream_node_end(const struct stream_node *n, struct stream_entry *e);
+/* Reads the entry whose flags are at this offset. */
+void stream_node_entry_at(const struct stream_node *n, size_t at, struct stream_entry *e);
 /* Step to the next or the previous entry, deleted ones included. False: there is none. */
 bool stream_node_next(const struct stream_node *n, struct stream_entry *e);
 bool stream_node_prev(const struct stream_node *n, struct stream_entry *e);

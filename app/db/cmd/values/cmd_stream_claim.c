@@ -32,6 +32,7 @@ struct claim {
 	int64_t deliveries;   /* the new number of deliveries; -1: one more than before */
 	bool force, only_ids;
 	struct ids claimed, gone;
+	struct stream_walk walk; /* for stream_seek() */
 };
 
 static bool
@@ -159,13 +160,13 @@ has_failed(const struct claim *c)
 static void
 reply_claimed(const struct claim *c, struct resp_writer *w)
 {
+	struct stream_walk at = {.open = false};
 	resp_array(w, c->claimed.count);
 	for (size_t i = 0; i < c->claimed.count; i++) {
 		struct stream_id id = c->claimed.at[i];
-		struct stream_walk at = stream_walk(c->s, id, id, false);
 		if (c->only_ids)
 			reply_stream_id(id, w);
-		else if (stream_walk_next(&at))
+		else if (stream_seek(c->s, id, &at))
 			reply_stream_entry(&at, w);
 	}
 }
@@ -228,7 +229,7 @@ claim_one(struct claim *c, struct stream_id id)
 {
 	struct stream_pending p = {.id = id, .deliveries = 1};
 	bool pending = pending_find(c->s, &c->at.group, id, &p);
-	if (!stream_has(c->s, id))
+	if (!stream_seek(c->s, id, &c->walk))
 		return !pending || forget_pending(c, &p);
 	if (!pending && !c->force)
 		return true;
@@ -361,7 +362,7 @@ claim_from(struct claim *c, struct stream_id from, int64_t count)
 		if (!pending_from(c, from, &p))
 			return none;
 		from = p.id;
-		if (!stream_has(c->s, p.id)) {
+		if (!stream_seek(c->s, p.id, &c->walk)) {
 			c->full = !list_gone(c, &p);
 			count--;
 		} else if (is_idle(c, &p)) {
