@@ -5,6 +5,10 @@
  */
 #include "proto/base/glob.h"
 
+#include <string.h>
+
+#include "proto/base/compiler.h"
+
 static uint8_t
 lower(uint8_t byte)
 {
@@ -59,7 +63,7 @@ match_set(struct span *p, uint8_t byte, bool nocase)
 }
 
 /* Matches the first element of p, which is no '*', against one byte; moves p behind it. */
-static bool
+static ALWAYS_INLINE bool
 match_one(struct span *p, uint8_t byte, bool nocase)
 {
 	uint8_t c = *p->at++;
@@ -79,6 +83,16 @@ static bool
 is_plain(uint8_t byte)
 {
 	return byte != '*' && byte != '?' && byte != '[' && byte != '\\';
+}
+
+/* Returns the first position from this one on where the pattern, which is not empty, may match. */
+static size_t
+next_attempt(struct span pattern, struct span text, size_t from, bool nocase)
+{
+	if (nocase || !is_plain(*pattern.at))
+		return from;
+	const uint8_t *at = memchr(text.at + from, *pattern.at, text.len - from);
+	return at != NULL ? (size_t)(at - text.at) : text.len;
 }
 
 bool
@@ -107,7 +121,7 @@ glob_match(struct span pattern, struct span text, bool nocase)
 			position++;
 		} else if (starred) {
 			pattern = retry;
-			position = ++from;
+			position = from = next_attempt(retry, text, from + 1, nocase);
 		} else {
 			return false;
 		}

@@ -44,11 +44,17 @@ keyspace_scan(const struct keyspace *ks, uint16_t slot, uint32_t cursor,
 	const struct table *t = table_of(ks, slot);
 	if (t->count == 0)
 		return 0;
+	uint32_t next = next_pattern(t, cursor);
+	prefetch_line(bucket_at(t, bucket_index(t, next)));
 	for (const struct bucket *b = bucket_at(t, bucket_index(t, cursor)); b != NULL;
-	     b = next_in_chain(b))
+	     b = next_in_chain(b)) {
+		prefetch_line(next_in_chain(b));
+		for (unsigned i = 0; i < entries_in(b); i++)
+			prefetch_to_read(entry_at(b, i), (const char *)entry_at(b, i) + CACHE_LINE);
 		for (unsigned i = 0; i < entries_in(b); i++)
 			visit(owner, entry_at(b, i));
-	return next_pattern(t, cursor);
+	}
+	return next;
 }
 
 uint32_t

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "app/db/cmd/command.h"
+#include "app/db/cmd/values/key_group.h"
 #include "app/db/cmd/values/set_options.h"
 #include "app/db/exec/memory.h"
 #include "app/db/exec/table/command_list.h"
@@ -13,11 +14,10 @@ static void
 cmd_del(struct server *server, struct call *call, struct resp_writer *w)
 {
 	int64_t deleted = 0;
-	for (uint32_t i = 1; i < call->argc; i++) {
-		struct key key;
-		keyspace_key(server->keys, call->argv[i], &key);
-		deleted += keyspace_delete(server->keys, &key, server->unix_ms);
-	}
+	struct key keys[KEY_GROUP_MAX];
+	for (uint32_t i = 1; i < call->argc; i++)
+		deleted += keyspace_delete(server->keys, key_of_group(server, call, i - 1, 1, keys),
+					   server->unix_ms);
 	resp_integer(w, deleted);
 }
 
@@ -25,8 +25,10 @@ static void
 count_keys(struct server *server, struct call *call, bool touch, struct resp_writer *w)
 {
 	int64_t found = 0;
+	struct key keys[KEY_GROUP_MAX];
 	for (uint32_t i = 1; i < call->argc; i++) {
-		struct entry *e = find_key(server, call->argv[i]);
+		struct entry *e = keyspace_find(
+			server->keys, key_of_group(server, call, i - 1, 1, keys), server->unix_ms);
 		count_lookup(server, e, call->argv[i]);
 		found += e != NULL;
 		if (e != NULL && touch)

@@ -8,6 +8,7 @@
 #include <xxhash.h>
 
 #include "app/db/cmd/command.h"
+#include "app/db/cmd/values/key_group.h"
 #include "app/db/cmd/values/set_options.h"
 #include "app/db/exec/admit/room.h"
 #include "app/db/exec/table/command_list.h"
@@ -364,37 +365,13 @@ cmd_getex(struct server *server, struct call *call, struct resp_writer *w)
 
 /* ---- many keys ---- */
 
-/* Fills in a group of keys from argv[first] on, and prefetches them. The slots of the first group
- * are known if they were needed for locks. */
-static void
-fetch_keys(struct server *server, const struct call *call, uint32_t first, struct key *keys,
-	   uint32_t count)
-{
-	const struct key *wanted[KEY_GROUP_MAX];
-	bool known = first == 1 && (call->locks & LOCKS_MORE_KEYS);
-	for (uint32_t i = 0; i < count; i++) {
-		if (known && i > 0)
-			keyspace_key_in(server->keys, call->argv[1 + i], call->more_slots[i - 1],
-					&keys[i]);
-		else
-			keyspace_key(server->keys, call->argv[first + i], &keys[i]);
-		wanted[i] = &keys[i];
-	}
-	server_prefetch_keys(server, wanted, count);
-}
-
 static void
 cmd_mget(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct key keys[KEY_GROUP_MAX];
 	resp_array(w, call->argc - 1);
 	for (uint32_t i = 1; i < call->argc; i++) {
-		const struct key *key = &keys[(i - 1) % KEY_GROUP_MAX];
-		uint32_t left = call->argc - i;
-		if (key == keys)
-			fetch_keys(server, call, i, keys,
-				   left < KEY_GROUP_MAX ? left : KEY_GROUP_MAX);
-		struct entry *e = use_key(server, key);
+		struct entry *e = use_key(server, key_of_group(server, call, i - 1, 1, keys));
 		count_lookup(server, e, call->argv[i]);
 		reply_value(server, e != NULL && e->type == VALUE_STRING ? e : NULL, w);
 	}
@@ -403,10 +380,10 @@ cmd_mget(struct server *server, struct call *call, struct resp_writer *w)
 static bool
 set_pairs(struct server *server, struct call *call, struct resp_writer *w)
 {
+	struct key keys[KEY_GROUP_MAX];
 	for (uint32_t i = 1; i < call->argc; i += 2) {
-		struct key key;
-		keyspace_key(server->keys, call->argv[i], &key);
-		if (!put(server, call, &key, call->argv[i + 1], 0, w))
+		if (!put(server, call, key_of_group(server, call, i / 2, 2, keys),
+			 call->argv[i + 1], 0, w))
 			return false;
 		if (server->notices.classes != 0)
 			notify_count_write(server, call->argv[i]);
