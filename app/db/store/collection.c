@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "app/db/store/collection_forms.h"
+#include "app/db/store/lookahead.h"
 #include "app/db/store/order.h"
 #include "app/db/store/stream.h"
 #include "app/db/store/tree_fill.h"
@@ -209,12 +210,39 @@ keep_as(struct allocator *a, const struct collection_rules *rules, struct collec
 	return true;
 }
 
+/* Finds a name in a tree that is ordered by hash, and sets *key to its hash. */
+static ALWAYS_INLINE bool
+find_by_hash(const struct collection_rules *rules, const struct tree *t, struct span name,
+	     const struct tree_hint *hint, uint32_t *key, struct tree_cursor *at)
+{
+	*key = hint != NULL ? hint->key : name_key(rules, name);
+	return hint != NULL ? tree_find_hinted(t, hint, name, at) : tree_find(t, *key, name, at);
+}
+
+/* For a collection that has its final form. */
+static ALWAYS_INLINE enum put_result
+put_by_hash(struct allocator *a, const struct collection_rules *rules, struct collection *c,
+	    struct item *item, const struct tree_hint *hint)
+{
+	struct tree_cursor at;
+	uint32_t key;
+	if (find_by_hash(rules, &c->items, item->name, hint, &key, &at))
+		return c->type == VALUE_SET || tree_set_value(a, &c->items, &at, item->value)
+			       ? PUT_OLD
+			       : PUT_FULL;
+	item->key = key;
+	return tree_insert(a, &c->items, &at, item) ? PUT_NEW : PUT_FULL;
+}
+
 enum put_result
-collection_put(struct allocator *a, const struct collection_rules *rules, struct collection *c,
-	       struct span name, struct span value)
+collection_put_hinted(struct allocator *a, const struct collection_rules *rules,
+		      struct collection *c, struct span name, struct span value,
+		      const struct tree_hint *hint)
 {
 	struct item item = {.name = name, .value = value};
 	struct tree_cursor at;
+	if (c->encoding == ENCODING_HASHTABLE && shape_is_by_hash(c->items.shape))
+		return put_by_hash(a, rules, c, &item, hint);
 	bool there = collection_find(rules, c, name, &at);
 	if (there && c->type == VALUE_SET)
 		return PUT_OLD;
@@ -227,6 +255,13 @@ collection_put(struct allocator *a, const struct collection_rules *rules, struct
 	if (there)
 		return tree_set_value(a, &c->items, &at, value) ? PUT_OLD : PUT_FULL;
 	return tree_insert(a, &c->items, &at, &item) ? PUT_NEW : PUT_FULL;
+}
+
+enum put_result
+collection_put(struct allocator *a, const struct collection_rules *rules, struct collection *c,
+	       struct span name, struct span value)
+{
+	return collection_put_hinted(a, rules, c, name, value, NULL);
 }
 
 /* The steps that can fail come first. */
@@ -265,49 +300,40 @@ is_small_zset(const struct collection *c)
 	return c->items.count == 0;
 }
 
-static bool
-find_in_items(const struct collection_rules *rules, const struct collection *c, struct span name,
-	      struct tree_cursor *at)
-{
-	return tree_find(&c->items, name_key(rules, name), name, at);
-}
-
-/* Finds a member's item: in scores for a small zset, else in items. */
-static bool
+/* The cursor is in scores for a small zset, else in items. */
+static ALWAYS_INLINE bool
 find_member(const struct collection_rules *rules, const struct collection *c, struct span name,
-	    struct tree_cursor *at)
+	    const struct tree_hint *hint, struct zset_place *place)
 {
-	return is_small_zset(c) ? tree_find_linear(&c->scores, name, at)
-				: find_in_items(rules, c, name, at);
-}
-
-static double
-score_at(const struct collection *c, struct tree_cursor *member)
-{
-	struct item item = tree_item(member);
-	double score;
-	if (is_small_zset(c))
-		return item_score(&item);
-	memcpy(&score, item.value.at, sizeof(score));
-	return score;
-}
-
-static bool
-find_score(const struct collection_rules *rules, const struct collection *c, struct span name,
-	   struct tree_cursor *at, double *score)
-{
-	if (!find_member(rules, c, name, at))
+	bool small = is_small_zset(c);
+	place->found = small ? tree_find_linear(&c->scores, name, &place->at)
+			     : find_by_hash(rules, &c->items, name, hint, &place->key, &place->at);
+	if (!place->found)
 		return false;
-	*score = score_at(c, at);
+	struct item item = tree_item(&place->at);
+	if (small)
+		place->score = item_score(&item);
+	else
+		memcpy(&place->score, item.value.at, sizeof(place->score));
 	return true;
+}
+
+bool
+zset_find(const struct collection_rules *rules, const struct collection *c, struct span name,
+	  const struct tree_hint *hint, struct zset_place *place)
+{
+	return find_member(rules, c, name, hint, place);
 }
 
 bool
 zset_score(const struct collection_rules *rules, struct collection *c, struct span name,
 	   double *score)
 {
-	struct tree_cursor at;
-	return find_score(rules, c, name, &at, score);
+	struct zset_place place;
+	if (!find_member(rules, c, name, NULL, &place))
+		return false;
+	*score = place.score;
+	return true;
 }
 
 bool
@@ -330,10 +356,10 @@ zset_seek_score(const struct collection *c, double score, bool above, struct tre
 }
 
 static struct item
-name_item(const struct collection_rules *rules, struct span name, struct blob *blob, double *score)
+name_item(uint32_t key, struct span name, struct blob *blob, double *score)
 {
 	return (struct item){
-		.key = name_key(rules, name),
+		.key = key,
 		.name = name,
 		.name_blob = blob,
 		.value = {(const uint8_t *)score, sizeof(*score)},
@@ -348,7 +374,8 @@ zset_index_names(struct allocator *a, const struct collection_rules *rules, stru
 	for (tree_seek(&c->scores, 0, &from); !tree_at_end(&from); tree_next(&from)) {
 		struct item item = tree_item(&from);
 		double score = item_score(&item);
-		struct item by_name = name_item(rules, item.name, item.name_blob, &score);
+		struct item by_name =
+			name_item(name_key(rules, item.name), item.name, item.name_blob, &score);
 		tree_find(&to, by_name.key, by_name.name, &at);
 		if (!tree_insert(a, &to, &at, &by_name)) {
 			tree_release(a, &to);
@@ -406,28 +433,28 @@ drop_owned_score(struct allocator *a, struct collection *c, struct span name, do
 	ASSERT(dropped);
 }
 
-/* Changes a score. by_name is from find_member(). The steps that can fail come first. */
+/* Changes a score. The steps that can fail come first. */
 static enum put_result
 move_score(struct allocator *a, const struct collection_rules *rules, struct collection *c,
-	   struct span name, struct tree_cursor *by_name, double to)
+	   struct span name, struct zset_place *place, double to)
 {
-	struct tree_cursor at;
-	double from = score_at(c, by_name);
+	struct tree_cursor by_score, *at = &place->at;
 	struct span value = {(uint8_t *)&to, sizeof(to)};
-	if (score_key(from) == score_key(to))
+	struct shape shape = shape_with_score(c->scores.shape, to);
+	bool large = !is_small_zset(c), owned;
+	if (score_key(place->score) == score_key(to))
 		return PUT_OLD;
-	if (!reshape(a, rules, &c->scores, shape_with_score(c->scores.shape, to)))
+	if (large || !is_same_shape(shape, c->scores.shape)) {
+		at = &by_score;
+		owned = reshape(a, rules, &c->scores, shape) &&
+			own_score(a, c, name, place->score, at);
+	} else {
+		owned = tree_own(a, &c->scores, at);
+	}
+	if (!owned || (large && !tree_own(a, &c->items, &place->at)) ||
+	    !tree_set_key(a, &c->scores, at, score_key(to), name))
 		return PUT_FULL;
-	if (!own_score(a, c, name, from, &at))
-		return PUT_FULL;
-	struct blob *blob = tree_item(&at).name_blob;
-	bool large = !is_small_zset(c);
-	uint64_t rank = tree_rank(&at) + (to < from); /* once the new item is there */
-	if ((large && !tree_own(a, &c->items, by_name)) || !add_score(a, c, name, blob, to))
-		return PUT_FULL;
-	tree_seek(&c->scores, rank, &at);
-	bool moved = tree_remove(a, &c->scores, &at) &&
-		     (!large || tree_set_value(a, &c->items, by_name, value));
+	bool moved = !large || tree_set_value(a, &c->items, &place->at, value);
 	ASSERT(moved);
 	return PUT_OLD;
 }
@@ -436,14 +463,23 @@ enum put_result
 zset_put(struct allocator *a, const struct collection_rules *rules, struct collection *c,
 	 struct span name, double score)
 {
-	struct tree_cursor at;
+	struct zset_place place;
+	zset_find(rules, c, name, NULL, &place);
+	return zset_put_found(a, rules, c, name, score, &place);
+}
+
+enum put_result
+zset_put_found(struct allocator *a, const struct collection_rules *rules, struct collection *c,
+	       struct span name, double score, struct zset_place *place)
+{
 	struct blob *blob = NULL;
+	bool was_small = is_small_zset(c);
 	ASSERT(!isnan(score));
 	if (score == 0)
 		/* -0 is stored as 0, as Redis does in a listpack (but not in a skip list). */
 		score = 0;
-	if (find_member(rules, c, name, &at))
-		return move_score(a, rules, c, name, &at, score);
+	if (place->found)
+		return move_score(a, rules, c, name, place, score);
 	if (!zset_set_encoding(a, rules, c, name, score))
 		return PUT_FULL;
 	if (name.len >= SHARED_MIN) {
@@ -456,9 +492,10 @@ zset_put(struct allocator *a, const struct collection_rules *rules, struct colle
 	bool added = add_score(a, c, name, blob, score);
 	bool by_name = c->encoding == ENCODING_SKIPLIST || !is_small_zset(c);
 	if (added && by_name) {
-		struct item item = name_item(rules, name, blob, &score);
-		find_in_items(rules, c, name, &at);
-		if (!tree_insert(a, &c->items, &at, &item)) {
+		if (was_small)
+			find_by_hash(rules, &c->items, name, NULL, &place->key, &place->at);
+		struct item item = name_item(place->key, name, blob, &score);
+		if (!tree_insert(a, &c->items, &place->at, &item)) {
 			added = false;
 			drop_owned_score(a, c, name, score);
 		}
@@ -468,54 +505,83 @@ zset_put(struct allocator *a, const struct collection_rules *rules, struct colle
 	return added ? PUT_NEW : PUT_FULL;
 }
 
-/* Removes an item from both trees. Its removal from scores was prepared, so only the first step can
- * fail. */
-static bool
-remove_both(struct allocator *a, struct collection *c, struct tree_cursor *at,
-	    struct tree_cursor *by_name)
-{
-	if (!is_small_zset(c) && !tree_remove(a, &c->items, by_name))
-		return false;
-	bool removed = tree_remove(a, &c->scores, at);
-	ASSERT(removed);
-	return true;
-}
-
 bool
 zset_own(struct allocator *a, const struct collection_rules *rules, struct collection *c,
 	 struct span name)
 {
-	struct tree_cursor at, by_name;
-	double score;
-	return !find_score(rules, c, name, &by_name, &score) ||
-	       (own_score(a, c, name, score, &at) &&
-		(is_small_zset(c) || tree_own(a, &c->items, &by_name)));
+	struct tree_cursor at;
+	struct zset_place place;
+	return !zset_find(rules, c, name, NULL, &place) ||
+	       (own_score(a, c, name, place.score, &at) &&
+		(is_small_zset(c) || tree_own(a, &c->items, &place.at)));
+}
+
+/* The steps that can fail come first. */
+bool
+zset_remove_found(struct allocator *a, struct collection *c, struct span name,
+		  struct zset_place *place)
+{
+	struct tree_cursor at;
+	if (is_small_zset(c))
+		return tree_remove(a, &c->scores, &place->at);
+	if (!own_score(a, c, name, place->score, &at) || !tree_remove(a, &c->items, &place->at))
+		return false;
+	bool removed = tree_remove(a, &c->scores, &at);
+	ASSERT(removed);
+	return true;
 }
 
 enum put_result
 zset_remove(struct allocator *a, const struct collection_rules *rules, struct collection *c,
 	    struct span name)
 {
-	struct tree_cursor at, by_name;
-	double score;
-	if (!find_score(rules, c, name, &by_name, &score))
+	struct zset_place place;
+	if (!zset_find(rules, c, name, NULL, &place))
 		return PUT_NEW;
-	return own_score(a, c, name, score, &at) && remove_both(a, c, &at, &by_name) ? PUT_OLD
-										     : PUT_FULL;
+	return zset_remove_found(a, c, name, &place) ? PUT_OLD : PUT_FULL;
+}
+
+/* Removes members from the tree by name. Returns how many it could. */
+static ALWAYS_INLINE unsigned
+remove_names(struct allocator *a, const struct collection_rules *rules, struct collection *c,
+	     const struct item *run, unsigned count)
+{
+	struct span names[TREE_GROUP_MAX];
+	struct lookahead ahead;
+	for (unsigned i = 0; i < count; i++)
+		names[i] = run[i].name;
+	lookahead_begin(&ahead, names, 1, count, true);
+	for (unsigned i = 0; i < count; i++) {
+		struct tree_cursor at;
+		uint32_t key;
+		bool there = find_by_hash(rules, &c->items, names[i],
+					  lookahead_hint(&ahead, rules, c, i), &key, &at);
+		ASSERT(there);
+		if (!tree_remove(a, &c->items, &at))
+			return i;
+	}
+	return count;
+}
+
+unsigned
+zset_remove_run(struct allocator *a, const struct collection_rules *rules, struct collection *c,
+		struct tree_cursor *at, const struct item *run, unsigned count, bool backwards)
+{
+	if (!is_small_zset(c))
+		count = remove_names(a, rules, c, run, count);
+	bool removed = count == 0 || tree_remove_run(a, &c->scores, at, count, backwards);
+	ASSERT(removed);
+	return count;
 }
 
 bool
 zset_remove_at(struct allocator *a, const struct collection_rules *rules, struct collection *c,
 	       struct tree_cursor *at)
 {
-	struct tree_cursor by_name;
 	if (!tree_own(a, &c->scores, at))
 		return false;
-	if (!is_small_zset(c)) {
-		bool there = find_in_items(rules, c, tree_item(at).name, &by_name);
-		ASSERT(there);
-	}
-	return remove_both(a, c, at, &by_name);
+	struct item item = tree_item(at);
+	return zset_remove_run(a, rules, c, at, &item, 1, false) == 1;
 }
 
 /* ---- any ---- */

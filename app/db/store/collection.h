@@ -122,6 +122,17 @@ bool collection_find(const struct collection_rules *rules, struct collection *c,
  * value is replaced), or PUT_FULL if there is no memory. */
 enum put_result collection_put(struct allocator *a, const struct collection_rules *rules,
 			       struct collection *c, struct span name, struct span value);
+/* These two do the same with a hint for the name (lookahead.h), which may be NULL. */
+static inline bool
+collection_find_hinted(const struct collection_rules *rules, struct collection *c, struct span name,
+		       const struct tree_hint *hint, struct tree_cursor *at)
+{
+	return hint != NULL ? tree_find_hinted(&c->items, hint, name, at)
+			    : collection_find(rules, c, name, at);
+}
+enum put_result collection_put_hinted(struct allocator *a, const struct collection_rules *rules,
+				      struct collection *c, struct span name, struct span value,
+				      const struct tree_hint *hint);
 /* Removes the item that collection_find() found, and a field's expire time. Returns false if there
  * is no memory. */
 bool collection_remove(struct allocator *a, const struct collection_rules *rules,
@@ -133,6 +144,24 @@ struct collection *collection_timed(struct allocator *a, const struct collection
 
 /* ---- zset ---- */
 
+/* The result of a search by name, with which one edit of that member needs no second search. */
+struct zset_place {
+	bool found;
+	uint32_t key; /* of the name, unless the zset is small */
+	double score; /* if it was found */
+	struct tree_cursor at;
+};
+
+/* Returns whether the member exists. hint (lookahead.h) may be NULL. */
+bool zset_find(const struct collection_rules *rules, const struct collection *c, struct span name,
+	       const struct tree_hint *hint, struct zset_place *place);
+/* As zset_put(), after zset_find(). */
+enum put_result zset_put_found(struct allocator *a, const struct collection_rules *rules,
+			       struct collection *c, struct span name, double score,
+			       struct zset_place *place);
+/* Removes the member that zset_find() has found. Returns false if there is no memory. */
+bool zset_remove_found(struct allocator *a, struct collection *c, struct span name,
+		       struct zset_place *place);
 /* Returns whether the member exists, and sets *score if so. */
 bool zset_score(const struct collection_rules *rules, struct collection *c, struct span name,
 		double *score);
@@ -149,6 +178,11 @@ enum put_result zset_remove(struct allocator *a, const struct collection_rules *
 /* Removes the item at this cursor of scores. Returns false if there is no memory. */
 bool zset_remove_at(struct allocator *a, const struct collection_rules *rules, struct collection *c,
 		    struct tree_cursor *at);
+/* Removes the count items that tree_run() has returned for this cursor of scores, whose path must be
+ * unshared (tree_own()). Returns how many it removed: without memory only the first ones. */
+unsigned zset_remove_run(struct allocator *a, const struct collection_rules *rules,
+			 struct collection *c, struct tree_cursor *at, const struct item *run,
+			 unsigned count, bool backwards);
 /* Sets *at to the member in scores. Returns false if there is none. */
 bool zset_seek(const struct collection_rules *rules, struct collection *c, struct span name,
 	       struct tree_cursor *at);

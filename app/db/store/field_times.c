@@ -90,9 +90,7 @@ bool
 field_find(const struct collection_rules *rules, struct collection *c, struct span name,
 	   uint64_t now_ms, struct tree_cursor *at)
 {
-	if (!collection_find(rules, c, name, at))
-		return false;
-	return !hash_has_times(c) || now_ms == 0 || field_time(rules, c, name) > now_ms;
+	return collection_find(rules, c, name, at) && field_is_live(rules, c, name, now_ms);
 }
 
 #define REMOVALS_PER_SEARCH 8u /* they take about the same time */

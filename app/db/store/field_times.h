@@ -37,6 +37,14 @@ bool field_times_next_over(const struct collection *c, uint64_t now_ms, struct t
  * field_times_at() the time, and tree_next() goes on. The hash must be a timed one. */
 void field_times_begin(const struct collection *c, struct tree_cursor *at);
 uint64_t field_times_at(struct tree_cursor *at);
+/* Returns whether an existing field has not expired. */
+static inline bool
+field_is_live(const struct collection_rules *rules, struct collection *c, struct span name,
+	      uint64_t now_ms)
+{
+	return !hash_has_times(c) || now_ms == 0 || field_time(rules, c, name) > now_ms;
+}
+
 /* As collection_find(), but expired fields are not found. */
 bool field_find(const struct collection_rules *rules, struct collection *c, struct span name,
 		uint64_t now_ms, struct tree_cursor *at);

@@ -10,6 +10,9 @@
 #include "proto/base/assert.h"
 #include "proto/base/bytes.h"
 #include "proto/base/compiler.h"
+#include "proto/base/prefetch.h"
+
+#define BLOB_PREFETCH_MAX 512u /* bytes; the hardware prefetches the rest of a longer one */
 
 _Static_assert(ITEM_INLINE_MAX < LEAF_BLOB, "a length is one byte");
 _Static_assert(sizeof(struct tree_node) +
@@ -222,10 +225,10 @@ leaf_prefetch_texts(const struct tree_node *leaf, unsigned index, size_t skip)
 		__builtin_prefetch(texts_at(leaf, leaf_lengths_at(leaf, index), skip));
 }
 
-struct item
-leaf_item(const struct tree_node *leaf, unsigned index, size_t skip)
+static ALWAYS_INLINE struct item
+item_at(const struct tree_node *leaf, unsigned index, size_t skip)
 {
-	struct item item = {.key = leaf_key(leaf, index)};
+	struct item item = {.key = key_read(place_at(leaf, index), leaf->shape)};
 	if (leaf->shape.key_form == KEY_NUMBER)
 		return item;
 	const uint8_t *lengths = leaf_lengths_at(leaf, index);
@@ -234,6 +237,79 @@ leaf_item(const struct tree_node *leaf, unsigned index, size_t skip)
 	if (leaf->shape.has_value)
 		text_read(at, lengths[1], &item.value, &item.value_blob);
 	return item;
+}
+
+struct item
+leaf_item(const struct tree_node *leaf, unsigned index, size_t skip)
+{
+	return item_at(leaf, index, skip);
+}
+
+static inline void
+prefetch_blob(const struct blob *blob, struct span text)
+{
+	if (blob != NULL)
+		prefetch_to_read(
+			text.at,
+			text.at + (text.len < BLOB_PREFETCH_MAX ? text.len : BLOB_PREFETCH_MAX));
+}
+
+void
+leaf_items(const struct tree_node *leaf, unsigned from, size_t skip, unsigned count, bool backwards,
+	   struct item *out)
+{
+	for (unsigned i = 0;;) {
+		out[i] = item_at(leaf, from, skip);
+		if (++i == count)
+			break;
+		if (!leaf->shape.scattered)
+			skip += backwards ? -leaf_own_size(leaf, from - 1)
+					  : leaf_own_size(leaf, from);
+		from = backwards ? from - 1 : from + 1;
+	}
+	for (unsigned i = 1; leaf->had_blobs && i < count; i++) {
+		prefetch_blob(out[i].name_blob, out[i].name);
+		prefetch_blob(out[i].value_blob, out[i].value);
+	}
+}
+
+void
+leaf_keys(const struct tree_node *leaf, unsigned from, unsigned count, uint64_t *out)
+{
+	const struct shape shape = leaf->shape;
+	const size_t size = leaf->place_size;
+	const uint8_t *place = place_at(leaf, from);
+	for (unsigned i = 0; i < count; i++, place += size)
+		out[i] = key_read(place, shape);
+}
+
+/* Returns the first index from which on the hashes are at least key, by a walk from index. */
+static inline unsigned
+walk_to_hash(const struct tree_node *leaf, unsigned index, uint64_t key)
+{
+	const size_t size = leaf->place_size;
+	const uint8_t *place = place_at(leaf, index);
+	for (; index > 0 && load_le32(place - size) >= key; index--)
+		place -= size;
+	for (; index < leaf->count && load_le32(place) < key; index++)
+		place += size;
+	return index;
+}
+
+unsigned
+leaf_prefetch_near(const struct tree_node *leaf, unsigned index, uint32_t key, bool writes)
+{
+	index = walk_to_hash(leaf, index, key);
+	if (index < leaf->count && load_le32(place_at(leaf, index)) == key) {
+		const uint8_t *at = texts_at(leaf, leaf_lengths_at(leaf, index), 0);
+		prefetch_to_read(at, at + leaf_own_size(leaf, index));
+	} else if (writes) {
+		const uint8_t *low = (const uint8_t *)leaf + leaf->low;
+		prefetch_to_read(low - CACHE_LINE, low);
+	}
+	if (writes)
+		prefetch_to_read(place_at(leaf, index), place_at(leaf, leaf->count + 1u));
+	return index;
 }
 
 unsigned
@@ -260,24 +336,31 @@ leaf_texts(const struct tree_node *leaf, unsigned from, size_t skip, unsigned co
 
 /* ---- searching ---- */
 
-/* Compares an item with a key and a name. */
+/* Compares an item with a key and a name. shape is the leaf's. */
 static ALWAYS_INLINE int
-compare_at(const struct tree_node *leaf, unsigned index, uint64_t key, struct span name)
+compare_at(const struct tree_node *leaf, struct shape shape, unsigned index, uint64_t key,
+	   struct span name)
 {
-	uint64_t here = key_read(place_at(leaf, index), leaf->shape);
-	if (here != key || leaf->shape.key_form == KEY_NUMBER)
+	uint64_t here = key_read(place_at(leaf, index), shape);
+	struct span text;
+	struct blob *blob;
+	if (here != key || shape.key_form == KEY_NUMBER)
 		return (here > key) - (here < key);
-	return name_compare(leaf_item(leaf, index, leaf_skip(leaf, index)).name, name);
+	const uint8_t *lengths = leaf_lengths_at(leaf, index);
+	text_read(texts_at(leaf, lengths, shape.scattered ? 0 : leaf_skip(leaf, index)), *lengths,
+		  &text, &blob);
+	return name_compare(text, name);
 }
 
-unsigned
-leaf_search(const struct tree_node *leaf, uint64_t key, struct span name, bool *found)
+static ALWAYS_INLINE unsigned
+search_as(const struct tree_node *leaf, struct shape shape, uint64_t key, struct span name,
+	  bool *found)
 {
 	unsigned from = 0, to = leaf->count;
 	*found = false;
 	while (from < to) {
 		unsigned middle = (from + to) / 2;
-		int order = compare_at(leaf, middle, key, name);
+		int order = compare_at(leaf, shape, middle, key, name);
 		if (order == 0) {
 			*found = true;
 			return middle;
@@ -289,27 +372,48 @@ leaf_search(const struct tree_node *leaf, uint64_t key, struct span name, bool *
 }
 
 unsigned
+leaf_search(const struct tree_node *leaf, uint64_t key, struct span name, bool *found)
+{
+	const struct shape shape = leaf->shape;
+	if (shape.key_size == sizeof(key) && shape.key_form == KEY_PLAIN) /* a key is one load */
+		return search_as(
+			leaf, (struct shape){.key_size = sizeof(key), .scattered = shape.scattered},
+			key, name, found);
+	return search_as(leaf, shape, key, name, found);
+}
+
+unsigned
 leaf_search_near(const struct tree_node *leaf, unsigned index, uint64_t key, struct span name,
 		 bool *found)
 {
+	static const struct shape by_hash = {.key_size = sizeof(uint32_t), .scattered = 1};
 	const struct shape shape = leaf->shape;
 	int order = -1;
-	while (index > 0 && key_read(place_at(leaf, index - 1), shape) >= key)
-		index--;
-	while (index < leaf->count && (order = compare_at(leaf, index, key, name)) < 0)
-		index++;
+	if (shape_is_by_hash(shape)) {
+		index = walk_to_hash(leaf, index, key);
+		while (index < leaf->count &&
+		       (order = compare_at(leaf, by_hash, index, key, name)) < 0)
+			index++;
+	} else {
+		while (index > 0 && key_read(place_at(leaf, index - 1), shape) >= key)
+			index--;
+		while (index < leaf->count &&
+		       (order = compare_at(leaf, shape, index, key, name)) < 0)
+			index++;
+	}
 	*found = order == 0;
 	return index;
 }
 
 /* Searches texts that are in order and not blobs. Names often begin alike, so their last eight
  * bytes are compared first. The header guarantees that so many can be read. */
-static ALWAYS_INLINE bool
-find_inline(const struct tree_node *leaf, struct span name, bool has_value, unsigned *index,
-	    size_t *skip)
+static ALWAYS_INLINE unsigned
+pass_inline(const struct tree_node *leaf, bool has_value, unsigned from, size_t *skip,
+	    unsigned count, struct span name, bool backwards)
 {
-	const uint8_t *lengths = leaf_lengths_at(leaf, 0);
-	const uint8_t *end = (const uint8_t *)leaf + leaf->size, *at = end;
+	const uint8_t *lengths = leaf_lengths_at(leaf, from);
+	const uint8_t *end = (const uint8_t *)leaf + leaf->size, *at = end - *skip;
+	const ptrdiff_t step = backwards ? -leaf->place_size : leaf->place_size;
 	uint64_t tail = 0, mask = 0;
 	if (name.len >= sizeof(tail)) {
 		tail = load_le64(name.at + name.len - sizeof(tail));
@@ -319,34 +423,59 @@ find_inline(const struct tree_node *leaf, struct span name, bool has_value, unsi
 		tail = tail >> 8 | (uint64_t)name.at[i] << 56;
 		mask = mask >> 8 | (uint64_t)UINT8_MAX << 56;
 	}
-	for (unsigned i = 0; i < leaf->count; i++, lengths += leaf->place_size) {
+	if (backwards)
+		at -= leaf_own_size(leaf, from);
+	for (unsigned i = 0; i < count; i++, lengths += step) {
 		size_t size = lengths[0] + (has_value ? lengths[1] : 0u);
-		at -= size;
+		at -= backwards ? 0 : size;
 		if ((load_le64(at + lengths[0] - sizeof(tail)) & mask) == tail &&
 		    lengths[0] == name.len && bytes_equal(at, name.at, name.len)) {
-			*index = i;
 			*skip = (size_t)(end - at) - size;
-			return true;
+			return i;
 		}
+		at += backwards ? size : 0;
 	}
-	return false;
+	return count;
+}
+
+static unsigned
+pass_any(const struct tree_node *leaf, unsigned from, size_t *skip, unsigned count,
+	 struct span name, bool backwards)
+{
+	for (unsigned i = 0; i < count; i++) {
+		unsigned index = backwards ? from - i : from + i;
+		const uint8_t *lengths = leaf_lengths_at(leaf, index);
+		size_t size = leaf_lengths_size(leaf->shape, lengths);
+		*skip -= backwards && i > 0 ? size : 0;
+		if ((*lengths == name.len || *lengths == LEAF_BLOB) &&
+		    span_equal(leaf_item(leaf, index, *skip).name, name))
+			return i;
+		*skip += backwards ? 0 : size;
+	}
+	return count;
 }
 
 bool
 leaf_find_linear(const struct tree_node *leaf, struct span name, unsigned *index, size_t *skip)
 {
-	if (!leaf->had_blobs && !leaf->shape.scattered)
-		return leaf->shape.has_value ? find_inline(leaf, name, true, index, skip)
-					     : find_inline(leaf, name, false, index, skip);
-	const uint8_t *lengths = leaf_lengths_at(leaf, 0);
 	*skip = 0;
-	for (*index = 0; *index < leaf->count; ++*index, lengths += leaf->place_size) {
-		if ((*lengths == name.len || *lengths == LEAF_BLOB) &&
-		    span_equal(leaf_item(leaf, *index, *skip).name, name))
-			return true;
-		*skip += leaf_lengths_size(leaf->shape, lengths);
-	}
-	return false;
+	if (leaf->had_blobs || leaf->shape.scattered)
+		*index = pass_any(leaf, 0, skip, leaf->count, name, false);
+	else if (leaf->shape.has_value)
+		*index = pass_inline(leaf, true, 0, skip, leaf->count, name, false);
+	else
+		*index = pass_inline(leaf, false, 0, skip, leaf->count, name, false);
+	return *index < leaf->count;
+}
+
+unsigned
+leaf_pass_others(const struct tree_node *leaf, unsigned from, size_t *skip, unsigned count,
+		 struct span name, bool backwards)
+{
+	if (leaf->had_blobs || leaf->shape.scattered || leaf->shape.has_value)
+		return pass_any(leaf, from, skip, count, name, backwards);
+	return backwards ? pass_inline(leaf, false, from, skip, count, name, true)
+			 : pass_inline(leaf, false, from, skip, count, name, false);
 }
 
 /* ---- editing ---- */
@@ -403,18 +532,24 @@ leaf_push(struct tree_node *leaf, const struct item *item)
 }
 
 void
-leaf_remove(struct tree_node *leaf, unsigned index, size_t skip)
+leaf_remove(struct tree_node *leaf, unsigned index, size_t skip, unsigned count)
 {
-	size_t texts = leaf_own_size(leaf, index);
 	uint8_t *low = (uint8_t *)leaf + leaf->low;
+	size_t texts = 0, freed = 0;
+	for (unsigned i = index + count; i-- > index;) {
+		size_t size = leaf_own_size(leaf, i);
+		if (!leaf->shape.scattered ||
+		    texts_at(leaf, leaf_lengths_at(leaf, i), 0) == low + freed)
+			freed += size;
+		texts += size;
+	}
 	if (!leaf->shape.scattered)
 		memmove(low + texts, low, leaf->live - skip - texts);
-	if (!leaf->shape.scattered || texts_at(leaf, leaf_lengths_at(leaf, index), skip) == low)
-		leaf->low = (uint16_t)(leaf->low + texts);
+	leaf->low = (uint16_t)(leaf->low + freed);
 	leaf->live = (uint16_t)(leaf->live - texts);
-	memmove(place_at(leaf, index), place_at(leaf, index + 1),
-		(leaf->count - index - 1u) * (size_t)leaf->place_size);
-	leaf->count--;
+	leaf->count = (uint16_t)(leaf->count - count);
+	memmove(place_at(leaf, index), place_at(leaf, index + count),
+		(leaf->count - index) * (size_t)leaf->place_size);
 	if (leaf->count == 0)
 		leaf->low = leaf->size;
 }

@@ -152,8 +152,8 @@ void leaf_prefetch_texts(const struct tree_node *leaf, unsigned index, size_t sk
 void leaf_insert(struct tree_node *leaf, unsigned index, size_t skip, const struct item *item);
 /* Does the same behind the last item, or returns false if there is no room. */
 bool leaf_push(struct tree_node *leaf, const struct item *item);
-/* Removes the item. The caller releases its blobs. */
-void leaf_remove(struct tree_node *leaf, unsigned index, size_t skip);
+/* Removes count items from index on. The caller releases their blobs. */
+void leaf_remove(struct tree_node *leaf, unsigned index, size_t skip, unsigned count);
 /* Replaces a value by one of the same length. Returns false if the lengths differ, or if one of
  * them is a blob. */
 bool leaf_overwrite(struct tree_node *leaf, unsigned index, size_t skip, struct span value);
@@ -172,6 +172,15 @@ enum leaf_wanted { LEAF_NAMES = 1, LEAF_VALUES = 2 };
  * before one with a blob or without texts. */
 unsigned leaf_texts(const struct tree_node *leaf, unsigned from, size_t skip, unsigned count,
 		    unsigned wanted, struct span *out);
+/* Writes count items to out, from item `from` on or back, and prefetches their blobs. */
+void leaf_items(const struct tree_node *leaf, unsigned from, size_t skip, unsigned count,
+		bool backwards, struct item *out);
+void leaf_keys(const struct tree_node *leaf, unsigned from, unsigned count, uint64_t *out);
+/* In a leaf that is ordered by hash, walks from index to the first item with at least this key, or
+ * to the end. Prefetches its texts, with writes also what an edit there moves, and returns its
+ * index. */
+unsigned leaf_prefetch_near(const struct tree_node *leaf, unsigned index, uint32_t key,
+			    bool writes);
 /* Returns the first index whose item is not below key and name. *found says whether it is equal. */
 unsigned leaf_search(const struct tree_node *leaf, uint64_t key, struct span name, bool *found);
 /* Does the same by a walk from this index, which is faster if the result is near it. */
@@ -180,6 +189,10 @@ unsigned leaf_search_near(const struct tree_node *leaf, unsigned index, uint64_t
 /* Finds an item by name with a linear search. Returns false if there is none. */
 bool leaf_find_linear(const struct tree_node *leaf, struct span name, unsigned *index,
 		      size_t *skip);
+/* Searches count items for a name, from item `from` on or back. Returns how many it has passed. If
+ * that is less than count, *skip is then that of the equal item. */
+unsigned leaf_pass_others(const struct tree_node *leaf, unsigned from, size_t *skip, unsigned count,
+			  struct span name, bool backwards);
 /* Appends items [first, first + count) of another leaf, for which there must be room. Their blobs
  * get no new references. */
 void leaf_append(struct tree_node *to, const struct tree_node *from, unsigned first,

@@ -19,6 +19,7 @@
 
 #include "app/db/store/tree_inner.h"
 #include "proto/base/assert.h"
+#include "proto/base/compiler.h"
 
 #define BLOBS_PER_STEP  8u /* freeing so many takes about as long as freeing a node */
 #define CHILDREN_FIRST  4u
@@ -221,7 +222,7 @@ tree_own(struct allocator *a, struct tree *t, struct tree_cursor *c)
 	return true;
 }
 
-/* Updates the nodes above a leaf that has gained (1) or lost (-1) an item. */
+/* Updates the nodes above a leaf that has gained or lost so many items. */
 static void
 count_above(const struct tree_cursor *c, int change)
 {
@@ -580,16 +581,26 @@ shrink_path(struct allocator *a, struct tree *t, const struct tree_cursor *c)
 	lower_root(a, t);
 }
 
+static ALWAYS_INLINE void
+cut_leaf(struct allocator *a, struct tree_node *leaf, unsigned index, size_t skip, unsigned count)
+{
+	struct leaf_walk w = {.next = index, .skip = skip};
+	while (leaf->had_blobs && w.next < index + count && leaf_walk(leaf, &w))
+		tree_drop_texts(a, &w.item);
+	leaf_remove(leaf, index, skip, count);
+}
+
 bool
-tree_remove(struct allocator *a, struct tree *t, struct tree_cursor *c)
+tree_remove_run(struct allocator *a, struct tree *t, struct tree_cursor *c, unsigned count,
+		bool backwards)
 {
 	if (!tree_own(a, t, c))
 		return false;
-	struct item item = tree_item(c);
-	leaf_remove(c->at[0].node, c->at[0].index, c->skip);
-	tree_drop_texts(a, &item);
-	t->count--;
-	count_above(c, -1);
+	if (backwards && count > 1)
+		stand_at(c, c->at[0].node, c->at[0].index + 1 - count);
+	cut_leaf(a, c->at[0].node, c->at[0].index, c->skip, count);
+	t->count = (t->count - count) & TREE_COUNT_MAX;
+	count_above(c, -(int)count);
 	if (has_small(c)) {
 		uint64_t rank = tree_rank(c);
 		shrink_path(a, t, c);
@@ -600,25 +611,19 @@ tree_remove(struct allocator *a, struct tree *t, struct tree_cursor *c)
 	return true;
 }
 
-static void
-cut_leaf(struct allocator *a, struct tree_node *leaf, unsigned index, uint64_t count)
+bool
+tree_remove(struct allocator *a, struct tree *t, struct tree_cursor *c)
 {
-	struct tree_cursor c = {.levels = 1};
-	while (count-- > 0) {
-		stand_at(&c, leaf, index);
-		struct item item = tree_item(&c);
-		leaf_remove(leaf, index, c.skip);
-		tree_drop_texts(a, &item);
-	}
+	return tree_remove_run(a, t, c, 1, false);
 }
 
 /* A child that is cut as a whole loses its reference. Only the two children of each level that
- * contain the ends of the range are exclusive, and are emptied item by item. */
+ * contain the ends of the range are exclusive, and lose a part of their content. */
 static void
 cut_node(struct allocator *a, struct tree_node *n, uint64_t first, uint64_t count)
 {
 	if (n->level == 0) {
-		cut_leaf(a, n, (unsigned)first, count);
+		cut_leaf(a, n, (unsigned)first, leaf_skip(n, (unsigned)first), (unsigned)count);
 		return;
 	}
 	for (unsigned i = 0; count > 0;) {
@@ -696,6 +701,29 @@ tree_set_value(struct allocator *a, struct tree *t, struct tree_cursor *c, struc
 	item.value = value;
 	item.value_blob = NULL;
 	return exchange(a, t, c, &item);
+}
+
+/* An insertion into another leaf that is not split leaves the nodes of the cursor's path in place.
+ * Else the old item is found again by its rank. */
+bool
+tree_set_key(struct allocator *a, struct tree *t, struct tree_cursor *c, uint64_t key,
+	     struct span name)
+{
+	struct item old = tree_item(c),
+		    item = {.key = key, .name = name, .name_blob = old.name_blob};
+	struct tree_cursor to;
+	bool there = tree_find(t, key, name, &to);
+	ASSERT(!there);
+	bool stays = to.at[0].node != c->at[0].node &&
+		     leaf_packed_size(to.at[0].node) + leaf_item_size(t->shape, &item) <= LEAF_MAX;
+	uint64_t rank = stays ? 0 : tree_rank(c) + (key < old.key);
+	if (!tree_insert(a, t, &to, &item))
+		return false;
+	if (!stays)
+		tree_seek(t, rank, c);
+	bool removed = tree_remove(a, t, c);
+	ASSERT(removed);
+	return true;
 }
 
 bool

@@ -25,6 +25,7 @@
 
 #define TREE_LEVELS_MAX   12u
 #define TREE_CHILDREN_MAX 64u
+#define TREE_GROUP_MAX    16u /* items or searches whose cache misses overlap */
 #define TREE_COUNT_MAX    ((UINT64_C(1) << 48) - 1)
 
 struct tree {
@@ -42,6 +43,14 @@ struct tree_cursor {
 		unsigned index;       /* of the child, or of the item in the leaf */
 	} at[TREE_LEVELS_MAX];        /* at[0]: the leaf */
 	char number[NUMBER_SIZE_MAX]; /* buffer for a name that tree_item() makes from a number */
+};
+
+/* Where a key was in a tree that is ordered by hash. A search only begins at these indexes, so no
+ * edit invalidates a hint. */
+struct tree_hint {
+	uint32_t key;
+	uint16_t item;
+	uint8_t child[TREE_LEVELS_MAX]; /* by level */
 };
 
 static inline struct tree
@@ -70,11 +79,24 @@ bool tree_find(const struct tree *t, uint64_t key, struct span name, struct tree
 bool tree_find_near(const struct tree *t, uint64_t key, struct span name, struct tree_cursor *c);
 /* Prefetches what an insertion with this key reads. The tree must be ordered by hash. */
 void tree_prefetch_insert(const struct tree *t, uint64_t key);
+/* Completes at most TREE_GROUP_MAX hints, which have only their keys, and prefetches what searches
+ * for them read, or what edits write. The tree must be ordered by hash, and not be empty. */
+void tree_prefetch_group(const struct tree *t, struct tree_hint *hints, unsigned count,
+			 bool writes);
+/* As tree_find(), for the key of a hint. */
+bool tree_find_hinted(const struct tree *t, const struct tree_hint *hint, struct span name,
+		      struct tree_cursor *c);
+/* Returns whether all items have the same key, and sets *key to it. The tree must not be empty. */
+bool tree_has_one_key(const struct tree *t, uint64_t *key);
 uint64_t tree_rank(const struct tree_cursor *c);
 /* Returns whether the cursor is past the last item, or the tree is empty. */
 bool tree_at_end(const struct tree_cursor *c);
 /* Finds the first item of this name by linear search. Returns false if there is none. */
 bool tree_find_linear(const struct tree *t, struct span name, struct tree_cursor *c);
+/* Moves the cursor to the nearest item of this name, among the *left items that begin with its own
+ * and go on in this direction. So many must exist. Subtracts those that it has passed from *left,
+ * and returns false if it has passed all. The names must be texts. */
+bool tree_find_within(struct tree_cursor *c, struct span name, bool backwards, uint64_t *left);
 /* Returns the item, which must exist. Its texts are valid until the next edit, the name of a
  * KEY_NUMBER until the next call with this cursor. */
 struct item tree_item(struct tree_cursor *c);
@@ -82,6 +104,18 @@ struct item tree_item(struct tree_cursor *c);
  * them. out has room for max spans, or twice as many with names and values. Returns 0 if the next
  * item has a blob or is a number: use tree_item(). */
 unsigned tree_texts(struct tree_cursor *c, uint64_t max, bool names, bool values, struct span *out);
+/* A *run* is the cursor's item and some that follow or precede it in the same leaf. This writes a
+ * run of at most max > 0 items to out, in the direction's order, and returns their number. The
+ * cursor stays. Items with KEY_NUMBER get no name. */
+unsigned tree_run(const struct tree_cursor *c, uint64_t max, bool backwards,
+		  struct item out[TREE_GROUP_MAX]);
+/* Moves the cursor past a run, as tree_next() or tree_prev() does past one item. */
+void tree_pass_run(struct tree_cursor *c, unsigned count, bool backwards);
+/* Writes the keys of a run of at most max items, and moves the cursor behind them. Returns their
+ * number, which is 0 at the end. */
+unsigned tree_keys(struct tree_cursor *c, unsigned max, uint64_t *out);
+/* Moves the cursor, which is at rank from, forward to rank to. */
+void tree_advance(const struct tree *t, struct tree_cursor *c, uint64_t from, uint64_t to);
 /* As leaf_value_blobs(), for at most max items from the cursor on. Returns how many; the cursor
  * stays. */
 unsigned tree_value_blobs(struct tree_cursor *c, unsigned max, const struct blob **out);
@@ -101,6 +135,13 @@ bool tree_own(struct allocator *a, struct tree *t, struct tree_cursor *c);
 /* Removes the item; the cursor is then at the next one. Returns false if there is no memory, which
  * can only happen if the tree has other references. */
 bool tree_remove(struct allocator *a, struct tree *t, struct tree_cursor *c);
+/* Does the same for a run (tree_run()). */
+bool tree_remove_run(struct allocator *a, struct tree *t, struct tree_cursor *c, unsigned count,
+		     bool backwards);
+/* Gives the item another key, in a tree without values. name is a copy of its name. The path must be
+ * unshared (tree_own()), and the cursor is invalid afterwards. Returns false without memory. */
+bool tree_set_key(struct allocator *a, struct tree *t, struct tree_cursor *c, uint64_t key,
+		  struct span name);
 /* Removes count items from this rank on, in a time that does not depend on their number. The caller
  * must first take a tree_ref(); releasing that frees the removed items. Returns false if there is
  * no memory. */

@@ -2,7 +2,10 @@
 #include "app/db/store/order.h"
 #include "app/db/store/tree_inner.h"
 #include "proto/base/assert.h"
+#include "proto/base/compiler.h"
 #include "proto/base/prefetch.h"
+
+#define UNCACHED_MIN 16384u /* items of a tree whose leaves are seldom in a near cache */
 
 /* Returns how many more text bytes lie before the next item than before this one. */
 static unsigned
@@ -18,19 +21,30 @@ pass(struct tree_cursor *c)
 	c->skip += skip_over(c->at[0].node, c->at[0].index++);
 }
 
-/* Sets the cursor's path to the item with this rank. It does not read the leaf, nor set skip. */
+/* Sets the cursor's path to the item with this rank, counting from the nearer end of each node. It
+ * does not read the leaf, nor set skip. */
 static inline void
 find_path(const struct tree *t, uint64_t rank, struct tree_cursor *c)
 {
 	struct tree_node *n = t->root;
+	uint64_t items = t->count;
 	c->levels = n->level + 1u;
 	for (unsigned level = n->level; level > 0; level--) {
-		unsigned i = 0;
-		while (i + 1 < n->count && rank >= children(n)[i].items)
-			rank -= children(n)[i++].items;
+		const struct child *child = children(n);
+		if (items - rank >= rank) {
+			while (rank >= child->items)
+				rank -= child++->items;
+		} else {
+			child += n->count;
+			do
+				items -= (--child)->items;
+			while (items > rank);
+			rank -= items;
+		}
+		items = child->items;
 		c->at[level].node = n;
-		c->at[level].index = i;
-		n = children(n)[i].node;
+		c->at[level].index = (unsigned)(child - children(n));
+		n = child->node;
 	}
 	DASSERT(rank <= n->count);
 	c->at[0].node = n;
@@ -62,7 +76,7 @@ tree_seek_all(const struct tree *t, const uint64_t *ranks, unsigned count, struc
 	}
 }
 
-static struct span
+static NOINLINE struct span
 first_name(const struct tree_node *n)
 {
 	while (n->level > 0)
@@ -70,7 +84,7 @@ first_name(const struct tree_node *n)
 	return leaf_item(n, 0, 0).name;
 }
 
-static bool
+static inline bool
 is_above(const struct child *child, uint64_t key, struct span name)
 {
 	return child->key > key ||
@@ -101,6 +115,17 @@ interpolate(uint32_t hash, uint32_t low, uint32_t high, unsigned count)
 	return index < count ? index : count - 1;
 }
 
+/* As choose_child(), by a walk from this index. */
+static ALWAYS_INLINE unsigned
+choose_child_near(const struct tree_node *n, unsigned i, uint64_t key, struct span name)
+{
+	while (i > 0 && is_above(&children(n)[i], key, name))
+		i--;
+	while (i + 1 < n->count && !is_above(&children(n)[i + 1], key, name))
+		i++;
+	return i;
+}
+
 /* Sets the cursor's path in a tree that is ordered by hash, with an estimate of the index in the
  * leaf. A search from there reads one or two cache lines of a node, and a binary search five. The
  * leaf is not read unless it is the root. */
@@ -112,11 +137,8 @@ find_path_by_hash(const struct tree *t, uint64_t key, struct span name, struct t
 	uint64_t items = t->count;
 	for (unsigned level = n->level; level > 0; level--) {
 		const struct child *all = children(n);
-		unsigned i = interpolate(hash, low, high, n->count);
-		while (i > 0 && is_above(&all[i], key, name))
-			i--;
-		while (i + 1 < n->count && !is_above(&all[i + 1], key, name))
-			i++;
+		unsigned i =
+			choose_child_near(n, interpolate(hash, low, high, n->count), key, name);
 		low = i > 0 ? (uint32_t)all[i].key : low;
 		high = i + 1 < n->count ? (uint32_t)all[i + 1].key : high;
 		items = all[i].items;
@@ -143,6 +165,111 @@ tree_prefetch_insert(const struct tree *t, uint64_t key)
 		__builtin_prefetch(places + at - CACHE_LINE / 2, 1);
 }
 
+/* One search of a group, on its way down. */
+struct descent {
+	const struct child *at, *last; /* among the children of a node */
+	uint32_t low, high;            /* the hashes of that node */
+};
+
+/* The binary searches take each of their steps together, and have no branch that depends on a key.
+ * So the processor overlaps them. */
+static void
+choose_children(struct descent *all, const struct tree_hint *hints, unsigned count, unsigned widest)
+{
+	for (unsigned step = 1u << (31 - __builtin_clz(widest)); step > 0; step /= 2)
+		for (unsigned k = 0; k < count; k++) {
+			const struct child *at = all[k].at, *last = all[k].last;
+			const struct child *probe = at + step < last ? at + step : last;
+			uintptr_t taken = -(uintptr_t)(probe->key <= hints[k].key);
+			all[k].at = (const void *)((uintptr_t)at +
+						   (((uintptr_t)probe - (uintptr_t)at) & taken));
+		}
+}
+
+void
+tree_prefetch_group(const struct tree *t, struct tree_hint *hints, unsigned count, bool writes)
+{
+	const struct tree_node *nodes[TREE_GROUP_MAX];
+	struct descent all[TREE_GROUP_MAX];
+	const size_t place = leaf_place_size(t->shape);
+	DASSERT(count <= TREE_GROUP_MAX && shape_is_by_hash(t->shape));
+	for (unsigned k = 0; k < count; k++) {
+		nodes[k] = t->root;
+		all[k] = (struct descent){.high = UINT32_MAX};
+	}
+	for (unsigned level = t->root->level; level > 0; level--) {
+		unsigned widest = 1;
+		for (unsigned k = 0; k < count; k++) {
+			all[k].at = children(nodes[k]);
+			all[k].last = all[k].at + nodes[k]->count - 1;
+			widest |= nodes[k]->count - 1u;
+		}
+		choose_children(all, hints, count, widest);
+		for (unsigned k = 0; k < count; k++) {
+			struct descent *d = &all[k];
+			hints[k].child[level] = (uint8_t)(d->at - children(nodes[k]));
+			d->low = d->at->key < hints[k].key ? (uint32_t)d->at->key : hints[k].key;
+			d->high = d->at < d->last ? (uint32_t)d->at[1].key : d->high;
+			nodes[k] = d->at->node;
+			prefetch_line(nodes[k]);
+			if (level > 1)
+				continue;
+			hints[k].item = (uint16_t)interpolate(hints[k].key, d->low, d->high,
+							      (unsigned)d->at->items);
+			const uint8_t *near = nodes[k]->bytes + hints[k].item * place;
+			prefetch_line(near - CACHE_LINE / 2);
+			prefetch_line(near + CACHE_LINE / 2);
+		}
+	}
+	for (unsigned k = 0; k < count; k++)
+		hints[k].item =
+			(uint16_t)leaf_prefetch_near(nodes[k], hints[k].item, hints[k].key, writes);
+}
+
+bool
+tree_find_hinted(const struct tree *t, const struct tree_hint *hint, struct span name,
+		 struct tree_cursor *c)
+{
+	struct tree_node *n = t->root;
+	bool found;
+	c->levels = n == NULL ? 0 : n->level + 1u;
+	if (n == NULL)
+		return false;
+	for (unsigned level = n->level; level > 0; level--) {
+		unsigned i = hint->child[level] < n->count ? hint->child[level] : n->count - 1u;
+		i = choose_child_near(n, i, hint->key, name);
+		c->at[level].node = n;
+		c->at[level].index = i;
+		n = children(n)[i].node;
+	}
+	c->at[0].node = n;
+	c->at[0].index = leaf_search_near(n, hint->item < n->count ? hint->item : n->count,
+					  hint->key, name, &found);
+	c->skip = 0;
+	leave_end(c);
+	return found;
+}
+
+bool
+tree_has_one_key(const struct tree *t, uint64_t *key)
+{
+	const struct tree_node *n = t->root;
+	*key = first_key(n);
+	while (n->level > 0)
+		n = children(n)[n->count - 1].node;
+	return leaf_key(n, n->count - 1u) == *key;
+}
+
+/* A binary search in a leaf of a large tree would wait for one cache line after the other. Among
+ * equal keys it also reads the texts. */
+static void
+prefetch_leaf(const struct tree *t, const struct child *child, uint64_t key)
+{
+	size_t places = sizeof(struct tree_node) + child->items * leaf_place_size(t->shape);
+	prefetch_to_read(child->node,
+			 (const uint8_t *)child->node + (child->key == key ? LEAF_MAX : places));
+}
+
 bool
 tree_find(const struct tree *t, uint64_t key, struct span name, struct tree_cursor *c)
 {
@@ -159,6 +286,8 @@ tree_find(const struct tree *t, uint64_t key, struct span name, struct tree_curs
 		for (; n->level > 0; n = children(n)[c->at[n->level].index].node) {
 			c->at[n->level].node = n;
 			c->at[n->level].index = choose_child(n, key, name);
+			if (n->level == 1 && t->count >= UNCACHED_MIN)
+				prefetch_leaf(t, &children(n)[c->at[1].index], key);
 		}
 		stand_at(c, n, leaf_search(n, key, name, &found));
 	}
@@ -197,13 +326,49 @@ tree_find_linear(const struct tree *t, struct span name, struct tree_cursor *c)
 	return false;
 }
 
+/* Returns the length of the longest run of at most max items. */
+static inline unsigned
+run_length(const struct tree_cursor *c, uint64_t max, bool backwards)
+{
+	unsigned left = backwards ? c->at[0].index + 1 : c->at[0].node->count - c->at[0].index;
+	return max < left ? (unsigned)max : left;
+}
+
+bool
+tree_find_within(struct tree_cursor *c, struct span name, bool backwards, uint64_t *left)
+{
+	while (*left > 0) {
+		unsigned count = run_length(c, *left, backwards);
+		size_t skip = c->skip;
+		unsigned passed = leaf_pass_others(c->at[0].node, c->at[0].index, &skip, count,
+						   name, backwards);
+		*left -= passed;
+		if (passed < count) {
+			c->at[0].index += backwards ? -passed : passed;
+			c->skip = (unsigned)skip;
+			return true;
+		}
+		tree_pass_run(c, count, backwards);
+	}
+	return false;
+}
+
 uint64_t
 tree_rank(const struct tree_cursor *c)
 {
 	uint64_t rank = c->levels == 0 ? 0 : c->at[0].index;
-	for (unsigned level = 1; level < c->levels; level++)
-		for (unsigned i = 0; i < c->at[level].index; i++)
-			rank += children(c->at[level].node)[i].items;
+	for (unsigned level = 1; level < c->levels; level++) {
+		const struct tree_node *n = c->at[level].node;
+		unsigned index = c->at[level].index;
+		if (index <= n->count / 2u || level + 1 == c->levels) {
+			for (unsigned i = 0; i < index; i++)
+				rank += children(n)[i].items;
+			continue;
+		}
+		rank += children(c->at[level + 1].node)[c->at[level + 1].index].items;
+		for (unsigned i = index; i < n->count; i++)
+			rank -= children(n)[i].items;
+	}
 	return rank;
 }
 
@@ -266,21 +431,61 @@ unsigned
 tree_texts(struct tree_cursor *c, uint64_t max, bool names, bool values, struct span *out)
 {
 	DASSERT(!tree_at_end(c));
-	unsigned left = c->at[0].node->count - c->at[0].index;
 	unsigned wanted = (names ? LEAF_NAMES : 0u) | (values ? LEAF_VALUES : 0u);
-	unsigned n = leaf_texts(c->at[0].node, c->at[0].index, c->skip,
-				max < left ? (unsigned)max : left, wanted, out);
-	if (n > 0) {
-		stand_at(c, c->at[0].node, c->at[0].index + n - 1u);
-		tree_next(c);
-	}
+	unsigned n = leaf_texts(c->at[0].node, c->at[0].index, c->skip, run_length(c, max, false),
+				wanted, out);
+	if (n > 0)
+		tree_pass_run(c, n, false);
 	return n;
+}
+
+unsigned
+tree_run(const struct tree_cursor *c, uint64_t max, bool backwards, struct item out[TREE_GROUP_MAX])
+{
+	DASSERT(!tree_at_end(c) && max > 0);
+	unsigned n = run_length(c, max < TREE_GROUP_MAX ? max : TREE_GROUP_MAX, backwards);
+	leaf_items(c->at[0].node, c->at[0].index, c->skip, n, backwards, out);
+	return n;
+}
+
+void
+tree_pass_run(struct tree_cursor *c, unsigned count, bool backwards)
+{
+	if (count > 1)
+		stand_at(c, c->at[0].node,
+			 backwards ? c->at[0].index + 1 - count : c->at[0].index + count - 1);
+	if (backwards)
+		tree_prev(c);
+	else
+		tree_next(c);
+}
+
+unsigned
+tree_keys(struct tree_cursor *c, unsigned max, uint64_t *out)
+{
+	if (tree_at_end(c))
+		return 0;
+	unsigned n = run_length(c, max, false);
+	leaf_keys(c->at[0].node, c->at[0].index, n, out);
+	tree_pass_run(c, n, false);
+	return n;
+}
+
+void
+tree_advance(const struct tree *t, struct tree_cursor *c, uint64_t from, uint64_t to)
+{
+	if (to == from + 1)
+		tree_next(c);
+	else if (c->at[0].index + (to - from) < c->at[0].node->count)
+		stand_at(c, c->at[0].node, c->at[0].index + (unsigned)(to - from));
+	else
+		tree_seek(t, to, c);
 }
 
 unsigned
 tree_value_blobs(struct tree_cursor *c, unsigned max, const struct blob **out)
 {
-	unsigned left = c->at[0].node->count - c->at[0].index, n = max < left ? max : left;
+	unsigned n = run_length(c, max, false);
 	leaf_value_blobs(c->at[0].node, c->at[0].index, c->skip, n, out);
 	return n;
 }

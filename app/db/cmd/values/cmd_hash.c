@@ -4,6 +4,7 @@
 #include "app/db/cmd/values/hash_fields.h"
 #include "app/db/exec/table/command_list.h"
 #include "app/db/exec/text.h"
+#include "app/db/store/lookahead.h"
 #include "proto/base/number.h"
 
 /* ---- reading ---- */
@@ -65,10 +66,15 @@ cmd_hmget(struct server *server, struct call *call, struct resp_writer *w)
 	if (!members_find(server, call, VALUE_HASH, &c, w))
 		return;
 	resp_array(w, call->argc - 2);
+	struct lookahead ahead;
+	lookahead_begin(&ahead, call->argv + 2, 1, call->argc - 2, false);
 	for (uint32_t i = 2; i < call->argc; i++) {
 		struct tree_cursor at;
 		if (c == NULL ||
-		    !field_find(&server->rules, c, call->argv[i], server->unix_ms, &at)) {
+		    !collection_find_hinted(&server->rules, c, call->argv[i],
+					    lookahead_hint(&ahead, &server->rules, c, i - 2),
+					    &at) ||
+		    !field_is_live(&server->rules, c, call->argv[i], server->unix_ms)) {
 			resp_null(w);
 			continue;
 		}
@@ -154,7 +160,10 @@ put_fields(struct call *call, struct members *m, struct resp_writer *w)
 		return create_hash(call, m, w);
 	if (!members_make(m, VALUE_HASH, w))
 		return -1;
+	struct lookahead ahead;
+	lookahead_begin(&ahead, call->argv + 2, 2, call->argc / 2 - 1, true);
 	for (uint32_t i = 2; i < call->argc && !full; i += 2) {
+		lookahead_hint(&ahead, members_rules(m), m->c, i / 2 - 1);
 		enum put_result result =
 			hash_put(m, call->argv[i], call->argv[i + 1], FIELD_FOREVER);
 		full = result == PUT_FULL;

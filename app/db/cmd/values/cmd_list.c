@@ -99,6 +99,8 @@ cmd_lrange(struct server *server, struct call *call, struct resp_writer *w)
 	reply_items(server, &at, count, true, false, w);
 }
 
+#define POSITIONS_KEPT 64u /* LPOS searches twice for more, because their count comes first */
+
 struct position_options {
 	int64_t rank, count, max;
 	bool counted;
@@ -147,10 +149,11 @@ take_position_options(struct call *call, struct position_options *o, struct resp
 	return true;
 }
 
-/* Counts the positions of equal elements, and writes them unless w is NULL. */
+/* Counts the positions of equal elements. It writes them to w, or if that is NULL the first ones to
+ * kept. */
 static uint64_t
 find_positions(struct collection *c, struct span element, const struct position_options *o,
-	       struct resp_writer *w)
+	       uint64_t kept[POSITIONS_KEPT], struct resp_writer *w)
 {
 	struct tree_cursor at;
 	uint64_t count = length(c), found = 0, skip = (uint64_t)(o->rank < 0 ? -o->rank : o->rank);
@@ -160,15 +163,18 @@ find_positions(struct collection *c, struct span element, const struct position_
 	if (c == NULL)
 		return 0;
 	tree_seek(&c->items, backwards ? count - 1 : 0, &at);
-	for (uint64_t i = 0; i < scanned && found < want; i++) {
-		if (span_equal(tree_item(&at).name, element) && --skip == 0) {
-			skip = 1;
-			found++;
-			if (w != NULL)
-				resp_integer(w, (int64_t)(backwards ? count - 1 - i : i));
-		}
-		if (backwards ? !tree_prev(&at) : !tree_next(&at))
-			break;
+	for (uint64_t left = scanned;
+	     found < want && tree_find_within(&at, element, backwards, &left); left--) {
+		uint64_t position = backwards ? count - 1 - (scanned - left) : scanned - left;
+		tree_pass_run(&at, 1, backwards);
+		if (--skip > 0)
+			continue;
+		skip = 1;
+		if (w != NULL)
+			resp_integer(w, (int64_t)position);
+		else if (found < POSITIONS_KEPT)
+			kept[found] = position;
+		found++;
 	}
 	return found;
 }
@@ -178,14 +184,18 @@ cmd_lpos(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct position_options o = {.rank = 1};
 	struct collection *c;
+	uint64_t kept[POSITIONS_KEPT];
 	if (!take_position_options(call, &o, w) || !members_find(server, call, VALUE_LIST, &c, w))
 		return;
-	uint64_t found = find_positions(c, call->argv[2], &o, NULL);
+	uint64_t found = find_positions(c, call->argv[2], &o, kept, NULL);
 	if (o.counted)
 		resp_array(w, found);
 	else if (found == 0)
 		resp_null(w);
-	find_positions(c, call->argv[2], &o, w);
+	if (found > POSITIONS_KEPT)
+		find_positions(c, call->argv[2], &o, kept, w);
+	for (uint64_t i = 0; found <= POSITIONS_KEPT && i < found; i++)
+		resp_integer(w, (int64_t)kept[i]);
 }
 
 /* ---- writing ---- */
@@ -242,8 +252,14 @@ push(struct server *server, struct call *call, enum list_end end, bool make, str
 	}
 	if (!members_make(&m, VALUE_LIST, w))
 		return;
+	struct tree_cursor at;
+	tree_seek(&m.c->items, end == LIST_HEAD_END ? 0 : length(m.c), &at);
 	for (uint32_t i = 2; i < call->argc && !full; i++) {
-		full = !insert_at(&m, end == LIST_HEAD_END ? 0 : length(m.c), call->argv[i]);
+		if (i > 2 && end == LIST_TAIL_END)
+			tree_next(&at);
+		full = !tree_insert(members_allocator(&m), &m.c->items, &at,
+				    &(struct item){.name = call->argv[i]});
+		m.changed += !full;
 	}
 	int64_t now = (int64_t)length(m.c);
 	if (!members_end(&m, w))
@@ -282,19 +298,25 @@ cmd_rpushx(struct server *server, struct call *call, struct resp_writer *w)
 static uint64_t
 pop_elements(struct members *m, enum list_end end, uint64_t want, struct resp_writer *w)
 {
-	struct tree_cursor at;
-	uint64_t i = 0;
-	for (; i < want; i++) {
-		uint64_t rank = end == LIST_HEAD_END ? 0 : length(m->c) - 1;
-		tree_seek(&m->c->items, rank, &at);
-		if (!tree_own(members_allocator(m), &m->c->items, &at)) {
+	struct allocator *a = members_allocator(m);
+	bool backwards = end == LIST_TAIL_END;
+	uint64_t taken = 0;
+	while (taken < want) {
+		struct item run[TREE_GROUP_MAX];
+		struct tree_cursor at;
+		tree_seek(&m->c->items, backwards ? length(m->c) - 1 : 0, &at);
+		if (!tree_own(a, &m->c->items, &at)) {
 			w->failed = true; /* a reply that has begun cannot become an error */
 			break;
 		}
-		reply_element(m->server, &at, w);
-		remove_at(m, rank);
+		unsigned count = tree_run(&at, want - taken, backwards, run);
+		for (unsigned i = 0; i < count; i++)
+			reply_item_text(m->server, run[i].name, run[i].name_blob, w);
+		tree_remove_run(a, &m->c->items, &at, count, backwards);
+		taken += count;
 	}
-	return i;
+	m->changed += taken;
+	return taken;
 }
 
 static void
@@ -402,10 +424,7 @@ cmd_linsert(struct server *server, struct call *call, struct resp_writer *w)
 		resp_integer(w, 0);
 		return;
 	}
-	tree_seek(&m.c->items, 0, &at);
-	while (!tree_at_end(&at) && !span_equal(tree_item(&at).name, call->argv[3]))
-		tree_next(&at);
-	if (tree_at_end(&at)) {
+	if (!tree_find_linear(&m.c->items, call->argv[3], &at)) {
 		resp_integer(w, -1);
 		return;
 	}
@@ -432,15 +451,13 @@ cmd_lrem(struct server *server, struct call *call, struct resp_writer *w)
 	struct tree_cursor at;
 	if (left > 0)
 		tree_seek(&m.c->items, backwards ? left - 1 : 0, &at);
-	for (; left > 0 && (uint64_t)removed < want && !full; left--) {
-		bool equal = span_equal(tree_item(&at).name, call->argv[3]);
-		if (equal)
-			full = !tree_remove(members_allocator(&m), &m.c->items, &at);
-		removed += equal && !full;
-		if (backwards) /* a removal leaves the cursor at the next item */
+	for (; (uint64_t)removed < want && !full &&
+	       tree_find_within(&at, call->argv[3], backwards, &left);
+	     left--) {
+		full = !tree_remove(members_allocator(&m), &m.c->items, &at);
+		removed += !full;
+		if (backwards && !full) /* a removal leaves the cursor at the next item */
 			tree_prev(&at);
-		else if (!equal)
-			tree_next(&at);
 	}
 	m.changed = (uint64_t)removed;
 	members_end(&m, w);

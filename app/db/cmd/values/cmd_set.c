@@ -3,12 +3,17 @@
 
 #include "app/db/cmd/values/members.h"
 #include "app/db/exec/table/command_list.h"
+#include "app/db/store/lookahead.h"
 #include "app/db/store/order.h"
 #include "proto/base/number.h"
 
 #define NO_VALUE ((struct span){NULL, 0})
 /* Members of one SREM that SPOP feeds, as in Redis: spopWithCountCommand(). */
 #define SREM_MAX 1024u
+
+#define CANDIDATES_MAX 512u /* members of an intersection whose keys are compared together */
+#define MERGED_KEYS    128u /* of another operand, read together */
+#define MERGED_RATIO   8u   /* a larger operand is searched instead */
 
 /* ---- reading ---- */
 
@@ -30,9 +35,14 @@ cmd_smismember(struct server *server, struct call *call, struct resp_writer *w)
 	if (!members_find(server, call, VALUE_SET, &c, w))
 		return;
 	resp_array(w, call->argc - 2);
-	for (uint32_t i = 2; i < call->argc; i++)
-		resp_integer(w,
-			     c != NULL && collection_find(&server->rules, c, call->argv[i], &at));
+	struct lookahead ahead;
+	lookahead_begin(&ahead, call->argv + 2, 1, call->argc - 2, false);
+	for (uint32_t i = 2; i < call->argc; i++) {
+		const struct tree_hint *hint =
+			c != NULL ? lookahead_hint(&ahead, &server->rules, c, i - 2) : NULL;
+		resp_integer(w, c != NULL && collection_find_hinted(&server->rules, c,
+								    call->argv[i], hint, &at));
+	}
 }
 
 static void
@@ -100,9 +110,12 @@ cmd_sadd(struct server *server, struct call *call, struct resp_writer *w)
 	}
 	if (!members_make(&m, VALUE_SET, w))
 		return;
+	struct lookahead ahead;
+	lookahead_begin(&ahead, call->argv + 2, 1, call->argc - 2, true);
 	for (uint32_t i = 2; i < call->argc && !full; i++) {
-		enum put_result result = collection_put(members_allocator(&m), members_rules(&m),
-							m.c, call->argv[i], NO_VALUE);
+		enum put_result result = collection_put_hinted(
+			members_allocator(&m), members_rules(&m), m.c, call->argv[i], NO_VALUE,
+			lookahead_hint(&ahead, &server->rules, m.c, i - 2));
 		full = result == PUT_FULL;
 		added += result == PUT_NEW;
 	}
@@ -329,32 +342,101 @@ take_member(struct combine *o, const struct tree *t, const struct item *item)
 			   : builder_add(o->out, item->name, NO_VALUE)) == PUT_FULL;
 }
 
+/* The next members of the walked operand that may be in the result, in order. */
+struct candidates {
+	unsigned count;
+	uint64_t keys[CANDIDATES_MAX];
+	uint16_t places[CANDIDATES_MAX]; /* their ranks, less that of the first one that was read */
+};
+
+/* Keeps the candidates whose key the tree has too. No branch of the inner loop depends on keys. */
+static void
+keep_common(struct candidates *c, const struct tree *t)
+{
+	uint64_t others[MERGED_KEYS];
+	struct tree_cursor at;
+	unsigned i = 0, kept = 0, count = c->count;
+	tree_find(t, c->keys[0], SPAN(""), &at);
+	for (unsigned n; i < count && (n = tree_keys(&at, MERGED_KEYS, others)) > 0;)
+		for (unsigned k = 0; i < count && k < n;) {
+			uint64_t ours = c->keys[i], theirs = others[k];
+			c->keys[kept] = ours;
+			c->places[kept] = c->places[i];
+			kept += ours == theirs;
+			i += ours <= theirs;
+			k += ours > theirs;
+		}
+	c->count = kept;
+}
+
+/* Reads so many members at the cursor next. An intersection rules out most by their keys alone. */
+static void
+find_candidates(const struct combine *o, uint32_t first, struct tree_cursor *next, unsigned count,
+		struct candidates *c)
+{
+	const struct tree *walked = &o->operands[first]->items;
+	c->count = count;
+	for (unsigned i = 0; i < count; i++)
+		c->places[i] = (uint16_t)i;
+	if (o->operation != SET_INTER || walked->shape.key_size == 0)
+		return;
+	for (unsigned i = 0; i < count;)
+		i += tree_keys(next, count - i, c->keys + i);
+	for (uint32_t i = 0; i < o->count && c->count > 0; i++) {
+		if (i == first || o->operands[i] == NULL)
+			continue;
+		const struct tree *t = &o->operands[i]->items;
+		if (t->shape.key_size > 0 && t->shape.key_form == walked->shape.key_form &&
+		    t->count / MERGED_RATIO <= walked->count)
+			keep_common(c, t);
+	}
+}
+
+static bool
+is_in_result(const struct combine *o, uint32_t first, struct member_search *search,
+	     const struct item *item)
+{
+	for (uint32_t i = 0; i < o->count; i++)
+		if (i != first && (members_search(search, i, o->operands[i], item) != NULL) !=
+					  (o->operation == SET_INTER))
+			return false;
+	return true;
+}
+
 /* Finds those members of one operand that all of the others have, or that none has. All lcores have
  * the same rules, so ours apply to any operand. */
 static void
 filter(struct combine *o)
 {
 	struct member_search search;
-	struct tree_cursor at;
+	struct candidates candidates;
+	struct tree_cursor at, next;
 	uint32_t first = walked_operand(o);
 	if (o->operands[first] == NULL)
 		return;
 	members_search_begin(&search, &o->server->rules, o->operands[first]);
 	tree_seek(search.walked, 0, &at);
-	for (uint64_t rank = 0; rank < search.walked->count && !o->full; rank++, tree_next(&at)) {
-		struct item item = tree_item(&at);
-		bool takes = true;
-		for (uint32_t i = 0; i < o->count && takes; i++)
-			takes = i == first || (members_search(&search, i, o->operands[i], &item) !=
-					       NULL) == (o->operation == SET_INTER);
-		if (!takes)
-			continue;
-		if (o->out != NULL)
-			take_member(o, search.walked, &item);
-		if (o->marks != NULL)
-			o->marks[rank / 64] |= UINT64_C(1) << rank % 64;
-		if (++o->found == o->limit)
-			return;
+	tree_seek(search.walked, 0, &next);
+	for (uint64_t base = 0, rank = 0; base < search.walked->count && !o->full;) {
+		uint64_t count = search.walked->count - base;
+		count = count < CANDIDATES_MAX ? count : CANDIDATES_MAX;
+		if (o->limit > 0 && count > o->limit + base) /* a low limit may be reached early */
+			count = o->limit + base;
+		find_candidates(o, first, &next, (unsigned)count, &candidates);
+		for (unsigned k = 0; k < candidates.count && !o->full; k++) {
+			tree_advance(search.walked, &at, rank, base + candidates.places[k]);
+			rank = base + candidates.places[k];
+			struct item item = tree_item(&at);
+			if (!is_in_result(o, first, &search, &item))
+				continue;
+			if (o->out != NULL)
+				take_member(o, search.walked, &item);
+			if (o->marks != NULL)
+				o->marks[rank / 64] |= UINT64_C(1) << rank % 64;
+			if (++o->found == o->limit)
+				return;
+		}
+		base += count;
 	}
 }
 
@@ -407,10 +489,12 @@ reply_filtered(struct combine *o, const struct tree *walked, struct resp_writer 
 	filter(o);
 	resp_set(w, o->found);
 	tree_seek(walked, 0, &at);
-	for (uint64_t rank = 0, left = o->found; left > 0; rank++, tree_next(&at))
-		if (o->marks[rank / 64] >> rank % 64 & 1) {
+	for (uint64_t word = 0, rank = 0; word * 64 < walked->count; word++)
+		for (uint64_t bits = o->marks[word]; bits != 0; bits &= bits - 1) {
+			uint64_t next = word * 64 + (uint64_t)__builtin_ctzll(bits);
+			tree_advance(walked, &at, rank, next);
+			rank = next;
 			resp_bulk(w, tree_item(&at).name);
-			left--;
 		}
 	a->release(a, o->marks, size);
 }

@@ -10,8 +10,12 @@
 #include "app/db/cmd/values/members.h"
 #include "app/db/exec/table/command_list.h"
 #include "app/db/exec/text.h"
+#include "app/db/store/lookahead.h"
+#include "proto/base/compiler.h"
 #include "proto/base/number.h"
 #include "proto/resp/double.h"
+
+#define SCORES_KEPT 64u /* ZADD parses further ones twice */
 
 /* ---- words ---- */
 
@@ -57,13 +61,17 @@ static void
 cmd_zmscore(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct collection *c;
-	double score;
+	struct zset_place place;
+	struct lookahead ahead;
 	if (!members_find(server, call, VALUE_ZSET, &c, w))
 		return;
 	resp_array(w, call->argc - 2);
+	lookahead_begin(&ahead, call->argv + 2, 1, call->argc - 2, false);
 	for (uint32_t i = 2; i < call->argc; i++)
-		if (c != NULL && zset_score(&server->rules, c, call->argv[i], &score))
-			resp_double(w, score);
+		if (c != NULL &&
+		    zset_find(&server->rules, c, call->argv[i],
+			      lookahead_hint(&ahead, &server->rules, c, i - 2), &place))
+			resp_double(w, place.score);
 		else
 			resp_null(w);
 }
@@ -177,10 +185,12 @@ take_add_options(struct call *call, struct add *o, struct resp_writer *w)
 /* Adds or updates one member. Without memory, or if INCR gives NaN, it replies and returns
  * false. */
 static bool
-add_one(struct members *m, struct add *o, struct span name, double score, struct resp_writer *w)
+add_one(struct members *m, struct add *o, struct span name, const struct tree_hint *hint,
+	double score, struct resp_writer *w)
 {
-	double old = 0;
-	bool there = zset_score(members_rules(m), m->c, name, &old);
+	struct zset_place place;
+	bool there = zset_find(members_rules(m), m->c, name, hint, &place);
+	double old = there ? place.score : 0;
 	o->replies_null = true;
 	if ((there && (o->flags & ADD_NX)) || (!there && (o->flags & ADD_XX)))
 		return true;
@@ -197,7 +207,8 @@ add_one(struct members *m, struct add *o, struct span name, double score, struct
 	o->score = score;
 	if (there && score == old)
 		return true;
-	if (zset_put(members_allocator(m), members_rules(m), m->c, name, score) == PUT_FULL) {
+	if (zset_put_found(members_allocator(m), members_rules(m), m->c, name, score, &place) ==
+	    PUT_FULL) {
 		reply_out_of_memory(w);
 		return false;
 	}
@@ -258,10 +269,13 @@ add_all(struct server *server, struct call *call, uint32_t first, struct add *o,
 	struct resp_writer *w)
 {
 	struct members m;
-	double score;
+	struct lookahead ahead;
+	double scores[SCORES_KEPT], score;
+	uint32_t count = (call->argc - first) / 2;
 	bool fine = true;
-	for (uint32_t i = first; i < call->argc; i += 2) /* validate all scores first */
-		if (!take_score(call->argv[i], &score, w))
+	for (uint32_t i = 0; i < count; i++) /* validate all scores first */
+		if (!take_score(call->argv[first + 2 * i], i < SCORES_KEPT ? &scores[i] : &score,
+				w))
 			return;
 	if (!members_begin(server, call->argv[1], VALUE_ZSET, &m, w))
 		return;
@@ -270,15 +284,18 @@ add_all(struct server *server, struct call *call, uint32_t first, struct add *o,
 		reply_added(o, w);
 		return;
 	}
-	if (members_are_built(&m, (call->argc - first) / 2)) {
+	if (members_are_built(&m, count)) {
 		create_zset(call, first, &m, o, w);
 		return;
 	}
 	if (!members_make(&m, VALUE_ZSET, w))
 		return;
-	for (uint32_t i = first; i < call->argc && fine; i += 2) {
-		bool parsed = double_parse(call->argv[i], &score);
-		fine = parsed && add_one(&m, o, call->argv[i + 1], score, w);
+	lookahead_begin(&ahead, call->argv + first + 1, 2, count, true);
+	for (uint32_t i = 0; i < count && fine; i++) {
+		const struct span *pair = &call->argv[first + 2 * i];
+		fine = (i < SCORES_KEPT || double_parse(pair[0], &score)) &&
+		       add_one(&m, o, pair[1], lookahead_hint(&ahead, &server->rules, m.c, i),
+			       i < SCORES_KEPT ? scores[i] : score, w);
 	}
 	if (members_end(&m, w) && fine)
 		reply_added(o, w);
@@ -307,15 +324,19 @@ static void
 cmd_zrem(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct members m;
+	struct lookahead ahead;
 	int64_t removed = 0;
 	bool full = false;
 	if (!members_begin(server, call->argv[1], VALUE_ZSET, &m, w))
 		return;
+	lookahead_begin(&ahead, call->argv + 2, 1, call->argc - 2, true);
 	for (uint32_t i = 2; m.c != NULL && i < call->argc && !full; i++) {
-		enum put_result result =
-			zset_remove(members_allocator(&m), members_rules(&m), m.c, call->argv[i]);
-		full = result == PUT_FULL;
-		removed += result == PUT_OLD;
+		struct zset_place place;
+		if (!zset_find(&server->rules, m.c, call->argv[i],
+			       lookahead_hint(&ahead, &server->rules, m.c, i - 2), &place))
+			continue;
+		full = !zset_remove_found(members_allocator(&m), m.c, call->argv[i], &place);
+		removed += !full;
 	}
 	m.changed = (uint64_t)removed;
 	members_end(&m, w);
@@ -395,8 +416,6 @@ take_bounds(struct span one, struct span two, struct range *r, struct resp_write
 static bool
 is_beyond(const struct bound *b, struct span name, int side)
 {
-	if (b->infinite != 0)
-		return b->infinite == -side;
 	int order = name_compare(name, b->name) * side;
 	return order > 0 || (order == 0 && b->excluded);
 }
@@ -407,7 +426,14 @@ static uint64_t
 name_rank(struct collection *c, const struct bound *b, int side)
 {
 	struct tree_cursor at;
-	uint64_t from = 0, to = size_of(c);
+	uint64_t from = 0, to = size_of(c), key;
+	if (b->infinite != 0)
+		return b->infinite < 0 ? from : to;
+	if (tree_has_one_key(&c->scores, &key)) {
+		bool found = tree_find(&c->scores, key, b->name, &at);
+		return tree_rank(&at) + (found && b->excluded == (side < 0));
+	}
+	/* The names are not in order, and Redis leaves the result unspecified. */
 	while (from < to) {
 		uint64_t middle = (from + to) / 2;
 		tree_seek(&c->scores, middle, &at);
@@ -494,13 +520,14 @@ reply_range(struct server *server, const struct range *r, struct collection *c,
 		reply_items(server, &at, r->length, true, false, w);
 		return;
 	}
-	for (uint64_t i = 0; i < r->length; i++) {
-		struct item item = tree_item(&at);
-		reply_member(server, &item, r->with_scores, w);
-		if (r->reverse)
-			tree_prev(&at);
-		else
-			tree_next(&at);
+	for (uint64_t left = r->length;;) {
+		struct item run[TREE_GROUP_MAX];
+		unsigned count = tree_run(&at, left, r->reverse, run);
+		for (unsigned i = 0; i < count; i++)
+			reply_member(server, &run[i], r->with_scores, w);
+		if ((left -= count) == 0)
+			break;
+		tree_pass_run(&at, count, r->reverse);
 	}
 }
 
@@ -650,11 +677,30 @@ cmd_zlexcount(struct server *server, struct call *call, struct resp_writer *w)
 
 /* ---- removing ranges ---- */
 
-/* Returns false if there is no memory. */
-static bool
-remove_at(struct members *m, struct tree_cursor *at)
+/* Removes want members from this rank on, or from the highest down. Unless w is NULL it replies with
+ * them; with nested, each in an array with its score. Returns their number, which is less only if
+ * memory ran out. */
+static ALWAYS_INLINE uint64_t
+remove_ranks(struct members *m, uint64_t from, bool highest, uint64_t want, bool nested,
+	     struct resp_writer *w)
 {
-	bool removed = zset_remove_at(members_allocator(m), members_rules(m), m->c, at);
+	struct allocator *a = members_allocator(m);
+	uint64_t removed = 0;
+	for (unsigned count = 0, done = 0; removed < want && done == count; removed += done) {
+		struct item run[TREE_GROUP_MAX];
+		struct tree_cursor at;
+		tree_seek(&m->c->scores, highest ? size_of(m->c) - 1 : from, &at);
+		if (!tree_own(a, &m->c->scores, &at))
+			break;
+		count = tree_run(&at, want - removed, highest, run);
+		for (unsigned i = 0; w != NULL && i < count; i++) {
+			if (nested)
+				resp_array(w, 2);
+			reply_item_text(m->server, run[i].name, run[i].name_blob, w);
+			resp_double(w, item_score(&run[i]));
+		}
+		done = zset_remove_run(a, members_rules(m), m->c, &at, run, count, highest);
+	}
 	m->changed += removed;
 	return removed;
 }
@@ -676,23 +722,18 @@ remove_range(struct server *server, struct call *call, enum range_by by, struct 
 {
 	struct range r = {.by = by};
 	struct members m;
-	uint64_t removed = 0;
 	if (!take_bounds(call->argv[2], call->argv[3], &r, w) ||
 	    !members_begin(server, call->argv[1], VALUE_ZSET, &m, w))
 		return;
 	settle(&r, m.c);
-	for (; removed < r.length; removed++) {
-		struct tree_cursor at;
-		tree_seek(&m.c->scores, r.from, &at);
-		if (!remove_at(&m, &at)) {
-			feed_ranks(server, call->argv[1], r.from, removed);
-			members_end(&m, w);
-			reply_out_of_memory(w);
-			return;
-		}
-	}
+	uint64_t removed = remove_ranks(&m, r.from, false, r.length, false, NULL);
+	if (removed < r.length)
+		feed_ranks(server, call->argv[1], r.from, removed);
 	members_end(&m, w);
-	resp_integer(w, (int64_t)removed);
+	if (removed < r.length)
+		reply_out_of_memory(w);
+	else
+		resp_integer(w, (int64_t)removed);
 }
 
 static void
@@ -720,21 +761,10 @@ cmd_zremrangebylex(struct server *server, struct call *call, struct resp_writer 
 static uint64_t
 pop_members(struct members *m, bool highest, uint64_t want, bool nested, struct resp_writer *w)
 {
-	uint64_t i = 0;
-	for (; i < want; i++) {
-		struct tree_cursor at;
-		tree_seek(&m->c->scores, highest ? size_of(m->c) - 1 : 0, &at);
-		struct item item = tree_item(&at);
-		if (nested)
-			resp_array(w, 2);
-		reply_item_text(m->server, item.name, item.name_blob, w);
-		resp_double(w, item_score(&item));
-		if (!remove_at(m, &at)) {
-			w->failed = true; /* a reply that has begun cannot become an error */
-			break;
-		}
-	}
-	return i;
+	uint64_t removed = remove_ranks(m, 0, highest, want, nested, w);
+	if (removed < want)
+		w->failed = true; /* a reply that has begun cannot become an error */
+	return removed;
 }
 
 static void

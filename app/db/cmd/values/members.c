@@ -4,6 +4,8 @@
 
 #include <string.h>
 
+#include "app/db/store/lookahead.h"
+#include "app/db/store/order.h"
 #include "app/db/store/stream_idmp.h"
 #include "proto/base/glob.h"
 #include "proto/base/number.h"
@@ -166,24 +168,52 @@ reply_item_text(struct server *server, struct span text, struct blob *blob, stru
 		resp_bulk(w, text);
 }
 
+/* Replies with at most max members of an intset, and returns their number. */
+static unsigned
+reply_numbers(struct tree_cursor *at, unsigned max, struct resp_writer *w)
+{
+	uint64_t keys[ITEMS_AT_ONCE];
+	char digits[ITEMS_AT_ONCE][NUMBER_SIZE_MAX];
+	struct span texts[ITEMS_AT_ONCE];
+	unsigned count = tree_keys(at, max, keys);
+	for (unsigned i = 0; i < count; i++)
+		texts[i] = (struct span){(const uint8_t *)digits[i],
+					 number_format(key_number(keys[i]), digits[i])};
+	resp_bulks(w, texts, count);
+	return count;
+}
+
+/* The same for items of which some have blobs. */
+static unsigned
+reply_run(struct server *server, struct tree_cursor *at, unsigned max, bool names, bool values,
+	  struct resp_writer *w)
+{
+	struct item run[TREE_GROUP_MAX];
+	unsigned count = tree_run(at, max, false, run);
+	for (unsigned i = 0; i < count; i++) {
+		if (names)
+			reply_item_text(server, run[i].name, run[i].name_blob, w);
+		if (values)
+			reply_item_text(server, run[i].value, run[i].value_blob, w);
+	}
+	tree_pass_run(at, count, false);
+	return count;
+}
+
 void
 reply_items(struct server *server, struct tree_cursor *at, uint64_t count, bool names, bool values,
 	    struct resp_writer *w)
 {
 	struct span texts[2 * ITEMS_AT_ONCE];
 	while (count > 0) {
-		unsigned n = tree_texts(at, count < ITEMS_AT_ONCE ? count : ITEMS_AT_ONCE, names,
-					values, texts);
-		resp_bulks(w, texts, names && values ? 2 * n : n);
-		if (n == 0) {
-			struct item item = tree_item(at);
-			if (names)
-				reply_item_text(server, item.name, item.name_blob, w);
-			if (values)
-				reply_item_text(server, item.value, item.value_blob, w);
-			tree_next(at);
-			n = 1;
-		}
+		unsigned max = count < ITEMS_AT_ONCE ? (unsigned)count : ITEMS_AT_ONCE;
+		unsigned n = tree_texts(at, max, names, values, texts);
+		if (n > 0)
+			resp_bulks(w, texts, names && values ? 2 * n : n);
+		else if (at->at[0].node->shape.key_form == KEY_NUMBER)
+			n = reply_numbers(at, max, w);
+		else
+			n = reply_run(server, at, max, names, values, w);
 		count -= n;
 	}
 }
@@ -200,8 +230,12 @@ remove_members(struct server *server, struct call *call, enum value_type type,
 	if (type == VALUE_HASH ? !hash_begin(server, call, names, &m, w)
 			       : !members_begin(server, call->argv[1], type, &m, w))
 		return;
+	struct lookahead ahead;
+	lookahead_begin(&ahead, call->argv + 2, 1, call->argc - 2, true);
 	for (uint32_t i = 2; m.c != NULL && i < call->argc && !full; i++) {
-		if (!collection_find(members_rules(&m), m.c, call->argv[i], &at))
+		if (!collection_find_hinted(&server->rules, m.c, call->argv[i],
+					    lookahead_hint(&ahead, &server->rules, m.c, i - 2),
+					    &at))
 			continue;
 		full = !collection_remove(members_allocator(&m), members_rules(&m), m.c, &at);
 		removed += !full;

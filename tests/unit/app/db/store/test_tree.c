@@ -119,6 +119,77 @@ compare_looks(const struct tree *t, const struct model *m)
 	ck_assert(!tree_find_linear(t, (struct span){at, 1}, &c) && tree_at_end(&c));
 }
 
+/* The nearest item of a name within some distance, in both directions. */
+static void
+compare_looks_within(const struct tree *t, const struct model *m)
+{
+	uint8_t at[TEXT_MAX];
+	struct tree_cursor c;
+	struct prng prng;
+	prng_seed(&prng, m->count);
+	for (uint32_t from = 0; from < m->count; from += LOOK_EVERY) {
+		bool backwards = prng_below(&prng, 2) == 0;
+		uint32_t most = backwards ? from + 1 : m->count - from, passed = 0;
+		uint32_t distance = (uint32_t)prng_below(&prng, most);
+		uint32_t name = m->at[backwards ? from - distance : from + distance].name;
+		uint64_t count = 1 + prng_below(&prng, most), left = count;
+		while (passed < count &&
+		       m->at[backwards ? from - passed : from + passed].name != name)
+			passed++;
+		tree_seek(t, from, &c);
+		ck_assert(tree_find_within(&c, text_of(name, at), backwards, &left) ==
+			  (passed < count));
+		ck_assert_uint_eq(left, count - passed);
+		if (left == 0)
+			continue;
+		ck_assert_uint_eq(tree_rank(&c), backwards ? from - passed : from + passed);
+		ck_assert(text_is(tree_item(&c).name, name));
+	}
+}
+
+static void
+compare_runs(const struct tree *t, const struct model *m, bool backwards)
+{
+	struct item run[TREE_GROUP_MAX];
+	struct tree_cursor c;
+	tree_seek(t, backwards ? m->count - 1 : 0, &c);
+	for (uint32_t done = 0; done < m->count;) {
+		unsigned count = tree_run(&c, 1 + done % (2 * TREE_GROUP_MAX), backwards, run);
+		for (unsigned i = 0; i < count; i++, done++)
+			if (!text_is(run[i].name,
+				     m->at[backwards ? m->count - 1 - done : done].name))
+				ck_abort_msg("item %u of the runs differs", done);
+		tree_pass_run(&c, count, backwards);
+	}
+}
+
+/* A hint may be exact, or wrong after edits. */
+static void
+compare_hinted(const struct tree *t, const struct model *m)
+{
+	uint8_t at[TEXT_MAX];
+	struct tree_hint hints[TREE_GROUP_MAX];
+	struct tree_cursor plain, hinted;
+	struct prng prng;
+	prng_seed(&prng, m->count);
+	for (uint32_t first = 0; first + TREE_GROUP_MAX <= m->count; first += LOOK_EVERY) {
+		for (unsigned i = 0; i < TREE_GROUP_MAX; i++)
+			hints[i] =
+				(struct tree_hint){.key = (uint32_t)m->at[first + i].key - i % 2};
+		tree_prefetch_group(t, hints, TREE_GROUP_MAX, first % 2 == 0);
+		for (unsigned i = 0; i < TREE_GROUP_MAX; i++) {
+			struct span name = text_of(m->at[first + i].name, at);
+			if (i % 3 == 0) {
+				hints[i].item = (uint16_t)prng_below(&prng, 300);
+				hints[i].child[1] = (uint8_t)prng_below(&prng, TREE_CHILDREN_MAX);
+			}
+			ck_assert(tree_find_hinted(t, &hints[i], name, &hinted) ==
+				  tree_find(t, hints[i].key, name, &plain));
+			ck_assert_uint_eq(tree_rank(&hinted), tree_rank(&plain));
+		}
+	}
+}
+
 static void
 compare_sought_together(const struct tree *t, const struct model *m)
 {
@@ -145,6 +216,11 @@ compare(const struct tree *t, const struct model *m)
 	}
 	ck_assert(tree_at_end(&c) && !tree_next(&c));
 	compare_looks(t, m);
+	compare_looks_within(t, m);
+	compare_runs(t, m, false);
+	compare_runs(t, m, true);
+	if (shape_is_by_hash(t->shape))
+		compare_hinted(t, m);
 	if (m->count > 0)
 		compare_sought_together(t, m);
 	tree_seek(t, m->count, &c);
