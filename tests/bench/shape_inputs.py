@@ -13,8 +13,14 @@ Unlike {i}, {k} and {r}, each of these fields gets another value wherever it occ
     {letters[N]}      N random letters of a genome
 """
 import itertools
+import math
 import random
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+
+from bench.shape_list import ARGUMENTS, Shape
+from bench.shape_scripts import SCRIPT_ARGUMENTS
+
+NAMED = {name.encode(): text.encode() for name, text in (ARGUMENTS | SCRIPT_ARGUMENTS).items()}
 
 
 def uuid(number: int) -> str:
@@ -35,7 +41,7 @@ class Field:
         return self.make(index)
 
 
-def fields(seed: int) -> dict[str, Field]:
+def fields(seed: int, ids_max: float) -> dict[str, Field]:
     """Each call starts the same sequences afresh."""
     source = random.Random(f"inputs {seed}")
     draw, numbers = source.random, itertools.count()
@@ -47,7 +53,7 @@ def fields(seed: int) -> dict[str, Field]:
 
     makers: dict[str, Callable[..., object]] = {
         "next": uuids.__next__, "again": repeated.__next__, "count": numbers.__next__,
-        "id": lambda count: uuid(int(draw() * count)),
+        "id": lambda count: uuid(int(draw() * min(count, ids_max))),
         "below": lambda count: int(draw() * count),
         "real": lambda limit: draw() * limit,
         "address": lambda: ".".join(map(str, source.randbytes(4))),
@@ -55,3 +61,14 @@ def fields(seed: int) -> dict[str, Field]:
         "job": job,
         "letters": lambda count: "".join(source.choices("ACGT", k=count))}
     return {name: Field(make) for name, make in makers.items()}
+
+
+def commands(shape: Shape, request: str, count: int, arguments: dict[bytes, bytes], seed: int = 0,
+             ids_max: float = math.inf) -> Iterator[list[bytes]]:
+    """Fills in count requests, and yields the words of each command."""
+    draw, inputs = random.Random(1).random, {"v": "v" * shape.value, **fields(seed, ids_max)}
+    for i in range(count):
+        k = int(draw() * shape.keys)
+        line = request.format(i=i, k=k, n=k + 1, r=int(draw() * 100), **inputs).encode()
+        for words in map(bytes.split, line.split(b" ; ")):
+            yield [arguments.get(word, word) for word in words] if "@" in request else words

@@ -16,13 +16,11 @@ import contextlib
 import functools
 import os
 import pathlib
-import random
 import statistics
 from collections.abc import Callable, Iterator
 
-from bench.shape_inputs import fields
-from bench.shape_list import ARGUMENTS, COMMANDS, FILES, SIZES, File, Fill, Shape
-from bench.shape_scripts import SCRIPT_ARGUMENTS
+from bench.shape_inputs import NAMED, commands
+from bench.shape_list import COMMANDS, FILES, SIZES, File, Fill, Shape
 from bench.shape_work import FAMILIES, HELD_OUT
 from lab import check, stock
 from lab.measure.header import print_header, say_verdict
@@ -42,23 +40,13 @@ Costs = list[float]  # nanoseconds, for each server
 
 def render(shape: Shape, request: str, count: int, arguments: dict[bytes, bytes],
            seed: int = 0) -> bytes:
-    draw, inputs = random.Random(1).random, {"v": "v" * shape.value, **fields(seed)}
-    lines = (request.format(i=i, k=k, n=k + 1, r=int(draw() * 100), **inputs).encode()
-             for i in range(count) for k in [int(draw() * shape.keys)])
-    commands = (command.split() for line in lines for command in line.split(b" ; "))
-    if "@" in request:
-        return encode([arguments.get(word, word) for word in words] for words in commands)
-    return encode(commands)
-
-
-def named_arguments() -> dict[bytes, bytes]:
-    return {name.encode(): text.encode() for name, text in (ARGUMENTS | SCRIPT_ARGUMENTS).items()}
+    return encode(commands(shape, request, count, arguments, seed))
 
 
 @functools.cache
 def render_fill(fill: Fill, keys: int, value: int) -> bytes:
     shape = Shape("", "", keys=keys, value=value)
-    return b"".join(render(shape, request, count, named_arguments(), seed)
+    return b"".join(render(shape, request, count, NAMED, seed)
                     for seed, (count, request) in enumerate(fill, 1))
 
 
@@ -93,7 +81,7 @@ def measure_shape(everyone: list[LocalServer], shape: Shape, rounds: int, before
             batches = [render(shape, shape.request, shape.requests, {b"@dump": server.call("DUMP", "key:0")})
                        for server in everyone]
         elif number == 0 or is_work:
-            batches = [render(shape, shape.request, shape.requests, named_arguments(), seed)] * len(everyone)
+            batches = [render(shape, shape.request, shape.requests, NAMED, seed)] * len(everyone)
         for server, batch, its_seconds in zip(everyone, batches, seconds):
             if shape.refills and number > 0:
                 refill(server, fill)

@@ -4,9 +4,10 @@
 Runs the instrumented node of BUILD (meson's b_pgo=generate) under a mixed load, so that the next
 build (b_pgo=use) knows which code is hot. It needs no privileges, hugepages or network. The DPDK
 port is a link in shared memory, whose other end is a load generator or a second node.
-The package build runs this file, so it uses only the standard library and openssl.
+The package build runs this file, so it uses only the standard library, the shapes and openssl.
 """
 import contextlib
+import itertools
 import os
 import pathlib
 import random
@@ -17,10 +18,17 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
+
+from bench.shape_inputs import NAMED, commands
+from bench.shape_list import Shape
+from bench.shape_work import FAMILIES
 
 CORES = sorted(os.sched_getaffinity(0))
 PATIENCE_S = 300
+ELEMENTS_MAX = 50000  # of a shape's large collection
 NODE_IP, PEER_IP, CLIENT_IP = "10.77.0.2", "10.77.0.3", "10.77.0.1"
 OPEN = "--protected-mode no"
 VHOST, VIRTIO = "net_vhost0,iface=wire", "net_virtio_user0,path=wire,mac=02:00:00:00:00:0"
@@ -65,12 +73,28 @@ class Client:
             return b"".join([self.reply() for _ in range(int(line[1:]))])
         return self.replies.read(int(line[1:]) + 2) if line[:1] == b"$" and line[1:2] != b"-" else line
 
-    def call(self, commands: str) -> bytes:
+    def call(self, line: str) -> bytes:
         """Sends commands that ';' separates as one pipeline, and returns the last reply."""
-        requests = [command.split() for command in commands.split(";")]
-        self.link.sendall("".join(f"*{len(words)}\r\n" + "".join(f"${len(w)}\r\n{w}\r\n" for w in words)
-                                  for words in requests).encode())
+        return self.send([command.encode().split() for command in line.split(";")])
+
+    def send(self, requests: list[list[bytes]]) -> bytes:
+        self.link.sendall(b"".join(b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%b\r\n" % (len(w), w) for w in words)
+                                   for words in requests))
         return [self.reply() for _ in requests][-1]
+
+    def send_all(self, requests: Iterable[list[bytes]]) -> None:
+        left = iter(requests)
+        while some := list(itertools.islice(left, 16)):
+            self.send(some)
+
+    def run_shape(self, shape: Shape) -> None:
+        """Runs a fifth of its requests, on smaller collections."""
+        self.call("FLUSHALL")
+        for seed, (count, request) in enumerate(shape.fill, 1):
+            most = ELEMENTS_MAX // max(request.count("{next}"), 1)
+            self.send_all(commands(shape, request, min(count, most), NAMED, seed))
+        dump = {b"@dump": self.call("DUMP key:0")[:-2]} if "@dump" in shape.request else {}
+        self.send_all(commands(shape, shape.request, shape.requests // 5 + 1, NAMED | dump, 0, ELEMENTS_MAX))
 
     def await_text(self, command: str, text: str) -> None:
         deadline = time.monotonic() + PATIENCE_S
@@ -159,6 +183,11 @@ class Training:
                 replica.await_text("INFO replication", "master_link_status:up")
                 node.run_application()
 
+    def families(self) -> None:
+        with self.first_node("families", "") as node:
+            for shape in itertools.chain(*FAMILIES.values()):
+                node.run_shape(shape)
+
     def two_lcores(self) -> None:
         with self.first_node("lcores", "", lcores=2):
             self.load(50000, "--value-size 1-200 --load --mix 4:1 --connections 200")
@@ -192,7 +221,8 @@ def main() -> None:
         try:
             subprocess.run("openssl req -x509 -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256 "
                            "-subj /CN=training -out cert -keyout key".split(), check=True, capture_output=True)
-            for part in (training.standalone, training.cluster, training.two_lcores, training.kernel_sockets):
+            for part in (training.standalone, training.cluster, training.families, training.two_lcores,
+                         training.kernel_sockets):
                 print(f"train: {part.__name__}", flush=True)
                 part()
         except (Failure, OSError, subprocess.SubprocessError) as failure:
